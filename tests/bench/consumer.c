@@ -87,7 +87,7 @@ static double run_baseline(bench *b, int64_t count)
 /* --- relmq-consumer ---------------------------------------------------------------------- */
 
 typedef struct kind {
-	const char *name, *handler;
+	const char *name, *handler, *programs;
 	bool wanted, elsewhere; /* its effects are not in bench_effect */
 	double seconds;
 	int64_t peak_kib;
@@ -109,7 +109,9 @@ static void run_kind(bench *b, kind *k, int64_t count)
 	b->handler = k->handler;
 	bench_configure(b, "", 0);
 	bench_begin(b, &span, 0);
+	b->programs = k->programs;
 	pid_t pid = bench_start(b, "relmq-consumer");
+	b->programs = NULL;
 	do {
 		bench_pause_ms(k->elsewhere ? 10 * LOOK_MS : LOOK_MS);
 		bench_check_alive(pid, "relmq-consumer");
@@ -150,9 +152,10 @@ static int report_large(bench *b, int64_t count)
 
 static double rate(int64_t count, double seconds)
 {
-	return (double) count * BENCH_ROUNDS / seconds;
+	return (double) count / seconds;
 }
 
+/* `count` and the seconds are sums over all rounds. */
 static void report(int64_t count, double bare, double baseline, const kind *kinds, size_t n)
 {
 	double sql = rate(count, kinds[0].seconds);
@@ -174,8 +177,11 @@ int main(int argc, char **argv)
 	double bare = 0, baseline = 0;
 	bool large = bench_flag(&argc, argv, "--large");
 	bool singly = bench_flag(&argc, argv, "--baseline");
+	int64_t rounds = bench_option(&argc, argv, "--rounds", BENCH_ROUNDS, BENCH_ROUNDS_MAX);
+	const char *against = bench_text_option(&argc, argv, "--against");
 	kind kinds[] = {
 		{ .name = "sql", .wanted = true },
+		{ .name = "against", .programs = against, .wanted = against != NULL },
 		{ .name = "plugin", .handler = PLUGIN, .wanted = bench_flag(&argc, argv, "--plugin") },
 		{ .name = "exec", .handler = exec, .wanted = bench_flag(&argc, argv, "--exec"), .elsewhere = true },
 	};
@@ -187,7 +193,7 @@ int main(int argc, char **argv)
 		bench_close(&b);
 		return status;
 	}
-	for (int round = 0; round < BENCH_ROUNDS; round++) {
+	for (int round = 0; round < rounds; round++) {
 		bare += run_bare(&b, count);
 		for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
 			if (kinds[i].wanted)
@@ -196,6 +202,6 @@ int main(int argc, char **argv)
 			baseline += run_baseline(&b, count / BASELINE_PART);
 	}
 	bench_close(&b);
-	report(count, bare, baseline, kinds, sizeof(kinds) / sizeof(kinds[0]));
+	report(count * rounds, bare, baseline, kinds, sizeof(kinds) / sizeof(kinds[0]));
 	return 0;
 }

@@ -2,7 +2,7 @@
  * many messages of the same kind, with the same window, to the same kind of queue.
  *
  * The relay's time runs from the start of its process until the outbox is empty. The two take turns; rates and ratio
- * cover all rounds. Options add: no ordering, one key for all rows, several relays, and the row-at-a-time design. The
+ * cover all rounds. Options add: another build's relay, no ordering, one key for all rows, several relays, and the row-at-a-time design. The
  * last three get as many rows as they can send in a similar time. */
 #include <stdio.h>
 #include <unistd.h>
@@ -110,12 +110,13 @@ static double run_relays(bench *b, int64_t rows, int64_t relays, int64_t *double
 }
 
 typedef struct asked {
-	int64_t rows, relays;
+	int64_t rows, relays, rounds;
+	const char *against;
 	bool baseline, hot_key, none;
 } asked;
 
 typedef struct sums {
-	bench_drained relay, none, hot;
+	bench_drained relay, against, none, hot;
 	double bare, relays, baseline;
 	int64_t doubled;
 } sums;
@@ -124,6 +125,11 @@ static void run_round(bench *b, const asked *a, sums *s)
 {
 	s->bare += run_bare(b, a->rows);
 	run_relay(b, "relay", a->rows, false, &s->relay);
+	if (a->against != NULL) {
+		b->programs = a->against;
+		run_relay(b, "the other relay", a->rows, false, &s->against);
+		b->programs = NULL;
+	}
 	if (a->none) {
 		bench_configure(b, "\"ordering\":\"none\"", 0);
 		run_relay(b, "relay without order", a->rows, false, &s->none);
@@ -137,27 +143,37 @@ static void run_round(bench *b, const asked *a, sums *s)
 		s->baseline += run_baseline(b, part(a->rows, BASELINE_PART));
 }
 
-static double rate(int64_t rows, double seconds)
+static double rate(const asked *a, int64_t rows, double seconds)
 {
-	return (double) rows * BENCH_ROUNDS / seconds;
+	return (double) (rows * a->rounds) / seconds;
+}
+
+static void report_cost(const char *prefix, const bench_drained *d, double rounds)
+{
+	(void) printf(",\"%srelay_us\":%.1f,\"%sdatabase_us\":%.1f,\"%sbroker_us\":%.1f", prefix, d->us[0] / rounds,
+	    prefix, d->us[1] / rounds, prefix, d->us[2] / rounds);
 }
 
 static void report(const asked *a, const sums *s)
 {
-	double relay = rate(a->rows, s->relay.seconds);
+	double relay = rate(a, a->rows, s->relay.seconds);
 	(void) printf("{\"bare_per_s\":%.0f,\"relay_per_s\":%.0f,\"ratio\":%.3f,\"rss_kib\":%lld",
-	    rate(a->rows, s->bare), relay, s->bare / s->relay.seconds, (long long) s->relay.peak_kib);
-	(void) printf(",\"relay_us\":%.1f,\"database_us\":%.1f,\"broker_us\":%.1f", s->relay.us[0] / BENCH_ROUNDS,
-	    s->relay.us[1] / BENCH_ROUNDS, s->relay.us[2] / BENCH_ROUNDS);
+	    rate(a, a->rows, s->bare), relay, s->bare / s->relay.seconds, (long long) s->relay.peak_kib);
+	report_cost("", &s->relay, (double) a->rounds);
+	if (a->against != NULL) {
+		(void) printf(",\"against_per_s\":%.0f,\"gain\":%.3f", rate(a, a->rows, s->against.seconds),
+		    s->against.seconds / s->relay.seconds);
+		report_cost("against_", &s->against, (double) a->rounds);
+	}
 	if (a->none)
-		(void) printf(",\"none_per_s\":%.0f", rate(a->rows, s->none.seconds));
+		(void) printf(",\"none_per_s\":%.0f", rate(a, a->rows, s->none.seconds));
 	if (a->hot_key)
-		(void) printf(",\"hot_key_per_s\":%.0f", rate(part(a->rows, HOT_PART), s->hot.seconds));
+		(void) printf(",\"hot_key_per_s\":%.0f", rate(a, part(a->rows, HOT_PART), s->hot.seconds));
 	if (a->relays > 0)
 		(void) printf(",\"relays\":%lld,\"relays_per_s\":%.0f,\"doubled\":%lld", (long long) a->relays,
-		    rate(a->rows, s->relays), (long long) s->doubled);
+		    rate(a, a->rows, s->relays), (long long) s->doubled);
 	if (a->baseline) {
-		double baseline = rate(part(a->rows, BASELINE_PART), s->baseline);
+		double baseline = rate(a, part(a->rows, BASELINE_PART), s->baseline);
 		(void) printf(",\"baseline_per_s\":%.0f,\"times\":%.1f", baseline, relay / baseline);
 	}
 	(void) printf("}\n");
@@ -172,10 +188,12 @@ int main(int argc, char **argv)
 		.hot_key = bench_flag(&argc, argv, "--hot-key"),
 		.none = bench_flag(&argc, argv, "--none"),
 		.relays = bench_option(&argc, argv, "--relays", 0, RELAYS_MAX),
+		.rounds = bench_option(&argc, argv, "--rounds", BENCH_ROUNDS, BENCH_ROUNDS_MAX),
+		.against = bench_text_option(&argc, argv, "--against"),
 	};
 	a.rows = bench_operand(argc, argv, 1, ROWS_DEFAULT, ROWS_MAX);
 	bench_open(&b);
-	for (int round = 0; round < BENCH_ROUNDS; round++)
+	for (int round = 0; round < a.rounds; round++)
 		run_round(&b, &a, &s);
 	bench_close(&b);
 	report(&a, &s);

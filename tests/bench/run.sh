@@ -19,6 +19,7 @@ usage: run.sh NAME [ARGS]
     --exec                    also with examples/exec
     --baseline                also the one-transaction-a-message design
     --large                   instead: its memory while 300000 messages of 20 KB wait
+  held [MESSAGES]             retries of 1000 held keys, whose messages all fail four times (2000)
   dlx [MESSAGES]              relmq-dlx list and replay, beside relmq-publisher (100000)
     --large                   instead: their memory with messages of 20 KB (20000)
   latency [RATE [SECONDS]]    from commit to effect (500 messages/s for 20 s)
@@ -33,6 +34,10 @@ usage: run.sh NAME [ARGS]
   peers [NAME...]             relmq-publisher beside other outbox relays, in about ten minutes
                               (relmq debezium watermill watermill16 namastack)
     --rounds N                turns of each relay (3)
+
+For relay, consumer and held:
+  --against FOLDER            also the programs of another build, in turns with this build's
+  --rounds N                  turns of each program (2)
 
 Environment:
   RELMQ_BUILD_DIR   folder with the programs (default build/release)
@@ -73,7 +78,7 @@ claim_folder() {
 main() {
 	local name=${1:-} program
 	case $name in
-	relay | consumer | dlx | latency | idle | backlog | crowd | saga | reconcile | peers) ;;
+	relay | consumer | held | dlx | latency | idle | backlog | crowd | saga | reconcile | peers) ;;
 	-h | --help | help)
 		usage
 		return 0

@@ -66,19 +66,25 @@ bool bench_flag(int *argc, char **argv, const char *name)
 	return false;
 }
 
-int64_t bench_option(int *argc, char **argv, const char *name, int64_t otherwise, int64_t max)
+const char *bench_text_option(int *argc, char **argv, const char *name)
 {
 	for (int i = 1; i < *argc; i++) {
 		if (strcmp(argv[i], name) != 0)
 			continue;
 		if (i + 1 == *argc)
-			bench_die("%s needs a number", name);
-		int64_t value = bench_operand(*argc, argv, i + 1, otherwise, max);
+			bench_die("%s needs a value", name);
+		const char *value = argv[i + 1];
 		memmove(argv + i, argv + i + 2, (size_t) (*argc - i - 1) * sizeof(*argv));
 		*argc -= 2;
 		return value;
 	}
-	return otherwise;
+	return NULL;
+}
+
+int64_t bench_option(int *argc, char **argv, const char *name, int64_t otherwise, int64_t max)
+{
+	char *value = (char *) (uintptr_t) bench_text_option(argc, argv, name);
+	return bench_operand(value != NULL, &value, 0, otherwise, max);
 }
 
 void bench_pause_ms(int ms)
@@ -168,7 +174,8 @@ static void make_database(bench *b)
 
 void bench_empty_tables(bench *b)
 {
-	static const char *const tables[] = { "message_outbox", "message_inbox", "bench_effect" };
+	static const char *const tables[] = { "message_outbox", "message_inbox", "message_deferred", "message_failure",
+		"bench_effect" };
 	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
 		bench_sql(b, "TRUNCATE TABLE %s", tables[i]);
 }
@@ -218,11 +225,16 @@ void bench_configure(bench *b, const char *publisher, int64_t amqp_port)
 	    "{\"mysql\":{\"host\":\"%s\",\"port\":%lld,\"user\":\"%s\",\"database\":\"%s\"},\n"
 	    "\"rabbitmq\":{\"host\":\"%s\",\"port\":%lld,\"user\":\"%s\"},\n"
 	    "\"publisher\":{%s},\n"
-	    "\"consumer\":{\"queues\":[{\"queue\":\"" BENCH_QUEUE "\","
-	    "\"handler\":%s}]}}\n",
+	    "\"consumer\":{\"queues\":[{\"queue\":\"" BENCH_QUEUE "\",%s"
+	    "\"handler\":%s}]}",
 	    m->host, (long long) m->port, m->user, m->database, r->host,
 	    (long long) (amqp_port != 0 ? amqp_port : r->port), r->user, publisher,
+	    b->tier != NULL ? "\"on_retry\":\"hold_key\"," : "",
 	    b->handler != NULL ? b->handler : "{\"kind\":\"sql\",\"statements\":[\"" BENCH_STATEMENT "\"]}");
+	if (b->tier != NULL)
+		(void) fprintf(
+		    f, ",\n\"dlx\":{\"queues\":[{\"queue\":\"" BENCH_QUEUE "\",\"tiers\":[\"%s\"]}]}", b->tier);
+	(void) fputs("}\n", f);
 	if (fclose(f) != 0)
 		bench_die("%s: %s", b->config, strerror(errno));
 }
@@ -346,7 +358,8 @@ static _Noreturn void child(const bench *b, const char *name, char *const *args)
 	for (int i = 0; i < ARGS_MAX && args != NULL && args[i] != NULL; i++)
 		argv[i + 3] = args[i];
 	(void) prctl(PR_SET_PDEATHSIG, SIGKILL); /* the child dies with the benchmark */
-	(void) snprintf(path, sizeof(path), "%s/%s", variable("RELMQ_BUILD_DIR"), name);
+	(void) snprintf(
+	    path, sizeof(path), "%s/%s", b->programs != NULL ? b->programs : variable("RELMQ_BUILD_DIR"), name);
 	(void) snprintf(log, sizeof(log), "%s/%s.log", b->dir, name);
 	int fd = open(log, O_WRONLY | O_CREAT | O_APPEND, 0644);
 	(void) dup2(fd, STDOUT_FILENO);

@@ -15,7 +15,7 @@
 #include "mq/connection.h"
 #include "settings/settings.h"
 
-enum { BENCH_BODY = 512, BENCH_KEYS = 1000, BENCH_ROUNDS = 2 };
+enum { BENCH_BODY = 512, BENCH_KEYS = 1000, BENCH_ROUNDS = 2, BENCH_ROUNDS_MAX = 100 };
 
 #define BENCH_QUEUE "relmq.bench"
 /* What relmq-consumer does for a message; the table is there after bench_open(). */
@@ -26,9 +26,11 @@ enum { BENCH_BODY = 512, BENCH_KEYS = 1000, BENCH_ROUNDS = 2 };
 typedef struct bench {
 	relmq__settings settings; /* defaults, and the stack's mysql and rabbitmq */
 	relmq__db db;
-	char dir[256];       /* scratch: configuration, logs */
-	char config[300];    /* path of the configuration    */
-	const char *handler; /* of the consumer, as JSON; NULL: sql, with BENCH_STATEMENT */
+	char dir[256];        /* scratch: configuration, logs */
+	char config[300];     /* path of the configuration    */
+	const char *handler;  /* of the consumer, as JSON; NULL: sql, with BENCH_STATEMENT */
+	const char *tier;     /* the queue's one retry tier, with which it holds keys; NULL: the defaults */
+	const char *programs; /* the folder from which programs start; NULL: this build's */
 	pid_t database, broker;
 } bench;
 
@@ -48,6 +50,8 @@ int64_t bench_operand(int argc, char **argv, int which, int64_t otherwise, int64
 bool bench_flag(int *argc, char **argv, const char *name);
 /** `name NUMBER`, from 1 to `max`. */
 int64_t bench_option(int *argc, char **argv, const char *name, int64_t otherwise, int64_t max);
+/** `name TEXT`; NULL when the option is absent. */
+const char *bench_text_option(int *argc, char **argv, const char *name);
 void bench_pause_ms(int ms);
 
 /* --- database and broker --- */
