@@ -267,6 +267,13 @@ void relmq__link_publish(relmq__link *l, relmq__row *row)
 	l->pool->published += l->sender.sent - before;
 }
 
+void relmq__link_flush(relmq__link *l)
+{
+	relmq_error err;
+	if (l->use != RELMQ__LINK_CLOSED && relmq__sender_flush(&l->sender, &err) != RELMQ_OK)
+		lose(l, &err);
+}
+
 int relmq__pool_sleep_ms(const relmq__pool *p)
 {
 	int64_t ms = p->opening.link != NULL ? OPENING_MS : IDLE_MS;

@@ -74,6 +74,8 @@ void relmq__link_use_for(relmq__link *l, relmq__link_use use);
 bool relmq__link_takes(const relmq__link *l, const relmq__row *row);
 /** The row's outcome comes by the callback, also when the connection breaks. */
 void relmq__link_publish(relmq__link *l, relmq__row *row);
+/** Sends the rows that the link's sender has gathered, unless the link has closed meanwhile. */
+void relmq__link_flush(relmq__link *l);
 /** Stop waiting for the link's confirms. Its rows become UNKNOWN; overdue, too, if they are of one destination. */
 void relmq__link_give_up(relmq__link *l);
 

@@ -33,7 +33,8 @@ typedef struct wire {
 	/* for a connection of their own; one row of a destination at most */
 	waiting_row waiting[WAITING_MAX];
 	size_t waiting_count, waiting_bytes;
-	bool news; /* for store, which has not been woken for it */
+	relmq__burst burst; /* of the shared connection */
+	bool news;          /* for store, which has not been woken for it */
 } wire;
 
 /* --- back to store ------------------------------------------------------------------- */
@@ -221,10 +222,10 @@ static bool turn(wire *w)
 	offer_waiting(w);
 	relmq__link *shared = relmq__pool_find(&w->routing.pool, RELMQ__LINK_SHARED);
 	if (shared != NULL)
-		relmq__conn_cork(&shared->sender.conn, true);
+		relmq__sender_gather(&shared->sender, &w->burst);
 	bool more = offer_burst(w);
-	if (shared != NULL && shared->use != RELMQ__LINK_CLOSED)
-		relmq__conn_cork(&shared->sender.conn, false);
+	if (shared != NULL)
+		relmq__link_flush(shared);
 	return more;
 }
 

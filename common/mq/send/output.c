@@ -2,8 +2,10 @@
 #include "mq/send/output.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <linux/sockios.h>
 #include <poll.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
@@ -11,6 +13,9 @@
 
 enum {
 	FRAME_OVERHEAD = 8, /* bytes of a frame that are not payload */
+	FRAME_HEAD = 7,     /* of those, the bytes before the payload */
+	METHOD_HEAD = 4,    /* bytes of a method frame's payload before the arguments */
+	HEADER_HEAD = 12,   /* bytes of a header frame's payload before the properties */
 	PUBLISH_BYTES = 9,  /* of basic.publish, without its two names */
 	/* Linux calls a socket writable when a third of its buffer is free. Half of that third is left for the
 	 * kernel's own records, for TLS and for heartbeats. */
@@ -55,6 +60,108 @@ static void count_written(relmq__output *o, size_t head, size_t body)
 		o->rest.bytes = (char *) o->rest.bytes + body;
 }
 
+/* --- bursts -------------------------------------------------------------------------------- */
+
+static unsigned char *put_number(unsigned char *at, uint64_t number, int bytes)
+{
+	while (bytes-- > 0)
+		*at++ = (unsigned char) (number >> 8 * bytes);
+	return at;
+}
+
+/* The place for what follows the first `head` bytes of the next frame's payload. */
+static amqp_bytes_t payload_from(relmq__burst *b, size_t head)
+{
+	size_t at = b->len + FRAME_HEAD + head;
+	return (amqp_bytes_t){ sizeof(b->bytes) - at - 1, b->bytes + at };
+}
+
+/* Puts a frame around the `size` bytes of payload that stand in their place. */
+static void end_frame(relmq__burst *b, uint8_t type, size_t size)
+{
+	unsigned char *at = put_number(b->bytes + b->len, type, 1);
+	at = put_number(put_number(at, RELMQ__CHANNEL, 2), size, 4);
+	at[size] = AMQP_FRAME_END;
+	b->len += FRAME_OVERHEAD + size;
+}
+
+/* The burst has room for the message, and the body fits into one frame. */
+static int add_to_burst(const relmq__output *o)
+{
+	relmq__burst *b = o->burst;
+	amqp_basic_publish_t method = {
+		.exchange = o->exchange, .routing_key = o->routing_key, .mandatory = o->mandatory
+	};
+	int size = amqp_encode_method(AMQP_BASIC_PUBLISH_METHOD, &method, payload_from(b, METHOD_HEAD));
+	if (size < 0)
+		return size;
+	(void) put_number(payload_from(b, 0).bytes, AMQP_BASIC_PUBLISH_METHOD, METHOD_HEAD);
+	end_frame(b, AMQP_FRAME_METHOD, METHOD_HEAD + (size_t) size);
+
+	size = amqp_encode_properties(AMQP_BASIC_CLASS, (void *) (uintptr_t) o->props, payload_from(b, HEADER_HEAD));
+	if (size < 0)
+		return size;
+	unsigned char *at = put_number(payload_from(b, 0).bytes, AMQP_BASIC_CLASS, 2);
+	(void) put_number(put_number(at, 0, 2), o->rest.len, 8); /* a weight that AMQP does not use; the body's size */
+	end_frame(b, AMQP_FRAME_HEADER, HEADER_HEAD + (size_t) size);
+
+	if (o->rest.len > 0) {
+		memcpy(payload_from(b, 0).bytes, o->rest.bytes, o->rest.len);
+		end_frame(b, AMQP_FRAME_BODY, o->rest.len);
+	}
+	return AMQP_STATUS_OK;
+}
+
+static bool fits_burst(const relmq__output *o, size_t frame)
+{
+	size_t bytes = o->head_bytes + o->rest.len;
+	return o->burst != NULL && o->head_bytes > 0 && o->rest.len <= frame && bytes <= o->room &&
+	    bytes <= sizeof(o->burst->bytes) - o->burst->len;
+}
+
+/* The socket had room for the burst. If the kernel is short of memory after all, the watchdog bounds the wait. */
+static int send_burst(relmq__burst *b, relmq__conn *conn)
+{
+	struct pollfd socket = { .fd = relmq__conn_fd(conn), .events = POLLOUT };
+	size_t sent = 0, len = b->len;
+	b->len = 0;
+	relmq__conn_begin(conn);
+	while (sent < len) {
+		ssize_t n = send(socket.fd, b->bytes + sent, len - sent, MSG_NOSIGNAL);
+		if (n >= 0)
+			sent += (size_t) n;
+		else if (errno == EAGAIN)
+			(void) poll(&socket, 1, (int) conn->settings->send_timeout_ms);
+		else if (errno != EINTR)
+			break;
+	}
+	relmq__conn_end(conn);
+	return sent == len ? AMQP_STATUS_OK : AMQP_STATUS_SOCKET_ERROR;
+}
+
+/* rabbitmq-c keeps its TLS session to itself. There a cork at least makes full packets. */
+void relmq__output_gather(relmq__output *o, const relmq__conn *conn, relmq__burst *burst)
+{
+	burst->len = 0;
+	if (conn->settings->tls.enabled)
+		relmq__conn_cork(conn, true);
+	else
+		o->burst = burst;
+}
+
+relmq_code relmq__output_flush(relmq__output *o, relmq__conn *conn, relmq_error *err)
+{
+	int status = AMQP_STATUS_OK;
+	if (o->burst == NULL)
+		relmq__conn_cork(conn, false);
+	else
+		status = send_burst(o->burst, conn);
+	o->burst = NULL;
+	return status == AMQP_STATUS_OK ? RELMQ_OK : relmq__conn_fail_status(conn, status, "publish", err);
+}
+
+/* --- one message --------------------------------------------------------------------------- */
+
 static int write_whole(relmq__output *o, amqp_connection_state_t state)
 {
 	int status =
@@ -91,22 +198,36 @@ static int write_body(relmq__output *o, amqp_connection_state_t state, size_t by
 
 /* A body that fills a frame never goes by amqp_basic_publish(): that function sends a full frame with MSG_MORE
  * even when the frame is the last one, and the kernel then keeps it back for 200 ms. */
+static int write_part(relmq__output *o, relmq__conn *conn, size_t part, size_t frame)
+{
+	int status;
+	relmq__conn_begin(conn);
+	if (o->head_bytes == 0)
+		status = write_body(o, conn->state, part < o->room ? part : o->room);
+	else if (part < frame && o->head_bytes + part <= o->room)
+		status = write_whole(o, conn->state);
+	else
+		status = write_head(o, conn->state);
+	relmq__conn_end(conn);
+	return status;
+}
+
 relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq_error *err)
 {
 	size_t frame = (size_t) amqp_get_frame_max(conn->state) - FRAME_OVERHEAD;
 	int status = AMQP_STATUS_OK;
 	while (status == AMQP_STATUS_OK && relmq__output_busy(o)) {
 		size_t part = o->rest.len < frame ? o->rest.len : frame;
-		if (o->head_bytes + part > o->room && !find_room(o, conn))
+		if (fits_burst(o, frame)) {
+			status = add_to_burst(o);
+			count_written(o, o->head_bytes, o->rest.len);
+		} else if (o->burst != NULL && o->burst->len > 0) {
+			status = send_burst(o->burst, conn);
+		} else if (o->head_bytes + part > o->room && !find_room(o, conn)) {
 			break;
-		relmq__conn_begin(conn);
-		if (o->head_bytes == 0)
-			status = write_body(o, conn->state, part < o->room ? part : o->room);
-		else if (part < frame && o->head_bytes + part <= o->room)
-			status = write_whole(o, conn->state);
-		else
-			status = write_head(o, conn->state);
-		relmq__conn_end(conn);
+		} else if (!fits_burst(o, frame)) {
+			status = write_part(o, conn, part, frame);
+		}
 	}
 	return status == AMQP_STATUS_OK ? RELMQ_OK : relmq__conn_fail_status(conn, status, "publish", err);
 }

@@ -9,6 +9,14 @@
 #include "mq/connection.h"
 #include "mq/send/item.h"
 
+enum { RELMQ__BURST_BYTES = 64 << 10 };
+
+/* Whole messages that leave in one write. rabbitmq-c makes three system calls for each message. */
+typedef struct relmq__burst {
+	size_t len;
+	unsigned char bytes[RELMQ__BURST_BYTES];
+} relmq__burst;
+
 /* Zero for a new connection. */
 typedef struct relmq__output {
 	/* The message that is being written; borrowed. props is NULL when there is none. */
@@ -17,6 +25,8 @@ typedef struct relmq__output {
 	bool mandatory;
 	amqp_bytes_t rest; /* of the body */
 	size_t head_bytes; /* of the method and header frames; 0 once they are written */
+
+	relmq__burst *burst; /* borrowed, from relmq__output_gather() to relmq__output_flush(); else NULL */
 
 	size_t room;       /* bytes that the socket takes for certain */
 	uint64_t written;  /* bytes of messages that the socket took */
@@ -29,6 +39,10 @@ typedef struct relmq__output {
 uint64_t relmq__output_begin(relmq__output *o, const relmq__item *item, size_t props_bytes);
 /** Write as much of the message as the socket takes now. RELMQ_EBROKER: the connection is lost. */
 RELMQ_CHECK relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq_error *err);
+/** Until the flush, messages are kept back and leave together. Nothing else may be sent or read in between. */
+void relmq__output_gather(relmq__output *o, const relmq__conn *conn, relmq__burst *burst);
+/** RELMQ_EBROKER: the connection is lost. */
+RELMQ_CHECK relmq_code relmq__output_flush(relmq__output *o, relmq__conn *conn, relmq_error *err);
 /** Bring `received` up to date. True if it grew. */
 bool relmq__output_measure(relmq__output *o, const relmq__conn *conn);
 

@@ -338,6 +338,16 @@ relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_erro
 	return note_break(s, relmq__output_write(&s->output, &s->conn, err), err);
 }
 
+void relmq__sender_gather(relmq__sender *s, relmq__burst *burst)
+{
+	relmq__output_gather(&s->output, &s->conn, burst);
+}
+
+relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err)
+{
+	return note_break(s, relmq__output_flush(&s->output, &s->conn, err), err);
+}
+
 /* The channel closed in the middle of a message. The broker would take no other frame than the rest of it. */
 static relmq_code replace_connection(relmq__sender *s, relmq_error *err)
 {

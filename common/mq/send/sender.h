@@ -67,6 +67,10 @@ bool relmq__sender_takes(const relmq__sender *s, const relmq__item *item);
  * RELMQ_EBROKER: the connection is lost; call relmq__sender_lost().
  */
 RELMQ_CHECK relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_error *err);
+/** The items that are published between these two calls leave in few writes. No pump may come in between. After
+ *  relmq__sender_lost() no flush is due. RELMQ_EBROKER: as above. */
+void relmq__sender_gather(relmq__sender *s, relmq__burst *burst);
+RELMQ_CHECK relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err);
 /** Read what came, without waiting. RELMQ_EBROKER as above; also a confirm that is overdue. */
 RELMQ_CHECK relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err);
 /** How long the broker has owed the oldest confirm; 0 while none is owed or the broker is blocked. */
