@@ -88,8 +88,8 @@ static double run_baseline(bench *b, int64_t count)
 
 typedef struct kind {
 	const char *name, *handler, *programs;
-	bool wanted, elsewhere; /* its effects are not in bench_effect */
-	double seconds;
+	bool wanted, elsewhere;       /* its effects are not in bench_effect */
+	double seconds, last_seconds; /* of all rounds, and of the last */
 	int64_t peak_kib;
 } kind;
 
@@ -123,6 +123,7 @@ static void run_kind(bench *b, kind *k, int64_t count)
 	if (!k->elsewhere && bench_number(b, "SELECT COUNT(DISTINCT n) FROM bench_effect") != count)
 		bench_die("an effect is missing or came twice");
 	k->seconds += span.seconds;
+	k->last_seconds = span.seconds;
 }
 
 /* --- memory -------------------------------------------------------------------------------- */
@@ -156,7 +157,7 @@ static double rate(int64_t count, double seconds)
 }
 
 /* `count` and the seconds are sums over all rounds. */
-static void report(int64_t count, double bare, double baseline, const kind *kinds, size_t n)
+static void report(int64_t count, double bare, double baseline, double gain, const kind *kinds, size_t n)
 {
 	double sql = rate(count, kinds[0].seconds);
 	(void) printf("{\"bare_per_s\":%.0f,\"consumer_per_s\":%.0f,\"ratio\":%.3f,\"rss_kib\":%lld", rate(count, bare),
@@ -164,6 +165,8 @@ static void report(int64_t count, double bare, double baseline, const kind *kind
 	for (size_t i = 1; i < n; i++)
 		if (kinds[i].wanted)
 			(void) printf(",\"%s_per_s\":%.0f", kinds[i].name, rate(count, kinds[i].seconds));
+	if (gain > 0)
+		(void) printf(",\"gain\":%.3f", gain);
 	if (baseline > 0)
 		(void) printf(",\"baseline_per_s\":%.0f,\"times\":%.1f", rate(count / BASELINE_PART, baseline),
 		    sql / rate(count / BASELINE_PART, baseline));
@@ -174,7 +177,7 @@ int main(int argc, char **argv)
 {
 	bench b;
 	char exec[600];
-	double bare = 0, baseline = 0;
+	double bare = 0, baseline = 0, gains[BENCH_ROUNDS_MAX];
 	bool large = bench_flag(&argc, argv, "--large");
 	bool singly = bench_flag(&argc, argv, "--baseline");
 	int64_t rounds = bench_option(&argc, argv, "--rounds", BENCH_ROUNDS, BENCH_ROUNDS_MAX);
@@ -185,6 +188,7 @@ int main(int argc, char **argv)
 		{ .name = "plugin", .handler = PLUGIN, .wanted = bench_flag(&argc, argv, "--plugin") },
 		{ .name = "exec", .handler = exec, .wanted = bench_flag(&argc, argv, "--exec"), .elsewhere = true },
 	};
+	const size_t n = sizeof(kinds) / sizeof(kinds[0]);
 	int64_t count = bench_operand(argc, argv, 1, large ? LARGE_COUNT : COUNT_DEFAULT, COUNT_MAX);
 	bench_open(&b);
 	(void) snprintf(exec, sizeof(exec), EXEC, b.dir);
@@ -195,13 +199,16 @@ int main(int argc, char **argv)
 	}
 	for (int round = 0; round < rounds; round++) {
 		bare += run_bare(&b, count);
-		for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
-			if (kinds[i].wanted)
-				run_kind(&b, &kinds[i], count);
+		for (size_t i = 0; i < n; i++) { /* in changing order: a turn inherits work from the turn before it */
+			kind *k = &kinds[round % 2 == 0 ? i : n - 1 - i];
+			if (k->wanted)
+				run_kind(&b, k, count);
+		}
+		gains[round] = kinds[1].last_seconds / kinds[0].last_seconds;
 		if (singly)
 			baseline += run_baseline(&b, count / BASELINE_PART);
 	}
 	bench_close(&b);
-	report(count * rounds, bare, baseline, kinds, sizeof(kinds) / sizeof(kinds[0]));
+	report(count * rounds, bare, baseline, bench_median(gains, rounds), kinds, n);
 	return 0;
 }

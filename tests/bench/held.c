@@ -47,7 +47,7 @@ static double run(bench *b, const char *what, const char *programs, int64_t coun
 int main(int argc, char **argv)
 {
 	bench b;
-	double seconds = 0, against_seconds = 0;
+	double seconds = 0, against_seconds = 0, gains[BENCH_ROUNDS_MAX];
 	int64_t rounds = bench_option(&argc, argv, "--rounds", BENCH_ROUNDS, BENCH_ROUNDS_MAX);
 	const char *against = bench_text_option(&argc, argv, "--against");
 	int64_t count = bench_operand(argc, argv, 1, COUNT_DEFAULT, COUNT_MAX);
@@ -56,16 +56,18 @@ int main(int argc, char **argv)
 	b.tier = "10ms";
 	bench_configure(&b, "", 0);
 	for (int round = 0; round < rounds; round++) {
-		seconds += run(&b, "retries", NULL, count);
-		if (against != NULL)
-			against_seconds += run(&b, "the other consumer's retries", against, count);
+		double own = run(&b, "retries", NULL, count);
+		double other = against != NULL ? run(&b, "the other consumer's retries", against, count) : 0;
+		seconds += own;
+		against_seconds += other;
+		gains[round] = other / own;
 	}
 	bench_close(&b);
 	double retries = (double) (count * RETRIES * rounds);
 	(void) printf("{\"retries_per_s\":%.0f", retries / seconds);
 	if (against != NULL)
 		(void) printf(
-		    ",\"against_per_s\":%.0f,\"gain\":%.3f", retries / against_seconds, against_seconds / seconds);
+		    ",\"against_per_s\":%.0f,\"gain\":%.3f", retries / against_seconds, bench_median(gains, rounds));
 	(void) printf("}\n");
 	return 0;
 }

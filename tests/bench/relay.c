@@ -118,18 +118,30 @@ typedef struct asked {
 typedef struct sums {
 	bench_drained relay, against, none, hot;
 	double bare, relays, baseline;
+	double gains[BENCH_ROUNDS_MAX];
 	int64_t doubled;
 } sums;
 
-static void run_round(bench *b, const asked *a, sums *s)
+static void run_other(bench *b, const asked *a, sums *s)
 {
-	s->bare += run_bare(b, a->rows);
-	run_relay(b, "relay", a->rows, false, &s->relay);
-	if (a->against != NULL) {
-		b->programs = a->against;
+	b->programs = a->against;
+	if (a->against != NULL)
 		run_relay(b, "the other relay", a->rows, false, &s->against);
-		b->programs = NULL;
-	}
+	b->programs = NULL;
+}
+
+/* The two builds change places, because a turn inherits work from the turn before it. */
+static void run_round(bench *b, const asked *a, sums *s, int round)
+{
+	bool other_first = round % 2 == 1;
+	double relay = s->relay.seconds, against = s->against.seconds;
+	s->bare += run_bare(b, a->rows);
+	if (other_first)
+		run_other(b, a, s);
+	run_relay(b, "relay", a->rows, false, &s->relay);
+	if (!other_first)
+		run_other(b, a, s);
+	s->gains[round] = (s->against.seconds - against) / (s->relay.seconds - relay);
 	if (a->none) {
 		bench_configure(b, "\"ordering\":\"none\"", 0);
 		run_relay(b, "relay without order", a->rows, false, &s->none);
@@ -154,7 +166,7 @@ static void report_cost(const char *prefix, const bench_drained *d, double round
 	    prefix, d->us[1] / rounds, prefix, d->us[2] / rounds);
 }
 
-static void report(const asked *a, const sums *s)
+static void report(const asked *a, sums *s)
 {
 	double relay = rate(a, a->rows, s->relay.seconds);
 	(void) printf("{\"bare_per_s\":%.0f,\"relay_per_s\":%.0f,\"ratio\":%.3f,\"rss_kib\":%lld",
@@ -162,7 +174,7 @@ static void report(const asked *a, const sums *s)
 	report_cost("", &s->relay, (double) a->rounds);
 	if (a->against != NULL) {
 		(void) printf(",\"against_per_s\":%.0f,\"gain\":%.3f", rate(a, a->rows, s->against.seconds),
-		    s->against.seconds / s->relay.seconds);
+		    bench_median(s->gains, a->rounds));
 		report_cost("against_", &s->against, (double) a->rounds);
 	}
 	if (a->none)
@@ -194,7 +206,7 @@ int main(int argc, char **argv)
 	a.rows = bench_operand(argc, argv, 1, ROWS_DEFAULT, ROWS_MAX);
 	bench_open(&b);
 	for (int round = 0; round < a.rounds; round++)
-		run_round(&b, &a, &s);
+		run_round(&b, &a, &s, round);
 	bench_close(&b);
 	report(&a, &s);
 	return s.doubled == 0 ? 0 : 1;

@@ -336,6 +336,18 @@ void bench_end(const bench *b, bench_span *s, pid_t pid, const char *what, int64
 	    (double) s->cpu_us[2] / n);
 }
 
+static int by_value(const void *a, const void *b)
+{
+	double x = *(const double *) a, y = *(const double *) b;
+	return x < y ? -1 : x > y;
+}
+
+double bench_median(double *values, int64_t count)
+{
+	qsort(values, (size_t) count, sizeof(*values), by_value);
+	return (values[(count - 1) / 2] + values[count / 2]) / 2;
+}
+
 void bench_wait_quiet(const bench *b)
 {
 	enum { LOOK_MS = 500, LOOKS = 40, QUIET_US = 50000 };

@@ -92,6 +92,8 @@ void bench_begin(const bench *b, bench_span *s, pid_t pid);
 void bench_measure(const bench *b, bench_span *s, pid_t pid);
 /** Like bench_measure(); also prints the rate and the processor time a message, which varies less on a busy machine. */
 void bench_end(const bench *b, bench_span *s, pid_t pid, const char *what, int64_t count);
+/** Sorts the values. A busy neighbour spoils single rounds, so gains are medians of the rounds' ratios. */
+double bench_median(double *values, int64_t count);
 /** Wait until neither server has anything left to do, at most 20 s. */
 void bench_wait_quiet(const bench *b);
 
