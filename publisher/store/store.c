@@ -28,9 +28,10 @@ enum {
 	POLL_MIN_MS = 1, /* pause after a scan that found less than half of the wanted rows */
 	/* the pause is at least this multiple of the scan's time, reduced by the share of wanted rows found */
 	COST_FACTOR = 2,
-	IDLE_FACTOR = 4,    /* the same multiple after a scan that found nothing to send */
-	COSTLY_US = 5000,   /* a scan that takes longer fills all free room */
-	LOCK_WAIT_PARTS = 4 /* a lock wait is bounded by this part of a lease         */
+	IDLE_FACTOR = 4,     /* the same multiple after a scan that found nothing to send */
+	STOCKED_FACTOR = 30, /* the same multiple while more than a window of followers waits */
+	COSTLY_US = 5000,    /* a scan that takes longer fills all free room */
+	LOCK_WAIT_PARTS = 4  /* a lock wait is bounded by this part of a lease         */
 };
 
 typedef struct store {
@@ -226,12 +227,15 @@ static bool wire_wants(const store *s)
 {
 	size_t full = (size_t) s->settings->window;
 	size_t have = s->with_wire;
+	int64_t paused_ms = relmq__now_ms() - s->scanned_ms;
+	if (s->scan.followers.expected > full && have > full / 4 + s->scan.slow)
+		return paused_ms >= s->settings->poll_max_ms + s->scan.query_us * STOCKED_FACTOR / 1000;
 	if (s->scan.waiting != 0) {
 		full = s->after_scan;
 		have += s->scan.followers.expected;
 	}
 	return have <= full - full / 2 + s->came_back + s->scan.slow ||
-	    relmq__now_ms() - s->scanned_ms >= s->settings->poll_max_ms; /* some rows may get no answer */
+	    paused_ms >= s->settings->poll_max_ms; /* some rows may get no answer */
 }
 
 static bool has_use_for_rows(const store *s)

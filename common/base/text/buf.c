@@ -77,9 +77,14 @@ void relmq__buf_adds(relmq__buf *b, const char *text)
 void relmq__buf_addf(relmq__buf *b, const char *fmt, ...)
 {
 	va_list args;
+	char brief[128]; /* most texts fit, and are formatted once */
 	va_start(args, fmt);
-	int n = vsnprintf(NULL, 0, fmt, args);
+	int n = vsnprintf(brief, sizeof(brief), fmt, args);
 	va_end(args);
+	if (n >= 0 && (size_t) n < sizeof(brief)) {
+		relmq__buf_add(b, brief, (size_t) n);
+		return;
+	}
 	char *at = n >= 0 ? relmq__buf_reserve(b, (size_t) n) : NULL;
 	if (at == NULL) {
 		b->failed = true;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { POOL_PAGE = 2048, BODY_MAX_BITS = 32 };
+enum { POOL_PAGE = 640, BODY_MAX_BITS = 32 };
 
 relmq__msg *relmq__msg_new(void)
 {

@@ -82,13 +82,19 @@ static bool hold_key(relmq__choice *c, uint32_t key_hash)
 	return relmq__idset_add(&c->behind_failed, key_hash) && relmq__idset_add(&c->held, key_hash);
 }
 
+/* Rows further on would have to be picked from among rows that must wait. Rows side by side are cheaper to read. */
+static bool has_plenty(const relmq__scan *s)
+{
+	return s->followers.expected >= s->followers.max && s->keys.count >= s->window / 2 + s->slow;
+}
+
 bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen)
 {
 	relmq__scan *s = c->scan;
 	size_t now = 0; /* chosen rows that are not followers */
 	bool ok = true;
 	*chosen = 0;
-	for (; ok && c->at < s->found_count && now < want; c->at++) {
+	for (; ok && c->at < s->found_count && now < want && !has_plenty(s); c->at++) {
 		relmq__candidate row = s->found[c->at];
 		uint64_t mark = relmq__held_mark(row.id, row.key_hash);
 		bool waits = relmq__breakers_hold(&s->breakers, mark) || relmq__throttles_hold(&s->throttles, mark);

@@ -13,6 +13,8 @@
 
 enum {
 	PAGE_ROWS = 500,
+	SPARE_PART = 4,              /* a range may have this part more ids than were chosen */
+	RANGE_ROWS = 100,            /* a shorter range is not worth a statement of its own */
 	SMALL_BYTES = 16384,         /* payloads up to this come in pages                */
 	HEADERS_MAX_BYTES = 1 << 20, /* longer JSON is cut here, and the row is refused */
 };
@@ -37,6 +39,7 @@ enum {
 	COL_MSG_HASH,
 	COL_LENGTH,
 	COL_DUE,
+	COL_STATUS,
 	COL_MESSAGE, /* the first of relmq__message_columns */
 	COL_EXCHANGE = COL_MESSAGE + RELMQ__MESSAGE_COLUMN_exchange,
 	COL_RKEY = COL_MESSAGE + RELMQ__MESSAGE_COLUMN_routing_key,
@@ -53,22 +56,45 @@ static void add_column(relmq__buf *sql, const relmq__outbox_column *c, size_t la
 		relmq__buf_addf(sql, ", o.%s", c->name);
 }
 
+/* A range of the table costs the server half as much for each row as a lookup by id. So a range is cheaper, even if a
+ * few of its rows were not chosen. */
+static bool is_dense(const relmq__candidate *c, size_t n)
+{
+	return c[n - 1].id - c[0].id < n + n / SPARE_PART;
+}
+
+/* How many of these rows the next statement reads. A few rows from further back must not cost many their range. */
+static size_t page_length(const relmq__candidate *c, size_t n)
+{
+	for (size_t i = 0; i + RANGE_ROWS <= n; i++)
+		if (is_dense(c + i, n - i))
+			return i > 0 ? i : n;
+	return n;
+}
+
 static void build(relmq__buf *sql, const relmq__candidate *c, size_t n, size_t largest)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql,
 	    "SELECT o.id, o.retry_count, CAST(UNIX_TIMESTAMP(o.created_at) * 1000000 AS UNSIGNED), CRC32(o.msg_id),"
 	    " OCTET_LENGTH(o.payload),"
-	    " CASE WHEN o.status = 4 THEN CAST(UNIX_TIMESTAMP(o.next_retry_at) * 1000000 AS UNSIGNED) END");
+	    " CASE WHEN o.status = 4 THEN CAST(UNIX_TIMESTAMP(o.next_retry_at) * 1000000 AS UNSIGNED) END, o.status");
 	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++)
 		add_column(sql, &relmq__message_columns[i], largest);
+	if (is_dense(c, n)) {
+		relmq__buf_addf(sql,
+		    " FROM message_outbox o FORCE INDEX (PRIMARY) WHERE o.id BETWEEN %llu AND %llu ORDER BY o.id",
+		    (unsigned long long) c[0].id, (unsigned long long) c[n - 1].id);
+		return;
+	}
 	relmq__buf_adds(sql, " FROM JSON_TABLE('[");
-	for (size_t i = 0; i < n; i++)
-		relmq__buf_addf(
-		    sql, "%s[%llu,%u]", i > 0 ? "," : "", (unsigned long long) c[i].id, (unsigned) c[i].status);
+	for (size_t i = 0; i < n; i++) {
+		relmq__buf_adds(sql, i > 0 ? "," : "");
+		relmq__buf_addu(sql, c[i].id);
+	}
 	relmq__buf_adds(sql,
-	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$[0]', st INT PATH '$[1]')) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id AND o.status = j.st");
+	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
+	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id");
 }
 
 static relmq__column column(MYSQL_ROW row, const unsigned long *lengths, size_t i)
@@ -151,7 +177,7 @@ static void take(page *p, MYSQL_ROW row, const unsigned long *len)
 {
 	uint64_t id = strtoull(row[COL_ID], NULL, 10);
 	relmq__candidate *c = bsearch(&id, p->c, p->n, sizeof(*c), compare_id); /* sorted by id */
-	if (c == NULL)
+	if (c == NULL || c->status != strtoul(row[COL_STATUS], NULL, 10))
 		return;
 	relmq__row bare = { .id = id, .key_hash = c->key_hash };
 	bare.item.exchange = (amqp_bytes_t){ len[COL_EXCHANGE], row[COL_EXCHANGE] };
@@ -223,7 +249,7 @@ relmq_code relmq__scan_payloads(relmq__db *db, relmq__buf *sql, relmq__candidate
 		size_t fit = (limits->room - p.used) / limits->row + 1;
 		p.c = c + at;
 		p.n = n - at < PAGE_ROWS ? n - at : PAGE_ROWS;
-		p.n = p.n < fit ? p.n : fit;
+		p.n = page_length(p.c, p.n < fit ? p.n : fit);
 		code = read_page(db, sql, &p, SMALL_BYTES, err);
 		if (code == RELMQ_OK)
 			code = read_large(db, sql, &p, err);

@@ -158,7 +158,8 @@ static void remember_failed(relmq__scan *s)
  * more rows of the same keys. */
 static size_t wanted_of(const relmq__scan *s, const relmq__lease *lease, unsigned shard, size_t want)
 {
-	size_t part = want * 2 / lease->held_count + NEED_LEAST;
+	size_t ahead = s->followers.max > s->followers.expected ? s->followers.max - s->followers.expected : 0;
+	size_t part = (want + (ahead > want ? ahead : want)) / lease->held_count + NEED_LEAST;
 	size_t lately = s->yield[shard] * 2 + NEED_MORE;
 	return part < lately ? part : lately;
 }
@@ -178,7 +179,7 @@ static void build_large(relmq__scan *s, const relmq__lease *lease, size_t want, 
 			v->unread |= 1U << i;
 			continue;
 		}
-		size_t need = wanted_of(s, lease, i, want) + lease->shards[i].in_flight;
+		size_t need = wanted_of(s, lease, i, want) + lease->shards[i].in_flight + s->followers.of_shard[i];
 		v->limit[i] = relmq__depth_limit(&s->depth, i, need) + behind;
 		range(s, "0", "ready", "= 0");
 		relmq__buf_addf(&s->sql, " AND shard = %u", i);

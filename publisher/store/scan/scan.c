@@ -13,10 +13,9 @@
 #include "publisher/store/scan/recheck.h"
 
 enum {
-	HOLDING_MS = 50,         /* time that a scan may spend on marking rows of paused destinations */
-	COSTLY_QUERY_US = 20000, /* a query that takes longer is costly */
-	COSTLY_AHEAD = 4,        /* windows of followers that are read after a costly query */
-	AHEAD_PART = 2,          /* of the window's bytes, for rows that are read ahead       */
+	HOLDING_MS = 50,   /* time that a scan may spend on marking rows of paused destinations */
+	AHEAD_WINDOWS = 4, /* of followers */
+	AHEAD_PART = 2,    /* of the window's bytes, for rows that are read ahead       */
 	/* The pause between two scans that leave out busy keys is this multiple of the query's time. */
 	PASS_COST = 4,
 	/* If such a scan found nothing, this wait is added, and doubles each time. */
@@ -193,7 +192,7 @@ static relmq_code hand_out_chosen(
 static void bound_followers(relmq__scan *s)
 {
 	size_t fit = s->ahead_bytes / s->row_bytes + 1;
-	size_t most = s->query_us > COSTLY_QUERY_US ? s->window * COSTLY_AHEAD : s->window;
+	size_t most = s->window * AHEAD_WINDOWS;
 	s->followers.max = fit < most ? fit : most;
 }
 

@@ -15,6 +15,7 @@ bool relmq__followers_expect(relmq__followers *f, uint32_t key_hash)
 	if (f->expected >= f->max || b->expected >= OF_ONE_KEY)
 		return false;
 	f->expected++;
+	f->of_shard[key_hash % RELMQ__SHARDS]++;
 	b->expected++;
 	return true;
 }
@@ -22,6 +23,7 @@ bool relmq__followers_expect(relmq__followers *f, uint32_t key_hash)
 void relmq__followers_give_up(relmq__followers *f, uint32_t key_hash)
 {
 	f->expected--;
+	f->of_shard[key_hash % RELMQ__SHARDS]--;
 	bucket_of(f, key_hash)->expected--;
 }
 

@@ -8,6 +8,7 @@
 #include <stddef.h>
 
 #include "publisher/shared/row.h"
+#include "settings/settings.h"
 
 enum { RELMQ__FOLLOWERS_BUCKETS = 4096 };
 
@@ -19,7 +20,8 @@ typedef struct relmq__followers_bucket { /* several keys may share a bucket */
 typedef struct relmq__followers {
 	relmq__followers_bucket buckets[RELMQ__FOLLOWERS_BUCKETS];
 	size_t expected, max;
-	size_t bytes; /* of payload */
+	size_t of_shard[RELMQ__SHARDS]; /* of `expected` */
+	size_t bytes;                   /* of payload */
 } relmq__followers;
 
 /** Reserves a place for a row of this key. False: the key's limit or the total limit is reached. */
