@@ -18,13 +18,20 @@ static unsigned long long epoch_of(const relmq__lease *lease, const relmq__row *
  * must not be applied to another row that has the same id now. */
 #define SAME_ROW "o.id = j.id AND CRC32(o.msg_id) = j.msg"
 
-/* The rows, joined to the table by primary key and to their lease. */
+/* The rows, joined to the table by primary key and to their lease. They come shard by shard, because the server looks
+ * a lease up only when the shard changes. */
 static void join_rows(relmq__buf *sql, const relmq__lease *lease, relmq__row *const *rows, size_t n)
 {
+	const char *between = "";
 	relmq__buf_adds(sql, "JSON_TABLE('[");
-	for (size_t i = 0; i < n; i++)
-		relmq__buf_addf(sql, "%s[%llu,%llu,%lu]", i > 0 ? "," : "", (unsigned long long) rows[i]->id,
-		    epoch_of(lease, rows[i]), (unsigned long) rows[i]->msg_hash);
+	for (unsigned shard = 0; shard < RELMQ__SHARDS; shard++)
+		for (size_t i = 0; i < n; i++) {
+			if (rows[i]->shard != shard)
+				continue;
+			relmq__buf_addf(sql, "%s[%llu,%llu,%lu]", between, (unsigned long long) rows[i]->id,
+			    epoch_of(lease, rows[i]), (unsigned long) rows[i]->msg_hash);
+			between = ",";
+		}
 	relmq__buf_adds(sql,
 	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$[0]', epoch BIGINT UNSIGNED PATH "
 	    "'$[1]', msg INT UNSIGNED PATH '$[2]')) j"
