@@ -142,7 +142,13 @@ static double percentile_ms(const int64_t *sorted_us, int64_t count, int percent
 	return count > 0 ? (double) sorted_us[rank] / 1000 : 0;
 }
 
-static int report(const sample *samples, int64_t count, int64_t doubled)
+/* The figures of one build's programs, for each round. */
+typedef struct figures {
+	double p50_ms[BENCH_ROUNDS_MAX], p99_ms[BENCH_ROUNDS_MAX];
+	int64_t rounds, lost, doubled;
+} figures;
+
+static void note(figures *f, const sample *samples, int64_t count, int64_t doubled)
 {
 	int64_t *took = calloc((size_t) count, sizeof(*took));
 	int64_t *commit = calloc((size_t) count, sizeof(*commit));
@@ -161,11 +167,12 @@ static int report(const sample *samples, int64_t count, int64_t doubled)
 	          " message %.2f ms; what came twice: %lld",
 	    percentile_ms(commit, n, 50), percentile_ms(commit, n, 99), percentile_ms(took, n, 100),
 	    (long long) doubled);
-	(void) printf("{\"p50_ms\":%.2f,\"p99_ms\":%.2f,\"lost\":%lld}\n", percentile_ms(took, n, 50),
-	    percentile_ms(took, n, 99), (long long) (count - n));
+	f->p50_ms[f->rounds] = percentile_ms(took, n, 50);
+	f->p99_ms[f->rounds++] = percentile_ms(took, n, 99);
+	f->lost += count - n;
+	f->doubled += doubled;
 	free(took);
 	free(commit);
-	return n == count && doubled == 0 ? 0 : 1;
 }
 
 static void on_confirm(void *arg, uint64_t n, int64_t wall_us)
@@ -214,19 +221,44 @@ static int64_t to_confirm(bench *b, sample *samples, int64_t count, int64_t rate
 	return c.doubled;
 }
 
-int main(int argc, char **argv)
+static void run(bench *b, figures *f, bool confirm, int64_t count, int64_t rate)
 {
-	bench b;
-	bool confirm = bench_flag(&argc, argv, "--confirm");
-	int64_t rate = bench_operand(argc, argv, 1, RATE_DEFAULT, RATE_MAX);
-	int64_t count = rate * bench_operand(argc, argv, 2, SECONDS_DEFAULT, SECONDS_MAX);
 	sample *samples = calloc((size_t) count, sizeof(*samples));
 	if (samples == NULL)
 		bench_die("out of memory");
-	bench_open(&b);
-	int64_t doubled = (confirm ? to_confirm : to_effect)(&b, samples, count, rate);
-	bench_close(&b);
-	int status = report(samples, count, doubled);
+	bench_empty_tables(b);
+	note(f, samples, count, (confirm ? to_confirm : to_effect)(b, samples, count, rate));
 	free(samples);
-	return status;
+}
+
+static void print(const char *prefix, figures *f)
+{
+	(void) printf("\"%sp50_ms\":%.2f,\"%sp99_ms\":%.2f,", prefix, bench_median(f->p50_ms, f->rounds), prefix,
+	    bench_median(f->p99_ms, f->rounds));
+}
+
+int main(int argc, char **argv)
+{
+	bench b;
+	figures own = { 0 }, other = { 0 };
+	bool confirm = bench_flag(&argc, argv, "--confirm");
+	int64_t rounds = bench_option(&argc, argv, "--rounds", 1, BENCH_ROUNDS_MAX);
+	const char *against = bench_text_option(&argc, argv, "--against");
+	int64_t rate = bench_operand(argc, argv, 1, RATE_DEFAULT, RATE_MAX);
+	int64_t count = rate * bench_operand(argc, argv, 2, SECONDS_DEFAULT, SECONDS_MAX);
+	bench_open(&b);
+	for (int round = 0; round < rounds; round++) {
+		run(&b, &own, confirm, count, rate);
+		b.programs = against;
+		if (against != NULL)
+			run(&b, &other, confirm, count, rate);
+		b.programs = NULL;
+	}
+	bench_close(&b);
+	(void) printf("{");
+	print("", &own);
+	if (against != NULL)
+		print("against_", &other);
+	(void) printf("\"lost\":%lld}\n", (long long) own.lost);
+	return own.lost == 0 && own.doubled == 0 ? 0 : 1;
 }

@@ -35,9 +35,9 @@ usage: run.sh NAME [ARGS]
                               (relmq debezium watermill watermill16 namastack)
     --rounds N                turns of each relay (3)
 
-For relay, consumer and held:
+For relay, consumer, held and latency:
   --against FOLDER            also the programs of another build, in turns with this build's
-  --rounds N                  turns of each program (2)
+  --rounds N                  turns of each program (2; latency: 1)
 
 Environment:
   RELMQ_BUILD_DIR   folder with the programs (default build/release)
