@@ -12,7 +12,7 @@
 
 enum {
 	BATCH_ROWS = RELMQ__SETTLE_MAX,
-	WAIT_MS = 5,           /* the longest wait for a batch to fill */
+	WAIT_MS = 20,          /* the longest wait for a batch to fill */
 	AROUND_MS = 10000,     /* for this long after meeting a lock, each batch checks for locks first */
 	AROUND_PAUSE_MS = 100, /* pause after a batch whose rows were all locked */
 	ASIDE_MAX = 100000,    /* locked rows in a pile, half a KiB each; further rows keep their room in the window */

@@ -26,6 +26,8 @@ enum {
 	SCAN_ROWS = 500, /* rows one scan hands out at most                       */
 	TELL_ROWS = 64,  /* the wire thread is woken once for this many rows */
 	POLL_MIN_MS = 1, /* pause after a scan that found less than half of the wanted rows */
+	LULL_PART = 8,   /* the pause grows by this part of the time since a scan last found rows */
+	CHEAP_US = 1000, /* of a scan's time, which do not lengthen the pause */
 	/* the pause is at least this multiple of the scan's time, reduced by the share of wanted rows found */
 	COST_FACTOR = 2,
 	IDLE_FACTOR = 4,     /* the same multiple after a scan that found nothing to send */
@@ -49,7 +51,8 @@ typedef struct store {
 	size_t untold;      /* rows for which the wire thread has not been woken */
 	size_t after_scan;  /* rows in flight or read ahead, right after the last scan */
 	size_t came_back;   /* rows that came back during the last settlement and scan */
-	int64_t pause_ms, next_scan_ms, scanned_ms;
+	int64_t next_scan_ms, scanned_ms;
+	int64_t found_ms; /* when a scan last found rows */
 	bool idle;
 	int64_t stop_by_ms; /* 0: not stopping */
 } store;
@@ -73,6 +76,12 @@ static size_t row_room(const store *s)
 	if (max > window * RELMQ__WINDOWS_MAX)
 		max = window * RELMQ__WINDOWS_MAX;
 	return used < max ? max - used : 0;
+}
+
+static size_t byte_room(const store *s)
+{
+	size_t max = (size_t) s->settings->window_bytes * RELMQ__READ_AHEAD + atomic_load(&s->relay->slow_bytes);
+	return s->scan.bytes < max ? max - s->scan.bytes : 0;
 }
 
 /* --- rows coming back ------------------------------------------------------------- */
@@ -188,9 +197,10 @@ static void collect(store *s)
 	tell_wire(s);
 }
 
+/* A batch need not wait for more rows if none can come. */
 static relmq_code settle(store *s, relmq_error *err)
 {
-	bool last = s->stop_by_ms != 0 && s->with_wire == 0;
+	bool last = s->with_wire == 0 && (s->stop_by_ms != 0 || row_room(s) == 0 || byte_room(s) == 0);
 	return relmq__settler_run(&s->settler, &s->db, last, err);
 }
 
@@ -212,12 +222,6 @@ static void hand_out(void *arg, relmq__row *row)
 		abort();
 	if (++s->untold == TELL_ROWS)
 		tell_wire(s);
-}
-
-static size_t byte_room(const store *s)
-{
-	size_t max = (size_t) s->settings->window_bytes * RELMQ__READ_AHEAD + atomic_load(&s->relay->slow_bytes);
-	return s->scan.bytes < max ? max - s->scan.bytes : 0;
 }
 
 /* A scan reads past all rows in flight, so few large scans are cheaper than many small scans. Half a window keeps the
@@ -254,16 +258,18 @@ static bool may_scan(const store *s)
  * outcomes free enough keys to make a scan worth its cost. */
 static void plan_next_scan(store *s, int64_t cost_us, size_t moved, size_t want)
 {
+	int64_t now = relmq__now_ms();
+	cost_us = cost_us > CHEAP_US ? cost_us - CHEAP_US : 0;
 	int64_t cost_ms = cost_us * IDLE_FACTOR / 1000;
 	if (moved > 0 && moved <= want)
 		cost_ms = cost_us * COST_FACTOR * (int64_t) (want - moved) / (int64_t) want / 1000;
-	s->pause_ms = moved > 0 ? POLL_MIN_MS : s->pause_ms * 2;
-	if (s->pause_ms > s->settings->poll_max_ms)
-		s->pause_ms = s->settings->poll_max_ms;
+	if (moved > 0)
+		s->found_ms = now;
+	int64_t pause_ms = relmq__earlier(POLL_MIN_MS + (now - s->found_ms) / LULL_PART, s->settings->poll_max_ms);
 	s->idle = moved == 0 && s->outstanding == 0;
-	s->next_scan_ms = relmq__now_ms();
+	s->next_scan_ms = now;
 	if (moved < want / 2)
-		s->next_scan_ms += s->pause_ms > cost_ms ? s->pause_ms : cost_ms;
+		s->next_scan_ms += pause_ms > cost_ms ? pause_ms : cost_ms;
 }
 
 static relmq_code scan(store *s, relmq_error *err)
@@ -400,7 +406,7 @@ static bool init(store *s, relmq__relay *r)
 	s->mysql.write_timeout_ms = relmq__earlier(s->mysql.write_timeout_ms, bound);
 	s->outage = (relmq__outage) RELMQ__OUTAGE_INIT("store", "the database");
 	s->outage.where = s->db.hosts.text;
-	s->pause_ms = POLL_MIN_MS;
+	s->found_ms = relmq__now_ms();
 	return relmq__settler_init(&s->settler, s->relay, (size_t) s->settings->window * RELMQ__WINDOWS_MAX, on_settled,
 	           on_set_aside, s) &&
 	    relmq__scan_init(&s->scan, s->settings);
