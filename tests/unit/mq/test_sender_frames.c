@@ -1,6 +1,7 @@
 /* test_sender_frames.c - how the broker's bytes come: in pieces, all at once, cut as agreed, or
  * as nonsense, which settles nothing. */
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include "sender_rig.h"
 
@@ -197,4 +198,58 @@ Test(sender, a_body_of_whole_frames_is_not_held_back)
 	}
 	cr_expect_lt(best_ms, 150 * RELMQ_TEST_SLOWER);
 	free(body);
+}
+
+/* --- bursts --------------------------------------------------------------------------------- */
+
+static relmq__burst burst;
+
+static void publish_gathered(int count)
+{
+	relmq_error err;
+	relmq__sender_gather(&s, &burst);
+	for (int i = 0; i < count; i++)
+		cr_assert_eq(relmq__sender_publish(&s, &items[i].item, &err), RELMQ_OK, "%s", err.text);
+}
+
+/* Empty bodies, bodies around the size of a frame, and more than a burst holds. Item 0 gives rabbitmq-c's own bytes. */
+Test(sender, a_burst_has_the_bytes_and_the_order_of_single_messages)
+{
+	enum { COUNT = 40, FRAME = 4096 };
+	static const size_t sizes[] = { 7, 0, 1, FRAME - 9, FRAME - 8, 3000, 3000, 3000, FRAME - 7, 3000 };
+	static char body[FRAME + COUNT];
+	relmq_error err;
+	for (size_t i = 0; i < sizeof(body); i++)
+		body[i] = (char) (i * 7);
+	for (int i = 0; i < COUNT; i++)
+		items[i].item.body = (amqp_bytes_t){ i < 10 ? sizes[i] : 3000, body + i };
+	f.frame_max = FRAME;
+	open_sender();
+	const fake_publish *single = publish(0, 1);
+	(void) fake_ack(&f, single->tag, false);
+	PUMP_UNTIL(settled == 1);
+	publish_gathered(COUNT);
+	cr_expect_gt(burst.len, 0, "nothing was gathered");
+	cr_assert_eq(relmq__sender_flush(&s, &err), RELMQ_OK, "%s", err.text);
+	for (int i = 0; i < COUNT; i++) {
+		const fake_publish *p = came[i] = fake_next(&f, SOON_MS);
+		cr_assert_not_null(p, "%s did not come", items[i].id);
+		cr_assert_str_eq(p->id, items[i].id);
+		cr_expect_str_eq(p->routing_key, "q");
+		cr_assert_eq(p->body.len, items[i].item.body.len);
+		cr_expect(p->body.len == 0 || memcmp(p->body.data, body + i, p->body.len) == 0, "%s", p->id);
+	}
+	cr_assert_eq(came[0]->header.len, single->header.len);
+	cr_expect_eq(memcmp(came[0]->header.data, single->header.data, single->header.len), 0);
+}
+
+Test(sender, a_burst_that_cannot_leave_has_unknown_outcomes)
+{
+	relmq_error err;
+	open_sender();
+	publish_gathered(5);
+	cr_assert_eq(shutdown(relmq__conn_fd(&s.conn), SHUT_WR), 0);
+	cr_expect_eq(relmq__sender_flush(&s, &err), RELMQ_EBROKER);
+	relmq__sender_lost(&s);
+	expect(0, 5, RELMQ__UNKNOWN);
 }
