@@ -3,6 +3,7 @@ list(APPEND relmq_library_sources
     publisher/relay.c
     publisher/shared/envelope.c
     publisher/shared/lease.c
+    publisher/shared/owner.c
     publisher/shared/row.c
     publisher/shared/stats.c
     publisher/store/backlog.c

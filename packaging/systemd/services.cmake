@@ -12,6 +12,10 @@ set(own_code_only [[
 ProtectHome=yes
 MemoryDenyWriteExecute=yes
 ProcSubset=pid]])
+set(relay [[
+# No ProcSubset: by the boot id in /proc/sys, a relay recognises a killed predecessor and need not wait for its lease.
+ProtectHome=yes
+MemoryDenyWriteExecute=yes]])
 set(runs_user_code [[
 # Your programs run here. They may lie in /home, compile code as they run, and read /proc/meminfo.
 ProtectHome=read-only]])
@@ -43,9 +47,9 @@ endfunction()
 
 set(daemon FROM daemon.service.in CREDENTIALS mysql-password rabbitmq-password)
 relmq_service(relmq-publisher "relmq relay" ${daemon}
-    COMMAND relmq-publisher CONFINEMENT own_code_only)
+    COMMAND relmq-publisher CONFINEMENT relay)
 relmq_service(relmq-publisher@ "relmq relay" ${daemon}
-    COMMAND relmq-publisher CONFINEMENT own_code_only)
+    COMMAND relmq-publisher CONFINEMENT relay)
 relmq_service(relmq-consumer "relmq consumer" ${daemon}
     COMMAND relmq-consumer CONFINEMENT runs_user_code)
 relmq_service(relmq-consumer@ "relmq consumer" ${daemon}

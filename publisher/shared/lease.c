@@ -4,12 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/log.h"
-#include "base/time/backoff.h"
 #include "base/time/clock.h"
 #include "base/time/duration.h"
+#include "db/literal.h"
 
 enum {
 	RENEWALS = 3, /* renewals in a lease's time */
@@ -24,11 +23,8 @@ enum {
 
 void relmq__lease_init(relmq__lease *l, int64_t lease_ms)
 {
-	char host[33] = "";
 	memset(l, 0, sizeof(*l));
-	(void) gethostname(host, sizeof(host) - 1);
-	(void) snprintf(l->owner, sizeof(l->owner), "%s:%ld:%08llx", host, (long) getpid(),
-	    (unsigned long long) relmq__random_below(UINT64_C(1) << 32));
+	relmq__owner_make(l->owner);
 	l->lease_ms = lease_ms;
 }
 
@@ -99,26 +95,47 @@ static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
 	return code;
 }
 
+/* The shards come first: after a kill in between, the next relay finds the dead one again. */
+static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *err)
+{
+	static const char *const tables[] = { "outbox_lease", "outbox_relay" };
+	relmq__buf sql = { 0 };
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && code == RELMQ_OK; i++) {
+		relmq__buf_reset(&sql);
+		relmq__buf_addf(
+		    &sql, "UPDATE %s SET expires_at = NOW(6) WHERE expires_at > NOW(6) AND owner = ", tables[i]);
+		relmq__sql_bytes(&sql, owner, strlen(owner));
+		code = relmq__db_run(db, &sql, NULL, err);
+	}
+	relmq__buf_free(&sql);
+	if (code == RELMQ_OK)
+		LOG_INFO("lease", "relay %s of this machine has died, so its shards are free", owner);
+	return code;
+}
+
 /* Divides 16 shards by the live relays. The remainder goes to the first relays by name, so the shares add up to 16. If
  * each relay rounded up, the last relay could get nothing. */
 static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, relmq_error *err)
 {
-	char sql[192];
+	static const char sql[] = "SELECT owner FROM outbox_relay WHERE expires_at > NOW(6) AND NOT " TOO_FAR;
 	MYSQL_RES *res;
-	int n = snprintf(sql, sizeof(sql),
-	    "SELECT COUNT(*), COALESCE(SUM(owner < '%s'), 0) FROM outbox_relay"
-	    " WHERE expires_at > NOW(6) AND NOT " TOO_FAR,
-	    l->owner);
-	relmq_code code = relmq__db_query(db, sql, (size_t) n, &res, err);
+	unsigned live = 0, rank = 0;
+	relmq_code code = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
 	if (code != RELMQ_OK)
 		return code;
-	MYSQL_ROW row = mysql_fetch_row(res);
-	unsigned live = row != NULL ? (unsigned) strtoul(row[0], NULL, 10) : 0;
-	unsigned rank = row != NULL ? (unsigned) strtoul(row[1], NULL, 10) : 0;
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		if (relmq__owner_has_died(l->owner, row[0])) {
+			code = end_leases_of(row[0], db, err);
+			continue;
+		}
+		live++;
+		rank += strcmp(row[0], l->owner) < 0;
+	}
 	mysql_free_result(res);
 	l->relays = live > 0 ? live : 1;
 	*share = RELMQ__SHARDS / l->relays + (rank < RELMQ__SHARDS % l->relays);
-	return RELMQ_OK;
+	return code;
 }
 
 static relmq_code claim(relmq__lease *l, relmq__db *db, unsigned share, relmq_error *err)
@@ -164,7 +181,7 @@ static void forget_draining(relmq__lease *l)
 		l->shards[i].draining = false;
 }
 
-/* A relay that is restarted after a kill sends nothing until the old lease expires. The log explains the wait. */
+/* The successor of a relay that was killed elsewhere sends nothing until the old lease expires. The log says why. */
 static void tell_of_wait(relmq__lease *l)
 {
 	char lease[RELMQ__DURATION_SIZE];

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 
 #include "db/session.h"
+#include "publisher/shared/owner.h"
 #include "settings/settings.h"
 
 typedef struct relmq__lease_shard {
@@ -21,7 +22,7 @@ typedef struct relmq__lease_shard {
 } relmq__lease_shard;
 
 typedef struct relmq__lease {
-	char owner[64]; /* this process's run: host:pid:random */
+	char owner[RELMQ__OWNER_SIZE]; /* this process's run */
 	int64_t lease_ms;
 	relmq__lease_shard shards[RELMQ__SHARDS];
 	unsigned held_count;

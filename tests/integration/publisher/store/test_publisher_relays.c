@@ -170,15 +170,27 @@ Test(relays, four_that_come_one_by_one_send_each_row_once)
 	arrived_in_order(&got);
 }
 
-Test(relays, the_share_of_a_killed_one_is_taken_over_within_its_lease)
+/* A stopped process is what a relay on a dead machine looks like. */
+Test(relays, the_share_of_a_silent_one_is_taken_over_within_its_lease)
 {
 	start_relays(2);
-	proc_kill(&relays[0]);
+	proc_signal(&relays[0], SIGSTOP);
 	outbox_fill(&e, e.queue, 0, 400, 100);
 	EVENTUALLY(LEASE_MS + TAKEOVER_MS, outbox_rows(&e) == 0);
 	(void) stop_relay(&relays[1]);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 400, 1, 1);
+}
+
+Test(relays, the_successor_of_a_killed_one_on_its_machine_does_not_wait)
+{
+	env_config(&e, "\"publisher\":{\"lease\":\"10m\"}");
+	start_relays(1);
+	proc_kill(&relays[0]);
+	relays[1] = relay_start(&e, NULL);
+	outbox_fill(&e, e.queue, 0, 100, 100);
+	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
+	cr_expect_eq(proc_said_times(&relays[1], "of this machine has died"), 1);
 }
 
 Test(relays, a_clean_stop_hands_over_at_once)
