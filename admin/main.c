@@ -88,6 +88,8 @@ static const relmq__command saga_commands[] = {
 
 static const relmq__option migrate_options[] = {
 	{ "--to", "VERSION", .help = "also apply schema versions that older programs do not accept" },
+	{ "--indexes", "WHICH", .help = "needed: drop the outbox's indexes that nothing needs; all: restore them",
+	    .offer = RELMQ__OFFER_CHOICE, .choices = "needed all" },
 	{ 0 },
 };
 
@@ -118,9 +120,8 @@ static const relmq__option reconcile_options[] = {
 };
 
 static const relmq__command commands[] = {
-	{ "migrate", "[--to VERSION]",
-	    "create or update relmq's tables; safe to run again, and while older programs run", relmq__admin_migrate,
-	    .options = migrate_options },
+	{ "migrate", "[OPTION]...", "create or update relmq's tables; safe to run again, and while older programs run",
+	    relmq__admin_migrate, .options = migrate_options },
 	{ "status", "[OPTION]... [PROBLEM]...",
 	    "show problems, and the state of outbox, relays, queues and inbox; a PROBLEM, such as parked, means "
 	    "--problems for only that problem and the causes that hide it",

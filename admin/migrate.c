@@ -5,7 +5,7 @@
 
 #include "admin/admin.h"
 #include "program/program.h"
-#include "schema/migrate.h"
+#include "schema/indexes.h"
 
 enum {
 	IDLE_S = 60,            /* longest idle time of the session between two statements */
@@ -13,20 +13,38 @@ enum {
 	ALTER_MAX_MS = 86400000 /* an index of a large table is built in one statement        */
 };
 
-/* Returns an exit status. */
-static int read_target(int argc, char **argv, int *target)
+typedef struct request {
+	int target;
+	const char *indexes; /* "needed" or "all"; NULL: the indexes stay as they are */
+} request;
+
+/* These two return an exit status. */
+static int read_target(const char *text, int *target)
 {
-	if (argc == 0)
-		return RELMQ__EXIT_OK;
-	if (strcmp(argv[0], "--to") != 0)
-		return relmq__program_misuse("migrate takes no operand: %s", argv[0]);
 	char *end = NULL;
-	long version = argc == 2 ? strtol(argv[1], &end, 10) : 0;
+	long version = strtol(text, &end, 10);
 	if (version < RELMQ__SCHEMA_BASE || version > relmq__schema_newest() || *end != '\0')
 		return relmq__program_misuse("migrate: --to takes one schema version, at least %d and at most %d",
 		    RELMQ__SCHEMA_BASE, relmq__schema_newest());
 	*target = (int) version;
 	return RELMQ__EXIT_OK;
+}
+
+static int read_request(int argc, char **argv, request *r)
+{
+	int status = RELMQ__EXIT_OK;
+	for (int i = 0; i < argc && status == RELMQ__EXIT_OK; i += 2) {
+		const char *value = i + 1 < argc ? argv[i + 1] : "";
+		if (strcmp(argv[i], "--to") == 0)
+			status = read_target(value, &r->target);
+		else if (strcmp(argv[i], "--indexes") != 0)
+			status = relmq__program_misuse("migrate takes no operand: %s", argv[i]);
+		else if (strcmp(value, "needed") == 0 || strcmp(value, "all") == 0)
+			r->indexes = value;
+		else
+			status = relmq__program_misuse("migrate: --indexes takes needed or all");
+	}
+	return status;
 }
 
 static void print_done(const relmq__migrated *done)
@@ -40,14 +58,29 @@ static void print_done(const relmq__migrated *done)
 		(void) printf("schema: already at %d\n", done->versions.to);
 }
 
+static relmq_code set_indexes(relmq__db *db, const relmq__settings *s, bool all, relmq_error *err)
+{
+	relmq__index_plan plan[RELMQ__INDEXES];
+	relmq_code code = relmq__indexes_set(db, s, all, plan, err);
+	for (relmq__index i = 0; i < RELMQ__INDEXES && code == RELMQ_OK; i++) {
+		const char *name = relmq__index_name(i);
+		if (plan[i].reason == NULL)
+			(void) printf("index %s: %s\n", name, plan[i].existed ? "dropped" : "dropped already");
+		else
+			(void) printf(
+			    "index %s: %s, because %s\n", name, plan[i].existed ? "kept" : "added", plan[i].reason);
+	}
+	return code;
+}
+
 int relmq__admin_migrate(const relmq__settings *s, int argc, char **argv)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__mysql_settings patient = s->mysql;
 	relmq__migrated done = { 0 };
-	int target = RELMQ__SCHEMA_BASE;
-	int status = read_target(argc, argv, &target);
+	request r = { .target = RELMQ__SCHEMA_BASE };
+	int status = read_request(argc, argv, &r);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	patient.read_timeout_ms = ALTER_MAX_MS;
@@ -56,10 +89,11 @@ int relmq__admin_migrate(const relmq__settings *s, int argc, char **argv)
 	if (code == RELMQ_OK)
 		code = relmq__db_execf(&db, NULL, &err, "SET SESSION wait_timeout = %d", IDLE_S);
 	if (code == RELMQ_OK)
-		code = relmq__migrate_to(&db, &relmq__versions, target, &done, &err);
+		code = relmq__migrate_to(&db, &relmq__versions, r.target, &done, &err);
+	if (code == RELMQ_OK)
+		print_done(&done);
+	if (code == RELMQ_OK && r.indexes != NULL)
+		code = set_indexes(&db, s, strcmp(r.indexes, "all") == 0, &err);
 	relmq__db_close(&db);
-	if (code != RELMQ_OK)
-		return relmq__program_fail("migrate: %s", err.text);
-	print_done(&done);
-	return RELMQ__EXIT_OK;
+	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("migrate: %s", err.text);
 }

@@ -14,6 +14,7 @@ list(APPEND relmq_library_sources
     publisher/store/report.c
     publisher/store/scan/choice.c
     publisher/store/scan/state/depth.c
+    publisher/store/scan/state/due_index.c
     publisher/store/scan/state/followers.c
     publisher/store/scan/payload.c
     publisher/store/scan/query.c

@@ -160,9 +160,9 @@ static void read_outbox(message *m)
 	    TEXT("SELECT '', id, status, exchange, routing_key, business_key, retry_count, last_error, %s, %s, %s,"
 	         " IF(status = %d, (SELECT f.id FROM message_outbox f FORCE INDEX (ready)"
 	         " WHERE f.status = %d AND f.shard = o.shard AND f.key_hash = o.key_hash LIMIT 1), NULL)"
-	         " FROM message_outbox o FORCE INDEX (msg_id) WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
+	         " FROM message_outbox o FORCE INDEX (%s) WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
 	        US("created_at"), US("updated_at"), US("next_retry_at"), RELMQ__TRACE_PENDING, RELMQ__TRACE_FAILED,
-	        m->literal, ROWS_MAX));
+	        m->search->msg_id_index, m->literal, ROWS_MAX));
 }
 
 /* --- message_failure ---------------------------------------------------------------------- */

@@ -106,7 +106,7 @@ static void find_by_prefix(relmq__trace_search *s, const char *stem, size_t len,
 		add_ids(s, "message_failure", "msg_id", range);
 	add_ids(s, "message_parked", "msg_id", range);
 	add_ids(s, "message_deferred", "msg_id", ranges);
-	add_ids(s, "message_outbox", "msg_id", range);
+	add_ids(s, "message_outbox", s->msg_id_index, range);
 	add_ids(s, "message_inbox", "PRIMARY", ranges);
 }
 

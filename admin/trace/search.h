@@ -1,4 +1,5 @@
-/* admin/trace/search.h - finds the ids that a trace covers. Every statement reads a bounded range of an index. */
+/* admin/trace/search.h - finds the ids that a trace covers. Every statement reads a bounded range of an index,
+ * except in an outbox whose index `msg_id` was dropped. */
 #ifndef RELMQ_ADMIN_TRACE_SEARCH_H
 #define RELMQ_ADMIN_TRACE_SEARCH_H
 
@@ -22,7 +23,8 @@ typedef struct relmq__trace_search {
 	const relmq__settings *settings;
 	relmq_code code; /* after the first failure no statement is sent */
 	relmq_error *err;
-	bool has_failures; /* message_failure can be read */
+	bool has_failures;        /* message_failure can be read */
+	const char *msg_id_index; /* of message_outbox: see schema/indexes.h */
 	int64_t now_us;
 	const char *consumers; /* their names, as a list for SQL's IN */
 	relmq__trace_id ids[RELMQ__TRACE_MESSAGES_MAX];

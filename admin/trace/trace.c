@@ -8,11 +8,12 @@
 #include "admin/trace/saga.h"
 #include "base/error.h"
 #include "dlx/ladder/ladder.h"
-#include "schema/migrate.h"
+#include "schema/indexes.h"
 
 /* All tables are read in one snapshot, so a message that moves from one table to another is not missed. */
 static relmq_code begin(relmq__trace_search *s)
 {
+	s->msg_id_index = relmq__index_to_force(s->db, RELMQ__INDEX_MSG_ID);
 	relmq_code code = relmq__schema_has(s->db, "message_failure", "state", &s->has_failures, s->err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(

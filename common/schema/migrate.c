@@ -149,7 +149,8 @@ relmq_code relmq__schema_has(relmq__db *db, const char *table, const char *colum
 	relmq_code code = relmq__db_number(db, sql, 0, &unused, &failure);
 	*has = code == RELMQ_OK;
 	if (*has || failure.native == ERROR_NO_SUCH_TABLE || failure.native == ERROR_NO_SUCH_COLUMN ||
-	    failure.native == ERROR_TABLE_DENIED || failure.native == ERROR_COLUMN_DENIED) {
+	    failure.native == RELMQ__ERROR_NO_SUCH_INDEX || failure.native == ERROR_TABLE_DENIED ||
+	    failure.native == ERROR_COLUMN_DENIED) {
 		db->class = RELMQ__DB_OK;
 		return RELMQ_OK;
 	}

@@ -5,6 +5,8 @@
 #include "db/session.h"
 #include "schema/schema.h"
 
+enum { RELMQ__ERROR_NO_SUCH_INDEX = 1176 };
+
 /** The newest version that this library knows: the number of the last file in common/schema. */
 int relmq__schema_newest(void);
 

@@ -1,4 +1,5 @@
 list(APPEND relmq_library_sources
+    common/schema/indexes.c
     common/schema/migrate.c
     common/schema/migrate_lock.c)
 # common/schema/schema.h says which series a new migration belongs to.
@@ -8,7 +9,8 @@ relmq_embed_migrations(relmq_schema_c versions relmq_schema
     common/schema/0003_retention.sql
     common/schema/0004_deferred_starts.sql
     common/schema/0005_message_parked.sql
-    common/schema/0006_deferred_copies.sql)
+    common/schema/0006_deferred_copies.sql
+    common/schema/0007_one_index.sql)
 relmq_embed_migrations(relmq_schema_c additions relmq_schema_addition
     common/schema/additions/0001_inbox_payload_hash.sql
     common/schema/additions/0002_consumer_reports.sql

@@ -30,10 +30,11 @@ enum {
 	CHEAP_US = 1000, /* of a scan's time, which do not lengthen the pause */
 	/* the pause is at least this multiple of the scan's time, reduced by the share of wanted rows found */
 	COST_FACTOR = 2,
-	IDLE_FACTOR = 4,     /* the same multiple after a scan that found nothing to send */
-	STOCKED_FACTOR = 30, /* the same multiple while more than a window of followers waits */
-	COSTLY_US = 5000,    /* a scan that takes longer fills all free room */
-	LOCK_WAIT_PARTS = 4  /* a lock wait is bounded by this part of a lease         */
+	IDLE_FACTOR = 4,    /* the same multiple after a scan that found nothing to send */
+	BUSY_FACTOR = 30,   /* the same multiple while the wire thread has enough rows ... */
+	BUSY_MAX_MS = 200,  /* ... up to this time */
+	COSTLY_US = 5000,   /* a scan that takes longer fills all free room */
+	LOCK_WAIT_PARTS = 4 /* a lock wait is bounded by this part of a lease         */
 };
 
 typedef struct store {
@@ -227,19 +228,26 @@ static void hand_out(void *arg, relmq__row *row)
 /* A scan reads past all rows in flight, so few large scans are cheaper than many small scans. Half a window keeps the
  * broker as busy as a full window, and the wire thread should still have that much when the scan ends. While rows wait
  * for their keys, the mark is half of what was in flight or read ahead after the last scan. */
-static bool wire_wants(const store *s)
+static bool runs_low(const store *s)
 {
 	size_t full = (size_t) s->settings->window;
 	size_t have = s->with_wire;
-	int64_t paused_ms = relmq__now_ms() - s->scanned_ms;
-	if (s->scan.followers.expected > full && have > full / 4 + s->scan.slow)
-		return paused_ms >= s->settings->poll_max_ms + s->scan.query_us * STOCKED_FACTOR / 1000;
 	if (s->scan.waiting != 0) {
 		full = s->after_scan;
 		have += s->scan.followers.expected;
 	}
-	return have <= full - full / 2 + s->came_back + s->scan.slow ||
-	    paused_ms >= s->settings->poll_max_ms; /* some rows may get no answer */
+	return have <= full - full / 2 + s->came_back + s->scan.slow;
+}
+
+/* A wire thread that has enough still gets new rows now and then, because some of its rows may get no answer. */
+static bool wire_wants(const store *s)
+{
+	size_t window = (size_t) s->settings->window;
+	bool busy = s->with_wire > window / 4 + s->scan.slow;
+	if (runs_low(s) && !(busy && s->scan.followers.expected > window / 2))
+		return true;
+	int64_t longer_ms = busy ? relmq__earlier(s->scan.query_us * BUSY_FACTOR / 1000, BUSY_MAX_MS) : 0;
+	return relmq__now_ms() - s->scanned_ms >= s->settings->poll_max_ms + longer_ms;
 }
 
 static bool has_use_for_rows(const store *s)
@@ -339,6 +347,8 @@ static relmq_code tick(store *s, relmq_error *err)
 	bool due = relmq__now_ms() >= s->relay->lease.next_tick_ms;
 	if (due)
 		code = relmq__lease_tick(&s->relay->lease, &s->db, err);
+	if (code == RELMQ_OK && due)
+		code = relmq__due_index_check(&s->scan.due_index, &s->db, err);
 	if (code == RELMQ_OK && (due || relmq__report_misleads(&s->report, s->relay)))
 		code = relmq__report_tell(&s->report, s->relay, &s->db, &s->scan.breakers, &s->settler, err);
 	return code;
@@ -383,6 +393,8 @@ static void rest(store *s)
 /* A failed statement loses no row. The session is replaced, unless only the transaction has to run again. */
 static void recover(store *s, const relmq_error *err)
 {
+	if (err->native == RELMQ__ERROR_NO_SUCH_INDEX && relmq__due_index_gone(&s->scan.due_index, &s->db))
+		return;
 	relmq__outage_failed(&s->outage, err);
 	if (s->db.class == RELMQ__DB_RETRY_TX)
 		return;

@@ -1,8 +1,8 @@
 /* relay.c - measures how fast relmq-publisher empties an outbox. For comparison a bare publisher with confirms sends as
  * many messages of the same kind, with the same window, to the same kind of queue.
  *
- * The relay's time runs from the start of its process until the outbox is empty. The two take turns; rates and ratio
- * cover all rounds. Options add: another build's relay, no ordering, one key for all rows, several relays, and the row-at-a-time design. The
+ * The relay's time runs from the start of its process until the outbox is empty. It runs with all indexes, and with
+ * one. All take turns; rates and ratios cover all rounds. Options add: another build's relay, no ordering, one key for all rows, several relays, and the row-at-a-time design. The
  * last three get as many rows as they can send in a similar time. */
 #include <stdio.h>
 #include <unistd.h>
@@ -116,7 +116,7 @@ typedef struct asked {
 } asked;
 
 typedef struct sums {
-	bench_drained relay, against, none, hot;
+	bench_drained relay, one_index, against, none, hot;
 	double bare, relays, baseline;
 	double gains[BENCH_ROUNDS_MAX];
 	int64_t doubled;
@@ -142,6 +142,9 @@ static void run_round(bench *b, const asked *a, sums *s, int round)
 	if (!other_first)
 		run_other(b, a, s);
 	s->gains[round] = (s->against.seconds - against) / (s->relay.seconds - relay);
+	bench_one_index(b, true);
+	run_relay(b, "relay, one index", a->rows, false, &s->one_index);
+	bench_one_index(b, false);
 	if (a->none) {
 		bench_configure(b, "\"ordering\":\"none\"", 0);
 		run_relay(b, "relay without order", a->rows, false, &s->none);
@@ -172,6 +175,9 @@ static void report(const asked *a, sums *s)
 	(void) printf("{\"bare_per_s\":%.0f,\"relay_per_s\":%.0f,\"ratio\":%.3f,\"rss_kib\":%lld",
 	    rate(a, a->rows, s->bare), relay, s->bare / s->relay.seconds, (long long) s->relay.peak_kib);
 	report_cost("", &s->relay, (double) a->rounds);
+	(void) printf(",\"one_index_per_s\":%.0f,\"one_index_ratio\":%.3f", rate(a, a->rows, s->one_index.seconds),
+	    s->bare / s->one_index.seconds);
+	report_cost("one_index_", &s->one_index, (double) a->rounds);
 	if (a->against != NULL) {
 		(void) printf(",\"against_per_s\":%.0f,\"gain\":%.3f", rate(a, a->rows, s->against.seconds),
 		    bench_median(s->gains, a->rounds));

@@ -102,6 +102,7 @@ def read_arguments():
     parser.add_argument("--messages", type=int, help="until so many are committed (--saga: started), instead")
     parser.add_argument("--long", action="store_const", dest="seconds", const=3600, help="an hour")
     parser.add_argument("--nodes", type=int, default=3, choices=[1, 3], help="of the broker (3)")
+    parser.add_argument("--one-index", action="store_true", help="drop the outbox's other indexes (not with --saga)")
     parser.add_argument("--rate", type=int, help="messages a second that are written (600; --saga: 100)")
     parser.add_argument("--seed", type=int, default=random.randrange(10000), help="the schedule of the faults")
     parser.add_argument("--only", default="", metavar="TEXT",
@@ -110,6 +111,8 @@ def read_arguments():
     parser.add_argument("--folder", default=".stack/fault", help="servers, logs and the report (.stack/fault)")
     parser.add_argument("--build", default="build/release", help="where the programs are (build/release)")
     args = parser.parse_args()
+    if args.saga and args.one_index:
+        parser.error("sagas need all indexes: leave out --one-index")
     args.rate = args.rate or (100 if args.saga else 600)
     if not args.messages and not args.seconds:
         args.messages, args.seconds = (10000, None) if args.saga else (None, 180)

@@ -71,6 +71,8 @@ class MessageWorld(World):
         super().__init__(args.folder, args.build, args.nodes)
         self.effects = Counter(self.database, "effects")
         self._prepare(ladders(self.QUEUES))
+        if args.one_index:
+            self.tool("relmq", "migrate", "--to", "7", "--indexes", "needed")
         self._start_programs(args.rate, ladders(self.QUEUES))
 
     def _prepare(self, dlx):

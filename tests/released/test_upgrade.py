@@ -2,7 +2,7 @@
 
 import json
 
-from rig import NEW, OLD, SOURCE, Case, manage
+from rig import NEW, OLD, SOON_S, SOURCE, Case, manage
 
 
 class Stored(Case):
@@ -100,7 +100,8 @@ class SideBySide(Case):
         self.until_sql(f"SELECT MAX(o.id) > {last} AND SUM(o.id <= {last} AND s.id IS NULL) = 0"
                        " FROM orders o LEFT JOIN shipments s ON s.order_id = o.id", 1)
 
-    def test_upgrade_and_way_back_under_traffic(self):
+    def open_shop(self):
+        """Returns the daemons and the writer, all of the release."""
         shop = SOURCE / "examples/shop"
         self.configure(json.loads((shop / "relmq.json.in").read_text().replace("@", '"')))
         self.sql((shop / "schema.sql").read_text())
@@ -109,22 +110,54 @@ class SideBySide(Case):
         running = self.daemons(OLD)
         writer = self.start(OLD / "examples/shop/shop", "1000000", "50")
         self.await_traffic()
-        for programs in (NEW, OLD):
-            self.migrate(programs)
-            successors = self.daemons(programs)
-            self.until_sql("SELECT COUNT(DISTINCT owner) FROM outbox_lease"
-                           " WHERE expires_at > NOW(6) AND owner <> ''", 2)
-            self.await_traffic()
-            for daemon in running:
-                self.stop(daemon)
-                self.await_traffic()
-            running = successors
+        return running, writer
+
+    def join(self, programs):
+        daemons = self.daemons(programs)
+        self.until_sql("SELECT COUNT(DISTINCT owner) FROM outbox_lease WHERE expires_at > NOW(6) AND owner <> ''", 2)
+        self.await_traffic()
+        return daemons
+
+    def close_shop(self, running, writer):
         writer.kill()
         writer.wait()
         self.until_sql("SELECT COUNT(*) FROM orders WHERE id NOT IN (SELECT order_id FROM shipments)", 0)
         self.stop(*running)
         self.assertEqual(self.sql("SELECT SUM(seq <> turn) FROM (SELECT seq, ROW_NUMBER() OVER"
                                   " (PARTITION BY customer ORDER BY id) turn FROM shipments) s"), "0")
+
+    def test_upgrade_and_way_back_under_traffic(self):
+        running, writer = self.open_shop()
+        for programs in (NEW, OLD):
+            self.migrate(programs)
+            successors = self.join(programs)
+            for daemon in running:
+                self.stop(daemon)
+                self.await_traffic()
+            running = successors
+        self.close_shop(running, writer)
+
+    def migrate_with(self, *options):
+        self.call(NEW / "relmq", "migrate", "--config", "owner.json", *options)
+
+    def test_one_index_and_way_back_under_traffic(self):
+        (relay, consumer), writer = self.open_shop()
+        self.migrate_with("--indexes", "needed")
+        self.await_traffic()
+        self.stop(relay, consumer)
+        relay, consumer = self.daemons(OLD)
+        running = self.join(NEW)
+        self.migrate_with("--to", "7", "--indexes", "needed")
+        self.assertEqual(relay.wait(SOON_S), 1, "a relay that cannot scan must not keep its shards")
+        self.await_traffic()
+        consumer.kill()
+        self.await_traffic()
+        self.migrate_with("--indexes", "all")
+        self.sql("DELETE FROM relmq_schema WHERE version = 7")
+        successors = self.join(OLD)
+        self.stop(*running)
+        self.await_traffic()
+        self.close_shop(successors, writer)
 
 
 class Tables(Case):

@@ -8,7 +8,7 @@
 #include "base/time/clock.h"
 #include "db/literal.h"
 #include "publisher/store/backlog.h"
-#include "schema/migrate.h"
+#include "schema/indexes.h"
 
 enum {
 	LOCK_WAIT_S = 5,
@@ -79,10 +79,11 @@ static relmq_code read_rows(relmq__db *db, int status, relmq__seen_rows *out, re
 	MYSQL_RES *res = NULL;
 	(void) snprintf(sql, sizeof(sql),
 	    "SELECT exchange, routing_key, COUNT(*), MIN(since), COALESCE(MAX(last_error), '') FROM"
-	    " (SELECT exchange, routing_key, %s AS since, last_error FROM message_outbox FORCE INDEX (due)"
+	    " (SELECT exchange, routing_key, %s AS since, last_error FROM message_outbox FORCE INDEX (%s)"
 	    " WHERE status = %d ORDER BY next_retry_at LIMIT %d) AS sample"
 	    " GROUP BY exchange, routing_key ORDER BY 3 DESC, 1, 2",
-	    status == STATUS_FAILED ? EPOCH_US("created_at") : EPOCH_US("updated_at"), status, RELMQ__ROWS_SAMPLED);
+	    status == STATUS_FAILED ? EPOCH_US("created_at") : EPOCH_US("updated_at"),
+	    relmq__index_to_force(db, RELMQ__INDEX_DUE), status, RELMQ__ROWS_SAMPLED);
 	relmq_code code = relmq__db_query(db, sql, strlen(sql), &res, err);
 	if (code != RELMQ_OK)
 		return code;

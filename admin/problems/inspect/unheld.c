@@ -1,6 +1,7 @@
 /* admin/problems/inspect/unheld.c - finds the oldest ready row that no failed row and no paused destination holds. */
 #include "admin/problems/inspect/inspect.h"
 #include "db/literal.h"
+#include "schema/indexes.h"
 
 static void add_equals(relmq__buf *sql, const char *column, const json_t *breaker)
 {
@@ -30,7 +31,7 @@ static bool leave_out_paused(relmq__buf *sql, const relmq__seen_relays *relays)
 }
 
 /* Only the first row of each key counts, because later rows wait for the first, whatever their own destination is. */
-static void add_candidates(relmq__buf *sql)
+static void add_candidates(relmq__buf *sql, const char *due_index)
 {
 	for (int shard = 0; shard < RELMQ__SHARDS; shard++)
 		relmq__buf_addf(sql,
@@ -38,9 +39,9 @@ static void add_candidates(relmq__buf *sql)
 		    " WHERE status = 0 AND shard = %d ORDER BY id LIMIT %d) AS sample GROUP BY key_hash) UNION ALL ",
 		    shard, RELMQ__ROWS_SAMPLED);
 	relmq__buf_addf(sql,
-	    "(SELECT id FROM message_outbox FORCE INDEX (due)"
+	    "(SELECT id FROM message_outbox FORCE INDEX (%s)"
 	    " WHERE status = 4 AND next_retry_at <= NOW(6) ORDER BY next_retry_at LIMIT %d)",
-	    RELMQ__ROWS_SAMPLED);
+	    due_index, RELMQ__ROWS_SAMPLED);
 }
 
 int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
@@ -50,7 +51,7 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
 	int64_t age_us = -1;
 	relmq__buf_adds(
 	    &sql, "SELECT TIMESTAMPDIFF(MICROSECOND, MIN(IF(status = 4, next_retry_at, created_at)), NOW(6)) FROM (");
-	add_candidates(&sql);
+	add_candidates(&sql, relmq__index_to_force(db, RELMQ__INDEX_DUE));
 	relmq__buf_adds(&sql, ") AS candidate STRAIGHT_JOIN message_outbox o WHERE o.id = candidate.id");
 	if (s->settings->publisher.ordering == RELMQ__ORDER_KEY)
 		relmq__buf_adds(&sql,

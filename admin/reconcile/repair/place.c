@@ -7,6 +7,7 @@
 #include "consumer/transaction/preempt.h"
 #include "db/literal.h"
 #include "dlx/table/failure_table.h"
+#include "schema/indexes.h"
 
 enum { SENT = 1, ABANDONED = 3 }; /* message_outbox.status */
 
@@ -45,9 +46,10 @@ relmq_code relmq__repair_find(
 	    RELMQ__PLACE_RECENT, inbox);
 	end_subquery(sql, consumer, id);
 	relmq__buf_addf(sql,
-	    "(SELECT IF(status = %d, %d, %d) FROM message_outbox FORCE INDEX (msg_id) WHERE status <> %d"
+	    "(SELECT IF(status = %d, %d, %d) FROM message_outbox FORCE INDEX (%s) WHERE status <> %d"
 	    " AND (exchange <> '' OR routing_key = ",
-	    ABANDONED, RELMQ__PLACE_PARKED, RELMQ__PLACE_ON_ITS_WAY, SENT);
+	    ABANDONED, RELMQ__PLACE_PARKED, RELMQ__PLACE_ON_ITS_WAY, relmq__index_to_force(r->db, RELMQ__INDEX_MSG_ID),
+	    SENT);
 	end_subquery(sql, queue, id);
 	relmq__buf_addf(
 	    sql, "(SELECT %d FROM message_deferred FORCE INDEX (msg_id) WHERE (consumer = ", RELMQ__PLACE_ON_ITS_WAY);

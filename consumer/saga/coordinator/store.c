@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "db/literal.h"
+#include "schema/migrate.h"
 
 enum {
 	PAYLOAD_READ_MAX = 4096, /* bytes; the server copies a larger payload by itself */
@@ -280,7 +281,10 @@ static relmq_code run(relmq__saga_store *store, const struct statement *statemen
 		return RELMQ_OK;
 	end_list(sql, statement->tail);
 	relmq_code code = relmq__db_check_size(store->db, sql->len, err);
-	return code == RELMQ_OK ? relmq__db_run(store->db, sql, NULL, err) : code;
+	if (code == RELMQ_OK)
+		code = relmq__db_run(store->db, sql, NULL, err);
+	/* Without the index msg_id, an obsolete time-out stays in the outbox. It arrives later, and changes nothing. */
+	return code == RELMQ_EDB && mysql_errno(store->db->mysql) == RELMQ__ERROR_NO_SUCH_INDEX ? RELMQ_OK : code;
 }
 
 relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err)

@@ -33,12 +33,11 @@ static void leases(relmq__scan *s, const relmq__lease *lease)
 }
 
 /* An index range without a join, which costs the server a tenth of a joined range. */
-static void range(relmq__scan *s, const char *kind, const char *index, const char *status)
+static void range(relmq__scan *s, const char *kind, const char *status)
 {
 	relmq__buf_addf(&s->sql,
-	    " UNION ALL (SELECT id, key_hash, 0, %s FROM message_outbox FORCE INDEX (%s)"
-	    " WHERE status %s",
-	    kind, index, status);
+	    " UNION ALL (SELECT id, key_hash, 0, %s FROM message_outbox FORCE INDEX (ready) WHERE status %s", kind,
+	    status);
 }
 
 static void range_of_due(relmq__scan *s, const char *status)
@@ -46,8 +45,8 @@ static void range_of_due(relmq__scan *s, const char *status)
 	relmq__buf_addf(&s->sql,
 	    " UNION ALL (SELECT id, key_hash,"
 	    " CAST(UNIX_TIMESTAMP(next_retry_at) * 1000000 AS UNSIGNED), status + %d"
-	    " FROM message_outbox FORCE INDEX (due) WHERE status %s AND next_retry_at <= NOW(6)",
-	    DUE, status);
+	    " FROM message_outbox FORCE INDEX (%s) WHERE status %s AND next_retry_at <= NOW(6)",
+	    DUE, s->due_index.name, status);
 }
 
 static bool is_asked(const relmq__scan *s, const relmq__lease *lease, unsigned shard)
@@ -75,7 +74,7 @@ static void build_small(relmq__scan *s, const relmq__lease *lease)
 {
 	relmq__buf_reset(&s->sql);
 	leases(s, lease);
-	range(s, "status", "ready", s->by_key ? "IN (0,2)" : "= 0");
+	range(s, "status", s->by_key ? "IN (0,2)" : "= 0");
 	in_owned_shards(s, lease);
 	relmq__buf_addf(&s->sql, " LIMIT %d)", SMALL_ROWS);
 	range_of_due(s, "IN (2,4)");
@@ -181,14 +180,14 @@ static void build_large(relmq__scan *s, const relmq__lease *lease, size_t want, 
 		}
 		size_t need = wanted_of(s, lease, i, want) + lease->shards[i].in_flight + s->followers.of_shard[i];
 		v->limit[i] = relmq__depth_limit(&s->depth, i, need) + behind;
-		range(s, "0", "ready", "= 0");
+		range(s, "0", "= 0");
 		relmq__buf_addf(&s->sql, " AND shard = %u", i);
 		s->pass[i].now = s->pass[i].next;
 		leave_out(s, i);
 		relmq__buf_addf(&s->sql, " ORDER BY id LIMIT %zu)", v->limit[i]);
 	}
 	if (s->by_key) {
-		range(s, "2", "ready", "= 2");
+		range(s, "2", "= 2");
 		in_owned_shards(s, lease);
 		relmq__buf_adds(&s->sql, ")");
 	}

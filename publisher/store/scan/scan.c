@@ -14,7 +14,7 @@
 
 enum {
 	HOLDING_MS = 50,   /* time that a scan may spend on marking rows of paused destinations */
-	AHEAD_WINDOWS = 4, /* of followers */
+	AHEAD_WINDOWS = 2, /* of followers */
 	AHEAD_PART = 2,    /* of the window's bytes, for rows that are read ahead       */
 	/* The pause between two scans that leave out busy keys is this multiple of the query's time. */
 	PASS_COST = 4,

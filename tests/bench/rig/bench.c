@@ -19,7 +19,7 @@
 #include "mq/topology.h"
 #include "schema/migrate.h"
 
-enum { LOCK_WAIT_S = 10, STOP_MS = 30000, RUN_MS = 3600000, ARGS_MAX = 4 };
+enum { LOCK_WAIT_S = 10, STOP_MS = 30000, RUN_MS = 3600000, ARGS_MAX = 5 };
 
 void bench_die(const char *fmt, ...)
 {
@@ -380,7 +380,7 @@ static _Noreturn void child(const bench *b, const char *name, char *const *args)
 	_exit(127);
 }
 
-static pid_t launch(const bench *b, const char *name, char *const *args)
+pid_t bench_launch(const bench *b, const char *name, char *const *args)
 {
 	pid_t pid = fork();
 	if (pid < 0)
@@ -392,7 +392,7 @@ static pid_t launch(const bench *b, const char *name, char *const *args)
 
 pid_t bench_start(const bench *b, const char *name)
 {
-	return launch(b, name, NULL);
+	return bench_launch(b, name, NULL);
 }
 
 int64_t bench_peak_kib(pid_t pid)
@@ -446,5 +446,5 @@ void bench_stop(pid_t pid, const char *name)
 
 int64_t bench_run(bench *b, const char *name, char *const *args)
 {
-	return await_end(launch(b, name, args), name, RUN_MS, b);
+	return await_end(bench_launch(b, name, args), name, RUN_MS, b);
 }

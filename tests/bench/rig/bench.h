@@ -100,6 +100,8 @@ void bench_wait_quiet(const bench *b);
 /* --- programs of the build folder --- */
 /** Starts a program with --config. Its output goes to a log in the scratch folder. */
 pid_t bench_start(const bench *b, const char *name);
+/** The same with these operands (NULL-ended). */
+pid_t bench_launch(const bench *b, const char *name, char *const *args);
 /** The peak resident memory of a process, in KiB. */
 int64_t bench_peak_kib(pid_t pid);
 /** Ends the benchmark if the program has ended. */

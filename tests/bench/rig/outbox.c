@@ -9,6 +9,13 @@
 
 enum { STATEMENT_ROWS = 500, BULK_ROWS = 10000, LOOK_MS = 10 };
 
+void bench_one_index(bench *b, bool on)
+{
+	(void) bench_run(b, "relmq", (char *[]){ "migrate", "--to", "7", "--indexes", on ? "needed" : "all", NULL });
+	if (!on)
+		bench_sql(b, "DELETE FROM relmq_schema WHERE version = 7");
+}
+
 int64_t bench_top_id(bench *b)
 {
 	return bench_number(b, "SELECT MAX(id) FROM message_outbox");

@@ -26,4 +26,7 @@ typedef struct bench_drained {
  *  gone; adds to `sum`, so that rounds come together. */
 void bench_drain(bench *b, const char *what, int64_t above, int64_t rows, bench_drained *sum);
 
+/** Leaves the outbox only the index `ready`, or goes back to what the first release can use. */
+void bench_one_index(bench *b, bool on);
+
 #endif

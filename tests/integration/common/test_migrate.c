@@ -38,7 +38,7 @@ static void expect_whole(void)
 	cr_expect_eq(number("SELECT COUNT(*) FROM relmq_schema_addition"), relmq__additions.count);
 	cr_expect(has("message_inbox", "payload_hash"));
 	cr_expect_eq(number("SELECT COUNT(*) FROM outbox_lease WHERE expires_at < NOW(6)"), 16);
-	cr_expect_eq(number("SELECT COUNT(*) FROM relmq_schema"), relmq__schema_newest());
+	cr_expect_eq(number("SELECT COUNT(*) FROM relmq_schema"), RELMQ__SCHEMA_BASE);
 	cr_expect_eq(number("SELECT COUNT(*) FROM message_outbox_text"), 0);
 	cr_expect_eq(number("SELECT COUNT(*) FROM message_parked_text"), 0);
 }
@@ -49,11 +49,11 @@ Test(migrate, runs_once_and_then_has_nothing_to_do)
 	int to = -1;
 	cr_assert_eq(relmq__migrate(&db, &from, &to, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(from, 0);
-	cr_expect_eq(to, relmq__schema_newest());
+	cr_expect_eq(to, RELMQ__SCHEMA_BASE);
 	expect_whole();
 	cr_assert_eq(relmq__migrate(&db, &from, &to, &err), RELMQ_OK, "%s", err.text);
-	cr_expect_eq(from, relmq__schema_newest());
-	cr_expect_eq(to, relmq__schema_newest());
+	cr_expect_eq(from, RELMQ__SCHEMA_BASE);
+	cr_expect_eq(to, RELMQ__SCHEMA_BASE);
 	expect_whole();
 }
 
@@ -84,7 +84,7 @@ Test(migrate, callers_at_once_take_turns)
 	for (int i = 0; i < CALLERS; i++) {
 		(void) pthread_join(callers[i].thread, NULL);
 		cr_expect_eq(callers[i].code, RELMQ_OK, "%s", callers[i].err.text);
-		cr_expect_eq(callers[i].to, relmq__schema_newest());
+		cr_expect_eq(callers[i].to, RELMQ__SCHEMA_BASE);
 		found_nothing += callers[i].from == 0;
 	}
 	cr_expect_eq(found_nothing, 1, "the migration ran %d times", found_nothing);
@@ -107,7 +107,7 @@ Test(migrate, refuses_a_newer_schema_with_one_line)
 	cr_expect(strchr(err.text, '\n') == NULL);
 	cr_expect_eq(relmq__schema_check(&db, &err), RELMQ_ESCHEMA);
 	cr_expect_eq(err.flags, RELMQ_F_FATAL);
-	cr_expect_eq(number("SELECT COUNT(*) FROM relmq_schema"), relmq__schema_newest() + 1);
+	cr_expect_eq(number("SELECT COUNT(*) FROM relmq_schema"), RELMQ__SCHEMA_BASE + 1);
 }
 
 Test(migrate, a_missing_schema_says_what_to_do)
@@ -124,7 +124,7 @@ Test(migrate, a_missing_schema_says_what_to_do)
 static bool run_first(const relmq__migrations *series, int count, int *version)
 {
 	*version = 0;
-	for (int m = 0; m < series->count; m++) {
+	for (int m = 0; m < series->count && (series != &relmq__versions || m < RELMQ__SCHEMA_BASE); m++) {
 		const char *at = series->items[m].sql;
 		for (const char *end; (end = strstr(at, ";\n")) != NULL; at = end + 2) {
 			if (count-- == 0)
@@ -159,7 +159,7 @@ Test(migrate, a_crash_after_any_statement_is_mended_by_the_next_run, .timeout = 
 		cr_expect(strstr(err.text, "relmq migrate") != NULL, "%s", err.text);
 		cr_assert_eq(relmq__migrate(&db, &from, &to, &err), RELMQ_OK, "after %d: %s", count, err.text);
 		cr_expect_eq(from, version);
-		cr_expect_eq(to, relmq__schema_newest());
+		cr_expect_eq(to, RELMQ__SCHEMA_BASE);
 		expect_whole();
 		empty_database();
 		count++;
@@ -235,16 +235,20 @@ Test(migrate, a_crash_in_an_addition_is_mended_by_the_next_run, .timeout = REBUI
 	}
 }
 
+static int64_t columns_of_ready(void)
+{
+	return number("SELECT COUNT(*) FROM information_schema.statistics WHERE table_schema = DATABASE()"
+	              " AND table_name = 'message_outbox' AND index_name = 'ready'");
+}
+
 Test(migrate, a_version_that_ends_older_programs_is_applied_only_when_asked)
 {
-	enum { NEXT = RELMQ__SCHEMA_BASE + 1 };
-	relmq__migration items[NEXT];
-	const relmq__migrations later = { relmq__versions.table, items, NEXT };
-	memcpy(items, relmq__versions.items, RELMQ__SCHEMA_BASE * sizeof(items[0]));
-	items[NEXT - 1] = (relmq__migration){ NEXT, "next.sql", "CREATE TABLE later (n INT);\n" };
-	cr_expect_eq(migrate_to(&later, RELMQ__SCHEMA_BASE).versions.to, RELMQ__SCHEMA_BASE);
-	cr_expect(!has("later", "n"));
-	cr_expect_eq(migrate_to(&later, NEXT).versions.to, NEXT);
-	cr_expect(has("later", "n"));
-	cr_expect_eq(migrate_to(&later, RELMQ__SCHEMA_BASE).versions.to, NEXT);
+	cr_expect_eq(migrate_to(&relmq__versions, RELMQ__SCHEMA_BASE).versions.to, 6);
+	cr_expect_eq(columns_of_ready(), 4);
+	cr_expect_eq(migrate_to(&relmq__versions, 7).versions.to, 7);
+	cr_expect_eq(columns_of_ready(), 5);
+	cr_expect_eq(migrate_to(&relmq__versions, RELMQ__SCHEMA_BASE).versions.to, 7);
+	run_sql("DELETE FROM relmq_schema WHERE version = 7"); /* as after a kill before the version's row */
+	cr_expect_eq(migrate_to(&relmq__versions, 7).versions.to, 7);
+	cr_expect_eq(relmq__schema_check(&db, &err), RELMQ_OK, "%s", err.text);
 }

@@ -2,6 +2,7 @@ relmq_integration_test(connections)
 relmq_integration_test(tls)
 relmq_integration_test(tls_through)
 relmq_integration_test(migrate env/testdb)
+relmq_integration_test(indexes)
 if(NOT RELMQ_SANITIZE AND EXISTS /usr/sbin/mariadbd) # Oracle's MySQL has no Galera
   add_test(NAME integration.galera COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_LIST_DIR}/test_galera.py)
   set_tests_properties(integration.galera PROPERTIES LABELS integration TIMEOUT 600

@@ -9,6 +9,7 @@
 #include "publisher/store/destinations/breaker.h"
 #include "publisher/store/destinations/throttle.h"
 #include "publisher/store/scan/state/depth.h"
+#include "publisher/store/scan/state/due_index.h"
 #include "publisher/store/scan/state/followers.h"
 
 typedef struct relmq__candidate {
@@ -44,6 +45,7 @@ typedef struct relmq__due_place {
 
 typedef struct relmq__scan {
 	bool by_key; /* ordering: "key" */
+	relmq__due_index due_index;
 	relmq__breakers breakers;
 	relmq__throttles throttles;
 	size_t locked;                           /* of the ids: sent, and locked by another session */

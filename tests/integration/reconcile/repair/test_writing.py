@@ -39,6 +39,13 @@ class Writing(Points):
         self.assertEqual(self.count(), 2 + 3)
         self.assertEqual(self.sql("SELECT repaired FROM message_check"), "3")
 
+    def test_an_original_is_found_without_the_index_msg_id(self):
+        self.sql("ALTER TABLE message_outbox DROP KEY msg_id")
+        self.addCleanup(self.sql, "ALTER TABLE message_outbox ADD KEY msg_id (msg_id)")
+        self.orders(2)
+        self.sql(INSERT + "VALUES ('order-1', 'points', '')")
+        self.repair(on_its_way=1, new=1)
+
     def test_only_a_missing_key_with_an_original_is_safe_for_a_handler_that_adds(self):
         self.check = POINTS | {"expected": {"sql": "SELECT id, points, NULLIF(id, 2) FROM orders"}}
         self.orders(3)

@@ -55,6 +55,18 @@ class Coordinator(Case):
             common | {"saga-reply-ship": "parcel"}])
         self.assertEqual((self.row("due_at"), self.timeouts()), ("NULL", 0))
 
+    def test_without_the_index_msg_id_old_timeouts_arrive_and_change_nothing(self):
+        self.sql("ALTER TABLE message_outbox DROP KEY msg_id")
+        self.addCleanup(self.call, {}, "relmq", "migrate", "--indexes", "all")
+        self.begin()
+        obsolete = self.row("timeout_id")
+        self.answer("stock", "done")
+        self.until_state("RUNNING sms")
+        self.assertEqual(self.timeouts(), 2)
+        self.sql(f"UPDATE message_outbox SET next_retry_at = NOW(6) WHERE msg_id = '{obsolete}'")
+        self.until_handled(obsolete)
+        self.until_state("RUNNING sms")
+
     def test_every_begun_step_is_undone_backwards(self):
         self.consumer(config())
         self.send(self.saga, payload="REPEAT('ab', 300000)")

@@ -1,0 +1,104 @@
+/* schema/indexes.c - see indexes.h. */
+#include "schema/indexes.h"
+
+#include <stdio.h>
+
+#include "schema/migrate_lock.h"
+
+static const struct {
+	const char *name, *columns, *stand_in;
+} indexes[RELMQ__INDEXES] = {
+	[RELMQ__INDEX_DUE] = { "due", "status, next_retry_at", "ready" },
+	[RELMQ__INDEX_MSG_ID] = { "msg_id", "msg_id", "PRIMARY" },
+};
+
+const char *relmq__index_name(relmq__index index)
+{
+	return indexes[index].name;
+}
+
+relmq_code relmq__index_exists(relmq__db *db, relmq__index index, bool *exists, relmq_error *err)
+{
+	char table[64];
+	(void) snprintf(table, sizeof(table), "message_outbox FORCE INDEX (%s)", indexes[index].name);
+	return relmq__schema_has(db, table, "id", exists, err);
+}
+
+const char *relmq__index_to_force(relmq__db *db, relmq__index index)
+{
+	bool exists = false;
+	bool known = relmq__index_exists(db, index, &exists, NULL) == RELMQ_OK;
+	return exists || !known ? indexes[index].name : indexes[index].stand_in;
+}
+
+relmq_code relmq__count_scheduled(relmq__db *db, int64_t most, int64_t *count, relmq_error *err)
+{
+	char sql[160];
+	(void) snprintf(sql, sizeof(sql),
+	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_outbox FORCE INDEX (ready) WHERE status = 4 LIMIT %lld) few",
+	    (long long) most);
+	return relmq__db_number(db, sql, 0, count, err);
+}
+
+/* --- choosing ------------------------------------------------------------------------------ */
+
+/* The rows count beside the settings, because a migration often runs with a configuration of its own. */
+static relmq_code find_reasons(relmq__db *db, const relmq__settings *s, relmq__index_plan *plan, relmq_error *err)
+{
+	int64_t version = 0, sagas = 0, sent = 0, scheduled = 0;
+	relmq_code code = relmq__db_number(db, "SELECT MAX(version) FROM relmq_schema", 0, &version, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_number(db, "SELECT 1 FROM message_saga LIMIT 1", 0, &sagas, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_number(
+		    db, "SELECT 1 FROM message_outbox FORCE INDEX (ready) WHERE status = 1 LIMIT 1", 0, &sent, err);
+	if (code == RELMQ_OK)
+		code = relmq__count_scheduled(db, RELMQ__FEW_SCHEDULED + 1, &scheduled, err);
+	const char **due = &plan[RELMQ__INDEX_DUE].reason, **msg_id = &plan[RELMQ__INDEX_MSG_ID].reason;
+	if (version < RELMQ__SCHEMA_ONE_INDEX)
+		*due = "relays of relmq 0.1.0 need it; when no program of that version is left, add --to 7";
+	if (scheduled > RELMQ__FEW_SCHEDULED)
+		*due = "many rows are SCHEDULED";
+	if (s->publisher.keep_sent || sent != 0)
+		*msg_id = "sent rows are kept";
+	if (s->saga_count > 0 || sagas != 0)
+		*due = *msg_id = "sagas need it";
+	return code;
+}
+
+static relmq_code alter(relmq__db *db, relmq__index_plan *plan, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq_code code = RELMQ_OK;
+	for (relmq__index i = 0; i < RELMQ__INDEXES && code == RELMQ_OK; i++) {
+		code = relmq__index_exists(db, i, &plan[i].existed, err);
+		if (plan[i].existed == (plan[i].reason != NULL))
+			continue;
+		relmq__buf_adds(&sql, sql.len > 0 ? "," : "ALTER TABLE message_outbox");
+		if (plan[i].existed)
+			relmq__buf_addf(&sql, " DROP KEY %s", indexes[i].name);
+		else
+			relmq__buf_addf(&sql, " ADD KEY %s (%s)", indexes[i].name, indexes[i].columns);
+	}
+	if (code == RELMQ_OK && (sql.len > 0 || sql.failed))
+		code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+relmq_code relmq__indexes_set(
+    relmq__db *db, const relmq__settings *settings, bool all, relmq__index_plan plan[RELMQ__INDEXES], relmq_error *err)
+{
+	relmq__migrate_lock lock;
+	for (relmq__index i = 0; i < RELMQ__INDEXES; i++)
+		plan[i] = (relmq__index_plan){ .reason = all ? "all are asked for" : NULL };
+	relmq_code code = relmq__migrate_lock_take(&lock, db, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (!all)
+		code = find_reasons(db, settings, plan, err);
+	if (code == RELMQ_OK)
+		code = alter(db, plan, err);
+	relmq__migrate_lock_release(&lock);
+	return code;
+}

@@ -1,0 +1,41 @@
+/* schema/indexes.h - the optional indexes of message_outbox. Each costs the database a seventh of its work for a row,
+ * and many outboxes need neither. Every statement gives the same answer with and without them. */
+#ifndef RELMQ_SCHEMA_INDEXES_H
+#define RELMQ_SCHEMA_INDEXES_H
+
+#include "schema/migrate.h"
+
+typedef enum relmq__index {
+	RELMQ__INDEX_DUE,    /* without it, a scan passes every SCHEDULED row in the index `ready` */
+	RELMQ__INDEX_MSG_ID, /* without it, a search for a message id reads the table */
+	RELMQ__INDEXES
+} relmq__index;
+
+enum {
+	RELMQ__SCHEMA_ONE_INDEX = 7, /* the first version whose programs can do without `due` */
+	RELMQ__FEW_SCHEDULED = 1000  /* so many SCHEDULED rows cost a scan less than `due` costs all rows */
+};
+
+const char *relmq__index_name(relmq__index index);
+
+/** One round trip that reads no row. The answer may change at any time: a statement that forces a dropped index fails
+ *  with RELMQ__ERROR_NO_SUCH_INDEX. */
+RELMQ_CHECK relmq_code relmq__index_exists(relmq__db *db, relmq__index index, bool *exists, relmq_error *err);
+/** The name for FORCE INDEX: that of `index`, or of the index that stands in for it. The same round trip; its failure
+ *  is left to the caller's statement. */
+const char *relmq__index_to_force(relmq__db *db, relmq__index index);
+
+/** The SCHEDULED rows, counted up to `most`. */
+RELMQ_CHECK relmq_code relmq__count_scheduled(relmq__db *db, int64_t most, int64_t *count, relmq_error *err);
+
+typedef struct relmq__index_plan {
+	const char *reason; /* why the index is wanted; NULL: it is not */
+	bool existed;
+} relmq__index_plan;
+
+/** Adds and drops indexes in one statement, under the lock of migrations. The server does that online. `all`: every
+ *  index is wanted; otherwise those that the settings, the rows or the schema's version call for. */
+RELMQ_CHECK relmq_code relmq__indexes_set(
+    relmq__db *db, const relmq__settings *settings, bool all, relmq__index_plan plan[RELMQ__INDEXES], relmq_error *err);
+
+#endif
