@@ -1,7 +1,8 @@
 /* consumer/shared/reuse.c - see reuse.h. */
 #include "consumer/shared/reuse.h"
 
-#include <openssl/sha.h>
+#include <openssl/evp.h>
+#include <pthread.h>
 #include <stdlib.h>
 
 #include "base/containers/hash.h"
@@ -21,12 +22,31 @@ relmq_code relmq__reuse_find_column(relmq__db *db, relmq_error *err)
 	return code;
 }
 
+static pthread_once_t sha256_once = PTHREAD_ONCE_INIT;
+static const EVP_MD *sha256; /* kept until the process ends */
+
+/* OpenSSL 3 otherwise looks the algorithm up for each message, under a lock. */
+static void find_sha256(void)
+{
+#if OPENSSL_VERSION_NUMBER >= 0x30000000L
+	sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
+#else
+	sha256 = EVP_sha256();
+#endif
+}
+
+static bool digest_of(const void *bytes, size_t len, unsigned char digest[EVP_MAX_MD_SIZE])
+{
+	(void) pthread_once(&sha256_once, find_sha256);
+	return sha256 != NULL && EVP_Digest(bytes, len, digest, NULL, sha256, NULL) == 1;
+}
+
 void relmq__reuse_hash(const relmq__db *db, relmq_delivery *d)
 {
-	unsigned char digest[SHA256_DIGEST_LENGTH];
+	unsigned char digest[EVP_MAX_MD_SIZE];
 	size_t len = 0;
 	const void *body = relmq_delivery_body(d, &len);
-	if (!db->has_payload_hash || d->inbox.payload_hash != 0 || SHA256(body, len, digest) == NULL)
+	if (!db->has_payload_hash || d->inbox.payload_hash != 0 || !digest_of(body, len, digest))
 		return;
 	for (size_t i = 0; i < sizeof(d->inbox.payload_hash); i++)
 		d->inbox.payload_hash = d->inbox.payload_hash << 8 | digest[i];
@@ -39,10 +59,11 @@ const char *relmq__reuse_column(const relmq__db *db)
 
 void relmq__reuse_add_value(const relmq__db *db, relmq__buf *sql, uint64_t hash)
 {
-	if (db->has_payload_hash && hash != 0)
-		relmq__buf_addf(sql, ",%llu", (unsigned long long) hash);
-	else if (db->has_payload_hash)
-		relmq__buf_adds(sql, ",NULL");
+	if (!db->has_payload_hash)
+		return;
+	relmq__buf_adds(sql, hash != 0 ? "," : ",NULL");
+	if (hash != 0)
+		relmq__buf_addu(sql, hash);
 }
 
 const char *relmq__reuse_selected(const relmq__db *db)

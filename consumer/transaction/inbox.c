@@ -103,15 +103,15 @@ relmq_code relmq__inbox_claim_batch(
 	memcpy(sorted, ds, n * sizeof(relmq_delivery *));
 	qsort(sorted, n, sizeof(relmq_delivery *), relmq__delivery_by_id);
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s, state, processed_at) VALUES ",
-	    relmq__reuse_column(db));
+	/* The defaults make a row DONE as of now, and spare the server's parser two values of five. */
+	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s) VALUES ", relmq__reuse_column(db));
 	for (size_t i = 0; i < n; i++) {
 		relmq__buf_adds(sql, i > 0 ? ",(" : "(");
 		add_consumer(sql, sorted[i]);
 		relmq__buf_add(sql, ",", 1);
 		add_id(sql, sorted[i]);
 		relmq__reuse_add_value(db, sql, sorted[i]->inbox.payload_hash);
-		relmq__buf_addf(sql, ",%d,NOW(6))", RELMQ__INBOX_DONE);
+		relmq__buf_add(sql, ")", 1);
 	}
 	free(sorted);
 	return relmq__db_run(db, sql, NULL, err);

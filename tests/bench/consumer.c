@@ -15,6 +15,7 @@
 enum {
 	COUNT_DEFAULT = 100000,
 	COUNT_MAX = 10000000,
+	PREFETCH_MAX = 2000,
 	LOOK_MS = 5,
 	ANSWER_S = 30,
 	STANDSTILL_MS = 60000,
@@ -30,10 +31,11 @@ enum {
 	"\"%s/sink.db\"]}"
 #define SLOW "{\"kind\":\"sql\",\"statements\":[\"DO SLEEP(0.02)\",\"" BENCH_STATEMENT "\"]}"
 
-/* The default prefetch of relmq-consumer. */
+/* The prefetch of relmq-consumer. */
 static uint16_t prefetch(const bench *b)
 {
-	return (uint16_t) (2 * b->settings.consumer.workers * b->settings.consumer.batch_max);
+	const relmq__consumer_settings *s = &b->settings.consumer;
+	return (uint16_t) (s->prefetch != 0 ? s->prefetch : 2 * s->workers * s->batch_max);
 }
 
 static void refill(bench *b, int64_t count)
@@ -181,6 +183,7 @@ int main(int argc, char **argv)
 	bool large = bench_flag(&argc, argv, "--large");
 	bool singly = bench_flag(&argc, argv, "--baseline");
 	int64_t rounds = bench_option(&argc, argv, "--rounds", BENCH_ROUNDS, BENCH_ROUNDS_MAX);
+	int64_t asked_prefetch = bench_option(&argc, argv, "--prefetch", 0, PREFETCH_MAX);
 	const char *against = bench_text_option(&argc, argv, "--against");
 	kind kinds[] = {
 		{ .name = "sql", .wanted = true },
@@ -191,6 +194,7 @@ int main(int argc, char **argv)
 	const size_t n = sizeof(kinds) / sizeof(kinds[0]);
 	int64_t count = bench_operand(argc, argv, 1, large ? LARGE_COUNT : COUNT_DEFAULT, COUNT_MAX);
 	bench_open(&b);
+	b.settings.consumer.prefetch = asked_prefetch;
 	(void) snprintf(exec, sizeof(exec), EXEC, b.dir);
 	if (large) {
 		int status = report_large(&b, count);

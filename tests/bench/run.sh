@@ -15,6 +15,7 @@ usage: run.sh NAME [ARGS]
     --relays N                also N relays together
     --baseline                also the row-at-a-time design
   consumer [OPTIONS] [MESSAGES]  relmq-consumer beside a bare manual-ack consumer (100000)
+    --prefetch N              of both consumers (400)
     --plugin                  also with a plugin as handler
     --exec                    also with examples/exec
     --baseline                also the one-transaction-a-message design

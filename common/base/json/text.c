@@ -122,9 +122,21 @@ static bool check_escape(reader *r)
 	return true;
 }
 
+/* Tests eight bytes at once. A subtraction sets the high bit of a byte that was smaller than the subtrahend. */
+static bool is_plain_word(const char *at)
+{
+	const uint64_t each = UINT64_C(0x0101010101010101);
+	uint64_t word;
+	memcpy(&word, at, sizeof(word));
+	uint64_t high = word | (word - each * ' ') | ((word ^ each * '"') - each) | ((word ^ each * '\\') - each);
+	return (high & each * 0x80) == 0;
+}
+
 /* Steps over the ASCII characters that stand for themselves in a string: most of a usual payload. */
 static const char *skip_plain(const char *at, const char *end)
 {
+	while ((size_t) (end - at) >= sizeof(uint64_t) && is_plain_word(at))
+		at += sizeof(uint64_t);
 	while (at < end && (unsigned char) *at >= 0x20 && (unsigned char) *at < 0x80 && *at != '"' && *at != '\\')
 		at++;
 	return at;

@@ -225,11 +225,11 @@ void bench_configure(bench *b, const char *publisher, int64_t amqp_port)
 	    "{\"mysql\":{\"host\":\"%s\",\"port\":%lld,\"user\":\"%s\",\"database\":\"%s\"},\n"
 	    "\"rabbitmq\":{\"host\":\"%s\",\"port\":%lld,\"user\":\"%s\"},\n"
 	    "\"publisher\":{%s},\n"
-	    "\"consumer\":{\"queues\":[{\"queue\":\"" BENCH_QUEUE "\",%s"
+	    "\"consumer\":{\"prefetch\":%lld,\"queues\":[{\"queue\":\"" BENCH_QUEUE "\",%s"
 	    "\"handler\":%s}]}",
 	    m->host, (long long) m->port, m->user, m->database, r->host,
 	    (long long) (amqp_port != 0 ? amqp_port : r->port), r->user, publisher,
-	    b->tier != NULL ? "\"on_retry\":\"hold_key\"," : "",
+	    (long long) b->settings.consumer.prefetch, b->tier != NULL ? "\"on_retry\":\"hold_key\"," : "",
 	    b->handler != NULL ? b->handler : "{\"kind\":\"sql\",\"statements\":[\"" BENCH_STATEMENT "\"]}");
 	if (b->tier != NULL)
 		(void) fprintf(

@@ -331,3 +331,16 @@ Test(json_path, reads_steps)
 	(void) relmq__json_steps(deep, sizeof(deep), steps, &count);
 	cr_expect_eq(count, SIZE_MAX);
 }
+
+/* Long strings are checked eight bytes at a time. */
+Test(json_check, every_byte_is_judged_alike_at_every_place_of_a_string)
+{
+	char why[96];
+	for (size_t at = 1; at < 25; at++)
+		for (int byte = 0; byte < 256; byte++) {
+			char text[] = "\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\"";
+			text[at] = (char) byte;
+			bool plain = byte >= ' ' && byte < 0x80 && byte != '"' && byte != '\\';
+			cr_assert_eq(checks(text, sizeof(text) - 1, why, sizeof(why)), plain, "%d at %zu", byte, at);
+		}
+}
