@@ -263,9 +263,7 @@ static relmq_code before_start(relmq__transaction *t, relmq_delivery *d, relmq_e
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	unsigned starts = 0;
-	if (!d->may_crash)
-		return relmq__inbox_reset_starts(t->db, &t->sql, d, err);
-	if (d->inbox.starts > 0) /* recorded already: this is the same start, after an outage */
+	if (!d->may_crash || d->inbox.starts > 0) /* if it is recorded, this is the same start, after an outage */
 		return RELMQ_OK;
 	relmq_code code = relmq__inbox_record_start(t->db, &t->sql, d, &state, &starts, err);
 	if (code != RELMQ_OK)
@@ -281,6 +279,24 @@ static relmq_code before_start(relmq__transaction *t, relmq_delivery *d, relmq_e
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 	}
 	return RELMQ_OK;
+}
+
+static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
+{
+	relmq_code code = relmq__db_execf(t->db, NULL, err, "START TRANSACTION");
+	return code == RELMQ_OK ? relmq__inbox_claim_one(t->db, &t->sql, relmq__inbox_key_of(d), state, err) : code;
+}
+
+/* A fresh copy of a message with recorded starts counts anew. That is committed before the handler can crash. */
+static relmq_code claim_single(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
+{
+	relmq_code code = begin_and_claim(t, d, state, err);
+	if (code != RELMQ_OK || *state != RELMQ__INBOX_PROCESSING || d->may_crash)
+		return code;
+	code = relmq__db_execf(t->db, NULL, err, "ROLLBACK");
+	if (code == RELMQ_OK)
+		code = relmq__inbox_reset_starts(t->db, &t->sql, d, err);
+	return code == RELMQ_OK ? begin_and_claim(t, d, state, err) : code;
 }
 
 static relmq_code finish_ended(relmq__transaction *t, relmq_delivery *d, relmq_verdict *verdict, relmq_error *err)
@@ -316,13 +332,11 @@ static relmq_code finish_single(relmq__transaction *t, relmq_delivery *d, relmq_
 
 relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
-	relmq__inbox_state state;
+	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	relmq_code code = before_start(t, d, err);
 	if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_OPEN)
 		return code;
-	code = relmq__db_execf(t->db, NULL, err, "START TRANSACTION");
-	if (code == RELMQ_OK)
-		code = relmq__inbox_claim_one(t->db, &t->sql, relmq__inbox_key_of(d), &state, err);
+	code = claim_single(t, d, &state, err);
 	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE) {
 		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 		(void) relmq__db_give_up(t->db, RELMQ_OK);

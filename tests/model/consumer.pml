@@ -377,7 +377,7 @@ inline goes_on(c, how)
 	fi
 }
 
-/* consumer/held_keys/lists_settle.c:change */
+/* consumer/held_keys/lists_settle.c:name_rows */
 inline remove(i)
 {
 	list[KEY(i)]??eval(i);
@@ -491,7 +491,7 @@ end:
 		:: len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED -> hold(at[c], NEVER, attempt[c] - 1); finish(c)
 		:: !(len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED) -> worker[c] = START
 		fi }
-	/* consumer/transaction/transaction.c:before_start */
+	/* consumer/transaction/transaction.c:before_start, consumer/transaction/transaction.c:claim_single */
 	:: d_step { worker[c] == START ->
 		if
 		:: !again[c] -> starts[at[c]] = 0; worker[c] = RUN
@@ -582,7 +582,7 @@ end:
 	/* consumer/held_keys/scheduler.c:take_due */
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(0) -> take(c, 0) }
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(1) -> take(c, 1) }
-	/* consumer/transaction/transaction.c:before_start */
+	/* consumer/transaction/transaction.c:before_start, consumer/transaction/transaction.c:claim_single */
 	:: d_step { scheduler[c] == START ->
 		if
 		:: !isolated[IN(c, now[c])] -> starts[CURRENT(c)] = 0; scheduler[c] = RUN
