@@ -13,7 +13,7 @@ list(APPEND relmq_library_sources
     consumer/failure/unsendable.c
     consumer/held_keys/deferred.c
     consumer/held_keys/lists.c
-    consumer/held_keys/lists_lock.c
+    consumer/held_keys/lists_rows.c
     consumer/held_keys/lists_settle.c
     consumer/held_keys/lists_wake.c
     consumer/held_keys/scheduler.c
@@ -33,6 +33,7 @@ list(APPEND relmq_library_sources
     consumer/saga/participant/admit.c
     consumer/saga/participant/answer.c
     consumer/saga/participant/role.c
+    consumer/shared/recorder.c
     consumer/shared/reuse.c
     consumer/shared/shared.c
     consumer/shared/stats.c

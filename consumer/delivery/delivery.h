@@ -23,6 +23,7 @@ typedef struct relmq__series {
 	size_t count, back; /* key scheduler: all deliveries, and the finished ones */
 	bool locked;        /* key scheduler: not settled, because another session has locked a row */
 	bool isolated;      /* key scheduler: the series waited for a lock, and is settled by itself */
+	bool recorded;      /* key scheduler: its failure is in message_failure */
 	bool broken;        /* worker: a delivery failed or was dropped */
 	relmq_delivery *ds[];
 } relmq__series;

@@ -1,5 +1,5 @@
 /* consumer/held_keys/lists.c - see lists.h: scanning, taking, renewing. lists_settle.c records outcomes, lists_wake.c
- * restarts stalled lists, and lists_lock.c skips locked rows. */
+ * restarts stalled lists, and lists_rows.c locks and changes rows. */
 #include "consumer/held_keys/lists.h"
 
 #include <stdio.h>
@@ -10,22 +10,19 @@
 #include "base/containers/idset.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "db/literal.h"
 #include "mq/message/encode.h"
 
 enum {
-	KEYS_MAX = 100,         /* lists read at once */
-	TAKE_BYTES = 8 << 20,   /* of payloads taken at once; one is always taken */
-	ATTEMPTS_MAX = 1000000, /* a person may have written anything */
-	KEEP_SQL_BYTES = 256 << 10
+	KEYS_MAX = 100,        /* lists read at once */
+	TAKE_BYTES = 8 << 20,  /* of payloads taken at once; one is always taken */
+	ATTEMPTS_MAX = 1000000 /* a person may have written anything */
 };
 
 void relmq__lists_free(relmq__lists *h)
 {
 	relmq__buf_free(&h->sql);
-	relmq__buf_free(&h->positions);
+	relmq__buf_free(&h->named);
 	relmq__buf_free(&h->woken);
-	relmq__idset_free(&h->acquired);
 }
 
 void relmq__series_free(relmq__series *s)
@@ -35,26 +32,15 @@ void relmq__series_free(relmq__series *s)
 	free(s);
 }
 
-static void begin(relmq__lists *h, const char *text)
-{
-	relmq__buf_trim(&h->sql, KEEP_SQL_BYTES);
-	relmq__buf_adds(&h->sql, text);
-}
-
-static void add_consumer(relmq__lists *h, const char *consumer)
-{
-	relmq__sql_bytes(&h->sql, consumer, strlen(consumer));
-}
-
 /* --- scanning ----------------------------------------------------------------------------- */
 
 relmq_code relmq__lists_due(relmq__lists *h, const char *consumer, int64_t *wait_ms, relmq_error *err)
 {
 	int64_t us = 0;
-	begin(h,
+	relmq__lists_begin(h,
 	    "SELECT TIMESTAMPDIFF(MICROSECOND, NOW(6), next_attempt_at) FROM message_deferred"
 	    " FORCE INDEX (due) WHERE next_attempt_at IS NOT NULL AND consumer = ");
-	add_consumer(h, consumer);
+	relmq__lists_add_consumer(h, consumer);
 	relmq__buf_adds(&h->sql, " ORDER BY next_attempt_at LIMIT 1");
 	if (h->sql.failed)
 		return relmq__fail_nomem(err);
@@ -79,16 +65,16 @@ typedef struct taking {
 	relmq__idset seen;
 } taking;
 
-enum { DUE_POSITION, DUE_KEY };
+enum { DUE_POSITION, DUE_KEY, DUE_ATTEMPTS };
 enum { FRONT_POSITION, FRONT_KEY, FRONT_STARTS, FRONT_LENGTH, FRONT_DUE, FRONT_ATTEMPTS };
 
 /* A session that has locked a due row is working on it, so the row is skipped. */
 static relmq_code find_due(taking *t, MYSQL_RES **due, relmq_error *err)
 {
-	begin(t->h,
-	    "SELECT position, business_key FROM message_deferred FORCE INDEX (due)"
+	relmq__lists_begin(t->h,
+	    "SELECT position, business_key, attempts FROM message_deferred FORCE INDEX (due)"
 	    " WHERE next_attempt_at <= NOW(6) AND consumer = ");
-	add_consumer(t->h, t->consumer);
+	relmq__lists_add_consumer(t->h, t->consumer);
 	relmq__buf_addf(&t->h->sql, " ORDER BY next_attempt_at LIMIT %zu FOR UPDATE SKIP LOCKED",
 	    t->room < KEYS_MAX ? t->room : KEYS_MAX);
 	return relmq__db_ask(t->h->db, &t->h->sql, due, err);
@@ -97,26 +83,18 @@ static relmq_code find_due(taking *t, MYSQL_RES **due, relmq_error *err)
 /* The first rows of each of these keys, as they are now that one of the key is locked. */
 static relmq_code read_fronts(taking *t, MYSQL_RES *due, MYSQL_RES **fronts, relmq_error *err)
 {
-	relmq__buf *sql = &t->h->sql;
-	size_t share = t->room / (size_t) mysql_num_rows(due);
-	begin(t->h, "");
-	relmq__idset_clear(&t->seen);
+	static const char columns[] =
+	    ", business_key, starts, OCTET_LENGTH(payload), next_attempt_at IS NULL OR next_attempt_at <= NOW(6), attempts";
+	relmq__lists_begin(t->h, "");
 	for (MYSQL_ROW row; (row = mysql_fetch_row(due)) != NULL;) {
-		size_t len = mysql_fetch_lengths(due)[DUE_KEY];
-		uint64_t hash = relmq__hash(row[DUE_KEY], len);
+		amqp_bytes_t key = { mysql_fetch_lengths(due)[DUE_KEY], row[DUE_KEY] };
+		uint64_t hash = relmq__hash(key.bytes, key.len);
 		if (relmq__idset_has(&t->seen, hash))
 			continue;
 		if (!relmq__idset_add(&t->seen, hash))
 			return relmq__fail_nomem(err);
-		relmq__buf_adds(sql, sql->len > 0 ? " UNION ALL (" : "(");
-		relmq__buf_adds(sql,
-		    "SELECT position, business_key, starts, OCTET_LENGTH(payload),"
-		    " next_attempt_at IS NULL OR next_attempt_at <= NOW(6), attempts"
-		    " FROM message_deferred WHERE consumer = ");
-		add_consumer(t->h, t->consumer);
-		relmq__buf_adds(sql, " AND business_key = ");
-		relmq__sql_bytes(sql, row[DUE_KEY], len);
-		relmq__buf_addf(sql, " ORDER BY position LIMIT %zu)", share > 0 ? share : 1);
+		size_t share = strcmp(row[DUE_ATTEMPTS], "0") == 0 ? t->room / (size_t) mysql_num_rows(due) : 1;
+		relmq__lists_add_front(t->h, t->consumer, key, columns, share);
 	}
 	return relmq__db_ask(t->h->db, &t->h->sql, fronts, err);
 }
@@ -161,77 +139,18 @@ static relmq_code choose(taking *t, MYSQL_RES *fronts, relmq_error *err)
  * Such a row waits for its turn. */
 static relmq_code calm_strays(taking *t, MYSQL_RES *due, relmq_error *err)
 {
-	size_t strays = 0;
-	begin(t->h, "UPDATE JSON_TABLE('[");
 	mysql_data_seek(due, 0);
-	for (MYSQL_ROW row; (row = mysql_fetch_row(due)) != NULL;)
-		if (!relmq__idset_has(&t->seen, strtoull(row[DUE_POSITION], NULL, 10)))
-			relmq__buf_addf(&t->h->sql, "%s%s", strays++ > 0 ? "," : "", row[DUE_POSITION]);
-	relmq__buf_adds(&t->h->sql,
-	    "]', '$[*]' COLUMNS (p BIGINT UNSIGNED PATH '$')) j"
-	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p"
-	    " SET d.next_attempt_at = NULL");
-	return strays > 0 ? relmq__db_run(t->h->db, &t->h->sql, NULL, err) : RELMQ_OK;
-}
-
-/* Keeps the rows of each key up to the first that another session has locked. */
-static relmq_code lock(taking *t, relmq_error *err)
-{
-	size_t n = 0;
-	bool goes = false;
-	relmq__buf_reset(&t->h->positions);
-	for (size_t i = 0; i < t->count; i++)
-		relmq__lists_name(t->h, t->rows[i].position);
-	relmq_code code = relmq__lists_lock(t->h, err);
-	for (size_t i = 0; i < t->count && code == RELMQ_OK; i++) {
-		goes = (goes || t->rows[i].first) && relmq__idset_has(&t->h->acquired, t->rows[i].position);
-		if (goes)
-			t->rows[n++] = t->rows[i];
+	for (MYSQL_ROW row; (row = mysql_fetch_row(due)) != NULL;) {
+		uint64_t position = strtoull(row[DUE_POSITION], NULL, 10);
+		if (!relmq__idset_has(&t->seen, position))
+			relmq__lists_name(t->h, position, 0);
 	}
-	t->count = n;
-	return code;
-}
-
-static relmq_code lease(taking *t, relmq_error *err)
-{
-	if (t->count == 0)
-		return RELMQ_OK;
-	begin(t->h, "UPDATE JSON_TABLE('[");
-	for (size_t i = 0; i < t->count; i++)
-		relmq__buf_addf(&t->h->sql, "%s[%llu,%d]", i > 0 ? "," : "", (unsigned long long) t->rows[i].position,
-		    t->rows[i].first);
-	relmq__buf_addf(&t->h->sql,
-	    "]', '$[*]' COLUMNS (p BIGINT UNSIGNED PATH '$[0]', f INT PATH '$[1]')) j"
-	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p"
-	    " SET d.starts = d.starts + 1,"
-	    " d.next_attempt_at = CASE j.f WHEN 1 THEN NOW(6) + INTERVAL %lld MICROSECOND END",
-	    (long long) t->h->lease_ms * 1000);
-	return relmq__db_run(t->h->db, &t->h->sql, NULL, err);
-}
-
-static relmq_code take_locked(taking *t, relmq_error *err)
-{
-	MYSQL_RES *due = NULL, *fronts = NULL;
-	relmq_code code = find_due(t, &due, err);
-	if (code == RELMQ_OK && mysql_num_rows(due) > 0) {
-		code = read_fronts(t, due, &fronts, err);
-		if (code == RELMQ_OK)
-			code = choose(t, fronts, err);
-		if (code == RELMQ_OK)
-			code = calm_strays(t, due, err);
-		if (code == RELMQ_OK)
-			code = lock(t, err);
-		if (code == RELMQ_OK)
-			code = lease(t, err);
-	}
-	mysql_free_result(fronts);
-	mysql_free_result(due);
-	return code;
+	return relmq__lists_run(t->h, "UPDATE", " SET d.next_attempt_at = NULL", NULL, err);
 }
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-enum { ROW_POSITION, ROW_KEY, ROW_ID, ROW_ATTEMPTS, ROW_COPIES, ROW_REASON, ROW_PROPS, ROW_HEADERS, ROW_BODY };
+enum { ROW_INDEX, ROW_KEY, ROW_ID, ROW_ATTEMPTS, ROW_COPIES, ROW_REASON, ROW_PROPS, ROW_HEADERS, ROW_BODY };
 
 static amqp_bytes_t column(MYSQL_ROW row, const unsigned long *len, int i)
 {
@@ -252,7 +171,7 @@ static bool patch_up(relmq_delivery *d, amqp_bytes_t id, amqp_bytes_t key)
 	return relmq__msg_set_props(d->msg, &props);
 }
 
-static relmq_delivery *read_row(const taking *t, MYSQL_ROW row, const unsigned long *len)
+static relmq_delivery *read_row(const taking *t, const choice *c, MYSQL_ROW row, const unsigned long *len)
 {
 	relmq__msg *msg = relmq__msg_new();
 	relmq_delivery *d = msg != NULL ? relmq__delivery_new(msg) : NULL;
@@ -261,7 +180,8 @@ static relmq_delivery *read_row(const taking *t, MYSQL_ROW row, const unsigned l
 	unsigned long attempts = strtoul(row[ROW_ATTEMPTS], NULL, 10);
 	amqp_bytes_t body = column(row, len, ROW_BODY);
 	d->consumer = t->consumer;
-	d->row.position = strtoull(row[ROW_POSITION], NULL, 10);
+	d->row.position = c->position;
+	d->may_crash = c->may_crash;
 	d->row.copies = strtoull(row[ROW_COPIES], NULL, 10);
 	d->attempt = 1 + (unsigned) (attempts < ATTEMPTS_MAX ? attempts : ATTEMPTS_MAX);
 	if (row[ROW_REASON] != NULL)
@@ -274,83 +194,83 @@ static relmq_delivery *read_row(const taking *t, MYSQL_ROW row, const unsigned l
 	return NULL;
 }
 
-static choice *find(const taking *t, uint64_t position, size_t *near)
-{
-	for (size_t n = 0; n < t->count; n++, *near = (*near + 1) % t->count)
-		if (t->rows[*near].position == position)
-			return &t->rows[*near];
-	return NULL;
-}
-
-static relmq_code read_rows(taking *t, relmq_error *err)
+/* A row that another session has locked or deleted gets no delivery. */
+static relmq_code lock_and_read(taking *t, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
-	size_t near = 0;
-	bool nomem = false;
-	begin(t->h,
-	    "SELECT d.position, d.business_key, d.msg_id, d.attempts, d.copies, d.reason,"
-	    " d.properties, d.headers, d.payload FROM JSON_TABLE('[");
 	for (size_t i = 0; i < t->count; i++)
-		relmq__buf_addf(&t->h->sql, "%s%llu", i > 0 ? "," : "", (unsigned long long) t->rows[i].position);
-	relmq__buf_adds(&t->h->sql,
-	    "]', '$[*]' COLUMNS (p BIGINT UNSIGNED PATH '$')) j"
-	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p");
-	if (t->h->sql.failed)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_stream(t->h->db, t->h->sql.data, t->h->sql.len, &res, err);
-	if (code != RELMQ_OK)
-		return code;
-	for (MYSQL_ROW row; !nomem && (row = mysql_fetch_row(res)) != NULL;) {
-		choice *c = find(t, strtoull(row[ROW_POSITION], NULL, 10), &near);
-		if (c != NULL && c->d == NULL) {
-			c->d = read_row(t, row, mysql_fetch_lengths(res));
-			nomem = c->d == NULL;
-		}
+		relmq__lists_name(t->h, t->rows[i].position, i);
+	relmq_code code = relmq__lists_lock(t->h,
+	    "SELECT j.n, d.business_key, d.msg_id, d.attempts, d.copies, d.reason, d.properties, d.headers, d.payload FROM",
+	    &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		choice *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
+		c->d = read_row(t, c, row, mysql_fetch_lengths(res));
+		code = c->d != NULL ? RELMQ_OK : relmq__fail_nomem(err);
 	}
-	code = relmq__db_end(t->h->db, res, err);
-	return code == RELMQ_OK && nomem ? relmq__fail_nomem(err) : code;
+	mysql_free_result(res);
+	return code;
 }
 
-/* One series for each key. A row that an operator has just deleted is left out. */
-static relmq_code make_series(taking *t, struct relmq__series_list *out, relmq_error *err)
+/* The first row's time becomes the end of the lease. */
+static void lease_sql(const relmq__lists *h, const char *also, char *how, size_t size)
 {
+	(void) snprintf(how, size,
+	    " SET d.next_attempt_at = CASE j.n WHEN 1 THEN NOW(6) + INTERVAL %lld MICROSECOND END%s",
+	    (long long) h->lease_ms * 1000, also);
+}
+
+/* Makes a series of each key's rows, up to the first that was not read. */
+static relmq_code lease(taking *t, struct relmq__series_list *out, relmq_error *err)
+{
+	char how[160];
 	for (size_t i = 0, end; i < t->count; i = end) {
 		for (end = i + 1; end < t->count && !t->rows[end].first;)
 			end++;
+		if (t->rows[i].d == NULL)
+			continue;
 		relmq__series *s = calloc(1, sizeof(*s) + (end - i) * sizeof(relmq_delivery *));
 		if (s == NULL)
 			return relmq__fail_nomem(err);
-		for (size_t k = i; k < end; k++) {
-			relmq_delivery *d = t->rows[k].d;
-			if (d == NULL)
-				continue;
-			d->row.series = s;
-			d->may_crash = t->rows[k].may_crash;
-			s->ds[s->count++] = d;
-			t->rows[k].d = NULL;
+		TAILQ_INSERT_TAIL(out, s, link);
+		for (choice *c = t->rows + i; c < t->rows + end && c->d != NULL; c++) {
+			relmq__lists_name(t->h, c->position, c->first);
+			c->d->row.series = s;
+			s->ds[s->count++] = c->d;
+			c->d = NULL;
 		}
-		if (s->count > 0)
-			TAILQ_INSERT_TAIL(out, s, link);
-		else
-			free(s);
 	}
-	return RELMQ_OK;
+	lease_sql(t->h, ", d.starts = d.starts + 1", how, sizeof(how));
+	return relmq__lists_run(t->h, "UPDATE", how, NULL, err);
+}
+
+static relmq_code take_locked(taking *t, struct relmq__series_list *out, relmq_error *err)
+{
+	MYSQL_RES *due = NULL, *fronts = NULL;
+	relmq_code code = find_due(t, &due, err);
+	if (code == RELMQ_OK && mysql_num_rows(due) > 0) {
+		code = read_fronts(t, due, &fronts, err);
+		if (code == RELMQ_OK)
+			code = choose(t, fronts, err);
+		if (code == RELMQ_OK)
+			code = calm_strays(t, due, err);
+		if (code == RELMQ_OK)
+			code = lock_and_read(t, err);
+		if (code == RELMQ_OK)
+			code = lease(t, out, err);
+	}
+	mysql_free_result(fronts);
+	mysql_free_result(due);
+	return code;
 }
 
 static relmq_code take(taking *t, struct relmq__series_list *out, relmq_error *err)
 {
 	relmq_code code = relmq__db_execf(t->h->db, NULL, err, "START TRANSACTION");
+	code = relmq__lists_commit(t->h, code == RELMQ_OK ? take_locked(t, out, err) : code, err);
 	if (code == RELMQ_OK)
-		code = take_locked(t, err);
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(t->h->db, NULL, err, "COMMIT");
-	if (code != RELMQ_OK)
-		return relmq__db_give_up(t->h->db, code);
-	RELMQ_FAIL_POINT("consumer.taken");
-	if (t->count == 0)
-		return RELMQ_OK;
-	code = read_rows(t, err);
-	return code == RELMQ_OK ? make_series(t, out, err) : code;
+		RELMQ_FAIL_POINT("consumer.taken");
+	return code;
 }
 
 relmq_code relmq__lists_take(
@@ -375,17 +295,11 @@ relmq_code relmq__lists_take(
 relmq_code relmq__lists_renew(
     relmq__lists *h, const struct relmq__series_list *list, unsigned queue_index, relmq_error *err)
 {
-	char how[100];
+	char how[160];
 	const relmq__series *s;
-	relmq__buf_reset(&h->positions);
 	TAILQ_FOREACH(s, list, link)
-	{
-		if (s->ds[0]->queue_index == queue_index)
-			relmq__lists_name(h, s->ds[0]->row.position);
-	}
-	if (h->positions.len == 0 && !h->positions.failed)
-		return RELMQ_OK;
-	(void) snprintf(how, sizeof(how), " SET d.next_attempt_at = NOW(6) + INTERVAL %lld MICROSECOND",
-	    (long long) h->lease_ms * 1000);
+	if (s->ds[0]->queue_index == queue_index)
+		relmq__lists_name(h, s->ds[0]->row.position, 1);
+	lease_sql(h, "", how, sizeof(how));
 	return relmq__lists_change(h, how, err);
 }

@@ -2,12 +2,12 @@
  * is leased together with some later ones. When all are finished, one transaction records their outcomes. deferred.h
  * appends to the lists. Knows no AMQP and no thread.
  *
- * Only the first row of a list has next_attempt_at, and removing that row gives a time to the next. While messages are
- * in flight the time is the end of their lease, so the same scan finds the messages of a dead consumer. */
+ * The first row of a list stands for its key: only that row has next_attempt_at, and its removal gives a time to the
+ * next. While messages are in flight the time is the end of their lease, so the same scan finds the messages of a dead
+ * consumer. */
 #ifndef RELMQ_CONSUMER_HELD_KEYS_LISTS_H
 #define RELMQ_CONSUMER_HELD_KEYS_LISTS_H
 
-#include "base/containers/idset.h"
 #include "consumer/delivery/delivery.h"
 #include "db/session.h"
 
@@ -16,9 +16,8 @@ TAILQ_HEAD(relmq__series_list, relmq__series);
 typedef struct relmq__lists {
 	relmq__db *db;
 	relmq__buf sql;
-	relmq__buf positions;  /* of rows, with commas between: see below */
-	relmq__idset acquired; /* the positions that this session could lock */
-	relmq__buf woken;      /* the key up to which lists were woken; empty: none yet */
+	relmq__buf named; /* rows, as JSON: see below */
+	relmq__buf woken; /* the key up to which lists were woken; empty: none yet */
 	int64_t lease_ms;
 } relmq__lists;
 
@@ -34,7 +33,7 @@ RELMQ_CHECK relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, 
  *  consumer, position, coming attempt and last reason, and may_crash if a consumer died with it. A damaged row gives
  *  the state REJECT.
  *
- * After a failure nothing is in flight. Rows that were leased in vain are free when the lease ends. */
+ * After a failure the caller frees the series in `out`. Rows that were leased in vain are free when the lease ends. */
 RELMQ_CHECK relmq_code relmq__lists_take(
     relmq__lists *h, const char *consumer, size_t room, struct relmq__series_list *out, relmq_error *err);
 /** Renews the leases of one queue's series. A locked row is skipped: no other consumer can take it either. */
@@ -49,12 +48,21 @@ void relmq__series_free(relmq__series *s); /* with its deliveries */
 
 /* --- for the lists*.c files only ---------------------------------------------------------- */
 
-/** Adds a row to `positions`. */
-void relmq__lists_name(relmq__lists *h, uint64_t position);
-/** Locks the rows in `positions` until the transaction ends, and skips those that another session has locked. The
- *  others are put into `acquired`, and stay in `positions`. */
-RELMQ_CHECK relmq_code relmq__lists_lock(relmq__lists *h, relmq_error *err);
-/** Locks and changes those rows in a transaction. `how` is " SET d.COLUMN = .." or " AND .. SET ..". */
+void relmq__lists_begin(relmq__lists *h, const char *text); /* a new statement in `sql` */
+void relmq__lists_add_consumer(relmq__lists *h, const char *consumer);
+/** Adds a branch of a UNION that selects position and `columns` (", a, b") of the key's first `count` rows. */
+void relmq__lists_add_front(relmq__lists *h, const char *consumer, amqp_bytes_t key, const char *columns, size_t count);
+
+/** Names a row for the next of the three calls below. Their SQL has the row as `d`, and its number `n` as `j.n`. */
+void relmq__lists_name(relmq__lists *h, uint64_t position, uint64_t n);
+/** Locks and reads the rows, except those that another session has locked. `select` ends with FROM. */
+RELMQ_CHECK relmq_code relmq__lists_lock(relmq__lists *h, const char *select, MYSQL_RES **rows, relmq_error *err);
+/** Changes rows that this session has locked. `how` is " SET .." or " AND ..". Sets `changed` only if there are rows. */
+RELMQ_CHECK relmq_code relmq__lists_run(
+    relmq__lists *h, const char *verb, const char *how, uint64_t *changed, relmq_error *err);
+/** Locks and updates the rows in a transaction of their own. */
 RELMQ_CHECK relmq_code relmq__lists_change(relmq__lists *h, const char *how, relmq_error *err);
+/** Ends a transaction that has come to `code`. */
+RELMQ_CHECK relmq_code relmq__lists_commit(relmq__lists *h, relmq_code code, relmq_error *err);
 
 #endif

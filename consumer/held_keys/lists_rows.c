@@ -1,68 +1,90 @@
-/* consumer/held_keys/lists_lock.c - see lists.h: rows that other sessions may have locked. Such a lock can last for
- * hours. The key scheduler does not wait for it, because all other keys would wait, too. */
+/* consumer/held_keys/lists_rows.c - see lists.h: names rows, locks them and changes them. Another session's lock can
+ * last for hours. The key scheduler does not wait for it, because all other keys would wait, too. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/error.h"
 #include "consumer/held_keys/lists.h"
+#include "db/literal.h"
 
-void relmq__lists_name(relmq__lists *h, uint64_t position)
+enum { KEEP_SQL_BYTES = 256 << 10 };
+
+void relmq__lists_begin(relmq__lists *h, const char *text)
 {
-	relmq__buf_addf(&h->positions, "%s%llu", h->positions.len > 0 ? "," : "", (unsigned long long) position);
+	relmq__buf_trim(&h->sql, KEEP_SQL_BYTES);
+	relmq__buf_adds(&h->sql, text);
 }
 
-static relmq_code note_free(relmq__lists *h, MYSQL_RES *rows, relmq_error *err)
+void relmq__lists_add_consumer(relmq__lists *h, const char *consumer)
 {
-	bool ok = true;
-	relmq__buf_reset(&h->positions);
-	for (MYSQL_ROW row; ok && (row = mysql_fetch_row(rows)) != NULL;) {
-		uint64_t position = strtoull(row[0], NULL, 10);
-		relmq__lists_name(h, position);
-		ok = relmq__idset_add(&h->acquired, position);
-	}
-	mysql_free_result(rows);
-	return ok && !h->positions.failed ? RELMQ_OK : relmq__fail_nomem(err);
+	relmq__sql_bytes(&h->sql, consumer, strlen(consumer));
 }
 
-/* Uses a derived table: see publisher/store/settle.c. The index is forced here and wherever rows are changed, or the
- * server may scan a small table and wait for any locked row. */
-relmq_code relmq__lists_lock(relmq__lists *h, relmq_error *err)
+void relmq__lists_add_front(relmq__lists *h, const char *consumer, amqp_bytes_t key, const char *columns, size_t count)
 {
-	MYSQL_RES *rows;
-	if (h->positions.failed || (h->acquired.slots == NULL && !relmq__idset_init(&h->acquired, 0)))
-		return relmq__fail_nomem(err);
-	relmq__idset_clear(&h->acquired);
-	if (h->positions.len == 0)
-		return RELMQ_OK;
-	relmq__buf_reset(&h->sql);
+	bool first = h->sql.len == 0 || h->sql.data[h->sql.len - 1] != ')';
+	relmq__buf_addf(&h->sql, "%s(SELECT position%s FROM message_deferred FORCE INDEX (PRIMARY) WHERE consumer = ",
+	    first ? "" : " UNION ALL ", columns);
+	relmq__lists_add_consumer(h, consumer);
+	relmq__buf_adds(&h->sql, " AND business_key = ");
+	relmq__sql_bytes(&h->sql, key.bytes, key.len);
+	relmq__buf_addf(&h->sql, " ORDER BY position LIMIT %zu)", count);
+}
+
+void relmq__lists_name(relmq__lists *h, uint64_t position, uint64_t n)
+{
+	relmq__buf_addf(&h->named, "%s[%llu,%llu]", h->named.len > 0 ? "," : "", (unsigned long long) position,
+	    (unsigned long long) n);
+}
+
+/* Uses a derived table: see publisher/store/settle.c. The index is forced, or the server may scan a small table and
+ * wait for any locked row. */
+static void build(relmq__lists *h, const char *before, const char *behind)
+{
+	relmq__lists_begin(h, before);
 	relmq__buf_addf(&h->sql,
-	    "SELECT d.position FROM (SELECT p FROM JSON_TABLE('[%s]', '$[*]' COLUMNS"
-	    " (p BIGINT UNSIGNED PATH '$')) ids) j"
-	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p"
-	    " FOR UPDATE SKIP LOCKED",
-	    h->positions.data);
-	relmq_code code = relmq__db_ask(h->db, &h->sql, &rows, err);
-	return code == RELMQ_OK ? note_free(h, rows, err) : code;
-}
-
-static relmq_code change(relmq__lists *h, const char *how, relmq_error *err)
-{
-	relmq_code code = relmq__lists_lock(h, err);
-	if (code != RELMQ_OK || h->positions.len == 0)
-		return code;
-	relmq__buf_reset(&h->sql);
-	relmq__buf_addf(&h->sql,
-	    "UPDATE JSON_TABLE('[%s]', '$[*]' COLUMNS (p BIGINT UNSIGNED PATH '$')) j"
+	    " (SELECT p, n FROM JSON_TABLE('[%s]', '$[*]' COLUMNS"
+	    " (p BIGINT UNSIGNED PATH '$[0]', n BIGINT UNSIGNED PATH '$[1]')) named) j"
 	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p%s",
-	    h->positions.data, how);
-	return relmq__db_run(h->db, &h->sql, NULL, err);
+	    h->named.len > 0 ? h->named.data : "", behind);
+	h->sql.failed = h->sql.failed || h->named.failed;
+	relmq__buf_reset(&h->named);
+}
+
+relmq_code relmq__lists_lock(relmq__lists *h, const char *select, MYSQL_RES **rows, relmq_error *err)
+{
+	build(h, select, " FOR UPDATE SKIP LOCKED");
+	return relmq__db_ask(h->db, &h->sql, rows, err);
+}
+
+relmq_code relmq__lists_run(relmq__lists *h, const char *verb, const char *how, uint64_t *changed, relmq_error *err)
+{
+	if (h->named.len == 0 && !h->named.failed)
+		return RELMQ_OK;
+	build(h, verb, how);
+	return relmq__db_run(h->db, &h->sql, changed, err);
+}
+
+relmq_code relmq__lists_commit(relmq__lists *h, relmq_code code, relmq_error *err)
+{
+	relmq__buf_reset(&h->named);
+	if (code == RELMQ_OK)
+		code = relmq__db_execf(h->db, NULL, err, "COMMIT");
+	return code == RELMQ_OK ? code : relmq__db_give_up(h->db, code);
 }
 
 relmq_code relmq__lists_change(relmq__lists *h, const char *how, relmq_error *err)
 {
+	MYSQL_RES *rows = NULL;
+	if (h->named.len == 0 && !h->named.failed)
+		return RELMQ_OK;
 	relmq_code code = relmq__db_execf(h->db, NULL, err, "START TRANSACTION");
 	if (code == RELMQ_OK)
-		code = change(h, how, err);
+		code = relmq__lists_lock(h, "SELECT j.p, j.n FROM", &rows, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
+		relmq__lists_name(h, strtoull(row[0], NULL, 10), strtoull(row[1], NULL, 10));
+	mysql_free_result(rows);
 	if (code == RELMQ_OK)
-		code = relmq__db_execf(h->db, NULL, err, "COMMIT");
-	return code == RELMQ_OK ? code : relmq__db_give_up(h->db, code);
+		code = relmq__lists_run(h, "UPDATE", how, NULL, err);
+	return relmq__lists_commit(h, code, err);
 }

@@ -2,9 +2,7 @@
  * may be one for each key. So they are read without a lock, a page at a time, and locked rows are skipped. A single
  * UPDATE would lock all lists: an UPDATE of several tables also locks what it only reads, even in READ COMMITTED. */
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/error.h"
 #include "consumer/held_keys/lists.h"
 #include "db/literal.h"
 
@@ -14,14 +12,13 @@ enum { LIST_POSITION, LIST_KEY, LIST_SLEEPS };
 /* Selects the next lists in the order of their keys, and whether each is stalled. */
 static void build_page(relmq__lists *h, const char *consumer)
 {
-	relmq__buf_reset(&h->sql);
-	relmq__buf_adds(&h->sql,
+	relmq__lists_begin(h,
 	    "SELECT f.position, f.business_key, d.next_attempt_at IS NULL OR (d.starts = 0 AND"
 	    " (SELECT i.state FROM message_inbox i WHERE i.consumer = d.consumer"
 	    " AND i.msg_id = d.msg_id) = 1)"
 	    " FROM (SELECT business_key, MIN(position) AS position FROM message_deferred"
 	    " WHERE consumer = ");
-	relmq__sql_bytes(&h->sql, consumer, strlen(consumer));
+	relmq__lists_add_consumer(h, consumer);
 	relmq__buf_adds(&h->sql, " AND business_key > ");
 	relmq__sql_bytes(&h->sql, h->woken.data, h->woken.len);
 	relmq__buf_addf(&h->sql,
@@ -40,11 +37,10 @@ static relmq_code find_sleepers(relmq__lists *h, const char *consumer, bool *mor
 		return code;
 	}
 	*more = mysql_num_rows(lists) == PAGE_LISTS;
-	relmq__buf_reset(&h->positions);
 	relmq__buf_reset(&h->woken);
 	for (MYSQL_ROW row; (row = mysql_fetch_row(lists)) != NULL;) {
 		if (row[LIST_SLEEPS] != NULL && row[LIST_SLEEPS][0] == '1')
-			relmq__lists_name(h, strtoull(row[LIST_POSITION], NULL, 10));
+			relmq__lists_name(h, strtoull(row[LIST_POSITION], NULL, 10), 0);
 		relmq__buf_reset(&h->woken);
 		if (*more)
 			relmq__buf_add(&h->woken, row[LIST_KEY], mysql_fetch_lengths(lists)[LIST_KEY]);
@@ -56,7 +52,7 @@ static relmq_code find_sleepers(relmq__lists *h, const char *consumer, bool *mor
 relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, bool *more, relmq_error *err)
 {
 	relmq_code code = find_sleepers(h, consumer, more, err);
-	if (code != RELMQ_OK || h->positions.len == 0)
+	if (code != RELMQ_OK)
 		return code;
 	return relmq__lists_change(h, /* the rows may have been taken meanwhile */
 	    " AND (d.next_attempt_at IS NULL OR d.starts = 0) SET d.next_attempt_at = NOW(6)", err);

@@ -9,7 +9,7 @@
 #include "base/time/clock.h"
 #include "base/vitals/loops.h"
 #include "consumer/held_keys/lists.h"
-#include "consumer/shared/shared.h"
+#include "consumer/shared/recorder.h"
 
 enum {
 	POLL_MIN_MS = 20,
@@ -20,6 +20,7 @@ enum {
 	LOCK_WAIT_S = 1,     /* the least that MySQL allows */
 	REST_MS = 2000,      /* for all other work, after such a wait */
 	TELL_MS = 60000,     /* between two log lines about locks */
+	GATHER_MS = 20,      /* between two turns at the table, while workers still have held messages */
 	RENEWALS = 3         /* in a lease's time */
 };
 
@@ -27,13 +28,14 @@ typedef struct scheduler {
 	relmq__engine *engine;
 	relmq__db db;
 	relmq__lists lists;
+	relmq__recorder recorder;
 	relmq__outage outage;  /* no session can be opened */
 	relmq__outage trouble; /* a session opens, but fails at work */
 	struct relmq__series_list in_flight, ended;
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
 	int64_t locked_at_ms;   /* when what could not be settled is tried again */
 	int64_t isolated_at_ms; /* the same for series that waited for a lock */
-	int64_t tell_at_ms;
+	int64_t tell_at_ms, work_at_ms;
 	unsigned wake_queue; /* the queue whose lists are scanned next */
 	bool holds;          /* some queue has on_retry "hold_key" */
 	bool leftovers;      /* a queue without "hold_key" still has rows */
@@ -215,6 +217,7 @@ static relmq_code settle(scheduler *k, relmq_error *err)
 {
 	struct relmq__series_list locked = TAILQ_HEAD_INITIALIZER(locked);
 	relmq_code code = RELMQ_OK;
+	relmq__record_series(&k->recorder, TAILQ_FIRST(&k->ended));
 	while (code == RELMQ_OK && !TAILQ_EMPTY(&k->ended)) {
 		struct relmq__series_list group = TAILQ_HEAD_INITIALIZER(group);
 		bool rests = TAILQ_FIRST(&k->ended)->isolated && relmq__now_ms() < k->isolated_at_ms;
@@ -328,8 +331,12 @@ static int64_t turn(scheduler *k)
 	relmq_error err;
 	int64_t wait_ms = k->poll_ms;
 	take_back(k);
+	int64_t gather_ms = k->work_at_ms - relmq__now_ms(); /* a transaction costs much the same for many keys */
+	if (gather_ms > 0 && atomic_load(&k->engine->held_in_flight) > 0)
+		return gather_ms;
 	if (!may_work(k))
 		return wait_ms;
+	k->work_at_ms = relmq__now_ms() + GATHER_MS;
 	relmq_code code = settle(k, &err);
 	if (code == RELMQ_OK)
 		code = renew(k, &err);
@@ -368,6 +375,7 @@ static void init(scheduler *k, relmq__engine *e)
 	memset(k, 0, sizeof(*k));
 	k->engine = e;
 	k->lists.db = &k->db;
+	k->recorder = (relmq__recorder){ .engine = e, .db = &k->db };
 	k->lists.lease_ms = e->settings->consumer.lease_ms;
 	k->outage = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "the database");
 	k->trouble = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "message_deferred");

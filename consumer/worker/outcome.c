@@ -10,57 +10,8 @@
 #include "consumer/saga/participant/answer.h"
 #include "consumer/transaction/inbox.h"
 
-enum {
-	REST_FACTOR = 10, /* after a failed write to message_failure, the pause is this multiple of its time */
-	REST_MAX_MS = 60000
-};
-
-/* --- message_failure ---------------------------------------------------------------------- */
-
-/* A missing or locked table must not stop messages. A lost session is noticed by the worker's next statement. */
-static void pause_recording(relmq__outcomes *o, int64_t began_ms, const relmq_error *err)
-{
-	int64_t now_ms = relmq__now_ms();
-	relmq__db_class class = o->deferred.db->class;
-	if (class == RELMQ__DB_RECONNECT && now_ms - began_ms < o->engine->settings->mysql.read_timeout_ms)
-		return;
-	o->record_from_ms = now_ms + relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
-	if (!atomic_exchange(&o->engine->told_unrecorded, true))
-		LOG_INFO("worker", "messages go on, but relmq trace will miss failures: %s%s", err->text,
-		    class == RELMQ__DB_PERMANENT ? "; run relmq migrate, and check the account's rights" : "");
-}
-
-static void record_failure(relmq__outcomes *o, const relmq_delivery *d)
-{
-	relmq_error err;
-	int64_t began_ms = relmq__now_ms();
-	relmq__failure f = { .consumer = d->consumer,
-		.queue = d->queue,
-		.reason = d->reason,
-		.id = relmq__delivery_id_bytes(d),
-		.key = relmq__delivery_key_bytes(d),
-		.attempt = d->attempt,
-		.state = d->state == RELMQ__DELIVERY_ANSWERED ? RELMQ__FAILURE_ANSWERED : RELMQ__FAILURE_PARKED };
-	if (f.id.len == 0 || began_ms < o->record_from_ms)
-		return;
-	if (d->verdict == RELMQ_RETRY && d->delay_ms > 0) {
-		f.state = d->state == RELMQ__DELIVERY_DEFERRED ? RELMQ__FAILURE_HELD : RELMQ__FAILURE_RETRYING;
-		f.delay_ms = d->delay_ms;
-	}
-	if (relmq__failure_write(o->deferred.db, &f, &err) != RELMQ_OK)
-		pause_recording(o, began_ms, &err);
-}
-
-/* Keeps the search for late rows short. After a crash before this write, the inbox still tells the truth. */
-static void record_recovered(relmq__outcomes *o)
-{
-	relmq_error err;
-	int64_t began_ms = relmq__now_ms();
-	if (began_ms >= o->record_from_ms &&
-	    relmq__failure_move(o->deferred.db, &o->recovered, RELMQ__FAILURE_DONE, "NOW(6)", &err) != RELMQ_OK)
-		pause_recording(o, began_ms, &err);
-	relmq__failure_list_free(&o->recovered);
-}
+/* A busy worker gathers the messages that are done after a failure, because each write waits for the disk. */
+enum { GATHER_ROWS = 100, GATHER_MS = 100 };
 
 /* --- giving back -------------------------------------------------------------------------- */
 
@@ -79,8 +30,11 @@ void relmq__outcomes_tell(relmq__outcomes *o)
 	if (o->gave)
 		relmq__engine_tell_receiver(o->engine);
 	o->effects = o->gave = false;
-	if (o->recovered.count > 0)
-		record_recovered(o);
+	bool gathers = o->queue->count > 0 && o->recovered.count < GATHER_ROWS && relmq__now_ms() < o->record_at_ms;
+	if (o->recovered.count == 0 || gathers)
+		return;
+	relmq__record_recovered(&o->recorder, &o->recovered);
+	o->record_at_ms = relmq__now_ms() + GATHER_MS;
 }
 
 /* --- counting ----------------------------------------------------------------------------- */
@@ -196,8 +150,9 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 		if (code != RELMQ_OK)
 			return code;
 	}
-	if (d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT)
-		record_failure(o, d);
+	bool stays_in_list = d->row.series != NULL && waits;
+	if ((d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) && !stays_in_list)
+		relmq__record_failure(&o->recorder, d);
 	tell_of_retry(o, d);
 	return RELMQ_OK;
 }

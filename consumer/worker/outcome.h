@@ -4,17 +4,17 @@
 #define RELMQ_CONSUMER_WORKER_OUTCOME_H
 
 #include "consumer/held_keys/deferred.h"
-#include "consumer/shared/shared.h"
+#include "consumer/shared/recorder.h"
 #include "consumer/worker/worker_queue.h"
-#include "dlx/table/failure_table.h"
 
 typedef struct relmq__outcomes {
 	relmq__engine *engine;
 	relmq__worker *worker;
 	relmq__worker_queue *queue;
 	relmq__deferred deferred;
-	relmq__failure_list recovered; /* messages of this turn that are done after a failure */
-	int64_t record_from_ms;        /* message_failure is not written before then */
+	relmq__recorder recorder;
+	relmq__failure_list recovered; /* messages that are done after a failure ... */
+	int64_t record_at_ms;          /* ... and when a busy worker records them */
 	bool gave;                     /* deliveries were given back, and the receiver is not woken yet */
 	bool effects;                  /* this turn had an effect */
 } relmq__outcomes;

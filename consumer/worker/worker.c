@@ -95,6 +95,7 @@ static bool init(relmq__worker_context *w, relmq__worker *self)
 	w->trouble = (relmq__outage) RELMQ__OUTAGE_INIT("worker", "work on messages");
 	w->outage.where = w->trouble.where = w->db.hosts.text;
 	w->outcomes = (relmq__outcomes){ .engine = w->engine, .worker = self, .queue = &w->queue };
+	w->outcomes.recorder = (relmq__recorder){ .engine = w->engine, .db = &w->db };
 	w->transaction.db = w->outcomes.deferred.db = &w->db;
 	w->transaction.steps.beside = &w->db;
 	w->transaction.batch_time_ms = s->batch_time_ms;

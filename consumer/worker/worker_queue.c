@@ -104,12 +104,13 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 	return n;
 }
 
-/* Halving finds the bad message, so that one in a hundred costs a dozen transactions and not a hundred. */
+/* Halving finds the bad message, so that one in a hundred costs a dozen transactions and not a hundred. A held message
+ * that has failed before is the likely cause, and during an outage every one of those fails. */
 void relmq__worker_queue_halve(relmq_delivery **ds, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		ds[i]->worker.batch_limit = n / 2;
-		ds[i]->isolated = n < 4;
+		ds[i]->isolated = n < 4 || (ds[i]->row.series != NULL && ds[i]->attempt > 1);
 	}
 }
 

@@ -8,32 +8,37 @@
 
 enum { SHORT_MAX = 255 };
 
-/* The columns that each failure sets. A key from a foreign publisher may be longer than its column. */
-static void add_newest(relmq__buf *sql, const relmq__failure *f)
+/* A key from a foreign publisher may be longer than its column. */
+static void add_failure(relmq__buf *sql, const relmq__failure *f)
 {
-	relmq__buf_adds(sql, ", queue = ");
-	relmq__sql_bytes(sql, f->queue, strlen(f->queue));
-	relmq__buf_adds(sql, ", business_key = ");
-	relmq__sql_bytes(sql, f->key.bytes, f->key.len <= SHORT_MAX ? f->key.len : 0);
-	relmq__buf_adds(sql, ", reason = ");
-	relmq__sql_any_text(sql, f->reason, strlen(f->reason));
-	relmq__buf_addf(sql,
-	    ", attempt = %u, failed_at = NOW(6), state = %d, state_at = NOW(6) + INTERVAL %lld MICROSECOND", f->attempt,
-	    (int) f->state, (long long) f->delay_ms * 1000);
+	const amqp_bytes_t names[] = { amqp_cstring_bytes(f->consumer), f->id, amqp_cstring_bytes(f->queue),
+		{ f->key.len <= SHORT_MAX ? f->key.len : 0, f->key.bytes } };
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+		relmq__buf_adds(sql, i > 0 ? "," : "(");
+		relmq__sql_bytes(sql, names[i].bytes, names[i].len);
+	}
+	for (int i = 0; i < 2; i++) {
+		relmq__buf_adds(sql, ",");
+		relmq__sql_any_text(sql, f->reason, strlen(f->reason));
+	}
+	relmq__buf_addf(sql, ",%u,%d,NOW(6) + INTERVAL %lld MICROSECOND)", f->attempt, (int) f->state,
+	    (long long) f->delay_ms * 1000);
 }
 
-relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *f, relmq_error *err)
+relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, size_t count, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
-	relmq__buf_adds(&sql, "INSERT INTO message_failure SET consumer = ");
-	relmq__sql_bytes(&sql, f->consumer, strlen(f->consumer));
-	relmq__buf_adds(&sql, ", msg_id = ");
-	relmq__sql_bytes(&sql, f->id.bytes, f->id.len);
-	relmq__buf_adds(&sql, ", first_reason = ");
-	relmq__sql_any_text(&sql, f->reason, strlen(f->reason));
-	add_newest(&sql, f);
-	relmq__buf_adds(&sql, " ON DUPLICATE KEY UPDATE failures = failures + 1");
-	add_newest(&sql, f);
+	relmq__buf_adds(&sql,
+	    "INSERT INTO message_failure"
+	    " (consumer, msg_id, queue, business_key, first_reason, reason, attempt, state, state_at) VALUES ");
+	for (size_t i = 0; i < count; i++) {
+		relmq__buf_adds(&sql, i > 0 ? "," : "");
+		add_failure(&sql, &failures[i]);
+	}
+	relmq__buf_adds(&sql,
+	    " ON DUPLICATE KEY UPDATE failures = failures + 1, failed_at = NOW(6), queue = VALUES(queue),"
+	    " business_key = VALUES(business_key), reason = VALUES(reason), attempt = VALUES(attempt),"
+	    " state = VALUES(state), state_at = VALUES(state_at)");
 	relmq_code code = relmq__db_run_impatiently(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;

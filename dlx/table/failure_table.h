@@ -1,4 +1,4 @@
-/* dlx/table/failure_table.h - the statements that change message_failure. Workers write the rows, relmq-dlx updates
+/* dlx/table/failure_table.h - the statements that change message_failure. Consumers write the rows, relmq-dlx updates
  * them, and `relmq trace` reads them. Delivery never depends on the table. */
 #ifndef RELMQ_DLX_TABLE_FAILURE_TABLE_H
 #define RELMQ_DLX_TABLE_FAILURE_TABLE_H
@@ -35,8 +35,9 @@ void relmq__failure_list_free(relmq__failure_list *list);
 
 /* Both functions run outside a transaction, and wait at most a second for a locked row. */
 
-/** Inserts the message's row, or updates it. */
-RELMQ_CHECK relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *f, relmq_error *err);
+/** Inserts each message's row, or updates it. `count` is 1 or more. */
+RELMQ_CHECK relmq_code relmq__failure_write(
+    relmq__db *db, const relmq__failure *failures, size_t count, relmq_error *err);
 /** Sets the state as of `at`, a time in SQL. Leaves out rows that are DONE or have failed since. The list is not
  *  empty. */
 RELMQ_CHECK relmq_code relmq__failure_move(

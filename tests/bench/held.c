@@ -6,7 +6,7 @@
 
 #include "rig/bench.h"
 
-enum { COUNT_DEFAULT = 2000, COUNT_MAX = 1000000, RETRIES = 4, LOOK_MS = 10 };
+enum { COUNT_DEFAULT = 2000, COUNT_MAX = 1000000, RETRIES = 4, LOOK_MS = 50 };
 
 /* The column n refuses NULL. */
 #define FAILS_AT_FIRST                                                                   \

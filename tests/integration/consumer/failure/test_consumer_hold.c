@@ -465,3 +465,21 @@ Test(consumer_hold, thousands_behind_one_message)
 	effects_are(&e, 1, MESSAGES);
 	effects_in_order(&e);
 }
+
+/* The key scheduler records the failures of many keys together, and a busy worker those that are over. */
+Test(consumer_hold, many_keys_fail_at_once)
+{
+	enum { KEYS = 250 };
+	consumer_open(&e, &(setup){ .tiers = "\"200ms\"", .queue = HOLDS });
+	put_numbered(&e, e.queue, 1, KEYS, KEYS, "until:4");
+	put_numbered(&e, e.queue, 1 + KEYS, KEYS, KEYS, NULL);
+	proc p = consumer_start(&e, NULL);
+	EVENTUALLY(30000, effects(&e) == 2 * KEYS && waiting() == 0);
+	consumer_stop(&p);
+	effects_are(&e, 1, 2 * KEYS);
+	effects_in_order(&e);
+	cr_expect_eq(consumer_total(&p, "retried"), 3 * KEYS);
+	cr_expect_eq(
+	    env_number(&e, "SELECT COUNT(*) FROM message_failure WHERE failures = 3 AND attempt = 3 AND state = 3"),
+	    KEYS);
+}
