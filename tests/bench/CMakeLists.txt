@@ -4,7 +4,7 @@ target_include_directories(relmq_bench PUBLIC
     ${PROJECT_SOURCE_DIR}/include ${PROJECT_SOURCE_DIR}/common ${PROJECT_SOURCE_DIR})
 target_compile_definitions(relmq_bench PUBLIC _GNU_SOURCE)
 target_link_libraries(relmq_bench PUBLIC relmq_flags ${relmq_links})
-foreach(name relay consumer held dlx latency idle backlog crowd saga)
+foreach(name relay consumer held dlx latency idle backlog crowd migrate saga)
   add_executable(bench-${name} ${name}.c $<TARGET_OBJECTS:relmq_objects>)
   target_link_libraries(bench-${name} PRIVATE relmq_bench)
 endforeach()

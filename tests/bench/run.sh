@@ -29,11 +29,13 @@ usage: run.sh NAME [ARGS]
   backlog [ROWS]              is the end of a large outbox sent as fast as its start (10000000)
   crowd [PERCENT]             the relay in a table full of rows that must not be sent
                               (of 2 million SENT, 1 million scheduled, 400,000 held; 100 %)
+  migrate [ROWS]              the migrations of a large outbox, while messages flow (10000000)
+    --against FOLDER          the daemons of another build run too, until version 7
   saga [SAGAS]                sagas of three steps beside the same messages without a coordinator (3000)
   reconcile [KEYS]            relmq reconcile beside sort and comm on the same files (10000000)
     --select                  also with two tables as sides
   peers [NAME...]             relmq-publisher beside other outbox relays, in about ten minutes
-                              (relmq debezium watermill watermill16 namastack)
+                              (relmq relmq1 debezium watermill watermill16 namastack)
     --rounds N                turns of each relay (3)
 
 For relay, consumer, held and latency:
@@ -79,7 +81,7 @@ claim_folder() {
 main() {
 	local name=${1:-} program
 	case $name in
-	relay | consumer | held | dlx | latency | idle | backlog | crowd | saga | reconcile | peers) ;;
+	relay | consumer | held | dlx | latency | idle | backlog | crowd | migrate | saga | reconcile | peers) ;;
 	-h | --help | help)
 		usage
 		return 0

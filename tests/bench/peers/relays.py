@@ -30,6 +30,13 @@ class Relmq:
                 f"'{message_id(n)}', 'key-{key(n)}', '{EXCHANGE}', 'k', '{payload(n)}'")
 
 
+class RelmqOneIndex(Relmq):
+    title = "relmq, one index"
+
+    def prepare(self):
+        run(BUILD / "relmq", "migrate", "--to", "7", "--indexes", "needed")
+
+
 class Debezium:
     title, folder, backlog, warm_ups, deletes = "Debezium engine", "debezium", 50_000, 5, False
     command = java(folder)
@@ -77,6 +84,7 @@ class Namastack:
 
 RELAYS = {
     "relmq": Relmq(),
+    "relmq1": RelmqOneIndex(),
     "debezium": Debezium(),
     "watermill": Watermill("watermill", 1, 2000),
     "watermill16": Watermill("watermill, 16 tables", 16, 10_000),

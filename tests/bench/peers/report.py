@@ -64,7 +64,7 @@ def panel(heading, name, results):
         low, high = LABEL_WIDTH + min(values) * scale, LABEL_WIDTH + max(values) * scale
         yield f'<text y="{y}">{title}</text>'
         yield (f'<rect x="{LABEL_WIDTH}" y="{y - 12}" width="{median(values) * scale:.1f}" height="15"'
-               f' fill="{"#3b82d6" if title == "relmq" else "#b4bcc6"}"/>')
+               f' fill="{"#3b82d6" if title.startswith("relmq") else "#b4bcc6"}"/>')
         yield f'<path d="M{low:.1f} {y - 4.5}H{high:.1f}" stroke="#222"/>'
         yield f'<text x="{high + 6:.1f}" y="{y}">{middle(values)}</text>'
 
