@@ -109,9 +109,9 @@ static const relmq__config_key publisher_keys[] = {
 	{ "ordering", CHOICE(publisher_settings, ordering), .fallback = "key", .choices = orderings,
 	    .help = "key: messages with the same business key keep their order; none: no order is kept" },
 	{ "lease", DURATION(publisher_settings, lease_ms), .fallback = "10s", .min = SECOND, .max = 10 * MINUTE,
-	    .help = "How long the rows of a dead relay wait until another relay may take them" },
+	    .help = "How long the rows of a dead relay wait until a relay on another machine may take them" },
 	{ "poll_max", DURATION(publisher_settings, poll_max_ms), .fallback = "20ms", .min = 1, .max = 5 * SECOND,
-	    .help = "Longest pause between two scans of the outbox" },
+	    .help = "Longest pause between two cheap scans of the outbox, while the relay lacks rows to send" },
 	{ "confirm_timeout", DURATION(publisher_settings, confirm_timeout_ms), .fallback = "30s", .min = SECOND,
 	    .max = 60 * MINUTE,
 	    .help = "Longest wait for a confirm after the broker has taken the last byte of the message; time "
