@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "outbox/indexes.h"
 #include "program/program.h"
-#include "schema/indexes.h"
 
 enum {
 	IDLE_S = 60,            /* longest idle time of the session between two statements */

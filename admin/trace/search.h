@@ -24,7 +24,7 @@ typedef struct relmq__trace_search {
 	relmq_code code; /* after the first failure no statement is sent */
 	relmq_error *err;
 	bool has_failures;        /* message_failure can be read */
-	const char *msg_id_index; /* of message_outbox: see schema/indexes.h */
+	const char *msg_id_index; /* of message_outbox: see outbox/indexes.h */
 	int64_t now_us;
 	const char *consumers; /* their names, as a list for SQL's IN */
 	relmq__trace_id ids[RELMQ__TRACE_MESSAGES_MAX];

@@ -8,7 +8,7 @@
 #include "admin/trace/saga.h"
 #include "base/error.h"
 #include "dlx/ladder/ladder.h"
-#include "schema/indexes.h"
+#include "outbox/indexes.h"
 
 /* All tables are read in one snapshot, so a message that moves from one table to another is not missed. */
 static relmq_code begin(relmq__trace_search *s)

@@ -1,5 +1,5 @@
-/* schema/indexes.c - see indexes.h. */
-#include "schema/indexes.h"
+/* outbox/indexes.c - see indexes.h. */
+#include "outbox/indexes.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,4 @@
 list(APPEND relmq_library_sources
-    common/schema/indexes.c
     common/schema/migrate.c
     common/schema/migrate_lock.c)
 # common/schema/schema.h says which series a new migration belongs to.

@@ -57,7 +57,7 @@ void relmq__lists_add_front(relmq__lists *h, const char *consumer, amqp_bytes_t 
 void relmq__lists_name(relmq__lists *h, uint64_t position, uint64_t n);
 /** Locks and reads the rows, except those that another session has locked. `select` ends with FROM. */
 RELMQ_CHECK relmq_code relmq__lists_lock(relmq__lists *h, const char *select, MYSQL_RES **rows, relmq_error *err);
-/** Changes rows that this session has locked. `how` is " SET .." or " AND ..". Sets `changed` only if there are rows. */
+/** Changes rows that this session has locked. `how` is " SET .." or " AND ..". No rows: `changed` stays. */
 RELMQ_CHECK relmq_code relmq__lists_run(
     relmq__lists *h, const char *verb, const char *how, uint64_t *changed, relmq_error *err);
 /** Locks and updates the rows in a transaction of their own. */

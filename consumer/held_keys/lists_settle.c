@@ -45,7 +45,8 @@ static relmq_code remove_gone(relmq__lists *h, const struct relmq__series_list *
 		return code;
 	(void) name_rows(h, list, GONE);
 	return relmq__lists_run(h, "UPDATE",
-	    " SET d.attempts = 0, d.reason = NULL, d.next_attempt_at = CASE WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END",
+	    " SET d.attempts = 0, d.reason = NULL,"
+	    " d.next_attempt_at = CASE WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END",
 	    NULL, err);
 }
 

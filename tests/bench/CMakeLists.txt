@@ -18,6 +18,6 @@ target_compile_definitions(bench-consumer PRIVATE
     RELMQ_BENCH_PLUGIN="$<TARGET_FILE:bench_plugin>" RELMQ_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 add_dependencies(bench-consumer bench_plugin)
 
-add_test(NAME bench.side_by_side COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_run.sh)
+add_test(NAME bench.side_by_side COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/rig/test_run.sh)
 add_test(NAME bench.faults COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/peers/test_messages.py)
 set_tests_properties(bench.side_by_side bench.faults PROPERTIES TIMEOUT 120)

@@ -2,8 +2,9 @@
  * many messages of the same kind, with the same window, to the same kind of queue.
  *
  * The relay's time runs from the start of its process until the outbox is empty. It runs with all indexes, and with
- * one. All take turns; rates and ratios cover all rounds. Options add: another build's relay, no ordering, one key for all rows, several relays, and the row-at-a-time design. The
- * last three get as many rows as they can send in a similar time. */
+ * one. All take turns; rates and ratios cover all rounds. Options add: another build's relay, no ordering, one key for
+ * all rows, several relays, and the row-at-a-time design. The last three get as many rows as they can send in a
+ * similar time. */
 #include <stdio.h>
 #include <unistd.h>
 

@@ -7,8 +7,8 @@
 #include "base/error.h"
 #include "base/time/clock.h"
 #include "db/literal.h"
+#include "outbox/indexes.h"
 #include "publisher/store/backlog.h"
-#include "schema/indexes.h"
 
 enum {
 	LOCK_WAIT_S = 5,

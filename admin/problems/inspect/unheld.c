@@ -1,7 +1,7 @@
 /* admin/problems/inspect/unheld.c - finds the oldest ready row that no failed row and no paused destination holds. */
 #include "admin/problems/inspect/inspect.h"
 #include "db/literal.h"
-#include "schema/indexes.h"
+#include "outbox/indexes.h"
 
 static void add_equals(relmq__buf *sql, const char *column, const json_t *breaker)
 {

@@ -7,7 +7,7 @@
 #include "consumer/transaction/preempt.h"
 #include "db/literal.h"
 #include "dlx/table/failure_table.h"
-#include "schema/indexes.h"
+#include "outbox/indexes.h"
 
 enum { SENT = 1, ABANDONED = 3 }; /* message_outbox.status */
 

@@ -5,7 +5,7 @@ set -euo pipefail
 tree=$(mktemp -d)
 trap 'rm -rf -- "$tree"' EXIT
 mkdir -p "$tree"/tests/{bench,support}
-cp -- "$(dirname -- "${BASH_SOURCE[0]}")/run.sh" "$tree/tests/bench"
+cp -- "$(dirname -- "${BASH_SOURCE[0]}")/../run.sh" "$tree/tests/bench"
 cd -- "$tree"
 
 script() { install /dev/stdin "$1" <<<"#!/bin/sh -e"$'\n'"$(cat)"; }

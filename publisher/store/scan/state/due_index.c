@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "schema/indexes.h"
+#include "outbox/indexes.h"
 
 enum { MANY_SCHEDULED = 5 * RELMQ__FEW_SCHEDULED };
 

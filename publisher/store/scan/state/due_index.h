@@ -1,5 +1,5 @@
 /* publisher/store/scan/state/due_index.h - the index by which a scan finds due rows. An operator may drop or restore
- * the index `due` while the relay runs: see schema/indexes.h. */
+ * the index `due` while the relay runs: see outbox/indexes.h. */
 #ifndef RELMQ_PUBLISHER_STORE_SCAN_STATE_DUE_INDEX_H
 #define RELMQ_PUBLISHER_STORE_SCAN_STATE_DUE_INDEX_H
 
