@@ -1,7 +1,7 @@
 /* outbox/indexes.h - the optional indexes of message_outbox. Each costs the database a seventh of its work for a row,
  * and many outboxes need neither. Every statement gives the same answer with and without them. */
-#ifndef RELMQ_SCHEMA_INDEXES_H
-#define RELMQ_SCHEMA_INDEXES_H
+#ifndef RELMQ_OUTBOX_INDEXES_H
+#define RELMQ_OUTBOX_INDEXES_H
 
 #include "schema/migrate.h"
 

@@ -82,10 +82,11 @@ static bool hold_key(relmq__choice *c, uint32_t key_hash)
 	return relmq__idset_add(&c->behind_failed, key_hash) && relmq__idset_add(&c->held, key_hash);
 }
 
-/* Rows further on would have to be picked from among rows that must wait. Rows side by side are cheaper to read. */
+/* Rows further on would have to be picked from among rows that must wait. Rows side by side are cheaper to read.
+ * Keys that wait for a slow destination or for a lock give the broker no work, so they do not count. */
 static bool has_plenty(const relmq__scan *s)
 {
-	return s->followers.expected >= s->followers.max && s->keys.count >= s->window / 2 + s->slow;
+	return s->followers.expected >= s->followers.max && s->keys.count > s->window / 2 + s->slow + s->locked;
 }
 
 bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen)

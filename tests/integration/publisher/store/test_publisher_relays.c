@@ -351,3 +351,20 @@ Test(relays, a_claim_from_the_future_is_no_claim)
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	(void) stop_relay(&relays[0]);
 }
+
+/* Two refused rows cannot be settled, so their keys stay taken, and their followers fill the room for followers. */
+Test(relays, locked_keys_with_many_followers_stop_no_other_key)
+{
+	relmq__db stranger;
+	relmq_error err;
+	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"window\":2}");
+	outbox_fill(&e, "nowhere", 100, 20, 2);
+	env_session(&e, &stranger);
+	cr_assert_eq(relmq__db_execf(&stranger, NULL, &err, "START TRANSACTION"), RELMQ_OK);
+	cr_assert_eq(relmq__db_execf(&stranger, NULL, &err, "UPDATE message_outbox SET last_error = 'mine'"), RELMQ_OK);
+	relays[0] = relay_start(&e, NULL);
+	EVENTUALLY(SOON_MS, proc_said(&relays[0], "another session has locked rows"));
+	outbox_fill(&e, e.queue, 0, 10, 0);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 10);
+	relmq__db_close(&stranger);
+}
