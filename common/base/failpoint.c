@@ -74,7 +74,7 @@ void relmq__fail_point(const char *name)
 		(void) pthread_mutex_lock(&lock);
 		unsigned long hit = ++p->hits;
 		(void) pthread_mutex_unlock(&lock);
-		if (hit != p->at)
+		if (hit != p->at && p->at != 0)
 			continue;
 		if (strcmp(p->action, "kill") == 0)
 			(void) kill(getpid(), SIGKILL);

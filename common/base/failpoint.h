@@ -8,7 +8,7 @@
  *
  * kill      SIGKILL to this process, at the first hit or at hit number N (@N)
  * hold:PATH wait while PATH exists (bounded: 60 s), to keep a thread between two lines;
- *           the waiting thread first appends a byte to PATH
+ *           the waiting thread first appends a byte to PATH; with @0, at every hit
  * delay:MS  sleep for MS milliseconds at every hit, to imitate a busy machine
  */
 #ifndef RELMQ_BASE_FAILPOINT_H

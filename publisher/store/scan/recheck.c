@@ -6,7 +6,7 @@
 #include "base/time/clock.h"
 
 enum {
-	PAGE_ROWS = 2000,
+	PAGE_ROWS = RELMQ__RECHECK_ROWS,
 	ROUND_PAUSE_MS = 1000, /* after the last page */
 	COST_FACTOR = 20       /* the pause after a page without a change is this multiple of the page's time */
 };
@@ -33,41 +33,37 @@ static size_t build_page(relmq__scan *s)
 	return count;
 }
 
-static relmq_code release_changed(relmq__scan *s, relmq__db *db, size_t *released, relmq_error *err)
+static relmq_code find_redirected(relmq__scan *s, relmq__db *db, relmq__redirected *out, relmq_error *err)
 {
-	uint64_t marks[PAGE_ROWS];
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_ask(db, &s->sql, &res, err);
-	for (MYSQL_ROW row; code == RELMQ_OK && *released < PAGE_ROWS && (row = mysql_fetch_row(res)) != NULL;) {
+	for (MYSQL_ROW row; code == RELMQ_OK && out->count < PAGE_ROWS && (row = mysql_fetch_row(res)) != NULL;) {
 		const unsigned long *len = mysql_fetch_lengths(res);
 		relmq__row bare = { .id = strtoull(row[COL_ID], NULL, 10) };
 		bare.item.exchange = (amqp_bytes_t){ len[COL_EXCHANGE], row[COL_EXCHANGE] };
 		bare.item.routing_key = (amqp_bytes_t){ len[COL_ROUTING_KEY], row[COL_ROUTING_KEY] };
 		if (!relmq__breakers_paused(&s->breakers, &bare))
-			marks[(*released)++] =
+			out->marks[out->count++] =
 			    relmq__held_mark(bare.id, (uint32_t) strtoul(row[COL_KEY_HASH], NULL, 10));
 	}
 	mysql_free_result(res);
-	if (*released > 0)
-		relmq__breakers_release(&s->breakers, marks, *released);
 	return code;
 }
 
-relmq_code relmq__recheck_held(relmq__scan *s, relmq__db *db, relmq_error *err)
+relmq_code relmq__recheck_held(relmq__scan *s, relmq__db *db, relmq__redirected *out, relmq_error *err)
 {
 	if (s->breakers.held.count == 0 || s->asked != RELMQ__ALL_SHARDS)
 		return RELMQ_OK;
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms < s->recheck_at_ms)
 		return RELMQ_OK;
-	size_t released = 0;
 	size_t count = build_page(s);
-	relmq_code code = count > 0 ? release_changed(s, db, &released, err) : RELMQ_OK;
+	relmq_code code = count > 0 ? find_redirected(s, db, out, err) : RELMQ_OK;
 	bool last = count < PAGE_ROWS;
 	int64_t now = relmq__now_ms();
 	if (last)
 		s->rechecked_id = 0;
-	if (released == 0 && code == RELMQ_OK)
+	if (out->count == 0 && code == RELMQ_OK)
 		s->recheck_at_ms = now + (now - began_ms) * COST_FACTOR + (last ? ROUND_PAUSE_MS : 0);
 	return code;
 }

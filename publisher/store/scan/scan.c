@@ -201,8 +201,9 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 {
 	relmq__query_result v;
 	relmq__choice c;
+	relmq__redirected redirected;
 	hand_out h = { .scan = s, .lease = lease, .fn = fn, .arg = arg };
-	*moved = 0;
+	*moved = redirected.count = 0;
 	if (!relmq__query_begin(s, lease, shards))
 		return RELMQ_OK;
 	bound_followers(s);
@@ -211,12 +212,15 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 	s->query_us = relmq__now_us() - began_us;
 	if (code != RELMQ_OK)
 		return code;
-	code = relmq__choice_begin(&c, s, lease, &v) ? relmq__recheck_held(s, db, err) : relmq__fail_nomem(err);
+	code = relmq__choice_begin(&c, s, lease, &v) ? relmq__recheck_held(s, db, &redirected, err)
+	                                             : relmq__fail_nomem(err);
 	if (code == RELMQ_OK)
 		code = hand_out_chosen(&h, db, &c, want, room, err);
 	relmq__choice_end(&c);
+	if (redirected.count > 0)
+		relmq__breakers_release(&s->breakers, redirected.marks, redirected.count);
 	learn(s, lease, &v);
-	*moved = h.handed + h.ahead + h.held;
+	*moved = h.handed + h.ahead + h.held + redirected.count;
 	return code;
 }
 

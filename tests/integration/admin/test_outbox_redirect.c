@@ -79,6 +79,36 @@ Test(outbox_redirect, rows_leave_a_paused_destination_in_order)
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 2499);
 }
 
+static int64_t held_rows(void)
+{
+	return env_number(
+	    &e, "SELECT COALESCE(MAX(JSON_EXTRACT(report, '$.breakers[0].held') + 0), 0) FROM outbox_relay");
+}
+
+/* The redirection commits after a scan's query, in which the first row was still ABANDONED. */
+Test(outbox_redirect, during_a_scan_keeps_the_order)
+{
+	enum { RECHECK_MS = 1500 }; /* after which the relay reads the destinations of held rows again */
+	env_config(&e, "\"publisher\":{\"lease\":\"8s\",\"retry_delays\":[\"1h\"],\"breaker_pause\":\"5m\"}");
+	hold scanned = hold_at(&e, "publisher.scanned", 0);
+	hold_end(&scanned); /* scans go on until the second hold_at() */
+	outbox_fill(&e, "typo", 1000, 100, 0);
+	relay = relay_start(&e, scanned.fail);
+	EVENTUALLY(SOON_MS, held_rows() > 0 && held_rows() == rows_where("status = 0"));
+	outbox_row(&e, "m-000000", "typo", "business_key, status", "'k-0', 3");
+	outbox_fill(&e, "typo", 1, 1, 1);
+	EVENTUALLY(SOON_MS, held_rows() == rows_where("status = 0"));
+	scanned = hold_at(&e, "publisher.scanned", 0);
+	EVENTUALLY(SOON_MS, hold_reached(&scanned));
+	int64_t from_ms = now_ms();
+	expect_said("2 row(s) redirected", OK, "retry --all --routing-key typo --key k-0 --to-queue %s --yes", e.queue);
+	EVENTUALLY(SOON_MS, now_ms() > from_ms + RECHECK_MS);
+	hold_end(&scanned);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 2);
+	queue_take(&e, e.queue, &got);
+	arrived_in_order(&got);
+}
+
 Test(outbox_redirect, a_refusal_by_the_old_destination_is_not_charged)
 {
 	hold held = hold_at(&e, "publisher.refused", 1);

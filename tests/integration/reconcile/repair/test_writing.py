@@ -43,7 +43,8 @@ class Writing(Points):
         self.sql("ALTER TABLE message_outbox DROP KEY msg_id")
         self.addCleanup(self.sql, "ALTER TABLE message_outbox ADD KEY msg_id (msg_id)")
         self.orders(2)
-        self.sql(INSERT + "VALUES ('order-1', 'points', '')")
+        self.sql("INSERT INTO message_outbox (msg_id, routing_key, payload, next_retry_at)"
+                 " VALUES ('order-1', 'points', '', NOW() + INTERVAL 1 HOUR)")
         self.repair(on_its_way=1, new=1)
 
     def test_only_a_missing_key_with_an_original_is_safe_for_a_handler_that_adds(self):
