@@ -198,6 +198,8 @@ static relmq_delivery *read_row(const taking *t, const choice *c, MYSQL_ROW row,
 static relmq_code lock_and_read(taking *t, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
+	if (t->count == 0)
+		return RELMQ_OK;
 	for (size_t i = 0; i < t->count; i++)
 		relmq__lists_name(t->h, t->rows[i].position, i);
 	relmq_code code = relmq__lists_lock(t->h,
