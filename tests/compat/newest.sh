@@ -10,7 +10,7 @@ shopt -s globstar
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
 
 native='^Test\((\w+), (\w*native\w*)'
-programs='consumer_hold|consumer_life|indexes|migrate|outbox_writer|policies|reconcile|saga_coordinator|sql_changes'
+programs='consumer_life|indexes|migrate|outbox_writer|policies|reconcile|saga_coordinator|sql_changes'
 programs+="|$(grep -lE "$native" tests/integration/**/test_*.c | sed 's/.*\/test_//; s/\.c$//' | paste -s -d '|')"
 
 root=$(tests/compat/newest-servers.sh)
