@@ -114,7 +114,7 @@ static relmq_code go_on(relmq__lists *h, const struct relmq__series_list *list, 
  * position of the series. */
 static relmq_code read_fronts(relmq__lists *h, const struct relmq__series_list *list, MYSQL_RES **out, relmq_error *err)
 {
-	const relmq__series *s;
+	const relmq__series *s = NULL;
 	relmq__lists_begin(h, "");
 	TAILQ_FOREACH(s, list, link)
 	{
