@@ -1,4 +1,4 @@
-/* outbox/indexes.h - the optional indexes of message_outbox. Each costs the database a seventh of its work for a row,
+/* outbox/indexes.h - the optional indexes of message_outbox. Each costs the database a tenth of its work for a row,
  * and many outboxes need neither. Every statement gives the same answer with and without them. */
 #ifndef RELMQ_OUTBOX_INDEXES_H
 #define RELMQ_OUTBOX_INDEXES_H

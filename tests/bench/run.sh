@@ -34,7 +34,7 @@ usage: run.sh NAME [ARGS]
   saga [SAGAS]                sagas of three steps beside the same messages without a coordinator (3000)
   reconcile [KEYS]            relmq reconcile beside sort and comm on the same files (10000000)
     --select                  also with two tables as sides
-  peers [NAME...]             relmq-publisher beside other outbox relays, in about ten minutes
+  peers [NAME...]             relmq-publisher beside other outbox relays, in about 15 minutes
                               (relmq relmq1 debezium watermill watermill16 namastack)
     --rounds N                turns of each relay (3)
 
