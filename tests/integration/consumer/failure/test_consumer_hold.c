@@ -281,7 +281,7 @@ Test(consumer_hold, locked_lists_keep_no_other_key)
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = HOLDS, .consumer = "\"workers\":1,\"prefetch\":1000" });
 	put_numbered(&e, e.queue, 1, KEYS, KEYS, "retry");
 	proc p = consumer_start(&e, "consumer.list_locked=delay:2");
-	EVENTUALLY(60000, waiting() == KEYS);
+	EVENTUALLY(15000, waiting() == KEYS);
 	env_session(&e, &person);
 	cr_assert_eq(relmq__db_execf(&person, NULL, &err, "START TRANSACTION"), RELMQ_OK);
 	cr_assert_eq(relmq__db_execf(&person, NULL, &err, "UPDATE message_deferred SET reason = 'mine'"), RELMQ_OK);
