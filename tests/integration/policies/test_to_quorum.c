@@ -26,7 +26,8 @@ static void close_env(void)
 	consumer_close(&e);
 }
 
-TestSuite(to_quorum, .fini = close_env, .timeout = 300);
+/* A test runs the script up to five times, and each run has its own limit of 100 s. */
+TestSuite(to_quorum, .fini = close_env, .timeout = 600);
 
 static void declare_classic(void)
 {
