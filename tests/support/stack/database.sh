@@ -39,7 +39,10 @@ write_db_files() {
 			'loose-innodb-file-per-table = 0' >>"$run/my.cnf"
 	fi
 	printf '%s\n' "${RELMQ_STACK_DB_OPTIONS:-}" >>"$run/my.cnf"
+	# The client uses the socket. With TLS on, MariaDB's client would take 0.1 s to load the system's certificates.
 	cat >"$run/client.cnf" <<-CNF
+		[client-mariadb]
+		ssl = 0
 		[client]
 		user = relmq_admin
 		password = $RELMQ_MYSQL_ADMIN_PASSWORD
