@@ -17,7 +17,7 @@
 #include "mq/topology.h"
 #include "schema/migrate.h"
 
-enum { LOCK_WAIT_S = 10, CONFIRM_MS = 10000 };
+enum { LOCK_WAIT_S = 10, CONFIRM_MS = 10000, ANSWER_MS = 15000 };
 
 int64_t now_ms(void)
 {
@@ -256,16 +256,19 @@ char *env_text(env *e, const char *fmt, ...)
 
 /* --- broker ----------------------------------------------------------------------------- */
 
-/* The connection has no heartbeats, because a test may leave the connection idle for any time. */
+/* The connection has no heartbeats, because a test may leave the connection idle for any time. It also waits longer for
+ * an answer: after a memory alarm, RabbitMQ 3.10 declares no quorum queue until it has written out its log. */
 void env_reopen_mq(env *e)
 {
 	relmq_error err;
 	relmq__rabbitmq_settings *r = &e->settings.rabbitmq;
-	int64_t heartbeat_ms = r->heartbeat_ms;
+	int64_t heartbeat_ms = r->heartbeat_ms, connect_timeout_ms = r->connect_timeout_ms;
 	relmq__conn_close(&e->mq, false);
 	r->heartbeat_ms = 0;
+	r->connect_timeout_ms = ANSWER_MS;
 	cr_assert_eq(relmq__conn_open(&e->mq, r, "test", &err), RELMQ_OK, "%s", err.text);
 	r->heartbeat_ms = heartbeat_ms;
+	r->connect_timeout_ms = connect_timeout_ms;
 }
 
 static int add_arg(amqp_table_entry_t *entries, int n, const char *key, amqp_field_value_t value)
