@@ -12,6 +12,7 @@ list(APPEND relmq_library_sources
     common/mq/send/output.c
     common/mq/send/pause.c
     common/mq/send/sender.c
+    common/mq/send/sender_overdue.c
     common/mq/tls.c
     common/mq/topology.c
     common/mq/watchdog.c)

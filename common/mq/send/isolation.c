@@ -23,6 +23,14 @@ void relmq__isolate(relmq__idset *set, const relmq__item *item, relmq__isolation
 	(void) relmq__idset_add(set, hash_of(item, reason));
 }
 
+void relmq__isolate_all(relmq__idset *set, const relmq__window *in_flight, relmq__isolation reason)
+{
+	uint64_t tag = 0;
+	for (const relmq__item *item; (item = relmq__window_next(in_flight, &tag)) != NULL;)
+		if (!item->returned)
+			relmq__isolate(set, item, reason);
+}
+
 unsigned relmq__isolation_of(const relmq__idset *set, const relmq__item *item)
 {
 	unsigned reasons = 0;

@@ -8,6 +8,7 @@
 #define RELMQ_MQ_SEND_ISOLATION_H
 
 #include "base/containers/idset.h"
+#include "mq/send/confirm.h"
 #include "mq/send/item.h"
 
 /* Why an item is isolated; bits. */
@@ -21,6 +22,8 @@ typedef enum relmq__isolation {
 
 /** A full set starts anew. What is forgotten so, or for lack of memory, costs other messages one more copy. */
 void relmq__isolate(relmq__idset *set, const relmq__item *item, relmq__isolation reason);
+/** Isolates every item in flight that the broker has not returned. */
+void relmq__isolate_all(relmq__idset *set, const relmq__window *in_flight, relmq__isolation reason);
 /** The reasons that hold for this item; 0: the item may be in flight beside others. */
 unsigned relmq__isolation_of(const relmq__idset *set, const relmq__item *item);
 /** These reasons no longer hold for the item's id, destination and exchange. */

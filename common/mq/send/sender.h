@@ -73,6 +73,8 @@ void relmq__sender_gather(relmq__sender *s, relmq__burst *burst);
 RELMQ_CHECK relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err);
 /** Read what came, without waiting. RELMQ_EBROKER as above; also a confirm that is overdue. */
 RELMQ_CHECK relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err);
+/** The last step of a pump. RELMQ_EBROKER: a confirm is overdue, and the late items are marked. */
+RELMQ_CHECK relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err);
 /** How long the broker has owed the oldest confirm; 0 while none is owed or the broker is blocked. */
 int64_t relmq__sender_owed_ms(const relmq__sender *s);
 /** The part of that time in which no earlier item had its answer either. */
