@@ -20,6 +20,7 @@ list(APPEND relmq_library_sources
     publisher/store/scan/query.c
     publisher/store/scan/recheck.c
     publisher/store/scan/scan.c
+    publisher/store/scan/tempo.c
     publisher/store/settle.c
     publisher/store/settler.c
     publisher/store/store.c

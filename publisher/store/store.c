@@ -19,21 +19,12 @@
 #include "publisher/store/report.h"
 #include "publisher/store/scan/query.h"
 #include "publisher/store/scan/scan.h"
+#include "publisher/store/scan/tempo.h"
 #include "publisher/store/settler.h"
 #include "schema/migrate.h"
 
 enum {
-	SCAN_ROWS = 500, /* rows one scan hands out at most                       */
-	TELL_ROWS = 64,  /* the wire thread is woken once for this many rows */
-	POLL_MIN_MS = 1, /* pause after a scan that found less than half of the wanted rows */
-	LULL_PART = 8,   /* the pause grows by this part of the time since a scan last found rows */
-	CHEAP_US = 1000, /* of a scan's time, which do not lengthen the pause */
-	/* the pause is at least this multiple of the scan's time, reduced by the share of wanted rows found */
-	COST_FACTOR = 2,
-	IDLE_FACTOR = 4,    /* the same multiple after a scan that found nothing to send */
-	BUSY_FACTOR = 30,   /* the same multiple while the wire thread has enough rows ... */
-	BUSY_MAX_MS = 200,  /* ... up to this time */
-	COSTLY_US = 5000,   /* a scan that takes longer fills all free room */
+	TELL_ROWS = 64,     /* the wire thread is woken once for this many rows */
 	LOCK_WAIT_PARTS = 4 /* a lock wait is bounded by this part of a lease         */
 };
 
@@ -43,6 +34,7 @@ typedef struct store {
 	relmq__mysql_settings mysql; /* with time-outs below the lease */
 	relmq__db db;
 	relmq__scan scan;
+	relmq__tempo tempo;
 	relmq__report report;
 	relmq__purge purge;
 	relmq__outage outage;
@@ -50,10 +42,6 @@ typedef struct store {
 	size_t outstanding; /* rows handed out and not yet settled */
 	size_t with_wire;   /* outstanding rows that the wire thread still has */
 	size_t untold;      /* rows for which the wire thread has not been woken */
-	size_t after_scan;  /* rows in flight or read ahead, right after the last scan */
-	size_t came_back;   /* rows that came back during the last settlement and scan */
-	int64_t next_scan_ms, scanned_ms;
-	int64_t found_ms; /* when a scan last found rows */
 	bool idle;
 	int64_t stop_by_ms; /* 0: not stopping */
 } store;
@@ -225,69 +213,26 @@ static void hand_out(void *arg, relmq__row *row)
 		tell_wire(s);
 }
 
-/* A scan reads past all rows in flight, so few large scans are cheaper than many small scans. Half a window keeps the
- * broker as busy as a full window, and the wire thread should still have that much when the scan ends. While rows wait
- * for their keys, the mark is half of what was in flight or read ahead after the last scan. */
-static bool runs_low(const store *s)
-{
-	size_t full = (size_t) s->settings->window;
-	size_t have = s->with_wire;
-	if (s->scan.waiting != 0) {
-		full = s->after_scan;
-		have += s->scan.followers.expected;
-	}
-	return have <= full - full / 2 + s->came_back + s->scan.slow;
-}
-
-/* A wire thread that has enough still gets new rows now and then, because some of its rows may get no answer. */
-static bool wire_wants(const store *s)
-{
-	size_t window = (size_t) s->settings->window;
-	bool busy = s->with_wire > window / 4 + s->scan.slow;
-	if (runs_low(s) && !(busy && s->scan.followers.expected > window / 2))
-		return true;
-	int64_t longer_ms = busy ? relmq__earlier(s->scan.query_us * BUSY_FACTOR / 1000, BUSY_MAX_MS) : 0;
-	return relmq__now_ms() - s->scanned_ms >= s->settings->poll_max_ms + longer_ms;
-}
-
 static bool has_use_for_rows(const store *s)
 {
-	return s->stop_by_ms == 0 && may_publish(s) && row_room(s) > 0 && wire_wants(s) &&
+	return s->stop_by_ms == 0 && may_publish(s) && row_room(s) > 0 &&
+	    relmq__tempo_wants_scan(&s->tempo, &s->scan, s->with_wire, relmq__now_ms()) &&
 	    (byte_room(s) > 0 || s->outstanding == 0);
 }
 
 /* A pause ends early where a row waits for a key that has come free. */
 static bool may_scan(const store *s)
 {
-	return has_use_for_rows(s) && (relmq__now_ms() >= s->next_scan_ms || relmq__scan_hot(&s->scan) != 0);
-}
-
-/* After a scan that found many rows, the next scan starts at once. Otherwise a growing pause follows, in which
- * outcomes free enough keys to make a scan worth its cost. */
-static void plan_next_scan(store *s, int64_t cost_us, size_t moved, size_t want)
-{
-	int64_t now = relmq__now_ms();
-	cost_us = cost_us > CHEAP_US ? cost_us - CHEAP_US : 0;
-	int64_t cost_ms = cost_us * IDLE_FACTOR / 1000;
-	if (moved > 0 && moved <= want)
-		cost_ms = cost_us * COST_FACTOR * (int64_t) (want - moved) / (int64_t) want / 1000;
-	if (moved > 0)
-		s->found_ms = now;
-	int64_t pause_ms = relmq__earlier(POLL_MIN_MS + (now - s->found_ms) / LULL_PART, s->settings->poll_max_ms);
-	s->idle = moved == 0 && s->outstanding == 0;
-	s->next_scan_ms = now;
-	if (moved < want / 2)
-		s->next_scan_ms += pause_ms > cost_ms ? pause_ms : cost_ms;
+	return has_use_for_rows(s) && (relmq__now_ms() >= s->tempo.next_scan_ms || relmq__scan_hot(&s->scan) != 0);
 }
 
 static relmq_code scan(store *s, relmq_error *err)
 {
 	int64_t began_us = relmq__now_us();
 	size_t moved = 0;
-	size_t room = row_room(s);
-	size_t want = room < SCAN_ROWS || s->scan.query_us > COSTLY_US ? room : SCAN_ROWS;
+	size_t want = relmq__tempo_rows(&s->scan, row_room(s));
 	bool any = true;
-	bool early = relmq__now_ms() < s->next_scan_ms;
+	bool early = relmq__now_ms() < s->tempo.next_scan_ms;
 	uint32_t shards = early ? relmq__scan_hot(&s->scan) : RELMQ__ALL_SHARDS;
 	relmq_code code = RELMQ_OK;
 	relmq__breakers_tick(&s->scan.breakers);
@@ -301,11 +246,12 @@ static relmq_code scan(store *s, relmq_error *err)
 		cost_us += s->scan.query_us;
 	}
 	tell_wire(s);
-	s->scanned_ms = relmq__now_ms();
-	s->after_scan = s->with_wire + s->scan.followers.expected;
-	s->came_back = relmq__queue_count(s->relay->to_store);
-	if (!early)
-		plan_next_scan(s, cost_us, moved, want);
+	size_t came_back = relmq__queue_count(s->relay->to_store);
+	relmq__tempo_scanned(&s->tempo, &s->scan, s->with_wire, came_back, relmq__now_ms());
+	if (!early) {
+		s->idle = moved == 0 && s->outstanding == 0;
+		relmq__tempo_pause(&s->tempo, cost_us, moved, want);
+	}
 	return code;
 }
 
@@ -379,7 +325,7 @@ static void rest(store *s)
 	if (s->db.mysql == NULL)
 		wake = now + relmq__outage_wait_ms(&s->outage);
 	else if (has_use_for_rows(s))
-		wake = relmq__scan_hot(&s->scan) != 0 ? now : s->next_scan_ms;
+		wake = relmq__scan_hot(&s->scan) != 0 ? now : s->tempo.next_scan_ms;
 	if (s->db.mysql != NULL)
 		wake = relmq__earlier(wake, relmq__settler_due_ms(&s->settler));
 	if (s->stop_by_ms != 0)
@@ -418,7 +364,7 @@ static bool init(store *s, relmq__relay *r)
 	s->mysql.write_timeout_ms = relmq__earlier(s->mysql.write_timeout_ms, bound);
 	s->outage = (relmq__outage) RELMQ__OUTAGE_INIT("store", "the database");
 	s->outage.where = s->db.hosts.text;
-	s->found_ms = relmq__now_ms();
+	s->tempo = (relmq__tempo){ .poll_max_ms = s->settings->poll_max_ms, .found_ms = relmq__now_ms() };
 	return relmq__settler_init(&s->settler, s->relay, (size_t) s->settings->window * RELMQ__WINDOWS_MAX, on_settled,
 	           on_set_aside, s) &&
 	    relmq__scan_init(&s->scan, s->settings);

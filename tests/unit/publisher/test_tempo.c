@@ -1,0 +1,51 @@
+/* test_tempo.c - when the relay scans: at once while scans find much, seldom while they find nothing, cost much or
+ * are not needed. */
+#include <criterion/criterion.h>
+
+#include "publisher/store/scan/tempo.h"
+
+enum { WINDOW = 1000, WANT = 500, POLL_MAX_MS = 50, CHEAP_US = 500 };
+
+static relmq__tempo t = { .poll_max_ms = POLL_MAX_MS };
+static relmq__scan scan = { .window = WINDOW };
+
+static int64_t pause_after(int64_t now_ms, int64_t cost_us, size_t found)
+{
+	relmq__tempo_scanned(&t, &scan, 0, 0, now_ms);
+	relmq__tempo_pause(&t, cost_us, found, WANT);
+	return t.next_scan_ms - now_ms;
+}
+
+Test(tempo, the_pause_grows_with_the_lull_and_ends_with_it)
+{
+	cr_expect_eq(pause_after(1000, CHEAP_US, WANT / 2), 0);
+	cr_expect_eq(pause_after(1000, CHEAP_US, 1), 1);
+	cr_expect_eq(pause_after(1080, CHEAP_US, 0), 11);
+	cr_expect_eq(pause_after(9000, CHEAP_US, 0), POLL_MAX_MS);
+	cr_expect_eq(pause_after(9050, CHEAP_US, 1), 1);
+}
+
+Test(tempo, a_costly_scan_leaves_the_database_time_for_others)
+{
+	cr_expect_eq(pause_after(1000, 101000, 0), 400);
+	cr_expect_eq(pause_after(2000, 101000, WANT / 5), 160);
+	cr_expect_eq(pause_after(3000, 101000, WANT), 0);
+}
+
+Test(tempo, a_costly_scan_fills_all_room)
+{
+	cr_expect_eq(relmq__tempo_rows(&scan, 30), 30);
+	cr_expect_eq(relmq__tempo_rows(&scan, 3000), WANT);
+	scan.query_us = 6000;
+	cr_expect_eq(relmq__tempo_rows(&scan, 3000), 3000);
+}
+
+/* Rows that get no answer must not keep all other rows in the table. */
+Test(tempo, a_full_window_delays_the_scan_for_a_bounded_time)
+{
+	scan.query_us = 1000000;
+	relmq__tempo_scanned(&t, &scan, WINDOW, 0, 1000);
+	cr_expect(relmq__tempo_wants_scan(&t, &scan, WINDOW / 2, 1000));
+	cr_expect_not(relmq__tempo_wants_scan(&t, &scan, WINDOW, 1000 + POLL_MAX_MS + 199));
+	cr_expect(relmq__tempo_wants_scan(&t, &scan, WINDOW, 1000 + POLL_MAX_MS + 200));
+}
