@@ -1,6 +1,7 @@
 /* consumer/shared/recorder.c - see recorder.h. */
 #include "consumer/shared/recorder.h"
 
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "base/time/clock.h"
 
@@ -68,7 +69,10 @@ void relmq__record_series(relmq__recorder *r, relmq__series *first)
 		}
 		s->recorded = true;
 	}
+	if (count == 0)
+		return;
 	record(r, failures, count);
+	RELMQ_FAIL_POINT("consumer.held_recorded");
 }
 
 /* Keeps the search for late rows short. After a crash before this write, the inbox still tells the truth. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "base/time/clock.h"
 #include "base/time/duration.h"
@@ -107,6 +108,7 @@ static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *e
 		    &sql, "UPDATE %s SET expires_at = NOW(6) WHERE expires_at > NOW(6) AND owner = ", tables[i]);
 		relmq__sql_bytes(&sql, owner, strlen(owner));
 		code = relmq__db_run(db, &sql, NULL, err);
+		RELMQ_FAIL_POINT("publisher.freed");
 	}
 	relmq__buf_free(&sql);
 	if (code == RELMQ_OK)

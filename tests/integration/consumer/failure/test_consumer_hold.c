@@ -419,6 +419,23 @@ ParameterizedTest(blow *b, consumer_hold, killed_between_any_two_lines)
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
 }
 
+/* message_failure has the second attempt, and message_deferred does not know of it yet. */
+Test(consumer_hold, killed_when_a_held_failure_is_only_recorded)
+{
+	consumer_open(&e, &(setup){ .tiers = "\"300ms\"", .queue = HOLDS, .consumer = "\"lease\":\"1s\"" });
+	PUT("until:3", "", "");
+	proc p = consumer_start(&e, "consumer.held_recorded=kill");
+	cr_assert_eq(proc_wait(&p, 15000), KILLED);
+	cr_assert_eq(env_number(&e, "SELECT MAX(attempt) FROM message_failure"), 2);
+	cr_assert_eq(effects(&e), 0);
+	p = consumer_start(&e, NULL);
+	EVENTUALLY(15000, effects(&e) == 3 && waiting() == 0);
+	consumer_stop(&p);
+	expect_effects("1 2 3");
+	cr_assert_eq(env_number(&e, "SELECT attempt FROM effects WHERE id = 'm-000001'"), 3);
+	cr_assert_eq(env_ready(&e, parked(&e)), 0);
+}
+
 /* Both run what is due; the broker gives its messages to one of them at a time. */
 Test(consumer_hold, two_consumers_and_one_dies)
 {

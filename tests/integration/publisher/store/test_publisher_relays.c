@@ -193,6 +193,20 @@ Test(relays, the_successor_of_a_killed_one_on_its_machine_does_not_wait)
 	cr_expect_eq(proc_said_times(&relays[1], "of this machine has died"), 1);
 }
 
+/* A dead relay that still counted as live would keep a share of the shards from all others for ten minutes. */
+Test(relays, a_successor_that_is_killed_in_the_takeover_delays_no_other)
+{
+	env_config(&e, "\"publisher\":{\"lease\":\"10m\"}");
+	start_relays(1);
+	proc_kill(&relays[0]);
+	relays[1] = relay_start(&e, "publisher.freed=kill");
+	cr_assert_eq(proc_wait(&relays[1], SOON_MS), 128 + SIGKILL);
+	cr_assert_eq(outbox_owned(&e), 0);
+	relays[2] = relay_start(&e, NULL);
+	EVENTUALLY(SOON_MS, outbox_owned(&e) == SHARDS);
+	cr_expect_eq(proc_said_times(&relays[2], "of this machine has died"), 2);
+}
+
 Test(relays, a_clean_stop_hands_over_at_once)
 {
 	env_config(&e, "\"publisher\":{\"lease\":\"10m\"}");
