@@ -29,13 +29,27 @@ static int64_t scaled(int64_t rows, int64_t percent)
 	return n > 0 ? n : 1;
 }
 
-static void send_rows(bench *b, const char *what, bench_drained *sum)
+static void send_once(bench *b, const char *programs, const char *what, bench_drained *sum)
 {
+	int64_t above = bench_top_id(b);
+	bench_fill(b, ROWS, false);
+	b->programs = programs;
+	bench_drain(b, what, above, ROWS, sum);
+	b->programs = NULL;
+}
+
+/* Returns this build's gain over the build in `against`, if there is one. The two go first in turn. */
+static double send_rows(bench *b, const char *against, const char *what, bench_drained *sum)
+{
+	bench_drained other = { 0 };
 	for (int round = 0; round < BENCH_ROUNDS; round++) {
-		int64_t above = bench_top_id(b);
-		bench_fill(b, ROWS, false);
-		bench_drain(b, what, above, ROWS, sum);
+		if (against != NULL && round % 2 == 0)
+			send_once(b, against, "the other relay", &other);
+		send_once(b, NULL, what, sum);
+		if (against != NULL && round % 2 != 0)
+			send_once(b, against, "the other relay", &other);
 	}
+	return other.seconds / sum->seconds;
 }
 
 static void fill_crowd(bench *b, int64_t percent)
@@ -110,13 +124,14 @@ int main(int argc, char **argv)
 	bench_drained plain = { 0 }, crowded = { 0 }, held = { 0 };
 	double snapshot_per_s;
 	polls quiet, snapshot;
+	const char *against = bench_text_option(&argc, argv, "--against");
 	int64_t percent = bench_operand(argc, argv, 1, PERCENT_DEFAULT, PERCENT_DEFAULT);
 	bench_open(&b);
-	send_rows(&b, "plain", &plain);
+	double plain_gain = send_rows(&b, against, "plain", &plain);
 	fill_crowd(&b, percent);
-	send_rows(&b, "crowded", &crowded);
+	double crowded_gain = send_rows(&b, against, "crowded", &crowded);
 	fill_held(&b, percent);
-	send_rows(&b, "held", &held);
+	double held_gain = send_rows(&b, against, "held", &held);
 	run_snapshot(&b, percent, &snapshot_per_s, &quiet, &snapshot);
 	bench_close(&b);
 	bench_say("database us a row: plain %.1f, crowded %.1f, held %.1f", plain.us[1] / BENCH_ROUNDS,
@@ -125,8 +140,12 @@ int main(int argc, char **argv)
 	(void) printf("{\"plain_per_s\":%.0f,\"crowded_per_s\":%.0f,\"crowded_ratio\":%.3f,"
 	              "\"held_per_s\":%.0f,\"held_ratio\":%.3f,\"snapshot_per_s\":%.0f,"
 	              "\"polls_database_percent\":%.2f,\"polls_snapshot_database_percent\":%.2f,"
-	              "\"rss_kib\":%lld}\n",
+	              "\"rss_kib\":%lld",
 	    rows / plain.seconds, rows / crowded.seconds, plain.seconds / crowded.seconds, rows / held.seconds,
 	    plain.seconds / held.seconds, snapshot_per_s, quiet.database, snapshot.database, (long long) held.peak_kib);
+	if (against != NULL)
+		(void) printf(",\"plain_gain\":%.3f,\"crowded_gain\":%.3f,\"held_gain\":%.3f", plain_gain, crowded_gain,
+		    held_gain);
+	(void) printf("}\n");
 	return 0;
 }

@@ -122,19 +122,36 @@ static double run(bench *b, bool saga, int64_t count)
 	return span.seconds;
 }
 
+static double run_other(bench *b, const char *programs, int64_t count)
+{
+	b->programs = programs;
+	double seconds = run(b, true, count);
+	b->programs = NULL;
+	return seconds;
+}
+
 int main(int argc, char **argv)
 {
 	bench b;
-	double plain = 0, sagas = 0;
+	double plain = 0, sagas = 0, gains[BENCH_ROUNDS_MAX];
+	int64_t rounds = bench_option(&argc, argv, "--rounds", BENCH_ROUNDS, BENCH_ROUNDS_MAX);
+	const char *against = bench_text_option(&argc, argv, "--against");
 	int64_t count = bench_operand(argc, argv, 1, COUNT_DEFAULT, COUNT_MAX);
 	bench_open(&b);
-	for (int round = 0; round < BENCH_ROUNDS; round++) {
+	for (int round = 0; round < rounds; round++) {
 		plain += run(&b, false, count);
-		sagas += run(&b, true, count);
+		double other = against != NULL && round % 2 == 0 ? run_other(&b, against, count) : 0;
+		double seconds = run(&b, true, count);
+		other += against != NULL && round % 2 != 0 ? run_other(&b, against, count) : 0;
+		sagas += seconds;
+		gains[round] = other / seconds;
 	}
 	bench_close(&b);
-	double all = (double) count * BENCH_ROUNDS;
+	double all = (double) (count * rounds);
 	(void) printf(
-	    "{\"plain_per_s\":%.0f,\"sagas_per_s\":%.0f,\"ratio\":%.3f}\n", all / plain, all / sagas, plain / sagas);
+	    "{\"plain_per_s\":%.0f,\"sagas_per_s\":%.0f,\"ratio\":%.3f", all / plain, all / sagas, plain / sagas);
+	if (against != NULL)
+		(void) printf(",\"gain\":%.3f", bench_median(gains, rounds));
+	(void) printf("}\n");
 	return 0;
 }
