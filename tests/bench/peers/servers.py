@@ -1,5 +1,6 @@
 """The servers that run.sh has started, and the processes beside them."""
 
+import json
 import os
 import subprocess
 import time
@@ -11,6 +12,7 @@ import pymysql
 
 STACK = Path(os.environ["RELMQ_STACK_DIR"]).resolve()
 BUILD = Path(os.environ["RELMQ_BUILD_DIR"])
+STACK_SCRIPT = Path(__file__).resolve().parents[2] / "support/stack.sh"
 PROGRAMS = STACK / "programs"
 WORK = STACK / "work"  # emptied before each turn
 EXCHANGE = "peers"
@@ -63,6 +65,22 @@ class Broker:
 
     def depth(self, name):
         return self.channel.queue_declare(name, passive=True).method.message_count
+
+    def channels(self):
+        """The unconfirmed and unacknowledged messages of each channel. The call takes a second."""
+        listing = subprocess.check_output([STACK_SCRIPT, "ctl", STACK, "list_channels", "--formatter", "json",
+                                           "messages_unconfirmed", "messages_unacknowledged"], timeout=PATIENCE_S)
+        return [sum(channel.values()) for channel in json.loads(listing)]
+
+    def owes_nothing(self):
+        return not any(self.channels())
+
+    def await_alone(self):
+        """Waits until the broker has closed every channel but this one."""
+        deadline = time.monotonic() + PATIENCE_S
+        while len(self.channels()) > 1:
+            if time.monotonic() > deadline:
+                raise SystemExit(f"bench: the broker has kept a killed relay's channel for {PATIENCE_S} s")
 
 
 class Process(subprocess.Popen):

@@ -99,7 +99,7 @@ class Turn:
             self.insert(db, self.take(self.relay.backlog))
             db.commit()
             rate = self.relay.backlog / self.seconds_until(process, self.relay.backlog)
-            time.sleep(0.2)  # the last confirms must leave the queue before it is deleted
+            process.run_until(self.broker.owes_nothing)  # a deleted queue would keep its last confirms
         return round(rate)
 
     def backlog(self, process):
@@ -157,7 +157,7 @@ class Turn:
             process.kill()
             process.wait()
             writing.result()
-            time.sleep(0.2)  # what the dead relay had sent reaches the queue
+            self.broker.await_alone()  # what the dead relay had sent reaches the queue
             sent = self.broker.depth(QUEUE)
             with Process(*self.relay.command) as successor:
                 seconds = self.seconds_until(successor, min(sent + 1, KILL_ROWS))
@@ -170,8 +170,7 @@ class Turn:
         """Counts the effects that are missing or repeated after relmq-consumer has read the same deliveries."""
         while self.broker.depth(EFFECTS):  # a consumer that stops gives back what it has not begun
             with Process(BUILD / "relmq-consumer") as consumer:
-                consumer.run_until(lambda: self.broker.depth(EFFECTS) == 0)
-                time.sleep(0.3)
+                consumer.run_until(lambda: self.broker.depth(EFFECTS) == 0 and self.broker.owes_nothing())
                 consumer.terminate()
                 consumer.finish()
         total, different = sql("SELECT COUNT(*), COUNT(DISTINCT number) FROM effects"
