@@ -18,17 +18,11 @@ static void start(void)
 
 TestSuite(stats, .init = start);
 
-static void confirmed_after_ms(int64_t ms)
-{
-	relmq__stats_confirmed(&s, (uint64_t) (relmq__now_us() - ms * 1000));
-}
-
 Test(stats, quantiles_by_bucket)
 {
-	for (int i = 0; i < 98; i++)
-		confirmed_after_ms(60); /* up to 70 */
-	confirmed_after_ms(6000);
-	confirmed_after_ms(120000);
+	relmq__histogram_add(&s.latency, 60000, 98); /* up to 70 ms */
+	relmq__histogram_add(&s.latency, 6000000, 1);
+	relmq__histogram_add(&s.latency, 120000000, 1);
 	relmq__stats_read(&s, &now);
 	cr_expect_eq(now.latency.count, 100);
 	cr_expect_eq(relmq__histogram_quantile_ms(&zero.latency, &now.latency, 0.5), 70);
@@ -38,11 +32,25 @@ Test(stats, quantiles_by_bucket)
 	cr_expect_eq(relmq__histogram_quantile_ms(&now.latency, &now.latency, 0.5), -1, "none in between");
 }
 
+/* The test may be preempted for any time, so the bounds come from the clock. */
+Test(stats, a_row_is_as_old_as_the_clock_of_the_database_says)
+{
+	enum { AHEAD_US = 5000000, AGE_US = 60000 };
+	atomic_store(&s.clock_ahead_us, AHEAD_US);
+	int64_t before_us = relmq__now_us();
+	relmq__stats_confirmed(&s, (uint64_t) (before_us + AHEAD_US - AGE_US));
+	int64_t passed_us = relmq__now_us() - before_us;
+	relmq__stats_read(&s, &now);
+	cr_expect_eq(now.latency.count, 1);
+	cr_expect_geq((int64_t) now.latency.sum_us, AGE_US);
+	cr_expect_leq((int64_t) now.latency.sum_us, AGE_US + passed_us);
+}
+
 /* The clocks of the database and the relay never agree exactly. */
 Test(stats, a_row_from_the_future_took_no_time)
 {
 	atomic_store(&s.clock_ahead_us, -5000000);
-	confirmed_after_ms(1);
+	relmq__stats_confirmed(&s, (uint64_t) relmq__now_us());
 	relmq__stats_read(&s, &now);
 	cr_expect_eq(now.latency.buckets[0], 1);
 	cr_expect_eq(now.latency.sum_us, 0);
