@@ -38,7 +38,7 @@ usage: run.sh NAME [ARGS]
                               (relmq relmq1 debezium watermill watermill16 namastack)
     --rounds N                turns of each relay (3)
 
-For relay, consumer, held, latency and saga (crowd has only the first):
+For relay, consumer, held, latency and saga; crowd takes only --against:
   --against FOLDER            also the programs of another build, in turns with this build's
   --rounds N                  turns of each program (2; latency: 1)
 
