@@ -83,6 +83,15 @@ void relmq__fail_point(const char *name)
 	}
 }
 
+long long relmq__fail_number(const char *name, long long usual)
+{
+	(void) pthread_once(&once, parse);
+	for (size_t i = 0; i < point_count; i++)
+		if (strcmp(points[i].name, name) == 0)
+			return strtoll(points[i].action, NULL, 10);
+	return usual;
+}
+
 #else
 typedef int relmq__no_fail_points; /* C does not allow an empty file */
 #endif

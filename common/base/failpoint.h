@@ -10,15 +10,21 @@
  * hold:PATH wait while PATH exists (bounded: 60 s), to keep a thread between two lines;
  *           the waiting thread first appends a byte to PATH; with @0, at every hit
  * delay:MS  sleep for MS milliseconds at every hit, to imitate a busy machine
+ *
+ * RELMQ_FAIL_NUMBER("db.idle_ms", 60000) is 60000 unless RELMQ_FAIL says "db.idle_ms=2000". It lets a test shorten a
+ * wait that no key sets.
  */
 #ifndef RELMQ_BASE_FAILPOINT_H
 #define RELMQ_BASE_FAILPOINT_H
 
 #ifdef RELMQ_FAIL_POINTS
 void relmq__fail_point(const char *name);
-#define RELMQ_FAIL_POINT(name) relmq__fail_point(name)
+long long relmq__fail_number(const char *name, long long usual);
+#define RELMQ_FAIL_POINT(name)         relmq__fail_point(name)
+#define RELMQ_FAIL_NUMBER(name, usual) relmq__fail_number(name, usual)
 #else
-#define RELMQ_FAIL_POINT(name) ((void) 0)
+#define RELMQ_FAIL_POINT(name)         ((void) 0)
+#define RELMQ_FAIL_NUMBER(name, usual) (usual)
 #endif
 
 #endif

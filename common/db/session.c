@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "base/time/clock.h"
 #include "base/vitals/loops.h"
@@ -122,7 +123,7 @@ static void set_options(MYSQL *mysql, const relmq__mysql_settings *s)
 int64_t relmq__db_idle_ms(const relmq__mysql_settings *s)
 {
 	unsigned read_s = whole_seconds(s->read_timeout_ms);
-	return (read_s < 30 ? 60 : 2 * (int64_t) read_s) * 1000;
+	return RELMQ_FAIL_NUMBER("db.idle_ms", (read_s < 30 ? 60 : 2 * (int64_t) read_s) * 1000);
 }
 
 /* A lock wait that outlasts the read time-out would look like a lost session. */

@@ -158,13 +158,14 @@ Test(consumer_retry, wrong_statement_parks_with_the_databases_words)
 	cr_assert_eq(effects(&e), 0);
 }
 
-/* The server drops a session that is silent for a minute, and would drop the next one, too. */
-Test(consumer_retry, handler_that_lets_its_transaction_idle, .timeout = 300)
+/* The server drops a session that is silent for too long, and would drop the next one, too. */
+Test(consumer_retry, handler_that_lets_its_transaction_idle)
 {
 	consumer_open(&e, &(setup){ .queue = "\"max_attempts\":1" });
-	put(&e, e.queue, &(note){ .id = "slow", .order = "sleep:63000" }, 1);
-	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(90000, env_ready(&e, parked(&e)) == 1);
+	cr_assert_eq(relmq__db_idle_ms(&e.settings.mysql), 60000);
+	put(&e, e.queue, &(note){ .id = "slow", .order = "sleep:5000" }, 1);
+	proc p = consumer_start(&e, "db.idle_ms=3000");
+	EVENTUALLY(30000, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&p);
 	expect_parked("slow", 1, "its handler left its transaction alone for too long");
 	cr_assert_eq(effects(&e), 0);
