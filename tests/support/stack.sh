@@ -43,6 +43,7 @@ Environment:
   RELMQ_STACK_DB_OPTIONS  more lines for the database's my.cnf, at each of its starts
   RELMQ_STACK_SYNC     "no": the servers do not wait for the disk (with libeatmydata). What they
                        wrote survives kill -9, but not a crash of the machine.
+  RELMQ_STACK_CTL      "lasting": calls of ctl whose standard input is /dev/null share one VM
   RELMQ_STACK_TIMEOUT  seconds to wait for a server (default 120)
 USAGE
 }
@@ -66,6 +67,8 @@ here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 . "$here/stack/database.sh"
 # shellcheck source=stack/broker.sh
 . "$here/stack/broker.sh"
+# shellcheck source=stack/ctl.sh
+. "$here/stack/ctl.sh"
 
 # Starts both servers, then waits for both. A running server that answers is kept; one that does not answer is replaced.
 cmd_up() {
@@ -136,6 +139,7 @@ cmd_down() {
 		return 0
 	fi
 	lock
+	destroy ctl
 	stop broker 40
 	stop mysqld 40
 	stop epmd 5
@@ -226,7 +230,7 @@ main() {
 	case $command in
 	env) cat -- "$dir/env" ;;
 	status) cmd_status ;;
-	ctl) rabbit_tool rabbitmqctl "$@" ;;
+	ctl) ctl "$@" ;;
 	queues) rabbit_tool rabbitmq-queues "$@" ;;
 	sql) sql "$@" ;;
 	stop-broker) stop broker 40 ;;

@@ -18,6 +18,7 @@ if (($# == 0)); then
 fi
 
 export RELMQ_STACK_SYNC=${RELMQ_STACK_SYNC:-no} # tests kill processes, never the machine
+export RELMQ_STACK_CTL=${RELMQ_STACK_CTL:-lasting}
 
 # Only this script holds the lock: a process that the command leaves behind does not inherit the lock.
 mkdir -p -- "$(dirname -- "$base")"

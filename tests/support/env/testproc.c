@@ -160,8 +160,9 @@ static int stack(const char *command, const char *arguments)
 	char line[1024];
 	const char *dir = getenv("RELMQ_STACK_DIR");
 	cr_assert_not_null(dir, "RELMQ_STACK_DIR is not set: run under tests/support/with-stack.sh");
-	(void) snprintf(line, sizeof(line), "timeout %d %s/tests/support/stack.sh %s %s %s >>%s/tests.log 2>&1",
-	    STACK_MS / 1000, RELMQ_SOURCE_DIR, command, dir, arguments, dir);
+	(void) snprintf(line, sizeof(line),
+	    "timeout %d %s/tests/support/stack.sh %s %s %s </dev/null >>%s/tests.log 2>&1", STACK_MS / 1000,
+	    RELMQ_SOURCE_DIR, command, dir, arguments, dir);
 	int raw = system(line);
 	return WIFEXITED(raw) ? WEXITSTATUS(raw) : 128;
 }

@@ -71,10 +71,8 @@ write_broker_files() {
 	fi
 }
 
-# What the node and its command line tools must agree on. A tool with one scheduler that never spins takes a
-# third less processor time.
+# What the node and its command line tools must agree on.
 broker_env() {
-	local schedulers='+S 1 +SDcpu 1 +SDio 1 +sbwt none +sbwtdcpu none +sbwtdio none'
 	printf '%s\n' \
 		"HOME=$broker/home" \
 		"RABBITMQ_NODENAME=$RELMQ_NODENAME" \
@@ -83,8 +81,7 @@ broker_env() {
 		"RABBITMQ_LOG_BASE=$log" \
 		"RABBITMQ_ENABLED_PLUGINS_FILE=$broker/enabled_plugins" \
 		"ERL_EPMD_PORT=$RELMQ_EPMD_PORT" \
-		"ERL_EPMD_ADDRESS=127.0.0.1" \
-		"RABBITMQ_CTL_ERL_ARGS=$schedulers -kernel inet_dist_use_interface {127,0,0,1}"
+		"ERL_EPMD_ADDRESS=127.0.0.1"
 }
 
 # A peer uses the epmd of the stack that it joins.
@@ -125,14 +122,6 @@ broker_answers() {
 }
 
 broker_runs() { recover_pid broker && { is_peer || recover_pid epmd; } && broker_answers; }
-
-rabbit_tool() { # TOOL ARGS...
-	local settings tool=$1
-	shift
-	mapfile -t settings < <(broker_env)
-	enter env -i LANG=C.UTF-8 TERM=dumb "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
-		"${settings[@]}" "$rabbit_bin/$tool" "$@"
-}
 
 # RabbitMQ 3.10 saves a new quorum queue half a second after the declaration. A node killed earlier comes back with the
 # queue empty, despite its confirms, and the queue never gets a leader. No test is about that fault of the broker. The
