@@ -9,10 +9,11 @@
 
 enum { QUEUE, REPORT, REPORTED_AT_MS, LIVE };
 
-/* One statement sees both tables at one moment, so it counts a row that moves to the sums exactly once. */
+/* One statement sees both tables at one moment, so it counts a row that moves to the sums exactly once. A report from
+ * the future was written before the clock went back; a live consumer soon replaces it. */
 static const char select_all[] =
-    "SELECT queue, report, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', reported_at) DIV 1000, expires_at > NOW(6), id"
-    " FROM relmq_consumer UNION ALL"
+    "SELECT queue, report, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', reported_at) DIV 1000,"
+    " expires_at > NOW(6) AND reported_at < NOW(6) + INTERVAL 2 SECOND, id FROM relmq_consumer UNION ALL"
     " SELECT queue, report, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', reported_at) DIV 1000, NULL, NULL"
     " FROM relmq_consumer_sum ORDER BY queue, id";
 
@@ -70,6 +71,12 @@ const char *relmq__reports_remedy(const relmq_error *err)
 	if (err->native == ER_TABLEACCESS_DENIED_ERROR || err->native == ER_COLUMNACCESS_DENIED_ERROR)
 		return "run `relmq migrate`, and give the account rights to relmq_consumer and relmq_consumer_sum";
 	return NULL;
+}
+
+bool relmq__reports_lack_session(const relmq_error *err)
+{
+	return err->native == ER_CON_COUNT_ERROR || err->native == ER_TOO_MANY_USER_CONNECTIONS ||
+	    err->native == ER_USER_LIMIT_REACHED;
 }
 
 relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq_error *err)

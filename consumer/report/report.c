@@ -34,6 +34,8 @@ void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 	relmq__report_counts_add(&sum->total, &r->total);
 	if (r->failure.at_ms > sum->failure.at_ms)
 		sum->failure = r->failure;
+	if (r->reuse.at_ms > sum->reuse.at_ms)
+		sum->reuse = r->reuse;
 }
 
 void relmq__report_copy_text(char *to, size_t size, const char *bytes)
@@ -60,9 +62,9 @@ static json_t *counts_json(const relmq__report_counts *c)
 	json_t *buckets = json_array();
 	for (size_t i = 0; i < RELMQ_LATENCY_BUCKETS; i++)
 		buckets = append(buckets, json_integer((json_int_t) c->latency.buckets[i]));
-	return json_pack("{sI sI sI sI sI so}", "done", (json_int_t) c->done, "retried", (json_int_t) c->retried,
-	    "parked", (json_int_t) c->parked, "duplicates", (json_int_t) c->duplicates, "latency_sum_us",
-	    (json_int_t) c->latency.sum_us, "latency_buckets", buckets);
+	return json_pack("{sI sI sI sI sI sI so}", "done", (json_int_t) c->done, "retried", (json_int_t) c->retried,
+	    "parked", (json_int_t) c->parked, "duplicates", (json_int_t) c->duplicates, "ids_reused",
+	    (json_int_t) c->ids_reused, "latency_sum_us", (json_int_t) c->latency.sum_us, "latency_buckets", buckets);
 }
 
 char *relmq__report_to_json(const relmq__report *r)
@@ -70,11 +72,13 @@ char *relmq__report_to_json(const relmq__report *r)
 	json_t *ready = json_array();
 	for (size_t i = 0; i < r->ready_count; i++)
 		ready = append(ready, r->ready[i] >= 0 ? json_integer(r->ready[i]) : json_null());
-	json_t *all = json_pack("{ss sI sI sb so so s{sI ss ss} so sI ss}", "host", r->host, "pid", (json_int_t) r->pid,
-	    "started_at_ms", (json_int_t) r->started_at_ms, "subscribed", r->subscribed, "total",
+	json_t *all = json_pack("{ss sI sI sb so so s{sI ss ss} so sI ss s{sI ss} s{sI ss}}", "host", r->host, "pid",
+	    (json_int_t) r->pid, "started_at_ms", (json_int_t) r->started_at_ms, "subscribed", r->subscribed, "total",
 	    counts_json(&r->total), "recent", counts_json(&r->recent), "failure", "at_ms",
 	    (json_int_t) r->failure.at_ms, "msg_id", r->failure.msg_id, "reason", r->failure.reason, "ready", ready,
-	    "longest_ms", (json_int_t) r->longest_ms, "longest_id", r->longest_id);
+	    "longest_ms", (json_int_t) r->longest_ms, "longest_id", r->longest_id, "reuse", "at_ms",
+	    (json_int_t) r->reuse.at_ms, "msg_id", r->reuse.msg_id, "sessions", "lacking",
+	    (json_int_t) r->sessions.lacking, "refusal", r->sessions.refusal);
 	char *text = all != NULL ? json_dumps(all, JSON_COMPACT) : NULL;
 	json_decref(all);
 	return text;
@@ -129,6 +133,11 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	}
 	r->longest_ms = number(all, "longest_ms");
 	read_text(r->longest_id, sizeof(r->longest_id), all, "longest_id");
+	const json_t *reuse = json_object_get(all, "reuse"), *sessions = json_object_get(all, "sessions");
+	r->reuse.at_ms = number(reuse, "at_ms");
+	read_text(r->reuse.msg_id, sizeof(r->reuse.msg_id), reuse, "msg_id");
+	r->sessions.lacking = number(sessions, "lacking");
+	read_text(r->sessions.refusal, sizeof(r->sessions.refusal), sessions, "refusal");
 	json_decref(all);
 	return true;
 }

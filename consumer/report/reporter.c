@@ -22,6 +22,7 @@ enum {
 	BROKER_MS = 2000, /* for one answer, and for starting questions: a silent broker must not let reports expire */
 	RECONNECT_MS = 1000,
 	STOP_MS = 1000,
+	STOP_RETRY_MS = 50,
 	LOCK_WAIT_S = 1,
 };
 
@@ -36,13 +37,16 @@ struct relmq__reporter {
 	relmq__tally *tally;
 	relmq__queue *wake, *ended; /* only their wake-ups are used */
 	atomic_int owners, workers_down;
-	atomic_bool stop, has_ended;
+	atomic_bool stop, has_ended, wants_session;
 	pthread_mutex_t log_lock;
 	bool abandoned; /* under log_lock: the application's log callback may be gone */
 	pthread_t thread;
 	bool started;
+	pthread_mutex_t refusal_lock;
+	char refusal[RELMQ_REASON_SIZE]; /* "": none since all threads last had a session */
 
-	/* The reporter's own. */
+	/* The reporter's own. A worker that lends its session uses them while it holds `turn`. */
+	pthread_mutex_t turn;
 	relmq__settings servers;
 	int64_t interval_ms, step_ms, ready_every_ms;
 	char id[RELMQ__UUID_SIZE];
@@ -57,14 +61,27 @@ struct relmq__reporter {
 
 /* --- gathering ------------------------------------------------------------------------------ */
 
+static relmq__report_sessions read_sessions(relmq__reporter *r)
+{
+	relmq__report_sessions sessions = { 0 };
+	(void) pthread_mutex_lock(&r->refusal_lock);
+	if (r->refusal[0] != '\0')
+		sessions.lacking = atomic_load(&r->workers_down);
+	memcpy(sessions.refusal, r->refusal, sizeof(sessions.refusal));
+	(void) pthread_mutex_unlock(&r->refusal_lock);
+	return sessions;
+}
+
 static void read_tally(relmq__reporter *r)
 {
 	int64_t step = relmq__now_ms() / r->step_ms;
+	relmq__report_sessions sessions = read_sessions(r);
 	for (size_t i = 0; i < r->queue_count; i++) {
 		reported_queue *q = &r->queues[i];
 		for (int64_t s = step; s > r->step && s > step - MARKS; s--)
 			q->marks[s % MARKS] = q->report.total;
 		relmq__tally_read(r->tally, i, &q->report);
+		q->report.sessions = sessions;
 		q->report.recent = q->report.total;
 		relmq__report_counts_subtract(&q->report.recent, &q->marks[(step + 1) % MARKS]);
 	}
@@ -118,18 +135,20 @@ static relmq_code open_session(relmq__reporter *r, relmq_error *err)
 	return r->db.mysql != NULL ? RELMQ_OK : relmq__db_open(&r->db, &r->servers.mysql, LOCK_WAIT_S, err);
 }
 
-static relmq_code write_rows(relmq__reporter *r, int64_t lifetime_ms, relmq_error *err)
+static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err)
 {
 	int64_t clock_ms = 0;
-	relmq_code code = relmq__db_number(
-	    &r->db, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6)) DIV 1000", 0, &clock_ms, err);
+	relmq_code code =
+	    relmq__db_number(db, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6)) DIV 1000", 0, &clock_ms, err);
 	int64_t ahead_ms = clock_ms - relmq__now_ms();
 	for (size_t i = 0; i < r->queue_count && code == RELMQ_OK; i++) {
 		relmq__report dated = r->queues[i].report;
 		dated.started_at_ms += ahead_ms;
 		if (dated.failure.at_ms != 0)
 			dated.failure.at_ms += ahead_ms;
-		code = relmq__report_write(&r->db, &r->queues[i].row, &dated, lifetime_ms, err);
+		if (dated.reuse.at_ms != 0)
+			dated.reuse.at_ms += ahead_ms;
+		code = relmq__report_write(db, &r->queues[i].row, &dated, lifetime_ms, err);
 		r->has_rows = r->has_rows || code == RELMQ_OK;
 	}
 	return code;
@@ -146,17 +165,27 @@ static void tell_once(relmq__reporter *r, const relmq_error *err)
 	r->told = true;
 }
 
+static int64_t lifetime_of(const relmq__reporter *r)
+{
+	int64_t ms = LIFETIME_INTERVALS * r->interval_ms;
+	return ms > LIFETIME_MIN_MS ? ms : LIFETIME_MIN_MS;
+}
+
 /* Returns the time until the next report. */
 static int64_t write_report(relmq__reporter *r)
 {
 	relmq_error err;
-	int64_t lifetime_ms = LIFETIME_INTERVALS * r->interval_ms;
 	int64_t soon_ms = relmq__earlier(r->interval_ms, RECONNECT_MS);
-	if (r->db.mysql == NULL && atomic_load(&r->workers_down) > 0)
+	if (read_sessions(r).lacking > 0)
+		relmq__db_close(&r->db);
+	if (r->db.mysql == NULL && atomic_load(&r->workers_down) > 0) {
+		atomic_store(&r->wants_session, true);
 		return soon_ms;
+	}
 	relmq_code code = open_session(r, &err);
+	atomic_store(&r->wants_session, code != RELMQ_OK);
 	if (code == RELMQ_OK)
-		code = write_rows(r, lifetime_ms > LIFETIME_MIN_MS ? lifetime_ms : LIFETIME_MIN_MS, &err);
+		code = write_rows(r, &r->db, lifetime_of(r), &err);
 	if (code == RELMQ_OK)
 		code = relmq__report_purge(&r->db, &err);
 	if (code == RELMQ_OK) {
@@ -166,8 +195,22 @@ static int64_t write_report(relmq__reporter *r)
 	relmq__db_close(&r->db);
 	if (r->db.class == RELMQ__DB_RECONNECT || r->db.class == RELMQ__DB_FAIL_OVER)
 		return soon_ms; /* the workers log an outage */
-	tell_once(r, &err);
+	if (!atomic_load(&r->wants_session))
+		tell_once(r, &err);
 	return r->interval_ms;
+}
+
+/* A server that allowed no session for the reporter has room once the workers have closed theirs. */
+static bool open_last_session(relmq__reporter *r)
+{
+	relmq_error ignored;
+	int64_t end_ms = relmq__now_ms() + STOP_MS;
+	while (open_session(r, &ignored) != RELMQ_OK) {
+		if (!relmq__reports_lack_session(&ignored) || relmq__now_ms() >= end_ms)
+			return false;
+		relmq__queue_wait(r->wake, STOP_RETRY_MS);
+	}
+	return true;
 }
 
 /* The last reports share one commit and expire at once. If they cannot be retired, another consumer does that later. */
@@ -182,8 +225,9 @@ static void write_last_report(relmq__reporter *r)
 	}
 	if (!r->has_rows && (!has_counts || r->told))
 		return;
-	if (open_session(r, &ignored) == RELMQ_OK && relmq__db_execf(&r->db, NULL, &ignored, "BEGIN") == RELMQ_OK &&
-	    write_rows(r, 0, &ignored) == RELMQ_OK && relmq__db_execf(&r->db, NULL, &ignored, "COMMIT") == RELMQ_OK)
+	if (open_last_session(r) && relmq__db_execf(&r->db, NULL, &ignored, "BEGIN") == RELMQ_OK &&
+	    write_rows(r, &r->db, 0, &ignored) == RELMQ_OK &&
+	    relmq__db_execf(&r->db, NULL, &ignored, "COMMIT") == RELMQ_OK)
 		(void) !relmq__report_retire(&r->db, r->id, &ignored);
 }
 
@@ -195,14 +239,19 @@ static void *reporter_main(void *arg)
 	r->ready_at_ms = relmq__now_ms() + r->ready_every_ms;
 	relmq__queue_wait(r->wake, (int) r->interval_ms);
 	while (!atomic_load(&r->stop)) {
+		(void) pthread_mutex_lock(&r->turn);
 		read_tally(r);
 		if (relmq__now_ms() >= r->ready_at_ms)
 			count_ready(r);
 		int64_t wait_ms = write_report(r);
+		(void) pthread_mutex_unlock(&r->turn);
 		wait_ms = relmq__earlier(wait_ms, r->ready_at_ms - relmq__now_ms());
 		relmq__queue_wait(r->wake, wait_ms > 0 ? (int) wait_ms : 0);
 	}
+	(void) pthread_mutex_lock(&r->turn);
+	atomic_store(&r->wants_session, false);
 	write_last_report(r);
+	(void) pthread_mutex_unlock(&r->turn);
 	relmq__db_close(&r->db);
 	mysql_thread_end();
 	atomic_store(&r->has_ended, true);
@@ -217,6 +266,8 @@ relmq__reporter *relmq__reporter_new(const relmq__settings *settings, size_t que
 	if (r == NULL)
 		return NULL;
 	(void) pthread_mutex_init(&r->log_lock, NULL);
+	(void) pthread_mutex_init(&r->refusal_lock, NULL);
+	(void) pthread_mutex_init(&r->turn, NULL);
 	r->owners = 1;
 	r->workers_down = (int) settings->consumer.workers;
 	r->queue_count = queues;
@@ -265,7 +316,31 @@ bool relmq__reporter_start(relmq__reporter *r)
 
 void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 {
+	(void) pthread_mutex_lock(&r->refusal_lock);
 	r->workers_down += up ? -1 : 1;
+	if (r->workers_down == 0)
+		r->refusal[0] = '\0';
+	(void) pthread_mutex_unlock(&r->refusal_lock);
+}
+
+void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err)
+{
+	if (!relmq__reports_lack_session(err))
+		return;
+	(void) pthread_mutex_lock(&r->refusal_lock);
+	relmq__report_copy_text(r->refusal, sizeof(r->refusal), err->text);
+	(void) pthread_mutex_unlock(&r->refusal_lock);
+}
+
+void relmq__reporter_lend(relmq__reporter *r, relmq__db *db)
+{
+	relmq_error err;
+	if (!atomic_load(&r->wants_session) || db->mysql == NULL || pthread_mutex_trylock(&r->turn) != 0)
+		return;
+	if (atomic_exchange(&r->wants_session, false) && write_rows(r, db, lifetime_of(r), &err) != RELMQ_OK &&
+	    db->class == RELMQ__DB_PERMANENT)
+		tell_once(r, &err);
+	(void) pthread_mutex_unlock(&r->turn);
 }
 
 void relmq__reporter_subscribed(relmq__reporter *r, size_t queue, bool subscribed)
@@ -306,5 +381,7 @@ void relmq__reporter_release(relmq__reporter *r)
 	relmq__queue_free(r->ended);
 	relmq__settings_free(&r->servers);
 	(void) pthread_mutex_destroy(&r->log_lock);
+	(void) pthread_mutex_destroy(&r->refusal_lock);
+	(void) pthread_mutex_destroy(&r->turn);
 	free(r);
 }

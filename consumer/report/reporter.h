@@ -5,6 +5,7 @@
 #define RELMQ_CONSUMER_REPORT_REPORTER_H
 
 #include "consumer/report/tally.h"
+#include "db/session.h"
 #include "settings/settings.h"
 
 typedef struct relmq__reporter relmq__reporter;
@@ -19,6 +20,12 @@ bool relmq__reporter_start(relmq__reporter *r);
 /** Notes that a worker has opened or lost its session. The reporter connects only while all workers have one, so that
  *  it does not take the last session that the server allows. */
 void relmq__reporter_worker_up(relmq__reporter *r, bool up);
+/** Notes why a thread got no session. If the server's limit is the reason, then until all threads have one the reports
+ *  say so, and the reporter gives its own session up. */
+void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err);
+/** A reporter without a session writes the reports that are due through `db`, on the caller's thread. Call often, with
+ *  an open session and outside a transaction. A failure is left to the caller's next statement. */
+void relmq__reporter_lend(relmq__reporter *r, relmq__db *db);
 /** A change is reported at once. */
 void relmq__reporter_subscribed(relmq__reporter *r, size_t queue, bool subscribed);
 

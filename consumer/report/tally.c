@@ -9,10 +9,11 @@
 #include "base/time/clock.h"
 
 typedef struct queue_tally {
-	_Atomic uint64_t done, retried, parked, duplicates;
+	_Atomic uint64_t done, retried, parked, duplicates, ids_reused;
 	relmq__histogram latency;
 	atomic_bool subscribed;
-	relmq__report_failure failure;
+	relmq__report_failure failure; /* these two are under failure_lock */
+	relmq__report_reuse reuse;
 } queue_tally;
 
 typedef struct oldest { /* of one worker and queue */
@@ -96,9 +97,26 @@ static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery 
 		q->parked++;
 }
 
+static bool reuses_id(const relmq_delivery *d)
+{
+	return (d->state == RELMQ__DELIVERY_DUPLICATE || d->state == RELMQ__DELIVERY_DEFERRED) &&
+	    d->inbox.known_hash != 0 && d->inbox.payload_hash != 0 && d->inbox.known_hash != d->inbox.payload_hash;
+}
+
+static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
+{
+	q->ids_reused++;
+	(void) pthread_mutex_lock(&t->failure_lock);
+	q->reuse.at_ms = relmq__now_ms();
+	relmq__report_copy_text(q->reuse.msg_id, sizeof(q->reuse.msg_id), relmq_delivery_id(d));
+	(void) pthread_mutex_unlock(&t->failure_lock);
+}
+
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d, int64_t clock_ahead_us)
 {
 	queue_tally *q = &t->queues[d->queue_index];
+	if (reuses_id(d))
+		count_reuse(t, q, d);
 	if (d->state == RELMQ__DELIVERY_COMMITTED)
 		count_effect(q, d, clock_ahead_us);
 	else if (d->state == RELMQ__DELIVERY_DUPLICATE)
@@ -165,6 +183,7 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	relmq__histogram_read(&q->latency, &out->total.latency);
 	(void) pthread_mutex_lock(&t->failure_lock);
 	out->failure = q->failure;
+	out->reuse = q->reuse;
 	(void) pthread_mutex_unlock(&t->failure_lock);
 	out->longest_ms = 0;
 	out->longest_id[0] = '\0';

@@ -12,7 +12,7 @@ relmq__tally *relmq__tally_new(size_t queues, size_t workers); /* NULL: out of m
 void relmq__tally_free(relmq__tally *t);                       /* NULL is a no-op */
 
 /** Counts a delivery in a final state. `clock_ahead_us` is the database's clock minus the monotonic clock, or 0 if that
- *  is not known. Only a failure takes a lock. */
+ *  is not known. Only a failure or a reused id takes a lock. */
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d, int64_t clock_ahead_us);
 /** Notes a worker's oldest delivery of each queue. `first` is the head of the worker queue, or NULL. A delivery's time
  *  runs from when it became the oldest, so a long worker queue that moves does not look stuck. */
@@ -20,7 +20,7 @@ void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery 
 /** True if that is a change. */
 bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed);
 
-/** Sets `subscribed`, `total`, `failure` and `longest_*`. `failure.at_ms` is by the monotonic clock. */
+/** Sets `subscribed`, `total`, `failure`, `reuse` and `longest_*`. The times are by the monotonic clock. */
 void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out);
 
 #endif
