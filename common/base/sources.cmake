@@ -5,6 +5,7 @@ list(APPEND relmq_library_sources
     common/base/containers/queue.c
     common/base/error.c
     common/base/failpoint.c
+    common/base/host.c
     common/base/json/digits.c
     common/base/json/path.c
     common/base/json/place.c

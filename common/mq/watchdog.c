@@ -1,96 +1,145 @@
 /* mq/watchdog.c - see watchdog.h. */
 #include "mq/watchdog.h"
 
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <time.h>
+#include <unistd.h>
 
 #include "base/time/clock.h"
 
 /* The time between two checks: while a deadline is set, and while none is. */
 enum { CHECK_EVERY_MS = 50, IDLE_MS = 200 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t added = PTHREAD_COND_INITIALIZER;
-static relmq__watch *watches;
-static bool running;
+static pthread_mutex_t life_lock = PTHREAD_MUTEX_INITIALIZER; /* of the thread's start and end; taken first */
+static pthread_mutex_t list_lock = PTHREAD_MUTEX_INITIALIZER;
+static relmq__watch *watches; /* changed under both locks; the thread runs while there are any */
+static pthread_t thread;
+static int end_fd = -1; /* readable when the thread is to end */
+static unsigned forks;  /* between the first process and this one */
 
 /* Shuts down the sockets whose deadline has passed. True if any deadline is set. */
 static bool check_deadlines(void)
 {
 	bool any = false;
 	int64_t now = relmq__now_ms();
+	(void) pthread_mutex_lock(&list_lock);
 	for (relmq__watch *w = watches; w != NULL; w = w->next) {
 		int64_t deadline = atomic_load(&w->deadline_ms);
 		any = any || deadline != 0;
 		if (deadline != 0 && now > deadline && !atomic_exchange(&w->fired, true))
 			(void) shutdown(w->fd, SHUT_RDWR);
 	}
+	(void) pthread_mutex_unlock(&list_lock);
 	return any;
 }
 
 static void *watch_main(void *arg)
 {
 	(void) arg;
-	for (;;) {
-		(void) pthread_mutex_lock(&lock);
-		while (watches == NULL)
-			(void) pthread_cond_wait(&added, &lock);
-		struct timespec pause = { 0, (check_deadlines() ? CHECK_EVERY_MS : IDLE_MS) * 1000000L };
-		(void) pthread_mutex_unlock(&lock);
-		(void) nanosleep(&pause, NULL);
+	struct pollfd end = { .fd = end_fd, .events = POLLIN };
+	while (poll(&end, 1, check_deadlines() ? CHECK_EVERY_MS : IDLE_MS) <= 0) {
 	}
 	return NULL;
 }
 
-/* The thread lives as long as the process and blocks all signals: they belong to
- * the threads of the application. */
-static bool start(void)
+static void close_end_fd(void)
 {
-	pthread_t thread;
+	if (end_fd >= 0)
+		(void) close(end_fd);
+	end_fd = -1;
+}
+
+/* The thread blocks all signals: they belong to the threads of the application. */
+static bool start_thread(void)
+{
 	sigset_t all, old;
+	end_fd = eventfd(0, EFD_CLOEXEC);
 	(void) sigfillset(&all);
 	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
-	int rc = pthread_create(&thread, NULL, watch_main, NULL);
+	bool started = end_fd >= 0 && pthread_create(&thread, NULL, watch_main, NULL) == 0;
 	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
-	if (rc == 0)
-		(void) pthread_detach(thread);
-	return rc == 0;
+	if (!started)
+		close_end_fd();
+	return started;
 }
+
+static void end_thread(void)
+{
+	(void) eventfd_write(end_fd, 1);
+	(void) pthread_join(thread, NULL);
+	close_end_fd();
+}
+
+/* --- fork ----------------------------------------------------------------------------------- */
+
+static void lock_both(void)
+{
+	(void) pthread_mutex_lock(&life_lock);
+	(void) pthread_mutex_lock(&list_lock);
+}
+
+static void unlock_both(void)
+{
+	(void) pthread_mutex_unlock(&list_lock);
+	(void) pthread_mutex_unlock(&life_lock);
+}
+
+/* The child has no thread. It forgets the deadlines of its parent, whose sockets it must not shut down. */
+static void begin_child(void)
+{
+	watches = NULL;
+	close_end_fd();
+	forks++;
+	unlock_both();
+}
+
+static void follow_forks(void)
+{
+	(void) pthread_atfork(lock_both, unlock_both, begin_child);
+}
+
+/* --- watches -------------------------------------------------------------------------------- */
 
 bool relmq__watch_add(relmq__watch *w, int fd)
 {
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	(void) pthread_once(&once, follow_forks);
 	w->fd = fd;
 	atomic_store(&w->deadline_ms, 0);
 	atomic_store(&w->fired, false);
-	(void) pthread_mutex_lock(&lock);
-	if (!running)
-		running = start();
-	bool ok = running;
+	lock_both();
+	bool ok = watches != NULL || start_thread();
 	if (ok) {
+		w->forks = forks;
 		w->next = watches;
 		watches = w;
-		(void) pthread_cond_signal(&added);
 	}
-	(void) pthread_mutex_unlock(&lock);
+	unlock_both();
 	return ok;
 }
 
 void relmq__watch_remove(relmq__watch *w)
 {
-	(void) pthread_mutex_lock(&lock);
-	for (relmq__watch **at = &watches; *at != NULL; at = &(*at)->next) {
-		if (*at == w) {
-			*at = w->next;
-			break;
-		}
-	}
-	(void) pthread_mutex_unlock(&lock);
+	lock_both();
+	relmq__watch **at = &watches;
+	while (*at != NULL && *at != w)
+		at = &(*at)->next;
+	bool found = *at != NULL;
+	if (found)
+		*at = w->next;
+	(void) pthread_mutex_unlock(&list_lock);
+	if (found && watches == NULL)
+		end_thread();
+	(void) pthread_mutex_unlock(&life_lock);
 }
 
 void relmq__watch_begin(relmq__watch *w, int64_t ms)
 {
+	if (w->forks != forks) /* without a thread, the next call tries again */
+		(void) relmq__watch_add(w, w->fd);
 	atomic_store(&w->deadline_ms, relmq__now_ms() + ms);
 }
 

@@ -3,7 +3,10 @@
  * rabbitmq-c puts no deadline on sends (any version), and up to 0.13 a send can hang
  * while it only wants to look for incoming bytes. One thread a process watches the
  * guarded sockets and shuts one down when its deadline has passed: the call returns
- * with an error and its owner reconnects. */
+ * with an error and its owner reconnects.
+ *
+ * The thread ends with the last watch, so the library can be unloaded. The child of a fork starts its own thread, also
+ * for a connection that it has inherited, once it uses that connection. */
 #ifndef RELMQ_MQ_WATCHDOG_H
 #define RELMQ_MQ_WATCHDOG_H
 
@@ -15,6 +18,7 @@ typedef struct relmq__watch {
 	int fd;
 	_Atomic int64_t deadline_ms; /* 0: nothing is running */
 	atomic_bool fired;
+	unsigned forks; /* tells an inherited watch from one of this process */
 	struct relmq__watch *next;
 } relmq__watch;
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/containers/hash.h"
+#include "base/host.h"
 #include "base/time/backoff.h"
 
 enum { PLACE_DIGITS = 8, BOOT_ID_BYTES = 36 };
@@ -34,8 +35,8 @@ static uint32_t place(void)
 
 void relmq__owner_make(char name[RELMQ__OWNER_SIZE])
 {
-	char host[33] = "";
-	(void) gethostname(host, sizeof(host) - 1);
+	char host[33];
+	relmq__host_name(host, sizeof(host));
 	(void) snprintf(name, RELMQ__OWNER_SIZE, "%s:%d:%08x%08x", host, (int) getpid(), (unsigned) place(),
 	    (unsigned) random_digits());
 }

@@ -1,6 +1,7 @@
 relmq_unit_test(buf)
 relmq_unit_test(cell)
 relmq_unit_test(error)
+relmq_unit_test(host)
 relmq_unit_test(idset)
 relmq_unit_test(json_path)
 relmq_unit_test(json_print)

@@ -1,0 +1,17 @@
+/* base/host.c - see host.h. */
+#include "base/host.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+void relmq__host_name(char *out, size_t size)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-";
+	char whole[256] = "";
+	(void) gethostname(whole, sizeof(whole) - 1);
+	(void) snprintf(out, size, "%s", whole);
+	for (char *at = out; *at != '\0'; at++)
+		if (strchr(plain, *at) == NULL)
+			*at = '_';
+}
