@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "program/daemon/daemon.h"
 #include "program/help.h"
+#include "program/init.h"
 
 typedef enum mode { RUN, CHECK_CONFIG, SHOW_CONFIG, HELP_CONFIG, VERSION, HELP } mode;
 
@@ -261,6 +262,7 @@ int relmq__program_main(const relmq__program *p, int argc, char **argv)
 	call c;
 	program = p;
 	keep_standard_files();
+	relmq__init_if_first();
 	(void) signal(SIGPIPE, SIG_IGN);
 	int status = parse(&c, argc, argv);
 	if (status != RELMQ__EXIT_OK)

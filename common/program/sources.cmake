@@ -4,6 +4,7 @@ list(APPEND relmq_library_sources
     common/program/daemon/reload.c
     common/program/daemon/service.c
     common/program/help.c
+    common/program/init.c
     common/program/program.c
     common/program/progress.c
     common/program/signals.c
