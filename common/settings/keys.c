@@ -388,6 +388,9 @@ static const relmq__config_key alerts_keys[] = {
 	    .help = "message-stuck: how long a worker may have one message, and how late a retry may be" },
 	{ "keys_held", DURATION(alerts_settings, keys_held_ms), .fallback = "5m", .min = 0, .max = 30 * DAY,
 	    .help = "keys-held: how long a message may wait behind a held key" },
+	{ "ids_reused", DURATION(alerts_settings, ids_reused_ms), .fallback = "1d", .min = 0, .max = 30 * DAY,
+	    .help =
+	        "ids-reused: how long a message that was dropped for its reused id stays a problem; 0s: not at all" },
 	{ "parked_messages", INT(alerts_settings, parked_messages), .fallback = "1", .min = 1, .max = 1000000,
 	    .help = "parked: fewest parked messages of a queue that are a problem" },
 	{ "window", DURATION(alerts_settings, window_ms), .fallback = "5m", .min = 100, .max = 60 * MINUTE,

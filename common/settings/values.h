@@ -172,7 +172,7 @@ typedef struct relmq__alerts_settings {
 	char *url_file, *ca_file;
 	int64_t timeout_ms, retry_delay_ms;
 	/* Thresholds of the rules. */
-	int64_t rows_old_ms, rows_locked_ms, message_stuck_ms, keys_held_ms;
+	int64_t rows_old_ms, rows_locked_ms, message_stuck_ms, keys_held_ms, ids_reused_ms;
 	int64_t window_ms; /* of retrying and latency */
 	int64_t retrying_messages, retrying_percent;
 	int64_t latency_ms, latency_messages, latency_percent;

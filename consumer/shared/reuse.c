@@ -76,9 +76,14 @@ uint64_t relmq__reuse_read(const char *field)
 	return field != NULL ? strtoull(field, NULL, 10) : 0;
 }
 
+bool relmq__reuse_found(const relmq_delivery *d)
+{
+	return d->inbox.known_hash != 0 && d->inbox.payload_hash != 0 && d->inbox.known_hash != d->inbox.payload_hash;
+}
+
 bool relmq__reuse_report(relmq__reuse *r, const relmq_delivery *d)
 {
-	if (d->inbox.known_hash == 0 || d->inbox.payload_hash == 0 || d->inbox.known_hash == d->inbox.payload_hash)
+	if (!relmq__reuse_found(d))
 		return false;
 	amqp_bytes_t id = relmq__delivery_id_bytes(d);
 	uint64_t line = (relmq__hash(id.bytes, id.len) ^ d->inbox.payload_hash) + d->queue_index;

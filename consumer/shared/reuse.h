@@ -33,7 +33,9 @@ const char *relmq__reuse_selected(const relmq__db *db);
 /** A hash as a SELECT returns it. */
 uint64_t relmq__reuse_read(const char *field);
 
-/** The delivery is dropped as a copy. True: its payload differs from the known one; that is logged the first time. */
+/** The delivery is dropped as a copy. True: its payload differs from the known one. */
+bool relmq__reuse_found(const relmq_delivery *d);
+/** The same, and logs that the first time. */
 bool relmq__reuse_report(relmq__reuse *r, const relmq_delivery *d);
 
 #endif
