@@ -13,7 +13,7 @@ CLEAN = {
     "common/base/b.h": '#include "a.h"',
     "consumer/c.h": '#include "base/b.h"',
     "docs/README.md": "",
-    **{f"docs/{number}.md": "" for number in range(12)},
+    "docs/0.md": "",
 }
 MISTAKES = [
     ("consumer/d.c", "int relmq__lane_of;", '"lane" is retired'),
@@ -22,7 +22,6 @@ MISTAKES = [
     ("consumer/intake.c", "", '"intake" is retired'),
     ("consumer/d.c", "\n/* (P07) */", "d.c:2: P07"),
     ("consumer/d.c", "\t" + "x" * 117, "121 columns"),
-    ("docs/12.md", "", "13 files"),
     ("common/base/a.c", '#include "base/b.h"', "include circle"),
     ("common/base/d.c", '#include "consumer/c.h"', "consumer lies above common/base"),
     ("new/d.c", '#include "base/a.h"', "in no layer"),

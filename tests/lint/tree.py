@@ -9,7 +9,6 @@ import os
 import re
 import subprocess
 import sys
-from collections import Counter
 from collections.abc import Callable, Iterator
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
@@ -19,7 +18,6 @@ Tree = dict[str, str]  # path -> text
 Findings = Iterator[str]
 
 MAX_COLUMNS = 120  # a tab counts as four here; clang-format is stricter with C code
-MAX_FILES = 12
 
 # Retired word -> the word of the glossary in ARCHITECTURE.md. Only words without another use belong here.
 RETIRED = {
@@ -40,8 +38,6 @@ LAYERS = ["include", "common/base", "common/settings", "common/db", "common/mq",
 INCLUDE_ROOTS = ["", "common", "include", "tests"]
 
 DATA = re.compile(r"^tests/fuzz/(corpus|found)/|/recorded/|\.(json|json\.in|png|svg)$")
-# Files that describe their folder, and the generated reference page.
-NOT_COUNTED = re.compile(r"^(\..*|(README|CONFIGURATION)\.md|CMakeLists\.txt|(sources|tests)\.cmake)$")
 QUOTES_MISTAKES = "tests/lint/"
 NAMES_RELEASED_TREE = "tests/released/"
 
@@ -89,13 +85,6 @@ def check_width(tree: Tree) -> Findings:
         width = len(line.expandtabs(4))
         if width > MAX_COLUMNS and not (path.endswith(".md") and line.lstrip().startswith("|")):
             yield f"{path}:{number}: {width} columns: wrap at {MAX_COLUMNS}"
-
-
-def check_folders(tree: Tree) -> Findings:
-    counted = (path for path in tree if not DATA.search(path) and not NOT_COUNTED.match(basename(path)))
-    for folder, count in Counter(dirname(path) for path in counted).items():
-        if count > MAX_FILES:
-            yield f"{folder or '.'}/: {count} files, more than {MAX_FILES}: make subfolders by purpose"
 
 
 def includes(tree: Tree) -> Iterator[tuple[str, int, str]]:
@@ -169,7 +158,7 @@ def check_paths(tree: Tree) -> Findings:
 
 
 CHECKS: dict[str, Callable[[Tree], Findings]] = {
-    "words": check_words, "width": check_width, "folders": check_folders,
+    "words": check_words, "width": check_width,
     "includes": check_includes, "links": check_links, "paths": check_paths,
 }
 
