@@ -83,13 +83,13 @@ void relmq__fail_point(const char *name)
 	}
 }
 
+/* Does not call parse(): a test may set RELMQ_FAIL for its own process after it has opened a session. */
 long long relmq__fail_number(const char *name, long long usual)
 {
-	(void) pthread_once(&once, parse);
-	for (size_t i = 0; i < point_count; i++)
-		if (strcmp(points[i].name, name) == 0)
-			return strtoll(points[i].action, NULL, 10);
-	return usual;
+	const char *env = getenv("RELMQ_FAIL");
+	const char *at = env != NULL ? strstr(env, name) : NULL;
+	size_t len = strlen(name);
+	return at != NULL && at[len] == '=' ? strtoll(at + len + 1, NULL, 10) : usual;
 }
 
 #else
