@@ -27,9 +27,16 @@ for ((n = 2; ; n++)); do
 	! flock -n 8 || break
 	dir=$base.$n
 done
+# A command that failed may have left an alarm, a limit or a global variable set. A restart clears them.
+if [[ -e $dir/spoiled ]]; then
+	"$stack" kill-broker "$dir" 8>&-
+	"$stack" kill-db "$dir" 8>&-
+fi
 "$stack" up "$dir" 8>&- >/dev/null # the command before may have left a server stopped
 set -a
 # shellcheck source=/dev/null
 . "$dir/env"
 set +a
+: >"$dir/spoiled"
 RELMQ_STACK_DIR=$dir "$@" 8>&-
+rm -f -- "$dir/spoiled"

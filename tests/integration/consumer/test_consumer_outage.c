@@ -217,13 +217,13 @@ Test(consumer_outage, a_stop_during_an_alarm)
 {
 	consumer_open(&e, &(setup){ 0 });
 	put_numbered(&e, e.queue, 1, 20, 5, "reject");
-	cr_assert_eq(env_ctl("set_vm_memory_high_watermark 0"), 0);
+	env_alarm(true);
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, proc_said(&consumer, "rabbitmq blocks publishers"));
 	int64_t from = now_ms();
 	int status = proc_stop(&consumer, SOON_MS * 2);
 	int64_t took = now_ms() - from;
-	cr_assert_eq(env_ctl("set_vm_memory_high_watermark 0.6"), 0);
+	env_alarm(false);
 	cr_expect_eq(status, 0, "exit status %d", status);
 	cr_expect_lt(took, 5000 * RELMQ_TEST_SLOWER);
 	consumer = consumer_start(&e, NULL);

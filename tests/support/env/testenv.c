@@ -135,6 +135,7 @@ void env_open(env *e)
 void env_close(env *e)
 {
 	relmq_error err;
+	env_alarm(false);
 	relmq_code code = relmq__db_execf(&e->db, NULL, &err, "DROP DATABASE %s", e->name);
 	cr_expect_eq(code, RELMQ_OK, "%s", err.text);
 	relmq__db_close(&e->db);

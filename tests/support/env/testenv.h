@@ -101,6 +101,8 @@ bool env_broker_restarted(void);
 /** Runs rabbitmqctl on the test's stack. Returns the exit status. */
 int env_ctl(const char *arguments);
 
+/** Raises or clears the broker's memory alarm. env_close() clears it, too. */
+void env_alarm(bool on);
 /** Sets how long a message may stay unacked. The broker checks every `tick_ms` instead of once a minute. The setting
  * affects the whole stack: restore the default, also after a failure (.fini). */
 void env_consumer_timeout(const char *ms, const char *tick_ms);

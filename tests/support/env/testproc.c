@@ -186,6 +186,15 @@ int env_ctl(const char *arguments)
 	return stack("ctl", arguments);
 }
 
+void env_alarm(bool on)
+{
+	static bool is_on;
+	if (on == is_on)
+		return;
+	is_on = on;
+	cr_assert_eq(env_ctl(on ? "set_vm_memory_high_watermark 0" : "set_vm_memory_high_watermark absolute 2GB"), 0);
+}
+
 void env_consumer_timeout(const char *ms, const char *tick_ms)
 {
 	char arguments[200];
