@@ -1,33 +1,38 @@
-# Today's programs and library against the first release, which is built once from the repository's history.
-set(released_commit d68108868e8699cb07d57fd71042ead5904854f1)
-set(released_dir ${PROJECT_BINARY_DIR}/released)
+# Today's programs and library against each release, which is built once from the repository's history.
+set(stack_for ${PROJECT_SOURCE_DIR}/tests/support/with-stack.sh ${PROJECT_BINARY_DIR}/stack)
 
-add_test(NAME released.build
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build.sh ${released_commit} ${released_dir} -DRELMQ_MYSQL=${RELMQ_MYSQL})
-set_tests_properties(released.build PROPERTIES LABELS released FIXTURES_SETUP released TIMEOUT 900)
+# Further arguments name the tests that only this release has.
+function(relmq_release version commit)
+  set(folder ${PROJECT_BINARY_DIR}/released/${version})
+  add_test(NAME released.${version}.build
+      COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build.sh ${commit} ${folder} -DRELMQ_MYSQL=${RELMQ_MYSQL})
+  set_tests_properties(released.${version}.build PROPERTIES LABELS released FIXTURES_SETUP ${version} TIMEOUT 900)
 
-# All that the tests know of today's tree.
-set(released_environment
-    RELEASED_DIR=${released_dir}
-    TODAY_PROGRAMS=$<TARGET_FILE_DIR:relmq>
-    TODAY_LIBRARY=$<TARGET_FILE_DIR:relmq_shared>
-    TODAY_INCLUDE=${PROJECT_SOURCE_DIR}/include
-    TODAY_POLICIES=${PROJECT_SOURCE_DIR}/rabbit-policies
-    STACK_SCRIPT=${PROJECT_SOURCE_DIR}/tests/support/stack.sh
-    MYSQL_PACKAGE=${relmq_mysql_pc})
-foreach(name upgrade commands config examples headers)
-  add_test(NAME released.${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
-      COMMAND ${PROJECT_SOURCE_DIR}/tests/support/with-stack.sh ${PROJECT_BINARY_DIR}/stack
-              /usr/bin/python3 -B -m unittest -v test_${name})
-  set_tests_properties(released.${name} PROPERTIES
-      LABELS released FIXTURES_REQUIRED "released;stack" TIMEOUT 600 ENVIRONMENT "${released_environment}")
-endforeach()
+  # All that the tests know of today's tree.
+  set(environment
+      RELEASED_VERSION=${version}
+      RELEASED_DIR=${folder}
+      TODAY_PROGRAMS=$<TARGET_FILE_DIR:relmq>
+      TODAY_LIBRARY=$<TARGET_FILE_DIR:relmq_shared>
+      TODAY_INCLUDE=${PROJECT_SOURCE_DIR}/include
+      TODAY_POLICIES=${PROJECT_SOURCE_DIR}/rabbit-policies
+      STACK_SCRIPT=${PROJECT_SOURCE_DIR}/tests/support/stack.sh
+      MYSQL_PACKAGE=${relmq_mysql_pc})
+  foreach(name upgrade commands config examples headers ${ARGN})
+    add_test(NAME released.${version}.${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+        COMMAND ${stack_for} /usr/bin/python3 -B -m unittest -v test_${name})
+    set_tests_properties(released.${version}.${name} PROPERTIES
+        LABELS released FIXTURES_REQUIRED "${version};stack" TIMEOUT 600 ENVIRONMENT "${environment}" COST 30)
+  endforeach()
+endfunction()
+
+relmq_release(0.1.0 d68108868e8699cb07d57fd71042ead5904854f1)
+relmq_release(0.2.0 b3bc83a25bbfb99feda1787366f09e26bd7df474 sagas checks watching)
 
 set(integration ${PROJECT_SOURCE_DIR}/tests/integration)
-list(APPEND released_environment
+set(environment RELEASED_DIR=${PROJECT_BINARY_DIR}/released/0.1.0
     RELMQ_BINARY_DIR=${PROJECT_BINARY_DIR} RELMQ_TEST_SLOWER=1 PYTHONPATH=${integration}/saga/coordinator)
-add_test(NAME released.repair WORKING_DIRECTORY ${integration}/reconcile/repair
-    COMMAND ${PROJECT_SOURCE_DIR}/tests/support/with-stack.sh ${PROJECT_BINARY_DIR}/stack
-            /usr/bin/python3 -B -m unittest -v test_released)
-set_tests_properties(released.repair PROPERTIES
-    LABELS released FIXTURES_REQUIRED "released;stack" TIMEOUT 600 ENVIRONMENT "${released_environment}")
+add_test(NAME released.0.1.0.repair WORKING_DIRECTORY ${integration}/reconcile/repair
+    COMMAND ${stack_for} /usr/bin/python3 -B -m unittest -v test_released)
+set_tests_properties(released.0.1.0.repair PROPERTIES
+    LABELS released FIXTURES_REQUIRED "0.1.0;stack" TIMEOUT 600 ENVIRONMENT "${environment}")

@@ -1,4 +1,4 @@
-"""What the tests against the release share: a database, a virtual host and a folder of their own, and both sets of
+"""What the tests against a release share: a database, a virtual host and a folder of their own, and both sets of
 programs. The tests look only at what a user can rely on: tables, exit statuses, JSON and the public headers."""
 
 import base64
@@ -20,7 +20,9 @@ ENV = os.environ
 SOURCE = Path(ENV["RELEASED_DIR"]) / "source"
 OLD = Path(ENV["RELEASED_DIR"]) / "build"
 NEW = Path(ENV["TODAY_PROGRAMS"])
+FIRST = ENV["RELEASED_VERSION"] == "0.1.0"
 SOON_S = 40
+TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count"  # members that differ from one call to the next
 
 
 def blocks(page: str, language: str) -> list[str]:
@@ -81,7 +83,7 @@ class Case(unittest.TestCase):
     def configure(self, config: dict) -> None:
         """Points a configuration at this test's servers. The account has the rights that the release asks for."""
         mysql = {"port": int(ENV["RELMQ_MYSQL_PORT"]), "user": self.name, "database": self.name}
-        rabbitmq = {"port": int(ENV["RELMQ_AMQP_PORT"]), "vhost": self.name}
+        rabbitmq = {"port": int(ENV["RELMQ_AMQP_PORT"]), "vhost": self.name, "user": ENV["RELMQ_AMQP_USER"]}
         (self.folder / "relmq.json").write_text(json.dumps(
             config | {"mysql": config.get("mysql", {}) | mysql, "rabbitmq": config.get("rabbitmq", {}) | rabbitmq}))
         (self.folder / "owner.password").write_text(ENV["RELMQ_MYSQL_PASSWORD"])
@@ -145,6 +147,17 @@ class Case(unittest.TestCase):
                 self.assertEqual(have[path], value, path)
             elif value is not None and have[path] is not None:
                 self.assertEqual(isinstance(have[path], str), isinstance(value, str), path)
+
+    def compare(self, program: str, *words: str, status: int = 0, varying: str = TIMES) -> list:
+        """A command that changes nothing ends alike in both versions, and today's JSON has all of the release's."""
+        old, new = (self.call(programs / program, *words, status=status) for programs in (OLD, NEW))
+        if {"raw", "--payload"} & set(words):
+            self.assertEqual(new, old)
+        if not {"--json", "export"} & set(words):
+            return []
+        self.assertTrue(documents(old)[0])
+        self.expect_superset(documents(old), documents(new), varying)
+        return documents(new)
 
     def gated(self, queue: str, **keys: Any) -> dict:
         command = ["/usr/bin/python3", str(Path(__file__).resolve().with_name("gate.py")), "gate.log"]

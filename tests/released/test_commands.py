@@ -4,7 +4,7 @@ import json
 import re
 from pathlib import Path
 
-from rig import ENV, NEW, OLD, SOURCE, Case, documents
+from rig import ENV, FIRST, NEW, OLD, SOURCE, Case
 
 PROGRAMS = ("relmq", "relmq-dlx", "relmq-publisher", "relmq-consumer")
 COMMON = ("--help", "--version", "--help-config", "--show-config", "--config relmq.json --check-config")
@@ -54,6 +54,23 @@ provision.sh --dry-run --passwords . --config relmq.json --vhost {vhost} --node 
 migrate-to-quorum.sh --dry-run --vhost {vhost} --node {node} --publisher relmq --move work
 migrate-to-quorum.sh --dry-run --vhost {vhost} --stopped work
 migrate-to-quorum.sh --cancel --help"""
+ELSEWHERE = ""  # flags that need other data
+if not FIRST:
+    LOOKING += """
+1 relmq status --problems --json
+1 relmq status rows-failed --json
+0 relmq status --problems saga-stuck
+0 relmq trace --json a
+0 relmq trace --json --key failed
+1 relmq trace unknown
+0 relmq outbox retry --all --routing-key nowhere --to-queue work
+0 relmq outbox retry --all --routing-key nowhere --to-exchange amq.direct --to-routing-key work
+0 relmq outbox list --help"""
+    SCRIPTS += """
+apply.sh --consumer-timeout 2h --help
+verify.sh --config relmq.json --longest-handler 1m"""
+    ELSEWHERE = " ".join(Path(__file__).with_name(f"test_{name}.py").read_text()
+                         for name in ("checks", "sagas", "upgrade", "watching"))
 
 
 def flags(text):
@@ -70,32 +87,26 @@ class Commands(Case):
 
     def test_flags_of_all_programs(self):
         for program in PROGRAMS:
-            self.assertLessEqual(flags(self.call(OLD / program, "--help")), flags(f"{COMMON} {LOOKING} {CHANGING}"))
+            tried = flags(f"{COMMON} {LOOKING} {CHANGING} {ELSEWHERE}")
+            self.assertLessEqual(flags(self.call(OLD / program, "--help")), tried)
             for line in COMMON:
                 self.call(NEW / program, *line.split())
             self.call(NEW / program, "--unknown", status=2)
             self.call(NEW / program, "--check-config", "--config", "missing.json", status=2)
-
-    def compare(self, status, program, *words):
-        old, new = (self.call(programs / program, *words, status=int(status)) for programs in (OLD, NEW))
-        if {"--json", "export"} & set(words):
-            self.assertTrue(documents(old)[0])
-            self.expect_superset(documents(old), documents(new), r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count")
-        elif {"raw", "--payload"} & set(words):
-            self.assertEqual(new, old)
 
     def test_commands(self):
         running = self.daemons(NEW)
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, headers, payload)"
                  """ VALUES ('work', 'a', 'a', 'placed', '{"old": 1}', '"reject"')""")
         self.send("nowhere", "failed")
-        self.until(self.parked, 1)
+        aged = (OLD / "relmq-dlx", "export", "--older", "1ms")  # an age is whole seconds
+        self.until(lambda: len(self.call(*aged).splitlines()), 1)
         self.until_sql("SELECT GROUP_CONCAT(status) FROM message_outbox", 2)
         self.stop(*running)
         self.send("work", "pending")
-        for line in LOOKING.splitlines():
-            with self.subTest(line):
-                self.compare(*line.split())
+        for status, *command in map(str.split, LOOKING.splitlines()):
+            with self.subTest(command):
+                self.compare(*command, status=int(status))
         (self.folder / "body").write_text('"done"')
         for program, *words in map(str.split, CHANGING.splitlines()):
             self.call(NEW / program, *words)

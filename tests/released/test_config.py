@@ -4,7 +4,7 @@ import copy
 import json
 import re
 
-from rig import ENV, NEW, OLD, Case, leaves
+from rig import ENV, FIRST, NEW, OLD, Case, leaves
 
 TLS = {"verify": True} | {key: f"{ENV['RELMQ_TLS_DIR']}/{file}" for key, file in
                           (("ca_file", "ca.pem"), ("cert_file", "client.pem"), ("key_file", "client.key"))}
@@ -27,6 +27,29 @@ WRITTEN = [
     *({"consumer": {"queues": [{"queue": "q", "name": "n", "id_from": "header.id", "handler": handler}]}}
       for handler in HANDLERS),
 ]
+if not FIRST:
+    STATEMENTS = [{"sql": "DELETE FROM t", "changes": "required"}]
+    SAGA = {"name": "s", "queue": "s", "steps": [{"name": "a", "command": "a", "undo": "u"}]}
+    REPAIR = "INSERT INTO message_outbox (msg_id, business_key) SELECT :repair_id, :key"
+    CHECK = {"name": "c", "expected": {"sql": "SELECT 1"}, "found": {"sql": "SELECT 1"}, "repair": {"sql": REPAIR}}
+    HANDLER = {"kind": "sql", "statements": STATEMENTS, "when": [{"type": "t", "statements": STATEMENTS}]}
+    QUEUES |= {"consumer": {"queues": [{"queue": "q", "handler": HANDLER}]}, "sagas": [SAGA], "checks": [CHECK],
+               "dlx": {"queues": [*QUEUES["dlx"]["queues"], {"queue": "s"}]},
+               "reconcile": {"servers": [{"name": "other", "mysql": {"host": "::1"}}]}}
+    WRITTEN += [
+        {"rabbitmq": {"management_url": "http://127.0.0.1:1"}, "publisher": {"default_content_type": "text/plain"},
+         "sagas": [SAGA | {"undo": "cancel", "done": "d"}],
+         "consumer": {"queues": [{"queue": "a", "handler": HANDLER | {"type_from": "payload.type"}},
+                                 {"queue": "u", "undoes": "a", "handler": HANDLER}]},
+         "alerts": {"command": ["cat"], "directory": ".", "url": "https://127.0.0.1/", "ca_file": TLS["ca_file"]},
+         "serve": {"host": "::1", "names": ["a.example"], "password_file": "owner.password"}},
+        {"alerts": {"url_file": "url"}},
+        {"checks": [CHECK | {side: {"command": ["cat"], "directory": "."} for side in ("expected", "found")}]},
+        *({"checks": [CHECK | {side: {"sql": ["SELECT", "1"], "server": "other"} for side in ("expected", "found")}
+                      | {"time_zone": "+08:00", "repair": {"sql": REPAIR, "extra_sql": REPAIR, "repeatable": True}}],
+           "reconcile": {"spill_directory": "/tmp", "servers": [{"name": "other", "mysql": server}]}}
+          for server in (SERVER | {"database": "d"}, {"host": "::1", "socket": "socket"})),
+    ]
 
 
 def edge_values(description):
@@ -48,6 +71,7 @@ def with_key(key, value):
 class Config(Case):
     def test_every_key(self):
         (self.folder / "headers").write_text("X-Test: 1\n")
+        (self.folder / "url").write_text("https://127.0.0.1/\n")
         keys = dict(re.findall(r"^(\S+) .*\n +(.*)", self.call(OLD / "relmq", "--help-config"), re.M))
         self.assertGreater(len(keys), 80)
         untried = set(keys)
@@ -55,9 +79,10 @@ class Config(Case):
             (self.folder / "relmq.json").write_text(json.dumps(config))
             old = self.attempt(OLD / "relmq", "--show-config")
             if old.returncode != 0:
+                self.assertNotIn(config, WRITTEN, old.stderr)
                 continue  # the value does not go with the other keys
             with self.subTest(config=config):
                 self.expect_superset(json.loads(old.stdout), json.loads(self.call(NEW / "relmq", "--show-config")))
-            untried -= {".".join(map(str, path[:n + 1])).replace(".0", "[]")
+            untried -= {re.sub(r"\.\d+", "[]", ".".join(map(str, path[:n + 1])))
                         for path in leaves(config) for n in range(len(path))}
         self.assertEqual(untried, set())

@@ -8,7 +8,7 @@ import sqlite3
 import subprocess
 from pathlib import Path
 
-from rig import ENV, NEW, OLD, SOURCE, Case, blocks
+from rig import ENV, FIRST, NEW, OLD, SOURCE, Case, blocks
 
 
 class Examples(Case):
@@ -31,27 +31,34 @@ class Examples(Case):
     def test_readme(self):
         for server in ("mysql", "rabbitmq"):
             (self.folder / f"{server}.password").write_text(self.env.pop(f"RELMQ_{server.upper()}_PASSWORD"))
-        tables, message = blocks("README.md", "sql")
+        readme = (SOURCE / "README.md").read_text()
+        tables, message = blocks("README.md", "sql") or re.findall(r"<<'SQL'\n(.*?)^SQL", readme, re.M | re.S)
+        config, = blocks("README.md", "json")[:1] or re.findall(r"<<JSON\n(.*?)^JSON", readme, re.M | re.S)
         self.sql(tables)
         self.call(SOURCE / "rabbit-policies/apply.sh", "--vhost", self.name, "orders")
-        self.serve(json.loads(blocks("README.md", "json")[0]))
+        self.serve(json.loads(re.sub(r"\$\w+_PORT", "0", config)))
         self.call(Path(ENV["TODAY_POLICIES"]) / "verify.sh", "--vhost", self.name, "orders")
         self.sql(message)
         self.until_sql("SELECT * FROM shipments", "4711 anna")
-        self.send("orders", "ID", "no JSON")
+        self.send("orders", "ID" if FIRST else "order-4712", "no JSON")
         self.until(self.parked, 1)
-        lines = re.findall(r"^    (relmq (?:status|outbox)[^#\n]*|relmq-dlx [^#\n]*)",
-                           (SOURCE / "README.md").read_text(), re.M)
-        self.assertEqual(len(lines), 6)
+        (self.folder / "build").mkdir()
+        (self.folder / "build/order.json").write_text('{"order_id": 4712}')
+        lines = re.findall(r"^ *(relmq (?:status(?! --problems)|outbox|trace)[^#\n]*|relmq-dlx [^#\n]*)", readme, re.M)
+        self.assertEqual(len(lines), 6 if FIRST else 7)
         for program, *words in map(str.split, lines):
             self.call(NEW / program, *words)
 
     def test_sql_of_the_manual(self):
         self.migrate(NEW)
         self.sql("CREATE TABLE customers (id INT); CREATE TABLE orders (id INT, state TEXT)")
-        operating = re.findall(r"^    (?:SELECT|UPDATE|DELETE) [^;]*;",
-                               (SOURCE / "docs/OPERATING.md").read_text(), re.M)
-        self.assertEqual(len(operating), 6)
+        if FIRST:
+            page = (SOURCE / "docs/OPERATING.md").read_text()
+            operating = re.findall(r"^    (?:SELECT|UPDATE|DELETE) [^;]*;", page, re.M)
+        else:
+            pages = ("HELD_KEYS", "RETRIES", "monitoring/ALERTS", "checks/REPAIR")
+            operating = [block for page in pages for block in blocks(f"docs/{page}.md", "sql")]
+        self.assertEqual(len(operating), 6 if FIRST else 4)
         self.sql("\n".join(operating + blocks("docs/WRITING.md", "sql") + blocks("docs/INBOX.md", "sql")))
 
     def test_sql(self):

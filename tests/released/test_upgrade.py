@@ -2,7 +2,7 @@
 
 import json
 
-from rig import NEW, OLD, SOON_S, SOURCE, Case, manage
+from rig import FIRST, NEW, OLD, SOON_S, SOURCE, Case, manage
 
 
 class Stored(Case):
@@ -137,10 +137,25 @@ class SideBySide(Case):
             running = successors
         self.close_shop(running, writer)
 
-    def migrate_with(self, *options):
-        self.call(NEW / "relmq", "migrate", "--config", "owner.json", *options)
+    def migrate_with(self, *options, programs=NEW):
+        self.call(programs / "relmq", "migrate", "--config", "owner.json", *options)
 
-    def test_one_index_and_way_back_under_traffic(self):
+    def in_version_7_under_traffic(self):
+        running, writer = self.open_shop()
+        self.migrate_with("--to", "7", "--indexes", "needed", programs=OLD)
+        indexes = "SELECT DISTINCT index_name FROM information_schema.statistics" \
+                  " WHERE table_schema = DATABASE() AND table_name = 'message_outbox' ORDER BY 1"
+        before = self.sql(indexes)
+        self.migrate(NEW)
+        self.assertEqual((self.sql(indexes), self.sql("SELECT MAX(version) FROM relmq_schema")), (before, "7"))
+        for programs in (NEW, OLD):
+            successors = self.join(programs)
+            self.stop(*running)
+            self.await_traffic()
+            running = successors
+        self.close_shop(running, writer)
+
+    def into_version_7_and_back_under_traffic(self):
         (relay, consumer), writer = self.open_shop()
         self.migrate_with("--indexes", "needed")
         self.await_traffic()
@@ -158,6 +173,8 @@ class SideBySide(Case):
         self.stop(*running)
         self.await_traffic()
         self.close_shop(successors, writer)
+
+    test_version_7 = into_version_7_and_back_under_traffic if FIRST else in_version_7_under_traffic
 
 
 class Tables(Case):

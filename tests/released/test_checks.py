@@ -1,0 +1,55 @@
+"""The runs and the open repairs of one version count for the other, and `relmq reconcile` keeps its JSON."""
+
+import json
+
+from rig import NEW, OLD, Case, blocks, documents
+
+BOOK = "INSERT INTO booked VALUES (:payload.id, :payload.points) ON DUPLICATE KEY UPDATE points = points + 1000"
+REPAIR = ("reconcile", "points", "--json", "--repair", "--yes", "--accept-shrunk")
+
+
+class Checks(Case):
+    def setUp(self):
+        super().setUp()
+        check = json.loads(blocks("docs/checks/REPAIR.md", "json")[0]) | {"grace": "0s", "every": "366d"}
+        queue = {"queue": "points", "handler": {"kind": "sql", "statements": [BOOK]}}
+        self.configure({"checks": [check], "consumer": {"queues": [queue]}})
+        self.sql("CREATE TABLE orders (id INT PRIMARY KEY, points INT); INSERT INTO orders VALUES (1, 10), (2, 20);"
+                 "CREATE TABLE booked (order_id INT PRIMARY KEY, points INT)")
+
+    def repair(self, programs):
+        report, = documents(self.call(programs / "relmq", *REPAIR, status=1))
+        return {name: count for name, count in report["repair"].items() if count and name != "examples"}
+
+    def hand_over(self, first, second):
+        self.migrate(first)
+        self.call(first / "relmq-dlx", "declare")
+        self.assertEqual(self.repair(first), {"new": 2, "written": 2})
+        self.migrate(second)
+        self.call(second / "relmq", "reconcile", "--due")
+        self.assertEqual(self.sql("SELECT COUNT(*) FROM message_check"), "1")
+        self.compare("relmq", "status", "--json", "check-differs", status=1)
+        self.assertEqual(self.repair(second), {"on_its_way": 2})
+        self.daemons(second)
+        self.sql("INSERT INTO message_outbox (msg_id, routing_key, business_key, payload)"
+                 """ VALUES ('order-1', 'points', '1', '{"id": 1, "points": 10}')""")  # the original comes late
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
+        self.send("points", "last", '{"id": 3, "points": 30}', key="1")
+        self.until_sql("SELECT * FROM booked ORDER BY 1", "1 10\n2 20\n3 30")
+        self.sql("INSERT INTO orders VALUES (3, 30)")
+        self.call(second / "relmq", "reconcile")
+        self.call(first / "relmq", "status", "check-differs")
+
+    def test_today_goes_on_from_the_release(self):
+        self.hand_over(OLD, NEW)
+
+    def test_the_release_goes_on_from_today(self):
+        self.hand_over(NEW, OLD)
+
+    def test_json(self):
+        self.migrate(NEW)
+        self.sql("INSERT INTO booked VALUES (2, 21), (3, 30)")
+        result, = self.compare("relmq", "reconcile", "--json", "--limit", "all", "--repair", status=1)
+        self.assertEqual([finding["kind"] for finding in result["findings"]], ["missing", "different", "extra"])
+        self.sql("DROP TABLE booked")
+        self.compare("relmq", "reconcile", "--json", status=1, varying="error")

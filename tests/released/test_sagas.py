@@ -1,0 +1,73 @@
+"""Sagas that one version has left in each state are finished by the other, and `relmq saga` keeps its JSON."""
+
+from rig import NEW, OLD, Case
+
+STATES = ("SELECT GROUP_CONCAT(id, ':', ELT(state, 'running', 'undoing', 'stuck', 'done', 'undone') ORDER BY id)"
+          " FROM message_saga")
+SERVED = {"stock": {}, "stock.undo": {"undoes": "stock"}, "mail": {}, "cancel": {}, "confirm": {}}
+OTHERS = ("order", "unanswered", "nobody")
+SAGAS = [
+    {"name": "order", "queue": "order", "undo": "cancel", "done": "confirm", "steps": [
+        {"name": "stock", "command": "stock", "undo": "stock.undo"},
+        {"name": "mail", "command": "mail", "optional": True}]},
+    {"name": "unanswered", "queue": "unanswered", "steps": [{"name": "a", "command": "nobody", "optional": True}]}]
+LOOKING = """\
+saga list --json
+saga list --json --stuck
+saga list --json --state running --saga order --limit 1
+saga show --json stuck
+saga show --json --saga order done
+trace --json done"""
+
+
+class Sagas(Case):
+    def begin(self, programs):
+        """The body of a start is the verdict of each participant, until the gate is open."""
+        self.configure({
+            "sagas": SAGAS, "publisher": {"lease": "2s"},
+            "consumer": {"lease": "3s", "queues": [self.gated(queue, **keys) for queue, keys in SERVED.items()]},
+            "dlx": {"queues": [{"queue": queue, "tiers": ["500ms"]} for queue in (*SERVED, *OTHERS)]}})
+        self.migrate(programs)
+        self.call(programs / "relmq-dlx", "declare")
+        running = self.daemons(programs)
+        for saga, verdict in (("done", "done"), ("running", "retry"), ("undoing", "retry"), ("stuck", "reject"),
+                              ("skipped", "reject")):
+            self.send("order", saga, f'"{verdict}"')
+        self.send("unanswered", "late")
+        self.until_sql(STATES, "done:done,late:running,running:running,skipped:stuck,stuck:stuck,undoing:running")
+        self.call(programs / "relmq", "saga", "undo", "undoing")
+        self.until_sql("SELECT COUNT(*) FROM message_outbox WHERE status = 0", 0)
+        self.stop(*running)
+
+    def finish(self, programs):
+        (self.folder / "open").touch()
+        self.call(programs / "relmq", "saga", "retry", "stuck")
+        self.call(programs / "relmq", "saga", "skip", "skipped")
+        self.sql("UPDATE message_outbox o JOIN message_saga s ON o.msg_id = s.timeout_id"
+                 " SET o.next_retry_at = NOW(6) WHERE s.id = 'late'")
+        running = self.daemons(programs)
+        self.until_sql(STATES, "done:done,late:done,running:done,skipped:undone,stuck:undone,undoing:undone")
+        self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE state = 1 AND consumer IN ('cancel', 'confirm')", 5)
+        self.stop(*running)
+        ran = [(message["id"].split("/")[0], message["queue"]) for message in self.handled("done")]
+        self.assertEqual(len(ran), len(set(ran)), ran)
+        self.assertEqual({saga: [queue for of, queue in ran if of == saga] for saga, _ in ran}, {
+            "done": ["stock", "mail", "confirm"], "running": ["stock", "mail", "confirm"], "skipped": ["cancel"],
+            "stuck": ["stock.undo", "cancel"], "undoing": ["stock.undo", "cancel"]})
+
+    def test_today_finishes_those_of_the_release(self):
+        self.begin(OLD)
+        self.migrate(NEW)
+        for line in LOOKING.splitlines():
+            with self.subTest(line):
+                self.compare("relmq", *line.split())
+        self.compare("relmq", "status", "--json", varying=r"^(?!0\.sagas)|_(s|ms|us)$")  # retries move meanwhile
+        self.finish(NEW)
+
+    def test_today_finishes_them_without_migrate(self):
+        self.begin(OLD)
+        self.finish(NEW)
+
+    def test_the_release_finishes_those_of_today(self):
+        self.begin(NEW)
+        self.finish(OLD)
