@@ -32,6 +32,15 @@ function(relmq_test_program name)
   target_link_options(${name} PRIVATE $<$<BOOL:${relmq_has_gold}>:-fuse-ld=gold>)
 endfunction()
 
+# Labels those of the named tests that this build has. ./dev reads the labels "slow" and "needs:GROUP".
+function(relmq_label label)
+  foreach(name IN LISTS ARGN)
+    if(TEST ${name})
+      set_property(TEST ${name} APPEND PROPERTY LABELS ${label})
+    endif()
+  endforeach()
+endfunction()
+
 if(RELMQ_VALGRIND)
   set(relmq_under valgrind --quiet --leak-check=full --show-leak-kinds=definite
       --errors-for-leak-kinds=definite --error-exitcode=1)
@@ -43,6 +52,10 @@ get_directory_property(unit_targets DIRECTORY unit BUILDSYSTEM_TARGETS)
 list(FILTER unit_targets INCLUDE REGEX "^(test|print)_")
 add_custom_target(relmq_unit_tests)
 add_dependencies(relmq_unit_tests ${unit_targets} ${relmq_programs})
+
+# What any test may start or load. ./dev test builds this, and the programs of the tests that it runs.
+add_custom_target(relmq_test_tools)
+add_dependencies(relmq_test_tools relmq_product test_plugin print_configuration_page)
 
 add_subdirectory(fuzz)
 if(NOT RELMQ_VALGRIND) # valgrind is too slow for these

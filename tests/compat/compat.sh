@@ -2,8 +2,8 @@
 #
 # compat.sh - tests this tree on other Debian releases (./dev compat).
 #
-# Each system is a folder made by debootstrap. A run has its own processes and mounts, which end with the run. inside.sh
-# holds the steps of a run.
+# Each system is a folder that begins as a bare one. A run has its own processes and mounts, which end with the run.
+# inside.sh holds the steps of a run.
 
 set -euo pipefail
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
@@ -11,12 +11,13 @@ cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
 usage() {
 	cat <<'USAGE'
 usage: ./dev compat [--fresh] [SYSTEM]...   build, tests, demo and fault run there, for docs/COMPATIBILITY.md
-       ./dev compat --in SYSTEM COMMAND...  one command in that system's copy of this tree, e.g. ./dev test -R policies
+       ./dev compat [--fresh] --in SYSTEM COMMAND...
+                                            one command in that system's copy of this tree, e.g. ./dev demo
 
   SYSTEM   bookworm (Debian 12), trixie (Debian 13), sid (unstable, with Oracle's MySQL); all of them without one
   --fresh  make the system's folder anew; without it .stack/compat/SYSTEM is kept for the next time
 
-It needs root and debootstrap, and downloads about 1 GB a system. All three take an hour and more.
+It needs root, and downloads about 1 GB a system. All three take an hour and more.
 USAGE
 }
 
@@ -32,21 +33,15 @@ die() {
 	exit 1
 }
 
-# shellcheck source=mirror.sh
-. tests/compat/mirror.sh
+# shellcheck source=root.sh
+. tests/compat/root.sh
 
-# The folder gets its final name only when complete, so a half-made folder is never used.
+adjust_root() { printf '127.0.0.1 localhost\n::1 localhost\n' >"$1/etc/hosts"; }
+
 make_system() { # SYSTEM
-	local from
-	[[ ! -d $folder/$1 ]] || return 0
-	command -v debootstrap >/dev/null || die "debootstrap is not there: apt-get install debootstrap"
-	from=$(mirror)
-	say "$1: making $folder/$1"
-	rm -rf -- "$folder/$1.new"
+	[[ -z $fresh ]] || rm -rf --one-file-system -- "${folder:?}/$1"
 	mkdir -p -- "$folder"
-	debootstrap --variant=minbase "$1" "$folder/$1.new" "$from" >"$folder/$1.log" 2>&1 ||
-		die "debootstrap failed; see $folder/$1.log"
-	mv -- "$folder/$1.new" "$folder/$1"
+	[[ -d $folder/$1 ]] || make_root "$folder/$1" "$1" --variant=minbase
 }
 
 # Keeps the build output and the file times, so that only changed files are compiled again.
@@ -55,7 +50,7 @@ copy_tree() { # SYSTEM
 	mkdir -p -- "$tree"
 	find "$tree" -mindepth 1 -maxdepth 1 ! -name build ! -name .stack -exec rm -rf -- {} +
 	git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$tree"
-	git init -q "$tree" && git -C "$tree" fetch -q "$PWD" HEAD # the tests build the last release from the history
+	git init -q "$tree" && git -C "$tree" fetch -q "$PWD" HEAD # the tests build the releases from the history
 }
 
 enter() { # SYSTEM COMMAND...
@@ -63,7 +58,6 @@ enter() { # SYSTEM COMMAND...
 		LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin:/sbin:/bin)
 	shift
 	cp -- /etc/resolv.conf "$root/etc/resolv.conf"
-	printf '127.0.0.1 localhost\n::1 localhost\n' >"$root/etc/hosts"
 	# Tests need a terminal, and the fault run a disk of its own: the machine's devices, with new terminals.
 	# shellcheck disable=SC2016
 	unshare --mount --pid --fork --kill-child bash -c '
@@ -91,6 +85,7 @@ known() { [[ " ${systems[*]} " == *" $1 "* ]] || die "'$1' is none of: ${systems
 main() {
 	local system fresh='' chosen=() failed=()
 	((EUID == 0)) || die "it needs root, to make a system and to enter it"
+	[[ ${1:-} != --fresh ]] || { fresh=yes && shift; }
 	if [[ ${1:-} == --in ]]; then
 		(($# > 2)) || die "--in SYSTEM COMMAND..."
 		known "$2"
@@ -109,7 +104,6 @@ main() {
 	((${#chosen[@]} > 0)) || chosen=("${systems[@]}")
 	commit=$(git describe --always --dirty) # before a result changes the tree
 	for system in "${chosen[@]}"; do
-		[[ -z $fresh ]] || rm -rf -- "${folder:?}/$system"
 		run_system "$system" || failed+=("$system")
 	done
 	((${#failed[@]} == 0)) || die "failed: ${failed[*]}"

@@ -47,7 +47,8 @@ fault_run() {
 }
 
 mkdir -p build
-./dev setup || exit
-printf ' %s |' "$(versions)" "$(outcome test ./dev test)" "$(outcome demo ./dev demo)" \
-	"$(outcome fault fault_run)" >build/compat.new
+# Each command must install what it needs by itself, so the one that needs least goes first.
+demo=$(outcome demo ./dev demo)
+tests=$(outcome test ./dev test --all)
+printf ' %s |' "$(versions)" "$tests" "$demo" "$(outcome fault fault_run)" >build/compat.new
 mv build/compat.new build/compat

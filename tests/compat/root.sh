@@ -16,7 +16,7 @@ download_settings() {
 make_root() { # FOLDER SUITE [MMDEBSTRAP OPTIONS]
 	local root=$1 from
 	((EUID == 0)) || die "making $root needs root"
-	command -v mmdebstrap >/dev/null || die "mmdebstrap not found (./dev setup installs it)"
+	"$(dirname -- "${BASH_SOURCE[0]}")/../support/setup.sh" roots >&2
 	from=$(mirror)
 	printf 'making %s\n' "$root" >&2
 	rm -rf --one-file-system -- "$root.new"

@@ -12,3 +12,5 @@ if(RELMQ_INSTALL AND NOT RELMQ_SANITIZE)
         ENVIRONMENT "RELMQ_BINARY_DIR=${PROJECT_BINARY_DIR};MYSQL_PACKAGE=${relmq_mysql_pc}")
   endforeach()
 endif()
+relmq_label(needs:install install.installed install.embedded)
+relmq_label(slow install.alone install.embedded) # they build whole projects

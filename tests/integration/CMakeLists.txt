@@ -27,6 +27,7 @@ endif()
 function(relmq_integration_test name)
   list(TRANSFORM ARGN REPLACE "(.+)" "${support}/\\1.c")
   relmq_test_program(test_${name} ${CMAKE_CURRENT_LIST_DIR}/test_${name}.c ${ARGN} $<TARGET_OBJECTS:relmq_testenv>)
+  add_dependencies(test_${name} relmq_test_tools)
   add_test(NAME integration.${name}
       COMMAND ${support}/with-stack.sh ${stack} $<TARGET_FILE:test_${name}> -j1)
   set_tests_properties(integration.${name} PROPERTIES
@@ -39,9 +40,16 @@ foreach(part admin common consumer consumer/failure consumer/transaction dlx exa
   include(${part}/tests.cmake)
 endforeach()
 
+relmq_label(needs:browser integration.page)
+relmq_label(needs:examples integration.example_saga integration.example_shipping)
+relmq_label(needs:galera integration.galera)
+relmq_label(needs:prometheus integration.serve_http integration.serve_metrics integration.serve_rules)
+relmq_label(slow integration.page integration.galera integration.example_saga integration.example_shipping)
+
 # The longest programs start first, so that no long program runs by itself at the end.
-foreach(name policies to_quorum publisher_outage consumer_outage tls_through provision
-    consumer_neighbours consumer_retry consumer_locks publisher_slow ladder readme repair saga_coordinator)
+foreach(name consumer_outage publisher_outage consumer_neighbours publisher_slow to_quorum repair consumer_hold
+    publisher_table publisher_purge tls_through reconcile publisher_relays saga_coordinator publisher_fake
+    publisher_breaker exec_handler publisher_order publisher_blocked consumer_random consumer_life exec_crash)
   if(TEST integration.${name})
     set_tests_properties(integration.${name} PROPERTIES COST 100)
   endif()

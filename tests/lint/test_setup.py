@@ -1,4 +1,5 @@
-"""`./dev setup` leaves no new service enabled. A copy of the script runs against fakes of the system's tools."""
+"""Each command of ./dev installs only what it needs, says so first, and leaves no new service enabled. A copy of the
+scripts runs against fakes of the system's tools."""
 
 import os
 import subprocess
@@ -6,35 +7,71 @@ import tempfile
 import unittest
 from pathlib import Path
 
+SOURCE = Path(__file__).resolve().parents[2]
 FAKES = {
     "sudo": '"$@"',
-    "apt-cache": ":",
-    "apt-get": 'test -x policy && touch installed && exit "$APT_STATUS"',
-    "dpkg-query": 'for name; do [ "$name" = prometheus ] && [ ! -e installed ] || echo "ii  $name"; done',
+    "apt-get": """case $* in
+        *--assume-no*) echo "1 upgraded, 7 newly installed"; echo "After this operation, 9 MB of additional"; exit 1 ;;
+        *" -y "*) test -x policy && echo "apt-get runs" && echo "$*" >>installed && exit "$APT_STATUS" ;;
+        esac""",
+    "dpkg-query": 'for name; do ! grep -qwF -- "$name" installed || echo "ii  $name"; done',
     "systemctl": 'if [ "$1" = disable ]; then echo "$*" >>disabled; else echo "$SERVICE"; fi',
+    "cmake": 'echo "$*" >>built',
+    "tests/support/stack.sh": ":",
+    "tests/support/readme_config.sh": ":",
+    "examples/shop/demo.sh": ":",
 }
+FOR_TESTS_ONLY = {"libcriterion-dev", "chromium", "clang", "php-cli", "prometheus", "systemd-container", "python3"}
 
 
 class Setup(unittest.TestCase):
-    def disabled(self, service="", apt_status=0):
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        script = (Path(__file__).resolve().parents[2] / "dev").read_text()
+    def dev(self, command, service="", apt_status=0):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        script = (SOURCE / "tests/support/setup.sh").read_text()
         self.assertIn("=/usr/sbin/policy-rc.d", script)
-        for name, text in (FAKES | {"dev": script.replace("=/usr/sbin/policy-rc.d", "=policy")}).items():
-            (folder / name).write_text(f"#!/bin/bash\n{text}\n")
-            (folder / name).chmod(0o755)
-        (folder / "disabled").touch()
-        env = {"PATH": f"{folder}:{os.environ['PATH']}", "SERVICE": service, "APT_STATUS": str(apt_status)}
-        run = subprocess.run([folder / "dev", "setup"], env=env, capture_output=True, timeout=60)
-        self.assertEqual((run.returncode, (folder / "policy").exists()), (apt_status, False), run.stderr)
-        return [line.split()[-1] for line in (folder / "disabled").read_text().splitlines()]
+        scripts = {"dev": (SOURCE / "dev").read_text(),
+                   "tests/support/setup.sh": script.replace("=/usr/sbin/policy-rc.d", "=policy")}
+        for name, text in (FAKES | scripts).items():
+            (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.folder / name).write_text(f"#!/bin/bash\n{text}\n")
+            (self.folder / name).chmod(0o755)
+        for name in ("disabled", "installed", "built"):
+            (self.folder / name).touch()
+        env = {"PATH": f"{self.folder}:{os.environ['PATH']}", "SERVICE": service, "APT_STATUS": str(apt_status)}
+        run = subprocess.run([self.folder / "dev", command], env=env, capture_output=True, text=True, timeout=60)
+        self.assertEqual((run.returncode, (self.folder / "policy").exists()), (apt_status, False), run.stderr)
+        return run.stdout
+
+    def words(self, file):
+        return set((self.folder / file).read_text().split())
+
+    def disabled(self, **how):
+        self.dev("setup", **how)
+        return self.words("disabled") - {"disable", "--quiet", "--now"}
+
+    def test_setup_installs_everything(self):
+        self.dev("setup")
+        self.assertLessEqual(FOR_TESTS_ONLY | {"gcc", "rabbitmq-server"}, self.words("installed"))
+
+    def test_the_first_commands_install_little(self):
+        both = {"gcc", "rabbitmq-server"}
+        for command, needed in (("demo", both), ("build", {"gcc"}), ("up", {"rabbitmq-server"})):
+            with self.subTest(command):
+                self.dev(command)
+                self.assertEqual(self.words("installed") & (both | FOR_TESTS_ONLY), needed)
+
+    def test_the_demo_says_what_it_installs_and_builds_no_test(self):
+        said = self.dev("demo")
+        self.assertRegex(said, "will now install: .* gcc .*\n.* 7 new packages, 1 upgraded, 9 MB on disk\napt-get runs")
+        self.assertEqual((self.folder / "built").read_text().split("--target ")[1],
+                         "relmq relmq-publisher relmq-consumer relmq-dlx shop\n")
 
     def test_a_new_service_is_disabled_also_after_a_failure(self):
-        self.assertEqual(self.disabled(), ["prometheus"])
-        self.assertEqual(self.disabled(apt_status=100), ["prometheus"])
+        for status in (0, 100):
+            self.assertEqual(self.disabled(apt_status=status), {"prometheus", "rabbitmq-server"})
 
     def test_the_users_own_service_is_not_touched(self):
-        self.assertEqual(self.disabled("enabled") + self.disabled("active"), [])
+        self.assertEqual(self.disabled(service="enabled") | self.disabled(service="active"), set())
 
 
 if __name__ == "__main__":

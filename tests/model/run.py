@@ -140,7 +140,7 @@ def main(words):
     if options - {"--quick", "--list", "--trace"}:
         sys.exit(__doc__)
     if not shutil.which("spin"):
-        sys.exit("model: spin is not installed: ./dev setup does that")
+        sys.exit("model: spin is not installed: ./dev model does that")
     chosen = {name: check for name, check in CHECKS.items()
               if (not names or any(n in name for n in names)) and ("--quick" not in options or name in QUICK)}
     if not chosen:

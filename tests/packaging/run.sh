@@ -8,6 +8,7 @@ set -euo pipefail
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
 ((EUID == 0)) || { echo "run.sh: the fresh systems need root: run this with sudo" >&2 && exit 2; }
 
+tests/support/setup.sh build servers python package roots
 out=$PWD/build/packaging
 rm -rf "$out" && mkdir -p "$out"
 passed=0 failed=0 skipped=0

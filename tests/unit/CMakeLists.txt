@@ -15,3 +15,4 @@ foreach(part base consumer db dlx handlers manual mq
     policies publisher reconcile saga settings)
   include(${part}/tests.cmake)
 endforeach()
+relmq_label(needs:manual unit.manual_completion unit.manual_pages)

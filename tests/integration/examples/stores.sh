@@ -43,7 +43,7 @@ wipe_servers() {
 for part; do
 	[[ $part =~ ^(mongodb|rag|vector)$ ]] || { echo "usage: stores.sh [mongodb] [rag] [vector]" >&2 && exit 2; }
 done
-./dev setup || exit
+tests/support/setup.sh build servers python examples roots || exit
 mkdir -p "$folder" && rm -f "$folder"/*.{log,passed} || exit
 trap 'wait; wipe_servers' EXIT
 trap 'trap "" INT TERM; jobs -p | xargs -r -I GROUP kill -- -GROUP; exit 130' INT TERM
