@@ -6,6 +6,7 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(relmq_jansson REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(relmq_rabbitmq REQUIRED IMPORTED_TARGET librabbitmq>=0.11)
 pkg_check_modules(relmq_openssl REQUIRED IMPORTED_TARGET openssl>=1.1.1)
+pkg_check_modules(relmq_zlib REQUIRED IMPORTED_TARGET zlib)
 set(relmq_mysql_pc ${RELMQ_MYSQL})
 if(RELMQ_MYSQL STREQUAL "auto")
   pkg_search_module(relmq_any_mysql REQUIRED libmariadb mysqlclient)
@@ -13,7 +14,7 @@ if(RELMQ_MYSQL STREQUAL "auto")
 endif()
 pkg_check_modules(relmq_mysql REQUIRED IMPORTED_TARGET ${relmq_mysql_pc})
 set(relmq_links PkgConfig::relmq_mysql PkgConfig::relmq_rabbitmq PkgConfig::relmq_openssl PkgConfig::relmq_jansson
-    Threads::Threads -ldl -lm) # a bare "m" could be a host's target
+    PkgConfig::relmq_zlib Threads::Threads -ldl -lm) # a bare "m" could be a host's target
 
 set(relmq_public_headers
     include/relmq/consumer.h
@@ -51,6 +52,8 @@ foreach(kind SHARED STATIC)
   target_link_libraries(${lib} PUBLIC PkgConfig::relmq_mysql PRIVATE relmq_flags ${relmq_links})
 endforeach()
 set_target_properties(relmq_shared PROPERTIES EXPORT_NAME relmq)
+# A handler that outlasts shutdown_timeout still runs after the close, so dlclose() must leave the code in place.
+target_link_options(relmq_shared PRIVATE LINKER:-z,nodelete)
 add_library(relmq::relmq ALIAS relmq_shared)
 add_library(relmq::relmq_static ALIAS relmq_static)
 

@@ -1,4 +1,5 @@
 list(APPEND relmq_library_sources
+    common/mq/message/encoding.c
     consumer/consumer.c
     consumer/delivery/bodies.c
     consumer/delivery/crashes.c

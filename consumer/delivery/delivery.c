@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/text/utf8.h"
 #include "consumer/delivery/emit.h"
+#include "mq/message/encoding.h"
 
 relmq_delivery *relmq__delivery_new(relmq__msg *msg)
 {
@@ -138,6 +139,8 @@ const void *relmq_delivery_body(const relmq_delivery *d, size_t *len)
 
 const char *relmq_delivery_header(const relmq_delivery *d, const char *name)
 {
+	if (strcmp(name, "x-relmq-content-encoding") == 0 && relmq__encoding_of(d->msg).len > 0)
+		return relmq__encoding_of(d->msg).bytes;
 	return relmq__msg_header_text(d->msg, name);
 }
 

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/json/text.h"
 #include "base/text/uuid.h"
+#include "mq/message/encoding.h"
 
 enum { ID_MAX = 255 }; /* bytes: what message_id and message_inbox hold */
 
@@ -64,9 +65,8 @@ static const char *read_header(const char *name, relmq_delivery *d, relmq__buf *
 	return NULL;
 }
 
-static const char *read_payload(const relmq__identity *id, relmq_delivery *d, relmq__buf *out)
+static const char *read_payload(const relmq__identity *id, amqp_bytes_t body, relmq__buf *out)
 {
-	const amqp_bytes_t body = d->msg->body;
 	relmq__json_value v = relmq__json_find(body.bytes, body.len, id->steps, id->count);
 	if (v.kind == RELMQ__JSON_MISSING)
 		return "is missing";
@@ -81,7 +81,7 @@ static const char *read_payload(const relmq__identity *id, relmq_delivery *d, re
 	return NULL;
 }
 
-static const char *read_source(const relmq__identity *id, relmq_delivery *d, relmq__buf *out)
+static const char *read_source(const relmq__identity *id, relmq_delivery *d, amqp_bytes_t body, relmq__buf *out)
 {
 	const amqp_bytes_t correlation_id = d->msg->props.correlation_id;
 	char uuid[RELMQ__UUID_SIZE];
@@ -89,7 +89,7 @@ static const char *read_source(const relmq__identity *id, relmq_delivery *d, rel
 	case RELMQ__SOURCE_HEADER:
 		return read_header(id->from + sizeof(header) - 1, d, out);
 	case RELMQ__SOURCE_PAYLOAD:
-		return read_payload(id, d, out);
+		return read_payload(id, body, out);
 	case RELMQ__SOURCE_CORRELATION_ID:
 		if (correlation_id.len == 0)
 			break;
@@ -106,9 +106,9 @@ static const char *read_source(const relmq__identity *id, relmq_delivery *d, rel
 	return "is missing";
 }
 
-static const char *find(const relmq__identity *id, relmq_delivery *d, relmq__buf *out)
+static const char *find(const relmq__identity *id, relmq_delivery *d, amqp_bytes_t body, relmq__buf *out)
 {
-	const char *wrong = read_source(id, d, out);
+	const char *wrong = read_source(id, d, body, out);
 	if (wrong != NULL)
 		return wrong;
 	if (out->failed || out->len > ID_MAX)
@@ -134,16 +134,22 @@ static bool set_property(relmq_delivery *d, property p, const relmq__buf *found)
 
 static bool give(const relmq__identity *id, relmq_delivery *d, property p)
 {
-	const amqp_bytes_t body = d->msg->body;
-	char not_json[96] = "";
+	amqp_bytes_t body = amqp_empty_bytes;
+	char why[96] = "";
+	relmq__buf unpacked = { 0 };
 	relmq__buf found = { .max = 4 * ID_MAX }; /* bounds the copy of a value that is too long */
-	const char *wrong = "cannot be read, the payload is not JSON: ";
-	if (id->source != RELMQ__SOURCE_PAYLOAD || relmq__json_check(body.bytes, body.len, not_json, sizeof(not_json)))
-		wrong = find(id, d, &found);
+	bool in_body = id->source == RELMQ__SOURCE_PAYLOAD;
+	const char *packed = in_body ? relmq__encoding_unpack(d->msg, &unpacked, &body) : NULL;
+	const char *wrong =
+	    packed != NULL ? "cannot be read, the payload " : "cannot be read, the payload is not JSON: ";
+	if (!in_body || (packed == NULL && relmq__json_check(body.bytes, body.len, why, sizeof(why))))
+		wrong = find(id, d, body, &found);
 	if (wrong == NULL && !set_property(d, p, &found))
 		wrong = "does not fit into memory";
 	if (wrong != NULL)
-		relmq_delivery_reason(d, "the message has no %s, and %s %s%s", p.name, id->from, wrong, not_json);
+		relmq_delivery_reason(
+		    d, "the message has no %s, and %s %s%s", p.name, id->from, wrong, packed != NULL ? packed : why);
+	relmq__buf_free(&unpacked);
 	relmq__buf_free(&found);
 	return wrong == NULL;
 }

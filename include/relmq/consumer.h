@@ -114,6 +114,8 @@ typedef struct relmq_consumer_opts {
  * TLS verifies the chain and the host name against cacertfile, or else against the system's authorities. certfile and
  * keyfile name the client's certificate and key. verify=verify_none turns the verification off.
  *
+ * Each option has the range of its key in the configuration, such as 1 to 64 workers.
+ *
  * @retval RELMQ_EINVAL, RELMQ_ENOMEM, RELMQ_ECONFIG
  */
 RELMQ_API RELMQ_CHECK relmq_code relmq_consumer_open(
@@ -197,7 +199,8 @@ RELMQ_API const char *relmq_delivery_queue(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_reply_to(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_correlation_id(const relmq_delivery *d);
 RELMQ_API const void *relmq_delivery_body(const relmq_delivery *d, size_t *len);
-/** Value of a header as text (numbers and booleans are written out); NULL: no such header. */
+/** Value of a header as text (numbers and booleans are written out); NULL: no such header. The name
+ *  "x-relmq-content-encoding" gives the property content_encoding, such as "gzip": the body is never unpacked. */
 RELMQ_API const char *relmq_delivery_header(const relmq_delivery *d, const char *name);
 RELMQ_API unsigned relmq_delivery_attempt(const relmq_delivery *d); /* from 1 */
 

@@ -14,7 +14,7 @@ SOURCE = HERE.parents[1]
 BUILD = Path(os.environ["RELMQ_BINARY_DIR"])
 VERSION = re.search(r'define RELMQ_VERSION +"(.*)"', (SOURCE / "include/relmq/version.h").read_text())[1]
 PROGRAMS = ["relmq", "relmq-consumer", "relmq-dlx", "relmq-publisher"]
-LIBRARY_NEEDS = [os.environ["MYSQL_PACKAGE"], "librabbitmq", "openssl", "jansson"]
+LIBRARY_NEEDS = [os.environ["MYSQL_PACKAGE"], "librabbitmq", "openssl", "jansson", "zlib"]
 PROGRAMS_NEED = ["libcurl", "libmicrohttpd"]
 
 

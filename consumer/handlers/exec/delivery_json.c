@@ -5,6 +5,7 @@
 
 #include "base/text/base64.h"
 #include "base/text/utf8.h"
+#include "mq/message/encoding.h"
 #include "mq/message/table.h"
 
 static void add_text(relmq__buf *out, const char *name, amqp_bytes_t value)
@@ -40,6 +41,8 @@ void relmq__delivery_json(relmq__buf *out, const relmq_delivery *d)
 	relmq__buf_adds(out, ",\"attempt\":");
 	relmq__buf_addu(out, relmq_delivery_attempt(d));
 	add_text(out, ",\"content_type\":", p->content_type);
+	if (relmq__encoding_of(d->msg).len > 0)
+		add_text(out, ",\"content_encoding\":", relmq__encoding_of(d->msg));
 	if (p->correlation_id.len > 0)
 		add_text(out, ",\"correlation_id\":", p->correlation_id);
 	if (p->reply_to.len > 0)

@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/text/buf.h"
+#include "mq/message/encoding.h"
 #include "settings/parser/config.h"
 
 enum { FILE_MAX = 64 << 10 };
@@ -94,6 +95,25 @@ static void add_content_type(writer *w, const relmq_delivery *d)
 	end_line(w);
 }
 
+/* Only compressions: for a character set such as "utf-8" here, web frameworks answer 415. */
+static void add_content_encoding(writer *w, const relmq_delivery *d)
+{
+	amqp_bytes_t rest = relmq__encoding_of(d->msg);
+	relmq__buf_reset(&w->line);
+	for (const char *name; (name = relmq__encoding_next(&rest)) != NULL;)
+		relmq__buf_addf(&w->line, "%s%s", w->line.len == 0 ? "Content-Encoding: " : ", ", name);
+	if (w->line.len > 0 || w->line.failed)
+		end_line(w);
+}
+
+static bool names_encoding(const struct curl_slist *lines)
+{
+	static const char name[] = "Content-Encoding:";
+	while (lines != NULL && strncasecmp(lines->data, name, sizeof(name) - 1) != 0)
+		lines = lines->next;
+	return lines != NULL;
+}
+
 /* relmq's headers are sent under their own names, and the broker's headers only describe its queues. */
 static bool is_the_senders(const char *name)
 {
@@ -133,6 +153,9 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d)
 	char attempt[16];
 	(void) snprintf(attempt, sizeof(attempt), "%u", relmq_delivery_attempt(d));
 	add_content_type(&w, d);
+	if (!names_encoding(*list))
+		add_content_encoding(&w, d);
+	add(&w, "X-Relmq-Content-Encoding", relmq__encoding_of(d->msg));
 	/* Without the quotes of the IETF draft: Stripe and Adyen take a bare value, and some services only a
 	 * bare UUID. Receivers store the key, so its form must never change. */
 	add(&w, "Idempotency-Key", relmq__delivery_id_bytes(d));
@@ -211,4 +234,18 @@ relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, 
 		explicit_bzero(text.data, text.cap);
 	relmq__buf_free(&text);
 	return code;
+}
+
+bool relmq__http_headers_equal(const struct curl_slist *a, const struct curl_slist *b)
+{
+	for (; a != NULL && b != NULL && strcmp(a->data, b->data) == 0; b = b->next)
+		a = a->next;
+	return a == NULL && b == NULL;
+}
+
+void relmq__http_headers_wipe(struct curl_slist *list)
+{
+	for (struct curl_slist *line = list; line != NULL; line = line->next)
+		explicit_bzero(line->data, strlen(line->data));
+	curl_slist_free_all(list);
 }

@@ -11,11 +11,15 @@
 
 #include "consumer/delivery/delivery.h"
 
-/** Appends the message's headers to *list, which the caller frees. False: out of memory. */
+/** Appends the message's headers to *list, which the caller frees. A Content-Encoding that is there already stands.
+ *  False: out of memory. */
 RELMQ_CHECK bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d);
 
 /** Appends the lines "Name: value" of a file, skipping empty lines and lines that start with #. RELMQ_ECONFIG names the
  *  file and the line number but not the content, which may be secret. */
 RELMQ_CHECK relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq_error *err);
+bool relmq__http_headers_equal(const struct curl_slist *a, const struct curl_slist *b);
+/** Frees lines that may be secret. */
+void relmq__http_headers_wipe(struct curl_slist *list);
 
 #endif

@@ -45,6 +45,7 @@ typedef struct http_worker {
 	CURLM *multi; /* owns the connection */
 	CURL *easy;
 	char text[CURL_ERROR_SIZE]; /* libcurl's error text */
+	struct curl_slist *headers; /* of headers_file, read again after a refusal; NULL: the handler's */
 	relmq__outage outage;
 	unsigned in_a_row; /* consecutive messages on which the server failed */
 	/* The request in flight: */
@@ -148,13 +149,18 @@ static bool was_stale(const http_worker *w, CURLcode result)
 	    (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR || result == CURLE_GOT_NOTHING);
 }
 
-static struct curl_slist *build_headers(const http_handler *h, relmq_delivery *d)
+static const struct curl_slist *file_headers(const http_handler *h, const http_worker *w)
+{
+	return w->headers != NULL ? w->headers : h->headers;
+}
+
+static struct curl_slist *build_headers(const http_handler *h, const http_worker *w, relmq_delivery *d)
 {
 	struct curl_slist *list = curl_slist_append(NULL, "Expect:"); /* no 100-continue */
-	bool ok = list != NULL && relmq__http_headers_of(&list, d);
-	for (const struct curl_slist *own = h->headers; ok && own != NULL; own = own->next)
+	bool ok = list != NULL;
+	for (const struct curl_slist *own = file_headers(h, w); ok && own != NULL; own = own->next)
 		ok = curl_slist_append(list, own->data) != NULL;
-	if (ok)
+	if (ok && relmq__http_headers_of(&list, d))
 		return list;
 	curl_slist_free_all(list);
 	return NULL;
@@ -166,7 +172,7 @@ static CURLcode post(const http_handler *h, http_worker *w, relmq_delivery *d, c
 	size_t len;
 	const void *body = relmq_delivery_body(d, &len);
 	int64_t left_ms = h->queue->handler_timeout_ms;
-	struct curl_slist *headers = build_headers(h, d);
+	struct curl_slist *headers = build_headers(h, w, d);
 	CURLcode result = CURLE_OUT_OF_MEMORY;
 	relmq__http_answer_reset(&w->answer);
 	w->sent = w->sent_before = w->cert_refused = false;
@@ -182,6 +188,22 @@ static CURLcode post(const http_handler *h, http_worker *w, relmq_delivery *d, c
 	(void) curl_easy_setopt(w->easy, CURLOPT_HTTPHEADER, NULL);
 	curl_slist_free_all(headers);
 	return result;
+}
+
+/* After a refused login the file may hold a new token. A file that is empty or wrong may be half written. */
+static bool finds_new_headers(const http_handler *h, http_worker *w)
+{
+	struct curl_slist *lines = NULL;
+	const char *file = h->queue->handler.headers_file;
+	bool found = (w->answer.status == 401 || w->answer.status == 403) && file[0] != '\0' &&
+	    relmq__http_headers_read(&lines, file, NULL) == RELMQ_OK && lines != NULL &&
+	    !relmq__http_headers_equal(lines, file_headers(h, w));
+	relmq__http_headers_wipe(found ? w->headers : lines);
+	if (found) {
+		LOG_INFO("http", "%s: answers %d; trying the new content of %s", h->server, w->answer.status, file);
+		w->headers = lines;
+	}
+	return found;
 }
 
 /* --- the outcome ------------------------------------------------------------------------------ */
@@ -284,7 +306,10 @@ static void run_external(
 			call->pause(call->arg, quiet_until);
 			return;
 		}
-		if (!judge(h, w, ds[i], post(h, w, ds[i], call), call))
+		CURLcode result = post(h, w, ds[i], call);
+		if (finds_new_headers(h, w))
+			result = post(h, w, ds[i], call);
+		if (!judge(h, w, ds[i], result, call))
 			return;
 	}
 }
@@ -303,6 +328,9 @@ static const char *or_null(const char *path)
 static bool set_tls(CURL *easy, const relmq__tls_settings *t)
 {
 	bool own = t->ca_file[0] != '\0';
+#if LIBCURL_VERSION_NUM >= 0x075700
+	(void) set_number(easy, CURLOPT_CA_CACHE_TIMEOUT, 0); /* each new connection reads the authorities again */
+#endif
 	return set_number(easy, CURLOPT_SSLVERSION, CURL_SSLVERSION_TLSv1_2) &&
 	    set_number(easy, CURLOPT_SSL_VERIFYPEER, t->verify) &&
 	    set_number(easy, CURLOPT_SSL_VERIFYHOST, t->verify ? 2 : 0) &&
@@ -350,6 +378,7 @@ static void detach(relmq__handler *base, void *own)
 	curl_easy_cleanup(w->easy);
 	(void) curl_multi_cleanup(w->multi);
 	relmq__http_answer_free(&w->answer);
+	relmq__http_headers_wipe(w->headers);
 	free(w);
 }
 
@@ -375,9 +404,7 @@ static relmq_code attach(relmq__handler *base, unsigned worker, void **own, relm
 static void close_http(relmq__handler *base)
 {
 	http_handler *h = (http_handler *) base;
-	for (struct curl_slist *line = h->headers; line != NULL; line = line->next)
-		explicit_bzero(line->data, strlen(line->data));
-	curl_slist_free_all(h->headers);
+	relmq__http_headers_wipe(h->headers);
 	free(h);
 	curl_global_cleanup();
 }
@@ -422,6 +449,9 @@ static relmq_code read_settings(http_handler *h, relmq_error *err)
 		LOG_WARN("http", "%s: tls.verify is false: the server's identity is not checked", h->server);
 	if (s->headers_file[0] != '\0' && relmq__http_headers_read(&h->headers, s->headers_file, &inner) != RELMQ_OK)
 		return refuse("headers_file", inner.text, err);
+	if (s->headers_file[0] != '\0' && h->headers == NULL)
+		LOG_WARN("http", "%s: headers_file %s has no header: write its lines, or remove the key", h->server,
+		    s->headers_file);
 	return RELMQ_OK;
 }
 
