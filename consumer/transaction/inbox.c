@@ -33,8 +33,8 @@ static void add_consumer(relmq__buf *sql, const relmq_delivery *d)
 
 relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d)
 {
-	return (
-	    relmq__inbox_key){ d->consumer, relmq__delivery_id_bytes(d), d->inbox.payload_hash, &d->inbox.known_hash };
+	return (relmq__inbox_key){ d->consumer, relmq__delivery_id_bytes(d), d->inbox.payload_hash,
+		&d->inbox.known_hash, false };
 }
 
 /* "'consumer' JOINT 'msg_id'" */
@@ -144,7 +144,7 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	*state = RELMQ__INBOX_NONE;
 	*starts = 0;
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql, "SELECT state, attempts%s FROM message_inbox", relmq__reuse_selected(db));
+	relmq__buf_addf(sql, "SELECT state, attempts%s, epoch > 0 FROM message_inbox", relmq__reuse_selected(db));
 	relmq__inbox_add_where(sql, key);
 	relmq__buf_adds(sql, lock);
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
@@ -154,6 +154,8 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	if (row != NULL) {
 		*state = (relmq__inbox_state) strtoul(row[0], NULL, 10);
 		*starts = (unsigned) strtoul(row[1], NULL, 10);
+		if (key.spares_external && *state == RELMQ__INBOX_PROCESSING && row[3][0] == '1')
+			*state = RELMQ__INBOX_EXTERNAL;
 		if (key.known_hash != NULL)
 			*key.known_hash = relmq__reuse_read(row[2]);
 	}
@@ -189,7 +191,7 @@ relmq_code relmq__inbox_claim_one(
 	if (code != RELMQ_OK || inserted)
 		return code;
 	code = read_row(db, sql, key, " LOCK IN SHARE MODE", state, &starts, err);
-	if (code != RELMQ_OK || *state == RELMQ__INBOX_DONE)
+	if (code != RELMQ_OK || *state == RELMQ__INBOX_DONE || *state == RELMQ__INBOX_EXTERNAL)
 		return code;
 	if (*state == RELMQ__INBOX_NONE)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the inbox refused the message id");

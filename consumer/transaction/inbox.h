@@ -14,7 +14,8 @@
 typedef enum relmq__inbox_state { /* contract v1; 0: no row */
 	RELMQ__INBOX_NONE = 0,
 	RELMQ__INBOX_DONE = 1,
-	RELMQ__INBOX_PROCESSING = 2
+	RELMQ__INBOX_PROCESSING = 2,
+	RELMQ__INBOX_EXTERNAL /* never stored: PROCESSING by an external handler, told only for `spares_external` */
 } relmq__inbox_state;
 
 /** Is there an inbox at all? RELMQ_ESCHEMA, RELMQ_F_FATAL: no. */
@@ -38,14 +39,15 @@ typedef struct relmq__inbox_key {
 	amqp_bytes_t id;
 	uint64_t payload_hash; /* to be stored with DONE */
 	uint64_t *known_hash;  /* gets the hash of a row that is there; may be NULL */
+	bool spares_external;  /* relmq__inbox_claim_one() leaves an external handler's claim as it is */
 } relmq__inbox_key;
 
 relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d);
 /** Appends the WHERE clause that selects the key's row. */
 void relmq__inbox_add_where(relmq__buf *sql, relmq__inbox_key key);
 
-/** Claims one id, and waits for any transaction that has it. State DONE: the message is a duplicate. Otherwise the id
- *  becomes DONE with the caller's transaction. */
+/** Claims one id, and waits for any transaction that has it. State DONE: the message is a duplicate. EXTERNAL:
+ *  nothing was claimed. Otherwise the id becomes DONE with the caller's transaction. */
 RELMQ_CHECK relmq_code relmq__inbox_claim_one(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
 

@@ -2,6 +2,7 @@
  * the caller's transaction, on the caller's connection. */
 #include <relmq/inbox.h>
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,12 +12,13 @@
 
 enum { NAME_MAX_BYTES = 255 }; /* of table message_inbox, for both parts of its key */
 
-static const char subject[] = "inbox";
+static const char subject[] = "inbox", suffix[] = "/service";
 
 struct relmq_inbox {
 	MYSQL *mysql; /* the caller's */
 	relmq__buf sql;
 	char consumer[NAME_MAX_BYTES + 1];
+	char service[NAME_MAX_BYTES + 1]; /* for ids that a consumer of the same name has claimed */
 };
 
 relmq_code relmq_inbox_open(relmq_inbox **out, MYSQL *db, const char *consumer, relmq_error *err)
@@ -34,6 +36,8 @@ relmq_code relmq_inbox_open(relmq_inbox **out, MYSQL *db, const char *consumer, 
 		return relmq__fail_nomem(err);
 	in->mysql = db;
 	memcpy(in->consumer, consumer, len);
+	(void) snprintf(
+	    in->service, sizeof(in->service), "%.*s%s", (int) (sizeof(in->service) - sizeof(suffix)), consumer, suffix);
 	*out = in;
 	return RELMQ_OK;
 }
@@ -68,8 +72,16 @@ relmq_code relmq_inbox_claim(relmq_inbox *in, const void *id, size_t id_len, rel
 		return code;
 	relmq__guest_hold(in->mysql);
 	relmq__db db = relmq__guest_session(in->mysql);
-	relmq__inbox_key key = { .consumer = in->consumer, .id = { id_len, (void *) (uintptr_t) id } };
+	relmq__inbox_key key = {
+		.consumer = in->consumer, .id = { id_len, (void *) (uintptr_t) id }, .spares_external = true
+	};
 	code = relmq__inbox_claim_one(&db, &in->sql, key, &state, err);
+	/* The consumer may be calling this very service. Were its claim made DONE here, it would take its own message for a
+	 * duplicate, and drop the answer's `emit` and `reply`. */
+	if (code == RELMQ_OK && state == RELMQ__INBOX_EXTERNAL) {
+		key = (relmq__inbox_key){ .consumer = in->service, .id = key.id };
+		code = relmq__inbox_claim_one(&db, &in->sql, key, &state, err);
+	}
 	if (code != RELMQ_OK && err != NULL)
 		err->flags |= RELMQ_F_TX_LOST;
 	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)

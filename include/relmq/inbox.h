@@ -52,7 +52,8 @@ typedef struct relmq_inbox relmq_inbox; /* opaque */
  * @param db borrowed; must outlive the inbox. Do not enable MYSQL_OPT_RECONNECT: a silent reconnect loses the
  *     transaction.
  * @param consumer 1..255 bytes; copied. Each name can claim an id once. Use the name of a queue that relmq consumes
- *     only if your program and that queue are meant to share ids.
+ *     only if your program and that queue are meant to share ids. An id that such a queue's `http` or `exec` handler
+ *     has claimed and not finished is claimed under the name "NAME/service", so the handler may be calling you.
  * @retval RELMQ_EINVAL, RELMQ_ENOMEM
  * @note No I/O. Release with relmq_inbox_close().
  */
@@ -64,7 +65,7 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_inbox_open(relmq_inbox **out, MYSQL *db, 
  * Make the claim the transaction's first statement: under REPEATABLE READ later reads then see what an
  * earlier claimant has committed.
  *
- * Blocks for one round trip, two if the id is known; and while another open transaction has claimed
+ * Blocks for one round trip, up to four if the id is known; and while another open transaction has claimed
  * the id, until that one has ended, at most the session's innodb_lock_wait_timeout (50 s unless it
  * was set) and the connection's MYSQL_OPT_READ_TIMEOUT.
  *

@@ -58,6 +58,20 @@ static int64_t claims(void)
 
 /* --- a claim ------------------------------------------------------------------------- */
 
+/* An `http` handler of the same name calls the service. The consumer must still find its claim, to write `emit`. */
+Test(inbox_api, leaves_the_claim_of_the_calling_consumer_alone)
+{
+	app_run("INSERT INTO message_inbox (consumer, msg_id, state, epoch, lease_owner, lease_until)"
+	        " VALUES ('pay', 'm', 2, 1, 'worker', NOW() + INTERVAL 1 HOUR)");
+	cr_expect_eq(claim_and_commit("m"), RELMQ_OK);
+	cr_expect_eq(claim_and_commit("m"), RELMQ_EDONE);
+	cr_expect_eq(number("SELECT state FROM message_inbox WHERE consumer = 'pay'"), 2);
+	cr_expect_eq(number("SELECT state FROM message_inbox WHERE consumer = 'pay/service'"), 1);
+	app_run("UPDATE message_inbox SET state = 1, processed_at = NOW() WHERE consumer = 'pay'");
+	cr_expect_eq(claim_and_commit("m"), RELMQ_EDONE);
+	cr_expect_eq(effects(), 1);
+}
+
 Test(inbox_api, an_id_is_claimed_once_by_each_name)
 {
 	relmq_inbox *other = NULL;
