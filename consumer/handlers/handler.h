@@ -27,8 +27,8 @@ typedef struct relmq__external_call {
 	void *arg;
 } relmq__external_call;
 
-/* One handler object serves all workers at once and is read-only after open. A call writes only to memory of its
- * worker (`scratch`). */
+/* One handler object serves all workers at once and is read-only after open, but for what it guards with a
+ * lock. A call writes to memory of its worker (`scratch`). */
 typedef struct relmq__handler_ops {
 	/** Runs one delivery inside the open transaction. For RETRY and REJECT the handler gives a reason by
 	 *  relmq_delivery_reason(). A database error stays visible in mysql_errno(db->mysql). */

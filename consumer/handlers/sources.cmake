@@ -10,8 +10,16 @@ list(APPEND relmq_library_sources
     consumer/handlers/plugin.c
     consumer/handlers/sql/check.c
     consumer/handlers/sql/sql.c
+    consumer/handlers/sql/statement.c
     consumer/handlers/sql/syntax/changes.c
     consumer/handlers/sql/syntax/insert.c
     consumer/handlers/sql/syntax/lexer.c
+    consumer/handlers/sql/syntax/tokens.c
+    consumer/handlers/sql/syntax/use.c
     consumer/handlers/sql/template.c
-    consumer/handlers/sql/value.c)
+    consumer/handlers/sql/types.c
+    consumer/handlers/sql/values/value.c
+    consumer/handlers/sql/values/convert.c
+    consumer/handlers/sql/values/decimal.c
+    consumer/handlers/sql/values/instant.c
+    consumer/handlers/sql/warnings.c)

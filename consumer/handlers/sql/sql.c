@@ -6,23 +6,18 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/json/text.h"
 #include "consumer/delivery/delivery.h"
 #include "consumer/delivery/identity.h"
 #include "consumer/handlers/handler.h"
 #include "consumer/handlers/sql/check.h"
-#include "consumer/handlers/sql/syntax/changes.h"
-#include "consumer/handlers/sql/template.h"
-#include "consumer/handlers/sql/value.h"
+#include "consumer/handlers/sql/statement.h"
+#include "consumer/handlers/sql/warnings.h"
 
 /* A batch's statement ends with the tuple that reaches this size. A longer statement is no faster, and every server
  * accepts a packet of this size by default. */
 enum { STATEMENT_BYTES = 1 << 20 };
 
-typedef struct statement {
-	relmq__sql_template text;
-	bool must_change;
-} statement;
+typedef relmq__sql_statement statement;
 
 /* The statements for one message type. */
 typedef struct statements {
@@ -83,7 +78,7 @@ static const char *what_counts(const relmq_error *err)
 static relmq_verdict failed(relmq_delivery *d, size_t number, const relmq_error *err)
 {
 	relmq_delivery_reason(d, "statement %zu: %s", number, what_counts(err));
-	return err->code == RELMQ_ETOOBIG ? RELMQ_REJECT : RELMQ_RETRY;
+	return err->code == RELMQ_ETOOBIG || err->code == RELMQ_EINVAL ? RELMQ_REJECT : RELMQ_RETRY;
 }
 
 /* REJECT, because "no stock left" is an answer, and a saga should not wait through the retry tiers for it. The reason
@@ -98,45 +93,74 @@ static relmq_verdict unchanged(relmq_delivery *d, size_t number, const char *sql
 	return RELMQ_REJECT;
 }
 
-static bool check_payload(const statements *s, relmq_delivery *d)
-{
-	char why[96];
-	if (!s->reads_json || relmq__json_check(d->msg->body.bytes, d->msg->body.len, why, sizeof(why)))
-		return true;
-	relmq_delivery_reason(d, "payload is not JSON: %s", why);
-	return false;
-}
-
 /* --- messages --------------------------------------------------------------------------------- */
 
-static relmq_verdict run_statement(
-    size_t number, const statement *s, relmq__sql_source *source, relmq__db *db, relmq__buf *sql)
+/* Before the first statement, because a question between two of them would change ROW_COUNT(). */
+static relmq_verdict learn_types(const statements *s, relmq_delivery *d, relmq__db *db)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	uint64_t changed = 0;
+	for (size_t i = 0; i < s->count; i++)
+		if (relmq__sql_statement_learn(&s->all[i], db, false, &err) != RELMQ_OK)
+			return failed(d, i + 1, &err);
+	return RELMQ_DONE;
+}
+
+static bool render(statement *s, relmq__sql_source *source, relmq__buf *sql)
+{
 	relmq__buf_reset(sql);
-	relmq__sql_template_render(&s->text, 0, s->text.count, sql, relmq__sql_value, source);
-	if (source->fault != NULL) {
+	source->fault = NULL;
+	relmq__sql_statement_render(s, 0, s->text.count, source, sql);
+	return source->fault == NULL;
+}
+
+/* No message is parked by types that an ALTER TABLE has outdated. */
+static relmq_verdict render_or_refuse(
+    size_t number, statement *s, relmq__sql_source *source, relmq__db *db, relmq__buf *sql)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (render(s, source, sql))
+		return RELMQ_DONE;
+	if (relmq__sql_statement_learn(s, db, true, &err) != RELMQ_OK)
+		return failed(source->d, number, &err);
+	if (!render(s, source, sql)) {
 		relmq_delivery_reason(source->d, "statement %zu: %.*s %s", number, (int) source->fault->len,
 		    source->fault->text, source->why);
 		return RELMQ_REJECT;
 	}
-	if (execute(db, sql, &changed, &err) != RELMQ_OK)
-		return failed(source->d, number, &err);
-	return s->must_change && changed == 0 ? unchanged(source->d, number, s->text.sql) : RELMQ_DONE;
+	if (!s->reads_a_count)
+		return RELMQ_DONE;
+	relmq_delivery_reason(source->d, "statement %zu: a column's type has just changed", number);
+	return RELMQ_RETRY;
+}
+
+static relmq_verdict run_statement(
+    const statements *set, size_t i, relmq__sql_source *source, relmq__db *db, relmq__buf *sql)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	statement *s = &set->all[i];
+	uint64_t changed = 0;
+	bool all_seen, may_ask = i + 1 == set->count || !set->all[i + 1].reads_a_count;
+	relmq_verdict verdict = render_or_refuse(i + 1, s, source, db, sql);
+	if (verdict != RELMQ_DONE)
+		return verdict;
+	if (execute(db, sql, &changed, &err) != RELMQ_OK ||
+	    (s->takes_values && may_ask && relmq__sql_check_warnings(db, &all_seen, &err) != RELMQ_OK))
+		return failed(source->d, i + 1, &err);
+	return s->must_change && changed == 0 ? unchanged(source->d, i + 1, s->text.sql) : RELMQ_DONE;
 }
 
 static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
 {
 	const sql_handler *h = (const sql_handler *) base;
 	const statements *s = find(h, d);
-	relmq__sql_source source = { .mysql = db->mysql, .d = d, .strict = h->strict };
-	relmq_verdict verdict = RELMQ_DONE;
-	if (s == NULL || !check_payload(s, d))
+	if (s == NULL)
 		return RELMQ_REJECT;
+	relmq__sql_source source = { .mysql = db->mysql, .strict = h->strict };
+	relmq_verdict verdict =
+	    relmq__sql_source_begin(&source, d, s->reads_json) ? learn_types(s, d, db) : RELMQ_REJECT;
 	for (size_t i = 0; i < s->count && verdict == RELMQ_DONE; i++)
-		verdict = run_statement(i + 1, &s->all[i], &source, db, scratch);
-	relmq__buf_free(&source.text);
+		verdict = run_statement(s, i, &source, db, scratch);
+	relmq__sql_source_free(&source);
 	relmq__buf_trim(scratch, 2 * STATEMENT_BYTES); /* large messages are rare */
 	return verdict;
 }
@@ -148,16 +172,15 @@ static size_t render_shared(const sql_handler *h, const statements *s, relmq_del
 	const relmq__sql_template *t = &s->all[0].text;
 	size_t i = 0;
 	relmq__buf_reset(sql);
-	relmq__sql_template_render(t, 0, t->tuple_from, sql, relmq__sql_value, source);
+	relmq__sql_statement_render(s->all, 0, t->tuple_from, source, sql);
 	do {
-		if (!check_payload(s, ds[i]))
+		if (!relmq__sql_source_begin(source, ds[i], s->reads_json))
 			return 0;
-		source->d = ds[i];
 		if (i > 0)
 			relmq__buf_add(sql, ",", 1);
-		relmq__sql_template_render(t, t->tuple_from, t->tuple_to, sql, relmq__sql_value, source);
+		relmq__sql_statement_render(s->all, t->tuple_from, t->tuple_to, source, sql);
 	} while (++i < n && sql->len < STATEMENT_BYTES && !sql->failed && find(h, ds[i]) == s);
-	relmq__sql_template_render(t, t->tuple_to, t->count, sql, relmq__sql_value, source);
+	relmq__sql_statement_render(s->all, t->tuple_to, t->count, source, sql);
 	return source->fault == NULL ? i : 0;
 }
 
@@ -167,12 +190,17 @@ static relmq_verdict run_batch(
 	const sql_handler *h = (const sql_handler *) base;
 	const statements *s = find(h, ds[0]);
 	relmq__sql_source source = { .mysql = db->mysql, .strict = h->strict };
+	bool all_seen = false;
 	*ran = 1;
 	if (s == NULL || !s->shared)
 		return run(base, ds[0], db, scratch);
+	if (learn_types(s, ds[0], db) != RELMQ_DONE)
+		return RELMQ_RETRY;
 	*ran = render_shared(h, s, ds, n, &source, scratch);
-	relmq__buf_free(&source.text);
-	return *ran > 0 && execute(db, scratch, NULL, NULL) == RELMQ_OK ? RELMQ_DONE : RELMQ_RETRY;
+	relmq__sql_source_free(&source);
+	bool done = *ran > 0 && execute(db, scratch, NULL, NULL) == RELMQ_OK &&
+	    relmq__sql_check_warnings(db, &all_seen, NULL) == RELMQ_OK && all_seen;
+	return done ? RELMQ_DONE : RELMQ_RETRY;
 }
 
 /* --- open, check and close -------------------------------------------------------------------- */
@@ -203,18 +231,11 @@ static void close_sql(relmq__handler *base)
 	sql_handler *h = (sql_handler *) base;
 	for (size_t i = 0; i < h->count; i++) {
 		for (size_t j = 0; j < h->sets[i].count; j++)
-			relmq__sql_template_free(&h->sets[i].all[j].text);
+			relmq__sql_statement_close(&h->sets[i].all[j]);
 		free(h->sets[i].all);
 	}
 	free(h->sets);
 	free(h);
-}
-
-static relmq_code parse_statement(statement *s, const relmq__statement *given, relmq_error *err)
-{
-	s->must_change = given->changes == RELMQ__CHANGES_REQUIRED;
-	relmq_code code = s->must_change ? relmq__sql_check_counts_changes(given->sql, err) : RELMQ_OK;
-	return code == RELMQ_OK ? relmq__sql_template_parse(&s->text, given->sql, err) : code;
 }
 
 static relmq_code add_set(
@@ -227,7 +248,7 @@ static relmq_code add_set(
 	if (s->all == NULL)
 		return relmq__fail_nomem(err);
 	for (; s->count < count; s->count++) {
-		if (parse_statement(&s->all[s->count], &given[s->count], &why) != RELMQ_OK)
+		if (relmq__sql_statement_open(&s->all[s->count], &given[s->count], &why) != RELMQ_OK)
 			return fail_statement(s, s->count, &why, err);
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
 	}

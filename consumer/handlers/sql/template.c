@@ -21,12 +21,23 @@ static const struct {
 	{ ":queue", RELMQ__SQL_QUEUE },
 	{ ":reply_to", RELMQ__SQL_REPLY_TO },
 	{ ":correlation_id", RELMQ__SQL_CORRELATION_ID },
+	{ ":content_encoding", RELMQ__SQL_CONTENT_ENCODING },
 	{ ":header", RELMQ__SQL_HEADER },
 	{ ":payload", RELMQ__SQL_PAYLOAD },
 };
 
 static const char allowed[] = ":msg_id :business_key :type :attempt :queue :header.NAME :payload"
-                              " :payload.path.to[0].field :reply_to :correlation_id";
+                              " :payload.path.to[0].field :reply_to :correlation_id :content_encoding";
+
+static const char *const casts[] = { [RELMQ__CAST_TEXT] = "text",
+	[RELMQ__CAST_NUMBER] = "number",
+	[RELMQ__CAST_INTEGER] = "integer",
+	[RELMQ__CAST_BOOLEAN] = "boolean",
+	[RELMQ__CAST_JSON] = "json",
+	[RELMQ__CAST_DATE] = "date",
+	[RELMQ__CAST_DATETIME] = "datetime",
+	[RELMQ__CAST_EPOCH_S] = "epoch_s",
+	[RELMQ__CAST_EPOCH_MS] = "epoch_ms" };
 
 /* First words of statements that end the transaction, explicitly or by an implicit commit. After such a statement the
  * inbox row and the effect would no longer be committed together. */
@@ -151,7 +162,25 @@ static relmq_code add_path(
 	return RELMQ_OK;
 }
 
-/* Extends `name` over the parameter's path or header name. */
+/* Parses "::TYPE", if any. */
+static relmq_code add_cast(relmq__sql_part *part, relmq__sql_token *name, const char *end, relmq_error *err)
+{
+	const char *at = name->at + name->len;
+	if (end - at < 2 || memcmp(at, "::", 2) != 0)
+		return RELMQ_OK;
+	relmq__sql_token word = relmq__sql_next(at + 2, end);
+	name->len += 2 + word.len;
+	for (size_t i = RELMQ__CAST_TEXT; i < sizeof(casts) / sizeof(casts[0]); i++)
+		if (relmq__sql_is_word(word, casts[i]))
+			part->cast = (relmq__sql_cast_kind) i;
+	if (part->cast != RELMQ__CAST_NONE)
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "unknown type in %.*s (allowed: text number integer boolean json date datetime epoch_s epoch_ms)",
+	    (int) (name->len < 60 ? name->len : 60), name->at);
+}
+
+/* Extends `name` over the parameter's path or header name, and its type. */
 static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, const char *end, relmq_error *err)
 {
 	size_t i = 0, known = sizeof(params) / sizeof(params[0]);
@@ -167,6 +196,8 @@ static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, cons
 		code = add_path(t, part, name, end, err);
 	else if (part->kind == RELMQ__SQL_HEADER)
 		code = add_header(part, name, end, err);
+	if (code == RELMQ_OK)
+		code = add_cast(part, name, end, err);
 	const char *behind = name->at + name->len;
 	part->text = name->at;
 	part->len = name->len;

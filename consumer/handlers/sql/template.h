@@ -1,10 +1,12 @@
 /* consumer/handlers/sql/template.h - a SQL statement with named parameters, cut into parts at start-up. This file
  * knows no message and no database: the caller supplies the values.
  *
- *   :msg_id  :business_key  :type  :attempt  :queue  :reply_to  :correlation_id
+ *   :msg_id  :business_key  :type  :attempt  :queue  :reply_to  :correlation_id  :content_encoding
  *   :header.NAME                     NAME of letters, digits, "_" and "-"
  *   :payload                         the whole body
  *   :payload.path.to[0].field        see path.h; also :payload[0] and :payload."a b"
+ *
+ * Each may name a type behind it, as in :payload.at::datetime.
  */
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_TEMPLATE_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_TEMPLATE_H
@@ -28,8 +30,22 @@ typedef enum relmq__sql_part_kind {
 	RELMQ__SQL_PAYLOAD,
 	RELMQ__SQL_PAYLOAD_PATH,
 	RELMQ__SQL_REPLY_TO,
-	RELMQ__SQL_CORRELATION_ID
+	RELMQ__SQL_CORRELATION_ID,
+	RELMQ__SQL_CONTENT_ENCODING
 } relmq__sql_part_kind;
+
+typedef enum relmq__sql_cast_kind {
+	RELMQ__CAST_NONE = 0,
+	RELMQ__CAST_TEXT,
+	RELMQ__CAST_NUMBER,
+	RELMQ__CAST_INTEGER,
+	RELMQ__CAST_BOOLEAN,
+	RELMQ__CAST_JSON,
+	RELMQ__CAST_DATE,
+	RELMQ__CAST_DATETIME,
+	RELMQ__CAST_EPOCH_S,
+	RELMQ__CAST_EPOCH_MS
+} relmq__sql_cast_kind;
 
 typedef struct relmq__sql_part {
 	relmq__sql_part_kind kind;
@@ -38,6 +54,7 @@ typedef struct relmq__sql_part {
 	char *header;            /* HEADER: its name                  */
 	relmq__json_step *steps; /* PAYLOAD_PATH: step_count of them  */
 	size_t step_count;
+	relmq__sql_cast_kind cast;
 } relmq__sql_part;
 
 typedef struct relmq__sql_template {

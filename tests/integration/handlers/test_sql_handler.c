@@ -60,7 +60,7 @@ Test(sql_handler, knows_the_message)
 	relmq_delivery *d = deliver("id-\xc3\xa9", headers, BYTES("not JSON, and nobody asks"));
 	cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_DONE, "%s", d->reason);
 	expect_rows(
-	    "SELECT * FROM p", "id-\xc3\xa9|id-\xc3\xa9|k'1|order.created|3|orders|a\\b|-5|41|42|1.5|1|NULL|NULL|NULL");
+	    "SELECT * FROM p", "id-\xc3\xa9|id-\xc3\xa9|k'1|order.created|3|orders|a\\b|-5|41|42|1.5|1|NULL|NULL|[1]");
 	relmq__delivery_free(d);
 	relmq__handler_close(h);
 }
@@ -177,7 +177,7 @@ Test(sql_handler, values_suit_text_binary_and_json_columns)
 
 #define SEVENS "77777777777777777777777777777777777"
 
-/* Column, parameter, JSON value, and what is read back; NULL: the database refuses it. */
+/* Column, parameter, JSON value, and what is read back; NULL: it is refused. */
 static const struct {
 	const char *type, *param, *json, *stored;
 } columns[] = {
@@ -227,9 +227,8 @@ Test(sql_handler, values_suit_every_column_or_are_refused)
 		run_sql(sql);
 		(void) snprintf(sql, sizeof(sql), "INSERT INTO p (c) VALUES (%s)", columns[i].param);
 		(void) snprintf(body, sizeof(body), "{\"a\":%s}", columns[i].json);
-		cr_expect_eq(handle(sql, body, strlen(body), reason),
-		    columns[i].stored != NULL ? RELMQ_DONE : RELMQ_RETRY, "%s: %s: %s", columns[i].type,
-		    columns[i].json, reason);
+		cr_expect_eq(handle(sql, body, strlen(body), reason) == RELMQ_DONE, columns[i].stored != NULL,
+		    "%s: %s: %s", columns[i].type, columns[i].json, reason);
 		expect_rows("SELECT * FROM p", columns[i].stored != NULL ? columns[i].stored : "");
 		run_sql("DROP TABLE p");
 	}

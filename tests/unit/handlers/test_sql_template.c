@@ -54,6 +54,7 @@ static const struct {
 	{ "DO a::type", "DO a::type" },
 	{ "DO a : type", "DO a : type" },
 	{ "DO :1", "DO :1" },
+	{ "DO :payload.a::text, :msg_id::Integer+1", "DO <path a>, <id>+1" },
 	/* a value does not grow together with its neighbours */
 	{ "DO 1:payload.n", "DO 1 <path n>" },
 	{ "DO 1-:payload.n", "DO 1-<path n>" },
@@ -102,6 +103,8 @@ static const struct {
 	{ "DO :msg_idx", "unknown parameter :msg_idx" },
 	{ "DO :payloads.a", "unknown parameter :payloads" },
 	{ "DO :msg_id.a", "malformed parameter :msg_id." },
+	{ "DO :payload.a::int", "unknown type in :payload.a::int (allowed: text number" },
+	{ "DO :payload.a::", "unknown type in :payload.a:: (" },
 	{ "DO :queue[0]", "malformed parameter :queue[" },
 	{ "DO :header", "malformed parameter :header" },
 	{ "DO :header.", "malformed parameter :header." },

@@ -1,8 +1,9 @@
 /* sql.c - no message can inject SQL into a statement with parameters. Each value is one literal, outside the
- * statement's own quotes and comments. Parts: statement, payload, message id, type, business key, the header "h". */
+ * statement's own quotes and comments. Parts: statement, payload, message id, type, business key, the header "h".
+ * The types that the parameters meet follow from the length of the input. */
 #include "base/json/text.h"
 #include "consumer/delivery/delivery.h"
-#include "consumer/handlers/sql/value.h"
+#include "consumer/handlers/sql/values/value.h"
 #include "fuzz/fuzz.h"
 
 enum { PARTS = 6, VALUES_MAX = 256 };
@@ -26,7 +27,7 @@ static void note_value(relmq__buf *out, const relmq__sql_part *param, void *arg)
 	}
 }
 
-/* --- a literal: _utf8mb4 X'00ff', X'00ff', TRUE, FALSE, NULL, or a number ----------------------------- */
+/* --- a literal: _utf8mb4 X'00ff', X'00ff', TRUE, FALSE, NULL, a number, CAST(number AS FLOAT) ------ */
 
 static bool skip_start(const char **at, size_t *len, const char *start)
 {
@@ -45,6 +46,8 @@ static bool is_literal(const char *at, size_t len)
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
 		if (len == strlen(words[i]) && memcmp(at, words[i], len) == 0)
 			return true;
+	if (skip_start(&at, &len, "CAST("))
+		len -= strlen(" AS FLOAT)");
 	(void) skip_start(&at, &len, "_utf8mb4 ");
 	if (skip_start(&at, &len, "X'"))
 		return len % 2 == 1 && at[len - 1] == '\'' && strspn(at, "0123456789abcdefABCDEF") == len - 1;
@@ -127,10 +130,16 @@ static relmq_delivery *message(const relmq__buf *parts)
 }
 
 /* `tuples` is the number of messages in the statement. Only an INSERT takes more than one. */
-static void render(const relmq__sql_template *t, relmq_delivery *d, size_t tuples)
+static void render(const relmq__sql_template *t, relmq_delivery *d, size_t tuples, size_t seed)
 {
 	relmq__buf sql = { 0 };
-	rendered r = { .source = { .d = d } };
+	relmq__sql_use *uses = relmq__sql_uses_find(t);
+	relmq__sql_type *types = calloc(t->count, sizeof(*types));
+	rendered r = { .source = { .parts = t->parts, .uses = uses, .types = types } };
+	FUZZ_CHECK(uses != NULL && types != NULL && relmq__sql_source_begin(&r.source, d, t->reads_json), "no memory");
+	for (size_t i = 0; i < t->count; i++)
+		types[i] = (relmq__sql_type){ .family = (relmq__sql_family) (seed % (RELMQ__FAMILY_TIME + 1)),
+			.places = (int) ((seed + i) % 7) - 1 };
 	relmq__sql_template_render(t, 0, t->tuple_to, &sql, note_value, &r);
 	for (size_t i = 1; i < tuples; i++) {
 		relmq__buf_add(&sql, ",", 1);
@@ -140,7 +149,9 @@ static void render(const relmq__sql_template *t, relmq_delivery *d, size_t tuple
 	FUZZ_CHECK(!sql.failed, "no memory");
 	if (r.source.fault == NULL && sql.len > 0)
 		check_places(&sql, &r);
-	relmq__buf_free(&r.source.text);
+	relmq__sql_source_free(&r.source);
+	relmq__sql_uses_free(uses, t->count);
+	free(types);
 	relmq__buf_free(&sql);
 }
 
@@ -156,9 +167,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		char why[96];
 		relmq_delivery *d = message(parts);
 		if (!t.reads_json || relmq__json_check(d->msg->body.bytes, d->msg->body.len, why, sizeof(why))) {
-			render(&t, d, 1);
+			render(&t, d, 1, 0);
+			render(&t, d, 1, size);
 			if (t.tuple_to > 0)
-				render(&t, d, 3);
+				render(&t, d, 3, size);
 		}
 		relmq__delivery_free(d);
 		relmq__sql_template_free(&t);

@@ -1,0 +1,80 @@
+/* consumer/handlers/sql/statement.c - see statement.h. */
+#include "consumer/handlers/sql/statement.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "base/time/clock.h"
+#include "consumer/handlers/sql/syntax/changes.h"
+#include "consumer/handlers/sql/syntax/lexer.h"
+#include "consumer/handlers/sql/types.h"
+
+enum { TYPES_LAST_MS = 1000 };
+
+static void note_words(relmq__sql_statement *s)
+{
+	const char *end = s->text.sql + strlen(s->text.sql);
+	relmq__sql_token t = relmq__sql_next(s->text.sql, end);
+	for (; t.kind != RELMQ__SQL_END; t = relmq__sql_next(t.at + t.len, end)) {
+		if (t.kind == RELMQ__SQL_PARAM || *t.at == '@')
+			s->takes_values = true;
+		if (relmq__sql_is_word(t, "ROW_COUNT") || relmq__sql_is_word(t, "FOUND_ROWS"))
+			s->reads_a_count = true;
+	}
+}
+
+relmq_code relmq__sql_statement_open(relmq__sql_statement *s, const relmq__statement *given, relmq_error *err)
+{
+	*s = (relmq__sql_statement){ .must_change = given->changes == RELMQ__CHANGES_REQUIRED };
+	relmq_code code = s->must_change ? relmq__sql_check_counts_changes(given->sql, err) : RELMQ_OK;
+	if (code == RELMQ_OK)
+		code = relmq__sql_template_parse(&s->text, given->sql, err);
+	if (code != RELMQ_OK)
+		return code;
+	s->uses = relmq__sql_uses_find(&s->text);
+	if (s->uses == NULL) {
+		relmq__sql_template_free(&s->text);
+		return relmq__fail_nomem(err);
+	}
+	note_words(s);
+	(void) pthread_rwlock_init(&s->lock, NULL);
+	return RELMQ_OK;
+}
+
+void relmq__sql_statement_close(relmq__sql_statement *s)
+{
+	(void) pthread_rwlock_destroy(&s->lock);
+	relmq__sql_types_free(s->types, s->text.count);
+	relmq__sql_uses_free(s->uses, s->text.count);
+	relmq__sql_template_free(&s->text);
+}
+
+relmq_code relmq__sql_statement_learn(relmq__sql_statement *s, relmq__db *db, bool at_once, relmq_error *err)
+{
+	relmq__sql_type *types = NULL;
+	bool lasting = false;
+	int64_t now = relmq__now_ms();
+	if (!at_once && now < atomic_load(&s->types_until_ms))
+		return RELMQ_OK;
+	relmq_code code = relmq__sql_types_ask(db, s->uses, s->text.count, &types, &lasting, err);
+	if (code != RELMQ_OK)
+		return code;
+	(void) pthread_rwlock_wrlock(&s->lock);
+	relmq__sql_type *old = s->types;
+	s->types = types;
+	(void) pthread_rwlock_unlock(&s->lock);
+	atomic_store(&s->types_until_ms, lasting ? now + TYPES_LAST_MS : 0);
+	relmq__sql_types_free(old, s->text.count);
+	return RELMQ_OK;
+}
+
+void relmq__sql_statement_render(
+    relmq__sql_statement *s, size_t from, size_t to, relmq__sql_source *source, relmq__buf *out)
+{
+	(void) pthread_rwlock_rdlock(&s->lock);
+	source->parts = s->text.parts;
+	source->uses = s->uses;
+	source->types = s->types;
+	relmq__sql_template_render(&s->text, from, to, out, relmq__sql_value, source);
+	(void) pthread_rwlock_unlock(&s->lock);
+}

@@ -1,0 +1,37 @@
+/* consumer/handlers/sql/statement.h - one statement of the configuration, with the types that its parameters meet.
+ *
+ * All workers share it. The types are the only part that changes: they are asked for again after a second, so that an
+ * ALTER TABLE needs no restart. The lock is never held while the server is asked. */
+#ifndef RELMQ_CONSUMER_HANDLERS_SQL_STATEMENT_H
+#define RELMQ_CONSUMER_HANDLERS_SQL_STATEMENT_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "consumer/handlers/sql/values/value.h"
+#include "db/session.h"
+
+typedef struct relmq__sql_statement {
+	relmq__sql_template text;
+	relmq__sql_use *uses; /* one for each part of the text */
+	bool must_change;
+	bool takes_values;  /* from parameters or variables */
+	bool reads_a_count; /* ROW_COUNT() or FOUND_ROWS(), so nothing may run between it and the statement before */
+	pthread_rwlock_t lock;
+	relmq__sql_type *types; /* under the lock: one for each part */
+	_Atomic int64_t types_until_ms;
+} relmq__sql_statement;
+
+/** No I/O. RELMQ_ECONFIG. On failure nothing is left to close. */
+RELMQ_CHECK relmq_code relmq__sql_statement_open(
+    relmq__sql_statement *s, const relmq__statement *given, relmq_error *err);
+void relmq__sql_statement_close(relmq__sql_statement *s);
+
+/** Asks for the types if they are old, or `at_once`. Must have succeeded before the first rendering. */
+RELMQ_CHECK relmq_code relmq__sql_statement_learn(
+    relmq__sql_statement *s, relmq__db *db, bool at_once, relmq_error *err);
+/** Appends parts [from, to) with the values of `source`: see relmq__sql_value(). */
+void relmq__sql_statement_render(
+    relmq__sql_statement *s, size_t from, size_t to, relmq__sql_source *source, relmq__buf *out);
+
+#endif

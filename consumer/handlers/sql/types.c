@@ -1,0 +1,251 @@
+/* consumer/handlers/sql/types.c - see types.h. A column that is only written is looked up with SHOW COLUMNS, which
+ * needs no SELECT privilege. */
+#include "consumer/handlers/sql/types.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/error.h"
+#include "db/literal.h"
+
+enum {
+	NO_SUCH_TABLE = 1146, /* ER_NO_SUCH_TABLE */
+	BINARY_SET = 63,      /* the `charsetnr` of bytes */
+	NOT_FIXED = 31        /* the `decimals` of a FLOAT or DOUBLE without a scale */
+};
+
+/* The last answer is kept, because neighbouring parameters mostly have the same question. */
+typedef struct question {
+	relmq__buf sql;
+	MYSQL_RES *answer;
+} question;
+
+typedef struct asker {
+	relmq__db *db;
+	relmq__buf sql; /* the next question */
+	question probe, columns, definition;
+	bool no_table;
+	relmq_code code;
+	relmq_error *err;
+} asker;
+
+/* NULL: there is no answer. */
+static MYSQL_RES *ask(asker *a, question *q)
+{
+	if (a->code == RELMQ_OK && (a->sql.failed || q->sql.len == 0 || strcmp(a->sql.data, q->sql.data) != 0)) {
+		relmq_error why = RELMQ_ERROR_INIT;
+		relmq__buf asked = a->sql;
+		a->sql = q->sql;
+		q->sql = asked;
+		mysql_free_result(q->answer);
+		q->answer = NULL;
+		relmq_code code = relmq__db_ask(a->db, &q->sql, &q->answer, &why);
+		bool refused = code == RELMQ_EDB && a->db->class == RELMQ__DB_PERMANENT;
+		a->no_table = a->no_table || why.native == NO_SUCH_TABLE;
+		a->code = refused ? RELMQ_OK : code;
+		if (a->code != RELMQ_OK && a->err != NULL)
+			*a->err = why;
+	}
+	relmq__buf_reset(&a->sql);
+	if (a->code != RELMQ_OK || q->answer == NULL)
+		return NULL;
+	mysql_data_seek(q->answer, 0);
+	return q->answer;
+}
+
+/* --- two ways in which the servers name a type ---------------------------------------------------- */
+
+static relmq__sql_family family_of_field(const MYSQL_FIELD *f)
+{
+	if ((f->flags & (ENUM_FLAG | SET_FLAG)) != 0)
+		return RELMQ__FAMILY_CHOICE;
+	switch ((int) f->type) {
+	case MYSQL_TYPE_NULL:
+	case MYSQL_TYPE_GEOMETRY:
+		return RELMQ__FAMILY_UNKNOWN;
+	case MYSQL_TYPE_JSON:
+		return RELMQ__FAMILY_JSON;
+	case MYSQL_TYPE_FLOAT:
+		return RELMQ__FAMILY_FLOAT;
+	case MYSQL_TYPE_DOUBLE:
+		return RELMQ__FAMILY_DOUBLE;
+	case MYSQL_TYPE_YEAR:
+		return RELMQ__FAMILY_YEAR;
+	case MYSQL_TYPE_DATE:
+		return RELMQ__FAMILY_DATE;
+	case MYSQL_TYPE_DATETIME:
+	case MYSQL_TYPE_TIMESTAMP:
+		return RELMQ__FAMILY_DATETIME;
+	case MYSQL_TYPE_TIME:
+		return RELMQ__FAMILY_TIME;
+	default:
+		return IS_NUM(f->type) || f->type == MYSQL_TYPE_BIT ? RELMQ__FAMILY_EXACT : RELMQ__FAMILY_TEXT;
+	}
+}
+
+static relmq__sql_family family_of_name(const char *name)
+{
+	static const struct {
+		const char *name;
+		relmq__sql_family family;
+	} names[] = { { "tinyint", RELMQ__FAMILY_EXACT }, { "smallint", RELMQ__FAMILY_EXACT },
+		{ "mediumint", RELMQ__FAMILY_EXACT }, { "int", RELMQ__FAMILY_EXACT }, { "bigint", RELMQ__FAMILY_EXACT },
+		{ "decimal", RELMQ__FAMILY_EXACT }, { "bit", RELMQ__FAMILY_EXACT }, { "float", RELMQ__FAMILY_FLOAT },
+		{ "double", RELMQ__FAMILY_DOUBLE }, { "year", RELMQ__FAMILY_YEAR }, { "date", RELMQ__FAMILY_DATE },
+		{ "datetime", RELMQ__FAMILY_DATETIME }, { "timestamp", RELMQ__FAMILY_DATETIME },
+		{ "time", RELMQ__FAMILY_TIME }, { "enum", RELMQ__FAMILY_CHOICE }, { "set", RELMQ__FAMILY_CHOICE },
+		{ "json", RELMQ__FAMILY_JSON } };
+	size_t len = strcspn(name, "( ");
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (strlen(names[i].name) == len && strncasecmp(name, names[i].name, len) == 0)
+			return names[i].family;
+	return RELMQ__FAMILY_TEXT;
+}
+
+/* `name` is like "decimal(10,2) unsigned" or "datetime(6)". */
+static void read_name(asker *a, const char *name, relmq__sql_type *type)
+{
+	type->family = family_of_name(name);
+	type->is_binary =
+	    type->family == RELMQ__FAMILY_TEXT && (strstr(name, "blob") != NULL || strstr(name, "binary") != NULL);
+	bool is_time = type->family == RELMQ__FAMILY_DATETIME || type->family == RELMQ__FAMILY_TIME;
+	bool is_real = type->family == RELMQ__FAMILY_FLOAT || type->family == RELMQ__FAMILY_DOUBLE;
+	const char *places = strchr(name, is_time ? '(' : ',');
+	type->places = places != NULL ? (int) strtol(places + 1, NULL, 10) : is_real ? -1 : 0;
+	if (type->family == RELMQ__FAMILY_CHOICE && (type->members = strdup(name)) == NULL)
+		a->code = relmq__fail_nomem(a->err);
+}
+
+/* --- questions -------------------------------------------------------------------------------- */
+
+static void add_name(relmq__buf *out, const char *name)
+{
+	relmq__buf_adds(out, "`");
+	for (; *name != '\0'; name++)
+		relmq__buf_add(out, *name == '`' ? "``" : name, *name == '`' ? 2 : 1);
+	relmq__buf_adds(out, "`");
+}
+
+/* MariaDB's JSON is a LONGTEXT with a constraint. */
+static bool is_checked_as_json(asker *a, const char *table, const char *column)
+{
+	relmq__buf_addf(&a->sql, "SHOW CREATE TABLE %s", table);
+	MYSQL_RES *res = ask(a, &a->definition);
+	MYSQL_ROW row = res != NULL ? mysql_fetch_row(res) : NULL;
+	relmq__buf_adds(&a->sql, "CHECK (json_valid(");
+	add_name(&a->sql, column);
+	relmq__buf_adds(&a->sql, "))");
+	bool found = row != NULL && row[1] != NULL && !a->sql.failed && strstr(row[1], a->sql.data) != NULL;
+	relmq__buf_reset(&a->sql);
+	return found;
+}
+
+static void ask_column(asker *a, const char *table, const char *column, int position, relmq__sql_type *type)
+{
+	enum { NAME, TYPE, EXTRA = 5 };
+	relmq__buf_addf(&a->sql, "SHOW COLUMNS FROM %s", table);
+	MYSQL_RES *res = ask(a, &a->columns);
+	for (MYSQL_ROW row; res != NULL && (row = mysql_fetch_row(res)) != NULL;) {
+		bool visible = row[EXTRA] == NULL || strstr(row[EXTRA], "INVISIBLE") == NULL;
+		if (column != NULL ? strcasecmp(row[NAME], column) != 0 : !visible || position-- > 0)
+			continue;
+		read_name(a, row[TYPE], type);
+		if (a->db->is_mariadb && strcmp(row[TYPE], "longtext") == 0 && is_checked_as_json(a, table, row[NAME]))
+			type->family = RELMQ__FAMILY_JSON;
+		return;
+	}
+}
+
+static void ask_argument(asker *a, const relmq__sql_use *use, relmq__sql_type *type)
+{
+	relmq__buf_adds(&a->sql,
+	    "SELECT ORDINAL_POSITION, DTD_IDENTIFIER FROM information_schema.PARAMETERS"
+	    " WHERE ROUTINE_TYPE = 'PROCEDURE' AND SPECIFIC_NAME = ");
+	relmq__sql_text(&a->sql, use->table, strlen(use->table));
+	relmq__buf_adds(&a->sql, " AND SPECIFIC_SCHEMA = ");
+	if (use->schema != NULL)
+		relmq__sql_text(&a->sql, use->schema, strlen(use->schema));
+	else
+		relmq__buf_adds(&a->sql, "DATABASE()");
+	MYSQL_RES *res = ask(a, &a->columns);
+	for (MYSQL_ROW row;
+	     res != NULL && type->family == RELMQ__FAMILY_UNKNOWN && (row = mysql_fetch_row(res)) != NULL;)
+		if (row[1] != NULL && strtol(row[0], NULL, 10) == use->position + 1)
+			read_name(a, row[1], type);
+}
+
+static const MYSQL_FIELD *ask_probes(asker *a, const relmq__sql_use *use)
+{
+	MYSQL_RES *res = NULL;
+	for (size_t i = 0; res == NULL && i < RELMQ__SQL_PROBES_MAX && use->probes[i] != NULL; i++) {
+		relmq__buf_adds(&a->sql, use->probes[i]);
+		res = ask(a, &a->probe);
+	}
+	return res != NULL ? mysql_fetch_field_direct(res, 0) : NULL;
+}
+
+/* An UPDATE may have several tables, and the probe tells which one has the column. */
+static void ask_origin(asker *a, const MYSQL_FIELD *f, relmq__sql_type *type)
+{
+	relmq__buf table = { 0 };
+	add_name(&table, f->db);
+	relmq__buf_adds(&table, ".");
+	add_name(&table, f->org_table);
+	if (table.failed)
+		a->code = relmq__fail_nomem(a->err);
+	else
+		ask_column(a, table.data, f->org_name, 0, type);
+	relmq__buf_free(&table);
+}
+
+static void ask_use(asker *a, const relmq__sql_use *use, relmq__sql_type *type)
+{
+	const MYSQL_FIELD *f = ask_probes(a, use);
+	if (f != NULL) {
+		type->family = family_of_field(f);
+		type->places = f->decimals < NOT_FIXED ? (int) f->decimals : -1;
+		type->is_binary = f->charsetnr == BINARY_SET && type->family == RELMQ__FAMILY_TEXT;
+		type->as_doubles = !a->db->is_mariadb;
+	}
+	if (use->role == RELMQ__SQL_PASSED)
+		ask_argument(a, use, type);
+	else if (use->role == RELMQ__SQL_STORED && f == NULL)
+		ask_column(a, use->table, use->column, use->position, type);
+	else if (use->role == RELMQ__SQL_STORED && f->db_length > 0 && f->org_table_length > 0)
+		ask_origin(a, f, type);
+}
+
+static void forget(question *q)
+{
+	relmq__buf_free(&q->sql);
+	mysql_free_result(q->answer);
+}
+
+relmq_code relmq__sql_types_ask(
+    relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq_error *err)
+{
+	asker a = { .db = db, .err = err };
+	relmq__sql_type *types = calloc(count, sizeof(*types));
+	if (types == NULL)
+		return relmq__fail_nomem(err);
+	for (size_t i = 0; i < count && a.code == RELMQ_OK; i++)
+		ask_use(&a, &uses[i], &types[i]);
+	*lasting = !a.no_table;
+	forget(&a.probe);
+	forget(&a.columns);
+	forget(&a.definition);
+	relmq__buf_free(&a.sql);
+	if (a.code == RELMQ_OK)
+		*out = types;
+	else
+		relmq__sql_types_free(types, count);
+	return a.code;
+}
+
+void relmq__sql_types_free(relmq__sql_type *types, size_t count)
+{
+	for (size_t i = 0; types != NULL && i < count; i++)
+		free(types[i].members);
+	free(types);
+}

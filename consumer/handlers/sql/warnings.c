@@ -1,0 +1,51 @@
+/* consumer/handlers/sql/warnings.c - see warnings.h. */
+#include "consumer/handlers/sql/warnings.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+
+static bool changes_a_value(long number)
+{
+	static const long numbers[] = {
+		1048, /* ER_BAD_NULL_ERROR: NULL became 0 or '' */
+		1263, /* ER_WARN_NULL_TO_NOTNULL */
+		1264, /* ER_WARN_DATA_OUT_OF_RANGE */
+		1265, /* WARN_DATA_TRUNCATED */
+		1292, /* ER_TRUNCATED_WRONG_VALUE */
+		1366, /* ER_TRUNCATED_WRONG_VALUE_FOR_FIELD */
+		1367, /* ER_ILLEGAL_VALUE_FOR_TYPE */
+		1406, /* ER_DATA_TOO_LONG */
+		1441, /* ER_DATETIME_FUNCTION_OVERFLOW */
+		1525, /* ER_WRONG_VALUE */
+		1916, /* MariaDB's ER_DATA_OVERFLOW */
+		1918, /* MariaDB's ER_BAD_DATA */
+	};
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		if (numbers[i] == number)
+			return true;
+	return false;
+}
+
+relmq_code relmq__sql_check_warnings(relmq__db *db, bool *all_seen, relmq_error *err)
+{
+	enum { LEVEL, NUMBER, TEXT };
+	static const char sql[] = "SHOW WARNINGS";
+	MYSQL_RES *res = NULL;
+	unsigned count = mysql_warning_count(db->mysql);
+	*all_seen = true;
+	if (count == 0)
+		return RELMQ_OK;
+	relmq_code code = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	*all_seen = mysql_num_rows(res) >= count;
+	/* A note tells of a result that the statement computed and the column rounded, which is the statement's aim. */
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
+		if (strcmp(row[LEVEL], "Note") != 0 && changes_a_value(strtol(row[NUMBER], NULL, 10)))
+			code = relmq__fail(
+			    err, RELMQ_EINVAL, 0, "the server changed a value, warning %s: %s", row[NUMBER], row[TEXT]);
+	mysql_free_result(res);
+	return code;
+}

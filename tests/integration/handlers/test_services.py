@@ -1,0 +1,134 @@
+"""relmq-consumer with packed bodies, and with a web service that follows the manual."""
+
+import base64
+import gzip
+import http.server
+import json
+import re
+import subprocess
+import threading
+import zlib
+
+from rig import SOURCE, Case, manage
+
+EXEC = ("import json, sys\n"
+        "for line in sys.stdin:\n"
+        "    open('seen', 'a').write(line)\n"
+        "    print(json.dumps({'id': json.loads(line)['id'], 'verdict': 'done'}), flush=True)\n")
+
+
+def ship(key):
+    """The manual's statement, under the name that the consumer claims under."""
+    recipe = re.search(r"^INSERT INTO message_inbox .*?;", (SOURCE / "docs/INBOX.md").read_text(), re.M | re.S)[0]
+    try:
+        Services.sql(f"BEGIN; {recipe.replace('payments', 'orders').replace('request-4711', key)}"
+                     f"INSERT INTO shipments VALUES ('{key}'); COMMIT")
+    except subprocess.CalledProcessError:
+        pass
+
+
+class Service(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body, key = self.rfile.read(int(self.headers["Content-Length"])), self.headers["Idempotency-Key"]
+        repeated = key in Services.seen
+        Services.seen[key] = (self.headers, body)
+        status = 204
+        if self.path == "/orders":
+            ship(key)
+            status = 204 if repeated else 500
+        elif self.path == "/token" and self.headers["Authorization"] != "Bearer new":
+            status = 401
+        self.send_response_only(status)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+
+class Services(Case):
+    seen = {}
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        server = cls.enterClassContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Service))
+        threading.Thread(target=server.serve_forever, args=(0.05,)).start()
+        cls.addClassCleanup(server.shutdown)
+        cls.sql("CREATE TABLE shipments (id TEXT); CREATE TABLE docs (id TEXT, n INT, body TEXT);"
+                "CREATE TABLE archive (encoding TEXT, bytes BLOB, text TEXT, n TEXT)")
+        (cls.folder / "empty").write_text("# none\n")
+        (cls.folder / "token").write_text("Authorization: Bearer old\nContent-Encoding: gzip\n")
+        url = f"http://127.0.0.1:{server.server_port}"
+        handlers = {
+            "docs": {"kind": "sql", "statements": ["INSERT INTO docs VALUES (:msg_id, :payload.n, :payload)"]},
+            "archive": {"kind": "sql", "statements": [
+                "INSERT INTO archive VALUES (:content_encoding, :payload, :payload, JSON_EXTRACT(:payload, '$.n'))"]},
+            "exec": {"kind": "exec", "command": ["/usr/bin/python3", "-c", EXEC]},
+            "web": {"kind": "http", "url": url, "headers_file": "empty"},
+            "token": {"kind": "http", "url": f"{url}/token", "headers_file": "token"},
+            "orders": {"kind": "http", "url": f"{url}/orders"}}
+        queues = [{"queue": name, "id_from": "payload.n", "handler": handler} for name, handler in handlers.items()]
+        config = {"consumer": {"queues": queues},
+                  "dlx": {"queues": [{"queue": name, "tiers": ["100ms"]} for name in handlers]}}
+        cls.call(config, "relmq-dlx", "declare")
+        cls.process = cls.spawn(config, "relmq-consumer")
+        cls.addClassCleanup(cls.stop, cls.process)
+
+    def publish(self, queue, msg_id, encoding, body):
+        properties = {"content_encoding": encoding} | ({"message_id": msg_id} if msg_id else {})
+        manage("POST", f"exchanges/{self.name}/amq.default/publish",
+               {"routing_key": queue, "properties": properties, "payload": base64.b64encode(body).decode(),
+                "payload_encoding": "base64"})
+
+    def until_done(self, queue, msg_id):
+        self.until_sql(f"SELECT state FROM message_inbox WHERE consumer = '{queue}' AND msg_id = '{msg_id}'", 1)
+
+    def test_sql_reads_packed_json(self):
+        body = b'{"n":7}'
+        forms = [("gzip", gzip.compress(body)), ("X-GZIP", gzip.compress(body[:3]) + gzip.compress(body[3:])),
+                 ("gzip:UTF-8", gzip.compress(body)), ("deflate", zlib.compress(body)),
+                 ("deflate", zlib.compress(body, wbits=-15)), ("utf-8", body), ("gzip", body)]
+        for i, (encoding, packed) in enumerate(forms):
+            self.publish("docs", f"form-{i}", encoding, packed)
+        self.publish("docs", "", "gzip", gzip.compress(body))
+        self.until_sql(f"SELECT COUNT(*), SUM(id = '7') FROM docs WHERE n = 7 AND body = '{body.decode()}'",
+                       f"{len(forms) + 1} 1")
+
+    def test_sql_says_why_it_cannot_unpack(self):
+        packed = gzip.compress(b'{"n":7}')
+        for msg_id, encoding, body, reason in [
+                ("cut", "gzip", packed[:-3], "gzip is damaged"), ("tail", "gzip", packed + b"x", "gzip is damaged"),
+                ("empty", "gzip", b"", "gzip is damaged"), ("br", "br", b"\x8b\x03\x80", "br cannot be unpacked"),
+                ("bomb", "gzip", gzip.compress(b" " * 2**20) * 1024, "more than 32 MiB")]:
+            self.publish("docs", msg_id, encoding, body)
+            self.until(lambda: reason in self.sql(f"SELECT reason FROM message_failure WHERE msg_id = '{msg_id}'"))
+
+    def test_a_binary_column_keeps_the_bytes_that_came(self):
+        packed = gzip.compress(b'{"n":7}')
+        self.publish("archive", "a", "gzip", packed)
+        self.until_sql("SELECT encoding, HEX(bytes), text, n FROM archive", f'gzip {packed.hex().upper()} {{"n":7}} 7')
+
+    def test_external_handlers_are_told(self):
+        packed = gzip.compress(b"hello")
+        for encoding, header in [("gzip", "gzip"), ("gzip:UTF-8", "gzip"), ("br, gzip", "br, gzip"), ("utf-8", None)]:
+            self.publish("web", encoding, encoding, packed)
+            self.until_done("web", encoding)
+            headers, body = self.seen[encoding.replace(" ", "%20")]
+            self.assertEqual((headers["Content-Encoding"], body), (header, packed))
+            self.assertEqual(headers["X-Relmq-Content-Encoding"], encoding.replace(" ", "%20"))
+        self.publish("exec", "e", "gzip", packed)
+        self.until_done("exec", "e")
+        message = json.loads((self.folder / "seen").read_text())
+        self.assertEqual((message["content_encoding"], base64.b64decode(message["body_base64"])), ("gzip", packed))
+
+    def test_an_empty_headers_file_is_named(self):
+        self.until(lambda: "empty has no header" in self.process.log())
+
+    def test_a_refused_token_is_read_again(self):
+        self.until(lambda: "consuming" in self.process.log())
+        (self.folder / "token").write_text("Authorization: Bearer new\nContent-Encoding: gzip\n")
+        self.publish("token", "t", "gzip", gzip.compress(b"hello"))
+        self.until_done("token", "t")
+        self.assertEqual(self.seen["t"][0].get_all("Content-Encoding"), ["gzip"])
+
+    def test_the_inbox_recipe_ships_once_under_the_consumers_name(self):
+        self.until_done("orders", self.send("order-1", queue="orders"))
+        self.assertEqual(self.sql("SELECT id FROM shipments"), "order-1")
