@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/error.h"
 #include "base/text/buf.h"
@@ -263,6 +264,27 @@ static relmq_code check_size(const relmq_outbox *ob, const relmq_msg *m, relmq_e
 	return relmq__db_check_size(&db, size, err);
 }
 
+/* A time that the column cannot hold would become NULL or zero, and the message would be sent at once. The server has
+ * the clock that counts, and newer MariaDB versions go on until 2106. A short delay spares the question. */
+static relmq_code check_delay(const relmq_outbox *ob, const relmq_msg *m, relmq_error *err)
+{
+	enum { SHORT_S = 86400 };
+	char sql[200];
+	int64_t delay_s = m->delay_ms / 1000 + 1, too_late = 0;
+	if (m->delay_ms == 0 || (delay_s <= SHORT_S && time(NULL) < INT32_MAX - 2 * SHORT_S))
+		return RELMQ_OK;
+	(void) snprintf(sql, sizeof(sql),
+	    "SELECT at > %d AND (VERSION() NOT LIKE '%%MariaDB%%' OR FROM_UNIXTIME(at) IS NULL)"
+	    " FROM (SELECT UNIX_TIMESTAMP() + %lld AS at) due",
+	    INT32_MAX, (long long) delay_s);
+	relmq__db db = relmq__guest_session(ob->db);
+	relmq_code code = relmq__db_number(&db, sql, 0, &too_late, err);
+	if (code != RELMQ_OK || too_late == 0)
+		return code;
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "message: delay_ms ends after the last time that a TIMESTAMP holds (2038-01-19; 2106 from MariaDB 11.5)");
+}
+
 static relmq_code insert(relmq_outbox *ob, const relmq_msg *m, relmq_error *err)
 {
 	int64_t delay_us = m->delay_ms * 1000;
@@ -295,6 +317,8 @@ relmq_code relmq_outbox_add(relmq_outbox *ob, const relmq_msg *msg, char id[RELM
 		code = relmq__guest_check(ob->db, subject, err);
 	if (code == RELMQ_OK)
 		code = check_size(ob, &m, err);
+	if (code == RELMQ_OK)
+		code = check_delay(ob, &m, err);
 	if (code != RELMQ_OK)
 		return code;
 	if (m.message_id == NULL) {

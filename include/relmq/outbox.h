@@ -52,7 +52,7 @@ typedef struct relmq_msg {
 	size_t body_len;
 	const relmq_header *headers;
 	size_t header_count;
-	int64_t delay_ms; /* 0: publish as soon as committed        */
+	int64_t delay_ms; /* 0: publish as soon as committed. At most ten years, and not beyond 2038-01-19 */
 	const char *type; /* NULL: none; 0..255 bytes               */
 	/* AMQP properties: text of 0..255 bytes of UTF-8, NULL or "" is none */
 	const char *correlation_id; /* none: the message id                 */

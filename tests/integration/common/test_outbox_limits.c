@@ -44,6 +44,24 @@ Test(limits, short_strings_have_their_limits)
 	cr_expect_eq(rows(), 1);
 }
 
+/* Without strict mode the server would store no time, and the message would be sent at once. */
+Test(limits, a_delay_beyond_the_last_timestamp_is_refused)
+{
+	relmq_msg m = message("x");
+	bool until_2106 = db.is_mariadb && number("SELECT FROM_UNIXTIME(1 << 31) IS NOT NULL") == 1;
+	app_run("SET sql_mode = '', timestamp = 2147483647 - 3 * 86400");
+	app_run("START TRANSACTION");
+	m.delay_ms = INT64_C(2) * 86400 * 1000;
+	add(&m, NULL);
+	m.delay_ms *= 2;
+	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), until_2106 ? RELMQ_OK : RELMQ_EINVAL);
+	cr_expect(until_2106 || strstr(err.text, "2038-01-19") != NULL, "%s", err.text);
+	app_run("COMMIT");
+	cr_expect_eq(rows(), 1 + until_2106);
+	cr_expect_eq(
+	    number("SELECT COUNT(*) FROM message_outbox WHERE status = 4 AND next_retry_at > '2038-01-01'"), rows());
+}
+
 Test(limits, a_struct_of_another_version_is_understood_or_refused)
 {
 	struct {
