@@ -40,6 +40,39 @@ static relmq_code copy_texts(relmq_consumer *c, const relmq_consumer_opts *o, re
 	return relmq__identity_parse(&ignored, c->id_from, err);
 }
 
+static const relmq__config_key *row_of(const relmq__config_key *table, const char *key)
+{
+	while (strcmp(table->key, key) != 0)
+		table++;
+	return table;
+}
+
+/* An option has the range of its key in the configuration. */
+static relmq_code check_ranges(const relmq_consumer_opts *o, relmq_error *err)
+{
+	const relmq__config_key *consumer = row_of(relmq__settings_keys, "consumer")->sub;
+	const struct {
+		const char *name;
+		int64_t value; /* 0: not given */
+		const relmq__config_key *row;
+	} options[] = {
+		{ "workers", o->workers, row_of(consumer, "workers") },
+		{ "prefetch", o->prefetch, row_of(consumer, "prefetch") },
+		{ "batch_max", o->batch_max, row_of(consumer, "batch_max") },
+		{ "shutdown_timeout_ms", o->shutdown_timeout_ms, row_of(consumer, "shutdown_timeout") },
+		{ "max_attempts", o->max_attempts, row_of(relmq__consumer_queue_keys, "max_attempts") },
+		{ "the length of id_from", o->id_from != NULL ? (int64_t) strlen(o->id_from) : 0,
+		    row_of(relmq__consumer_queue_keys, "id_from") },
+	};
+	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+		const relmq__config_key *row = options[i].row;
+		if (options[i].value != 0 && (options[i].value < row->min || options[i].value > row->max))
+			return relmq__fail(err, RELMQ_EINVAL, 0, "opts: %s must be %lld to %lld, is %lld",
+			    options[i].name, (long long) row->min, (long long) row->max, (long long) options[i].value);
+	}
+	return RELMQ_OK;
+}
+
 static void apply_numbers(relmq_consumer *c, const relmq_consumer_opts *o)
 {
 	relmq__consumer_settings *s = &c->settings.consumer;
@@ -61,6 +94,8 @@ relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *
 		return relmq__fail(err, RELMQ_EINVAL, 0, "out is NULL");
 	*out = NULL;
 	relmq_code code = read_opts(&o, opts, err);
+	if (code == RELMQ_OK)
+		code = check_ranges(&o, err);
 	if (code != RELMQ_OK)
 		return code;
 	relmq_consumer *c = calloc(1, sizeof(*c));
@@ -87,6 +122,24 @@ static void free_tiers(relmq__dlx_queue *q)
 	q->tier_count = 0;
 }
 
+static bool may_follow(const relmq__dlx_queue *q, const char *tier)
+{
+	const relmq__config_key *range = row_of(relmq__dlx_queue_keys, "tiers")->sub;
+	int64_t ms = relmq__duration_ms(tier);
+	for (size_t i = 0; i < q->tier_count; i++)
+		if (relmq__duration_ms(q->tiers[i]) == ms)
+			return false;
+	return q->tier_count < RELMQ_TIERS_MAX && ms >= range->min && ms <= range->max;
+}
+
+static relmq_code refuse_tiers(relmq_error *err)
+{
+	return relmq__fail(err, RELMQ_ECONFIG, 0,
+	    "retry_tiers: 1 to %d different durations such as 5s, at most 30d each, with commas between;"
+	    " one for native retry",
+	    RELMQ_TIERS_MAX);
+}
+
 static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq_error *err)
 {
 	free_tiers(q);
@@ -98,15 +151,15 @@ static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq_error
 		char *tier = strndup(text, n);
 		if (tier == NULL)
 			return relmq__fail_nomem(err);
-		if (q->tier_count == RELMQ_TIERS_MAX || relmq__duration_ms(tier) <= 0) {
+		if (!may_follow(q, tier)) {
 			free(tier);
-			return relmq__fail(err, RELMQ_ECONFIG, 0,
-			    "retry_tiers: at most %d durations such as 5s, with commas between", RELMQ_TIERS_MAX);
+			return refuse_tiers(err);
 		}
 		q->tiers[q->tier_count++] = tier;
 		text += text[n] == ',' ? n + 1 : n;
 	}
-	return RELMQ_OK;
+	return q->tier_count == 1 || (q->tier_count > 1 && q->retry != RELMQ__RETRY_NATIVE) ? RELMQ_OK
+	                                                                                    : refuse_tiers(err);
 }
 
 /* One more element at the end of an array that the settings own. */

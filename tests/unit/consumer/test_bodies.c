@@ -1,12 +1,25 @@
 /* test_bodies.c - messages that wait: in memory up to a bound, beyond it in a file. */
 #include <criterion/criterion.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "consumer/delivery/bodies.h"
 
 enum { COUNT = 20, SIZE = 100000, MOST = 5 * SIZE };
+
+static bool lacks_tmpfile;
+
+/* The linker sends the library's calls of open() here. */
+int open_unless_lacking(const char *path, int flags, mode_t mode) __asm__("__wrap_open");
+int open_unless_lacking(const char *path, int flags, mode_t mode)
+{
+	errno = EOPNOTSUPP;
+	return lacks_tmpfile && (flags & O_TMPFILE) == O_TMPFILE ? -1 : openat(AT_FDCWD, path, flags, mode);
+}
 
 static relmq_delivery *make(int n, size_t size)
 {
@@ -52,6 +65,26 @@ Test(bodies, beyond_the_bound_they_wait_in_a_file_and_come_back_whole)
 	}
 	cr_expect_eq(b.held, 0);
 	cr_expect_eq(blocks(&b), 0, "the file keeps nothing");
+	relmq__bodies_free(&b);
+}
+
+Test(bodies, a_file_system_without_unnamed_files_serves_too)
+{
+	relmq__bodies b;
+	relmq_error err;
+	char folder[] = "/tmp/relmq-bodies-XXXXXX";
+	cr_assert_not_null(mkdtemp(folder));
+	relmq__bodies_init(&b, 0, folder);
+	relmq_delivery *d = make(1, SIZE);
+	lacks_tmpfile = true;
+	relmq__bodies_store(&b, d);
+	lacks_tmpfile = false;
+	cr_expect(d->body.place == RELMQ__BODY_IN_FILE);
+	cr_expect_eq(rmdir(folder), 0, "the file has a name");
+	cr_expect_eq(relmq__bodies_fetch(&b, d, &err), RELMQ_OK);
+	cr_expect_eq(((char *) d->msg->body.bytes)[SIZE - 1], 'b');
+	relmq__bodies_forget(&b, d);
+	relmq__delivery_free(d);
 	relmq__bodies_free(&b);
 }
 
