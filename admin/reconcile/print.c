@@ -87,6 +87,8 @@ static void print_line(listing *l, const relmq__check_finding *f)
 	print_side(l, ", found", f->found_rows, &f->found);
 	if (f->kind == RELMQ__CHECK_DIFFERENT && f->expected.bytes != NULL && f->found.bytes != NULL)
 		print_place(l, &f->expected, &f->found);
+	if (relmq__check_is_changing(f))
+		(void) printf(" (keeps changing, and no look saw the sides agree)");
 	if (f->msg_id.bytes != NULL) {
 		(void) printf("; message ");
 		relmq__cell_print_whole(stdout, f->msg_id.bytes, f->msg_id.len);
@@ -98,7 +100,8 @@ static void print_summary(const relmq__check_result *run)
 {
 	bool equal = run->outcome == RELMQ__CHECK_EQUAL;
 	const char *comma = equal ? ", " : "";
-	(void) printf("%s: %s", run->check->name, equal ? "no findings" : "");
+	const char *verdict = run->shrunk ? "not known" : "no findings";
+	(void) printf("%s: %s", run->check->name, equal ? verdict : "");
 	for (relmq__check_kind kind = 0; kind < RELMQ__CHECK_KINDS; kind++) {
 		if (run->counts[kind] == 0)
 			continue;
@@ -146,7 +149,7 @@ static void add_object(listing *l, const relmq__check_finding *f)
 	if (f->kind == RELMQ__CHECK_TWICE)
 		relmq__buf_addf(
 		    l->json, ",\"expected_rows\":%" PRIu64 ",\"found_rows\":%" PRIu64, f->expected_rows, f->found_rows);
-	relmq__buf_adds(l->json, "}");
+	relmq__buf_adds(l->json, relmq__check_is_changing(f) ? ",\"changing\":true}" : "}");
 	l->failed |= l->json->failed;
 }
 

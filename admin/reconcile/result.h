@@ -20,8 +20,11 @@ typedef struct relmq__check_result {
 	uint64_t expected_rows, found_rows;
 	uint64_t usual_expected, usual_found; /* of earlier runs */
 	bool shrunk;                          /* a side has less than half of its usual rows, and the sides disagree */
+	bool lost_rows;                       /* a side has lost most of its rows since the first look */
 	bool has_msg_ids;                     /* `expected` has a third column */
 	uint64_t counts[RELMQ__CHECK_KINDS];
+	uint64_t changing; /* of the findings */
+	int looks;
 	relmq__check_findings *findings; /* with the moving keys */
 } relmq__check_result;
 

@@ -76,11 +76,12 @@ static void assume_usual(relmq__check_result *r)
 		r->usual_expected = r->usual_found = rows;
 }
 
-/* Two small sides that agree are a quiet day. A side that was emptied between the looks makes only moving keys. */
+/* Two small sides that agree are a quiet day. Sides that agree because they were emptied during the run are not. */
 static bool has_shrunk(const relmq__check_result *r)
 {
 	uint64_t moving = r->counts[RELMQ__CHECK_MOVING];
-	bool agree = r->outcome == RELMQ__CHECK_EQUAL && moving <= r->expected_rows && moving <= r->found_rows;
+	bool agree =
+	    r->outcome == RELMQ__CHECK_EQUAL && !r->lost_rows && moving <= r->expected_rows && moving <= r->found_rows;
 	return !agree && relmq__check_below_half(r);
 }
 

@@ -9,7 +9,9 @@
 
 /* A record is this head, the row of `expected`, and the row of `found` without its key. */
 typedef struct head {
-	uint64_t kind, expected_rows, found_rows;
+	uint64_t expected_rows, found_rows;
+	uint32_t kind;
+	uint16_t phase, watched;
 } head;
 
 struct relmq__check_findings {
@@ -40,9 +42,12 @@ void relmq__check_findings_free(relmq__check_findings *all)
 
 relmq_code relmq__check_findings_add(relmq__check_findings *all, const relmq__check_finding *finding, relmq_error *err)
 {
-	const head h = { finding->kind, finding->expected_rows, finding->found_rows };
-	const relmq__check_row expected = { finding->key, finding->expected, finding->msg_id };
+	const head h = { finding->expected_rows, finding->found_rows, finding->kind, (uint16_t) finding->phase,
+		finding->watched };
+	relmq__check_row expected = { .key = finding->sort_key, .value = finding->expected, .msg_id = finding->msg_id };
 	const relmq__check_row found = { .value = finding->found };
+	if (!relmq__check_same(&finding->key, &finding->sort_key))
+		expected.spelling = finding->key;
 	size_t found_at = sizeof(h) + relmq__check_row_size(&expected);
 	char *record = NULL;
 	relmq_code rc = relmq__tape_append(&all->tape, found_at + relmq__check_row_size(&found), &record, err);
@@ -75,8 +80,9 @@ relmq_code relmq__check_findings_next(relmq__check_findings *all, const relmq__c
 	memcpy(&h, record, sizeof(h));
 	size_t found_at = sizeof(h) + relmq__check_row_unpack(record + sizeof(h), &expected);
 	(void) relmq__check_row_unpack(record + found_at, &found);
-	all->current = (relmq__check_finding){ (relmq__check_kind) h.kind, expected.key, expected.value, found.value,
-		expected.msg_id, h.expected_rows, h.found_rows };
+	all->current = (relmq__check_finding){ (relmq__check_kind) h.kind, relmq__check_row_key(&expected),
+		expected.value, found.value, expected.msg_id, h.expected_rows, h.found_rows, expected.key,
+		(relmq__check_phase) h.phase, h.watched != 0 };
 	*out = &all->current;
 	return RELMQ_OK;
 }

@@ -16,9 +16,17 @@ typedef enum relmq__check_kind {
 	RELMQ__CHECK_DIFFERENT,
 	RELMQ__CHECK_EXTRA,
 	RELMQ__CHECK_TWICE,
-	RELMQ__CHECK_MOVING, /* differed in one look only, or with other values: no finding */
+	RELMQ__CHECK_MOVING, /* differed only for a while: no finding */
 	RELMQ__CHECK_KINDS
 } relmq__check_kind;
+
+/* What the newest look showed of a difference. looks/course.h has the rules. */
+typedef enum relmq__check_phase {
+	RELMQ__CHECK_CHANGED, /* or new */
+	RELMQ__CHECK_STILL,
+	RELMQ__CHECK_UNSEEN,
+	RELMQ__CHECK_OVER
+} relmq__check_phase;
 
 typedef struct relmq__check_finding {
 	relmq__check_kind kind;
@@ -26,7 +34,16 @@ typedef struct relmq__check_finding {
 	relmq__check_value expected, found; /* NULL also when the side has no row */
 	relmq__check_value msg_id;          /* the third column of `expected`; NULL also without that column */
 	uint64_t expected_rows, found_rows; /* with this key */
+	relmq__check_value sort_key;        /* by which the rows were matched */
+	relmq__check_phase phase;
+	bool watched;
 } relmq__check_finding;
+
+/** A finding that a further look could still clear. */
+static inline bool relmq__check_is_changing(const relmq__check_finding *f)
+{
+	return f->kind != RELMQ__CHECK_MOVING && f->phase != RELMQ__CHECK_STILL;
+}
 
 typedef struct relmq__check_findings relmq__check_findings;
 

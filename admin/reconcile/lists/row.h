@@ -9,7 +9,7 @@ enum { RELMQ__CHECK_KEY_MAX = 3072, RELMQ__CHECK_VALUE_MAX = 65536, RELMQ__CHECK
 enum {
 	RELMQ__CHECK_ROW_HEAD = 8,
 	RELMQ__CHECK_ROW_MAX =
-	    RELMQ__CHECK_ROW_HEAD + RELMQ__CHECK_KEY_MAX + RELMQ__CHECK_VALUE_MAX + RELMQ__CHECK_ID_MAX
+	    RELMQ__CHECK_ROW_HEAD + 2 * RELMQ__CHECK_KEY_MAX + RELMQ__CHECK_VALUE_MAX + RELMQ__CHECK_ID_MAX
 };
 
 typedef struct relmq__check_value {
@@ -20,7 +20,13 @@ typedef struct relmq__check_value {
 
 typedef struct relmq__check_row {
 	relmq__check_value key, value, msg_id;
+	relmq__check_value spelling; /* the key as people and repairs get it; NULL: the same as `key` */
 } relmq__check_row;
+
+static inline relmq__check_value relmq__check_row_key(const relmq__check_row *row)
+{
+	return row->spelling.bytes != NULL ? row->spelling : row->key;
+}
 
 /** Byte order, as memcmp() gives it. Neither is NULL. */
 int relmq__check_order(const relmq__check_value *a, const relmq__check_value *b);

@@ -5,11 +5,13 @@
 #include <poll.h>
 #include <string.h>
 
+#include "admin/reconcile/looks/course.h"
 #include "admin/reconcile/looks/look.h"
 #include "base/error.h"
 #include "base/time/clock.h"
 
-enum { POLL_MS = 100, KEYS_A_BEAT = 4096 };
+enum { POLL_MS = 100, KEYS_A_BEAT = 4096, LOOKS_MAX = 5 };
+enum { WITHDRAWN_MAX = 10 }; /* differences that may end because the application has deleted their rows */
 
 /* The rows of one side that have the same key. */
 typedef struct group {
@@ -21,7 +23,7 @@ typedef struct group {
 typedef struct merge {
 	relmq__look look;
 	relmq__check_result *run;
-	relmq__check_findings *earlier;    /* of the first look; NULL during that look */
+	relmq__check_findings *earlier;    /* of the look before; NULL during the first */
 	const relmq__check_finding *ahead; /* the next of these */
 	group expected, found;
 } merge;
@@ -54,15 +56,6 @@ static relmq_code take_lowest_key(merge *m, relmq_error *err)
 	return rc == RELMQ_OK ? take_group(m->look.found, f != NULL && order >= 0, &m->found, err) : rc;
 }
 
-static relmq__check_kind kind_of(uint64_t expected, uint64_t found)
-{
-	if (expected > 1 || found > 1)
-		return RELMQ__CHECK_TWICE;
-	if (found == 0)
-		return RELMQ__CHECK_MISSING;
-	return expected == 0 ? RELMQ__CHECK_EXTRA : RELMQ__CHECK_DIFFERENT;
-}
-
 /* By rows and not by kind, so that a key that is there twice cannot hide what `only` asks for. */
 static bool is_wanted(int only, uint64_t expected, uint64_t found)
 {
@@ -82,55 +75,69 @@ static bool is_wanted(int only, uint64_t expected, uint64_t found)
 	}
 }
 
-/* A row that is absent or doubled in both looks is a finding however its value changes. */
-static bool stood_still(const relmq__form *form, const relmq__check_finding *a, const relmq__check_finding *b)
+static relmq_code note(merge *m, const relmq__check_finding *f, relmq_error *err)
 {
-	if (a->kind != b->kind || a->kind != RELMQ__CHECK_DIFFERENT)
-		return a->kind == b->kind;
-	return relmq__form_equal(form, &a->expected, &b->expected) && relmq__form_equal(form, &a->found, &b->found) &&
-	    relmq__check_same(&a->msg_id, &b->msg_id);
+	m->run->counts[f->kind]++;
+	m->run->changing += relmq__check_is_changing(f);
+	return relmq__check_findings_add(m->run->findings, f, err);
 }
 
-static relmq_code note(merge *m, relmq__check_finding finding, bool moving, relmq_error *err)
+/* Notes `f` in place of the earlier look's entry for the same key. */
+static relmq_code replace_ahead(merge *m, const relmq__check_finding *f, relmq_error *err)
 {
-	if (moving)
-		finding.kind = RELMQ__CHECK_MOVING;
-	m->run->counts[finding.kind]++;
-	return relmq__check_findings_add(m->run->findings, &finding, err);
+	relmq_code rc = note(m, f, err);
+	return rc == RELMQ_OK ? relmq__check_findings_next(m->earlier, &m->ahead, err) : rc;
 }
 
-/* The differences of the first look before `key` (NULL: all that are left) are gone. */
-static relmq_code note_gone(merge *m, const relmq__check_value *key, relmq_error *err)
+/* This look has not met the earlier differences before `key` (NULL: all that are left). */
+static relmq_code note_unseen(merge *m, const relmq__check_value *key, relmq_error *err)
 {
 	relmq_code rc = RELMQ_OK;
-	while (rc == RELMQ_OK && m->ahead != NULL && (key == NULL || relmq__check_order(&m->ahead->key, key) < 0)) {
-		rc = note(m, *m->ahead, true, err);
-		if (rc == RELMQ_OK)
-			rc = relmq__check_findings_next(m->earlier, &m->ahead, err);
+	while (
+	    rc == RELMQ_OK && m->ahead != NULL && (key == NULL || relmq__check_order(&m->ahead->sort_key, key) < 0)) {
+		relmq__check_finding f = *m->ahead;
+		relmq__course_unseen(&f);
+		rc = replace_ahead(m, &f, err);
 	}
 	return rc;
+}
+
+static relmq_code note_agreement(merge *m, relmq_error *err)
+{
+	relmq__check_finding f = *m->ahead;
+	relmq__course_agrees(&f);
+	return replace_ahead(m, &f, err);
+}
+
+static relmq_code note_difference(merge *m, const relmq__check_row *row, bool known, relmq_error *err)
+{
+	const group *e = &m->expected, *f = &m->found;
+	relmq__check_finding now = { .key = relmq__check_row_key(row),
+		.sort_key = row->key,
+		.expected = e->first.value,
+		.found = f->first.value,
+		.msg_id = e->first.msg_id,
+		.expected_rows = e->count,
+		.found_rows = f->count };
+	if (relmq__course_kind(e->count, f->count) == RELMQ__CHECK_DIFFERENT && m->look.keys_only != NULL)
+		return relmq__fail(err, RELMQ_ECONFIG, 0,
+		    "%s: has only keys, but the other side has values; give values to both sides or to neither",
+		    m->look.keys_only);
+	relmq__course_differs(&now, known ? m->ahead : NULL, &m->look.value_form, m->look.number);
+	return known ? replace_ahead(m, &now, err) : note(m, &now, err);
 }
 
 static relmq_code judge_key(merge *m, relmq_error *err)
 {
 	const group *e = &m->expected, *f = &m->found;
-	bool equal =
-	    e->count == 1 && f->count == 1 && relmq__form_equal(&m->look.value_form, &e->first.value, &f->first.value);
-	if (equal || !is_wanted(m->run->check->only, e->count, f->count))
-		return RELMQ_OK;
-	const relmq__check_finding now = { kind_of(e->count, f->count), e->count > 0 ? e->first.key : f->first.key,
-		e->first.value, f->first.value, e->first.msg_id, e->count, f->count };
-	if (now.kind == RELMQ__CHECK_DIFFERENT && m->look.keys_only != NULL)
-		return relmq__fail(err, RELMQ_ECONFIG, 0,
-		    "%s: has only keys, but the other side has values; give values to both sides or to neither",
-		    m->look.keys_only);
-	relmq_code rc = note_gone(m, &now.key, err);
+	const relmq__check_row *row = e->count > 0 ? &e->first : &f->first;
+	relmq_code rc = note_unseen(m, &row->key, err);
 	if (rc != RELMQ_OK)
 		return rc;
-	if (m->ahead == NULL || !relmq__check_same(&m->ahead->key, &now.key))
-		return note(m, now, m->earlier != NULL, err);
-	rc = note(m, now, !stood_still(&m->look.value_form, m->ahead, &now), err);
-	return rc == RELMQ_OK ? relmq__check_findings_next(m->earlier, &m->ahead, err) : rc;
+	bool known = m->ahead != NULL && relmq__check_same(&m->ahead->sort_key, &row->key);
+	if (e->count == 1 && f->count == 1 && relmq__form_equal(&m->look.value_form, &e->first.value, &f->first.value))
+		return known ? note_agreement(m, err) : RELMQ_OK;
+	return is_wanted(m->run->check->only, e->count, f->count) ? note_difference(m, row, known, err) : RELMQ_OK;
 }
 
 static relmq_code merge_lists(merge *m, relmq__pulse *pulse, relmq_error *err)
@@ -143,14 +150,15 @@ static relmq_code merge_lists(merge *m, relmq__pulse *pulse, relmq_error *err)
 		if (rc == RELMQ_OK)
 			rc = take_lowest_key(m, err);
 	}
-	return rc == RELMQ_OK ? note_gone(m, NULL, err) : rc;
+	return rc == RELMQ_OK ? note_unseen(m, NULL, err) : rc;
 }
 
 /* Replaces the findings of `run`. */
 static relmq_code take_look(const relmq__settings *s, relmq__check_result *run, relmq__pulse *pulse, relmq_error *err)
 {
-	merge m = { .look.number = run->findings == NULL ? 1 : 2, .run = run, .earlier = run->findings };
+	merge m = { .look.number = ++run->looks, .run = run, .earlier = run->findings };
 	memset(run->counts, 0, sizeof(run->counts));
+	run->changing = 0;
 	relmq_code rc = relmq__check_findings_new(&run->findings, s->reconcile.spill_directory, err);
 	if (rc == RELMQ_OK && m.earlier != NULL)
 		rc = relmq__check_findings_next(m.earlier, &m.ahead, err);
@@ -177,23 +185,40 @@ static relmq_code wait_grace(const relmq__check_result *run, relmq__pulse *pulse
 	relmq_code rc = RELMQ_OK;
 	for (int64_t left_ms; rc == RELMQ_OK && (left_ms = end_ms - relmq__now_ms()) > 0;) {
 		(void) poll(NULL, 0, (int) relmq__earlier(left_ms, POLL_MS));
-		rc = relmq__pulse_beat(pulse, err, "differences: %" PRIu64 "; second look in %" PRId64 " s",
-		    count_findings(run), (left_ms + 999) / 1000);
+		rc = relmq__pulse_beat(pulse, err, "differences: %" PRIu64 "; %s look in %" PRId64 " s",
+		    count_findings(run), run->looks == 1 ? "second" : "next", (left_ms + 999) / 1000);
 	}
 	return rc;
+}
+
+/* `leaving` rows may go in the course of things. When most of the others go too, differences may have gone with them,
+ * so the side counts as shrunk, if need be against what the first look saw. */
+static void note_loss(relmq__check_result *run, uint64_t first, uint64_t leaving, uint64_t now, uint64_t *usual)
+{
+	if (first <= leaving || 2 * now >= first - leaving)
+		return;
+	run->lost_rows = true;
+	if (2 * now >= *usual)
+		*usual = first;
 }
 
 relmq_code relmq__check_compare(
     const relmq__settings *s, relmq__check_result *run, relmq__pulse *pulse, relmq_error *err)
 {
 	relmq_code rc = take_look(s, run, pulse, err);
-	if (rc == RELMQ_OK && count_findings(run) > 0) {
+	const uint64_t expected = run->expected_rows, found = run->found_rows;
+	const uint64_t withdrawn = run->changing < WITHDRAWN_MAX ? run->changing : WITHDRAWN_MAX;
+	const uint64_t surplus = run->counts[RELMQ__CHECK_EXTRA] + run->counts[RELMQ__CHECK_TWICE];
+	while (rc == RELMQ_OK && run->changing > 0 && run->looks < LOOKS_MAX) {
 		rc = wait_grace(run, pulse, err);
 		if (rc == RELMQ_OK)
 			rc = take_look(s, run, pulse, err);
 	}
 	relmq__progress_clear(&pulse->progress);
-	if (rc == RELMQ_OK)
-		run->outcome = count_findings(run) > 0 ? RELMQ__CHECK_DIFFERS : RELMQ__CHECK_EQUAL;
-	return rc;
+	if (rc != RELMQ_OK)
+		return rc;
+	note_loss(run, expected, withdrawn, run->expected_rows, &run->usual_expected);
+	note_loss(run, found, withdrawn + surplus, run->found_rows, &run->usual_found);
+	run->outcome = count_findings(run) > 0 ? RELMQ__CHECK_DIFFERS : RELMQ__CHECK_EQUAL;
+	return RELMQ_OK;
 }

@@ -165,6 +165,7 @@ relmq_code relmq__look_read(
 		    "found: a third column would not be compared; join all values into the second");
 	for (side *d = sides; d < sides + SIDES; d++) {
 		relmq__select_close(&d->select);
+		relmq__buf_free(&d->sink.key_room);
 		if (d->sink.columns == 1)
 			look->keys_only = d->name;
 	}

@@ -8,7 +8,7 @@
 #include "admin/reconcile/values/form.h"
 
 typedef struct relmq__look {
-	int number; /* 1 or 2, set by the caller */
+	int number; /* from 1, set by the caller */
 	relmq__sorter *expected, *found;
 	relmq__form value_form;
 	const char *keys_only; /* the name of a side without values, or NULL */

@@ -45,7 +45,7 @@ static void write_variables(char v[VARIABLES][VARIABLE_SIZE], const relmq__check
 	(void) snprintf(v[1], VARIABLE_SIZE, "RELMQ_TODAY=%.10s", now);
 	(void) snprintf(v[2], VARIABLE_SIZE, "RELMQ_TIME_ZONE=%s", run->check->time_zone);
 	(void) snprintf(v[3], VARIABLE_SIZE, "RELMQ_CHECK=%s", run->check->name);
-	(void) snprintf(v[4], VARIABLE_SIZE, "RELMQ_LOOK=%d", look);
+	(void) snprintf(v[4], VARIABLE_SIZE, "RELMQ_LOOK=%d", look == 1 ? 1 : 2);
 }
 
 /* Replaces an inherited variable of the same name. */

@@ -9,14 +9,17 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "admin/reconcile/sides/clock.h"
+#include "admin/reconcile/sides/warnings.h"
 #include "base/error.h"
-#include "base/log.h"
 #include "consumer/handlers/sql/syntax/lexer.h"
 #include "settings/checks/rules.h"
 
 enum {
 	LOCK_WAIT_S = 60,
 	MARGIN_MS = 2000, /* the check's own time-out comes first, because its message names the key */
+	NEEDS_PRIVILEGE = 1227,
+	FORBIDDEN_BY_OPTION = 1290,
 	UNKNOWN_TIME_ZONE = 1298
 };
 
@@ -62,21 +65,60 @@ relmq_code relmq__select_set_zone(relmq__select *q, const char *zone, relmq_erro
 	return relmq__db_execf(&q->db, NULL, err, "SET time_zone = '%s'", zone);
 }
 
+/* The session's clock also reaches views and stored functions, so the text is changed only under secure_timestamp. */
+static relmq_code stop_clock(relmq__select *q, int64_t at_s, relmq_error *err)
+{
+	relmq_code rc = relmq__db_execf(&q->db, NULL, err, "SET timestamp = %" PRId64, at_s);
+	if (rc != RELMQ_EDB || (err->native != NEEDS_PRIVILEGE && err->native != FORBIDDEN_BY_OPTION))
+		return rc;
+	relmq__clock_stop(&q->stopped, q->sql, at_s);
+	if (q->stopped.failed)
+		return relmq__fail_nomem(err);
+	q->sql = q->stopped.data;
+	return RELMQ_OK;
+}
+
 /* The server gets the time limit too, so that the SELECT of a killed run ends. The server's own sql_select_limit and
  * group_concat_max_len would cut the list or its values without an error. */
 static relmq_code set_session(relmq__select *q, const relmq__check_result *run, relmq_error *err)
 {
 	int64_t limit_ms = q->settings.read_timeout_ms;
 	relmq_code rc = relmq__db_execf(&q->db, NULL, err,
-	    "SET timestamp = %" PRId64 ", %s = %" PRId64 ", sql_select_limit = %" PRIu64 ", group_concat_max_len = %d",
-	    run->started_us / 1000000, q->db.is_mariadb ? "max_statement_time" : "max_execution_time",
+	    "SET %s = %" PRId64 ", sql_select_limit = %" PRIu64 ", group_concat_max_len = %d",
+	    q->db.is_mariadb ? "max_statement_time" : "max_execution_time",
 	    q->db.is_mariadb ? limit_ms / 1000 : limit_ms, UINT64_MAX, 16 << 20);
+	if (rc == RELMQ_OK)
+		rc = stop_clock(q, run->started_us / 1000000, err);
+	if (rc == RELMQ_OK)
+		rc = relmq__warnings_keep(&q->db, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__db_execf(&q->db, NULL, err, "SET SESSION TRANSACTION READ ONLY");
 	if (rc == RELMQ_OK)
 		rc = relmq__select_set_zone(q, run->check->time_zone, err);
 	q->lacks_zone = rc == RELMQ_EDB && err->native == UNKNOWN_TIME_ZONE;
 	return q->lacks_zone ? RELMQ_OK : rc;
+}
+
+static bool builds_json(const char *sql)
+{
+	const char *end = sql + strlen(sql);
+	relmq__sql_token t = relmq__sql_next(sql, end);
+	while (
+	    t.kind != RELMQ__SQL_END && !relmq__sql_is_word(t, "JSON_ARRAY") && !relmq__sql_is_word(t, "JSON_OBJECT"))
+		t = relmq__sql_next(t.at + t.len, end);
+	return t.kind != RELMQ__SQL_END;
+}
+
+/* MariaDB sends JSON as text. Its mark reaches only its own client library, and is lost in a UNION. */
+static bool may_be_json(const relmq__select *q, const MYSQL_FIELD *field)
+{
+#ifdef LIBMARIADB
+	MARIADB_CONST_STRING format = { 0 };
+	if (mariadb_field_attr(&format, field, MARIADB_FIELD_ATTR_FORMAT_NAME) == 0 &&
+	    format.length == strlen("json") && memcmp(format.str, "json", format.length) == 0)
+		return true;
+#endif
+	return field->type == MYSQL_TYPE_JSON || builds_json(q->sql);
 }
 
 static relmq_code take_columns(relmq__select *q, MYSQL_RES *res, relmq_error *err)
@@ -89,6 +131,7 @@ static relmq_code take_columns(relmq__select *q, MYSQL_RES *res, relmq_error *er
 	q->columns = count;
 	for (unsigned i = 0; i < count; i++) {
 		q->types[i] = mysql_fetch_field_direct(res, i)->type;
+		q->has_json[i] = may_be_json(q, mysql_fetch_field_direct(res, i));
 		if (q->types[i] == MYSQL_TYPE_FLOAT)
 			return relmq__fail(err, RELMQ_ECONFIG, 0,
 			    "column %u is a FLOAT, of which the server sends six digits; CAST it to a DECIMAL", i + 1);
@@ -144,6 +187,7 @@ void relmq__select_close(relmq__select *q)
 	if (q->password != NULL)
 		explicit_bzero(q->password, strlen(q->password));
 	free(q->password);
+	relmq__buf_free(&q->stopped);
 	*q = (relmq__select){ 0 };
 }
 
@@ -159,6 +203,9 @@ void relmq__select_form(const relmq__select *q, unsigned column, bool by_offset,
 	enum enum_field_types type = q->types[column];
 	form->numbers |= is_numeric(type);
 	form->times |= type == MYSQL_TYPE_TIMESTAMP || type == MYSQL_TYPE_DATETIME;
+	form->dates |= type == MYSQL_TYPE_DATE;
+	form->clocks |= type == MYSQL_TYPE_TIME;
+	form->json |= q->has_json[column];
 	form->has_offset |= type == MYSQL_TYPE_TIMESTAMP && by_offset;
 }
 
@@ -187,30 +234,6 @@ static relmq_code take_rows(relmq__select *q, MYSQL_RES *res, relmq__sink *sink,
 	return rc;
 }
 
-/* The server cuts a list or a value with no more than a warning. */
-static bool tells_of_cut(long number)
-{
-	enum { GROUP_CONCAT_CUT = 1260, RESULT_TOO_LARGE = 1301, INTERRUPTED = 1317, RESULT_INCOMPLETE = 1931 };
-	return number == GROUP_CONCAT_CUT || number == RESULT_TOO_LARGE || number == INTERRUPTED ||
-	    number == RESULT_INCOMPLETE;
-}
-
-static relmq_code read_warnings(relmq__select *q, relmq_error *err)
-{
-	static const char sql[] = "SHOW WARNINGS";
-	MYSQL_RES *res = NULL;
-	bool logged = false;
-	relmq_code rc = relmq__db_query(&q->db, sql, sizeof(sql) - 1, &res, err);
-	for (MYSQL_ROW row; rc == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; logged = true) {
-		if (tells_of_cut(strtol(row[1], NULL, 10)))
-			rc = relmq__fail(err, RELMQ_EDB, 0, "the server cut the result: %s", row[2]);
-		else if (!logged)
-			LOG_WARN("reconcile", "the server warns about a SELECT: %s", row[2]);
-	}
-	mysql_free_result(res);
-	return rc;
-}
-
 relmq_code relmq__select_read(relmq__select *q, relmq__sink *sink, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
@@ -218,8 +241,8 @@ relmq_code relmq__select_read(relmq__select *q, relmq__sink *sink, relmq_error *
 	relmq_code rc = relmq__db_stream(&q->db, q->sql, strlen(q->sql), &res, err);
 	if (rc == RELMQ_OK)
 		rc = take_rows(q, res, sink, err);
-	if (rc == RELMQ_OK && mysql_warning_count(q->db.mysql) > 0)
-		rc = read_warnings(q, err);
+	if (rc == RELMQ_OK)
+		rc = relmq__warnings_check(&q->db, err);
 	mysql_thread_end();
 	return rc;
 }

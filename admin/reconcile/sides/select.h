@@ -8,13 +8,15 @@
 #include "db/session.h"
 
 typedef struct relmq__select {
-	const char *sql; /* NULL: not opened */
+	const char *sql;    /* NULL: not opened */
+	relmq__buf stopped; /* holds `sql` if the clock had to be stopped in the text */
 	relmq__mysql_settings settings;
 	char *password; /* of another server */
 	relmq__db db;
 	int socket; /* a duplicate, which stays valid when the client library closes its own */
 	unsigned columns;
 	enum enum_field_types types[RELMQ__CHECK_COLUMNS];
+	bool has_json[RELMQ__CHECK_COLUMNS];
 	bool lacks_zone; /* the server does not know the name of the check's zone */
 } relmq__select;
 

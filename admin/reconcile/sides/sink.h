@@ -11,6 +11,7 @@
 typedef struct relmq__sink {
 	relmq__sorter *sorter;
 	relmq__form key_form;
+	relmq__buf key_room; /* the owner frees it */
 	unsigned columns;
 	_Atomic uint64_t rows; /* another thread may read this */
 	atomic_bool cancelled; /* another thread may set this */

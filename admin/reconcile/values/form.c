@@ -86,14 +86,15 @@ static size_t spell_number(cursor c, char *out)
 }
 
 /* Takes a date with a time of day, as seconds since 1970 on the same wall clock. */
-static bool take_wall(cursor *c, time_t *wall)
+static bool take_wall(cursor *c, bool date_is_enough, time_t *wall)
 {
 	struct tm t = { 0 };
 	bool date = take_int(c, 4, 4, &t.tm_year) && take(c, '-') && take_int(c, 2, 2, &t.tm_mon) && take(c, '-') &&
 	    take_int(c, 2, 2, &t.tm_mday);
+	bool midnight = date && date_is_enough && c->at == c->end;
 	bool whole = date && (take(c, ' ') || take(c, 'T')) && take_int(c, 2, 2, &t.tm_hour) && take(c, ':') &&
 	    take_int(c, 2, 2, &t.tm_min) && (!take(c, ':') || take_int(c, 2, 2, &t.tm_sec));
-	if (!whole || t.tm_hour > 23 || t.tm_min > 59 || t.tm_sec > 59)
+	if ((!whole && !midnight) || t.tm_hour > 23 || t.tm_min > 59 || t.tm_sec > 59)
 		return false;
 	int month = --t.tm_mon;
 	t.tm_year -= 1900;
@@ -120,7 +121,7 @@ static size_t spell_time(const relmq__form *form, cursor c, char *out)
 	char fraction[10] = "";
 	struct tm t;
 	time_t wall = 0;
-	if (!take_wall(&c, &wall))
+	if (!take_wall(&c, form->dates, &wall))
 		return 0;
 	int digits = take(&c, '.') ? take_digits(&c, fraction, sizeof(fraction) - 1) : 0;
 	while (digits > 0 && fraction[digits - 1] == '0')
@@ -153,6 +154,11 @@ bool relmq__form_equal(const relmq__form *form, const relmq__check_value *a, con
 	char a_room[RELMQ__FORM_SIZE], b_room[RELMQ__FORM_SIZE];
 	if (relmq__check_same(a, b))
 		return true;
-	relmq__check_value a_form = relmq__form_apply(form, *a, a_room), b_form = relmq__form_apply(form, *b, b_room);
-	return relmq__check_same(&a_form, &b_form);
+	relmq__buf a_items = { 0 }, b_items = { 0 };
+	relmq__check_value a_form = relmq__precision_drop(form, relmq__form_apply(form, *a, a_room), &a_items);
+	relmq__check_value b_form = relmq__precision_drop(form, relmq__form_apply(form, *b, b_room), &b_items);
+	bool equal = relmq__check_same(&a_form, &b_form);
+	relmq__buf_free(&a_items);
+	relmq__buf_free(&b_items);
+	return equal;
 }

@@ -1,9 +1,7 @@
 """What a check finds, what is equal, and how findings are shown."""
 
 import json
-import random
 import time
-from collections import Counter
 
 from check_rig import Case, shell
 
@@ -39,25 +37,6 @@ class Findings(Case):
         began = time.monotonic()
         self.compare([[1]], ([], [[1]]), {"moving": 1}, grace="400ms")
         self.assertGreaterEqual(time.monotonic() - began, 0.4)
-
-    def test_every_pair_of_looks_against_a_model(self):
-        def difference(expected, found):
-            if len(expected) > 1 or len(found) > 1:
-                return ("twice",)
-            kind = "missing" if not found else "different" if expected else "extra"
-            return None if expected == found else (kind, expected, found) if kind == "different" else (kind,)
-
-        chance = random.Random(1)
-        keys = {f"k{n}": chance.choices([[], [None], [""], ["x"], ["x", "y"]], k=4) for n in range(8000)}
-        lists = [[[key, value] for key, four in keys.items() for value in four[i]] for i in range(4)]
-        for rows in lists:
-            chance.shuffle(rows)
-        looks = {key: (difference(*four[:2]), difference(*four[2:])) for key, four in keys.items()}
-        kinds = {key: first[0] if first == second else "moving" for key, (first, second) in looks.items()
-                 if first or second}
-        result = self.compare((lists[0], lists[2]), (lists[1], lists[3]), dict(Counter(kinds.values())))
-        self.assertEqual({finding["key"]: finding["kind"] for finding in result["findings"]},
-                         {key: kind for key, kind in kinds.items() if kind != "moving"})
 
     def test_lists_larger_than_the_memory(self):
         self.sql("CREATE TABLE a (n INT)", "INSERT INTO a VALUES " + ",".join(f"({n})" for n in range(100)))

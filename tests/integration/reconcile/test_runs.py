@@ -84,7 +84,7 @@ class Runs(Case):
     def test_a_side_that_shrank_is_repaired_only_after_a_yes(self):
         self.compare(ROWS, ROWS, {})
         self.check(ROWS, (ROWS + [[9]], []))
-        self.assertRegex(self.reconcile(status=1), "no findings, 5 moving.*\n.*less than half")
+        self.assertRegex(self.reconcile(status=1), "4 missing, 1 moving.*\n.*less than half")
         self.check(ROWS, [], repair=REPAIR)
         for _ in range(2):
             self.reconcile("--repair", "--yes", status=1)
