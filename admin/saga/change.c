@@ -6,12 +6,15 @@
 #include "consumer/saga/operate.h"
 #include "program/program.h"
 
+enum { UNDO_SIZE = 96 };
+
 static const struct {
 	const char *needs, *written, *advice;
 } words[] = {
 	[RELMQ__SAGA_ON_RETRY] = { "STUCK or UNDOING", "is sent again", "" },
-	[RELMQ__SAGA_ON_SKIP] = { "STUCK", "is sent as a skip",
-	    "; wait until the saga has moved on, and only then undo by hand what is left" },
+	[RELMQ__SAGA_ON_SKIP] = { "STUCK, or with --force UNDOING", "is sent as a skip",
+	    "; wait until the saga has moved on, and only then undo by hand what is left;"
+	    " if the participant can never confirm it, add --force" },
 	[RELMQ__SAGA_ON_UNDO] = { "RUNNING", "is sent", "" },
 };
 
@@ -23,19 +26,32 @@ static int print_json(const relmq__seen_saga *saga, const relmq__saga_change *ch
 	relmq__sagas_json_text(&out, ",", "before", relmq__sagas_state_word(change->before));
 	relmq__sagas_json_text(&out, ",", "state", relmq__sagas_state_word(change->after));
 	relmq__sagas_json_text(&out, ",", "step", change->step);
+	if (change->passed[0] != '\0')
+		relmq__sagas_json_text(&out, ",", "unconfirmed", change->passed);
 	relmq__buf_adds(&out, "}");
 	return relmq__sagas_json_print(&out);
 }
 
+static const char *undo_of(const char *step, char room[UNDO_SIZE])
+{
+	if (step[0] == '\0' || strcmp(step, RELMQ__SAGA_OWN_UNDO) == 0)
+		return step[0] == '\0' ? "no undo" : "its own undo";
+	(void) snprintf(room, UNDO_SIZE, "the undo of step %s", step);
+	return room;
+}
+
 static void print_text(const relmq__seen_saga *saga, const relmq__saga_change *change, relmq__saga_event event)
 {
-	char undo[96] = "its own undo", line[512];
-	if (strcmp(change->step, RELMQ__SAGA_OWN_UNDO) != 0)
-		(void) snprintf(undo, sizeof(undo), "the undo of step %s", change->step);
+	char undo[UNDO_SIZE], line[512];
+	bool passed = change->passed[0] != '\0';
 	(void) snprintf(line, sizeof(line), "saga %s, id %s is now %s: %s", saga->name, saga->id,
-	    relmq__saga_state_name(change->after), change->step[0] != '\0' ? undo : "no undo");
+	    relmq__saga_state_name(change->after), undo_of(passed ? change->passed : change->step, undo));
 	relmq__cell_print_whole(stdout, line, strlen(line));
-	(void) printf(" %s%s\n", words[event].written, words[event].advice);
+	if (passed)
+		(void) printf(" is skipped (%s); look at the participant's data, and undo by hand what is left\n",
+		    change->why_passed);
+	else
+		(void) printf(" %s%s\n", words[event].written, words[event].advice);
 }
 
 int relmq__sagas_change(relmq__db *db, const relmq__sagas *found, const relmq__sagas_request *r)
@@ -47,7 +63,8 @@ int relmq__sagas_change(relmq__db *db, const relmq__sagas *found, const relmq__s
 		return relmq__program_fail(
 		    "saga %s: %zu sagas have the id %s; choose one, as with --saga %s or --saga %s", r->verb,
 		    found->count, r->id, saga[0].name, saga[1].name);
-	if (relmq__saga_operate(db, saga->name, saga->id, r->event, &change, &err) != RELMQ_OK)
+	const relmq__saga_order order = { saga->name, saga->id, r->event, r->forced };
+	if (relmq__saga_operate(db, &order, &change, &err) != RELMQ_OK)
 		return relmq__program_fail(
 		    "saga %s: %s; look at `relmq saga show` before you repeat the command", r->verb, err.text);
 	if (!change.changed)

@@ -101,6 +101,8 @@ static int parse(relmq__sagas_request *r, int argc, char **argv)
 			r->json = true;
 		} else if (strcmp(argv[i], "--stuck") == 0 && is_list(r)) {
 			r->stuck = true;
+		} else if (strcmp(argv[i], "--force") == 0 && r->event == RELMQ__SAGA_ON_SKIP) {
+			r->forced = true;
 		} else {
 			status = take_option(r, argv, &i);
 		}

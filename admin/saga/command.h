@@ -10,7 +10,7 @@ typedef struct relmq__sagas_request {
 	relmq__saga_event event; /* of a change */
 	relmq__saga_state state; /* of a list; RELMQ__SAGA_NEW: all */
 	size_t limit;
-	bool stuck, json;
+	bool stuck, json, forced;
 } relmq__sagas_request;
 
 int relmq__sagas_list(relmq__db *db, const relmq__sagas_request *r);

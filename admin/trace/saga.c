@@ -93,12 +93,29 @@ static bool undo_timed_out(relmq__trace *t, const relmq__seen_saga *saga)
 	return false;
 }
 
+/* Each undo that is sent after a skip is a skip too. */
+static bool skip_was_tried(relmq__trace *t, const relmq__seen_saga *saga)
+{
+	for (size_t i = json_array_size(saga->history); i > 0; i--) {
+		const char *sent = member(t, json_array_get(saga->history, i - 1), "sent");
+		if (sent[0] != '\0' && strcmp(sent, "time-out") != 0)
+			return strcmp(sent, "skip") == 0;
+	}
+	return false;
+}
+
 static const char *where_it_stands(relmq__trace *t, const relmq__seen_saga *saga)
 {
 	const char *state = relmq__saga_state_name(saga->state), *step = printable(t, saga->step);
 	const char *reason = bracketed(t, "", printable(t, saga->reason)), *age = distance(t, saga, saga->state_us);
+	if (saga->state == RELMQ__SAGA_STUCK && skip_was_tried(t, saga))
+		return TEXT(
+		    "has been STUCK for %s, because the skip of %s is not confirmed; bring the participant back,"
+		    " or go on without it",
+		    age, undo_of(t, step));
 	if (saga->state == RELMQ__SAGA_STUCK && undo_timed_out(t, saga))
-		return TEXT("has been STUCK for %s, and goes on when %s is answered; if the participant runs, retry",
+		return TEXT("has been STUCK for %s, and goes on when %s is answered; if the participant runs, retry;"
+		            " if its queue does not exist, skip",
 		    age, undo_of(t, step));
 	if (saga->state == RELMQ__SAGA_STUCK)
 		return TEXT("has been STUCK for %s; remove the cause, then retry %s", age, undo_of(t, step));
@@ -116,7 +133,7 @@ static const char *what_helps(relmq__trace *t, const relmq__seen_saga *saga)
 	relmq__buf command = { 0 };
 	if (saga->state != RELMQ__SAGA_STUCK)
 		return saga->overdue ? "relmq status --problems" : "";
-	relmq__sagas_command(&command, "retry", saga);
+	relmq__sagas_command(&command, skip_was_tried(t, saga) ? "skip --force" : "retry", saga);
 	return relmq__trace_take(t, &command);
 }
 

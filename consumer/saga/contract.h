@@ -25,6 +25,7 @@ enum { RELMQ__SAGA_ID_MAX = 150, RELMQ__SAGA_NAME_MAX = 32, RELMQ__SAGA_REPLY_MA
 #define RELMQ__SAGA_H_COMMAND_QUEUE    "saga-command-queue" /* with saga-undoes: where the command went */
 #define RELMQ__SAGA_H_DONE             "saga-done"          /* "true": the command has answered done; else "false" */
 #define RELMQ__SAGA_H_SKIP             "saga-skip"          /* "true": an operator has undone the step; else absent */
+#define RELMQ__SAGA_H_ENCODING         "saga-content-encoding" /* of the start; the outbox has no such property */
 #define RELMQ__SAGA_H_ANSWER           "saga-answer"
 #define RELMQ__SAGA_H_REPLY            "saga-reply"
 #define RELMQ__SAGA_H_REASON           "saga-reason"

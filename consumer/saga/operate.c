@@ -2,20 +2,124 @@
 #include "consumer/saga/operate.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
+#include "base/error.h"
 #include "base/failpoint.h"
 #include "consumer/saga/coordinator/apply.h"
 #include "consumer/saga/coordinator/store.h"
+#include "db/literal.h"
 
-relmq_code relmq__saga_operate(
-    relmq__db *db, const char *name, const char *id, relmq__saga_event event, relmq__saga_change *out, relmq_error *err)
+enum { SENT = 1, FAILED = 2, ABANDONED = 3 }; /* message_outbox.status */
+
+/* The awaited step's command and undos that are still in the outbox. */
+typedef struct unsent {
+	relmq__buf rows; /* their ids, each after a comma */
+	bool command_refused;
+	size_t undos_refused;
+} unsent;
+
+/* --- a skip without the participant ------------------------------------------------------- */
+
+/* A row counts as refused when any row of its destination is, because the relay soon pauses such a destination and then
+ * tries no further row. The id of the saga's own undo has the form of a command's. */
+static relmq_code find_unsent(relmq__db *db, const relmq__saga *s, unsent *out, relmq_error *err)
 {
-	relmq__saga saga = { .id = id, .name = name, .input = { .event = event } };
+	char undo[RELMQ_ID_SIZE];
+	relmq__buf sql = { 0 };
+	MYSQL_RES *res = NULL;
+	(void) snprintf(
+	    undo, sizeof(undo), "%s/%s/%s%s", s->id, s->name, relmq__saga_awaited(s), s->at >= 0 ? "/undo" : "");
+	relmq__buf_addf(&sql,
+	    "SELECT o.id, EXISTS (SELECT 1 FROM message_outbox f WHERE f.status IN (%d, %d) AND f.exchange = o.exchange"
+	    " AND f.routing_key = o.routing_key), o.msg_id FROM message_outbox o WHERE o.status <> %d AND o.msg_id IN (",
+	    FAILED, ABANDONED, SENT);
+	relmq__sql_bytes(&sql, undo, strlen(undo) - (s->at >= 0 ? strlen("/undo") : 0));
+	relmq__buf_adds(&sql, ",");
+	relmq__sql_bytes(&sql, undo, strlen(undo));
+	relmq__buf_adds(&sql, ")");
+	relmq_code code = relmq__db_ask(db, &sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		bool refused = row[1][0] == '1', is_undo = strcmp(row[2], undo) == 0;
+		relmq__buf_addf(&out->rows, ",%s", row[0]);
+		out->command_refused |= refused && !is_undo;
+		out->undos_refused += refused && is_undo;
+	}
+	mysql_free_result(res);
+	relmq__buf_free(&sql);
+	return code == RELMQ_OK && out->rows.failed ? relmq__fail_nomem(err) : code;
+}
+
+static size_t undos_written(const relmq__saga *s)
+{
+	size_t count = 0;
+	for (size_t i = 0; i < json_array_size(s->history); i++) {
+		const json_t *entry = json_array_get(s->history, i);
+		const char *sent = relmq__saga_text(entry, "sent");
+		count += (strcmp(sent, "undo") == 0 || strcmp(sent, "skip") == 0) &&
+		    strcmp(relmq__saga_text(entry, "sent_step"), relmq__saga_awaited(s)) == 0;
+	}
+	return count;
+}
+
+/* The participant's confirmation keeps an earlier undo from running after the operator's. None is needed if no undo has
+ * left the outbox, or if there is nothing to undo. Returns NULL if the participant must be asked. */
+static const char *why_unconfirmed(const relmq__saga *s, const unsent *u, bool forced)
+{
+	if (forced)
+		return "forced, without the participant's confirmation";
+	if (s->state != RELMQ__SAGA_STUCK)
+		return NULL;
+	if (u->command_refused && !relmq__saga_flag(relmq__saga_step_in(s->progress, s->at), "done"))
+		return "the broker has refused the step's command";
+	return u->undos_refused > 0 && u->undos_refused >= undos_written(s) ? "the broker has refused the undo" : NULL;
+}
+
+/* A refused command would hold its business key, and run without an undo as soon as its queue exists. */
+static relmq_code withdraw(relmq__db *db, const unsent *u, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	if (u->rows.len == 0)
+		return RELMQ_OK;
+	relmq__buf_addf(&sql,
+	    "DELETE o FROM JSON_TABLE('[%s]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
+	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id WHERE o.status <> %d",
+	    u->rows.data + 1, SENT);
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static relmq_code prepare_skip(relmq__db *db, relmq__saga *s, bool forced, relmq__saga_change *out, relmq_error *err)
+{
+	unsent u = { 0 };
+	if (relmq__saga_transition(s->state, RELMQ__SAGA_ON_UNDONE, false) == RELMQ__SAGA_IGNORE)
+		return RELMQ_OK;
+	relmq_code code = find_unsent(db, s, &u, err);
+	out->why_passed = code == RELMQ_OK ? why_unconfirmed(s, &u, forced) : NULL;
+	if (out->why_passed != NULL) {
+		s->input.unconfirmed = true;
+		(void) snprintf(s->input.reason, sizeof(s->input.reason), "%s", out->why_passed);
+		(void) snprintf(out->passed, sizeof(out->passed), "%s", relmq__saga_awaited(s));
+		code = withdraw(db, &u, err);
+	}
+	relmq__buf_free(&u.rows);
+	return code;
+}
+
+/* --- any order ---------------------------------------------------------------------------- */
+
+relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, relmq__saga_change *out, relmq_error *err)
+{
+	relmq__saga saga = { .id = order->id, .name = order->name, .input = { .event = order->event } };
 	relmq__saga_store store = { .db = db, .sagas = &saga, .count = 1 };
 	relmq_code code = relmq__db_execf(db, NULL, err, "START TRANSACTION");
 	if (code == RELMQ_OK)
 		code = relmq__saga_store_lock(&store, err);
 	*out = (relmq__saga_change){ .found = saga.state != RELMQ__SAGA_NEW, .before = saga.state };
+	if (code == RELMQ_OK && order->event == RELMQ__SAGA_ON_SKIP)
+		code = prepare_skip(db, &saga, order->forced, out, err);
 	if (code == RELMQ_OK && out->found) {
 		saga.input.step = relmq__saga_awaited(&saga);
 		out->changed = relmq__saga_apply(&saga);

@@ -5,16 +5,24 @@
 #include "consumer/saga/transitions.h"
 #include "db/session.h"
 
+typedef struct relmq__saga_order {
+	const char *name, *id;
+	relmq__saga_event event; /* RELMQ__SAGA_ON_RETRY, _SKIP or _UNDO */
+	bool forced;             /* of a skip: the participant is not asked */
+} relmq__saga_order;
+
 typedef struct relmq__saga_change {
 	bool found;
 	bool changed; /* false: the table of transitions has no row for the event in the state `before` */
 	relmq__saga_state before, after;
-	char step[RELMQ__SAGA_NAME_MAX + 1]; /* awaited afterwards; "": none */
+	char step[RELMQ__SAGA_NAME_MAX + 1];   /* awaited afterwards; "": none */
+	char passed[RELMQ__SAGA_NAME_MAX + 1]; /* the step that was skipped without a confirmation; "": none */
+	const char *why_passed;
 } relmq__saga_change;
 
-/** Applies RELMQ__SAGA_ON_RETRY, _SKIP or _UNDO to one saga, in a transaction of its own. Waits for the row as long as
- *  the session allows. RELMQ_OK also when nothing was found or changed. RELMQ_EINVAL: the row is damaged. */
-RELMQ_CHECK relmq_code relmq__saga_operate(relmq__db *db, const char *name, const char *id, relmq__saga_event event,
-    relmq__saga_change *out, relmq_error *err);
+/** Applies the order in a transaction of its own. Waits for the row as long as the session allows. RELMQ_OK also when
+ *  nothing was found or changed. RELMQ_EINVAL: the row is damaged. */
+RELMQ_CHECK relmq_code relmq__saga_operate(
+    relmq__db *db, const relmq__saga_order *order, relmq__saga_change *out, relmq_error *err);
 
 #endif

@@ -120,7 +120,7 @@ AWAKE = ORDINARY + " TWICE CRASH LOSS PARKING"
 def saga(name, about, promises="LOST LEFTOVER DOUBLED STUCK ENDLESS", hazards=SAGAS, without=None, **size):
     add("saga", "saga_" + name, about, promises, hazards, without,
         {"EXTERNAL": 0, "REMEMBERS": 1, "OPTIONAL": 0b00, "WITH_UNDO": 0b111, "HOLD_KEY": 0, "SKIPS": 0, "FAULTS": 1,
-         **size})
+         "NO_COMMANDS": 0b00, "NO_UNDOS": 0b000, **size})
 
 
 def saga_without(rule, about, promise, hazards=ORDINARY, **size):
@@ -141,6 +141,8 @@ for suffix, faults in (("", 1), ("_two_faults", 2)):
     saga("held" + suffix, "the participants hold keys", HOLD_KEY=1, FAULTS=faults)
 saga("optional_external", "both steps are optional and external", OPTIONAL=0b11, EXTERNAL=1)
 saga("held_external", "external participants hold keys", HOLD_KEY=1, EXTERNAL=1)
+saga("no_queues", "the queues of the second step do not exist", NO_COMMANDS=0b10, NO_UNDOS=0b010, SKIPS=1)
+saga("no_undo_queues", "no undo has a queue", hazards=ORDINARY + " TWICE CRASH PARKING", NO_UNDOS=0b111, SKIPS=3)
 saga("outages", "three outages and a failed optional step undo nothing", "NEEDLESS", "OUTAGE", OPTIONAL=0b01, FAULTS=3)
 saga("many_outages", "the fourth late time-out counts", hazards="OUTAGE", FAULTS=4)
 
@@ -169,6 +171,10 @@ saga_without("GUESS_COMMAND", "a forgotten command counts as not done", "LEFTOVE
 saga_without("GUESS_UNDO", "a forgotten undo counts as not done", "DOUBLED", "REFUSAL PARKING FORGET", FAULTS=2)
 saga_without("HELD_UNCHECKED", "a held command runs without a claim", "LEFTOVER", HOLD_KEY=1)
 saga_without("SKIP_UNCLAIMED", "a skip claims no id", "DOUBLED", SKIPS=1)
+saga_without("ALWAYS_ASKS", "a skip goes to a queue that does not exist", "STUCK", NO_UNDOS=0b010, SKIPS=2)
+saga_without("NOT_WITHDRAWN", "a refused command outlasts the skip", "LEFTOVER", "SLOW LOSS", NO_COMMANDS=0b10,
+             NO_UNDOS=0b010, SKIPS=1)
+saga_without("LATE_EFFECT_IGNORED", "a done after such a skip is only noted", "LEFTOVER", NO_UNDOS=0b010, SKIPS=1)
 saga_without("BY_HAND_FIRST", "the operator corrects the data before the skip has arrived", "DOUBLED", SKIPS=1)
 saga_without("SERVICE_FORGETS", "a service takes a command after its undo", "LEFTOVER", "SLOW SLEEP", EXTERNAL=1)
 

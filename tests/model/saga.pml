@@ -19,6 +19,7 @@ hidden byte remembers;    /* an external service refuses a command after its und
 hidden byte optional;     /* one bit for each step */
 hidden byte with_undo;    /* one bit for each step, and one for the saga's own undo */
 hidden byte hold_key;
+byte no_commands, no_undos; /* one bit for each queue that does not exist; its messages stay in the outbox */
 hidden short hazards;
 hidden byte mutation;
 byte faults;              /* how many hazards may happen in total */
@@ -76,10 +77,14 @@ hidden byte lost, leftover, doubled, stuck, endless, needless;
 #define SKIP_UNCLAIMED 25
 #define BY_HAND_FIRST 26
 #define SERVICE_FORGETS 27
+#define ALWAYS_ASKS 28
+#define NOT_WITHDRAWN 29
+#define LATE_EFFECT_IGNORED 30
 
 #define OWN 2             /* the place of the saga's own undo, beside steps 0 and 1 */
 #define OPTIONAL(i) ((optional >> (i)) & 1)
 #define HAS_UNDO(i) ((with_undo >> (i)) & 1)
+#define HAS_BIT(bits, i) (((bits) >> (i)) & 1)
 #define MAX_PUT_OFF 3
 
 /* --- message_saga, and the saga's queue ------------------------------------------------------ */
@@ -90,6 +95,7 @@ byte at;                  /* the awaited step */
 byte put_off;             /* how often its time-out was written anew */
 bit noted[3];             /* the command has answered `done` */
 bit skipped[3];
+bit unconfirmed[3];       /* skipped without the participant */
 #define OVER (saga == DONE || saga == UNDONE)
 
 #define SAYS_DONE 0       /* the values of the header saga-answer; add the step for an index of `answers` */
@@ -175,6 +181,9 @@ inline go_back(steps)
 /* consumer/saga/transitions.c:relmq__saga_transition */
 inline transition()
 {
+	/* consumer/saga/coordinator/handler.c:is_effect_after_skip parks the answer, which calls the operator. */
+	by_hand[answer % 3] = by_hand[answer % 3] ||
+		SAYS == SAYS_DONE && unconfirmed[answer % 3] && !noted[answer % 3] && mutation != LATE_EFFECT_IGNORED;
 	noted[answer % 3] = noted[answer % 3] || SAYS == SAYS_DONE;
 	if
 	:: AWAITED && read_saga == RUNNING && (SAYS == SAYS_DONE || GIVES_UP && PASSES) ->
@@ -264,6 +273,8 @@ end:
 #define ON_ITS_WAY(i) (undos[i] + skip_orders[i] + answers[SAYS_UNDONE + i] + answers[SAYS_DONE + i] > 0 || \
 	undoer[i] != IDLE)
 
+#define REFUSED(i) (HAS_BIT(no_commands | no_undos, i) && mutation != ALWAYS_ASKS)
+
 inline retry(i)
 {
 	printf("operator: retries\n");
@@ -286,7 +297,27 @@ end:
 		retry(i) }
 	:: d_step { MAY(IMPATIENCE) && (saga == WAITING || saga == UNDOING) && at == i -> faults--; retry(i) }
 	:: d_step { MAY(IMPATIENCE) && saga == RUNNING && at == i -> faults--; go_back(i + 1) }
-	:: d_step { saga == WAITING && at == i && skips > 0 ->
+	/* consumer/saga/operate.c:prepare_skip */
+	:: d_step { saga == WAITING && at == i && skips > 0 && REFUSED(i) ->
+		skips--;
+		printf("operator: skips without the participant\n");
+		if
+		:: mutation != NOT_WITHDRAWN && HAS_BIT(no_commands, i) -> commands[i] = 0
+		:: else
+		fi;
+		if
+		:: mutation != NOT_WITHDRAWN && HAS_BIT(no_undos, i) -> undos[i] = 0
+		:: else
+		fi;
+		unconfirmed[i] = 1;
+		by_hand[i] = 1;
+		if
+		:: i == OWN -> saga = UNDONE
+		:: else -> go_back(i)
+		fi }
+	/* The operator declares the queue, once the saga has gone on. Before that, the participant is merely slow. */
+	:: d_step { unconfirmed[i] && HAS_BIT(no_commands, i) -> no_commands = no_commands & ~(1 << i) }
+	:: d_step { saga == WAITING && at == i && skips > 0 && !REFUSED(i) ->
 		skips--;
 		printf("operator: skips\n");
 		skipped[i] = 1;
@@ -332,6 +363,8 @@ init {
 			promises = given("PROMISES");
 			now.faults = given("FAULTS");
 			now.skips = given("SKIPS");
+			now.no_commands = given("NO_COMMANDS");
+			now.no_undos = given("NO_UNDOS");
 		};
 		retries = faults;
 		did[OWN] = 1; /* by the transaction that wrote the start */

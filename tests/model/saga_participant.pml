@@ -57,6 +57,8 @@ inline run_command(i, checks_inbox)
 
 proctype command_queue(byte i)
 {
+end_absent:
+	!HAS_BIT(no_commands, i);
 end:
 	do
 	:: d_step { commands[i] > 0 && !blocked[i] && row[i] != LEASED -> commands[i]--; run_command(i, 1) }
@@ -140,6 +142,8 @@ inline park_undo(i)
 
 proctype undo_queue(byte i)
 {
+end_absent:
+	!HAS_BIT(no_undos, i);
 end:
 	do
 	/* consumer/saga/participant/admit.c:decide_undo */

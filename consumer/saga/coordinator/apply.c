@@ -223,6 +223,8 @@ static void act(relmq__saga *s, relmq__saga_action action)
 		undo_from(s, s->at);
 		break;
 	case RELMQ__SAGA_UNDO_PREVIOUS:
+		if (s->input.unconfirmed && s->at >= 0)
+			relmq__saga_set(s, relmq__saga_step_in(s->progress, s->at), "unconfirmed", json_true());
 		undo_from(s, s->at - 1);
 		break;
 	case RELMQ__SAGA_CALL_OPERATOR:
@@ -241,7 +243,9 @@ static relmq__saga_action action_of(const relmq__saga *s)
 	if (relmq__saga_is_timeout(s->input.event) && strcmp(s->input.message_id, s->timeout_id) != 0)
 		return RELMQ__SAGA_IGNORE; /* the time-out was on its way when a retry replaced it */
 	bool optional = relmq__saga_flag(relmq__saga_step_in(s->plan, s->at), "optional");
-	return relmq__saga_transition(s->state, s->input.event, optional);
+	/* With an unconfirmed skip, the operator answers in the participant's place. */
+	return relmq__saga_transition(
+	    s->state, s->input.unconfirmed ? RELMQ__SAGA_ON_UNDONE : s->input.event, optional);
 }
 
 /* What has delayed the time-out may have delayed the command or its answer too. */

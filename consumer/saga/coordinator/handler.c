@@ -43,6 +43,15 @@ static relmq_verdict read_group(const coordinator *c, relmq__saga_store *store, 
 	return RELMQ_DONE;
 }
 
+/* No participant has stopped the command of a step whose skip was not confirmed. */
+static bool is_effect_after_skip(const relmq__saga *s)
+{
+	if (s->input.event != RELMQ__SAGA_ON_DONE)
+		return false;
+	const json_t *step = relmq__saga_step_in(s->progress, relmq__saga_find(s, s->input.step));
+	return relmq__saga_flag(step, "unconfirmed") && !relmq__saga_flag(step, "done");
+}
+
 /* An answer without a saga or step may tell of an effect that nothing will undo, so an operator must see it. */
 static relmq_verdict apply(const coordinator *c, relmq__saga *s, relmq_delivery *d)
 {
@@ -57,9 +66,18 @@ static relmq_verdict apply(const coordinator *c, relmq__saga *s, relmq_delivery 
 		    d, "saga %s %s has no step \"%s\": an answer must repeat saga-step", s->name, s->id, s->input.step);
 		return RELMQ_REJECT;
 	}
+	if (is_effect_after_skip(s)) {
+		relmq_delivery_reason(d,
+		    "saga %s %s: step %s took effect although its undo was skipped: undo the step by hand, then drop this"
+		    " message",
+		    s->name, s->id, s->input.step);
+		return RELMQ_REJECT;
+	}
 	if (event == RELMQ__SAGA_ON_START && s->state == RELMQ__SAGA_NEW)
 		relmq__saga_begin(s, c->kind, d);
 	bool awaited = relmq__saga_apply(s);
+	if (event == RELMQ__SAGA_ON_START && s->input.reason[0] != '\0')
+		LOG_WARN("saga", "%s %s: %s", s->name, s->id, s->input.reason);
 	if (awaited && s->state == RELMQ__SAGA_STUCK)
 		LOG_WARN("saga", "%s %s is STUCK: %s; see relmq saga show", s->name, s->id,
 		    relmq__saga_text(s->progress, "stuck"));

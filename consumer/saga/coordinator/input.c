@@ -4,21 +4,13 @@
 #include <string.h>
 
 #include "base/text/utf8.h"
+#include "consumer/saga/coordinator/headers.h"
 
-enum {
-	SHORT_MAX = 255,       /* bytes of an AMQP short string */
-	HEADER_OVERHEAD = 6,   /* bytes for the lengths and the type of a header */
-	HEADERS_MAX = 16 << 10 /* bytes that are handed on; with all replies they fit into a frame of 64 KiB */
-};
+enum { SHORT_MAX = 255 }; /* bytes of an AMQP short string */
 
 static bool is_text(amqp_bytes_t b, size_t max)
 {
 	return b.len > 0 && b.len <= max && memchr(b.bytes, '\0', b.len) == NULL && relmq__utf8_ok(b.bytes, b.len);
-}
-
-static bool begins(amqp_bytes_t b, const char *prefix)
-{
-	return b.len >= strlen(prefix) && memcmp(b.bytes, prefix, strlen(prefix)) == 0;
 }
 
 /* NULL: the header is missing, empty, too long, or not text. */
@@ -28,37 +20,19 @@ static const char *text_header(const relmq_delivery *d, const char *name, size_t
 	return is_text(b, max) ? b.bytes : NULL;
 }
 
-static amqp_table_t headers_of(const relmq_delivery *d)
-{
-	return (d->msg->props._flags & AMQP_BASIC_HEADERS_FLAG) != 0 ? d->msg->props.headers : amqp_empty_table;
-}
-
-/* Names with x- belong to relmq and the broker, and describe the way of one message. */
-static bool is_handed_on(const amqp_table_entry_t *h)
-{
-	return is_text(h->key, SHORT_MAX) && !begins(h->key, "x-") && h->value.kind == AMQP_FIELD_KIND_UTF8 &&
-	    is_text(h->value.value.bytes, SIZE_MAX);
-}
-
 static const char *read_start(relmq__saga *s, const relmq__saga_settings *kind, const relmq_delivery *d)
 {
-	amqp_table_t headers = headers_of(d);
-	size_t bytes = 0;
 	s->id = relmq_delivery_id(d);
 	s->name = kind->name;
 	s->input.event = RELMQ__SAGA_ON_START;
-	for (int i = 0; i < headers.num_entries; i++) {
-		const amqp_table_entry_t *h = &headers.entries[i];
-		if (begins(h->key, RELMQ__SAGA_H_PREFIX))
-			return "a start must have no header that begins with saga-, and an answer needs saga-answer";
-		if (is_handed_on(h))
-			bytes += h->key.len + h->value.value.bytes.len + HEADER_OVERHEAD;
-	}
+	const char *wrong = relmq__saga_headers_check(d->msg);
+	if (wrong != NULL)
+		return wrong;
 	if (!is_text(relmq__delivery_id_bytes(d), RELMQ__SAGA_ID_MAX))
 		return "the message id of a start must be UTF-8 text of at most 150 bytes";
 	if (relmq__delivery_key_bytes(d).len > SHORT_MAX)
 		return "the business key of a start must have at most 255 bytes";
-	return bytes > HEADERS_MAX ? "the headers of a start must have at most 16 KiB together" : NULL;
+	return NULL;
 }
 
 static void read_reason(relmq__saga *s, const relmq_delivery *d)
@@ -120,13 +94,7 @@ static void plan_steps(relmq__saga *s, const relmq__saga_settings *kind)
 static void keep_start(relmq__saga *s, const relmq_delivery *start)
 {
 	const amqp_basic_properties_t *p = &start->msg->props;
-	amqp_table_t headers = headers_of(start);
-	for (int i = 0; i < headers.num_entries; i++) {
-		const amqp_table_entry_t *h = &headers.entries[i];
-		if (is_handed_on(h))
-			relmq__saga_set_text(
-			    s, json_object_get(s->plan, "headers"), h->key.bytes, h->value.value.bytes.bytes);
-	}
+	relmq__saga_headers_keep(s, start->msg);
 	bool correlated = (p->_flags & AMQP_BASIC_CORRELATION_ID_FLAG) != 0 && is_text(p->correlation_id, SHORT_MAX);
 	relmq__saga_set_text(
 	    s, json_object_get(s->plan, "properties"), "correlation_id", correlated ? p->correlation_id.bytes : s->id);

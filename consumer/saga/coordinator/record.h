@@ -27,6 +27,7 @@ typedef struct relmq__saga {
 		relmq__saga_event event;
 		const char *message_id, *step, *reply; /* NULL: none */
 		char reason[RELMQ__SAGA_REASON_MAX + 1];
+		bool unconfirmed; /* a skip that the participant is not asked to confirm */
 	} input;
 
 	relmq__saga_state state;          /* NEW: there is no row */

@@ -1,6 +1,7 @@
 /* consumer/saga/coordinator/store.c - see store.h. Rows are found through JSON_TABLE, which locks no neighbours. */
 #include "consumer/saga/coordinator/store.h"
 
+#include <float.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -119,9 +120,10 @@ static void add_string(relmq__buf *sql, const char *text)
 	add_bytes(sql, amqp_cstring_bytes(text));
 }
 
+/* The only fractions are headers, which have no more digits than the relay sends as a number. */
 static void add_json(relmq__buf *sql, const json_t *value)
 {
-	char *text = json_dumps(value, JSON_COMPACT);
+	char *text = json_dumps(value, JSON_COMPACT | JSON_REAL_PRECISION(DBL_DIG));
 	if (text != NULL)
 		relmq__sql_text(sql, text, strlen(text));
 	else

@@ -27,6 +27,7 @@ def manage(method, path, body=None):
                        {"Authorization": f"Basic {login}", "Content-Type": "application/json"})
         answer = broker.getresponse()
         assert answer.status < 300, (path, answer.read())
+        return answer.read()
 
 
 def literal(text):

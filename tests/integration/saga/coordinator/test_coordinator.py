@@ -35,7 +35,7 @@ class Coordinator(Case):
 
     def test_commands_carry_the_start_and_the_replies(self):
         self.consumer(config())
-        self.send(self.saga, {"traceparent": "t", "x-hop": "h"}, payload="X'00ff27'")
+        self.send(self.saga, {"traceparent": "t", "x-delay": "5"}, payload="X'00ff27'")
         self.answer("stock", "done", reply="Ж'\"\\")
         self.answer("sms", "failed", reply="dropped")
         self.until_state("RUNNING gift")
