@@ -41,6 +41,7 @@ static const relmq__option replay_options[] = {
 	{ "--rate", "N", .help = "send at most N messages a second" },
 	{ "--verbose", .help = "name all messages, not only the first 100" },
 	{ "--edit", "FILE", .help = "for one ID: take the body from FILE", .offer = RELMQ__OFFER_FILE },
+	{ "--force", .help = "with --edit, also take a body that is empty, invalid or not packed" },
 	{ "--header", "NAME=VALUE", .help = "for one ID: set a header; may be repeated" },
 	{ "--no-header", "NAME", .help = "for one ID: remove a header; may be repeated" },
 	{ "--why", "TEXT", .help = "record the reason for an edit in the message" },

@@ -3,6 +3,7 @@ list(APPEND relmq_library_sources
     dlx/ladder/ladder.c
     dlx/ladder/parked.c
     dlx/parking/dlx.c
+    dlx/parking/known.c
     dlx/parking/parking.c
     dlx/parking/resend.c
     dlx/parking/session/close.c
@@ -20,6 +21,7 @@ list(APPEND relmq_dlx_sources
     dlx/commands/export.c
     dlx/commands/import.c
     dlx/commands/list.c
+    dlx/commands/options/body.c
     dlx/commands/options/edit.c
     dlx/commands/options/select.c
     dlx/commands/options/summary.c

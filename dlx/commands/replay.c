@@ -66,6 +66,8 @@ static const char *misuse(choice *c)
 		return "--routing-key goes with --to exchange:NAME";
 	if (edits && c->selected.id_count != 1)
 		return "an edit is for one message: name its id";
+	if (c->edit.forced && c->edit.file == NULL)
+		return "--force goes with --edit";
 	return !edits && c->edit.why != NULL ? "--why goes with an edit" : NULL;
 }
 

@@ -4,10 +4,10 @@
 
 #include <stdlib.h>
 
-#include "base/containers/hash.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/time/clock.h"
+#include "dlx/parking/known.h"
 #include "dlx/parking/resend.h"
 
 enum {
@@ -23,10 +23,10 @@ typedef struct run {
 	uint64_t drops[SAVE_EVERY]; /* tags, not saved yet */
 	size_t drop_count;
 	uint64_t there, decided;
-	relmq__idset known; /* the decided messages, by the hash of the id */
-	bool more;          /* undecided messages may remain */
+	relmq__known known;
+	bool more; /* undecided messages may remain */
 	/* sessions with the parking queue */
-	bool first;
+	bool first, at_end;
 	int64_t length_ms;
 	relmq_error lost; /* why acks can no longer be sent; RELMQ_OK: acks work */
 } run;
@@ -36,10 +36,16 @@ static bool stopped(const run *r)
 	return r->walk->stop != NULL && *r->walk->stop;
 }
 
+static void let_go(run *r, uint64_t tag)
+{
+	relmq__parking_done(&r->parking, tag);
+	relmq__known_leaves(&r->known, tag);
+}
+
 static void on_arrived(void *arg, uint64_t tag, const relmq__msg *msg)
 {
 	run *r = arg;
-	relmq__parking_done(&r->parking, tag);
+	let_go(r, tag);
 	r->walk->replayed++;
 	if (r->walk->arrived != NULL)
 		r->walk->arrived(r->walk->arg, msg);
@@ -67,25 +73,12 @@ static relmq_code save(run *r, relmq_error *err)
 		return code;
 	RELMQ_FAIL_POINT("dlx.saved");
 	for (size_t i = 0; i < count; i++)
-		relmq__parking_done(&r->parking, r->drops[i]);
+		let_go(r, r->drops[i]);
 	r->walk->dropped += count;
 	return RELMQ_OK;
 }
 
 /* --- one message ---------------------------------------------------------------------------- */
-
-/* Did an earlier session decide this message? Kept messages come first again, and messages that failed again come
- * last. A message is decided again if it has no id, or if there was no memory to note the id. */
-static bool is_known(run *r, const relmq__msg *msg)
-{
-	uint64_t hash = relmq__hash(msg->props.message_id.bytes, msg->props.message_id.len);
-	if ((msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) == 0)
-		return false;
-	if (!r->first && relmq__idset_has(&r->known, hash))
-		return true;
-	(void) relmq__idset_add(&r->known, hash);
-	return false;
-}
 
 /* Takes the message. */
 static relmq_code replay(run *r, relmq__msg *msg, const relmq__parked *what, uint64_t tag, relmq_error *err)
@@ -106,9 +99,13 @@ static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq_error *err
 	relmq__walk *w = r->walk;
 	relmq__parked what;
 	relmq_code code = RELMQ_OK;
+	relmq__parked_read(msg, w->queue, &what);
+	if (relmq__known_pass(&r->known, msg, &what, tag)) {
+		relmq__msg_free(msg);
+		return RELMQ_OK;
+	}
 	w->seen++;
 	r->more = ++r->decided < r->there;
-	relmq__parked_read(msg, w->queue, &what);
 	RELMQ_FAIL_POINT("dlx.decided");
 	switch (w->decide(w->arg, msg, &what)) {
 	case RELMQ__REPLAY:
@@ -145,9 +142,8 @@ static relmq_code decide_until(run *r, int64_t end_ms, relmq_error *err)
 		if (code == RELMQ_OK)
 			code = relmq__parking_next(&r->parking, &msg, &tag, err);
 		r->more = msg != NULL;
-		if (msg != NULL && is_known(r, msg))
-			relmq__msg_free(msg);
-		else if (msg != NULL)
+		r->at_end = code == RELMQ_OK && msg == NULL;
+		if (msg != NULL)
 			code = decide(r, msg, tag, err);
 		if (code != RELMQ_OK)
 			return code;
@@ -182,6 +178,20 @@ static bool timed_out(const relmq_error *err)
 	return err->origin == RELMQ_FROM_AMQP && err->native == AMQP_PRECONDITION_FAILED;
 }
 
+/* If the queue has ended too early, the messages that were passed in doubt only equal replayed ones. */
+static void prepare_next_session(run *r, bool acks_arrived)
+{
+	uint64_t twins = r->at_end && r->decided < r->there ? r->known.doubts : 0;
+	if (!r->more && twins == 0)
+		return;
+	relmq__known_end(&r->known, acks_arrived);
+	if (twins == 0)
+		return;
+	relmq__known_end_doubts(&r->known);
+	r->there = r->decided + twins;
+	r->more = true;
+}
+
 static relmq_code session(run *r, relmq_error *err)
 {
 	int64_t from_ms = relmq__now_ms();
@@ -197,6 +207,7 @@ static relmq_code session(run *r, relmq_error *err)
 		r->walk->shared = r->walk->shared || r->parking.shared;
 	}
 	code = settle(r, decide_until(r, from_ms + r->length_ms, err), err);
+	bool acks_arrived = code == RELMQ_OK;
 	if (code != RELMQ_OK && timed_out(err) && r->decided > before) {
 		r->more = r->decided < r->there && !r->walk->enough;
 		r->length_ms = (relmq__now_ms() - from_ms) / 2;
@@ -205,6 +216,7 @@ static relmq_code session(run *r, relmq_error *err)
 	relmq__parking_close(&r->parking);
 	RELMQ_FAIL_POINT("dlx.given_back");
 	r->first = false;
+	prepare_next_session(r, acks_arrived);
 	return code;
 }
 
@@ -212,14 +224,14 @@ static bool init(run *r, relmq__walk *w)
 {
 	r->walk = w;
 	r->first = r->more = true;
-	r->length_ms = SESSION_MS;
+	r->length_ms = RELMQ_FAIL_NUMBER("dlx.session_ms", SESSION_MS);
 	r->resend.settings = w->settings;
 	r->resend.rate.per_s = w->rate;
 	r->resend.stop = w->stop;
 	r->resend.arrived = on_arrived;
 	r->resend.meanwhile = on_meanwhile;
 	r->resend.arg = r;
-	return relmq__resend_init(&r->resend) && relmq__idset_init(&r->known, 0);
+	return relmq__resend_init(&r->resend) && relmq__known_init(&r->known);
 }
 
 relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err)
@@ -238,7 +250,7 @@ relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err)
 		code = err->code;
 	}
 	relmq__resend_free(&r->resend);
-	relmq__idset_free(&r->known);
+	relmq__known_free(&r->known);
 	free(r);
 	return code;
 }

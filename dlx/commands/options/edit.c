@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "dlx/commands/options/body.h"
 #include "dlx/commands/options/select.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/message/table.h"
@@ -28,6 +29,8 @@ bool relmq__edit_option(relmq__edit *e, int argc, char **argv, int *i)
 		const char *name, **text;
 	} texts[] = { { "--edit", &e->file }, { "--why", &e->why } };
 	const char *value;
+	if (strcmp(argv[*i], "--force") == 0)
+		return e->forced = true;
 	for (size_t t = 0; t < sizeof(texts) / sizeof(texts[0]); t++)
 		if ((value = relmq__select_value(argc, argv, i, texts[t].name)) != NULL) {
 			*texts[t].text = value;
@@ -170,19 +173,23 @@ static void add_header(relmq__buf *out, const char *name, const amqp_field_value
 
 /* --- changing -------------------------------------------------------------------------------- */
 
-static void edit_body(const relmq__edit *e, relmq__msg *m, relmq__buf *what)
+/* Leaves room in an error for the reason. */
+static const char *file_end(const char *path)
 {
-	amqp_bytes_t old = m->body;
-	const char *body = e->body.data;
-	size_t len = e->body.len;
-	bool had_end = old.len > 0 && ((const char *) old.bytes)[old.len - 1] == '\n';
-	if (len > 0 && body[len - 1] == '\n' && !had_end)
-		len--;
-	if (e->file == NULL || (len == old.len && (len == 0 || memcmp(body, old.bytes, len) == 0)))
-		return;
-	add_difference(what, old.bytes, old.len, body, len);
-	if (!relmq__msg_set_body(m, len > 0 ? body : "", len))
-		what->failed = true;
+	enum { SHOWN = 70 };
+	return strlen(path) > SHOWN ? path + strlen(path) - SHOWN : path;
+}
+
+static relmq_code edit_body(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq_error *err)
+{
+	char why[RELMQ__BODY_WHY_SIZE];
+	amqp_bytes_t old = m->body, body = relmq__body_trim(m, (amqp_bytes_t){ e->body.len, e->body.data });
+	if (body.len == old.len && (body.len == 0 || memcmp(body.bytes, old.bytes, body.len) == 0))
+		return RELMQ_OK;
+	if (!e->forced && !relmq__body_fits(m, body, why))
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%s %s; --force sends it anyway", file_end(e->file), why);
+	add_difference(what, old.bytes, old.len, body.bytes, body.len);
+	return relmq__msg_set_body(m, body.len > 0 ? body.bytes : "", body.len) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
 /* A header keeps its type: a number stays a number. False: `text` is no value of that type. */
@@ -258,10 +265,9 @@ static bool note(relmq__msg *m, const relmq__buf *what)
 
 relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq_error *err)
 {
-	relmq_code code = RELMQ_OK;
 	add_author(what);
 	size_t before = what->len;
-	edit_body(e, m, what);
+	relmq_code code = e->file != NULL ? edit_body(e, m, what, err) : RELMQ_OK;
 	for (int i = 0; i < e->header_count && code == RELMQ_OK; i++)
 		code = edit_header(m, e->headers[i], what, err);
 	if (code != RELMQ_OK)

@@ -15,11 +15,12 @@ typedef struct relmq__edit {                          /* zero: nothing is change
 	const char *why;                              /* in the person's words, or NULL */
 	const char *headers[RELMQ__EDIT_HEADERS_MAX]; /* "NAME=VALUE" sets a header, "NAME" removes it */
 	int header_count;
+	bool forced;        /* the new body is not checked */
 	const char *misuse; /* what is wrong with the options, or NULL */
 	relmq__buf body;
 } relmq__edit;
 
-/** Is argv[*i], perhaps with its value, one of --edit, --header, --no-header, --why? */
+/** Is argv[*i], perhaps with its value, one of --edit, --force, --header, --no-header, --why? */
 bool relmq__edit_option(relmq__edit *e, int argc, char **argv, int *i);
 bool relmq__edit_is_wanted(const relmq__edit *e);
 /** Reads the file and checks the header names.
@@ -27,9 +28,8 @@ bool relmq__edit_is_wanted(const relmq__edit *e);
 RELMQ_CHECK relmq_code relmq__edit_load(relmq__edit *e, relmq_error *err);
 void relmq__edit_free(relmq__edit *e);
 
-/** Changes the message. `what` gets the line that the header records. Editors add a final newline to a file: it is
- *  left out when the old body has none.
- *  @retval RELMQ_EINVAL the edit changes nothing, or a value does not fit its header's type */
+/** Changes the message. `what` gets the line that the header records.
+ *  @retval RELMQ_EINVAL the edit changes nothing, the body is refused (body.h), or a value does not fit its header */
 RELMQ_CHECK relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq_error *err);
 
 #endif

@@ -1,0 +1,110 @@
+/* dlx/parking/known.c - see known.h. */
+#include "dlx/parking/known.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/containers/hash.h"
+
+typedef struct relmq__known_entry {
+	uint64_t name, tag;
+	bool in_doubt, passed;
+} entry;
+
+bool relmq__known_init(relmq__known *k)
+{
+	*k = (relmq__known){ 0 };
+	return relmq__idset_init(&k->leaving, 0);
+}
+
+void relmq__known_free(relmq__known *k)
+{
+	relmq__idset_free(&k->leaving);
+	free(k->all);
+}
+
+/* Other headers do not count, because a broker rewrites some at each delivery. */
+static uint64_t name_of(const relmq__msg *msg, const relmq__parked *what)
+{
+	const uint64_t parts[] = { relmq__hash(msg->props.message_id.bytes, msg->props.message_id.len),
+		relmq__hash(what->key, strlen(what->key)), relmq__hash(what->type, strlen(what->type)),
+		relmq__hash(what->reason, strlen(what->reason)), relmq__hash(msg->body.bytes, msg->body.len) };
+	return relmq__hash(parts, sizeof(parts));
+}
+
+/* Among the entries of one name, those that were passed come first. */
+static entry *next_of(const relmq__known *k, uint64_t name)
+{
+	size_t low = 0, high = k->earlier;
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+		const entry *e = &k->all[middle];
+		if (e->name < name || (e->name == name && e->passed))
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low < k->earlier && k->all[low].name == name ? &k->all[low] : NULL;
+}
+
+static void add(relmq__known *k, entry e)
+{
+	if (k->count == k->room) {
+		size_t room = k->room > 0 ? 2 * k->room : 1024;
+		entry *all = realloc(k->all, room * sizeof(*all));
+		if (all == NULL)
+			return;
+		k->all = all;
+		k->room = room;
+	}
+	k->all[k->count++] = e;
+}
+
+bool relmq__known_pass(relmq__known *k, const relmq__msg *msg, const relmq__parked *what, uint64_t tag)
+{
+	uint64_t name = name_of(msg, what);
+	entry *e = next_of(k, name);
+	if (e == NULL) {
+		add(k, (entry){ .name = name, .tag = tag });
+		return false;
+	}
+	e->passed = true;
+	k->doubts += e->in_doubt;
+	return true;
+}
+
+void relmq__known_leaves(relmq__known *k, uint64_t tag)
+{
+	(void) relmq__idset_add(
+	    &k->leaving, tag); /* without memory an equal message is passed, and reported as not seen */
+}
+
+static int by_name(const void *a, const void *b)
+{
+	const entry *x = a, *y = b;
+	return x->name != y->name ? (x->name > y->name) - (x->name < y->name) : x->in_doubt - y->in_doubt;
+}
+
+void relmq__known_end(relmq__known *k, bool acks_arrived)
+{
+	size_t kept = 0;
+	for (size_t i = 0; i < k->count; i++) {
+		bool acked = i >= k->earlier && relmq__idset_has(&k->leaving, k->all[i].tag);
+		if (!acked || !acks_arrived)
+			k->all[kept++] = (entry){ .name = k->all[i].name, .in_doubt = k->all[i].in_doubt || acked };
+	}
+	k->earlier = k->count = kept;
+	k->doubts = 0;
+	relmq__idset_clear(&k->leaving);
+	if (kept > 0)
+		qsort(k->all, kept, sizeof(*k->all), by_name);
+}
+
+void relmq__known_end_doubts(relmq__known *k)
+{
+	size_t kept = 0;
+	for (size_t i = 0; i < k->count; i++)
+		if (!k->all[i].in_doubt)
+			k->all[kept++] = k->all[i];
+	k->earlier = k->count = kept;
+}

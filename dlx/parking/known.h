@@ -1,0 +1,30 @@
+/* dlx/parking/known.h - the messages that a walk has decided and that are still parked, so that its next session can
+ * pass them. An id does not identify a message, and two messages may even be equal in every byte. But a queue gives
+ * back what was read before what was not. So if N equal messages have stayed, a session passes the first N. Knows no
+ * connection. */
+#ifndef RELMQ_DLX_PARKING_KNOWN_H
+#define RELMQ_DLX_PARKING_KNOWN_H
+
+#include "base/containers/idset.h"
+#include "dlx/ladder/parked.h"
+
+typedef struct relmq__known {
+	struct relmq__known_entry *all; /* 24 bytes a message */
+	size_t earlier, count, room;    /* the entries of earlier sessions come first, sorted */
+	relmq__idset leaving;           /* tags of this session */
+	uint64_t doubts;                /* messages that this session has passed without being sure */
+} relmq__known;
+
+/** False: out of memory. Free `k` in any case. */
+bool relmq__known_init(relmq__known *k);
+void relmq__known_free(relmq__known *k);
+/** Did an earlier session decide this message? If not, it counts as decided from now on, provided there is memory. */
+bool relmq__known_pass(relmq__known *k, const relmq__msg *msg, const relmq__parked *what, uint64_t tag);
+/** The message is going to be acked. */
+void relmq__known_leaves(relmq__known *k, uint64_t tag);
+/** Ends a session. If its acks may be lost, each acked message is in doubt: the next one that equals it is passed. */
+void relmq__known_end(relmq__known *k, bool acks_arrived);
+/** Between two sessions: the messages in doubt count as gone. */
+void relmq__known_end_doubts(relmq__known *k);
+
+#endif

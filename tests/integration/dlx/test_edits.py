@@ -1,0 +1,67 @@
+"""What `replay --edit` takes as the new body of a message."""
+
+import gzip
+import zlib
+
+from parking_rig import Parking
+
+OLD, NEW, BROKEN = b'{"order_id": 6}', '{"order_id": 7, "to": "é"}'.encode(), b'{"order_id": 7,}'
+BOM = b"\xef\xbb\xbf"
+JSON, TEXT = {"content_type": "application/json"}, {"content_type": "text/plain"}
+GZIP = JSON | {"content_encoding": "gzip"}
+PACKED = gzip.compress(NEW)
+
+
+class Edits(Parking):
+    def edit(self, file, *words, status=0):
+        (self.folder / "body").write_bytes(file)
+        return self.dlx("replay", "--yes", "--edit", self.folder / "body", *words, "order", status=status)
+
+    def test_refused_unless_forced(self):
+        for old, properties, files in [
+                (OLD, JSON, {b"": "is empty", b" \r\n": "is empty", BOM: "is empty", NEW + NEW: "is no JSON",
+                             NEW.decode().encode("utf-16"): "is UTF-16 text", NEW.decode().encode("utf-32"): "UTF-32",
+                             NEW.decode().encode("utf-16-be"): "is UTF-16 text",
+                             NEW.decode().encode("cp1252"): "is no UTF-8", BROKEN: "is no JSON"}),
+                (b"\xff", {"content_type": "Application/Problem+JSON; charset=UTF-8"}, {BROKEN: "is no JSON"}),
+                (OLD, TEXT, {BROKEN: "is no JSON"}),
+                (b'{"order_id": 6', {"content_type": "application/octet-stream"}, {BROKEN: "is no JSON"}),
+                (b"six", {}, {"seven".encode("utf-16"): "is UTF-16 text"}),
+                (b"\x08\x06", {}, {b"": "is empty"}),
+                (gzip.compress(OLD), GZIP, {NEW: "is not packed", PACKED[:-3]: "is damaged or cut short as gzip",
+                                            gzip.compress(b""): "is empty", gzip.compress(BROKEN): "is no JSON"}),
+                (b"\x1b\x00", {"content_encoding": "br"}, {NEW: "is not packed"})]:
+            with self.subTest(old=old, **properties):
+                self.park("order", old, **properties)
+                for file, why in files.items():
+                    self.assertRegex(self.edit(file, status=1), f"body .*{why}.*--force")
+                self.edit(list(files)[-1], "--force")
+                self.assertEqual(self.take(), [list(files)[-1]])
+        self.dlx("replay", "--force", "order", status=2)
+
+    def test_taken(self):
+        ends_in_newline = zlib.compress(next(body for n in range(9999)
+                                             if zlib.compress(body := NEW + b"\t" * n).endswith(b"\n")))
+        for old, properties, file, body in [
+                (OLD, JSON, BOM + NEW + b"\r\n", NEW),
+                (BOM + OLD, JSON, BOM + OLD, OLD),
+                (b"", JSON, NEW + b"\n", NEW),
+                (OLD.decode().encode("utf-16"), JSON, BOM + NEW + b"\n", NEW),
+                (b"[info] six\n", TEXT, BOM + b"[info] seven\n", b"[info] seven\n"),
+                (BOM + b"a;6", {"content_type": "text/csv"}, BOM + b"a;7\n", BOM + b"a;7"),
+                (OLD + b"\n" + OLD, {"content_type": "application/x-ndjson"}, NEW + b"\n" + NEW, None),
+                (b"six", {"content_type": "text/plain; charset=iso-8859-1"}, b"s\xe9\n", b"s\xe9"),
+                (b"s\xe9", TEXT, b"t\xe9\n", b"t\xe9"),
+                (b"\x08\x06", {}, b"\x08\n", None),
+                (b"\x08\x06", {}, b"\xff\xfe\x00\n", None),
+                (gzip.compress(OLD), GZIP, PACKED, None),
+                (zlib.compress(OLD), JSON | {"content_encoding": "deflate"}, ends_in_newline, None)]:
+            with self.subTest(old=old, file=file):
+                self.park("order", old, **properties)
+                self.edit(file)
+                self.assertEqual(self.take(), [body or file])
+
+    def test_a_header_of_a_broken_message_can_be_changed(self):
+        self.park("order", BROKEN, **JSON)
+        self.dlx("replay", "--yes", "--header", "shop=8", "order")
+        self.assertEqual(self.take(), [BROKEN])
