@@ -15,7 +15,7 @@ add_dependencies(test_dlx_api test_tidy)
 relmq_integration_test(ladder)
 
 add_test(NAME integration.dlx_parking
-    COMMAND ${support}/with-stack.sh ${stack} /usr/bin/python3 -B -m unittest -v test_edits test_sessions)
+    COMMAND ${support}/with-stack.sh ${stack} /usr/bin/python3 -B -m unittest -v test_count test_edits test_sessions)
 set(parking_environment RELMQ_BINARY_DIR=${PROJECT_BINARY_DIR} RELMQ_TEST_SLOWER=${relmq_slower}
     PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/integration/saga/coordinator)
 set_tests_properties(integration.dlx_parking PROPERTIES LABELS integration FIXTURES_REQUIRED stack TIMEOUT 600
