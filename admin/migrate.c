@@ -47,6 +47,13 @@ static int read_request(int argc, char **argv, request *r)
 	return status;
 }
 
+/* A line can end with a statement, which must not be cut. */
+static void print_note(bool mended, const char *line)
+{
+	(void) fflush(stdout);
+	(void) fprintf(mended ? stdout : stderr, "%s: %s\n", mended ? "schema" : "relmq: migrate", line);
+}
+
 static void print_done(const relmq__migrated *done)
 {
 	if (done->versions.from != done->versions.to)
@@ -89,7 +96,7 @@ int relmq__admin_migrate(const relmq__settings *s, int argc, char **argv)
 	if (code == RELMQ_OK)
 		code = relmq__db_execf(&db, NULL, &err, "SET SESSION wait_timeout = %d", IDLE_S);
 	if (code == RELMQ_OK)
-		code = relmq__migrate_to(&db, &relmq__versions, r.target, &done, &err);
+		code = relmq__migrate_to(&db, &relmq__versions, r.target, print_note, &done, &err);
 	if (code == RELMQ_OK)
 		print_done(&done);
 	if (code == RELMQ_OK && r.indexes != NULL)

@@ -90,29 +90,65 @@ static relmq_code advance(
 	return code;
 }
 
-relmq_code relmq__migrate_to(
-    relmq__db *db, const relmq__migrations *versions, int target, relmq__migrated *done, relmq_error *err)
+/* `left` gets a difference that stays. Another migration may have run since the caller's comparison. */
+static relmq_code mend(const relmq__migrate_lock *lock, const relmq__migrations *versions, relmq__mend_note *note,
+    relmq_error *left, relmq_error *err)
+{
+	relmq__differences all;
+	relmq_code code = relmq__schema_compare(lock->db, versions, &all, err);
+	if (code == RELMQ_OK)
+		code = relmq__mend_refuse_foreign(lock->db, &all, note, err);
+	if (code == RELMQ_OK)
+		code = relmq__mend(lock, &all, note, left, err);
+	relmq__differences_free(&all);
+	return code;
+}
+
+/* Runs before the lock, because the lock of a cluster is a change already. */
+static relmq_code look_first(
+    relmq__db *db, const relmq__migrations *versions, relmq__mend_note *note, bool *differs, relmq_error *err)
+{
+	relmq__differences all = { 0 };
+	relmq_code code = relmq__server_check(db, err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_compare(db, versions, &all, err);
+	if (code == RELMQ_OK)
+		code = relmq__mend_refuse_foreign(db, &all, note, err);
+	*differs = all.count > 0;
+	relmq__differences_free(&all);
+	return code;
+}
+
+relmq_code relmq__migrate_to(relmq__db *db, const relmq__migrations *versions, int target, relmq__mend_note *note,
+    relmq__migrated *done, relmq_error *err)
 {
 	relmq__migrate_lock lock;
+	relmq_error left = RELMQ_ERROR_INIT;
+	bool differs = false;
 	*done = (relmq__migrated){ 0 };
-	relmq_code code = relmq__server_check(db, err);
+	relmq_code code = look_first(db, versions, note, &differs, err);
 	if (code == RELMQ_OK)
 		code = relmq__migrate_lock_take(&lock, db, err);
 	if (code != RELMQ_OK)
 		return code;
-	code = advance(&lock, versions, target, &done->versions, err);
+	if (differs)
+		code = mend(&lock, versions, note, &left, err);
+	if (code == RELMQ_OK)
+		code = advance(&lock, versions, target, &done->versions, err);
 	if (code == RELMQ_OK && done->versions.from > versions->count)
 		code = refuse_newer(db, done->versions.from, err);
 	if (code == RELMQ_OK)
 		code = advance(&lock, &relmq__additions, relmq__additions.count, &done->additions, err);
 	relmq__migrate_lock_release(&lock);
-	return code;
+	if (code == RELMQ_OK && left.code != RELMQ_OK && err != NULL)
+		*err = left;
+	return code != RELMQ_OK ? code : left.code;
 }
 
 relmq_code relmq__migrate(relmq__db *db, int *from, int *to, relmq_error *err)
 {
 	relmq__migrated done;
-	relmq_code code = relmq__migrate_to(db, &relmq__versions, RELMQ__SCHEMA_BASE, &done, err);
+	relmq_code code = relmq__migrate_to(db, &relmq__versions, RELMQ__SCHEMA_BASE, NULL, &done, err);
 	*from = done.versions.from;
 	*to = done.versions.to;
 	return code;

@@ -1,4 +1,8 @@
 list(APPEND relmq_library_sources
+    common/schema/compare.c
+    common/schema/ddl.c
+    common/schema/fit.c
+    common/schema/mend.c
     common/schema/migrate.c
     common/schema/migrate_lock.c)
 # common/schema/schema.h says which series a new migration belongs to.

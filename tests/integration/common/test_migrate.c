@@ -25,7 +25,7 @@ static bool has(const char *table, const char *column)
 static relmq__migrated migrate_to(const relmq__migrations *versions, int target)
 {
 	relmq__migrated done;
-	cr_assert_eq(relmq__migrate_to(&db, versions, target, &done, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq__migrate_to(&db, versions, target, NULL, &done, &err), RELMQ_OK, "%s", err.text);
 	return done;
 }
 

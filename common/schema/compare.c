@@ -1,0 +1,397 @@
+/* schema/compare.c - see compare.h. */
+#include "schema/compare.h"
+
+#include <mysqld_error.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "schema/fit.h"
+
+#define TEXT(t) (t).len, (t).at /* for "%.*s" */
+
+typedef struct step { /* a statement of a migration */
+	relmq__ddl_statement is;
+	bool recorded, addition;
+} step;
+
+typedef struct plan {
+	step *steps;
+	size_t count;
+	int64_t version;
+} plan;
+
+/** The comparison of one table. */
+typedef struct visit {
+	const plan *plan;
+	const step *create, *end; /* the statement that makes the table, and the end of the plan */
+	relmq__ddl_statement found;
+	relmq__difference *out;
+	relmq__buf clauses, checks; /* of two ALTER TABLE: a row that fails a check must not keep the keys away */
+} visit;
+
+static bool is_hidden(const relmq_error *err)
+{
+	return err->native == ER_TABLEACCESS_DENIED_ERROR || err->native == ER_COLUMNACCESS_DENIED_ERROR;
+}
+
+/* --- what is needed --------------------------------------------------------------------------- */
+
+static relmq_code add_series(relmq__db *db, const relmq__migrations *series, plan *p, int64_t *last, relmq_error *err)
+{
+	char sql[128];
+	(void) snprintf(sql, sizeof(sql), "SELECT MAX(version) FROM %s", series->table);
+	relmq_code code = relmq__db_number(db, sql, 0, last, err);
+	if (code != RELMQ_OK && err->native != ER_NO_SUCH_TABLE && err->native != ER_BAD_FIELD_ERROR && !is_hidden(err))
+		return code;
+	for (const relmq__migration *m = series->items; m < series->items + series->count; m++) {
+		for (const char *at = m->sql, *end; (end = strstr(at, ";\n")) != NULL; at = end + 2) {
+			step *steps = realloc(p->steps, (p->count + 1) * sizeof(*steps));
+			if (steps == NULL)
+				return relmq__fail_nomem(err);
+			p->steps = steps;
+			steps[p->count++] = (step){ relmq__ddl_statement_of(at, (size_t) (end - at)),
+				m->version <= *last, series == &relmq__additions };
+		}
+	}
+	return RELMQ_OK;
+}
+
+/* The next statement about the table, or v->end. */
+static const step *step_after(const visit *v, const step *s)
+{
+	do
+		s++;
+	while (s < v->end && !relmq__ddl_same(s->is.table, v->create->is.table));
+	return s;
+}
+
+/* A table that exists needs its first definition, also if a copy has lost the record of the migrations. */
+static bool is_in_force(const visit *v, const step *s)
+{
+	return s == v->create || s->recorded;
+}
+
+/* See outbox/indexes.h. An outbox without `ready` has lost its indexes by accident, and gets all of them back. */
+static bool is_optional(const visit *v, const relmq__ddl_element *key)
+{
+	relmq__ddl_element ready = { .kind = RELMQ__DDL_KEY, .name = { "ready", (int) strlen("ready") } }, found;
+	if (!relmq__ddl_is(v->create->is.table, "message_outbox") || !relmq__ddl_find(v->found.body, &ready, &found))
+		return false;
+	return relmq__ddl_is(key->name, "msg_id") ||
+	    (relmq__ddl_is(key->name, "due") && v->plan->version > RELMQ__SCHEMA_BASE);
+}
+
+/* --- one table -------------------------------------------------------------------------------- */
+
+static relmq__buf *and_then(relmq__buf *list)
+{
+	relmq__buf_adds(list, list->len > 0 ? ", " : "");
+	return list;
+}
+
+static void say_foreign(visit *v, const char *why)
+{
+	relmq__buf_reset(&v->out->by_hand);
+	relmq__buf_adds(&v->out->by_hand, why);
+	v->out->foreign = v->out->unusable = true;
+}
+
+/* No copy loses a stored column or changes its type. A table without the record of its migration and with other types
+ * is more likely an application's own than one of relmq's that was altered. */
+static void recognize(visit *v)
+{
+	relmq__buf *why = &v->out->by_hand;
+	relmq__ddl_text body = v->create->is.body;
+	for (relmq__ddl_element needed, found; relmq__ddl_next_element(&body, &needed);) {
+		if (needed.kind != RELMQ__DDL_COLUMN || relmq__ddl_has(needed.rest, "GENERATED"))
+			continue;
+		bool there = relmq__ddl_find(v->found.body, &needed, &found);
+		if (there && (v->create->recorded || relmq__fit_type(&needed, &found)))
+			continue;
+		relmq__buf_addf(why, "%s%.*s", why->len > 0 ? ", " : "lacks relmq's columns ", TEXT(needed.name));
+		if (there)
+			relmq__buf_addf(why, " as %.*s", TEXT(needed.type));
+		v->out->foreign = v->out->unusable = true;
+	}
+}
+
+static void compare_column(visit *v, const step *s, const relmq__ddl_element *needed)
+{
+	relmq__ddl_element found;
+	if (!relmq__ddl_find(v->found.body, needed, &found)) {
+		relmq__buf_addf(and_then(&v->out->mendable), "lacks the column %.*s", TEXT(needed->name));
+		relmq__buf_addf(and_then(&v->clauses), "ADD COLUMN %.*s", TEXT(needed->text));
+		v->out->unusable = v->out->unusable || !s->addition;
+		return;
+	}
+	relmq__ddl_text charset = relmq__fit_other_charset(&found, v->found.options);
+	const char *lost = relmq__fit_lost_trait(needed, &found);
+	if (!relmq__fit_type(needed, &found)) {
+		relmq__buf_addf(and_then(&v->out->by_hand), "has %.*s as %.*s and not as %.*s", TEXT(needed->name),
+		    TEXT(found.type), TEXT(needed->type));
+	} else if (charset.len > 0) {
+		relmq__buf_addf(and_then(&v->out->by_hand), "has %.*s in %.*s and not in utf8mb4", TEXT(needed->name),
+		    TEXT(charset));
+	} else if (lost != NULL) {
+		bool plain = relmq__ddl_is(needed->type, "JSON"); /* MariaDB shows that type as longtext */
+		relmq__buf_addf(and_then(&v->out->mendable), "has %.*s without %s", TEXT(needed->name), lost);
+		relmq__buf_addf(and_then(&v->clauses), "MODIFY %.*s %.*s%.*s", TEXT(needed->name),
+		    TEXT(plain ? needed->type : found.type), TEXT(needed->rest));
+	}
+}
+
+/* A unique key on a counter stays unique when partitioning makes it longer. */
+static bool is_on_counter(const visit *v, const relmq__ddl_element *key)
+{
+	relmq__ddl_element like = { .kind = RELMQ__DDL_COLUMN, .name = key->type }, column;
+	return relmq__ddl_find(v->create->is.body, &like, &column) && relmq__ddl_has(column.rest, "AUTO_INCREMENT");
+}
+
+/* Migrations can replace a key. The last recorded definition counts, and that of a migration that was cut short. */
+static void compare_key(visit *v, const step *defining, const relmq__ddl_element *needed)
+{
+	relmq__ddl_element found, other;
+	bool there = relmq__ddl_find(v->found.body, needed, &found), outdated = false;
+	for (const step *s = v->create; s < v->end; s = step_after(v, s)) {
+		if (!relmq__ddl_find(s->is.body, needed, &other))
+			continue;
+		bool fits = there && relmq__fit_key(&other, &found, is_on_counter(v, &other));
+		if ((s > defining && s->recorded) || (s >= defining && fits))
+			return;
+		outdated = outdated || fits;
+	}
+	if (is_optional(v, needed))
+		return;
+	if (there && !outdated) {
+		relmq__buf_addf(and_then(&v->out->by_hand), "has an index %.*s that does not serve as %.*s",
+		    TEXT(needed->name), TEXT(needed->text));
+		return;
+	}
+	if (there)
+		relmq__buf_addf(and_then(&v->clauses), "DROP KEY %.*s", TEXT(needed->name));
+	relmq__buf_addf(and_then(&v->clauses), "ADD %.*s", TEXT(needed->text));
+	relmq__buf_addf(
+	    and_then(&v->out->mendable), "%s index %.*s", there ? "has an old" : "lacks the", TEXT(needed->name));
+}
+
+static int count_checks(relmq__ddl_text body)
+{
+	int count = 0;
+	for (relmq__ddl_element e; relmq__ddl_next_element(&body, &e);)
+		count += e.kind == RELMQ__DDL_CHECK;
+	return count;
+}
+
+/* MySQL's CREATE TABLE LIKE and the tools for online changes rename checks, so the number of checks decides. */
+static void compare_checks(visit *v)
+{
+	relmq__ddl_text body = v->create->is.body;
+	int lost = count_checks(body) - count_checks(v->found.body);
+	if (lost <= 0)
+		return;
+	relmq__buf_addf(and_then(&v->out->mendable), "lacks %d CHECK constraint%s", lost, lost == 1 ? "" : "s");
+	for (relmq__ddl_element needed, found; relmq__ddl_next_element(&body, &needed);)
+		if (needed.kind == RELMQ__DDL_CHECK && !relmq__ddl_find(v->found.body, &needed, &found))
+			relmq__buf_addf(and_then(&v->checks), "ADD %.*s", TEXT(needed.text));
+}
+
+/* A restore onto a server with another default engine leaves one of the two that keep the rows but no transactions. */
+static void compare_engine(visit *v)
+{
+	relmq__ddl_text engine = relmq__ddl_after(v->found.options, "ENGINE");
+	bool mendable = relmq__ddl_is(engine, "MyISAM") || relmq__ddl_is(engine, "Aria");
+	if (relmq__ddl_is(engine, "InnoDB"))
+		return;
+	relmq__buf_addf(
+	    and_then(mendable ? &v->out->mendable : &v->out->by_hand), "uses %.*s and not InnoDB", TEXT(engine));
+	if (mendable)
+		relmq__buf_adds(and_then(&v->clauses), "ENGINE=InnoDB, ROW_FORMAT=DYNAMIC");
+}
+
+static void add_alter(visit *v, relmq__buf *clauses)
+{
+	if (clauses->len > 0)
+		relmq__buf_addf(&v->out->script, "ALTER TABLE %s %s;\n", v->out->table, clauses->data);
+	v->out->script.failed = v->out->script.failed || clauses->failed;
+	relmq__buf_free(clauses);
+}
+
+static void compare_elements(visit *v)
+{
+	compare_engine(v);
+	for (const step *s = v->create; s < v->end; s = step_after(v, s)) {
+		relmq__ddl_text body = s->is.body;
+		for (relmq__ddl_element e;
+		     s->is.kind != RELMQ__DDL_ROWS && is_in_force(v, s) && relmq__ddl_next_element(&body, &e);) {
+			if (e.kind == RELMQ__DDL_COLUMN)
+				compare_column(v, s, &e);
+			else if (e.kind == RELMQ__DDL_KEY)
+				compare_key(v, s, &e);
+		}
+	}
+	compare_checks(v);
+	add_alter(v, &v->clauses);
+	add_alter(v, &v->checks);
+}
+
+static relmq_code compare_rows(relmq__db *db, visit *v, const step *insert, relmq_error *err)
+{
+	char sql[128];
+	int64_t needed = 0, found = 0;
+	relmq__ddl_text rows = insert->is.body;
+	for (relmq__ddl_text token; (token = relmq__ddl_next(&rows)).len > 0;)
+		needed += token.at[0] == '(';
+	(void) snprintf(sql, sizeof(sql), "SELECT COUNT(*) FROM %s", v->out->table);
+	relmq_code code = relmq__db_number(db, sql, 0, &found, err);
+	if (code != RELMQ_OK || found >= needed)
+		return code;
+	relmq__buf_addf(and_then(&v->out->mendable), "lacks %lld of its %lld rows", (long long) (needed - found),
+	    (long long) needed);
+	relmq__buf_addf(&v->out->script, "%.*s;\n", TEXT(insert->is.text));
+	v->out->unusable = true;
+	return RELMQ_OK;
+}
+
+static relmq_code compare_table(relmq__db *db, visit *v, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	recognize(v);
+	if (v->out->foreign)
+		return RELMQ_OK;
+	compare_elements(v);
+	for (const step *s = v->create; s < v->end && code == RELMQ_OK; s = step_after(v, s))
+		if (s->is.kind == RELMQ__DDL_ROWS && s->recorded)
+			code = compare_rows(db, v, s, err);
+	return code;
+}
+
+/* Asks for the columns that the view names itself, which needs no right to see its definition. */
+static relmq_code compare_view(relmq__db *db, visit *v, relmq_error *err)
+{
+	int64_t none = 0;
+	relmq__buf sql = { 0 };
+	relmq__ddl_text rest = v->create->is.body;
+	relmq__buf_adds(&sql, "SELECT 1");
+	while (rest.len > 0) {
+		if (!relmq__ddl_is(relmq__ddl_next(&rest), "AS"))
+			continue;
+		relmq__ddl_text name = relmq__ddl_next(&rest);
+		relmq__buf_addf(&sql, ", %.*s", TEXT(name));
+	}
+	relmq__buf_addf(&sql, " FROM %s LIMIT 0", v->out->table);
+	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, sql.data, 0, &none, err);
+	relmq__buf_free(&sql);
+	if (code != RELMQ_EDB || err->native != ER_BAD_FIELD_ERROR)
+		return code;
+	say_foreign(v, "is a view with other columns than relmq's");
+	return RELMQ_OK;
+}
+
+static void say_missing(visit *v)
+{
+	if (!v->create->recorded)
+		return;
+	v->out->unusable = true;
+	relmq__buf_adds(&v->out->mendable, "is missing");
+	if (v->create->is.kind == RELMQ__DDL_TABLE)
+		relmq__buf_adds(&v->out->mendable, " with all its rows, which only a backup has");
+	for (const step *s = v->create; s < v->end; s = step_after(v, s))
+		if (s->recorded)
+			relmq__buf_addf(&v->out->script, "%.*s;\n", TEXT(s->is.text));
+}
+
+/* A view is invalid while its table is missing, which is that table's difference. */
+static relmq_code compare_one(relmq__db *db, visit *v, relmq_error *err)
+{
+	char sql[128];
+	MYSQL_RES *res = NULL;
+	bool view = v->create->is.kind == RELMQ__DDL_VIEW;
+	int len = snprintf(sql, sizeof(sql), "SHOW CREATE TABLE %s", v->out->table);
+	relmq_code code = relmq__db_query(db, sql, (size_t) len, &res, err);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	if (row != NULL && row[1] != NULL)
+		v->found = relmq__ddl_statement_of(row[1], strlen(row[1]));
+	if (row != NULL && v->found.kind != v->create->is.kind)
+		say_foreign(v, view ? "is a table, and relmq needs the name for a view" : "is not a table");
+	else if (view && (row != NULL || is_hidden(err)))
+		code = compare_view(db, v, err);
+	else if (row != NULL)
+		code = compare_table(db, v, err);
+	mysql_free_result(res);
+	if (code != RELMQ_EDB)
+		return code;
+	if (err->native == ER_NO_SUCH_TABLE)
+		say_missing(v);
+	return err->native == ER_NO_SUCH_TABLE || err->native == ER_VIEW_INVALID || is_hidden(err) ? RELMQ_OK : code;
+}
+
+/* --- all tables ------------------------------------------------------------------------------- */
+
+static relmq_code add_difference(
+    relmq__db *db, const plan *p, const step *create, relmq__differences *all, relmq_error *err)
+{
+	relmq__difference *d = &all->items[all->count];
+	visit v = { .plan = p, .create = create, .end = p->steps + p->count, .out = d };
+	(void) snprintf(d->table, sizeof(d->table), "%.*s", TEXT(create->is.table));
+	relmq_code code = compare_one(db, &v, err);
+	bool failed = d->mendable.failed || d->by_hand.failed || d->script.failed;
+	if (failed || d->mendable.len + d->by_hand.len > 0)
+		all->count++;
+	return failed ? relmq__fail_nomem(err) : code;
+}
+
+static relmq_code compare_all(relmq__db *db, const plan *p, relmq__differences *out, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	out->items = calloc(p->count + 1, sizeof(*out->items));
+	if (out->items == NULL)
+		return relmq__fail_nomem(err);
+	for (size_t i = 0; i < p->count && code == RELMQ_OK; i++)
+		if (p->steps[i].is.kind == RELMQ__DDL_TABLE || p->steps[i].is.kind == RELMQ__DDL_VIEW)
+			code = add_difference(db, p, &p->steps[i], out, err);
+	return code;
+}
+
+relmq_code relmq__schema_compare(
+    relmq__db *db, const relmq__migrations *versions, relmq__differences *out, relmq_error *err)
+{
+	plan p = { 0 };
+	int64_t additions = 0;
+	relmq_error failure = RELMQ_ERROR_INIT;
+	*out = (relmq__differences){ 0 };
+	relmq_code code = add_series(db, versions, &p, &p.version, &failure);
+	if (code == RELMQ_OK)
+		code = add_series(db, &relmq__additions, &p, &additions, &failure);
+	if (code == RELMQ_OK && p.version <= versions->count)
+		code = compare_all(db, &p, out, &failure);
+	free(p.steps);
+	if (code == RELMQ_OK) {
+		db->class = RELMQ__DB_OK;
+		return code;
+	}
+	relmq__differences_free(out);
+	if (err != NULL)
+		*err = failure;
+	return code;
+}
+
+void relmq__differences_free(relmq__differences *all)
+{
+	for (size_t i = 0; i < all->count; i++) {
+		relmq__buf_free(&all->items[i].mendable);
+		relmq__buf_free(&all->items[i].by_hand);
+		relmq__buf_free(&all->items[i].script);
+	}
+	free(all->items);
+	*all = (relmq__differences){ 0 };
+}
+
+const relmq__difference *relmq__differences_foreign(const relmq__differences *all)
+{
+	for (size_t i = 0; i < all->count; i++)
+		if (all->items[i].foreign)
+			return &all->items[i];
+	return NULL;
+}

@@ -1,0 +1,33 @@
+/* schema/compare.h - compares the tables of a database with those that its recorded migrations make. Changes nothing.
+ *
+ * Columns, keys and checks that a user has added are no difference. A table that the account may not see is
+ * left out. */
+#ifndef RELMQ_SCHEMA_COMPARE_H
+#define RELMQ_SCHEMA_COMPARE_H
+
+#include "db/session.h"
+#include "schema/schema.h"
+
+/** How one table or view differs. The two texts continue the sentence "The table ...", and are empty or in one line. */
+typedef struct relmq__difference {
+	char table[65];
+	bool foreign;  /* the table has relmq's name and is not relmq's, so relmq must not change it */
+	bool unusable; /* it is foreign or missing, or lacks a column or row that the programs need */
+	relmq__buf mendable, by_hand;
+	relmq__buf script; /* mends `mendable`; each statement ends with ";\n" */
+} relmq__difference;
+
+typedef struct relmq__differences {
+	relmq__difference *items; /* in the order of the migrations */
+	size_t count;
+} relmq__differences;
+
+/** One round trip for each table. A database that is newer than `versions` has no differences. `out` is empty after a
+ *  failure. */
+RELMQ_CHECK relmq_code relmq__schema_compare(
+    relmq__db *db, const relmq__migrations *versions, relmq__differences *out, relmq_error *err);
+void relmq__differences_free(relmq__differences *all);
+/** The first foreign table, or NULL. */
+const relmq__difference *relmq__differences_foreign(const relmq__differences *all);
+
+#endif

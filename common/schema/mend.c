@@ -1,0 +1,109 @@
+/* schema/mend.c - see mend.h. */
+#include "schema/mend.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/failpoint.h"
+
+enum { FEW_ROWS = 100000 }; /* a table of this size is copied within seconds */
+
+static void tell(relmq__mend_note *note, bool mended, relmq__buf *line)
+{
+	for (size_t i = 0; i < line->len; i++)
+		if ((unsigned char) line->data[i] < ' ')
+			line->data[i] = ' ';
+	if (note != NULL && line->len > 0)
+		note(mended, line->data);
+	relmq__buf_free(line);
+}
+
+relmq_code relmq__mend_refuse_foreign(
+    const relmq__db *db, const relmq__differences *all, relmq__mend_note *note, relmq_error *err)
+{
+	const relmq__difference *first = relmq__differences_foreign(all);
+	for (size_t i = 0; i < all->count; i++) {
+		relmq__buf line = { 0 };
+		if (all->items[i].foreign)
+			relmq__buf_addf(&line, "%s %s", all->items[i].table, all->items[i].by_hand.data);
+		tell(note, false, &line);
+	}
+	if (first == NULL)
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
+	    "%s.%s is not relmq's, so nothing was changed: rename that table, or give relmq a database of its own",
+	    db->settings->database, first->table);
+}
+
+static bool is_alter(const char *statement)
+{
+	return strncmp(statement, "ALTER", strlen("ALTER")) == 0;
+}
+
+/* With LOCK=NONE the server refuses a change that it cannot make while others write. */
+static relmq_code run_gently(relmq__db *db, const char *table, const char *statement, int len, relmq_error *err)
+{
+	char count[128];
+	int64_t large = 0;
+	relmq__buf sql = { 0 };
+	(void) snprintf(count, sizeof(count), "SELECT 1 FROM %s LIMIT %lld, 1", table,
+	    (long long) RELMQ_FAIL_NUMBER("schema.few_rows", FEW_ROWS));
+	relmq_code code = is_alter(statement) ? relmq__db_number(db, count, 0, &large, err) : RELMQ_OK;
+	relmq__buf_addf(&sql, "%.*s%s", len, statement, large != 0 ? ", LOCK=NONE" : "");
+	if (code == RELMQ_OK)
+		code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Stops at the first statement that the server refuses, and notes what is left to do. */
+static relmq_code run_script(
+    const relmq__migrate_lock *lock, const relmq__difference *d, relmq__mend_note *note, bool *mended, relmq_error *err)
+{
+	relmq__buf line = { 0 };
+	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq_code code = RELMQ_OK;
+	const char *at = d->script.data;
+	for (const char *end; (end = strstr(at, ";\n")) != NULL; at = end + 2) {
+		code = relmq__migrate_lock_renew(lock, &failure);
+		if (code == RELMQ_OK)
+			code = run_gently(lock->db, d->table, at, (int) (end - at), &failure);
+		if (code != RELMQ_OK)
+			break;
+	}
+	*mended = code == RELMQ_OK;
+	if (*mended)
+		relmq__buf_addf(&line, "mended: %s %s", d->table, d->mendable.data);
+	else
+		relmq__buf_addf(&line, "%s %s, and was not mended (%s)", d->table, d->mendable.data, failure.text);
+	if (is_alter(at))
+		relmq__buf_addf(&line, "; this is left to do: %s", at);
+	tell(note, *mended, &line);
+	if (*mended || (code == RELMQ_EDB && lock->db->class == RELMQ__DB_PERMANENT))
+		return RELMQ_OK;
+	if (err != NULL)
+		*err = failure;
+	return code;
+}
+
+relmq_code relmq__mend(const relmq__migrate_lock *lock, const relmq__differences *all, relmq__mend_note *note,
+    relmq_error *left, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < all->count && code == RELMQ_OK; i++) {
+		const relmq__difference *d = &all->items[i];
+		relmq__buf line = { 0 };
+		bool mended = true;
+		if (d->script.len > 0)
+			code = run_script(lock, d, note, &mended, err);
+		if (d->by_hand.len > 0)
+			relmq__buf_addf(&line, "%s %s", d->table, d->by_hand.data);
+		tell(note, false, &line);
+		if (!mended || d->by_hand.len > 0)
+			(void) relmq__fail(left, RELMQ_ESCHEMA, RELMQ_F_FATAL,
+			    "%s.%s differs from what relmq needs: alter that table, and run `relmq migrate` again",
+			    lock->db->settings->database, d->table);
+	}
+	return code;
+}

@@ -1,0 +1,19 @@
+/* schema/mend.h - what a migration does about the differences that compare.h finds. */
+#ifndef RELMQ_SCHEMA_MEND_H
+#define RELMQ_SCHEMA_MEND_H
+
+#include "schema/compare.h"
+#include "schema/migrate_lock.h"
+
+/** Gets one line about a table. `mended`: the line needs no action. May be NULL. */
+typedef void relmq__mend_note(bool mended, const char *line);
+
+/** Notes each foreign table. @retval RELMQ_ESCHEMA there is one */
+RELMQ_CHECK relmq_code relmq__mend_refuse_foreign(
+    const relmq__db *db, const relmq__differences *all, relmq__mend_note *note, relmq_error *err);
+/** Mends what it can, and notes each difference. Never keeps writers out of a large table: such a statement is left to
+ *  the operator. `*left` gets the RELMQ_ESCHEMA that names a table which still differs, and is else unchanged. */
+RELMQ_CHECK relmq_code relmq__mend(const relmq__migrate_lock *lock, const relmq__differences *all,
+    relmq__mend_note *note, relmq_error *left, relmq_error *err);
+
+#endif
