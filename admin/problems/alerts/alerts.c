@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "admin/problems/alerts/notifier.h"
+#include "admin/problems/alerts/spool.h"
 #include "admin/problems/alerts/store.h"
 #include "base/error.h"
 #include "base/failpoint.h"
@@ -62,6 +63,7 @@ struct relmq__alerts {
 	inspection newest;
 	bool stopping;
 	relmq__tickets tickets;
+	relmq__spool spool;
 	relmq__watched span;
 	sender senders[RELMQ__RECIPIENTS];
 	relmq__mysql_settings mysql;
@@ -152,6 +154,8 @@ static leases advance(const relmq__alerts *a, relmq__tickets *all)
 	leases taken = { .at_ms = relmq__now_ms() };
 	int64_t now = taken.at_ms + a->offset_ms;
 	relmq__observation v = { &in->findings, in->at_ms + a->offset_ms, in->previous_ms + a->offset_ms };
+	int64_t lease_ms = START_MS + s->timeout_ms + END_MS;
+	relmq__tickets_rewind(all, now, now + (lease_ms > s->retry_delay_ms ? lease_ms : s->retry_delay_ms));
 	if (in->fresh)
 		relmq__tickets_judge(all, &v, s);
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
@@ -161,7 +165,7 @@ static leases advance(const relmq__alerts *a, relmq__tickets *all)
 			continue;
 		relmq__ticket *t = relmq__tickets_next_alert(all, &in->findings, to, now);
 		if (t != NULL) {
-			t->after[to] = now + START_MS + s->timeout_ms + END_MS;
+			t->after[to] = now + lease_ms;
 			t->changed = true;
 		}
 		taken.of[to] = t;
@@ -169,12 +173,13 @@ static leases advance(const relmq__alerts *a, relmq__tickets *all)
 	return taken;
 }
 
-/* An inspection can take as long as the time-outs of the servers. A longer silence starts a new span. */
+/* An inspection can take as long as the time-outs of the servers. A longer silence starts a new span, and so
+ * does a clock that went back. */
 static void extend_span(relmq__alerts *a)
 {
 	const relmq__settings *s = a->settings;
 	int64_t at = (a->stopping ? relmq__now_ms() : a->newest.at_ms) + a->offset_ms;
-	if (at > a->span.overdue && relmq__uuid7(a->span.id) == 0)
+	if ((at > a->span.overdue || at < a->span.last - RELMQ__CLOCK_SLACK_MS) && relmq__uuid7(a->span.id) == 0)
 		a->span.started = at;
 	a->span.last = a->span.overdue = at;
 	if (!a->stopping)
@@ -254,9 +259,11 @@ static void run_round(relmq__alerts *a)
 	if (a->offset_ms == 0)
 		a->offset_ms = a->newest.clock_ms - a->newest.at_ms;
 	extend_span(a);
+	relmq__spool_adopt(&a->spool, &a->tickets);
 	bool stored = advance_in_table(a, &taken, &err);
 	if (!stored)
 		taken = advance(a, &a->tickets);
+	relmq__spool_save(&a->spool, stored ? &(relmq__tickets){ 0 } : &a->tickets);
 	if (!stored && !a->alone)
 		LOG_WARN("alerts", "keeping tickets in memory and sending alerts without a lease: %s", err.text);
 	if (stored && a->alone)
@@ -349,6 +356,7 @@ static void destroy(relmq__alerts *a)
 	relmq__findings_free(&a->handed.findings);
 	relmq__findings_free(&a->newest.findings);
 	relmq__tickets_free(&a->tickets);
+	relmq__spool_close(&a->spool);
 	relmq__notifier_free(&a->notifier);
 	(void) pthread_cond_destroy(&a->wake);
 	(void) pthread_mutex_destroy(&a->lock);
@@ -369,7 +377,8 @@ relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, re
 		a->senders[to] = (sender){ .alerts = a, .to = to };
 	(void) pthread_mutex_init(&a->lock, NULL);
 	(void) pthread_cond_init(&a->wake, NULL);
-	relmq_code rc = relmq__notifier_init(&a->notifier, s, err);
+	relmq_code rc =
+	    relmq__spool_init(&a->spool, s) ? relmq__notifier_init(&a->notifier, s, err) : relmq__fail_nomem(err);
 	if (rc == RELMQ_OK && pthread_create(&a->thread, NULL, keep_tickets, a) != 0)
 		rc = relmq__fail_nomem(err);
 	if (rc == RELMQ_OK)

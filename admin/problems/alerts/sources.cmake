@@ -1,3 +1,3 @@
-foreach(name alerts history merge notifier store tickets)
+foreach(name alerts history merge notifier spool store tickets)
   list(APPEND relmq_admin_sources admin/problems/alerts/${name}.c)
 endforeach()

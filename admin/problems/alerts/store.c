@@ -210,3 +210,33 @@ relmq_code relmq__tickets_purge(relmq__db *db, int64_t before, relmq_error *err)
 		rc = relmq__db_execf(db, NULL, err, "DELETE FROM relmq_watch WHERE last_at < %s LIMIT 1000", limit.sql);
 	return explain(rc, err);
 }
+
+/* --- a row outside the table ------------------------------------------------------------------ */
+
+void relmq__ticket_pack(const relmq__ticket *t, relmq__buf *out)
+{
+	for (const column *c = columns; c < columns + COLUMNS; c++) {
+		const void *value = (const char *) t + c->offset;
+		relmq__buf_addf(out, "%c\"%s\":", c == columns ? '{' : ',', c->name);
+		if (c->type == TIME)
+			relmq__buf_addf(out, "\"%lld\"", (long long) *(const int64_t *) value);
+		else if (c->type == TOLD)
+			relmq__buf_addf(out, "\"%d\"", *(const relmq__told *) value);
+		else if (c->type == FLAG)
+			relmq__buf_addf(out, "\"%d\"", *(const bool *) value);
+		else
+			relmq__buf_add_json(out, value, strlen(value));
+	}
+	relmq__buf_adds(out, "}");
+}
+
+bool relmq__ticket_unpack(const json_t *row, relmq__ticket *out)
+{
+	for (const column *c = columns; c < columns + COLUMNS; c++) {
+		const char *text = json_string_value(json_object_get(row, c->name));
+		if (text == NULL)
+			return false;
+		read_value(c, text, (char *) out + c->offset);
+	}
+	return true;
+}

@@ -29,4 +29,9 @@ RELMQ_CHECK relmq_code relmq__tickets_past(
 /** The spans that reach `from` or later, as rows of (start, end) by start. A span that still grows ends at `now`. */
 RELMQ_CHECK relmq_code relmq__watched_past(relmq__db *db, int64_t from, int64_t now, MYSQL_RES **out, relmq_error *err);
 
+/** Appends the ticket's row as a JSON object of texts. */
+void relmq__ticket_pack(const relmq__ticket *t, relmq__buf *out);
+/** False: a member is missing. */
+bool relmq__ticket_unpack(const json_t *row, relmq__ticket *out);
+
 #endif

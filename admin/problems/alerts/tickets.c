@@ -118,6 +118,30 @@ static void delete_oldest_closed(relmq__tickets *all)
 			all->items[i].deleted = all->items[i].changed = true;
 }
 
+static void cut_back(relmq__ticket *t, int64_t *time, int64_t limit)
+{
+	if (*time <= limit + RELMQ__CLOCK_SLACK_MS)
+		return;
+	*time = limit;
+	t->changed = true;
+}
+
+void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest)
+{
+	for (size_t i = 0; i < all->count; i++) {
+		relmq__ticket *t = &all->items[i];
+		int64_t *times[] = { &t->since, &t->first_yes, &t->last_yes, &t->first_no, &t->last_no, &t->opened,
+			&t->closed };
+		if (t->closed != 0 && !relmq__ticket_owes_alert(t, RELMQ__TO_COMMAND) &&
+		    !relmq__ticket_owes_alert(t, RELMQ__TO_URL))
+			continue;
+		for (size_t n = 0; n < sizeof(times) / sizeof(times[0]); n++)
+			cut_back(t, times[n], at - 1);
+		for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
+			cut_back(t, &t->after[to], latest);
+	}
+}
+
 void relmq__tickets_judge(relmq__tickets *all, const relmq__observation *v, const relmq__alerts_settings *s)
 {
 	for (size_t i = 0; i < v->findings->count; i++) {

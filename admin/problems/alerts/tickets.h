@@ -7,6 +7,7 @@
 #include "base/text/uuid.h"
 
 enum { RELMQ__CLOSED_TICKETS_MAX = 2000, RELMQ__TICKET_TIME_SIZE = 32 };
+enum { RELMQ__CLOCK_SLACK_MS = 2000 }; /* by which the instances' readings of the clock may differ */
 
 typedef enum relmq__recipient { RELMQ__TO_COMMAND, RELMQ__TO_URL, RELMQ__RECIPIENTS } relmq__recipient;
 
@@ -49,6 +50,9 @@ relmq__ticket *relmq__tickets_by_id(const relmq__tickets *all, const char *id);
 relmq__ticket *relmq__tickets_current(const relmq__tickets *all, const char *name, const char *subject);
 bool relmq__ticket_is_about(const relmq__ticket *t, const char *name, const char *subject);
 
+/** For a clock that went back: moves the times of unfinished tickets that lie after `at` before it, and ends each lease
+ *  and pause by `latest`. */
+void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest);
 /** Creates, opens and closes tickets. Without memory, a new problem waits for the next inspection. */
 void relmq__tickets_judge(relmq__tickets *all, const relmq__observation *v, const relmq__alerts_settings *s);
 /** Logs openings and closings, and removes deleted tickets. `stored`: the table has all changes. */

@@ -1,5 +1,6 @@
 /* test_alerts.c - tickets and alerts through `relmq serve`. The usual problem is an abandoned row of the outbox. */
 #include <criterion/criterion.h>
+#include <glob.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,6 +34,7 @@ static void set_up(void)
 {
 	(void) setenv("no_proxy", "*", 1);
 	env_open(&e);
+	(void) setenv("STATE_DIRECTORY", e.dir, 1);
 	hook.script = answer;
 	hook.arg = "200";
 	web_start(&hook);
@@ -311,6 +313,63 @@ Test(alerts, without_the_database_each_instance_sends_and_the_history_follows)
 	cr_expect_str_eq(heard(ABANDONED), "o", "not known ends no problem");
 	gate_stop(&database);
 	gate_stop(&broker);
+}
+
+static size_t spool_files(void)
+{
+	char pattern[sizeof(e.dir) + 16];
+	glob_t found;
+	(void) snprintf(pattern, sizeof(pattern), "%s/*.tickets", e.dir);
+	size_t count = glob(pattern, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
+	globfree(&found);
+	return count;
+}
+
+/* The second instance never sees the database, and the third has another address for it. */
+Test(alerts, a_ticket_that_opened_without_the_database_is_closed_after_restarts)
+{
+	gate door = { 0 };
+	gate_start(&door, e.settings.mysql.port);
+	e.settings.mysql.port = door.port;
+	configure(AT_ONCE);
+	proc p = serve(NULL);
+	AWAIT_ALERTS("database-down", "o");
+	stop(&p);
+	p = serve(NULL);
+	EVENTUALLY(WAIT_MS, proc_said(&p, "took over 1 ticket"));
+	proc_kill(&p);
+
+	e.settings.mysql.port = door.server;
+	gate_stop(&door);
+	configure(AT_ONCE);
+	p = serve(NULL);
+	AWAIT_TICKETS(1, "database-down", "closed_at IS NOT NULL AND url_told = 2");
+	cr_expect_str_eq(heard("database-down"), "oc");
+	cr_expect_eq(tickets("database-down", "TRUE"), 1);
+	stop(&p);
+	cr_expect_eq(spool_files(), 0);
+}
+
+Test(alerts, a_clock_that_went_back_delays_no_alert)
+{
+	configure(AT_ONCE);
+	begin_problem();
+	proc p = serve(NULL);
+	AWAIT_TICKETS(1, ABANDONED, "url_told = 1");
+	stop(&p);
+	env_sql(&e, "SET @ahead = NOW() + INTERVAL 1 HOUR");
+	env_sql(&e, "UPDATE relmq_problem SET first_yes_at = @ahead, last_yes_at = @ahead, opened_at = @ahead");
+	end_problem();
+	p = serve(NULL);
+	AWAIT_ALERTS(ABANDONED, "oc");
+	cr_expect_eq(tickets(ABANDONED, "closed_at > NOW() + INTERVAL 1 MINUTE"), 0);
+
+	env_sql(&e,
+	    "INSERT INTO relmq_problem (id, name, subject, sentence, command, since, first_yes_at, last_yes_at,"
+	    " opened_at, url_told, url_after) VALUES"
+	    " ('leased', 'no-relay', '', '', '', NOW(), NOW(), NOW(), NOW(), 0, @ahead)");
+	AWAIT_TICKETS(1, "no-relay", "url_after < NOW() + INTERVAL 1 MINUTE");
+	stop(&p);
 }
 
 Test(alerts, alerts_work_before_the_migration)

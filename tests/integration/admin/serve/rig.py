@@ -25,7 +25,7 @@ class Case(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="relmq-serve-")))
         self.file = self.folder / "relmq.json"
-        self.env = ENV | {"RELMQ_CONFIG": str(self.file)}
+        self.env = ENV | {"RELMQ_CONFIG": str(self.file), "STATE_DIRECTORY": str(self.folder)}
         self.dead = self.enterContext(socket.socket())  # refuses connections; silent after listen()
         self.dead.bind(("127.0.0.1", 0))
         down = {"host": "127.0.0.1", "port": self.dead.getsockname()[1]}
