@@ -1,7 +1,9 @@
-/* admin/problems/probes/policies.c - see policies.h. Each queue is one request: the list of all queues is costly on a
- * large broker, and the list of policies needs a stronger account. */
+/* admin/problems/probes/policies.c - see policies.h. Each queue is one request, because the list of queues is costly on
+ * a large broker. But that answer has the policy only from the queue's statistics, which a new queue lacks, and every
+ * queue while the broker's metrics collector is off. The list, asked without statistics, has the policy always. */
 #include "admin/problems/probes/policies.h"
 
+#include <ctype.h>
 #include <curl/curl.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -13,7 +15,7 @@
 #include "dlx/ladder/ladder.h"
 #include "settings/tls.h"
 
-enum { ANSWER_MAX_BYTES = 65536, HTTP_OK = 200, HTTP_UNAUTHORIZED = 401, HTTP_NOT_FOUND = 404 };
+enum { ANSWER_MAX_BYTES = 1 << 20, HTTP_OK = 200, HTTP_UNAUTHORIZED = 401, HTTP_NOT_FOUND = 404 };
 
 typedef struct client {
 	CURL *easy;
@@ -21,6 +23,7 @@ typedef struct client {
 	const char *work_queue;
 	int64_t deadline_ms;
 	relmq__buf answer;
+	json_t *listed; /* the queues whose names begin with the work queue's; NULL: not asked */
 	relmq__policy_check *out;
 } client;
 
@@ -66,16 +69,30 @@ static bool set_up(client *c)
 	    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &c->answer) == CURLE_OK;
 }
 
-static void add_segment(const client *c, relmq__buf *url, const char *name)
+static void add_escaped(const client *c, relmq__buf *url, const char *before, const char *name)
 {
 	char *escaped = curl_easy_escape(c->easy, name, 0);
 	if (escaped != NULL)
-		relmq__buf_addf(url, "/%s", escaped);
+		relmq__buf_addf(url, "%s%s", before, escaped);
 	else
 		url->failed = true;
 	curl_free(escaped);
 }
 
+/* Brokers differ in how they decode a pattern, so a wildcard stands for all but letters and digits. */
+static void add_filter(const client *c, relmq__buf *url)
+{
+	relmq__buf pattern = { 0 };
+	relmq__buf_adds(&pattern, "^");
+	for (const char *at = c->work_queue; *at != '\0' && (*at & 0x80) == 0; at++)
+		relmq__buf_add(&pattern, isalnum((unsigned char) *at) ? at : ".", 1);
+	url->failed = url->failed || pattern.failed;
+	if (!pattern.failed)
+		add_escaped(c, url, "?disable_stats=true&page=1&page_size=500&use_regex=true&name=", pattern.data);
+	relmq__buf_free(&pattern);
+}
+
+/* A NULL `queue` asks for the list. */
 static CURLcode request(client *c, const char *queue, long *status)
 {
 	int64_t left_ms = c->deadline_ms - relmq__now_ms();
@@ -86,9 +103,12 @@ static CURLcode request(client *c, const char *queue, long *status)
 	size_t len = strlen(base);
 	relmq__buf_add(&url, base, base[len - 1] == '/' ? len - 1 : len);
 	relmq__buf_adds(&url, "/api/queues");
-	add_segment(c, &url, c->broker->vhost);
-	add_segment(c, &url, queue);
-	relmq__buf_adds(&url, "?columns=name,policy");
+	add_escaped(c, &url, "/", c->broker->vhost);
+	if (queue != NULL)
+		add_escaped(c, &url, "/", queue);
+	else
+		add_filter(c, &url);
+	relmq__buf_addf(&url, "%ccolumns=name,policy", queue != NULL ? '?' : '&');
 	relmq__buf_reset(&c->answer);
 	bool ready = !url.failed && set_text(c->easy, CURLOPT_URL, url.data) &&
 	    set_number(c->easy, CURLOPT_TIMEOUT_MS, (long) left_ms);
@@ -99,17 +119,35 @@ static CURLcode request(client *c, const char *queue, long *status)
 	return code == CURLE_OK ? curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, status) : code;
 }
 
-/* The member `policy` comes from the queue's statistics. It is absent for the first seconds of a queue. */
+/* The queue's entry in the list, or NULL. An entry without `policy` has none. */
+static const json_t *find_listed(client *c, const char *queue)
+{
+	long status = 0;
+	if (c->listed == NULL && request(c, NULL, &status) == CURLE_OK && status == HTTP_OK)
+		c->listed = json_loadb(c->answer.data, c->answer.len, 0, NULL);
+	const json_t *items = json_object_get(c->listed, "items");
+	for (size_t i = 0; i < json_array_size(items); i++) {
+		const char *name = json_string_value(json_object_get(json_array_get(items, i), "name"));
+		if (name != NULL && strcmp(name, queue) == 0)
+			return json_array_get(items, i);
+	}
+	return NULL;
+}
+
 static void judge(client *c, const char *queue, const char *kind)
 {
 	char wanted[RELMQ__QUEUE_NAME_SIZE + 16];
 	(void) snprintf(wanted, sizeof(wanted), "relmq.%s.%s", kind, c->work_queue);
 	json_t *root = json_loadb(c->answer.data, c->answer.len, 0, NULL);
-	const json_t *policy = json_object_get(root, "policy");
-	if (json_object_get(root, "name") == NULL)
+	bool named = json_object_get(root, "name") != NULL;
+	const json_t *entry = named && json_object_get(root, "policy") == NULL ? find_listed(c, queue) : root;
+	const json_t *policy = json_object_get(entry, "policy");
+	if (!named)
 		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN, "rabbitmq.management_url does not answer like the management API");
-	else if (policy == NULL)
-		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN, "the management API has no statistics of queue %s yet", queue);
+	else if (entry == NULL)
+		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN,
+		    "the management API shows no policy of queue %s: run rabbit-policies/verify.sh --config FILE",
+		    queue);
 	else if (json_string_length(policy) == 0)
 		CONCLUDE(c, RELMQ__POLICY_MISSING, "queue %s lacks the policy %s", queue, wanted);
 	else if (strcmp(json_string_value(policy), wanted) != 0)
@@ -170,6 +208,7 @@ void relmq__policies_check(const relmq__rabbitmq_settings *broker, const relmq__
 		check_ladder(&c, ladder);
 	else
 		CONCLUDE(&c, RELMQ__POLICY_NOT_KNOWN, "libcurl could not be set up for rabbitmq.management_url");
+	json_decref(c.listed);
 	curl_easy_cleanup(c.easy);
 	relmq__buf_free(&c.answer);
 }

@@ -121,6 +121,46 @@ Test(problem_probes, a_policy_is_not_known_without_an_answer)
 	gate_stop(&api);
 }
 
+static void set_metrics_collector(bool on)
+{
+	char command[128];
+	(void) snprintf(command, sizeof(command),
+	    "eval 'application:set_env(rabbitmq_management_agent, disable_metrics_collector, %s).'",
+	    on ? "false" : "true");
+	cr_assert_eq(env_ctl(command), 0);
+}
+
+static void restore_collector(void)
+{
+	set_metrics_collector(true);
+}
+
+Test(problem_probes, policies_are_known_without_the_metrics_collector, .fini = restore_collector)
+{
+	char url[64], parked[128], command[512];
+	relmq__rabbitmq_settings broker = e.settings.rabbitmq;
+	(void) snprintf(url, sizeof(url), "http://127.0.0.1:%s", getenv("RELMQ_MGMT_PORT"));
+	broker.management_url = url;
+	(void) snprintf(e.queue, sizeof(e.queue), "%s.(a+%%20订单", e.name);
+	(void) snprintf(parked, sizeof(parked), "%s.parked", e.queue);
+	env_declare(&e, e.queue, NULL);
+	env_declare(&e, parked, NULL);
+	set_metrics_collector(false);
+	cr_expect(policy_is(&broker, SOON_MS, RELMQ__POLICY_MISSING, "lacks the policy relmq.work."), "%s", check.text);
+	static const char *const kinds[][2] = { { "work", "[^d]" }, { "parked", "d" } };
+	for (size_t i = 0; i < 2; i++) {
+		(void) snprintf(command, sizeof(command), "set_policy 'relmq.%s.%s' '^%s.*%s$' '{\"max-length\":5}'",
+		    kinds[i][0], e.queue, e.name, kinds[i][1]);
+		cr_assert_eq(env_ctl(command), 0);
+	}
+	EVENTUALLY(SOON_MS, policy_is(&broker, SOON_MS, RELMQ__POLICY_APPLIED, ""));
+	for (size_t i = 0; i < 2; i++) {
+		(void) snprintf(command, sizeof(command), "clear_policy 'relmq.%s.%s'", kinds[i][0], e.queue);
+		cr_expect_eq(env_ctl(command), 0);
+	}
+	env_delete_queue(&e, parked);
+}
+
 Test(problem_probes, another_policy_is_named)
 {
 	char url[64], command[300];
