@@ -3,15 +3,29 @@
 groups:
   - name: relmq
     rules:
+      # Only an answer ends an alert. While answers may be missing, each alert below that fires keeps itself firing:
+      # when a scrape fails, for an hour after the job has lost its targets, and while the tables cannot be read.
+      - record: job:relmq_answers_missing:present
+        expr: |
+          group by (job) (up{job=~"relmq.*"} == 0)
+          or group by (job) (max_over_time(relmq_build_info[1h]) unless on (job) relmq_build_info)
+          or group by (job) (relmq_problem_unknown{problem="no-relay"})
+
       - alert: RelmqStandstill
-        expr: max by (job) (relmq_standstill) == 1
+        expr: |
+          max by (job) (relmq_standstill) == 1
+          or (
+            max by (job) (ALERTS{alertname="RelmqStandstill", alertstate="firing"})
+            and on (job) (job:relmq_answers_missing:present or relmq_build_info)
+            unless on (job) relmq_standstill
+          )
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: Messages stand still. Run `relmq status --problems`.
 
-      # The second part keeps a firing alert while the answer is not known: only "no" ends a problem.
+      # An answer without a subject stands for all subjects that have none of their own.
       - alert: RelmqProblem
         expr: |
           max by (job, problem, subject) (relmq_problem) == 1
@@ -19,6 +33,12 @@ groups:
             max by (job, problem, subject) (ALERTS{alertname="RelmqProblem", alertstate="firing"})
             and on (job, problem) relmq_problem_unknown
             unless on (job, problem, subject) relmq_problem
+          )
+          or (
+            max by (job, problem, subject) (ALERTS{alertname="RelmqProblem", alertstate="firing"})
+            and on (job) job:relmq_answers_missing:present
+            unless on (job, problem, subject) relmq_problem
+            unless on (job, problem) relmq_problem{subject=""}
           )
         for: 1m
         labels:
@@ -35,7 +55,13 @@ groups:
           summary: Prometheus reaches no `relmq serve`, so problems go unseen.
 
       - alert: RelmqCannotInspect
-        expr: max by (job) (relmq_build_info) unless on (job) relmq_standstill
+        expr: |
+          (max by (job) (relmq_build_info) unless on (job) relmq_standstill)
+          or (
+            max by (job) (ALERTS{alertname="RelmqCannotInspect", alertstate="firing"})
+            and on (job) job:relmq_answers_missing:present
+            unless on (job) relmq_standstill
+          )
         for: 10m
         labels:
           severity: warning
@@ -47,6 +73,11 @@ groups:
         expr: |
           (max by (job, saga) (relmq_sagas_recently_ended{state="undone"}) >= 20)
           > max by (job, saga) (relmq_sagas_recently_ended{state="done"})
+          or (
+            max by (job, saga) (ALERTS{alertname="RelmqSagasUndone", alertstate="firing"})
+            and on (job) job:relmq_answers_missing:present
+            unless on (job, saga) relmq_sagas_recently_ended{state="done"}
+          )
         for: 10m
         labels:
           severity: warning
@@ -55,7 +86,13 @@ groups:
 
       # Differences and late checks raise RelmqProblem. A failed run would do so only when the check has become late.
       - alert: RelmqCheckFailed
-        expr: max by (job, check) (relmq_check_failed) == 1
+        expr: |
+          max by (job, check) (relmq_check_failed) == 1
+          or (
+            max by (job, check) (ALERTS{alertname="RelmqCheckFailed", alertstate="firing"})
+            and on (job) job:relmq_answers_missing:present
+            unless on (job, check) relmq_check_failed
+          )
         for: 15m
         labels:
           severity: warning
@@ -67,6 +104,11 @@ groups:
         expr: |
           max by (job, check) (relmq_check_rows{side="expected"}) == 0
           and max by (job, check) (max_over_time(relmq_check_rows{side="expected"}[7d])) >= 100
+          or (
+            max by (job, check) (ALERTS{alertname="RelmqCheckEmpty", alertstate="firing"})
+            and on (job) job:relmq_answers_missing:present
+            unless on (job, check) relmq_check_rows
+          )
         for: 15m
         labels:
           severity: warning

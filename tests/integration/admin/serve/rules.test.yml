@@ -125,3 +125,79 @@ tests:
       - expr: round(queue:relmq_latency_seconds:p99_5m * 100)
         eval_time: 6m
         exp_samples: [{labels: '{queue="q"}', value: 99}]
+
+  - name: failed scrapes end no alert, and the next answer does
+    interval: 1m
+    input_series:
+      - {series: 'up{job="relmq"}', values: 1+0x19 0 0 1}
+      - {series: 'relmq_standstill{job="relmq"}', values: 1+0x19 stale _ 0}
+      - {series: 'relmq_problem{job="relmq", problem="rows-failed", subject="a"}', values: 1+0x19 stale}
+      - {series: 'relmq_check_failed{job="relmq", check="a"}', values: 1+0x19 stale _ 0}
+      - {series: 'relmq_check_rows{job="relmq", check="a", side="expected"}', values: 100 0+0x18 stale _ 5}
+      - {series: 'relmq_sagas_recently_ended{job="relmq", saga="a", state="undone"}', values: 20+0x19 stale _ 1}
+      - {series: 'relmq_sagas_recently_ended{job="relmq", saga="a", state="done"}', values: 0+0x19 stale _ 0}
+    alert_rule_test:
+      - eval_time: 21m
+        alertname: RelmqStandstill
+        exp_alerts:
+          - exp_labels: {job: relmq, severity: critical}
+            exp_annotations: {summary: "Messages stand still. Run `relmq status --problems`."}
+      - eval_time: 21m
+        alertname: RelmqProblem
+        exp_alerts:
+          - exp_labels: {job: relmq, severity: warning, problem: rows-failed, subject: a}
+            exp_annotations: {summary: "rows-failed: a. Run `relmq status --problems`."}
+      - eval_time: 21m
+        alertname: RelmqCheckFailed
+        exp_alerts:
+          - exp_labels: {job: relmq, severity: warning, check: a}
+            exp_annotations: {summary: "The last run of check a failed. `relmq status` shows the error."}
+      - eval_time: 21m
+        alertname: RelmqCheckEmpty
+        exp_alerts:
+          - exp_labels: {job: relmq, severity: warning, check: a}
+            exp_annotations: {summary: "Check a no longer expects any row. Look at its side `expected`."}
+      - eval_time: 21m
+        alertname: RelmqSagasUndone
+        exp_alerts:
+          - exp_labels: {job: relmq, severity: warning, saga: a}
+            exp_annotations: {summary: "Most sagas of the kind a are undone. Run `relmq saga list --state undone`."}
+      - {eval_time: 22m, alertname: RelmqStandstill}
+      - {eval_time: 22m, alertname: RelmqProblem}
+      - {eval_time: 22m, alertname: RelmqCheckFailed}
+      - {eval_time: 22m, alertname: RelmqCheckEmpty}
+      - {eval_time: 22m, alertname: RelmqSagasUndone}
+
+  - name: a target that is gone keeps its alerts for an hour
+    interval: 1m
+    input_series:
+      - {series: 'relmq_build_info{job="relmq"}', values: 1+0x12 stale}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: RelmqCannotInspect
+        exp_alerts:
+          - exp_labels: {job: relmq, severity: warning}
+            exp_annotations: {summary: "relmq cannot tell whether messages move. Run `relmq status`."}
+      - {eval_time: 74m, alertname: RelmqCannotInspect}
+
+  - name: tables that cannot be read end no alert
+    interval: 1m
+    input_series:
+      - {series: 'relmq_check_failed{job="relmq", check="a"}', values: 1+0x19 stale}
+      - {series: 'relmq_problem_unknown{job="relmq", problem="no-relay"}', values: _x20 1 1 stale}
+    alert_rule_test:
+      - eval_time: 21m
+        alertname: RelmqCheckFailed
+        exp_alerts:
+          - exp_labels: {job: relmq, severity: warning, check: a}
+            exp_annotations: {summary: "The last run of check a failed. `relmq status` shows the error."}
+      - {eval_time: 22m, alertname: RelmqCheckFailed}
+
+  - name: the answer of one instance ends an alert while another is down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="relmq", instance="a"}', values: 0+0x5}
+      - {series: 'relmq_problem{job="relmq", instance="b", problem="rows-failed", subject="a"}', values: 1 1 1 stale}
+      - {series: 'relmq_problem{job="relmq", instance="b", problem="rows-failed"}', values: 0+0x5}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: RelmqProblem}
