@@ -74,12 +74,18 @@ static const relmq__option saga_list_options[] = {
 	{ 0 },
 };
 
+static const relmq__option saga_skip_options[] = {
+	{ "--force", .help = "go on at once, without the participant's confirmation" },
+	{ 0 },
+};
+
 static const relmq__command saga_commands[] = {
 	{ "list", "[--stuck | --state STATE] [--limit N]", "list sagas: stuck ones first, ended ones last",
 	    .options = saga_list_options },
 	{ "show", "ID", .help = "show the timeline, and the command that helps" },
 	{ "retry", "ID", .help = "send the awaited undo again" },
-	{ "skip", "ID", .help = "go on without the undo that is stuck; you then undo that step by hand" },
+	{ "skip", "[--force] ID", "go on without the undo that is stuck; you then undo that step by hand",
+	    .options = saga_skip_options },
 	{ "undo", "ID", .help = "stop a running saga, and undo its steps" },
 	{ 0 },
 };
