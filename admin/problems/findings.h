@@ -10,10 +10,10 @@ typedef enum relmq__rule_answer { RELMQ__NOT_KNOWN = 0, RELMQ__NO, RELMQ__YES } 
 /** The answer of one rule about one subject. The texts are printable UTF-8 in one line, and never NULL. */
 typedef struct relmq__finding {
 	const char *name;
-	char *subject; /* a queue, relay, destination, saga or check; "": the whole, or all without a finding */
+	char *subject; /* such as a queue or a table; "": the whole, or all without a finding */
 	relmq__rule_answer answer;
 	const char *hidden_by; /* the name of the problem that explains this yes or not known, or NULL */
-	bool stands_still;     /* yes, and messages do not move */
+	bool stands_still;     /* yes, and messages do not move, by this problem or one that it hides */
 	int64_t since_us;      /* on the snapshot's clock; 0: not known */
 	char *sentence;        /* yes: what is wrong; not known: why */
 	char *command;         /* yes: the command that helps */

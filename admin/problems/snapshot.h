@@ -12,6 +12,7 @@
 #include "admin/reconcile/result.h"
 #include "admin/saga/table/rows.h"
 #include "consumer/report/read.h"
+#include "schema/compare.h"
 #include "settings/settings.h"
 
 enum {
@@ -37,10 +38,12 @@ typedef struct relmq__seen_relay {
 
 typedef struct relmq__seen_relays {
 	relmq__known part;        /* not known while the database is read-only: no relay can renew its row then */
-	relmq__seen_relay *items; /* those whose row has not expired */
+	relmq__seen_relay *items; /* those that renew their row */
 	size_t count;
 	int64_t free_shards;
-	int64_t expired_us; /* when the row of the last relay expired; 0: that relay stopped cleanly */
+	int64_t stranded_shards; /* of those: no relay renews the lease, and yet it has not expired */
+	int64_t stranded_us;     /* until the last of them expires */
+	int64_t expired_us;      /* when the row of the last relay expired, or will; 0: that relay stopped cleanly */
 } relmq__seen_relays;
 
 /** The failed, or the abandoned, rows of one destination. */
@@ -88,6 +91,7 @@ typedef struct relmq__seen_queue {
 	const relmq__dlx_queue *ladder;        /* NULL: only in consumer.queues */
 	relmq__broker_queue work, parking, *tiers;
 	size_t tier_count;
+	int64_t consumers;           /* of the work queue, with those that stand by; or RELMQ__UNCOUNTED */
 	relmq__seen_messages parked; /* message_parked, not yet replayed */
 	relmq__seen_messages held;   /* message_deferred; the count is 0 or 1 */
 	relmq__seen_messages late;   /* message_failure: the next attempt is overdue */
@@ -144,11 +148,15 @@ typedef struct relmq__snapshot {
 
 	relmq__known database; /* known: a session was opened */
 	bool read_only;
+	bool no_session; /* the server or the account has reached its limit */
 	bool wrong_schema;
+	relmq__known schema; /* known: `differences` is valid */
+	relmq__differences differences;
+	bool tables_differ;         /* a difference is why `tables` is not known */
 	relmq__known tables;        /* known: the schema fits, and the next two ages are valid */
 	int64_t oldest_ready_us;    /* -1: no row is ready */
 	int64_t oldest_deferred_us; /* -1: no message is deferred */
-	int64_t oldest_unheld_us;   /* sought only while rows are old and a destination has trouble; or -1 */
+	int64_t oldest_unheld_us;   /* sought only while rows are old and some may be held; or -1 */
 	relmq__counts counts;
 	relmq__seen_relays relays;
 	relmq__seen_rows failed, abandoned;

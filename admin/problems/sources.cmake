@@ -5,6 +5,7 @@ list(APPEND relmq_admin_sources
     admin/problems/inspect/checks.c
     admin/problems/inspect/counts.c
     admin/problems/inspect/database.c
+    admin/problems/inspect/relays.c
     admin/problems/inspect/sagas.c
     admin/problems/inspect/unheld.c
     admin/problems/probes/locks.c

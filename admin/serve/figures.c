@@ -58,14 +58,11 @@ int64_t relmq__figures_retrying(const relmq__seen_queue *q)
 relmq__rule_answer relmq__figures_standstill(const relmq__view *view)
 {
 	for (size_t i = 0; i < view->findings->count; i++)
-		if (view->findings->items[i].stands_still)
+		if (view->findings->items[i].stands_still && relmq__finding_is_problem(&view->findings->items[i]))
 			return RELMQ__YES;
 	const relmq__snapshot *s = view->snapshot;
 	bool known = s->tables.known && s->relays.part.known;
-	for (size_t i = 0; i < s->queue_count; i++) {
-		if (s->queues[i].work.consumers == 0)
-			return RELMQ__YES; /* also while it is not known whether the consumer or the leader is missing */
+	for (size_t i = 0; i < s->queue_count; i++)
 		known = known && s->queues[i].work.state != RELMQ__QUEUE_UNKNOWN;
-	}
 	return known ? RELMQ__NO : RELMQ__NOT_KNOWN;
 }

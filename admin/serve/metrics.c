@@ -151,9 +151,9 @@ static void add_relays(writer *w, const relmq__seen_relays *relays)
 static void add_queues(writer *w, const relmq__snapshot *s)
 {
 	const relmq__seen_queue *q = s->queues;
-	family(w, "queue_consumers", "gauge", "Subscriptions that the broker counts.");
+	family(w, "queue_consumers", "gauge", "Consumers of the work queue, with those that stand by.");
 	for (size_t i = 0; i < s->queue_count; i++)
-		sample(w, LABELS("queue", q[i].name), q[i].work.consumers);
+		sample(w, LABELS("queue", q[i].name), q[i].consumers);
 	family(w, "queue_ready_messages", "gauge", "Messages that wait in the work queue.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), q[i].work.ready);
@@ -234,7 +234,7 @@ static void add_check_counts(writer *w, const relmq__seen_check *c, size_t count
 		for (int kind = 0; kind < RELMQ__CHECK_MOVING; kind++)
 			sample(w, LABELS("check", c[i].settings->name, "kind", relmq__seen_check_kinds[kind]),
 			    c[i].keys[kind]);
-	family(w, "check_moving_keys", "gauge", "Keys that changed between the two looks, in the newest result.");
+	family(w, "check_moving_keys", "gauge", "Keys that differed only for a while during the newest run.");
 	for (size_t i = 0; i < count; i++)
 		sample(w, LABELS("check", c[i].settings->name), c[i].keys[RELMQ__CHECK_MOVING]);
 	family(w, "check_rows", "gauge", "Rows of each side, in the newest result.");

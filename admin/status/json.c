@@ -116,7 +116,7 @@ static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		begin_item(b, q == s->queues, "queue", q->name);
 		add_count(b, ",", "ready", q->work.ready);
-		add_count(b, ",", "consumers", q->work.consumers);
+		add_count(b, ",", "consumers", q->consumers);
 		add_count(b, ",", "parked", q->parking.ready);
 		relmq__buf_adds(b, ",\"tiers\":[");
 		for (size_t i = 0; i < q->tier_count; i++) {

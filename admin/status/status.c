@@ -70,6 +70,9 @@ static int exit_status(const options *o, const relmq__snapshot *s, const relmq__
 	for (size_t i = 0; o->only_problems && i < findings->count; i++)
 		if (relmq__finding_is_problem(&findings->items[i]))
 			return RELMQ__EXIT_FAILED;
+	if (s->tables_differ)
+		return relmq__program_fail("status: %s is not as relmq needs it: see `relmq status --problems`",
+		    s->differences.items[0].table);
 	if (!s->tables.known)
 		return relmq__program_fail("status: %s", s->tables.why);
 	if (s->counts.error[0] != '\0')
@@ -79,7 +82,7 @@ static int exit_status(const options *o, const relmq__snapshot *s, const relmq__
 
 static bool print(const options *o, const relmq__snapshot *s, const relmq__findings *findings)
 {
-	if (s->wrong_schema && !o->only_problems)
+	if (s->wrong_schema && !s->tables_differ && !o->only_problems)
 		return true; /* the error says all that is needed */
 	if (o->json)
 		return relmq__status_print_json(findings, o->only_problems ? NULL : s);

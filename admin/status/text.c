@@ -116,7 +116,7 @@ static void print_outbox(const relmq__snapshot *s)
 	line("shards without a relay", s->relays.free_shards);
 }
 
-static void print_broker_queue(const relmq__broker_queue *q)
+static void print_broker_queue(const relmq__broker_queue *q, int64_t standing_by)
 {
 	int width = (int) strlen(q->name);
 	print_safely("  ", q->name, "");
@@ -127,6 +127,8 @@ static void print_broker_queue(const relmq__broker_queue *q)
 		(void) printf("%12s", q->state == RELMQ__QUEUE_MISSING ? "missing" : "not known");
 	if (q->consumers > 0)
 		(void) printf(", %lld consuming", (long long) q->consumers);
+	if (standing_by > 0)
+		(void) printf(", %lld standing by", (long long) standing_by);
 	(void) printf("\n");
 }
 
@@ -136,10 +138,10 @@ static void print_queues(const relmq__snapshot *s)
 	if (s->queue_count == 0)
 		(void) printf("  not checked: the configuration names none in consumer.queues or dlx.queues\n");
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
-		print_broker_queue(&q->work);
+		print_broker_queue(&q->work, q->consumers - q->work.consumers);
 		for (size_t i = 0; i < q->tier_count; i++)
-			print_broker_queue(&q->tiers[i]);
-		print_broker_queue(&q->parking);
+			print_broker_queue(&q->tiers[i], 0);
+		print_broker_queue(&q->parking, 0);
 	}
 }
 
@@ -149,6 +151,8 @@ static void print_outcomes(const relmq__report_counts *c)
 	long long p99_ms = relmq__histogram_quantile_ms(&none, &c->latency, 0.99);
 	(void) printf("%llu done, %llu retried, %llu parked", (unsigned long long) c->done,
 	    (unsigned long long) c->retried, (unsigned long long) c->parked);
+	if (c->ids_reused > 0)
+		(void) printf(", %llu dropped for a reused id", (unsigned long long) c->ids_reused);
 	if (p99_ms >= 0)
 		(void) printf(", 99%% within %lld ms", p99_ms);
 	else if (c->latency.count > 0)

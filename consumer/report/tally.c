@@ -7,6 +7,7 @@
 
 #include "base/containers/histogram.h"
 #include "base/time/clock.h"
+#include "consumer/shared/reuse.h"
 
 typedef struct queue_tally {
 	_Atomic uint64_t done, retried, parked, duplicates, ids_reused;
@@ -97,12 +98,6 @@ static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery 
 		q->parked++;
 }
 
-static bool reuses_id(const relmq_delivery *d)
-{
-	return (d->state == RELMQ__DELIVERY_DUPLICATE || d->state == RELMQ__DELIVERY_DEFERRED) &&
-	    d->inbox.known_hash != 0 && d->inbox.payload_hash != 0 && d->inbox.known_hash != d->inbox.payload_hash;
-}
-
 static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
 {
 	q->ids_reused++;
@@ -115,7 +110,7 @@ static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d, int64_t clock_ahead_us)
 {
 	queue_tally *q = &t->queues[d->queue_index];
-	if (reuses_id(d))
+	if (relmq__reuse_found(d))
 		count_reuse(t, q, d);
 	if (d->state == RELMQ__DELIVERY_COMMITTED)
 		count_effect(q, d, clock_ahead_us);

@@ -38,22 +38,21 @@ static void select_runs(relmq__buf *sql, const char *name)
 	relmq__buf_adds(sql, "), 0) ORDER BY id LIMIT 1) ORDER BY id");
 }
 
-static int64_t number(const char *text)
-{
-	return text != NULL ? strtoll(text, NULL, 10) : 0;
-}
-
 /* The next run may start a tenth of `every` later, which for a day covers the change from summer time. That run may
- * also need the grace and the second look that this one did not. */
+ * also need all the pauses and looks that this one did not. */
 static int64_t deadline_us(const relmq__seen_check *c)
 {
+	enum { FURTHER_LOOKS = 4 };
 	const int64_t every_us = c->settings->every_ms * 1000;
-	return every_us == 0 ? -1 : c->ended_us + every_us + every_us / 10 + c->settings->grace_ms * 1000 + c->took_us;
+	return every_us == 0
+	    ? -1
+	    : c->ended_us + every_us + every_us / 10 + FURTHER_LOOKS * (c->settings->grace_ms * 1000 + c->took_us);
 }
 
 static void note_run(relmq__seen_check *c, MYSQL_ROW row)
 {
-	const int64_t outcome = number(row[OUTCOME]), started_us = number(row[STARTED]), ended_us = number(row[ENDED]);
+	const int64_t outcome = relmq__field_number(row[OUTCOME]), started_us = relmq__field_number(row[STARTED]),
+	              ended_us = relmq__field_number(row[ENDED]);
 	c->failed = outcome == RELMQ__CHECK_FAILED;
 	relmq__report_copy_text(c->error, sizeof(c->error), row[REASON]);
 	if (c->failed)
@@ -62,15 +61,15 @@ static void note_run(relmq__seen_check *c, MYSQL_ROW row)
 		c->differs_since_us = ended_us;
 	c->differs = outcome == RELMQ__CHECK_DIFFERS;
 	c->compared = true;
-	c->shrunk = number(row[SHRUNK]) != 0;
+	c->shrunk = relmq__field_number(row[SHRUNK]) != 0;
 	c->ended_us = ended_us;
 	c->took_us = ended_us > started_us ? ended_us - started_us : 0;
 	c->deadline_us = deadline_us(c);
-	c->expected_rows = number(row[EXPECTED]);
-	c->found_rows = number(row[FOUND]);
-	c->repaired = number(row[REPAIRED]);
+	c->expected_rows = relmq__field_number(row[EXPECTED]);
+	c->found_rows = relmq__field_number(row[FOUND]);
+	c->repaired = relmq__field_number(row[REPAIRED]);
 	for (int kind = 0; kind < RELMQ__CHECK_KINDS; kind++)
-		c->keys[kind] = number(row[KINDS + kind]);
+		c->keys[kind] = relmq__field_number(row[KINDS + kind]);
 }
 
 static relmq_code read_check(relmq__db *db, relmq__seen_check *c, int64_t clock_us, relmq_error *err)

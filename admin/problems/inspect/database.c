@@ -1,5 +1,6 @@
 /* admin/problems/inspect/database.c - reads the tables. Uses the database's clock, and short index ranges wherever a
  * table may be large. A part that cannot be read leaves the other parts known. */
+#include <mysqld_error.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,58 +20,7 @@ enum {
 	STATUS_ABANDONED = 3
 };
 
-#define EPOCH_US(time) "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " time ")"
-
-static int64_t number(const char *text)
-{
-	return text != NULL ? strtoll(text, NULL, 10) : 0;
-}
-
-static void copy_name(relmq__name *to, MYSQL_RES *res, MYSQL_ROW row, int column)
-{
-	size_t len = mysql_fetch_lengths(res)[column];
-	*to = (relmq__name){ .len = len < sizeof(to->text) ? len : sizeof(to->text) - 1 };
-	if (row[column] != NULL)
-		memcpy(to->text, row[column], to->len);
-}
-
-/* --- relays and outbox -------------------------------------------------------------- */
-
-static relmq_code read_relays(relmq__db *db, relmq__seen_relays *out, relmq_error *err)
-{
-	enum { OWNER, SHARDS, REPORT, EXPIRED };
-	static const char sql[] =
-	    "SELECT owner, (SELECT COUNT(*) FROM outbox_lease l"
-	    " WHERE l.owner = r.owner AND l.expires_at > NOW(6)), report,"
-	    " IF(expires_at > NOW(6), NULL, " EPOCH_US("expires_at") ") FROM outbox_relay r ORDER BY owner";
-	MYSQL_RES *res = NULL;
-	relmq_code code = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
-	if (code != RELMQ_OK)
-		return code;
-	out->items = calloc((size_t) mysql_num_rows(res) + 1, sizeof(*out->items));
-	for (MYSQL_ROW row; out->items != NULL && (row = mysql_fetch_row(res)) != NULL;) {
-		if (row[EXPIRED] == NULL) {
-			relmq__seen_relay *relay = &out->items[out->count++];
-			copy_name(&relay->owner, res, row, OWNER);
-			relay->shards = number(row[SHARDS]);
-			relay->report = row[REPORT] != NULL ? json_loads(row[REPORT], 0, NULL) : NULL;
-		} else if (number(row[EXPIRED]) > out->expired_us) {
-			out->expired_us = number(row[EXPIRED]);
-		}
-	}
-	mysql_free_result(res);
-	if (out->items == NULL)
-		return relmq__fail_nomem(err);
-	int64_t released_us = 0; /* a relay that stops cleanly leaves its shards without an owner */
-	code = relmq__db_number(
-	    db, "SELECT " EPOCH_US("MAX(expires_at)") " FROM outbox_lease WHERE owner = ''", 0, &released_us, err);
-	if (released_us > out->expired_us)
-		out->expired_us = 0;
-	if (code != RELMQ_OK)
-		return code;
-	return relmq__db_number(
-	    db, "SELECT COUNT(*) FROM outbox_lease WHERE expires_at <= NOW(6)", 0, &out->free_shards, err);
-}
+/* --- the outbox --------------------------------------------------------------------- */
 
 static relmq_code read_rows(relmq__db *db, int status, relmq__seen_rows *out, relmq_error *err)
 {
@@ -82,7 +32,7 @@ static relmq_code read_rows(relmq__db *db, int status, relmq__seen_rows *out, re
 	    " (SELECT exchange, routing_key, %s AS since, last_error FROM message_outbox FORCE INDEX (%s)"
 	    " WHERE status = %d ORDER BY next_retry_at LIMIT %d) AS sample"
 	    " GROUP BY exchange, routing_key ORDER BY 3 DESC, 1, 2",
-	    status == STATUS_FAILED ? EPOCH_US("created_at") : EPOCH_US("updated_at"),
+	    status == STATUS_FAILED ? RELMQ__EPOCH_US("created_at") : RELMQ__EPOCH_US("updated_at"),
 	    relmq__index_to_force(db, RELMQ__INDEX_DUE), status, RELMQ__ROWS_SAMPLED);
 	relmq_code code = relmq__db_query(db, sql, strlen(sql), &res, err);
 	if (code != RELMQ_OK)
@@ -92,10 +42,10 @@ static relmq_code read_rows(relmq__db *db, int status, relmq__seen_rows *out, re
 	for (MYSQL_ROW row;
 	     out->items != NULL && out->count < DESTINATIONS_MAX && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__seen_destination *d = &out->items[out->count++];
-		copy_name(&d->exchange, res, row, EXCHANGE);
-		copy_name(&d->routing_key, res, row, ROUTING_KEY);
-		d->rows = number(row[ROWS]);
-		d->since_us = number(row[SINCE]);
+		relmq__field_name(&d->exchange, res, row, EXCHANGE);
+		relmq__field_name(&d->routing_key, res, row, ROUTING_KEY);
+		d->rows = relmq__field_number(row[ROWS]);
+		d->since_us = relmq__field_number(row[SINCE]);
 		relmq__report_copy_text(d->reason, sizeof(d->reason), row[REASON]);
 		rows += d->rows;
 	}
@@ -109,7 +59,7 @@ static bool may_hold_rows(const relmq__snapshot *s)
 	for (size_t i = 0; i < s->relays.count; i++)
 		if (json_array_size(json_object_get(s->relays.items[i].report, "breakers")) > 0)
 			return true;
-	return s->failed.count > 0;
+	return s->failed.count > 0 || s->locked_id > 0;
 }
 
 /* Only for the row that has been locked longest, because the search takes 0.3 s. */
@@ -137,7 +87,7 @@ static relmq__seen_messages *select_parked(relmq__buf *sql, relmq__seen_queue *q
 {
 	int64_t enough = settings->alerts.parked_messages;
 	relmq__buf_adds(sql,
-	    "SELECT n, " EPOCH_US(
+	    "SELECT n, " RELMQ__EPOCH_US(
 	        "parked_at") ", msg_id, business_key, reason FROM"
 	                     " (SELECT COUNT(*) AS n, MIN(id) AS oldest FROM"
 	                     " (SELECT id FROM message_parked WHERE replayed_at IS NULL AND queue = ");
@@ -152,8 +102,9 @@ static relmq__seen_messages *select_held(relmq__buf *sql, relmq__seen_queue *q, 
 	(void) settings;
 	const char *consumer = q->consumer != NULL ? q->consumer->name : q->name;
 	relmq__buf_adds(sql,
-	    "SELECT 1, " EPOCH_US("created_at") ", msg_id, business_key, COALESCE(reason, '')"
-	                                        " FROM message_deferred FORCE INDEX (position) WHERE consumer = ");
+	    "SELECT 1, " RELMQ__EPOCH_US(
+	        "created_at") ", msg_id, business_key, COALESCE(reason, '')"
+	                      " FROM message_deferred FORCE INDEX (position) WHERE consumer = ");
 	relmq__sql_bytes(sql, consumer, strlen(consumer));
 	relmq__buf_adds(sql, " ORDER BY position LIMIT 1");
 	return &q->held;
@@ -164,8 +115,9 @@ static relmq__seen_messages *select_held(relmq__buf *sql, relmq__seen_queue *q, 
 static relmq__seen_messages *select_late(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings)
 {
 	relmq__buf_adds(sql,
-	    "SELECT 1, " EPOCH_US("f.state_at") ", f.msg_id, f.business_key, f.reason FROM"
-	                                        " (SELECT * FROM message_failure FORCE INDEX (state) WHERE queue = ");
+	    "SELECT 1, " RELMQ__EPOCH_US(
+	        "f.state_at") ", f.msg_id, f.business_key, f.reason FROM"
+	                      " (SELECT * FROM message_failure FORCE INDEX (state) WHERE queue = ");
 	relmq__sql_bytes(sql, q->name, strlen(q->name));
 	relmq__buf_addf(sql,
 	    " AND state = 1 AND state_at < NOW(6) - INTERVAL %lld MICROSECOND ORDER BY state_at DESC LIMIT %d) f"
@@ -189,10 +141,10 @@ static relmq_code read_messages(relmq__db *db, const relmq__buf *sql, relmq__see
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	if (row != NULL) {
-		out->count = number(row[COUNT]);
-		out->since_us = number(row[SINCE]);
-		copy_name(&out->msg_id, res, row, MSG_ID);
-		copy_name(&out->key, res, row, KEY);
+		out->count = relmq__field_number(row[COUNT]);
+		out->since_us = relmq__field_number(row[SINCE]);
+		relmq__field_name(&out->msg_id, res, row, MSG_ID);
+		relmq__field_name(&out->key, res, row, KEY);
 		relmq__report_copy_text(out->reason, sizeof(out->reason), row[REASON]);
 	}
 	mysql_free_result(res);
@@ -228,10 +180,24 @@ static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq_error *er
 	if (code == RELMQ_OK)
 		code = relmq__backlog_measure(db, &s->oldest_ready_us, &s->clock_us, err);
 	if (code == RELMQ_OK)
-		code = read_relays(db, &s->relays, err);
+		code = relmq__inspect_relays(db, s, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(db, deferred, -1, &s->oldest_deferred_us, err);
 	return code == RELMQ_OK ? relmq__inspect_limit(db, STATEMENT_MS, err) : code;
+}
+
+/* `basics` is why the tables could not be read, if so. Any other failure than these would only be met again. */
+static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq_error *basics)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	bool misfit = basics->native == ER_NO_SUCH_TABLE || basics->native == ER_BAD_FIELD_ERROR ||
+	    basics->native == RELMQ__ERROR_NO_SUCH_INDEX;
+	s->schema = s->tables;
+	if (!s->tables.known && !s->wrong_schema && !misfit)
+		return;
+	(void) relmq__known_set(&s->schema, relmq__schema_compare(db, &relmq__versions, &s->differences, &err), &err);
+	s->tables_differ = !s->tables.known &&
+	    (misfit ? s->differences.count > 0 : relmq__differences_foreign(&s->differences) != NULL);
 }
 
 static void read_parts(relmq__db *db, relmq__snapshot *s)
@@ -250,9 +216,9 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 	read_for_each_queue(db, s, "message_failure", select_late);
 	(void) relmq__known_set(&s->sagas.part, relmq__inspect_sagas(db, s, &err), &err);
 	relmq__inspect_checks(db, s);
+	find_lock_holder(db, s);
 	if (s->oldest_ready_us >= s->settings->alerts.rows_old_ms * 1000 && may_hold_rows(s))
 		s->oldest_unheld_us = relmq__inspect_oldest_unheld(db, s);
-	find_lock_holder(db, s);
 }
 
 void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
@@ -261,9 +227,12 @@ void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, false, &err);
 	s->read_only = db.read_only;
+	s->no_session = code != RELMQ_OK && relmq__reports_lack_session(&err);
 	if (relmq__known_set(&s->database, code, &err))
 		code = read_basics(&db, s, &err);
-	if (relmq__known_set(&s->tables, code, &err)) {
+	(void) relmq__known_set(&s->tables, code, &err);
+	read_schema(&db, s, &err);
+	if (s->tables.known) {
 		read_parts(&db, s);
 		if (with_counts)
 			relmq__inspect_counts(&db, s);

@@ -66,6 +66,15 @@ static bool add_checks(relmq__snapshot *s)
 	return true;
 }
 
+/* The broker counts only the active one of a queue's consumers. The reports know those that stand by. */
+static void count_consumers(relmq__snapshot *s)
+{
+	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		int64_t subscribed = s->reports.known && q->report != NULL ? (int64_t) q->report->subscribed : 0;
+		q->consumers = q->work.consumers > 0 && subscribed > q->work.consumers ? subscribed : q->work.consumers;
+	}
+}
+
 static void *run_broker_step(void *snapshot)
 {
 	relmq__loop_begin("broker inspector");
@@ -100,6 +109,7 @@ relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, bool with_counts
 	else
 		relmq__inspect_broker(snapshot);
 	relmq__loop_away(false);
+	count_consumers(snapshot);
 	return snapshot;
 }
 
@@ -119,6 +129,7 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 	free(snapshot->failed.items);
 	free(snapshot->abandoned.items);
 	free(snapshot->queues);
+	relmq__differences_free(&snapshot->differences);
 	relmq__reports_free(&snapshot->consumers);
 	free(snapshot);
 }

@@ -1,4 +1,5 @@
-/* admin/problems/inspect/unheld.c - finds the oldest ready row that no failed row and no paused destination holds. */
+/* admin/problems/inspect/unheld.c - finds the oldest ready row that no failed or locked row and no paused
+ * destination holds. */
 #include "admin/problems/inspect/inspect.h"
 #include "db/literal.h"
 #include "outbox/indexes.h"
@@ -30,6 +31,21 @@ static bool leave_out_paused(relmq__buf *sql, const relmq__seen_relays *relays)
 	return relays->part.known;
 }
 
+/* A relay names one of its locked rows, and counts the rest. Returns how many are not named. */
+static int64_t leave_out_locked(relmq__buf *sql, const relmq__seen_relays *relays)
+{
+	int64_t unnamed = 0;
+	for (size_t i = 0; i < relays->count; i++) {
+		int64_t rows = relmq__seen_relay_number(&relays->items[i], "locked", "rows");
+		if (rows <= 0)
+			continue;
+		relmq__buf_addf(
+		    sql, " AND o.id <> %lld", (long long) relmq__seen_relay_number(&relays->items[i], "locked", "id"));
+		unnamed += rows - 1;
+	}
+	return unnamed;
+}
+
 /* Only the first row of each key counts, because later rows wait for the first, whatever their own destination is. */
 static void add_candidates(relmq__buf *sql, const char *due_index)
 {
@@ -50,14 +66,16 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
 	relmq_error err = RELMQ_ERROR_INIT;
 	int64_t age_us = -1;
 	relmq__buf_adds(
-	    &sql, "SELECT TIMESTAMPDIFF(MICROSECOND, MIN(IF(status = 4, next_retry_at, created_at)), NOW(6)) FROM (");
+	    &sql, "SELECT TIMESTAMPDIFF(MICROSECOND, IF(status = 4, next_retry_at, created_at), NOW(6)) AS age FROM (");
 	add_candidates(&sql, relmq__index_to_force(db, RELMQ__INDEX_DUE));
 	relmq__buf_adds(&sql, ") AS candidate STRAIGHT_JOIN message_outbox o WHERE o.id = candidate.id");
 	if (s->settings->publisher.ordering == RELMQ__ORDER_KEY)
 		relmq__buf_adds(&sql,
 		    " AND key_hash NOT IN (SELECT key_hash FROM message_outbox FORCE INDEX (ready) WHERE status = 2)");
-	bool known = leave_out_paused(&sql, &s->relays) && !sql.failed &&
-	    relmq__db_number(db, sql.data, -1, &age_us, &err) == RELMQ_OK;
+	bool known = leave_out_paused(&sql, &s->relays);
+	int64_t unnamed = leave_out_locked(&sql, &s->relays); /* at worst, these are the oldest */
+	relmq__buf_addf(&sql, " ORDER BY age DESC LIMIT %lld, 1", (long long) unnamed);
+	known = known && !sql.failed && relmq__db_number(db, sql.data, -1, &age_us, &err) == RELMQ_OK;
 	relmq__buf_free(&sql);
 	return known ? age_us : -1;
 }

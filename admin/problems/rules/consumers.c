@@ -15,6 +15,35 @@ static const relmq__report *live_report(relmq__judge *j)
 	return NULL;
 }
 
+void relmq__find_sessions_lacking(relmq__judge *j)
+{
+	const relmq__reports *all = &j->snapshot->consumers;
+	if (live_report(j) == NULL)
+		return;
+	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
+		if (p->live && p->report.sessions.lacking > 0 && strcmp(p->queue, j->queue->name) == 0)
+			relmq__judge_yes(j, 0, "process %lld on %s needs %lld more (%s); " RELMQ__MORE_SESSIONS,
+			    (long long) p->report.pid, p->report.host, (long long) p->report.sessions.lacking,
+			    p->report.sessions.refusal);
+}
+
+/* The last reused id outlives its consumer, so neither a restart nor an idle queue ends the problem. */
+void relmq__find_ids_reused(relmq__judge *j)
+{
+	char age[RELMQ__AGE_SIZE];
+	if (j->limits->ids_reused_ms == 0 || !relmq__judge_knows(j, &j->snapshot->reports) || j->queue->report == NULL)
+		return;
+	const relmq__report *r = &j->queue->report->sum;
+	int64_t age_ms = j->snapshot->clock_us / 1000 - r->reuse.at_ms;
+	if (r->reuse.at_ms == 0 || age_ms >= j->limits->ids_reused_ms)
+		return;
+	relmq__age_text(age_ms > 0 ? age_ms / 1000 : 0, age);
+	relmq__judge_trace(j, r->reuse.msg_id, strlen(r->reuse.msg_id));
+	relmq__judge_yes(j, 0,
+	    "%llu so far, the last %s ago with the id %s; mend the writer, and send them again with ids of their own",
+	    (unsigned long long) r->total.ids_reused, age, r->reuse.msg_id);
+}
+
 /* A retried message returns to the end of its queue. The broker and older consumers retry or park a message without
  * updating message_failure. */
 static void judge_late_retry(relmq__judge *j)

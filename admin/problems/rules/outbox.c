@@ -13,10 +13,24 @@ void relmq__find_no_relay(relmq__judge *j)
 	const relmq__snapshot *s = j->snapshot;
 	if (!relmq__judge_knows(j, &s->relays.part) || s->relays.count > 0)
 		return;
-	if (s->relays.expired_us > 0)
+	if (s->relays.expired_us > s->clock_us)
+		relmq__judge_yes(
+		    j, 0, "nobody renews the last relay's lease, and the database's clock has gone back since");
+	else if (s->relays.expired_us > 0)
 		relmq__judge_yes(j, s->relays.expired_us, "the last relay died or lost the database");
 	else if (s->oldest_ready_us >= 0)
 		relmq__judge_yes(j, s->clock_us - s->oldest_ready_us, "rows wait in the outbox");
+}
+
+void relmq__find_clock_behind(relmq__judge *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	char age[RELMQ__AGE_SIZE];
+	if (!relmq__judge_knows(j, &s->relays.part) || s->relays.stranded_shards == 0 || s->oldest_ready_us < 0)
+		return;
+	relmq__age_text(s->relays.stranded_us / 1000000, age);
+	relmq__judge_yes(j, 0, "rows wait, and the leases of %lld of %d shards, which no relay renews, end only in %s",
+	    (long long) s->relays.stranded_shards, RELMQ__SHARDS, age);
 }
 
 static void find_relays_with(relmq__judge *j, const char *gauge, int64_t bad)
@@ -138,9 +152,9 @@ void relmq__find_rows_old(relmq__judge *j)
 	char age[RELMQ__AGE_SIZE];
 	if (!relmq__judge_knows(j, &s->tables) || s->oldest_ready_us < j->limits->rows_old_ms * 1000)
 		return;
-	j->beyond_destinations = s->oldest_unheld_us >= j->limits->rows_old_ms * 1000;
-	int64_t age_us = j->beyond_destinations ? s->oldest_unheld_us : s->oldest_ready_us;
+	j->only_standstills = s->oldest_unheld_us >= j->limits->rows_old_ms * 1000;
+	int64_t age_us = j->only_standstills ? s->oldest_unheld_us : s->oldest_ready_us;
 	relmq__age_text(age_us / 1000000, age);
 	relmq__judge_yes(j, s->clock_us - age_us, "the oldest %shas been ready for %s",
-	    j->beyond_destinations ? "that no failed row or paused destination holds " : "", age);
+	    j->only_standstills ? "that no failed row, locked row or paused destination holds " : "", age);
 }

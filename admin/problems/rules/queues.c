@@ -88,8 +88,11 @@ void relmq__find_no_consumer(relmq__judge *j)
 		return;
 	if (q->state != RELMQ__QUEUE_COUNTED)
 		relmq__judge_not_known(j, q->why);
-	else if (may_lack_leader(q) && has_subscriber(j))
+	else if (may_lack_leader(q) && has_subscriber(j) && subscriber_cannot_count(j))
 		relmq__judge_not_known(j, died_or_no_leader);
+	else if (may_lack_leader(q) && has_subscriber(j))
+		relmq__judge_yes(j, j->queue->report->reported_at_ms * 1000,
+		    "the consumer has died since its last report, or the queue has lost its leader");
 	else if (report != NULL && report->live > report->subscribed)
 		relmq__judge_yes(j, 0, "%lld ready; a consumer runs but has not subscribed, and its log says why",
 		    (long long) q->ready);

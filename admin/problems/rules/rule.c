@@ -43,8 +43,9 @@ void relmq__judge_trace(relmq__judge *j, const char *id, size_t len)
 	relmq__judge_command(j, id[0] == '-' ? " -- " : " ", id, len);
 }
 
-static void begin_command(relmq__judge *j)
+static void begin_answer(relmq__judge *j)
 {
+	j->stands_still = j->rule->stands_still;
 	relmq__buf_reset(&j->command);
 	for (const char *c = j->rule->command; *c != '\0'; c++) {
 		if (*c == '@')
@@ -72,15 +73,21 @@ static relmq__scope scope_of(const char *name)
 	return rule->scope;
 }
 
+/* A table that differs explains other problems only if messages cannot do without it. */
+static bool explains(const relmq__judge *j, const relmq__finding *cause, const char *subject)
+{
+	relmq__scope scope = scope_of(cause->name);
+	if (!cause->stands_still && (j->only_standstills || scope == RELMQ__OF_TABLE))
+		return false;
+	return cause->answer == RELMQ__YES && (scope != j->rule->scope || strcmp(cause->subject, subject) == 0);
+}
+
 static const char *listed_cause(const relmq__judge *j, const char *subject)
 {
-	for (const char *const *name = j->rule->causes; *name != NULL; name++) {
-		if (j->beyond_destinations && scope_of(*name) == RELMQ__OF_DESTINATION)
-			continue;
+	for (const char *const *name = j->rule->causes; *name != NULL && !j->no_cause; name++) {
 		for (size_t i = 0; i < j->out->count; i++) {
 			const relmq__finding *f = &j->out->items[i];
-			if (f->answer == RELMQ__YES && strcmp(f->name, *name) == 0 &&
-			    (scope_of(*name) != j->rule->scope || strcmp(f->subject, subject) == 0))
+			if (strcmp(f->name, *name) == 0 && explains(j, f, subject))
 				return f->hidden_by != NULL ? f->hidden_by : f->name;
 		}
 	}
@@ -91,7 +98,7 @@ static const char *listed_cause(const relmq__judge *j, const char *subject)
 static const char *server_cause(const relmq__snapshot *s, const char *why)
 {
 	if (!s->tables.known && strcmp(why, s->tables.why) == 0)
-		return "database-down";
+		return s->tables_differ ? "schema-differs" : "database-down";
 	if (s->read_only && strcmp(why, s->relays.part.why) == 0)
 		return "database-read-only";
 	return !s->broker.known && strcmp(why, s->broker.why) == 0 ? "broker-down" : NULL;
@@ -129,12 +136,12 @@ static void record(relmq__judge *j, relmq__rule_answer answer, int64_t since_us,
 		.name = j->rule->name,
 		.subject = printable_copy(j->subject),
 		.answer = answer,
-		.stands_still = answer == RELMQ__YES && j->rule->stands_still,
+		.stands_still = answer == RELMQ__YES && j->stands_still,
 		.since_us = since_us,
 		.sentence = printable_copy(sentence),
 		.command = j->command.failed ? NULL : printable_copy(answer == RELMQ__YES ? j->command.data : ""),
 	};
-	begin_command(j);
+	begin_answer(j);
 	if (f.subject == NULL || f.sentence == NULL || f.command == NULL) {
 		j->failed = true;
 		free_texts(&f);
@@ -182,9 +189,9 @@ bool relmq__judge_knows(relmq__judge *j, const relmq__known *part)
 
 static void apply_rule(relmq__judge *j, const char *subject)
 {
-	j->beyond_destinations = false;
+	j->only_standstills = j->no_cause = false;
 	j->subject = subject;
-	begin_command(j);
+	begin_answer(j);
 	j->rule->find(j);
 	j->subject = subject;
 	record(j, RELMQ__NO, 0, "");
@@ -210,12 +217,24 @@ static void apply_to_scope(relmq__judge *j)
 	}
 }
 
+/* Whoever is told of a standstill must find it among the problems that are shown. */
+static void show_hidden_standstills(relmq__findings *all)
+{
+	for (size_t i = 0; i < all->count; i++) {
+		const char *cause = all->items[i].stands_still ? all->items[i].hidden_by : NULL;
+		for (size_t c = 0; cause != NULL && c < i; c++)
+			if (relmq__finding_is_problem(&all->items[c]) && strcmp(all->items[c].name, cause) == 0)
+				all->items[c].stands_still = true;
+	}
+}
+
 bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 {
 	relmq__judge j = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
 	*out = (relmq__findings){ 0 };
 	for (j.rule = relmq__rules; j.rule->name != NULL; j.rule++)
 		apply_to_scope(&j);
+	show_hidden_standstills(out);
 	relmq__buf_free(&j.command);
 	if (j.failed)
 		relmq__findings_free(out);

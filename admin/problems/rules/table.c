@@ -4,18 +4,23 @@
 #define STANDS_STILL true
 #define MOVES        false
 
-#define RELAY_CAUSES "database-read-only", "no-relay", "relay-no-broker", "relay-blocked"
+#define RELAY_CAUSES \
+	"schema-differs", "database-read-only", "no-relay", "clock-behind", "relay-no-broker", "relay-blocked"
 #define QUEUE_CAUSES "database-read-only", "broker-down", "queue-missing", "queue-no-leader", "no-consumer"
 
 const relmq__rule relmq__rules[] = {
+	{ "schema-differs", RELMQ__OF_TABLE, relmq__find_schema_differs, MOVES, "@ is not as relmq needs it",
+	    "relmq migrate", { NULL } },
 	{ "database-down", RELMQ__OF_WHOLE, relmq__find_database_down, STANDS_STILL, "The database cannot be used",
-	    "relmq --show-config", { NULL } },
+	    "relmq --show-config", { "schema-differs" } },
 	{ "database-read-only", RELMQ__OF_WHOLE, relmq__find_database_read_only, STANDS_STILL,
 	    "The database is read-only", "mysql -e 'SELECT @@hostname, @@read_only, @@innodb_read_only'", { NULL } },
 	{ "broker-down", RELMQ__OF_WHOLE, relmq__find_broker_down, STANDS_STILL, "The broker cannot be used",
 	    "rabbitmq-diagnostics status", { NULL } },
 	{ "no-relay", RELMQ__OF_WHOLE, relmq__find_no_relay, STANDS_STILL, "No relay is running", "relmq-publisher",
 	    { NULL } },
+	{ "clock-behind", RELMQ__OF_WHOLE, relmq__find_clock_behind, STANDS_STILL, "The database's clock has gone back",
+	    "mysql -e 'SELECT NOW(), shard, owner, expires_at FROM outbox_lease'", { "no-relay" } },
 	{ "relay-no-broker", RELMQ__OF_RELAY, relmq__find_relay_no_broker, STANDS_STILL,
 	    "Relay @ is not connected to the broker", "relmq-publisher --show-config", { "broker-down" } },
 	{ "relay-blocked", RELMQ__OF_RELAY, relmq__find_relay_blocked, STANDS_STILL,
@@ -36,8 +41,10 @@ const relmq__rule relmq__rules[] = {
 	    "relmq-dlx declare --queue @", { NULL } },
 	{ "queue-no-leader", RELMQ__OF_QUEUE, relmq__find_queue_no_leader, STANDS_STILL, "A queue has no leader",
 	    "rabbitmq-queues quorum_status", { NULL } },
+	{ "sessions-lacking", RELMQ__OF_QUEUE, relmq__find_sessions_lacking, MOVES,
+	    "A consumer of @ lacks database sessions", RELMQ__SHOW_SESSIONS, { NULL } },
 	{ "no-consumer", RELMQ__OF_QUEUE, relmq__find_no_consumer, STANDS_STILL, "Queue @ has no consumer",
-	    "relmq-consumer", { "database-down", "database-read-only", "queue-missing" } },
+	    "relmq-consumer", { "database-down", "database-read-only", "queue-missing", "sessions-lacking" } },
 	{ "message-stuck", RELMQ__OF_QUEUE, relmq__find_message_stuck, MOVES, "A message of @ is stuck", "relmq trace",
 	    { QUEUE_CAUSES } },
 	{ "retrying", RELMQ__OF_QUEUE, relmq__find_retrying, MOVES, "Many messages of @ are retried", "relmq trace",
@@ -47,6 +54,8 @@ const relmq__rule relmq__rules[] = {
 	    "rabbitmqctl list_queues name messages_ready messages_unacknowledged", { QUEUE_CAUSES, "message-stuck" } },
 	{ "parked", RELMQ__OF_QUEUE, relmq__find_parked, MOVES, "Messages of @ are parked",
 	    "relmq-dlx list --by reason --queue @", { NULL } },
+	{ "ids-reused", RELMQ__OF_QUEUE, relmq__find_ids_reused, MOVES,
+	    "Messages of @ were dropped because their ids were used before", "relmq trace", { NULL } },
 	{ "keys-held", RELMQ__OF_QUEUE, relmq__find_keys_held, MOVES, "A key of @ is held too long", "relmq trace",
 	    { QUEUE_CAUSES } },
 	{ "latency", RELMQ__OF_QUEUE, relmq__find_latency, MOVES, "Messages of @ take effect late", "relmq status",

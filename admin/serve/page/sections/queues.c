@@ -7,7 +7,7 @@
 
 static void write_state(relmq__buf *out, const relmq__seen_queue *queue)
 {
-	const int64_t consumers = queue->work.consumers, retrying = relmq__figures_retrying(queue);
+	const int64_t consumers = queue->consumers, retrying = relmq__figures_retrying(queue);
 	if (queue->work.state == RELMQ__QUEUE_MISSING)
 		RELMQ__HTML(out, "<span class='tone stop'>missing</span>");
 	else if (queue->work.state == RELMQ__QUEUE_NO_LEADER)

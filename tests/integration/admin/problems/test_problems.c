@@ -168,6 +168,7 @@ Test(problems, a_read_only_database_does_not_look_like_dead_relays)
 Test(problems, missing_reports_are_no_problem)
 {
 	env_sql(&e, "DROP TABLE relmq_consumer, message_failure");
+	env_sql(&e, "DELETE FROM relmq_schema_addition WHERE version > 1");
 	consumer = consumer_start(&e, NULL);
 	problem_ends(&e, "no-consumer", e.queue);
 	expect_answer("retrying", NOT_KNOWN);
@@ -220,11 +221,13 @@ Test(problems, a_killed_consumer_does_not_look_like_a_lost_leader)
 	env_sql(&e, "UPDATE relmq_consumer SET expires_at = NOW(6) + INTERVAL 1 HOUR");
 	problem_await(&e, "queue-no-leader", e.queue, NOT_KNOWN);
 	problem_says("the consumer has died since its last report");
-	expect_answer("no-consumer", NOT_KNOWN);
+	expect_answer("no-consumer", YES);
+	problem_says("or the queue has lost its leader");
 
 	/* The report of a living consumer whose queue has lost its leader. */
 	env_sql(&e, "UPDATE relmq_consumer SET report = JSON_SET(report, '$.ready', JSON_ARRAY(0, NULL))");
 	expect_answer("queue-no-leader", YES);
+	expect_answer("no-consumer", NOT_KNOWN);
 }
 
 Test(problems, queue_no_leader)

@@ -28,7 +28,9 @@ class Metrics(OnServers):
 
     def health(self):
         answer = self.get("/health")
-        return answer.status, {problem["name"] for problem in json.loads(answer.text)["problems"]} - {"latency"}
+        problems = json.loads(answer.text)["problems"]
+        self.assertEqual(answer.status == 503, any(problem["stands_still"] for problem in problems), answer.text)
+        return answer.status, {problem["name"] for problem in problems} - {"latency"}
 
     def test_health_and_counters_follow_the_daemons(self):
         highest = {}
@@ -54,6 +56,7 @@ class Metrics(OnServers):
             self.send(f"good-{number}")
             self.until(lambda: counters().get(DONE) == number)
             end(consumer)
+            self.health()
         self.until(lambda: self.health() == (200, {"parked"}))
         expected = {DONE: 3, f'consumed_messages_total{{{LABEL},outcome="parked"}}': 1, "standstill": 0, "relays": 1,
                     f"queue_parked_messages{{{LABEL}}}": 1, f"queue_ready_messages{{{LABEL}}}": 0,
@@ -92,6 +95,13 @@ class Metrics(OnServers):
                    for panel in json.loads(board)["panels"] for query in panel["targets"]]
         (self.folder / "board.yml").write_text(json.dumps({"groups": [{"name": "board", "rules": queries}]}))
         self.promtool("check", "rules", self.folder / "board.yml")
+        timeline, = (panel for panel in json.loads(board)["panels"] if panel["type"] == "state-timeline")
+        cases = [{"input_series": [{"series": 'relmq_problem{job="$job", problem="parked"}', "values": given}],
+                  "promql_expr_test": [{"expr": timeline["targets"][0]["expr"],
+                                        "exp_samples": [{"labels": '{problem="any problem"}', "value": shown}]}]}
+                 for given, shown in [("0", 0), ("_", -1)]]  # Grafana shows an error for a timeline without a series
+        (self.folder / "timeline.yml").write_text(json.dumps({"tests": cases}))
+        self.promtool("test", "rules", self.folder / "timeline.yml")
         manual = (SOURCE / "docs/monitoring/METRICS.md").read_text()
         self.assertEqual(re.findall(r"(?m)^\| `(relmq_\w+)` \| (\w+)", manual), re.findall(r"# TYPE (\w+) (\w+)", text))
 

@@ -194,7 +194,9 @@ Test(relay_problems, a_destination_hides_only_the_old_rows_that_it_holds)
 	/* From here on the relay seems alive, and sends nothing. */
 	proc_kill(&relay);
 	EVENTUALLY(SOON_MS, outbox_owned(&e) == 0);
-	env_sql(&e, "UPDATE outbox_relay SET expires_at = NOW(6) + INTERVAL 1 HOUR");
+	env_sql(&e,
+	    "UPDATE outbox_relay SET expires_at = NOW(6) + INTERVAL 1 HOUR,"
+	    " report = JSON_SET(report, '$.lease_ms', 3600000)");
 	outbox_row(&e, "paused", "nowhere", "business_key, created_at", "'b', NOW(6) - INTERVAL 3 HOUR");
 	outbox_row(&e, "behind-paused", e.queue, "business_key, created_at", "'b', NOW(6) - INTERVAL 3 HOUR");
 	expect_rows_old_hidden("hidden_by=destination-paused");
