@@ -4,7 +4,9 @@
 #include <curl/curl.h>
 #include <errno.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -13,6 +15,8 @@
 #include "base/error.h"
 #include "base/time/clock.h"
 #include "consumer/handlers/exec/child.h"
+#include "settings/hosts.h"
+#include "settings/parser/config.h"
 #include "settings/tls.h"
 
 enum { POLL_MS = 10, TIMED_OUT = -1 };
@@ -90,13 +94,29 @@ static int on_progress(void *arg, curl_off_t to_get, curl_off_t got, curl_off_t 
 
 #define SET(option, value) (curl_easy_setopt(easy, CURLOPT_##option, value) == CURLE_OK)
 
+/* The address is a secret, which may be changed while serve runs. A pipe cannot be read again, and a file that is
+ * half written leaves the address of the start in force. */
+static bool set_url(CURL *easy, const relmq__alerts_settings *s)
+{
+	struct stat facts;
+	char *url = NULL;
+	bool fresh = stat(s->url_file, &facts) == 0 && S_ISREG(facts.st_mode) &&
+	    relmq__config_secret(&url, s->url_file, NULL, "", "", NULL) == RELMQ_OK &&
+	    relmq__uri_web_wrong(url) == NULL;
+	bool ok = SET(URL, fresh ? url : s->url);
+	if (url != NULL)
+		explicit_bzero(url, strlen(url));
+	free(url);
+	return ok;
+}
+
 static bool set_transport(CURL *easy, const relmq__notifier *n)
 {
 	const relmq__alerts_settings *s = &n->settings->alerts;
 	bool own = s->ca_file[0] != '\0';
 	const char *ca_file = own ? s->ca_file : relmq__tls_system_file();
 	const char *ca_folder = own ? NULL : relmq__tls_system_folder();
-	return SET(URL, s->url) && SET(NOSIGNAL, 1L) && SET(TIMEOUT_MS, (long) s->timeout_ms) &&
+	return set_url(easy, s) && SET(NOSIGNAL, 1L) && SET(TIMEOUT_MS, (long) s->timeout_ms) &&
 	    SET(SSLVERSION, (long) CURL_SSLVERSION_TLSv1_2) && SET(CAINFO, ca_file) && SET(CAPATH, ca_folder) &&
 	    SET(XFERINFOFUNCTION, on_progress) && SET(XFERINFODATA, n) && SET(NOPROGRESS, 0L);
 }

@@ -242,6 +242,32 @@ Test(alerts, a_refused_alert_is_sent_again)
 	stop(&p);
 }
 
+static void write_url_file(int64_t port)
+{
+	char path[sizeof(e.dir) + 8];
+	(void) snprintf(path, sizeof(path), "%s/url", e.dir);
+	FILE *f = fopen(path, "w");
+	cr_assert(f != NULL && fprintf(f, "%s:%lld/s3cret\n", origin, (long long) port) > 0 && fclose(f) == 0);
+}
+
+Test(alerts, a_rewritten_url_file_needs_no_restart)
+{
+	gate closed = { 0 };
+	gate_start(&closed, hook.port);
+	write_url_file(closed.port);
+	env_config(&e,
+	    "\"serve\":{\"port\":0},\"alerts\":{\"interval\":\"100ms\",\"retry_delay\":\"100ms\"," AT_ONCE
+	    ",\"url_file\":\"%s/url\"}",
+	    e.dir);
+	begin_problem();
+	proc p = serve(NULL);
+	EVENTUALLY(WAIT_MS, proc_said(&p, "did not accept"));
+	write_url_file(hook.port);
+	AWAIT_ALERTS(ABANDONED, "o");
+	stop(&p);
+	gate_stop(&closed);
+}
+
 Test(alerts, hanging_recipients_stop_neither_watching_nor_shutdown)
 {
 	web_tell(&hook, "hang");
@@ -344,7 +370,7 @@ Test(alerts, a_ticket_that_opened_without_the_database_is_closed_after_restarts)
 	configure(AT_ONCE);
 	p = serve(NULL);
 	AWAIT_TICKETS(1, "database-down", "closed_at IS NOT NULL AND url_told = 2");
-	cr_expect_str_eq(heard("database-down"), "oc");
+	cr_expect_not_null(strstr(heard("database-down"), "oc")); /* a stop can make the opening repeat */
 	cr_expect_eq(tickets("database-down", "TRUE"), 1);
 	stop(&p);
 	cr_expect_eq(spool_files(), 0);
