@@ -110,11 +110,14 @@ static relmq_code look_first(
 {
 	relmq__differences all = { 0 };
 	relmq_code code = relmq__server_check(db, err);
-	if (code == RELMQ_OK)
-		code = relmq__schema_compare(db, versions, &all, err);
+	if (code != RELMQ_OK)
+		return code;
+	code = relmq__schema_compare(db, versions, &all, err);
+	*differs = code != RELMQ_OK || all.count > 0;
 	if (code == RELMQ_OK)
 		code = relmq__mend_refuse_foreign(db, &all, note, err);
-	*differs = all.count > 0;
+	else if (code == RELMQ_EDB && db->class == RELMQ__DB_RETRY_TX)
+		code = RELMQ_OK; /* another migration's DDL was in the way: the comparison under the lock decides */
 	relmq__differences_free(&all);
 	return code;
 }

@@ -54,6 +54,17 @@ class Migrate(unittest.TestCase):
         self.finish(self.start(self.nodes[1]))
         self.assertGreater(time.monotonic() - began, 1)
 
+    def test_a_lease_from_before_the_clock_went_back_is_cut(self):
+        self.create("ahead")
+        self.finish(self.start(self.nodes[0]))
+        node, table = self.nodes[0], "ahead.relmq_migration_lock"
+        node.sql(f"UPDATE {table} SET owner = 'dead', expires_at = UTC_TIMESTAMP(6) + INTERVAL 1 HOUR")
+        run = self.start(node)
+        while not node.sql(f"SELECT 1 FROM {table} WHERE expires_at < UTC_TIMESTAMP() + INTERVAL 1 MINUTE"):
+            self.assertIsNone(run.poll())
+        node.sql(f"UPDATE {table} SET owner = NULL WHERE owner = 'dead'")
+        self.finish(run)
+
     def test_ddl_reaches_both_nodes_where_the_default_keeps_it_local(self):
         self.create("rolling")
         self.nodes[0].sql("SET GLOBAL wsrep_OSU_method = 'RSU'")
