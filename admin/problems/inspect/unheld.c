@@ -46,14 +46,14 @@ static int64_t leave_out_locked(relmq__buf *sql, const relmq__seen_relays *relay
 	return unnamed;
 }
 
-/* Only the first row of each key counts, because later rows wait for the first, whatever their own destination is. */
-static void add_candidates(relmq__buf *sql, const char *due_index)
+/* With order, only the first row of each key counts: later rows wait for it, whatever their own destination is. */
+static void add_candidates(relmq__buf *sql, const char *due_index, bool ordered)
 {
 	for (int shard = 0; shard < RELMQ__SHARDS; shard++)
 		relmq__buf_addf(sql,
 		    "(SELECT MIN(id) AS id FROM (SELECT id, key_hash FROM message_outbox FORCE INDEX (ready)"
-		    " WHERE status = 0 AND shard = %d ORDER BY id LIMIT %d) AS sample GROUP BY key_hash) UNION ALL ",
-		    shard, RELMQ__ROWS_SAMPLED);
+		    " WHERE status = 0 AND shard = %d ORDER BY id LIMIT %d) AS sample GROUP BY %s) UNION ALL ",
+		    shard, RELMQ__ROWS_SAMPLED, ordered ? "key_hash" : "sample.id");
 	relmq__buf_addf(sql,
 	    "(SELECT id FROM message_outbox FORCE INDEX (%s)"
 	    " WHERE status = 4 AND next_retry_at <= NOW(6) ORDER BY next_retry_at LIMIT %d)",
@@ -65,11 +65,12 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
 	relmq__buf sql = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	int64_t age_us = -1;
+	bool ordered = s->settings->publisher.ordering == RELMQ__ORDER_KEY;
 	relmq__buf_adds(
 	    &sql, "SELECT TIMESTAMPDIFF(MICROSECOND, IF(status = 4, next_retry_at, created_at), NOW(6)) AS age FROM (");
-	add_candidates(&sql, relmq__index_to_force(db, RELMQ__INDEX_DUE));
+	add_candidates(&sql, relmq__index_to_force(db, RELMQ__INDEX_DUE), ordered);
 	relmq__buf_adds(&sql, ") AS candidate STRAIGHT_JOIN message_outbox o WHERE o.id = candidate.id");
-	if (s->settings->publisher.ordering == RELMQ__ORDER_KEY)
+	if (ordered)
 		relmq__buf_adds(&sql,
 		    " AND key_hash NOT IN (SELECT key_hash FROM message_outbox FORCE INDEX (ready) WHERE status = 2)");
 	bool known = leave_out_paused(&sql, &s->relays);

@@ -165,6 +165,9 @@ Test(quiet_faults, a_locked_row_hides_only_the_rows_of_its_key)
 	problem_says("hidden_by=rows-locked");
 	expect_answer("rows-locked", YES);
 	problem_says("stands_still=true");
+	env_config(&e, "\"publisher\":{\"ordering\":\"none\"}");
+	expect_answer("rows-old", YES);
+	configure("");
 
 	old_row("other", 'b', 30);
 	expect_answer("rows-old", YES);
