@@ -124,11 +124,11 @@ class Results(OnServers):
         self.expect(NOT_KNOWN, YES)
         self.check(grace="20m")
         self.expect(NO, NO)
-        self.age(20)
+        self.age(80)
         self.expect(NOT_KNOWN, YES)
         self.sql("UPDATE message_check SET started_at = started_at - INTERVAL 20 MINUTE")
         self.expect(NO, NO)
-        self.age(20)
+        self.age(80)
         self.fail_once()
         self.expect(NOT_KNOWN, YES)
         self.reconcile(0)
@@ -136,6 +136,7 @@ class Results(OnServers):
 
     def test_nothing_is_known_without_the_table_or_the_database(self):
         self.sql("DROP TABLE message_check")
+        self.sql("DELETE FROM relmq_schema_addition WHERE version >= 7")  # as if it had never been migrated
         self.expect(NOT_KNOWN, NOT_KNOWN)
         self.assertIn("relmq migrate", self.entries["check-late"]["reason"])
         self.assertEqual(set(self.status("--json")["checks"][0].values()), {"points", False, None})
