@@ -9,7 +9,9 @@ Home = os:getenv("CTL_DIR"),
 {ok, Files} = zip:extract(proplists:get_value(archive, Sections), [{cwd, filename:join(Home, "code")}]),
 ok = code:add_pathsa(lists:usort([filename:dirname(File) || File <- Files])),
 {ok, _} = application:ensure_all_started(elixir),
-application:load(rabbitmqctl).
+application:load(rabbitmqctl),
+% In RabbitMQ 4 the function `main` halts the VM, and `main1` does the work.
+Main = hd([Name || Name <- [main1, main], lists:member({Name, 1}, 'Elixir.RabbitMQCtl':module_info(exports))]).
 
 % A VM has one standard error. A writer's group leader, which is its call's `out`, tells whose text it is.
 Errors = ets:new(errors, [public]),
@@ -31,7 +33,7 @@ Call = fun(Folder) ->
     ets:insert(Errors, {Out, Err}),
     {_, Monitor} = spawn_monitor(fun() ->
         group_leader(Out, self()),
-        'Elixir.RabbitMQCtl':main(lists:droplast(binary:split(Text, <<0>>, [global])))
+        'Elixir.RabbitMQCtl':Main(lists:droplast(binary:split(Text, <<0>>, [global])))
     end),
     Status = receive
         {'DOWN', Monitor, _, _, {shutdown, Code}} -> Code;
@@ -44,7 +46,7 @@ Call = fun(Folder) ->
 end,
 {ok, Calls} = file:open(filename:join(Home, calls), [read, write, raw]),
 % The first call finds the tool's commands, and two calls must not do that at once.
-spawn_monitor(fun() -> 'Elixir.RabbitMQCtl':main([<<"version">>]) end),
+spawn_monitor(fun() -> 'Elixir.RabbitMQCtl':Main([<<"version">>]) end),
 receive {'DOWN', _, _, _, _} -> ok end,
 (fun Serve(Line) ->
     case file:read(Calls, 1) of

@@ -4,10 +4,10 @@
 # lasting VM for all of them (ctl.erl).
 
 # A tool with one scheduler that never spins takes a third less processor time.
-tool_env() { # [ERLANG FLAGS]
+tool_env() {
 	local schedulers='+S 1 +SDcpu 1 +SDio 2 +sbwt none +sbwtdcpu none +sbwtdio none'
 	broker_env
-	printf '%s\n' "RABBITMQ_CTL_ERL_ARGS=$schedulers -kernel inet_dist_use_interface {127,0,0,1} ${1:-}"
+	printf '%s\n' "RABBITMQ_CTL_ERL_ARGS=$schedulers -kernel inet_dist_use_interface {127,0,0,1}"
 }
 
 rabbit_tool() { # TOOL ARGS...
@@ -55,6 +55,7 @@ spawn_lasting() (
 	mkdir -m 700 "$run/ctl"
 	mkfifo "$run/ctl/calls"
 	cp -- "$here/stack/ctl.erl" "$run/ctl"
-	mapfile -t settings < <(tool_env "-sname ctl-$$@localhost -dist_listen false -run file eval $run/ctl/ctl.erl")
-	spawn ctl "$log/ctl.out" "${settings[@]}" "CTL_DIR=$run/ctl" "$rabbit_bin/rabbitmqctl"
+	mapfile -t settings < <(tool_env)
+	spawn ctl "$log/ctl.out" "${settings[@]}" "CTL_DIR=$run/ctl" \
+		"ERL_AFLAGS=-sname ctl-$$@localhost -dist_listen false -run file eval $run/ctl/ctl.erl" "$rabbit_bin/rabbitmqctl"
 )
