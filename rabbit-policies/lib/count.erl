@@ -1,7 +1,7 @@
 % count.erl - for `rabbitmqctl eval`: how many messages each of the quorum queues Names in Vhost has, as a JSON object
 % in base64. A queue has a count only if its leader and most of its members answer. Otherwise it has null.
 Wait = 5000,
-% During a rolling upgrade a queue keeps the state of an older machine, which only that machine's module can read. The
+% During a rolling upgrade a queue keeps the state of an older machine, which the newest module may not read. The
 % leader's node runs the query, so that node names its modules.
 Machines = fun({_, Node}) ->
 	Newest = rpc:call(Node, rabbit_fifo, version, [], Wait),
