@@ -88,6 +88,13 @@ bool relmq__db_met_lock(const relmq_error *err)
 	return err->code == RELMQ_EDB && (err->native == WAIT_TIMEOUT || err->native == NOWAIT);
 }
 
+bool relmq__db_too_many_sessions(const relmq_error *err)
+{
+	enum { OF_SERVER = 1040, OF_ANY_USER = 1203, OF_THIS_USER = 1226 };
+	return err->code == RELMQ_EDB &&
+	    (err->native == OF_SERVER || err->native == OF_ANY_USER || err->native == OF_THIS_USER);
+}
+
 bool relmq__db_is_outage(relmq__db_class c)
 {
 	return c == RELMQ__DB_RECONNECT || c == RELMQ__DB_BACK_OFF || c == RELMQ__DB_FAIL_OVER;

@@ -23,6 +23,8 @@ relmq__db_class relmq__db_classify(unsigned error_number);
 bool relmq__db_took_too_long(const relmq_error *err);
 /** A statement gave up waiting for a lock of another session (or was told not to wait). A deadlock is not meant. */
 bool relmq__db_met_lock(const relmq_error *err);
+/** The server, or the account, has as many sessions as it may have. */
+bool relmq__db_too_many_sessions(const relmq_error *err);
 /** True for the classes that mean an outage. An outage is not a message's fault, so no attempt is charged. */
 bool relmq__db_is_outage(relmq__db_class c);
 

@@ -1,10 +1,8 @@
-/* db/session.c - see session.h. */
+/* db/session.c - see session.h: errors, opening and closing. statements.c has the rest. */
 #include "db/session.h"
 
 #include <pthread.h>
-#include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
@@ -13,6 +11,9 @@
 #include "base/time/clock.h"
 #include "base/vitals/loops.h"
 #include "db/tls.h"
+#include "settings/secrets/login.h"
+
+enum { ACCESS_DENIED = 1045, ACCESS_DENIED_NO_PASSWORD = 1698, READ_ONLY_MODE = 1836 };
 
 /* --- errors ------------------------------------------------------------------------ */
 
@@ -61,6 +62,11 @@ relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err)
 		return fail_last(db, doing, err);
 	(void) snprintf(at, sizeof(at), "%.64s: %.60s", db->hosts.text, doing);
 	return fail_last(db, at, err);
+}
+
+relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_error *err)
+{
+	return fail_as(db, READ_ONLY_MODE, "HY000", doing, "the server is read-only", err);
 }
 
 /* --- open and close ---------------------------------------------------------------- */
@@ -159,17 +165,13 @@ static relmq_code set_session(relmq__db *db, unsigned lock_wait_s, const char *d
 /* relmq leaves a replica even if the account could write there. */
 static relmq_code refuse_read_only(relmq__db *db, const char *doing, relmq_error *err)
 {
-	int64_t read_only = 0;
-	/* In newer MariaDB versions @@read_only is text with more than two values. */
-	static const char sql[] = "SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only";
-	relmq_code code = relmq__db_number(db, sql, 0, &read_only, err);
-	if (code != RELMQ_OK || read_only == 0)
-		return code;
-	return fail_as(db, 1836, "HY000", doing, "the server is read-only", err);
+	relmq__answer answer = relmq__writable_begin(&db->writable, db->mysql);
+	if (answer == RELMQ__NO_ANSWER)
+		return fail_last(db, doing, err);
+	return answer == RELMQ__WRITABLE ? RELMQ_OK : relmq__db_fail_read_only(db, doing, err);
 }
 
-/* Picks the server to try, and describes the attempt in `doing` for error texts. */
-static void pick_server(relmq__db *db, const relmq__mysql_settings *s, char *doing, size_t size)
+static void pick_server(relmq__db *db, const relmq__mysql_settings *s)
 {
 	const relmq__servers servers = { s->hosts, s->host_count, s->host, s->port };
 	if (given(s->socket)) {
@@ -178,47 +180,80 @@ static void pick_server(relmq__db *db, const relmq__mysql_settings *s, char *doi
 		/* Start at the first server: the list is in order of preference, and usually only one is writable. */
 		relmq__hosts_pick(&db->hosts, &servers, false);
 	}
-	bool named = s->tls.enabled && s->tls.verify;
-	(void) snprintf(doing, size, "connect to %.80s as %.40s%s%.40s%s", db->hosts.text, s->user,
-	    named ? " (TLS, certificate for " : "", named ? db->hosts.name : "", named ? ")" : "");
 }
 
-static relmq_code connect_session(
-    relmq__db *db, unsigned lock_wait_s, bool to_write, const char *doing, relmq_error *err)
+static bool is_refused(MYSQL *mysql)
+{
+	return mysql != NULL &&
+	    (mysql_errno(mysql) == ACCESS_DENIED || mysql_errno(mysql) == ACCESS_DENIED_NO_PASSWORD);
+}
+
+/* Describes the attempt for error texts. */
+static const char *describe(const relmq__db *db, const char *remark, char *doing, size_t size)
 {
 	const relmq__mysql_settings *s = db->settings;
-	bool by_socket = given(s->socket);
-	set_options(db->mysql, s);
-	relmq__db_set_tls(db->mysql, &s->tls);
-	bool bounded;
-	if (!relmq__db_connect(
-	        db->mysql, s, by_socket ? NULL : db->hosts.name, by_socket ? 0 : (unsigned) db->hosts.port, &bounded)) {
-		if (!bounded)
-			return fail_last(db, doing, err);
-		return fail_as(db, 2013, "HY000", doing, "no TLS handshake within connect_timeout", err);
-	}
-	if (!relmq__db_tls_kept(db->mysql, &s->tls))
-		return fail_as(db, 2026, "HY000", doing, "the server does not offer TLS", err);
-	db->is_mariadb = strstr(mysql_get_server_info(db->mysql), "MariaDB") != NULL;
-	relmq_code code = set_session(db, lock_wait_s, doing, err);
-	return code == RELMQ_OK && to_write ? refuse_read_only(db, doing, err) : code;
+	bool named = s->tls.enabled && s->tls.verify;
+	(void) snprintf(doing, size, "connect to %.80s as %.40s%s%s%.40s%s", db->hosts.text, s->user, remark,
+	    named ? " (TLS, certificate for " : "", named ? db->hosts.name : "", named ? ")" : "");
+	return doing;
 }
 
-static relmq_code open_next(
-    relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, bool to_write, relmq_error *err)
+static relmq_code log_in(relmq__db *db, const relmq__login *login, relmq_error *err)
 {
-	char doing[200];
-	*db = (relmq__db){ .settings = s, .hosts = db->hosts };
-	pick_server(db, s, doing, sizeof(doing));
+	char doing[320];
+	const relmq__mysql_settings *s = db->settings;
+	bool by_socket = given(s->socket);
 	(void) pthread_once(&library_once, start_library);
 	db->mysql = library_failed == 0 ? mysql_init(NULL) : NULL;
 	if (db->mysql == NULL) {
 		db->class = RELMQ__DB_BACK_OFF;
 		return relmq__fail_nomem(err);
 	}
+	set_options(db->mysql, s);
+	relmq__db_set_tls(db->mysql, &s->tls);
 	relmq__db_announce_wait(db);
-	relmq_code code = connect_session(db, lock_wait_s, to_write, doing, err);
+	bool bounded;
+	bool connected = relmq__db_connect(db->mysql, s, login->password, by_socket ? NULL : db->hosts.name,
+	    by_socket ? 0 : (unsigned) db->hosts.port, &bounded);
+	(void) describe(db, is_refused(db->mysql) ? login->remark : "", doing, sizeof(doing));
+	if (bounded)
+		return fail_as(db, 2013, "HY000", doing, "no TLS handshake within connect_timeout", err);
+	if (!connected)
+		return fail_last(db, doing, err);
+	if (!relmq__db_tls_kept(db->mysql, &s->tls))
+		return fail_as(db, 2026, "HY000", doing, "the server does not offer TLS", err);
+	db->is_mariadb = strstr(mysql_get_server_info(db->mysql), "MariaDB") != NULL;
+	return RELMQ_OK;
+}
+
+static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
+{
+	relmq__login login;
+	relmq__login_mysql(&login, db->settings);
+	relmq_code code = log_in(db, &login, err);
+	if (code != RELMQ_OK && is_refused(db->mysql) && relmq__login_next(&login)) {
+		relmq__db_close(db);
+		db->class = RELMQ__DB_OK;
+		code = log_in(db, &login, err);
+	}
+	relmq__login_end(&login);
+	return code;
+}
+
+static relmq_code open_next(
+    relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, bool to_write, relmq_error *err)
+{
+	char doing[320];
+	*db = (relmq__db){ .settings = s, .hosts = db->hosts };
+	pick_server(db, s);
+	(void) describe(db, "", doing, sizeof(doing));
+	relmq_code code = log_in_with_any(db, err);
+	if (code == RELMQ_OK)
+		code = set_session(db, lock_wait_s, doing, err);
+	if (code == RELMQ_OK && to_write)
+		code = refuse_read_only(db, doing, err);
 	relmq__loop_resume();
+	db->used_ms = relmq__now_ms();
 	if (code == RELMQ_OK)
 		return RELMQ_OK;
 	if (db->class == RELMQ__DB_PERMANENT && err != NULL)
@@ -259,6 +294,8 @@ relmq_code relmq__db_open_any(
 		code = try_each(db, s, lock_wait_s, false, &read_only, &last);
 		db->read_only = code == RELMQ_OK;
 	}
+	if (!to_write)
+		db->writable = (relmq__writable){ 0 };
 	if (code != RELMQ_OK && err != NULL)
 		*err = last;
 	return code;
@@ -282,183 +319,11 @@ void relmq__db_close_if_dropped(relmq__db *db)
 		return;
 	db->used_ms = now_ms;
 	relmq__db_announce_wait(db);
-	if (mysql_ping(db->mysql) != 0)
+	if (db->writable.watched ? relmq__writable_ask(&db->writable, db->mysql) != RELMQ__WRITABLE
+	                         : mysql_ping(db->mysql) != 0) {
+		if (mysql_errno(db->mysql) == 0) /* it has answered */
+			(void) relmq__db_fail_read_only(db, "", NULL);
 		relmq__db_close(db);
-	relmq__loop_resume();
-}
-
-/* --- statements -------------------------------------------------------------------- */
-
-/* Returns the first words of a statement, without values, which may be secret. */
-static const char *summary(const char *sql, size_t len, char *out, size_t size)
-{
-	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_.` ";
-	size_t n = 0;
-	while (n < len && n + 1 < size && sql[n] != '\0' && strchr(plain, sql[n]) != NULL)
-		n++;
-	while (n > 0 && sql[n - 1] == ' ')
-		n--;
-	(void) snprintf(out, size, "%.*s", (int) n, sql);
-	return n > 0 ? out : "statement";
-}
-
-static relmq_code fail_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err)
-{
-	char doing[64];
-	relmq__loop_resume();
-	return relmq__db_fail(db, summary(sql, len, doing, sizeof(doing)), err);
-}
-
-static relmq_code send_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err)
-{
-	db->used_ms = relmq__now_ms();
-	relmq__db_announce_wait(db);
-	if (db->mysql == NULL || mysql_real_query(db->mysql, sql, (unsigned long) len) != 0)
-		return fail_statement(db, sql, len, err);
-	return RELMQ_OK;
-}
-
-/* Reads every result (a CALL has several). An unread result would be taken for the result of the next statement. */
-relmq_code relmq__db_exec(relmq__db *db, const char *sql, size_t len, uint64_t *affected, relmq_error *err)
-{
-	uint64_t rows = 0;
-	relmq_code code = send_statement(db, sql, len, err);
-	for (int more = 0; code == RELMQ_OK && more == 0;) {
-		MYSQL_RES *res = mysql_store_result(db->mysql);
-		if (res == NULL && mysql_field_count(db->mysql) > 0)
-			return fail_statement(db, sql, len, err);
-		if (res == NULL)
-			rows = (uint64_t) mysql_affected_rows(db->mysql);
-		mysql_free_result(res);
-		more = mysql_next_result(db->mysql);
-		if (more > 0)
-			code = fail_statement(db, sql, len, err);
 	}
 	relmq__loop_resume();
-	if (code == RELMQ_OK && affected != NULL)
-		*affected = rows;
-	return code;
-}
-
-relmq_code relmq__db_run(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
-{
-	return sql->failed ? relmq__fail_nomem(err) : relmq__db_exec(db, sql->data, sql->len, affected, err);
-}
-
-relmq_code relmq__db_execf(relmq__db *db, uint64_t *affected, relmq_error *err, const char *fmt, ...)
-{
-	va_list args;
-	va_start(args, fmt);
-	char *sql = NULL;
-	int n = vasprintf(&sql, fmt, args);
-	va_end(args);
-	if (n < 0)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_exec(db, sql, (size_t) n, affected, err);
-	free(sql);
-	return code;
-}
-
-static relmq_code set_lock_wait(relmq__db *db, unsigned seconds, relmq_error *err)
-{
-	return relmq__db_execf(db, NULL, err, "SET SESSION innodb_lock_wait_timeout = %u", seconds);
-}
-
-relmq_code relmq__db_run_impatiently(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
-{
-	relmq_code code = set_lock_wait(db, 1, err);
-	if (code == RELMQ_OK)
-		code = relmq__db_run(db, sql, affected, err);
-	if (code == RELMQ_EDB && db->class == RELMQ__DB_RECONNECT)
-		return code;
-	relmq_code restored = set_lock_wait(db, db->lock_wait_s, err);
-	return restored == RELMQ_OK ? code : restored;
-}
-
-relmq_code relmq__db_insert_ignore(relmq__db *db, const relmq__buf *sql, bool *inserted, relmq_error *err)
-{
-	char doing[64];
-	uint64_t affected = 0;
-	*inserted = false;
-	relmq_code code = relmq__db_run(db, sql, &affected, err);
-	if (code != RELMQ_OK)
-		return code;
-	*inserted = affected == 1;
-	if (*inserted && mysql_warning_count(db->mysql) > 0)
-		return relmq__fail(err, RELMQ_EINTERNAL, 0, "%s: the table changed a value",
-		    summary(sql->data, sql->len, doing, sizeof(doing)));
-	return RELMQ_OK;
-}
-
-relmq_code relmq__db_give_up(relmq__db *db, relmq_code code)
-{
-	static const char sql[] = "ROLLBACK";
-	relmq_error ignored;
-	relmq__db_class class = db->class;
-	if (relmq__db_exec(db, sql, sizeof(sql) - 1, NULL, &ignored) != RELMQ_OK)
-		relmq__db_close(db);
-	db->class = class;
-	return code;
-}
-
-relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err)
-{
-	enum { ALWAYS = 1 << 20, HEAD_ROOM = 64 }; /* every server's default limit is above ALWAYS */
-	int64_t max = INT64_MAX;
-	if (len <= ALWAYS)
-		return RELMQ_OK;
-	relmq_code code = relmq__db_number(db, "SELECT @@max_allowed_packet", INT64_MAX, &max, err);
-	if (code != RELMQ_OK || (uint64_t) len + HEAD_ROOM <= (uint64_t) max)
-		return code;
-	return relmq__fail(err, RELMQ_ETOOBIG, 0,
-	    "%zu bytes of SQL do not fit into the server's max_allowed_packet of %lld", len, (long long) max);
-}
-
-relmq_code relmq__db_query(relmq__db *db, const char *sql, size_t len, MYSQL_RES **out, relmq_error *err)
-{
-	relmq_code code = send_statement(db, sql, len, err);
-	*out = code == RELMQ_OK ? mysql_store_result(db->mysql) : NULL;
-	relmq__loop_resume();
-	if (code == RELMQ_OK && *out == NULL)
-		return fail_statement(db, sql, len, err);
-	return code;
-}
-
-relmq_code relmq__db_ask(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq_error *err)
-{
-	*out = NULL;
-	return sql->failed ? relmq__fail_nomem(err) : relmq__db_query(db, sql->data, sql->len, out, err);
-}
-
-relmq_code relmq__db_stream(relmq__db *db, const char *sql, size_t len, MYSQL_RES **out, relmq_error *err)
-{
-	relmq_code code = send_statement(db, sql, len, err);
-	*out = code == RELMQ_OK ? mysql_use_result(db->mysql) : NULL;
-	if (code == RELMQ_OK && *out == NULL)
-		return fail_statement(db, sql, len, err);
-	return code;
-}
-
-relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq_error *err)
-{
-	if (res == NULL)
-		return RELMQ_OK;
-	while (mysql_errno(db->mysql) == 0 && mysql_fetch_row(res) != NULL) {
-	}
-	relmq__loop_resume();
-	relmq_code code = mysql_errno(db->mysql) != 0 ? relmq__db_fail(db, "read rows", err) : RELMQ_OK;
-	mysql_free_result(res);
-	return code;
-}
-
-relmq_code relmq__db_number(relmq__db *db, const char *sql, int64_t otherwise, int64_t *out, relmq_error *err)
-{
-	MYSQL_RES *res = NULL;
-	relmq_code code = relmq__db_query(db, sql, strlen(sql), &res, err);
-	if (code != RELMQ_OK)
-		return code;
-	MYSQL_ROW row = mysql_fetch_row(res);
-	*out = row != NULL && row[0] != NULL ? strtoll(row[0], NULL, 10) : otherwise;
-	mysql_free_result(res);
-	return RELMQ_OK;
 }

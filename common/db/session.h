@@ -15,6 +15,7 @@
 
 #include "base/text/buf.h"
 #include "db/classify.h"
+#include "db/writable.h"
 #include "settings/hosts.h"
 #include "settings/settings.h"
 
@@ -27,6 +28,7 @@ typedef struct relmq__db {
 	relmq__db_class class; /* of the last failure on this session */
 	unsigned lock_wait_s;  /* in force */
 	int64_t used_ms;       /* when the last statement was sent */
+	relmq__writable writable;
 	/* Set by the session's owner. Zero after each opening, because the next server may have another schema. */
 	bool has_payload_hash;
 	int64_t ask_schema_at_ms;
@@ -41,7 +43,10 @@ typedef struct relmq__db {
  *
  *  Each call tries one server, starting with the first of the list. When that server could not be opened, or is or
  *  became read-only, the next call tries the next server. After any other loss the next call tries the same server,
- *  because that server was the writable one. */
+ *  because that server was the writable one.
+ *
+ *  When the server becomes read-only, statements fail with the class RELMQ__DB_FAIL_OVER: see db/writable.h. A COMMIT
+ *  that fails so has an unknown outcome, like one on a lost connection. */
 RELMQ_CHECK relmq_code relmq__db_open(
     relmq__db *db, const relmq__mysql_settings *settings, unsigned lock_wait_s, relmq_error *err);
 /** For a command that runs once: tries each server in order until one is writable. When none is writable and `to_write`
@@ -51,8 +56,8 @@ RELMQ_CHECK relmq_code relmq__db_open_any(
 void relmq__db_close(relmq__db *db); /* idempotent */
 /**
  * For the owner of a long-lived session, before new work and outside any transaction. Servers and proxies drop
- * sessions that idle, and that is no outage. A session that was not used for two seconds is pinged, and closed
- * without a word if it is gone; the owner then opens it as it did the first time.
+ * sessions that idle, and that is no outage. A session that was not used for two seconds is tried, and closed
+ * without a word if it is gone or its server has become read-only; the owner then opens it as it did the first time.
  */
 void relmq__db_close_if_dropped(relmq__db *db);
 /** The silence after which the server drops a session with these settings. */
@@ -101,5 +106,7 @@ RELMQ_CHECK relmq_code relmq__db_number(
 /** Translate the connection's last error: fills `err` (RELMQ_EDB, native, sqlstate, one line of
  *  text; RELMQ_F_RETRY and RELMQ_F_TX_LOST unless permanent) and db->class. */
 relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err);
+/** The error of a server that refuses to write, for one that is read-only and would not refuse. */
+relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_error *err);
 
 #endif

@@ -4,4 +4,6 @@ list(APPEND relmq_library_sources
     common/db/literal.c
     common/db/server.c
     common/db/session.c
-    common/db/tls.c)
+    common/db/statements.c
+    common/db/tls.c
+    common/db/writable.c)

@@ -34,9 +34,10 @@ static void set_authorities(MYSQL *mysql, const relmq__tls_settings *t)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_CAPATH, folder);
 }
 
-static bool connect_at_once(MYSQL *mysql, const relmq__mysql_settings *s, const char *host, unsigned port)
+static bool connect_at_once(
+    MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port)
 {
-	return mysql_real_connect(mysql, host, s->user, s->password, s->database, port, or_null(s->socket), 0) != NULL;
+	return mysql_real_connect(mysql, host, s->user, password, s->database, port, or_null(s->socket), 0) != NULL;
 }
 
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
@@ -60,10 +61,11 @@ static const char *respelled(const char *host)
 	return host;
 }
 
-bool relmq__db_connect(MYSQL *mysql, const relmq__mysql_settings *s, const char *host, unsigned port, bool *bounded)
+bool relmq__db_connect(
+    MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded)
 {
 	*bounded = false; /* the library bounds the handshake itself */
-	return connect_at_once(mysql, s, s->tls.enabled ? respelled(host) : host, port);
+	return connect_at_once(mysql, s, password, s->tls.enabled ? respelled(host) : host, port);
 }
 #else
 static void set_mode(MYSQL *mysql, const relmq__tls_settings *t)
@@ -108,14 +110,15 @@ static bool start_bound(bound *b, pthread_t *thread)
 	return started;
 }
 
-bool relmq__db_connect(MYSQL *mysql, const relmq__mysql_settings *s, const char *host, unsigned port, bool *bounded)
+bool relmq__db_connect(
+    MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded)
 {
 	pthread_t thread;
 	bound b = { .mysql = mysql, .ms = s->connect_timeout_ms };
 	*bounded = false;
 	if (!s->tls.enabled || !start_bound(&b, &thread))
-		return connect_at_once(mysql, s, host, port);
-	bool connected = connect_at_once(mysql, s, host, port);
+		return connect_at_once(mysql, s, password, host, port);
+	bool connected = connect_at_once(mysql, s, password, host, port);
 	(void) close(b.ends[1]);
 	(void) pthread_join(thread, NULL);
 	(void) close(b.ends[0]);

@@ -14,7 +14,8 @@
 void relmq__db_set_tls(MYSQL *mysql, const relmq__tls_settings *t);
 /** mysql_real_connect(), with connect_timeout also for the TLS handshake, where Oracle's client would wait for ever.
  *  `*bounded` is true when that time-out ended the attempt. */
-bool relmq__db_connect(MYSQL *mysql, const relmq__mysql_settings *s, const char *host, unsigned port, bool *bounded);
+bool relmq__db_connect(
+    MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded);
 /** Call after connecting. False: the settings ask for TLS, and the connection is not encrypted. */
 bool relmq__db_tls_kept(MYSQL *mysql, const relmq__tls_settings *t);
 

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/vitals/loops.h"
 #include "mq/tls.h"
+#include "settings/secrets/login.h"
 
 static struct timeval to_timeval(int64_t ms)
 {
@@ -134,7 +135,7 @@ static void entry_text(amqp_table_entry_t *e, const char *key, const char *value
 
 /* rabbitmq-c announces only two capabilities by itself. The broker reports an alarm only with connection.blocked, and a
  * deleted queue only with consumer_cancel_notify. */
-static amqp_rpc_reply_t login(relmq__conn *c, const char *name)
+static amqp_rpc_reply_t login(relmq__conn *c, const char *name, const char *password)
 {
 	const relmq__rabbitmq_settings *s = c->settings;
 	amqp_table_entry_t caps[5];
@@ -153,7 +154,7 @@ static amqp_rpc_reply_t login(relmq__conn *c, const char *name)
 	entries[3].value.value.table.entries = caps;
 	amqp_table_t properties = { 4, entries };
 	return amqp_login_with_properties(c->state, s->vhost, 0, (int) s->frame_max, (int) (s->heartbeat_ms / 1000),
-	    &properties, AMQP_SASL_METHOD_PLAIN, s->user, s->password);
+	    &properties, AMQP_SASL_METHOD_PLAIN, s->user, password);
 }
 
 relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *err)
@@ -210,13 +211,13 @@ static bool has_frames(const relmq__conn *c)
 	return amqp_get_frame_max(c->state) >= AMQP_FRAME_MIN_SIZE;
 }
 
-static relmq_code log_in(relmq__conn *c, const char *name, relmq_error *err)
+static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *as, relmq_error *err)
 {
 	struct timeval bound = to_timeval(c->settings->connect_timeout_ms);
 	(void) amqp_set_handshake_timeout(c->state, &bound);
 	(void) amqp_set_rpc_timeout(c->state, &bound);
 	relmq__conn_begin(c);
-	amqp_rpc_reply_t reply = login(c, name);
+	amqp_rpc_reply_t reply = login(c, name, as->password);
 	relmq__conn_end(c);
 	if (reply.reply_type == AMQP_RESPONSE_NORMAL && has_frames(c))
 		return relmq__conn_reopen_channel(c, err);
@@ -224,29 +225,45 @@ static relmq_code log_in(relmq__conn *c, const char *name, relmq_error *err)
 		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
 		    "rabbitmq %.80s wants frames of %d bytes: AMQP's least is %d", c->hosts.text,
 		    amqp_get_frame_max(c->state), AMQP_FRAME_MIN_SIZE);
-	char doing[96];
-	(void) snprintf(doing, sizeof(doing), "log in as %.60s%s", c->settings->user,
-	    c->settings->password[0] == '\0' ? " without a password" : "");
+	char doing[192];
+	(void) snprintf(doing, sizeof(doing), "log in as %.60s%s", c->settings->user, as->remark);
 	return relmq__conn_fail_reply(c, reply, doing, err);
+}
+
+static relmq_code open_as(relmq__conn *c, const char *name, const relmq__login *as, relmq_error *err)
+{
+	c->watched = false;
+	c->state = amqp_new_connection();
+	if (c->state == NULL)
+		return relmq__fail_nomem(err);
+	relmq__loop_wait_for_server(c->settings->connect_timeout_ms);
+	relmq_code code = connect_socket(c, err);
+	relmq__loop_resume();
+	if (code == RELMQ_OK)
+		code = log_in(c, name, as, err);
+	if (code != RELMQ_OK)
+		relmq__conn_close(c, false);
+	return code;
 }
 
 relmq_code relmq__conn_open(
     relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err)
 {
 	const relmq__servers servers = { settings->hosts, settings->host_count, settings->host, settings->port };
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__login as;
 	relmq__hosts_pick(&c->hosts, &servers, true);
+	relmq__hosts picked = c->hosts;
 	c->settings = settings;
-	c->watched = false;
-	c->state = amqp_new_connection();
-	if (c->state == NULL)
-		return relmq__fail_nomem(err);
-	relmq__loop_wait_for_server(settings->connect_timeout_ms);
-	relmq_code code = connect_socket(c, err);
-	relmq__loop_resume();
-	if (code == RELMQ_OK)
-		code = log_in(c, name, err);
-	if (code != RELMQ_OK)
-		relmq__conn_close(c, false);
+	relmq__login_rabbitmq(&as, settings);
+	relmq_code code = open_as(c, name, &as, &why);
+	if (code != RELMQ_OK && why.native == AMQP_ACCESS_REFUSED && relmq__login_next(&as)) {
+		c->hosts = picked;
+		code = open_as(c, name, &as, &why);
+	}
+	relmq__login_end(&as);
+	if (code != RELMQ_OK && err != NULL)
+		*err = why;
 	return code;
 }
 

@@ -17,6 +17,7 @@
 #include "program/daemon/daemon.h"
 #include "program/help.h"
 #include "program/init.h"
+#include "settings/secrets/secrets.h"
 
 typedef enum mode { RUN, CHECK_CONFIG, SHOW_CONFIG, HELP_CONFIG, VERSION, HELP } mode;
 
@@ -205,6 +206,8 @@ static int check_config(const call *c, const relmq__settings *s)
 		(void) relmq__program_fail("%s", err.text);
 		return RELMQ__EXIT_USAGE;
 	}
+	relmq_log_set(relmq__log_stderr, RELMQ_LOG_WARN, NULL);
+	relmq__settings_tell_empty_secrets(s);
 	(void) printf("%s: ok\n", c->config != NULL ? c->config : "no file, defaults");
 	return RELMQ__EXIT_OK;
 }

@@ -112,6 +112,12 @@ void relmq__hosts_leave(relmq__hosts *h)
 	h->state = LEAVE;
 }
 
+void relmq__hosts_return(relmq__hosts *h, size_t at)
+{
+	h->state = STAY;
+	h->at = at;
+}
+
 void relmq__hosts_pick(relmq__hosts *h, const relmq__servers *from, bool anywhere)
 {
 	size_t count = from->count > 0 ? from->count : 1;

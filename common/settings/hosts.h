@@ -32,6 +32,8 @@ typedef struct relmq__hosts { /* zero before the first pick */
 void relmq__hosts_pick(relmq__hosts *h, const relmq__servers *from, bool anywhere);
 /** Makes the next pick move on to the next server. */
 void relmq__hosts_leave(relmq__hosts *h);
+/** Makes the next pick the server that had this `at`. */
+void relmq__hosts_return(relmq__hosts *h, size_t at);
 
 /** Parses a list entry. Returns NULL, or what is wrong. `*port` is unchanged when the entry has no port. */
 const char *relmq__host_parse(const char *text, char name[RELMQ__HOST_SIZE], int64_t *port);

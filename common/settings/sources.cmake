@@ -9,6 +9,7 @@ list(APPEND relmq_library_sources
     common/settings/parser/config_text.c
     common/settings/parser/secret.c
     common/settings/saga/complete.c
+    common/settings/secrets/login.c
     common/settings/secrets/secrets.c
     common/settings/settings.c
     common/settings/tls.c

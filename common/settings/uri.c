@@ -224,6 +224,16 @@ static void take(char **to, char **from)
 	*from = NULL;
 }
 
+/* The file of the password that is replaced must not be read again. */
+static void take_password(parts *p, char **password, char *file, const char **credential)
+{
+	if (p->password == NULL)
+		return;
+	take(password, &p->password);
+	file[0] = '\0';
+	*credential = NULL;
+}
+
 static bool is(const char *value, const char *one, const char *other)
 {
 	return value != NULL && (strcmp(value, one) == 0 || strcmp(value, other) == 0);
@@ -287,7 +297,7 @@ relmq_code relmq__uri_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, rel
 		rc = take_tls(&p, tls, &s->tls);
 	if (rc == RELMQ_OK) {
 		take(&s->user, &p.user);
-		take(&s->password, &p.password);
+		take_password(&p, &s->password, s->password_file, &s->credential);
 		take_host(&p, &s->host, &s->hosts, &s->host_count);
 		take(&s->vhost, &p.path);
 		s->port = p.port != 0 ? p.port : s->port;
@@ -304,7 +314,7 @@ relmq_code relmq__uri_mysql(const char *uri, relmq__mysql_settings *s, relmq_err
 		rc = take_tls(&p, false, &s->tls);
 	if (rc == RELMQ_OK) {
 		take(&s->user, &p.user);
-		take(&s->password, &p.password);
+		take_password(&p, &s->password, s->password_file, &s->credential);
 		take_host(&p, &s->host, &s->hosts, &s->host_count);
 		take(&s->database, &p.path);
 		s->port = p.port != 0 ? p.port : s->port;

@@ -22,8 +22,9 @@ typedef struct relmq__mysql_settings {
 	char *host, *socket, *user, *database;
 	char **hosts; /* instead of host, in order of preference: see settings/hosts.h */
 	size_t host_count;
-	char *password_file; /* or the environment: RELMQ_MYSQL_PASSWORD */
-	char *password;      /* read from one of the two; never printed  */
+	char *password_file;    /* or the environment: RELMQ_MYSQL_PASSWORD */
+	char *password;         /* read from one of the two; never printed; to log in, see settings/secrets/login.h */
+	const char *credential; /* static; NULL unless the password was looked for in this credential */
 	int64_t port;
 	int64_t connect_timeout_ms, read_timeout_ms, write_timeout_ms;
 	relmq__tls_settings tls;
@@ -35,6 +36,7 @@ typedef struct relmq__rabbitmq_settings {
 	size_t host_count;
 	char *password_file;        /* or the environment: RELMQ_RABBITMQ_PASSWORD */
 	char *password;             /* read from one of the two; never printed     */
+	const char *credential;     /* as for mysql */
 	int64_t port;               /* never 0 after loading                        */
 	int64_t connect_timeout_ms; /* TCP connect and TLS handshake, and login     */
 	int64_t send_timeout_ms;    /* longest time in which the broker takes no byte */

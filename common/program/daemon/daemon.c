@@ -8,6 +8,7 @@
 #include "program/daemon/reload.h"
 #include "program/daemon/service.h"
 #include "program/signals.h"
+#include "settings/secrets/secrets.h"
 
 static const relmq__program *program; /* NULL: the process is no daemon */
 static relmq__reload reload;
@@ -57,6 +58,7 @@ int relmq__daemon_start(const char *file, const relmq__settings *s)
 	reload.in_force = s;
 	reload.unused = program->unused;
 	relmq_log_set(log_line, (relmq_log_level) s->log.level, NULL);
+	relmq__settings_tell_empty_secrets(s);
 	relmq__signals_catch_for_daemon(stop);
 	int error = start_threads();
 	if (error != 0)

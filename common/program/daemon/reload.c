@@ -95,6 +95,8 @@ static void apply(const relmq__reload *r, const relmq__settings *fresh, char *re
 	relmq_log_level level = (relmq_log_level) fresh->log.level;
 	relmq__log_set_level(level);
 	rest.log.level = r->in_force->log.level;
+	rest.mysql.password = r->in_force->mysql.password; /* each login reads its password's file */
+	rest.rabbitmq.password = r->in_force->rabbitmq.password;
 	if (is_used(r, "serve")) {
 		apply_thresholds(r, fresh, applied);
 		copy_thresholds(&rest.alerts, &r->in_force->alerts);

@@ -45,7 +45,7 @@ static const relmq__config_key check_keys[] = {
 	    .help = "How often the check should run, for relmq reconcile --due and the problem check-late; 0s: never "
 	            "due and never late" },
 	{ "grace", DURATION(check_settings, grace_ms), .fallback = "30s", .min = 0, .max = DAY,
-	    .help = "Pause before the second look, in which messages on their way can arrive" },
+	    .help = "Pause before each further look, in which messages on their way can arrive" },
 	{ "timeout", DURATION(check_settings, timeout_ms), .fallback = "1h", .min = SECOND, .max = DAY,
 	    .help = "Longest time for a side to deliver all its rows once" },
 	{ "time_zone", TEXT(check_settings, time_zone), .fallback = "UTC", .min = 1, .max = 64,

@@ -9,5 +9,7 @@
 
 /** Fills the passwords and alerts.url. RELMQ_ECONFIG begins with `config`. */
 RELMQ_CHECK relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq_error *err);
+/** Logs each secret whose file or credential is there and empty. That is no error: an account may need none. */
+void relmq__settings_tell_empty_secrets(const relmq__settings *s);
 
 #endif

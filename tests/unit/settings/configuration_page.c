@@ -46,6 +46,10 @@ static const char introduction[] =
     "A credential is a file in the folder that `CREDENTIALS_DIRECTORY` names, with the secret in its first line.\n"
     "An empty variable or credential counts as not set. A credential that cannot be read is an error.\n"
     "\n"
+    "Each login to the database or the broker reads the password's file and the TLS files again, so they can change\n"
+    "while a program runs. If the server refuses the file's new password, the one from the start is tried too. An\n"
+    "empty password file means no password; daemons, `--check-config` and a refused login name that file.\n"
+    "\n"
     "Any path may name a credential too, as `\"$CREDENTIALS_DIRECTORY/NAME\"`. Use that for `key_file`,\n"
     "`headers_file` and the `password_file` of `reconcile.servers`.\n";
 

@@ -1,0 +1,209 @@
+/* db/statements.c - see session.h: runs statements on an open session. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/time/clock.h"
+#include "base/vitals/loops.h"
+#include "db/session.h"
+
+/* Returns the first words of a statement, without values, which may be secret. */
+static const char *summary(const char *sql, size_t len, char *out, size_t size)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_.` ";
+	size_t n = 0;
+	while (n < len && n + 1 < size && sql[n] != '\0' && strchr(plain, sql[n]) != NULL)
+		n++;
+	while (n > 0 && sql[n - 1] == ' ')
+		n--;
+	(void) snprintf(out, size, "%.*s", (int) n, sql);
+	return n > 0 ? out : "statement";
+}
+
+static relmq_code fail_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+{
+	char doing[64];
+	relmq__loop_resume();
+	return relmq__db_fail(db, summary(sql, len, doing, sizeof(doing)), err);
+}
+
+/* A transaction that is refused its COMMIT is rolled back here, as the server would do it. */
+static relmq_code confirm_writable(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+{
+	static const char rollback[] = "ROLLBACK";
+	relmq__db_announce_wait(db);
+	relmq__answer answer = relmq__writable_ask(&db->writable, db->mysql);
+	if (answer == RELMQ__NO_ANSWER)
+		return fail_statement(db, sql, len, err);
+	if (answer == RELMQ__READ_ONLY)
+		(void) mysql_real_query(db->mysql, rollback, sizeof(rollback) - 1);
+	relmq__loop_resume();
+	if (answer == RELMQ__WRITABLE)
+		return RELMQ_OK;
+	return relmq__db_fail_read_only(db, db->hosts.text, err);
+}
+
+/* `guarded`: the statement commits, and read_only would not stop it. */
+static relmq_code send_statement(relmq__db *db, const char *sql, size_t len, bool guarded, relmq_error *err)
+{
+	if (guarded || (db->mysql != NULL && relmq__writable_due(&db->writable, db->mysql))) {
+		relmq_code code = confirm_writable(db, sql, len, err);
+		if (code != RELMQ_OK)
+			return code;
+	}
+	db->used_ms = relmq__now_ms();
+	relmq__db_announce_wait(db);
+	if (db->mysql == NULL || mysql_real_query(db->mysql, sql, (unsigned long) len) != 0)
+		return fail_statement(db, sql, len, err);
+	return RELMQ_OK;
+}
+
+/* Reads every result (a CALL has several). An unread result would be taken for the result of the next statement. */
+relmq_code relmq__db_exec(relmq__db *db, const char *sql, size_t len, uint64_t *affected, relmq_error *err)
+{
+	uint64_t rows = 0;
+	bool guarded = db->mysql != NULL && relmq__writable_guards(&db->writable, db->mysql, sql, len);
+	relmq_code code = send_statement(db, sql, len, guarded, err);
+	for (int more = 0; code == RELMQ_OK && more == 0;) {
+		MYSQL_RES *res = mysql_store_result(db->mysql);
+		if (res == NULL && mysql_field_count(db->mysql) > 0)
+			return fail_statement(db, sql, len, err);
+		if (res == NULL)
+			rows = (uint64_t) mysql_affected_rows(db->mysql);
+		mysql_free_result(res);
+		more = mysql_next_result(db->mysql);
+		if (more > 0)
+			code = fail_statement(db, sql, len, err);
+	}
+	relmq__loop_resume();
+	if (code == RELMQ_OK && guarded && !db->writable.may_lose)
+		code = confirm_writable(db, sql, len, err);
+	if (code == RELMQ_OK && affected != NULL)
+		*affected = rows;
+	return code;
+}
+
+relmq_code relmq__db_run(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
+{
+	return sql->failed ? relmq__fail_nomem(err) : relmq__db_exec(db, sql->data, sql->len, affected, err);
+}
+
+relmq_code relmq__db_execf(relmq__db *db, uint64_t *affected, relmq_error *err, const char *fmt, ...)
+{
+	va_list args;
+	va_start(args, fmt);
+	char *sql = NULL;
+	int n = vasprintf(&sql, fmt, args);
+	va_end(args);
+	if (n < 0)
+		return relmq__fail_nomem(err);
+	relmq_code code = relmq__db_exec(db, sql, (size_t) n, affected, err);
+	free(sql);
+	return code;
+}
+
+static relmq_code set_lock_wait(relmq__db *db, unsigned seconds, relmq_error *err)
+{
+	return relmq__db_execf(db, NULL, err, "SET SESSION innodb_lock_wait_timeout = %u", seconds);
+}
+
+relmq_code relmq__db_run_impatiently(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
+{
+	relmq_code code = set_lock_wait(db, 1, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_run(db, sql, affected, err);
+	if (code == RELMQ_EDB && db->class == RELMQ__DB_RECONNECT)
+		return code;
+	relmq_code restored = set_lock_wait(db, db->lock_wait_s, err);
+	return restored == RELMQ_OK ? code : restored;
+}
+
+relmq_code relmq__db_insert_ignore(relmq__db *db, const relmq__buf *sql, bool *inserted, relmq_error *err)
+{
+	char doing[64];
+	uint64_t affected = 0;
+	*inserted = false;
+	relmq_code code = relmq__db_run(db, sql, &affected, err);
+	if (code != RELMQ_OK)
+		return code;
+	*inserted = affected == 1;
+	if (*inserted && mysql_warning_count(db->mysql) > 0)
+		return relmq__fail(err, RELMQ_EINTERNAL, 0, "%s: the table changed a value",
+		    summary(sql->data, sql->len, doing, sizeof(doing)));
+	return RELMQ_OK;
+}
+
+relmq_code relmq__db_give_up(relmq__db *db, relmq_code code)
+{
+	static const char sql[] = "ROLLBACK";
+	relmq_error ignored;
+	relmq__db_class class = db->class;
+	if (relmq__db_exec(db, sql, sizeof(sql) - 1, NULL, &ignored) != RELMQ_OK)
+		relmq__db_close(db);
+	db->class = class;
+	return code;
+}
+
+relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err)
+{
+	enum { ALWAYS = 1 << 20, HEAD_ROOM = 64 }; /* every server's default limit is above ALWAYS */
+	int64_t max = INT64_MAX;
+	if (len <= ALWAYS)
+		return RELMQ_OK;
+	relmq_code code = relmq__db_number(db, "SELECT @@max_allowed_packet", INT64_MAX, &max, err);
+	if (code != RELMQ_OK || (uint64_t) len + HEAD_ROOM <= (uint64_t) max)
+		return code;
+	return relmq__fail(err, RELMQ_ETOOBIG, 0,
+	    "%zu bytes of SQL do not fit into the server's max_allowed_packet of %lld", len, (long long) max);
+}
+
+relmq_code relmq__db_query(relmq__db *db, const char *sql, size_t len, MYSQL_RES **out, relmq_error *err)
+{
+	relmq_code code = send_statement(db, sql, len, false, err);
+	*out = code == RELMQ_OK ? mysql_store_result(db->mysql) : NULL;
+	relmq__loop_resume();
+	if (code == RELMQ_OK && *out == NULL)
+		return fail_statement(db, sql, len, err);
+	return code;
+}
+
+relmq_code relmq__db_ask(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, relmq_error *err)
+{
+	*out = NULL;
+	return sql->failed ? relmq__fail_nomem(err) : relmq__db_query(db, sql->data, sql->len, out, err);
+}
+
+relmq_code relmq__db_stream(relmq__db *db, const char *sql, size_t len, MYSQL_RES **out, relmq_error *err)
+{
+	relmq_code code = send_statement(db, sql, len, false, err);
+	*out = code == RELMQ_OK ? mysql_use_result(db->mysql) : NULL;
+	if (code == RELMQ_OK && *out == NULL)
+		return fail_statement(db, sql, len, err);
+	return code;
+}
+
+relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq_error *err)
+{
+	if (res == NULL)
+		return RELMQ_OK;
+	while (mysql_errno(db->mysql) == 0 && mysql_fetch_row(res) != NULL) {
+	}
+	relmq__loop_resume();
+	relmq_code code = mysql_errno(db->mysql) != 0 ? relmq__db_fail(db, "read rows", err) : RELMQ_OK;
+	mysql_free_result(res);
+	return code;
+}
+
+relmq_code relmq__db_number(relmq__db *db, const char *sql, int64_t otherwise, int64_t *out, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	relmq_code code = relmq__db_query(db, sql, strlen(sql), &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	MYSQL_ROW row = mysql_fetch_row(res);
+	*out = row != NULL && row[0] != NULL ? strtoll(row[0], NULL, 10) : otherwise;
+	mysql_free_result(res);
+	return RELMQ_OK;
+}

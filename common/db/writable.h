@@ -1,0 +1,39 @@
+/* db/writable.h - keeps a session from working on a server that has become read-only.
+ *
+ * read_only stops most accounts, and their first write fails. But a session that only reads would never notice, and an
+ * account with global rights can go on writing. So a session that was opened to write asks the server:
+ * - once a second, before a statement outside a transaction;
+ * - if the account is exempt from read_only, also before and after each commit. The first question keeps the
+ *   transaction off the server. The second covers a switch between that question and the commit: the commit then counts
+ *   as failed, no message is acked for it, and the work is repeated on the next server. */
+#ifndef RELMQ_DB_WRITABLE_H
+#define RELMQ_DB_WRITABLE_H
+
+#include <mysql.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+typedef struct relmq__writable { /* zero: the session asks nothing */
+	bool watched;
+	bool exempt;      /* the account can write on a read-only server */
+	bool may_lose;    /* set by the session's owner: a lost commit does no harm, so nothing is asked after one */
+	int64_t asked_ms; /* when the server was last seen writable */
+} relmq__writable;
+
+typedef enum relmq__answer {
+	RELMQ__WRITABLE,
+	RELMQ__READ_ONLY,
+	RELMQ__NO_ANSWER /* the connection has the error */
+} relmq__answer;
+
+/** Begins to watch a new session: two round trips. */
+relmq__answer relmq__writable_begin(relmq__writable *w, MYSQL *mysql);
+/** One round trip. Keeps the last statement's insert id, affected rows and count of warnings. */
+relmq__answer relmq__writable_ask(relmq__writable *w, MYSQL *mysql);
+/** Is the question of each second due? */
+bool relmq__writable_due(const relmq__writable *w, const MYSQL *mysql);
+/** Would this statement, which has no result, commit something that read_only does not stop? */
+bool relmq__writable_guards(const relmq__writable *w, const MYSQL *mysql, const char *sql, size_t len);
+
+#endif
