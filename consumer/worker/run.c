@@ -14,12 +14,15 @@ enum {
 	CONFLICTS_FEW = 3, /* deadlocks in a row before a batch is halved */
 	DOUBLINGS_MAX = 7, /* of the pause of one message after conflicts */
 	SETBACKS_MAX = 10, /* of one message until it is charged */
+	STALL_MS = 1000,   /* the most that counts of the time of a first setback */
 	ASIDE_MS = 5       /* the pause after the first setback; doubles with each */
 };
 
-/* Lets other deliveries pass. The worker's pause after the failure counts as a cost of this delivery, too. */
-static void step_aside(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms)
+/* Lets other deliveries pass. The worker's pause after the failure counts as a cost of this delivery, too. A failure
+ * that is not `likely_again` was probably a stalled server, whose time says nothing about the message. */
+static void step_aside(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, bool likely_again)
 {
+	took_ms = relmq__earlier(took_ms, likely_again ? RELMQ__LOCK_WAIT_S * 1000 : STALL_MS);
 	int64_t wait_ms = relmq__outage_wait_ms(&w->trouble);
 	unsigned doublings = d->worker.setbacks > d->worker.conflicts ? d->worker.setbacks : d->worker.conflicts;
 	int64_t least_ms = wait_ms + relmq__jitter_ms(ASIDE_MS << doublings);
@@ -41,7 +44,7 @@ static bool pass_on(relmq__worker_context *w, relmq_delivery *d)
 	int64_t took_ms = relmq__now_ms() - began_ms;
 	relmq__worker_recover(w, &err);
 	d->worker.setbacks = 1;
-	step_aside(w, d, took_ms);
+	step_aside(w, d, took_ms, was_aside || relmq__db_met_lock(&err));
 	return false;
 }
 
@@ -110,7 +113,7 @@ static void set_back(relmq__worker_context *w, relmq_delivery *d, int64_t took_m
 	if (!conflict)
 		relmq__worker_recover(w, err);
 	if (d->worker.setbacks < SETBACKS_MAX && !silent) {
-		step_aside(w, d, took_ms);
+		step_aside(w, d, took_ms, conflict || d->worker.setbacks > 1);
 		return;
 	}
 	relmq_delivery_reason(

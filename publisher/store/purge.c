@@ -233,7 +233,7 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__lease 
 	if (code != RELMQ_OK)
 		code = tolerate(p, db, code, err);
 	int64_t now = relmq__now_ms();
-	int64_t pause = (now - began_ms) * (idle ? IDLE_FACTOR : BUSY_FACTOR);
+	int64_t pause = relmq__rest_ms(now - began_ms, idle ? IDLE_FACTOR : BUSY_FACTOR);
 	p->next_ms = now + (pause > PACE_MS ? pause : PACE_MS);
 	return code;
 }

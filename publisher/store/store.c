@@ -280,6 +280,7 @@ static relmq_code open_session(store *s, relmq_error *err)
 		code = relmq__schema_check(&s->db, err);
 	if (code != RELMQ_OK)
 		return code;
+	s->db.writable.may_lose = true; /* a settlement that is lost costs a copy */
 	/* An outage ends when statements succeed again, not when the server accepts a connection. */
 	if (!s->outage.down)
 		LOG_INFO("store", "connected to database %s on %s", s->mysql.database, s->db.hosts.text);
@@ -328,6 +329,9 @@ static void rest(store *s)
 		wake = relmq__scan_hot(&s->scan) != 0 ? now : s->tempo.next_scan_ms;
 	if (s->db.mysql != NULL)
 		wake = relmq__earlier(wake, relmq__settler_due_ms(&s->settler));
+	/* No pause passes a renewal. One that has failed stays due, and is not repeated at full speed. */
+	if (s->db.mysql != NULL && !s->outage.down)
+		wake = relmq__earlier(wake, s->relay->lease.next_tick_ms);
 	if (s->stop_by_ms != 0)
 		wake = relmq__earlier(wake, s->stop_by_ms);
 	if (wake > now)

@@ -40,3 +40,9 @@ int64_t relmq__jitter_ms(int64_t ms)
 	int64_t fifth = ms / 5;
 	return ms - fifth + (int64_t) relmq__random_below((uint64_t) (2 * fifth + 1));
 }
+
+int64_t relmq__rest_ms(int64_t took_ms, int64_t factor)
+{
+	enum { REST_MAX_MS = 10000 };
+	return relmq__earlier(took_ms * factor, REST_MAX_MS);
+}

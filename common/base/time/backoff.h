@@ -19,6 +19,10 @@ void relmq__backoff_reset(relmq__backoff *b);
 /** Returns `ms`, made up to a fifth shorter or longer at random. */
 int64_t relmq__jitter_ms(int64_t ms);
 
+/** The pause after background work that took `took_ms`: `factor` times as long, but ten seconds at most, because the
+ *  time may be that of a stalled server. */
+int64_t relmq__rest_ms(int64_t took_ms, int64_t factor);
+
 /** Uniform in [0, bound); a per-thread generator seeded by the kernel; not for secrets. */
 uint64_t relmq__random_below(uint64_t bound);
 

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/time/backoff.h"
 #include "base/time/clock.h"
 
 enum {
@@ -64,6 +65,6 @@ relmq_code relmq__recheck_held(relmq__scan *s, relmq__db *db, relmq__redirected 
 	if (last)
 		s->rechecked_id = 0;
 	if (out->count == 0 && code == RELMQ_OK)
-		s->recheck_at_ms = now + (now - began_ms) * COST_FACTOR + (last ? ROUND_PAUSE_MS : 0);
+		s->recheck_at_ms = now + relmq__rest_ms(now - began_ms, COST_FACTOR) + (last ? ROUND_PAUSE_MS : 0);
 	return code;
 }

@@ -10,10 +10,11 @@ enum {
 	CHEAP_US = 1000, /* of a scan's time, which do not lengthen the pause */
 	/* the pause is at least this multiple of the scan's time, reduced by the share of wanted rows found */
 	COST_FACTOR = 2,
-	IDLE_FACTOR = 4,   /* the same multiple after a scan that found nothing to send */
-	BUSY_FACTOR = 30,  /* the same multiple while the wire thread has enough rows ... */
-	BUSY_MAX_MS = 200, /* ... up to this time */
-	COSTLY_US = 5000   /* a scan that takes longer fills all free room */
+	IDLE_FACTOR = 4,     /* the same multiple after a scan that found nothing to send */
+	BUSY_FACTOR = 30,    /* the same multiple while the wire thread has enough rows ... */
+	BUSY_MAX_MS = 200,   /* ... up to this time */
+	PAUSE_MAX_MS = 2000, /* whatever the scans cost */
+	COSTLY_US = 5000     /* a scan that takes longer fills all free room */
 };
 
 /* A scan reads past all rows in flight, so few large scans are cheaper than many small scans. Half a window keeps the
@@ -53,13 +54,17 @@ void relmq__tempo_scanned(relmq__tempo *t, const relmq__scan *scan, size_t with_
 }
 
 /* After a scan that found many rows, the next scan starts at once. Otherwise a growing pause follows, in which
- * outcomes free enough keys to make a scan worth its cost. */
-void relmq__tempo_pause(relmq__tempo *t, int64_t cost_us, size_t moved, size_t want)
+ * outcomes free enough keys to make a scan worth its cost. One slow scan tells of a stalled server or process, not of
+ * the table, so the cheaper of the last two counts. */
+void relmq__tempo_pause(relmq__tempo *t, int64_t took_us, size_t moved, size_t want)
 {
+	int64_t cost_us = relmq__earlier(took_us, t->took_us);
+	t->took_us = took_us;
 	cost_us = cost_us > CHEAP_US ? cost_us - CHEAP_US : 0;
 	int64_t cost_ms = cost_us * IDLE_FACTOR / 1000;
 	if (moved > 0 && moved <= want)
 		cost_ms = cost_us * COST_FACTOR * (int64_t) (want - moved) / (int64_t) want / 1000;
+	cost_ms = relmq__earlier(cost_ms, PAUSE_MAX_MS);
 	if (moved > 0)
 		t->found_ms = t->scanned_ms;
 	int64_t pause_ms = relmq__earlier(POLL_MIN_MS + (t->scanned_ms - t->found_ms) / LULL_PART, t->poll_max_ms);

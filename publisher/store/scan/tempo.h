@@ -10,6 +10,7 @@ typedef struct relmq__tempo {
 	int64_t next_scan_ms; /* the end of the pause */
 	int64_t scanned_ms;
 	int64_t found_ms;  /* when a scan last found rows */
+	int64_t took_us;   /* the last scan of all shards */
 	size_t after_scan; /* rows in flight or read ahead, right after the last scan */
 	size_t came_back;  /* rows that came back during the last settlement and scan */
 } relmq__tempo;
@@ -20,7 +21,7 @@ bool relmq__tempo_wants_scan(const relmq__tempo *t, const relmq__scan *scan, siz
 size_t relmq__tempo_rows(const relmq__scan *scan, size_t room);
 /** A scan has ended. The wire thread has `with_wire` rows, and `came_back` outcomes wait to be collected. */
 void relmq__tempo_scanned(relmq__tempo *t, const relmq__scan *scan, size_t with_wire, size_t came_back, int64_t now_ms);
-/** Sets the pause after a scan of all shards that took `cost_us` and found `moved` of `want` rows. */
-void relmq__tempo_pause(relmq__tempo *t, int64_t cost_us, size_t moved, size_t want);
+/** Sets the pause after a scan of all shards that took `took_us` and found `moved` of `want` rows. */
+void relmq__tempo_pause(relmq__tempo *t, int64_t took_us, size_t moved, size_t want);
 
 #endif

@@ -27,9 +27,18 @@ Test(tempo, the_pause_grows_with_the_lull_and_ends_with_it)
 
 Test(tempo, a_costly_scan_leaves_the_database_time_for_others)
 {
+	(void) pause_after(500, 101000, 0);
 	cr_expect_eq(pause_after(1000, 101000, 0), 400);
 	cr_expect_eq(pause_after(2000, 101000, WANT / 5), 160);
 	cr_expect_eq(pause_after(3000, 101000, WANT), 0);
+}
+
+Test(tempo, a_stall_causes_no_pause_and_no_pause_is_long)
+{
+	cr_expect_eq(pause_after(1000, CHEAP_US, 0), POLL_MAX_MS);
+	cr_expect_eq(pause_after(5000, 4000000, 0), POLL_MAX_MS);
+	cr_expect_eq(pause_after(9000, 4000000, 0), 2000);
+	cr_expect_eq(pause_after(15000, 4000000, 1), 2000);
 }
 
 Test(tempo, a_costly_scan_fills_all_room)
