@@ -26,7 +26,8 @@ void relmq__lists_free(relmq__lists *h);
 /** The time until a held key of this consumer is due. 0: one is due; INT64_MAX: no key is held. */
 RELMQ_CHECK relmq_code relmq__lists_due(relmq__lists *h, const char *consumer, int64_t *wait_ms, relmq_error *err);
 /** Makes stalled lists due: an operator deleted the first row, or the first row has had its effect because two
- *  consumers had it at once. Handles one page. `more`: call again for the same consumer. */
+ *  consumers had it at once. Also cuts a lease that ends too far ahead, because the database's clock has gone back.
+ *  Handles one page. `more`: call again for the same consumer. */
 RELMQ_CHECK relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, bool *more, relmq_error *err);
 
 /** Takes at most `room` due messages, and appends one series for each key to `out`. A delivery has its message,

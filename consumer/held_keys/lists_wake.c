@@ -1,23 +1,39 @@
 /* consumer/held_keys/lists_wake.c - see lists.h: restarts stalled lists. Other sessions work in the lists, and there
  * may be one for each key. So they are read without a lock, a page at a time, and locked rows are skipped. A single
  * UPDATE would lock all lists: an UPDATE of several tables also locks what it only reads, even in READ COMMITTED. */
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "base/failpoint.h"
 #include "consumer/held_keys/lists.h"
 #include "db/literal.h"
 
-enum { PAGE_LISTS = 1000 };
-enum { LIST_POSITION, LIST_KEY, LIST_SLEEPS };
+enum {
+	PAGE_LISTS = 1000,
+	LEASE_LEAST_MS = 10000 /* of another consumer, whose own setting is not known */
+};
+enum { AWAKE, STALLED, LEASED_TOO_FAR };
+enum { LIST_POSITION, LIST_KEY, LIST_STATE };
 
-/* Selects the next lists in the order of their keys, and whether each is stalled. */
+static long long longest_lease_us(const relmq__lists *h)
+{
+	int64_t least_ms = RELMQ_FAIL_NUMBER("consumer.least_lease_ms", LEASE_LEAST_MS);
+	return (h->lease_ms > least_ms ? h->lease_ms : least_ms) * 1000LL;
+}
+
+/* Selects the next lists in the order of their keys, and the state of each. A row that has never failed is due at once,
+ * so if it was made in the future, it waits only for a clock that has gone back. */
 static void build_page(relmq__lists *h, const char *consumer)
 {
-	relmq__lists_begin(h,
-	    "SELECT f.position, f.business_key, d.next_attempt_at IS NULL OR (d.starts = 0 AND"
-	    " (SELECT i.state FROM message_inbox i WHERE i.consumer = d.consumer"
-	    " AND i.msg_id = d.msg_id) = 1)"
+	relmq__lists_begin(h, "");
+	relmq__buf_addf(&h->sql,
+	    "SELECT f.position, f.business_key, CASE WHEN d.next_attempt_at IS NULL OR (d.starts = 0 AND"
+	    " (d.attempts = 0 AND d.created_at > NOW(6) OR"
+	    " (SELECT i.state FROM message_inbox i WHERE i.consumer = d.consumer AND i.msg_id = d.msg_id) = 1)) THEN %d"
+	    " WHEN d.starts > 0 AND d.next_attempt_at > NOW(6) + INTERVAL %lld MICROSECOND THEN %d ELSE %d END"
 	    " FROM (SELECT business_key, MIN(position) AS position FROM message_deferred"
-	    " WHERE consumer = ");
+	    " WHERE consumer = ",
+	    STALLED, longest_lease_us(h), LEASED_TOO_FAR, AWAKE);
 	relmq__lists_add_consumer(h, consumer);
 	relmq__buf_adds(&h->sql, " AND business_key > ");
 	relmq__sql_bytes(&h->sql, h->woken.data, h->woken.len);
@@ -39,8 +55,9 @@ static relmq_code find_sleepers(relmq__lists *h, const char *consumer, bool *mor
 	*more = mysql_num_rows(lists) == PAGE_LISTS;
 	relmq__buf_reset(&h->woken);
 	for (MYSQL_ROW row; (row = mysql_fetch_row(lists)) != NULL;) {
-		if (row[LIST_SLEEPS] != NULL && row[LIST_SLEEPS][0] == '1')
-			relmq__lists_name(h, strtoull(row[LIST_POSITION], NULL, 10), 0);
+		uint64_t state = strtoull(row[LIST_STATE], NULL, 10);
+		if (state != AWAKE)
+			relmq__lists_name(h, strtoull(row[LIST_POSITION], NULL, 10), state);
 		relmq__buf_reset(&h->woken);
 		if (*more)
 			relmq__buf_add(&h->woken, row[LIST_KEY], mysql_fetch_lengths(lists)[LIST_KEY]);
@@ -54,6 +71,10 @@ relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, bool *more, 
 	relmq_code code = find_sleepers(h, consumer, more, err);
 	if (code != RELMQ_OK)
 		return code;
-	return relmq__lists_change(h, /* the rows may have been taken meanwhile */
-	    " AND (d.next_attempt_at IS NULL OR d.starts = 0) SET d.next_attempt_at = NOW(6)", err);
+	char how[320]; /* the rows may have been taken or settled meanwhile */
+	(void) snprintf(how, sizeof(how),
+	    " AND IF(j.n = %d, d.next_attempt_at IS NULL OR d.starts = 0, d.starts > 0 AND d.next_attempt_at > NOW(6))"
+	    " SET d.next_attempt_at = NOW(6) + INTERVAL IF(j.n = %d, 0, %lld) MICROSECOND",
+	    STALLED, STALLED, longest_lease_us(h));
+	return relmq__lists_change(h, how, err);
 }

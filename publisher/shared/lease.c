@@ -12,15 +12,12 @@
 #include "db/literal.h"
 
 enum {
-	RENEWALS = 3, /* renewals in a lease's time */
-	MARGIN = 10,  /* the wire thread stops a tenth of the lease before the lease expires */
+	RENEWALS = 3,       /* renewals in a lease's time */
+	MARGIN = 10,        /* the wire thread stops a tenth of the lease before the lease expires */
+	SLACK_US = 1000000, /* a statement's NOW() is that of its start, and the clocks of a cluster differ */
 };
 
 #define UNTIL "NOW(6) + INTERVAL %lld MICROSECOND"
-
-/* No lease is longer than ten minutes. A later expiry was written while the database's clock was ahead, or by another
- * server before a failover. If the owner is alive, its next renewal corrects the expiry. */
-#define TOO_FAR "expires_at > NOW(6) + INTERVAL 11 MINUTE"
 
 void relmq__lease_init(relmq__lease *l, int64_t lease_ms)
 {
@@ -116,11 +113,48 @@ static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *e
 	return code;
 }
 
+/* The length of the lease of the relay `r` in microseconds, from its report. Older relays report only the time, which
+ * is at most a third of a lease after a renewal. Without a report, this relay's own lease counts. */
+#define REPORTED(member) "CAST(JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$." member "') AS SIGNED)"
+#define ITS_LEASE                                     \
+	"LEAST(600000000, COALESCE(1000 * " REPORTED( \
+	    "lease_ms") ", GREATEST(%lld,"            \
+	                " COALESCE(2 * (UNIX_TIMESTAMP(r.expires_at) * 1000000 - " REPORTED("at_us") "), 0))))"
+
+/* An expiry that lies more than a lease ahead was written before the database's clock went back, or by another server
+ * before a failover. It is cut to one lease from now: a live owner renews in that time, and a dead one's lease ends. */
+static relmq_code cut_far_expiries(const relmq__lease *l, relmq__db *db, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	MYSQL_RES *res = NULL;
+	relmq__buf_addf(&sql,
+	    "SELECT DISTINCT in_table, HEX(owner), us FROM (SELECT e.*, CAST(" ITS_LEASE " AS SIGNED) AS us FROM"
+	    " (SELECT 'outbox_lease' AS in_table, owner, expires_at FROM outbox_lease UNION"
+	    " SELECT 'outbox_relay', owner, expires_at FROM outbox_relay) e"
+	    " LEFT JOIN outbox_relay r ON r.owner = e.owner WHERE e.owner <> '%s' AND e.expires_at > NOW(6)) others"
+	    " WHERE expires_at > NOW(6) + INTERVAL us + %d MICROSECOND",
+	    (long long) l->lease_ms * 1000, l->owner, SLACK_US);
+	relmq_code code = relmq__db_ask(db, &sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		long long us = strtoll(row[2], NULL, 10);
+		code = relmq__db_execf(db, NULL, err,
+		    "UPDATE %s SET expires_at = " UNTIL " WHERE owner = X'%s' AND expires_at > " UNTIL, row[0], us,
+		    row[1], us);
+	}
+	if (code == RELMQ_OK && mysql_num_rows(res) > 0)
+		LOG_WARN("lease",
+		    "another relay's lease ended too far in the future, so the database's clock has gone back;"
+		    " that lease now ends unless it is renewed");
+	mysql_free_result(res);
+	relmq__buf_free(&sql);
+	return code;
+}
+
 /* Divides 16 shards by the live relays. The remainder goes to the first relays by name, so the shares add up to 16. If
  * each relay rounded up, the last relay could get nothing. */
 static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, relmq_error *err)
 {
-	static const char sql[] = "SELECT owner FROM outbox_relay WHERE expires_at > NOW(6) AND NOT " TOO_FAR;
+	static const char sql[] = "SELECT owner FROM outbox_relay WHERE expires_at > NOW(6)";
 	MYSQL_RES *res;
 	unsigned live = 0, rank = 0;
 	relmq_code code = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
@@ -145,13 +179,12 @@ static relmq_code claim(relmq__lease *l, relmq__db *db, unsigned share, relmq_er
 	uint64_t got = 0;
 	relmq_code code = relmq__db_execf(db, &got, err,
 	    "UPDATE outbox_lease SET owner = '%s', epoch = epoch + 1, expires_at = " UNTIL
-	    " WHERE expires_at <= NOW(6) OR " TOO_FAR " ORDER BY shard LIMIT %u",
+	    " WHERE expires_at <= NOW(6) OR owner = '' ORDER BY shard LIMIT %u",
 	    l->owner, (long long) l->lease_ms * 1000, share - l->held_count);
 	if (code != RELMQ_OK || got == 0)
 		return code;
 	/* Rows of relays that are long gone would only confuse an operator. */
-	code = relmq__db_execf(
-	    db, NULL, err, "DELETE FROM outbox_relay WHERE expires_at < NOW(6) - INTERVAL 1 HOUR OR " TOO_FAR);
+	code = relmq__db_execf(db, NULL, err, "DELETE FROM outbox_relay WHERE expires_at < NOW(6) - INTERVAL 1 HOUR");
 	return code == RELMQ_OK ? read_held(l, db, err) : code;
 }
 
@@ -204,10 +237,12 @@ relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 		code = fair_share(l, db, &share, err);
 	if (code == RELMQ_OK)
 		code = read_held(l, db, err);
+	if (code == RELMQ_OK && l->held_count < share)
+		code = claim(l, db, share, err);
+	if (code == RELMQ_OK && (l->held_count < RELMQ__SHARDS || l->relays > 1))
+		code = cut_far_expiries(l, db, err);
 	if (code != RELMQ_OK)
 		return code;
-	if (l->held_count < share)
-		code = claim(l, db, share, err);
 	if (l->held_count > share)
 		code = drain(l, db, share, err);
 	else

@@ -42,7 +42,7 @@ bool relmq__report_misleads(const relmq__report *r, const relmq__relay *relay)
 }
 
 static void write_text(relmq__report *r, const relmq__breakers *breakers, const relmq__settler *settler,
-    const relmq_publisher_stats *stats, int64_t clock_us)
+    const relmq_publisher_stats *stats, int64_t clock_us, int64_t lease_ms)
 {
 	relmq__buf_reset(&r->text);
 	relmq__buf_adds(&r->text, "{\"stats\":");
@@ -51,7 +51,7 @@ static void write_text(relmq__report *r, const relmq__breakers *breakers, const 
 	relmq__breakers_json(breakers, &r->text, BREAKERS_TOLD);
 	relmq__buf_adds(&r->text, ",\"locked\":");
 	relmq__settler_locked_json(settler, &r->text);
-	relmq__buf_addf(&r->text, ",\"at_us\":%lld}", (long long) clock_us);
+	relmq__buf_addf(&r->text, ",\"at_us\":%lld,\"lease_ms\":%lld}", (long long) clock_us, (long long) lease_ms);
 }
 
 relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *db, const relmq__breakers *breakers,
@@ -74,7 +74,7 @@ relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *
 	atomic_store(&s->breakers_open, breakers->open);
 	relmq_publisher_stats stats;
 	relmq__stats_read(s, &stats);
-	write_text(r, breakers, settler, &stats, clock_us);
+	write_text(r, breakers, settler, &stats, clock_us, relay->lease.lease_ms);
 	r->told = stats;
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql, "UPDATE outbox_relay SET report = ");
