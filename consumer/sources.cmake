@@ -1,5 +1,4 @@
 list(APPEND relmq_library_sources
-    common/mq/message/encoding.c
     consumer/consumer.c
     consumer/delivery/bodies.c
     consumer/delivery/crashes.c
@@ -36,6 +35,7 @@ list(APPEND relmq_library_sources
     consumer/saga/participant/role.c
     consumer/shared/recorder.c
     consumer/shared/reuse.c
+    consumer/shared/sessions.c
     consumer/shared/shared.c
     consumer/shared/stats.c
     consumer/transaction/inbox.c

@@ -3,6 +3,7 @@ list(APPEND relmq_library_sources
     common/mq/connection.c
     common/mq/dispatcher.c
     common/mq/message/encode.c
+    common/mq/message/encoding.c
     common/mq/message/message.c
     common/mq/message/number.c
     common/mq/message/table.c

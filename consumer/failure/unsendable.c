@@ -39,7 +39,9 @@ static bool park_in_table(relmq__unsendable *u, relmq_delivery *d)
 		return false;
 	if (insert(u, d, &err) == RELMQ_OK)
 		return true;
-	u->retry_at_ms = relmq__now_ms() + REST_FACTOR * (relmq__now_ms() - began_ms);
+	if (relmq__db_too_many_sessions(&err))
+		relmq__sessions_ask(&u->engine->sessions, relmq__now_ms());
+	u->retry_at_ms = relmq__now_ms() + relmq__rest_ms(relmq__now_ms() - began_ms, REST_FACTOR);
 	if (!d->failure.told_unsendable)
 		LOG_WARN("failure publisher",
 		    "queue %s: message %s waits: neither the broker (%.120s) nor the table message_parked"

@@ -17,10 +17,13 @@ enum {
 	WAKE_MS = 60000,     /* between scans for stalled lists */
 	WAKE_PAGE_MS = 1000, /* between the pages of such a scan */
 	LOCKED_MS = 100,     /* between tries at rows that other sessions have locked */
+	CROWDED_MS = 100,    /* between tries at a session, which another thread may have given up */
 	LOCK_WAIT_S = 1,     /* the least that MySQL allows */
 	REST_MS = 2000,      /* for all other work, after such a wait */
 	TELL_MS = 60000,     /* between two log lines about locks */
 	GATHER_MS = 20,      /* between two turns at the table, while workers still have held messages */
+	RENEW_MAX_MS = 3500, /* a consumer with a shorter lease may cut this one's to 10 s: see lists_wake.c */
+	STEP_US = 1000000,   /* a clock that goes back by more may leave leases that end too late */
 	RENEWALS = 3         /* in a lease's time */
 };
 
@@ -31,14 +34,17 @@ typedef struct scheduler {
 	relmq__recorder recorder;
 	relmq__outage outage;  /* no session can be opened */
 	relmq__outage trouble; /* a session opens, but fails at work */
+	relmq__seat seat;
 	struct relmq__series_list in_flight, ended;
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
 	int64_t locked_at_ms;   /* when what could not be settled is tried again */
 	int64_t isolated_at_ms; /* the same for series that waited for a lock */
 	int64_t tell_at_ms, work_at_ms;
-	unsigned wake_queue; /* the queue whose lists are scanned next */
-	bool holds;          /* some queue has on_retry "hold_key" */
-	bool leftovers;      /* a queue without "hold_key" still has rows */
+	int64_t clock_ahead_us; /* of the database, at the last turn */
+	unsigned wake_queue;    /* the queue whose lists are scanned next */
+	bool waiting;           /* for a session */
+	bool holds;             /* some queue has on_retry "hold_key" */
+	bool leftovers;         /* a queue without "hold_key" still has rows */
 } scheduler;
 
 static bool holds_keys(const scheduler *k, size_t queue_index)
@@ -46,19 +52,37 @@ static bool holds_keys(const scheduler *k, size_t queue_index)
 	return k->engine->queues[queue_index].settings->on_retry == RELMQ__RETRY_HOLD_KEY;
 }
 
+/* To the reporter, a key scheduler that waits for a session counts like a worker without one. */
+static void set_waiting(scheduler *k, bool waiting)
+{
+	if (k->waiting != waiting)
+		relmq__reporter_worker_up(k->engine->reporter, !waiting);
+	k->waiting = waiting;
+}
+
+/* The key scheduler keeps its session against a request, unless the workers have none left. */
 static bool open_session(scheduler *k)
 {
 	relmq_error err;
+	relmq__engine *e = k->engine;
+	if (k->db.mysql != NULL && atomic_load(&e->workers_up) == 0 &&
+	    relmq__seat_gives_way(&k->seat, &e->sessions, true, relmq__now_ms()))
+		relmq__db_close(&k->db);
 	relmq__db_close_if_dropped(&k->db);
 	if (k->db.mysql != NULL)
 		return true;
-	if (relmq__outage_wait_ms(&k->outage) > 0)
+	set_waiting(k, true);
+	if (relmq__outage_wait_ms(&k->outage) > 0 ||
+	    relmq__seat_wait_ms(&k->seat, &e->sessions, true, relmq__now_ms()) > 0)
 		return false;
-	if (relmq__db_open(&k->db, &k->engine->settings->mysql, LOCK_WAIT_S, &err) != RELMQ_OK) {
-		relmq__outage_failed(&k->outage, &err);
+	if (relmq__db_open(&k->db, &e->settings->mysql, LOCK_WAIT_S, &err) != RELMQ_OK) {
+		if (!relmq__engine_crowded(e, &k->db, &k->seat, true, &err))
+			relmq__outage_failed(&k->outage, &err);
 		return false;
 	}
 	relmq__outage_over(&k->outage);
+	relmq__seat_opened(&k->seat, &e->sessions, relmq__now_ms());
+	set_waiting(k, false);
 	return true;
 }
 
@@ -238,7 +262,7 @@ static relmq_code renew(scheduler *k, relmq_error *err)
 	int64_t now = relmq__now_ms();
 	if (TAILQ_EMPTY(&k->in_flight) || now < k->renew_at_ms)
 		return RELMQ_OK;
-	k->renew_at_ms = now + k->lists.lease_ms / RENEWALS;
+	k->renew_at_ms = now + relmq__earlier(k->lists.lease_ms / RENEWALS, RENEW_MAX_MS);
 	for (unsigned i = 0; i < k->engine->queue_count && code == RELMQ_OK; i++)
 		if (!is_paused(k, i))
 			code = pause_if_locked(k, i, relmq__lists_renew(&k->lists, &k->in_flight, i, err), err);
@@ -320,9 +344,17 @@ static bool is_needed(const scheduler *k)
 static bool may_work(scheduler *k)
 {
 	const relmq__engine *e = k->engine;
-	if (!is_needed(k) && (relmq__now_ms() < k->wake_at_ms || atomic_load(&e->workers_up) < e->worker_count))
+	if (!is_needed(k) && (relmq__now_ms() < k->wake_at_ms || !relmq__engine_ready(e)))
 		return false;
 	return open_session(k) && relmq__outage_wait_ms(&k->trouble) == 0;
+}
+
+static void follow_clock(scheduler *k)
+{
+	int64_t ahead_us = atomic_load(&k->engine->stats.clock_ahead_us);
+	if (ahead_us < k->clock_ahead_us - STEP_US)
+		k->wake_at_ms = 0;
+	k->clock_ahead_us = ahead_us;
 }
 
 /* Returns how long there is nothing to do. */
@@ -331,11 +363,12 @@ static int64_t turn(scheduler *k)
 	relmq_error err;
 	int64_t wait_ms = k->poll_ms;
 	take_back(k);
+	follow_clock(k);
 	int64_t gather_ms = k->work_at_ms - relmq__now_ms(); /* a transaction costs much the same for many keys */
 	if (gather_ms > 0 && atomic_load(&k->engine->held_in_flight) > 0)
 		return gather_ms;
 	if (!may_work(k))
-		return wait_ms;
+		return k->seat.refused_ms != 0 ? relmq__earlier(wait_ms, CROWDED_MS) : wait_ms;
 	k->work_at_ms = relmq__now_ms() + GATHER_MS;
 	relmq_code code = settle(k, &err);
 	if (code == RELMQ_OK)

@@ -132,8 +132,8 @@ void relmq__receiver_lost(relmq__receiver *r, const relmq_error *err)
 static bool may_open(const relmq__receiver *r)
 {
 	const relmq__engine *e = r->engine;
-	return relmq__outage_wait_ms(&r->outage) == 0 && !atomic_load(&e->draining) &&
-	    atomic_load(&e->workers_up) == e->worker_count && r->in_flight + e->prefetch * e->queue_count <= e->room;
+	return relmq__outage_wait_ms(&r->outage) == 0 && !atomic_load(&e->draining) && relmq__engine_ready(e) &&
+	    r->in_flight + e->prefetch * e->queue_count <= e->room;
 }
 
 void relmq__receiver_open_if_due(relmq__receiver *r)

@@ -8,8 +8,11 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/time/clock.h"
+#include "base/vitals/contact.h"
 #include "consumer/saga/participant/role.h"
 #include "dlx/ladder/ladder.h"
+
+enum { TELL_CROWDED_MS = 600000 };
 
 /* one_per_batch: if a message fails, an external handler cannot undo what it has begun for the next one of the key. */
 void relmq__engine_place(relmq__engine *e, relmq_delivery *d, unsigned queue_index)
@@ -27,11 +30,48 @@ void relmq__engine_place(relmq__engine *e, relmq_delivery *d, unsigned queue_ind
 	d->key.one_per_batch = d->key.holds_on_retry && q->handler->ops->run_external != NULL;
 }
 
+bool relmq__engine_ready(const relmq__engine *e)
+{
+	size_t up = atomic_load(&e->workers_up), without = 0, all = (size_t) e->settings->consumer.workers;
+	for (size_t i = 0; i < all; i++)
+		without += atomic_load(&e->workers[i].without);
+	return atomic_load(&e->checked) && up > 0 && up + without >= all;
+}
+
+static void tell_crowded(relmq__engine *e, const relmq_error *err, int64_t now_ms)
+{
+	int64_t at_ms = atomic_load(&e->tell_crowded_at_ms);
+	unsigned up = atomic_load(&e->workers_up);
+	if (now_ms >= at_ms && up > 0 && relmq__engine_ready(e) &&
+	    atomic_compare_exchange_strong(&e->tell_crowded_at_ms, &at_ms, now_ms + TELL_CROWDED_MS))
+		LOG_WARN("consumer",
+		    "the database allows too few sessions, so %u of %lld workers have one: %s; raise the server's limit,"
+		    " or lower consumer.workers",
+		    up, (long long) e->settings->consumer.workers, err->text);
+}
+
+bool relmq__engine_crowded(relmq__engine *e, relmq__db *db, relmq__seat *seat, bool has_work, const relmq_error *err)
+{
+	int64_t now_ms = relmq__now_ms();
+	seat->refused_ms = 0;
+	if (!relmq__db_too_many_sessions(err))
+		return false;
+	relmq__seat_refused(seat, &e->sessions, has_work, now_ms);
+	relmq__reporter_refused(e->reporter, err);
+	if (atomic_load(&e->workers_up) == 0 && !relmq__sessions_in_turns(&e->sessions, now_ms))
+		return false;
+	relmq__hosts_return(&db->hosts, atomic_load(&e->server_at));
+	relmq__contact_made(RELMQ__WITH_DATABASE);
+	tell_crowded(e, err, now_ms);
+	return true;
+}
+
 /* The work that waits for a worker, in messages. Each millisecond of its current turn counts as one more. */
 static int64_t burden(const relmq__worker *w, int64_t now_ms)
 {
 	int64_t turn_ms = atomic_load(&w->turn_ms);
-	return (int64_t) atomic_load(&w->load) + (turn_ms != 0 ? now_ms - turn_ms : 0);
+	int64_t last = atomic_load(&w->without) ? INT64_MAX / 2 : 0;
+	return last + (int64_t) atomic_load(&w->load) + (turn_ms != 0 ? now_ms - turn_ms : 0);
 }
 
 /* The search starts at a worker that depends on the key, so that keys spread over equally busy workers. */

@@ -14,6 +14,7 @@
 #include "consumer/handlers/handler.h"
 #include "consumer/report/reporter.h"
 #include "consumer/shared/reuse.h"
+#include "consumer/shared/sessions.h"
 #include "consumer/shared/stats.h"
 #include "settings/settings.h"
 
@@ -42,6 +43,7 @@ typedef struct relmq__worker {
 	relmq__queue *in;        /* relmq_delivery *, from the receiver and the key scheduler */
 	_Atomic size_t load;     /* deliveries that the worker has not passed on yet */
 	_Atomic int64_t turn_ms; /* when the worker's turn began; 0: the worker is idle */
+	atomic_bool without;     /* the worker got no session at its last try, or has given its session up */
 } relmq__worker;
 
 struct relmq__engine {
@@ -63,6 +65,12 @@ struct relmq__engine {
 	_Atomic(relmq__queue *) to_wake;    /* `finished` once it exists, for relmq__engine_stop() */
 	_Atomic uint64_t generation;        /* of the receiver's channel; 0: none is open */
 	_Atomic unsigned workers_up;        /* with a database session */
+	_Atomic unsigned returns;           /* how often a worker has got a session after an outage */
+	_Atomic unsigned departures;        /* how often a worker has left a server that became read-only */
+	_Atomic size_t server_at;           /* in mysql.hosts, of the newest session of a worker */
+	relmq__sessions sessions;
+	_Atomic int64_t tell_crowded_at_ms; /* when a lack of sessions is logged again */
+	atomic_bool checking, checked;      /* relmq__engine_check() runs; it has succeeded */
 	_Atomic size_t held_in_flight;      /* deliveries of the key scheduler that are not finished */
 	atomic_bool body_lost;              /* a body could not be read from its file: reopen the channel */
 	atomic_bool stop;                   /* asked to drain */
@@ -79,7 +87,13 @@ struct relmq__engine {
 void relmq__engine_stop(relmq__engine *e);
 /** Assigns the delivery to a queue, and sets the members that follow from that. */
 void relmq__engine_place(relmq__engine *e, relmq_delivery *d, unsigned queue_index);
-/** The least busy worker, for a key that has no delivery in flight. */
+/** True if the handlers are checked, a worker has a session, and all other workers have tried to get one. */
+bool relmq__engine_ready(const relmq__engine *e);
+/** Call when a thread could not open its session. True: the server's limit is the reason, and the consumer works on
+ *  with fewer sessions; that is logged and reported, and `db` will try the workers' server again.
+ *  False: an outage. */
+bool relmq__engine_crowded(relmq__engine *e, relmq__db *db, relmq__seat *seat, bool has_work, const relmq_error *err);
+/** The least busy worker, for a key that has no delivery in flight. Workers without a session come last. */
 relmq__worker *relmq__engine_idlest(relmq__engine *e, const relmq_delivery *d);
 /** Cannot fail: a worker has room for all deliveries in flight. Does not wake the worker. */
 void relmq__engine_hand_to(relmq__worker *w, relmq_delivery *d);

@@ -1,6 +1,7 @@
 /* consumer/worker/context.c - see context.h. */
 #include "consumer/worker/context.h"
 
+#include "base/time/clock.h"
 #include "base/vitals/contact.h"
 #include "consumer/transaction/inbox.h"
 #include "schema/migrate.h"
@@ -10,46 +11,150 @@ void relmq__worker_set_up(relmq__worker_context *w, bool up)
 	if (w->up == up)
 		return;
 	w->up = up;
+	if (!up && w->db.class == RELMQ__DB_FAIL_OVER)
+		atomic_fetch_add(&w->engine->departures, 1);
+	if (!up) /* the second session follows the first, to another server if need be */
+		relmq__db_close(&w->transaction.steps.db);
 	relmq__reporter_worker_up(w->engine->reporter, up);
 	if (up)
 		atomic_fetch_add(&w->engine->workers_up, 1);
 	else
 		atomic_fetch_sub(&w->engine->workers_up, 1);
-	relmq__queue_wake(w->engine->finished); /* the receiver consumes only when all workers are up */
+	relmq__engine_tell_receiver(w->engine); /* the receiver consumes only when a worker is up */
+}
+
+static void go_without(relmq__worker_context *w)
+{
+	relmq__db_close(&w->db);
+	relmq__worker_set_up(w, false);
+	atomic_store(&w->self->without, true);
+	relmq__engine_tell_receiver(w->engine);
+}
+
+/* One worker needs a session even without messages, or none would ever come. */
+static bool has_work(const relmq__worker_context *w)
+{
+	return w->queue.count > 0 || atomic_load(&w->engine->workers_up) == (w->up ? 1U : 0U);
+}
+
+int64_t relmq__worker_open_wait_ms(const relmq__worker_context *w)
+{
+	const relmq__engine *e = w->engine;
+	int64_t now_ms = relmq__now_ms();
+	int64_t wait_ms = relmq__seat_wait_ms(&w->seat, &e->sessions, has_work(w), now_ms);
+	bool may_be_over = w->returns != atomic_load(&e->returns) ||
+	    (w->seat.refused_ms != 0 && relmq__sessions_in_turns(&e->sessions, now_ms));
+	return wait_ms > 0 || may_be_over ? wait_ms : relmq__outage_wait_ms(&w->outage);
+}
+
+/* The first worker that has a session asks, and the receiver waits for the answer. */
+static relmq_code check_handlers(relmq__worker_context *w, relmq_error *err)
+{
+	relmq__engine *e = w->engine;
+	if (atomic_load(&e->checked) || atomic_exchange(&e->checking, true))
+		return RELMQ_OK;
+	relmq_code code = atomic_load(&e->checked) ? RELMQ_OK : relmq__engine_check(e, &w->db, err);
+	atomic_store(&e->checked, code == RELMQ_OK);
+	atomic_store(&e->checking, false);
+	relmq__engine_tell_receiver(e);
+	return code;
+}
+
+static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
+{
+	w->returns = atomic_load(&w->engine->returns);
+	w->departures = atomic_load(&w->engine->departures);
+	relmq_code code = relmq__db_open(&w->db, &w->engine->settings->mysql, RELMQ__LOCK_WAIT_S, err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_check(&w->db, err);
+	if (code == RELMQ_OK && !w->inbox_seen) /* later, a missing inbox is an outage */
+		code = relmq__inbox_check(&w->db, err);
+	return code == RELMQ_OK ? check_handlers(w, err) : code;
+}
+
+/* To the reporter, a missing second session counts like a worker without a session. */
+static void set_lacks_second(relmq__worker_context *w, bool lacks)
+{
+	if (w->lacks_second != lacks)
+		relmq__reporter_worker_up(w->engine->reporter, !lacks);
+	w->lacks_second = lacks;
+}
+
+/* Two workers that have one session each would refuse each other's steps for ever. So a worker whose step was once
+ * refused asks for its second session itself, and runs the messages that waited as soon as it has both. */
+static void open_for_steps(relmq__worker_context *w)
+{
+	relmq_error err;
+	relmq__engine *e = w->engine;
+	relmq__db *second = &w->transaction.steps.db;
+	set_lacks_second(w, w->needs_two && second->mysql == NULL && w->queue.count > 0);
+	if (!w->lacks_second || relmq__seat_wait_ms(&w->second_seat, &e->sessions, true, relmq__now_ms()) > 0)
+		return;
+	second->hosts = w->db.hosts;
+	if (relmq__db_open(second, w->db.settings, RELMQ__LOCK_WAIT_S / 2, &err) != RELMQ_OK) {
+		(void) relmq__engine_crowded(e, second, &w->second_seat, true, &err);
+		w->needs_two = relmq__db_too_many_sessions(&err); /* the step deals with any other failure */
+		return;
+	}
+	relmq__seat_opened(&w->seat, &e->sessions, relmq__now_ms());
+	relmq__worker_queue_call_back(&w->queue);
+	w->trouble.retry_at_ms = 0;
+}
+
+/* At the end of an outage the other workers try at once, or this one would get all keys. */
+static void note_opened(relmq__worker_context *w)
+{
+	relmq__engine *e = w->engine;
+	w->inbox_seen = true;
+	atomic_store(&e->server_at, w->db.hosts.at);
+	if (w->outage.down) {
+		atomic_fetch_add(&e->returns, 1);
+		for (size_t i = 0; i < (size_t) e->settings->consumer.workers; i++)
+			relmq__queue_wake(e->workers[i].in);
+	}
+	relmq__outage_over(&w->outage);
+	relmq__contact_made(RELMQ__WITH_DATABASE);
+	relmq__seat_opened(&w->seat, &e->sessions, relmq__now_ms());
+	atomic_store(&w->self->without, false);
+	relmq__worker_set_up(w, true);
+}
+
+static void note_failure(relmq__worker_context *w, const relmq_error *err)
+{
+	go_without(w);
+	if ((err->code == RELMQ_ESCHEMA || err->code == RELMQ_ECONFIG) && (err->flags & RELMQ_F_FATAL) != 0) {
+		relmq__engine_fail(w->engine, err);
+	} else if (!relmq__engine_crowded(w->engine, &w->db, &w->seat, has_work(w), err)) {
+		relmq__outage_failed(&w->outage, err);
+		relmq__contact_lost(RELMQ__WITH_DATABASE, err->text);
+	}
 }
 
 bool relmq__worker_open_session(relmq__worker_context *w)
 {
 	relmq_error err;
+	relmq__engine *e = w->engine;
+	if (w->db.mysql != NULL && relmq__seat_gives_way(&w->seat, &e->sessions, has_work(w), relmq__now_ms()))
+		go_without(w);
 	if (w->queue.count > 0)
 		relmq__db_close_if_dropped(&w->db);
-	if (w->db.mysql != NULL)
-		return true;
-	relmq__worker_set_up(w, false);
-	if (relmq__outage_wait_ms(&w->outage) > 0 || atomic_load(&w->engine->fatal))
+	else if (w->departures != atomic_load(&e->departures)) /* an idle worker sends nothing that would tell it */
+		relmq__db_close(&w->db);
+	bool was_open = w->db.mysql != NULL;
+	if (!was_open) {
+		relmq__worker_set_up(w, false);
+		if (relmq__worker_open_wait_ms(w) > 0 || atomic_load(&e->fatal))
+			return false;
+	}
+	if ((was_open ? check_handlers(w, &err) : open_and_check(w, &err)) != RELMQ_OK) {
+		note_failure(w, &err);
 		return false;
-	relmq_code code = relmq__db_open(&w->db, &w->engine->settings->mysql, RELMQ__LOCK_WAIT_S, &err);
-	if (code == RELMQ_OK)
-		code = relmq__schema_check(&w->db, &err);
-	if (code == RELMQ_OK && !w->inbox_seen) /* later, a missing inbox is an outage */
-		code = relmq__inbox_check(&w->db, &err);
-	if (code == RELMQ_OK && !w->inbox_seen && w->self->index == 0) /* the receiver waits for all workers */
-		code = relmq__engine_check(w->engine, &w->db, &err);
-	if (code == RELMQ_OK) {
-		w->inbox_seen = true;
-		relmq__outage_over(&w->outage);
-		relmq__contact_made(RELMQ__WITH_DATABASE);
-		relmq__worker_set_up(w, true);
-		return true;
 	}
-	relmq__db_close(&w->db);
-	if ((code == RELMQ_ESCHEMA || code == RELMQ_ECONFIG) && (err.flags & RELMQ_F_FATAL) != 0) {
-		relmq__engine_fail(w->engine, &err);
-	} else {
-		relmq__outage_failed(&w->outage, &err);
-		relmq__contact_lost(RELMQ__WITH_DATABASE, err.text);
-	}
-	return false;
+	if (!was_open)
+		note_opened(w);
+	open_for_steps(w);
+	relmq__reporter_lend(e->reporter, &w->db);
+	return true;
 }
 
 /* The messages stay in the worker queue. A new session does not end the trouble; only a successful transaction does. */
@@ -61,6 +166,10 @@ void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err)
 		return;
 	}
 	relmq__outage_failed(&w->trouble, err);
+	if (relmq__db_too_many_sessions(err) && w->db.mysql != NULL && mysql_errno(w->db.mysql) == 0) {
+		w->needs_two = true; /* it was a step's session that was refused */
+		return;
+	}
 	relmq__db_close(&w->db);
 	relmq__worker_set_up(w, false);
 }

@@ -16,10 +16,13 @@ typedef struct relmq__worker_context {
 	relmq__transaction transaction;
 	relmq__external external;
 	relmq__outcomes outcomes;
-	relmq__outage outage;  /* no session can be opened */
-	relmq__outage trouble; /* a session opens, but fails at work */
+	relmq__outage outage;          /* no session can be opened */
+	relmq__outage trouble;         /* a session opens, but fails at work */
+	relmq__seat seat, second_seat; /* of its own session, and of that for steps */
+	unsigned returns, departures;  /* the engine's, at the last try to open a session */
 	bool up;
 	bool inbox_seen;
+	bool needs_two, lacks_second; /* a step was once refused its session; the worker waits for it now */
 	unsigned conflicts;
 	uint64_t passed;           /* transactions that succeeded */
 	relmq__worker_queue queue; /* all deliveries of this worker */
@@ -30,7 +33,10 @@ typedef struct relmq__worker_context {
 
 /** Tells the receiver whether this worker has a database session. */
 void relmq__worker_set_up(relmq__worker_context *w, bool up);
-/** False: there is no session now. A fatal fault in the schema or in a handler stops the consumer. */
+/** For a worker without a session: the time until its next try. */
+int64_t relmq__worker_open_wait_ms(const relmq__worker_context *w);
+/** Call between transactions. False: there is no session now. A fatal fault in the schema or in a handler stops the
+ *  consumer. */
 bool relmq__worker_open_session(relmq__worker_context *w);
 /** After a transaction that failed through no fault of its messages. */
 void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err);

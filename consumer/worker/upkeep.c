@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/time/backoff.h"
 #include "base/time/clock.h"
 #include "consumer/saga/transitions.h"
 #include "db/literal.h"
@@ -246,7 +247,7 @@ static relmq_code forget(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 		code = tolerate(u, db, code, err);
 	else if (!whole)
 		next_walk(u);
-	int64_t pause = (now - began_ms) * factor;
+	int64_t pause = relmq__rest_ms(now - began_ms, factor);
 	u->received = received;
 	u->next_ms = now + (pause > PACE_MS ? pause : PACE_MS);
 	if (u->walk == u->engine->queue_count * TABLES || code != RELMQ_OK) {
@@ -271,7 +272,7 @@ relmq_code relmq__upkeep_tick(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 
 int64_t relmq__upkeep_wait_ms(const relmq__upkeep *u)
 {
-	if (u->engine == NULL || atomic_load(&u->engine->draining))
+	if (atomic_load(&u->engine->draining))
 		return INT64_MAX;
 	int64_t due = u->clock_ms;
 	if (shortest_retention_ms(u) > 0 && u->next_ms < due)

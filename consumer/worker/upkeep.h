@@ -1,4 +1,4 @@
-/* consumer/worker/upkeep.h - what worker 0 does between its turns: it reads the database's clock, and purges message
+/* consumer/worker/upkeep.h - what one worker does between its turns: it reads the database's clock, and purges message
  * ids, steps and failures that are older than consumer.inbox_retention, and finished sagas. Knows no AMQP.
  *
  * The purge deletes one page, then pauses for a multiple of the page's time. It takes only rows of this process's
@@ -11,7 +11,6 @@
 
 enum { RELMQ__DB_TIME_SIZE = 32 };
 
-/* A zeroed struct never has work. */
 typedef struct relmq__upkeep {
 	relmq__engine *engine;
 	int64_t clock_ms;                /* when to read the database's clock again */

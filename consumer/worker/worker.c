@@ -52,11 +52,20 @@ static bool fetch_bodies(relmq__worker_context *w)
 	return true;
 }
 
+/* The upkeep falls to the first worker that can have a session. */
+static bool keeps_up(const relmq__worker_context *w)
+{
+	unsigned first = 0;
+	while (first < w->self->index && atomic_load(&w->engine->workers[first].without))
+		first++;
+	return first == w->self->index;
+}
+
 /* False: the session is gone. That is logged only if no new session can be opened. */
 static bool run_upkeep(relmq__worker_context *w)
 {
 	relmq_error err;
-	if (relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK)
+	if (!keeps_up(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK)
 		return true;
 	relmq__db_close(&w->db);
 	relmq__worker_set_up(w, false);
@@ -101,8 +110,7 @@ static bool init(relmq__worker_context *w, relmq__worker *self)
 	w->transaction.batch_time_ms = s->batch_time_ms;
 	w->transaction.draining = &w->engine->draining;
 	w->transaction.handler_time = &w->engine->stats.handler;
-	if (self->index == 0)
-		relmq__upkeep_init(&w->upkeep, w->engine);
+	relmq__upkeep_init(&w->upkeep, w->engine);
 	w->passed = 1; /* differs from the 0 of a delivery that was never set back */
 	w->batch_max = (size_t) s->batch_max;
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
@@ -133,14 +141,14 @@ static void rest(relmq__worker_context *w)
 {
 	int64_t wait = IDLE_MS;
 	bool up = w->db.mysql != NULL;
-	int64_t outage = relmq__outage_wait_ms(up ? &w->trouble : &w->outage);
+	int64_t outage = up ? relmq__outage_wait_ms(&w->trouble) : relmq__worker_open_wait_ms(w);
 	if (atomic_load(&w->engine->fatal))
 		wait = IDLE_MS;
 	else if (!up || (w->queue.count > 0 && outage > 0))
 		wait = relmq__earlier(wait, outage);
 	else if (w->queue.count > 0)
 		wait = relmq__earlier(wait, relmq__worker_queue_due_ms(&w->queue) - relmq__now_ms());
-	if (up && outage == 0)
+	if (up && outage == 0 && keeps_up(w))
 		wait = relmq__earlier(wait, relmq__upkeep_wait_ms(&w->upkeep));
 	if (wait > 0)
 		relmq__queue_wait(w->self->in, (int) wait);
