@@ -6,3 +6,10 @@ add_test(NAME integration.readme
 set_tests_properties(integration.readme PROPERTIES
     LABELS integration FIXTURES_REQUIRED stack TIMEOUT 900)
 include(${CMAKE_CURRENT_LIST_DIR}/service/tests.cmake)
+include(${CMAKE_CURRENT_LIST_DIR}/stalls/tests.cmake)
+add_test(NAME integration.process_one
+    COMMAND ${support}/with-stack.sh ${stack} /usr/bin/python3 -B -m unittest -v test_process_one)
+set(process_one_environment RELMQ_BINARY_DIR=${PROJECT_BINARY_DIR} RELMQ_TEST_SLOWER=${relmq_slower}
+    PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/integration/saga/coordinator)
+set_tests_properties(integration.process_one PROPERTIES LABELS integration FIXTURES_REQUIRED stack TIMEOUT 600
+    WORKING_DIRECTORY ${CMAKE_CURRENT_LIST_DIR} ENVIRONMENT "${process_one_environment}")
