@@ -73,12 +73,6 @@ const char *relmq__reports_remedy(const relmq_error *err)
 	return NULL;
 }
 
-bool relmq__reports_lack_session(const relmq_error *err)
-{
-	return err->native == ER_CON_COUNT_ERROR || err->native == ER_TOO_MANY_USER_CONNECTIONS ||
-	    err->native == ER_USER_LIMIT_REACHED;
-}
-
 relmq_code relmq__reports_read(relmq__db *db, relmq__reports *out, relmq_error *err)
 {
 	MYSQL_RES *rows;

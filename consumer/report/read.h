@@ -37,7 +37,5 @@ void relmq__reports_free(relmq__reports *reports);
 
 /** What an operator can do if `err` means a missing table or right; else NULL. */
 const char *relmq__reports_remedy(const relmq_error *err);
-/** True if `err` means that the server or the account has reached its limit of sessions. */
-bool relmq__reports_lack_session(const relmq_error *err);
 
 #endif

@@ -206,7 +206,7 @@ static bool open_last_session(relmq__reporter *r)
 	relmq_error ignored;
 	int64_t end_ms = relmq__now_ms() + STOP_MS;
 	while (open_session(r, &ignored) != RELMQ_OK) {
-		if (!relmq__reports_lack_session(&ignored) || relmq__now_ms() >= end_ms)
+		if (!relmq__db_too_many_sessions(&ignored) || relmq__now_ms() >= end_ms)
 			return false;
 		relmq__queue_wait(r->wake, STOP_RETRY_MS);
 	}
@@ -325,7 +325,7 @@ void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 
 void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err)
 {
-	if (!relmq__reports_lack_session(err))
+	if (!relmq__db_too_many_sessions(err))
 		return;
 	(void) pthread_mutex_lock(&r->refusal_lock);
 	relmq__report_copy_text(r->refusal, sizeof(r->refusal), err->text);

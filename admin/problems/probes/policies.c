@@ -13,6 +13,7 @@
 #include "base/time/clock.h"
 #include "base/vitals/loops.h"
 #include "dlx/ladder/ladder.h"
+#include "settings/secrets/login.h"
 #include "settings/tls.h"
 
 enum { ANSWER_MAX_BYTES = 1 << 20, HTTP_OK = 200, HTTP_UNAUTHORIZED = 401, HTTP_NOT_FOUND = 404 };
@@ -20,6 +21,7 @@ enum { ANSWER_MAX_BYTES = 1 << 20, HTTP_OK = 200, HTTP_UNAUTHORIZED = 401, HTTP_
 typedef struct client {
 	CURL *easy;
 	const relmq__rabbitmq_settings *broker;
+	relmq__login login;
 	const char *work_queue;
 	int64_t deadline_ms;
 	relmq__buf answer;
@@ -63,9 +65,8 @@ static bool set_up(client *c)
 {
 	CURL *easy = c->easy;
 	return easy != NULL && set_number(easy, CURLOPT_NOSIGNAL, 1) && set_text(easy, CURLOPT_NOPROXY, "*") &&
-	    set_text(easy, CURLOPT_USERNAME, c->broker->user) &&
-	    set_text(easy, CURLOPT_PASSWORD, c->broker->password) && set_tls(easy, &c->broker->tls) &&
-	    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK &&
+	    set_text(easy, CURLOPT_USERNAME, c->broker->user) && set_text(easy, CURLOPT_PASSWORD, c->login.password) &&
+	    set_tls(easy, &c->broker->tls) && curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK &&
 	    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &c->answer) == CURLE_OK;
 }
 
@@ -161,6 +162,8 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 {
 	long status = 0;
 	CURLcode code = request(c, queue, &status);
+	if (status == HTTP_UNAUTHORIZED && relmq__login_next(&c->login) && set_up(c))
+		code = request(c, queue, &status);
 	if (code != CURLE_OK)
 		CONCLUDE(
 		    c, RELMQ__POLICY_NOT_KNOWN, "no answer from rabbitmq.management_url: %s", curl_easy_strerror(code));
@@ -203,11 +206,13 @@ void relmq__policies_check(const relmq__rabbitmq_settings *broker, const relmq__
 		    "not checked: set rabbitmq.management_url, or run rabbit-policies/verify.sh --config FILE");
 		return;
 	}
+	relmq__login_rabbitmq(&c.login, broker);
 	c.easy = curl_easy_init();
 	if (set_up(&c))
 		check_ladder(&c, ladder);
 	else
 		CONCLUDE(&c, RELMQ__POLICY_NOT_KNOWN, "libcurl could not be set up for rabbitmq.management_url");
+	relmq__login_end(&c.login);
 	json_decref(c.listed);
 	curl_easy_cleanup(c.easy);
 	relmq__buf_free(&c.answer);

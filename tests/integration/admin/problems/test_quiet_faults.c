@@ -100,6 +100,40 @@ Test(quiet_faults, a_consumer_that_stands_by_is_counted)
 	EVENTUALLY(SOON_MS, status_says("--json", "\"consumers\":1"));
 }
 
+static void configure_for_limited_account(void)
+{
+	char user[33];
+	const relmq__mysql_settings ordinary = e.settings.mysql;
+	(void) snprintf(user, sizeof(user), "%.32s", e.name);
+	e.settings.mysql.user = user;
+	configure("");
+	e.settings.mysql = ordinary;
+}
+
+Test(quiet_faults, sessions_lacking)
+{
+	char sql[128];
+	(void) snprintf(sql, sizeof(sql), "IDENTIFIED BY '%s' WITH MAX_USER_CONNECTIONS 2", e.settings.mysql.password);
+	on_account("CREATE USER", sql);
+	has_account = true;
+	(void) snprintf(sql, sizeof(sql), "GRANT ALL ON %s.* TO", e.name);
+	on_account(sql, "");
+	configure_for_limited_account();
+	consumer = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM relmq_consumer WHERE report LIKE '%%1226%%'") == 1);
+	expect_answer("database-down", YES);
+	problem_says("no session is left for this inspection");
+	cr_expect_neq(problem_answer(&e, "no-consumer", NULL), YES);
+
+	configure("");
+	problem_begins(&e, "sessions-lacking", e.queue);
+	problem_says("max_user_connections");
+	problem_says("needs 2 more");
+	cr_expect_neq(problem_answer(&e, "no-consumer", NULL), YES);
+	on_account("ALTER USER", "WITH MAX_USER_CONNECTIONS 0");
+	problem_ends(&e, "sessions-lacking", e.queue);
+}
+
 /* --- a clock that went back: every stored time lies ahead --------------------------- */
 
 #define AHEAD "NOW(6) + INTERVAL 5 MINUTE"

@@ -116,6 +116,12 @@ Test(problem_probes, a_policy_is_not_known_without_an_answer)
 	cr_expect(policy_is(&broker, SOON_MS, RELMQ__POLICY_NOT_KNOWN, "HTTP 404"), "%s", check.text);
 	broker.password = (char *) "mistyped";
 	cr_expect(policy_is(&broker, SOON_MS, RELMQ__POLICY_NOT_KNOWN, "refuses user"), "%s", check.text);
+	char file[sizeof(e.dir) + 16];
+	(void) snprintf(file, sizeof(file), "%s/rewritten", e.dir);
+	FILE *f = fopen(file, "w");
+	cr_assert(f != NULL && fputs(e.settings.rabbitmq.password, f) >= 0 && fclose(f) == 0);
+	broker.password_file = file;
+	cr_expect(policy_is(&broker, SOON_MS, RELMQ__POLICY_NOT_KNOWN, "HTTP 404"), "%s", check.text);
 	gate_misbehave(&api, GATE_SILENT);
 	cr_expect(policy_is(&broker, 100, RELMQ__POLICY_NOT_KNOWN, "Timeout"), "%s", check.text);
 	gate_stop(&api);
