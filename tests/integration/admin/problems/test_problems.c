@@ -36,6 +36,7 @@ static void start_consumer(const char *queue_keys, const char *alerts)
 static void set_read_only(bool on)
 {
 	read_only = on;
+	e.db.writable = (relmq__writable){ 0 }; /* the test's own session stays, and reads on */
 	admin_sql(&e, on ? "SET GLOBAL read_only = 1" : "SET GLOBAL read_only = 0");
 }
 
