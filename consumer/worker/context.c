@@ -31,10 +31,14 @@ static void go_without(relmq__worker_context *w)
 	relmq__engine_tell_receiver(w->engine);
 }
 
-/* One worker needs a session even without messages, or none would ever come. */
+/* One worker needs a session even if none has messages, or none would ever come. */
 static bool has_work(const relmq__worker_context *w)
 {
-	return w->queue.count > 0 || atomic_load(&w->engine->workers_up) == (w->up ? 1U : 0U);
+	const relmq__engine *e = w->engine;
+	bool is_needed = atomic_load(&e->workers_up) == (w->up ? 1U : 0U);
+	for (size_t i = 0; is_needed && i < (size_t) e->settings->consumer.workers; i++)
+		is_needed = atomic_load(&e->workers[i].load) == 0; /* else that worker asks */
+	return w->queue.count > 0 || is_needed;
 }
 
 int64_t relmq__worker_open_wait_ms(const relmq__worker_context *w)

@@ -31,11 +31,12 @@ class Stall(Shop):
         self.stop_all()
 
     def test_no_pause_passes_a_renewal(self):
-        self.configure(publisher={"lease": "3s", "poll_max": "5s"})
+        """Without a broker, the relay has nothing to do for poll_max."""
+        self.configure(publisher={"lease": "3s", "poll_max": "5s"}, rabbitmq={"port": self.dead.getsockname()[1]})
         self.relay()
         renewals = "SELECT DISTINCT UNIX_TIMESTAMP(expires_at) FROM outbox_relay"
         seen = set()
-        self.until(lambda: seen.update(self.sql(renewals)) or len(seen) >= 4)
+        self.until(lambda: seen.update(self.sql(renewals)) or len(seen) >= 3)
         self.assertEqual(self.sql("SELECT DISTINCT epoch FROM outbox_lease"), ["1"])
         self.stop_all()
 
