@@ -57,5 +57,6 @@ spawn_lasting() (
 	cp -- "$here/stack/ctl.erl" "$run/ctl"
 	mapfile -t settings < <(tool_env)
 	spawn ctl "$log/ctl.out" "${settings[@]}" "CTL_DIR=$run/ctl" \
-		"ERL_AFLAGS=-sname ctl-$$@localhost -dist_listen false -run file eval $run/ctl/ctl.erl" "$rabbit_bin/rabbitmqctl"
+		"ERL_AFLAGS=-sname ctl-$$@localhost -dist_listen false -run file eval $run/ctl/ctl.erl" \
+		"$rabbit_bin/rabbitmqctl"
 )
