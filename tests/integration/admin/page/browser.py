@@ -19,8 +19,9 @@ SCREENS = [("desktop", 1100, "light"), ("narrow", 320, "light"), ("phone", 390, 
 OVERFLOWING = """return [...document.querySelectorAll('html, body *:not(input, svg, path)')]
     .filter(e => e.getBoundingClientRect().right > arguments[0] + 1 || e.scrollWidth > e.clientWidth + 1)
     .map(e => e.outerHTML.slice(0, 80))"""
+# The page has no <u> of its own, and the tests' names and ids have one.
 ACTIVE = """return [...document.querySelectorAll('*')]
-    .filter(e => e.matches('script, img, iframe') || e.getAttributeNames().some(name => name.startsWith('on')))
+    .filter(e => e.matches('script, img, iframe, u') || e.getAttributeNames().some(name => name.startsWith('on')))
     .map(e => e.outerHTML)"""
 
 

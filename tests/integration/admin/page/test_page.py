@@ -14,10 +14,10 @@ import time
 from browser import Browser
 from system import System, eventually
 
-CHINESE = "订单 'a' <b>"
+CHINESE = "订单 'a' <u>"
 LONG = "warehouse" * 22
 SCRIPT = "<script>window.ran=1</script><img src=x onerror='window.ran=1'> &amp; %s"
-ODD_ID = "a&b=c #1+%41 '\"><i>订"
+ODD_ID = "a&b=c #1+%41 '\"><u>订"
 PAYLOAD = "the-private-payload"
 # Each message tells the handler what to answer.
 HANDLER = {"kind": "exec", "command": ["jq", "-c", "--unbuffered", "{id} + (.body | fromjson | .answer)"]}
