@@ -38,5 +38,5 @@ set -a
 . "$dir/env"
 set +a
 : >"$dir/spoiled"
-RELMQ_STACK_DIR=$dir "$@" 8>&-
+STATE_DIRECTORY=$dir/run RELMQ_STACK_DIR=$dir "$@" 8>&-
 rm -f -- "$dir/spoiled"

@@ -103,13 +103,13 @@ Test(consumer_api, an_alarm_keeps_the_failed_ones_waiting)
 		put(&e, e.queue,
 		    &(note){ .id = (const char *[]){ "a", "b", "c", "d", "e" }[i], .type = amqp_cstring_bytes("bad") },
 		    1);
-	cr_assert_eq(env_ctl("set_vm_memory_high_watermark 0"), 0);
+	env_alarm(true);
 	open_consumer(options(), &a);
 	begin();
 	EVENTUALLY(20000, stats().ladder_blocked == 1 && stats().effects == 90);
 	EVENTUALLY(20000, stats().in_flight == 5);
 	cr_expect_eq(stats().parked, 0);
-	cr_assert_eq(env_ctl("set_vm_memory_high_watermark 0.6"), 0);
+	env_alarm(false);
 	EVENTUALLY(20000, stats().parked == 5 && stats().ladder_blocked == 0);
 	end();
 	cr_expect_eq(env_ready(&e, parked(&e)), 5);

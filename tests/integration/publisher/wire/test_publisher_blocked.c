@@ -13,11 +13,6 @@ static proc relay;
 static arrived got;
 static int rows;
 
-static void alarm_off(void)
-{
-	cr_expect_eq(env_ctl("set_vm_memory_high_watermark 0.6"), 0);
-}
-
 static void start(void)
 {
 	env_open(&e);
@@ -28,7 +23,7 @@ static void start(void)
 
 static void stop(void)
 {
-	alarm_off();
+	env_alarm(false);
 	proc_kill(&relay);
 	arrived_free(&got);
 	env_close(&e);
@@ -73,7 +68,7 @@ Test(blocked, an_alarm_is_waited_out)
 	fill(ROWS);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) > 100);
-	cr_assert_eq(env_ctl("set_vm_memory_high_watermark 0"), 0);
+	env_alarm(true);
 	EVENTUALLY(SOON_MS, is_blocked());
 	cr_expect(proc_said(&relay, "rabbitmq blocks publishers"));
 	int64_t before = told("read");
@@ -84,7 +79,7 @@ Test(blocked, an_alarm_is_waited_out)
 	cr_expect_eq(outbox_owned(&e), 16, "it keeps its leases");
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status <> 0"), 0);
 	expect_ddl_to_pass();
-	alarm_off();
+	env_alarm(false);
 	EVENTUALLY(60000, outbox_rows(&e) == 0);
 	int status = proc_stop(&relay, SOON_MS);
 	cr_expect_eq(status, 0, "exit status %d", status);
@@ -101,12 +96,12 @@ Test(blocked, an_alarm_that_outlasts_send_timeout_keeps_the_connection)
 	env_config(&e, "\"publisher\":{" SHORT_LEASE "}");
 	fill(LARGE_ROWS);
 	env_sql(&e, "UPDATE message_outbox SET payload = REPEAT('x', 100000)");
-	cr_assert_eq(env_ctl("set_vm_memory_high_watermark 0"), 0);
+	env_alarm(true);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, told("blocked") == 1);
 	for (int64_t end = now_ms() + 2 * e.settings.rabbitmq.send_timeout_ms; now_ms() < end; pause_ms(50))
 		cr_assert_eq(told("in_doubt"), 0);
-	alarm_off();
+	env_alarm(false);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	cr_expect_eq(proc_stop(&relay, SOON_MS), 0);
 	cr_expect(proc_said(&relay, " 150 confirmed, 0 refused, 0 abandoned, 0 in doubt"));
@@ -118,14 +113,14 @@ Test(blocked, sigterm_during_an_alarm)
 	fill(ROWS);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) > 100);
-	cr_assert_eq(env_ctl("set_vm_memory_high_watermark 0"), 0);
+	env_alarm(true);
 	EVENTUALLY(SOON_MS, is_blocked());
 	int64_t in_flight = told("in_flight");
 	int64_t began = now_ms();
 	(void) proc_stop(&relay, SOON_MS);
 	cr_expect_lt(now_ms() - began, 6000 * RELMQ_TEST_SLOWER);
 	cr_expect_eq(outbox_owned(&e), 0, "its leases are free at once");
-	alarm_off();
+	env_alarm(false);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(60000, outbox_rows(&e) == 0);
 	(void) proc_stop(&relay, SOON_MS);

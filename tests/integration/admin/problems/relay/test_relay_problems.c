@@ -11,7 +11,6 @@ enum { SOON_MS = 20000 };
 
 static env e;
 static proc relay;
-static bool alarm_is_on;
 
 static void configure(const char *publisher)
 {
@@ -26,17 +25,9 @@ static void start(void)
 	configure("");
 }
 
-static void set_alarm(bool on)
-{
-	alarm_is_on = on;
-	ctl("set_vm_memory_high_watermark %s", on ? "0" : "absolute 2GB");
-}
-
 static void stop(void)
 {
 	proc_kill(&relay);
-	if (alarm_is_on)
-		set_alarm(false);
 	env_reopen_db(&e); /* ends an open transaction */
 	env_close(&e);
 }
@@ -120,10 +111,10 @@ Test(relay_problems, relay_blocked)
 	env_declare(&e, e.queue, NULL);
 	start_relay();
 	expect_no("relay-blocked");
-	set_alarm(true);
+	env_alarm(true);
 	outbox_fill(&e, e.queue, 0, 100, 1);
 	problem_begins(&e, "relay-blocked", NULL);
-	set_alarm(false);
+	env_alarm(false);
 	problem_ends(&e, "relay-blocked", NULL);
 }
 
