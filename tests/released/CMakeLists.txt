@@ -29,10 +29,16 @@ endfunction()
 relmq_release(0.1.0 d68108868e8699cb07d57fd71042ead5904854f1)
 relmq_release(0.2.0 b3bc83a25bbfb99feda1787366f09e26bd7df474 sagas checks watching)
 
-set(integration ${PROJECT_SOURCE_DIR}/tests/integration)
-set(environment RELEASED_DIR=${PROJECT_BINARY_DIR}/released/0.1.0
-    RELMQ_BINARY_DIR=${PROJECT_BINARY_DIR} RELMQ_TEST_SLOWER=1 PYTHONPATH=${integration}/saga/coordinator)
-add_test(NAME released.0.1.0.repair WORKING_DIRECTORY ${integration}/reconcile/repair
-    COMMAND ${stack_for} /usr/bin/python3 -B -m unittest -v test_released)
-set_tests_properties(released.0.1.0.repair PROPERTIES
-    LABELS released FIXTURES_REQUIRED "0.1.0;stack" TIMEOUT 600 ENVIRONMENT "${environment}")
+# A test_released.py of tests/integration runs the release's programs with the rig of the tests beside it.
+function(relmq_release_beside version name folder)
+  set(integration ${PROJECT_SOURCE_DIR}/tests/integration)
+  set(environment RELEASED_DIR=${PROJECT_BINARY_DIR}/released/${version}
+      RELMQ_BINARY_DIR=${PROJECT_BINARY_DIR} RELMQ_TEST_SLOWER=1 PYTHONPATH=${integration}/saga/coordinator)
+  add_test(NAME released.${version}.${name} WORKING_DIRECTORY ${integration}/${folder}
+      COMMAND ${stack_for} /usr/bin/python3 -B -m unittest -v test_released)
+  set_tests_properties(released.${version}.${name} PROPERTIES
+      LABELS released FIXTURES_REQUIRED "${version};stack" TIMEOUT 600 ENVIRONMENT "${environment}")
+endfunction()
+
+relmq_release_beside(0.1.0 repair reconcile/repair)
+relmq_release_beside(0.2.0 coordinator saga/coordinator)

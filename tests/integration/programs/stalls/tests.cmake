@@ -12,3 +12,4 @@ foreach(test ${stall_tests})
   set_tests_properties(${entry} PROPERTIES LABELS integration FIXTURES_REQUIRED stack TIMEOUT 900
       WORKING_DIRECTORY ${CMAKE_CURRENT_LIST_DIR} ENVIRONMENT "${stall_environment}")
 endforeach()
+add_dependencies(relmq_test_tools test_order_steps test_fastclock)

@@ -1,4 +1,4 @@
-"""Sagas that today's programs share with a coordinator of version 0.2.0, whose programs are in SAGAS_RELEASED_DIR."""
+"""Sagas that today's programs share with a coordinator of version 0.2.0."""
 
 from pathlib import Path
 from unittest.mock import patch
@@ -9,7 +9,7 @@ from test_way_out import TENANT, config
 
 
 def released():
-    return patch("rig.PROGRAMS", Path(ENV["SAGAS_RELEASED_DIR"]))
+    return patch("rig.PROGRAMS", Path(ENV["RELEASED_DIR"], "build"))
 
 
 class Released(test_way_out.Shop):
