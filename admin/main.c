@@ -1,8 +1,8 @@
 /* admin/main.c - the program `relmq`: the table of its commands. */
 #include "admin/admin.h"
-#include "admin/problems/rules/rule.h"
+#include "admin/problems/rule.h"
 #include "admin/reconcile/command.h"
-#include "admin/serve/http/access.h"
+#include "admin/serve/access.h"
 #include "admin/trace/trace.h"
 #include "program/manual/manual.h"
 

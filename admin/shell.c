@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 
 void relmq__shell_word(relmq__buf *out, const char *word, size_t len)
 {

@@ -3,7 +3,7 @@
 #ifndef RELMQ_CONSUMER_ENGINE_H
 #define RELMQ_CONSUMER_ENGINE_H
 
-#include "consumer/shared/shared.h"
+#include "consumer/shared.h"
 
 /** Run until relmq__engine_stop(). settings, queues and queue_count are set; the rest is zero.
  *  After RELMQ_ETIMEDOUT threads still run handlers: the process must end, nothing may be freed. */

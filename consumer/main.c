@@ -10,9 +10,9 @@
 #include "base/log.h"
 #include "consumer/engine.h"
 #include "consumer/handlers/http/http.h"
-#include "consumer/saga/coordinator/handler.h"
+#include "consumer/saga/coordinator.h"
 #include "program/manual/manual.h"
-#include "settings/saga/complete.h"
+#include "settings/sagas.h"
 
 static relmq__engine engine;
 

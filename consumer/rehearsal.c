@@ -4,11 +4,11 @@
 #include <time.h>
 
 #include "base/error.h"
-#include "base/text/uuid.h"
+#include "base/uuid.h"
 #include "consumer/handlers/callback.h"
 #include "consumer/transaction/step.h"
 #include "outbox/json.h"
-#include "publisher/shared/envelope.h"
+#include "publisher/envelope.h"
 
 /* What relmq_outbox_add() writes and the relay reads again. */
 static bool fill(

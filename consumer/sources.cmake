@@ -22,25 +22,23 @@ list(APPEND relmq_library_sources
     consumer/receive/presence.c
     consumer/receive/receiver.c
     consumer/receive/redelivered.c
+    consumer/recorder.c
     consumer/rehearsal.c
-    consumer/repair/admit.c
-    consumer/report/read.c
-    consumer/report/report.c
     consumer/report/reporter.c
     consumer/report/servers.c
     consumer/report/tally.c
     consumer/report/write.c
-    consumer/saga/participant/admit.c
-    consumer/saga/participant/answer.c
-    consumer/saga/participant/role.c
-    consumer/shared/recorder.c
-    consumer/shared/reuse.c
-    consumer/shared/sessions.c
-    consumer/shared/shared.c
-    consumer/shared/stats.c
+    consumer/reuse.c
+    consumer/saga/admit.c
+    consumer/saga/answer.c
+    consumer/saga/role.c
+    consumer/sessions.c
+    consumer/shared.c
+    consumer/stats.c
     consumer/transaction/inbox.c
     consumer/transaction/inbox_api.c
     consumer/transaction/preempt.c
+    consumer/transaction/repair_admit.c
     consumer/transaction/step.c
     consumer/transaction/transaction.c
     consumer/worker/context.c

@@ -2,37 +2,35 @@ list(APPEND relmq_library_sources
     dlx/ladder/declare.c
     dlx/ladder/ladder.c
     dlx/ladder/parked.c
+    dlx/parking/close.c
+    dlx/parking/count.c
     dlx/parking/dlx.c
+    dlx/parking/fetch.c
     dlx/parking/known.c
+    dlx/parking/order.c
     dlx/parking/parking.c
     dlx/parking/resend.c
-    dlx/parking/session/close.c
-    dlx/parking/session/count.c
-    dlx/parking/session/fetch.c
-    dlx/parking/session/order.c
     dlx/parking/target.c
     dlx/parking/walk.c
-    dlx/table/failure_table.c
     dlx/table/parked_json.c
     dlx/table/parked_table.c)
 list(APPEND relmq_dlx_sources
+    dlx/commands/body.c
+    dlx/commands/copies.c
     dlx/commands/declare.c
     dlx/commands/drop.c
+    dlx/commands/edit.c
     dlx/commands/export.c
     dlx/commands/import.c
     dlx/commands/list.c
-    dlx/commands/options/body.c
-    dlx/commands/options/edit.c
-    dlx/commands/options/select.c
-    dlx/commands/options/summary.c
+    dlx/commands/records.c
     dlx/commands/replay.c
+    dlx/commands/safe_file.c
+    dlx/commands/select.c
     dlx/commands/show.c
+    dlx/commands/spool.c
+    dlx/commands/summary.c
     dlx/commands/watch.c
-    dlx/files/copies.c
-    dlx/files/records.c
-    dlx/files/safe_file.c
-    dlx/files/spool.c
-    dlx/ladder/reason.c
     dlx/main.c
     dlx/table/failure_marks.c
     dlx/table/row_replay.c)

@@ -3,7 +3,7 @@
 #ifndef RELMQ_PUBLISHER_RELAY_H
 #define RELMQ_PUBLISHER_RELAY_H
 
-#include "publisher/shared/context.h"
+#include "publisher/context.h"
 
 /** Runs until relmq__relay_stop(). The calling thread becomes the store thread. Fails only for a fatal error (schema
  * missing or newer), or when draining takes longer than shutdown_timeout. */

@@ -1,29 +1,29 @@
 list(APPEND relmq_library_sources
+    publisher/envelope.c
+    publisher/lease.c
+    publisher/owner.c
     publisher/publisher.c
     publisher/relay.c
-    publisher/shared/envelope.c
-    publisher/shared/lease.c
-    publisher/shared/owner.c
-    publisher/shared/row.c
-    publisher/shared/stats.c
+    publisher/row.c
+    publisher/scan/choice.c
+    publisher/scan/depth.c
+    publisher/scan/due_index.c
+    publisher/scan/followers.c
+    publisher/scan/payload.c
+    publisher/scan/query.c
+    publisher/scan/recheck.c
+    publisher/scan/scan.c
+    publisher/scan/tempo.c
+    publisher/stats.c
     publisher/store/backlog.c
-    publisher/store/destinations/breaker.c
-    publisher/store/destinations/marks.c
-    publisher/store/destinations/throttle.c
+    publisher/store/breaker.c
+    publisher/store/marks.c
     publisher/store/purge.c
     publisher/store/report.c
-    publisher/store/scan/choice.c
-    publisher/store/scan/state/depth.c
-    publisher/store/scan/state/due_index.c
-    publisher/store/scan/state/followers.c
-    publisher/store/scan/payload.c
-    publisher/store/scan/query.c
-    publisher/store/scan/recheck.c
-    publisher/store/scan/scan.c
-    publisher/store/scan/tempo.c
     publisher/store/settle.c
     publisher/store/settler.c
     publisher/store/store.c
+    publisher/store/throttle.c
     publisher/wire/pace.c
     publisher/wire/pool.c
     publisher/wire/routing.c

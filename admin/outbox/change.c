@@ -18,10 +18,10 @@
 #include <string.h>
 
 #include "admin/outbox/outbox.h"
+#include "base/cell.h"
 #include "base/error.h"
-#include "base/text/cell.h"
+#include "outbox/status.h"
 #include "program/program.h"
-#include "publisher/shared/row.h"
 
 enum { TRIES = 5, CHUNK_ROWS = 500, SAY_ROWS = 100, STATES = RELMQ__OUTBOX_STATES };
 

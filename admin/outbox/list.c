@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "admin/outbox/outbox.h"
-#include "base/text/cell.h"
+#include "base/cell.h"
+#include "outbox/status.h"
 #include "program/program.h"
-#include "publisher/shared/row.h"
 
 enum { DEFAULT_LIMIT = 100 };
 

@@ -2,17 +2,17 @@
  *
  * Rows change in id order, whatever their state, and FAILED and ABANDONED rows become PENDING. So the rows of a key are
  * sent in id order, also when the command is killed half-way and run again. A relay notices the change by itself
- * (publisher/store/scan/recheck.h), and does not record a refusal by the old destination. */
+ * (publisher/scan/recheck.h), and does not record a refusal by the old destination. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "admin/outbox/outbox.h"
+#include "base/cell.h"
 #include "base/error.h"
-#include "base/text/cell.h"
 #include "db/literal.h"
+#include "outbox/status.h"
 #include "program/program.h"
-#include "publisher/shared/row.h"
 
 enum { CHUNK_ROWS = 500, SAY_ROWS = 100 };
 

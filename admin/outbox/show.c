@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "admin/outbox/outbox.h"
-#include "base/text/cell.h"
-#include "base/text/utf8.h"
+#include "base/cell.h"
+#include "base/utf8.h"
 #include "outbox/columns.h"
 #include "program/program.h"
 

@@ -3,7 +3,7 @@
 #define RELMQ_ADMIN_PROBLEMS_FINDINGS_H
 
 #include "admin/problems/snapshot.h"
-#include "base/text/buf.h"
+#include "base/buf.h"
 
 typedef enum relmq__rule_answer { RELMQ__NOT_KNOWN = 0, RELMQ__NO, RELMQ__YES } relmq__rule_answer;
 

@@ -7,11 +7,11 @@
 
 #include <jansson.h>
 
-#include "admin/problems/probes/locks.h"
-#include "admin/problems/probes/policies.h"
+#include "admin/problems/locks.h"
+#include "admin/problems/policies.h"
 #include "admin/reconcile/result.h"
-#include "admin/saga/table/rows.h"
-#include "consumer/report/read.h"
+#include "admin/saga/rows.h"
+#include "records/report_read.h"
 #include "schema/compare.h"
 #include "settings/settings.h"
 

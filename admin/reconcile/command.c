@@ -6,11 +6,11 @@
 
 #include "admin/reconcile/repair/repair.h"
 #include "admin/reconcile/run.h"
-#include "admin/reconcile/sides/select.h"
-#include "admin/reconcile/values/zone.h"
+#include "admin/reconcile/select.h"
+#include "admin/reconcile/zone.h"
 #include "base/error.h"
 #include "program/program.h"
-#include "settings/checks/rules.h"
+#include "settings/check_rules.h"
 
 enum { DEFAULT_LIMIT = 10 };
 

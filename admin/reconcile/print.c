@@ -3,9 +3,9 @@
 
 #include <inttypes.h>
 
+#include "base/cell.h"
 #include "base/error.h"
-#include "base/text/cell.h"
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 
 enum { SHORT_BYTES = 200, EXAMPLES = 5 };
 

@@ -4,7 +4,7 @@
 #define RELMQ_ADMIN_RECONCILE_PRINT_H
 
 #include "admin/reconcile/result.h"
-#include "base/text/buf.h"
+#include "base/buf.h"
 
 RELMQ_CHECK relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, relmq_error *err);
 /** Prints members of a JSON object, each after a comma. */

@@ -2,7 +2,7 @@
 #ifndef RELMQ_ADMIN_RECONCILE_RESULT_H
 #define RELMQ_ADMIN_RECONCILE_RESULT_H
 
-#include "admin/reconcile/lists/findings.h"
+#include "admin/reconcile/findings.h"
 #include "settings/values.h"
 
 /* message_check.outcome */

@@ -6,11 +6,11 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "admin/reconcile/compare.h"
 #include "admin/reconcile/history.h"
-#include "admin/reconcile/looks/compare.h"
 #include "admin/reconcile/print.h"
 #include "admin/reconcile/repair/repair.h"
-#include "admin/reconcile/values/zone.h"
+#include "admin/reconcile/zone.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "program/program.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "admin/saga/command.h"
-#include "base/text/cell.h"
+#include "base/cell.h"
 #include "consumer/saga/operate.h"
 #include "program/program.h"
 

@@ -2,7 +2,7 @@
 #ifndef RELMQ_ADMIN_SAGA_COMMAND_H
 #define RELMQ_ADMIN_SAGA_COMMAND_H
 
-#include "admin/saga/table/rows.h"
+#include "admin/saga/rows.h"
 
 typedef struct relmq__sagas_request {
 	const char *verb;

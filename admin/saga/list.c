@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "admin/saga/command.h"
-#include "base/text/cell.h"
+#include "base/cell.h"
 #include "program/program.h"
 
 enum { REASON_WIDTH = 80 };

@@ -4,7 +4,7 @@
 
 #include "admin/saga/command.h"
 #include "admin/trace/saga.h"
-#include "base/text/cell.h"
+#include "base/cell.h"
 #include "program/program.h"
 
 static void print_safely(const char *before, const char *text, size_t len)

@@ -3,5 +3,5 @@ list(APPEND relmq_admin_sources
     admin/saga/command.c
     admin/saga/json.c
     admin/saga/list.c
-    admin/saga/show.c
-    admin/saga/table/rows.c)
+    admin/saga/rows.c
+    admin/saga/show.c)

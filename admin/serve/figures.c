@@ -1,7 +1,7 @@
 /* admin/serve/figures.c - see figures.h. */
 #include "admin/serve/figures.h"
 
-#include "base/containers/histogram.h"
+#include "base/histogram.h"
 
 enum { PENDING = 0, FAILED = 2 }; /* values of message_outbox.status */
 

@@ -8,7 +8,7 @@
 
 #include "admin/outbox/outbox.h"
 #include "admin/serve/figures.h"
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 
 /* --- the format --------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
 #define RELMQ_ADMIN_SERVE_METRICS_H
 
 #include "admin/serve/view.h"
-#include "base/text/buf.h"
+#include "base/buf.h"
 
 void relmq__metrics_render(const relmq__view *view, relmq__buf *out);
 

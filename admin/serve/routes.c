@@ -5,9 +5,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "admin/page/page.h"
 #include "admin/serve/figures.h"
 #include "admin/serve/metrics.h"
-#include "admin/serve/page/page.h"
 #include "admin/trace/trace.h"
 #include "base/error.h"
 

@@ -4,8 +4,8 @@
 
 #include <semaphore.h>
 
-#include "admin/serve/http/server.h"
-#include "admin/serve/watch/inspector.h"
+#include "admin/serve/inspector.h"
+#include "admin/serve/server.h"
 
 typedef struct relmq__routes {
 	relmq__inspector *inspector;

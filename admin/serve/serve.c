@@ -5,9 +5,9 @@
 
 #include "admin/admin.h"
 #include "admin/serve/routes.h"
-#include "admin/serve/watch/watcher.h"
+#include "admin/serve/watcher.h"
 #include "base/log.h"
-#include "base/vitals/loops.h"
+#include "base/loops.h"
 #include "program/program.h"
 
 enum { TICK_MS = 100 };

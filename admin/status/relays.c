@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text/cell.h"
+#include "base/cell.h"
 
 static long long number(const json_t *object, const char *name)
 {

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "admin/admin.h"
-#include "admin/problems/alerts/history.h"
+#include "admin/alerts/history.h"
 #include "admin/status/print.h"
-#include "base/time/duration.h"
+#include "base/duration.h"
 #include "program/program.h"
 
 typedef struct options {

@@ -5,8 +5,8 @@
 #include "admin/outbox/outbox.h"
 #include "admin/status/print.h"
 #include "admin/status/relays.h"
-#include "base/containers/histogram.h"
-#include "base/text/cell.h"
+#include "base/cell.h"
+#include "base/histogram.h"
 
 /* --- findings ----------------------------------------------------------------------- */
 

@@ -5,10 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text/cell.h"
-#include "consumer/transaction/inbox.h"
-#include "consumer/transaction/preempt.h"
-#include "dlx/table/failure_table.h"
+#include "base/cell.h"
+#include "records/failure_table.h"
+#include "records/inbox.h"
 
 #define US(column) "CAST(UNIX_TIMESTAMP(" column ") * 1000000 AS SIGNED)"
 #define TEXT(...)  relmq__trace_format(m->trace, __VA_ARGS__)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text/cell.h"
+#include "base/cell.h"
 
 #define TEXT(...) relmq__trace_format(t, __VA_ARGS__)
 

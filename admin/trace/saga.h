@@ -2,7 +2,7 @@
 #ifndef RELMQ_ADMIN_TRACE_SAGA_H
 #define RELMQ_ADMIN_TRACE_SAGA_H
 
-#include "admin/saga/table/rows.h"
+#include "admin/saga/rows.h"
 #include "admin/trace/timeline.h"
 
 /** Adds an event for each entry of the history, named after the state that followed, and one place. */

@@ -3,7 +3,7 @@
 #ifndef RELMQ_ADMIN_TRACE_SEARCH_H
 #define RELMQ_ADMIN_TRACE_SEARCH_H
 
-#include "admin/saga/table/rows.h"
+#include "admin/saga/rows.h"
 #include "admin/trace/timeline.h"
 #include "db/session.h"
 

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "admin/shell.h"
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 
 struct relmq__trace_text {
 	struct relmq__trace_text *next;

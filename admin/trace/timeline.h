@@ -6,7 +6,7 @@
 #ifndef RELMQ_ADMIN_TRACE_TIMELINE_H
 #define RELMQ_ADMIN_TRACE_TIMELINE_H
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 
 enum { RELMQ__TRACE_MESSAGES_MAX = 100, RELMQ__TRACE_TIME_SIZE = 32 };
 

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 
 enum { MAX_POINTS = 16, HOLD_MAX_MS = 60000 };
 

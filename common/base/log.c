@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 
 enum { LINE_MAX_BYTES = 2048 };
 

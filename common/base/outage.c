@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "base/containers/hash.h"
+#include "base/clock.h"
+#include "base/hash.h"
 #include "base/log.h"
-#include "base/time/clock.h"
 
 /* A reason that was logged for one server is logged again for another server. */
 static bool is_news(relmq__outage *o, int native)

@@ -8,7 +8,7 @@
 
 #include <relmq/error.h>
 
-#include "base/time/backoff.h"
+#include "base/backoff.h"
 
 enum { RELMQ__OUTAGE_REASONS = 8 }; /* most reasons logged for one outage; reasons often alternate */
 

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/time/clock.h"
 
 typedef struct summary {
 	uint64_t count; /* 0: no line is due */

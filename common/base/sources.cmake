@@ -1,29 +1,24 @@
 list(APPEND relmq_library_sources
-    common/base/containers/hash.c
-    common/base/containers/histogram.c
-    common/base/containers/idset.c
-    common/base/containers/queue.c
+    common/base/backoff.c
+    common/base/base64.c
+    common/base/buf.c
+    common/base/cell.c
+    common/base/clock.c
+    common/base/contact.c
+    common/base/digest.c
+    common/base/duration.c
     common/base/error.c
     common/base/failpoint.c
+    common/base/hash.c
+    common/base/histogram.c
     common/base/host.c
-    common/base/json/digits.c
-    common/base/json/path.c
-    common/base/json/place.c
-    common/base/json/print.c
-    common/base/json/text.c
+    common/base/idset.c
     common/base/log.c
+    common/base/loops.c
     common/base/opts.c
     common/base/outage.c
+    common/base/queue.c
+    common/base/rate.c
     common/base/repeats.c
-    common/base/text/base64.c
-    common/base/text/buf.c
-    common/base/text/cell.c
-    common/base/text/digest.c
-    common/base/text/utf8.c
-    common/base/text/uuid.c
-    common/base/time/backoff.c
-    common/base/time/clock.c
-    common/base/time/duration.c
-    common/base/time/rate.c
-    common/base/vitals/contact.c
-    common/base/vitals/loops.c)
+    common/base/utf8.c
+    common/base/uuid.c)

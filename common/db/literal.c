@@ -1,7 +1,7 @@
 /* db/literal.c - see literal.h. */
 #include "db/literal.h"
 
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 
 void relmq__sql_bytes(relmq__buf *b, const void *bytes, size_t n)
 {

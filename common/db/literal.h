@@ -2,7 +2,7 @@
 #ifndef RELMQ_DB_LITERAL_H
 #define RELMQ_DB_LITERAL_H
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 
 /** SQL literals that no sql_mode and no character set can break. */
 void relmq__sql_bytes(relmq__buf *b, const void *bytes, size_t n); /* X'..' : binary string */

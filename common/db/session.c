@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "base/time/clock.h"
-#include "base/vitals/loops.h"
+#include "base/loops.h"
 #include "db/tls.h"
-#include "settings/secrets/login.h"
+#include "settings/login.h"
 
 enum { ACCESS_DENIED = 1045, ACCESS_DENIED_NO_PASSWORD = 1698, READ_ONLY_MODE = 1836 };
 

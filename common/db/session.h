@@ -13,7 +13,7 @@
 
 #include <relmq/error.h>
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 #include "db/classify.h"
 #include "db/writable.h"
 #include "settings/hosts.h"
@@ -64,7 +64,7 @@ void relmq__db_close_if_dropped(relmq__db *db);
 int64_t relmq__db_idle_ms(const relmq__mysql_settings *settings);
 
 /** Call before using db->mysql directly, so that the wait for the server is not taken for a hang: see
- *  base/vitals/loops.h. */
+ *  base/loops.h. */
 void relmq__db_announce_wait(const relmq__db *db);
 
 /** One statement without a result. `affected` may be NULL. */

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
-#include "base/time/clock.h"
-#include "base/vitals/loops.h"
+#include "base/loops.h"
 #include "db/session.h"
 
 /* Returns the first words of a statement, without values, which may be secret. */

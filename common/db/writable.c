@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "db/classify.h"
 
 enum { EVERY_MS = 1000 };

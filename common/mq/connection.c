@@ -13,9 +13,9 @@
 
 #include "base/error.h"
 #include "base/log.h"
-#include "base/vitals/loops.h"
+#include "base/loops.h"
 #include "mq/tls.h"
-#include "settings/secrets/login.h"
+#include "settings/login.h"
 
 static struct timeval to_timeval(int64_t ms)
 {

@@ -9,7 +9,7 @@
 
 #include <relmq/error.h>
 
-#include "mq/message/amqp.h"
+#include "mq/amqp.h"
 #include "mq/watchdog.h"
 #include "settings/hosts.h"
 #include "settings/settings.h"
@@ -55,7 +55,7 @@ bool relmq__conn_has_buffered(const relmq__conn *c);
  *  cork rabbitmq-c makes a packet of each message, which costs both sides more than the bytes do. */
 void relmq__conn_cork(const relmq__conn *c, bool on);
 
-/** The owner watches the progress of its own writes (mq/send/output.h). The kernel then keeps a connection whose peer
+/** The owner watches the progress of its own writes (mq/output.h). The kernel then keeps a connection whose peer
  *  does not read: a broker with an alarm reads nothing for as long as the alarm lasts. */
 void relmq__conn_allow_full_socket(const relmq__conn *c);
 

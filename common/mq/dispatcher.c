@@ -3,9 +3,9 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
-#include "base/time/clock.h"
-#include "base/vitals/loops.h"
+#include "base/loops.h"
 
 enum { RELEASE_EVERY = 64 }; /* frames between releases of rabbitmq-c's buffers */
 

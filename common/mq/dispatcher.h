@@ -6,7 +6,7 @@
 #define RELMQ_MQ_DISPATCHER_H
 
 #include "mq/connection.h"
-#include "mq/message/message.h"
+#include "mq/message.h"
 
 /* What the owner wants to hear; NULL members are ignored. Called on the owner's thread
  * from relmq__dispatch(). Bytes are borrowed for the call. */

@@ -1,19 +1,19 @@
 list(APPEND relmq_library_sources
     common/mq/acks.c
+    common/mq/confirm.c
     common/mq/connection.c
     common/mq/dispatcher.c
-    common/mq/message/encode.c
-    common/mq/message/encoding.c
-    common/mq/message/message.c
-    common/mq/message/number.c
-    common/mq/message/table.c
-    common/mq/message/typed_json.c
-    common/mq/send/confirm.c
-    common/mq/send/isolation.c
-    common/mq/send/output.c
-    common/mq/send/pause.c
-    common/mq/send/sender.c
-    common/mq/send/sender_overdue.c
+    common/mq/encode.c
+    common/mq/encoding.c
+    common/mq/isolation.c
+    common/mq/message.c
+    common/mq/number.c
+    common/mq/output.c
+    common/mq/pause.c
+    common/mq/sender.c
+    common/mq/sender_overdue.c
+    common/mq/table.c
     common/mq/tls.c
     common/mq/topology.c
+    common/mq/typed_json.c
     common/mq/watchdog.c)

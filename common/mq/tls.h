@@ -7,7 +7,7 @@
 
 #include <relmq/error.h>
 
-#include "mq/message/amqp.h"
+#include "mq/amqp.h"
 #include "settings/settings.h"
 
 /** A socket of `state`, not yet opened, that accepts only `host`. `*verdict` starts as 0, is written during the

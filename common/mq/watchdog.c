@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 
 /* The time between two checks: while a deadline is set, and while none is. */
 enum { CHECK_EVERY_MS = 50, IDLE_MS = 200 };

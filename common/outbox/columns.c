@@ -1,9 +1,9 @@
-/* common/outbox/columns.c - see columns.h. */
+/* outbox/columns.c - see columns.h. */
 #include "outbox/columns.h"
 
 #include <string.h>
 
-#include "mq/message/amqp.h"
+#include "mq/amqp.h"
 
 #define FROM(source, fallback) .member = #source, .member_at = offsetof(relmq_msg, source), .otherwise = (fallback)
 #define PROPERTY(target, flag) \

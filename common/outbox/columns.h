@@ -1,4 +1,4 @@
-/* common/outbox/columns.h - the one list of the columns of message_outbox. The writer's checks and INSERT, the relay's
+/* outbox/columns.h - the one list of the columns of message_outbox. The writer's checks and INSERT, the relay's
  * SELECT, the AMQP properties and `relmq outbox show` follow from the list. No I/O. */
 #ifndef RELMQ_OUTBOX_COLUMNS_H
 #define RELMQ_OUTBOX_COLUMNS_H
@@ -9,7 +9,7 @@
 
 #include <relmq/outbox.h>
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 
 /* In the order of `relmq outbox show`, with the payload last.
  *

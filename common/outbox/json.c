@@ -1,10 +1,10 @@
-/* common/outbox/json.c - see json.h. */
+/* outbox/json.c - see json.h. */
 #include "outbox/json.h"
 
 #include <string.h>
 
 #include "base/error.h"
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 
 enum {
 	NAME_MAX_BYTES = 255, /* AMQP short string                                            */

@@ -1,11 +1,11 @@
-/* common/outbox/json.h - a message's headers and properties as the JSON objects of their columns. The JSON is pure
+/* outbox/json.h - a message's headers and properties as the JSON objects of their columns. The JSON is pure
  * ASCII, so a connection of any character set passes it unchanged. */
 #ifndef RELMQ_OUTBOX_JSON_H
 #define RELMQ_OUTBOX_JSON_H
 
 #include <relmq/outbox.h>
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 
 /**
  * Into `b`, which is emptied first; nothing for a message without headers.

@@ -1,4 +1,4 @@
-/* common/outbox/outbox.c - the writer behind relmq/outbox.h: one INSERT inside the caller's transaction, on the
+/* outbox/outbox.c - the writer behind relmq/outbox.h: one INSERT inside the caller's transaction, on the
  * caller's connection. The writer has no session of its own, and must work with any character set, sql_mode and time
  * zone. So byte strings are bound as bytes, and all text is ASCII. */
 #include <relmq/outbox.h>
@@ -10,9 +10,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/buf.h"
 #include "base/error.h"
-#include "base/text/buf.h"
-#include "base/text/uuid.h"
+#include "base/uuid.h"
 #include "db/guest.h"
 #include "outbox/columns.h"
 #include "outbox/json.h"

@@ -1,10 +1,10 @@
-/* common/outbox/parent.c - see parent.h. */
+/* outbox/parent.c - see parent.h. */
 #include "outbox/parent.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 
 /* Of the thread, because a handler opens its own writer. */
 static _Thread_local const char *parent;

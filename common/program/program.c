@@ -14,10 +14,10 @@
 #include <relmq/version.h>
 
 #include "base/log.h"
-#include "program/daemon/daemon.h"
+#include "program/daemon.h"
 #include "program/help.h"
 #include "program/init.h"
-#include "settings/secrets/secrets.h"
+#include "settings/secrets.h"
 
 typedef enum mode { RUN, CHECK_CONFIG, SHOW_CONFIG, HELP_CONFIG, VERSION, HELP } mode;
 

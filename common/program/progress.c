@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "program/program.h"
 
 enum { FIRST_MS = 1000, AGAIN_MS = 250, LINE_MS = 10000 };

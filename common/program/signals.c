@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "program/usage.h"
 
 enum { SAME_SIGNAL_MS = 200 }; /* signals within this time count as one */

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
-#include "base/time/clock.h"
 
 enum { WAIT_S = 60, CONFLICT_TRIES = 10, ERROR_UNKNOWN_VARIABLE = 1193 };
 

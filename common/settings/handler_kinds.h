@@ -1,4 +1,4 @@
-/* common/settings/handler_kinds.h - the kinds of handler that a configuration can name. */
+/* settings/handler_kinds.h - the kinds of handler that a configuration can name. */
 #ifndef RELMQ_SETTINGS_HANDLER_KINDS_H
 #define RELMQ_SETTINGS_HANDLER_KINDS_H
 

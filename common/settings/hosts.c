@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/time/backoff.h"
+#include "base/backoff.h"
 
 enum { FRESH = 0, STAY, LEAVE }; /* what the next pick does */
 

@@ -2,8 +2,8 @@
  * settings.c. After a change, build the target configuration-page, which writes docs/CONFIGURATION.md. */
 #include "settings/keys.h"
 
-#include "settings/checks/keys.h"
-#include "settings/parser/rows.h"
+#include "settings/check_keys.h"
+#include "settings/rows.h"
 #include "settings/values.h"
 
 static const relmq__config_key host_item = { .type = RELMQ__CONFIG_STRING, .min = 1, .max = 263 };

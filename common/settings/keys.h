@@ -2,7 +2,7 @@
 #ifndef RELMQ_SETTINGS_KEYS_H
 #define RELMQ_SETTINGS_KEYS_H
 
-#include "settings/parser/config.h"
+#include "settings/config.h"
 
 extern const relmq__config_key relmq__settings_keys[];  /* of relmq__settings  */
 extern const relmq__config_key relmq__dlx_queue_keys[]; /* of relmq__dlx_queue */

@@ -4,14 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buf.h"
 #include "base/error.h"
-#include "base/text/buf.h"
-#include "settings/checks/rules.h"
+#include "settings/check_rules.h"
+#include "settings/config.h"
 #include "settings/hosts.h"
 #include "settings/keys.h"
-#include "settings/parser/config.h"
-#include "settings/saga/complete.h"
-#include "settings/secrets/secrets.h"
+#include "settings/sagas.h"
+#include "settings/secrets.h"
 #include "settings/tls.h"
 
 static const char no_file[] = "configuration"; /* in place of a file's name */

@@ -1,16 +1,16 @@
 list(APPEND relmq_library_sources
-    common/settings/checks/keys.c
-    common/settings/checks/rules.c
+    common/settings/check_keys.c
+    common/settings/check_rules.c
+    common/settings/config.c
+    common/settings/config_file.c
+    common/settings/config_show.c
+    common/settings/config_text.c
     common/settings/hosts.c
     common/settings/keys.c
-    common/settings/parser/config.c
-    common/settings/parser/config_file.c
-    common/settings/parser/config_show.c
-    common/settings/parser/config_text.c
-    common/settings/parser/secret.c
-    common/settings/saga/complete.c
-    common/settings/secrets/login.c
-    common/settings/secrets/secrets.c
+    common/settings/login.c
+    common/settings/sagas.c
+    common/settings/secret.c
+    common/settings/secrets.c
     common/settings/settings.c
     common/settings/tls.c
     common/settings/uri.c)

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/text/buf.h"
-#include "settings/parser/config.h"
+#include "base/buf.h"
+#include "settings/config.h"
 
 enum { PEM_MAX = 1 << 20 };
 

@@ -23,7 +23,7 @@ typedef struct relmq__mysql_settings {
 	char **hosts; /* instead of host, in order of preference: see settings/hosts.h */
 	size_t host_count;
 	char *password_file;    /* or the environment: RELMQ_MYSQL_PASSWORD */
-	char *password;         /* read from one of the two; never printed; to log in, see settings/secrets/login.h */
+	char *password;         /* read from one of the two; never printed; to log in, see settings/login.h */
 	const char *credential; /* static; NULL unless the password was looked for in this credential */
 	int64_t port;
 	int64_t connect_timeout_ms, read_timeout_ms, write_timeout_ms;

@@ -7,11 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/containers/hash.h"
+#include "base/hash.h"
 #include "base/log.h"
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 #include "consumer/delivery/emit.h"
-#include "mq/message/encoding.h"
+#include "mq/encoding.h"
 
 relmq_delivery *relmq__delivery_new(relmq__msg *msg)
 {

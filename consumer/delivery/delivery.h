@@ -11,8 +11,8 @@
 
 #include "consumer/delivery/crashes.h"
 #include "consumer/delivery/state.h"
-#include "mq/message/message.h"
-#include "mq/send/sender.h"
+#include "mq/message.h"
+#include "mq/sender.h"
 
 enum { RELMQ__REASON_MAX = RELMQ_REASON_SIZE - 1 };
 

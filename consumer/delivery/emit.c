@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/error.h"
-#include "base/text/base64.h"
 #include "outbox/json.h"
 #include "outbox/parent.h"
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/json/text.h"
-#include "base/text/uuid.h"
-#include "mq/message/encoding.h"
+#include "base/uuid.h"
+#include "mq/encoding.h"
+#include "json/text.h"
 
 enum { ID_MAX = 255 }; /* bytes: what message_id and message_inbox hold */
 

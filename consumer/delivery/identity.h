@@ -4,8 +4,8 @@
 #ifndef RELMQ_CONSUMER_DELIVERY_IDENTITY_H
 #define RELMQ_CONSUMER_DELIVERY_IDENTITY_H
 
-#include "base/json/path.h"
 #include "consumer/delivery/delivery.h"
+#include "json/path.h"
 
 typedef enum relmq__identity_source {
 	RELMQ__SOURCE_NONE,

@@ -6,17 +6,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/loops.h"
 #include "base/outage.h"
-#include "base/text/utf8.h"
-#include "base/time/clock.h"
-#include "base/vitals/loops.h"
+#include "base/utf8.h"
 #include "consumer/failure/unsendable.h"
-#include "consumer/shared/shared.h"
+#include "consumer/shared.h"
 #include "dlx/ladder/ladder.h"
-#include "mq/send/pause.h"
+#include "mq/pause.h"
 
 enum {
 	DESTINATIONS = 1 + RELMQ_TIERS_MAX, /* of each work queue */

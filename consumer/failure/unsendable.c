@@ -1,10 +1,10 @@
 /* consumer/failure/unsendable.c - see unsendable.h. */
 #include "consumer/failure/unsendable.h"
 
+#include "base/backoff.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/time/backoff.h"
-#include "base/time/clock.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/table/parked_table.h"
 

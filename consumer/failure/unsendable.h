@@ -7,7 +7,7 @@
 #ifndef RELMQ_CONSUMER_FAILURE_UNSENDABLE_H
 #define RELMQ_CONSUMER_FAILURE_UNSENDABLE_H
 
-#include "consumer/shared/shared.h"
+#include "consumer/shared.h"
 
 typedef struct relmq__unsendable {
 	relmq__engine *engine;

@@ -6,7 +6,7 @@
 
 #include <relmq/consumer.h>
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 #include "db/session.h"
 #include "settings/settings.h"
 

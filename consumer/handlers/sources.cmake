@@ -1,25 +1,22 @@
 list(APPEND relmq_library_sources
     consumer/handlers/callback.c
     consumer/handlers/exec/answer.c
-    consumer/handlers/exec/child.c
-    consumer/handlers/exec/command.c
     consumer/handlers/exec/delivery_json.c
     consumer/handlers/exec/exec.c
     consumer/handlers/exec/talk.c
     consumer/handlers/handler.c
     consumer/handlers/plugin.c
+    consumer/handlers/sql/changes.c
     consumer/handlers/sql/check.c
+    consumer/handlers/sql/convert.c
+    consumer/handlers/sql/decimal.c
+    consumer/handlers/sql/insert.c
+    consumer/handlers/sql/instant.c
     consumer/handlers/sql/sql.c
     consumer/handlers/sql/statement.c
-    consumer/handlers/sql/syntax/changes.c
-    consumer/handlers/sql/syntax/insert.c
-    consumer/handlers/sql/syntax/lexer.c
-    consumer/handlers/sql/syntax/tokens.c
-    consumer/handlers/sql/syntax/use.c
     consumer/handlers/sql/template.c
+    consumer/handlers/sql/tokens.c
     consumer/handlers/sql/types.c
-    consumer/handlers/sql/values/value.c
-    consumer/handlers/sql/values/convert.c
-    consumer/handlers/sql/values/decimal.c
-    consumer/handlers/sql/values/instant.c
+    consumer/handlers/sql/use.c
+    consumer/handlers/sql/value.c
     consumer/handlers/sql/warnings.c)

@@ -4,15 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/backoff.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/time/backoff.h"
-#include "base/time/clock.h"
-#include "consumer/shared/reuse.h"
+#include "consumer/reuse.h"
 #include "consumer/transaction/inbox.h"
 #include "db/literal.h"
 #include "dlx/ladder/ladder.h"
-#include "mq/message/encode.h"
+#include "mq/encode.h"
 
 enum {
 	KEY_MAX = 255,             /* bytes of business_key */

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/containers/hash.h"
-#include "base/containers/idset.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "mq/message/encode.h"
+#include "base/hash.h"
+#include "base/idset.h"
+#include "mq/encode.h"
 
 enum {
 	KEYS_MAX = 100,        /* lists read at once */

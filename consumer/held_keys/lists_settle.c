@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/containers/idset.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/idset.h"
 #include "consumer/held_keys/lists.h"
 #include "db/literal.h"
 

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/log.h"
+#include "base/loops.h"
 #include "base/outage.h"
-#include "base/time/clock.h"
-#include "base/vitals/loops.h"
 #include "consumer/held_keys/lists.h"
-#include "consumer/shared/recorder.h"
+#include "consumer/recorder.h"
 
 enum {
 	POLL_MIN_MS = 20,

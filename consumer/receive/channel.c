@@ -3,11 +3,11 @@
 
 #include <stdio.h>
 
+#include "base/clock.h"
+#include "base/contact.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "base/time/clock.h"
-#include "base/vitals/contact.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/topology.h"
 

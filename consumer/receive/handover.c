@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/time/clock.h"
 
 /* --- what the broker says ------------------------------------------------------------------ */
 

@@ -4,7 +4,7 @@
 #ifndef RELMQ_CONSUMER_RECEIVE_PRESENCE_H
 #define RELMQ_CONSUMER_RECEIVE_PRESENCE_H
 
-#include "consumer/shared/shared.h"
+#include "consumer/shared.h"
 #include "mq/connection.h"
 
 typedef struct relmq__presence { /* zero but for `engine` at first */

@@ -4,10 +4,10 @@
 #include <poll.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/time/clock.h"
-#include "base/vitals/loops.h"
+#include "base/loops.h"
 #include "consumer/receive/handover.h"
 
 enum {

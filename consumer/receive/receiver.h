@@ -3,7 +3,7 @@
 #ifndef RELMQ_CONSUMER_RECEIVE_RECEIVER_H
 #define RELMQ_CONSUMER_RECEIVE_RECEIVER_H
 
-#include "consumer/shared/shared.h"
+#include "consumer/shared.h"
 
 /** Runs on the calling thread until the consumer stops. RELMQ_ETIMEDOUT: deliveries outlasted shutdown_timeout. */
 RELMQ_CHECK relmq_code relmq__receiver_run(relmq__engine *e, relmq_error *err);

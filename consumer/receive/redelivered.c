@@ -1,8 +1,8 @@
 /* consumer/receive/redelivered.c - see redelivered.h. */
 #include "consumer/receive/redelivered.h"
 
-#include "base/containers/hash.h"
-#include "base/time/clock.h"
+#include "base/clock.h"
+#include "base/hash.h"
 
 static uint64_t hash_of(const relmq_delivery *d)
 {

@@ -6,14 +6,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/containers/queue.h"
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/text/uuid.h"
-#include "base/time/clock.h"
-#include "consumer/report/read.h"
+#include "base/queue.h"
+#include "base/uuid.h"
 #include "consumer/report/servers.h"
 #include "consumer/report/write.h"
 #include "mq/topology.h"
+#include "records/report_read.h"
 
 enum {
 	MARKS = 30,             /* `recent` is exact to this fraction of the window, plus one interval */

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/containers/histogram.h"
-#include "base/time/clock.h"
-#include "consumer/shared/reuse.h"
+#include "base/clock.h"
+#include "base/histogram.h"
+#include "consumer/reuse.h"
 
 typedef struct queue_tally {
 	_Atomic uint64_t done, retried, parked, duplicates, ids_reused;

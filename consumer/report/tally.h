@@ -4,7 +4,7 @@
 #define RELMQ_CONSUMER_REPORT_TALLY_H
 
 #include "consumer/delivery/delivery.h"
-#include "consumer/report/report.h"
+#include "records/report.h"
 
 typedef struct relmq__tally relmq__tally;
 

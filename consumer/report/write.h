@@ -5,8 +5,8 @@
 #ifndef RELMQ_CONSUMER_REPORT_WRITE_H
 #define RELMQ_CONSUMER_REPORT_WRITE_H
 
-#include "consumer/report/report.h"
 #include "db/session.h"
+#include "records/report.h"
 
 typedef struct relmq__report_row { /* what a process knows of its row; the counts are zero at first */
 	const char *id;            /* borrowed: a UUID */

@@ -7,8 +7,8 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "consumer/saga/coordinator/apply.h"
-#include "consumer/saga/coordinator/store.h"
+#include "consumer/saga/apply.h"
+#include "consumer/saga/store.h"
 #include "db/literal.h"
 
 enum { SENT = 1, FAILED = 2, ABANDONED = 3 }; /* message_outbox.status */

@@ -2,8 +2,8 @@
 #ifndef RELMQ_CONSUMER_SAGA_OPERATE_H
 #define RELMQ_CONSUMER_SAGA_OPERATE_H
 
-#include "consumer/saga/transitions.h"
 #include "db/session.h"
+#include "records/transitions.h"
 
 typedef struct relmq__saga_order {
 	const char *name, *id;

@@ -1,9 +1,8 @@
 list(APPEND relmq_library_sources
-    consumer/saga/coordinator/apply.c
-    consumer/saga/coordinator/handler.c
-    consumer/saga/coordinator/headers.c
-    consumer/saga/coordinator/input.c
-    consumer/saga/coordinator/record.c
-    consumer/saga/coordinator/store.c
+    consumer/saga/apply.c
+    consumer/saga/coordinator.c
+    consumer/saga/headers.c
+    consumer/saga/input.c
     consumer/saga/operate.c
-    consumer/saga/transitions.c)
+    consumer/saga/record.c
+    consumer/saga/store.c)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "consumer/shared/reuse.h"
+#include "consumer/reuse.h"
 #include "db/literal.h"
 
 relmq_code relmq__inbox_check(relmq__db *db, relmq_error *err)

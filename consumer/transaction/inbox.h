@@ -10,13 +10,7 @@
 
 #include "consumer/delivery/delivery.h"
 #include "db/session.h"
-
-typedef enum relmq__inbox_state { /* contract v1; 0: no row */
-	RELMQ__INBOX_NONE = 0,
-	RELMQ__INBOX_DONE = 1,
-	RELMQ__INBOX_PROCESSING = 2,
-	RELMQ__INBOX_EXTERNAL /* never stored: PROCESSING by an external handler, told only for `spares_external` */
-} relmq__inbox_state;
+#include "records/inbox.h"
 
 /** Is there an inbox at all? RELMQ_ESCHEMA, RELMQ_F_FATAL: no. */
 RELMQ_CHECK relmq_code relmq__inbox_check(relmq__db *db, relmq_error *err);

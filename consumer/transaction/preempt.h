@@ -5,11 +5,6 @@
 
 #include "consumer/transaction/inbox.h"
 
-/* The lease_owner of a DONE row whose message no handler has finished. A worker's name has colons. */
-#define RELMQ__INBOX_PREEMPTED "preempted"
-/* The same where a repair stands in for the message. The repair's id follows. */
-#define RELMQ__INBOX_REPLACED "repair "
-
 typedef enum relmq__id_history {
 	/* The caller's transaction has now claimed the id. */
 	RELMQ__ID_UNKNOWN, /* the message never came, was rolled back, or is forgotten */

@@ -3,7 +3,7 @@
 #ifndef RELMQ_CONSUMER_TRANSACTION_TRANSACTION_H
 #define RELMQ_CONSUMER_TRANSACTION_TRANSACTION_H
 
-#include "consumer/shared/shared.h"
+#include "consumer/shared.h"
 #include "consumer/transaction/step.h"
 
 typedef struct relmq__transaction {

@@ -1,8 +1,8 @@
 /* consumer/worker/context.c - see context.h. */
 #include "consumer/worker/context.h"
 
-#include "base/time/clock.h"
-#include "base/vitals/contact.h"
+#include "base/clock.h"
+#include "base/contact.h"
 #include "consumer/transaction/inbox.h"
 #include "schema/migrate.h"
 

@@ -3,11 +3,11 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
+#include "base/duration.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "base/time/clock.h"
-#include "base/time/duration.h"
-#include "consumer/saga/participant/answer.h"
+#include "consumer/saga/answer.h"
 #include "consumer/transaction/inbox.h"
 
 /* A busy worker gathers the messages that are done after a failure, because each write waits for the disk. */

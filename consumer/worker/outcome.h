@@ -4,7 +4,7 @@
 #define RELMQ_CONSUMER_WORKER_OUTCOME_H
 
 #include "consumer/held_keys/deferred.h"
-#include "consumer/shared/recorder.h"
+#include "consumer/recorder.h"
 #include "consumer/worker/worker_queue.h"
 
 typedef struct relmq__outcomes {

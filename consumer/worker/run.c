@@ -3,12 +3,12 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "base/time/clock.h"
-#include "consumer/repair/admit.h"
-#include "consumer/saga/participant/admit.h"
+#include "consumer/saga/admit.h"
 #include "consumer/transaction/inbox.h"
+#include "consumer/transaction/repair_admit.h"
 
 enum {
 	CONFLICTS_FEW = 3, /* deadlocks in a row before a batch is halved */

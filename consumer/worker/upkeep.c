@@ -4,13 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/time/backoff.h"
-#include "base/time/clock.h"
-#include "consumer/saga/transitions.h"
 #include "db/literal.h"
-#include "settings/saga/complete.h"
+#include "records/transitions.h"
+#include "settings/sagas.h"
 
 enum {
 	CLOCK_MS = 10000, /* clocks drift by less than a millisecond in that time */

@@ -7,7 +7,7 @@
 #ifndef RELMQ_CONSUMER_WORKER_UPKEEP_H
 #define RELMQ_CONSUMER_WORKER_UPKEEP_H
 
-#include "consumer/shared/shared.h"
+#include "consumer/shared.h"
 
 enum { RELMQ__DB_TIME_SIZE = 32 };
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/time/clock.h"
-#include "base/vitals/loops.h"
+#include "base/clock.h"
+#include "base/loops.h"
 #include "consumer/worker/run.h"
 #include "outbox/parent.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/containers/hash.h"
+#include "base/hash.h"
 
 enum { BATCH_BYTES = 4 << 20 };
 

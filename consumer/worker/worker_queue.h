@@ -4,7 +4,7 @@
 #ifndef RELMQ_CONSUMER_WORKER_WORKER_QUEUE_H
 #define RELMQ_CONSUMER_WORKER_WORKER_QUEUE_H
 
-#include "base/containers/idset.h"
+#include "base/idset.h"
 #include "consumer/delivery/delivery.h"
 
 typedef struct relmq__source {

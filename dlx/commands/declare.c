@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "dlx/commands/options/select.h"
+#include "dlx/commands/select.h"
 #include "dlx/ladder/ladder.h"
 
 static bool is_wanted(const relmq__select *r, const relmq__dlx_queue *q)

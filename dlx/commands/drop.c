@@ -11,13 +11,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/containers/hash.h"
-#include "base/containers/idset.h"
+#include "base/cell.h"
 #include "base/error.h"
-#include "base/text/cell.h"
+#include "base/hash.h"
+#include "base/idset.h"
 #include "dlx/commands/commands.h"
-#include "dlx/commands/options/select.h"
-#include "dlx/files/safe_file.h"
+#include "dlx/commands/safe_file.h"
+#include "dlx/commands/select.h"
 #include "dlx/table/failure_marks.h"
 #include "dlx/table/parked_json.h"
 

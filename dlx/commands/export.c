@@ -8,9 +8,9 @@
 
 #include "base/error.h"
 #include "dlx/commands/commands.h"
-#include "dlx/commands/options/select.h"
-#include "dlx/files/safe_file.h"
-#include "dlx/files/spool.h"
+#include "dlx/commands/safe_file.h"
+#include "dlx/commands/select.h"
+#include "dlx/commands/spool.h"
 #include "dlx/table/parked_json.h"
 
 enum { LINE_KEPT = 1 << 20 };

@@ -8,16 +8,16 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/json/place.h"
 #include "dlx/commands/commands.h"
-#include "dlx/commands/options/select.h"
-#include "dlx/files/copies.h"
-#include "dlx/files/records.h"
+#include "dlx/commands/copies.h"
+#include "dlx/commands/records.h"
+#include "dlx/commands/select.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/parking/resend.h"
 #include "dlx/table/failure_marks.h"
 #include "dlx/table/parked_json.h"
 #include "program/progress.h"
+#include "json/place.h"
 
 enum { BAD_SHOWN = 10 };
 

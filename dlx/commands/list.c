@@ -2,11 +2,11 @@
  * text comes from messages, so control bytes are never printed raw. */
 #include <string.h>
 
-#include "base/text/cell.h"
+#include "base/cell.h"
 #include "dlx/commands/commands.h"
-#include "dlx/commands/options/select.h"
-#include "dlx/commands/options/summary.h"
-#include "dlx/files/spool.h"
+#include "dlx/commands/select.h"
+#include "dlx/commands/spool.h"
+#include "dlx/commands/summary.h"
 #include "program/program.h"
 
 enum { REASON_WIDTH = 100, ID_WIDTH = 36, KEY_WIDTH = 16, TYPE_WIDTH = 16, QUEUE_WIDTH = 20 };

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text/cell.h"
-#include "base/time/duration.h"
+#include "base/cell.h"
+#include "base/duration.h"
 #include "dlx/commands/commands.h"
-#include "dlx/commands/options/edit.h"
-#include "dlx/commands/options/select.h"
+#include "dlx/commands/edit.h"
+#include "dlx/commands/select.h"
 #include "dlx/table/failure_marks.h"
 
 enum { ID_WIDTH = 36, SAY_ROWS = 100 };

@@ -3,14 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json/print.h"
-#include "base/json/text.h"
-#include "base/text/cell.h"
-#include "base/text/utf8.h"
+#include "base/cell.h"
+#include "base/utf8.h"
 #include "dlx/commands/commands.h"
-#include "dlx/commands/options/select.h"
-#include "dlx/files/spool.h"
+#include "dlx/commands/select.h"
+#include "dlx/commands/spool.h"
 #include "dlx/table/parked_json.h"
+#include "json/print.h"
+#include "json/text.h"
 
 enum { PREVIEW_BYTES = 64 << 10, WHY_SIZE = 128 };
 

@@ -7,14 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
+#include "base/contact.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/loops.h"
 #include "base/outage.h"
-#include "base/time/clock.h"
-#include "base/vitals/contact.h"
-#include "base/vitals/loops.h"
 #include "dlx/commands/commands.h"
-#include "dlx/commands/options/select.h"
+#include "dlx/commands/select.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/table/parked_table.h"
 #include "dlx/table/row_replay.h"

@@ -7,7 +7,7 @@
 #ifndef RELMQ_DLX_LADDER_LADDER_H
 #define RELMQ_DLX_LADDER_LADDER_H
 
-#include "mq/message/message.h"
+#include "mq/message.h"
 #include "mq/topology.h"
 #include "settings/settings.h"
 

@@ -5,8 +5,8 @@
 #ifndef RELMQ_DLX_LADDER_PARKED_H
 #define RELMQ_DLX_LADDER_PARKED_H
 
-#include "base/text/buf.h"
-#include "mq/message/message.h"
+#include "base/buf.h"
+#include "mq/message.h"
 
 /* Text points into the message, or is static. */
 typedef struct relmq__parked {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/containers/hash.h"
+#include "base/hash.h"
 
 typedef struct relmq__known_entry {
 	uint64_t name, tag;

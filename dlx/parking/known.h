@@ -5,7 +5,7 @@
 #ifndef RELMQ_DLX_PARKING_KNOWN_H
 #define RELMQ_DLX_PARKING_KNOWN_H
 
-#include "base/containers/idset.h"
+#include "base/idset.h"
 #include "dlx/ladder/parked.h"
 
 typedef struct relmq__known {

@@ -1,7 +1,7 @@
 /* dlx/parking/parking.c - see parking.h. */
 #include "dlx/parking/parking.h"
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "dlx/ladder/ladder.h"
 
 relmq_code relmq__parking_open(

@@ -6,8 +6,8 @@
 #define RELMQ_DLX_PARKING_PARKING_H
 
 #include "dlx/ladder/parked.h"
-#include "dlx/parking/session/close.h"
-#include "dlx/parking/session/count.h"
+#include "dlx/parking/close.h"
+#include "dlx/parking/count.h"
 
 /** Connects to the parking queue of `work_queue` and counts. Fails as relmq__parking_count() does. */
 RELMQ_CHECK relmq_code relmq__parking_open(

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/containers/hash.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/time/clock.h"
+#include "base/hash.h"
 #include "dlx/ladder/ladder.h"
 
 enum { WINDOW = 1000, WINDOW_BYTES = 8 << 20, CONFIRM_TIMEOUT_MS = 30000, TEND_MS = 100 };

@@ -8,10 +8,10 @@
 
 #include <signal.h>
 
-#include "base/time/rate.h"
+#include "base/rate.h"
 #include "dlx/parking/target.h"
-#include "mq/send/pause.h"
-#include "mq/send/sender.h"
+#include "mq/pause.h"
+#include "mq/sender.h"
 
 enum { RELMQ__RESEND_ROWS = 64 };
 

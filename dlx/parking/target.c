@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/text/cell.h"
+#include "base/cell.h"
 
 static const char *after_prefix(const char *text, const char *word)
 {

@@ -4,9 +4,9 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/time/clock.h"
 #include "dlx/parking/known.h"
 #include "dlx/parking/resend.h"
 

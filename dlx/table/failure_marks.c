@@ -1,7 +1,7 @@
 /* dlx/table/failure_marks.c - see failure_marks.h. */
 #include "dlx/table/failure_marks.h"
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "program/program.h"
 #include "schema/migrate.h"
 

@@ -3,8 +3,8 @@
 #ifndef RELMQ_DLX_TABLE_FAILURE_MARKS_H
 #define RELMQ_DLX_TABLE_FAILURE_MARKS_H
 
-#include "dlx/table/failure_table.h"
-#include "mq/message/message.h"
+#include "mq/message.h"
+#include "records/failure_table.h"
 
 typedef struct relmq__failure_marks {
 	relmq__mysql_settings mysql; /* borrows its texts */

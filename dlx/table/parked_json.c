@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text/base64.h"
+#include "base/base64.h"
 #include "dlx/ladder/parked.h"
-#include "mq/message/typed_json.h"
+#include "mq/typed_json.h"
 
 enum { SHORTSTR_MAX = 255 };
 

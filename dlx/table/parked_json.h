@@ -9,14 +9,14 @@
  * `id`, `queue` (the work queue it belongs to), `properties`, `headers` and the body are the message. The
  * other members repeat headers for a person, and are ignored when a line is
  * read. A body that is no text stands in `body_base64`; a message without an id has null. Values of
- * types that JSON does not know are written as mq/message/typed_json.h says. */
+ * types that JSON does not know are written as mq/typed_json.h says. */
 #ifndef RELMQ_DLX_TABLE_PARKED_JSON_H
 #define RELMQ_DLX_TABLE_PARKED_JSON_H
 
 #include <jansson.h>
 
-#include "base/text/buf.h"
-#include "mq/message/message.h"
+#include "base/buf.h"
+#include "mq/message.h"
 
 /** Appends the line with its newline. The broker's delivery counts are left out. */
 void relmq__parked_to_json(relmq__buf *out, const relmq__msg *msg, const char *queue);

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/digest.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "base/text/digest.h"
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 #include "db/literal.h"
 #include "dlx/ladder/parked.h"
 #include "dlx/table/parked_json.h"

@@ -4,7 +4,7 @@
 #define RELMQ_DLX_TABLE_PARKED_TABLE_H
 
 #include "db/session.h"
-#include "mq/message/message.h"
+#include "mq/message.h"
 
 enum { RELMQ__TAKE_MAX = 500 };
 

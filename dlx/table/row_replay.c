@@ -1,9 +1,9 @@
 /* dlx/table/row_replay.c - see row_replay.h. */
 #include "dlx/table/row_replay.h"
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/time/clock.h"
 #include "dlx/ladder/parked.h"
 
 enum { ALARM_MS = 5000 }; /* a replay that the broker blocks for so long is put off */

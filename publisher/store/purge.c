@@ -9,10 +9,10 @@
 
 #include <stdlib.h>
 
+#include "base/backoff.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/time/backoff.h"
-#include "base/time/clock.h"
 
 enum {
 	PAGE_ROWS = 100,  /* the store thread does nothing else while it deletes a page */

@@ -7,9 +7,9 @@
 #ifndef RELMQ_PUBLISHER_STORE_PURGE_H
 #define RELMQ_PUBLISHER_STORE_PURGE_H
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 #include "db/session.h"
-#include "publisher/shared/lease.h"
+#include "publisher/lease.h"
 #include "settings/settings.h"
 
 /* A zeroed struct is ready for use. */

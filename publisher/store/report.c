@@ -3,9 +3,9 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/time/clock.h"
 #include "db/literal.h"
 #include "publisher/store/backlog.h"
 

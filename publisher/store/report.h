@@ -3,8 +3,8 @@
 #ifndef RELMQ_PUBLISHER_STORE_REPORT_H
 #define RELMQ_PUBLISHER_STORE_REPORT_H
 
-#include "publisher/shared/context.h"
-#include "publisher/store/destinations/breaker.h"
+#include "publisher/context.h"
+#include "publisher/store/breaker.h"
 #include "publisher/store/settler.h"
 
 typedef struct relmq__report {

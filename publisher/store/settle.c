@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/error.h"
-#include "base/time/backoff.h"
 #include "db/literal.h"
 
 static unsigned long long epoch_of(const relmq__lease *lease, const relmq__row *row)

@@ -6,9 +6,9 @@
 #ifndef RELMQ_PUBLISHER_STORE_SETTLE_H
 #define RELMQ_PUBLISHER_STORE_SETTLE_H
 
-#include "base/text/buf.h"
-#include "publisher/shared/lease.h"
-#include "publisher/shared/row.h"
+#include "base/buf.h"
+#include "publisher/lease.h"
+#include "publisher/row.h"
 
 enum { RELMQ__SETTLE_MAX = 500 }; /* rows in a statement */
 

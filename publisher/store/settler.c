@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "base/time/clock.h"
 #include "publisher/store/settle.h"
 
 enum {

@@ -6,7 +6,7 @@
 #define RELMQ_PUBLISHER_STORE_SETTLER_H
 
 #include "base/repeats.h"
-#include "publisher/shared/context.h"
+#include "publisher/context.h"
 
 typedef struct relmq__pile { /* rows that wait to be settled */
 	relmq__row **rows;

@@ -8,18 +8,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
+#include "base/contact.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/loops.h"
 #include "base/outage.h"
-#include "base/time/clock.h"
-#include "base/vitals/contact.h"
-#include "base/vitals/loops.h"
+#include "publisher/scan/query.h"
+#include "publisher/scan/scan.h"
+#include "publisher/scan/tempo.h"
 #include "publisher/store/purge.h"
 #include "publisher/store/report.h"
-#include "publisher/store/scan/query.h"
-#include "publisher/store/scan/scan.h"
-#include "publisher/store/scan/tempo.h"
 #include "publisher/store/settler.h"
 #include "schema/migrate.h"
 

@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-#include "publisher/shared/context.h"
+#include "publisher/context.h"
 
 /** Runs on the calling thread until the relay stops, then ends and joins the thread `wire`. */
 RELMQ_CHECK relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err);

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 
 enum { KEPT_MAX = 1 << 17, DESTINATIONS_MS = 60000, EXCHANGES_MS = 4000 };
 

@@ -3,8 +3,8 @@
 #ifndef RELMQ_PUBLISHER_WIRE_PACE_H
 #define RELMQ_PUBLISHER_WIRE_PACE_H
 
-#include "base/containers/idset.h"
-#include "publisher/shared/row.h"
+#include "base/idset.h"
+#include "publisher/row.h"
 
 typedef enum relmq__pace {
 	RELMQ__PROMPT,   /* shares a connection with the other prompt destinations */

@@ -1,11 +1,11 @@
 /* publisher/wire/pool.c - see pool.h. */
 #include "publisher/wire/pool.h"
 
+#include "base/clock.h"
+#include "base/contact.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/time/clock.h"
-#include "base/vitals/contact.h"
-#include "base/vitals/loops.h"
+#include "base/loops.h"
 
 enum {
 	IDLE_MS = 200,

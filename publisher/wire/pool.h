@@ -8,7 +8,7 @@
 #include <pthread.h>
 
 #include "base/outage.h"
-#include "publisher/shared/row.h"
+#include "publisher/row.h"
 
 enum { RELMQ__LINKS = 32 };
 

@@ -1,8 +1,8 @@
 /* publisher/wire/routing.c - see routing.h. */
 #include "publisher/wire/routing.h"
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/time/clock.h"
 
 enum {
 	LATE_MS = 1000,    /* costs a second connection and nothing else */

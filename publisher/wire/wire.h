@@ -2,7 +2,7 @@
 #ifndef RELMQ_PUBLISHER_WIRE_WIRE_H
 #define RELMQ_PUBLISHER_WIRE_WIRE_H
 
-#include "publisher/shared/context.h"
+#include "publisher/context.h"
 
 /** The thread's main function. `arg` is the relmq__relay. */
 void *relmq__wire_main(void *arg);

@@ -5,7 +5,7 @@
  * affect the result. */
 #include <stdio.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "rig/outbox.h"
 
 enum {

@@ -12,7 +12,7 @@
 
 #include <relmq/outbox.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "mq/topology.h"
 #include "rig/bench.h"
 #include "rig/tap.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <sys/wait.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "rig/outbox.h"
 
 enum { ROWS_DEFAULT = 10000000, ROWS_MAX = 100000000, WRITE_MS = 5, BEFORE_MS = 3000, ARRIVE_MS = 60000 };

@@ -6,7 +6,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "rig/outbox.h"
 
 enum { COUNT_DEFAULT = 3000, COUNT_MAX = 1000000, STEPS = 3, EFFECTS = STEPS + 1, LOOK_MS = 20, STANDSTILL_MS = 60000 };

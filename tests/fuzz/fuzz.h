@@ -12,8 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text/buf.h"
-#include "mq/message/message.h"
+#include "base/buf.h"
+#include "mq/message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
 #ifndef RELMQ_FUZZ_VERDICT_H
 #define RELMQ_FUZZ_VERDICT_H
 
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 #include "consumer/delivery/delivery.h"
 #include "fuzz.h"
 

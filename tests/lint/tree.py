@@ -33,8 +33,9 @@ RETIRED = {
 }
 
 # From the bottom up: a file includes only files of its own layer and of the layers before it.
-LAYERS = ["include", "common/base", "common/settings", "common/db", "common/mq", "common/schema", "common/outbox",
-          "common/program", "publisher", "dlx", "consumer", "admin", "examples", "tests"]
+LAYERS = ["include", "common/base", "common/json", "common/settings", "common/sql", "common/db", "common/mq",
+          "common/schema", "common/outbox", "common/records", "common/child", "common/program",
+          "publisher", "dlx", "consumer", "admin", "examples", "tests"]
 INCLUDE_ROOTS = ["", "common", "include", "tests"]
 
 DATA = re.compile(r"^tests/fuzz/(corpus|found)/|/recorded/|\.(json|json\.in|png|svg)$")

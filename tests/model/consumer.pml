@@ -367,7 +367,7 @@ inline take(c, key)
 
 #define CURRENT(c) series[IN(c, now[c])]
 
-/* consumer/shared/shared.c:relmq__engine_stale: after a failed message, no later message of the series begins */
+/* consumer/shared.c:relmq__engine_stale: after a failed message, no later message of the series begins */
 inline goes_on(c, how)
 {
 	outcome[IN(c, now[c])] = how;
@@ -517,7 +517,7 @@ end:
 		retries--;
 		printf("consumer %d: message %d says RETRY\n", c, at[c]);
 		worker[c] = FAILED }
-	/* consumer/worker/outcome.c:note_failure, consumer/shared/shared.c:relmq__engine_delay_ms,
+	/* consumer/worker/outcome.c:note_failure, consumer/shared.c:relmq__engine_delay_ms,
 	 * consumer/held_keys/deferred.c:relmq__deferred_begin */
 	:: d_step { worker[c] == FAILED ->
 		if
@@ -540,7 +540,7 @@ end:
 		a = 0;
 		parks = 0;
 		stale = 0 }
-	/* The message is sent again: common/mq/send/sender.c:orphan, consumer/failure/failure_publisher.c:put_back */
+	/* The message is sent again: common/mq/sender.c:orphan, consumer/failure/failure_publisher.c:put_back */
 	:: d_step { MAY(NO_CONFIRM) && len(failures[c]) > 0 ->
 		faults--;
 		failures[c]?<i,a,parks,stale>;

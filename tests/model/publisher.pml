@@ -128,7 +128,7 @@ end:
 
 /* --- store: what goes next ------------------------------------------------------------------- */
 
-/* publisher/store/scan/scan.c:forget_followers */
+/* publisher/scan/scan.c:forget_followers */
 inline forget_behind(r, key, from)
 {
 	n = from;
@@ -143,7 +143,7 @@ inline forget_behind(r, key, from)
 	od
 }
 
-/* publisher/store/scan/scan.c:relmq__scan_forget */
+/* publisher/scan/scan.c:relmq__scan_forget */
 inline forget(r, i)
 {
 	place[OF(r, i)] = AWAY;
@@ -153,7 +153,7 @@ inline forget(r, i)
 	under[OF(r, i)] = 0
 }
 
-/* publisher/store/scan/scan.c:relmq__scan_free_key */
+/* publisher/scan/scan.c:relmq__scan_free_key */
 inline free_key(r, key)
 {
 	if
@@ -163,10 +163,10 @@ inline free_key(r, key)
 	taken[r * 2 + key] = 0
 }
 
-/* publisher/shared/lease.c:relmq__lease_epoch */
+/* publisher/lease.c:relmq__lease_epoch */
 #define EPOCH(r, i) (bridged[r] != 0 && bridged[r] == under[OF(r, i)] -> our_epoch[r] : under[OF(r, i)])
 
-/* publisher/store/scan/scan.c:relmq__scan_next_of_key, publisher/store/store.c:key_goes_on */
+/* publisher/scan/scan.c:relmq__scan_next_of_key, publisher/store/store.c:key_goes_on */
 inline go_on(r, key)
 {
 	n = 1;
@@ -182,13 +182,13 @@ inline go_on(r, key)
 	fi
 }
 
-/* publisher/store/scan/choice.c:may_go */
+/* publisher/scan/choice.c:may_go */
 #define MAY_GO(r, i) (place[OF(r, i)] == AWAY && !taken[r * 2 + KEY(i)] && \
 	(status[i] == FAILED -> !(f & (1 << KEY(i))) : !(h & (1 << KEY(i)))))
-/* publisher/store/scan/choice.c:may_follow */
+/* publisher/scan/choice.c:may_follow */
 #define MAY_FOLLOW(r, i) (place[OF(r, i)] == AWAY && taken[r * 2 + KEY(i)] && !(h & (1 << KEY(i))))
 
-/* publisher/store/scan/choice.c:take */
+/* publisher/scan/choice.c:take */
 inline choose(r, i, behind)
 {
 	place[OF(r, i)] = FOUND;
@@ -200,7 +200,7 @@ inline choose(r, i, behind)
 	printf("relay %d: finds row %d, %d of its key before it\n", r, i, behind)
 }
 
-/* publisher/store/scan/choice.c:relmq__choice_begin: keys of FAILED rows */
+/* publisher/scan/choice.c:relmq__choice_begin: keys of FAILED rows */
 inline find_failed(keys_of_failed)
 {
 	keys_of_failed = 0;
@@ -216,7 +216,7 @@ inline find_failed(keys_of_failed)
 	od
 }
 
-/* publisher/store/scan/choice.c:relmq__choose. h: blocked keys; f: keys of FAILED rows that were passed; k: rows read
+/* publisher/scan/choice.c:relmq__choose. h: blocked keys; f: keys of FAILED rows that were passed; k: rows read
  * ahead. A FAILED row counts as due: a row that is not due only goes one scan later. */
 inline scan(r)
 {
@@ -249,8 +249,8 @@ inline scan(r)
 	h = 0; f = 0; k = 0
 }
 
-/* publisher/store/scan/payload.c:take, publisher/store/scan/scan.c:give,
- * publisher/store/scan/choice.c:relmq__choice_take_back, publisher/store/scan/scan.c:close_gaps. A row is not read if
+/* publisher/scan/payload.c:take, publisher/scan/scan.c:give,
+ * publisher/scan/choice.c:relmq__choice_take_back, publisher/scan/scan.c:close_gaps. A row is not read if
  * the row has changed since the scan, or if there is no room. */
 inline read_found(r, no_room)
 {
@@ -333,7 +333,7 @@ inline fail_row(r, i)
 
 /* --- wire ------------------------------------------------------------------------------------ */
 
-/* common/mq/send/sender.c:relmq__sender_lost. The broker may still take the first part of the bytes in its socket. */
+/* common/mq/sender.c:relmq__sender_lost. The broker may still take the first part of the bytes in its socket. */
 inline hang_up(r)
 {
 	if
@@ -360,8 +360,8 @@ proctype relay(byte r)
 	bit ack;
 end:
 	do
-	/* publisher/shared/lease.c:claim. If the epoch follows the relay's last epoch, no other relay had the lease in
-	 * between (publisher/shared/lease.c:note_held). */
+	/* publisher/lease.c:claim. If the epoch follows the relay's last epoch, no other relay had the lease in
+	 * between (publisher/lease.c:note_held). */
 	:: d_step { run_out && !SCANNING(r) ->
 		epoch++;
 		owner = r + 1;
@@ -370,19 +370,19 @@ end:
 		bridged[r] = (our_epoch[r] != 0 && epoch == our_epoch[r] + 1 -> our_epoch[r] : 0);
 		our_epoch[r] = epoch;
 		printf("relay %d: has the lease, epoch %d\n", r, epoch) }
-	/* publisher/shared/lease.c:read_held */
+	/* publisher/lease.c:read_held */
 	:: d_step { held[r] && owner != r + 1 && !SCANNING(r) ->
 		held[r] = 0;
 		printf("relay %d: sees that the lease is gone\n", r) }
-	/* publisher/shared/lease.c:drain: no row of the shard is in flight */
+	/* publisher/lease.c:drain: no row of the shard is in flight */
 	:: d_step { MAY(REBALANCE) && owner == r + 1 && epoch == our_epoch[r] && IDLE(r) && ANY_WAITS(r) ->
 		faults--;
 		run_out = 1;
 		owner = 0;
 		printf("relay %d: gives the lease back\n", r) }
 
-	/* publisher/store/scan/query.c:relmq__query. The lease is read by the same statement
-	 * (publisher/store/scan/query.c:keep_owned). */
+	/* publisher/scan/query.c:relmq__query. The lease is read by the same statement
+	 * (publisher/scan/query.c:keep_owned). */
 	:: d_step { owner == r + 1 && !run_out && epoch == our_epoch[r] && !SCANNING(r) && ANY_WAITS(r) ->
 		if
 		:: mutation == TWO_READS -> find_failed(h); seen[r] = 4 | h; h = 0
@@ -401,7 +401,7 @@ end:
 		read_found(r, i);
 		i = 0 }
 
-	/* publisher/wire/wire.c:offer_burst, common/mq/send/sender.c:relmq__sender_publish. The model does not rely
+	/* publisher/wire/wire.c:offer_burst, common/mq/sender.c:relmq__sender_publish. The model does not rely
 	 * on the check of the lease (publisher/wire/wire.c:is_stale), because the thread may sleep right after that
 	 * check. */
 	:: d_step { ANY(r, TO_WIRE) ->
@@ -415,7 +415,7 @@ end:
 		:: else
 		fi;
 		i = 0 }
-	/* common/mq/send/sender.c:on_settled, publisher/wire/wire.c:on_outcome, publisher/store/store.c:sort_outcome */
+	/* common/mq/sender.c:on_settled, publisher/wire/wire.c:on_outcome, publisher/store/store.c:sort_outcome */
 	:: d_step { !SCANNING(r) && nempty(answer[r]) ->
 		answer[r]?i,ack;
 		place[OF(r, i)] = (ack -> TO_DELETE : TO_FAIL);
@@ -430,7 +430,7 @@ end:
 		fi;
 		i = 0;
 		ack = 0 }
-	/* common/mq/send/sender.c:relmq__sender_lost, publisher/wire/wire.c:give_back,
+	/* common/mq/sender.c:relmq__sender_lost, publisher/wire/wire.c:give_back,
 	 * publisher/store/store.c:sort_outcome: unknown. The table tells what is next. */
 	:: d_step { MAY(CUT) && !SCANNING(r) && ANY(r, SENT) ->
 		faults--;
@@ -484,7 +484,7 @@ end:
 		fail_row(r, i);
 		i = 0 }
 
-	/* kill -9. A relay that starts again is another owner (publisher/shared/lease.c:relmq__lease_init), and waits
+	/* kill -9. A relay that starts again is another owner (publisher/lease.c:relmq__lease_init), and waits
 	 * until the lease has run out. */
 	:: d_step { MAY(CRASH) && !IDLE(r) ->
 		faults--;

@@ -132,7 +132,7 @@ bit by_hand[3];           /* the operator has skipped the undo, and must still c
 
 /* --- the coordinator ------------------------------------------------------------------------- */
 
-/* consumer/saga/coordinator/apply.c:next_command */
+/* consumer/saga/apply.c:next_command */
 inline send_command(i)
 {
 	at = i;
@@ -143,7 +143,7 @@ inline send_command(i)
 	printf("saga: sends command %d\n", at)
 }
 
-/* consumer/saga/coordinator/apply.c:write_undo. After a skip, a retry is a skip too. */
+/* consumer/saga/apply.c:write_undo. After a skip, a retry is a skip too. */
 inline send_undo(i)
 {
 	saga = UNDOING;
@@ -159,7 +159,7 @@ inline send_undo(i)
 
 #define TO_UNDO(i) (HAS_UNDO(i) && !(mutation == PASSED_NOT_UNDONE && OPTIONAL(i) && !noted[i]))
 
-/* consumer/saga/coordinator/apply.c:undo_from sends the last undo of the first `steps` steps, or the saga's own. */
+/* consumer/saga/apply.c:undo_from sends the last undo of the first `steps` steps, or the saga's own. */
 inline go_back(steps)
 {
 	if
@@ -178,10 +178,10 @@ inline go_back(steps)
 #define GIVES_UP (SAYS == SAYS_FAILED || SAYS == SAYS_LATE)
 #define PASSES (OPTIONAL(read_at) && mutation != OPTIONAL_FAILS)
 
-/* consumer/saga/transitions.c:relmq__saga_transition */
+/* common/records/transitions.c:relmq__saga_transition */
 inline transition()
 {
-	/* consumer/saga/coordinator/handler.c:is_effect_after_skip parks the answer, which calls the operator. */
+	/* consumer/saga/coordinator.c:is_effect_after_skip parks the answer, which calls the operator. */
 	by_hand[answer % 3] = by_hand[answer % 3] ||
 		SAYS == SAYS_DONE && unconfirmed[answer % 3] && !noted[answer % 3] && mutation != LATE_EFFECT_IGNORED;
 	noted[answer % 3] = noted[answer % 3] || SAYS == SAYS_DONE;
@@ -223,7 +223,7 @@ inline drop_past_answers(i)
 #define PUTS_OFF (mutation != LATE_COUNTS && (put_off < MAX_PUT_OFF || mutation == LATE_FOR_EVER))
 #define ABOUT_A_STEP(says) :: COMES(says) :: COMES(says + 1)
 
-/* consumer/saga/coordinator/handler.c:run_group. With the lock on the saga's row a transition is one step,
+/* consumer/saga/coordinator.c:run_group. With the lock on the saga's row a transition is one step,
  * so one process stands for any number of coordinators. */
 proctype coordinator()
 {
@@ -254,7 +254,7 @@ end:
 			read_at = 0 } }
 	/* Without the lock, a second coordinator reads the row now and writes later. */
 	:: d_step { mutation == NO_LOCK && faults > 0 -> faults--; early_saga = saga; early_at = at }
-	/* consumer/saga/coordinator/apply.c:renew_timeout */
+	/* consumer/saga/apply.c:renew_timeout */
 	:: d_step { COMES_LATE && PUTS_OFF ->
 		faults--;
 		put_off++;

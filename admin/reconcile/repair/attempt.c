@@ -6,7 +6,7 @@
 #include "admin/reconcile/repair/parts.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 #include "db/literal.h"
 
 typedef struct attempt {

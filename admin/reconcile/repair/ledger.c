@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "admin/reconcile/repair/parts.h"
+#include "base/digest.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/text/digest.h"
 #include "db/literal.h"
 
 #define UTC_TIME "TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND"

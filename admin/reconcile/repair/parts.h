@@ -4,9 +4,9 @@
 
 #include "admin/reconcile/repair/report.h"
 #include "admin/reconcile/result.h"
-#include "base/text/uuid.h"
-#include "consumer/repair/contract.h"
+#include "base/uuid.h"
 #include "db/session.h"
+#include "records/repair.h"
 
 typedef struct relmq__repairer { /* of one run */
 	relmq__db *db;

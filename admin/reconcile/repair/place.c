@@ -4,10 +4,10 @@
 
 #include "admin/reconcile/repair/parts.h"
 #include "base/error.h"
-#include "consumer/transaction/preempt.h"
 #include "db/literal.h"
-#include "dlx/table/failure_table.h"
 #include "outbox/indexes.h"
+#include "records/failure_table.h"
+#include "records/inbox.h"
 
 enum { SENT = 1, ABANDONED = 3 }; /* message_outbox.status */
 

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "admin/reconcile/repair/parts.h"
-#include "admin/reconcile/values/zone.h"
+#include "admin/reconcile/zone.h"
 #include "base/error.h"
 #include "program/progress.h"
 #include "schema/migrate.h"

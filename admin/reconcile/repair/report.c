@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text/cell.h"
-#include "base/text/utf8.h"
+#include "base/cell.h"
+#include "base/utf8.h"
 
 #define X(constant, name, words) { name, words },
 static const struct {

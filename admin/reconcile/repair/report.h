@@ -2,8 +2,8 @@
 #ifndef RELMQ_ADMIN_RECONCILE_REPAIR_REPORT_H
 #define RELMQ_ADMIN_RECONCILE_REPAIR_REPORT_H
 
-#include "admin/reconcile/lists/row.h"
-#include "base/text/buf.h"
+#include "admin/reconcile/row.h"
+#include "base/buf.h"
 
 /* No flag; --repair; --repair --yes. */
 typedef enum relmq__repair_mode { RELMQ__REPAIR_NONE, RELMQ__REPAIR_SHOW, RELMQ__REPAIR_WRITE } relmq__repair_mode;

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "admin/reconcile/repair/parts.h"
-#include "base/text/utf8.h"
-#include "consumer/handlers/sql/syntax/lexer.h"
+#include "base/utf8.h"
 #include "db/literal.h"
+#include "sql/lexer.h"
 
 enum { KEY, REPAIR_ID, ORIGINAL_ID, KIND, PARAMETERS };
 

@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "base/text/base64.h"
-#include "base/text/utf8.h"
-#include "mq/message/encoding.h"
-#include "mq/message/table.h"
+#include "base/base64.h"
+#include "base/utf8.h"
+#include "mq/encoding.h"
+#include "mq/table.h"
 
 static void add_text(relmq__buf *out, const char *name, amqp_bytes_t value)
 {

@@ -5,12 +5,12 @@
  *
  * A missing value is "", except that correlation_id and created_us are left out. A body that is not UTF-8, or contains
  * a NUL, is sent as "body_base64"; other text that is not UTF-8 is sent as "base64:...". Headers have the form that
- * mq/message/table.h describes.
+ * mq/table.h describes.
  */
 #ifndef RELMQ_CONSUMER_HANDLERS_EXEC_DELIVERY_JSON_H
 #define RELMQ_CONSUMER_HANDLERS_EXEC_DELIVERY_JSON_H
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 #include "consumer/delivery/delivery.h"
 
 /** Appends the object and a newline. */

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/containers/hash.h"
+#include "base/clock.h"
 #include "base/error.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/outage.h"
-#include "base/time/clock.h"
-#include "consumer/handlers/exec/child.h"
+#include "child/child.h"
 #include "consumer/handlers/exec/talk.h"
 #include "consumer/handlers/handler.h"
 

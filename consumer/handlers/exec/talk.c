@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/time/clock.h"
 #include "consumer/handlers/exec/answer.h"
 #include "consumer/handlers/exec/delivery_json.h"
 

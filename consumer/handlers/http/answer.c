@@ -9,9 +9,9 @@
 #include <strings.h>
 #include <time.h>
 
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 #include "consumer/delivery/emit.h"
-#include "consumer/saga/participant/answer.h"
+#include "consumer/saga/answer.h"
 
 enum {
 	HEADERS_MAX = 64 << 10,

@@ -9,7 +9,7 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_HTTP_ANSWER_H
 #define RELMQ_CONSUMER_HANDLERS_HTTP_ANSWER_H
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 #include "consumer/delivery/delivery.h"
 
 enum { RELMQ__HTTP_LOCATION_SIZE = 256 };

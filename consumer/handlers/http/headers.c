@@ -6,10 +6,10 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/buf.h"
 #include "base/error.h"
-#include "base/text/buf.h"
-#include "mq/message/encoding.h"
-#include "settings/parser/config.h"
+#include "mq/encoding.h"
+#include "settings/config.h"
 
 enum { FILE_MAX = 64 << 10 };
 

@@ -15,10 +15,10 @@
 
 #include <relmq/version.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/outage.h"
-#include "base/time/clock.h"
 #include "consumer/handlers/http/answer.h"
 #include "consumer/handlers/http/headers.h"
 #include "settings/tls.h"

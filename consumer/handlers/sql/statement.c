@@ -3,11 +3,11 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
-#include "base/time/clock.h"
-#include "consumer/handlers/sql/syntax/changes.h"
-#include "consumer/handlers/sql/syntax/lexer.h"
+#include "consumer/handlers/sql/changes.h"
 #include "consumer/handlers/sql/types.h"
+#include "sql/lexer.h"
 
 enum { TYPES_LAST_MS = 1000 };
 

@@ -8,7 +8,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "consumer/handlers/sql/values/value.h"
+#include "consumer/handlers/sql/value.h"
 #include "db/session.h"
 
 typedef struct relmq__sql_statement {

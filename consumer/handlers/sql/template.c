@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "consumer/handlers/sql/syntax/insert.h"
-#include "consumer/handlers/sql/syntax/lexer.h"
+#include "consumer/handlers/sql/insert.h"
+#include "sql/lexer.h"
 
 static const struct {
 	const char *name; /* with the colon */

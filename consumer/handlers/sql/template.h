@@ -16,8 +16,8 @@
 
 #include <relmq/error.h>
 
-#include "base/json/path.h"
-#include "base/text/buf.h"
+#include "base/buf.h"
+#include "json/path.h"
 
 typedef enum relmq__sql_part_kind {
 	RELMQ__SQL_TEXT = 0,

@@ -3,7 +3,7 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_TYPES_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_TYPES_H
 
-#include "consumer/handlers/sql/values/convert.h"
+#include "consumer/handlers/sql/convert.h"
 #include "db/session.h"
 
 /** One type for each use; UNKNOWN where the server refuses the question. *lasting is false if a table does not exist

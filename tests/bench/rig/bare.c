@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text/uuid.h"
+#include "base/uuid.h"
 #include "bench.h"
 
 enum { BURST = 64, ANSWER_S = 30 };

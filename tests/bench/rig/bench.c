@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "mq/topology.h"
 #include "schema/migrate.h"
 

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/text/buf.h"
-#include "base/text/uuid.h"
+#include "base/buf.h"
+#include "base/uuid.h"
 #include "db/literal.h"
 
 enum { STATEMENT_ROWS = 500, BULK_ROWS = 10000, LOOK_MS = 10 };

@@ -1,9 +1,9 @@
 /* envelope.c - a row of message_outbox with arbitrary columns becomes a message that can be sent, or is refused with a
  * reason. Parts: headers, properties, payload, message id, business key, exchange, routing key, type, content type. */
-#include "publisher/shared/envelope.h"
+#include "publisher/envelope.h"
 
 #include "fuzz/fuzz.h"
-#include "mq/message/encode.h"
+#include "mq/encode.h"
 
 enum { COLUMNS = 9 };
 

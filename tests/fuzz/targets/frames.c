@@ -8,7 +8,7 @@
 
 #include "consumer/delivery/delivery.h"
 #include "fuzz/fuzz.h"
-#include "mq/send/sender.h"
+#include "mq/sender.h"
 
 enum { ITEMS = 8, PUMPS_MAX = 1000, INPUT_MAX = 1 << 15, FRAME_MAX = 8192 };
 

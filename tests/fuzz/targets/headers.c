@@ -2,11 +2,11 @@
  * cannot hold becomes a text of its digits. */
 #include <jansson.h>
 
-#include "base/json/digits.h"
-#include "base/json/text.h"
 #include "fuzz/fuzz.h"
-#include "mq/message/encode.h"
-#include "mq/message/table.h"
+#include "mq/encode.h"
+#include "mq/table.h"
+#include "json/digits.h"
+#include "json/text.h"
 
 static relmq__buf to_json(const relmq__msg *m)
 {

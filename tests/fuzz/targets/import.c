@@ -2,7 +2,7 @@
  * an equivalent line. */
 #include "dlx/table/parked_json.h"
 #include "fuzz/fuzz.h"
-#include "mq/message/encode.h"
+#include "mq/encode.h"
 
 static relmq__buf export(const relmq__msg *m, const char *queue)
 {

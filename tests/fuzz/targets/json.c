@@ -2,11 +2,11 @@
  * payload, keeps all digits of a number, and builds no tree. */
 #include <jansson.h>
 
-#include "base/json/digits.h"
-#include "base/json/path.h"
-#include "base/json/print.h"
-#include "base/json/text.h"
 #include "fuzz/fuzz.h"
+#include "json/digits.h"
+#include "json/path.h"
+#include "json/print.h"
+#include "json/text.h"
 
 enum { FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL };
 

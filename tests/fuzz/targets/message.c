@@ -11,7 +11,7 @@
 #include "dlx/ladder/parked.h"
 #include "dlx/table/parked_json.h"
 #include "fuzz/fuzz.h"
-#include "mq/message/encode.h"
+#include "mq/encode.h"
 
 enum { PARTS = 5 };
 

@@ -3,7 +3,7 @@
  * and values of headers. */
 #include "fuzz/fuzz.h"
 #include "outbox/json.h"
-#include "publisher/shared/envelope.h"
+#include "publisher/envelope.h"
 
 enum { TEXTS = 9, HEADERS = 8, PARTS = TEXTS + 2 * HEADERS };
 

@@ -2,8 +2,8 @@
  * a number keeps its value. */
 #include <jansson.h>
 
-#include "admin/reconcile/values/form.h"
-#include "admin/reconcile/values/line.h"
+#include "admin/reconcile/form.h"
+#include "admin/reconcile/line.h"
 #include "fuzz/fuzz.h"
 
 static double number_of(relmq__check_value v)

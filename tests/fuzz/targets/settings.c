@@ -2,7 +2,7 @@
  * file. */
 #include "settings/settings.h"
 
-#include "base/text/utf8.h"
+#include "base/utf8.h"
 #include "fuzz/fuzz.h"
 
 static bool is_line(const char *text)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 #include "support/consumer/testapp.h"
 
 TestSuite(failed_batch, .init = open_env, .fini = close_env, .timeout = 90);

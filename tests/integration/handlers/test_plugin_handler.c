@@ -6,7 +6,7 @@
 
 #include "consumer/delivery/delivery.h"
 #include "consumer/handlers/handler.h"
-#include "mq/message/table.h"
+#include "mq/table.h"
 #include "support/env/testdb.h"
 
 static void start(void)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "settings/parser/config.h"
+#include "settings/config.h"
 #include "support/consumer/testconsumer.h"
 #include "support/outbox/testoutbox.h"
 

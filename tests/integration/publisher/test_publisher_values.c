@@ -7,7 +7,7 @@
 
 #include <relmq/outbox.h>
 
-#include "base/time/backoff.h"
+#include "base/backoff.h"
 #include "support/outbox/testoutbox.h"
 
 #define EMOJI "\xf0\x9f\x98\x80"

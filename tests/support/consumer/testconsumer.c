@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mq/send/sender.h"
+#include "mq/sender.h"
 
 enum { START_MS = 15000, STOP_MS = 15000, CONFIRM_MS = 20000, DLX_ARGS = 16 };
 

@@ -11,9 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "mq/dispatcher.h"
-#include "mq/send/sender.h"
+#include "mq/sender.h"
 #include "mq/topology.h"
 #include "schema/migrate.h"
 

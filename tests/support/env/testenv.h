@@ -14,7 +14,7 @@
 
 #include "db/session.h"
 #include "mq/connection.h"
-#include "mq/message/message.h"
+#include "mq/message.h"
 #include "settings/settings.h"
 
 typedef struct env {

@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/text/buf.h"
-#include "mq/message/amqp.h"
+#include "base/buf.h"
+#include "mq/amqp.h"
 
 /* The broker's automatic answers, in the order of the handshake. */
 typedef enum fake_answer {

@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "support/fakes/fakebroker.h"
 
 enum { CHANNEL = 1, FRAME_END = 0xCE, FRAME_OVERHEAD = 8 };

@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 
 struct web_caller {
 	web *web;

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/text/buf.h"
+#include "base/buf.h"
 
 typedef struct web_request {
 	int number;      /* of all requests, from 1 */

@@ -4,7 +4,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "mq/message/table.h"
+#include "mq/table.h"
 
 relmq__buf scratch;
 

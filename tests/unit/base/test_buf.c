@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "base/text/buf.h"
-#include "base/text/utf8.h"
+#include "base/buf.h"
+#include "base/utf8.h"
 
 Test(buf, appends_and_stays_terminated)
 {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text/cell.h"
+#include "base/cell.h"
 
 enum { CELL, LAST, WHOLE, BODY };
 

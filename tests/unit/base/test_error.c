@@ -5,10 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/text/uuid.h"
-#include "base/time/backoff.h"
+#include "base/uuid.h"
 
 /* --- error -------------------------------------------------------------------------- */
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/host.h"
-#include "publisher/shared/owner.h"
+#include "publisher/owner.h"
 
 static const char *name;
 

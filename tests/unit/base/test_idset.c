@@ -1,8 +1,8 @@
 /* test_idset.c - the set of numbers, compared with an array of flags. */
 #include <criterion/criterion.h>
 
-#include "base/containers/idset.h"
-#include "base/time/backoff.h"
+#include "base/backoff.h"
+#include "base/idset.h"
 
 enum { RANGE = 512, STEPS = 200000 };
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json/path.h"
-#include "base/json/text.h"
+#include "json/path.h"
+#include "json/text.h"
 
 #define BYTES(literal) literal, sizeof(literal) - 1
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json/print.h"
-#include "base/json/text.h"
+#include "json/print.h"
+#include "json/text.h"
 
 static const struct {
 	const char *text, *printed;

@@ -5,7 +5,7 @@
 #include <sched.h>
 #include <stdint.h>
 
-#include "base/containers/queue.h"
+#include "base/queue.h"
 
 static bool readable(relmq__queue *q)
 {

@@ -3,7 +3,7 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "consumer/shared/stats.h"
+#include "consumer/stats.h"
 
 static int64_t number(const json_t *root, const char *name)
 {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "consumer/delivery/identity.h"
-#include "mq/message/table.h"
+#include "mq/table.h"
 
 #define BYTES(literal) literal, sizeof(literal) - 1
 #define FIFTY          "12345678901234567890123456789012345678901234567890"

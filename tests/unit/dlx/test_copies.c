@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "dlx/files/copies.h"
+#include "dlx/commands/copies.h"
 
 enum { MANY = 3000 };
 

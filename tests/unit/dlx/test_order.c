@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlx/parking/session/order.h"
+#include "dlx/parking/order.h"
 #include "support/env/testchance.h"
 
 enum { MAX = 200, ROUNDS = 3000, STEPS = 40 };

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "dlx/table/parked_json.h"
-#include "mq/message/encode.h"
+#include "mq/encode.h"
 
 enum { MANY = 1200, DEEP = 40 };
 

@@ -1,3 +1,3 @@
-relmq_unit_test(copies ${PROJECT_SOURCE_DIR}/dlx/files/copies.c)
+relmq_unit_test(copies ${PROJECT_SOURCE_DIR}/dlx/commands/copies.c)
 relmq_unit_test(order ${PROJECT_SOURCE_DIR}/tests/support/env/testchance.c)
 relmq_unit_test(parked_json)

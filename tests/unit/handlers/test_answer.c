@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text/base64.h"
+#include "base/base64.h"
 #include "consumer/delivery/emit.h"
 #include "consumer/handlers/exec/answer.h"
 

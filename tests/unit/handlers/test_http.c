@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "support/handlers/testhttp.h"
 
 enum { TIMEOUT_MS = 400 };

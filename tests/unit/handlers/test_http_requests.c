@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "consumer/handlers/http/http.h"
 #include "support/env/scratch.h"
 #include "support/handlers/testhttp.h"

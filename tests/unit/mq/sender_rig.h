@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/time/clock.h"
-#include "mq/send/sender.h"
+#include "base/clock.h"
+#include "mq/sender.h"
 #include "support/fakes/fakebroker.h"
 
 enum { ITEMS = 256, SOON_MS = 10000 * RELMQ_TEST_SLOWER, CHANNEL = 1 };

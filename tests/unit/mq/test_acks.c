@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "base/time/backoff.h"
+#include "base/backoff.h"
 #include "mq/acks.h"
 
 enum { PREFETCH = 10, MAX = 5000 };

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/time/backoff.h"
-#include "mq/send/confirm.h"
+#include "base/backoff.h"
+#include "mq/confirm.h"
 
 enum { MAX = 4096 };
 

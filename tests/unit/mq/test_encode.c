@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "mq/message/encode.h"
+#include "mq/encode.h"
 
 #define BYTES(literal)                                                \
 	{                                                             \

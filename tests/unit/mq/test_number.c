@@ -1,8 +1,8 @@
 /* test_number.c - numbers of AMQP tables in digits: no value becomes another, and none is lost. */
 #include <criterion/criterion.h>
 
-#include "mq/message/message.h"
-#include "mq/message/number.h"
+#include "mq/message.h"
+#include "mq/number.h"
 
 static const struct {
 	amqp_field_value_t value;

@@ -1,7 +1,7 @@
 /* test_pause.c - when a refusing destination is paused, for how long, and which message is its probe. */
 #include <criterion/criterion.h>
 
-#include "mq/send/pause.h"
+#include "mq/pause.h"
 
 enum { HOUR_MS = 3600000, MAX_MS = 3 * HOUR_MS };
 

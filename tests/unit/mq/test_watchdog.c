@@ -5,7 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "mq/watchdog.h"
 
 enum { SOON_S = 20 };

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/time/clock.h"
-#include "publisher/store/destinations/breaker.h"
+#include "base/clock.h"
+#include "publisher/store/breaker.h"
 
 enum { AFTER = 3, HOUR_MS = 3600000, PAUSE_MS = 200 };
 

@@ -2,7 +2,7 @@
  * helps. */
 #include <criterion/criterion.h>
 
-#include "publisher/store/scan/state/depth.h"
+#include "publisher/scan/depth.h"
 
 enum { NEED = 100, SHARD = 3, RANGE_MAX = 400000 };
 

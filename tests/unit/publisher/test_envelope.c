@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json/digits.h"
-#include "mq/message/table.h"
-#include "publisher/shared/envelope.h"
+#include "mq/table.h"
+#include "publisher/envelope.h"
+#include "json/digits.h"
 
 #define COLUMN(text) ((relmq__column){ text, strlen(text) })
 

@@ -1,7 +1,7 @@
 /* test_followers.c - rows that are read ahead come out by their keys, in the order of their ids. */
 #include <criterion/criterion.h>
 
-#include "publisher/store/scan/state/followers.h"
+#include "publisher/scan/followers.h"
 
 static relmq__followers f;
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "publisher/shared/owner.h"
+#include "publisher/owner.h"
 
 #define OWN    "db:1:100:aaaaaaaa11111111"
 #define UNUSED "2000000000" /* above every limit for process ids */

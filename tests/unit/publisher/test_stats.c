@@ -3,8 +3,8 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "base/time/clock.h"
-#include "publisher/shared/stats.h"
+#include "base/clock.h"
+#include "publisher/stats.h"
 
 static relmq__relay_stats s;
 static relmq_publisher_stats zero, now;

@@ -2,7 +2,7 @@
  * are not needed. */
 #include <criterion/criterion.h>
 
-#include "publisher/store/scan/tempo.h"
+#include "publisher/scan/tempo.h"
 
 enum { WINDOW = 1000, WANT = 500, POLL_MAX_MS = 50, CHEAP_US = 500 };
 

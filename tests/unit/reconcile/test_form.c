@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "admin/reconcile/values/form.h"
-#include "admin/reconcile/values/zone.h"
+#include "admin/reconcile/form.h"
+#include "admin/reconcile/zone.h"
 
 static void becomes(const char *text, const char *wanted)
 {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/reconcile/lists/sorter.h"
+#include "admin/reconcile/sorter.h"
 
 enum { KEY_MAX = 24 };
 

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/time/duration.h"
-#include "settings/parser/config.h"
+#include "base/duration.h"
+#include "settings/config.h"
 #include "support/env/scratch.h"
 
 typedef struct inner {

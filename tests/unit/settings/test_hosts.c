@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "base/time/backoff.h"
+#include "base/backoff.h"
 #include "settings/hosts.h"
 
 static char *const three[] = { "a", "b:2", "[::1]:3" };

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "base/time/clock.h"
 #include "program/program.h"
 #include "support/env/scratch.h"
 

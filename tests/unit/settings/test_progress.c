@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "program/progress.h"
 
 /* Standard error becomes `fd`, for as long as the test lasts. */

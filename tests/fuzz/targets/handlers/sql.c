@@ -1,10 +1,10 @@
 /* sql.c - no message can inject SQL into a statement with parameters. Each value is one literal, outside the
  * statement's own quotes and comments. Parts: statement, payload, message id, type, business key, the header "h".
  * The types that the parameters meet follow from the length of the input. */
-#include "base/json/text.h"
 #include "consumer/delivery/delivery.h"
-#include "consumer/handlers/sql/values/value.h"
+#include "consumer/handlers/sql/value.h"
 #include "fuzz/fuzz.h"
+#include "json/text.h"
 
 enum { PARTS = 6, VALUES_MAX = 256 };
 

@@ -1,9 +1,9 @@
 /* values.c - numbers and times read back as they were written, and no packed body passes its bound. Parts: a text, a
  * content_encoding, a body. */
-#include "consumer/handlers/sql/values/decimal.h"
-#include "consumer/handlers/sql/values/instant.h"
+#include "consumer/handlers/sql/decimal.h"
+#include "consumer/handlers/sql/instant.h"
 #include "fuzz/fuzz.h"
-#include "mq/message/encoding.h"
+#include "mq/encoding.h"
 
 static void check_number(const relmq__buf *text)
 {

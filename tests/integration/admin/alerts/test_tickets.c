@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "admin/problems/alerts/tickets.h"
+#include "admin/alerts/tickets.h"
 
 #define AT(step) (INT64_C(1800000000000) + (step) *INT64_C(10000))
 

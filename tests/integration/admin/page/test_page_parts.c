@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "admin/serve/page/elements/chart.h"
-#include "admin/serve/page/elements/html.h"
+#include "admin/page/chart.h"
+#include "admin/page/html.h"
 
 Test(page_parts, arguments_stay_text)
 {

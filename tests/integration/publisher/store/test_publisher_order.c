@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/time/backoff.h"
+#include "base/backoff.h"
 #include "support/outbox/testoutbox.h"
 
 enum { SOON_MS = 15000, LOAD_MS = 40000 };

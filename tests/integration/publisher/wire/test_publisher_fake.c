@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "publisher/shared/row.h"
+#include "publisher/row.h"
 #include "support/fakes/fakebroker.h"
 #include "support/outbox/testoutbox.h"
 

@@ -5,8 +5,8 @@
 
 #include <relmq/consumer.h>
 
-#include "dlx/table/failure_table.h"
 #include "integration/saga/participant/rig.h"
+#include "records/failure_table.h"
 #include "support/fakes/fakeweb.h"
 
 TestSuite(answers, .fini = rig_close);

@@ -1,7 +1,7 @@
 /* test_marks.c - the list and the set of held rows stay in step, and the oldest rows are released first. */
 #include <criterion/criterion.h>
 
-#include "publisher/store/destinations/marks.h"
+#include "publisher/store/marks.h"
 
 enum { ROWS = 1000 };
 

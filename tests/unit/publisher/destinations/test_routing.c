@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <poll.h>
 
-#include "base/time/clock.h"
+#include "base/clock.h"
 #include "publisher/wire/routing.h"
 #include "support/fakes/fakebroker.h"
 

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <poll.h>
 
-#include "publisher/store/destinations/throttle.h"
+#include "publisher/store/throttle.h"
 
 enum { SLOW = 1, OTHER = 2, ROWS = 100 };
 

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/problems/probes/locks.h"
-#include "admin/problems/probes/policies.h"
-#include "base/time/clock.h"
+#include "admin/problems/locks.h"
+#include "admin/problems/policies.h"
+#include "base/clock.h"
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 

@@ -1,0 +1,401 @@
+/* admin/alerts/alerts.c - see alerts.h and README.md. */
+#include "admin/alerts/alerts.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "admin/alerts/notifier.h"
+#include "admin/alerts/spool.h"
+#include "admin/alerts/store.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/loops.h"
+#include "program/reload.h"
+
+enum {
+	DATABASE_MS = 5000, /* a database that is silent for longer must not delay alerts */
+	LOCK_WAIT_S = 3,
+	TRIES = 3,        /* of a transaction that met a conflict */
+	START_MS = 12000, /* from taking a lease to sending; a lease lasts START_MS + alerts.timeout + END_MS */
+	END_MS = 3000,
+	STOP_MS = 1000,
+	QUIET_MS = 60000,
+	PURGE_MS = 60000
+};
+
+static const char *const keys[] = { "alerts.command", "alerts.url" };
+
+typedef struct inspection {
+	relmq__findings findings;
+	int64_t at_ms, previous_ms; /* monotonic */
+	int64_t clock_ms;           /* the snapshot's */
+	bool writable, fresh;
+} inspection;
+
+/* One alert for one recipient. While SENDING, the sender's thread owns `ticket`, `accepted` and `why`. */
+typedef struct sender {
+	relmq__alerts *alerts;
+	relmq__recipient to;
+	enum { IDLE, SENDING, ANSWERED } state;
+	pthread_t thread;
+	bool finished; /* under the lock */
+	relmq__ticket ticket;
+	int64_t start_by_ms;
+	bool accepted;
+	relmq_error why;
+	int64_t quiet_until_ms; /* of log lines about failures; 0: the last alert was accepted */
+} sender;
+
+struct relmq__alerts {
+	const relmq__settings *settings;
+	relmq__notifier notifier;
+	pthread_t thread;
+
+	pthread_mutex_t lock; /* for the next three members */
+	inspection handed;
+	bool asked_to_stop, has_work;
+	pthread_cond_t wake;
+
+	inspection newest;
+	bool stopping;
+	relmq__tickets tickets;
+	relmq__spool spool;
+	relmq__watched span;
+	sender senders[RELMQ__RECIPIENTS];
+	relmq__mysql_settings mysql;
+	relmq__db db;
+	bool alone;        /* the last round did not reach the table */
+	int64_t offset_ms; /* from the monotonic clock to the database's */
+	int64_t purge_at_ms;
+};
+
+typedef struct leases { /* taken in one round */
+	const relmq__ticket *of[RELMQ__RECIPIENTS];
+	int64_t at_ms;
+} leases;
+
+static void wake_and_unlock(relmq__alerts *a)
+{
+	a->has_work = true;
+	(void) pthread_cond_signal(&a->wake);
+	(void) pthread_mutex_unlock(&a->lock);
+}
+
+/* --- sending ---------------------------------------------------------------------------------- */
+
+static void *send_alert(void *arg)
+{
+	sender *s = arg;
+	RELMQ_FAIL_POINT("alerts.leased");
+	if (relmq__now_ms() > s->start_by_ms)
+		(void) relmq__fail(
+		    &s->why, RELMQ_EINTERNAL, RELMQ_F_RETRY, "the lease ran out before the alert was sent");
+	else
+		s->accepted = relmq__notifier_send(&s->alerts->notifier, s->to, &s->ticket, &s->why);
+	RELMQ_FAIL_POINT("alerts.told");
+	(void) pthread_mutex_lock(&s->alerts->lock);
+	s->finished = true;
+	wake_and_unlock(s->alerts);
+	return NULL;
+}
+
+/* Without a thread the lease expires, and the alert is tried again. */
+static void start_sending(sender *s, const relmq__ticket *t, int64_t leased_ms)
+{
+	s->ticket = *t;
+	s->start_by_ms = leased_ms + START_MS;
+	s->accepted = s->finished = false;
+	s->why = (relmq_error) RELMQ_ERROR_INIT;
+	if (pthread_create(&s->thread, NULL, send_alert, s) == 0)
+		s->state = SENDING;
+	else
+		LOG_ERROR("alerts", "cannot start a thread for %s; trying again", keys[s->to]);
+}
+
+static void end_sending(sender *s)
+{
+	(void) pthread_join(s->thread, NULL);
+	s->state = ANSWERED;
+	if (s->accepted && s->quiet_until_ms != 0) {
+		LOG_INFO("alerts", "%s accepts alerts again", keys[s->to]);
+		s->quiet_until_ms = 0;
+	} else if (!s->accepted && !s->alerts->stopping && relmq__now_ms() >= s->quiet_until_ms) {
+		LOG_WARN("alerts", "%s did not accept the alert for %s: %s; trying again after alerts.retry_delay",
+		    keys[s->to], s->ticket.name, s->why.text);
+		s->quiet_until_ms = relmq__now_ms() + QUIET_MS;
+	}
+}
+
+/* --- one round -------------------------------------------------------------------------------- */
+
+static void note_answer(const sender *s, const relmq__tickets *all, int64_t retry_at)
+{
+	relmq__ticket *t = relmq__tickets_by_id(all, s->ticket.id);
+	if (t == NULL)
+		return;
+	if (t->after[s->to] == s->ticket.after[s->to]) /* else another instance has the lease by now */
+		t->after[s->to] = s->accepted ? 0 : retry_at;
+	if (s->accepted)
+		relmq__tickets_told(all, t, s->to, s->ticket.told[s->to] + 1);
+	t->changed = true;
+}
+
+/* Changes nothing but `all`, so that a failed transaction can be repeated. */
+static leases advance(const relmq__alerts *a, relmq__tickets *all)
+{
+	relmq__alerts_settings in_force = a->settings->alerts;
+	relmq__reload_thresholds(&in_force);
+	const relmq__alerts_settings *s = &in_force;
+	const inspection *in = &a->newest;
+	leases taken = { .at_ms = relmq__now_ms() };
+	int64_t now = taken.at_ms + a->offset_ms;
+	relmq__observation v = { &in->findings, in->at_ms + a->offset_ms, in->previous_ms + a->offset_ms };
+	int64_t lease_ms = START_MS + s->timeout_ms + END_MS;
+	relmq__tickets_rewind(all, now, now + (lease_ms > s->retry_delay_ms ? lease_ms : s->retry_delay_ms));
+	if (in->fresh)
+		relmq__tickets_judge(all, &v, s);
+	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
+		if (a->senders[to].state == ANSWERED)
+			note_answer(&a->senders[to], all, a->stopping ? 0 : now + s->retry_delay_ms);
+		if (a->senders[to].state == SENDING || a->stopping || !relmq__recipient_is_set(s, to))
+			continue;
+		relmq__ticket *t = relmq__tickets_next_alert(all, &in->findings, to, now);
+		if (t != NULL) {
+			t->after[to] = now + lease_ms;
+			t->changed = true;
+		}
+		taken.of[to] = t;
+	}
+	return taken;
+}
+
+/* An inspection can take as long as the time-outs of the servers. A longer silence starts a new span, and so
+ * does a clock that went back. */
+static void extend_span(relmq__alerts *a)
+{
+	const relmq__settings *s = a->settings;
+	int64_t at = (a->stopping ? relmq__now_ms() : a->newest.at_ms) + a->offset_ms;
+	if ((at > a->span.overdue || at < a->span.last - RELMQ__CLOCK_SLACK_MS) && relmq__uuid7(a->span.id) == 0)
+		a->span.started = at;
+	a->span.last = a->span.overdue = at;
+	if (!a->stopping)
+		a->span.overdue += 2 * s->alerts.interval_ms + s->mysql.connect_timeout_ms + s->mysql.read_timeout_ms +
+		    s->rabbitmq.connect_timeout_ms;
+}
+
+static relmq_code read_table(relmq__alerts *a, relmq__tickets *table, relmq_error *err)
+{
+	int64_t from = 0;
+	relmq_code rc = relmq__tickets_lock(&a->db, err);
+	if (rc == RELMQ_OK)
+		rc = relmq__tickets_clock(&a->db, &from, err);
+	if (rc != RELMQ_OK)
+		return rc;
+	a->offset_ms = from - relmq__now_ms();
+	if (relmq__now_ms() >= a->purge_at_ms) {
+		a->purge_at_ms = relmq__now_ms() + PURGE_MS;
+		rc = relmq__tickets_purge(&a->db, from - a->settings->alerts.retention_ms, err);
+	}
+	for (size_t i = 0; i < a->tickets.count; i++)
+		if (a->tickets.items[i].changed)
+			from = relmq__earlier(from, a->tickets.items[i].first_yes);
+	if (rc == RELMQ_OK)
+		rc = relmq__tickets_load(&a->db, from, table, err);
+	return rc != RELMQ_OK || relmq__tickets_merge(table, &a->tickets) ? rc : relmq__fail_nomem(err);
+}
+
+static relmq_code transact(relmq__alerts *a, leases *taken, relmq_error *err)
+{
+	relmq__tickets table = { 0 };
+	relmq_code rc = read_table(a, &table, err);
+	if (rc == RELMQ_OK) {
+		*taken = advance(a, &table);
+		rc = relmq__tickets_save(&a->db, &table, err);
+	}
+	if (rc == RELMQ_OK)
+		rc = relmq__watched_save(&a->db, &a->span, err);
+	if (rc == RELMQ_OK) {
+		RELMQ_FAIL_POINT("alerts.written");
+		rc = relmq__db_execf(&a->db, NULL, err, "COMMIT");
+	}
+	if (rc != RELMQ_OK) {
+		relmq__tickets_free(&table);
+		relmq__db_close(&a->db); /* rolls back */
+		return rc;
+	}
+	relmq__tickets_free(&a->tickets);
+	a->tickets = table;
+	return RELMQ_OK;
+}
+
+static bool advance_in_table(relmq__alerts *a, leases *taken, relmq_error *err)
+{
+	if (!a->newest.writable) {
+		relmq__db_close(&a->db);
+		(void) relmq__fail(err, RELMQ_EDB, RELMQ_F_RETRY, "the database is down or read-only");
+		return false;
+	}
+	relmq__db_close_if_dropped(&a->db);
+	for (int i = 0; i < TRIES; i++) {
+		if (a->db.mysql == NULL && relmq__db_open_any(&a->db, &a->mysql, LOCK_WAIT_S, true, err) != RELMQ_OK)
+			break;
+		if (transact(a, taken, err) == RELMQ_OK)
+			return true;
+		if (a->db.class != RELMQ__DB_RETRY_TX || relmq__db_met_lock(err))
+			break;
+	}
+	a->newest.writable = false; /* until the next inspection */
+	return false;
+}
+
+static void run_round(relmq__alerts *a)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	leases taken = { 0 };
+	if (a->offset_ms == 0)
+		a->offset_ms = a->newest.clock_ms - a->newest.at_ms;
+	extend_span(a);
+	relmq__spool_adopt(&a->spool, &a->tickets);
+	bool stored = advance_in_table(a, &taken, &err);
+	if (!stored)
+		taken = advance(a, &a->tickets);
+	relmq__spool_save(&a->spool, stored ? &(relmq__tickets){ 0 } : &a->tickets);
+	if (!stored && !a->alone)
+		LOG_WARN("alerts", "keeping tickets in memory and sending alerts without a lease: %s", err.text);
+	if (stored && a->alone)
+		LOG_INFO("alerts", "tickets are in the database again");
+	a->alone = !stored;
+	a->newest.fresh = false;
+	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
+		if (a->senders[to].state == ANSWERED)
+			a->senders[to].state = IDLE;
+		if (taken.of[to] != NULL)
+			start_sending(&a->senders[to], taken.of[to], taken.at_ms);
+	}
+	relmq__tickets_settle(&a->tickets, stored);
+}
+
+/* --- the thread ------------------------------------------------------------------------------- */
+
+static void wait_for_work(relmq__alerts *a)
+{
+	bool finished[RELMQ__RECIPIENTS];
+	(void) pthread_mutex_lock(&a->lock);
+	while (!a->has_work)
+		(void) pthread_cond_wait(&a->wake, &a->lock);
+	a->has_work = false;
+	a->stopping = a->asked_to_stop;
+	if (a->handed.fresh) {
+		a->handed.previous_ms = a->newest.at_ms != 0 ? a->newest.at_ms : a->handed.at_ms;
+		relmq__findings_free(&a->newest.findings);
+		a->newest = a->handed;
+		a->handed = (inspection){ 0 };
+	}
+	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
+		finished[to] = a->senders[to].finished;
+	(void) pthread_mutex_unlock(&a->lock);
+	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
+		if (a->senders[to].state == SENDING && (finished[to] || a->stopping))
+			end_sending(&a->senders[to]);
+}
+
+static void *keep_tickets(void *arg)
+{
+	relmq__alerts *a = arg;
+	sigset_t all;
+	(void) sigfillset(&all);
+	(void) pthread_sigmask(SIG_BLOCK, &all, NULL); /* the senders inherit the mask */
+	relmq__loop_begin("alerts");
+	while (!a->stopping) {
+		relmq__loop_turn();
+		relmq__loop_away(true);
+		wait_for_work(a);
+		relmq__loop_away(false);
+		if (a->newest.at_ms != 0)
+			run_round(a);
+	}
+	relmq__db_close(&a->db);
+	relmq__loop_end();
+	mysql_thread_end();
+	return NULL;
+}
+
+/* An inspection without a database may have waited for a time-out. Its findings date from its start, which the
+ * snapshot has by this machine's clock. */
+static int64_t age_ms(const relmq__snapshot *snapshot)
+{
+	struct timespec now;
+	(void) clock_gettime(CLOCK_REALTIME, &now);
+	int64_t age = (int64_t) now.tv_sec * 1000 + now.tv_nsec / 1000000 - snapshot->clock_us / 1000;
+	const relmq__mysql_settings *m = &snapshot->settings->mysql;
+	return snapshot->database.known || age < 0 ? 0
+	                                           : relmq__earlier(age, m->connect_timeout_ms + m->read_timeout_ms);
+}
+
+/* A newer inspection replaces one that the thread has not taken yet. */
+void relmq__alerts_note(relmq__alerts *alerts, const relmq__snapshot *snapshot)
+{
+	inspection in = {
+		.at_ms = relmq__now_ms() - age_ms(snapshot), .clock_ms = snapshot->clock_us / 1000, .fresh = true
+	};
+	in.writable = snapshot->database.known && !snapshot->read_only;
+	if (!relmq__findings_make(snapshot, &in.findings))
+		return;
+	(void) pthread_mutex_lock(&alerts->lock);
+	relmq__findings_free(&alerts->handed.findings);
+	alerts->handed = in;
+	wake_and_unlock(alerts);
+}
+
+static void destroy(relmq__alerts *a)
+{
+	relmq__findings_free(&a->handed.findings);
+	relmq__findings_free(&a->newest.findings);
+	relmq__tickets_free(&a->tickets);
+	relmq__spool_close(&a->spool);
+	relmq__notifier_free(&a->notifier);
+	(void) pthread_cond_destroy(&a->wake);
+	(void) pthread_mutex_destroy(&a->lock);
+	free(a);
+}
+
+relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, relmq_error *err)
+{
+	relmq__alerts *a = calloc(1, sizeof(*a));
+	*out = NULL;
+	if (a == NULL)
+		return relmq__fail_nomem(err);
+	a->settings = s;
+	a->mysql = s->mysql;
+	a->mysql.read_timeout_ms = relmq__earlier(s->mysql.read_timeout_ms, DATABASE_MS);
+	a->mysql.write_timeout_ms = relmq__earlier(s->mysql.write_timeout_ms, DATABASE_MS);
+	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
+		a->senders[to] = (sender){ .alerts = a, .to = to };
+	(void) pthread_mutex_init(&a->lock, NULL);
+	(void) pthread_cond_init(&a->wake, NULL);
+	relmq_code rc =
+	    relmq__spool_init(&a->spool, s) ? relmq__notifier_init(&a->notifier, s, err) : relmq__fail_nomem(err);
+	if (rc == RELMQ_OK && pthread_create(&a->thread, NULL, keep_tickets, a) != 0)
+		rc = relmq__fail_nomem(err);
+	if (rc == RELMQ_OK)
+		*out = a;
+	else
+		destroy(a);
+	return rc;
+}
+
+void relmq__alerts_stop(relmq__alerts *alerts)
+{
+	if (alerts == NULL)
+		return;
+	atomic_store(&alerts->notifier.stop_at_ms, relmq__now_ms() + STOP_MS);
+	(void) pthread_mutex_lock(&alerts->lock);
+	alerts->asked_to_stop = true;
+	wake_and_unlock(alerts);
+	(void) pthread_join(alerts->thread, NULL);
+	destroy(alerts);
+}

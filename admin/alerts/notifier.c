@@ -1,0 +1,211 @@
+/* admin/alerts/notifier.c - see notifier.h. */
+#include "admin/alerts/notifier.h"
+
+#include <curl/curl.h>
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <relmq/version.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "child/child.h"
+#include "settings/config.h"
+#include "settings/hosts.h"
+#include "settings/tls.h"
+
+enum { POLL_MS = 10, TIMED_OUT = -1 };
+
+static bool refused(relmq_error *err, int number, const char *reason)
+{
+	(void) relmq__fail_from(err, RELMQ_EINTERNAL, RELMQ_F_RETRY, RELMQ_FROM_OS, number, "%s",
+	    number == TIMED_OUT ? "no answer within alerts.timeout" : reason);
+	return false;
+}
+
+static bool must_stop(const relmq__notifier *n)
+{
+	return relmq__now_ms() >= atomic_load(&n->stop_at_ms);
+}
+
+/* --- alerts.command --------------------------------------------------------------------------- */
+
+static void close_pipe(int *fd)
+{
+	(void) close(*fd);
+	*fd = -1;
+}
+
+/* Writes the alert and discards the output, until the command exits or its time is over. */
+static void feed(const relmq__notifier *n, relmq__child *child, const relmq__buf *body)
+{
+	int64_t deadline = relmq__now_ms() + n->settings->alerts.timeout_ms;
+	size_t written = 0;
+	while (!relmq__child_ended(child) && relmq__now_ms() < deadline && !must_stop(n)) {
+		char output[16384];
+		struct pollfd fds[] = { { .fd = child->to, .events = POLLOUT },
+			{ .fd = child->from, .events = POLLIN } };
+		(void) poll(fds, 2, POLL_MS);
+		if (fds[0].revents != 0) {
+			ssize_t len = write(child->to, body->data + written, body->len - written);
+			written += len > 0 ? (size_t) len : 0;
+			if (written == body->len || (len < 0 && errno != EAGAIN))
+				close_pipe(&child->to);
+		}
+		if (fds[1].revents != 0 && read(child->from, output, sizeof(output)) == 0)
+			close_pipe(&child->from);
+	}
+}
+
+static bool run_command(const relmq__notifier *n, const relmq__buf *body, relmq_error *err)
+{
+	relmq__child child;
+	siginfo_t end = { 0 };
+	char how[RELMQ__CHILD_END_SIZE];
+	if (relmq__child_start(&child, &n->command, err) != RELMQ_OK)
+		return false;
+	feed(n, &child, body);
+	(void) waitid(P_PID, (id_t) child.pid, &end, WEXITED | WNOHANG | WNOWAIT);
+	relmq__child_end(&child, 0, NULL, NULL, how);
+	if (end.si_pid != 0 && end.si_code == CLD_EXITED && end.si_status == 0)
+		return true;
+	return refused(err, end.si_pid != 0 ? end.si_status : TIMED_OUT, how);
+}
+
+/* --- alerts.url ------------------------------------------------------------------------------- */
+
+/* Only the status counts, so the first byte of a body ends the transfer. */
+static size_t refuse_body(const char *bytes, size_t size, size_t count, void *arg)
+{
+	(void) bytes, (void) size, (void) count, (void) arg;
+	return 0;
+}
+
+static int on_progress(void *arg, curl_off_t to_get, curl_off_t got, curl_off_t to_send, curl_off_t sent)
+{
+	(void) to_get, (void) got, (void) to_send, (void) sent;
+	return must_stop(arg);
+}
+
+#define SET(option, value) (curl_easy_setopt(easy, CURLOPT_##option, value) == CURLE_OK)
+
+/* The address is a secret, which may be changed while serve runs. A pipe cannot be read again, and a file that is
+ * half written leaves the address of the start in force. */
+static bool set_url(CURL *easy, const relmq__alerts_settings *s)
+{
+	struct stat facts;
+	char *url = NULL;
+	bool fresh = stat(s->url_file, &facts) == 0 && S_ISREG(facts.st_mode) &&
+	    relmq__config_secret(&url, s->url_file, NULL, "", "", NULL) == RELMQ_OK &&
+	    relmq__uri_web_wrong(url) == NULL;
+	bool ok = SET(URL, fresh ? url : s->url);
+	if (url != NULL)
+		explicit_bzero(url, strlen(url));
+	free(url);
+	return ok;
+}
+
+static bool set_transport(CURL *easy, const relmq__notifier *n)
+{
+	const relmq__alerts_settings *s = &n->settings->alerts;
+	bool own = s->ca_file[0] != '\0';
+	const char *ca_file = own ? s->ca_file : relmq__tls_system_file();
+	const char *ca_folder = own ? NULL : relmq__tls_system_folder();
+	return set_url(easy, s) && SET(NOSIGNAL, 1L) && SET(TIMEOUT_MS, (long) s->timeout_ms) &&
+	    SET(SSLVERSION, (long) CURL_SSLVERSION_TLSv1_2) && SET(CAINFO, ca_file) && SET(CAPATH, ca_folder) &&
+	    SET(XFERINFOFUNCTION, on_progress) && SET(XFERINFODATA, n) && SET(NOPROGRESS, 0L);
+}
+
+static bool post(const relmq__notifier *n, const relmq__buf *body, relmq_error *err)
+{
+	CURL *easy = curl_easy_init();
+	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+	CURLcode result = CURLE_OUT_OF_MEMORY;
+	long status = 0;
+	if (easy != NULL && headers != NULL && curl_slist_append(headers, "Expect:") != NULL &&
+	    set_transport(easy, n) && SET(USERAGENT, "relmq/" RELMQ_VERSION) && SET(HTTPHEADER, headers) &&
+	    SET(POSTFIELDS, body->data) && SET(WRITEFUNCTION, refuse_body)) {
+		result = curl_easy_perform(easy);
+		(void) curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+	}
+	curl_easy_cleanup(easy);
+	curl_slist_free_all(headers);
+	if (status < 200) /* libcurl's longer texts can quote the address */
+		return refused(
+		    err, result == CURLE_OPERATION_TIMEDOUT ? TIMED_OUT : (int) result, curl_easy_strerror(result));
+	if (status < 300)
+		return true;
+	char reason[64];
+	(void) snprintf(reason, sizeof(reason), "answered with HTTP status %ld", status);
+	return refused(err, (int) status, reason);
+}
+
+/* --- both ------------------------------------------------------------------------------------- */
+
+static void compose(const relmq__ticket *t, bool closing, const char *database, relmq__buf *out)
+{
+	char text[sizeof(*t)];
+	(void) snprintf(text, sizeof(text), "%s %s%s%s%s %s", closing ? "RESOLVED" : "PROBLEM", t->name,
+	    t->subject[0] != '\0' ? " " : "", t->subject, closing ? ", was:" : ":", t->sentence);
+	relmq__buf_addf(out, "{\"event\":\"%s\",", closing ? "closed" : "opened");
+	relmq__ticket_json(t, out);
+	relmq__buf_adds(out, ",\"database\":");
+	relmq__buf_add_json(out, database, strlen(database));
+	relmq__buf_adds(out, ",\"text\":");
+	relmq__buf_add_json(out, text, strlen(text));
+	relmq__buf_adds(out, "}\n");
+}
+
+bool relmq__notifier_send(const relmq__notifier *n, relmq__recipient to, const relmq__ticket *t, relmq_error *err)
+{
+	relmq__buf body = { 0 };
+	bool accepted = false;
+	compose(t, t->told[to] == RELMQ__TOLD_OPENED, n->settings->mysql.database, &body);
+	if (body.failed)
+		(void) relmq__fail_nomem(err);
+	else
+		accepted = to == RELMQ__TO_COMMAND ? run_command(n, &body, err) : post(n, &body, err);
+	relmq__buf_free(&body);
+	return accepted;
+}
+
+static relmq_code init_url(relmq__notifier *n, const relmq__alerts_settings *s, relmq_error *err)
+{
+	n->has_curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+	CURLU *url = n->has_curl ? curl_url() : NULL;
+	if (url == NULL)
+		return relmq__fail_nomem(err);
+	CURLUcode parsed = curl_url_set(url, CURLUPART_URL, s->url, 0);
+	curl_url_cleanup(url);
+	if (parsed != CURLUE_OK)
+		return relmq__fail(
+		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "alerts.url: not a valid address; check host and port");
+	if (s->ca_file[0] != '\0' && access(s->ca_file, R_OK) != 0)
+		return relmq__fail(
+		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "alerts.ca_file: cannot read: %s", strerror(errno));
+	return RELMQ_OK;
+}
+
+relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, relmq_error *err)
+{
+	const relmq__alerts_settings *a = &s->alerts;
+	relmq_error why = RELMQ_ERROR_INIT;
+	n->settings = s;
+	atomic_init(&n->stop_at_ms, INT64_MAX);
+	if (relmq__recipient_is_set(a, RELMQ__TO_COMMAND) &&
+	    relmq__command_init(&n->command, a->command, a->command_count, a->directory, &why) != RELMQ_OK)
+		return relmq__fail(err, why.code, why.flags, "alerts.command: %s", why.text);
+	return relmq__recipient_is_set(a, RELMQ__TO_URL) ? init_url(n, a, err) : RELMQ_OK;
+}
+
+void relmq__notifier_free(relmq__notifier *n)
+{
+	relmq__command_free(&n->command);
+	if (n->has_curl)
+		curl_global_cleanup();
+}

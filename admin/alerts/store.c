@@ -1,0 +1,242 @@
+/* admin/alerts/store.c - see store.h. */
+#include "admin/alerts/store.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "db/literal.h"
+
+#define MS_OF(time) "TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', " time ") DIV 1000"
+
+enum { NO_SUCH_TABLE = 1146 };
+
+typedef struct column {
+	const char *name;
+	enum { TEXT, BYTES, FLAG, TOLD, TIME } type;
+	size_t offset, size;
+} column;
+
+#define AT(member) offsetof(relmq__ticket, member), sizeof(((relmq__ticket *) 0)->member)
+
+static const column columns[] = {
+	{ "id", TEXT, AT(id) },
+	{ "name", TEXT, AT(name) },
+	{ "subject", BYTES, AT(subject) },
+	{ "sentence", TEXT, AT(sentence) },
+	{ "command", TEXT, AT(command) },
+	{ "stands_still", FLAG, AT(stands_still) },
+	{ "since", TIME, AT(since) },
+	{ "first_yes_at", TIME, AT(first_yes) },
+	{ "last_yes_at", TIME, AT(last_yes) },
+	{ "first_no_at", TIME, AT(first_no) },
+	{ "last_no_at", TIME, AT(last_no) },
+	{ "opened_at", TIME, AT(opened) },
+	{ "closed_at", TIME, AT(closed) },
+	{ "command_told", TOLD, AT(told[RELMQ__TO_COMMAND]) },
+	{ "command_after", TIME, AT(after[RELMQ__TO_COMMAND]) },
+	{ "url_told", TOLD, AT(told[RELMQ__TO_URL]) },
+	{ "url_after", TIME, AT(after[RELMQ__TO_URL]) },
+};
+enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
+
+typedef struct literal {
+	char sql[RELMQ__TICKET_TIME_SIZE + 16];
+} literal;
+
+static literal time_literal(int64_t ms)
+{
+	literal out = { "NULL" };
+	char text[RELMQ__TICKET_TIME_SIZE];
+	if (ms > 0)
+		(void) snprintf(out.sql, sizeof(out.sql), "'%s.%03d'", relmq__ticket_time(ms, text), (int) (ms % 1000));
+	return out;
+}
+
+static relmq_code explain(relmq_code rc, relmq_error *err)
+{
+	if (rc != RELMQ_EDB || err->native != NO_SUCH_TABLE)
+		return rc;
+	return relmq__fail_from(
+	    err, rc, 0, err->origin, NO_SUCH_TABLE, "the database has no tables for tickets; run: relmq migrate");
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+static void read_value(const column *c, const char *text, void *to)
+{
+	if (c->type == TIME)
+		*(int64_t *) to = text != NULL ? strtoll(text, NULL, 10) : 0;
+	else if (c->type == TOLD)
+		*(relmq__told *) to = text != NULL ? (relmq__told) strtol(text, NULL, 10) : RELMQ__NO_RECIPIENT;
+	else if (c->type == FLAG)
+		*(bool *) to = text[0] != '0';
+	else
+		relmq__ticket_text(to, c->size, text);
+}
+
+static relmq_code select_tickets(relmq__db *db, const char *condition, relmq__tickets *out, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	MYSQL_RES *res = NULL;
+	for (size_t i = 0; i < COLUMNS; i++)
+		relmq__buf_addf(&sql, columns[i].type == TIME ? "%s " MS_OF("%s") : "%s %s", i == 0 ? "SELECT" : ",",
+		    columns[i].name);
+	relmq__buf_addf(&sql, " FROM relmq_problem WHERE %s", condition);
+	relmq_code rc = explain(relmq__db_ask(db, &sql, &res, err), err);
+	for (MYSQL_ROW row; rc == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		relmq__ticket t = { 0 };
+		for (size_t i = 0; i < COLUMNS; i++)
+			read_value(&columns[i], row[i], (char *) &t + columns[i].offset);
+		if (relmq__tickets_add(out, &t) == NULL)
+			rc = relmq__fail_nomem(err);
+	}
+	mysql_free_result(res);
+	relmq__buf_free(&sql);
+	return rc;
+}
+
+relmq_code relmq__tickets_clock(relmq__db *db, int64_t *now, relmq_error *err)
+{
+	return relmq__db_number(db, "SELECT " MS_OF("NOW(6)"), 0, now, err);
+}
+
+relmq_code relmq__tickets_load(relmq__db *db, int64_t closed_from, relmq__tickets *out, relmq_error *err)
+{
+	char condition[256];
+	(void) snprintf(condition, sizeof(condition),
+	    "closed_at IS NULL OR closed_at >= %s OR command_told < 2 OR url_told < 2"
+	    " ORDER BY closed_at IS NULL, first_yes_at, id FOR UPDATE",
+	    time_literal(closed_from).sql);
+	return select_tickets(db, condition, out, err);
+}
+
+relmq_code relmq__tickets_past(relmq__db *db, int64_t from, size_t limit, relmq__tickets *out, relmq_error *err)
+{
+	char condition[256];
+	(void) snprintf(condition, sizeof(condition),
+	    "opened_at IS NOT NULL AND (closed_at IS NULL OR closed_at >= %s)"
+	    " ORDER BY closed_at IS NOT NULL, closed_at DESC LIMIT %zu",
+	    time_literal(from).sql, limit);
+	return select_tickets(db, condition, out, err);
+}
+
+relmq_code relmq__watched_past(relmq__db *db, int64_t from, int64_t now, MYSQL_RES **out, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_addf(&sql, "SELECT " MS_OF("started_at") ", IF(overdue_at > %s, %lld, " MS_OF("last_at") ")",
+	    time_literal(now).sql, (long long) now);
+	relmq__buf_addf(&sql, " FROM relmq_watch WHERE id <> 'lock' AND overdue_at >= %s ORDER BY started_at",
+	    time_literal(from).sql);
+	relmq_code rc = explain(relmq__db_ask(db, &sql, out, err), err);
+	relmq__buf_free(&sql);
+	return rc;
+}
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+/* The lock is a change of one row, so that Galera also refuses the second of two transactions on different nodes. */
+relmq_code relmq__tickets_lock(relmq__db *db, relmq_error *err)
+{
+	relmq_code rc = relmq__db_execf(db, NULL, err, "START TRANSACTION");
+	if (rc == RELMQ_OK)
+		rc = relmq__db_execf(db, NULL, err,
+		    "INSERT INTO relmq_watch (id, started_at, last_at, overdue_at) VALUES ('lock', NOW(), NOW(), NOW())"
+		    " ON DUPLICATE KEY UPDATE last_at = GREATEST(NOW(3), last_at + INTERVAL 1000 MICROSECOND)");
+	return explain(rc, err);
+}
+
+static void add_value(relmq__buf *sql, const column *c, const void *value)
+{
+	if (c->type == TIME)
+		relmq__buf_adds(sql, time_literal(*(const int64_t *) value).sql);
+	else if (c->type == TOLD)
+		relmq__buf_addf(sql, "NULLIF(%d, %d)", *(const relmq__told *) value, RELMQ__NO_RECIPIENT);
+	else if (c->type == FLAG)
+		relmq__buf_addu(sql, *(const bool *) value);
+	else if (c->type == BYTES)
+		relmq__sql_bytes(sql, value, strlen(value));
+	else
+		relmq__sql_any_text(sql, value, strlen(value));
+}
+
+static void add_assignments(relmq__buf *sql, const char *lead, const relmq__ticket *t)
+{
+	for (size_t i = 0; i < COLUMNS; i++) {
+		relmq__buf_addf(sql, "%s %s = ", i == 0 ? lead : ",", columns[i].name);
+		add_value(sql, &columns[i], (const char *) t + columns[i].offset);
+	}
+}
+
+/* New tickets are last in the list, so the old ticket of a problem is closed before the new ticket is inserted. */
+relmq_code relmq__tickets_save(relmq__db *db, const relmq__tickets *all, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq_code rc = RELMQ_OK;
+	for (size_t i = 0; rc == RELMQ_OK && i < all->count; i++) {
+		const relmq__ticket *t = &all->items[i];
+		if (!t->changed)
+			continue;
+		relmq__buf_reset(&sql);
+		if (t->deleted) {
+			relmq__buf_adds(&sql, "DELETE FROM relmq_problem WHERE id = ");
+			relmq__sql_any_text(&sql, t->id, strlen(t->id));
+		} else {
+			add_assignments(&sql, "INSERT INTO relmq_problem SET", t);
+			add_assignments(&sql, " ON DUPLICATE KEY UPDATE", t);
+		}
+		rc = relmq__db_run(db, &sql, NULL, err);
+	}
+	relmq__buf_free(&sql);
+	return rc;
+}
+
+relmq_code relmq__watched_save(relmq__db *db, const relmq__watched *span, relmq_error *err)
+{
+	return relmq__db_execf(db, NULL, err,
+	    "REPLACE INTO relmq_watch (id, started_at, last_at, overdue_at) VALUES ('%s', %s, %s, %s)", span->id,
+	    time_literal(span->started).sql, time_literal(span->last).sql, time_literal(span->overdue).sql);
+}
+
+/* A problem that never opened gets a day more, which is the longest alerts.after. */
+relmq_code relmq__tickets_purge(relmq__db *db, int64_t before, relmq_error *err)
+{
+	literal limit = time_literal(before);
+	relmq_code rc = relmq__db_execf(db, NULL, err,
+	    "DELETE FROM relmq_problem WHERE closed_at < %s"
+	    " OR (closed_at IS NULL AND opened_at IS NULL AND last_yes_at < %s - INTERVAL 1 DAY) LIMIT 1000",
+	    limit.sql, limit.sql);
+	if (rc == RELMQ_OK)
+		rc = relmq__db_execf(db, NULL, err, "DELETE FROM relmq_watch WHERE last_at < %s LIMIT 1000", limit.sql);
+	return explain(rc, err);
+}
+
+/* --- a row outside the table ------------------------------------------------------------------ */
+
+void relmq__ticket_pack(const relmq__ticket *t, relmq__buf *out)
+{
+	for (const column *c = columns; c < columns + COLUMNS; c++) {
+		const void *value = (const char *) t + c->offset;
+		relmq__buf_addf(out, "%c\"%s\":", c == columns ? '{' : ',', c->name);
+		if (c->type == TIME)
+			relmq__buf_addf(out, "\"%lld\"", (long long) *(const int64_t *) value);
+		else if (c->type == TOLD)
+			relmq__buf_addf(out, "\"%d\"", *(const relmq__told *) value);
+		else if (c->type == FLAG)
+			relmq__buf_addf(out, "\"%d\"", *(const bool *) value);
+		else
+			relmq__buf_add_json(out, value, strlen(value));
+	}
+	relmq__buf_adds(out, "}");
+}
+
+bool relmq__ticket_unpack(const json_t *row, relmq__ticket *out)
+{
+	for (const column *c = columns; c < columns + COLUMNS; c++) {
+		const char *text = json_string_value(json_object_get(row, c->name));
+		if (text == NULL)
+			return false;
+		read_value(c, text, (char *) out + c->offset);
+	}
+	return true;
+}

@@ -1,0 +1,306 @@
+/* admin/alerts/tickets.c - see tickets.h. */
+#include "admin/alerts/tickets.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/log.h"
+#include "base/utf8.h"
+
+bool relmq__recipient_is_set(const relmq__alerts_settings *s, relmq__recipient to)
+{
+	return to == RELMQ__TO_COMMAND ? s->command_count > 0 : s->url[0] != '\0';
+}
+
+/* --- the list --------------------------------------------------------------------------------- */
+
+relmq__ticket *relmq__tickets_add(relmq__tickets *all, const relmq__ticket *t)
+{
+	if (all->count == all->room) {
+		size_t room = all->room + all->room / 2 + 8;
+		relmq__ticket *items = realloc(all->items, room * sizeof(*items));
+		if (items == NULL)
+			return NULL;
+		all->items = items;
+		all->room = room;
+	}
+	all->items[all->count] = *t;
+	return &all->items[all->count++];
+}
+
+void relmq__tickets_free(relmq__tickets *all)
+{
+	free(all->items);
+	*all = (relmq__tickets){ 0 };
+}
+
+relmq__ticket *relmq__tickets_by_id(const relmq__tickets *all, const char *id)
+{
+	for (size_t i = 0; i < all->count; i++)
+		if (strcmp(all->items[i].id, id) == 0)
+			return &all->items[i];
+	return NULL;
+}
+
+bool relmq__ticket_is_about(const relmq__ticket *t, const char *name, const char *subject)
+{
+	return strcmp(t->name, name) == 0 && strncmp(t->subject, subject, sizeof(t->subject) - 1) == 0;
+}
+
+relmq__ticket *relmq__tickets_current(const relmq__tickets *all, const char *name, const char *subject)
+{
+	for (size_t i = 0; i < all->count; i++)
+		if (all->items[i].closed == 0 && relmq__ticket_is_about(&all->items[i], name, subject))
+			return &all->items[i];
+	return NULL;
+}
+
+/* --- opening and closing ---------------------------------------------------------------------- */
+
+/* "Not known" cannot reset a series of equal answers, because another instance may know. So a series breaks when no
+ * instance has repeated the answer for a while. Measuring from the previous inspection allows for slow inspections. */
+static bool series_broke(int64_t last, const relmq__observation *v, const relmq__alerts_settings *s)
+{
+	return v->previous_at - last > s->after_ms / 2 + 2 * s->interval_ms;
+}
+
+static relmq__ticket *create(relmq__tickets *all, const relmq__finding *f)
+{
+	relmq__ticket t = { .told = { RELMQ__NO_RECIPIENT, RELMQ__NO_RECIPIENT } };
+	relmq__ticket_text(t.name, sizeof(t.name), f->name);
+	memcpy(t.subject, f->subject, strnlen(f->subject, sizeof(t.subject) - 1));
+	return relmq__uuid7(t.id) == 0 ? relmq__tickets_add(all, &t) : NULL;
+}
+
+static void note_yes(
+    relmq__ticket *t, const relmq__finding *f, const relmq__observation *v, const relmq__alerts_settings *s)
+{
+	if (t->opened == 0 && series_broke(t->last_yes, v, s)) {
+		t->first_yes = v->at;
+		t->since = f->since_us >= 1000 && f->since_us / 1000 < v->at ? f->since_us / 1000 : v->at;
+	}
+	t->last_yes = v->at;
+	t->first_no = t->last_no = 0;
+	t->stands_still = f->stands_still;
+	relmq__ticket_text(t->sentence, sizeof(t->sentence), f->sentence);
+	relmq__ticket_text(t->command, sizeof(t->command), f->command);
+	if (t->opened == 0 && v->at - t->first_yes >= s->after_ms) {
+		t->opened = v->at;
+		t->to_log = true;
+	}
+	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
+		if (t->told[to] == RELMQ__NO_RECIPIENT && relmq__recipient_is_set(s, to))
+			t->told[to] = RELMQ__TOLD_NOTHING;
+	t->changed = true;
+}
+
+static void note_no(relmq__ticket *t, const relmq__observation *v, const relmq__alerts_settings *s)
+{
+	if (series_broke(t->last_no, v, s))
+		t->first_no = v->at;
+	t->last_no = v->at;
+	if (t->opened == 0) {
+		t->deleted = true;
+	} else if (v->at - t->first_no >= s->after_ms) {
+		t->closed = v->at > t->opened ? v->at : t->opened;
+		t->to_log = true;
+	}
+	t->changed = true;
+}
+
+/* Closed tickets stay in memory while their alerts wait, or while the table cannot be written. */
+static void delete_oldest_closed(relmq__tickets *all)
+{
+	size_t closed = 0;
+	for (size_t i = all->count; i-- > 0;)
+		if (all->items[i].closed != 0 && ++closed > RELMQ__CLOSED_TICKETS_MAX)
+			all->items[i].deleted = all->items[i].changed = true;
+}
+
+static void cut_back(relmq__ticket *t, int64_t *time, int64_t limit)
+{
+	if (*time <= limit + RELMQ__CLOCK_SLACK_MS)
+		return;
+	*time = limit;
+	t->changed = true;
+}
+
+void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest)
+{
+	for (size_t i = 0; i < all->count; i++) {
+		relmq__ticket *t = &all->items[i];
+		int64_t *times[] = { &t->since, &t->first_yes, &t->last_yes, &t->first_no, &t->last_no, &t->opened,
+			&t->closed };
+		if (t->closed != 0 && !relmq__ticket_owes_alert(t, RELMQ__TO_COMMAND) &&
+		    !relmq__ticket_owes_alert(t, RELMQ__TO_URL))
+			continue;
+		for (size_t n = 0; n < sizeof(times) / sizeof(times[0]); n++)
+			cut_back(t, times[n], at - 1);
+		for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
+			cut_back(t, &t->after[to], latest);
+	}
+}
+
+void relmq__tickets_judge(relmq__tickets *all, const relmq__observation *v, const relmq__alerts_settings *s)
+{
+	for (size_t i = 0; i < v->findings->count; i++) {
+		const relmq__finding *f = &v->findings->items[i];
+		if (!relmq__finding_is_problem(f))
+			continue;
+		relmq__ticket *t = relmq__tickets_current(all, f->name, f->subject);
+		if (t == NULL)
+			t = create(all, f);
+		if (t != NULL)
+			note_yes(t, f, v, s);
+	}
+	for (size_t i = 0; i < all->count; i++) {
+		relmq__ticket *t = &all->items[i];
+		if (t->closed == 0 && t->last_yes < v->at &&
+		    relmq__findings_answer(v->findings, t->name, t->subject) == RELMQ__NO)
+			note_no(t, v, s);
+	}
+	delete_oldest_closed(all);
+}
+
+static void log_change(const relmq__ticket *t)
+{
+	const char *blank = t->subject[0] != '\0' ? " " : "";
+	if (t->deleted && t->closed != 0)
+		LOG_ERROR("alerts",
+		    "dropped a ticket of %s%s%s: over %d closed tickets wait for a recipient or the database", t->name,
+		    blank, t->subject, RELMQ__CLOSED_TICKETS_MAX);
+	else if (t->to_log && t->closed != 0)
+		LOG_INFO("alerts", "closed %s%s%s", t->name, blank, t->subject);
+	else if (t->to_log)
+		LOG_WARN("alerts", "opened %s%s%s: %s", t->name, blank, t->subject, t->sentence);
+}
+
+void relmq__tickets_settle(relmq__tickets *all, bool stored)
+{
+	size_t kept = 0;
+	for (size_t i = 0; i < all->count; i++) {
+		relmq__ticket t = all->items[i];
+		log_change(&t);
+		t.to_log = false;
+		t.changed = t.changed && !stored;
+		if (!t.deleted)
+			all->items[kept++] = t;
+	}
+	all->count = kept;
+}
+
+/* --- alerts ----------------------------------------------------------------------------------- */
+
+bool relmq__ticket_owes_alert(const relmq__ticket *t, relmq__recipient to)
+{
+	return !t->deleted &&
+	    ((t->told[to] == RELMQ__TOLD_NOTHING && t->opened != 0) ||
+	        (t->told[to] == RELMQ__TOLD_OPENED && t->closed != 0));
+}
+
+static bool is_covered(const relmq__ticket *t, const relmq__findings *findings)
+{
+	for (size_t i = 0; i < findings->count; i++) {
+		const relmq__finding *f = &findings->items[i];
+		if (relmq__ticket_is_about(t, f->name, f->subject[0] != '\0' ? f->subject : t->subject))
+			return true;
+	}
+	return false;
+}
+
+/* The alerts of one problem keep their order, also across its tickets. */
+static bool waits_for_earlier(const relmq__tickets *all, const relmq__ticket *t, relmq__recipient to)
+{
+	for (size_t i = 0; i < all->count; i++) {
+		const relmq__ticket *other = &all->items[i];
+		if (other->opened < t->opened && relmq__ticket_owes_alert(other, to) &&
+		    relmq__ticket_is_about(other, t->name, t->subject))
+			return true;
+	}
+	return false;
+}
+
+relmq__ticket *relmq__tickets_next_alert(
+    const relmq__tickets *all, const relmq__findings *findings, relmq__recipient to, int64_t now)
+{
+	relmq__ticket *next = NULL;
+	for (size_t i = 0; i < all->count; i++) {
+		relmq__ticket *t = &all->items[i];
+		if (relmq__ticket_owes_alert(t, to) && t->after[to] <= now &&
+		    (next == NULL || t->after[to] < next->after[to]) && is_covered(t, findings) &&
+		    !waits_for_earlier(all, t, to))
+			next = t;
+	}
+	return next;
+}
+
+void relmq__tickets_told(const relmq__tickets *all, relmq__ticket *t, relmq__recipient to, relmq__told told)
+{
+	if (told > t->told[to])
+		t->told[to] = told;
+	t->changed = true;
+	/* An instance without the database can send a closing while the problem is open for the other instances. The
+	 * recipient then needs the opening again. */
+	relmq__ticket *open = told == RELMQ__TOLD_CLOSED ? relmq__tickets_current(all, t->name, t->subject) : NULL;
+	if (open != NULL && open->told[to] >= RELMQ__TOLD_OPENED) {
+		open->told[to] = RELMQ__TOLD_NOTHING;
+		open->changed = true;
+	}
+}
+
+/* --- text ------------------------------------------------------------------------------------- */
+
+void relmq__ticket_text(char *to, size_t size, const char *text)
+{
+	size_t len = relmq__utf8_cut(text, strlen(text), size - 1);
+	memcpy(to, text, len);
+	to[len] = '\0';
+}
+
+char *relmq__ticket_time(int64_t ms, char out[RELMQ__TICKET_TIME_SIZE])
+{
+	time_t seconds = (time_t) (ms / 1000);
+	struct tm utc = { 0 };
+	(void) gmtime_r(&seconds, &utc);
+	(void) strftime(out, RELMQ__TICKET_TIME_SIZE, "%Y-%m-%d %H:%M:%S", &utc);
+	return out;
+}
+
+void relmq__ticket_json_time(const char *name, int64_t ms, relmq__buf *out)
+{
+	char text[RELMQ__TICKET_TIME_SIZE];
+	relmq__ticket_time(ms, text)[strlen("2026-12-01")] = 'T';
+	if (ms == 0)
+		relmq__buf_addf(out, "\"%s\":null", name);
+	else
+		relmq__buf_addf(out, "\"%s\":\"%sZ\"", name, text);
+}
+
+void relmq__ticket_json(const relmq__ticket *t, relmq__buf *out)
+{
+	char key[sizeof(t->name) + sizeof(t->subject)];
+	(void) snprintf(key, sizeof(key), "%s%s%s", t->name, t->subject[0] != '\0' ? ":" : "", t->subject);
+	const char *const texts[][2] = { { "key", key }, { "name", t->name }, { "subject", t->subject },
+		{ "sentence", t->sentence }, { "command", t->command } };
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		relmq__buf_addf(out, "\"%s\":", texts[i][0]);
+		relmq__buf_add_json(out, texts[i][1], strlen(texts[i][1]));
+		relmq__buf_adds(out, ",");
+	}
+	relmq__buf_addf(out, "\"stands_still\":%s", t->stands_still ? "true" : "false");
+	const struct {
+		const char *name;
+		int64_t ms;
+	} times[] = { { "since", t->since }, { "until", relmq__ticket_until(t) }, { "opened_at", t->opened },
+		{ "closed_at", t->closed } };
+	for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
+		relmq__buf_adds(out, ",");
+		relmq__ticket_json_time(times[i].name, times[i].ms, out);
+	}
+}
+
+int64_t relmq__ticket_until(const relmq__ticket *t)
+{
+	return t->closed != 0 && t->first_no != 0 ? t->first_no : t->closed;
+}

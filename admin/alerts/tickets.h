@@ -1,0 +1,82 @@
+/* admin/alerts/tickets.h - tickets in memory: when they open and close, and which alert is next. The same
+ * code runs with and without a database. Times are milliseconds since 1970 on the database's clock; 0 is none. */
+#ifndef RELMQ_ADMIN_ALERTS_TICKETS_H
+#define RELMQ_ADMIN_ALERTS_TICKETS_H
+
+#include "admin/problems/findings.h"
+#include "base/uuid.h"
+
+enum { RELMQ__CLOSED_TICKETS_MAX = 2000, RELMQ__TICKET_TIME_SIZE = 32 };
+enum { RELMQ__CLOCK_SLACK_MS = 2000 }; /* by which the instances' readings of the clock may differ */
+
+typedef enum relmq__recipient { RELMQ__TO_COMMAND, RELMQ__TO_URL, RELMQ__RECIPIENTS } relmq__recipient;
+
+typedef enum relmq__told { /* stored in the table, with NULL for -1 */
+	RELMQ__NO_RECIPIENT = -1,
+	RELMQ__TOLD_NOTHING,
+	RELMQ__TOLD_OPENED,
+	RELMQ__TOLD_CLOSED
+} relmq__told;
+
+typedef struct relmq__ticket {
+	char id[RELMQ__UUID_SIZE], name[65], subject[1025], sentence[2048], command[2048];
+	bool stands_still;
+	int64_t since, first_yes, last_yes, first_no, last_no, opened, closed;
+	relmq__told told[RELMQ__RECIPIENTS];
+	int64_t after[RELMQ__RECIPIENTS]; /* the end of a lease, or the time of the next attempt */
+	/* Only in memory. */
+	bool changed; /* differs from the table */
+	bool deleted;
+	bool to_log; /* has just opened or closed */
+} relmq__ticket;
+
+typedef struct relmq__tickets {
+	relmq__ticket *items;
+	size_t count, room;
+} relmq__tickets;
+
+typedef struct relmq__observation { /* the findings of one inspection */
+	const relmq__findings *findings;
+	int64_t at, previous_at; /* of this inspection, and of the instance's one before */
+} relmq__observation;
+
+bool relmq__recipient_is_set(const relmq__alerts_settings *s, relmq__recipient to);
+
+/** Appends a copy, which may move the other tickets. NULL: out of memory. */
+relmq__ticket *relmq__tickets_add(relmq__tickets *all, const relmq__ticket *t);
+void relmq__tickets_free(relmq__tickets *all);
+relmq__ticket *relmq__tickets_by_id(const relmq__tickets *all, const char *id);
+/** The ticket of this problem that is not closed, or NULL. */
+relmq__ticket *relmq__tickets_current(const relmq__tickets *all, const char *name, const char *subject);
+bool relmq__ticket_is_about(const relmq__ticket *t, const char *name, const char *subject);
+
+/** For a clock that went back: moves the times of unfinished tickets that lie after `at` before it, and ends each lease
+ *  and pause by `latest`. */
+void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest);
+/** Creates, opens and closes tickets. Without memory, a new problem waits for the next inspection. */
+void relmq__tickets_judge(relmq__tickets *all, const relmq__observation *v, const relmq__alerts_settings *s);
+/** Logs openings and closings, and removes deleted tickets. `stored`: the table has all changes. */
+void relmq__tickets_settle(relmq__tickets *all, bool stored);
+/** Adds the changes that an instance made without the database (`own`) to the tickets of the table. False: out of
+ *  memory. */
+bool relmq__tickets_merge(relmq__tickets *table, const relmq__tickets *own);
+
+bool relmq__ticket_owes_alert(const relmq__ticket *t, relmq__recipient to);
+/** The ticket whose alert has been due for longest, among the problems that `findings` cover, or NULL. */
+relmq__ticket *relmq__tickets_next_alert(
+    const relmq__tickets *all, const relmq__findings *findings, relmq__recipient to, int64_t now);
+/** Records that a recipient has accepted an alert. */
+void relmq__tickets_told(const relmq__tickets *all, relmq__ticket *t, relmq__recipient to, relmq__told told);
+
+/** When the problem of a closed ticket ended; 0 for an open ticket. */
+int64_t relmq__ticket_until(const relmq__ticket *t);
+/** Appends the JSON members that alerts and the history share. */
+void relmq__ticket_json(const relmq__ticket *t, relmq__buf *out);
+/** Appends "name":"2026-12-01T00:00:00Z", or null for 0. */
+void relmq__ticket_json_time(const char *name, int64_t ms, relmq__buf *out);
+/** Writes "2026-12-01 00:00:00" in UTC, and returns `out`. */
+char *relmq__ticket_time(int64_t ms, char out[RELMQ__TICKET_TIME_SIZE]);
+/** Copies text, cut between two characters if it does not fit. */
+void relmq__ticket_text(char *to, size_t size, const char *text);
+
+#endif

@@ -1,0 +1,65 @@
+/* admin/page/chart.c - see chart.h. A minute is one unit wide; the style sheet stretches the picture. */
+#include "admin/page/chart.h"
+
+#include <string.h>
+
+#include "admin/page/html.h"
+
+enum { HEIGHT = 100, LAST = RELMQ__CHART_MINUTES - 1 };
+
+const relmq__series *relmq__chart_series(const relmq__view *view, const char *queue)
+{
+	for (size_t i = 0; i < view->series_count; i++)
+		if (strcmp(view->series[i].queue, queue) == 0)
+			return &view->series[i];
+	return NULL;
+}
+
+static int64_t value_at(const relmq__chart *chart, const relmq__series *series, int minute)
+{
+	int64_t value = -1;
+	if (series != NULL)
+		memcpy(&value, (const char *) &series->minutes[minute] + chart->member, sizeof(value));
+	return value;
+}
+
+int64_t relmq__chart_newest(const relmq__chart *chart, const relmq__series *series)
+{
+	int64_t value = value_at(chart, series, LAST);
+	return value >= 0 ? value : value_at(chart, series, LAST - 1);
+}
+
+/* Each run of known minutes starts with "h0", so that a single minute is drawn as a dot. */
+static void write_path(relmq__buf *out, const int64_t *values, int64_t peak)
+{
+	int64_t before = -1;
+	for (int minute = 0; minute <= LAST; minute++) {
+		int64_t value = values[minute];
+		int y = value > 0 ? HEIGHT - (int) ((double) value / (double) peak * HEIGHT) : HEIGHT;
+		if (value >= 0 && before < 0)
+			RELMQ__HTML(out, "M%d %dh0", minute, y);
+		else if (value >= 0 && (value != before || minute == LAST || value != values[minute + 1]))
+			RELMQ__HTML(out, "L%d %d", minute, y);
+		before = value;
+	}
+}
+
+void relmq__chart_write(relmq__buf *out, const relmq__chart *chart, const relmq__series *series, int64_t now)
+{
+	int64_t values[RELMQ__CHART_MINUTES], peak = -1;
+	for (int minute = 0; minute < LAST; minute++) {
+		values[minute] = value_at(chart, series, minute);
+		peak = values[minute] > peak ? values[minute] : peak;
+	}
+	values[LAST] = now;
+	RELMQ__HTML(out, "<figure class='%s'><figcaption>%s</figcaption><b>%s</b>",
+	    now >= 0 || peak >= 0 ? "known" : "", chart->title, chart->label(now).text);
+	if (peak >= 0) {
+		peak = now > peak ? now : peak;
+		RELMQ__HTML(out, "<svg viewBox='0 0 %d %d' preserveAspectRatio='none' aria-hidden='true'><path d='",
+		    LAST, HEIGHT);
+		write_path(out, values, peak);
+		RELMQ__HTML(out, "'/></svg><small>peak %s</small>", chart->label(peak).text);
+	}
+	RELMQ__HTML(out, "</figure>\n");
+}

@@ -1,0 +1,41 @@
+/* admin/page/overview.c - the page "/": its headline and the order of its sections. The page does not reload by
+ * itself, because that would drop a selected command or a half-typed id. */
+#include <stdio.h>
+
+#include "admin/page/parts.h"
+
+void relmq__page_overview(const relmq__view *view, relmq__buf *out)
+{
+	size_t problems = 0;
+	bool stands_still = false, all_known = true;
+	for (size_t i = 0; i < view->findings->count; i++) {
+		const relmq__finding *finding = &view->findings->items[i];
+		all_known = all_known && finding->answer != RELMQ__NOT_KNOWN;
+		if (relmq__finding_is_problem(finding)) {
+			problems++;
+			stands_still = stands_still || finding->stands_still;
+		}
+	}
+	char counted[80];
+	const char *headline = all_known ? "No problems" : "No known problems";
+	const char *tone = all_known ? "good" : "";
+	if (problems > 0) {
+		(void) snprintf(counted, sizeof(counted), "%zu problem%s%s", problems, problems == 1 ? "" : "s",
+		    stands_still ? ", messages stand still" : "");
+		headline = counted;
+		tone = stands_still ? "stop" : "warn";
+	}
+	relmq__page_begin(out, headline);
+	RELMQ__HTML(out,
+	    "<h1 class='%s'>%s</h1><p class='head quiet'><span>Database %s</span>"
+	    " <span><time>%s UTC</time> · <a href='./'>Reload</a></span></p>\n",
+	    tone, headline, view->settings->mysql.database, relmq__label_time(view->snapshot->clock_us).text);
+	relmq__page_problems(out, view);
+	relmq__page_sagas(out, view);
+	relmq__page_queues(out, view);
+	relmq__page_relays(out, view);
+	relmq__page_parked(out, view);
+	relmq__page_checks(out, view);
+	relmq__page_trace_forms(out, &(relmq__page_search){ .text = "" });
+	relmq__page_end(out);
+}

@@ -1,0 +1,105 @@
+/* admin/page/reasons.c - see reasons.h. */
+#include "admin/page/reasons.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/utf8.h"
+#include "db/literal.h"
+#include "records/reason.h"
+
+enum { COL_REASON, COL_ID, NO_SUCH_TABLE = 1146 };
+
+typedef struct tally {
+	char folded[RELMQ__FOLDED_MAX + 1];
+	relmq__reason_group group;
+} tally;
+
+int64_t relmq__reasons_parked(const relmq__seen_queue *queue)
+{
+	return (queue->parking.ready > 0 ? queue->parking.ready : 0) +
+	    (queue->parked.count > 0 ? queue->parked.count : 0);
+}
+
+static void set_example(relmq__reason_group *group, MYSQL_ROW row, const unsigned long *lengths)
+{
+	size_t cut = relmq__utf8_cut(row[COL_REASON], lengths[COL_REASON], sizeof(group->reason) - sizeof("…"));
+	(void) snprintf(group->reason, sizeof(group->reason), "%.*s%s", (int) cut, row[COL_REASON],
+	    cut < lengths[COL_REASON] ? "…" : "");
+	group->msg_id.len =
+	    lengths[COL_ID] < sizeof(group->msg_id.text) ? lengths[COL_ID] : sizeof(group->msg_id.text) - 1;
+	memcpy(group->msg_id.text, row[COL_ID], group->msg_id.len);
+}
+
+static int largest_first(const void *a, const void *b)
+{
+	const tally *x = a, *y = b;
+	return x->group.count != y->group.count ? (int) (y->group.count - x->group.count)
+	                                        : strcmp(x->folded, y->folded);
+}
+
+static relmq_code group_rows(MYSQL_RES *rows, relmq__reasons *reasons, relmq_error *err)
+{
+	tally *tallies = calloc(mysql_num_rows(rows) + 1, sizeof(*tallies));
+	if (tallies == NULL)
+		return relmq__fail_nomem(err);
+	size_t count = 0;
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
+		relmq__reason_fold(row[COL_REASON], tallies[count].folded); /* the search ends here at the latest */
+		size_t i = 0;
+		while (strcmp(tallies[i].folded, tallies[count].folded) != 0)
+			i++;
+		if (i == count)
+			set_example(&tallies[count++].group, row, mysql_fetch_lengths(rows));
+		tallies[i].group.count++;
+	}
+	qsort(tallies, count, sizeof(*tallies), largest_first);
+	for (; reasons->count < count && reasons->count < RELMQ__REASONS_SHOWN; reasons->count++)
+		reasons->groups[reasons->count] = tallies[reasons->count].group;
+	free(tallies);
+	return RELMQ_OK;
+}
+
+/* A row outlives a message that expired or was purged in the broker, so no more rows count than messages are parked.
+ * State 2 of message_failure is "parked", and state 1 of message_inbox is "done". */
+static relmq_code read_queue(relmq__db *db, const relmq__seen_queue *queue, relmq__reasons *reasons, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	MYSQL_RES *rows = NULL;
+	relmq__buf_adds(&sql,
+	    "SELECT f.reason, f.msg_id FROM (SELECT consumer, msg_id, reason, state_at"
+	    " FROM message_failure FORCE INDEX (state) WHERE state = 2 AND queue = ");
+	relmq__sql_bytes(&sql, queue->name, strlen(queue->name));
+	relmq__buf_addf(&sql,
+	    " ORDER BY state_at DESC LIMIT %d) f"
+	    " LEFT JOIN message_inbox i ON i.consumer = f.consumer AND i.msg_id = f.msg_id AND i.state = 1"
+	    " WHERE i.msg_id IS NULL ORDER BY f.state_at DESC LIMIT %lld",
+	    RELMQ__ROWS_SAMPLED, (long long) relmq__reasons_parked(queue));
+	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
+	if (code == RELMQ_OK) {
+		code = group_rows(rows, reasons, err);
+		mysql_free_result(rows);
+	}
+	relmq__buf_free(&sql);
+	return code;
+}
+
+relmq__reasons *relmq__reasons_new(relmq__db *db, const relmq__snapshot *snapshot)
+{
+	relmq__reasons *all = calloc(snapshot->queue_count + 1, sizeof(*all));
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; all != NULL && i < snapshot->queue_count; i++) {
+		relmq__known *part = &all[i].part;
+		if (code == RELMQ_OK && relmq__reasons_parked(&snapshot->queues[i]) > 0)
+			code = read_queue(db, &snapshot->queues[i], &all[i], &err);
+		part->known = code == RELMQ_OK;
+		if (!part->known)
+			(void) snprintf(part->why, sizeof(part->why), "%.*s", (int) sizeof(part->why) - 1,
+			    err.native == NO_SUCH_TABLE ? "the table message_failure is missing; run relmq migrate"
+			                                : err.text);
+	}
+	return all;
+}

@@ -1,0 +1,96 @@
+/* admin/page/timeline.c - the page "/trace". Where a message is now comes before its timeline, because a phone
+ * shows the top of a page first. */
+#include <string.h>
+
+#include "admin/page/parts.h"
+#include "admin/trace/trace.h"
+
+static const int64_t day_us = 86400000000;
+
+/* The tone of an event's name or a place's state. */
+static const char *tone_of(const char *word)
+{
+	static const struct {
+		const char *word, *tone;
+	} tones[] = { { "done", "good" }, { "failed", "warn" }, { "refused", "warn" }, { "retrying", "warn" },
+		{ "held", "warn" }, { "holding", "warn" }, { "behind", "warn" }, { "parked", "warn" },
+		{ "abandoned", "warn" }, { "undoing", "warn" }, { "stuck", "warn" } };
+	for (size_t i = 0; i < sizeof(tones) / sizeof(tones[0]); i++)
+		if (strcmp(tones[i].word, word) == 0)
+			return tones[i].tone;
+	return "";
+}
+
+/* Names the message unless the headline does. An id with an escaped byte gets no link: the link would not find it. */
+static void write_subject(
+    relmq__buf *out, const relmq__page_search *search, const char *msg_id, const char *consumer, const char *saga)
+{
+	const size_t len = strlen(msg_id);
+	const bool named = len > 0 && (search->by_key || len != search->len || memcmp(msg_id, search->text, len) != 0);
+	RELMQ__HTML(out, "<small>");
+	if (named && strstr(msg_id, "\\x") == NULL)
+		relmq__page_trace_link(out, msg_id, len);
+	else if (named)
+		RELMQ__HTML(out, "%s", msg_id);
+	if (consumer[0] != '\0')
+		RELMQ__HTML(out, "%sconsumer %s", named ? " · " : "", consumer);
+	if (saga[0] != '\0')
+		RELMQ__HTML(out, "%ssaga %s", named ? " · " : "", saga);
+	RELMQ__HTML(out, "</small>");
+}
+
+static void write_places(relmq__buf *out, const relmq__page_search *search, const relmq__trace *trace)
+{
+	const char *subject = search->by_key && trace->message_count == 0 ? "This" : "The message";
+	RELMQ__HTML(out, "<section id='now'><h2>Now</h2>\n");
+	for (size_t i = 0; i < trace->place_count; i++) {
+		const relmq__trace_place *place = &trace->places[i];
+		RELMQ__HTML(out, "<article class='card %s'><div class='head'><h3 class='tone'>%s</h3>",
+		    tone_of(place->state), place->state);
+		write_subject(out, search, place->msg_id, place->consumer, place->saga);
+		RELMQ__HTML(out, "</div><p>%s %s</p>", place->saga[0] != '\0' ? "The saga" : subject, place->text);
+		relmq__page_command(out, place->command);
+		RELMQ__HTML(out, "</article>\n");
+	}
+	for (size_t i = 0; i < trace->note_count; i++)
+		RELMQ__HTML(out, "<p class='quiet'>%s</p>\n", trace->notes[i]);
+	RELMQ__HTML(out, "</section>\n");
+}
+
+static void write_events(relmq__buf *out, const relmq__page_search *search, const relmq__trace *trace)
+{
+	RELMQ__HTML(out, "<section id='timeline'><h2>Timeline, UTC</h2><div class='card'><ol class='timeline'>\n");
+	for (size_t i = 0; i < trace->event_count; i++) {
+		const relmq__trace_event *event = &trace->events[i];
+		const relmq__label at = relmq__label_time(event->at_us);
+		const char *hour = strchr(at.text, ' ');
+		const bool same_day = i > 0 && event->at_us / day_us == event[-1].at_us / day_us;
+		RELMQ__HTML(out, "<li class='%s'><div class='head'><b>%s</b><small><time>%s</time>",
+		    tone_of(event->name), event->name, same_day && hour != NULL ? hour + 1 : at.text);
+		if (i > 0 && event->at_us - event[-1].at_us >= 1000)
+			RELMQ__HTML(out, " · +%s", relmq__label_span((event->at_us - event[-1].at_us) / 1000).text);
+		RELMQ__HTML(out, "</small></div><p>%s</p>", event->text);
+		write_subject(out, search, event->msg_id, event->consumer, event->saga);
+		RELMQ__HTML(out, "</li>\n");
+	}
+	RELMQ__HTML(out, "</ol></div></section>\n");
+}
+
+void relmq__page_trace(const relmq__page_search *search, const relmq__trace *trace, const char *error, relmq__buf *out)
+{
+	relmq__page_begin(out, "Trace");
+	if (search->len > 0)
+		RELMQ__HTML(out, "<h1 class='search'><small>Trace of the %s</small><br>%.*s</h1>\n",
+		    search->by_key ? "business key" : "message id", (int) search->len, search->text);
+	if (trace != NULL) {
+		if (trace->more)
+			RELMQ__HTML(out, "<p class='tone warn'>More messages match than are shown.</p>\n");
+		write_places(out, search, trace);
+		if (trace->event_count > 0)
+			write_events(out, search, trace);
+	} else if (error != NULL) {
+		RELMQ__HTML(out, "<p class='card warn' id='error'>%s</p>\n", error);
+	}
+	relmq__page_trace_forms(out, search);
+	relmq__page_end(out);
+}

@@ -1,0 +1,123 @@
+/* admin/problems/inspect_broker.c - counts the queues with passive declarations.
+ *
+ * A quorum queue reports 0 messages and 0 consumers when it is empty, when it has no leader, and when its leader is
+ * slow. The time of the answer shows a slow leader. Only basic.get tells the first two apart, but a message that it
+ * takes counts as delivered. So basic.get never goes to a work queue, where deliveries count towards parking, and goes
+ * to a retry tier or parking queue only directly after a prompt count of 0. */
+#include "admin/problems/inspect.h"
+#include "base/clock.h"
+#include "base/failpoint.h"
+#include "mq/topology.h"
+
+enum { LEADER_WAIT_MS = 250 }; /* after this time RabbitMQ gives up on the leader and reports 0 */
+
+typedef struct visit {
+	relmq__rabbitmq_settings settings;
+	relmq__conn conn;
+	relmq__known *broker;
+	int64_t deadline_ms; /* no request starts after this */
+} visit;
+
+static void set_uncounted(relmq__broker_queue *q, relmq__queue_state state, const char *why)
+{
+	q->state = state;
+	q->ready = q->consumers = RELMQ__UNCOUNTED;
+	(void) snprintf(q->why, sizeof(q->why), "%s", why);
+}
+
+static bool connect_anew(visit *v)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__conn_close(&v->conn, false);
+	return relmq__known_set(
+	    v->broker, relmq__conn_open_any(&v->conn, &v->settings, "relmq inspection", &err), &err);
+}
+
+static bool seems_empty(const relmq__broker_queue *q)
+{
+	return q->state == RELMQ__QUEUE_COUNTED && q->ready == 0 && q->consumers == 0;
+}
+
+static void count(visit *v, relmq__broker_queue *q)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__queue_info info;
+	int64_t asked_ms = relmq__now_ms();
+	if (!v->broker->known) {
+		set_uncounted(q, RELMQ__QUEUE_UNKNOWN, v->broker->why);
+	} else if (asked_ms > v->deadline_ms) {
+		set_uncounted(q, RELMQ__QUEUE_UNKNOWN, "other queues used up rabbitmq.connect_timeout");
+	} else if (relmq__queue_inspect(&v->conn, q->name, &info, &err) != RELMQ_OK) {
+		set_uncounted(q, err.native == AMQP_NOT_FOUND ? RELMQ__QUEUE_MISSING : RELMQ__QUEUE_UNKNOWN, err.text);
+		if (err.native != AMQP_NOT_FOUND && err.native != AMQP_ACCESS_REFUSED)
+			(void) connect_anew(v);
+	} else if (info.ready == 0 && info.consumers == 0 && relmq__now_ms() - asked_ms >= LEADER_WAIT_MS) {
+		set_uncounted(q, RELMQ__QUEUE_UNKNOWN, "the queue's leader did not answer within 250 ms");
+		q->slow = q->exists = true;
+	} else {
+		q->state = RELMQ__QUEUE_COUNTED;
+		q->exists = true;
+		q->ready = info.ready;
+		q->consumers = info.consumers;
+	}
+}
+
+static void confirm_empty(visit *v, relmq__broker_queue *q)
+{
+	if (seems_empty(q))
+		count(v, q);
+	if (!seems_empty(q))
+		return;
+	RELMQ_FAIL_POINT("inspection.counted_empty");
+	relmq__conn_begin(&v->conn);
+	amqp_rpc_reply_t reply = amqp_basic_get(v->conn.state, RELMQ__CHANNEL, amqp_cstring_bytes(q->name), 0);
+	relmq__conn_end(&v->conn);
+	if (reply.reply_type == AMQP_RESPONSE_NORMAL && reply.reply.id == AMQP_BASIC_GET_EMPTY_METHOD)
+		return;
+	if (reply.reply_type == AMQP_RESPONSE_NORMAL) {
+		/* A message arrived between the two requests. Closing puts it back at the front; a nack would not. */
+		q->ready = (int64_t) ((amqp_basic_get_ok_t *) reply.reply.decoded)->message_count + 1;
+		(void) connect_anew(v);
+		return;
+	}
+	relmq_error err = RELMQ_ERROR_INIT;
+	(void) relmq__conn_fail_reply(&v->conn, reply, q->name, &err);
+	bool unanswered = err.native == AMQP_INTERNAL_ERROR || reply.library_error == AMQP_STATUS_TIMEOUT;
+	bool broker_answers = connect_anew(v);
+	set_uncounted(q, unanswered && broker_answers ? RELMQ__QUEUE_NO_LEADER : RELMQ__QUEUE_UNKNOWN, err.text);
+}
+
+static void each_ladder_queue(visit *v, relmq__snapshot *s, void (*ask)(visit *, relmq__broker_queue *))
+{
+	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		ask(v, &q->parking);
+		for (size_t i = 0; i < q->tier_count; i++)
+			ask(v, &q->tiers[i]);
+	}
+}
+
+static void check_policies(relmq__snapshot *s)
+{
+	int64_t deadline_ms = relmq__now_ms() + s->settings->rabbitmq.connect_timeout_ms;
+	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		if (q->ladder != NULL && s->broker.known)
+			relmq__policies_check(&s->settings->rabbitmq, q->ladder, deadline_ms, &q->policies);
+		else
+			(void) snprintf(q->policies.text, sizeof(q->policies.text), "%s",
+			    s->broker.known ? "dlx.queues does not name the queue" : s->broker.why);
+	}
+}
+
+void relmq__inspect_broker(relmq__snapshot *s)
+{
+	visit v = { .settings = s->settings->rabbitmq, .broker = &s->broker };
+	v.settings.send_timeout_ms = 2 * v.settings.connect_timeout_ms; /* a request's own time-out comes first */
+	(void) connect_anew(&v);
+	v.deadline_ms = relmq__now_ms() + v.settings.connect_timeout_ms;
+	for (size_t i = 0; i < s->queue_count; i++)
+		count(&v, &s->queues[i].work);
+	each_ladder_queue(&v, s, count);
+	each_ladder_queue(&v, s, confirm_empty); /* last, because one queue without a leader can use up the time */
+	relmq__conn_close(&v.conn, true);
+	check_policies(s);
+}

@@ -1,0 +1,89 @@
+/* admin/problems/inspect_counts.c - counts whole tables, as far as half a second allows. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/problems/inspect.h"
+#include "base/clock.h"
+#include "db/literal.h"
+
+enum { BUDGET_MS = 500, SAGAS_MS = 250 /* of that budget */ };
+
+#define OUTBOX_ROWS(status) "SELECT COUNT(*) FROM message_outbox WHERE status = " #status
+
+relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err)
+{
+	return relmq__db_execf(db, NULL, err,
+	    db->is_mariadb ? "SET SESSION max_statement_time = %lld / 1000" : "SET SESSION max_execution_time = %lld",
+	    (long long) ms);
+}
+
+/* `out` has room for each column of the result. */
+static relmq_code count(relmq__db *db, const char *sql, int64_t limit_ms, int64_t *out, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	relmq_code code = relmq__inspect_limit(db, limit_ms, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_query(db, sql, strlen(sql), &res, err);
+	if (code != RELMQ_OK)
+		return relmq__db_took_too_long(err) ? RELMQ_OK : code;
+	MYSQL_ROW row = mysql_fetch_row(res);
+	for (unsigned i = 0; row != NULL && i < mysql_num_fields(res); i++)
+		out[i] = row[i] != NULL ? strtoll(row[i], NULL, 10) : 0;
+	mysql_free_result(res);
+	return RELMQ_OK;
+}
+
+static void count_before(relmq__db *db, const char *sql, int64_t deadline_ms, int64_t *out, relmq__counts *counts)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	int64_t limit_ms = (deadline_ms - relmq__now_ms()) * 3 / 4;
+	if (limit_ms > 0 && count(db, sql, limit_ms, out, &err) != RELMQ_OK && counts->error[0] == '\0')
+		(void) snprintf(counts->error, sizeof(counts->error), "%s", err.text);
+}
+
+static void count_sagas(relmq__db *db, relmq__snapshot *s, relmq__saga_state state, int64_t deadline_ms)
+{
+	for (size_t i = 0; i < s->sagas.count; i++) {
+		relmq__seen_kind *kind = &s->sagas.items[i];
+		relmq__buf sql = { 0 };
+		relmq__buf_addf(&sql,
+		    "SELECT COUNT(*) FROM message_saga FORCE INDEX (state) WHERE state = %d AND name = ", (int) state);
+		relmq__sql_bytes(&sql, kind->name, strlen(kind->name));
+		if (state >= RELMQ__SAGA_DONE)
+			relmq__buf_adds(&sql, " AND state_at > NOW(6) - INTERVAL 1 HOUR");
+		if (!sql.failed)
+			count_before(db, sql.data, deadline_ms, &kind->counts[state], &s->counts);
+		relmq__buf_free(&sql);
+	}
+}
+
+void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s)
+{
+	relmq__counts *counts = &s->counts;
+	/* The counts that are usually small come first, and each count leaves time for those after it. */
+	static const relmq__saga_state saga_states[] = { RELMQ__SAGA_STUCK, RELMQ__SAGA_UNDOING, RELMQ__SAGA_UNDONE,
+		RELMQ__SAGA_RUNNING, RELMQ__SAGA_DONE };
+	const struct {
+		const char *sql;
+		int64_t *out;
+	} all[] = {
+		{ OUTBOX_ROWS(2), &counts->outbox[2] },
+		{ OUTBOX_ROWS(3), &counts->outbox[3] },
+		{ "SELECT COUNT(DISTINCT business_key) FROM message_outbox WHERE status = 2 AND OCTET_LENGTH(business_key) > 0",
+		    &counts->held_keys },
+		{ "SELECT SUM(replay_at IS NULL), COUNT(replay_at) FROM message_parked WHERE replayed_at IS NULL",
+		    counts->parked },
+		{ "SELECT COUNT(*) FROM message_deferred", &counts->deferred },
+		{ "SELECT COUNT(DISTINCT consumer, business_key) FROM message_deferred", &counts->deferred_keys },
+		{ OUTBOX_ROWS(4), &counts->outbox[4] },
+		{ OUTBOX_ROWS(0), &counts->outbox[0] },
+		{ OUTBOX_ROWS(1), &counts->outbox[1] },
+		{ "SELECT SUM(state = 1), SUM(state = 2) FROM message_inbox", counts->inbox },
+	};
+	int64_t deadline_ms = relmq__now_ms() + BUDGET_MS;
+	int64_t sagas_deadline_ms = relmq__now_ms() + SAGAS_MS;
+	for (size_t i = 0; i < sizeof(saga_states) / sizeof(saga_states[0]) && s->sagas.part.known; i++)
+		count_sagas(db, s, saga_states[i], sagas_deadline_ms);
+	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+		count_before(db, all[i].sql, deadline_ms, all[i].out, counts);
+}

@@ -1,0 +1,247 @@
+/* admin/problems/inspect_database.c - reads the tables. Uses the database's clock, and short index ranges wherever a
+ * table may be large. A part that cannot be read leaves the other parts known. */
+#include <mysqld_error.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/problems/inspect.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "db/literal.h"
+#include "outbox/indexes.h"
+#include "publisher/store/backlog.h"
+
+enum {
+	LOCK_WAIT_S = 5,
+	STATEMENT_MS = 1000,
+	TABLE_MS = 1000, /* after this time a table is not asked about further queues */
+	DESTINATIONS_MAX = 20,
+	STATUS_FAILED = 2,
+	STATUS_ABANDONED = 3
+};
+
+/* --- the outbox --------------------------------------------------------------------- */
+
+static relmq_code read_rows(relmq__db *db, int status, relmq__seen_rows *out, relmq_error *err)
+{
+	enum { EXCHANGE, ROUTING_KEY, ROWS, SINCE, REASON };
+	char sql[512];
+	MYSQL_RES *res = NULL;
+	(void) snprintf(sql, sizeof(sql),
+	    "SELECT exchange, routing_key, COUNT(*), MIN(since), COALESCE(MAX(last_error), '') FROM"
+	    " (SELECT exchange, routing_key, %s AS since, last_error FROM message_outbox FORCE INDEX (%s)"
+	    " WHERE status = %d ORDER BY next_retry_at LIMIT %d) AS sample"
+	    " GROUP BY exchange, routing_key ORDER BY 3 DESC, 1, 2",
+	    status == STATUS_FAILED ? RELMQ__EPOCH_US("created_at") : RELMQ__EPOCH_US("updated_at"),
+	    relmq__index_to_force(db, RELMQ__INDEX_DUE), status, RELMQ__ROWS_SAMPLED);
+	relmq_code code = relmq__db_query(db, sql, strlen(sql), &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	int64_t rows = 0;
+	out->items = calloc(DESTINATIONS_MAX, sizeof(*out->items));
+	for (MYSQL_ROW row;
+	     out->items != NULL && out->count < DESTINATIONS_MAX && (row = mysql_fetch_row(res)) != NULL;) {
+		relmq__seen_destination *d = &out->items[out->count++];
+		relmq__field_name(&d->exchange, res, row, EXCHANGE);
+		relmq__field_name(&d->routing_key, res, row, ROUTING_KEY);
+		d->rows = relmq__field_number(row[ROWS]);
+		d->since_us = relmq__field_number(row[SINCE]);
+		relmq__report_copy_text(d->reason, sizeof(d->reason), row[REASON]);
+		rows += d->rows;
+	}
+	out->capped = rows == RELMQ__ROWS_SAMPLED || mysql_num_rows(res) > out->count;
+	mysql_free_result(res);
+	return out->items != NULL ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+static bool may_hold_rows(const relmq__snapshot *s)
+{
+	for (size_t i = 0; i < s->relays.count; i++)
+		if (json_array_size(json_object_get(s->relays.items[i].report, "breakers")) > 0)
+			return true;
+	return s->failed.count > 0 || s->locked_id > 0;
+}
+
+/* Only for the row that has been locked longest, because the search takes 0.3 s. */
+static void find_lock_holder(relmq__db *db, relmq__snapshot *s)
+{
+	int64_t longest_ms = s->settings->alerts.rows_locked_ms;
+	for (size_t i = 0; s->relays.part.known && i < s->relays.count; i++) {
+		const relmq__seen_relay *relay = &s->relays.items[i];
+		int64_t ms = relmq__seen_relay_number(relay, "locked", "oldest_ms");
+		if (relmq__seen_relay_number(relay, "locked", "rows") > 0 && ms >= longest_ms) {
+			longest_ms = ms;
+			s->locked_id = relmq__seen_relay_number(relay, "locked", "id");
+		}
+	}
+	if (s->locked_id > 0)
+		relmq__lock_holder_find(db, (uint64_t) s->locked_id, &s->lock_holder);
+}
+
+/* --- the messages of a queue -------------------------------------------------------- */
+
+/* Writes a statement that selects (count, since, msg_id, key, reason), and returns the place for its result. */
+typedef relmq__seen_messages *select_fn(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings);
+
+static relmq__seen_messages *select_parked(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings)
+{
+	int64_t enough = settings->alerts.parked_messages;
+	relmq__buf_adds(sql,
+	    "SELECT n, " RELMQ__EPOCH_US(
+	        "parked_at") ", msg_id, business_key, reason FROM"
+	                     " (SELECT COUNT(*) AS n, MIN(id) AS oldest FROM"
+	                     " (SELECT id FROM message_parked WHERE replayed_at IS NULL AND queue = ");
+	relmq__sql_bytes(sql, q->name, strlen(q->name));
+	relmq__buf_addf(sql, " LIMIT %lld) AS sample) AS counted JOIN message_parked ON id = oldest",
+	    (long long) (enough > RELMQ__ROWS_SAMPLED ? enough : RELMQ__ROWS_SAMPLED));
+	return &q->parked;
+}
+
+static relmq__seen_messages *select_held(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings)
+{
+	(void) settings;
+	const char *consumer = q->consumer != NULL ? q->consumer->name : q->name;
+	relmq__buf_adds(sql,
+	    "SELECT 1, " RELMQ__EPOCH_US(
+	        "created_at") ", msg_id, business_key, COALESCE(reason, '')"
+	                      " FROM message_deferred FORCE INDEX (position) WHERE consumer = ");
+	relmq__sql_bytes(sql, consumer, strlen(consumer));
+	relmq__buf_adds(sql, " ORDER BY position LIMIT 1");
+	return &q->held;
+}
+
+/* After a crash a row can still say "waits for a retry" although the message went on: the joins leave such rows out.
+ * A row that is older than the inbox's memory cannot be judged. */
+static relmq__seen_messages *select_late(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings)
+{
+	relmq__buf_adds(sql,
+	    "SELECT 1, " RELMQ__EPOCH_US(
+	        "f.state_at") ", f.msg_id, f.business_key, f.reason FROM"
+	                      " (SELECT * FROM message_failure FORCE INDEX (state) WHERE queue = ");
+	relmq__sql_bytes(sql, q->name, strlen(q->name));
+	relmq__buf_addf(sql,
+	    " AND state = 1 AND state_at < NOW(6) - INTERVAL %lld MICROSECOND ORDER BY state_at DESC LIMIT %d) f"
+	    " LEFT JOIN message_inbox i ON i.consumer = f.consumer AND i.msg_id = f.msg_id"
+	    " AND (i.state = 1 OR i.lease_until > NOW(6))"
+	    " LEFT JOIN message_deferred d ON d.consumer = f.consumer AND d.msg_id = f.msg_id"
+	    " LEFT JOIN message_parked p FORCE INDEX (msg_id) ON p.msg_id = f.msg_id AND p.queue = f.queue"
+	    " AND p.parked_at >= f.failed_at WHERE i.msg_id IS NULL AND d.msg_id IS NULL AND p.id IS NULL",
+	    (long long) settings->alerts.message_stuck_ms * 1000, RELMQ__ROWS_SAMPLED);
+	if (settings->consumer.inbox_retention_ms > 0)
+		relmq__buf_addf(sql, " AND f.failed_at > NOW(6) - INTERVAL %lld SECOND",
+		    (long long) settings->consumer.inbox_retention_ms / 1000);
+	relmq__buf_adds(sql, " ORDER BY f.state_at LIMIT 1");
+	return &q->late;
+}
+
+static relmq_code read_messages(relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq_error *err)
+{
+	enum { COUNT, SINCE, MSG_ID, KEY, REASON };
+	MYSQL_RES *res = NULL;
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	if (row != NULL) {
+		out->count = relmq__field_number(row[COUNT]);
+		out->since_us = relmq__field_number(row[SINCE]);
+		relmq__field_name(&out->msg_id, res, row, MSG_ID);
+		relmq__field_name(&out->key, res, row, KEY);
+		relmq__report_copy_text(out->reason, sizeof(out->reason), row[REASON]);
+	}
+	mysql_free_result(res);
+	return code;
+}
+
+static void read_for_each_queue(relmq__db *db, relmq__snapshot *s, const char *table, select_fn *write_select)
+{
+	int64_t deadline_ms = relmq__now_ms() + TABLE_MS;
+	for (size_t i = 0; i < s->queue_count; i++) {
+		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__buf sql = { 0 };
+		relmq__seen_messages *out = write_select(&sql, &s->queues[i], s->settings);
+		relmq_code code = relmq__now_ms() < deadline_ms
+		    ? read_messages(db, &sql, out, &err)
+		    : relmq__fail(&err, RELMQ_EDB, 0, "reading %s took too long", table);
+		if (code != RELMQ_OK && relmq__reports_remedy(&err) != NULL)
+			code = relmq__fail(&err, RELMQ_ESCHEMA, 0,
+			    "%s cannot be read: run `relmq migrate`, and check the account's rights", table);
+		(void) relmq__known_set(&out->part, code, &err);
+		relmq__buf_free(&sql);
+	}
+}
+
+/* --- the whole ---------------------------------------------------------------------- */
+
+static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq_error *err)
+{
+	static const char deferred[] =
+	    "SELECT TIMESTAMPDIFF(MICROSECOND, created_at, NOW(6)) FROM message_deferred ORDER BY position LIMIT 1";
+	relmq_code code = relmq__schema_check(db, err);
+	s->wrong_schema = code == RELMQ_ESCHEMA;
+	if (code == RELMQ_OK)
+		code = relmq__backlog_measure(db, &s->oldest_ready_us, &s->clock_us, err);
+	if (code == RELMQ_OK)
+		code = relmq__inspect_relays(db, s, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_number(db, deferred, -1, &s->oldest_deferred_us, err);
+	return code == RELMQ_OK ? relmq__inspect_limit(db, STATEMENT_MS, err) : code;
+}
+
+/* `basics` is why the tables could not be read, if so. Any other failure than these would only be met again. */
+static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq_error *basics)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	bool misfit = basics->native == ER_NO_SUCH_TABLE || basics->native == ER_BAD_FIELD_ERROR ||
+	    basics->native == RELMQ__ERROR_NO_SUCH_INDEX;
+	s->schema = s->tables;
+	if (!s->tables.known && !s->wrong_schema && !misfit)
+		return;
+	(void) relmq__known_set(&s->schema, relmq__schema_compare(db, &relmq__versions, &s->differences, &err), &err);
+	s->tables_differ = !s->tables.known &&
+	    (misfit ? s->differences.count > 0 : relmq__differences_foreign(&s->differences) != NULL);
+}
+
+static void read_parts(relmq__db *db, relmq__snapshot *s)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	s->relays.part.known = true;
+	(void) relmq__known_set(&s->reports, relmq__reports_read(db, &s->consumers, &err), &err);
+	if (s->read_only)
+		s->relays.part = s->reports = (relmq__known){ .why = "no program can report to a read-only database" };
+	for (size_t i = 0; i < s->queue_count; i++)
+		s->queues[i].report = relmq__reports_find(&s->consumers, s->queues[i].name);
+	(void) relmq__known_set(&s->failed.part, read_rows(db, STATUS_FAILED, &s->failed, &err), &err);
+	(void) relmq__known_set(&s->abandoned.part, read_rows(db, STATUS_ABANDONED, &s->abandoned, &err), &err);
+	read_for_each_queue(db, s, "message_parked", select_parked);
+	read_for_each_queue(db, s, "message_deferred", select_held);
+	read_for_each_queue(db, s, "message_failure", select_late);
+	(void) relmq__known_set(&s->sagas.part, relmq__inspect_sagas(db, s, &err), &err);
+	relmq__inspect_checks(db, s);
+	find_lock_holder(db, s);
+	if (s->oldest_ready_us >= s->settings->alerts.rows_old_ms * 1000 && may_hold_rows(s))
+		s->oldest_unheld_us = relmq__inspect_oldest_unheld(db, s);
+}
+
+void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
+{
+	relmq__db db;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, false, &err);
+	s->read_only = db.read_only;
+	s->no_session = code != RELMQ_OK && relmq__db_too_many_sessions(&err);
+	if (relmq__known_set(&s->database, code, &err))
+		code = read_basics(&db, s, &err);
+	(void) relmq__known_set(&s->tables, code, &err);
+	read_schema(&db, s, &err);
+	if (s->tables.known) {
+		read_parts(&db, s);
+		if (with_counts)
+			relmq__inspect_counts(&db, s);
+	} else {
+		s->relays.part = s->reports = s->failed.part = s->abandoned.part = s->sagas.part = s->tables;
+		for (size_t i = 0; i < s->queue_count; i++)
+			s->queues[i].parked.part = s->queues[i].held.part = s->queues[i].late.part = s->tables;
+		for (size_t i = 0; i < s->check_count; i++)
+			s->checks[i].part = s->tables;
+	}
+	relmq__db_close(&db);
+}

@@ -1,0 +1,24 @@
+/* admin/problems/policies.h - asks RabbitMQ's management API whether the policies of apply.sh apply to a ladder.
+ * AMQP does not show policies. The contents of the policies are left to verify.sh. */
+#ifndef RELMQ_ADMIN_PROBLEMS_POLICIES_H
+#define RELMQ_ADMIN_PROBLEMS_POLICIES_H
+
+#include "settings/values.h"
+
+typedef enum relmq__policy_state {
+	RELMQ__POLICY_NOT_KNOWN = 0,
+	RELMQ__POLICY_APPLIED,
+	RELMQ__POLICY_MISSING
+} relmq__policy_state;
+
+typedef struct relmq__policy_check {
+	relmq__policy_state state;
+	char text[900]; /* which queue lacks which policy, or why that is not known */
+} relmq__policy_check;
+
+/** Checks the work queue, its retry tiers and its parking queue at `management_url`, with the account and the TLS files
+ *  of `broker`. Returns by `deadline_ms` (relmq__now_ms), which several calls may share. */
+void relmq__policies_check(const relmq__rabbitmq_settings *broker, const relmq__dlx_queue *ladder, int64_t deadline_ms,
+    relmq__policy_check *out);
+
+#endif

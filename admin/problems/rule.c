@@ -1,0 +1,284 @@
+/* admin/problems/rule.c - applies the rules, and keeps their answers as findings. */
+#include "admin/problems/rule.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/shell.h"
+#include "base/utf8.h"
+
+/* --- texts -------------------------------------------------------------------------- */
+
+/* The length of the printable characters at the start of `text`. */
+static size_t printable_span(const char *text, size_t len)
+{
+	size_t at = 0;
+	while (at < len) {
+		size_t width = relmq__utf8_width(text + at, len - at);
+		if (!relmq__utf8_plain(text + at, width))
+			break;
+		at += width;
+	}
+	return at;
+}
+
+static char *printable_copy(const char *text)
+{
+	char *copy = strdup(text);
+	size_t len = strlen(text);
+	for (size_t at = 0; copy != NULL && (at += printable_span(copy + at, len - at)) < len;)
+		copy[at] = copy[at] == '\n' || copy[at] == '\t' ? ' ' : '?';
+	return copy;
+}
+
+void relmq__judge_command(relmq__judge *j, const char *text, const char *word, size_t len)
+{
+	relmq__buf_adds(&j->command, text);
+	relmq__shell_word(&j->command, word, len);
+}
+
+void relmq__judge_trace(relmq__judge *j, const char *id, size_t len)
+{
+	relmq__judge_command(j, id[0] == '-' ? " -- " : " ", id, len);
+}
+
+static void begin_answer(relmq__judge *j)
+{
+	j->stands_still = j->rule->stands_still;
+	relmq__buf_reset(&j->command);
+	for (const char *c = j->rule->command; *c != '\0'; c++) {
+		if (*c == '@')
+			relmq__judge_command(j, "", j->subject, strlen(j->subject));
+		else
+			relmq__buf_add(&j->command, c, 1);
+	}
+}
+
+/* --- answers ------------------------------------------------------------------------ */
+
+static relmq__finding *look_up(const relmq__findings *findings, const char *name, const char *subject)
+{
+	for (size_t i = 0; i < findings->count; i++)
+		if (strcmp(findings->items[i].name, name) == 0 && strcmp(findings->items[i].subject, subject) == 0)
+			return &findings->items[i];
+	return NULL;
+}
+
+static relmq__scope scope_of(const char *name)
+{
+	const relmq__rule *rule = relmq__rules;
+	while (rule->name != NULL && strcmp(rule->name, name) != 0)
+		rule++;
+	return rule->scope;
+}
+
+/* A table that differs explains other problems only if messages cannot do without it. */
+static bool explains(const relmq__judge *j, const relmq__finding *cause, const char *subject)
+{
+	relmq__scope scope = scope_of(cause->name);
+	if (!cause->stands_still && (j->only_standstills || scope == RELMQ__OF_TABLE))
+		return false;
+	return cause->answer == RELMQ__YES && (scope != j->rule->scope || strcmp(cause->subject, subject) == 0);
+}
+
+static const char *listed_cause(const relmq__judge *j, const char *subject)
+{
+	for (const char *const *name = j->rule->causes; *name != NULL && !j->no_cause; name++) {
+		for (size_t i = 0; i < j->out->count; i++) {
+			const relmq__finding *f = &j->out->items[i];
+			if (strcmp(f->name, *name) == 0 && explains(j, f, subject))
+				return f->hidden_by != NULL ? f->hidden_by : f->name;
+		}
+	}
+	return NULL;
+}
+
+/* A part that depends on a server inherits that server's reason for not being known. */
+static const char *server_cause(const relmq__snapshot *s, const char *why)
+{
+	if (!s->tables.known && strcmp(why, s->tables.why) == 0)
+		return s->tables_differ ? "schema-differs" : "database-down";
+	if (s->read_only && strcmp(why, s->relays.part.why) == 0)
+		return "database-read-only";
+	return !s->broker.known && strcmp(why, s->broker.why) == 0 ? "broker-down" : NULL;
+}
+
+static void free_texts(relmq__finding *f)
+{
+	free(f->subject);
+	free(f->sentence);
+	free(f->command);
+}
+
+/* The place for `f`, or NULL when an earlier answer stays. */
+static relmq__finding *make_place(relmq__judge *j, const relmq__finding *f)
+{
+	relmq__finding *earlier = look_up(j->out, f->name, f->subject);
+	if (earlier != NULL) {
+		if (earlier->answer == RELMQ__YES || f->answer != RELMQ__YES)
+			return NULL;
+		free_texts(earlier);
+		return earlier;
+	}
+	relmq__finding *items = realloc(j->out->items, (j->out->count + 1) * sizeof(*items));
+	if (items == NULL) {
+		j->failed = true;
+		return NULL;
+	}
+	j->out->items = items;
+	return &items[j->out->count++];
+}
+
+static void record(relmq__judge *j, relmq__rule_answer answer, int64_t since_us, const char *sentence)
+{
+	relmq__finding f = {
+		.name = j->rule->name,
+		.subject = printable_copy(j->subject),
+		.answer = answer,
+		.stands_still = answer == RELMQ__YES && j->stands_still,
+		.since_us = since_us,
+		.sentence = printable_copy(sentence),
+		.command = j->command.failed ? NULL : printable_copy(answer == RELMQ__YES ? j->command.data : ""),
+	};
+	begin_answer(j);
+	if (f.subject == NULL || f.sentence == NULL || f.command == NULL) {
+		j->failed = true;
+		free_texts(&f);
+		return;
+	}
+	if (answer == RELMQ__NOT_KNOWN)
+		f.hidden_by = server_cause(j->snapshot, sentence);
+	if (answer != RELMQ__NO && f.hidden_by == NULL)
+		f.hidden_by = listed_cause(j, f.subject);
+	relmq__finding *place = make_place(j, &f);
+	if (place != NULL)
+		*place = f;
+	else
+		free_texts(&f);
+}
+
+void relmq__judge_yes(relmq__judge *j, int64_t since_us, const char *details, ...)
+{
+	char sentence[2048];
+	const char *lead = j->rule->sentence;
+	const char *mark = strchr(lead, '@');
+	int len = mark == NULL
+	    ? snprintf(sentence, sizeof(sentence), "%s: ", lead)
+	    : snprintf(sentence, sizeof(sentence), "%.*s%.512s%s: ", (int) (mark - lead), lead, j->subject, mark + 1);
+	va_list args;
+	va_start(args, details);
+	(void) vsnprintf(sentence + len, sizeof(sentence) - (size_t) len, details, args);
+	va_end(args);
+	record(j, RELMQ__YES, since_us, sentence);
+}
+
+void relmq__judge_not_known(relmq__judge *j, const char *why)
+{
+	record(j, RELMQ__NOT_KNOWN, 0, why);
+}
+
+bool relmq__judge_knows(relmq__judge *j, const relmq__known *part)
+{
+	if (!part->known)
+		relmq__judge_not_known(j, part->why);
+	return part->known;
+}
+
+/* --- the list ----------------------------------------------------------------------- */
+
+static void apply_rule(relmq__judge *j, const char *subject)
+{
+	j->only_standstills = j->no_cause = false;
+	j->subject = subject;
+	begin_answer(j);
+	j->rule->find(j);
+	j->subject = subject;
+	record(j, RELMQ__NO, 0, "");
+}
+
+static void apply_to_scope(relmq__judge *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	j->queue = NULL;
+	j->check = NULL;
+	if (j->rule->scope == RELMQ__OF_QUEUE) {
+		for (size_t i = 0; i < s->queue_count; i++) {
+			j->queue = &s->queues[i];
+			apply_rule(j, j->queue->name);
+		}
+	} else if (j->rule->scope == RELMQ__OF_CHECK) {
+		for (size_t i = 0; i < s->check_count; i++) {
+			j->check = &s->checks[i];
+			apply_rule(j, j->check->settings->name);
+		}
+	} else {
+		apply_rule(j, "");
+	}
+}
+
+/* Whoever is told of a standstill must find it among the problems that are shown. */
+static void show_hidden_standstills(relmq__findings *all)
+{
+	for (size_t i = 0; i < all->count; i++) {
+		const char *cause = all->items[i].stands_still ? all->items[i].hidden_by : NULL;
+		for (size_t c = 0; cause != NULL && c < i; c++)
+			if (relmq__finding_is_problem(&all->items[c]) && strcmp(all->items[c].name, cause) == 0)
+				all->items[c].stands_still = true;
+	}
+}
+
+bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
+{
+	relmq__judge j = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
+	*out = (relmq__findings){ 0 };
+	for (j.rule = relmq__rules; j.rule->name != NULL; j.rule++)
+		apply_to_scope(&j);
+	show_hidden_standstills(out);
+	relmq__buf_free(&j.command);
+	if (j.failed)
+		relmq__findings_free(out);
+	return !j.failed;
+}
+
+void relmq__findings_free(relmq__findings *findings)
+{
+	for (size_t i = 0; i < findings->count; i++)
+		free_texts(&findings->items[i]);
+	free(findings->items);
+	*findings = (relmq__findings){ 0 };
+}
+
+/* Causes come first, so one pass from the end also finds the causes of causes. */
+void relmq__findings_keep(relmq__findings *findings, char *const *names, size_t count)
+{
+	relmq__finding *items = findings->items;
+	size_t first_kept = findings->count;
+	for (size_t i = findings->count; i-- > 0;) {
+		bool keep = false;
+		for (size_t n = 0; !keep && n < count; n++)
+			keep = strcmp(items[i].name, names[n]) == 0;
+		for (size_t k = first_kept; !keep && items[i].answer == RELMQ__YES && k < findings->count; k++)
+			keep = items[k].hidden_by != NULL && strcmp(items[k].hidden_by, items[i].name) == 0;
+		if (keep)
+			items[--first_kept] = items[i];
+		else
+			free_texts(&items[i]);
+	}
+	findings->count -= first_kept;
+	if (findings->count > 0)
+		memmove(items, items + first_kept, findings->count * sizeof(*items));
+}
+
+bool relmq__finding_is_problem(const relmq__finding *finding)
+{
+	return finding->answer == RELMQ__YES && finding->hidden_by == NULL;
+}
+
+relmq__rule_answer relmq__findings_answer(const relmq__findings *findings, const char *name, const char *subject)
+{
+	const relmq__finding *f = look_up(findings, name, subject);
+	if (f == NULL)
+		f = look_up(findings, name, "");
+	return f == NULL || f->hidden_by != NULL ? RELMQ__NOT_KNOWN : f->answer;
+}

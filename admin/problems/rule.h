@@ -1,0 +1,81 @@
+/* admin/problems/rule.h - what a rule is, and how a rule gives its answers. table.c lists the rules. */
+#ifndef RELMQ_ADMIN_PROBLEMS_RULE_H
+#define RELMQ_ADMIN_PROBLEMS_RULE_H
+
+#include "admin/problems/findings.h"
+
+typedef enum relmq__scope {
+	RELMQ__OF_WHOLE,
+	RELMQ__OF_TABLE,
+	RELMQ__OF_RELAY,
+	RELMQ__OF_DESTINATION,
+	RELMQ__OF_QUEUE,
+	RELMQ__OF_SAGA,
+	RELMQ__OF_CHECK
+} relmq__scope;
+
+typedef struct relmq__judge relmq__judge;
+/** Runs once, or once for each queue or check. A subject for which the function gives no answer gets a no. */
+typedef void relmq__rule_fn(relmq__judge *j);
+
+typedef struct relmq__rule {
+	const char *name;
+	relmq__scope scope;
+	relmq__rule_fn *find;
+	bool stands_still;
+	const char *sentence; /* the subject replaces '@'; the details of a yes follow after a colon */
+	const char *command;  /* the quoted queue or check replaces '@'; a rule can append operands */
+	/* Earlier rules whose yes hides this rule. Within one scope the subjects must be equal. NULL ends the list. */
+	const char *causes[20];
+} relmq__rule;
+
+extern const relmq__rule relmq__rules[]; /* a NULL name ends the table */
+
+struct relmq__judge {
+	const relmq__snapshot *snapshot;
+	const relmq__alerts_settings *limits;
+	const relmq__seen_queue *queue; /* for RELMQ__OF_QUEUE */
+	const relmq__seen_check *check; /* for RELMQ__OF_CHECK */
+	const char *subject;   /* of the next answer; a rule about tables, relays, destinations or sagas sets it */
+	relmq__buf command;    /* of the next yes; starts as the command in the table */
+	bool stands_still;     /* of the next yes; starts as in the table */
+	bool only_standstills; /* set by a rule: a cause that leaves other messages moving does not explain its yes */
+	bool no_cause;         /* set by a rule: no cause explains its yes */
+	const relmq__rule *rule;
+	relmq__findings *out;
+	bool failed;
+};
+
+/** The first yes about a subject counts, and replaces a not known. */
+void relmq__judge_yes(relmq__judge *j, int64_t since_us, const char *details, ...)
+    __attribute__((format(printf, 3, 4)));
+void relmq__judge_not_known(relmq__judge *j, const char *why);
+/** Returns part->known, and answers not known when that is false. */
+bool relmq__judge_knows(relmq__judge *j, const relmq__known *part);
+/** Appends `text`, and then `word` as one word of a shell, to the command. */
+void relmq__judge_command(relmq__judge *j, const char *text, const char *word, size_t len);
+/** Appends an id as the operand of `relmq trace`. */
+void relmq__judge_trace(relmq__judge *j, const char *id, size_t len);
+
+#define RELMQ__SHOW_SESSIONS "mysql -e 'SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST'"
+#define RELMQ__MORE_SESSIONS "raise the limit, or lower consumer.workers"
+
+/* servers.c */
+relmq__rule_fn relmq__find_schema_differs, relmq__find_database_down, relmq__find_database_read_only,
+    relmq__find_broker_down;
+/* outbox.c */
+relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_blocked,
+    relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned, relmq__find_rows_locked,
+    relmq__find_rows_old;
+/* queues.c */
+relmq__rule_fn relmq__find_queue_missing, relmq__find_queue_no_leader, relmq__find_no_consumer, relmq__find_parked,
+    relmq__find_keys_held, relmq__find_policy_missing;
+/* consumers.c */
+relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find_message_stuck, relmq__find_retrying,
+    relmq__find_queue_growing, relmq__find_latency;
+/* sagas.c */
+relmq__rule_fn relmq__find_saga_stuck;
+/* checks.c */
+relmq__rule_fn relmq__find_check_differs, relmq__find_check_late;
+
+#endif

@@ -1,0 +1,141 @@
+/* admin/problems/rules_consumers.c - the rules that rest on the reports of a queue's live consumers. */
+#include <string.h>
+
+#include "admin/problems/rule.h"
+#include "base/cell.h"
+
+/* NULL, after the answer not known, when there is no live report. */
+static const relmq__report *live_report(relmq__judge *j)
+{
+	if (!relmq__judge_knows(j, &j->snapshot->reports))
+		return NULL;
+	if (j->queue->report != NULL && j->queue->report->live > 0)
+		return &j->queue->report->sum;
+	relmq__judge_not_known(j, "no live consumer reports the queue; older versions write no reports");
+	return NULL;
+}
+
+void relmq__find_sessions_lacking(relmq__judge *j)
+{
+	const relmq__reports *all = &j->snapshot->consumers;
+	if (live_report(j) == NULL)
+		return;
+	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
+		if (p->live && p->report.sessions.lacking > 0 && strcmp(p->queue, j->queue->name) == 0)
+			relmq__judge_yes(j, 0, "process %lld on %s needs %lld more (%s); " RELMQ__MORE_SESSIONS,
+			    (long long) p->report.pid, p->report.host, (long long) p->report.sessions.lacking,
+			    p->report.sessions.refusal);
+}
+
+/* The last reused id outlives its consumer, so neither a restart nor an idle queue ends the problem. */
+void relmq__find_ids_reused(relmq__judge *j)
+{
+	char age[RELMQ__AGE_SIZE];
+	if (j->limits->ids_reused_ms == 0 || !relmq__judge_knows(j, &j->snapshot->reports) || j->queue->report == NULL)
+		return;
+	const relmq__report *r = &j->queue->report->sum;
+	int64_t age_ms = j->snapshot->clock_us / 1000 - r->reuse.at_ms;
+	if (r->reuse.at_ms == 0 || age_ms >= j->limits->ids_reused_ms)
+		return;
+	relmq__age_text(age_ms > 0 ? age_ms / 1000 : 0, age);
+	relmq__judge_trace(j, r->reuse.msg_id, strlen(r->reuse.msg_id));
+	relmq__judge_yes(j, 0,
+	    "%llu so far, the last %s ago with the id %s; mend the writer, and send them again with ids of their own",
+	    (unsigned long long) r->total.ids_reused, age, r->reuse.msg_id);
+}
+
+/* A retried message returns to the end of its queue. The broker and older consumers retry or park a message without
+ * updating message_failure. */
+static void judge_late_retry(relmq__judge *j)
+{
+	const relmq__seen_queue *q = j->queue;
+	if (!relmq__judge_knows(j, &q->late.part) || q->late.count == 0)
+		return;
+	if (q->work.ready != 0 || q->parking.ready != 0 || q->parking.consumers != 0 ||
+	    q->work.consumers > (int64_t) q->report->subscribed) {
+		relmq__judge_not_known(
+		    j, "a retry is late, but the message may be in the backlog, parked, or at an older consumer");
+		return;
+	}
+	relmq__judge_trace(j, q->late.msg_id.text, q->late.msg_id.len);
+	relmq__judge_yes(
+	    j, q->late.since_us, "%s has not come back for its retry (%s)", q->late.msg_id.text, q->late.reason);
+}
+
+void relmq__find_message_stuck(relmq__judge *j)
+{
+	char age[RELMQ__AGE_SIZE];
+	const relmq__report *r = live_report(j);
+	if (r == NULL)
+		return;
+	if (r->longest_ms < j->limits->message_stuck_ms) {
+		judge_late_retry(j);
+		return;
+	}
+	relmq__age_text(r->longest_ms / 1000, age);
+	relmq__judge_trace(j, r->longest_id, strlen(r->longest_id));
+	relmq__judge_yes(j, (j->queue->report->reported_at_ms - r->longest_ms) * 1000,
+	    "a worker of process %lld on %s has had %s for %s", (long long) r->pid, r->host, r->longest_id, age);
+}
+
+void relmq__find_retrying(relmq__judge *j)
+{
+	char window[RELMQ__DURATION_SIZE];
+	const relmq__report *r = live_report(j);
+	if (r == NULL)
+		return;
+	unsigned long long retried = r->recent.retried, all = retried + r->recent.done + r->recent.parked;
+	if (retried < (uint64_t) j->limits->retrying_messages ||
+	    retried * 100 <= all * (uint64_t) j->limits->retrying_percent)
+		return;
+	relmq__duration_text(j->limits->window_ms, window);
+	relmq__judge_trace(j, r->failure.msg_id, strlen(r->failure.msg_id));
+	relmq__judge_yes(j, 0, "%llu of %llu attempts in the last %s; the last failure was %s (%s)", retried, all,
+	    window, r->failure.msg_id, r->failure.reason);
+}
+
+void relmq__find_queue_growing(relmq__judge *j)
+{
+	const relmq__broker_queue *q = &j->queue->work;
+	if (q->consumers > 0 && q->ready <= j->limits->growing_messages)
+		return;
+	const relmq__report *r = live_report(j);
+	if (r == NULL)
+		return;
+	size_t last = r->ready_count > 0 ? r->ready_count - 1 : 0, first = last;
+	while (first > 0 && r->ready[first - 1] >= 0 && r->ready[first - 1] < r->ready[first])
+		first--;
+	int64_t rises = (int64_t) (last - first);
+	if (rises >= j->limits->growing_rises && r->ready[last] > j->limits->growing_messages)
+		relmq__judge_yes(j, j->snapshot->clock_us - rises * j->limits->growing_interval_ms * 1000,
+		    "the ready messages rose from %lld to %lld", (long long) r->ready[first],
+		    (long long) r->ready[last]);
+	else if (first == 0 || r->ready[first] < 0 || r->ready[first - 1] < 0)
+		relmq__judge_not_known(j, "the consumer has not counted the queue often enough yet");
+}
+
+/* The threshold is rounded up to a bound of the histogram. */
+void relmq__find_latency(relmq__judge *j)
+{
+#define X(ms) ms,
+	static const int64_t bounds_ms[] = { RELMQ_LATENCY_BOUNDS_MS(X) };
+#undef X
+	char window[RELMQ__DURATION_SIZE], bound[RELMQ__DURATION_SIZE];
+	const relmq__report *r = live_report(j);
+	if (r == NULL)
+		return;
+	size_t at = 0;
+	while (at + 2 < RELMQ_LATENCY_BUCKETS && bounds_ms[at] < j->limits->latency_ms)
+		at++;
+	unsigned long long slow = 0, all = r->recent.latency.count;
+	for (size_t i = at + 1; i < RELMQ_LATENCY_BUCKETS; i++)
+		slow += r->recent.latency.buckets[i];
+	if (all < (uint64_t) j->limits->latency_messages || slow * 100 <= all * (uint64_t) j->limits->latency_percent)
+		return;
+	relmq__duration_text(j->limits->window_ms, window);
+	relmq__duration_text(bounds_ms[at], bound);
+	if (bounds_ms[at] < j->limits->latency_ms)
+		relmq__judge_not_known(j, "alerts.latency is above 1m, the longest time that consumers tell apart");
+	else
+		relmq__judge_yes(j, 0, "%llu of %llu in the last %s took longer than %s", slow, all, window, bound);
+}

@@ -1,0 +1,34 @@
+/* admin/problems/rules_sagas.c - the rule about sagas. No cause hides it: a stuck saga outlasts its cause. */
+#include <string.h>
+
+#include "admin/problems/rule.h"
+
+static void say_stuck(relmq__judge *j, const relmq__seen_kind *kind)
+{
+	const relmq__seen_saga *oldest = &kind->examples.items[0];
+	bool capped = j->snapshot->sagas.capped || kind->stuck >= RELMQ__ROWS_SAMPLED;
+	long long count = kind->stuck + kind->overdue;
+	if (count == 1 && !capped) {
+		relmq__buf_reset(&j->command);
+		relmq__sagas_command(&j->command, "show", oldest);
+	} else {
+		relmq__judge_command(j, " --saga ", kind->name, strlen(kind->name));
+	}
+	relmq__judge_yes(j, oldest->overdue ? oldest->due_us : oldest->state_us, "%s%lld, %s %s at step %s (%.320s)",
+	    capped ? "at least " : "", count, count == 1 ? "namely" : "such as", oldest->id, oldest->step,
+	    oldest->overdue ? RELMQ__SAGAS_OVERDUE_REASON : oldest->reason);
+}
+
+void relmq__find_saga_stuck(relmq__judge *j)
+{
+	const relmq__seen_kinds *kinds = &j->snapshot->sagas;
+	if (!relmq__judge_knows(j, &kinds->part))
+		return;
+	if (kinds->capped)
+		relmq__judge_not_known(j, "only the first 1000 overdue sagas and 100 kinds of saga are read");
+	for (size_t i = 0; i < kinds->count; i++) {
+		j->subject = kinds->items[i].name;
+		if (kinds->items[i].examples.count > 0)
+			say_stuck(j, &kinds->items[i]);
+	}
+}

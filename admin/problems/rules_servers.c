@@ -1,0 +1,73 @@
+/* admin/problems/rules_servers.c - the rules about the inspection's own connections, and about the schema. */
+#include <string.h>
+
+#include "admin/problems/rule.h"
+
+static bool stops_messages(const relmq__difference *d)
+{
+	static const char *const tables[] = { "message_outbox", "outbox_lease", "outbox_relay", "message_inbox" };
+	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
+		if (strcmp(d->table, tables[i]) == 0)
+			return d->unusable;
+	return false;
+}
+
+void relmq__find_schema_differs(relmq__judge *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	if (!relmq__judge_knows(j, &s->schema))
+		return;
+	for (const relmq__difference *d = s->differences.items; d < s->differences.items + s->differences.count; d++) {
+		const char *mendable = d->mendable.len > 0 ? d->mendable.data : "";
+		j->subject = d->table;
+		j->stands_still = s->tables_differ || stops_messages(d);
+		if (d->by_hand.len == 0) {
+			relmq__judge_yes(j, 0, "it %s", mendable);
+			continue;
+		}
+		char show[sizeof(d->table) + 32];
+		(void) snprintf(show, sizeof(show), "SHOW CREATE TABLE %s", d->table);
+		relmq__buf_reset(&j->command);
+		relmq__judge_command(j, "mysql -e ", show, strlen(show));
+		relmq__judge_command(j, " ", s->settings->mysql.database, strlen(s->settings->mysql.database));
+		if (d->foreign)
+			relmq__judge_yes(j, 0,
+			    "it %s; if it is another program's, rename it or give relmq a database of its own",
+			    d->by_hand.data);
+		else
+			relmq__judge_yes(j, 0, "it %s, which you must alter yourself%s%s", d->by_hand.data,
+			    d->mendable.len > 0 ? "; it also " : "", mendable);
+	}
+}
+
+void relmq__find_database_down(relmq__judge *j)
+{
+	if (j->snapshot->tables.known)
+		return;
+	j->no_cause = !j->snapshot->tables_differ;
+	if (j->snapshot->no_session) {
+		relmq__buf_reset(&j->command);
+		relmq__buf_adds(&j->command, RELMQ__SHOW_SESSIONS);
+		relmq__judge_yes(j, 0,
+		    "%s; the server runs, but no session is left for this inspection: " RELMQ__MORE_SESSIONS,
+		    j->snapshot->tables.why);
+		return;
+	}
+	if (j->snapshot->wrong_schema) {
+		relmq__buf_reset(&j->command);
+		relmq__buf_adds(&j->command, "relmq migrate");
+	}
+	relmq__judge_yes(j, 0, "%s", j->snapshot->tables.why);
+}
+
+void relmq__find_database_read_only(relmq__judge *j)
+{
+	if (relmq__judge_knows(j, &j->snapshot->database) && j->snapshot->read_only)
+		relmq__judge_yes(j, 0, "relays and consumers wait until a configured server can be written");
+}
+
+void relmq__find_broker_down(relmq__judge *j)
+{
+	if (!j->snapshot->broker.known)
+		relmq__judge_yes(j, 0, "%s", j->snapshot->broker.why);
+}

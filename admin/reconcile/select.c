@@ -1,0 +1,248 @@
+/* admin/reconcile/select.c - see select.h. */
+#include "admin/reconcile/select.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "admin/reconcile/clock.h"
+#include "admin/reconcile/warnings.h"
+#include "base/error.h"
+#include "settings/check_rules.h"
+#include "sql/lexer.h"
+
+enum {
+	LOCK_WAIT_S = 60,
+	MARGIN_MS = 2000, /* the check's own time-out comes first, because its message names the key */
+	NEEDS_PRIVILEGE = 1227,
+	FORBIDDEN_BY_OPTION = 1290,
+	UNKNOWN_TIME_ZONE = 1298
+};
+
+relmq_code relmq__select_check(const char *sql, relmq_error *err)
+{
+	const char *end = sql + strlen(sql), *wrong = NULL;
+	bool begun = false, ended = false;
+	relmq__sql_token t = relmq__sql_next(sql, end);
+	for (; wrong == NULL && t.kind != RELMQ__SQL_END; t = relmq__sql_next(t.at + t.len, end)) {
+		if (t.kind == RELMQ__SQL_BLANK || relmq__sql_is(t, '('))
+			continue;
+		if (!begun && !relmq__sql_is_word(t, "SELECT") && !relmq__sql_is_word(t, "WITH"))
+			break;
+		if (ended)
+			wrong = "has several statements; write one SELECT";
+		else if (t.kind == RELMQ__SQL_OPEN)
+			wrong = "has a quote or a comment that does not end";
+		else if (t.kind == RELMQ__SQL_PARAM)
+			wrong = "takes no parameters; use NOW() or CURDATE() for the time of the run";
+		else if (relmq__sql_is_word(t, "INTO"))
+			wrong = "must return its rows; remove INTO";
+		begun = true;
+		ended = relmq__sql_is(t, ';');
+	}
+	if (!begun)
+		wrong = "must begin with SELECT or WITH";
+	return wrong == NULL ? RELMQ_OK : relmq__fail(err, RELMQ_ECONFIG, 0, "sql: %s", wrong);
+}
+
+static relmq_code copy_socket(relmq__select *q, relmq_error *err)
+{
+#if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
+	int fd = mysql_get_socket(q->db.mysql);
+#else
+	int fd = q->db.mysql->net.fd;
+#endif
+	q->socket = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	return q->socket >= 0 ? RELMQ_OK : relmq__fail(err, RELMQ_ENOMEM, 0, "cannot connect: %s", strerror(errno));
+}
+
+relmq_code relmq__select_set_zone(relmq__select *q, const char *zone, relmq_error *err)
+{
+	return relmq__db_execf(&q->db, NULL, err, "SET time_zone = '%s'", zone);
+}
+
+/* The session's clock also reaches views and stored functions, so the text is changed only under secure_timestamp. */
+static relmq_code stop_clock(relmq__select *q, int64_t at_s, relmq_error *err)
+{
+	relmq_code rc = relmq__db_execf(&q->db, NULL, err, "SET timestamp = %" PRId64, at_s);
+	if (rc != RELMQ_EDB || (err->native != NEEDS_PRIVILEGE && err->native != FORBIDDEN_BY_OPTION))
+		return rc;
+	relmq__clock_stop(&q->stopped, q->sql, at_s);
+	if (q->stopped.failed)
+		return relmq__fail_nomem(err);
+	q->sql = q->stopped.data;
+	return RELMQ_OK;
+}
+
+/* The server gets the time limit too, so that the SELECT of a killed run ends. The server's own sql_select_limit and
+ * group_concat_max_len would cut the list or its values without an error. */
+static relmq_code set_session(relmq__select *q, const relmq__check_result *run, relmq_error *err)
+{
+	int64_t limit_ms = q->settings.read_timeout_ms;
+	relmq_code rc = relmq__db_execf(&q->db, NULL, err,
+	    "SET %s = %" PRId64 ", sql_select_limit = %" PRIu64 ", group_concat_max_len = %d",
+	    q->db.is_mariadb ? "max_statement_time" : "max_execution_time",
+	    q->db.is_mariadb ? limit_ms / 1000 : limit_ms, UINT64_MAX, 16 << 20);
+	if (rc == RELMQ_OK)
+		rc = stop_clock(q, run->started_us / 1000000, err);
+	if (rc == RELMQ_OK)
+		rc = relmq__warnings_keep(&q->db, err);
+	if (rc == RELMQ_OK)
+		rc = relmq__db_execf(&q->db, NULL, err, "SET SESSION TRANSACTION READ ONLY");
+	if (rc == RELMQ_OK)
+		rc = relmq__select_set_zone(q, run->check->time_zone, err);
+	q->lacks_zone = rc == RELMQ_EDB && err->native == UNKNOWN_TIME_ZONE;
+	return q->lacks_zone ? RELMQ_OK : rc;
+}
+
+static bool builds_json(const char *sql)
+{
+	const char *end = sql + strlen(sql);
+	relmq__sql_token t = relmq__sql_next(sql, end);
+	while (
+	    t.kind != RELMQ__SQL_END && !relmq__sql_is_word(t, "JSON_ARRAY") && !relmq__sql_is_word(t, "JSON_OBJECT"))
+		t = relmq__sql_next(t.at + t.len, end);
+	return t.kind != RELMQ__SQL_END;
+}
+
+/* MariaDB sends JSON as text. Its mark reaches only its own client library, and is lost in a UNION. */
+static bool may_be_json(const relmq__select *q, const MYSQL_FIELD *field)
+{
+#ifdef LIBMARIADB
+	MARIADB_CONST_STRING format = { 0 };
+	if (mariadb_field_attr(&format, field, MARIADB_FIELD_ATTR_FORMAT_NAME) == 0 &&
+	    format.length == strlen("json") && memcmp(format.str, "json", format.length) == 0)
+		return true;
+#endif
+	return field->type == MYSQL_TYPE_JSON || builds_json(q->sql);
+}
+
+static relmq_code take_columns(relmq__select *q, MYSQL_RES *res, relmq_error *err)
+{
+	unsigned count = res != NULL ? mysql_num_fields(res) : 0;
+	if (count == 0 || count > RELMQ__CHECK_COLUMNS)
+		return relmq__fail(err, RELMQ_ECONFIG, 0,
+		    "the SELECT has %u columns, but may have key, value and message id; join values with JSON_ARRAY()",
+		    count);
+	q->columns = count;
+	for (unsigned i = 0; i < count; i++) {
+		q->types[i] = mysql_fetch_field_direct(res, i)->type;
+		q->has_json[i] = may_be_json(q, mysql_fetch_field_direct(res, i));
+		if (q->types[i] == MYSQL_TYPE_FLOAT)
+			return relmq__fail(err, RELMQ_ECONFIG, 0,
+			    "column %u is a FLOAT, of which the server sends six digits; CAST it to a DECIMAL", i + 1);
+		if (q->types[i] == MYSQL_TYPE_BIT) /* arrives as bytes or as digits, depending on the query plan */
+			return relmq__fail(
+			    err, RELMQ_ECONFIG, 0, "column %u is of type BIT; add + 0 to get a number", i + 1);
+	}
+	return RELMQ_OK;
+}
+
+static relmq_code learn_columns(relmq__select *q, relmq_error *err)
+{
+	relmq_code rc;
+	MYSQL_STMT *statement = mysql_stmt_init(q->db.mysql);
+	if (statement == NULL)
+		return relmq__fail_nomem(err);
+	if (mysql_stmt_prepare(statement, q->sql, strlen(q->sql)) == 0) {
+		MYSQL_RES *res = mysql_stmt_result_metadata(statement);
+		rc = take_columns(q, res, err);
+		mysql_free_result(res);
+	} else {
+		rc = relmq__db_fail(&q->db, "SELECT", err);
+	}
+	(void) mysql_stmt_close(statement);
+	return rc;
+}
+
+relmq_code relmq__select_open(relmq__select *q, const relmq__settings *s, const relmq__check_side *side,
+    const relmq__check_result *run, relmq_error *err)
+{
+	const relmq__check_server *other = relmq__settings_server(s, side->server);
+	relmq_code rc = relmq__select_check(side->sql, err);
+	*q = (relmq__select){ .sql = side->sql, .settings = other != NULL ? other->mysql : s->mysql, .socket = -1 };
+	q->settings.read_timeout_ms = run->check->timeout_ms + MARGIN_MS; /* the first row may be long in coming */
+	if (rc == RELMQ_OK && other != NULL) {
+		rc = relmq__settings_server_password(other, &q->password, err);
+		q->settings.password = q->password;
+	}
+	if (rc == RELMQ_OK)
+		rc = relmq__db_open_any(&q->db, &q->settings, LOCK_WAIT_S, false, err);
+	if (rc == RELMQ_OK)
+		rc = copy_socket(q, err);
+	if (rc == RELMQ_OK)
+		rc = set_session(q, run, err);
+	return rc == RELMQ_OK ? learn_columns(q, err) : rc;
+}
+
+void relmq__select_close(relmq__select *q)
+{
+	relmq__db_close(&q->db);
+	if (q->sql != NULL && q->socket >= 0)
+		(void) close(q->socket);
+	if (q->password != NULL)
+		explicit_bzero(q->password, strlen(q->password));
+	free(q->password);
+	relmq__buf_free(&q->stopped);
+	*q = (relmq__select){ 0 };
+}
+
+static bool is_numeric(enum enum_field_types type)
+{
+	return IS_NUM(type) && type != MYSQL_TYPE_NULL && type != MYSQL_TYPE_TIMESTAMP;
+}
+
+void relmq__select_form(const relmq__select *q, unsigned column, bool by_offset, relmq__form *form)
+{
+	if (column >= q->columns)
+		return;
+	enum enum_field_types type = q->types[column];
+	form->numbers |= is_numeric(type);
+	form->times |= type == MYSQL_TYPE_TIMESTAMP || type == MYSQL_TYPE_DATETIME;
+	form->dates |= type == MYSQL_TYPE_DATE;
+	form->clocks |= type == MYSQL_TYPE_TIME;
+	form->json |= q->has_json[column];
+	form->has_offset |= type == MYSQL_TYPE_TIMESTAMP && by_offset;
+}
+
+void relmq__select_cancel(const relmq__select *q)
+{
+	if (q->sql != NULL)
+		(void) shutdown(q->socket, SHUT_RDWR);
+}
+
+static relmq_code take_rows(relmq__select *q, MYSQL_RES *res, relmq__sink *sink, relmq_error *err)
+{
+	relmq__check_value items[RELMQ__CHECK_COLUMNS] = { 0 };
+	relmq_code rc = take_columns(q, res, err);
+	sink->columns = q->columns;
+	for (MYSQL_ROW row; rc == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		const unsigned long *lengths = mysql_fetch_lengths(res);
+		for (unsigned i = 0; i < q->columns; i++)
+			items[i] =
+			    (relmq__check_value){ row[i], lengths[i], row[i] != NULL && is_numeric(q->types[i]) };
+		rc = relmq__sink_add(sink, items, err);
+	}
+	if (rc == RELMQ_OK)
+		return relmq__db_end(&q->db, res, err);
+	relmq__select_cancel(q); /* freeing would otherwise read all remaining rows */
+	mysql_free_result(res);
+	return rc;
+}
+
+relmq_code relmq__select_read(relmq__select *q, relmq__sink *sink, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	(void) mysql_thread_init();
+	relmq_code rc = relmq__db_stream(&q->db, q->sql, strlen(q->sql), &res, err);
+	if (rc == RELMQ_OK)
+		rc = take_rows(q, res, sink, err);
+	if (rc == RELMQ_OK)
+		rc = relmq__warnings_check(&q->db, err);
+	mysql_thread_end();
+	return rc;
+}

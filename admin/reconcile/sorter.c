@@ -1,0 +1,190 @@
+/* admin/reconcile/sorter.c - see sorter.h. */
+#include "admin/reconcile/sorter.h"
+
+#include <stdlib.h>
+#include <sys/mman.h>
+
+#include "admin/reconcile/order.h"
+#include "base/error.h"
+
+enum { WAYS_MAX = 128 };
+
+typedef struct way {
+	relmq__check_row row;
+	relmq__tape_reader reader;
+} way;
+
+struct relmq__sorter {
+	relmq__tape tape;
+	/* While rows arrive, their entries grow from the start of the memory and the rows from its end. Later the
+	 * memory holds the buffers of the ways. */
+	void *memory;
+	size_t size, row_count, row_bytes;
+	int64_t *ends; /* of the stretches on the tape */
+	size_t stretches, merged;
+	way ways[WAYS_MAX];
+	way *heap[WAYS_MAX];
+	size_t heap_count;
+};
+
+relmq_code relmq__sorter_new(relmq__sorter **out, const char *directory, size_t memory, relmq_error *err)
+{
+	relmq__sorter *s = *out = calloc(1, sizeof(*s));
+	if (s == NULL)
+		return relmq__fail_nomem(err);
+	/* malloc() might keep the freed block of one look beside the block of the next. */
+	s->memory = mmap(NULL, memory, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	if (s->memory == MAP_FAILED)
+		return relmq__fail_nomem(err);
+	s->size = memory;
+	return relmq__tape_open(&s->tape, directory, err);
+}
+
+void relmq__sorter_free(relmq__sorter *s)
+{
+	if (s == NULL)
+		return;
+	if (s->size > 0)
+		(void) munmap(s->memory, s->size);
+	relmq__tape_close(&s->tape);
+	free(s->ends);
+	free(s);
+}
+
+static relmq_code write_row(relmq__sorter *s, const relmq__check_row *row, relmq_error *err)
+{
+	char *record = NULL;
+	relmq_code rc = relmq__tape_append(&s->tape, relmq__check_row_size(row), &record, err);
+	if (rc == RELMQ_OK)
+		relmq__check_row_pack(row, record);
+	return rc;
+}
+
+static relmq_code end_stretch(relmq__sorter *s, relmq_error *err)
+{
+	int64_t *ends = realloc(s->ends, (s->stretches + 1) * sizeof(*ends));
+	if (ends == NULL)
+		return relmq__fail_nomem(err);
+	s->ends = ends;
+	relmq_code rc = relmq__tape_flush(&s->tape, err);
+	s->ends[s->stretches++] = s->tape.size;
+	return rc;
+}
+
+static relmq_code spill(relmq__sorter *s, relmq_error *err)
+{
+	relmq__order_entry *entries = s->memory;
+	relmq_code rc = RELMQ_OK;
+	relmq__order_entries(entries, s->row_count);
+	for (size_t i = 0; rc == RELMQ_OK && i < s->row_count; i++) {
+		relmq__check_row row;
+		(void) relmq__check_row_unpack(entries[i].packed, &row);
+		rc = write_row(s, &row, err);
+	}
+	s->row_count = s->row_bytes = 0;
+	return rc == RELMQ_OK ? end_stretch(s, err) : rc;
+}
+
+relmq_code relmq__sorter_add(relmq__sorter *s, const relmq__check_row *row, relmq_error *err)
+{
+	relmq__order_entry *entries = s->memory;
+	size_t size = relmq__check_row_size(row);
+	bool fits = (s->row_count + 1) * sizeof(*entries) + s->row_bytes + size <= s->size;
+	relmq_code rc = fits ? RELMQ_OK : spill(s, err);
+	if (rc != RELMQ_OK)
+		return rc;
+	s->row_bytes += size;
+	char *packed = (char *) s->memory + s->size - s->row_bytes;
+	relmq__check_row_pack(row, packed);
+	entries[s->row_count++].packed = packed;
+	return RELMQ_OK;
+}
+
+static bool is_before(const way *a, const way *b)
+{
+	return relmq__check_order(&a->row.key, &b->row.key) < 0;
+}
+
+/* Puts `w` into the heap at the free place `at`, or above. */
+static void rise(relmq__sorter *s, size_t at, way *w)
+{
+	for (; at > 0 && is_before(w, s->heap[(at - 1) / 2]); at = (at - 1) / 2)
+		s->heap[at] = s->heap[(at - 1) / 2];
+	s->heap[at] = w;
+}
+
+const relmq__check_row *relmq__sorter_top(const relmq__sorter *s)
+{
+	return s->heap_count > 0 ? &s->heap[0]->row : NULL;
+}
+
+/* The free place sinks to the bottom first, where most rows belong. That halves the comparisons. */
+relmq_code relmq__sorter_pop(relmq__sorter *s, relmq_error *err)
+{
+	const char *record = NULL;
+	way *w = s->heap[0];
+	relmq_code rc = relmq__tape_read(&w->reader, &record, err);
+	if (record != NULL)
+		(void) relmq__check_row_unpack(record, &w->row);
+	else
+		w = s->heap[--s->heap_count];
+	size_t at = 0;
+	for (size_t child = 1; child < s->heap_count; at = child, child = 2 * at + 1) {
+		if (child + 1 < s->heap_count)
+			child += is_before(s->heap[child + 1], s->heap[child]);
+		s->heap[at] = s->heap[child];
+	}
+	rise(s, at, w);
+	return rc;
+}
+
+/* Begins to merge the `count` oldest stretches. No stretch is empty. */
+static relmq_code open_ways(relmq__sorter *s, size_t count, relmq_error *err)
+{
+	for (size_t i = 0; i < count; i++, s->merged++) {
+		const char *record = NULL;
+		way *w = &s->ways[i];
+		w->reader = (relmq__tape_reader){
+			.tape = &s->tape,
+			.from = s->merged > 0 ? s->ends[s->merged - 1] : 0,
+			.to = s->ends[s->merged],
+			.buffer = (char *) s->memory + i * RELMQ__SORTER_STRETCH_BYTES,
+			.capacity = RELMQ__SORTER_STRETCH_BYTES,
+		};
+		relmq_code rc = relmq__tape_read(&w->reader, &record, err);
+		if (rc != RELMQ_OK)
+			return rc;
+		(void) relmq__check_row_unpack(record, &w->row);
+		rise(s, s->heap_count++, w);
+	}
+	return RELMQ_OK;
+}
+
+static relmq_code merge_oldest(relmq__sorter *s, size_t count, relmq_error *err)
+{
+	relmq_code rc = open_ways(s, count, err);
+	while (rc == RELMQ_OK && s->heap_count > 0) {
+		rc = write_row(s, relmq__sorter_top(s), err);
+		if (rc == RELMQ_OK)
+			rc = relmq__sorter_pop(s, err);
+	}
+	if (rc != RELMQ_OK)
+		return rc;
+	relmq__tape_discard(&s->tape, s->ends[s->merged - 1]);
+	return end_stretch(s, err);
+}
+
+static size_t smaller(size_t a, size_t b)
+{
+	return a < b ? a : b;
+}
+
+relmq_code relmq__sorter_finish(relmq__sorter *s, bool *ready, relmq_error *err)
+{
+	relmq_code rc = s->row_count > 0 ? spill(s, err) : RELMQ_OK;
+	size_t ways = smaller(s->size / RELMQ__SORTER_STRETCH_BYTES, WAYS_MAX), left = s->stretches - s->merged;
+	*ready = left <= ways;
+	if (rc != RELMQ_OK)
+		return rc;
+	return *ready ? open_ways(s, left, err) : merge_oldest(s, smaller(left - ways + 1, ways), err);
+}

@@ -1,0 +1,112 @@
+/* admin/reconcile/tape.c - see tape.h. */
+#include "admin/reconcile/tape.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/error.h"
+
+static relmq_code fail(const relmq__tape *t, const char *verb, int why, relmq_error *err)
+{
+	return relmq__fail_from(err, RELMQ_ENOMEM, 0, RELMQ_FROM_OS, why,
+	    "cannot %s a temporary file in %.80s: %s; set reconcile.spill_directory to a folder with free space", verb,
+	    t->directory, strerror(why));
+}
+
+/* For file systems without O_TMPFILE. */
+static int open_and_unlink(const char *directory)
+{
+	char path[PATH_MAX + 16];
+	(void) snprintf(path, sizeof(path), "%s/relmq-XXXXXX", directory);
+	int fd = mkostemp(path, O_CLOEXEC);
+	if (fd >= 0)
+		(void) unlink(path);
+	return fd;
+}
+
+relmq_code relmq__tape_open(relmq__tape *t, const char *directory, relmq_error *err)
+{
+	*t = (relmq__tape){ .fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600), .directory = directory };
+	if (t->fd < 0 && errno == EOPNOTSUPP)
+		t->fd = open_and_unlink(directory);
+	if (t->fd < 0)
+		return fail(t, "create", errno, err);
+	t->buffer = malloc(RELMQ__TAPE_BUFFER);
+	if (t->buffer != NULL)
+		return RELMQ_OK;
+	(void) close(t->fd);
+	return relmq__fail_nomem(err);
+}
+
+void relmq__tape_close(relmq__tape *t)
+{
+	if (t->buffer != NULL)
+		(void) close(t->fd);
+	free(t->buffer);
+	t->buffer = NULL;
+}
+
+relmq_code relmq__tape_flush(relmq__tape *t, relmq_error *err)
+{
+	for (size_t done = 0; done < t->pending;) {
+		ssize_t n = pwrite(t->fd, t->buffer + done, t->pending - done, t->size + (int64_t) done);
+		if (n <= 0)
+			return fail(t, "write", n < 0 ? errno : ENOSPC, err);
+		done += (size_t) n;
+	}
+	t->size += (int64_t) t->pending;
+	t->pending = 0;
+	return RELMQ_OK;
+}
+
+relmq_code relmq__tape_append(relmq__tape *t, size_t size, char **record, relmq_error *err)
+{
+	uint32_t head = (uint32_t) size;
+	relmq_code rc = t->pending + sizeof(head) + size > RELMQ__TAPE_BUFFER ? relmq__tape_flush(t, err) : RELMQ_OK;
+	if (rc != RELMQ_OK)
+		return rc;
+	*record = mempcpy(t->buffer + t->pending, &head, sizeof(head));
+	t->pending += sizeof(head) + size;
+	return RELMQ_OK;
+}
+
+void relmq__tape_discard(const relmq__tape *t, int64_t offset)
+{
+	(void) fallocate(t->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, offset);
+}
+
+static bool has_record(const relmq__tape_reader *r, uint32_t *size)
+{
+	if (r->end - r->at < sizeof(*size))
+		return false;
+	memcpy(size, r->buffer + r->at, sizeof(*size));
+	return r->end - r->at - sizeof(*size) >= *size;
+}
+
+relmq_code relmq__tape_read(relmq__tape_reader *r, const char **record, relmq_error *err)
+{
+	uint32_t size = 0;
+	*record = NULL;
+	if (r->at == r->end && r->from == r->to)
+		return RELMQ_OK;
+	while (!has_record(r, &size)) {
+		r->end -= r->at;
+		memmove(r->buffer, r->buffer + r->at, r->end);
+		r->at = 0;
+		int64_t room = (int64_t) (r->capacity - r->end), left = r->to - r->from;
+		ssize_t n = pread(r->tape->fd, r->buffer + r->end, (size_t) (left < room ? left : room), r->from);
+		if (n <= 0)
+			return fail(r->tape, "read", n < 0 ? errno : EIO, err);
+		r->from += n;
+		r->end += (size_t) n;
+	}
+	*record = r->buffer + r->at + sizeof(size);
+	r->at += sizeof(size) + size;
+	return RELMQ_OK;
+}

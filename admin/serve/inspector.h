@@ -1,0 +1,33 @@
+/* admin/serve/inspector.h - a thread that inspects on demand, and shares the result among all threads that ask.
+ * The load on the servers therefore does not grow with the number of clients. */
+#ifndef RELMQ_ADMIN_SERVE_INSPECTOR_H
+#define RELMQ_ADMIN_SERVE_INSPECTOR_H
+
+#include <pthread.h>
+
+#include "admin/serve/inspection.h"
+
+typedef struct relmq__inspector {
+	const relmq__settings *settings;
+	pthread_t thread;
+	pthread_mutex_t lock;
+	pthread_cond_t changed;
+	relmq__inspection *newest; /* NULL: none */
+	int64_t ended_ms;          /* of the newest inspection */
+	uint64_t rounds;
+	bool wanted, stopping;
+} relmq__inspector;
+
+/** Returns 0, or the errno of pthread_create(). */
+int relmq__inspector_start(relmq__inspector *in, const relmq__settings *s);
+/** The newest inspection if it is younger than `max_age_ms`, else the next. The caller releases the result.
+ *  NULL: `wait_ms` has passed, the inspector is stopping, or memory ran out. */
+relmq__inspection *relmq__inspector_get(relmq__inspector *in, int64_t max_age_ms, int64_t wait_ms);
+/** Waits until a time of relmq__now_ms(). False: the inspector is stopping. */
+bool relmq__inspector_idle(relmq__inspector *in, int64_t until_ms);
+/** Wakes all threads that wait. Does not block. */
+void relmq__inspector_stop(relmq__inspector *in);
+/** After the stop, when no thread asks any more. Waits for a running inspection. */
+void relmq__inspector_end(relmq__inspector *in);
+
+#endif

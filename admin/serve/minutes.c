@@ -1,0 +1,136 @@
+/* admin/serve/minutes.c - see minutes.h. */
+#include "admin/serve/minutes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/serve/figures.h"
+#include "base/error.h"
+#include "db/literal.h"
+
+enum { MINUTE_MS = 60000, DELETED_AT_ONCE = 5000 };
+
+#define COLUMNS "queue, minute, taken_ms, ready, parked, done, retried, latency_ms"
+
+typedef struct stored {
+	int64_t minute, taken_ms;
+	relmq__minute values; /* `done` and `retried` are running totals */
+} stored;
+
+int64_t relmq__minute_of(const relmq__snapshot *s)
+{
+	return s->clock_us / 1000 / MINUTE_MS;
+}
+
+static void add_row(relmq__buf *sql, const relmq__snapshot *s, const char *queue, relmq__minute m)
+{
+	const int64_t values[] = { relmq__minute_of(s), s->clock_us / 1000, m.ready, m.parked, m.done, m.retried,
+		m.latency_ms };
+	relmq__buf_adds(sql, "(");
+	relmq__sql_bytes(sql, queue, strlen(queue));
+	for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+		if (values[i] < 0)
+			relmq__buf_adds(sql, ", NULL");
+		else
+			relmq__buf_addf(sql, ", %lld", (long long) values[i]);
+	relmq__buf_adds(sql, ")");
+}
+
+relmq_code relmq__minutes_write(relmq__db *db, const relmq__snapshot *s, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, "INSERT INTO relmq_minute (" COLUMNS ") VALUES ");
+	add_row(&sql, s, "", relmq__figures_of_outbox(s));
+	for (size_t i = 0; i < s->queue_count; i++) {
+		relmq__buf_adds(&sql, ", ");
+		add_row(&sql, s, s->queues[i].name, relmq__figures_of_queue(s, &s->queues[i]));
+	}
+	relmq__buf_adds(&sql, " ON DUPLICATE KEY UPDATE minute = minute");
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	if (code != RELMQ_OK)
+		return code;
+	return relmq__db_execf(db, NULL, err,
+	    "DELETE FROM relmq_minute WHERE minute < %lld ORDER BY minute, queue LIMIT %d",
+	    (long long) (relmq__minute_of(s) - s->settings->serve.retention_ms / MINUTE_MS), DELETED_AT_ONCE);
+}
+
+static int64_t number(const char *cell)
+{
+	return cell != NULL ? strtoll(cell, NULL, 10) : -1;
+}
+
+/* The total of the outbox falls when a relay ends; that minute is not known. */
+static int64_t per_minute(int64_t before, int64_t now, int64_t span_ms)
+{
+	if (before < 0 || now < before || span_ms <= 0)
+		return -1;
+	return ((now - before) * MINUTE_MS + span_ms / 2) / span_ms;
+}
+
+static relmq__minute with_rates(const stored *before, const stored *now)
+{
+	int64_t span_ms = before->minute == now->minute - 1 ? now->taken_ms - before->taken_ms : 0;
+	relmq__minute m = now->values;
+	m.done = per_minute(before->values.done, m.done, span_ms);
+	m.retried = per_minute(before->values.retried, m.retried, span_ms);
+	return m;
+}
+
+static relmq__series *new_series(const relmq__snapshot *s)
+{
+	relmq__series *all = calloc(s->queue_count + 1, sizeof(*all));
+	for (size_t i = 0; all != NULL && i <= s->queue_count; i++) {
+		(void) snprintf(all[i].queue, sizeof(all[i].queue), "%s", i > 0 ? s->queues[i - 1].name : "");
+		for (int m = 0; m < RELMQ__CHART_MINUTES; m++)
+			all[i].minutes[m] = (relmq__minute){ -1, -1, -1, -1, -1 };
+	}
+	return all;
+}
+
+static relmq__series *series_named(relmq__series *all, size_t count, const char *queue)
+{
+	for (size_t i = 0; i < count; i++)
+		if (strcmp(all[i].queue, queue) == 0)
+			return &all[i];
+	return NULL;
+}
+
+static void fill(relmq__series *all, size_t count, int64_t first, MYSQL_RES *rows)
+{
+	relmq__series *series = NULL;
+	stored before = { 0 };
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
+		if (series == NULL || strcmp(series->queue, row[0]) != 0) {
+			series = series_named(all, count, row[0]);
+			before = (stored){ 0 };
+		}
+		stored now = { number(row[1]), number(row[2]),
+			{ number(row[3]), number(row[4]), number(row[5]), number(row[6]), number(row[7]) } };
+		if (series != NULL && now.minute >= first && now.minute < first + RELMQ__CHART_MINUTES)
+			series->minutes[now.minute - first] = with_rates(&before, &now);
+		before = now;
+	}
+}
+
+relmq_code relmq__minutes_read(
+    relmq__db *db, const relmq__snapshot *s, relmq__series **series, size_t *count, relmq_error *err)
+{
+	int64_t first = relmq__minute_of(s) - RELMQ__CHART_MINUTES + 1;
+	relmq__buf sql = { 0 };
+	MYSQL_RES *rows = NULL;
+	relmq__buf_addf(&sql, "SELECT " COLUMNS " FROM relmq_minute WHERE minute >= %lld ORDER BY queue, minute",
+	    (long long) first - 1);
+	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
+	relmq__buf_free(&sql);
+	if (code != RELMQ_OK)
+		return code;
+	*series = new_series(s);
+	if (*series != NULL) {
+		*count = s->queue_count + 1;
+		fill(*series, *count, first, rows);
+	}
+	mysql_free_result(rows);
+	return *series != NULL ? RELMQ_OK : relmq__fail_nomem(err);
+}

@@ -1,0 +1,27 @@
+/* base/cell.h - prints untrusted bytes on a terminal. The output cannot move the cursor, forge a line or change
+ * the direction of the surrounding text. */
+#ifndef RELMQ_BASE_CELL_H
+#define RELMQ_BASE_CELL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+enum { RELMQ__AGE_SIZE = 24 };
+
+/** Prints a table cell, cut or padded to `width` characters. An unprintable character becomes '.', and a byte that is
+ *  not UTF-8 becomes '?'. */
+void relmq__cell_print(FILE *out, const char *text, size_t len, int width);
+/** Prints the last cell of a line and the newline. The cell is not padded; "..." marks a cut. */
+void relmq__cell_print_last(FILE *out, const char *text, size_t len, int width);
+/** Prints the whole text in one line, with unprintable bytes as \xNN. */
+void relmq__cell_print_whole(FILE *out, const char *text, size_t len);
+/** True when the bytes are only printable characters, tabs and newlines. */
+bool relmq__cell_is_text(const char *bytes, size_t len);
+/** Prints text unchanged, and other bytes in hex, 32 bytes a line. Ends with a newline. */
+void relmq__cell_print_body(FILE *out, const char *bytes, size_t len);
+/** "90s", "12m", "5h", "3d"; "?" below 0. */
+void relmq__age_text(int64_t s, char out[RELMQ__AGE_SIZE]);
+
+#endif

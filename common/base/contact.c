@@ -1,0 +1,46 @@
+/* base/contact.c - see contact.h. */
+#include "base/contact.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+
+enum { UNTRIED, MADE, LOST };
+
+static atomic_int states[RELMQ__CONTACTS];
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of the reasons */
+static char reasons[RELMQ__CONTACTS][320];
+
+void relmq__contact_made(relmq__contact with)
+{
+	states[with] = MADE;
+}
+
+void relmq__contact_lost(relmq__contact with, const char *why)
+{
+	(void) pthread_mutex_lock(&lock);
+	(void) snprintf(reasons[with], sizeof(reasons[with]), "%s", why);
+	(void) pthread_mutex_unlock(&lock);
+	states[with] = LOST;
+}
+
+/* The database comes first: without it, some daemons do not try the broker. */
+bool relmq__contact_describe(char *text, size_t size)
+{
+	static const char *const names[] = { "the database", "the broker" };
+	for (int with = 0; with < RELMQ__CONTACTS; with++) {
+		int state = states[with];
+		if (state == UNTRIED) {
+			(void) snprintf(text, size, "connecting to %s", names[with]);
+			return false;
+		}
+		if (state == LOST) {
+			(void) pthread_mutex_lock(&lock);
+			(void) snprintf(text, size, "waiting for %s: %s", names[with], reasons[with]);
+			(void) pthread_mutex_unlock(&lock);
+			return true;
+		}
+	}
+	(void) snprintf(text, size, "connected to the database and the broker");
+	return true;
+}

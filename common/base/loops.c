@@ -1,0 +1,114 @@
+/* base/loops.c - see loops.h. */
+#include "base/loops.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/queue.h>
+
+#include "base/failpoint.h"
+
+enum { SERVER_MARGIN_MS = 10 * 60 * 1000 };
+
+typedef struct loop {
+	const char *name; /* NULL: not watched */
+	bool is_main;
+	atomic_uint steps;
+	_Atomic int64_t wait_ms;
+	atomic_bool away;
+	/* The rest is under the lock. */
+	unsigned seen_steps;
+	int64_t quiet_ms;
+	LIST_ENTRY(loop) link;
+} loop;
+
+LIST_HEAD(loop_list, loop);
+
+static _Thread_local loop self;
+static bool enabled;
+static _Atomic relmq__main_loop main_loop;
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct loop_list loops;
+
+void relmq__loop_begin(const char *name)
+{
+	if (!enabled)
+		return;
+	self.name = name;
+	(void) pthread_mutex_lock(&lock);
+	LIST_INSERT_HEAD(&loops, &self, link);
+	(void) pthread_mutex_unlock(&lock);
+	if (self.is_main)
+		main_loop = RELMQ__LOOP_RUNS;
+}
+
+void relmq__loop_end(void)
+{
+	if (self.name == NULL)
+		return;
+	(void) pthread_mutex_lock(&lock);
+	LIST_REMOVE(&self, link);
+	(void) pthread_mutex_unlock(&lock);
+	self.name = NULL;
+	if (self.is_main)
+		main_loop = RELMQ__LOOP_ENDED;
+}
+
+/* Runs for every frame and statement, so it takes no lock and reads no clock. The step comes first: an observer that
+ * sees a long wait ended also sees the step. */
+void relmq__loop_wait(int64_t ms)
+{
+	unsigned steps = atomic_load_explicit(&self.steps, memory_order_relaxed);
+	atomic_store_explicit(&self.steps, steps + 1, memory_order_relaxed);
+	atomic_store_explicit(&self.wait_ms, ms > 0 ? ms : 0, memory_order_release);
+}
+
+void relmq__loop_wait_for_server(int64_t timeout_ms)
+{
+	relmq__loop_wait(timeout_ms + SERVER_MARGIN_MS);
+}
+
+void relmq__loop_resume(void)
+{
+	relmq__loop_wait(0);
+}
+
+void relmq__loop_turn(void)
+{
+	if (self.name == NULL)
+		return;
+	relmq__loop_resume();
+	RELMQ_FAIL_POINT(self.name);
+}
+
+void relmq__loop_away(bool away)
+{
+	relmq__loop_resume();
+	atomic_store_explicit(&self.away, away, memory_order_release);
+}
+
+void relmq__loops_enable(void)
+{
+	enabled = self.is_main = true;
+}
+
+relmq__main_loop relmq__loops_main(void)
+{
+	return main_loop;
+}
+
+const char *relmq__loops_find_hung(int64_t passed_ms, int64_t patience_ms)
+{
+	const char *hung = NULL;
+	(void) pthread_mutex_lock(&lock);
+	for (loop *l = LIST_FIRST(&loops); l != NULL; l = LIST_NEXT(l, link)) {
+		bool away = l->away;
+		int64_t wait_ms = l->wait_ms;
+		unsigned steps = l->steps;
+		l->quiet_ms = away || steps != l->seen_steps ? 0 : l->quiet_ms + passed_ms;
+		l->seen_steps = steps;
+		if (l->quiet_ms > wait_ms + patience_ms)
+			hung = l->name;
+	}
+	(void) pthread_mutex_unlock(&lock);
+	return hung;
+}

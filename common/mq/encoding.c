@@ -1,0 +1,93 @@
+/* mq/encoding.c - see encoding.h. */
+#include "mq/encoding.h"
+
+#define ZLIB_CONST
+#include <limits.h>
+#include <string.h>
+#include <strings.h>
+#include <zlib.h>
+
+#include "base/utf8.h"
+
+enum {
+	STEP = 16 << 10,
+	WRAPPED = MAX_WBITS + 32, /* zlib recognises the headers of gzip and zlib */
+	RAW = -MAX_WBITS
+};
+
+static const char damaged[] = "is damaged or cut short", no_memory[] = "does not fit into memory when unpacked";
+
+amqp_bytes_t relmq__encoding_of(const relmq__msg *m)
+{
+	return (m->props._flags & AMQP_BASIC_CONTENT_ENCODING_FLAG) != 0 ? m->props.content_encoding : amqp_empty_bytes;
+}
+
+const char *relmq__encoding_next(amqp_bytes_t *rest)
+{
+	static const char *const names[][2] = { { "gzip", "gzip" }, { "x-gzip", "gzip" }, { "deflate", "deflate" },
+		{ "br", "br" }, { "zstd", "zstd" }, { "compress", "compress" } };
+	while (rest->len > 0) {
+		char *word = rest->bytes;
+		size_t n = 0;
+		while (n < rest->len && strchr(",:; \t", word[n]) == NULL)
+			n++;
+		size_t taken = n < rest->len ? n + 1 : n;
+		*rest = (amqp_bytes_t){ rest->len - taken, word + taken };
+		for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+			if (strlen(names[i][0]) == n && strncasecmp(word, names[i][0], n) == 0)
+				return names[i][1];
+	}
+	return NULL;
+}
+
+static const char *inflate_all(z_stream *z, int format, relmq__buf *out)
+{
+	for (;;) {
+		z->next_out = (Bytef *) relmq__buf_reserve(out, STEP);
+		z->avail_out = STEP;
+		if (z->next_out == NULL)
+			return no_memory;
+		int result = inflate(z, Z_NO_FLUSH);
+		out->len += STEP - z->avail_out;
+		out->data[out->len] = '\0';
+		if (out->len > RELMQ__UNPACKED_MAX)
+			return "has more than 32 MiB when unpacked";
+		if (result == Z_STREAM_END && z->avail_in == 0)
+			return NULL;
+		if (result == Z_STREAM_END && format == WRAPPED) /* gzip may have several members */
+			result = inflateReset(z);
+		if (result != Z_OK)
+			return result == Z_MEM_ERROR ? no_memory : damaged;
+	}
+}
+
+static const char *unpack(amqp_bytes_t packed, int format, relmq__buf *out)
+{
+	z_stream z = { .next_in = packed.bytes, .avail_in = (uInt) packed.len };
+	relmq__buf_reset(out);
+	if (packed.len > UINT_MAX || inflateInit2(&z, format) != Z_OK)
+		return no_memory;
+	const char *wrong = inflate_all(&z, format, out);
+	(void) inflateEnd(&z);
+	return wrong;
+}
+
+const char *relmq__encoding_unpack(const relmq__msg *m, relmq__buf *room, amqp_bytes_t *body)
+{
+	amqp_bytes_t rest = relmq__encoding_of(m);
+	const char *name = relmq__encoding_next(&rest),
+	           *wrong = "cannot be unpacked: relmq knows gzip and deflate, once";
+	*body = m->body;
+	if (name == NULL)
+		return NULL;
+	bool deflate = strcmp(name, "deflate") == 0;
+	if ((deflate || strcmp(name, "gzip") == 0) && relmq__encoding_next(&rest) == NULL)
+		wrong = unpack(m->body, WRAPPED, room);
+	if (wrong == damaged && deflate) /* .NET and PHP write it without zlib's header */
+		wrong = unpack(m->body, RAW, room);
+	if (wrong == NULL)
+		*body = (amqp_bytes_t){ room->len, room->data };
+	/* Text is not packed. Some services pass on what they have unpacked, with the properties that it came with. */
+	bool is_text = wrong != NULL && m->body.len > 1 && relmq__utf8_ok(m->body.bytes, m->body.len);
+	return is_text ? NULL : wrong;
+}

@@ -1,0 +1,49 @@
+/* mq/item.h - one message that is handed to the sender, and its outcome. */
+#ifndef RELMQ_MQ_ITEM_H
+#define RELMQ_MQ_ITEM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "mq/amqp.h"
+
+enum { RELMQ__REFUSAL_MAX = 256 };
+
+typedef enum relmq__outcome {
+	RELMQ__CONFIRMED, /* the broker has taken responsibility                          */
+	RELMQ__REFUSED,   /* by a nack, a return or a channel error; or AMQP cannot carry the item */
+	RELMQ__UNKNOWN    /* may or may not have arrived: send again under the same id    */
+} relmq__outcome;
+
+typedef enum relmq__refusal {     /* where a refusal came from */
+	RELMQ__REFUSED_LOCAL = 0, /* the sender: AMQP cannot carry the item */
+	RELMQ__REFUSED_NACK,      /* a queue                                              */
+	RELMQ__REFUSED_RETURNED,  /* no queue took the item */
+	RELMQ__REFUSED_CHANNEL    /* the item made the broker close the channel or the connection */
+} relmq__refusal;
+
+/* What is published; embedded in the owner's record. All bytes are borrowed until the outcome. */
+typedef struct relmq__item {
+	amqp_bytes_t exchange, routing_key, body;
+	const amqp_basic_properties_t *props; /* with message_id, by which returns are matched */
+	int64_t patience_ms;                  /* not 0: the item is isolated, and its confirm may take this long */
+	bool not_mandatory;                   /* the broker confirms and drops the item if no queue takes it */
+	/* set by the sender, valid in the outcome callback */
+	int code; /* REFUSED: AMQP reply code; 0 for a nack or a local refusal */
+	relmq__refusal refusal;
+	bool permanent; /* REFUSED: no later attempt can help                      */
+	char reason[RELMQ__REFUSAL_MAX];
+	bool overdue; /* UNKNOWN: the confirm is overdue, and the item's destination seems to be the cause ... */
+	bool silent;  /* ... for certain: no other destination had an item in flight */
+	int64_t sent_ms;
+	uint64_t end; /* where its bytes end in the output */
+	bool returned;
+} relmq__item;
+
+/** Did the outcome come from the broker? Only then does it say something of the destination. */
+static inline bool relmq__is_answer(const relmq__item *item, relmq__outcome outcome)
+{
+	return outcome == RELMQ__CONFIRMED || (outcome == RELMQ__REFUSED && item->refusal != RELMQ__REFUSED_LOCAL);
+}
+
+#endif

@@ -1,0 +1,401 @@
+/* mq/sender.c - see sender.h. */
+#include "mq/sender.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "mq/isolation.h"
+
+enum {
+	PUMP_BUDGET = 4096, /* frames a pump reads at most before the owner gets its turn */
+	SLEEP_MAX_MS = 250, /* heartbeats and time-outs are checked this often */
+	FRAME_OVERHEAD = 8, /* bytes of a frame that are not payload                      */
+	SHORTSTR_MAX = 255
+};
+
+/* --- outcomes ------------------------------------------------------------------------ */
+
+static void finish(relmq__sender *s, relmq__item *item, relmq__outcome outcome)
+{
+	s->bytes -= item->body.len;
+	s->outcome(s->arg, item, outcome);
+}
+
+static void on_settled(void *arg, void *slot, bool ack)
+{
+	relmq__sender *s = arg;
+	relmq__item *item = slot;
+	relmq__isolation_end(&s->isolated, item, RELMQ__ANY_ISOLATION);
+	/* A return precedes the ack and wins over it: the broker confirms what it threw away. */
+	if (item->returned) {
+		finish(s, item, RELMQ__REFUSED);
+	} else if (ack) {
+		s->answered_ms = relmq__now_ms();
+		s->fruitless = 0;
+		finish(s, item, RELMQ__CONFIRMED);
+	} else {
+		item->refusal = RELMQ__REFUSED_NACK;
+		(void) snprintf(item->reason, sizeof(item->reason),
+		    "nack: a queue refused it (full with reject-publish, or unavailable)");
+		finish(s, item, RELMQ__REFUSED);
+	}
+}
+
+static void on_confirm(void *arg, uint64_t tag, bool multiple, bool ack)
+{
+	relmq__sender *s = arg;
+	uint64_t oldest = s->window.base;
+	if (relmq__output_busy(&s->output)) { /* the broker cannot answer for the newest item yet */
+		uint64_t newest = s->window.next - 1;
+		tag = tag == 0 && multiple ? newest - 1 : tag;
+		if (tag == 0 || tag >= newest)
+			return;
+	}
+	relmq__window_settle(&s->window, tag, multiple, ack, on_settled, s);
+	if (s->window.base != oldest)
+		s->advanced_ms = relmq__now_ms();
+}
+
+static bool same(amqp_bytes_t a, amqp_bytes_t b)
+{
+	return a.len == b.len && (a.len == 0 || memcmp(a.bytes, b.bytes, a.len) == 0);
+}
+
+/* A return carries no tag: it is matched by id and destination, oldest first, which is
+ * the order in which the broker returns. */
+static void on_returned(void *arg, int code, amqp_bytes_t text, const relmq__msg *msg)
+{
+	relmq__sender *s = arg;
+	char reason[160];
+	uint64_t tag = 0;
+	for (relmq__item *item; (item = relmq__window_next(&s->window, &tag)) != NULL;) {
+		if (item->returned || item->not_mandatory || !same(item->props->message_id, msg->props.message_id) ||
+		    !same(item->exchange, msg->exchange) || !same(item->routing_key, msg->routing_key))
+			continue;
+		item->returned = true;
+		item->refusal = RELMQ__REFUSED_RETURNED;
+		item->code = code;
+		(void) snprintf(item->reason, sizeof(item->reason), "returned: %d %s", code,
+		    relmq__bytes_text(text, reason, sizeof(reason)));
+		return;
+	}
+	LOG_WARN(s->subject, "a message was returned that is not in flight: %d %s", code,
+	    relmq__bytes_text(text, reason, sizeof(reason)));
+}
+
+static void on_blocked(void *arg, bool blocked, amqp_bytes_t reason)
+{
+	relmq__sender *s = arg;
+	char text[128];
+	s->blocked = blocked;
+	s->clock_from_ms = relmq__now_ms();
+	if (blocked)
+		LOG_WARN(s->subject, "rabbitmq blocks publishers (%s): waiting, nothing is charged",
+		    relmq__bytes_text(reason, text, sizeof(text)));
+	else
+		LOG_INFO(s->subject, "rabbitmq accepts messages again");
+}
+
+/* Every item in flight becomes UNKNOWN, except those that were already returned. */
+static void orphan(relmq__sender *s)
+{
+	uint64_t tag = 0;
+	relmq__window old = s->window;
+	for (relmq__item *item; (item = relmq__window_next(&old, &tag)) != NULL;)
+		finish(s, item, item->returned ? RELMQ__REFUSED : RELMQ__UNKNOWN);
+	relmq__window_reset(&s->window);
+}
+
+/* A hard error names no message. The only item in flight is the cause; several are all isolated and handed back. */
+static void lay_blame(relmq__sender *s)
+{
+	uint64_t tag = 0;
+	if (s->window.count > 1) {
+		LOG_WARN(s->subject,
+		    "rabbitmq closed the channel (%d %s) with %zu messages in flight:"
+		    " sending them one at a time to find which it was",
+		    s->closed_code, s->closed_text, s->window.count);
+		relmq__isolate_all(&s->isolated, &s->window, RELMQ__ID_IN_DOUBT);
+		orphan(s);
+		s->searches++;
+		return;
+	}
+	relmq__item *item = relmq__window_next(&s->window, &tag);
+	if (item != NULL && !item->returned) {
+		item->code = s->closed_code;
+		item->refusal = RELMQ__REFUSED_CHANNEL;
+		/* Usually the message is too large for this broker. */
+		item->permanent = item->code == AMQP_PRECONDITION_FAILED;
+		item->returned = true; /* so that orphan() reports a refusal */
+		if (item->code != 0)
+			(void) snprintf(item->reason, sizeof(item->reason), "channel closed: %d %.200s", item->code,
+			    s->closed_text);
+		else
+			(void) snprintf(item->reason, sizeof(item->reason),
+			    "the connection breaks each time this message is sent: see the broker's log");
+		relmq__isolation_end(&s->isolated, item, RELMQ__ID_IN_DOUBT | RELMQ__DESTINATION_LATE);
+		relmq__isolate(&s->isolated, item, RELMQ__ID_BLAMED);
+		if (item->code == AMQP_NOT_FOUND || item->code == AMQP_ACCESS_REFUSED)
+			relmq__isolate(&s->isolated, item, RELMQ__EXCHANGE_BLAMED);
+		s->fruitless = s->crashes = 0; /* other items may go at once, before this one is due again */
+	}
+	orphan(s);
+}
+
+/* Codes that speak of the connection, the user or the broker, not of a message. */
+static bool is_outage(const relmq__sender *s, int code)
+{
+	if (code == AMQP_ACCESS_REFUSED)
+		return !s->has_breakers;
+	return code == AMQP_CONNECTION_FORCED || code == AMQP_NOT_ALLOWED || code == AMQP_INTERNAL_ERROR ||
+	    code == AMQP_RESOURCE_ERROR;
+}
+
+/* A message can crash the broker's channel (an internal error, like the broker's own troubles) or the connection or
+ * node (no close frame). So the sender seeks such a message only when several connections in a row end like this over
+ * the same items. A single item that was never blamed before gets more tries. */
+static bool is_crash(relmq__sender *s)
+{
+	uint64_t tag = 0;
+	const relmq__item *oldest = relmq__window_next(&s->window, &tag);
+	uint64_t id = relmq__hash(oldest->props->message_id.bytes, oldest->props->message_id.len);
+	bool blamed = (s->isolation & (RELMQ__ID_BLAMED | RELMQ__EXCHANGE_BLAMED)) != 0;
+	unsigned enough = s->window.count > 1 || blamed || s->own_patience ? 3 : 6;
+	bool wordless = s->closed_code == 0 && s->broke && !s->blocked;
+	if (s->closed_code != AMQP_INTERNAL_ERROR && !wordless) {
+		s->crashes = 0;
+		return false;
+	}
+	s->crashes = s->fruitless > 1 || id == s->crashed_id ? s->crashes + 1 : 1;
+	s->crashed_id = id;
+	if (wordless)
+		(void) snprintf(s->closed_text, sizeof(s->closed_text), "without a word");
+	return s->crashes % enough == 0;
+}
+
+/* Passes the result of a read or write on. A time-out says nothing of a message. */
+static relmq_code note_break(relmq__sender *s, relmq_code code, const relmq_error *err)
+{
+	if (code != RELMQ_OK && err != NULL && !atomic_load(&s->conn.watch.fired))
+		s->broke = err->native == AMQP_STATUS_CONNECTION_CLOSED || err->native == AMQP_STATUS_SOCKET_ERROR ||
+		    err->native == AMQP_STATUS_SSL_ERROR;
+	return code;
+}
+
+static void on_connection_closed(void *arg, int code, amqp_bytes_t text)
+{
+	relmq__sender *s = arg;
+	if (s->channel_dead && relmq__output_busy(&s->output))
+		return; /* the broker misses the rest of a message; why the channel closed is known */
+	s->closed_code = code;
+	(void) relmq__bytes_text(text, s->closed_text, sizeof(s->closed_text));
+	if (!is_outage(s, code))
+		lay_blame(s);
+}
+
+static void on_channel_closed(void *arg, int code, amqp_bytes_t text)
+{
+	relmq__sender *s = arg;
+	/* Lay the blame now: the connection may close too before the channel is open again. */
+	on_connection_closed(s, code, text);
+	s->channel_dead = true;
+}
+
+static const relmq__events sender_events = {
+	.confirm = on_confirm,
+	.returned = on_returned,
+	.channel_closed = on_channel_closed,
+	.connection_closed = on_connection_closed,
+	.blocked = on_blocked,
+};
+
+bool relmq__sender_init(relmq__sender *s)
+{
+	memset(&s->conn, 0, sizeof(s->conn));
+	memset(&s->output, 0, sizeof(s->output));
+	s->bytes = 0;
+	s->sent = 0;
+	s->answered_ms = 0;
+	s->isolation = s->searches = s->fruitless = s->crashes = 0;
+	s->blocked = s->broke = s->channel_dead = s->own_patience = false;
+	relmq__dispatcher_init(&s->dispatcher, &s->conn, &sender_events, s);
+	bool ok = relmq__idset_init(&s->isolated, 64);
+	return relmq__window_init(&s->window, s->max_count) && ok;
+}
+
+void relmq__sender_free(relmq__sender *s)
+{
+	relmq__sender_lost(s);
+	relmq__window_free(&s->window);
+	relmq__idset_free(&s->isolated);
+}
+
+static relmq_code start_confirms(relmq__sender *s, relmq_error *err)
+{
+	relmq__conn_begin(&s->conn);
+	bool selected = amqp_confirm_select(s->conn.state, RELMQ__CHANNEL) != NULL;
+	relmq__conn_end(&s->conn);
+	if (!selected)
+		return relmq__conn_fail_reply(&s->conn, amqp_get_rpc_reply(s->conn.state), "confirm.select", err);
+	relmq__window_reset(&s->window);
+	s->channel_dead = false;
+	s->closed_code = 0;
+	s->clock_from_ms = relmq__now_ms();
+	return RELMQ_OK;
+}
+
+relmq_code relmq__sender_open(
+    relmq__sender *s, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err)
+{
+	relmq_code code = relmq__conn_open(&s->conn, settings, name, err);
+	s->blocked = false;
+	s->name = name;
+	if (code == RELMQ_OK) {
+		relmq__conn_allow_full_socket(&s->conn);
+		code = start_confirms(s, err);
+	}
+	if (code != RELMQ_OK)
+		relmq__sender_lost(s);
+	return code;
+}
+
+bool relmq__sender_is_open(const relmq__sender *s)
+{
+	return s->conn.state != NULL;
+}
+
+bool relmq__sender_ready(const relmq__sender *s)
+{
+	if (s->conn.state == NULL || s->blocked || s->channel_dead || relmq__output_busy(&s->output) ||
+	    relmq__window_full(&s->window))
+		return false;
+	if (s->isolation != 0 || s->own_patience)
+		return s->window.count == 0;
+	return s->window.count < s->max_count && (s->bytes < s->max_bytes || s->window.count == 0);
+}
+
+bool relmq__sender_takes(const relmq__sender *s, const relmq__item *item)
+{
+	return s->window.count == 0 || (item->patience_ms == 0 && relmq__isolation_of(&s->isolated, item) == 0);
+}
+
+size_t relmq__sender_room(const relmq__sender *s)
+{
+	return (size_t) amqp_get_frame_max(s->conn.state) - FRAME_OVERHEAD;
+}
+
+/* Refuses an item that would make the broker close the channel, or would break the frame stream: rabbitmq-c notices a
+ * header table over the frame size only after it has sent the method frame. */
+static bool refuse_locally(relmq__sender *s, relmq__item *item, size_t header)
+{
+	size_t frame = relmq__sender_room(s);
+	if (item->exchange.len > SHORTSTR_MAX || item->routing_key.len > SHORTSTR_MAX)
+		(void) snprintf(item->reason, sizeof(item->reason), "exchange or routing key over 255 bytes");
+	else if (header > frame)
+		(void) snprintf(
+		    item->reason, sizeof(item->reason), "headers take %zu bytes, a frame carries %zu", header, frame);
+	else if (s->max_body != 0 && item->body.len > s->max_body)
+		(void) snprintf(item->reason, sizeof(item->reason), "body of %zu bytes is over max_message_bytes (%zu)",
+		    item->body.len, s->max_body);
+	else
+		return false;
+	item->permanent = true;
+	return true;
+}
+
+relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_error *err)
+{
+	size_t header = relmq__props_size(item->props);
+	item->returned = item->permanent = item->overdue = item->silent = false;
+	item->code = 0;
+	item->refusal = RELMQ__REFUSED_LOCAL;
+	item->reason[0] = '\0';
+	item->sent_ms = relmq__now_ms();
+	s->bytes += item->body.len;
+	if (refuse_locally(s, item, header)) {
+		finish(s, item, RELMQ__REFUSED);
+		return RELMQ_OK;
+	}
+	/* The item enters the window before its first byte leaves, so it gets an outcome even if the send fails. */
+	(void) relmq__window_add(&s->window, item);
+	s->isolation = relmq__isolation_of(&s->isolated, item);
+	s->own_patience = item->patience_ms != 0;
+	s->sent++;
+	item->end = relmq__output_begin(&s->output, item, header);
+	return note_break(s, relmq__output_write(&s->output, &s->conn, err), err);
+}
+
+void relmq__sender_gather(relmq__sender *s, relmq__burst *burst)
+{
+	relmq__output_gather(&s->output, &s->conn, burst);
+}
+
+relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err)
+{
+	return note_break(s, relmq__output_flush(&s->output, &s->conn, err), err);
+}
+
+/* The channel closed in the middle of a message. The broker would take no other frame than the rest of it. */
+static relmq_code replace_connection(relmq__sender *s, relmq_error *err)
+{
+	relmq__hosts same = s->conn.hosts;
+	relmq__sender_lost(s);
+	s->conn.hosts = same;
+	return relmq__sender_open(s, s->conn.settings, s->name, err);
+}
+
+static relmq_code revive_channel(relmq__sender *s, relmq_error *err)
+{
+	if (is_outage(s, s->closed_code))
+		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->closed_code,
+		    "rabbitmq %.80s closed the channel: %d %s", s->conn.hosts.text, s->closed_code, s->closed_text);
+	if (relmq__output_busy(&s->output))
+		return replace_connection(s, err);
+	relmq_code code = relmq__conn_reopen_channel(&s->conn, err);
+	return code == RELMQ_OK ? start_confirms(s, err) : code;
+}
+
+relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err)
+{
+	relmq_code code = note_break(s, relmq__dispatch(&s->dispatcher, PUMP_BUDGET, err), err);
+	if (s->channel_dead && (code == RELMQ_OK || relmq__output_busy(&s->output)))
+		code = revive_channel(s, err);
+	if (code == RELMQ_OK)
+		code = note_break(s, relmq__output_write(&s->output, &s->conn, err), err);
+	if (code == RELMQ_OK)
+		code = relmq__sender_check_overdue(s, err);
+	return code;
+}
+
+void relmq__sender_lost(relmq__sender *s)
+{
+	relmq__dispatcher_reset(&s->dispatcher);
+	relmq__conn_close(&s->conn, false);
+	memset(&s->output, 0, sizeof(s->output));
+	s->fruitless += s->window.count > 0;
+	if (s->window.count > 0 && is_crash(s))
+		lay_blame(s);
+	else if (s->window.count > 0)
+		orphan(s);
+	s->blocked = s->broke = s->channel_dead = false;
+}
+
+void relmq__sender_close(relmq__sender *s)
+{
+	relmq__conn_close(&s->conn, !s->blocked && !relmq__output_busy(&s->output));
+	relmq__sender_lost(s);
+}
+
+/* The longer a socket has been full, the later the next write is tried. */
+int relmq__sender_sleep_ms(const relmq__sender *s)
+{
+	if (s->conn.state != NULL && relmq__conn_has_buffered(&s->conn))
+		return 0;
+	if (!relmq__output_busy(&s->output))
+		return SLEEP_MAX_MS;
+	return (int) relmq__earlier((relmq__now_ms() - s->output.moved_ms) / 2 + 1, SLEEP_MAX_MS);
+}

@@ -1,0 +1,93 @@
+/* mq/sender.h - publish with confirms: one connection, one channel, one window, and for
+ * every item exactly one outcome. The relay, the retry ladder and the replay of parked
+ * messages all publish through this. Knows no database.
+ *
+ * The order of calls: init, open (again after every loss), then in a loop publish while
+ * relmq__sender_ready(), and relmq__sender_pump(). One thread. */
+#ifndef RELMQ_MQ_SENDER_H
+#define RELMQ_MQ_SENDER_H
+
+#include "base/idset.h"
+#include "mq/confirm.h"
+#include "mq/connection.h"
+#include "mq/dispatcher.h"
+#include "mq/item.h"
+#include "mq/output.h"
+
+typedef void (*relmq__outcome_fn)(void *arg, relmq__item *item, relmq__outcome outcome);
+
+typedef struct relmq__sender {
+	relmq__conn conn;
+	relmq__dispatcher dispatcher;
+	relmq__window window;
+	relmq__output output;
+	const char *name;      /* of the connection */
+	size_t bytes;          /* bodies in flight                 */
+	uint64_t sent;         /* handed to the connection, ever   */
+	relmq__idset isolated; /* see isolation.h */
+	unsigned isolation;    /* the reasons for which the newest item is isolated */
+	bool own_patience;     /* the newest item has patience_ms, and so is isolated too */
+	unsigned searches;     /* how often a channel closed with several items in flight */
+	bool blocked;          /* the broker has an alarm and reads nothing */
+	int64_t clock_from_ms; /* the confirm clock stands still while blocked, and while the oldest item travels */
+	int64_t advanced_ms;   /* when the oldest item last had its answer */
+	int64_t answered_ms;   /* when the last confirm came                             */
+	unsigned fruitless;    /* connections lost with items in flight, since the last confirm */
+	unsigned crashes;      /* connections in a row that broke over the same items */
+	uint64_t crashed_id;   /* hash of the oldest of these items */
+	bool broke;            /* the peer ended the connection without a word */
+	int closed_code;       /* channel or connection closed by the broker            */
+	char closed_text[RELMQ__REFUSAL_MAX];
+	bool channel_dead;
+	/* set by the owner */
+	size_t max_count, max_bytes;
+	int64_t confirm_timeout_ms;
+	size_t max_body;      /* 0: no own limit */
+	bool has_breakers;    /* the owner can pause a destination: a 403 or a missing confirm is no outage */
+	bool one_destination; /* all items in flight have one destination, which a missing confirm blames */
+	relmq__outcome_fn outcome;
+	void *arg;
+	const char *subject; /* for log lines */
+} relmq__sender;
+
+/** The owner's members are set by the caller before; false: out of memory. */
+bool relmq__sender_init(relmq__sender *s);
+void relmq__sender_free(relmq__sender *s);
+
+RELMQ_CHECK relmq_code relmq__sender_open(
+    relmq__sender *s, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
+bool relmq__sender_is_open(const relmq__sender *s);
+/** May the next item be published now? */
+bool relmq__sender_ready(const relmq__sender *s);
+/** May this item be the next? An isolated item must wait until nothing else is in flight. */
+bool relmq__sender_takes(const relmq__sender *s, const relmq__item *item);
+/**
+ * Hand one item to a sender that is ready; its outcome comes by the callback, perhaps before this returns.
+ * Does not wait: relmq__sender_pump() writes what the socket has no room for now.
+ * RELMQ_EBROKER: the connection is lost; call relmq__sender_lost().
+ */
+RELMQ_CHECK relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_error *err);
+/** The items that are published between these two calls leave in few writes. No pump may come in between. After
+ *  relmq__sender_lost() no flush is due. RELMQ_EBROKER: as above. */
+void relmq__sender_gather(relmq__sender *s, relmq__burst *burst);
+RELMQ_CHECK relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err);
+/** Read what came, without waiting. RELMQ_EBROKER as above; also a confirm that is overdue. */
+RELMQ_CHECK relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err);
+/** The last step of a pump. RELMQ_EBROKER: a confirm is overdue, and the late items are marked. */
+RELMQ_CHECK relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err);
+/** How long the broker has owed the oldest confirm; 0 while none is owed or the broker is blocked. */
+int64_t relmq__sender_owed_ms(const relmq__sender *s);
+/** The part of that time in which no earlier item had its answer either. */
+int64_t relmq__sender_stalled_ms(const relmq__sender *s);
+/** The owner waits no longer: what is in flight is overdue. Call relmq__sender_lost() next. */
+void relmq__sender_give_up(relmq__sender *s);
+/** Close what is left of the connection; everything in flight becomes UNKNOWN. */
+void relmq__sender_lost(relmq__sender *s);
+/** Close the connection politely, after every item has had its outcome. */
+void relmq__sender_close(relmq__sender *s);
+/** Bytes that an item's properties and headers may take (relmq__props_size). The sender must be open. */
+size_t relmq__sender_room(const relmq__sender *s);
+/** How long the owner may sleep in poll() before it must pump again, milliseconds. */
+int relmq__sender_sleep_ms(const relmq__sender *s);
+
+#endif

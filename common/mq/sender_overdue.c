@@ -1,0 +1,98 @@
+/* mq/sender_overdue.c - confirms that do not come: how long the sender waits, and which destination it blames. */
+#include "mq/sender.h"
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "mq/isolation.h"
+
+enum { SHORT_PATIENCE_MS = 2000 }; /* for the confirm of a destination that is isolated after a silence */
+
+/* A quorum queue without its majority or its leader gives neither ack nor nack. Its first message on a channel also
+ * keeps all later messages from their answers. So after a silence each destination that was in flight is isolated. An
+ * isolated item keeps all others waiting, and so gets little time. */
+static int64_t patience(const relmq__sender *s, const relmq__item *oldest)
+{
+	int64_t ms = s->confirm_timeout_ms;
+	int64_t less = oldest->patience_ms;
+	if (less == 0 && (s->isolation & RELMQ__DESTINATION_LATE) != 0)
+		less = SHORT_PATIENCE_MS;
+	return less != 0 && less < ms && s->window.count == 1 ? less : ms;
+}
+
+/* If the broker has confirmed anything since an item was sent, the broker works and the item's destination is at fault.
+ * (A broker that freezes between two confirms looks the same.) */
+static size_t mark_overdue(relmq__sender *s, int64_t limit_ms)
+{
+	uint64_t tag = 0;
+	size_t late = 0;
+	bool silent = (s->window.count == 1 || s->one_destination) && s->has_breakers;
+	int64_t before_ms = relmq__now_ms() - limit_ms;
+	if (!silent && s->has_breakers)
+		relmq__isolate_all(&s->isolated, &s->window, RELMQ__DESTINATION_LATE);
+	for (relmq__item *item; (item = relmq__window_next(&s->window, &tag)) != NULL;) {
+		if (item->sent_ms > before_ms)
+			continue;
+		late++;
+		item->silent = silent;
+		item->overdue = silent || item->sent_ms <= s->answered_ms;
+		if (silent) /* the owner pauses the destination, and decides how long a probe may take */
+			relmq__isolation_end(&s->isolated, item, RELMQ__DESTINATION_LATE);
+	}
+	return late;
+}
+
+/* The error names the destination: nothing else tells a silent queue from a silent broker. */
+static relmq_code fail_overdue(const relmq__sender *s, const relmq__item *oldest, int64_t limit_ms, const char *what,
+    size_t late, relmq_error *err)
+{
+	char exchange[40];
+	char routing_key[48];
+	return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
+	    "rabbitmq %.60s: %s %lld ms for exchange \"%s\" routing key \"%s\" (%zu in"
+	    " all)%s",
+	    s->conn.hosts.text, what, (long long) limit_ms,
+	    relmq__bytes_text(oldest->exchange, exchange, sizeof(exchange)),
+	    relmq__bytes_text(oldest->routing_key, routing_key, sizeof(routing_key)), late,
+	    oldest->overdue ? ": has its queue a leader?" : "");
+}
+
+int64_t relmq__sender_owed_ms(const relmq__sender *s)
+{
+	uint64_t tag = 0;
+	const relmq__item *oldest = relmq__window_next(&s->window, &tag);
+	if (oldest == NULL || s->blocked)
+		return 0;
+	return relmq__now_ms() - (oldest->sent_ms > s->clock_from_ms ? oldest->sent_ms : s->clock_from_ms);
+}
+
+int64_t relmq__sender_stalled_ms(const relmq__sender *s)
+{
+	return relmq__earlier(relmq__sender_owed_ms(s), relmq__now_ms() - s->advanced_ms);
+}
+
+void relmq__sender_give_up(relmq__sender *s)
+{
+	(void) mark_overdue(s, 0);
+}
+
+/* A broker also stops reading when a queue gives it no answer: a full socket is laid to a destination, as a
+ * missing confirm is. */
+relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err)
+{
+	uint64_t tag = 0;
+	const relmq__item *oldest = relmq__window_next(&s->window, &tag);
+	if (oldest == NULL)
+		return RELMQ_OK;
+	bool travels = s->output.received < oldest->end;
+	if (relmq__output_measure(&s->output, &s->conn) && travels && s->output.received < oldest->end)
+		s->clock_from_ms = relmq__now_ms();
+	int64_t limit_ms = patience(s, oldest);
+	if (relmq__sender_owed_ms(s) >= limit_ms)
+		return fail_overdue(s, oldest, limit_ms, "no confirm within", mark_overdue(s, limit_ms), err);
+	limit_ms = s->conn.settings->send_timeout_ms;
+	if (relmq__output_busy(&s->output) && relmq__sender_stalled_ms(s) >= limit_ms &&
+	    relmq__now_ms() - s->output.moved_ms >= limit_ms)
+		return fail_overdue(
+		    s, oldest, limit_ms, "no progress within send_timeout of", mark_overdue(s, limit_ms), err);
+	return RELMQ_OK;
+}

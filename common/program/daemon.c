@@ -1,0 +1,92 @@
+/* program/daemon.c - see daemon.h. */
+#include "program/daemon.h"
+
+#include <signal.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "program/reload.h"
+#include "program/service.h"
+#include "program/signals.h"
+#include "settings/secrets.h"
+
+static const relmq__program *program; /* NULL: the process is no daemon */
+static relmq__reload reload;
+static bool reloads;
+static pthread_mutex_t error_lock = PTHREAD_MUTEX_INITIALIZER;
+static char last_error[RELMQ__STATUS_SIZE / 2];
+
+static void stop(void)
+{
+	relmq__service_stopping();
+	if (program->stop != NULL)
+		program->stop();
+}
+
+static void log_line(relmq_log_level level, const char *subject, const char *text, void *arg)
+{
+	if (level == RELMQ_LOG_ERROR)
+		relmq__daemon_note_error(text);
+	relmq__log_stderr(level, subject, text, arg);
+}
+
+/* The threads block all signals, which must interrupt the main thread. */
+static int start_threads(void)
+{
+	sigset_t all, old;
+	(void) sigfillset(&all);
+	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
+	int error = relmq__service_start();
+	if (error == 0)
+		error = relmq__reload_start(&reload);
+	reloads = error == 0;
+	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
+	return error;
+}
+
+void relmq__daemon_prepare(const relmq__program *p)
+{
+	program = p;
+	relmq__reload_block_signal();
+	relmq__service_prepare(p->name);
+}
+
+int relmq__daemon_start(const char *file, const relmq__settings *s)
+{
+	reload.subject = program->name;
+	reload.file = file;
+	reload.in_force = s;
+	reload.unused = program->unused;
+	relmq_log_set(log_line, (relmq_log_level) s->log.level, NULL);
+	relmq__settings_tell_empty_secrets(s);
+	relmq__signals_catch_for_daemon(stop);
+	int error = start_threads();
+	if (error != 0)
+		LOG_ERROR(program->name, "cannot start a thread: %s", strerror(error));
+	return error == 0 ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
+}
+
+void relmq__daemon_note_error(const char *text)
+{
+	(void) pthread_mutex_lock(&error_lock);
+	(void) snprintf(last_error, sizeof(last_error), "%s", text);
+	(void) pthread_mutex_unlock(&error_lock);
+}
+
+void relmq__daemon_end(void)
+{
+	if (reloads)
+		relmq__reload_end(&reload);
+}
+
+void relmq__daemon_exit(int status)
+{
+	char line[RELMQ__STATUS_SIZE] = "stopped";
+	(void) pthread_mutex_lock(&error_lock);
+	if (status == RELMQ__EXIT_USAGE)
+		(void) snprintf(line, sizeof(line), "%s; correct this, then restart the service", last_error);
+	else if (status != RELMQ__EXIT_OK)
+		(void) snprintf(line, sizeof(line), "failed: %s", last_error);
+	(void) pthread_mutex_unlock(&error_lock);
+	relmq__service_end(line);
+}

@@ -1,0 +1,19 @@
+/* program/daemon.h - what a daemon does beyond a command. program.c makes these calls, in this order. Without
+ * relmq__daemon_prepare(), the last three do nothing. */
+#ifndef RELMQ_PROGRAM_DAEMON_H
+#define RELMQ_PROGRAM_DAEMON_H
+
+#include "program/usage.h"
+
+/** Before the configuration is read, and before any thread is started. */
+void relmq__daemon_prepare(const relmq__program *p);
+/** Before the daemon's work. `file` may be NULL; `s` is borrowed until relmq__daemon_end(). Returns an exit status. */
+int relmq__daemon_start(const char *file, const relmq__settings *s);
+/** Keeps a line that may explain the daemon's end. For any thread, at any time. */
+void relmq__daemon_note_error(const char *text);
+/** After the daemon's work. Blocks at most two seconds. */
+void relmq__daemon_end(void);
+/** Before the process ends with `status`. */
+void relmq__daemon_exit(int status);
+
+#endif

@@ -1,0 +1,173 @@
+/* program/reload.c - see reload.h. The answer is written at every log level: a person asked for it. */
+#include "program/reload.h"
+
+#include <signal.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "base/error.h"
+#include "base/log.h"
+#include "program/service.h"
+#include "settings/config.h"
+#include "settings/keys.h"
+
+enum { END_S = 2 };
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static relmq__alerts_settings thresholds; /* of the last good reload; the other members are zero */
+static bool has_thresholds;
+
+static sigset_t hangup_only(void)
+{
+	sigset_t set;
+	(void) sigemptyset(&set);
+	(void) sigaddset(&set, SIGHUP);
+	return set;
+}
+
+static bool is_used(const relmq__reload *r, const char *section)
+{
+	for (const char *const *name = r->unused; *name != NULL; name++)
+		if (strcmp(*name, section) == 0)
+			return false;
+	return true;
+}
+
+/* Not window and growing_interval: the consumers measure by those. */
+static void copy_thresholds(relmq__alerts_settings *to, const relmq__alerts_settings *from)
+{
+	to->after_ms = from->after_ms;
+	to->rows_old_ms = from->rows_old_ms;
+	to->rows_locked_ms = from->rows_locked_ms;
+	to->message_stuck_ms = from->message_stuck_ms;
+	to->keys_held_ms = from->keys_held_ms;
+	to->ids_reused_ms = from->ids_reused_ms;
+	to->parked_messages = from->parked_messages;
+	to->retrying_messages = from->retrying_messages;
+	to->retrying_percent = from->retrying_percent;
+	to->latency_ms = from->latency_ms;
+	to->latency_messages = from->latency_messages;
+	to->latency_percent = from->latency_percent;
+	to->growing_rises = from->growing_rises;
+	to->growing_messages = from->growing_messages;
+}
+
+void relmq__reload_thresholds(relmq__alerts_settings *alerts)
+{
+	(void) pthread_mutex_lock(&lock);
+	if (has_thresholds)
+		copy_thresholds(alerts, &thresholds);
+	(void) pthread_mutex_unlock(&lock);
+}
+
+/* Writes `lead` and the keys that differ, or "" if none does. */
+static void name_changes(
+    const relmq__reload *r, const relmq__settings *a, const relmq__settings *b, const char *lead, char *text)
+{
+	relmq__buf keys = { 0 };
+	for (const relmq__config_key *k = relmq__settings_keys; k->key != NULL; k++)
+		if (is_used(r, k->key))
+			relmq__config_changes(k, a, b, &keys);
+	text[0] = '\0';
+	if (keys.len > 0 || keys.failed)
+		(void) snprintf(text, RELMQ__STATUS_SIZE, "%s %s", lead, keys.failed ? "some keys" : keys.data);
+	relmq__buf_free(&keys);
+}
+
+static void apply_thresholds(const relmq__reload *r, const relmq__settings *fresh, char *text)
+{
+	relmq__settings before = *r->in_force, after = *r->in_force;
+	relmq__reload_thresholds(&before.alerts);
+	copy_thresholds(&after.alerts, &fresh->alerts);
+	name_changes(r, &before, &after, "; applied", text);
+	(void) pthread_mutex_lock(&lock);
+	copy_thresholds(&thresholds, &fresh->alerts);
+	has_thresholds = true;
+	(void) pthread_mutex_unlock(&lock);
+}
+
+/* `remark` gets the changes that need a restart. */
+static void apply(const relmq__reload *r, const relmq__settings *fresh, char *remark)
+{
+	char applied[RELMQ__STATUS_SIZE] = "";
+	relmq__settings rest = *fresh; /* a shallow copy, in which the other changes are taken back */
+	relmq_log_level level = (relmq_log_level) fresh->log.level;
+	relmq__log_set_level(level);
+	rest.log.level = r->in_force->log.level;
+	rest.mysql.password = r->in_force->mysql.password; /* each login reads its password's file */
+	rest.rabbitmq.password = r->in_force->rabbitmq.password;
+	if (is_used(r, "serve")) {
+		apply_thresholds(r, fresh, applied);
+		copy_thresholds(&rest.alerts, &r->in_force->alerts);
+	} else { /* a consumer reads two keys of this section */
+		rest.alerts = r->in_force->alerts;
+		rest.alerts.window_ms = fresh->alerts.window_ms;
+		rest.alerts.growing_interval_ms = fresh->alerts.growing_interval_ms;
+	}
+	name_changes(r, r->in_force, &rest, "a restart is needed for", remark);
+	bool whole = remark[0] == '\0';
+	relmq__log_write(whole ? RELMQ_LOG_INFO : RELMQ_LOG_WARN, r->subject,
+	    "SIGHUP: %s was read again: log.level is %s%s%s%s", r->file, relmq__log_level_name(level), applied,
+	    whole ? "" : "; ", remark);
+}
+
+static relmq_code read_again(const char *file, relmq__settings *fresh, relmq_error *err)
+{
+	struct stat st;
+	if (file == NULL)
+		return relmq__fail(err, RELMQ_ECONFIG, 0, "no configuration file was named at the start");
+	if (stat(file, &st) == 0 && !S_ISREG(st.st_mode))
+		return relmq__config_refuse(err, file, "only a regular file can be read again");
+	return relmq__settings_load(fresh, file, err);
+}
+
+static void *answer_signals(void *arg)
+{
+	relmq__reload *r = arg;
+	sigset_t hangup = hangup_only();
+	for (int sig; sigwait(&hangup, &sig) == 0 && !r->stopping;) {
+		relmq__settings fresh = { 0 };
+		relmq_error err = RELMQ_ERROR_INIT;
+		char remark[RELMQ__STATUS_SIZE] = "";
+		relmq__service_reloading();
+		if (read_again(r->file, &fresh, &err) != RELMQ_OK) {
+			(void) snprintf(remark, sizeof(remark), "the old configuration stays in force: %s", err.text);
+			relmq__log_write(RELMQ_LOG_ERROR, r->subject, "SIGHUP: %s", remark);
+		} else if (!r->stopping) {
+			apply(r, &fresh, remark);
+		}
+		relmq__service_reloaded(remark);
+		relmq__settings_free(&fresh);
+	}
+	return NULL;
+}
+
+/* Runs only in a thread that has unblocked the signal, such as one of a plugin. */
+static void drop_signal(int sig)
+{
+	(void) sig;
+}
+
+void relmq__reload_block_signal(void)
+{
+	sigset_t hangup = hangup_only();
+	(void) pthread_sigmask(SIG_BLOCK, &hangup, NULL);
+	(void) signal(SIGHUP, drop_signal);
+}
+
+int relmq__reload_start(relmq__reload *r)
+{
+	return pthread_create(&r->thread, NULL, answer_signals, r);
+}
+
+void relmq__reload_end(relmq__reload *r)
+{
+	struct timespec until;
+	(void) clock_gettime(CLOCK_REALTIME, &until);
+	until.tv_sec += END_S;
+	r->stopping = true;
+	(void) pthread_kill(r->thread, SIGHUP);
+	if (pthread_timedjoin_np(r->thread, NULL, &until) != 0)
+		(void) pthread_detach(r->thread);
+}

@@ -1,0 +1,201 @@
+/* program/service.c - see service.h. */
+#include "program/service.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/contact.h"
+#include "base/log.h"
+#include "base/loops.h"
+#include "base/queue.h"
+#include "program/notify.h"
+
+enum {
+	TICK_MS = 200,
+	FIRST_CONTACT_MS = 3000, /* so long a missing schema can fail the start, and a silent server delay it */
+	PATIENCE_MIN_MS = 2000,  /* loops do not announce waits of up to a second */
+	FEEDS = 4,               /* within the watchdog's time */
+	PART_SIZE = RELMQ__STATUS_SIZE / 2 - 2
+};
+
+typedef enum phase { STARTING, READY, RELOADING, STOPPING } phase;
+
+static const char *log_subject;
+static bool managed, has_thread;
+static relmq__notify manager;
+static pthread_t thread;
+static relmq__queue *wake; /* never freed: a signal may come at any time */
+static atomic_bool stopping, ending, warned;
+static atomic_uint reloads_begun, reloads_ended;
+static pthread_mutex_t remark_lock = PTHREAD_MUTEX_INITIALIZER;
+static char reload_remark[PART_SIZE];
+
+static struct { /* what the manager has received; a datagram that failed is thus sent again */
+	phase phase;
+	unsigned reloads;
+	int64_t fed_ms;
+	char status[RELMQ__STATUS_SIZE];
+} told;
+
+static bool tell(const char *text)
+{
+	int error = relmq__notify_send(&manager, text);
+	if (error != 0 && !atomic_exchange(&warned, true))
+		LOG_WARN(log_subject, "cannot notify the service manager: %s; check NOTIFY_SOCKET", strerror(error));
+	return error == 0;
+}
+
+/* Escaped, because a line end in a server's text would begin another assignment. */
+static void tell_status(const char *status)
+{
+	char line[RELMQ__STATUS_SIZE] = "STATUS=";
+	size_t len = strlen(line);
+	relmq__log_escape(status, line + len, sizeof(line) - len);
+	if (strcmp(line, told.status) != 0 && tell(line))
+		memcpy(told.status, line, sizeof(line));
+}
+
+static void enter(phase next, const char *text)
+{
+	if (told.phase != next && tell(text))
+		told.phase = next;
+}
+
+/* Type=notify-reload accepts only a RELOADING whose time is after its signal. */
+static void tell_reloading(void)
+{
+	char text[64];
+	unsigned begun = reloads_begun;
+	if (told.phase == STARTING || begun == told.reloads)
+		return;
+	(void) snprintf(text, sizeof(text), "RELOADING=1\nMONOTONIC_USEC=%lld", (long long) relmq__now_us());
+	if (tell(text)) {
+		told.phase = RELOADING;
+		told.reloads = begun;
+	}
+}
+
+/* The status goes before READY, so that it is current when systemctl returns. */
+static void tell_running(const char *hung, int64_t ran_ms)
+{
+	char state[PART_SIZE], status[RELMQ__STATUS_SIZE];
+	tell_reloading();
+	bool reloaded = reloads_ended == told.reloads;
+	bool tried = relmq__contact_describe(state, sizeof(state));
+	if (hung != NULL)
+		(void) snprintf(state, sizeof(state), "the thread \"%s\" hangs", hung);
+	(void) pthread_mutex_lock(&remark_lock);
+	(void) snprintf(status, sizeof(status), "%s%s%s", state, reload_remark[0] != '\0' ? "; " : "", reload_remark);
+	(void) pthread_mutex_unlock(&remark_lock);
+	tell_status(status);
+	if (told.phase == STARTING ? tried || ran_ms >= FIRST_CONTACT_MS : reloaded)
+		enter(READY, "READY=1");
+}
+
+/* Returns the name of a thread that hangs; the watchdog is then not fed. */
+static const char *feed_watchdog(int64_t passed_ms)
+{
+	if (manager.watchdog_ms == 0)
+		return NULL;
+	int64_t half_ms = manager.watchdog_ms / 2, now_ms = relmq__now_ms();
+	const char *hung = relmq__loops_find_hung(passed_ms, half_ms > PATIENCE_MIN_MS ? half_ms : PATIENCE_MIN_MS);
+	if (hung == NULL && now_ms - told.fed_ms >= manager.watchdog_ms / FEEDS && tell("WATCHDOG=1"))
+		told.fed_ms = now_ms;
+	return hung;
+}
+
+/* Returns the time that has passed, without any time in which the whole process stood still. */
+static int64_t rest(void)
+{
+	int64_t tick_ms = manager.watchdog_ms > 0 ? relmq__earlier(TICK_MS, manager.watchdog_ms / FEEDS + 1) : TICK_MS;
+	int64_t began_ms = relmq__now_ms();
+	relmq__queue_wait(wake, (int) tick_ms);
+	return relmq__earlier(relmq__now_ms() - began_ms, tick_ms);
+}
+
+static void *inform(void *arg)
+{
+	const char *was_hung = NULL;
+	for (int64_t ran_ms = 0, passed_ms = 0; !ending; passed_ms = rest()) {
+		relmq__main_loop loop = relmq__loops_main();
+		if (loop == RELMQ__LOOP_NOT_BEGUN)
+			continue;
+		ran_ms += passed_ms;
+		const char *hung = feed_watchdog(passed_ms);
+		if (stopping || loop == RELMQ__LOOP_ENDED) {
+			enter(STOPPING, "STOPPING=1");
+			tell_status("stopping");
+		} else {
+			tell_running(hung, ran_ms);
+		}
+		if (hung != NULL && was_hung == NULL)
+			LOG_ERROR(log_subject,
+			    "the thread \"%s\" hangs; unless it goes on, the watchdog ends the daemon", hung);
+		if (hung == NULL && was_hung != NULL)
+			LOG_WARN(log_subject, "the thread \"%s\" goes on", was_hung);
+		was_hung = hung;
+	}
+	return arg;
+}
+
+static void wake_thread(void)
+{
+	if (has_thread)
+		relmq__queue_wake(wake);
+}
+
+void relmq__service_prepare(const char *subject)
+{
+	log_subject = subject;
+	managed = relmq__notify_open(&manager);
+	if (managed)
+		relmq__loops_enable();
+}
+
+int relmq__service_start(void)
+{
+	if (!managed)
+		return 0;
+	wake = relmq__queue_new(1);
+	int error = wake != NULL ? pthread_create(&thread, NULL, inform, NULL) : ENOMEM;
+	has_thread = error == 0;
+	return error;
+}
+
+void relmq__service_reloading(void)
+{
+	reloads_begun++;
+	wake_thread();
+}
+
+void relmq__service_reloaded(const char *remark)
+{
+	(void) pthread_mutex_lock(&remark_lock);
+	(void) snprintf(reload_remark, sizeof(reload_remark), "%s", remark);
+	(void) pthread_mutex_unlock(&remark_lock);
+	reloads_ended++;
+	wake_thread();
+}
+
+void relmq__service_stopping(void)
+{
+	stopping = true;
+	wake_thread();
+}
+
+void relmq__service_end(const char *status)
+{
+	if (!managed)
+		return;
+	ending = true;
+	wake_thread();
+	if (has_thread)
+		(void) pthread_join(thread, NULL);
+	if (told.phase != STARTING)
+		enter(STOPPING, "STOPPING=1");
+	tell_status(status);
+}

@@ -1,0 +1,22 @@
+/* program/service.h - keeps the service manager informed: readiness, the status line, and the watchdog.
+ *
+ * One thread reads the vitals (base/loops.h) and sends what has changed, so no loop ever waits for the manager. Without
+ * NOTIFY_SOCKET there is no thread, and the calls have no effect. */
+#ifndef RELMQ_PROGRAM_SERVICE_H
+#define RELMQ_PROGRAM_SERVICE_H
+
+enum { RELMQ__STATUS_SIZE = 1024 }; /* a longer status line is cut */
+
+/** Call on the main thread, before other threads exist. `subject` is for log lines. */
+void relmq__service_prepare(const char *subject);
+/** Starts the thread, which inherits the signal mask. Returns 0 or an errno. */
+int relmq__service_start(void);
+void relmq__service_reloading(void);
+/** `remark` follows the status line until the next reload; it may be "". */
+void relmq__service_reloaded(const char *remark);
+/** Async-signal-safe. */
+void relmq__service_stopping(void);
+/** Ends the thread, and leaves the last status line. Each datagram that is still due blocks for a second at most. */
+void relmq__service_end(const char *status);
+
+#endif

@@ -1,0 +1,81 @@
+/* records/failure_table.c - see failure_table.h. */
+#include "records/failure_table.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "db/literal.h"
+
+enum { SHORT_MAX = 255 };
+
+/* A key from a foreign publisher may be longer than its column. */
+static void add_failure(relmq__buf *sql, const relmq__failure *f)
+{
+	const amqp_bytes_t names[] = { amqp_cstring_bytes(f->consumer), f->id, amqp_cstring_bytes(f->queue),
+		{ f->key.len <= SHORT_MAX ? f->key.len : 0, f->key.bytes } };
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+		relmq__buf_adds(sql, i > 0 ? "," : "(");
+		relmq__sql_bytes(sql, names[i].bytes, names[i].len);
+	}
+	for (int i = 0; i < 2; i++) {
+		relmq__buf_adds(sql, ",");
+		relmq__sql_any_text(sql, f->reason, strlen(f->reason));
+	}
+	relmq__buf_addf(sql, ",%u,%d,NOW(6) + INTERVAL %lld MICROSECOND)", f->attempt, (int) f->state,
+	    (long long) f->delay_ms * 1000);
+}
+
+relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, size_t count, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql,
+	    "INSERT INTO message_failure"
+	    " (consumer, msg_id, queue, business_key, first_reason, reason, attempt, state, state_at) VALUES ");
+	for (size_t i = 0; i < count; i++) {
+		relmq__buf_adds(&sql, i > 0 ? "," : "");
+		add_failure(&sql, &failures[i]);
+	}
+	relmq__buf_adds(&sql,
+	    " ON DUPLICATE KEY UPDATE failures = failures + 1, failed_at = NOW(6), queue = VALUES(queue),"
+	    " business_key = VALUES(business_key), reason = VALUES(reason), attempt = VALUES(attempt),"
+	    " state = VALUES(state), state_at = VALUES(state_at)");
+	relmq_code code = relmq__db_run_impatiently(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+void relmq__failure_list_add(relmq__failure_list *list, amqp_bytes_t queue, amqp_bytes_t id)
+{
+	if (id.len == 0)
+		return;
+	relmq__buf_adds(&list->json, list->count++ > 0 ? ",[\"" : "[\"");
+	relmq__buf_add_hex(&list->json, queue.bytes, queue.len);
+	relmq__buf_adds(&list->json, "\",\"");
+	relmq__buf_add_hex(&list->json, id.bytes, id.len);
+	relmq__buf_adds(&list->json, "\"]");
+}
+
+void relmq__failure_list_free(relmq__failure_list *list)
+{
+	relmq__buf_free(&list->json);
+	*list = (relmq__failure_list){ 0 };
+}
+
+/* By id through JSON_TABLE, which touches its own rows only: see publisher/store/settle.c. */
+relmq_code relmq__failure_move(
+    relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	if (list->json.failed)
+		return relmq__fail_nomem(err);
+	relmq__buf_addf(&sql,
+	    "UPDATE JSON_TABLE('[%s]', '$[*]' COLUMNS (queue VARCHAR(510) PATH '$[0]', id VARCHAR(510) PATH '$[1]')) j"
+	    " STRAIGHT_JOIN message_failure f FORCE INDEX (msg_id)"
+	    " ON f.msg_id = UNHEX(j.id) AND f.queue = UNHEX(j.queue)"
+	    " SET f.state = %d, f.state_at = %s"
+	    " WHERE f.state <> %d AND f.failed_at <= %s",
+	    list->json.data, (int) to, at, RELMQ__FAILURE_DONE, at);
+	relmq_code code = relmq__db_run_impatiently(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}

@@ -1,0 +1,46 @@
+/* records/failure_table.h - the statements that change message_failure. Consumers write the rows, relmq-dlx updates
+ * them, and `relmq trace` reads them. Delivery never depends on the table. */
+#ifndef RELMQ_RECORDS_FAILURE_TABLE_H
+#define RELMQ_RECORDS_FAILURE_TABLE_H
+
+#include "db/session.h"
+#include "mq/amqp.h"
+
+typedef enum relmq__failure_state {
+	RELMQ__FAILURE_RETRYING = 1, /* the broker delays the message until state_at */
+	RELMQ__FAILURE_PARKED,
+	RELMQ__FAILURE_DONE, /* a later attempt succeeded */
+	RELMQ__FAILURE_REPLAYED,
+	RELMQ__FAILURE_DROPPED,
+	RELMQ__FAILURE_HELD,    /* the message waits in message_deferred until state_at */
+	RELMQ__FAILURE_ANSWERED /* a saga's command was answered `failed`, and not parked */
+} relmq__failure_state;
+
+typedef struct relmq__failure {
+	const char *consumer, *queue, *reason;
+	amqp_bytes_t id, key;
+	unsigned attempt;
+	relmq__failure_state state;
+	int64_t delay_ms; /* until the next attempt; 0 for a parked message */
+} relmq__failure;
+
+/* Messages whose rows get a new state together. Zero is an empty list. */
+typedef struct relmq__failure_list {
+	relmq__buf json;
+	size_t count;
+} relmq__failure_list;
+
+void relmq__failure_list_add(relmq__failure_list *list, amqp_bytes_t queue, amqp_bytes_t id);
+void relmq__failure_list_free(relmq__failure_list *list);
+
+/* Both functions run outside a transaction, and wait at most a second for a locked row. */
+
+/** Inserts each message's row, or updates it. `count` is 1 or more. */
+RELMQ_CHECK relmq_code relmq__failure_write(
+    relmq__db *db, const relmq__failure *failures, size_t count, relmq_error *err);
+/** Sets the state as of `at`, a time in SQL. Leaves out rows that are DONE or have failed since. The list is not
+ *  empty. */
+RELMQ_CHECK relmq_code relmq__failure_move(
+    relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq_error *err);
+
+#endif

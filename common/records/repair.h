@@ -1,0 +1,16 @@
+/* records/repair.h - the headers that `relmq reconcile` gives a repair, and that a consumer reads. */
+#ifndef RELMQ_RECORDS_REPAIR_H
+#define RELMQ_RECORDS_REPAIR_H
+
+/* The repair's own id. A message that has only inherited the headers has another id, and is no repair. */
+#define RELMQ__REPAIR_H_ID "x-relmq-repair-id"
+/* The id of the original. */
+#define RELMQ__REPAIR_H_ORIGINAL "x-relmq-repairs"
+/* The ids of earlier repairs of the same key, with blanks between them. */
+#define RELMQ__REPAIR_H_EARLIER "x-relmq-repair-earlier"
+/* The check has seen the effect of every handler that ran before this time. */
+#define RELMQ__REPAIR_H_SETTLED_US "x-relmq-repair-settled-us"
+
+enum { RELMQ__REPAIR_EARLIER_MAX = 16, RELMQ__REPAIR_ORIGINAL_MAX = 255 /* bytes */ };
+
+#endif

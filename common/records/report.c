@@ -1,0 +1,143 @@
+/* records/report.c - see report.h. */
+#include "records/report.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <string.h>
+
+#include "base/utf8.h"
+
+void relmq__report_counts_add(relmq__report_counts *to, const relmq__report_counts *more)
+{
+#define X(name) to->name += more->name;
+	RELMQ__REPORT_COUNTERS(X)
+	X(latency.count)
+	X(latency.sum_us)
+#undef X
+	for (size_t i = 0; i < RELMQ_LATENCY_BUCKETS; i++)
+		to->latency.buckets[i] += more->latency.buckets[i];
+}
+
+void relmq__report_counts_subtract(relmq__report_counts *from, const relmq__report_counts *earlier)
+{
+#define X(name) from->name -= earlier->name;
+	RELMQ__REPORT_COUNTERS(X)
+	X(latency.count)
+	X(latency.sum_us)
+#undef X
+	for (size_t i = 0; i < RELMQ_LATENCY_BUCKETS; i++)
+		from->latency.buckets[i] -= earlier->latency.buckets[i];
+}
+
+void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
+{
+	relmq__report_counts_add(&sum->total, &r->total);
+	if (r->failure.at_ms > sum->failure.at_ms)
+		sum->failure = r->failure;
+	if (r->reuse.at_ms > sum->reuse.at_ms)
+		sum->reuse = r->reuse;
+}
+
+void relmq__report_copy_text(char *to, size_t size, const char *bytes)
+{
+	size_t n = relmq__utf8_cut(bytes, strlen(bytes), size - 1);
+	memcpy(to, bytes, n);
+	to[n] = '\0';
+	relmq__utf8_mend(to, n);
+}
+
+/* --- writing -------------------------------------------------------------------------------- */
+
+/* Takes both values. NULL: out of memory. */
+static json_t *append(json_t *array, json_t *value)
+{
+	if (json_array_append_new(array, value) == 0)
+		return array;
+	json_decref(array);
+	return NULL;
+}
+
+static json_t *counts_json(const relmq__report_counts *c)
+{
+	json_t *buckets = json_array();
+	for (size_t i = 0; i < RELMQ_LATENCY_BUCKETS; i++)
+		buckets = append(buckets, json_integer((json_int_t) c->latency.buckets[i]));
+	return json_pack("{sI sI sI sI sI sI so}", "done", (json_int_t) c->done, "retried", (json_int_t) c->retried,
+	    "parked", (json_int_t) c->parked, "duplicates", (json_int_t) c->duplicates, "ids_reused",
+	    (json_int_t) c->ids_reused, "latency_sum_us", (json_int_t) c->latency.sum_us, "latency_buckets", buckets);
+}
+
+char *relmq__report_to_json(const relmq__report *r)
+{
+	json_t *ready = json_array();
+	for (size_t i = 0; i < r->ready_count; i++)
+		ready = append(ready, r->ready[i] >= 0 ? json_integer(r->ready[i]) : json_null());
+	json_t *all = json_pack("{ss sI sI sb so so s{sI ss ss} so sI ss s{sI ss} s{sI ss}}", "host", r->host, "pid",
+	    (json_int_t) r->pid, "started_at_ms", (json_int_t) r->started_at_ms, "subscribed", r->subscribed, "total",
+	    counts_json(&r->total), "recent", counts_json(&r->recent), "failure", "at_ms",
+	    (json_int_t) r->failure.at_ms, "msg_id", r->failure.msg_id, "reason", r->failure.reason, "ready", ready,
+	    "longest_ms", (json_int_t) r->longest_ms, "longest_id", r->longest_id, "reuse", "at_ms",
+	    (json_int_t) r->reuse.at_ms, "msg_id", r->reuse.msg_id, "sessions", "lacking",
+	    (json_int_t) r->sessions.lacking, "refusal", r->sessions.refusal);
+	char *text = all != NULL ? json_dumps(all, JSON_COMPACT) : NULL;
+	json_decref(all);
+	return text;
+}
+
+/* --- reading -------------------------------------------------------------------------------- */
+
+static int64_t number(const json_t *object, const char *key)
+{
+	return json_integer_value(json_object_get(object, key));
+}
+
+static void read_text(char *to, size_t size, const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+	relmq__report_copy_text(to, size, text != NULL ? text : "");
+}
+
+static void read_counts(relmq__report_counts *c, const json_t *object)
+{
+	const json_t *buckets = json_object_get(object, "latency_buckets");
+#define X(name) c->name = (uint64_t) number(object, #name);
+	RELMQ__REPORT_COUNTERS(X)
+#undef X
+	c->latency.sum_us = (uint64_t) number(object, "latency_sum_us");
+	for (size_t i = 0; i < RELMQ_LATENCY_BUCKETS; i++) {
+		c->latency.buckets[i] = (uint64_t) json_integer_value(json_array_get(buckets, i));
+		c->latency.count += c->latency.buckets[i];
+	}
+}
+
+bool relmq__report_from_json(relmq__report *r, const char *text)
+{
+	memset(r, 0, sizeof(*r));
+	errno = 0; /* jansson reports most failed allocations as faults of syntax */
+	json_t *all = json_loads(text, 0, NULL);
+	if (all == NULL)
+		return errno != ENOMEM;
+	const json_t *failure = json_object_get(all, "failure"), *ready = json_object_get(all, "ready");
+	read_text(r->host, sizeof(r->host), all, "host");
+	r->pid = number(all, "pid");
+	r->started_at_ms = number(all, "started_at_ms");
+	r->subscribed = json_is_true(json_object_get(all, "subscribed"));
+	read_counts(&r->total, json_object_get(all, "total"));
+	read_counts(&r->recent, json_object_get(all, "recent"));
+	r->failure.at_ms = number(failure, "at_ms");
+	read_text(r->failure.msg_id, sizeof(r->failure.msg_id), failure, "msg_id");
+	read_text(r->failure.reason, sizeof(r->failure.reason), failure, "reason");
+	while (r->ready_count < RELMQ__READY_SAMPLES && r->ready_count < json_array_size(ready)) {
+		const json_t *sample = json_array_get(ready, r->ready_count);
+		r->ready[r->ready_count++] = json_is_integer(sample) ? json_integer_value(sample) : -1;
+	}
+	r->longest_ms = number(all, "longest_ms");
+	read_text(r->longest_id, sizeof(r->longest_id), all, "longest_id");
+	const json_t *reuse = json_object_get(all, "reuse"), *sessions = json_object_get(all, "sessions");
+	r->reuse.at_ms = number(reuse, "at_ms");
+	read_text(r->reuse.msg_id, sizeof(r->reuse.msg_id), reuse, "msg_id");
+	r->sessions.lacking = number(sessions, "lacking");
+	read_text(r->sessions.refusal, sizeof(r->sessions.refusal), sessions, "refusal");
+	json_decref(all);
+	return true;
+}

@@ -1,0 +1,62 @@
+/* records/report.h - what one consumer process reports about one queue, and its JSON form. A member named
+ * `*_at_ms` is in milliseconds since 1970 by the database's clock; 0: never. Texts are valid UTF-8. */
+#ifndef RELMQ_RECORDS_REPORT_H
+#define RELMQ_RECORDS_REPORT_H
+
+#include <stdbool.h>
+
+#include <relmq/consumer.h>
+
+enum { RELMQ__READY_SAMPLES = 10, RELMQ__REPORT_NAME_SIZE = 256 };
+
+#define RELMQ__REPORT_COUNTERS(X) X(done) X(retried) X(parked) X(duplicates) X(ids_reused)
+
+typedef struct relmq__report_counts {
+	uint64_t done, retried, parked, duplicates, ids_reused;
+	relmq_histogram latency; /* from commit, or from the due time, to the effect; first attempts only */
+} relmq__report_counts;
+
+typedef struct relmq__report_failure { /* the last message that was retried or parked */
+	int64_t at_ms;
+	char msg_id[RELMQ__REPORT_NAME_SIZE];
+	char reason[RELMQ_REASON_SIZE];
+} relmq__report_failure;
+
+typedef struct relmq__report_reuse { /* the last message that was dropped because another payload had used its id */
+	int64_t at_ms;
+	char msg_id[RELMQ__REPORT_NAME_SIZE];
+} relmq__report_reuse;
+
+typedef struct relmq__report_sessions {
+	int64_t lacking;                 /* threads whose database session the server has refused */
+	char refusal[RELMQ_REASON_SIZE]; /* the last error */
+} relmq__report_sessions;
+
+typedef struct relmq__report {
+	char host[RELMQ__REPORT_NAME_SIZE];
+	int64_t pid, started_at_ms;
+	bool subscribed;
+	relmq__report_counts total;
+	relmq__report_counts recent; /* within alerts.window */
+	relmq__report_failure failure;
+	relmq__report_reuse reuse;
+	relmq__report_sessions sessions;
+	int64_t ready[RELMQ__READY_SAMPLES]; /* one for each alerts.growing_interval, oldest first; -1: not known */
+	size_t ready_count;
+	int64_t longest_ms; /* how long a worker had had `longest_id` at the time of the report; 0: no delivery */
+	char longest_id[RELMQ__REPORT_NAME_SIZE];
+} relmq__report;
+
+void relmq__report_counts_add(relmq__report_counts *to, const relmq__report_counts *more);
+void relmq__report_counts_subtract(relmq__report_counts *from, const relmq__report_counts *earlier);
+/** Adds what outlives a process: its totals, and its last failure and reused id if those are the newer ones. */
+void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r);
+/** Copies any bytes as valid UTF-8, cut to `size`. */
+void relmq__report_copy_text(char *to, size_t size, const char *bytes);
+
+/** New JSON text, to be freed; NULL: out of memory. */
+char *relmq__report_to_json(const relmq__report *r);
+/** A member that is missing or malformed reads as zero. False: out of memory. */
+bool relmq__report_from_json(relmq__report *r, const char *text);
+
+#endif

@@ -1,0 +1,6 @@
+list(APPEND relmq_library_sources
+    common/records/failure_table.c
+    common/records/reason.c
+    common/records/report.c
+    common/records/report_read.c
+    common/records/transitions.c)

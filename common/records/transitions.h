@@ -1,0 +1,50 @@
+/* records/transitions.h - the states of a saga, the events, and what each event does in each state. No I/O. */
+#ifndef RELMQ_RECORDS_TRANSITIONS_H
+#define RELMQ_RECORDS_TRANSITIONS_H
+
+#include <stdbool.h>
+
+#include "records/saga.h"
+
+/* In the order of their numbers in message_saga.state. NEW is never stored. */
+#define RELMQ__SAGA_STATES(X) X(NEW) X(RUNNING) X(UNDOING) X(STUCK) X(DONE) X(UNDONE)
+
+/* With their names in the header saga-answer and in the history. The last three are an operator's. */
+#define RELMQ__SAGA_EVENTS(X)                          \
+	X(START, "start")                              \
+	X(DONE, RELMQ__SAGA_ANSWER_DONE)               \
+	X(FAILED, RELMQ__SAGA_ANSWER_FAILED)           \
+	X(UNDONE, RELMQ__SAGA_ANSWER_UNDONE)           \
+	X(UNDO_FAILED, RELMQ__SAGA_ANSWER_UNDO_FAILED) \
+	X(LATE, "late")                                \
+	X(UNDO_LATE, "undo-late")                      \
+	X(RETRY, "retry")                              \
+	X(SKIP, "skip")                                \
+	X(UNDO, "undo")
+
+#define RELMQ__SAGA_STATE_ID(id) RELMQ__SAGA_##id,
+typedef enum relmq__saga_state { RELMQ__SAGA_STATES(RELMQ__SAGA_STATE_ID) } relmq__saga_state;
+
+#define RELMQ__SAGA_EVENT_ID(id, name) RELMQ__SAGA_ON_##id,
+typedef enum relmq__saga_event { RELMQ__SAGA_EVENTS(RELMQ__SAGA_EVENT_ID) } relmq__saga_event;
+
+typedef enum relmq__saga_action {
+	RELMQ__SAGA_IGNORE,
+	RELMQ__SAGA_NEXT_COMMAND,  /* RUNNING; after the last step DONE, with the message `done` */
+	RELMQ__SAGA_UNDO_THIS,     /* UNDOING */
+	RELMQ__SAGA_UNDO_PREVIOUS, /* UNDOING; after the first step the saga's own undo; then UNDONE */
+	RELMQ__SAGA_CALL_OPERATOR  /* STUCK */
+} relmq__saga_action;
+
+/** What an event about the awaited step does. `optional` describes that step. */
+relmq__saga_action relmq__saga_transition(relmq__saga_state state, relmq__saga_event event, bool optional);
+/** "RUNNING" and so on; "UNKNOWN" for a number that is no state. */
+const char *relmq__saga_state_name(relmq__saga_state state);
+const char *relmq__saga_event_name(relmq__saga_event event);
+/** Does a participant send this event? */
+bool relmq__saga_is_answer(relmq__saga_event event);
+bool relmq__saga_is_timeout(relmq__saga_event event);
+/** Reads the header saga-answer. False: the value names neither an answer nor a time-out. */
+bool relmq__saga_event_of_header(const char *value, relmq__saga_event *event);
+
+#endif

@@ -1,0 +1,74 @@
+/* settings/check_rules.c - see rules.h. */
+#include "settings/check_rules.h"
+
+#include <string.h>
+
+#include "settings/config.h"
+#include "settings/tls.h"
+
+const relmq__check_settings *relmq__settings_check_named(const relmq__settings *s, const char *name)
+{
+	for (size_t i = 0; i < s->check_count; i++)
+		if (strcmp(s->checks[i].name, name) == 0)
+			return &s->checks[i];
+	return NULL;
+}
+
+const relmq__check_server *relmq__settings_server(const relmq__settings *s, const char *name)
+{
+	for (size_t i = 0; i < s->reconcile.server_count; i++)
+		if (strcmp(s->reconcile.servers[i].name, name) == 0)
+			return &s->reconcile.servers[i];
+	return NULL;
+}
+
+relmq_code relmq__settings_server_password(const relmq__check_server *server, char **password, relmq_error *err)
+{
+	char why[RELMQ__TLS_TEXT_SIZE];
+	*password = NULL;
+	if (!relmq__tls_check(&server->mysql.tls, why))
+		return relmq__config_refuse(err, server->name, "mysql.tls.%s", why);
+	return relmq__config_secret(
+	    password, server->mysql.password_file, NULL, server->name, "mysql.password_file", err);
+}
+
+/* The rest of the key's path and what is wrong there, or NULL. */
+static const char *side_fault(const relmq__settings *s, const relmq__check_side *side)
+{
+	bool sql = side->sql[0] != '\0';
+	if (sql == (side->command_count > 0))
+		return ": needs either sql or command";
+	if (!sql && side->command[0][0] == '\0')
+		return ".command: the first word must name a program";
+	if (!sql && side->server[0] != '\0')
+		return ".server: only for a side with sql";
+	if (sql && side->directory[0] != '\0')
+		return ".directory: only for a side with a command";
+	if (side->server[0] != '\0' && relmq__settings_server(s, side->server) == NULL)
+		return ".server: no entry of reconcile.servers has this name";
+	return NULL;
+}
+
+relmq_code relmq__settings_check_checks(const relmq__settings *s, const char *file, relmq_error *err)
+{
+	for (size_t i = 0; i < s->reconcile.server_count; i++) {
+		const relmq__check_server *server = &s->reconcile.servers[i];
+		if (relmq__settings_server(s, server->name) != server)
+			return relmq__config_refuse(
+			    err, file, "reconcile.servers[%zu].name: \"%s\" is there twice", i, server->name);
+	}
+	for (size_t i = 0; i < s->check_count; i++) {
+		const relmq__check_settings *c = &s->checks[i];
+		const char *expected = side_fault(s, &c->expected), *found = side_fault(s, &c->found);
+		if (c->name[0] == '-' || c->name[strspn(c->name, "abcdefghijklmnopqrstuvwxyz0123456789-_")] != '\0')
+			return relmq__config_refuse(err, file,
+			    "checks[%zu].name: \"%s\" may have only a-z, 0-9, - and _, and no - in front", i, c->name);
+		if (relmq__settings_check_named(s, c->name) != c)
+			return relmq__config_refuse(err, file, "checks[%zu].name: \"%s\" is there twice", i, c->name);
+		if (expected != NULL)
+			return relmq__config_refuse(err, file, "checks[%zu].expected%s", i, expected);
+		if (found != NULL)
+			return relmq__config_refuse(err, file, "checks[%zu].found%s", i, found);
+	}
+	return RELMQ_OK;
+}

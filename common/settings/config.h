@@ -1,0 +1,61 @@
+/* settings/config.h - reads a JSON file into plain structs, as a table of keys describes.
+ *
+ * One row for each key drives parsing, range, default, showing, freeing and the reference text, so these cannot differ.
+ * The parser knows no key by name: the keys are in settings/keys.c. */
+#ifndef RELMQ_SETTINGS_CONFIG_H
+#define RELMQ_SETTINGS_CONFIG_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <relmq/error.h>
+
+#include "base/buf.h"
+#include "settings/key.h"
+
+/** Sets every key to its default; required keys stay zero. `out` must be zeroed first, and needs no freeing after
+ *  RELMQ_ENOMEM. */
+RELMQ_CHECK relmq_code relmq__config_default(const relmq__config_key *table, void *out, relmq_error *err);
+/** Like relmq__config_default(), with the file's values on top. RELMQ_ECONFIG names the file, the key's path, the
+ *  allowed and the given value, and the line if the file has several. */
+RELMQ_CHECK relmq_code relmq__config_read(
+    const relmq__config_key *table, const char *file, void *out, relmq_error *err);
+/** The same for a text, which messages call `name`. Relative paths start at the working directory. */
+RELMQ_CHECK relmq_code relmq__config_read_text(
+    const relmq__config_key *table, const char *name, const char *text, void *out, relmq_error *err);
+/** Returns the absolute folder in which `file` was named, where relative paths start. The caller frees the result.
+ *  NULL: out of memory, or the folder is gone. */
+char *relmq__config_folder(const char *file);
+/** Frees what the reader allocated and sets the pointers to NULL. A zeroed struct is allowed. */
+void relmq__config_free(const relmq__config_key *table, void *out);
+
+/** Appends the values as a JSON object that relmq__config_read() accepts. Secrets show as "(hidden)" or "(none)"; the
+ *  reader accepts and ignores these two placeholders. */
+void relmq__config_show(const relmq__config_key *table, const void *in, relmq__buf *out);
+/** Append the paths of the keys at or below `key` whose values differ between the structs `a` and `b`, with commas
+ *  between them. A list counts as one key. */
+void relmq__config_changes(const relmq__config_key *key, const void *a, const void *b, relmq__buf *out);
+/** Every key with its default, meaning and range, as text for a person. */
+void relmq__config_reference(const relmq__config_key *table, relmq__buf *out);
+/** Appends a description of the allowed values: "a whole number from 1 to 65535". */
+void relmq__config_allowed(const relmq__config_key *key, relmq__buf *out);
+
+/** True for the texts that are shown in place of a secret. */
+bool relmq__config_is_placeholder(const char *text);
+/** Returns RELMQ_ECONFIG with "FILE: text", shortened to fit the error record. */
+relmq_code relmq__config_refuse(relmq_error *err, const char *file, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/** Append a whole text file, at most `max` bytes, without its UTF-8 byte order mark. RELMQ_ECONFIG with
+ *  "FILE: cannot read: why", or for UTF-16 and UTF-32. */
+RELMQ_CHECK relmq_code relmq__config_slurp(const char *file, size_t max, relmq__buf *out, relmq_error *err);
+/** Replaces *secret by the first line of `file`, or if `file` is "", by the variable `env` (NULL: none), or by "".
+ *  RELMQ_ECONFIG begins with `config` and `key`. */
+RELMQ_CHECK relmq_code relmq__config_secret(
+    char **secret, const char *file, const char *env, const char *config, const char *key, relmq_error *err);
+/** The folder of systemd's credentials, or NULL. */
+const char *relmq__config_credentials(void);
+/** Replaces *secret by the first line of the credential `name`. A missing or empty credential changes nothing. */
+RELMQ_CHECK relmq_code relmq__config_credential(char **secret, const char *name, const char *config, relmq_error *err);
+
+#endif

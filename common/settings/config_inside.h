@@ -1,0 +1,24 @@
+/* settings/config_inside.h - functions that only the files of the parser share. */
+#ifndef RELMQ_SETTINGS_CONFIG_INSIDE_H
+#define RELMQ_SETTINGS_CONFIG_INSIDE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include <relmq/error.h>
+
+#include "base/buf.h"
+#include "settings/key.h"
+
+enum { RELMQ__CONFIG_SHOWN_SIZE = 64 };
+
+/** Parses a text, which messages call `file`, as a JSON object. The caller must json_decref() the root. */
+relmq_code relmq__config_json(const char *file, const char *text, size_t len, json_t **root, relmq_error *err);
+/** Describes a value briefly: `"x"`, `17`, `an object`, `a list of 3`. */
+void relmq__config_describe(const json_t *value, char out[RELMQ__CONFIG_SHOWN_SIZE]);
+/** What to do about a refused value that is nearly right, as "; ..."; else "". */
+const char *relmq__config_advice(const relmq__config_key *k, const json_t *value);
+/** `unknown key "hots"; did you mean "host"? allowed here: ...`. */
+void relmq__config_unknown(const relmq__config_key *table, const char *key, relmq__buf *out);
+
+#endif

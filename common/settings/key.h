@@ -1,0 +1,48 @@
+/* settings/key.h - one row of a table of keys. */
+#ifndef RELMQ_SETTINGS_KEY_H
+#define RELMQ_SETTINGS_KEY_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+typedef enum relmq__config_type {
+	RELMQ__CONFIG_STRING,        /* char *, min..max bytes, no NUL inside                   */
+	RELMQ__CONFIG_PATH,          /* char *; a relative one starts at the file's own folder  */
+	RELMQ__CONFIG_SECRET,        /* char *, never in the file and never shown               */
+	RELMQ__CONFIG_BOOL,          /* bool                                                    */
+	RELMQ__CONFIG_INT,           /* int64_t, min..max                                       */
+	RELMQ__CONFIG_DURATION,      /* int64_t milliseconds, min..max; "5s" in the file        */
+	RELMQ__CONFIG_DURATION_TEXT, /* char *: a duration kept as written                      */
+	RELMQ__CONFIG_CHOICE,        /* int: index into `choices`                               */
+	RELMQ__CONFIG_LIST,          /* array and size_t count, min..max items, each as `sub`   */
+	RELMQ__CONFIG_OBJECT         /* a struct inside the struct, by the table `sub`          */
+} relmq__config_type;
+
+enum {                                   /* flags */
+	RELMQ__CONFIG_REQUIRED = 1,      /* no default: the file must have it */
+	RELMQ__CONFIG_WHOLE_SECONDS = 2, /* DURATION */
+	RELMQ__CONFIG_UNIQUE = 4,        /* LIST of DURATION_TEXT: no delay twice */
+	RELMQ__CONFIG_HIDDEN = 8,        /* STRING: allowed in the file, but never shown */
+	RELMQ__CONFIG_OR_TEXT = 16,      /* OBJECT of a STRING and CHOICEs: a text stands for the STRING alone */
+	RELMQ__CONFIG_LINES = 32         /* STRING: may be written as a list of lines */
+};
+
+typedef struct relmq__config_key {
+	const char *key; /* NULL ends a table */
+	relmq__config_type type;
+	size_t offset;        /* of the value in its struct                             */
+	size_t count_offset;  /* LIST: of the count                                     */
+	const char *fallback; /* default as plain text; LIST: words; NULL: "" or no item */
+	int64_t min, max;
+	const char *const *choices;          /* CHOICE: names, NULL ends                 */
+	const struct relmq__config_key *sub; /* OBJECT: table. LIST: the row of one item */
+	size_t size;                         /* LIST: sizeof one item                    */
+	unsigned flags;
+	const char *instead; /* names a list in the same table; if the list has items, this key is refused */
+	const char *help;    /* one line, without a final full stop */
+} relmq__config_key;
+
+/* The offset of a member. Does not compile when the member's type is not T. */
+#define RELMQ__CONFIG_AT(S, member, T) (offsetof(S, member) + 0 * sizeof(_Generic(((S *) 0)->member, T : 1)))
+
+#endif

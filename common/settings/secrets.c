@@ -1,0 +1,105 @@
+/* settings/secrets.c - see secrets.h. */
+#include "settings/secrets.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "settings/config.h"
+#include "settings/hosts.h"
+
+typedef struct source {
+	const char *key, *variable, *credential;
+} source;
+
+static const source mysql = { "mysql.password_file", "RELMQ_MYSQL_PASSWORD", "relmq.mysql-password" };
+static const source rabbitmq = { "rabbitmq.password_file", "RELMQ_RABBITMQ_PASSWORD", "relmq.rabbitmq-password" };
+static const source serve = { "serve.password_file", NULL, "relmq.serve-password" };
+static const source alerts = { "alerts.url_file", NULL, "relmq.alerts-url" };
+
+static relmq_code read_password(char **password, const char **credential, const char *file, const source *from,
+    const char *config, relmq_error *err)
+{
+	relmq_code rc = relmq__config_secret(password, file, from->variable, config, from->key, err);
+	if (rc != RELMQ_OK || file[0] != '\0' || (*password)[0] != '\0')
+		return rc;
+	if (credential != NULL)
+		*credential = from->credential;
+	return relmq__config_credential(password, from->credential, config, err);
+}
+
+static relmq_code read_alerts_url(relmq__alerts_settings *a, const char *config, relmq_error *err)
+{
+	bool from_file = a->url_file[0] != '\0';
+	bool written = a->url[0] != '\0' && !relmq__config_is_placeholder(a->url);
+	const char *origin = from_file ? "alerts.url_file" : "alerts.url";
+	relmq_code rc = RELMQ_OK;
+	if (from_file && written)
+		return relmq__config_refuse(err, config, "alerts.url: not allowed with alerts.url_file; remove one");
+	if (strstr(a->url_file, "://") != NULL)
+		return relmq__config_refuse(
+		    err, config, "alerts.url_file: must name a file; an address belongs in alerts.url");
+	if (from_file) {
+		rc = relmq__config_secret(&a->url, a->url_file, NULL, config, origin, err);
+	} else if (!written) {
+		rc = relmq__config_credential(&a->url, alerts.credential, config, err);
+		if (rc != RELMQ_OK || a->url[0] == '\0')
+			return rc;
+		if (!relmq__config_is_placeholder(a->url))
+			origin = "credential relmq.alerts-url";
+	}
+	const char *wrong = rc == RELMQ_OK ? relmq__uri_web_wrong(a->url) : NULL;
+	return wrong == NULL ? rc : relmq__config_refuse(err, config, "%s: the address %s", origin, wrong);
+}
+
+relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq_error *err)
+{
+	relmq_code rc = read_alerts_url(&s->alerts, config, err);
+	if (rc == RELMQ_OK)
+		rc = read_password(
+		    &s->mysql.password, &s->mysql.credential, s->mysql.password_file, &mysql, config, err);
+	if (rc == RELMQ_OK)
+		rc = read_password(
+		    &s->rabbitmq.password, &s->rabbitmq.credential, s->rabbitmq.password_file, &rabbitmq, config, err);
+	if (rc == RELMQ_OK)
+		rc = read_password(&s->serve.password, NULL, s->serve.password_file, &serve, config, err);
+	if (rc == RELMQ_OK && s->serve.password_file[0] != '\0' && s->serve.password[0] == '\0')
+		rc = relmq__config_refuse(
+		    err, config, "serve.password_file: the first line is empty; write the password there");
+	return rc;
+}
+
+/* A unit's fallback stands for a file that is not in /etc/credstore. It is also all that arrives in a container that
+ * clears LoadCredential=, as LXC does without nesting. */
+static void tell_if_empty(
+    const char *secret, const char *file, const source *from, relmq_log_level level, const char *result)
+{
+	char path[PATH_MAX];
+	const char *folder = relmq__config_credentials();
+	if (secret[0] != '\0')
+		return;
+	if (file[0] != '\0') {
+		LOG_WARN("secrets", "%s: the first line of %s is empty, so %s", from->key, file, result);
+		return;
+	}
+	if (folder == NULL || snprintf(path, sizeof(path), "%s/%s", folder, from->credential) >= PATH_MAX ||
+	    access(path, F_OK) != 0)
+		return;
+	RELMQ_LOG(level, "secrets",
+	    "credential %s is empty, so %s. If /etc/credstore has that secret, systemd did not load it,"
+	    " as in an LXC container without nesting: allow nesting, or set %s",
+	    from->credential, result, from->key);
+}
+
+void relmq__settings_tell_empty_secrets(const relmq__settings *s)
+{
+	tell_if_empty(
+	    s->mysql.password, s->mysql.password_file, &mysql, RELMQ_LOG_WARN, "the database gets no password");
+	tell_if_empty(
+	    s->rabbitmq.password, s->rabbitmq.password_file, &rabbitmq, RELMQ_LOG_WARN, "the broker gets no password");
+	tell_if_empty(
+	    s->serve.password, s->serve.password_file, &serve, RELMQ_LOG_INFO, "the page asks for no password");
+	tell_if_empty(s->alerts.url, s->alerts.url_file, &alerts, RELMQ_LOG_INFO, "no alerts go to an address");
+}

@@ -1,0 +1,61 @@
+/* consumer/handlers/sql/convert.h - gives a value the type that its place in a statement needs, or refuses it.
+ *
+ * The servers convert whatever they get: they compare text and a number as two doubles, in which 'anna' is 0, and they
+ * round 1.5 for an INT. So a value must have the right type before it is sent. Knows no session and no message.
+ */
+#ifndef RELMQ_CONSUMER_HANDLERS_SQL_CONVERT_H
+#define RELMQ_CONSUMER_HANDLERS_SQL_CONVERT_H
+
+#include "consumer/handlers/sql/decimal.h"
+#include "consumer/handlers/sql/use.h"
+
+typedef enum relmq__sql_value_kind {
+	RELMQ__VALUE_NULL = 0,
+	RELMQ__VALUE_BOOLEAN, /* "true" or "false" */
+	RELMQ__VALUE_NUMBER,
+	RELMQ__VALUE_FLOAT,   /* a number that must be rounded as a FLOAT column rounds */
+	RELMQ__VALUE_SECONDS, /* a header's timestamp: a number that is also a time */
+	RELMQ__VALUE_TEXT,    /* bytes if not UTF-8 */
+	RELMQ__VALUE_BODY,    /* the same, but a JSON column takes it as it is */
+	RELMQ__VALUE_JSON     /* an object, an array, or any value that was asked for as JSON */
+} relmq__sql_value_kind;
+
+typedef struct relmq__sql_datum {
+	relmq__sql_value_kind kind;
+	const char *text; /* borrowed, or in `room` or `quoted` */
+	size_t len;
+	char room[RELMQ__DECIMAL_SIZE];
+	relmq__buf *quoted; /* scratch */
+} relmq__sql_datum;
+
+typedef enum relmq__sql_family {
+	RELMQ__FAMILY_UNKNOWN = 0,
+	RELMQ__FAMILY_TEXT,   /* also bytes, UUID and INET6 */
+	RELMQ__FAMILY_CHOICE, /* ENUM and SET */
+	RELMQ__FAMILY_JSON,
+	RELMQ__FAMILY_EXACT, /* integers, DECIMAL and BIT */
+	RELMQ__FAMILY_FLOAT,
+	RELMQ__FAMILY_DOUBLE,
+	RELMQ__FAMILY_YEAR,
+	RELMQ__FAMILY_DATE,
+	RELMQ__FAMILY_DATETIME, /* also TIMESTAMP */
+	RELMQ__FAMILY_TIME
+} relmq__sql_family;
+
+/* The type of a column or an expression. */
+typedef struct relmq__sql_type {
+	relmq__sql_family family;
+	int places;      /* behind the point; -1: any number of them */
+	char *members;   /* owned. CHOICE: "enum('a','b')", if known */
+	bool is_binary;  /* TEXT: BLOB, VARBINARY and their like */
+	bool as_doubles; /* TEXT: the server orders it against a number as two doubles */
+} relmq__sql_type;
+
+/* Both functions return NULL, or what is wrong with the value, such as "is no number". */
+
+/** Converts to the type that the parameter names. */
+const char *relmq__sql_cast(relmq__sql_datum *v, relmq__sql_cast_kind cast);
+/** Converts for the use. Afterwards a number is a literal that the servers read exactly. */
+const char *relmq__sql_convert(relmq__sql_datum *v, const relmq__sql_use *use, const relmq__sql_type *type);
+
+#endif

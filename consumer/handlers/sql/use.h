@@ -1,0 +1,39 @@
+/* consumer/handlers/sql/use.h - finds what a statement does with each parameter: which column stores it, or what
+ * it is compared with. The servers do not tell that. This file knows no session and no message. */
+#ifndef RELMQ_CONSUMER_HANDLERS_SQL_USE_H
+#define RELMQ_CONSUMER_HANDLERS_SQL_USE_H
+
+#include "consumer/handlers/sql/template.h"
+
+enum { RELMQ__SQL_PROBES_MAX = 4 };
+
+typedef enum relmq__sql_role {
+	RELMQ__SQL_OTHER = 0, /* nothing is known, as in most functions */
+	RELMQ__SQL_STORED,
+	RELMQ__SQL_PASSED,  /* to a procedure */
+	RELMQ__SQL_MATCHED, /* =, <>, IN */
+	RELMQ__SQL_ORDERED, /* <, BETWEEN, GREATEST */
+	RELMQ__SQL_COUNTED, /* LIMIT, INTERVAL */
+	RELMQ__SQL_DATED    /* + INTERVAL, DATE() */
+} relmq__sql_role;
+
+typedef struct relmq__sql_use {
+	relmq__sql_role role;
+	bool computed; /* an operand of arithmetic. With a role: a term of a sum that has this role */
+	bool guarded;  /* in a branch of IF or CASE, so the statement may not use every value */
+	bool quoted;   /* in NULLIF(.., ''), where the number 0 would be equal to '' */
+	bool parsed;   /* by a JSON function, or converted to a character set */
+	/* SELECTs without rows, whose only column is the other operand, or the column that an UPDATE sets. Each takes
+	 * its tables from one query block, the innermost first. The first that the server accepts counts. */
+	char *probes[RELMQ__SQL_PROBES_MAX];
+	char *table;  /* STORED: as SQL. PASSED: the procedure's name */
+	char *schema; /* PASSED; NULL: the session's */
+	char *column; /* STORED; NULL: the one at `position` */
+	int position; /* from 0 */
+} relmq__sql_use;
+
+/** One use for each part of `t`. NULL: out of memory. */
+relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t);
+void relmq__sql_uses_free(relmq__sql_use *uses, size_t count);
+
+#endif

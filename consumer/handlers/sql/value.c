@@ -1,0 +1,231 @@
+/* consumer/handlers/sql/value.c - see value.h. */
+#include "consumer/handlers/sql/value.h"
+
+#include <string.h>
+
+#include "base/utf8.h"
+#include "consumer/delivery/delivery.h"
+#include "db/literal.h"
+#include "db/session.h"
+#include "mq/encoding.h"
+#include "mq/table.h"
+#include "json/text.h"
+
+/* Hex digits cost client and server less time than escapes, but take twice the space, which the server's
+ * max_allowed_packet limits. */
+enum { HEX_MAX = 64 * 1024 };
+
+typedef relmq__sql_datum datum;
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+static void add_escaped(relmq__buf *out, MYSQL *mysql, const char *bytes, size_t len)
+{
+	char *at = len < SIZE_MAX / 4 ? relmq__buf_reserve(out, 2 * len + 2) : NULL;
+	if (at == NULL) {
+		out->failed = true;
+		return;
+	}
+	unsigned long n = mysql_real_escape_string(mysql, at + 1, bytes, (unsigned long) len);
+	if (n == (unsigned long) -1) { /* libmysqlclient fails in a session without backslash escapes */
+		out->failed = true;
+		return;
+	}
+	at[0] = at[n + 1] = '\'';
+	at[n + 2] = '\0';
+	out->len += n + 2;
+}
+
+/* Valid UTF-8 is sent as text: a text literal stores the same bytes in VARBINARY and BLOB
+ * as a binary one, and suits VARCHAR and JSON too (MySQL refuses a binary string as JSON). */
+static void add_bytes(relmq__buf *out, MYSQL *mysql, const char *bytes, size_t len)
+{
+	bool is_text = relmq__utf8_ok(bytes, len);
+	if (len > HEX_MAX) {
+		relmq__buf_adds(out, is_text ? "" : "_binary");
+		add_escaped(out, mysql, bytes, len);
+	} else if (is_text) {
+		relmq__sql_text(out, bytes, len);
+	} else {
+		relmq__sql_bytes(out, bytes, len);
+	}
+}
+
+static void add_literal(relmq__buf *out, MYSQL *mysql, const datum *v)
+{
+	if (v->kind == RELMQ__VALUE_NULL)
+		relmq__buf_adds(out, "NULL");
+	else if (v->kind == RELMQ__VALUE_BOOLEAN)
+		relmq__buf_adds(out, *v->text == 't' ? "TRUE" : "FALSE");
+	else if (v->kind == RELMQ__VALUE_NUMBER)
+		relmq__buf_add(out, v->text, v->len);
+	else if (v->kind == RELMQ__VALUE_FLOAT)
+		relmq__buf_addf(out, "CAST(%.*s AS FLOAT)", (int) v->len, v->text);
+	else
+		add_bytes(out, mysql, v->text, v->len);
+}
+
+/* --- reading: each function returns NULL, or what is wrong ---------------------------------------- */
+
+static const char *found(datum *v, relmq__sql_value_kind kind, const void *text, size_t len)
+{
+	v->kind = kind;
+	v->text = len > 0 ? text : "";
+	v->len = len;
+	return NULL;
+}
+
+static const char *found_text(datum *v, amqp_bytes_t text)
+{
+	return found(v, RELMQ__VALUE_TEXT, text.bytes, text.len);
+}
+
+static const char *found_boolean(datum *v, bool value)
+{
+	return found(v, RELMQ__VALUE_BOOLEAN, value ? "true" : "false", value ? 4 : 5);
+}
+
+static const char *missing(const relmq__sql_source *s)
+{
+	return s->strict ? "is missing" : NULL;
+}
+
+static const char *read_header(relmq__sql_source *s, const char *name, datum *v)
+{
+	const amqp_field_value_t *h = relmq__msg_header(s->d->msg, name);
+	if (h == NULL)
+		return missing(s);
+	if (h->kind == AMQP_FIELD_KIND_VOID)
+		return NULL;
+	if (h->kind == AMQP_FIELD_KIND_UTF8 || h->kind == AMQP_FIELD_KIND_BYTES)
+		return found_text(v, h->value.bytes);
+	if (h->kind == AMQP_FIELD_KIND_BOOLEAN)
+		return found_boolean(v, h->value.boolean != 0);
+	if (relmq__number_write(&s->text, h)) {
+		(void) found(v, h->kind == AMQP_FIELD_KIND_TIMESTAMP ? RELMQ__VALUE_SECONDS : RELMQ__VALUE_NUMBER,
+		    s->text.data, s->text.len);
+		return *v->text == 'n' ? "is infinite or NaN, which SQL does not have" : NULL;
+	}
+	/* An array or a table: what stands for it in {"":VALUE}. */
+	amqp_table_entry_t entry = { .key = amqp_cstring_bytes(""), .value = *h };
+	relmq__table_to_json(&s->text, &(amqp_table_t){ 1, &entry });
+	return s->text.failed ? NULL : found(v, RELMQ__VALUE_JSON, s->text.data + 4, s->text.len - 5);
+}
+
+static const char *read_path(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
+{
+	relmq__json_value j = relmq__json_find(s->body.bytes, s->body.len, param->steps, param->step_count);
+	switch (j.kind) {
+	case RELMQ__JSON_MISSING:
+		return missing(s);
+	case RELMQ__JSON_TWICE:
+		return "is there twice";
+	case RELMQ__JSON_NULL:
+		break;
+	case RELMQ__JSON_FALSE:
+	case RELMQ__JSON_TRUE:
+		return found_boolean(v, j.kind == RELMQ__JSON_TRUE);
+	case RELMQ__JSON_NUMBER:
+		return found(v, RELMQ__VALUE_NUMBER, j.text, j.len);
+	case RELMQ__JSON_STRING:
+		if (memchr(j.text, '\\', j.len) == NULL)
+			return found(v, RELMQ__VALUE_TEXT, j.text, j.len);
+		relmq__json_unescape(&s->text, j.text, j.len);
+		return found(v, RELMQ__VALUE_TEXT, s->text.data, s->text.len);
+	case RELMQ__JSON_ARRAY:
+	case RELMQ__JSON_OBJECT:
+		return found(v, RELMQ__VALUE_JSON, j.text, j.len);
+	}
+	return NULL;
+}
+
+/* A statement that only keeps the body's bytes gets them as they came. */
+static const char *read_body(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
+{
+	const relmq__sql_type *type = &s->types[param - s->parts];
+	amqp_bytes_t body = s->body;
+	bool is_read = param->cast != RELMQ__CAST_NONE || s->uses[param - s->parts].parsed ||
+	    (type->family != RELMQ__FAMILY_UNKNOWN && !type->is_binary);
+	const char *wrong = is_read && !s->is_json ? relmq__encoding_unpack(s->d->msg, &s->unpacked, &body) : NULL;
+	return wrong != NULL ? wrong : found(v, RELMQ__VALUE_BODY, body.bytes, body.len);
+}
+
+static const char *read_value(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
+{
+	switch (param->kind) {
+	case RELMQ__SQL_TEXT:
+		break;
+	case RELMQ__SQL_MSG_ID:
+		return found_text(v, relmq__delivery_id_bytes(s->d));
+	case RELMQ__SQL_BUSINESS_KEY:
+		return found_text(v, relmq__delivery_key_bytes(s->d));
+	case RELMQ__SQL_TYPE:
+		return found_text(v, relmq__delivery_type_bytes(s->d));
+	case RELMQ__SQL_ATTEMPT:
+		relmq__buf_addu(&s->text, relmq_delivery_attempt(s->d));
+		return found(v, RELMQ__VALUE_NUMBER, s->text.data, s->text.len);
+	case RELMQ__SQL_QUEUE:
+		return found_text(v, amqp_cstring_bytes(relmq_delivery_queue(s->d)));
+	case RELMQ__SQL_REPLY_TO:
+		return found_text(v, s->d->msg->props.reply_to);
+	case RELMQ__SQL_CORRELATION_ID:
+		return found_text(v, s->d->msg->props.correlation_id);
+	case RELMQ__SQL_CONTENT_ENCODING:
+		return found_text(v, relmq__encoding_of(s->d->msg));
+	case RELMQ__SQL_HEADER:
+		return read_header(s, param->header, v);
+	case RELMQ__SQL_PAYLOAD:
+		return read_body(s, param, v);
+	case RELMQ__SQL_PAYLOAD_PATH:
+		return read_path(s, param, v);
+	}
+	return NULL;
+}
+
+/* --- the whole -------------------------------------------------------------------------------- */
+
+bool relmq__sql_source_begin(relmq__sql_source *s, relmq_delivery *d, bool reads_json)
+{
+	char why[96];
+	s->d = d;
+	s->body = d->msg->body;
+	s->is_json = reads_json;
+	if (!reads_json)
+		return true;
+	const char *wrong = relmq__encoding_unpack(d->msg, &s->unpacked, &s->body);
+	if (wrong != NULL)
+		relmq_delivery_reason(d, "payload with content_encoding %.40s %s",
+		    (const char *) relmq__encoding_of(d->msg).bytes, wrong);
+	else if (!relmq__json_check(s->body.bytes, s->body.len, why, sizeof(why)))
+		relmq_delivery_reason(d, "payload is not JSON: %s", why);
+	else
+		return true;
+	return false;
+}
+
+void relmq__sql_source_free(relmq__sql_source *s)
+{
+	relmq__buf_free(&s->text);
+	relmq__buf_free(&s->quoted);
+	relmq__buf_free(&s->unpacked);
+}
+
+void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *source)
+{
+	relmq__sql_source *s = source;
+	datum v = { .quoted = &s->quoted };
+	relmq__buf_reset(&s->text);
+	const char *wrong = read_value(s, param, &v);
+	if (wrong == NULL)
+		wrong = relmq__sql_cast(&v, param->cast);
+	if (wrong == NULL)
+		wrong = relmq__sql_convert(&v, &s->uses[param - s->parts], &s->types[param - s->parts]);
+	if (s->text.failed || s->quoted.failed) {
+		out->failed = true;
+	} else if (wrong == NULL) {
+		add_literal(out, s->mysql, &v);
+	} else if (s->fault == NULL) {
+		s->fault = param;
+		s->why = wrong;
+	}
+}

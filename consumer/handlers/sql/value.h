@@ -1,0 +1,42 @@
+/* consumer/handlers/sql/value.h - the value of a named parameter for one message, as a SQL literal.
+ *
+ * The value is read from the message, converted (convert.h), and written. null and missing values become NULL. A
+ * member that an object has twice is a fault, because two readers may choose different values.
+ */
+#ifndef RELMQ_CONSUMER_HANDLERS_SQL_VALUE_H
+#define RELMQ_CONSUMER_HANDLERS_SQL_VALUE_H
+
+#include <relmq/consumer.h>
+
+#include "base/buf.h"
+#include "consumer/handlers/sql/convert.h"
+#include "mq/amqp.h"
+
+typedef struct relmq__sql_source {
+	MYSQL *mysql; /* for escaping text as the server expects */
+	bool strict;  /* a header or a path that the message does not have is a fault */
+
+	/* The statement: three arrays with one index. */
+	const relmq__sql_part *parts;
+	const relmq__sql_use *uses;
+	const relmq__sql_type *types;
+
+	/* Set by relmq__sql_source_begin(). */
+	relmq_delivery *d;
+	amqp_bytes_t body; /* unpacked if `is_json` */
+	bool is_json;
+
+	const relmq__sql_part *fault; /* the first parameter that must not be used, or NULL */
+	const char *why;              /* "is missing" */
+	relmq__buf text, quoted, unpacked;
+} relmq__sql_source;
+
+/** Turns to the next message. False: its body is no JSON although paths need that; the delivery's reason says why. */
+bool relmq__sql_source_begin(relmq__sql_source *s, relmq_delivery *d, bool reads_json);
+void relmq__sql_source_free(relmq__sql_source *s);
+
+/** A relmq__sql_value_fn; `source` is a relmq__sql_source. If out->failed or source->fault is set afterwards, the
+ *  caller must not run the statement. */
+void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *source);
+
+#endif

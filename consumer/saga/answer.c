@@ -1,0 +1,105 @@
+/* consumer/saga/answer.c - see answer.h. */
+#include "consumer/saga/answer.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/uuid.h"
+#include "db/literal.h"
+#include "outbox/parent.h"
+#include "records/saga.h"
+
+enum { STATEMENT_BYTES = 256 << 10 }; /* well below any usual max_allowed_packet */
+
+relmq_code relmq__participant_take_reply(relmq_delivery *d, const json_t *reply, relmq_error *err)
+{
+	if (d->saga.role != RELMQ__ROLE_COMMAND || reply == NULL || json_is_null(reply))
+		return RELMQ_OK;
+	const char *text = json_string_value(reply);
+	if (text == NULL || strlen(text) != json_string_length(reply) || strlen(text) > RELMQ__SAGA_REPLY_MAX)
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "reply: must be text of at most %d bytes", RELMQ__SAGA_REPLY_MAX);
+	free(d->saga.reply);
+	d->saga.reply = strdup(text);
+	return d->saga.reply != NULL ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+static void add_header(relmq__buf *sql, const char *name, const char *value)
+{
+	if (value == NULL)
+		return;
+	relmq__buf_addf(sql, ",'%s',", name);
+	relmq__sql_any_text(sql, value, strnlen(value, RELMQ__SAGA_REPLY_MAX));
+}
+
+static const char *word_of(const relmq_delivery *d, bool succeeded)
+{
+	if (d->saga.role == RELMQ__ROLE_COMMAND)
+		return succeeded ? RELMQ__SAGA_ANSWER_DONE : RELMQ__SAGA_ANSWER_FAILED;
+	return succeeded ? RELMQ__SAGA_ANSWER_UNDONE : RELMQ__SAGA_ANSWER_UNDO_FAILED;
+}
+
+/* Each answer has an id of its own, or `failed` would make a later `done` a duplicate. */
+static void add_id(relmq__buf *sql, const relmq_delivery *d)
+{
+	char uuid[RELMQ__UUID_SIZE], child[RELMQ_ID_SIZE];
+	if (relmq__uuid7(uuid) != 0) {
+		relmq__buf_adds(sql, "DEFAULT");
+		return;
+	}
+	relmq__outbox_set_parent(relmq_delivery_id(d));
+	const char *id = relmq__outbox_child_id(uuid, child);
+	relmq__outbox_set_parent(NULL);
+	relmq__sql_bytes(sql, id, strlen(id));
+}
+
+static void add_row(relmq__buf *sql, const relmq_delivery *d, bool succeeded)
+{
+	const char *id = relmq_delivery_header(d, RELMQ__SAGA_H_ID),
+	           *name = relmq_delivery_header(d, RELMQ__SAGA_H_NAME);
+	relmq__buf_adds(sql,
+	    sql->len > 0 ? ",("
+	                 : "INSERT INTO message_outbox (msg_id, business_key, routing_key, payload, headers) VALUES (");
+	add_id(sql, d);
+	relmq__buf_adds(sql, ",");
+	relmq__sql_bytes(sql, relmq_delivery_id(d), strlen(id) + 1 + strlen(name)); /* ID/SAGA */
+	relmq__buf_adds(sql, ",");
+	relmq__sql_bytes(sql, d->msg->props.reply_to.bytes, d->msg->props.reply_to.len);
+	relmq__buf_addf(sql, ",X'',JSON_OBJECT('%s','%s'", RELMQ__SAGA_H_ANSWER, word_of(d, succeeded));
+	add_header(sql, RELMQ__SAGA_H_ID, id);
+	add_header(sql, RELMQ__SAGA_H_NAME, name);
+	add_header(sql, RELMQ__SAGA_H_STEP, relmq_delivery_header(d, RELMQ__SAGA_H_STEP));
+	if (succeeded)
+		add_header(sql, RELMQ__SAGA_H_REPLY, d->saga.reply);
+	else
+		add_header(sql, RELMQ__SAGA_H_REASON, d->reason);
+	relmq__buf_adds(sql, "))");
+}
+
+/* One INSERT for a batch, where relmq_outbox_add() would take a round trip for each answer. */
+static relmq_code write_answers(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, bool succeeded, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < n && code == RELMQ_OK;) {
+		relmq__buf_reset(sql);
+		for (; i < n && sql->len < STATEMENT_BYTES; i++)
+			if (ds[i]->saga.role != RELMQ__ROLE_NONE)
+				add_row(sql, ds[i], succeeded);
+		if (sql->len > 0 || sql->failed)
+			code = relmq__db_run(db, sql, NULL, err);
+	}
+	return code;
+}
+
+relmq_code relmq__participant_succeeded(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
+{
+	return write_answers(db, sql, ds, n, true, err);
+}
+
+relmq_code relmq__participant_failed(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
+{
+	return write_answers(db, sql, &d, 1, false, err);
+}

@@ -1,0 +1,28 @@
+/* consumer/saga/store.h - the SQL of transitions, inside the caller's transaction. Any number of different
+ * sagas takes five statements at most. After a failure the caller must roll back. */
+#ifndef RELMQ_CONSUMER_SAGA_STORE_H
+#define RELMQ_CONSUMER_SAGA_STORE_H
+
+#include "consumer/saga/record.h"
+#include "db/session.h"
+
+typedef struct relmq__saga_store {
+	relmq__db *db;
+	relmq__saga *sagas; /* borrowed; no saga twice */
+	size_t count;
+	MYSQL_RES *rows;
+	relmq__buf sql;
+} relmq__saga_store;
+
+/** Locks and reads the row of each saga, by id and name. RELMQ_EINVAL: a row is damaged. */
+RELMQ_CHECK relmq_code relmq__saga_store_lock(relmq__saga_store *store, relmq_error *err);
+/** Writes the changed rows, their messages and time-outs, and deletes obsolete time-outs. RELMQ_ETOOBIG: a statement
+ *  exceeds max_allowed_packet. */
+RELMQ_CHECK relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err);
+/** Also frees what each saga owns. */
+void relmq__saga_store_free(relmq__saga_store *store);
+
+/** Changes nothing. RELMQ_ECONFIG with RELMQ_F_FATAL: the table or a right is missing. RELMQ_EDB: call again. */
+RELMQ_CHECK relmq_code relmq__saga_store_check(relmq__db *db, relmq_error *err);
+
+#endif

@@ -1,0 +1,122 @@
+/* consumer/shared.h - what the threads of a consumer share: the queues between them, a few flags, and the
+ * counters. Starts no thread and knows no thread's loop; consumer/README.md has the picture. */
+#ifndef RELMQ_CONSUMER_SHARED_H
+#define RELMQ_CONSUMER_SHARED_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "base/queue.h"
+#include "base/repeats.h"
+#include "consumer/delivery/bodies.h"
+#include "consumer/delivery/delivery.h"
+#include "consumer/delivery/identity.h"
+#include "consumer/handlers/handler.h"
+#include "consumer/report/reporter.h"
+#include "consumer/reuse.h"
+#include "consumer/sessions.h"
+#include "consumer/stats.h"
+#include "settings/settings.h"
+
+typedef struct relmq__engine_queue {
+	const relmq__consumer_queue *settings;
+	const relmq__dlx_queue *dlx;
+	const char *consumer; /* name in message_inbox */
+	relmq__handler *handler;
+	relmq__identity identity;
+	bool impatient;          /* receiver: the queue refused x-consumer-timeout */
+	bool parks;              /* the queue parks rejected messages itself; set before its first delivery */
+	size_t held_in_flight;   /* key scheduler: its deliveries of this queue that are not settled */
+	int64_t locked_until_ms; /* key scheduler: a lock blocks this queue's leases */
+
+	relmq__repeats retry_log, parking_log, answer_log; /* the failure publisher ticks them */
+} relmq__engine_queue;
+
+enum { RELMQ__LOCK_WAIT_S = 10 }; /* for a row, in a worker's session */
+
+typedef struct relmq__engine relmq__engine;
+
+typedef struct relmq__worker {
+	relmq__engine *engine;
+	unsigned index;
+	pthread_t thread;
+	relmq__queue *in;        /* relmq_delivery *, from the receiver and the key scheduler */
+	_Atomic size_t load;     /* deliveries that the worker has not passed on yet */
+	_Atomic int64_t turn_ms; /* when the worker's turn began; 0: the worker is idle */
+	atomic_bool without;     /* the worker got no session at its last try, or has given its session up */
+} relmq__worker;
+
+struct relmq__engine {
+	const relmq__settings *settings;
+	relmq__engine_queue *queues;
+	size_t queue_count;
+	size_t prefetch;  /* for each queue, in the receiver and in the key scheduler */
+	size_t room;      /* deliveries of the receiver that can be in flight */
+	size_t held_room; /* the same of the key scheduler; 0: that thread does not run */
+	relmq__bodies bodies;
+	relmq__reuse reuse;
+	relmq__reporter *reporter;
+	relmq__worker *workers;
+	size_t worker_count;
+	pthread_t failure_publisher_thread, scheduler_thread;
+	relmq__queue *to_failure_publisher; /* relmq_delivery *, from workers */
+	relmq__queue *finished;             /* relmq_delivery *, to the receiver */
+	relmq__queue *to_scheduler;         /* relmq_delivery *, back to the key scheduler */
+	_Atomic(relmq__queue *) to_wake;    /* `finished` once it exists, for relmq__engine_stop() */
+	_Atomic uint64_t generation;        /* of the receiver's channel; 0: none is open */
+	_Atomic unsigned workers_up;        /* with a database session */
+	_Atomic unsigned returns;           /* how often a worker has got a session after an outage */
+	_Atomic unsigned departures;        /* how often a worker has left a server that became read-only */
+	_Atomic size_t server_at;           /* in mysql.hosts, of the newest session of a worker */
+	relmq__sessions sessions;
+	_Atomic int64_t tell_crowded_at_ms; /* when a lack of sessions is logged again */
+	atomic_bool checking, checked;      /* relmq__engine_check() runs; it has succeeded */
+	_Atomic size_t held_in_flight;      /* deliveries of the key scheduler that are not finished */
+	atomic_bool body_lost;              /* a body could not be read from its file: reopen the channel */
+	atomic_bool stop;                   /* asked to drain */
+	atomic_bool draining;               /* workers finish what runs and drop what waits */
+	atomic_bool quit;                   /* threads end */
+	atomic_bool scheduler_quit;         /* the key scheduler ends, after the other threads */
+	atomic_bool fatal;                  /* only an operator can help: see fatal_error */
+	atomic_bool told_unrecorded;        /* a failed write to message_failure is logged */
+	relmq_error fatal_error;
+	relmq__engine_stats stats;
+};
+
+/** Any thread; async-signal-safe; may come before run, and until free. */
+void relmq__engine_stop(relmq__engine *e);
+/** Assigns the delivery to a queue, and sets the members that follow from that. */
+void relmq__engine_place(relmq__engine *e, relmq_delivery *d, unsigned queue_index);
+/** True if the handlers are checked, a worker has a session, and all other workers have tried to get one. */
+bool relmq__engine_ready(const relmq__engine *e);
+/** Call when a thread could not open its session. True: the server's limit is the reason, and the consumer works on
+ *  with fewer sessions; that is logged and reported, and `db` will try the workers' server again.
+ *  False: an outage. */
+bool relmq__engine_crowded(relmq__engine *e, relmq__db *db, relmq__seat *seat, bool has_work, const relmq_error *err);
+/** The least busy worker, for a key that has no delivery in flight. Workers without a session come last. */
+relmq__worker *relmq__engine_idlest(relmq__engine *e, const relmq_delivery *d);
+/** Cannot fail: a worker has room for all deliveries in flight. Does not wake the worker. */
+void relmq__engine_hand_to(relmq__worker *w, relmq_delivery *d);
+/** True if the delivery must not be started: its channel is gone, the consumer is stopping, or an earlier message of
+ *  its series did not succeed. */
+bool relmq__engine_stale(const relmq__engine *e, const relmq_delivery *d);
+/** Frees a delivery in any state. */
+void relmq__engine_free_delivery(relmq__engine *e, relmq_delivery *d);
+/** Brings the body into memory. False: the body is lost and the channel will be closed; drop the delivery. */
+bool relmq__engine_fetch(relmq__engine *e, relmq_delivery *d);
+/** The delay between RETRY and the next attempt; 0: there is no next attempt, and the message is parked. */
+int64_t relmq__engine_delay_ms(const relmq__engine *e, const relmq_delivery *d);
+/** Gives a delivery in a final state back to the key scheduler or to the receiver. The receiver is woken separately, by
+ *  relmq__engine_tell_receiver(). */
+void relmq__engine_finish(relmq__engine *e, relmq_delivery *d);
+void relmq__engine_tell_receiver(relmq__engine *e);
+/** Is the database ready for the handlers? Codes as relmq__handler_ops.check; names the queue. */
+RELMQ_CHECK relmq_code relmq__engine_check(const relmq__engine *e, relmq__db *db, relmq_error *err);
+/** Stops the engine for a fault that no retry helps, such as a wrong schema or statement. */
+void relmq__engine_fail(relmq__engine *e, const relmq_error *err);
+
+/** Wakes the workers, the failure publisher and the key scheduler. */
+void relmq__engine_wake_all(relmq__engine *e);
+void relmq__engine_stats_read(const relmq__engine *e, relmq_consumer_stats *out);
+
+#endif

@@ -1,0 +1,229 @@
+/* dlx/commands/records.c - see records.h. */
+#include "dlx/commands/records.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "base/utf8.h"
+
+enum { POLL_MS = 250, COPY_BYTES = 64 << 10 };
+
+/* --- an input that can be read twice --------------------------------------------------------- */
+
+static relmq_code fail_read(const relmq__records *r, relmq_error *err)
+{
+	return relmq__fail_from(
+	    err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno, "cannot read %.120s: %s", r->name, strerror(errno));
+}
+
+static const char *copy_folder(void)
+{
+	const char *folder = getenv("TMPDIR");
+	return folder != NULL && folder[0] != '\0' ? folder : "/var/tmp";
+}
+
+static relmq_code fail_copy(relmq_error *err)
+{
+	return relmq__fail_from(err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno,
+	    "cannot copy the input to %.100s: %s; set TMPDIR, or name a file", copy_folder(), strerror(errno));
+}
+
+static FILE *open_copy(void)
+{
+	char path[PATH_MAX];
+	(void) snprintf(path, sizeof(path), "%s/relmq-import-XXXXXX", copy_folder());
+	int fd = mkostemp(path, O_CLOEXEC);
+	if (fd < 0)
+		return NULL;
+	(void) unlink(path);
+	FILE *file = fdopen(fd, "w+");
+	if (file == NULL)
+		(void) close(fd);
+	return file;
+}
+
+static relmq_code copy(relmq__records *r, int fd, const volatile sig_atomic_t *stop, relmq_error *err)
+{
+	char part[COPY_BYTES];
+	r->file = open_copy();
+	if (r->file == NULL)
+		return fail_copy(err);
+	while (!*stop) {
+		if (poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, POLL_MS) <= 0)
+			continue;
+		ssize_t n = read(fd, part, sizeof(part));
+		if (n == 0)
+			return fflush(r->file) == 0 ? RELMQ_OK : fail_copy(err);
+		if (n < 0 && errno != EAGAIN && errno != EINTR)
+			return fail_read(r, err);
+		if (n > 0 && fwrite(part, 1, (size_t) n, r->file) != (size_t) n)
+			return fail_copy(err);
+	}
+	return relmq__fail(err, RELMQ_ECLOSED, 0, "stopped: nothing was imported");
+}
+
+relmq_code relmq__records_open(relmq__records *r, const char *path, const volatile sig_atomic_t *stop, relmq_error *err)
+{
+	struct stat st;
+	/* /dev/stdin cannot be opened by name when it is a socket, or the pipe of another user. */
+	bool is_stdin = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0;
+	*r = (relmq__records){ .name = is_stdin ? "standard input" : path };
+	int fd = is_stdin ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+	                  : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+	if (fd < 0)
+		return fail_read(r, err);
+	if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode))
+		r->file = fdopen(fd, "r");
+	if (r->file != NULL) {
+		r->start = ftello(r->file);
+		return RELMQ_OK;
+	}
+	relmq_code code = copy(r, fd, stop, err);
+	(void) close(fd);
+	return code;
+}
+
+relmq_code relmq__records_rewind(relmq__records *r, relmq_error *err)
+{
+	char first[4];
+	ssize_t n = pread(fileno(r->file), first, sizeof(first), r->start);
+	if (n < 0 || fseeko(r->file, r->start, SEEK_SET) != 0)
+		return fail_read(r, err);
+	const char *other = relmq__utf8_other_encoding(first, (size_t) n);
+	if (other != NULL)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%.120s is %s text: save it as UTF-8", r->name, other);
+	r->next = getc_unlocked(r->file);
+	r->next_line = r->line = 1;
+	r->last = 0;
+	return RELMQ_OK;
+}
+
+void relmq__records_close(relmq__records *r)
+{
+	if (r->file != NULL)
+		(void) fclose(r->file);
+	relmq__buf_free(&r->text);
+}
+
+/* --- records --------------------------------------------------------------------------------- */
+
+static bool is_blank(int c)
+{
+	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+static int skip(relmq__records *r)
+{
+	int c = r->next;
+	r->next_line += c == '\n';
+	r->next = getc_unlocked(r->file);
+	return c;
+}
+
+static int take(relmq__records *r)
+{
+	if (r->text.len + 1 < r->text.cap || relmq__buf_reserve(&r->text, 1) != NULL)
+		r->text.data[r->text.len++] = (char) r->next;
+	return skip(r);
+}
+
+static bool in_line(const relmq__records *r)
+{
+	return r->next != EOF && r->next != '\n';
+}
+
+/* From behind the opening quote. False: the line ends first. */
+static bool take_string(relmq__records *r)
+{
+	while (in_line(r)) {
+		int c = take(r);
+		if (c == '"')
+			return true;
+		if (c == '\\' && in_line(r))
+			(void) take(r);
+	}
+	return false;
+}
+
+/* An object that is never closed ends where the next line begins another, so that each bad line is named. */
+static void take_object(relmq__records *r)
+{
+	bool value_due = false;
+	for (int64_t depth = 0; r->next != EOF;) {
+		int c = take(r);
+		if ((c == '"' && !take_string(r)) || (c == '\n' && r->next == '{' && !value_due))
+			break;
+		depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+		if (depth == 0)
+			return;
+		if (!is_blank(c))
+			value_due = c == ':' || c == '[' || (c == ',' && depth > 1);
+	}
+	r->cut = r->next == EOF;
+}
+
+/* Text that is no object is a record to the end of its line. Files that were joined have a byte order mark each. */
+static void take_other(relmq__records *r)
+{
+	while (in_line(r)) {
+		(void) take(r);
+		if (relmq__utf8_bom(r->text.data, r->text.len) > 0) {
+			r->text.len = 0;
+			return;
+		}
+	}
+}
+
+/* Reads one record, or one mark of an array. */
+static void advance(relmq__records *r)
+{
+	if (r->next == ']' && r->last != 0) {
+		if (r->last == ',')
+			r->wrong = "a trailing comma is not allowed: remove it";
+		r->last = 0;
+		(void) skip(r);
+		return; /* `line` is still the comma's */
+	}
+	r->line = r->next_line;
+	if ((r->next == '[' && r->last == 0) || (r->next == ',' && r->last == '}')) {
+		r->last = skip(r);
+	} else if (r->next == ',') {
+		r->wrong = "a comma belongs only between the items of an array: remove it";
+		(void) skip(r);
+	} else if (r->next == EOF) {
+		r->wrong = "the file ends in the middle of an array";
+		r->last = 0;
+	} else if (r->next != '{') {
+		take_other(r);
+	} else if (r->last == '}') {
+		r->wrong = "a comma is missing before this item";
+		r->last = ',';
+	} else {
+		take_object(r);
+		r->last = r->last != 0 && !r->cut ? '}' : 0;
+	}
+}
+
+relmq_code relmq__records_next(relmq__records *r, bool *found, relmq_error *err)
+{
+	relmq__buf_reset(&r->text);
+	r->wrong = NULL;
+	r->cut = *found = false;
+	while (!*found && (r->next != EOF || r->last != 0)) {
+		if (is_blank(r->next))
+			(void) skip(r);
+		else
+			advance(r);
+		*found = r->text.len > 0 || r->wrong != NULL;
+	}
+	if (ferror(r->file))
+		return fail_read(r, err);
+	return r->text.failed ? relmq__fail_nomem(err) : RELMQ_OK;
+}

@@ -1,0 +1,28 @@
+/* dlx/commands/safe_file.h - a file that gets its name only when it is complete and on disk. Until then the name has a
+ * suffix of six characters; a crash leaves that temporary file. Only the owner may read the file, because messages
+ * may hold secrets. */
+#ifndef RELMQ_DLX_COMMANDS_SAFE_FILE_H
+#define RELMQ_DLX_COMMANDS_SAFE_FILE_H
+
+#include <stdbool.h>
+#include <stdio.h>
+
+#include <relmq/error.h>
+
+typedef struct relmq__safe_file {
+	FILE *out; /* write here */
+	const char *path;
+	char *temp_path;
+} relmq__safe_file;
+
+/** Borrows `path`. Fails if a file of that name exists. */
+RELMQ_CHECK relmq_code relmq__safe_file_open(relmq__safe_file *f, const char *path, relmq_error *err);
+/** Syncs and renames the file; also fails if an earlier write failed. Always closes and frees `f`. */
+RELMQ_CHECK relmq_code relmq__safe_file_keep(relmq__safe_file *f, relmq_error *err);
+/** Closes and removes the temporary file. */
+void relmq__safe_file_drop(relmq__safe_file *f);
+
+/** The name of this file survives a crash of the machine from here on. False: see errno. */
+bool relmq__sync_folder(const char *path);
+
+#endif

@@ -1,0 +1,129 @@
+/* dlx/commands/spool.c - see spool.h. */
+#include "dlx/commands/spool.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "program/program.h"
+
+enum { BUFFER = 64 << 10, POLL_MS = 250 };
+
+static void note_failure(relmq__spool *s)
+{
+	s->gone = s->gone || errno == EPIPE;
+	if (errno != EPIPE && s->error == 0)
+		s->error = errno;
+}
+
+/* Waits for the reader without a limit. A signal ends poll() but not write(), so each write fits into the pipe. */
+static void write_all(relmq__spool *s, const char *bytes, size_t n)
+{
+	while (n > 0 && !relmq__spool_is_over(s)) {
+		struct pollfd fd = { .fd = STDOUT_FILENO, .events = POLLOUT };
+		if (poll(&fd, 1, POLL_MS) <= 0)
+			continue;
+		ssize_t done = write(STDOUT_FILENO, bytes, n < PIPE_BUF ? n : PIPE_BUF);
+		if (done < 0 && errno != EAGAIN && errno != EINTR)
+			note_failure(s);
+		if (done > 0) {
+			bytes += done;
+			n -= (size_t) done;
+		}
+	}
+}
+
+/* Writes as much as standard output takes at once, and returns that length. Once the temporary file is in use, all
+ * later output goes there, and this function only checks whether the reader has left. */
+static size_t write_now(relmq__spool *s, const char *bytes, size_t n)
+{
+	struct pollfd fd = { .fd = s->now };
+	if (s->now < 0)
+		return 0;
+	if (s->later != NULL) {
+		s->gone = poll(&fd, 1, 0) > 0 && (fd.revents & POLLERR) != 0;
+		return 0;
+	}
+	ssize_t done = write(s->now, bytes, n);
+	if (done < 0 && errno != EAGAIN && errno != EINTR)
+		note_failure(s);
+	return done > 0 ? (size_t) done : 0;
+}
+
+/* If no temporary file can be made, the command waits for the reader after all. */
+static ssize_t put(void *cookie, const char *bytes, size_t n)
+{
+	relmq__spool *s = cookie;
+	size_t done = relmq__spool_is_over(s) ? n : write_now(s, bytes, n);
+	if (done == n || relmq__spool_is_over(s))
+		return (ssize_t) n;
+	if (s->later == NULL)
+		s->later = tmpfile();
+	if (s->later == NULL)
+		write_all(s, bytes + done, n - done);
+	else if (fwrite(bytes + done, 1, n - done, s->later) != n - done)
+		note_failure(s);
+	return (ssize_t) n;
+}
+
+/* Opens standard output again, because O_NONBLOCK would affect every process that shares the descriptor. A plain
+ * file is only duplicated: it never blocks, and a second open() would write at its start. A read-only descriptor is
+ * not opened again, so that writing fails. */
+static int open_again(void)
+{
+	struct stat st;
+	int flags = fcntl(STDOUT_FILENO, F_GETFL);
+	if (flags < 0 || (flags & O_ACCMODE) == O_RDONLY || fstat(STDOUT_FILENO, &st) != 0)
+		return -1;
+	if (S_ISREG(st.st_mode))
+		return fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3);
+	return open("/proc/self/fd/1", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+}
+
+bool relmq__spool_open(relmq__spool *s)
+{
+	static char buffer[BUFFER];
+	memset(s, 0, sizeof(*s));
+	s->stop = relmq__program_stop();
+	s->now = open_again();
+	s->out = fopencookie(s, "w", (cookie_io_functions_t){ .write = put });
+	return s->out != NULL && setvbuf(s->out, buffer, _IOFBF, sizeof(buffer)) == 0;
+}
+
+bool relmq__spool_is_over(const relmq__spool *s)
+{
+	return s->gone || s->error != 0 || *s->stop;
+}
+
+static void hand_over(relmq__spool *s)
+{
+	char part[BUFFER];
+	size_t n;
+	if (fflush(s->later) != 0 || fseek(s->later, 0, SEEK_SET) != 0)
+		note_failure(s);
+	while (!relmq__spool_is_over(s) && (n = fread(part, 1, sizeof(part), s->later)) > 0)
+		write_all(s, part, n);
+	if (ferror(s->later))
+		note_failure(s);
+	(void) fclose(s->later);
+}
+
+int relmq__spool_close(relmq__spool *s)
+{
+	if (s->out != NULL)
+		(void) fclose(s->out);
+	if (s->later != NULL)
+		hand_over(s);
+	if (s->now >= 0)
+		(void) close(s->now);
+	if (s->error != 0)
+		return relmq__program_fail("cannot write what was found: %s", strerror(s->error));
+	if (!*s->stop)
+		return RELMQ__EXIT_OK;
+	(void) relmq__program_fail("stopped before all was written");
+	return RELMQ__EXIT_STOPPED;
+}

@@ -1,0 +1,30 @@
+/* dlx/commands/spool.h - output that does not make a walk wait.
+ *
+ * A walk hides the parked messages from other programs until it ends, and `| less` may stand still for hours. So
+ * standard output gets what it takes at once. The rest goes into a temporary file, and to the reader after the walk.
+ * Knows no message. */
+#ifndef RELMQ_DLX_COMMANDS_SPOOL_H
+#define RELMQ_DLX_COMMANDS_SPOOL_H
+
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+typedef struct relmq__spool {
+	FILE *out;                         /* print here                                                          */
+	int now;                           /* standard output, non-blocking; -1: all output goes to `later` */
+	FILE *later;                       /* a file without a name; NULL: no output had to wait */
+	bool gone;                         /* the reader has left, as after `| head` */
+	int error;                         /* errno of any other failure; 0: none */
+	const volatile sig_atomic_t *stop; /* relmq__program_stop() */
+} relmq__spool;
+
+/** False: out of memory. */
+bool relmq__spool_open(relmq__spool *s);
+/** True when no more output is needed, so the walk may end. */
+bool relmq__spool_is_over(const relmq__spool *s);
+/** Call after the walk. Blocks until the reader has the rest or a signal comes. Returns the exit status, and prints
+ *  the reason unless it is 0. A reader that has left is no error. */
+int relmq__spool_close(relmq__spool *s);
+
+#endif

@@ -1,0 +1,185 @@
+/* dlx/commands/summary.c - see summary.h. */
+#include "dlx/commands/summary.h"
+
+#include <search.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cell.h"
+#include "base/utf8.h"
+#include "records/reason.h"
+
+enum { TEXT_MAX = RELMQ__FOLDED_MAX, GROUPS_MAX = 100000, WIDTH = 120 };
+
+static const struct trait {
+	const char *name, *title;
+	size_t at; /* of the text in relmq__parked */
+} traits[] = {
+	{ "reason", "REASON", offsetof(relmq__parked, reason) },
+	{ "type", "TYPE", offsetof(relmq__parked, type) },
+	{ "queue", "QUEUE", offsetof(relmq__parked, queue) },
+	{ "key", "KEY", offsetof(relmq__parked, key) },
+};
+enum { REASON, TRAITS = sizeof(traits) / sizeof(traits[0]) };
+
+struct relmq__group {
+	uint64_t count;
+	int64_t oldest_s, newest_s; /* -1: no message has a known age */
+	char *same;                 /* the text that the group's messages share */
+	char *text;                 /* the text of the group's first message */
+};
+
+bool relmq__summary_init(relmq__summary *s, const char *by)
+{
+	memset(s, 0, sizeof(*s));
+	while (s->by < TRAITS && strcmp(traits[s->by].name, by) != 0)
+		s->by++;
+	return s->by < TRAITS;
+}
+
+/* --- groups ------------------------------------------------------------------------------------- */
+
+static int compare_names(const void *a, const void *b)
+{
+	return strcmp(((const relmq__group *) a)->same, ((const relmq__group *) b)->same);
+}
+
+static void free_group(relmq__group *g)
+{
+	if (g == NULL)
+		return;
+	free(g->same);
+	free(g->text);
+	free(g);
+}
+
+static relmq__group *new_group(const char *same, const char *text)
+{
+	relmq__group *g = calloc(1, sizeof(*g));
+	if (g == NULL)
+		return NULL;
+	g->oldest_s = g->newest_s = -1;
+	g->same = strdup(same);
+	g->text = strndup(text, relmq__utf8_cut(text, strlen(text), TEXT_MAX));
+	if (g->same != NULL && g->text != NULL)
+		return g;
+	free_group(g);
+	return NULL;
+}
+
+static bool make_room(relmq__summary *s)
+{
+	size_t room = s->room == 0 ? 64 : s->room * 2;
+	if (s->count < s->room)
+		return true;
+	relmq__group **groups = realloc(s->groups, room * sizeof(relmq__group *));
+	if (groups == NULL)
+		return false;
+	s->groups = groups;
+	s->room = room;
+	return true;
+}
+
+static relmq__group *add_group(relmq__summary *s, const char *same, const char *text)
+{
+	relmq__group *g = make_room(s) ? new_group(same, text) : NULL;
+	if (g == NULL || tsearch(g, &s->index, compare_names) == NULL) {
+		free_group(g);
+		return NULL;
+	}
+	return s->groups[s->count++] = g;
+}
+
+static void count_age(relmq__group *g, int64_t age_s)
+{
+	if (age_s > g->oldest_s)
+		g->oldest_s = age_s;
+	if (age_s >= 0 && (g->newest_s < 0 || age_s < g->newest_s))
+		g->newest_s = age_s;
+}
+
+bool relmq__summary_add(relmq__summary *s, const relmq__parked *m)
+{
+	char same[TEXT_MAX + 1];
+	const char *text = *(const char *const *) ((const char *) m + traits[s->by].at);
+	if (s->by == REASON)
+		relmq__reason_fold(text, same);
+	else
+		(void) snprintf(same, sizeof(same), "%s", text);
+	relmq__group **found = tfind(&(relmq__group){ .same = same }, &s->index, compare_names);
+	if (found == NULL && s->count == GROUPS_MAX) {
+		s->others++;
+		return true;
+	}
+	relmq__group *g = found != NULL ? *found : add_group(s, same, text);
+	if (g == NULL)
+		return false;
+	g->count++;
+	count_age(g, m->age_s);
+	return true;
+}
+
+void relmq__summary_free(relmq__summary *s)
+{
+	for (size_t i = 0; i < s->count; i++) {
+		(void) tdelete(s->groups[i], &s->index, compare_names);
+		free_group(s->groups[i]);
+	}
+	free(s->groups);
+	memset(s, 0, sizeof(*s));
+}
+
+/* --- the lines ---------------------------------------------------------------------------------- */
+
+static int compare_counts(const void *a, const void *b)
+{
+	const relmq__group *x = *(relmq__group *const *) a, *y = *(relmq__group *const *) b;
+	return x->count != y->count ? (x->count < y->count ? 1 : -1) : strcmp(x->same, y->same);
+}
+
+static void add_age(relmq__buf *line, const char *name, int64_t age_s)
+{
+	if (age_s >= 0)
+		relmq__buf_addf(line, ",\"%s\":%lld", name, (long long) age_s);
+	else
+		relmq__buf_addf(line, ",\"%s\":null", name);
+}
+
+static bool print_json(const relmq__summary *s, const relmq__group *g, relmq__buf *line, FILE *out)
+{
+	relmq__buf_reset(line);
+	relmq__buf_addf(line, "{\"%s\":", traits[s->by].name);
+	relmq__buf_add_json_bytes(line, g->text, strlen(g->text));
+	relmq__buf_addf(line, ",\"count\":%llu", (unsigned long long) g->count);
+	add_age(line, "oldest_s", g->oldest_s);
+	add_age(line, "newest_s", g->newest_s);
+	relmq__buf_adds(line, "}\n");
+	return !line->failed && fwrite(line->data, 1, line->len, out) == line->len;
+}
+
+static void print_row(const relmq__group *g, FILE *out)
+{
+	char oldest[RELMQ__AGE_SIZE], newest[RELMQ__AGE_SIZE];
+	relmq__age_text(g->oldest_s, oldest);
+	relmq__age_text(g->newest_s, newest);
+	(void) fprintf(out, "%8llu  %-6s  %-6s  ", (unsigned long long) g->count, oldest, newest);
+	relmq__cell_print_last(out, g->text, strlen(g->text), WIDTH);
+}
+
+bool relmq__summary_print(relmq__summary *s, FILE *out, bool json)
+{
+	relmq__buf line = { 0 };
+	bool ok = true;
+	if (s->count > 0)
+		qsort(s->groups, s->count, sizeof(relmq__group *), compare_counts);
+	if (s->count > 0 && !json)
+		(void) fprintf(out, "   COUNT  OLDEST  NEWEST  %s\n", traits[s->by].title);
+	for (size_t i = 0; i < s->count && ok; i++)
+		if (json)
+			ok = print_json(s, s->groups[i], &line, out);
+		else
+			print_row(s->groups[i], out);
+	relmq__buf_free(&line);
+	return ok;
+}

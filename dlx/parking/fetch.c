@@ -1,0 +1,273 @@
+/* dlx/parking/fetch.c - see fetch.h.
+ *
+ * Messages come in blocks, because basic.get would cost a round trip each. A block is one consumer with a prefetch,
+ * which is cancelled when it has its messages. The whole block is in memory before the caller gets the first message,
+ * so the broker never waits for a slow reader: it would close the connection. */
+#include "dlx/parking/fetch.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "dlx/ladder/ladder.h"
+
+enum {
+	FIRST_BLOCK = 64, /* messages, while their size is not known */
+	SMALL_BLOCK = 1000,
+	BLOCK_MAX = 60000,      /* prefetch is a 16-bit number */
+	BLOCK_BYTES = 20 << 20, /* in memory at once */
+	MESSAGE_BYTES = 4096,   /* memory of a message without its body */
+	FRAMES = 64,            /* between two readings of the clock */
+	HOLDER_BLOCKS = 30,     /* two more consumers may follow; Erlang keeps maps of over 32 keys in no order */
+	COUNTS_ALL = 40300,     /* from this version on, x-acquired-count counts all redeliveries */
+	PAUSE_MS = 300,         /* a block ends after so long without a delivery */
+	SILENCE_MS = 30000
+};
+
+static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, uint64_t tag, bool redelivered)
+{
+	relmq__parking *p = arg;
+	uint64_t holder = p->holder_count - 1;
+	(void) consumer_tag;
+	if (p->count == p->room || !relmq__acks_delivered(&p->holders[holder]->acks, tag)) {
+		p->failed = true; /* the broker sent more than the prefetch allows */
+		relmq__msg_free(msg);
+		return;
+	}
+	p->block[p->count++] = (relmq__parked_msg){ msg, holder << RELMQ__PARKING_TAG_BITS | tag };
+	p->bytes += msg->body.len + MESSAGE_BYTES;
+	p->fetched++;
+	p->fresh = p->fresh || !redelivered;
+	relmq__order_add(&p->order, redelivered ? relmq__msg_header_int(msg, p->counter, 0) : 0);
+}
+
+static void on_channel_closed(void *arg, int code, amqp_bytes_t text)
+{
+	relmq__parking *p = arg;
+	p->failed = true;
+	p->closed_code = code;
+	(void) relmq__bytes_text(text, p->closed_text, sizeof(p->closed_text));
+}
+
+static const relmq__events events = { .deliver = on_deliver, .channel_closed = on_channel_closed };
+
+relmq__holder *relmq__parking_holder(const relmq__parking *p)
+{
+	return p->holders[p->holder_count - 1];
+}
+
+/* --- connections ------------------------------------------------------------------------- */
+
+static relmq_code open_holder(relmq__parking *p, relmq_error *err)
+{
+	relmq__holder *h = calloc(1, sizeof(*h));
+	relmq__holder **holders = realloc(p->holders, (p->holder_count + 1) * sizeof(relmq__holder *));
+	if (holders != NULL)
+		p->holders = holders;
+	if (h == NULL || holders == NULL) {
+		free(h);
+		(void) relmq__fail_nomem(err);
+		return RELMQ_ENOMEM;
+	}
+	h->place = p->holder_count > 0 ? relmq__parking_holder(p)->place : 0;
+	p->holders[p->holder_count++] = h;
+	relmq__dispatcher_init(&h->dispatcher, &h->conn, &events, p);
+	relmq_code code = relmq__conn_open_any(&h->conn, &p->settings, "relmq-dlx", err);
+	return code == RELMQ_OK ? relmq__conn_take_long_headers(&h->conn, err) : code;
+}
+
+relmq_code relmq__parking_begin(relmq__parking *p, relmq__queue_info *info, relmq_error *err)
+{
+	relmq_code code = open_holder(p, err);
+	if (code != RELMQ_OK)
+		return code;
+	p->counter = relmq__conn_version(&relmq__parking_holder(p)->conn) >= COUNTS_ALL ? "x-acquired-count"
+	                                                                                : "x-delivery-count";
+	return relmq__ladder_find(&relmq__parking_holder(p)->conn, p->queue, info, err);
+}
+
+/* Call before the first delivery is read. */
+relmq_code relmq__parking_expect_messages(relmq__parking *p, uint32_t count, relmq_error *err)
+{
+	relmq__acks_free(&relmq__parking_holder(p)->acks);
+	return relmq__acks_init(&relmq__parking_holder(p)->acks, (size_t) count + 1, 1) ? RELMQ_OK
+	                                                                                : relmq__fail_nomem(err);
+}
+
+/* --- a block -------------------------------------------------------------------------------- */
+
+/* Memory bounds a block. Blocks grow with the number of unacked messages, so that a connection needs few consumers:
+ * the broker requeues consumer by consumer, and in the order of their tags only while the consumers are few. */
+static size_t block_size(const relmq__parking *p)
+{
+	uint64_t kept = p->fetched - p->acked;
+	uint64_t size = p->fetched == 0 ? FIRST_BLOCK : kept / 4 + SMALL_BLOCK;
+	if (p->portion != 0 && size > kept / 4 + p->portion)
+		size = kept / 4 + p->portion;
+	if (p->fetched > 0 && size > BLOCK_BYTES / (p->bytes / p->fetched))
+		size = BLOCK_BYTES / (p->bytes / p->fetched) + 1;
+	if (size > BLOCK_MAX)
+		size = BLOCK_MAX;
+	return (size_t) (size < p->left ? size : p->left);
+}
+
+relmq_code relmq__parking_consume(relmq__holder *h, const char *queue, const char *name, size_t size, relmq_error *err)
+{
+	amqp_connection_state_t state = h->conn.state;
+	relmq__conn_begin(&h->conn);
+	bool ok = amqp_basic_qos(state, RELMQ__CHANNEL, 0, (uint16_t) size, 0) != NULL &&
+	    amqp_basic_consume(state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), amqp_cstring_bytes(name), 0, 0, 0,
+	        amqp_empty_table) != NULL;
+	relmq__conn_end(&h->conn);
+	return ok ? RELMQ_OK : relmq__conn_fail_reply(&h->conn, amqp_get_rpc_reply(state), queue, err);
+}
+
+relmq_code relmq__parking_read_frames(relmq__parking *p, relmq__holder *h, relmq_error *err)
+{
+	relmq_code code = relmq__dispatch(&h->dispatcher, FRAMES, err);
+	if (code == RELMQ_OK && p->failed)
+		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, p->closed_code,
+		    "the broker closed the session on %.100s: %d %.80s", p->queue, p->closed_code, p->closed_text);
+	return code;
+}
+
+/* Ends early when deliveries stop: another reader may have taken messages. */
+relmq_code relmq__parking_receive(relmq__parking *p, size_t size, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	int64_t moved_ms = relmq__now_ms();
+	while (code == RELMQ_OK && p->count < size && relmq__now_ms() - moved_ms < PAUSE_MS) {
+		size_t before = p->count;
+		struct pollfd fd = { .fd = relmq__conn_fd(&relmq__parking_holder(p)->conn), .events = POLLIN };
+		if (!relmq__conn_has_buffered(&relmq__parking_holder(p)->conn))
+			(void) poll(&fd, 1, PAUSE_MS);
+		code = relmq__parking_read_frames(p, relmq__parking_holder(p), err);
+		if (p->count > before || relmq__parking_holder(p)->dispatcher.pending != 0)
+			moved_ms = relmq__now_ms();
+	}
+	return code;
+}
+
+static relmq_code cancel(relmq__holder *h, const char *name, relmq_error *err)
+{
+	relmq__conn_begin(&h->conn);
+	bool ok = amqp_basic_cancel(h->conn.state, RELMQ__CHANNEL, amqp_cstring_bytes(name)) != NULL;
+	relmq__conn_end(&h->conn);
+	return ok ? RELMQ_OK : relmq__conn_fail_reply(&h->conn, amqp_get_rpc_reply(h->conn.state), "basic.cancel", err);
+}
+
+void relmq__parking_wait_for_acks(const relmq__parking *p, relmq__holder *h)
+{
+	char name[16];
+	relmq_error ignored; /* after a failure the messages are redelivered */
+	if (h->conn.state == NULL || !relmq__acks_unsure(&h->acks, relmq__now_ms()))
+		return;
+	(void) snprintf(name, sizeof(name), "relmq.%09u", h->blocks++);
+	(void) !relmq__queue_finish_acks(&h->conn, p->queue, name, &ignored);
+}
+
+/* Also closes the connections that no longer hold a message. */
+relmq_code relmq__parking_next_holder(relmq__parking *p, relmq_error *err)
+{
+	for (size_t i = 0; i < p->holder_count; i++)
+		if (p->holders[i]->acks.first == p->holders[i]->acks.end) {
+			relmq__parking_wait_for_acks(p, p->holders[i]);
+			relmq__conn_close(&p->holders[i]->conn, true);
+		}
+	relmq_code code = open_holder(p, err);
+	if (code == RELMQ_OK && !relmq__acks_init(&relmq__parking_holder(p)->acks, (size_t) p->left + 1, 1))
+		code = relmq__fail_nomem(err);
+	return code;
+}
+
+relmq_code relmq__parking_make_room(relmq__parking *p, size_t size, relmq_error *err)
+{
+	p->count = p->next = 0;
+	if (size <= p->room)
+		return RELMQ_OK;
+	free(p->block);
+	p->block = calloc(size, sizeof(*p->block));
+	p->room = p->block != NULL ? size : 0;
+	return p->block != NULL ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+/* While this session consumes, a true answer has a consumer in it. Any other means "not known" (mq/topology.h). */
+relmq_code relmq__parking_count_as_consumer(relmq__parking *p, relmq__queue_info *info, relmq_error *err)
+{
+	int64_t end_ms = relmq__now_ms() + p->settings.connect_timeout_ms;
+	for (;;) {
+		relmq_code code = relmq__ladder_find(&relmq__parking_holder(p)->conn, p->queue, info, err);
+		if (code != RELMQ_OK || info->consumers > 0)
+			return code;
+		if (relmq__now_ms() > end_ms)
+			return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
+			    "the broker cannot count the messages of %.200s", p->queue);
+		(void) poll(NULL, 0, RELMQ__PARKING_POLL_MS);
+	}
+}
+
+/* Deliveries that were in flight have come before the answer to the cancel. */
+relmq_code relmq__parking_end_block(relmq__parking *p, const char *name, relmq_error *err)
+{
+	relmq_code code = cancel(relmq__parking_holder(p), name, err);
+	while (code == RELMQ_OK && relmq__conn_has_buffered(&relmq__parking_holder(p)->conn))
+		code = relmq__parking_read_frames(p, relmq__parking_holder(p), err);
+	return code;
+}
+
+/* `info` is filled when nothing came. */
+static relmq_code fetch(relmq__parking *p, relmq__queue_info *info, relmq_error *err)
+{
+	char name[16];
+	size_t size = block_size(p);
+	relmq_code code = relmq__parking_make_room(p, size, err);
+	if (code == RELMQ_OK && relmq__parking_holder(p)->blocks >= HOLDER_BLOCKS && p->fetched > p->acked)
+		code = relmq__parking_next_holder(p, err);
+	(void) snprintf(name, sizeof(name), "relmq.%09u", relmq__parking_holder(p)->blocks++);
+	if (code == RELMQ_OK)
+		code = relmq__parking_consume(relmq__parking_holder(p), p->queue, name, size, err);
+	if (code == RELMQ_OK)
+		code = relmq__parking_receive(p, size, err);
+	if (code == RELMQ_OK && p->count == 0)
+		code = relmq__parking_count_as_consumer(p, info, err);
+	return code == RELMQ_OK ? relmq__parking_end_block(p, name, err) : code;
+}
+
+/* After an empty block, the count tells whether the messages are gone or the broker is slow. */
+static relmq_code fetch_some(relmq__parking *p, relmq_error *err)
+{
+	int64_t end_ms = relmq__now_ms() + SILENCE_MS;
+	for (;;) {
+		relmq__queue_info info = { 0 };
+		relmq_code code = fetch(p, &info, err);
+		if (code != RELMQ_OK || p->count > 0 || info.ready == 0)
+			return code;
+		if (relmq__now_ms() > end_ms)
+			return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY,
+			    "queue %s has %u messages and delivers none", p->queue, info.ready);
+	}
+}
+
+relmq_code relmq__parking_next(relmq__parking *p, relmq__msg **msg, uint64_t *tag, relmq_error *err)
+{
+	*msg = NULL;
+	if (p->left == 0)
+		return RELMQ_OK;
+	if (p->next == p->count) {
+		relmq_code code = fetch_some(p, err);
+		p->lost = code != RELMQ_OK;
+		if (p->lost)
+			return code;
+		if (p->count == 0) {
+			p->left = 0;
+			return RELMQ_OK;
+		}
+	}
+	*msg = p->block[p->next].msg;
+	*tag = p->block[p->next].tag;
+	p->block[p->next++].msg = NULL;
+	p->left--;
+	return RELMQ_OK;
+}

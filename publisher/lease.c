@@ -1,0 +1,264 @@
+/* publisher/lease.c - see lease.h. */
+#include "publisher/lease.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "db/literal.h"
+
+enum {
+	RENEWALS = 3,       /* renewals in a lease's time */
+	MARGIN = 10,        /* the wire thread stops a tenth of the lease before the lease expires */
+	SLACK_US = 1000000, /* a statement's NOW() is that of its start, and the clocks of a cluster differ */
+};
+
+#define UNTIL "NOW(6) + INTERVAL %lld MICROSECOND"
+
+void relmq__lease_init(relmq__lease *l, int64_t lease_ms)
+{
+	memset(l, 0, sizeof(*l));
+	relmq__owner_make(l->owner);
+	l->lease_ms = lease_ms;
+}
+
+uint64_t relmq__lease_epoch(const relmq__lease *l, unsigned shard, uint64_t epoch)
+{
+	const relmq__lease_shard *s = &l->shards[shard];
+	return s->bridged != 0 && s->bridged == epoch ? s->epoch : epoch;
+}
+
+static void note_held(relmq__lease *l, unsigned shard, uint64_t epoch)
+{
+	relmq__lease_shard *s = &l->shards[shard];
+	if (s->epoch != epoch) {
+		/* The lease expired and no other relay took it, so rows read under it stay valid. */
+		s->bridged = s->epoch != 0 && epoch == s->epoch + 1 ? s->epoch : 0;
+		s->epoch = epoch;
+	}
+	s->held = true;
+}
+
+/* Reads which shards this relay owns now. */
+static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq_error *err)
+{
+	char sql[192];
+	MYSQL_RES *res;
+	int n = snprintf(sql, sizeof(sql),
+	    "SELECT shard, epoch FROM outbox_lease WHERE owner = '%s' AND expires_at > NOW(6)", l->owner);
+	relmq_code code = relmq__db_query(db, sql, (size_t) n, &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	unsigned before = l->held_count;
+	bool held[RELMQ__SHARDS] = { false };
+	l->held_count = 0;
+	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
+		unsigned long shard = strtoul(row[0], NULL, 10);
+		if (shard >= RELMQ__SHARDS)
+			continue;
+		held[shard] = true;
+		note_held(l, (unsigned) shard, strtoull(row[1], NULL, 10));
+		l->held_count++;
+	}
+	mysql_free_result(res);
+	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
+		l->shards[i].held = held[i];
+		l->shards[i].draining = l->shards[i].draining && held[i];
+	}
+	if (before != l->held_count)
+		LOG_INFO("lease", "this relay owns %u of %d shards, %u relays live", l->held_count, RELMQ__SHARDS,
+		    l->relays);
+	return RELMQ_OK;
+}
+
+static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
+{
+	long long us = (long long) l->lease_ms * 1000;
+	int64_t asked_ms = relmq__now_ms();
+	relmq_code code = relmq__db_execf(db, NULL, err,
+	    "INSERT INTO outbox_relay (owner, expires_at) VALUES ('%s', " UNTIL ")"
+	    " ON DUPLICATE KEY UPDATE expires_at = " UNTIL,
+	    l->owner, us, us);
+	if (code == RELMQ_OK)
+		code = relmq__db_execf(db, NULL, err,
+		    "UPDATE outbox_lease SET expires_at = " UNTIL " WHERE owner = '%s' AND expires_at > NOW(6)", us,
+		    l->owner);
+	/* Counted from before the statement was sent, so never later than the expiry in the database. */
+	if (code == RELMQ_OK)
+		atomic_store(&l->stop_ms, asked_ms + l->lease_ms - l->lease_ms / MARGIN);
+	return code;
+}
+
+/* The shards come first: after a kill in between, the next relay finds the dead one again. */
+static relmq_code end_leases_of(const char *owner, relmq__db *db, relmq_error *err)
+{
+	static const char *const tables[] = { "outbox_lease", "outbox_relay" };
+	relmq__buf sql = { 0 };
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && code == RELMQ_OK; i++) {
+		relmq__buf_reset(&sql);
+		relmq__buf_addf(
+		    &sql, "UPDATE %s SET expires_at = NOW(6) WHERE expires_at > NOW(6) AND owner = ", tables[i]);
+		relmq__sql_bytes(&sql, owner, strlen(owner));
+		code = relmq__db_run(db, &sql, NULL, err);
+		RELMQ_FAIL_POINT("publisher.freed");
+	}
+	relmq__buf_free(&sql);
+	if (code == RELMQ_OK)
+		LOG_INFO("lease", "relay %s of this machine has died, so its shards are free", owner);
+	return code;
+}
+
+/* The length of the lease of the relay `r` in microseconds, from its report. Older relays report only the time, which
+ * is at most a third of a lease after a renewal. Without a report, this relay's own lease counts. */
+#define REPORTED(member) "CAST(JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$." member "') AS SIGNED)"
+#define ITS_LEASE                                     \
+	"LEAST(600000000, COALESCE(1000 * " REPORTED( \
+	    "lease_ms") ", GREATEST(%lld,"            \
+	                " COALESCE(2 * (UNIX_TIMESTAMP(r.expires_at) * 1000000 - " REPORTED("at_us") "), 0))))"
+
+/* An expiry that lies more than a lease ahead was written before the database's clock went back, or by another server
+ * before a failover. It is cut to one lease from now: a live owner renews in that time, and a dead one's lease ends. */
+static relmq_code cut_far_expiries(const relmq__lease *l, relmq__db *db, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	MYSQL_RES *res = NULL;
+	relmq__buf_addf(&sql,
+	    "SELECT DISTINCT in_table, HEX(owner), us FROM (SELECT e.*, CAST(" ITS_LEASE " AS SIGNED) AS us FROM"
+	    " (SELECT 'outbox_lease' AS in_table, owner, expires_at FROM outbox_lease UNION"
+	    " SELECT 'outbox_relay', owner, expires_at FROM outbox_relay) e"
+	    " LEFT JOIN outbox_relay r ON r.owner = e.owner WHERE e.owner <> '%s' AND e.expires_at > NOW(6)) others"
+	    " WHERE expires_at > NOW(6) + INTERVAL us + %d MICROSECOND",
+	    (long long) l->lease_ms * 1000, l->owner, SLACK_US);
+	relmq_code code = relmq__db_ask(db, &sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		long long us = strtoll(row[2], NULL, 10);
+		code = relmq__db_execf(db, NULL, err,
+		    "UPDATE %s SET expires_at = " UNTIL " WHERE owner = X'%s' AND expires_at > " UNTIL, row[0], us,
+		    row[1], us);
+	}
+	if (code == RELMQ_OK && mysql_num_rows(res) > 0)
+		LOG_WARN("lease",
+		    "another relay's lease ended too far in the future, so the database's clock has gone back;"
+		    " that lease now ends unless it is renewed");
+	mysql_free_result(res);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Divides 16 shards by the live relays. The remainder goes to the first relays by name, so the shares add up to 16. If
+ * each relay rounded up, the last relay could get nothing. */
+static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, relmq_error *err)
+{
+	static const char sql[] = "SELECT owner FROM outbox_relay WHERE expires_at > NOW(6)";
+	MYSQL_RES *res;
+	unsigned live = 0, rank = 0;
+	relmq_code code = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		if (relmq__owner_has_died(l->owner, row[0])) {
+			code = end_leases_of(row[0], db, err);
+			continue;
+		}
+		live++;
+		rank += strcmp(row[0], l->owner) < 0;
+	}
+	mysql_free_result(res);
+	l->relays = live > 0 ? live : 1;
+	*share = RELMQ__SHARDS / l->relays + (rank < RELMQ__SHARDS % l->relays);
+	return code;
+}
+
+static relmq_code claim(relmq__lease *l, relmq__db *db, unsigned share, relmq_error *err)
+{
+	uint64_t got = 0;
+	relmq_code code = relmq__db_execf(db, &got, err,
+	    "UPDATE outbox_lease SET owner = '%s', epoch = epoch + 1, expires_at = " UNTIL
+	    " WHERE expires_at <= NOW(6) OR owner = '' ORDER BY shard LIMIT %u",
+	    l->owner, (long long) l->lease_ms * 1000, share - l->held_count);
+	if (code != RELMQ_OK || got == 0)
+		return code;
+	/* Rows of relays that are long gone would only confuse an operator. */
+	code = relmq__db_execf(db, NULL, err, "DELETE FROM outbox_relay WHERE expires_at < NOW(6) - INTERVAL 1 HOUR");
+	return code == RELMQ_OK ? read_held(l, db, err) : code;
+}
+
+/* The relay owns more than its share: its highest shards take no new rows, and are released once empty. */
+static relmq_code drain(relmq__lease *l, relmq__db *db, unsigned share, relmq_error *err)
+{
+	unsigned over = l->held_count - share;
+	relmq_code code = RELMQ_OK;
+	for (unsigned i = RELMQ__SHARDS; i-- > 0 && code == RELMQ_OK;) {
+		relmq__lease_shard *s = &l->shards[i];
+		if (!s->held)
+			continue;
+		s->draining = over > 0;
+		if (over > 0)
+			over--;
+		if (!s->draining || s->in_flight > 0)
+			continue;
+		code = relmq__db_execf(db, NULL, err,
+		    "UPDATE outbox_lease SET owner = '', expires_at = NOW(6)"
+		    " WHERE shard = %u AND owner = '%s' AND epoch = %llu",
+		    i, l->owner, (unsigned long long) s->epoch);
+	}
+	return code == RELMQ_OK ? read_held(l, db, err) : code;
+}
+
+static void forget_draining(relmq__lease *l)
+{
+	for (unsigned i = 0; i < RELMQ__SHARDS; i++)
+		l->shards[i].draining = false;
+}
+
+/* The successor of a relay that was killed elsewhere sends nothing until the old lease expires. The log says why. */
+static void tell_of_wait(relmq__lease *l)
+{
+	char lease[RELMQ__DURATION_SIZE];
+	bool told = l->waiting;
+	l->waiting = l->held_count == 0;
+	if (!l->waiting || told)
+		return;
+	relmq__duration_text(l->lease_ms, lease);
+	LOG_INFO("lease", "no shard is free yet, %u relays live; one that died counts until its lease is over (%s)",
+	    l->relays, lease);
+}
+
+relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
+{
+	unsigned share = 0;
+	relmq_code code = renew(l, db, err);
+	if (code == RELMQ_OK)
+		code = fair_share(l, db, &share, err);
+	if (code == RELMQ_OK)
+		code = read_held(l, db, err);
+	if (code == RELMQ_OK && l->held_count < share)
+		code = claim(l, db, share, err);
+	if (code == RELMQ_OK && (l->held_count < RELMQ__SHARDS || l->relays > 1))
+		code = cut_far_expiries(l, db, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (l->held_count > share)
+		code = drain(l, db, share, err);
+	else
+		forget_draining(l);
+	tell_of_wait(l);
+	/* With too few or too many shards the relay checks more often, so that a takeover is not late. */
+	int64_t pause = l->lease_ms / (l->held_count == share ? RENEWALS : 4 * RENEWALS);
+	l->next_tick_ms = relmq__now_ms() + pause;
+	return code;
+}
+
+relmq_code relmq__lease_release_all(relmq__lease *l, relmq__db *db, relmq_error *err)
+{
+	relmq_code code = relmq__db_execf(
+	    db, NULL, err, "UPDATE outbox_lease SET owner = '', expires_at = NOW(6) WHERE owner = '%s'", l->owner);
+	if (code == RELMQ_OK)
+		code = relmq__db_execf(db, NULL, err, "DELETE FROM outbox_relay WHERE owner = '%s'", l->owner);
+	return code;
+}

@@ -1,0 +1,44 @@
+/* publisher/lease.h - which shards are this relay's, and until when.
+ *
+ * A relay registers in outbox_relay and takes its share of the 16 shards, expired leases only. Expiry is written and
+ * compared by the database's clock; the process clock only makes the relay stop earlier. Knows nothing of rows and
+ * nothing of AMQP. */
+#ifndef RELMQ_PUBLISHER_LEASE_H
+#define RELMQ_PUBLISHER_LEASE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#include "db/session.h"
+#include "publisher/owner.h"
+#include "settings/settings.h"
+
+typedef struct relmq__lease_shard {
+	bool held;
+	bool draining;    /* above the share: takes no new rows, released when in_flight is 0 */
+	uint64_t epoch;   /* raised by the database at every change of owner           */
+	uint64_t bridged; /* this relay's previous epoch, if no other owner came between; else 0 */
+	size_t in_flight; /* rows handed out and not settled                           */
+} relmq__lease_shard;
+
+typedef struct relmq__lease {
+	char owner[RELMQ__OWNER_SIZE]; /* this process's run */
+	int64_t lease_ms;
+	relmq__lease_shard shards[RELMQ__SHARDS];
+	unsigned held_count;
+	unsigned relays;         /* live relays, including this relay */
+	bool waiting;            /* the relay owns no shard and has logged that */
+	int64_t next_tick_ms;    /* when relmq__lease_tick() is due         */
+	_Atomic int64_t stop_ms; /* the wire thread publishes nothing after this moment */
+} relmq__lease;
+
+void relmq__lease_init(relmq__lease *l, int64_t lease_ms);
+/** Renew, count the live relays, claim or drain towards the fair share. A few short
+ *  statements, each a transaction of its own. */
+RELMQ_CHECK relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err);
+/** Releases all shards, so that another relay need not wait for the expiry. */
+RELMQ_CHECK relmq_code relmq__lease_release_all(relmq__lease *l, relmq__db *db, relmq_error *err);
+/** The epoch under which a row read under `epoch` may be settled now. */
+uint64_t relmq__lease_epoch(const relmq__lease *l, unsigned shard, uint64_t epoch);
+
+#endif

@@ -1,0 +1,133 @@
+/* publisher/scan/choice.c - see choice.h. */
+#include "publisher/scan/choice.h"
+
+#include <stdlib.h>
+
+/* Sorts by id. A FAILED row can be found twice; the entry that is due comes first. */
+static int by_id(const void *a, const void *b)
+{
+	const relmq__candidate *x = a;
+	const relmq__candidate *y = b;
+	if (x->id != y->id)
+		return x->id < y->id ? -1 : 1;
+	return (int) y->due - (int) x->due;
+}
+
+bool relmq__choice_begin(relmq__choice *c, relmq__scan *scan, const relmq__lease *lease, relmq__query_result *result)
+{
+	*c = (relmq__choice){ .scan = scan, .lease = lease, .result = result };
+	bool ok = relmq__idset_init(&c->held, 64);
+	ok = relmq__idset_init(&c->behind_failed, 64) && ok;
+	if (scan->found_count > 1)
+		qsort(scan->found, scan->found_count, sizeof(*scan->found), by_id);
+	for (size_t i = 0; ok && i < scan->found_count; i++)
+		if (scan->found[i].status == RELMQ__FAILED)
+			ok = relmq__idset_add(&c->held, scan->found[i].key_hash);
+	return ok;
+}
+
+void relmq__choice_end(relmq__choice *c)
+{
+	relmq__idset_free(&c->held);
+	relmq__idset_free(&c->behind_failed);
+}
+
+static bool may_go(const relmq__choice *c, const relmq__candidate *row)
+{
+	relmq__scan *s = c->scan;
+	if (!row->due || c->lease->shards[row->shard].draining || relmq__idset_has(&s->ids, row->id))
+		return false;
+	if (!s->by_key)
+		return true;
+	if (relmq__idset_has(&s->keys, row->key_hash))
+		return false;
+	/* If a key has FAILED rows, only the lowest of them may be sent. */
+	return row->status == RELMQ__FAILED ? !relmq__idset_has(&c->behind_failed, row->key_hash)
+	                                    : !relmq__idset_has(&c->held, row->key_hash);
+}
+
+/* A row may be read ahead if an earlier row of its key is in flight and all rows between the two have been read.
+ * Otherwise the row waits, and so do the later rows of its key: a key that is never free sends only followers. */
+static bool may_follow(relmq__choice *c, relmq__candidate *row)
+{
+	relmq__scan *s = c->scan;
+	if (!s->by_key || !row->due || c->lease->shards[row->shard].draining || relmq__idset_has(&s->ids, row->id) ||
+	    !relmq__idset_has(&s->keys, row->key_hash))
+		return false;
+	bool held = relmq__idset_has(&c->held, row->key_hash);
+	row->follows = !held && relmq__followers_expect(&s->followers, row->key_hash);
+	if (row->follows)
+		return true;
+	s->waiting |= 1U << row->shard;
+	if (held)
+		return false;
+	relmq__note_key(&s->pass[row->shard].busy, row->key_hash);
+	if (!relmq__idset_add(&c->held, row->key_hash))
+		c->at = s->found_count; /* without memory the choice ends here */
+	return false;
+}
+
+static bool take(relmq__choice *c, const relmq__candidate *row)
+{
+	relmq__scan *s = c->scan;
+	c->result->chosen[row->shard]++;
+	c->result->ahead[row->shard] += row->follows;
+	c->result->last[row->shard] = c->result->rank[row->shard];
+	return relmq__idset_add(&s->ids, row->id) && (!s->by_key || relmq__idset_add(&s->keys, row->key_hash));
+}
+
+/* Makes the later rows of the key wait, whatever their state. */
+static bool hold_key(relmq__choice *c, uint32_t key_hash)
+{
+	return relmq__idset_add(&c->behind_failed, key_hash) && relmq__idset_add(&c->held, key_hash);
+}
+
+/* Rows further on would have to be picked from among rows that must wait. Rows side by side are cheaper to read.
+ * Keys that wait for a slow destination or for a lock give the broker no work, so they do not count. */
+static bool has_plenty(const relmq__scan *s)
+{
+	return s->followers.expected >= s->followers.max && s->keys.count > s->window / 2 + s->slow + s->locked;
+}
+
+bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen)
+{
+	relmq__scan *s = c->scan;
+	size_t now = 0; /* chosen rows that are not followers */
+	bool ok = true;
+	*chosen = 0;
+	for (; ok && c->at < s->found_count && now < want && !has_plenty(s); c->at++) {
+		relmq__candidate row = s->found[c->at];
+		uint64_t mark = relmq__held_mark(row.id, row.key_hash);
+		bool waits = relmq__breakers_hold(&s->breakers, mark) || relmq__throttles_hold(&s->throttles, mark);
+		c->result->rank[row.shard] += row.status == RELMQ__PENDING;
+		if (!waits && (may_go(c, &row) || may_follow(c, &row))) {
+			ok = take(c, &row);
+			now += !row.follows;
+			s->found[(*chosen)++] = row;
+		}
+		/* SCHEDULED rows hold no key, not even when they are due. */
+		if (row.status == RELMQ__FAILED || (waits && row.status == RELMQ__PENDING))
+			ok = ok && hold_key(c, row.key_hash);
+	}
+	return ok;
+}
+
+void relmq__choice_take_back(relmq__choice *c, size_t chosen)
+{
+	relmq__scan *s = c->scan;
+	for (size_t i = 0; i < chosen; i++) {
+		const relmq__candidate *row = &s->found[i];
+		if (row->handed)
+			continue;
+		relmq__idset_remove(&s->ids, row->id);
+		if (row->follows) {
+			relmq__followers_give_up(&s->followers, row->key_hash);
+			s->waiting |= 1U << row->shard;
+		} else if (s->by_key) {
+			relmq__idset_remove(&s->keys, row->key_hash);
+		}
+		/* Without memory the choice ends here, so that no later row can overtake. */
+		if (!hold_key(c, row->key_hash))
+			c->at = s->found_count;
+	}
+}

@@ -1,0 +1,19 @@
+/* publisher/scan/due_index.h - the index by which a scan finds due rows. An operator may drop or restore
+ * the index `due` while the relay runs: see outbox/indexes.h. */
+#ifndef RELMQ_PUBLISHER_SCAN_DUE_INDEX_H
+#define RELMQ_PUBLISHER_SCAN_DUE_INDEX_H
+
+#include "db/session.h"
+
+typedef struct relmq__due_index {
+	const char *name; /* NULL before the first check */
+	bool told;        /* the log says that the index `due` is missed */
+} relmq__due_index;
+
+/** Asks which index there is, and warns if scans are slow for lack of `due`. Call before the first scan, and then every
+ *  few seconds. */
+RELMQ_CHECK relmq_code relmq__due_index_check(relmq__due_index *d, relmq__db *db, relmq_error *err);
+/** After a statement has missed an index. True: `due` was dropped since the last check, and the next scan will work. */
+bool relmq__due_index_gone(relmq__due_index *d, relmq__db *db);
+
+#endif

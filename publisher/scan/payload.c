@@ -1,0 +1,258 @@
+/* publisher/scan/payload.c - see payload.h.
+ *
+ * Small payloads come many in a statement; a large one is left out there (its length
+ * comes instead) and read by itself, so that one page never holds more than the room. */
+#include "publisher/scan/payload.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "publisher/envelope.h"
+
+enum {
+	PAGE_ROWS = 500,
+	SPARE_PART = 4,              /* a range may have this part more ids than were chosen */
+	RANGE_ROWS = 100,            /* a shorter range is not worth a statement of its own */
+	SMALL_BYTES = 16384,         /* payloads up to this come in pages                */
+	HEADERS_MAX_BYTES = 1 << 20, /* longer JSON is cut here, and the row is refused */
+};
+
+typedef struct page {
+	relmq__candidate *c;
+	size_t n;
+	size_t used;
+	const relmq__payload_limits *limits;
+	bool large; /* a large payload was handed out */
+	bool full;  /* a row found no room: it is among the first of the next scan */
+	relmq__keep_fn keeps;
+	relmq__take_fn fn;
+	void *arg;
+	bool nomem;
+} page;
+
+enum {
+	COL_ID,
+	COL_RETRY,
+	COL_CREATED,
+	COL_MSG_HASH,
+	COL_LENGTH,
+	COL_DUE,
+	COL_STATUS,
+	COL_MESSAGE, /* the first of relmq__message_columns */
+	COL_EXCHANGE = COL_MESSAGE + RELMQ__MESSAGE_COLUMN_exchange,
+	COL_RKEY = COL_MESSAGE + RELMQ__MESSAGE_COLUMN_routing_key,
+	COL_PAYLOAD = COL_MESSAGE + RELMQ__MESSAGE_COLUMN_payload
+};
+
+static void add_column(relmq__buf *sql, const relmq__outbox_column *c, size_t largest)
+{
+	if (c->kind == RELMQ__COLUMN_PAYLOAD)
+		relmq__buf_addf(sql, ", CASE WHEN OCTET_LENGTH(o.%s) <= %zu THEN o.%s END", c->name, largest, c->name);
+	else if (c->kind == RELMQ__COLUMN_JSON)
+		relmq__buf_addf(sql, ", LEFT(o.%s, %d)", c->name, HEADERS_MAX_BYTES);
+	else
+		relmq__buf_addf(sql, ", o.%s", c->name);
+}
+
+/* A range of the table costs the server half as much for each row as a lookup by id. So a range is cheaper, even if a
+ * few of its rows were not chosen. */
+static bool is_dense(const relmq__candidate *c, size_t n)
+{
+	return c[n - 1].id - c[0].id < n + n / SPARE_PART;
+}
+
+/* How many of these rows the next statement reads. A few rows from further back must not cost many their range. */
+static size_t page_length(const relmq__candidate *c, size_t n)
+{
+	for (size_t i = 0; i + RANGE_ROWS <= n; i++)
+		if (is_dense(c + i, n - i))
+			return i > 0 ? i : n;
+	return n;
+}
+
+static void build(relmq__buf *sql, const relmq__candidate *c, size_t n, size_t largest)
+{
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql,
+	    "SELECT o.id, o.retry_count, CAST(UNIX_TIMESTAMP(o.created_at) * 1000000 AS UNSIGNED), CRC32(o.msg_id),"
+	    " OCTET_LENGTH(o.payload),"
+	    " CASE WHEN o.status = 4 THEN CAST(UNIX_TIMESTAMP(o.next_retry_at) * 1000000 AS UNSIGNED) END, o.status");
+	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++)
+		add_column(sql, &relmq__message_columns[i], largest);
+	if (is_dense(c, n)) {
+		relmq__buf_addf(sql,
+		    " FROM message_outbox o FORCE INDEX (PRIMARY) WHERE o.id BETWEEN %llu AND %llu ORDER BY o.id",
+		    (unsigned long long) c[0].id, (unsigned long long) c[n - 1].id);
+		return;
+	}
+	relmq__buf_adds(sql, " FROM JSON_TABLE('[");
+	for (size_t i = 0; i < n; i++) {
+		relmq__buf_adds(sql, i > 0 ? "," : "");
+		relmq__buf_addu(sql, c[i].id);
+	}
+	relmq__buf_adds(sql,
+	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
+	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id");
+}
+
+static relmq__column column(MYSQL_ROW row, const unsigned long *lengths, size_t i)
+{
+	relmq__column c = { row[i], row[i] != NULL ? lengths[i] : 0 };
+	return c;
+}
+
+static int compare_id(const void *id, const void *candidate)
+{
+	uint64_t want = *(const uint64_t *) id;
+	uint64_t have = ((const relmq__candidate *) candidate)->id;
+	return want < have ? -1 : want > have ? 1 : 0;
+}
+
+/* False: the payload cannot be sent, and item.reason says why. */
+static bool payload_fits(const page *p, MYSQL_ROW row, relmq__row *r)
+{
+	size_t bytes = row[COL_LENGTH] != NULL ? strtoull(row[COL_LENGTH], NULL, 10) : 0;
+	if (row[COL_LENGTH] == NULL) /* written with the table's constraints switched off */
+		(void) snprintf(r->item.reason, sizeof(r->item.reason), "payload is NULL");
+	else if (bytes > p->limits->message)
+		(void) snprintf(r->item.reason, sizeof(r->item.reason),
+		    "body of %zu bytes is over max_message_bytes (%zu)", bytes, p->limits->message);
+	else
+		return true;
+	return false;
+}
+
+/* NULL: out of memory. A row that AMQP cannot carry is returned as REFUSED. */
+static relmq__row *make_row(const page *p, const relmq__candidate *c, MYSQL_ROW row, const unsigned long *len)
+{
+	relmq__row *r = relmq__row_new();
+	if (r == NULL)
+		return NULL;
+	relmq__row_columns columns = {
+		.default_content_type = p->limits->default_content_type,
+		.created_us = strtoull(row[COL_CREATED], NULL, 10),
+	};
+	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++)
+		*relmq__row_column(&columns, i) = column(row, len, COL_MESSAGE + i);
+	r->id = c->id;
+	r->epoch = c->epoch;
+	r->key_hash = c->key_hash;
+	r->shard = c->shard;
+	r->status = c->status;
+	r->created_us = columns.created_us;
+	r->due_us = row[COL_DUE] != NULL ? strtoull(row[COL_DUE], NULL, 10) : 0;
+	r->msg_hash = (uint32_t) strtoul(row[COL_MSG_HASH], NULL, 10);
+	r->retry_count = (uint32_t) strtoul(row[COL_RETRY], NULL, 10);
+	r->outcome = RELMQ__UNKNOWN;
+	if (relmq__envelope(r, &columns) && payload_fits(p, row, r))
+		return r;
+	if (r->item.reason[0] == '\0') {
+		relmq__row_free(r);
+		return NULL;
+	}
+	r->outcome = RELMQ__REFUSED;
+	r->item.permanent = true;
+	return r;
+}
+
+/* The length of a large payload that the page left out, to be read by itself; otherwise 0. */
+static uint32_t left_out(const page *p, MYSQL_ROW row)
+{
+	if (row[COL_PAYLOAD] != NULL || row[COL_LENGTH] == NULL)
+		return 0;
+	uint64_t bytes = strtoull(row[COL_LENGTH], NULL, 10);
+	return bytes <= p->limits->message ? (uint32_t) bytes : 0;
+}
+
+static bool has_room(page *p, size_t bytes)
+{
+	bool fits = p->used == 0 || p->used + bytes <= p->limits->room;
+	p->full = p->full || !fits;
+	return fits;
+}
+
+static void take(page *p, MYSQL_ROW row, const unsigned long *len)
+{
+	uint64_t id = strtoull(row[COL_ID], NULL, 10);
+	relmq__candidate *c = bsearch(&id, p->c, p->n, sizeof(*c), compare_id); /* sorted by id */
+	if (c == NULL || c->status != strtoul(row[COL_STATUS], NULL, 10))
+		return;
+	relmq__row bare = { .id = id, .key_hash = c->key_hash };
+	bare.item.exchange = (amqp_bytes_t){ len[COL_EXCHANGE], row[COL_EXCHANGE] };
+	bare.item.routing_key = (amqp_bytes_t){ len[COL_RKEY], row[COL_RKEY] };
+	bare.destination = relmq__destination_hash(bare.item.exchange, bare.item.routing_key);
+	if (!c->follows && p->keeps(p->arg, &bare))
+		return;
+	c->large = left_out(p, row);
+	if (c->large > 0 || !has_room(p, len[COL_PAYLOAD]))
+		return;
+	relmq__row *r = make_row(p, c, row, len);
+	if (r == NULL) {
+		p->nomem = true;
+		return;
+	}
+	r->destination = bare.destination;
+	c->handed = p->fn(p->arg, r, c->follows);
+	if (!c->handed) {
+		relmq__row_free(r);
+		return;
+	}
+	p->used += len[COL_PAYLOAD];
+}
+
+static relmq_code read_page(relmq__db *db, relmq__buf *sql, page *p, size_t largest, relmq_error *err)
+{
+	MYSQL_RES *res;
+	build(sql, p->c, p->n, largest < p->limits->message ? largest : p->limits->message);
+	if (sql->failed)
+		return relmq__fail_nomem(err);
+	relmq_code code = relmq__db_stream(db, sql->data, sql->len, &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
+		take(p, row, mysql_fetch_lengths(res));
+	code = relmq__db_end(db, res, err);
+	return code == RELMQ_OK && p->nomem ? relmq__fail_nomem(err) : code;
+}
+
+/* Reads the large payloads that the page left out, one by one while there is room. The first is always read, or a
+ * steady flow of small payloads could delay it for ever. No large payload is read ahead: another scan costs its key
+ * little, and other keys need the room. */
+static relmq_code read_large(relmq__db *db, relmq__buf *sql, page *p, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < p->n && code == RELMQ_OK; i++) {
+		relmq__candidate *c = &p->c[i];
+		if (c->large == 0 || c->follows || (p->large && !has_room(p, c->large)))
+			continue;
+		page one = *p;
+		one.c = c;
+		one.n = 1;
+		one.used = 0;
+		code = read_page(db, sql, &one, SIZE_MAX, err);
+		p->used += one.used;
+		p->large = p->large || one.used > 0;
+		if (!c->handed)
+			break; /* its destination takes no more: the next scan holds the rest without their payloads */
+	}
+	return code;
+}
+
+relmq_code relmq__scan_payloads(relmq__db *db, relmq__buf *sql, relmq__candidate *c, size_t n,
+    const relmq__payload_limits *limits, relmq__keep_fn keeps, relmq__take_fn fn, void *arg, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	page p = { .limits = limits, .keeps = keeps, .fn = fn, .arg = arg };
+	for (size_t at = 0; at < n && code == RELMQ_OK && !p.full && (at == 0 || p.used < limits->room); at += p.n) {
+		size_t fit = (limits->room - p.used) / limits->row + 1;
+		p.c = c + at;
+		p.n = n - at < PAGE_ROWS ? n - at : PAGE_ROWS;
+		p.n = page_length(p.c, p.n < fit ? p.n : fit);
+		code = read_page(db, sql, &p, SMALL_BYTES, err);
+		if (code == RELMQ_OK)
+			code = read_large(db, sql, &p, err);
+	}
+	return code;
+}

@@ -1,0 +1,70 @@
+/* publisher/scan/recheck.c - see recheck.h. */
+#include "publisher/scan/recheck.h"
+
+#include <stdlib.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+
+enum {
+	PAGE_ROWS = RELMQ__RECHECK_ROWS,
+	ROUND_PAUSE_MS = 1000, /* after the last page */
+	COST_FACTOR = 20       /* the pause after a page without a change is this multiple of the page's time */
+};
+
+enum { COL_ID, COL_KEY_HASH, COL_EXCHANGE, COL_ROUTING_KEY };
+
+/* Builds the statement for the next held rows, and returns their number. */
+static size_t build_page(relmq__scan *s)
+{
+	size_t count = 0;
+	relmq__buf_reset(&s->sql);
+	relmq__buf_adds(&s->sql, "SELECT o.id, o.key_hash, o.exchange, o.routing_key FROM JSON_TABLE('[");
+	for (size_t i = 0; i < s->found_count && count < PAGE_ROWS; i++) {
+		const relmq__candidate *c = &s->found[i];
+		if (c->id <= s->rechecked_id ||
+		    !relmq__breakers_hold(&s->breakers, relmq__held_mark(c->id, c->key_hash)))
+			continue;
+		relmq__buf_addf(&s->sql, "%s%llu", count++ > 0 ? "," : "", (unsigned long long) c->id);
+		s->rechecked_id = c->id;
+	}
+	relmq__buf_adds(&s->sql,
+	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
+	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id");
+	return count;
+}
+
+static relmq_code find_redirected(relmq__scan *s, relmq__db *db, relmq__redirected *out, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	relmq_code code = relmq__db_ask(db, &s->sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && out->count < PAGE_ROWS && (row = mysql_fetch_row(res)) != NULL;) {
+		const unsigned long *len = mysql_fetch_lengths(res);
+		relmq__row bare = { .id = strtoull(row[COL_ID], NULL, 10) };
+		bare.item.exchange = (amqp_bytes_t){ len[COL_EXCHANGE], row[COL_EXCHANGE] };
+		bare.item.routing_key = (amqp_bytes_t){ len[COL_ROUTING_KEY], row[COL_ROUTING_KEY] };
+		if (!relmq__breakers_paused(&s->breakers, &bare))
+			out->marks[out->count++] =
+			    relmq__held_mark(bare.id, (uint32_t) strtoul(row[COL_KEY_HASH], NULL, 10));
+	}
+	mysql_free_result(res);
+	return code;
+}
+
+relmq_code relmq__recheck_held(relmq__scan *s, relmq__db *db, relmq__redirected *out, relmq_error *err)
+{
+	if (s->breakers.held.count == 0 || s->asked != RELMQ__ALL_SHARDS)
+		return RELMQ_OK;
+	int64_t began_ms = relmq__now_ms();
+	if (began_ms < s->recheck_at_ms)
+		return RELMQ_OK;
+	size_t count = build_page(s);
+	relmq_code code = count > 0 ? find_redirected(s, db, out, err) : RELMQ_OK;
+	bool last = count < PAGE_ROWS;
+	int64_t now = relmq__now_ms();
+	if (last)
+		s->rechecked_id = 0;
+	if (out->count == 0 && code == RELMQ_OK)
+		s->recheck_at_ms = now + relmq__rest_ms(now - began_ms, COST_FACTOR) + (last ? ROUND_PAUSE_MS : 0);
+	return code;
+}

@@ -1,0 +1,273 @@
+/* publisher/scan/scan.c - see scan.h. Runs the steps (query.h, choice.h, payload.h), hands out the rows, and
+ * learns how deep the next scan should read. */
+#include "publisher/scan/scan.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "publisher/scan/choice.h"
+#include "publisher/scan/payload.h"
+#include "publisher/scan/recheck.h"
+
+enum {
+	HOLDING_MS = 50,   /* time that a scan may spend on marking rows of paused destinations */
+	AHEAD_WINDOWS = 2, /* of followers */
+	AHEAD_PART = 2,    /* of the window's bytes, for rows that are read ahead       */
+	/* The pause between two scans that leave out busy keys is this multiple of the query's time. */
+	PASS_COST = 4,
+	/* If such a scan found nothing, this wait is added, and doubles each time. */
+	PASS_WAIT_MS = 100,
+	PASS_WAIT_MAX_MS = 5000
+};
+
+bool relmq__scan_init(relmq__scan *s, const relmq__publisher_settings *settings)
+{
+	memset(s, 0, sizeof(*s));
+	s->by_key = settings->ordering == RELMQ__ORDER_KEY;
+	s->window = (size_t) settings->window;
+	s->max_bytes = (size_t) settings->max_message_bytes;
+	s->default_content_type = settings->default_content_type;
+	s->row_bytes = 512;
+	s->ahead_bytes = (size_t) settings->window_bytes / AHEAD_PART;
+	return relmq__breakers_init(&s->breakers, settings) && relmq__throttles_init(&s->throttles) &&
+	    relmq__idset_init(&s->ids, s->window * 4) && relmq__idset_init(&s->keys, s->window * 4);
+}
+
+/* The row stays unchanged in the table, and may be found again. */
+static void forget_follower(relmq__scan *s, relmq__row *row)
+{
+	relmq__idset_remove(&s->ids, row->id);
+	s->bytes -= row->item.body.len;
+	relmq__row_free(row);
+}
+
+static void forget_followers(relmq__scan *s, uint32_t key_hash, uint64_t from_id)
+{
+	for (relmq__row *row; (row = relmq__followers_take(&s->followers, key_hash, from_id)) != NULL;)
+		forget_follower(s, row);
+}
+
+void relmq__scan_free(relmq__scan *s)
+{
+	for (size_t i = 0; i < RELMQ__FOLLOWERS_BUCKETS; i++)
+		while (s->followers.buckets[i].first != NULL)
+			forget_followers(s, s->followers.buckets[i].first->key_hash, 0);
+	relmq__idset_free(&s->ids);
+	relmq__idset_free(&s->keys);
+	relmq__breakers_free(&s->breakers);
+	relmq__throttles_free(&s->throttles);
+	relmq__buf_free(&s->sql);
+	free(s->found);
+	memset(s, 0, sizeof(*s));
+}
+
+/* Decides whether the next scan leaves out the busy keys; see relmq__pass. */
+static void learn_pass(relmq__pass *p, size_t went, bool blocked, int64_t query_ms)
+{
+	int64_t now = relmq__now_ms();
+	if (p->now) {
+		int64_t longer = p->wait_ms != 0 ? p->wait_ms * 2 : PASS_WAIT_MS;
+		p->wait_ms = longer < PASS_WAIT_MAX_MS ? longer : PASS_WAIT_MAX_MS;
+		if (went > 0)
+			p->wait_ms = 0;
+		p->not_before_ms = now + p->wait_ms + query_ms * PASS_COST;
+	}
+	p->next = !p->now && blocked && p->busy.count > 0 && now >= p->not_before_ms;
+	p->now = false;
+}
+
+static void learn(relmq__scan *s, const relmq__lease *lease, const relmq__query_result *v)
+{
+	int64_t now = relmq__now_ms();
+	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
+		relmq__depth_seen seen = {
+			.limit = v->limit[i],
+			.read = v->read[i],
+			.useful = v->chosen[i] + lease->shards[i].in_flight,
+			.last_rank = v->last[i],
+			.starving = s->ids.count - s->followers.expected < s->window / 4 + s->locked + s->slow,
+		};
+		if (v->limit[i] == 0)
+			continue;
+		if (!s->pass[i].now)
+			relmq__depth_learn(&s->depth, i, &seen, now);
+		learn_pass(&s->pass[i], v->chosen[i] - v->ahead[i], seen.starving && seen.read >= seen.limit,
+		    s->query_us / 1000);
+		size_t before = s->yield[i] * 3 / 4;
+		s->yield[i] = v->chosen[i] > before ? v->chosen[i] : before;
+	}
+}
+
+typedef struct hand_out {
+	relmq__scan *scan;
+	relmq__lease *lease;
+	relmq__hand_out_fn fn;
+	void *arg;
+	size_t handed, ahead; /* rows handed out, and followers read ahead */
+	size_t held;          /* rows newly held back for their destination */
+} hand_out;
+
+/* Large payloads of a few keys must not take the room from all others. */
+static bool fits_ahead(const relmq__scan *s, const relmq__row *row)
+{
+	return s->followers.bytes + row->item.body.len <= s->ahead_bytes;
+}
+
+/* Is the row held back for its destination? A throttle that is out of marks keeps the row without one. */
+static bool keeps(void *arg, const relmq__row *row)
+{
+	hand_out *h = arg;
+	relmq__scan *s = h->scan;
+	size_t before = s->breakers.held.count + s->throttles.held.count;
+	bool kept = relmq__breakers_keep(&s->breakers, row) || relmq__throttles_keep(&s->throttles, row);
+	h->held += s->breakers.held.count + s->throttles.held.count - before;
+	return kept;
+}
+
+static bool admit(relmq__scan *s, relmq__row *row)
+{
+	return row->outcome == RELMQ__REFUSED ||
+	    (relmq__throttles_admit(&s->throttles, row) && relmq__breakers_admit(&s->breakers, row));
+}
+
+static bool give(void *arg, relmq__row *row, bool follows)
+{
+	hand_out *h = arg;
+	if (follows && !fits_ahead(h->scan, row))
+		return false;
+	if (!follows && !admit(h->scan, row))
+		return false;
+	row->recalls = h->scan->recalls;
+	h->scan->bytes += row->item.body.len;
+	h->scan->row_bytes = (h->scan->row_bytes * 15 + row->item.body.len) / 16 + 1;
+	if (follows) {
+		relmq__followers_add(&h->scan->followers, row);
+		h->ahead++;
+		return true;
+	}
+	h->handed++;
+	h->lease->shards[row->shard].in_flight++;
+	h->fn(h->arg, row);
+	return true;
+}
+
+/* If a chosen row was not read, its followers are dropped, so that they cannot overtake it. */
+static void close_gaps(relmq__scan *s, size_t chosen)
+{
+	for (size_t i = 0; i < chosen; i++)
+		if (!s->found[i].handed)
+			forget_followers(s, s->found[i].key_hash, s->found[i].id);
+}
+
+/* A paused destination may have thousands of rows, and each must be read once to be marked. One query serves for as
+ * many of them as time allows. */
+static relmq_code hand_out_chosen(
+    hand_out *h, relmq__db *db, relmq__choice *c, size_t want, size_t room, relmq_error *err)
+{
+	relmq__scan *s = h->scan;
+	int64_t query_ms = s->query_us / 1000; /* after a long query, marking may take equally long */
+	int64_t end_ms = relmq__now_ms() + (query_ms > HOLDING_MS ? query_ms : HOLDING_MS);
+	relmq_code code = RELMQ_OK;
+	size_t full = s->bytes + room;
+	size_t before;
+	do {
+		const relmq__payload_limits limits = { full - s->bytes, s->row_bytes, s->max_bytes,
+			s->default_content_type };
+		size_t chosen = 0;
+		before = h->held;
+		code = relmq__choose(c, want - h->handed, &chosen)
+		    ? relmq__scan_payloads(db, &s->sql, s->found, chosen, &limits, keeps, give, h, err)
+		    : relmq__fail_nomem(err);
+		relmq__choice_take_back(c, chosen);
+		close_gaps(s, chosen);
+	} while (
+	    code == RELMQ_OK && h->held > before && h->handed < want && s->bytes < full && relmq__now_ms() < end_ms);
+	return code;
+}
+
+/* Limits the followers to the number that is likely to fit. */
+static void bound_followers(relmq__scan *s)
+{
+	size_t fit = s->ahead_bytes / s->row_bytes + 1;
+	size_t most = s->window * AHEAD_WINDOWS;
+	s->followers.max = fit < most ? fit : most;
+}
+
+relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, uint32_t shards, size_t want,
+    size_t room, relmq__hand_out_fn fn, void *arg, size_t *moved, relmq_error *err)
+{
+	relmq__query_result v;
+	relmq__choice c;
+	relmq__redirected redirected;
+	hand_out h = { .scan = s, .lease = lease, .fn = fn, .arg = arg };
+	*moved = redirected.count = 0;
+	if (!relmq__query_begin(s, lease, shards))
+		return RELMQ_OK;
+	bound_followers(s);
+	int64_t began_us = relmq__now_us();
+	relmq_code code = relmq__query(s, db, lease, want, &v, err);
+	s->query_us = relmq__now_us() - began_us;
+	if (code != RELMQ_OK)
+		return code;
+	code = relmq__choice_begin(&c, s, lease, &v) ? relmq__recheck_held(s, db, &redirected, err)
+	                                             : relmq__fail_nomem(err);
+	if (code == RELMQ_OK)
+		code = hand_out_chosen(&h, db, &c, want, room, err);
+	relmq__choice_end(&c);
+	if (redirected.count > 0)
+		relmq__breakers_release(&s->breakers, redirected.marks, redirected.count);
+	learn(s, lease, &v);
+	*moved = h.handed + h.ahead + h.held + redirected.count;
+	return code;
+}
+
+/* Checks what a scan would check: the relay has owned the shard without a break since the read, and the destination
+ * admits the row. */
+relmq__row *relmq__scan_next_of_key(relmq__scan *s, relmq__lease *lease, const relmq__row *row)
+{
+	relmq__lease_shard *shard = &lease->shards[row->shard];
+	if (!s->by_key || !shard->held || shard->draining)
+		return NULL;
+	relmq__row *next = relmq__followers_take(&s->followers, row->key_hash, 0);
+	if (next == NULL)
+		return NULL;
+	if (relmq__lease_epoch(lease, next->shard, next->epoch) == shard->epoch && admit(s, next)) {
+		shard->in_flight++;
+		return next;
+	}
+	forget_follower(s, next);
+	return NULL;
+}
+
+void relmq__scan_free_key(relmq__scan *s, const relmq__row *row)
+{
+	forget_followers(s, row->key_hash, 0);
+	if (s->by_key)
+		relmq__idset_remove(&s->keys, row->key_hash);
+	s->freed |= 1U << row->shard;
+}
+
+static void free_room(relmq__scan *s, relmq__lease *lease, const relmq__row *row)
+{
+	s->bytes -= row->item.body.len;
+	assert(lease->shards[row->shard].in_flight > 0);
+	lease->shards[row->shard].in_flight--;
+}
+
+void relmq__scan_set_aside(relmq__scan *s, relmq__lease *lease, const relmq__row *row)
+{
+	free_room(s, lease, row);
+	s->locked++;
+}
+
+void relmq__scan_forget(relmq__scan *s, relmq__lease *lease, const relmq__row *row)
+{
+	relmq__idset_remove(&s->ids, row->id);
+	if (row->locked)
+		s->locked--;
+	else
+		free_room(s, lease, row);
+}

@@ -1,0 +1,38 @@
+/* publisher/scan/scan.h - a scan finds the rows that may be sent now by one statement, and reads their contents
+ * by a second. Tracks the ids and keys in flight, so that none is handed out twice. Knows no AMQP connection. */
+#ifndef RELMQ_PUBLISHER_SCAN_SCAN_H
+#define RELMQ_PUBLISHER_SCAN_SCAN_H
+
+#include "publisher/scan/state.h"
+
+typedef void (*relmq__hand_out_fn)(void *arg, relmq__row *row);
+
+bool relmq__scan_init(relmq__scan *s, const relmq__publisher_settings *settings);
+void relmq__scan_free(relmq__scan *s);
+
+/**
+ * In these shards (a bit each) find at most `want` rows and hand each to `fn` (taken), until `room` bytes of payload
+ * are reached (one row goes in any case, and one large one). A row that AMQP cannot carry is handed out
+ * with outcome REFUSED already set and item.reason filled. `*moved` counts those handed out, those read
+ * ahead and those that a circuit breaker holds, or no longer holds, from now on.
+ */
+RELMQ_CHECK relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, uint32_t shards, size_t want,
+    size_t room, relmq__hand_out_fn fn, void *arg, size_t *moved, relmq_error *err);
+/** Shards in which a row waited for its key and a key has come free: they are worth a scan at once. */
+static inline uint32_t relmq__scan_hot(const relmq__scan *s)
+{
+	return s->waiting & s->freed;
+}
+
+/** `row` is confirmed. Returns the next row of its key, if that was read ahead and may still be sent; the key then
+ * stays reserved. After NULL the caller must free the key. */
+relmq__row *relmq__scan_next_of_key(relmq__scan *s, relmq__lease *lease, const relmq__row *row);
+/** Frees the key after an outcome, so that later rows may be sent unless `row` is FAILED now. Drops the key's
+ * followers: the next scan decides which row is next. */
+void relmq__scan_free_key(relmq__scan *s, const relmq__row *row);
+/** The row is sent and locked: it keeps its id taken, but no room, and its shard may be given away. */
+void relmq__scan_set_aside(relmq__scan *s, relmq__lease *lease, const relmq__row *row);
+/** The outcome is committed (or open again): the row itself may be found again. */
+void relmq__scan_forget(relmq__scan *s, relmq__lease *lease, const relmq__row *row);
+
+#endif

@@ -1,0 +1,89 @@
+/* publisher/scan/state.h - what the steps of a scan share, and what one scan leaves for the next. */
+#ifndef RELMQ_PUBLISHER_SCAN_STATE_H
+#define RELMQ_PUBLISHER_SCAN_STATE_H
+
+#include "base/buf.h"
+#include "base/idset.h"
+#include "publisher/lease.h"
+#include "publisher/row.h"
+#include "publisher/scan/depth.h"
+#include "publisher/scan/due_index.h"
+#include "publisher/scan/followers.h"
+#include "publisher/store/breaker.h"
+#include "publisher/store/throttle.h"
+
+typedef struct relmq__candidate {
+	uint64_t id, epoch;
+	uint32_t key_hash;
+	uint32_t large; /* bytes of a payload that is read by itself; 0: not known to be one */
+	uint8_t shard, status;
+	bool follows; /* read ahead, because an earlier row of the key is in flight */
+	bool due;     /* FAILED and SCHEDULED: its time has come */
+	bool handed;  /* the row was handed out or added to the followers */
+} relmq__candidate;
+
+enum { RELMQ__KEYS_NOTED = 64 };
+
+/* Key hashes of a shard, as of the last scan. */
+typedef struct relmq__noted_keys {
+	size_t count; /* above RELMQ__KEYS_NOTED: the list is incomplete */
+	uint32_t hashes[RELMQ__KEYS_NOTED];
+} relmq__noted_keys;
+
+/* A key in flight may have a hundred thousand rows before the rows that could be sent. While the wire thread lacks
+ * rows, some scans leave such keys out. Two consecutive scans never do, because these keys must advance too. */
+typedef struct relmq__pass {
+	relmq__noted_keys busy; /* keys in flight, with more rows than are read ahead */
+	bool next, now;         /* whether the next scan, and this scan, leave out the busy keys */
+	int64_t not_before_ms, wait_ms;
+} relmq__pass;
+
+/* A position among the due FAILED or SCHEDULED rows. Zero is the start. */
+typedef struct relmq__due_place {
+	uint64_t at_us, id;
+} relmq__due_place;
+
+typedef struct relmq__scan {
+	bool by_key; /* ordering: "key" */
+	relmq__due_index due_index;
+	relmq__breakers breakers;
+	relmq__throttles throttles;
+	size_t locked;                           /* of the ids: sent, and locked by another session */
+	size_t slow;                             /* of the ids: in flight to slow destinations */
+	relmq__idset ids;                        /* handed out, or settled but not yet committed */
+	relmq__idset keys;                       /* key hashes of rows whose outcome is open     */
+	relmq__followers followers;              /* read, and not handed out yet                 */
+	size_t bytes;                            /* payload bytes of rows handed out and of followers */
+	size_t window;                           /* rows that the wire thread can have in flight */
+	size_t max_bytes;                        /* of a payload                                   */
+	const char *default_content_type;        /* borrowed from the settings */
+	size_t ahead_bytes;                      /* limit for the payloads of all followers */
+	relmq__depth depth;                      /* how far each shard's index range is read       */
+	size_t yield[RELMQ__SHARDS];             /* rows that recent scans chose */
+	relmq__noted_keys failed[RELMQ__SHARDS]; /* of FAILED rows */
+	relmq__pass pass[RELMQ__SHARDS];
+	relmq__due_place due_failed, due_scheduled;
+	uint64_t rechecked_id; /* where the last page of recheck.h ended */
+	int64_t recheck_at_ms;
+	size_t row_bytes; /* moving average of a row's size               */
+	relmq__candidate *found;
+	size_t found_count, found_room;
+	uint32_t asked;   /* shards, a bit each, that this scan is for */
+	uint32_t waiting; /* shards in which the last scan met rows of a key in flight */
+	uint32_t freed;   /* shards in which a key became free since the last scan */
+	bool large;       /* the backlog needs one range for each shard */
+	int64_t query_us; /* duration of the last scan's query */
+	uint32_t recalls; /* relmq__relay.recalls when outcomes were last collected */
+	relmq__buf sql;
+} relmq__scan;
+
+enum { RELMQ__ALL_SHARDS = (1 << RELMQ__SHARDS) - 1 };
+
+static inline void relmq__note_key(relmq__noted_keys *k, uint32_t key_hash)
+{
+	if (k->count < RELMQ__KEYS_NOTED)
+		k->hashes[k->count] = key_hash;
+	k->count += k->count <= RELMQ__KEYS_NOTED;
+}
+
+#endif

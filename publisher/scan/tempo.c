@@ -1,0 +1,74 @@
+/* publisher/scan/tempo.c - see tempo.h. */
+#include "publisher/scan/tempo.h"
+
+#include "base/clock.h"
+
+enum {
+	SCAN_ROWS = 500, /* rows that a cheap scan hands out at most */
+	POLL_MIN_MS = 1, /* pause after a scan that found less than half of the wanted rows */
+	LULL_PART = 8,   /* the pause grows by this part of the time since a scan last found rows */
+	CHEAP_US = 1000, /* of a scan's time, which do not lengthen the pause */
+	/* the pause is at least this multiple of the scan's time, reduced by the share of wanted rows found */
+	COST_FACTOR = 2,
+	IDLE_FACTOR = 4,     /* the same multiple after a scan that found nothing to send */
+	BUSY_FACTOR = 30,    /* the same multiple while the wire thread has enough rows ... */
+	BUSY_MAX_MS = 200,   /* ... up to this time */
+	PAUSE_MAX_MS = 2000, /* whatever the scans cost */
+	COSTLY_US = 5000     /* a scan that takes longer fills all free room */
+};
+
+/* A scan reads past all rows in flight, so few large scans are cheaper than many small scans. Half a window keeps the
+ * broker as busy as a full window, and the wire thread should still have that much when the scan ends. While rows wait
+ * for their keys, the mark is half of what was in flight or read ahead after the last scan. */
+static bool runs_low(const relmq__tempo *t, const relmq__scan *scan, size_t with_wire)
+{
+	size_t full = scan->window;
+	size_t have = with_wire;
+	if (scan->waiting != 0) {
+		full = t->after_scan;
+		have += scan->followers.expected;
+	}
+	return have <= full - full / 2 + t->came_back + scan->slow;
+}
+
+/* A wire thread that has enough still gets new rows now and then, because some of its rows may get no answer. */
+bool relmq__tempo_wants_scan(const relmq__tempo *t, const relmq__scan *scan, size_t with_wire, int64_t now_ms)
+{
+	bool busy = with_wire > scan->window / 4 + scan->slow;
+	if (runs_low(t, scan, with_wire) && !(busy && scan->followers.expected > scan->window / 2))
+		return true;
+	int64_t longer_ms = busy ? relmq__earlier(scan->query_us * BUSY_FACTOR / 1000, BUSY_MAX_MS) : 0;
+	return now_ms - t->scanned_ms >= t->poll_max_ms + longer_ms;
+}
+
+size_t relmq__tempo_rows(const relmq__scan *scan, size_t room)
+{
+	return room < SCAN_ROWS || scan->query_us > COSTLY_US ? room : SCAN_ROWS;
+}
+
+void relmq__tempo_scanned(relmq__tempo *t, const relmq__scan *scan, size_t with_wire, size_t came_back, int64_t now_ms)
+{
+	t->scanned_ms = now_ms;
+	t->after_scan = with_wire + scan->followers.expected;
+	t->came_back = came_back;
+}
+
+/* After a scan that found many rows, the next scan starts at once. Otherwise a growing pause follows, in which
+ * outcomes free enough keys to make a scan worth its cost. One slow scan tells of a stalled server or process, not of
+ * the table, so the cheaper of the last two counts. */
+void relmq__tempo_pause(relmq__tempo *t, int64_t took_us, size_t moved, size_t want)
+{
+	int64_t cost_us = relmq__earlier(took_us, t->took_us);
+	t->took_us = took_us;
+	cost_us = cost_us > CHEAP_US ? cost_us - CHEAP_US : 0;
+	int64_t cost_ms = cost_us * IDLE_FACTOR / 1000;
+	if (moved > 0 && moved <= want)
+		cost_ms = cost_us * COST_FACTOR * (int64_t) (want - moved) / (int64_t) want / 1000;
+	cost_ms = relmq__earlier(cost_ms, PAUSE_MAX_MS);
+	if (moved > 0)
+		t->found_ms = t->scanned_ms;
+	int64_t pause_ms = relmq__earlier(POLL_MIN_MS + (t->scanned_ms - t->found_ms) / LULL_PART, t->poll_max_ms);
+	t->next_scan_ms = t->scanned_ms;
+	if (moved < want / 2)
+		t->next_scan_ms += pause_ms > cost_ms ? pause_ms : cost_ms;
+}

@@ -1,0 +1,27 @@
+/* publisher/scan/tempo.h - when the next scan is worth its cost, and how many rows it asks for. No I/O, and no
+ * clock of its own. */
+#ifndef RELMQ_PUBLISHER_SCAN_TEMPO_H
+#define RELMQ_PUBLISHER_SCAN_TEMPO_H
+
+#include "publisher/scan/state.h"
+
+typedef struct relmq__tempo {
+	int64_t poll_max_ms;
+	int64_t next_scan_ms; /* the end of the pause */
+	int64_t scanned_ms;
+	int64_t found_ms;  /* when a scan last found rows */
+	int64_t took_us;   /* the last scan of all shards */
+	size_t after_scan; /* rows in flight or read ahead, right after the last scan */
+	size_t came_back;  /* rows that came back during the last settlement and scan */
+} relmq__tempo;
+
+/** Does the wire thread, which has `with_wire` rows, need the rows of another scan? */
+bool relmq__tempo_wants_scan(const relmq__tempo *t, const relmq__scan *scan, size_t with_wire, int64_t now_ms);
+/** How many rows a scan asks for, if `room` more may be handed out. */
+size_t relmq__tempo_rows(const relmq__scan *scan, size_t room);
+/** A scan has ended. The wire thread has `with_wire` rows, and `came_back` outcomes wait to be collected. */
+void relmq__tempo_scanned(relmq__tempo *t, const relmq__scan *scan, size_t with_wire, size_t came_back, int64_t now_ms);
+/** Sets the pause after a scan of all shards that took `took_us` and found `moved` of `want` rows. */
+void relmq__tempo_pause(relmq__tempo *t, int64_t took_us, size_t moved, size_t want);
+
+#endif
