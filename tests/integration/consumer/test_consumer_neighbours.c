@@ -148,7 +148,8 @@ Test(neighbours, a_tier_that_gives_no_answer, .timeout = 180)
 	consumer_stop(&consumer);
 	/* The tier took each publish that it had not answered, and such a copy may come at any time. */
 	for (relmq__msg *left; (left = env_get(&e, e.queue)) != NULL; relmq__msg_free(left))
-		cr_expect_str_eq(header_of(left, "x-first-death-queue"), tier(&e, "200ms"), "an original was not acked");
+		cr_expect_str_eq(
+		    header_of(left, "x-first-death-queue"), tier(&e, "200ms"), "an original was not acked");
 	effects_are(&e, 1, 4);
 }
 
