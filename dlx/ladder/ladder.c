@@ -1,22 +1,9 @@
-/* dlx/ladder/ladder.c - see ladder.h: names queues and prepares messages. declare.c declares the queues. */
+/* dlx/ladder/ladder.c - rewrites the headers and the address of a message for a retry, parking or a replay. */
 #include "dlx/ladder/ladder.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "dlx/ladder/parked.h"
-
-void relmq__ladder_tier_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue, const char *tier)
-{
-	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%s.retry.%s", queue, tier);
-}
-
-void relmq__ladder_parked_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue)
-{
-	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%s.parked", queue);
-}
-
-/* --- messages ----------------------------------------------------------------------------- */
 
 /* Headers that a copy loses. relmq writes its own again, and keeps the first destination in them. The broker's
  * headers must go: 3.x counts a client's x-death (4.x ignores it), and drops a message whose x-death shows a cycle.

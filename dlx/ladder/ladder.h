@@ -1,5 +1,5 @@
-/* dlx/ladder/ladder.h - the retry tiers and the parking queue of a work queue: their names, their declaration, and
- * the headers of a message that goes there. Knows no database, and no other folder of dlx/.
+/* dlx/ladder/ladder.h - the retry tiers and the parking queue of a work queue: their declaration, and the headers
+ * of a message that goes there. Knows no database, and no other folder of dlx/.
  *
  * Work queue Q with tiers 5s and 30s has the quorum queues Q.retry.5s and Q.retry.30s, whose messages expire into Q
  * by the default exchange, and Q.parked, which also takes Q's dead letters. With retry "native" there are no tiers:
@@ -9,12 +9,8 @@
 
 #include "mq/message.h"
 #include "mq/topology.h"
+#include "records/ladder_names.h"
 #include "settings/settings.h"
-
-enum { RELMQ__QUEUE_NAME_SIZE = 256 };
-
-void relmq__ladder_tier_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue, const char *tier);
-void relmq__ladder_parked_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue);
 
 /** Declares the parking queue, the tiers and the work queue (single active consumer) in this order, so the work
  *  queue never exists without its ladder. Harmless when the queues exist as wanted.

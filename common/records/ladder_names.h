@@ -1,0 +1,19 @@
+/* records/ladder_names.h - the names of a work queue's retry tiers and parking queue. */
+#ifndef RELMQ_RECORDS_LADDER_NAMES_H
+#define RELMQ_RECORDS_LADDER_NAMES_H
+
+#include <stdio.h>
+
+enum { RELMQ__QUEUE_NAME_SIZE = 256 };
+
+static inline void relmq__ladder_tier_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue, const char *tier)
+{
+	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%s.retry.%s", queue, tier);
+}
+
+static inline void relmq__ladder_parked_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue)
+{
+	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%s.parked", queue);
+}
+
+#endif
