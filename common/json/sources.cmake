@@ -3,4 +3,5 @@ list(APPEND relmq_library_sources
     common/json/path.c
     common/json/place.c
     common/json/print.c
-    common/json/text.c)
+    common/json/text.c
+    common/json/write.c)
