@@ -84,9 +84,6 @@ RELMQ_CHECK relmq_code relmq__db_run_impatiently(
  *  turns into warnings: so the caller must read the row. An insert with a warning is RELMQ_EINTERNAL: the server
  *  changed a value, and two keys could have become equal. */
 RELMQ_CHECK relmq_code relmq__db_insert_ignore(relmq__db *db, const relmq__buf *sql, bool *inserted, relmq_error *err);
-/** Rolls back after a failure. If ROLLBACK fails, the session is closed, which makes the server roll back. Returns
- *  `code` and keeps db->class. */
-relmq_code relmq__db_give_up(relmq__db *db, relmq_code code);
 /** Checks `len` against max_allowed_packet. The server drops a client that sends a larger statement, which would look
  *  like an outage. RELMQ_ETOOBIG names the limit. */
 RELMQ_CHECK relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err);
@@ -102,6 +99,30 @@ RELMQ_CHECK relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq_error 
 /** First column of the first row as a number; `otherwise` when there is no row or it is NULL. */
 RELMQ_CHECK relmq_code relmq__db_number(
     relmq__db *db, const char *sql, int64_t otherwise, int64_t *out, relmq_error *err);
+
+/* A transaction. Every path from its beginning, also from a failed one, leads to relmq__db_finish() or
+ * relmq__db_give_up():
+ *
+ *     unsigned tries = 0;
+ *     do {
+ *             code = relmq__db_begin(db, err);
+ *             if (code == RELMQ_OK)
+ *                     code = work(db, err);
+ *             code = relmq__db_finish(db, code, err);
+ *     } while (relmq__db_again(db, code, &tries, 3));
+ */
+RELMQ_CHECK relmq_code relmq__db_begin(relmq__db *db, relmq_error *err);
+/** Begins at the level REPEATABLE READ. Takes two round trips. */
+RELMQ_CHECK relmq_code relmq__db_begin_snapshot(relmq__db *db, bool read_only, relmq_error *err);
+/** Commits if `code` is RELMQ_OK. After any other code, or a failed COMMIT, it gives up and returns that failure. A
+ *  COMMIT that fails with an outage has an unknown outcome: the transaction may have been committed. */
+RELMQ_CHECK relmq_code relmq__db_finish(relmq__db *db, relmq_code code, relmq_error *err);
+/** Rolls back after a failure. If ROLLBACK fails, the session is closed, which makes the server roll back. Returns
+ *  `code` and keeps db->class. */
+relmq_code relmq__db_give_up(relmq__db *db, relmq_code code);
+/** Counts a try. True: the work ended in a conflict (a deadlock, a lock wait), the session is open, and fewer than
+ *  `max` tries were made. Never true after an outage, so work with an unknown outcome is not repeated. */
+bool relmq__db_again(const relmq__db *db, relmq_code code, unsigned *tries, unsigned max);
 
 /** Translate the connection's last error: fills `err` (RELMQ_EDB, native, sqlstate, one line of
  *  text; RELMQ_F_RETRY and RELMQ_F_TX_LOST unless permanent) and db->class. */

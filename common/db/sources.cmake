@@ -1,7 +1,9 @@
 list(APPEND relmq_library_sources
     common/db/classify.c
     common/db/guest.c
+    common/db/list.c
     common/db/literal.c
+    common/db/purger.c
     common/db/server.c
     common/db/session.c
     common/db/statements.c

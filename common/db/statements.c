@@ -1,4 +1,4 @@
-/* db/statements.c - see session.h: runs statements on an open session. */
+/* db/statements.c - runs statements and transactions on an open session. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -135,17 +135,6 @@ relmq_code relmq__db_insert_ignore(relmq__db *db, const relmq__buf *sql, bool *i
 	return RELMQ_OK;
 }
 
-relmq_code relmq__db_give_up(relmq__db *db, relmq_code code)
-{
-	static const char sql[] = "ROLLBACK";
-	relmq_error ignored;
-	relmq__db_class class = db->class;
-	if (relmq__db_exec(db, sql, sizeof(sql) - 1, NULL, &ignored) != RELMQ_OK)
-		relmq__db_close(db);
-	db->class = class;
-	return code;
-}
-
 relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err)
 {
 	enum { ALWAYS = 1 << 20, HEAD_ROOM = 64 }; /* every server's default limit is above ALWAYS */
@@ -206,4 +195,44 @@ relmq_code relmq__db_number(relmq__db *db, const char *sql, int64_t otherwise, i
 	*out = row != NULL && row[0] != NULL ? strtoll(row[0], NULL, 10) : otherwise;
 	mysql_free_result(res);
 	return RELMQ_OK;
+}
+
+/* --- transactions ------------------------------------------------------------------------- */
+
+static relmq_code say(relmq__db *db, const char *sql, relmq_error *err)
+{
+	return relmq__db_exec(db, sql, strlen(sql), NULL, err);
+}
+
+relmq_code relmq__db_begin(relmq__db *db, relmq_error *err)
+{
+	return say(db, "START TRANSACTION", err);
+}
+
+relmq_code relmq__db_begin_snapshot(relmq__db *db, bool read_only, relmq_error *err)
+{
+	relmq_code code = say(db, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", err);
+	return code == RELMQ_OK ? say(db, read_only ? "START TRANSACTION READ ONLY" : "START TRANSACTION", err) : code;
+}
+
+relmq_code relmq__db_finish(relmq__db *db, relmq_code code, relmq_error *err)
+{
+	if (code == RELMQ_OK)
+		code = say(db, "COMMIT", err);
+	return code == RELMQ_OK ? code : relmq__db_give_up(db, code);
+}
+
+relmq_code relmq__db_give_up(relmq__db *db, relmq_code code)
+{
+	relmq_error ignored;
+	relmq__db_class class = db->class;
+	if (say(db, "ROLLBACK", &ignored) != RELMQ_OK)
+		relmq__db_close(db);
+	db->class = class;
+	return code;
+}
+
+bool relmq__db_again(const relmq__db *db, relmq_code code, unsigned *tries, unsigned max)
+{
+	return code == RELMQ_EDB && db->mysql != NULL && db->class == RELMQ__DB_RETRY_TX && ++*tries < max;
 }

@@ -1,0 +1,44 @@
+/* db/list.h - names rows by a list that the statement joins to its table. Knows no session.
+ *
+ * With a long `id IN (...)` the server may scan the table, and wait there for rows that other sessions have not
+ * committed. A statement that reads the list as the table `j`, and reaches each row with STRAIGHT_JOIN and FORCE INDEX,
+ * touches only its own rows. A short table needs FORCE INDEX as well.
+ *
+ *     relmq__list_begin(sql, "DELETE o FROM");
+ *     for (size_t i = 0; i < n; i++)
+ *             relmq__list_number(sql, ids[i]);
+ *     relmq__list_end(sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
+ *
+ * MySQL refuses FOR UPDATE on such a table (error 3569), but accepts it on a derived table. So the head of a locking
+ * read ends with RELMQ__DERIVED, and its tail begins with RELMQ__DERIVED_END. */
+#ifndef RELMQ_DB_LIST_H
+#define RELMQ_DB_LIST_H
+
+#include "base/buf.h"
+
+#define RELMQ__LIST_ID     "id BIGINT UNSIGNED"
+#define RELMQ__DERIVED     " (SELECT * FROM"
+#define RELMQ__DERIVED_END ") j"
+#define RELMQ__JOIN_BY_ID(table, alias) \
+	" STRAIGHT_JOIN " table " " alias " FORCE INDEX (PRIMARY) ON " alias ".id = j.id"
+
+/* Values. `list` is a statement between relmq__list_begin() and relmq__list_end(), or a buffer of its own. */
+
+/** Call before each row of a list with several columns, and never for a list with one column. */
+void relmq__list_row(relmq__buf *list);
+void relmq__list_number(relmq__buf *list, uint64_t value);
+/** Hex digits: the column is a VARCHAR of twice the length, and the statement reads it with UNHEX(). */
+void relmq__list_bytes(relmq__buf *list, const void *bytes, size_t n);
+/** Only in a row of a list that has a buffer of its own. A byte that is not UTF-8 becomes U+FFFD. */
+void relmq__list_text(relmq__buf *list, const char *text);
+
+/* Statements. `columns` is "name TYPE, name TYPE", and no type has a comma. Nothing resets `sql`. */
+
+/** Appends `head`, and opens the list. */
+void relmq__list_begin(relmq__buf *sql, const char *head);
+/** Closes the list, which may be empty, and appends `tail`. */
+void relmq__list_end(relmq__buf *sql, const char *columns, const char *tail);
+/** Both, for a list that has a buffer of its own. If an append to `list` has failed, `sql` fails too. */
+void relmq__list_join(relmq__buf *sql, const char *head, const relmq__buf *list, const char *columns, const char *tail);
+
+#endif

@@ -1,0 +1,39 @@
+/* db/purger.c - computes the rests of a purge, and logs a refusal once. */
+#include "db/purger.h"
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+enum { PAGE_MIN_MS = 20, ROUND_MIN_MS = 100, ROUND_MAX_MS = 60000, ROUND_PARTS = 10 };
+
+void relmq__purger_rest(relmq__purger *p, int64_t began_ms, int factor)
+{
+	int64_t now = relmq__now_ms();
+	int64_t ms = relmq__rest_ms(now - began_ms, factor);
+	p->next_ms = now + (ms > PAGE_MIN_MS ? ms : PAGE_MIN_MS);
+}
+
+void relmq__purger_end_round(relmq__purger *p, int64_t retention_ms)
+{
+	int64_t ms = retention_ms / ROUND_PARTS;
+	p->next_ms = relmq__now_ms() + (ms < ROUND_MIN_MS ? ROUND_MIN_MS : ms > ROUND_MAX_MS ? ROUND_MAX_MS : ms);
+}
+
+bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq_error *err,
+    const char *component, const char *subject)
+{
+	if (code != RELMQ_EDB || relmq__db_is_outage(db->class))
+		return false;
+	if (db->class == RELMQ__DB_PERMANENT && !p->refused && subject != NULL) {
+		LOG_WARN(component, "%s not purged: %s", subject, err->text);
+		p->refused = true;
+	}
+	return true;
+}
+
+void relmq__purger_free(relmq__purger *p)
+{
+	relmq__buf_free(&p->sql);
+	relmq__buf_free(&p->ids);
+}

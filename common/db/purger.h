@@ -1,0 +1,33 @@
+/* db/purger.h - paces a purge that shares its thread and session with more urgent work. Knows no table.
+ *
+ * The owner deletes one page of rows in one transaction, and then rests for a multiple of the page's time. After the
+ * last page of a round it rests for a tenth of the retention. */
+#ifndef RELMQ_DB_PURGER_H
+#define RELMQ_DB_PURGER_H
+
+#include "db/session.h"
+
+enum {                         /* the rest after a page, as a multiple of the page's time */
+	RELMQ__PURGE_IDLE = 1, /* the thread has no other work */
+	RELMQ__PURGE_LATE = 3, /* rows arrive faster than they are purged */
+	RELMQ__PURGE_BUSY = 9
+};
+
+/* A zeroed struct is ready for use. */
+typedef struct relmq__purger {
+	int64_t next_ms;     /* when the next page is due */
+	bool refused;        /* the server's refusal has been logged */
+	relmq__buf sql, ids; /* for the owner: a statement, and the list of a page's rows */
+} relmq__purger;
+
+/** After a page that began at `began_ms`: rests 20 ms at least and 10 s at most. */
+void relmq__purger_rest(relmq__purger *p, int64_t began_ms, int factor);
+/** After a round: rests 100 ms at least and a minute at most. */
+void relmq__purger_end_round(relmq__purger *p, int64_t retention_ms);
+/** After a failed page. True: the server refused it (a lock, a deadlock, a missing privilege), which only delays the
+ *  purge. The first permanent refusal is logged as "`subject` not purged: ...", unless `subject` is NULL. */
+bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq_error *err,
+    const char *component, const char *subject);
+void relmq__purger_free(relmq__purger *p);
+
+#endif
