@@ -146,7 +146,7 @@ static const relmq__command commands[] = {
 	{ "serve", NULL,
 	    "watch for problems and send alerts; serve a page, /metrics and /health, by default on "
 	    "http://127.0.0.1:9472/. See the configuration's sections serve and alerts",
-	    .run = relmq__admin_serve },
+	    .run_argv = relmq__admin_serve },
 	{ 0 },
 };
 

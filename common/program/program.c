@@ -27,6 +27,7 @@ typedef struct call { /* what the command line asks for */
 	const relmq__command *command;
 	int argc;
 	char **argv; /* of the command */
+	relmq__args args;
 } call;
 
 static const relmq__program *program;
@@ -133,12 +134,36 @@ static int set_command(call *c, const char *name)
 	return RELMQ__EXIT_OK;
 }
 
+static int parse_by_tables(call *c)
+{
+	static const char *const modes[] = { [CHECK_CONFIG] = "--check-config",
+		[SHOW_CONFIG] = "--show-config",
+		[HELP_CONFIG] = "--help-config",
+		[VERSION] = "--version",
+		[HELP] = "--help" };
+	const relmq__args *a = &c->args;
+	c->command = a->command;
+	for (mode m = CHECK_CONFIG; m <= HELP; m++)
+		if (relmq__args_has(a, modes[m]))
+			c->mode = m;
+	if (a->misuse[0] != '\0' && (a->early_misuse || c->mode == RUN))
+		return relmq__program_misuse("%s", a->misuse);
+	if (relmq__args_has(a, "--config"))
+		c->config = relmq__args_text(a, "--config");
+	return c->config != NULL && c->config[0] == '\0' ? relmq__program_misuse("--config needs a file")
+	                                                 : RELMQ__EXIT_OK;
+}
+
 /* Moves the command's operands to the front of argv, over the arguments that are already parsed. */
 static int parse(call *c, int argc, char **argv)
 {
 	bool literal = false; /* after "--" */
 	const char *env = getenv("RELMQ_CONFIG");
 	*c = (call){ .mode = RUN, .config = env != NULL && env[0] != '\0' ? env : NULL };
+	if (!relmq__args_parse(&c->args, program, argc, argv))
+		return relmq__program_fail("out of memory");
+	if (c->args.command != NULL && c->args.command->run_argv == NULL)
+		return parse_by_tables(c);
 	c->argv = argv;
 	for (int i = 1; i < argc; i++) {
 		int taken = literal ? 0 : take_option(c, argc, argv, &i);
@@ -187,6 +212,14 @@ static bool asks_for_daemon(const call *c)
 	return c->command == NULL || (name != NULL && strcmp(c->command->name, name) == 0);
 }
 
+static int run_command(const call *c, const relmq__settings *s)
+{
+	const relmq__command *sub = c->args.subcommand;
+	if (c->command->run_argv != NULL)
+		return c->command->run_argv(s, c->argc, c->argv);
+	return (sub != NULL && sub->run != NULL ? sub : c->command)->run(s, &c->args);
+}
+
 static int run(const call *c, const relmq__settings *s)
 {
 	relmq_log_set(relmq__log_stderr, (relmq_log_level) s->log.level, NULL);
@@ -194,7 +227,7 @@ static int run(const call *c, const relmq__settings *s)
 	warn_unverified("rabbitmq", &s->rabbitmq.tls);
 	int status = asks_for_daemon(c) ? relmq__daemon_start(c->config, s) : RELMQ__EXIT_OK;
 	if (status == RELMQ__EXIT_OK)
-		status = c->command != NULL ? c->command->run(s, c->argc, c->argv) : program->run(s);
+		status = c->command != NULL ? run_command(c, s) : program->run(s);
 	relmq__daemon_end();
 	return status;
 }
@@ -262,7 +295,7 @@ static int with_settings(call *c)
 
 int relmq__program_main(const relmq__program *p, int argc, char **argv)
 {
-	call c;
+	static call c;
 	program = p;
 	keep_standard_files();
 	relmq__init_if_first();
@@ -278,6 +311,7 @@ int relmq__program_main(const relmq__program *p, int argc, char **argv)
 		status = relmq__settings_reference(stdout) ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
 	else
 		status = with_settings(&c);
+	relmq__args_free(&c.args);
 	relmq__daemon_exit(status);
 	return finish(status);
 }

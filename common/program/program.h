@@ -8,6 +8,7 @@
 
 #include <signal.h>
 
+#include "program/args.h"
 #include "program/signals.h"
 #include "program/usage.h"
 #include "settings/settings.h"

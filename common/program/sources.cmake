@@ -1,4 +1,5 @@
 list(APPEND relmq_library_sources
+    common/program/args.c
     common/program/daemon.c
     common/program/help.c
     common/program/init.c
@@ -9,4 +10,5 @@ list(APPEND relmq_library_sources
     common/program/service.c
     common/program/signals.c
     common/program/sigpipe.c
+    common/program/table.c
     common/program/version.c)

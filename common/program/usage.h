@@ -1,4 +1,4 @@
-/* program/usage.h - the rows that describe a program. Dispatch, --help, the man pages and the shells' completion
+/* program/usage.h - the rows that describe a program. The parser, --help, the man pages and the shells' completion
  * read them. A row of zeros ends each table, and a help text has no line breaks and no final full stop. */
 #ifndef RELMQ_PROGRAM_USAGE_H
 #define RELMQ_PROGRAM_USAGE_H
@@ -16,23 +16,36 @@ typedef enum relmq__offer { /* what a shell offers for a value or an operand */
 	RELMQ__OFFER_PROBLEM
 } relmq__offer;
 
+typedef enum relmq__takes {    /* how the parser checks a value */
+	RELMQ__TAKES_TEXT,     /* with a `max`: of `min` to `max` bytes */
+	RELMQ__TAKES_NUMBER,   /* digits; at least `min`, and at most `max` unless that is 0 */
+	RELMQ__TAKES_DURATION, /* at least `min` ms */
+	RELMQ__TAKES_CHOICE    /* exactly one of `choices` */
+} relmq__takes;
+
+typedef struct relmq__args relmq__args; /* a parsed command line: args.h */
+
 typedef struct relmq__option {
 	const char *name;
 	const char *value; /* its placeholder; NULL: the option takes no value */
 	const char *help;
 	relmq__offer offer;
 	const char *choices; /* with spaces between them */
+	relmq__takes takes;
+	int64_t min, max;
 } relmq__option;
 
 typedef struct relmq__command {
 	const char *name;
 	const char *operands; /* as --help shows them: "[--yes] QUEUE"; or NULL */
 	const char *help;
-	/** `argv` has the command's operands and options, without its name, and ends with NULL. Returns the exit
-	 *  status. A subcommand has no function: its name is the first operand of its command. */
-	int (*run)(const relmq__settings *s, int argc, char **argv);
+	/** For a command that still reads its own options. */
+	int (*run_argv)(const relmq__settings *s, int argc, char **argv);
+	/** Returns the exit status. NULL in a subcommand: the function of its command runs. */
+	int (*run)(const relmq__settings *s, const relmq__args *a);
 	const relmq__option *options;             /* also for its subcommands; or NULL */
 	bool filters;                             /* the command also takes the program's filters */
+	bool no_operands;                         /* the parser refuses any operand */
 	relmq__offer offer;                       /* for the operands */
 	const struct relmq__command *subcommands; /* or NULL */
 } relmq__command;

@@ -49,9 +49,9 @@ static int wait_long(const relmq__settings *s, int argc, char **argv)
 }
 
 static const relmq__command commands[] = {
-	{ "wait", "[HOW]", "wait", .run = wait_long },
-	{ "echo", "[WORD]...", "print operands", .run = echo },
-	{ "fail", NULL, "fail", .run = fail },
+	{ "wait", "[HOW]", "wait", .run_argv = wait_long },
+	{ "echo", "[WORD]...", "print operands", .run_argv = echo },
+	{ "fail", NULL, "fail", .run_argv = fail },
 	{ .name = NULL },
 };
 static const relmq__program tool = { .name = "tool", .summary = "a tool", .commands = commands };

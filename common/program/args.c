@@ -1,0 +1,252 @@
+/* program/args.c - runs getopt_long() over the options that are valid so far, and checks each value by its row. */
+#include "program/args.h"
+
+#include <errno.h>
+#include <getopt.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/duration.h"
+#include "program/help.h"
+
+enum { OPERAND = 1, FIRST_ROW = 256 }; /* results of getopt_long() */
+enum { ROWS_MAX = 64, LIST_SIZE = 200 };
+
+typedef struct parser {
+	relmq__args *args;
+	const relmq__option *rows[ROWS_MAX]; /* grows with the command and the subcommand */
+	struct option longs[ROWS_MAX + 1];
+	int count;
+} parser;
+
+__attribute__((format(printf, 2, 3))) static void refuse(relmq__args *a, const char *fmt, ...)
+{
+	if (a->misuse[0] != '\0')
+		return;
+	va_list args;
+	va_start(args, fmt);
+	(void) vsnprintf(a->misuse, sizeof(a->misuse), fmt, args);
+	va_end(args);
+	a->early_misuse = a->command == NULL;
+}
+
+/* Continues "a, b or c". */
+static void add_to_list(char list[LIST_SIZE], const char *word, size_t len, bool last)
+{
+	size_t used = strlen(list);
+	const char *glue = last ? " or " : ", ";
+	(void) snprintf(list + used, LIST_SIZE - used, "%s%.*s", used > 0 ? glue : "", (int) len, word);
+}
+
+/* --- values ------------------------------------------------------------------------- */
+
+static int64_t read_number(relmq__args *a, const relmq__option *o, const char *text)
+{
+	errno = 0;
+	int64_t n = text[0] != '\0' && text[strspn(text, "0123456789")] == '\0' ? strtoll(text, NULL, 10) : -1;
+	if (errno == 0 && n >= o->min && (o->max == 0 || n <= o->max))
+		return n;
+	if (o->max == 0)
+		refuse(a, "%s takes a number from %" PRId64 " up, not %s", o->name, o->min, text);
+	else
+		refuse(a, "%s takes a number from %" PRId64 " to %" PRId64 ", not %s", o->name, o->min, o->max, text);
+	return 0;
+}
+
+static int64_t read_choice(relmq__args *a, const relmq__option *o, const char *text)
+{
+	char list[LIST_SIZE] = "";
+	int64_t index = 0;
+	for (const char *at = o->choices; *at != '\0'; index++) {
+		size_t len = strcspn(at, " ");
+		if (strlen(text) == len && memcmp(text, at, len) == 0)
+			return index;
+		add_to_list(list, at, len, at[len] == '\0');
+		at += len + (at[len] == ' ');
+	}
+	refuse(a, "%s takes %s, not %s", o->name, list, text);
+	return 0;
+}
+
+static int64_t read_value(relmq__args *a, const relmq__option *o, const char *text)
+{
+	if (o->takes == RELMQ__TAKES_NUMBER)
+		return read_number(a, o, text);
+	if (o->takes == RELMQ__TAKES_CHOICE)
+		return read_choice(a, o, text);
+	if (o->takes == RELMQ__TAKES_DURATION) {
+		int64_t ms = relmq__duration_ms(text);
+		if (ms < o->min)
+			refuse(a, "%s takes a duration such as 90s, 5m or 3d, not %s", o->name, text);
+		return ms;
+	}
+	int64_t len = (int64_t) strlen(text);
+	if (o->max > 0 && (len < o->min || len > o->max))
+		refuse(a, "%s takes a name of %" PRId64 " to %" PRId64 " bytes", o->name, o->min, o->max);
+	return 0;
+}
+
+/* --- words -------------------------------------------------------------------------- */
+
+static void allow(parser *p, const relmq__option *o)
+{
+	for (; o != NULL && o->name != NULL; o++, p->count++) {
+		if (p->count == ROWS_MAX)
+			abort();
+		p->rows[p->count] = o;
+		p->longs[p->count] = (struct option){ .name = o->name + strlen("--"),
+			.has_arg = o->value != NULL ? required_argument : no_argument,
+			.val = FIRST_ROW + p->count };
+	}
+}
+
+/* getopt_long() also accepts the start of a name. */
+static bool is_spelled_out(const relmq__option *o, const char *word)
+{
+	size_t len = strcspn(word, "=");
+	return strlen(o->name) == len && memcmp(o->name, word, len) == 0;
+}
+
+static void take_option(parser *p, int result, const char *word)
+{
+	relmq__args *a = p->args;
+	int row = (result == '?' || result == ':' ? optopt : result) - FIRST_ROW;
+	const relmq__option *o = row >= 0 ? p->rows[row] : NULL;
+	if (strcmp(word, "-h") == 0) {
+		a->options[a->option_count++] = (relmq__arg){ "--help", "", 0 };
+	} else if (o == NULL || !is_spelled_out(o, word)) {
+		bool may_be_id = a->command != NULL && word[1] != '-';
+		refuse(a, "no such option%s: %s%s", a->command != NULL ? " here" : "", word,
+		    may_be_id ? "; write -- before such an id" : "");
+	} else if (result < FIRST_ROW) {
+		refuse(a, "%s %s", o->name, result == ':' ? "needs a value" : "takes no value");
+	} else {
+		const char *text = o->value != NULL ? optarg : "";
+		a->options[a->option_count++] = (relmq__arg){ o->name, text, read_value(a, o, text) };
+	}
+}
+
+/* Returns the command with that name, whose options are valid from here on; or NULL. */
+static const relmq__command *enter(parser *p, const relmq__command *c, const char *name)
+{
+	while (c->name != NULL && strcmp(c->name, name) != 0)
+		c++;
+	if (c->name == NULL)
+		return NULL;
+	allow(p, c->options);
+	allow(p, c->filters ? p->args->program->filters : NULL);
+	return c;
+}
+
+static bool lacks_subcommand(const relmq__args *a)
+{
+	return a->command != NULL && a->command->subcommands != NULL && a->subcommand == NULL;
+}
+
+/* `word` is NULL at the end of the command line. */
+static void refuse_subcommand(relmq__args *a, const char *word)
+{
+	char list[LIST_SIZE] = "";
+	for (const relmq__command *c = a->command->subcommands; c->name != NULL; c++)
+		add_to_list(list, c->name, strlen(c->name), c[1].name == NULL);
+	refuse(a, "%s takes %s%s%s", a->command->name, list, word != NULL ? ", not " : "", word != NULL ? word : "");
+}
+
+static void take_operand(parser *p, char *word)
+{
+	relmq__args *a = p->args;
+	if (a->program->commands == NULL) {
+		refuse(a, "takes no operand: %s", word);
+	} else if (a->command == NULL) {
+		a->command = enter(p, a->program->commands, word);
+		if (a->command == NULL)
+			refuse(a, "no such command: %s", word);
+	} else if (lacks_subcommand(a)) {
+		a->subcommand = enter(p, a->command->subcommands, word);
+		if (a->subcommand == NULL)
+			refuse_subcommand(a, word);
+	} else if (a->command->no_operands) {
+		refuse(a, "%s takes no operand: %s", a->command->name, word);
+	} else {
+		a->operands[a->operand_count++] = word;
+	}
+}
+
+bool relmq__args_parse(relmq__args *a, const relmq__program *program, int argc, char **argv)
+{
+	parser p = { .args = a };
+	*a = (relmq__args){ .program = program,
+		.options = calloc((size_t) argc + 1, sizeof(*a->options)),
+		.operands = calloc((size_t) argc + 1, sizeof(*a->operands)) };
+	if (a->options == NULL || a->operands == NULL)
+		return false;
+	allow(&p, relmq__common_options);
+	optind = 0; /* starts afresh */
+	int at = 1;
+	/* "-": operands come in their order, whatever POSIXLY_CORRECT says. ":": getopt_long() prints nothing. */
+	for (int result; at < argc && (result = getopt_long(argc, argv, "-:h", p.longs, NULL)) != -1; at = optind)
+		if (result == OPERAND)
+			take_operand(&p, optarg);
+		else
+			take_option(&p, result, argv[at]);
+	for (at++; at < argc; at++) /* after "--" */
+		take_operand(&p, argv[at]);
+	if (lacks_subcommand(a))
+		refuse_subcommand(a, NULL);
+	return true;
+}
+
+void relmq__args_free(relmq__args *a)
+{
+	free(a->options);
+	free(a->operands);
+}
+
+/* --- for a command ------------------------------------------------------------------ */
+
+static bool is_in_table(const relmq__option *o, const char *name)
+{
+	for (; o != NULL && o->name != NULL; o++)
+		if (strcmp(o->name, name) == 0)
+			return true;
+	return false;
+}
+
+static bool is_in_commands(const relmq__command *c, const char *name)
+{
+	for (; c != NULL && c->name != NULL; c++)
+		if (is_in_table(c->options, name) || is_in_commands(c->subcommands, name))
+			return true;
+	return false;
+}
+
+static const relmq__arg *last_use(const relmq__args *a, const char *name)
+{
+	for (size_t i = a->option_count; i > 0; i--)
+		if (strcmp(a->options[i - 1].name, name) == 0)
+			return &a->options[i - 1];
+	if (!is_in_table(relmq__common_options, name) && !is_in_table(a->program->filters, name) &&
+	    !is_in_commands(a->program->commands, name))
+		abort();
+	return NULL;
+}
+
+bool relmq__args_has(const relmq__args *a, const char *name)
+{
+	return last_use(a, name) != NULL;
+}
+
+const char *relmq__args_text(const relmq__args *a, const char *name)
+{
+	const relmq__arg *use = last_use(a, name);
+	return use != NULL ? use->text : NULL;
+}
+
+int64_t relmq__args_number(const relmq__args *a, const char *name, int64_t if_absent)
+{
+	const relmq__arg *use = last_use(a, name);
+	return use != NULL ? use->number : if_absent;
+}

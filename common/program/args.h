@@ -1,0 +1,39 @@
+/* program/args.h - the option parser: reads a command line by the tables of usage.h.
+ *
+ * A value is written "--name VALUE" or "--name=VALUE", and may begin with a dash. Names cannot be abbreviated, so a new
+ * option breaks no script. "--" ends the options. The common options may stand anywhere; a command's options follow its
+ * name, in any order with its operands. */
+#ifndef RELMQ_PROGRAM_ARGS_H
+#define RELMQ_PROGRAM_ARGS_H
+
+#include "program/usage.h"
+
+typedef struct relmq__arg { /* one use of an option */
+	const char *name;   /* with its dashes */
+	const char *text;   /* "" if the option takes no value */
+	int64_t number;     /* a number, a duration in ms, or the index of a choice */
+} relmq__arg;
+
+struct relmq__args { /* all texts are borrowed from argv */
+	const relmq__program *program;
+	const relmq__command *command, *subcommand; /* or NULL */
+	relmq__arg *options;                        /* in the order of the command line */
+	char **operands;                            /* ends with NULL */
+	size_t option_count, operand_count;
+	char misuse[1024]; /* the first mistake; or "" */
+	bool early_misuse; /* the mistake stands before the command's name, or is that name */
+};
+
+/** Uses getopt_long(), so only for the main thread. Reads on after a mistake, to find a later --help. False: out of
+ *  memory. Call relmq__args_free() in both cases. */
+bool relmq__args_parse(relmq__args *a, const relmq__program *p, int argc, char **argv);
+void relmq__args_free(relmq__args *a);
+
+/* For a command. Every value has passed the check of its row. The last use of an option counts; for all uses, walk
+ * `options`. A `name` that is in no table of the program aborts, so that a typing error cannot switch a filter off. */
+bool relmq__args_has(const relmq__args *a, const char *name);
+/** NULL: the option is absent. */
+const char *relmq__args_text(const relmq__args *a, const char *name);
+int64_t relmq__args_number(const relmq__args *a, const char *name, int64_t if_absent);
+
+#endif

@@ -1,0 +1,80 @@
+/* program/table.c - pads and cuts each cell as it comes. */
+#include "program/table.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/cell.h"
+#include "base/utf8.h"
+
+/* Counts as base/cell.h prints: a byte that is not UTF-8 is one character. */
+static int count_characters(const char *text, size_t len)
+{
+	int count = 0;
+	for (size_t i = 0; i < len; count++) {
+		size_t n = relmq__utf8_width(text + i, len - i);
+		i += n != 0 ? n : 1;
+	}
+	return count;
+}
+
+static void print_cell(const relmq__table *t, const relmq__column *c, const char *text, size_t len)
+{
+	if (c == t->columns)
+		(void) fprintf(t->out, "%*s", t->indent, "");
+	if (c->hidden)
+		return;
+	int width = c->width;
+	if (c->whole || c->right || c->open) {
+		int needed = count_characters(text, len);
+		if (c->right && needed < width)
+			(void) fprintf(t->out, "%*s", width - needed, "");
+		if (c->right || needed > width)
+			width = needed;
+	}
+	if (c[1].title == NULL) {
+		relmq__cell_print_last(t->out, text, len, width);
+	} else {
+		relmq__cell_print(t->out, text, len, width);
+		(void) fputs(t->narrow ? " " : "  ", t->out);
+	}
+}
+
+void relmq__table_bytes(relmq__table *t, const char *text, size_t len)
+{
+	if (!t->begun && t->columns[0].title[0] != '\0')
+		for (const relmq__column *c = t->columns; c->title != NULL; c++)
+			print_cell(t, c, c->title, strlen(c->title));
+	t->begun = true;
+	print_cell(t, &t->columns[t->next++], text, len);
+	if (t->columns[t->next].title == NULL || t->columns[t->next].open)
+		t->next = 0;
+}
+
+void relmq__table_text(relmq__table *t, const char *text)
+{
+	relmq__table_bytes(t, text, strlen(text));
+}
+
+void relmq__table_number(relmq__table *t, int64_t number)
+{
+	char text[sizeof("-9223372036854775808")];
+	(void) snprintf(text, sizeof(text), "%" PRId64, number);
+	relmq__table_text(t, text);
+}
+
+void relmq__table_age(relmq__table *t, int64_t s)
+{
+	char text[RELMQ__AGE_SIZE];
+	relmq__age_text(s, text);
+	relmq__table_text(t, text);
+}
+
+void relmq__column_fit(relmq__column *c, const char *text)
+{
+	int title = (int) strlen(c->title), needed = count_characters(text, strlen(text));
+	if (c->width < title)
+		c->width = title;
+	if (c->width < needed)
+		c->width = needed;
+}
