@@ -18,7 +18,7 @@ static int count_characters(const char *text, size_t len)
 	return count;
 }
 
-static void print_cell(const relmq__table *t, const relmq__column *c, const char *text, size_t len)
+static void print_cell(const relmq__table *t, const relmq__table_column *c, const char *text, size_t len)
 {
 	if (c == t->columns)
 		(void) fprintf(t->out, "%*s", t->indent, "");
@@ -36,14 +36,15 @@ static void print_cell(const relmq__table *t, const relmq__column *c, const char
 		relmq__cell_print_last(t->out, text, len, width);
 	} else {
 		relmq__cell_print(t->out, text, len, width);
-		(void) fputs(t->narrow ? " " : "  ", t->out);
+		if (!c->tight)
+			(void) fputs(t->narrow ? " " : "  ", t->out);
 	}
 }
 
 void relmq__table_bytes(relmq__table *t, const char *text, size_t len)
 {
 	if (!t->begun && t->columns[0].title[0] != '\0')
-		for (const relmq__column *c = t->columns; c->title != NULL; c++)
+		for (const relmq__table_column *c = t->columns; c->title != NULL; c++)
 			print_cell(t, c, c->title, strlen(c->title));
 	t->begun = true;
 	print_cell(t, &t->columns[t->next++], text, len);
@@ -70,7 +71,7 @@ void relmq__table_age(relmq__table *t, int64_t s)
 	relmq__table_text(t, text);
 }
 
-void relmq__column_fit(relmq__column *c, const char *text)
+void relmq__table_fit(relmq__table_column *c, const char *text)
 {
 	int title = (int) strlen(c->title), needed = count_characters(text, strlen(text));
 	if (c->width < title)
