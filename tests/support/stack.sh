@@ -56,7 +56,9 @@ die() {
 
 timeout_s=${RELMQ_STACK_TIMEOUT:-120}
 
-here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
+here=${BASH_SOURCE[0]}
+[[ $here == /* ]] || here=$PWD/$here
+here=${here%/*}
 # shellcheck source=stack/place.sh
 . "$here/stack/place.sh"
 # shellcheck source=stack/process.sh

@@ -76,7 +76,7 @@ install_db() {
 	fi
 	if is_mariadb; then
 		local tool
-		tool=$(first_of /usr/bin/mariadb-install-db /usr/bin/mysql_install_db /usr/local/bin/mariadb-install-db) ||
+		first_of tool /usr/bin/mariadb-install-db /usr/bin/mysql_install_db /usr/local/bin/mariadb-install-db ||
 			die "mariadb-install-db not found"
 		# root gets only socket authentication, the default, so no account is open without a password. The
 		# tmpdir is private because a starting server removes all temporary tables there, also those of other

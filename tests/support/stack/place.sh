@@ -2,19 +2,23 @@
 #
 # place.sh - where a stack lives, its ports, and the file that tells programs about them.
 
-# Make the directory's name absolute; it need not exist yet.
+# Make the directory's name absolute; it need not exist yet. Tests call this script thousands of times, so the way to a
+# command starts no process.
 locate() {
-	local name=$1 parent
-	name=${name%/}
-	parent=$(dirname -- "$name")
+	local name=${1%/} parent=. from=$PWD
+	[[ $name != */* ]] || parent=${name%/*}/
 	[[ -n $name && $name != . && $name != .. && $name != */. && $name != */.. ]] ||
 		die "'$1' is no place for a stack: give a folder of its own"
 	if [[ ${2:-} == create ]]; then
 		mkdir -p -- "$parent"
 	fi
 	# There may be nothing to stop: down and wipe are content with that.
-	[[ ! -d $parent ]] || parent=$(cd -- "$parent" && pwd -P)
-	dir=$parent/$(basename -- "$name")
+	if [[ -d $parent ]]; then
+		CDPATH='' cd -P -- "$parent" || exit
+		parent=$PWD
+		cd -- "$from" || exit
+	fi
+	dir=${parent%/}/${name##*/}
 	# RabbitMQ's scripts split some of their settings at blanks.
 	[[ $dir =~ ^[A-Za-z0-9_./+@%=,:-]+$ ]] || die "$dir: a server cannot live in a path with blanks or quotes"
 	log=$dir/log
@@ -53,12 +57,12 @@ enter() {
 	fi
 }
 
-# The first of these programs that exists (in the chroot).
-first_of() {
+# Sets VARIABLE to the first of these programs that exists (in the chroot).
+first_of() { # VARIABLE PROGRAM...
 	local candidate
-	for candidate in "$@"; do
+	for candidate in "${@:2}"; do
 		if [[ -x $root$candidate ]]; then
-			printf '%s\n' "$candidate"
+			printf -v "$1" %s "$candidate"
 			return 0
 		fi
 	done
@@ -69,7 +73,7 @@ find_programs() {
 	# Debian's wrappers in /usr/sbin run as user rabbitmq with the system's data folder. The server's own scripts
 	# run as any user, with any folder.
 	local candidate
-	rabbit_bin=
+	rabbit_bin='' epmd='' mysqld='' client=''
 	for candidate in /usr/lib/rabbitmq/bin /usr/lib/rabbitmq/lib/rabbitmq_server-*/sbin /opt/rabbitmq/sbin; do
 		if [[ -x $root$candidate/rabbitmq-server ]]; then
 			rabbit_bin=$candidate
@@ -77,11 +81,10 @@ find_programs() {
 		fi
 	done
 	[[ -n $rabbit_bin ]] || die "rabbitmq-server not found${root:+ in $root} (./dev setup installs it)"
-	epmd=$(first_of /usr/bin/epmd /usr/local/bin/epmd /usr/lib/erlang/bin/epmd) || die "epmd (Erlang) not found"
-	mysqld=$(first_of /usr/sbin/mariadbd /usr/sbin/mysqld /usr/bin/mariadbd \
-		/usr/local/sbin/mysqld /usr/local/bin/mysqld) ||
+	first_of epmd /usr/bin/epmd /usr/local/bin/epmd /usr/lib/erlang/bin/epmd || die "epmd (Erlang) not found"
+	first_of mysqld /usr/sbin/{mariadbd,mysqld} /usr/bin/mariadbd /usr/local/{sbin,bin}/mysqld ||
 		die "neither mariadbd nor mysqld found${root:+ in $root} (./dev setup installs one)"
-	client=$(first_of /usr/bin/mariadb /usr/bin/mysql /usr/local/bin/mysql) || die "no mariadb or mysql client found"
+	first_of client /usr/bin/mariadb /usr/bin/mysql /usr/local/bin/mysql || die "no mariadb or mysql client found"
 }
 
 has_ipv6() { grep -qs '^0\{31\}1 ' /proc/net/if_inet6; }
