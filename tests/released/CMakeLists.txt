@@ -6,7 +6,8 @@ function(relmq_release version commit)
   set(folder ${PROJECT_BINARY_DIR}/released/${version})
   add_test(NAME released.${version}.build
       COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build.sh ${commit} ${folder} -DRELMQ_MYSQL=${RELMQ_MYSQL})
-  set_tests_properties(released.${version}.build PROPERTIES LABELS released FIXTURES_SETUP ${version} TIMEOUT 900)
+  set_tests_properties(released.${version}.build PROPERTIES
+      LABELS "released;slow" FIXTURES_SETUP ${version} TIMEOUT 900)
 
   # All that the tests know of today's tree.
   set(environment
@@ -22,7 +23,7 @@ function(relmq_release version commit)
     add_test(NAME released.${version}.${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
         COMMAND ${stack_for} /usr/bin/python3 -B -m unittest -v test_${name})
     set_tests_properties(released.${version}.${name} PROPERTIES
-        LABELS released FIXTURES_REQUIRED "${version};stack" TIMEOUT 600 ENVIRONMENT "${environment}" COST 30)
+        LABELS "released;slow" FIXTURES_REQUIRED "${version};stack" TIMEOUT 600 ENVIRONMENT "${environment}")
   endforeach()
 endfunction()
 
@@ -37,7 +38,7 @@ function(relmq_release_beside version name folder)
   add_test(NAME released.${version}.${name} WORKING_DIRECTORY ${integration}/${folder}
       COMMAND ${stack_for} /usr/bin/python3 -B -m unittest -v test_released)
   set_tests_properties(released.${version}.${name} PROPERTIES
-      LABELS released FIXTURES_REQUIRED "${version};stack" TIMEOUT 600 ENVIRONMENT "${environment}")
+      LABELS "released;slow" FIXTURES_REQUIRED "${version};stack" TIMEOUT 600 ENVIRONMENT "${environment}")
 endfunction()
 
 relmq_release_beside(0.1.0 repair reconcile/repair)

@@ -31,10 +31,12 @@ def blocks(page: str, language: str) -> list[str]:
 
 
 def leaves(value: Any, path: tuple = ()) -> dict[tuple, Any]:
-    """The scalars and empty lists of a JSON value, by their paths."""
+    """The scalars and empty lists of a JSON value, by their paths. A problem is found by its name, not its place."""
     if not value or not isinstance(value, dict | list):
         return {path: value}
     members = value.items() if isinstance(value, dict) else enumerate(value)
+    if isinstance(value, list) and all(isinstance(each, dict) and "subject" in each for each in value):
+        members = ((f"{each['name']}:{each['subject']}", each) for each in value)
     return {at: leaf for name, member in members for at, leaf in leaves(member, (*path, name)).items()}
 
 

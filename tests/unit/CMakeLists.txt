@@ -16,3 +16,4 @@ foreach(part base consumer db dlx handlers manual mq
   include(${part}/tests.cmake)
 endforeach()
 relmq_label(needs:manual unit.manual_completion unit.manual_pages)
+relmq_label(slow unit.policy_versions) # starts jq for half a minute
