@@ -3,22 +3,25 @@
 #ifndef RELMQ_ADMIN_ADMIN_H
 #define RELMQ_ADMIN_ADMIN_H
 
-#include "settings/settings.h"
+#include "program/usage.h"
 
-/** Bring the database to the schema of this program. */
-int relmq__admin_migrate(const relmq__settings *s, int argc, char **argv);
+/** Brings the database to the schema of this program. */
+int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a);
 
 /** Prints the state of outbox, relays and inbox, as a table or (`--json`) as one JSON object. With `--max-age 60s` the
  *  exit status is 1 when a row has been ready for longer. */
-int relmq__admin_status(const relmq__settings *s, int argc, char **argv);
+int relmq__admin_status(const relmq__settings *s, const relmq__args *a);
+
+/** Prints the timeline of a message. Exit status 1: nothing was found, or the database cannot be read. */
+int relmq__admin_trace(const relmq__settings *s, const relmq__args *a);
 
 /** `outbox list|show|retry|skip`: shows and changes rows of the outbox. Safe while relays run: every change is one
  *  statement that checks the row's old state. Exit status 1: a part of the request was not done. */
-int relmq__admin_outbox(const relmq__settings *s, int argc, char **argv);
+int relmq__admin_outbox(const relmq__settings *s, const relmq__args *a);
 
 /** `saga list|show|retry|skip|undo`. Safe while coordinators run: a change is a transition under the row's lock. Exit
  *  status 1: the id names no saga, or the change was not made. */
-int relmq__admin_saga(const relmq__settings *s, int argc, char **argv);
+int relmq__admin_saga(const relmq__settings *s, const relmq__args *a);
 
 /** Watches for problems and answers HTTP requests until SIGTERM or SIGINT, also while the servers are down. */
 int relmq__admin_serve(const relmq__settings *s, int argc, char **argv);

@@ -3,10 +3,11 @@
 #include "admin/problems/rule.h"
 #include "admin/reconcile/command.h"
 #include "admin/serve/access.h"
-#include "admin/trace/trace.h"
 #include "program/manual/manual.h"
 
 /* --- outbox ------------------------------------------------------------------------- */
+
+enum { NAME_BYTES_MAX = 255 };
 
 static const relmq__option filters[] = {
 	{ "--status", "STATE,...", .help = "only pending, sent, failed, abandoned or scheduled rows",
@@ -14,7 +15,8 @@ static const relmq__option filters[] = {
 	{ "--key", "K", .help = "only rows with this key" },
 	{ "--exchange", "X", .help = "only rows for this exchange" },
 	{ "--routing-key", "R", .help = "only rows with this routing key" },
-	{ "--limit", "N", .help = "at most N rows; default for list: 100" },
+	{ "--limit", "N", .help = "at most N rows; default for list: 100", .takes = RELMQ__TAKES_NUMBER, .min = 1,
+	    .max = 1000000 },
 	{ 0 },
 };
 
@@ -35,9 +37,11 @@ static const relmq__option outbox_show_options[] = {
 static const relmq__option outbox_retry_options[] = {
 	{ "--msg-id", "ID", .help = msg_id_help },
 	{ "--all", .help = "take all rows that match the filters" },
-	{ "--to-queue", "Q", .help = "redirect unsent rows of any state to this queue", .offer = RELMQ__OFFER_QUEUE },
-	{ "--to-exchange", "X", .help = "redirect unsent rows to this exchange" },
-	{ "--to-routing-key", "R", .help = "redirect unsent rows to this routing key" },
+	{ "--to-queue", "Q", .help = "redirect unsent rows of any state to this queue", .offer = RELMQ__OFFER_QUEUE,
+	    .min = 1, .max = NAME_BYTES_MAX },
+	{ "--to-exchange", "X", .help = "redirect unsent rows to this exchange", .max = NAME_BYTES_MAX },
+	{ "--to-routing-key", "R", .help = "redirect unsent rows to this routing key", .min = 1,
+	    .max = NAME_BYTES_MAX },
 	{ "--yes", .help = "change the rows; without it, --all and a redirection are dry runs" },
 	{ 0 },
 };
@@ -61,7 +65,8 @@ static const relmq__command outbox_commands[] = {
 /* --- saga --------------------------------------------------------------------------- */
 
 static const relmq__option saga_options[] = {
-	{ "--saga", "NAME", .help = "only this kind of saga", .offer = RELMQ__OFFER_SAGA },
+	{ "--saga", "NAME", .help = "only this kind of saga", .offer = RELMQ__OFFER_SAGA, .min = 1,
+	    .max = RELMQ__SAGA_NAME_MAX },
 	{ "--json", .help = "print JSON" },
 	{ 0 },
 };
@@ -70,7 +75,8 @@ static const relmq__option saga_list_options[] = {
 	{ "--stuck", .help = "only stuck sagas" },
 	{ "--state", "STATE", .help = "only running, undoing, stuck, done or undone sagas",
 	    .offer = RELMQ__OFFER_CHOICE, .choices = "running undoing stuck done undone" },
-	{ "--limit", "N", .help = "at most N sagas; default: 50" },
+	{ "--limit", "N", .help = "at most N sagas; default: 50", .takes = RELMQ__TAKES_NUMBER, .min = 1,
+	    .max = 10000 },
 	{ 0 },
 };
 
@@ -95,16 +101,16 @@ static const relmq__command saga_commands[] = {
 static const relmq__option migrate_options[] = {
 	{ "--to", "VERSION", .help = "also apply schema versions that older programs do not accept" },
 	{ "--indexes", "WHICH", .help = "needed: drop the outbox's indexes that nothing needs; all: restore them",
-	    .offer = RELMQ__OFFER_CHOICE, .choices = "needed all" },
+	    .offer = RELMQ__OFFER_CHOICE, .choices = "needed all", .takes = RELMQ__TAKES_CHOICE },
 	{ 0 },
 };
 
 static const relmq__option status_options[] = {
 	{ "--json", .help = "print JSON" },
 	{ "--problems", .help = "show only the problems; exit 1 when there is one" },
-	{ "--max-age", "DURATION", .help = "exit 1 when a ready row is older" },
-	{ "--history", "DURATION",
-	    .help = "instead, show the problems that relmq serve saw in that time, such as 24h" },
+	{ "--max-age", "DURATION", .help = "exit 1 when a ready row is older", .takes = RELMQ__TAKES_DURATION },
+	{ "--history", "DURATION", .help = "instead, show the problems that relmq serve saw in that time, such as 24h",
+	    .takes = RELMQ__TAKES_DURATION, .min = 1 },
 	{ 0 },
 };
 
@@ -127,19 +133,19 @@ static const relmq__option reconcile_options[] = {
 
 static const relmq__command commands[] = {
 	{ "migrate", "[OPTION]...", "create or update relmq's tables; safe to run again, and while older programs run",
-	    relmq__admin_migrate, .options = migrate_options },
+	    .run = relmq__admin_migrate, .options = migrate_options, .no_operands = true },
 	{ "status", "[OPTION]... [PROBLEM]...",
 	    "show problems, and the state of outbox, relays, queues and inbox; a PROBLEM, such as parked, means "
 	    "--problems for only that problem and the causes that hide it",
-	    relmq__admin_status, .options = status_options, .offer = RELMQ__OFFER_PROBLEM },
+	    .run = relmq__admin_status, .options = status_options, .offer = RELMQ__OFFER_PROBLEM },
 	{ "trace", "[--json] ID | PREFIX/ | --key KEY",
 	    "show what happened to a message; also where it is now, and the command that helps. Exit 1 when nothing "
 	    "is found",
-	    relmq__admin_trace, .options = trace_options },
+	    .run = relmq__admin_trace, .options = trace_options },
 	{ "outbox", "list|show|retry|skip ...", "manage the rows of the outbox; ID is a row id (digits) or a msg_id",
-	    relmq__admin_outbox, .subcommands = outbox_commands },
-	{ "saga", "list|show|retry|skip|undo ...", "manage sagas; ID is the message id of the start", relmq__admin_saga,
-	    .options = saga_options, .subcommands = saga_commands },
+	    .run = relmq__admin_outbox, .subcommands = outbox_commands },
+	{ "saga", "list|show|retry|skip|undo ...", "manage sagas; ID is the message id of the start",
+	    .run = relmq__admin_saga, .options = saga_options, .subcommands = saga_commands },
 	{ "reconcile", "[OPTION]... [NAME]...",
 	    "compare both sides of the named checks, or of all; exit 1 on a finding or a failure",
 	    relmq__admin_reconcile, .options = reconcile_options, .offer = RELMQ__OFFER_CHECK },

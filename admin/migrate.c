@@ -1,4 +1,4 @@
-/* admin/migrate.c - `relmq migrate`. */
+/* admin/migrate.c - `relmq migrate`: applies the schema, and drops or restores the outbox's optional indexes. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,12 +13,7 @@ enum {
 	ALTER_MAX_MS = 86400000 /* an index of a large table is built in one statement        */
 };
 
-typedef struct request {
-	int target;
-	const char *indexes; /* "needed" or "all"; NULL: the indexes stay as they are */
-} request;
-
-/* These two return an exit status. */
+/* Returns an exit status. */
 static int read_target(const char *text, int *target)
 {
 	char *end = NULL;
@@ -28,23 +23,6 @@ static int read_target(const char *text, int *target)
 		    RELMQ__SCHEMA_BASE, relmq__schema_newest());
 	*target = (int) version;
 	return RELMQ__EXIT_OK;
-}
-
-static int read_request(int argc, char **argv, request *r)
-{
-	int status = RELMQ__EXIT_OK;
-	for (int i = 0; i < argc && status == RELMQ__EXIT_OK; i += 2) {
-		const char *value = i + 1 < argc ? argv[i + 1] : "";
-		if (strcmp(argv[i], "--to") == 0)
-			status = read_target(value, &r->target);
-		else if (strcmp(argv[i], "--indexes") != 0)
-			status = relmq__program_misuse("migrate takes no operand: %s", argv[i]);
-		else if (strcmp(value, "needed") == 0 || strcmp(value, "all") == 0)
-			r->indexes = value;
-		else
-			status = relmq__program_misuse("migrate: --indexes takes needed or all");
-	}
-	return status;
 }
 
 /* A line can end with a statement, which must not be cut. */
@@ -80,14 +58,15 @@ static relmq_code set_indexes(relmq__db *db, const relmq__settings *s, bool all,
 	return code;
 }
 
-int relmq__admin_migrate(const relmq__settings *s, int argc, char **argv)
+int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__mysql_settings patient = s->mysql;
 	relmq__migrated done = { 0 };
-	request r = { .target = RELMQ__SCHEMA_BASE };
-	int status = read_request(argc, argv, &r);
+	const char *to = relmq__args_text(a, "--to"), *indexes = relmq__args_text(a, "--indexes");
+	int target = RELMQ__SCHEMA_BASE;
+	int status = to != NULL ? read_target(to, &target) : RELMQ__EXIT_OK;
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	patient.read_timeout_ms = ALTER_MAX_MS;
@@ -96,11 +75,11 @@ int relmq__admin_migrate(const relmq__settings *s, int argc, char **argv)
 	if (code == RELMQ_OK)
 		code = relmq__db_execf(&db, NULL, &err, "SET SESSION wait_timeout = %d", IDLE_S);
 	if (code == RELMQ_OK)
-		code = relmq__migrate_to(&db, &relmq__versions, r.target, print_note, &done, &err);
+		code = relmq__migrate_to(&db, &relmq__versions, target, print_note, &done, &err);
 	if (code == RELMQ_OK)
 		print_done(&done);
-	if (code == RELMQ_OK && r.indexes != NULL)
-		code = set_indexes(&db, s, strcmp(r.indexes, "all") == 0, &err);
+	if (code == RELMQ_OK && indexes != NULL)
+		code = set_indexes(&db, s, strcmp(indexes, "all") == 0, &err);
 	relmq__db_close(&db);
 	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("migrate: %s", err.text);
 }

@@ -1,4 +1,4 @@
-/* admin/shell.c - see shell.h. */
+/* admin/shell.c - chooses the simplest quoting that keeps every byte. */
 #include "admin/shell.h"
 
 #include <string.h>

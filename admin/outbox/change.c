@@ -18,12 +18,13 @@
 #include <string.h>
 
 #include "admin/outbox/outbox.h"
-#include "base/cell.h"
 #include "base/error.h"
+#include "db/list.h"
 #include "outbox/status.h"
 #include "program/program.h"
+#include "program/table.h"
 
-enum { TRIES = 5, CHUNK_ROWS = 500, SAY_ROWS = 100, STATES = RELMQ__OUTBOX_STATES };
+enum { DEADLOCK = 1213, TRIES = 5, CHUNK_ROWS = 500, SAY_ROWS = 100, STATES = RELMQ__OUTBOX_STATES };
 
 typedef struct change {
 	const char *to;  /* what becomes of the row, for a person                   */
@@ -57,12 +58,11 @@ static const verb skip = { "skip",
 
 relmq_code relmq__outbox_update(relmq__db *db, const char *sql, uint64_t *changed, relmq_error *err)
 {
-	relmq_code code = RELMQ_EDB;
-	for (int i = 0; i < TRIES; i++) {
+	relmq_code code;
+	unsigned tries = 0;
+	do
 		code = relmq__db_exec(db, sql, strlen(sql), changed, err);
-		if (code == RELMQ_OK || err->native != 1213)
-			break;
-	}
+	while (relmq__db_again(db, code, &tries, TRIES) && err->native == DEADLOCK); /* a lock wait is told at once */
 	return code;
 }
 
@@ -201,7 +201,6 @@ typedef struct walk {
 	relmq_error *err;
 } walk;
 
-/* Joined by id: a long list of ids would scan the table and wait for rows of other sessions. */
 static relmq_code flush(walk *s, int state)
 {
 	chunk *c = &s->chunks[state];
@@ -210,11 +209,9 @@ static relmq_code flush(walk *s, int state)
 	relmq_code code;
 	if (c->count == 0)
 		return RELMQ_OK;
-	relmq__buf_addf(&sql,
-	    "UPDATE JSON_TABLE('[%s]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id AND o.status = %d SET %s",
-	    c->ids.data, state, retry.from[state].set);
-	if (sql.failed || c->ids.failed)
+	relmq__list_join(&sql, "UPDATE", &c->ids, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
+	relmq__buf_addf(&sql, " AND o.status = %d SET %s", state, retry.from[state].set);
+	if (sql.failed)
 		code = relmq__fail_nomem(s->err);
 	else
 		code = relmq__outbox_update(s->db, sql.data, &changed, s->err);
@@ -228,13 +225,17 @@ static relmq_code flush(walk *s, int state)
 
 static void say_row(const walk *s, MYSQL_ROW row, const unsigned long *lengths, int state)
 {
+	static const relmq__table_column layout[] = { { "", .whole = true }, { "", 8, .whole = true },
+		{ "", .width = 36 }, { "", .whole = true }, { 0 } };
+	relmq__table t = { stdout, .columns = layout };
 	if (s->found == SAY_ROWS)
 		(void) printf("...\n");
 	if (s->found >= SAY_ROWS)
 		return;
-	(void) printf("would retry  %-8s  ", row[0]);
-	relmq__cell_print(stdout, row[1], lengths[1], 36);
-	(void) printf("  %s\n", retry.from[state].to);
+	relmq__table_text(&t, "would retry");
+	relmq__table_text(&t, row[0]);
+	relmq__table_bytes(&t, row[1], lengths[1]);
+	relmq__table_text(&t, retry.from[state].to);
 }
 
 static bool walk_one(void *arg, MYSQL_ROW row, const unsigned long *lengths)
@@ -246,7 +247,7 @@ static bool walk_one(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 		say_row(s, row, lengths, state);
 	s->found++;
 	if (s->request->yes) {
-		relmq__buf_addf(&c->ids, "%s%s", c->count > 0 ? "," : "", row[0]);
+		relmq__list_number(&c->ids, strtoull(row[0], NULL, 10));
 		if (++c->count == CHUNK_ROWS)
 			s->code = flush(s, state);
 	}

@@ -11,6 +11,8 @@ enum { RELMQ__OUTBOX_UNSENT = 1 << 0 | 1 << 2 | 1 << 3 | 1 << 4 }; /* all states
 
 /* The names of the states, indexed by the column `status`. */
 extern const char *const relmq__outbox_states[RELMQ__OUTBOX_STATES];
+/** The name for a value of that column, as a result has it. */
+const char *relmq__outbox_state_of(const char *status);
 
 typedef struct relmq__outbox_filter {
 	unsigned states;                          /* a bit each, by number                                        */

@@ -10,9 +10,11 @@
 #include "admin/outbox/outbox.h"
 #include "base/cell.h"
 #include "base/error.h"
+#include "db/list.h"
 #include "db/literal.h"
 #include "outbox/status.h"
 #include "program/program.h"
+#include "program/table.h"
 
 enum { CHUNK_ROWS = 500, SAY_ROWS = 100 };
 
@@ -45,12 +47,12 @@ static void flush(redirect *d)
 	uint64_t changed = 0;
 	if (d->code != RELMQ_OK || d->chunk_count == 0)
 		return;
-	relmq__buf_adds(&sql, "UPDATE JSON_TABLE('[");
+	relmq__list_begin(&sql, "UPDATE");
 	for (size_t i = 0; i < d->chunk_count; i++)
-		relmq__buf_addf(&sql, "%s%" PRIu64, i > 0 ? "," : "", d->chunk[i]);
+		relmq__list_number(&sql, d->chunk[i]);
+	relmq__list_end(&sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
 	relmq__buf_adds(&sql,
-	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id AND o.status <> 1"
+	    " AND o.status <> 1"
 	    " SET o.next_retry_at = IF(o.status = 4, o.next_retry_at, NULL), o.status = IF(o.status = 4, 4, 0),"
 	    " o.retry_count = 0, o.updated_at = NOW(6)");
 	add_assignment(&sql, "exchange", d->exchange);
@@ -71,9 +73,14 @@ static void say_name(const char *label, const char *name, size_t len)
 
 static void say_row(MYSQL_ROW row, const unsigned long *lengths)
 {
-	(void) printf("would redirect  %-8s  ", row[COL_ID]);
-	relmq__cell_print(stdout, row[COL_MSG_ID], lengths[COL_MSG_ID], 36);
-	(void) printf("  %-9s  from", relmq__outbox_states[strtoul(row[COL_STATUS], NULL, 10) % RELMQ__OUTBOX_STATES]);
+	static const relmq__table_column layout[] = { { "", .whole = true }, { "", 8, .whole = true },
+		{ "", .width = 36 }, { "", .width = 9 }, { "", .open = true }, { 0 } };
+	relmq__table t = { stdout, .columns = layout };
+	relmq__table_text(&t, "would redirect");
+	relmq__table_text(&t, row[COL_ID]);
+	relmq__table_bytes(&t, row[COL_MSG_ID], lengths[COL_MSG_ID]);
+	relmq__table_text(&t, relmq__outbox_state_of(row[COL_STATUS]));
+	(void) printf("from");
 	say_name("exchange", row[COL_EXCHANGE], lengths[COL_EXCHANGE]);
 	say_name("routing key", row[COL_ROUTING_KEY], lengths[COL_ROUTING_KEY]);
 	(void) printf("\n");

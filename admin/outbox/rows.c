@@ -1,10 +1,11 @@
-/* admin/outbox/rows.c - finds the rows that a person asks for. See outbox.h. */
+/* admin/outbox/rows.c - finds the rows that a person asks for, by a filter or by name. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "admin/outbox/outbox.h"
 #include "base/error.h"
+#include "db/list.h"
 #include "db/literal.h"
 
 enum {
@@ -17,6 +18,11 @@ enum {
 
 const char *const relmq__outbox_states[RELMQ__OUTBOX_STATES] = { "pending", "sent", "failed", "abandoned",
 	"scheduled" };
+
+const char *relmq__outbox_state_of(const char *status)
+{
+	return relmq__outbox_states[strtoul(status, NULL, 10) % RELMQ__OUTBOX_STATES];
+}
 
 /* --- by filter ---------------------------------------------------------------------- */
 
@@ -145,12 +151,11 @@ static void add_states(relmq__buf *sql, unsigned states)
 static void build_rows(const walk *w, size_t from, size_t n)
 {
 	relmq__buf_reset(w->sql);
-	relmq__buf_addf(w->sql, "SELECT %s FROM JSON_TABLE('[", w->columns);
+	relmq__buf_addf(w->sql, "SELECT %s", w->columns);
+	relmq__list_begin(w->sql, " FROM");
 	for (size_t i = from; i < from + n; i++)
-		relmq__buf_addf(w->sql, "%s%llu", i > from ? "," : "", (unsigned long long) w->ids[i]);
-	relmq__buf_adds(w->sql,
-	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id");
+		relmq__list_number(w->sql, w->ids[i]);
+	relmq__list_end(w->sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
 	add_states(w->sql, w->filter->states);
 	add_equal(w->sql, "business_key", w->filter->key);
 	add_equal(w->sql, "exchange", w->filter->exchange);

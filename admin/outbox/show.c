@@ -8,6 +8,8 @@
 #include "base/utf8.h"
 #include "outbox/columns.h"
 #include "program/program.h"
+#include "program/table.h"
+#include "json/write.h"
 
 enum { PREVIEW_BYTES = 1024, SHOW_ROWS = 100 };
 
@@ -27,11 +29,6 @@ static const relmq__outbox_column *field(int i)
 	return i == HELD_BY_AT ? &held_by : &relmq__outbox_columns[i < HELD_BY_AT ? i : i - 1];
 }
 
-static const char *state_name(const char *number)
-{
-	return relmq__outbox_states[strtoul(number, NULL, 10) % RELMQ__OUTBOX_STATES];
-}
-
 /* The preview is cut by bytes: the character at the cut may have lost its end. */
 static size_t preview_len(const char *bytes, size_t len, bool cut)
 {
@@ -43,72 +40,49 @@ static size_t preview_len(const char *bytes, size_t len, bool cut)
 
 static void print_text(MYSQL_ROW row, const unsigned long *lengths)
 {
+	static const relmq__table_column layout[] = { { "", 15, .whole = true }, { "", .open = true }, { 0 } };
+	relmq__table t = { stdout, layout, .narrow = true };
 	for (int i = 0; i < PAYLOAD_BYTES; i++) {
 		const char *text = row[i] != NULL ? row[i] : "-";
 		size_t len = row[i] != NULL ? lengths[i] : 1;
 		if (field(i)->kind == RELMQ__COLUMN_STATUS) {
-			text = state_name(text);
+			text = relmq__outbox_state_of(text);
 			len = strlen(text);
 		}
-		(void) printf("%-16s", field(i)->label);
+		relmq__table_text(&t, field(i)->label);
 		relmq__cell_print_whole(stdout, text, len);
 		(void) printf("\n");
 	}
 	bool cut = strtoull(row[PAYLOAD_BYTES], NULL, 10) > PREVIEW_BYTES;
 	size_t n = preview_len(row[PAYLOAD], lengths[PAYLOAD], cut);
-	(void) printf("%-16s%s bytes%s%s\n", "payload", row[PAYLOAD_BYTES],
-	    relmq__cell_is_text(row[PAYLOAD], n) ? "" : ", in hex",
+	relmq__table_text(&t, "payload");
+	(void) printf("%s bytes%s%s\n", row[PAYLOAD_BYTES], relmq__cell_is_text(row[PAYLOAD], n) ? "" : ", in hex",
 	    cut ? ", its beginning (--payload writes all of it):" : "");
 	relmq__cell_print_body(stdout, row[PAYLOAD], n);
-}
-
-/* MariaDB keeps a JSON text as it was written, line ends included: those would break the
- * line, and stand only between tokens. */
-static void add_json(relmq__buf *b, const char *text, size_t n)
-{
-	size_t at = b->len;
-	relmq__buf_add(b, text, n);
-	for (; at < b->len && !b->failed; at++)
-		if ((unsigned char) b->data[at] < 0x20)
-			b->data[at] = ' ';
-}
-
-static void add_field(relmq__buf *b, int i, const char *value, size_t len)
-{
-	relmq__buf_addf(b, "%s\"%s\":", i > 0 ? "," : "{", field(i)->label);
-	if (value == NULL)
-		relmq__buf_adds(b, "null");
-	else if (field(i)->kind == RELMQ__COLUMN_NUMBER || i == PAYLOAD_BYTES)
-		relmq__buf_add(b, value, len);
-	else if (field(i)->kind == RELMQ__COLUMN_JSON)
-		add_json(b, value, len);
-	else if (field(i)->kind == RELMQ__COLUMN_STATUS)
-		relmq__buf_addf(b, "\"%s\"", state_name(value));
-	else
-		relmq__buf_add_json_bytes(b, value, len);
 }
 
 static bool print_json(MYSQL_ROW row, const unsigned long *lengths)
 {
 	relmq__buf b = { 0 };
-	for (int i = 0; i < PAYLOAD; i++)
-		add_field(&b, i, row[i], row[i] != NULL ? lengths[i] : 0);
+	relmq__json_object(&b, NULL);
+	for (int i = 0; i < PAYLOAD; i++) {
+		const relmq__outbox_column *f = field(i);
+		if (f->kind == RELMQ__COLUMN_NUMBER || f->kind == RELMQ__COLUMN_JSON || i == PAYLOAD_BYTES)
+			relmq__json_rawn(&b, f->label, row[i], lengths[i]);
+		else if (f->kind == RELMQ__COLUMN_STATUS)
+			relmq__json_string(&b, f->label, relmq__outbox_state_of(row[i]));
+		else
+			relmq__json_idn(&b, f->label, row[i], lengths[i]);
+	}
 	bool cut = strtoull(row[PAYLOAD_BYTES], NULL, 10) > PREVIEW_BYTES;
 	size_t n = preview_len(row[PAYLOAD], lengths[PAYLOAD], cut);
 	bool text = relmq__utf8_ok(row[PAYLOAD], n);
-	relmq__buf_adds(&b, ",\"payload_text\":");
-	if (text)
-		relmq__buf_add_json(&b, row[PAYLOAD], n);
-	else
-		relmq__buf_adds(&b, "null,\"payload_hex\":\"");
+	relmq__json_stringn(&b, "payload_text", text ? row[PAYLOAD] : NULL, n);
 	if (!text)
-		relmq__buf_add_hex(&b, row[PAYLOAD], n);
-	relmq__buf_addf(&b, "%s,\"payload_cut\":%s}\n", text ? "" : "\"", cut ? "true" : "false");
-	bool ok = !b.failed;
-	if (ok)
-		(void) fwrite(b.data, 1, b.len, stdout);
-	relmq__buf_free(&b);
-	return ok;
+		relmq__json_hex(&b, "payload_hex", row[PAYLOAD], n);
+	relmq__json_bool(&b, "payload_cut", cut);
+	relmq__json_end_object(&b);
+	return relmq__json_put(&b, stdout);
 }
 
 static void add_columns(relmq__buf *sql)

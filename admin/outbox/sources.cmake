@@ -1,1 +1,7 @@
-list(APPEND relmq_admin_sources admin/outbox/redirect.c)
+list(APPEND relmq_admin_sources
+    admin/outbox/change.c
+    admin/outbox/command.c
+    admin/outbox/list.c
+    admin/outbox/redirect.c
+    admin/outbox/rows.c
+    admin/outbox/show.c)

@@ -5,6 +5,7 @@
 #include "base/cell.h"
 #include "consumer/saga/operate.h"
 #include "program/program.h"
+#include "json/write.h"
 
 enum { UNDO_SIZE = 96 };
 
@@ -21,14 +22,14 @@ static const struct {
 static int print_json(const relmq__seen_saga *saga, const relmq__saga_change *change)
 {
 	relmq__buf out = { 0 };
-	relmq__sagas_json_text(&out, "{", "id", saga->id);
-	relmq__sagas_json_text(&out, ",", "saga", saga->name);
-	relmq__sagas_json_text(&out, ",", "before", relmq__sagas_state_word(change->before));
-	relmq__sagas_json_text(&out, ",", "state", relmq__sagas_state_word(change->after));
-	relmq__sagas_json_text(&out, ",", "step", change->step);
+	relmq__json_object(&out, NULL);
+	relmq__sagas_json_text(&out, "id", saga->id);
+	relmq__sagas_json_text(&out, "saga", saga->name);
+	relmq__sagas_json_text(&out, "before", relmq__sagas_state_word(change->before));
+	relmq__sagas_json_text(&out, "state", relmq__sagas_state_word(change->after));
+	relmq__sagas_json_text(&out, "step", change->step);
 	if (change->passed[0] != '\0')
-		relmq__sagas_json_text(&out, ",", "unconfirmed", change->passed);
-	relmq__buf_adds(&out, "}");
+		relmq__sagas_json_text(&out, "unconfirmed", change->passed);
 	return relmq__sagas_json_print(&out);
 }
 

@@ -1,7 +1,6 @@
-/* admin/saga/command.c - `relmq saga`: reads the command line, and finds the sagas that it names. */
+/* admin/saga/command.c - `relmq saga`: checks the arguments, and finds the sagas that they name. */
 #include "admin/saga/command.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -11,9 +10,9 @@
 #include "program/program.h"
 #include "schema/migrate.h"
 
-enum { LOCK_WAIT_S = 5, LIMIT_DEFAULT = 50, LIMIT_MAX = 10000 };
+enum { LOCK_WAIT_S = 5, LIMIT_DEFAULT = 50 };
 
-/* --- the command line; these functions return an exit status ------------------------- */
+/* --- the request ---------------------------------------------------------------------- */
 
 static bool is_list(const relmq__sagas_request *r)
 {
@@ -25,14 +24,7 @@ static bool is_change(const relmq__sagas_request *r)
 	return r->event >= RELMQ__SAGA_ON_RETRY;
 }
 
-static int take_name(relmq__sagas_request *r, const char *text)
-{
-	r->name = text;
-	if (text[0] == '\0' || strlen(text) > RELMQ__SAGA_NAME_MAX)
-		return relmq__program_misuse("--saga takes a name of 1 to %d bytes", RELMQ__SAGA_NAME_MAX);
-	return RELMQ__EXIT_OK;
-}
-
+/* These three return an exit status. */
 static int take_state(relmq__sagas_request *r, const char *text)
 {
 	for (r->state = RELMQ__SAGA_RUNNING; r->state <= RELMQ__SAGA_UNDONE; r->state++)
@@ -41,37 +33,7 @@ static int take_state(relmq__sagas_request *r, const char *text)
 	return relmq__program_misuse("--state takes running, undoing, stuck, done or undone");
 }
 
-static int take_limit(relmq__sagas_request *r, const char *text)
-{
-	r->limit = strspn(text, "0123456789") == strlen(text) ? strtoul(text, NULL, 10) : 0;
-	if (r->limit == 0 || r->limit > LIMIT_MAX)
-		return relmq__program_misuse("--limit takes a number from 1 to %d", LIMIT_MAX);
-	return RELMQ__EXIT_OK;
-}
-
-/* "--name VALUE" or "--name=VALUE". Leaves `*at` at the last word that was used. */
-static int take_option(relmq__sagas_request *r, char **argv, int *at)
-{
-	static const struct {
-		const char *name;
-		bool only_list;
-		int (*take)(relmq__sagas_request *r, const char *text);
-	} options[] = { { "--saga", false, take_name }, { "--state", true, take_state },
-		{ "--limit", true, take_limit } };
-	const char *word = argv[*at];
-	size_t len = strcspn(word, "=");
-	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
-		if (strlen(options[i].name) != len || strncmp(options[i].name, word, len) != 0 ||
-		    (options[i].only_list && !is_list(r)))
-			continue;
-		const char *value = word[len] == '=' ? word + len + 1 : argv[++*at];
-		return options[i].take(r, value != NULL ? value : "");
-	}
-	return relmq__program_misuse(
-	    "saga %s has no option %s%s", r->verb, word, is_list(r) ? "" : "; write -- before such an id");
-}
-
-static int check(const relmq__sagas_request *r, int ids)
+static int check(const relmq__sagas_request *r, size_t ids)
 {
 	if (is_list(r) && ids > 0)
 		return relmq__program_misuse("saga list takes no ID: use saga show ID, or saga list --saga NAME");
@@ -82,32 +44,23 @@ static int check(const relmq__sagas_request *r, int ids)
 	return RELMQ__EXIT_OK;
 }
 
-static int parse(relmq__sagas_request *r, int argc, char **argv)
+static int read_request(relmq__sagas_request *r, const relmq__args *a)
 {
-	int status = RELMQ__EXIT_OK, ids = 0;
-	bool options = true;
+	*r = (relmq__sagas_request){
+		.verb = a->subcommand->name,
+		.id = a->operands[0],
+		.name = relmq__args_text(a, "--saga"),
+		.limit = (size_t) relmq__args_number(a, "--limit", LIMIT_DEFAULT),
+		.stuck = relmq__args_has(a, "--stuck"),
+		.json = relmq__args_has(a, "--json"),
+		.forced = relmq__args_has(a, "--force"),
+	};
 	for (relmq__saga_event event = RELMQ__SAGA_ON_RETRY; event <= RELMQ__SAGA_ON_UNDO; event++)
 		if (strcmp(r->verb, relmq__saga_event_name(event)) == 0)
 			r->event = event;
-	if (!is_list(r) && !is_change(r) && strcmp(r->verb, "show") != 0)
-		return relmq__program_misuse("saga takes list, show, retry, skip or undo");
-	for (int i = 1; i < argc && status == RELMQ__EXIT_OK; i++) {
-		if (!options || argv[i][0] != '-') {
-			r->id = argv[i];
-			ids++;
-		} else if (strcmp(argv[i], "--") == 0) {
-			options = false;
-		} else if (strcmp(argv[i], "--json") == 0) {
-			r->json = true;
-		} else if (strcmp(argv[i], "--stuck") == 0 && is_list(r)) {
-			r->stuck = true;
-		} else if (strcmp(argv[i], "--force") == 0 && r->event == RELMQ__SAGA_ON_SKIP) {
-			r->forced = true;
-		} else {
-			status = take_option(r, argv, &i);
-		}
-	}
-	return status == RELMQ__EXIT_OK ? check(r, ids) : status;
+	const char *state = relmq__args_text(a, "--state");
+	int status = state != NULL ? take_state(r, state) : RELMQ__EXIT_OK;
+	return status == RELMQ__EXIT_OK ? check(r, a->operand_count) : status;
 }
 
 /* --- the database ------------------------------------------------------------------- */
@@ -148,12 +101,12 @@ static int run_on_id(relmq__db *db, const relmq__sagas_request *r)
 	return status;
 }
 
-int relmq__admin_saga(const relmq__settings *s, int argc, char **argv)
+int relmq__admin_saga(const relmq__settings *s, const relmq__args *a)
 {
-	relmq__sagas_request r = { .verb = argc > 0 ? argv[0] : "", .limit = LIMIT_DEFAULT };
+	relmq__sagas_request r;
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
-	int status = parse(&r, argc, argv);
+	int status = read_request(&r, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	if (open_table(&db, s, is_change(&r), &err) != RELMQ_OK)

@@ -1,12 +1,10 @@
 /* admin/saga/list.c - `relmq saga list`. The sagas that need a person come first, because the list may be cut. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "admin/saga/command.h"
-#include "base/cell.h"
 #include "program/program.h"
-
-enum { REASON_WIDTH = 80 };
+#include "program/table.h"
+#include "json/write.h"
 
 typedef struct listing {
 	relmq__sagas sagas; /* without JSON, so lowering the count leaks nothing */
@@ -49,9 +47,7 @@ static relmq_code read_all(relmq__db *db, const relmq__sagas_request *r, listing
 	static const relmq__saga_state order[] = { RELMQ__SAGA_STUCK, RELMQ__SAGA_UNDOING, RELMQ__SAGA_RUNNING,
 		RELMQ__SAGA_UNDONE, RELMQ__SAGA_DONE };
 	relmq__saga_state only = r->stuck ? RELMQ__SAGA_STUCK : r->state;
-	relmq_code code = relmq__db_execf(db, NULL, err, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(db, NULL, err, "START TRANSACTION READ ONLY");
+	relmq_code code = relmq__db_begin_snapshot(db, true, err);
 	for (size_t i = 0; i < sizeof(order) / sizeof(order[0]) && code == RELMQ_OK && l->sagas.count < l->wanted; i++)
 		if (only == RELMQ__SAGA_NEW || only == order[i])
 			code = read_state(db, order[i], r->name, l, err);
@@ -61,52 +57,49 @@ static relmq_code read_all(relmq__db *db, const relmq__sagas_request *r, listing
 		l->sagas.count = r->limit;
 		l->more = true;
 	}
-	return code == RELMQ_OK ? relmq__db_execf(db, NULL, err, "COMMIT") : code;
+	return relmq__db_finish(db, code, err);
 }
 
 static int print_json(const listing *l)
 {
 	relmq__buf out = { 0 };
-	relmq__buf_adds(&out, "{\"sagas\":[");
+	relmq__json_object(&out, NULL);
+	relmq__json_array(&out, "sagas");
 	for (size_t i = 0; i < l->sagas.count; i++) {
-		relmq__sagas_json_begin(&out, &l->sagas.items[i], i == 0);
-		relmq__buf_adds(&out, "}");
+		relmq__sagas_json_begin(&out, &l->sagas.items[i]);
+		relmq__json_end_object(&out);
 	}
-	relmq__buf_addf(&out, "],\"more\":%s}", l->more ? "true" : "false");
+	relmq__json_end_array(&out);
+	relmq__json_bool(&out, "more", l->more);
 	return relmq__sagas_json_print(&out);
-}
-
-static int widen(int width, const char *text)
-{
-	return (int) strlen(text) > width ? (int) strlen(text) : width;
-}
-
-static void print_cell(const char *text, int width)
-{
-	relmq__cell_print(stdout, text, strlen(text), width);
-	(void) fputs("  ", stdout);
 }
 
 /* An id is never cut, because the next command needs it. */
 static void print_table(const relmq__sagas *sagas)
 {
-	int id = widen(0, "ID"), name = widen(0, "SAGA"), step = widen(0, "STEP");
-	for (size_t i = 0; i < sagas->count; i++) {
-		id = widen(id, sagas->items[i].id);
-		name = widen(name, sagas->items[i].name);
-		step = widen(step, sagas->items[i].step);
+	enum { ID, NAME, STATE, AGE, STEP, REASON, END };
+	relmq__table_column layout[END + 1] = {
+		[ID] = { .title = "ID" },
+		[NAME] = { .title = "SAGA" },
+		[STATE] = { "STATE", .width = 7 },
+		[AGE] = { "FOR", 4, .right = true },
+		[STEP] = { .title = "STEP" },
+		[REASON] = { "REASON", .width = 80 },
+	};
+	relmq__table t = { stdout, .columns = layout };
+	const relmq__seen_saga *end = sagas->items + sagas->count;
+	for (const relmq__seen_saga *saga = sagas->items; saga < end; saga++) {
+		relmq__table_fit(&layout[ID], saga->id);
+		relmq__table_fit(&layout[NAME], saga->name);
+		relmq__table_fit(&layout[STEP], saga->step);
 	}
-	(void) printf("%-*s  %-*s  STATE     FOR  %-*s  REASON\n", id, "ID", name, "SAGA", step, "STEP");
-	for (size_t i = 0; i < sagas->count; i++) {
-		const relmq__seen_saga *saga = &sagas->items[i];
-		const char *reason = saga->overdue ? RELMQ__SAGAS_OVERDUE_REASON : saga->reason;
-		char age[RELMQ__AGE_SIZE];
-		relmq__age_text((saga->now_us - saga->state_us) / 1000000, age);
-		print_cell(saga->id, id);
-		print_cell(saga->name, name);
-		(void) printf("%-7s  %4s  ", relmq__saga_state_name(saga->state), age);
-		print_cell(saga->step, step);
-		relmq__cell_print_last(stdout, reason, strlen(reason), REASON_WIDTH);
+	for (const relmq__seen_saga *saga = sagas->items; saga < end; saga++) {
+		relmq__table_text(&t, saga->id);
+		relmq__table_text(&t, saga->name);
+		relmq__table_text(&t, relmq__saga_state_name(saga->state));
+		relmq__table_age(&t, (saga->now_us - saga->state_us) / 1000000);
+		relmq__table_text(&t, saga->step);
+		relmq__table_text(&t, saga->overdue ? RELMQ__SAGAS_OVERDUE_REASON : saga->reason);
 	}
 }
 

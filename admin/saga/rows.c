@@ -1,4 +1,4 @@
-/* admin/saga/rows.c - see rows.h. */
+/* admin/saga/rows.c - builds each query on one index of message_saga, and decodes the rows. */
 #include "admin/saga/rows.h"
 
 #include <stdlib.h>

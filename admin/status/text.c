@@ -1,12 +1,13 @@
-/* admin/status/text.c - see print.h: the status for people. */
+/* admin/status/text.c - the status for people: the findings, then the state of each part. */
+#include <jansson.h>
 #include <string.h>
 #include <time.h>
 
 #include "admin/outbox/outbox.h"
 #include "admin/status/print.h"
-#include "admin/status/relays.h"
 #include "base/cell.h"
 #include "base/histogram.h"
+#include "program/table.h"
 
 /* --- findings ----------------------------------------------------------------------- */
 
@@ -74,22 +75,90 @@ void relmq__status_print_not_known(const relmq__findings *findings)
 	}
 }
 
+/* --- the report of a relay; one of another version may lack a member ---------------- */
+
+static long long number(const json_t *object, const char *name)
+{
+	const json_t *value = json_object_get(object, name);
+	return json_is_integer(value) ? (long long) json_integer_value(value) : -1;
+}
+
+static void print_text_member(const json_t *object, const char *name)
+{
+	const json_t *text = json_object_get(object, name);
+	if (json_is_string(text))
+		relmq__cell_print_whole(stdout, json_string_value(text), json_string_length(text));
+}
+
+static void print_breaker(const json_t *breaker)
+{
+	(void) printf("    paused: exchange \"");
+	print_text_member(breaker, "exchange");
+	(void) printf("\"");
+	if (json_is_string(json_object_get(breaker, "routing_key"))) { /* null: the whole exchange */
+		(void) printf(" routing key \"");
+		print_text_member(breaker, "routing_key");
+		(void) printf("\"");
+	}
+	(void) printf(", %lld rows held, next try in %.1f s: ", number(breaker, "held"),
+	    (double) number(breaker, "next_probe_ms") / 1000);
+	print_text_member(breaker, "reason");
+	(void) printf("\n");
+}
+
+/* A relay writes its numbers only when it renews its leases, so their age is printed too. */
+static void print_numbers(const json_t *report, const json_t *stats, int64_t clock_us)
+{
+	long long at_us = number(report, "at_us");
+	if (number(stats, "confirmed") < 0)
+		return;
+	(void) printf("    %lld confirmed, %lld in flight, %lld in doubt, %lld abandoned", number(stats, "confirmed"),
+	    number(stats, "in_flight"), number(stats, "in_doubt"), number(stats, "abandoned"));
+	if (at_us >= 0)
+		(void) printf(" (%.1f s ago)", clock_us > at_us ? (double) (clock_us - at_us) / 1e6 : 0.0);
+	(void) printf("\n");
+}
+
+static void print_report(const json_t *report, int64_t clock_us)
+{
+	const json_t *stats = json_object_get(report, "stats");
+	const json_t *breakers = json_object_get(report, "breakers");
+	if (number(stats, "blocked") == 1)
+		(void) printf("    blocked: the broker has an alarm and accepts nothing\n");
+	if (number(stats, "broker_up") == 0)
+		(void) printf("    not connected to the broker\n");
+	print_numbers(report, stats, clock_us);
+	for (size_t i = 0; i < json_array_size(breakers); i++)
+		print_breaker(json_array_get(breakers, i));
+}
+
 /* --- state -------------------------------------------------------------------------- */
+
+/* Begins a line with a name and its value: `count`, or the word `otherwise` if that is negative. */
+static void begin_line(const char *name, int64_t count, const char *otherwise)
+{
+	static const relmq__table_column layout[] = { { "", 24, .whole = true },
+		{ "", 12, .right = true, .tight = true }, { "", .open = true }, { 0 } };
+	relmq__table t = { stdout, layout, .indent = 2, .narrow = true };
+	relmq__table_text(&t, name);
+	if (count >= 0)
+		relmq__table_number(&t, count);
+	else
+		relmq__table_text(&t, otherwise);
+}
 
 static void line(const char *name, int64_t count)
 {
-	if (count == RELMQ__UNCOUNTED)
-		(void) printf("  %-24s %12s\n", name, "not counted");
-	else
-		(void) printf("  %-24s %12lld\n", name, (long long) count);
+	begin_line(name, count, "not counted");
+	(void) printf("\n");
 }
 
 static void line_age(const char *name, int64_t us)
 {
-	if (us >= 0)
-		(void) printf("  %-24s %12.1f s\n", name, (double) us / 1e6);
-	else
-		(void) printf("  %-24s %12s\n", name, "none");
+	char seconds[32];
+	(void) snprintf(seconds, sizeof(seconds), "%.1f", (double) us / 1e6);
+	begin_line(name, -1, us >= 0 ? seconds : "none");
+	(void) printf("%s\n", us >= 0 ? " s" : "");
 }
 
 static void print_safely(const char *before, const char *text, const char *after)
@@ -108,23 +177,25 @@ static void print_outbox(const relmq__snapshot *s)
 	line_age("oldest ready row", s->oldest_ready_us);
 	(void) printf("relays\n");
 	if (!s->relays.part.known) {
-		(void) printf("  %-24s %12s: %s\n", "alive", "not known", s->relays.part.why);
+		begin_line("alive", -1, "not known");
+		(void) printf(": %s\n", s->relays.part.why);
 		return;
 	}
 	line("alive", (int64_t) s->relays.count);
-	relmq__status_relays_print(&s->relays, s->clock_us);
+	for (size_t i = 0; i < s->relays.count; i++) {
+		begin_line(s->relays.items[i].owner.text, s->relays.items[i].shards, "?");
+		(void) printf(" shards\n");
+		print_report(s->relays.items[i].report, s->clock_us);
+	}
 	line("shards without a relay", s->relays.free_shards);
 }
 
 static void print_broker_queue(const relmq__broker_queue *q, int64_t standing_by)
 {
-	int width = (int) strlen(q->name);
-	print_safely("  ", q->name, "");
-	(void) printf("%*s", width < 24 ? 25 - width : 1, "");
-	if (q->state == RELMQ__QUEUE_COUNTED)
-		(void) printf("%12lld ready", (long long) q->ready);
-	else
-		(void) printf("%12s", q->state == RELMQ__QUEUE_MISSING ? "missing" : "not known");
+	bool counted = q->state == RELMQ__QUEUE_COUNTED;
+	begin_line(q->name, counted ? q->ready : -1, q->state == RELMQ__QUEUE_MISSING ? "missing" : "not known");
+	if (counted)
+		(void) printf(" ready");
 	if (q->consumers > 0)
 		(void) printf(", %lld consuming", (long long) q->consumers);
 	if (standing_by > 0)

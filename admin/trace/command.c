@@ -1,12 +1,13 @@
-/* admin/trace/command.c - `relmq trace`: reads the command line, and prints a trace as text or JSON. */
-#include <jansson.h>
+/* admin/trace/command.c - `relmq trace`: prints a trace as text or JSON. */
 #include <string.h>
 
+#include "admin/admin.h"
 #include "admin/trace/search.h"
 #include "admin/trace/trace.h"
 #include "base/error.h"
 #include "program/program.h"
 #include "schema/migrate.h"
+#include "json/write.h"
 
 enum { LOCK_WAIT_S = 5 };
 
@@ -16,28 +17,14 @@ typedef struct request {
 } request;
 
 /* Returns an exit status. */
-static int parse(request *r, int argc, char **argv)
+static int read_request(request *r, const relmq__args *a)
 {
-	int count = 0;
-	bool options = true;
-	for (int i = 0; i < argc; i++) {
-		if (!options || argv[i][0] != '-') {
-			r->what = argv[i];
-			count++;
-		} else if (strcmp(argv[i], "--") == 0) {
-			options = false;
-		} else if (strcmp(argv[i], "--json") == 0) {
-			r->json = true;
-		} else if (strcmp(argv[i], "--key") == 0 || strncmp(argv[i], "--key=", strlen("--key=")) == 0) {
-			const char *equals = strchr(argv[i], '=');
-			r->what = equals != NULL ? equals + 1 : argv[++i];
-			r->by_key = true;
-			count++;
-		} else {
-			return relmq__program_misuse("trace has no option %s; write -- before such an id", argv[i]);
-		}
-	}
-	if (count != 1 || r->what == NULL)
+	const char *key = relmq__args_text(a, "--key");
+	size_t count = a->operand_count;
+	for (size_t i = 0; i < a->option_count; i++)
+		count += strcmp(a->options[i].name, "--key") == 0;
+	*r = (request){ key != NULL ? key : a->operands[0], key != NULL, relmq__args_has(a, "--json") };
+	if (count != 1)
 		return relmq__program_misuse("trace takes one ID, one PREFIX/ or --key KEY");
 	if (r->what[0] == '\0' || strlen(r->what) > RELMQ__TRACE_ID_MAX)
 		return relmq__program_misuse("trace: an id or key has 1 to %d bytes", RELMQ__TRACE_ID_MAX);
@@ -55,11 +42,9 @@ static void print_subject(const char *msg_id, const char *consumer, const char *
 
 static void print_text(const relmq__trace *t)
 {
-	char at[RELMQ__TRACE_TIME_SIZE];
 	for (size_t i = 0; i < t->event_count; i++) {
 		const relmq__trace_event *e = &t->events[i];
-		relmq__trace_time(e->at_us, at);
-		(void) printf("%s UTC  %-9s  ", at, e->name);
+		relmq__trace_begin_line(e, 9);
 		print_subject(e->msg_id, e->consumer, e->saga);
 		(void) printf("  %s\n", e->text);
 	}
@@ -82,45 +67,59 @@ static const char *or_null(const char *text)
 	return text[0] != '\0' ? text : NULL;
 }
 
-static json_t *event_json(const relmq__trace_event *e)
+static void add_event(relmq__buf *b, const relmq__trace_event *e)
 {
-	char at[RELMQ__TRACE_TIME_SIZE];
-	relmq__trace_time(e->at_us, at);
-	at[strlen("2026-03-01")] = 'T';
-	return json_pack("{s:s+,s:s,s:s,s:s?,s:s,s:s?}", "at", at, "Z", "event", e->name, "msg_id", e->msg_id,
-	    "consumer", or_null(e->consumer), "text", e->text, "saga", or_null(e->saga));
+	relmq__json_object(b, NULL);
+	relmq__json_time(b, "at", e->at_us > 0 ? e->at_us : 1, 3); /* never null, even for a damaged row */
+	relmq__json_string(b, "event", e->name);
+	relmq__json_string(b, "msg_id", e->msg_id);
+	relmq__json_string(b, "consumer", or_null(e->consumer));
+	relmq__json_string(b, "text", e->text);
+	relmq__json_string(b, "saga", or_null(e->saga));
+	relmq__json_end_object(b);
 }
 
-static json_t *place_json(const relmq__trace_place *p)
+static void add_place(relmq__buf *b, const relmq__trace_place *p)
 {
-	return json_pack("{s:s,s:s,s:s?,s:s,s:s?,s:s?}", "state", p->state, "msg_id", p->msg_id, "consumer",
-	    or_null(p->consumer), "text", p->text, "command", or_null(p->command), "saga", or_null(p->saga));
+	relmq__json_object(b, NULL);
+	relmq__json_string(b, "state", p->state);
+	relmq__json_string(b, "msg_id", p->msg_id);
+	relmq__json_string(b, "consumer", or_null(p->consumer));
+	relmq__json_string(b, "text", p->text);
+	relmq__json_string(b, "command", or_null(p->command));
+	relmq__json_string(b, "saga", or_null(p->saga));
+	relmq__json_end_object(b);
 }
 
 static relmq_code print_json(const relmq__trace *t, relmq_error *err)
 {
-	json_t *all = json_pack(
-	    "{s:i,s:b,s:[],s:[],s:[]}", "messages", (int) t->message_count, "more", t->more, "events", "notes", "now");
-	bool ok = all != NULL;
-	for (size_t i = 0; ok && i < t->event_count; i++)
-		ok = json_array_append_new(json_object_get(all, "events"), event_json(&t->events[i])) == 0;
-	for (size_t i = 0; ok && i < t->note_count; i++)
-		ok = json_array_append_new(json_object_get(all, "notes"), json_string(t->notes[i])) == 0;
-	for (size_t i = 0; ok && i < t->place_count; i++)
-		ok = json_array_append_new(json_object_get(all, "now"), place_json(&t->places[i])) == 0;
-	if (ok && json_dumpf(all, stdout, JSON_COMPACT) == 0)
-		(void) printf("\n");
-	json_decref(all);
-	return ok ? RELMQ_OK : relmq__fail_nomem(err);
+	relmq__buf b = { 0 };
+	relmq__json_object(&b, NULL);
+	relmq__json_uint(&b, "messages", t->message_count);
+	relmq__json_bool(&b, "more", t->more);
+	relmq__json_array(&b, "events");
+	for (size_t i = 0; i < t->event_count; i++)
+		add_event(&b, &t->events[i]);
+	relmq__json_end_array(&b);
+	relmq__json_array(&b, "notes");
+	for (size_t i = 0; i < t->note_count; i++)
+		relmq__json_string(&b, NULL, t->notes[i]);
+	relmq__json_end_array(&b);
+	relmq__json_array(&b, "now");
+	for (size_t i = 0; i < t->place_count; i++)
+		add_place(&b, &t->places[i]);
+	relmq__json_end_array(&b);
+	relmq__json_end_object(&b);
+	return relmq__json_put(&b, stdout) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-int relmq__admin_trace(const relmq__settings *s, int argc, char **argv)
+int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 {
-	request r = { 0 };
+	request r;
 	relmq__db db;
 	relmq__trace t = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
-	int status = parse(&r, argc, argv);
+	int status = read_request(&r, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);

@@ -1,6 +1,6 @@
-/* admin/trace/message.c - see message.h. Several tables may know a message. Each row offers a place, and for each
- * consumer the offer with the highest weight wins. */
-#include "admin/trace/message.h"
+/* admin/trace/message.c - turns the rows of one message id into events and places. Several tables may know a message.
+ * Each row offers a place, and for each consumer the offer with the highest weight wins. */
+#include "admin/trace/search.h"
 
 #include <stdlib.h>
 #include <string.h>

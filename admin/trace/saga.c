@@ -1,4 +1,4 @@
-/* admin/trace/saga.c - see saga.h. */
+/* admin/trace/saga.c - a sentence for each entry of a saga's history, and the command that helps now. */
 #include "admin/trace/saga.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* admin/trace/search.c - see search.h. */
+/* admin/trace/search.c - asks each table for the ids with a prefix or a key, messages in trouble first. */
 #include "admin/trace/search.h"
 
 #include <stdlib.h>

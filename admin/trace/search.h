@@ -1,5 +1,5 @@
-/* admin/trace/search.h - finds the ids that a trace covers. Every statement reads a bounded range of an index,
- * except in an outbox whose index `msg_id` was dropped. */
+/* admin/trace/search.h - finds the ids that a trace covers, and reads their rows. Every statement reads a bounded range
+ * of an index, except in an outbox whose index `msg_id` was dropped. */
 #ifndef RELMQ_ADMIN_TRACE_SEARCH_H
 #define RELMQ_ADMIN_TRACE_SEARCH_H
 
@@ -40,5 +40,7 @@ void relmq__trace_find(relmq__trace_search *s, const char *what, bool by_key);
 /** Appends the sagas with that id, prefix or key, and the saga that a message with that id belongs to. Stops at one
  *  more than RELMQ__TRACE_SAGAS_MAX. */
 void relmq__trace_find_sagas(relmq__trace_search *s, const char *what, bool by_key, relmq__sagas *out);
+/** Turns the rows of one id into events and places. Adds nothing if no table knows the id. */
+void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id);
 
 #endif

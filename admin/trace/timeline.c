@@ -1,4 +1,4 @@
-/* admin/trace/timeline.c - see timeline.h. */
+/* admin/trace/timeline.c - the lists of a trace, and the texts that it owns until it is freed. */
 #include "admin/trace/timeline.h"
 
 #include <stdarg.h>
@@ -9,6 +9,7 @@
 
 #include "admin/shell.h"
 #include "base/utf8.h"
+#include "program/table.h"
 
 struct relmq__trace_text {
 	struct relmq__trace_text *next;
@@ -71,6 +72,15 @@ void relmq__trace_time(int64_t at_us, char out[RELMQ__TRACE_TIME_SIZE])
 	(void) gmtime_r(&seconds, &utc);
 	size_t len = strftime(out, RELMQ__TRACE_TIME_SIZE, "%Y-%m-%d %H:%M:%S", &utc);
 	(void) snprintf(out + len, RELMQ__TRACE_TIME_SIZE - len, ".%03d", (int) (at_us / 1000 % 1000));
+}
+
+void relmq__trace_begin_line(const relmq__trace_event *e, int width)
+{
+	const relmq__table_column layout[] = { { "", width, .whole = true }, { "", .open = true }, { 0 } };
+	char at[RELMQ__TRACE_TIME_SIZE];
+	relmq__trace_time(e->at_us, at);
+	(void) printf("%s UTC  ", at);
+	relmq__table_text(&(relmq__table){ stdout, .columns = layout }, e->name);
 }
 
 static void *grow(relmq__trace *t, void *list, size_t count, size_t size)

@@ -54,6 +54,8 @@ const char *relmq__trace_printable(relmq__trace *t, const char *bytes, size_t le
 const char *relmq__trace_word(relmq__trace *t, const char *bytes, size_t len);
 /** "2026-03-01 09:30:00.123", in UTC. */
 void relmq__trace_time(int64_t at_us, char out[RELMQ__TRACE_TIME_SIZE]);
+/** Prints the event's time, and its name in a column of `width`. The caller continues the line. */
+void relmq__trace_begin_line(const relmq__trace_event *e, int width);
 
 /** Keeps the events in the order of their times. */
 void relmq__trace_add_event(relmq__trace *t, const relmq__trace_event *event);

@@ -1,14 +1,15 @@
-/* admin/trace/trace.c - see trace.h. */
+/* admin/trace/trace.c - reads all tables in one snapshot; then counts the queues in which a message may lie. */
 #include "admin/trace/trace.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/trace/message.h"
 #include "admin/trace/saga.h"
+#include "admin/trace/search.h"
 #include "base/error.h"
-#include "dlx/ladder/ladder.h"
+#include "mq/topology.h"
 #include "outbox/indexes.h"
+#include "records/ladder_names.h"
 
 /* All tables are read in one snapshot, so a message that moves from one table to another is not missed. */
 static relmq_code begin(relmq__trace_search *s)
@@ -18,9 +19,7 @@ static relmq_code begin(relmq__trace_search *s)
 	if (code == RELMQ_OK)
 		code = relmq__db_number(
 		    s->db, "SELECT CAST(UNIX_TIMESTAMP(NOW(6)) * 1000000 AS SIGNED)", 0, &s->now_us, s->err);
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(s->db, NULL, s->err, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-	return code == RELMQ_OK ? relmq__db_execf(s->db, NULL, s->err, "START TRANSACTION READ ONLY") : code;
+	return code == RELMQ_OK ? relmq__db_begin_snapshot(s->db, true, s->err) : code;
 }
 
 static void add_sagas(relmq__trace_search *s, const char *what, bool by_key)
@@ -81,7 +80,7 @@ relmq_code relmq__trace_read(
 	if (t->message_count + t->saga_count == 0)
 		add_unknown(t, s, what, by_key);
 	add_notes(&search, by_key);
-	relmq_code code = relmq__db_execf(db, NULL, err, "COMMIT");
+	relmq_code code = relmq__db_finish(db, RELMQ_OK, err);
 	return t->failed ? relmq__fail_nomem(err) : code;
 }
 

@@ -13,7 +13,4 @@ RELMQ_CHECK relmq_code relmq__trace_read(
 /** Optional. If `in_broker`, connects to the broker and adds a note with the ready messages of each work queue. */
 void relmq__trace_count_queues(relmq__trace *t, const relmq__settings *s);
 
-/** The command `relmq trace`. Exit status 1: nothing was found, or the database cannot be read. */
-int relmq__admin_trace(const relmq__settings *s, int argc, char **argv);
-
 #endif

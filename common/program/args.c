@@ -15,6 +15,8 @@
 enum { OPERAND = 1, FIRST_ROW = 256 }; /* results of getopt_long() */
 enum { ROWS_MAX = 64, LIST_SIZE = 200 };
 
+#define DURATION "a duration such as 90s, 5m or 3d"
+
 typedef struct parser {
 	relmq__args *args;
 	const relmq__option *rows[ROWS_MAX]; /* grows with the command and the subcommand */
@@ -80,7 +82,7 @@ static int64_t read_value(relmq__args *a, const relmq__option *o, const char *te
 	if (o->takes == RELMQ__TAKES_DURATION) {
 		int64_t ms = relmq__duration_ms(text);
 		if (ms < o->min)
-			refuse(a, "%s takes a duration such as 90s, 5m or 3d, not %s", o->name, text);
+			refuse(a, "%s takes " DURATION ", not %s", o->name, text);
 		return ms;
 	}
 	int64_t len = (int64_t) strlen(text);
@@ -121,8 +123,10 @@ static void take_option(parser *p, int result, const char *word)
 		bool may_be_id = a->command != NULL && word[1] != '-';
 		refuse(a, "no such option%s: %s%s", a->command != NULL ? " here" : "", word,
 		    may_be_id ? "; write -- before such an id" : "");
-	} else if (result < FIRST_ROW) {
-		refuse(a, "%s %s", o->name, result == ':' ? "needs a value" : "takes no value");
+	} else if (result == ':') {
+		refuse(a, "%s needs %s", o->name, o->takes == RELMQ__TAKES_DURATION ? DURATION : "a value");
+	} else if (result == '?') {
+		refuse(a, "%s takes no value", o->name);
 	} else {
 		const char *text = o->value != NULL ? optarg : "";
 		a->options[a->option_count++] = (relmq__arg){ o->name, text, read_value(a, o, text) };

@@ -1,4 +1,4 @@
-/* program/daemon.c - see daemon.h. */
+/* program/daemon.c - starts and ends a daemon's two threads; the last error becomes the last status line. */
 #include "program/daemon.h"
 
 #include <signal.h>

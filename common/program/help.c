@@ -1,4 +1,4 @@
-/* program/help.c - see help.h. */
+/* program/help.c - the rows that all programs share, and the wrapping of --help to 80 columns. */
 #include "program/help.h"
 
 #include <stdio.h>

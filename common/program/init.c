@@ -1,5 +1,5 @@
-/* program/init.c - see init.h. A process of its own reaps, because a wait for any child inside the program would take
- * the exit statuses of handlers, of a check's commands and of a plugin's children. */
+/* program/init.c - forks, so that a process of its own reaps. A wait for any child inside the program would take the
+ * exit statuses of handlers, of a check's commands and of a plugin's children. */
 #include "program/init.h"
 
 #include <signal.h>

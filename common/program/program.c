@@ -1,4 +1,4 @@
-/* program/program.c - see program.h. */
+/* program/program.c - from the command line to the exit status: mode, configuration, then the command or daemon. */
 #include "program/program.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* program/progress.c - see progress.h. */
+/* program/progress.c - decides when a progress line is due, and writes it for a terminal or a file. */
 #include "program/progress.h"
 
 #include <stdarg.h>

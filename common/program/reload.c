@@ -1,4 +1,4 @@
-/* program/reload.c - see reload.h. The answer is written at every log level: a person asked for it. */
+/* program/reload.c - the thread that waits for SIGHUP. It answers at every log level, because a person asked. */
 #include "program/reload.h"
 
 #include <signal.h>

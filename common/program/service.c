@@ -1,18 +1,23 @@
-/* program/service.c - see service.h. */
+/* program/service.c - speaks the protocol of sd_notify(3) without libsystemd: datagrams to NOTIFY_SOCKET. */
 #include "program/service.h"
 
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/contact.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/queue.h"
-#include "program/notify.h"
 
 enum {
 	TICK_MS = 200,
@@ -26,7 +31,6 @@ typedef enum phase { STARTING, READY, RELOADING, STOPPING } phase;
 
 static const char *log_subject;
 static bool managed, has_thread;
-static relmq__notify manager;
 static pthread_t thread;
 static relmq__queue *wake; /* never freed: a signal may come at any time */
 static atomic_bool stopping, ending, warned;
@@ -41,9 +45,74 @@ static struct { /* what the manager has received; a datagram that failed is thus
 	char status[RELMQ__STATUS_SIZE];
 } told;
 
+/* --- the socket --------------------------------------------------------------------- */
+
+static struct {
+	int fd; /* stays open, so that a process without free descriptors can still send */
+	struct sockaddr_un address;
+	socklen_t address_len;
+	int64_t watchdog_ms; /* 0: the service manager has no watchdog for this process */
+} manager = { .fd = -1 };
+
+/* 0: the variable is no positive number. */
+static int64_t number_in(const char *variable, int64_t if_unset)
+{
+	const char *text = getenv(variable);
+	if (text == NULL)
+		return if_unset;
+	char *end;
+	int64_t number = strtoll(text, &end, 10);
+	return *end == '\0' && number > 0 ? number : 0;
+}
+
+/* An @ stands for the NUL that begins an abstract name. */
+static void set_address(const char *name)
+{
+	size_t len = strlen(name);
+	if ((name[0] != '/' && name[0] != '@') || len >= sizeof(manager.address.sun_path))
+		return;
+	manager.address.sun_family = AF_UNIX;
+	memcpy(manager.address.sun_path, name, len + 1);
+	if (name[0] == '@')
+		manager.address.sun_path[0] = '\0';
+	manager.address_len = (socklen_t) (offsetof(struct sockaddr_un, sun_path) + len);
+}
+
+/* Takes the three variables out of the environment, so that no child inherits them. False: no socket is named. A bad
+ * name shows when sending. */
+static bool open_socket(void)
+{
+	static const struct timeval bound = { .tv_sec = 1 };
+	const char *name = getenv("NOTIFY_SOCKET");
+	bool named = name != NULL && name[0] != '\0';
+	if (named) {
+		set_address(name);
+		manager.fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	}
+	if (manager.fd >= 0)
+		(void) setsockopt(manager.fd, SOL_SOCKET, SO_SNDTIMEO, &bound, sizeof(bound));
+	if (number_in("WATCHDOG_PID", getpid()) == getpid())
+		manager.watchdog_ms = number_in("WATCHDOG_USEC", 0) / 1000;
+	(void) unsetenv("NOTIFY_SOCKET");
+	(void) unsetenv("WATCHDOG_USEC");
+	(void) unsetenv("WATCHDOG_PID");
+	return named;
+}
+
+/* Blocks for a second at most. Returns 0 or an errno. */
+static int send_datagram(const char *text)
+{
+	if (manager.address_len == 0 || manager.fd < 0)
+		return EAFNOSUPPORT;
+	const struct sockaddr *to = (const struct sockaddr *) &manager.address;
+	return sendto(manager.fd, text, strlen(text), MSG_NOSIGNAL, to, manager.address_len) < 0 ? errno : 0;
+}
+
+/* --- the thread --------------------------------------------------------------------- */
+
 static bool tell(const char *text)
 {
-	int error = relmq__notify_send(&manager, text);
+	int error = send_datagram(text);
 	if (error != 0 && !atomic_exchange(&warned, true))
 		LOG_WARN(log_subject, "cannot notify the service manager: %s; check NOTIFY_SOCKET", strerror(error));
 	return error == 0;
@@ -151,7 +220,7 @@ static void wake_thread(void)
 void relmq__service_prepare(const char *subject)
 {
 	log_subject = subject;
-	managed = relmq__notify_open(&manager);
+	managed = open_socket();
 	if (managed)
 		relmq__loops_enable();
 }

@@ -1,4 +1,4 @@
-/* program/signals.c - see signals.h. */
+/* program/signals.c - one handler for commands and daemons, which tells the first signal from the second. */
 #include "program/signals.h"
 
 #include <errno.h>

@@ -9,7 +9,7 @@
  *  signal ends the process. A signal interrupts poll() with EINTR, but not read(). */
 const volatile sig_atomic_t *relmq__program_stop(void);
 
-/** From here on SIGTERM and SIGINT call `stop`, which must be async-signal-safe. SIGHUP is left to daemon/reload.h. */
+/** From here on SIGTERM and SIGINT call `stop`, which must be async-signal-safe. SIGHUP is left to reload.h. */
 void relmq__signals_catch_for_daemon(void (*stop)(void));
 
 #endif

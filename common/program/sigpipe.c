@@ -1,4 +1,4 @@
-/* program/sigpipe.c - see sigpipe.h. */
+/* program/sigpipe.c - blocks SIGPIPE for one thread, and discards the signal before unblocking it. */
 #include "program/sigpipe.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* program/manual/complete.c - see manual.h: what can stand at the cursor. The shells match and quote. */
+/* program/manual/complete.c - lists what can stand at the cursor. The shells match and quote. */
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* program/manual/config_page.c - see manual.h: the man page of the configuration, from the table of keys. */
+/* program/manual/config_page.c - the man page of the configuration, from the table of keys. */
 #include <string.h>
 
 #include "program/manual/manual.h"

@@ -1,4 +1,4 @@
-/* program/manual/manual.c - see manual.h. */
+/* program/manual/manual.c - answers the calls of the build and the shells; every other call goes to the program. */
 #include "program/manual/manual.h"
 
 #include <string.h>

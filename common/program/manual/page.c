@@ -1,4 +1,4 @@
-/* program/manual/page.c - see manual.h: the man page of a program. */
+/* program/manual/page.c - the man page of a program, from its tables. */
 #include "program/help.h"
 #include "program/manual/manual.h"
 #include "program/manual/roff.h"

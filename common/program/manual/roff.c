@@ -1,4 +1,4 @@
-/* program/manual/roff.c - see roff.h. */
+/* program/manual/roff.c - escapes text for roff, and prints the sections that all pages share. */
 #include "program/manual/roff.h"
 
 #include <ctype.h>

@@ -35,7 +35,8 @@ Test(outbox_admin, list_shows_what_needs_a_person_oldest_first)
 	cr_expect_eq(times_in(said, "{\"id\":"), 3, "%s", said);
 	cr_expect_not_null(strstr(said, "\"state\":\"scheduled\",\"attempts\":0,\"next_attempt_at\":\"20"), "%s", said);
 	free(said);
-	expect_said("outbox can list", USAGE, "--limit 3");
+	expect_said("no such option here: --limit", USAGE, "--limit 3");
+	expect_said("outbox takes list, show, retry or skip, not 3", USAGE, "3");
 }
 
 Test(outbox_admin, list_filters_and_is_bounded)

@@ -67,10 +67,10 @@ Test(indexes, go_step_by_step_and_come_back)
 
 Test(indexes, a_bad_option_changes_nothing)
 {
-	RELMQ(USAGE, "--indexes takes needed or all", "migrate", "--to", "7", "--indexes");
+	RELMQ(USAGE, "--indexes needs a value", "migrate", "--to", "7", "--indexes");
 	RELMQ(USAGE, "--indexes takes needed or all", "migrate", "--indexes", "none");
 	RELMQ(USAGE, "at most 7", "migrate", "--indexes", "needed", "--to", "8");
-	RELMQ(USAGE, "at least 6", "migrate", "--to");
+	RELMQ(USAGE, "at least 6", "migrate", "--to=");
 	expect_indexes("due,msg_id,ready");
 	cr_expect_eq(env_number(&e, "SELECT MAX(version) FROM relmq_schema"), 6);
 }

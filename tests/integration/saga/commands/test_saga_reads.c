@@ -84,8 +84,9 @@ Test(saga_reads, bad_usage_and_a_missing_table_take_one_line)
 	REFUSED(2, "one ID", "saga", "skip", "a", "b");
 	REFUSED(2, "one ID", "saga", "show", memset(too_long, 'x', RELMQ__SAGA_ID_MAX + 1));
 	REFUSED(2, "no ID", "saga", "list", "a");
-	REFUSED(2, "no option --stuck", "saga", "retry", "--stuck");
-	REFUSED(2, "--saga takes", "saga", "list", "--saga");
+	REFUSED(2, "no such option here: --stuck", "saga", "retry", "--stuck");
+	REFUSED(2, "--saga needs a value", "saga", "list", "--saga");
+	REFUSED(2, "--saga takes", "saga", "list", "--saga=");
 	REFUSED(2, "--limit takes", "saga", "list", "--limit=-1");
 	REFUSED(2, "--state takes", "saga", "list", "--state", "new");
 	REFUSED(2, "not both", "saga", "list", "--state", "done", "--stuck");

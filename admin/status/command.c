@@ -1,8 +1,9 @@
-/* admin/status/status.c - `relmq status`: its options and its exit status. */
+/* admin/status/command.c - `relmq status`: its options and its exit status. */
 #include <string.h>
 
 #include "admin/admin.h"
 #include "admin/alerts/history.h"
+#include "admin/problems/inspect.h"
 #include "admin/status/print.h"
 #include "base/duration.h"
 #include "program/program.h"
@@ -11,8 +12,6 @@ typedef struct options {
 	bool json, only_problems;
 	int64_t max_age_ms; /* -1: none */
 	int64_t history_ms; /* 0: none */
-	char **names;       /* of problems, gathered at the front of argv */
-	size_t name_count;
 } options;
 
 static bool is_problem(const char *name)
@@ -23,31 +22,18 @@ static bool is_problem(const char *name)
 	return false;
 }
 
-static int parse(options *o, int argc, char **argv)
+static int read_options(options *o, const relmq__args *a)
 {
-	*o = (options){ .max_age_ms = -1, .names = argv };
-	for (int i = 0; i < argc; i++) {
-		if (strcmp(argv[i], "--json") == 0) {
-			o->json = true;
-		} else if (strcmp(argv[i], "--max-age") == 0) {
-			o->max_age_ms = i + 1 < argc ? relmq__duration_ms(argv[++i]) : -1;
-			if (o->max_age_ms < 0)
-				return relmq__program_misuse("--max-age needs a duration such as 60s");
-		} else if (strcmp(argv[i], "--problems") == 0) {
-			o->only_problems = true;
-		} else if (strcmp(argv[i], "--history") == 0) {
-			o->history_ms = i + 1 < argc ? relmq__duration_ms(argv[++i]) : -1;
-			if (o->history_ms <= 0)
-				return relmq__program_misuse("--history needs a duration such as 24h");
-		} else if (is_problem(argv[i])) {
-			o->names[o->name_count++] = argv[i];
-			o->only_problems = true;
-		} else if (argv[i][0] != '-') {
-			return relmq__program_misuse("no problem is named %s; `man relmq` lists the names", argv[i]);
-		} else {
-			return relmq__program_misuse("no such option here: %s", argv[i]);
-		}
-	}
+	*o = (options){
+		.json = relmq__args_has(a, "--json"),
+		.only_problems = relmq__args_has(a, "--problems") || a->operand_count > 0,
+		.max_age_ms = relmq__args_number(a, "--max-age", -1),
+		.history_ms = relmq__args_number(a, "--history", 0),
+	};
+	for (size_t i = 0; i < a->operand_count; i++)
+		if (!is_problem(a->operands[i]))
+			return relmq__program_misuse(
+			    "no problem is named %s; `man relmq` lists the names", a->operands[i]);
 	if (o->history_ms > 0 && (o->only_problems || o->max_age_ms >= 0))
 		return relmq__program_misuse(
 		    "--history cannot be combined with --problems or --max-age, nor with a name");
@@ -105,10 +91,10 @@ static int print_history(const options *o, const relmq__settings *s)
 	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("status: %s", err.text);
 }
 
-int relmq__admin_status(const relmq__settings *s, int argc, char **argv)
+int relmq__admin_status(const relmq__settings *s, const relmq__args *a)
 {
 	options o;
-	int status = parse(&o, argc, argv);
+	int status = read_options(&o, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	if (o.history_ms > 0)
@@ -116,8 +102,8 @@ int relmq__admin_status(const relmq__settings *s, int argc, char **argv)
 	relmq__findings findings = { 0 };
 	relmq__snapshot *snapshot = relmq__snapshot_take(s, !o.only_problems);
 	bool judged = snapshot != NULL && relmq__findings_make(snapshot, &findings);
-	if (judged && o.name_count > 0)
-		relmq__findings_keep(&findings, o.names, o.name_count);
+	if (judged && a->operand_count > 0)
+		relmq__findings_keep(&findings, a->operands, a->operand_count);
 	if (judged && print(&o, snapshot, &findings))
 		status = exit_status(&o, snapshot, &findings);
 	else
