@@ -349,7 +349,7 @@ Test(program, sighup_reloads_the_log_level_and_a_bad_file_changes_nothing)
 	reload_says(&c,
 	    "{\"log\":{\"level\":\"debug\"},\"mysql\":{\"password_file\":\"pw\"},"
 	    "\"publisher\":{\"retry_delays\":[\"1s\"]}}",
-	    "a restart is needed for mysql.password_file, mysql.password, publisher.retry_delays\n");
+	    "a restart is needed for mysql.password_file, publisher.retry_delays\n");
 	reload_says(&c, "{\"log\":{\"level\":\"warn\"},\"dlx\":1}", "the old configuration stays in force");
 	cr_assert_eq(kill(c.pid, SIGTERM), 0);
 	cr_expect_eq(finish(&c), RELMQ__EXIT_OK);
