@@ -13,23 +13,26 @@ function(relmq_program target alias)
 endfunction()
 set(relmq_programs "")
 
+# What needs libcurl is not part of the library, so that applications do not need it.
+set(relmq_http_client ${CMAKE_CURRENT_SOURCE_DIR}/common/http/client.c)
+set(relmq_http_handler
+    ${relmq_http_client}
+    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/http.c
+    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/answer.c
+    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/headers.c)
+
 if(PROJECT_IS_TOP_LEVEL)
   set(relmq_admin_target relmq)
 else()
   set(relmq_admin_target relmq-admin) # a host may call a target of its own relmq
 endif()
 include(admin/sources.cmake)
-relmq_program(${relmq_admin_target} relmq::admin ${relmq_admin_sources})
+relmq_program(${relmq_admin_target} relmq::admin ${relmq_admin_sources} ${relmq_http_client})
 set_target_properties(${relmq_admin_target} PROPERTIES OUTPUT_NAME relmq)
 target_link_libraries(${relmq_admin_target} PRIVATE PkgConfig::relmq_curl PkgConfig::relmq_microhttpd)
 
 relmq_program(relmq-publisher relmq::publisher publisher/main.c)
 
-# The http handler is not part of the library, so that applications do not need libcurl.
-set(relmq_http_handler
-    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/http.c
-    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/answer.c
-    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/headers.c)
 relmq_program(relmq-consumer relmq::consumer consumer/main.c ${relmq_http_handler})
 target_link_libraries(relmq-consumer PRIVATE PkgConfig::relmq_curl)
 

@@ -1,7 +1,6 @@
 /* admin/alerts/notifier.c - see notifier.h. */
 #include "admin/alerts/notifier.h"
 
-#include <curl/curl.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -10,14 +9,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <relmq/version.h>
-
 #include "base/clock.h"
 #include "base/error.h"
 #include "child/child.h"
+#include "http/client.h"
 #include "settings/config.h"
 #include "settings/hosts.h"
-#include "settings/tls.h"
 
 enum { POLL_MS = 10, TIMED_OUT = -1 };
 
@@ -92,8 +89,6 @@ static int on_progress(void *arg, curl_off_t to_get, curl_off_t got, curl_off_t 
 	return must_stop(arg);
 }
 
-#define SET(option, value) (curl_easy_setopt(easy, CURLOPT_##option, value) == CURLE_OK)
-
 /* The address is a secret, which may be changed while serve runs. A pipe cannot be read again, and a file that is
  * half written leaves the address of the start in force. */
 static bool set_url(CURL *easy, const relmq__alerts_settings *s)
@@ -103,33 +98,25 @@ static bool set_url(CURL *easy, const relmq__alerts_settings *s)
 	bool fresh = stat(s->url_file, &facts) == 0 && S_ISREG(facts.st_mode) &&
 	    relmq__config_secret(&url, s->url_file, NULL, "", "", NULL) == RELMQ_OK &&
 	    relmq__uri_web_wrong(url) == NULL;
-	bool ok = SET(URL, fresh ? url : s->url);
+	bool ok = RELMQ__HTTP_SET(easy, URL, fresh ? url : s->url);
 	if (url != NULL)
 		explicit_bzero(url, strlen(url));
 	free(url);
 	return ok;
 }
 
-static bool set_transport(CURL *easy, const relmq__notifier *n)
-{
-	const relmq__alerts_settings *s = &n->settings->alerts;
-	bool own = s->ca_file[0] != '\0';
-	const char *ca_file = own ? s->ca_file : relmq__tls_system_file();
-	const char *ca_folder = own ? NULL : relmq__tls_system_folder();
-	return set_url(easy, s) && SET(NOSIGNAL, 1L) && SET(TIMEOUT_MS, (long) s->timeout_ms) &&
-	    SET(SSLVERSION, (long) CURL_SSLVERSION_TLSv1_2) && SET(CAINFO, ca_file) && SET(CAPATH, ca_folder) &&
-	    SET(XFERINFOFUNCTION, on_progress) && SET(XFERINFODATA, n) && SET(NOPROGRESS, 0L);
-}
-
 static bool post(const relmq__notifier *n, const relmq__buf *body, relmq_error *err)
 {
-	CURL *easy = curl_easy_init();
+	const relmq__alerts_settings *s = &n->settings->alerts;
+	CURL *easy = relmq__http_new(&(relmq__tls_settings){ .verify = true, .ca_file = s->ca_file });
 	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
 	CURLcode result = CURLE_OUT_OF_MEMORY;
 	long status = 0;
-	if (easy != NULL && headers != NULL && curl_slist_append(headers, "Expect:") != NULL &&
-	    set_transport(easy, n) && SET(USERAGENT, "relmq/" RELMQ_VERSION) && SET(HTTPHEADER, headers) &&
-	    SET(POSTFIELDS, body->data) && SET(WRITEFUNCTION, refuse_body)) {
+	if (easy != NULL && headers != NULL && curl_slist_append(headers, "Expect:") != NULL && set_url(easy, s) &&
+	    RELMQ__HTTP_SET(easy, TIMEOUT_MS, (long) s->timeout_ms) &&
+	    RELMQ__HTTP_SET(easy, XFERINFOFUNCTION, on_progress) && RELMQ__HTTP_SET(easy, XFERINFODATA, n) &&
+	    RELMQ__HTTP_SET(easy, NOPROGRESS, 0L) && RELMQ__HTTP_SET(easy, HTTPHEADER, headers) &&
+	    RELMQ__HTTP_SET(easy, POSTFIELDS, body->data) && RELMQ__HTTP_SET(easy, WRITEFUNCTION, refuse_body)) {
 		result = curl_easy_perform(easy);
 		(void) curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
 	}
@@ -176,13 +163,11 @@ bool relmq__notifier_send(const relmq__notifier *n, relmq__recipient to, const r
 
 static relmq_code init_url(relmq__notifier *n, const relmq__alerts_settings *s, relmq_error *err)
 {
+	char server[RELMQ__HTTP_SERVER_SIZE];
 	n->has_curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
-	CURLU *url = n->has_curl ? curl_url() : NULL;
-	if (url == NULL)
+	if (!n->has_curl)
 		return relmq__fail_nomem(err);
-	CURLUcode parsed = curl_url_set(url, CURLUPART_URL, s->url, 0);
-	curl_url_cleanup(url);
-	if (parsed != CURLUE_OK)
+	if (!relmq__http_server(s->url, server))
 		return relmq__fail(
 		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "alerts.url: not a valid address; check host and port");
 	if (s->ca_file[0] != '\0' && access(s->ca_file, R_OK) != 0)

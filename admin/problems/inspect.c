@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "base/loops.h"
-#include "dlx/ladder/ladder.h"
+#include "records/ladder_names.h"
 
 static const relmq__broker_queue unasked = { .ready = RELMQ__UNCOUNTED, .consumers = RELMQ__UNCOUNTED };
 

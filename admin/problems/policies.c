@@ -4,7 +4,6 @@
 #include "admin/problems/policies.h"
 
 #include <ctype.h>
-#include <curl/curl.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,9 +11,9 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/loops.h"
-#include "dlx/ladder/ladder.h"
+#include "http/client.h"
+#include "records/ladder_names.h"
 #include "settings/login.h"
-#include "settings/tls.h"
 
 enum { ANSWER_MAX_BYTES = 1 << 20, HTTP_OK = 200, HTTP_UNAUTHORIZED = 401, HTTP_NOT_FOUND = 404 };
 
@@ -39,35 +38,14 @@ static size_t on_body(const char *bytes, size_t size, size_t count, void *arg)
 	return answer->failed ? 0 : size * count;
 }
 
-static bool set_text(CURL *easy, CURLoption option, const char *text)
-{
-	return curl_easy_setopt(easy, option, text != NULL && text[0] != '\0' ? text : NULL) == CURLE_OK;
-}
-
-static bool set_number(CURL *easy, CURLoption option, long number)
-{
-	return curl_easy_setopt(easy, option, number) == CURLE_OK;
-}
-
-static bool set_tls(CURL *easy, const relmq__tls_settings *t)
-{
-	bool own = t->ca_file[0] != '\0';
-	return set_number(easy, CURLOPT_SSLVERSION, CURL_SSLVERSION_TLSv1_2) &&
-	    set_number(easy, CURLOPT_SSL_VERIFYPEER, t->verify) &&
-	    set_number(easy, CURLOPT_SSL_VERIFYHOST, t->verify ? 2 : 0) &&
-	    set_text(easy, CURLOPT_CAINFO, own ? t->ca_file : relmq__tls_system_file()) &&
-	    set_text(easy, CURLOPT_CAPATH, own ? NULL : relmq__tls_system_folder()) &&
-	    set_text(easy, CURLOPT_SSLCERT, t->cert_file) && set_text(easy, CURLOPT_SSLKEY, t->key_file);
-}
-
-/* The broker's password goes to the broker only: through no proxy of the environment, and after no redirect. */
+/* The broker's password goes to the broker only, and through no proxy of the environment. */
 static bool set_up(client *c)
 {
 	CURL *easy = c->easy;
-	return easy != NULL && set_number(easy, CURLOPT_NOSIGNAL, 1) && set_text(easy, CURLOPT_NOPROXY, "*") &&
-	    set_text(easy, CURLOPT_USERNAME, c->broker->user) && set_text(easy, CURLOPT_PASSWORD, c->login.password) &&
-	    set_tls(easy, &c->broker->tls) && curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK &&
-	    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &c->answer) == CURLE_OK;
+	return easy != NULL && RELMQ__HTTP_SET(easy, NOPROXY, "*") &&
+	    relmq__http_set_text(easy, CURLOPT_USERNAME, c->broker->user) &&
+	    relmq__http_set_text(easy, CURLOPT_PASSWORD, c->login.password) &&
+	    RELMQ__HTTP_SET(easy, WRITEFUNCTION, on_body) && RELMQ__HTTP_SET(easy, WRITEDATA, &c->answer);
 }
 
 static void add_escaped(const client *c, relmq__buf *url, const char *before, const char *name)
@@ -111,8 +89,8 @@ static CURLcode request(client *c, const char *queue, long *status)
 		add_filter(c, &url);
 	relmq__buf_addf(&url, "%ccolumns=name,policy", queue != NULL ? '?' : '&');
 	relmq__buf_reset(&c->answer);
-	bool ready = !url.failed && set_text(c->easy, CURLOPT_URL, url.data) &&
-	    set_number(c->easy, CURLOPT_TIMEOUT_MS, (long) left_ms);
+	bool ready = !url.failed && RELMQ__HTTP_SET(c->easy, URL, url.data) &&
+	    RELMQ__HTTP_SET(c->easy, TIMEOUT_MS, (long) left_ms);
 	relmq__buf_free(&url);
 	relmq__loop_wait_for_server(left_ms);
 	CURLcode code = ready ? curl_easy_perform(c->easy) : CURLE_OUT_OF_MEMORY;
@@ -207,7 +185,7 @@ void relmq__policies_check(const relmq__rabbitmq_settings *broker, const relmq__
 		return;
 	}
 	relmq__login_rabbitmq(&c.login, broker);
-	c.easy = curl_easy_init();
+	c.easy = relmq__http_new(&broker->tls);
 	if (set_up(&c))
 		check_ladder(&c, ladder);
 	else

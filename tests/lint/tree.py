@@ -33,8 +33,8 @@ RETIRED = {
 }
 
 # From the bottom up: a file includes only files of its own layer and of the layers before it.
-LAYERS = ["include", "common/base", "common/json", "common/settings", "common/sql", "common/db", "common/mq",
-          "common/schema", "common/outbox", "common/records", "common/child", "common/program",
+LAYERS = ["include", "common/base", "common/json", "common/settings", "common/http", "common/sql", "common/db",
+          "common/mq", "common/schema", "common/outbox", "common/records", "common/child", "common/program",
           "publisher", "dlx", "consumer", "admin", "examples", "tests"]
 INCLUDE_ROOTS = ["", "common", "include", "tests"]
 

@@ -7,13 +7,10 @@
  */
 #include "consumer/handlers/http/http.h"
 
-#include <curl/curl.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <relmq/version.h>
 
 #include "base/clock.h"
 #include "base/error.h"
@@ -21,23 +18,22 @@
 #include "base/outage.h"
 #include "consumer/handlers/http/answer.h"
 #include "consumer/handlers/http/headers.h"
-#include "settings/tls.h"
+#include "http/client.h"
 
 /* A name lookup cannot be cancelled and blocks the worker for as long as the system's resolver takes: 10 s or more. */
 enum {
 	CONNECT_MS = 5000, /* DNS, TCP and TLS together      */
 	TURN_MS = 200,     /* between two ticks, which renew the leases */
 	QUIET_MAX_MS = 3600 * 1000,
-	NEWS_MS = 10000, /* a shorter pause is logged at debug level only */
-	SERVER_SIZE = 300
+	NEWS_MS = 10000 /* a shorter pause is logged at debug level only */
 };
 
 typedef struct http_handler {
 	relmq__handler base; /* must be the first member */
 	const relmq__consumer_queue *queue;
-	relmq__tls_settings tls;        /* borrowed, except `enabled` */
-	struct curl_slist *headers;     /* of headers_file             */
-	char server[SERVER_SIZE];       /* the address for logs, without the path, which may be secret */
+	relmq__tls_settings tls;    /* borrowed, except `enabled` */
+	struct curl_slist *headers; /* of headers_file             */
+	char server[RELMQ__HTTP_SERVER_SIZE];
 	_Atomic int64_t quiet_until_ms; /* the server asked for a pause; shared by all workers */
 } http_handler;
 
@@ -101,11 +97,6 @@ static int on_debug(CURL *easy, curl_infotype type, char *data, size_t size, voi
 }
 
 /* --- one request ------------------------------------------------------------------------------ */
-
-static bool set_number(CURL *easy, CURLoption option, long value)
-{
-	return curl_easy_setopt(easy, option, value) == CURLE_OK;
-}
 
 static CURLcode result_of(CURLM *multi)
 {
@@ -176,13 +167,13 @@ static CURLcode post(const http_handler *h, http_worker *w, relmq_delivery *d, c
 	CURLcode result = CURLE_OUT_OF_MEMORY;
 	relmq__http_answer_reset(&w->answer);
 	w->sent = w->sent_before = w->cert_refused = false;
-	(void) set_number(w->easy, CURLOPT_FRESH_CONNECT, d->isolated);
-	if (headers != NULL && curl_easy_setopt(w->easy, CURLOPT_HTTPHEADER, headers) == CURLE_OK &&
-	    curl_easy_setopt(w->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t) len) == CURLE_OK &&
-	    curl_easy_setopt(w->easy, CURLOPT_POSTFIELDS, body) == CURLE_OK)
+	(void) RELMQ__HTTP_SET(w->easy, FRESH_CONNECT, (long) d->isolated);
+	if (headers != NULL && RELMQ__HTTP_SET(w->easy, HTTPHEADER, headers) &&
+	    RELMQ__HTTP_SET(w->easy, POSTFIELDSIZE_LARGE, (curl_off_t) len) &&
+	    RELMQ__HTTP_SET(w->easy, POSTFIELDS, body))
 		result = request(w, &left_ms, call);
 	if (was_stale(w, result)) {
-		(void) set_number(w->easy, CURLOPT_FRESH_CONNECT, 1);
+		(void) RELMQ__HTTP_SET(w->easy, FRESH_CONNECT, 1L);
 		result = request(w, &left_ms, call);
 	}
 	(void) curl_easy_setopt(w->easy, CURLOPT_HTTPHEADER, NULL);
@@ -314,58 +305,25 @@ static void run_external(
 	}
 }
 
-static bool set_text(CURL *easy, CURLoption option, const char *value)
-{
-	return curl_easy_setopt(easy, option, value) == CURLE_OK;
-}
-
-static const char *or_null(const char *path)
-{
-	return path[0] != '\0' ? path : NULL;
-}
-
-/* With ca_file only those authorities are trusted; by default libcurl would add the system's folder. */
-static bool set_tls(CURL *easy, const relmq__tls_settings *t)
-{
-	bool own = t->ca_file[0] != '\0';
-#if LIBCURL_VERSION_NUM >= 0x075700
-	(void) set_number(easy, CURLOPT_CA_CACHE_TIMEOUT, 0); /* each new connection reads the authorities again */
-#endif
-	return set_number(easy, CURLOPT_SSLVERSION, CURL_SSLVERSION_TLSv1_2) &&
-	    set_number(easy, CURLOPT_SSL_VERIFYPEER, t->verify) &&
-	    set_number(easy, CURLOPT_SSL_VERIFYHOST, t->verify ? 2 : 0) &&
-	    set_text(easy, CURLOPT_CAINFO, own ? t->ca_file : relmq__tls_system_file()) &&
-	    set_text(easy, CURLOPT_CAPATH, own ? NULL : relmq__tls_system_folder()) &&
-	    set_text(easy, CURLOPT_SSLCERT, or_null(t->cert_file)) &&
-	    set_text(easy, CURLOPT_SSLKEY, or_null(t->key_file));
-}
-
 static bool set_callbacks(http_worker *w)
 {
 	CURL *e = w->easy;
-	return curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, on_header) == CURLE_OK &&
-	    curl_easy_setopt(e, CURLOPT_HEADERDATA, w) == CURLE_OK &&
-	    curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK &&
-	    curl_easy_setopt(e, CURLOPT_WRITEDATA, w) == CURLE_OK &&
-	    curl_easy_setopt(e, CURLOPT_DEBUGFUNCTION, on_debug) == CURLE_OK &&
-	    curl_easy_setopt(e, CURLOPT_DEBUGDATA, w) == CURLE_OK &&
-	    curl_easy_setopt(e, CURLOPT_SOCKOPTFUNCTION, on_connect) == CURLE_OK &&
-	    curl_easy_setopt(e, CURLOPT_SOCKOPTDATA, w) == CURLE_OK &&
-	    curl_easy_setopt(e, CURLOPT_ERRORBUFFER, w->text) == CURLE_OK;
+	return RELMQ__HTTP_SET(e, HEADERFUNCTION, on_header) && RELMQ__HTTP_SET(e, HEADERDATA, w) &&
+	    RELMQ__HTTP_SET(e, WRITEFUNCTION, on_body) && RELMQ__HTTP_SET(e, WRITEDATA, w) &&
+	    RELMQ__HTTP_SET(e, DEBUGFUNCTION, on_debug) && RELMQ__HTTP_SET(e, DEBUGDATA, w) &&
+	    RELMQ__HTTP_SET(e, SOCKOPTFUNCTION, on_connect) && RELMQ__HTTP_SET(e, SOCKOPTDATA, w) &&
+	    RELMQ__HTTP_SET(e, ERRORBUFFER, w->text);
 }
 
-/* Redirects are not followed: they could send the Authorization header to an address without TLS. */
 static bool set_up(const http_handler *h, http_worker *w)
 {
 	CURL *e = w->easy;
-	int64_t timeout = h->queue->handler_timeout_ms;
-	return set_callbacks(w) && (!h->tls.enabled || set_tls(e, &h->tls)) &&
-	    set_text(e, CURLOPT_URL, h->queue->handler.url) && set_text(e, CURLOPT_USERAGENT, "relmq/" RELMQ_VERSION) &&
-	    set_text(e, CURLOPT_ACCEPT_ENCODING, "identity") && set_number(e, CURLOPT_POST, 1) &&
-	    set_number(e, CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1) && set_number(e, CURLOPT_FOLLOWLOCATION, 0) &&
-	    set_number(e, CURLOPT_NOSIGNAL, 1) && set_number(e, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1) &&
-	    set_number(e, CURLOPT_CONNECTTIMEOUT_MS, timeout < CONNECT_MS ? (long) timeout : CONNECT_MS) &&
-	    set_number(e, CURLOPT_VERBOSE, 1) && /* the output goes to on_debug only */
+	return set_callbacks(w) && RELMQ__HTTP_SET(e, URL, h->queue->handler.url) &&
+	    RELMQ__HTTP_SET(e, ACCEPT_ENCODING, "identity") && RELMQ__HTTP_SET(e, POST, 1L) &&
+	    RELMQ__HTTP_SET(e, HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1) &&
+	    RELMQ__HTTP_SET(e, SUPPRESS_CONNECT_HEADERS, 1L) &&
+	    RELMQ__HTTP_SET(e, CONNECTTIMEOUT_MS, (long) relmq__earlier(h->queue->handler_timeout_ms, CONNECT_MS)) &&
+	    RELMQ__HTTP_SET(e, VERBOSE, 1L) && /* the output goes to on_debug only */
 	    curl_multi_setopt(w->multi, CURLMOPT_MAXCONNECTS, 1L) == CURLM_OK;
 }
 
@@ -391,7 +349,7 @@ static relmq_code attach(relmq__handler *base, unsigned worker, void **own, relm
 		return relmq__fail_nomem(err);
 	w->outage = (relmq__outage) RELMQ__OUTAGE_INIT("http", "the server");
 	w->outage.where = h->server;
-	w->easy = curl_easy_init();
+	w->easy = relmq__http_new(h->tls.enabled ? &h->tls : NULL);
 	w->multi = curl_multi_init();
 	if (w->easy == NULL || w->multi == NULL || !set_up(h, w)) {
 		detach(base, w);
@@ -416,33 +374,15 @@ static relmq_code refuse(const char *key, const char *why, relmq_error *err)
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "handler.%s: %.150s", key, why);
 }
 
-/* Scheme, host and port of the address. */
-static bool name_server(http_handler *h)
-{
-	char *scheme = NULL, *host = NULL, *port = NULL;
-	CURLU *url = curl_url();
-	bool ok = url != NULL && curl_url_set(url, CURLUPART_URL, h->queue->handler.url, 0) == CURLUE_OK &&
-	    curl_url_get(url, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK &&
-	    curl_url_get(url, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
-	    curl_url_get(url, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK;
-	if (ok)
-		(void) snprintf(h->server, sizeof(h->server), "%s://%s:%s", scheme, host, port);
-	h->tls.enabled = ok && strcmp(scheme, "https") == 0;
-	curl_free(scheme);
-	curl_free(host);
-	curl_free(port);
-	curl_url_cleanup(url);
-	return ok;
-}
-
 static relmq_code read_settings(http_handler *h, relmq_error *err)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
 	relmq_error inner = RELMQ_ERROR_INIT;
 	const relmq__handler_settings *s = &h->queue->handler;
 	h->tls = s->tls;
-	if (!name_server(h))
+	if (!relmq__http_server(s->url, h->server))
 		return refuse("url", "is not a valid address", err);
+	h->tls.enabled = strncmp(h->server, "https:", strlen("https:")) == 0;
 	if (!relmq__tls_check(&h->tls, why))
 		return refuse("tls", why, err);
 	if (h->tls.enabled && !h->tls.verify)

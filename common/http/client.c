@@ -1,0 +1,55 @@
+/* http/client.c - makes libcurl handles with relmq's rules for TLS and redirects. */
+#include "http/client.h"
+
+#include <stdio.h>
+
+#include <relmq/version.h>
+
+bool relmq__http_set_text(CURL *easy, CURLoption option, const char *text)
+{
+	return curl_easy_setopt(easy, option, text != NULL && text[0] != '\0' ? text : NULL) == CURLE_OK;
+}
+
+/* With ca_file only those authorities are trusted; by default libcurl would add the system's folder. */
+static bool set_tls(CURL *easy, const relmq__tls_settings *t)
+{
+	bool own = t->ca_file[0] != '\0';
+#if LIBCURL_VERSION_NUM >= 0x075700
+	(void) RELMQ__HTTP_SET(easy, CA_CACHE_TIMEOUT, 0L); /* each new connection reads the authorities again */
+#endif
+	return RELMQ__HTTP_SET(easy, SSLVERSION, (long) CURL_SSLVERSION_TLSv1_2) &&
+	    RELMQ__HTTP_SET(easy, SSL_VERIFYPEER, (long) t->verify) &&
+	    RELMQ__HTTP_SET(easy, SSL_VERIFYHOST, t->verify ? 2L : 0L) &&
+	    relmq__http_set_text(easy, CURLOPT_CAINFO, own ? t->ca_file : relmq__tls_system_file()) &&
+	    relmq__http_set_text(easy, CURLOPT_CAPATH, own ? NULL : relmq__tls_system_folder()) &&
+	    relmq__http_set_text(easy, CURLOPT_SSLCERT, t->cert_file) &&
+	    relmq__http_set_text(easy, CURLOPT_SSLKEY, t->key_file);
+}
+
+/* A redirect could send a password or a token to another server, or to an address without TLS. */
+CURL *relmq__http_new(const relmq__tls_settings *tls)
+{
+	CURL *easy = curl_easy_init();
+	if (easy != NULL && RELMQ__HTTP_SET(easy, NOSIGNAL, 1L) && RELMQ__HTTP_SET(easy, FOLLOWLOCATION, 0L) &&
+	    RELMQ__HTTP_SET(easy, USERAGENT, "relmq/" RELMQ_VERSION) && (tls == NULL || set_tls(easy, tls)))
+		return easy;
+	curl_easy_cleanup(easy);
+	return NULL;
+}
+
+bool relmq__http_server(const char *url, char out[RELMQ__HTTP_SERVER_SIZE])
+{
+	char *scheme = NULL, *host = NULL, *port = NULL;
+	CURLU *parts = curl_url();
+	bool ok = parts != NULL && curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
+	    curl_url_get(parts, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK &&
+	    curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
+	    curl_url_get(parts, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK;
+	if (ok)
+		(void) snprintf(out, RELMQ__HTTP_SERVER_SIZE, "%s://%s:%s", scheme, host, port);
+	curl_free(scheme);
+	curl_free(host);
+	curl_free(port);
+	curl_url_cleanup(parts);
+	return ok;
+}

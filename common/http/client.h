@@ -1,0 +1,25 @@
+/* http/client.h - the set-up of libcurl that the http handler, the alerts and the policy probe share. Only the programs
+ * link this folder, so that the library needs no libcurl. */
+#ifndef RELMQ_HTTP_CLIENT_H
+#define RELMQ_HTTP_CLIENT_H
+
+#include <curl/curl.h>
+#include <stdbool.h>
+
+#include "settings/tls.h"
+
+enum { RELMQ__HTTP_SERVER_SIZE = 300 };
+
+/** Sets CURLOPT_<option>. A number must be a long. */
+#define RELMQ__HTTP_SET(easy, option, value) (curl_easy_setopt(easy, CURLOPT_##option, value) == CURLE_OK)
+
+/** A handle that uses no signals, follows no redirect, and speaks TLS 1.2 or newer. Uses all of `tls` but `enabled`,
+ *  because the address decides that; `tls` may be NULL for an http:// address. The caller frees the handle with
+ *  curl_easy_cleanup(). NULL: out of memory, or libcurl lacks an option. */
+CURL *relmq__http_new(const relmq__tls_settings *tls);
+/** Sets an option to a text. NULL and "" unset the option. */
+bool relmq__http_set_text(CURL *easy, CURLoption option, const char *text);
+/** Writes scheme://host:port, which is safe to log: a path may be secret. False: `url` is not valid. */
+bool relmq__http_server(const char *url, char out[RELMQ__HTTP_SERVER_SIZE]);
+
+#endif
