@@ -8,6 +8,7 @@
 #include "base/cell.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "json/write.h"
 
 enum { TICKETS_SHOWN = 1000, SHORTEST_GAP_MS = 1000 };
 
@@ -119,43 +120,38 @@ static void print_text(const history *h, FILE *out)
 
 static void add_span(relmq__buf *json, int64_t from, int64_t until)
 {
-	relmq__ticket_json_time("since", from, json);
-	relmq__buf_adds(json, ",");
-	relmq__ticket_json_time("until", until, json);
+	relmq__json_time(json, "since", from * 1000, 0);
+	relmq__json_time(json, "until", until * 1000, 0);
 }
 
 static void add_list(const history *h, bool tickets, relmq__buf *json)
 {
-	relmq__buf_addf(json, ",\"%s\":[", tickets ? "problems" : "not_watched");
-	for (size_t i = 0, added = 0; i < h->count; i++) {
-		const entry *e = &h->entries[i];
+	relmq__json_array(json, tickets ? "problems" : "not_watched");
+	for (const entry *e = h->entries; e < h->entries + h->count; e++) {
 		if ((e->ticket != NULL) != tickets)
 			continue;
-		relmq__buf_adds(json, added++ > 0 ? ",{" : "{");
+		relmq__json_object(json, NULL);
 		if (e->ticket != NULL) {
 			relmq__ticket_json(e->ticket, json);
-			relmq__buf_addf(json, ",\"alert_waits\":%s", alert_waits(e->ticket) ? "true" : "false");
+			relmq__json_bool(json, "alert_waits", alert_waits(e->ticket));
 		} else {
 			add_span(json, e->from, e->until);
 		}
-		relmq__buf_adds(json, "}");
+		relmq__json_end_object(json);
 	}
-	relmq__buf_adds(json, "]");
+	relmq__json_end_array(json);
 }
 
 static relmq_code print_json(const history *h, FILE *out, relmq_error *err)
 {
 	relmq__buf json = { 0 };
-	relmq__buf_adds(&json, "{");
+	relmq__json_object(&json, NULL);
 	add_span(&json, h->from, h->now);
 	add_list(h, true, &json);
 	add_list(h, false, &json);
-	relmq__buf_addf(&json, ",\"truncated\":%s}\n", h->truncated ? "true" : "false");
-	relmq_code rc = json.failed ? relmq__fail_nomem(err) : RELMQ_OK;
-	if (!json.failed)
-		(void) fputs(json.data, out);
-	relmq__buf_free(&json);
-	return rc;
+	relmq__json_bool(&json, "truncated", h->truncated);
+	relmq__json_end_object(&json);
+	return relmq__json_put(&json, out) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
 relmq_code relmq__history_print(relmq__db *db, int64_t span_ms, bool json, FILE *out, relmq_error *err)

@@ -15,6 +15,7 @@
 #include "http/client.h"
 #include "settings/config.h"
 #include "settings/hosts.h"
+#include "json/write.h"
 
 enum { POLL_MS = 10, TIMED_OUT = -1 };
 
@@ -139,13 +140,13 @@ static void compose(const relmq__ticket *t, bool closing, const char *database, 
 	char text[sizeof(*t)];
 	(void) snprintf(text, sizeof(text), "%s %s%s%s%s %s", closing ? "RESOLVED" : "PROBLEM", t->name,
 	    t->subject[0] != '\0' ? " " : "", t->subject, closing ? ", was:" : ":", t->sentence);
-	relmq__buf_addf(out, "{\"event\":\"%s\",", closing ? "closed" : "opened");
+	relmq__json_object(out, NULL);
+	relmq__json_string(out, "event", closing ? "closed" : "opened");
 	relmq__ticket_json(t, out);
-	relmq__buf_adds(out, ",\"database\":");
-	relmq__buf_add_json(out, database, strlen(database));
-	relmq__buf_adds(out, ",\"text\":");
-	relmq__buf_add_json(out, text, strlen(text));
-	relmq__buf_adds(out, "}\n");
+	relmq__json_string(out, "database", database);
+	relmq__json_string(out, "text", text);
+	relmq__json_end_object(out);
+	relmq__buf_adds(out, "\n");
 }
 
 bool relmq__notifier_send(const relmq__notifier *n, relmq__recipient to, const relmq__ticket *t, relmq_error *err)

@@ -13,6 +13,7 @@
 #include "admin/alerts/store.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "json/write.h"
 
 #define ENDING ".tickets"
 
@@ -133,13 +134,14 @@ void relmq__spool_save(relmq__spool *spool, const relmq__tickets *all)
 	for (const relmq__ticket *t = all->items; t != NULL && t < all->items + all->count; t++) {
 		if (!t->changed || t->deleted || t->opened == 0)
 			continue;
-		relmq__buf_adds(&text, text.len == 0 ? "[" : ",\n");
+		if (text.len == 0)
+			relmq__json_array(&text, NULL);
 		relmq__ticket_pack(t, &text);
 	}
 	bool saved = text.len == 0 && !text.failed;
 	if (saved)
 		remove_file(spool);
-	relmq__buf_adds(&text, "]\n");
+	relmq__json_end_array(&text);
 	for (size_t i = 0; i < RELMQ__SPOOL_FOLDERS && !saved && !text.failed; i++)
 		saved = is_path(spool->folders[i]) && make_folder(spool->folders[i]) &&
 		    write_file(spool, spool->folders[i], &text);

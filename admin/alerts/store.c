@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "db/literal.h"
+#include "json/write.h"
 
 #define MS_OF(time) "TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', " time ") DIV 1000"
 
@@ -215,19 +216,19 @@ relmq_code relmq__tickets_purge(relmq__db *db, int64_t before, relmq_error *err)
 
 void relmq__ticket_pack(const relmq__ticket *t, relmq__buf *out)
 {
+	relmq__json_object(out, NULL);
 	for (const column *c = columns; c < columns + COLUMNS; c++) {
 		const void *value = (const char *) t + c->offset;
-		relmq__buf_addf(out, "%c\"%s\":", c == columns ? '{' : ',', c->name);
+		char number[24] = "";
 		if (c->type == TIME)
-			relmq__buf_addf(out, "\"%lld\"", (long long) *(const int64_t *) value);
+			(void) snprintf(number, sizeof(number), "%lld", (long long) *(const int64_t *) value);
 		else if (c->type == TOLD)
-			relmq__buf_addf(out, "\"%d\"", *(const relmq__told *) value);
+			(void) snprintf(number, sizeof(number), "%d", *(const relmq__told *) value);
 		else if (c->type == FLAG)
-			relmq__buf_addf(out, "\"%d\"", *(const bool *) value);
-		else
-			relmq__buf_add_json(out, value, strlen(value));
+			number[0] = *(const bool *) value ? '1' : '0';
+		relmq__json_string(out, c->name, number[0] != '\0' ? number : value);
 	}
-	relmq__buf_adds(out, "}");
+	relmq__json_end_object(out);
 }
 
 bool relmq__ticket_unpack(const json_t *row, relmq__ticket *out)

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/utf8.h"
+#include "json/write.h"
 
 bool relmq__recipient_is_set(const relmq__alerts_settings *s, relmq__recipient to)
 {
@@ -267,37 +268,20 @@ char *relmq__ticket_time(int64_t ms, char out[RELMQ__TICKET_TIME_SIZE])
 	return out;
 }
 
-void relmq__ticket_json_time(const char *name, int64_t ms, relmq__buf *out)
-{
-	char text[RELMQ__TICKET_TIME_SIZE];
-	relmq__ticket_time(ms, text)[strlen("2026-12-01")] = 'T';
-	if (ms == 0)
-		relmq__buf_addf(out, "\"%s\":null", name);
-	else
-		relmq__buf_addf(out, "\"%s\":\"%sZ\"", name, text);
-}
-
 void relmq__ticket_json(const relmq__ticket *t, relmq__buf *out)
 {
 	char key[sizeof(t->name) + sizeof(t->subject)];
 	(void) snprintf(key, sizeof(key), "%s%s%s", t->name, t->subject[0] != '\0' ? ":" : "", t->subject);
-	const char *const texts[][2] = { { "key", key }, { "name", t->name }, { "subject", t->subject },
-		{ "sentence", t->sentence }, { "command", t->command } };
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-		relmq__buf_addf(out, "\"%s\":", texts[i][0]);
-		relmq__buf_add_json(out, texts[i][1], strlen(texts[i][1]));
-		relmq__buf_adds(out, ",");
-	}
-	relmq__buf_addf(out, "\"stands_still\":%s", t->stands_still ? "true" : "false");
-	const struct {
-		const char *name;
-		int64_t ms;
-	} times[] = { { "since", t->since }, { "until", relmq__ticket_until(t) }, { "opened_at", t->opened },
-		{ "closed_at", t->closed } };
-	for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
-		relmq__buf_adds(out, ",");
-		relmq__ticket_json_time(times[i].name, times[i].ms, out);
-	}
+	relmq__json_string(out, "key", key);
+	relmq__json_string(out, "name", t->name);
+	relmq__json_string(out, "subject", t->subject);
+	relmq__json_string(out, "sentence", t->sentence);
+	relmq__json_string(out, "command", t->command);
+	relmq__json_bool(out, "stands_still", t->stands_still);
+	relmq__json_time(out, "since", t->since * 1000, 0);
+	relmq__json_time(out, "until", relmq__ticket_until(t) * 1000, 0);
+	relmq__json_time(out, "opened_at", t->opened * 1000, 0);
+	relmq__json_time(out, "closed_at", t->closed * 1000, 0);
 }
 
 int64_t relmq__ticket_until(const relmq__ticket *t)

@@ -72,8 +72,6 @@ void relmq__tickets_told(const relmq__tickets *all, relmq__ticket *t, relmq__rec
 int64_t relmq__ticket_until(const relmq__ticket *t);
 /** Appends the JSON members that alerts and the history share. */
 void relmq__ticket_json(const relmq__ticket *t, relmq__buf *out);
-/** Appends "name":"2026-12-01T00:00:00Z", or null for 0. */
-void relmq__ticket_json_time(const char *name, int64_t ms, relmq__buf *out);
 /** Writes "2026-12-01 00:00:00" in UTC, and returns `out`. */
 char *relmq__ticket_time(int64_t ms, char out[RELMQ__TICKET_TIME_SIZE]);
 /** Copies text, cut between two characters if it does not fit. */

@@ -6,19 +6,19 @@
 #include "base/cell.h"
 #include "base/error.h"
 #include "base/utf8.h"
+#include "json/write.h"
 
 enum { SHORT_BYTES = 200, EXAMPLES = 5 };
 
 typedef struct listing listing;
 struct listing {
-	void (*show)(listing *l, const relmq__check_finding *f);
-	uint64_t limit, shown;
+	void (*show)(const listing *l, const relmq__check_finding *f);
+	uint64_t limit;
 	size_t most_bytes; /* of a key or value */
 	relmq__buf *json;
-	bool failed;
 };
 
-static relmq_code list_kind(listing *l, const relmq__check_result *run, relmq__check_kind kind, relmq_error *err)
+static relmq_code list_kind(const listing *l, const relmq__check_result *run, relmq__check_kind kind, relmq_error *err)
 {
 	relmq_code rc = relmq__check_findings_rewind(run->findings, err);
 	for (uint64_t count = 0; rc == RELMQ_OK && count < l->limit && count < run->counts[kind];) {
@@ -28,18 +28,9 @@ static relmq_code list_kind(listing *l, const relmq__check_result *run, relmq__c
 			break;
 		if (f->kind == kind) {
 			l->show(l, f);
-			l->shown++;
 			count++;
 		}
 	}
-	return l->failed ? relmq__fail_nomem(err) : rc;
-}
-
-static relmq_code list_findings(listing *l, const relmq__check_result *run, relmq_error *err)
-{
-	relmq_code rc = RELMQ_OK;
-	for (relmq__check_kind kind = 0; rc == RELMQ_OK && kind < RELMQ__CHECK_MOVING; kind++)
-		rc = list_kind(l, run, kind, err);
 	return rc;
 }
 
@@ -79,7 +70,7 @@ static void print_place(const listing *l, const relmq__check_value *a, const rel
 		(void) printf(" (differ from byte %zu)", at + 1);
 }
 
-static void print_line(listing *l, const relmq__check_finding *f)
+static void print_line(const listing *l, const relmq__check_finding *f)
 {
 	(void) printf("  %-9s  ", relmq__check_kind_name(f->kind));
 	print_value(l, &f->key);
@@ -131,14 +122,14 @@ relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, re
 
 static void add_member(const listing *l, const char *name, const relmq__check_value *v)
 {
-	relmq__buf_addf(l->json, ",\"%s\":", name);
-	relmq__buf_add_json_bytes(
-	    l->json, v->bytes, v->bytes != NULL ? relmq__utf8_cut(v->bytes, v->len, l->most_bytes) : 0);
+	relmq__json_idn(
+	    l->json, name, v->bytes, v->bytes != NULL ? relmq__utf8_cut(v->bytes, v->len, l->most_bytes) : 0);
 }
 
-static void add_object(listing *l, const relmq__check_finding *f)
+static void add_object(const listing *l, const relmq__check_finding *f)
 {
-	relmq__buf_addf(l->json, "%s{\"kind\":\"%s\"", l->shown > 0 ? "," : "", relmq__check_kind_name(f->kind));
+	relmq__json_object(l->json, NULL);
+	relmq__json_string(l->json, "kind", relmq__check_kind_name(f->kind));
 	add_member(l, "key", &f->key);
 	if (f->expected_rows == 1)
 		add_member(l, "expected", &f->expected);
@@ -146,41 +137,44 @@ static void add_object(listing *l, const relmq__check_finding *f)
 		add_member(l, "found", &f->found);
 	if (f->msg_id.bytes != NULL)
 		add_member(l, "msg_id", &f->msg_id);
-	if (f->kind == RELMQ__CHECK_TWICE)
-		relmq__buf_addf(
-		    l->json, ",\"expected_rows\":%" PRIu64 ",\"found_rows\":%" PRIu64, f->expected_rows, f->found_rows);
-	relmq__buf_adds(l->json, relmq__check_is_changing(f) ? ",\"changing\":true}" : "}");
-	l->failed |= l->json->failed;
+	if (f->kind == RELMQ__CHECK_TWICE) {
+		relmq__json_uint(l->json, "expected_rows", f->expected_rows);
+		relmq__json_uint(l->json, "found_rows", f->found_rows);
+	}
+	if (relmq__check_is_changing(f))
+		relmq__json_bool(l->json, "changing", true);
+	relmq__json_end_object(l->json);
 }
 
-static void print_object(listing *l, const relmq__check_finding *f)
+static void print_object(const listing *l, const relmq__check_finding *f)
 {
-	relmq__buf_reset(l->json);
 	add_object(l, f);
-	if (!l->failed)
-		(void) fputs(l->json->data, stdout);
+	relmq__json_flush(l->json, stdout);
 }
 
-relmq_code relmq__check_print_json(const relmq__check_result *run, uint64_t limit, relmq_error *err)
+static relmq_code add_findings(const listing *l, const char *name, const relmq__check_result *run, relmq_error *err)
 {
-	relmq__buf json = { 0 };
-	listing l = { .show = print_object, .limit = limit, .most_bytes = SIZE_MAX, .json = &json };
-	(void) printf(",\"expected_rows\":%" PRIu64 ",\"found_rows\":%" PRIu64 ",\"shrunk\":%s", run->expected_rows,
-	    run->found_rows, run->shrunk ? "true" : "false");
+	relmq_code rc = RELMQ_OK;
+	relmq__json_array(l->json, name);
+	for (relmq__check_kind kind = 0; rc == RELMQ_OK && kind < RELMQ__CHECK_MOVING; kind++)
+		rc = list_kind(l, run, kind, err);
+	relmq__json_end_array(l->json);
+	return l->json->failed ? relmq__fail_nomem(err) : rc;
+}
+
+relmq_code relmq__check_print_json(const relmq__check_result *run, uint64_t limit, relmq__buf *out, relmq_error *err)
+{
+	listing l = { .show = print_object, .limit = limit, .most_bytes = SIZE_MAX, .json = out };
+	relmq__json_uint(out, "expected_rows", run->expected_rows);
+	relmq__json_uint(out, "found_rows", run->found_rows);
+	relmq__json_bool(out, "shrunk", run->shrunk);
 	for (relmq__check_kind kind = 0; kind < RELMQ__CHECK_KINDS; kind++)
-		(void) printf(",\"%s\":%" PRIu64, relmq__check_kind_name(kind), run->counts[kind]);
-	(void) printf(",\"findings\":[");
-	relmq_code rc = list_findings(&l, run, err);
-	(void) printf("]");
-	relmq__buf_free(&json);
-	return rc;
+		relmq__json_uint(out, relmq__check_kind_name(kind), run->counts[kind]);
+	return add_findings(&l, "findings", run, err);
 }
 
 relmq_code relmq__check_examples(const relmq__check_result *run, relmq__buf *out, relmq_error *err)
 {
 	listing l = { .show = add_object, .limit = EXAMPLES, .most_bytes = SHORT_BYTES, .json = out };
-	relmq__buf_adds(out, "[");
-	relmq_code rc = list_findings(&l, run, err);
-	relmq__buf_adds(out, "]");
-	return out->failed ? relmq__fail_nomem(err) : rc;
+	return add_findings(&l, NULL, run, err);
 }

@@ -7,8 +7,9 @@
 #include "base/buf.h"
 
 RELMQ_CHECK relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, relmq_error *err);
-/** Prints members of a JSON object, each after a comma. */
-RELMQ_CHECK relmq_code relmq__check_print_json(const relmq__check_result *run, uint64_t limit, relmq_error *err);
+/** Adds members to the JSON object in `out`, and flushes `out` to stdout after each finding. */
+RELMQ_CHECK relmq_code relmq__check_print_json(
+    const relmq__check_result *run, uint64_t limit, relmq__buf *out, relmq_error *err);
 /** Appends the JSON array for message_check.examples. */
 RELMQ_CHECK relmq_code relmq__check_examples(const relmq__check_result *run, relmq__buf *out, relmq_error *err);
 

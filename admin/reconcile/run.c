@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "program/program.h"
 #include "schema/migrate.h"
+#include "json/write.h"
 
 enum { LOCK_WAIT_S = 5, ANSWER_MS = 45000 }; /* the server drops a session after a minute of silence */
 
@@ -169,23 +170,22 @@ static void keep_history(run *r, const char *why)
 /* Returns `rc`, or an error of its own. */
 static relmq_code print_json(const run *r, relmq_code rc, relmq_error *err)
 {
-	relmq__buf rest = { 0 };
+	relmq__buf json = { 0 };
 	bool complete = r->result.id != 0;
 	const char *outcome = r->result.outcome == RELMQ__CHECK_EQUAL ? "equal" : "differs";
-	(void) printf("{\"name\":\"%s\",\"outcome\":\"%s\"", r->result.check->name, complete ? outcome : "failed");
-	if (complete && relmq__check_print_json(&r->result, r->options->limit, err) != RELMQ_OK)
+	relmq__json_object(&json, NULL);
+	relmq__json_string(&json, "name", r->result.check->name);
+	relmq__json_string(&json, "outcome", complete ? outcome : "failed");
+	if (complete && relmq__check_print_json(&r->result, r->options->limit, &json, err) != RELMQ_OK)
 		rc = err->code;
-	if (complete && r->options->repair) {
-		relmq__buf_adds(&rest, ",\"repair\":");
-		relmq__repair_json(&r->repairs, &rest);
-	}
-	relmq__buf_adds(&rest, rc == RELMQ_OK ? ",\"error\":null" : ",\"error\":");
-	if (rc != RELMQ_OK)
-		relmq__buf_add_json(&rest, err->text, strlen(err->text));
-	(void) printf("%s}\n", rest.failed ? "" : rest.data);
-	rc = rest.failed ? relmq__fail_nomem(err) : rc;
-	relmq__buf_free(&rest);
-	return rc;
+	if (complete && r->options->repair)
+		relmq__repair_json(&r->repairs, &json);
+	relmq__json_string(&json, "error", rc != RELMQ_OK ? err->text : NULL);
+	relmq__json_end_object(&json);
+	if (relmq__json_put(&json, stdout))
+		return rc;
+	(void) putchar('\n'); /* the next check gets a line of its own */
+	return relmq__fail_nomem(err);
 }
 
 bool relmq__check_run(const relmq__settings *s, const relmq__check_settings *check, const relmq__check_options *options)

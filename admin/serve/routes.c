@@ -10,6 +10,7 @@
 #include "admin/serve/metrics.h"
 #include "admin/trace/trace.h"
 #include "base/error.h"
+#include "json/write.h"
 
 enum {
 	FRESH_WAIT_MS = 3000,
@@ -40,9 +41,11 @@ static void answer_health(const relmq__view *view, relmq__request *r)
 	relmq__rule_answer standstill = relmq__figures_standstill(view);
 	r->type = "application/json";
 	r->status = standstill == RELMQ__YES ? MHD_HTTP_SERVICE_UNAVAILABLE : MHD_HTTP_OK;
-	relmq__buf_addf(&r->body, "{\"stands_still\":%s,", json[standstill]);
+	relmq__json_object(&r->body, NULL);
+	relmq__json_raw(&r->body, "stands_still", json[standstill]);
 	relmq__findings_json(view->findings, &r->body);
-	relmq__buf_adds(&r->body, "}\n");
+	relmq__json_end_object(&r->body);
+	relmq__buf_adds(&r->body, "\n");
 }
 
 /* A silent server makes every inspection slow. The previous inspection then answers, and names that server. */

@@ -178,6 +178,15 @@ void relmq__json_hex(relmq__buf *b, const char *name, const void *bytes, size_t 
 	relmq__buf_add(b, "\"", 1);
 }
 
+void relmq__json_flush(relmq__buf *b, FILE *out)
+{
+	if (b->failed || b->len == 0)
+		return;
+	(void) fwrite(b->data, 1, b->len - 1, out);
+	memmove(b->data, b->data + b->len - 1, 2);
+	b->len = 1;
+}
+
 bool relmq__json_put(relmq__buf *b, FILE *out)
 {
 	relmq__buf_add(b, "\n", 1);

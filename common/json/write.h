@@ -59,6 +59,9 @@ relmq__buf *relmq__json_name(relmq__buf *b, const char *name);
 /** The same for a name with a length; here NULL is the empty name. */
 relmq__buf *relmq__json_namen(relmq__buf *b, const char *name, size_t n);
 
+/** For a document without a bound: writes what the buffer holds to `out`, except the last byte, on which the next comma
+ *  depends. End with relmq__json_put(). */
+void relmq__json_flush(relmq__buf *b, FILE *out);
 /** Writes the buffer and a newline to `out`, and frees the buffer, which can then take the next line. False: memory had
  *  run out, and nothing was written. An error of `out` stays in ferror(). */
 bool relmq__json_put(relmq__buf *b, FILE *out);

@@ -7,6 +7,7 @@
 
 #include "base/cell.h"
 #include "base/utf8.h"
+#include "json/write.h"
 
 #define X(constant, name, words) { name, words },
 static const struct {
@@ -73,21 +74,21 @@ void relmq__repair_print(const relmq__repair_report *r)
 
 void relmq__repair_json(const relmq__repair_report *r, relmq__buf *out)
 {
-	const char *comma = "";
-	relmq__buf_addf(out, "{\"written\":%" PRIu64, r->written);
+	relmq__json_object(out, "repair");
+	relmq__json_uint(out, "written", r->written);
 	for (size_t o = 0; o < RELMQ__REPAIR_OUTCOME_COUNT; o++)
-		relmq__buf_addf(out, ",\"%s\":%" PRIu64, outcomes[o].name, r->counts[o]);
-	relmq__buf_adds(out, ",\"examples\":[");
+		relmq__json_uint(out, outcomes[o].name, r->counts[o]);
+	relmq__json_array(out, "examples");
 	for (size_t o = 0; o < RELMQ__REPAIR_OUTCOME_COUNT; o++) {
 		for (size_t i = 0; i < r->counts[o] && i < RELMQ__REPAIR_EXAMPLES; i++) {
 			const relmq__repair_example *example = &r->examples[o][i];
-			relmq__buf_addf(out, "%s{\"outcome\":\"%s\",\"key\":", comma, outcomes[o].name);
-			relmq__buf_add_json_bytes(out, example->key.bytes, example->key.len);
-			relmq__buf_adds(out, ",\"detail\":");
-			relmq__buf_add_json(out, example->detail.bytes, example->detail.len);
-			relmq__buf_adds(out, "}");
-			comma = ",";
+			relmq__json_object(out, NULL);
+			relmq__json_string(out, "outcome", outcomes[o].name);
+			relmq__json_idn(out, "key", example->key.bytes, example->key.len);
+			relmq__json_stringn(out, "detail", example->detail.bytes, example->detail.len);
+			relmq__json_end_object(out);
 		}
 	}
-	relmq__buf_adds(out, "]}");
+	relmq__json_end_array(out);
+	relmq__json_end_object(out);
 }

@@ -51,7 +51,7 @@ void relmq__repair_count(
     relmq__repair_report *r, relmq__repair_outcome outcome, relmq__check_value key, const relmq__buf *detail);
 /** Prints indented lines on stdout; nothing if no finding was counted. */
 void relmq__repair_print(const relmq__repair_report *r);
-/** Appends one object. */
+/** Adds the member "repair". */
 void relmq__repair_json(const relmq__repair_report *r, relmq__buf *out);
 
 #endif

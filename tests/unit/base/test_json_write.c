@@ -80,9 +80,14 @@ Test(json_write, a_line_is_printed_whole_or_not_at_all)
 	cr_expect(relmq__json_put(&b, out));
 	relmq__json_raw(&b, "a", "123456789");
 	cr_expect(!relmq__json_put(&b, out));
-	relmq__json_int(&b, NULL, 2);
+	relmq__json_array(&b, NULL);
+	for (int i = 1000; i < 1003; i++) {
+		relmq__json_int(&b, NULL, i);
+		relmq__json_flush(&b, out);
+	}
+	relmq__json_end_array(&b);
 	cr_expect(relmq__json_put(&b, out));
 	(void) fclose(out);
-	cr_expect_str_eq(printed, "1\n2\n");
+	cr_expect_str_eq(printed, "1\n[1000,1001,1002]\n");
 	free(printed);
 }
