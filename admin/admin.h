@@ -24,6 +24,6 @@ int relmq__admin_outbox(const relmq__settings *s, const relmq__args *a);
 int relmq__admin_saga(const relmq__settings *s, const relmq__args *a);
 
 /** Watches for problems and answers HTTP requests until SIGTERM or SIGINT, also while the servers are down. */
-int relmq__admin_serve(const relmq__settings *s, int argc, char **argv);
+int relmq__admin_serve(const relmq__settings *s, const relmq__args *a);
 
 #endif

@@ -148,11 +148,11 @@ static const relmq__command commands[] = {
 	    .run = relmq__admin_saga, .options = saga_options, .subcommands = saga_commands },
 	{ "reconcile", "[OPTION]... [NAME]...",
 	    "compare both sides of the named checks, or of all; exit 1 on a finding or a failure",
-	    relmq__admin_reconcile, .options = reconcile_options, .offer = RELMQ__OFFER_CHECK },
+	    .run = relmq__admin_reconcile, .options = reconcile_options, .offer = RELMQ__OFFER_CHECK },
 	{ "serve", NULL,
 	    "watch for problems and send alerts; serve a page, /metrics and /health, by default on "
 	    "http://127.0.0.1:9472/. See the configuration's sections serve and alerts",
-	    .run_argv = relmq__admin_serve },
+	    .run = relmq__admin_serve },
 	{ 0 },
 };
 

@@ -220,7 +220,7 @@ static relmq_code transact(relmq__alerts *a, leases *taken, relmq_error *err)
 		rc = relmq__watched_save(&a->db, &a->span, err);
 	if (rc == RELMQ_OK) {
 		RELMQ_FAIL_POINT("alerts.written");
-		rc = relmq__db_execf(&a->db, NULL, err, "COMMIT");
+		rc = relmq__db_finish(&a->db, rc, err);
 	}
 	if (rc != RELMQ_OK) {
 		relmq__tickets_free(&table);

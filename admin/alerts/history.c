@@ -8,6 +8,7 @@
 #include "base/cell.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "program/table.h"
 #include "json/write.h"
 
 enum { TICKETS_SHOWN = 1000, SHORTEST_GAP_MS = 1000 };
@@ -78,15 +79,16 @@ static void print_after(FILE *out, const char *lead, const char *text)
 	relmq__cell_print_whole(out, text, strlen(text));
 }
 
-static void print_entry(const entry *e, int64_t now, FILE *out)
+static void print_entry(const entry *e, int64_t now, relmq__table *table)
 {
 	const relmq__ticket *t = e->ticket;
-	char from[RELMQ__TICKET_TIME_SIZE], until[RELMQ__TICKET_TIME_SIZE], lasted[RELMQ__AGE_SIZE];
+	FILE *out = table->out;
+	char at[RELMQ__TICKET_TIME_SIZE];
 	const char *still = t != NULL ? "still open" : "now";
-	relmq__age_text(((e->until != 0 ? e->until : now) - e->from) / 1000, lasted);
-	(void) fprintf(out, "%s  %-19s  %6s", relmq__ticket_time(e->from, from),
-	    e->until != 0 ? relmq__ticket_time(e->until, until) : still, lasted);
-	print_after(out, "  ", t != NULL ? t->name : "(not watched: no relmq serve ran)");
+	relmq__table_text(table, relmq__ticket_time(e->from, at));
+	relmq__table_text(table, e->until != 0 ? relmq__ticket_time(e->until, at) : still);
+	relmq__table_age(table, ((e->until != 0 ? e->until : now) - e->from) / 1000);
+	print_after(out, "", t != NULL ? t->name : "(not watched: no relmq serve ran)");
 	if (t != NULL) {
 		print_after(out, " ", t->subject);
 		print_after(out, " ", alert_waits(t) ? "(alert not accepted yet)" : "");
@@ -98,6 +100,9 @@ static void print_entry(const entry *e, int64_t now, FILE *out)
 
 static void print_text(const history *h, FILE *out)
 {
+	static const relmq__table_column columns[] = { { "FROM", .width = 19 }, { "UNTIL", .width = 19 },
+		{ "LASTED", 6, .right = true }, { "PROBLEM", .open = true }, { 0 } };
+	relmq__table table = { out, .columns = columns };
 	char from[RELMQ__TICKET_TIME_SIZE];
 	size_t count = h->tickets.count, open = 0;
 	for (size_t i = 0; i < count; i++)
@@ -113,9 +118,9 @@ static void print_text(const history *h, FILE *out)
 		    h->count > 0 ? "no problems while relmq serve watched.\n" : "no problems, watched all the time.\n",
 		    out);
 	if (h->count > 0)
-		(void) fprintf(out, "\n%-19s  %-19s  LASTED  PROBLEM\n", "FROM", "UNTIL");
+		(void) fputc('\n', out);
 	for (size_t i = 0; i < h->count; i++)
-		print_entry(&h->entries[i], h->now, out);
+		print_entry(&h->entries[i], h->now, &table);
 }
 
 static void add_span(relmq__buf *json, int64_t from, int64_t until)

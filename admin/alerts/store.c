@@ -139,7 +139,7 @@ relmq_code relmq__watched_past(relmq__db *db, int64_t from, int64_t now, MYSQL_R
 /* The lock is a change of one row, so that Galera also refuses the second of two transactions on different nodes. */
 relmq_code relmq__tickets_lock(relmq__db *db, relmq_error *err)
 {
-	relmq_code rc = relmq__db_execf(db, NULL, err, "START TRANSACTION");
+	relmq_code rc = relmq__db_begin(db, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__db_execf(db, NULL, err,
 		    "INSERT INTO relmq_watch (id, started_at, last_at, overdue_at) VALUES ('lock', NOW(), NOW(), NOW())"

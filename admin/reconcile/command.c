@@ -14,12 +14,6 @@
 
 enum { DEFAULT_LIMIT = 10 };
 
-typedef struct request {
-	relmq__check_options options;
-	char **names; /* gathered at the front of argv */
-	size_t name_count;
-} request;
-
 relmq_code relmq__reconcile_check(const relmq__settings *s, relmq_error *err)
 {
 	relmq_error why;
@@ -37,14 +31,9 @@ relmq_code relmq__reconcile_check(const relmq__settings *s, relmq_error *err)
 	return rc;
 }
 
-/* The take functions return an exit status. */
-static int take_name(request *r, const relmq__settings *s, char *name)
+static int refuse_name(const relmq__settings *s, const char *name)
 {
 	relmq__buf names = { 0 };
-	if (relmq__settings_check_named(s, name) != NULL) {
-		r->names[r->name_count++] = name;
-		return RELMQ__EXIT_OK;
-	}
 	for (size_t i = 0; i < s->check_count; i++)
 		relmq__buf_addf(&names, "%s%s", i > 0 ? ", " : "", s->checks[i].name);
 	int status = relmq__program_misuse("reconcile: no check is named \"%.80s\"; the configuration has %s", name,
@@ -53,76 +42,50 @@ static int take_name(request *r, const relmq__settings *s, char *name)
 	return status;
 }
 
-static int take_limit(relmq__check_options *o, const char *text)
+/* Returns an exit status. */
+static int read_options(const relmq__settings *s, const relmq__args *a, relmq__check_options *o)
 {
-	if (text != NULL && strcmp(text, "all") == 0)
+	const char *limit = relmq__args_text(a, "--limit");
+	*o = (relmq__check_options){
+		.due = relmq__args_has(a, "--due"),
+		.json = relmq__args_has(a, "--json"),
+		.repair = relmq__args_has(a, "--repair"),
+		.yes = relmq__args_has(a, "--yes"),
+		.accept_shrunk = relmq__args_has(a, "--accept-shrunk"),
+		.limit = limit != NULL ? strtoull(limit, NULL, 10) : DEFAULT_LIMIT,
+	};
+	if (limit != NULL && strcmp(limit, "all") == 0)
 		o->limit = UINT64_MAX;
-	else if (text != NULL && text[0] != '\0' && text[strspn(text, "0123456789")] == '\0')
-		o->limit = strtoull(text, NULL, 10);
-	else
+	else if (limit != NULL && (limit[0] == '\0' || limit[strspn(limit, "0123456789")] != '\0'))
 		return relmq__program_misuse("reconcile: --limit takes a number, or all");
+	for (size_t i = 0; i < a->operand_count; i++)
+		if (relmq__settings_check_named(s, a->operands[i]) == NULL)
+			return refuse_name(s, a->operands[i]);
+	if (o->yes && !o->repair)
+		return relmq__program_misuse("reconcile: --yes needs --repair");
+	if (s->check_count == 0 && !o->due)
+		return relmq__program_misuse("reconcile: the configuration has no checks; add the section checks");
 	return RELMQ__EXIT_OK;
 }
 
-static int take_flag(relmq__check_options *o, const char *word)
+static bool is_chosen(const relmq__args *a, const char *name)
 {
-	const struct {
-		const char *word;
-		bool *flag;
-	} flags[] = {
-		{ "--due", &o->due },
-		{ "--json", &o->json },
-		{ "--repair", &o->repair },
-		{ "--yes", &o->yes },
-		{ "--accept-shrunk", &o->accept_shrunk },
-	};
-	for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++) {
-		if (strcmp(word, flags[i].word) == 0) {
-			*flags[i].flag = true;
-			return RELMQ__EXIT_OK;
-		}
-	}
-	return relmq__program_misuse("reconcile has no option %s", word);
-}
-
-static int take_arguments(request *r, const relmq__settings *s, int argc, char **argv)
-{
-	int status = RELMQ__EXIT_OK;
-	for (int i = 0; status == RELMQ__EXIT_OK && i < argc; i++) {
-		if (argv[i][0] != '-')
-			status = take_name(r, s, argv[i]);
-		else if (strcmp(argv[i], "--limit") == 0)
-			status = take_limit(&r->options, argv[++i]);
-		else if (strncmp(argv[i], "--limit=", strlen("--limit=")) == 0)
-			status = take_limit(&r->options, argv[i] + strlen("--limit="));
-		else if (strcmp(argv[i], "--") != 0)
-			status = take_flag(&r->options, argv[i]);
-	}
-	if (status == RELMQ__EXIT_OK && r->options.yes && !r->options.repair)
-		return relmq__program_misuse("reconcile: --yes needs --repair");
-	if (status == RELMQ__EXIT_OK && s->check_count == 0 && !r->options.due)
-		return relmq__program_misuse("reconcile: the configuration has no checks; add the section checks");
-	return status;
-}
-
-static bool is_chosen(const request *r, const char *name)
-{
-	for (size_t i = 0; i < r->name_count; i++)
-		if (strcmp(r->names[i], name) == 0)
+	for (size_t i = 0; i < a->operand_count; i++)
+		if (strcmp(a->operands[i], name) == 0)
 			return true;
-	return r->name_count == 0;
+	return a->operand_count == 0;
 }
 
-int relmq__admin_reconcile(const relmq__settings *s, int argc, char **argv)
+int relmq__admin_reconcile(const relmq__settings *s, const relmq__args *a)
 {
-	request r = { .options.limit = DEFAULT_LIMIT, .names = argv };
-	int status = take_arguments(&r, s, argc, argv);
+	relmq__check_options options;
+	int status = read_options(s, a, &options);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	(void) signal(SIGXFSZ, SIG_IGN); /* a limit on the size of files is reported like a full disk */
 	const volatile sig_atomic_t *stop = relmq__program_stop();
 	for (size_t i = 0; i < s->check_count && !*stop; i++)
-		if (is_chosen(&r, s->checks[i].name) && !relmq__check_run(s, &s->checks[i], &r.options))
+		if (is_chosen(a, s->checks[i].name) && !relmq__check_run(s, &s->checks[i], &options))
 			status = RELMQ__EXIT_FAILED;
 	return *stop ? RELMQ__EXIT_STOPPED : status;
 }

@@ -6,6 +6,7 @@
 #include "base/cell.h"
 #include "base/error.h"
 #include "base/utf8.h"
+#include "program/table.h"
 #include "json/write.h"
 
 enum { SHORT_BYTES = 200, EXAMPLES = 5 };
@@ -70,9 +71,15 @@ static void print_place(const listing *l, const relmq__check_value *a, const rel
 		(void) printf(" (differ from byte %zu)", at + 1);
 }
 
+static void begin_line(relmq__check_kind kind)
+{
+	static const relmq__table_column columns[] = { { "", .width = 9 }, { "", .open = true }, { 0 } };
+	relmq__table_text(&(relmq__table){ stdout, .columns = columns, .indent = 2 }, relmq__check_kind_name(kind));
+}
+
 static void print_line(const listing *l, const relmq__check_finding *f)
 {
-	(void) printf("  %-9s  ", relmq__check_kind_name(f->kind));
+	begin_line(f->kind);
 	print_value(l, &f->key);
 	print_side(l, ": expected", f->expected_rows, &f->expected);
 	print_side(l, ", found", f->found_rows, &f->found);
@@ -113,9 +120,10 @@ relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, re
 	print_summary(run);
 	for (relmq__check_kind kind = 0; rc == RELMQ_OK && kind < RELMQ__CHECK_MOVING; kind++) {
 		rc = list_kind(&l, run, kind, err);
-		if (limit > 0 && run->counts[kind] > limit)
-			(void) printf("  %-9s  and %" PRIu64 " more; --limit all shows them\n",
-			    relmq__check_kind_name(kind), run->counts[kind] - limit);
+		if (limit > 0 && run->counts[kind] > limit) {
+			begin_line(kind);
+			(void) printf("and %" PRIu64 " more; --limit all shows them\n", run->counts[kind] - limit);
+		}
 	}
 	return rc;
 }

@@ -8,6 +8,7 @@
 #include "admin/serve/watcher.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "program/args.h"
 #include "program/program.h"
 
 enum { TICK_MS = 100 };
@@ -58,11 +59,11 @@ static int serve(relmq__inspector *inspector, const sigset_t *signals)
 	return code == RELMQ_ECONFIG ? RELMQ__EXIT_USAGE : status;
 }
 
-int relmq__admin_serve(const relmq__settings *s, int argc, char **argv)
+int relmq__admin_serve(const relmq__settings *s, const relmq__args *a)
 {
-	if (argc > 0)
+	if (a->operand_count > 0)
 		return relmq__program_misuse(
-		    "serve does not take %s: set serve.host and serve.port in the configuration", argv[0]);
+		    "serve does not take %s: set serve.host and serve.port in the configuration", a->operands[0]);
 	/* New threads inherit the mask, so these signals interrupt only the main thread. */
 	sigset_t signals;
 	(void) sigemptyset(&signals);

@@ -80,13 +80,11 @@ static void add_earlier(relmq__repair_entry *entry, const char *id)
 
 /* --- the steps of the transaction --------------------------------------------------------- */
 
-/* At this level INSERT .. SELECT locks the rows that it reads. So a writer's newer message cannot get in front of a
+/* At REPEATABLE READ, INSERT .. SELECT locks the rows that it reads. So a writer's newer message cannot get in front of a
  * repair with the older value. */
 static relmq_code begin(attempt *a, relmq_error *err)
 {
-	relmq_code code = relmq__db_execf(a->r->db, NULL, err, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(a->r->db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin_snapshot(a->r->db, false, err);
 	return code == RELMQ_OK ? relmq__ledger_read(a->r, a->finding->key, &a->last, err) : code;
 }
 
