@@ -4,7 +4,7 @@
  * slow. The time of the answer shows a slow leader. Only basic.get tells the first two apart, but a message that it
  * takes counts as delivered. So basic.get never goes to a work queue, where deliveries count towards parking, and goes
  * to a retry tier or parking queue only directly after a prompt count of 0. */
-#include "admin/problems/inspect.h"
+#include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "mq/topology.h"

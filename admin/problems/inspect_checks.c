@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/problems/inspect.h"
+#include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "db/literal.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/problems/inspect.h"
+#include "admin/problems/parts.h"
 #include "base/error.h"
 
 enum { SLACK_US = 2000000 }; /* between two statements of one renewal, and between the clocks of a cluster */

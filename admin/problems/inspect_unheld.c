@@ -1,6 +1,6 @@
 /* admin/problems/inspect_unheld.c - finds the oldest ready row that no failed or locked row and no paused
  * destination holds. */
-#include "admin/problems/inspect.h"
+#include "admin/problems/parts.h"
 #include "db/literal.h"
 #include "outbox/indexes.h"
 

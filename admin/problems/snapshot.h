@@ -173,9 +173,8 @@ typedef struct relmq__snapshot {
 	size_t queue_count;
 } relmq__snapshot;
 
-/** Inspects database and broker side by side, on connections of its own. Blocks for their time-outs at most. Without
- *  `with_counts`, which no rule needs, `counts` stay uncounted. `s` must outlive the result. NULL: out of memory. */
-relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, bool with_counts);
+/** Has the queues and checks of `s`, which must outlive the result, and no facts. NULL: out of memory. */
+relmq__snapshot *relmq__snapshot_new(const relmq__settings *s);
 void relmq__snapshot_free(relmq__snapshot *snapshot);
 
 /** A number in a relay's report, such as ("stats", "confirmed"); -1 when the report lacks it. */

@@ -17,4 +17,5 @@ list(APPEND relmq_admin_sources
     admin/problems/rules_outbox.c
     admin/problems/rules_queues.c
     admin/problems/rules_sagas.c
-    admin/problems/rules_servers.c)
+    admin/problems/rules_servers.c
+    admin/problems/snapshot.c)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/page/reasons.h"
+#include "admin/problems/inspect.h"
 #include "admin/serve/minutes.h"
 #include "base/clock.h"
 #include "base/log.h"

@@ -1,0 +1,47 @@
+/* admin/problems/parts.h - the parts of an inspection. Each fills its own members of the snapshot, and calls only
+ * parts that stand above it here. The database's part and the broker's part can run side by side. */
+#ifndef RELMQ_ADMIN_PROBLEMS_PARTS_H
+#define RELMQ_ADMIN_PROBLEMS_PARTS_H
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/problems/snapshot.h"
+
+#define RELMQ__EPOCH_US(time) "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " time ")"
+
+/** Limits each further statement on the server, which would otherwise continue after the client has given up. */
+RELMQ_CHECK relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err);
+void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s);
+void relmq__inspect_checks(relmq__db *db, relmq__snapshot *s);
+RELMQ_CHECK relmq_code relmq__inspect_sagas(relmq__db *db, relmq__snapshot *s, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq_error *err);
+/** The age in microseconds of the oldest ready row that no failed row, locked row or paused destination holds. Reads
+ *  the first rows of each shard. -1: no such row was found, or the statement failed. */
+int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s);
+
+void relmq__inspect_database(relmq__snapshot *s, bool with_counts);
+void relmq__inspect_broker(relmq__snapshot *s);
+
+/** Marks the part as known, or as not known for the reason in `err`. Returns part->known. */
+static inline bool relmq__known_set(relmq__known *part, relmq_code code, const relmq_error *err)
+{
+	part->known = code == RELMQ_OK;
+	(void) snprintf(part->why, sizeof(part->why), "%s", part->known ? "" : err->text);
+	return part->known;
+}
+
+static inline int64_t relmq__field_number(const char *text)
+{
+	return text != NULL ? strtoll(text, NULL, 10) : 0;
+}
+
+static inline void relmq__field_name(relmq__name *to, MYSQL_RES *res, MYSQL_ROW row, int column)
+{
+	size_t len = mysql_fetch_lengths(res)[column];
+	*to = (relmq__name){ .len = len < sizeof(to->text) ? len : sizeof(to->text) - 1 };
+	if (row[column] != NULL)
+		memcpy(to->text, row[column], to->len);
+}
+
+#endif

@@ -1,0 +1,106 @@
+/* admin/problems/snapshot.c - makes a snapshot in which nothing is known yet, and frees a snapshot. */
+#include "admin/problems/snapshot.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "records/ladder_names.h"
+
+static const relmq__broker_queue unasked = { .ready = RELMQ__UNCOUNTED, .consumers = RELMQ__UNCOUNTED };
+
+static bool add_queue(relmq__snapshot *s, const char *name, const relmq__consumer_queue *consumer)
+{
+	for (size_t i = 0; i < s->queue_count; i++)
+		if (strcmp(s->queues[i].name, name) == 0)
+			return true;
+	relmq__seen_queue *q = &s->queues[s->queue_count++];
+	q->name = name;
+	q->consumer = consumer;
+	q->ladder = relmq__settings_dlx(s->settings, name);
+	q->work = q->parking = unasked;
+	(void) snprintf(q->work.name, sizeof(q->work.name), "%s", name);
+	relmq__ladder_parked_name(q->parking.name, name);
+	if (q->ladder == NULL || q->ladder->retry == RELMQ__RETRY_NATIVE)
+		return true;
+	q->tiers = calloc(q->ladder->tier_count + 1, sizeof(*q->tiers));
+	if (q->tiers == NULL)
+		return false;
+	q->tier_count = q->ladder->tier_count;
+	for (size_t i = 0; i < q->tier_count; i++) {
+		q->tiers[i] = unasked;
+		relmq__ladder_tier_name(q->tiers[i].name, name, q->ladder->tiers[i]);
+	}
+	return true;
+}
+
+static bool add_queues(relmq__snapshot *s)
+{
+	const relmq__consumer_settings *consumer = &s->settings->consumer;
+	const relmq__dlx_settings *dlx = &s->settings->dlx;
+	s->queues = calloc(consumer->queue_count + dlx->queue_count + 1, sizeof(*s->queues));
+	bool ok = s->queues != NULL;
+	for (size_t i = 0; ok && i < consumer->queue_count; i++)
+		ok = add_queue(s, consumer->queues[i].queue, &consumer->queues[i]);
+	for (size_t i = 0; ok && i < dlx->queue_count; i++)
+		ok = add_queue(s, dlx->queues[i].queue, NULL);
+	return ok;
+}
+
+static bool add_checks(relmq__snapshot *s)
+{
+	s->checks = calloc(s->settings->check_count + 1, sizeof(*s->checks));
+	if (s->checks == NULL)
+		return false;
+	s->check_count = s->settings->check_count;
+	for (size_t i = 0; i < s->check_count; i++) {
+		relmq__seen_check *c = &s->checks[i];
+		c->settings = &s->settings->checks[i];
+		c->ended_us = c->age_us = c->took_us = c->differs_since_us = c->deadline_us = RELMQ__UNCOUNTED;
+		c->expected_rows = c->found_rows = c->repaired = RELMQ__UNCOUNTED;
+		for (int kind = 0; kind < RELMQ__CHECK_KINDS; kind++)
+			c->keys[kind] = RELMQ__UNCOUNTED;
+	}
+	return true;
+}
+
+relmq__snapshot *relmq__snapshot_new(const relmq__settings *s)
+{
+	enum { U = RELMQ__UNCOUNTED };
+	relmq__snapshot *snapshot = calloc(1, sizeof(*snapshot));
+	if (snapshot == NULL)
+		return NULL;
+	struct timespec now;
+	(void) clock_gettime(CLOCK_REALTIME, &now);
+	snapshot->settings = s;
+	snapshot->clock_us = (int64_t) now.tv_sec * 1000000 + now.tv_nsec / 1000;
+	snapshot->oldest_ready_us = snapshot->oldest_deferred_us = snapshot->oldest_unheld_us = -1;
+	snapshot->relays.free_shards = U;
+	snapshot->counts = (relmq__counts){ { U, U, U, U, U }, U, { U, U }, U, U, { U, U }, "" };
+	if (!add_queues(snapshot) || !add_checks(snapshot)) {
+		relmq__snapshot_free(snapshot);
+		return NULL;
+	}
+	return snapshot;
+}
+
+void relmq__snapshot_free(relmq__snapshot *snapshot)
+{
+	if (snapshot == NULL)
+		return;
+	for (size_t i = 0; i < snapshot->relays.count; i++)
+		json_decref(snapshot->relays.items[i].report);
+	for (size_t i = 0; i < snapshot->queue_count; i++)
+		free(snapshot->queues[i].tiers);
+	for (size_t i = 0; i < snapshot->sagas.count; i++)
+		relmq__sagas_free(&snapshot->sagas.items[i].examples);
+	free(snapshot->sagas.items);
+	free(snapshot->checks);
+	free(snapshot->relays.items);
+	free(snapshot->failed.items);
+	free(snapshot->abandoned.items);
+	free(snapshot->queues);
+	relmq__differences_free(&snapshot->differences);
+	relmq__reports_free(&snapshot->consumers);
+	free(snapshot);
+}
