@@ -1,4 +1,5 @@
-/* admin/alerts/alerts.c - see alerts.h and README.md. */
+/* admin/alerts/alerts.c - the thread that keeps the tickets in rounds, and a thread for each alert in flight.
+ * README.md has the steps of a round. */
 #include "admin/alerts/alerts.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* admin/alerts/history.c - see history.h. */
+/* admin/alerts/history.c - puts the tickets and the gaps between watched spans on one timeline. */
 #include "admin/alerts/history.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* admin/alerts/notifier.c - see notifier.h. */
+/* admin/alerts/notifier.c - writes an alert as JSON, and pipes it to a command or POSTs it. */
 #include "admin/alerts/notifier.h"
 
 #include <errno.h>

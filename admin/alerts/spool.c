@@ -1,4 +1,4 @@
-/* admin/alerts/spool.c - see spool.h. */
+/* admin/alerts/spool.c - writes, locks and adopts the files of tickets. */
 #include "admin/alerts/spool.h"
 
 #include <dirent.h>

@@ -1,4 +1,4 @@
-/* admin/alerts/store.c - see store.h. */
+/* admin/alerts/store.c - one table of columns drives the SELECT, the INSERT and the JSON of a ticket. */
 #include "admin/alerts/store.h"
 
 #include <stdlib.h>

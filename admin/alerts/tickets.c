@@ -1,4 +1,5 @@
-/* admin/alerts/tickets.c - see tickets.h. */
+/* admin/alerts/tickets.c - opens and closes a ticket after a series of equal answers, and keeps the alerts of a
+ * problem in order. */
 #include "admin/alerts/tickets.h"
 
 #include <stdlib.h>

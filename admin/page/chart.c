@@ -1,9 +1,8 @@
-/* admin/page/chart.c - see chart.h. A minute is one unit wide; the style sheet stretches the picture. */
+/* admin/page/chart.c - draws a series as one SVG path. A minute is one unit wide; the style sheet stretches the
+ * picture. */
 #include "admin/page/chart.h"
 
 #include <string.h>
-
-#include "admin/page/html.h"
 
 enum { HEIGHT = 100, LAST = RELMQ__CHART_MINUTES - 1 };
 

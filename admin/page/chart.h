@@ -2,7 +2,7 @@
 #ifndef RELMQ_ADMIN_PAGE_CHART_H
 #define RELMQ_ADMIN_PAGE_CHART_H
 
-#include "admin/page/labels.h"
+#include "admin/page/html.h"
 #include "admin/serve/view.h"
 #include "base/buf.h"
 

@@ -4,7 +4,6 @@
 #define RELMQ_ADMIN_PAGE_PARTS_H
 
 #include "admin/page/html.h"
-#include "admin/page/labels.h"
 #include "admin/page/page.h"
 #include "admin/problems/findings.h"
 
@@ -18,8 +17,7 @@ void relmq__page_trace_link(relmq__buf *out, const char *msg_id, size_t len);
 /** The forms that start a trace, filled in from `search`. */
 void relmq__page_trace_forms(relmq__buf *out, const relmq__page_search *search);
 
-/* The sections of the overview, each in the file of its name under sections/. */
-void relmq__page_problems(relmq__buf *out, const relmq__view *view);
+/* The sections of the overview. */
 void relmq__page_sagas(relmq__buf *out, const relmq__view *view);  /* nothing where sagas are not used */
 void relmq__page_checks(relmq__buf *out, const relmq__view *view); /* nothing without checks */
 void relmq__page_queues(relmq__buf *out, const relmq__view *view);

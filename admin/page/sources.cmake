@@ -12,13 +12,9 @@ list(APPEND relmq_admin_sources
     ${PROJECT_BINARY_DIR}/page_style.c
     admin/page/chart.c
     admin/page/html.c
-    admin/page/labels.c
     admin/page/layout.c
     admin/page/overview.c
-    admin/page/reasons.c
     admin/page/checks.c
-    admin/page/parked.c
-    admin/page/problems.c
     admin/page/queues.c
     admin/page/relays.c
     admin/page/sagas.c

@@ -1,4 +1,4 @@
-/* admin/problems/locks.c - see locks.h.
+/* admin/problems/locks.c - provokes a lock wait to see who holds the lock.
  *
  * InnoDB shows the holder of a row lock only while another transaction waits for the row. So a second session waits for
  * a moment, and the first session reads which transaction blocks it. */

@@ -1,6 +1,6 @@
-/* admin/problems/policies.c - see policies.h. Each queue is one request, because the list of queues is costly on
- * a large broker. But that answer has the policy only from the queue's statistics, which a new queue lacks, and every
- * queue while the broker's metrics collector is off. The list, asked without statistics, has the policy always. */
+/* admin/problems/policies.c - asks about each queue in one request, because the list of queues is costly on a large
+ * broker. But that answer has the policy only from the queue's statistics, which a new queue lacks, and every queue
+ * while the broker's metrics collector is off. The list, asked without statistics, has the policy always. */
 #include "admin/problems/policies.h"
 
 #include <ctype.h>

@@ -1,4 +1,4 @@
-/* admin/problems/rule.h - what a rule is, and how a rule gives its answers. table.c lists the rules. */
+/* admin/problems/rule.h - what a rule is, and how a rule gives its answers. rules.c lists the rules. */
 #ifndef RELMQ_ADMIN_PROBLEMS_RULE_H
 #define RELMQ_ADMIN_PROBLEMS_RULE_H
 
@@ -60,22 +60,22 @@ void relmq__judge_trace(relmq__judge *j, const char *id, size_t len);
 #define RELMQ__SHOW_SESSIONS "mysql -e 'SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST'"
 #define RELMQ__MORE_SESSIONS "raise the limit, or lower consumer.workers"
 
-/* servers.c */
+/* rules_servers.c */
 relmq__rule_fn relmq__find_schema_differs, relmq__find_database_down, relmq__find_database_read_only,
     relmq__find_broker_down;
-/* outbox.c */
+/* rules_outbox.c */
 relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_blocked,
     relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned, relmq__find_rows_locked,
     relmq__find_rows_old;
-/* queues.c */
+/* rules_queues.c */
 relmq__rule_fn relmq__find_queue_missing, relmq__find_queue_no_leader, relmq__find_no_consumer, relmq__find_parked,
     relmq__find_keys_held, relmq__find_policy_missing;
-/* consumers.c */
+/* rules_consumers.c */
 relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find_message_stuck, relmq__find_retrying,
     relmq__find_queue_growing, relmq__find_latency;
-/* sagas.c */
+/* rules_sagas.c */
 relmq__rule_fn relmq__find_saga_stuck;
-/* checks.c */
+/* rules_checks.c */
 relmq__rule_fn relmq__find_check_differs, relmq__find_check_late;
 
 #endif

@@ -1,4 +1,4 @@
-/* admin/reconcile/command.c - see command.h. */
+/* admin/reconcile/command.c - checks the options and the names of checks before any check runs. */
 #include "admin/reconcile/command.h"
 
 #include <stdlib.h>

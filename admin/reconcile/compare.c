@@ -1,4 +1,4 @@
-/* admin/reconcile/compare.c - see compare.h. */
+/* admin/reconcile/compare.c - merges the two sorted lists of each look with the findings of the look before. */
 #include "admin/reconcile/compare.h"
 
 #include <inttypes.h>
@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "admin/reconcile/course.h"
-#include "admin/reconcile/look.h"
 #include "base/clock.h"
 #include "base/error.h"
 

@@ -2,7 +2,7 @@
 #ifndef RELMQ_ADMIN_RECONCILE_COMPARE_H
 #define RELMQ_ADMIN_RECONCILE_COMPARE_H
 
-#include "admin/reconcile/pulse.h"
+#include "admin/reconcile/look.h"
 #include "admin/reconcile/result.h"
 
 /** Takes `check` and `started_us` from `run`, and sets outcome, rows, counts and findings. A look follows as long as

@@ -1,4 +1,4 @@
-/* admin/reconcile/course.c - see course.h. */
+/* admin/reconcile/course.c - the phases of a key that has differed: changed, still, unseen, over. */
 #include "admin/reconcile/course.h"
 
 /* Every look at a busy system meets new messages on their way, so watching has to end somewhere. The second look is

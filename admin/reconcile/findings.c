@@ -1,4 +1,4 @@
-/* admin/reconcile/findings.c - see findings.h. */
+/* admin/reconcile/findings.c - packs findings into the records of a tape, and reads them back. */
 #include "admin/reconcile/findings.h"
 
 #include <stdlib.h>

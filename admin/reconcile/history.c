@@ -1,4 +1,4 @@
-/* admin/reconcile/history.c - see history.h. */
+/* admin/reconcile/history.c - the SQL that begins, records, amends and purges the runs of a check. */
 #include "admin/reconcile/history.h"
 
 #include <inttypes.h>

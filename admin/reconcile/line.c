@@ -1,4 +1,4 @@
-/* admin/reconcile/line.c - see line.h. */
+/* admin/reconcile/line.c - splits a JSON array into its items; numbers keep their digits. */
 #include "admin/reconcile/line.h"
 
 #include <string.h>

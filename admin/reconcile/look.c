@@ -1,12 +1,13 @@
-/* admin/reconcile/look.c - see look.h. */
+/* admin/reconcile/look.c - opens both sides, settles the form of their keys, and waits for their threads. */
 #include "admin/reconcile/look.h"
 
 #include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdarg.h>
 
-#include "admin/reconcile/output.h"
 #include "admin/reconcile/select.h"
+#include "admin/reconcile/side_command.h"
 #include "admin/reconcile/zone.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -27,6 +28,25 @@ typedef struct side {
 	relmq_code code;
 	relmq_error error;
 } side;
+
+relmq_code relmq__pulse_beat(relmq__pulse *p, relmq_error *err, const char *fmt, ...)
+{
+	if (*p->stop)
+		return relmq__fail(err, RELMQ_ECLOSED, 0, "a signal stopped the run");
+	relmq__db_close_if_dropped(p->db);
+	if (p->db->mysql == NULL)
+		return relmq__fail(
+		    err, RELMQ_EDB, 0, "the connection that held the check's lock was lost; run the check again");
+	if (relmq__progress_is_due(&p->progress) && p->progress.terminal) {
+		char text[128];
+		va_list args;
+		va_start(args, fmt);
+		(void) vsnprintf(text, sizeof(text), fmt, args);
+		va_end(args);
+		relmq__progress_say(&p->progress, "%.20s: %s", p->name, text);
+	}
+	return RELMQ_OK;
+}
 
 static relmq_code blame(const side *d, relmq_error *err)
 {

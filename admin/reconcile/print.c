@@ -1,4 +1,4 @@
-/* admin/reconcile/print.c - see print.h. */
+/* admin/reconcile/print.c - reads the findings once for each kind, and writes them as text or JSON. */
 #include "admin/reconcile/print.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* admin/reconcile/row.c - see row.h. */
+/* admin/reconcile/row.c - packs, unpacks and compares rows. */
 #include "admin/reconcile/row.h"
 
 #include <stdint.h>

@@ -1,4 +1,4 @@
-/* admin/reconcile/run.c - see run.h. */
+/* admin/reconcile/run.c - the steps of a run, and the test for a side that has shrunk. */
 #include "admin/reconcile/run.h"
 
 #include <poll.h>

@@ -1,4 +1,4 @@
-/* admin/reconcile/select.c - see select.h. */
+/* admin/reconcile/select.c - prepares the SELECT to learn its columns, then streams its rows into a sink. */
 #include "admin/reconcile/select.h"
 
 #include <errno.h>
@@ -9,9 +9,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "admin/reconcile/clock.h"
-#include "admin/reconcile/warnings.h"
+#include "admin/reconcile/frozen_clock.h"
 #include "base/error.h"
+#include "base/log.h"
 #include "settings/check_rules.h"
 #include "sql/lexer.h"
 
@@ -22,6 +22,71 @@ enum {
 	FORBIDDEN_BY_OPTION = 1290,
 	UNKNOWN_TIME_ZONE = 1298
 };
+
+/* --- the warnings that tell of a cut list or value ------------------------------------------- */
+
+enum { MOST_WARNINGS = 65535 }; /* of max_error_count, and of the count that the protocol carries */
+
+/* MySQL lets only an administrator raise max_error_count, which is 1,024 there. */
+static relmq_code keep_warnings(relmq__db *db, relmq_error *err)
+{
+	relmq_code rc = relmq__db_execf(db, NULL, err, "SET sql_notes = 0");
+	if (rc == RELMQ_OK)
+		rc = relmq__db_execf(db, NULL, err, "SET max_error_count = %d", MOST_WARNINGS);
+	return rc == RELMQ_EDB && err->native == NEEDS_PRIVILEGE ? RELMQ_OK : rc;
+}
+
+static bool tells_of_cut(long number)
+{
+	static const long cuts[] = {
+		1256, /* UNCOMPRESS() gave NULL for a large value */
+		1260, /* GROUP_CONCAT(), JSON_ARRAYAGG() */
+		1264, /* a number was clipped to the range of its type */
+		1265, /* a column of JSON_TABLE() was too narrow */
+		1301, /* a function gave NULL for a value above max_allowed_packet */
+		1317, /* interrupted */
+		1931, /* max_recursive_iterations, LIMIT ROWS EXAMINED */
+	};
+	for (size_t i = 0; i < sizeof(cuts) / sizeof(cuts[0]); i++)
+		if (cuts[i] == number)
+			return true;
+	return false;
+}
+
+static relmq_code judge_warnings(MYSQL_RES *res, unsigned raised, relmq_error *err)
+{
+	const char *first = "none was kept";
+	unsigned kept = 0;
+	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL; kept++) {
+		if (tells_of_cut(strtol(row[1], NULL, 10)))
+			return relmq__fail(err, RELMQ_EDB, 0, "the server cut the result: %s", row[2]);
+		if (kept == 0)
+			first = row[2];
+	}
+	if (kept < raised || raised == MOST_WARNINGS)
+		return relmq__fail(err, RELMQ_EDB, 0,
+		    "the server may have cut the result, because it keeps only %u warnings; remove their cause (%.80s)%s",
+		    kept, first, kept < MOST_WARNINGS ? ", or raise its max_error_count" : "");
+	LOG_WARN("reconcile", "the server warns about a SELECT: %s", first);
+	return RELMQ_OK;
+}
+
+/* After the last row. Fails when a warning tells of a cut, or when the server has not kept every warning. */
+static relmq_code check_warnings(relmq__db *db, relmq_error *err)
+{
+	static const char sql[] = "SHOW WARNINGS";
+	MYSQL_RES *res = NULL;
+	unsigned raised = mysql_warning_count(db->mysql);
+	if (raised == 0)
+		return RELMQ_OK;
+	relmq_code rc = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
+	if (rc == RELMQ_OK)
+		rc = judge_warnings(res, raised, err);
+	mysql_free_result(res);
+	return rc;
+}
+
+/* --- the session ----------------------------------------------------------------------------- */
 
 relmq_code relmq__select_check(const char *sql, relmq_error *err)
 {
@@ -90,7 +155,7 @@ static relmq_code set_session(relmq__select *q, const relmq__check_result *run, 
 	if (rc == RELMQ_OK)
 		rc = stop_clock(q, run->started_us / 1000000, err);
 	if (rc == RELMQ_OK)
-		rc = relmq__warnings_keep(&q->db, err);
+		rc = keep_warnings(&q->db, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__db_execf(&q->db, NULL, err, "SET SESSION TRANSACTION READ ONLY");
 	if (rc == RELMQ_OK)
@@ -242,7 +307,7 @@ relmq_code relmq__select_read(relmq__select *q, relmq__sink *sink, relmq_error *
 	if (rc == RELMQ_OK)
 		rc = take_rows(q, res, sink, err);
 	if (rc == RELMQ_OK)
-		rc = relmq__warnings_check(&q->db, err);
+		rc = check_warnings(&q->db, err);
 	mysql_thread_end();
 	return rc;
 }

@@ -1,4 +1,4 @@
-/* admin/reconcile/sink.c - see sink.h. */
+/* admin/reconcile/sink.c - checks the sizes in a row, gives its key the common form, and passes it to the sorter. */
 #include "admin/reconcile/sink.h"
 
 #include <inttypes.h>

@@ -1,10 +1,10 @@
-/* admin/reconcile/sorter.c - see sorter.h. */
+/* admin/reconcile/sorter.c - an external merge sort: quicksort in memory, then a heap over the stretches of the
+ * tape. */
 #include "admin/reconcile/sorter.h"
 
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#include "admin/reconcile/order.h"
 #include "base/error.h"
 
 enum { WAYS_MAX = 128 };
@@ -26,6 +26,71 @@ struct relmq__sorter {
 	way *heap[WAYS_MAX];
 	size_t heap_count;
 };
+
+/* --- in memory ------------------------------------------------------------------------------- */
+
+/* A multikey quicksort, whose digit is seven bytes of the key. The digit lies in the entry, so a comparison does not
+ * touch the row, and a prefix that all keys share is read once. */
+typedef struct order_entry {
+	uint64_t digit; /* set while sorting */
+	const char *packed;
+} order_entry;
+
+enum { DIGIT_BYTES = 7, GOES_ON = 8 }; /* the lowest byte of a digit: how many bytes the key has left, or GOES_ON */
+
+static void load_digits(order_entry *e, size_t count, size_t depth)
+{
+	for (size_t i = 0; i < count; i++) {
+		relmq__check_row row;
+		(void) relmq__check_row_unpack(e[i].packed, &row);
+		size_t left = row.key.len - depth;
+		uint64_t digit = left > DIGIT_BYTES ? GOES_ON : left;
+		for (size_t j = 0; j < DIGIT_BYTES && j < left; j++)
+			digit |= (uint64_t) (unsigned char) row.key.bytes[depth + j] << (8 * (DIGIT_BYTES - j));
+		e[i].digit = digit;
+	}
+}
+
+/* Moves the entries below `bound` to the front, and counts them. Always swapping is faster than a branch. */
+static size_t partition(order_entry *e, size_t count, uint64_t bound)
+{
+	size_t below = 0;
+	for (size_t i = 0; i < count; i++) {
+		order_entry moved = e[i];
+		e[i] = e[below];
+		e[below] = moved;
+		below += moved.digit < bound;
+	}
+	return below;
+}
+
+/* With random pivots, no natural order of the input makes the recursion deep. */
+static void sort(order_entry *e, size_t count, size_t depth, uint64_t *random)
+{
+	while (count > 1) {
+		*random = *random * UINT64_C(6364136223846793005) + 1;
+		uint64_t pivot = e[((*random >> 32) * count) >> 32].digit;
+		size_t less = partition(e, count, pivot);
+		size_t equal = partition(e + less, count - less, pivot + 1);
+		sort(e, less, depth, random);
+		sort(e + less + equal, count - less - equal, depth, random);
+		if (equal == 1 || (pivot & 0xff) != GOES_ON)
+			return;
+		e += less;
+		count = equal;
+		depth += DIGIT_BYTES;
+		load_digits(e, count, depth);
+	}
+}
+
+static void order_entries(order_entry *entries, size_t count)
+{
+	uint64_t random = (uintptr_t) entries;
+	load_digits(entries, count, 0);
+	sort(entries, count, 0, &random);
+}
+
+/* --- on the tape ----------------------------------------------------------------------------- */
 
 relmq_code relmq__sorter_new(relmq__sorter **out, const char *directory, size_t memory, relmq_error *err)
 {
@@ -73,9 +138,9 @@ static relmq_code end_stretch(relmq__sorter *s, relmq_error *err)
 
 static relmq_code spill(relmq__sorter *s, relmq_error *err)
 {
-	relmq__order_entry *entries = s->memory;
+	order_entry *entries = s->memory;
 	relmq_code rc = RELMQ_OK;
-	relmq__order_entries(entries, s->row_count);
+	order_entries(entries, s->row_count);
 	for (size_t i = 0; rc == RELMQ_OK && i < s->row_count; i++) {
 		relmq__check_row row;
 		(void) relmq__check_row_unpack(entries[i].packed, &row);
@@ -87,7 +152,7 @@ static relmq_code spill(relmq__sorter *s, relmq_error *err)
 
 relmq_code relmq__sorter_add(relmq__sorter *s, const relmq__check_row *row, relmq_error *err)
 {
-	relmq__order_entry *entries = s->memory;
+	order_entry *entries = s->memory;
 	size_t size = relmq__check_row_size(row);
 	bool fits = (s->row_count + 1) * sizeof(*entries) + s->row_bytes + size <= s->size;
 	relmq_code rc = fits ? RELMQ_OK : spill(s, err);

@@ -1,13 +1,11 @@
 # These files know no database, and unit tests link them.
 set(relmq_reconcile_plain
     admin/reconcile/findings.c
-    admin/reconcile/order.c
     admin/reconcile/row.c
     admin/reconcile/sorter.c
     admin/reconcile/tape.c
     admin/reconcile/form.c
     admin/reconcile/line.c
-    admin/reconcile/precision.c
     admin/reconcile/zone.c)
 list(TRANSFORM relmq_reconcile_plain PREPEND ${PROJECT_SOURCE_DIR}/)
 list(APPEND relmq_admin_sources ${relmq_reconcile_plain}
@@ -18,10 +16,8 @@ list(APPEND relmq_admin_sources ${relmq_reconcile_plain}
     admin/reconcile/compare.c
     admin/reconcile/course.c
     admin/reconcile/look.c
-    admin/reconcile/pulse.c
-    admin/reconcile/clock.c
-    admin/reconcile/output.c
+    admin/reconcile/frozen_clock.c
+    admin/reconcile/side_command.c
     admin/reconcile/select.c
-    admin/reconcile/sink.c
-    admin/reconcile/warnings.c)
+    admin/reconcile/sink.c)
 include(admin/reconcile/repair/sources.cmake)

@@ -1,4 +1,4 @@
-/* admin/reconcile/tape.c - see tape.h. */
+/* admin/reconcile/tape.c - buffered writes and reads of an unnamed file. */
 #include "admin/reconcile/tape.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* admin/reconcile/zone.c - see zone.h. */
+/* admin/reconcile/zone.c - converts times with the C library, after setting TZ for the process. */
 #include "admin/reconcile/zone.h"
 
 #include <fnmatch.h>

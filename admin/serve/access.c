@@ -1,4 +1,4 @@
-/* admin/serve/access.c - see access.h. */
+/* admin/serve/access.c - opens the listening socket, and checks the Host header and the password of a request. */
 #include "admin/serve/access.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* admin/serve/clients.c - see clients.h. */
+/* admin/serve/clients.c - a fixed table of connections; a slow client is dropped by shutting its socket down. */
 #include "admin/serve/clients.h"
 
 #include <sys/socket.h>

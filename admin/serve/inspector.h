@@ -4,8 +4,24 @@
 #define RELMQ_ADMIN_SERVE_INSPECTOR_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 
-#include "admin/serve/inspection.h"
+#include "admin/problems/findings.h"
+#include "admin/serve/view.h"
+
+/** A view together with the memory behind it. Any thread may hold an inspection. */
+typedef struct relmq__inspection {
+	relmq__view view;
+	atomic_int holders;
+	relmq__settings settings; /* a shallow copy, whose thresholds no reload changes */
+	relmq__snapshot *snapshot;
+	relmq__findings findings;
+	relmq__series *series;
+	struct relmq__reasons *reasons;
+} relmq__inspection;
+
+/** The last holder frees the inspection. Accepts NULL. */
+void relmq__inspection_release(relmq__inspection *inspection);
 
 typedef struct relmq__inspector {
 	const relmq__settings *settings;

@@ -1,4 +1,4 @@
-/* admin/serve/metrics.c - see metrics.h. A test compares the names with docs/monitoring/METRICS.md. */
+/* admin/serve/metrics.c - writes each family of metrics. A test compares the names with docs/monitoring/METRICS.md. */
 #include "admin/serve/metrics.h"
 
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include <relmq/version.h>
 
 #include "admin/outbox/outbox.h"
-#include "admin/serve/figures.h"
+#include "admin/serve/view.h"
 #include "base/utf8.h"
 
 /* --- the format --------------------------------------------------------------------- */

@@ -1,11 +1,11 @@
-/* admin/serve/minutes.c - see minutes.h. */
+/* admin/serve/minutes.c - stores running totals, and turns them into rates when it reads them. */
 #include "admin/serve/minutes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/serve/figures.h"
+#include "admin/serve/view.h"
 #include "base/error.h"
 #include "db/literal.h"
 

@@ -1,4 +1,4 @@
-/* admin/serve/routes.c - see routes.h. */
+/* admin/serve/routes.c - answers from the newest inspection; only a trace asks the servers itself. */
 #include "admin/serve/routes.h"
 
 #include <microhttpd.h>
@@ -6,8 +6,8 @@
 #include <time.h>
 
 #include "admin/page/page.h"
-#include "admin/serve/figures.h"
 #include "admin/serve/metrics.h"
+#include "admin/serve/view.h"
 #include "admin/trace/trace.h"
 #include "base/error.h"
 #include "json/write.h"

@@ -4,14 +4,62 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "admin/alerts/alerts.h"
+#include "admin/serve/minutes.h"
 #include "admin/serve/routes.h"
-#include "admin/serve/watcher.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "program/args.h"
 #include "program/program.h"
 
-enum { TICK_MS = 100 };
+enum { TICK_MS = 100, LOCK_WAIT_S = 1, INSPECTION_WAIT_MS = 600000 };
+
+/* A thread that asks for an inspection every alerts.interval, passes the snapshot to the tickets, and writes the rows
+ * of each minute. */
+typedef struct watcher {
+	relmq__inspector *inspector;
+	relmq__alerts *alerts;
+	int64_t written_minute;
+	bool cannot_write; /* and the log has said so */
+} watcher;
+
+static void write_minute(watcher *w, const relmq__snapshot *s)
+{
+	if (!s->tables.known || s->read_only || relmq__minute_of(s) == w->written_minute)
+		return;
+	relmq__db db;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, true, &err);
+	if (code == RELMQ_OK)
+		code = relmq__minutes_write(&db, s, &err);
+	if (code == RELMQ_OK)
+		w->written_minute = relmq__minute_of(s);
+	else if (!w->cannot_write)
+		LOG_WARN("serve", "the charts get no new numbers: %s%s", err.text,
+		    (err.flags & RELMQ_F_RETRY) != 0 ? "" : "; run relmq migrate, and check the account's rights");
+	w->cannot_write = code != RELMQ_OK;
+	relmq__db_close(&db);
+}
+
+static void *watch(void *arg)
+{
+	watcher *w = arg;
+	relmq__loop_begin("watcher");
+	for (int64_t next_ms = 0; relmq__inspector_idle(w->inspector, next_ms);) {
+		relmq__loop_turn();
+		next_ms = relmq__now_ms() + w->inspector->settings->alerts.interval_ms;
+		relmq__inspection *in = relmq__inspector_get(w->inspector, 0, INSPECTION_WAIT_MS);
+		if (in == NULL)
+			continue;
+		relmq__alerts_note(w->alerts, in->snapshot);
+		write_minute(w, in->snapshot);
+		relmq__inspection_release(in);
+	}
+	relmq__loop_end();
+	mysql_thread_end();
+	return NULL;
+}
 
 static int no_thread(int error)
 {
@@ -22,8 +70,9 @@ static int run_until_signal(
     relmq__inspector *inspector, relmq__alerts *alerts, relmq__web *web, const sigset_t *signals)
 {
 	const volatile sig_atomic_t *stop = relmq__program_stop();
-	relmq__watcher watcher;
-	int error = relmq__watcher_start(&watcher, inspector, alerts);
+	watcher w = { .inspector = inspector, .alerts = alerts };
+	pthread_t thread;
+	int error = pthread_create(&thread, NULL, watch, &w);
 	if (error != 0)
 		return no_thread(error);
 	(void) pthread_sigmask(SIG_UNBLOCK, signals, NULL);
@@ -38,7 +87,7 @@ static int run_until_signal(
 	LOG_INFO("serve", "stopping");
 	relmq__inspector_stop(inspector);
 	relmq__web_stop(web);
-	relmq__watcher_end(&watcher);
+	(void) pthread_join(thread, NULL);
 	return RELMQ__EXIT_OK;
 }
 

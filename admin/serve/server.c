@@ -1,4 +1,4 @@
-/* admin/serve/server.c - see server.h. */
+/* admin/serve/server.c - the callbacks of libmicrohttpd, and the security headers of each answer. */
 #include "admin/serve/server.h"
 
 #include <microhttpd.h>

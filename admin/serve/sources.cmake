@@ -1,12 +1,11 @@
 list(APPEND relmq_admin_sources
     admin/serve/access.c
     admin/serve/clients.c
-    admin/serve/figures.c
-    admin/serve/inspection.c
     admin/serve/inspector.c
     admin/serve/metrics.c
     admin/serve/minutes.c
+    admin/serve/reasons.c
     admin/serve/routes.c
     admin/serve/serve.c
     admin/serve/server.c
-    admin/serve/watcher.c)
+    admin/serve/view.c)

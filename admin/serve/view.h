@@ -33,4 +33,14 @@ typedef struct relmq__view {
 	int64_t took_us;                      /* how long the inspection took */
 } relmq__view;
 
+/* Figures that are derived from an inspection. -1 means not known, and so does a sum with such a part. */
+int64_t relmq__figures_add(int64_t a, int64_t b);
+/** `done` and `retried` are running totals here. */
+relmq__minute relmq__figures_of_outbox(const relmq__snapshot *s);
+relmq__minute relmq__figures_of_queue(const relmq__snapshot *s, const relmq__seen_queue *q);
+/** The messages in all retry tiers of a queue. */
+int64_t relmq__figures_retrying(const relmq__seen_queue *q);
+/** Do messages stand still? */
+relmq__rule_answer relmq__figures_standstill(const relmq__view *view);
+
 #endif

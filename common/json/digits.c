@@ -1,4 +1,4 @@
-/* json/digits.c - see digits.h. */
+/* json/digits.c - counts the significant digits of each number, and quotes the numbers that have too many. */
 #include "json/digits.h"
 
 #include <stdint.h>

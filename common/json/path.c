@@ -1,4 +1,4 @@
-/* json/path.c - see path.h. */
+/* json/path.c - parses a path, and skips through checked text to its value. */
 #include "json/path.h"
 
 #include <stdbool.h>

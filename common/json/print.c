@@ -1,4 +1,4 @@
-/* json/print.c - see print.h. */
+/* json/print.c - indents checked text token by token. */
 #include "json/print.h"
 
 #include "base/utf8.h"

@@ -1,4 +1,4 @@
-/* json/text.c - see text.h. */
+/* json/text.c - a validator that builds no tree, and the decoder of escapes. */
 #include "json/text.h"
 
 #include <stdint.h>

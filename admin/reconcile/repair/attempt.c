@@ -80,7 +80,7 @@ static void add_earlier(relmq__repair_entry *entry, const char *id)
 
 /* --- the steps of the transaction --------------------------------------------------------- */
 
-/* At REPEATABLE READ, INSERT .. SELECT locks the rows that it reads. So a writer's newer message cannot get in front of a
+/* At this level INSERT .. SELECT locks the rows that it reads. So a writer's newer message cannot get in front of a
  * repair with the older value. */
 static relmq_code begin(attempt *a, relmq_error *err)
 {

@@ -1,4 +1,4 @@
-/* admin/reconcile/repair/repair.c - see repair.h. */
+/* admin/reconcile/repair/repair.c - walks through the findings, one at a time. */
 #include "admin/reconcile/repair/repair.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* admin/reconcile/repair/report.c - see report.h. */
+/* admin/reconcile/repair/report.c - counts the outcomes, and keeps the first examples of each. */
 #include "admin/reconcile/repair/report.h"
 
 #include <inttypes.h>

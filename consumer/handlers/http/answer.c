@@ -1,4 +1,5 @@
-/* consumer/handlers/http/answer.c - see answer.h. */
+/* consumer/handlers/http/answer.c - takes the status, the headers and the body as libcurl delivers them, each with a
+ * bound. */
 #include "consumer/handlers/http/answer.h"
 
 #include <curl/curl.h>

@@ -1,4 +1,4 @@
-/* consumer/handlers/http/headers.c - see headers.h. */
+/* consumer/handlers/http/headers.c - encodes a message as header lines, and parses headers_file. */
 #include "consumer/handlers/http/headers.h"
 
 #include <ctype.h>

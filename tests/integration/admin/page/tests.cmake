@@ -1,6 +1,6 @@
 # The parts of the page that need no server run in every preset.
 set(timeout 240)
-relmq_unit_test(page_parts "$<FILTER:$<TARGET_OBJECTS:relmq>,INCLUDE,/page/(chart|html|labels)[.]c>")
+relmq_unit_test(page_parts "$<FILTER:$<TARGET_OBJECTS:relmq>,INCLUDE,/page/(chart|html)[.]c>")
 
 if(NOT RELMQ_SANITIZE) # a browser takes too long to run three times
   add_test(NAME integration.page COMMAND ${support}/with-stack.sh ${stack}

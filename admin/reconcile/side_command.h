@@ -1,6 +1,6 @@
-/* admin/reconcile/output.h - a side that is a command: runs the command and reads its output. */
-#ifndef RELMQ_ADMIN_RECONCILE_OUTPUT_H
-#define RELMQ_ADMIN_RECONCILE_OUTPUT_H
+/* admin/reconcile/side_command.h - a side that is a command: runs the command and reads its output. */
+#ifndef RELMQ_ADMIN_RECONCILE_SIDE_COMMAND_H
+#define RELMQ_ADMIN_RECONCILE_SIDE_COMMAND_H
 
 #include "admin/reconcile/result.h"
 #include "admin/reconcile/sink.h"

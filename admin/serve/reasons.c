@@ -1,5 +1,5 @@
-/* admin/page/reasons.c - see reasons.h. */
-#include "admin/page/reasons.h"
+/* admin/serve/reasons.c - reads a sample of the parked messages of each queue, and groups it by reason. */
+#include "admin/serve/reasons.h"
 
 #include <stdio.h>
 #include <stdlib.h>

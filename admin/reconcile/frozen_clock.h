@@ -1,7 +1,7 @@
-/* admin/reconcile/clock.h - stops the clock in the text of a SELECT, for a server that does not let a session set
- * its time (secure_timestamp). Asks no server. */
-#ifndef RELMQ_ADMIN_RECONCILE_CLOCK_H
-#define RELMQ_ADMIN_RECONCILE_CLOCK_H
+/* admin/reconcile/frozen_clock.h - stops the clock in the text of a SELECT, for a server that does not let a session
+ * set its time (secure_timestamp). Asks no server. */
+#ifndef RELMQ_ADMIN_RECONCILE_FROZEN_CLOCK_H
+#define RELMQ_ADMIN_RECONCILE_FROZEN_CLOCK_H
 
 #include "base/buf.h"
 

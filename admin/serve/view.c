@@ -1,5 +1,5 @@
-/* admin/serve/figures.c - see figures.h. */
-#include "admin/serve/figures.h"
+/* admin/serve/view.c - derives the figures of the outbox and of each queue, and whether messages stand still. */
+#include "admin/serve/view.h"
 
 #include "base/histogram.h"
 

@@ -1,5 +1,5 @@
-/* admin/reconcile/output.c - see output.h. */
-#include "admin/reconcile/output.h"
+/* admin/reconcile/side_command.c - splits the command's output into lines, and passes their rows to a sink. */
+#include "admin/reconcile/side_command.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
-/* admin/reconcile/clock.c - see clock.h. */
-#include "admin/reconcile/clock.h"
+/* admin/reconcile/frozen_clock.c - replaces each call of a clock function in the text of a SELECT. */
+#include "admin/reconcile/frozen_clock.h"
 
 #include <inttypes.h>
 #include <string.h>
