@@ -264,7 +264,8 @@ static void run_round(relmq__alerts *a)
 	bool stored = advance_in_table(a, &taken, &err);
 	if (!stored)
 		taken = advance(a, &a->tickets);
-	relmq__spool_save(&a->spool, stored ? &(relmq__tickets){ 0 } : &a->tickets);
+	const relmq__tickets none = { 0 };
+	relmq__spool_save(&a->spool, stored ? &none : &a->tickets);
 	if (!stored && !a->alone)
 		LOG_WARN("alerts", "keeping tickets in memory and sending alerts without a lease: %s", err.text);
 	if (stored && a->alone)
