@@ -18,5 +18,4 @@ list(APPEND relmq_admin_sources
     admin/page/queues.c
     admin/page/relays.c
     admin/page/sagas.c
-    admin/page/timeline.c
-    admin/shell.c)
+    admin/page/timeline.c)
