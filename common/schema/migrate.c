@@ -17,6 +17,20 @@ enum {
 	ERROR_DUPLICATE_KEY_NAME = 1061
 };
 
+enum {
+	IDLE_S = 60,            /* longest idle time of the session between two statements */
+	LOCK_WAIT_S = 10,       /* longest wait for a table that an open transaction has read */
+	ALTER_MAX_MS = 86400000 /* an index of a large table is built in one statement */
+};
+
+relmq_code relmq__migrate_open(relmq__db *db, relmq__mysql_settings *settings, relmq_error *err)
+{
+	settings->read_timeout_ms = ALTER_MAX_MS;
+	relmq_code code = relmq__db_open_any(db, settings, LOCK_WAIT_S, true, err);
+	/* The read time-out is a day, but a dead client must not keep the migration lock for that long. */
+	return code == RELMQ_OK ? relmq__db_execf(db, NULL, err, "SET SESSION wait_timeout = %d", IDLE_S) : code;
+}
+
 int relmq__schema_newest(void)
 {
 	return relmq__versions.count;

@@ -20,6 +20,10 @@ typedef struct relmq__migrated {
 	relmq__span versions, additions;
 } relmq__migrated;
 
+/** Opens a session that suits migrations: one statement may take a day. Changes `settings`, which must outlive the
+ *  session. `db` need not be initialized; close it also after a failure. */
+RELMQ_CHECK relmq_code relmq__migrate_open(relmq__db *db, relmq__mysql_settings *settings, relmq_error *err);
+
 /**
  * Mend the tables that exist, then apply the missing `versions` up to `target`, then the missing additions. Several
  * callers may run at once, and the next call finishes a migration that was cut short. Nothing is ever taken back.
