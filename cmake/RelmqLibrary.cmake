@@ -26,6 +26,7 @@ set(relmq_public_headers
     include/relmq/outbox.h
     include/relmq/plugin.h
     include/relmq/publisher.h
+    include/relmq/setup.h
     include/relmq/step.h
     include/relmq/version.h)
 

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/opts.h"
 #include "consumer/engine.h"
+#include "consumer/setup.h"
 #include "settings/keys.h"
 #include "settings/uri.h"
 
@@ -278,6 +279,21 @@ relmq_code relmq_consumer_handle_batch(
 	if (batch == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a function for batches is required");
 	return register_handler(c, queue, fn, batch, arg, err);
+}
+
+relmq_code relmq_consumer_declare(relmq_consumer *c, relmq_error *err)
+{
+	size_t count = c->engine.queue_count;
+	if (count == 0)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "no queue has a handler");
+	relmq__dlx_queue *ladders = calloc(count, sizeof(*ladders)); /* their texts are borrowed */
+	if (ladders == NULL)
+		return relmq__fail_nomem(err);
+	for (size_t i = 0; i < count; i++)
+		ladders[i] = *relmq__settings_dlx(&c->settings, c->settings.consumer.queues[c->entries[i]].queue);
+	relmq_code code = relmq__setup_declare(&c->settings.rabbitmq, ladders, count, err);
+	free(ladders);
+	return code;
 }
 
 relmq_code relmq_consumer_run(relmq_consumer *c, relmq_error *err)

@@ -110,6 +110,7 @@ static void begin_logs(relmq__engine *e)
 		relmq__repeats_init(&e->queues[i].retry_log, RELMQ_LOG_INFO, "worker");
 		relmq__repeats_init(&e->queues[i].parking_log, RELMQ_LOG_WARN, "failure publisher");
 		relmq__repeats_init(&e->queues[i].answer_log, RELMQ_LOG_INFO, "worker");
+		relmq__repeats_init(&e->queues[i].pause_log, RELMQ_LOG_WARN, "worker");
 	}
 }
 
@@ -119,6 +120,7 @@ static void end_logs(relmq__engine *e)
 		relmq__repeats_end(&e->queues[i].retry_log);
 		relmq__repeats_end(&e->queues[i].parking_log);
 		relmq__repeats_end(&e->queues[i].answer_log);
+		relmq__repeats_end(&e->queues[i].pause_log);
 	}
 }
 

@@ -109,11 +109,23 @@ int64_t relmq__engine_delay_ms(const relmq__engine *e, const relmq_delivery *d)
 	const relmq__engine_queue *q = &e->queues[d->queue_index];
 	if (d->verdict == RELMQ_REJECT || q->dlx->tier_count == 0 || (int64_t) d->attempt >= q->settings->max_attempts)
 		return 0;
-	size_t tier = relmq__ladder_tier_after(q->dlx, d->attempt, 0);
+	/* The broker has only the delays of the tiers. A held key can wait for any time. */
+	bool held = d->key.holds_on_retry;
+	size_t tier = relmq__ladder_tier_after(q->dlx, d->attempt, held ? 0 : d->retry_after_ms);
 	int64_t delay_ms = relmq__duration_ms(q->dlx->tiers[tier]);
-	if (q->dlx->retry == RELMQ__RETRY_NATIVE && !d->key.holds_on_retry) /* the broker has no other */
-		return delay_ms;
-	return delay_ms < d->retry_after_ms ? d->retry_after_ms : delay_ms;
+	return held && delay_ms < d->retry_after_ms ? d->retry_after_ms : delay_ms;
+}
+
+void relmq__engine_pause(relmq__engine *e, const relmq_delivery *d)
+{
+	char pause[RELMQ__DURATION_SIZE];
+	relmq__engine_queue *q = &e->queues[d->queue_index];
+	int64_t until_ms = relmq__now_ms() + d->pause_ms, known_ms = atomic_load(&q->paused_until_ms);
+	while (known_ms < until_ms && !atomic_compare_exchange_weak(&q->paused_until_ms, &known_ms, until_ms))
+		continue;
+	relmq__duration_text(d->pause_ms, pause);
+	relmq__repeats_log(&q->pause_log, "queue %s: the handler of message %s pauses the queue for %s%s%s", d->queue,
+	    relmq_delivery_id(d), pause, d->reason[0] != '\0' ? ": " : "", d->reason);
 }
 
 void relmq__engine_free_delivery(relmq__engine *e, relmq_delivery *d)

@@ -24,12 +24,13 @@ typedef struct relmq__engine_queue {
 	const char *consumer; /* name in message_inbox */
 	relmq__handler *handler;
 	relmq__identity identity;
-	bool impatient;          /* receiver: the queue refused x-consumer-timeout */
-	bool parks;              /* the queue parks rejected messages itself; set before its first delivery */
-	size_t held_in_flight;   /* key scheduler: its deliveries of this queue that are not settled */
-	int64_t locked_until_ms; /* key scheduler: a lock blocks this queue's leases */
+	bool impatient;                  /* receiver: the queue refused x-consumer-timeout */
+	bool parks;                      /* the queue parks rejected messages itself; set before its first delivery */
+	size_t held_in_flight;           /* key scheduler: its deliveries of this queue that are not settled */
+	int64_t locked_until_ms;         /* key scheduler: a lock blocks this queue's leases */
+	_Atomic int64_t paused_until_ms; /* workers: a C handler has asked for a pause; 0: never */
 
-	relmq__repeats retry_log, parking_log, answer_log; /* the failure publisher ticks them */
+	relmq__repeats retry_log, parking_log, answer_log, pause_log; /* the failure publisher ticks them */
 } relmq__engine_queue;
 
 enum { RELMQ__LOCK_WAIT_S = 10 }; /* for a row, in a worker's session */
@@ -106,6 +107,8 @@ void relmq__engine_free_delivery(relmq__engine *e, relmq_delivery *d);
 bool relmq__engine_fetch(relmq__engine *e, relmq_delivery *d);
 /** The delay between RETRY and the next attempt; 0: there is no next attempt, and the message is parked. */
 int64_t relmq__engine_delay_ms(const relmq__engine *e, const relmq_delivery *d);
+/** Pauses the delivery's queue for its pause_ms, unless a pause that ends later is in force. Logs the reason. */
+void relmq__engine_pause(relmq__engine *e, const relmq_delivery *d);
 /** Gives a delivery in a final state back to the key scheduler or to the receiver. The receiver is woken separately, by
  *  relmq__engine_tell_receiver(). */
 void relmq__engine_finish(relmq__engine *e, relmq_delivery *d);

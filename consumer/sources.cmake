@@ -3,6 +3,7 @@ list(APPEND relmq_library_sources
     consumer/delivery/bodies.c
     consumer/delivery/crashes.c
     consumer/delivery/delivery.c
+    consumer/delivery/delivery_api.c
     consumer/delivery/emit.c
     consumer/delivery/identity.c
     consumer/delivery/state.c
@@ -33,6 +34,7 @@ list(APPEND relmq_library_sources
     consumer/saga/answer.c
     consumer/saga/role.c
     consumer/sessions.c
+    consumer/setup.c
     consumer/shared.c
     consumer/stats.c
     consumer/transaction/inbox.c

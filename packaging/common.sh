@@ -2,7 +2,8 @@
 #
 # What package.sh and release.sh share: versions, and the folder of a result. Source it at the top of the tree.
 
-first_release=d681088 # 0.1.0, which has no tag
+first_release=d681088
+untagged_releases=("0.1.0 $first_release" '0.2.0 b3bc83a')
 release_number='(0|[1-9][0-9]*)\.(0|[1-9][0-9]*)\.(0|[1-9][0-9]*)'
 
 die() {
@@ -17,16 +18,18 @@ is_shallow() { [[ $(git rev-parse --is-shallow-repository) == true ]]; }
 
 # Prints "VERSION COMMIT" for each release in a commit's history, the highest last.
 releases_in() { # COMMIT
-	local tag
-	if git merge-base --is-ancestor "$first_release" "$1" 2>/dev/null; then
-		echo "0.1.0 $(git rev-parse "$first_release")"
-	fi
+	local release tag
+	for release in "${untagged_releases[@]}"; do
+		if git merge-base --is-ancestor "${release#* }" "$1" 2>/dev/null; then
+			echo "${release% *} $(git rev-parse "${release#* }")"
+		fi
+	done
 	for tag in $(git tag --no-column --merged "$1" | grep -xE "v$release_number" | sort -V); do
 		echo "${tag#v} $(git rev-parse "refs/tags/$tag^{commit}")"
 	done
 }
 
-# For dpkg, 0.2.0~git7 < 0.2.0 < 0.2.0+git9. The number counts the commits.
+# For dpkg, 0.3.0~git7 < 0.3.0 < 0.3.0+git9. The number counts the commits.
 package_version() { # COMMIT, VERSION OF THE HEADER
 	local commit snapshot
 	commit=$(git rev-parse "$1")

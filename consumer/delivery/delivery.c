@@ -1,17 +1,25 @@
-/* consumer/delivery/delivery.c - see delivery.h; also the public functions by which handlers read a delivery. */
+/* consumer/delivery/delivery.c - makes and frees a delivery, and moves it from state to state. */
 #include "consumer/delivery/delivery.h"
 
 #include <assert.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/log.h"
-#include "base/utf8.h"
 #include "consumer/delivery/emit.h"
 #include "mq/encoding.h"
+#include "records/saga.h"
+
+/* A saga repeats the body of its start. The outbox has no content_encoding, so that property travels as a header. */
+static void restore_encoding(relmq__msg *m)
+{
+	amqp_bytes_t encoding = relmq__msg_header_bytes(m, RELMQ__SAGA_H_ENCODING);
+	if (encoding.len == 0 || encoding.len > UINT8_MAX || relmq__encoding_of(m).len > 0)
+		return;
+	m->props.content_encoding = encoding;
+	m->props._flags |= AMQP_BASIC_CONTENT_ENCODING_FLAG;
+}
 
 relmq_delivery *relmq__delivery_new(relmq__msg *msg)
 {
@@ -21,6 +29,7 @@ relmq_delivery *relmq__delivery_new(relmq__msg *msg)
 		return NULL;
 	}
 	int64_t attempt = relmq__msg_header_int(msg, "x-relmq-attempt", 1);
+	restore_encoding(msg);
 	d->msg = msg;
 	d->attempt = attempt >= 1 && attempt <= 1000000 ? (unsigned) attempt : 1;
 	return d;
@@ -31,9 +40,19 @@ void relmq__delivery_free(relmq_delivery *d)
 	if (d == NULL)
 		return;
 	relmq__msg_free(d->msg);
+	relmq__delivery_begin_run(d);
+	free(d);
+}
+
+void relmq__delivery_begin_run(relmq_delivery *d)
+{
 	relmq__emit_free(d->emit);
 	free(d->saga.reply);
-	free(d);
+	relmq__buf_free(&d->headers_json);
+	d->emit = NULL;
+	d->saga.reply = NULL;
+	d->reason[0] = '\0';
+	d->retry_after_ms = d->pause_ms = 0;
 }
 
 void relmq__delivery_move(relmq_delivery *d, relmq__delivery_state to)
@@ -93,69 +112,4 @@ int relmq__delivery_by_id(const void *a, const void *b)
 	size_t common = x.len < y.len ? x.len : y.len;
 	int order = common > 0 ? memcmp(x.bytes, y.bytes, common) : 0;
 	return order != 0 ? order : x.len < y.len ? -1 : x.len > y.len;
-}
-
-/* Every text in a relmq__msg ends with a NUL. */
-static const char *text(amqp_bytes_t bytes)
-{
-	return bytes.bytes != NULL ? bytes.bytes : "";
-}
-
-const char *relmq_delivery_id(const relmq_delivery *d)
-{
-	return text(relmq__delivery_id_bytes(d));
-}
-
-const char *relmq_delivery_key(const relmq_delivery *d)
-{
-	return text(relmq__delivery_key_bytes(d));
-}
-
-const char *relmq_delivery_type(const relmq_delivery *d)
-{
-	return text(relmq__delivery_type_bytes(d));
-}
-
-const char *relmq_delivery_reply_to(const relmq_delivery *d)
-{
-	return text(d->msg->props.reply_to);
-}
-
-const char *relmq_delivery_correlation_id(const relmq_delivery *d)
-{
-	return text(d->msg->props.correlation_id);
-}
-
-const char *relmq_delivery_queue(const relmq_delivery *d)
-{
-	return d->queue != NULL ? d->queue : "";
-}
-
-const void *relmq_delivery_body(const relmq_delivery *d, size_t *len)
-{
-	*len = d->msg->body.len;
-	return text(d->msg->body);
-}
-
-const char *relmq_delivery_header(const relmq_delivery *d, const char *name)
-{
-	if (strcmp(name, "x-relmq-content-encoding") == 0 && relmq__encoding_of(d->msg).len > 0)
-		return relmq__encoding_of(d->msg).bytes;
-	return relmq__msg_header_text(d->msg, name);
-}
-
-unsigned relmq_delivery_attempt(const relmq_delivery *d)
-{
-	return d->attempt + d->inbox.starts;
-}
-
-void relmq_delivery_reason(relmq_delivery *d, const char *fmt, ...)
-{
-	va_list args;
-	va_start(args, fmt);
-	(void) vsnprintf(d->reason, sizeof(d->reason), fmt, args);
-	va_end(args);
-	size_t len = relmq__utf8_cut(d->reason, strlen(d->reason), RELMQ__REASON_MAX - 1);
-	d->reason[len] = '\0';
-	relmq__utf8_mend(d->reason, len); /* a handler may quote anything */
 }

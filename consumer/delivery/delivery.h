@@ -9,6 +9,7 @@
 
 #include <relmq/consumer.h>
 
+#include "base/buf.h"
 #include "consumer/delivery/crashes.h"
 #include "consumer/delivery/state.h"
 #include "mq/message.h"
@@ -68,6 +69,8 @@ struct relmq_delivery {
 	char reason[RELMQ__REASON_MAX + 1];
 	bool isolated;              /* a batch with this delivery failed: it shares no batch any more */
 	int64_t retry_after_ms;     /* with RETRY: the least delay that the handler asks for */
+	int64_t pause_ms;           /* with RETRY: a C handler asks to pause the queue, and no attempt counts */
+	relmq__buf headers_json;    /* owned: made when a C handler asks for it */
 	int64_t delay_ms;           /* with RETRY: the delay that the worker chose; 0: the message is parked */
 	struct relmq__emit *emit;   /* owned: messages to be written with DONE, or NULL */
 	struct relmq__steps *steps; /* borrowed from the worker: see transaction/step.h */
@@ -88,7 +91,7 @@ struct relmq_delivery {
 	struct {                       /* transaction/ and external/: the row in message_inbox */
 		unsigned starts;       /* recorded there */
 		uint64_t epoch;        /* of the claim while an external handler has the message; else 0 */
-		uint64_t payload_hash; /* see shared/reuse.h; 0: not known */
+		uint64_t payload_hash; /* see reuse.h; 0: not known */
 		uint64_t known_hash;   /* the same of the message that had this id before */
 	} inbox;
 
@@ -100,7 +103,7 @@ struct relmq_delivery {
 		bool told_lock;     /* the wait for a lock is logged */
 	} worker;
 
-	struct { /* saga/participant/ */
+	struct { /* saga/ */
 		relmq__saga_role role;
 		bool told_wait; /* the wait for a lease is logged */
 		char *reply;    /* owned: goes with the answer `done`; or NULL */
@@ -120,6 +123,8 @@ struct relmq_delivery {
 /** Takes `msg`; NULL: out of memory (and `msg` is freed). */
 relmq_delivery *relmq__delivery_new(relmq__msg *msg);
 void relmq__delivery_free(relmq_delivery *d); /* NULL is a no-op */
+/** Forgets what a handler has left in an earlier run: reason, reply, emit, delay and pause. */
+void relmq__delivery_begin_run(relmq_delivery *d);
 
 /** Changes the state, and the verdict with it. A transition that state.h does not allow aborts the process. */
 void relmq__delivery_move(relmq_delivery *d, relmq__delivery_state to);

@@ -439,6 +439,7 @@ static void log_repeats(relmq__engine *e)
 		relmq__repeats_tick(&e->queues[i].retry_log);
 		relmq__repeats_tick(&e->queues[i].parking_log);
 		relmq__repeats_tick(&e->queues[i].answer_log);
+		relmq__repeats_tick(&e->queues[i].pause_log);
 	}
 }
 

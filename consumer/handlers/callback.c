@@ -1,18 +1,22 @@
-/* consumer/handlers/callback.c - see callback.h. */
+/* consumer/handlers/callback.c - calls an application's function, and checks the verdict that comes back. */
 #include "consumer/handlers/callback.h"
 
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "consumer/delivery/delivery.h"
 #include "outbox/parent.h"
 
 relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
 {
 	const relmq__callback *c = (const relmq__callback *) h;
 	(void) scratch;
+	relmq__delivery_begin_run(d);
 	relmq__outbox_set_parent(relmq_delivery_id(d));
 	relmq_verdict verdict = c->fn(d, db->mysql, c->arg);
 	relmq__outbox_set_parent(NULL);
+	if (verdict != RELMQ_RETRY)
+		d->retry_after_ms = d->pause_ms = 0;
 	switch (verdict) {
 	case RELMQ_DONE:
 	case RELMQ_RETRY:
@@ -29,7 +33,12 @@ relmq_verdict relmq__callback_run_batch(
 	const relmq__callback *c = (const relmq__callback *) h;
 	(void) scratch;
 	*ran = n;
-	return c->batch(ds, n, db->mysql, c->arg);
+	for (size_t i = 0; i < n; i++)
+		relmq__delivery_begin_run(ds[i]);
+	relmq_verdict verdict = c->batch(ds, n, db->mysql, c->arg);
+	for (size_t i = 0; i < n && verdict != RELMQ_RETRY; i++)
+		ds[i]->pause_ms = 0;
+	return verdict;
 }
 
 static void close_callback(relmq__handler *h)

@@ -350,7 +350,7 @@ relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, r
 	code = finish_single(t, d, &verdict, err);
 	if (code == RELMQ_OK && verdict == RELMQ_DONE)
 		relmq__delivery_move(d, RELMQ__DELIVERY_COMMITTED);
-	else if (code == RELMQ_OK)
+	else if (code == RELMQ_OK && d->pause_ms == 0)
 		relmq__delivery_answer(d, verdict);
 	return code;
 }

@@ -26,7 +26,7 @@ RELMQ_CHECK relmq_code relmq__transaction_batch(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq_error *err);
 
 /** Runs one OPEN delivery in a transaction of its own. It becomes COMMITTED or DUPLICATE; or RETRY or REJECT, with a
- *  rollback and a reason.
+ *  rollback and a reason. If the handler asks for a pause (pause_ms), it stays OPEN after the rollback.
  *
  * After an error it stays OPEN. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
 RELMQ_CHECK relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err);

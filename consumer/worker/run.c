@@ -121,6 +121,26 @@ static void set_back(relmq__worker_context *w, relmq_delivery *d, int64_t took_m
 	relmq__delivery_move(d, RELMQ__DELIVERY_RETRY); /* passed on later: holding its key needs a session */
 }
 
+/* Call before the deliveries are passed on. True: a C handler has asked for a pause, and all workers obey it. The
+ * message may be redelivered many times during an outage, and this start was no crash. */
+static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t n)
+{
+	bool asked = false;
+	for (size_t i = 0; i < n; i++) {
+		relmq_delivery *d = ds[i];
+		relmq_error ignored; /* the next pause tries again */
+		if (d->pause_ms == 0)
+			continue;
+		asked = true;
+		relmq__engine_pause(w->engine, d);
+		d->pause_ms = 0;
+		if (d->inbox.starts > 0 &&
+		    relmq__inbox_reset_starts(&w->db, &w->transaction.sql, d, &ignored) == RELMQ_OK)
+			d->inbox.starts = 0;
+	}
+	return asked;
+}
+
 static void run_single(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq_error err;
@@ -130,7 +150,7 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 		set_back(w, d, relmq__now_ms() - began_ms, &err);
 	else if (code != RELMQ_OK)
 		refuse(w, d, err.text);
-	else if (pass_on(w, d))
+	else if (!pause_if_asked(w, &d, 1) && pass_on(w, d))
 		relmq__worker_succeeded(w);
 }
 
@@ -148,13 +168,14 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 	relmq_error err;
 	size_t ran = 0;
 	relmq_code code = relmq__transaction_batch(&w->transaction, ds, n, &ran, &err);
+	bool paused = code == RELMQ_OK && pause_if_asked(w, ds, n);
 	for (size_t i = 0; i < ran; i++)
 		(void) pass_on(w, ds[i]);
 	if (ran > 0)
 		relmq__worker_succeeded(w);
 	else if (code == RELMQ_EDB)
 		set_batch_back(w, ds, n, &err);
-	else
+	else if (!paused)
 		relmq__worker_queue_halve(ds, n);
 }
 
@@ -322,8 +343,11 @@ void relmq__worker_run(relmq__worker_context *w)
 {
 	relmq_delivery *first = w->picked[0];
 	w->transaction.queue = &w->engine->queues[first->queue_index];
+	int64_t paused_until_ms = atomic_load(&w->transaction.queue->paused_until_ms);
 	if (first->state != RELMQ__DELIVERY_OPEN)
 		(void) pass_on(w, first);
+	else if (paused_until_ms != 0 && paused_until_ms > relmq__now_ms())
+		relmq__worker_queue_pause(&w->queue, first->queue_index, paused_until_ms);
 	else if (relmq__delivery_id_bytes(first).len == 0)
 		reject_without_id(w, first);
 	else

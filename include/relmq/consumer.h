@@ -13,8 +13,8 @@
  * The worker answers the commands and undos of a saga. A command that is given up is answered instead of being parked:
  * see docs/sagas/PARTICIPANTS.md.
  *
- * The order of calls: relmq_consumer_open, relmq_consumer_handle (once per queue), relmq_consumer_run,
- * relmq_consumer_close.
+ * The order of calls: relmq_consumer_open, relmq_consumer_handle (once per queue), relmq_consumer_declare (unless the
+ * queues exist), relmq_consumer_run, relmq_consumer_close. relmq/setup.h creates the tables.
  */
 #ifndef RELMQ_CONSUMER_H
 #define RELMQ_CONSUMER_H
@@ -87,7 +87,7 @@ typedef struct relmq_consumer_opts {
 	uint16_t prefetch;           /* 0: 2 * workers * batch_max, at most 2000            */
 	unsigned batch_max;          /* 0: 100; 1 for handlers that act outside tx          */
 	unsigned max_attempts;       /* 0: 5                                                */
-	const char *retry_tiers;     /* NULL: "5s,30s,5m"; copied. `relmq-dlx declare` makes these queues */
+	const char *retry_tiers;     /* NULL: "5s,30s,5m"; copied. relmq_consumer_declare() makes these queues */
 	int64_t shutdown_timeout_ms; /* 0: 30000                                            */
 	/* Where to find the id of a message without message_id: "header.NAME", "payload.path.to[0].field" (JSON),
 	 * "correlation_id", or "random" (a redelivery repeats the effect). Copied. NULL: such messages are parked. */
@@ -131,6 +131,16 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_consumer_handle(
  *  relmq_batch_fn). Both functions are required, and both get `arg`. */
 RELMQ_API RELMQ_CHECK relmq_code relmq_consumer_handle_batch(
     relmq_consumer *c, const char *queue, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err);
+
+/**
+ * Declare each queue that has a handler, with its retry tiers and its parking queue, exactly as this consumer needs
+ * them. In all else, such as waits, codes and results, the call is like relmq_declare() of relmq/setup.h.
+ *
+ * Call before relmq_consumer_run(), on the thread that registered the handlers. `c` stays the caller's.
+ *
+ * @retval RELMQ_EINVAL no queue has a handler.
+ */
+RELMQ_API RELMQ_CHECK relmq_code relmq_consumer_declare(relmq_consumer *c, relmq_error *err);
 
 /**
  * Consume until relmq_consumer_stop(). The call blocks, and reconnects with jittered backoff.
@@ -190,24 +200,90 @@ RELMQ_API void relmq_consumer_stats_get(const relmq_consumer *c, relmq_consumer_
 /** Release. Call after run() returned. NULL is a no-op. */
 RELMQ_API void relmq_consumer_close(relmq_consumer *c);
 
-/* Views into a delivery: same lifetime as `d`. Strings are NUL-terminated and
- * never NULL ("" when the message has none), except relmq_delivery_header(). */
+/* Reading a delivery.
+ *
+ * OWNERSHIP  A result is borrowed from `d`, and is invalid once the handler returns.
+ * THREADS    Call from the handler, on its thread.
+ * BLOCKING   None. No function here does I/O or changes the message.
+ * RESULTS    A string ends at its first NUL. Unless noted, it is never NULL: "" means that the message has none.
+ */
 RELMQ_API const char *relmq_delivery_id(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_key(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_type(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_queue(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_reply_to(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_correlation_id(const relmq_delivery *d);
+RELMQ_API const char *relmq_delivery_content_type(const relmq_delivery *d);
+/** Such as "gzip". relmq_delivery_body() never unpacks the body. */
+RELMQ_API const char *relmq_delivery_content_encoding(const relmq_delivery *d);
+/** Where the message was first published; a retry or a replay does not change that. "" is the default exchange. */
+RELMQ_API const char *relmq_delivery_exchange(const relmq_delivery *d);
+RELMQ_API const char *relmq_delivery_routing_key(const relmq_delivery *d);
 RELMQ_API const void *relmq_delivery_body(const relmq_delivery *d, size_t *len);
-/** Value of a header as text (numbers and booleans are written out); NULL: no such header. The name
- *  "x-relmq-content-encoding" gives the property content_encoding, such as "gzip": the body is never unpacked. */
-RELMQ_API const char *relmq_delivery_header(const relmq_delivery *d, const char *name);
 RELMQ_API unsigned relmq_delivery_attempt(const relmq_delivery *d); /* from 1 */
+
+/** Value of a header as text (numbers and booleans are written out). NULL: there is no such header, or it is an array,
+ *  a table or void. The name "x-relmq-content-encoding" gives relmq_delivery_content_encoding(), if there is one. */
+RELMQ_API const char *relmq_delivery_header(const relmq_delivery *d, const char *name);
+/** Name of the header at `index`, counted from 0; NULL: there are no more. The headers of relmq and of the broker are
+ *  included.
+ *
+ *      for (size_t i = 0; (name = relmq_delivery_header_name(d, i)) != NULL; i++)
+ *              remember(name, relmq_delivery_header(d, name));
+ */
+RELMQ_API const char *relmq_delivery_header_name(const relmq_delivery *d, size_t index);
+/** All headers with their types, also arrays and tables, as one JSON object: the member `headers` that an `exec`
+ *  handler gets. Bytes that are not UTF-8 become "base64:...". NULL: out of memory. */
+RELMQ_API const char *relmq_delivery_headers_json(relmq_delivery *d);
+
+/* Adding to a verdict.
+ *
+ * OWNERSHIP  Texts passed in are copied.
+ * THREADS    Call from the handler, on its thread.
+ * BLOCKING   None. The worker acts after the handler has returned.
+ * RESULTS    The last call of each function counts, and only for this run of the handler. A reply, a delay or a pause
+ *            is ignored if the handler returns another verdict than the one that it goes with.
+ */
 
 #define RELMQ_REASON_SIZE 1025 /* longest reason, 1 KiB, and its NUL */
 
 /** Give the reason for a verdict. The reason is cut to 1 KiB and stored with a retried or parked message. */
 RELMQ_API void relmq_delivery_reason(relmq_delivery *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/**
+ * With RELMQ_DONE: give the reply to a saga's command. The reply is committed with the effect, and the saga's later
+ * messages have it in the header "saga-reply-STEP". For any other message, the text is checked and then ignored.
+ *
+ *     return relmq_delivery_saga_reply(d, "parcel 7");
+ *
+ * @param text at most 1024 bytes of UTF-8; NULL: no reply.
+ * @retval RELMQ_DONE  the reply is accepted.
+ * @retval RELMQ_RETRY the text is too long or not UTF-8, or memory ran out. The reason is set, and there is no reply.
+ */
+RELMQ_API RELMQ_CHECK relmq_verdict relmq_delivery_saga_reply(relmq_delivery *d, const char *text);
+
+/**
+ * With RELMQ_RETRY: ask for a longer delay before the next attempt, as HTTP's Retry-After does. Cannot fail.
+ *
+ * The message waits in the first retry tier that is long enough, or else in the last. It never gets an earlier tier
+ * than its attempt calls for. A held key (on_retry "hold_key") waits for `delay_ms` itself, if that is longer than
+ * the tier. Retry "native" has only one delay. The attempt counts as usual. A batch function's delay is ignored.
+ *
+ * @param delay_ms cut to 30 days; 0 or less: the usual delay.
+ */
+RELMQ_API void relmq_delivery_retry_after(relmq_delivery *d, int64_t delay_ms);
+
+/**
+ * With RELMQ_RETRY: report that every message would fail now, because a service is down. Cannot fail.
+ *
+ * The transaction is rolled back, and no attempt is counted. The message keeps its place, and a batch is not halved.
+ * For `pause_ms` this consumer begins no transaction for the queue, and other queues go on. The log has the reason.
+ *
+ * Never pause for a fault of one message: that message would block its queue for ever.
+ *
+ * @param pause_ms raised to 100 ms and cut to an hour; 0 or less: no pause.
+ */
+RELMQ_API void relmq_delivery_pause_queue(relmq_delivery *d, int64_t pause_ms);
 
 /**
  * For the unit tests of an application: call a handler as a worker does, without a broker.

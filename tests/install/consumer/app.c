@@ -7,6 +7,7 @@
 #include <relmq/outbox.h>
 #include <relmq/plugin.h>
 #include <relmq/publisher.h>
+#include <relmq/setup.h>
 #include <relmq/step.h>
 #include <relmq/version.h>
 
@@ -60,6 +61,10 @@ int main(void)
 		return 13;
 	if (relmq_dlx_each(parking, "", NULL, NULL, NULL, &err) != RELMQ_EINVAL)
 		return 14;
+	relmq_setup_opts setup = RELMQ_SETUP_OPTS_INIT;
+	setup.schema_version = 1;
+	if (relmq_migrate(&setup, &err) != RELMQ_EINVAL || relmq_declare(&setup, &err) != RELMQ_ECONFIG)
+		return 15;
 	relmq_dlx_close(parking);
 	relmq_publisher_close(publisher);
 	relmq_consumer_close(consumer);

@@ -120,13 +120,16 @@ class WayOut(Shop):
         self.assertIn("nothing was changed", self.operate("skip", "--force", status=1))
 
     def test_a_packed_start_names_its_encoding(self):
-        self.consumer(config(step("nobody")))
+        unpack = {"kind": "sql", "statements": ["INSERT INTO effect (msg_id, tenant, shop) VALUES"
+                                                " (:msg_id, :content_encoding, :payload.shop)"]}
+        self.consumer(config(step("nobody")) | {"consumer": {"queues": [{"queue": "stock", "handler": unpack}]}})
         manage("POST", f"exchanges/{self.name}/amq.default/publish", {
-            "routing_key": "order.saga", "payload": base64.b64encode(gzip.compress(b"{}")).decode(),
+            "routing_key": "order.saga", "payload": base64.b64encode(gzip.compress(b'{"shop":8}')).decode(),
             "payload_encoding": "base64",
             "properties": {"message_id": self.saga, "content_encoding": "gzip", "headers": TENANT}})
         self.until_state("RUNNING nobody")
         self.assertEqual([json.loads(line)["saga-content-encoding"] for line in self.written("headers")], ["gzip"] * 2)
+        self.assertEqual(self.sql(f"SELECT tenant, shop FROM effect WHERE msg_id LIKE '{self.saga}/%'"), "gzip 8")
 
     def test_every_kind_of_header_is_handed_on(self):
         own = TENANT | {"empty": "", "test": True, "none": None, "rate": 0.1, "big": -2**63, "x-b3-traceid": "Ж'\"\\",

@@ -203,3 +203,55 @@ Test(answers, a_callback_with_batches_answers_each_command_once)
 	relmq_consumer_close(c);
 	cr_expect_gt(batches, 0);
 }
+
+/* The reply is the header x-test-verdict. A first run that is rolled back must leave no reply behind. */
+static relmq_verdict reply(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	static _Atomic int runs;
+	const char *text = relmq_delivery_header(d, "x-test-verdict");
+	(void) tx;
+	(void) arg;
+	if (strcmp(text, "forgotten") != 0)
+		return relmq_delivery_saga_reply(d, strcmp(text, "bytes") == 0 ? "\xff" : text);
+	if (runs++ > 0)
+		return RELMQ_DONE;
+	cr_expect_eq(relmq_delivery_saga_reply(d, text), RELMQ_DONE);
+	relmq_delivery_pause_queue(d, 1);
+	return RELMQ_RETRY;
+}
+
+Test(answers, a_callback_gives_replies)
+{
+	char longest[1025], too_long[1026];
+	relmq_consumer *c = NULL;
+	relmq_consumer_opts o = RELMQ_CONSUMER_OPTS_INIT;
+	relmq_error err;
+	pthread_t thread;
+	void *result = NULL;
+	(void) snprintf(longest, sizeof(longest), "%01024d", 7);
+	(void) snprintf(too_long, sizeof(too_long), "%01025d", 7);
+	rig_open(OTHER, (setup){ 0 });
+	command("none", (how){ .verdict = "forgotten" });
+	command("text", (how){ .verdict = "it''s 📦" });
+	command("longest", (how){ .verdict = longest });
+	command("too-long", (how){ .verdict = too_long });
+	command("bytes", (how){ .verdict = "bytes" });
+	o.config_file = e.config;
+	cr_assert_eq(relmq_consumer_open(&c, &o, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_consumer_handle(c, e.queue, reply, NULL, &err), RELMQ_OK);
+	cr_assert_eq(relmq_consumer_handle(c, undo_queue, reply, NULL, &err), RELMQ_OK);
+	cr_assert_eq(pthread_create(&thread, NULL, consume, c), 0);
+	answers_are("too-long", "failed");
+	answers_are("bytes", "failed");
+	answers_are("longest", "done");
+	last_answer_has("text", "saga-reply", "it''s 📦");
+	last_answer_has("longest", "saga-reply", longest);
+	last_answer_has("bytes", "saga-reason", "reply: must be text%");
+	undo("text", (how){ .done = true });
+	answers_are("text", "done undone");
+	answers_are("none", "done");
+	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE headers LIKE '%%saga-reply%%'"), 2);
+	relmq_consumer_stop(c);
+	cr_assert(pthread_join(thread, &result) == 0 && result == c);
+	relmq_consumer_close(c);
+}

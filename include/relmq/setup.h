@@ -1,0 +1,83 @@
+/* relmq/setup.h - create relmq's tables and queues from your own program, as `relmq migrate` and `relmq-dlx declare`
+ * do. Both calls are idempotent, and several processes may make them at once, so a service can call them at each start.
+ *
+ * OWNERSHIP  The options are borrowed for the call. Each call opens and closes a connection of its own.
+ * THREADS    Any thread, several at once.
+ * BLOCKING   Both calls block. Neither waits for a server that is down: call again if the error has RELMQ_F_RETRY.
+ *
+ * The order of calls:
+ *
+ *     relmq_setup_opts o = RELMQ_SETUP_OPTS_INIT;
+ *     o.mysql_dsn = "mysql://owner:secret@database/shop";
+ *     o.amqp_uri = "amqp://owner:secret@broker/";
+ *     o.config = "{\"dlx\":{\"queues\":[{\"queue\":\"orders\"}]}}";
+ *     if (relmq_migrate(&o, &err) == RELMQ_OK && relmq_declare(&o, &err) == RELMQ_OK)
+ *             ... write, publish, consume ...
+ *
+ * A consumer does not have to list its queues here: see relmq_consumer_declare().
+ */
+#ifndef RELMQ_SETUP_H
+#define RELMQ_SETUP_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include <relmq/error.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Zero is the default for every member; members are only ever appended. */
+typedef struct relmq_setup_opts {
+	size_t struct_size;
+	const char *config_file; /* the programs' configuration file; NULL: none */
+	const char *config;      /* or the content of such a file, not both */
+	const char *amqp_uri;    /* both addresses override the configuration, and are written as in consumer.h */
+	const char *mysql_dsn;
+	/* The options of `relmq migrate` */
+	int64_t schema_version; /* --to; 0: version 6, which every release accepts */
+	const char *indexes;    /* --indexes: "needed" or "all"; NULL: the outbox's indexes stay as they are */
+} relmq_setup_opts;
+#define RELMQ_SETUP_OPTS_INIT                              \
+	{                                                  \
+		sizeof(relmq_setup_opts), 0, 0, 0, 0, 0, 0 \
+	}
+
+/**
+ * Create relmq's tables in an existing database, or bring them up to date. The account needs the rights for DDL.
+ *
+ * The call waits at most a minute for another migration, and 10 s for a table that a transaction uses. One statement
+ * may run for up to a day, because it may build an index of a large table. The log gets a line for each table that
+ * differs from what relmq needs.
+ *
+ * After a failure or a crash, the next call finishes the work. No migration is ever taken back.
+ *
+ * @retval RELMQ_OK        the database has every table that this library uses.
+ * @retval RELMQ_ESCHEMA   the schema is newer than this library, the server is too old, or a table differs and cannot
+ *     be mended (RELMQ_F_FATAL).
+ * @retval RELMQ_ETIMEDOUT another migration still runs.
+ * @retval RELMQ_EDB       see err->native.
+ * @retval RELMQ_EINVAL, RELMQ_ECONFIG the options or the configuration are wrong; nothing was sent.
+ * @retval RELMQ_ENOMEM
+ */
+RELMQ_API RELMQ_CHECK relmq_code relmq_migrate(const relmq_setup_opts *opts, relmq_error *err);
+
+/**
+ * Declare every work queue of the configuration, with its retry tiers and its parking queue. The call sets no
+ * policies: see rabbit-policies/README.md.
+ *
+ * The call makes a few round trips for each queue, and the time-outs of the section `rabbitmq` bound each of them.
+ * After a failure or a crash, the next call declares the rest. A work queue is never made before its ladder.
+ *
+ * @retval RELMQ_OK      all queues exist, except a "foreign" work queue that its owner has not declared yet.
+ * @retval RELMQ_EBROKER see err->native. 406: a queue exists with other arguments, and nothing was changed.
+ * @retval RELMQ_ECONFIG the configuration is wrong or has no queue, or the broker is too old for it.
+ * @retval RELMQ_EINVAL, RELMQ_ENOMEM
+ */
+RELMQ_API RELMQ_CHECK relmq_code relmq_declare(const relmq_setup_opts *opts, relmq_error *err);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,223 @@
+/* test_consumer_handlers.c - what a C handler can read of a message, and what it can add to a verdict. */
+#include <criterion/criterion.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "support/consumer/testapp.h"
+
+enum { SOON = 20000, PAUSE_MS = 300 };
+
+static pthread_t thread;
+static proc relay;
+
+static void *run(void *arg)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	(void) arg;
+	cr_expect_eq(relmq_consumer_run(consumer, &err), RELMQ_OK, "%s", err.text);
+	return NULL;
+}
+
+/* `keys` are those of the queue in the configuration. */
+static void start(const char *tiers, const char *keys, relmq_handler_fn fn, relmq_batch_fn batch)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_consumer_opts o = options();
+	consumer_config(&e, &(setup){ .queue = keys });
+	o.config_file = e.config;
+	o.retry_tiers = tiers;
+	cr_assert_eq(relmq_consumer_open(&consumer, &o, &err), RELMQ_OK, "%s", err.text);
+	relmq_code code = batch != NULL ? relmq_consumer_handle_batch(consumer, e.queue, fn, batch, NULL, &err)
+	                                : relmq_consumer_handle(consumer, e.queue, fn, NULL, &err);
+	cr_assert_eq(code, RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_consumer_declare(consumer, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(pthread_create(&thread, NULL, run, NULL), 0);
+}
+
+static void finish(void)
+{
+	relmq_consumer_stop(consumer);
+	(void) pthread_join(thread, NULL);
+	if (relay.pid != 0)
+		proc_kill(&relay);
+	close_env();
+}
+
+TestSuite(consumer_handlers, .init = open_env, .fini = finish, .timeout = 90);
+
+/* --- reading ------------------------------------------------------------------------------- */
+
+static _Atomic int reads;
+
+static relmq_verdict read_all(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	char names[64] = "";
+	const char *name, *json = relmq_delivery_headers_json(d);
+	(void) tx;
+	(void) arg;
+	cr_expect_str_eq(relmq_delivery_content_type(d), "text/csv");
+	cr_expect_str_eq(relmq_delivery_content_encoding(d), "");
+	cr_expect_str_eq(relmq_delivery_exchange(d), "amq.direct");
+	cr_expect_str_eq(relmq_delivery_routing_key(d), e.name);
+	for (size_t i = 0; (name = relmq_delivery_header_name(d, i)) != NULL; i++)
+		if (strncmp(name, "x-", 2) != 0)
+			(void) snprintf(names + strlen(names), sizeof(names) - strlen(names), "%s", name);
+	cr_expect_str_eq(names, "ab");
+	cr_expect_not_null(strstr(json, "\"a\":7,\"b\":[true,{\"c\":\"köln\"}]"), "%s", json);
+	cr_expect_eq(relmq_delivery_headers_json(d), json);
+	return ++reads == 1 ? RELMQ_RETRY : reads == 2 ? RELMQ_REJECT : RELMQ_DONE;
+}
+
+static void reads_the_same_in_a_retry_and_a_replay(const char *keys)
+{
+	char *output;
+	cr_assert_not_null(amqp_queue_bind(e.mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(e.queue),
+	    amqp_cstring_bytes("amq.direct"), amqp_cstring_bytes(e.name), amqp_empty_table));
+	env_sql(&e,
+	    "INSERT INTO message_outbox (exchange, routing_key, business_key, content_type, headers, payload)"
+	    " VALUES ('amq.direct', '%s', 'anna', 'text/csv', '{\"a\":7,\"b\":[true,{\"c\":\"köln\"}]}', '')",
+	    e.name);
+	start("200ms", keys, read_all, NULL);
+	relay = env_start(&e, "relmq-publisher", NULL, NULL);
+	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1);
+	cr_assert_eq(dlx(&e, &output, "replay", "--yes", NULL), 0, "%s", output);
+	EVENTUALLY(SOON, reads == 3);
+	free(output);
+}
+
+Test(consumer_handlers, reads_through_a_retry_tier)
+{
+	reads_the_same_in_a_retry_and_a_replay(NULL);
+}
+
+Test(consumer_handlers, reads_through_a_held_key)
+{
+	reads_the_same_in_a_retry_and_a_replay("\"on_retry\":\"hold_key\"");
+}
+
+/* --- a delay ------------------------------------------------------------------------------- */
+
+/* The body is the delay. */
+static relmq_verdict ask_for_delay(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	size_t len;
+	(void) tx;
+	(void) arg;
+	relmq_delivery_retry_after(d, strtoll(relmq_delivery_body(d, &len), NULL, 10));
+	return RELMQ_RETRY;
+}
+
+static void put_delay(const char *ms)
+{
+	put(&e, e.queue, &(note){ .id = ms, .key = ms, .body = amqp_cstring_bytes(ms) }, 1);
+}
+
+Test(consumer_handlers, a_delay_chooses_the_tier)
+{
+	relmq_consumer_stats stats = RELMQ_CONSUMER_STATS_INIT;
+	put_delay("-1");
+	put_delay("1001");
+	put_delay("9223372036854775807");
+	start("200ms,1s,1h", "\"max_attempts\":2", ask_for_delay, NULL);
+	EVENTUALLY(SOON, env_ready(&e, tier(&e, "1h")) == 2 && env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON, (relmq_consumer_stats_get(consumer, &stats), stats.retried == 3));
+	cr_expect(stats.retried_by_tier[0] == 1 && stats.retried_by_tier[1] == 0);
+	/* The record has the tier's time, and not the handler's. */
+	EVENTUALLY(SOON,
+	    env_number(&e,
+	        "SELECT COUNT(*) FROM message_failure WHERE TIMESTAMPDIFF(MINUTE, NOW(6), state_at) BETWEEN 55 AND 60") ==
+	        2);
+}
+
+Test(consumer_handlers, a_held_key_waits_for_the_delay_itself)
+{
+	put_delay("7200000");
+	put_delay("9223372036854775807");
+	start("200ms", "\"on_retry\":\"hold_key\"", ask_for_delay, NULL);
+	EVENTUALLY(SOON, env_number(&e, "SELECT COUNT(*) FROM message_deferred") == 2);
+	char *hours = env_text(&e,
+	    "SELECT GROUP_CONCAT(ROUND(TIMESTAMPDIFF(MINUTE, NOW(6), next_attempt_at) / 60) ORDER BY next_attempt_at)"
+	    " FROM message_deferred");
+	cr_expect_str_eq(hours, "2,720");
+	free(hours);
+}
+
+/* --- a pause ------------------------------------------------------------------------------- */
+
+static _Atomic bool is_down = true;
+static _Atomic int refusals;
+
+/* A pause is always asked for, and must count only with RETRY. */
+static relmq_verdict call_service(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	static app a;
+	bool down = is_down;
+	relmq_verdict verdict = write_effect(d, tx, &a);
+	(void) arg;
+	relmq_delivery_pause_queue(d, down ? PAUSE_MS : 3600000);
+	refusals += down;
+	return down ? RELMQ_RETRY : verdict;
+}
+
+static relmq_verdict call_service_together(relmq_delivery *const *ds, size_t n, MYSQL *tx, void *arg)
+{
+	relmq_verdict verdict = RELMQ_DONE;
+	for (size_t i = 0; i < n && verdict == RELMQ_DONE; i++)
+		verdict = call_service(ds[i], tx, arg);
+	return verdict;
+}
+
+/* Each of the two workers can begin once in a pause. */
+static void pauses(int count, const char *keys, relmq_batch_fn batch)
+{
+	int64_t from_ms = now_ms();
+	put_numbered(&e, e.queue, 1, count, 4, NULL);
+	start("200ms", keys, call_service, batch);
+	EVENTUALLY(SOON, refusals >= 5);
+	int seen = refusals;
+	cr_expect_leq(seen, 2 * ((now_ms() - from_ms) / PAUSE_MS + 1));
+	cr_expect_eq(effects(&e), 0);
+	is_down = false;
+	EVENTUALLY(SOON, effects(&e) == count);
+	effects_are(&e, 1, count);
+	effects_in_order(&e);
+	cr_expect_eq(env_number(&e, "SELECT MAX(attempt) FROM effects"), 1);
+	put(&e, e.queue, &(note){ .id = "bad", .type = amqp_cstring_bytes("bad") }, 1);
+	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1);
+}
+
+Test(consumer_handlers, a_pause_costs_no_attempt)
+{
+	pauses(1, "\"max_attempts\":1", NULL);
+}
+
+Test(consumer_handlers, a_pause_keeps_the_order_of_a_batch)
+{
+	pauses(40, "\"max_attempts\":1,\"on_retry\":\"hold_key\"", NULL);
+}
+
+Test(consumer_handlers, a_batch_function_pauses)
+{
+	pauses(40, "\"max_attempts\":1", call_service_together);
+}
+
+/* Each stop redelivers the message, and from the second time on its starts are recorded. */
+Test(consumer_handlers, a_paused_start_is_no_crash)
+{
+	put_numbered(&e, e.queue, 1, 1, 1, NULL);
+	for (int i = 0; i < 4; i++) {
+		int before = refusals;
+		start("200ms", "\"max_attempts\":1", call_service, NULL);
+		EVENTUALLY(SOON, refusals > before);
+		relmq_consumer_stop(consumer);
+		(void) pthread_join(thread, NULL);
+		relmq_consumer_close(consumer);
+	}
+	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE attempts = 0"), 1);
+	is_down = false;
+	start("200ms", "\"max_attempts\":1", call_service, NULL);
+	EVENTUALLY(SOON, effects(&e) == 1);
+}

@@ -1,0 +1,114 @@
+/* test_setup.c - relmq/setup.h and relmq_consumer_declare(): an application needs none of the programs. */
+#include <criterion/criterion.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <relmq/setup.h>
+
+#include "support/consumer/testapp.h"
+
+static relmq_setup_opts o = RELMQ_SETUP_OPTS_INIT;
+static relmq_error err = RELMQ_ERROR_INIT;
+
+/* An empty database, and no queues. */
+static void open_empty(void)
+{
+	open_env();
+	env_delete_queue(&e, e.queue);
+	env_delete_queue(&e, tier(&e, "200ms"));
+	env_delete_queue(&e, parked(&e));
+	env_sql(&e, "DROP DATABASE %s", e.name);
+	env_sql(&e, "CREATE DATABASE %s", e.name);
+	env_sql(&e, "USE %s", e.name);
+	o.amqp_uri = options().amqp_uri;
+	o.mysql_dsn = options().mysql_dsn;
+}
+
+TestSuite(setup, .init = open_empty, .fini = close_env, .timeout = 90);
+
+static void *migrate(void *arg)
+{
+	relmq_error own = RELMQ_ERROR_INIT;
+	(void) arg;
+	cr_expect_eq(relmq_migrate(&o, &own), RELMQ_OK, "%s", own.text);
+	cr_expect_eq(own.code, RELMQ_OK);
+	return NULL;
+}
+
+static int64_t optional_indexes(void)
+{
+	return env_number(&e,
+	    "SELECT COUNT(DISTINCT index_name) FROM information_schema.statistics WHERE table_schema = DATABASE()"
+	    " AND table_name = 'message_outbox' AND index_name IN ('due', 'msg_id')");
+}
+
+Test(setup, from_nothing_to_an_effect)
+{
+	app a = { .stop_after = 3 };
+	pthread_t other;
+	cr_assert_eq(pthread_create(&other, NULL, migrate, NULL), 0);
+	(void) migrate(NULL);
+	(void) pthread_join(other, NULL);
+	env_expect_line(&e, "relmq", (char *[]){ "migrate", NULL }, 0, "schema: already at 6\n");
+	env_sql(&e, "CREATE TABLE effects (id VARBINARY(255), `key` BLOB, body BLOB, attempt INT)");
+	open_consumer(options(), &a);
+	cr_assert_eq(relmq_consumer_declare(consumer, &err), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(err.code, RELMQ_OK, "the record is written only after a failure");
+	cr_assert_eq(relmq_consumer_declare(consumer, NULL), RELMQ_OK);
+	put(&e, e.queue, &(note){ .id = "bad", .type = amqp_cstring_bytes("bad") }, 1);
+	put(&e, e.queue, &(note){ .id = "again", .type = amqp_cstring_bytes("again") }, 1);
+	run_well();
+	cr_expect_eq(effects_of(&e, "again"), 1);
+	cr_expect_eq(env_ready(&e, parked(&e)), 1);
+}
+
+Test(setup, versions_and_indexes)
+{
+	o.schema_version = 7;
+	o.indexes = "needed";
+	(void) migrate(NULL);
+	cr_expect_eq(env_number(&e, "SELECT MAX(version) FROM relmq_schema"), 7);
+	cr_expect_eq(optional_indexes(), 0);
+	o.indexes = "all";
+	(void) migrate(NULL);
+	cr_expect_eq(optional_indexes(), 2);
+	env_sql(&e, "INSERT INTO relmq_schema (version) VALUES (99)");
+	cr_expect_eq(relmq_migrate(&o, &err), RELMQ_ESCHEMA);
+	cr_expect(err.flags & RELMQ_F_FATAL);
+	cr_expect_eq(relmq_migrate(&o, NULL), RELMQ_ESCHEMA);
+}
+
+Test(setup, declares_what_the_program_declares_or_nothing)
+{
+	o = (relmq_setup_opts){ .struct_size = sizeof(o), .config_file = e.config };
+	env_declare(&e, e.queue, NULL); /* lacks single active consumer */
+	cr_expect_eq(relmq_declare(&o, &err), RELMQ_EBROKER);
+	cr_expect_eq(err.native, 406, "%s", err.text);
+	cr_expect_eq(env_ready(&e, parked(&e)), -1);
+	env_delete_queue(&e, e.queue);
+	cr_assert_eq(relmq_declare(&o, NULL), RELMQ_OK);
+	cr_expect(
+	    env_ready(&e, e.queue) == 0 && env_ready(&e, tier(&e, "200ms")) == 0 && env_ready(&e, parked(&e)) == 0);
+	env_expect_line(&e, "relmq-dlx", (char *[]){ "declare", NULL }, 0, "are declared");
+}
+
+Test(setup, refuses_wrong_options)
+{
+	relmq_consumer_opts without_handler = options();
+	cr_expect_eq(relmq_migrate(NULL, &err), RELMQ_EINVAL);
+	cr_expect_eq(relmq_declare(NULL, &err), RELMQ_EINVAL);
+	cr_expect_eq(relmq_declare(&o, &err), RELMQ_ECONFIG);
+	cr_expect_not_null(strstr(err.text, "dlx.queues is empty"), "%s", err.text);
+	o.schema_version = 5;
+	cr_expect_eq(relmq_migrate(&o, &err), RELMQ_EINVAL);
+	o.schema_version = 99;
+	cr_expect_eq(relmq_migrate(&o, &err), RELMQ_EINVAL);
+	o.schema_version = 0;
+	o.indexes = "none";
+	cr_expect_eq(relmq_migrate(&o, &err), RELMQ_EINVAL);
+	cr_expect_eq(
+	    env_number(&e, "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE()"), 0);
+	cr_assert_eq(relmq_consumer_open(&consumer, &without_handler, &err), RELMQ_OK);
+	cr_expect_eq(relmq_consumer_declare(consumer, &err), RELMQ_EINVAL);
+}
