@@ -2,7 +2,7 @@
 
 import re
 
-from rig import PROGRAMS, PROGRAMS_NEED, VERSION, Case, copy_source, doc, files
+from rig import PROGRAMS, PROGRAMS_NEED, SOURCE, VERSION, Case, copy_source, doc, files
 
 EXPORTED_LIBRARY = """
 add_library(orders STATIC app.c)
@@ -36,14 +36,18 @@ class Embedded(Case):
         self.assertNotIn("python", self.call("ninja", "-C", "build", "-t", "commands", "app"))
 
     def test_fetch_content(self):
-        url, tag = re.search(r"GIT_REPOSITORY (\S+) GIT_TAG (\S+)\)", doc("FetchContent")).groups()
-        for words in (["init"], ["add", "."], ["commit", "-m", "test"], ["tag", tag]):
-            self.call("git", "-C", self.source, "-c", "user.name=test", "-c", "user.email=", *words)
-        self.host(doc("FetchContent").replace(url, self.source.as_uri()))
+        """The clone has the repository's history and tags. It gets one commit with the tree as it is, and no tag."""
+        url, clone = re.search(r"GIT_REPOSITORY (\S+)", doc("FetchContent"))[1], self.folder / "clone"
+        self.call("git", "clone", "--no-checkout", SOURCE, clone)
+        for words in (["add", "-A"], ["commit", "--allow-empty", "-m", "the working tree"]):
+            self.call("git", "-C", clone, f"--work-tree={self.source}", "-c", "user.name=test", "-c", "user.email=",
+                      *words)
+        self.host(doc("FetchContent").replace(url, clone.as_uri()))
         del self.env["CMAKE_C_COMPILER_LAUNCHER"]
         self.build()
         self.has_only_the_static_library()
         self.assertIn("__assert_fail", self.call("nm", "-u", "build/app"))
+        self.configure()  # a second run updates the fetched clone
 
     def test_add_subdirectory_then_more(self):
         self.host(doc("add_subdirectory"))
