@@ -2,6 +2,7 @@
 #include "consumer/stats.h"
 
 #include "base/clock.h"
+#include "json/write.h"
 
 void relmq__engine_stats_effect(relmq__engine_stats *s, int64_t created_us)
 {
@@ -15,13 +16,13 @@ static void add_tiers(relmq__buf *out, const relmq_consumer_stats *now)
 	size_t n = RELMQ_TIERS_MAX;
 	while (n > 0 && now->retried_by_tier[n - 1] == 0)
 		n--;
-	relmq__buf_adds(out, ",\"retried_by_tier\":[");
+	relmq__json_array(out, "retried_by_tier");
 	for (size_t i = 0; i < n; i++)
-		relmq__buf_addf(out, "%s%llu", i > 0 ? "," : "", (unsigned long long) now->retried_by_tier[i]);
-	relmq__buf_adds(out, "]");
+		relmq__json_uint(out, NULL, now->retried_by_tier[i]);
+	relmq__json_end_array(out);
 }
 
-static unsigned long long per(uint64_t sum, uint64_t count)
+static uint64_t per(uint64_t sum, uint64_t count)
 {
 	return count > 0 ? sum / count : 0;
 }
@@ -29,23 +30,19 @@ static unsigned long long per(uint64_t sum, uint64_t count)
 void relmq__engine_stats_json(relmq__buf *out, const relmq_consumer_stats *before, const relmq_consumer_stats *now)
 {
 	const relmq_histogram *h = &now->handler, *was = &before->handler;
-	const char *between = "{";
-#define X(name)                                                                                \
-	relmq__buf_addf(out, "%s\"" #name "\":%llu", between, (unsigned long long) now->name); \
-	between = ",";
+	relmq__json_object(out, NULL);
+#define X(name) relmq__json_uint(out, #name, now->name);
 	RELMQ__CONSUMER_COUNTERS(X)
 	RELMQ__CONSUMER_GAUGES(X)
 	X(workers_up)
 	X(broker_up)
 #undef X
 	add_tiers(out, now);
-	/* No %f: an application's locale may write a comma. */
-	unsigned long long tenths = per(10 * (now->effects - before->effects), now->batches - before->batches);
-	relmq__buf_addf(out,
-	    ",\"batch_mean\":%llu.%llu,\"handler_mean_us\":%llu,\"handler_p99_ms\":%lld,"
-	    "\"p50_ms\":%lld,\"p99_ms\":%lld}",
-	    tenths / 10, tenths % 10, per(h->sum_us - was->sum_us, h->count - was->count),
-	    (long long) relmq__histogram_quantile_ms(was, h, 0.99),
-	    (long long) relmq__histogram_quantile_ms(&before->latency, &now->latency, 0.5),
-	    (long long) relmq__histogram_quantile_ms(&before->latency, &now->latency, 0.99));
+	uint64_t tenths = per(10 * (now->effects - before->effects), now->batches - before->batches);
+	relmq__json_fixed(out, "batch_mean", (int64_t) tenths, 1);
+	relmq__json_uint(out, "handler_mean_us", per(h->sum_us - was->sum_us, h->count - was->count));
+	relmq__json_int(out, "handler_p99_ms", relmq__histogram_quantile_ms(was, h, 0.99));
+	relmq__json_int(out, "p50_ms", relmq__histogram_quantile_ms(&before->latency, &now->latency, 0.5));
+	relmq__json_int(out, "p99_ms", relmq__histogram_quantile_ms(&before->latency, &now->latency, 0.99));
+	relmq__json_end_object(out);
 }

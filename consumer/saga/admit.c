@@ -134,7 +134,7 @@ static relmq_code finish_without_handler(admission *a, relmq_error *err)
 
 static relmq_code claim(admission *a, relmq_error *err)
 {
-	relmq_code code = relmq__db_execf(a->db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(a->db, err);
 	if (code == RELMQ_OK && a->d->saga.role == RELMQ__ROLE_STEP_UNDO)
 		code = claim_command(a, err);
 	if (code == RELMQ_OK && a->decision == FINISH)
@@ -142,11 +142,10 @@ static relmq_code claim(admission *a, relmq_error *err)
 	if (code != RELMQ_OK || a->decision == WAIT || a->decision == REFUSE)
 		return relmq__db_give_up(a->db, code);
 	RELMQ_FAIL_POINT("participant.claiming");
-	code = relmq__db_execf(a->db, NULL, err, "COMMIT");
-	if (code != RELMQ_OK)
-		return relmq__db_give_up(a->db, code);
-	RELMQ_FAIL_POINT("participant.claimed");
-	return RELMQ_OK;
+	code = relmq__db_finish(a->db, RELMQ_OK, err);
+	if (code == RELMQ_OK)
+		RELMQ_FAIL_POINT("participant.claimed");
+	return code;
 }
 
 /* An undo that turns out to be a duplicate later than here needs no answer: its copy has answered since it came. */

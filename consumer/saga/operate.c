@@ -9,13 +9,14 @@
 #include "base/failpoint.h"
 #include "consumer/saga/apply.h"
 #include "consumer/saga/store.h"
+#include "db/list.h"
 #include "db/literal.h"
 
 enum { SENT = 1, FAILED = 2, ABANDONED = 3 }; /* message_outbox.status */
 
 /* The awaited step's command and undos that are still in the outbox. */
 typedef struct unsent {
-	relmq__buf rows; /* their ids, each after a comma */
+	relmq__buf rows; /* a list of their ids */
 	bool command_refused;
 	size_t undos_refused;
 } unsent;
@@ -42,7 +43,7 @@ static relmq_code find_unsent(relmq__db *db, const relmq__saga *s, unsent *out, 
 	relmq_code code = relmq__db_ask(db, &sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		bool refused = row[1][0] == '1', is_undo = strcmp(row[2], undo) == 0;
-		relmq__buf_addf(&out->rows, ",%s", row[0]);
+		relmq__list_number(&out->rows, strtoull(row[0], NULL, 10));
 		out->command_refused |= refused && !is_undo;
 		out->undos_refused += refused && is_undo;
 	}
@@ -82,10 +83,8 @@ static relmq_code withdraw(relmq__db *db, const unsent *u, relmq_error *err)
 	relmq__buf sql = { 0 };
 	if (u->rows.len == 0)
 		return RELMQ_OK;
-	relmq__buf_addf(&sql,
-	    "DELETE o FROM JSON_TABLE('[%s]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id WHERE o.status <> %d",
-	    u->rows.data + 1, SENT);
+	relmq__list_join(&sql, "DELETE o FROM", &u->rows, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
+	relmq__buf_addf(&sql, " WHERE o.status <> %d", SENT);
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -114,7 +113,7 @@ relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, re
 {
 	relmq__saga saga = { .id = order->id, .name = order->name, .input = { .event = order->event } };
 	relmq__saga_store store = { .db = db, .sagas = &saga, .count = 1 };
-	relmq_code code = relmq__db_execf(db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__saga_store_lock(&store, err);
 	*out = (relmq__saga_change){ .found = saga.state != RELMQ__SAGA_NEW, .before = saga.state };
@@ -129,7 +128,5 @@ relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, re
 	}
 	relmq__saga_store_free(&store);
 	RELMQ_FAIL_POINT("saga.operated");
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(db, NULL, err, "COMMIT");
-	return code == RELMQ_OK ? code : relmq__db_give_up(db, code);
+	return relmq__db_finish(db, code, err);
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/list.h"
 #include "db/literal.h"
 #include "schema/migrate.h"
 
@@ -37,25 +38,24 @@ enum {
 	PAYLOAD
 };
 
-/* MySQL refuses to lock what comes straight from JSON_TABLE, and takes it from a derived table. */
 static void build_lock(relmq__saga_store *store)
 {
 	relmq__buf *sql = &store->sql;
 	relmq__buf_adds(sql, "SELECT j.n," MICROSECONDS("NOW(6)") MICROSECONDS("s.state_at") MICROSECONDS("s.due_at"));
 	relmq__buf_addf(sql,
 	    " s.state, s.step, s.timeout_id, s.plan, s.progress, s.history, s.business_key, s.type, s.content_type,"
-	    " IF(OCTET_LENGTH(s.payload) <= %d, s.payload, NULL) FROM (SELECT n, id, name FROM JSON_TABLE('[",
+	    " IF(OCTET_LENGTH(s.payload) <= %d, s.payload, NULL)",
 	    PAYLOAD_READ_MAX);
+	relmq__list_begin(sql, " FROM" RELMQ__DERIVED);
 	for (size_t i = 0; i < store->count; i++) {
 		const relmq__saga *s = &store->sagas[i];
-		relmq__buf_addf(sql, "%s[%zu,\"", i > 0 ? "," : "", i);
-		relmq__buf_add_hex(sql, s->id, strnlen(s->id, RELMQ_ID_SIZE - 1));
-		relmq__buf_adds(sql, "\",\"");
-		relmq__buf_add_hex(sql, s->name, strnlen(s->name, RELMQ_ID_SIZE - 1));
-		relmq__buf_adds(sql, "\"]");
+		relmq__list_row(sql);
+		relmq__list_number(sql, i);
+		relmq__list_bytes(sql, s->id, strnlen(s->id, RELMQ_ID_SIZE - 1));
+		relmq__list_bytes(sql, s->name, strnlen(s->name, RELMQ_ID_SIZE - 1));
 	}
-	relmq__buf_adds(sql,
-	    "]', '$[*]' COLUMNS (n INT PATH '$[0]', id VARCHAR(510) PATH '$[1]', name VARCHAR(510) PATH '$[2]')) ids) j"
+	relmq__list_end(sql, "n INT, id VARCHAR(510), name VARCHAR(510)",
+	    RELMQ__DERIVED_END
 	    " LEFT JOIN message_saga s FORCE INDEX (PRIMARY) ON s.id = UNHEX(j.id) AND s.name = UNHEX(j.name)"
 	    " FOR UPDATE");
 }

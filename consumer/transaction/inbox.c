@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "consumer/reuse.h"
+#include "db/list.h"
 #include "db/literal.h"
 
 relmq_code relmq__inbox_check(relmq__db *db, relmq_error *err)
@@ -117,22 +118,16 @@ relmq_code relmq__inbox_claim_batch(
 	return relmq__db_run(db, sql, NULL, err);
 }
 
-/* By id through JSON_TABLE, which touches its own rows only: with a list of ids the server may scan
- * the table instead, and wait there for what other workers have claimed and not committed. */
 relmq_code relmq__inbox_unclaim(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "DELETE i FROM JSON_TABLE('[");
+	relmq__list_begin(sql, "DELETE i FROM");
 	for (size_t i = 0; i < n; i++) {
 		amqp_bytes_t id = relmq__delivery_id_bytes(ds[i]);
-		relmq__buf_adds(sql, i > 0 ? ",\"" : "\"");
-		relmq__buf_add_hex(sql, id.bytes, id.len);
-		relmq__buf_add(sql, "\"", 1);
+		relmq__list_bytes(sql, id.bytes, id.len);
 	}
-	relmq__buf_adds(sql,
-	    "]', '$[*]' COLUMNS (id VARCHAR(510) PATH '$')) j"
-	    " STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY)"
-	    " ON i.msg_id = UNHEX(j.id) AND i.consumer = ");
+	relmq__list_end(sql, "id VARCHAR(510)",
+	    " STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.msg_id = UNHEX(j.id) AND i.consumer = ");
 	add_consumer(sql, ds[0]);
 	return relmq__db_run(db, sql, NULL, err);
 }

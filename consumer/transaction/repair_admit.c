@@ -50,7 +50,7 @@ static bool read_rivals(const relmq_delivery *d, rivals *r)
 static relmq_code claim(
     relmq__db *db, relmq__buf *sql, const relmq_delivery *d, const rivals *r, bool *claimed, relmq_error *err)
 {
-	relmq_code code = relmq__db_execf(db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(db, err);
 	*claimed = true;
 	for (size_t i = 0; i < r->count && code == RELMQ_OK && *claimed; i++) {
 		relmq__inbox_key key = { .consumer = d->consumer, .id = r->ids[i] };
@@ -59,11 +59,10 @@ static relmq_code claim(
 	if (code != RELMQ_OK || !*claimed)
 		return relmq__db_give_up(db, code);
 	RELMQ_FAIL_POINT("repair.claiming");
-	code = relmq__db_execf(db, NULL, err, "COMMIT");
-	if (code != RELMQ_OK)
-		return relmq__db_give_up(db, code);
-	RELMQ_FAIL_POINT("repair.claimed");
-	return RELMQ_OK;
+	code = relmq__db_finish(db, RELMQ_OK, err);
+	if (code == RELMQ_OK)
+		RELMQ_FAIL_POINT("repair.claimed");
+	return code;
 }
 
 relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)

@@ -201,13 +201,12 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
  * new session can take over. */
 static relmq_code begin(relmq__steps *s, relmq_error *err)
 {
-	if (s->db.mysql != NULL && !in_transaction(&s->db) &&
-	    relmq__db_execf(&s->db, NULL, err, "START TRANSACTION") == RELMQ_OK)
+	if (s->db.mysql != NULL && !in_transaction(&s->db) && relmq__db_begin(&s->db, err) == RELMQ_OK)
 		return RELMQ_OK;
 	relmq__db_close(&s->db);
 	s->db.hosts = s->beside->hosts;
 	relmq_code code = relmq__db_open(&s->db, s->beside->settings, LOCK_WAIT_S, err);
-	return code == RELMQ_OK ? relmq__db_execf(&s->db, NULL, err, "START TRANSACTION") : code;
+	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
 }
 
 /* No mark and no COMMIT. A step that this delivery has taken before is skipped, so a test also shows a name that is
@@ -293,7 +292,7 @@ relmq_code relmq_step_on(MYSQL *mysql, const char *consumer, const char *entity,
 	if (in_transaction(&db)) /* START TRANSACTION would commit the caller's work */
 		return relmq__fail(
 		    err, RELMQ_EINVAL, 0, "step %.60s: a transaction is open on this connection; end it before", name);
-	code = relmq__db_execf(&db, NULL, err, "START TRANSACTION");
+	code = relmq__db_begin(&db, err);
 	if (code == RELMQ_OK)
 		code = run(&db, &sql, &what, err);
 	relmq__buf_free(&sql);

@@ -163,7 +163,7 @@ static relmq_code run_claimed(
 	const relmq_delivery *culprit = NULL;
 	*failed = false;
 	*done = 0;
-	relmq_code code = relmq__db_execf(t->db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(t->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__inbox_claim_batch(t->db, &t->sql, fresh, n, err);
 	if (code != RELMQ_OK)
@@ -185,7 +185,7 @@ static relmq_code run_claimed(
 	if (code == RELMQ_OK)
 		code = relmq__participant_succeeded(t->db, &t->sql, fresh, *done, err);
 	RELMQ_FAIL_POINT("consumer.before_commit");
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK) /* not relmq__db_finish(): its ROLLBACK would clear the error that batch() reads */
 		code = relmq__db_execf(t->db, NULL, err, "COMMIT");
 	return code;
 }
@@ -283,7 +283,7 @@ static relmq_code before_start(relmq__transaction *t, relmq_delivery *d, relmq_e
 
 static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
 {
-	relmq_code code = relmq__db_execf(t->db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(t->db, err);
 	return code == RELMQ_OK ? relmq__inbox_claim_one(t->db, &t->sql, relmq__inbox_key_of(d), state, err) : code;
 }
 
@@ -322,12 +322,10 @@ static relmq_code finish_single(relmq__transaction *t, relmq_delivery *d, relmq_
 	}
 	relmq_code code = relmq__participant_succeeded(t->db, &t->sql, &d, 1, err);
 	RELMQ_FAIL_POINT("consumer.before_commit");
+	code = relmq__db_finish(t->db, code, err); /* if the outcome is unknown, the next claim waits and finds out */
 	if (code == RELMQ_OK)
-		code = relmq__db_execf(t->db, NULL, err, "COMMIT");
-	if (code != RELMQ_OK) /* outcome unknown: the next claim waits and finds out */
-		return relmq__db_give_up(t->db, code);
-	RELMQ_FAIL_POINT("consumer.committed");
-	return RELMQ_OK;
+		RELMQ_FAIL_POINT("consumer.committed");
+	return code;
 }
 
 relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)

@@ -7,52 +7,46 @@
 #include "base/utf8.h"
 #include "mq/encoding.h"
 #include "mq/table.h"
+#include "json/write.h"
 
 static void add_text(relmq__buf *out, const char *name, amqp_bytes_t value)
 {
-	relmq__buf_adds(out, name);
-	relmq__bytes_to_json(out, value);
+	relmq__bytes_to_json(relmq__json_name(out, name), value);
 }
 
 static void add_body(relmq__buf *out, amqp_bytes_t body)
 {
-	if (body.len == 0) {
-		relmq__buf_adds(out, ",\"body\":\"\"");
-	} else if (memchr(body.bytes, '\0', body.len) == NULL && relmq__utf8_ok(body.bytes, body.len)) {
-		relmq__buf_adds(out, ",\"body\":");
-		relmq__buf_add_json(out, body.bytes, body.len);
-	} else {
-		relmq__buf_adds(out, ",\"body_base64\":\"");
-		relmq__base64_add(out, body.bytes, body.len);
-		relmq__buf_adds(out, "\"");
-	}
+	if (body.len == 0)
+		relmq__json_string(out, "body", "");
+	else if (memchr(body.bytes, '\0', body.len) == NULL && relmq__utf8_ok(body.bytes, body.len))
+		relmq__json_stringn(out, "body", body.bytes, body.len);
+	else
+		relmq__json_base64(out, "body_base64", body.bytes, body.len);
 }
 
 void relmq__delivery_json(relmq__buf *out, const relmq_delivery *d)
 {
 	const amqp_basic_properties_t *p = &d->msg->props;
 	int64_t created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
-	add_text(out, "{\"id\":", relmq__delivery_id_bytes(d));
-	add_text(out, ",\"key\":", relmq__msg_header_bytes(d->msg, "x-relmq-key"));
-	add_text(out, ",\"type\":", p->type); /* empty if the message has no type */
-	add_text(out, ",\"queue\":", amqp_cstring_bytes(relmq_delivery_queue(d)));
-	relmq__buf_adds(out, ",\"headers\":");
-	relmq__table_to_json(out, &p->headers);
-	relmq__buf_adds(out, ",\"attempt\":");
-	relmq__buf_addu(out, relmq_delivery_attempt(d));
-	add_text(out, ",\"content_type\":", p->content_type);
+	relmq__json_object(out, NULL);
+	add_text(out, "id", relmq__delivery_id_bytes(d));
+	add_text(out, "key", relmq__msg_header_bytes(d->msg, "x-relmq-key"));
+	add_text(out, "type", p->type); /* empty if the message has no type */
+	add_text(out, "queue", amqp_cstring_bytes(relmq_delivery_queue(d)));
+	relmq__table_to_json(relmq__json_name(out, "headers"), &p->headers);
+	relmq__json_uint(out, "attempt", relmq_delivery_attempt(d));
+	add_text(out, "content_type", p->content_type);
 	if (relmq__encoding_of(d->msg).len > 0)
-		add_text(out, ",\"content_encoding\":", relmq__encoding_of(d->msg));
+		add_text(out, "content_encoding", relmq__encoding_of(d->msg));
 	if (p->correlation_id.len > 0)
-		add_text(out, ",\"correlation_id\":", p->correlation_id);
+		add_text(out, "correlation_id", p->correlation_id);
 	if (p->reply_to.len > 0)
-		add_text(out, ",\"reply_to\":", p->reply_to);
-	if (created_us > 0) {
-		relmq__buf_adds(out, ",\"created_us\":");
-		relmq__buf_addu(out, (uint64_t) created_us);
-	}
+		add_text(out, "reply_to", p->reply_to);
+	if (created_us > 0)
+		relmq__json_int(out, "created_us", created_us);
 	add_body(out, d->msg->body);
-	relmq__buf_adds(out, "}\n");
+	relmq__json_end_object(out);
+	relmq__buf_adds(out, "\n");
 }
 
 bool relmq__delivery_json_is(const relmq_delivery *d, const char *text, size_t len)
