@@ -1,4 +1,4 @@
-/* consumer/engine.c - see engine.h. */
+/* consumer/engine.c - sizes the queues between the threads, and starts and ends the threads in order. */
 #include "consumer/engine.h"
 
 #include <signal.h>

@@ -1,4 +1,4 @@
-/* consumer/sessions.c - see sessions.h. */
+/* consumer/sessions.c - counts the threads that ask for a session, and times their tries. */
 #include "consumer/sessions.h"
 
 enum {

@@ -1,4 +1,4 @@
-/* consumer/shared.c - see shared.h. */
+/* consumer/shared.c - places, routes and finishes deliveries, for all threads of a consumer. */
 #include "consumer/shared.h"
 
 #include <assert.h>
@@ -9,7 +9,7 @@
 #include "base/contact.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "consumer/saga/role.h"
+#include "consumer/saga/answer.h"
 #include "dlx/ladder/ladder.h"
 
 enum { TELL_CROWDED_MS = 600000 };

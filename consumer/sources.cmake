@@ -32,7 +32,6 @@ list(APPEND relmq_library_sources
     consumer/reuse.c
     consumer/saga/admit.c
     consumer/saga/answer.c
-    consumer/saga/role.c
     consumer/sessions.c
     consumer/setup.c
     consumer/shared.c

@@ -1,4 +1,4 @@
-/* consumer/stats.c - see stats.h. */
+/* consumer/stats.c - records an effect's latency, and writes the statistics line. */
 #include "consumer/stats.h"
 
 #include "base/clock.h"

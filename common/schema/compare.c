@@ -1,4 +1,4 @@
-/* schema/compare.c - see compare.h. */
+/* schema/compare.c - replays the migrations' DDL in memory, and lists how SHOW CREATE TABLE differs from it. */
 #include "schema/compare.h"
 
 #include <mysqld_error.h>

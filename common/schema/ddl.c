@@ -1,4 +1,4 @@
-/* schema/ddl.c - see ddl.h. */
+/* schema/ddl.c - cuts DDL into tokens, and the tokens into tables, columns and keys. */
 #include "schema/ddl.h"
 
 #include <string.h>

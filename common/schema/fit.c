@@ -1,4 +1,4 @@
-/* schema/fit.c - see fit.h. */
+/* schema/fit.c - compares types, traits and keys across the two servers' spellings. */
 #include "schema/fit.h"
 
 #include <stdint.h>

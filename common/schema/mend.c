@@ -1,4 +1,4 @@
-/* schema/mend.c - see mend.h. */
+/* schema/mend.c - runs the statements that mend a table, and notes what is left for an operator. */
 #include "schema/mend.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* schema/migrate.c - see migrate.h. */
+/* schema/migrate.c - applies the missing migrations statement by statement, under the lock. */
 #include "schema/migrate.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* schema/migrate_lock.c - see migrate_lock.h. */
+/* schema/migrate_lock.c - takes, renews and releases the named lock or the lease. */
 #include "schema/migrate_lock.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* consumer/delivery/bodies.c - see bodies.h. */
+/* consumer/delivery/bodies.c - counts the bytes in memory, and moves bodies to and from the file. */
 #include "consumer/delivery/bodies.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* consumer/delivery/crashes.c - see crashes.h. */
+/* consumer/delivery/crashes.c - counts a message's crashes, and derives its pause and when it is given up. */
 #include "consumer/delivery/crashes.h"
 
 enum {

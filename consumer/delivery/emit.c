@@ -1,4 +1,4 @@
-/* consumer/delivery/emit.c - see emit.h. */
+/* consumer/delivery/emit.c - reads each entry of `emit` into a relmq_msg, and hands them to the outbox's writer. */
 #include "consumer/delivery/emit.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* consumer/delivery/identity.c - see identity.h. */
+/* consumer/delivery/identity.c - reads a header, a property or a JSON path into a missing id or type. */
 #include "consumer/delivery/identity.h"
 
 #include <string.h>

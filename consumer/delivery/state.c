@@ -1,4 +1,4 @@
-/* consumer/delivery/state.c - see state.h. */
+/* consumer/delivery/state.c - expands the list of states into a table. */
 #include "consumer/delivery/state.h"
 
 enum { SAME = -1, NONE = 0, DONE = RELMQ_DONE, RETRY = RELMQ_RETRY, REJECT = RELMQ_REJECT };

@@ -1,4 +1,5 @@
-/* consumer/failure/failure_publisher.c - see failure_publisher.h. */
+/* consumer/failure/failure_publisher.c - keeps failed messages in a list, and sends each when its destination is
+ * ready. */
 #include "consumer/failure/failure_publisher.h"
 
 #include <poll.h>

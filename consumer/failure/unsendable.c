@@ -1,4 +1,4 @@
-/* consumer/failure/unsendable.c - see unsendable.h. */
+/* consumer/failure/unsendable.c - has the work queue dead-letter a message, or inserts it into message_parked. */
 #include "consumer/failure/unsendable.h"
 
 #include "base/backoff.h"

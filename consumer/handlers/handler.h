@@ -80,6 +80,11 @@ RELMQ_CHECK relmq_code relmq__handler_exec_open(
 /** The C callbacks of relmq/consumer.h; `batch` may be NULL. */
 RELMQ_CHECK relmq_code relmq__handler_callback_open(
     relmq__handler **out, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err);
-void relmq__handler_close(relmq__handler *h); /* NULL is a no-op */
+
+static inline void relmq__handler_close(relmq__handler *h)
+{
+	if (h != NULL)
+		h->ops->close(h);
+}
 
 #endif

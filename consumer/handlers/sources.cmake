@@ -4,9 +4,7 @@ list(APPEND relmq_library_sources
     consumer/handlers/exec/delivery_json.c
     consumer/handlers/exec/exec.c
     consumer/handlers/exec/talk.c
-    consumer/handlers/handler.c
     consumer/handlers/plugin.c
-    consumer/handlers/sql/changes.c
     consumer/handlers/sql/check.c
     consumer/handlers/sql/convert.c
     consumer/handlers/sql/decimal.c

@@ -1,4 +1,4 @@
-/* consumer/receive/channel.c - see channel.h. */
+/* consumer/receive/channel.c - opens the connection, starts a consumer on each queue, and sends the acks. */
 #include "consumer/receive/channel.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* consumer/receive/handover.c - see handover.h. */
+/* consumer/receive/handover.c - chooses a worker for each delivery, and acks or nacks it when it comes back. */
 #include "consumer/receive/handover.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* consumer/receive/presence.c - see presence.h. */
+/* consumer/receive/presence.c - inspects each queue and its ladder, and remembers which can be consumed. */
 #include "consumer/receive/presence.h"
 
 #include <stdlib.h>

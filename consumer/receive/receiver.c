@@ -1,4 +1,4 @@
-/* consumer/receive/receiver.c - see receiver.h. */
+/* consumer/receive/receiver.c - polls the broker and the workers, and drains at a stop. */
 #include "consumer/receive/receiver.h"
 
 #include <poll.h>

@@ -1,4 +1,4 @@
-/* consumer/receive/redelivered.c - see redelivered.h. */
+/* consumer/receive/redelivered.c - derives the attempt and the risk of a crash from the broker's headers. */
 #include "consumer/receive/redelivered.h"
 
 #include "base/clock.h"

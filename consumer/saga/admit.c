@@ -1,4 +1,4 @@
-/* consumer/saga/admit.c - see admit.h. */
+/* consumer/saga/admit.c - checks a message's age, claims an undo's command, and finishes an undo without a handler. */
 #include "consumer/saga/admit.h"
 
 #include <stdlib.h>

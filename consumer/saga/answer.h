@@ -1,4 +1,5 @@
-/* consumer/saga/answer.h - writes a participant's answers to message_outbox. Knows no handler. */
+/* consumer/saga/answer.h - recognises a saga's commands and undos, and writes a participant's answers to
+ * message_outbox. Knows no handler. */
 #ifndef RELMQ_CONSUMER_SAGA_ANSWER_H
 #define RELMQ_CONSUMER_SAGA_ANSWER_H
 
@@ -6,6 +7,10 @@
 
 #include "consumer/delivery/delivery.h"
 #include "db/session.h"
+
+/** Applications may have `saga-` headers of their own. So a message has a role only if it has reply_to, and its id is
+ *  the one that a coordinator makes of those headers. */
+relmq__saga_role relmq__participant_role(const relmq_delivery *d);
 
 /** Keeps a copy of the `reply` that an external handler returned for a command; NULL and null mean none. Ignores the
  *  value for any other message. RELMQ_EINVAL: the value is not text of at most 1 KiB. */

@@ -1,4 +1,4 @@
-/* consumer/saga/apply.c - see apply.h. */
+/* consumer/saga/apply.c - changes a saga's state, progress and history, and prepares its next messages. */
 #include "consumer/saga/apply.h"
 
 #include <stdio.h>

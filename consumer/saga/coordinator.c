@@ -1,4 +1,4 @@
-/* consumer/saga/coordinator.c - see handler.h. The worker has claimed the messages, and commits. */
+/* consumer/saga/coordinator.c - locks, applies and writes the sagas of a batch, in the worker's transaction. */
 #include "consumer/saga/coordinator.h"
 
 #include <stdlib.h>

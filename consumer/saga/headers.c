@@ -1,5 +1,6 @@
-/* consumer/saga/headers.c - see headers.h. The headers travel as JSON through the plan and the outbox.
- * Every released coordinator copies that JSON into its messages, so the plan may hold only what they all can read. */
+/* consumer/saga/headers.c - copies a start's headers into the plan, within their limits. The headers travel as JSON
+ * through the plan and the outbox. Every released coordinator copies that JSON into its messages, so the plan may hold
+ * only what they all can read. */
 #include "consumer/saga/headers.h"
 
 #include <fnmatch.h>

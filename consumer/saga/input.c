@@ -1,4 +1,4 @@
-/* consumer/saga/input.c - see input.h. */
+/* consumer/saga/input.c - turns a start, an answer or a time-out into an event, and a start into a plan. */
 #include "consumer/saga/input.h"
 
 #include <string.h>

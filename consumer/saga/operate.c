@@ -1,4 +1,4 @@
-/* consumer/saga/operate.c - see operate.h. */
+/* consumer/saga/operate.c - locks a saga, applies the order and commits; decides whether a skip must be confirmed. */
 #include "consumer/saga/operate.h"
 
 #include <stdio.h>

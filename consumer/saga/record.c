@@ -1,4 +1,4 @@
-/* consumer/saga/record.c - see record.h. */
+/* consumer/saga/record.c - reads and sets the members of a saga's JSON columns. */
 #include "consumer/saga/record.h"
 
 #include <string.h>

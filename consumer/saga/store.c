@@ -1,4 +1,4 @@
-/* consumer/saga/store.c - see store.h. Rows are found through JSON_TABLE, which locks no neighbours. */
+/* consumer/saga/store.c - builds and runs the statements that lock, read and write a batch of sagas. */
 #include "consumer/saga/store.h"
 
 #include <float.h>

@@ -1,4 +1,4 @@
-/* consumer/transaction/inbox.c - see inbox.h. */
+/* consumer/transaction/inbox.c - builds and runs the statements on message_inbox. */
 #include "consumer/transaction/inbox.h"
 
 #include <stdlib.h>

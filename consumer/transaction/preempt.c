@@ -1,4 +1,4 @@
-/* consumer/transaction/preempt.c - see preempt.h. */
+/* consumer/transaction/preempt.c - locks an id's row in message_inbox, and judges the state that it finds. */
 #include "consumer/transaction/preempt.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* consumer/transaction/repair_admit.c - see admit.h. */
+/* consumer/transaction/repair_admit.c - reads a repair's headers, and claims the ids that would double its effect. */
 #include "consumer/transaction/repair_admit.h"
 
 #include <stdlib.h>

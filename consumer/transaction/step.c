@@ -1,4 +1,4 @@
-/* consumer/transaction/step.c - see step.h and relmq/step.h: mark, function, COMMIT, each step by itself. */
+/* consumer/transaction/step.c - runs each step of relmq/step.h in a transaction of its own: mark, function, COMMIT. */
 #include "consumer/transaction/step.h"
 
 #include <relmq/step.h>

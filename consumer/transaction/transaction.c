@@ -1,4 +1,4 @@
-/* consumer/transaction/transaction.c - see transaction.h. */
+/* consumer/transaction/transaction.c - the transactions of a batch and of a single delivery, and their ways to fail. */
 #include "consumer/transaction/transaction.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* consumer/worker/context.c - see context.h. */
+/* consumer/worker/context.c - opens a worker's session, checks the schema, and backs off after failures. */
 #include "consumer/worker/context.h"
 
 #include "base/clock.h"

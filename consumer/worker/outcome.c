@@ -1,4 +1,4 @@
-/* consumer/worker/outcome.c - see outcome.h. */
+/* consumer/worker/outcome.c - chooses where a failed message waits, counts it, and wakes the next thread. */
 #include "consumer/worker/outcome.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* consumer/worker/run.c - see run.h. */
+/* consumer/worker/run.c - takes the picked deliveries through admission, held keys and their handler. */
 #include "consumer/worker/run.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* consumer/worker/worker.c - see worker.h. */
+/* consumer/worker/worker.c - the worker's loop: take, drop what is stale, pick, run, rest. */
 #include "consumer/worker/worker.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* consumer/worker/worker_queue.c - see worker_queue.h. */
+/* consumer/worker/worker_queue.c - a list of deliveries, and the walk that picks a batch from it. */
 #include "consumer/worker/worker_queue.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* consumer/handlers/exec/answer.c - see answer.h. */
+/* consumer/handlers/exec/answer.c - turns the members of an answer into the delivery's outcome. */
 #include "consumer/handlers/exec/answer.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* consumer/handlers/exec/delivery_json.c - see delivery_json.h. */
+/* consumer/handlers/exec/delivery_json.c - writes the members of a message, and matches an answer's id to it. */
 #include "consumer/handlers/exec/delivery_json.h"
 
 #include <string.h>

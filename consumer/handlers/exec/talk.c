@@ -1,4 +1,4 @@
-/* consumer/handlers/exec/talk.c - see talk.h. */
+/* consumer/handlers/exec/talk.c - polls both pipes, and keeps count of the messages in flight. */
 #include "consumer/handlers/exec/talk.h"
 
 #include <errno.h>

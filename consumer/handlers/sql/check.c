@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/check.c - see check.h. */
+/* consumer/handlers/sql/check.c - prepares a statement with placeholders, and judges the server's error. */
 #include "consumer/handlers/sql/check.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/convert.c - see convert.h. */
+/* consumer/handlers/sql/convert.c - the rules for each pair of a value's type and a column's type. */
 #include "consumer/handlers/sql/convert.h"
 
 #include <float.h>

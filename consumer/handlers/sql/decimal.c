@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/decimal.c - see decimal.h. */
+/* consumer/handlers/sql/decimal.c - parses a number into its digits and its exponent. */
 #include "consumer/handlers/sql/decimal.h"
 
 #include <float.h>

@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/insert.c - see insert.h. */
+/* consumer/handlers/sql/insert.c - walks a statement's tokens to find the tuple that can be repeated. */
 #include "consumer/handlers/sql/insert.h"
 
 #include <stddef.h>

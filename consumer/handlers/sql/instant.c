@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/instant.c - see instant.h. */
+/* consumer/handlers/sql/instant.c - parses each form of a time into fields, and applies the offset. */
 #include "consumer/handlers/sql/instant.h"
 
 #include <stdio.h>

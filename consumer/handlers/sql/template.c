@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/template.c - see template.h. */
+/* consumer/handlers/sql/template.c - finds the parameters with the SQL lexer, and renders the parts. */
 #include "consumer/handlers/sql/template.h"
 
 #include <ctype.h>

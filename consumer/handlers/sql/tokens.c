@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/tokens.c - see tokens.h. */
+/* consumer/handlers/sql/tokens.c - lists a statement's tokens, and pairs their brackets. */
 #include "consumer/handlers/sql/tokens.h"
 
 #include <stdlib.h>

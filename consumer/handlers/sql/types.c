@@ -1,5 +1,5 @@
-/* consumer/handlers/sql/types.c - see types.h. A column that is only written is looked up with SHOW COLUMNS, which
- * needs no SELECT privilege. */
+/* consumer/handlers/sql/types.c - builds the queries that reveal types, and reads their results. A column that is only
+ * written is looked up with SHOW COLUMNS, which needs no SELECT privilege. */
 #include "consumer/handlers/sql/types.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
-/* consumer/handlers/sql/use.c - see use.h. The search starts at the parameter, and widens over whatever only
- * hands the value on, such as brackets and COALESCE, until the neighbours show a use. */
+/* consumer/handlers/sql/use.c - matches the tokens around each parameter against the forms that relmq knows. The search
+ * starts at the parameter, and widens over whatever only hands the value on, such as brackets and COALESCE, until the
+ * neighbours show a use. */
 #include "consumer/handlers/sql/use.h"
 
 #include <stdlib.h>

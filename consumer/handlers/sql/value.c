@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/value.c - see value.h. */
+/* consumer/handlers/sql/value.c - finds a parameter's value in the message, and writes the literal. */
 #include "consumer/handlers/sql/value.h"
 
 #include <string.h>

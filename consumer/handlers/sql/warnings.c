@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/warnings.c - see warnings.h. */
+/* consumer/handlers/sql/warnings.c - reads the server's warnings, and picks those about a changed value. */
 #include "consumer/handlers/sql/warnings.h"
 
 #include <stdlib.h>
