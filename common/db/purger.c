@@ -23,7 +23,7 @@ void relmq__purger_end_round(relmq__purger *p, int64_t retention_ms)
 bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq_error *err,
     const char *component, const char *subject)
 {
-	if (code != RELMQ_EDB || relmq__db_is_outage(db->class))
+	if (code != RELMQ_EDB || db->mysql == NULL || relmq__db_is_outage(db->class))
 		return false;
 	if (db->class == RELMQ__DB_PERMANENT && !p->refused && subject != NULL) {
 		LOG_WARN(component, "%s not purged: %s", subject, err->text);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/list.h"
 #include "db/literal.h"
 
 enum { SHORT_MAX = 255 };
@@ -48,11 +49,10 @@ void relmq__failure_list_add(relmq__failure_list *list, amqp_bytes_t queue, amqp
 {
 	if (id.len == 0)
 		return;
-	relmq__buf_adds(&list->json, list->count++ > 0 ? ",[\"" : "[\"");
-	relmq__buf_add_hex(&list->json, queue.bytes, queue.len);
-	relmq__buf_adds(&list->json, "\",\"");
-	relmq__buf_add_hex(&list->json, id.bytes, id.len);
-	relmq__buf_adds(&list->json, "\"]");
+	relmq__list_row(&list->json);
+	relmq__list_bytes(&list->json, queue.bytes, queue.len);
+	relmq__list_bytes(&list->json, id.bytes, id.len);
+	list->count++;
 }
 
 void relmq__failure_list_free(relmq__failure_list *list)
@@ -61,20 +61,17 @@ void relmq__failure_list_free(relmq__failure_list *list)
 	*list = (relmq__failure_list){ 0 };
 }
 
-/* By id through JSON_TABLE, which touches its own rows only: see publisher/store/settle.c. */
 relmq_code relmq__failure_move(
     relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	if (list->json.failed)
 		return relmq__fail_nomem(err);
-	relmq__buf_addf(&sql,
-	    "UPDATE JSON_TABLE('[%s]', '$[*]' COLUMNS (queue VARCHAR(510) PATH '$[0]', id VARCHAR(510) PATH '$[1]')) j"
+	relmq__list_join(&sql, "UPDATE", &list->json, "queue VARCHAR(510), id VARCHAR(510)",
 	    " STRAIGHT_JOIN message_failure f FORCE INDEX (msg_id)"
-	    " ON f.msg_id = UNHEX(j.id) AND f.queue = UNHEX(j.queue)"
-	    " SET f.state = %d, f.state_at = %s"
-	    " WHERE f.state <> %d AND f.failed_at <= %s",
-	    list->json.data, (int) to, at, RELMQ__FAILURE_DONE, at);
+	    " ON f.msg_id = UNHEX(j.id) AND f.queue = UNHEX(j.queue)");
+	relmq__buf_addf(&sql, " SET f.state = %d, f.state_at = %s WHERE f.state <> %d AND f.failed_at <= %s", (int) to,
+	    at, RELMQ__FAILURE_DONE, at);
 	relmq_code code = relmq__db_run_impatiently(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;

@@ -10,6 +10,7 @@
 #include "base/failpoint.h"
 #include "consumer/reuse.h"
 #include "consumer/transaction/inbox.h"
+#include "db/list.h"
 #include "db/literal.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/encode.h"
@@ -173,21 +174,18 @@ static relmq_code any_list(relmq__deferred *t, const relmq_delivery *d, bool *an
 /* One index lookup for each key, however long its list is. */
 static void build_find(relmq__deferred *t, relmq_delivery *const *ds, size_t n)
 {
-	const char *between = "";
 	relmq__buf_reset(&t->sql);
-	relmq__buf_adds(&t->sql, "SELECT j.i FROM JSON_TABLE('[");
+	relmq__list_begin(&t->sql, "SELECT j.i FROM");
 	for (size_t i = 0; i < n; i++) {
 		amqp_bytes_t key = relmq__delivery_key_bytes(ds[i]);
 		if (!may_follow(ds[i]))
 			continue;
-		relmq__buf_addf(&t->sql, "%s[%zu,\"", between, i);
-		relmq__buf_add_hex(&t->sql, key.bytes, key.len);
-		relmq__buf_adds(&t->sql, "\"]");
-		between = ",";
+		relmq__list_row(&t->sql);
+		relmq__list_number(&t->sql, i);
+		relmq__list_bytes(&t->sql, key.bytes, key.len);
 	}
-	relmq__buf_adds(&t->sql,
-	    "]', '$[*]' COLUMNS (i INT PATH '$[0]', k VARCHAR(510) PATH '$[1]')) j"
-	    " WHERE (SELECT 1 FROM message_deferred d FORCE INDEX (PRIMARY)");
+	relmq__list_end(
+	    &t->sql, "i INT, k VARCHAR(510)", " WHERE (SELECT 1 FROM message_deferred d FORCE INDEX (PRIMARY)");
 	add_where(&t->sql, ds[0]);
 	relmq__buf_adds(&t->sql, "UNHEX(j.k) LIMIT 1) = 1 ORDER BY j.i");
 }
@@ -282,7 +280,7 @@ static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, s
 static relmq_code append(relmq__deferred *t, relmq_delivery **found, size_t n, relmq_error *err)
 {
 	size_t count = 0;
-	relmq_code code = relmq__db_execf(t->db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(t->db, err);
 	if (code == RELMQ_OK)
 		code = hold_lists(t, found, n, err);
 	for (size_t i = 0; i < n && code == RELMQ_OK; i++) {
@@ -294,11 +292,10 @@ static relmq_code append(relmq__deferred *t, relmq_delivery **found, size_t n, r
 	}
 	if (code == RELMQ_OK)
 		code = insert(t, found, count, behind, err);
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(t->db, NULL, err, "COMMIT");
+	code = relmq__db_finish(t->db, code, err);
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		relmq__delivery_move(found[i], RELMQ__DELIVERY_DEFERRED);
-	return code == RELMQ_OK ? code : relmq__db_give_up(t->db, code);
+	return code;
 }
 
 /* A duplicate needs no place in a list. */

@@ -268,7 +268,7 @@ static relmq_code take_locked(taking *t, struct relmq__series_list *out, relmq_e
 
 static relmq_code take(taking *t, struct relmq__series_list *out, relmq_error *err)
 {
-	relmq_code code = relmq__db_execf(t->h->db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(t->h->db, err);
 	code = relmq__lists_commit(t->h, code == RELMQ_OK ? take_locked(t, out, err) : code, err);
 	if (code == RELMQ_OK)
 		RELMQ_FAIL_POINT("consumer.taken");

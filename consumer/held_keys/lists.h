@@ -16,7 +16,7 @@ TAILQ_HEAD(relmq__series_list, relmq__series);
 typedef struct relmq__lists {
 	relmq__db *db;
 	relmq__buf sql;
-	relmq__buf named; /* rows, as JSON: see below */
+	relmq__buf named; /* a list of rows: see relmq__lists_name() */
 	relmq__buf woken; /* the key up to which lists were woken; empty: none yet */
 	int64_t lease_ms;
 } relmq__lists;

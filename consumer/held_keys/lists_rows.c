@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/error.h"
 #include "consumer/held_keys/lists.h"
+#include "db/list.h"
 #include "db/literal.h"
 
 enum { KEEP_SQL_BYTES = 256 << 10 };
@@ -33,21 +33,17 @@ void relmq__lists_add_front(relmq__lists *h, const char *consumer, amqp_bytes_t 
 
 void relmq__lists_name(relmq__lists *h, uint64_t position, uint64_t n)
 {
-	relmq__buf_addf(&h->named, "%s[%llu,%llu]", h->named.len > 0 ? "," : "", (unsigned long long) position,
-	    (unsigned long long) n);
+	relmq__list_row(&h->named);
+	relmq__list_number(&h->named, position);
+	relmq__list_number(&h->named, n);
 }
 
-/* Uses a derived table: see publisher/store/settle.c. The index is forced, or the server may scan a small table and
- * wait for any locked row. */
 static void build(relmq__lists *h, const char *before, const char *behind)
 {
 	relmq__lists_begin(h, before);
-	relmq__buf_addf(&h->sql,
-	    " (SELECT p, n FROM JSON_TABLE('[%s]', '$[*]' COLUMNS"
-	    " (p BIGINT UNSIGNED PATH '$[0]', n BIGINT UNSIGNED PATH '$[1]')) named) j"
-	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p%s",
-	    h->named.len > 0 ? h->named.data : "", behind);
-	h->sql.failed = h->sql.failed || h->named.failed;
+	relmq__list_join(&h->sql, RELMQ__DERIVED, &h->named, "p BIGINT UNSIGNED, n BIGINT UNSIGNED",
+	    RELMQ__DERIVED_END " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p");
+	relmq__buf_adds(&h->sql, behind);
 	relmq__buf_reset(&h->named);
 }
 
@@ -68,9 +64,7 @@ relmq_code relmq__lists_run(relmq__lists *h, const char *verb, const char *how, 
 relmq_code relmq__lists_commit(relmq__lists *h, relmq_code code, relmq_error *err)
 {
 	relmq__buf_reset(&h->named);
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(h->db, NULL, err, "COMMIT");
-	return code == RELMQ_OK ? code : relmq__db_give_up(h->db, code);
+	return relmq__db_finish(h->db, code, err);
 }
 
 relmq_code relmq__lists_change(relmq__lists *h, const char *how, relmq_error *err)
@@ -78,7 +72,7 @@ relmq_code relmq__lists_change(relmq__lists *h, const char *how, relmq_error *er
 	MYSQL_RES *rows = NULL;
 	if (h->named.len == 0 && !h->named.failed)
 		return RELMQ_OK;
-	relmq_code code = relmq__db_execf(h->db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(h->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__lists_lock(h, "SELECT j.p, j.n FROM", &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)

@@ -7,6 +7,7 @@
 #include "base/failpoint.h"
 #include "base/idset.h"
 #include "consumer/held_keys/lists.h"
+#include "db/list.h"
 #include "db/literal.h"
 
 typedef enum row_outcome {
@@ -54,31 +55,27 @@ static relmq_code remove_gone(relmq__lists *h, const struct relmq__series_list *
 static relmq_code put_off(relmq__lists *h, const struct relmq__series_list *list, relmq_error *err)
 {
 	const relmq__series *s;
-	relmq__buf json = { 0 };
+	relmq__buf rows = { 0 };
 	TAILQ_FOREACH(s, list, link)
 	for (size_t i = 0; i < s->count; i++) {
 		const relmq_delivery *d = s->ds[i];
 		if (outcome_of(d) != LATER)
 			continue;
-		relmq__buf_addf(&json, "%s[%llu,%u,%lld,", json.len > 0 ? "," : "[",
-		    (unsigned long long) d->row.position, d->attempt, (long long) d->delay_ms * 1000);
-		relmq__buf_add_json(&json, d->reason, strlen(d->reason));
-		relmq__buf_adds(&json, "]");
+		relmq__list_row(&rows);
+		relmq__list_number(&rows, d->row.position);
+		relmq__list_number(&rows, d->attempt);
+		relmq__list_number(&rows, (uint64_t) d->delay_ms * 1000);
+		relmq__list_text(&rows, d->reason);
 	}
-	if (json.len == 0 && !json.failed)
+	if (rows.len == 0 && !rows.failed)
 		return RELMQ_OK;
-	relmq__buf_adds(&json, "]");
-	relmq__lists_begin(h, "UPDATE JSON_TABLE(");
-	relmq__sql_text(&h->sql, json.data, json.len);
-	relmq__buf_adds(&h->sql,
-	    ", '$[*]' COLUMNS (p BIGINT UNSIGNED PATH '$[0]', tries INT UNSIGNED PATH '$[1]',"
-	    " us BIGINT PATH '$[2]', why VARCHAR(1024) CHARACTER SET utf8mb4 PATH '$[3]')) j"
+	relmq__lists_begin(h, "");
+	relmq__list_join(&h->sql, "UPDATE", &rows,
+	    "p BIGINT UNSIGNED, tries INT UNSIGNED, us BIGINT, why VARCHAR(1024) CHARACTER SET utf8mb4",
 	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p"
-	    " SET d.attempts = j.tries,"
-	    " d.next_attempt_at = NOW(6) + INTERVAL j.us MICROSECOND, d.reason = j.why,"
+	    " SET d.attempts = j.tries, d.next_attempt_at = NOW(6) + INTERVAL j.us MICROSECOND, d.reason = j.why,"
 	    " d.starts = 0");
-	h->sql.failed = h->sql.failed || json.failed;
-	relmq__buf_free(&json);
+	relmq__buf_free(&rows);
 	return relmq__db_run(h->db, &h->sql, NULL, err);
 }
 
@@ -174,7 +171,7 @@ static relmq_code settle(relmq__lists *h, const struct relmq__series_list *list,
 relmq_code relmq__lists_settle(
     relmq__lists *h, struct relmq__series_list *list, struct relmq__series_list *locked, relmq_error *err)
 {
-	relmq_code code = relmq__db_execf(h->db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(h->db, err);
 	if (code == RELMQ_OK)
 		code = pass_by_locked(h, list, locked, err);
 	code = relmq__lists_commit(h, code == RELMQ_OK ? settle(h, list, err) : code, err);

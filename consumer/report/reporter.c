@@ -225,9 +225,8 @@ static void write_last_report(relmq__reporter *r)
 	}
 	if (!r->has_rows && (!has_counts || r->told))
 		return;
-	if (open_last_session(r) && relmq__db_execf(&r->db, NULL, &ignored, "BEGIN") == RELMQ_OK &&
-	    write_rows(r, &r->db, 0, &ignored) == RELMQ_OK &&
-	    relmq__db_execf(&r->db, NULL, &ignored, "COMMIT") == RELMQ_OK)
+	if (open_last_session(r) && relmq__db_begin(&r->db, &ignored) == RELMQ_OK &&
+	    relmq__db_finish(&r->db, write_rows(r, &r->db, 0, &ignored), &ignored) == RELMQ_OK)
 		(void) !relmq__report_retire(&r->db, r->id, &ignored);
 }
 

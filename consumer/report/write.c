@@ -136,15 +136,13 @@ static relmq_code move_row(relmq__db *db, MYSQL_ROW row, relmq_error *err)
 static relmq_code move_rows(relmq__db *db, const char *select, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
-	relmq_code code = relmq__db_execf(db, NULL, err, "BEGIN");
+	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_query(db, select, strlen(select), &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		code = move_row(db, row, err);
 	mysql_free_result(rows);
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(db, NULL, err, "COMMIT");
-	return code == RELMQ_OK ? code : relmq__db_give_up(db, code);
+	return relmq__db_finish(db, code, err);
 }
 
 #define SELECT_ROWS  "SELECT id, queue, report, reported_at FROM relmq_consumer WHERE "

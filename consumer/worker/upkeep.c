@@ -4,10 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/backoff.h"
 #include "base/clock.h"
-#include "base/error.h"
-#include "base/log.h"
+#include "db/list.h"
 #include "db/literal.h"
 #include "records/transitions.h"
 #include "settings/sagas.h"
@@ -18,13 +16,6 @@ enum {
 	PAGE_MAX = 500,   /* worker can do nothing else meanwhile */
 	PAGE_MS = 10,
 	LATE_PAGE_MS = 30, /* while more messages arrive than ids are purged */
-	PACE_MS = 20,      /* between two pages at least ... */
-	IDLE_FACTOR = 1,   /* ... and the time of one page while no messages arrive, */
-	BUSY_FACTOR = 9,   /* nine times as much while some do, */
-	LATE_FACTOR = 3,   /* three times while the purge falls behind */
-	ROUND_MS = 60000,  /* between two rounds at most; less when the retention */
-	ROUND_PARTS = 10,  /* is short: a row stays a tenth longer, about */
-	ROUND_MIN_MS = 100
 };
 
 /* Each table is purged for each queue. A running lease means that a handler has the message. */
@@ -51,8 +42,7 @@ void relmq__upkeep_init(relmq__upkeep *u, relmq__engine *e)
 
 void relmq__upkeep_free(relmq__upkeep *u)
 {
-	relmq__buf_free(&u->sql);
-	relmq__buf_free(&u->ids);
+	relmq__purger_free(&u->pace);
 }
 
 /* 0: nothing is ever purged. */
@@ -113,22 +103,22 @@ static void add_owner(relmq__upkeep *u)
 	const struct table *t = table_of(u);
 	const char *name = has_sagas(t) ? saga_of(u)->name : u->engine->queues[u->walk / TABLES].consumer;
 	if (has_sagas(t))
-		relmq__buf_addf(&u->sql, "t.state = %d AND t.name = ", (int) t->state);
+		relmq__buf_addf(&u->pace.sql, "t.state = %d AND t.name = ", (int) t->state);
 	else
-		relmq__buf_adds(&u->sql, "t.consumer = ");
-	relmq__sql_bytes(&u->sql, name, strlen(name));
+		relmq__buf_adds(&u->pace.sql, "t.consumer = ");
+	relmq__sql_bytes(&u->pace.sql, name, strlen(name));
 }
 
 static void build_lock(relmq__upkeep *u)
 {
 	const struct table *t = table_of(u);
-	relmq__buf_reset(&u->sql);
-	relmq__buf_addf(&u->sql, "SELECT HEX(%s), HEX(%s), %s FROM %s t FORCE INDEX (%s) WHERE ", t->id,
+	relmq__buf_reset(&u->pace.sql);
+	relmq__buf_addf(&u->pace.sql, "SELECT %s, %s, %s FROM %s t FORCE INDEX (%s) WHERE ", t->id,
 	    t->more_id != NULL ? t->more_id : "''", t->since, t->name, has_sagas(t) ? "state" : t->since);
 	add_owner(u);
 	if (u->after[0] != '\0') /* the server need not pass again what it has just deleted */
-		relmq__buf_addf(&u->sql, " AND %s >= '%s'", t->since, u->after);
-	relmq__buf_addf(&u->sql,
+		relmq__buf_addf(&u->pace.sql, " AND %s >= '%s'", t->since, u->after);
+	relmq__buf_addf(&u->pace.sql,
 	    " AND %s < NOW(6) - INTERVAL %lld MICROSECOND%s ORDER BY %s LIMIT %zu"
 	    " FOR UPDATE SKIP LOCKED",
 	    t->since, (long long) retention_ms(u) * 1000, t->free, t->since, u->page);
@@ -140,34 +130,33 @@ static relmq_code lock_page(relmq__upkeep *u, relmq__db *db, size_t *count, relm
 	MYSQL_RES *res = NULL;
 	*count = 0;
 	build_lock(u);
-	relmq_code code = relmq__db_ask(db, &u->sql, &res, err);
-	relmq__buf_reset(&u->ids);
+	relmq_code code = relmq__db_ask(db, &u->pace.sql, &res, err);
+	relmq__buf_reset(&u->pace.ids);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
-		relmq__buf_addf(&u->ids, "%s[\"%s\",\"%s\"]", (*count)++ > 0 ? "," : "", row[0], row[1]);
+		const unsigned long *len = mysql_fetch_lengths(res);
+		relmq__list_row(&u->pace.ids);
+		relmq__list_bytes(&u->pace.ids, row[0], len[0]);
+		relmq__list_bytes(&u->pace.ids, row[1], len[1]);
+		++*count;
 		(void) snprintf(u->after, sizeof(u->after), "%s", row[2]);
 	}
 	mysql_free_result(res);
 	return code;
 }
 
-/* By id through JSON_TABLE, which touches its own rows only: see publisher/store/settle.c. */
 static relmq_code delete_page(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 {
 	const struct table *t = table_of(u);
 	uint64_t deleted = 0;
-	relmq__buf_reset(&u->sql);
-	relmq__buf_addf(&u->sql,
-	    "DELETE t FROM JSON_TABLE('[%s]', '$[*]' COLUMNS"
-	    " (id VARCHAR(510) PATH '$[0]', more_id VARCHAR(510) PATH '$[1]')) j"
-	    " STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) ON t.%s = UNHEX(j.id)",
-	    u->ids.data, t->name, t->id);
+	relmq__buf_reset(&u->pace.sql);
+	relmq__list_join(&u->pace.sql, "DELETE t FROM", &u->pace.ids, "id VARCHAR(510), more_id VARCHAR(510)", "");
+	relmq__buf_addf(
+	    &u->pace.sql, " STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) ON t.%s = UNHEX(j.id)", t->name, t->id);
 	if (t->more_id != NULL)
-		relmq__buf_addf(&u->sql, " AND t.%s = UNHEX(j.more_id)", t->more_id);
-	relmq__buf_adds(&u->sql, " AND ");
+		relmq__buf_addf(&u->pace.sql, " AND t.%s = UNHEX(j.more_id)", t->more_id);
+	relmq__buf_adds(&u->pace.sql, " AND ");
 	add_owner(u);
-	if (u->sql.failed || u->ids.failed)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_exec(db, u->sql.data, u->sql.len, &deleted, err);
+	relmq_code code = relmq__db_run(db, &u->pace.sql, &deleted, err);
 	u->engine->stats.purged += t->optional || has_sagas(t) ? 0 : deleted;
 	return code;
 }
@@ -186,8 +175,7 @@ static void learn_page(relmq__upkeep *u, int64_t took_ms)
 static relmq_code forget_page(relmq__upkeep *u, relmq__db *db, bool *whole, relmq_error *err)
 {
 	size_t count = 0;
-	relmq_error ignored;
-	relmq_code code = relmq__db_execf(db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(db, err);
 	int64_t began_ms = relmq__now_ms();
 	if (code == RELMQ_OK)
 		code = lock_page(u, db, &count, err);
@@ -196,12 +184,7 @@ static relmq_code forget_page(relmq__upkeep *u, relmq__db *db, bool *whole, relm
 	*whole = count == u->page;
 	if (*whole)
 		learn_page(u, relmq__now_ms() - began_ms);
-	if (code == RELMQ_OK)
-		return relmq__db_execf(db, NULL, err, "COMMIT");
-	relmq__db_class class = db->class;
-	if (relmq__db_execf(db, NULL, &ignored, "ROLLBACK") == RELMQ_OK)
-		db->class = class;
-	return code;
+	return relmq__db_finish(db, code, err);
 }
 
 /* --- the round ---------------------------------------------------------------------------- */
@@ -214,23 +197,13 @@ static void next_walk(relmq__upkeep *u)
 	while (u->walk < u->engine->queue_count * TABLES && retention_ms(u) == 0);
 }
 
-/* A deadlock or a missing privilege only skips this table: the worker must go on with messages. */
-static relmq_code tolerate(relmq__upkeep *u, const relmq__db *db, relmq_code code, relmq_error *err)
+/* A deadlock, a missing privilege or a lack of memory only skips this table: the worker must go on with messages. */
+static bool tolerates(relmq__upkeep *u, const relmq__db *db, relmq_code code, const relmq_error *err)
 {
-	if (code == RELMQ_EDB && relmq__db_is_outage(db->class))
-		return code;
-	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT && !u->refused && !table_of(u)->optional) {
-		LOG_WARN("worker", "%s is not purged: %s", table_of(u)->name, err->text);
-		u->refused = true;
-	}
-	next_walk(u);
-	return RELMQ_OK;
-}
-
-static int64_t round_pause_ms(const relmq__upkeep *u)
-{
-	int64_t ms = shortest_retention_ms(u) / ROUND_PARTS;
-	return ms < ROUND_MIN_MS ? ROUND_MIN_MS : ms > ROUND_MS ? ROUND_MS : ms;
+	char subject[32];
+	(void) snprintf(subject, sizeof(subject), "%s is", table_of(u)->name);
+	return (code != RELMQ_EDB && db->mysql != NULL) ||
+	    relmq__purger_tolerates(&u->pace, db, code, err, "worker", table_of(u)->optional ? NULL : subject);
 }
 
 static relmq_code forget(relmq__upkeep *u, relmq__db *db, relmq_error *err)
@@ -239,21 +212,19 @@ static relmq_code forget(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 	uint64_t received = atomic_load(&u->engine->stats.received);
 	uint64_t came = received - u->received;
 	u->late = came > u->page;
-	int64_t factor = came == 0 ? IDLE_FACTOR : u->late ? LATE_FACTOR : BUSY_FACTOR;
+	int factor = came == 0 ? RELMQ__PURGE_IDLE : u->late ? RELMQ__PURGE_LATE : RELMQ__PURGE_BUSY;
 	int64_t began_ms = relmq__now_ms();
 	relmq_code code = retention_ms(u) > 0 ? forget_page(u, db, &whole, err) : RELMQ_OK;
-	int64_t now = relmq__now_ms();
-	if (code != RELMQ_OK)
-		code = tolerate(u, db, code, err);
-	else if (!whole)
+	relmq__purger_rest(&u->pace, began_ms, factor);
+	if (code == RELMQ_OK ? !whole : tolerates(u, db, code, err)) {
 		next_walk(u);
-	int64_t pause = relmq__rest_ms(now - began_ms, factor);
+		code = RELMQ_OK;
+	}
 	u->received = received;
-	u->next_ms = now + (pause > PACE_MS ? pause : PACE_MS);
 	if (u->walk == u->engine->queue_count * TABLES || code != RELMQ_OK) {
 		u->walk = 0;
 		u->after[0] = '\0';
-		u->next_ms = now + round_pause_ms(u);
+		relmq__purger_end_round(&u->pace, shortest_retention_ms(u));
 	}
 	return code;
 }
@@ -275,8 +246,8 @@ int64_t relmq__upkeep_wait_ms(const relmq__upkeep *u)
 	if (atomic_load(&u->engine->draining))
 		return INT64_MAX;
 	int64_t due = u->clock_ms;
-	if (shortest_retention_ms(u) > 0 && u->next_ms < due)
-		due = u->next_ms;
+	if (shortest_retention_ms(u) > 0 && u->pace.next_ms < due)
+		due = u->pace.next_ms;
 	int64_t wait = due - relmq__now_ms();
 	return wait > 0 ? wait : 0;
 }

@@ -8,20 +8,19 @@
 #define RELMQ_CONSUMER_WORKER_UPKEEP_H
 
 #include "consumer/shared.h"
+#include "db/purger.h"
 
 enum { RELMQ__DB_TIME_SIZE = 32 };
 
 typedef struct relmq__upkeep {
 	relmq__engine *engine;
-	int64_t clock_ms;                /* when to read the database's clock again */
-	int64_t next_ms;                 /* when to forget the next page */
+	int64_t clock_ms; /* when to read the database's clock again */
+	relmq__purger pace;
 	size_t walk;                     /* the queue and table that this round has reached */
 	char after[RELMQ__DB_TIME_SIZE]; /* the time up to which that table is purged; "": not begun */
 	size_t page;                     /* rows */
-	bool refused;                    /* the server's refusal is logged */
 	uint64_t received;               /* messages, until the last page */
 	bool late;                       /* since then more messages arrived than a page holds */
-	relmq__buf sql, ids;
 } relmq__upkeep;
 
 void relmq__upkeep_init(relmq__upkeep *u, relmq__engine *e);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/list.h"
 #include "publisher/envelope.h"
 
 enum {
@@ -87,14 +88,10 @@ static void build(relmq__buf *sql, const relmq__candidate *c, size_t n, size_t l
 		    (unsigned long long) c[0].id, (unsigned long long) c[n - 1].id);
 		return;
 	}
-	relmq__buf_adds(sql, " FROM JSON_TABLE('[");
-	for (size_t i = 0; i < n; i++) {
-		relmq__buf_adds(sql, i > 0 ? "," : "");
-		relmq__buf_addu(sql, c[i].id);
-	}
-	relmq__buf_adds(sql,
-	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id");
+	relmq__list_begin(sql, " FROM");
+	for (size_t i = 0; i < n; i++)
+		relmq__list_number(sql, c[i].id);
+	relmq__list_end(sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
 }
 
 static relmq__column column(MYSQL_ROW row, const unsigned long *lengths, size_t i)

@@ -5,6 +5,7 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "db/list.h"
 
 enum {
 	PAGE_ROWS = RELMQ__RECHECK_ROWS,
@@ -19,18 +20,17 @@ static size_t build_page(relmq__scan *s)
 {
 	size_t count = 0;
 	relmq__buf_reset(&s->sql);
-	relmq__buf_adds(&s->sql, "SELECT o.id, o.key_hash, o.exchange, o.routing_key FROM JSON_TABLE('[");
+	relmq__list_begin(&s->sql, "SELECT o.id, o.key_hash, o.exchange, o.routing_key FROM");
 	for (size_t i = 0; i < s->found_count && count < PAGE_ROWS; i++) {
 		const relmq__candidate *c = &s->found[i];
 		if (c->id <= s->rechecked_id ||
 		    !relmq__breakers_hold(&s->breakers, relmq__held_mark(c->id, c->key_hash)))
 			continue;
-		relmq__buf_addf(&s->sql, "%s%llu", count++ > 0 ? "," : "", (unsigned long long) c->id);
+		relmq__list_number(&s->sql, c->id);
+		count++;
 		s->rechecked_id = c->id;
 	}
-	relmq__buf_adds(&s->sql,
-	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id");
+	relmq__list_end(&s->sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
 	return count;
 }
 

@@ -11,30 +11,17 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
-#include "base/error.h"
-#include "base/log.h"
+#include "db/list.h"
 
 enum {
 	PAGE_ROWS = 100,  /* the store thread does nothing else while it deletes a page */
 	YOUNG_ROWS = 500, /* this many consecutive young rows end the walk */
-	PACE_MS = 20,     /* the shortest pause between two pages */
-	BUSY_FACTOR = 9,  /* a busy relay pauses for this multiple of a page's time */
-	IDLE_FACTOR = 1,  /* the same for an idle relay */
-	ROUND_MS = 60000, /* the longest pause between two rounds */
-	ROUND_PARTS = 10, /* with a short retention the pause is this part of the retention */
-	ROUND_MIN_MS = 100
 };
 
 typedef struct page {
 	size_t rows, old;
 	uint64_t last; /* highest id */
 } page;
-
-void relmq__purge_free(relmq__purge *p)
-{
-	relmq__buf_free(&p->sql);
-	relmq__buf_free(&p->ids);
-}
 
 static int64_t retention_us(const relmq__publisher_settings *s)
 {
@@ -47,38 +34,33 @@ static relmq_code read_page(
 {
 	MYSQL_RES *res = NULL;
 	*seen = (page){ 0 };
-	relmq__buf_reset(&p->ids);
-	relmq__buf_reset(&p->sql);
-	relmq__buf_addf(&p->sql,
+	relmq__buf_reset(&p->pace.ids);
+	relmq__buf_reset(&p->pace.sql);
+	relmq__buf_addf(&p->pace.sql,
 	    "SELECT id, updated_at < NOW(6) - INTERVAL %lld MICROSECOND FROM message_outbox"
 	    " FORCE INDEX (ready) WHERE status = 1 AND shard = %u AND id > %llu ORDER BY id LIMIT %d",
 	    (long long) retention_us(s), p->shard, (unsigned long long) p->after, PAGE_ROWS);
-	if (p->sql.failed)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_query(db, p->sql.data, p->sql.len, &res, err);
+	relmq_code code = relmq__db_ask(db, &p->pace.sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		seen->rows++;
 		seen->last = strtoull(row[0], NULL, 10);
 		if (row[1][0] != '1')
 			continue;
-		relmq__buf_addf(&p->ids, "%s%s", seen->old > 0 ? "," : "", row[0]);
+		relmq__list_number(&p->pace.ids, seen->last);
 		seen->old++;
 	}
 	mysql_free_result(res);
 	return code;
 }
 
-/* Selects the rows of `ids` that are still SENT and old. Locking them needs a derived table: see settle.c. */
-static void add_old_rows(relmq__purge *p, const relmq__publisher_settings *s)
+/* Begins a statement about the rows of `ids` that are still SENT and old. */
+static void join_old_rows(relmq__purge *p, const relmq__publisher_settings *s, const char *head)
 {
-	relmq__buf_addf(&p->sql,
-	    " FROM (SELECT id FROM JSON_TABLE('[%s]', '$[*]' COLUMNS"
-	    " (id BIGINT UNSIGNED PATH '$')) ids) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id AND o.status = 1"
-	    " AND o.updated_at < NOW(6) - INTERVAL %lld MICROSECOND",
-	    p->ids.data, (long long) retention_us(s));
-	if (p->ids.failed)
-		p->sql.failed = true;
+	relmq__buf_reset(&p->pace.sql);
+	relmq__list_join(&p->pace.sql, head, &p->pace.ids, RELMQ__LIST_ID,
+	    RELMQ__DERIVED_END RELMQ__JOIN_BY_ID("message_outbox", "o"));
+	relmq__buf_addf(&p->pace.sql, " AND o.status = 1 AND o.updated_at < NOW(6) - INTERVAL %lld MICROSECOND",
+	    (long long) retention_us(s));
 }
 
 /* Locks the rows that no other session has locked, and keeps only those in `ids`. */
@@ -86,51 +68,30 @@ static relmq_code lock_free_ones(
     relmq__purge *p, relmq__db *db, const relmq__publisher_settings *s, size_t *count, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
-	relmq__buf_reset(&p->sql);
-	relmq__buf_adds(&p->sql, "SELECT o.id");
-	add_old_rows(p, s);
-	relmq__buf_adds(&p->sql, " FOR UPDATE SKIP LOCKED");
-	if (p->sql.failed)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_query(db, p->sql.data, p->sql.len, &res, err);
-	relmq__buf_reset(&p->ids);
-	*count = 0;
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
-		relmq__buf_addf(&p->ids, "%s%s", (*count)++ > 0 ? "," : "", row[0]);
+	join_old_rows(p, s, "SELECT o.id FROM" RELMQ__DERIVED);
+	relmq__buf_adds(&p->pace.sql, " FOR UPDATE SKIP LOCKED");
+	relmq_code code = relmq__db_ask(db, &p->pace.sql, &res, err);
+	relmq__buf_reset(&p->pace.ids);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count)
+		relmq__list_number(&p->pace.ids, strtoull(row[0], NULL, 10));
 	mysql_free_result(res);
 	return code;
 }
 
-static relmq_code delete_ids(
-    relmq__purge *p, relmq__db *db, const relmq__publisher_settings *s, uint64_t *deleted, relmq_error *err)
-{
-	relmq__buf_reset(&p->sql);
-	relmq__buf_adds(&p->sql, "DELETE o");
-	add_old_rows(p, s);
-	if (p->sql.failed)
-		return relmq__fail_nomem(err);
-	return relmq__db_exec(db, p->sql.data, p->sql.len, deleted, err);
-}
-
 static relmq_code purge_page(relmq__purge *p, relmq__db *db, const relmq__publisher_settings *s, relmq_error *err)
 {
-	relmq_error ignored;
 	size_t count = 0;
 	uint64_t deleted = 0;
-	relmq_code code = relmq__db_execf(db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = lock_free_ones(p, db, s, &count, err);
-	if (code == RELMQ_OK && count > 0)
-		code = delete_ids(p, db, s, &deleted, err);
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(db, NULL, err, "COMMIT");
-	if (code == RELMQ_OK) {
-		p->purged += deleted;
-		return code;
+	if (code == RELMQ_OK && count > 0) {
+		join_old_rows(p, s, "DELETE o FROM" RELMQ__DERIVED);
+		code = relmq__db_run(db, &p->pace.sql, &deleted, err);
 	}
-	relmq__db_class class = db->class;
-	if (relmq__db_execf(db, NULL, &ignored, "ROLLBACK") == RELMQ_OK)
-		db->class = class;
+	code = relmq__db_finish(db, code, err);
+	if (code == RELMQ_OK)
+		p->purged += deleted;
 	return code;
 }
 
@@ -181,24 +142,6 @@ static relmq_code step(relmq__purge *p, relmq__db *db, const relmq__publisher_se
 	return code;
 }
 
-/* A lock, a deadlock or a missing privilege ends the purge of this shard, but does not disturb the relay. */
-static relmq_code tolerate(relmq__purge *p, const relmq__db *db, relmq_code code, relmq_error *err)
-{
-	if (code != RELMQ_EDB || relmq__db_is_outage(db->class))
-		return code;
-	if (db->class == RELMQ__DB_PERMANENT && !p->refused)
-		LOG_WARN("store", "SENT rows are not purged: %s", err->text);
-	p->refused = p->refused || db->class == RELMQ__DB_PERMANENT;
-	leave_shard(p);
-	return RELMQ_OK;
-}
-
-static int64_t round_pause_ms(const relmq__publisher_settings *s)
-{
-	int64_t ms = s->sent_retention_ms / ROUND_PARTS;
-	return ms < ROUND_MIN_MS ? ROUND_MIN_MS : ms > ROUND_MS ? ROUND_MS : ms;
-}
-
 static bool is_left(const relmq__purge *p, const relmq__lease *lease, unsigned shard)
 {
 	return lease->shards[shard].held && (p->walked & 1U << shard) == 0;
@@ -222,18 +165,21 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__lease 
     const relmq__publisher_settings *s, bool idle, relmq_error *err)
 {
 	int64_t began_ms = relmq__now_ms();
-	if (!s->keep_sent || s->sent_retention_ms == 0 || began_ms < p->next_ms)
+	if (!s->keep_sent || s->sent_retention_ms == 0 || began_ms < p->pace.next_ms)
 		return RELMQ_OK;
 	if (!find_shard(p, lease)) { /* all owned shards were walked, or the relay owns none yet */
-		p->next_ms = began_ms + (p->walked != 0 ? round_pause_ms(s) : PACE_MS);
+		if (p->walked != 0)
+			relmq__purger_end_round(&p->pace, s->sent_retention_ms);
+		else
+			relmq__purger_rest(&p->pace, began_ms, RELMQ__PURGE_IDLE);
 		p->walked = 0;
 		return RELMQ_OK;
 	}
 	relmq_code code = step(p, db, s, err);
-	if (code != RELMQ_OK)
-		code = tolerate(p, db, code, err);
-	int64_t now = relmq__now_ms();
-	int64_t pause = relmq__rest_ms(now - began_ms, idle ? IDLE_FACTOR : BUSY_FACTOR);
-	p->next_ms = now + (pause > PACE_MS ? pause : PACE_MS);
+	if (relmq__purger_tolerates(&p->pace, db, code, err, "store", "SENT rows are")) {
+		leave_shard(p);
+		code = RELMQ_OK;
+	}
+	relmq__purger_rest(&p->pace, began_ms, idle ? RELMQ__PURGE_IDLE : RELMQ__PURGE_BUSY);
 	return code;
 }

@@ -7,28 +7,24 @@
 #ifndef RELMQ_PUBLISHER_STORE_PURGE_H
 #define RELMQ_PUBLISHER_STORE_PURGE_H
 
-#include "base/buf.h"
-#include "db/session.h"
+#include "db/purger.h"
 #include "publisher/lease.h"
 #include "settings/settings.h"
 
 /* A zeroed struct is ready for use. */
 typedef struct relmq__purge {
-	int64_t next_ms;
+	relmq__purger pace;
 	unsigned walked; /* shards finished in this round, a bit each */
 	unsigned shard;  /* the current shard */
 	uint64_t after;  /* the next page starts after this id */
 	size_t young;    /* rows since the last old one      */
 	bool probed;     /* the page at a random id was read */
-	bool refused;    /* the server's refusal has been logged */
 	uint64_t purged; /* rows deleted since the start */
-	relmq__buf sql, ids;
 } relmq__purge;
 
 /** Purges one page if that is due. `idle`: the relay has no rows to send. An outage is returned as an error; a database
  * error that only prevents the purge is not. */
 RELMQ_CHECK relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__lease *lease,
     const relmq__publisher_settings *settings, bool idle, relmq_error *err);
-void relmq__purge_free(relmq__purge *p);
 
 #endif

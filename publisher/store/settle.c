@@ -6,56 +6,43 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "base/error.h"
-#include "db/literal.h"
-
-static unsigned long long epoch_of(const relmq__lease *lease, const relmq__row *row)
-{
-	return (unsigned long long) relmq__lease_epoch(lease, row->shard, row->epoch);
-}
+#include "db/list.h"
 
 /* The database can reuse ids: after TRUNCATE, a restored backup, or a failover to a replica that lagged. An outcome
  * must not be applied to another row that has the same id now. */
-#define SAME_ROW "o.id = j.id AND CRC32(o.msg_id) = j.msg"
+#define ROW_COLUMNS "id BIGINT UNSIGNED, epoch BIGINT UNSIGNED, msg INT UNSIGNED"
+#define JOIN_ROW    RELMQ__JOIN_BY_ID("message_outbox", "o") " AND CRC32(o.msg_id) = j.msg"
+#define JOIN_LEASE  " STRAIGHT_JOIN outbox_lease l ON l.shard = o.shard AND l.epoch = j.epoch"
+
+static void name_row(relmq__buf *list, const relmq__lease *lease, const relmq__row *row)
+{
+	relmq__list_row(list);
+	relmq__list_number(list, row->id);
+	relmq__list_number(list, relmq__lease_epoch(lease, row->shard, row->epoch));
+	relmq__list_number(list, row->msg_hash);
+}
 
 /* The rows, joined to the table by primary key and to their lease. They come shard by shard, because the server looks
  * a lease up only when the shard changes. */
-static void join_rows(relmq__buf *sql, const relmq__lease *lease, relmq__row *const *rows, size_t n)
+static void join_rows(relmq__buf *sql, const char *head, const relmq__lease *lease, relmq__row *const *rows, size_t n)
 {
-	const char *between = "";
-	relmq__buf_adds(sql, "JSON_TABLE('[");
+	relmq__list_begin(sql, head);
 	for (unsigned shard = 0; shard < RELMQ__SHARDS; shard++)
-		for (size_t i = 0; i < n; i++) {
-			if (rows[i]->shard != shard)
-				continue;
-			relmq__buf_addf(sql, "%s[%llu,%llu,%lu]", between, (unsigned long long) rows[i]->id,
-			    epoch_of(lease, rows[i]), (unsigned long) rows[i]->msg_hash);
-			between = ",";
-		}
-	relmq__buf_adds(sql,
-	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$[0]', epoch BIGINT UNSIGNED PATH "
-	    "'$[1]', msg INT UNSIGNED PATH '$[2]')) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON " SAME_ROW
-	    " STRAIGHT_JOIN outbox_lease l ON l.shard = o.shard AND l.epoch = j.epoch");
-}
-
-static relmq_code run(relmq__db *db, relmq__buf *sql, uint64_t *settled, relmq_error *err)
-{
-	if (sql->failed)
-		return relmq__fail_nomem(err);
-	return relmq__db_exec(db, sql->data, sql->len, settled, err);
+		for (size_t i = 0; i < n; i++)
+			if (rows[i]->shard == shard)
+				name_row(sql, lease, rows[i]);
+	relmq__list_end(sql, ROW_COLUMNS, JOIN_ROW JOIN_LEASE);
 }
 
 relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, relmq__buf *sql, relmq__row *const *rows,
     size_t n, bool keep_sent, uint64_t *settled, relmq_error *err)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, keep_sent ? "UPDATE " : "DELETE o FROM ");
-	join_rows(sql, lease, rows, n);
+	join_rows(sql, keep_sent ? "UPDATE" : "DELETE o FROM", lease, rows, n);
 	if (keep_sent)
 		relmq__buf_adds(sql, " SET o.status = 1, o.next_retry_at = NULL, o.last_error = NULL");
 	relmq__buf_addf(sql, " WHERE l.owner = '%s'", lease->owner);
-	return run(db, sql, settled, err);
+	return relmq__db_run(db, sql, settled, err);
 }
 
 bool relmq__settle_abandons(const relmq__row *row, const relmq__publisher_settings *settings)
@@ -70,55 +57,40 @@ static int64_t delay_us(const relmq__row *row, const relmq__publisher_settings *
 }
 
 static void add_refused(
-    relmq__buf *json, const relmq__lease *lease, const relmq__row *row, const relmq__publisher_settings *settings)
+    relmq__buf *list, const relmq__lease *lease, const relmq__row *row, const relmq__publisher_settings *settings)
 {
 	bool abandon = relmq__settle_abandons(row, settings);
-	relmq__buf_addf(json, "[%llu,%llu,%lu,%u,%u,%d,%lld,", (unsigned long long) row->id, epoch_of(lease, row),
-	    (unsigned long) row->msg_hash, (unsigned) row->status, (unsigned) row->retry_count,
-	    abandon ? RELMQ__ABANDONED : RELMQ__FAILED, abandon ? 0LL : (long long) delay_us(row, settings));
-	relmq__buf_add_json(json, row->item.reason, strlen(row->item.reason));
-	relmq__buf_adds(json, ",\"");
-	relmq__buf_add_hex(json, row->item.exchange.bytes, row->item.exchange.len);
-	relmq__buf_adds(json, "\",\"");
-	relmq__buf_add_hex(json, row->item.routing_key.bytes, row->item.routing_key.len);
-	relmq__buf_adds(json, "\"]");
+	name_row(list, lease, row);
+	relmq__list_number(list, row->status);
+	relmq__list_number(list, row->retry_count);
+	relmq__list_number(list, abandon ? RELMQ__ABANDONED : RELMQ__FAILED);
+	relmq__list_number(list, abandon ? 0 : (uint64_t) delay_us(row, settings));
+	relmq__list_text(list, row->item.reason);
+	relmq__list_bytes(list, row->item.exchange.bytes, row->item.exchange.len);
+	relmq__list_bytes(list, row->item.routing_key.bytes, row->item.routing_key.len);
 }
 
 relmq_code relmq__settle_refused(relmq__db *db, const relmq__lease *lease, relmq__buf *sql, relmq__row *const *rows,
     size_t n, const relmq__publisher_settings *settings, uint64_t *settled, relmq_error *err)
 {
-	relmq__buf json = { 0 };
-	relmq__buf_add(&json, "[", 1);
-	for (size_t i = 0; i < n; i++) {
-		if (i > 0)
-			relmq__buf_add(&json, ",", 1);
-		add_refused(&json, lease, rows[i], settings);
-	}
-	relmq__buf_add(&json, "]", 1);
+	relmq__buf list = { 0 };
+	for (size_t i = 0; i < n; i++)
+		add_refused(&list, lease, rows[i], settings);
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "UPDATE JSON_TABLE(");
-	relmq__sql_text(sql, json.data, json.len);
-	relmq__buf_addf(sql,
-	    ", '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$[0]', epoch BIGINT UNSIGNED PATH '$[1]',"
-	    " msg INT UNSIGNED PATH '$[2]', was INT PATH '$[3]', tries INT UNSIGNED PATH '$[4]',"
-	    " becomes INT PATH '$[5]', delay BIGINT PATH '$[6]',"
-	    " why VARCHAR(1024) CHARACTER SET utf8mb4 PATH '$[7]',"
-	    " exchange VARCHAR(2048) CHARACTER SET ascii PATH '$[8]',"
-	    " routing_key VARCHAR(2048) CHARACTER SET ascii PATH '$[9]')) j"
+	relmq__list_join(sql, "UPDATE", &list,
+	    ROW_COLUMNS ", was INT, tries INT UNSIGNED, becomes INT, delay BIGINT,"
+	                " why VARCHAR(1024) CHARACTER SET utf8mb4, exchange VARCHAR(2048) CHARACTER SET ascii,"
+	                " routing_key VARCHAR(2048) CHARACTER SET ascii",
 	    /* A row that an operator has retried, redirected or skipped since the read stays unchanged. */
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON " SAME_ROW
-	    " AND o.status = j.was AND o.retry_count = j.tries"
-	    " AND o.exchange = UNHEX(j.exchange) AND o.routing_key = UNHEX(j.routing_key)"
-	    " STRAIGHT_JOIN outbox_lease l ON l.shard = o.shard AND l.epoch = j.epoch"
+	    JOIN_ROW " AND o.status = j.was AND o.retry_count = j.tries"
+	             " AND o.exchange = UNHEX(j.exchange) AND o.routing_key = UNHEX(j.routing_key)" JOIN_LEASE);
+	relmq__buf_addf(sql,
 	    " SET o.status = j.becomes, o.retry_count = o.retry_count + 1, o.last_error = j.why,"
-	    " o.next_retry_at = CASE WHEN j.becomes = %d THEN NOW(6) + INTERVAL j.delay "
-	    "MICROSECOND END"
+	    " o.next_retry_at = CASE WHEN j.becomes = %d THEN NOW(6) + INTERVAL j.delay MICROSECOND END"
 	    " WHERE l.owner = '%s'",
 	    RELMQ__FAILED, lease->owner);
-	if (json.failed)
-		sql->failed = true;
-	relmq__buf_free(&json);
-	return run(db, sql, settled, err);
+	relmq__buf_free(&list);
+	return relmq__db_run(db, sql, settled, err);
 }
 
 /* --- what others have locked --------------------------------------------------------- */
@@ -129,9 +101,7 @@ static relmq_code mark(
 {
 	MYSQL_RES *res = NULL;
 	memset(marked, 0, n * sizeof(*marked));
-	if (sql->failed)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_query(db, sql->data, sql->len, &res, err);
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		uint64_t id = strtoull(row[0], NULL, 10);
 		for (size_t i = 0; i < n; i++)
@@ -142,17 +112,14 @@ static relmq_code mark(
 	return code;
 }
 
-/* MySQL refuses to lock what comes straight from JSON_TABLE (3569), and takes it from a derived table. */
 static void build_select(relmq__buf *sql, relmq__row *const *rows, size_t n, const char *end)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "SELECT o.id FROM (SELECT id FROM JSON_TABLE('[");
+	relmq__list_begin(sql, "SELECT o.id FROM" RELMQ__DERIVED);
 	for (size_t i = 0; i < n; i++)
-		relmq__buf_addf(sql, "%s%llu", i > 0 ? "," : "", (unsigned long long) rows[i]->id);
-	relmq__buf_addf(sql,
-	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) ids) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (PRIMARY) ON o.id = j.id%s",
-	    end);
+		relmq__list_number(sql, rows[i]->id);
+	relmq__list_end(sql, RELMQ__LIST_ID, RELMQ__DERIVED_END RELMQ__JOIN_BY_ID("message_outbox", "o"));
+	relmq__buf_adds(sql, end);
 }
 
 relmq_code relmq__settle_find_locked(

@@ -1,8 +1,7 @@
 /* publisher/store/settle.h - writes outcomes to the table, in batches that touch only their own rows.
  *
- * Every statement names its rows by id through JSON_TABLE. A long IN list would read the whole table and wait for
- * uncommitted rows of other sessions; so would a join into a short table without FORCE INDEX. The same statement
- * checks the owner and epoch of the shard's lease, so a relay that slept past its lease changes nothing. */
+ * Every statement joins its rows from a list (db/list.h). The same statement checks the owner and epoch of the shard's
+ * lease, so a relay that slept past its lease changes nothing. */
 #ifndef RELMQ_PUBLISHER_STORE_SETTLE_H
 #define RELMQ_PUBLISHER_STORE_SETTLE_H
 

@@ -178,37 +178,26 @@ static size_t pass_locked(relmq__settler *s, relmq__pile *p, size_t n, const boo
 	return free_count;
 }
 
-static relmq_code roll_back(relmq__db *db, relmq_code code)
-{
-	relmq_error ignored;
-	relmq__db_class class = db->class;
-	if (relmq__db_execf(db, NULL, &ignored, "ROLLBACK") == RELMQ_OK)
-		db->class = class;
-	return code;
-}
-
 /* Finds the locked rows and settles the others in one transaction, which never waits for the broker. */
 static relmq_code settle_around(relmq__settler *s, relmq__pile *p, relmq__db *db, size_t n, relmq_error *err)
 {
 	bool locked[BATCH_ROWS];
 	uint64_t settled = 0;
-	relmq_code code = relmq__db_execf(db, NULL, err, "START TRANSACTION");
+	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK)
 		code = relmq__settle_find_locked(db, &s->sql, p->rows, n, locked, err);
 	if (code != RELMQ_OK)
-		return roll_back(db, code);
+		return relmq__db_give_up(db, code);
 	size_t free_count = pass_locked(s, p, n, locked);
 	if (free_count < n)
 		s->around_until_ms = relmq__now_ms() + AROUND_MS;
 	n = free_count;
 	if (n > 0)
 		code = write_batch(s, p, db, n, &settled, err);
+	code = relmq__db_finish(db, code, err);
 	if (code == RELMQ_OK)
-		code = relmq__db_execf(db, NULL, err, "COMMIT");
-	if (code != RELMQ_OK)
-		return roll_back(db, code);
-	drop_batch(s, p, n, settled);
-	return RELMQ_OK;
+		drop_batch(s, p, n, settled);
+	return code;
 }
 
 void relmq__settler_locked_json(const relmq__settler *s, relmq__buf *out)

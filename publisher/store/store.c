@@ -346,7 +346,7 @@ static void recover(store *s, const relmq_error *err)
 	if (err->native == RELMQ__ERROR_NO_SUCH_INDEX && relmq__due_index_gone(&s->scan.due_index, &s->db))
 		return;
 	relmq__outage_failed(&s->outage, err);
-	if (s->db.class == RELMQ__DB_RETRY_TX)
+	if (s->db.class == RELMQ__DB_RETRY_TX && s->db.mysql != NULL)
 		return;
 	relmq__contact_lost(RELMQ__WITH_DATABASE, err->text);
 	relmq__db_close(&s->db);
@@ -379,7 +379,7 @@ static void fini(store *s)
 	relmq__settler_free(&s->settler);
 	relmq__scan_free(&s->scan);
 	relmq__report_free(&s->report);
-	relmq__purge_free(&s->purge);
+	relmq__purger_free(&s->purge.pace);
 	relmq__db_close(&s->db);
 }
 

@@ -1,1 +1,2 @@
 relmq_unit_test(db_classify)
+relmq_unit_test(db_statements)

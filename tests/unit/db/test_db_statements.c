@@ -1,0 +1,107 @@
+/* test_db_statements.c - the text of a join from a list, the rule for running a transaction again, and a purge's rests. */
+#include <criterion/criterion.h>
+
+#include "base/clock.h"
+#include "db/list.h"
+#include "db/purger.h"
+
+static relmq__buf sql, list;
+
+static void stop(void)
+{
+	relmq__buf_free(&sql);
+	relmq__buf_free(&list);
+}
+
+TestSuite(list, .fini = stop);
+
+Test(list, ids)
+{
+	relmq__list_begin(&sql, "DELETE t FROM");
+	relmq__list_number(&sql, 0);
+	relmq__list_number(&sql, UINT64_MAX);
+	relmq__list_end(&sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("things", "t"));
+	cr_expect_str_eq(sql.data,
+	    "DELETE t FROM JSON_TABLE('[0,18446744073709551615]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
+	    " STRAIGHT_JOIN things t FORCE INDEX (PRIMARY) ON t.id = j.id");
+}
+
+Test(list, rows_with_any_bytes)
+{
+	for (size_t i = 0; i < 2; i++) {
+		relmq__list_row(&list);
+		relmq__list_bytes(&list, "'[", 2 * i);
+		relmq__list_number(&list, i);
+	}
+	relmq__list_join(&sql, "UPDATE", &list, "k VARCHAR(4), n INT", " SET");
+	cr_expect_str_eq(sql.data,
+	    "UPDATE JSON_TABLE('[[\"\",0],[\"275b\",1]]', '$[*]' COLUMNS (k VARCHAR(4) PATH '$[0]', n INT PATH '$[1]')) j"
+	    " SET");
+}
+
+Test(list, no_rows)
+{
+	relmq__list_join(&sql, "", &list, "a INT, b INT", "");
+	cr_expect_str_eq(sql.data, " JSON_TABLE('[]', '$[*]' COLUMNS (a INT PATH '$[0]', b INT PATH '$[1]')) j");
+}
+
+Test(list, text_cannot_end_the_literal)
+{
+	relmq__list_row(&list);
+	relmq__list_text(&list, "'[");
+	relmq__list_number(&list, 1);
+	relmq__list_join(&sql, "", &list, "a TEXT, b INT", "");
+	cr_expect_str_eq(sql.data, /* [["'[",1]] */
+	    " JSON_TABLE(_utf8mb4 X'5b5b22275b222c315d5d', '$[*]' COLUMNS (a TEXT PATH '$[0]', b INT PATH '$[1]')) j");
+}
+
+Test(list, a_list_that_lost_a_row_fails_the_statement)
+{
+	list.max = 2;
+	relmq__list_number(&list, 1);
+	relmq__list_number(&list, 2);
+	relmq__list_join(&sql, "", &list, RELMQ__LIST_ID, "");
+	cr_expect(sql.failed);
+}
+
+Test(transaction, only_a_conflict_on_an_open_session_runs_again)
+{
+	static MYSQL connection;
+	relmq__db db = { .mysql = &connection };
+	for (relmq__db_class c = RELMQ__DB_OK; c <= RELMQ__DB_PERMANENT; c++) {
+		db.class = c;
+		cr_expect_eq(relmq__db_again(&db, RELMQ_EDB, &(unsigned){ 0 }, 3), c == RELMQ__DB_RETRY_TX);
+	}
+	unsigned tries = 0;
+	db.class = RELMQ__DB_RETRY_TX;
+	cr_expect_not(relmq__db_again(&db, RELMQ_OK, &tries, 2), "the class is that of an earlier failure");
+	cr_expect(relmq__db_again(&db, RELMQ_EDB, &tries, 2));
+	cr_expect_not(relmq__db_again(&db, RELMQ_EDB, &tries, 2));
+	db.mysql = NULL;
+	cr_expect_not(relmq__db_again(&db, RELMQ_EDB, &(unsigned){ 0 }, 3));
+}
+
+Test(purger, a_round_rests_for_a_tenth_of_the_retention_within_bounds)
+{
+	static const int64_t cases[][2] = { { 1, 100 }, { 50000, 5000 }, { 86400000, 60000 } };
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		relmq__purger p = { 0 };
+		int64_t before = relmq__now_ms();
+		relmq__purger_end_round(&p, cases[i][0]);
+		cr_expect_geq(p.next_ms, before + cases[i][1]);
+		cr_expect_leq(p.next_ms, relmq__now_ms() + cases[i][1]);
+	}
+}
+
+Test(purger, a_conflict_is_tolerated_but_no_outage)
+{
+	static MYSQL connection;
+	relmq__purger p = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__db db = { .mysql = &connection, .class = RELMQ__DB_RETRY_TX };
+	cr_expect(relmq__purger_tolerates(&p, &db, RELMQ_EDB, &err, "test", "rows are"));
+	db.class = RELMQ__DB_RECONNECT;
+	cr_expect_not(relmq__purger_tolerates(&p, &db, RELMQ_EDB, &err, "test", "rows are"));
+	db = (relmq__db){ .class = RELMQ__DB_RETRY_TX }; /* ROLLBACK has failed, too */
+	cr_expect_not(relmq__purger_tolerates(&p, &db, RELMQ_EDB, &err, "test", "rows are"));
+}
