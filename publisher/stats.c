@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "json/write.h"
 
 void relmq__stats_init(relmq__relay_stats *s)
 {
@@ -32,15 +33,14 @@ void relmq__stats_read(const relmq__relay_stats *s, relmq_publisher_stats *out)
 
 void relmq__stats_json(relmq__buf *out, const relmq_publisher_stats *before, const relmq_publisher_stats *now)
 {
-	const char *between = "{";
-#define X(name)                                                                                \
-	relmq__buf_addf(out, "%s\"" #name "\":%llu", between, (unsigned long long) now->name); \
-	between = ",";
+	relmq__json_object(out, NULL);
+#define X(name) relmq__json_uint(out, #name, (uint64_t) now->name);
 	RELMQ__COUNTERS(X)
 	RELMQ__GAUGES(X)
 #undef X
-	relmq__buf_addf(out, ",\"oldest_ready_age_ms\":%lld,\"p50_ms\":%lld,\"p99_ms\":%lld}",
-	    now->oldest_ready_age_us < 0 ? -1LL : (long long) now->oldest_ready_age_us / 1000,
-	    (long long) relmq__histogram_quantile_ms(&before->latency, &now->latency, 0.5),
-	    (long long) relmq__histogram_quantile_ms(&before->latency, &now->latency, 0.99));
+	relmq__json_int(
+	    out, "oldest_ready_age_ms", now->oldest_ready_age_us < 0 ? -1 : now->oldest_ready_age_us / 1000);
+	relmq__json_int(out, "p50_ms", relmq__histogram_quantile_ms(&before->latency, &now->latency, 0.5));
+	relmq__json_int(out, "p99_ms", relmq__histogram_quantile_ms(&before->latency, &now->latency, 0.99));
+	relmq__json_end_object(out);
 }

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "base/utf8.h"
+#include "json/write.h"
 
 enum {
 	NAME_MAX_BYTES = 255, /* AMQP short string                                            */
@@ -96,9 +97,12 @@ relmq_code relmq__outbox_headers(relmq__buf *b, const relmq_msg *m, relmq_error 
 
 /* --- properties -------------------------------------------------------------------- */
 
-static void add_name(relmq__buf *b, const char *name)
+/* The first member opens the object, so a message without properties leaves the buffer empty. */
+static relmq__buf *opened(relmq__buf *b)
 {
-	relmq__buf_addf(b, "%s\"%s\":", b->len == 0 ? "{" : ",", name);
+	if (b->len == 0)
+		relmq__json_object(b, NULL);
+	return b;
 }
 
 static relmq_code add_text(relmq__buf *b, const char *name, const char *text, relmq_error *err)
@@ -107,8 +111,7 @@ static relmq_code add_text(relmq__buf *b, const char *name, const char *text, re
 		return RELMQ_OK;
 	if (strnlen(text, NAME_MAX_BYTES + 1) > NAME_MAX_BYTES)
 		return relmq__fail(err, RELMQ_ETOOBIG, 0, "message: %s is longer than %d bytes", name, NAME_MAX_BYTES);
-	add_name(b, name);
-	if (!add_json_ascii(b, text))
+	if (!add_json_ascii(relmq__json_name(opened(b), name), text))
 		return relmq__fail(err, RELMQ_EINVAL, 0, "message: %s is not UTF-8", name);
 	return RELMQ_OK;
 }
@@ -127,19 +130,13 @@ relmq_code relmq__outbox_properties(relmq__buf *b, const relmq_msg *m, relmq_err
 		code = add_text(b, "app_id", m->app_id, err);
 	if (code != RELMQ_OK)
 		return code;
-	if (m->expiration_ms > 0) {
-		add_name(b, "expiration");
-		relmq__buf_addf(b, "%lld", (long long) m->expiration_ms);
-	}
-	if (m->not_mandatory != 0) {
-		add_name(b, "mandatory");
-		relmq__buf_adds(b, "false");
-	}
-	if (m->priority > 0) {
-		add_name(b, "priority");
-		relmq__buf_addf(b, "%lld", (long long) m->priority);
-	}
+	if (m->expiration_ms > 0)
+		relmq__json_int(opened(b), "expiration", m->expiration_ms);
+	if (m->not_mandatory != 0)
+		relmq__json_bool(opened(b), "mandatory", false);
+	if (m->priority > 0)
+		relmq__json_int(opened(b), "priority", m->priority);
 	if (b->len > 0)
-		relmq__buf_adds(b, "}");
+		relmq__json_end_object(b);
 	return b->failed ? relmq__fail_nomem(err) : RELMQ_OK;
 }

@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#include "base/error.h"
-
 /* A PENDING row is ready from its creation, and the lowest id of a shard is the oldest. A FAILED or SCHEDULED row is
  * ready from next_retry_at. Each shard gets a short range, because MIN() with GROUP BY reads the whole backlog on both
  * MySQL and MariaDB. */
@@ -31,7 +29,7 @@ relmq_code relmq__backlog_measure(relmq__db *db, int64_t *oldest_us, int64_t *cl
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
 	build(&sql);
-	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_query(db, sql.data, sql.len, &res, err);
+	relmq_code code = relmq__db_ask(db, &sql, &res, err);
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		return code;

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "mq/pause.h"
+#include "json/write.h"
 
 enum {
 	BREAKERS_MAX = 256, /* destinations that are watched at once           */
@@ -357,26 +358,21 @@ void relmq__breakers_tick(relmq__breakers *b)
 
 void relmq__breakers_json(const relmq__breakers *b, relmq__buf *out, size_t max)
 {
-	const char *between = "";
 	int64_t now = relmq__now_ms();
-	relmq__buf_adds(out, "[");
+	relmq__json_array(out, NULL);
 	for (size_t i = 0; i < b->count && max > 0; i++) {
 		const relmq__breaker *k = &b->all[i];
 		if (!is_open(k))
 			continue;
-		relmq__buf_addf(out, "%s{\"exchange\":", between);
-		relmq__buf_add_json(out, k->exchange, strlen(k->exchange));
-		relmq__buf_adds(out, ",\"routing_key\":");
-		if (k->scope == EXACT)
-			relmq__buf_add_json(out, k->routing_key, strlen(k->routing_key));
-		else
-			relmq__buf_adds(out, "null");
-		relmq__buf_adds(out, ",\"reason\":");
-		relmq__buf_add_json(out, k->reason, strlen(k->reason));
-		relmq__buf_addf(out, ",\"held\":%zu,\"open_ms\":%lld,\"next_probe_ms\":%lld}", k->marks.count,
-		    (long long) (now - k->since_ms), (long long) relmq__pause_wait_ms(&k->pause));
-		between = ",";
+		relmq__json_object(out, NULL);
+		relmq__json_string(out, "exchange", k->exchange);
+		relmq__json_string(out, "routing_key", k->scope == EXACT ? k->routing_key : NULL);
+		relmq__json_string(out, "reason", k->reason);
+		relmq__json_uint(out, "held", k->marks.count);
+		relmq__json_int(out, "open_ms", now - k->since_ms);
+		relmq__json_int(out, "next_probe_ms", relmq__pause_wait_ms(&k->pause));
+		relmq__json_end_object(out);
 		max--;
 	}
-	relmq__buf_adds(out, "]");
+	relmq__json_end_array(out);
 }

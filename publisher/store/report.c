@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "db/literal.h"
 #include "publisher/store/backlog.h"
+#include "json/write.h"
 
 enum { BREAKERS_TOLD = 20 }; /* paused destinations that a report names; the rest are counted */
 
@@ -45,13 +46,13 @@ static void write_text(relmq__report *r, const relmq__breakers *breakers, const 
     const relmq_publisher_stats *stats, int64_t clock_us, int64_t lease_ms)
 {
 	relmq__buf_reset(&r->text);
-	relmq__buf_adds(&r->text, "{\"stats\":");
-	relmq__stats_json(&r->text, &r->told, stats);
-	relmq__buf_adds(&r->text, ",\"breakers\":");
-	relmq__breakers_json(breakers, &r->text, BREAKERS_TOLD);
-	relmq__buf_adds(&r->text, ",\"locked\":");
-	relmq__settler_locked_json(settler, &r->text);
-	relmq__buf_addf(&r->text, ",\"at_us\":%lld,\"lease_ms\":%lld}", (long long) clock_us, (long long) lease_ms);
+	relmq__json_object(&r->text, NULL);
+	relmq__stats_json(relmq__json_name(&r->text, "stats"), &r->told, stats);
+	relmq__breakers_json(breakers, relmq__json_name(&r->text, "breakers"), BREAKERS_TOLD);
+	relmq__settler_locked_json(settler, relmq__json_name(&r->text, "locked"));
+	relmq__json_int(&r->text, "at_us", clock_us);
+	relmq__json_int(&r->text, "lease_ms", lease_ms);
+	relmq__json_end_object(&r->text);
 }
 
 relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *db, const relmq__breakers *breakers,
@@ -80,7 +81,7 @@ relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *
 	relmq__buf_adds(&sql, "UPDATE outbox_relay SET report = ");
 	relmq__sql_text(&sql, r->text.data, r->text.len);
 	relmq__buf_addf(&sql, " WHERE owner = '%s'", relay->lease.owner);
-	code = sql.failed || r->text.failed ? relmq__fail_nomem(err) : relmq__db_exec(db, sql.data, sql.len, NULL, err);
+	code = r->text.failed ? relmq__fail_nomem(err) : relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
 }

@@ -9,6 +9,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "publisher/store/settle.h"
+#include "json/write.h"
 
 enum {
 	BATCH_ROWS = RELMQ__SETTLE_MAX,
@@ -214,8 +215,11 @@ void relmq__settler_locked_json(const relmq__settler *s, relmq__buf *out)
 				id = p->rows[i]->id;
 			}
 	}
-	relmq__buf_addf(out, "{\"rows\":%zu,\"oldest_ms\":%lld,\"id\":%llu}", count, (long long) (now - oldest_ms),
-	    (unsigned long long) id);
+	relmq__json_object(out, NULL);
+	relmq__json_uint(out, "rows", count);
+	relmq__json_int(out, "oldest_ms", now - oldest_ms);
+	relmq__json_uint(out, "id", id);
+	relmq__json_end_object(out);
 }
 
 /* --- all of it -------------------------------------------------------------------------- */
