@@ -1,4 +1,4 @@
-/* consumer/recorder.c - see recorder.h. */
+/* consumer/recorder.c - turns deliveries into rows of message_failure, and pauses after an error. */
 #include "consumer/recorder.h"
 
 #include "base/clock.h"

@@ -1,4 +1,4 @@
-/* consumer/reuse.c - see reuse.h. */
+/* consumer/reuse.c - hashes payloads, and compares a duplicate's hash with the stored one. */
 #include "consumer/reuse.h"
 
 #include <openssl/evp.h>

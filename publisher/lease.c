@@ -1,4 +1,4 @@
-/* publisher/lease.c - see lease.h. */
+/* publisher/lease.c - the statements that register a relay, and renew, claim and release its shards. */
 #include "publisher/lease.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* publisher/owner.c - see owner.h. */
+/* publisher/owner.c - makes a relay's name, and asks the kernel whether the process of a name lives. */
 #include "publisher/owner.h"
 
 #include <errno.h>

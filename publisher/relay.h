@@ -1,5 +1,4 @@
-/* publisher/relay.h - the relay: two threads, store and wire, joined by two bounded queues. The public API is in
- * publisher.c. */
+/* publisher/relay.h - the relay: two threads, store and wire, joined by two bounded queues. */
 #ifndef RELMQ_PUBLISHER_RELAY_H
 #define RELMQ_PUBLISHER_RELAY_H
 

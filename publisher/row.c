@@ -1,4 +1,4 @@
-/* publisher/row.c - see row.h. */
+/* publisher/row.c - allocates rows, and hashes their destinations. */
 #include "publisher/row.h"
 
 #include <stdlib.h>

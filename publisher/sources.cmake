@@ -2,7 +2,6 @@ list(APPEND relmq_library_sources
     publisher/envelope.c
     publisher/lease.c
     publisher/owner.c
-    publisher/publisher.c
     publisher/relay.c
     publisher/row.c
     publisher/scan/choice.c

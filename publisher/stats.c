@@ -1,4 +1,4 @@
-/* publisher/stats.c - see stats.h. */
+/* publisher/stats.c - copies the atomic counters, and writes them as JSON. */
 #include "publisher/stats.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* db/classify.c - see classify.h. */
+/* db/classify.c - the table of error numbers, with the class of each. */
 #include "db/classify.h"
 
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* db/guest.c - see guest.h. */
+/* db/guest.c - reads the state of the application's transaction from the client library. */
 #include "db/guest.h"
 
 #include <stdio.h>

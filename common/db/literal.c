@@ -1,4 +1,4 @@
-/* db/literal.c - see literal.h. */
+/* db/literal.c - writes values in hex, so that nothing needs an escape. */
 #include "db/literal.h"
 
 #include "base/utf8.h"

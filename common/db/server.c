@@ -1,4 +1,4 @@
-/* db/server.c - see server.h. */
+/* db/server.c - one statement that uses every needed feature, and a message for each way it fails. */
 #include "db/server.h"
 
 #include <string.h>

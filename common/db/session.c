@@ -1,4 +1,4 @@
-/* db/session.c - see session.h: errors, opening and closing. statements.c has the rest. */
+/* db/session.c - opens, sets up and closes a session, and translates its errors. */
 #include "db/session.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* db/tls.c - see tls.h. */
+/* db/tls.c - sets each client library's TLS options, and bounds the handshake. */
 #include "db/tls.h"
 
 #include <fcntl.h>

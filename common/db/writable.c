@@ -1,4 +1,4 @@
-/* db/writable.c - see writable.h. */
+/* db/writable.c - reads @@read_only and the account's grants, and recognizes statements that commit. */
 #include "db/writable.h"
 
 #include <string.h>

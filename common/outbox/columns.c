@@ -1,4 +1,4 @@
-/* outbox/columns.c - see columns.h. */
+/* outbox/columns.c - expands the list of columns into a table, and takes their values from a message. */
 #include "outbox/columns.h"
 
 #include <string.h>

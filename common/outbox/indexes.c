@@ -1,4 +1,4 @@
-/* outbox/indexes.c - see indexes.h. */
+/* outbox/indexes.c - asks the server which optional indexes exist. */
 #include "outbox/indexes.h"
 
 #include <stdio.h>

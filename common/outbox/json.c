@@ -1,4 +1,4 @@
-/* outbox/json.c - see json.h. */
+/* outbox/json.c - checks headers and properties against AMQP's limits, and escapes their text to ASCII. */
 #include "outbox/json.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* outbox/parent.c - see parent.h. */
+/* outbox/parent.c - keeps the id of each thread's message, and numbers its children. */
 #include "outbox/parent.h"
 
 #include <stdio.h>

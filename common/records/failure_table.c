@@ -1,4 +1,4 @@
-/* records/failure_table.c - see failure_table.h. */
+/* records/failure_table.c - one INSERT for new failures, and one joined UPDATE for their later states. */
 #include "records/failure_table.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* records/reason.c - see reason.h. */
+/* records/reason.c - reduces a reason to the words that its group shares. */
 #include "records/reason.h"
 
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-/* records/report.c - see report.h. */
+/* records/report.c - adds up counts, and converts a report to and from JSON. */
 #include "records/report.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* records/report_read.c - see read.h. */
+/* records/report_read.c - one statement reads the rows of processes and the sums, so that no count is seen twice. */
 #include "records/report_read.h"
 
 #include <mysqld_error.h>

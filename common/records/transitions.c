@@ -1,4 +1,4 @@
-/* records/transitions.c - see transitions.h. */
+/* records/transitions.c - the table of a saga's transitions, and the names of its states. */
 #include "records/transitions.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* sql/lexer.c - see lexer.h. */
+/* sql/lexer.c - finds the end of each token in one pass over the text. */
 #include "sql/lexer.h"
 
 #include <string.h>

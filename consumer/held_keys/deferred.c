@@ -1,4 +1,4 @@
-/* consumer/held_keys/deferred.c - see deferred.h. */
+/* consumer/held_keys/deferred.c - finds the deliveries whose key is held, and inserts their rows. */
 #include "consumer/held_keys/deferred.h"
 
 #include <stdlib.h>

@@ -1,5 +1,4 @@
-/* consumer/held_keys/lists.c - see lists.h: scanning, taking, renewing. lists_settle.c records outcomes, lists_wake.c
- * restarts stalled lists, and lists_rows.c locks and changes rows. */
+/* consumer/held_keys/lists.c - finds due keys, leases their first rows as series, and renews those leases. */
 #include "consumer/held_keys/lists.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* consumer/held_keys/lists_rows.c - see lists.h: names rows, locks them and changes them. Another session's lock can
+/* consumer/held_keys/lists_rows.c - names rows, locks them and changes them. Another session's lock can
  * last for hours. The key scheduler does not wait for it, because all other keys would wait, too. */
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* consumer/held_keys/lists_settle.c - see lists.h: records the outcomes of series in one transaction. */
+/* consumer/held_keys/lists_settle.c - records the outcomes of series in one transaction. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* consumer/held_keys/lists_wake.c - see lists.h: restarts stalled lists. Other sessions work in the lists, and there
+/* consumer/held_keys/lists_wake.c - restarts stalled lists. Other sessions work in the lists, and there
  * may be one for each key. So they are read without a lock, a page at a time, and locked rows are skipped. A single
  * UPDATE would lock all lists: an UPDATE of several tables also locks what it only reads, even in READ COMMITTED. */
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* consumer/report/reporter.c - see reporter.h. */
+/* consumer/report/reporter.c - the reporter's loop: reads the tally, counts ready messages, and writes the rows. */
 #include "consumer/report/reporter.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* consumer/report/servers.c - see servers.h. */
+/* consumer/report/servers.c - a deep copy that follows the table of configuration keys. */
 #include "consumer/report/servers.h"
 
 #include <stdlib.h>

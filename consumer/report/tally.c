@@ -1,4 +1,4 @@
-/* consumer/report/tally.c - see tally.h. */
+/* consumer/report/tally.c - the counters and last events of each queue. */
 #include "consumer/report/tally.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* consumer/report/write.c - see write.h. */
+/* consumer/report/write.c - the statements that change relmq_consumer and relmq_consumer_sum. */
 #include "consumer/report/write.h"
 
 #include <stdlib.h>

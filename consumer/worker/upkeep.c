@@ -1,4 +1,4 @@
-/* consumer/worker/upkeep.c - see upkeep.h. */
+/* consumer/worker/upkeep.c - a round of the purge visits each table for each queue, one page at a time. */
 #include "consumer/worker/upkeep.h"
 
 #include <stdio.h>

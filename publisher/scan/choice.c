@@ -1,4 +1,4 @@
-/* publisher/scan/choice.c - see choice.h. */
+/* publisher/scan/choice.c - goes through the candidates once, and notes each key that must wait. */
 #include "publisher/scan/choice.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* publisher/scan/depth.c - see depth.h. */
+/* publisher/scan/depth.c - raises and lowers each shard's factor after a scan. */
 #include "publisher/scan/depth.h"
 
 enum {

@@ -1,4 +1,4 @@
-/* publisher/scan/due_index.c - see due_index.h. */
+/* publisher/scan/due_index.c - remembers which index to force, and warns once when `due` would help. */
 #include "publisher/scan/due_index.h"
 
 #include <string.h>

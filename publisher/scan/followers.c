@@ -1,4 +1,4 @@
-/* publisher/scan/followers.c - see followers.h. */
+/* publisher/scan/followers.c - keeps the rows in linked lists, in buckets by key. */
 #include "publisher/scan/followers.h"
 
 enum { OF_ONE_KEY = 16 }; /* more followers would take the room of other keys */

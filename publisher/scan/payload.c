@@ -1,4 +1,4 @@
-/* publisher/scan/payload.c - see payload.h.
+/* publisher/scan/payload.c - selects the columns of chosen rows, and makes each into a message.
  *
  * Small payloads come many in a statement; a large one is left out there (its length
  * comes instead) and read by itself, so that one page never holds more than the room. */

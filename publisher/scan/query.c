@@ -1,4 +1,4 @@
-/* publisher/scan/query.c - see query.h.
+/* publisher/scan/query.c - builds one UNION of index ranges, and reads the candidates from its result.
  *
  * The query always starts at the lowest id: an id is given at INSERT and seen at COMMIT, so a cursor would pass rows
  * that are committed late. The keys that FAILED rows hold are read by the same statement as the ready rows and the

@@ -1,4 +1,4 @@
-/* publisher/scan/recheck.c - see recheck.h. */
+/* publisher/scan/recheck.c - reads a page of held rows by id, and rests for a multiple of the time. */
 #include "publisher/scan/recheck.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* publisher/scan/scan.c - see scan.h. Runs the steps (query.h, choice.h, payload.h), hands out the rows, and
+/* publisher/scan/scan.c - runs the steps (query.h, choice.h, payload.h), hands out the rows, and
  * learns how deep the next scan should read. */
 #include "publisher/scan/scan.h"
 

@@ -1,4 +1,4 @@
-/* publisher/scan/tempo.c - see tempo.h. */
+/* publisher/scan/tempo.c - computes the pause and the size of the next scan from the scans before. */
 #include "publisher/scan/tempo.h"
 
 #include "base/clock.h"

@@ -1,4 +1,4 @@
-/* publisher/store/backlog.c - see backlog.h. */
+/* publisher/store/backlog.c - one statement that reads the oldest ready row of each shard and state. */
 #include "publisher/store/backlog.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* publisher/store/marks.c - see marks.h. */
+/* publisher/store/marks.c - keeps the list of marks and the set of held rows in step. */
 #include "publisher/store/marks.h"
 
 #include <stdlib.h>

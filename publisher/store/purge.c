@@ -1,4 +1,4 @@
-/* publisher/store/purge.c - see purge.h.
+/* publisher/store/purge.c - finds old rows without an index on the time of sending.
  *
  * The purge walks a shard from its lowest SENT id, because rows are sent nearly in the order of their ids. A row that
  * was sent late (after failures or a retry by an operator) is young among old rows and is skipped. Only a long run of

@@ -1,4 +1,4 @@
-/* publisher/store/report.c - see report.h. */
+/* publisher/store/report.c - puts statistics, breakers and locked rows into one JSON object. */
 #include "publisher/store/report.h"
 
 #include <string.h>

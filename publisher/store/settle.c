@@ -1,4 +1,4 @@
-/* publisher/store/settle.c - see settle.h. */
+/* publisher/store/settle.c - the statements for confirmed rows, for refused rows, and for finding locked ones. */
 #include "publisher/store/settle.h"
 
 #include <assert.h>

@@ -1,4 +1,4 @@
-/* publisher/store/settler.c - see settler.h. */
+/* publisher/store/settler.c - keeps piles of confirmed and refused rows, and a pile of locked rows beside each. */
 #include "publisher/store/settler.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* publisher/store/throttle.c - see throttle.h. */
+/* publisher/store/throttle.c - the table of slow destinations, with each one's marks and quota. */
 #include "publisher/store/throttle.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* publisher/wire/pace.c - see pace.h. What is forgotten, for lack of room or memory, is learned again at the next late
- * confirm. */
+/* publisher/wire/pace.c - remembers destinations by their hash. What is forgotten, for lack of room or memory, is
+ * learned again at the next late confirm. */
 #include "publisher/wire/pace.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* publisher/wire/pool.c - see pool.h. */
+/* publisher/wire/pool.c - the life of each connection, and the threads that open them. */
 #include "publisher/wire/pool.h"
 
 #include "base/clock.h"

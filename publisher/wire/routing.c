@@ -1,4 +1,4 @@
-/* publisher/wire/routing.c - see routing.h. */
+/* publisher/wire/routing.c - picks a connection for each row, and acts when confirms are late. */
 #include "publisher/wire/routing.h"
 
 #include "base/clock.h"
