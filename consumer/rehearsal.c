@@ -8,12 +8,13 @@
 #include "consumer/handlers/callback.h"
 #include "consumer/transaction/step.h"
 #include "outbox/json.h"
-#include "publisher/envelope.h"
+#include "records/envelope.h"
 
 /* What relmq_outbox_add() writes and the relay reads again. */
 static bool fill(
-    relmq__row *row, const relmq_msg *m, const relmq__buf *headers, const relmq__buf *properties, relmq_error *err)
+    relmq__msg *out, const relmq_msg *m, const relmq__buf *headers, const relmq__buf *properties, relmq_error *err)
 {
+	relmq__item item = { 0 };
 	char made[RELMQ__UUID_SIZE] = "";
 	if (m->message_id == NULL && relmq__uuid7(made) != 0) {
 		(void) relmq__fail(err, RELMQ_EINTERNAL, 0, "no random bytes for a message id");
@@ -24,10 +25,10 @@ static bool fill(
 		with_id.message_id = made;
 	relmq__row_columns columns = relmq__outbox_values(&with_id, headers, properties);
 	columns.created_us = (uint64_t) time(NULL) * 1000000;
-	if (relmq__envelope(row, &columns))
+	if (relmq__envelope(&item, out, &columns))
 		return true;
-	if (row->item.reason[0] != '\0') /* else there was no memory */
-		(void) relmq__fail(err, RELMQ_EINVAL, 0, "%s", row->item.reason);
+	if (item.reason[0] != '\0') /* else there was no memory */
+		(void) relmq__fail(err, RELMQ_EINVAL, 0, "%s", item.reason);
 	else
 		(void) relmq__fail_nomem(err);
 	return false;
@@ -38,8 +39,8 @@ static relmq_delivery *make_delivery(const relmq_msg *msg, relmq_error *err)
 	relmq_msg m;
 	relmq_delivery *d = NULL;
 	relmq__buf headers = { 0 }, properties = { 0 };
-	relmq__row *row = relmq__row_new();
-	if (row == NULL) {
+	relmq__msg *sent = relmq__msg_new();
+	if (sent == NULL) {
 		(void) relmq__fail_nomem(err);
 		return NULL;
 	}
@@ -48,13 +49,13 @@ static relmq_delivery *make_delivery(const relmq_msg *msg, relmq_error *err)
 		code = relmq__outbox_headers(&headers, &m, err);
 	if (code == RELMQ_OK)
 		code = relmq__outbox_properties(&properties, &m, err);
-	if (code == RELMQ_OK && fill(row, &m, &headers, &properties, err)) {
-		d = relmq__delivery_new(row->msg);
-		row->msg = NULL;
+	if (code == RELMQ_OK && fill(sent, &m, &headers, &properties, err)) {
+		d = relmq__delivery_new(sent);
+		sent = NULL;
 	}
 	relmq__buf_free(&headers);
 	relmq__buf_free(&properties);
-	relmq__row_free(row);
+	relmq__msg_free(sent);
 	return d;
 }
 

@@ -15,7 +15,6 @@ typedef struct relmq__row {
 	uint64_t id;
 	uint64_t epoch;      /* of the shard's lease when the row was read */
 	uint64_t created_us; /* since 1970, the database's clock           */
-	uint64_t due_us;     /* next_retry_at of a SCHEDULED row, else 0 */
 	uint32_t key_hash;
 	uint32_t msg_hash;    /* CRC32 of msg_id, because another row may have the same `id` by now */
 	uint32_t retry_count; /* as read */

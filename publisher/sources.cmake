@@ -1,5 +1,4 @@
 list(APPEND relmq_library_sources
-    publisher/envelope.c
     publisher/lease.c
     publisher/owner.c
     publisher/relay.c
@@ -14,7 +13,6 @@ list(APPEND relmq_library_sources
     publisher/scan/scan.c
     publisher/scan/tempo.c
     publisher/stats.c
-    publisher/store/backlog.c
     publisher/store/breaker.c
     publisher/store/marks.c
     publisher/store/purge.c

@@ -8,8 +8,8 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "outbox/backlog.h"
 #include "outbox/indexes.h"
-#include "publisher/store/backlog.h"
 
 enum {
 	LOCK_WAIT_S = 5,

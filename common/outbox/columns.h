@@ -91,6 +91,7 @@ typedef struct relmq__row_columns {
 	RELMQ__OUTBOX_COLUMNS(X, RELMQ__SKIP_COLUMN)
 #undef X
 	uint64_t created_us;              /* microseconds since 1970, by the database's clock */
+	uint64_t due_us;                  /* next_retry_at of a SCHEDULED row, else 0 */
 	const char *default_content_type; /* replaces the column's default, unless NULL */
 } relmq__row_columns;
 

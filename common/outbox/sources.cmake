@@ -1,4 +1,5 @@
 list(APPEND relmq_library_sources
+    common/outbox/backlog.c
     common/outbox/columns.c
     common/outbox/indexes.c
     common/outbox/json.c

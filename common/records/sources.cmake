@@ -1,4 +1,5 @@
 list(APPEND relmq_library_sources
+    common/records/envelope.c
     common/records/failure_table.c
     common/records/reason.c
     common/records/report.c

@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 #include "db/list.h"
-#include "publisher/envelope.h"
+#include "records/envelope.h"
 
 enum {
 	PAGE_ROWS = 500,
@@ -130,6 +130,7 @@ static relmq__row *make_row(const page *p, const relmq__candidate *c, MYSQL_ROW 
 	relmq__row_columns columns = {
 		.default_content_type = p->limits->default_content_type,
 		.created_us = strtoull(row[COL_CREATED], NULL, 10),
+		.due_us = row[COL_DUE] != NULL ? strtoull(row[COL_DUE], NULL, 10) : 0,
 	};
 	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++)
 		*relmq__row_column(&columns, i) = column(row, len, COL_MESSAGE + i);
@@ -139,11 +140,10 @@ static relmq__row *make_row(const page *p, const relmq__candidate *c, MYSQL_ROW 
 	r->shard = c->shard;
 	r->status = c->status;
 	r->created_us = columns.created_us;
-	r->due_us = row[COL_DUE] != NULL ? strtoull(row[COL_DUE], NULL, 10) : 0;
 	r->msg_hash = (uint32_t) strtoul(row[COL_MSG_HASH], NULL, 10);
 	r->retry_count = (uint32_t) strtoul(row[COL_RETRY], NULL, 10);
 	r->outcome = RELMQ__UNKNOWN;
-	if (relmq__envelope(r, &columns) && payload_fits(p, row, r))
+	if (relmq__envelope(&r->item, r->msg, &columns) && payload_fits(p, row, r))
 		return r;
 	if (r->item.reason[0] == '\0') {
 		relmq__row_free(r);

@@ -15,7 +15,7 @@ typedef struct relmq__payload_limits {
 	size_t room;                      /* for all rows; the first row and the first large row may exceed it */
 	size_t row;                       /* what a row is expected to take                       */
 	size_t message;                   /* a larger payload is refused without being read */
-	const char *default_content_type; /* see envelope.h */
+	const char *default_content_type; /* see outbox/columns.h */
 } relmq__payload_limits;
 
 /**

@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "db/literal.h"
-#include "publisher/store/backlog.h"
+#include "outbox/backlog.h"
 #include "json/write.h"
 
 enum { BREAKERS_TOLD = 20 }; /* paused destinations that a report names; the rest are counted */

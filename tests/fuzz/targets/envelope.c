@@ -1,9 +1,10 @@
 /* envelope.c - a row of message_outbox with arbitrary columns becomes a message that can be sent, or is refused with a
  * reason. Parts: headers, properties, payload, message id, business key, exchange, routing key, type, content type. */
-#include "publisher/envelope.h"
+#include "records/envelope.h"
 
 #include "fuzz/fuzz.h"
 #include "mq/encode.h"
+#include "publisher/row.h"
 
 enum { COLUMNS = 9 };
 
@@ -75,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		.type = text_column(&parts[7]),
 		.content_type = text_column(&parts[8]),
 		.created_us = 1760000000000000 };
-	if (relmq__envelope(row, &c))
+	if (relmq__envelope(&row->item, row->msg, &c))
 		check_row(row, &c);
 	else
 		FUZZ_CHECK(row->item.reason[0] != '\0', "refused without a reason");

@@ -3,7 +3,8 @@
  * and values of headers. */
 #include "fuzz/fuzz.h"
 #include "outbox/json.h"
-#include "publisher/envelope.h"
+#include "publisher/row.h"
+#include "records/envelope.h"
 
 enum { TEXTS = 9, HEADERS = 8, PARTS = TEXTS + 2 * HEADERS };
 
@@ -57,7 +58,7 @@ static void send(const relmq_msg *m)
 		.type = column(m->type),
 		.content_type = column(m->content_type),
 		.created_us = 1 };
-	FUZZ_CHECK(relmq__envelope(row, &c), "%s", row->item.reason);
+	FUZZ_CHECK(relmq__envelope(&row->item, row->msg, &c), "%s", row->item.reason);
 	check_row(row, m);
 	relmq__row_free(row);
 	relmq__buf_free(&headers);

@@ -6,7 +6,8 @@
 #include <string.h>
 
 #include "mq/table.h"
-#include "publisher/envelope.h"
+#include "publisher/row.h"
+#include "records/envelope.h"
 #include "json/digits.h"
 
 #define COLUMN(text) ((relmq__column){ text, strlen(text) })
@@ -39,7 +40,7 @@ TestSuite(envelope, .init = start, .fini = stop);
 
 static const amqp_basic_properties_t *made(void)
 {
-	cr_assert(relmq__envelope(row, &columns), "%s", row->item.reason);
+	cr_assert(relmq__envelope(&row->item, row->msg, &columns), "%s", row->item.reason);
 	return row->item.props;
 }
 
@@ -163,7 +164,8 @@ Test(envelope, properties_that_amqp_cannot_carry)
 {
 	for (size_t i = 0; i < sizeof(refused_properties) / sizeof(refused_properties[0]); i++) {
 		columns.properties = COLUMN(refused_properties[i].properties);
-		cr_expect_not(relmq__envelope(row, &columns), "was taken: %s", refused_properties[i].properties);
+		cr_expect_not(
+		    relmq__envelope(&row->item, row->msg, &columns), "was taken: %s", refused_properties[i].properties);
 		cr_expect_not_null(strstr(row->item.reason, refused_properties[i].names), "%s: %s",
 		    refused_properties[i].properties, row->item.reason);
 	}
@@ -177,7 +179,7 @@ Test(envelope, a_property_of_255_bytes_is_the_longest)
 	cr_expect_eq(made()->reply_to.len, 255);
 	(void) snprintf(text, sizeof(text), "{\"reply_to\":\"%0256d\"}", 0);
 	columns.properties = COLUMN(text);
-	cr_expect_not(relmq__envelope(row, &columns));
+	cr_expect_not(relmq__envelope(&row->item, row->msg, &columns));
 }
 
 /* The broker closes the channel over a value above its bound. */
@@ -186,9 +188,9 @@ Test(envelope, the_longest_expiration)
 	columns.properties = COLUMN("{\"expiration\":\"315360000000\"}");
 	expect_bytes(made()->expiration, "315360000000");
 	columns.properties = COLUMN("{\"expiration\":315360000001}");
-	cr_expect_not(relmq__envelope(row, &columns));
+	cr_expect_not(relmq__envelope(&row->item, row->msg, &columns));
 	columns.properties = COLUMN("{\"expiration\":\"3153600000000\"}");
-	cr_expect_not(relmq__envelope(row, &columns));
+	cr_expect_not(relmq__envelope(&row->item, row->msg, &columns));
 	columns.properties = COLUMN("{\"expiration\":\"0\"}");
 	expect_bytes(made()->expiration, "0");
 }
@@ -308,7 +310,7 @@ Test(envelope, routing_headers_are_arrays_of_strings)
 {
 	for (size_t i = 0; i < sizeof(routing_headers) / sizeof(routing_headers[0]); i++) {
 		columns.headers = COLUMN(routing_headers[i].headers);
-		bool taken = relmq__envelope(row, &columns);
+		bool taken = relmq__envelope(&row->item, row->msg, &columns);
 		cr_expect_eq(taken, routing_headers[i].good, "%s", routing_headers[i].headers);
 		if (!taken)
 			cr_expect_not_null(strstr(row->item.reason, "CC"));
@@ -322,7 +324,7 @@ Test(envelope, headers_that_are_no_object)
 		"{\"a\":12345678901234567890x}" };
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		columns.headers = COLUMN(bad[i]);
-		cr_expect_not(relmq__envelope(row, &columns), "was taken: %s", bad[i]);
+		cr_expect_not(relmq__envelope(&row->item, row->msg, &columns), "was taken: %s", bad[i]);
 		cr_expect_eq(strncmp(row->item.reason, "headers: ", 9), 0, "%s: '%s'", bad[i], row->item.reason);
 	}
 }
@@ -335,7 +337,7 @@ Test(envelope, a_header_name_over_255_bytes)
 	(void) made();
 	(void) snprintf(text, sizeof(text), "{\"%0256d\":1}", 0);
 	columns.headers = COLUMN(text);
-	cr_expect_not(relmq__envelope(row, &columns));
+	cr_expect_not(relmq__envelope(&row->item, row->msg, &columns));
 	cr_expect_not_null(strstr(row->item.reason, "255"));
 }
 

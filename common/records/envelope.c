@@ -1,5 +1,6 @@
-/* publisher/envelope.c - see envelope.h. */
-#include "publisher/envelope.h"
+/* records/envelope.c - sets properties and headers, and refuses each value over which the broker would close the
+ * channel. */
+#include "records/envelope.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -11,21 +12,26 @@ enum { SHORTSTR_MAX = 255, PRIORITY_MAX = 255 };
 
 #define EXPIRATION_MAX_MS INT64_C(315360000000) /* ten years: RabbitMQ's bound */
 
-static bool refuse(relmq__row *row, const char *why, const char *name)
+typedef struct draft {
+	relmq__item *item;
+	relmq__msg *msg;
+} draft;
+
+static bool refuse(const draft *d, const char *why, const char *name)
 {
-	(void) snprintf(row->item.reason, sizeof(row->item.reason), "%s%s", why, name);
+	(void) snprintf(d->item->reason, sizeof(d->item->reason), "%s%s", why, name);
 	return false;
 }
 
 /* Sets a short string property and its flag. An empty text leaves the property absent. */
-static bool set_text(relmq__row *row, amqp_bytes_t *to, amqp_flags_t flag, const char *text, size_t len)
+static bool set_text(const draft *d, amqp_bytes_t *to, amqp_flags_t flag, const char *text, size_t len)
 {
 	if (len == 0)
 		return true;
 	if (len > SHORTSTR_MAX) /* written with the table's constraints switched off */
-		return refuse(row, "msg_id, type or content_type is over 255 bytes", "");
-	*to = relmq__msg_bytes(row->msg, text, len);
-	row->msg->props._flags |= flag;
+		return refuse(d, "msg_id, type or content_type is over 255 bytes", "");
+	*to = relmq__msg_bytes(d->msg, text, len);
+	d->msg->props._flags |= flag;
 	return to->bytes != NULL;
 }
 
@@ -42,17 +48,17 @@ static int64_t digits_value(const char *s, size_t n)
 	return value;
 }
 
-static bool set_priority(relmq__row *row, const json_t *value)
+static bool set_priority(const draft *d, const json_t *value)
 {
 	if (!json_is_integer(value) || json_integer_value(value) < 0 || json_integer_value(value) > PRIORITY_MAX)
-		return refuse(row, "properties.priority: must be a whole number from 0 to 255", "");
-	row->msg->props.priority = (uint8_t) json_integer_value(value);
-	row->msg->props._flags |= AMQP_BASIC_PRIORITY_FLAG;
+		return refuse(d, "properties.priority: must be a whole number from 0 to 255", "");
+	d->msg->props.priority = (uint8_t) json_integer_value(value);
+	d->msg->props._flags |= AMQP_BASIC_PRIORITY_FLAG;
 	return true;
 }
 
 /* Anything but digits, or too many of them, makes the broker close the channel. */
-static bool set_expiration(relmq__row *row, const json_t *value)
+static bool set_expiration(const draft *d, const json_t *value)
 {
 	char digits[24];
 	int64_t ms = -1;
@@ -61,20 +67,20 @@ static bool set_expiration(relmq__row *row, const json_t *value)
 	else if (json_is_string(value))
 		ms = digits_value(json_string_value(value), json_string_length(value));
 	if (ms < 0 || ms > EXPIRATION_MAX_MS)
-		return refuse(row, "properties.expiration: must be milliseconds, at most ten years", "");
+		return refuse(d, "properties.expiration: must be milliseconds, at most ten years", "");
 	int n = snprintf(digits, sizeof(digits), "%lld", (long long) ms);
-	return set_text(row, &row->msg->props.expiration, AMQP_BASIC_EXPIRATION_FLAG, digits, (size_t) n);
+	return set_text(d, &d->msg->props.expiration, AMQP_BASIC_EXPIRATION_FLAG, digits, (size_t) n);
 }
 
-static bool set_mandatory(relmq__row *row, const json_t *value)
+static bool set_mandatory(const draft *d, const json_t *value)
 {
-	row->item.not_mandatory = json_is_false(value);
-	return json_is_boolean(value) || refuse(row, "properties.mandatory: must be true or false", "");
+	d->item->not_mandatory = json_is_false(value);
+	return json_is_boolean(value) || refuse(d, "properties.mandatory: must be true or false", "");
 }
 
-static bool set_property(relmq__row *row, const char *name, const json_t *value)
+static bool set_property(const draft *d, const char *name, const json_t *value)
 {
-	amqp_basic_properties_t *p = &row->msg->props;
+	amqp_basic_properties_t *p = &d->msg->props;
 	const struct {
 		const char *name;
 		amqp_bytes_t *to;
@@ -85,25 +91,25 @@ static bool set_property(relmq__row *row, const char *name, const json_t *value)
 		{ "app_id", &p->app_id, AMQP_BASIC_APP_ID_FLAG },
 	};
 	if (strcmp(name, "priority") == 0)
-		return set_priority(row, value);
+		return set_priority(d, value);
 	if (strcmp(name, "mandatory") == 0)
-		return set_mandatory(row, value);
+		return set_mandatory(d, value);
 	if (strcmp(name, "expiration") == 0)
-		return set_expiration(row, value);
+		return set_expiration(d, value);
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
 		if (strcmp(name, texts[i].name) != 0)
 			continue;
 		if (!json_is_string(value) || json_string_length(value) > SHORTSTR_MAX)
-			return refuse(row, "properties: must be a string of at most 255 bytes: ", name);
-		return set_text(row, texts[i].to, texts[i].flag, json_string_value(value), json_string_length(value));
+			return refuse(d, "properties: must be a string of at most 255 bytes: ", name);
+		return set_text(d, texts[i].to, texts[i].flag, json_string_value(value), json_string_length(value));
 	}
-	return refuse(row,
+	return refuse(d,
 	    "properties: allowed are correlation_id, reply_to, priority, expiration,"
 	    " app_id, mandatory; not ",
 	    name);
 }
 
-static bool set_properties(relmq__row *row, relmq__column text)
+static bool set_properties(const draft *d, relmq__column text)
 {
 	json_error_t where;
 	const char *name;
@@ -114,11 +120,11 @@ static bool set_properties(relmq__row *row, relmq__column text)
 	json_t *root = json_loadb(text.data, text.len, JSON_REJECT_DUPLICATES, &where);
 	if (!json_is_object(root)) {
 		json_decref(root);
-		return refuse(row, "properties: not a JSON object: ", where.text);
+		return refuse(d, "properties: not a JSON object: ", where.text);
 	}
 	json_object_foreach(root, name, value)
 	{
-		ok = json_is_null(value) || set_property(row, name, value);
+		ok = json_is_null(value) || set_property(d, name, value);
 		if (!ok)
 			break;
 	}
@@ -127,9 +133,9 @@ static bool set_properties(relmq__row *row, relmq__column text)
 }
 
 /* CC and BCC are routing instructions. The broker closes the channel unless they are arrays of strings. */
-static bool check_routing_headers(relmq__row *row)
+static bool check_routing_headers(const draft *d)
 {
-	const amqp_table_t *t = &row->msg->props.headers;
+	const amqp_table_t *t = &d->msg->props.headers;
 	for (int i = 0; i < t->num_entries; i++) {
 		amqp_bytes_t key = t->entries[i].key;
 		bool cc = (key.len == 2 && memcmp(key.bytes, "CC", 2) == 0) ||
@@ -141,36 +147,35 @@ static bool check_routing_headers(relmq__row *row)
 		for (int j = 0; ok && j < v->value.array.num_entries; j++)
 			ok = v->value.array.entries[j].kind == AMQP_FIELD_KIND_UTF8;
 		if (!ok)
-			return refuse(row, "headers: CC and BCC must be arrays of strings", "");
+			return refuse(d, "headers: CC and BCC must be arrays of strings", "");
 	}
 	return true;
 }
 
-static bool set_headers(relmq__row *row, const relmq__row_columns *c)
+static bool set_headers(const draft *d, const relmq__row_columns *c)
 {
 	static const char *const reserved[] = { "x-relmq-key", "x-relmq-created-us", "x-relmq-due-us" };
 	amqp_table_entry_t added[3];
 	size_t n = 0;
 	char why[160] = "";
 	if (c->headers.data != NULL &&
-	    !relmq__table_from_json(
-	        row->msg, c->headers.data, c->headers.len, &row->msg->props.headers, why, sizeof(why)))
-		return refuse(row, "headers: ", why);
+	    !relmq__table_from_json(d->msg, c->headers.data, c->headers.len, &d->msg->props.headers, why, sizeof(why)))
+		return refuse(d, "headers: ", why);
 	if (c->business_key.len > 0) {
 		added[n].key = amqp_cstring_bytes(reserved[0]);
 		added[n].value.kind = AMQP_FIELD_KIND_UTF8;
-		added[n++].value.value.bytes = relmq__msg_bytes(row->msg, c->business_key.data, c->business_key.len);
+		added[n++].value.value.bytes = relmq__msg_bytes(d->msg, c->business_key.data, c->business_key.len);
 	}
 	added[n].key = amqp_cstring_bytes(reserved[1]);
 	added[n].value.kind = AMQP_FIELD_KIND_I64;
 	added[n++].value.value.i64 = (int64_t) c->created_us;
-	bool scheduled = row->due_us > c->created_us; /* consumers do not count the planned wait as latency */
+	bool scheduled = c->due_us > c->created_us; /* consumers do not count the planned wait as latency */
 	if (scheduled) {
 		added[n].key = amqp_cstring_bytes(reserved[2]);
 		added[n].value.kind = AMQP_FIELD_KIND_I64;
-		added[n++].value.value.i64 = (int64_t) row->due_us;
+		added[n++].value.value.i64 = (int64_t) c->due_us;
 	}
-	return relmq__msg_edit_headers(row->msg, reserved, scheduled ? 3 : 2, added, n) && check_routing_headers(row);
+	return relmq__msg_edit_headers(d->msg, reserved, scheduled ? 3 : 2, added, n) && check_routing_headers(d);
 }
 
 /* The table cannot tell a row that named no content type from a row that named the column's default. */
@@ -183,7 +188,7 @@ static relmq__column content_type(const relmq__row_columns *c)
 	return type;
 }
 
-static bool set_column_properties(relmq__row *row, relmq__row_columns values)
+static bool set_column_properties(const draft *d, relmq__row_columns values)
 {
 	values.content_type = content_type(&values);
 	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++) {
@@ -191,31 +196,31 @@ static bool set_column_properties(relmq__row *row, relmq__row_columns values)
 		if (c->property_flag == 0)
 			continue;
 		const relmq__column *value = relmq__row_column(&values, i);
-		void *property = (char *) &row->msg->props + c->property_at;
-		if (!set_text(row, property, c->property_flag, value->data, value->len))
+		void *property = (char *) &d->msg->props + c->property_at;
+		if (!set_text(d, property, c->property_flag, value->data, value->len))
 			return false;
 	}
 	return true;
 }
 
-bool relmq__envelope(relmq__row *row, const relmq__row_columns *c)
+bool relmq__envelope(relmq__item *item, relmq__msg *m, const relmq__row_columns *c)
 {
-	relmq__msg *m = row->msg;
+	const draft *d = &(draft){ item, m };
 	amqp_basic_properties_t *p = &m->props;
 	m->exchange = relmq__msg_bytes(m, c->exchange.data, c->exchange.len);
 	m->routing_key = relmq__msg_bytes(m, c->routing_key.data, c->routing_key.len);
 	p->_flags = AMQP_BASIC_DELIVERY_MODE_FLAG | AMQP_BASIC_TIMESTAMP_FLAG;
 	p->delivery_mode = AMQP_DELIVERY_PERSISTENT;
 	p->timestamp = c->created_us / 1000000;
-	row->item.reason[0] = '\0';
-	row->item.not_mandatory = false;
-	bool ok = set_column_properties(row, *c) &&
-	    set_text(row, &p->correlation_id, AMQP_BASIC_CORRELATION_ID_FLAG, c->msg_id.data, c->msg_id.len) &&
-	    set_properties(row, c->properties) && set_headers(row, c) &&
+	item->reason[0] = '\0';
+	item->not_mandatory = false;
+	bool ok = set_column_properties(d, *c) &&
+	    set_text(d, &p->correlation_id, AMQP_BASIC_CORRELATION_ID_FLAG, c->msg_id.data, c->msg_id.len) &&
+	    set_properties(d, c->properties) && set_headers(d, c) &&
 	    relmq__msg_set_body(m, c->payload.data, c->payload.len);
-	row->item.exchange = m->exchange;
-	row->item.routing_key = m->routing_key;
-	row->item.body = m->body;
-	row->item.props = p;
+	item->exchange = m->exchange;
+	item->routing_key = m->routing_key;
+	item->body = m->body;
+	item->props = p;
 	return ok;
 }

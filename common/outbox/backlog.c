@@ -1,5 +1,5 @@
-/* publisher/store/backlog.c - one statement that reads the oldest ready row of each shard and state. */
-#include "publisher/store/backlog.h"
+/* outbox/backlog.c - one statement that reads the oldest ready row of each shard and state. */
+#include "outbox/backlog.h"
 
 #include <stdlib.h>
 

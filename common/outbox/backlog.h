@@ -1,7 +1,7 @@
-/* publisher/store/backlog.h - the age of the backlog over all shards, for the relay's statistics and for `relmq
+/* outbox/backlog.h - the age of the backlog over all shards, for the relay's statistics and for `relmq
  * status`. */
-#ifndef RELMQ_PUBLISHER_STORE_BACKLOG_H
-#define RELMQ_PUBLISHER_STORE_BACKLOG_H
+#ifndef RELMQ_OUTBOX_BACKLOG_H
+#define RELMQ_OUTBOX_BACKLOG_H
 
 #include "db/session.h"
 

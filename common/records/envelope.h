@@ -1,0 +1,15 @@
+/* records/envelope.h - from the columns of an outbox row to an AMQP message. No I/O. */
+#ifndef RELMQ_RECORDS_ENVELOPE_H
+#define RELMQ_RECORDS_ENVELOPE_H
+
+#include <stdbool.h>
+
+#include "mq/item.h"
+#include "mq/message.h"
+#include "outbox/columns.h"
+
+/** Fills `msg`, and `item`, which borrows from `msg`. False: AMQP cannot carry the row, and item->reason says why (the
+ *  row is refused for good), or memory ran out (the reason is empty). */
+bool relmq__envelope(relmq__item *item, relmq__msg *msg, const relmq__row_columns *columns);
+
+#endif
