@@ -1,4 +1,4 @@
-/* consumer/held_keys/scheduler.c - the key scheduler's loop: settles series, renews their leases, and takes due keys. */
+/* consumer/held_keys/scheduler.c - the loop that settles series, renews their leases, and takes due keys. */
 #include "consumer/held_keys/scheduler.h"
 
 #include <stdlib.h>

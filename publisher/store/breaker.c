@@ -1,4 +1,4 @@
-/* publisher/store/breaker.c - the table of breakers: opens them after refusals, sends probes, and releases held rows. */
+/* publisher/store/breaker.c - opens breakers after refusals, sends probes, and releases held rows. */
 #include "publisher/store/breaker.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* test_db_statements.c - the text of a join from a list, the rule for running a transaction again, and a purge's rests. */
+/* test_db_statements.c - the text of a join from a list, when a transaction runs again, and a purge's rests. */
 #include <criterion/criterion.h>
 
 #include "base/clock.h"
