@@ -2,14 +2,11 @@ list(APPEND relmq_library_sources
     dlx/ladder/declare.c
     dlx/ladder/ladder.c
     dlx/ladder/parked.c
-    dlx/parking/close.c
-    dlx/parking/count.c
-    dlx/parking/dlx.c
-    dlx/parking/fetch.c
+    dlx/parking/api.c
     dlx/parking/known.c
     dlx/parking/order.c
-    dlx/parking/parking.c
     dlx/parking/resend.c
+    dlx/parking/session.c
     dlx/parking/target.c
     dlx/parking/walk.c
     dlx/table/parked_json.c
@@ -22,8 +19,8 @@ list(APPEND relmq_dlx_sources
     dlx/commands/edit.c
     dlx/commands/export.c
     dlx/commands/import.c
+    dlx/commands/input.c
     dlx/commands/list.c
-    dlx/commands/records.c
     dlx/commands/replay.c
     dlx/commands/safe_file.c
     dlx/commands/select.c

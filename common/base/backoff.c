@@ -1,4 +1,4 @@
-/* base/backoff.c - see backoff.h. */
+/* base/backoff.c - doubles delays and adds jitter. */
 #include "base/backoff.h"
 
 #include <sys/random.h>

@@ -1,4 +1,4 @@
-/* base/base64.c - see base64.h. The input goes to OpenSSL in parts, because OpenSSL's lengths are ints. */
+/* base/base64.c - base64 by OpenSSL. The input goes there in parts, because OpenSSL's lengths are ints. */
 #include "base/base64.h"
 
 #include <openssl/evp.h>

@@ -1,4 +1,4 @@
-/* base/buf.c - see buf.h. */
+/* base/buf.c - grows the buffer, and appends bytes, numbers, hex digits and JSON strings. */
 #include "base/buf.h"
 
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* base/cell.c - see cell.h. */
+/* base/cell.c - escapes text character by character, and cuts or pads it to a width. */
 #include "base/cell.h"
 
 #include "base/utf8.h"

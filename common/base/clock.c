@@ -1,4 +1,4 @@
-/* base/clock.c - see clock.h. */
+/* base/clock.c - reads CLOCK_MONOTONIC. */
 #include "base/clock.h"
 
 #include <time.h>

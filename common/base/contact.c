@@ -1,4 +1,4 @@
-/* base/contact.c - see contact.h. */
+/* base/contact.c - keeps the newest state of each server, and puts both into words. */
 #include "base/contact.h"
 
 #include <pthread.h>

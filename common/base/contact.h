@@ -1,5 +1,5 @@
 /* base/contact.h - how the last contact with the database and with the broker ended, for a daemon's status line.
- * For any thread; the newest news counts. */
+ * For any thread; the newest report counts. */
 #ifndef RELMQ_BASE_CONTACT_H
 #define RELMQ_BASE_CONTACT_H
 

@@ -1,4 +1,4 @@
-/* base/digest.c - see digest.h. Uses OpenSSL. */
+/* base/digest.c - feeds the length and the bytes of each part to OpenSSL. */
 #include "base/digest.h"
 
 #include <openssl/evp.h>

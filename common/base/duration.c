@@ -1,4 +1,4 @@
-/* base/duration.c - see duration.h. */
+/* base/duration.c - parses and prints durations by one table of units. */
 #include "base/duration.h"
 
 #include <ctype.h>

@@ -1,4 +1,4 @@
-/* base/error.c - see error.h. */
+/* base/error.c - the names and texts of the codes, and the formatting of an error's text. */
 #include "base/error.h"
 
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* base/failpoint.c - see failpoint.h. */
+/* base/failpoint.c - parses RELMQ_FAIL, counts the hits and runs the actions. */
 #include "base/failpoint.h"
 
 #ifdef RELMQ_FAIL_POINTS

@@ -1,4 +1,4 @@
-/* base/hash.c - see hash.h. */
+/* base/hash.c - FNV-1a of 64 bits, folded. */
 #include "base/hash.h"
 
 uint64_t relmq__hash(const void *bytes, size_t n)

@@ -1,4 +1,4 @@
-/* base/histogram.c - see histogram.h. */
+/* base/histogram.c - counts in fixed buckets, and finds a quantile in them. */
 #include "base/histogram.h"
 
 #include <stddef.h>

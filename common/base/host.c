@@ -1,4 +1,4 @@
-/* base/host.c - see host.h. */
+/* base/host.c - gethostname(), with `_` for each character that a host name should not have. */
 #include "base/host.h"
 
 #include <stdio.h>

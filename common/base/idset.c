@@ -1,4 +1,5 @@
-/* base/idset.c - see idset.h. */
+/* base/idset.c - linear probing in a table that is at most half full. A slot holds its value plus 1, so 0 means
+ * free. */
 #include "base/idset.h"
 
 #include <stdlib.h>

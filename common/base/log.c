@@ -1,4 +1,4 @@
-/* base/log.c - see log.h. Every line is escaped here, so that text from a peer can neither forge a line nor move the
+/* base/log.c - formats and escapes every line, so that text from a peer can neither forge a line nor move the
  * cursor. */
 #include "base/log.h"
 

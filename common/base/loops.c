@@ -1,4 +1,4 @@
-/* base/loops.c - see loops.h. */
+/* base/loops.c - the list of watched threads, their step counters, and the search for a hung one. */
 #include "base/loops.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* base/opts.c - see opts.h. */
+/* base/opts.c - copies as many bytes as both sizes of a struct have in common. */
 #include "base/opts.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* base/outage.c - see outage.h. */
+/* base/outage.c - remembers the logged reasons of an outage, and the time of the next attempt. */
 #include "base/outage.h"
 
 #include <string.h>

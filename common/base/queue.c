@@ -1,4 +1,4 @@
-/* base/queue.c - see queue.h. */
+/* base/queue.c - a ring buffer under a mutex, with an eventfd that wakes the reader. */
 #include "base/queue.h"
 
 #include <poll.h>

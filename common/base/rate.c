@@ -1,4 +1,4 @@
-/* base/rate.c - see rate.h. */
+/* base/rate.c - computes when the next event is due. */
 #include "base/rate.h"
 
 #define SECOND_NS   INT64_C(1000000000)

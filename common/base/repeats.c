@@ -1,4 +1,5 @@
-/* base/repeats.c - see repeats.h. The sink is the user's code, so it is never called with the lock held. */
+/* base/repeats.c - counts failures under a lock. The sink is the user's code, so it is never called with the lock
+ * held. */
 #include "base/repeats.h"
 
 #include <stdarg.h>

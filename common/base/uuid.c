@@ -1,4 +1,4 @@
-/* base/uuid.c - see uuid.h. RFC 9562, section 5.7. */
+/* base/uuid.c - builds an id from the time and random bits, by RFC 9562, section 5.7. */
 #include "base/uuid.h"
 
 #include <stdint.h>

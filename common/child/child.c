@@ -1,4 +1,4 @@
-/* child/child.c - see child.h. */
+/* child/child.c - forks and executes, copies stderr to the log, and ends the process group. */
 #include "child/child.h"
 
 #include <errno.h>
@@ -84,7 +84,7 @@ static _Noreturn void execute(const relmq__command *c, int ends[PIPES][2], pid_t
 	_exit(CANNOT_EXECUTE);
 }
 
-/* Signals are blocked during the fork, so that the consumer's signal handlers never run in the child. */
+/* Signals are blocked during the fork, so that the parent's signal handlers never run in the child. */
 static pid_t fork_child(const relmq__command *command, int ends[PIPES][2])
 {
 	sigset_t all, old;

@@ -1,8 +1,8 @@
 /* child/child.h - starts and stops a child process with pipes, each in bounded time. A thread copies
  * the child's stderr to the log. This file knows no messages.
  *
- * The child leads a process group, which is killed with the child. The child dies with the consumer, however the
- * consumer ends. One thread must make all calls and outlive the child: the kernel kills the child when that thread
+ * The child leads a process group, which is killed with the child. The child dies with its parent, however the
+ * parent ends. One thread must make all calls and outlive the child: the kernel kills the child when that thread
  * exits.
  */
 #ifndef RELMQ_CHILD_CHILD_H
@@ -33,7 +33,7 @@ bool relmq__child_ended(const relmq__child *c);
 size_t relmq__child_unread(const relmq__child *c);
 
 enum { RELMQ__CHILD_END_SIZE = 160 };
-#define RELMQ__CHILD_WAS_ENDED "was ended" /* by the consumer */
+#define RELMQ__CHILD_WAS_ENDED "was ended" /* by relmq */
 
 /** Stops the child and its group: closes stdin, waits `patience_ms`, sends SIGTERM, waits a second, sends SIGKILL.
  *  `tick` (or NULL) is called while waiting. `how` receives a text such as "ended with exit status 1", or

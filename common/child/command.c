@@ -1,4 +1,4 @@
-/* child/command.c - see command.h. */
+/* child/command.c - searches PATH, and copies the environment without relmq's own variables. */
 #include "child/command.h"
 
 #include <errno.h>

@@ -1,5 +1,4 @@
-/* child/command.h - a program with its arguments and environment, checked at start-up. This file
- * starts no process. */
+/* child/command.h - a program with its arguments and environment, checked at start-up. Starts no process. */
 #ifndef RELMQ_CHILD_COMMAND_H
 #define RELMQ_CHILD_COMMAND_H
 
@@ -10,7 +9,7 @@
 typedef struct relmq__command { /* read-only after init */
 	char *program;          /* the path at which the program was found */
 	char **argv;            /* ends with NULL, like `environment`; the strings of both are borrowed */
-	char **environment;     /* the consumer's environment without its passwords */
+	char **environment;     /* relmq's environment without its passwords */
 	const char *directory;
 } relmq__command;
 

@@ -1,4 +1,4 @@
-/* mq/acks.c - see acks.h. */
+/* mq/acks.c - tracks the state of each delivery tag, and finds the runs that one frame can ack. */
 #include "mq/acks.h"
 
 #include <stdlib.h>

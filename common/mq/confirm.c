@@ -1,4 +1,4 @@
-/* mq/confirm.c - see confirm.h. */
+/* mq/confirm.c - a ring of slots, indexed by delivery tag. */
 #include "mq/confirm.h"
 
 #include <assert.h>

@@ -1,4 +1,4 @@
-/* mq/connection.c - see connection.h. */
+/* mq/connection.c - connects, logs in and closes, and turns rabbitmq-c's failures into error records. */
 #include "mq/connection.h"
 
 #include <limits.h>

@@ -1,4 +1,4 @@
-/* mq/dispatcher.c - see dispatcher.h. */
+/* mq/dispatcher.c - assembles method, header and body frames into messages, and answers the broker's closes. */
 #include "mq/dispatcher.h"
 
 #include <string.h>

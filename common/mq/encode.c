@@ -1,4 +1,4 @@
-/* mq/encode.c - see encode.h. */
+/* mq/encode.c - calls rabbitmq-c's encoder and decoder for properties and tables. */
 #include "mq/encode.h"
 
 enum { POOL_PAGE = 2048 };

@@ -1,4 +1,4 @@
-/* mq/encoding.c - see encoding.h. */
+/* mq/encoding.c - parses the list of codings, and unpacks gzip and deflate with zlib. */
 #include "mq/encoding.h"
 
 #define ZLIB_CONST

@@ -1,4 +1,4 @@
-/* mq/isolation.c - see isolation.h. */
+/* mq/isolation.c - keeps one hash for each reason and its id, destination or exchange. */
 #include "mq/isolation.h"
 
 #include "base/hash.h"

@@ -1,4 +1,5 @@
-/* mq/message.c - see message.h. */
+/* mq/message.c - copies properties and tables into the message's pool, edits headers, and measures their size in a
+ * frame. */
 #include "mq/message.h"
 
 #include <stdio.h>

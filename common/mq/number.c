@@ -1,4 +1,4 @@
-/* mq/number.c - see number.h. */
+/* mq/number.c - reads every integer kind of AMQP, and prints reals and decimals. */
 #include "mq/number.h"
 
 #include <jansson.h>

@@ -1,4 +1,4 @@
-/* mq/output.c - see output.h. */
+/* mq/output.c - measures the room in the socket, and writes small messages in bursts and large ones in parts. */
 #include "mq/output.h"
 
 #include <assert.h>

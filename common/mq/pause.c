@@ -1,4 +1,4 @@
-/* mq/pause.c - see pause.h. */
+/* mq/pause.c - counts refusals, doubles the pause and tracks the probe. */
 #include "mq/pause.h"
 
 #include "base/backoff.h"

@@ -1,4 +1,4 @@
-/* mq/sender.c - see sender.h. */
+/* mq/sender.c - matches acks, nacks, returns and closes to the items in flight. */
 #include "mq/sender.h"
 
 #include <stdio.h>

@@ -75,8 +75,8 @@ void relmq__sender_give_up(relmq__sender *s)
 	(void) mark_overdue(s, 0);
 }
 
-/* A broker also stops reading when a queue gives it no answer: a full socket is laid to a destination, as a
- * missing confirm is. */
+/* A broker also stops reading when a queue gives it no answer: so a destination is blamed for a full socket, as
+ * for a missing confirm. */
 relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err)
 {
 	uint64_t tag = 0;

@@ -1,4 +1,4 @@
-/* mq/table.c - see table.h. */
+/* mq/table.c - reads JSON into a table with jansson, and writes a table as JSON. */
 #include "mq/table.h"
 
 #include <jansson.h>

@@ -1,4 +1,4 @@
-/* mq/tls.c - see tls.h. */
+/* mq/tls.c - sets up OpenSSL's context under rabbitmq-c, and keeps the reason why a certificate was refused. */
 #include "mq/tls.h"
 
 #include <openssl/err.h>

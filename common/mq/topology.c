@@ -1,4 +1,4 @@
-/* mq/topology.c - see topology.h. */
+/* mq/topology.c - queue.declare, passive or not, and the short-lived consumer that waits for acks. */
 #include "mq/topology.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* mq/typed_json.c - see typed_json.h. */
+/* mq/typed_json.c - writes and reads the `$` forms. A table that JSON cannot express goes as AMQP bytes in base64. */
 #include "mq/typed_json.h"
 
 #include <math.h>

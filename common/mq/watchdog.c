@@ -1,4 +1,4 @@
-/* mq/watchdog.c - see watchdog.h. */
+/* mq/watchdog.c - the thread that checks the deadlines, and its state across fork(). */
 #include "mq/watchdog.h"
 
 #include <poll.h>

@@ -1,4 +1,4 @@
-/* settings/check_rules.c - see rules.h. */
+/* settings/check_rules.c - refuses double names and contradictory sides in `checks` and `reconcile.servers`. */
 #include "settings/check_rules.h"
 
 #include <string.h>

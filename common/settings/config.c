@@ -1,4 +1,4 @@
-/* settings/config.c - see config.h. The texts of refusals are in config_text.c. */
+/* settings/config.c - walks the JSON and the table of keys together, and checks and stores each value. */
 #include "settings/config.h"
 
 #include <jansson.h>

@@ -55,7 +55,5 @@ RELMQ_CHECK relmq_code relmq__config_secret(
     char **secret, const char *file, const char *env, const char *config, const char *key, relmq_error *err);
 /** The folder of systemd's credentials, or NULL. */
 const char *relmq__config_credentials(void);
-/** Replaces *secret by the first line of the credential `name`. A missing or empty credential changes nothing. */
-RELMQ_CHECK relmq_code relmq__config_credential(char **secret, const char *name, const char *config, relmq_error *err);
 
 #endif

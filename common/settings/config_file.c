@@ -1,4 +1,4 @@
-/* settings/config_file.c - a configuration file's bytes and its JSON. See config.h. */
+/* settings/config_file.c - reads a text file of bounded size, and parses its JSON without quoting a secret. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>

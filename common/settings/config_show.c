@@ -1,4 +1,4 @@
-/* settings/config_show.c - a table's values as JSON, and its keys as a reference. See config.h. */
+/* settings/config_show.c - prints values as JSON, lists the keys that changed, and writes the text of --help-config. */
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>

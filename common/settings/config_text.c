@@ -1,4 +1,4 @@
-/* settings/config_text.c - the texts of refusals. See config.h. */
+/* settings/config_text.c - the texts of refusals: what was given, what is allowed, and what may have been meant. */
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>

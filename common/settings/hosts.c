@@ -1,4 +1,4 @@
-/* settings/hosts.c - see hosts.h. */
+/* settings/hosts.c - the syntax of host names, ports and web addresses, and a position in a list of servers. */
 #include "settings/hosts.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,4 @@
-/* settings/login.c - see login.h. */
+/* settings/login.c - reads a password's file again, and falls back to the password from the start. */
 #include "settings/login.h"
 
 #include <limits.h>

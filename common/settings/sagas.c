@@ -1,4 +1,4 @@
-/* settings/sagas.c - see complete.h. */
+/* settings/sagas.c - finds the first fault in a saga, a step or an undo queue, and adds the sagas' queues. */
 #include "settings/sagas.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* settings/settings.c - see settings.h. The keys and their ranges are in keys.c. */
+/* settings/settings.c - fills in the defaults that depend on other keys, and checks the rules across keys. */
 #include "settings/settings.h"
 
 #include <stdlib.h>

@@ -1,5 +1,4 @@
 list(APPEND relmq_library_sources
-    common/settings/check_keys.c
     common/settings/check_rules.c
     common/settings/config.c
     common/settings/config_file.c
@@ -9,7 +8,6 @@ list(APPEND relmq_library_sources
     common/settings/keys.c
     common/settings/login.c
     common/settings/sagas.c
-    common/settings/secret.c
     common/settings/secrets.c
     common/settings/settings.c
     common/settings/tls.c

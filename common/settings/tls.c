@@ -1,4 +1,4 @@
-/* settings/tls.c - see tls.h. */
+/* settings/tls.c - tests that the TLS files can be read, and looks for the system's certificate authorities. */
 #include "settings/tls.h"
 
 #include <openssl/x509.h>

@@ -1,4 +1,4 @@
-/* settings/uri.c - see uri.h. */
+/* settings/uri.c - splits and percent-decodes an address, and puts its parts in place of the loaded settings. */
 #include "settings/uri.h"
 
 #include <arpa/inet.h>

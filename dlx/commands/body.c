@@ -1,4 +1,5 @@
-/* dlx/commands/body.c - see body.h. Many senders name no content type, so the old body is asked too. */
+/* dlx/commands/body.c - guesses the format from the content type and, because many senders name none, from the old
+ * body. */
 #include "dlx/commands/body.h"
 
 #include <ctype.h>

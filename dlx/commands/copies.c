@@ -1,4 +1,4 @@
-/* dlx/commands/copies.c - see copies.h. */
+/* dlx/commands/copies.c - a sorted array of digests, each with a count. */
 #include "dlx/commands/copies.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* dlx/commands/edit.c - see edit.h. */
+/* dlx/commands/edit.c - replaces the body and headers, and describes each change in words. */
 #include "dlx/commands/edit.h"
 
 #include <ctype.h>

@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/copies.h"
-#include "dlx/commands/records.h"
+#include "dlx/commands/input.h"
 #include "dlx/commands/select.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/parking/resend.h"
@@ -38,7 +38,7 @@ typedef struct importing {
 	relmq__progress progress;
 	relmq__failure_marks marks;
 	const volatile sig_atomic_t *stop;
-	relmq__records input;
+	relmq__input input;
 	uint64_t bad, known, chosen, arrived; /* messages   */
 } importing;
 
@@ -62,7 +62,7 @@ static place *place_of(const importing *in, const char *queue, char why[RELMQ__S
 typedef relmq_code (*each_fn)(importing *in, relmq__msg *msg, place *p, relmq_error *err);
 
 /* The line of a syntax error in the record, else its first. A common mistake gets its own words in `why`. */
-static uint64_t explain(const relmq__records *r, char why[RELMQ__SELECT_WHY_SIZE])
+static uint64_t explain(const relmq__input *r, char why[RELMQ__SELECT_WHY_SIZE])
 {
 	json_error_t e;
 	json_t *root = json_loadb(r->text.data, r->text.len, JSON_REJECT_DUPLICATES, &e);
@@ -88,7 +88,7 @@ static relmq_code read_record(importing *in, each_fn fn, relmq_error *err)
 {
 	char why[RELMQ__SELECT_WHY_SIZE];
 	const char *queue;
-	const relmq__records *r = &in->input;
+	const relmq__input *r = &in->input;
 	if (r->wrong != NULL)
 		return note_bad(in, r->line, r->wrong);
 	relmq__msg *msg = relmq__parked_from_json(r->text.data, r->text.len, &queue, why, sizeof(why));
@@ -112,10 +112,10 @@ static void report(void *arg)
 static relmq_code read_file(importing *in, each_fn fn, bool count_bad, relmq_error *err)
 {
 	bool found = true;
-	relmq_code code = relmq__records_rewind(&in->input, err);
+	relmq_code code = relmq__input_rewind(&in->input, err);
 	while (code == RELMQ_OK && found && !*in->stop) {
 		report(in);
-		code = relmq__records_next(&in->input, &found, err);
+		code = relmq__input_next(&in->input, &found, err);
 		if (code == RELMQ_OK && found)
 			code = read_record(in, fn, err);
 		if (in->bad > 0 && !count_bad)
@@ -242,7 +242,7 @@ static void print_sum(const importing *in)
 static int run(importing *in)
 {
 	relmq_error err;
-	relmq_code code = relmq__records_open(&in->input, in->path, in->stop, &err);
+	relmq_code code = relmq__input_open(&in->input, in->path, in->stop, &err);
 	if (code == RELMQ_OK)
 		code = check_input(in, &err);
 	if (code == RELMQ_OK) {
@@ -291,7 +291,7 @@ int relmq__dlx_import(const relmq__settings *s, int argc, char **argv)
 		relmq__ladder_parked_name(in.places[i].parked, in.places[i].queue);
 	}
 	status = run(&in);
-	relmq__records_close(&in.input);
+	relmq__input_close(&in.input);
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		relmq__copies_free(&in.places[i].copies);
 	free(in.places);

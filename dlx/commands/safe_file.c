@@ -1,4 +1,4 @@
-/* dlx/commands/safe_file.c - see safe_file.h. */
+/* dlx/commands/safe_file.c - writes a temporary file, syncs it, renames it and syncs the folder. */
 #include "dlx/commands/safe_file.h"
 
 #include <errno.h>

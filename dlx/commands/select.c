@@ -1,4 +1,5 @@
-/* dlx/commands/select.c - see select.h. */
+/* dlx/commands/select.c - matches messages against the filters, walks queue after queue, and reports what was not
+ * found. */
 #include "dlx/commands/select.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* dlx/commands/spool.c - see spool.h. */
+/* dlx/commands/spool.c - a stdio stream over non-blocking standard output and a temporary file. */
 #include "dlx/commands/spool.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* dlx/commands/summary.c - see summary.h. */
+/* dlx/commands/summary.c - keeps the groups in a search tree, and prints them by size. */
 #include "dlx/commands/summary.h"
 
 #include <search.h>

@@ -1,4 +1,4 @@
-/* dlx/ladder/declare.c - see ladder.h: declares and compares the queues of a ladder.
+/* dlx/ladder/declare.c - declares and compares the queues of a ladder.
  *
  * A queue must never lack its dead-letter target, so the target is a queue argument: a policy can be missing, or
  * hidden by another policy. Settings that may change during a queue's life are left to rabbit-policies/. */

@@ -1,4 +1,4 @@
-/* dlx/ladder/parked.c - see parked.h. */
+/* dlx/ladder/parked.c - reads the x-relmq headers and the broker's x-death. */
 #include "dlx/ladder/parked.h"
 
 #include <string.h>

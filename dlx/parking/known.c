@@ -1,4 +1,4 @@
-/* dlx/parking/known.c - see known.h. */
+/* dlx/parking/known.c - a sorted array of hashes of the messages' contents. */
 #include "dlx/parking/known.h"
 
 #include <stdlib.h>

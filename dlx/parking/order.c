@@ -1,4 +1,4 @@
-/* dlx/parking/order.c - see order.h. */
+/* dlx/parking/order.c - joins neighbours with equal counts into pieces, and sorts the pieces. */
 #include "dlx/parking/order.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* dlx/parking/resend.c - see resend.h. */
+/* dlx/parking/resend.c - feeds the sender, repeats the messages in doubt, and gives up destinations that refuse. */
 #include "dlx/parking/resend.h"
 
 #include <poll.h>

@@ -1,4 +1,4 @@
-/* dlx/parking/target.c - see target.h. */
+/* dlx/parking/target.c - parses --to, and computes the address of each message. */
 #include "dlx/parking/target.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* dlx/parking/walk.c - see walk.h. Reading and publishing use separate connections, because the broker takes no acks
- * on a connection that an alarm has blocked. */
+/* dlx/parking/walk.c - runs one session after another. Reading and publishing use separate connections, because the
+ * broker takes no acks on a connection that an alarm has blocked. */
 #include "dlx/parking/walk.h"
 
 #include <stdlib.h>

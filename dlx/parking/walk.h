@@ -12,7 +12,7 @@
 
 #include <signal.h>
 
-#include "dlx/parking/parking.h"
+#include "dlx/parking/session.h"
 #include "dlx/parking/target.h"
 #include "settings/settings.h"
 

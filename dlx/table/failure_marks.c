@@ -1,4 +1,4 @@
-/* dlx/table/failure_marks.c - see failure_marks.h. */
+/* dlx/table/failure_marks.c - collects ids, and writes each list through a short database session of its own. */
 #include "dlx/table/failure_marks.h"
 
 #include "base/clock.h"

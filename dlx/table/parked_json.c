@@ -1,4 +1,4 @@
-/* dlx/table/parked_json.c - see parked_json.h. */
+/* dlx/table/parked_json.c - writes the members of a line, and checks each one when it reads them back. */
 #include "dlx/table/parked_json.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* dlx/table/parked_table.c - see parked_table.h. */
+/* dlx/table/parked_table.c - the statements: a long INSERT, and the lease, read and mark of due rows. */
 #include "dlx/table/parked_table.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* dlx/table/row_replay.c - see row_replay.h. */
+/* dlx/table/row_replay.c - passes leased rows to one publishing connection until no row is due. */
 #include "dlx/table/row_replay.h"
 
 #include "base/clock.h"

@@ -1,7 +1,7 @@
-/* dlx/commands/records.h - cuts the input of `import` into records: JSON objects on one line or several, or the items
+/* dlx/commands/input.h - cuts the input of `import` into records: JSON objects on one line or several, or the items
  * of arrays. One record is in memory at a time. Checks only the text between records. */
-#ifndef RELMQ_DLX_COMMANDS_RECORDS_H
-#define RELMQ_DLX_COMMANDS_RECORDS_H
+#ifndef RELMQ_DLX_COMMANDS_INPUT_H
+#define RELMQ_DLX_COMMANDS_INPUT_H
 
 #include <signal.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 
-typedef struct relmq__records {
+typedef struct relmq__input {
 	const char *name; /* of the input, for messages */
 	FILE *file;
 	off_t start;
@@ -23,16 +23,16 @@ typedef struct relmq__records {
 	uint64_t line;     /* where the record starts */
 	bool cut;          /* the input ends inside the record */
 	const char *wrong; /* not NULL: there is no record, but this mistake */
-} relmq__records;
+} relmq__input;
 
 /** `path` "-" is standard input. A pipe or terminal is first copied to a file without a name in $TMPDIR (else
  *  /var/tmp), which blocks until its end or `stop` (RELMQ_ECLOSED). Close `r` after a failure too. */
-RELMQ_CHECK relmq_code relmq__records_open(
-    relmq__records *r, const char *path, const volatile sig_atomic_t *stop, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__input_open(
+    relmq__input *r, const char *path, const volatile sig_atomic_t *stop, relmq_error *err);
 /** Begins a pass. */
-RELMQ_CHECK relmq_code relmq__records_rewind(relmq__records *r, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__input_rewind(relmq__input *r, relmq_error *err);
 /** `*found` is false at the end of the input. */
-RELMQ_CHECK relmq_code relmq__records_next(relmq__records *r, bool *found, relmq_error *err);
-void relmq__records_close(relmq__records *r);
+RELMQ_CHECK relmq_code relmq__input_next(relmq__input *r, bool *found, relmq_error *err);
+void relmq__input_close(relmq__input *r);
 
 #endif

@@ -1,5 +1,5 @@
-/* dlx/commands/records.c - see records.h. */
-#include "dlx/commands/records.h"
+/* dlx/commands/input.c - copies a pipe to a file, and finds the ends of records by counting brackets. */
+#include "dlx/commands/input.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +17,7 @@ enum { POLL_MS = 250, COPY_BYTES = 64 << 10 };
 
 /* --- an input that can be read twice --------------------------------------------------------- */
 
-static relmq_code fail_read(const relmq__records *r, relmq_error *err)
+static relmq_code fail_read(const relmq__input *r, relmq_error *err)
 {
 	return relmq__fail_from(
 	    err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno, "cannot read %.120s: %s", r->name, strerror(errno));
@@ -49,7 +49,7 @@ static FILE *open_copy(void)
 	return file;
 }
 
-static relmq_code copy(relmq__records *r, int fd, const volatile sig_atomic_t *stop, relmq_error *err)
+static relmq_code copy(relmq__input *r, int fd, const volatile sig_atomic_t *stop, relmq_error *err)
 {
 	char part[COPY_BYTES];
 	r->file = open_copy();
@@ -69,12 +69,12 @@ static relmq_code copy(relmq__records *r, int fd, const volatile sig_atomic_t *s
 	return relmq__fail(err, RELMQ_ECLOSED, 0, "stopped: nothing was imported");
 }
 
-relmq_code relmq__records_open(relmq__records *r, const char *path, const volatile sig_atomic_t *stop, relmq_error *err)
+relmq_code relmq__input_open(relmq__input *r, const char *path, const volatile sig_atomic_t *stop, relmq_error *err)
 {
 	struct stat st;
 	/* /dev/stdin cannot be opened by name when it is a socket, or the pipe of another user. */
 	bool is_stdin = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0;
-	*r = (relmq__records){ .name = is_stdin ? "standard input" : path };
+	*r = (relmq__input){ .name = is_stdin ? "standard input" : path };
 	int fd = is_stdin ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
 	                  : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	if (fd < 0)
@@ -90,7 +90,7 @@ relmq_code relmq__records_open(relmq__records *r, const char *path, const volati
 	return code;
 }
 
-relmq_code relmq__records_rewind(relmq__records *r, relmq_error *err)
+relmq_code relmq__input_rewind(relmq__input *r, relmq_error *err)
 {
 	char first[4];
 	ssize_t n = pread(fileno(r->file), first, sizeof(first), r->start);
@@ -105,7 +105,7 @@ relmq_code relmq__records_rewind(relmq__records *r, relmq_error *err)
 	return RELMQ_OK;
 }
 
-void relmq__records_close(relmq__records *r)
+void relmq__input_close(relmq__input *r)
 {
 	if (r->file != NULL)
 		(void) fclose(r->file);
@@ -119,7 +119,7 @@ static bool is_blank(int c)
 	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
-static int skip(relmq__records *r)
+static int skip(relmq__input *r)
 {
 	int c = r->next;
 	r->next_line += c == '\n';
@@ -127,20 +127,20 @@ static int skip(relmq__records *r)
 	return c;
 }
 
-static int take(relmq__records *r)
+static int take(relmq__input *r)
 {
 	if (r->text.len + 1 < r->text.cap || relmq__buf_reserve(&r->text, 1) != NULL)
 		r->text.data[r->text.len++] = (char) r->next;
 	return skip(r);
 }
 
-static bool in_line(const relmq__records *r)
+static bool in_line(const relmq__input *r)
 {
 	return r->next != EOF && r->next != '\n';
 }
 
 /* From behind the opening quote. False: the line ends first. */
-static bool take_string(relmq__records *r)
+static bool take_string(relmq__input *r)
 {
 	while (in_line(r)) {
 		int c = take(r);
@@ -153,7 +153,7 @@ static bool take_string(relmq__records *r)
 }
 
 /* An object that is never closed ends where the next line begins another, so that each bad line is named. */
-static void take_object(relmq__records *r)
+static void take_object(relmq__input *r)
 {
 	bool value_due = false;
 	for (int64_t depth = 0; r->next != EOF;) {
@@ -170,7 +170,7 @@ static void take_object(relmq__records *r)
 }
 
 /* Text that is no object is a record to the end of its line. Files that were joined have a byte order mark each. */
-static void take_other(relmq__records *r)
+static void take_other(relmq__input *r)
 {
 	while (in_line(r)) {
 		(void) take(r);
@@ -182,7 +182,7 @@ static void take_other(relmq__records *r)
 }
 
 /* Reads one record, or one mark of an array. */
-static void advance(relmq__records *r)
+static void advance(relmq__input *r)
 {
 	if (r->next == ']' && r->last != 0) {
 		if (r->last == ',')
@@ -211,7 +211,7 @@ static void advance(relmq__records *r)
 	}
 }
 
-relmq_code relmq__records_next(relmq__records *r, bool *found, relmq_error *err)
+relmq_code relmq__input_next(relmq__input *r, bool *found, relmq_error *err)
 {
 	relmq__buf_reset(&r->text);
 	r->wrong = NULL;

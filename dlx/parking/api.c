@@ -1,4 +1,4 @@
-/* dlx/parking/dlx.c - the public C API over the walk. */
+/* dlx/parking/api.c - the functions of relmq/dlx.h, on top of the walk. */
 #include <relmq/dlx.h>
 
 #include <limits.h>
