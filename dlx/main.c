@@ -7,10 +7,12 @@ static const relmq__option filters[] = {
 	{ "--key", "K", .help = "only messages with exactly this key" },
 	{ "--type", "T", .help = "only messages of exactly this type" },
 	{ "--reason", "TEXT", .help = "only messages with TEXT in their reason" },
-	{ "--older", "DURATION", .help = "only messages written longer ago, such as 1h" },
-	{ "--newer", "DURATION", .help = "only messages written within this time" },
-	{ "--attempts", "N", .help = "only messages tried at least N times" },
-	{ "--limit", "N", .help = "only the first N messages that match" },
+	{ "--older", "DURATION", .help = "only messages written longer ago, such as 1h", .takes = RELMQ__TAKES_DURATION,
+	    .min = 1 },
+	{ "--newer", "DURATION", .help = "only messages written within this time", .takes = RELMQ__TAKES_DURATION,
+	    .min = 1 },
+	{ "--attempts", "N", .help = "only messages tried at least N times", .takes = RELMQ__TAKES_NUMBER, .min = 1 },
+	{ "--limit", "N", .help = "only the first N messages that match", .takes = RELMQ__TAKES_NUMBER, .min = 1 },
 	{ 0 },
 };
 
@@ -21,15 +23,15 @@ static const relmq__option one_queue[] = {
 
 static const relmq__option list_options[] = {
 	{ "--json", .help = "print one JSON object a line" },
-	{ "--by", "WHAT", .help = "count the messages by reason, type, queue or key", .offer = RELMQ__OFFER_CHOICE,
-	    .choices = "reason type queue key" },
+	{ "--by", "WHAT", .help = "count the messages by reason, type, queue or key", .takes = RELMQ__TAKES_CHOICE,
+	    .offer = RELMQ__OFFER_CHOICE, .choices = "reason type queue key" },
 	{ 0 },
 };
 
 static const relmq__option show_options[] = {
 	{ "--json", .help = "print JSON, with the whole body" },
 	{ "--body", "FORM", .help = "show the body as text, json or hex; raw prints only its bytes",
-	    .offer = RELMQ__OFFER_CHOICE, .choices = "text json hex raw" },
+	    .takes = RELMQ__TAKES_CHOICE, .offer = RELMQ__OFFER_CHOICE, .choices = "text json hex raw" },
 	{ 0 },
 };
 
@@ -38,7 +40,8 @@ static const relmq__option replay_options[] = {
 	{ "--to", "WHERE", .help = "send to origin (the original destination), queue:Q or exchange:X",
 	    .offer = RELMQ__OFFER_CHOICE, .choices = "origin queue: exchange:" },
 	{ "--routing-key", "K", .help = "with --to exchange:X, replace the routing key" },
-	{ "--rate", "N", .help = "send at most N messages a second" },
+	{ "--rate", "N", .help = "send at most N messages a second", .takes = RELMQ__TAKES_NUMBER, .min = 1,
+	    .max = 1000000 },
 	{ "--verbose", .help = "name all messages, not only the first 100" },
 	{ "--edit", "FILE", .help = "for one ID: take the body from FILE", .offer = RELMQ__OFFER_FILE },
 	{ "--force", .help = "with --edit, also take a body that is empty, invalid or not packed" },
@@ -50,7 +53,7 @@ static const relmq__option replay_options[] = {
 
 static const relmq__option drop_options[] = {
 	{ "--all", .help = "drop without naming ids or a filter" },
-	{ "--yes", "COUNT", .help = "do not ask; COUNT must be the number of messages" },
+	{ "--yes", "COUNT", .help = "do not ask; COUNT must be the number of messages", .takes = RELMQ__TAKES_NUMBER },
 	{ "--save", "FILE", .help = "write to this new file; default: relmq-dropped-TIME.jsonl",
 	    .offer = RELMQ__OFFER_FILE },
 	{ "--verbose", .help = "name all messages, not only the first 100" },
@@ -69,25 +72,25 @@ static const relmq__option import_options[] = {
 };
 
 static const relmq__command commands[] = {
-	{ "declare", "[--queue Q]", "declare work queues, retry tiers and parking queues", relmq__dlx_declare,
-	    .options = one_queue },
-	{ "list", "[--json] [--by WHAT] [WHICH]", "list parked messages, one a line", relmq__dlx_list,
+	{ "declare", "[--queue Q]", "declare work queues, retry tiers and parking queues", .run = relmq__dlx_declare,
+	    .options = one_queue, .no_operands = true },
+	{ "list", "[--json] [--by WHAT] [WHICH]", "list parked messages, one a line", .run = relmq__dlx_list,
 	    .options = list_options, .filters = true },
-	{ "show", "[--json | --body FORM] WHICH", "show parked messages in full", relmq__dlx_show,
+	{ "show", "[--json | --body FORM] WHICH", "show parked messages in full", .run = relmq__dlx_show,
 	    .options = show_options, .filters = true },
 	{ "replay", "[OPTION]... [WHICH]", "send parked messages back to their queue; a dry run without --yes",
-	    relmq__dlx_replay, .options = replay_options, .filters = true },
+	    .run = relmq__dlx_replay, .options = replay_options, .filters = true },
 	{ "drop", "[OPTION]... --all|WHICH", "write parked messages to a file and remove them; asks for their number",
-	    relmq__dlx_drop, .options = drop_options, .filters = true },
+	    .run = relmq__dlx_drop, .options = drop_options, .filters = true },
 	{ "export", "[--save FILE] [WHICH]", "write parked messages as lines of JSON; they stay parked",
-	    relmq__dlx_export, .options = export_options, .filters = true },
+	    .run = relmq__dlx_export, .options = export_options, .filters = true },
 	{ "import", "[--yes] [--queue Q] FILE|-",
 	    "park again what export or drop has written; a dry run without --yes. Messages that are parked already "
 	    "are skipped. FILE holds JSON objects or an array of them, and - is standard input",
-	    relmq__dlx_import, .options = import_options, .offer = RELMQ__OFFER_FILE },
+	    .run = relmq__dlx_import, .options = import_options, .offer = RELMQ__OFFER_FILE },
 	{ "watch", "[--queue Q]",
 	    "move parked messages into the table message_parked; runs until stopped, and replays the rows that are due",
-	    relmq__dlx_watch, .options = one_queue },
+	    .run = relmq__dlx_watch, .options = one_queue, .no_operands = true },
 	{ 0 },
 };
 
@@ -127,7 +130,7 @@ static const relmq__program program = {
 	.filters = filters,
 	.filters_help =
 	    "WHICH is any number of message ids and of these filters. A message must have one of the ids and "
-	    "match every filter. Without any, all messages are meant.",
+	    "match every filter. Without any, all messages are selected.",
 };
 
 int main(int argc, char **argv)

@@ -7,28 +7,26 @@
 #include "dlx/commands/select.h"
 #include "dlx/ladder/ladder.h"
 
-static bool is_wanted(const relmq__select *r, const relmq__dlx_queue *q)
+static bool is_wanted(const char *only, const relmq__dlx_queue *q)
 {
-	return r->queue == NULL || strcmp(r->queue, q->queue) == 0;
+	return only == NULL || strcmp(only, q->queue) == 0;
 }
 
-int relmq__dlx_declare(const relmq__settings *s, int argc, char **argv)
+int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a)
 {
-	relmq__select r;
+	const char *only = relmq__args_text(a, "--queue");
 	relmq_error err;
 	relmq__conn conn = { 0 };
-	int status = relmq__select_parse(&r, s, argc, argv, NULL, NULL);
+	int status = relmq__select_check_queue(s, only);
 	if (status != RELMQ__EXIT_OK)
 		return status;
-	if (!relmq__select_is_empty(&r))
-		return relmq__program_misuse("declare takes nothing but --queue");
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq-dlx declare", &err);
 	for (size_t i = 0; i < s->dlx.queue_count && code == RELMQ_OK; i++)
-		if (is_wanted(&r, &s->dlx.queues[i]))
+		if (is_wanted(only, &s->dlx.queues[i]))
 			code = relmq__ladder_compare(&conn, &s->dlx.queues[i], &err);
 	for (size_t i = 0; i < s->dlx.queue_count && code == RELMQ_OK; i++) {
 		const relmq__dlx_queue *q = &s->dlx.queues[i];
-		if (!is_wanted(&r, q))
+		if (!is_wanted(only, q))
 			continue;
 		code = relmq__ladder_declare(&conn, q, &err);
 		if (code == RELMQ_OK)

@@ -26,7 +26,7 @@ enum { ID_WIDTH = 36, REASON_WIDTH = 60, SAY_ROWS = 100, LINE_KEPT = 1 << 20, PO
 typedef struct dropping {
 	relmq__select selected;
 	relmq__walk walk;
-	bool all, verbose;
+	bool verbose;
 	const char *yes; /* the count, as typed */
 	const char *path;
 	char name[48];
@@ -39,36 +39,6 @@ typedef struct dropping {
 	relmq__progress progress;
 	relmq__failure_marks marks;
 } dropping;
-
-/* --- options --------------------------------------------------------------------------------- */
-
-static bool take_own(void *arg, int argc, char **argv, int *i)
-{
-	dropping *d = arg;
-	const char *value;
-	bool all = strcmp(argv[*i], "--all") == 0, verbose = strcmp(argv[*i], "--verbose") == 0;
-	d->all = d->all || all;
-	d->verbose = d->verbose || verbose;
-	if (all || verbose)
-		return true;
-	if ((value = relmq__select_value(argc, argv, i, "--yes")) != NULL)
-		d->yes = value;
-	else if ((value = relmq__select_value(argc, argv, i, "--save")) != NULL)
-		d->path = value;
-	return value != NULL;
-}
-
-static int parse(dropping *d, const relmq__settings *s, int argc, char **argv)
-{
-	int status = relmq__select_parse(&d->selected, s, argc, argv, take_own, d);
-	if (status != RELMQ__EXIT_OK)
-		return status;
-	if (relmq__select_is_empty(&d->selected) && !d->all)
-		return relmq__program_misuse("drop which? Ids, a filter, or --all");
-	if (d->yes != NULL && (d->yes[0] == '\0' || strspn(d->yes, "0123456789") != strlen(d->yes)))
-		return relmq__program_misuse("--yes takes the number of messages to be dropped");
-	return RELMQ__EXIT_OK;
-}
 
 /* --- counting ---------------------------------------------------------------------------------- */
 
@@ -283,13 +253,18 @@ static int ask_and_drop(dropping *d, const relmq__settings *s)
 	return status != RELMQ__EXIT_OK ? status : missing;
 }
 
-int relmq__dlx_drop(const relmq__settings *s, int argc, char **argv)
+int relmq__dlx_drop(const relmq__settings *s, const relmq__args *a)
 {
 	static dropping d;
 	relmq_error err;
-	int status = parse(&d, s, argc, argv);
+	int status = relmq__select_init(&d.selected, s, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+	if (relmq__select_is_empty(&d.selected) && !relmq__args_has(a, "--all"))
+		return relmq__program_misuse("drop which? Ids, a filter, or --all");
+	d.verbose = relmq__args_has(a, "--verbose");
+	d.yes = relmq__args_text(a, "--yes");
+	d.path = relmq__args_text(a, "--save");
 	name_file(&d);
 	d.walk = (relmq__walk){ .decide = count_one, .meanwhile = report, .arg = &d, .stop = relmq__program_stop() };
 	if (!relmq__idset_init(&d.counted, 0))

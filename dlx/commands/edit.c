@@ -12,7 +12,6 @@
 
 #include "base/error.h"
 #include "dlx/commands/body.h"
-#include "dlx/commands/select.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/table.h"
 
@@ -23,29 +22,26 @@ enum {
 
 /* --- what is asked for --------------------------------------------------------------------- */
 
-bool relmq__edit_option(relmq__edit *e, int argc, char **argv, int *i)
+const char *relmq__edit_init(relmq__edit *e, const relmq__args *a)
 {
-	const struct {
-		const char *name, **text;
-	} texts[] = { { "--edit", &e->file }, { "--why", &e->why } };
-	const char *value;
-	if (strcmp(argv[*i], "--force") == 0)
-		return e->forced = true;
-	for (size_t t = 0; t < sizeof(texts) / sizeof(texts[0]); t++)
-		if ((value = relmq__select_value(argc, argv, i, texts[t].name)) != NULL) {
-			*texts[t].text = value;
-			return true;
-		}
-	bool set = (value = relmq__select_value(argc, argv, i, "--header")) != NULL;
-	if (!set && (value = relmq__select_value(argc, argv, i, "--no-header")) == NULL)
-		return false;
-	if (set != (strchr(value, '=') != NULL))
-		e->misuse = set ? "--header takes NAME=VALUE" : "--no-header takes a name";
-	else if (e->header_count == RELMQ__EDIT_HEADERS_MAX)
-		e->misuse = "too many headers";
-	else
-		e->headers[e->header_count++] = value;
-	return true;
+	*e = (relmq__edit){ .file = relmq__args_text(a, "--edit"),
+		.why = relmq__args_text(a, "--why"),
+		.forced = relmq__args_has(a, "--force") };
+	for (const relmq__arg *o = a->options; o < a->options + a->option_count; o++) {
+		bool set = strcmp(o->name, "--header") == 0;
+		if (!set && strcmp(o->name, "--no-header") != 0)
+			continue;
+		if (set != (strchr(o->text, '=') != NULL))
+			return set ? "--header takes NAME=VALUE" : "--no-header takes a name";
+		if (e->header_count == RELMQ__EDIT_HEADERS_MAX)
+			return "too many headers";
+		e->headers[e->header_count++] = o->text;
+	}
+	if (relmq__edit_is_wanted(e) && a->operand_count != 1)
+		return "an edit is for one message: name its id";
+	if (e->forced && e->file == NULL)
+		return "--force goes with --edit";
+	return !relmq__edit_is_wanted(e) && e->why != NULL ? "--why goes with an edit" : NULL;
 }
 
 bool relmq__edit_is_wanted(const relmq__edit *e)

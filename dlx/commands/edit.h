@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "mq/message.h"
+#include "program/args.h"
 
 enum { RELMQ__EDIT_HEADERS_MAX = 32 };
 
@@ -15,13 +16,12 @@ typedef struct relmq__edit {                          /* zero: nothing is change
 	const char *why;                              /* in the person's words, or NULL */
 	const char *headers[RELMQ__EDIT_HEADERS_MAX]; /* "NAME=VALUE" sets a header, "NAME" removes it */
 	int header_count;
-	bool forced;        /* the new body is not checked */
-	const char *misuse; /* what is wrong with the options, or NULL */
+	bool forced; /* the new body is not checked */
 	relmq__buf body;
 } relmq__edit;
 
-/** Is argv[*i], perhaps with its value, one of --edit, --force, --header, --no-header, --why? */
-bool relmq__edit_option(relmq__edit *e, int argc, char **argv, int *i);
+/** Takes --edit, --force, --header, --no-header and --why. Returns what is wrong with them, or NULL. */
+const char *relmq__edit_init(relmq__edit *e, const relmq__args *a);
 bool relmq__edit_is_wanted(const relmq__edit *e);
 /** Reads the file and checks the header names.
  *  @retval RELMQ_EINVAL the text says what is wrong */

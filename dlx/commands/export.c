@@ -28,15 +28,6 @@ typedef struct exporting {
 	relmq__progress progress;
 } exporting;
 
-static bool take_save(void *arg, int argc, char **argv, int *i)
-{
-	exporting *e = arg;
-	const char *path = relmq__select_value(argc, argv, i, "--save");
-	if (path != NULL)
-		e->path = path;
-	return path != NULL;
-}
-
 /* The walk ends when no more can be written. */
 static bool is_over(const exporting *e)
 {
@@ -123,11 +114,12 @@ static int to_file(exporting *e, const relmq__settings *s)
 	return missing;
 }
 
-int relmq__dlx_export(const relmq__settings *s, int argc, char **argv)
+int relmq__dlx_export(const relmq__settings *s, const relmq__args *a)
 {
 	static exporting e;
-	int status = relmq__select_parse(&e.selected, s, argc, argv, take_save, &e);
+	int status = relmq__select_init(&e.selected, s, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+	e.path = relmq__args_text(a, "--save");
 	return e.path != NULL ? to_file(&e, s) : to_output(&e, s);
 }

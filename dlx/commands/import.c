@@ -258,31 +258,19 @@ static int run(importing *in)
 	return code == RELMQ_ECLOSED ? RELMQ__EXIT_STOPPED : RELMQ__EXIT_FAILED;
 }
 
-/* NOLINTNEXTLINE(readability-non-const-parameter): relmq__select_own may move it */
-static bool take_own(void *arg, int argc, char **argv, int *i)
+int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 {
-	importing *in = arg;
-	(void) argc;
-	bool is_yes = strcmp(argv[*i], "--yes") == 0;
-	in->yes = in->yes || is_yes;
-	return is_yes;
-}
-
-int relmq__dlx_import(const relmq__settings *s, int argc, char **argv)
-{
-	static relmq__select selected;
 	static importing in;
-	int status = relmq__select_parse(&selected, s, argc, argv, take_own, &in);
+	in.to = relmq__args_text(a, "--queue");
+	int status = relmq__select_check_queue(s, in.to);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+	if (a->operand_count != 1)
+		return relmq__program_misuse("import takes one file (- is standard input), --queue and --yes");
 	in.settings = s;
 	in.stop = relmq__program_stop();
-	in.to = selected.queue;
-	in.path = selected.ids[0];
-	bool one = selected.id_count == 1;
-	selected.id_count = 0;
-	if (!one || !relmq__select_is_empty(&selected))
-		return relmq__program_misuse("import takes one file (- is standard input), --queue and --yes");
+	in.path = a->operands[0];
+	in.yes = relmq__args_has(a, "--yes");
 	in.places = calloc(s->dlx.queue_count, sizeof(*in.places));
 	if (in.places == NULL)
 		return relmq__program_fail("out of memory");

@@ -93,17 +93,6 @@ static relmq__fate list_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 
 /* --- the command ------------------------------------------------------------------------------------ */
 
-static bool take_own(void *arg, int argc, char **argv, int *i)
-{
-	listing *l = arg;
-	if (strcmp(argv[*i], "--json") == 0)
-		return l->json = true;
-	const char *by = relmq__select_value(argc, argv, i, "--by");
-	if (by != NULL)
-		l->by = by;
-	return by != NULL;
-}
-
 static void print_end(listing *l, const relmq__walk *w)
 {
 	FILE *out = l->spool.out;
@@ -140,14 +129,15 @@ static int list_all(listing *l, const relmq__settings *s)
 	return status != RELMQ__EXIT_OK ? status : relmq__select_tell_missing(&l->selected, &w);
 }
 
-int relmq__dlx_list(const relmq__settings *s, int argc, char **argv)
+int relmq__dlx_list(const relmq__settings *s, const relmq__args *a)
 {
 	static listing l;
-	int status = relmq__select_parse(&l.selected, s, argc, argv, take_own, &l);
+	int status = relmq__select_init(&l.selected, s, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
-	if (l.by != NULL && !relmq__summary_init(&l.groups, l.by))
-		return relmq__program_misuse("--by takes reason, type, queue or key, not %s", l.by);
+	l.json = relmq__args_has(a, "--json");
+	l.by = relmq__args_text(a, "--by");
+	l.groups.by = (unsigned) relmq__args_number(a, "--by", 0);
 	status = list_all(&l, s);
 	relmq__summary_free(&l.groups);
 	relmq__buf_free(&l.line);

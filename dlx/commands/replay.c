@@ -1,6 +1,5 @@
 /* dlx/commands/replay.c - `relmq-dlx replay`: sends parked messages again, unchanged or edited. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/cell.h"
@@ -16,8 +15,6 @@ typedef struct choice {
 	relmq__select selected;
 	relmq__walk walk;
 	relmq__edit edit;
-	const char *routing_key; /* of --to exchange:NAME */
-	const char *misuse;
 	bool yes, verbose;
 	int64_t remembered_ms; /* by the inbox; 0: for ever */
 	uint64_t chosen;
@@ -29,62 +26,24 @@ typedef struct choice {
 
 /* --- options ------------------------------------------------------------------------------- */
 
-static bool take_word(choice *c, const char *word)
-{
-	bool yes = strcmp(word, "--yes") == 0, verbose = strcmp(word, "--verbose") == 0;
-	c->yes = c->yes || yes;
-	c->verbose = c->verbose || verbose;
-	return yes || verbose;
-}
-
-static bool take_own(void *arg, int argc, char **argv, int *i)
-{
-	choice *c = arg;
-	const char *value;
-	if (take_word(c, argv[*i]) || relmq__edit_option(&c->edit, argc, argv, i))
-		return true;
-	if ((value = relmq__select_value(argc, argv, i, "--to")) != NULL) {
-		if (!relmq__target_parse(&c->walk.to, value))
-			c->misuse = "--to takes origin, queue:NAME or exchange:NAME";
-	} else if ((value = relmq__select_value(argc, argv, i, "--routing-key")) != NULL) {
-		c->routing_key = value;
-	} else if ((value = relmq__select_value(argc, argv, i, "--rate")) != NULL) {
-		c->walk.rate = strspn(value, "0123456789") == strlen(value) ? strtoll(value, NULL, 10) : 0;
-		if (c->walk.rate <= 0 || c->walk.rate > 1000000)
-			c->misuse = "--rate takes a number of messages a second";
-	}
-	return value != NULL;
-}
-
-static const char *misuse(choice *c)
-{
-	bool edits = relmq__edit_is_wanted(&c->edit);
-	bool to_exchange = c->walk.to.kind == RELMQ__TO_EXCHANGE && c->walk.to.routing_key == NULL;
-	if (c->misuse != NULL || c->edit.misuse != NULL)
-		return c->misuse != NULL ? c->misuse : c->edit.misuse;
-	if (c->routing_key != NULL && !to_exchange)
-		return "--routing-key goes with --to exchange:NAME";
-	if (edits && c->selected.id_count != 1)
-		return "an edit is for one message: name its id";
-	if (c->edit.forced && c->edit.file == NULL)
-		return "--force goes with --edit";
-	return !edits && c->edit.why != NULL ? "--why goes with an edit" : NULL;
-}
-
-static int parse(choice *c, const relmq__settings *s, int argc, char **argv)
+static int take_options(choice *c, const relmq__args *a)
 {
 	relmq_error err;
-	int status = relmq__select_parse(&c->selected, s, argc, argv, take_own, c);
-	if (status != RELMQ__EXIT_OK)
-		return status;
-	const char *wrong = misuse(c);
+	relmq__target *target = &c->walk.to;
+	const char *to = relmq__args_text(a, "--to"), *routing_key = relmq__args_text(a, "--routing-key");
+	c->yes = relmq__args_has(a, "--yes");
+	c->verbose = relmq__args_has(a, "--verbose");
+	c->walk.rate = relmq__args_number(a, "--rate", 0);
+	if (to != NULL && !relmq__target_parse(target, to))
+		return relmq__program_misuse("--to takes origin, queue:NAME or exchange:NAME");
+	if (routing_key != NULL && (target->kind != RELMQ__TO_EXCHANGE || target->routing_key != NULL))
+		return relmq__program_misuse("--routing-key goes with --to exchange:NAME");
+	if (routing_key != NULL)
+		target->routing_key = routing_key;
+	const char *wrong = relmq__edit_init(&c->edit, a);
 	if (wrong != NULL)
 		return relmq__program_misuse("%s", wrong);
-	if (c->routing_key != NULL)
-		c->walk.to.routing_key = c->routing_key;
-	if (relmq__edit_load(&c->edit, &err) != RELMQ_OK)
-		return relmq__program_fail("%s", err.text);
-	return RELMQ__EXIT_OK;
+	return relmq__edit_load(&c->edit, &err) == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("%s", err.text);
 }
 
 /* --- choosing -------------------------------------------------------------------------------- */
@@ -141,7 +100,7 @@ static relmq__fate choose(void *arg, relmq__msg *msg, const relmq__parked *m)
 	return c->yes ? RELMQ__REPLAY : RELMQ__KEEP;
 }
 
-/* --- the result ----- --------------------------------------------------------------------------- */
+/* --- the result --------------------------------------------------------------------------- */
 
 static void on_arrived(void *arg, const relmq__msg *msg)
 {
@@ -207,11 +166,13 @@ static int finish(const choice *c, relmq_code code, const relmq_error *err)
 	return c->nowhere > 0 ? RELMQ__EXIT_FAILED : missing;
 }
 
-int relmq__dlx_replay(const relmq__settings *s, int argc, char **argv)
+int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 {
 	static choice c;
 	relmq_error err = RELMQ_ERROR_INIT;
-	int status = parse(&c, s, argc, argv);
+	int status = relmq__select_init(&c.selected, s, a);
+	if (status == RELMQ__EXIT_OK)
+		status = take_options(&c, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	c.remembered_ms = s->consumer.inbox_retention_ms;

@@ -2,102 +2,11 @@
  * found. */
 #include "dlx/commands/select.h"
 
-#include <errno.h>
-#include <stddef.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/duration.h"
-#include "dlx/ladder/ladder.h"
 #include "program/program.h"
-
-const char *relmq__select_value(int argc, char **argv, int *i, const char *name)
-{
-	size_t n = strlen(name);
-	if (strncmp(argv[*i], name, n) != 0)
-		return NULL;
-	if (argv[*i][n] == '=')
-		return argv[*i] + n + 1;
-	return argv[*i][n] == '\0' && *i + 1 < argc ? argv[++*i] : NULL;
-}
-
-/* --- values --------------------------------------------------------------------------------- */
-
-static bool is_count(const char *text, uint64_t *out)
-{
-	errno = 0;
-	*out = strtoull(text, NULL, 10);
-	return errno == 0 && *out > 0 && *out <= INT64_MAX && strspn(text, "0123456789") == strlen(text);
-}
-
-static bool is_duration(const char *text, int64_t *out)
-{
-	*out = relmq__duration_ms(text);
-	return *out > 0;
-}
-
-typedef enum kind { TEXT, COUNT, DURATION } kind;
-
-static const struct option {
-	const char *name;
-	kind kind;
-	size_t at; /* in relmq__select */
-} options[] = {
-	{ "--queue", TEXT, offsetof(relmq__select, queue) },
-	{ "--key", TEXT, offsetof(relmq__select, key) },
-	{ "--type", TEXT, offsetof(relmq__select, type) },
-	{ "--reason", TEXT, offsetof(relmq__select, reason) },
-	{ "--older", DURATION, offsetof(relmq__select, older_ms) },
-	{ "--newer", DURATION, offsetof(relmq__select, newer_ms) },
-	{ "--attempts", COUNT, offsetof(relmq__select, attempts) },
-	{ "--limit", COUNT, offsetof(relmq__select, limit) },
-};
-enum { OPTIONS = sizeof(options) / sizeof(options[0]) };
-
-static int set_option(relmq__select *s, const struct option *o, const char *value)
-{
-	void *at = (char *) s + o->at;
-	if (o->kind == TEXT)
-		*(const char **) at = value;
-	if (o->kind == COUNT && !is_count(value, at))
-		return relmq__program_misuse("%s takes a number from 1 up, not %s", o->name, value);
-	if (o->kind == DURATION && !is_duration(value, at))
-		return relmq__program_misuse("%s takes a duration such as 90s, 5m or 3d, not %s", o->name, value);
-	return RELMQ__EXIT_OK;
-}
-
-/* --- the command line ----------------------------------------------------------------------- */
-
-static int take_option(relmq__select *s, int argc, char **argv, int *i)
-{
-	const char *word = argv[*i];
-	size_t len = strcspn(word, "=");
-	for (size_t o = 0; o < OPTIONS; o++) {
-		if (strlen(options[o].name) != len || strncmp(word, options[o].name, len) != 0)
-			continue;
-		const char *value = relmq__select_value(argc, argv, i, options[o].name);
-		return value != NULL ? set_option(s, &options[o], value)
-		                     : relmq__program_misuse("%s needs a value", word);
-	}
-	return relmq__program_misuse("no such option here: %s", word);
-}
-
-/* Would the command accept `word` if a value followed? */
-static bool lacks_value(relmq__select_own own, void *arg, char *word)
-{
-	char *with_value[] = { word, (char *) "" };
-	int i = 0;
-	return own != NULL && own(arg, 2, with_value, &i);
-}
-
-static int take_id(relmq__select *s, const char *id)
-{
-	if (s->id_count == RELMQ__SELECT_IDS_MAX)
-		return relmq__program_misuse("more than %d ids", RELMQ__SELECT_IDS_MAX);
-	s->ids[s->id_count++] = id;
-	return RELMQ__EXIT_OK;
-}
+#include "records/ladder_names.h"
 
 void relmq__select_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE])
 {
@@ -111,39 +20,33 @@ void relmq__select_wrong_queue(const relmq__settings *settings, const char *queu
 		(void) snprintf(why + n, size - n, " and %zu more", d->queue_count - i);
 }
 
-static int check_queue(const relmq__select *s, const relmq__settings *settings)
+int relmq__select_check_queue(const relmq__settings *settings, const char *queue)
 {
 	if (settings->dlx.queue_count == 0)
 		return relmq__program_fail(
 		    "no queue is configured: name the file that does with --config or RELMQ_CONFIG");
-	if (s->queue == NULL || relmq__settings_dlx(settings, s->queue) != NULL)
+	if (queue == NULL || relmq__settings_dlx(settings, queue) != NULL)
 		return RELMQ__EXIT_OK;
 	char why[RELMQ__SELECT_WHY_SIZE];
-	relmq__select_wrong_queue(settings, s->queue, why);
+	relmq__select_wrong_queue(settings, queue, why);
 	return relmq__program_fail("%s", why);
 }
 
-int relmq__select_parse(
-    relmq__select *s, const relmq__settings *settings, int argc, char **argv, relmq__select_own own, void *arg)
+int relmq__select_init(relmq__select *s, const relmq__settings *settings, const relmq__args *a)
 {
-	int status = RELMQ__EXIT_OK;
-	bool literal = false; /* after "--" */
-	memset(s, 0, sizeof(*s));
-	for (int i = 0; i < argc && status == RELMQ__EXIT_OK; i++) {
-		if (literal)
-			status = take_id(s, argv[i]);
-		else if (strcmp(argv[i], "--") == 0)
-			literal = true;
-		else if (own != NULL && own(arg, argc, argv, &i))
-			continue;
-		else if (lacks_value(own, arg, argv[i]))
-			status = relmq__program_misuse("%s needs a value", argv[i]);
-		else if (argv[i][0] == '-' && argv[i][1] != '\0')
-			status = take_option(s, argc, argv, &i);
-		else
-			status = take_id(s, argv[i]);
-	}
-	return status == RELMQ__EXIT_OK ? check_queue(s, settings) : status;
+	if (a->operand_count > RELMQ__SELECT_IDS_MAX)
+		return relmq__program_misuse("more than %d ids", RELMQ__SELECT_IDS_MAX);
+	*s = (relmq__select){ .queue = relmq__args_text(a, "--queue"),
+		.key = relmq__args_text(a, "--key"),
+		.type = relmq__args_text(a, "--type"),
+		.reason = relmq__args_text(a, "--reason"),
+		.older_ms = relmq__args_number(a, "--older", 0),
+		.newer_ms = relmq__args_number(a, "--newer", 0),
+		.attempts = relmq__args_number(a, "--attempts", 0),
+		.limit = (uint64_t) relmq__args_number(a, "--limit", 0),
+		.ids = a->operands,
+		.id_count = (int) a->operand_count };
+	return relmq__select_check_queue(settings, s->queue);
 }
 
 /* --- messages ------------------------------------------------------------------------------- */

@@ -4,6 +4,7 @@
 #define RELMQ_DLX_COMMANDS_SELECT_H
 
 #include "dlx/parking/walk.h"
+#include "program/args.h"
 #include "program/progress.h"
 #include "settings/settings.h"
 
@@ -16,21 +17,16 @@ typedef struct relmq__select {
 	int64_t older_ms, newer_ms; /* 0: any                                */
 	int64_t attempts;           /* at least                              */
 	uint64_t limit;             /* 0: none                               */
-	const char *ids[RELMQ__SELECT_IDS_MAX];
+	char *const *ids;
 	bool found[RELMQ__SELECT_IDS_MAX]; /* a message has that id */
 	int id_count;                      /* 0: any                                */
 	uint64_t taken;
 } relmq__select;
 
-/** The value of option `name` at argv[*i] ("--name V" or "--name=V"); `*i` moves to the last word used. NULL:
- *  argv[*i] is another option, or has no value. */
-const char *relmq__select_value(int argc, char **argv, int *i, const char *name);
-/** True: argv[*i], perhaps with its value, is an option of the command's own. */
-typedef bool (*relmq__select_own)(void *arg, int argc, char **argv, int *i);
-/** Parses the command line. Returns the exit status, and prints the reason unless it is 0. `own` may be NULL. */
-int relmq__select_parse(
-    relmq__select *s, const relmq__settings *settings, int argc, char **argv, relmq__select_own own, void *arg);
-
+/** Takes the filters and ids. Both calls return the exit status, and print the reason unless it is 0. */
+int relmq__select_init(relmq__select *s, const relmq__settings *settings, const relmq__args *a);
+/** For a command whose only filter is --queue. `queue` may be NULL. */
+int relmq__select_check_queue(const relmq__settings *settings, const char *queue);
 /** Says that `queue` is not configured, and which queues are. */
 void relmq__select_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE]);
 

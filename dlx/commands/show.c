@@ -14,14 +14,13 @@
 
 enum { PREVIEW_BYTES = 64 << 10, WHY_SIZE = 128 };
 
-typedef enum form { FITTING, TEXT, JSON, HEX, RAW, FORMS } form;
-static const char *const forms[FORMS] = { "", "text", "json", "hex", "raw" };
+typedef enum form { TEXT, JSON, HEX, RAW, FITTING } form; /* the choices of --body, then the default */
+static const char *const forms[] = { "text", "json", "hex" };
 
 typedef struct showing {
 	relmq__select selected;
 	relmq__walk walk;
 	relmq__spool spool;
-	const char *body; /* the value of --body, or NULL */
 	form form;
 	bool json, nomem;
 	uint64_t count;
@@ -189,23 +188,11 @@ static relmq__fate show_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 	return RELMQ__KEEP;
 }
 
-static bool take_own(void *arg, int argc, char **argv, int *i)
+static int take_options(showing *s, const relmq__args *a)
 {
-	showing *s = arg;
-	if (strcmp(argv[*i], "--json") == 0)
-		return s->json = true;
-	const char *body = relmq__select_value(argc, argv, i, "--body");
-	if (body != NULL)
-		s->body = body;
-	return body != NULL;
-}
-
-static int check(showing *s)
-{
-	while (s->body != NULL && strcmp(s->body, forms[s->form]) != 0)
-		if (++s->form == FORMS)
-			return relmq__program_misuse("--body takes text, json, hex or raw, not %s", s->body);
-	if (s->json && s->body != NULL)
+	s->json = relmq__args_has(a, "--json");
+	s->form = (form) relmq__args_number(a, "--body", FITTING);
+	if (s->json && s->form != FITTING)
 		return relmq__program_misuse("--json has the whole body: not with --body");
 	if (relmq__select_is_empty(&s->selected))
 		return relmq__program_misuse("show takes an id, or what else names it: see `list`");
@@ -243,12 +230,12 @@ static int show_all(showing *s, const relmq__settings *settings)
 	return status != RELMQ__EXIT_OK ? status : tell_count(s);
 }
 
-int relmq__dlx_show(const relmq__settings *settings, int argc, char **argv)
+int relmq__dlx_show(const relmq__settings *settings, const relmq__args *a)
 {
 	static showing s;
-	int status = relmq__select_parse(&s.selected, settings, argc, argv, take_own, &s);
+	int status = relmq__select_init(&s.selected, settings, a);
 	if (status == RELMQ__EXIT_OK)
-		status = check(&s);
+		status = take_options(&s, a);
 	if (status == RELMQ__EXIT_OK)
 		status = show_all(&s, settings);
 	relmq__buf_free(&s.text);

@@ -12,6 +12,7 @@
 
 enum { TEXT_MAX = RELMQ__FOLDED_MAX, GROUPS_MAX = 100000, WIDTH = 120 };
 
+/* In the order of the choices of --by. */
 static const struct trait {
 	const char *name, *title;
 	size_t at; /* of the text in relmq__parked */
@@ -21,7 +22,7 @@ static const struct trait {
 	{ "queue", "QUEUE", offsetof(relmq__parked, queue) },
 	{ "key", "KEY", offsetof(relmq__parked, key) },
 };
-enum { REASON, TRAITS = sizeof(traits) / sizeof(traits[0]) };
+enum { REASON };
 
 struct relmq__group {
 	uint64_t count;
@@ -29,14 +30,6 @@ struct relmq__group {
 	char *same;                 /* the text that the group's messages share */
 	char *text;                 /* the text of the group's first message */
 };
-
-bool relmq__summary_init(relmq__summary *s, const char *by)
-{
-	memset(s, 0, sizeof(*s));
-	while (s->by < TRAITS && strcmp(traits[s->by].name, by) != 0)
-		s->by++;
-	return s->by < TRAITS;
-}
 
 /* --- groups ------------------------------------------------------------------------------------- */
 

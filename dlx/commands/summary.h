@@ -11,15 +11,13 @@
 typedef struct relmq__group relmq__group;
 
 typedef struct relmq__summary {
-	unsigned by; /* which of the four groups the messages */
+	unsigned by; /* the index of the choice of --by; the rest starts as zero */
 	void *index; /* of the groups, by name   */
 	relmq__group **groups;
 	size_t count, room;
 	uint64_t others; /* messages of further groups, for which there was no room */
 } relmq__summary;
 
-/** False: `by` is not "reason", "type", "queue" or "key". */
-bool relmq__summary_init(relmq__summary *s, const char *by);
 /** False: out of memory. */
 bool relmq__summary_add(relmq__summary *s, const relmq__parked *m);
 /** Prints a table or one JSON object a line, the largest group first. False: out of memory. */

@@ -260,17 +260,15 @@ static bool set_up(watch *w, const relmq__settings *s, const char *queue)
 	return w->places != NULL;
 }
 
-int relmq__dlx_watch(const relmq__settings *s, int argc, char **argv)
+int relmq__dlx_watch(const relmq__settings *s, const relmq__args *a)
 {
-	static relmq__select selected;
 	static watch w;
-	int status = relmq__select_parse(&selected, s, argc, argv, NULL, NULL);
+	const char *only = relmq__args_text(a, "--queue");
+	int status = relmq__select_check_queue(s, only);
 	if (status != RELMQ__EXIT_OK)
 		return status;
-	if (!relmq__select_is_empty(&selected))
-		return relmq__program_misuse("watch takes nothing but --queue");
 	w.stop = relmq__program_stop();
-	if (!set_up(&w, s, selected.queue))
+	if (!set_up(&w, s, only))
 		return relmq__program_fail("out of memory");
 	relmq__loop_begin("watch");
 	status = run(&w);
