@@ -11,7 +11,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/cell.h"
 #include "base/error.h"
 #include "base/hash.h"
 #include "base/idset.h"
@@ -20,8 +19,9 @@
 #include "dlx/commands/select.h"
 #include "dlx/table/failure_marks.h"
 #include "dlx/table/parked_json.h"
+#include "program/table.h"
 
-enum { ID_WIDTH = 36, REASON_WIDTH = 60, SAY_ROWS = 100, LINE_KEPT = 1 << 20, POLL_MS = 250 };
+enum { SAY_ROWS = 100, LINE_KEPT = 1 << 20, POLL_MS = 250 };
 
 typedef struct dropping {
 	relmq__select selected;
@@ -57,15 +57,17 @@ static void report(void *arg)
 
 static void print_row(dropping *d, const relmq__parked *m)
 {
+	static const relmq__table_column columns[] = { { "", .whole = true }, { "", .width = 36 }, { "", .width = 60 },
+		{ 0 } };
+	relmq__table t = { stdout, .columns = columns };
 	if (d->count == SAY_ROWS + 1 && !d->verbose)
 		(void) printf("...\n");
 	if (d->count > SAY_ROWS && !d->verbose)
 		return;
 	relmq__progress_clear(&d->progress);
-	(void) printf("would drop  ");
-	relmq__cell_print(stdout, m->id, strlen(m->id), ID_WIDTH);
-	(void) printf("  ");
-	relmq__cell_print_last(stdout, m->reason, strlen(m->reason), REASON_WIDTH);
+	relmq__table_text(&t, "would drop");
+	relmq__table_text(&t, m->id);
+	relmq__table_text(&t, m->reason);
 }
 
 static relmq__fate count_one(void *arg, relmq__msg *msg, const relmq__parked *m)

@@ -1,61 +1,47 @@
 /* dlx/commands/list.c - `relmq-dlx list`: prints a table, one JSON object a line, or the count of each kind. The
  * text comes from messages, so control bytes are never printed raw. */
-#include <string.h>
-
-#include "base/cell.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
 #include "dlx/commands/spool.h"
 #include "dlx/commands/summary.h"
-#include "program/program.h"
+#include "program/table.h"
 
-enum { REASON_WIDTH = 100, ID_WIDTH = 36, KEY_WIDTH = 16, TYPE_WIDTH = 16, QUEUE_WIDTH = 20 };
-enum { MANY = 100 };
+enum { QUEUE_COLUMN = 3, MANY = 100 };
 
 typedef struct listing {
 	relmq__select selected;
 	relmq__spool spool;
+	relmq__table table;
 	relmq__summary groups;
 	relmq__buf line;
 	const char *by; /* NULL: each message by itself */
 	bool json;
-	bool queues; /* several queues are listed, so each row names its queue */
 	bool nomem;
 	uint64_t count;
 } listing;
 
 /* --- the table ---------------------------------------------------------------------------------- */
 
-static void print_cell(FILE *out, const char *text, int width)
-{
-	relmq__cell_print(out, text, strlen(text), width);
-	(void) fputs("  ", out);
-}
+static relmq__table_column columns[] = {
+	{ "ID", 36, .whole = true }, /* `show` needs the whole id */
+	{ "KEY", .width = 16 },
+	{ "TYPE", .width = 16 },
+	[QUEUE_COLUMN] = { "QUEUE", .width = 20 },
+	{ "ATTEMPTS", 8, .right = true },
+	{ "AGE", 5, .whole = true },
+	{ "REASON", .width = 100 },
+	{ 0 },
+};
 
-static void print_heading(const listing *l)
+static void print_row(relmq__table *t, const relmq__parked *m)
 {
-	FILE *out = l->spool.out;
-	print_cell(out, "ID", ID_WIDTH);
-	print_cell(out, "KEY", KEY_WIDTH);
-	print_cell(out, "TYPE", TYPE_WIDTH);
-	if (l->queues)
-		print_cell(out, "QUEUE", QUEUE_WIDTH);
-	(void) fputs("ATTEMPTS  AGE    REASON\n", out);
-}
-
-static void print_row(const listing *l, const relmq__parked *m)
-{
-	FILE *out = l->spool.out;
-	char age[RELMQ__AGE_SIZE];
-	int id_bytes = (int) strlen(m->id);
-	relmq__age_text(m->age_s, age);
-	print_cell(out, m->id, id_bytes > ID_WIDTH ? id_bytes : ID_WIDTH); /* `show` needs the whole id */
-	print_cell(out, m->key, KEY_WIDTH);
-	print_cell(out, m->type, TYPE_WIDTH);
-	if (l->queues)
-		print_cell(out, m->queue, QUEUE_WIDTH);
-	(void) fprintf(out, "%8lld  %-5s  ", (long long) m->attempts, age);
-	relmq__cell_print_last(out, m->reason, strlen(m->reason), REASON_WIDTH);
+	relmq__table_text(t, m->id);
+	relmq__table_text(t, m->key);
+	relmq__table_text(t, m->type);
+	relmq__table_text(t, m->queue);
+	relmq__table_number(t, m->attempts);
+	relmq__table_age(t, m->age_s);
+	relmq__table_text(t, m->reason);
 }
 
 /* --- one message ---------------------------------------------------------------------------------- */
@@ -83,9 +69,7 @@ static relmq__fate list_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 	} else if (l->json) {
 		print_json(l, msg, m);
 	} else {
-		if (l->count == 0)
-			print_heading(l);
-		print_row(l, m);
+		print_row(&l->table, m);
 	}
 	l->count++;
 	return RELMQ__KEEP;
@@ -115,9 +99,10 @@ static int list_all(listing *l, const relmq__settings *s)
 {
 	relmq_error err;
 	relmq__walk w = { .decide = list_one, .arg = l, .stop = relmq__program_stop() };
-	l->queues = l->selected.queue == NULL && s->dlx.queue_count > 1;
+	columns[QUEUE_COLUMN].hidden = l->selected.queue != NULL || s->dlx.queue_count == 1;
 	if (!relmq__spool_open(&l->spool))
 		return relmq__program_fail("list: out of memory");
+	l->table = (relmq__table){ l->spool.out, .columns = columns };
 	relmq_code code = relmq__select_walk(&l->selected, s, &w, &err);
 	if (code == RELMQ_OK || (err.native == AMQP_NOT_FOUND && w.there > 0))
 		print_end(l, &w);

@@ -1,6 +1,5 @@
 /* dlx/commands/replay.c - `relmq-dlx replay`: sends parked messages again, unchanged or edited. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/cell.h"
 #include "base/duration.h"
@@ -8,8 +7,9 @@
 #include "dlx/commands/edit.h"
 #include "dlx/commands/select.h"
 #include "dlx/table/failure_marks.h"
+#include "program/table.h"
 
-enum { ID_WIDTH = 36, SAY_ROWS = 100 };
+enum { SAY_ROWS = 100 };
 
 typedef struct choice {
 	relmq__select selected;
@@ -50,15 +50,18 @@ static int take_options(choice *c, const relmq__args *a)
 
 static void print_row(choice *c, const relmq__parked *m, const relmq__address *to, bool forgotten)
 {
+	static const relmq__table_column columns[] = { { "", .width = 12 }, { "", .width = 36 }, { "", .open = true },
+		{ 0 } };
+	relmq__table t = { stdout, .columns = columns };
 	if (c->chosen > SAY_ROWS && !c->verbose) {
 		if (c->chosen == SAY_ROWS + 1)
 			(void) printf("...\n");
 		return;
 	}
 	relmq__progress_clear(&c->progress);
-	(void) printf("%s  ", c->yes ? "replay      " : "would replay");
-	relmq__cell_print(stdout, m->id, strlen(m->id), ID_WIDTH);
-	(void) printf("  to ");
+	relmq__table_text(&t, c->yes ? "replay" : "would replay");
+	relmq__table_text(&t, m->id);
+	(void) printf("to ");
 	relmq__address_print(stdout, to);
 	(void) printf("%s\n", forgotten ? "  (older than inbox_retention)" : "");
 }

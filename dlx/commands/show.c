@@ -9,6 +9,7 @@
 #include "dlx/commands/select.h"
 #include "dlx/commands/spool.h"
 #include "dlx/table/parked_json.h"
+#include "program/table.h"
 #include "json/print.h"
 #include "json/text.h"
 
@@ -26,6 +27,14 @@ typedef struct showing {
 	uint64_t count;
 	relmq__buf text; /* a line of JSON, or the one body that `raw` writes */
 } showing;
+
+/* Begins a line with its label. Returns `out`. */
+static FILE *label(FILE *out, const char *name)
+{
+	static const relmq__table_column columns[] = { { "", .width = 12 }, { "", .open = true }, { 0 } };
+	relmq__table_text(&(relmq__table){ out, .columns = columns, .narrow = true }, name);
+	return out;
+}
 
 /* --- the body ------------------------------------------------------------------------------------- */
 
@@ -71,7 +80,7 @@ static void print_body(const showing *s, amqp_bytes_t body)
 	if (s->form == FITTING && whole > PREVIEW_BYTES)
 		body.len = relmq__utf8_cut(bytes, whole, PREVIEW_BYTES);
 	form f = fit(body, s->form, why);
-	(void) fprintf(out, "%-13s%zu bytes%s", "body", whole, f == HEX ? ", in hex" : "");
+	(void) fprintf(label(out, "body"), "%zu bytes%s", whole, f == HEX ? ", in hex" : "");
 	if (why[0] != '\0')
 		(void) fprintf(out, ", and no JSON: %s", why);
 	if (body.len < whole)
@@ -89,14 +98,13 @@ static void print_body(const showing *s, amqp_bytes_t body)
 
 static void print_field(FILE *out, const char *name, const char *text)
 {
-	(void) fprintf(out, "%-13s", name);
-	relmq__cell_print_whole(out, text, strlen(text));
+	relmq__cell_print_whole(label(out, name), text, strlen(text));
 	(void) putc('\n', out);
 }
 
 static void print_origin(FILE *out, const relmq__parked *m)
 {
-	(void) fprintf(out, "%-13s", "published to");
+	(void) label(out, "published to");
 	if (m->exchange == NULL) {
 		(void) fputs("?", out);
 	} else if (m->exchange[0] == '\0') {
@@ -115,7 +123,7 @@ static void print_origin(FILE *out, const relmq__parked *m)
 /* s->text comes from parked_json.c, so it is valid JSON. */
 static void print_object(showing *s, const char *name)
 {
-	(void) fprintf(s->spool.out, "%-13s", name);
+	(void) label(s->spool.out, name);
 	if (s->text.failed)
 		s->nomem = true;
 	else
@@ -144,7 +152,7 @@ static void print_message(showing *s, const relmq__msg *msg, const relmq__parked
 	print_field(out, "type", m->type);
 	print_field(out, "failed in", m->queue);
 	print_origin(out, m);
-	(void) fprintf(out, "%-13s%lld\n", "attempts", (long long) m->attempts);
+	(void) fprintf(label(out, "attempts"), "%lld\n", (long long) m->attempts);
 	print_field(out, "age", age);
 	print_reasons(out, msg, m);
 	relmq__parked_props_write(&s->text, &msg->props);

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/cell.h"
 #include "base/utf8.h"
+#include "program/table.h"
 #include "records/reason.h"
 
 enum { TEXT_MAX = RELMQ__FOLDED_MAX, GROUPS_MAX = 100000, WIDTH = 120 };
@@ -151,28 +151,28 @@ static bool print_json(const relmq__summary *s, const relmq__group *g, relmq__bu
 	return !line->failed && fwrite(line->data, 1, line->len, out) == line->len;
 }
 
-static void print_row(const relmq__group *g, FILE *out)
+static void print_row(relmq__table *t, const relmq__group *g)
 {
-	char oldest[RELMQ__AGE_SIZE], newest[RELMQ__AGE_SIZE];
-	relmq__age_text(g->oldest_s, oldest);
-	relmq__age_text(g->newest_s, newest);
-	(void) fprintf(out, "%8llu  %-6s  %-6s  ", (unsigned long long) g->count, oldest, newest);
-	relmq__cell_print_last(out, g->text, strlen(g->text), WIDTH);
+	relmq__table_number(t, (int64_t) g->count);
+	relmq__table_age(t, g->oldest_s);
+	relmq__table_age(t, g->newest_s);
+	relmq__table_text(t, g->text);
 }
 
 bool relmq__summary_print(relmq__summary *s, FILE *out, bool json)
 {
+	const relmq__table_column columns[] = { { "COUNT", 8, .right = true }, { "OLDEST", 6, .whole = true },
+		{ "NEWEST", 6, .whole = true }, { traits[s->by].title, .width = WIDTH }, { 0 } };
+	relmq__table t = { out, .columns = columns };
 	relmq__buf line = { 0 };
 	bool ok = true;
 	if (s->count > 0)
 		qsort(s->groups, s->count, sizeof(relmq__group *), compare_counts);
-	if (s->count > 0 && !json)
-		(void) fprintf(out, "   COUNT  OLDEST  NEWEST  %s\n", traits[s->by].title);
 	for (size_t i = 0; i < s->count && ok; i++)
 		if (json)
 			ok = print_json(s, s->groups[i], &line, out);
 		else
-			print_row(s->groups[i], out);
+			print_row(&t, s->groups[i]);
 	relmq__buf_free(&line);
 	return ok;
 }
