@@ -9,6 +9,7 @@
 #include "base/utf8.h"
 #include "mq/typed_json.h"
 #include "json/digits.h"
+#include "json/write.h"
 
 enum { KEY_MAX = 255, DEPTH_MAX = 32 };
 
@@ -108,6 +109,7 @@ void relmq__bytes_to_json(relmq__buf *out, amqp_bytes_t b)
 	relmq__buf_add(out, "\"", 1);
 }
 
+/* Appends only the value; the caller has put the comma or the name. */
 static void write_value(relmq__buf *out, const amqp_field_value_t *v)
 {
 	switch (v->kind) {
@@ -116,35 +118,29 @@ static void write_value(relmq__buf *out, const amqp_field_value_t *v)
 		relmq__bytes_to_json(out, v->value.bytes);
 		break;
 	case AMQP_FIELD_KIND_BOOLEAN:
-		relmq__buf_adds(out, v->value.boolean ? "true" : "false");
+		relmq__json_bool(out, NULL, v->value.boolean != 0);
 		break;
 	case AMQP_FIELD_KIND_TABLE:
 		relmq__table_to_json(out, &v->value.table);
 		break;
 	case AMQP_FIELD_KIND_ARRAY:
-		relmq__buf_add(out, "[", 1);
-		for (int i = 0; i < v->value.array.num_entries; i++) {
-			if (i > 0)
-				relmq__buf_add(out, ",", 1);
-			write_value(out, &v->value.array.entries[i]);
-		}
-		relmq__buf_add(out, "]", 1);
+		relmq__json_array(out, NULL);
+		for (int i = 0; i < v->value.array.num_entries; i++)
+			write_value(relmq__json_name(out, NULL), &v->value.array.entries[i]);
+		relmq__json_end_array(out);
 		break;
 	default:
 		if (!relmq__number_write(out, v))
-			relmq__buf_adds(out, "null");
+			relmq__json_null(out, NULL);
 	}
 }
 
 void relmq__table_to_json(relmq__buf *out, const amqp_table_t *table)
 {
-	relmq__buf_add(out, "{", 1);
+	relmq__json_object(out, NULL);
 	for (int i = 0; i < table->num_entries; i++) {
-		if (i > 0)
-			relmq__buf_add(out, ",", 1);
-		relmq__buf_add_json(out, table->entries[i].key.bytes, table->entries[i].key.len);
-		relmq__buf_add(out, ":", 1);
-		write_value(out, &table->entries[i].value);
+		const amqp_table_entry_t *e = &table->entries[i];
+		write_value(relmq__json_namen(out, e->key.bytes, e->key.len), &e->value);
 	}
-	relmq__buf_add(out, "}", 1);
+	relmq__json_end_object(out);
 }

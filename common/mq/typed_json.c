@@ -9,6 +9,7 @@
 #include "base/utf8.h"
 #include "mq/encode.h"
 #include "mq/number.h"
+#include "json/write.h"
 
 enum {
 	DEPTH_MAX = 20, /* MariaDB's JSON functions give up at 32 */
@@ -41,19 +42,19 @@ bool relmq__is_json_text(amqp_bytes_t b)
 
 static void write_table(relmq__buf *out, const amqp_table_t *t, int depth);
 
-static void write_base64(relmq__buf *out, const char *name, const void *bytes, size_t len)
+static void write_base64(relmq__buf *out, const char *type, const void *bytes, size_t len)
 {
-	relmq__buf_addf(out, "{\"%s\":\"", name);
-	relmq__base64_add(out, bytes, len);
-	relmq__buf_adds(out, "\"}");
+	relmq__json_object(out, NULL);
+	relmq__json_base64(out, type, bytes, len);
+	relmq__json_end_object(out);
 }
 
-void relmq__typed_text_write(relmq__buf *out, amqp_bytes_t text)
+void relmq__typed_text_write(relmq__buf *out, const char *name, amqp_bytes_t text)
 {
 	if (relmq__is_json_text(text))
-		relmq__buf_add_json(out, text.bytes, text.len);
+		relmq__buf_add_json(relmq__json_name(out, name), text.bytes, text.len);
 	else
-		write_base64(out, "$text", text.bytes, text.len);
+		write_base64(relmq__json_name(out, name), "$text", text.bytes, text.len);
 }
 
 static void write_integer(relmq__buf *out, const amqp_field_value_t *v)
@@ -62,48 +63,53 @@ static void write_integer(relmq__buf *out, const amqp_field_value_t *v)
 	(void) relmq__field_int(v, &number);
 	for (size_t i = 0; i < INTEGERS; i++)
 		if (integers[i].kind == v->kind) {
-			relmq__buf_addf(out, "{\"%s\":%lld}", integers[i].name, (long long) number);
+			relmq__json_object(out, NULL);
+			relmq__json_int(out, integers[i].name, number);
+			relmq__json_end_object(out);
 			return;
 		}
-	relmq__buf_addf(out, "%lld", (long long) number);
+	relmq__json_int(out, NULL, number);
 }
 
 static void write_value(relmq__buf *out, const amqp_field_value_t *v, int depth)
 {
 	switch (v->kind) {
 	case AMQP_FIELD_KIND_UTF8:
-		relmq__typed_text_write(out, v->value.bytes);
+		relmq__typed_text_write(out, NULL, v->value.bytes);
 		break;
 	case AMQP_FIELD_KIND_BYTES:
 		write_base64(out, "$bytes", v->value.bytes.bytes, v->value.bytes.len);
 		break;
 	case AMQP_FIELD_KIND_BOOLEAN:
-		relmq__buf_adds(out, v->value.boolean ? "true" : "false");
+		relmq__json_bool(out, NULL, v->value.boolean != 0);
 		break;
 	case AMQP_FIELD_KIND_VOID:
-		relmq__buf_adds(out, "null");
+		relmq__json_null(out, NULL);
 		break;
 	case AMQP_FIELD_KIND_F64:
-		relmq__real_to_json(out, v->value.f64);
+		relmq__real_to_json(relmq__json_name(out, NULL), v->value.f64);
 		break;
 	case AMQP_FIELD_KIND_F32:
-		relmq__buf_adds(out, "{\"$float32\":");
-		relmq__real_to_json(out, (double) v->value.f32);
-		relmq__buf_adds(out, "}");
+		relmq__json_object(out, NULL);
+		relmq__real_to_json(relmq__json_name(out, "$float32"), (double) v->value.f32);
+		relmq__json_end_object(out);
 		break;
 	case AMQP_FIELD_KIND_DECIMAL:
-		relmq__buf_addf(out, "{\"$decimal\":[%u,%u]}", (unsigned) v->value.decimal.value,
-		    (unsigned) v->value.decimal.decimals);
+		relmq__json_object(out, NULL);
+		relmq__json_array(out, "$decimal");
+		relmq__json_uint(out, NULL, v->value.decimal.value);
+		relmq__json_uint(out, NULL, v->value.decimal.decimals);
+		relmq__json_end_array(out);
+		relmq__json_end_object(out);
 		break;
 	case AMQP_FIELD_KIND_TABLE:
 		write_table(out, &v->value.table, depth + 1);
 		break;
 	case AMQP_FIELD_KIND_ARRAY:
-		for (int i = 0; i < v->value.array.num_entries; i++) {
-			relmq__buf_adds(out, i == 0 ? "[" : ",");
+		relmq__json_array(out, NULL);
+		for (int i = 0; i < v->value.array.num_entries; i++)
 			write_value(out, &v->value.array.entries[i], depth + 1);
-		}
-		relmq__buf_adds(out, v->value.array.num_entries > 0 ? "]" : "[]");
+		relmq__json_end_array(out);
 		break;
 	default:
 		write_integer(out, v);
@@ -164,15 +170,11 @@ static void write_table(relmq__buf *out, const amqp_table_t *t, int depth)
 		write_encoded(out, t);
 		return;
 	}
-	relmq__buf_adds(out, "{");
-	for (int i = 0; i < t->num_entries; i++) {
-		if (i > 0)
-			relmq__buf_adds(out, ",");
-		relmq__buf_add_json(out, t->entries[i].key.bytes, t->entries[i].key.len);
-		relmq__buf_adds(out, ":");
-		write_value(out, &t->entries[i].value, depth);
-	}
-	relmq__buf_adds(out, "}");
+	relmq__json_object(out, NULL);
+	for (int i = 0; i < t->num_entries; i++)
+		write_value(relmq__json_namen(out, t->entries[i].key.bytes, t->entries[i].key.len),
+		    &t->entries[i].value, depth);
+	relmq__json_end_object(out);
 }
 
 void relmq__typed_table_write(relmq__buf *out, const amqp_table_t *table)

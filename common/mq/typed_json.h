@@ -27,7 +27,7 @@
 
 void relmq__typed_table_write(relmq__buf *out, const amqp_table_t *table);
 /** Append text as above: as a JSON string where possible. */
-void relmq__typed_text_write(relmq__buf *out, amqp_bytes_t text);
+void relmq__typed_text_write(relmq__buf *out, const char *name, amqp_bytes_t text);
 
 /** The reverse, into the message's pool. False: `why` says what is wrong, "" when memory ran out. */
 bool relmq__typed_table_read(relmq__msg *m, const json_t *in, amqp_table_t *out, char *why, size_t why_size);

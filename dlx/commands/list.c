@@ -5,6 +5,7 @@
 #include "dlx/commands/spool.h"
 #include "dlx/commands/summary.h"
 #include "program/table.h"
+#include "json/write.h"
 
 enum { QUEUE_COLUMN = 3, MANY = 100 };
 
@@ -13,7 +14,6 @@ typedef struct listing {
 	relmq__spool spool;
 	relmq__table table;
 	relmq__summary groups;
-	relmq__buf line;
 	const char *by; /* NULL: each message by itself */
 	bool json;
 	bool nomem;
@@ -48,13 +48,12 @@ static void print_row(relmq__table *t, const relmq__parked *m)
 
 static void print_json(listing *l, const relmq__msg *msg, const relmq__parked *m)
 {
-	relmq__buf_reset(&l->line);
-	relmq__buf_adds(&l->line, "{");
-	relmq__parked_members(&l->line, m);
-	relmq__buf_addf(&l->line, ",\"body_bytes\":%zu}\n", msg->body.len);
-	l->nomem = l->line.failed;
-	if (!l->nomem)
-		(void) fwrite(l->line.data, 1, l->line.len, l->spool.out);
+	relmq__buf line = { 0 };
+	relmq__json_object(&line, NULL);
+	relmq__parked_members(&line, m);
+	relmq__json_uint(&line, "body_bytes", msg->body.len);
+	relmq__json_end_object(&line);
+	l->nomem = !relmq__json_put(&line, l->spool.out);
 }
 
 static relmq__fate list_one(void *arg, relmq__msg *msg, const relmq__parked *m)
@@ -125,6 +124,5 @@ int relmq__dlx_list(const relmq__settings *s, const relmq__args *a)
 	l.groups.by = (unsigned) relmq__args_number(a, "--by", 0);
 	status = list_all(&l, s);
 	relmq__summary_free(&l.groups);
-	relmq__buf_free(&l.line);
 	return status;
 }

@@ -9,6 +9,7 @@
 #include "base/utf8.h"
 #include "program/table.h"
 #include "records/reason.h"
+#include "json/write.h"
 
 enum { TEXT_MAX = RELMQ__FOLDED_MAX, GROUPS_MAX = 100000, WIDTH = 120 };
 
@@ -131,24 +132,16 @@ static int compare_counts(const void *a, const void *b)
 	return x->count != y->count ? (x->count < y->count ? 1 : -1) : strcmp(x->same, y->same);
 }
 
-static void add_age(relmq__buf *line, const char *name, int64_t age_s)
+static bool print_json(const relmq__summary *s, const relmq__group *g, FILE *out)
 {
-	if (age_s >= 0)
-		relmq__buf_addf(line, ",\"%s\":%lld", name, (long long) age_s);
-	else
-		relmq__buf_addf(line, ",\"%s\":null", name);
-}
-
-static bool print_json(const relmq__summary *s, const relmq__group *g, relmq__buf *line, FILE *out)
-{
-	relmq__buf_reset(line);
-	relmq__buf_addf(line, "{\"%s\":", traits[s->by].name);
-	relmq__buf_add_json_bytes(line, g->text, strlen(g->text));
-	relmq__buf_addf(line, ",\"count\":%llu", (unsigned long long) g->count);
-	add_age(line, "oldest_s", g->oldest_s);
-	add_age(line, "newest_s", g->newest_s);
-	relmq__buf_adds(line, "}\n");
-	return !line->failed && fwrite(line->data, 1, line->len, out) == line->len;
+	relmq__buf line = { 0 };
+	relmq__json_object(&line, NULL);
+	relmq__json_id(&line, traits[s->by].name, g->text);
+	relmq__json_uint(&line, "count", g->count);
+	relmq__json_count(&line, "oldest_s", g->oldest_s);
+	relmq__json_count(&line, "newest_s", g->newest_s);
+	relmq__json_end_object(&line);
+	return relmq__json_put(&line, out);
 }
 
 static void print_row(relmq__table *t, const relmq__group *g)
@@ -164,15 +157,13 @@ bool relmq__summary_print(relmq__summary *s, FILE *out, bool json)
 	const relmq__table_column columns[] = { { "COUNT", 8, .right = true }, { "OLDEST", 6, .whole = true },
 		{ "NEWEST", 6, .whole = true }, { traits[s->by].title, .width = WIDTH }, { 0 } };
 	relmq__table t = { out, .columns = columns };
-	relmq__buf line = { 0 };
 	bool ok = true;
 	if (s->count > 0)
 		qsort(s->groups, s->count, sizeof(relmq__group *), compare_counts);
 	for (size_t i = 0; i < s->count && ok; i++)
 		if (json)
-			ok = print_json(s, s->groups[i], &line, out);
+			ok = print_json(s, s->groups[i], out);
 		else
 			print_row(&t, s->groups[i]);
-	relmq__buf_free(&line);
 	return ok;
 }

@@ -212,7 +212,7 @@ relmq_code relmq__ladder_declare(relmq__conn *c, const relmq__dlx_queue *q, relm
 	return declare_all(c, q, ALL, err);
 }
 
-/* --- existence --- -------------------------------------------------------------------------------- */
+/* --- existence -------------------------------------------------------------------------------- */
 
 relmq_code relmq__ladder_find(relmq__conn *c, const char *queue, relmq__queue_info *info, relmq_error *err)
 {

@@ -4,12 +4,14 @@
 #include <string.h>
 #include <time.h>
 
+#include "json/write.h"
+
 static const char *text(amqp_bytes_t bytes)
 {
 	return bytes.bytes != NULL ? bytes.bytes : "";
 }
 
-/* --- x-death: why the broker moved a message, latest first -- ----------------------------------- */
+/* --- x-death: why the broker moved a message, latest first ------------------------------------- */
 
 static const amqp_field_value_t *death_field(const amqp_field_value_t *death, const char *name)
 {
@@ -106,24 +108,15 @@ void relmq__parked_read(const relmq__msg *msg, const char *work_queue, relmq__pa
 	read_origin(msg, deaths, out);
 }
 
-static void add_text(relmq__buf *out, const char *name, const char *value)
-{
-	relmq__buf_adds(out, name);
-	relmq__buf_add_json_bytes(out, value, value != NULL ? strlen(value) : 0);
-}
-
 void relmq__parked_members(relmq__buf *out, const relmq__parked *m)
 {
-	add_text(out, "\"id\":", m->id);
-	add_text(out, ",\"key\":", m->key);
-	add_text(out, ",\"type\":", m->type);
-	add_text(out, ",\"queue\":", m->queue);
-	add_text(out, ",\"exchange\":", m->exchange);
-	add_text(out, ",\"routing_key\":", m->routing_key);
-	relmq__buf_addf(out, ",\"attempts\":%lld,\"age_s\":", (long long) m->attempts);
-	if (m->age_s >= 0)
-		relmq__buf_addu(out, (uint64_t) m->age_s);
-	else
-		relmq__buf_adds(out, "null");
-	add_text(out, ",\"reason\":", m->reason);
+	relmq__json_id(out, "id", m->id);
+	relmq__json_id(out, "key", m->key);
+	relmq__json_id(out, "type", m->type);
+	relmq__json_id(out, "queue", m->queue);
+	relmq__json_id(out, "exchange", m->exchange);
+	relmq__json_id(out, "routing_key", m->routing_key);
+	relmq__json_int(out, "attempts", m->attempts);
+	relmq__json_count(out, "age_s", m->age_s);
+	relmq__json_id(out, "reason", m->reason);
 }

@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "dlx/ladder/parked.h"
 #include "mq/typed_json.h"
+#include "json/write.h"
 
 enum { SHORTSTR_MAX = 255 };
 
@@ -30,36 +31,23 @@ enum { TEXTS = sizeof(texts) / sizeof(texts[0]) };
 
 /* --- writing ------------------------------------------------------------------------------- */
 
-static void add_name(relmq__buf *out, const char *name, const char **between)
-{
-	relmq__buf_addf(out, "%s\"%s\":", *between, name);
-	*between = ",";
-}
-
-static void add_number(relmq__buf *out, const char *name, bool there, int64_t value, const char **between)
-{
-	if (!there)
-		return;
-	add_name(out, name, between);
-	relmq__buf_addf(out, "%lld", (long long) value);
-}
-
 void relmq__parked_props_write(relmq__buf *out, const amqp_basic_properties_t *p)
 {
-	const char *between = "";
-	relmq__buf_adds(out, "{");
+	relmq__json_object(out, NULL);
 	for (size_t i = 0; i < TEXTS; i++) {
 		amqp_bytes_t value;
 		if ((p->_flags & texts[i].flag) == 0)
 			continue;
 		memcpy(&value, (const char *) p + texts[i].at, sizeof(value));
-		add_name(out, texts[i].name, &between);
-		relmq__typed_text_write(out, value);
+		relmq__typed_text_write(out, texts[i].name, value);
 	}
-	add_number(out, "delivery_mode", (p->_flags & AMQP_BASIC_DELIVERY_MODE_FLAG) != 0, p->delivery_mode, &between);
-	add_number(out, "priority", (p->_flags & AMQP_BASIC_PRIORITY_FLAG) != 0, p->priority, &between);
-	add_number(out, "timestamp", (p->_flags & AMQP_BASIC_TIMESTAMP_FLAG) != 0, (int64_t) p->timestamp, &between);
-	relmq__buf_adds(out, "}");
+	if ((p->_flags & AMQP_BASIC_DELIVERY_MODE_FLAG) != 0)
+		relmq__json_int(out, "delivery_mode", p->delivery_mode);
+	if ((p->_flags & AMQP_BASIC_PRIORITY_FLAG) != 0)
+		relmq__json_int(out, "priority", p->priority);
+	if ((p->_flags & AMQP_BASIC_TIMESTAMP_FLAG) != 0)
+		relmq__json_int(out, "timestamp", (int64_t) p->timestamp);
+	relmq__json_end_object(out);
 }
 
 /* The broker rewrites these headers at each delivery, so they are no part of the message. */
@@ -110,12 +98,6 @@ void relmq__parked_headers_write(relmq__buf *out, const relmq__msg *msg)
 	free(sorted);
 }
 
-static void add_text(relmq__buf *out, const char *name, amqp_bytes_t value)
-{
-	relmq__buf_addf(out, ",\"%s\":", name);
-	relmq__typed_text_write(out, value);
-}
-
 /* The facts that a person searches for, named as in `list --json`. */
 static void add_summary(relmq__buf *out, const relmq__msg *msg, const char *queue)
 {
@@ -127,32 +109,27 @@ static void add_summary(relmq__buf *out, const relmq__msg *msg, const char *queu
 		{ "routing_key", what.routing_key }, { "reason", what.reason } };
 	for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
 		if (members[i].text != NULL)
-			add_text(out, members[i].name, amqp_cstring_bytes(members[i].text));
-	relmq__buf_addf(out, ",\"attempts\":%lld", (long long) what.attempts);
+			relmq__typed_text_write(out, members[i].name, amqp_cstring_bytes(members[i].text));
+	relmq__json_int(out, "attempts", what.attempts);
 }
 
 void relmq__parked_to_json(relmq__buf *out, const relmq__msg *msg, const char *queue)
 {
-	relmq__buf_adds(out, "{\"id\":");
+	relmq__json_object(out, NULL);
 	if ((msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0)
-		relmq__typed_text_write(out, msg->props.message_id);
+		relmq__typed_text_write(out, "id", msg->props.message_id);
 	else
-		relmq__buf_adds(out, "null");
-	add_text(out, "queue", amqp_cstring_bytes(queue));
+		relmq__json_null(out, "id");
+	relmq__typed_text_write(out, "queue", amqp_cstring_bytes(queue));
 	add_summary(out, msg, queue);
-	relmq__buf_adds(out, ",\"properties\":");
-	relmq__parked_props_write(out, &msg->props);
-	relmq__buf_adds(out, ",\"headers\":");
-	relmq__parked_headers_write(out, msg);
-	if (relmq__is_json_text(msg->body)) {
-		relmq__buf_adds(out, ",\"body\":");
-		relmq__buf_add_json(out, msg->body.bytes, msg->body.len);
-	} else {
-		relmq__buf_adds(out, ",\"body_base64\":\"");
-		relmq__base64_add(out, msg->body.bytes, msg->body.len);
-		relmq__buf_adds(out, "\"");
-	}
-	relmq__buf_adds(out, "}\n");
+	relmq__parked_props_write(relmq__json_name(out, "properties"), &msg->props);
+	relmq__parked_headers_write(relmq__json_name(out, "headers"), msg);
+	if (relmq__is_json_text(msg->body)) /* an empty body may be NULL, and must not become null */
+		relmq__buf_add_json(relmq__json_name(out, "body"), msg->body.bytes, msg->body.len);
+	else
+		relmq__json_base64(out, "body_base64", msg->body.bytes, msg->body.len);
+	relmq__json_end_object(out);
+	relmq__buf_adds(out, "\n");
 }
 
 /* --- reading ------------------------------------------------------------------------------- */
