@@ -9,6 +9,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/utf8.h"
+#include "db/list.h"
 #include "db/literal.h"
 #include "dlx/ladder/parked.h"
 #include "dlx/table/parked_json.h"
@@ -143,23 +144,19 @@ relmq_code relmq__parked_table_write(relmq__parked_table *t, relmq_error *err)
 	" FROM message_parked FORCE INDEX (replay) WHERE replayed_at IS NULL AND replay_at <= " \
 	"NOW(6)"
 
-/* Joins "[1,2,3]" as a table. With IN (...) the server may scan all rows and wait for other sessions' locks. */
-static void join_rows(relmq__buf *sql, const uint64_t *ids, size_t count)
+static void join_rows(relmq__buf *sql, const char *head, const uint64_t *ids, size_t count)
 {
-	relmq__buf_adds(sql, "JSON_TABLE('[");
+	relmq__buf_reset(sql);
+	relmq__list_begin(sql, head);
 	for (size_t i = 0; i < count; i++)
-		relmq__buf_addf(sql, "%s%llu", i > 0 ? "," : "", (unsigned long long) ids[i]);
-	relmq__buf_adds(sql,
-	    "]', '$[*]' COLUMNS (id BIGINT UNSIGNED PATH '$')) j"
-	    " STRAIGHT_JOIN message_parked p FORCE INDEX (PRIMARY) ON p.id = j.id");
+		relmq__list_number(sql, ids[i]);
+	relmq__list_end(sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_parked", "p"));
 }
 
 static relmq_code update_rows(
     relmq__parked_table *t, const char *change, const uint64_t *ids, size_t count, relmq_error *err)
 {
-	relmq__buf_reset(&t->sql);
-	relmq__buf_adds(&t->sql, "UPDATE ");
-	join_rows(&t->sql, ids, count);
+	join_rows(&t->sql, "UPDATE", ids, count);
 	relmq__buf_adds(&t->sql, change);
 	relmq_code code = relmq__db_run(t->db, &t->sql, NULL, err);
 	relmq__buf_reset(&t->sql);
@@ -243,9 +240,7 @@ static relmq_code read_rows(
 	uint64_t damaged[RELMQ__TAKE_MAX];
 	size_t damaged_count = 0;
 	MYSQL_RES *res = NULL;
-	relmq__buf_reset(&t->sql);
-	relmq__buf_adds(&t->sql, "SELECT p.id, p.queue, p.msg_id, p.properties, p.headers, p.payload FROM ");
-	join_rows(&t->sql, ids, taken);
+	join_rows(&t->sql, "SELECT p.id, p.queue, p.msg_id, p.properties, p.headers, p.payload FROM", ids, taken);
 	relmq_code code = relmq__db_ask(t->db, &t->sql, &res, err);
 	relmq__buf_reset(&t->sql);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
@@ -274,13 +269,12 @@ relmq_code relmq__parked_table_take(
 	relmq_code code = relmq__db_number(t->db, "SELECT 1" DUE " LIMIT 1", 0, &any, err);
 	if (code != RELMQ_OK || any == 0)
 		return code;
-	code = relmq__db_execf(t->db, NULL, err, "START TRANSACTION");
+	code = relmq__db_begin(t->db, err);
 	if (code == RELMQ_OK)
 		code = lease(t, ids, &taken, err);
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(t->db, NULL, err, "COMMIT");
+	code = relmq__db_finish(t->db, code, err);
 	if (code != RELMQ_OK)
-		return relmq__db_give_up(t->db, code);
+		return code;
 	RELMQ_FAIL_POINT("watch.taken");
 	if (taken > 0)
 		code = read_rows(t, ids, taken, rows, count, err);
