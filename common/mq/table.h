@@ -29,7 +29,7 @@ bool relmq__table_from_json(relmq__msg *m, const char *text, size_t len, amqp_ta
 
 /** Append text as a JSON string; what is not UTF-8 becomes "base64:..." as above. */
 void relmq__bytes_to_json(relmq__buf *out, amqp_bytes_t bytes);
-/** Append the table as a JSON object. */
+/** Append the table as a JSON object. As in json/write.h, a comma comes first if `out` ends with a value. */
 void relmq__table_to_json(relmq__buf *out, const amqp_table_t *table);
 
 #endif

@@ -25,8 +25,9 @@
 #include "base/buf.h"
 #include "mq/message.h"
 
+/** Both append a value as json/write.h does. */
 void relmq__typed_table_write(relmq__buf *out, const amqp_table_t *table);
-/** Append text as above: as a JSON string where possible. */
+/** A JSON string where possible. `name` is the member's name, or NULL. */
 void relmq__typed_text_write(relmq__buf *out, const char *name, amqp_bytes_t text);
 
 /** The reverse, into the message's pool. False: `why` says what is wrong, "" when memory ran out. */

@@ -133,7 +133,7 @@ static const relmq__config_key publisher_keys[] = {
 	    .help = "Duration of a relay's lease on its rows. When a relay dies, a relay on another machine can "
 	            "take over after this time" },
 	{ "poll_max", DURATION(publisher_settings, poll_max_ms), .fallback = "20ms", .min = 1, .max = 5 * SECOND,
-	    .help = "Maximum polling interval for the outbox, while the relay has no rows to send" },
+	    .help = "Maximum polling interval for the outbox, while the relay has too few rows to send" },
 	{ "confirm_timeout", DURATION(publisher_settings, confirm_timeout_ms), .fallback = "30s", .min = SECOND,
 	    .max = 60 * MINUTE,
 	    .help = "Time-out for a publisher confirm. It starts when the broker has received the whole message, "

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "settings/keys.h"
+#include "json/write.h"
 
 /* What is wrong with the value of a key. */
 typedef struct fault {
@@ -126,9 +127,12 @@ static relmq_code add_queue(relmq__consumer_settings *c, const char *queue, cons
 		return relmq__fail_nomem(err);
 	c->queues = all;
 	relmq__consumer_queue *added = memset(&all[c->queue_count++], 0, sizeof(*all));
-	relmq__buf_adds(&text, "{\"handler\":{\"kind\":\"saga\"},\"queue\":");
-	relmq__buf_add_json(&text, queue, strlen(queue));
-	relmq__buf_adds(&text, "}");
+	relmq__json_object(&text, NULL);
+	relmq__json_string(&text, "queue", queue);
+	relmq__json_object(&text, "handler");
+	relmq__json_string(&text, "kind", "saga");
+	relmq__json_end_object(&text);
+	relmq__json_end_object(&text);
 	relmq_code rc = text.failed ? relmq__fail_nomem(err)
 	                            : relmq__config_read_text(relmq__consumer_queue_keys, file, text.data, added, err);
 	relmq__buf_free(&text);
