@@ -63,6 +63,8 @@ Test(watchdog, the_thread_ends_with_the_last_watch_and_comes_back)
 	}
 }
 
+/* The thread sanitizer cannot start a thread after the fork of a process that has threads. */
+#ifndef __SANITIZE_THREAD__
 Test(watchdog, a_child_bounds_new_and_inherited_connections)
 {
 	relmq__watch inherited, unused, own;
@@ -86,3 +88,4 @@ Test(watchdog, a_child_bounds_new_and_inherited_connections)
 	relmq__watch_remove(&inherited);
 	relmq__watch_remove(&unused);
 }
+#endif
