@@ -266,8 +266,7 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	            "queue that receives the commands of that step, which must be in the same file" },
 	{ "handler", SECTION(consumer_queue, handler, relmq__handler_settings), .flags = RELMQ__CONFIG_REQUIRED,
 	    .sub = handler_keys,
-	    .help = "The handler for the messages of this queue; required. A key whose description begins with a "
-	            "kind, such as sql or http, applies to that kind only" },
+	    .help = "The queue's handler; required. A key marked with a kind, such as sql, applies to that kind only" },
 	{ .key = NULL },
 };
 
