@@ -13,14 +13,13 @@
 #include "program/help.h"
 
 enum { OPERAND = 1, FIRST_ROW = 256 }; /* results of getopt_long() */
-enum { ROWS_MAX = 64, LIST_SIZE = 200 };
+enum { LIST_SIZE = 200 };
 
 #define DURATION "a duration such as 90s, 5m or 3d"
 
 typedef struct parser {
 	relmq__args *args;
-	const relmq__option *rows[ROWS_MAX]; /* grows with the command and the subcommand */
-	struct option longs[ROWS_MAX + 1];
+	struct option longs[RELMQ__ARGS_VALID_MAX + 1]; /* args->valid; both grow with the command and the subcommand */
 	int count;
 } parser;
 
@@ -96,9 +95,9 @@ static int64_t read_value(relmq__args *a, const relmq__option *o, const char *te
 static void allow(parser *p, const relmq__option *o)
 {
 	for (; o != NULL && o->name != NULL; o++, p->count++) {
-		if (p->count == ROWS_MAX)
+		if (p->count == RELMQ__ARGS_VALID_MAX)
 			abort();
-		p->rows[p->count] = o;
+		p->args->valid[p->count] = o;
 		p->longs[p->count] = (struct option){ .name = o->name + strlen("--"),
 			.has_arg = o->value != NULL ? required_argument : no_argument,
 			.val = FIRST_ROW + p->count };
@@ -116,7 +115,7 @@ static void take_option(parser *p, int result, const char *word)
 {
 	relmq__args *a = p->args;
 	int row = (result == '?' || result == ':' ? optopt : result) - FIRST_ROW;
-	const relmq__option *o = row >= 0 ? p->rows[row] : NULL;
+	const relmq__option *o = row >= 0 ? a->valid[row] : NULL;
 	if (strcmp(word, "-h") == 0) {
 		a->options[a->option_count++] = (relmq__arg){ "--help", "", 0 };
 	} else if (o == NULL || !is_spelled_out(o, word)) {
@@ -124,6 +123,7 @@ static void take_option(parser *p, int result, const char *word)
 		refuse(a, "no such option%s: %s%s", a->command != NULL ? " here" : "", word,
 		    may_be_id ? "; write -- before such an id" : "");
 	} else if (result == ':') {
+		a->lacks_value = o;
 		refuse(a, "%s needs %s", o->name, o->takes == RELMQ__TAKES_DURATION ? DURATION : "a value");
 	} else if (result == '?') {
 		refuse(a, "%s takes no value", o->name);
@@ -196,7 +196,8 @@ bool relmq__args_parse(relmq__args *a, const relmq__program *program, int argc, 
 			take_operand(&p, optarg);
 		else
 			take_option(&p, result, argv[at]);
-	for (at++; at < argc; at++) /* after "--" */
+	a->literal = at < argc;
+	for (at++; at < argc; at++)
 		take_operand(&p, argv[at]);
 	if (lacks_subcommand(a))
 		refuse_subcommand(a, NULL);

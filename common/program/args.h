@@ -8,6 +8,8 @@
 
 #include "program/usage.h"
 
+enum { RELMQ__ARGS_VALID_MAX = 64 };
+
 typedef struct relmq__arg { /* one use of an option */
 	const char *name;   /* with its dashes */
 	const char *text;   /* "" if the option takes no value */
@@ -22,6 +24,10 @@ struct relmq__args { /* all texts are borrowed from argv */
 	size_t option_count, operand_count;
 	char misuse[1024]; /* the first mistake; or "" */
 	bool early_misuse; /* the mistake stands before the command's name, or is that name */
+	/* What holds at the end of the line, for the completion: */
+	const relmq__option *valid[RELMQ__ARGS_VALID_MAX + 1]; /* ends with NULL */
+	const relmq__option *lacks_value;                      /* or NULL */
+	bool literal;                                          /* after "--" */
 };
 
 /** Uses getopt_long(), so only for the main thread. Reads on after a mistake, to find a later --help. False: out of

@@ -24,9 +24,6 @@ typedef enum mode { RUN, CHECK_CONFIG, SHOW_CONFIG, HELP_CONFIG, VERSION, HELP }
 typedef struct call { /* what the command line asks for */
 	mode mode;
 	const char *config; /* NULL: defaults */
-	const relmq__command *command;
-	int argc;
-	char **argv; /* of the command */
 	relmq__args args;
 } call;
 
@@ -75,66 +72,8 @@ static int finish(int status)
 
 /* --- command line ------------------------------------------------------------------- */
 
-static bool mode_of(const char *arg, mode *m)
-{
-	static const struct {
-		const char *option;
-		mode mode;
-	} modes[] = {
-		{ "--check-config", CHECK_CONFIG },
-		{ "--show-config", SHOW_CONFIG },
-		{ "--help-config", HELP_CONFIG },
-		{ "--version", VERSION },
-		{ "--help", HELP },
-		{ "-h", HELP },
-	};
-	for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++)
-		if (strcmp(arg, modes[i].option) == 0) {
-			*m = modes[i].mode;
-			return true;
-		}
-	return false;
-}
-
-/* Takes a common option at argv[*i] and moves *i past the value. 1: taken, 0: not a common option, -1: bad usage. */
-static int take_option(call *c, int argc, char **argv, int *i)
-{
-	static const char config[] = "--config";
-	const size_t len = sizeof(config) - 1;
-	const char *arg = argv[*i];
-	mode m;
-	if (mode_of(arg, &m)) {
-		if (m > c->mode) /* --help wins over --version, and so on */
-			c->mode = m;
-		return 1;
-	}
-	if (strncmp(arg, config, len) != 0 || (arg[len] != '=' && arg[len] != '\0'))
-		return 0;
-	c->config = NULL;
-	if (arg[len] == '=')
-		c->config = arg + len + 1;
-	else if (*i + 1 < argc)
-		c->config = argv[++*i];
-	if (c->config != NULL && c->config[0] != '\0')
-		return 1;
-	(void) relmq__program_misuse("--config needs a file");
-	return -1;
-}
-
-static int set_command(call *c, const char *name)
-{
-	const relmq__command *k = program->commands;
-	if (k == NULL)
-		return relmq__program_misuse("takes no operand: %s", name);
-	while (k->name != NULL && strcmp(k->name, name) != 0)
-		k++;
-	if (k->name == NULL)
-		return relmq__program_misuse("no such command: %s", name);
-	c->command = k;
-	return RELMQ__EXIT_OK;
-}
-
-static int parse_by_tables(call *c)
+/* Once the command is known, --help and its like win over a mistake. Returns an exit status. */
+static int parse(call *c, int argc, char **argv)
 {
 	static const char *const modes[] = { [CHECK_CONFIG] = "--check-config",
 		[SHOW_CONFIG] = "--show-config",
@@ -142,49 +81,20 @@ static int parse_by_tables(call *c)
 		[VERSION] = "--version",
 		[HELP] = "--help" };
 	const relmq__args *a = &c->args;
-	c->command = a->command;
-	for (mode m = CHECK_CONFIG; m <= HELP; m++)
-		if (relmq__args_has(a, modes[m]))
-			c->mode = m;
-	if (a->misuse[0] != '\0' && (a->early_misuse || c->mode == RUN))
-		return relmq__program_misuse("%s", a->misuse);
-	if (relmq__args_has(a, "--config"))
-		c->config = relmq__args_text(a, "--config");
-	return c->config != NULL && c->config[0] == '\0' ? relmq__program_misuse("--config needs a file")
-	                                                 : RELMQ__EXIT_OK;
-}
-
-/* Moves the command's operands to the front of argv, over the arguments that are already parsed. */
-static int parse(call *c, int argc, char **argv)
-{
-	bool literal = false; /* after "--" */
-	const char *env = getenv("RELMQ_CONFIG");
-	*c = (call){ .mode = RUN, .config = env != NULL && env[0] != '\0' ? env : NULL };
 	if (!relmq__args_parse(&c->args, program, argc, argv))
 		return relmq__program_fail("out of memory");
-	if (c->args.command != NULL && c->args.command->run_argv == NULL)
-		return parse_by_tables(c);
-	c->argv = argv;
-	for (int i = 1; i < argc; i++) {
-		int taken = literal ? 0 : take_option(c, argc, argv, &i);
-		int status = RELMQ__EXIT_OK;
-		if (taken < 0)
-			return RELMQ__EXIT_USAGE;
-		if (taken > 0)
-			continue;
-		literal = literal || strcmp(argv[i], "--") == 0;
-		if (c->command != NULL)
-			argv[c->argc++] = argv[i];
-		else if (argv[i][0] == '-' && argv[i][1] != '\0')
-			status = relmq__program_misuse("no such option: %s", argv[i]);
-		else
-			status = set_command(c, argv[i]);
-		if (status != RELMQ__EXIT_OK)
-			return status;
-	}
-	argv[c->argc] = NULL;
-	if (c->mode == RUN && program->commands != NULL && c->command == NULL)
+	for (mode m = CHECK_CONFIG; m <= HELP; m++) /* the last one wins */
+		if (relmq__args_has(a, modes[m]))
+			c->mode = m;
+	const char *env = getenv("RELMQ_CONFIG"), *named = relmq__args_text(a, "--config");
+	if ((named != NULL && named[0] == '\0') ||
+	    (a->lacks_value != NULL && strcmp(a->lacks_value->name, "--config") == 0))
+		return relmq__program_misuse("--config needs a file");
+	if (a->misuse[0] != '\0' && (a->early_misuse || c->mode == RUN))
+		return relmq__program_misuse("%s", a->misuse);
+	if (c->mode == RUN && program->commands != NULL && a->command == NULL)
 		return relmq__program_misuse("which command?");
+	c->config = named != NULL ? named : env != NULL && env[0] != '\0' ? env : NULL;
 	return RELMQ__EXIT_OK;
 }
 
@@ -209,15 +119,7 @@ static void warn_unverified(const char *name, const relmq__tls_settings *tls)
 static bool asks_for_daemon(const call *c)
 {
 	const char *name = program->daemon_command;
-	return c->command == NULL || (name != NULL && strcmp(c->command->name, name) == 0);
-}
-
-static int run_command(const call *c, const relmq__settings *s)
-{
-	const relmq__command *sub = c->args.subcommand;
-	if (c->command->run_argv != NULL)
-		return c->command->run_argv(s, c->argc, c->argv);
-	return (sub != NULL && sub->run != NULL ? sub : c->command)->run(s, &c->args);
+	return c->args.command == NULL || (name != NULL && strcmp(c->args.command->name, name) == 0);
 }
 
 static int run(const call *c, const relmq__settings *s)
@@ -227,7 +129,7 @@ static int run(const call *c, const relmq__settings *s)
 	warn_unverified("rabbitmq", &s->rabbitmq.tls);
 	int status = asks_for_daemon(c) ? relmq__daemon_start(c->config, s) : RELMQ__EXIT_OK;
 	if (status == RELMQ__EXIT_OK)
-		status = c->command != NULL ? run_command(c, s) : program->run(s);
+		status = c->args.command != NULL ? c->args.command->run(s, &c->args) : program->run(s);
 	relmq__daemon_end();
 	return status;
 }
@@ -293,24 +195,29 @@ static int with_settings(call *c)
 	return status;
 }
 
+static int answer(call *c)
+{
+	if (c->mode == HELP)
+		relmq__help_print(program, c->args.command);
+	else if (c->mode == VERSION)
+		(void) printf("%s %s\n", program->name, relmq_version());
+	else if (c->mode == HELP_CONFIG)
+		return relmq__settings_reference(stdout) ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
+	else
+		return with_settings(c);
+	return RELMQ__EXIT_OK;
+}
+
 int relmq__program_main(const relmq__program *p, int argc, char **argv)
 {
-	static call c;
+	call c = { .mode = RUN };
 	program = p;
 	keep_standard_files();
 	relmq__init_if_first();
 	(void) signal(SIGPIPE, SIG_IGN);
 	int status = parse(&c, argc, argv);
-	if (status != RELMQ__EXIT_OK)
-		return status;
-	if (c.mode == HELP)
-		relmq__help_print(p, c.command);
-	else if (c.mode == VERSION)
-		(void) printf("%s %s\n", p->name, relmq_version());
-	else if (c.mode == HELP_CONFIG)
-		status = relmq__settings_reference(stdout) ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
-	else
-		status = with_settings(&c);
+	if (status == RELMQ__EXIT_OK)
+		status = answer(&c);
 	relmq__args_free(&c.args);
 	relmq__daemon_exit(status);
 	return finish(status);

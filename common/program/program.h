@@ -1,8 +1,5 @@
 /* program/program.h - the common frame of the four programs: options, configuration, signals, log and exit status. A
- * main.c has a table and one call. Knows no MySQL and no AMQP.
- *
- * Every program takes the common options of help.c, before or after the command. Any other option is bad usage before
- * the command, and is passed to the command otherwise. All arguments after "--" are passed to the command. */
+ * main.c has a table and one call. Knows no MySQL and no AMQP. */
 #ifndef RELMQ_PROGRAM_PROGRAM_H
 #define RELMQ_PROGRAM_PROGRAM_H
 

@@ -39,9 +39,7 @@ typedef struct relmq__command {
 	const char *name;
 	const char *operands; /* as --help shows them: "[--yes] QUEUE"; or NULL */
 	const char *help;
-	/** For a command that still reads its own options. */
-	int (*run_argv)(const relmq__settings *s, int argc, char **argv);
-	/** Returns the exit status. NULL in a subcommand: the function of its command runs. */
+	/** Returns the exit status. A subcommand has no function: that of its command runs. */
 	int (*run)(const relmq__settings *s, const relmq__args *a);
 	const relmq__option *options;             /* also for its subcommands; or NULL */
 	bool filters;                             /* the command also takes the program's filters */

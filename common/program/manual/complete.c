@@ -4,69 +4,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "program/help.h"
 #include "program/manual/manual.h"
 #include "settings/keys.h"
 
-enum { COMMON, INHERITED, OWN, FILTERS, TABLES };
-
 typedef struct place { /* what the words before the cursor have settled */
-	const relmq__program *program;
-	const char *config;                   /* or NULL */
-	const relmq__command *commands;       /* one of these comes next; or NULL */
-	const relmq__option *options[TABLES]; /* each may be NULL */
-	const relmq__option *for_subcommands; /* options that must follow the subcommand; or NULL */
-	const relmq__option *awaits_value;    /* or NULL */
-	relmq__offer operands;
-	bool literal; /* after "--" */
+	relmq__args args;
+	const char *config; /* or NULL */
 } place;
-
-/* --- the words before the cursor ---------------------------------------------------- */
-
-static const relmq__option *find_option(const place *at, const char *word)
-{
-	size_t len = strcspn(word, "=");
-	for (size_t i = 0; i < TABLES; i++)
-		for (const relmq__option *o = at->options[i]; o != NULL && o->name != NULL; o++)
-			if (strlen(o->name) == len && strncmp(o->name, word, len) == 0)
-				return o;
-	return NULL;
-}
-
-/* An unknown name leads to the row of zeros, which offers nothing. */
-static void pass_command(place *at, const char *name)
-{
-	const relmq__command *c = at->commands;
-	while (c->name != NULL && strcmp(c->name, name) != 0)
-		c++;
-	at->commands = c->subcommands;
-	at->options[INHERITED] = at->for_subcommands;
-	at->for_subcommands = c->options;
-	at->options[OWN] = c->subcommands == NULL ? c->options : NULL;
-	at->options[FILTERS] = c->filters ? at->program->filters : NULL;
-	at->operands = c->offer;
-}
-
-static void pass_word(place *at, const char *word)
-{
-	const relmq__option *o = find_option(at, word);
-	const char *equals = strchr(word, '=');
-	if (at->awaits_value != NULL) {
-		if (strcmp(at->awaits_value->name, "--config") == 0)
-			at->config = word;
-		at->awaits_value = NULL;
-	} else if (strcmp(word, "--") == 0) {
-		at->literal = true;
-	} else if (o != NULL && o->value != NULL) {
-		at->awaits_value = o;
-		if (equals != NULL)
-			pass_word(at, equals + 1);
-	} else if (word[0] != '-' && at->commands != NULL) {
-		pass_command(at, word);
-	}
-}
-
-/* --- offers ------------------------------------------------------------------------- */
 
 /* A control character would break the lines, or act on the terminal. A menu has room for the help's first clause. */
 static void offer(const char *word, const char *help)
@@ -109,7 +53,7 @@ static void offer_configured(const char *config, relmq__offer kind)
 /* Prints the first two lines, and the names of that kind. `rest` is the part of `word` that they replace. */
 static void begin_offers(const place *at, relmq__offer kind, const char *word, const char *rest)
 {
-	const relmq__manual *m = at->program->manual;
+	const relmq__manual *m = at->args.program->manual;
 	(void) printf("%s\n%.*s\n", kind == RELMQ__OFFER_FILE ? "files" : "words", (int) (rest - word), word);
 	if (kind == RELMQ__OFFER_QUEUE || kind == RELMQ__OFFER_SAGA || kind == RELMQ__OFFER_CHECK)
 		offer_configured(at->config, kind);
@@ -137,32 +81,47 @@ static void offer_values(const place *at, const relmq__option *o, const char *wo
 /* Options appear after a dash, and where there is nothing else to offer. */
 static void offer_words(const place *at, const char *word)
 {
-	bool options =
-	    !at->literal && (word[0] == '-' || (at->commands == NULL && at->operands == RELMQ__OFFER_NOTHING));
-	begin_offers(at, options ? RELMQ__OFFER_NOTHING : at->operands, word, word);
-	for (size_t i = 0; options && i < TABLES; i++)
-		for (const relmq__option *o = at->options[i]; o != NULL && o->name != NULL; o++)
-			offer(o->name, o->help);
-	for (const relmq__command *c = at->commands; !options && c != NULL && c->name != NULL; c++)
+	const relmq__args *a = &at->args;
+	const relmq__command *last = a->subcommand != NULL ? a->subcommand : a->command;
+	const relmq__command *next = last != NULL ? last->subcommands : a->early_misuse ? NULL : a->program->commands;
+	relmq__offer operands = last != NULL ? last->offer : RELMQ__OFFER_NOTHING;
+	bool options = !a->literal && (word[0] == '-' || (next == NULL && operands == RELMQ__OFFER_NOTHING));
+	begin_offers(at, options ? RELMQ__OFFER_NOTHING : operands, word, word);
+	for (size_t i = 0; options && a->valid[i] != NULL; i++)
+		offer(a->valid[i]->name, a->valid[i]->help);
+	for (const relmq__command *c = next; !options && c != NULL && c->name != NULL; c++)
 		offer(c->name, c->help);
 }
 
-void relmq__manual_complete(const relmq__program *p, int count, char **words)
+/* The option that `word` names as "--name=..."; or NULL. */
+static const relmq__option *joined_option(const relmq__args *a, const char *word)
+{
+	for (size_t i = 0; !a->literal && a->valid[i] != NULL; i++) {
+		size_t len = strlen(a->valid[i]->name);
+		if (strncmp(a->valid[i]->name, word, len) == 0 && word[len] == '=')
+			return a->valid[i];
+	}
+	return NULL;
+}
+
+static void offer_for(place *at, const char *word)
+{
+	const relmq__option *joined = joined_option(&at->args, word);
+	if (relmq__args_has(&at->args, "--config"))
+		at->config = relmq__args_text(&at->args, "--config");
+	if (at->args.lacks_value != NULL)
+		offer_values(at, at->args.lacks_value, word, word);
+	else if (joined != NULL)
+		offer_values(at, joined, word, word + strlen(joined->name) + 1);
+	else
+		offer_words(at, word);
+}
+
+void relmq__manual_complete(const relmq__program *p, int argc, char **argv)
 {
 	const char *named = getenv("RELMQ_CONFIG");
-	place at = { .program = p,
-		.config = named != NULL ? named : p->default_config,
-		.commands = p->commands,
-		.options[COMMON] = relmq__common_options };
-	for (int i = 0; i < count - 1 && !at.literal; i++)
-		pass_word(&at, words[i]);
-	const char *word = words[count - 1];
-	const char *equals = strchr(word, '=');
-	const relmq__option *joined = equals != NULL && !at.literal ? find_option(&at, word) : NULL;
-	if (at.awaits_value != NULL)
-		offer_values(&at, at.awaits_value, word, word);
-	else if (joined != NULL)
-		offer_values(&at, joined, word, equals + 1);
-	else
-		offer_words(&at, word);
+	place at = { .config = named != NULL ? named : p->default_config };
+	if (relmq__args_parse(&at.args, p, argc - 1, argv))
+		offer_for(&at, argv[argc - 1]);
+	relmq__args_free(&at.args);
 }

@@ -16,7 +16,7 @@ int relmq__manual_main(const relmq__program *p, int argc, char **argv)
 	else if (argc == 2 && strcmp(argv[1], "--man-page-config") == 0)
 		ok = relmq__manual_config_page(&built);
 	else if (argc > 2 && strcmp(argv[1], "--complete") == 0)
-		relmq__manual_complete(&built, argc - 2, argv + 2);
+		relmq__manual_complete(&built, argc - 1, argv + 1);
 	else
 		return relmq__program_main(&built, argc, argv);
 	return ok && fflush(stdout) == 0 && !ferror(stdout) ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;

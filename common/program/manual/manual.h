@@ -16,9 +16,9 @@ void relmq__manual_page(const relmq__program *p);
 /** Prints relmq.json(5). False: out of memory. */
 bool relmq__manual_config_page(const relmq__program *p);
 
-/** `words` are the arguments up to the cursor, without the shell's quotes; there is at least one. Prints these lines:
+/** From argv[1] on: the words up to the cursor, without the shell's quotes; there is at least one. Prints these lines:
  *  "files" or "words"; the start of the last word that stays, such as "--queue="; and for "words", all that can follow
  *  that start, each with a tab and its help. Reads no password, contacts no server, and reports no error. */
-void relmq__manual_complete(const relmq__program *p, int count, char **words);
+void relmq__manual_complete(const relmq__program *p, int argc, char **argv);
 
 #endif

@@ -1,4 +1,4 @@
-"""The tables of the programs in PATH against their parsers, and the help and man pages against the tables."""
+"""The tables of the programs in PATH against the parser, and the help and man pages against the tables."""
 
 import os
 import re
@@ -31,45 +31,56 @@ def commands(*words):
 
 
 def options_in(*patterns):
-    """The options that the parsers in these files compare a word with."""
-    files = [file for pattern in patterns for file in ROOT.glob(pattern) if file.name != "main.c"]
-    return {option for file in files for option in re.findall(r'"(--[a-z][a-z-]*)=?"', file.read_text())}
+    """The options that the code in these files asks for."""
+    files = [file for pattern in patterns for file in ROOT.glob(pattern) if file.name not in ("main.c", "help.c")]
+    return {option for file in files for option in re.findall(r'"(--[a-z][a-z-]*)"', file.read_text())}
 
 
 COMMON = options_in("common/program/program.c")
+ALL = [command for program in PROGRAMS for command in commands(program)]
+VALUES = {"--by": "key", "--body": "hex", "--indexes": "all"}  # any other option takes "1" or "1s"
 
 
-def accepts(command, option):
-    """The last word is always refused, so the command never runs."""
-    return not re.search(f"(option|here:|operand:) {option}[ ;]", run(*command, option, "1", "--0", status=2).stderr)
+def refusal(*words):
+    """The first mistake in the words. A last word that is always refused keeps the command from running."""
+    return re.sub(r"^\S+: | here| \(--help tells more\)\n", "", run(*words, "--0", status=2).stderr)
 
 
 class Tables(unittest.TestCase):
-    def test_every_option_of_a_parser_is_in_a_table(self):
+    def test_every_option_of_a_table_is_read_and_no_other(self):
         for program, folder in PROGRAMS.items():
             listed = {option for command in commands(program) for option in offers(*command, "-")}
             self.assertEqual(listed, COMMON | options_in(f"{folder}/**/*.c"))
 
-    def test_each_command_lists_exactly_what_it_accepts(self):
-        for command in commands("relmq") + commands("relmq-dlx"):
-            name = command[1]
-            if command[0] == "relmq":
-                tried = options_in(f"admin/{name}.c", f"admin/{name}/**/*.c")
-            elif name in ("declare", "import", "watch"):  # these parse all filters, and refuse the others afterwards
-                tried = options_in(f"dlx/commands/{name}.c") | {"--queue"}
-            else:
-                tried = options_in(f"dlx/commands/{name}.c", "dlx/commands/options/*.c")
-            accepted = {option for option in tried if accepts(command, option)}
-            self.assertEqual(set(offers(*command, "-")) - COMMON, accepted, command)
+    def test_every_option_takes_both_spellings_or_no_value(self):
+        fine = "no such option: --0"
+        for command in ALL:
+            text = run(*command[:2], "--help").stdout
+            for option in offers(*command, "-"):
+                with self.subTest(command=command, option=option):
+                    kind = re.search(rf"^ +{option} (\S*)", text, re.M)[1]
+                    value = VALUES.get(option, "1s" if kind == "DURATION" else "1")
+                    if kind:
+                        self.assertEqual(refusal(*command, option, value), fine)
+                        self.assertEqual(refusal(*command, f"{option}={value}"), fine)
+                    elif option not in COMMON:  # those would win over the mistake
+                        self.assertEqual(refusal(*command, option), fine)
+                        self.assertEqual(refusal(*command, f"{option}=1"), f"{option} takes no value")
+
+    def test_a_command_refuses_the_options_of_the_others(self):
+        for command in ALL:
+            others = {option for other in ALL if other[0] == command[0] for option in offers(*other, "-")}
+            for option in others - set(offers(*command, "-")):
+                self.assertEqual(refusal(*command, option), f"no such option: {option}", command)
 
     def test_subcommands_and_choices_are_those_that_a_refusal_names(self):
         for line in "outbox", "saga", "outbox list --status", "saga list --state":
             words = ["relmq", *line.split()]
-            named = re.search(r"(?:can|takes) (.*?)(, not|, or several| \()", run(*words, "0", status=2).stderr)[1]
+            named = re.search(r"takes (.*?)(, not|, or several| \()", run(*words, "0", status=2).stderr)[1]
             self.assertEqual(list(offers(*words, "")), re.split(", | or | and ", named))
 
     def test_help_has_every_option_within_80_columns(self):
-        for command in (command for program in PROGRAMS for command in commands(program)):
+        for command in ALL:
             text = run(*command[:2], "--help").stdout
             self.assertLessEqual(set(offers(*command, "-")), set(re.findall(r"^ +(--\S+)", text, re.M)))
             self.assertLessEqual(max(map(len, text.splitlines())), 80)

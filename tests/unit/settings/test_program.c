@@ -13,28 +13,34 @@
 
 /* --- two programs ------------------------------------------------------------------- */
 
-static int echo(const relmq__settings *s, int argc, char **argv)
+static int echo(const relmq__settings *s, const relmq__args *a)
 {
 	(void) printf("window %lld", (long long) s->publisher.window);
-	for (int i = 0; i < argc; i++)
-		(void) printf(" [%s]", argv[i]);
-	(void) printf("%s\n", argv[argc] == NULL ? "" : " not ended by NULL");
+	for (size_t i = 0; i < a->operand_count; i++)
+		(void) printf(" [%s]", a->operands[i]);
+	for (size_t i = 0; i < a->option_count; i++)
+		if (strcmp(a->options[i].name, "--config") != 0)
+			(void) printf(
+			    " %s:%s:%lld", a->options[i].name, a->options[i].text, (long long) a->options[i].number);
+	if (a->subcommand != NULL)
+		(void) printf(" %s, n is %lld", a->subcommand->name, (long long) relmq__args_number(a, "--n", -1));
+	(void) printf("%s\n", a->operands[a->operand_count] == NULL ? "" : " not ended by NULL");
 	return RELMQ__EXIT_OK;
 }
 
-static int fail(const relmq__settings *s, int argc, char **argv)
+static int fail(const relmq__settings *s, const relmq__args *a)
 {
 	(void) s;
-	(void) argv;
-	return argc > 0 ? relmq__program_misuse("takes no %s", argv[0]) : relmq__program_fail("two\nlines");
+	return a->operand_count > 0 ? relmq__program_misuse("takes no %s", a->operands[0])
+	                            : relmq__program_fail("two\nlines");
 }
 
 /* Reports that the command waits, then waits for a stop. "deaf" ignores the stop; "asks-not" never calls
  * relmq__program_stop(). */
-static int wait_long(const relmq__settings *s, int argc, char **argv)
+static int wait_long(const relmq__settings *s, const relmq__args *a)
 {
 	(void) s;
-	bool asks = argc == 0 || strcmp(argv[0], "asks-not") != 0;
+	bool asks = a->operand_count == 0 || strcmp(a->operands[0], "asks-not") != 0;
 	const volatile sig_atomic_t *stop = asks ? relmq__program_stop() : NULL;
 	(void) printf("up\n");
 	(void) fflush(stdout);
@@ -42,19 +48,35 @@ static int wait_long(const relmq__settings *s, int argc, char **argv)
 		(void) poll(NULL, 0, 10000);
 	(void) printf("stopping\n");
 	(void) fflush(stdout);
-	if (argc > 0)
+	if (a->operand_count > 0)
 		for (;;)
 			(void) poll(NULL, 0, 10000);
 	return RELMQ__EXIT_STOPPED;
 }
 
+static const relmq__option echo_options[] = {
+	{ "--yes", .help = "" },
+	{ "--key", "K", .help = "" },
+	{ "--name", "N", .help = "", .min = 1, .max = 3 },
+	{ "--age", "D", .help = "", .takes = RELMQ__TAKES_DURATION, .min = 1 },
+	{ "--by", "W", .help = "", .takes = RELMQ__TAKES_CHOICE, .choices = "a bb c" },
+	{ "--count", "N", .help = "", .takes = RELMQ__TAKES_NUMBER, .min = 1 },
+	{ 0 },
+};
+static const relmq__option filters[] = { { "--n", "N", .help = "", .takes = RELMQ__TAKES_NUMBER, .max = 9 }, { 0 } };
+static const relmq__command subcommands[] = { { "in", .help = "", .filters = true }, { "out", .help = "" }, { 0 } };
+
 static const relmq__command commands[] = {
-	{ "wait", "[HOW]", "wait", .run_argv = wait_long },
-	{ "echo", "[WORD]...", "print operands", .run_argv = echo },
-	{ "fail", NULL, "fail", .run_argv = fail },
+	{ "wait", "[HOW]", "wait", .run = wait_long },
+	{ "echo", "[WORD]...", "print operands", .run = echo, .options = echo_options },
+	{ "go", NULL, "go", .run = echo, .options = echo_options, .subcommands = subcommands },
+	{ "bare", NULL, "bare", .run = echo, .no_operands = true },
+	{ "fail", NULL, "fail", .run = fail },
 	{ .name = NULL },
 };
-static const relmq__program tool = { .name = "tool", .summary = "a tool", .commands = commands };
+static const relmq__program tool = {
+	.name = "tool", .summary = "a tool", .commands = commands, .filters = filters, .filters_help = ""
+};
 
 static int stopping[2]; /* a pipe: stop() to run() */
 
@@ -163,11 +185,41 @@ static const struct {
 	const char *out, *err; /* expected prefixes; "": no output at all */
 } lines[] = {
 	{ { "echo" }, 0, "window 1000\n", "" },
-	{ { "echo", "a", "--yes", "-h1" }, 0, "window 1000 [a] [--yes] [-h1]\n", "" },
+	{ { "echo", "a", "--yes", "-", "" }, 0, "window 1000 [a] [-] [] --yes::0\n", "" },
+	{ { "echo", "--key", "-h", "--key=--", "--key", "--" }, 0, "window 1000 --key:-h:0 --key:--:0 --key:--:0\n",
+	    "" },
+	{ { "echo", "--key", "--config", "--key=", "--key=a=b" }, 0,
+	    "window 1000 --key:--config:0 --key::0 --key:a=b:0\n", "" },
+	{ { "echo", "--age=2s", "--by", "c", "--count=7" }, 0, "window 1000 --age:2s:2000 --by:c:2 --count:7:7\n", "" },
+	{ { "go", "--yes", "in", "--n=1", "x", "--n", "0" }, 0, "window 1000 [x] --yes::0 --n:1:1 --n:0:0 in, n is 0\n",
+	    "" },
+	{ { "go", "out" }, 0, "window 1000 out, n is -1\n", "" },
+	{ { "--", "echo", "--", "-h" }, 0, "window 1000 [--] [-h]\n", "" },
+	{ { "go" }, 2, "", "tool: go takes in or out (" },
+	{ { "go", "up" }, 2, "", "tool: go takes in or out, not up (" },
+	{ { "go", "out", "--n=1" }, 2, "", "tool: no such option here: --n=1 (" },
+	{ { "go", "in", "--n=10", "--n=1" }, 2, "", "tool: --n takes a number from 0 to 9, not 10 (" },
+	{ { "go", "in", "--n=" }, 2, "", "tool: --n takes a number" },
+	{ { "bare", "x" }, 2, "", "tool: bare takes no operand: x (" },
+	{ { "echo", "-h1" }, 2, "", "tool: no such option here: -h1; write -- before such an id (" },
+	{ { "echo", "--ye" }, 2, "", "tool: no such option here: --ye (" },
+	{ { "echo", "--ke=a" }, 2, "", "tool: no such option here: --ke=a (" },
+	{ { "--vers" }, 2, "", "tool: no such option: --vers (" },
+	{ { "--version=1" }, 2, "", "tool: --version takes no value (" },
+	{ { "echo", "--key" }, 2, "", "tool: --key needs a value (" },
+	{ { "echo", "--name=" }, 2, "", "tool: --name takes a name of 1 to 3 bytes (" },
+	{ { "echo", "--name=abcd" }, 2, "", "tool: --name takes a name of 1 to 3 bytes (" },
+	{ { "echo", "--age=0s" }, 2, "", "tool: --age takes a duration" },
+	{ { "echo", "--by=b" }, 2, "", "tool: --by takes a, bb or c, not b (" },
+	{ { "echo", "--count=+1" }, 2, "", "tool: --count takes a number from 1 up, not +1 (" },
+	{ { "echo", "--count=9223372036854775808" }, 2, "", "tool: --count takes a number from 1 up" },
+	{ { "echo", "--nope", "-h" }, 0, "tool - a tool\n", "" },
+	{ { "go", "--help" }, 0, "tool - a tool\n", "" },
+	{ { "nope", "--help" }, 2, "", "tool: no such command: nope (" },
 	{ { "--config", "good.json", "echo", "a" }, 0, "window 5 [a]\n", "" },
 	{ { "echo", "a", "--config", "good.json", "b" }, 0, "window 5 [a] [b]\n", "" },
 	{ { "echo", "--config=good.json" }, 0, "window 5\n", "" },
-	{ { "echo", "--", "--config=good.json", "--help" }, 0, "window 1000 [--] [--config=good.json] [--help]\n", "" },
+	{ { "echo", "--", "--config=good.json", "--help" }, 0, "window 1000 [--config=good.json] [--help]\n", "" },
 	{ { "fail" }, 1, "", "tool: two\\x0alines\n" },
 	{ { "fail", "x" }, 2, "", "tool: takes no x (--help tells more)\n" },
 	{ { NULL }, 2, "", "tool: which command? (--help tells more)\n" },
@@ -197,6 +249,7 @@ Test(program, command_lines)
 {
 	(void) scratch_text("good.json", "{\"publisher\":{\"window\":5}}");
 	(void) scratch_text("bad.json", "{\"log\":5}");
+	(void) setenv("POSIXLY_CORRECT", "1", 1); /* must not end the options at the first operand */
 	cr_assert_eq(chdir(scratch), 0);
 	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
 		child c;
