@@ -7,12 +7,6 @@
 #include "outbox/indexes.h"
 #include "program/program.h"
 
-enum {
-	IDLE_S = 60,            /* longest idle time of the session between two statements */
-	LOCK_WAIT_S = 10,       /* longest wait for a table that an open transaction has read */
-	ALTER_MAX_MS = 86400000 /* an index of a large table is built in one statement        */
-};
-
 /* Returns an exit status. */
 static int read_target(const char *text, int *target)
 {
@@ -69,11 +63,7 @@ int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a)
 	int status = to != NULL ? read_target(to, &target) : RELMQ__EXIT_OK;
 	if (status != RELMQ__EXIT_OK)
 		return status;
-	patient.read_timeout_ms = ALTER_MAX_MS;
-	relmq_code code = relmq__db_open_any(&db, &patient, LOCK_WAIT_S, true, &err);
-	/* The read time-out is a day, but a dead client must not keep the migration lock for that long. */
-	if (code == RELMQ_OK)
-		code = relmq__db_execf(&db, NULL, &err, "SET SESSION wait_timeout = %d", IDLE_S);
+	relmq_code code = relmq__migrate_open(&db, &patient, &err);
 	if (code == RELMQ_OK)
 		code = relmq__migrate_to(&db, &relmq__versions, target, print_note, &done, &err);
 	if (code == RELMQ_OK)
