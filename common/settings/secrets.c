@@ -49,7 +49,10 @@ static relmq_code set_secret(char **secret, const relmq__buf *text, relmq_error 
 {
 	free(*secret);
 	*secret = text->len > 0 ? strndup(text->data, text->len) : strdup("");
-	return *secret != NULL && !text->failed ? RELMQ_OK : relmq__fail_nomem(err);
+	if (*secret != NULL && !text->failed)
+		return RELMQ_OK;
+	(void) relmq__fail_nomem(err);
+	return RELMQ_ENOMEM;
 }
 
 static void wipe(relmq__buf *text)
