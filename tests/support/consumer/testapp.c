@@ -1,4 +1,4 @@
-/* support/consumer/testapp.c - see testapp.h. */
+/* support/consumer/testapp.c - opens, runs and ends an embedded consumer. */
 #include "support/consumer/testapp.h"
 
 #include <criterion/criterion.h>

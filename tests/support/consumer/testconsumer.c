@@ -1,4 +1,4 @@
-/* support/consumer/testconsumer.c - see testconsumer.h. */
+/* support/consumer/testconsumer.c - declares the queues, publishes the messages and counts their effects. */
 #include "support/consumer/testconsumer.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* support/consumer/testdlx.c - see testdlx.h. */
+/* support/consumer/testdlx.c - one call of relmq-dlx. */
 #include "support/consumer/testdlx.h"
 
 #include <string.h>

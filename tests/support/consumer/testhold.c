@@ -1,4 +1,4 @@
-/* support/consumer/testhold.c - see testhold.h. */
+/* support/consumer/testhold.c - makes and removes the file at which a fail point waits. */
 #include "support/consumer/testhold.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* support/env/testchance.c - see testchance.h. */
+/* support/env/testchance.c - hashes a seed into choices. */
 #include "support/env/testchance.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* support/env/testdb.c - see testdb.h. */
+/* support/env/testdb.c - creates and drops the process's database. */
 #include "support/env/testdb.h"
 
 #include <criterion/criterion.h>

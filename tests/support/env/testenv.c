@@ -1,4 +1,4 @@
-/* support/env/testenv.c - see testenv.h: the environment of a test, database and broker. */
+/* support/env/testenv.c - a test's database, configuration and queues. */
 #include "support/env/testenv.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* support/env/testproc.c - see testenv.h: programs and the stack's script. */
+/* support/env/testproc.c - starts and ends programs, and calls the stack's script. */
 #include <criterion/criterion.h>
 #include <criterion/logging.h>
 #include <errno.h>

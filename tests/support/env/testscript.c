@@ -1,4 +1,4 @@
-/* support/env/testscript.c - see testscript.h. */
+/* support/env/testscript.c - runs a script and keeps its output. */
 #include "support/env/testscript.h"
 
 #include <criterion/criterion.h>

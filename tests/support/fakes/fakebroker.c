@@ -1,4 +1,4 @@
-/* support/fakes/fakebroker.c - see fakebroker.h: the thread that reads the client's frames. fakesay.c writes the
+/* support/fakes/fakebroker.c - the thread that reads the client's frames. fakesay.c writes the
  * broker's frames. */
 #include "support/fakes/fakebroker.h"
 

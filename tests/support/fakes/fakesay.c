@@ -1,4 +1,4 @@
-/* support/fakes/fakesay.c - see fakebroker.h: the commands with which a test drives the broker. */
+/* support/fakes/fakesay.c - the commands with which a test drives the scripted broker. */
 #include <sched.h>
 #include <stdarg.h>
 #include <stdio.h>

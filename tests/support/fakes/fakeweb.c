@@ -1,4 +1,4 @@
-/* support/fakes/fakeweb.c - see fakeweb.h. */
+/* support/fakes/fakeweb.c - reads requests, and writes the test's answers. */
 #include "support/fakes/fakeweb.h"
 
 #include <arpa/inet.h>

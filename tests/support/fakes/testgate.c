@@ -1,4 +1,4 @@
-/* support/fakes/testgate.c - see testgate.h. One thread and poll(). */
+/* support/fakes/testgate.c - the proxy: one thread and poll(). */
 #include "support/fakes/testgate.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,4 @@
-/* support/handlers/testexec.c - see testexec.h. */
+/* support/handlers/testexec.c - configures exec_handler.py, and reads its record. */
 #include "support/handlers/testexec.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* support/handlers/testhttp.c - see testhttp.h. */
+/* support/handlers/testhttp.c - opens the http handler against the scripted server. */
 #include "support/handlers/testhttp.h"
 
 #include <criterion/criterion.h>

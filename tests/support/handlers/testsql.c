@@ -1,4 +1,4 @@
-/* support/handlers/testsql.c - see testsql.h. */
+/* support/handlers/testsql.c - builds deliveries, and runs them through the sql handler. */
 #include "support/handlers/testsql.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* support/outbox/testadmin.c - see testadmin.h. */
+/* support/outbox/testadmin.c - writes rows in each state, and runs `relmq outbox`. */
 #include "support/outbox/testadmin.h"
 
 #include <stdarg.h>

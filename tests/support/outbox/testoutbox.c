@@ -1,4 +1,4 @@
-/* support/outbox/testoutbox.c - see testoutbox.h. */
+/* support/outbox/testoutbox.c - writes numbered rows, and checks their arrival. */
 #include "support/outbox/testoutbox.h"
 
 #include <criterion/criterion.h>

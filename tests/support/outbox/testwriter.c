@@ -1,4 +1,4 @@
-/* support/outbox/testwriter.c - see testwriter.h. */
+/* support/outbox/testwriter.c - opens the application's connection and its writer. */
 #include "support/outbox/testwriter.h"
 
 #include <criterion/criterion.h>
