@@ -24,6 +24,8 @@ MISTAKES = [
     ("consumer/d.c", "\t" + "x" * 117, "121 columns"),
     ("common/base/a.c", '#include "base/b.h"', "include circle"),
     ("common/base/d.c", '#include "consumer/c.h"', "consumer lies above common/base"),
+    ("admin/d.c", '#include "consumer/c.h"', "of another program"),
+    ("consumer/d.c", "/* consumer/d.c - see c.h. */", "say the file's job"),
     ("new/d.c", '#include "base/a.h"', "in no layer"),
     ("docs/0.md", "[a](consumer/c.h)", "docs/consumer/c.h, which does not exist"),
     ("docs/0.md", "[a](../README.md#gone)", "no heading #gone"),

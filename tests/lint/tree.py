@@ -36,6 +36,12 @@ RETIRED = {
 LAYERS = ["include", "common/base", "common/json", "common/settings", "common/http", "common/sql", "common/db",
           "common/mq", "common/schema", "common/outbox", "common/records", "common/child", "common/program",
           "publisher", "dlx", "consumer", "admin", "examples", "tests"]
+# A program's parts are its own. These are the only headers of a program that another program may include.
+PROGRAMS = ("publisher/", "dlx/", "consumer/", "admin/")
+DOORS = {
+    "admin/": ("publisher/store/backlog.h", "dlx/ladder/ladder.h", "consumer/saga/operate.h"),
+    "consumer/": ("dlx/ladder/", "dlx/table/"),  # it sends failed messages into the ladder and the table
+}
 INCLUDE_ROOTS = ["", "common", "include", "tests"]
 
 DATA = re.compile(r"^tests/fuzz/(corpus|found)/|/recorded/|\.(json|json\.in|png|svg)$")
@@ -81,6 +87,12 @@ def check_words(tree: Tree) -> Findings:
             yield f"{path}:{number}: {found[0]} is a case id: describe the case instead"
 
 
+def check_headings(tree: Tree) -> Findings:
+    for path, text in tree.items():
+        if path.startswith((*PROGRAMS, "common/")) and re.match(r"/\* \S+ - see \S+\.h\b", text):
+            yield f"{path}:1: the first comment points to a header: say the file's job"
+
+
 def check_width(tree: Tree) -> Findings:
     for path, number, line in lines(tree):
         width = len(line.expandtabs(4))
@@ -101,8 +113,14 @@ def layer(path: str) -> int | None:
     return next((index for index, folder in enumerate(LAYERS) if path.startswith(folder + "/")), None)
 
 
+def is_private(path: str, target: str) -> bool:
+    program = path.split("/")[0] + "/"
+    return program in PROGRAMS and target.startswith(PROGRAMS) and not target.startswith(
+        (program, *DOORS.get(program, ())))
+
+
 def check_includes(tree: Tree) -> Findings:
-    """Includes that run upwards, and circles. A source file and the header of the same name count as one."""
+    """Includes that run upwards or into another program, and circles. x.c and x.h count as one."""
     users: dict[str, list[str]] = {}
     for path, number, target in includes(tree):
         own, other = layer(path), layer(target)
@@ -110,6 +128,8 @@ def check_includes(tree: Tree) -> Findings:
             yield f"{path}:{number}: {path if own is None else target} is in no layer: see LAYERS in tests/lint/tree.py"
         elif other > own:
             yield f"{path}:{number}: includes {target}, but {LAYERS[other]} lies above {LAYERS[own]}"
+        elif is_private(path, target):
+            yield f"{path}:{number}: includes {target} of another program: move what both need to common/"
         if path[:-2] != target[:-2]:
             users.setdefault(target[:-2], []).append(path[:-2])
     while True:
@@ -159,7 +179,7 @@ def check_paths(tree: Tree) -> Findings:
 
 
 CHECKS: dict[str, Callable[[Tree], Findings]] = {
-    "words": check_words, "width": check_width,
+    "words": check_words, "headings": check_headings, "width": check_width,
     "includes": check_includes, "links": check_links, "paths": check_paths,
 }
 
