@@ -1,8 +1,8 @@
 % ctl.erl - runs the calls of rabbitmqctl in one lasting VM, because a start of the tool costs twenty times as much as
 % its work. The code that runs is the installed tool's own. ctl.sh starts this VM, whose home is the variable CTL_DIR.
 %
-% Each line in the pipe `calls` names a folder with the file `arguments`. The call writes the files `out` and `err`
-% there, and then its exit status into the pipe `status`. Calls run side by side.
+% Each line in the pipe `calls` names a folder with the file `arguments`. The call writes the files `out`, `err`
+% and `status` there, and then a line into the pipe `wake`. Calls run side by side.
 
 Home = os:getenv("CTL_DIR"),
 {ok, Sections} = escript:extract(hd(init:get_plain_arguments()), []),
@@ -41,8 +41,9 @@ Call = fun(Folder) ->
     end,
     ets:delete(Errors, Out),
     [ok, ok] = [file:close(Out), file:close(Err)],
-    {ok, Pipe} = file:open(filename:join(Folder, status), [read, write, raw]), % never waits for a reader
-    file:write(Pipe, io_lib:format("~b~n", [Status]))
+    {ok, Pipe} = file:open(filename:join(Folder, wake), [read, write, raw]), % never waits for a reader
+    ok = file:write_file(filename:join(Folder, status), integer_to_list(Status)),
+    file:write(Pipe, "\n")
 end,
 {ok, Calls} = file:open(filename:join(Home, calls), [read, write, raw]),
 % The first call finds the tool's commands, and two calls must not do that at once.

@@ -32,12 +32,14 @@ call_lasting() { # ARGS...
 	alive ctl || spawn_lasting
 	call=$(mktemp -d "$run/ctl/call.XXXXXX")
 	printf '%s\0' "$@" >"$call/arguments"
-	mkfifo "$call/status"
-	exec 3<>"$call/status" 4<>"$run/ctl/calls"
+	mkfifo "$call/wake"
+	exec 3<>"$call/wake" 4<>"$run/ctl/calls"
 	printf '%s\n' "${call##*/}" >&4
-	until read -r -t 1 status <&3; do
-		! ended ctl || fail_with_log "the VM of rabbitmqctl has ended" "$log/ctl.out"
+	# The pipe only wakes: a read that times out may have taken a part of the line.
+	until [[ -s $call/status ]]; do
+		read -r -t 1 _ <&3 || ! ended ctl || fail_with_log "the VM of rabbitmqctl has ended" "$log/ctl.out"
 	done
+	status=$(<"$call/status")
 	cat -- "$call/out"
 	cat -- "$call/err" >&2
 	rm -rf -- "$call"
