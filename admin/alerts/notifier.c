@@ -184,14 +184,14 @@ relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, re
 	n->settings = s;
 	atomic_init(&n->stop_at_ms, INT64_MAX);
 	if (relmq__recipient_is_set(a, RELMQ__TO_COMMAND) &&
-	    relmq__command_init(&n->command, a->command, a->command_count, a->directory, &why) != RELMQ_OK)
+	    relmq__child_command_init(&n->command, a->command, a->command_count, a->directory, &why) != RELMQ_OK)
 		return relmq__fail(err, why.code, why.flags, "alerts.command: %s", why.text);
 	return relmq__recipient_is_set(a, RELMQ__TO_URL) ? init_url(n, a, err) : RELMQ_OK;
 }
 
 void relmq__notifier_free(relmq__notifier *n)
 {
-	relmq__command_free(&n->command);
+	relmq__child_command_free(&n->command);
 	if (n->has_curl)
 		curl_global_cleanup();
 }

@@ -9,7 +9,7 @@
 
 typedef struct relmq__notifier {
 	const relmq__settings *settings;
-	relmq__command command;
+	relmq__child_command command;
 	bool has_curl;
 	_Atomic int64_t stop_at_ms; /* monotonic: sending gives up then, if alerts.timeout is not earlier */
 } relmq__notifier;

@@ -25,7 +25,7 @@ enum {
 
 typedef struct reader {
 	relmq__sink *sink;
-	relmq__command command;
+	relmq__child_command command;
 	relmq__child child;
 	relmq__check_line line;
 	uint64_t number; /* of the last line */
@@ -49,7 +49,7 @@ static void write_variables(char v[VARIABLES][VARIABLE_SIZE], const relmq__check
 }
 
 /* Replaces an inherited variable of the same name. */
-static relmq_code set_variable(relmq__command *c, char *variable, relmq_error *err)
+static relmq_code set_variable(relmq__child_command *c, char *variable, relmq_error *err)
 {
 	size_t i = 0;
 	while (c->environment[i] != NULL && strncmp(c->environment[i], variable, strcspn(variable, "=") + 1) != 0)
@@ -148,12 +148,13 @@ relmq_code relmq__output_read(
 		return relmq__fail_nomem(err);
 	r->sink = sink;
 	write_variables(r->variables, run, look);
-	relmq_code rc = relmq__command_init(&r->command, side->command, side->command_count, side->directory, err);
+	relmq_code rc =
+	    relmq__child_command_init(&r->command, side->command, side->command_count, side->directory, err);
 	for (size_t i = 0; rc == RELMQ_OK && i < VARIABLES; i++)
 		rc = set_variable(&r->command, r->variables[i], err);
 	if (rc == RELMQ_OK)
 		rc = run_child(r, err);
-	relmq__command_free(&r->command);
+	relmq__child_command_free(&r->command);
 	relmq__check_line_free(&r->line);
 	free(r);
 	return rc;

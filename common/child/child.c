@@ -62,7 +62,7 @@ static void close_others_on_exec(void)
 }
 
 /* Runs in the child after the fork of a process with many threads, so nothing here may take a lock. */
-static _Noreturn void execute(const relmq__command *c, int ends[PIPES][2], pid_t parent)
+static _Noreturn void execute(const relmq__child_command *c, int ends[PIPES][2], pid_t parent)
 {
 	sigset_t none;
 	(void) setpgid(0, 0);
@@ -85,7 +85,7 @@ static _Noreturn void execute(const relmq__command *c, int ends[PIPES][2], pid_t
 }
 
 /* Signals are blocked during the fork, so that the parent's signal handlers never run in the child. */
-static pid_t fork_child(const relmq__command *command, int ends[PIPES][2])
+static pid_t fork_child(const relmq__child_command *command, int ends[PIPES][2])
 {
 	sigset_t all, old;
 	pid_t parent = getpid();
@@ -111,7 +111,7 @@ static void close_parent_ends(relmq__child *c)
 
 static void *log_lines(void *arg);
 
-relmq_code relmq__child_start(relmq__child *c, const relmq__command *command, relmq_error *err)
+relmq_code relmq__child_start(relmq__child *c, const relmq__child_command *command, relmq_error *err)
 {
 	int ends[PIPES][2];
 	memset(c, 0, sizeof(*c));

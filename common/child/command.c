@@ -80,7 +80,7 @@ static relmq_code refuse(const char *program, const char *why, relmq_error *err)
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "exec %s: %s", program, why);
 }
 
-static relmq_code check(const relmq__command *c, relmq_error *err)
+static relmq_code check(const relmq__child_command *c, relmq_error *err)
 {
 	struct stat st;
 	int why = cannot_execute(c->program);
@@ -93,11 +93,11 @@ static relmq_code check(const relmq__command *c, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__command_init(
-    relmq__command *c, char *const *words, size_t count, const char *directory, relmq_error *err)
+relmq_code relmq__child_command_init(
+    relmq__child_command *c, char *const *words, size_t count, const char *directory, relmq_error *err)
 {
 	bool is_path = strchr(words[0], '/') != NULL;
-	*c = (relmq__command){ .directory = directory };
+	*c = (relmq__child_command){ .directory = directory };
 	c->argv = calloc(count + 1, sizeof(char *));
 	c->environment = copy_environment();
 	if (c->argv == NULL || c->environment == NULL)
@@ -109,7 +109,7 @@ relmq_code relmq__command_init(
 	return is_path ? relmq__fail_nomem(err) : refuse(words[0], "no such program in PATH", err);
 }
 
-void relmq__command_free(relmq__command *c)
+void relmq__child_command_free(relmq__child_command *c)
 {
 	free(c->program);
 	free(c->argv);

@@ -6,17 +6,17 @@
 
 #include <relmq/error.h>
 
-typedef struct relmq__command { /* read-only after init */
-	char *program;          /* the path at which the program was found */
-	char **argv;            /* ends with NULL, like `environment`; the strings of both are borrowed */
-	char **environment;     /* relmq's environment without its passwords */
+typedef struct relmq__child_command { /* read-only after init */
+	char *program;                /* the path at which the program was found */
+	char **argv;                  /* ends with NULL, like `environment`; the strings of both are borrowed */
+	char **environment;           /* relmq's environment without its passwords */
 	const char *directory;
-} relmq__command;
+} relmq__child_command;
 
 /** Finds the program as a shell does. `words` (at least one) and `directory` are borrowed. RELMQ_ECONFIG: the program
  *  is missing or not executable. Free `c` after a failure too. */
-RELMQ_CHECK relmq_code relmq__command_init(
-    relmq__command *c, char *const *words, size_t count, const char *directory, relmq_error *err);
-void relmq__command_free(relmq__command *c);
+RELMQ_CHECK relmq_code relmq__child_command_init(
+    relmq__child_command *c, char *const *words, size_t count, const char *directory, relmq_error *err);
+void relmq__child_command_free(relmq__child_command *c);
 
 #endif

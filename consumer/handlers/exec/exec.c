@@ -20,12 +20,12 @@ enum {
 
 typedef struct exec_handler {
 	relmq__handler base; /* must be the first member */
-	relmq__command command;
+	relmq__child_command command;
 	int64_t timeout_ms;
 } exec_handler;
 
 typedef struct exec_worker { /* one worker's own state */
-	const relmq__command *command;
+	const relmq__child_command *command;
 	relmq__child child;
 	relmq__talk talk;
 	relmq__outage outage; /* the child ended, or had to be ended */
@@ -150,7 +150,7 @@ static void detach(relmq__handler *h, void *own)
 static void close_exec(relmq__handler *h)
 {
 	exec_handler *e = (exec_handler *) h;
-	relmq__command_free(&e->command);
+	relmq__child_command_free(&e->command);
 	free(e);
 }
 
@@ -165,7 +165,7 @@ relmq_code relmq__handler_exec_open(
 		return relmq__fail_nomem(err);
 	e->base.ops = &ops;
 	e->timeout_ms = timeout_ms;
-	relmq_code code = relmq__command_init(&e->command, s->command, s->command_count, s->directory, err);
+	relmq_code code = relmq__child_command_init(&e->command, s->command, s->command_count, s->directory, err);
 	if (code == RELMQ_OK)
 		*out = &e->base;
 	else
