@@ -110,6 +110,9 @@ static int list_all(listing *l, const relmq__settings *s)
 		return relmq__program_fail("%s", err.text);
 	if (l->nomem)
 		return relmq__program_fail("list: out of memory");
+	if (l->groups.others > 0)
+		return relmq__program_fail("list: too many groups, so %llu message(s) are in none: add a filter",
+		    (unsigned long long) l->groups.others);
 	return status != RELMQ__EXIT_OK ? status : relmq__select_tell_missing(&l->selected, &w);
 }
 

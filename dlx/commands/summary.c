@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/failpoint.h"
 #include "base/utf8.h"
 #include "program/table.h"
 #include "records/reason.h"
@@ -102,7 +103,7 @@ bool relmq__summary_add(relmq__summary *s, const relmq__parked *m)
 	else
 		(void) snprintf(same, sizeof(same), "%s", text);
 	relmq__group **found = tfind(&(relmq__group){ .same = same }, &s->index, compare_names);
-	if (found == NULL && s->count == GROUPS_MAX) {
+	if (found == NULL && s->count == (size_t) RELMQ_FAIL_NUMBER("dlx.groups_max", GROUPS_MAX)) {
 		s->others++;
 		return true;
 	}

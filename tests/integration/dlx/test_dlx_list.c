@@ -230,6 +230,15 @@ static void expect(const char *start, const char *middle, const char *end)
 	cr_expect(printed(line), "no \"%s\" in:\n%s", line, output);
 }
 
+Test(dlx_list, groups_without_room_are_told)
+{
+	consumer_open(&e, &(setup){ 0 });
+	put_numbered(&e, parked(&e), 1, 5, 5, NULL);
+	proc p = env_start(&e, "relmq-dlx", "dlx.groups_max=3", (char *[]){ "list", "--by", "key", NULL });
+	cr_expect_eq(proc_wait(&p, 30000), 1);
+	cr_expect(proc_said(&p, "2 message(s) are in none"));
+}
+
 Test(dlx_list, show_tells_where_it_came_from)
 {
 	consumer_open(&e, &(setup){ .queue = "\"max_attempts\":2" });
