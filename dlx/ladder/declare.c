@@ -8,7 +8,7 @@
 #include "dlx/ladder/ladder.h"
 
 enum {
-	NATIVE_SINCE = 40301,
+	NATIVE_SINCE = 40301, /* has the feature; messages name 4.3.3, because earlier ones can lose messages */
 	UNLIMITED_SINCE = 40000,
 	ARGS_MAX = 9,
 	BASIC_ARGS = 2 /* a work queue's arguments before those for dead letters */
@@ -171,7 +171,7 @@ static relmq_code check_retry(const relmq__conn *c, const relmq__dlx_queue *q, r
 	if (q->retry != RELMQ__RETRY_NATIVE || relmq__conn_version(c) >= NATIVE_SINCE)
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "queue %.100s: retry \"native\" needs RabbitMQ 4.3.1 or later, which %.60s is not: use "
+	    "queue %.100s: retry \"native\" needs RabbitMQ 4.3.3 or later, which %.60s is not: use "
 	    "\"ladder\"",
 	    q->queue, c->hosts.text);
 }

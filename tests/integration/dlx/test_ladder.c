@@ -398,13 +398,13 @@ static const setup native = { .tiers = "\"300ms\"",
 static void refused_by_an_older_broker(void)
 {
 	RUN(1, "declare");
-	PRINTED("retry \"native\" needs RabbitMQ 4.3.1 or later");
+	PRINTED("retry \"native\" needs RabbitMQ 4.3.3 or later");
 	cr_assert_eq(env_ready(&e, e.queue), -1);
 	env_declare(&e, e.queue, NULL);
 	env_declare(&e, parked(&e), NULL);
 	consumer = consumer_start(&e, NULL);
 	cr_assert_eq(proc_wait(&consumer, SOON_MS), 2);
-	cr_assert(proc_said(&consumer, "retry \"native\" needs RabbitMQ 4.3.1 or later"));
+	cr_assert(proc_said(&consumer, "retry \"native\" needs RabbitMQ 4.3.3 or later"));
 }
 
 static void retried_by_the_queue(void)
