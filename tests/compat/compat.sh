@@ -59,9 +59,11 @@ enter() { # SYSTEM COMMAND...
 	shift
 	cp -- /etc/resolv.conf "$root/etc/resolv.conf"
 	# Tests need a terminal, and the fault run a disk of its own: the machine's devices, with new terminals.
+	# A test that makes a namespace needs a root that is a mount.
 	# shellcheck disable=SC2016
 	unshare --mount --pid --fork --kill-child bash -c '
-		mount -t proc proc "$0/proc" && mount --bind /dev "$0/dev" && mount -t tmpfs shm "$0/dev/shm" &&
+		mount --bind "$0" "$0" && mount -t proc proc "$0/proc" &&
+		mount --bind /dev "$0/dev" && mount -t tmpfs shm "$0/dev/shm" &&
 		mount -t devpts -o newinstance,ptmxmode=0666,mode=0620 devpts "$0/dev/pts" &&
 		exec chroot "$0" env -i "$@"' "$root" "${settings[@]}" /relmq/tests/compat/inside.sh "$@"
 }
