@@ -104,8 +104,8 @@ Test(sql_values, in_every_form_of_comparison)
 		"DELETE FROM carts WHERE id IN (SELECT id FROM (SELECT * FROM carts LIMIT 9) x WHERE x.customer = :payload.a)",
 		"DELETE FROM carts WHERE EXISTS (SELECT 1 FROM (SELECT 1) x WHERE customer = :payload.a)",
 		"DELETE FROM carts WHERE :payload.a IN (SELECT carts.customer)",
-		"DELETE FROM carts WHERE id IN (WITH x AS (SELECT * FROM carts LIMIT 9)"
-		" SELECT id FROM x WHERE customer = :payload.a)",
+		("DELETE FROM carts WHERE id IN (WITH x AS (SELECT * FROM carts LIMIT 9)"
+		 " SELECT id FROM x WHERE customer = :payload.a)"),
 		"DELETE c FROM carts c, JSON_TABLE(:payload, '$' COLUMNS (a INT PATH '$.a')) j WHERE customer = :payload.a",
 		"DELETE FROM carts WHERE customer = CONCAT(:payload.a)",
 		"DELETE c FROM carts c JOIN (SELECT :payload.a::text AS a) x ON customer = a",
