@@ -145,12 +145,7 @@ Test(neighbours, a_tier_that_gives_no_answer, .timeout = 180)
 	cr_expect_lt(took, ONCE_MS / 2 * RELMQ_TEST_SLOWER);
 	cr_expect(proc_said(&consumer, "gives no answer"));
 	consumer_stop(&consumer);
-	/* The tier took each publish that it had not answered. Such copies may come at any time, and nothing else. */
-	consumer = consumer_start(&e, NULL);
-	consumer_consumes(&consumer);
-	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "200ms")) == 0 && env_ready(&e, e.queue) == 0);
-	consumer_stop(&consumer);
-	cr_expect_eq(consumer_total(&consumer, "parked") + consumer_total(&consumer, "retried"), 0);
+	only_copies_are_left(&e, "200ms");
 	effects_are(&e, 1, 4);
 }
 

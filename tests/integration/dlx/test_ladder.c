@@ -355,7 +355,7 @@ Test(ladder, what_became_too_large_is_parked)
 	relmq__msg_free(msg);
 	free(body);
 	cr_assert(proc_said(&consumer, "its queue parks it, without the reason: told to retry"));
-	cr_assert_eq(env_ready(&e, e.queue), 0);
+	only_copies_are_left(&e, "300ms");
 }
 
 /* One of hundreds of failed messages closes the channel. Its neighbours are sent once more, not at every close. */

@@ -106,6 +106,16 @@ void consumer_stop(proc *p)
 	free(log);
 }
 
+void only_copies_are_left(env *e, const char *delay)
+{
+	proc p = consumer_start(e, NULL);
+	consumer_consumes(&p);
+	EVENTUALLY(CONFIRM_MS, env_ready(e, tier(e, delay)) == 0 && env_ready(e, e->queue) == 0);
+	consumer_stop(&p);
+	cr_expect_eq(consumer_total(&p, "parked"), 0);
+	cr_expect_eq(consumer_total(&p, "retried"), 0);
+}
+
 int dlx(env *e, char **output, ...)
 {
 	char *args[DLX_ARGS] = { NULL };

@@ -40,6 +40,9 @@ void consumer_consumes(proc *p);
 int64_t consumer_total(const proc *p, const char *what);
 /** Sends SIGTERM, and expects success. */
 void consumer_stop(proc *p);
+/** After a stop. A publish to a tier that was repeated leaves a copy, which may come at any time. Another consumer
+ *  empties that tier and the work queue, and must meet nothing that fails. */
+void only_copies_are_left(env *e, const char *delay);
 
 /** relmq-dlx with these operands (NULL-ended list): its exit status. */
 int dlx(env *e, char **output, ...) __attribute__((sentinel));

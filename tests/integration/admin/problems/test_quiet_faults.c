@@ -121,14 +121,15 @@ Test(quiet_faults, sessions_lacking)
 	configure_for_limited_account();
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM relmq_consumer WHERE report LIKE '%%1226%%'") == 1);
-	expect_answer("database-down", YES);
+	problem_await(&e, "database-down", NULL, YES); /* a session is free while the threads take turns */
 	problem_says("no session is left for this inspection");
 	cr_expect_neq(problem_answer(&e, "no-consumer", NULL), YES);
 
 	configure("");
 	problem_begins(&e, "sessions-lacking", e.queue);
 	problem_says("max_user_connections");
-	problem_says("needs 2 more");
+	EVENTUALLY(SOON_MS,
+	    problem_answer(&e, "sessions-lacking", e.queue) == YES && strstr(problem_entry, "needs 2 more") != NULL);
 	cr_expect_neq(problem_answer(&e, "no-consumer", NULL), YES);
 	on_account("ALTER USER", "WITH MAX_USER_CONNECTIONS 0");
 	problem_ends(&e, "sessions-lacking", e.queue);
