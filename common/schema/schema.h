@@ -11,7 +11,7 @@
 #ifndef RELMQ_SCHEMA_SCHEMA_H
 #define RELMQ_SCHEMA_SCHEMA_H
 
-/** The version that the programs need, and the newest that the first release accepts. */
+/** The version that the programs need, and the newest that 0.1.0 accepts. */
 enum { RELMQ__SCHEMA_BASE = 6 };
 
 typedef struct relmq__migration {

@@ -118,7 +118,7 @@ static relmq_code repair_findings(relmq__repairer *r, relmq__repair_report *out,
 	    result->check->repair.sql[0] != '\0')
 		return relmq__fail(err, RELMQ_ECONFIG, 0,
 		    "a repair could double a late message: give `expected` the message's id as a third column,"
-		    " or set repair.repeatable if the handler sets and does not add");
+		    " or set repair.repeatable if the handler is idempotent");
 	return repair_in_zone(r, out, err);
 }
 
