@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "db/literal.h"
+#include "db/purger.h"
 #include "json/write.h"
 
 #define MS_OF(time) "TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', " time ") DIV 1000"
@@ -203,12 +204,12 @@ relmq_code relmq__watched_save(relmq__db *db, const relmq__watched *span, relmq_
 relmq_code relmq__tickets_purge(relmq__db *db, int64_t before, relmq_error *err)
 {
 	literal limit = time_literal(before);
-	relmq_code rc = relmq__db_execf(db, NULL, err,
+	relmq_code rc = relmq__db_in_pages(db, RELMQ__PAGES_SOME, err,
 	    "DELETE FROM relmq_problem WHERE closed_at < %s"
-	    " OR (closed_at IS NULL AND opened_at IS NULL AND last_yes_at < %s - INTERVAL 1 DAY) LIMIT 1000",
+	    " OR (closed_at IS NULL AND opened_at IS NULL AND last_yes_at < %s - INTERVAL 1 DAY)",
 	    limit.sql, limit.sql);
 	if (rc == RELMQ_OK)
-		rc = relmq__db_execf(db, NULL, err, "DELETE FROM relmq_watch WHERE last_at < %s LIMIT 1000", limit.sql);
+		rc = relmq__db_in_pages(db, RELMQ__PAGES_SOME, err, "DELETE FROM relmq_watch WHERE last_at < %s", limit.sql);
 	return explain(rc, err);
 }
 

@@ -6,12 +6,13 @@
 #include <string.h>
 
 #include "db/literal.h"
+#include "db/purger.h"
 
 /* Locks belong to the whole server, and their names have 64 characters at most. */
 #define LOCK_NAME "CONCAT('relmq.check.', LEFT(SHA2(CONCAT(DATABASE(), '/%s'), 256), 40))"
 #define STARTED   "TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %" PRId64 " MICROSECOND"
 
-enum { SQL_SIZE = 512, PURGE_ROWS = 10000 };
+enum { SQL_SIZE = 512 };
 
 relmq_code relmq__check_lock(relmq__db *db, const char *name, bool *taken, relmq_error *err)
 {
@@ -109,8 +110,8 @@ relmq_code relmq__check_purge(relmq__db *db, const char *name, int64_t retention
 		rc = relmq__db_number(db, sql, 0, &complete, err);
 	if (rc != RELMQ_OK)
 		return rc;
-	return relmq__db_execf(db, NULL, err,
+	return relmq__db_in_pages(db, RELMQ__PAGES_ALL, err,
 	    "DELETE FROM message_check WHERE name = '%s' AND id < %" PRId64 " AND id <> %" PRId64
-	    " AND ended_at < NOW(3) - INTERVAL %" PRId64 " MICROSECOND ORDER BY id LIMIT %d",
-	    name, last, complete, retention_ms * 1000, PURGE_ROWS);
+	    " AND ended_at < NOW(3) - INTERVAL %" PRId64 " MICROSECOND ORDER BY id",
+	    name, last, complete, retention_ms * 1000);
 }

@@ -8,8 +8,9 @@
 #include "admin/serve/view.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "db/purger.h"
 
-enum { MINUTE_MS = 60000, DELETED_AT_ONCE = 5000 };
+enum { MINUTE_MS = 60000 };
 
 #define COLUMNS "queue, minute, taken_ms, ready, parked, done, retried, latency_ms"
 
@@ -51,9 +52,9 @@ relmq_code relmq__minutes_write(relmq__db *db, const relmq__snapshot *s, relmq_e
 	relmq__buf_free(&sql);
 	if (code != RELMQ_OK)
 		return code;
-	return relmq__db_execf(db, NULL, err,
-	    "DELETE FROM relmq_minute WHERE minute < %lld ORDER BY minute, queue LIMIT %d",
-	    (long long) (relmq__minute_of(s) - s->settings->serve.retention_ms / MINUTE_MS), DELETED_AT_ONCE);
+	return relmq__db_in_pages(db, RELMQ__PAGES_SOME, err,
+	    "DELETE FROM relmq_minute WHERE minute < %lld ORDER BY minute, queue",
+	    (long long) (relmq__minute_of(s) - s->settings->serve.retention_ms / MINUTE_MS));
 }
 
 static int64_t number(const char *cell)

@@ -1,11 +1,24 @@
-/* db/purger.h - paces a purge that shares its thread and session with more urgent work. Knows no table.
+/* db/purger.h - deletes old rows in pages, so that no transaction grows with the table. Knows no table.
  *
- * The owner deletes one page of rows in one transaction, and then rests for a multiple of the page's time. After the
- * last page of a round it rests for a tenth of the retention. */
+ * A table that grows with the messages has a relmq__purger, which shares its thread and session with more urgent work.
+ * Its owner deletes one page in one transaction, and then rests for a multiple of the page's time. After the last page
+ * of a round it rests for a tenth of the retention. For every other table, relmq__db_in_pages() is enough. */
 #ifndef RELMQ_DB_PURGER_H
 #define RELMQ_DB_PURGER_H
 
 #include "db/session.h"
+
+enum { RELMQ__PAGE_ROWS = 1000 };
+
+typedef enum relmq__pages {
+	RELMQ__PAGES_ALL,
+	RELMQ__PAGES_SOME /* no page begins after 200 ms: the caller has other work, and calls again later */
+} relmq__pages;
+
+/** Appends a LIMIT to a DELETE or an UPDATE, and repeats the statement while it changes a full page of rows. A changed
+ *  row must no longer match. */
+RELMQ_CHECK relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq_error *err, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
 
 enum {                         /* the rest after a page, as a multiple of the page's time */
 	RELMQ__PURGE_IDLE = 1, /* the thread has no other work */

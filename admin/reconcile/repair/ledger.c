@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "db/literal.h"
+#include "db/purger.h"
 
 #define UTC_TIME "TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND"
 
@@ -104,16 +105,6 @@ static relmq_code mark_batch(relmq__repairer *r, size_t *count, relmq_error *err
 	return *count > 0 ? relmq__db_run(r->db, &r->sql, NULL, err) : RELMQ_OK;
 }
 
-/* Runs the statement in r->sql until it finds no more rows. */
-static relmq_code run_in_batches(relmq__repairer *r, relmq_error *err)
-{
-	relmq_code code = RELMQ_OK;
-	relmq__buf_addf(&r->sql, " LIMIT %d", BATCH);
-	for (uint64_t changed = BATCH; code == RELMQ_OK && changed == BATCH;)
-		code = relmq__db_run(r->db, &r->sql, &changed, err);
-	return code;
-}
-
 static relmq_code close_unseen(relmq__repairer *r, relmq_error *err)
 {
 	relmq_code code = relmq__check_findings_rewind(r->result->findings, err);
@@ -122,12 +113,10 @@ static relmq_code close_unseen(relmq__repairer *r, relmq_error *err)
 	if (code != RELMQ_OK)
 		return code;
 	RELMQ_FAIL_POINT("repair.marked");
-	relmq__buf_reset(&r->sql);
-	relmq__buf_addf(&r->sql,
+	return relmq__db_in_pages(r->db, RELMQ__PAGES_ALL, err,
 	    "UPDATE message_repair SET closed_at = UTC_TIMESTAMP(6) WHERE name = '%s' AND closed_at IS NULL"
 	    " AND seen_at < " UTC_TIME,
 	    r->result->check->name, (long long) r->result->started_us);
-	return run_in_batches(r, err);
 }
 
 /* A closed row stays as long as a copy of its message may still come. */
@@ -142,8 +131,7 @@ relmq_code relmq__ledger_close(relmq__repairer *r, relmq_error *err)
 		code = close_unseen(r, err);
 	if (code != RELMQ_OK || retention_ms == 0)
 		return code;
-	relmq__buf_reset(&r->sql);
-	relmq__buf_addf(&r->sql, "DELETE FROM message_repair WHERE name = '%s' AND closed_at < " UTC_TIME, name,
+	return relmq__db_in_pages(r->db, RELMQ__PAGES_ALL, err,
+	    "DELETE FROM message_repair WHERE name = '%s' AND closed_at < " UTC_TIME, name,
 	    (long long) (r->result->started_us - retention_ms * 1000));
-	return run_in_batches(r, err);
 }

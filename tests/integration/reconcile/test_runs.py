@@ -77,6 +77,8 @@ class Runs(Case):
                                     ("points", 3, 89)]:
             self.sql(f"INSERT INTO message_check SET name = '{name}', outcome = {outcome}, found_rows = {days},"
                      f" started_at = NOW() - INTERVAL {days} DAY, ended_at = started_at")
+        old = "('points', 3, NOW() - INTERVAL 95 DAY, NOW() - INTERVAL 95 DAY)"  # more of them than two pages hold
+        self.sql("INSERT INTO message_check (name, outcome, started_at, ended_at) VALUES " + ",".join([old] * 2001))
         self.check([], b"?")
         self.fails("no row")
         self.assertEqual(self.runs("name, found_rows"), [("other", 99), ("points", 98), ("points", 89), ("points", 0)])
