@@ -209,7 +209,8 @@ relmq_code relmq__tickets_purge(relmq__db *db, int64_t before, relmq_error *err)
 	    " OR (closed_at IS NULL AND opened_at IS NULL AND last_yes_at < %s - INTERVAL 1 DAY)",
 	    limit.sql, limit.sql);
 	if (rc == RELMQ_OK)
-		rc = relmq__db_in_pages(db, RELMQ__PAGES_SOME, err, "DELETE FROM relmq_watch WHERE last_at < %s", limit.sql);
+		rc = relmq__db_in_pages(
+		    db, RELMQ__PAGES_SOME, err, "DELETE FROM relmq_watch WHERE last_at < %s", limit.sql);
 	return explain(rc, err);
 }
 

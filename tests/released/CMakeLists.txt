@@ -41,5 +41,5 @@ function(relmq_release_beside version name folder)
       LABELS "released;slow" FIXTURES_REQUIRED "${version};stack" TIMEOUT 600 ENVIRONMENT "${environment}")
 endfunction()
 
-relmq_release_beside(0.1.0 repair reconcile/repair)
+relmq_release_beside(0.1.0 repair admin/reconcile/repair)
 relmq_release_beside(0.2.0 coordinator saga/coordinator)

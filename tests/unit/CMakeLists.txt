@@ -11,8 +11,8 @@ endfunction()
 set(fakebroker ${PROJECT_SOURCE_DIR}/tests/support/fakes/fakebroker.c
     ${PROJECT_SOURCE_DIR}/tests/support/fakes/fakesay.c)
 
-foreach(part base consumer db dlx handlers manual mq
-    policies publisher reconcile saga settings)
+foreach(part base consumer db dlx handlers json manual mq
+    policies program publisher reconcile settings)
   include(${part}/tests.cmake)
 endforeach()
 relmq_label(needs:manual unit.manual_completion unit.manual_pages)

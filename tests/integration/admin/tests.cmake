@@ -1,6 +1,3 @@
-relmq_integration_test(outbox_admin outbox/testadmin)
-relmq_integration_test(outbox_list outbox/testadmin)
-relmq_integration_test(outbox_redirect outbox/testadmin)
-foreach(folder problems problems/relay alerts trace serve page)
+foreach(folder alerts outbox page problems reconcile saga serve trace)
   include(${CMAKE_CURRENT_LIST_DIR}/${folder}/tests.cmake)
 endforeach()

@@ -1,3 +1,3 @@
-foreach(folder commands coordinator participant)
+foreach(folder coordinator participant)
   include(${CMAKE_CURRENT_LIST_DIR}/${folder}/tests.cmake)
 endforeach()

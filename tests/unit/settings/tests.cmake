@@ -1,14 +1,9 @@
 relmq_unit_test(config)
 relmq_unit_test(hosts)
-if(NOT RELMQ_SANITIZE MATCHES "thread") # a signal in a read() that it restarts waits there for ever
-  relmq_unit_test(program)
-endif()
-relmq_unit_test(progress)
+relmq_unit_test(saga_settings)
 relmq_unit_test(settings)
 relmq_unit_test(settings_alerts)
 relmq_unit_test(settings_show)
-relmq_unit_test(sigpipe)
-relmq_unit_test(table)
 relmq_unit_test(uri)
 
 # The target configuration-page writes docs/CONFIGURATION.md; the test fails when the page is out of date.

@@ -1,7 +1,7 @@
 /* test_saga_changes.c - an operator finds and mends the sagas of a real coordinator and real participants. Shipping
  * always fails, and stock can be released only while the shelf is open. With --verbose, the tests log the time from
  * each fault to its problem. RELMQ_TEST_DEFAULT_TIMES=1 waits out the minute after which a saga is overdue. */
-#include "integration/saga/commands/rig.h"
+#include "integration/admin/saga/rig.h"
 #include "records/transitions.h"
 #include "support/consumer/testconsumer.h"
 

@@ -1,4 +1,4 @@
-/* commands/rig.h - runs `relmq`, and looks at its output. */
+/* saga/rig.h - runs `relmq`, and looks at its output. */
 #ifndef RELMQ_TEST_SAGA_COMMANDS_RIG_H
 #define RELMQ_TEST_SAGA_COMMANDS_RIG_H
 

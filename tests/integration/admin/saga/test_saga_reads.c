@@ -1,6 +1,6 @@
 /* test_saga_reads.c - list, show, trace and the rule, on rows that the test writes: odd ones, damaged ones and many. */
 #include "integration/admin/reads.h"
-#include "integration/saga/commands/rig.h"
+#include "integration/admin/saga/rig.h"
 #include "records/failure_table.h"
 #include "records/transitions.h"
 

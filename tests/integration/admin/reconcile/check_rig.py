@@ -12,7 +12,7 @@ from pathlib import Path
 import pymysql
 
 ENV = os.environ
-SOURCE = Path(__file__).resolve().parents[3]
+SOURCE = Path(__file__).resolve().parents[4]
 RELMQ = Path(ENV["RELMQ_BINARY_DIR"]) / "relmq"
 SOON_S = 30 * int(ENV["RELMQ_TEST_SLOWER"])
 KINDS = "missing", "different", "extra", "twice", "moving"

@@ -1,0 +1,3 @@
+relmq_integration_test(outbox_admin outbox/testadmin)
+relmq_integration_test(outbox_list outbox/testadmin)
+relmq_integration_test(outbox_redirect outbox/testadmin)

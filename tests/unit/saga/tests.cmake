@@ -1,1 +1,0 @@
-relmq_unit_test(saga_settings)
