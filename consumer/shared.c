@@ -123,6 +123,7 @@ void relmq__engine_pause(relmq__engine *e, const relmq_delivery *d)
 	int64_t until_ms = relmq__now_ms() + d->pause_ms, known_ms = atomic_load(&q->paused_until_ms);
 	while (known_ms < until_ms && !atomic_compare_exchange_weak(&q->paused_until_ms, &known_ms, until_ms))
 		continue;
+	relmq__tally_pause(relmq__reporter_tally(e->reporter), d->queue_index, until_ms, false, d->reason);
 	relmq__duration_text(d->pause_ms, pause);
 	relmq__repeats_log(&q->pause_log, "queue %s: the handler of message %s pauses the queue for %s%s%s", d->queue,
 	    relmq_delivery_id(d), pause, d->reason[0] != '\0' ? ": " : "", d->reason);

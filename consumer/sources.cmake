@@ -25,6 +25,7 @@ list(APPEND relmq_library_sources
     consumer/receive/redelivered.c
     consumer/recorder.c
     consumer/rehearsal.c
+    consumer/report/bottleneck.c
     consumer/report/reporter.c
     consumer/report/servers.c
     consumer/report/tally.c

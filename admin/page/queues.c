@@ -3,6 +3,7 @@
 
 #include "admin/page/chart.h"
 #include "admin/page/parts.h"
+#include "admin/problems/bottleneck.h"
 #include "admin/serve/reasons.h"
 #include "admin/serve/view.h"
 #include "admin/shell.h"
@@ -54,6 +55,9 @@ static void write_queue(relmq__buf *out, const relmq__view *view, const relmq__s
 	relmq__chart_write(out, &retried, series, relmq__chart_newest(&retried, series));
 	relmq__chart_write(out, &parked, series, now.parked);
 	RELMQ__HTML(out, "</div>");
+	const relmq__bottleneck_text bottleneck = relmq__bottleneck_say(view->snapshot, queue->report, "Bottleneck: ");
+	if (bottleneck.text[0] != '\0')
+		RELMQ__HTML(out, "<p class='quiet failure'>%s</p>", bottleneck.text);
 	if (queue->report != NULL)
 		write_last_failure(out, &queue->report->sum.failure, view->snapshot->clock_us);
 	RELMQ__HTML(out, "</article>\n");

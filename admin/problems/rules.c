@@ -6,7 +6,8 @@
 
 #define RELAY_CAUSES \
 	"schema-differs", "database-read-only", "no-relay", "clock-behind", "relay-no-broker", "relay-blocked"
-#define QUEUE_CAUSES "database-read-only", "broker-down", "queue-missing", "queue-no-leader", "no-consumer"
+#define QUEUE_CAUSES \
+	"database-read-only", "broker-down", "queue-missing", "queue-no-leader", "no-consumer", "queue-paused"
 
 const relmq__rule relmq__rules[] = {
 	{ "schema-differs", RELMQ__OF_TABLE, relmq__find_schema_differs, MOVES, "@ is not as relmq needs it",
@@ -45,6 +46,8 @@ const relmq__rule relmq__rules[] = {
 	    "A consumer of @ lacks database sessions", RELMQ__SHOW_SESSIONS, { NULL } },
 	{ "no-consumer", RELMQ__OF_QUEUE, relmq__find_no_consumer, STANDS_STILL, "Queue @ has no consumer",
 	    "relmq-consumer", { "database-down", "database-read-only", "queue-missing", "sessions-lacking" } },
+	{ "queue-paused", RELMQ__OF_QUEUE, relmq__find_queue_paused, MOVES, "Queue @ is paused", "relmq status",
+	    { "broker-down", "queue-missing", "no-consumer" } },
 	{ "message-stuck", RELMQ__OF_QUEUE, relmq__find_message_stuck, MOVES, "A message of @ is stuck", "relmq trace",
 	    { QUEUE_CAUSES } },
 	{ "retrying", RELMQ__OF_QUEUE, relmq__find_retrying, MOVES, "Many messages of @ are retried", "relmq trace",
@@ -60,7 +63,7 @@ const relmq__rule relmq__rules[] = {
 	    { QUEUE_CAUSES } },
 	{ "latency", RELMQ__OF_QUEUE, relmq__find_latency, MOVES, "Messages of @ take effect late", "relmq status",
 	    { RELAY_CAUSES, "broker-down", "rows-old", "queue-missing", "queue-no-leader", "no-consumer",
-	        "message-stuck", "retrying", "queue-growing", "keys-held" } },
+	        "queue-paused", "message-stuck", "retrying", "queue-growing", "keys-held" } },
 	{ "saga-stuck", RELMQ__OF_SAGA, relmq__find_saga_stuck, MOVES, "Sagas of the kind @ are stuck",
 	    "relmq saga list --stuck", { NULL } },
 	{ "check-differs", RELMQ__OF_CHECK, relmq__find_check_differs, MOVES, "The sides of check @ differ",

@@ -1,6 +1,7 @@
 /* admin/problems/rules_consumers.c - the rules that rest on the reports of a queue's live consumers. */
 #include <string.h>
 
+#include "admin/problems/bottleneck.h"
 #include "admin/problems/rule.h"
 #include "base/cell.h"
 
@@ -42,6 +43,19 @@ void relmq__find_ids_reused(relmq__judge *j)
 	relmq__judge_yes(j, 0,
 	    "%llu so far, the last %s ago with the id %s; mend the writer, and send them again with ids of their own",
 	    (unsigned long long) r->total.ids_reused, age, r->reuse.msg_id);
+}
+
+/* A service may ask for a pause in its normal work. A refusal does not end until somebody acts. */
+void relmq__find_queue_paused(relmq__judge *j)
+{
+	const relmq__report *r = live_report(j);
+	if (r == NULL)
+		return;
+	const relmq__report_bottleneck *b = &r->bottleneck;
+	if (b->cause == RELMQ__CAUSE_REFUSAL ||
+	    (b->cause == RELMQ__CAUSE_PAUSE && b->for_ms >= j->limits->message_stuck_ms))
+		relmq__judge_yes(j, (j->queue->report->reported_at_ms - b->for_ms) * 1000, "%s",
+		    relmq__bottleneck_say(j->snapshot, j->queue->report, "").text);
 }
 
 /* A retried message returns to the end of its queue. The broker and older consumers retry or park a message without
@@ -108,8 +122,8 @@ void relmq__find_queue_growing(relmq__judge *j)
 	int64_t rises = (int64_t) (last - first);
 	if (rises >= j->limits->growing_rises && r->ready[last] > j->limits->growing_messages)
 		relmq__judge_yes(j, j->snapshot->clock_us - rises * j->limits->growing_interval_ms * 1000,
-		    "the ready messages rose from %lld to %lld", (long long) r->ready[first],
-		    (long long) r->ready[last]);
+		    "the ready messages rose from %lld to %lld%s", (long long) r->ready[first],
+		    (long long) r->ready[last], relmq__bottleneck_say(j->snapshot, j->queue->report, "; ").text);
 	else if (first == 0 || r->ready[first] < 0 || r->ready[first - 1] < 0)
 		relmq__judge_not_known(j, "the consumer has not counted the queue often enough yet");
 }
@@ -137,5 +151,6 @@ void relmq__find_latency(relmq__judge *j)
 	if (bounds_ms[at] < j->limits->latency_ms)
 		relmq__judge_not_known(j, "alerts.latency is above 1m, the longest time that consumers tell apart");
 	else
-		relmq__judge_yes(j, 0, "%llu of %llu in the last %s took longer than %s", slow, all, window, bound);
+		relmq__judge_yes(j, 0, "%llu of %llu in the last %s took longer than %s%s", slow, all, window, bound,
+		    relmq__bottleneck_say(j->snapshot, j->queue->report, "; ").text);
 }

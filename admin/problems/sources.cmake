@@ -1,4 +1,5 @@
 list(APPEND relmq_admin_sources
+    admin/problems/bottleneck.c
     admin/problems/findings.c
     admin/problems/inspect.c
     admin/problems/inspect_broker.c

@@ -193,6 +193,13 @@ static void add_latency(writer *w, const char *queue, const relmq_histogram *h)
 	sample(w, LABELS("queue", queue), (int64_t) count);
 }
 
+static void add_bottleneck(const writer *w, const relmq__queue_report *q)
+{
+	const relmq__report_bottleneck *b = &q->sum.bottleneck;
+	for (relmq__cause cause = RELMQ__CAUSE_WORKERS; cause <= RELMQ__CAUSE_REFUSAL; cause++)
+		sample(w, LABELS("queue", q->queue, "cause", relmq__cause_names[cause]), b->cause == cause);
+}
+
 static void add_consumers(writer *w, const relmq__snapshot *s)
 {
 	const relmq__seen_queue *q = s->queues;
@@ -200,6 +207,10 @@ static void add_consumers(writer *w, const relmq__snapshot *s)
 	for (size_t i = 0; i < s->queue_count; i++)
 		if (q[i].report != NULL)
 			add_outcomes(w, q[i].name, &q[i].report->sum.total);
+	family(w, "queue_bottleneck", "gauge", "1 if this cause holds the queue back, 0 if not.");
+	for (size_t i = 0; s->reports.known && i < s->queue_count; i++)
+		if (q[i].report != NULL && q[i].report->live > 0)
+			add_bottleneck(w, q[i].report);
 	family(w, "latency_seconds", "histogram", "Time from commit to effect, of first attempts.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		if (q[i].report != NULL)

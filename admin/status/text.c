@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "admin/outbox/outbox.h"
+#include "admin/problems/bottleneck.h"
 #include "admin/status/print.h"
 #include "base/cell.h"
 #include "base/histogram.h"
@@ -243,6 +244,8 @@ static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_repo
 		(void) printf("    process %lld", (long long) p->report.pid);
 		print_safely(" on ", p->report.host, p->report.subscribed ? "\n" : ", not subscribed\n");
 	}
+	if (q->sum.bottleneck.cause != RELMQ__CAUSE_NONE)
+		print_safely("    bottleneck: ", relmq__bottleneck_say(s, q, "").text, "\n");
 	if (q->live > 0) {
 		relmq__duration_text(s->settings->alerts.window_ms, window);
 		(void) printf("    last %s: ", window);

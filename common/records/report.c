@@ -7,6 +7,8 @@
 
 #include "base/utf8.h"
 
+const char *const relmq__cause_names[] = { "none", "workers", "concurrency", "overload", "pause", "refusal" };
+
 void relmq__report_counts_add(relmq__report_counts *to, const relmq__report_counts *more)
 {
 #define X(name) to->name += more->name;
@@ -67,18 +69,25 @@ static json_t *counts_json(const relmq__report_counts *c)
 	    (json_int_t) c->ids_reused, "latency_sum_us", (json_int_t) c->latency.sum_us, "latency_buckets", buckets);
 }
 
+static json_t *bottleneck_json(const relmq__report_bottleneck *b)
+{
+	return json_pack("{ss sI sI sI ss}", "cause", relmq__cause_names[b->cause], "for_ms", (json_int_t) b->for_ms,
+	    "limit", (json_int_t) b->limit, "allowed", (json_int_t) b->allowed, "reason", b->reason);
+}
+
 char *relmq__report_to_json(const relmq__report *r)
 {
 	json_t *ready = json_array();
 	for (size_t i = 0; i < r->ready_count; i++)
 		ready = append(ready, r->ready[i] >= 0 ? json_integer(r->ready[i]) : json_null());
-	json_t *all = json_pack("{ss sI sI sb so so s{sI ss ss} so sI ss s{sI ss} s{sI ss}}", "host", r->host, "pid",
+	json_t *all = json_pack("{ss sI sI sb so so s{sI ss ss} so sI ss s{sI ss} s{sI ss} so}", "host", r->host, "pid",
 	    (json_int_t) r->pid, "started_at_ms", (json_int_t) r->started_at_ms, "subscribed", r->subscribed, "total",
 	    counts_json(&r->total), "recent", counts_json(&r->recent), "failure", "at_ms",
 	    (json_int_t) r->failure.at_ms, "msg_id", r->failure.msg_id, "reason", r->failure.reason, "ready", ready,
 	    "longest_ms", (json_int_t) r->longest_ms, "longest_id", r->longest_id, "reuse", "at_ms",
 	    (json_int_t) r->reuse.at_ms, "msg_id", r->reuse.msg_id, "sessions", "lacking",
-	    (json_int_t) r->sessions.lacking, "refusal", r->sessions.refusal);
+	    (json_int_t) r->sessions.lacking, "refusal", r->sessions.refusal, "bottleneck",
+	    bottleneck_json(&r->bottleneck));
 	char *text = all != NULL ? json_dumps(all, JSON_COMPACT) : NULL;
 	json_decref(all);
 	return text;
@@ -110,6 +119,19 @@ static void read_counts(relmq__report_counts *c, const json_t *object)
 	}
 }
 
+/* A cause that only a later version knows reads as none. */
+static void read_bottleneck(relmq__report_bottleneck *b, const json_t *object)
+{
+	const char *name = json_string_value(json_object_get(object, "cause"));
+	for (relmq__cause cause = RELMQ__CAUSE_NONE; name != NULL && cause <= RELMQ__CAUSE_REFUSAL; cause++)
+		if (strcmp(name, relmq__cause_names[cause]) == 0)
+			b->cause = cause;
+	b->for_ms = number(object, "for_ms");
+	b->limit = number(object, "limit");
+	b->allowed = number(object, "allowed");
+	read_text(b->reason, sizeof(b->reason), object, "reason");
+}
+
 bool relmq__report_from_json(relmq__report *r, const char *text)
 {
 	memset(r, 0, sizeof(*r));
@@ -138,6 +160,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	read_text(r->reuse.msg_id, sizeof(r->reuse.msg_id), reuse, "msg_id");
 	r->sessions.lacking = number(sessions, "lacking");
 	read_text(r->sessions.refusal, sizeof(r->sessions.refusal), sessions, "refusal");
+	read_bottleneck(&r->bottleneck, json_object_get(all, "bottleneck"));
 	json_decref(all);
 	return true;
 }

@@ -32,6 +32,25 @@ typedef struct relmq__report_sessions {
 	char refusal[RELMQ_REASON_SIZE]; /* the last error */
 } relmq__report_sessions;
 
+typedef enum relmq__cause { /* of a bottleneck */
+	RELMQ__CAUSE_NONE = 0,
+	RELMQ__CAUSE_WORKERS,     /* messages wait for a worker */
+	RELMQ__CAUSE_CONCURRENCY, /* messages wait for the end of a call */
+	RELMQ__CAUSE_OVERLOAD,    /* the same, while an overloaded service gets fewer calls */
+	RELMQ__CAUSE_PAUSE,       /* the handler has paused the queue */
+	RELMQ__CAUSE_REFUSAL      /* the same, because the service refuses the caller */
+} relmq__cause;
+
+extern const char *const relmq__cause_names[RELMQ__CAUSE_REFUSAL + 1];
+
+typedef struct relmq__report_bottleneck { /* what holds the queue back */
+	relmq__cause cause;
+	int64_t for_ms;
+	int64_t limit;                  /* the value of `workers` or `concurrency`; 0 in a pause */
+	int64_t allowed;                /* how much of the limit may be used now */
+	char reason[RELMQ_REASON_SIZE]; /* of a pause */
+} relmq__report_bottleneck;
+
 typedef struct relmq__report {
 	char host[RELMQ__REPORT_NAME_SIZE];
 	int64_t pid, started_at_ms;
@@ -41,6 +60,7 @@ typedef struct relmq__report {
 	relmq__report_failure failure;
 	relmq__report_reuse reuse;
 	relmq__report_sessions sessions;
+	relmq__report_bottleneck bottleneck;
 	int64_t ready[RELMQ__READY_SAMPLES]; /* one for each alerts.growing_interval, oldest first; -1: not known */
 	size_t ready_count;
 	int64_t longest_ms; /* how long a worker had had `longest_id` at the time of the report; 0: no delivery */

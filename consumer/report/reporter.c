@@ -273,7 +273,7 @@ relmq__reporter *relmq__reporter_new(const relmq__settings *settings, size_t que
 	r->interval_ms = settings->consumer.report_interval_ms;
 	r->step_ms = settings->alerts.window_ms / MARKS;
 	r->ready_every_ms = settings->alerts.growing_interval_ms;
-	r->tally = relmq__tally_new(queues, (size_t) settings->consumer.workers);
+	r->tally = relmq__tally_new(queues, (size_t) settings->consumer.workers, settings->alerts.growing_interval_ms);
 	r->wake = relmq__queue_new(1);
 	r->ended = relmq__queue_new(1);
 	if (r->tally == NULL || r->wake == NULL || r->ended == NULL || relmq__uuid7(r->id) != 0 ||

@@ -7,14 +7,18 @@
 
 #include "base/clock.h"
 #include "base/histogram.h"
+#include "consumer/report/bottleneck.h"
 #include "consumer/reuse.h"
 
 typedef struct queue_tally {
 	_Atomic uint64_t done, retried, parked, duplicates, ids_reused;
 	relmq__histogram latency;
 	atomic_bool subscribed;
-	relmq__report_failure failure; /* these two are under failure_lock */
+	relmq__report_failure failure; /* from here on under queues_lock */
 	relmq__report_reuse reuse;
+	relmq__pauses pauses;
+	relmq__pressure waiting; /* for a call */
+	size_t concurrency, allowed;
 } queue_tally;
 
 typedef struct oldest { /* of one worker and queue */
@@ -29,22 +33,26 @@ typedef struct worker_tally {
 	pthread_mutex_t lock;
 	uint64_t turn;
 	oldest *by_queue;
+	relmq__pressure behind;
+	bool ordinary; /* one of consumer.workers, and not a thread for calls */
 } worker_tally;
 
 struct relmq__tally {
-	pthread_mutex_t failure_lock;
+	pthread_mutex_t queues_lock;
 	queue_tally *queues;
 	size_t queue_count, worker_count;
+	int64_t burst_ms;
 	worker_tally workers[];
 };
 
-relmq__tally *relmq__tally_new(size_t queues, size_t workers)
+relmq__tally *relmq__tally_new(size_t queues, size_t workers, int64_t burst_ms)
 {
 	relmq__tally *t = calloc(1, sizeof(*t) + workers * sizeof(t->workers[0]));
 	if (t == NULL)
 		return NULL;
-	(void) pthread_mutex_init(&t->failure_lock, NULL);
+	(void) pthread_mutex_init(&t->queues_lock, NULL);
 	t->queue_count = queues;
+	t->burst_ms = burst_ms;
 	t->queues = calloc(queues, sizeof(*t->queues));
 	bool ok = t->queues != NULL;
 	while (ok && t->worker_count < workers) {
@@ -68,7 +76,7 @@ void relmq__tally_free(relmq__tally *t)
 		(void) pthread_mutex_destroy(&t->workers[i].lock);
 		free(t->workers[i].by_queue);
 	}
-	(void) pthread_mutex_destroy(&t->failure_lock);
+	(void) pthread_mutex_destroy(&t->queues_lock);
 	free(t->queues);
 	free(t);
 }
@@ -87,11 +95,11 @@ static void count_effect(queue_tally *q, const relmq_delivery *d, int64_t clock_
 
 static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
 {
-	(void) pthread_mutex_lock(&t->failure_lock);
+	(void) pthread_mutex_lock(&t->queues_lock);
 	q->failure.at_ms = relmq__now_ms();
 	relmq__report_copy_text(q->failure.msg_id, sizeof(q->failure.msg_id), relmq_delivery_id(d));
 	relmq__report_copy_text(q->failure.reason, sizeof(q->failure.reason), d->reason);
-	(void) pthread_mutex_unlock(&t->failure_lock);
+	(void) pthread_mutex_unlock(&t->queues_lock);
 	if (d->verdict == RELMQ_RETRY)
 		q->retried++;
 	else if (d->state != RELMQ__DELIVERY_ANSWERED)
@@ -101,10 +109,10 @@ static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery 
 static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
 {
 	q->ids_reused++;
-	(void) pthread_mutex_lock(&t->failure_lock);
+	(void) pthread_mutex_lock(&t->queues_lock);
 	q->reuse.at_ms = relmq__now_ms();
 	relmq__report_copy_text(q->reuse.msg_id, sizeof(q->reuse.msg_id), relmq_delivery_id(d));
-	(void) pthread_mutex_unlock(&t->failure_lock);
+	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d, int64_t clock_ahead_us)
@@ -151,21 +159,82 @@ void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery 
 	(void) pthread_mutex_unlock(&w->lock);
 }
 
+void relmq__tally_behind(relmq__tally *t, unsigned worker, bool behind)
+{
+	worker_tally *w = &t->workers[worker];
+	(void) pthread_mutex_lock(&w->lock);
+	w->ordinary = true;
+	relmq__pressure_set(&w->behind, behind, relmq__now_ms());
+	(void) pthread_mutex_unlock(&w->lock);
+}
+
+void relmq__tally_calls(relmq__tally *t, size_t queue, size_t concurrency, size_t allowed, bool waiting)
+{
+	queue_tally *q = &t->queues[queue];
+	(void) pthread_mutex_lock(&t->queues_lock);
+	q->concurrency = concurrency;
+	q->allowed = allowed;
+	relmq__pressure_set(&q->waiting, waiting, relmq__now_ms());
+	(void) pthread_mutex_unlock(&t->queues_lock);
+}
+
+void relmq__tally_pause(relmq__tally *t, size_t queue, int64_t until_ms, bool refused, const char *reason)
+{
+	queue_tally *q = &t->queues[queue];
+	(void) pthread_mutex_lock(&t->queues_lock);
+	relmq__pauses_add(&q->pauses, until_ms, atomic_load(&q->done), relmq__now_ms());
+	q->pauses.refused = refused;
+	relmq__report_copy_text(q->pauses.reason, sizeof(q->pauses.reason), reason);
+	(void) pthread_mutex_unlock(&t->queues_lock);
+}
+
 bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed)
 {
 	return atomic_exchange(&t->queues[queue].subscribed, subscribed) != subscribed;
 }
 
-static void read_longest(worker_tally *w, size_t queue, relmq__report *out)
+/* --- reading -------------------------------------------------------------------------------- */
+
+/* A busy key keeps only one worker behind, and more workers would not help it. So most workers must be behind. */
+static void read_workers(relmq__tally *t, size_t queue, relmq__report *out)
 {
-	const oldest *o = &w->by_queue[queue];
-	(void) pthread_mutex_lock(&w->lock);
-	int64_t age_ms = relmq__now_ms() - o->since_ms;
-	if (o->turn == w->turn && age_ms > out->longest_ms) {
-		out->longest_ms = age_ms;
-		relmq__report_copy_text(out->longest_id, sizeof(out->longest_id), o->id);
+	int64_t workers = 0, behind = 0, least_ms = INT64_MAX;
+	bool has_deliveries = false;
+	out->longest_ms = 0;
+	out->longest_id[0] = '\0';
+	for (worker_tally *w = t->workers; w < t->workers + t->worker_count; w++) {
+		const oldest *o = &w->by_queue[queue];
+		(void) pthread_mutex_lock(&w->lock);
+		int64_t now_ms = relmq__now_ms(), behind_ms = relmq__pressure_ms(&w->behind, now_ms);
+		workers += w->ordinary;
+		has_deliveries = has_deliveries || (w->ordinary && o->turn == w->turn);
+		if (o->turn == w->turn && now_ms - o->since_ms > out->longest_ms) {
+			out->longest_ms = now_ms - o->since_ms;
+			relmq__report_copy_text(out->longest_id, sizeof(out->longest_id), o->id);
+		}
+		(void) pthread_mutex_unlock(&w->lock);
+		if (behind_ms >= t->burst_ms) {
+			behind++;
+			least_ms = relmq__earlier(least_ms, behind_ms);
+		}
 	}
-	(void) pthread_mutex_unlock(&w->lock);
+	out->bottleneck = (relmq__report_bottleneck){ RELMQ__CAUSE_NONE };
+	if (has_deliveries && behind * 2 > workers)
+		out->bottleneck = (relmq__report_bottleneck){ RELMQ__CAUSE_WORKERS, least_ms, workers, workers, "" };
+}
+
+/* These causes take precedence over the workers. */
+static void read_pause_and_calls(const relmq__tally *t, queue_tally *q, relmq__report_bottleneck *b)
+{
+	int64_t now_ms = relmq__now_ms(), calls_ms = relmq__pressure_ms(&q->waiting, now_ms);
+	if (relmq__pauses_last(&q->pauses, atomic_load(&q->done), now_ms)) {
+		relmq__cause cause = q->pauses.refused ? RELMQ__CAUSE_REFUSAL : RELMQ__CAUSE_PAUSE;
+		*b = (relmq__report_bottleneck){ .cause = cause, .for_ms = now_ms - q->pauses.since_ms };
+		memcpy(b->reason, q->pauses.reason, sizeof(b->reason));
+	} else if (q->concurrency > 0 && calls_ms >= t->burst_ms) {
+		relmq__cause cause = q->allowed < q->concurrency ? RELMQ__CAUSE_OVERLOAD : RELMQ__CAUSE_CONCURRENCY;
+		*b = (relmq__report_bottleneck){ cause, calls_ms, (int64_t) q->concurrency, (int64_t) q->allowed, "" };
+	}
 }
 
 void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
@@ -176,12 +245,10 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	RELMQ__REPORT_COUNTERS(X)
 #undef X
 	relmq__histogram_read(&q->latency, &out->total.latency);
-	(void) pthread_mutex_lock(&t->failure_lock);
+	read_workers(t, queue, out);
+	(void) pthread_mutex_lock(&t->queues_lock);
 	out->failure = q->failure;
 	out->reuse = q->reuse;
-	(void) pthread_mutex_unlock(&t->failure_lock);
-	out->longest_ms = 0;
-	out->longest_id[0] = '\0';
-	for (size_t i = 0; i < t->worker_count; i++)
-		read_longest(&t->workers[i], queue, out);
+	read_pause_and_calls(t, q, &out->bottleneck);
+	(void) pthread_mutex_unlock(&t->queues_lock);
 }

@@ -8,8 +8,9 @@
 
 typedef struct relmq__tally relmq__tally;
 
-relmq__tally *relmq__tally_new(size_t queues, size_t workers); /* NULL: out of memory */
-void relmq__tally_free(relmq__tally *t);                       /* NULL is a no-op */
+/** A limit is a bottleneck only after `burst_ms`. NULL: out of memory. */
+relmq__tally *relmq__tally_new(size_t queues, size_t workers, int64_t burst_ms);
+void relmq__tally_free(relmq__tally *t); /* NULL is a no-op */
 
 /** Counts a delivery in a final state. `clock_ahead_us` is the database's clock minus the monotonic clock, or 0 if that
  *  is not known. Only a failure or a reused id takes a lock. */
@@ -17,10 +18,19 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d, int64_t clock_
 /** Notes a worker's oldest delivery of each queue. `first` is the head of the worker queue, or NULL. A delivery's time
  *  runs from when it became the oldest, so a long worker queue that moves does not look stuck. */
 void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery *first);
+/** Call after each turn of a worker, except of one that serves queues with `concurrency`. `behind`: the turn did some
+ *  work, and left deliveries that wait for the worker. */
+void relmq__tally_behind(relmq__tally *t, unsigned worker, bool behind);
+/** Notes the calls of a queue. `concurrency` is the key's value, or 0; `allowed` is less while the service is
+ *  overloaded. `waiting`: a message could start, but for `allowed`. */
+void relmq__tally_calls(relmq__tally *t, size_t queue, size_t concurrency, size_t allowed, bool waiting);
+/** Notes a pause of a queue, which ends by itself. `refused`: the service refuses the caller. */
+void relmq__tally_pause(relmq__tally *t, size_t queue, int64_t until_ms, bool refused, const char *reason);
 /** True if that is a change. */
 bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed);
 
-/** Sets `subscribed`, `total`, `failure`, `reuse` and `longest_*`. The times are by the monotonic clock. */
+/** Sets `subscribed`, `total`, `failure`, `reuse`, `bottleneck` and `longest_*`. The times are by the monotonic
+ *  clock. */
 void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out);
 
 #endif

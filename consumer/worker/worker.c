@@ -171,6 +171,7 @@ void *relmq__worker_main(void *arg)
 		atomic_store(&w.self->turn_ms, relmq__now_ms());
 		bool ran = run_next(&w);
 		atomic_store(&w.self->turn_ms, 0);
+		relmq__tally_behind(relmq__reporter_tally(w.engine->reporter), w.self->index, ran && w.queue.count > 0);
 		relmq__outcomes_tell(&w.outcomes);
 		if (!ran)
 			rest(&w);

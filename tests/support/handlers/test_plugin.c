@@ -14,6 +14,7 @@
  *   abort            write the row, die
  *   commit           write the row and commit, which no handler may
  *   kill             end the session it was given
+ *   pause            pause the queue for 100 ms while the table `late` is missing, then done
  *   error            a statement that fails, then retry with its text
  * Anything else: write the row, done. */
 #include <relmq/plugin.h>
@@ -105,6 +106,11 @@ static relmq_verdict obey(const char *order, relmq_delivery *d, MYSQL *tx)
 		return mysql_query(tx, "KILL CONNECTION_ID()") != 0 ? fail(d, tx) : RELMQ_DONE;
 	if (strcmp(order, "error") == 0)
 		return mysql_query(tx, "SELECT no_such_column") != 0 ? fail(d, tx) : RELMQ_DONE;
+	if (strcmp(order, "pause") == 0 && mysql_query(tx, "DO (SELECT 1 FROM late)") != 0) {
+		relmq_delivery_reason(d, "the table late is missing");
+		relmq_delivery_pause_queue(d, 100);
+		return RELMQ_RETRY;
+	}
 	if (strncmp(order, "sleep:", 6) == 0) {
 		long ms = strtol(order + 6, NULL, 10);
 		struct timespec wait = { ms / 1000, ms % 1000 * 1000000 };

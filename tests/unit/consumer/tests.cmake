@@ -1,5 +1,6 @@
 relmq_unit_test(bodies)
 target_link_options(test_bodies PRIVATE LINKER:--wrap=open)
+relmq_unit_test(bottleneck)
 relmq_unit_test(consumer_stats)
 relmq_unit_test(deliver ${PROJECT_SOURCE_DIR}/examples/steps/order_steps.c)
 relmq_unit_test(identity)

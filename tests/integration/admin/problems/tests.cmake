@@ -1,3 +1,4 @@
+relmq_integration_test(bottlenecks)
 relmq_integration_test(problems)
 relmq_integration_test(quiet_faults)
 relmq_integration_test(schema_differs)

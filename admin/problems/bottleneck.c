@@ -1,0 +1,59 @@
+/* admin/problems/bottleneck.c - one sentence for each cause of a bottleneck. */
+#include "admin/problems/bottleneck.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/cell.h"
+
+static const char *remedy_for_workers(const relmq__snapshot *s, const char *queue)
+{
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		if (q->consumer != NULL && strcmp(q->name, queue) == 0 &&
+		    (q->consumer->handler.kind == RELMQ__HANDLER_HTTP ||
+		        q->consumer->handler.kind == RELMQ__HANDLER_EXEC))
+			return "set the queue's concurrency to the number of calls that the handler can take at once";
+	return "raise it if the database can take more, or speed up the handler";
+}
+
+relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const relmq__queue_report *q, const char *lead)
+{
+	relmq__bottleneck_text t = { "" };
+	char age[RELMQ__AGE_SIZE];
+	if (q == NULL || !s->reports.known)
+		return t;
+	const relmq__report_bottleneck *b = &q->sum.bottleneck;
+	const char *reason = b->reason[0] != '\0' ? b->reason : "no reason given";
+	long long limit = b->limit;
+	relmq__age_text(b->for_ms / 1000, age);
+#define SAY(words, ...) (void) snprintf(t.text, sizeof(t.text), "%sfor %s " words, lead, age, __VA_ARGS__)
+	switch (b->cause) {
+	case RELMQ__CAUSE_NONE:
+		break;
+	case RELMQ__CAUSE_WORKERS:
+		SAY("messages have waited for a worker, and consumer.workers is %lld; %s", limit,
+		    remedy_for_workers(s, q->queue));
+		break;
+	case RELMQ__CAUSE_CONCURRENCY:
+		SAY("all calls have been busy, and the queue's concurrency is %lld;"
+		    " raise it if the handler can take more",
+		    limit);
+		break;
+	case RELMQ__CAUSE_OVERLOAD:
+		SAY("messages have waited for an overloaded service, which gets %lld calls at once although the queue's"
+		    " concurrency is %lld; give the service more capacity, or lower concurrency",
+		    (long long) b->allowed, limit);
+		break;
+	case RELMQ__CAUSE_PAUSE:
+		SAY("the handler has paused the queue (%s); the consumer goes on when the handler's service is back",
+		    reason);
+		break;
+	case RELMQ__CAUSE_REFUSAL:
+		SAY("the service or its proxy has refused the consumer (%s); correct the proxy's login, or the"
+		    " credentials in headers_file, which the consumer reads again by itself",
+		    reason);
+		break;
+	}
+#undef SAY
+	return t;
+}

@@ -1,0 +1,42 @@
+/* consumer/report/bottleneck.c - how long a limit or a pause has held a queue back. */
+#include "consumer/report/bottleneck.h"
+
+#include "base/clock.h"
+
+enum {
+	CREDIT_MAX_MS = 2000,
+	PROBE_MS = 10000 /* from the end of a pause to the next one: longer than a try to connect */
+};
+
+void relmq__pressure_set(relmq__pressure *p, bool on, int64_t now_ms)
+{
+	int64_t passed_ms = now_ms - p->at_ms;
+	p->credit_ms = relmq__earlier(p->credit_ms + (p->on ? passed_ms : -passed_ms), CREDIT_MAX_MS);
+	if (p->credit_ms <= 0) {
+		p->credit_ms = 0;
+		p->since_ms = now_ms;
+	}
+	p->at_ms = now_ms;
+	p->on = on;
+}
+
+int64_t relmq__pressure_ms(relmq__pressure *p, int64_t now_ms)
+{
+	relmq__pressure_set(p, p->on, now_ms);
+	return now_ms - p->since_ms;
+}
+
+bool relmq__pauses_last(const relmq__pauses *p, uint64_t done, int64_t now_ms)
+{
+	return now_ms < p->until_ms || (p->until_ms != 0 && now_ms < p->until_ms + PROBE_MS && done == p->done);
+}
+
+void relmq__pauses_add(relmq__pauses *p, int64_t until_ms, uint64_t done, int64_t now_ms)
+{
+	if (!relmq__pauses_last(p, done, now_ms)) {
+		p->since_ms = now_ms;
+		p->done = done;
+	}
+	if (until_ms > p->until_ms)
+		p->until_ms = until_ms;
+}

@@ -1,0 +1,31 @@
+/* consumer/report/bottleneck.h - tells a limit that holds a queue back from a burst, and one long pause from several
+ * short ones. Takes no lock and reads no clock. All structs start as zero. */
+#ifndef RELMQ_CONSUMER_REPORT_BOTTLENECK_H
+#define RELMQ_CONSUMER_REPORT_BOTTLENECK_H
+
+#include "records/report.h"
+
+/** Follows a condition that may come and go many times a second. */
+typedef struct relmq__pressure {
+	bool on;
+	int64_t at_ms, since_ms;
+	int64_t credit_ms; /* rises while the condition holds, and falls while it does not */
+} relmq__pressure;
+
+void relmq__pressure_set(relmq__pressure *p, bool on, int64_t now_ms);
+/** For how long the condition has held more often than not. 0 at most two seconds after its end. */
+int64_t relmq__pressure_ms(relmq__pressure *p, int64_t now_ms);
+
+/** Pauses of a queue that follow each other closely, with no message done between them, count as one. */
+typedef struct relmq__pauses {
+	int64_t since_ms, until_ms;
+	uint64_t done; /* the queue's count at since_ms */
+	bool refused;
+	char reason[RELMQ_REASON_SIZE];
+} relmq__pauses;
+
+/** The caller sets `refused` and `reason`. */
+void relmq__pauses_add(relmq__pauses *p, int64_t until_ms, uint64_t done, int64_t now_ms);
+bool relmq__pauses_last(const relmq__pauses *p, uint64_t done, int64_t now_ms);
+
+#endif
