@@ -1,10 +1,12 @@
 # Benchmarks: programs over the library's own objects, run by run.sh on servers of their own.
-add_library(relmq_bench OBJECT rig/bare.c rig/bench.c rig/outbox.c rig/baseline.c rig/tap.c)
+add_library(relmq_bench OBJECT
+    rig/bare.c rig/baseline.c rig/basics.c rig/bench.c rig/cost.c rig/delay.c rig/effects.c rig/loopback.c
+    rig/outbox.c rig/programs.c rig/service.c rig/tap.c rig/turns.c)
 target_include_directories(relmq_bench PUBLIC
     ${PROJECT_SOURCE_DIR}/include ${PROJECT_SOURCE_DIR}/common ${PROJECT_SOURCE_DIR})
-target_compile_definitions(relmq_bench PUBLIC _GNU_SOURCE)
+target_compile_definitions(relmq_bench PUBLIC _GNU_SOURCE RELMQ_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 target_link_libraries(relmq_bench PUBLIC relmq_flags ${relmq_links})
-foreach(name relay consumer held dlx latency idle backlog crowd migrate saga)
+foreach(name relay consumer held dlx latency idle backlog crowd migrate saga service spring inbox)
   add_executable(bench-${name} ${name}.c $<TARGET_OBJECTS:relmq_objects>)
   target_link_libraries(bench-${name} PRIVATE relmq_bench)
 endforeach()
@@ -14,8 +16,7 @@ configure_file(reconcile.py bench-reconcile COPYONLY)
 add_library(bench_plugin MODULE rig/plugin.c)
 target_include_directories(bench_plugin PRIVATE ${PROJECT_SOURCE_DIR}/include ${relmq_mysql_INCLUDE_DIRS})
 target_link_libraries(bench_plugin PRIVATE relmq_flags)
-target_compile_definitions(bench-consumer PRIVATE
-    RELMQ_BENCH_PLUGIN="$<TARGET_FILE:bench_plugin>" RELMQ_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+target_compile_definitions(bench-consumer PRIVATE RELMQ_BENCH_PLUGIN="$<TARGET_FILE:bench_plugin>")
 add_dependencies(bench-consumer bench_plugin)
 
 add_test(NAME bench.side_by_side COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/rig/test_run.sh)

@@ -2,23 +2,24 @@
  * has the same prefetch, acknowledges many messages at once, and does nothing else.
  *
  * The consumer's time runs from the start of its process until the last message is marked as done. The variants take
- * turns; rates and ratio cover all rounds. --large measures memory instead, while large messages wait for a slow
- * handler. */
+ * turns; rates and ratio cover all rounds. --statements and --shared give the handler an UPDATE and a second INSERT.
+ * --large measures memory instead, while large messages wait for a slow handler. */
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "rig/baseline.h"
-#include "rig/bench.h"
+#include "rig/effects.h"
+#include "rig/turns.h"
 
 enum {
 	COUNT_DEFAULT = 100000,
 	COUNT_MAX = 10000000,
 	PREFETCH_MAX = 2000,
-	LOOK_MS = 5,
+	LOOK_MS = 50,
 	ANSWER_S = 30,
-	STANDSTILL_MS = 60000,
+	TURN_S = 5, /* with three statements, of which a far server may take only hundreds a second */
+	TURN_S_MAX = 3600,
 	BASELINE_PART = 20, /* of the messages */
 	LARGE_COUNT = 300000,
 	LARGE_BYTES = 20000,
@@ -31,19 +32,20 @@ enum {
 	"\"%s/sink.db\"]}"
 #define SLOW "{\"kind\":\"sql\",\"statements\":[\"DO SLEEP(0.02)\",\"" BENCH_STATEMENT "\"]}"
 
+/* In a batch, the messages of different keys reach the few shared rows in any order. */
+#define SHARED_ROWS "8"
+#define STATEMENTS(row)                                                                                        \
+	"{\"kind\":\"sql\",\"statements\":[\"UPDATE bench_total SET total = total + 1 WHERE name = " row "\"," \
+	"\"" BENCH_STATEMENT "\",\"INSERT INTO bench_audit (n, msg_id) VALUES (:payload.n, :msg_id)\"]}"
+#define OWN_ROW    STATEMENTS(":business_key")
+#define SHARED_ROW STATEMENTS("CONCAT('key-00', CRC32(:msg_id) MOD " SHARED_ROWS ")")
+#define DEADLOCKS  "SELECT `count` FROM information_schema.INNODB_METRICS WHERE name = 'lock_deadlocks'"
+
 /* The prefetch of relmq-consumer. */
 static uint16_t prefetch(const bench *b)
 {
 	const relmq__consumer_settings *s = &b->settings.consumer;
 	return (uint16_t) (s->prefetch != 0 ? s->prefetch : 2 * s->workers * s->batch_max);
-}
-
-static void refill(bench *b, int64_t count)
-{
-	bench_empty_tables(b);
-	bench_fresh_queue(b, true);
-	bench_publish(b, count, BENCH_BODY);
-	bench_wait_quiet(b);
 }
 
 static void take(amqp_connection_state_t state, int64_t count, int64_t ack_every)
@@ -63,69 +65,102 @@ static void take(amqp_connection_state_t state, int64_t count, int64_t ack_every
 	}
 }
 
-static double run_bare(bench *b, int64_t count)
+static void run_bare(bench *b, int64_t count, bench_tally *sum)
 {
 	bench_span span;
 	relmq__conn conn;
-	refill(b, count);
+	bench_refill(b, count, BENCH_BODY, NULL);
 	bench_begin(b, &span, getpid());
 	bench_consume(b, &conn, prefetch(b));
 	take(conn.state, count, b->settings.consumer.batch_max);
 	bench_end(b, &span, getpid(), "bare", count);
 	relmq__conn_close(&conn, true);
-	return span.seconds;
+	bench_add(sum, &span);
 }
 
-static double run_baseline(bench *b, int64_t count)
+static void run_baseline(bench *b, int64_t count, bench_tally *sum)
 {
 	bench_span span;
-	refill(b, count);
+	bench_refill(b, count, BENCH_BODY, NULL);
 	bench_begin(b, &span, getpid());
 	bench_baseline_consumer(b, count);
 	bench_end(b, &span, getpid(), "one transaction a message", count);
-	return span.seconds;
+	bench_add(sum, &span);
 }
 
 /* --- relmq-consumer ---------------------------------------------------------------------- */
 
-typedef struct kind {
-	const char *name, *handler, *programs;
-	bool wanted, elsewhere;       /* its effects are not in bench_effect */
-	double seconds, last_seconds; /* of all rounds, and of the last */
-	int64_t peak_kib;
-} kind;
+typedef struct job {
+	bench_plan plan;
+	int64_t count, turn_s;
+	bool statements, plugin, exec, baseline;
+	int64_t deadlocks[BENCH_SIDES];
+} job;
 
-/* Reads the highest number first, which costs one index entry. Counts rows only when that number is high enough. */
-static bool all_done(bench *b, const kind *k, int64_t count)
+static void make_tables(bench *b)
 {
-	static const char done[] = "SELECT COUNT(*) FROM message_inbox WHERE state = 1";
-	if (k->elsewhere)
-		return bench_queue_depth(b) == 0 && bench_number(b, done) >= count;
-	return bench_number(b, "SELECT MAX(id) FROM bench_effect") >= count && bench_number(b, done) >= count;
+	char key[16];
+	bench_sql(b, "DROP TABLE IF EXISTS bench_total, bench_audit");
+	bench_sql(b, "CREATE TABLE bench_total (name VARBINARY(255) PRIMARY KEY, total BIGINT NOT NULL DEFAULT 0)");
+	bench_sql(b,
+	    "CREATE TABLE bench_audit (id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY KEY,"
+	    " n BIGINT UNSIGNED NOT NULL, msg_id VARBINARY(255) NOT NULL)");
+	bench_sql(b, "START TRANSACTION");
+	for (int i = 0; i < BENCH_KEYS; i++) {
+		(void) snprintf(key, sizeof(key), "key-%03d", i);
+		bench_sql(b, "INSERT INTO bench_total (name) VALUES ('%s')", key);
+	}
+	bench_sql(b, "COMMIT");
 }
 
-static void run_kind(bench *b, kind *k, int64_t count)
+static void check_tables(bench *b)
+{
+	int64_t effects = bench_number(b, "SELECT COUNT(*) FROM bench_effect");
+	if (bench_number(b, "SELECT SUM(total) FROM bench_total") != effects ||
+	    bench_number(b, "SELECT COUNT(*) FROM bench_audit") != effects)
+		bench_die("the three statements did not run equally often");
+}
+
+static void run_sql(bench *b, bench_series *s, bench_side side)
+{
+	job *j = s->arg;
+	if (j->statements)
+		make_tables(b);
+	bench_refill(b, j->count, BENCH_BODY, NULL);
+	j->deadlocks[side] -= bench_number(b, DEADLOCKS);
+	bench_handle(b, s->name, j->count, j->turn_s, &s->sides[side]);
+	j->deadlocks[side] += bench_number(b, DEADLOCKS);
+	if (j->statements)
+		check_tables(b);
+}
+
+static void run_plugin(bench *b, const job *j, bench_tally *sum)
+{
+	b->handler = PLUGIN;
+	bench_configure(b, "", 0);
+	bench_refill(b, j->count, BENCH_BODY, NULL);
+	bench_handle(b, "plugin", j->count, j->turn_s, sum);
+}
+
+/* Its effects are not in bench_effect. */
+static void run_exec(bench *b, int64_t count, bench_tally *sum)
 {
 	bench_span span;
-	refill(b, count);
-	b->handler = k->handler;
+	char handler[600];
+	(void) snprintf(handler, sizeof(handler), EXEC, b->dir);
+	b->handler = handler;
 	bench_configure(b, "", 0);
+	b->handler = NULL;
+	bench_refill(b, count, BENCH_BODY, NULL);
 	bench_begin(b, &span, 0);
-	b->programs = k->programs;
 	pid_t pid = bench_start(b, "relmq-consumer");
-	b->programs = NULL;
 	do {
-		bench_pause_ms(k->elsewhere ? 10 * LOOK_MS : LOOK_MS);
+		bench_pause_ms(LOOK_MS);
 		bench_check_alive(pid, "relmq-consumer");
-	} while (!all_done(b, k, count));
-	bench_end(b, &span, pid, k->name, count);
-	int64_t kib = bench_peak_kib(pid);
-	k->peak_kib = kib > k->peak_kib ? kib : k->peak_kib;
+	} while (bench_queue_depth(b) != 0 || bench_count_done(b) < count);
+	bench_end(b, &span, pid, "exec", count);
 	bench_stop(pid, "relmq-consumer");
-	if (!k->elsewhere && bench_number(b, "SELECT COUNT(DISTINCT n) FROM bench_effect") != count)
-		bench_die("an effect is missing or came twice");
-	k->seconds += span.seconds;
-	k->last_seconds = span.seconds;
+	bench_add(sum, &span);
 }
 
 /* --- memory -------------------------------------------------------------------------------- */
@@ -153,66 +188,59 @@ static int report_large(bench *b, int64_t count)
 
 /* --- the answer ------------------------------------------------------------------------------ */
 
-static double rate(int64_t count, double seconds)
+static void compare(bench *b, job *j, const char *handler)
 {
-	return (double) count / seconds;
-}
-
-/* `count` and the seconds are sums over all rounds. */
-static void report(int64_t count, double bare, double baseline, double gain, const kind *kinds, size_t n)
-{
-	double sql = rate(count, kinds[0].seconds);
-	(void) printf("{\"bare_per_s\":%.0f,\"consumer_per_s\":%.0f,\"ratio\":%.3f,\"rss_kib\":%lld", rate(count, bare),
-	    sql, bare / kinds[0].seconds, (long long) kinds[0].peak_kib);
-	for (size_t i = 1; i < n; i++)
-		if (kinds[i].wanted)
-			(void) printf(",\"%s_per_s\":%.0f", kinds[i].name, rate(count, kinds[i].seconds));
-	if (gain > 0)
-		(void) printf(",\"gain\":%.3f", gain);
-	if (baseline > 0)
-		(void) printf(",\"baseline_per_s\":%.0f,\"times\":%.1f", rate(count / BASELINE_PART, baseline),
-		    sql / rate(count / BASELINE_PART, baseline));
-	(void) printf("}\n");
+	bench_series sql = { .name = "consumer", .turn = run_sql, .arg = j };
+	bench_tally bare = { 0 }, plugin = { 0 }, exec = { 0 }, baseline = { 0 };
+	for (int round = 0; round < j->plan.rounds; round++) {
+		if (j->plan.delay_ms == 0 && !j->statements)
+			run_bare(b, j->count, &bare);
+		b->handler = handler;
+		bench_round(b, &j->plan, &sql);
+		if (j->plugin)
+			run_plugin(b, j, &plugin);
+		if (j->exec)
+			run_exec(b, j->count, &exec);
+		if (j->baseline)
+			run_baseline(b, j->count / BASELINE_PART, &baseline);
+	}
+	bench_print_series(&sql, "");
+	bench_print_yardstick("bare_per_s", &bare, "ratio", &sql.sides[BENCH_OWN]);
+	for (bench_side side = 0; j->statements && side < BENCH_SIDES; side++)
+		if (sql.sides[side].turns > 0)
+			bench_print(BENCH_PREFIXES[side], "deadlocks", 0, (double) j->deadlocks[side]);
+	bench_print("", "rss_kib", 0, (double) sql.sides[BENCH_OWN].peak_kib);
+	bench_print_rate("plugin_per_s", &plugin);
+	bench_print_rate("exec_per_s", &exec);
+	bench_print_yardstick("baseline_per_s", &baseline, "times", &sql.sides[BENCH_OWN]);
+	bench_print_end();
 }
 
 int main(int argc, char **argv)
 {
 	bench b;
-	char exec[600];
-	double bare = 0, baseline = 0, gains[BENCH_ROUNDS_MAX];
+	int status = 0;
 	bool large = bench_flag(&argc, argv, "--large");
-	bool singly = bench_flag(&argc, argv, "--baseline");
-	int64_t rounds = bench_option(&argc, argv, "--rounds", BENCH_ROUNDS, BENCH_ROUNDS_MAX);
+	bool shared = bench_flag(&argc, argv, "--shared");
 	int64_t asked_prefetch = bench_option(&argc, argv, "--prefetch", 0, PREFETCH_MAX);
-	const char *against = bench_text_option(&argc, argv, "--against");
-	kind kinds[] = {
-		{ .name = "sql", .wanted = true },
-		{ .name = "against", .programs = against, .wanted = against != NULL },
-		{ .name = "plugin", .handler = PLUGIN, .wanted = bench_flag(&argc, argv, "--plugin") },
-		{ .name = "exec", .handler = exec, .wanted = bench_flag(&argc, argv, "--exec"), .elsewhere = true },
+	int64_t workers = bench_option(&argc, argv, "--workers", 0, BENCH_WORKERS_MAX);
+	job j = {
+		.plan = bench_read_plan(&argc, argv, BENCH_ROUNDS),
+		.statements = bench_flag(&argc, argv, "--statements") || shared,
+		.plugin = bench_flag(&argc, argv, "--plugin"),
+		.exec = bench_flag(&argc, argv, "--exec"),
+		.baseline = bench_flag(&argc, argv, "--baseline"),
 	};
-	const size_t n = sizeof(kinds) / sizeof(kinds[0]);
-	int64_t count = bench_operand(argc, argv, 1, large ? LARGE_COUNT : COUNT_DEFAULT, COUNT_MAX);
+	j.turn_s = bench_option(&argc, argv, "--seconds", j.statements ? TURN_S : 0, TURN_S_MAX);
+	j.count = bench_operand(argc, argv, 1, large ? LARGE_COUNT : COUNT_DEFAULT, COUNT_MAX);
 	bench_open(&b);
 	b.settings.consumer.prefetch = asked_prefetch;
-	(void) snprintf(exec, sizeof(exec), EXEC, b.dir);
-	if (large) {
-		int status = report_large(&b, count);
-		bench_close(&b);
-		return status;
-	}
-	for (int round = 0; round < rounds; round++) {
-		bare += run_bare(&b, count);
-		for (size_t i = 0; i < n; i++) { /* in changing order: a turn inherits work from the turn before it */
-			kind *k = &kinds[round % 2 == 0 ? i : n - 1 - i];
-			if (k->wanted)
-				run_kind(&b, k, count);
-		}
-		gains[round] = kinds[1].last_seconds / kinds[0].last_seconds;
-		if (singly)
-			baseline += run_baseline(&b, count / BASELINE_PART);
-	}
+	if (workers > 0)
+		b.settings.consumer.workers = workers;
+	if (large)
+		status = report_large(&b, j.count);
+	else
+		compare(&b, &j, shared ? SHARED_ROW : j.statements ? OWN_ROW : NULL);
 	bench_close(&b);
-	report(count * rounds, bare, baseline, bench_median(gains, rounds), kinds, n);
-	return 0;
+	return status;
 }

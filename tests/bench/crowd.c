@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "rig/outbox.h"
+#include "rig/turns.h"
 
 enum {
 	PERCENT_DEFAULT = 100,
@@ -29,27 +30,19 @@ static int64_t scaled(int64_t rows, int64_t percent)
 	return n > 0 ? n : 1;
 }
 
-static void send_once(bench *b, const char *programs, const char *what, bench_drained *sum)
+static void send_once(bench *b, bench_series *s, bench_side side)
 {
 	int64_t above = bench_top_id(b);
 	bench_fill(b, ROWS, false);
-	b->programs = programs;
-	bench_drain(b, what, above, ROWS, sum);
-	b->programs = NULL;
+	bench_drain(b, s->name, above, ROWS, &s->sides[side]);
 }
 
-/* Returns this build's gain over the build in `against`, if there is one. The two go first in turn. */
-static double send_rows(bench *b, const char *against, const char *what, bench_drained *sum)
+/* Returns this build's sum. */
+static const bench_tally *send_rows(bench *b, const bench_plan *plan, bench_series *s)
 {
-	bench_drained other = { 0 };
-	for (int round = 0; round < BENCH_ROUNDS; round++) {
-		if (against != NULL && round % 2 == 0)
-			send_once(b, against, "the other relay", &other);
-		send_once(b, NULL, what, sum);
-		if (against != NULL && round % 2 != 0)
-			send_once(b, against, "the other relay", &other);
-	}
-	return other.seconds / sum->seconds;
+	for (int round = 0; round < plan->rounds; round++)
+		bench_round(b, plan, s);
+	return &s->sides[BENCH_OWN];
 }
 
 static void fill_crowd(bench *b, int64_t percent)
@@ -121,31 +114,31 @@ static void run_snapshot(bench *b, int64_t percent, double *per_s, polls *quiet,
 int main(int argc, char **argv)
 {
 	bench b;
-	bench_drained plain = { 0 }, crowded = { 0 }, held = { 0 };
+	bench_series series[] = { { .name = "plain", .turn = send_once }, { .name = "crowded", .turn = send_once },
+		{ .name = "held", .turn = send_once } };
 	double snapshot_per_s;
 	polls quiet, snapshot;
-	const char *against = bench_text_option(&argc, argv, "--against");
+	bench_plan plan = bench_read_plan(&argc, argv, BENCH_ROUNDS);
 	int64_t percent = bench_operand(argc, argv, 1, PERCENT_DEFAULT, PERCENT_DEFAULT);
 	bench_open(&b);
-	double plain_gain = send_rows(&b, against, "plain", &plain);
+	const bench_tally *plain = send_rows(&b, &plan, &series[0]);
 	fill_crowd(&b, percent);
-	double crowded_gain = send_rows(&b, against, "crowded", &crowded);
+	const bench_tally *crowded = send_rows(&b, &plan, &series[1]);
 	fill_held(&b, percent);
-	double held_gain = send_rows(&b, against, "held", &held);
+	const bench_tally *held = send_rows(&b, &plan, &series[2]);
 	run_snapshot(&b, percent, &snapshot_per_s, &quiet, &snapshot);
 	bench_close(&b);
-	bench_say("database us a row: plain %.1f, crowded %.1f, held %.1f", plain.us[1] / BENCH_ROUNDS,
-	    crowded.us[1] / BENCH_ROUNDS, held.us[1] / BENCH_ROUNDS);
-	double rows = (double) ROWS * BENCH_ROUNDS;
-	(void) printf("{\"plain_per_s\":%.0f,\"crowded_per_s\":%.0f,\"crowded_ratio\":%.3f,"
-	              "\"held_per_s\":%.0f,\"held_ratio\":%.3f,\"snapshot_per_s\":%.0f,"
-	              "\"polls_database_percent\":%.2f,\"polls_snapshot_database_percent\":%.2f,"
-	              "\"rss_kib\":%lld",
-	    rows / plain.seconds, rows / crowded.seconds, plain.seconds / crowded.seconds, rows / held.seconds,
-	    plain.seconds / held.seconds, snapshot_per_s, quiet.database, snapshot.database, (long long) held.peak_kib);
-	if (against != NULL)
-		(void) printf(",\"plain_gain\":%.3f,\"crowded_gain\":%.3f,\"held_gain\":%.3f", plain_gain, crowded_gain,
-		    held_gain);
-	(void) printf("}\n");
+	bench_say("database us a row: plain %.1f, crowded %.1f, held %.1f", plain->cpu_us[1] / plain->count,
+	    crowded->cpu_us[1] / crowded->count, held->cpu_us[1] / held->count);
+	bench_print_series(&series[0], "plain_");
+	bench_print_series(&series[1], "crowded_");
+	bench_print("", "crowded_ratio", 3, bench_rate(crowded) / bench_rate(plain));
+	bench_print_series(&series[2], "held_");
+	bench_print("", "held_ratio", 3, bench_rate(held) / bench_rate(plain));
+	bench_print("", "snapshot_per_s", 0, snapshot_per_s);
+	bench_print("", "polls_database_percent", 2, quiet.database);
+	bench_print("", "polls_snapshot_database_percent", 2, snapshot.database);
+	bench_print("", "rss_kib", 0, (double) held->peak_kib);
+	bench_print_end();
 	return 0;
 }

@@ -68,7 +68,7 @@ static void run_both(bench *b, command *list, command *replay, int64_t count)
 int main(int argc, char **argv)
 {
 	bench b;
-	bench_drained relay = { 0 };
+	bench_tally relay = { 0 };
 	command list = { .name = "list", .args = { "list" } };
 	command replay = { .name = "replay", .args = { "replay", "--yes" } };
 	bool large = bench_flag(&argc, argv, "--large");

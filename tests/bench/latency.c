@@ -6,7 +6,6 @@
  * relay times the confirm, because the relay settles rows later, in batches. All times come from one machine's
  * clock. */
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -14,8 +13,8 @@
 
 #include "base/clock.h"
 #include "mq/topology.h"
-#include "rig/bench.h"
 #include "rig/tap.h"
+#include "rig/turns.h"
 
 enum {
 	RATE_DEFAULT = 500,
@@ -70,7 +69,7 @@ static void write_one(bench *b, relmq_outbox *outbox, uint64_t n, sample *s)
 	char key[16];
 	relmq_msg m = RELMQ_MSG_INIT;
 	bench_body(body, n);
-	bench_key(key, n);
+	bench_key(b, key, n);
 	m.routing_key = BENCH_QUEUE;
 	m.business_key = key;
 	m.body = body;
@@ -142,7 +141,7 @@ static double percentile_ms(const int64_t *sorted_us, int64_t count, int percent
 	return count > 0 ? (double) sorted_us[rank] / 1000 : 0;
 }
 
-/* The figures of one build's programs, for each round. */
+/* The figures of one side, for each round. */
 typedef struct figures {
 	double p50_ms[BENCH_ROUNDS_MAX], p99_ms[BENCH_ROUNDS_MAX];
 	int64_t rounds, lost, doubled;
@@ -150,11 +149,9 @@ typedef struct figures {
 
 static void note(figures *f, const sample *samples, int64_t count, int64_t doubled)
 {
-	int64_t *took = calloc((size_t) count, sizeof(*took));
-	int64_t *commit = calloc((size_t) count, sizeof(*commit));
+	int64_t *took = bench_alloc((size_t) count, sizeof(*took));
+	int64_t *commit = bench_alloc((size_t) count, sizeof(*commit));
 	int64_t n = 0;
-	if (took == NULL || commit == NULL)
-		bench_die("out of memory");
 	for (int64_t i = 0; i < count; i++) {
 		if (samples[i].end_us == 0)
 			continue;
@@ -185,7 +182,7 @@ static void on_confirm(void *arg, uint64_t n, int64_t wall_us)
 	c->seen++;
 }
 
-static int64_t to_effect(bench *b, sample *samples, int64_t count, int64_t rate)
+static int64_t to_effect(bench *b, sample *samples, int64_t count, int64_t rate, bench_tally *sum)
 {
 	bench_span span;
 	bench_fresh_queue(b, true);
@@ -196,12 +193,13 @@ static int64_t to_effect(bench *b, sample *samples, int64_t count, int64_t rate)
 	write_all(b, samples, count, rate);
 	await_effects(b, count);
 	bench_end(b, &span, publisher, "publisher", count);
+	bench_add(sum, &span);
 	bench_stop(publisher, "relmq-publisher");
 	bench_stop(consumer, "relmq-consumer");
 	return read_effects(b, samples, count);
 }
 
-static int64_t to_confirm(bench *b, sample *samples, int64_t count, int64_t rate)
+static int64_t to_confirm(bench *b, sample *samples, int64_t count, int64_t rate, bench_tally *sum)
 {
 	bench_span span;
 	confirms c = { .samples = samples, .count = (uint64_t) count };
@@ -216,49 +214,63 @@ static int64_t to_confirm(bench *b, sample *samples, int64_t count, int64_t rate
 	while (c.seen < count && relmq__now_ms() < end)
 		bench_pause_ms(50);
 	bench_end(b, &span, publisher, "publisher", count);
+	bench_add(sum, &span);
 	bench_stop(publisher, "relmq-publisher");
 	bench_tap_close(tap);
 	return c.doubled;
 }
 
-static void run(bench *b, figures *f, bool confirm, int64_t count, int64_t rate)
+typedef struct job {
+	bool confirm;
+	int64_t count, rate;
+	figures sides[BENCH_SIDES];
+} job;
+
+static void run(bench *b, bench_series *s, bench_side side)
 {
-	sample *samples = calloc((size_t) count, sizeof(*samples));
-	if (samples == NULL)
-		bench_die("out of memory");
+	job *j = s->arg;
+	sample *samples = bench_alloc((size_t) j->count, sizeof(*samples));
 	bench_empty_tables(b);
-	note(f, samples, count, (confirm ? to_confirm : to_effect)(b, samples, count, rate));
+	int64_t doubled = (j->confirm ? to_confirm : to_effect)(b, samples, j->count, j->rate, &s->sides[side]);
+	note(&j->sides[side], samples, j->count, doubled);
 	free(samples);
 }
 
-static void print(const char *prefix, figures *f)
+/* Returns the number of messages that were lost or came twice. */
+static int64_t report(job *j, const bench_series *s)
 {
-	(void) printf("\"%sp50_ms\":%.2f,\"%sp99_ms\":%.2f,", prefix, bench_median(f->p50_ms, f->rounds), prefix,
-	    bench_median(f->p99_ms, f->rounds));
+	double p50_ms[BENCH_SIDES] = { 0 };
+	int64_t lost = 0, doubled = 0;
+	for (bench_side side = 0; side < BENCH_SIDES; side++) {
+		figures *f = &j->sides[side];
+		if (f->rounds == 0)
+			continue;
+		p50_ms[side] = bench_median(f->p50_ms, f->rounds);
+		bench_print(BENCH_PREFIXES[side], "p50_ms", 2, p50_ms[side]);
+		bench_print(BENCH_PREFIXES[side], "p99_ms", 2, bench_median(f->p99_ms, f->rounds));
+		if (side & BENCH_FAR) {
+			bench_print(BENCH_PREFIXES[side], "p50_ratio", 3, p50_ms[side] / p50_ms[side & BENCH_OTHER]);
+			bench_print_delay(BENCH_PREFIXES[side], &s->sides[side]);
+		}
+		lost += f->lost;
+		doubled += f->doubled;
+	}
+	bench_print("", "lost", 0, (double) lost);
+	bench_print_end();
+	return lost + doubled;
 }
 
 int main(int argc, char **argv)
 {
 	bench b;
-	figures own = { 0 }, other = { 0 };
-	bool confirm = bench_flag(&argc, argv, "--confirm");
-	int64_t rounds = bench_option(&argc, argv, "--rounds", 1, BENCH_ROUNDS_MAX);
-	const char *against = bench_text_option(&argc, argv, "--against");
-	int64_t rate = bench_operand(argc, argv, 1, RATE_DEFAULT, RATE_MAX);
-	int64_t count = rate * bench_operand(argc, argv, 2, SECONDS_DEFAULT, SECONDS_MAX);
+	job j = { .confirm = bench_flag(&argc, argv, "--confirm") };
+	bench_series series = { .turn = run, .arg = &j };
+	bench_plan plan = bench_read_plan(&argc, argv, 1);
+	j.rate = bench_operand(argc, argv, 1, RATE_DEFAULT, RATE_MAX);
+	j.count = j.rate * bench_operand(argc, argv, 2, SECONDS_DEFAULT, SECONDS_MAX);
 	bench_open(&b);
-	for (int round = 0; round < rounds; round++) {
-		run(&b, &own, confirm, count, rate);
-		b.programs = against;
-		if (against != NULL)
-			run(&b, &other, confirm, count, rate);
-		b.programs = NULL;
-	}
+	for (int round = 0; round < plan.rounds; round++)
+		bench_round(&b, &plan, &series);
 	bench_close(&b);
-	(void) printf("{");
-	print("", &own);
-	if (against != NULL)
-		print("against_", &other);
-	(void) printf("\"lost\":%lld}\n", (long long) own.lost);
-	return own.lost == 0 && own.doubled == 0 ? 0 : 1;
+	return report(&j, &series) == 0 ? 0 : 1;
 }

@@ -17,7 +17,7 @@ static int64_t written;
 static int64_t write_one(bench *b)
 {
 	char key[16];
-	bench_key(key, (uint64_t) ++written);
+	bench_key(b, key, (uint64_t) ++written);
 	int64_t began_ms = relmq__now_ms();
 	bench_sql(b,
 	    "INSERT INTO message_outbox (business_key, routing_key, payload) VALUES ('%s', '" BENCH_QUEUE

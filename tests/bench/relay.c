@@ -2,7 +2,7 @@
  * many messages of the same kind, with the same window, to the same kind of queue.
  *
  * The relay's time runs from the start of its process until the outbox is empty. It runs with all indexes, and with
- * one. All take turns; rates and ratios cover all rounds. Options add: another build's relay, no ordering, one key for
+ * one. All take turns; rates and ratios cover all rounds. Options add: no ordering, one key for
  * all rows, several relays, and the row-at-a-time design. The last three get as many rows as they can send in a
  * similar time. */
 #include <stdio.h>
@@ -11,6 +11,7 @@
 #include "mq/topology.h"
 #include "rig/baseline.h"
 #include "rig/outbox.h"
+#include "rig/turns.h"
 
 enum {
 	ROWS_DEFAULT = 100000,
@@ -27,7 +28,7 @@ static int64_t part(int64_t rows, int64_t of)
 	return rows < of ? 1 : rows / of;
 }
 
-static double run_bare(bench *b, int64_t rows)
+static void run_bare(bench *b, int64_t rows, bench_tally *sum)
 {
 	bench_span span;
 	bench_fresh_queue(b, false);
@@ -35,17 +36,17 @@ static double run_bare(bench *b, int64_t rows)
 	bench_begin(b, &span, getpid());
 	bench_publish(b, rows, BENCH_BODY);
 	bench_end(b, &span, getpid(), "bare", rows);
-	return span.seconds;
+	bench_add(sum, &span);
 }
 
-static void run_relay(bench *b, const char *what, int64_t rows, bool hot_key, bench_drained *sum)
+static void run_relay(bench *b, const char *what, int64_t rows, bool hot_key, bench_tally *sum)
 {
 	bench_empty_tables(b);
 	bench_fill(b, rows, hot_key);
 	bench_drain(b, what, 0, rows, sum);
 }
 
-static double run_baseline(bench *b, int64_t rows)
+static void run_baseline(bench *b, int64_t rows, bench_tally *sum)
 {
 	bench_span span;
 	bench_empty_tables(b);
@@ -55,7 +56,7 @@ static double run_baseline(bench *b, int64_t rows)
 	bench_begin(b, &span, getpid());
 	bench_baseline(b, rows);
 	bench_end(b, &span, getpid(), "row at a time", rows);
-	return span.seconds;
+	bench_add(sum, &span);
 }
 
 static void await_shares(bench *b, int64_t relays)
@@ -83,7 +84,7 @@ static int64_t count_doubled(bench *b, int64_t rows)
 }
 
 /* The relays share the shards first. Then all rows are committed at once. */
-static double run_relays(bench *b, int64_t rows, int64_t relays, int64_t *doubled)
+static void run_relays(bench *b, int64_t rows, int64_t relays, int64_t *doubled, bench_tally *sum)
 {
 	bench_span span;
 	pid_t pids[RELAYS_MAX];
@@ -107,113 +108,104 @@ static double run_relays(bench *b, int64_t rows, int64_t relays, int64_t *double
 	for (int64_t i = 0; i < relays; i++)
 		bench_stop(pids[i], "relmq-publisher");
 	*doubled += count_doubled(b, rows);
-	return span.seconds;
+	bench_add(sum, &span);
 }
 
 typedef struct asked {
-	int64_t rows, relays, rounds;
-	const char *against;
+	bench_plan plan;
+	int64_t rows, relays;
 	bool baseline, hot_key, none;
 } asked;
 
 typedef struct sums {
-	bench_drained relay, one_index, against, none, hot;
-	double bare, relays, baseline;
-	double gains[BENCH_ROUNDS_MAX];
+	bench_series relay, hot;
+	bench_tally bare, one_index, none, relays, baseline;
 	int64_t doubled;
 } sums;
 
-static void run_other(bench *b, const asked *a, sums *s)
+static void run_many_keys(bench *b, bench_series *s, bench_side side)
 {
-	b->programs = a->against;
-	if (a->against != NULL)
-		run_relay(b, "the other relay", a->rows, false, &s->against);
-	b->programs = NULL;
+	const asked *a = s->arg;
+	run_relay(b, s->name, a->rows, false, &s->sides[side]);
 }
 
-/* The two builds change places, because a turn inherits work from the turn before it. */
-static void run_round(bench *b, const asked *a, sums *s, int round)
+static void run_hot_key(bench *b, bench_series *s, bench_side side)
 {
-	bool other_first = round % 2 == 1;
-	double relay = s->relay.seconds, against = s->against.seconds;
-	s->bare += run_bare(b, a->rows);
-	if (other_first)
-		run_other(b, a, s);
-	run_relay(b, "relay", a->rows, false, &s->relay);
-	if (!other_first)
-		run_other(b, a, s);
-	s->gains[round] = (s->against.seconds - against) / (s->relay.seconds - relay);
-	bench_one_index(b, true);
-	run_relay(b, "relay, one index", a->rows, false, &s->one_index);
-	bench_one_index(b, false);
+	const asked *a = s->arg;
+	run_relay(b, "relay, one hot key", part(a->rows, HOT_PART), true, &s->sides[side]);
+}
+
+static void run_round(bench *b, const asked *a, sums *s)
+{
+	if (a->plan.delay_ms == 0)
+		run_bare(b, a->rows, &s->bare);
+	bench_round(b, &a->plan, &s->relay);
+	if (a->plan.delay_ms == 0) {
+		bench_one_index(b, true);
+		run_relay(b, "relay, one index", a->rows, false, &s->one_index);
+		bench_one_index(b, false);
+	}
 	if (a->none) {
 		bench_configure(b, "\"ordering\":\"none\"", 0);
 		run_relay(b, "relay without order", a->rows, false, &s->none);
 		bench_configure(b, "", 0);
 	}
 	if (a->hot_key)
-		run_relay(b, "relay, one hot key", part(a->rows, HOT_PART), true, &s->hot);
+		bench_round(b, &a->plan, &s->hot);
 	if (a->relays > 0)
-		s->relays += run_relays(b, a->rows, a->relays, &s->doubled);
+		run_relays(b, a->rows, a->relays, &s->doubled, &s->relays);
 	if (a->baseline)
-		s->baseline += run_baseline(b, part(a->rows, BASELINE_PART));
+		run_baseline(b, part(a->rows, BASELINE_PART), &s->baseline);
 }
 
-static double rate(const asked *a, int64_t rows, double seconds)
+static void print_cost(const char *prefix, const bench_tally *t)
 {
-	return (double) (rows * a->rounds) / seconds;
+	static const char *const names[] = { "relay_us", "database_us", "broker_us" };
+	for (int i = 0; i < 3 && t->turns > 0; i++)
+		bench_print(prefix, names[i], 1, t->cpu_us[i] / t->count);
 }
 
-static void report_cost(const char *prefix, const bench_drained *d, double rounds)
+static void report(const asked *a, const sums *s)
 {
-	(void) printf(",\"%srelay_us\":%.1f,\"%sdatabase_us\":%.1f,\"%sbroker_us\":%.1f", prefix, d->us[0] / rounds,
-	    prefix, d->us[1] / rounds, prefix, d->us[2] / rounds);
-}
-
-static void report(const asked *a, sums *s)
-{
-	double relay = rate(a, a->rows, s->relay.seconds);
-	(void) printf("{\"bare_per_s\":%.0f,\"relay_per_s\":%.0f,\"ratio\":%.3f,\"rss_kib\":%lld",
-	    rate(a, a->rows, s->bare), relay, s->bare / s->relay.seconds, (long long) s->relay.peak_kib);
-	report_cost("", &s->relay, (double) a->rounds);
-	(void) printf(",\"one_index_per_s\":%.0f,\"one_index_ratio\":%.3f", rate(a, a->rows, s->one_index.seconds),
-	    s->bare / s->one_index.seconds);
-	report_cost("one_index_", &s->one_index, (double) a->rounds);
-	if (a->against != NULL) {
-		(void) printf(",\"against_per_s\":%.0f,\"gain\":%.3f", rate(a, a->rows, s->against.seconds),
-		    bench_median(s->gains, a->rounds));
-		report_cost("against_", &s->against, (double) a->rounds);
+	const bench_tally *relay = &s->relay.sides[BENCH_OWN];
+	bench_print_series(&s->relay, "");
+	bench_print_yardstick("bare_per_s", &s->bare, "ratio", relay);
+	bench_print("", "rss_kib", 0, (double) relay->peak_kib);
+	print_cost("", relay);
+	print_cost("against_", &s->relay.sides[BENCH_OTHER]);
+	bench_print_rate("one_index_per_s", &s->one_index);
+	if (s->one_index.turns > 0)
+		bench_print("", "one_index_ratio", 3, bench_rate(&s->one_index) / bench_rate(&s->bare));
+	print_cost("one_index_", &s->one_index);
+	bench_print_rate("none_per_s", &s->none);
+	bench_print_series(&s->hot, "hot_key_");
+	if (a->relays > 0) {
+		bench_print("", "relays", 0, (double) a->relays);
+		bench_print_rate("relays_per_s", &s->relays);
+		bench_print("", "doubled", 0, (double) s->doubled);
 	}
-	if (a->none)
-		(void) printf(",\"none_per_s\":%.0f", rate(a, a->rows, s->none.seconds));
-	if (a->hot_key)
-		(void) printf(",\"hot_key_per_s\":%.0f", rate(a, part(a->rows, HOT_PART), s->hot.seconds));
-	if (a->relays > 0)
-		(void) printf(",\"relays\":%lld,\"relays_per_s\":%.0f,\"doubled\":%lld", (long long) a->relays,
-		    rate(a, a->rows, s->relays), (long long) s->doubled);
-	if (a->baseline) {
-		double baseline = rate(a, part(a->rows, BASELINE_PART), s->baseline);
-		(void) printf(",\"baseline_per_s\":%.0f,\"times\":%.1f", baseline, relay / baseline);
-	}
-	(void) printf("}\n");
+	bench_print_yardstick("baseline_per_s", &s->baseline, "times", relay);
+	bench_print_end();
 }
 
 int main(int argc, char **argv)
 {
 	bench b;
-	sums s = { 0 };
 	asked a = {
+		.plan = bench_read_plan(&argc, argv, BENCH_ROUNDS),
 		.baseline = bench_flag(&argc, argv, "--baseline"),
 		.hot_key = bench_flag(&argc, argv, "--hot-key"),
 		.none = bench_flag(&argc, argv, "--none"),
 		.relays = bench_option(&argc, argv, "--relays", 0, RELAYS_MAX),
-		.rounds = bench_option(&argc, argv, "--rounds", BENCH_ROUNDS, BENCH_ROUNDS_MAX),
-		.against = bench_text_option(&argc, argv, "--against"),
+	};
+	sums s = {
+		.relay = { .name = "relay", .turn = run_many_keys, .arg = &a },
+		.hot = { .name = "hot_key", .turn = run_hot_key, .arg = &a },
 	};
 	a.rows = bench_operand(argc, argv, 1, ROWS_DEFAULT, ROWS_MAX);
 	bench_open(&b);
-	for (int round = 0; round < a.rounds; round++)
-		run_round(&b, &a, &s, round);
+	for (int round = 0; round < a.plan.rounds; round++)
+		run_round(&b, &a, &s);
 	bench_close(&b);
 	report(&a, &s);
 	return s.doubled == 0 ? 0 : 1;

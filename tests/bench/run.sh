@@ -16,10 +16,26 @@ usage: run.sh NAME [ARGS]
     --baseline                also the row-at-a-time design
   consumer [OPTIONS] [MESSAGES]  relmq-consumer beside a bare manual-ack consumer (100000)
     --prefetch N              of both consumers (400)
+    --workers N               of relmq-consumer (2)
+    --statements              instead of one INSERT: an UPDATE of the key's row, and two INSERTs
+    --shared                  the same, but all keys update the same 8 rows; counts deadlocks
+    --seconds N               a turn ends after this time (with three statements 5; 0: never)
     --plugin                  also with a plugin as handler
     --exec                    also with examples/exec
     --baseline                also the one-transaction-a-message design
     --large                   instead: its memory while 300000 messages of 20 KB wait
+  service [OPTIONS] [MESSAGES]  relmq-consumer with an http service that takes 100 ms (50000)
+    --concurrency N           of the queue (500; 0 leaves the key out)
+    --workers N, --prefetch N of the consumer
+    --keys N                  of the messages (1000)
+    --large                   bodies of 100 KB (5000 messages)
+    --seconds N               a turn ends after this time (20; 0: never)
+  spring [MESSAGES]           the same beside a Spring AMQP listener, with a kill -9, in about two minutes (80000)
+    --concurrency N           calls at once, of each (500)
+    --rounds N                turns of each (1)
+  inbox [OPTIONS] [MESSAGES]  relmq-consumer with an inbox of four times the buffer pool, beside an empty one (20000)
+    --pool MIB                the buffer pool, from 8 to 128 (32)
+    --seconds N               a turn ends after this time (5; 0: never)
   held [MESSAGES]             retries of 1000 held keys, whose messages all fail four times (2000)
   dlx [MESSAGES]              relmq-dlx list and replay, beside relmq-publisher (100000)
     --large                   instead: their memory with messages of 20 KB (20000)
@@ -38,9 +54,10 @@ usage: run.sh NAME [ARGS]
                               (relmq relmq1 debezium watermill watermill16 namastack)
     --rounds N                turns of each relay (3)
 
-For relay, consumer, held, latency and saga; crowd takes only --against:
+For relay, consumer, service, inbox, held, latency, saga and crowd:
   --against FOLDER            also the programs of another build, in turns with this build's
-  --rounds N                  turns of each program (2; latency: 1)
+  --rounds N                  turns of each program (2; service and latency: 1)
+  --delay MS                  also with both servers this far away, there and back; not for inbox
 
 Environment:
   RELMQ_BUILD_DIR   folder with the programs (default build/release)
@@ -78,10 +95,16 @@ claim_folder() {
 	done
 }
 
+database_options() { # LINE...
+	RELMQ_STACK_DB_OPTIONS=$(printf '%s\n' "$@" "${RELMQ_STACK_DB_OPTIONS:-}")
+	export RELMQ_STACK_DB_OPTIONS
+}
+
 main() {
 	local name=${1:-} program
 	case $name in
-	relay | consumer | held | dlx | latency | idle | backlog | crowd | migrate | saga | reconcile | peers) ;;
+	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
+	reconcile | peers) ;;
 	-h | --help | help)
 		usage
 		return 0
@@ -98,9 +121,11 @@ main() {
 	if [[ $name == peers ]]; then
 		program=$root/tests/bench/peers/peers.py
 		# Debezium reads the binary log, so the server writes one for every relay.
-		RELMQ_STACK_DB_OPTIONS=$(printf '%s\n' log-bin=binlog binlog-format=ROW sync-binlog=1 server-id=1 \
-			default-time-zone=+00:00 "${RELMQ_STACK_DB_OPTIONS:-}")
-		export RELMQ_STACK_DB_OPTIONS
+		database_options log-bin=binlog binlog-format=ROW sync-binlog=1 server-id=1 default-time-zone=+00:00
+	elif [[ $name == inbox ]]; then
+		# The benchmark fills the inbox in a large pool, and then shrinks the pool.
+		database_options innodb-flush-method=O_DIRECT innodb-buffer-pool-size=768M \
+			loose-innodb-buffer-pool-chunk-size=1M loose-innodb-buffer-pool-instances=1
 	fi
 	if [[ ! -x $program ]]; then
 		printf 'bench: %s is not there: ./dev build release\n' "$program" >&2

@@ -6,10 +6,11 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "rig/effects.h"
 #include "rig/outbox.h"
+#include "rig/turns.h"
 
-enum { COUNT_DEFAULT = 3000, COUNT_MAX = 1000000, STEPS = 3, EFFECTS = STEPS + 1, LOOK_MS = 20, STANDSTILL_MS = 60000 };
+enum { COUNT_DEFAULT = 3000, COUNT_MAX = 1000000, STEPS = 3, EFFECTS = STEPS + 1 };
 
 #define SEND(queue, type)                                                                                \
 	"INSERT INTO message_outbox (routing_key, type, business_key, payload) VALUES (" queue ", " type \
@@ -73,23 +74,6 @@ static void configure(bench *b, bool saga)
 	json_decref(config);
 }
 
-/* Reads the highest number first, which costs one index entry. Counts rows only when that number is high enough. */
-static void await_effects(bench *b, pid_t relay, pid_t consumer, int64_t count)
-{
-	int64_t top = 0, moved = relmq__now_ms();
-	while (top < count || bench_number(b, "SELECT COUNT(*) FROM bench_effect") < count) {
-		bench_pause_ms(LOOK_MS);
-		bench_check_alive(relay, "relmq-publisher");
-		bench_check_alive(consumer, "relmq-consumer");
-		int64_t before = top;
-		top = bench_number(b, "SELECT MAX(id) FROM bench_effect");
-		if (top != before)
-			moved = relmq__now_ms();
-		if (relmq__now_ms() - moved > STANDSTILL_MS)
-			bench_die("no new effect for a minute");
-	}
-}
-
 static void check_result(bench *b, bool saga, int64_t count)
 {
 	char whole[128];
@@ -102,7 +86,7 @@ static void check_result(bench *b, bool saga, int64_t count)
 		bench_die("a saga is not DONE");
 }
 
-static double run(bench *b, bool saga, int64_t count)
+static void run(bench *b, bool saga, int64_t count, bench_tally *sum)
 {
 	bench_span span;
 	bench_empty_tables(b);
@@ -114,44 +98,35 @@ static double run(bench *b, bool saga, int64_t count)
 	bench_begin(b, &span, 0);
 	pid_t consumer = bench_start(b, "relmq-consumer");
 	pid_t relay = bench_start(b, "relmq-publisher");
-	await_effects(b, relay, consumer, saga ? EFFECTS * count : count);
+	(void) bench_await_effects(b, consumer, relay, saga ? EFFECTS * count : count, 0);
 	bench_end(b, &span, consumer, saga ? "sagas" : "without a coordinator", count);
 	bench_stop(relay, "relmq-publisher");
 	bench_stop(consumer, "relmq-consumer");
 	check_result(b, saga, count);
-	return span.seconds;
+	bench_add(sum, &span);
 }
 
-static double run_other(bench *b, const char *programs, int64_t count)
+static void run_sagas(bench *b, bench_series *s, bench_side side)
 {
-	b->programs = programs;
-	double seconds = run(b, true, count);
-	b->programs = NULL;
-	return seconds;
+	run(b, true, *(const int64_t *) s->arg, &s->sides[side]);
 }
 
 int main(int argc, char **argv)
 {
 	bench b;
-	double plain = 0, sagas = 0, gains[BENCH_ROUNDS_MAX];
-	int64_t rounds = bench_option(&argc, argv, "--rounds", BENCH_ROUNDS, BENCH_ROUNDS_MAX);
-	const char *against = bench_text_option(&argc, argv, "--against");
+	bench_tally plain = { 0 };
+	bench_plan plan = bench_read_plan(&argc, argv, BENCH_ROUNDS);
 	int64_t count = bench_operand(argc, argv, 1, COUNT_DEFAULT, COUNT_MAX);
+	bench_series sagas = { .name = "sagas", .turn = run_sagas, .arg = &count };
 	bench_open(&b);
-	for (int round = 0; round < rounds; round++) {
-		plain += run(&b, false, count);
-		double other = against != NULL && round % 2 == 0 ? run_other(&b, against, count) : 0;
-		double seconds = run(&b, true, count);
-		other += against != NULL && round % 2 != 0 ? run_other(&b, against, count) : 0;
-		sagas += seconds;
-		gains[round] = other / seconds;
+	for (int round = 0; round < plan.rounds; round++) {
+		if (plan.delay_ms == 0)
+			run(&b, false, count, &plain);
+		bench_round(&b, &plan, &sagas);
 	}
 	bench_close(&b);
-	double all = (double) (count * rounds);
-	(void) printf(
-	    "{\"plain_per_s\":%.0f,\"sagas_per_s\":%.0f,\"ratio\":%.3f", all / plain, all / sagas, plain / sagas);
-	if (against != NULL)
-		(void) printf(",\"gain\":%.3f", bench_median(gains, rounds));
-	(void) printf("}\n");
+	bench_print_series(&sagas, "");
+	bench_print_yardstick("plain_per_s", &plain, "ratio", &sagas.sides[BENCH_OWN]);
+	bench_print_end();
 	return 0;
 }

@@ -4,12 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/uuid.h"
 #include "bench.h"
 
 enum { BURST = 64, ANSWER_S = 30 };
 
-static uint64_t mix(uint64_t x) /* splitmix64 */
+uint64_t bench_mix(uint64_t x) /* splitmix64 */
 {
 	x += 0x9e3779b97f4a7c15U;
 	x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9U;
@@ -23,7 +22,7 @@ void bench_body(char body[BENCH_BODY], uint64_t n)
 	uint64_t bits = 0;
 	for (int i = at; i < BENCH_BODY - 2; i++) {
 		if ((i - at) % 12 == 0)
-			bits = mix(n * BENCH_BODY + (uint64_t) i);
+			bits = bench_mix(n * BENCH_BODY + (uint64_t) i);
 		body[i] = (char) ('A' + (bits & 15));
 		bits >>= 5;
 	}
@@ -31,13 +30,20 @@ void bench_body(char body[BENCH_BODY], uint64_t n)
 	body[BENCH_BODY - 1] = '}';
 }
 
-void bench_key(char key[16], uint64_t n)
+uint64_t bench_key_number(const bench *b, uint64_t n)
 {
-	(void) snprintf(key, 16, "key-%03u", (unsigned) (mix(n) % BENCH_KEYS));
+	return bench_mix(n) % (uint64_t) b->keys;
+}
+
+void bench_key(const bench *b, char key[16], uint64_t n)
+{
+	(void) snprintf(key, 16, "key-%03u", (unsigned) bench_key_number(b, n));
 }
 
 /* Confirms that may come out of order and for many at once: a byte a message. */
 typedef struct bare {
+	const bench *b;
+	const bench_id *ids;
 	amqp_connection_state_t state;
 	unsigned char *settled;
 	char *body; /* the message, and spaces up to its size */
@@ -53,13 +59,13 @@ static void publish_one(bare *p, uint64_t n)
 	amqp_basic_properties_t props = { ._flags = AMQP_BASIC_DELIVERY_MODE_FLAG | AMQP_BASIC_MESSAGE_ID_FLAG |
 		    AMQP_BASIC_HEADERS_FLAG,
 		.delivery_mode = AMQP_DELIVERY_PERSISTENT };
-	if (relmq__uuid7(id) != 0)
+	if (p->ids == NULL && relmq__uuid7(id) != 0)
 		bench_die("no random bytes");
 	bench_body(p->body, n);
-	bench_key(key, n);
+	bench_key(p->b, key, n);
 	header.value.kind = AMQP_FIELD_KIND_UTF8;
 	header.value.value.bytes = amqp_cstring_bytes(key);
-	props.message_id = amqp_cstring_bytes(id);
+	props.message_id = amqp_cstring_bytes(p->ids != NULL ? p->ids[n - 1].text : id);
 	props.headers = (amqp_table_t){ 1, &header };
 	int rc = amqp_basic_publish(p->state, RELMQ__CHANNEL, amqp_empty_bytes, amqp_cstring_bytes(BENCH_QUEUE), 1, 0,
 	    &props, (amqp_bytes_t){ p->size, p->body });
@@ -100,14 +106,18 @@ static void read_confirms(bare *p, long seconds)
 
 void bench_publish(bench *b, int64_t count, size_t size)
 {
+	bench_publish_as(b, count, size, NULL);
+}
+
+void bench_publish_as(bench *b, int64_t count, size_t size, const bench_id *ids)
+{
 	relmq__conn conn;
 	uint64_t total = (uint64_t) count;
 	uint64_t window = (uint64_t) b->settings.publisher.window;
 	bench_connect(b, &conn, "bench bare publisher");
-	bare p = { .state = conn.state, .settled = calloc(total + 1, 1), .base = 1, .size = size };
-	p.body = malloc(size);
-	if (p.settled == NULL || p.body == NULL)
-		bench_die("out of memory");
+	bare p = { .b = b, .ids = ids, .state = conn.state, .base = 1, .size = size };
+	p.settled = bench_alloc(total + 1, 1);
+	p.body = bench_alloc(size, 1);
 	memset(p.body, ' ', size);
 	if (amqp_confirm_select(p.state, RELMQ__CHANNEL) == NULL)
 		bench_die("confirm.select failed");

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/buf.h"
-#include "base/uuid.h"
 #include "db/literal.h"
 
 enum { STATEMENT_ROWS = 500, BULK_ROWS = 10000, LOOK_MS = 10 };
@@ -21,7 +20,7 @@ int64_t bench_top_id(bench *b)
 	return bench_number(b, "SELECT MAX(id) FROM message_outbox");
 }
 
-static void add_row(relmq__buf *sql, uint64_t n, bool hot_key)
+static void add_row(const bench *b, relmq__buf *sql, uint64_t n, bool hot_key)
 {
 	char id[RELMQ__UUID_SIZE];
 	char key[16] = "hot";
@@ -29,7 +28,7 @@ static void add_row(relmq__buf *sql, uint64_t n, bool hot_key)
 	if (relmq__uuid7(id) != 0)
 		bench_die("no random bytes");
 	if (!hot_key)
-		bench_key(key, n);
+		bench_key(b, key, n);
 	bench_body(body, n);
 	relmq__buf_addf(sql, "%s('%s','%s','" BENCH_QUEUE "',", sql->data[sql->len - 1] == ')' ? "," : "", id, key);
 	relmq__sql_bytes(sql, body, sizeof(body));
@@ -46,7 +45,7 @@ void bench_fill(bench *b, int64_t rows, bool hot_key)
 		    "INSERT INTO message_outbox (msg_id, business_key, routing_key, payload)"
 		    " VALUES ");
 		for (int i = 0; i < STATEMENT_ROWS && n < rows; i++)
-			add_row(&sql, (uint64_t) ++n, hot_key);
+			add_row(b, &sql, (uint64_t) ++n, hot_key);
 		if (sql.failed || relmq__db_exec(&b->db, sql.data, sql.len, NULL, &err) != RELMQ_OK)
 			bench_die("filling the outbox: %s", sql.failed ? "out of memory" : err.text);
 	}
@@ -86,7 +85,7 @@ void bench_await_sent(bench *b, pid_t pid, int64_t above)
 	} while (!bench_is_sent(b, above));
 }
 
-void bench_drain(bench *b, const char *what, int64_t above, int64_t rows, bench_drained *sum)
+void bench_drain(bench *b, const char *what, int64_t above, int64_t rows, bench_tally *sum)
 {
 	bench_span span;
 	bench_fresh_queue(b, false);
@@ -95,10 +94,10 @@ void bench_drain(bench *b, const char *what, int64_t above, int64_t rows, bench_
 	pid_t pid = bench_start(b, "relmq-publisher");
 	bench_await_sent(b, pid, above);
 	bench_end(b, &span, pid, what, rows);
-	int64_t kib = bench_peak_kib(pid);
 	bench_stop(pid, "relmq-publisher");
-	sum->seconds += span.seconds;
-	for (int i = 0; i < 3; i++)
-		sum->us[i] += (double) span.cpu_us[i] / (double) rows;
-	sum->peak_kib = kib > sum->peak_kib ? kib : sum->peak_kib;
+	bench_add(sum, &span);
+	if (bench_queue_depth(b) != rows)
+		bench_wait_quiet(b);
+	if (bench_queue_depth(b) != rows)
+		bench_die("%lld rows became %u messages", (long long) rows, bench_queue_depth(b));
 }

@@ -1,18 +1,16 @@
 /* tap.c - see tap.h. */
 #include "tap.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "loopback.h"
 
 enum {
 	STREAM_ROOM = 1 << 19, /* several times the largest frame */
@@ -41,20 +39,13 @@ struct bench_tap {
 	bench_tap_fn fn;
 	void *arg;
 	int listener;
-	struct sockaddr_in broker;
+	int64_t broker_port;
 	atomic_bool stop;
 	pthread_t thread;
 	message *messages; /* by delivery tag */
 	uint64_t max, published, settled;
 	stream up, down;
 };
-
-int64_t bench_wall_us(void)
-{
-	struct timespec now;
-	(void) clock_gettime(CLOCK_REALTIME, &now);
-	return (int64_t) now.tv_sec * 1000000 + now.tv_nsec / 1000;
-}
 
 static uint64_t big_endian(const unsigned char *at, int bytes)
 {
@@ -150,17 +141,13 @@ static void carry(bench_tap *t, int client, int broker)
 static void *main_of_thread(void *arg)
 {
 	bench_tap *t = arg;
-	int on = 1;
 	while (!atomic_load(&t->stop)) {
 		struct pollfd fd = { t->listener, POLLIN, 0 };
 		if (poll(&fd, 1, LOOK_MS) <= 0)
 			continue;
-		int client = accept(t->listener, NULL, NULL);
-		int broker = socket(AF_INET, SOCK_STREAM, 0);
-		(void) setsockopt(client, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-		(void) setsockopt(broker, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-		if (connect(broker, (struct sockaddr *) &t->broker, sizeof(t->broker)) == 0)
-			carry(t, client, broker);
+		int client = bench_accept(t->listener);
+		int broker = bench_dial(t->broker_port);
+		carry(t, client, broker);
 		(void) close(client);
 		(void) close(broker);
 	}
@@ -169,29 +156,21 @@ static void *main_of_thread(void *arg)
 
 bench_tap *bench_tap_open(const bench *b, uint64_t max, bench_tap_fn confirmed, void *arg)
 {
-	bench_tap *t = calloc(1, sizeof(*t));
-	struct sockaddr_in any = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-	if (t == NULL || (t->messages = calloc(max + 1, sizeof(*t->messages))) == NULL)
-		bench_die("out of memory");
+	bench_tap *t = bench_alloc(1, sizeof(*t));
+	t->messages = bench_alloc(max + 1, sizeof(*t->messages));
 	t->fn = confirmed;
 	t->arg = arg;
 	t->max = max;
-	t->broker = any; /* the private stack listens on 127.0.0.1 */
-	t->broker.sin_port = htons((uint16_t) b->settings.rabbitmq.port);
-	t->listener = socket(AF_INET, SOCK_STREAM, 0);
-	if (bind(t->listener, (struct sockaddr *) &any, sizeof(any)) != 0 || listen(t->listener, 1) != 0 ||
-	    pthread_create(&t->thread, NULL, main_of_thread, t) != 0)
-		bench_die("tap: cannot listen");
+	t->broker_port = bench_broker_port(b);
+	t->listener = bench_listen();
+	if (pthread_create(&t->thread, NULL, main_of_thread, t) != 0)
+		bench_die("tap: no thread");
 	return t;
 }
 
 int64_t bench_tap_port(const bench_tap *t)
 {
-	struct sockaddr_in at;
-	socklen_t len = sizeof(at);
-	if (getsockname(t->listener, (struct sockaddr *) &at, &len) != 0)
-		bench_die("tap: no port");
-	return ntohs(at.sin_port);
+	return bench_port(t->listener);
 }
 
 void bench_tap_close(bench_tap *t)

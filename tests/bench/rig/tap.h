@@ -17,6 +17,5 @@ bench_tap *bench_tap_open(const bench *b, uint64_t max, bench_tap_fn confirmed, 
 int64_t bench_tap_port(const bench_tap *t);
 /** Ends the tap's thread. The callback is not called afterwards. */
 void bench_tap_close(bench_tap *t);
-int64_t bench_wall_us(void);
 
 #endif
