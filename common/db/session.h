@@ -29,6 +29,11 @@ typedef struct relmq__db {
 	unsigned lock_wait_s;  /* in force */
 	int64_t used_ms;       /* when the last statement was sent */
 	relmq__writable writable;
+	struct { /* multi-statements: see db/trip.h */
+		bool on, refused;
+		bool lent;         /* an application's code has had the connection */
+		size_t max_packet; /* 0: not asked yet */
+	} together;
 	/* Set by the session's owner. Zero after each opening, because the next server may have another schema. */
 	bool has_payload_hash;
 	int64_t ask_schema_at_ms;
@@ -75,8 +80,8 @@ RELMQ_CHECK relmq_code relmq__db_execf(relmq__db *db, uint64_t *affected, relmq_
 /** Runs a statement that was built in a buffer. RELMQ_ENOMEM: an append to the buffer had failed. */
 RELMQ_CHECK relmq_code relmq__db_run(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err);
 
-/** Like relmq__db_run(), but waits only a second for a row or gap lock: for a thread that has other work. Takes three
- *  round trips. */
+/** Like relmq__db_run(), but waits only a second for a row or gap lock: for a thread that has other work. The
+ *  statement goes in a trip (db/trip.h). */
 RELMQ_CHECK relmq_code relmq__db_run_impatiently(
     relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err);
 
@@ -84,6 +89,9 @@ RELMQ_CHECK relmq_code relmq__db_run_impatiently(
  *  turns into warnings: so the caller must read the row. An insert with a warning is RELMQ_EINTERNAL: the server
  *  changed a value, and two keys could have become equal. */
 RELMQ_CHECK relmq_code relmq__db_insert_ignore(relmq__db *db, const relmq__buf *sql, bool *inserted, relmq_error *err);
+/** The same judgement of an INSERT IGNORE that has just run, as the last statement of a trip. */
+RELMQ_CHECK relmq_code relmq__db_inserted(
+    const relmq__db *db, const relmq__buf *sql, uint64_t affected, bool *inserted, relmq_error *err);
 /** Checks `len` against max_allowed_packet. The server drops a client that sends a larger statement, which would look
  *  like an outage. RELMQ_ETOOBIG names the limit. */
 RELMQ_CHECK relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err);
@@ -99,6 +107,13 @@ RELMQ_CHECK relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq_error 
 /** First column of the first row as a number; `otherwise` when there is no row or it is NULL. */
 RELMQ_CHECK relmq_code relmq__db_number(
     relmq__db *db, const char *sql, int64_t otherwise, int64_t *out, relmq_error *err);
+
+/* For db/trip.c. */
+
+/** Sends a text, and waits for its first result. */
+RELMQ_CHECK relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err);
+/** Asks the question of db/writable.h for the sake of this statement. */
+RELMQ_CHECK relmq_code relmq__db_confirm_writable(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 
 /* A transaction. Every path from its beginning, also from a failed one, leads to relmq__db_finish() or
  * relmq__db_give_up():
@@ -127,6 +142,8 @@ bool relmq__db_again(const relmq__db *db, relmq_code code, unsigned *tries, unsi
 /** Translate the connection's last error: fills `err` (RELMQ_EDB, native, sqlstate, one line of
  *  text; RELMQ_F_RETRY and RELMQ_F_TX_LOST unless permanent) and db->class. */
 relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err);
+/** The same, named by the first words of the statement. */
+relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 /** The error of a server that refuses to write, for one that is read-only and would not refuse. */
 relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_error *err);
 

@@ -8,4 +8,5 @@ list(APPEND relmq_library_sources
     common/db/session.c
     common/db/statements.c
     common/db/tls.c
+    common/db/trip.c
     common/db/writable.c)

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/loops.h"
-#include "db/session.h"
+#include "db/trip.h"
 
 /* Returns the first words of a statement, without values, which may be secret. */
 static const char *summary(const char *sql, size_t len, char *out, size_t size)
@@ -22,7 +22,7 @@ static const char *summary(const char *sql, size_t len, char *out, size_t size)
 	return n > 0 ? out : "statement";
 }
 
-static relmq_code fail_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err)
 {
 	char doing[64];
 	relmq__loop_resume();
@@ -30,13 +30,13 @@ static relmq_code fail_statement(relmq__db *db, const char *sql, size_t len, rel
 }
 
 /* A transaction that is refused its COMMIT is rolled back here, as the server would do it. */
-static relmq_code confirm_writable(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+relmq_code relmq__db_confirm_writable(relmq__db *db, const char *sql, size_t len, relmq_error *err)
 {
 	static const char rollback[] = "ROLLBACK";
 	relmq__db_announce_wait(db);
 	relmq__answer answer = relmq__writable_ask(&db->writable, db->mysql);
 	if (answer == RELMQ__NO_ANSWER)
-		return fail_statement(db, sql, len, err);
+		return relmq__db_fail_statement(db, sql, len, err);
 	if (answer == RELMQ__READ_ONLY)
 		(void) mysql_real_query(db->mysql, rollback, sizeof(rollback) - 1);
 	relmq__loop_resume();
@@ -45,18 +45,17 @@ static relmq_code confirm_writable(relmq__db *db, const char *sql, size_t len, r
 	return relmq__db_fail_read_only(db, db->hosts.text, err);
 }
 
-/* `guarded`: the statement commits, and read_only would not stop it. */
-static relmq_code send_statement(relmq__db *db, const char *sql, size_t len, bool guarded, relmq_error *err)
+relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err)
 {
-	if (guarded || (db->mysql != NULL && relmq__writable_due(&db->writable, db->mysql))) {
-		relmq_code code = confirm_writable(db, sql, len, err);
+	if (db->mysql != NULL && relmq__writable_due(&db->writable, db->mysql)) {
+		relmq_code code = relmq__db_confirm_writable(db, sql, len, err);
 		if (code != RELMQ_OK)
 			return code;
 	}
 	db->used_ms = relmq__now_ms();
 	relmq__db_announce_wait(db);
 	if (db->mysql == NULL || mysql_real_query(db->mysql, sql, (unsigned long) len) != 0)
-		return fail_statement(db, sql, len, err);
+		return relmq__db_fail_statement(db, sql, len, err);
 	return RELMQ_OK;
 }
 
@@ -65,21 +64,23 @@ relmq_code relmq__db_exec(relmq__db *db, const char *sql, size_t len, uint64_t *
 {
 	uint64_t rows = 0;
 	bool guarded = db->mysql != NULL && relmq__writable_guards(&db->writable, db->mysql, sql, len);
-	relmq_code code = send_statement(db, sql, len, guarded, err);
+	relmq_code code = guarded ? relmq__db_confirm_writable(db, sql, len, err) : RELMQ_OK;
+	if (code == RELMQ_OK)
+		code = relmq__db_send(db, sql, len, err);
 	for (int more = 0; code == RELMQ_OK && more == 0;) {
 		MYSQL_RES *res = mysql_store_result(db->mysql);
 		if (res == NULL && mysql_field_count(db->mysql) > 0)
-			return fail_statement(db, sql, len, err);
+			return relmq__db_fail_statement(db, sql, len, err);
 		if (res == NULL)
 			rows = (uint64_t) mysql_affected_rows(db->mysql);
 		mysql_free_result(res);
 		more = mysql_next_result(db->mysql);
 		if (more > 0)
-			code = fail_statement(db, sql, len, err);
+			code = relmq__db_fail_statement(db, sql, len, err);
 	}
 	relmq__loop_resume();
 	if (code == RELMQ_OK && guarded && !db->writable.may_lose)
-		code = confirm_writable(db, sql, len, err);
+		code = relmq__db_confirm_writable(db, sql, len, err);
 	if (code == RELMQ_OK && affected != NULL)
 		*affected = rows;
 	return code;
@@ -104,30 +105,38 @@ relmq_code relmq__db_execf(relmq__db *db, uint64_t *affected, relmq_error *err, 
 	return code;
 }
 
-static relmq_code set_lock_wait(relmq__db *db, unsigned seconds, relmq_error *err)
-{
-	return relmq__db_execf(db, NULL, err, "SET SESSION innodb_lock_wait_timeout = %u", seconds);
-}
-
 relmq_code relmq__db_run_impatiently(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
 {
-	relmq_code code = set_lock_wait(db, 1, err);
-	if (code == RELMQ_OK)
-		code = relmq__db_run(db, sql, affected, err);
-	if (code == RELMQ_EDB && db->class == RELMQ__DB_RECONNECT)
+	char restore[64];
+	relmq__trip trip = { .commits = db->mysql != NULL &&
+		    relmq__writable_guards(&db->writable, db->mysql, sql->data, sql->len) };
+	(void) snprintf(restore, sizeof(restore), "SET SESSION innodb_lock_wait_timeout = %u", db->lock_wait_s);
+	(void) relmq__trip_say(&trip, "SET SESSION innodb_lock_wait_timeout = 1");
+	size_t at = relmq__trip_add(&trip, sql, RELMQ__TRIP_PLAIN);
+	(void) relmq__trip_say(&trip, restore);
+	relmq_code code = relmq__trip_run(db, &trip, err);
+	if (code == RELMQ_OK && affected != NULL)
+		*affected = trip.results[at].affected;
+	bool is_hasty = trip.done > 0 && trip.done < trip.count;
+	relmq__trip_free(&trip);
+	if (!is_hasty || (code == RELMQ_EDB && db->class == RELMQ__DB_RECONNECT))
 		return code;
-	relmq_code restored = set_lock_wait(db, db->lock_wait_s, err);
+	relmq_code restored = relmq__db_exec(db, restore, strlen(restore), NULL, err);
 	return restored == RELMQ_OK ? code : restored;
 }
 
 relmq_code relmq__db_insert_ignore(relmq__db *db, const relmq__buf *sql, bool *inserted, relmq_error *err)
 {
-	char doing[64];
 	uint64_t affected = 0;
 	*inserted = false;
 	relmq_code code = relmq__db_run(db, sql, &affected, err);
-	if (code != RELMQ_OK)
-		return code;
+	return code == RELMQ_OK ? relmq__db_inserted(db, sql, affected, inserted, err) : code;
+}
+
+relmq_code relmq__db_inserted(
+    const relmq__db *db, const relmq__buf *sql, uint64_t affected, bool *inserted, relmq_error *err)
+{
+	char doing[64];
 	*inserted = affected == 1;
 	if (*inserted && mysql_warning_count(db->mysql) > 0)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "%s: the table changed a value",
@@ -138,10 +147,11 @@ relmq_code relmq__db_insert_ignore(relmq__db *db, const relmq__buf *sql, bool *i
 relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err)
 {
 	enum { ALWAYS = 1 << 20, HEAD_ROOM = 64 }; /* every server's default limit is above ALWAYS */
-	int64_t max = INT64_MAX;
-	if (len <= ALWAYS)
+	int64_t max = (int64_t) db->together.max_packet;
+	if (max == 0 && len <= ALWAYS)
 		return RELMQ_OK;
-	relmq_code code = relmq__db_number(db, "SELECT @@max_allowed_packet", INT64_MAX, &max, err);
+	relmq_code code =
+	    max > 0 ? RELMQ_OK : relmq__db_number(db, "SELECT @@max_allowed_packet", INT64_MAX, &max, err);
 	if (code != RELMQ_OK || (uint64_t) len + HEAD_ROOM <= (uint64_t) max)
 		return code;
 	return relmq__fail(err, RELMQ_ETOOBIG, 0,
@@ -150,11 +160,11 @@ relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err)
 
 relmq_code relmq__db_query(relmq__db *db, const char *sql, size_t len, MYSQL_RES **out, relmq_error *err)
 {
-	relmq_code code = send_statement(db, sql, len, false, err);
+	relmq_code code = relmq__db_send(db, sql, len, err);
 	*out = code == RELMQ_OK ? mysql_store_result(db->mysql) : NULL;
 	relmq__loop_resume();
 	if (code == RELMQ_OK && *out == NULL)
-		return fail_statement(db, sql, len, err);
+		return relmq__db_fail_statement(db, sql, len, err);
 	return code;
 }
 
@@ -166,10 +176,10 @@ relmq_code relmq__db_ask(relmq__db *db, const relmq__buf *sql, MYSQL_RES **out, 
 
 relmq_code relmq__db_stream(relmq__db *db, const char *sql, size_t len, MYSQL_RES **out, relmq_error *err)
 {
-	relmq_code code = send_statement(db, sql, len, false, err);
+	relmq_code code = relmq__db_send(db, sql, len, err);
 	*out = code == RELMQ_OK ? mysql_use_result(db->mysql) : NULL;
 	if (code == RELMQ_OK && *out == NULL)
-		return fail_statement(db, sql, len, err);
+		return relmq__db_fail_statement(db, sql, len, err);
 	return code;
 }
 

@@ -13,7 +13,8 @@ enum { PAIRS = 16, TICK_MS = 20, SLOW_BYTES_A_MS = 3000 };
 /* fds[0] is the listener. Each client has two more: its own socket, and the socket to the server. */
 typedef struct gate_state {
 	struct pollfd fds[1 + 2 * PAIRS];
-	bool fresh[PAIRS]; /* the server has not said anything yet */
+	bool fresh[PAIRS];    /* the server has not said anything yet */
+	bool answered[PAIRS]; /* the server spoke last */
 } gate_state;
 
 static struct sockaddr_in loopback(int64_t port)
@@ -69,13 +70,27 @@ static void make_old(char *bytes, size_t n)
 		at[6] = 'U';
 }
 
-static bool pass_request(gate *g, int from, int to)
+static void spoil_option(char *bytes, size_t n, int fault)
+{
+	enum { COMMAND = 4, OPTION = 5, UNKNOWN = 0x1d, OFF = 1 };
+	if (n != 7 || memcmp(bytes, "\x03\0\0\0\x1b", 5) != 0)
+		return;
+	if (fault == GATE_NO_OPTION)
+		bytes[COMMAND] = UNKNOWN;
+	if (fault == GATE_ONE_BY_ONE)
+		bytes[OPTION] = OFF;
+}
+
+static bool pass_request(gate *g, int from, int to, bool *answered)
 {
 	char bytes[65536];
 	ssize_t n = recv(from, bytes, sizeof(bytes), MSG_DONTWAIT);
 	size_t room = sizeof(g->heard) - g->heard_len;
 	if (n <= 0)
 		return false;
+	atomic_fetch_add(&g->trips, *answered);
+	*answered = false;
+	spoil_option(bytes, (size_t) n, atomic_load(&g->fault));
 	size_t kept = (size_t) n < room ? (size_t) n : room;
 	memcpy(g->heard + g->heard_len, bytes, kept);
 	g->heard_len += kept;
@@ -106,8 +121,8 @@ static bool pass_answer(gate *g, int from, int to, bool *fresh)
 	int cut = GATE_CUT;
 	if (n <= 0 || atomic_compare_exchange_strong(&g->fault, &cut, GATE_FAIR))
 		return false;
-	int fault = atomic_load(&g->fault); /* with TLS there would be nothing to read for GATE_OLD */
-	if (*fresh && (fault == GATE_STRIP_TLS || fault == GATE_OLD))
+	int fault = atomic_load(&g->fault); /* with TLS there would be nothing to read or change */
+	if (*fresh && fault >= GATE_STRIP_TLS)
 		strip_tls(bytes, (size_t) n);
 	*fresh = false;
 	return send_all(to, bytes, (size_t) n);
@@ -118,9 +133,11 @@ static void serve(gate *g, gate_state *s, int i)
 	struct pollfd *pair = &s->fds[1 + 2 * i];
 	bool ok = atomic_load(&g->open);
 	if (ok && pair[0].fd >= 0 && pair[0].revents != 0)
-		ok = pass_request(g, pair[0].fd, pair[1].fd);
-	if (ok && pair[1].fd >= 0 && pair[1].revents != 0)
+		ok = pass_request(g, pair[0].fd, pair[1].fd, &s->answered[i]);
+	if (ok && pair[1].fd >= 0 && pair[1].revents != 0) {
+		s->answered[i] = true;
 		ok = pass_answer(g, pair[1].fd, pair[0].fd, &s->fresh[i]);
+	}
 	if (!ok)
 		hang_up(s, i);
 }
@@ -136,7 +153,7 @@ static int count_inside(const gate_state *s)
 static void *gate_main(void *arg)
 {
 	gate *g = arg;
-	gate_state s;
+	gate_state s = { 0 };
 	for (int i = 0; i <= 2 * PAIRS; i++)
 		s.fds[i] = (struct pollfd){ .fd = i == 0 ? g->listener : -1, .events = POLLIN };
 	while (!atomic_load(&g->quit)) {

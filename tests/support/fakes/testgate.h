@@ -16,7 +16,9 @@ typedef enum gate_fault {
 	GATE_SLOW,      /* the server gets 3 MB a second at most */
 	GATE_CUT,       /* loses the next answer and its connection, once */
 	GATE_STRIP_TLS, /* removes the TLS capability from a database's greeting */
-	GATE_OLD        /* turns JSON_TABLE into JSON_TUBLE, to act like an old database */
+	GATE_OLD,       /* turns JSON_TABLE into JSON_TUBLE, to act like an old database */
+	GATE_NO_OPTION, /* makes the command that switches multi-statements an unknown one */
+	GATE_ONE_BY_ONE /* lets that command succeed without an effect */
 } gate_fault;
 
 typedef struct gate {
@@ -30,6 +32,7 @@ typedef struct gate {
 	atomic_int refused; /* clients that found the gate shut */
 	atomic_int callers; /* clients that were accepted */
 	atomic_int inside;  /* clients that are still connected */
+	atomic_int trips;   /* round trips: requests that followed an answer */
 	/* the first bytes from the clients, as many as fit */
 	unsigned char heard[4096];
 	atomic_size_t heard_len;

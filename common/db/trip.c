@@ -1,0 +1,232 @@
+/* db/trip.c - joins statements into texts that the server accepts, and assigns each result to its statement. */
+#include "db/trip.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/log.h"
+#include "base/loops.h"
+
+enum {
+	TEXT_BYTES = 1 << 20,   /* a longer text is no faster */
+	TEXT_STATEMENTS = 2000, /* the server frees a statement's memory only at the end of the text */
+	HEAD_ROOM = 64,
+	WORTH_SWITCHING = 4 /* statements; switching on and off takes two round trips */
+};
+
+static const char separator[] = "\n;"; /* the line end closes a comment */
+
+/* --- building --------------------------------------------------------------------------------- */
+
+static size_t add(relmq__trip *trip, const char *sql, size_t len, relmq__trip_kind kind)
+{
+	if (trip->count == trip->capacity) {
+		size_t capacity = trip->capacity != 0 ? 2 * trip->capacity : 16;
+		relmq__trip_result *results = realloc(trip->results, capacity * sizeof(*results));
+		if (results == NULL) {
+			trip->sql.failed = true;
+			return trip->count;
+		}
+		trip->results = results;
+		trip->capacity = capacity;
+	}
+	trip->results[trip->count] =
+	    (relmq__trip_result){ .kind = kind, .from = trip->sql.len, .to = trip->sql.len + len };
+	relmq__buf_add(&trip->sql, sql, len);
+	relmq__buf_add(&trip->sql, separator, sizeof(separator) - 1);
+	return trip->count++;
+}
+
+size_t relmq__trip_add(relmq__trip *trip, const relmq__buf *sql, relmq__trip_kind kind)
+{
+	trip->sql.failed = trip->sql.failed || sql->failed;
+	return add(trip, sql->data, sql->len, kind);
+}
+
+size_t relmq__trip_say(relmq__trip *trip, const char *sql)
+{
+	return add(trip, sql, strlen(sql), RELMQ__TRIP_PLAIN);
+}
+
+void relmq__trip_begin(relmq__trip *trip)
+{
+	relmq__trip_reset(trip);
+	(void) relmq__trip_say(trip, "START TRANSACTION");
+}
+
+void relmq__trip_commit(relmq__trip *trip)
+{
+	(void) relmq__trip_say(trip, "COMMIT");
+	trip->commits = true;
+}
+
+void relmq__trip_reset(relmq__trip *trip)
+{
+	for (size_t i = 0; i < trip->count; i++)
+		if (trip->results[i].rows != NULL)
+			mysql_free_result(trip->results[i].rows);
+	relmq__buf_trim(&trip->sql, 2 * TEXT_BYTES);
+	trip->count = trip->done = 0;
+	trip->commits = false;
+}
+
+void relmq__trip_free(relmq__trip *trip)
+{
+	relmq__trip_reset(trip);
+	relmq__buf_free(&trip->sql);
+	free(trip->results);
+	*trip = (relmq__trip){ 0 };
+}
+
+/* --- one text --------------------------------------------------------------------------------- */
+
+/* Reads the result that has arrived. False: the connection has an error. */
+static bool read_result(MYSQL *mysql, relmq__trip_result *r, bool *has_rows)
+{
+	MYSQL_RES *rows = mysql_store_result(mysql);
+	*has_rows = rows != NULL;
+	if (rows == NULL && mysql_field_count(mysql) > 0)
+		return false;
+	r->affected = rows == NULL ? (uint64_t) mysql_affected_rows(mysql) : 0;
+	r->warnings = mysql_warning_count(mysql);
+	if (r->kind == RELMQ__TRIP_ROWS && r->rows == NULL)
+		r->rows = rows;
+	else if (rows != NULL)
+		mysql_free_result(rows);
+	return true;
+}
+
+static relmq_code fail_next(relmq__db *db, const relmq__trip *trip, relmq_error *err)
+{
+	const relmq__trip_result *r = &trip->results[trip->done];
+	return relmq__db_fail_statement(db, trip->sql.data + r->from, r->to - r->from, err);
+}
+
+/* Runs the statements up to `last`, which takes all results that are left. */
+static relmq_code run_text(relmq__db *db, relmq__trip *trip, size_t last, relmq_error *err)
+{
+	size_t from = trip->results[trip->done].from;
+	relmq_code code = relmq__db_send(db, trip->sql.data + from, trip->results[last].to - from, err);
+	for (int more = 0; code == RELMQ_OK && more == 0;) {
+		relmq__trip_result *r = &trip->results[trip->done];
+		bool has_rows;
+		if (!read_result(db->mysql, r, &has_rows))
+			return fail_next(db, trip, err);
+		trip->done += trip->done < last && !(has_rows && r->kind == RELMQ__TRIP_CALL);
+		bool is_short = trip->results + last != r && !mysql_more_results(db->mysql);
+		relmq__db_announce_wait(db);
+		more = mysql_next_result(db->mysql);
+		if (more > 0)
+			return fail_next(db, trip, err);
+		if (is_short) { /* under another sql_mode, a quote may end elsewhere */
+			db->class = RELMQ__DB_PERMANENT;
+			code = relmq__fail(err, RELMQ_EDB, 0, "the server took several statements for one");
+		}
+	}
+	relmq__loop_resume();
+	trip->done += code == RELMQ_OK;
+	return code;
+}
+
+/* --- multi-statements ------------------------------------------------------------------------- */
+
+static relmq_code set_option(relmq__db *db, enum enum_mysql_set_option option, relmq_error *err)
+{
+	relmq__db_announce_wait(db);
+	bool failed = db->mysql == NULL || mysql_set_server_option(db->mysql, option) != 0;
+	relmq__loop_resume();
+	return failed ? relmq__db_fail(db, "switch multi-statements", err) : RELMQ_OK;
+}
+
+/* A proxy may accept the option and still not pass two statements on, so they are tried. */
+static relmq_code try_two(relmq__db *db, relmq_error *err)
+{
+	relmq__trip trip = { 0 };
+	static const char ask[] = "SELECT @@max_allowed_packet";
+	(void) relmq__trip_say(&trip, "DO 0");
+	size_t last = add(&trip, ask, sizeof(ask) - 1, RELMQ__TRIP_ROWS);
+	relmq_code code = trip.sql.failed ? relmq__fail_nomem(err) : run_text(db, &trip, last, err);
+	MYSQL_ROW row =
+	    code == RELMQ_OK && trip.results[last].rows != NULL ? mysql_fetch_row(trip.results[last].rows) : NULL;
+	if (row != NULL && row[0] != NULL)
+		db->together.max_packet = strtoull(row[0], NULL, 10);
+	relmq__trip_free(&trip);
+	return code;
+}
+
+static relmq_code switch_on(relmq__db *db, relmq_error *err)
+{
+	enum {
+		UNKNOWN_COMMAND = 1047
+	}; /* a proxy's refusal; from Galera it is an outage, which the next statement meets */
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__hosts hosts = db->hosts;
+	relmq_code code = set_option(db, MYSQL_OPTION_MULTI_STATEMENTS_ON, &why);
+	db->together.on = code == RELMQ_OK;
+	if (code == RELMQ_OK && db->together.max_packet == 0)
+		code = try_two(db, &why);
+	if (code != RELMQ_OK &&
+	    (code != RELMQ_EDB || (db->class != RELMQ__DB_PERMANENT && why.native != UNKNOWN_COMMAND))) {
+		if (err != NULL)
+			*err = why;
+		return code;
+	}
+	db->hosts = hosts;
+	db->together.refused = code != RELMQ_OK || db->together.max_packet == 0;
+	if (db->together.refused)
+		LOG_INFO("database", "%s takes no multi-statements, so each statement costs a round trip: %s",
+		    db->hosts.text, why.text);
+	return RELMQ_OK;
+}
+
+relmq_code relmq__trip_lend(relmq__db *db, relmq_error *err)
+{
+	relmq_code code = db->together.on ? set_option(db, MYSQL_OPTION_MULTI_STATEMENTS_OFF, err) : RELMQ_OK;
+	db->together.lent = true;
+	db->together.on = code != RELMQ_OK;
+	return code;
+}
+
+/* --- the whole -------------------------------------------------------------------------------- */
+
+size_t relmq__trip_room(const relmq__db *db)
+{
+	size_t max = db->together.max_packet;
+	return (max > HEAD_ROOM && max < TEXT_BYTES ? max : TEXT_BYTES) - HEAD_ROOM;
+}
+
+/* The last statement that fits into one text with the next one. */
+static size_t last_of_text(const relmq__db *db, const relmq__trip *trip)
+{
+	const relmq__trip_result *r = trip->results;
+	size_t last = trip->done, room = relmq__trip_room(db);
+	while (db->together.on && !db->together.refused && last + 1 < trip->count && r[last].kind != RELMQ__TRIP_ANY &&
+	    last + 1 - trip->done < TEXT_STATEMENTS && r[last + 1].to - r[trip->done].from <= room)
+		last++;
+	return last;
+}
+
+static bool is_worth_switching(const relmq__db *db, const relmq__trip *trip)
+{
+	return db->settings != NULL && !db->together.on && !db->together.refused &&
+	    trip->count - trip->done >= (db->together.lent ? WORTH_SWITCHING : 2);
+}
+
+relmq_code relmq__trip_run(relmq__db *db, relmq__trip *trip, relmq_error *err)
+{
+	bool guarded = trip->commits && db->mysql != NULL && db->writable.exempt;
+	relmq_code code = trip->sql.failed ? relmq__fail_nomem(err) : RELMQ_OK;
+	if (code == RELMQ_OK && is_worth_switching(db, trip))
+		code = switch_on(db, err);
+	if (code == RELMQ_OK && guarded)
+		code = relmq__db_confirm_writable(db, "COMMIT", strlen("COMMIT"), err);
+	while (code == RELMQ_OK && trip->done < trip->count) {
+		code = relmq__db_check_size(db, trip->results[trip->done].to - trip->results[trip->done].from, err);
+		if (code == RELMQ_OK)
+			code = run_text(db, trip, last_of_text(db, trip), err);
+	}
+	if (code == RELMQ_OK && guarded && !db->writable.may_lose)
+		code = relmq__db_confirm_writable(db, "COMMIT", strlen("COMMIT"), err);
+	return code;
+}

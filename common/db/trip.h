@@ -1,0 +1,71 @@
+/* db/trip.h - sends several statements in one round trip, and reads their results in order. Knows no table.
+ *
+ *     relmq__trip_begin(trip);
+ *     size_t read = relmq__trip_add(trip, sql, RELMQ__TRIP_ROWS);      // `sql` is copied, and free for the next one
+ *     code = relmq__trip_run(db, trip, err);
+ *     if (code == RELMQ_OK)
+ *             row = mysql_fetch_row(trip->results[read].rows);
+ *
+ * The server stops at the first statement that fails. It does not stop for what only the caller can judge, such as a
+ * count of 0, so a COMMIT that depends on such a result belongs in a later trip. A trip that writes outside a
+ * transaction must set `commits`.
+ *
+ * A session switches multi-statements on at its first trip. Where a server or proxy refuses that, and on an
+ * application's connection, the statements go one by one with the same results. */
+#ifndef RELMQ_DB_TRIP_H
+#define RELMQ_DB_TRIP_H
+
+#include "db/session.h"
+
+typedef enum relmq__trip_kind {
+	RELMQ__TRIP_PLAIN = 0, /* one result; rows are dropped */
+	RELMQ__TRIP_ROWS,      /* one result; rows are kept */
+	RELMQ__TRIP_CALL,      /* any number of results with rows, which are dropped, and then one without */
+	RELMQ__TRIP_ANY        /* unknown results; the next statement takes another round trip */
+} relmq__trip_kind;
+
+typedef struct relmq__trip_result {
+	uint64_t affected; /* 0 for a statement that returns rows */
+	unsigned warnings;
+	MYSQL_RES *rows; /* RELMQ__TRIP_ROWS; the trip frees them */
+	relmq__trip_kind kind;
+	size_t from, to; /* the statement's text in `sql` */
+} relmq__trip_result;
+
+/* A zeroed struct is ready for use. */
+typedef struct relmq__trip {
+	relmq__buf sql;
+	relmq__trip_result *results; /* one for each statement; valid below `done` */
+	size_t count, capacity;
+	size_t done;  /* statements that have succeeded, so after a failure the position of the one that failed */
+	bool commits; /* the questions of db/writable.h surround the run */
+} relmq__trip;
+
+/** Appends one statement without a ";", and returns its position. A lack of memory, also in `sql`, fails the run. */
+size_t relmq__trip_add(relmq__trip *trip, const relmq__buf *sql, relmq__trip_kind kind);
+/** The same for a constant statement without rows. */
+size_t relmq__trip_say(relmq__trip *trip, const char *sql);
+/** Resets the trip, and appends START TRANSACTION. */
+void relmq__trip_begin(relmq__trip *trip);
+/** Appends COMMIT as the last statement. After a failed run, call relmq__db_give_up() as ever. */
+void relmq__trip_commit(relmq__trip *trip);
+
+/** Runs the statements from `done` on; more may be added and run afterwards. Fails like relmq__db_exec(), and no result
+ *  stays unread. RELMQ_ETOOBIG: a single statement exceeds max_allowed_packet, and was not sent.
+ *
+ *  Takes one round trip for each megabyte, or for each max_allowed_packet if that is less. The session's read time-out
+ *  bounds each statement. */
+RELMQ_CHECK relmq_code relmq__trip_run(relmq__db *db, relmq__trip *trip, relmq_error *err);
+
+/** The longest statement that needs no round trip of its own. */
+size_t relmq__trip_room(const relmq__db *db);
+
+/** Forgets the statements and frees their rows. */
+void relmq__trip_reset(relmq__trip *trip);
+void relmq__trip_free(relmq__trip *trip);
+
+/** Call before an application's code gets db->mysql: switches multi-statements off. Later trips switch them on again
+ *  only if that saves more round trips than the switching costs. */
+RELMQ_CHECK relmq_code relmq__trip_lend(relmq__db *db, relmq_error *err);
+
+#endif

@@ -1,0 +1,216 @@
+/* test_trip.c - several statements in one round trip, on a real server behind a proxy that counts. */
+#include <criterion/criterion.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "db/guest.h"
+#include "db/trip.h"
+#include "support/env/testdb.h"
+#include "support/fakes/testgate.h"
+
+enum { SYNTAX = 1064 };
+
+static gate proxy;
+static relmq__mysql_settings far_settings;
+static relmq__db far;
+static relmq__trip trip;
+
+static void open_far(gate_fault fault)
+{
+	relmq__db_close(&far);
+	gate_misbehave(&proxy, fault);
+	cr_assert_eq(relmq__db_open(&far, &far_settings, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq__db_begin(&far, &err), RELMQ_OK); /* so that no question about read_only is counted */
+}
+
+static void start(void)
+{
+	create_database();
+	run_sql("CREATE TABLE t (n INT PRIMARY KEY, b LONGBLOB)");
+	run_sql("CREATE PROCEDURE p (n INT) BEGIN SELECT 1; SELECT 2; INSERT INTO t (n) VALUES (n); END");
+	gate_start(&proxy, settings.port);
+	gate_set(&proxy, true);
+	far_settings = settings;
+	far_settings.port = proxy.port;
+	open_far(GATE_FAIR);
+}
+
+static void stop(void)
+{
+	relmq__trip_free(&trip);
+	relmq__db_close(&far);
+	gate_stop(&proxy);
+	drop_database();
+}
+
+TestSuite(trip, .init = start, .fini = stop, .timeout = 60);
+
+static size_t add(const char *sql, relmq__trip_kind kind)
+{
+	relmq__buf text = { 0 };
+	relmq__buf_adds(&text, sql);
+	size_t at = relmq__trip_add(&trip, &text, kind);
+	relmq__buf_free(&text);
+	return at;
+}
+
+/* Returns the round trips. */
+static int run(relmq__db *session, relmq_code expected)
+{
+	int before = proxy.trips;
+	cr_assert_eq(relmq__trip_run(session, &trip, &err), expected, "%s", err.text);
+	return proxy.trips - before;
+}
+
+static int run_nothing(size_t statements)
+{
+	relmq__trip_reset(&trip);
+	for (size_t i = 0; i < statements; i++)
+		(void) relmq__trip_say(&trip, "DO 0");
+	return run(&far, RELMQ_OK);
+}
+
+static int64_t far_number(const char *sql)
+{
+	int64_t value = -1;
+	cr_assert_eq(relmq__db_number(&far, sql, -1, &value, &err), RELMQ_OK, "%s", err.text);
+	return value;
+}
+
+static int expect_results(relmq__db *session)
+{
+	relmq__trip_reset(&trip);
+	size_t two = add("INSERT INTO t (n) VALUES (1), (2) -- a comment without its line end", RELMQ__TRIP_PLAIN);
+	(void) add("SELECT 1 UNION SELECT 2 # another", RELMQ__TRIP_PLAIN);
+	(void) add("CALL p(3)", RELMQ__TRIP_CALL);
+	size_t ignored = add("INSERT IGNORE INTO t (n) VALUES (3)", RELMQ__TRIP_PLAIN);
+	size_t sum = add("SELECT SUM(n) FROM t", RELMQ__TRIP_ROWS);
+	size_t three = add("DELETE FROM t", RELMQ__TRIP_PLAIN);
+	int trips = run(session, RELMQ_OK);
+	cr_expect_eq(trip.done, trip.count);
+	cr_expect(trip.results[two].affected == 2 && trip.results[two].warnings == 0);
+	cr_expect(trip.results[ignored].affected == 0 && trip.results[ignored].warnings == 1);
+	cr_expect_str_eq(mysql_fetch_row(trip.results[sum].rows)[0], "6");
+	cr_expect_eq(trip.results[three].affected, 3);
+	return trips;
+}
+
+Test(trip, each_statement_has_its_result)
+{
+	cr_expect_eq(expect_results(&far), 3, "switch on, try, run");
+	cr_expect_eq(expect_results(&far), 1);
+}
+
+Test(trip, goes_one_by_one_where_it_must)
+{
+	for (gate_fault fault = GATE_NO_OPTION; fault <= GATE_ONE_BY_ONE; fault++) {
+		open_far(fault);
+		int state = far.hosts.state;
+		(void) expect_results(&far);
+		cr_expect_eq(expect_results(&far), 6);
+		cr_expect_eq(far.hosts.state, state, "a refusal is no reason to change the server");
+	}
+	open_far(GATE_FAIR);
+	relmq__db guest = relmq__guest_session(far.mysql);
+	cr_expect_eq(expect_results(&guest), 6);
+}
+
+Test(trip, stops_at_the_failure_and_stays_in_step)
+{
+	static const char *const failing[] = { "INSERT INTO t (n) VALUES (1)", "CALL p(1)", "no sql",
+		"SELECT (SELECT n FROM t WHERE n <= o.n) FROM t o ORDER BY o.n" /* after its first row */ };
+	for (size_t i = 0; i < 3 * sizeof(failing) / sizeof(failing[0]); i++) {
+		size_t before = i % 2, after = i % 3; /* the first, the last, or between */
+		cr_assert_eq(relmq__db_execf(&far, NULL, &err, "REPLACE INTO t (n) VALUES (1), (2)"), RELMQ_OK);
+		relmq__trip_reset(&trip);
+		if (before > 0)
+			(void) add("SELECT 5", RELMQ__TRIP_ROWS);
+		(void) add(failing[i / 3], i / 3 == 1 ? RELMQ__TRIP_CALL : RELMQ__TRIP_PLAIN);
+		if (after > 0)
+			(void) relmq__trip_say(&trip, "DELETE FROM t");
+		if (after > 1)
+			relmq__trip_commit(&trip);
+		(void) run(&far, RELMQ_EDB);
+		cr_expect_eq(trip.done, before, "%s", err.text);
+		cr_expect_eq(strncmp(err.text, failing[i / 3], 4), 0, "%s", err.text);
+		cr_expect_eq(far_number("SELECT COUNT(*) FROM t"), 2);
+		cr_expect_eq(number("SELECT COUNT(*) FROM t"), 0);
+	}
+}
+
+Test(trip, unknown_results_end_a_text)
+{
+	(void) run_nothing(2);
+	relmq__trip_reset(&trip);
+	(void) relmq__trip_say(&trip, "PREPARE s FROM 'CALL p(1)'");
+	(void) add("EXECUTE s", RELMQ__TRIP_ANY);
+	size_t seven = add("SELECT 7", RELMQ__TRIP_ROWS);
+	cr_expect_eq(run(&far, RELMQ_OK), 2);
+	cr_expect_str_eq(mysql_fetch_row(trip.results[seven].rows)[0], "7");
+}
+
+Test(trip, a_swallowed_statement_is_a_failure)
+{
+	(void) relmq__trip_say(&trip, "DO '");
+	(void) relmq__trip_say(&trip, "'");
+	(void) run(&far, RELMQ_EDB);
+	cr_expect_eq(far_number("SELECT 7"), 7);
+}
+
+Test(trip, is_split_by_the_servers_packet)
+{
+	relmq__buf sql = { 0 };
+	(void) run_nothing(2);
+	cr_expect_eq((int64_t) far.together.max_packet, far_number("SELECT @@max_allowed_packet"));
+	far.together.max_packet = 1024;
+	relmq__trip_reset(&trip);
+	for (int i = 0; i <= 10; i++) {
+		relmq__buf_reset(&sql);
+		relmq__buf_addf(&sql, "INSERT INTO t VALUES (%d, '%*s')", i, i < 10 ? 400 : 1024, "");
+		(void) relmq__trip_add(&trip, &sql, RELMQ__TRIP_PLAIN);
+	}
+	cr_expect_eq(run(&far, RELMQ_ETOOBIG), 5);
+	cr_expect_eq(trip.done, 10);
+	cr_expect_eq(far_number("SELECT COUNT(*) FROM t"), 10);
+	relmq__buf_free(&sql);
+}
+
+Test(trip, a_lost_connection_is_an_outage)
+{
+	(void) run_nothing(2);
+	(void) relmq__trip_say(&trip, "DO 1");
+	relmq__trip_commit(&trip);
+	gate_misbehave(&proxy, GATE_CUT);
+	(void) run(&far, RELMQ_EDB);
+	cr_expect_eq(far.class, RELMQ__DB_RECONNECT);
+	relmq__db_close(&far);
+	(void) run(&far, RELMQ_EDB);
+}
+
+Test(trip, an_exempt_account_asks_around_its_commit)
+{
+	(void) run_nothing(2);
+	far.writable.exempt = true;
+	(void) relmq__trip_say(&trip, "INSERT INTO t (n) VALUES (1)");
+	relmq__trip_commit(&trip);
+	cr_expect_eq(run(&far, RELMQ_OK), 3);
+	cr_expect_eq(number("SELECT COUNT(*) FROM t"), 1);
+}
+
+static bool takes_two(void)
+{
+	return relmq__db_execf(&far, NULL, &err, "DO 1; DO 2") == RELMQ_OK;
+}
+
+Test(trip, multi_statements_are_on_only_where_needed)
+{
+	(void) run_nothing(1);
+	cr_expect(!takes_two() && err.native == SYNTAX);
+	(void) run_nothing(2);
+	cr_expect(takes_two());
+	cr_assert_eq(relmq__trip_lend(&far, &err), RELMQ_OK);
+	cr_expect(!takes_two());
+	cr_expect_eq(run_nothing(3), 3);
+	cr_expect(!takes_two());
+	cr_expect_eq(run_nothing(50), 2);
+}
