@@ -20,7 +20,7 @@ enum {
 	POOL_MIB_MIN = 8,
 	POOL_MIB_MAX = 128, /* run.sh starts the server with room for a whole inbox */
 	TIMES_POOL = 4,
-	ROW_BYTES = 135, /* of the table and its index, with ids in order */
+	ROW_BYTES = 165, /* of the table and its index, with ids in order */
 	STATEMENT_ROWS = 5000,
 	TURN_S = 5,
 	TURN_S_MAX = 3600,
