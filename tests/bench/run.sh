@@ -30,7 +30,7 @@ usage: run.sh NAME [ARGS]
     --keys N                  of the messages (1000)
     --large                   bodies of 100 KB (5000 messages)
     --seconds N               a turn ends after this time (20; 0: never)
-  spring [MESSAGES]           the same beside a Spring AMQP listener, with a kill -9, in about two minutes (80000)
+  spring [MESSAGES]           the same beside a Spring AMQP listener, with a kill -9, in about two minutes (64000)
     --concurrency N           calls at once, of each (500)
     --rounds N                turns of each (1)
   inbox [OPTIONS] [MESSAGES]  relmq-consumer with an inbox of four times the buffer pool, beside an empty one (20000)

@@ -10,7 +10,7 @@
 #include "rig/service.h"
 #include "rig/turns.h"
 
-enum { COUNT_DEFAULT = 80000, COUNT_MAX = 10000000, LOOK_MS = 300, TEXT_MAX = 700 };
+enum { COUNT_DEFAULT = 64000, COUNT_MAX = 10000000, LOOK_MS = 300, TEXT_MAX = 700 };
 
 typedef enum program { RELMQ, PLAIN, WITH_INBOX, PROGRAMS } program;
 static const char *const TITLES[PROGRAMS] = { "relmq", "Spring", "Spring with an inbox" };
