@@ -16,6 +16,7 @@
 #include "consumer/reuse.h"
 #include "consumer/sessions.h"
 #include "consumer/stats.h"
+#include "consumer/transaction/turns.h"
 #include "settings/settings.h"
 
 typedef struct relmq__engine_queue {
@@ -29,6 +30,7 @@ typedef struct relmq__engine_queue {
 	size_t held_in_flight;           /* key scheduler: its deliveries of this queue that are not settled */
 	int64_t locked_until_ms;         /* key scheduler: a lock blocks this queue's leases */
 	_Atomic int64_t paused_until_ms; /* workers: a C handler has asked for a pause; 0: never */
+	relmq__turns turns;              /* workers: after deadlocks */
 
 	relmq__repeats retry_log, parking_log, answer_log, pause_log; /* the failure publisher ticks them */
 } relmq__engine_queue;

@@ -43,6 +43,7 @@ list(APPEND relmq_library_sources
     consumer/transaction/repair_admit.c
     consumer/transaction/step.c
     consumer/transaction/transaction.c
+    consumer/transaction/turns.c
     consumer/worker/context.c
     consumer/worker/outcome.c
     consumer/worker/run.c

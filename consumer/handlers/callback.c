@@ -28,10 +28,11 @@ relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__d
 }
 
 relmq_verdict relmq__callback_run_batch(
-    relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db, relmq__buf *scratch)
+    relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db, relmq__buf *scratch, int64_t until_ms)
 {
 	const relmq__callback *c = (const relmq__callback *) h;
 	(void) scratch;
+	(void) until_ms;
 	*ran = n;
 	for (size_t i = 0; i < n; i++)
 		relmq__delivery_begin_run(ds[i]);

@@ -14,7 +14,7 @@ typedef struct relmq__callback {
 /** The `run` of relmq__handler_ops for a handler that starts with a relmq__callback. */
 relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__db *db, relmq__buf *scratch);
 /** The `run_batch` of such a handler. */
-relmq_verdict relmq__callback_run_batch(
-    relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db, relmq__buf *scratch);
+relmq_verdict relmq__callback_run_batch(relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
+    relmq__buf *scratch, int64_t until_ms);
 
 #endif

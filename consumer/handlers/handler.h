@@ -35,9 +35,10 @@ typedef struct relmq__handler_ops {
 	relmq_verdict (*run)(relmq__handler *h, relmq_delivery *d, relmq__db *db, relmq__buf *scratch);
 	/** Runs ds[0] together with as many of the following deliveries as possible, and sets *ran to their number.
 	 *  NULL if the kind has nothing faster than `run`. After any result but RELMQ_DONE the worker rolls back and
-	 *  halves the batch (see relmq_batch_fn). */
-	relmq_verdict (*run_batch)(
-	    relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db, relmq__buf *scratch);
+	 *  halves the batch (see relmq_batch_fn), or cuts it at the deliveries that the handler has isolated. A handler
+	 *  that can stop between messages does so at `until_ms`. */
+	relmq_verdict (*run_batch)(relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
+	    relmq__buf *scratch, int64_t until_ms);
 	/** Checks once, before consuming, that the database is ready for the handler; changes nothing. May be NULL.
 	 *  RELMQ_ECONFIG with RELMQ_F_FATAL: not ready, and the program exits. RELMQ_EDB: an outage or a conflict, so
 	 *  call again. */

@@ -5,6 +5,7 @@ list(APPEND relmq_library_sources
     consumer/handlers/exec/exec.c
     consumer/handlers/exec/talk.c
     consumer/handlers/plugin.c
+    consumer/handlers/sql/batch.c
     consumer/handlers/sql/check.c
     consumer/handlers/sql/convert.c
     consumer/handlers/sql/decimal.c

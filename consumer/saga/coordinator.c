@@ -105,14 +105,15 @@ static relmq_verdict run_group(const coordinator *c, relmq__saga_store *store, r
 	return relmq__saga_store_write(store, &err) == RELMQ_OK ? RELMQ_DONE : failed(ds[0], &err);
 }
 
-static relmq_verdict run_batch(
-    relmq__handler *base, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db, relmq__buf *scratch)
+static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
+    relmq__buf *scratch, int64_t until_ms)
 {
 	const coordinator *c = (const coordinator *) base;
 	size_t most = n < GROUP_MAX ? n : GROUP_MAX;
 	relmq__saga *sagas = calloc(most, sizeof(*sagas));
 	relmq__saga_store store = { .db = db, .sagas = sagas };
 	(void) scratch;
+	(void) until_ms;
 	if (sagas == NULL) {
 		relmq_delivery_reason(ds[0], "out of memory");
 		return RELMQ_RETRY;
@@ -129,7 +130,7 @@ static relmq_verdict run_batch(
 static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
 {
 	size_t ran;
-	return run_batch(base, &d, 1, &ran, db, scratch);
+	return run_batch(base, &d, 1, &ran, db, scratch, 0);
 }
 
 static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)

@@ -95,12 +95,13 @@ relmq_code relmq__inbox_known(
 	return RELMQ_OK;
 }
 
-relmq_code relmq__inbox_claim_batch(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
+void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 {
 	relmq_delivery **sorted = malloc(n * sizeof(relmq_delivery *));
-	if (sorted == NULL)
-		return relmq__fail_nomem(err);
+	if (sorted == NULL) {
+		sql->failed = true;
+		return;
+	}
 	memcpy(sorted, ds, n * sizeof(relmq_delivery *));
 	qsort(sorted, n, sizeof(relmq_delivery *), relmq__delivery_by_id);
 	relmq__buf_reset(sql);
@@ -115,10 +116,9 @@ relmq_code relmq__inbox_claim_batch(
 		relmq__buf_add(sql, ")", 1);
 	}
 	free(sorted);
-	return relmq__db_run(db, sql, NULL, err);
 }
 
-relmq_code relmq__inbox_unclaim(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
+void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 {
 	relmq__buf_reset(sql);
 	relmq__list_begin(sql, "DELETE i FROM");
@@ -129,7 +129,6 @@ relmq_code relmq__inbox_unclaim(relmq__db *db, relmq__buf *sql, relmq_delivery *
 	relmq__list_end(sql, "id VARCHAR(510)",
 	    " STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.msg_id = UNHEX(j.id) AND i.consumer = ");
 	add_consumer(sql, ds[0]);
-	return relmq__db_run(db, sql, NULL, err);
 }
 
 static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, const char *lock,
@@ -168,29 +167,52 @@ static relmq_code become_done(relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 	return relmq__db_run(db, sql, NULL, err);
 }
 
-/* The INSERT takes a shared lock on an existing row. The read uses a shared lock, too, so that two sessions that ask
- * for the same id do not block each other. */
-relmq_code relmq__inbox_claim_one(
-    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err)
+static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key key)
 {
-	bool inserted = false;
-	unsigned starts;
-	*state = RELMQ__INBOX_NONE;
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at) VALUES (",
 	    relmq__reuse_column(db));
 	add_key(sql, key, ",");
 	relmq__reuse_add_value(db, sql, key.payload_hash);
 	relmq__buf_addf(sql, ",%d,NOW(6))", RELMQ__INBOX_DONE);
-	relmq_code code = relmq__db_insert_ignore(db, sql, &inserted, err);
-	if (code != RELMQ_OK || inserted)
-		return code;
-	code = read_row(db, sql, key, " LOCK IN SHARE MODE", state, &starts, err);
+}
+
+/* The INSERT has taken a shared lock on the existing row. The read uses a shared lock, too, so that two sessions that
+ * ask for the same id do not block each other. */
+static relmq_code claim_known(
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err)
+{
+	unsigned starts;
+	relmq_code code = read_row(db, sql, key, " LOCK IN SHARE MODE", state, &starts, err);
 	if (code != RELMQ_OK || *state == RELMQ__INBOX_DONE || *state == RELMQ__INBOX_EXTERNAL)
 		return code;
 	if (*state == RELMQ__INBOX_NONE)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the inbox refused the message id");
 	return become_done(db, sql, key, err);
+}
+
+relmq_code relmq__inbox_claim_one(
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err)
+{
+	bool inserted = false;
+	*state = RELMQ__INBOX_NONE;
+	build_claim(db, sql, key);
+	relmq_code code = relmq__db_insert_ignore(db, sql, &inserted, err);
+	return code != RELMQ_OK || inserted ? code : claim_known(db, sql, key, state, err);
+}
+
+relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__trip *trip, relmq__buf *sql, relmq__inbox_key key,
+    relmq__inbox_state *state, relmq_error *err)
+{
+	bool inserted = false;
+	*state = RELMQ__INBOX_NONE;
+	build_claim(db, sql, key);
+	relmq__trip_begin(trip);
+	size_t claim = relmq__trip_add(trip, sql, RELMQ__TRIP_PLAIN);
+	relmq_code code = relmq__trip_run(db, trip, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_inserted(db, sql, trip->results[claim].affected, &inserted, err);
+	return code != RELMQ_OK || inserted ? code : claim_known(db, sql, key, state, err);
 }
 
 relmq_code relmq__inbox_record_start(

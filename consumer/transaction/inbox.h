@@ -9,7 +9,7 @@
 #define RELMQ_CONSUMER_TRANSACTION_INBOX_H
 
 #include "consumer/delivery/delivery.h"
-#include "db/session.h"
+#include "db/trip.h"
 #include "records/inbox.h"
 
 /** Is there an inbox at all? RELMQ_ESCHEMA, RELMQ_F_FATAL: no. */
@@ -19,13 +19,11 @@ RELMQ_CHECK relmq_code relmq__inbox_check(relmq__db *db, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__inbox_known(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, relmq_error *err);
 
-/** Claim `n` ids that are not known, as DONE, in one INSERT sorted by id (so that two
- *  workers cannot deadlock). Fails with 1062 when one is there already. */
-RELMQ_CHECK relmq_code relmq__inbox_claim_batch(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
-/** Take back the claims of deliveries that did not run; same transaction. */
-RELMQ_CHECK relmq_code relmq__inbox_unclaim(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
+/** Builds the claim of `n` ids that are not known, as DONE: one INSERT sorted by id (so that two workers cannot
+ *  deadlock). It fails with 1062 when one is there already. */
+void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n);
+/** Builds the statement that takes back the claims of deliveries that did not run. */
+void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 
 /* A row's primary key, borrowed, and the hashes that go with it (reuse.h). */
 typedef struct relmq__inbox_key {
@@ -44,6 +42,10 @@ void relmq__inbox_add_where(relmq__buf *sql, relmq__inbox_key key);
  *  nothing was claimed. Otherwise the id becomes DONE with the caller's transaction. */
 RELMQ_CHECK relmq_code relmq__inbox_claim_one(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
+
+/** Begins a transaction, and claims one id in the same round trip. */
+RELMQ_CHECK relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__trip *trip, relmq__buf *sql, relmq__inbox_key key,
+    relmq__inbox_state *state, relmq_error *err);
 
 /** Records the start of a message that may crash the consumer. The row is committed by itself, so it survives the
  *  crash. Returns the state and the number of recorded starts. */

@@ -14,7 +14,10 @@
 
 enum {
 	DUPLICATE_KEY = 1062, /* ER_DUP_ENTRY */
-	DOUBT_BATCHES = 100
+	DEADLOCK = 1213,      /* ER_LOCK_DEADLOCK */
+	DOUBT_BATCHES = 100,
+	LOOK_MS = 200,  /* the longest call of a handler that can stop between messages; a stop is noticed after it */
+	COMMIT_MS = 400 /* what a turn may take beyond batch_time */
 };
 
 static bool in_transaction(const relmq__transaction *t)
@@ -45,11 +48,25 @@ static bool transaction_lost(relmq__transaction *t, relmq_error *err)
 	return true;
 }
 
-static void allow_steps(relmq__transaction *t, relmq_delivery **ds, size_t n)
+/* Before the transaction, whose first trip is too short to switch multi-statements on again. */
+static relmq_code lend(relmq__transaction *t, relmq_error *err)
 {
+	return t->queue->handler->ops->runs_user_code ? relmq__trip_lend(t->db, err) : RELMQ_OK;
+}
+
+static void before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n)
+{
+	t->turn = relmq__turns_take(&t->queue->turns, t->batch_time_ms + COMMIT_MS, t->draining);
 	t->steps.lost.code = RELMQ_OK;
 	for (size_t i = 0; i < n; i++)
 		ds[i]->steps = &t->steps;
+}
+
+static void give_turn_back(relmq__transaction *t, relmq_code code, const relmq_error *err)
+{
+	relmq__turns_give_back(
+	    &t->queue->turns, t->turn, code == RELMQ_EDB && err->native == DEADLOCK, t->queue->settings->queue);
+	t->turn = 0;
 }
 
 static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
@@ -82,11 +99,36 @@ static relmq_code settle_ended(relmq__transaction *t, relmq_delivery **ds, size_
 	    culprit->queue, relmq_delivery_id(culprit));
 	relmq_code code = relmq__inbox_known(t->db, &t->sql, ds, 1, &state, err);
 	*committed = state == RELMQ__INBOX_DONE;
-	if (code == RELMQ_OK && *committed && done < n)
-		code = relmq__inbox_unclaim(t->db, &t->sql, ds + done, n - done, err);
+	if (code == RELMQ_OK && *committed && done < n) {
+		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
+		code = relmq__db_run(t->db, &t->sql, NULL, err);
+	}
 	if (code == RELMQ_OK && *committed)
 		code = relmq__participant_succeeded(t->db, &t->sql, ds, done, err);
 	return code;
+}
+
+/* The deliveries from `done` on were not run, so they must not stay claimed. Does not roll back after a failure,
+ * because that would clear the error that batch() reads. */
+static relmq_code commit(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done, relmq_error *err)
+{
+	relmq_code code = relmq__participant_succeeded(t->db, &t->sql, ds, done, err);
+	relmq__trip_reset(&t->trip);
+	if (done < n) {
+		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
+		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
+	}
+	relmq__trip_commit(&t->trip);
+	RELMQ_FAIL_POINT("consumer.before_commit");
+	return code == RELMQ_OK ? relmq__trip_run(t->db, &t->trip, err) : code;
+}
+
+void relmq__transaction_free(relmq__transaction *t)
+{
+	relmq__buf_free(&t->sql);
+	relmq__buf_free(&t->scratch);
+	relmq__trip_free(&t->trip);
+	relmq__steps_free(&t->steps);
 }
 
 /* --- batch ------------------------------------------------------------------------------- */
@@ -112,7 +154,7 @@ static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t
 	return code;
 }
 
-static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran)
+static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, int64_t end_ms)
 {
 	relmq__handler *h = t->queue->handler;
 	*ran = 1;
@@ -120,7 +162,8 @@ static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t
 		return call_handler(t, ds[0]);
 	int64_t began_us = relmq__now_us();
 	relmq__loop_away(true);
-	relmq_verdict verdict = h->ops->run_batch(h, ds, n, ran, t->db, &t->scratch);
+	relmq_verdict verdict =
+	    h->ops->run_batch(h, ds, n, ran, t->db, &t->scratch, relmq__earlier(end_ms, began_us / 1000 + LOOK_MS));
 	relmq__loop_away(false);
 	if (*ran > 0)
 		relmq__histogram_add(t->handler_time, (relmq__now_us() - began_us) / (int64_t) *ran, *ran);
@@ -128,7 +171,7 @@ static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t
 }
 
 /* Runs until a verdict is not DONE, batch_time is over, or the consumer stops. Returns how many are DONE. `culprit` is
- * the first delivery of the handler call that ended the transaction. */
+ * a delivery of the handler call that ended the transaction. */
 static size_t run_handlers(
     relmq__transaction *t, relmq_delivery **fresh, size_t n, bool *failed, const relmq_delivery **culprit)
 {
@@ -136,10 +179,10 @@ static size_t run_handlers(
 	size_t done = 0, ran;
 	*failed = false;
 	while (done < n) {
-		*failed = run_some(t, fresh + done, n - done, &ran) != RELMQ_DONE ||
+		*failed = run_some(t, fresh + done, n - done, &ran, end) != RELMQ_DONE ||
 		    statement_lost(t); /* the next handler would write without a transaction */
 		if (!in_transaction(t))
-			*culprit = fresh[done];
+			*culprit = fresh[*failed ? done : done + ran - 1];
 		if (*failed)
 			break;
 		done += ran;
@@ -157,18 +200,25 @@ static size_t count_up_to(relmq_delivery **ds, size_t n, const relmq_delivery *s
 	return i;
 }
 
+static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fresh, size_t n, relmq_error *err)
+{
+	relmq_code code = lend(t, err);
+	relmq__inbox_claims(t->db, &t->sql, fresh, n);
+	relmq__trip_begin(&t->trip);
+	(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
+	return code == RELMQ_OK ? relmq__trip_run(t->db, &t->trip, err) : code;
+}
+
 static relmq_code run_claimed(
     relmq__transaction *t, relmq_delivery **fresh, size_t n, size_t *done, bool *failed, relmq_error *err)
 {
 	const relmq_delivery *culprit = NULL;
 	*failed = false;
 	*done = 0;
-	relmq_code code = relmq__db_begin(t->db, err);
-	if (code == RELMQ_OK)
-		code = relmq__inbox_claim_batch(t->db, &t->sql, fresh, n, err);
+	relmq_code code = begin_and_claim_all(t, fresh, n, err);
 	if (code != RELMQ_OK)
 		return code;
-	allow_steps(t, fresh, n);
+	before_handlers(t, fresh, n);
 	*done = run_handlers(t, fresh, n, failed, &culprit);
 	if ((*failed || culprit != NULL) && transaction_lost(t, err))
 		return RELMQ_EDB;
@@ -178,16 +228,7 @@ static relmq_code run_claimed(
 		*failed = !committed;
 		return code;
 	}
-	if (*failed)
-		return RELMQ_OK;
-	if (*done < n) /* cut short: the others were not run, so they must not stay claimed */
-		code = relmq__inbox_unclaim(t->db, &t->sql, fresh + *done, n - *done, err);
-	if (code == RELMQ_OK)
-		code = relmq__participant_succeeded(t->db, &t->sql, fresh, *done, err);
-	RELMQ_FAIL_POINT("consumer.before_commit");
-	if (code == RELMQ_OK) /* not relmq__db_finish(): its ROLLBACK would clear the error that batch() reads */
-		code = relmq__db_execf(t->db, NULL, err, "COMMIT");
-	return code;
+	return *failed ? RELMQ_OK : commit(t, fresh, n, *done, err);
 }
 
 /* Known ids are rare, and come in bursts after a publisher's restart. Reading them first costs as much as claiming. So
@@ -229,9 +270,9 @@ static relmq_code batch(
 	if (code != RELMQ_OK && relmq__db_classify((unsigned) mysql_errno(t->db->mysql)) == RELMQ__DB_PERMANENT)
 		failed = true; /* another session claimed an id meanwhile: smaller batches sort that out */
 	if (failed) {
-		bool outage = code != RELMQ_OK && relmq__db_is_outage(t->db->class);
+		bool lost = code == RELMQ_EDB && t->db->class != RELMQ__DB_PERMANENT;
 		(void) relmq__db_give_up(t->db, code);
-		return outage ? code : RELMQ_OK;
+		return lost ? code : RELMQ_OK;
 	}
 	if (code != RELMQ_OK)
 		return relmq__db_give_up(t->db, code);
@@ -249,6 +290,7 @@ relmq_code relmq__transaction_batch(relmq__transaction *t, relmq_delivery **ds, 
 	if (fresh == NULL)
 		return relmq__fail_nomem(err);
 	relmq_code code = batch(t, ds, n, fresh, ran, err);
+	give_turn_back(t, code, err);
 	for (size_t i = 0; i < *ran; i++)
 		if (ds[i]->state == RELMQ__DELIVERY_OPEN) /* split_known() left it out */
 			relmq__delivery_move(ds[i], RELMQ__DELIVERY_DUPLICATE);
@@ -283,8 +325,10 @@ static relmq_code before_start(relmq__transaction *t, relmq_delivery *d, relmq_e
 
 static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
 {
-	relmq_code code = relmq__db_begin(t->db, err);
-	return code == RELMQ_OK ? relmq__inbox_claim_one(t->db, &t->sql, relmq__inbox_key_of(d), state, err) : code;
+	relmq_code code = lend(t, err);
+	if (code != RELMQ_OK)
+		return code;
+	return relmq__inbox_begin_with(t->db, &t->trip, &t->sql, relmq__inbox_key_of(d), state, err);
 }
 
 /* A fresh copy of a message with recorded starts counts anew. That is committed before the handler can crash. */
@@ -320,11 +364,10 @@ static relmq_code finish_single(relmq__transaction *t, relmq_delivery *d, relmq_
 		(void) relmq__db_give_up(t->db, RELMQ_OK);
 		return RELMQ_OK;
 	}
-	relmq_code code = relmq__participant_succeeded(t->db, &t->sql, &d, 1, err);
-	RELMQ_FAIL_POINT("consumer.before_commit");
-	code = relmq__db_finish(t->db, code, err); /* if the outcome is unknown, the next claim waits and finds out */
-	if (code == RELMQ_OK)
-		RELMQ_FAIL_POINT("consumer.committed");
+	relmq_code code = commit(t, &d, 1, 1, err);
+	if (code != RELMQ_OK) /* if the outcome is unknown, the next claim waits and finds out */
+		return relmq__db_give_up(t->db, code);
+	RELMQ_FAIL_POINT("consumer.committed");
 	return code;
 }
 
@@ -343,9 +386,10 @@ relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, r
 	if (code != RELMQ_OK)
 		return relmq__db_give_up(t->db, code);
 	RELMQ_FAIL_POINT("consumer.claimed");
-	allow_steps(t, &d, 1);
+	before_handlers(t, &d, 1);
 	relmq_verdict verdict = call_handler(t, d);
 	code = finish_single(t, d, &verdict, err);
+	give_turn_back(t, code, err);
 	if (code == RELMQ_OK && verdict == RELMQ_DONE)
 		relmq__delivery_move(d, RELMQ__DELIVERY_COMMITTED);
 	else if (code == RELMQ_OK && d->pause_ms == 0)

@@ -5,13 +5,16 @@
 
 #include "consumer/shared.h"
 #include "consumer/transaction/step.h"
+#include "db/trip.h"
 
 typedef struct relmq__transaction {
 	relmq__db *db;
 	relmq__buf sql;     /* the inbox's statements */
 	relmq__buf scratch; /* the handler's */
 	relmq__steps steps; /* `beside` is set: db */
-	const relmq__engine_queue *queue;
+	relmq__trip trip;
+	relmq__engine_queue *queue;
+	uint64_t turn; /* see turns.h */
 	int64_t batch_time_ms;
 	const atomic_bool *draining;
 	relmq__histogram *handler_time;
@@ -30,5 +33,7 @@ RELMQ_CHECK relmq_code relmq__transaction_batch(
  *
  * After an error it stays OPEN. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
 RELMQ_CHECK relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
+
+void relmq__transaction_free(relmq__transaction *t);
 
 #endif

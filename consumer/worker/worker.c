@@ -130,9 +130,7 @@ static void fini(relmq__worker_context *w)
 	relmq__external_free(&w->external);
 	relmq__upkeep_free(&w->upkeep);
 	relmq__deferred_free(&w->outcomes.deferred);
-	relmq__buf_free(&w->transaction.sql);
-	relmq__buf_free(&w->transaction.scratch);
-	relmq__steps_free(&w->transaction.steps);
+	relmq__transaction_free(&w->transaction);
 	relmq__db_close(&w->db);
 	mysql_thread_end(); /* frees what the client library keeps for a thread */
 }

@@ -108,9 +108,12 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
  * that has failed before is the likely cause, and during an outage every one of those fails. */
 void relmq__worker_queue_halve(relmq_delivery **ds, size_t n)
 {
+	size_t good = 0;
+	while (good < n && !ds[good]->isolated)
+		good++;
 	for (size_t i = 0; i < n; i++) {
-		ds[i]->worker.batch_limit = n / 2;
-		ds[i]->isolated = n < 4 || (ds[i]->row.series != NULL && ds[i]->attempt > 1);
+		ds[i]->worker.batch_limit = i < good && good < n ? good : n / 2;
+		ds[i]->isolated = ds[i]->isolated || n < 4 || (ds[i]->row.series != NULL && ds[i]->attempt > 1);
 	}
 }
 

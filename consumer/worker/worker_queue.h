@@ -38,7 +38,7 @@ void relmq__worker_queue_pause(relmq__worker_queue *q, unsigned queue_index, int
 /** From now on a pick has at most `most` deliveries of this queue. */
 void relmq__worker_queue_limit(relmq__worker_queue *q, unsigned queue_index, size_t most);
 /** These deliveries failed together. From now on they run in halves, or isolated if they are few or
- *  are held after a failure. */
+ *  are held after a failure. If the handler has isolated one, those before it stay together. */
 void relmq__worker_queue_halve(relmq_delivery **ds, size_t n);
 /** The delivery wasted `cost_ms`, and may do so again. From `from_ms` on it waits until the others have had at least as
  *  much time as all set-back deliveries take together. */

@@ -1,38 +1,27 @@
 /* consumer/handlers/sql/sql.c - the `sql` kind: statements with named parameters run in the inbox transaction, so a
  * message takes effect once without any code. */
-#include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "consumer/delivery/delivery.h"
 #include "consumer/delivery/identity.h"
 #include "consumer/handlers/handler.h"
+#include "consumer/handlers/sql/batch.h"
 #include "consumer/handlers/sql/check.h"
-#include "consumer/handlers/sql/statement.h"
-#include "consumer/handlers/sql/warnings.h"
 
-/* A batch's statement ends with the tuple that reaches this size. A longer statement is no faster, and every server
- * accepts a packet of this size by default. */
-enum { STATEMENT_BYTES = 1 << 20 };
+/* A look at the clock costs the server a statement. So it follows each message only while messages are slow. */
+enum { QUICK_US = 1000, QUICK_STRIDE = 8 };
 
-typedef relmq__sql_statement statement;
-
-/* The statements for one message type. */
-typedef struct statements {
-	const char *type; /* borrowed; NULL: for all other types */
-	statement *all;
-	size_t count;
-	bool reads_json; /* some statement reads the payload as JSON */
-	bool shared;     /* a single INSERT that can serve many messages */
-} statements;
+typedef relmq__sql_set statements;
 
 typedef struct sql_handler {
 	relmq__handler base;
 	statements *sets; /* the set for all other types comes last */
 	size_t count;
 	bool strict;
+	atomic_bool quick; /* the messages of the last batch were */
 	relmq__identity type_from;
 } sql_handler;
 
@@ -42,12 +31,12 @@ static bool is_type(const char *name, amqp_bytes_t type)
 }
 
 /* NULL: the delivery's reason says why. */
-static const statements *find(const sql_handler *h, relmq_delivery *d)
+static statements *find(const sql_handler *h, relmq_delivery *d)
 {
 	if (!relmq__identity_give_type(&h->type_from, d))
 		return NULL;
 	amqp_bytes_t type = relmq__delivery_type_bytes(d);
-	const statements *s = h->sets;
+	statements *s = h->sets;
 	for (; s < h->sets + h->count; s++)
 		if (s->type == NULL || is_type(s->type, type))
 			return s;
@@ -55,152 +44,37 @@ static const statements *find(const sql_handler *h, relmq_delivery *d)
 	return NULL;
 }
 
-/* --- one statement ---------------------------------------------------------------------------- */
-
-static relmq_code execute(relmq__db *db, const relmq__buf *sql, uint64_t *changed, relmq_error *err)
-{
-	if (sql->failed)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_check_size(db, sql->len, err);
-	return code == RELMQ_OK ? relmq__db_exec(db, sql->data, sql->len, changed, err) : code;
-}
-
-/* Drops the quoted start of the statement from the error. The number already identifies the statement, and a one-line
- * listing needs the room for the server's words. */
-static const char *what_counts(const relmq_error *err)
-{
-	char mark[32];
-	(void) snprintf(mark, sizeof(mark), "error %d: ", err->native);
-	const char *words = strstr(err->text, mark);
-	return words != NULL ? words : err->text;
-}
-
-static relmq_verdict failed(relmq_delivery *d, size_t number, const relmq_error *err)
-{
-	relmq_delivery_reason(d, "statement %zu: %s", number, what_counts(err));
-	return err->code == RELMQ_ETOOBIG || err->code == RELMQ_EINVAL ? RELMQ_REJECT : RELMQ_RETRY;
-}
-
-/* REJECT, because "no stock left" is an answer, and a saga should not wait through the retry tiers for it. The reason
- * travels to other services, so its excerpt ends before the first quoted text, which may be secret. */
-static relmq_verdict unchanged(relmq_delivery *d, size_t number, const char *sql)
-{
-	enum { EXCERPT_MAX = 120 };
-	int n = 0;
-	while (n < EXCERPT_MAX && sql[n] >= ' ' && sql[n] <= '~' && sql[n] != '\'' && sql[n] != '"')
-		n++;
-	relmq_delivery_reason(d, "statement %zu changed no row: %.*s%s", number, n, sql, sql[n] != '\0' ? "..." : "");
-	return RELMQ_REJECT;
-}
-
 /* --- messages --------------------------------------------------------------------------------- */
 
-/* Before the first statement, because a question between two of them would change ROW_COUNT(). */
-static relmq_verdict learn_types(const statements *s, relmq_delivery *d, relmq__db *db)
+static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
+    relmq__buf *scratch, int64_t until_ms)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
-	for (size_t i = 0; i < s->count; i++)
-		if (relmq__sql_statement_learn(&s->all[i], db, false, &err) != RELMQ_OK)
-			return failed(d, i + 1, &err);
-	return RELMQ_DONE;
-}
-
-static bool render(statement *s, relmq__sql_source *source, relmq__buf *sql)
-{
-	relmq__buf_reset(sql);
-	source->fault = NULL;
-	relmq__sql_statement_render(s, 0, s->text.count, source, sql);
-	return source->fault == NULL;
-}
-
-/* No message is parked by types that an ALTER TABLE has outdated. */
-static relmq_verdict render_or_refuse(
-    size_t number, statement *s, relmq__sql_source *source, relmq__db *db, relmq__buf *sql)
-{
-	relmq_error err = RELMQ_ERROR_INIT;
-	if (render(s, source, sql))
-		return RELMQ_DONE;
-	if (relmq__sql_statement_learn(s, db, true, &err) != RELMQ_OK)
-		return failed(source->d, number, &err);
-	if (!render(s, source, sql)) {
-		relmq_delivery_reason(source->d, "statement %zu: %.*s %s", number, (int) source->fault->len,
-		    source->fault->text, source->why);
-		return RELMQ_REJECT;
+	sql_handler *h = (sql_handler *) base;
+	int64_t began_us = relmq__now_us();
+	relmq__sql_batch b = { .db = db,
+		.sql = scratch,
+		.ds = ds,
+		.n = n,
+		.until_ms = until_ms,
+		.stride = h->quick ? QUICK_STRIDE : 1,
+		.source.strict = h->strict };
+	while (b.added < n && !b.closed) {
+		statements *s = find(h, ds[b.added]);
+		size_t same = 1;
+		while (s != NULL && s->shared && b.added + same < n && find(h, ds[b.added + same]) == s)
+			same++;
+		relmq__sql_batch_add(&b, s, same);
 	}
-	if (!s->reads_a_count)
-		return RELMQ_DONE;
-	relmq_delivery_reason(source->d, "statement %zu: a column's type has just changed", number);
-	return RELMQ_RETRY;
-}
-
-static relmq_verdict run_statement(
-    const statements *set, size_t i, relmq__sql_source *source, relmq__db *db, relmq__buf *sql)
-{
-	relmq_error err = RELMQ_ERROR_INIT;
-	statement *s = &set->all[i];
-	uint64_t changed = 0;
-	bool all_seen, may_ask = i + 1 == set->count || !set->all[i + 1].reads_a_count;
-	relmq_verdict verdict = render_or_refuse(i + 1, s, source, db, sql);
-	if (verdict != RELMQ_DONE)
-		return verdict;
-	if (execute(db, sql, &changed, &err) != RELMQ_OK ||
-	    (s->takes_values && may_ask && relmq__sql_check_warnings(db, &all_seen, &err) != RELMQ_OK))
-		return failed(source->d, i + 1, &err);
-	return s->must_change && changed == 0 ? unchanged(source->d, i + 1, s->text.sql) : RELMQ_DONE;
+	relmq_verdict verdict = relmq__sql_batch_end(&b, ran);
+	if (verdict == RELMQ_DONE && n > 1)
+		h->quick = relmq__now_us() - began_us < (int64_t) *ran * QUICK_US;
+	return verdict;
 }
 
 static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
 {
-	const sql_handler *h = (const sql_handler *) base;
-	const statements *s = find(h, d);
-	if (s == NULL)
-		return RELMQ_REJECT;
-	relmq__sql_source source = { .mysql = db->mysql, .strict = h->strict };
-	relmq_verdict verdict =
-	    relmq__sql_source_begin(&source, d, s->reads_json) ? learn_types(s, d, db) : RELMQ_REJECT;
-	for (size_t i = 0; i < s->count && verdict == RELMQ_DONE; i++)
-		verdict = run_statement(s, i, &source, db, scratch);
-	relmq__sql_source_free(&source);
-	relmq__buf_trim(scratch, 2 * STATEMENT_BYTES); /* large messages are rare */
-	return verdict;
-}
-
-/* Renders one INSERT for as many of `ds` as fit, and returns their number; 0 if one of them is invalid. */
-static size_t render_shared(const sql_handler *h, const statements *s, relmq_delivery **ds, size_t n,
-    relmq__sql_source *source, relmq__buf *sql)
-{
-	const relmq__sql_template *t = &s->all[0].text;
-	size_t i = 0;
-	relmq__buf_reset(sql);
-	relmq__sql_statement_render(s->all, 0, t->tuple_from, source, sql);
-	do {
-		if (!relmq__sql_source_begin(source, ds[i], s->reads_json))
-			return 0;
-		if (i > 0)
-			relmq__buf_add(sql, ",", 1);
-		relmq__sql_statement_render(s->all, t->tuple_from, t->tuple_to, source, sql);
-	} while (++i < n && sql->len < STATEMENT_BYTES && !sql->failed && find(h, ds[i]) == s);
-	relmq__sql_statement_render(s->all, t->tuple_to, t->count, source, sql);
-	return source->fault == NULL ? i : 0;
-}
-
-static relmq_verdict run_batch(
-    relmq__handler *base, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db, relmq__buf *scratch)
-{
-	const sql_handler *h = (const sql_handler *) base;
-	const statements *s = find(h, ds[0]);
-	relmq__sql_source source = { .mysql = db->mysql, .strict = h->strict };
-	bool all_seen = false;
-	*ran = 1;
-	if (s == NULL || !s->shared)
-		return run(base, ds[0], db, scratch);
-	if (learn_types(s, ds[0], db) != RELMQ_DONE)
-		return RELMQ_RETRY;
-	*ran = render_shared(h, s, ds, n, &source, scratch);
-	relmq__sql_source_free(&source);
-	bool done = *ran > 0 && execute(db, scratch, NULL, NULL) == RELMQ_OK &&
-	    relmq__sql_check_warnings(db, &all_seen, NULL) == RELMQ_OK && all_seen;
-	return done ? RELMQ_DONE : RELMQ_RETRY;
+	size_t ran;
+	return run_batch(base, &d, 1, &ran, db, scratch, 0);
 }
 
 /* --- open, check and close -------------------------------------------------------------------- */
@@ -251,6 +125,7 @@ static relmq_code add_set(
 		if (relmq__sql_statement_open(&s->all[s->count], &given[s->count], &why) != RELMQ_OK)
 			return fail_statement(s, s->count, &why, err);
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
+		s->may_end = s->may_end || s->all[s->count].may_end;
 	}
 	/* A merged INSERT has one count, in which an updated row (two) hides an unchanged one. */
 	s->shared = count == 1 && s->all[0].text.tuple_to > 0 && !s->all[0].must_change;

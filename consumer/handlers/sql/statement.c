@@ -76,6 +76,20 @@ static void note_words(relmq__sql_statement *s)
 	}
 }
 
+/* Functions and triggers can neither commit nor return rows. On MariaDB, DO hides a deadlock. */
+static void note_verb(relmq__sql_statement *s)
+{
+	const char *sql = s->text.sql, *end = sql + strlen(sql);
+	relmq__sql_token verb = find_verb(sql, end), next = next_outer_word(verb, end);
+	bool sets = relmq__sql_is_word(verb, "SET") && !relmq__sql_is_word(next, "STATEMENT");
+	bool sets_its_own = sets && *next.at == '@' && strcasestr(sql, "autocommit") == NULL;
+	s->may_end = !writes(verb) && !relmq__sql_is_word(verb, "SELECT") && !sets_its_own;
+	if (relmq__sql_is_word(verb, "CALL"))
+		s->results = RELMQ__TRIP_CALL;
+	else if (s->may_end && !sets && !relmq__sql_is_word(verb, "DO"))
+		s->results = RELMQ__TRIP_ANY;
+}
+
 relmq_code relmq__sql_statement_open(relmq__sql_statement *s, const relmq__statement *given, relmq_error *err)
 {
 	*s = (relmq__sql_statement){ .must_change = given->changes == RELMQ__CHANGES_REQUIRED };
@@ -90,6 +104,7 @@ relmq_code relmq__sql_statement_open(relmq__sql_statement *s, const relmq__state
 		return relmq__fail_nomem(err);
 	}
 	note_words(s);
+	note_verb(s);
 	(void) pthread_rwlock_init(&s->lock, NULL);
 	return RELMQ_OK;
 }

@@ -1,7 +1,7 @@
 /* consumer/handlers/sql/statement.h - one statement of the configuration, with the types that its parameters meet.
  *
- * All workers share it. The types are the only part that changes: they are asked for again after a second, so that an
- * ALTER TABLE needs no restart. The lock is never held while the server is asked. */
+ * All workers share it. The types are asked for again after a second, so that an ALTER TABLE needs no restart.
+ * The lock is never held while the server is asked. */
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_STATEMENT_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_STATEMENT_H
 
@@ -9,7 +9,7 @@
 #include <stdatomic.h>
 
 #include "consumer/handlers/sql/value.h"
-#include "db/session.h"
+#include "db/trip.h"
 
 typedef struct relmq__sql_statement {
 	relmq__sql_template text;
@@ -17,6 +17,9 @@ typedef struct relmq__sql_statement {
 	bool must_change;
 	bool takes_values;  /* from parameters or variables */
 	bool reads_a_count; /* ROW_COUNT() or FOUND_ROWS(), so nothing may run between it and the statement before */
+	bool may_end;       /* the transaction, as a procedure may */
+	relmq__trip_kind results;
+	_Atomic int64_t warns_until_ms; /* SHOW WARNINGS follows the statement until then */
 	pthread_rwlock_t lock;
 	relmq__sql_type *types; /* under the lock: one for each part */
 	_Atomic int64_t types_until_ms;

@@ -41,8 +41,8 @@ static void add_escaped(relmq__buf *out, MYSQL *mysql, const char *bytes, size_t
 static void add_bytes(relmq__buf *out, MYSQL *mysql, const char *bytes, size_t len)
 {
 	bool is_text = relmq__utf8_ok(bytes, len);
-	if (len > HEX_MAX) {
-		relmq__buf_adds(out, is_text ? "" : "_binary");
+	if (len > HEX_MAX && mysql != NULL) {
+		relmq__buf_adds(out, is_text ? "_utf8mb4" : "_binary");
 		add_escaped(out, mysql, bytes, len);
 	} else if (is_text) {
 		relmq__sql_text(out, bytes, len);
@@ -223,7 +223,7 @@ void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *sourc
 	if (s->text.failed || s->quoted.failed) {
 		out->failed = true;
 	} else if (wrong == NULL) {
-		add_literal(out, s->mysql, &v);
+		add_literal(out, s->escaping, &v);
 	} else if (s->fault == NULL) {
 		s->fault = param;
 		s->why = wrong;

@@ -13,8 +13,8 @@
 #include "mq/amqp.h"
 
 typedef struct relmq__sql_source {
-	MYSQL *mysql; /* for escaping text as the server expects */
-	bool strict;  /* a header or a path that the message does not have is a fault */
+	MYSQL *escaping; /* the session for which long values are escaped; NULL: they are hex like all others */
+	bool strict;     /* a header or a path that the message does not have is a fault */
 
 	/* The statement: three arrays with one index. */
 	const relmq__sql_part *parts;

@@ -28,24 +28,13 @@ static bool changes_a_value(long number)
 	return false;
 }
 
-relmq_code relmq__sql_check_warnings(relmq__db *db, bool *all_seen, relmq_error *err)
+/* A note tells of a result that the statement computed and the column rounded, which is the statement's aim. */
+relmq_code relmq__sql_judge_warnings(MYSQL_RES *rows, relmq_error *err)
 {
 	enum { LEVEL, NUMBER, TEXT };
-	static const char sql[] = "SHOW WARNINGS";
-	MYSQL_RES *res = NULL;
-	unsigned count = mysql_warning_count(db->mysql);
-	*all_seen = true;
-	if (count == 0)
-		return RELMQ_OK;
-	relmq_code code = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
-	if (code != RELMQ_OK)
-		return code;
-	*all_seen = mysql_num_rows(res) >= count;
-	/* A note tells of a result that the statement computed and the column rounded, which is the statement's aim. */
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
 		if (strcmp(row[LEVEL], "Note") != 0 && changes_a_value(strtol(row[NUMBER], NULL, 10)))
-			code = relmq__fail(
+			return relmq__fail(
 			    err, RELMQ_EINVAL, 0, "the server changed a value, warning %s: %s", row[NUMBER], row[TEXT]);
-	mysql_free_result(res);
-	return code;
+	return RELMQ_OK;
 }

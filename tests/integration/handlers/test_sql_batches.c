@@ -16,7 +16,7 @@ static relmq_verdict handle_batch(relmq__handler *h, relmq_delivery **ds, size_t
 	relmq_verdict verdict = RELMQ_DONE;
 	*steps = 0;
 	for (size_t ran = 0; n > 0 && verdict == RELMQ_DONE; ds += ran, n -= ran) {
-		verdict = h->ops->run_batch(h, ds, n, &ran, &db, &scratch);
+		verdict = run_together(h, ds, n, &ran);
 		cr_assert(verdict != RELMQ_DONE || (ran > 0 && ran <= n));
 		*steps += 1;
 	}
@@ -105,7 +105,8 @@ Test(sql_handler, batch_fails_as_a_whole)
 	cr_expect_eq(handle_batch(h, ds, 2, &steps), RELMQ_RETRY);
 	cr_expect_eq(mysql_errno(db.mysql), 1062);
 	run_sql("ROLLBACK");
-	cr_expect_eq(handle_batch(h, ds + 1, 2, &steps), RELMQ_RETRY);
+	cr_expect_eq(handle_batch(h, ds + 1, 2, &steps), RELMQ_REJECT);
+	cr_expect(!ds[1]->isolated && ds[2]->isolated);
 	expect_rows("SELECT COUNT(*) FROM t", "0");
 	for (size_t i = 0; i < 3; i++)
 		relmq__delivery_free(ds[i]);
@@ -148,7 +149,7 @@ Test(sql_handler, batch_of_several_types_keeps_its_order)
 		deliver_typed("viewed", ""), deliver_typed("dropped", "{\"n\":2}"),
 		deliver_typed("placed", "{\"n\":2,\"v\":\"d\"}"), deliver_typed("placed", "{\"n\":9,\"v\":\"e\"}") };
 	cr_expect_eq(handle_batch(h, ds, 7, &steps), RELMQ_DONE);
-	cr_expect_eq(steps, 5);
+	cr_expect_eq(steps, 1);
 	expect_rows("SELECT n, v FROM t WHERE b IS NULL ORDER BY n", "1|c\n2|d\n9|e");
 	expect_rows("SELECT b FROM t WHERE b IS NOT NULL", "dropped");
 	for (size_t i = 0; i < 7; i++)
@@ -165,7 +166,7 @@ Test(sql_handler, type_without_statements_is_rejected)
 		size_t ran;
 		relmq_delivery *d = deliver_typed(types[i], "{}");
 		(void) snprintf(reason, sizeof(reason), "no statements for type \"%s\"", types[i]);
-		cr_expect_neq(h->ops->run_batch(h, &d, 1, &ran, &db, &scratch), RELMQ_DONE);
+		cr_expect_neq(run_together(h, &d, 1, &ran), RELMQ_DONE);
 		cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_REJECT);
 		cr_expect_str_eq(d->reason, reason);
 		relmq__delivery_free(d);

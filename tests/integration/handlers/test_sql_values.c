@@ -445,8 +445,8 @@ Test(sql_values, a_merged_insert_hides_no_changed_value)
 	for (size_t i = 0; i < COUNT(ds); i++) /* the duplicates fill MariaDB's list of warnings */
 		ds[i] = i + 1 < COUNT(ds) ? deliver("7", "{}", BYTES("{\"a\":1}"))
 		                          : deliver("7", "{}", BYTES("{\"a\":123}"));
-	cr_expect_eq(h->ops->run_batch(h, ds, COUNT(ds), &ran, &db, &scratch), RELMQ_RETRY);
-	cr_expect_eq(h->ops->run_batch(h, ds, 10, &ran, &db, &scratch), RELMQ_DONE);
+	cr_expect_eq(run_together(h, ds, COUNT(ds), &ran), RELMQ_RETRY);
+	cr_expect_eq(run_together(h, ds, 10, &ran), RELMQ_DONE);
 	cr_expect_eq(ran, 10);
 	for (size_t i = 0; i < COUNT(ds); i++)
 		relmq__delivery_free(ds[i]);

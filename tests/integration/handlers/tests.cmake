@@ -5,6 +5,7 @@ relmq_integration_test(sql_batches handlers/testsql env/testdb)
 relmq_integration_test(sql_changes handlers/testsql env/testdb)
 relmq_integration_test(sql_consumer)
 relmq_integration_test(sql_handler handlers/testsql env/testdb)
+relmq_integration_test(sql_trips handlers/testsql env/testdb)
 relmq_integration_test(sql_values handlers/testsql env/testdb)
 set_target_properties(test_plugin_handler PROPERTIES ENABLE_EXPORTS ON)
 target_compile_definitions(test_plugin_handler PRIVATE

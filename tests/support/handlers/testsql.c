@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "mq/table.h"
 
 relmq__buf scratch;
@@ -64,4 +65,9 @@ relmq__handler *open_handler(const char *sql)
 	const relmq__handler_settings s = { .statements = statements, .statement_count = 1 };
 	cr_assert_eq(relmq__handler_sql_open(&h, &s, &err), RELMQ_OK, "%s", err.text);
 	return h;
+}
+
+relmq_verdict run_together(relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran)
+{
+	return h->ops->run_batch(h, ds, n, ran, &db, &scratch, relmq__now_ms() + 3600000);
 }

@@ -22,5 +22,7 @@ void expect_rows(const char *sql, const char *rows);
 relmq_delivery *deliver(const char *id, const char *headers, const void *body, size_t len);
 /** Opens a handler with one statement. */
 relmq__handler *open_handler(const char *sql);
+/** One call of run_batch, with all the time that it needs. */
+relmq_verdict run_together(relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran);
 
 #endif

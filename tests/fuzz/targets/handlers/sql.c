@@ -1,8 +1,10 @@
 /* sql.c - no message can inject SQL into a statement with parameters. Each value is one literal, outside the
- * statement's own quotes and comments. Parts: statement, payload, message id, type, business key, the header "h".
+ * statement's own quotes and comments. In a trip, the statement neither swallows the next one nor
+ * becomes two. Parts: statement, payload, message id, type, business key, the header "h".
  * The types that the parameters meet follow from the length of the input. */
 #include "consumer/delivery/delivery.h"
 #include "consumer/handlers/sql/value.h"
+#include "db/trip.h"
 #include "fuzz/fuzz.h"
 #include "json/text.h"
 
@@ -88,18 +90,40 @@ static bool joins(char c)
 	    (unsigned char) c >= 0x80 || (c != '\0' && strchr("_$@\"'`.", c) != NULL);
 }
 
+static size_t behind_token(const relmq__buf *sql, size_t at)
+{
+	size_t next = behind_comment(sql, at);
+	if (next > at)
+		return next;
+	return strchr("'\"`", sql->data[at]) != NULL ? behind_quote(sql, at) : at + 1;
+}
+
+/* The only ";" that the server sees are those that the trip has put behind its statements. */
+static void check_ends(const relmq__buf *sql)
+{
+	relmq__trip trip = { 0 };
+	size_t ends = 0;
+	(void) relmq__trip_add(&trip, sql, RELMQ__TRIP_PLAIN);
+	(void) relmq__trip_add(&trip, sql, RELMQ__TRIP_PLAIN);
+	FUZZ_CHECK(!trip.sql.failed && strlen(trip.sql.data) == trip.sql.len, "a NUL: %.*s", FUZZ_TEXT(sql));
+	for (size_t at = 0; at < trip.sql.len; at = behind_token(&trip.sql, at)) {
+		if (trip.sql.data[at] != ';')
+			continue;
+		FUZZ_CHECK(ends < trip.count && at == trip.results[ends].to + 1, "a stray end: %.*s", FUZZ_TEXT(sql));
+		ends++;
+	}
+	FUZZ_CHECK(ends == trip.count, "a statement is swallowed: %.*s", FUZZ_TEXT(sql));
+	relmq__trip_free(&trip);
+}
+
 /* Each value begins at a token boundary and does not merge with a neighbouring token. */
 static void check_places(const relmq__buf *sql, const rendered *r)
 {
 	size_t at = 0;
 	for (size_t i = 0; i < r->count; i++) {
 		size_t from = r->values[i].from, to = r->values[i].to;
-		while (at < from) {
-			size_t next = behind_comment(sql, at);
-			if (next == at)
-				next = strchr("'\"`", sql->data[at]) != NULL ? behind_quote(sql, at) : at + 1;
-			at = next;
-		}
+		while (at < from)
+			at = behind_token(sql, at);
 		FUZZ_CHECK(at == from, "value %zu is in a quote or a comment: %.*s", i, FUZZ_TEXT(sql));
 		FUZZ_CHECK(is_literal(sql->data + from, to - from), "value %zu is no literal: %.*s", i,
 		    (int) (to - from), sql->data + from);
@@ -147,8 +171,10 @@ static void render(const relmq__sql_template *t, relmq_delivery *d, size_t tuple
 	}
 	relmq__sql_template_render(t, t->tuple_to, t->count, &sql, note_value, &r);
 	FUZZ_CHECK(!sql.failed, "no memory");
-	if (r.source.fault == NULL && sql.len > 0)
+	if (r.source.fault == NULL && sql.len > 0) {
 		check_places(&sql, &r);
+		check_ends(&sql);
+	}
 	relmq__sql_source_free(&r.source);
 	relmq__sql_uses_free(uses, t->count);
 	free(types);

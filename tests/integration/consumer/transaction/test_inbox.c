@@ -41,8 +41,10 @@ static void take_back(relmq__db *db, size_t n)
 	relmq_error err;
 	relmq__buf sql = { 0 };
 	cr_assert_eq(relmq__db_execf(db, NULL, &err, "START TRANSACTION"), RELMQ_OK);
-	cr_assert_eq(relmq__inbox_claim_batch(db, &sql, ds, n, &err), RELMQ_OK, "%zu: %s", n, err.text);
-	cr_assert_eq(relmq__inbox_unclaim(db, &sql, ds + 1, n - 1, &err), RELMQ_OK, "%zu: %s", n, err.text);
+	relmq__inbox_claims(db, &sql, ds, n);
+	cr_assert_eq(relmq__db_run(db, &sql, NULL, &err), RELMQ_OK, "%zu: %s", n, err.text);
+	relmq__inbox_unclaims(&sql, ds + 1, n - 1);
+	cr_assert_eq(relmq__db_run(db, &sql, NULL, &err), RELMQ_OK, "%zu: %s", n, err.text);
 	cr_assert_eq(relmq__db_execf(db, NULL, &err, "COMMIT"), RELMQ_OK);
 	relmq__buf_free(&sql);
 	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox"), 1, "%zu", n);

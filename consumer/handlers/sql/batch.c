@@ -1,0 +1,367 @@
+/* consumer/handlers/sql/batch.c - builds a trip from messages, and lays each failure at its message and statement. */
+#include "consumer/handlers/sql/batch.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "consumer/delivery/delivery.h"
+#include "consumer/handlers/sql/warnings.h"
+#include "db/guest.h"
+
+enum {
+	NO_SAVEPOINT = 1305, /* ER_SP_DOES_NOT_EXIST */
+	OVERFLOW = 1690,     /* ER_DATA_OUT_OF_RANGE */
+	WARNS_MS = 60000     /* a statement that has warned is expected to do so for this long */
+};
+
+typedef relmq__sql_batch batch;
+typedef relmq__sql_statement statement;
+
+typedef enum role { OWN, EFFECT, WARNINGS, CLOCK_GUARD, END_GUARD } role;
+
+typedef struct step {
+	role role;
+	size_t message, messages; /* the first, and how many share the statement */
+	relmq__sql_set *set;
+	size_t index; /* in the set */
+} step;
+
+static const step *step_at(const batch *b, size_t i)
+{
+	return (const step *) (const void *) b->steps.data + i;
+}
+
+static void add_step(batch *b, step s, relmq__trip_kind kind)
+{
+	relmq__buf_add(&b->steps, &s, sizeof(s));
+	(void) relmq__trip_add(&b->trip, b->sql, kind);
+}
+
+static void add_own(batch *b, step s, role r, const char *sql)
+{
+	s.role = r;
+	relmq__buf_reset(b->sql);
+	relmq__buf_adds(b->sql, sql);
+	add_step(b, s, r == WARNINGS ? RELMQ__TRIP_ROWS : RELMQ__TRIP_PLAIN);
+}
+
+/* --- failures --------------------------------------------------------------------------------- */
+
+static void fail(batch *b, size_t message, relmq_verdict verdict, bool to_blame)
+{
+	if (b->failure == 0 || message < b->failed_at) {
+		b->failure = verdict;
+		b->failed_at = message;
+	}
+	b->closed = true;
+	b->ds[message]->isolated = b->ds[message]->isolated || to_blame;
+}
+
+/* Drops the quoted start of the statement from the error. The number already identifies the statement, and a one-line
+ * listing needs the room for the server's words. */
+static const char *what_counts(const relmq_error *err)
+{
+	char mark[32];
+	(void) snprintf(mark, sizeof(mark), "error %d: ", err->native);
+	const char *words = strstr(err->text, mark);
+	return words != NULL ? words : err->text;
+}
+
+/* A deadlock or an outage is no message's fault. A message that waits for a lock should wait by itself. */
+static void fail_with(batch *b, const step *s, const relmq_error *err)
+{
+	bool refused = err->code == RELMQ_ETOOBIG || err->code == RELMQ_EINVAL;
+	bool its_own = refused || relmq__db_met_lock(err) || (err->code == RELMQ_EDB && err->flags == 0);
+	relmq_delivery_reason(b->ds[s->message], "statement %zu: %s", s->index + 1, what_counts(err));
+	fail(b, s->message, refused ? RELMQ_REJECT : RELMQ_RETRY, its_own && s->role == EFFECT && s->messages == 1);
+}
+
+/* REJECT, because "no stock left" is an answer, and a saga should not wait through the retry tiers for it. The reason
+ * travels to other services, so its excerpt ends before the first quoted text, which may be secret. */
+static void fail_unchanged(batch *b, const step *s)
+{
+	enum { EXCERPT_MAX = 120 };
+	const char *sql = s->set->all[s->index].text.sql;
+	int n = 0;
+	while (n < EXCERPT_MAX && sql[n] >= ' ' && sql[n] <= '~' && sql[n] != '\'' && sql[n] != '"')
+		n++;
+	relmq_delivery_reason(b->ds[s->message], "statement %zu changed no row: %.*s%s", s->index + 1, n, sql,
+	    sql[n] != '\0' ? "..." : "");
+	fail(b, s->message, RELMQ_REJECT, true);
+}
+
+/* --- results ---------------------------------------------------------------------------------- */
+
+static bool has_warnings_checked(const step *s)
+{
+	const statement *st = &s->set->all[s->index];
+	return st->takes_values && (s->index + 1 == s->set->count || !st[1].reads_a_count);
+}
+
+/* The next statement wipes the warnings. So if they were not expected, the batch must run again. */
+static bool judge_warnings(batch *b, size_t i)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	const step s = *step_at(b, i);
+	atomic_store(&s.set->all[s.index].warns_until_ms, relmq__now_ms() + WARNS_MS);
+	relmq_code code = RELMQ_OK;
+	if (i + 1 == b->trip.count) {
+		add_own(b, s, WARNINGS, "SHOW WARNINGS");
+		code = b->steps.failed ? relmq__fail_nomem(&err) : relmq__trip_run(b->db, &b->trip, &err);
+	}
+	bool shown = code == RELMQ_OK && i + 1 < b->trip.done && step_at(b, i + 1)->role == WARNINGS;
+	MYSQL_RES *rows = shown ? b->trip.results[i + 1].rows : NULL;
+	if (rows != NULL)
+		code = relmq__sql_judge_warnings(rows, &err);
+	if (code == RELMQ_OK &&
+	    (rows == NULL || (s.messages > 1 && mysql_num_rows(rows) < b->trip.results[i].warnings)))
+		code = relmq__fail(&err, RELMQ_EINTERNAL, 0, "the server has not shown all warnings");
+	if (code != RELMQ_OK)
+		fail_with(b, &s, &err);
+	return code == RELMQ_OK;
+}
+
+static bool judge(batch *b, size_t i)
+{
+	if (b->trip.results[i].warnings > 0 && has_warnings_checked(step_at(b, i)) && !judge_warnings(b, i))
+		return false;
+	const step *s = step_at(b, i);
+	if (!s->set->all[s->index].must_change || b->trip.results[i].affected > 0)
+		return true;
+	fail_unchanged(b, s);
+	return false;
+}
+
+static void judge_stop(batch *b, const step *s, bool has_failed, const relmq_error *err)
+{
+	b->closed = true;
+	b->added = s->message;
+	if (s->role == END_GUARD && err->native == NO_SAVEPOINT) {
+		b->added += s->messages;
+		b->ended = true;
+		s->set->trust = RELMQ__SQL_ENDS;
+	} else if (!has_failed && (s->role != CLOCK_GUARD || err->native != OVERFLOW)) {
+		fail_with(b, s, err);
+	}
+}
+
+/* Sends what is waiting. False: the batch has failed, or was cut short. */
+static bool flush(batch *b)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	size_t failed = SIZE_MAX; /* a message's first failure is its reason */
+	if (b->steps.failed) {
+		relmq_delivery_reason(b->ds[0], "out of memory");
+		fail(b, 0, RELMQ_RETRY, false);
+		return false;
+	}
+	bool was_open = relmq__guest_in_transaction(b->db->mysql);
+	bool whole = b->steps.len == 0 || relmq__trip_run(b->db, &b->trip, &err) == RELMQ_OK;
+	size_t done = b->trip.done;
+	for (size_t i = 0; i < done; i++)
+		if (step_at(b, i)->role == EFFECT && step_at(b, i)->message != failed && !judge(b, i))
+			failed = step_at(b, i)->message;
+	if (!whole)
+		judge_stop(b, step_at(b, done), step_at(b, done)->message == failed, &err);
+	if (was_open && !relmq__guest_in_transaction(b->db->mysql))
+		b->ended = b->closed = true;
+	relmq__trip_reset(&b->trip);
+	relmq__buf_reset(&b->steps);
+	return whole && b->failure == 0;
+}
+
+/* --- statements ------------------------------------------------------------------------------- */
+
+static bool learn(batch *b, const step *s, bool at_once)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (relmq__sql_statement_learn(&s->set->all[s->index], b->db, at_once, &err) == RELMQ_OK)
+		return true;
+	fail_with(b, s, &err);
+	return false;
+}
+
+/* The scratch buffer fails if the statement exceeds `max`. */
+static bool render(batch *b, statement *st, size_t max)
+{
+	relmq__buf_reset(b->sql);
+	b->source.fault = NULL;
+	b->sql->max = max;
+	relmq__sql_statement_render(st, 0, st->text.count, &b->source, b->sql);
+	b->sql->max = 0;
+	return b->source.fault == NULL;
+}
+
+/* A message that runs by itself gets the reason of its first statement that fails. */
+static bool refuse(batch *b, const step *s)
+{
+	const relmq__sql_part *fault = b->source.fault;
+	if (b->n == 1 && !flush(b))
+		return false;
+	if (fault != NULL)
+		relmq_delivery_reason(
+		    b->source.d, "statement %zu: %.*s %s", s->index + 1, (int) fault->len, fault->text, b->source.why);
+	else
+		relmq_delivery_reason(b->source.d, "statement %zu: a column's type has just changed", s->index + 1);
+	fail(b, s->message, fault != NULL ? RELMQ_REJECT : RELMQ_RETRY, true);
+	return false;
+}
+
+/* Hex digits may not fit into a packet. Escapes are safe only while the session reads quotes as relmq has set it up,
+ * and any statement can change that. So the server is asked, and this statement is the first after the answer. */
+static bool render_large(batch *b, const step *s)
+{
+	static const char ask[] = "SELECT LOCATE('utf8', @@character_set_client) = 1 AND"
+	                          " LOCATE('NO_BACKSLASH_ESCAPES', @@sql_mode) + LOCATE('ANSI_QUOTES', @@sql_mode) = 0";
+	relmq_error err = RELMQ_ERROR_INIT;
+	statement *st = &s->set->all[s->index];
+	int64_t as_set_up = 0;
+	if (!st->reads_a_count && !flush(b))
+		return false;
+	if (!st->reads_a_count && relmq__db_number(b->db, ask, 0, &as_set_up, &err) != RELMQ_OK) {
+		fail_with(b, s, &err);
+		return false;
+	}
+	b->source.escaping = as_set_up != 0 ? b->db->mysql : NULL;
+	bool valid = render(b, st, 0);
+	b->source.escaping = NULL;
+	return valid || refuse(b, s);
+}
+
+/* No message is parked by types that an ALTER TABLE has outdated. */
+static bool render_or_refuse(batch *b, const step *s)
+{
+	statement *st = &s->set->all[s->index];
+	size_t room = relmq__trip_room(b->db);
+	if (!render(b, st, room)) {
+		if (!learn(b, s, true))
+			return false;
+		if (!render(b, st, room) || (st->reads_a_count && b->trip.count == 0))
+			return refuse(b, s);
+	}
+	return !b->sql->failed || render_large(b, s);
+}
+
+/* Puts the tuples of further messages into the rendered INSERT. One that is invalid or too large begins the next. */
+static void share(batch *b, step *s, size_t same)
+{
+	statement *st = s->set->all;
+	const relmq__sql_template *t = &st->text;
+	size_t tail = 0, room = relmq__trip_room(b->db);
+	for (size_t i = t->tuple_to; i < t->count; i++)
+		tail += t->parts[i].len;
+	if (b->sql->failed || b->sql->len >= room)
+		return;
+	b->sql->len -= tail;
+	b->sql->max = room - tail;
+	for (; s->messages < same; s->messages++) {
+		size_t len = b->sql->len;
+		if (!relmq__sql_source_begin(&b->source, b->ds[s->message + s->messages], s->set->reads_json))
+			break;
+		relmq__buf_add(b->sql, ",", 1);
+		relmq__sql_statement_render(st, t->tuple_from, t->tuple_to, &b->source, b->sql);
+		if (b->source.fault != NULL || b->sql->failed) {
+			b->sql->len = len;
+			b->sql->failed = false;
+			break;
+		}
+	}
+	b->sql->max = 0;
+	relmq__sql_statement_render(st, t->tuple_to, t->count, &b->source, b->sql);
+}
+
+static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
+{
+	statement *st = &s->set->all[s->index];
+	if (!render_or_refuse(b, s))
+		return false;
+	if (same > 1)
+		share(b, s, same);
+	add_step(b, *s, st->results);
+	if (stepwise)
+		return flush(b);
+	if (has_warnings_checked(s) && (b->n == 1 || relmq__now_ms() < atomic_load(&st->warns_until_ms)))
+		add_own(b, *s, WARNINGS, "SHOW WARNINGS");
+	return true;
+}
+
+/* --- messages --------------------------------------------------------------------------------- */
+
+/* The largest number plus TRUE is an error in every sql_mode. */
+static void add_clock_guard(batch *b, step s)
+{
+	char sql[96];
+	if (b->added == 0) {
+		(void) snprintf(sql, sizeof(sql), "SET @relmq_until = UTC_TIMESTAMP(6) + INTERVAL %lld MICROSECOND",
+		    (long long) (b->until_ms - relmq__now_ms()) * 1000);
+		add_own(b, s, OWN, sql);
+	} else if (++b->unlooked >= b->stride) {
+		b->unlooked = 0;
+		add_own(b, s, CLOCK_GUARD, "SET @relmq_late = ~0 + (UTC_TIMESTAMP(6) > @relmq_until)");
+	}
+}
+
+/* Statements that may commit go one by one, each after the checks of the one before, until they have proved harmless.
+ * So do those of a message that has failed before. */
+static bool must_go_stepwise(const batch *b, const relmq__sql_set *set)
+{
+	return b->db->together.refused ||
+	    (set->may_end && (set->trust != RELMQ__SQL_KEEPS || b->ds[b->added]->isolated));
+}
+
+static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwise)
+{
+	step s = { .role = EFFECT, .message = b->added, .messages = 1, .set = set };
+	bool in_transaction = relmq__guest_in_transaction(b->db->mysql);
+	bool guarded = set->may_end && in_transaction && !stepwise && b->n > 1;
+	for (s.index = 0; s.index < set->count;
+	     s.index++) /* a question between two statements would reset ROW_COUNT() */
+		if (!learn(b, &s, false))
+			return;
+	s.index = 0;
+	if (b->n > 1 && !stepwise)
+		add_clock_guard(b, s);
+	if (guarded)
+		add_own(b, s, OWN, "SAVEPOINT relmq_open");
+	for (; s.index < set->count; s.index++)
+		if (!add_statement(b, &s, same, stepwise))
+			return;
+	if (guarded)
+		add_own(b, s, END_GUARD, "RELEASE SAVEPOINT relmq_open");
+	b->added += s.messages;
+	b->closed = b->closed || stepwise || b->trip.sql.len >= relmq__trip_room(b->db) / 2;
+	if (stepwise && in_transaction && set->trust != RELMQ__SQL_ENDS)
+		set->trust = b->ended ? RELMQ__SQL_ENDS : RELMQ__SQL_KEEPS;
+}
+
+void relmq__sql_batch_add(relmq__sql_batch *b, relmq__sql_set *set, size_t same)
+{
+	if (set == NULL || !relmq__sql_source_begin(&b->source, b->ds[b->added], set->reads_json))
+		fail(b, b->added, RELMQ_REJECT, true);
+	else if (b->added > 0 && must_go_stepwise(b, set))
+		b->closed = true;
+	else
+		add_message(b, set, set->shared ? same : 1, must_go_stepwise(b, set));
+}
+
+relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran)
+{
+	if (b->failure == 0)
+		(void) flush(b);
+	if (b->ended && b->added > 0 && b->failure != 0) { /* a rollback cannot undo these messages */
+		if (b->failed_at < b->added)
+			LOG_ERROR("worker",
+			    "queue %s: message %s failed, but the handler may have committed its effect: %s",
+			    b->ds[0]->queue, relmq_delivery_id(b->ds[b->failed_at]), b->ds[b->failed_at]->reason);
+		b->failure = 0;
+	}
+	*ran = b->added;
+	relmq__trip_free(&b->trip);
+	relmq__buf_free(&b->steps);
+	relmq__sql_source_free(&b->source);
+	relmq__buf_trim(b->sql, 2 * relmq__trip_room(b->db)); /* large messages are rare */
+	return b->failure != 0 ? b->failure : RELMQ_DONE;
+}

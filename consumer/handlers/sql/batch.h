@@ -1,0 +1,57 @@
+/* consumer/handlers/sql/batch.h - sends the statements of many messages in one round trip, and judges the results in
+ * order. Knows no configuration.
+ *
+ * The server runs ahead of the checks (`changes`, warnings), so the caller rolls back after any failure. Two guards
+ * between messages make the server itself stop: when the time is over, and when a procedure has ended the
+ * transaction. */
+#ifndef RELMQ_CONSUMER_HANDLERS_SQL_BATCH_H
+#define RELMQ_CONSUMER_HANDLERS_SQL_BATCH_H
+
+#include "consumer/handlers/sql/statement.h"
+#include "db/trip.h"
+
+typedef enum relmq__sql_trust {
+	RELMQ__SQL_UNTRIED = 0,
+	RELMQ__SQL_KEEPS, /* the statements have run, and left the transaction open */
+	RELMQ__SQL_ENDS   /* they have ended a transaction */
+} relmq__sql_trust;
+
+/* The statements for one message type. */
+typedef struct relmq__sql_set {
+	const char *type; /* borrowed; NULL: for all other types */
+	relmq__sql_statement *all;
+	size_t count;
+	bool reads_json; /* some statement reads the payload as JSON */
+	bool shared;     /* a single INSERT that can serve many messages */
+	bool may_end;    /* some statement may end the transaction */
+	_Atomic relmq__sql_trust trust;
+} relmq__sql_set;
+
+typedef struct relmq__sql_batch {
+	/* Set by the caller; the other members are zero at first. */
+	relmq__db *db;
+	relmq__buf *sql; /* scratch */
+	relmq_delivery **ds;
+	size_t n;
+	int64_t until_ms; /* no message begins later, except the first and those between two looks at the clock */
+	size_t stride;    /* messages between two looks */
+	relmq__sql_source source;
+
+	size_t added; /* messages */
+	bool closed;  /* takes no more of them */
+	bool ended;   /* a statement has ended the transaction */
+	size_t unlooked;
+	size_t failed_at;
+	relmq_verdict failure; /* the first one; 0: none */
+	relmq__trip trip;
+	relmq__buf steps; /* what each statement of the trip is for */
+} relmq__sql_batch;
+
+/** Adds ds[added]. If the set is shared, as many of the `same` messages from there on as fit become one INSERT. `set`
+ *  is NULL for a message that has no statements; its reason says why. */
+void relmq__sql_batch_add(relmq__sql_batch *b, relmq__sql_set *set, size_t same);
+/** Runs what was added, and frees the batch. RELMQ_DONE: the first *ran messages have had their effects. After any
+ *  other verdict, the messages that are known to have failed are isolated and have a reason. */
+relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran);
+
+#endif
