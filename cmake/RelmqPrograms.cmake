@@ -18,6 +18,8 @@ set(relmq_http_client ${CMAKE_CURRENT_SOURCE_DIR}/common/http/client.c)
 set(relmq_http_handler
     ${relmq_http_client}
     ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/http.c
+    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/request.c
+    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/pool.c
     ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/answer.c
     ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/headers.c)
 

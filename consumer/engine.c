@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "consumer/failure/failure_publisher.h"
@@ -12,30 +13,69 @@
 #include "consumer/worker/worker.h"
 #include "program/sigpipe.h"
 
-enum { PREFETCH_MAX = 2000, ROOM_FACTOR = 2 };
+enum {
+	PREFETCH_MAX = 2000, /* without `concurrency` */
+	/* For each call: its message, later ones of its key, and those whose ack waits for an earlier one. */
+	PREFETCH_FACTOR = 4,
+	ROOM_FACTOR = 2
+};
 
-static size_t prefetch_of(const relmq__consumer_settings *s)
+static size_t prefetch_of(const relmq__consumer_settings *s, size_t concurrency)
 {
-	size_t wanted = s->prefetch != 0 ? (size_t) s->prefetch : (size_t) (2 * s->workers * s->batch_max);
-	return wanted < PREFETCH_MAX ? wanted : PREFETCH_MAX;
+	size_t usual = (size_t) relmq__earlier(2 * s->workers * s->batch_max, PREFETCH_MAX);
+	if (s->prefetch != 0)
+		return (size_t) s->prefetch;
+	return usual > PREFETCH_FACTOR * concurrency ? usual : PREFETCH_FACTOR * concurrency;
+}
+
+/* An application may give a callback to a queue that its configuration has with another handler. */
+static size_t concurrency_of(const relmq__engine_queue *q)
+{
+	return relmq__handler_is_external(q->handler) ? (size_t) q->settings->concurrency : 0;
+}
+
+/* The queues with `concurrency` get workers of their own. If there is no other queue, one ordinary worker is left for
+ * the upkeep. */
+static bool plan_workers(relmq__engine *e)
+{
+	size_t concurrent = 0, workers = (size_t) e->settings->consumer.workers;
+	for (size_t i = 0; i < e->queue_count; i++)
+		concurrent += concurrency_of(&e->queues[i]) > 0;
+	size_t ordinary = concurrent > 0 && concurrent == e->queue_count ? 1 : workers;
+	size_t count = ordinary + (concurrent < workers ? concurrent : workers);
+	e->workers = calloc(count, sizeof(*e->workers));
+	if (e->workers == NULL)
+		return false;
+	e->worker_count = count;
+	for (size_t i = 0; i < count; i++) {
+		e->workers[i].engine = e;
+		e->workers[i].index = (unsigned) i;
+		e->workers[i].is_caller = i >= ordinary;
+	}
+	for (size_t i = 0, next = 0; i < e->queue_count; i++)
+		e->queues[i].caller =
+		    concurrency_of(&e->queues[i]) > 0 ? &e->workers[ordinary + next++ % workers] : NULL;
+	return true;
 }
 
 static bool make_queues(relmq__engine *e)
 {
-	e->prefetch = prefetch_of(&e->settings->consumer);
-	e->room = e->prefetch * e->queue_count * ROOM_FACTOR;
-	e->held_room = e->prefetch * e->queue_count;
+	e->prefetch = prefetch_of(&e->settings->consumer, 0);
+	e->prefetch_all = 0;
+	for (size_t i = 0; i < e->queue_count; i++) {
+		e->queues[i].prefetch = prefetch_of(&e->settings->consumer, concurrency_of(&e->queues[i]));
+		e->prefetch_all += e->queues[i].prefetch;
+	}
+	e->room = e->prefetch_all * ROOM_FACTOR;
+	e->held_room = e->prefetch_all;
 	e->to_failure_publisher = relmq__queue_new(e->room + e->held_room);
 	e->to_scheduler = relmq__queue_new(e->held_room);
 	if (e->finished == NULL)
 		e->finished = relmq__queue_new(e->room);
 	atomic_store(&e->to_wake, e->finished);
-	e->workers = calloc((size_t) e->settings->consumer.workers, sizeof(*e->workers));
-	if (e->to_failure_publisher == NULL || e->to_scheduler == NULL || e->finished == NULL || e->workers == NULL)
+	if (e->to_failure_publisher == NULL || e->to_scheduler == NULL || e->finished == NULL || !plan_workers(e))
 		return false;
-	for (size_t i = 0; i < (size_t) e->settings->consumer.workers; i++) {
-		e->workers[i].engine = e;
-		e->workers[i].index = (unsigned) i;
+	for (size_t i = 0; i < e->worker_count; i++) {
 		e->workers[i].in = relmq__queue_new(e->room + e->held_room);
 		if (e->workers[i].in == NULL)
 			return false;
@@ -45,7 +85,7 @@ static bool make_queues(relmq__engine *e)
 
 static bool make_reporter(relmq__engine *e)
 {
-	e->reporter = relmq__reporter_new(e->settings, e->queue_count);
+	e->reporter = relmq__reporter_new(e->settings, e->queue_count, e->worker_count);
 	for (size_t i = 0; e->reporter != NULL && i < e->queue_count; i++)
 		relmq__reporter_name_queue(e->reporter, i, e->queues[i].settings->queue);
 	return e->reporter != NULL;
@@ -59,11 +99,11 @@ static bool start_threads(relmq__engine *e)
 	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
 	bool ok = pthread_create(&e->failure_publisher_thread, NULL, relmq__failure_publisher_main, e) == 0;
 	ok = ok && relmq__reporter_start(e->reporter);
-	while (ok && e->worker_count < (size_t) e->settings->consumer.workers) {
-		relmq__worker *w = &e->workers[e->worker_count];
+	while (ok && e->started < e->worker_count) {
+		relmq__worker *w = &e->workers[e->started];
 		ok = pthread_create(&w->thread, NULL, relmq__worker_main, w) == 0;
 		if (ok)
-			e->worker_count++;
+			e->started++;
 	}
 	if (ok && e->held_room > 0) /* last, because the key scheduler needs the workers */
 		ok = pthread_create(&e->scheduler_thread, NULL, relmq__scheduler_main, e) == 0;
@@ -79,7 +119,7 @@ static void join_threads(relmq__engine *e)
 	for (size_t i = 0; i < e->worker_count; i++)
 		relmq__queue_wake(e->workers[i].in);
 	relmq__queue_wake(e->to_failure_publisher);
-	for (size_t i = 0; i < e->worker_count; i++)
+	for (size_t i = 0; i < e->started; i++)
 		(void) pthread_join(e->workers[i].thread, NULL);
 	(void) pthread_join(e->failure_publisher_thread, NULL);
 	if (e->held_room == 0)
@@ -96,17 +136,19 @@ static void free_queues(relmq__engine *e)
 		relmq__engine_free_delivery(e, d);
 	relmq__queue_free(e->to_failure_publisher);
 	relmq__queue_free(e->to_scheduler);
-	for (size_t i = 0; e->workers != NULL && i < (size_t) e->settings->consumer.workers; i++)
+	for (size_t i = 0; i < e->worker_count; i++)
 		relmq__queue_free(e->workers[i].in);
 	free(e->workers);
 	e->to_failure_publisher = e->to_scheduler = NULL;
 	e->workers = NULL;
-	e->worker_count = 0;
+	e->worker_count = e->started = 0;
 }
 
-static void begin_logs(relmq__engine *e)
+static void begin_queues(relmq__engine *e)
 {
 	for (size_t i = 0; i < e->queue_count; i++) {
+		relmq__engine_queue *q = &e->queues[i];
+		relmq__pace_init(&q->pace, concurrency_of(q), q->settings->handler_timeout_ms);
 		relmq__repeats_init(&e->queues[i].retry_log, RELMQ_LOG_INFO, "worker");
 		relmq__repeats_init(&e->queues[i].parking_log, RELMQ_LOG_WARN, "failure publisher");
 		relmq__repeats_init(&e->queues[i].answer_log, RELMQ_LOG_INFO, "worker");
@@ -114,9 +156,10 @@ static void begin_logs(relmq__engine *e)
 	}
 }
 
-static void end_logs(relmq__engine *e)
+static void end_queues(relmq__engine *e)
 {
 	for (size_t i = 0; i < e->queue_count; i++) {
+		relmq__pace_free(&e->queues[i].pace);
 		relmq__repeats_end(&e->queues[i].retry_log);
 		relmq__repeats_end(&e->queues[i].parking_log);
 		relmq__repeats_end(&e->queues[i].answer_log);
@@ -142,7 +185,7 @@ relmq_code relmq__engine_run(relmq__engine *e, relmq_error *err)
 		return relmq__fail_nomem(err);
 	}
 	relmq__sigpipe sigpipe;
-	begin_logs(e);
+	begin_queues(e);
 	relmq__bodies_init(&e->bodies, e->settings->consumer.memory_bytes, e->settings->consumer.spill_directory);
 	relmq__sigpipe_hold(&sigpipe); /* of the calling thread, which is the receiver */
 	relmq_code code = start_threads(e) ? relmq__receiver_run(e, err) : relmq__fail_nomem(err);
@@ -157,7 +200,7 @@ relmq_code relmq__engine_run(relmq__engine *e, relmq_error *err)
 	relmq__reporter_await(e->reporter);
 	relmq__reporter_release(e->reporter);
 	e->reporter = NULL;
-	end_logs(e);
+	end_queues(e);
 	free_queues(e);
 	relmq__bodies_free(&e->bodies);
 	if (atomic_load(&e->fatal)) {

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/select.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -33,7 +35,7 @@ static relmq_code open_http(relmq__handler **out, const relmq__consumer_queue *q
 
 static relmq_code open_exec(relmq__handler **out, const relmq__consumer_queue *q, relmq_error *err)
 {
-	return relmq__handler_exec_open(out, &q->handler, q->handler_timeout_ms, err);
+	return relmq__handler_exec_open(out, &q->handler, err);
 }
 
 static relmq_code open_saga(relmq__handler **out, const relmq__consumer_queue *q, relmq_error *err)
@@ -105,11 +107,32 @@ static relmq_code check(const relmq__settings *s, relmq_error *err)
 static void warn_slow(const relmq__engine_queue *q)
 {
 	static const int64_t consumer_timeout_ms = INT64_C(30) * 60 * 1000; /* RabbitMQ's default */
-	if (q->handler->ops->run_external != NULL && q->settings->handler_timeout_ms >= consumer_timeout_ms)
+	if (relmq__handler_is_external(q->handler) && q->settings->handler_timeout_ms >= consumer_timeout_ms)
 		LOG_WARN("relmq-consumer",
 		    "queue %s: handler_timeout is not below RabbitMQ's consumer_timeout (30m unless it"
 		    " was changed): a message that takes so long is delivered again while it runs",
 		    q->settings->queue);
+}
+
+/* Each call of an http handler may need a socket, and libcurl a few more for each group of calls. The limit is raised
+ * no further, because programs inherit it. */
+static relmq_code allow_open_files(const relmq__consumer_settings *s, relmq_error *err)
+{
+	enum { OTHER_FILES = 256, SPARE_PART = 16 };
+	struct rlimit limit;
+	rlim_t calls = 0;
+	for (size_t i = 0; i < s->queue_count; i++)
+		calls += s->queues[i].handler.kind == RELMQ__HANDLER_HTTP ? (rlim_t) s->queues[i].concurrency : 0;
+	rlim_t least = calls + calls / SPARE_PART + OTHER_FILES, wanted = least + FD_SETSIZE;
+	if (calls == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted)
+		return RELMQ_OK;
+	limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;
+	if (limit.rlim_cur >= least && setrlimit(RLIMIT_NOFILE, &limit) == 0)
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "%llu http calls need %llu open files, but the hard limit is %llu: raise it (LimitNOFILE, ulimit -Hn), or "
+	    "lower concurrency",
+	    (unsigned long long) calls, (unsigned long long) least, (unsigned long long) limit.rlim_max);
 }
 
 static relmq_code open_queues(relmq__engine *e, const relmq__settings *s, relmq_error *err)
@@ -127,7 +150,7 @@ static relmq_code open_queues(relmq__engine *e, const relmq__settings *s, relmq_
 		e->queue_count++;
 		warn_slow(&e->queues[i]);
 	}
-	return RELMQ_OK;
+	return allow_open_files(&s->consumer, err);
 }
 
 static void close_queues(relmq__engine *e)

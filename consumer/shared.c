@@ -27,12 +27,12 @@ void relmq__engine_place(relmq__engine *e, relmq_delivery *d, unsigned queue_ind
 	d->key.order = d->key.hash + queue_index;
 	d->key.holds_on_retry = d->row.series != NULL || /* even if the queue no longer holds keys */
 	    (has_key && q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);
-	d->key.one_per_batch = d->key.holds_on_retry && q->handler->ops->run_external != NULL;
+	d->key.one_per_batch = q->caller != NULL || (d->key.holds_on_retry && relmq__handler_is_external(q->handler));
 }
 
 bool relmq__engine_ready(const relmq__engine *e)
 {
-	size_t up = atomic_load(&e->workers_up), without = 0, all = (size_t) e->settings->consumer.workers;
+	size_t up = atomic_load(&e->workers_up), without = 0, all = e->worker_count;
 	for (size_t i = 0; i < all; i++)
 		without += atomic_load(&e->workers[i].without);
 	return atomic_load(&e->checked) && up > 0 && up + without >= all;
@@ -47,7 +47,7 @@ static void tell_crowded(relmq__engine *e, const relmq_error *err, int64_t now_m
 		LOG_WARN("consumer",
 		    "the database allows too few sessions, so %u of %lld workers have one: %s; raise the server's limit,"
 		    " or lower consumer.workers",
-		    up, (long long) e->settings->consumer.workers, err->text);
+		    up, (long long) e->worker_count, err->text);
 }
 
 bool relmq__engine_crowded(relmq__engine *e, relmq__db *db, relmq__seat *seat, bool has_work, const relmq_error *err)
@@ -77,10 +77,13 @@ static int64_t burden(const relmq__worker *w, int64_t now_ms)
 /* The search starts at a worker that depends on the key, so that keys spread over equally busy workers. */
 relmq__worker *relmq__engine_idlest(relmq__engine *e, const relmq_delivery *d)
 {
+	if (e->queues[d->queue_index].caller != NULL)
+		return e->queues[d->queue_index].caller;
+	size_t count = (size_t) e->settings->consumer.workers;
 	int64_t now_ms = relmq__now_ms();
-	relmq__worker *idlest = &e->workers[d->key.hash % e->worker_count];
+	relmq__worker *idlest = &e->workers[d->key.hash % count];
 	int64_t least = burden(idlest, now_ms);
-	for (size_t i = 0; i < e->worker_count && least > 0; i++) {
+	for (size_t i = 0; i < count && least > 0; i++) {
 		int64_t it_has = burden(&e->workers[i], now_ms);
 		if (it_has >= least)
 			continue;

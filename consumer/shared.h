@@ -11,6 +11,7 @@
 #include "consumer/delivery/bodies.h"
 #include "consumer/delivery/delivery.h"
 #include "consumer/delivery/identity.h"
+#include "consumer/external/pace.h"
 #include "consumer/handlers/handler.h"
 #include "consumer/report/reporter.h"
 #include "consumer/reuse.h"
@@ -19,12 +20,17 @@
 #include "consumer/transaction/turns.h"
 #include "settings/settings.h"
 
+typedef struct relmq__worker relmq__worker;
+
 typedef struct relmq__engine_queue {
 	const relmq__consumer_queue *settings;
 	const relmq__dlx_queue *dlx;
 	const char *consumer; /* name in message_inbox */
 	relmq__handler *handler;
 	relmq__identity identity;
+	size_t prefetch;
+	relmq__worker *caller; /* with `concurrency`: the worker that gets all deliveries; else NULL */
+	relmq__pace pace;
 	bool impatient;                  /* receiver: the queue refused x-consumer-timeout */
 	bool parks;                      /* the queue parks rejected messages itself; set before its first delivery */
 	size_t held_in_flight;           /* key scheduler: its deliveries of this queue that are not settled */
@@ -39,28 +45,32 @@ enum { RELMQ__LOCK_WAIT_S = 10 }; /* for a row, in a worker's session */
 
 typedef struct relmq__engine relmq__engine;
 
-typedef struct relmq__worker {
+struct relmq__worker {
 	relmq__engine *engine;
 	unsigned index;
+	bool is_caller; /* serves only queues with `concurrency`, so no handler ever blocks it */
+	bool is_fed;    /* receiver: the worker got deliveries and was not woken */
 	pthread_t thread;
 	relmq__queue *in;        /* relmq_delivery *, from the receiver and the key scheduler */
 	_Atomic size_t load;     /* deliveries that the worker has not passed on yet */
 	_Atomic int64_t turn_ms; /* when the worker's turn began; 0: the worker is idle */
 	atomic_bool without;     /* the worker got no session at its last try, or has given its session up */
-} relmq__worker;
+};
 
 struct relmq__engine {
 	const relmq__settings *settings;
 	relmq__engine_queue *queues;
 	size_t queue_count;
-	size_t prefetch;  /* for each queue, in the receiver and in the key scheduler */
-	size_t room;      /* deliveries of the receiver that can be in flight */
-	size_t held_room; /* the same of the key scheduler; 0: that thread does not run */
+	size_t prefetch;     /* of a queue without `concurrency`; no queue has less */
+	size_t prefetch_all; /* of all queues together */
+	size_t room;         /* deliveries of the receiver that can be in flight */
+	size_t held_room;    /* the same of the key scheduler; 0: that thread does not run */
 	relmq__bodies bodies;
 	relmq__reuse reuse;
 	relmq__reporter *reporter;
-	relmq__worker *workers;
+	relmq__worker *workers; /* the callers are last */
 	size_t worker_count;
+	size_t started; /* threads of workers */
 	pthread_t failure_publisher_thread, scheduler_thread;
 	relmq__queue *to_failure_publisher; /* relmq_delivery *, from workers */
 	relmq__queue *finished;             /* relmq_delivery *, to the receiver */
@@ -96,7 +106,8 @@ bool relmq__engine_ready(const relmq__engine *e);
  *  with fewer sessions; that is logged and reported, and `db` will try the workers' server again.
  *  False: an outage. */
 bool relmq__engine_crowded(relmq__engine *e, relmq__db *db, relmq__seat *seat, bool has_work, const relmq_error *err);
-/** The least busy worker, for a key that has no delivery in flight. Workers without a session come last. */
+/** The queue's caller, or else the least busy other worker, for a key that has no delivery in flight. Workers without a
+ *  session come last. */
 relmq__worker *relmq__engine_idlest(relmq__engine *e, const relmq_delivery *d);
 /** Cannot fail: a worker has room for all deliveries in flight. Does not wake the worker. */
 void relmq__engine_hand_to(relmq__worker *w, relmq_delivery *d);

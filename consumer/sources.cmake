@@ -8,8 +8,10 @@ list(APPEND relmq_library_sources
     consumer/delivery/identity.c
     consumer/delivery/state.c
     consumer/engine.c
+    consumer/external/calls.c
     consumer/external/claim.c
     consumer/external/external.c
+    consumer/external/pace.c
     consumer/failure/failure_publisher.c
     consumer/failure/unsendable.c
     consumer/held_keys/deferred.c

@@ -238,11 +238,17 @@ static void describe(const relmq__child *c, bool by_itself, char how[RELMQ__CHIL
 		(void) snprintf(how, RELMQ__CHILD_END_SIZE, "ended with exit status %d", WEXITSTATUS(status));
 }
 
+void relmq__child_close_input(relmq__child *c)
+{
+	if (c->to >= 0)
+		(void) close(c->to);
+	c->to = -1;
+}
+
 void relmq__child_end(
     relmq__child *c, int64_t patience_ms, void (*tick)(void *), void *arg, char how[RELMQ__CHILD_END_SIZE])
 {
-	(void) close(c->to);
-	c->to = -1;
+	relmq__child_close_input(c);
 	bool by_itself = wait_end(c, patience_ms, tick, arg);
 	if (!by_itself) {
 		(void) kill(-c->pid, SIGTERM);

@@ -32,6 +32,9 @@ bool relmq__child_ended(const relmq__child *c);
 /** The number of bytes that the child has not read from its stdin, even after the child has exited. */
 size_t relmq__child_unread(const relmq__child *c);
 
+/** Lets the child see the end of its input. Does nothing the second time. */
+void relmq__child_close_input(relmq__child *c);
+
 enum { RELMQ__CHILD_END_SIZE = 160 };
 #define RELMQ__CHILD_WAS_ENDED "was ended" /* by relmq */
 

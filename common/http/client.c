@@ -2,6 +2,7 @@
 #include "http/client.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include <relmq/version.h>
 
@@ -24,6 +25,21 @@ static bool set_tls(CURL *easy, const relmq__tls_settings *t)
 	    relmq__http_set_text(easy, CURLOPT_CAPATH, own ? NULL : relmq__tls_system_folder()) &&
 	    relmq__http_set_text(easy, CURLOPT_SSLCERT, t->cert_file) &&
 	    relmq__http_set_text(easy, CURLOPT_SSLKEY, t->key_file);
+}
+
+/* Parsing the system's file costs more than the handshake. libcurl keeps nothing while a folder is set, and the
+ * system's folder has the same authorities, unless the user names another. */
+void relmq__http_keep_authorities(CURL *easy, const relmq__tls_settings *tls, long seconds)
+{
+#if LIBCURL_VERSION_NUM >= 0x075700
+	if (RELMQ__HTTP_SET(easy, CA_CACHE_TIMEOUT, seconds) && tls->ca_file[0] == '\0' &&
+	    relmq__tls_system_file() != NULL && getenv("SSL_CERT_DIR") == NULL)
+		(void) relmq__http_set_text(easy, CURLOPT_CAPATH, NULL);
+#else
+	(void) easy;
+	(void) tls;
+	(void) seconds;
+#endif
 }
 
 /* A redirect could send a password or a token to another server, or to an address without TLS. */

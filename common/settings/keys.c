@@ -257,6 +257,9 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    .help = "Number of failed attempts after which a message is parked" },
 	{ "handler_timeout", DURATION(consumer_queue, handler_timeout_ms), .fallback = "30s", .min = 100, .max = DAY,
 	    .help = "exec, http: time-out for the handler's answer to one message" },
+	{ "concurrency", INT(consumer_queue, concurrency), .fallback = "0", .min = 0, .max = 10000,
+	    .help = "exec, http: the most calls at once, each for another key; 0: each worker calls the handler for "
+	            "one batch at a time" },
 	{ "on_retry", CHOICE(consumer_queue, on_retry), .fallback = "pass", .choices = retries,
 	    .help = "What happens to later messages with the same business key while one message waits for a "
 	            "retry. pass: they are handled first; hold_key: they wait, so the key stays in order (the "
@@ -282,7 +285,7 @@ static const relmq__config_key consumer_keys[] = {
 	    .help = "Maximum number of messages in one transaction" },
 	{ "prefetch", INT(consumer_settings, prefetch), .fallback = "0", .min = 0, .max = 2000,
 	    .help = "Maximum number of unacknowledged messages for each queue; 0: 2 * workers * batch_max, but at "
-	            "most 2000" },
+	            "most 2000, or 4 * the queue's concurrency if that is more" },
 	{ "batch_time", DURATION(consumer_settings, batch_time_ms), .fallback = "100ms", .min = 1, .max = MINUTE,
 	    .help = "A worker ends a batch early when its handlers have run for this long" },
 	{ "lease", DURATION(consumer_settings, lease_ms), .fallback = "10s", .min = SECOND, .max = 10 * MINUTE,

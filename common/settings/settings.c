@@ -198,6 +198,22 @@ static relmq_code name_consumers(relmq__consumer_settings *c, relmq_error *err)
 	return RELMQ_OK;
 }
 
+static relmq_code check_concurrency(const relmq__consumer_settings *c, size_t i, const char *file, relmq_error *err)
+{
+	const relmq__consumer_queue *q = &c->queues[i];
+	if (q->concurrency > 0 && q->handler.kind != RELMQ__HANDLER_HTTP && q->handler.kind != RELMQ__HANDLER_EXEC)
+		return relmq__config_refuse(err, file,
+		    "consumer.queues[%zu].concurrency: only for handlers of kind \"http\" or \"exec\"; for others, raise "
+		    "consumer.workers",
+		    i);
+	if (c->prefetch != 0 && c->prefetch < q->concurrency)
+		return relmq__config_refuse(err, file,
+		    "consumer.queues[%zu].concurrency: %lld calls need more messages than consumer.prefetch %lld allows: "
+		    "remove prefetch, or raise it",
+		    i, (long long) q->concurrency, (long long) c->prefetch);
+	return RELMQ_OK;
+}
+
 static relmq_code check_consumer(relmq__consumer_settings *c, const char *file, relmq_error *err)
 {
 	relmq_code rc = RELMQ_OK;
@@ -207,6 +223,8 @@ static relmq_code check_consumer(relmq__consumer_settings *c, const char *file, 
 			rc = place_command(c->queues[i].handler.command, &c->queues[i].handler.directory, file, err);
 		if (rc == RELMQ_OK)
 			rc = check_cases(&c->queues[i].handler, i, file, err);
+		if (rc == RELMQ_OK)
+			rc = check_concurrency(c, i, file, err);
 		for (size_t j = 0; rc == RELMQ_OK && j < i; j++) {
 			if (strcmp(c->queues[i].queue, c->queues[j].queue) == 0)
 				rc = relmq__config_refuse(err, file,

@@ -123,6 +123,7 @@ typedef struct relmq__consumer_queue {
 	char *id_from; /* see consumer/delivery/identity.h; "": nowhere */
 	int64_t max_attempts;
 	int64_t handler_timeout_ms; /* exec, http: for the answer to one message */
+	int64_t concurrency;        /* exec, http: the most calls at once; 0: not set */
 	int on_retry;               /* relmq__on_retry */
 	char *undoes;               /* the `queue` of another entry; "": none */
 	relmq__handler_settings handler;

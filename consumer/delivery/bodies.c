@@ -144,6 +144,11 @@ relmq_code relmq__bodies_fetch(relmq__bodies *b, relmq_delivery *d, relmq_error 
 	return RELMQ_OK;
 }
 
+bool relmq__bodies_read(const relmq__bodies *b, const relmq_delivery *d, size_t from, char *out, size_t n)
+{
+	return transfer(b->fd, out, n, d->body.file_at + (int64_t) from, false);
+}
+
 void relmq__bodies_forget(relmq__bodies *b, relmq_delivery *d)
 {
 	int64_t n = (int64_t) d->msg->body.len;

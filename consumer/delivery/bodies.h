@@ -30,6 +30,8 @@ void relmq__bodies_free(relmq__bodies *b);
 void relmq__bodies_store(relmq__bodies *b, relmq_delivery *d);
 /** Brings the body into memory. RELMQ_EINTERNAL: the file cannot be read, and the broker must redeliver. */
 RELMQ_CHECK relmq_code relmq__bodies_fetch(relmq__bodies *b, relmq_delivery *d, relmq_error *err);
+/** Copies a part of a body that is in the file. False: the file cannot be read. */
+bool relmq__bodies_read(const relmq__bodies *b, const relmq_delivery *d, size_t from, char *out, size_t n);
 /** Before the delivery is freed. */
 void relmq__bodies_forget(relmq__bodies *b, relmq_delivery *d);
 

@@ -42,6 +42,11 @@ typedef enum relmq__saga_role {
 	RELMQ__ROLE_SAGA_UNDO /* the saga's own undo, which has no command */
 } relmq__saga_role;
 
+typedef struct relmq__call_counts { /* of one queue */
+	uint64_t answered, failed;  /* calls */
+	uint64_t denied;            /* messages */
+} relmq__call_counts;
+
 struct relmq_delivery {
 	relmq__item item;                 /* first member: the failure publisher gives it to its sender */
 	TAILQ_ENTRY(relmq_delivery) link; /* in a worker queue, later in the failure publisher's list */
@@ -74,8 +79,6 @@ struct relmq_delivery {
 	int64_t delay_ms;           /* with RETRY: the delay that the worker chose; 0: the message is parked */
 	struct relmq__emit *emit;   /* owned: messages to be written with DONE, or NULL */
 	struct relmq__steps *steps; /* borrowed from the worker: see transaction/step.h */
-	int64_t begun_ms;           /* when the child of `exec` got the message ... */
-	uint64_t begun_at;          /* ... and after how many bytes of its input */
 
 	struct {                     /* receive/ */
 		uint64_t generation; /* of the channel that delivered the message */
@@ -94,6 +97,21 @@ struct relmq_delivery {
 		uint64_t payload_hash; /* see reuse.h; 0: not known */
 		uint64_t known_hash;   /* the same of the message that had this id before */
 	} inbox;
+
+	struct {                                  /* external/, and the external handlers */
+		TAILQ_ENTRY(relmq_delivery) link; /* in a list of calls.h */
+		void *with;                       /* the handler's request or program */
+		uint64_t begun_at;                /* `exec`: after how many bytes of the program's input */
+		int64_t begun_ms;                 /* by the clock of calls.h */
+		int64_t begun_us, took_us;
+		int64_t spared_ms; /* the pause after a failure that cost no attempt; 0: there was none */
+		/* The evidence of pace.c. Calls have numbers, from 1. */
+		uint64_t number, first;  /* of its last and its first call */
+		uint64_t denied_at;      /* the newest call when this message was first refused */
+		uint64_t failed_before;  /* calls that had failed when its last one began */
+		relmq__call_counts seen; /* at its first call; `answered` and `failed` at its last failure */
+		unsigned suspicion;
+	} call;
 
 	struct {                    /* worker/ */
 		size_t batch_limit; /* the largest batch that may hold the delivery; 0: any */

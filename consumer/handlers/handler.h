@@ -2,6 +2,7 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_HANDLER_H
 #define RELMQ_CONSUMER_HANDLERS_HANDLER_H
 
+#include <poll.h>
 #include <stdbool.h>
 
 #include <relmq/consumer.h>
@@ -11,24 +12,12 @@
 #include "settings/settings.h"
 
 typedef struct relmq__handler relmq__handler;
+typedef struct relmq__calls relmq__calls; /* consumer/external/calls.h */
 
-/* The worker's functions that a handler calls during run_external. */
-typedef struct relmq__external_call {
-	/** Whether the handler may begin another message. Once false, the result stays false for this call: finish the
-	 *  messages in flight and leave the others. The first message may always be begun. */
-	bool (*more)(void *arg);
-	/** Renews the messages' leases, which may be as short as a second; call at least every 200 ms. Usually returns
-	 *  at once, but may block for the database's read_timeout, so read pending input before you report a
-	 *  time-out. */
-	void (*tick)(void *arg);
-	/** Pauses the queue until `until_ms` (relmq__now_ms), because the handler's server or program is unavailable.
-	 *  Messages that were not begun keep their place and lose no attempt. */
-	void (*pause)(void *arg, int64_t until_ms);
-	void *arg;
-} relmq__external_call;
+enum { RELMQ__WATCHED_MAX = 128 }; /* two pipes for each of the most programs */
 
 /* One handler object serves all workers at once and is read-only after open, but for what it guards with a
- * lock. A call writes to memory of its worker (`scratch`). */
+ * lock. An operation writes to memory of its worker (`scratch`). */
 typedef struct relmq__handler_ops {
 	/** Runs one delivery inside the open transaction. For RETRY and REJECT the handler gives a reason by
 	 *  relmq_delivery_reason(). A database error stays visible in mysql_errno(db->mysql). */
@@ -47,21 +36,22 @@ typedef struct relmq__handler_ops {
 	/** `run` calls the application, which may commit steps or act outside the database. */
 	bool runs_user_code;
 
-	/* External handlers (exec, http) have the next three operations instead of `run` and `run_batch`. The worker
-	 * claims their messages as PROCESSING, with a lease, before run_external, and marks them DONE afterwards: see
+	/* External handlers (exec, http) have the following operations instead of `run` and `run_batch`. They do not
+	 * wait for their service. The worker claims a message before its call, and marks it DONE afterwards: see
 	 * consumer/external/external.h. */
 
-	/** Creates one worker's own state, such as a child or a connection. Called once on the worker's thread, before
-	 *  its first run_external; must not block. NULL if the kind has no such state. */
-	relmq_code (*attach)(relmq__handler *h, unsigned worker, void **own, relmq_error *err);
-	/** Runs ds[0..n), keeping the order within each key. The handler answers for each delivery (with a reason and
-	 *  `emit`). A delivery that was not begun, or whose outcome is unknown, gets no answer and runs again. After a
-	 *  failure with several messages in flight the handler isolates them all, so that the next run shows which one
-	 *  is the cause. The only message in flight gets RETRY and a reason if no valid answer comes within the
-	 *  handler's time-out. */
-	void (*run_external)(
-	    relmq__handler *h, void *own, relmq_delivery **ds, size_t n, const relmq__external_call *call);
-	void (*detach)(relmq__handler *h, void *own);
+	/** Creates one worker's own state, such as children or connections, on that worker's thread. */
+	relmq_code (*attach)(relmq__handler *h, relmq__calls *calls, void **own, relmq_error *err);
+	/** Whether another call can begin now. True whenever no call is open. */
+	bool (*has_room)(void *own);
+	/** Begins a call. The handler ends it by relmq__calls_end(), here or in `advance`, at the latest soon after
+	 *  handler_timeout. */
+	void (*begin)(void *own, relmq_delivery *d);
+	/** Sends and receives what it can, and then ends the calls that are overdue. */
+	void (*advance)(void *own);
+	/** Appends the descriptors that `advance` waits for. Returns the time until `advance` is due anyway. */
+	int64_t (*watch)(void *own, struct pollfd *fds, size_t *count);
+	void (*detach)(void *own);
 } relmq__handler_ops;
 
 struct relmq__handler {
@@ -75,12 +65,17 @@ RELMQ_CHECK relmq_code relmq__handler_sql_open(
 /** `plugin`: loads the shared object, checks the ABI and calls the plugin's open(). RELMQ_ECONFIG. */
 RELMQ_CHECK relmq_code relmq__handler_plugin_open(
     relmq__handler **out, const char *path, const char *argument, relmq_error *err);
-/** `exec`: one long-lived child process per worker. `s` is borrowed. RELMQ_ECONFIG: there is no such program. */
+/** `exec`: long-lived child processes. `s` is borrowed. RELMQ_ECONFIG: there is no such program. */
 RELMQ_CHECK relmq_code relmq__handler_exec_open(
-    relmq__handler **out, const relmq__handler_settings *s, int64_t timeout_ms, relmq_error *err);
+    relmq__handler **out, const relmq__handler_settings *s, relmq_error *err);
 /** The C callbacks of relmq/consumer.h; `batch` may be NULL. */
 RELMQ_CHECK relmq_code relmq__handler_callback_open(
     relmq__handler **out, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err);
+
+static inline bool relmq__handler_is_external(const relmq__handler *h)
+{
+	return h->ops->begin != NULL;
+}
 
 static inline void relmq__handler_close(relmq__handler *h)
 {

@@ -39,12 +39,23 @@ static amqp_table_t consume_arguments(const relmq__engine_queue *q, amqp_table_e
 	return (amqp_table_t){ patient && !q->impatient, timeout };
 }
 
+/* For the consumers that start afterwards, each by itself. Quorum queues refuse a prefetch for the channel (global). */
+static relmq_code set_prefetch(relmq__receiver *r, size_t prefetch, relmq_error *err)
+{
+	relmq__conn_begin(&r->conn);
+	bool ok = amqp_basic_qos(r->conn.state, RELMQ__CHANNEL, 0, (uint16_t) prefetch, 0) != NULL;
+	relmq__conn_end(&r->conn);
+	return ok ? RELMQ_OK : relmq__conn_fail_reply(&r->conn, amqp_get_rpc_reply(r->conn.state), "basic.qos", err);
+}
+
 static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error *err)
 {
 	char tag[RELMQ__QUEUE_NAME_SIZE + 16];
 	amqp_table_entry_t timeout;
 	relmq__engine_queue *q = &r->engine->queues[index];
 	relmq_code code = relmq__ladder_check(&r->conn, q->dlx, err);
+	if (code == RELMQ_OK)
+		code = set_prefetch(r, q->prefetch, err);
 	if (code != RELMQ_OK)
 		return code;
 	(void) snprintf(tag, sizeof(tag), "%u:%.200s", index, q->settings->queue);
@@ -62,15 +73,6 @@ static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error 
 	return code;
 }
 
-/* Per consumer, not per channel (global): quorum queues refuse the latter. */
-static relmq_code set_prefetch(relmq__receiver *r, relmq_error *err)
-{
-	relmq__conn_begin(&r->conn);
-	bool ok = amqp_basic_qos(r->conn.state, RELMQ__CHANNEL, 0, (uint16_t) r->engine->prefetch, 0) != NULL;
-	relmq__conn_end(&r->conn);
-	return ok ? RELMQ_OK : relmq__conn_fail_reply(&r->conn, amqp_get_rpc_reply(r->conn.state), "basic.qos", err);
-}
-
 /* All ladders are checked before the first consume, because a refusal closes the channel and cancels its deliveries. */
 static relmq_code open_all(relmq__receiver *r, relmq_error *err)
 {
@@ -79,8 +81,6 @@ static relmq_code open_all(relmq__receiver *r, relmq_error *err)
 		code = relmq__conn_take_long_headers(&r->conn, err);
 	if (code == RELMQ_OK)
 		code = relmq__presence_check(&r->presence, &r->conn, err);
-	if (code == RELMQ_OK)
-		code = set_prefetch(r, err);
 	relmq__dispatcher_reset(&r->dispatcher);
 	relmq__acks_reset(&r->acks);
 	r->is_broken = false;
@@ -133,7 +133,7 @@ static bool may_open(const relmq__receiver *r)
 {
 	const relmq__engine *e = r->engine;
 	return relmq__outage_wait_ms(&r->outage) == 0 && !atomic_load(&e->draining) && relmq__engine_ready(e) &&
-	    r->in_flight + e->prefetch * e->queue_count <= e->room;
+	    r->in_flight + e->prefetch_all <= e->room;
 }
 
 void relmq__receiver_open_if_due(relmq__receiver *r)
@@ -151,6 +151,12 @@ void relmq__receiver_open_if_due(relmq__receiver *r)
 		return; /* a connection alone does not end an outage: see proven() in receiver.c */
 	LOG_INFO("receiver", "consuming %zu queue(s) on rabbitmq %s, prefetch %zu",
 	    r->engine->queue_count - r->presence.count, r->conn.hosts.text, r->engine->prefetch);
+	for (size_t i = 0; i < r->engine->queue_count; i++) {
+		const relmq__engine_queue *q = &r->engine->queues[i];
+		if (q->caller != NULL)
+			LOG_INFO("receiver", "queue %s has concurrency %zu and prefetch %zu", q->settings->queue,
+			    q->pace.concurrency, q->prefetch);
+	}
 }
 
 /* --- acks ------------------------------------------------------------------------------------ */

@@ -27,7 +27,6 @@ typedef struct relmq__receiver {
 	relmq__outage outage;
 	int64_t opened_ms;
 	relmq__key_slot key_slots[RELMQ__KEY_SLOTS];
-	uint64_t fed;     /* one bit for each worker that got deliveries and was not woken */
 	size_t in_flight; /* with workers and the failure publisher, of any generation */
 	relmq__redelivered requeued;
 	relmq_error broken; /* why the channel cannot be used any more */

@@ -33,9 +33,10 @@ static bool queue_of(const relmq__receiver *r, amqp_bytes_t consumer_tag, unsign
 	return end != tag && n < r->engine->queue_count;
 }
 
+/* NULL: all deliveries of the queue go to its caller. */
 static relmq__key_slot *slot_of(relmq__receiver *r, const relmq_delivery *d)
 {
-	return &r->key_slots[d->key.hash % RELMQ__KEY_SLOTS];
+	return r->engine->queues[d->queue_index].caller == NULL ? &r->key_slots[d->key.hash % RELMQ__KEY_SLOTS] : NULL;
 }
 
 /* A key with deliveries in flight stays with its worker, to keep its order. Any other key goes to the least busy
@@ -43,6 +44,8 @@ static relmq__key_slot *slot_of(relmq__receiver *r, const relmq_delivery *d)
 static relmq__worker *choose_worker(relmq__receiver *r, const relmq_delivery *d)
 {
 	relmq__key_slot *w = slot_of(r, d);
+	if (w == NULL)
+		return relmq__engine_idlest(r->engine, d);
 	if (w->in_flight++ == 0)
 		w->worker = relmq__engine_idlest(r->engine, d);
 	return w->worker;
@@ -73,16 +76,19 @@ static void hand_over(relmq__receiver *r, relmq_delivery *d, unsigned queue_inde
 	r->in_flight++;
 	r->presence.heard_ms[queue_index] = relmq__now_ms();
 	e->stats.received++;
-	r->fed |= UINT64_C(1) << w->index;
+	w->is_fed = true;
 	relmq__engine_hand_to(w, d);
 }
 
 /* Each worker is woken once for all deliveries that arrived together, so batches form by themselves. */
 void relmq__receiver_wake_workers(relmq__receiver *r)
 {
-	for (size_t i = 0; r->fed != 0; i++, r->fed >>= 1)
-		if ((r->fed & 1) != 0)
-			relmq__queue_wake(r->engine->workers[i].in);
+	for (size_t i = 0; i < r->engine->worker_count; i++) {
+		relmq__worker *w = &r->engine->workers[i];
+		if (w->is_fed)
+			relmq__queue_wake(w->in);
+		w->is_fed = false;
+	}
 }
 
 static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, uint64_t tag, bool redelivered)
@@ -136,8 +142,10 @@ void relmq__receiver_collect(relmq__receiver *r)
 	while ((n = relmq__queue_pop_many(r->engine->finished, items, sizeof(items) / sizeof(items[0]))) > 0) {
 		for (size_t i = 0; i < n; i++) {
 			relmq_delivery *d = items[i];
+			relmq__key_slot *slot = slot_of(r, d);
 			r->in_flight--;
-			slot_of(r, d)->in_flight--;
+			if (slot != NULL)
+				slot->in_flight--;
 			bool current = d->broker.generation == atomic_load(&r->engine->generation);
 			if (current &&
 			    (d->state == RELMQ__DELIVERY_REQUEUED || d->state == RELMQ__DELIVERY_DEAD_LETTERED))

@@ -128,16 +128,25 @@ static relmq_code loop(relmq__receiver *r, relmq_error *err)
 	return RELMQ_OK;
 }
 
+static size_t least_prefetch(const relmq__engine *e)
+{
+	size_t least = UINT16_MAX;
+	for (size_t i = 0; i < e->queue_count; i++)
+		least = e->queues[i].prefetch < least ? e->queues[i].prefetch : least;
+	return least;
+}
+
 relmq_code relmq__receiver_run(relmq__engine *e, relmq_error *err)
 {
 	relmq__receiver r;
+	size_t least = least_prefetch(e);
 	memset(&r, 0, sizeof(r));
 	r.engine = e;
 	r.conn.settings = &e->settings->rabbitmq;
 	r.outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "rabbitmq");
 	r.outage.where = r.conn.hosts.text;
 	relmq__dispatcher_init(&r.dispatcher, &r.conn, &relmq__receiver_events, &r);
-	bool ok = relmq__acks_init(&r.acks, e->prefetch, e->queue_count);
+	bool ok = relmq__acks_init(&r.acks, least, (e->prefetch_all + least - 1) / least);
 	ok = relmq__presence_init(&r.presence, e) && ok;
 	relmq__loop_begin("receiver");
 	relmq_code code = ok ? loop(&r, err) : relmq__fail_nomem(err);

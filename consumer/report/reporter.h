@@ -11,7 +11,7 @@
 typedef struct relmq__reporter relmq__reporter;
 
 /** NULL: out of memory. Name each queue before the start. */
-relmq__reporter *relmq__reporter_new(const relmq__settings *settings, size_t queues);
+relmq__reporter *relmq__reporter_new(const relmq__settings *settings, size_t queues, size_t workers);
 void relmq__reporter_name_queue(relmq__reporter *r, size_t queue, const char *name);
 /** Borrowed until relmq__reporter_release(). */
 relmq__tally *relmq__reporter_tally(relmq__reporter *r);

@@ -88,7 +88,7 @@ static const char *consumer_of_commands(const admission *a)
 /* Can a command that never became DONE have left an effect? The handlers of a command and its undo are alike here. */
 static bool may_leave_effects(const relmq__handler *h)
 {
-	return h->ops->run_external != NULL || h->ops->runs_user_code;
+	return relmq__handler_is_external(h) || h->ops->runs_user_code;
 }
 
 static relmq_code claim_command(admission *a, relmq_error *err)

@@ -6,6 +6,8 @@
 #include "consumer/transaction/inbox.h"
 #include "schema/migrate.h"
 
+enum { CALLER_LOCK_WAIT_S = 1 }; /* all its calls wait with it, and their leases run */
+
 void relmq__worker_set_up(relmq__worker_context *w, bool up)
 {
 	if (w->up == up)
@@ -36,7 +38,7 @@ static bool has_work(const relmq__worker_context *w)
 {
 	const relmq__engine *e = w->engine;
 	bool is_needed = atomic_load(&e->workers_up) == (w->up ? 1U : 0U);
-	for (size_t i = 0; is_needed && i < (size_t) e->settings->consumer.workers; i++)
+	for (size_t i = 0; is_needed && i < e->worker_count; i++)
 		is_needed = atomic_load(&e->workers[i].load) == 0; /* else that worker asks */
 	return w->queue.count > 0 || is_needed;
 }
@@ -68,7 +70,8 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 {
 	w->returns = atomic_load(&w->engine->returns);
 	w->departures = atomic_load(&w->engine->departures);
-	relmq_code code = relmq__db_open(&w->db, &w->engine->settings->mysql, RELMQ__LOCK_WAIT_S, err);
+	unsigned lock_wait_s = w->self->is_caller ? CALLER_LOCK_WAIT_S : RELMQ__LOCK_WAIT_S;
+	relmq_code code = relmq__db_open(&w->db, &w->engine->settings->mysql, lock_wait_s, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&w->db, err);
 	if (code == RELMQ_OK && !w->inbox_seen) /* later, a missing inbox is an outage */
@@ -113,7 +116,7 @@ static void note_opened(relmq__worker_context *w)
 	atomic_store(&e->server_at, w->db.hosts.at);
 	if (w->outage.down) {
 		atomic_fetch_add(&e->returns, 1);
-		for (size_t i = 0; i < (size_t) e->settings->consumer.workers; i++)
+		for (size_t i = 0; i < e->worker_count; i++)
 			relmq__queue_wake(e->workers[i].in);
 	}
 	relmq__outage_over(&w->outage);

@@ -181,63 +181,69 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 
 /* --- external handlers -------------------------------------------------------------------- */
 
-static void pass_on_external(relmq__worker_context *w)
+/* The body of a call may have gone back to the file, and a held key needs it. */
+static bool pass_on_call(relmq__worker_context *w, relmq_delivery *d)
 {
-	bool all = true;
-	unsigned queue_index = w->picked[0]->queue_index;
-	relmq__worker_queue_pause(&w->queue, queue_index, relmq__external_paused_until_ms(&w->external, queue_index));
-	relmq__worker_queue_limit(&w->queue, queue_index, relmq__external_most(&w->external, queue_index));
-	for (size_t i = 0; i < w->picked_count; i++)
-		if (w->picked[i]->state != RELMQ__DELIVERY_OPEN)
-			all = pass_on(w, w->picked[i]) && all;
-	if (all)
-		relmq__worker_succeeded(w);
+	if (relmq__state_is_final(d->state) || relmq__engine_fetch(w->engine, d))
+		return pass_on(w, d);
+	relmq__outcomes_drop(&w->outcomes, d);
+	return true;
 }
 
-/* Keeps only the picked deliveries whose outcome must still be recorded. The others may be dropped and freed before the
- * database is back. */
-static void keep_unsettled(relmq__worker_context *w)
-{
-	size_t n = 0;
-	for (size_t i = 0; i < w->picked_count; i++) {
-		relmq_delivery *d = w->picked[i];
-		if (d->inbox.epoch != 0)
-			w->picked[n++] = d;
-		else if (d->state == RELMQ__DELIVERY_DUPLICATE)
-			(void) pass_on(w, d);
-	}
-	w->picked_count = n;
-}
-
-/* An unrecorded outcome makes all other deliveries wait, so that no later message of its key overtakes it. */
-void relmq__worker_settle_external(relmq__worker_context *w)
+/* Until its outcome is recorded, a call keeps the later messages of its key waiting. */
+bool relmq__worker_settle_external(relmq__worker_context *w)
 {
 	relmq_error err;
-	if (relmq__external_settle(&w->external, &err) == RELMQ_OK)
-		pass_on_external(w);
-	else
+	relmq__external *o = &w->external;
+	size_t spared = 0;
+	bool all = true;
+	if (relmq__external_settle(o, &err) != RELMQ_OK) {
 		relmq__worker_recover(w, &err);
+		return false;
+	}
+	for (size_t i = 0; i < o->settled_count; i++) {
+		relmq_delivery *d = o->settled[i];
+		if (d->state != RELMQ__DELIVERY_OPEN)
+			all = pass_on_call(w, d) && all;
+		else if (d->call.spared_ms > 0)
+			o->settled[spared++] = d;
+	}
+	relmq__worker_queue_to_back(&w->queue, o->settled, spared);
+	if (all)
+		relmq__worker_succeeded(w);
+	return all;
+}
+
+/* A caller leaves the calls open. Any other worker waits for them, and records their outcomes together. */
+static void run_claimed(relmq__worker_context *w, relmq_delivery **ds, size_t n)
+{
+	unsigned queue_index = ds[0]->queue_index;
+	for (size_t i = 0; i < n; i++)
+		if (ds[i]->state == RELMQ__DELIVERY_DUPLICATE)
+			(void) pass_on(w, ds[i]);
+	if (!w->self->is_caller)
+		relmq__external_run_batch(&w->external, queue_index);
+	if (!w->self->is_caller && relmq__external_unsettled(&w->external))
+		(void) relmq__worker_settle_external(w);
+	else
+		relmq__worker_succeeded(w);
 }
 
 static void run_external(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
 	relmq_error err;
 	int64_t began_ms = relmq__now_ms();
-	relmq_code code = relmq__external_run(&w->external, ds, n, &err);
-	if (code == RELMQ_OK) {
-		pass_on_external(w);
-	} else if (relmq__external_unsettled(&w->external)) {
-		keep_unsettled(w);
-		relmq__worker_recover(w, &err);
-	} else if (code != RELMQ_EDB) {
+	relmq_code code = relmq__external_claim(&w->external, ds, n, &err);
+	if (code == RELMQ_OK)
+		run_claimed(w, ds, n);
+	else if (code != RELMQ_EDB)
 		isolate(w, ds, n, err.text);
-	} else if (w->db.class != RELMQ__DB_RETRY_TX) {
+	else if (w->db.class != RELMQ__DB_RETRY_TX)
 		relmq__worker_recover(w, &err); /* whatever its class: a dropped table must not park every message */
-	} else if (n > 1) {
+	else if (n > 1)
 		set_batch_back(w, ds, n, &err);
-	} else {
+	else
 		set_back(w, ds[0], relmq__now_ms() - began_ms, &err);
-	}
 }
 
 /* --- before the handler -------------------------------------------------------------------- */
@@ -331,7 +337,7 @@ static void run_picked(relmq__worker_context *w)
 		n = admit_repair(w);
 	if (n == 0)
 		return;
-	if (w->transaction.queue->handler->ops->run_external != NULL)
+	if (relmq__handler_is_external(w->transaction.queue->handler))
 		run_external(w, w->picked, n);
 	else if (n > 1)
 		run_batch(w, w->picked, n);

@@ -7,7 +7,7 @@
 
 /** Runs w->picked, whose bodies are in memory. Deliveries without a recorded outcome stay in the worker queue. */
 void relmq__worker_run(relmq__worker_context *w);
-/** Tries again to record what an external handler answered. */
-void relmq__worker_settle_external(relmq__worker_context *w);
+/** Records the outcomes of calls that have ended, and passes their deliveries on. False: the database failed. */
+bool relmq__worker_settle_external(relmq__worker_context *w);
 
 #endif

@@ -35,8 +35,35 @@ static void drop_stale(relmq__worker_context *w)
 	}
 }
 
+static bool has_calls_for(const relmq__worker_context *w, unsigned queue_index)
+{
+	const relmq__engine_queue *q = &w->engine->queues[queue_index];
+	return q->caller != NULL ? q->caller == w->self : !w->self->is_caller && relmq__handler_is_external(q->handler);
+}
+
+static void follow_calls(relmq__worker_context *w, unsigned queue_index)
+{
+	const relmq__calls *c = &w->external.queues[queue_index].calls;
+	relmq__source *source = &w->queue.queues[queue_index];
+	source->paused_until_ms = relmq__calls_paused_until_ms(c);
+	source->most = relmq__external_room(&w->external, queue_index);
+	source->concurrent = w->self->is_caller;
+	source->busy = c->count > 0;
+}
+
+static void report_calls(relmq__worker_context *w, unsigned queue_index)
+{
+	const relmq__calls *c = &w->external.queues[queue_index].calls;
+	size_t allowed = atomic_load(&c->pace->allowed);
+	bool waiting = w->queue.queues[queue_index].wants_more && c->count >= allowed;
+	relmq__tally_calls(c->tally, queue_index, c->pace->concurrency, allowed, waiting);
+}
+
 static size_t pick(relmq__worker_context *w)
 {
+	for (unsigned i = 0; i < w->engine->queue_count; i++)
+		if (has_calls_for(w, i))
+			follow_calls(w, i);
 	w->picked_count = relmq__worker_queue_pick(&w->queue, w->picked, w->batch_max, relmq__now_ms());
 	return w->picked_count;
 }
@@ -78,17 +105,22 @@ static bool run_next(relmq__worker_context *w)
 	drop_stale(w);
 	if (!relmq__worker_open_session(w) || relmq__outage_wait_ms(&w->trouble) > 0)
 		return false;
-	if (relmq__external_unsettled(&w->external)) {
-		relmq__worker_settle_external(w);
+	bool settles = relmq__external_unsettled(&w->external);
+	if (settles && (!relmq__worker_settle_external(w) || !w->self->is_caller))
 		return true;
+	if (settles) { /* the broker sends further messages while the next calls are claimed */
+		relmq__outcomes_tell(&w->outcomes);
+		drop_stale(w); /* the rest of a series whose message has just failed */
 	}
 	if (!run_upkeep(w))
 		return false;
-	if (pick(w) == 0)
-		return false;
-	if (fetch_bodies(w))
+	bool picked = pick(w) > 0;
+	if (picked && fetch_bodies(w))
 		relmq__worker_run(w);
-	return true;
+	for (unsigned i = 0; w->self->is_caller && i < w->engine->queue_count; i++)
+		if (has_calls_for(w, i))
+			report_calls(w, i);
+	return picked || relmq__external_unsettled(&w->external);
 }
 
 /* --- the thread ---------------------------------------------------------------------------- */
@@ -112,14 +144,10 @@ static bool init(relmq__worker_context *w, relmq__worker *self)
 	w->transaction.handler_time = &w->engine->stats.handler;
 	relmq__upkeep_init(&w->upkeep, w->engine);
 	w->passed = 1; /* differs from the 0 of a delivery that was never set back */
-	w->batch_max = (size_t) s->batch_max;
+	w->batch_max = self->is_caller ? RELMQ__CLAIMS_MAX : (size_t) s->batch_max;
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
 	bool ok = relmq__worker_queue_init(&w->queue, w->batch_max, w->engine->queue_count);
-	ok = relmq__external_init(&w->external, w->engine, &w->db, self->index) && ok;
-	for (unsigned i = 0; ok && i < w->engine->queue_count; i++)
-		if (w->engine->queues[i].handler->ops->run_external != NULL)
-			relmq__worker_queue_limit(&w->queue, i, relmq__external_most(&w->external, i));
-	return ok && w->picked != NULL;
+	return relmq__external_init(&w->external, self, &w->db) && ok && w->picked != NULL;
 }
 
 static void fini(relmq__worker_context *w)
@@ -135,7 +163,7 @@ static void fini(relmq__worker_context *w)
 	mysql_thread_end(); /* frees what the client library keeps for a thread */
 }
 
-static void rest(relmq__worker_context *w)
+static int64_t rest_ms(const relmq__worker_context *w)
 {
 	int64_t wait = IDLE_MS;
 	bool up = w->db.mysql != NULL;
@@ -148,8 +176,17 @@ static void rest(relmq__worker_context *w)
 		wait = relmq__earlier(wait, relmq__worker_queue_due_ms(&w->queue) - relmq__now_ms());
 	if (up && outage == 0 && keeps_up(w))
 		wait = relmq__earlier(wait, relmq__upkeep_wait_ms(&w->upkeep));
-	if (wait > 0)
-		relmq__queue_wait(w->self->in, (int) wait);
+	return wait;
+}
+
+/* A caller's calls go on while it rests, also without a database. */
+static void rest(relmq__worker_context *w, bool ran)
+{
+	int64_t wait_ms = ran ? 0 : rest_ms(w);
+	if (relmq__external_busy(&w->external))
+		relmq__external_run(&w->external, wait_ms);
+	else if (wait_ms > 0)
+		relmq__queue_wait(w->self->in, (int) wait_ms);
 }
 
 void *relmq__worker_main(void *arg)
@@ -160,19 +197,19 @@ void *relmq__worker_main(void *arg)
 		relmq__engine_fail(((relmq__worker *) arg)->engine, &err);
 		return NULL;
 	}
+	relmq__tally *tally = relmq__reporter_tally(w.engine->reporter);
 	relmq__loop_begin("worker");
 	while (!atomic_load(&w.engine->quit)) {
 		relmq__loop_turn();
 		take_new(&w);
-		relmq__tally_oldest(
-		    relmq__reporter_tally(w.engine->reporter), w.self->index, TAILQ_FIRST(&w.queue.all));
+		relmq__tally_oldest(tally, w.self->index, TAILQ_FIRST(&w.queue.all));
 		atomic_store(&w.self->turn_ms, relmq__now_ms());
 		bool ran = run_next(&w);
 		atomic_store(&w.self->turn_ms, 0);
-		relmq__tally_behind(relmq__reporter_tally(w.engine->reporter), w.self->index, ran && w.queue.count > 0);
+		if (!w.self->is_caller)
+			relmq__tally_behind(tally, w.self->index, ran && w.queue.count > 0);
 		relmq__outcomes_tell(&w.outcomes);
-		if (!ran)
-			rest(&w);
+		rest(&w, ran);
 	}
 	take_new(&w);
 	while (!TAILQ_EMPTY(&w.queue.all))

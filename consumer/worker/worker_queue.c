@@ -13,6 +13,9 @@ bool relmq__worker_queue_init(relmq__worker_queue *q, size_t most, size_t queues
 	memset(q, 0, sizeof(*q));
 	TAILQ_INIT(&q->all);
 	q->queues = calloc(queues, sizeof(*q->queues));
+	q->queue_count = queues;
+	for (size_t i = 0; q->queues != NULL && i < queues; i++)
+		q->queues[i].most = most;
 	bool ok = q->queues != NULL && relmq__idset_init(&q->blocked_keys, most);
 	return relmq__idset_init(&q->ids, most) && ok;
 }
@@ -28,22 +31,19 @@ void relmq__worker_queue_add(relmq__worker_queue *q, relmq_delivery *d)
 {
 	TAILQ_INSERT_TAIL(&q->all, d, link);
 	q->count++;
+	q->queues[d->queue_index].count++;
 }
 
 void relmq__worker_queue_remove(relmq__worker_queue *q, relmq_delivery *d)
 {
 	TAILQ_REMOVE(&q->all, d, link);
 	q->count--;
+	q->queues[d->queue_index].count--;
 }
 
 void relmq__worker_queue_pause(relmq__worker_queue *q, unsigned queue_index, int64_t until_ms)
 {
 	q->queues[queue_index].paused_until_ms = until_ms;
-}
-
-void relmq__worker_queue_limit(relmq__worker_queue *q, unsigned queue_index, size_t most)
-{
-	q->queues[queue_index].most = most;
 }
 
 static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
@@ -52,48 +52,75 @@ static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
 	return paused > d->not_before_ms ? paused : d->not_before_ms;
 }
 
-/* A message that may kill the process must take no other message with it. */
-static bool is_isolated(const relmq_delivery *d)
+/* A message that may kill the process must take no other message with it. With `concurrency`, all that a dead consumer
+ * had would then run one by one. There the recorded starts decide: see external/external.c. */
+static bool is_isolated(const relmq__worker_queue *q, const relmq_delivery *d)
 {
-	return d->may_crash || d->isolated || d->state != RELMQ__DELIVERY_OPEN || relmq__delivery_id_bytes(d).len == 0;
+	return (d->may_crash && !q->queues[d->queue_index].concurrent) || d->isolated ||
+	    d->state != RELMQ__DELIVERY_OPEN || relmq__delivery_id_bytes(d).len == 0;
 }
 
 /* Can the delivery join the `n` that are picked already? */
 static bool fits(relmq__worker_queue *q, relmq_delivery **out, size_t n, const relmq_delivery *d, uint64_t id)
 {
 	return n == 0 ||
-	    (d->queue_index == out[0]->queue_index && !is_isolated(d) &&
+	    (d->queue_index == out[0]->queue_index && !is_isolated(q, d) && d->may_crash == out[0]->may_crash &&
 	        (d->worker.batch_limit == 0 || n < d->worker.batch_limit) && !relmq__idset_has(&q->ids, id));
 }
 
 static size_t at_most(const relmq__worker_queue *q, const relmq_delivery *first, size_t max)
 {
 	size_t most = q->queues[first->queue_index].most;
-	size_t least = most > 0 && most < max ? most : max;
+	size_t least = most < max ? most : max;
 	return first->worker.batch_limit > 0 && first->worker.batch_limit < least ? first->worker.batch_limit : least;
+}
+
+/* Whether the delivery, which is the first of its key, could start now. */
+static bool may_start(relmq__worker_queue *q, const relmq_delivery *d, int64_t now_ms)
+{
+	relmq__source *source = &q->queues[d->queue_index];
+	if (d->inbox.epoch != 0 || due_ms(q, d) > now_ms)
+		return false;
+	source->wants_more = source->most == 0;
+	source->drains = source->drains || (source->busy && d->isolated && d->state == RELMQ__DELIVERY_OPEN);
+	return !source->wants_more && !source->drains;
+}
+
+static void begin_pick(relmq__worker_queue *q, int64_t now_ms)
+{
+	relmq__idset_clear(&q->blocked_keys);
+	relmq__idset_clear(&q->ids);
+	q->picked_ms = now_ms;
+	for (size_t i = 0; i < q->queue_count; i++)
+		q->queues[i].wants_more = q->queues[i].drains = false;
+}
+
+static uint64_t hash_of_id(const relmq_delivery *d)
+{
+	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+	return relmq__hash(id.bytes, id.len);
 }
 
 size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, size_t max, int64_t now_ms)
 {
 	size_t n = 0, bytes = 0;
-	relmq_delivery *d = NULL;
-	relmq__idset_clear(&q->blocked_keys);
-	relmq__idset_clear(&q->ids);
-	q->picked_ms = now_ms;
-	TAILQ_FOREACH(d, &q->all, link)
-	{
-		amqp_bytes_t id = relmq__delivery_id_bytes(d);
-		uint64_t hash = relmq__hash(id.bytes, id.len);
+	begin_pick(q, now_ms);
+	for (relmq_delivery *d = TAILQ_FIRST(&q->all); d != NULL; d = TAILQ_NEXT(d, link)) {
+		const relmq__source *source = &q->queues[d->queue_index];
+		if (source->wants_more && source->count == q->count)
+			break;
 		if (q->blocked_keys.count > 0 && relmq__idset_has(&q->blocked_keys, d->key.order))
 			continue;
-		bool goes = due_ms(q, d) <= now_ms && fits(q, out, n, d, hash);
+		bool goes = may_start(q, d, now_ms);
+		uint64_t hash = goes ? hash_of_id(d) : 0;
+		goes = goes && fits(q, out, n, d, hash);
 		if (goes && n > 0 && bytes + d->msg->body.len > BATCH_BYTES)
 			break;
 		if (goes) {
 			bytes += d->msg->body.len;
 			out[n++] = d;
 		}
-		if (goes && (n == at_most(q, out[0], max) || is_isolated(d)))
+		if (goes && (n == at_most(q, out[0], max) || is_isolated(q, d)))
 			break;
 		/* Without memory the pick ends here, so no delivery overtakes another. */
 		if (goes && !relmq__idset_add(&q->ids, hash))
@@ -101,7 +128,28 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 		if ((!goes || d->key.one_per_batch) && !relmq__idset_add(&q->blocked_keys, d->key.order))
 			break;
 	}
+	if (n > 0) /* a pick that takes all there is room for would most likely have found more */
+		q->queues[out[0]->queue_index].wants_more = n == q->queues[out[0]->queue_index].most;
 	return n;
+}
+
+void relmq__worker_queue_to_back(relmq__worker_queue *q, relmq_delivery *const *ds, size_t n)
+{
+	struct relmq__worker_queue_list back = TAILQ_HEAD_INITIALIZER(back);
+	if (n == 0)
+		return;
+	relmq__idset_clear(&q->blocked_keys);
+	for (size_t i = 0; i < n; i++)
+		(void) relmq__idset_add(
+		    &q->blocked_keys, ds[i]->key.order); /* without memory, the key stays in front */
+	for (relmq_delivery *d = TAILQ_FIRST(&q->all), *next; d != NULL; d = next) {
+		next = TAILQ_NEXT(d, link);
+		if (!relmq__idset_has(&q->blocked_keys, d->key.order))
+			continue;
+		TAILQ_REMOVE(&q->all, d, link);
+		TAILQ_INSERT_TAIL(&back, d, link);
+	}
+	TAILQ_CONCAT(&q->all, &back, link);
 }
 
 /* Halving finds the bad message, so that one in a hundred costs a dozen transactions and not a hundred. A held message

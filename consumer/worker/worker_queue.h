@@ -7,15 +7,22 @@
 #include "base/idset.h"
 #include "consumer/delivery/delivery.h"
 
-typedef struct relmq__source {
+typedef struct relmq__source { /* one work queue */
 	int64_t paused_until_ms;
-	size_t most; /* deliveries of this queue in one pick; 0: no limit of its own */
+	size_t count;    /* its deliveries */
+	size_t most;     /* of those in one pick; may be 0 */
+	bool concurrent; /* a pick runs beside the earlier ones ... */
+	bool busy;       /* ... and some of those have not finished */
+	/* Set by a pick. */
+	bool wants_more; /* a delivery could have run, but for `most` */
+	bool drains;     /* an isolated delivery waits until the queue is not busy */
 } relmq__source;
 
 typedef struct relmq__worker_queue {
 	TAILQ_HEAD(relmq__worker_queue_list, relmq_delivery) all;
 	size_t count;
-	relmq__source *queues;
+	relmq__source *queues; /* the owner sets `most`, `concurrent` and `busy` before a pick */
+	size_t queue_count;
 	int64_t picked_ms; /* the time of the last pick */
 	/* while picking */
 	relmq__idset blocked_keys; /* keys of skipped deliveries: their later ones wait, too */
@@ -31,12 +38,12 @@ void relmq__worker_queue_remove(relmq__worker_queue *q, relmq_delivery *d);
 
 /** Picks at most `max` deliveries from the front that can run now and together: one queue, no id twice, each key in
  *  order, an isolated one by itself, and bodies of a few MiB in all (a single one may be larger). Returns how many.
- *  They stay in the worker queue. */
+ *  They stay in the worker queue. A delivery that is in a call is not picked, and keeps its key waiting. */
 size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, size_t max, int64_t now_ms);
 /** No delivery of this queue is picked before `until_ms`, including those that arrive later. */
 void relmq__worker_queue_pause(relmq__worker_queue *q, unsigned queue_index, int64_t until_ms);
-/** From now on a pick has at most `most` deliveries of this queue. */
-void relmq__worker_queue_limit(relmq__worker_queue *q, unsigned queue_index, size_t most);
+/** Moves all deliveries of the keys of `ds` to the end, so that other keys are tried first. */
+void relmq__worker_queue_to_back(relmq__worker_queue *q, relmq_delivery *const *ds, size_t n);
 /** These deliveries failed together. From now on they run in halves, or isolated if they are few or
  *  are held after a failure. If the handler has isolated one, those before it stay together. */
 void relmq__worker_queue_halve(relmq_delivery **ds, size_t n);

@@ -11,7 +11,8 @@
 def milliseconds: (capture("^(?<n>[0-9]+)(?<unit>ms|s|m|h|d)$") // error("not a duration"))
 	| (.n | tonumber) * {ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000}[.unit];
 
-def prefetch: if (.prefetch // 0) > 0 then .prefetch else [2 * (.workers // 2) * (.batch_max // 100), 2000] | min end;
+def prefetch: if (.prefetch // 0) > 0 then .prefetch
+	else [([2 * (.workers // 2) * (.batch_max // 100), 2000] | min), 4 * (.queues[].concurrency // 0)] | max end;
 
 (.publisher.ordering != "none") as $ordered
 | (.consumer.queues // []) as $listed

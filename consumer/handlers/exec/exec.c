@@ -1,5 +1,5 @@
-/* consumer/handlers/exec/exec.c - the `exec` kind: one long-lived child process per worker. This file starts and stops
- * the child, and decides which message caused a failure. talk.c has the protocol. */
+/* consumer/handlers/exec/exec.c - the `exec` kind: a long-lived child process for each worker, or several for a caller.
+ * This file starts and stops the children, and decides which message caused a failure. talk.c has the protocol. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +8,6 @@
 #include "base/error.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "base/outage.h"
 #include "child/child.h"
 #include "consumer/handlers/exec/talk.h"
 #include "consumer/handlers/handler.h"
@@ -21,130 +20,164 @@ enum {
 typedef struct exec_handler {
 	relmq__handler base; /* must be the first member */
 	relmq__child_command command;
-	int64_t timeout_ms;
 } exec_handler;
+
+typedef struct program {
+	relmq__talk talk; /* must be the first member */
+	relmq__child child;
+} program;
 
 typedef struct exec_worker { /* one worker's own state */
 	const relmq__child_command *command;
-	relmq__child child;
-	relmq__talk talk;
-	relmq__outage outage; /* the child ended, or had to be ended */
+	relmq__calls *calls;
+	program programs[];
 } exec_worker;
 
-/* --- when the child fails --------------------------------------------------------------------- */
+/* --- when a child fails ----------------------------------------------------------------------- */
 
-/* `then` tells the consequence in the log line, or is "". */
-static void end_child(exec_worker *p, const char *then)
+/* Pauses the queue until the next child may be started. `then` tells the consequence in the log line, or is "". */
+static void end_child(program *p, const char *then)
 {
-	relmq_error err;
 	char how[RELMQ__CHILD_END_SIZE];
 	relmq__talk *t = &p->talk;
-	relmq__child_end(&p->child, t->silent ? EXIT_MS : 0, t->call->tick, t->call->arg, how);
+	relmq__child_end(&p->child, t->silent ? EXIT_MS : 0, t->calls->tick, t->calls->arg, how);
 	if (t->fault[0] == '\0')
 		(void) snprintf(t->fault, sizeof(t->fault), "%s",
 		    strcmp(how, RELMQ__CHILD_WAS_ENDED) == 0 ? "closed its output" : how);
-	int number = (int) relmq__hash(t->fault, strlen(t->fault)); /* each distinct fault is logged once */
-	(void) relmq__fail_from(&err, RELMQ_ETIMEDOUT, RELMQ_F_RETRY, RELMQ_FROM_LIB, number,
-	    "queue %.60s: the handler %.110s%s", t->ds[0]->queue, t->fault, then);
-	relmq__outage_failed(&p->outage, &err);
+	int kind = (int) relmq__hash(t->fault, strlen(t->fault));
+	relmq__calls_pause(t->calls, kind, "queue %.60s: the handler %.110s%s", t->calls->queue->queue, t->fault, then);
 }
 
-/* Collects the unanswered messages of which the child has read at least one byte. */
-static size_t find_unanswered(const exec_worker *p, relmq_delivery **unanswered)
+/* If the child had read one unanswered message, or a part of it, that message loses an attempt. Several such messages
+ * are lost together. If the child had read nothing, no message is blamed: a program that cannot start must not park
+ * every message. */
+static void blame(program *p)
 {
-	size_t n = 0;
-	const relmq__talk *t = &p->talk;
+	relmq__talk *t = &p->talk;
 	uint64_t unread = relmq__child_unread(&p->child);
 	uint64_t seen = t->given > unread ? t->given - unread : 0;
-	for (size_t i = t->oldest; i < t->begun; i++)
-		if (t->ds[i]->verdict == 0 && t->ds[i]->begun_at < seen)
-			unanswered[n++] = t->ds[i];
-	return n;
-}
-
-/* If the child had read one unanswered message, that message loses an attempt. Several such messages are isolated. If
- * the child had read nothing, no message is blamed: a program that cannot start must not park every message. */
-static void blame(exec_worker *p)
-{
-	relmq_delivery **unanswered = calloc(p->talk.begun + 1, sizeof(*unanswered));
-	size_t n = unanswered != NULL ? find_unanswered(p, unanswered) : 0;
-	end_child(p, n == 0 ? "; no message is charged" : n > 1 ? "; the messages in flight are tried one by one" : "");
-	for (size_t i = 0; i < n; i++)
-		unanswered[i]->isolated = true;
-	if (n == 1) {
-		relmq_delivery_reason(unanswered[0], "the handler %s", p->talk.fault);
-		relmq__delivery_answer(unanswered[0], RELMQ_RETRY);
+	size_t n = 0;
+	for (const relmq_delivery *d = TAILQ_FIRST(&t->calls->open); d != NULL; d = TAILQ_NEXT(d, call.link))
+		n += d->call.with == t && d->call.begun_at < seen;
+	end_child(p, n == 0 ? "; no message is charged" : n > 1 ? "; the messages in flight are tried apart" : "");
+	for (relmq_delivery *d = TAILQ_FIRST(&t->calls->open), *next; d != NULL; d = next) {
+		next = TAILQ_NEXT(d, call.link);
+		if (d->call.with != t)
+			continue;
+		relmq__call_end how = n > 1 ? RELMQ__CALL_LOST : RELMQ__CALL_BLAMED;
+		if (d->call.begun_at >= seen) {
+			how = RELMQ__CALL_UNSENT;
+		} else if (n == 1) {
+			relmq_delivery_reason(d, "the handler %s", t->fault);
+			relmq__delivery_answer(d, RELMQ_RETRY);
+		}
+		relmq__calls_end(t->calls, d, how);
 	}
-	free(unanswered);
+	t->open = 0;
 }
 
-/* --- a call ----------------------------------------------------------------------------------- */
+/* --- calls ------------------------------------------------------------------------------------ */
 
 /* Returns whether a child is ready, starting one if needed. No message is blamed for what an idle child did. */
-static bool ensure_child(exec_worker *p)
+static bool ensure_child(const exec_worker *w, program *p)
 {
 	relmq_error err;
-	if (p->child.pid != 0 && relmq__talk_is_quiet(&p->talk))
-		return true;
-	if (p->child.pid != 0)
+	if (p->child.pid != 0) {
+		if (p->talk.open > 0 || relmq__talk_is_quiet(&p->talk))
+			return true;
 		end_child(p, ", between two messages");
-	if (relmq__outage_wait_ms(&p->outage) > 0)
-		return false;
-	if (relmq__child_start(&p->child, p->command, &err) != RELMQ_OK) {
-		relmq__outage_failed(&p->outage, &err);
 		return false;
 	}
-	p->talk.to = p->child.to;
-	p->talk.from = p->child.from;
-	LOG_DEBUG(
-	    "handler", "queue %s: started %s, pid %ld", p->talk.ds[0]->queue, p->command->argv[0], (long) p->child.pid);
+	if (relmq__child_start(&p->child, w->command, &err) != RELMQ_OK) {
+		relmq__calls_pause(w->calls, (int) err.native, "%s", err.text);
+		return false;
+	}
+	relmq__talk_open(&p->talk, p->child.to, p->child.from);
+	LOG_DEBUG("handler", "queue %s: started %s, pid %ld", w->calls->queue->queue, w->command->argv[0],
+	    (long) p->child.pid);
 	return true;
 }
 
-static void run_external(relmq__handler *h, void *own, relmq_delivery **ds, size_t n, const relmq__external_call *call)
+/* Of the programs that have room, the one with the fewest calls; or NULL. */
+static program *idlest(exec_worker *w)
 {
-	exec_worker *p = own;
-	(void) h;
-	relmq__talk_open(&p->talk, ds, n, call);
-	bool there = ensure_child(p);
-	bool ok = there && relmq__talk_run(&p->talk);
-	if (p->talk.answered > 0)
-		relmq__outage_over(&p->outage);
-	if (there && !ok)
-		blame(p);
-	if (!ok) /* pause until the next child may be started */
-		call->pause(call->arg, relmq__now_ms() + relmq__outage_wait_ms(&p->outage));
-	relmq__talk_close(&p->talk);
+	program *best = NULL;
+	for (program *p = w->programs; p < w->programs + w->calls->programs; p++)
+		if (relmq__talk_has_room(&p->talk) && (best == NULL || p->talk.open < best->talk.open))
+			best = p;
+	return best;
+}
+
+static bool has_room(void *own)
+{
+	return idlest(own) != NULL;
+}
+
+static void begin(void *own, relmq_delivery *d)
+{
+	exec_worker *w = own;
+	program *p = idlest(w);
+	d->call.with = NULL;
+	if (ensure_child(w, p))
+		relmq__talk_begin(&p->talk, d);
+	else
+		relmq__calls_end(w->calls, d, RELMQ__CALL_UNSENT);
+}
+
+/* Without `concurrency` a message may wait its turn inside the child, so only the child's silence is timed. */
+static void advance(void *own)
+{
+	exec_worker *w = own;
+	for (program *p = w->programs; p < w->programs + w->calls->programs; p++)
+		if (p->talk.open > 0 && !relmq__talk_advance(&p->talk))
+			blame(p);
+	for (relmq_delivery *d; w->calls->pace->concurrency > 0 && (d = relmq__calls_overdue(w->calls)) != NULL;)
+		if (!relmq__talk_abandon(d->call.with, d))
+			blame(d->call.with);
+}
+
+static int64_t watch(void *own, struct pollfd *fds, size_t *count)
+{
+	const exec_worker *w = own;
+	int64_t wait_ms = INT64_MAX;
+	for (const program *p = w->programs; p < w->programs + w->calls->programs; p++)
+		if (p->talk.open > 0)
+			wait_ms = relmq__earlier(wait_ms, relmq__talk_watch(&p->talk, fds, count));
+	return wait_ms;
 }
 
 /* --- the handler ------------------------------------------------------------------------------ */
 
-static relmq_code attach(relmq__handler *h, unsigned worker, void **own, relmq_error *err)
+static relmq_code attach(relmq__handler *h, relmq__calls *calls, void **own, relmq_error *err)
 {
-	const exec_handler *e = (const exec_handler *) h;
-	exec_worker *p = calloc(1, sizeof(*p));
-	(void) worker;
-	if (p == NULL)
+	exec_worker *w = calloc(1, sizeof(*w) + calls->programs * sizeof(w->programs[0]));
+	if (w == NULL)
 		return relmq__fail_nomem(err);
-	p->command = &e->command;
-	p->outage = (relmq__outage) RELMQ__OUTAGE_INIT("handler", "the handler");
-	relmq__talk_init(&p->talk, e->timeout_ms);
-	*own = p;
+	w->command = &((const exec_handler *) h)->command;
+	w->calls = calls;
+	for (size_t i = 0; i < calls->programs; i++)
+		relmq__talk_init(&w->programs[i].talk, calls);
+	*own = w;
 	return RELMQ_OK;
 }
 
-/* Closes the child's stdin and gives the child time to finish. */
-static void detach(relmq__handler *h, void *own)
+/* Closes the stdin of all children, and gives them time to finish. */
+static void detach(void *own)
 {
 	char how[RELMQ__CHILD_END_SIZE];
-	exec_worker *p = own;
-	(void) h;
-	if (p->child.pid != 0) {
-		relmq__child_end(&p->child, STOP_MS, NULL, NULL, how);
-		LOG_DEBUG("handler", "%s %s", p->command->argv[0], how);
+	exec_worker *w = own;
+	int64_t end_ms = relmq__now_ms() + STOP_MS;
+	for (program *p = w->programs; p < w->programs + w->calls->programs; p++)
+		if (p->child.pid != 0)
+			relmq__child_close_input(&p->child);
+	for (program *p = w->programs; p < w->programs + w->calls->programs; p++) {
+		if (p->child.pid != 0) {
+			relmq__child_end(&p->child, end_ms - relmq__now_ms(), NULL, NULL, how);
+			LOG_DEBUG("handler", "%s %s", w->command->argv[0], how);
+		}
+		relmq__talk_free(&p->talk);
 	}
-	relmq__talk_free(&p->talk);
-	free(p);
+	free(w);
 }
 
 static void close_exec(relmq__handler *h)
@@ -154,17 +187,19 @@ static void close_exec(relmq__handler *h)
 	free(e);
 }
 
-relmq_code relmq__handler_exec_open(
-    relmq__handler **out, const relmq__handler_settings *s, int64_t timeout_ms, relmq_error *err)
+relmq_code relmq__handler_exec_open(relmq__handler **out, const relmq__handler_settings *s, relmq_error *err)
 {
-	static const relmq__handler_ops ops = {
-		.attach = attach, .run_external = run_external, .detach = detach, .close = close_exec
-	};
+	static const relmq__handler_ops ops = { .attach = attach,
+		.has_room = has_room,
+		.begin = begin,
+		.advance = advance,
+		.watch = watch,
+		.detach = detach,
+		.close = close_exec };
 	exec_handler *e = calloc(1, sizeof(*e));
 	if (e == NULL)
 		return relmq__fail_nomem(err);
 	e->base.ops = &ops;
-	e->timeout_ms = timeout_ms;
 	relmq_code code = relmq__child_command_init(&e->command, s->command, s->command_count, s->directory, err);
 	if (code == RELMQ_OK)
 		*out = &e->base;

@@ -1,4 +1,4 @@
-/* consumer/handlers/exec/talk.c - polls both pipes, and keeps count of the messages in flight. */
+/* consumer/handlers/exec/talk.c - writes and reads the pipes, and keeps count of the open calls. */
 #include "consumer/handlers/exec/talk.h"
 
 #include <errno.h>
@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "consumer/handlers/exec/answer.h"
 #include "consumer/handlers/exec/delivery_json.h"
@@ -18,18 +18,16 @@ enum {
 	AHEAD_BYTES = 1 << 16,     /* of lines prepared at once; the pipe holds at least as much */
 	READ_BYTES = 1 << 16,      /* per read() */
 	LINE_MAX_BYTES = 32 << 20, /* of an answer: enough to emit 16 MiB as base64 */
-	KEEP_BYTES = 1 << 20,      /* of each buffer between two calls                       */
-	SLOW_MS = 1000,            /* the child should answer all messages in flight within this time */
-	POLL_MS = 100,             /* between two ticks                                      */
-	ASLEEP_MS = 1000,          /* a longer gap between two polls is the worker's delay, not the child's */
+	KEEP_BYTES = 1 << 20,      /* of an empty buffer */
+	SLOW_MS = 1000,            /* the child should answer all open calls within this time */
 	QUOTED = 60,               /* bytes of a bad answer that are quoted */
 };
 
-void relmq__talk_init(relmq__talk *t, int64_t timeout_ms)
+void relmq__talk_init(relmq__talk *t, relmq__calls *calls)
 {
 	memset(t, 0, sizeof(*t));
-	t->timeout_ms = timeout_ms;
-	t->window = 1;
+	t->calls = calls;
+	t->window = calls->pace->concurrency > 0 ? calls->pace->concurrency : 1;
 	t->in.max = LINE_MAX_BYTES;
 }
 
@@ -39,22 +37,12 @@ void relmq__talk_free(relmq__talk *t)
 	relmq__buf_free(&t->in);
 }
 
-void relmq__talk_open(relmq__talk *t, relmq_delivery **ds, size_t n, const relmq__external_call *call)
-{
-	t->call = call;
-	t->ds = ds;
-	t->n = n;
-	t->begun = t->answered = t->oldest = 0;
-	t->made = t->given = 0;
-	t->silent = false;
-	t->fault[0] = '\0';
-}
-
-void relmq__talk_close(relmq__talk *t)
+void relmq__talk_open(relmq__talk *t, int to, int from)
 {
 	relmq__buf_trim(&t->out, KEEP_BYTES);
 	relmq__buf_trim(&t->in, KEEP_BYTES);
-	t->written = t->searched = 0;
+	*t =
+	    (relmq__talk){ .calls = t->calls, .window = t->window, .out = t->out, .in = t->in, .to = to, .from = from };
 }
 
 static bool fault(relmq__talk *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -81,50 +69,59 @@ static bool fault_quoting(relmq__talk *t, const char *what, const char *text, si
 
 /* --- answers ---------------------------------------------------------------------------------- */
 
-/* Finds a begun delivery by id. The search starts at the oldest unanswered one, which is the usual match. */
-static relmq_delivery *find(relmq__talk *t, const json_t *id)
+/* The search starts at the oldest call, which is the usual match. */
+static relmq_delivery *find(const relmq__talk *t, const json_t *id)
 {
-	const char *text = json_string_value(id);
-	while (t->oldest < t->begun && t->ds[t->oldest]->verdict != 0)
-		t->oldest++;
-	for (size_t i = 0; text != NULL && i < t->begun; i++) {
-		relmq_delivery *d = t->ds[(t->oldest + i) % t->begun];
-		if (relmq__delivery_json_is(d, text, json_string_length(id)))
-			return d;
-	}
-	return NULL;
+	relmq_delivery *d = json_is_string(id) ? TAILQ_FIRST(&t->calls->open) : NULL;
+	while (d != NULL &&
+	    (d->call.with != t || !relmq__delivery_json_is(d, json_string_value(id), json_string_length(id))))
+		d = TAILQ_NEXT(d, call.link);
+	return d;
 }
 
 /* Adapts the window to what the child answers within SLOW_MS. The window doubles with each round of timely answers,
  * and is halved once for all the answers that were late together. */
 static void learn_window(relmq__talk *t, const relmq_delivery *d)
 {
-	if (t->heard_ms - d->begun_ms < SLOW_MS) {
-		t->window += t->window < t->n;
-	} else if (d->begun_ms >= t->shrunk_ms) {
+	if (t->calls->pace->concurrency > 0)
+		return;
+	if (t->heard_ms - d->call.begun_ms < SLOW_MS) {
+		t->window += t->window < t->calls->count;
+	} else if (d->call.begun_ms >= t->shrunk_ms) {
 		t->window = (t->window + 1) / 2;
 		t->shrunk_ms = t->heard_ms;
 	}
+}
+
+static void end(relmq__talk *t, relmq_delivery *d, relmq__call_end how)
+{
+	t->open--;
+	relmq__calls_end(t->calls, d, how);
 }
 
 static bool take_answer(relmq__talk *t, const char *line, size_t len)
 {
 	json_error_t ignored;
 	json_t *answer = json_loadb(line, len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &ignored);
-	relmq_delivery *d = find(t, json_object_get(answer, "id"));
+	const json_t *id = json_object_get(answer, "id");
+	uint64_t hash = json_is_string(id) ? relmq__hash(json_string_value(id), json_string_length(id)) : 0;
+	relmq_delivery *d = find(t, id);
 	bool ok = true;
+	t->heard_ms = t->calls->now_ms;
 	if (!json_is_object(answer)) {
 		ok = fault_quoting(t, "wrote what is no answer", line, len);
-	} else if (d == NULL) {
-		ok = fault_quoting(t, "answered for a message that it was not given", line, len);
-	} else if (d->verdict != 0) {
+	} else if (d != NULL) {
+		relmq__answer_apply(d, answer);
+		learn_window(t, d);
+		end(t, d, RELMQ__CALL_ANSWERED);
+	} else if (t->abandoned > 0) {
+		t->abandoned--;
+	} else if (hash != 0 && hash == t->last_id) {
 		ok = fault_quoting(t, "answered twice for a message", line, len);
 	} else {
-		relmq__answer_apply(d, answer);
-		t->answered++;
-		t->heard_ms = relmq__now_ms();
-		learn_window(t, d);
+		ok = fault_quoting(t, "answered for a message that it was not given", line, len);
 	}
+	t->last_id = hash;
 	json_decref(answer);
 	return ok;
 }
@@ -157,6 +154,8 @@ static bool take_lines(relmq__talk *t)
 	t->searched = b->len;
 	if (ok && first_of(b->data) != '\0' && first_of(b->data) != '{')
 		return fault_quoting(t, "wrote what is no answer", b->data, b->len);
+	if (b->len == 0)
+		relmq__buf_trim(b, KEEP_BYTES);
 	return ok;
 }
 
@@ -177,106 +176,100 @@ static bool listen_to(relmq__talk *t)
 
 /* --- messages --------------------------------------------------------------------------------- */
 
-static bool may_begin(const relmq__talk *t)
+bool relmq__talk_has_room(const relmq__talk *t)
 {
-	if (t->begun == t->n)
-		return false;
-	return t->begun == 0 ||
-	    (t->begun - t->answered < t->window && t->out.len < AHEAD_BYTES && t->call->more(t->call->arg));
+	return t->open == 0 || (t->open < t->window && t->out.len < AHEAD_BYTES && !t->deaf);
 }
 
-static void begin(relmq__talk *t, relmq_delivery *d)
+void relmq__talk_begin(relmq__talk *t, relmq_delivery *d)
 {
 	size_t before = t->out.len;
-	d->begun_at = t->made;
-	d->begun_ms = relmq__now_ms();
-	if (t->begun++ == t->answered)
-		t->heard_ms = t->polled_ms = d->begun_ms; /* no answer was due until now */
+	d->call.with = t;
+	d->call.begun_at = t->made;
+	if (t->open++ == 0)
+		t->heard_ms = d->call.begun_ms; /* no answer was due until now */
 	relmq__delivery_json(&t->out, d);
-	t->made += t->out.len - before;
-	if (!t->out.failed)
+	if (t->calls->bodies != NULL)
+		relmq__bodies_store(t->calls->bodies, d);
+	if (!t->out.failed) {
+		t->made += t->out.len - before;
 		return;
-	t->made = d->begun_at;
+	}
 	t->out.failed = false;
 	t->out.len = before;
 	relmq_delivery_reason(d, "the message is too large for one line of JSON");
 	relmq__delivery_answer(d, RELMQ_RETRY);
-	t->answered++;
+	end(t, d, RELMQ__CALL_BLAMED);
 }
 
 /* A failed write is not yet a fault: a child that has stopped reading may still answer. */
 static void speak(relmq__talk *t)
 {
-	if (t->written == t->out.len) {
-		relmq__buf_reset(&t->out);
-		t->written = 0;
-		while (may_begin(t))
-			begin(t, t->ds[t->begun]);
-	}
 	if (t->written == t->out.len)
 		return;
 	ssize_t n = write(t->to, t->out.data + t->written, t->out.len - t->written);
+	t->deaf = n < 0 && errno != EAGAIN && errno != EINTR;
 	if (n > 0) {
 		t->written += (size_t) n;
 		t->given += (size_t) n;
-	} else if (n < 0 && errno != EAGAIN && errno != EINTR) {
-		t->written = t->out.len;
-		t->n = t->begun;
+	}
+	if (t->deaf || t->written == t->out.len) {
+		relmq__buf_trim(&t->out, KEEP_BYTES);
+		t->written = 0;
 	}
 }
 
 /* --- both ------------------------------------------------------------------------------------- */
 
-/* Time in which the worker did not poll (the process was stopped, or the database was slow) does not count. */
-static bool is_late(relmq__talk *t)
+static int64_t patience_ms(const relmq__talk *t)
 {
-	int64_t now = relmq__now_ms();
-	if (now - t->polled_ms > ASLEEP_MS)
-		t->heard_ms += now - t->polled_ms;
-	t->polled_ms = now;
-	return (t->begun > t->answered || t->written < t->out.len) && now - t->heard_ms >= t->timeout_ms;
+	return t->heard_ms + t->calls->queue->handler_timeout_ms - t->calls->now_ms;
 }
 
 static bool fault_late(relmq__talk *t)
 {
 	char what[100];
 	bool half = t->in.len > 0;
-	(void) snprintf(what, sizeof(what), "gave no answer within %lld ms%s", (long long) t->timeout_ms,
-	    half ? ", but the beginning of one" : "");
+	(void) snprintf(what, sizeof(what), "gave no answer within %lld ms%s",
+	    (long long) t->calls->queue->handler_timeout_ms, half ? ", but the beginning of one" : "");
 	return half ? fault_quoting(t, what, t->in.data, t->in.len) : fault(t, "%s", what);
-}
-
-/* Writes, waits and reads once. Returns false when the child has failed. */
-static bool turn(relmq__talk *t)
-{
-	speak(t);
-	struct pollfd fds[2] = { { .fd = t->from, .events = POLLIN },
-		{ .fd = t->written < t->out.len ? t->to : -1, .events = POLLOUT } };
-	(void) poll(fds, 2, POLL_MS);
-	if (fds[0].revents != 0 && !listen_to(t))
-		return false;
-	if (is_late(t))
-		return fault_late(t);
-	t->call->tick(t->call->arg);
-	return true;
 }
 
 static bool is_asked_for(relmq__talk *t)
 {
-	return t->in.len == 0 || first_of(t->in.data) == '\0' ||
+	return t->open + t->abandoned > 0 || t->in.len == 0 || first_of(t->in.data) == '\0' ||
 	    fault_quoting(t, "wrote while no message was in flight", t->in.data, t->in.len);
 }
 
 bool relmq__talk_is_quiet(relmq__talk *t)
 {
-	struct pollfd output = { .fd = t->from, .events = POLLIN };
-	return poll(&output, 1, 0) == 0 || (listen_to(t) && is_asked_for(t));
+	return listen_to(t) && is_asked_for(t);
 }
 
-bool relmq__talk_run(relmq__talk *t)
+bool relmq__talk_advance(relmq__talk *t)
 {
-	while (t->answered < t->begun || t->written < t->out.len || may_begin(t))
-		if (!turn(t))
-			return false;
-	return is_asked_for(t);
+	speak(t);
+	return relmq__talk_is_quiet(t) && (t->open == 0 || patience_ms(t) > 0 || fault_late(t));
+}
+
+bool relmq__talk_abandon(relmq__talk *t, relmq_delivery *d)
+{
+	int64_t timeout_ms = t->calls->queue->handler_timeout_ms;
+	if (patience_ms(t) < timeout_ms / 2)
+		return fault_late(t);
+	if (t->abandoned == t->window)
+		return fault(t, "left %zu messages unanswered", t->abandoned + 1);
+	t->abandoned++;
+	relmq_delivery_reason(d, "the handler gave no answer within %lld ms", (long long) timeout_ms);
+	relmq__delivery_answer(d, RELMQ_RETRY);
+	end(t, d, RELMQ__CALL_LATE);
+	return true;
+}
+
+int64_t relmq__talk_watch(const relmq__talk *t, struct pollfd *fds, size_t *count)
+{
+	fds[(*count)++] = (struct pollfd){ .fd = t->from, .events = POLLIN };
+	if (t->written < t->out.len)
+		fds[(*count)++] = (struct pollfd){ .fd = t->to, .events = POLLOUT };
+	return patience_ms(t);
 }

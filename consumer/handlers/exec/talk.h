@@ -1,43 +1,46 @@
 /* consumer/handlers/exec/talk.h - sends messages to a child and reads its answers, one JSON object per line.
  *
- * Several messages are in flight at once, but only as many as the child answers within a second, so that little work
- * is repeated when the child dies or the consumer stops. The worker polls both pipes together, so neither side can
- * block the other. This file knows pipes and no process.
+ * Without `concurrency`, only as many calls are open as the child answers within a second, so that little work is
+ * repeated when the child dies or the consumer stops. Neither pipe ever blocks, so neither side can block the other.
+ * This file knows pipes and no process.
  */
 #ifndef RELMQ_CONSUMER_HANDLERS_EXEC_TALK_H
 #define RELMQ_CONSUMER_HANDLERS_EXEC_TALK_H
 
-#include "consumer/delivery/delivery.h"
-#include "consumer/handlers/handler.h"
+#include "consumer/external/calls.h"
 
 typedef struct relmq__talk {
-	int to, from;       /* non-blocking; owned by the caller */
-	int64_t timeout_ms; /* the longest time without any answer */
-	size_t window;      /* messages that may be in flight */
+	relmq__calls *calls; /* the open ones with this child have it as `call.with` */
+	size_t window;       /* calls that may be open */
 	int64_t shrunk_ms;
 	relmq__buf out, in;
+	/* The state with one child: */
+	int to, from;             /* non-blocking; owned by the caller */
 	size_t written, searched; /* positions in `out` and in `in` */
-	/* The state of one call: */
-	const relmq__external_call *call;
-	relmq_delivery **ds;
-	size_t n, begun, answered;
-	size_t oldest;        /* all deliveries before this index are answered */
+	size_t open;
+	size_t abandoned;     /* calls that timed out, and that the child may still answer */
 	uint64_t made, given; /* bytes prepared, and bytes written to the pipe */
+	uint64_t last_id;     /* hashed: of the last answer */
 	int64_t heard_ms;     /* an answer has been due since this time */
-	int64_t polled_ms;    /* the time of the last poll */
+	bool deaf;            /* the child has closed its stdin */
 	bool silent;          /* the child has closed its stdout */
 	char fault[240];      /* what the child did wrong; "" if it only closed its stdout */
 } relmq__talk;
 
-void relmq__talk_init(relmq__talk *t, int64_t timeout_ms);
+void relmq__talk_init(relmq__talk *t, relmq__calls *calls);
 void relmq__talk_free(relmq__talk *t);
+/** Starts anew with another child. Keeps the window. */
+void relmq__talk_open(relmq__talk *t, int to, int from);
 
-void relmq__talk_open(relmq__talk *t, relmq_delivery **ds, size_t n, const relmq__external_call *call);
-/** Returns false, and sets `fault`, if the child wrote or closed its stdout while no message was in flight. */
+bool relmq__talk_has_room(const relmq__talk *t);
+void relmq__talk_begin(relmq__talk *t, relmq_delivery *d);
+/** Writes and reads once, and ends the calls that are answered. Returns false when the child has failed. */
+bool relmq__talk_advance(relmq__talk *t);
+/** Call when no call is open. Returns false, and sets `fault`, if the child wrote or closed its stdout meanwhile. */
 bool relmq__talk_is_quiet(relmq__talk *t);
-/** Sends every message that may be begun and waits for the answers. Returns false when the child has failed. */
-bool relmq__talk_run(relmq__talk *t);
-/** Keeps the window for the next call and shrinks large buffers. */
-void relmq__talk_close(relmq__talk *t);
+/** For an overdue call: ends it alone if the child answers others. Else returns false: the child has failed. */
+bool relmq__talk_abandon(relmq__talk *t, relmq_delivery *d);
+/** Appends at most two descriptors. Returns the time until the child's silence is a failure. */
+int64_t relmq__talk_watch(const relmq__talk *t, struct pollfd *fds, size_t *count);
 
 #endif

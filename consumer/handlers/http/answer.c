@@ -18,13 +18,14 @@ enum {
 	HEADERS_MAX = 64 << 10,
 	DRAIN_MAX = 64 << 10, /* discarding this many bytes is cheaper than a new connection */
 	JSON_MAX = 1 << 20,
+	KEPT_MAX = 4 << 10, /* of memory, between two answers */
 	WAIT_MAX_S = 30 * 86400
 };
 
 void relmq__http_answer_reset(relmq__http_answer *a)
 {
 	relmq__buf body = a->body;
-	relmq__buf_trim(&body, DRAIN_MAX);
+	relmq__buf_trim(&body, KEPT_MAX);
 	*a = (relmq__http_answer){ .body = body };
 }
 

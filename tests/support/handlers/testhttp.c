@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
+#include "consumer/external/calls.h"
 #include "consumer/handlers/http/http.h"
 
 web server;
@@ -14,35 +16,25 @@ relmq__handler *handler;
 int64_t paused_until_ms;
 int ticks;
 
-static void *own;
+static relmq__pace pace;
+static relmq__calls calls;
 static char url[128];
-static int most;
-
-static bool more(void *arg)
-{
-	(void) arg;
-	return --most > 0;
-}
-
-static void tick(void *arg)
-{
-	(void) arg;
-	ticks++;
-}
-
-static void pause_queue(void *arg, int64_t until_ms)
-{
-	(void) arg;
-	paused_until_ms = until_ms;
-}
-
-static const relmq__external_call call = { more, tick, pause_queue, NULL };
 
 void run(relmq_delivery **ds, size_t n)
 {
-	paused_until_ms = 0;
-	most = 1000;
-	handler->ops->run_external(handler, own, ds, n, &call);
+	struct pollfd fds[RELMQ__WATCHED_MAX];
+	calls.paused_until_ms = 0;
+	for (size_t i = 0; i < n; i++)
+		relmq__calls_add(&calls, ds[i], true);
+	for (relmq__calls_step(&calls); relmq__calls_busy(&calls); relmq__calls_step(&calls)) {
+		size_t count = 0;
+		int64_t wait_ms = relmq__calls_watch(&calls, fds, &count);
+		(void) poll(fds, count, (int) relmq__earlier(wait_ms, 100));
+		ticks++;
+	}
+	for (size_t i = 0; i < n; i++)
+		relmq__calls_remove(&calls, ds[i]);
+	paused_until_ms = relmq__calls_paused_until_ms(&calls);
 }
 
 relmq_delivery *message(const char *id, const void *body, size_t len)
@@ -65,7 +57,10 @@ static void open_to(const char *path, int64_t port)
 	queue.handler.url = url;
 	queue.handler_timeout_ms = PATIENT_MS;
 	cr_assert_eq(relmq__handler_http_open(&handler, &queue, &err), RELMQ_OK, "%s", err.text);
-	cr_assert_eq(handler->ops->attach(handler, 0, &own, &err), RELMQ_OK, "%s", err.text);
+	relmq__pace_init(&pace, (size_t) queue.concurrency, queue.handler_timeout_ms);
+	calls = (relmq__calls){ .handler = handler, .queue = &queue, .pace = &pace };
+	relmq__calls_init(&calls);
+	cr_assert_eq(relmq__calls_attach(&calls, &err), RELMQ_OK, "%s", err.text);
 }
 
 void start(web_script script, const void *arg)
@@ -89,7 +84,7 @@ void http_set_up(void)
 void http_tear_down(void)
 {
 	if (handler != NULL) {
-		handler->ops->detach(handler, own);
+		relmq__calls_free(&calls);
 		relmq__handler_close(handler);
 	}
 	if (server.port != 0)

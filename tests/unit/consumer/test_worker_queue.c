@@ -176,7 +176,7 @@ Test(worker_queue, a_queue_has_a_limit_of_its_own)
 	(void) add("b", 2);
 	for (int i = 0; i < 3; i++)
 		add((const char *[]){ "x", "y", "z" }[i], 3 + (uint64_t) i)->queue_index = 1;
-	relmq__worker_queue_limit(&queue, 0, 1);
+	queue.queues[0].most = 1;
 	cr_assert_str_eq(pick(MAX, 0), "a");
 	relmq__worker_queue_pause(&queue, 0, 1000);
 	cr_assert_str_eq(pick(MAX, 0), "x y z");

@@ -32,7 +32,8 @@ static const answer answers[] = {
 	{ "HTTP/1.1 200 OK\r\n\r\nuntil the end", false, RELMQ_DONE, "" },
 	{ "HTTP/1.1 103 Early\r\nRetry-After: 5\r\n\r\nHTTP/1.1 200 OK\r\n" EMPTY, false, RELMQ_DONE, "" },
 	{ "HTTP/1.1 400 Bad\r\n" BODY, false, RELMQ_REJECT, "HTTP 400: abc" },
-	{ "HTTP/1.1 401 No\r\n" EMPTY, false, RELMQ_REJECT, "HTTP 401" },
+	{ "HTTP/1.1 401 No\r\n" EMPTY, false, 0, "HTTP 401" }, /* it may be about the caller */
+	{ "HTTP/1.1 407 No\r\n" EMPTY, false, 0, "HTTP 407" },
 	{ "HTTP/1.1 422 No\r\n" BODY, false, RELMQ_REJECT, "HTTP 422: abc" },
 	{ "HTTP/1.1 408 Late\r\n" BODY, false, RELMQ_RETRY, "HTTP 408: abc" },
 	{ "HTTP/1.1 409 Conflict\r\n" BODY, false, RELMQ_RETRY, "HTTP 409: abc" },
@@ -152,7 +153,7 @@ static const answer floods[] = {
 	{ "HTTP/1.1 200 OK\r\nContent-Type: application/json; charset=utf-8\r\n" GIB, true, RELMQ_RETRY,
 	    "HTTP 200, but its JSON is longer than 1 MiB" },
 	{ "HTTP/1.1 500 Oh\r\n" GIB, true, RELMQ_RETRY, "HTTP 500: aaa" },
-	{ "HTTP/1.1 403 No\r\n" GIB, true, RELMQ_REJECT, "HTTP 403: aaa" },
+	{ "HTTP/1.1 404 No\r\n" GIB, true, RELMQ_REJECT, "HTTP 404: aaa" },
 	{ "HTTP/1.1 200 OK\r\nX: ", true, RELMQ_RETRY, "http://127.0.0.1:" },
 };
 

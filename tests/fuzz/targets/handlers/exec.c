@@ -8,37 +8,46 @@
 
 enum { MESSAGES = 3, TIMEOUT_MS = 2000, PIPE_BYTES = 1 << 16 };
 
-static bool more(void *arg)
+static bool has_room(void *own)
 {
-	(void) arg;
+	(void) own;
 	return true;
 }
 
-static void tick(void *arg)
+static void begin(void *own, relmq_delivery *d)
 {
-	(void) arg;
+	relmq__talk_begin(own, d);
 }
 
-static void pause_queue(void *arg, int64_t until_ms)
+static void advance(void *own)
 {
-	(void) arg;
-	(void) until_ms;
+	(void) own;
 }
 
 /* The child's whole output is ready before the request, and is followed by the end of file. */
 static bool run(relmq__talk *t, relmq_delivery **ds, const uint8_t *data, size_t size)
 {
-	static const relmq__external_call call = { more, tick, pause_queue, NULL };
+	static const relmq__handler_ops ops = { .has_room = has_room, .begin = begin, .advance = advance };
+	static const relmq__consumer_queue queue = { .handler_timeout_ms = TIMEOUT_MS };
+	static relmq__handler handler = { &ops };
+	static relmq__pace pace;
+	static relmq__calls calls;
 	int to[2], from[2];
 	FUZZ_CHECK(pipe2(to, O_NONBLOCK) == 0 && pipe2(from, O_NONBLOCK) == 0, "no pipes");
 	FUZZ_CHECK(write(from[1], data, size) == (ssize_t) size, "the pipe is too small");
 	(void) close(from[1]);
-	relmq__talk_init(t, TIMEOUT_MS);
-	t->to = to[1];
-	t->from = from[0];
-	t->window = MESSAGES;
-	relmq__talk_open(t, ds, MESSAGES, &call);
-	bool ok = relmq__talk_run(t);
+	relmq__pace_init(&pace, 0, TIMEOUT_MS);
+	calls = (relmq__calls){ .handler = &handler, .queue = &queue, .pace = &pace, .own = t };
+	relmq__calls_init(&calls);
+	relmq__talk_init(t, &calls);
+	relmq__talk_open(t, to[1], from[0]);
+	for (size_t i = 0; i < MESSAGES; i++)
+		relmq__calls_add(&calls, ds[i], true);
+	relmq__calls_step(&calls);
+	bool ok = true;
+	while (ok && t->open > 0)
+		ok = relmq__talk_advance(t);
+	relmq__pace_free(&pace);
 	(void) close(to[0]);
 	(void) close(to[1]);
 	(void) close(from[0]);

@@ -1,0 +1,200 @@
+/* consumer/handlers/http/request.c - sets libcurl up for a message, and takes what libcurl tells. */
+#include "consumer/handlers/http/request.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "consumer/handlers/http/headers.h"
+
+enum {
+	CONNECT_MS = 5000,       /* DNS, TCP and TLS together */
+	UPLOAD_BYTES = 16 << 10, /* with `concurrency`: the least buffer that libcurl allows */
+	TRUST_S = 60             /* with `concurrency`: how long the authorities stay in memory */
+};
+
+/* --- what libcurl tells and asks -------------------------------------------------------------- */
+
+static size_t on_header(char *line, size_t size, size_t n, void *arg)
+{
+	relmq__http_request *r = arg;
+	return relmq__http_answer_header(&r->answer, line, size * n) ? size * n : 0;
+}
+
+static size_t on_body(char *bytes, size_t size, size_t n, void *arg)
+{
+	relmq__http_request *r = arg;
+	return relmq__http_answer_body(&r->answer, bytes, size * n) ? size * n : 0;
+}
+
+static size_t on_read(char *out, size_t size, size_t n, void *arg)
+{
+	relmq__http_request *r = arg;
+	size_t left = r->delivery->msg->body.len - r->offset, part = size * n < left ? size * n : left;
+	if (part > 0 && !relmq__bodies_read(r->site->calls->bodies, r->delivery, r->offset, out, part))
+		return CURL_READFUNC_ABORT;
+	r->offset += part;
+	return part;
+}
+
+static int on_seek(void *arg, curl_off_t offset, int origin)
+{
+	relmq__http_request *r = arg;
+	if (origin != SEEK_SET || offset != 0)
+		return CURL_SEEKFUNC_CANTSEEK;
+	r->offset = 0;
+	return CURL_SEEKFUNC_OK;
+}
+
+/* libcurl repeats a request by itself when a kept connection turns out to be closed. */
+static int on_connect(void *arg, curl_socket_t fd, curlsocktype purpose)
+{
+	relmq__http_request *r = arg;
+	(void) fd;
+	(void) purpose;
+	r->sent_before = r->sent_before || r->sent;
+	r->sent = false;
+	return CURL_SOCKOPT_OK;
+}
+
+/* With TLS 1.3 the server checks the client certificate after the first request has been sent. */
+static bool is_about_certificate(int alert)
+{
+	enum { BAD_CERTIFICATE = 42, ACCESS_DENIED = 49, CERTIFICATE_REQUIRED = 116 };
+	return (alert >= BAD_CERTIFICATE && alert <= ACCESS_DENIED) || alert == CERTIFICATE_REQUIRED;
+}
+
+static void set_connecting(relmq__http_request *r, bool connecting)
+{
+	r->site->connecting = r->site->connecting + connecting - r->connecting;
+	r->connecting = connecting;
+}
+
+static int on_debug(CURL *easy, curl_infotype type, char *data, size_t size, void *arg)
+{
+	static const char post[] = "POST "; /* with a proxy, a CONNECT may come first */
+	enum { ALERT_SIZE = 2 };
+	relmq__http_request *r = arg;
+	(void) easy;
+	if (type == CURLINFO_HEADER_OUT && strncmp(data, post, sizeof(post) - 1) == 0) {
+		r->sent = true;
+		set_connecting(r, false);
+	} else if (type == CURLINFO_SSL_DATA_IN && size == ALERT_SIZE) {
+		r->cert_refused = is_about_certificate((unsigned char) data[1]);
+	}
+	return 0;
+}
+
+/* --- the handle ------------------------------------------------------------------------------- */
+
+static bool set_callbacks(relmq__http_request *r)
+{
+	CURL *e = r->easy;
+	return RELMQ__HTTP_SET(e, HEADERFUNCTION, on_header) && RELMQ__HTTP_SET(e, HEADERDATA, r) &&
+	    RELMQ__HTTP_SET(e, WRITEFUNCTION, on_body) && RELMQ__HTTP_SET(e, WRITEDATA, r) &&
+	    RELMQ__HTTP_SET(e, READFUNCTION, on_read) && RELMQ__HTTP_SET(e, READDATA, r) &&
+	    RELMQ__HTTP_SET(e, SEEKFUNCTION, on_seek) && RELMQ__HTTP_SET(e, SEEKDATA, r) &&
+	    RELMQ__HTTP_SET(e, DEBUGFUNCTION, on_debug) && RELMQ__HTTP_SET(e, DEBUGDATA, r) &&
+	    RELMQ__HTTP_SET(e, SOCKOPTFUNCTION, on_connect) && RELMQ__HTTP_SET(e, SOCKOPTDATA, r) &&
+	    RELMQ__HTTP_SET(e, ERRORBUFFER, r->text) && RELMQ__HTTP_SET(e, PRIVATE, r);
+}
+
+/* A libcurl without HTTP/2 refuses that option, and keeps to HTTP/1.1. */
+static void set_up_for_many(const relmq__http_request *r)
+{
+	(void) RELMQ__HTTP_SET(r->easy, UPLOAD_BUFFERSIZE, (long) UPLOAD_BYTES);
+	if (r->site->tls == NULL)
+		return;
+	relmq__http_keep_authorities(r->easy, r->site->tls, TRUST_S);
+	if (RELMQ__HTTP_SET(r->easy, HTTP_VERSION, (long) CURL_HTTP_VERSION_2TLS))
+		(void) RELMQ__HTTP_SET(r->easy, PIPEWAIT, 1L); /* for a connection that may carry all calls */
+}
+
+static bool set_up(relmq__http_request *r)
+{
+	CURL *e = r->easy;
+	const relmq__consumer_queue *q = r->site->calls->queue;
+	return set_callbacks(r) && RELMQ__HTTP_SET(e, URL, q->handler.url) &&
+	    RELMQ__HTTP_SET(e, ACCEPT_ENCODING, "identity") && RELMQ__HTTP_SET(e, POST, 1L) &&
+	    RELMQ__HTTP_SET(e, HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1) &&
+	    RELMQ__HTTP_SET(e, SUPPRESS_CONNECT_HEADERS, 1L) &&
+	    RELMQ__HTTP_SET(e, CONNECTTIMEOUT_MS, (long) relmq__earlier(q->handler_timeout_ms, CONNECT_MS)) &&
+	    RELMQ__HTTP_SET(e, VERBOSE, 1L); /* the output goes to on_debug only */
+}
+
+relmq__http_request *relmq__http_request_new(relmq__http_site *site, size_t slot)
+{
+	relmq__http_request *r = calloc(1, sizeof(*r));
+	if (r == NULL)
+		return NULL;
+	r->site = site;
+	r->multi = relmq__http_pool_multi(&site->pool, slot);
+	r->easy = relmq__http_new(site->tls);
+	if (r->multi == NULL || r->easy == NULL || !set_up(r)) {
+		relmq__http_request_free(r);
+		return NULL;
+	}
+	if (site->calls->pace->concurrency > 0)
+		set_up_for_many(r);
+	return r;
+}
+
+void relmq__http_request_free(relmq__http_request *r)
+{
+	if (r->headers != NULL)
+		relmq__http_request_stop(r);
+	curl_easy_cleanup(r->easy);
+	relmq__http_answer_free(&r->answer);
+	free(r);
+}
+
+/* --- one message ------------------------------------------------------------------------------ */
+
+static bool build_headers(relmq__http_request *r)
+{
+	r->headers = curl_slist_append(NULL, "Expect:"); /* no 100-continue */
+	r->edition = r->site->edition;
+	bool ok = r->headers != NULL;
+	for (const struct curl_slist *own = r->site->headers; ok && own != NULL; own = own->next)
+		ok = curl_slist_append(r->headers, own->data) != NULL;
+	return ok && relmq__http_headers_of(&r->headers, r->delivery);
+}
+
+/* Without POSTFIELDS, libcurl asks on_read() for the body. */
+bool relmq__http_request_start(relmq__http_request *r)
+{
+	size_t len = r->delivery->msg->body.len;
+	const void *body =
+	    r->delivery->body.place != RELMQ__BODY_IN_FILE ? relmq_delivery_body(r->delivery, &len) : NULL;
+	relmq__http_answer_reset(&r->answer);
+	r->text[0] = '\0';
+	r->offset = 0;
+	r->sent = r->cert_refused = false;
+	set_connecting(r, true);
+	if (build_headers(r) && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
+	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
+	    RELMQ__HTTP_SET(r->easy, POSTFIELDSIZE_LARGE, (curl_off_t) len) &&
+	    RELMQ__HTTP_SET(r->easy, POSTFIELDS, body) && curl_multi_add_handle(r->multi, r->easy) == CURLM_OK)
+		return true;
+	relmq__http_request_stop(r);
+	return false;
+}
+
+void relmq__http_request_stop(relmq__http_request *r)
+{
+	(void) curl_multi_remove_handle(r->multi, r->easy);
+	(void) curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, NULL);
+	curl_slist_free_all(r->headers);
+	r->headers = NULL;
+	set_connecting(r, false);
+}
+
+/* libcurl repeats such a request itself, but only a limited number of times in the life of a handle. */
+bool relmq__http_request_was_stale(const relmq__http_request *r, CURLcode result)
+{
+	long made = 1;
+	(void) curl_easy_getinfo(r->easy, CURLINFO_NUM_CONNECTS, &made);
+	return made == 0 && r->answer.header_bytes == 0 &&
+	    (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR || result == CURLE_GOT_NOTHING);
+}
