@@ -20,6 +20,7 @@ typedef struct plan {
 	step *steps;
 	size_t count;
 	int64_t version;
+	int additions_missing;
 } plan;
 
 /** The comparison of one table. */
@@ -43,6 +44,8 @@ static relmq_code add_series(relmq__db *db, const relmq__migrations *series, pla
 	char sql[128];
 	(void) snprintf(sql, sizeof(sql), "SELECT MAX(version) FROM %s", series->table);
 	relmq_code code = relmq__db_number(db, sql, 0, last, err);
+	if (series == &relmq__additions && *last < series->count && (code == RELMQ_OK || !is_hidden(err)))
+		p->additions_missing = series->count - (int) *last;
 	if (code != RELMQ_OK && err->native != ER_NO_SUCH_TABLE && err->native != ER_BAD_FIELD_ERROR && !is_hidden(err))
 		return code;
 	for (const relmq__migration *m = series->items; m < series->items + series->count; m++) {
@@ -117,6 +120,19 @@ static void recognize(visit *v)
 	}
 }
 
+/* Appends what follows the column's type, with the last default that a recorded migration has given it. */
+static void add_traits(visit *v, const relmq__ddl_element *column)
+{
+	relmq__ddl_text rest = column->rest, first = relmq__ddl_after(rest, "DEFAULT"), last = first;
+	for (const step *s = v->create; s < v->end; s = step_after(v, s))
+		if (s->is.kind == RELMQ__DDL_DEFAULT && s->recorded &&
+		    relmq__ddl_same(relmq__ddl_after(s->is.body, "COLUMN"), column->name))
+			last = relmq__ddl_after(s->is.body, "DEFAULT");
+	int before = (int) (first.at - rest.at);
+	relmq__buf_addf(&v->clauses, "%.*s%.*s%.*s", before, rest.at, TEXT(last), rest.len - before - first.len,
+	    first.at + first.len);
+}
+
 static void compare_column(visit *v, const step *s, const relmq__ddl_element *needed)
 {
 	relmq__ddl_element found;
@@ -137,8 +153,9 @@ static void compare_column(visit *v, const step *s, const relmq__ddl_element *ne
 	} else if (lost != NULL) {
 		bool plain = relmq__ddl_is(needed->type, "JSON"); /* MariaDB shows that type as longtext */
 		relmq__buf_addf(and_then(&v->out->mendable), "has %.*s without %s", TEXT(needed->name), lost);
-		relmq__buf_addf(and_then(&v->clauses), "MODIFY %.*s %.*s%.*s", TEXT(needed->name),
-		    TEXT(plain ? needed->type : found.type), TEXT(needed->rest));
+		relmq__buf_addf(and_then(&v->clauses), "MODIFY %.*s %.*s", TEXT(needed->name),
+		    TEXT(plain ? needed->type : found.type));
+		add_traits(v, needed);
 	}
 }
 
@@ -223,8 +240,8 @@ static void compare_elements(visit *v)
 	compare_engine(v);
 	for (const step *s = v->create; s < v->end; s = step_after(v, s)) {
 		relmq__ddl_text body = s->is.body;
-		for (relmq__ddl_element e;
-		     s->is.kind != RELMQ__DDL_ROWS && is_in_force(v, s) && relmq__ddl_next_element(&body, &e);) {
+		bool defines = s->is.kind != RELMQ__DDL_ROWS && s->is.kind != RELMQ__DDL_DEFAULT && is_in_force(v, s);
+		for (relmq__ddl_element e; defines && relmq__ddl_next_element(&body, &e);) {
 			if (e.kind == RELMQ__DDL_COLUMN)
 				compare_column(v, s, &e);
 			else if (e.kind == RELMQ__DDL_KEY)
@@ -369,6 +386,7 @@ relmq_code relmq__schema_compare(
 	free(p.steps);
 	if (code == RELMQ_OK) {
 		db->class = RELMQ__DB_OK;
+		out->additions_missing = p.additions_missing;
 		return code;
 	}
 	relmq__differences_free(out);

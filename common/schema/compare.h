@@ -20,6 +20,7 @@ typedef struct relmq__difference {
 typedef struct relmq__differences {
 	relmq__difference *items; /* in the order of the migrations */
 	size_t count;
+	int additions_missing; /* not applied yet, which is no difference; 0 also if the account may not see that */
 } relmq__differences;
 
 /** One round trip for each table. A database that is newer than `versions` has no differences. `out` is empty after a

@@ -136,6 +136,8 @@ relmq__ddl_statement relmq__ddl_statement_of(const char *sql, size_t len)
 		s.kind = RELMQ__DDL_ROWS;
 	}
 	s.table = relmq__ddl_next(&rest);
+	if (s.kind == RELMQ__DDL_ALTER && accept(&rest, "ALTER"))
+		s.kind = RELMQ__DDL_DEFAULT;
 	if (s.kind == RELMQ__DDL_VIEW || s.kind == RELMQ__DDL_ROWS)
 		(void) skip_past(&rest, s.kind == RELMQ__DDL_VIEW ? "AS" : "VALUES");
 	s.body = s.kind == RELMQ__DDL_TABLE ? inside(relmq__ddl_next(&rest)) : rest;

@@ -23,7 +23,14 @@ relmq__ddl_text relmq__ddl_after(relmq__ddl_text text, const char *word);
 bool relmq__ddl_has(relmq__ddl_text text, const char *word);
 
 typedef struct relmq__ddl_statement {
-	enum { RELMQ__DDL_OTHER, RELMQ__DDL_TABLE, RELMQ__DDL_VIEW, RELMQ__DDL_ALTER, RELMQ__DDL_ROWS } kind;
+	enum {
+		RELMQ__DDL_OTHER,
+		RELMQ__DDL_TABLE,
+		RELMQ__DDL_VIEW,
+		RELMQ__DDL_ALTER,
+		RELMQ__DDL_DEFAULT, /* ALTER COLUMN name SET DEFAULT value */
+		RELMQ__DDL_ROWS
+	} kind;
 	relmq__ddl_text text, table;
 	relmq__ddl_text body;    /* the list of elements, the view's SELECT, or the rows after VALUES */
 	relmq__ddl_text options; /* of a table */

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "db/server.h"
+#include "schema/default_id.h"
 #include "schema/migrate_lock.h"
 
 enum {
@@ -70,15 +71,22 @@ static bool is_there_already(const relmq__db *db)
 	return number == ERROR_DUPLICATE_COLUMN || number == ERROR_DUPLICATE_KEY_NAME;
 }
 
-static relmq_code apply(const relmq__migrate_lock *lock, const char *table, const relmq__migration *m, relmq_error *err)
+static relmq_code run(relmq__db *db, relmq__ddl_statement s, relmq__mend_note *note, relmq_error *err)
+{
+	if (s.kind == RELMQ__DDL_DEFAULT)
+		return relmq__default_id_replace(db, s.text, note, err);
+	relmq_code code = relmq__db_exec(db, s.text.at, (size_t) s.text.len, NULL, err);
+	return code == RELMQ_EDB && is_there_already(db) ? RELMQ_OK : code;
+}
+
+static relmq_code apply(const relmq__migrate_lock *lock, const char *table, const relmq__migration *m,
+    relmq__mend_note *note, relmq_error *err)
 {
 	relmq__db *db = lock->db;
 	relmq_code code = relmq__migrate_lock_renew(lock, err);
 	const char *at = m->sql;
 	for (const char *end; code == RELMQ_OK && (end = strstr(at, ";\n")) != NULL; at = end + 2) {
-		code = relmq__db_exec(db, at, (size_t) (end - at), NULL, err);
-		if (code == RELMQ_EDB && is_there_already(db))
-			code = RELMQ_OK;
+		code = run(db, relmq__ddl_statement_of(at, (size_t) (end - at)), note, err);
 		if (code == RELMQ_OK)
 			code = relmq__migrate_lock_renew(lock, err);
 	}
@@ -87,8 +95,8 @@ static relmq_code apply(const relmq__migrate_lock *lock, const char *table, cons
 	return code;
 }
 
-static relmq_code advance(
-    const relmq__migrate_lock *lock, const relmq__migrations *series, int target, relmq__span *span, relmq_error *err)
+static relmq_code advance(const relmq__migrate_lock *lock, const relmq__migrations *series, int target,
+    relmq__mend_note *note, relmq__span *span, relmq_error *err)
 {
 	bool table_missing = false;
 	relmq_code code = read_version(lock->db, series, &span->from, &table_missing, err);
@@ -97,7 +105,7 @@ static relmq_code advance(
 		const relmq__migration *m = &series->items[i];
 		if (m->version <= span->from || m->version > target)
 			continue;
-		code = apply(lock, series->table, m, err);
+		code = apply(lock, series->table, m, note, err);
 		if (code == RELMQ_OK)
 			span->to = m->version;
 	}
@@ -151,11 +159,11 @@ relmq_code relmq__migrate_to(relmq__db *db, const relmq__migrations *versions, i
 	if (differs)
 		code = mend(&lock, versions, note, &left, err);
 	if (code == RELMQ_OK)
-		code = advance(&lock, versions, target, &done->versions, err);
+		code = advance(&lock, versions, target, note, &done->versions, err);
 	if (code == RELMQ_OK && done->versions.from > versions->count)
 		code = refuse_newer(db, done->versions.from, err);
 	if (code == RELMQ_OK)
-		code = advance(&lock, &relmq__additions, relmq__additions.count, &done->additions, err);
+		code = advance(&lock, &relmq__additions, relmq__additions.count, note, &done->additions, err);
 	relmq__migrate_lock_release(&lock);
 	if (code == RELMQ_OK && left.code != RELMQ_OK && err != NULL)
 		*err = left;

@@ -4,8 +4,8 @@
  * So a version above RELMQ__SCHEMA_BASE is applied only by `relmq migrate --to VERSION`.
  *
  * ADDITIONS (common/schema/additions, counted in relmq_schema_addition). Older programs keep running beside them: an
- * addition is a new table or view, or a nullable, invisible column. Every `relmq migrate` applies them. No program
- * needs an addition to start: code that uses one asks relmq__schema_has() first.
+ * addition is a new table or view, a nullable, invisible column, or a new default. Every `relmq migrate` applies them.
+ * No program needs an addition to start: code that uses one asks relmq__schema_has() first.
  *
  * Every statement must be harmless when it runs again, also after later statements have run. */
 #ifndef RELMQ_SCHEMA_SCHEMA_H

@@ -1,6 +1,7 @@
 list(APPEND relmq_library_sources
     common/schema/compare.c
     common/schema/ddl.c
+    common/schema/default_id.c
     common/schema/fit.c
     common/schema/mend.c
     common/schema/migrate.c
@@ -22,4 +23,5 @@ relmq_embed_migrations(relmq_schema_c additions relmq_schema_addition
     common/schema/additions/0005_minute.sql
     common/schema/additions/0006_message_saga.sql
     common/schema/additions/0007_message_check.sql
-    common/schema/additions/0008_message_repair.sql)
+    common/schema/additions/0008_message_repair.sql
+    common/schema/additions/0009_ids_in_time_order.sql)

@@ -177,11 +177,41 @@ class SideBySide(Case):
     test_version_7 = into_version_7_and_back_under_traffic if FIRST else in_version_7_under_traffic
 
 
+class DefaultIds(Case):
+    def expect_release_at_ease(self):
+        """Its migrate changes nothing, its status is content, and its daemons pass on rows with the new default."""
+        definition = self.sql("SHOW CREATE TABLE message_outbox")
+        self.migrate(OLD)
+        self.assertEqual(self.sql("SHOW CREATE TABLE message_outbox"), definition)
+        self.sql("DELETE FROM message_inbox; INSERT INTO message_outbox (routing_key, payload)"
+                 " VALUES ('work', '{}'), ('work', '{}')")
+        running = self.daemons(OLD)
+        self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE msg_id LIKE '________-____-7___-8___-____________'", 2)
+        self.call(OLD / "relmq", "status", *([] if FIRST else ["--problems"]))
+        self.stop(*running)
+
+    def test_rise_with_time_under_the_release(self):
+        handler = {"kind": "sql", "statements": ["DO 0"]}
+        self.configure({"consumer": {"queues": [{"queue": "work", "handler": handler}]}})
+        self.migrate(OLD)
+        self.call(OLD / "relmq-dlx", "declare")
+        self.migrate(NEW)
+        self.expect_release_at_ease()
+        if not FIRST:
+            self.call(OLD / "relmq", "migrate", "--config", "owner.json", "--to", "7", "--indexes", "needed")
+            self.expect_release_at_ease()
+            self.sql("ALTER TABLE message_outbox ALTER msg_id SET DEFAULT (UUID());"
+                     "DELETE FROM relmq_schema_addition WHERE version >= 9")
+            self.migrate(NEW)  # this time after version 7
+            self.expect_release_at_ease()
+
+
 class Tables(Case):
     def test_keep_their_visible_columns(self):
         self.migrate(OLD)
         tables = tuple(self.sql("SHOW TABLES").split())
-        columns = ("SELECT table_name, column_name, column_type, is_nullable, column_default"
+        columns = ("SELECT table_name, column_name, column_type, is_nullable,"
+                   " IF((table_name, column_name) = ('message_outbox', 'msg_id'), 'see DefaultIds', column_default)"
                    f" FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name IN {tables}"
                    " AND extra NOT LIKE '%INVISIBLE%' ORDER BY table_name, ordinal_position")
         before = self.sql(columns)
