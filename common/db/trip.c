@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/loops.h"
@@ -12,6 +14,9 @@ enum {
 	TEXT_BYTES = 1 << 20,   /* a longer text is no faster */
 	TEXT_STATEMENTS = 2000, /* the server frees a statement's memory only at the end of the text */
 	HEAD_ROOM = 64,
+	PACE_RESULTS = 8,
+	NAP_LEAST_US = 300,
+	NAP_MOST_US = 2000,
 	WORTH_SWITCHING = 4 /* statements; switching on and off takes two round trips */
 };
 
@@ -103,18 +108,31 @@ static relmq_code fail_next(relmq__db *db, const relmq__trip *trip, relmq_error 
 	return relmq__db_fail_statement(db, trip->sql.data + r->from, r->to - r->from, err);
 }
 
+/* The server sends each result by itself, and waking the client for one costs both sides a good part of a quick
+ * statement. So the client sleeps for half the time that the results `left` will take at the present pace. */
+static void let_results_gather(size_t left, int64_t *since_us)
+{
+	int64_t nap_us = (relmq__now_us() - *since_us) * (int64_t) left / PACE_RESULTS / 2;
+	if (nap_us >= NAP_LEAST_US)
+		(void) nanosleep(&(struct timespec){ 0, relmq__earlier(nap_us, NAP_MOST_US) * 1000 }, NULL);
+	*since_us = relmq__now_us();
+}
+
 /* Runs the statements up to `last`, which takes all results that are left. */
 static relmq_code run_text(relmq__db *db, relmq__trip *trip, size_t last, relmq_error *err)
 {
 	size_t from = trip->results[trip->done].from;
 	relmq_code code = relmq__db_send(db, trip->sql.data + from, trip->results[last].to - from, err);
-	for (int more = 0; code == RELMQ_OK && more == 0;) {
+	int64_t since_us = relmq__now_us();
+	for (int more = 0, results = 1; code == RELMQ_OK && more == 0; results++) {
 		relmq__trip_result *r = &trip->results[trip->done];
 		bool has_rows;
 		if (!read_result(db->mysql, r, &has_rows))
 			return fail_next(db, trip, err);
 		trip->done += trip->done < last && !(has_rows && r->kind == RELMQ__TRIP_CALL);
 		bool is_short = trip->results + last != r && !mysql_more_results(db->mysql);
+		if (results % PACE_RESULTS == 0)
+			let_results_gather(last - trip->done, &since_us);
 		relmq__db_announce_wait(db);
 		more = mysql_next_result(db->mysql);
 		if (more > 0)
