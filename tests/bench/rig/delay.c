@@ -1,6 +1,10 @@
 /* delay.c - see delay.h. One thread waits in ppoll(), whose time-out is the timer: for a dozen sockets that takes fewer
  * system calls than epoll with a timerfd. Bytes are held from the time at which the kernel got them, so a proxy that
- * wakes late adds nothing. */
+ * wakes late adds nothing.
+ *
+ * The database answers several statements with one small packet each, and a wake-up for each would cost more than the
+ * statement. So its socket is not read while a small piece of it waits. A read has the time of its newest packet: the
+ * end of an answer is on time, and its beginning may be late. */
 #include "delay.h"
 
 #include <errno.h>
@@ -17,7 +21,7 @@
 #include "basics.h"
 #include "loopback.h"
 
-enum { ENDS_MAX = 512, READ_MAX = 1 << 17, QUEUED_MAX = 1 << 24, LOOK_US = 100000 };
+enum { ENDS_MAX = 512, READ_MAX = 1 << 17, SMALL = 1 << 12, QUEUED_MAX = 1 << 24, LOOK_US = 100000 };
 
 typedef struct piece {
 	struct piece *next;
@@ -30,6 +34,7 @@ typedef struct piece {
 typedef struct end {
 	int fd;
 	bool counted;  /* a client of the database */
+	bool gathered; /* the database itself */
 	bool answered; /* it was written to since it last sent something */
 	bool ended;    /* nothing more comes from it */
 	bool full;     /* it takes no more for now */
@@ -49,13 +54,13 @@ struct bench_delay {
 	char buffer[READ_MAX];
 };
 
-static void add_end(bench_delay *d, int fd, bool counted)
+static void add_end(bench_delay *d, end e)
 {
 	int on = 1;
 	if (d->count == ENDS_MAX)
 		bench_die("the proxy has more than %d connections", ENDS_MAX / 2);
-	(void) setsockopt(fd, SOL_SOCKET, SO_TIMESTAMP, &on, sizeof(on));
-	d->ends[d->count++] = (end){ .fd = fd, .counted = counted };
+	(void) setsockopt(e.fd, SOL_SOCKET, SO_TIMESTAMP, &on, sizeof(on));
+	d->ends[d->count++] = e;
 }
 
 static void drop_first(end *e)
@@ -131,13 +136,19 @@ static bool pass_on(bench_delay *d, end *to, int64_t now_us)
 	return true;
 }
 
+static bool may_read(const end *from, const end *to)
+{
+	bool small_piece_waits = to->first != NULL && to->last->len < SMALL;
+	return !from->ended && to->queued < QUEUED_MAX && !(from->gathered && small_piece_waits);
+}
+
 /* Fills `fds` with the ends and then the listeners, and waits for one of them or for the next piece that is due. */
 static void await_work(const bench_delay *d, struct pollfd *fds)
 {
 	int64_t now_us = bench_wall_us(), wait_us = LOOK_US;
 	for (size_t i = 0; i < d->count; i++) {
 		const end *e = &d->ends[i];
-		int events = (!e->ended && d->ends[i ^ 1].queued < QUEUED_MAX ? POLLIN : 0) | (e->full ? POLLOUT : 0);
+		int events = (may_read(e, &d->ends[i ^ 1]) ? POLLIN : 0) | (e->full ? POLLOUT : 0);
 		fds[i] = (struct pollfd){ events != 0 ? e->fd : -1, (short) events, 0 };
 		if (e->first != NULL && !e->full && e->first->came_us + d->one_way_us - now_us < wait_us)
 			wait_us = e->first->came_us + d->one_way_us - now_us;
@@ -163,8 +174,8 @@ static void step(bench_delay *d)
 	for (size_t i = 0; i < BENCH_ROUTES; i++) {
 		if (fds[count + i].revents == 0)
 			continue;
-		add_end(d, bench_accept(d->listeners[i]), i == BENCH_TO_DATABASE);
-		add_end(d, bench_dial(d->ports[i]), false);
+		add_end(d, (end){ .fd = bench_accept(d->listeners[i]), .counted = i == BENCH_TO_DATABASE });
+		add_end(d, (end){ .fd = bench_dial(d->ports[i]), .gathered = i == BENCH_TO_DATABASE });
 	}
 }
 
