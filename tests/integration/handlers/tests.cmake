@@ -22,3 +22,5 @@ add_test(NAME integration.services
 set_tests_properties(integration.services PROPERTIES
     LABELS integration FIXTURES_REQUIRED stack TIMEOUT 900 WORKING_DIRECTORY ${CMAKE_CURRENT_LIST_DIR}
     ENVIRONMENT "${services_environment}")
+
+include(${CMAKE_CURRENT_LIST_DIR}/calls/tests.cmake)

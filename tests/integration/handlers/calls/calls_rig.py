@@ -1,0 +1,118 @@
+"""A consumer whose queue `work` has `concurrency`, with its service, and with gates to both servers. Message N of key K
+has the id K.N."""
+
+import json
+import secrets
+import socket
+from unittest import mock
+
+import pymysql
+from rig import ENV, Case, manage
+from service import Gate, Service
+
+QUEUES = ("work", "work.undo", "next")
+
+
+def ids(keys, numbers=(0,)):
+    return [f"k{key:04}.{n:04}" for n in numbers for key in keys]
+
+
+def done(_call):
+    return 200
+
+
+class Calls(Case):
+    kind = "http"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.dlx = {"queues": [{"queue": queue, "tiers": ["100ms"]} for queue in QUEUES]}
+        # With a delivery limit, redelivered messages keep their place.
+        manage("PUT", f"policies/{cls.name}/order",
+               {"pattern": "^work$", "apply-to": "queues", "definition": {"delivery-limit": 100}})
+        cls.call({"dlx": cls.dlx}, "relmq-dlx", "declare")
+        cls.db = cls.enterClassContext(cls.session())
+
+    @classmethod
+    def session(cls):
+        return pymysql.connect(unix_socket=ENV["RELMQ_MYSQL_SOCKET"], user=ENV["RELMQ_MYSQL_ADMIN_USER"],
+                               password=ENV["RELMQ_MYSQL_ADMIN_PASSWORD"], database=cls.name, autocommit=True)
+
+    def ask(self, sql, *values, session=None):
+        with (session or self.db).cursor() as cursor:
+            cursor.execute(sql, values or None)
+            return [row[0].decode() if isinstance(row[0], bytes) else row[0] for row in cursor.fetchall()]
+
+    def setUp(self):
+        self.inbox = secrets.token_hex(4)
+        self.service = Service(self.kind)
+        self.database, self.broker = Gate(ENV["RELMQ_MYSQL_PORT"]), Gate(ENV["RELMQ_AMQP_PORT"])
+        for listener in self.service, self.database, self.broker:
+            self.addCleanup(listener.close)
+        self.ask("DELETE FROM message_outbox")
+        self.ask("DELETE FROM relmq_consumer")
+
+    def configure(self, concurrency, consumer=None, alerts=None, handler=None, **keys):
+        queue = {"queue": "work", "name": self.inbox, "handler": self.service.handler() | (handler or {}),
+                 "handler_timeout": "10m"} | ({"concurrency": concurrency} if concurrency else {}) | keys
+        self.config = {"consumer": {"queues": [queue], "report_interval": "100ms"} | (consumer or {}), "dlx": self.dlx,
+                       "alerts": {"growing_interval": "200ms"} | (alerts or {})}
+
+    def start(self):
+        with mock.patch.dict(ENV, RELMQ_MYSQL_PORT=str(self.database.port), RELMQ_AMQP_PORT=str(self.broker.port)):
+            self.process = self.spawn(self.config, "relmq-consumer")
+        self.addCleanup(self.end, self.process)
+
+    def end(self, process):
+        """After a failure, the next test must not get this one's messages."""
+        if process.poll() is None:
+            process.kill()
+            process.wait()
+            print(process.log()[-3000:])
+            for queue in "work", "work.parked":
+                manage("DELETE", f"queues/{self.name}/{queue}")
+            self.call({"dlx": self.dlx}, "relmq-dlx", "declare")
+
+    def put(self, msg_ids, queue="work", size=2, headers=None, reply_to=None):
+        """Returns when the broker has the messages."""
+        properties = json.dumps({"reply_to": reply_to}) if reply_to else None
+        rows = ",".join(self.db.escape((msg_id, msg_id.split(".")[0]))[:-1] + ", @q, @h, @p, REPEAT('x', @n))"
+                        for msg_id in msg_ids)
+        self.ask("SET @q = %s, @h = %s, @p = %s, @n = %s", queue, json.dumps(headers or {}), properties, size)
+        self.ask(f"INSERT INTO message_outbox (msg_id, business_key, routing_key, headers, properties, payload)"
+                 f" VALUES {rows}")
+        self.until(lambda: self.ask("SELECT COUNT(*) FROM message_outbox WHERE status <> 1 AND routing_key = @q"), [0])
+
+    def marked(self):
+        return self.ask("SELECT msg_id FROM message_inbox WHERE consumer = %s AND state = 1 ORDER BY 1", self.inbox)
+
+    def until_open(self, count):
+        self.until(lambda: len(self.service.open), count)
+
+    def until_disconnected(self):
+        """Also the connections that the service has not accepted yet must end. They come before a new one."""
+        with socket.create_connection(("127.0.0.1", self.service.port)) as last:
+            self.until(lambda: [link.get_extra_info("peername") for link in self.service.links.copy()],
+                       [last.getsockname()])
+
+    def lock_waits(self):
+        with self.db.cursor() as cursor:
+            cursor.execute("SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_waits'")
+            return int(cursor.fetchone()[1])
+
+    def status(self):
+        return json.loads(self.call(self.config, "relmq", "status", "--json"))
+
+    def bottleneck(self):
+        reports = self.ask("SELECT report FROM relmq_consumer WHERE queue = 'work'")
+        return json.loads(reports[0]).get("bottleneck", {}).get("cause") if reports else None
+
+    def finish(self, msg_ids):
+        """Lets all calls succeed. Each message must then be done, each key in order, and nothing be left."""
+        self.service.follow(done)
+        self.until(lambda: set(msg_ids) - set(self.marked()), set())
+        self.stop(self.process)
+        self.assertEqual(self.service.overlaps, [])
+        self.assertEqual(sorted(self.service.ids(200), key=lambda msg_id: msg_id.split(".")[0]), sorted(msg_ids))
+        self.assertEqual([queue["parked"] for queue in self.status()["queues"]], [0] * len(QUEUES))

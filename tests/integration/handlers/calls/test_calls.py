@@ -1,0 +1,246 @@
+"""`concurrency`, seen from the service. No test depends on how fast anything is."""
+
+import json
+import signal
+import time
+
+from calls_rig import Calls, done, ids
+
+
+class Http(Calls):
+    kills = 6  # more than max_attempts
+
+    def test_as_many_calls_as_concurrency_on_few_sessions(self):
+        messages = ids(range(600), range(3))
+        self.put(messages)
+        self.configure(500)
+        self.start()
+        self.until_open(500)
+        self.until(self.bottleneck, "concurrency")
+        for msg_id in self.service.open_ids()[:3]:
+            self.service.release(msg_id)
+            self.until_open(500)
+        self.finish(messages)
+        self.assertEqual((self.service.most, len(self.service.calls)), (500, len(messages)))
+        self.assertLessEqual(self.database.most, 8)
+
+    def test_the_next_call_of_a_key_waits_for_the_commit(self):
+        first, second = messages = ids([0], range(2))
+        self.put(messages)
+        self.configure(10)
+        self.start()
+        self.until_open(1)
+        with self.session() as locker:
+            locker.begin()
+            self.ask("SELECT 1 FROM message_inbox WHERE consumer = %s AND msg_id = %s FOR UPDATE", self.inbox, first,
+                     session=locker)
+            waits = self.lock_waits()
+            self.service.release(first)
+            self.until(lambda: self.lock_waits() > waits)
+            self.assertEqual(self.service.ids(), [first])
+        self.until(self.service.open_ids, [second])
+        self.assertEqual(self.marked(), [first])
+        self.finish(messages)
+
+    def test_a_hanging_call_delays_only_its_key(self):
+        slow, others = ids([0], range(100)), ids(range(1, 50), range(10))
+        self.put(slow)
+        self.put(others)
+        self.service.follow(lambda call: None if call.id == slow[0] else 200)
+        self.configure(4)
+        self.start()
+        self.until(self.marked, sorted(others))
+        self.assertEqual(self.service.open_ids(), slow[:1])
+        self.until(self.bottleneck, "none")
+        self.config["alerts"]["message_stuck"] = "1ms"
+        self.until(lambda: f"has had {slow[0]} for" in str(self.status()["problems"]))
+        self.finish(slow + others)
+
+    def test_a_call_that_times_out_on_a_quiet_queue_leaves_room_for_others(self):
+        self.put(["hangs.0"])
+        self.configure(50, handler_timeout="1s", max_attempts=100)
+        self.service.follow(lambda call: None if call.key == "hangs" else 200)
+        self.start()
+        self.until(lambda: len(self.service.calls) > 1)
+        self.service.follow(lambda call: None)
+        self.put(others := ids(range(10)))
+        self.until(lambda: self.service.most > 5)
+        self.service.overlaps.clear()  # the service may see the retry before the end of the old connection
+        self.finish(["hangs.0", *others])
+
+    def test_a_held_key_keeps_its_order(self):
+        messages = ids(range(20), range(5))
+        self.put(messages)
+        self.service.follow(lambda call: 500 if call.id.endswith("1") and call.attempt == 1 else
+                            None if call.id.endswith("1") else 200)
+        self.configure(20, on_retry="hold_key")
+        self.start()
+        self.until(self.service.open_ids, ids(range(20), [1]))  # also the retries are open at once
+        self.assertEqual(self.marked(), ids(range(20)))
+        self.finish(messages)
+        self.assertEqual(self.ask("SELECT COUNT(*) FROM message_deferred"), [0])
+
+    def test_each_answer_emits_its_own_messages(self):
+        messages = ids(range(20))
+        self.put(messages)
+        self.configure(20)
+        self.start()
+        self.until_open(20)
+        for msg_id in reversed(messages):
+            self.service.release(msg_id, emit=[{"routing_key": "next", "id": f"{msg_id}/next", "body": msg_id}])
+        self.finish(messages)
+        self.assertEqual(self.ask("SELECT CONCAT(msg_id, ' ', payload) FROM message_outbox WHERE routing_key = 'next'"
+                                  " ORDER BY 1"), [f"{msg_id}/next {msg_id}" for msg_id in messages])
+
+    def test_a_participant_answers_each_command_and_an_undo_waits_for_its_call(self):
+        def send(saga, undo=False):
+            now = str(time.time_ns() // 1000)
+            headers = {"saga-id": saga, "saga-name": "s", "saga-step": "work", "saga-command-us": now}
+            if undo:
+                headers |= {"saga-undoes": f"{saga}/s/work", "saga-command-queue": "work", "saga-undo-us": now}
+            self.put([f"{saga}/s/work" + "/undo" * undo], "work" + ".undo" * undo, headers=headers, reply_to="next")
+
+        def answers():
+            found = map(json.loads, self.ask("SELECT headers FROM message_outbox WHERE routing_key = 'next'"))
+            return sorted((each["saga-id"], each["saga-answer"], each.get("saga-reply", "")) for each in found)
+
+        self.configure(10)
+        queues = self.config["consumer"]["queues"]
+        queues.append(queues[0] | {"queue": "work.undo", "name": f"{self.inbox}.undo", "undoes": "work"})
+        self.config["consumer"]["lease"] = "2s"
+        self.start()
+        for saga in "abc":
+            send(saga)
+        self.until_open(3)
+        send("a", undo=True)
+        send("d", undo=True)
+        self.until(self.service.open_ids, ["a/s/work", "b/s/work", "c/s/work", "d/s/work/undo"])
+        send("d")
+        self.service.release("c/s/work", 422)
+        self.service.release("b/s/work", reply="parcel 7")
+        self.until(answers, [("b", "done", "parcel 7"), ("c", "failed", "")])
+        self.assertNotIn("a/s/work/undo", self.service.ids())
+        self.service.follow(done)
+        self.until(lambda: [each[:2] for each in answers()],
+                   [("a", "done"), ("a", "undone"), ("b", "done"), ("c", "failed"), ("d", "undone")])
+        send("e")
+        self.until(lambda: "e/s/work" in self.marked())
+        self.stop(self.process)
+        self.assertNotIn("d/s/work", self.service.ids())
+
+    def test_a_repair_and_its_original_have_one_effect(self):
+        def repair(key, original):
+            msg_id = f"{key}.".ljust(36, "0")  # as long as a UUID
+            self.put([msg_id], headers={"x-relmq-repair-id": msg_id, "x-relmq-repairs": original,
+                                        "x-relmq-repair-settled-us": 1})
+            return msg_id
+
+        self.configure(10)
+        self.start()
+        self.put(["a.0"])
+        self.until_open(1)
+        repair("c", "a.0")
+        first = repair("b", "b.1")
+        self.until(self.service.open_ids, ["a.0", first])
+        self.put(["b.1", "b.2", "c.1"])
+        self.finish(["a.0", first, "b.2", "c.1"])
+
+    def test_a_stop_finishes_the_open_calls_and_starts_no_more(self):
+        messages = ids(range(60), range(2))
+        self.put(messages)
+        self.configure(50, {"lease": "10m"})  # a claim that is left behind would outlast the test
+        self.start()
+        self.until_open(50)
+        begun = self.service.open_ids()
+        self.process.send_signal(signal.SIGTERM)
+        self.until(lambda: "stopping" in self.process.log())
+        self.service.follow(done)
+        self.assertEqual(self.process.wait(60), 0)
+        self.assertEqual((sorted(self.service.ids()), self.marked()), (begun, begun))
+        self.start()
+        self.finish(messages)
+        self.assertEqual(len(self.service.calls), len(messages))
+
+    def test_a_stop_does_not_wait_for_a_hanging_call_for_ever(self):
+        messages = ids(range(5), range(2))
+        self.put(messages)
+        self.configure(5, {"lease": "1s", "shutdown_timeout": "200ms"})
+        self.start()
+        self.until_open(5)
+        self.process.send_signal(signal.SIGTERM)
+        self.assertIn(self.process.wait(60), (0, 1), self.process.log())
+        self.until_disconnected()
+        self.start()
+        self.finish(messages)
+
+    def test_kills_repeat_only_the_open_calls(self):
+        # Each process finishes a few calls, and finish() finds any of them that comes again. After several kills the
+        # consumer may run messages by themselves.
+        messages = ids(range(600), range(2))
+        self.put(messages)
+        self.configure(500, {"lease": "1s"}, max_attempts=2)
+        for life in range(1, self.kills + 1):
+            self.service.succeed_until(20 * life)
+            self.start()
+            self.until(lambda: len(self.marked()), 20 * life)
+            self.until(lambda: len(self.service.open) >= (500 if life <= 3 else 1))
+            self.process.kill()
+            self.process.wait()
+            self.until_disconnected()
+            if life > 1:  # so that the same messages are open again
+                self.ask("UPDATE message_inbox SET lease_until = NOW(6) WHERE lease_until > NOW(6)")
+        self.start()
+        self.finish(messages)
+        self.assertEqual(self.service.most, 500)
+
+    def test_leases_are_renewed(self):
+        messages = ids(range(200))
+        self.put(messages)
+        self.configure(200, {"lease": "1s"})
+        self.start()
+        self.until_open(200)
+        last, = self.ask("SELECT MAX(lease_until) FROM message_inbox WHERE consumer = %s", self.inbox)
+        self.until(lambda: self.ask("SELECT COUNT(*) FROM message_inbox WHERE consumer = %s AND epoch = 1"
+                                    " AND lease_until > %s + INTERVAL 500000 MICROSECOND", self.inbox, last), [200])
+        self.finish(messages)
+
+    def test_answers_outlast_an_outage_of_the_database(self):
+        messages = ids(range(100), range(2))
+        self.put(messages)
+        self.configure(100, max_attempts=1)
+        self.start()
+        self.until_open(100)
+        self.database.shut = True
+        self.database.cut()
+        self.service.follow(done)
+        refused = self.database.refused
+        self.until(lambda: self.database.refused > refused + 3)
+        self.assertEqual((len(self.service.calls), self.marked()), (100, []))
+        self.database.shut = False
+        self.finish(messages)
+
+    def test_open_calls_outlast_their_channel(self):
+        messages = ids(range(100), range(2))
+        self.put(messages)
+        self.configure(150, {"lease": "2s"}, max_attempts=1)
+        self.start()
+        self.until_open(100)
+        self.broker.cut()
+        self.put(["z.0"])
+        self.until(lambda: "z.0" in self.service.open_ids())  # the other messages have been delivered again
+        self.finish([*messages, "z.0"])
+        self.assertEqual(len(self.service.calls), len(messages) + 1)
+
+    def test_bad_values_are_refused(self):
+        sql = {"kind": "sql", "statements": ["DO 1"]}
+        for keys in [*({"concurrency": bad} for bad in (-1, 10001, 1.5, "many", [2])), {"handler": sql}]:
+            self.configure(2)
+            self.config["consumer"]["queues"][0] |= keys
+            self.assertIn("concurrency", self.call(self.config, "relmq-consumer", "--check-config", status=2))
+        self.configure(10000)
+        self.call(self.config, "relmq-consumer", "--check-config")
+
+
+class Exec(Http):
+    kind = "exec"
+    kills = 1

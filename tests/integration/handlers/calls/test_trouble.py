@@ -1,0 +1,90 @@
+"""What holds a queue of calls back, and what `relmq status` says about it."""
+
+import re
+import urllib.request
+
+from calls_rig import Calls, done, ids
+
+
+class Trouble(Calls):
+    def problems(self):
+        return {problem["name"]: problem["sentence"] for problem in self.status()["problems"]}
+
+    def until_said(self, cause, words):
+        self.until(self.bottleneck, cause)
+        self.until(lambda: bool(re.search(f"bottleneck: for .*{words}", self.call(self.config, "relmq", "status"))))
+
+    def test_busy_calls_are_named_and_are_no_problem(self):
+        messages = ids(range(10))
+        self.put(messages)
+        self.configure(3)
+        self.start()
+        self.until_said("concurrency", "concurrency is 3; raise it")
+        self.assertEqual(set(self.problems()), {"no-consumer"})  # of the other queues
+        serve = self.spawn(self.config | {"serve": {"port": 0}}, "relmq", "serve")
+        self.until(lambda: "listening on" in serve.log())
+        url = re.search(r"http://127.0.0.1:\d+/", serve.log())[0]
+        get = urllib.request.build_opener(urllib.request.ProxyHandler({})).open
+        for path, text in [("", "concurrency is 3"), ("metrics", 'bottleneck{queue="work",cause="concurrency"} 1')]:
+            with get(url + path) as answer:
+                self.assertIn(text, answer.read().decode())
+        self.stop(serve)
+        self.service.follow(done)
+        self.until(self.bottleneck, "none")
+        self.finish(messages)
+
+    def test_a_queue_without_the_key_is_told_to_set_it(self):
+        messages = ids(range(200))
+        self.put(messages)
+        self.configure(None, {"batch_max": 1, "prefetch": 200})
+        self.start()
+        self.until_open(2)
+        for msg_id in self.service.open_ids():
+            self.service.release(msg_id)
+        self.until_said("workers", "consumer.workers is 2; set the queue's concurrency")
+        self.finish(messages)
+        self.assertEqual(self.service.most, 2)
+
+    def test_an_overloaded_service_gets_fewer_calls_and_costs_few_attempts(self):
+        messages = ids(range(200))
+        self.put(messages)
+        self.configure(100, max_attempts=3)
+        self.start()
+        self.until_open(100)
+        self.service.follow(lambda call: 503 if len(self.service.open) > 10 else None)
+        self.service.follow(lambda call: None)
+        self.until_said("overload", r"which gets \d\d? calls at once although the queue's concurrency is 100")
+        self.finish(messages)
+        self.assertLess(sum(call.attempt > 1 for call in self.service.calls), 10)
+
+    def refusal_pauses_the_queue(self, status):
+        messages = ids(range(30))
+        self.put(messages)
+        file = self.folder / "headers"
+        file.write_text("Authorization: Bearer secret-1\n")
+        self.service.follow(lambda call: status if call.token.endswith("1") else 200)
+        self.configure(10, handler={"headers_file": str(file)})
+        self.start()
+        self.until(lambda: f"HTTP {status}" in self.problems().get("queue-paused", ""))
+        self.assertNotIn("secret", str(self.status()) + self.process.log())
+        file.write_text("Authorization: Bearer secret-2\n")
+        self.until(lambda: "queue-paused" in self.problems(), False)
+        self.finish(messages)
+
+    def test_an_expired_token_pauses_the_queue(self):
+        self.refusal_pauses_the_queue(401)
+
+    def test_a_refusal_of_a_proxy_pauses_the_queue(self):
+        self.refusal_pauses_the_queue(407)
+
+    def test_a_service_that_is_down_becomes_a_problem_after_a_while(self):
+        messages = ids(range(3))
+        self.put(messages)
+        self.service.follow(lambda call: 503)
+        self.configure(3, max_attempts=1000)
+        self.start()
+        self.until_said("pause", "HTTP 503")
+        self.assertNotIn("queue-paused", self.problems())
+        self.config["alerts"]["message_stuck"] = "1ms"
+        self.until(lambda: "queue-paused" in self.problems())
+        self.finish(messages)
