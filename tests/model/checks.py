@@ -110,6 +110,36 @@ external("live_claim_is_taken", "a live claim is taken from its worker", "DOUBLE
 external("external_start_not_counted", "starts are not counted", "ENDLESS", "", "START_UNRECORDED", KILLER=1, FAULTS=0)
 external("external_ack_first", "acked before the handler has run", "LOST", "CRASH", "ACK_FIRST")
 
+# --- calls.pml -----------------------------------------------------------------------------------
+
+CALLS = "CRASH CUT OVERLOAD NO_ANSWER"
+
+
+def calls(name, about, promises="LOST STUCK LATE REPEATED NEEDLESS ENDLESS", hazards=CALLS, without=None, **size):
+    add("calls", "calls_" + name, about, promises, hazards, without,
+        {"CONCURRENCY": 2, "KEYED": 0b101, "POISON": 0b000, "KILLER": 0b000, "FAULTS": 3, **size})
+
+
+def calls_without(rule, about, promise, hazards, **size):
+    calls(rule.lower(), about, promise, hazards, rule, **size)
+    calls(rule.lower() + "_control", "... the same size and hazards hold with the rule", promise, hazards, **size)
+
+
+calls("open", "two calls at once, and two messages of a key")
+calls("one_key", "three messages of a key", KEYED=0b111)
+calls("no_kill", "without a kill nothing runs twice", "LOST STUCK LATE DOUBLED", "CUT OVERLOAD NO_ANSWER")
+calls("poison", "the service fails on a message", POISON=0b001, FAULTS=2)
+calls("killer", "a message ends each consumer that runs it", KILLER=0b001, CONCURRENCY=3, FAULTS=1)
+
+calls_without("KEY_FREE_AT_ANSWER", "a key's next call does not wait for the commit", "LATE", "CRASH")
+calls_without("SLOT_FREE_AT_ANSWER", "answered calls do not count against the limit", "REPEATED", "CRASH", KEYED=0b000)
+calls_without("CLAIM_PASSED", "a key goes on past a dead worker's claim", "LATE", "CRASH")
+calls_without("MARK_BY_OWNER", "all claims of the worker are marked together", "LOST", "CRASH")
+calls_without("CLAIM_TWICE", "a redelivered message is claimed while its call is open", "DOUBLED", "CUT")
+calls_without("OVERLOAD_CHARGED", "an overload costs each call an attempt", "NEEDLESS", "OVERLOAD")
+calls_without("NEVER_ALONE", "messages that fail together are never run alone", "ENDLESS", "", POISON=0b011)
+calls_without("KILLER_IN_COMPANY", "a message that was started often is not run alone", "NEEDLESS", "", KILLER=0b001)
+
 # --- saga.pml ------------------------------------------------------------------------------------
 
 ORDINARY = "REFUSAL SLOW"
@@ -182,4 +212,5 @@ saga_without("SERVICE_FORGETS", "a service takes a command after its undo", "LEF
 QUICK = {name for name, check in CHECKS.items() if check["without"]} | {
     "one_relay", "two_relays", "no_retries", "ladder", "held_key", "killer", "external", "external_awake",
     "external_copies", "external_killer"} | {
-    name for name in CHECKS if name.startswith("saga_") and not name.endswith(("_two_faults", "_control"))}
+    name for name in CHECKS
+    if name.startswith(("calls_", "saga_")) and not name.endswith(("_two_faults", "_control"))}

@@ -136,9 +136,9 @@ end:
 	/* consumer/worker/worker.c:drop_stale */
 	:: d_step { worker[w] == HAS && gone[w] -> finish(w) }
 
-	/* consumer/external/external.c:was_started_too_often */
+	/* consumer/external/external.c:may_run */
 	:: d_step { worker[w] == CLAIMED && TOO_OFTEN(w) -> worker[w] = GIVEN_UP }
-	/* consumer/external/external.c:run_claimed */
+	/* consumer/external/calls.c:relmq__calls_step */
 	:: d_step { worker[w] == CLAIMED && !TOO_OFTEN(w) && !killer ->
 		unmarked = state == DONE;
 		assert(!unmarked || !(promises & UNMARKED));
