@@ -1,8 +1,10 @@
 """check.py - finds the messages of a fault run that are lost, doubled, out of order or parked without a reason.
 
 The checker shares no code with relmq. The checker reads the tables of the writers and handlers, the store of the exec
-handler, and the broker's management API."""
+handler, the log of the http service, and the broker's management API."""
 import sqlite3
+
+import check_calls
 
 SHOWN = 10  # examples of each kind
 
@@ -33,7 +35,7 @@ def check_orders(database):
 
 def check_documents(database, store):
     """An external handler may get a message twice, but under one id. A message with two ids is doubled."""
-    written = set(database.ask("SELECT stream, seq FROM written WHERE stream >= 500"))
+    written = set(database.ask("SELECT stream, seq FROM written WHERE stream BETWEEN 500 AND 999"))
     ids, doubled, runs = {}, set(), 0
     for message_id, stream, seq in sqlite3.connect(store).execute("SELECT id, stream, seq FROM runs"):
         runs += 1
@@ -63,13 +65,14 @@ def unexplained_parked(broker, queues):
     return found
 
 
-def judge(database, store):
+def judge(database, store, calls, faults):
     """{"what": [messages]} of everything that must be empty, and numbers that are only told."""
     orders = check_orders(database)
     documents, again = check_documents(database, store)
-    wrong = {}
-    for promise in ("lost", "doubled", "unfounded", "out of order"):
-        wrong[promise] = orders[promise] + documents.get(promise, [])
+    written = database.ask("SELECT stream, seq, says FROM written WHERE stream >= 1000")
+    wrong, told = check_calls.judge({(stream, seq): says for stream, seq, says in written}, calls, faults)
+    for promise in ORDERS:
+        wrong[promise] = orders[promise] + documents.get(promise, []) + wrong[promise]
     count = database.ask("SELECT COUNT(*), SUM(stream < 500), SUM(says = 'late'), SUM(says = 'parks') FROM written")[0]
     numbers = {
         "messages": int(count[0]),
@@ -77,5 +80,6 @@ def judge(database, store):
         "failed twice first": int(count[2]),
         "parked and replayed": int(count[3]),
         "given to the exec handler again, under the same id": again,
+        **told,
     }
     return wrong, numbers

@@ -25,7 +25,7 @@ class Run:
     def __init__(self, world, seed, only):
         self.world = world
         self.begun = time.monotonic()
-        self.faults = []  # {"track", "text", "from", "to", "failed"}, in seconds since the beginning
+        self.faults = []  # {"track", "name", "target", "text", "from", "to", "failed"}, in seconds since the beginning
         self.samples = []  # {"at", "written", "waiting", and the world's CURVES}
         self.done = threading.Event()
         self.tracks = [threading.Thread(target=self._strike, args=(seed, *track), daemon=True)
@@ -44,10 +44,11 @@ class Run:
         for before, fault, target, seconds in faults.plan(seed, track, kinds, self.world, pause):
             if self.world.over.wait(before):
                 return
-            event = {"track": track, "text": fault.text(target, seconds), "from": self.now()}
+            event = {"track": track, "name": fault.name, "target": target, "text": fault.text(target, seconds),
+                     "from": self.now()}
             self.faults.append(event)
             try:
-                fault.strike(self.world, target, seconds)
+                event["target"] = fault.strike(self.world, target, seconds) or target
             except ERRORS as error:
                 event["failed"] = str(error)[-500:]
             event["to"] = self.now()
@@ -91,7 +92,7 @@ def judge(run):
     seen = world.finish(run.tell)
     run.done.set()
     run.sampler.join()
-    wrong, numbers = world.judge()
+    wrong, numbers = world.judge(run)
     return {**wrong, **seen, "ended by itself": world.surprises()}, numbers
 
 

@@ -15,7 +15,7 @@ from rig.servers import ERRORS, Failed, wait_until
 @dataclass(frozen=True)
 class Fault:
     name: str
-    strike: Callable  # (world, target, seconds)
+    strike: Callable  # (world, target, seconds); may return the target that it has chosen
     weight: int = 1
     seconds: tuple = (0, 0)  # the range of the duration
     targets: Callable = lambda world: [""]
@@ -352,6 +352,7 @@ def tracks(world, only=""):
     database = DATABASE + [FULL_DISK] if world.disk.there else DATABASE
     all_tracks = [
         ("programs", (0.5, 4), PROGRAMS),
+        ("calls", (8, 20), world.CALLS),
         ("links", (0.5, 4), LINKS),
         ("database", (4, 12), database),
         ("broker", (4, 12), broker_faults(len(world.broker.nodes))),

@@ -1,13 +1,21 @@
-"""messages.py - the world of the plain fault run: three writers, two relays, and two consumers for each queue."""
+"""messages.py - the world of the plain fault run: four writers, two relays, and two consumers for each queue."""
+import json
 import os
+import signal
+import socket
 import sqlite3
+import time
+from pathlib import Path
 
 import check
+import check_calls
 from faults import Fault
 from rig.servers import Failed
 from world import HERE, PATIENCE_S, PYTHON, World, ladders
 
-WRITERS = ("writer-c", "writer-python", "writer-php")
+WRITERS = ("writer-c", "writer-python", "writer-php", "writer-calls")
+CALLS_A_SECOND = 300  # at most: the slow service must be able to catch up after a fault
+HOLD_S = 8  # at most: other faults may keep the calls from coming
 ORDERS = {
     "queue": "orders",
     "on_retry": "hold_key",
@@ -58,18 +66,36 @@ def replay_some(world, _target, seconds):
         pass
 
 
+def kill_with_open_calls(world: World, _target: str, _seconds: float) -> str:
+    """The service holds its calls until a consumer has all that it may have. Returns the consumer that was killed."""
+    hold, held = Path(world.path("hold")), Path(world.path("held"))
+    held.write_text("{}", encoding="ascii")
+    hold.touch()
+    deadline, calls = time.monotonic() + HOLD_S, {}
+    while max(calls.values(), default=0) < check_calls.CONCURRENCY and time.monotonic() < deadline:
+        if world.over.wait(0.1):
+            break
+        calls = json.loads(held.read_text(encoding="ascii"))
+    target = max(calls, key=calls.__getitem__, default="calls-1")
+    world.programs[target].strike(signal.SIGKILL)
+    hold.unlink()
+    return target
+
+
 class MessageWorld(World):
     UNIT = "messages"
     VERDICTS = ("Nothing lost, doubled or out of order", "Something was lost")
-    CURVES = QUEUES = ("orders", "documents")
+    CURVES = QUEUES = ("orders", "documents", "calls")
     TABLES = ("message_outbox", "message_inbox", "outbox_lease", "effects")
     HANDLERS = ("documents-1", "documents-2")
     PUBLISHERS = ("relay-1", "relay-2")
+    CALLS = [Fault("kill -9 with calls open", kill_with_open_calls)]
     PERSON = [Fault("replay, killed after", replay_some, 1, (0.05, 4))]
 
     def __init__(self, args):
         super().__init__(args.folder, args.build, args.nodes)
         self.effects = Counter(self.database, "effects")
+        self.calls = check_calls.Log(self.path("calls.log"))
         self._prepare(ladders(self.QUEUES))
         if args.one_index:
             self.tool("relmq", "migrate", "--to", "7", "--indexes", "needed")
@@ -83,22 +109,38 @@ class MessageWorld(World):
         self.declare()
 
     def _start_programs(self, rate, dlx):
-        each = str(rate / len(WRITERS))
+        calls = min(rate / len(WRITERS), CALLS_A_SECOND)
         writers = {
             "writer-c": [os.path.join(self.build, "tests/fault/fault-writer")],
             "writer-python": [PYTHON, os.path.join(HERE, "application/writer.py")],
             "writer-php": ["php", os.path.join(HERE, "application/writer.php")],
+            "writer-calls": [PYTHON, os.path.join(HERE, "application/writer.py")],
         }
         for name, command in writers.items():
             port = self._link(f"{name} to database").door(self.database.port)
-            self._run(name, [*command, name, each], RELMQ_MYSQL_PORT=str(port))
+            each = calls if name == "writer-calls" else (rate - calls) / (len(WRITERS) - 1)
+            self._run(name, [*command, name, str(each)], RELMQ_MYSQL_PORT=str(port))
         sink = [PYTHON, os.path.join(HERE, "application/sink.py"), self.path("sink.db"), self.path("mended")]
         documents = {"queue": "documents", "max_attempts": 8, "handler_timeout": "5s",
                      "handler": {"kind": "exec", "command": sink}}
+        url = self._start_service()
         for i in (1, 2):
+            slow = {"queue": "calls", "concurrency": check_calls.CONCURRENCY, "on_retry": "hold_key", "max_attempts": 8,
+                    "handler": {"kind": "http", "url": f"{url}/calls-{i}"}}
+            self._run_daemon(f"calls-{i}", "relmq-consumer", consumer={"queues": [slow]}, dlx=dlx)
             self._run_daemon(f"relay-{i}", "relmq-publisher")
             self._run_daemon(f"orders-{i}", "relmq-consumer", consumer={"queues": [ORDERS]}, dlx=dlx)
             self._run_daemon(f"documents-{i}", "relmq-consumer", consumer={"queues": [documents]}, dlx=dlx)
+
+    def _start_service(self) -> str:
+        """The driver stays bound to the port, so that nothing else can get it while the service is killed."""
+        self.reserved = socket.socket()
+        self.reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        self.reserved.bind(("127.0.0.1", 0))
+        port = self.reserved.getsockname()[1]
+        service = os.path.join(HERE, "application/service.py")
+        self._run("service", [PYTHON, service, str(port), self.folder])
+        return f"http://127.0.0.1:{port}"
 
     def replay(self, *which, killed_after=None):
         with self.hands:
@@ -126,7 +168,7 @@ class MessageWorld(World):
     def sample(self):
         written, rows, deferred = self.count()
         return {"written": int(written), "waiting": rows + deferred, "orders": self.effects.count(),
-                "documents": documents_done(self.path("sink.db"))}
+                "documents": documents_done(self.path("sink.db")), "calls": len(self.calls.read())}
 
     def finish(self, tell):
         for name in WRITERS:
@@ -143,5 +185,6 @@ class MessageWorld(World):
         left = left or self.come_to_rest(0)
         return {"parked without a reason": unexplained, "still unfinished": sorted(left.items())}
 
-    def judge(self):
-        return check.judge(self.database, self.path("sink.db"))
+    def judge(self, run):
+        faults = [fault | {end: run.begun + fault[end] for end in ("from", "to")} for fault in run.faults]
+        return check.judge(self.database, self.path("sink.db"), self.calls.read(), faults)

@@ -13,9 +13,9 @@ CURVE_POINTS = 300
 WIDTH, LEFT, RIGHT = 1100, 90, 20
 RATES, WAITING, TRACK, GAP = 200, 110, 22, 34  # heights
 COLOURS = {"written": "#888888", "orders": "#0072b2", "documents": "#d55e00", "waiting": "#009e73",
-           "done": "#0072b2", "undone": "#d55e00"}
-TRACK_COLOURS = {"programs": "#cc79a7", "links": "#e69f00", "database": "#009e73", "broker": "#d55e00",
-                 "person": "#0072b2"}
+           "calls": "#cc79a7", "done": "#0072b2", "undone": "#d55e00"}
+TRACK_COLOURS = {"programs": "#cc79a7", "calls": "#cc79a7", "links": "#e69f00", "database": "#009e73",
+                 "broker": "#d55e00", "person": "#0072b2"}
 
 
 def write(args, run, wrong, numbers):
@@ -68,11 +68,8 @@ def text(result):
 
 
 def kind(fault):
-    """The fault's text without its target."""
-    words = fault["text"].split(",")[0]
-    if ":" in words:
-        return words.split(":")[0]
-    return " ".join(word for word in words.split() if not word[-1].isdigit() and not word.startswith("writer-"))
+    """The fault's name without the words that lead to its target."""
+    return fault["name"].split(",")[0].removesuffix(":").removesuffix(" of")
 
 
 # --- the picture

@@ -62,7 +62,7 @@ class Check(unittest.TestCase):
         self.sink.commit()
 
     def found(self):
-        wrong, self.numbers = check.judge(self.database, self.store)
+        wrong, self.numbers = check.judge(self.database, self.store, [], [])
         return {what: messages for what, messages in wrong.items() if messages}
 
     def test_nothing(self):
@@ -74,6 +74,10 @@ class Check(unittest.TestCase):
         self.sink.execute("DELETE FROM runs WHERE seq = 3")
         self.sink.commit()
         self.assertEqual(self.found(), {"lost": [(7, 2), (700, 3)]})
+
+    def test_a_message_for_the_service_counts_once(self):
+        self.database.ask("INSERT INTO written VALUES (1000, 1, '', 'test')")
+        self.assertEqual(self.found(), {"lost": [(1000, 1)]})
 
     def test_doubled(self):
         self.effect(7, 3)

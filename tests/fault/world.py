@@ -49,9 +49,11 @@ class World:
     sample()       the counts "written", "waiting" and those of CURVES; cheap enough to be asked every second
     unfinished()   the number of unfinished things by place
     finish(tell)   brings all to rest after the faults; returns {promise: what broke it} of what is seen meanwhile
-    judge()        ({promise: what broke it}, {label: a number that is only told})
+    judge(run)     ({promise: what broke it}, {label: a number that is only told})
     UNIT, CURVES, VERDICTS                          for the report
     QUEUES, TABLES, HANDLERS, PUBLISHERS, PERSON    the targets of faults, and an operator's actions"""
+
+    CALLS = ()  # faults that need calls to be open
 
     def __init__(self, folder, build, nodes):
         self.folder = folder

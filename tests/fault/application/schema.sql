@@ -1,12 +1,14 @@
 -- schema.sql - the tables from which the fault run learns what must have happened.
 --
 -- A message is identified by its stream (its business key) and its number in the stream. Streams up to 499 go to queue
--- `orders`, whose effects are rows of `effects`. The others go to queue `documents`, whose handler has its own store.
+-- `orders`, whose effects are rows of `effects`. Streams up to 999 go to queue `documents`, whose handler has its own
+-- store. The others go to queue `calls`, whose service writes a log.
 
 -- A writer locks the stream's row until COMMIT, so numbers are given in commit order.
 CREATE TABLE streams (stream INT PRIMARY KEY, next_seq BIGINT NOT NULL DEFAULT 1);
 INSERT INTO streams (stream)
     WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 999) SELECT i FROM n;
+INSERT INTO streams (stream) SELECT stream + 1000 FROM streams;
 
 -- Every message that was committed, with what its handler shall say about it (see `says`).
 CREATE TABLE written (

@@ -3,6 +3,7 @@
 
 writer.c and writer.php do the same through relmq/outbox.h and PHP's client. A writer runs until it is stopped, and
 continues from the numbers in the tables. RELMQ_MYSQL_* names the database."""
+import itertools
 import json
 import os
 import random
@@ -12,6 +13,7 @@ import time
 import pymysql
 
 STREAMS, MOST, ROLLED_BACK_ONE_IN = 1000, 20, 20
+CALLS_STREAMS = itertools.cycle(range(STREAMS, 2 * STREAMS, 10))
 
 
 def connect():
@@ -33,28 +35,37 @@ def choose_word():
     return random.choices(["", "late", "parks"], [994, 5, 1])[0]
 
 
+def choose_streams(name: str) -> tuple[str, range, int]:
+    """A queue, its streams, and the number of messages for each. Many calls at once need many streams."""
+    if name == "writer-calls":
+        first = next(CALLS_STREAMS)
+        return "calls", range(first, first + 10), random.randint(1, 2)
+    stream = random.randrange(STREAMS)
+    return "orders" if stream < STREAMS // 2 else "documents", range(stream, stream + 1), random.randint(1, MOST)
+
+
 def write(db, name):
-    """Writes some messages of one stream in one transaction. Returns their count."""
-    stream, count = random.randrange(STREAMS), random.randint(1, MOST)
-    queue = "orders" if stream < STREAMS // 2 else "documents"
+    """Writes some messages in one transaction. Returns their count."""
+    queue, streams, count = choose_streams(name)
+    chosen = f"stream IN ({', '.join(map(str, streams))})"
     with db.cursor() as cursor:
-        cursor.execute("SELECT next_seq FROM streams WHERE stream = %s FOR UPDATE", (stream,))
-        first = cursor.fetchone()[0]
-        cursor.execute("UPDATE streams SET next_seq = next_seq + %s WHERE stream = %s", (count, stream))
-        words = [(first + i, choose_word()) for i in range(count)]
+        cursor.execute(f"SELECT stream, next_seq FROM streams WHERE {chosen} FOR UPDATE")
+        words = [(stream, first + i, choose_word()) for stream, first in cursor.fetchall() for i in range(count)]
+        cursor.execute(f"UPDATE streams SET next_seq = next_seq + {count} WHERE {chosen}")
         cursor.executemany(
             "INSERT INTO written (stream, seq, says, writer) VALUES (%s, %s, %s, %s)",
-            [(stream, seq, word, name) for seq, word in words],
+            [(stream, seq, word, name) for stream, seq, word in words],
         )
         cursor.executemany(
             "INSERT INTO message_outbox (routing_key, business_key, type, payload) VALUES (%s, %s, %s, %s)",
-            [(queue, f"stream-{stream}", word, json.dumps({"stream": stream, "seq": seq})) for seq, word in words],
+            [(queue, f"stream-{stream}", word, json.dumps({"stream": stream, "seq": seq}))
+             for stream, seq, word in words],
         )
     if random.randrange(ROLLED_BACK_ONE_IN) == 0:
         db.rollback()
         return 0
     db.commit()
-    return count
+    return len(words)
 
 
 def main(name, per_second):

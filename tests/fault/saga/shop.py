@@ -133,7 +133,7 @@ class SagaWorld(World):
         self.stop_programs()
         return {"places with parked or unfinished messages": sorted((left or self.come_to_rest(0)).items())}
 
-    def judge(self):
+    def judge(self, _run):
         found = books.read(self.database.ask, self.path("payment.db"), self.path("shipping.db"))
         wrong, numbers = books.find_wrong(found), books.count(found)
         if not any(wrong.values()) and not (numbers["DONE"] and numbers["UNDONE"]):
