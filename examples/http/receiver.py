@@ -51,6 +51,8 @@ def answer_once(db: sqlite3.Connection, key: str, order: dict[str, Any]) -> str:
 
 
 class Server(http.server.ThreadingHTTPServer):
+    request_queue_size = 16  # the queue's concurrency: the consumer may open so many connections at once
+
     def __init__(self, port: int, database: str) -> None:
         super().__init__(("127.0.0.1", port), Receiver)
         self.database = database
@@ -61,7 +63,7 @@ class Server(http.server.ThreadingHTTPServer):
 
 class Receiver(http.server.BaseHTTPRequestHandler):
     server: Server
-    protocol_version = "HTTP/1.1"  # the consumer keeps its connection
+    protocol_version = "HTTP/1.1"  # the consumer keeps its connections
     disable_nagle_algorithm = True  # and does not wait 40 ms for the second half of an answer
 
     def do_POST(self) -> None:
