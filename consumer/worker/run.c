@@ -184,7 +184,10 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 /* The body of a call may have gone back to the file, and a held key needs it. */
 static bool pass_on_call(relmq__worker_context *w, relmq_delivery *d)
 {
-	if (relmq__state_is_final(d->state) || relmq__engine_fetch(w->engine, d))
+	if (relmq__state_is_final(d->state))
+		return pass_on(w, d);
+	relmq__external_renew(&w->external); /* each failure takes a few statements */
+	if (relmq__engine_fetch(w->engine, d))
 		return pass_on(w, d);
 	relmq__outcomes_drop(&w->outcomes, d);
 	return true;

@@ -14,8 +14,8 @@ declare -A group=(
 	[servers]='rabbitmq-server mariadb-server-core|mysql-server-core mariadb-client-core|mysql-client-core
 		curl jq openssl'
 	[python]='python3 python3-pymysql python3-cryptography' # the last lets PyMySQL log in to Oracle's MySQL
-	# servers that do not wait for the disk; the releases, from the history; the time zones of checks
-	[test]='libcriterion-dev libeatmydata1 git tzdata procps'
+	# servers that do not wait for the disk; the releases, from the history; the time zones of checks; HTTP/2
+	[test]='libcriterion-dev libeatmydata1 git tzdata procps nghttp2-server'
 	[examples]='python3-pika python3-pip ca-certificates'
 	[package]='build-essential debhelper lintian git python3'
 	[lint]='clang-format clang-tidy cppcheck shellcheck pyflakes3 mypy git python3'

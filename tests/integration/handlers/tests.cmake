@@ -24,3 +24,4 @@ set_tests_properties(integration.services PROPERTIES
     ENVIRONMENT "${services_environment}")
 
 include(${CMAKE_CURRENT_LIST_DIR}/calls/tests.cmake)
+relmq_calls_test(calls_kindness integration test_kindness test_http2)

@@ -190,3 +190,53 @@ Test(worker_queue, a_delivery_behind_a_waiting_one_is_not_due)
 	cr_assert_str_eq(pick(MAX, 200), "");
 	cr_assert_eq(relmq__worker_queue_due_ms(&queue), 500);
 }
+
+/* --- with concurrency ------------------------------------------------------------------------- */
+
+static relmq_delivery *add_call(const char *id, uint64_t key)
+{
+	relmq_delivery *d = add(id, key);
+	queue.queues[0].concurrent = d->key.one_per_batch = true;
+	return d;
+}
+
+Test(worker_queue, an_open_call_keeps_only_its_key_waiting)
+{
+	add_call("a", 1)->inbox.epoch = 1;
+	(void) add_call("a2", 1);
+	(void) add_call("b", 2);
+	(void) add_call("b2", 2);
+	cr_assert_str_eq(pick(MAX, 0), "b");
+	cr_expect_not(queue.queues[0].wants_more);
+	queue.queues[0].most = 0;
+	cr_assert_str_eq(pick(MAX, 0), "");
+	cr_expect(queue.queues[0].wants_more);
+}
+
+Test(worker_queue, redelivered_calls_share_a_pick_with_their_like)
+{
+	add_call("a", 1)->may_crash = true;
+	(void) add_call("b", 2);
+	add_call("c", 3)->may_crash = true;
+	cr_assert_str_eq(pick(MAX, 0), "a c");
+}
+
+Test(worker_queue, no_call_begins_while_an_isolated_one_waits_for_the_open_ones)
+{
+	add_call("a", 1)->isolated = true;
+	(void) add_call("b", 2);
+	queue.queues[0].busy = true;
+	cr_assert_str_eq(pick(MAX, 0), "");
+	queue.queues[0].busy = false;
+	cr_assert_str_eq(pick(MAX, 0), "a");
+}
+
+Test(worker_queue, a_key_goes_to_the_back_in_its_order)
+{
+	relmq_delivery *a = add("a", 1);
+	(void) add("b", 2);
+	(void) add("a2", 1);
+	(void) add("c", 3);
+	relmq__worker_queue_to_back(&queue, &a, 1);
+	cr_assert_str_eq(pick(MAX, 0), "b c a a2");
+}

@@ -1,0 +1,63 @@
+"""The `http` handler against nghttpd, which speaks nothing but HTTP/2."""
+
+import re
+import socket
+import subprocess
+
+from calls_rig import Calls, ids
+from rig import ENV
+
+
+class Http2(Calls):
+    def setUp(self):
+        super().setUp()
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port = free.getsockname()[1]
+        (self.folder / "hook").write_text("fine")
+        self.log = self.folder / f"{self.inbox}.nghttpd"
+        self.tls = ENV["RELMQ_TLS_DIR"]
+        self.handler = {"url": f"https://localhost:{self.port}/hook", "tls": {"ca_file": f"{self.tls}/ca.pem"}}
+
+    def serve(self):
+        with self.log.open("a") as log:
+            server = subprocess.Popen(["/usr/sbin/nghttpd", "-v", "-a", "127.0.0.1", "-d", self.folder, str(self.port),
+                                       f"{self.tls}/server.key", f"{self.tls}/good.pem"], stdout=log, stderr=log)
+        self.addCleanup(self.enterContext(server).kill)
+        self.until(lambda: "listen" in self.log.read_text())
+        return server
+
+    def seen(self, pattern):
+        return re.findall(pattern, self.log.read_text())
+
+    def test_calls_share_few_connections_and_outlast_a_restart(self):
+        first, large = ids(range(300), range(2)), ids(range(100), [2])
+        self.put(first)
+        server = self.serve()
+        self.configure(128, {"memory": 1_000_000}, handler=self.handler, max_attempts=1)
+        self.start()
+        self.until(self.marked, sorted(first))
+        keys = self.seen(r"idempotency-key: (\S+)")
+        self.assertEqual(sorted(keys, key=lambda msg_id: msg_id.split(".")[0]), sorted(first))
+        self.assertLessEqual(len(set(self.seen(r"\[id=(\d+)\]"))), 2)
+        server.kill()
+        server.wait()
+        self.log.unlink()
+        self.put(large, size=100_000)  # most of the bodies are sent from the file
+        self.until(lambda: "trying again" in self.process.log())
+        self.serve()
+        self.until(self.marked, sorted(first + large))
+        self.stop(self.process)
+        self.assertEqual(sum(map(int, self.seen(r"recv DATA frame <length=(\d+)"))), len(large) * 100_000)
+
+    def test_without_concurrency_http2_is_not_offered(self):
+        self.serve()
+        self.configure(None, handler=self.handler, max_attempts=1000)
+        self.put(["a.0"])
+        self.start()
+        self.until(lambda: "localhost" in self.process.log())
+        self.stop(self.process)
+        self.assertEqual((self.seen("idempotency-key"), self.marked()), ([], []))
+        self.configure(1, handler=self.handler, max_attempts=1000)
+        self.start()
+        self.until(self.marked, ["a.0"])
+        self.stop(self.process)
