@@ -445,7 +445,7 @@ Test(sql_values, a_merged_insert_hides_no_changed_value)
 	for (size_t i = 0; i < COUNT(ds); i++) /* the duplicates fill MariaDB's list of warnings */
 		ds[i] = i + 1 < COUNT(ds) ? deliver("7", "{}", BYTES("{\"a\":1}"))
 		                          : deliver("7", "{}", BYTES("{\"a\":123}"));
-	cr_expect_eq(run_together(h, ds, COUNT(ds), &ran), RELMQ_RETRY);
+	cr_expect_neq(run_together(h, ds, COUNT(ds), &ran), RELMQ_DONE); /* MySQL keeps them all, and rejects */
 	cr_expect_eq(run_together(h, ds, 10, &ran), RELMQ_DONE);
 	cr_expect_eq(ran, 10);
 	for (size_t i = 0; i < COUNT(ds); i++)

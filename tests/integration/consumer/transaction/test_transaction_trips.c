@@ -188,7 +188,7 @@ Test(sql_workers, shared_rows_cause_few_deadlocks)
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT SUM(n) FROM stock") == MESSAGES);
 	int64_t deadlocks = rollbacks() - before;
 	consumer_stop(&p);
-	cr_expect_leq(deadlocks, BATCHES / 6, "%lld", (long long) deadlocks);
+	cr_expect_leq(deadlocks, BATCHES / 8, "%lld", (long long) deadlocks);
 	effects_are(&e, 1, MESSAGES);
 	effects_in_order(&e);
 }
