@@ -34,6 +34,11 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 		SAY("messages have waited for a worker, and consumer.workers is %lld; %s", limit,
 		    remedy_for_workers(s, q->queue));
 		break;
+	case RELMQ__CAUSE_PREFETCH:
+		SAY("the %lld prefetched messages have had too few keys to use all calls; if later messages have other"
+		    " keys, raise consumer.prefetch, or concurrency, which its default follows",
+		    limit);
+		break;
 	case RELMQ__CAUSE_CONCURRENCY:
 		SAY("all calls have been busy, and the queue's concurrency is %lld;"
 		    " raise it if the handler can take more",

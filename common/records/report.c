@@ -7,7 +7,8 @@
 
 #include "base/utf8.h"
 
-const char *const relmq__cause_names[] = { "none", "workers", "concurrency", "overload", "pause", "refusal" };
+const char *const relmq__cause_names[] = { "none", "workers", "prefetch", "concurrency", "overload", "pause",
+	"refusal" };
 
 void relmq__report_counts_add(relmq__report_counts *to, const relmq__report_counts *more)
 {

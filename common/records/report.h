@@ -35,6 +35,7 @@ typedef struct relmq__report_sessions {
 typedef enum relmq__cause { /* of a bottleneck */
 	RELMQ__CAUSE_NONE = 0,
 	RELMQ__CAUSE_WORKERS,     /* messages wait for a worker */
+	RELMQ__CAUSE_PREFETCH,    /* the prefetched messages have fewer keys than calls may be open */
 	RELMQ__CAUSE_CONCURRENCY, /* messages wait for the end of a call */
 	RELMQ__CAUSE_OVERLOAD,    /* the same, while an overloaded service gets fewer calls */
 	RELMQ__CAUSE_PAUSE,       /* the handler has paused the queue */
@@ -46,7 +47,7 @@ extern const char *const relmq__cause_names[RELMQ__CAUSE_REFUSAL + 1];
 typedef struct relmq__report_bottleneck { /* what holds the queue back */
 	relmq__cause cause;
 	int64_t for_ms;
-	int64_t limit;                  /* the value of `workers` or `concurrency`; 0 in a pause */
+	int64_t limit;                  /* `workers`, the prefetch or `concurrency`; 0 in a pause */
 	int64_t allowed;                /* how much of the limit may be used now */
 	char reason[RELMQ_REASON_SIZE]; /* of a pause */
 } relmq__report_bottleneck;

@@ -18,7 +18,8 @@ typedef struct queue_tally {
 	relmq__report_reuse reuse;
 	relmq__pauses pauses;
 	relmq__pressure waiting; /* for a call */
-	size_t concurrency, allowed;
+	relmq__pressure too_few_keys;
+	size_t concurrency, allowed, prefetch;
 } queue_tally;
 
 typedef struct oldest { /* of one worker and queue */
@@ -178,6 +179,15 @@ void relmq__tally_calls(relmq__tally *t, size_t queue, size_t concurrency, size_
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
+void relmq__tally_prefetch(relmq__tally *t, size_t queue, size_t prefetch, bool too_few_keys)
+{
+	queue_tally *q = &t->queues[queue];
+	(void) pthread_mutex_lock(&t->queues_lock);
+	q->prefetch = prefetch;
+	relmq__pressure_set(&q->too_few_keys, too_few_keys, relmq__now_ms());
+	(void) pthread_mutex_unlock(&t->queues_lock);
+}
+
 void relmq__tally_pause(relmq__tally *t, size_t queue, int64_t until_ms, bool refused, const char *reason)
 {
 	queue_tally *q = &t->queues[queue];
@@ -227,6 +237,7 @@ static void read_workers(relmq__tally *t, size_t queue, relmq__report *out)
 static void read_pause_and_calls(const relmq__tally *t, queue_tally *q, relmq__report_bottleneck *b)
 {
 	int64_t now_ms = relmq__now_ms(), calls_ms = relmq__pressure_ms(&q->waiting, now_ms);
+	int64_t keys_ms = relmq__pressure_ms(&q->too_few_keys, now_ms), prefetch = (int64_t) q->prefetch;
 	if (relmq__pauses_last(&q->pauses, atomic_load(&q->done), now_ms)) {
 		relmq__cause cause = q->pauses.refused ? RELMQ__CAUSE_REFUSAL : RELMQ__CAUSE_PAUSE;
 		*b = (relmq__report_bottleneck){ .cause = cause, .for_ms = now_ms - q->pauses.since_ms };
@@ -234,6 +245,8 @@ static void read_pause_and_calls(const relmq__tally *t, queue_tally *q, relmq__r
 	} else if (q->concurrency > 0 && calls_ms >= t->burst_ms) {
 		relmq__cause cause = q->allowed < q->concurrency ? RELMQ__CAUSE_OVERLOAD : RELMQ__CAUSE_CONCURRENCY;
 		*b = (relmq__report_bottleneck){ cause, calls_ms, (int64_t) q->concurrency, (int64_t) q->allowed, "" };
+	} else if (keys_ms >= t->burst_ms) {
+		*b = (relmq__report_bottleneck){ RELMQ__CAUSE_PREFETCH, keys_ms, prefetch, prefetch, "" };
 	}
 }
 

@@ -24,6 +24,8 @@ void relmq__tally_behind(relmq__tally *t, unsigned worker, bool behind);
 /** Notes the calls of a queue. `concurrency` is the key's value, or 0; `allowed` is less while the service is
  *  overloaded. `waiting`: a message could start, but for `allowed`. */
 void relmq__tally_calls(relmq__tally *t, size_t queue, size_t concurrency, size_t allowed, bool waiting);
+/** `too_few_keys`: there is room for more calls, but all of the `prefetch` deliveries wait for their keys. */
+void relmq__tally_prefetch(relmq__tally *t, size_t queue, size_t prefetch, bool too_few_keys);
 /** Notes a pause of a queue, which ends by itself. `refused`: the service refuses the caller. */
 void relmq__tally_pause(relmq__tally *t, size_t queue, int64_t until_ms, bool refused, const char *reason);
 /** True if that is a change. */

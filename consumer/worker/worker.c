@@ -57,6 +57,9 @@ static void report_calls(relmq__worker_context *w, unsigned queue_index)
 	size_t allowed = atomic_load(&c->pace->allowed);
 	bool waiting = w->queue.queues[queue_index].wants_more && c->count >= allowed;
 	relmq__tally_calls(c->tally, queue_index, c->pace->concurrency, allowed, waiting);
+	size_t prefetch = w->engine->queues[queue_index].prefetch;
+	bool nearly_full = w->queue.queues[queue_index].count >= prefetch - prefetch / 8; /* some are on their way */
+	relmq__tally_prefetch(c->tally, queue_index, prefetch, nearly_full && c->count < allowed);
 }
 
 static size_t pick(relmq__worker_context *w)

@@ -33,6 +33,18 @@ class Trouble(Calls):
         self.until(self.bottleneck, "none")
         self.finish(messages)
 
+    def test_a_prefetch_with_too_few_keys_is_named(self):
+        first, later = ids([0], range(20)), ids([1])
+        self.put(first)
+        self.put(later)
+        self.configure(5, {"prefetch": 16})
+        self.start()
+        self.until_said("prefetch", "the 16 prefetched messages have had too few keys")
+        self.assertEqual(self.service.open_ids(), first[:1])
+        self.service.follow(done)
+        self.until(self.bottleneck, "none")
+        self.finish(first + later)
+
     def test_a_queue_without_the_key_is_told_to_set_it(self):
         messages = ids(range(200))
         self.put(messages)
