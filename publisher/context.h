@@ -16,22 +16,19 @@ enum {
 	RELMQ__WINDOWS_MAX = 16 /* with the rows of slow destinations */
 };
 
-enum { RELMQ__NOTICES_MAX = 64 }; /* notices that to_store holds beside the rows; see row.h */
-
 typedef struct relmq__relay {
 	const relmq__settings *settings;
 	relmq__queue *to_wire;           /* relmq__row *, store -> wire */
-	relmq__queue *to_store;          /* relmq__row *, wire -> store */
+	relmq__queue *to_store;          /* an address in relmq__row.news, wire -> store */
 	_Atomic(relmq__queue *) to_wake; /* to_store once it exists, for relmq__relay_stop() */
 	relmq__lease lease;              /* only the store thread uses it, except for stop_ms */
 	atomic_bool stop;                /* asked to drain and return */
 	atomic_bool wire_up;             /* false: no broker, so no row is handed out */
 	atomic_bool wire_quit;           /* tells the wire thread to give back its rows and end */
-	/* Rises when the wire thread gives back a row that must be sent before all rows read so far. The wire thread
-	 * then gives back those rows too. */
+	/* Rises when the wire thread gives back a row that must be sent before all rows read so far, or has news that
+	 * changes their way. The wire thread then gives back those rows too. */
 	_Atomic uint32_t recalls;
 	_Atomic size_t slow_rows, slow_bytes; /* in flight to slow destinations */
-	_Atomic size_t notices;               /* in to_store */
 	relmq__relay_stats stats;
 } relmq__relay;
 

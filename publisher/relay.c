@@ -42,7 +42,7 @@ relmq_code relmq__relay_run(relmq__relay *r, const relmq__settings *settings, re
 	relmq__stats_init(&r->stats);
 	relmq__lease_init(&r->lease, settings->publisher.lease_ms);
 	r->to_wire = relmq__queue_new(room);
-	r->to_store = relmq__queue_new(room + RELMQ__NOTICES_MAX);
+	r->to_store = relmq__queue_new(2 * room); /* outcomes, and as much other news */
 	atomic_store(&r->to_wake, r->to_store);
 	if (r->to_wire == NULL || r->to_store == NULL || start_wire(r, &wire) != 0)
 		return relmq__fail_nomem(err);

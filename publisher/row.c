@@ -15,6 +15,8 @@ relmq__row *relmq__row_new(void)
 		free(row);
 		return NULL;
 	}
+	for (int i = 0; i < RELMQ__NEWS_KINDS; i++)
+		row->news[i] = row;
 	return row;
 }
 

@@ -9,6 +9,21 @@
 #include "mq/sender.h"
 #include "outbox/status.h"
 
+enum { RELMQ__SLOW_PART = 2 }; /* of a connection's window, for a slow destination */
+
+/* A row is in two windows: that of its destination, and that of its exchange. */
+typedef enum relmq__extent { RELMQ__EXACT, RELMQ__EXCHANGE, RELMQ__EXTENTS } relmq__extent;
+
+/* What the wire thread tells the store thread of a row. Until the outcome, the row stays the wire thread's: the store
+ * thread reads only its destination and what it has set itself. */
+typedef enum relmq__news {
+	RELMQ__NEWS_OUTCOME,
+	RELMQ__NEWS_LATE,   /* the row is in flight on the shared connection, which owes a confirm */
+	RELMQ__NEWS_SLOW,   /* the row's destination is the cause of a late confirm */
+	RELMQ__NEWS_SILENT, /* the destination has given no answer for so long that it is paused */
+	RELMQ__NEWS_KINDS
+} relmq__news;
+
 typedef struct relmq__row {
 	relmq__item item; /* must be first: the sender's callback casts the item to the row */
 	relmq__msg *msg;  /* owns all bytes of the item                */
@@ -23,13 +38,18 @@ typedef struct relmq__row {
 	uint8_t status; /* as read */
 	relmq__outcome outcome;
 	uint64_t destination; /* relmq__destination_hash() */
+	/* Each points to the row. The queue to the store thread carries their addresses, and so the kind of news. */
+	struct relmq__row *news[RELMQ__NEWS_KINDS];
 	/* Set by the store thread for the wire thread: */
-	bool silent_probe; /* the destination gave no answer before */
+	bool apart;        /* needs a connection of its destination's own */
+	bool silent_probe; /* the destination is paused for a silence */
+	uint64_t group;    /* the exchange's hash if the destination has not answered; such a group may be endless */
 	/* Set by the wire thread for the store thread: */
-	bool slow;         /* the destination still counts as slow */
-	uint64_t throttle; /* not 0: unsent, since this destination or exchange has its share in flight */
-	bool notice;       /* not a row of the table, but a report that the destination is silent */
+	bool fast;   /* the answer shows that a slow destination has recovered */
+	bool unsent; /* the destination has its share in flight, or no connection */
 	/* Used by the store thread only: */
+	bool counted[RELMQ__EXTENTS]; /* in that window */
+	bool probe;
 	int64_t outcome_ms;      /* when the settler took the row */
 	bool locked;             /* by another session; the row waits without its payload */
 	struct relmq__row *next; /* in followers.h */

@@ -13,15 +13,13 @@ list(APPEND relmq_library_sources
     publisher/scan/scan.c
     publisher/scan/tempo.c
     publisher/stats.c
-    publisher/store/breaker.c
-    publisher/store/marks.c
+    publisher/store/destinations.c
+    publisher/store/destinations_learn.c
     publisher/store/purge.c
     publisher/store/report.c
     publisher/store/settle.c
     publisher/store/settler.c
     publisher/store/store.c
-    publisher/store/throttle.c
-    publisher/wire/pace.c
     publisher/wire/pool.c
     publisher/wire/routing.c
     publisher/wire/wire.c)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool relmq__window_init(relmq__window *w, size_t capacity)
+bool relmq__confirms_init(relmq__confirms *w, size_t capacity)
 {
 	/* Four times the capacity: publishing goes on behind a tag whose confirm is late. */
 	size_t size = 16;
@@ -18,26 +18,26 @@ bool relmq__window_init(relmq__window *w, size_t capacity)
 	return w->slots != NULL;
 }
 
-void relmq__window_free(relmq__window *w)
+void relmq__confirms_free(relmq__confirms *w)
 {
 	free(w->slots);
 	memset(w, 0, sizeof(*w));
 }
 
-bool relmq__window_full(const relmq__window *w)
+bool relmq__confirms_full(const relmq__confirms *w)
 {
 	return w->next - w->base > w->mask;
 }
 
-uint64_t relmq__window_add(relmq__window *w, void *item)
+uint64_t relmq__confirms_add(relmq__confirms *w, void *item)
 {
-	assert(item != NULL && !relmq__window_full(w));
+	assert(item != NULL && !relmq__confirms_full(w));
 	w->slots[w->next & w->mask] = item;
 	w->count++;
 	return w->next++;
 }
 
-static void settle_one(relmq__window *w, uint64_t tag, bool ack, relmq__settle_fn fn, void *arg)
+static void settle_one(relmq__confirms *w, uint64_t tag, bool ack, relmq__settle_fn fn, void *arg)
 {
 	void *item = w->slots[tag & w->mask];
 	if (item == NULL)
@@ -47,7 +47,7 @@ static void settle_one(relmq__window *w, uint64_t tag, bool ack, relmq__settle_f
 	fn(arg, item, ack);
 }
 
-void relmq__window_settle(relmq__window *w, uint64_t tag, bool multiple, bool ack, relmq__settle_fn fn, void *arg)
+void relmq__confirms_settle(relmq__confirms *w, uint64_t tag, bool multiple, bool ack, relmq__settle_fn fn, void *arg)
 {
 	if (tag == 0 && multiple)
 		tag = w->next - 1; /* in AMQP this means all tags */
@@ -63,7 +63,7 @@ void relmq__window_settle(relmq__window *w, uint64_t tag, bool multiple, bool ac
 		w->base++;
 }
 
-void *relmq__window_next(const relmq__window *w, uint64_t *tag)
+void *relmq__confirms_next(const relmq__confirms *w, uint64_t *tag)
 {
 	for (uint64_t t = *tag > w->base ? *tag : w->base; t < w->next; t++) {
 		if (w->slots[t & w->mask] != NULL) {
@@ -74,7 +74,7 @@ void *relmq__window_next(const relmq__window *w, uint64_t *tag)
 	return NULL;
 }
 
-void relmq__window_reset(relmq__window *w)
+void relmq__confirms_reset(relmq__confirms *w)
 {
 	memset(w->slots, 0, (w->mask + 1) * sizeof(*w->slots));
 	w->base = w->next = 1;

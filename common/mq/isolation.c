@@ -1,4 +1,4 @@
-/* mq/isolation.c - keeps one hash for each reason and its id, destination or exchange. */
+/* mq/isolation.c - keeps one hash for each reason and its id or exchange. */
 #include "mq/isolation.h"
 
 #include "base/hash.h"
@@ -8,11 +8,8 @@ enum { HASHES_MAX = 1 << 17 }; /* more than the largest window */
 /* The reason is part of the hash, so an id that is also the name of an exchange does not isolate that exchange. */
 static uint64_t hash_of(const relmq__item *item, unsigned reason)
 {
-	bool by_id = reason == RELMQ__ID_IN_DOUBT || reason == RELMQ__ID_BLAMED;
-	amqp_bytes_t name = by_id ? item->props->message_id : item->exchange;
-	uint64_t parts[] = { reason, relmq__hash(name.bytes, name.len), 0 };
-	if (reason == RELMQ__DESTINATION_LATE)
-		parts[2] = relmq__hash(item->routing_key.bytes, item->routing_key.len);
+	amqp_bytes_t name = reason == RELMQ__EXCHANGE_BLAMED ? item->exchange : item->props->message_id;
+	const uint64_t parts[] = { reason, relmq__hash(name.bytes, name.len) };
 	return relmq__hash(parts, sizeof(parts));
 }
 
@@ -21,14 +18,6 @@ void relmq__isolate(relmq__idset *set, const relmq__item *item, relmq__isolation
 	if (set->count >= HASHES_MAX)
 		relmq__idset_clear(set);
 	(void) relmq__idset_add(set, hash_of(item, reason));
-}
-
-void relmq__isolate_all(relmq__idset *set, const relmq__window *in_flight, relmq__isolation reason)
-{
-	uint64_t tag = 0;
-	for (const relmq__item *item; (item = relmq__window_next(in_flight, &tag)) != NULL;)
-		if (!item->returned)
-			relmq__isolate(set, item, reason);
 }
 
 unsigned relmq__isolation_of(const relmq__idset *set, const relmq__item *item)

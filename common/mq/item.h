@@ -33,7 +33,8 @@ typedef struct relmq__item {
 	relmq__refusal refusal;
 	bool permanent; /* REFUSED: no later attempt can help                      */
 	char reason[RELMQ__REFUSAL_MAX];
-	bool overdue; /* UNKNOWN: the confirm is overdue, and the item's destination seems to be the cause ... */
+	bool late;    /* UNKNOWN: the item was in flight when a confirm was overdue; ... */
+	bool overdue; /* ... its own, and its destination seems to be the cause ... */
 	bool silent;  /* ... for certain: no other destination had an item in flight */
 	int64_t sent_ms;
 	uint64_t end; /* where its bytes end in the output */

@@ -55,7 +55,7 @@ static void on_confirm(void *arg, uint64_t tag, bool multiple, bool ack)
 		if (tag == 0 || tag >= newest)
 			return;
 	}
-	relmq__window_settle(&s->window, tag, multiple, ack, on_settled, s);
+	relmq__confirms_settle(&s->window, tag, multiple, ack, on_settled, s);
 	if (s->window.base != oldest)
 		s->advanced_ms = relmq__now_ms();
 }
@@ -72,7 +72,7 @@ static void on_returned(void *arg, int code, amqp_bytes_t text, const relmq__msg
 	relmq__sender *s = arg;
 	char reason[160];
 	uint64_t tag = 0;
-	for (relmq__item *item; (item = relmq__window_next(&s->window, &tag)) != NULL;) {
+	for (relmq__item *item; (item = relmq__confirms_next(&s->window, &tag)) != NULL;) {
 		if (item->returned || item->not_mandatory || !same(item->props->message_id, msg->props.message_id) ||
 		    !same(item->exchange, msg->exchange) || !same(item->routing_key, msg->routing_key))
 			continue;
@@ -104,10 +104,10 @@ static void on_blocked(void *arg, bool blocked, amqp_bytes_t reason)
 static void orphan(relmq__sender *s)
 {
 	uint64_t tag = 0;
-	relmq__window old = s->window;
-	for (relmq__item *item; (item = relmq__window_next(&old, &tag)) != NULL;)
+	relmq__confirms old = s->window;
+	for (relmq__item *item; (item = relmq__confirms_next(&old, &tag)) != NULL;)
 		finish(s, item, item->returned ? RELMQ__REFUSED : RELMQ__UNKNOWN);
-	relmq__window_reset(&s->window);
+	relmq__confirms_reset(&s->window);
 }
 
 /* A hard error names no message. The only item in flight is the cause; several are all isolated and handed back. */
@@ -119,12 +119,14 @@ static void lay_blame(relmq__sender *s)
 		    "rabbitmq closed the channel (%d %s) with %zu messages in flight:"
 		    " sending them one at a time to find which it was",
 		    s->closed_code, s->closed_text, s->window.count);
-		relmq__isolate_all(&s->isolated, &s->window, RELMQ__ID_IN_DOUBT);
+		for (const relmq__item *item; (item = relmq__confirms_next(&s->window, &tag)) != NULL;)
+			if (!item->returned)
+				relmq__isolate(&s->isolated, item, RELMQ__ID_IN_DOUBT);
 		orphan(s);
 		s->searches++;
 		return;
 	}
-	relmq__item *item = relmq__window_next(&s->window, &tag);
+	relmq__item *item = relmq__confirms_next(&s->window, &tag);
 	if (item != NULL && !item->returned) {
 		item->code = s->closed_code;
 		item->refusal = RELMQ__REFUSED_CHANNEL;
@@ -137,7 +139,7 @@ static void lay_blame(relmq__sender *s)
 		else
 			(void) snprintf(item->reason, sizeof(item->reason),
 			    "the connection breaks each time this message is sent: see the broker's log");
-		relmq__isolation_end(&s->isolated, item, RELMQ__ID_IN_DOUBT | RELMQ__DESTINATION_LATE);
+		relmq__isolation_end(&s->isolated, item, RELMQ__ID_IN_DOUBT);
 		relmq__isolate(&s->isolated, item, RELMQ__ID_BLAMED);
 		if (item->code == AMQP_NOT_FOUND || item->code == AMQP_ACCESS_REFUSED)
 			relmq__isolate(&s->isolated, item, RELMQ__EXCHANGE_BLAMED);
@@ -161,7 +163,7 @@ static bool is_outage(const relmq__sender *s, int code)
 static bool is_crash(relmq__sender *s)
 {
 	uint64_t tag = 0;
-	const relmq__item *oldest = relmq__window_next(&s->window, &tag);
+	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);
 	uint64_t id = relmq__hash(oldest->props->message_id.bytes, oldest->props->message_id.len);
 	bool blamed = (s->isolation & (RELMQ__ID_BLAMED | RELMQ__EXCHANGE_BLAMED)) != 0;
 	unsigned enough = s->window.count > 1 || blamed || s->own_patience ? 3 : 6;
@@ -224,13 +226,13 @@ bool relmq__sender_init(relmq__sender *s)
 	s->blocked = s->broke = s->channel_dead = s->own_patience = false;
 	relmq__dispatcher_init(&s->dispatcher, &s->conn, &sender_events, s);
 	bool ok = relmq__idset_init(&s->isolated, 64);
-	return relmq__window_init(&s->window, s->max_count) && ok;
+	return relmq__confirms_init(&s->window, s->max_count) && ok;
 }
 
 void relmq__sender_free(relmq__sender *s)
 {
 	relmq__sender_lost(s);
-	relmq__window_free(&s->window);
+	relmq__confirms_free(&s->window);
 	relmq__idset_free(&s->isolated);
 }
 
@@ -241,7 +243,7 @@ static relmq_code start_confirms(relmq__sender *s, relmq_error *err)
 	relmq__conn_end(&s->conn);
 	if (!selected)
 		return relmq__conn_fail_reply(&s->conn, amqp_get_rpc_reply(s->conn.state), "confirm.select", err);
-	relmq__window_reset(&s->window);
+	relmq__confirms_reset(&s->window);
 	s->channel_dead = false;
 	s->closed_code = 0;
 	s->clock_from_ms = relmq__now_ms();
@@ -271,7 +273,7 @@ bool relmq__sender_is_open(const relmq__sender *s)
 bool relmq__sender_ready(const relmq__sender *s)
 {
 	if (s->conn.state == NULL || s->blocked || s->channel_dead || relmq__output_busy(&s->output) ||
-	    relmq__window_full(&s->window))
+	    relmq__confirms_full(&s->window))
 		return false;
 	if (s->isolation != 0 || s->own_patience)
 		return s->window.count == 0;
@@ -310,7 +312,7 @@ static bool refuse_locally(relmq__sender *s, relmq__item *item, size_t header)
 relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_error *err)
 {
 	size_t header = relmq__props_size(item->props);
-	item->returned = item->permanent = item->overdue = item->silent = false;
+	item->returned = item->permanent = item->late = item->overdue = item->silent = false;
 	item->code = 0;
 	item->refusal = RELMQ__REFUSED_LOCAL;
 	item->reason[0] = '\0';
@@ -321,7 +323,7 @@ relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_erro
 		return RELMQ_OK;
 	}
 	/* The item enters the window before its first byte leaves, so it gets an outcome even if the send fails. */
-	(void) relmq__window_add(&s->window, item);
+	(void) relmq__confirms_add(&s->window, item);
 	s->isolation = relmq__isolation_of(&s->isolated, item);
 	s->own_patience = item->patience_ms != 0;
 	s->sent++;

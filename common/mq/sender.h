@@ -19,7 +19,7 @@ typedef void (*relmq__outcome_fn)(void *arg, relmq__item *item, relmq__outcome o
 typedef struct relmq__sender {
 	relmq__conn conn;
 	relmq__dispatcher dispatcher;
-	relmq__window window;
+	relmq__confirms window;
 	relmq__output output;
 	const char *name;      /* of the connection */
 	size_t bytes;          /* bodies in flight                 */

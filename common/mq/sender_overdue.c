@@ -3,21 +3,6 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "mq/isolation.h"
-
-enum { SHORT_PATIENCE_MS = 2000 }; /* for the confirm of a destination that is isolated after a silence */
-
-/* A quorum queue without its majority or its leader gives neither ack nor nack. Its first message on a channel also
- * keeps all later messages from their answers. So after a silence each destination that was in flight is isolated. An
- * isolated item keeps all others waiting, and so gets little time. */
-static int64_t patience(const relmq__sender *s, const relmq__item *oldest)
-{
-	int64_t ms = s->confirm_timeout_ms;
-	int64_t less = oldest->patience_ms;
-	if (less == 0 && (s->isolation & RELMQ__DESTINATION_LATE) != 0)
-		less = SHORT_PATIENCE_MS;
-	return less != 0 && less < ms && s->window.count == 1 ? less : ms;
-}
 
 /* If the broker has confirmed anything since an item was sent, the broker works and the item's destination is at fault.
  * (A broker that freezes between two confirms looks the same.) */
@@ -27,16 +12,13 @@ static size_t mark_overdue(relmq__sender *s, int64_t limit_ms)
 	size_t late = 0;
 	bool silent = (s->window.count == 1 || s->one_destination) && s->has_breakers;
 	int64_t before_ms = relmq__now_ms() - limit_ms;
-	if (!silent && s->has_breakers)
-		relmq__isolate_all(&s->isolated, &s->window, RELMQ__DESTINATION_LATE);
-	for (relmq__item *item; (item = relmq__window_next(&s->window, &tag)) != NULL;) {
+	for (relmq__item *item; (item = relmq__confirms_next(&s->window, &tag)) != NULL;) {
+		item->late = true;
 		if (item->sent_ms > before_ms)
 			continue;
 		late++;
 		item->silent = silent;
 		item->overdue = silent || item->sent_ms <= s->answered_ms;
-		if (silent) /* the owner pauses the destination, and decides how long a probe may take */
-			relmq__isolation_end(&s->isolated, item, RELMQ__DESTINATION_LATE);
 	}
 	return late;
 }
@@ -59,7 +41,7 @@ static relmq_code fail_overdue(const relmq__sender *s, const relmq__item *oldest
 int64_t relmq__sender_owed_ms(const relmq__sender *s)
 {
 	uint64_t tag = 0;
-	const relmq__item *oldest = relmq__window_next(&s->window, &tag);
+	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);
 	if (oldest == NULL || s->blocked)
 		return 0;
 	return relmq__now_ms() - (oldest->sent_ms > s->clock_from_ms ? oldest->sent_ms : s->clock_from_ms);
@@ -80,13 +62,15 @@ void relmq__sender_give_up(relmq__sender *s)
 relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err)
 {
 	uint64_t tag = 0;
-	const relmq__item *oldest = relmq__window_next(&s->window, &tag);
+	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);
 	if (oldest == NULL)
 		return RELMQ_OK;
 	bool travels = s->output.received < oldest->end;
 	if (relmq__output_measure(&s->output, &s->conn) && travels && s->output.received < oldest->end)
 		s->clock_from_ms = relmq__now_ms();
-	int64_t limit_ms = patience(s, oldest);
+	int64_t limit_ms = s->confirm_timeout_ms;
+	if (oldest->patience_ms != 0)
+		limit_ms = relmq__earlier(limit_ms, oldest->patience_ms);
 	if (relmq__sender_owed_ms(s) >= limit_ms)
 		return fail_overdue(s, oldest, limit_ms, "no confirm within", mark_overdue(s, limit_ms), err);
 	limit_ms = s->conn.settings->send_timeout_ms;

@@ -9,11 +9,11 @@ list(APPEND relmq_library_sources
     common/mq/message.c
     common/mq/number.c
     common/mq/output.c
-    common/mq/pause.c
     common/mq/sender.c
     common/mq/sender_overdue.c
     common/mq/table.c
     common/mq/tls.c
     common/mq/topology.c
     common/mq/typed_json.c
-    common/mq/watchdog.c)
+    common/mq/watchdog.c
+    common/mq/window.c)

@@ -17,13 +17,14 @@
 #include "consumer/failure/unsendable.h"
 #include "consumer/shared.h"
 #include "dlx/ladder/ladder.h"
-#include "mq/pause.h"
+#include "mq/window.h"
 
 enum {
 	DESTINATIONS = 1 + RELMQ_TIERS_MAX, /* of each work queue */
 	WINDOW = 100,
 	WINDOW_BYTES = 8 << 20,
 	CONFIRM_TIMEOUT_MS = 30000,
+	UNPROVEN_MS = 2000,    /* the wait for a destination that had a message in flight during a silence */
 	LISTEN_MS = 1000,      /* the wait for a silent destination; doubles each time */
 	LISTEN_MAX_MS = 10000, /* because all other messages wait meanwhile */
 	LISTEN_REST = 4,       /* the pause between such waits, as a multiple of them */
@@ -32,15 +33,13 @@ enum {
 	REASON_LEAST = 200 /* bytes of the reason that are worth more than a header */
 };
 
-static const relmq__pause_rules pause_rules = {
-	.after = 1, .first_ms = 100, .max_ms = 5000, .shorter_percent = 50, .all_probe = true
-};
+static const relmq__pause_rules pause_rules = { .after = 1, .first_ms = 100, .max_ms = 5000, .shorter_percent = 50 };
 
 TAILQ_HEAD(relmq__waiting, relmq_delivery);
 
 /* A tier or a parking queue. */
 typedef struct destination {
-	relmq__pause pause;   /* while the queue is full, missing or silent */
+	relmq__window window; /* paused while the queue is full, missing or silent; narrow while it may be silent */
 	relmq__outage outage; /* logs that */
 	int64_t patience_ms;  /* for the next answer of a silent queue; 0: not silent */
 	uint64_t confirmed;
@@ -113,8 +112,13 @@ static destination *destination_of(const failure_publisher *p, const relmq_deliv
 static int64_t wait_ms(const failure_publisher *p, const relmq_delivery *d)
 {
 	int64_t own_ms = d->not_before_ms - relmq__now_ms();
-	int64_t all_ms = relmq__pause_wait_ms(&destination_of(p, d)->pause);
+	int64_t all_ms = relmq__window_wait_ms(&destination_of(p, d)->window);
 	return own_ms > all_ms ? own_ms : all_ms;
+}
+
+static bool has_room(const failure_publisher *p, const relmq_delivery *d)
+{
+	return relmq__window_room(&destination_of(p, d)->window) > 0;
 }
 
 static void count_forwarded(failure_publisher *p, const relmq_delivery *d)
@@ -156,20 +160,21 @@ static void note_crash(const destination *to, relmq_delivery *d)
 /* When one silent destination answers again, the others may, too: each gets one try at once. */
 static void note_answer(failure_publisher *p, destination *to)
 {
+	to->window.narrow = 0;
 	if (to->patience_ms == 0)
 		return;
 	to->patience_ms = 0;
 	for (size_t i = 0; i < p->destination_count; i++)
 		if (p->destinations[i].patience_ms != 0)
-			p->destinations[i].pause.until_ms = 0;
+			p->destinations[i].window.until_ms = 0;
 }
 
 static void note_confirm(destination *to)
 {
 	to->confirmed++;
-	if (relmq__pause_wait_ms(&to->pause) > 0) /* sent in the same window as a refused message */
+	if (relmq__window_wait_ms(&to->window) > 0) /* sent in the same window as a refused message */
 		return;
-	relmq__pause_resume(&to->pause);
+	relmq__window_resume(&to->window);
 	relmq__outage_over(&to->outage);
 }
 
@@ -180,7 +185,7 @@ static void note_refusal(destination *to, const relmq_delivery *d)
 	(void) relmq__fail_from(&err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, item->code,
 	    "%.*s refused message %.64s: %.80s", (int) item->routing_key.len, (const char *) item->routing_key.bytes,
 	    relmq_delivery_id(d), item->reason);
-	if (relmq__pause_refused(&to->pause, &pause_rules, 0)) /* the refusals of one window count once */
+	if (relmq__window_refused(&to->window, &pause_rules, relmq__window_wait_ms(&to->window) == 0))
 		relmq__outage_failed(&to->outage, &err);
 }
 
@@ -199,8 +204,8 @@ static void note_silence(failure_publisher *p, destination *to, const relmq_deli
 	    "%.*s gives no answer, message %.64s waits: has it a leader?", (int) item->routing_key.len,
 	    (const char *) item->routing_key.bytes, relmq_delivery_id(d));
 	relmq__outage_failed(&to->outage, &err);
-	(void) relmq__pause_refused(&to->pause, &pause_rules, 0);
-	to->pause.until_ms = relmq__now_ms() + LISTEN_REST * all_ms;
+	(void) relmq__window_refused(&to->window, &pause_rules, true);
+	to->window.until_ms = relmq__now_ms() + LISTEN_REST * all_ms;
 }
 
 static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
@@ -209,8 +214,11 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	relmq_delivery *d = (relmq_delivery *) item;
 	destination *to = destination_of(p, d);
 	bool silent = outcome == RELMQ__UNKNOWN && item->overdue && item->silent;
+	to->window.in_flight--;
 	if (outcome != RELMQ__UNKNOWN)
 		note_answer(p, to);
+	else if (item->late)
+		to->window.narrow = 1;
 	if (outcome == RELMQ__CONFIRMED) {
 		RELMQ_FAIL_POINT("consumer.forwarded");
 		count_forwarded(p, d);
@@ -333,16 +341,22 @@ static void drop_stale(failure_publisher *p)
 	}
 }
 
+/* The first message for a silent queue keeps all later messages of its channel from their answers. So a message that
+ * may be for such a queue is isolated; and since all others wait meanwhile, it gets little time. */
 static relmq_code send(failure_publisher *p, relmq_delivery *d, relmq_error *err)
 {
-	d->item.patience_ms = destination_of(p, d)->patience_ms;
+	destination *to = destination_of(p, d);
+	d->item.patience_ms = to->patience_ms;
 	if (d->item.patience_ms == 0 && relmq__crashes_isolate(&d->failure.crashes))
 		d->item.patience_ms = CONFIRM_TIMEOUT_MS;
+	if (d->item.patience_ms == 0 && to->window.narrow != 0)
+		d->item.patience_ms = UNPROVEN_MS;
 	p->drains = !relmq__sender_takes(&p->sender, &d->item);
 	if (p->drains) {
 		put_first(p, d);
 		return RELMQ_OK;
 	}
+	to->window.in_flight++;
 	return relmq__sender_publish(&p->sender, &d->item, err);
 }
 
@@ -361,7 +375,7 @@ static relmq_code publish(failure_publisher *p, relmq_error *err)
 		relmq_delivery *d = take(p);
 		if (d == NULL)
 			break; /* put back and dropped meanwhile */
-		if (wait_ms(p, d) > 0)
+		if (wait_ms(p, d) > 0 || !has_room(p, d))
 			put_back(p, d);
 		else if (!relmq__engine_fetch(p->engine, d))
 			drop(p, d);
@@ -395,7 +409,7 @@ static void show_state(const failure_publisher *p)
 	relmq__engine_stats *stats = &p->engine->stats;
 	bool up = relmq__sender_is_open(&p->sender), refusing = false;
 	for (size_t i = 0; i < p->destination_count; i++)
-		refusing = refusing || p->destinations[i].pause.paused;
+		refusing = refusing || p->destinations[i].window.paused;
 	atomic_store(&stats->ladder_up, up);
 	atomic_store(&stats->ladder_blocked, up && p->sender.blocked);
 	atomic_store(&stats->ladder_refusing, refusing);
@@ -408,7 +422,8 @@ static int64_t due_ms(const failure_publisher *p, int64_t most)
 	TAILQ_FOREACH(d, &p->waiting, link)
 	{
 		int64_t wait = wait_ms(p, d);
-		most = wait < most ? wait : most;
+		if (wait > 0 || has_room(p, d)) /* else the probe's outcome wakes the thread */
+			most = wait < most ? wait : most;
 		if (most <= 0)
 			break;
 	}

@@ -46,7 +46,7 @@ static void note_taken(relmq__resend *r, uint64_t target)
 {
 	size_t row = target % RELMQ__RESEND_ROWS;
 	if (r->rows[row].target == target)
-		relmq__pause_resume(&r->rows[row].pause);
+		relmq__window_resume(&r->rows[row].window);
 }
 
 /* Without memory to note the destination, its other messages are sent and refused one by one. */
@@ -66,9 +66,9 @@ static void note_refused(relmq__resend *r, const sent *s)
 		return;
 	if (r->rows[row].target != s->target) {
 		r->rows[row].target = s->target;
-		relmq__pause_resume(&r->rows[row].pause);
+		relmq__window_resume(&r->rows[row].window);
 	}
-	if (relmq__pause_refused(&r->rows[row].pause, &pause_rules, s->tag))
+	if (relmq__window_refused(&r->rows[row].window, &pause_rules, false))
 		(void) relmq__idset_add(&r->dead, s->target);
 }
 

@@ -10,8 +10,8 @@
 
 #include "base/rate.h"
 #include "dlx/parking/target.h"
-#include "mq/pause.h"
 #include "mq/sender.h"
+#include "mq/window.h"
 
 enum { RELMQ__RESEND_ROWS = 64 };
 
@@ -23,7 +23,7 @@ typedef struct relmq__resend {
 	relmq__idset dead;                      /* hashes of the destinations that were given up */
 	struct {
 		uint64_t target;
-		relmq__pause pause;
+		relmq__window window;
 	} rows[RELMQ__RESEND_ROWS];
 	/* set by the owner before relmq__resend_init() */
 	const relmq__rabbitmq_settings *settings;

@@ -168,7 +168,7 @@ static size_t wanted_of(const relmq__scan *s, const relmq__lease *lease, unsigne
 static void build_large(relmq__scan *s, const relmq__lease *lease, size_t want, relmq__query_result *v)
 {
 	/* Rows that are held back or locked stand in front, spread about evenly over the shards. */
-	size_t behind = 2 * (s->breakers.held.count + s->throttles.held.count + s->locked) / lease->held_count;
+	size_t behind = 2 * (relmq__destinations_held(&s->destinations) + s->locked) / lease->held_count;
 	relmq__buf_reset(&s->sql);
 	leases(s, lease);
 	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {

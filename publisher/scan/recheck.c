@@ -24,7 +24,7 @@ static size_t build_page(relmq__scan *s)
 	for (size_t i = 0; i < s->found_count && count < PAGE_ROWS; i++) {
 		const relmq__candidate *c = &s->found[i];
 		if (c->id <= s->rechecked_id ||
-		    !relmq__breakers_hold(&s->breakers, relmq__held_mark(c->id, c->key_hash)))
+		    !relmq__idset_has(&s->destinations.held_paused, relmq__held_mark(c->id, c->key_hash)))
 			continue;
 		relmq__list_number(&s->sql, c->id);
 		count++;
@@ -43,7 +43,8 @@ static relmq_code find_redirected(relmq__scan *s, relmq__db *db, relmq__redirect
 		relmq__row bare = { .id = strtoull(row[COL_ID], NULL, 10) };
 		bare.item.exchange = (amqp_bytes_t){ len[COL_EXCHANGE], row[COL_EXCHANGE] };
 		bare.item.routing_key = (amqp_bytes_t){ len[COL_ROUTING_KEY], row[COL_ROUTING_KEY] };
-		if (!relmq__breakers_paused(&s->breakers, &bare))
+		bare.destination = relmq__destination_hash(bare.item.exchange, bare.item.routing_key);
+		if (!relmq__destinations_pause(&s->destinations, &bare))
 			out->marks[out->count++] =
 			    relmq__held_mark(bare.id, (uint32_t) strtoul(row[COL_KEY_HASH], NULL, 10));
 	}
@@ -53,7 +54,7 @@ static relmq_code find_redirected(relmq__scan *s, relmq__db *db, relmq__redirect
 
 relmq_code relmq__recheck_held(relmq__scan *s, relmq__db *db, relmq__redirected *out, relmq_error *err)
 {
-	if (s->breakers.held.count == 0 || s->asked != RELMQ__ALL_SHARDS)
+	if (s->destinations.held_paused.count == 0 || s->asked != RELMQ__ALL_SHARDS)
 		return RELMQ_OK;
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms < s->recheck_at_ms)

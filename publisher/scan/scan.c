@@ -32,8 +32,8 @@ bool relmq__scan_init(relmq__scan *s, const relmq__publisher_settings *settings)
 	s->default_content_type = settings->default_content_type;
 	s->row_bytes = 512;
 	s->ahead_bytes = (size_t) settings->window_bytes / AHEAD_PART;
-	return relmq__breakers_init(&s->breakers, settings) && relmq__throttles_init(&s->throttles) &&
-	    relmq__idset_init(&s->ids, s->window * 4) && relmq__idset_init(&s->keys, s->window * 4);
+	return relmq__destinations_init(&s->destinations, settings) && relmq__idset_init(&s->ids, s->window * 4) &&
+	    relmq__idset_init(&s->keys, s->window * 4);
 }
 
 /* The row stays unchanged in the table, and may be found again. */
@@ -57,8 +57,7 @@ void relmq__scan_free(relmq__scan *s)
 			forget_followers(s, s->followers.buckets[i].first->key_hash, 0);
 	relmq__idset_free(&s->ids);
 	relmq__idset_free(&s->keys);
-	relmq__breakers_free(&s->breakers);
-	relmq__throttles_free(&s->throttles);
+	relmq__destinations_free(&s->destinations);
 	relmq__buf_free(&s->sql);
 	free(s->found);
 	memset(s, 0, sizeof(*s));
@@ -116,21 +115,18 @@ static bool fits_ahead(const relmq__scan *s, const relmq__row *row)
 	return s->followers.bytes + row->item.body.len <= s->ahead_bytes;
 }
 
-/* Is the row held back for its destination? A throttle that is out of marks keeps the row without one. */
 static bool keeps(void *arg, const relmq__row *row)
 {
 	hand_out *h = arg;
-	relmq__scan *s = h->scan;
-	size_t before = s->breakers.held.count + s->throttles.held.count;
-	bool kept = relmq__breakers_keep(&s->breakers, row) || relmq__throttles_keep(&s->throttles, row);
-	h->held += s->breakers.held.count + s->throttles.held.count - before;
+	size_t before = relmq__destinations_held(&h->scan->destinations);
+	bool kept = relmq__destinations_keep(&h->scan->destinations, row);
+	h->held += relmq__destinations_held(&h->scan->destinations) - before;
 	return kept;
 }
 
-static bool admit(relmq__scan *s, relmq__row *row)
+static bool admit(relmq__scan *s, relmq__row *row, bool follows)
 {
-	return row->outcome == RELMQ__REFUSED ||
-	    (relmq__throttles_admit(&s->throttles, row) && relmq__breakers_admit(&s->breakers, row));
+	return row->outcome == RELMQ__REFUSED || relmq__destinations_admit(&s->destinations, row, follows);
 }
 
 static bool give(void *arg, relmq__row *row, bool follows)
@@ -138,7 +134,7 @@ static bool give(void *arg, relmq__row *row, bool follows)
 	hand_out *h = arg;
 	if (follows && !fits_ahead(h->scan, row))
 		return false;
-	if (!follows && !admit(h->scan, row))
+	if (!follows && !admit(h->scan, row, false))
 		return false;
 	row->recalls = h->scan->recalls;
 	h->scan->bytes += row->item.body.len;
@@ -218,7 +214,7 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 		code = hand_out_chosen(&h, db, &c, want, room, err);
 	relmq__choice_end(&c);
 	if (redirected.count > 0)
-		relmq__breakers_release(&s->breakers, redirected.marks, redirected.count);
+		relmq__destinations_release(&s->destinations, redirected.marks, redirected.count);
 	learn(s, lease, &v);
 	*moved = h.handed + h.ahead + h.held + redirected.count;
 	return code;
@@ -234,7 +230,7 @@ relmq__row *relmq__scan_next_of_key(relmq__scan *s, relmq__lease *lease, const r
 	relmq__row *next = relmq__followers_take(&s->followers, row->key_hash, 0);
 	if (next == NULL)
 		return NULL;
-	if (relmq__lease_epoch(lease, next->shard, next->epoch) == shard->epoch && admit(s, next)) {
+	if (relmq__lease_epoch(lease, next->shard, next->epoch) == shard->epoch && admit(s, next, true)) {
 		shard->in_flight++;
 		return next;
 	}

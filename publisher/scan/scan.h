@@ -14,7 +14,7 @@ void relmq__scan_free(relmq__scan *s);
  * In these shards (a bit each) find at most `want` rows and hand each to `fn` (taken), until `room` bytes of payload
  * are reached (one row goes in any case, and one large one). A row that AMQP cannot carry is handed out
  * with outcome REFUSED already set and item.reason filled. `*moved` counts those handed out, those read
- * ahead and those that a circuit breaker holds, or no longer holds, from now on.
+ * ahead and those that a full window holds, or no longer holds, from now on.
  */
 RELMQ_CHECK relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, uint32_t shards, size_t want,
     size_t room, relmq__hand_out_fn fn, void *arg, size_t *moved, relmq_error *err);

@@ -9,8 +9,7 @@
 #include "publisher/scan/depth.h"
 #include "publisher/scan/due_index.h"
 #include "publisher/scan/followers.h"
-#include "publisher/store/breaker.h"
-#include "publisher/store/throttle.h"
+#include "publisher/store/destinations.h"
 
 typedef struct relmq__candidate {
 	uint64_t id, epoch;
@@ -46,8 +45,7 @@ typedef struct relmq__due_place {
 typedef struct relmq__scan {
 	bool by_key; /* ordering: "key" */
 	relmq__due_index due_index;
-	relmq__breakers breakers;
-	relmq__throttles throttles;
+	relmq__destinations destinations;
 	size_t locked;                           /* of the ids: sent, and locked by another session */
 	size_t slow;                             /* of the ids: in flight to slow destinations */
 	relmq__idset ids;                        /* handed out, or settled but not yet committed */

@@ -1,4 +1,4 @@
-/* publisher/store/report.c - puts statistics, breakers and locked rows into one JSON object. */
+/* publisher/store/report.c - puts statistics, paused destinations and locked rows into one JSON object. */
 #include "publisher/store/report.h"
 
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "outbox/backlog.h"
 #include "json/write.h"
 
-enum { BREAKERS_TOLD = 20 }; /* paused destinations that a report names; the rest are counted */
+enum { PAUSED_TOLD = 20 }; /* paused destinations that a report names; the rest are counted */
 
 void relmq__report_free(relmq__report *r)
 {
@@ -42,21 +42,21 @@ bool relmq__report_misleads(const relmq__report *r, const relmq__relay *relay)
 	    atomic_load(&relay->stats.blocked) != r->told.blocked;
 }
 
-static void write_text(relmq__report *r, const relmq__breakers *breakers, const relmq__settler *settler,
+static void write_text(relmq__report *r, const relmq__destinations *destinations, const relmq__settler *settler,
     const relmq_publisher_stats *stats, int64_t clock_us, int64_t lease_ms)
 {
 	relmq__buf_reset(&r->text);
 	relmq__json_object(&r->text, NULL);
 	relmq__stats_json(relmq__json_name(&r->text, "stats"), &r->told, stats);
-	relmq__breakers_json(breakers, relmq__json_name(&r->text, "breakers"), BREAKERS_TOLD);
+	relmq__destinations_json(destinations, relmq__json_name(&r->text, "breakers"), PAUSED_TOLD);
 	relmq__settler_locked_json(settler, relmq__json_name(&r->text, "locked"));
 	relmq__json_int(&r->text, "at_us", clock_us);
 	relmq__json_int(&r->text, "lease_ms", lease_ms);
 	relmq__json_end_object(&r->text);
 }
 
-relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *db, const relmq__breakers *breakers,
-    const relmq__settler *settler, relmq_error *err)
+relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *db,
+    const relmq__destinations *destinations, const relmq__settler *settler, relmq_error *err)
 {
 	int64_t oldest_us = -1;
 	int64_t clock_us = 0;
@@ -72,10 +72,10 @@ relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *
 	atomic_store(&s->database_up, 1); /* the database has just answered */
 	atomic_store(&s->shards, relay->lease.held_count);
 	atomic_store(&s->relays, relay->lease.relays);
-	atomic_store(&s->breakers_open, breakers->open);
+	atomic_store(&s->breakers_open, destinations->paused);
 	relmq_publisher_stats stats;
 	relmq__stats_read(s, &stats);
-	write_text(r, breakers, settler, &stats, clock_us, relay->lease.lease_ms);
+	write_text(r, destinations, settler, &stats, clock_us, relay->lease.lease_ms);
 	r->told = stats;
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql, "UPDATE outbox_relay SET report = ");

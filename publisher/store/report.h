@@ -4,7 +4,7 @@
 #define RELMQ_PUBLISHER_STORE_REPORT_H
 
 #include "publisher/context.h"
-#include "publisher/store/breaker.h"
+#include "publisher/store/destinations.h"
 #include "publisher/store/settler.h"
 
 typedef struct relmq__report {
@@ -22,6 +22,6 @@ void relmq__report_log(relmq__report *r, const relmq__relay *relay);
 bool relmq__report_misleads(const relmq__report *r, const relmq__relay *relay);
 /** Reads the backlog's age and the database's clock, and writes the report to outbox_relay. */
 RELMQ_CHECK relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *db,
-    const relmq__breakers *breakers, const relmq__settler *settler, relmq_error *err);
+    const relmq__destinations *destinations, const relmq__settler *settler, relmq_error *err);
 
 #endif

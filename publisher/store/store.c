@@ -141,9 +141,8 @@ static void key_goes_on(store *s, const relmq__row *row)
 static void sort_outcome(store *s, relmq__row *row)
 {
 	count_outcome(&s->relay->stats, row);
-	if (!relmq__breakers_outcome(&s->scan.breakers, row, row->outcome))
+	if (!relmq__destinations_outcome(&s->scan.destinations, row))
 		row->outcome = RELMQ__UNKNOWN; /* the row stays unchanged in the table */
-	relmq__throttles_outcome(&s->scan.throttles, row);
 	switch (row->outcome) {
 	case RELMQ__CONFIRMED:
 		key_goes_on(s, row);
@@ -161,12 +160,12 @@ static void sort_outcome(store *s, relmq__row *row)
 	}
 }
 
-static void take_back(store *s, relmq__row *row)
+static void take_news(store *s, relmq__row **entry)
 {
-	if (row->notice) {
-		(void) relmq__breakers_outcome(&s->scan.breakers, row, RELMQ__UNKNOWN);
-		relmq__row_free(row);
-		s->relay->notices--;
+	relmq__row *row = *entry;
+	relmq__news news = (relmq__news) (entry - row->news);
+	if (news != RELMQ__NEWS_OUTCOME) {
+		relmq__destinations_late(&s->scan.destinations, row, news);
 		return;
 	}
 	s->with_wire--;
@@ -175,13 +174,13 @@ static void take_back(store *s, relmq__row *row)
 
 static void collect(store *s)
 {
-	void *rows[256];
+	void *news[256];
 	size_t n;
-	/* Read the counter first: every row that came back before that recall is then in the queue. */
+	/* Read the counter first: all news from before that recall is then in the queue. */
 	s->scan.recalls = atomic_load(&s->relay->recalls);
-	while ((n = relmq__queue_pop_many(s->relay->to_store, rows, sizeof(rows) / sizeof(rows[0]))) > 0)
+	while ((n = relmq__queue_pop_many(s->relay->to_store, news, sizeof(news) / sizeof(news[0]))) > 0)
 		for (size_t i = 0; i < n; i++)
-			take_back(s, rows[i]);
+			take_news(s, news[i]);
 	s->scan.slow = atomic_load(&s->relay->slow_rows);
 	tell_wire(s);
 }
@@ -235,8 +234,7 @@ static relmq_code scan(store *s, relmq_error *err)
 	bool early = relmq__now_ms() < s->tempo.next_scan_ms;
 	uint32_t shards = early ? relmq__scan_hot(&s->scan) : RELMQ__ALL_SHARDS;
 	relmq_code code = RELMQ_OK;
-	relmq__breakers_tick(&s->scan.breakers);
-	relmq__throttles_tick(&s->scan.throttles);
+	relmq__destinations_tick(&s->scan.destinations);
 	if (s->idle && !early)
 		code = relmq__query_probe(&s->db, &any, err);
 	int64_t cost_us = relmq__now_us() - began_us;
@@ -297,7 +295,7 @@ static relmq_code tick(store *s, relmq_error *err)
 	if (code == RELMQ_OK && due)
 		code = relmq__due_index_check(&s->scan.due_index, &s->db, err);
 	if (code == RELMQ_OK && (due || relmq__report_misleads(&s->report, s->relay)))
-		code = relmq__report_tell(&s->report, s->relay, &s->db, &s->scan.breakers, &s->settler, err);
+		code = relmq__report_tell(&s->report, s->relay, &s->db, &s->scan.destinations, &s->settler, err);
 	return code;
 }
 
@@ -404,7 +402,7 @@ static void quit_wire(store *s, pthread_t wire)
 static void show(store *s)
 {
 	atomic_store(&s->relay->stats.out, s->outstanding);
-	atomic_store(&s->relay->stats.held, s->scan.breakers.total_held);
+	atomic_store(&s->relay->stats.held, s->scan.destinations.total_paused);
 	atomic_store(&s->relay->stats.purged, s->purge.purged);
 	atomic_store(&s->relay->stats.database_up, s->db.mysql != NULL);
 	relmq__report_log(&s->report, s->relay);

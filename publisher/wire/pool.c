@@ -42,7 +42,7 @@ void relmq__link_use_for(relmq__link *l, relmq__link_use use)
 	l->since_ms = relmq__now_ms();
 	l->answers = 0;
 	l->told_ms = 0;
-	l->yields = false;
+	l->yields = l->named = false;
 	l->destination = l->group = 0;
 	l->sender.one_destination = use == RELMQ__LINK_OWN;
 }
@@ -58,16 +58,26 @@ static void note_nack(relmq__link *l)
 	l->renews = now - l->refused_ms >= REFUSING_MS;
 }
 
+/* At this rate the destination would answer for a whole window before a confirm is late. */
+static bool is_fast(const relmq__link *l, const relmq__item *item)
+{
+	return l->use == RELMQ__LINK_OWN && relmq__now_ms() - item->sent_ms < RELMQ__LATE_MS &&
+	    l->answers * RELMQ__LATE_MS >= l->sender.max_count * (size_t) (relmq__now_ms() - l->since_ms + 1);
+}
+
 static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 {
 	relmq__link *l = arg;
 	relmq__pool *p = l->pool;
+	relmq__row *row = (relmq__row *) item;
 	if (outcome == RELMQ__CONFIRMED && p->outage.down && p->failures == 0)
 		relmq__outage_over(&p->outage);
 	if (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_NACK)
 		note_nack(l);
 	l->answers += relmq__is_answer(item, outcome);
-	p->outcome(p->arg, l, (relmq__row *) item, outcome);
+	row->fast = is_fast(l, item);
+	row->outcome = outcome;
+	p->news(p->arg, row, RELMQ__NEWS_OUTCOME);
 }
 
 /* --- opening ------------------------------------------------------------------------- */
@@ -166,7 +176,7 @@ static void lose(relmq__link *l, const relmq_error *err)
 {
 	relmq__pool *p = l->pool;
 	uint64_t tag = 0;
-	const relmq__item *oldest = relmq__window_next(&l->sender.window, &tag);
+	const relmq__item *oldest = relmq__confirms_next(&l->sender.window, &tag);
 	bool silent_destination = l->use == RELMQ__LINK_OWN && oldest != NULL && oldest->overdue;
 	if (silent_destination && !((const relmq__row *) oldest)->silent_probe)
 		LOG_WARN("wire", "%s", err->text);
@@ -174,7 +184,7 @@ static void lose(relmq__link *l, const relmq_error *err)
 	relmq__link_use_for(l, RELMQ__LINK_CLOSED);
 	p->hosts = l->sender.conn.hosts; /* the next host: this node may be cut off from the others */
 	if (silent_destination) {
-		l->sender.fruitless = 0; /* no outage; the destination's circuit breaker tells the log */
+		l->sender.fruitless = 0; /* no outage; the log will say that the destination is paused */
 		return;
 	}
 	note_failure(p, err);

@@ -10,7 +10,10 @@
 #include "base/outage.h"
 #include "publisher/row.h"
 
-enum { RELMQ__LINKS = 32 };
+enum {
+	RELMQ__LINKS = 32,
+	RELMQ__LATE_MS = 1000 /* a confirm is late; that costs a second connection and nothing else */
+};
 
 typedef enum relmq__link_use {
 	RELMQ__LINK_CLOSED,
@@ -28,7 +31,8 @@ typedef struct relmq__link {
 	int64_t since_ms;            /* in this use */
 	size_t answers;              /* in this use */
 	uint64_t destination, group; /* OWN */
-	int64_t told_ms;             /* OWN: when its silence was last told; 0: never */
+	int64_t told_ms;             /* OWN: when store was last told of a late confirm */
+	bool named;                  /* OWN: the log has named the silent destination */
 	bool yields;                 /* OWN: takes no more rows, because another destination waits for a link */
 	int64_t refused_ms;          /* first nack on this connection; 0: none */
 	bool renews;                 /* to be replaced once nothing is in flight */
@@ -37,8 +41,8 @@ typedef struct relmq__link {
 typedef struct relmq__pool {
 	/* set by the owner; the rest is zero at first */
 	const relmq__settings *settings;
-	void (*outcome)(void *arg, relmq__link *link, relmq__row *row, relmq__outcome outcome);
-	void (*recall)(void *arg); /* rows came back that must go before those that were read since */
+	void (*news)(void *arg, relmq__row *row, relmq__news news); /* with the outcome, the row is taken */
+	void (*recall)(void *arg); /* the news so far must be known for every row that is sent from now on */
 	void *arg;
 
 	relmq__link links[RELMQ__LINKS];

@@ -5,25 +5,23 @@
 #include "base/log.h"
 
 enum {
-	LATE_MS = 1000,    /* costs a second connection and nothing else */
 	GIVE_UP_MS = 3000, /* costs second copies: only where other destinations wait */
 	SILENT_MS = 8000,  /* the destination is paused, so that `relmq status` shows it */
 	TURN_MS = 3000,    /* a destination that answers keeps its link this long while others wait for one */
-	SLOW_PART = 2,     /* of the window, for a slow destination */
 	GROUP_LINKS = RELMQ__LINKS / 2
 };
 
-static const relmq__row *oldest_row(const relmq__link *l)
+static relmq__row *oldest_row(const relmq__link *l)
 {
 	uint64_t tag = 0;
-	return relmq__window_next(&l->sender.window, &tag);
+	return relmq__confirms_next(&l->sender.window, &tag);
 }
 
-static void dedicate(relmq__routing *r, relmq__link *l, const relmq__row *row)
+static void dedicate(relmq__link *l, const relmq__row *row)
 {
 	relmq__link_use_for(l, RELMQ__LINK_OWN);
 	l->destination = row->destination;
-	l->group = relmq__pace_group(&r->paces, row);
+	l->group = row->group;
 }
 
 /* --- a link for a row ---------------------------------------------------------------- */
@@ -61,43 +59,40 @@ static relmq__link *spare_link(relmq__pool *p)
 	return NULL;
 }
 
-static relmq__route route_prompt(relmq__routing *r, const relmq__row *row, relmq__link **link)
+static relmq__route route_prompt(relmq__pool *p, const relmq__row *row, relmq__link **link)
 {
-	*link = relmq__pool_find(&r->pool, RELMQ__LINK_SHARED);
-	if (*link == NULL && (*link = spare_link(&r->pool)) != NULL)
+	*link = relmq__pool_find(p, RELMQ__LINK_SHARED);
+	if (*link == NULL && (*link = spare_link(p)) != NULL)
 		relmq__link_use_for(*link, RELMQ__LINK_SHARED);
 	return *link != NULL && relmq__link_takes(*link, row) ? RELMQ__ROUTE_GO : RELMQ__ROUTE_FULL;
 }
 
 static bool is_below_share(const relmq__sender *s)
 {
-	return s->window.count < s->max_count / SLOW_PART && s->bytes < s->max_bytes / SLOW_PART &&
-	    relmq__sender_stalled_ms(s) < LATE_MS;
+	return s->window.count < s->max_count / RELMQ__SLOW_PART && s->bytes < s->max_bytes / RELMQ__SLOW_PART &&
+	    relmq__sender_stalled_ms(s) < RELMQ__LATE_MS;
 }
 
-relmq__route relmq__route_row(relmq__routing *r, const relmq__row *row, relmq__link **link)
+relmq__route relmq__route_row(relmq__pool *p, const relmq__row *row, relmq__link **link)
 {
-	relmq__pace pace = relmq__pace_of(&r->paces, row);
-	if (pace == RELMQ__PROMPT)
-		return route_prompt(r, row, link);
-	uint64_t group = relmq__pace_group(&r->paces, row);
+	if (!row->apart)
+		return route_prompt(p, row, link);
 	size_t group_links = 0;
-	for (relmq__link *l = r->pool.links; l < r->pool.links + RELMQ__LINKS; l++) {
-		group_links += group != 0 && l->group == group;
+	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
+		group_links += row->group != 0 && l->group == row->group;
 		if (l->destination != row->destination)
 			continue;
 		*link = l;
-		bool more = pace == RELMQ__SLOW && is_below_share(&l->sender) && relmq__link_takes(l, row);
-		return more ? RELMQ__ROUTE_GO : RELMQ__ROUTE_THROTTLED;
+		return is_below_share(&l->sender) && relmq__link_takes(l, row) ? RELMQ__ROUTE_GO : RELMQ__ROUTE_UNSENT;
 	}
 	if (group_links >= GROUP_LINKS) {
-		make_room(&r->pool, group);
+		make_room(p, row->group);
 		return RELMQ__ROUTE_NO_LINK;
 	}
-	*link = spare_link(&r->pool);
+	*link = spare_link(p);
 	if (*link == NULL || !relmq__link_takes(*link, row))
 		return RELMQ__ROUTE_NO_LINK;
-	dedicate(r, *link, row);
+	dedicate(*link, row);
 	return RELMQ__ROUTE_GO;
 }
 
@@ -107,29 +102,30 @@ static size_t rows_for(const relmq__link *l, uint64_t destination)
 {
 	size_t n = 0;
 	uint64_t tag = 0;
-	for (const relmq__row *row; (row = relmq__window_next(&l->sender.window, &tag)) != NULL;)
+	for (const relmq__row *row; (row = relmq__confirms_next(&l->sender.window, &tag)) != NULL;)
 		n += row->destination == destination;
 	return n;
 }
 
 /* A broker that is slow for all destinations alike answers in order, and more connections would not help it. */
-static void watch_shared(relmq__routing *r, relmq__link *l)
+static void watch_shared(relmq__pool *p, relmq__link *l)
 {
 	uint64_t tag = 0;
-	if (relmq__sender_stalled_ms(&l->sender) < LATE_MS) {
+	if (relmq__sender_stalled_ms(&l->sender) < RELMQ__LATE_MS) {
 		if (rows_for(l, oldest_row(l)->destination) <= l->sender.window.count / 2)
 			return;
-		relmq__paces_late(&r->paces, oldest_row(l), RELMQ__SLOW);
+		p->news(p->arg, oldest_row(l), RELMQ__NEWS_SLOW);
 	}
-	for (const relmq__row *row; (row = relmq__window_next(&l->sender.window, &tag)) != NULL;)
-		relmq__paces_late(&r->paces, row, RELMQ__UNPROVEN);
+	for (relmq__row *row; (row = relmq__confirms_next(&l->sender.window, &tag)) != NULL;)
+		p->news(p->arg, row, RELMQ__NEWS_LATE);
+	p->recall(p->arg);
 	relmq__link_use_for(l, RELMQ__LINK_MIXED);
 }
 
-static void watch_mixed(relmq__routing *r, relmq__link *l)
+static void watch_mixed(relmq__link *l)
 {
 	if (rows_for(l, oldest_row(l)->destination) == l->sender.window.count) {
-		dedicate(r, l, oldest_row(l));
+		dedicate(l, oldest_row(l));
 	} else if (relmq__sender_owed_ms(&l->sender) >= GIVE_UP_MS) {
 		LOG_WARN("wire",
 		    "rabbitmq %s: no confirm within %d ms for %zu rows of several destinations;"
@@ -139,47 +135,34 @@ static void watch_mixed(relmq__routing *r, relmq__link *l)
 	}
 }
 
-static void watch_own(relmq__routing *r, relmq__link *l)
+static void watch_own(relmq__pool *p, relmq__link *l)
 {
 	char exchange[256], routing_key[256];
-	const relmq__row *row = oldest_row(l);
+	relmq__row *row = oldest_row(l);
 	int64_t stalled_ms = relmq__sender_stalled_ms(&l->sender);
-	relmq__paces_late(&r->paces, row, RELMQ__SLOW);
-	if (stalled_ms < GIVE_UP_MS || relmq__now_ms() - l->told_ms < LATE_MS)
-		return;
-	if (l->told_ms == 0 && !row->silent_probe)
+	if (stalled_ms >= GIVE_UP_MS && !l->named && !row->silent_probe)
 		LOG_WARN("wire",
 		    "exchange \"%s\" routing key \"%s\" gives no answer: has its queue a leader?"
 		    " Its rows wait and are charged nothing",
 		    relmq__bytes_text(row->item.exchange, exchange, sizeof(exchange)),
 		    relmq__bytes_text(row->item.routing_key, routing_key, sizeof(routing_key)));
+	l->named = l->named || stalled_ms >= GIVE_UP_MS;
+	if (relmq__now_ms() - l->told_ms < RELMQ__LATE_MS)
+		return;
 	l->told_ms = relmq__now_ms();
-	if (stalled_ms >= SILENT_MS)
-		r->silent(r->pool.arg, row);
+	p->news(p->arg, row, stalled_ms >= SILENT_MS ? RELMQ__NEWS_SILENT : RELMQ__NEWS_SLOW);
 }
 
-void relmq__routing_watch(relmq__routing *r)
+void relmq__routing_watch(relmq__pool *p)
 {
-	relmq__paces_tick(&r->paces);
-	for (relmq__link *l = r->pool.links; l < r->pool.links + RELMQ__LINKS; l++) {
-		if (l->use == RELMQ__LINK_CLOSED || relmq__sender_owed_ms(&l->sender) < LATE_MS)
+	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
+		if (l->use == RELMQ__LINK_CLOSED || relmq__sender_owed_ms(&l->sender) < RELMQ__LATE_MS)
 			continue;
 		if (l->use == RELMQ__LINK_SHARED)
-			watch_shared(r, l);
+			watch_shared(p, l);
 		if (l->use == RELMQ__LINK_MIXED)
-			watch_mixed(r, l);
+			watch_mixed(l);
 		if (l->use == RELMQ__LINK_OWN)
-			watch_own(r, l);
+			watch_own(p, l);
 	}
-}
-
-/* Fast: at this rate the destination would answer for a whole window before a confirm is late. */
-void relmq__routing_outcome(relmq__routing *r, const relmq__link *l, relmq__row *row, relmq__outcome outcome)
-{
-	if (!relmq__is_answer(&row->item, outcome))
-		return;
-	bool fast = l->use == RELMQ__LINK_OWN && relmq__now_ms() - row->item.sent_ms < LATE_MS &&
-	    l->answers * LATE_MS >= l->sender.max_count * (size_t) (relmq__now_ms() - l->since_ms + 1);
-	relmq__paces_answered(&r->paces, row, fast);
-	row->slow = relmq__pace_of(&r->paces, row) == RELMQ__SLOW;
 }

@@ -9,27 +9,17 @@
 #ifndef RELMQ_PUBLISHER_WIRE_ROUTING_H
 #define RELMQ_PUBLISHER_WIRE_ROUTING_H
 
-#include "publisher/wire/pace.h"
 #include "publisher/wire/pool.h"
 
-typedef struct relmq__routing {
-	relmq__pool pool;
-	relmq__paces paces;
-	/** The destination of this row has given no answer for eight seconds; told once a second. `arg` is the pool's. */
-	void (*silent)(void *arg, const relmq__row *row);
-} relmq__routing;
-
 typedef enum relmq__route {
-	RELMQ__ROUTE_GO,       /* publish the row on the link */
-	RELMQ__ROUTE_FULL,     /* the shared connection has no room: all rows wait */
-	RELMQ__ROUTE_NO_LINK,  /* this row waits for a connection of its own */
-	RELMQ__ROUTE_THROTTLED /* the row's destination has its share in flight */
+	RELMQ__ROUTE_GO,      /* publish the row on the link */
+	RELMQ__ROUTE_FULL,    /* the shared connection has no room: all rows wait */
+	RELMQ__ROUTE_NO_LINK, /* this row waits for a connection of its own */
+	RELMQ__ROUTE_UNSENT   /* the row's destination has its share in flight */
 } relmq__route;
 
-relmq__route relmq__route_row(relmq__routing *r, const relmq__row *row, relmq__link **link);
-/** After each pump of the pool: acts on confirms that are late. */
-void relmq__routing_watch(relmq__routing *r);
-/** Learns the destination's pace from the row's outcome. Sets row->slow. */
-void relmq__routing_outcome(relmq__routing *r, const relmq__link *l, relmq__row *row, relmq__outcome outcome);
+relmq__route relmq__route_row(relmq__pool *p, const relmq__row *row, relmq__link **link);
+/** After each pump of the pool: acts on confirms that are late, and tells store of them. */
+void relmq__routing_watch(relmq__pool *p);
 
 #endif

@@ -14,24 +14,19 @@
 enum {
 	BURST = 64,
 	WAITING_MAX = 512,
-	GROUP_PART = 4 /* of the waiting rows and their bytes, for one group (pace.h) */
+	GROUP_PART = 4 /* of the waiting rows and their bytes, for one group (row.h) */
 };
-
-typedef struct waiting_row {
-	relmq__row *row;
-	uint64_t group;
-} waiting_row;
 
 typedef struct wire {
 	relmq__relay *relay;
-	relmq__routing routing;
+	relmq__pool pool;
 	relmq__rate rate;
 	bool limited; /* a row waits for the rate limit */
 	/* taken from the queue and not yet published */
 	relmq__row *pending[BURST];
 	size_t pending_at, pending_count;
 	/* for a connection of their own; one row of a destination at most */
-	waiting_row waiting[WAITING_MAX];
+	relmq__row *waiting[WAITING_MAX];
 	size_t waiting_count, waiting_bytes;
 	relmq__burst burst; /* of the shared connection */
 	bool news;          /* for store, which has not been woken for it */
@@ -39,46 +34,25 @@ typedef struct wire {
 
 /* --- back to store ------------------------------------------------------------------- */
 
-static void give_back(wire *w, relmq__row *row, relmq__outcome outcome)
+/* Half of the queue is kept for outcomes. Other news that finds no room is left out, and comes again. */
+static void tell(void *arg, relmq__row *row, relmq__news news)
 {
-	row->outcome = outcome;
-	if (!relmq__queue_put(w->relay->to_store, row))
-		abort(); /* the queue has room for all rows that store hands out, and for the notices */
+	wire *w = arg;
+	size_t rows_max = (size_t) w->relay->settings->publisher.window * RELMQ__WINDOWS_MAX;
+	if (news != RELMQ__NEWS_OUTCOME && relmq__queue_count(w->relay->to_store) >= rows_max)
+		return;
+	if (row->outcome == RELMQ__CONFIRMED)
+		RELMQ_FAIL_POINT("publisher.confirmed");
+	if (!relmq__queue_put(w->relay->to_store, &row->news[news]))
+		abort();
 	w->news = true;
 }
 
-static void throttle(wire *w, relmq__row *row, uint64_t key)
+static void give_back(wire *w, relmq__row *row, bool no_room)
 {
-	row->throttle = key;
-	give_back(w, row, RELMQ__UNKNOWN);
-}
-
-static void on_outcome(void *arg, relmq__link *link, relmq__row *row, relmq__outcome outcome)
-{
-	wire *w = arg;
-	if (outcome == RELMQ__CONFIRMED)
-		RELMQ_FAIL_POINT("publisher.confirmed");
-	relmq__routing_outcome(&w->routing, link, row, outcome);
-	give_back(w, row, outcome);
-}
-
-/* The row itself stays in flight. A notice that finds no room is left out: the next one comes in a second. */
-static void on_silent(void *arg, const relmq__row *row)
-{
-	wire *w = arg;
-	relmq__row *notice = atomic_load(&w->relay->notices) < RELMQ__NOTICES_MAX ? relmq__row_new() : NULL;
-	if (notice == NULL)
-		return;
-	notice->notice = notice->item.overdue = notice->item.silent = true;
-	notice->item.exchange = relmq__msg_bytes(notice->msg, row->item.exchange.bytes, row->item.exchange.len);
-	notice->item.routing_key =
-	    relmq__msg_bytes(notice->msg, row->item.routing_key.bytes, row->item.routing_key.len);
-	if (notice->item.exchange.bytes == NULL || notice->item.routing_key.bytes == NULL) {
-		relmq__row_free(notice); /* an empty name would pause another destination */
-		return;
-	}
-	w->relay->notices++;
-	give_back(w, notice, RELMQ__UNKNOWN);
+	row->unsent = no_room;
+	row->outcome = RELMQ__UNKNOWN;
+	tell(w, row, RELMQ__NEWS_OUTCOME);
 }
 
 static relmq__row *next_pending(wire *w)
@@ -90,18 +64,18 @@ static relmq__row *next_pending(wire *w)
 	return w->pending_at < w->pending_count ? w->pending[w->pending_at++] : NULL;
 }
 
-/* Rows came back that must go first. All rows that store found without them are stale from now on. */
+/* All rows that store chose without the news so far are stale from now on. */
 static void recall(void *arg)
 {
 	wire *w = arg;
-	atomic_store(&w->relay->wire_up, w->routing.pool.up);
+	atomic_store(&w->relay->wire_up, w->pool.up);
 	atomic_fetch_add(&w->relay->recalls, 1);
 }
 
 /* A stale row goes back unsent, and store decides anew. The lease is checked here because store may hang. */
 static bool is_stale(const wire *w, const relmq__row *row)
 {
-	return !w->routing.pool.up || atomic_load(&w->relay->stop) || row->recalls != atomic_load(&w->relay->recalls) ||
+	return !w->pool.up || atomic_load(&w->relay->stop) || row->recalls != atomic_load(&w->relay->recalls) ||
 	    relmq__now_ms() >= atomic_load(&w->relay->lease.stop_ms);
 }
 
@@ -109,7 +83,7 @@ static bool is_stale(const wire *w, const relmq__row *row)
 static void tell_store(wire *w)
 {
 	relmq__relay *r = w->relay;
-	const relmq__pool *pool = &w->routing.pool;
+	const relmq__pool *pool = &w->pool;
 	size_t in_flight = 0, slow_rows = w->waiting_count, slow_bytes = w->waiting_bytes;
 	bool blocked = false;
 	for (const relmq__link *l = pool->links; l < pool->links + RELMQ__LINKS; l++) {
@@ -140,16 +114,16 @@ static relmq__route offer(wire *w, relmq__row *row)
 {
 	relmq__link *link = NULL;
 	if (is_stale(w, row)) {
-		give_back(w, row, RELMQ__UNKNOWN);
+		give_back(w, row, false);
 		return RELMQ__ROUTE_GO;
 	}
 	if (relmq__rate_wait_us(&w->rate, relmq__now_us()) > 0) {
 		w->limited = true;
 		return RELMQ__ROUTE_FULL;
 	}
-	relmq__route route = relmq__route_row(&w->routing, row, &link);
-	if (route == RELMQ__ROUTE_THROTTLED)
-		throttle(w, row, row->destination);
+	relmq__route route = relmq__route_row(&w->pool, row, &link);
+	if (route == RELMQ__ROUTE_UNSENT)
+		give_back(w, row, true);
 	if (route == RELMQ__ROUTE_GO) {
 		(void) relmq__rate_take(&w->rate, relmq__now_us());
 		relmq__link_publish(link, row);
@@ -160,23 +134,21 @@ static relmq__route offer(wire *w, relmq__row *row)
 
 static void wait_for_link(wire *w, relmq__row *row)
 {
-	uint64_t group = relmq__pace_group(&w->routing.paces, row);
 	size_t max_bytes = (size_t) w->relay->settings->publisher.window_bytes;
 	size_t rows = 0, bytes = 0;
-	for (const waiting_row *other = w->waiting; other < w->waiting + w->waiting_count; other++) {
-		if (other->row->destination == row->destination) {
-			throttle(w, row, row->destination);
-			return;
-		}
-		rows += other->group == group;
-		bytes += other->group == group ? other->row->item.body.len : 0;
+	bool twice = false;
+	for (size_t i = 0; i < w->waiting_count; i++) {
+		const relmq__row *other = w->waiting[i];
+		twice = twice || other->destination == row->destination;
+		rows += other->group == row->group;
+		bytes += other->group == row->group ? other->item.body.len : 0;
 	}
-	if (w->waiting_count == WAITING_MAX || w->waiting_bytes >= max_bytes || rows >= WAITING_MAX / GROUP_PART ||
-	    bytes >= max_bytes / GROUP_PART) {
-		throttle(w, row, group != 0 ? group : row->destination);
+	if (twice || w->waiting_count == WAITING_MAX || w->waiting_bytes >= max_bytes ||
+	    rows >= WAITING_MAX / GROUP_PART || bytes >= max_bytes / GROUP_PART) {
+		give_back(w, row, true);
 		return;
 	}
-	w->waiting[w->waiting_count++] = (waiting_row){ row, group };
+	w->waiting[w->waiting_count++] = row;
 	w->waiting_bytes += row->item.body.len;
 }
 
@@ -185,10 +157,10 @@ static void offer_waiting(wire *w)
 	size_t kept = 0;
 	w->waiting_bytes = 0;
 	for (size_t i = 0; i < w->waiting_count; i++) {
-		relmq__route route = offer(w, w->waiting[i].row);
+		relmq__route route = offer(w, w->waiting[i]);
 		if (route != RELMQ__ROUTE_FULL && route != RELMQ__ROUTE_NO_LINK)
 			continue;
-		w->waiting_bytes += w->waiting[i].row->item.body.len;
+		w->waiting_bytes += w->waiting[i]->item.body.len;
 		w->waiting[kept++] = w->waiting[i];
 	}
 	w->waiting_count = kept;
@@ -216,11 +188,11 @@ static bool offer_burst(wire *w)
 static bool turn(wire *w)
 {
 	relmq__loop_turn();
-	relmq__pool_pump(&w->routing.pool);
-	relmq__routing_watch(&w->routing);
+	relmq__pool_pump(&w->pool);
+	relmq__routing_watch(&w->pool);
 	tell_store(w);
 	offer_waiting(w);
-	relmq__link *shared = relmq__pool_find(&w->routing.pool, RELMQ__LINK_SHARED);
+	relmq__link *shared = relmq__pool_find(&w->pool, RELMQ__LINK_SHARED);
 	if (shared != NULL)
 		relmq__sender_gather(&shared->sender, &w->burst);
 	bool more = offer_burst(w);
@@ -231,7 +203,7 @@ static bool turn(wire *w)
 
 static void rest(wire *w)
 {
-	const relmq__pool *pool = &w->routing.pool;
+	const relmq__pool *pool = &w->pool;
 	struct pollfd fds[1 + RELMQ__LINKS] = { { .fd = relmq__queue_fd(w->relay->to_wire), .events = POLLIN } };
 	nfds_t count = 1;
 	int64_t timeout = relmq__pool_sleep_ms(pool);
@@ -249,13 +221,13 @@ static void rest(wire *w)
 
 static void run(wire *w)
 {
-	relmq__pool_init(&w->routing.pool);
+	relmq__pool_init(&w->pool);
 	relmq__loop_begin("wire");
 	while (!atomic_load(&w->relay->wire_quit))
 		if (!turn(w))
 			rest(w);
 	relmq__loop_end();
-	relmq__pool_free(&w->routing.pool);
+	relmq__pool_free(&w->pool);
 	offer_waiting(w); /* without a connection every row is stale */
 	while (offer_burst(w)) {
 	}
@@ -266,22 +238,19 @@ void *relmq__wire_main(void *arg)
 {
 	relmq__relay *r = arg;
 	wire *w = calloc(1, sizeof(*w));
-	if (w != NULL && relmq__paces_init(&w->routing.paces)) {
+	if (w != NULL) {
 		w->relay = r;
 		w->rate.per_s = r->settings->publisher.rate_limit;
-		w->routing.silent = on_silent;
-		w->routing.pool.settings = r->settings;
-		w->routing.pool.outcome = on_outcome;
-		w->routing.pool.recall = recall;
-		w->routing.pool.arg = w;
+		w->pool.settings = r->settings;
+		w->pool.news = tell;
+		w->pool.recall = recall;
+		w->pool.arg = w;
 		run(w);
 	} else {
 		LOG_ERROR("wire", "out of memory");
 		atomic_store(&r->stop, true);
 		relmq__queue_wake(r->to_store);
 	}
-	if (w != NULL)
-		relmq__paces_free(&w->routing.paces);
 	free(w);
 	return NULL;
 }

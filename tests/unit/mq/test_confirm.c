@@ -9,7 +9,7 @@
 
 enum { MAX = 4096 };
 
-static relmq__window w;
+static relmq__confirms w;
 static int items[MAX]; /* item N is what tag N + 1 carried first */
 
 typedef struct settled {
@@ -30,12 +30,12 @@ static void note(void *arg, void *item, bool ack)
 
 static void start(void)
 {
-	cr_assert(relmq__window_init(&w, 8));
+	cr_assert(relmq__confirms_init(&w, 8));
 }
 
 static void stop(void)
 {
-	relmq__window_free(&w);
+	relmq__confirms_free(&w);
 }
 
 TestSuite(window, .init = start, .fini = stop);
@@ -43,18 +43,18 @@ TestSuite(window, .init = start, .fini = stop);
 static void add(int count)
 {
 	for (int i = 0; i < count; i++)
-		(void) relmq__window_add(&w, &items[w.next - 1]);
+		(void) relmq__confirms_add(&w, &items[w.next - 1]);
 }
 
 static void settle(uint64_t tag, bool multiple, bool ack)
 {
-	relmq__window_settle(&w, tag, multiple, ack, note, &seen);
+	relmq__confirms_settle(&w, tag, multiple, ack, note, &seen);
 }
 
 Test(window, tags_count_from_one)
 {
-	cr_assert_eq(relmq__window_add(&w, &items[0]), 1);
-	cr_assert_eq(relmq__window_add(&w, &items[1]), 2);
+	cr_assert_eq(relmq__confirms_add(&w, &items[0]), 1);
+	cr_assert_eq(relmq__confirms_add(&w, &items[1]), 2);
 	cr_assert_eq(w.count, 2);
 }
 
@@ -128,14 +128,14 @@ Test(window, one_late_confirm_does_not_stop_the_others_at_once)
 {
 	add(1); /* tag 1 stays open */
 	uint64_t passed = 0;
-	while (!relmq__window_full(&w)) {
-		uint64_t tag = relmq__window_add(&w, &items[w.next - 1]);
+	while (!relmq__confirms_full(&w)) {
+		uint64_t tag = relmq__confirms_add(&w, &items[w.next - 1]);
 		settle(tag, false, true);
 		passed++;
 	}
 	cr_expect_geq(passed, 8, "room behind a hole: %llu", (unsigned long long) passed);
 	settle(1, false, true);
-	cr_expect_not(relmq__window_full(&w));
+	cr_expect_not(relmq__confirms_full(&w));
 	cr_expect_eq(w.count, 0);
 }
 
@@ -145,9 +145,9 @@ Test(window, next_walks_over_what_is_outstanding)
 	add(4);
 	settle(1, false, true);
 	settle(3, false, true);
-	cr_expect_eq(relmq__window_next(&w, &tag), &items[1]);
-	cr_expect_eq(relmq__window_next(&w, &tag), &items[3]);
-	cr_expect_null(relmq__window_next(&w, &tag));
+	cr_expect_eq(relmq__confirms_next(&w, &tag), &items[1]);
+	cr_expect_eq(relmq__confirms_next(&w, &tag), &items[3]);
+	cr_expect_null(relmq__confirms_next(&w, &tag));
 }
 
 Test(window, reset_forgets_the_old_channel)
@@ -155,12 +155,12 @@ Test(window, reset_forgets_the_old_channel)
 	uint64_t tag = 0;
 	add(5);
 	settle(1, false, true);
-	relmq__window_reset(&w);
+	relmq__confirms_reset(&w);
 	cr_expect_eq(w.count, 0);
-	cr_expect_null(relmq__window_next(&w, &tag));
+	cr_expect_null(relmq__confirms_next(&w, &tag));
 	settle(5, true, true);
 	cr_expect_eq(seen.count, 1, "a confirm of the old channel settles nothing");
-	cr_expect_eq(relmq__window_add(&w, &items[9]), 1, "tags start anew");
+	cr_expect_eq(relmq__confirms_add(&w, &items[9]), 1, "tags start anew");
 	settle(1, false, true);
 	cr_expect_eq(seen.acked[9], 1);
 }
@@ -171,8 +171,8 @@ Test(window, every_item_is_settled_exactly_once)
 	uint64_t published = 0;
 	while (published < MAX || w.count > 0) {
 		uint64_t n = relmq__random_below(8);
-		for (uint64_t i = 0; i < n && published < MAX && !relmq__window_full(&w); i++) {
-			uint64_t tag = relmq__window_add(&w, &items[published]);
+		for (uint64_t i = 0; i < n && published < MAX && !relmq__confirms_full(&w); i++) {
+			uint64_t tag = relmq__confirms_add(&w, &items[published]);
 			cr_assert_eq(tag, ++published);
 		}
 		uint64_t span = published - w.base + 1;

@@ -138,21 +138,22 @@ Test(sender, heartbeats_are_sent)
 	expect_open(0, 1);
 }
 
-/* An isolated item keeps all others waiting. This holds for a new message to the late destination too. */
-Test(sender, a_destination_isolated_after_a_silence_has_little_time)
+/* The owner learns which items were in flight, and gives the next item for their destinations little time. */
+Test(sender, an_item_isolated_after_a_silence_has_little_time)
 {
 	s.has_breakers = true;
 	s.confirm_timeout_ms = 300;
 	open_sender();
 	(void) publish(0, 2);
 	(void) pump_until_lost();
+	cr_expect(items[0].item.late && items[1].item.late && !items[0].item.silent);
 	s.confirm_timeout_ms = SOON_MS;
 	open_sender();
+	items[2].item.patience_ms = 300;
 	(void) publish(2, 1);
 	cr_expect_not(relmq__sender_ready(&s));
 	cr_expect_leq(pump_until_lost(), SOON_MS / 2);
 	cr_expect(items[2].item.overdue && items[2].item.silent);
-	cr_expect_eq(s.isolated.count, 0, "a slow destination would never have more time");
 }
 
 /* An alarm stops the confirm clock, and the publishing. */

@@ -1,0 +1,302 @@
+/* publisher/store/destinations.c - the table of windows: admits rows, holds those without room, and releases them. */
+#include "publisher/store/destinations.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "json/write.h"
+
+enum {
+	RECORDS_MAX = 1 << 17,    /* more than the largest window of a connection */
+	HELD_NARROW_MAX = 500000, /* every scan reads past the held rows: a bound for its time and memory */
+	RELEASE_MS = 100,         /* between two releases that no answer has prompted */
+	CHECK_MS = 3000,          /* between two checks that the table still has the held rows */
+	NARROW_MS = 60000,        /* a window opens so long after the last late confirm, ... */
+	EXCHANGE_NARROW_MS = 4000 /* ... and that of an exchange so long */
+};
+
+/* --- the table ------------------------------------------------------------------------- */
+
+bool relmq__destinations_init(relmq__destinations *t, const relmq__publisher_settings *settings)
+{
+	memset(t, 0, sizeof(*t));
+	t->settings = settings;
+	TAILQ_INIT(&t->all);
+	return relmq__idset_init(&t->held_paused, 64) && relmq__idset_init(&t->held_narrow, 64);
+}
+
+static void forget(relmq__destinations *t, relmq__destination *d)
+{
+	LIST_REMOVE(d, place);
+	TAILQ_REMOVE(&t->all, d, link);
+	t->count--;
+	free(d->marks);
+	free(d->text);
+	free(d);
+}
+
+void relmq__destinations_free(relmq__destinations *t)
+{
+	for (relmq__destination *d = TAILQ_FIRST(&t->all), *next; d != NULL; d = next) {
+		next = TAILQ_NEXT(d, link);
+		forget(t, d);
+	}
+	relmq__idset_free(&t->held_paused);
+	relmq__idset_free(&t->held_narrow);
+}
+
+static uint64_t hash_of(const relmq__row *row, relmq__extent extent)
+{
+	return extent == RELMQ__EXACT ? row->destination : relmq__exchange_hash(row->item.exchange);
+}
+
+relmq__destination *relmq__destination_find(const relmq__destinations *t, const relmq__row *row, relmq__extent extent)
+{
+	if (t->count == 0)
+		return NULL;
+	uint64_t hash = hash_of(row, extent);
+	relmq__destination *d = LIST_FIRST(&t->places[hash % RELMQ__DESTINATION_PLACES]);
+	while (d != NULL && d->hash != hash)
+		d = LIST_NEXT(d, place);
+	return d;
+}
+
+relmq__destination *relmq__destination_watch(relmq__destinations *t, const relmq__row *row, relmq__extent extent)
+{
+	relmq__destination *d = relmq__destination_find(t, row, extent);
+	if (d != NULL && d->window.paused)
+		return d; /* keeps its place in the report */
+	if (d != NULL) {
+		TAILQ_REMOVE(&t->all, d, link);
+	} else if (t->count < RECORDS_MAX && (d = calloc(1, sizeof(*d))) != NULL) {
+		*d = (relmq__destination){ .hash = hash_of(row, extent), .extent = extent };
+		LIST_INSERT_HEAD(&t->places[d->hash % RELMQ__DESTINATION_PLACES], d, place);
+		t->count++;
+	} else {
+		return NULL;
+	}
+	TAILQ_INSERT_HEAD(&t->all, d, link);
+	return d;
+}
+
+static bool is_paused(const relmq__destination *d)
+{
+	return d->window.paused && !d->vacant;
+}
+
+/* --- held rows ------------------------------------------------------------------------- */
+
+static relmq__idset *held_by(relmq__destinations *t, const relmq__destination *d)
+{
+	return d->window.paused ? &t->held_paused : &t->held_narrow;
+}
+
+/* The destination still has rows. */
+void relmq__destination_seen(relmq__destinations *t, relmq__destination *d)
+{
+	t->paused += d->vacant;
+	d->vacant = false;
+	d->release = 1;
+	d->seen_ms = relmq__now_ms();
+}
+
+static bool grow(relmq__destination *d)
+{
+	size_t count = d->end - d->first, room = 2 * count + 8;
+	uint64_t *marks = malloc(room * sizeof(*marks));
+	if (marks == NULL)
+		return false;
+	if (count > 0)
+		memcpy(marks, d->marks + d->first, count * sizeof(*marks));
+	free(d->marks);
+	d->marks = marks;
+	d->first = 0;
+	d->end = count;
+	d->room = room;
+	return true;
+}
+
+/* A row that gets no mark, for lack of room or memory, is read again by the next scan. */
+void relmq__destination_hold(relmq__destinations *t, relmq__destination *d, const relmq__row *row)
+{
+	uint64_t mark = relmq__held_mark(row->id, row->key_hash);
+	if (relmq__destinations_hold(t, mark) || (!d->window.paused && t->held_narrow.count >= HELD_NARROW_MAX) ||
+	    (d->end == d->room && !grow(d)) || !relmq__idset_add(held_by(t, d), mark))
+		return;
+	d->marks[d->end++] = mark;
+	t->total_paused += d->window.paused;
+}
+
+void relmq__destination_turned(relmq__destinations *t, relmq__destination *d)
+{
+	bool paused = d->window.paused;
+	for (size_t i = d->first; i < d->end; i++) {
+		relmq__idset_remove(paused ? &t->held_narrow : &t->held_paused, d->marks[i]);
+		t->total_paused += relmq__idset_add(held_by(t, d), d->marks[i]) && paused;
+	}
+	t->paused = paused ? t->paused + 1 : t->paused - !d->vacant;
+	d->vacant = false;
+}
+
+/* A probe is picked at random, so that rows which are themselves at fault are not the probes for ever. */
+static void release(relmq__destinations *t, relmq__destination *d, size_t n)
+{
+	for (; n > 0 && d->first < d->end; n--, d->first++) {
+		size_t at = d->first + (d->window.paused ? (size_t) relmq__random_below(d->end - d->first) : 0);
+		relmq__idset_remove(held_by(t, d), d->marks[at]);
+		d->marks[at] = d->marks[d->first];
+	}
+}
+
+void relmq__destinations_release(relmq__destinations *t, const uint64_t *marks, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		relmq__idset_remove(&t->held_paused, marks[i]);
+	for (relmq__destination *d = TAILQ_FIRST(&t->all); d != NULL; d = TAILQ_NEXT(d, link)) {
+		size_t end = d->end;
+		d->end = d->first;
+		for (size_t i = d->first; i < end; i++)
+			if (relmq__idset_has(held_by(t, d), d->marks[i]))
+				d->marks[d->end++] = d->marks[i];
+	}
+}
+
+/* --- admitting ------------------------------------------------------------------------- */
+
+static bool has_answered(const relmq__destinations *t, const relmq__row *row)
+{
+	return t->answered[row->destination % RELMQ__DESTINATION_PLACES] == row->destination;
+}
+
+/* One silent queue may stand behind thousands of routing keys. So an exchange's narrow window is for all its
+ * destinations that have not answered yet. */
+static relmq__destination *ruling(const relmq__destinations *t, const relmq__row *row, relmq__extent extent)
+{
+	relmq__destination *d = relmq__destination_find(t, row, extent);
+	return d == NULL || extent == RELMQ__EXACT || d->window.paused || !has_answered(t, row) ? d : NULL;
+}
+
+static bool keep(relmq__destinations *t, const relmq__row *row, bool follows)
+{
+	for (relmq__extent extent = RELMQ__EXACT; extent < RELMQ__EXTENTS; extent++) {
+		relmq__destination *d = ruling(t, row, extent);
+		if (d == NULL)
+			continue;
+		relmq__destination_seen(t, d);
+		if (relmq__window_room(&d->window) == 0 || (follows && d->first < d->end)) {
+			relmq__destination_hold(t, d, row);
+			return true;
+		}
+	}
+	return false;
+}
+
+bool relmq__destinations_keep(relmq__destinations *t, const relmq__row *row)
+{
+	return keep(t, row, false);
+}
+
+static void enter(relmq__row *row, relmq__destination *d)
+{
+	if (d == NULL)
+		return;
+	d->window.in_flight++;
+	row->counted[d->extent] = true;
+	row->probe = row->probe || d->window.paused;
+	row->silent_probe = row->silent_probe || (d->window.paused && d->silent);
+	row->apart = row->apart || row->silent_probe || d->window.narrow != 0;
+}
+
+bool relmq__destinations_admit(relmq__destinations *t, relmq__row *row, bool follows)
+{
+	if (keep(t, row, follows))
+		return false;
+	enter(row, ruling(t, row, RELMQ__EXCHANGE));
+	/* A destination that goes apart for its exchange's sake has one row at a time, or it could fill that window. */
+	relmq__destination *d = row->apart ? relmq__destination_watch(t, row, RELMQ__EXACT) : NULL;
+	if (d != NULL && d->window.narrow == 0)
+		d->window.narrow = 1;
+	enter(row, ruling(t, row, RELMQ__EXACT));
+	if (row->silent_probe || !has_answered(t, row))
+		row->group = relmq__exchange_hash(row->item.exchange);
+	return true;
+}
+
+bool relmq__destinations_pause(const relmq__destinations *t, const relmq__row *row)
+{
+	for (relmq__extent extent = RELMQ__EXACT; extent < RELMQ__EXTENTS; extent++) {
+		const relmq__destination *d = relmq__destination_find(t, row, extent);
+		if (d != NULL && d->window.paused)
+			return true;
+	}
+	return false;
+}
+
+/* --- as time passes -------------------------------------------------------------------- */
+
+/* A released row that was deleted, or is another relay's by now, is never seen again. So more and more rows are
+ * released until one is seen; and without room, one is released now and then to find that out. */
+static void release_due(relmq__destinations *t, relmq__destination *d, int64_t now)
+{
+	size_t room = relmq__window_room(&d->window);
+	bool unseen = now - d->seen_ms >= CHECK_MS;
+	if (d->first == d->end && is_paused(d) && unseen && d->window.in_flight == 0) {
+		LOG_INFO("breaker", "%s is no longer paused: no row waits for it", d->text->name);
+		d->vacant = true;
+		t->paused--;
+	}
+	if (d->first == d->end || now < d->release_ms || (room == 0 && d->release == 1 && !unseen))
+		return;
+	release(t, d, room > d->release ? room : d->release);
+	d->release *= 2;
+	d->release_ms = now + RELEASE_MS;
+	d->seen_ms = now;
+}
+
+/* A destination with few rows cannot show that it is fast. One that is only unproven may wait long for its turn. */
+static bool was_late_long_ago(const relmq__destinations *t, const relmq__destination *d, int64_t now)
+{
+	if (d->extent == RELMQ__EXCHANGE)
+		return now - d->late_ms > EXCHANGE_NARROW_MS;
+	return now - (d->slow ? d->late_ms : t->late_ms) > NARROW_MS;
+}
+
+void relmq__destinations_tick(relmq__destinations *t)
+{
+	int64_t now = relmq__now_ms();
+	size_t refusing = 0; /* records that only count refusals */
+	for (relmq__destination *d = TAILQ_FIRST(&t->all), *next; d != NULL; d = next) {
+		next = TAILQ_NEXT(d, link);
+		if (was_late_long_ago(t, d, now)) {
+			d->window.narrow = 0;
+			d->slow = false;
+		}
+		release_due(t, d, now);
+		bool used = is_paused(d) || d->window.narrow != 0 || d->window.in_flight > 0 || d->first < d->end;
+		if (!used && (d->window.refusals == 0 || ++refusing > RELMQ__PAUSED_MAX))
+			forget(t, d);
+	}
+}
+
+void relmq__destinations_json(const relmq__destinations *t, relmq__buf *out, size_t max)
+{
+	relmq__json_array(out, NULL);
+	for (const relmq__destination *d = TAILQ_LAST(&t->all, relmq__destination_list); d != NULL && max > 0;
+	     d = TAILQ_PREV(d, relmq__destination_list, link)) {
+		if (!is_paused(d))
+			continue;
+		relmq__json_object(out, NULL);
+		relmq__json_string(out, "exchange", d->text->exchange);
+		relmq__json_string(out, "routing_key", d->extent == RELMQ__EXACT ? d->text->routing_key : NULL);
+		relmq__json_string(out, "reason", d->text->reason);
+		relmq__json_uint(out, "held", d->end - d->first);
+		relmq__json_int(out, "open_ms", relmq__now_ms() - d->paused_ms);
+		relmq__json_int(out, "next_probe_ms", relmq__window_wait_ms(&d->window));
+		relmq__json_end_object(out);
+		max--;
+	}
+	relmq__json_end_array(out);
+}

@@ -1,0 +1,112 @@
+/* publisher/store/destinations.h - a window (mq/window.h) for each destination that is in trouble, and the rows that
+ * wait for room in it.
+ *
+ * A row goes to the wire thread only if its destination's window and its exchange's window have room. Otherwise the row
+ * is held: it stays unchanged in the table, and scans know its mark and pass it by. A healthy destination has no
+ * record. destinations.c admits, holds and releases rows; destinations_learn.c sizes the windows. Store's thread. */
+#ifndef RELMQ_PUBLISHER_STORE_DESTINATIONS_H
+#define RELMQ_PUBLISHER_STORE_DESTINATIONS_H
+
+#include <sys/queue.h>
+
+#include "base/buf.h"
+#include "base/idset.h"
+#include "mq/window.h"
+#include "publisher/row.h"
+#include "settings/settings.h"
+
+enum {
+	RELMQ__PAUSED_MAX = 256,
+	RELMQ__DESTINATION_PLACES = 4096 /* of the hash table, and of `answered` */
+};
+
+typedef struct relmq__refusal_text { /* for people */
+	char exchange[256], routing_key[256], reason[RELMQ__REFUSAL_MAX];
+	char name[2 * 256 + 32];
+} relmq__refusal_text;
+
+/* A destination, or an exchange with all its destinations. */
+typedef struct relmq__destination {
+	uint64_t hash;
+	relmq__extent extent;
+	relmq__window window;
+	/* the held rows: marks[first] to marks[end - 1], the longest wait first */
+	uint64_t *marks;
+	size_t first, end, room;
+	size_t release;     /* marks to release at least; doubles while no released row is seen again */
+	int64_t release_ms; /* no release before */
+	int64_t seen_ms;    /* when a row was last seen or released */
+	/* late confirms */
+	bool slow; /* was the cause of one, so only a fast answer opens the window */
+	int64_t late_ms;
+	/* refusals */
+	relmq__refusal_text *text;
+	uint64_t last_refused; /* hash of that row's destination */
+	bool silent;           /* the last refusal was a silence */
+	bool vacant;           /* no row is left: counts as not paused, but the next row finds the pause */
+	int64_t paused_ms;
+	LIST_ENTRY(relmq__destination) place;
+	TAILQ_ENTRY(relmq__destination) link;
+} relmq__destination;
+
+typedef struct relmq__destinations {
+	const relmq__publisher_settings *settings;
+	LIST_HEAD(, relmq__destination) places[RELMQ__DESTINATION_PLACES];
+	TAILQ_HEAD(relmq__destination_list, relmq__destination) all; /* the latest in trouble first */
+	uint64_t answered[RELMQ__DESTINATION_PLACES]; /* hashes; a newer one takes the place of an older */
+	size_t count, paused;
+	relmq__idset held_paused, held_narrow; /* marks */
+	uint64_t total_paused;                 /* rows that a pause has held, ever */
+	int64_t late_ms;                       /* the last late confirm of any destination */
+} relmq__destinations;
+
+/* An id alone may be given a second time (settle.c says how). */
+static inline uint64_t relmq__held_mark(uint64_t id, uint32_t key_hash)
+{
+	return id ^ (uint64_t) key_hash << 32;
+}
+
+static inline size_t relmq__destinations_held(const relmq__destinations *t)
+{
+	return t->held_paused.count + t->held_narrow.count;
+}
+
+/** Is this row held? Later rows of its key must wait, too. */
+static inline bool relmq__destinations_hold(const relmq__destinations *t, uint64_t mark)
+{
+	return relmq__destinations_held(t) > 0 &&
+	    (relmq__idset_has(&t->held_paused, mark) || relmq__idset_has(&t->held_narrow, mark));
+}
+
+bool relmq__destinations_init(relmq__destinations *t, const relmq__publisher_settings *settings);
+void relmq__destinations_free(relmq__destinations *t);
+
+/** Is a window of this row full? Then the row is held from now on. Needs no payload. */
+bool relmq__destinations_keep(relmq__destinations *t, const relmq__row *row);
+/** The opposite answer. A row that may go takes its place in the windows, and is told its way (row.h). A row that
+ *  `follows` one of its key may not pass the held rows of its destination. */
+bool relmq__destinations_admit(relmq__destinations *t, relmq__row *row, bool follows);
+/** The row has come back with its outcome. False: the row was refused, but must stay unchanged and uncharged. */
+bool relmq__destinations_outcome(relmq__destinations *t, relmq__row *row);
+/** The row is still in flight, and its confirm is late. */
+void relmq__destinations_late(relmq__destinations *t, const relmq__row *row, relmq__news news);
+/** Releases held rows where there is room, and forgets what is old. Call it before each scan. */
+void relmq__destinations_tick(relmq__destinations *t);
+
+/** Is the destination of this row paused? Changes nothing. */
+bool relmq__destinations_pause(const relmq__destinations *t, const relmq__row *row);
+/** Releases these rows of paused destinations. */
+void relmq__destinations_release(relmq__destinations *t, const uint64_t *marks, size_t count);
+/** The paused destinations as a JSON array, at most `max` of them. */
+void relmq__destinations_json(const relmq__destinations *t, relmq__buf *out, size_t max);
+
+/* For destinations_learn.c. */
+relmq__destination *relmq__destination_find(const relmq__destinations *t, const relmq__row *row, relmq__extent extent);
+/** Finds or makes the record. NULL: there is no room or memory, and the trouble is met again. */
+relmq__destination *relmq__destination_watch(relmq__destinations *t, const relmq__row *row, relmq__extent extent);
+void relmq__destination_seen(relmq__destinations *t, relmq__destination *d);
+void relmq__destination_hold(relmq__destinations *t, relmq__destination *d, const relmq__row *row);
+/** Call it when d->window.paused has changed. */
+void relmq__destination_turned(relmq__destinations *t, relmq__destination *d);
+
+#endif

@@ -1,0 +1,2 @@
+relmq_unit_test(destinations_narrow)
+relmq_unit_test(destinations_paused)
