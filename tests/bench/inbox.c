@@ -10,12 +10,11 @@
 
 #include "base/buf.h"
 #include "rig/effects.h"
-#include "rig/outbox.h"
 #include "rig/turns.h"
 
 enum {
 	COUNT_DEFAULT = 20000,
-	COUNT_MAX = 1000000,
+	COUNT_MAX = 200000, /* the smallest inbox has as many rows */
 	POOL_MIB = 32,
 	POOL_MIB_MIN = 8,
 	POOL_MIB_MAX = 128, /* run.sh starts the server with room for a whole inbox */
@@ -68,7 +67,7 @@ static bench_id id_at(char version, int64_t us)
 	return id;
 }
 
-/* Lets the outbox of the build, which the side has, give `count` ids. The caller frees them. */
+/* `count` ids from the outbox that the side's build has made. The caller frees them. */
 static bench_id *default_ids(bench *b, bench_side side, int64_t count)
 {
 	static const char sql[] = "SELECT msg_id FROM message_outbox ORDER BY id";
@@ -76,7 +75,8 @@ static bench_id *default_ids(bench *b, bench_side side, int64_t count)
 	MYSQL_RES *res;
 	bench_id *given = bench_alloc((size_t) count, sizeof(*given)), *next = given;
 	bench_sql(b, "USE %s", side & BENCH_OTHER ? OTHER_DATABASE : b->admin.database);
-	bench_bulk(b, count, "''", "0", "NULL");
+	bench_sql(b, "INSERT INTO message_outbox (routing_key, payload) SELECT 'k', '' FROM %s.inbox_1 LIMIT %lld",
+	    b->admin.database, (long long) count);
 	if (relmq__db_query(&b->db, sql, sizeof(sql) - 1, &res, &err) != RELMQ_OK)
 		bench_die("%s", err.text);
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL; next++) {
@@ -243,13 +243,13 @@ int main(int argc, char **argv)
 	j.rows = TIMES_POOL * (pool_mib << 20) / ROW_BYTES;
 	j.gap_us = HISTORY_US / j.rows;
 	bench_open(&b);
+	double uuid_mib = fill(&b, &j, '1');
 	j.versions[BENCH_OWN] = default_version(&b, BENCH_OWN);
 	if (plan.against != NULL) {
 		migrate_other(&b, plan.against);
 		j.versions[BENCH_OTHER] = default_version(&b, BENCH_OTHER);
 	}
 	double ordered_mib = memchr(j.versions, '7', sizeof(j.versions)) != NULL ? fill(&b, &j, '7') : 0;
-	double uuid_mib = fill(&b, &j, '1');
 	shrink_pool(&b, pool_mib);
 	compare(&b, &j, &plan);
 	bench_close(&b);
