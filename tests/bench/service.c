@@ -15,6 +15,7 @@ enum {
 	PREFETCH_MAX = 65535,
 	LARGE_COUNT = 5000,
 	LARGE_BYTES = 100000,
+	STEADY_US = 1000000, /* answers come in waves, so a shorter time gives no rate */
 	TURN_S = 20,
 	TURN_S_MAX = 3600
 };
@@ -58,7 +59,7 @@ static int64_t watch(bench *b, const job *j, bench_service *service, pid_t pid, 
 	int64_t until_ms = j->turn_s > 0 ? relmq__now_ms() + j->turn_s * 1000 : 0;
 	bench_served from = bench_service_await(b, service, pid, CONSUMER, j->count / 4, until_ms);
 	bench_served to = bench_service_await(b, service, pid, CONSUMER, j->count * 3 / 4, until_ms);
-	if (to.answered > from.answered)
+	if (to.at_us - from.at_us >= STEADY_US)
 		f->steady[f->steady_rounds++] = bench_served_rate(&from, &to);
 	int64_t answered = bench_service_await(b, service, pid, CONSUMER, j->count, until_ms).answered;
 	if (answered == j->count)

@@ -153,6 +153,7 @@ int main(int argc, char **argv)
 {
 	static double figures[PROGRAMS][ROWS][BENCH_ROUNDS_MAX];
 	bench b;
+	bool good = true;
 	int64_t rounds = bench_rounds(&argc, argv, 1);
 	int64_t calls = bench_option(&argc, argv, "--concurrency", BENCH_CALLS, BENCH_KEYS);
 	int64_t count = bench_operand(argc, argv, 1, COUNT_DEFAULT, COUNT_MAX);
@@ -171,10 +172,13 @@ int main(int argc, char **argv)
 		measure_rate(&b, &t);
 		measure_kill(&b, &t);
 		bench_service_close(&b, t.service);
+		good &= t.program != RELMQ || (t.figures[LATE] == 0 && t.figures[DOUBLED] <= (double) calls);
 		for (int row = 0; row < ROWS; row++)
 			figures[t.program][row][round] = t.figures[row];
 	}
 	bench_close(&b);
 	report(figures, rounds);
-	return 0;
+	if (!good)
+		bench_say("after the kill, relmq reordered calls, or repeated more than were open");
+	return good ? 0 : 1;
 }
