@@ -49,10 +49,13 @@ typedef struct relmq__destination {
 	TAILQ_ENTRY(relmq__destination) link;
 } relmq__destination;
 
+LIST_HEAD(relmq__destination_place, relmq__destination);
+TAILQ_HEAD(relmq__destination_list, relmq__destination);
+
 typedef struct relmq__destinations {
 	const relmq__publisher_settings *settings;
-	LIST_HEAD(, relmq__destination) places[RELMQ__DESTINATION_PLACES];
-	TAILQ_HEAD(relmq__destination_list, relmq__destination) all; /* the latest in trouble first */
+	struct relmq__destination_place places[RELMQ__DESTINATION_PLACES];
+	struct relmq__destination_list all;           /* the latest in trouble first */
 	uint64_t answered[RELMQ__DESTINATION_PLACES]; /* hashes; a newer one takes the place of an older */
 	size_t count, paused;
 	relmq__idset held_paused, held_narrow; /* marks */
