@@ -331,4 +331,8 @@ void relmq__status_print_state(const relmq__snapshot *s)
 	print_sagas(&s->sagas);
 	for (size_t i = 0; i < s->check_count; i++)
 		print_check(&s->checks[i]);
+	if (s->differences.additions_missing > 0) {
+		(void) printf("schema (relmq migrate applies the additions)\n");
+		line("additions missing", s->differences.additions_missing);
+	}
 }

@@ -9,10 +9,10 @@ import contextlib
 import itertools
 import json
 import os
+import secrets
 import sqlite3
 import sys
 import time
-import uuid
 from typing import Any
 
 import pika  # type: ignore
@@ -76,7 +76,8 @@ def handle(db: sqlite3.Connection, queue: str, channel: Any, delivery: Any, prop
             answer = book(db, command_id, body) if queue == BOOK else cancel(db, command_id, "saga-skip" in headers)
         answer.update({name: headers[name] for name in ECHOED})
         answer["x-relmq-key"] = f"{headers['saga-id']}/{headers['saga-name']}"
-        persistent = pika.BasicProperties(message_id=str(uuid.uuid4()), headers=answer, delivery_mode=2)
+        answer_id = f"{time.time_ns():x}-{secrets.token_hex(8)}"  # ids that rise with time keep an inbox fast
+        persistent = pika.BasicProperties(message_id=answer_id, headers=answer, delivery_mode=2)
         channel.basic_publish("", properties.reply_to, b"", persistent, mandatory=True)
     channel.basic_ack(delivery.delivery_tag)
 

@@ -190,6 +190,21 @@ static int additions_missing(void)
 	return missing;
 }
 
+Test(default_ids, status_tells_of_the_missing_addition)
+{
+	env e;
+	env_open(&e);
+	env_config(&e, "\"publisher\":{}");
+	for (int lacks = 0; lacks <= 1; lacks++) {
+		char *said = NULL;
+		cr_expect_eq(env_run(&e, &said, "relmq", (char *[]){ "status", NULL }), 0);
+		cr_expect_eq(strstr(said, "additions missing") != NULL, lacks, "%s", said);
+		free(said);
+		env_sql(&e, "DELETE FROM relmq_schema_addition WHERE version >= 9");
+	}
+	env_close(&e);
+}
+
 Test(default_ids, replace_only_the_default_of_earlier_releases)
 {
 	go_back("(UUID())");
