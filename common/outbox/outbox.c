@@ -14,28 +14,40 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "db/guest.h"
+#include "outbox/batch.h"
 #include "outbox/columns.h"
 #include "outbox/json.h"
 #include "outbox/parent.h"
 
 enum {
-	SHORT_MAX = 255,      /* AMQP short string                                           */
-	BODY_MAX = 512 << 20, /* RabbitMQ's own upper bound for max_message_size             */
-	IDENTIFIER_MAX = 64,  /* MySQL's, for a database and for a table                     */
+	SHORT_MAX = 255,     /* AMQP short string                                           */
+	IDENTIFIER_MAX = 64, /* MySQL's, for a database and for a table                     */
 	COLUMNS = RELMQ__MESSAGE_COLUMN_COUNT,
 	/* room in a packet for the short strings and the lengths of all columns but the payload */
-	FIELDS_MAX = (COLUMNS - 1) * (SHORT_MAX + 1)
+	FIELDS_MAX = (COLUMNS - 1) * (SHORT_MAX + 1),
+	PARAMETERS = COLUMNS + 1, /* of a row; the last is the delay */
+	BATCH_ROWS = 1000,
+	BATCH_BYTES = 256 << 10 /* well below any usual max_allowed_packet */
 };
 
 static const char subject[] = "outbox";
-static const int64_t delay_max_ms = INT64_C(10) * 365 * 86400 * 1000;
+
+typedef struct row {
+	relmq_msg m; /* message_id NULL: the id is `made` */
+	char made[RELMQ_ID_SIZE];
+	relmq__buf headers, properties;
+	int64_t delay_us;
+} row;
 
 struct relmq_outbox {
 	MYSQL *db; /* the caller's */
-	char *sql;
+	char table[2 * IDENTIFIER_MAX + 2];
 	MYSQL_STMT *stmt;         /* NULL until first use                      */
 	unsigned long connection; /* mysql_thread_id() that `stmt` was made on */
-	relmq__buf headers, properties;
+	size_t stmt_rows;
+	row *rows; /* the first `count` are gathered; the others keep their buffers */
+	MYSQL_BIND *binds;
+	size_t count, capacity, bytes;
 };
 
 /* --- open and close ---------------------------------------------------------------- */
@@ -51,29 +63,6 @@ static bool name_ok(const char *name)
 		return true;
 	size_t second = name[first] == '.' ? strspn(name + first + 1, plain) : 0;
 	return second > 0 && second <= IDENTIFIER_MAX && name[first + 1 + second] == '\0';
-}
-
-static char *insert_statement(const char *table)
-{
-	relmq__buf sql = { 0 };
-	int first = (int) strcspn(table, ".");
-	relmq__buf_addf(&sql, "INSERT INTO `%.*s`", first, table);
-	if (table[first] == '.')
-		relmq__buf_addf(&sql, ".`%s`", table + first + 1);
-	relmq__buf_adds(&sql, " (");
-	for (size_t i = 0; i < COLUMNS; i++)
-		relmq__buf_addf(&sql, "%s, ", relmq__message_columns[i].name);
-	relmq__buf_adds(&sql, "next_retry_at, status) VALUES (");
-	for (size_t i = 0; i < COLUMNS; i++)
-		relmq__buf_adds(&sql, "?, ");
-	/* Counted in seconds: NOW() + INTERVAL may fall into an hour that the caller's time zone skips. */
-	relmq__buf_adds(&sql, "FROM_UNIXTIME(UNIX_TIMESTAMP(NOW(6)) + ? * 0.000001),");
-	/* The column's default says the same, but MySQL computes it wrongly under a BEFORE INSERT trigger. */
-	relmq__buf_adds(&sql, " IF(next_retry_at IS NULL, 0, 4))");
-	if (!sql.failed)
-		return sql.data;
-	relmq__buf_free(&sql);
-	return NULL;
 }
 
 relmq_code relmq_outbox_open(relmq_outbox **out, MYSQL *db, const char *table, relmq_error *err)
@@ -93,11 +82,7 @@ relmq_code relmq_outbox_open(relmq_outbox **out, MYSQL *db, const char *table, r
 	if (ob == NULL)
 		return relmq__fail_nomem(err);
 	ob->db = db;
-	ob->sql = insert_statement(table);
-	if (ob->sql == NULL) {
-		relmq_outbox_close(ob);
-		return relmq__fail_nomem(err);
-	}
+	(void) snprintf(ob->table, sizeof(ob->table), "%s", table);
 	*out = ob;
 	return RELMQ_OK;
 }
@@ -114,81 +99,13 @@ void relmq_outbox_close(relmq_outbox *ob)
 	if (ob == NULL)
 		return;
 	forget_statement(ob);
-	relmq__buf_free(&ob->headers);
-	relmq__buf_free(&ob->properties);
-	free(ob->sql);
+	for (size_t i = 0; i < ob->capacity; i++) {
+		relmq__buf_free(&ob->rows[i].headers);
+		relmq__buf_free(&ob->rows[i].properties);
+	}
+	free(ob->rows);
+	free(ob->binds);
 	free(ob);
-}
-
-/* --- what a message may be --------------------------------------------------------- */
-
-/* A caller compiled with an older header passes a shorter struct, and the rest gets defaults. A longer struct from a
- * newer header is accepted if all unknown members are zero. */
-static relmq_code copy_known(relmq_msg *out, const relmq_msg *msg, relmq_error *err)
-{
-	*out = (relmq_msg) RELMQ_MSG_INIT;
-	size_t size = msg->struct_size;
-	if (size < offsetof(relmq_msg, content_type) || size % _Alignof(relmq_msg) != 0)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "message: struct_size: start from RELMQ_MSG_INIT");
-	for (size_t i = sizeof(*out); i < size; i++)
-		if (((const char *) msg)[i] != 0)
-			return relmq__fail(err, RELMQ_EINVAL, 0,
-			    "message: a member is set that this version of the library does not know");
-	memcpy(out, msg, size < sizeof(*out) ? size : sizeof(*out));
-	return RELMQ_OK;
-}
-
-static relmq_code check_text(relmq_msg *m, const relmq__outbox_column *c, relmq_error *err)
-{
-	const char **text = (const char **) (void *) ((char *) m + c->member_at);
-	if (*text == NULL)
-		*text = c->otherwise;
-	if (*text == NULL) /* the message id, which is made later */
-		return RELMQ_OK;
-	size_t n = strnlen(*text, SHORT_MAX + 1);
-	if (n == 0 && c->not_empty)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "message: %s must not be empty", c->member);
-	if (n > SHORT_MAX)
-		return relmq__fail(err, RELMQ_ETOOBIG, 0, "message: %s is longer than %d bytes", c->member, SHORT_MAX);
-	return RELMQ_OK;
-}
-
-static relmq_code check_message(relmq_msg *m, relmq_error *err)
-{
-	relmq_code code = RELMQ_OK;
-	for (size_t i = 0; i < COLUMNS && code == RELMQ_OK; i++)
-		if (relmq__message_columns[i].member != NULL)
-			code = check_text(m, &relmq__message_columns[i], err);
-	if (code != RELMQ_OK)
-		return code;
-	if (m->body == NULL && m->body_len > 0)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "message: body is NULL and body_len is not 0");
-	if (m->body_len > BODY_MAX)
-		return relmq__fail(err, RELMQ_ETOOBIG, 0, "message: body is longer than %d bytes", BODY_MAX);
-	if (m->headers == NULL && m->header_count > 0)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "message: headers is NULL and header_count is not 0");
-	if (m->delay_ms < 0 || m->delay_ms > delay_max_ms)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "message: delay_ms must be 0 to ten years");
-	return RELMQ_OK;
-}
-
-relmq_code relmq__outbox_read(relmq_msg *out, const relmq_msg *msg, relmq_error *err)
-{
-	relmq_code code = copy_known(out, msg, err);
-	return code == RELMQ_OK ? check_message(out, err) : code;
-}
-
-relmq_code relmq__outbox_check(const relmq_msg *msg, relmq_error *err)
-{
-	relmq_msg m;
-	relmq__buf json = { 0 };
-	relmq_code code = relmq__outbox_read(&m, msg, err);
-	if (code == RELMQ_OK)
-		code = relmq__outbox_headers(&json, &m, err);
-	if (code == RELMQ_OK)
-		code = relmq__outbox_properties(&json, &m, err);
-	relmq__buf_free(&json);
-	return code;
 }
 
 /* --- the INSERT -------------------------------------------------------------------- */
@@ -199,26 +116,51 @@ static relmq_code fail_stmt(relmq_outbox *ob, relmq_error *err)
 	    subject, mysql_stmt_errno(ob->stmt), mysql_stmt_sqlstate(ob->stmt), mysql_stmt_error(ob->stmt), err);
 }
 
+static void build_insert(relmq__buf *sql, const char *table, size_t rows)
+{
+	int first = (int) strcspn(table, ".");
+	relmq__buf_addf(sql, "INSERT INTO `%.*s`", first, table);
+	if (table[first] == '.')
+		relmq__buf_addf(sql, ".`%s`", table + first + 1);
+	relmq__buf_adds(sql, " (");
+	for (size_t i = 0; i < COLUMNS; i++)
+		relmq__buf_addf(sql, "%s, ", relmq__message_columns[i].name);
+	relmq__buf_adds(sql, "next_retry_at, status) VALUES ");
+	for (size_t r = 0; r < rows; r++) {
+		relmq__buf_adds(sql, r > 0 ? ", (" : "(");
+		for (size_t i = 0; i < COLUMNS; i++)
+			relmq__buf_adds(sql, "?, ");
+		/* Counted in seconds: NOW() + INTERVAL may fall into an hour that the caller's time zone skips. */
+		relmq__buf_adds(sql, "FROM_UNIXTIME(UNIX_TIMESTAMP(NOW(6)) + ? * 0.000001),");
+		/* The column's default says the same, but MySQL computes it wrongly under a BEFORE INSERT trigger. */
+		relmq__buf_adds(sql, " IF(next_retry_at IS NULL, 0, 4))");
+	}
+}
+
 /* A prepared statement belongs to one connection, so a new connection needs a new statement. If the client reconnects
  * by itself during the preparation, the caller's transaction is lost. */
 static relmq_code prepare(relmq_outbox *ob, relmq_error *err)
 {
 	unsigned long connection = mysql_thread_id(ob->db);
-	if (ob->stmt != NULL && ob->connection == connection)
+	relmq__buf sql = { 0 };
+	relmq_code code = RELMQ_OK;
+	if (ob->stmt != NULL && ob->connection == connection && ob->stmt_rows == ob->count)
 		return RELMQ_OK;
 	forget_statement(ob);
+	build_insert(&sql, ob->table, ob->count);
 	ob->stmt = mysql_stmt_init(ob->db);
-	if (ob->stmt == NULL)
-		return relmq__fail_nomem(err);
-	relmq_code code = RELMQ_OK;
-	if (mysql_stmt_prepare(ob->stmt, ob->sql, (unsigned long) strlen(ob->sql)) != 0)
+	if (ob->stmt == NULL || sql.failed)
+		code = relmq__fail_nomem(err);
+	else if (mysql_stmt_prepare(ob->stmt, sql.data, (unsigned long) sql.len) != 0)
 		code = fail_stmt(ob, err);
 	else if (mysql_thread_id(ob->db) != connection)
 		code = relmq__guest_fail(
 		    subject, 2013, "08S01", "the connection was replaced, its transaction is lost", err);
 	else
 		code = relmq__guest_check(ob->db, subject, err);
+	relmq__buf_free(&sql);
 	ob->connection = connection;
+	ob->stmt_rows = ob->count;
 	if (code != RELMQ_OK)
 		forget_statement(ob);
 	return code;
@@ -234,16 +176,25 @@ static void bind_value(MYSQL_BIND *b, relmq__column_kind kind, const relmq__colu
 	b->buffer_length = (unsigned long) value->len;
 }
 
-static bool bind_all(relmq_outbox *ob, const relmq_msg *m, int64_t *delay_us)
+static relmq__row_columns values_of(const row *r)
 {
-	relmq__row_columns row = relmq__outbox_values(m, &ob->headers, &ob->properties);
-	MYSQL_BIND b[COLUMNS + 1];
-	memset(b, 0, sizeof(b));
-	for (size_t i = 0; i < COLUMNS; i++)
-		bind_value(&b[i], relmq__message_columns[i].kind, relmq__row_column(&row, i));
-	b[COLUMNS].buffer_type = m->delay_ms > 0 ? MYSQL_TYPE_LONGLONG : MYSQL_TYPE_NULL;
-	b[COLUMNS].buffer = delay_us;
-	return mysql_stmt_bind_param(ob->stmt, b) == 0;
+	relmq_msg m = r->m;
+	m.message_id = m.message_id != NULL ? m.message_id : r->made;
+	return relmq__outbox_values(&m, &r->headers, &r->properties);
+}
+
+static bool bind_all(relmq_outbox *ob)
+{
+	memset(ob->binds, 0, ob->count * PARAMETERS * sizeof(*ob->binds));
+	for (size_t r = 0; r < ob->count; r++) {
+		relmq__row_columns values = values_of(&ob->rows[r]);
+		MYSQL_BIND *b = ob->binds + r * PARAMETERS;
+		for (size_t i = 0; i < COLUMNS; i++)
+			bind_value(&b[i], relmq__message_columns[i].kind, relmq__row_column(&values, i));
+		b[COLUMNS].buffer_type = ob->rows[r].delay_us > 0 ? MYSQL_TYPE_LONGLONG : MYSQL_TYPE_NULL;
+		b[COLUMNS].buffer = &ob->rows[r].delay_us;
+	}
+	return mysql_stmt_bind_param(ob->stmt, ob->binds) == 0;
 }
 
 /* The server or the client has dropped the statement and kept the connection, and with
@@ -256,22 +207,26 @@ static bool only_statement_lost(relmq_outbox *ob)
 	return number == 2013 && relmq__db_classify(mysql_errno(ob->db)) != RELMQ__DB_RECONNECT;
 }
 
-/* The server ends a connection that sends too large a packet. Only a large message causes a query for the limit. */
-static relmq_code check_size(const relmq_outbox *ob, const relmq_msg *m, relmq_error *err)
+/* The server ends a connection that sends too large a packet. Only a large message causes a query for the limit, and
+ * such a message is the only row. */
+static relmq_code check_size(const relmq_outbox *ob, relmq_error *err)
 {
 	relmq__db db = relmq__guest_session(ob->db);
-	size_t size = m->body_len + ob->headers.len + ob->properties.len + FIELDS_MAX;
-	return relmq__db_check_size(&db, size, err);
+	const row *r = ob->rows;
+	return relmq__db_check_size(&db, r->m.body_len + r->headers.len + r->properties.len + FIELDS_MAX, err);
 }
 
 /* A time that the column cannot hold would become NULL or zero, and the message would be sent at once. The server has
  * the clock that counts, and newer MariaDB versions go on until 2106. A short delay spares the question. */
-static relmq_code check_delay(const relmq_outbox *ob, const relmq_msg *m, relmq_error *err)
+static relmq_code check_delay(const relmq_outbox *ob, relmq_error *err)
 {
 	enum { SHORT_S = 86400 };
 	char sql[200];
-	int64_t delay_s = m->delay_ms / 1000 + 1, too_late = 0;
-	if (m->delay_ms == 0 || (delay_s <= SHORT_S && time(NULL) < INT32_MAX - 2 * SHORT_S))
+	int64_t longest_us = 0, too_late = 0;
+	for (size_t r = 0; r < ob->count; r++)
+		longest_us = ob->rows[r].delay_us > longest_us ? ob->rows[r].delay_us : longest_us;
+	int64_t delay_s = longest_us / 1000000 + 1;
+	if (longest_us == 0 || (delay_s <= SHORT_S && time(NULL) < INT32_MAX - 2 * SHORT_S))
 		return RELMQ_OK;
 	(void) snprintf(sql, sizeof(sql),
 	    "SELECT at > %d AND (VERSION() NOT LIKE '%%MariaDB%%' OR FROM_UNIXTIME(at) IS NULL)"
@@ -285,14 +240,13 @@ static relmq_code check_delay(const relmq_outbox *ob, const relmq_msg *m, relmq_
 	    "message: delay_ms ends after the last time that a TIMESTAMP holds (2038-01-19; 2106 from MariaDB 11.5)");
 }
 
-static relmq_code insert(relmq_outbox *ob, const relmq_msg *m, relmq_error *err)
+static relmq_code insert(relmq_outbox *ob, relmq_error *err)
 {
-	int64_t delay_us = m->delay_ms * 1000;
 	for (bool again = false;; again = true) {
 		relmq_code code = prepare(ob, err);
 		if (code != RELMQ_OK)
 			return code;
-		if (bind_all(ob, m, &delay_us) && mysql_stmt_execute(ob->stmt) == 0)
+		if (bind_all(ob) && mysql_stmt_execute(ob->stmt) == 0)
 			return RELMQ_OK;
 		bool lost = only_statement_lost(ob);
 		code = fail_stmt(ob, err);
@@ -302,34 +256,105 @@ static relmq_code insert(relmq_outbox *ob, const relmq_msg *m, relmq_error *err)
 	}
 }
 
+relmq_code relmq__outbox_flush(relmq_outbox *ob, relmq_error *err)
+{
+	if (ob->count == 0)
+		return RELMQ_OK;
+	relmq_code code = relmq__guest_check(ob->db, subject, err);
+	if (code == RELMQ_OK)
+		code = check_size(ob, err);
+	if (code == RELMQ_OK)
+		code = check_delay(ob, err);
+	if (code == RELMQ_OK)
+		code = insert(ob, err);
+	ob->count = ob->bytes = 0;
+	return code;
+}
+
+/* --- gathering --------------------------------------------------------------------- */
+
+static bool make_room(relmq_outbox *ob)
+{
+	size_t capacity = 2 * ob->capacity + 1;
+	if (ob->count < ob->capacity)
+		return true;
+	MYSQL_BIND *binds = realloc(ob->binds, capacity * PARAMETERS * sizeof(*binds));
+	if (binds == NULL)
+		return false;
+	ob->binds = binds;
+	row *rows = realloc(ob->rows, capacity * sizeof(*rows));
+	if (rows == NULL)
+		return false;
+	memset(rows + ob->capacity, 0, (capacity - ob->capacity) * sizeof(*rows));
+	ob->rows = rows;
+	ob->capacity = capacity;
+	return true;
+}
+
+static relmq_code fill(row *r, const relmq_msg *msg, bool needs_uuid, relmq_error *err)
+{
+	char uuid[RELMQ__UUID_SIZE], child[RELMQ_ID_SIZE];
+	relmq_code code = relmq__outbox_read(&r->m, msg, err);
+	if (code == RELMQ_OK)
+		code = relmq__outbox_headers(&r->headers, &r->m, err);
+	if (code == RELMQ_OK)
+		code = relmq__outbox_properties(&r->properties, &r->m, err);
+	if (code != RELMQ_OK)
+		return code;
+	r->delay_us = r->m.delay_ms * 1000;
+	if (r->m.message_id != NULL)
+		return RELMQ_OK;
+	if (relmq__uuid7(uuid) != 0)
+		return relmq__fail_from(err, RELMQ_EINTERNAL, RELMQ_F_RETRY, RELMQ_FROM_OS, errno,
+		    "outbox: no random bytes for a message id");
+	const char *id = needs_uuid ? uuid : relmq__outbox_child_id(uuid, child);
+	memcpy(r->made, id, strlen(id) + 1);
+	return RELMQ_OK;
+}
+
+static size_t size_of(const row *r)
+{
+	enum { FRAMING = 16 }; /* the type and the length of a parameter */
+	relmq__row_columns values = values_of(r);
+	size_t size = 0;
+	for (size_t i = 0; i < COLUMNS; i++)
+		size += relmq__row_column(&values, i)->len + FRAMING;
+	return size;
+}
+
+/* The row that does not fit changes places with the first, which the flush has freed. */
+static relmq_code gather(relmq_outbox *ob, const relmq_msg *msg, bool needs_uuid, relmq_error *err)
+{
+	size_t at = ob->count;
+	relmq_code code = make_room(ob) ? fill(&ob->rows[at], msg, needs_uuid, err) : relmq__fail_nomem(err);
+	size_t size = code == RELMQ_OK ? size_of(&ob->rows[at]) : 0;
+	if (code == RELMQ_OK && at > 0 && (at == BATCH_ROWS || ob->bytes + size > BATCH_BYTES)) {
+		code = relmq__outbox_flush(ob, err);
+		row first = ob->rows[0];
+		ob->rows[0] = ob->rows[at];
+		ob->rows[at] = first;
+	}
+	ob->count = code == RELMQ_OK ? ob->count + 1 : 0;
+	ob->bytes = code == RELMQ_OK ? ob->bytes + size : 0;
+	return code;
+}
+
+relmq_code relmq__outbox_gather(relmq_outbox *ob, const relmq_msg *msg, relmq_error *err)
+{
+	return gather(ob, msg, false, err);
+}
+
 relmq_code relmq_outbox_add(relmq_outbox *ob, const relmq_msg *msg, char id[RELMQ_ID_SIZE], relmq_error *err)
 {
 	if (ob == NULL || msg == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "outbox: writer or message is NULL");
-	relmq_msg m;
-	char made[RELMQ__UUID_SIZE], child[RELMQ_ID_SIZE];
-	relmq_code code = relmq__outbox_read(&m, msg, err);
+	/* A caller that asks for the id may store it in a column that is made for a UUID. */
+	relmq_code code = gather(ob, msg, id != NULL, err);
 	if (code == RELMQ_OK)
-		code = relmq__outbox_headers(&ob->headers, &m, err);
-	if (code == RELMQ_OK)
-		code = relmq__outbox_properties(&ob->properties, &m, err);
-	if (code == RELMQ_OK)
-		code = relmq__guest_check(ob->db, subject, err);
-	if (code == RELMQ_OK)
-		code = check_size(ob, &m, err);
-	if (code == RELMQ_OK)
-		code = check_delay(ob, &m, err);
-	if (code != RELMQ_OK)
-		return code;
-	if (m.message_id == NULL) {
-		if (relmq__uuid7(made) != 0)
-			return relmq__fail_from(err, RELMQ_EINTERNAL, RELMQ_F_RETRY, RELMQ_FROM_OS, errno,
-			    "outbox: no random bytes for a message id");
-		/* A caller that asks for the id may store it in a column that is made for a UUID. */
-		m.message_id = id != NULL ? made : relmq__outbox_child_id(made, child);
+		code = relmq__outbox_flush(ob, err);
+	if (code == RELMQ_OK && id != NULL) {
+		relmq__column written = values_of(ob->rows).msg_id;
+		memmove(id, written.data, written.len + 1);
 	}
-	code = insert(ob, &m, err);
-	if (code == RELMQ_OK && id != NULL)
-		memcpy(id, m.message_id, strlen(m.message_id) + 1);
 	return code;
 }

@@ -3,5 +3,6 @@ list(APPEND relmq_library_sources
     common/outbox/columns.c
     common/outbox/indexes.c
     common/outbox/json.c
+    common/outbox/message.c
     common/outbox/outbox.c
     common/outbox/parent.c)

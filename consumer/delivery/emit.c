@@ -165,12 +165,12 @@ relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__emit_write(const relmq__emit *e, const char *parent_id, relmq_outbox *writer, relmq_error *err)
+relmq_code relmq__emit_gather(const relmq__emit *e, const char *parent_id, relmq_outbox *writer, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	relmq__outbox_set_parent(parent_id);
 	for (size_t i = 0; i < e->count && code == RELMQ_OK; i++)
-		code = relmq_outbox_add(writer, &e->all[i].msg, NULL, err);
+		code = relmq__outbox_gather(writer, &e->all[i].msg, err);
 	relmq__outbox_set_parent(NULL);
 	return code;
 }

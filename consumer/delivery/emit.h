@@ -6,7 +6,7 @@
 #include <jansson.h>
 #include <stddef.h>
 
-#include <relmq/outbox.h>
+#include "outbox/batch.h"
 
 typedef struct relmq__emit relmq__emit;
 
@@ -17,8 +17,9 @@ typedef struct relmq__emit relmq__emit;
  * RELMQ_EINVAL names the entry and the member; what relmq_outbox_add would refuse is refused here.
  */
 RELMQ_CHECK relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err);
-/** Inside the open transaction of the writer's connection. Messages without an id get one from `parent_id`. */
-RELMQ_CHECK relmq_code relmq__emit_write(
+/** Gathers the messages in the writer (outbox/batch.h), inside its connection's transaction; `e` must live until the
+ *  flush. Messages without an id get one from `parent_id`. */
+RELMQ_CHECK relmq_code relmq__emit_gather(
     const relmq__emit *e, const char *parent_id, relmq_outbox *writer, relmq_error *err);
 void relmq__emit_free(relmq__emit *e); /* NULL is a no-op */
 

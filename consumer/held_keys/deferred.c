@@ -30,6 +30,7 @@ void relmq__deferred_free(relmq__deferred *t)
 	relmq__buf_free(&t->sql);
 	relmq__buf_free(&t->properties);
 	relmq__buf_free(&t->headers);
+	relmq__trip_free(&t->trip);
 }
 
 /* " WHERE consumer = .. AND business_key = " */
@@ -208,42 +209,6 @@ static relmq_code find_held(
 	return code;
 }
 
-/* Is one of the key's rows there? `how` may lock it until the transaction ends. */
-static relmq_code find_row(relmq__deferred *t, const relmq_delivery *d, const char *how, bool *there, relmq_error *err)
-{
-	int64_t found = 0;
-	amqp_bytes_t key = relmq__delivery_key_bytes(d);
-	relmq__buf_reset(&t->sql);
-	relmq__buf_adds(&t->sql, "SELECT 1 FROM message_deferred");
-	add_where(&t->sql, d);
-	relmq__sql_bytes(&t->sql, key.bytes, key.len);
-	relmq__buf_adds(&t->sql, " ORDER BY position DESC LIMIT 1");
-	relmq__buf_adds(&t->sql, how);
-	if (t->sql.failed)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_number(t->db, t->sql.data, 0, &found, err);
-	*there = found == 1;
-	return code;
-}
-
-/* Locks one row of the list, so that the list cannot end before COMMIT: the last free row, because the key scheduler
- * wants the first ones. If all rows are locked, another session is removing them or was left open. Then the delivery
- * tries again later, and other keys go on. */
-static relmq_code hold_list(relmq__deferred *t, relmq_delivery *d, relmq_error *err)
-{
-	bool has_lock = false, there = false;
-	relmq_code code = find_row(t, d, " FOR UPDATE SKIP LOCKED", &has_lock, err);
-	if (!has_lock)
-		relmq__delivery_move(d, RELMQ__DELIVERY_OPEN);
-	if (code == RELMQ_OK && !has_lock)
-		code = find_row(t, d, "", &there, err);
-	if (!there)
-		return code;
-	d->not_before_ms = locked;
-	RELMQ_FAIL_POINT("consumer.list_locked");
-	return code;
-}
-
 /* --- appending ---------------------------------------------------------------------------- */
 
 static int by_key(const void *a, const void *b)
@@ -255,24 +220,65 @@ static int by_key(const void *a, const void *b)
 	return order != 0 ? order : x.len < y.len ? -1 : x.len > y.len;
 }
 
-/* Locks in the order of the keys, as all workers do. A delivery whose list has ended is OPEN again. */
+/* Asks in one round trip, for each key of the sorted deliveries, whether one of its rows is there. `how` may lock that
+ * row. Moves the deliveries for which none is found to the front, and counts them in *n. */
+static relmq_code find_rows(relmq__deferred *t, relmq_delivery **sorted, size_t *n, const char *how, relmq_error *err)
+{
+	size_t next = t->trip.count, missing = 0;
+	for (size_t i = 0; i < *n; i++) {
+		amqp_bytes_t key = relmq__delivery_key_bytes(sorted[i]);
+		if (i > 0 && by_key(&sorted[i - 1], &sorted[i]) == 0)
+			continue;
+		relmq__buf_reset(&t->sql);
+		relmq__buf_adds(&t->sql, "SELECT 1 FROM message_deferred");
+		add_where(&t->sql, sorted[i]);
+		relmq__sql_bytes(&t->sql, key.bytes, key.len);
+		relmq__buf_addf(&t->sql, " ORDER BY position DESC LIMIT 1%s", how);
+		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_ROWS);
+	}
+	relmq_code code = relmq__trip_run(t->db, &t->trip, err);
+	bool there = false;
+	relmq_delivery *before = NULL;
+	for (size_t i = 0; i < *n && code == RELMQ_OK; i++) {
+		relmq_delivery *d = sorted[i];
+		if (before == NULL || by_key(&before, &d) != 0)
+			there = mysql_num_rows(t->trip.results[next++].rows) > 0;
+		before = d;
+		if (there)
+			continue;
+		sorted[i] = sorted[missing];
+		sorted[missing++] = d;
+	}
+	*n = missing;
+	return code;
+}
+
+/* Begins the transaction, and locks one row of each list, so that the list cannot end before COMMIT: the last free row,
+ * because the key scheduler wants the first ones. Locks in the order of the keys, as all workers do.
+ *
+ * A delivery whose list has ended is OPEN again. If all rows are locked, another session is removing them or was left
+ * open. Then the delivery tries again later, and other keys go on. */
 static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, size_t n, relmq_error *err)
 {
-	relmq_code code = RELMQ_OK;
 	relmq_delivery **sorted = malloc(n * sizeof(*sorted));
 	if (sorted == NULL)
 		return relmq__fail_nomem(err);
 	memcpy(sorted, found, n * sizeof(*sorted));
 	qsort(sorted, n, sizeof(*sorted), by_key);
-	for (size_t i = 0; i < n && code == RELMQ_OK; i++) {
-		if (i == 0 || by_key(&sorted[i - 1], &sorted[i]) != 0) {
-			code = hold_list(t, sorted[i], err);
+	relmq__trip_begin(&t->trip);
+	size_t unlocked = n;
+	relmq_code code = find_rows(t, sorted, &unlocked, " FOR UPDATE SKIP LOCKED", err);
+	size_t ended = unlocked;
+	if (code == RELMQ_OK)
+		code = find_rows(t, sorted, &ended, "", err);
+	for (size_t i = 0; i < unlocked && code == RELMQ_OK; i++) {
+		relmq__delivery_move(sorted[i], RELMQ__DELIVERY_OPEN);
+		if (i < ended)
 			continue;
-		}
-		if (sorted[i - 1]->state == RELMQ__DELIVERY_OPEN)
-			relmq__delivery_move(sorted[i], RELMQ__DELIVERY_OPEN);
-		sorted[i]->not_before_ms = sorted[i - 1]->not_before_ms;
+		sorted[i]->not_before_ms = locked;
+		RELMQ_FAIL_POINT("consumer.list_locked");
 	}
+	relmq__trip_reset(&t->trip);
 	free(sorted);
 	return code;
 }
@@ -280,9 +286,7 @@ static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, s
 static relmq_code append(relmq__deferred *t, relmq_delivery **found, size_t n, relmq_error *err)
 {
 	size_t count = 0;
-	relmq_code code = relmq__db_begin(t->db, err);
-	if (code == RELMQ_OK)
-		code = hold_lists(t, found, n, err);
+	relmq_code code = hold_lists(t, found, n, err);
 	for (size_t i = 0; i < n && code == RELMQ_OK; i++) {
 		if (found[i]->state != RELMQ__DELIVERY_JOINING)
 			continue;

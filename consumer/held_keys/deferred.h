@@ -7,11 +7,12 @@
 #define RELMQ_CONSUMER_HELD_KEYS_DEFERRED_H
 
 #include "consumer/delivery/delivery.h"
-#include "db/session.h"
+#include "db/trip.h"
 
 typedef struct relmq__deferred {
 	relmq__db *db;
 	relmq__buf sql, properties, headers;
+	relmq__trip trip;
 	int64_t cost_ms; /* time spent on locked lists; halved when other deliveries go on */
 } relmq__deferred;
 

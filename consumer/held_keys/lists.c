@@ -20,6 +20,7 @@ enum {
 void relmq__lists_free(relmq__lists *h)
 {
 	relmq__buf_free(&h->sql);
+	relmq__trip_free(&h->trip);
 	relmq__buf_free(&h->named);
 	relmq__buf_free(&h->woken);
 }
@@ -76,7 +77,7 @@ static relmq_code find_due(taking *t, MYSQL_RES **due, relmq_error *err)
 	relmq__lists_add_consumer(t->h, t->consumer);
 	relmq__buf_addf(&t->h->sql, " ORDER BY next_attempt_at LIMIT %zu FOR UPDATE SKIP LOCKED",
 	    t->room < KEYS_MAX ? t->room : KEYS_MAX);
-	return relmq__db_ask(t->h->db, &t->h->sql, due, err);
+	return relmq__lists_ask(t->h, due, err);
 }
 
 /* The first rows of each of these keys, as they are now that one of the key is locked. */
@@ -95,7 +96,7 @@ static relmq_code read_fronts(taking *t, MYSQL_RES *due, MYSQL_RES **fronts, rel
 		size_t share = strcmp(row[DUE_ATTEMPTS], "0") == 0 ? t->room / (size_t) mysql_num_rows(due) : 1;
 		relmq__lists_add_front(t->h, t->consumer, key, columns, share);
 	}
-	return relmq__db_ask(t->h->db, &t->h->sql, fronts, err);
+	return relmq__lists_ask(t->h, fronts, err);
 }
 
 static bool has_room(const taking *t, size_t bytes)
@@ -136,7 +137,7 @@ static relmq_code choose(taking *t, MYSQL_RES *fronts, relmq_error *err)
 
 /* A row can be due without being the first of its key: an operator changed it, or two consumers began the list at once.
  * Such a row waits for its turn. */
-static relmq_code calm_strays(taking *t, MYSQL_RES *due, relmq_error *err)
+static void calm_strays(taking *t, MYSQL_RES *due)
 {
 	mysql_data_seek(due, 0);
 	for (MYSQL_ROW row; (row = mysql_fetch_row(due)) != NULL;) {
@@ -144,7 +145,7 @@ static relmq_code calm_strays(taking *t, MYSQL_RES *due, relmq_error *err)
 		if (!relmq__idset_has(&t->seen, position))
 			relmq__lists_name(t->h, position, 0);
 	}
-	return relmq__lists_run(t->h, "UPDATE", " SET d.next_attempt_at = NULL", NULL, err);
+	relmq__lists_write(t->h, "UPDATE", " SET d.next_attempt_at = NULL");
 }
 
 /* --- reading ------------------------------------------------------------------------------- */
@@ -209,7 +210,6 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 		c->d = read_row(t, c, row, mysql_fetch_lengths(res));
 		code = c->d != NULL ? RELMQ_OK : relmq__fail_nomem(err);
 	}
-	mysql_free_result(res);
 	return code;
 }
 
@@ -242,33 +242,30 @@ static relmq_code lease(taking *t, struct relmq__series_list *out, relmq_error *
 		}
 	}
 	lease_sql(t->h, ", d.starts = d.starts + 1", how, sizeof(how));
-	return relmq__lists_run(t->h, "UPDATE", how, NULL, err);
+	relmq__lists_write(t->h, "UPDATE", how);
+	return RELMQ_OK;
 }
 
 static relmq_code take_locked(taking *t, struct relmq__series_list *out, relmq_error *err)
 {
 	MYSQL_RES *due = NULL, *fronts = NULL;
 	relmq_code code = find_due(t, &due, err);
-	if (code == RELMQ_OK && mysql_num_rows(due) > 0) {
-		code = read_fronts(t, due, &fronts, err);
-		if (code == RELMQ_OK)
-			code = choose(t, fronts, err);
-		if (code == RELMQ_OK)
-			code = calm_strays(t, due, err);
-		if (code == RELMQ_OK)
-			code = lock_and_read(t, err);
-		if (code == RELMQ_OK)
-			code = lease(t, out, err);
-	}
-	mysql_free_result(fronts);
-	mysql_free_result(due);
-	return code;
+	if (code != RELMQ_OK || mysql_num_rows(due) == 0)
+		return code;
+	code = read_fronts(t, due, &fronts, err);
+	if (code == RELMQ_OK)
+		code = choose(t, fronts, err);
+	if (code != RELMQ_OK)
+		return code;
+	calm_strays(t, due);
+	code = lock_and_read(t, err);
+	return code == RELMQ_OK ? lease(t, out, err) : code;
 }
 
 static relmq_code take(taking *t, struct relmq__series_list *out, relmq_error *err)
 {
-	relmq_code code = relmq__db_begin(t->h->db, err);
-	code = relmq__lists_commit(t->h, code == RELMQ_OK ? take_locked(t, out, err) : code, err);
+	relmq__trip_begin(&t->h->trip);
+	relmq_code code = relmq__lists_commit(t->h, take_locked(t, out, err), err);
 	if (code == RELMQ_OK)
 		RELMQ_FAIL_POINT("consumer.taken");
 	return code;

@@ -9,13 +9,14 @@
 #define RELMQ_CONSUMER_HELD_KEYS_LISTS_H
 
 #include "consumer/delivery/delivery.h"
-#include "db/session.h"
+#include "db/trip.h"
 
 TAILQ_HEAD(relmq__series_list, relmq__series);
 
 typedef struct relmq__lists {
 	relmq__db *db;
 	relmq__buf sql;
+	relmq__trip trip; /* the statements of the open transaction, and their rows */
 	relmq__buf named; /* a list of rows: see relmq__lists_name() */
 	relmq__buf woken; /* the key up to which lists were woken; empty: none yet */
 	int64_t lease_ms;
@@ -54,13 +55,17 @@ void relmq__lists_add_consumer(relmq__lists *h, const char *consumer);
 /** Adds a branch of a UNION that selects position and `columns` (", a, b") of the key's first `count` rows. */
 void relmq__lists_add_front(relmq__lists *h, const char *consumer, amqp_bytes_t key, const char *columns, size_t count);
 
+/* A transaction, after relmq__trip_begin(). A statement is sent only when one after it needs an answer, so its failure
+ * shows then. Rows are valid until relmq__lists_commit(). */
+
+/** Runs the statement in `sql`. */
+RELMQ_CHECK relmq_code relmq__lists_ask(relmq__lists *h, MYSQL_RES **rows, relmq_error *err);
 /** Names a row for the next of the three calls below. Their SQL has the row as `d`, and its number `n` as `j.n`. */
 void relmq__lists_name(relmq__lists *h, uint64_t position, uint64_t n);
 /** Locks and reads the rows, except those that another session has locked. `select` ends with FROM. */
 RELMQ_CHECK relmq_code relmq__lists_lock(relmq__lists *h, const char *select, MYSQL_RES **rows, relmq_error *err);
-/** Changes rows that this session has locked. `how` is " SET .." or " AND ..". No rows: `changed` stays. */
-RELMQ_CHECK relmq_code relmq__lists_run(
-    relmq__lists *h, const char *verb, const char *how, uint64_t *changed, relmq_error *err);
+/** Changes rows that this session has locked, if any are named. `how` is " SET .." or " AND ..". */
+void relmq__lists_write(relmq__lists *h, const char *verb, const char *how);
 /** Locks and updates the rows in a transaction of their own. */
 RELMQ_CHECK relmq_code relmq__lists_change(relmq__lists *h, const char *how, relmq_error *err);
 /** Ends a transaction that has come to `code`. */

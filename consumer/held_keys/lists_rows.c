@@ -47,24 +47,36 @@ static void build(relmq__lists *h, const char *before, const char *behind)
 	relmq__buf_reset(&h->named);
 }
 
+relmq_code relmq__lists_ask(relmq__lists *h, MYSQL_RES **rows, relmq_error *err)
+{
+	size_t at = relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_ROWS);
+	relmq_code code = relmq__trip_run(h->db, &h->trip, err);
+	*rows = code == RELMQ_OK ? h->trip.results[at].rows : NULL;
+	return code;
+}
+
 relmq_code relmq__lists_lock(relmq__lists *h, const char *select, MYSQL_RES **rows, relmq_error *err)
 {
 	build(h, select, " FOR UPDATE SKIP LOCKED");
-	return relmq__db_ask(h->db, &h->sql, rows, err);
+	return relmq__lists_ask(h, rows, err);
 }
 
-relmq_code relmq__lists_run(relmq__lists *h, const char *verb, const char *how, uint64_t *changed, relmq_error *err)
+void relmq__lists_write(relmq__lists *h, const char *verb, const char *how)
 {
 	if (h->named.len == 0 && !h->named.failed)
-		return RELMQ_OK;
+		return;
 	build(h, verb, how);
-	return relmq__db_run(h->db, &h->sql, changed, err);
+	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
 }
 
 relmq_code relmq__lists_commit(relmq__lists *h, relmq_code code, relmq_error *err)
 {
 	relmq__buf_reset(&h->named);
-	return relmq__db_finish(h->db, code, err);
+	relmq__trip_commit(&h->trip);
+	if (code == RELMQ_OK)
+		code = relmq__trip_run(h->db, &h->trip, err);
+	relmq__trip_reset(&h->trip);
+	return code == RELMQ_OK ? code : relmq__db_give_up(h->db, code);
 }
 
 relmq_code relmq__lists_change(relmq__lists *h, const char *how, relmq_error *err)
@@ -72,13 +84,10 @@ relmq_code relmq__lists_change(relmq__lists *h, const char *how, relmq_error *er
 	MYSQL_RES *rows = NULL;
 	if (h->named.len == 0 && !h->named.failed)
 		return RELMQ_OK;
-	relmq_code code = relmq__db_begin(h->db, err);
-	if (code == RELMQ_OK)
-		code = relmq__lists_lock(h, "SELECT j.p, j.n FROM", &rows, err);
+	relmq__trip_begin(&h->trip);
+	relmq_code code = relmq__lists_lock(h, "SELECT j.p, j.n FROM", &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		relmq__lists_name(h, strtoull(row[0], NULL, 10), strtoull(row[1], NULL, 10));
-	mysql_free_result(rows);
-	if (code == RELMQ_OK)
-		code = relmq__lists_run(h, "UPDATE", how, NULL, err);
+	relmq__lists_write(h, "UPDATE", how);
 	return relmq__lists_commit(h, code, err);
 }

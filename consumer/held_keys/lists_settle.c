@@ -21,38 +21,33 @@ static row_outcome outcome_of(const relmq_delivery *d)
 	return d->state == RELMQ__DELIVERY_DROPPED ? UNTOUCHED : d->state == RELMQ__DELIVERY_DEFERRED ? LATER : GONE;
 }
 
-/* Names the rows with this outcome, each with its count of copies. Returns their number. */
-static uint64_t name_rows(relmq__lists *h, const struct relmq__series_list *list, row_outcome outcome)
+/* Names the rows with this outcome, each with its count of copies. */
+static void name_rows(relmq__lists *h, const struct relmq__series_list *list, row_outcome outcome)
 {
 	const relmq__series *s;
-	uint64_t n = 0;
 	TAILQ_FOREACH(s, list, link)
 	for (size_t i = 0; i < s->count; i++)
-		if (outcome_of(s->ds[i]) == outcome) {
+		if (outcome_of(s->ds[i]) == outcome)
 			relmq__lists_name(h, s->ds[i]->row.position, s->ds[i]->row.copies);
-			n++;
-		}
-	return n;
 }
 
 /* A parked message may have been replayed by now, and its copy acked because this row stands for it. So a row that a
  * copy has joined stays, as a new message; if the inbox knows the id, the row goes next time. Its starts stay, too: the
  * copy may have come because the message killed a process, which must not repeat for ever. */
-static relmq_code remove_gone(relmq__lists *h, const struct relmq__series_list *list, relmq_error *err)
+static void remove_gone(relmq__lists *h, const struct relmq__series_list *list, bool any_copies)
 {
-	uint64_t gone = name_rows(h, list, GONE), deleted = 0;
-	relmq_code code = relmq__lists_run(h, "DELETE d FROM", " AND d.copies = j.n", &deleted, err);
-	if (code != RELMQ_OK || deleted == gone)
-		return code;
-	(void) name_rows(h, list, GONE);
-	return relmq__lists_run(h, "UPDATE",
+	name_rows(h, list, GONE);
+	relmq__lists_write(h, "DELETE d FROM", " AND d.copies = j.n");
+	if (!any_copies)
+		return;
+	name_rows(h, list, GONE);
+	relmq__lists_write(h, "UPDATE",
 	    " SET d.attempts = 0, d.reason = NULL,"
-	    " d.next_attempt_at = CASE WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END",
-	    NULL, err);
+	    " d.next_attempt_at = CASE WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END");
 }
 
 /* The count is set and not raised, so that it may be written twice. */
-static relmq_code put_off(relmq__lists *h, const struct relmq__series_list *list, relmq_error *err)
+static void put_off(relmq__lists *h, const struct relmq__series_list *list)
 {
 	const relmq__series *s;
 	relmq__buf rows = { 0 };
@@ -68,7 +63,7 @@ static relmq_code put_off(relmq__lists *h, const struct relmq__series_list *list
 		relmq__list_text(&rows, d->reason);
 	}
 	if (rows.len == 0 && !rows.failed)
-		return RELMQ_OK;
+		return;
 	relmq__lists_begin(h, "");
 	relmq__list_join(&h->sql, "UPDATE", &rows,
 	    "p BIGINT UNSIGNED, tries INT UNSIGNED, us BIGINT, why VARCHAR(1024) CHARACTER SET utf8mb4",
@@ -76,7 +71,7 @@ static relmq_code put_off(relmq__lists *h, const struct relmq__series_list *list
 	    " SET d.attempts = j.tries, d.next_attempt_at = NOW(6) + INTERVAL j.us MICROSECOND, d.reason = j.why,"
 	    " d.starts = 0");
 	relmq__buf_free(&rows);
-	return relmq__db_run(h->db, &h->sql, NULL, err);
+	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
 }
 
 static bool waits(const relmq__series *s)
@@ -89,7 +84,7 @@ static bool waits(const relmq__series *s)
 
 /* If no row was postponed, the key's next row is due at once. It is found first and then updated by position: an UPDATE
  * with that ORDER BY and LIMIT reads the whole list on one of the two servers. */
-static relmq_code go_on(relmq__lists *h, const struct relmq__series_list *list, relmq_error *err)
+static void go_on(relmq__lists *h, const struct relmq__series_list *list)
 {
 	const relmq__series *s;
 	relmq__lists_begin(h, "UPDATE (");
@@ -98,11 +93,11 @@ static relmq_code go_on(relmq__lists *h, const struct relmq__series_list *list, 
 	if (!waits(s))
 		relmq__lists_add_front(h, s->ds[0]->consumer, relmq__delivery_key_bytes(s->ds[0]), "", 1);
 	if (h->sql.len == empty && !h->sql.failed)
-		return RELMQ_OK;
+		return;
 	relmq__buf_adds(&h->sql,
 	    ") f STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = f.position"
 	    " SET d.next_attempt_at = NOW(6)");
-	return relmq__db_run(h->db, &h->sql, NULL, err);
+	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
 }
 
 /* --- what is locked ---------------------------------------------------------------------------- */
@@ -119,7 +114,7 @@ static relmq_code read_fronts(relmq__lists *h, const struct relmq__series_list *
 		(void) snprintf(first, sizeof(first), ", %llu", (unsigned long long) s->ds[0]->row.position);
 		relmq__lists_add_front(h, s->ds[0]->consumer, relmq__delivery_key_bytes(s->ds[0]), first, s->count + 1);
 	}
-	return relmq__db_ask(h->db, &h->sql, out, err);
+	return relmq__lists_ask(h, out, err);
 }
 
 static void move(struct relmq__series_list *from, struct relmq__series_list *to, uint64_t first_position)
@@ -133,8 +128,8 @@ static void move(struct relmq__series_list *from, struct relmq__series_list *to,
 	TAILQ_INSERT_TAIL(to, s, link);
 }
 
-static relmq_code pass_by_locked(
-    relmq__lists *h, struct relmq__series_list *list, struct relmq__series_list *locked, relmq_error *err)
+static relmq_code pass_by_locked(relmq__lists *h, struct relmq__series_list *list, struct relmq__series_list *locked,
+    bool *any_copies, relmq_error *err)
 {
 	MYSQL_RES *fronts = NULL, *rows = NULL;
 	relmq__idset acquired;
@@ -143,38 +138,35 @@ static relmq_code pass_by_locked(
 		relmq__lists_name(h, strtoull(row[0], NULL, 10), 0);
 	if (code == RELMQ_OK) {
 		mysql_data_seek(fronts, 0);
-		code = relmq__lists_lock(h, "SELECT d.position FROM", &rows, err);
+		code = relmq__lists_lock(h, "SELECT d.position, d.copies > 0 FROM", &rows, err);
 	}
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		*any_copies = *any_copies || row[1][0] == '1';
 		code = relmq__idset_add(&acquired, strtoull(row[0], NULL, 10)) ? RELMQ_OK : relmq__fail_nomem(err);
+	}
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(fronts)) != NULL;)
 		if (!relmq__idset_has(&acquired, strtoull(row[0], NULL, 10)))
 			move(list, locked, strtoull(row[1], NULL, 10));
-	mysql_free_result(rows);
-	mysql_free_result(fronts);
 	relmq__idset_free(&acquired);
 	return code;
 }
 
 /* --- the transaction ---------------------------------------------------------------------- */
 
-static relmq_code settle(relmq__lists *h, const struct relmq__series_list *list, relmq_error *err)
-{
-	relmq_code code = remove_gone(h, list, err);
-	if (code == RELMQ_OK)
-		code = put_off(h, list, err);
-	if (code == RELMQ_OK && name_rows(h, list, UNTOUCHED) > 0)
-		code = relmq__lists_run(h, "UPDATE", " SET d.starts = 0", NULL, err);
-	return code == RELMQ_OK ? go_on(h, list, err) : code;
-}
-
 relmq_code relmq__lists_settle(
     relmq__lists *h, struct relmq__series_list *list, struct relmq__series_list *locked, relmq_error *err)
 {
-	relmq_code code = relmq__db_begin(h->db, err);
-	if (code == RELMQ_OK)
-		code = pass_by_locked(h, list, locked, err);
-	code = relmq__lists_commit(h, code == RELMQ_OK ? settle(h, list, err) : code, err);
+	bool any_copies = false;
+	relmq__trip_begin(&h->trip);
+	relmq_code code = pass_by_locked(h, list, locked, &any_copies, err);
+	if (code == RELMQ_OK) {
+		remove_gone(h, list, any_copies);
+		put_off(h, list);
+		name_rows(h, list, UNTOUCHED);
+		relmq__lists_write(h, "UPDATE", " SET d.starts = 0");
+		go_on(h, list);
+	}
+	code = relmq__lists_commit(h, code, err);
 	if (code == RELMQ_OK)
 		RELMQ_FAIL_POINT("consumer.settled");
 	return code;

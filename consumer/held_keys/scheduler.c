@@ -275,7 +275,7 @@ static relmq_code take_due(scheduler *k, unsigned queue_index, int64_t *due_ms, 
 	relmq__engine *e = k->engine;
 	const char *consumer = e->queues[queue_index].consumer;
 	struct relmq__series_list taken = TAILQ_HEAD_INITIALIZER(taken);
-	size_t room = e->prefetch - e->queues[queue_index].held_in_flight;
+	size_t room = e->queues[queue_index].prefetch - e->queues[queue_index].held_in_flight;
 	*due_ms = k->poll_ms;
 	if (is_paused(k, queue_index))
 		return RELMQ_OK;

@@ -1,4 +1,5 @@
-/* consumer/saga/admit.c - checks a message's age, claims an undo's command, and finishes an undo without a handler. */
+/* consumer/saga/admit.c - reads what the inbox knows of a batch's undos and their commands, decides in memory, and
+ * commits the claims and the answers of the undos that need no handler. */
 #include "consumer/saga/admit.h"
 
 #include <stdlib.h>
@@ -6,6 +7,7 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/saga/answer.h"
@@ -16,6 +18,7 @@ enum {
 	RECHECK_MS = 500,        /* between two looks at a lease */
 	MARGIN_PARTS = 10,       /* the margin is this part of inbox_retention, */
 	MARGIN_MAX_MS = 3600000, /* and an hour at most */
+	TRIES = 3                /* while rows change between the read and the claims */
 };
 
 typedef enum decision {
@@ -23,28 +26,38 @@ typedef enum decision {
 	WAIT,         /* another handler has the command, or a copy of the undo */
 	FINISH,       /* the undo is done without its handler */
 	ANSWER_AGAIN, /* the undo was done before */
-	REFUSE
+	REFUSE,
+	BEHIND /* an earlier message of the key waits or is refused */
 } decision;
+
+typedef struct candidate {
+	relmq_delivery *d;
+	relmq__preemption own, command; /* key.consumer NULL: the id is not read */
+	decision decision;
+} candidate;
 
 typedef struct admission {
 	const relmq__engine *engine;
 	const relmq__engine_queue *queue;
 	relmq__db *db;
 	relmq__buf *sql;
-	relmq_delivery *d;
 	int64_t horizon_us; /* the inbox may have forgotten a message that was written before then */
-	decision decision;
+	candidate *all;
+	size_t count;
+	relmq__preemption **ids;
+	size_t id_count;
+	relmq_delivery **answered;
 } admission;
 
-static void refuse(admission *a, const char *why)
+static decision refuse(relmq_delivery *d, const char *why)
 {
-	relmq_delivery_reason(a->d, "%s", why);
-	a->decision = REFUSE;
+	relmq_delivery_reason(d, "%s", why);
+	return REFUSE;
 }
 
-static bool says(const admission *a, const char *header)
+static bool says(const relmq_delivery *d, const char *header)
 {
-	const char *value = relmq_delivery_header(a->d, header);
+	const char *value = relmq_delivery_header(d, header);
 	return value != NULL && strcmp(value, "true") == 0;
 }
 
@@ -65,11 +78,11 @@ static relmq_code find_horizon(admission *a, relmq_error *err)
 }
 
 /* Without the header, the time of the message's outbox row counts. */
-static bool may_be_forgotten(const admission *a, const char *header)
+static bool may_be_forgotten(const admission *a, const relmq_delivery *d, const char *header)
 {
-	const char *text = relmq_delivery_header(a->d, header);
+	const char *text = relmq_delivery_header(d, header);
 	int64_t written_us =
-	    text != NULL ? strtoll(text, NULL, 10) : relmq__msg_header_int(a->d->msg, "x-relmq-created-us", 0);
+	    text != NULL ? strtoll(text, NULL, 10) : relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
 	return written_us > 0 && written_us < a->horizon_us;
 }
 
@@ -91,86 +104,129 @@ static bool may_leave_effects(const relmq__handler *h)
 	return relmq__handler_is_external(h) || h->ops->runs_user_code;
 }
 
-static relmq_code claim_command(admission *a, relmq_error *err)
+/* Among the ids of another queue, a command that was done would look as if it never came. */
+static void list_ids(admission *a, candidate *c)
 {
-	relmq__inbox_key command = { .consumer = consumer_of_commands(a), .id = relmq__delivery_id_bytes(a->d) };
-	relmq__id_history found = RELMQ__ID_UNKNOWN;
-	bool answered_done = says(a, RELMQ__SAGA_H_DONE);
-	const char *sent_to = relmq_delivery_header(a->d, RELMQ__SAGA_H_COMMAND_QUEUE);
-	/* Among the ids of another queue, a command that was done would look as if it never came. */
-	if (command.consumer == NULL || (sent_to != NULL && strcmp(sent_to, a->queue->settings->undoes) != 0)) {
-		relmq_delivery_reason(a->d, "the message undoes a step of a saga: set `undoes` of this queue to %s",
+	const char *sent_to = relmq_delivery_header(c->d, RELMQ__SAGA_H_COMMAND_QUEUE);
+	c->own.key = relmq__inbox_key_of(c->d);
+	a->ids[a->id_count++] = &c->own;
+	if (c->d->saga.role != RELMQ__ROLE_STEP_UNDO ||
+	    (sent_to != NULL && strcmp(sent_to, a->queue->settings->undoes) != 0))
+		return;
+	c->command.key.consumer = consumer_of_commands(a);
+	c->command.key.id = (amqp_bytes_t){ c->own.key.id.len - strlen("/undo"), c->own.key.id.bytes };
+	c->command.has_effect = says(c->d, RELMQ__SAGA_H_DONE);
+	if (c->command.key.consumer != NULL)
+		a->ids[a->id_count++] = &c->command;
+}
+
+/* `so_far` is RUN or FINISH. */
+static decision decide_by_command(const admission *a, const candidate *c, decision so_far)
+{
+	if (c->command.key.consumer == NULL) {
+		const char *sent_to = relmq_delivery_header(c->d, RELMQ__SAGA_H_COMMAND_QUEUE);
+		relmq_delivery_reason(c->d, "the message undoes a step of a saga: set `undoes` of this queue to %s",
 		    sent_to != NULL ? sent_to : "the queue of the step's command");
-		a->decision = REFUSE;
-		return RELMQ_OK;
+		return REFUSE;
 	}
-	command.id.len -= strlen("/undo");
-	relmq_code code = relmq__inbox_preempt(a->db, a->sql, command, answered_done, &found, err);
-	if (found == RELMQ__ID_LEASED)
-		a->decision = WAIT;
-	if (code != RELMQ_OK || a->decision != RUN || found == RELMQ__ID_DONE || answered_done)
-		return code;
-	if (found == RELMQ__ID_UNKNOWN && may_be_forgotten(a, RELMQ__SAGA_H_COMMAND_US))
-		refuse(a,
+	if (c->command.found == RELMQ__ID_LEASED)
+		return WAIT;
+	if (so_far != RUN || c->command.found == RELMQ__ID_DONE || c->command.has_effect)
+		return so_far;
+	if (c->command.found == RELMQ__ID_UNKNOWN && may_be_forgotten(a, c->d, RELMQ__SAGA_H_COMMAND_US))
+		return refuse(c->d,
 		    "the command is too old for inbox_retention, and may or may not have been done:"
 		    " run relmq saga skip, then undo any effect by hand");
-	else if (!may_leave_effects(a->queue->handler))
-		a->decision = FINISH;
-	return RELMQ_OK;
-}
-
-static relmq_code finish_without_handler(admission *a, relmq_error *err)
-{
-	relmq__id_history found = RELMQ__ID_UNKNOWN;
-	relmq_code code = relmq__inbox_preempt(a->db, a->sql, relmq__inbox_key_of(a->d), false, &found, err);
-	if (code != RELMQ_OK || found == RELMQ__ID_LEASED) {
-		a->decision = WAIT;
-		return code;
-	}
-	if (found == RELMQ__ID_DONE || found == RELMQ__ID_PREEMPTED)
-		a->decision = ANSWER_AGAIN;
-	return relmq__participant_succeeded(a->db, a->sql, &a->d, 1, err);
-}
-
-static relmq_code claim(admission *a, relmq_error *err)
-{
-	relmq_code code = relmq__db_begin(a->db, err);
-	if (code == RELMQ_OK && a->d->saga.role == RELMQ__ROLE_STEP_UNDO)
-		code = claim_command(a, err);
-	if (code == RELMQ_OK && a->decision == FINISH)
-		code = finish_without_handler(a, err);
-	if (code != RELMQ_OK || a->decision == WAIT || a->decision == REFUSE)
-		return relmq__db_give_up(a->db, code);
-	RELMQ_FAIL_POINT("participant.claiming");
-	code = relmq__db_finish(a->db, RELMQ_OK, err);
-	if (code == RELMQ_OK)
-		RELMQ_FAIL_POINT("participant.claimed");
-	return code;
+	return may_leave_effects(a->queue->handler) ? RUN : FINISH;
 }
 
 /* An undo that turns out to be a duplicate later than here needs no answer: its copy has answered since it came. */
-static relmq_code decide_undo(admission *a, relmq_error *err)
+static decision decide_undo(const admission *a, const candidate *c)
 {
-	relmq__inbox_state own = RELMQ__INBOX_NONE;
-	relmq_code code = relmq__inbox_known(a->db, a->sql, &a->d, 1, &own, err);
-	if (code != RELMQ_OK)
-		return code;
-	if (own == RELMQ__INBOX_DONE) {
-		a->decision = ANSWER_AGAIN;
-		return relmq__participant_succeeded(a->db, a->sql, &a->d, 1, err);
-	}
-	if (says(a, RELMQ__SAGA_H_SKIP)) {
-		a->decision = FINISH;
-	} else if (own == RELMQ__INBOX_NONE && may_be_forgotten(a, RELMQ__SAGA_H_UNDO_US)) {
-		refuse(a,
+	decision result = says(c->d, RELMQ__SAGA_H_SKIP) ? FINISH : RUN;
+	if (c->own.found == RELMQ__ID_DONE || c->own.found == RELMQ__ID_PREEMPTED)
+		return ANSWER_AGAIN;
+	if (result == RUN && c->own.found == RELMQ__ID_UNKNOWN && may_be_forgotten(a, c->d, RELMQ__SAGA_H_UNDO_US))
+		return refuse(c->d,
 		    "the undo is too old for inbox_retention, and may or may not have been done:"
 		    " run relmq saga skip, then undo any effect by hand");
-		return RELMQ_OK;
-	}
-	return claim(a, err);
+	if (c->d->saga.role == RELMQ__ROLE_STEP_UNDO)
+		result = decide_by_command(a, c, result);
+	return result == FINISH && c->own.found == RELMQ__ID_LEASED ? WAIT : result;
 }
 
-/* --- the decision ------------------------------------------------------------------------- */
+/* --- the batch ---------------------------------------------------------------------------- */
+
+static decision decide(const admission *a, const candidate *c)
+{
+	if (c->own.key.consumer != NULL)
+		return decide_undo(a, c);
+	if (c->d->saga.role == RELMQ__ROLE_COMMAND && may_be_forgotten(a, c->d, RELMQ__SAGA_H_COMMAND_US))
+		return refuse(
+		    c->d, "the command is too old for inbox_retention, and may have been done or undone before");
+	return RUN;
+}
+
+static bool holds_back(const candidate *c)
+{
+	return c->decision == WAIT || c->decision == REFUSE;
+}
+
+/* Returns the number of deliveries in `answered`. */
+static size_t decide_all(admission *a)
+{
+	size_t answered = 0;
+	for (candidate *c = a->all; c < a->all + a->count; c++)
+		c->decision = RUN;
+	for (candidate *c = a->all; c < a->all + a->count; c++) {
+		if (c->decision != BEHIND)
+			c->decision = decide(a, c);
+		for (candidate *later = c + 1; holds_back(c) && later < a->all + a->count; later++)
+			if (later->d->key.order == c->d->key.order)
+				later->decision = BEHIND;
+		c->own.wanted = c->decision == FINISH;
+		c->command.wanted = c->decision == FINISH || c->decision == RUN;
+		if (c->decision == FINISH || c->decision == ANSWER_AGAIN)
+			a->answered[answered++] = c->d;
+	}
+	return answered;
+}
+
+/* The usual undo has a command that is DONE, and nothing to write. */
+static relmq_code commit(admission *a, size_t answered, relmq_error *err)
+{
+	relmq__trip trip = { 0 };
+	bool writes = answered > 0;
+	for (size_t i = 0; i < a->id_count; i++)
+		writes = writes || relmq__preempt_claims(a->ids[i]);
+	if (!writes)
+		return RELMQ_OK;
+	relmq_code code = relmq__db_begin(a->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__preempt_write(a->db, a->sql, a->ids, a->id_count, err);
+	if (code == RELMQ_OK) {
+		RELMQ_FAIL_POINT("participant.claiming");
+		relmq__participant_add_answers(&trip, a->sql, a->answered, answered);
+		relmq__trip_commit(&trip);
+		code = relmq__trip_run(a->db, &trip, err);
+	}
+	relmq__trip_free(&trip);
+	return code == RELMQ_OK ? code : relmq__db_give_up(a->db, code);
+}
+
+static relmq_code decide_and_commit(admission *a, relmq_error *err)
+{
+	unsigned tries = 0;
+	relmq_code code;
+	do {
+		code = a->id_count > 0 ? relmq__preempt_read(a->db, a->sql, a->ids, a->id_count, err) : RELMQ_OK;
+		if (code == RELMQ_OK)
+			code = commit(a, decide_all(a), err);
+	} while (relmq__db_again(a->db, code, &tries, TRIES) && !relmq__db_met_lock(err));
+	if (code == RELMQ_OK && a->id_count > 0)
+		RELMQ_FAIL_POINT("participant.claimed");
+	return code;
+}
 
 static void wait_for_lease(relmq_delivery *d)
 {
@@ -181,25 +237,58 @@ static void wait_for_lease(relmq_delivery *d)
 	d->not_before_ms = relmq__now_ms() + relmq__jitter_ms(RECHECK_MS);
 }
 
-relmq_code relmq__participant_admit(
-    const relmq__engine *e, relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *admitted, relmq_error *err)
+/* Returns the number of deliveries that stay in `ds`. */
+static size_t carry_out(const admission *a, relmq_delivery **ds, bool *finished)
 {
-	admission a = {
-		.engine = e, .queue = &e->queues[d->queue_index], .db = db, .sql = sql, .d = d, .decision = RUN
-	};
-	relmq_code code = find_horizon(&a, err);
-	if (code == RELMQ_OK && d->saga.role != RELMQ__ROLE_COMMAND)
-		code = decide_undo(&a, err);
-	else if (code == RELMQ_OK && may_be_forgotten(&a, RELMQ__SAGA_H_COMMAND_US))
-		refuse(&a, "the command is too old for inbox_retention, and may have been done or undone before");
-	*admitted = code == RELMQ_OK && a.decision == RUN;
-	if (code != RELMQ_OK || *admitted)
-		return code;
-	if (a.decision == WAIT)
-		wait_for_lease(d);
-	else if (a.decision == REFUSE)
-		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
-	else
-		relmq__delivery_move(d, a.decision == FINISH ? RELMQ__DELIVERY_COMMITTED : RELMQ__DELIVERY_DUPLICATE);
-	return RELMQ_OK;
+	size_t admitted = 0;
+	for (const candidate *c = a->all; c < a->all + a->count; c++) {
+		if (c->decision == RUN)
+			ds[admitted++] = c->d;
+		else if (c->decision == WAIT)
+			wait_for_lease(c->d);
+		else if (c->decision == REFUSE)
+			relmq__delivery_move(c->d, RELMQ__DELIVERY_REJECT);
+		else if (c->decision == FINISH)
+			relmq__delivery_move(c->d, RELMQ__DELIVERY_COMMITTED);
+		else if (c->decision == ANSWER_AGAIN)
+			relmq__delivery_move(c->d, RELMQ__DELIVERY_DUPLICATE);
+		*finished = *finished || relmq__state_is_final(c->d->state);
+	}
+	return admitted;
+}
+
+static relmq_code admit(admission *a, relmq_delivery **ds, size_t *n, bool *finished, relmq_error *err)
+{
+	for (size_t i = 0; i < a->count; i++) {
+		a->all[i].d = ds[i];
+		if (ds[i]->saga.role != RELMQ__ROLE_NONE && ds[i]->saga.role != RELMQ__ROLE_COMMAND)
+			list_ids(a, &a->all[i]);
+	}
+	relmq_code code = find_horizon(a, err);
+	if (code == RELMQ_OK)
+		code = decide_and_commit(a, err);
+	if (code == RELMQ_OK)
+		*n = carry_out(a, ds, finished);
+	return code;
+}
+
+relmq_code relmq__participant_admit(const relmq__engine *e, relmq__db *db, relmq__buf *sql, relmq_delivery **ds,
+    size_t *n, bool *finished, relmq_error *err)
+{
+	size_t ordinary = 0;
+	*finished = false;
+	while (ordinary < *n && ds[ordinary]->saga.role == RELMQ__ROLE_NONE)
+		ordinary++;
+	if (ordinary == *n)
+		return RELMQ_OK;
+	admission a = { .engine = e, .queue = &e->queues[ds[0]->queue_index], .db = db, .sql = sql, .count = *n };
+	a.all = calloc(*n, sizeof(*a.all));
+	a.ids = calloc(2 * *n, sizeof(relmq__preemption *));
+	a.answered = calloc(*n, sizeof(relmq_delivery *));
+	bool has_memory = a.all != NULL && a.ids != NULL && a.answered != NULL;
+	relmq_code code = has_memory ? admit(&a, ds, n, finished, err) : relmq__fail_nomem(err);
+	free(a.answered);
+	free(a.ids);
+	free(a.all);
+	return code;
 }

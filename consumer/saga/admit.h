@@ -5,11 +5,15 @@
 
 #include "consumer/shared.h"
 
-/** Call outside a transaction, before each run of an OPEN delivery that has a role. A delivery that is not `admitted`
- *  is COMMITTED or DUPLICATE and answered; or REJECT with a reason; or still OPEN, and waits until not_before_ms.
+/** Call outside a transaction, before each run of ds[0..*n) (all OPEN, one queue, no id twice). Keeps in `ds`, in
+ *  their order, the deliveries that may go to the handler. Commands cost no round trip, and all undos together one
+ *  read and at most one transaction.
  *
- * After an error the delivery is OPEN. RELMQ_EDB: an outage or a conflict. */
-RELMQ_CHECK relmq_code relmq__participant_admit(
-    const relmq__engine *e, relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *admitted, relmq_error *err);
+ * Each of the others is COMMITTED or DUPLICATE and answered, which sets *finished; or REJECT with a reason; or still
+ *  OPEN, and waits until not_before_ms or behind an earlier delivery of its key.
+ *
+ * After an error `ds` and its deliveries are unchanged. RELMQ_EDB: an outage or a conflict. */
+RELMQ_CHECK relmq_code relmq__participant_admit(const relmq__engine *e, relmq__db *db, relmq__buf *sql,
+    relmq_delivery **ds, size_t *n, bool *finished, relmq_error *err);
 
 #endif

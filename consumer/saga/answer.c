@@ -112,20 +112,31 @@ static void add_row(relmq__buf *sql, const relmq_delivery *d, bool succeeded)
 	relmq__buf_adds(sql, "))");
 }
 
-/* One INSERT for a batch, where relmq_outbox_add() would take a round trip for each answer. */
+/* One INSERT with as many answers as fit, from ds[*next] on. False: those deliveries have no answers. */
+static bool build(relmq__buf *sql, relmq_delivery *const *ds, size_t n, bool succeeded, size_t *next)
+{
+	relmq__buf_reset(sql);
+	for (; *next < n && sql->len < STATEMENT_BYTES; ++*next)
+		if (ds[*next]->saga.role != RELMQ__ROLE_NONE)
+			add_row(sql, ds[*next], succeeded);
+	return sql->len > 0 || sql->failed;
+}
+
 static relmq_code write_answers(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, bool succeeded, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
-	for (size_t i = 0; i < n && code == RELMQ_OK;) {
-		relmq__buf_reset(sql);
-		for (; i < n && sql->len < STATEMENT_BYTES; i++)
-			if (ds[i]->saga.role != RELMQ__ROLE_NONE)
-				add_row(sql, ds[i], succeeded);
-		if (sql->len > 0 || sql->failed)
+	for (size_t next = 0; next < n && code == RELMQ_OK;)
+		if (build(sql, ds, n, succeeded, &next))
 			code = relmq__db_run(db, sql, NULL, err);
-	}
 	return code;
+}
+
+void relmq__participant_add_answers(relmq__trip *trip, relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+{
+	for (size_t next = 0; next < n;)
+		if (build(sql, ds, n, true, &next))
+			(void) relmq__trip_add(trip, sql, RELMQ__TRIP_PLAIN);
 }
 
 relmq_code relmq__participant_succeeded(

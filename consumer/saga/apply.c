@@ -72,10 +72,13 @@ static void address(relmq__saga *s, json_t *headers)
 	relmq__saga_set_text(s, headers, RELMQ__SAGA_H_STEP, relmq__saga_awaited(s));
 }
 
-/* A time-out that is due belongs to the relay, which would report the row as gone. */
+/* One from an earlier transition of the batch is never written. A time-out that is due belongs to the relay, which
+ * would report the row as gone. */
 static void cancel_timeout(relmq__saga *s)
 {
-	if (s->due_us > s->now_us)
+	if (s->timeout.queue != NULL)
+		relmq__saga_message_clear(&s->timeout);
+	else if (s->due_us > s->now_us)
 		s->obsolete_timeout_id = s->timeout_id;
 	s->timeout_id = "";
 	s->due_us = 0;

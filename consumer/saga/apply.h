@@ -4,7 +4,8 @@
 
 #include "consumer/saga/record.h"
 
-/** Applies s->input, once. False: the input was not awaited. The history still notes a participant's answer. */
+/** Applies s->input, once. False: the input was not awaited. The history still notes a participant's answer.
+ *  Take s->message before the next call. */
 bool relmq__saga_apply(relmq__saga *s);
 
 #endif

@@ -11,36 +11,59 @@
 #include "consumer/saga/input.h"
 #include "consumer/saga/store.h"
 
-enum { GROUP_MAX = 100, GROUP_BYTES = 256 << 10 }; /* messages, and their payloads, that share statements */
+enum { GROUP_BYTES = 256 << 10 }; /* of the payloads of messages that share statements */
 
 typedef struct coordinator {
 	relmq__handler base;
 	const relmq__saga_settings *kind;
 } coordinator;
 
-static bool is_in(const relmq__saga_store *store, const relmq__saga *s)
+/* Messages that share statements. */
+typedef struct group {
+	relmq__saga_input *inputs; /* one for each message */
+	size_t count;
+	relmq__saga_store store;
+} group;
+
+static int by_primary_key(const void *a, const void *b)
 {
-	for (const relmq__saga *other = store->sagas; other < store->sagas + store->count; other++)
-		if (strcmp(other->id, s->id) == 0 && strcmp(other->name, s->name) == 0)
-			return true;
-	return false;
+	const relmq__saga *x = a, *y = b;
+	int order = strcmp(x->id, y->id);
+	return order != 0 ? order : strcmp(x->name, y->name);
 }
 
-/* Stops before the second message of one saga, which must see what the first has written. */
-static relmq_verdict read_group(const coordinator *c, relmq__saga_store *store, relmq_delivery **ds, size_t n)
+static relmq_verdict read_group(const coordinator *c, group *g, relmq_delivery **ds, size_t n)
 {
-	for (size_t i = 0, bytes = 0; i < n && bytes < GROUP_BYTES; i++) {
-		const char *wrong = relmq__saga_read(&store->sagas[i], c->kind, ds[i]);
+	for (size_t bytes = 0; g->count < n && bytes < GROUP_BYTES; bytes += ds[g->count++]->msg->body.len) {
+		const char *wrong = relmq__saga_read(&g->inputs[g->count], c->kind, ds[g->count]);
 		if (wrong != NULL) {
-			relmq_delivery_reason(ds[i], "%s", wrong);
+			relmq_delivery_reason(ds[g->count], "%s", wrong);
 			return RELMQ_REJECT;
 		}
-		if (is_in(store, &store->sagas[i]))
-			break;
-		store->count++;
-		bytes += ds[i]->msg->body.len;
 	}
 	return RELMQ_DONE;
+}
+
+/* Each saga once, and sorted, so that two workers lock their common sagas in the same order. */
+static void list_sagas(group *g)
+{
+	relmq__saga *sagas = g->store.sagas;
+	for (size_t i = 0; i < g->count; i++) {
+		sagas[i].id = g->inputs[i].id;
+		sagas[i].name = g->inputs[i].name;
+	}
+	qsort(sagas, g->count, sizeof(*sagas), by_primary_key);
+	for (size_t i = 0; i < g->count; i++)
+		if (i == 0 || by_primary_key(&sagas[g->store.count - 1], &sagas[i]) != 0)
+			sagas[g->store.count++] = sagas[i];
+}
+
+static relmq__saga *saga_with(const group *g, const relmq__saga_input *in)
+{
+	const relmq__saga like = { .id = in->id, .name = in->name };
+	relmq__saga *s = bsearch(&like, g->store.sagas, g->store.count, sizeof(like), by_primary_key);
+	s->input = *in;
+	return s;
 }
 
 /* No participant has stopped the command of a step whose skip was not confirmed. */
@@ -93,37 +116,42 @@ static relmq_verdict failed(relmq_delivery *d, const relmq_error *err)
 	return err->code == RELMQ_ETOOBIG ? RELMQ_REJECT : RELMQ_RETRY;
 }
 
-static relmq_verdict run_group(const coordinator *c, relmq__saga_store *store, relmq_delivery **ds)
+/* A later message of a saga meets what the earlier ones have left in memory. */
+static relmq_verdict run_group(const coordinator *c, group *g, relmq_delivery **ds)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (relmq__saga_store_lock(store, &err) != RELMQ_OK)
+	list_sagas(g);
+	if (relmq__saga_store_lock(&g->store, &err) != RELMQ_OK)
 		return failed(ds[0], &err);
 	RELMQ_FAIL_POINT("saga.locked");
-	for (size_t i = 0; i < store->count; i++)
-		if (apply(c, &store->sagas[i], ds[i]) != RELMQ_DONE)
+	for (size_t i = 0; i < g->count; i++) {
+		relmq__saga *s = saga_with(g, &g->inputs[i]);
+		if (apply(c, s, ds[i]) != RELMQ_DONE)
 			return RELMQ_REJECT;
-	return relmq__saga_store_write(store, &err) == RELMQ_OK ? RELMQ_DONE : failed(ds[0], &err);
+		relmq__saga_store_take(&g->store, s);
+	}
+	return relmq__saga_store_write(&g->store, &err) == RELMQ_OK ? RELMQ_DONE : failed(ds[0], &err);
 }
 
 static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
     relmq__buf *scratch, int64_t until_ms)
 {
 	const coordinator *c = (const coordinator *) base;
-	size_t most = n < GROUP_MAX ? n : GROUP_MAX;
-	relmq__saga *sagas = calloc(most, sizeof(*sagas));
-	relmq__saga_store store = { .db = db, .sagas = sagas };
+	group g = { .inputs = calloc(n, sizeof(*g.inputs)),
+		.store = { .db = db, .sagas = calloc(n, sizeof(*g.store.sagas)) } };
+	relmq_verdict verdict = RELMQ_RETRY;
 	(void) scratch;
 	(void) until_ms;
-	if (sagas == NULL) {
+	if (g.inputs == NULL || g.store.sagas == NULL)
 		relmq_delivery_reason(ds[0], "out of memory");
-		return RELMQ_RETRY;
-	}
-	relmq_verdict verdict = read_group(c, &store, ds, most);
+	else
+		verdict = read_group(c, &g, ds, n);
 	if (verdict == RELMQ_DONE)
-		verdict = run_group(c, &store, ds);
-	*ran = store.count;
-	relmq__saga_store_free(&store);
-	free(sagas);
+		verdict = run_group(c, &g, ds);
+	*ran = g.count;
+	relmq__saga_store_free(&g.store);
+	free(g.store.sagas);
+	free(g.inputs);
 	return verdict;
 }
 

@@ -20,11 +20,11 @@ static const char *text_header(const relmq_delivery *d, const char *name, size_t
 	return is_text(b, max) ? b.bytes : NULL;
 }
 
-static const char *read_start(relmq__saga *s, const relmq__saga_settings *kind, const relmq_delivery *d)
+static const char *read_start(relmq__saga_input *in, const relmq__saga_settings *kind, const relmq_delivery *d)
 {
-	s->id = relmq_delivery_id(d);
-	s->name = kind->name;
-	s->input.event = RELMQ__SAGA_ON_START;
+	in->id = relmq_delivery_id(d);
+	in->name = kind->name;
+	in->event = RELMQ__SAGA_ON_START;
 	const char *wrong = relmq__saga_headers_check(d->msg);
 	if (wrong != NULL)
 		return wrong;
@@ -35,44 +35,44 @@ static const char *read_start(relmq__saga *s, const relmq__saga_settings *kind, 
 	return NULL;
 }
 
-static void read_reason(relmq__saga *s, const relmq_delivery *d)
+static void read_reason(relmq__saga_input *in, const relmq_delivery *d)
 {
 	amqp_bytes_t reason = relmq__msg_header_bytes(d->msg, RELMQ__SAGA_H_REASON);
 	if (reason.len == 0)
 		return;
 	size_t len = relmq__utf8_cut(reason.bytes, reason.len, RELMQ__SAGA_REASON_MAX);
-	memcpy(s->input.reason, reason.bytes, len);
-	relmq__utf8_mend(s->input.reason, len);
+	memcpy(in->reason, reason.bytes, len);
+	relmq__utf8_mend(in->reason, len);
 }
 
 /* Later steps act on a reply, so a bad reply is neither cut nor left out. */
-static bool read_reply(relmq__saga *s, const relmq_delivery *d)
+static bool read_reply(relmq__saga_input *in, const relmq_delivery *d)
 {
 	const amqp_field_value_t *v = relmq__msg_header(d->msg, RELMQ__SAGA_H_REPLY);
-	s->input.reply = text_header(d, RELMQ__SAGA_H_REPLY, RELMQ__SAGA_REPLY_MAX);
-	if (s->input.reply != NULL || v == NULL || v->kind == AMQP_FIELD_KIND_VOID)
+	in->reply = text_header(d, RELMQ__SAGA_H_REPLY, RELMQ__SAGA_REPLY_MAX);
+	if (in->reply != NULL || v == NULL || v->kind == AMQP_FIELD_KIND_VOID)
 		return true;
 	return (v->kind == AMQP_FIELD_KIND_UTF8 || v->kind == AMQP_FIELD_KIND_BYTES) && v->value.bytes.len == 0;
 }
 
-static const char *read_answer(relmq__saga *s, const relmq_delivery *d)
+static const char *read_answer(relmq__saga_input *in, const relmq_delivery *d)
 {
 	const char *answer = text_header(d, RELMQ__SAGA_H_ANSWER, SHORT_MAX);
-	s->id = text_header(d, RELMQ__SAGA_H_ID, RELMQ__SAGA_ID_MAX);
-	s->name = text_header(d, RELMQ__SAGA_H_NAME, RELMQ__SAGA_NAME_MAX);
-	s->input.step = text_header(d, RELMQ__SAGA_H_STEP, RELMQ__SAGA_NAME_MAX);
-	if (s->id == NULL || s->name == NULL || s->input.step == NULL)
+	in->id = text_header(d, RELMQ__SAGA_H_ID, RELMQ__SAGA_ID_MAX);
+	in->name = text_header(d, RELMQ__SAGA_H_NAME, RELMQ__SAGA_NAME_MAX);
+	in->step = text_header(d, RELMQ__SAGA_H_STEP, RELMQ__SAGA_NAME_MAX);
+	if (in->id == NULL || in->name == NULL || in->step == NULL)
 		return "an answer must repeat the headers saga-id, saga-name and saga-step, as text";
-	if (answer == NULL || !relmq__saga_event_of_header(answer, &s->input.event))
+	if (answer == NULL || !relmq__saga_event_of_header(answer, &in->event))
 		return "the header saga-answer must be done, failed, undone or undo-failed";
-	read_reason(s, d);
-	return read_reply(s, d) ? NULL : "the header saga-reply must be UTF-8 text of at most 1024 bytes";
+	read_reason(in, d);
+	return read_reply(in, d) ? NULL : "the header saga-reply must be UTF-8 text of at most 1024 bytes";
 }
 
-const char *relmq__saga_read(relmq__saga *s, const relmq__saga_settings *kind, const relmq_delivery *d)
+const char *relmq__saga_read(relmq__saga_input *in, const relmq__saga_settings *kind, const relmq_delivery *d)
 {
-	s->input.message_id = relmq_delivery_id(d);
-	return relmq__msg_header(d->msg, RELMQ__SAGA_H_ANSWER) != NULL ? read_answer(s, d) : read_start(s, kind, d);
+	in->message_id = relmq_delivery_id(d);
+	return relmq__msg_header(d->msg, RELMQ__SAGA_H_ANSWER) != NULL ? read_answer(in, d) : read_start(in, kind, d);
 }
 
 /* --- a new saga --------------------------------------------------------------------------- */

@@ -6,8 +6,8 @@
 #include "consumer/saga/record.h"
 #include "settings/values.h"
 
-/** Sets id, name and input of a zeroed saga; allocates nothing. Returns NULL, or why the message must be parked. */
-const char *relmq__saga_read(relmq__saga *s, const relmq__saga_settings *kind, const relmq_delivery *d);
+/** Fills a zeroed input; allocates nothing. Returns NULL, or why the message must be parked. */
+const char *relmq__saga_read(relmq__saga_input *in, const relmq__saga_settings *kind, const relmq_delivery *d);
 /** Fills a saga that has no row yet from the configuration and the start. */
 void relmq__saga_begin(relmq__saga *s, const relmq__saga_settings *kind, const relmq_delivery *start);
 

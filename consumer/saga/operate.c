@@ -124,6 +124,7 @@ relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, re
 		out->changed = relmq__saga_apply(&saga);
 		out->after = saga.state;
 		(void) snprintf(out->step, sizeof(out->step), "%s", relmq__saga_awaited(&saga));
+		relmq__saga_store_take(&store, &saga);
 		code = relmq__saga_store_write(&store, err);
 	}
 	relmq__saga_store_free(&store);

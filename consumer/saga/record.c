@@ -3,14 +3,21 @@
 
 #include <string.h>
 
+void relmq__saga_message_clear(relmq__saga_message *m)
+{
+	json_decref(m->headers);
+	json_decref(m->properties);
+	m->headers = m->properties = NULL;
+	m->queue = NULL;
+}
+
 void relmq__saga_free(relmq__saga *s)
 {
 	json_decref(s->plan);
 	json_decref(s->progress);
 	json_decref(s->history);
-	json_decref(s->message.headers);
-	json_decref(s->message.properties);
-	json_decref(s->timeout.headers);
+	relmq__saga_message_clear(&s->message);
+	relmq__saga_message_clear(&s->timeout);
 }
 
 const char *relmq__saga_text(const json_t *object, const char *member)

@@ -1,4 +1,4 @@
-/* consumer/saga/record.h - one saga during one transition: what came, its row, and what is to be written.
+/* consumer/saga/record.h - one saga during the transitions of a batch: what came, its row, and what is to be written.
  * consumer/saga/README.md describes the JSON. No I/O. */
 #ifndef RELMQ_CONSUMER_SAGA_RECORD_H
 #define RELMQ_CONSUMER_SAGA_RECORD_H
@@ -20,17 +20,22 @@ typedef struct relmq__saga_message {
 	json_t *headers, *properties;
 } relmq__saga_message;
 
-/* JSON is owned. Texts and bytes are borrowed from the delivery, the locked rows or the JSON. */
+/* One message or order for a saga. Texts are borrowed. */
+typedef struct relmq__saga_input {
+	const char *id, *name;
+	relmq__saga_event event;
+	const char *message_id, *step, *reply; /* NULL: none */
+	char reason[RELMQ__SAGA_REASON_MAX + 1];
+	bool unconfirmed; /* a skip that the participant is not asked to confirm */
+} relmq__saga_input;
+
+/* JSON is owned. Texts and bytes are borrowed from the deliveries, the locked rows or the JSON. */
 typedef struct relmq__saga {
 	const char *id, *name;
-	struct {
-		relmq__saga_event event;
-		const char *message_id, *step, *reply; /* NULL: none */
-		char reason[RELMQ__SAGA_REASON_MAX + 1];
-		bool unconfirmed; /* a skip that the participant is not asked to confirm */
-	} input;
+	relmq__saga_input input; /* of the current transition */
 
-	relmq__saga_state state;          /* NEW: there is no row */
+	bool has_row;
+	relmq__saga_state state;          /* NEW: it has not begun */
 	int at;                           /* the awaited step */
 	int64_t now_us, state_us, due_us; /* by the database's clock; due_us 0: nothing is due */
 	const char *timeout_id;
@@ -40,11 +45,14 @@ typedef struct relmq__saga {
 
 	bool changed;
 	bool failed;                     /* out of memory or random bytes: nothing may be written */
-	const char *obsolete_timeout_id; /* NULL: none */
-	relmq__saga_message message, timeout;
+	const char *obsolete_timeout_id; /* in the outbox; NULL: none */
+	relmq__saga_message message;     /* of the current transition */
+	relmq__saga_message timeout;     /* not written yet */
 } relmq__saga;
 
 void relmq__saga_free(relmq__saga *s);
+/** Frees the JSON, and leaves no message. */
+void relmq__saga_message_clear(relmq__saga_message *m);
 
 /** A member of an object; "", 0 or false when the member or the object is missing. */
 const char *relmq__saga_text(const json_t *object, const char *member);

@@ -80,6 +80,7 @@ static relmq_code read_row(relmq__saga *s, MYSQL_ROW row, const unsigned long *l
 	s->timeout_id = "";
 	if (row[STATE] == NULL)
 		return RELMQ_OK;
+	s->has_row = true;
 	s->state = (relmq__saga_state) number(row[STATE]);
 	s->state_us = number(row[STATE_AT]);
 	s->due_us = number(row[DUE_AT]);
@@ -170,7 +171,7 @@ static void begin_saga(relmq__buf *sql, const relmq__saga *s)
 
 static void add_new_saga(relmq__buf *sql, const relmq__saga *s)
 {
-	if (s->input.event != RELMQ__SAGA_ON_START)
+	if (s->has_row)
 		return;
 	begin_saga(sql, s);
 	add_json(sql, s->plan);
@@ -185,7 +186,7 @@ static void add_new_saga(relmq__buf *sql, const relmq__saga *s)
 /* The row exists and is locked, so the empty plan and payload are never stored. */
 static void add_known_saga(relmq__buf *sql, const relmq__saga *s)
 {
-	if (s->input.event == RELMQ__SAGA_ON_START)
+	if (!s->has_row)
 		return;
 	begin_saga(sql, s);
 	relmq__buf_adds(sql, "'',''),");
@@ -220,81 +221,95 @@ static bool has_key(const relmq__saga *s)
 	return s->state != RELMQ__SAGA_UNDOING && !relmq__saga_flag(relmq__saga_step_in(s->plan, s->at), "optional");
 }
 
-static void add_messages(relmq__buf *sql, const relmq__saga *s)
+void relmq__saga_store_take(relmq__saga_store *store, relmq__saga *s)
+{
+	relmq__buf *sql = &store->messages;
+	if (s->message.queue == NULL)
+		return;
+	begin_message(sql, &s->message, 0);
+	add_bytes(sql, has_key(s) ? s->key : amqp_empty_bytes);
+	add_bytes(sql, s->type);
+	add_bytes(sql, s->content_type);
+	add_json(sql, s->message.properties);
+	add_payload(sql, s);
+	end_list(sql, "),");
+	relmq__saga_message_clear(&s->message);
+}
+
+static void add_timeout(relmq__buf *sql, const relmq__saga *s)
 {
 	char key[RELMQ_ID_SIZE];
-	if (s->message.queue != NULL) {
-		begin_message(sql, &s->message, 0);
-		add_bytes(sql, has_key(s) ? s->key : amqp_empty_bytes);
-		add_bytes(sql, s->type);
-		add_bytes(sql, s->content_type);
-		add_json(sql, s->message.properties);
-		add_payload(sql, s);
-		end_list(sql, "),");
-	}
-	if (s->timeout.queue != NULL) {
-		(void) snprintf(key, sizeof(key), "%s/%s", s->id, s->name);
-		begin_message(sql, &s->timeout, s->due_us);
-		add_string(sql, key);
-		relmq__buf_adds(sql, "'relmq.saga.timeout','',NULL,''),");
-	}
-}
-
-static void add_obsolete_timeout(relmq__buf *sql, const relmq__saga *s)
-{
-	if (s->obsolete_timeout_id == NULL)
+	if (s->timeout.queue == NULL)
 		return;
-	relmq__buf_adds(sql, "\"");
-	relmq__buf_add_hex(sql, s->obsolete_timeout_id, strlen(s->obsolete_timeout_id));
-	relmq__buf_adds(sql, "\",");
+	(void) snprintf(key, sizeof(key), "%s/%s", s->id, s->name);
+	begin_message(sql, &s->timeout, s->due_us);
+	add_string(sql, key);
+	relmq__buf_adds(sql, "'relmq.saga.timeout','',NULL,''),");
 }
 
-/* A statement runs if a changed saga adds to its list. */
-static const struct statement {
+static const struct insert {
 	const char *head;
+	bool has_messages; /* its first rows are store->messages */
 	void (*add)(relmq__buf *sql, const relmq__saga *s);
 	const char *tail;
-} statements[] = {
-	{ INSERT_SAGA ", plan, payload, started_at, business_key, type, content_type) VALUES ", add_new_saga, "" },
-	{ INSERT_SAGA ", plan, payload) VALUES ", add_known_saga,
+} inserts[] = {
+	{ INSERT_SAGA ", plan, payload, started_at, business_key, type, content_type) VALUES ", false, add_new_saga,
+	    "" },
+	{ INSERT_SAGA ", plan, payload) VALUES ", false, add_known_saga,
 	    " ON DUPLICATE KEY UPDATE state = VALUES(state), step = VALUES(step), reason = VALUES(reason),"
 	    " state_at = VALUES(state_at), due_at = VALUES(due_at), timeout_id = VALUES(timeout_id),"
 	    " progress = VALUES(progress), history = VALUES(history)" },
-	{ "DELETE o FROM JSON_TABLE('[", add_obsolete_timeout,
-	    "]', '$[*]' COLUMNS (id VARCHAR(510) PATH '$')) j"
-	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (msg_id) ON o.msg_id = UNHEX(j.id)" },
 	{ "INSERT INTO message_outbox (status, msg_id, routing_key, headers, next_retry_at, business_key, type,"
 	  " content_type, properties, payload) VALUES ",
-	    add_messages, "" },
+	    true, add_timeout, "" },
 };
 
-static relmq_code run(relmq__saga_store *store, const struct statement *statement, relmq_error *err)
+/* An INSERT without rows is left out. */
+static void add_insert(relmq__saga_store *store, const struct insert *insert)
 {
 	relmq__buf *sql = &store->sql;
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, statement->head);
+	relmq__buf_adds(sql, insert->head);
+	if (insert->has_messages)
+		relmq__buf_add(sql, store->messages.data, store->messages.len);
 	for (const relmq__saga *s = store->sagas; s < store->sagas + store->count; s++) {
-		if (s->failed)
-			return relmq__fail_nomem(err);
+		sql->failed = sql->failed || s->failed || store->messages.failed;
 		if (s->changed)
-			statement->add(sql, s);
+			insert->add(sql, s);
 	}
-	if (!sql->failed && sql->len == strlen(statement->head))
-		return RELMQ_OK;
-	end_list(sql, statement->tail);
-	relmq_code code = relmq__db_check_size(store->db, sql->len, err);
-	if (code == RELMQ_OK)
-		code = relmq__db_run(store->db, sql, NULL, err);
-	/* Without the index msg_id, an obsolete time-out stays in the outbox. It arrives later, and changes nothing. */
-	return code == RELMQ_EDB && mysql_errno(store->db->mysql) == RELMQ__ERROR_NO_SUCH_INDEX ? RELMQ_OK : code;
+	if (!sql->failed && sql->len == strlen(insert->head))
+		return;
+	end_list(sql, insert->tail);
+	(void) relmq__trip_add(&store->trip, sql, RELMQ__TRIP_PLAIN);
 }
 
+static void add_delete(relmq__saga_store *store)
+{
+	relmq__buf *sql = &store->sql;
+	relmq__buf_reset(sql);
+	relmq__list_begin(sql, "DELETE o FROM");
+	size_t empty = sql->len;
+	for (const relmq__saga *s = store->sagas; s < store->sagas + store->count; s++)
+		if (s->obsolete_timeout_id != NULL)
+			relmq__list_bytes(sql, s->obsolete_timeout_id, strlen(s->obsolete_timeout_id));
+	if (!sql->failed && sql->len == empty)
+		return;
+	relmq__list_end(
+	    sql, "id VARCHAR(510)", " STRAIGHT_JOIN message_outbox o FORCE INDEX (msg_id) ON o.msg_id = UNHEX(j.id)");
+	(void) relmq__trip_add(&store->trip, sql, RELMQ__TRIP_PLAIN);
+}
+
+/* The DELETE comes last, because it may fail: without the index msg_id, an obsolete time-out stays in the outbox. It
+ * arrives later, and changes nothing. */
 relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err)
 {
-	relmq_code code = RELMQ_OK;
-	for (size_t i = 0; code == RELMQ_OK && i < sizeof(statements) / sizeof(statements[0]); i++)
-		code = run(store, &statements[i], err);
-	return code;
+	for (size_t i = 0; i < sizeof(inserts) / sizeof(inserts[0]); i++)
+		add_insert(store, &inserts[i]);
+	size_t needed = store->trip.count;
+	add_delete(store);
+	relmq_code code = relmq__trip_run(store->db, &store->trip, err);
+	bool only_delete = code == RELMQ_EDB && store->trip.done == needed;
+	return only_delete && err->native == RELMQ__ERROR_NO_SUCH_INDEX ? RELMQ_OK : code;
 }
 
 void relmq__saga_store_free(relmq__saga_store *store)
@@ -303,6 +318,8 @@ void relmq__saga_store_free(relmq__saga_store *store)
 		relmq__saga_free(&store->sagas[i]);
 	mysql_free_result(store->rows);
 	relmq__buf_free(&store->sql);
+	relmq__buf_free(&store->messages);
+	relmq__trip_free(&store->trip);
 }
 
 relmq_code relmq__saga_store_check(relmq__db *db, relmq_error *err)

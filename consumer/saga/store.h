@@ -1,21 +1,25 @@
-/* consumer/saga/store.h - the SQL of transitions, inside the caller's transaction. Any number of different
- * sagas takes five statements at most. After a failure the caller must roll back. */
+/* consumer/saga/store.h - the SQL of transitions, inside the caller's transaction. Any number of sagas and transitions
+ * takes two round trips: one to lock, and one to write. After a failure the caller must roll back. */
 #ifndef RELMQ_CONSUMER_SAGA_STORE_H
 #define RELMQ_CONSUMER_SAGA_STORE_H
 
 #include "consumer/saga/record.h"
-#include "db/session.h"
+#include "db/trip.h"
 
 typedef struct relmq__saga_store {
 	relmq__db *db;
-	relmq__saga *sagas; /* borrowed; no saga twice */
+	relmq__saga *sagas; /* borrowed; no saga twice; locked in this order */
 	size_t count;
 	MYSQL_RES *rows;
 	relmq__buf sql;
+	relmq__buf messages; /* rows for the outbox, in the order of the transitions */
+	relmq__trip trip;
 } relmq__saga_store;
 
 /** Locks and reads the row of each saga, by id and name. RELMQ_EINVAL: a row is damaged. */
 RELMQ_CHECK relmq_code relmq__saga_store_lock(relmq__saga_store *store, relmq_error *err);
+/** Call after each transition: takes the saga's message. No I/O. */
+void relmq__saga_store_take(relmq__saga_store *store, relmq__saga *s);
 /** Writes the changed rows, their messages and time-outs, and deletes obsolete time-outs. RELMQ_ETOOBIG: a statement
  *  exceeds max_allowed_packet. */
 RELMQ_CHECK relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err);

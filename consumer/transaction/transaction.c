@@ -112,15 +112,15 @@ static relmq_code settle_ended(relmq__transaction *t, relmq_delivery **ds, size_
  * because that would clear the error that batch() reads. */
 static relmq_code commit(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done, relmq_error *err)
 {
-	relmq_code code = relmq__participant_succeeded(t->db, &t->sql, ds, done, err);
 	relmq__trip_reset(&t->trip);
+	relmq__participant_add_answers(&t->trip, &t->sql, ds, done);
 	if (done < n) {
 		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
 		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
 	}
 	relmq__trip_commit(&t->trip);
 	RELMQ_FAIL_POINT("consumer.before_commit");
-	return code == RELMQ_OK ? relmq__trip_run(t->db, &t->trip, err) : code;
+	return relmq__trip_run(t->db, &t->trip, err);
 }
 
 void relmq__transaction_free(relmq__transaction *t)

@@ -287,28 +287,22 @@ static bool hash_payloads(relmq__worker_context *w)
 	return true;
 }
 
-/* Cuts the picked deliveries before the first command or undo that does not go to its handler. If that delivery has an
- * outcome, a later turn passes it on, so the order within its key is kept. False: nothing can run in this turn. */
+/* Keeps the picked deliveries that go to their handler. A later turn passes on a command or undo that has an outcome,
+ * so the order within its key is kept. False: nothing can run in this turn. */
 static bool admit_saga_messages(relmq__worker_context *w)
 {
-	for (size_t i = 0; i < w->picked_count; i++) {
-		relmq_delivery *d = w->picked[i];
-		if (d->saga.role == RELMQ__ROLE_NONE)
-			continue;
-		relmq_error err;
-		bool admitted = false;
-		int64_t began_ms = relmq__now_ms();
-		relmq_code code = relmq__participant_admit(w->engine, &w->db, &w->transaction.sql, d, &admitted, &err);
-		if (code != RELMQ_OK) {
-			set_back(w, d, relmq__now_ms() - began_ms, &err);
-			return false;
-		}
-		if (relmq__state_is_final(d->state))
-			relmq__worker_succeeded(w);
-		if (!admitted)
-			w->picked_count = i;
-	}
-	return w->picked_count > 0 && w->db.mysql != NULL; /* a failed rollback closes the session */
+	relmq_error err;
+	bool finished = false;
+	int64_t began_ms = relmq__now_ms();
+	relmq_code code = relmq__participant_admit(
+	    w->engine, &w->db, &w->transaction.sql, w->picked, &w->picked_count, &finished, &err);
+	if (finished)
+		relmq__worker_succeeded(w);
+	if (code != RELMQ_OK && w->picked_count > 1)
+		set_batch_back(w, w->picked, w->picked_count, &err);
+	else if (code != RELMQ_OK)
+		set_back(w, w->picked[0], relmq__now_ms() - began_ms, &err);
+	return code == RELMQ_OK && w->picked_count > 0;
 }
 
 /* Cuts the picked deliveries so that a repair runs by itself: an original that came before it then runs in its own

@@ -396,9 +396,9 @@ inline remove(i)
 	printf("scheduler: message %d leaves the list\n", i)
 }
 
-/* consumer/held_keys/lists_settle.c:settle, one transaction. A finished message leaves the list, unless a new copy came
- * and was acked because this row exists (consumer/held_keys/lists_settle.c:remove_gone). A message with RETRY is
- * postponed (consumer/held_keys/lists_settle.c:put_off). If none is postponed, the next message is due
+/* consumer/held_keys/lists_settle.c:relmq__lists_settle, one transaction. A finished message leaves the list, unless a
+ * new copy came and was acked because this row exists (consumer/held_keys/lists_settle.c:remove_gone). A message with
+ * RETRY is postponed (consumer/held_keys/lists_settle.c:put_off). If none is postponed, the next message is due
  * (consumer/held_keys/lists_settle.c:go_on). */
 inline settle(c)
 {
@@ -485,7 +485,7 @@ end:
 		:: len(list[KEY(at[c])]) > 0 && DONE(at[c]) -> finish(c)
 		fi }
 	/* consumer/held_keys/deferred.c:append: the list cannot end before this has committed
-	 * (consumer/held_keys/deferred.c:hold_list) */
+	 * (consumer/held_keys/deferred.c:hold_lists) */
 	:: d_step { worker[c] == BEHIND ->
 		if
 		:: len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED -> hold(at[c], NEVER, attempt[c] - 1); finish(c)

@@ -102,7 +102,7 @@ inline answer_undo(i, says)
 	answered[i] = mutation == ONE_ANSWER_ID
 }
 
-/* consumer/transaction/preempt.c:relmq__inbox_preempt */
+/* consumer/transaction/preempt.c:relmq__preempt_write */
 inline claim_command(i)
 {
 	if
@@ -122,7 +122,7 @@ inline finish_undo(i)
 	answer_undo(i, SAYS_UNDONE)
 }
 
-/* consumer/saga/admit.c:claim_command. The claim commits before the undo's handler runs. */
+/* consumer/saga/admit.c:decide_by_command. The claim commits before the undo's handler runs. */
 inline admit_undo(i)
 {
 	if
@@ -170,7 +170,7 @@ end:
 		undoer[i] = RAN;
 		printf("step %d: the service undoes what it finds\n", i) }
 	:: d_step { undoer[i] == RAN -> undoer[i] = IDLE; finish_undo(i) }
-	/* consumer/saga/admit.c:finish_without_handler */
+	/* consumer/saga/admit.c:decide_all */
 	:: d_step { skip_orders[i] > 0 && undoer[i] != RAN && MAY_BEGIN(i) ->
 		skip_orders[i]--;
 		if

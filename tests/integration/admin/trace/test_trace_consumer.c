@@ -165,8 +165,9 @@ Test(trace_consumer, written_messages_carry_the_id_of_their_parent_and_differ)
 	relmq__callback handler = { .fn = write_two, .arg = writer };
 	relmq__outbox_derive_ids(true);
 	env_sql(&e, "BEGIN");
-	cr_assert_eq(relmq__emit_write(emit, "m", writer, NULL), RELMQ_OK);
-	cr_assert_eq(relmq__emit_write(emit, memset(long_id, 'x', 250), writer, NULL), RELMQ_OK);
+	cr_assert_eq(relmq__emit_gather(emit, "m", writer, NULL), RELMQ_OK);
+	cr_assert_eq(relmq__emit_gather(emit, memset(long_id, 'x', 250), writer, NULL), RELMQ_OK);
+	cr_assert_eq(relmq__outbox_flush(writer, NULL), RELMQ_OK);
 	cr_assert_eq(relmq__callback_run(&handler.base, &(relmq_delivery){ .msg = &msg }, &e.db, NULL), RELMQ_DONE);
 	(void) write_two(NULL, NULL, writer); /* outside a handler */
 	env_sql(&e, "COMMIT");
