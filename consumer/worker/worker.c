@@ -41,14 +41,19 @@ static bool has_calls_for(const relmq__worker_context *w, unsigned queue_index)
 	return q->caller != NULL ? q->caller == w->self : !w->self->is_caller && relmq__handler_is_external(q->handler);
 }
 
-static void follow_calls(relmq__worker_context *w, unsigned queue_index)
+/* The refused messages may really be forbidden, so after a pause any other message goes first. */
+static void follow_calls(relmq__worker_context *w, unsigned queue_index, int64_t now_ms)
 {
-	const relmq__calls *c = &w->external.queues[queue_index].calls;
+	relmq__calls *c = &w->external.queues[queue_index].calls;
 	relmq__source *source = &w->queue.queues[queue_index];
 	source->paused_until_ms = relmq__calls_paused_until_ms(c);
 	source->most = relmq__external_room(&w->external, queue_index);
 	source->concurrent = w->self->is_caller;
 	source->busy = c->count > 0;
+	if (c->refused && source->paused_until_ms <= now_ms) {
+		c->refused = false;
+		relmq__worker_queue_denied_to_back(&w->queue);
+	}
 }
 
 static void report_calls(relmq__worker_context *w, unsigned queue_index)
@@ -64,10 +69,11 @@ static void report_calls(relmq__worker_context *w, unsigned queue_index)
 
 static size_t pick(relmq__worker_context *w)
 {
+	int64_t now_ms = relmq__now_ms();
 	for (unsigned i = 0; i < w->engine->queue_count; i++)
 		if (has_calls_for(w, i))
-			follow_calls(w, i);
-	w->picked_count = relmq__worker_queue_pick(&w->queue, w->picked, w->batch_max, relmq__now_ms());
+			follow_calls(w, i, now_ms);
+	w->picked_count = relmq__worker_queue_pick(&w->queue, w->picked, w->batch_max, now_ms);
 	return w->picked_count;
 }
 

@@ -133,15 +133,10 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 	return n;
 }
 
-void relmq__worker_queue_to_back(relmq__worker_queue *q, relmq_delivery *const *ds, size_t n)
+/* Moves the keys of `blocked_keys`. A key for which that set had no memory stays in front. */
+static void move_to_back(relmq__worker_queue *q)
 {
 	struct relmq__worker_queue_list back = TAILQ_HEAD_INITIALIZER(back);
-	if (n == 0)
-		return;
-	relmq__idset_clear(&q->blocked_keys);
-	for (size_t i = 0; i < n; i++)
-		(void) relmq__idset_add(
-		    &q->blocked_keys, ds[i]->key.order); /* without memory, the key stays in front */
 	for (relmq_delivery *d = TAILQ_FIRST(&q->all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
 		if (!relmq__idset_has(&q->blocked_keys, d->key.order))
@@ -150,6 +145,25 @@ void relmq__worker_queue_to_back(relmq__worker_queue *q, relmq_delivery *const *
 		TAILQ_INSERT_TAIL(&back, d, link);
 	}
 	TAILQ_CONCAT(&q->all, &back, link);
+}
+
+void relmq__worker_queue_to_back(relmq__worker_queue *q, relmq_delivery *const *ds, size_t n)
+{
+	if (n == 0)
+		return;
+	relmq__idset_clear(&q->blocked_keys);
+	for (size_t i = 0; i < n; i++)
+		(void) relmq__idset_add(&q->blocked_keys, ds[i]->key.order);
+	move_to_back(q);
+}
+
+void relmq__worker_queue_denied_to_back(relmq__worker_queue *q)
+{
+	relmq__idset_clear(&q->blocked_keys);
+	for (const relmq_delivery *d = TAILQ_FIRST(&q->all); d != NULL; d = TAILQ_NEXT(d, link))
+		if (d->call.denied_at != 0)
+			(void) relmq__idset_add(&q->blocked_keys, d->key.order);
+	move_to_back(q);
 }
 
 /* Halving finds the bad message, so that one in a hundred costs a dozen transactions and not a hundred. A held message

@@ -11,6 +11,7 @@
 enum {
 	CONNECT_MS = 5000,       /* DNS, TCP and TLS together */
 	UPLOAD_BYTES = 16 << 10, /* with `concurrency`: the least buffer that libcurl allows */
+	ANSWER_BYTES = 4 << 10,  /* the same for answers, unless they come in the larger records of TLS */
 	TRUST_S = 60             /* with `concurrency`: how long the authorities stay in memory */
 };
 
@@ -104,8 +105,10 @@ static bool set_callbacks(relmq__http_request *r)
 static void set_up_for_many(const relmq__http_request *r)
 {
 	(void) RELMQ__HTTP_SET(r->easy, UPLOAD_BUFFERSIZE, (long) UPLOAD_BYTES);
-	if (r->site->tls == NULL)
+	if (r->site->tls == NULL) {
+		(void) RELMQ__HTTP_SET(r->easy, BUFFERSIZE, (long) ANSWER_BYTES);
 		return;
+	}
 	relmq__http_keep_authorities(r->easy, r->site->tls, TRUST_S);
 	if (RELMQ__HTTP_SET(r->easy, HTTP_VERSION, (long) CURL_HTTP_VERSION_2TLS))
 		(void) RELMQ__HTTP_SET(r->easy, PIPEWAIT, 1L); /* for a connection that may carry all calls */

@@ -70,13 +70,19 @@ class Http(Parking):
     def test_one_401_is_parked_without_concurrency(self):
         self.one_refused_message_is_parked(None, 401)
 
-    def test_a_row_of_forbidden_messages_does_not_stop_the_queue_for_good(self):
-        messages, bad = ids(range(12)), ids(range(6))
-        self.put(messages)
-        self.service.follow(lambda call: 403 if call.id in bad else 200)
-        self.configure(1)
+    def test_after_a_row_of_forbidden_messages_a_new_one_is_tried_first(self):
+        bad, good = ids(range(20)), ids([20])
+        self.put(bad)
+        self.service.follow(lambda call: 403 if call.id in bad else None)
+        self.configure(20)
         self.start()
-        self.finish_but(messages, bad)
+        self.until(lambda: len(self.service.calls) > len(bad))
+        self.put(good)
+        before = len(self.service.calls)
+        self.until(lambda: good[0] in self.service.ids())
+        self.assertLess(len(self.service.calls) - before, 4)
+        self.service.release(good[0])
+        self.finish_but(bad + good, bad)
 
     def test_an_expired_token_parks_nothing_without_concurrency(self):
         messages = ids(range(10), range(3))
