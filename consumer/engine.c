@@ -1,6 +1,7 @@
 /* consumer/engine.c - sizes the queues between the threads, and starts and ends the threads in order. */
 #include "consumer/engine.h"
 
+#include <assert.h>
 #include <signal.h>
 #include <stdlib.h>
 
@@ -41,6 +42,7 @@ static bool plan_workers(relmq__engine *e)
 	size_t concurrent = 0, workers = (size_t) e->settings->consumer.workers;
 	for (size_t i = 0; i < e->queue_count; i++)
 		concurrent += concurrency_of(&e->queues[i]) > 0;
+	assert(workers > 0);
 	size_t ordinary = concurrent > 0 && concurrent == e->queue_count ? 1 : workers;
 	size_t count = ordinary + (concurrent < workers ? concurrent : workers);
 	e->workers = calloc(count, sizeof(*e->workers));
