@@ -68,7 +68,7 @@ void relmq__trip_commit(relmq__trip *trip)
 
 void relmq__trip_reset(relmq__trip *trip)
 {
-	for (size_t i = 0; i < trip->count; i++)
+	for (size_t i = 0; trip->results != NULL && i < trip->count; i++)
 		if (trip->results[i].rows != NULL)
 			mysql_free_result(trip->results[i].rows);
 	relmq__buf_trim(&trip->sql, 2 * TEXT_BYTES);
@@ -164,9 +164,10 @@ static relmq_code try_two(relmq__db *db, relmq_error *err)
 	static const char ask[] = "SELECT @@max_allowed_packet";
 	(void) relmq__trip_say(&trip, "DO 0");
 	size_t last = add(&trip, ask, sizeof(ask) - 1, RELMQ__TRIP_ROWS);
-	relmq_code code = trip.sql.failed ? relmq__fail_nomem(err) : run_text(db, &trip, last, err);
-	MYSQL_ROW row =
-	    code == RELMQ_OK && trip.results[last].rows != NULL ? mysql_fetch_row(trip.results[last].rows) : NULL;
+	bool is_built = !trip.sql.failed && trip.results != NULL;
+	relmq_code code = is_built ? run_text(db, &trip, last, err) : relmq__fail_nomem(err);
+	MYSQL_RES *rows = is_built && code == RELMQ_OK ? trip.results[last].rows : NULL;
+	MYSQL_ROW row = rows != NULL ? mysql_fetch_row(rows) : NULL;
 	if (row != NULL && row[0] != NULL)
 		db->together.max_packet = strtoull(row[0], NULL, 10);
 	relmq__trip_free(&trip);
