@@ -294,7 +294,8 @@ static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 static void add_clock_guard(batch *b, step s)
 {
 	char sql[96];
-	if (b->added == 0) {
+	if (!b->timed) {
+		b->timed = true;
 		(void) snprintf(sql, sizeof(sql), "SET @relmq_until = UTC_TIMESTAMP(6) + INTERVAL %lld MICROSECOND",
 		    (long long) (b->until_ms - relmq__now_ms()) * 1000);
 		add_own(b, s, OWN, sql);
@@ -322,7 +323,7 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 		if (!learn(b, &s, false))
 			return;
 	s.index = 0;
-	if (b->n > 1 && !stepwise)
+	if (same < b->n && !stepwise) /* one INSERT for all needs none */
 		add_clock_guard(b, s);
 	if (guarded)
 		add_own(b, s, OWN, "SAVEPOINT relmq_open");

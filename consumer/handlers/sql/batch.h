@@ -37,10 +37,11 @@ typedef struct relmq__sql_batch {
 	size_t stride;    /* messages between two looks */
 	relmq__sql_source source;
 
-	size_t added; /* messages */
-	bool closed;  /* takes no more of them */
-	bool ended;   /* a statement has ended the transaction */
-	size_t unlooked;
+	size_t added;    /* messages */
+	bool closed;     /* takes no more of them */
+	bool ended;      /* a statement has ended the transaction */
+	bool timed;      /* the server knows `until_ms` */
+	size_t unlooked; /* messages since the last look at the clock */
 	size_t failed_at;
 	relmq_verdict failure; /* the first one; 0: none */
 	relmq__trip trip;
