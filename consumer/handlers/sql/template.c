@@ -180,6 +180,17 @@ static relmq_code add_cast(relmq__sql_part *part, relmq__sql_token *name, const 
 	    (int) (name->len < 60 ? name->len : 60), name->at);
 }
 
+/* find_end() has read the parameter as SQL. If a quote or comment of that reading goes on behind the parameter, as in
+ * :payload."a\" or :header.a--, then it has checked another text than the server would get. */
+static bool ends_inside_token(relmq__sql_token name, const char *end)
+{
+	const char *behind = name.at + name.len;
+	relmq__sql_token t = relmq__sql_next(name.at, end);
+	while (t.at + t.len < behind)
+		t = relmq__sql_next(t.at + t.len, end);
+	return t.at + t.len > behind && t.kind != RELMQ__SQL_WORD && t.kind != RELMQ__SQL_SYMBOL;
+}
+
 /* Extends `name` over the parameter's path or header name, and its type. */
 static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, const char *end, relmq_error *err)
 {
@@ -201,7 +212,7 @@ static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, cons
 	const char *behind = name->at + name->len;
 	part->text = name->at;
 	part->len = name->len;
-	if (code == RELMQ_OK && behind < end && (*behind == '.' || *behind == '['))
+	if (code == RELMQ_OK && behind < end && (*behind == '.' || *behind == '[' || ends_inside_token(*name, end)))
 		return fail_param("malformed", name->at, name->len + 1, err);
 	return code;
 }
