@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/duration.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "db/literal.h"

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/base64.h"
-#include "base/digest.h"
 #include "base/error.h"
+#include "base/hash.h"
 
 typedef struct address {
 	char host[64], port[8];

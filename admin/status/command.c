@@ -5,7 +5,7 @@
 #include "admin/alerts/history.h"
 #include "admin/problems/inspect.h"
 #include "admin/status/print.h"
-#include "base/duration.h"
+#include "base/clock.h"
 #include "program/program.h"
 
 typedef struct options {

@@ -1,12 +1,23 @@
-/* base/hash.h - a fast hash of bytes, for hash tables and for choosing a worker. No stored or sent value
- * depends on this hash: the database uses CRC32. */
+/* base/hash.h - hashes of bytes: a fast one for memory, and SHA-256 for what is stored. */
 #ifndef RELMQ_BASE_HASH_H
 #define RELMQ_BASE_HASH_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/** FNV-1a, folded to 63 bits: every value fits a relmq__idset. */
+/** FNV-1a, folded to 63 bits: every value fits a relmq__idset. For hash tables and for choosing a worker. No stored or
+ *  sent value depends on this hash: the database uses CRC32. */
 uint64_t relmq__hash(const void *bytes, size_t n);
+
+enum { RELMQ__DIGEST_SIZE = 32 };
+
+typedef struct relmq__part {
+	const void *bytes;
+	size_t len;
+} relmq__part;
+
+/** SHA-256 of several byte strings. The boundaries count: "ab","c" and "a","bc" differ. False: out of memory. */
+bool relmq__digest(unsigned char out[RELMQ__DIGEST_SIZE], const relmq__part *parts, size_t count);
 
 #endif

@@ -5,8 +5,6 @@ list(APPEND relmq_library_sources
     common/base/cell.c
     common/base/clock.c
     common/base/contact.c
-    common/base/digest.c
-    common/base/duration.c
     common/base/error.c
     common/base/failpoint.c
     common/base/hash.c
@@ -18,7 +16,6 @@ list(APPEND relmq_library_sources
     common/base/opts.c
     common/base/outage.c
     common/base/queue.c
-    common/base/rate.c
     common/base/repeats.c
     common/base/utf8.c
     common/base/uuid.c)

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/duration.h"
+#include "base/clock.h"
 #include "program/help.h"
 
 enum { OPERAND = 1, FIRST_ROW = 256 }; /* results of getopt_long() */

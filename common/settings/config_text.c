@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/duration.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/utf8.h"
 #include "settings/config.h"

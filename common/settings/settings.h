@@ -11,7 +11,7 @@
 #include <relmq/error.h>
 #include <relmq/log.h>
 
-#include "base/duration.h"
+#include "base/clock.h"
 #include "settings/values.h"
 
 /** All defaults, nothing read: no file, no secret. RELMQ_ENOMEM. */

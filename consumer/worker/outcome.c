@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "base/duration.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/saga/answer.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/digest.h"
+#include "base/hash.h"
 
 enum { NAME_SIZE = 16 }; /* bytes of the digest: enough to rule out a collision */
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/cell.h"
-#include "base/duration.h"
+#include "base/clock.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/edit.h"
 #include "dlx/commands/select.h"

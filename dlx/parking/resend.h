@@ -8,7 +8,7 @@
 
 #include <signal.h>
 
-#include "base/rate.h"
+#include "base/backoff.h"
 #include "dlx/parking/target.h"
 #include "mq/sender.h"
 #include "mq/window.h"

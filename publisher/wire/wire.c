@@ -3,11 +3,11 @@
 #include <poll.h>
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
-#include "base/rate.h"
 #include "publisher/wire/routing.h"
 #include "publisher/wire/wire.h"
 

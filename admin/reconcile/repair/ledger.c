@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "admin/reconcile/repair/parts.h"
-#include "base/digest.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/hash.h"
 #include "db/literal.h"
 #include "db/purger.h"
 

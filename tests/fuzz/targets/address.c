@@ -1,6 +1,6 @@
 /* address.c - amqp:// and mysql:// addresses, server names and durations. A refused text changes nothing, and an
  * accepted text gives complete settings. */
-#include "base/duration.h"
+#include "base/clock.h"
 #include "fuzz/fuzz.h"
 #include "settings/hosts.h"
 #include "settings/uri.h"

@@ -1,7 +1,7 @@
 /* test_rate.c - the rate limit, with a simulated clock. */
 #include <criterion/criterion.h>
 
-#include "base/rate.h"
+#include "base/backoff.h"
 
 Test(rate, no_limit)
 {

@@ -9,8 +9,9 @@ relmq_unit_test(uri)
 # The target configuration-page writes docs/CONFIGURATION.md; the test fails when the page is out of date.
 add_executable(print_configuration_page ${CMAKE_CURRENT_LIST_DIR}/configuration_page.c
     ${PROJECT_SOURCE_DIR}/common/settings/keys.c
-    ${PROJECT_SOURCE_DIR}/common/base/duration.c)
+    ${PROJECT_SOURCE_DIR}/common/base/clock.c)
 target_include_directories(print_configuration_page PRIVATE ${PROJECT_SOURCE_DIR}/include ${PROJECT_SOURCE_DIR}/common)
+target_compile_definitions(print_configuration_page PRIVATE _GNU_SOURCE)
 target_link_libraries(print_configuration_page PRIVATE relmq_flags)
 set(configuration_page ${PROJECT_SOURCE_DIR}/docs/CONFIGURATION.md)
 add_custom_target(configuration-page
