@@ -56,6 +56,7 @@ typedef struct relmq__handler_ops {
 
 struct relmq__handler {
 	const relmq__handler_ops *ops;
+	bool calls_procedures; /* or has other statements that may end the transaction */
 };
 
 /** `sql`: statements with named parameters. Checks the templates; no I/O. `settings` must outlive the handler.

@@ -35,7 +35,7 @@ static void add_consumer(relmq__buf *sql, const relmq_delivery *d)
 relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d)
 {
 	return (relmq__inbox_key){ d->consumer, relmq__delivery_id_bytes(d), d->inbox.payload_hash,
-		&d->inbox.known_hash, false };
+		&d->inbox.known_hash, false, 0 };
 }
 
 /* "'consumer' JOINT 'msg_id'" */
@@ -95,7 +95,7 @@ relmq_code relmq__inbox_known(
 	return RELMQ_OK;
 }
 
-void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp)
 {
 	relmq_delivery **sorted = malloc(n * sizeof(relmq_delivery *));
 	if (sorted == NULL) {
@@ -106,16 +106,31 @@ void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *c
 	qsort(sorted, n, sizeof(relmq_delivery *), relmq__delivery_by_id);
 	relmq__buf_reset(sql);
 	/* The defaults make a row DONE as of now, and spare the server's parser two values of five. */
-	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s) VALUES ", relmq__reuse_column(db));
+	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s%s) VALUES ", relmq__reuse_column(db),
+	    stamp != 0 ? ", epoch" : "");
 	for (size_t i = 0; i < n; i++) {
 		relmq__buf_adds(sql, i > 0 ? ",(" : "(");
 		add_consumer(sql, sorted[i]);
 		relmq__buf_add(sql, ",", 1);
 		add_id(sql, sorted[i]);
 		relmq__reuse_add_value(db, sql, sorted[i]->inbox.payload_hash);
+		if (stamp != 0)
+			relmq__buf_addf(sql, ",%llu", sorted[i] == ds[0] ? (unsigned long long) stamp : 0);
 		relmq__buf_add(sql, ")", 1);
 	}
 	free(sorted);
+}
+
+relmq_code relmq__inbox_has_stamp(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, uint64_t stamp, bool *has, relmq_error *err)
+{
+	int64_t found = 0;
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "SELECT epoch FROM message_inbox");
+	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
+	relmq_code code = sql->failed ? relmq__fail_nomem(err) : relmq__db_number(db, sql->data, -1, &found, err);
+	*has = code == RELMQ_OK && (uint64_t) found == stamp;
+	return code;
 }
 
 void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
@@ -163,6 +178,8 @@ static relmq_code become_done(relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 	relmq__buf_addf(sql, "UPDATE message_inbox SET state = %d, processed_at = NOW(6)", RELMQ__INBOX_DONE);
 	if (db->has_payload_hash && key.payload_hash != 0)
 		relmq__buf_addf(sql, ", payload_hash = %llu", (unsigned long long) key.payload_hash);
+	if (key.stamp != 0)
+		relmq__buf_addf(sql, ", epoch = %llu", (unsigned long long) key.stamp);
 	relmq__inbox_add_where(sql, key);
 	return relmq__db_run(db, sql, NULL, err);
 }
@@ -170,11 +187,14 @@ static relmq_code become_done(relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key key)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at) VALUES (",
-	    relmq__reuse_column(db));
+	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at%s) VALUES (",
+	    relmq__reuse_column(db), key.stamp != 0 ? ", epoch" : "");
 	add_key(sql, key, ",");
 	relmq__reuse_add_value(db, sql, key.payload_hash);
-	relmq__buf_addf(sql, ",%d,NOW(6))", RELMQ__INBOX_DONE);
+	relmq__buf_addf(sql, ",%d,NOW(6)", RELMQ__INBOX_DONE);
+	if (key.stamp != 0)
+		relmq__buf_addf(sql, ",%llu", (unsigned long long) key.stamp);
+	relmq__buf_adds(sql, ")");
 }
 
 /* The INSERT has taken a shared lock on the existing row. The read uses a shared lock, too, so that two sessions that

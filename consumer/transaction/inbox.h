@@ -3,6 +3,9 @@
  *
  * Only DONE makes a duplicate. PROCESSING says that a start was recorded.
  *
+ * A **stamp** is a random number in the `epoch` of a transaction's first claim. If the stamp outlasts a rollback, the
+ * handler has committed; if it is gone before the COMMIT, the handler has rolled back. 0 is no stamp.
+ *
  * Statements by id name the primary key. The index for retention also begins with the consumer, and a server that
  * chooses that index reads and locks all rows of the consumer. */
 #ifndef RELMQ_CONSUMER_TRANSACTION_INBOX_H
@@ -21,7 +24,10 @@ RELMQ_CHECK relmq_code relmq__inbox_known(
 
 /** Builds the claim of `n` ids that are not known, as DONE: one INSERT sorted by id (so that two workers cannot
  *  deadlock). It fails with 1062 when one is there already. */
-void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n);
+void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp);
+/** Has the delivery's row this stamp? Locks nothing. */
+RELMQ_CHECK relmq_code relmq__inbox_has_stamp(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, uint64_t stamp, bool *has, relmq_error *err);
 /** Builds the statement that takes back the claims of deliveries that did not run. */
 void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 
@@ -32,6 +38,7 @@ typedef struct relmq__inbox_key {
 	uint64_t payload_hash; /* to be stored with DONE */
 	uint64_t *known_hash;  /* gets the hash of a row that is there; may be NULL */
 	bool spares_external;  /* relmq__inbox_claim_one() leaves an external handler's claim as it is */
+	uint64_t stamp;        /* to be stored with DONE */
 } relmq__inbox_key;
 
 relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d);

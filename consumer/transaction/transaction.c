@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
@@ -48,10 +49,12 @@ static bool transaction_lost(relmq__transaction *t, relmq_error *err)
 	return true;
 }
 
-/* Before the transaction, whose first trip is too short to switch multi-statements on again. */
-static relmq_code lend(relmq__transaction *t, relmq_error *err)
+/* The session is lent before the transaction, whose first trip is too short to switch multi-statements on again. */
+static relmq_code prepare(relmq__transaction *t, relmq_error *err)
 {
-	return t->queue->handler->ops->runs_user_code ? relmq__trip_lend(t->db, err) : RELMQ_OK;
+	const relmq__handler *h = t->queue->handler;
+	t->stamp = h->ops->runs_user_code || h->calls_procedures ? 1 + relmq__random_below(INT64_MAX / 2) : 0;
+	return h->ops->runs_user_code ? relmq__trip_lend(t->db, err) : RELMQ_OK;
 }
 
 static void before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n)
@@ -92,19 +95,44 @@ static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
 static relmq_code settle_ended(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done,
     const relmq_delivery *culprit, bool *committed, relmq_error *err)
 {
-	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	LOG_ERROR("worker",
 	    "queue %s: the handler ended the transaction it was given (message %s);"
 	    " exactly-once is lost for it",
 	    culprit->queue, relmq_delivery_id(culprit));
-	relmq_code code = relmq__inbox_known(t->db, &t->sql, ds, 1, &state, err);
-	*committed = state == RELMQ__INBOX_DONE;
+	relmq_code code = relmq__inbox_has_stamp(t->db, &t->sql, ds[0], t->stamp, committed, err);
 	if (code == RELMQ_OK && *committed && done < n) {
 		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
 		code = relmq__db_run(t->db, &t->sql, NULL, err);
 	}
 	if (code == RELMQ_OK && *committed)
 		code = relmq__participant_succeeded(t->db, &t->sql, ds, done, err);
+	return code;
+}
+
+/* Rolls back after a handler has failed, and returns `code`. The client cannot see a commit that an error or a new
+ * transaction has followed. Nobody knows which effects that commit took along, so all messages must run again. */
+static relmq_code roll_back(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_code code, relmq_error *err)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	bool committed = false;
+	relmq__db_class class = t->db->class;
+	(void) relmq__db_give_up(t->db, code);
+	if (t->stamp == 0 || t->db->mysql == NULL)
+		return code;
+	relmq_code found = relmq__inbox_has_stamp(t->db, &t->sql, ds[0], t->stamp, &committed, &why);
+	if (committed) {
+		LOG_ERROR("worker",
+		    "queue %s: the handler committed and then failed; exactly-once is lost for %zu messages from %s on:"
+		    " remove its COMMIT, START TRANSACTION or DDL",
+		    ds[0]->queue, n, relmq_delivery_id(ds[0]));
+		relmq__inbox_unclaims(&t->sql, ds, n);
+		found = relmq__db_run(t->db, &t->sql, NULL, &why);
+	}
+	if (found != RELMQ_OK && code == RELMQ_OK) {
+		*err = why;
+		return found;
+	}
+	t->db->class = class;
 	return code;
 }
 
@@ -202,13 +230,31 @@ static size_t count_up_to(relmq_delivery **ds, size_t n, const relmq_delivery *s
 
 static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fresh, size_t n, relmq_error *err)
 {
-	relmq_code code = lend(t, err);
-	relmq__inbox_claims(t->db, &t->sql, fresh, n);
+	relmq_code code = prepare(t, err);
+	relmq__inbox_claims(t->db, &t->sql, fresh, n, t->stamp);
 	relmq__trip_begin(&t->trip);
 	(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
 	return code == RELMQ_OK ? relmq__trip_run(t->db, &t->trip, err) : code;
 }
 
+/* A handler that rolls back and begins anew has undone the messages before its own, and the client cannot see that. */
+static relmq_code check_not_undone(
+    relmq__transaction *t, relmq_delivery **fresh, size_t done, bool *undone, relmq_error *err)
+{
+	bool has = true;
+	relmq_code code = RELMQ_OK;
+	if (t->stamp != 0 && done > 1)
+		code = relmq__inbox_has_stamp(t->db, &t->sql, fresh[0], t->stamp, &has, err);
+	*undone = code == RELMQ_OK && !has;
+	if (*undone)
+		LOG_ERROR("worker",
+		    "queue %s: the handler rolled back the transaction it was given, so %zu messages from %s on run again:"
+		    " remove its ROLLBACK",
+		    fresh[0]->queue, done, relmq_delivery_id(fresh[0]));
+	return code;
+}
+
+/* `failed`: a handler has failed, and the transaction is rolled back. */
 static relmq_code run_claimed(
     relmq__transaction *t, relmq_delivery **fresh, size_t n, size_t *done, bool *failed, relmq_error *err)
 {
@@ -220,15 +266,19 @@ static relmq_code run_claimed(
 		return code;
 	before_handlers(t, fresh, n);
 	*done = run_handlers(t, fresh, n, failed, &culprit);
-	if ((*failed || culprit != NULL) && transaction_lost(t, err))
-		return RELMQ_EDB;
+	if ((*failed || culprit != NULL) && transaction_lost(t, err)) {
+		*failed = true;
+		return roll_back(t, fresh, n, RELMQ_EDB, err);
+	}
 	if (culprit != NULL) {
 		bool committed = false;
 		code = settle_ended(t, fresh, n, *done, culprit, &committed, err);
-		*failed = !committed;
+		*failed = code == RELMQ_OK && !committed;
 		return code;
 	}
-	return *failed ? RELMQ_OK : commit(t, fresh, n, *done, err);
+	if (!*failed && (code = check_not_undone(t, fresh, *done, failed, err)) != RELMQ_OK)
+		return code;
+	return *failed ? roll_back(t, fresh, n, RELMQ_OK, err) : commit(t, fresh, n, *done, err);
 }
 
 /* Known ids are rare, and come in bursts after a publisher's restart. Reading them first costs as much as claiming. So
@@ -262,14 +312,15 @@ static relmq_code batch(
 		return code;
 	}
 	code = run_claimed(t, fresh, count, &done, &failed, err);
+	if (failed)
+		return code == RELMQ_EDB && t->db->class != RELMQ__DB_PERMANENT ? code : RELMQ_OK;
 	if (code != RELMQ_OK && done == 0 && !asked && met_known(t)) {
 		t->doubt = DOUBT_BATCHES;
 		(void) relmq__db_give_up(t->db, RELMQ_OK);
 		return batch(t, ds, n, fresh, ran, err);
 	}
-	if (code != RELMQ_OK && relmq__db_classify((unsigned) mysql_errno(t->db->mysql)) == RELMQ__DB_PERMANENT)
-		failed = true; /* another session claimed an id meanwhile: smaller batches sort that out */
-	if (failed) {
+	if (code != RELMQ_OK && relmq__db_classify((unsigned) mysql_errno(t->db->mysql)) == RELMQ__DB_PERMANENT) {
+		/* another session claimed an id meanwhile: smaller batches sort that out */
 		bool lost = code == RELMQ_EDB && t->db->class != RELMQ__DB_PERMANENT;
 		(void) relmq__db_give_up(t->db, code);
 		return lost ? code : RELMQ_OK;
@@ -325,10 +376,10 @@ static relmq_code before_start(relmq__transaction *t, relmq_delivery *d, relmq_e
 
 static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
 {
-	relmq_code code = lend(t, err);
-	if (code != RELMQ_OK)
-		return code;
-	return relmq__inbox_begin_with(t->db, &t->trip, &t->sql, relmq__inbox_key_of(d), state, err);
+	relmq_code code = prepare(t, err);
+	relmq__inbox_key key = relmq__inbox_key_of(d);
+	key.stamp = t->stamp;
+	return code == RELMQ_OK ? relmq__inbox_begin_with(t->db, &t->trip, &t->sql, key, state, err) : code;
 }
 
 /* A fresh copy of a message with recorded starts counts anew. That is committed before the handler can crash. */
@@ -357,13 +408,11 @@ static relmq_code finish_ended(relmq__transaction *t, relmq_delivery *d, relmq_v
 static relmq_code finish_single(relmq__transaction *t, relmq_delivery *d, relmq_verdict *verdict, relmq_error *err)
 {
 	if (transaction_lost(t, err))
-		return relmq__db_give_up(t->db, RELMQ_EDB);
+		return roll_back(t, &d, 1, RELMQ_EDB, err);
 	if (!in_transaction(t))
 		return finish_ended(t, d, verdict, err);
-	if (*verdict != RELMQ_DONE) {
-		(void) relmq__db_give_up(t->db, RELMQ_OK);
-		return RELMQ_OK;
-	}
+	if (*verdict != RELMQ_DONE)
+		return roll_back(t, &d, 1, RELMQ_OK, err);
 	relmq_code code = commit(t, &d, 1, 1, err);
 	if (code != RELMQ_OK) /* if the outcome is unknown, the next claim waits and finds out */
 		return relmq__db_give_up(t->db, code);

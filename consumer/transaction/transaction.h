@@ -14,7 +14,8 @@ typedef struct relmq__transaction {
 	relmq__steps steps; /* `beside` is set: db */
 	relmq__trip trip;
 	relmq__engine_queue *queue;
-	uint64_t turn; /* see turns.h */
+	uint64_t turn;  /* see turns.h */
+	uint64_t stamp; /* see inbox.h */
 	int64_t batch_time_ms;
 	const atomic_bool *draining;
 	relmq__histogram *handler_time;

@@ -127,6 +127,7 @@ static relmq_code add_set(
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
 		s->may_end = s->may_end || s->all[s->count].may_end;
 	}
+	h->base.calls_procedures = h->base.calls_procedures || s->may_end;
 	/* A merged INSERT has one count, in which an updated row (two) hides an unchanged one. */
 	s->shared = count == 1 && s->all[0].text.tuple_to > 0 && !s->all[0].must_change;
 	return RELMQ_OK;

@@ -13,6 +13,7 @@
  *   sleep:MS         write the row, wait, done
  *   abort            write the row, die
  *   commit           write the row and commit, which no handler may
+ *   ddl              a DROP TABLE that fails, and commits all the same
  *   kill             end the session it was given
  *   pause            pause the queue for 100 ms while the table `late` is missing, then done
  *   error            a statement that fails, then retry with its text
@@ -102,6 +103,8 @@ static relmq_verdict obey(const char *order, relmq_delivery *d, MYSQL *tx)
 		abort();
 	if (strcmp(order, "commit") == 0)
 		return mysql_query(tx, "COMMIT") != 0 ? fail(d, tx) : RELMQ_DONE;
+	if (strcmp(order, "ddl") == 0)
+		return mysql_query(tx, "DROP TABLE no_such_table") != 0 ? fail(d, tx) : RELMQ_DONE;
 	if (strcmp(order, "kill") == 0)
 		return mysql_query(tx, "KILL CONNECTION_ID()") != 0 ? fail(d, tx) : RELMQ_DONE;
 	if (strcmp(order, "error") == 0)

@@ -115,7 +115,7 @@ Test(transaction_trips, a_c_handler_finds_multi_statements_off)
 		cr_assert(db.together.on);
 		(void) trips_once(&c_queue, n);
 	}
-	expect_trips(&c_queue, 2, 2 + 2 + 1); /* nothing is switched for a queue of C handlers alone */
+	expect_trips(&c_queue, 2, 2 + 2 + 2); /* nothing is switched for a queue of C handlers alone */
 }
 
 /* --- a consumer --------------------------------------------------------------------------------- */

@@ -20,3 +20,4 @@ target_link_libraries(test_pay PRIVATE relmq_flags relmq::relmq PkgConfig::relmq
 target_compile_definitions(test_inbox_api PRIVATE PAY="$<TARGET_FILE:test_pay>")
 add_dependencies(test_inbox_api test_pay)
 relmq_integration_test(transaction_trips)
+relmq_integration_test(transaction_ends)

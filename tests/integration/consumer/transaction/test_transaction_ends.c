@@ -1,0 +1,73 @@
+/* test_transaction_ends.c - handlers that end their transaction in ways that the client cannot see. They break their
+ * contract, but no message of the batch is lost. */
+#include <criterion/criterion.h>
+
+#include "support/consumer/testconsumer.h"
+
+enum { MESSAGES = 60, SOON_MS = 40000 };
+
+#define BAD   "m-000040"
+#define FAILS "SIGNAL SQLSTATE '45000'"
+
+static env e;
+
+static void close_env(void)
+{
+	consumer_close(&e);
+}
+
+TestSuite(transaction_ends, .fini = close_env, .timeout = 120);
+
+static void expect_none_lost(proc *p, int parked_count, const char *line)
+{
+	EVENTUALLY(SOON_MS,
+	    env_number(&e, "SELECT COUNT(DISTINCT id) FROM effects WHERE id <> '" BAD "'") == MESSAGES - 1 &&
+	        env_ready(&e, parked(&e)) == parked_count);
+	consumer_stop(p);
+	cr_expect(proc_said(p, line));
+	if (parked_count > 0)
+		cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE msg_id = '" BAD "'"), 0);
+}
+
+static proc start_procedure(const char *for_the_bad)
+{
+	consumer_open(&e,
+	    &(setup){ .consumer = "\"workers\":1",
+	        .queue = "\"max_attempts\":2",
+	        .handler = "{\"kind\":\"sql\",\"statements\":[\"CALL take(:msg_id)\"]}" });
+	env_sql(&e,
+	    "CREATE PROCEDURE take (m VARBINARY(99)) BEGIN IF m = '" BAD "' THEN %s; END IF;"
+	    " INSERT INTO effects (id, `key`, attempt) VALUES (m, '', 1); END",
+	    for_the_bad);
+	put_numbered(&e, e.queue, 1, MESSAGES, 7, NULL);
+	return consumer_start(&e, NULL);
+}
+
+Test(transaction_ends, a_procedure_commits_and_fails)
+{
+	proc p = start_procedure("COMMIT; " FAILS);
+	expect_none_lost(&p, 1, "the handler committed and then failed");
+}
+
+Test(transaction_ends, a_procedure_fails_in_a_transaction_of_its_own)
+{
+	proc p = start_procedure("START TRANSACTION; " FAILS);
+	expect_none_lost(&p, 1, "the handler committed and then failed");
+}
+
+Test(transaction_ends, a_procedure_rolls_back_and_begins_anew)
+{
+	proc p = start_procedure("ROLLBACK; START TRANSACTION");
+	expect_none_lost(&p, 0, "the handler rolled back");
+}
+
+/* DDL commits even when it fails. */
+Test(transaction_ends, a_plugin_fails_in_ddl)
+{
+	consumer_open(&e, &(setup){ .consumer = "\"workers\":1", .queue = "\"max_attempts\":2" });
+	put_numbered(&e, e.queue, 1, 39, 7, NULL);
+	put(&e, e.queue, &(note){ .id = BAD, .order = "ddl" }, 1);
+	put_numbered(&e, e.queue, 41, MESSAGES - 40, 7, NULL);
+	proc p = consumer_start(&e, NULL);
+	expect_none_lost(&p, 1, "the handler committed and then failed");
+}
