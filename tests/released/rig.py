@@ -22,7 +22,8 @@ OLD = Path(ENV["RELEASED_DIR"]) / "build"
 NEW = Path(ENV["TODAY_PROGRAMS"])
 FIRST = ENV["RELEASED_VERSION"] == "0.1.0"
 SOON_S = 40
-TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count"  # members that differ from one call to the next
+# Members that differ from one call to the next. A trace's `now` has ages in its text.
+TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count|\bnow\.\d+\.text$"
 
 
 def blocks(page: str, language: str) -> list[str]:

@@ -252,7 +252,7 @@ static void command_is(const char *saga, const char *state_and_lease)
 static size_t admit(void)
 {
 	static const relmq__handler_ops ops = { 0 };
-	static relmq__handler handler = { &ops };
+	static relmq__handler handler = { .ops = &ops };
 	static relmq__consumer_queue queues[] = { { .queue = "undo", .name = "", .undoes = "do" },
 		{ .queue = "do", .name = "", .undoes = "" } };
 	static relmq__settings settings = {
@@ -331,7 +331,7 @@ Test(batches, a_row_that_has_changed_since_the_read_is_not_claimed)
 	static const char *const changes[][2] = { { NULL, "1, NULL" }, { NULL, "2, NOW(6) + INTERVAL 1 HOUR" },
 		{ "2, NULL", "1, NULL" }, { "2, NULL", "2, NOW(6) + INTERVAL 1 HOUR" } };
 	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
-		relmq__preemption command = { { "do", amqp_cstring_bytes("a/order/stock"), 0, NULL, false },
+		relmq__preemption command = { { "do", amqp_cstring_bytes("a/order/stock"), 0, NULL, false, 0 },
 			.wanted = true };
 		relmq__preemption *all = &command;
 		env_sql(&e, "DELETE FROM message_inbox");
