@@ -415,7 +415,7 @@ end:
 		:: else
 		fi;
 		i = 0 }
-	/* common/mq/sender.c:on_settled, publisher/wire/wire.c:on_outcome, publisher/store/store.c:sort_outcome */
+	/* common/mq/sender.c:on_settled, publisher/wire/wire.c:tell, publisher/store/store.c:sort_outcome */
 	:: d_step { !SCANNING(r) && nempty(answer[r]) ->
 		answer[r]?i,ack;
 		place[OF(r, i)] = (ack -> TO_DELETE : TO_FAIL);
