@@ -355,6 +355,16 @@ static bool verify(relmq__setup *u)
 	return (u->dry_run || read_policies(u)) && each_place(u, relmq__setup_verify);
 }
 
+/* A foreign queue may not exist yet. */
+static bool say_verified(relmq__setup *u, const relmq__place *at)
+{
+	if (at->listed != NULL && strcmp(at->part.name, at->ladder->queue) == 0)
+		say(u, false, "queue", at->part.name,
+		    at->ladder->partitions > 1 ? "verified, with its ladder and partitions"
+		                               : "verified, with its ladder");
+	return true;
+}
+
 bool relmq__setup_broker(relmq__setup *u)
 {
 	if (!each_ladder(u, false))
@@ -370,9 +380,5 @@ bool relmq__setup_broker(relmq__setup *u)
 	}
 	if (!relmq__setup_each_policy(u, set_policy, NULL) || !each_ladder(u, true) || !verify(u))
 		return false;
-	for (size_t i = 0; i < u->settings->dlx.queue_count && u->faults == 0 && !u->dry_run; i++)
-		say(u, false, "queue", u->settings->dlx.queues[i].queue,
-		    u->ladders[i].partitions > 1 ? "verified, with its ladder and partitions"
-		                                 : "verified, with its ladder");
-	return u->faults == 0;
+	return u->faults == 0 && (u->dry_run || each_place(u, say_verified));
 }

@@ -78,6 +78,14 @@ class Broker(Fresh):
         self.assertNotIn("verified", self.refused(f"apply.sh --config {self.file}\n", status=0))
         self.assertEqual((len(self.listed("queues")), self.listed("policies")), (3, {}))
 
+    def test_a_missing_foreign_queue_is_not_called_verified(self):
+        self.config["dlx"]["queues"][0]["work_queue"] = "foreign"
+        said = self.setup()
+        self.assertIn(f"queue {self.queue}: missing", said)
+        self.assertNotIn("verified", said)
+        self.declare(self.queue, queue_type="quorum", single_active_consumer=True)
+        self.assertEqual(self.setup(), self.unchanged)
+
     def test_a_policy_in_force_is_hidden_only_on_request(self):
         self.config["dlx"]["queues"][0]["work_queue"] = "foreign"
         self.policy(5, {"max-length": 7, "overflow": "reject-publish"})
