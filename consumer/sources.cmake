@@ -15,6 +15,7 @@ list(APPEND relmq_library_sources
     consumer/external/external.c
     consumer/external/pace.c
     consumer/external/starts.c
+    consumer/failure/address.c
     consumer/failure/failure_publisher.c
     consumer/failure/unsendable.c
     consumer/held_keys/deferred.c

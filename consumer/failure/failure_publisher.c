@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/outage.h"
-#include "base/utf8.h"
+#include "consumer/failure/address.h"
 #include "consumer/failure/unsendable.h"
 #include "consumer/shared.h"
 #include "dlx/ladder/ladder.h"
@@ -31,8 +31,7 @@ enum {
 	LISTEN_MAX_MS = 10000, /* because all other messages wait meanwhile */
 	LISTEN_REST = 4,       /* the pause between such waits, as a multiple of them */
 	CRASH_MS = 5000,       /* a connection that ends later after a publish is no crash */
-	IDLE_MS = 200,
-	REASON_LEAST = 200 /* bytes of the reason that are worth more than a header */
+	IDLE_MS = 200
 };
 
 static const relmq__pause_rules pause_rules = { .after = 1, .first_ms = 100, .max_ms = 5000, .shorter_percent = 50 };
@@ -94,11 +93,6 @@ static relmq_delivery *take(failure_publisher *p)
 	return d;
 }
 
-static bool goes_to_parking(const relmq_delivery *d)
-{
-	return d->verdict == RELMQ_REJECT;
-}
-
 static size_t tier_of(const failure_publisher *p, const relmq_delivery *d)
 {
 	return relmq__ladder_tier_after(p->engine->queues[d->queue_index].dlx, d->attempt, d->retry_after_ms);
@@ -107,7 +101,7 @@ static size_t tier_of(const failure_publisher *p, const relmq_delivery *d)
 static destination *destination_of(const failure_publisher *p, const relmq_delivery *d)
 {
 	size_t parking = d->queue_index * DESTINATIONS;
-	return &p->destinations[goes_to_parking(d) ? parking : parking + 1 + tier_of(p, d)];
+	return &p->destinations[relmq__goes_to_parking(d) ? parking : parking + 1 + tier_of(p, d)];
 }
 
 /* The time until the delivery may be sent. */
@@ -126,7 +120,7 @@ static bool has_room(const failure_publisher *p, const relmq_delivery *d)
 static void count_forwarded(failure_publisher *p, const relmq_delivery *d)
 {
 	relmq__engine_stats *stats = &p->engine->stats;
-	if (!goes_to_parking(d)) {
+	if (!relmq__goes_to_parking(d)) {
 		stats->retried++;
 		stats->retried_by_tier[tier_of(p, d)]++;
 		return;
@@ -246,64 +240,6 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 		put_back(p, d);
 }
 
-/* From RabbitMQ 4.0 to 4.2 a message expires only when it is next to be delivered. Messages with a priority go first,
- * so the others would stay in the retry tier for as long as such messages arrive. */
-static bool expires_by_priority(const failure_publisher *p)
-{
-	unsigned version = relmq__conn_version(&p->sender.conn);
-	return version >= 40000 && version < 40300;
-}
-
-/* Gives the message the address and the headers for its next queue. */
-static bool readdress(const failure_publisher *p, relmq_delivery *d)
-{
-	const relmq__engine_queue *q = &p->engine->queues[d->queue_index];
-	if (!goes_to_parking(d) && expires_by_priority(p))
-		d->msg->props._flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
-	bool ok = goes_to_parking(d) ? relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason)
-	                             : relmq__ladder_to_tier(d->msg, q->dlx, d->attempt, d->retry_after_ms, d->reason);
-	if (!ok)
-		return false;
-	d->item.exchange = d->msg->exchange;
-	d->item.routing_key = d->msg->routing_key;
-	d->item.props = &d->msg->props;
-	return true;
-}
-
-/* The message's headers fill a frame, and the added ones do not fit. The reason is cut, if that is enough. Otherwise
- * the message is parked without its longest header, and the reason says so; it could never be sent whole. */
-static bool lighten(const failure_publisher *p, relmq_delivery *d, size_t excess)
-{
-	char was[REASON_LEAST + 1], name[80];
-	size_t len = strlen(d->reason);
-	if (len >= excess + REASON_LEAST) {
-		d->reason[relmq__utf8_cut(d->reason, len, len - excess)] = '\0';
-		return readdress(p, d);
-	}
-	amqp_bytes_t header = relmq__ladder_lighten(d->msg);
-	if (header.bytes == NULL)
-		return false;
-	(void) snprintf(was, sizeof(was), "%.*s", REASON_LEAST, d->reason);
-	relmq_delivery_reason(d, "its header %s was left out, there is no room for it: %s",
-	    relmq__bytes_text(header, name, sizeof(name)), was);
-	if (d->state == RELMQ__DELIVERY_FOR_TIER)
-		relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING);
-	return readdress(p, d);
-}
-
-/* The address is written only once, even if the message is sent again. */
-static bool address(const failure_publisher *p, relmq_delivery *d)
-{
-	size_t room = relmq__sender_room(&p->sender);
-	if (d->item.props == NULL && !readdress(p, d))
-		return false;
-	for (size_t size; (size = relmq__props_size(&d->msg->props)) > room;)
-		if (!lighten(p, d, size - room))
-			break;
-	d->item.body = d->msg->body; /* the body may have been in a file since the last try */
-	return true;
-}
-
 static void drop(failure_publisher *p, relmq_delivery *d)
 {
 	relmq__delivery_move(d, RELMQ__DELIVERY_DROPPED);
@@ -383,7 +319,7 @@ static relmq_code publish(failure_publisher *p, relmq_error *err)
 			drop(p, d);
 		else if (d->state == RELMQ__DELIVERY_UNSENDABLE)
 			park(p, d);
-		else if (address(p, d))
+		else if (relmq__failed_address(d, p->engine->queues[d->queue_index].dlx, &p->sender))
 			code = send(p, d, err);
 		else
 			put_back(p, d);

@@ -1,0 +1,73 @@
+/* consumer/failure/address.c - writes the next queue and the ladder's headers into a failed message, and makes them fit
+ * into one frame. */
+#include "consumer/failure/address.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/utf8.h"
+#include "dlx/ladder/ladder.h"
+
+enum { REASON_LEAST = 200 }; /* bytes of the reason that are worth more than a header */
+
+bool relmq__goes_to_parking(const relmq_delivery *d)
+{
+	return d->verdict == RELMQ_REJECT;
+}
+
+/* From RabbitMQ 4.0 to 4.2 a message expires only when it is next to be delivered. Messages with a priority go first,
+ * so the others would stay in the retry tier for as long as such messages arrive. */
+static bool expires_by_priority(const relmq__sender *sender)
+{
+	unsigned version = relmq__conn_version(&sender->conn);
+	return version >= 40000 && version < 40300;
+}
+
+/* Gives the message the address and the headers for its next queue. */
+static bool readdress(relmq_delivery *d, const relmq__dlx_queue *ladder, const relmq__sender *sender)
+{
+	if (!relmq__goes_to_parking(d) && expires_by_priority(sender))
+		d->msg->props._flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
+	bool ok = relmq__goes_to_parking(d)
+	    ? relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason)
+	    : relmq__ladder_to_tier(d->msg, ladder, d->attempt, d->retry_after_ms, d->reason);
+	if (!ok)
+		return false;
+	d->item.exchange = d->msg->exchange;
+	d->item.routing_key = d->msg->routing_key;
+	d->item.props = &d->msg->props;
+	return true;
+}
+
+/* The message's headers fill a frame, and the added ones do not fit. The reason is cut, if that is enough. Otherwise
+ * the message is parked without its longest header, and the reason says so; it could never be sent whole. */
+static bool lighten(relmq_delivery *d, size_t excess)
+{
+	char was[REASON_LEAST + 1], name[80];
+	size_t len = strlen(d->reason);
+	if (len >= excess + REASON_LEAST) {
+		d->reason[relmq__utf8_cut(d->reason, len, len - excess)] = '\0';
+		return true;
+	}
+	amqp_bytes_t header = relmq__ladder_lighten(d->msg);
+	if (header.bytes == NULL)
+		return false;
+	(void) snprintf(was, sizeof(was), "%.*s", REASON_LEAST, d->reason);
+	relmq_delivery_reason(d, "its header %s was left out, there is no room for it: %s",
+	    relmq__bytes_text(header, name, sizeof(name)), was);
+	if (d->state == RELMQ__DELIVERY_FOR_TIER)
+		relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING);
+	return true;
+}
+
+bool relmq__failed_address(relmq_delivery *d, const relmq__dlx_queue *ladder, const relmq__sender *sender)
+{
+	size_t room = relmq__sender_room(sender);
+	if (d->item.props == NULL && !readdress(d, ladder, sender))
+		return false;
+	for (size_t size; (size = relmq__props_size(&d->msg->props)) > room;)
+		if (!lighten(d, size - room) || !readdress(d, ladder, sender))
+			break;
+	d->item.body = d->msg->body; /* the body may have been in a file since the last try */
+	return true;
+}
