@@ -110,6 +110,8 @@ RELMQ_CHECK relmq_code relmq__db_number(
 
 /* For db/trip.c. */
 
+/** Reads the result that has arrived; *rows is NULL if the statement returns none. False: its rows did not all come. */
+RELMQ_CHECK bool relmq__db_store(MYSQL *mysql, MYSQL_RES **rows);
 /** Sends a text, and waits for its first result. */
 RELMQ_CHECK relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 /** Asks the question of db/writable.h for the sake of this statement. */

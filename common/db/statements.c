@@ -59,6 +59,14 @@ relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_erro
 	return RELMQ_OK;
 }
 
+/* The columns are counted first, because the client library forgets them when it loses the connection. */
+bool relmq__db_store(MYSQL *mysql, MYSQL_RES **rows)
+{
+	bool has_columns = mysql_field_count(mysql) > 0;
+	*rows = mysql_store_result(mysql);
+	return *rows != NULL || !has_columns;
+}
+
 /* Reads every result (a CALL has several). An unread result would be taken for the result of the next statement. */
 relmq_code relmq__db_exec(relmq__db *db, const char *sql, size_t len, uint64_t *affected, relmq_error *err)
 {
@@ -68,8 +76,8 @@ relmq_code relmq__db_exec(relmq__db *db, const char *sql, size_t len, uint64_t *
 	if (code == RELMQ_OK)
 		code = relmq__db_send(db, sql, len, err);
 	for (int more = 0; code == RELMQ_OK && more == 0;) {
-		MYSQL_RES *res = mysql_store_result(db->mysql);
-		if (res == NULL && mysql_field_count(db->mysql) > 0)
+		MYSQL_RES *res;
+		if (!relmq__db_store(db->mysql, &res))
 			return relmq__db_fail_statement(db, sql, len, err);
 		if (res == NULL)
 			rows = (uint64_t) mysql_affected_rows(db->mysql);

@@ -90,10 +90,10 @@ void relmq__trip_free(relmq__trip *trip)
 /* Reads the result that has arrived. False: the connection has an error. */
 static bool read_result(MYSQL *mysql, relmq__trip_result *r, bool *has_rows)
 {
-	MYSQL_RES *rows = mysql_store_result(mysql);
-	*has_rows = rows != NULL;
-	if (rows == NULL && mysql_field_count(mysql) > 0)
+	MYSQL_RES *rows;
+	if (!relmq__db_store(mysql, &rows))
 		return false;
+	*has_rows = rows != NULL;
 	r->affected = rows == NULL ? (uint64_t) mysql_affected_rows(mysql) : 0;
 	r->warnings = mysql_warning_count(mysql);
 	if (r->kind == RELMQ__TRIP_ROWS && r->rows == NULL)

@@ -187,6 +187,25 @@ Test(trip, a_lost_connection_is_an_outage)
 	(void) run(&far, RELMQ_EDB);
 }
 
+Test(trip, a_connection_lost_amid_the_rows_is_an_outage)
+{
+	static const char *const asks[] = { "SELECT REPEAT('x', 12000)", "CALL long_rows()" };
+	static const relmq__trip_kind kinds[] = { RELMQ__TRIP_ROWS, RELMQ__TRIP_CALL };
+	run_sql("CREATE PROCEDURE long_rows () SELECT REPEAT('x', 12000)");
+	for (size_t i = 0; i < 2; i++) {
+		open_far(GATE_HALF);
+		relmq__trip_reset(&trip);
+		(void) add(asks[i], kinds[i]);
+		cr_expect_eq(relmq__trip_run(&far, &trip, &err), RELMQ_EDB, "trip: %s", asks[i]);
+		cr_expect_eq(far.class, RELMQ__DB_RECONNECT);
+		cr_expect_eq(trip.done, 0);
+
+		open_far(GATE_HALF);
+		cr_expect_eq(relmq__db_exec(&far, asks[i], strlen(asks[i]), NULL, &err), RELMQ_EDB, "alone: %s", asks[i]);
+		cr_expect_eq(far.class, RELMQ__DB_RECONNECT);
+	}
+}
+
 Test(trip, an_exempt_account_asks_around_its_commit)
 {
 	(void) run_nothing(2);

@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { PAIRS = 16, TICK_MS = 20, SLOW_BYTES_A_MS = 3000 };
+enum { PAIRS = 16, TICK_MS = 20, SLOW_BYTES_A_MS = 3000, LONG_ANSWER = 8000 };
 
 /* fds[0] is the listener. Each client has two more: its own socket, and the socket to the server. */
 typedef struct gate_state {
@@ -125,7 +125,8 @@ static bool pass_answer(gate *g, int from, int to, bool *fresh)
 	if (*fresh && fault >= GATE_STRIP_TLS)
 		strip_tls(bytes, (size_t) n);
 	*fresh = false;
-	return send_all(to, bytes, (size_t) n);
+	bool halves = fault == GATE_HALF && n >= LONG_ANSWER;
+	return send_all(to, bytes, (size_t) (halves ? n / 2 : n)) && !halves;
 }
 
 static void serve(gate *g, gate_state *s, int i)

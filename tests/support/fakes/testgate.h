@@ -17,6 +17,7 @@ typedef enum gate_fault {
 	GATE_CUT,       /* loses the next answer and its connection, once */
 	GATE_STRIP_TLS, /* removes the TLS capability from a database's greeting */
 	GATE_OLD,       /* turns JSON_TABLE into JSON_TUBLE, to act like an old database */
+	GATE_HALF,      /* passes half of a long answer, and loses the connection */
 	GATE_NO_OPTION, /* makes the command that switches multi-statements an unknown one */
 	GATE_ONE_BY_ONE /* lets that command succeed without an effect */
 } gate_fault;
