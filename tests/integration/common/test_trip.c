@@ -201,7 +201,8 @@ Test(trip, a_connection_lost_amid_the_rows_is_an_outage)
 		cr_expect_eq(trip.done, 0);
 
 		open_far(GATE_HALF);
-		cr_expect_eq(relmq__db_exec(&far, asks[i], strlen(asks[i]), NULL, &err), RELMQ_EDB, "alone: %s", asks[i]);
+		cr_expect_eq(
+		    relmq__db_exec(&far, asks[i], strlen(asks[i]), NULL, &err), RELMQ_EDB, "alone: %s", asks[i]);
 		cr_expect_eq(far.class, RELMQ__DB_RECONNECT);
 	}
 }
