@@ -68,7 +68,9 @@ class Variables(Case):
         authority = f"{ENV['RELMQ_TLS_DIR']}/ca.pem"
         jdbc = (f"jdbc:mysql://127.0.0.1:1,localhost:{ENV['RELMQ_MYSQL_PORT']}/{self.name}"
                 f"?user={self.name}&password={self.password}")
-        for query, status in (("", 1), ("&sslMode=REQUIRED", 0), ("&sslMode=VERIFY_IDENTITY", 1),
+        encrypts_unasked = b"libmysqlclient.so" in (PROGRAMS / "relmq").read_bytes()  # Oracle's library does
+        for query, status in (("", 0 if encrypts_unasked else 1), ("&sslMode=REQUIRED", 0),
+                              ("&sslMode=VERIFY_IDENTITY", 1),
                               (f"&sslMode=verify-full&serverSslCert={authority}", 0)):
             with self.subTest(query):
                 self.attempt({"RELMQ_MYSQL_URL": jdbc + query}, "relmq", "outbox", "list", status=status)

@@ -7,6 +7,8 @@ import subprocess
 from calls_rig import Calls, ids
 from rig import ENV
 
+NGHTTPD = ["stdbuf", "-oL", "/usr/sbin/nghttpd", "-v", "-a", "127.0.0.1"]  # newer versions buffer their log
+
 
 class Http2(Calls):
     def setUp(self):
@@ -20,7 +22,7 @@ class Http2(Calls):
 
     def serve(self):
         with self.log.open("a") as log:
-            server = subprocess.Popen(["/usr/sbin/nghttpd", "-v", "-a", "127.0.0.1", "-d", self.folder, str(self.port),
+            server = subprocess.Popen([*NGHTTPD, "-d", self.folder, str(self.port),
                                        f"{self.tls}/server.key", f"{self.tls}/good.pem"], stdout=log, stderr=log)
         self.addCleanup(self.enterContext(server).kill)
         self.until(lambda: "listen" in self.log.read_text())
