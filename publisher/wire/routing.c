@@ -2,6 +2,7 @@
 #include "publisher/wire/routing.h"
 
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 
 enum {
@@ -161,8 +162,9 @@ static void watch_own(relmq__pool *p, relmq__link *l)
 
 void relmq__routing_watch(relmq__pool *p)
 {
+	int64_t late_ms = RELMQ_FAIL_NUMBER("publisher.late_ms", RELMQ__LATE_MS);
 	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
-		if (l->use == RELMQ__LINK_CLOSED || relmq__sender_owed_ms(&l->sender) < RELMQ__LATE_MS)
+		if (l->use == RELMQ__LINK_CLOSED || relmq__sender_owed_ms(&l->sender) < late_ms)
 			continue;
 		if (l->use == RELMQ__LINK_SHARED)
 			watch_shared(p, l);

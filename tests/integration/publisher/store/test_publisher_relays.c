@@ -84,7 +84,7 @@ Test(relays, other_sessions_hold_locks_for_longer_than_the_lock_wait)
 {
 	relmq__db stranger;
 	relmq_error err;
-	env_config(&e, "\"publisher\":{\"lease\":\"2s\",\"keep_sent\":true}");
+	env_config(&e, "\"publisher\":{\"lease\":\"8s\",\"keep_sent\":true}"); /* outlasts a lock wait of 2 s */
 	start_relays(RELAYS);
 	for (int n = 0; n < 50; n++) {
 		char id[16];
@@ -103,8 +103,7 @@ Test(relays, other_sessions_hold_locks_for_longer_than_the_lock_wait)
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 2500);
 	for (int64_t end = now_ms() + SOON_MS; !waited && now_ms() < end; pause_ms(10))
 		for (int i = 0; i < RELAYS; i++)
-			waited = waited || proc_said(&relays[i], "error 1205") ||
-			    proc_said(&relays[i], "error 2013"); /* both take a second */
+			waited = waited || proc_said(&relays[i], "error 1205");
 	cr_expect(waited, "no relay met the lock");
 	cr_assert_eq(relmq__db_execf(&stranger, NULL, &err, "ROLLBACK"), RELMQ_OK);
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 1") == 2500);

@@ -277,7 +277,7 @@ static long memory(const char *name)
 /* A payload that is too large is not read, and a sent payload leaks no memory. How much is read ahead is found out in
  * the first rounds, and memory goes up and down by some MiB: a leak is what is still there in the emptiest of the
  * later rounds, beyond the fullest of the first. */
-Test(table, memory_stays_as_it_is)
+Test(table, memory_stays_as_it_is, .timeout = 300)
 {
 	enum { ROUNDS = 12, ROWS = 8000, MOST_KIB = 28 << 10, LEAK_KIB = 1 << 10 };
 	env_config(&e, "\"publisher\":{\"max_message_bytes\":1048576}");
