@@ -1,8 +1,8 @@
 /* test_saga_reads.c - list, show, trace and the rule, on rows that the test writes: odd ones, damaged ones and many. */
-#include "integration/admin/reads.h"
 #include "integration/admin/saga/rig.h"
 #include "records/failure_table.h"
 #include "records/transitions.h"
+#include "support/env/testreads.h"
 
 #define INSERT "INSERT INTO message_saga (plan, progress, history, payload, id, name, state, state_at)"
 

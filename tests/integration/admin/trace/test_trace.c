@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "integration/admin/reads.h"
 #include "support/consumer/testconsumer.h"
+#include "support/env/testreads.h"
 
 static env e;
 static char *said;

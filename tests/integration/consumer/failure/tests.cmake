@@ -1,3 +1,4 @@
 relmq_integration_test(consumer_hold)
+relmq_integration_test(hold_scale)
 relmq_integration_test(consumer_unsendable)
 relmq_integration_test(consumer_retry)

@@ -1,6 +1,6 @@
-/* admin/reads.h - how many rows and index entries the database server has read, for tests against scans. */
-#ifndef RELMQ_TEST_ADMIN_READS_H
-#define RELMQ_TEST_ADMIN_READS_H
+/* support/env/testreads.h - how many rows and index entries the database server has read, for tests against scans. */
+#ifndef RELMQ_TEST_READS_H
+#define RELMQ_TEST_READS_H
 
 #include <criterion/criterion.h>
 #include <stdlib.h>
