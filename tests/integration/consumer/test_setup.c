@@ -43,16 +43,26 @@ static int64_t optional_indexes(void)
 	    " AND table_name = 'message_outbox' AND index_name IN ('due', 'msg_id')");
 }
 
+/* Counting the calls would not do: a batch that fails is halved, and its messages are called again. */
+static relmq_verdict stop_at_the_retry(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	if (relmq_delivery_attempt(d) == 2)
+		relmq_consumer_stop(consumer);
+	return write_effect(d, tx, arg);
+}
+
 Test(setup, from_nothing_to_an_effect)
 {
-	app a = { .stop_after = 3 };
+	app a = { 0 };
+	const relmq_consumer_opts embedded = options();
 	pthread_t other;
 	cr_assert_eq(pthread_create(&other, NULL, migrate, NULL), 0);
 	(void) migrate(NULL);
 	(void) pthread_join(other, NULL);
 	env_expect_line(&e, "relmq", (char *[]){ "migrate", NULL }, 0, "schema: already at 6\n");
 	env_sql(&e, "CREATE TABLE effects (id VARBINARY(255), `key` BLOB, body BLOB, attempt INT)");
-	open_consumer(options(), &a);
+	cr_assert_eq(relmq_consumer_open(&consumer, &embedded, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_consumer_handle(consumer, e.queue, stop_at_the_retry, &a, &err), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(relmq_consumer_declare(consumer, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(err.code, RELMQ_OK, "the record is written only after a failure");
 	cr_assert_eq(relmq_consumer_declare(consumer, NULL), RELMQ_OK);
