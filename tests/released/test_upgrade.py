@@ -235,7 +235,8 @@ class Tables(Case):
         self.migrate(OLD)
         tables = tuple(self.sql("SHOW TABLES").split())
         # MySQL judges anew whether a view's expressions can be NULL whenever their table is altered.
-        columns = ("SELECT table_name, column_name, column_type, IF(table_name LIKE '%text', 'view', is_nullable),"
+        columns = ("SELECT table_name, column_name, column_type,"
+                   " IF(table_name LIKE '%text' AND VERSION() NOT LIKE '%MariaDB%', 'view', is_nullable),"
                    " IF((table_name, column_name) = ('message_outbox', 'msg_id'), 'see DefaultIds', column_default)"
                    f" FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name IN {tables}"
                    " AND extra NOT LIKE '%INVISIBLE%' ORDER BY table_name, ordinal_position")
