@@ -1,7 +1,5 @@
 /* test_publisher_random.c - the relay against a broker that confirms, refuses, breaks off and
- * falls silent at random, while its leases run out or are taken from it, and a model of what the table
- * may say afterwards: nothing is lost, a key keeps its order, and a row is charged for its own refusals
- * and no other's.
+ * falls silent at random, while its leases run out or are taken from it. random_model.h judges the relay.
  *
  * What the broker decides follows from the seed, the row and how often it came; when that
  * happens does not. One seed again, and shorter until it passes:
@@ -9,11 +7,11 @@
  * More of them: RELMQ_SEEDS=500. What happened, of one that passes too: RELMQ_STORY=1. */
 #include <criterion/criterion.h>
 #include <pthread.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "integration/publisher/random_model.h"
 #include "publisher/relay.h"
 #include "support/env/testchance.h"
 #include "support/fakes/fakebroker.h"
@@ -22,7 +20,6 @@
 enum {
 	SEEDS = 10,
 	PIPELINED_SEEDS = 4,
-	ROWS = 72,
 	BATCHES = 3, /* the rows are written in this many batches */
 	KEYS = 6,
 	FEW_KEYS = 2, /* for half of the seeds, so that many rows of each key are read ahead */
@@ -32,67 +29,17 @@ enum {
 	STEPS = 250, /* publishes, after which the broker behaves */
 	ROUGH_MS = 2500,
 	STALLED_MS = 30000,
-	MAX_ATTEMPTS = 4,
 	RATE = 200, /* a second, of every seventh seed */
 	LEASE_MS = 1000,
 	LARGE = 20000,        /* bytes of one row in eight, of every third seed, ... */
 	SMALL_WINDOW = 65536, /* ... and what may be in flight then                  */
-	SESSIONS = 4096,
 	TICK_MS = 2
 };
 
-/* How the broker's side of a session ended. */
-typedef enum {
-	LIVE,
-	READ /* the relay read all answers */,
-	TORN /* the relay may have missed answers */
-} session_end;
-
 typedef enum { ACK, NACK, RETURN_ACK, RETURN_NACK } outcome;
-
-typedef struct row {
-	char id[16];
-	int key; /* -1: none                                     */
-	int destination;
-	bool scheduled;  /* holds no key and has no place in the order until sent */
-	bool failed;     /* FAILED before the relay started, so it holds its key */
-	bool impossible; /* AMQP cannot carry it                          */
-	bool unlucky;    /* refused until the broker behaves              */
-	int killer;      /* code that its publish closes with; 0: none    */
-	/* what happened */
-	int publishes, session; /* of the last publish                    */
-	unsigned at;            /* its number among all publishes */
-	bool answered;          /* the last publish                       */
-	bool refused;           /* the last publish, not yet counted      */
-	int acked_in;           /* session of the last ack; 0: none       */
-	int sure, maybe;        /* refusals that the relay knows of       */
-} row;
-
-typedef struct model {
-	unsigned seed, steps;
-	row rows[ROWS];
-	size_t written; /* rows that are in the table */
-	session_end ends[SESSIONS];
-	const fake_publish *open[ROWS]; /* unanswered, of the session of the moment */
-	size_t open_count;
-	unsigned published, ticks, blocked_until;
-	bool calm;
-	bool ordered;   /* ordering: not "none" */
-	bool pipelined; /* of a pipeline's refused rows, only the first is charged */
-	int joined;     /* publishes behind an unanswered row of the same key */
-	const fake_publish *swallowed;
-	int swallows;    /* confirms that will never come, until the relay gives up waiting */
-	bool breakers;   /* what a destination refuses may be charged to no row */
-	bool robbed;     /* what was settled under a lease that was lost goes again, charged nothing */
-	char wrong[512]; /* the first promise that was broken */
-	char *trace;
-	size_t trace_len;
-	FILE *story;
-} model;
 
 static env e;
 static fake f;
-static model m;
 
 /* --- chance ---------------------------------------------------------------------------------- */
 
@@ -103,106 +50,14 @@ static unsigned draw(question what, unsigned a, unsigned b, unsigned below)
 	return chance(m.seed, what, a, b, below);
 }
 
-static void tell(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
-static void tell(const char *fmt, ...)
-{
-	va_list args;
-	va_start(args, fmt);
-	(void) vfprintf(m.story, fmt, args);
-	va_end(args);
-}
-
-static void wrong(const row *r, const char *what, const row *other)
-{
-	if (m.wrong[0] == '\0')
-		(void) snprintf(m.wrong, sizeof(m.wrong), "%s (key %d) %s%s%s", r->id, r->key, what,
-		    other != NULL ? " " : "", other != NULL ? other->id : "");
-	tell("  WRONG: %s %s\n", r->id, what);
-}
-
-/* --- the model --------------------------------------------------------------------------------- */
-
-static row *row_of(const fake_publish *p)
-{
-	int n = -1;
-	if (sscanf(p->id, "m-%d", &n) != 1 || n < 0 || n >= ROWS)
-		abort(); /* on the broker's thread: there is no test to fail */
-	return &m.rows[n];
-}
-
-/* What the broker calls a failed precondition (406) no later attempt can mend. */
-static bool may_be_abandoned(const row *r)
-{
-	return r->impossible || (r->killer == 406 && r->maybe > 0) || r->sure + r->maybe + r->refused >= MAX_ATTEMPTS;
-}
-
-/* Did the relay get to know of the last refusal? */
-static void count_refusal(row *r, bool is_known)
-{
-	if (r->refused && (is_known || m.ends[r->session] != TORN))
-		r->sure++;
-	else if (r->refused)
-		r->maybe++;
-	r->refused = false;
-}
-
-/* May `r` be published in this session, for all that is known of `before`, of the same key? */
-static void check_order(const row *r, const row *before, int session)
-{
-	if (before->acked_in != 0 || may_be_abandoned(before))
-		return;
-	if (m.pipelined && before->session == session && before->at > r->at) {
-		m.joined += !before->answered; /* behind it on one channel; a refusal may be on its way */
-	} else if (m.pipelined && before > r && !before->failed && (before->session != session || before->answered)) {
-		return; /* it was sent behind `r`, and goes again later */
-	} else if (before->publishes > 0 && before->session == session && !before->answered) {
-		wrong(r, "goes while in flight is", before);
-	} else if (before->scheduled && (before->publishes == 0 || m.breakers || m.robbed || m.pipelined)) {
-		return; /* a row holds no key until it is FAILED */
-	} else if (before->publishes == 0) {
-		if (before < r)
-			wrong(r, "overtakes", before);
-	} else if (before->refused && m.ends[before->session] != TORN && !m.breakers && !m.robbed) {
-		wrong(r, "goes, held behind the refused", before);
-	} else if (before < r) {
-		wrong(r, "overtakes the unknown", before);
-	}
-}
-
-static bool is_always_charged(void)
-{
-	return !m.breakers && !m.robbed && !m.pipelined;
-}
-
-static void check_publish(const row *r, int session)
-{
-	if (r->acked_in != 0 && m.ends[r->acked_in] != TORN && !m.robbed)
-		wrong(r, "was confirmed, and goes again", NULL);
-	if (r->publishes > 0 && r->session == session && !r->answered)
-		wrong(r, "goes twice at a time", NULL);
-	if (r->impossible || (r->sure >= MAX_ATTEMPTS && is_always_charged()))
-		wrong(r, "is abandoned, and goes", NULL);
-	for (size_t i = 0; m.ordered && i < m.written; i++)
-		if (r->key >= 0 && m.rows[i].key == r->key && &m.rows[i] != r)
-			check_order(r, &m.rows[i], session);
-}
-
-/* All earlier sessions are over: the relay ended those that the broker did not end. */
-static void begin_session(int session)
-{
-	for (int i = session - 1; i > 0 && m.ends[i] == LIVE; i--)
-		m.ends[i] = TORN;
-	m.open_count = 0;
-}
+/* --- the broker ---------------------------------------------------------------------------------- */
 
 static void end_session(session_end how, const char *what)
 {
-	tell("  session %d ends: %s\n", fake_session(&f), what);
+	model_tell("  session %d ends: %s\n", fake_session(&f), what);
 	m.ends[fake_session(&f)] = how;
 	m.open_count = 0;
 }
-
-/* --- the broker ---------------------------------------------------------------------------------- */
 
 static outcome plan(const row *r)
 {
@@ -219,7 +74,7 @@ static outcome plan(const row *r)
 static void note_answer(row *r, outcome v)
 {
 	static const char *const names[] = { "ack", "nack", "return, ack", "return, nack" };
-	tell("  %s: %s\n", r->id, names[v]);
+	model_tell("  %s: %s\n", r->id, names[v]);
 	r->answered = true;
 	r->refused = v != ACK;
 	if (v == ACK)
@@ -235,7 +90,7 @@ static void forget_open(size_t i)
 static bool answer_multiple(const fake_publish *p, outcome v)
 {
 	for (size_t i = 0; i < m.open_count; i++)
-		if (m.open[i]->tag <= p->tag && plan(row_of(m.open[i])) != v)
+		if (m.open[i]->tag <= p->tag && plan(model_row_of(m.open[i])) != v)
 			return false;
 	if (m.swallowed != NULL && m.swallowed->session == p->session)
 		return false;
@@ -244,7 +99,7 @@ static bool answer_multiple(const fake_publish *p, outcome v)
 	for (size_t i = m.open_count; i-- > 0;) {
 		if (m.open[i]->tag > p->tag)
 			continue;
-		note_answer(row_of(m.open[i]), v);
+		note_answer(model_row_of(m.open[i]), v);
 		forget_open(i);
 	}
 	return true;
@@ -254,13 +109,13 @@ static void answer_one(unsigned chance)
 {
 	size_t i = chance % m.open_count;
 	const fake_publish *p = m.open[i];
-	outcome v = plan(row_of(p));
+	outcome v = plan(model_row_of(p));
 	if (chance % 3 == 0 && answer_multiple(p, v))
 		return;
 	if (v >= RETURN_ACK)
 		(void) fake_return(&f, p, 312, "NO_ROUTE");
 	if (fake_confirm(&f, p, false, v == ACK || v == RETURN_ACK)) {
-		note_answer(row_of(p), v);
+		note_answer(model_row_of(p), v);
 		forget_open(i);
 	}
 }
@@ -291,12 +146,12 @@ static void strike(unsigned event)
 		(void) fake_close_channel(&f, code, "an outage");
 		end_session(READ, "channel closed, an outage");
 	} else if (event < 9 && m.blocked_until == 0) {
-		tell("  blocked\n");
+		model_tell("  blocked\n");
 		(void) fake_blocked(&f, true);
 		m.blocked_until = m.ticks + 1 + draw(OF_CHOICE, m.published, 0, 40);
 	} else if (event < 20 && m.swallows > 0 && m.open_count > 0) {
 		m.swallowed = m.open[0];
-		tell("  %s: never\n", m.swallowed->id);
+		model_tell("  %s: never\n", m.swallowed->id);
 		forget_open(0);
 		m.swallows--;
 	}
@@ -314,13 +169,13 @@ static void kill_for(row *r)
 
 static void on_publish(void *arg, const fake_publish *p)
 {
-	row *r = row_of(p);
+	row *r = model_row_of(p);
 	(void) arg;
 	if (p->tag == 1)
-		begin_session(p->session);
-	tell("%d/%d %s\n", p->session, (int) p->tag, p->id);
-	count_refusal(r, r->session == p->session);
-	check_publish(r, p->session);
+		model_begin_session(p->session);
+	model_tell("%d/%d %s\n", p->session, (int) p->tag, p->id);
+	model_count_refusal(r, r->session == p->session);
+	model_check_publish(r, p->session);
 	r->at = ++m.published;
 	r->publishes++;
 	r->session = p->session;
@@ -418,38 +273,17 @@ static void write_batch(void)
 	relmq__buf_free(&sql);
 }
 
-static void check_row(const row *r, int status, int charged, bool kept)
-{
-	int least = is_always_charged() ? r->sure : 0;
-	bool is_confirmed = status == RELMQ__SENT;
-	if (status != RELMQ__SENT && status != RELMQ__ABANDONED)
-		wrong(r, "has no end", NULL);
-	else if (is_confirmed && r->acked_in == 0)
-		wrong(r, "is lost: never confirmed, and gone", NULL);
-	else if (!is_confirmed && r->acked_in != 0 && m.ends[r->acked_in] != TORN && !m.robbed)
-		wrong(r, "was confirmed, and is abandoned", NULL);
-	else if (!is_confirmed && !may_be_abandoned(r))
-		wrong(r, "is abandoned too early", NULL);
-	else if (r->impossible && (is_confirmed || charged != 1))
-		wrong(r, "cannot have gone, and is not abandoned at once", NULL);
-	else if (kept && !r->impossible && (charged < least || charged > r->sure + r->maybe))
-		wrong(r, "is charged wrongly", NULL);
-	if (m.wrong[0] != '\0')
-		tell("%s: status %d, charged %d; refused %d surely, %d perhaps\n", r->id, status, charged, r->sure,
-		    r->maybe);
-}
-
 static void check_table(bool keep_sent)
 {
 	for (int n = 0; n < ROWS; n++) {
 		row *r = &m.rows[n];
-		count_refusal(r, false);
+		model_count_refusal(r, false);
 		int64_t state = env_number(&e,
 		    "SELECT COALESCE((SELECT status * 10000 + retry_count FROM message_outbox"
 		    " WHERE msg_id = '%s'), -1)",
 		    r->id);
 		bool gone = state < 0 && !keep_sent;
-		check_row(r, gone ? RELMQ__SENT : (int) (state / 10000), (int) (state % 10000), !gone);
+		model_check_row(r, gone ? RELMQ__SENT : (int) (state / 10000), (int) (state % 10000), !gone);
 	}
 }
 
@@ -479,7 +313,7 @@ static void take_leases(void)
 	bool robs = draw(OF_TICK, m.ticks, 2, 2) == 0;
 	fake_lock(&f);
 	m.robbed = m.robbed || robs;
-	tell("  leases %04x are over%s\n", shards, robs ? ", and another's" : "");
+	model_tell("  leases %04x are over%s\n", shards, robs ? ", and another's" : "");
 	fake_unlock(&f);
 	if (robs)
 		env_sql(&e,

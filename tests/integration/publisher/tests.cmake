@@ -1,6 +1,7 @@
 relmq_integration_test(publisher)
 relmq_integration_test(publisher_api)
 relmq_integration_test(publisher_random)
+target_sources(test_publisher_random PRIVATE ${CMAKE_CURRENT_LIST_DIR}/random_model.c)
 relmq_integration_test(publisher_crash)
 relmq_integration_test(publisher_outage)
 relmq_integration_test(publisher_values)
