@@ -20,7 +20,8 @@ declare -A group=(
 	[package]='build-essential debhelper lintian git python3'
 	[lint]='clang-format clang-tidy cppcheck shellcheck pyflakes3 mypy git python3'
 	[fuzz]='clang libclang-rt-dev'
-	[fault]='php-cli php-mysql e2fsprogs mount libeatmydata1' # writers in PHP, and a private disk to fill
+	# writers in PHP, a private disk to fill, and backups
+	[fault]='php-cli php-mysql e2fsprogs mount libeatmydata1 mariadb-client|mysql-client-core'
 	[neighbours]='php-cli php-mysql php-amqp pyflakes3'
 	[php]='php-cli php-mysql'
 	[roots]='mmdebstrap systemd-container procps' # other systems in a folder

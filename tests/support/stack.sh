@@ -14,6 +14,7 @@
 # DIR/tls/       certificates, see stack/tls.sh
 # DIR/broker/    data, configuration and Erlang cookie of the RabbitMQ node
 # DIR/root       the chroot the servers live in, if any (see RELMQ_STACK_ROOT)
+# DIR/programs   the folder that their programs come from, if any (see RELMQ_STACK_PROGRAMS)
 
 set -euo pipefail
 
@@ -35,8 +36,12 @@ usage: stack.sh COMMAND DIR [ARGS...]
 
   ctl DIR ARGS...     rabbitmqctl against this node; queues: rabbitmq-queues
   sql DIR [ARGS...]   database client as the administrator, on the socket
+  dump DIR [ARGS...]  mysqldump or mariadb-dump, in the same way
 
 Environment:
+  RELMQ_STACK_PROGRAMS  a new stack takes its servers from this folder: bin/mysqld or bin/mariadbd,
+                       and sbin/ or lib/rabbitmq/sbin/rabbitmq-server. If one of the two is not
+                       there, it is the system's. tests/compat/conda-servers.sh makes such a folder.
   RELMQ_STACK_ROOT     `up` of a new stack only: run both servers inside this
                        chroot (as root); tests/compat/newest-servers.sh makes one.
   RELMQ_STACK_PEER     `up` of a new stack only: no database, and a node that can join
@@ -62,6 +67,8 @@ here=${BASH_SOURCE[0]}
 here=${here%/*}
 # shellcheck source=stack/place.sh
 . "$here/stack/place.sh"
+# shellcheck source=stack/programs.sh
+. "$here/stack/programs.sh"
 # shellcheck source=stack/process.sh
 . "$here/stack/process.sh"
 # shellcheck source=stack/tls.sh
@@ -80,9 +87,10 @@ cmd_up() { # up|up-db
 	if [[ ! -f $dir/env && -n ${RELMQ_STACK_ROOT:-} ]]; then
 		choose_root "$RELMQ_STACK_ROOT"
 	fi
+	choose_programs
 	mkdir -p "$log" "$run" "$broker"
 	lock
-	find_programs_of_stack
+	find_programs
 	[[ -f $dir/env ]] || create
 	load
 	make_certificates
@@ -121,13 +129,6 @@ cmd_up() { # up|up-db
 		fi
 	done
 	die "no free ports after $((try - 1)) attempts"
-}
-
-find_programs_of_stack() {
-	if [[ -s $dir/root ]]; then
-		root=$(<"$dir/root")
-	fi
-	find_programs
 }
 
 summary() {
@@ -186,7 +187,7 @@ main() {
 		usage
 		return 0
 		;;
-	up | up-db | down | wipe | status | env | ctl | queues | sql | \
+	up | up-db | down | wipe | status | env | ctl | queues | sql | dump | \
 		stop-broker | start-broker | restart-broker | kill-broker | stop-db | start-db | restart-db | kill-db) ;;
 	*)
 		usage >&2
@@ -222,7 +223,7 @@ main() {
 	load
 	case $command in
 	env | status) ;;
-	ctl | queues | sql) find_programs ;;
+	ctl | queues | sql | dump) find_programs ;;
 	*)
 		find_programs
 		umask 077
@@ -236,6 +237,7 @@ main() {
 	ctl) ctl "$@" ;;
 	queues) rabbit_tool rabbitmq-queues "$@" ;;
 	sql) sql "$@" ;;
+	dump) dump "$@" ;;
 	stop-broker) stop broker 40 ;;
 	kill-broker)
 		poll 5 new_queues_are_saved || true

@@ -14,8 +14,7 @@ rabbit_tool() { # TOOL ARGS...
 	local settings tool=$1
 	shift
 	mapfile -t settings < <(tool_env)
-	enter env -i LANG=C.UTF-8 TERM=dumb "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
-		"${settings[@]}" "$rabbit_bin/$tool" "$@"
+	enter env -i LANG=C.UTF-8 TERM=dumb "PATH=$server_path" "${settings[@]}" "$rabbit_bin/$tool" "$@"
 }
 
 # The lasting VM has no standard input to offer, so a call that may have input starts the tool.

@@ -31,6 +31,9 @@ write_db_files() {
 		ssl-cert = $dir/tls/server.pem
 		ssl-key = $dir/tls/server.key
 	CNF
+	if ! is_mariadb; then # Oracle's defaults, which some builds change
+		printf '%s\n' 'character-set-server = utf8mb4' 'collation-server = utf8mb4_0900_ai_ci' >>"$run/my.cnf"
+	fi
 	if ((EUID == 0)); then
 		echo "user = root" >>"$run/my.cnf"
 	fi
@@ -77,17 +80,16 @@ install_db() {
 	fi
 	if is_mariadb; then
 		local tool
-		first_of tool /usr/bin/mariadb-install-db /usr/bin/mysql_install_db /usr/local/bin/mariadb-install-db ||
-			die "mariadb-install-db not found"
+		find_db_tool tool mariadb-install-db mysql_install_db
 		# root gets only socket authentication, the default, so no account is open without a password. The
 		# tmpdir is private because a starting server removes all temporary tables there, also those of other
 		# servers.
-		enter "$tool" --no-defaults --datadir="$fresh" --tmpdir="$dir/mysql/tmp" \
+		enter env "$(preload)" "$tool" --no-defaults --datadir="$fresh" --tmpdir="$dir/mysql/tmp" \
 			--skip-test-db --skip-name-resolve --force \
 			"${as_root[@]}" >"$log/install-db.log" 2>&1 ||
 			fail_with_log "mariadb-install-db failed" "$log/install-db.log"
 	else
-		enter "$mysqld" --defaults-file="$run/my.cnf" --initialize-insecure --datadir="$fresh" \
+		enter env "$(preload)" "$mysqld" --defaults-file="$run/my.cnf" --initialize-insecure --datadir="$fresh" \
 			>"$log/install-db.log" 2>&1 ||
 			fail_with_log "mysqld --initialize-insecure failed" "$log/install-db.log" "$log/mysqld.log"
 	fi
@@ -104,6 +106,12 @@ spawn_db() {
 }
 
 sql() { enter "$client" --defaults-file="$run/client.cnf" "$@"; }
+
+dump() {
+	local tool
+	find_db_tool tool mariadb-dump mysqldump
+	enter "$tool" --defaults-file="$run/client.cnf" "$@"
+}
 
 db_answers() { sql -e 'DO 1' >/dev/null 2>&1 </dev/null; }
 

@@ -24,7 +24,9 @@ locate() {
 	log=$dir/log
 	run=$dir/run
 	broker=$dir/broker
-	root=
+	root='' programs=''
+	[[ ! -s $dir/root ]] || root=$(<"$dir/root")
+	[[ ! -s $dir/programs ]] || programs=$(<"$dir/programs")
 }
 
 # Reads the file that `up` wrote. Every other command needs the file.
@@ -32,9 +34,6 @@ load() {
 	[[ -f $dir/env ]] || die "no stack at $dir (stack.sh up $dir makes one)"
 	# shellcheck source=/dev/null
 	. "$dir/env"
-	if [[ -s $dir/root ]]; then
-		root=$(<"$dir/root")
-	fi
 	# An env file without a TLS port gets one.
 	if [[ -z ${RELMQ_AMQP_TLS_PORT:-} ]]; then
 		free_port
@@ -46,45 +45,6 @@ load() {
 lock() {
 	exec 9>"$run/lock"
 	flock -w "$timeout_s" 9 || die "$dir is held by another stack.sh"
-}
-
-# Run a command where the servers are installed.
-enter() {
-	if [[ -n $root ]]; then
-		unshare --mount "$here/stack/in-root.sh" "$root" "$dir" "$@"
-	else
-		"$@"
-	fi
-}
-
-# Sets VARIABLE to the first of these programs that exists (in the chroot).
-first_of() { # VARIABLE PROGRAM...
-	local candidate
-	for candidate in "${@:2}"; do
-		if [[ -x $root$candidate ]]; then
-			printf -v "$1" %s "$candidate"
-			return 0
-		fi
-	done
-	return 1
-}
-
-find_programs() {
-	# Debian's wrappers in /usr/sbin run as user rabbitmq with the system's data folder. The server's own scripts
-	# run as any user, with any folder.
-	local candidate
-	rabbit_bin='' epmd='' mysqld='' client=''
-	for candidate in /usr/lib/rabbitmq/bin /usr/lib/rabbitmq/lib/rabbitmq_server-*/sbin /opt/rabbitmq/sbin; do
-		if [[ -x $root$candidate/rabbitmq-server ]]; then
-			rabbit_bin=$candidate
-			break
-		fi
-	done
-	[[ -n $rabbit_bin ]] || die "rabbitmq-server not found${root:+ in $root} (./dev setup installs it)"
-	first_of epmd /usr/bin/epmd /usr/local/bin/epmd /usr/lib/erlang/bin/epmd || die "epmd (Erlang) not found"
-	first_of mysqld /usr/sbin/{mariadbd,mysqld} /usr/bin/mariadbd /usr/local/{sbin,bin}/mysqld ||
-		die "neither mariadbd nor mysqld found${root:+ in $root} (./dev setup installs one)"
-	first_of client /usr/bin/mariadb /usr/bin/mysql /usr/local/bin/mysql || die "no mariadb or mysql client found"
 }
 
 has_ipv6() { grep -qs '^0\{31\}1 ' /proc/net/if_inet6; }
@@ -139,16 +99,6 @@ write_env() {
 		RELMQ_EPMD_PORT=$RELMQ_EPMD_PORT
 	ENV
 	mv -f -- "$dir/env.new" "$dir/env"
-}
-
-choose_root() { # ROOT
-	[[ -d $1 ]] || die "RELMQ_STACK_ROOT=$1: no such folder"
-	root=$(cd -- "$1" && pwd -P)
-	((EUID == 0)) || die "RELMQ_STACK_ROOT needs root: only root may chroot"
-	grep -qw localhost "$root/etc/hosts" 2>/dev/null ||
-		die "$root/etc/hosts does not name localhost: echo '127.0.0.1 localhost' >> $root/etc/hosts"
-	mkdir -p -- "$dir"
-	printf '%s\n' "$root" >"$dir/root"
 }
 
 create() {

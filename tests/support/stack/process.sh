@@ -49,18 +49,21 @@ recover_pid() { # NAME
 	return 1
 }
 
+# Prints the variable that keeps a server from waiting for the disk, if RELMQ_STACK_SYNC asks for that.
+preload() {
+	printf LD_PRELOAD=
+	if [[ ${RELMQ_STACK_SYNC:-yes} == no ]] && compgen -G "$root/usr/lib/*/libeatmydata.so" >/dev/null; then
+		printf libeatmydata.so
+	fi
+}
+
 # Starts a server in its own session, so that Ctrl-C in the caller's terminal does not reach the server. The environment
 # is clean of the caller's RABBITMQ_*, NOTIFY_SOCKET and MYSQL_*. The server inherits no descriptor, so that a reader of
 # this script's output sees the end of file. The recorded pid is the command's, not a shell's.
 spawn() { # NAME LOG [KEY=VALUE...] COMMAND...
 	local name=$1 out=$2 fd
 	shift 2
-	local words=(env -i LANG=C.UTF-8 TERM=dumb "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-		"$(mark "$name")")
-	if [[ ${RELMQ_STACK_SYNC:-yes} == no ]] && compgen -G "$root/usr/lib/*/libeatmydata.so" >/dev/null; then
-		words+=(LD_PRELOAD=libeatmydata.so)
-	fi
-	words+=("$@")
+	local words=(env -i LANG=C.UTF-8 TERM=dumb "PATH=$server_path" "$(mark "$name")" "$(preload)" "$@")
 	if [[ -n $root ]]; then
 		words=(unshare --mount "$here/stack/in-root.sh" "$root" "$dir" "${words[@]}")
 	fi
