@@ -1,5 +1,6 @@
 -- The tables of order_steps.c. No key keeps a step from being done twice: relmq does.
 CREATE TABLE orders (
+	number BIGINT UNSIGNED AUTO_INCREMENT PRIMARY KEY,
 	id VARBINARY(255) NOT NULL,
 	customer VARBINARY(255) NOT NULL,
 	article VARBINARY(255) NOT NULL

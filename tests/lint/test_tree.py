@@ -37,6 +37,8 @@ MISTAKES = [
     ("examples/languages/go/a.go", "\tunlock()\n\n\tsend()\n", "GO.md:1: no file"),
     ("examples/languages/go/a.go", "lock()\n\n\tsend()\n", "GO.md:1: no file"),
     ("docs/languages/PHP.md", "\n```php\nlock()\n```\n", "PHP.md:2: no file"),
+    ("docs/0.md", "\nCREATE TABLE a (x INT);\nCREATE TABLE b (x INT, -- a; b\nPRIMARY KEY (x));", "2: the table a "),
+    ("examples/a.sql", "create table if not exists a ( -- no PRIMARY KEY\nx INT)", "a has no primary key"),
 ]
 
 

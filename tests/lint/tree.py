@@ -199,8 +199,19 @@ def check_excerpts(tree: Tree) -> Findings:
                     yield f"{path}:{number}: no file of {folder} has these lines: copy them from the example"
 
 
+def check_keys(tree: Tree) -> Findings:
+    """Tables without a primary key, which hosted servers and Group Replication refuse. Only tests may have them."""
+    table = re.compile(r"(?is)CREATE (?:TEMPORARY )?TABLE (?:IF NOT EXISTS )?([\w.`]+)\s*\((.*?)(?=;|CREATE |```|\Z)")
+    for path, text in tree.items():
+        sql = "" if path.startswith("tests/") else re.sub(r"-- .*|COMMENT '.*?'", "", text)
+        for found in table.finditer(sql):
+            if "PRIMARY KEY" not in found[2].upper():
+                number = sql.count("\n", 0, found.start()) + 1
+                yield f"{path}:{number}: the table {found[1]} has no primary key: add one"
+
+
 CHECKS: dict[str, Callable[[Tree], Findings]] = {
-    "words": check_words, "headings": check_headings, "width": check_width,
+    "words": check_words, "headings": check_headings, "width": check_width, "keys": check_keys,
     "includes": check_includes, "links": check_links, "paths": check_paths, "excerpts": check_excerpts,
 }
 

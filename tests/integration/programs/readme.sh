@@ -24,7 +24,13 @@ reset_database() {
 		DROP DATABASE IF EXISTS relmq; CREATE DATABASE relmq CHARACTER SET utf8mb4'
 }
 
+# As on hosted servers. MariaDB reads the first name, and MySQL the second.
+require_primary_keys() { # ON|DEFAULT
+	admin_sql -e "SET GLOBAL /*M! innodb_force_primary_key */ /*!80013 sql_require_primary_key */ = $1"
+}
+
 clean_up() {
+	require_primary_keys DEFAULT
 	rm -rf -- "$work" "$servers"/{relmq.json,mysql.password,rabbitmq.password}
 	reset_database
 	"$stack" ctl "$servers" -q delete_vhost tryout || true
@@ -99,6 +105,7 @@ follow_without() ( # STEP, DATABASE
 
 trap clean_up EXIT
 reset_database
+require_primary_keys ON
 make_clone
 follow_without 1b relmq
 follow_without 1a tryout
