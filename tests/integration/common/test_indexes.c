@@ -3,29 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 20000, USAGE = 2 };
 
-static env e;
-static proc relay;
-static arrived got;
-
-static void start(void)
-{
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
-	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"retry_delays\":[\"100ms\"],\"breaker_after\":0}");
-}
-
-static void stop(void)
-{
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
-}
-
-TestSuite(indexes, .init = start, .fini = stop, .timeout = 120);
+RELAY_SUITE(indexes, 120, SHORT_LEASE ",\"retry_delays\":[\"100ms\"],\"breaker_after\":0");
 
 static void expect_says(const char *const *args, int status, const char *words)
 {

@@ -4,39 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 10000 };
 
-static env e;
-static proc relay;
-static arrived got;
-
-static void start(void)
-{
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
-	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"retry_delays\":[\"200ms\"]}");
-}
-
-static void stop(void)
-{
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
-}
-
-TestSuite(publisher, .init = start, .fini = stop, .timeout = 60);
+RELAY_SUITE(publisher, 60, SHORT_LEASE ",\"retry_delays\":[\"200ms\"]");
 
 static void expect_text(amqp_bytes_t bytes, const char *text)
 {
 	cr_expect(bytes_are(bytes, text), "%.*s, not %s", (int) bytes.len, (char *) bytes.bytes, text);
-}
-
-static void expect_stopped(void)
-{
-	int status = proc_stop(&relay, SOON_MS);
-	cr_expect_eq(status, 0, "exit status %d", status);
 }
 
 Test(publisher, publishes_each_row_once_and_deletes_it)
@@ -46,7 +22,7 @@ Test(publisher, publishes_each_row_once_and_deletes_it)
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	outbox_fill(&e, e.queue, 500, 500, 0);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	cr_expect_eq(relay_confirmed(&relay), 1000);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 1000, 1, 1);
@@ -125,11 +101,11 @@ Test(publisher, keep_sent_marks_rows_and_never_sends_them_again)
 	outbox_fill(&e, e.queue, 0, 300, 30);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 1") == 300);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	relay = relay_start(&e, NULL);
 	outbox_fill(&e, e.queue, 300, 1, 0);
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 1") == 301);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	cr_expect_eq(relay_confirmed(&relay), 1);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 301, 1, 1);
@@ -194,7 +170,7 @@ static void commits_and_rollbacks(void)
 	expect_text(msg->props.message_id, "committed");
 	relmq__msg_free(msg);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	cr_expect_eq(env_ready(&e, e.queue), 0);
 	relmq__db_close(&app);
 }
@@ -239,7 +215,7 @@ Test(publisher, a_session_that_was_killed_while_idle_costs_nothing)
 		pass_by(id);
 	}
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	char *log = proc_log(&relay);
 	cr_expect_not_null(strstr(log, " 0 refused, 0 abandoned, 0 in doubt"), "%s", log);
 	free(log);
@@ -261,5 +237,5 @@ Test(publisher, a_short_wait_timeout_of_the_server_does_no_harm)
 	pass_by("second");
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	cr_expect_not(proc_said(&relay, "trying again"));
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }

@@ -7,35 +7,11 @@
 #include <string.h>
 
 #include "support/consumer/testhold.h"
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 15000, LOAD_MS = 40000, KILLED = 128 + SIGKILL, SECOND_SIGNAL = 3 };
 
-static env e;
-static proc relay;
-static arrived got;
-
-static void start(void)
-{
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
-	env_config(&e, "\"publisher\":{\"lease\":\"1s\",\"retry_delays\":[\"100ms\"]}");
-}
-
-static void stop(void)
-{
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
-}
-
-TestSuite(crash, .init = start, .fini = stop, .timeout = 120);
-
-static void expect_stopped(void)
-{
-	int status = proc_stop(&relay, SOON_MS);
-	cr_expect_eq(status, 0, "exit status %d", status);
-}
+RELAY_SUITE(crash, 120, "\"lease\":\"1s\",\"retry_delays\":[\"100ms\"]");
 
 /* Starts a relay that dies at a fail point. The rows are already in the table. */
 static void die_at(const char *fail)
@@ -49,7 +25,7 @@ static void run_to_the_end(void)
 {
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0 && proc_said(&relay, "16 of 16 shards"));
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }
 
 /* --- kill -9 between two lines -------------------------------------------------------------- */
@@ -154,7 +130,7 @@ Test(crash, sigterm_under_load_finishes_what_is_in_flight)
 	check_split(ROWS);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, ROWS, 1, 1);
 	arrived_in_order(&got);

@@ -8,29 +8,11 @@
 #include <string.h>
 
 #include "support/fakes/testgate.h"
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { LOAD_MS = 60000, SOON_MS = 15000, SURVIVORS = 100 };
 
-static env e;
-static proc relay;
-static arrived got;
-
-static void start(void)
-{
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
-	env_config(&e, "\"publisher\":{\"lease\":\"2s\"}");
-}
-
-static void stop(void)
-{
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
-}
-
-TestSuite(outage, .init = start, .fini = stop, .timeout = 300);
+RELAY_SUITE(outage, 300, "\"lease\":\"2s\"");
 
 static int lines_with(const char *text)
 {
@@ -47,12 +29,6 @@ static void expect_uncharged(void)
 	char *log = proc_log(&relay);
 	cr_expect_not_null(strstr(log, " 0 refused, 0 abandoned"), "%s", log);
 	free(log);
-}
-
-static void expect_stopped(void)
-{
-	int status = proc_stop(&relay, SOON_MS);
-	cr_expect_eq(status, 0, "exit status %d", status);
 }
 
 /* --- a load that keeps flowing ---------------------------------------------------------------- */
@@ -155,7 +131,7 @@ Test(outage, the_broker_is_restarted_three_times_and_killed_once)
 	(void) pthread_join(f.thread, NULL);
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0);
 	cr_assert(proc_running(&relay));
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	expect_uncharged();
 	env_reopen_mq(&e);
 	queue_take(&e, e.queue, &got);
@@ -180,7 +156,7 @@ Test(outage, the_database_is_restarted_and_killed)
 		EVENTUALLY(LOAD_MS, lines_with("the database is back") == i + 1);
 	}
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	expect_uncharged();
 	cr_expect_leq(lines_with("trying again"), 6, "a line an attempt");
 	queue_take(&e, e.queue, &got);
@@ -217,7 +193,7 @@ Test(outage, a_right_that_is_missing_stops_the_relay_and_repeats_nothing)
 	(void) snprintf(sql, sizeof(sql), "GRANT DELETE ON %s.* TO '%s'@'%%'", e.name, user);
 	admin_sql(&e, sql);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 1000, 1, 1);
 	(void) snprintf(sql, sizeof(sql), "DROP USER '%s'@'%%'", user);
@@ -243,7 +219,7 @@ Test(outage, answers_of_the_database_that_are_lost)
 		EVENTUALLY(SOON_MS, atomic_load(&door.fault) == GATE_FAIR);
 	}
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	expect_uncharged();
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, ROWS, 1, 1);
@@ -273,7 +249,7 @@ Test(outage, a_database_that_has_no_room)
 	cr_expect_eq(env_ready(&e, e.queue), 0);
 	relmq__db_close(&other);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	expect_uncharged();
 	(void) snprintf(sql, sizeof(sql), "DROP USER '%s'@'%%'", user);
 	admin_sql(&e, sql);

@@ -8,31 +8,16 @@
 #include <relmq/outbox.h>
 
 #include "base/backoff.h"
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 #define EMOJI "\xf0\x9f\x98\x80"
 #define GREEK "\xce\xb1\xce\xb2"
 
 enum { SOON_MS = 15000, FRAME_BODY = 131064 }; /* bytes of a body in one frame of 128 KiB */
 
-static env e;
-static proc relay;
 static relmq_error err;
 
-static void start(void)
-{
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
-	env_config(&e, "\"publisher\":{" SHORT_LEASE "}");
-}
-
-static void stop(void)
-{
-	proc_kill(&relay);
-	env_close(&e);
-}
-
-TestSuite(values, .init = start, .fini = stop, .timeout = 60);
+RELAY_SUITE(values, 60, SHORT_LEASE);
 
 static void run(relmq__db *db, const char *sql)
 {
@@ -101,7 +86,7 @@ Test(values, bodies_of_any_bytes_and_any_length)
 Test(values, large_bodies_among_small_ones)
 {
 	enum { LARGE = 1 << 20, PAIRS = 12 };
-	arrived got = { 0 };
+	arrived received = { 0 };
 	size_t large = 0;
 	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"window_bytes\":1500000}");
 	for (int i = 0; i < PAIRS; i++) {
@@ -113,12 +98,12 @@ Test(values, large_bodies_among_small_ones)
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	cr_expect_eq(proc_stop(&relay, SOON_MS), 0);
-	queue_take(&e, e.queue, &got);
-	cr_expect_eq(got.count, 2 * PAIRS);
-	for (size_t i = 0; i < got.count; i++)
-		large += got.msgs[i]->body.len == LARGE;
+	queue_take(&e, e.queue, &received);
+	cr_expect_eq(received.count, 2 * PAIRS);
+	for (size_t i = 0; i < received.count; i++)
+		large += received.msgs[i]->body.len == LARGE;
 	cr_expect_eq(large, PAIRS);
-	arrived_free(&got);
+	arrived_free(&received);
 }
 
 /* The time for rows of one key, which go one after the other. */

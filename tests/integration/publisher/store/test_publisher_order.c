@@ -7,29 +7,11 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 15000, LOAD_MS = 40000 };
 
-static env e;
-static proc relay;
-static arrived got;
-
-static void start(void)
-{
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
-	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"retry_delays\":[\"100ms\"]}");
-}
-
-static void stop(void)
-{
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
-}
-
-TestSuite(order, .init = start, .fini = stop, .timeout = 90);
+RELAY_SUITE(order, 90, SHORT_LEASE ",\"retry_delays\":[\"100ms\"]");
 
 static void run(relmq__db *db, const char *sql)
 {
@@ -50,12 +32,6 @@ static void open_stranger(relmq__db *db, const char *id, const char *key)
 	    RELMQ_OK, "%s", err.text);
 }
 
-static void expect_stopped(void)
-{
-	int status = proc_stop(&relay, SOON_MS);
-	cr_expect_eq(status, 0, "exit status %d", status);
-}
-
 Test(order, a_lower_id_that_is_committed_late_is_sent)
 {
 	relmq__db stranger;
@@ -67,7 +43,7 @@ Test(order, a_lower_id_that_is_committed_late_is_sent)
 	run(&stranger, "COMMIT");
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 3001);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 3001, 1, 1);
 	relmq__db_close(&stranger);
@@ -97,7 +73,7 @@ Test(order, settling_waits_for_no_open_insert)
 	run(&below, "COMMIT");
 	run(&among, "COMMIT");
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1002 && outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 1002, 1, 1);
 	relmq__db_close(&below);
@@ -201,7 +177,7 @@ Test(order, a_key_keeps_its_order_below_an_open_transaction_and_rollbacks_leave_
 	int committed = run_writers();
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0);
 	run(&stranger, "ROLLBACK");
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	expect_all_in_order(committed);
 	relmq__db_close(&stranger);
@@ -246,7 +222,7 @@ Test(order, nothing_slips_through_while_a_refusal_is_being_recorded)
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 2 * KEYS_REFUSED);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 2"), KEYS_REFUSED);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 6000, 1, 1);
 }
@@ -258,7 +234,7 @@ Test(order, without_order_a_refused_row_holds_no_other_row)
 	outbox_fill(&e, e.queue, 1, 1, 1);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 1 && env_ready(&e, e.queue) == 1);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }
 
 static size_t place_of(const char *id)
@@ -278,7 +254,7 @@ Test(order, a_scheduled_row_of_a_busy_key_goes_when_it_is_due)
 	outbox_fill(&e, e.queue, 0, ROWS, 1);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	cr_assert_eq(got.count, ROWS + 1);
 	cr_expect_lt(place_of("m-999999"), ROWS * 3 / 4);
@@ -288,7 +264,7 @@ static void expect_in_order(int count)
 {
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, count, 1, 1);
 	arrived_in_order(&got);
@@ -325,7 +301,7 @@ Test(order, a_scheduled_row_overtakes_none_of_a_busy_key)
 	outbox_row(&e, "last", e.queue, "business_key, next_retry_at", "'k-0', NOW(6)");
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	cr_expect_eq(place_of("last"), ROWS);
 }
@@ -340,7 +316,7 @@ Test(order, a_large_row_does_not_wait_until_there_are_no_small_ones)
 	outbox_fill(&e, e.queue, 0, SMALL, 0);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	cr_assert_eq(got.count, SMALL + 1);
 	cr_expect_lt(place_of("large"), SMALL / 2);
@@ -365,7 +341,7 @@ Test(order, a_wall_of_held_rows)
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) < HELD - 50);
 	env_sql(&e, "DELETE FROM message_outbox WHERE id %% 100 <> 0"); /* the rest takes a minute */
 	EVENTUALLY(LOAD_MS, outbox_rows(&e) <= 1);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	cr_expect_gt(got.count, OTHERS + 50);
 	arrived_in_order(&got);

@@ -7,14 +7,11 @@
 #include "publisher/store/pipeline.h"
 #include "support/fakes/fakebroker.h"
 #include "support/fakes/testgate.h"
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 20000, FEW = 10 };
 
-static env e;
-static proc relay;
 static fake f;
-static arrived got;
 static int64_t real_port;
 
 static void configure(const char *more)
@@ -29,12 +26,6 @@ static int64_t stat_of(const char *name)
 {
 	return env_number(
 	    &e, "SELECT COALESCE(MAX(JSON_EXTRACT(report, '$.stats.%s') + 0), -1) FROM outbox_relay", name);
-}
-
-static void expect_stopped(void)
-{
-	int status = proc_stop(&relay, SOON_MS);
-	cr_expect_eq(status, 0, "exit status %d", status);
 }
 
 /* --- a scripted broker ----------------------------------------------------------------------- */
@@ -254,9 +245,7 @@ static void start_real(void)
 
 static void stop_real(void)
 {
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
+	relay_teardown();
 }
 
 TestSuite(real, .init = start_real, .fini = stop_real, .timeout = 120);
@@ -264,7 +253,7 @@ TestSuite(real, .init = start_real, .fini = stop_real, .timeout = 120);
 static void expect_all_in_order(int rows)
 {
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, rows, 1, SIZE_MAX);
 	arrived_in_order(&got);
@@ -341,7 +330,7 @@ Test(real, a_full_queue_loses_nothing_and_each_overtaking_is_told)
 	relay = relay_start(&e, "publisher.wary_ms=0");
 	EVENTUALLY(SOON_MS, proc_said(&relay, "nack"));
 	EVENTUALLY(3 * SOON_MS, sips_all(ROWS));
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	expect_overtakings_told(ROWS);
 }
 
@@ -370,7 +359,7 @@ Test(real, a_row_whose_binding_is_missing_arrives_late_and_is_told)
 	cr_expect_gt(outbox_rows(&e), ROWS - 6 - RELMQ__PIPELINE_MAX, "the FAILED row holds the rest");
 	bind_kind("rare");
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	expect_overtakings_told(ROWS);
 	cr_expect(proc_said(&relay, "was overtaken by row 7 of its key: returned: 312"));

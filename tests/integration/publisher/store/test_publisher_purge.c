@@ -5,28 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 20000, LOAD_MS = 90000 };
 
-static env e;
-static proc relay;
-static arrived got;
-
-static void start(void)
-{
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
-}
-
-static void stop(void)
-{
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
-}
-
-TestSuite(purge, .init = start, .fini = stop, .timeout = 180);
+RELAY_SUITE(purge, 180, NULL);
 
 static void configure(const char *keys)
 {

@@ -8,20 +8,16 @@
 
 #include "publisher/store/settle.h"
 #include "support/consumer/testhold.h"
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 15000, ROWS = 1000 };
 
-static env e;
 static relmq__db stranger;
-static proc relay;
-static arrived got;
 static hold held;
 
 static void start(void)
 {
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
+	relay_setup(NULL);
 	env_session(&e, &stranger);
 }
 
@@ -29,8 +25,7 @@ static void stop(void)
 {
 	proc_kill(&relay);
 	relmq__db_close(&stranger);
-	arrived_free(&got);
-	env_close(&e);
+	relay_teardown();
 }
 
 TestSuite(statement, .init = start, .fini = stop, .timeout = 90);

@@ -7,36 +7,13 @@
 #include <string.h>
 
 #include "support/consumer/testhold.h"
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 15000 };
 
-static env e;
-static proc relay;
-static arrived got;
 static hold held;
 
-static void start(void)
-{
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
-	env_config(&e, "\"publisher\":{\"lease\":\"10s\"}");
-}
-
-static void stop(void)
-{
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
-}
-
-TestSuite(table, .init = start, .fini = stop, .timeout = 90);
-
-static void expect_stopped(void)
-{
-	int status = proc_stop(&relay, SOON_MS);
-	cr_expect_eq(status, 0, "exit status %d", status);
-}
+RELAY_SUITE(table, 90, "\"lease\":\"10s\"");
 
 /* The relay waits at a fail point for as long as a file exists. */
 static void start_holding(const char *point)
@@ -58,7 +35,7 @@ Test(table, an_id_that_is_given_again_is_another_row)
 	outbox_fill(&e, e.queue, 10, 10, 0);
 	hold_end(&held);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 20, 1, 1);
 }
@@ -88,7 +65,7 @@ Test(table, rows_that_are_deleted_and_edited_in_flight)
 	    " WHERE msg_id = 'm-000009'");
 	hold_end(&held);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	cr_expect_eq(rows_gone(), 4);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 11, 1, 1);
@@ -119,7 +96,7 @@ Test(table, a_wall_of_scheduled_rows_hides_no_other)
 		insert_many(900, "business_key, payload, next_retry_at", "'k', 'x', NOW(6) - INTERVAL 1 HOUR");
 	insert_many(1, "payload, next_retry_at", "'x', NOW(6)");
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }
 
 /* Many FAILED rows of one key, as a relay without order leaves them: with order the lowest goes first, though it came
@@ -133,7 +110,7 @@ Test(table, a_wall_of_failed_rows_is_sent_in_order)
 	    " next_retry_at = NOW(6) - INTERVAL id SECOND");
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) >= SOME);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, (int) got.count, 1, 1);
 }
@@ -172,7 +149,7 @@ Test(table, rows_that_break_the_constraints)
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 3") == broken);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == broken);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE last_error = 'payload is NULL'"), EMPTY);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 100, 1, 1);
 }
@@ -189,7 +166,7 @@ Test(table, the_highest_ids_there_are)
 		    ids[n], n, e.queue, n);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 3, 1, 1);
 }
@@ -209,7 +186,7 @@ Test(table, headers_that_nearly_fill_a_frame)
 	cr_expect(refused > 0 && refused < ROWS, "%lld were refused", (long long) refused);
 	cr_expect_eq(env_ready(&e, e.queue), ROWS - refused);
 	cr_expect_not(proc_said(&relay, "trying again"));
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }
 
 /* --- history ------------------------------------------------------------------------------- */
@@ -242,7 +219,7 @@ Test(table, the_past_and_the_future_are_not_read)
 	for (int64_t end = now_ms() + 1000; now_ms() < end;) /* dozens of scans */
 		pause_ms(50);
 	cr_expect_lt(entries_read() - before, CROWD);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }
 
 /* Where many large payloads wait, each is read when there is room for it, and not before. */
@@ -255,7 +232,7 @@ Test(table, payloads_are_read_once)
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	cr_expect_lt(counted("'Bytes_sent'") - before, 3 * ROWS * BYTES / 2);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }
 
 /* In KiB, of the relay. */
@@ -296,5 +273,5 @@ Test(table, memory_stays_as_it_is, .timeout = 300)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 3"), 4);
 	cr_expect(least - most < LEAK_KIB || !MEMORY_IS_ITS_OWN, "%ld KiB", least - most);
 	cr_expect(memory("VmHWM") < MOST_KIB || !MEMORY_IS_ITS_OWN);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }

@@ -4,29 +4,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 20000, ROWS = 20000, MORE_ROWS = 100 };
 
-static env e;
-static proc relay;
-static arrived got;
 static int rows;
 
 static void start(void)
 {
-	env_open(&e);
+	relay_setup("\"lease\":\"2s\",\"confirm_timeout\":\"1s\",\"shutdown_timeout\":\"2s\"");
 	rows = 0;
-	env_declare(&e, e.queue, NULL);
-	env_config(&e, "\"publisher\":{\"lease\":\"2s\",\"confirm_timeout\":\"1s\",\"shutdown_timeout\":\"2s\"}");
 }
 
 static void stop(void)
 {
 	env_alarm(false);
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
+	relay_teardown();
 }
 
 TestSuite(blocked, .init = start, .fini = stop, .timeout = 120);

@@ -6,19 +6,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 20000, AFTER = 5 };
 
-static env e;
-static proc relay;
-static arrived got;
 static char down[128]; /* a queue that is not there, yet */
 
 static void start(void)
 {
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
+	relay_setup(NULL);
 	(void) snprintf(down, sizeof(down), "%s.down", e.name);
 	env_config(&e,
 	    "\"publisher\":{" SHORT_LEASE ",\"retry_delays\":[\"50ms\"],\"max_attempts\":3,"
@@ -29,9 +25,8 @@ static void start(void)
 static void stop(void)
 {
 	proc_kill(&relay);
-	arrived_free(&got);
 	env_delete_queue(&e, down);
-	env_close(&e);
+	relay_teardown();
 }
 
 TestSuite(breaker, .init = start, .fini = stop, .timeout = 120);
@@ -39,12 +34,6 @@ TestSuite(breaker, .init = start, .fini = stop, .timeout = 120);
 static int64_t attempts_charged(void)
 {
 	return env_number(&e, "SELECT COALESCE(SUM(retry_count), 0) FROM message_outbox");
-}
-
-static void expect_stopped(void)
-{
-	int status = proc_stop(&relay, SOON_MS);
-	cr_expect_eq(status, 0, "exit status %d", status);
 }
 
 /* How often the relay has sent something and had it returned, as its status says. */
@@ -86,7 +75,7 @@ Test(breaker, an_outage_of_a_destination_uses_up_no_attempts)
 	expect_status();
 	env_declare(&e, down, NULL);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	cr_expect(proc_said(&relay, "is paused after 5 refusals (returned: 312 NO_ROUTE)"));
 	cr_expect(proc_said(&relay, "accepts messages again"));
 	queue_take(&e, down, &got);
@@ -106,7 +95,7 @@ Test(breaker, the_others_go_on)
 	outbox_fill(&e, e.queue, 0, 5000, 1000);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 5000);
 	cr_expect_eq(attempts_charged(), AFTER);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 5000, 1, 1);
 	arrived_in_order(&got);
@@ -131,7 +120,7 @@ Test(breaker, keys_keep_their_order)
 	cr_expect_leq(attempts_charged(), AFTER);
 	env_declare(&e, down, NULL);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	cr_expect_eq(got.count, ROWS / 2);
 	arrived_in_order(&got);
@@ -160,7 +149,7 @@ Test(breaker, a_queue_that_does_not_answer_stops_no_other)
 	EVENTUALLY(SOON_MS, proc_said(&relay, "has its queue a leader?"));
 	env_silence(down, false);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 5000, 1, 3);
 	arrived_in_order(&got);
@@ -203,7 +192,7 @@ Test(breaker, an_exchange_that_is_missing)
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1000);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 200);
 	cr_expect_eq(attempts_charged(), AFTER);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }
 
 /* The queue is full, with reject-publish. Waiting rows are not charged, and all arrive. */
@@ -219,7 +208,7 @@ Test(breaker, a_full_queue)
 		queue_sip(&e, down, &got);
 	}
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 3"), 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	arrived_check(&got, 0, 300, 1, 1);
 }
 
@@ -236,7 +225,7 @@ Test(breaker, a_queue_whose_limit_is_lifted)
 	EVENTUALLY(SOON_MS, proc_said(&relay, "is paused after"));
 	cr_assert_eq(env_ctl("clear_policy little"), 0);
 	EVENTUALLY(30000, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }
 
 /* Scheduled rows that come due behind an open breaker leave room for the others that do. */
@@ -256,7 +245,7 @@ Test(breaker, scheduled_rows_of_a_dead_destination_hide_no_other)
 	    e.queue);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
 	cr_expect_eq(attempts_charged(), AFTER);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 }
 
 /* --- rate limit ---------------------------------------------------------------------------- */
@@ -272,7 +261,7 @@ Test(breaker, no_more_than_so_many_a_second)
 	outbox_fill(&e, e.queue, 600, 2000, 10);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) > 700);
 	began = now_ms();
-	expect_stopped(); /* what is read ahead is given back, not waited for */
+	expect_stopped(SOON_MS); /* what is read ahead is given back, not waited for */
 	cr_expect_lt(now_ms() - began, 3000 * RELMQ_TEST_SLOWER);
 	cr_expect_gt(outbox_rows(&e), 0);
 }

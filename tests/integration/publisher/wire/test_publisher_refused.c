@@ -6,29 +6,11 @@
 #include <string.h>
 
 #include "support/consumer/testhold.h"
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum { SOON_MS = 15000 };
 
-static env e;
-static proc relay;
-static arrived got;
-
-static void start(void)
-{
-	env_open(&e);
-	env_declare(&e, e.queue, NULL);
-	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"retry_delays\":[\"200ms\"],\"max_attempts\":1000}");
-}
-
-static void stop(void)
-{
-	proc_kill(&relay);
-	arrived_free(&got);
-	env_close(&e);
-}
-
-TestSuite(refused, .init = start, .fini = stop, .timeout = 90);
+RELAY_SUITE(refused, 90, SHORT_LEASE ",\"retry_delays\":[\"200ms\"],\"max_attempts\":1000");
 
 static int64_t in_state(int status)
 {
@@ -45,12 +27,6 @@ static void expect_error(const char *id, const char *text)
 	char *error = env_text(&e, "SELECT last_error FROM message_outbox WHERE msg_id = '%s'", id);
 	cr_expect_not_null(strstr(error, text), "%s: '%s'", id, error);
 	free(error);
-}
-
-static void expect_stopped(void)
-{
-	int status = proc_stop(&relay, SOON_MS);
-	cr_expect_eq(status, 0, "exit status %d", status);
 }
 
 /* Row `id` of key `key` to a queue of this test that is called NAME.`suffix`. */
@@ -83,7 +59,7 @@ Test(refused, an_unroutable_row_is_acked_by_the_broker_and_kept_all_the_same)
 	cr_expect_eq(in_state(2), 1);
 	env_declare(&e, queue_called("nowhere"), NULL);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	cr_expect_eq(relay_confirmed(&relay), 101);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 100, 1, 1);
@@ -118,7 +94,7 @@ Test(refused, a_key_goes_on_behind_an_abandoned_row)
 	cr_expect_eq(attempts("first"), 3);
 	expect_error("first", "312");
 	cr_expect_eq(env_number(&e, "SELECT next_retry_at IS NULL FROM message_outbox"), 1);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	cr_expect(proc_said(&relay, "ABANDONED after 3 attempts"));
 	queue_take(&e, e.queue, &got);
 	cr_expect_eq(got.count, 1);
@@ -207,7 +183,7 @@ Test(refused, one_poison_row_among_hundreds_of_good_ones)
 	    1, "a neighbour was charged");
 	outbox_fill(&e, e.queue, 600, 100, 0);
 	EVENTUALLY(SOON_MS, in_state(1) == 700);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	/* What the broker took and had not yet confirmed when it closed the channel goes
 	 * again: at most once more. */
 	queue_take(&e, e.queue, &got);
@@ -232,7 +208,7 @@ Test(refused, what_was_found_before_the_poison_closed_the_channel)
 	EVENTUALLY(SOON_MS, proc_said(&relay, "sending them one at a time"));
 	hold_end(&found);
 	EVENTUALLY(SOON_MS, in_state(1) == 600 && in_state(2) == 1);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	cr_expect_eq(proc_said_times(&relay, "sending them one at a time"), 1);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 600, 1, 2);
@@ -251,7 +227,7 @@ Test(refused, several_poison_rows_are_found_one_by_one)
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 5 && in_state(2) == 5);
 	cr_expect_eq(env_number(&e, "SELECT MAX(retry_count) FROM message_outbox"), 1);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 200, 1, 2);
 }
@@ -273,7 +249,7 @@ Test(refused, a_poison_row_that_is_tried_again_doubles_no_other)
 	}
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 1);
 	cr_expect_gt(attempts("poison"), TRIES);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, ROWS, 1, 1);
 }
@@ -301,7 +277,7 @@ Test(refused, what_amqp_cannot_carry_is_abandoned_at_once)
 	expect_error("headers", "headers take");
 	expect_error("huge", "headers");
 	expect_error("body", "max_message_bytes");
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	cr_expect_not(proc_said(&relay, "closed the"), "the broker was bothered with it");
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 20, 1, 1);
@@ -322,7 +298,7 @@ Test(refused, what_is_too_large_for_the_broker_is_tried_once)
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 1 && in_state(3) == 1);
 	cr_expect_eq(attempts("big"), 1);
 	expect_error("big", "406");
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 20, 1, 2);
 }
@@ -347,7 +323,7 @@ Test(refused, a_permission_that_is_missing_is_an_outage_and_charges_nothing)
 	cr_assert_eq(granted, 0);
 	cr_expect_eq(waiting, 100);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 100, 1, 1);
 	cr_expect_leq(proc_said_times(&relay, refused), 2, "a line an attempt");
@@ -384,7 +360,7 @@ Test(refused, a_forbidden_exchange_is_paused)
 	free(status);
 	env_sql(&e, "DELETE FROM message_outbox WHERE exchange <> ''");
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 2000, 1, 2);
 	arrived_in_order(&got);
@@ -428,7 +404,7 @@ Test(refused, a_fan_out_of_which_one_queue_is_full)
 		cr_assert_lt(now_ms(), end);
 		queue_sip(&e, full_queue, &full);
 	}
-	expect_stopped();
+	expect_stopped(SOON_MS);
 	queue_take(&e, full_queue, &full);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, ROWS, 1, 1000);

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "support/fakes/testgate.h"
-#include "support/outbox/testoutbox.h"
+#include "support/outbox/testrelay.h"
 
 enum {
 	SOON_MS = 30000,
@@ -14,9 +14,6 @@ enum {
 	OTHERS = 50
 };
 
-static env e;
-static proc relay;
-static arrived got;
 static char silent[128];
 static int others; /* rows that were written for e.queue */
 static bool limited;
@@ -24,9 +21,8 @@ static relmq__db forgotten; /* a session with an open transaction */
 
 static void start(void)
 {
-	env_open(&e);
+	relay_setup(NULL);
 	(void) snprintf(silent, sizeof(silent), "%s.silent", e.name);
-	env_declare(&e, e.queue, NULL);
 	env_declare(&e, silent, NULL);
 	env_config(&e, "\"publisher\":{\"lease\":\"8s\",\"breaker_pause\":\"500ms\"}");
 }
@@ -39,8 +35,7 @@ static void stop(void)
 		cr_expect_eq(env_ctl("clear_vhost_limits"), 0);
 	env_silence(silent, false);
 	env_delete_queue(&e, silent);
-	arrived_free(&got);
-	env_close(&e);
+	relay_teardown();
 }
 
 TestSuite(slow, .init = start, .fini = stop, .timeout = 120);
