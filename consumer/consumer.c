@@ -6,12 +6,15 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/log.h"
 #include "base/opts.h"
 #include "consumer/engine.h"
 #include "consumer/setup.h"
 #include "settings/keys.h"
 #include "settings/sharing.h"
 #include "settings/uri.h"
+
+static const int64_t shutdown_max_ms = INT64_MAX / 2; /* the clock's time can be added to it */
 
 struct relmq_consumer {
 	relmq__settings settings;
@@ -44,38 +47,13 @@ static relmq_code copy_texts(relmq_consumer *c, const relmq_consumer_opts *o, re
 	return relmq__identity_parse(&ignored, c->id_from, err);
 }
 
-static const relmq__config_key *row_of(const relmq__config_key *table, const char *key)
+static relmq_code read_partitions(relmq_consumer *c, unsigned count, relmq_error *err)
 {
-	while (strcmp(table->key, key) != 0)
-		table++;
-	return table;
-}
-
-/* An option has the range of its key in the configuration. */
-static relmq_code check_ranges(const relmq_consumer_opts *o, relmq_error *err)
-{
-	const relmq__config_key *consumer = row_of(relmq__settings_keys, "consumer")->sub;
-	const struct {
-		const char *name;
-		int64_t value; /* 0: not given */
-		const relmq__config_key *row;
-	} options[] = {
-		{ "workers", o->workers, row_of(consumer, "workers") },
-		{ "prefetch", o->prefetch, row_of(consumer, "prefetch") },
-		{ "batch_max", o->batch_max, row_of(consumer, "batch_max") },
-		{ "shutdown_timeout_ms", o->shutdown_timeout_ms, row_of(consumer, "shutdown_timeout") },
-		{ "max_attempts", o->max_attempts, row_of(relmq__consumer_queue_keys, "max_attempts") },
-		{ "partitions", o->partitions, row_of(relmq__consumer_queue_keys, "partitions") },
-		{ "the length of id_from", o->id_from != NULL ? (int64_t) strlen(o->id_from) : 0,
-		    row_of(relmq__consumer_queue_keys, "id_from") },
-	};
-	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
-		const relmq__config_key *row = options[i].row;
-		if (options[i].value != 0 && (options[i].value < row->min || options[i].value > row->max))
-			return relmq__fail(err, RELMQ_EINVAL, 0, "opts: %s must be %lld to %lld, is %lld",
-			    options[i].name, (long long) row->min, (long long) row->max, (long long) options[i].value);
-	}
-	return RELMQ_OK;
+	c->partitions = count;
+	if (count <= RELMQ__PARTITIONS_MAX)
+		return RELMQ_OK;
+	return relmq__fail(
+	    err, RELMQ_EINVAL, 0, "opts: partitions must be 1 to %d, is %u", RELMQ__PARTITIONS_MAX, count);
 }
 
 static relmq_code read_consumers(relmq_consumer *c, const char *choice, relmq_error *err)
@@ -89,19 +67,28 @@ static relmq_code read_consumers(relmq_consumer *c, const char *choice, relmq_er
 	return RELMQ_OK;
 }
 
+static int64_t clamp_option(const char *name, int64_t given, int64_t max)
+{
+	int64_t used = given < 0 ? 0 : relmq__earlier(given, max);
+	if (used != given)
+		LOG_WARN("consumer", "opts: %s is %lld, so %lld is used: give 0 to %lld", name, (long long) given,
+		    (long long) used, (long long) max);
+	return used;
+}
+
+/* The ranges of the configuration do not apply: programs that were made for 0.1.0 and 0.2.0 exceed them. */
 static void apply_numbers(relmq_consumer *c, const relmq_consumer_opts *o)
 {
 	relmq__consumer_settings *s = &c->settings.consumer;
 	if (o->workers != 0)
 		s->workers = o->workers;
 	if (o->prefetch != 0)
-		s->prefetch = o->prefetch;
+		s->prefetch = clamp_option("prefetch", o->prefetch, RELMQ__PREFETCH_MAX);
 	if (o->batch_max != 0)
 		s->batch_max = o->batch_max;
 	if (o->shutdown_timeout_ms != 0)
-		s->shutdown_timeout_ms = o->shutdown_timeout_ms;
+		s->shutdown_timeout_ms = clamp_option("shutdown_timeout_ms", o->shutdown_timeout_ms, shutdown_max_ms);
 	c->max_attempts = o->max_attempts;
-	c->partitions = o->partitions;
 }
 
 relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *opts, relmq_error *err)
@@ -111,8 +98,6 @@ relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *
 		return relmq__fail(err, RELMQ_EINVAL, 0, "out is NULL");
 	*out = NULL;
 	relmq_code code = read_opts(&o, opts, err);
-	if (code == RELMQ_OK)
-		code = check_ranges(&o, err);
 	if (code != RELMQ_OK)
 		return code;
 	relmq_consumer *c = calloc(1, sizeof(*c));
@@ -123,6 +108,8 @@ relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *
 		code = copy_texts(c, &o, err);
 	if (code == RELMQ_OK)
 		code = read_consumers(c, o.consumers, err);
+	if (code == RELMQ_OK)
+		code = read_partitions(c, o.partitions, err);
 	if (code != RELMQ_OK) {
 		relmq_consumer_close(c);
 		return code;
@@ -141,24 +128,7 @@ static void free_tiers(relmq__dlx_queue *q)
 	q->tier_count = 0;
 }
 
-static bool may_follow(const relmq__dlx_queue *q, const char *tier)
-{
-	const relmq__config_key *range = row_of(relmq__dlx_queue_keys, "tiers")->sub;
-	int64_t ms = relmq__duration_ms(tier);
-	for (size_t i = 0; i < q->tier_count; i++)
-		if (relmq__duration_ms(q->tiers[i]) == ms)
-			return false;
-	return q->tier_count < RELMQ_TIERS_MAX && ms >= range->min && ms <= range->max;
-}
-
-static relmq_code refuse_tiers(relmq_error *err)
-{
-	return relmq__fail(err, RELMQ_ECONFIG, 0,
-	    "retry_tiers: 1 to %d different durations such as 5s, at most 30d each, with commas between;"
-	    " one for native retry",
-	    RELMQ_TIERS_MAX);
-}
-
+/* Unlike in the configuration, the list may be empty, and a delay may be repeated or longer than 30 days. */
 static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq_error *err)
 {
 	free_tiers(q);
@@ -170,15 +140,18 @@ static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq_error
 		char *tier = strndup(text, n);
 		if (tier == NULL)
 			return relmq__fail_nomem(err);
-		if (!may_follow(q, tier)) {
+		if (q->tier_count == RELMQ_TIERS_MAX || relmq__duration_ms(tier) <= 0) {
 			free(tier);
-			return refuse_tiers(err);
+			return relmq__fail(err, RELMQ_ECONFIG, 0,
+			    "retry_tiers: at most %d durations such as 5s, with commas between", RELMQ_TIERS_MAX);
 		}
 		q->tiers[q->tier_count++] = tier;
 		text += text[n] == ',' ? n + 1 : n;
 	}
-	return q->tier_count == 1 || (q->tier_count > 1 && q->retry != RELMQ__RETRY_NATIVE) ? RELMQ_OK
-	                                                                                    : refuse_tiers(err);
+	if (q->tier_count > 1 && q->retry == RELMQ__RETRY_NATIVE)
+		LOG_WARN("consumer",
+		    "opts: queue %s has retry \"native\", which has one delay: name one in retry_tiers", q->queue);
+	return RELMQ_OK;
 }
 
 /* One more element at the end of an array that the settings own. */

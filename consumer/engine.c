@@ -15,15 +15,12 @@
 #include "consumer/worker/worker.h"
 #include "program/sigpipe.h"
 
-enum {
-	PREFETCH_MAX = 2000, /* without `concurrency` */
-	/* For each call: its message, later ones of its key, and those whose ack waits for an earlier one. */
-	PREFETCH_FACTOR = 4
-};
+/* For each call: its message, later ones of its key, and those whose ack waits for an earlier one. */
+enum { PREFETCH_FACTOR = 4 };
 
 static size_t prefetch_of(const relmq__consumer_settings *s, size_t concurrency)
 {
-	size_t usual = (size_t) relmq__earlier(2 * s->workers * s->batch_max, PREFETCH_MAX);
+	size_t usual = (size_t) relmq__earlier(2 * s->workers * s->batch_max, RELMQ__PREFETCH_MAX);
 	if (s->prefetch != 0)
 		return (size_t) s->prefetch;
 	return usual > PREFETCH_FACTOR * concurrency ? usual : PREFETCH_FACTOR * concurrency;

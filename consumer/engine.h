@@ -5,6 +5,8 @@
 
 #include "consumer/shared.h"
 
+enum { RELMQ__PREFETCH_MAX = 2000 }; /* without `concurrency` */
+
 /** Run until relmq__engine_stop(). settings, queues and queue_count are set; the rest is zero.
  *  After RELMQ_ETIMEDOUT threads still run handlers: the process must end, nothing may be freed. */
 RELMQ_CHECK relmq_code relmq__engine_run(relmq__engine *e, relmq_error *err);

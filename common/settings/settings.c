@@ -322,7 +322,8 @@ static int64_t ladder_ms(const relmq__dlx_queue *d, int64_t max_attempts)
 		int64_t wait = relmq__duration_ms(d->tiers[i]);
 		longest = wait > longest ? wait : longest;
 	}
-	return longest * (max_attempts - 1);
+	/* The options of relmq/consumer.h have no upper bounds. */
+	return relmq__earlier(longest, INT64_MAX / 2 / max_attempts) * (max_attempts - 1);
 }
 
 relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq_error *err)

@@ -73,9 +73,9 @@ static void describe_tier(part *a, const char *queue, const char *tier)
 /* With "returned" only a nacked message waits. The prefetched messages of a stopped consumer keep their place. */
 static void add_retry(part *a, const relmq__dlx_queue *q)
 {
-	int64_t wait_ms = relmq__duration_ms(q->tiers[0]);
-	if (q->retry != RELMQ__RETRY_NATIVE)
+	if (q->retry != RELMQ__RETRY_NATIVE || q->tier_count == 0)
 		return;
+	int64_t wait_ms = relmq__duration_ms(q->tiers[0]);
 	add_text(a, "x-delayed-retry-type", "returned");
 	add_int(a, "x-delayed-retry-min", wait_ms);
 	add_int(a, "x-delayed-retry-max", wait_ms);

@@ -118,7 +118,9 @@ typedef struct relmq_consumer_opts {
  * TLS verifies the chain and the host name against cacertfile, or else against the system's authorities. certfile and
  * keyfile name the client's certificate and key. verify=verify_none turns the verification off.
  *
- * Each option has the range of its key in the configuration, such as 1 to 64 workers.
+ * Of the options, only `partitions` must lie in the range of its key in the configuration. A `prefetch` above 2000
+ * counts as 2000, and a negative `shutdown_timeout_ms` as no wait; the log has a warning for each. `retry_tiers` may
+ * repeat a delay, and with "" a failed message is parked at once.
  *
  * @retval RELMQ_EINVAL, RELMQ_ENOMEM, RELMQ_ECONFIG
  */
