@@ -226,6 +226,7 @@ static relmq_code check_consumer(relmq__consumer_settings *c, const char *file, 
 {
 	relmq_code rc = RELMQ_OK;
 	for (size_t i = 0; rc == RELMQ_OK && i < c->queue_count; i++) {
+		c->queues[i].handler.unbatched = c->batch_max == 1;
 		rc = check_handler(&c->queues[i].handler, i, file, err);
 		if (rc == RELMQ_OK && c->queues[i].handler.kind == RELMQ__HANDLER_EXEC)
 			rc = place_command(c->queues[i].handler.command, &c->queues[i].handler.directory, file, err);

@@ -91,6 +91,7 @@ typedef struct relmq__handler_settings {
 	size_t when_count;
 	char *type_from; /* sql: NULL or "": nowhere */
 	int missing;     /* sql: relmq__missing        */
+	bool unbatched;  /* sql: batch_max is 1, so a statement may have an effect that no rollback undoes */
 	char *path;      /* plugin: shared object     */
 	char *argument;  /* plugin: handed to open()  */
 	char *url;       /* http                      */

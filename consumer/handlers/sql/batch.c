@@ -311,7 +311,7 @@ static void add_clock_guard(batch *b, step s)
  * So do those of a message that has failed before. */
 static bool must_go_stepwise(const batch *b, const relmq__sql_set *set)
 {
-	return b->db->together.refused ||
+	return b->db->together.refused || set->stepwise ||
 	    (set->may_end && (set->trust != RELMQ__SQL_KEEPS || b->ds[b->added]->isolated));
 }
 

@@ -24,6 +24,7 @@ typedef struct relmq__sql_set {
 	bool reads_json; /* some statement reads the payload as JSON */
 	bool shared;     /* a single INSERT that can serve many messages */
 	bool may_end;    /* some statement may end the transaction */
+	bool stepwise;   /* no statement may run behind a required change that is missing */
 	_Atomic relmq__sql_trust trust;
 } relmq__sql_set;
 

@@ -20,7 +20,7 @@ typedef struct sql_handler {
 	relmq__handler base;
 	statements *sets; /* the set for all other types comes last */
 	size_t count;
-	bool strict;
+	bool strict, unbatched;
 	atomic_bool quick; /* the messages of the last batch were */
 	relmq__identity type_from;
 } sql_handler;
@@ -126,6 +126,7 @@ static relmq_code add_set(
 			return fail_statement(s, s->count, &why, err);
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
 		s->may_end = s->may_end || s->all[s->count].may_end;
+		s->stepwise = s->stepwise || (h->unbatched && s->all[s->count].must_change && s->count + 1 < count);
 	}
 	h->base.calls_procedures = h->base.calls_procedures || s->may_end;
 	/* A merged INSERT has one count, in which an updated row (two) hides an unchanged one. */
@@ -157,6 +158,7 @@ relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_se
 	if (h == NULL)
 		return relmq__fail_nomem(err);
 	h->strict = settings->missing == RELMQ__MISSING_REJECT;
+	h->unbatched = settings->unbatched;
 	if (settings->type_from != NULL)
 		code = relmq__identity_parse_type(&h->type_from, settings->type_from, err);
 	for (size_t i = 0; i < settings->when_count && code == RELMQ_OK; i++) {

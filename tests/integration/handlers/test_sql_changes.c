@@ -68,6 +68,24 @@ Test(sql_changes, each_message_of_a_batch_has_its_own_count)
 	relmq__handler_close(h);
 }
 
+Test(sql_changes, without_batches_a_message_stops_before_what_no_rollback_undoes)
+{
+	char check[] = "UPDATE t SET v = :payload", effect[] = "INSERT INTO journal VALUES (ROW_COUNT())";
+	relmq__statement statements[] = { { check, RELMQ__CHANGES_REQUIRED }, { effect, RELMQ__CHANGES_ANY } };
+	const relmq__handler_settings s = { .statements = statements, .statement_count = 2, .unbatched = true };
+	relmq__handler *h = NULL;
+	relmq_delivery *d = deliver("m", "{}", BYTES("b"));
+	run_sql("CREATE TEMPORARY TABLE journal (changed INT PRIMARY KEY) ENGINE = MyISAM");
+	cr_assert_eq(relmq__handler_sql_open(&h, &s, &err), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_REJECT);
+	cr_expect_eq(number("SELECT COUNT(*) FROM journal"), 0);
+	run_sql("INSERT INTO t (n, v) VALUES (1, 'a')");
+	cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_DONE, "%s", d->reason);
+	cr_expect_eq(number("SELECT MIN(changed) FROM journal"), 1);
+	relmq__delivery_free(d);
+	relmq__handler_close(h);
+}
+
 Test(sql_changes, statements_without_a_count_are_refused)
 {
 	static const struct {
