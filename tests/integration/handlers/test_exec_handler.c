@@ -37,7 +37,7 @@ static const struct {
 	{ "line:[]", "the handler wrote what is no answer: []" },
 	{ "line:{\"id\":\"x\",\"verdict\":\"done\"}",
 	    "the handler answered for a message that it was not given: {\"id\":\"x\"" },
-	{ "line:{\"id\":\"bad-9\"}", "the handler's answer makes no sense: its verdict must be" },
+	{ "undecided", "the handler's answer makes no sense: its verdict must be" },
 	{ "half:{\"id\":\"ba", "the handler gave no answer within 3000 ms, but the beginning of one: {\"id\":\"ba" },
 	{ "half:", "the handler gave no answer within 3000 ms" },
 };
@@ -77,8 +77,9 @@ Test(exec_handler, a_fault_costs_the_others_nothing)
 		put(&e, e.queue, &(note){ .id = id, .order = faults[i].order }, 1);
 	}
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(60000, env_ready(&e, parked(&e)) == FAULTS && inbox_done(&e) == ALL);
+	EVENTUALLY(60000, env_ready(&e, parked(&e)) + inbox_done(&e) >= FAULTS + ALL);
 	consumer_stop(&p);
+	cr_assert_eq(env_ready(&e, parked(&e)), FAULTS, "%lld good messages took effect", (long long) inbox_done(&e));
 	expect_parked();
 	cr_expect_eq(consumer_total(&p, "effects"), ALL);
 	record r = record_read(&e);
@@ -107,7 +108,7 @@ Test(exec_handler, a_child_that_exits_before_reading_costs_no_attempt)
 	(void) snprintf(gate, sizeof(gate), "%s/%s.gate", e.dir, e.name);
 	(void) snprintf(handler, sizeof(handler),
 	    "{\"kind\":\"exec\",\"command\":[\"sh\",\"-c\",\"test -e %s || { echo closed >&2; exit 4; }; exec "
-	    "python3 %s/tests/support/handlers/exec_handler.py %s/%s.record\"]}",
+	    "/usr/bin/python3 %s/tests/support/handlers/exec_handler.py %s/%s.record\"]}",
 	    gate, RELMQ_SOURCE_DIR, e.dir, e.name);
 	consumer_config(&e, &(setup){ .queue = "\"max_attempts\":1", .handler = handler });
 	put_numbered(&e, e.queue, 1, 20, 5, NULL);

@@ -1,14 +1,15 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A handler for tests that does what messages tell it: exec_handler.py RECORD [reverse] [stubborn]
 
 RECORD gets a line "ID ATTEMPT LENGTH CRC32" for each message that is begun, and "pid PID" first.
 reverse answers the last of what was there at once first; stubborn cares neither for the end of its
 input nor for SIGTERM. The header x-test-verdict says what to do; without it the answer is done:
   retry, reject     that verdict, with a reason; error is retry
+  undecided         an answer without a verdict
   until:N           retry while the attempt is below N, then done
   sleep:MS          wait, done
   exit:N, signal:N  end
-  line:TEXT         write that instead of an answer, with its line end
+  line:TEXT         write that instead of an answer, with its line end, and nothing more
   half:TEXT         write that and nothing more
   endless           write a line that does not end
   deep              an answer with a hundred thousand brackets in it
@@ -74,6 +75,8 @@ def answer(message):
         word = "retry"
     if word in ("retry", "reject"):
         said.update(verdict=word, reason="told to " + word)
+    if word == "undecided":
+        del said["verdict"]
     if word == "reply":
         said["reply"] = json.loads(argument)
     if word == "emit":

@@ -18,7 +18,8 @@ void exec_handler(const env *e, char *out, size_t size, const char *how)
 {
 	(void) remove(record_path(e));
 	(void) snprintf(out, size,
-	    "{\"kind\":\"exec\",\"command\":[\"python3\",\"%s/tests/support/handlers/exec_handler.py\",\"%s\"%s]}",
+	    "{\"kind\":\"exec\",\"command\":"
+	    "[\"/usr/bin/python3\",\"%s/tests/support/handlers/exec_handler.py\",\"%s\"%s]}",
 	    RELMQ_SOURCE_DIR, record_path(e), how);
 }
 
