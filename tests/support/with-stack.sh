@@ -46,6 +46,9 @@ set -a
 # shellcheck source=/dev/null
 . "$dir/env"
 set +a
+# libmysqlclient reads the system's file of authorities for each session, which takes 30 ms. This file is short, and its
+# authority has signed no server's certificate.
+[[ ! -s $dir/programs ]] || export SSL_CERT_FILE=$dir/tls/other-ca.pem
 : >"$dir/spoiled"
 STATE_DIRECTORY=$dir/run RELMQ_STACK_DIR=$dir "$@" 8>&- || {
 	status=$?

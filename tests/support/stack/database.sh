@@ -40,6 +40,8 @@ write_db_files() {
 	if [[ ${RELMQ_STACK_SYNC:-yes} == no ]]; then # through the page cache, and no file for each table
 		printf '%s\n' 'loose-innodb-flush-method = fsync' 'loose-innodb-log-file-buffering = 1' \
 			'loose-innodb-file-per-table = 0' >>"$run/my.cnf"
+		# MySQL hands each commit and each COUNT(*) to further threads, which pays only with idle processors.
+		printf 'loose-innodb-%s\n' 'log-writer-threads = 0' 'parallel-read-threads = 1' >>"$run/my.cnf"
 	fi
 	printf '%s\n' "${RELMQ_STACK_DB_OPTIONS:-}" >>"$run/my.cnf"
 	# The client uses the socket. With TLS on, MariaDB's client would take 0.1 s to load the system's certificates.
