@@ -110,13 +110,15 @@ static bool start_bound(bound *b, pthread_t *thread)
 	return started;
 }
 
+/* Over TCP the library also encrypts unasked, if the server can. Then the library's own time-outs for the connection
+ * and the greeting go first, so that an error speaks of TLS only when it must. */
 bool relmq__db_connect(
     MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded)
 {
 	pthread_t thread;
-	bound b = { .mysql = mysql, .ms = s->connect_timeout_ms };
+	bound b = { .mysql = mysql, .ms = s->connect_timeout_ms * (s->tls.enabled ? 1 : 3) };
 	*bounded = false;
-	if (!s->tls.enabled || !start_bound(&b, &thread))
+	if ((!s->tls.enabled && host == NULL) || !start_bound(&b, &thread))
 		return connect_at_once(mysql, s, password, host, port);
 	bool connected = connect_at_once(mysql, s, password, host, port);
 	(void) close(b.ends[1]);

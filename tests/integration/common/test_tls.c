@@ -278,6 +278,23 @@ Test(tls, a_handshake_that_never_ends_is_bounded)
 	gate_stop(&db);
 }
 
+/* Oracle's library begins a handshake also when the settings ask for no TLS. */
+Test(tls, a_handshake_that_nobody_asked_for_is_bounded)
+{
+	gate db;
+	relmq_error err = RELMQ_ERROR_INIT;
+	gate_start(&db, e.settings.mysql.port);
+	gate_set(&db, true);
+	gate_misbehave(&db, GATE_DEAF);
+	e.settings.mysql.port = db.port;
+	e.settings.mysql.tls.enabled = false;
+	e.settings.mysql.connect_timeout_ms = 1000;
+	int64_t began = now_ms();
+	cr_expect_eq(try_db(&err), RELMQ_EDB);
+	cr_expect_lt(now_ms() - began, 8000, "%s", err.text); /* after 10 s the server itself hangs up */
+	gate_stop(&db);
+}
+
 /* The peer stops reading during a large send. The watchdog ends the send, with or without TLS. A write to the closed
  * socket must not kill the process, although SIGPIPE is not ignored here. */
 static int publish_until_it_fails(relmq__conn *c, relmq_error *err)
