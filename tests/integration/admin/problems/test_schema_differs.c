@@ -112,6 +112,7 @@ Test(schema_differs, what_a_copy_can_lose_is_named_and_mended)
 		{ COPY_OF("relmq_problem"), "relmq_problem", "is_open without its formula" },
 	};
 	outbox_row(&e, "kept", e.queue, "business_key", "'a'");
+	env_sql(&e, "ALTER TABLE message_outbox FORCE"); /* at the first ALTER, MySQL 8 respells msg_id's default */
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		char *whole = definitions();
 		run_script(cases[i].script);
