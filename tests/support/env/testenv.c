@@ -29,6 +29,11 @@ void pause_ms(int ms)
 	(void) poll(NULL, 0, ms);
 }
 
+void pause_in_wait(int64_t since_ms)
+{
+	pause_ms((int) relmq__earlier(10 + (now_ms() - since_ms) / 20, 100));
+}
+
 static const char *variable(const char *name)
 {
 	const char *value = getenv(name);

@@ -116,15 +116,18 @@ void env_message_limit(int bytes);
 enum { MEMORY_IS_ITS_OWN = RELMQ_TEST_SLOWER == 1 };
 
 int64_t now_ms(void);
-void pause_ms(int ms); /* only between two checks of a condition */
+void pause_ms(int ms);
+/** A look at a condition may cost a query or a process, so the pause grows from 10 to 100 ms in a long wait. */
+void pause_in_wait(int64_t since_ms); /* only between two checks of a condition */
 
 /* Polls a condition until it holds, for at most `ms`. A slow build gets several times that (tests/CMakeLists.txt). */
 #define EVENTUALLY(ms, condition)                                                 \
 	do {                                                                      \
-		int64_t end_ms = now_ms() + (int64_t) (ms) *RELMQ_TEST_SLOWER;    \
+		int64_t since_ms_ = now_ms();                                     \
+		int64_t end_ms = since_ms_ + (int64_t) (ms) *RELMQ_TEST_SLOWER;   \
 		bool holds;                                                       \
 		while (!(holds = (condition)) && now_ms() < end_ms)               \
-			pause_ms(10);                                             \
+			pause_in_wait(since_ms_);                                 \
 		cr_assert(holds, "not within %d ms: %s", (int) (ms), #condition); \
 	} while (0)
 

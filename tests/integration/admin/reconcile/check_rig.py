@@ -119,8 +119,8 @@ class Case(unittest.TestCase):
         return self.sql(f"SELECT {columns} FROM message_check ORDER BY id")
 
     def until(self, read):
-        deadline = time.monotonic() + SOON_S
+        began = time.monotonic()
         while not (seen := read()):
-            self.assertLess(time.monotonic(), deadline, "the condition did not come true")
-            time.sleep(0.01)
+            self.assertLess(waited := time.monotonic() - began, SOON_S, "the condition did not come true")
+            time.sleep(min(0.01 + waited / 10, 0.25))  # a look may start a process
         return seen

@@ -38,10 +38,10 @@ class Case(unittest.TestCase):
         self.file.write_text(json.dumps(self.config))
 
     def until(self, read):
-        deadline = time.monotonic() + SOON_S
+        began = time.monotonic()
         while not (seen := read()):
-            self.assertLess(time.monotonic(), deadline, "the condition did not come true")
-            time.sleep(0.05)
+            self.assertLess(waited := time.monotonic() - began, SOON_S, "the condition did not come true")
+            time.sleep(min(0.05 + waited / 10, 0.25))  # a look may start a process
         return seen
 
     def call(self, program, *arguments, status=0):

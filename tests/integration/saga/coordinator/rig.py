@@ -102,9 +102,9 @@ class Case(unittest.TestCase):
         return process
 
     def until(self, read, expected=True):
-        deadline = time.monotonic() + SOON_S
-        while (seen := read()) != expected and time.monotonic() < deadline:
-            time.sleep(0.03)
+        began = time.monotonic()
+        while (seen := read()) != expected and (waited := time.monotonic() - began) < SOON_S:
+            time.sleep(min(0.03 + waited / 10, 0.25))  # a look may start a process
         self.assertEqual(seen, expected)
 
     def until_sql(self, query, expected):
