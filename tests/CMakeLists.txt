@@ -17,6 +17,9 @@ set(relmq_test_definitions _GNU_SOURCE RELMQ_TEST_SLOWER=${relmq_slower}
 # Without /proc Criterion finds none of its tests, and calls that a success.
 set(relmq_tested_nothing "Tested: 0 ")
 
+# The optimizer would double the build of the tests. Without it, gcc misjudges the lengths of texts.
+set(relmq_unoptimized -O0 $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
+
 # Each test program links the whole library, and gold does that in a third of the time.
 include(CheckLinkerFlag)
 check_linker_flag(C -fuse-ld=gold relmq_has_gold)

@@ -3,8 +3,7 @@
 set(stack ${PROJECT_BINARY_DIR}/stack)
 set(support ${PROJECT_SOURCE_DIR}/tests/support)
 
-# These programs mostly wait, and the optimizer doubles their build. Without it, gcc misjudges the lengths of texts.
-add_compile_options(-O0 $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
+add_compile_options(${relmq_unoptimized})
 
 add_library(relmq_testenv OBJECT ${support}/env/testenv.c ${support}/env/testproc.c
     ${support}/outbox/testoutbox.c ${support}/fakes/testgate.c ${support}/consumer/testhold.c

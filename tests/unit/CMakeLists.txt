@@ -1,5 +1,6 @@
 # Unit tests: no server, and no port but that of a scripted peer in the same process.
 # One program a file.
+add_compile_options(${relmq_unoptimized})
 math(EXPR timeout "60 * ${relmq_slower}")
 function(relmq_unit_test name)
   relmq_test_program(test_${name} ${CMAKE_CURRENT_LIST_DIR}/test_${name}.c ${ARGN})
