@@ -80,7 +80,9 @@ preferred() { # PACKAGE|PACKAGE...
 }
 
 apt_get() {
-	"${as_root[@]}" env DEBIAN_FRONTEND=noninteractive LC_ALL=C apt-get --no-install-recommends "$@" </dev/null
+	local options=(--no-install-recommends)
+	[[ ${CI:-} != true ]] || options+=(-o Dpkg::Options::=--force-unsafe-io) # does not wait for the disk
+	"${as_root[@]}" env DEBIAN_FRONTEND=noninteractive LC_ALL=C apt-get "${options[@]}" "$@" </dev/null
 }
 
 # With what the packages pull in: their number, and the megabytes on disk.
