@@ -2,7 +2,7 @@
 
 import re
 
-from rig import BUILD, HERE, PROGRAMS, VERSION, Case, doc
+from rig import BUILD, HERE, LIBRARY_NEEDS, PROGRAMS, VERSION, Case, doc
 
 
 class Installed(Case):
@@ -51,7 +51,9 @@ class Installed(Case):
             self.assertIn(VERSION, self.call(self.prefix / "bin" / program, "--version"))
         dynamic = self.call("readelf", "-d", library)
         self.assertIn("soname: [librelmq.so.0]", dynamic)
-        self.assertNotRegex(dynamic, "curl|microhttpd|RUNPATH")
+        self.assertNotRegex(dynamic, "curl|microhttpd")
+        asked_for = re.findall(r"-rpath,(\S+)", self.call("pkg-config", "--libs", *LIBRARY_NEEDS))
+        self.assertEqual(re.findall(r"RUNPATH.*\[(.*)\]", dynamic), asked_for, "relmq adds no run path of its own")
         symbols = re.findall(r" \w (\S+)", self.call("nm", "-g", "--defined-only", self.libdir / "librelmq.a"))
         self.assertIn("relmq_version", symbols)
         self.assertEqual([name for name in symbols if not name.startswith("relmq_")], [])
