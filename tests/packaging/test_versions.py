@@ -102,8 +102,8 @@ class Versions(unittest.TestCase):
         def version(*words):
             return self.clone.call("packaging/package.sh", "--print-version", *words)
 
-        versions = [version("--commit", "d681088"), version("--commit", "b3bc83a"), version()]
-        self.assertEqual(versions, ["0.1.0", "0.2.0", VERSION])
+        versions = [version("--commit", commit) for commit in ("d681088", "b3bc83a", "79f4b5a")] + [version()]
+        self.assertEqual(versions, ["0.1.0", "0.2.0", "0.3.0", VERSION])
         for change in ((self.clone.path / "one").touch, (self.clone.path / "two").touch,
                        lambda: self.set_version(NEXT_PATCH)):
             change()
