@@ -16,11 +16,14 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import pymysql
+
 ENV = os.environ
 SOURCE = Path(ENV["RELEASED_DIR"]) / "source"
 OLD = Path(ENV["RELEASED_DIR"]) / "build"
 NEW = Path(ENV["TODAY_PROGRAMS"])
-FIRST = ENV["RELEASED_VERSION"] == "0.1.0"
+VERSION = tuple(map(int, ENV["RELEASED_VERSION"].split(".")))
+FIRST = VERSION == (0, 1, 0)
 SOON_S = 40
 # Members that differ from one call to the next. A trace's `now` has ages in its text.
 TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count|\bnow\.\d+\.text$"
@@ -108,11 +111,22 @@ class Case(unittest.TestCase):
     def migrate(self, programs: Path) -> None:
         self.call(programs / "relmq", "migrate", "--config", "owner.json")
 
+    def session(self, database: str = "") -> pymysql.Connection:
+        """The administrator's. Values come as bytes."""
+        return pymysql.connect(
+            unix_socket=ENV["RELMQ_MYSQL_SOCKET"], user=ENV["RELMQ_MYSQL_ADMIN_USER"],
+            password=ENV["RELMQ_MYSQL_ADMIN_PASSWORD"], database=database or self.name, autocommit=True,
+            use_unicode=False, conv=pymysql.converters.encoders, read_timeout=SOON_S,
+            client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS)
+
     def sql(self, script: str, database: str = "") -> str:
-        return subprocess.run(
-            [ENV["STACK_SCRIPT"], "sql", ENV["RELMQ_STACK_DIR"], "-BNr", "--default-character-set=utf8mb4",
-             database or self.name], input=script, stdout=subprocess.PIPE, encoding="utf-8", check=True,
-            timeout=SOON_S).stdout.strip().replace("\t", " ")
+        """The rows of all statements, one a line."""
+        with self.session(database) as session, session.cursor() as cursor:
+            cursor.execute(script)
+            rows = list(cursor)
+            while cursor.nextset():
+                rows += cursor
+        return b"\n".join(b" ".join(b"NULL" if cell is None else cell for cell in row) for row in rows).decode().strip()
 
     def send(self, queue: str, msg_id: str, payload: str = "{}", key: str = "") -> None:
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, payload)"
@@ -132,6 +146,23 @@ class Case(unittest.TestCase):
         self.addCleanup(process.kill)
         return process
 
+    def start_until(self, line: str, *command: str | Path) -> subprocess.Popen:
+        """Returns when the log has that text. The process's `log` is what it has written by then."""
+        log = self.enterContext(tempfile.NamedTemporaryFile(dir=self.folder))
+        process = self.start(*command, stderr=log)
+        self.until(lambda: line in (text := Path(log.name).read_text()) or text, True)
+        process.log = Path(log.name).read_text()
+        return process
+
+    def compile(self, include: str | Path, *words: str | Path) -> None:
+        mysql = self.call("pkg-config", "--cflags", ENV["MYSQL_PACKAGE"]).split()
+        self.call("cc", "-Wall", "-Werror", f"-I{include}", *mysql, *words)
+
+    def link(self, name: str) -> None:
+        """Builds a program of this folder for the release."""
+        source = Path(__file__).resolve().with_name(f"{name}.c")
+        self.compile(SOURCE / "include", source, f"-L{OLD}", "-lrelmq", "-pthread", "-o", name)
+
     def daemons(self, programs: Path) -> list[subprocess.Popen]:
         return [self.start(programs / name) for name in ("relmq-publisher", "relmq-consumer")]
 
@@ -140,6 +171,11 @@ class Case(unittest.TestCase):
             self.assertIsNone(process.poll(), f"{process.args} ended by itself")
             process.terminate()
             self.assertEqual(process.wait(SOON_S), 0, process.args)
+
+    def kill(self, process: subprocess.Popen) -> None:
+        self.assertIsNone(process.poll(), f"{process.args} ended by itself")
+        process.kill()
+        process.wait()
 
     def until(self, read: Callable[[], Any], expected: Any) -> None:
         deadline = time.monotonic() + SOON_S
@@ -152,6 +188,10 @@ class Case(unittest.TestCase):
 
     def parked(self) -> int:
         return len(self.call(OLD / "relmq-dlx", "export").splitlines())
+
+    def problems(self, programs: Path, *words: str) -> set[str]:
+        status = json.loads(self.call(programs / "relmq", "status", "--json", *words))
+        return {problem["name"] for problem in status["problems"]}
 
     def expect_superset(self, old: Any, new: Any, varying: str = "$^") -> None:
         """Each member of `old` is in `new`, with the same value unless its path matches `varying`."""

@@ -4,7 +4,7 @@ import json
 import re
 from pathlib import Path
 
-from rig import ENV, FIRST, NEW, OLD, SOURCE, Case
+from rig import ENV, FIRST, NEW, OLD, SOURCE, VERSION, Case
 
 PROGRAMS = ("relmq", "relmq-dlx", "relmq-publisher", "relmq-consumer")
 COMMON = ("--help", "--version", "--help-config", "--show-config", "--config relmq.json --check-config")
@@ -70,7 +70,16 @@ if not FIRST:
 apply.sh --consumer-timeout 2h --help
 verify.sh --config relmq.json --longest-handler 1m"""
     ELSEWHERE = " ".join(Path(__file__).with_name(f"test_{name}.py").read_text()
-                         for name in ("checks", "sagas", "upgrade", "watching"))
+                         for name in ("checks", "sagas", "upgrade", "watching", "adopted", "actions", "variables"))
+if VERSION >= (0, 3):
+    LOOKING += """
+0 relmq setup --print sql --from-nothing
+0 relmq setup --print definitions --rabbitmq 4.1 --nodes 3
+0 relmq-dlx list --json --queue=work"""
+    SCRIPTS += """
+apply.sh --dry-run --vhost {vhost} --partitions 2 work
+provision.sh --dry-run --passwords . --vhost {vhost} --partitions 2 work
+migrate-to-quorum.sh --dry-run --vhost {vhost} --stopped --consumers one work"""
 
 
 def flags(text):

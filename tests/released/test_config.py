@@ -4,7 +4,7 @@ import copy
 import json
 import re
 
-from rig import ENV, FIRST, NEW, OLD, Case, leaves
+from rig import ENV, FIRST, NEW, OLD, VERSION, Case, leaves
 
 TLS = {"verify": True} | {key: f"{ENV['RELMQ_TLS_DIR']}/{file}" for key, file in
                           (("ca_file", "ca.pem"), ("cert_file", "client.pem"), ("key_file", "client.key"))}
@@ -49,6 +49,13 @@ if not FIRST:
                       | {"time_zone": "+08:00", "repair": {"sql": REPAIR, "extra_sql": REPAIR, "repeatable": True}}],
            "reconcile": {"spill_directory": "/tmp", "servers": [{"name": "other", "mysql": server}]}}
           for server in (SERVER | {"database": "d"}, {"host": "::1", "socket": "socket"})),
+    ]
+if VERSION >= (0, 3):
+    WRITTEN += [
+        {"consumer": {"queues": [{"queue": "q", "concurrency": 10000,
+                                  "handler": HANDLERS[2] | {"cloudevents_source": "/shop"}}]},
+         "alerts": {"secret_file": "owner.password"}, "probes": {"host": "::1"},
+         "serve": {"actions": True, "password_file": "owner.password", "user_header": "X-User"}},
     ]
 
 

@@ -8,7 +8,7 @@ import sqlite3
 import subprocess
 from pathlib import Path
 
-from rig import ENV, FIRST, NEW, OLD, SOURCE, Case, blocks
+from rig import ENV, FIRST, NEW, OLD, SOURCE, VERSION, Case, blocks
 
 
 class Examples(Case):
@@ -32,9 +32,10 @@ class Examples(Case):
         for server in ("mysql", "rabbitmq"):
             (self.folder / f"{server}.password").write_text(self.env.pop(f"RELMQ_{server.upper()}_PASSWORD"))
         readme = (SOURCE / "README.md").read_text()
-        tables, message = blocks("README.md", "sql") or re.findall(r"<<'SQL'\n(.*?)^SQL", readme, re.M | re.S)
+        tables, message = re.findall(r"<<'SQL'\n(.*?)^SQL", readme, re.M | re.S) or blocks("README.md", "sql")
         config, = blocks("README.md", "json")[:1] or re.findall(r"<<JSON\n(.*?)^JSON", readme, re.M | re.S)
         self.sql(tables)
+        config = config.replace("$MANAGEMENT_PORT", ENV["RELMQ_MGMT_PORT"])
         self.call(SOURCE / "rabbit-policies/apply.sh", "--vhost", self.name, "orders")
         self.serve(json.loads(re.sub(r"\$\w+_PORT", "0", config)))
         self.call(Path(ENV["TODAY_POLICIES"]) / "verify.sh", "--vhost", self.name, "orders")
@@ -45,7 +46,7 @@ class Examples(Case):
         (self.folder / "build").mkdir()
         (self.folder / "build/order.json").write_text('{"order_id": 4712}')
         lines = re.findall(r"^ *(relmq (?:status(?! --problems)|outbox|trace)[^#\n]*|relmq-dlx [^#\n]*)", readme, re.M)
-        self.assertEqual(len(lines), 6 if FIRST else 7)
+        self.assertEqual(len(lines), 7 if VERSION == (0, 2, 0) else 6)
         for program, *words in map(str.split, lines):
             self.call(NEW / program, *words)
 
@@ -59,7 +60,8 @@ class Examples(Case):
             pages = ("HELD_KEYS", "RETRIES", "monitoring/ALERTS", "checks/REPAIR")
             operating = [block for page in pages for block in blocks(f"docs/{page}.md", "sql")]
         self.assertEqual(len(operating), 6 if FIRST else 4)
-        self.sql("\n".join(operating + blocks("docs/WRITING.md", "sql") + blocks("docs/INBOX.md", "sql")))
+        for script in operating + blocks("docs/WRITING.md", "sql") + blocks("docs/INBOX.md", "sql"):
+            self.sql(script.replace("(?, ?)", "('name', 'id')").replace("'service'@", f"'{self.name}'@"))
 
     def test_sql(self):
         self.copy("sql")

@@ -25,10 +25,6 @@ def layout():
 
 
 class Headers(Case):
-    def compile(self, include, *words):
-        mysql = self.call("pkg-config", "--cflags", ENV["MYSQL_PACKAGE"]).split()
-        self.call("cc", "-Wall", "-Werror", f"-I{include}", *mysql, *words)
-
     def exports(self, file):
         return set(re.findall(r" (relmq_\w+)", self.call("nm", "-D", "--defined-only", file)))
 
@@ -54,8 +50,7 @@ class Headers(Case):
         self.compile(ENV["TODAY_INCLUDE"], "-fsyntax-only", *SOURCE.glob("examples/*/*.c"))
 
     def test_embedded_relay_and_consumer(self):
-        source = Path(__file__).resolve().with_name("embedded.c")
-        self.compile(SOURCE / "include", source, f"-L{OLD}", "-lrelmq", "-pthread", "-o", "embedded")
+        self.link("embedded")
         self.assertIn(f"{ENV['TODAY_LIBRARY']}/librelmq.so.0", self.call("ldd", "embedded"))
         self.configure({"dlx": {"queues": [{"queue": "work"}]}})
         self.migrate(OLD)

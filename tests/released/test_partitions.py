@@ -3,70 +3,21 @@ doubled, and each key stays in order unless that consumer becomes active while p
 
 import json
 import signal
-import tempfile
-from pathlib import Path
 
-from rig import FIRST, NEW, OLD, Case, manage
-
-KEYS = 12
-EFFECT = "INSERT INTO effects (business_key, n, who) VALUES (:business_key, :payload.n, '{}')"
+from partitioned import KEYS, Partitioned
+from rig import FIRST, NEW, OLD, manage
 
 
-class Beside(Case):
+class Beside(Partitioned):
     def setUp(self):
         super().setUp()
-        self.written = 0
-        self.configure({"consumer": {"queues": [self.queue("old")]}})
-        self.migrate(NEW)
-        self.sql("CREATE TABLE effects (id SERIAL, business_key VARCHAR(9), n INT, who VARCHAR(9))")
-        self.call(OLD / "relmq-dlx", "declare")
-        self.start(NEW / "relmq-publisher")
-
-    def queue(self, who, **keys):
-        return {"queue": "work", "handler": {"kind": "sql", "statements": [EFFECT.format(who)]}} | keys
-
-    def join(self, *command):
-        """The broker activates the consumers in the order in which they have joined."""
-        log = self.enterContext(tempfile.NamedTemporaryFile(dir=self.folder))
-        process = self.start(*command, stderr=log)
-        self.until(lambda: "consuming 1 queue" in Path(log.name).read_text(), True)
-        return process
+        self.prepare(NEW)
 
     def old(self):
         return self.join(OLD / "relmq-consumer")
 
     def new(self, partitions):
-        config = json.loads((self.folder / "relmq.json").read_text())
-        config["consumer"] = {"report_interval": "500ms", "queues": [self.queue("new", partitions=partitions)]}
-        (self.folder / f"new-{partitions}.json").write_text(json.dumps(config))
-        return self.join(NEW / "relmq-consumer", "--config", f"new-{partitions}.json")
-
-    def until_layout(self, count, wanted=None):
-        self.until_sql("SELECT COALESCE(MAX(partitions), 1), COALESCE(MAX(wanted), 1) FROM relmq_layout",
-                       f"{count} {wanted or count}")
-
-    def write(self):
-        """Five messages for each key, which are in the broker on return."""
-        numbers = range(self.written, self.written + 5 * KEYS)
-        self.written = numbers.stop
-        self.sql("INSERT INTO message_outbox (routing_key, business_key, payload) VALUES "
-                 + ", ".join(f"('work', 'key-{n % KEYS}', '{{\"n\": {n}}}')" for n in numbers))
-        self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
-
-    def until_handled(self):
-        self.until_sql("SELECT COUNT(*), COUNT(DISTINCT n) FROM effects", f"{self.written} {self.written}")
-
-    def handled_by(self, who):
-        """New messages take effect once and in order, and all in that version."""
-        first = self.written
-        self.write()
-        self.until_handled()
-        self.assertEqual(self.sql(f"SELECT DISTINCT who FROM effects WHERE n >= {first}"), who)
-        self.assertEqual(self.late(), 0)
-
-    def late(self):
-        return int(self.sql("SELECT COUNT(*) FROM effects a JOIN effects b USING (business_key)"
-                            " WHERE a.id < b.id AND a.n > b.n"))
+        return self.join(*self.consumer(NEW, partitions))
 
     def test_it_is_active_while_the_others_want_partitions(self):
         old = self.old()

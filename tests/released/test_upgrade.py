@@ -82,7 +82,7 @@ class Stored(Case):
         self.assertLess(order.index("head"), order.index("follower"))
         self.assertGreater(done[order.index("in-tier")]["attempt"], 1)
         self.assertEqual(done[order.index("exported")]["body"], '"reject"')
-        self.expect_superset(done[order.index("done")], done[order.index("pending")], "id$|body|created")
+        self.expect_superset(done[order.index("done")], done[order.index("pending")], "id$|body|created|called_at")
         self.assertEqual(self.parked(), 0)
 
     def test_is_finished_after_migrate(self):

@@ -4,12 +4,11 @@ import contextlib
 import http.client
 import json
 import re
-import tempfile
-from pathlib import Path
 
-from rig import NEW, OLD, SOON_S, SOURCE, Case, documents
+from rig import ENV, NEW, OLD, SOON_S, SOURCE, VERSION, Case, documents
 
 CHECK = {"name": "c", "grace": "0s", "expected": {"sql": "SELECT 1"}, "found": {"sql": "SELECT 2"}}
+SHARING = {"partitions": 2} if VERSION >= (0, 3) else {}
 SAGA = {"name": "s", "queue": "s", "steps": [{"name": "a", "command": "work", "optional": True}]}
 
 
@@ -18,18 +17,17 @@ class Watching(Case):
         super().setUp()
         self.alerts = self.folder / "alerts"
         self.alerts.touch()
+        self.today = self.call(NEW / "relmq", "--version").split()[1]
         self.configure({
-            "consumer": {"report_interval": "100ms", "queues": [self.gated("work")]}, "sagas": [SAGA],
+            "consumer": {"report_interval": "100ms", "queues": [self.gated("work", **SHARING)]}, "sagas": [SAGA],
             "checks": [CHECK | {"every": "0s"}], "serve": {"port": 0, "cache": "0ms"},
             "alerts": {"interval": "200ms", "after": "0s", "command": ["sh", "-c", "cat >>alerts"]}})
         self.migrate(OLD)
         self.call(OLD / "relmq-dlx", "declare")
 
     def serve(self, programs):
-        log = self.enterContext(tempfile.NamedTemporaryFile(dir=self.folder))
-        process = self.start(programs / "relmq", "serve", stderr=log)
-        self.until(lambda: "listening on" in Path(log.name).read_text(), True)
-        process.port = int(re.search(r"listening on http://127.0.0.1:(\d+)/", Path(log.name).read_text())[1])
+        process = self.start_until("listening on", programs / "relmq", "serve")
+        process.port = int(re.search(r"listening on http://127.0.0.1:(\d+)/", process.log)[1])
         return process
 
     def get(self, serve, path):
@@ -40,7 +38,7 @@ class Watching(Case):
 
     def series(self, serve):
         """The type of each metric, and each series with its labels."""
-        text = self.get(serve, "/metrics")[2].replace(self.call(NEW / "relmq", "--version").split()[1], "0.2.0")
+        text = self.get(serve, "/metrics")[2].replace(self.today, ENV["RELEASED_VERSION"])
         return set(re.findall(r"^# TYPE .*|^relmq_.*(?= )", text, re.M))
 
     def told(self, event):

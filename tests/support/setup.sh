@@ -28,6 +28,7 @@ declare -A group=(
 	[containers]='buildah iproute2 socat'
 	# A test that needs one of these groups has its name as a label.
 	[browser]='chromium chromium-driver python3-selenium python3-pika fonts-wqy-microhei'
+	[chart]='python3-yaml'
 	[galera]='galera-4'
 	[install]='g++'
 	[manual]='man-db bash-completion zsh'

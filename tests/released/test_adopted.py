@@ -1,0 +1,77 @@
+"""The triggers of a table that the release has adopted keep working. Today's `relmq adopt` recognizes them, finishes an
+adoption that was interrupted, and undoes it."""
+
+import json
+
+from rig import ENV, NEW, OLD, Case
+
+TRIGGERS = "FROM information_schema.triggers WHERE trigger_schema = DATABASE()"
+ADMIN = ("--config", "admin.json")  # with a binary log, a trigger needs SUPER
+QUEUE = ("--queue", "work")
+
+
+class Adopted(Case):
+    def setUp(self):
+        super().setUp()
+        self.configure({"consumer": {"queues": [self.gated("work")]}})
+        (self.folder / "open").touch()
+        (self.folder / "admin.password").write_text(ENV["RELMQ_MYSQL_ADMIN_PASSWORD"])
+        config = json.loads((self.folder / "relmq.json").read_text())
+        config["mysql"] |= {"user": ENV["RELMQ_MYSQL_ADMIN_USER"], "password_file": "admin.password"}
+        (self.folder / "admin.json").write_text(json.dumps(config))
+        self.migrate(OLD)
+        self.call(OLD / "relmq-dlx", "declare")
+        self.sql("CREATE TABLE events (id BIGINT AUTO_INCREMENT PRIMARY KEY, aggregate_id VARCHAR(9), kind VARCHAR(9),"
+                 " payload TEXT, status INT NOT NULL DEFAULT 0)")
+        self.write()
+
+    def write(self):
+        self.sql("INSERT INTO events (aggregate_id, kind, payload) VALUES ('anna', 'paid', '{}')")
+
+    def adopt(self, programs, *words):
+        return programs / "relmq", "adopt", *ADMIN, f"{self.name}.events", "--yes", *words
+
+    def expect_sent(self, *rows):
+        self.daemons(NEW)
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
+        self.until(lambda: [message["id"] for message in self.handled("done")],
+                   [f"{self.name}.events/{row}" for row in rows])
+
+    def test_goes_on_and_is_undone(self):
+        self.call(*self.adopt(OLD, *QUEUE, "--wait", "0s"))
+        self.write()
+        self.migrate(NEW)
+        self.write()
+        self.call(*self.adopt(NEW, *QUEUE))
+        self.write()
+        self.assertEqual(self.sql("SELECT COUNT(*) FROM message_outbox"), "4")
+        self.expect_sent(1, 2, 3, 4)
+        self.assertFalse({"adoption-broken", "adoption-unfinished"} & self.problems(NEW, *ADMIN))
+        self.call(*self.adopt(NEW, "--undo"))
+        self.write()
+        self.assertEqual(self.sql(f"SELECT COUNT(*) {TRIGGERS}; SELECT id FROM events WHERE status = 0"), "0\n5")
+        self.assertNotIn("adoption-broken", self.problems(OLD, *ADMIN))
+
+    def test_an_interrupted_adoption_is_finished(self):
+        command = self.start(*self.adopt(OLD, *QUEUE, "--wait", "1h"))
+        self.until_sql(f"SELECT COUNT(*) {TRIGGERS}", 2)
+        self.kill(command)
+        self.write()
+        self.migrate(NEW)
+        self.until(lambda: "adoption-unfinished" in self.problems(NEW, *ADMIN), True)
+        self.call(*self.adopt(NEW, *QUEUE, "--wait", "0s"))
+        self.write()
+        self.assertEqual(self.sql("SELECT COUNT(*) FROM message_outbox"), "3")
+        self.expect_sent(1, 2, 3)
+
+    def test_all_options_mean_the_same_and_a_lost_trigger_is_noticed(self):
+        options = ("--exchange", "amq.direct", "--routing-key", "r", "--content-type", "text/plain",
+                   "--map", "type=kind", "--sent", "1,2", "--no-mark", "--only-new")
+        for programs in (OLD, NEW):
+            self.migrate(programs)
+            self.call(*self.adopt(programs, *options))
+            self.write()
+        self.assertEqual(self.sql("SELECT exchange, routing_key, content_type, type FROM message_outbox").splitlines(),
+                         ["amq.direct r text/plain paid"] * 2)
+        self.sql(f"DROP TRIGGER `{self.sql(f'SELECT trigger_name {TRIGGERS}')}`")
+        self.assertIn("adoption-broken", self.problems(NEW, *ADMIN))

@@ -1,0 +1,39 @@
+"""A consumer is killed while its calls are open. The other version waits for their leases, and repeats each call with
+the values under which the service has claimed it."""
+
+from rig import NEW, OLD, Case
+
+KEYS = ("anna", "ben", "zoë 100%")  # the last one is escaped in `inbox_id`
+
+
+class Calls(Case):
+    def hand_over(self, first, second):
+        self.configure({"consumer": {"lease": "3s", "queues": [self.gated("work", concurrency=8)]}})
+        self.migrate(first)
+        self.call(first / "relmq-dlx", "declare")
+        _, consumer = self.daemons(first)
+        for key in KEYS:
+            self.send("work", f"{key}/1", '"hang"', key)
+            self.send("work", f"{key}/2", '"done"', key)
+        self.until(lambda: len(self.handled("hang")), len(KEYS))
+        self.migrate(second)
+        self.start_until("consuming 1 queue", second / "relmq-consumer")
+        (self.folder / "open").touch()
+        claims, leased_until = self.sql("SELECT COUNT(*), UNIX_TIMESTAMP(MIN(lease_until)) FROM message_inbox"
+                                        " WHERE state = 2").split()
+        self.assertEqual(int(claims), len(KEYS))
+        self.kill(consumer)
+        self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE state = 1", 2 * len(KEYS))
+        for call in self.handled("hang"):
+            key = call["id"].removesuffix("/1")
+            done = [message for message in self.handled("done") if message["id"].startswith(key)]
+            self.assertEqual([message["id"] for message in done], [f"{key}/1", f"{key}/2"])
+            self.assertEqual((done[0]["inbox"], done[0]["inbox_id"]), (call["inbox"], call["inbox_id"]))
+            self.assertGreaterEqual(done[0]["called_at"], float(leased_until))
+        self.assertEqual(self.parked(), 0)
+
+    def test_today_repeats_those_of_the_release(self):
+        self.hand_over(OLD, NEW)
+
+    def test_the_release_repeats_those_of_today(self):
+        self.hand_over(NEW, OLD)
