@@ -32,7 +32,7 @@ set(relmq_public_headers
 
 # Each part lists its own files.
 foreach(part common/base common/json common/settings common/sql common/db common/mq common/spans common/schema
-    common/outbox common/records common/child common/program publisher dlx consumer/handlers consumer/saga consumer)
+    common/outbox common/records common/child common/program publisher dlx consumer/handlers consumer)
   include(${part}/sources.cmake)
 endforeach()
 

@@ -16,13 +16,6 @@ set(relmq_programs "")
 # What needs libcurl is not part of the library, so that applications do not need it.
 set(relmq_http_client ${CMAKE_CURRENT_SOURCE_DIR}/common/http/client.c)
 set(relmq_exporter ${relmq_http_client} common/spans/exporter.c common/spans/otel.c)
-set(relmq_http_handler
-    ${relmq_http_client}
-    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/http.c
-    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/request.c
-    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/pool.c
-    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/answer.c
-    ${CMAKE_CURRENT_SOURCE_DIR}/consumer/handlers/http/headers.c)
 
 if(PROJECT_IS_TOP_LEVEL)
   set(relmq_admin_target relmq)
@@ -31,14 +24,14 @@ else()
 endif()
 include(admin/sources.cmake)
 relmq_program(${relmq_admin_target} relmq::admin ${relmq_admin_sources} publisher/daemon.c consumer/daemon.c
-    ${relmq_http_handler} ${relmq_exporter})
+    ${relmq_program_handlers} ${relmq_exporter})
 set_target_properties(${relmq_admin_target} PROPERTIES OUTPUT_NAME relmq)
 target_link_libraries(${relmq_admin_target} PRIVATE PkgConfig::relmq_curl PkgConfig::relmq_microhttpd)
 
 relmq_program(relmq-publisher relmq::publisher publisher/main.c publisher/daemon.c ${relmq_exporter})
 target_link_libraries(relmq-publisher PRIVATE PkgConfig::relmq_curl)
 
-relmq_program(relmq-consumer relmq::consumer consumer/main.c consumer/daemon.c ${relmq_http_handler}
+relmq_program(relmq-consumer relmq::consumer consumer/main.c consumer/daemon.c ${relmq_program_handlers}
     ${relmq_exporter})
 target_link_libraries(relmq-consumer PRIVATE PkgConfig::relmq_curl)
 

@@ -1,112 +1,62 @@
 /* consumer/daemon.c - opens the handler of each configured queue, and runs the engine. */
 #include "consumer/daemon.h"
 
-#include <errno.h>
+#include <assert.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/select.h>
-#include <unistd.h>
 
 #include "base/error.h"
 #include "base/log.h"
-#include "consumer/engine.h"
-#include "consumer/handlers/http/http.h"
-#include "consumer/saga/coordinator.h"
+#include "consumer/engine/engine.h"
+#include "consumer/handlers/factory.h"
 #include "program/usage.h"
-#include "settings/sagas.h"
 
 static relmq__engine engine;
 
-static relmq_code open_sql(relmq__handler **out, const relmq__consumer_queue *q, relmq_error *err)
+static const relmq__handler_factory *factory_of(const relmq__consumer_queue *entry)
 {
-	return relmq__handler_sql_open(out, &q->handler, err);
-}
-
-static relmq_code open_plugin(relmq__handler **out, const relmq__consumer_queue *q, relmq_error *err)
-{
-	return relmq__handler_plugin_open(out, q->handler.path, q->handler.argument, err);
-}
-
-static relmq_code open_http(relmq__handler **out, const relmq__consumer_queue *q, relmq_error *err)
-{
-	return relmq__handler_http_open(out, q, err);
-}
-
-static relmq_code open_exec(relmq__handler **out, const relmq__consumer_queue *q, relmq_error *err)
-{
-	return relmq__handler_exec_open(out, &q->handler, err);
-}
-
-static relmq_code open_saga(relmq__handler **out, const relmq__consumer_queue *q, relmq_error *err)
-{
-	return relmq__handler_saga_open(out, relmq__settings_saga(engine.settings, q->queue), err);
-}
-
-typedef relmq_code (*open_fn)(relmq__handler **out, const relmq__consumer_queue *q, relmq_error *err);
-
-#define OPEN_FN(id, name) open_##name,
-
-static relmq_code open_handler(relmq__handler **out, const relmq__consumer_queue *q, relmq_error *err)
-{
-	static const open_fn by_kind[] = { RELMQ__HANDLER_KINDS(OPEN_FN) };
-	return by_kind[q->handler.kind](out, q, err);
-}
-
-static relmq_code fail_queue(const relmq__consumer_queue *q, const relmq_error *why, relmq_error *err)
-{
-	return relmq__fail_from(
-	    err, why->code, why->flags, why->origin, why->native, "queue %.80s: %s", q->queue, why->text);
+#define X(id, name, external) &relmq__##name##_factory,
+	static const relmq__handler_factory *const by_kind[] = { RELMQ__HANDLER_KINDS(X) };
+#undef X
+	return by_kind[entry->handler.kind];
 }
 
 static relmq_code open_queue(
-    relmq__engine_queue *to, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+    relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err)
 {
 	relmq_error why = RELMQ_ERROR_INIT;
-	to->settings = q;
-	to->dlx = relmq__settings_dlx(s, q->queue);
-	to->consumer = q->name[0] != '\0' ? q->name : q->queue;
-	relmq_code code = relmq__identity_parse(&to->identity, q->id_from, &why);
-	if (code == RELMQ_OK)
-		code = open_handler(&to->handler, q, &why);
-	return code == RELMQ_OK ? code : fail_queue(q, &why, err);
+	if (relmq__work_queue_configure(q, s, entry, &why) != RELMQ_OK ||
+	    factory_of(entry)->open(&q->handler, s, entry, &why) != RELMQ_OK)
+		return relmq__work_queue_error(q, &why, err);
+	assert(relmq__handler_is_external(q->handler) == relmq__handler_kind_is_external(entry->handler.kind));
+	return RELMQ_OK;
 }
 
-/* Checks as much as is possible without running the user's code. Loading a plugin would run it. */
-static relmq_code check_handler(const relmq__consumer_queue *q, relmq_error *err)
+static relmq_code check_queue(const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err)
 {
-	relmq__handler *h = NULL;
-	if (q->handler.kind == RELMQ__HANDLER_SAGA) /* loading has checked everything */
-		return RELMQ_OK;
-	if (q->handler.kind == RELMQ__HANDLER_PLUGIN)
-		return access(q->handler.path, R_OK) == 0
-		    ? RELMQ_OK
-		    : relmq__fail_from(err, RELMQ_ECONFIG, RELMQ_F_FATAL, RELMQ_FROM_OS, errno, "plugin %.150s: %s",
-		          q->handler.path, strerror(errno));
-	relmq_code code = open_handler(&h, q, err);
-	relmq__handler_close(h);
-	return code;
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__work_queue q = { 0 };
+	const relmq__handler_factory *factory = factory_of(entry);
+	relmq_code code = relmq__work_queue_configure(&q, s, entry, &why);
+	if (code == RELMQ_OK)
+		code = factory->check != NULL ? factory->check(entry, &why) : factory->open(&q.handler, s, entry, &why);
+	relmq__handler_close(q.handler);
+	return code == RELMQ_OK ? code : relmq__work_queue_error(&q, &why, err);
 }
 
 relmq_code relmq__consumer_daemon_check(const relmq__settings *s, relmq_error *err)
 {
-	relmq_error why = RELMQ_ERROR_INIT;
-	for (size_t i = 0; i < s->consumer.queue_count; i++) {
-		const relmq__consumer_queue *q = &s->consumer.queues[i];
-		relmq__identity identity;
-		relmq_code code = relmq__identity_parse(&identity, q->id_from, &why);
-		if (code == RELMQ_OK)
-			code = check_handler(q, &why);
-		if (code != RELMQ_OK)
-			return fail_queue(q, &why, err);
-	}
-	return RELMQ_OK;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < s->consumer.queue_count && code == RELMQ_OK; i++)
+		code = check_queue(s, &s->consumer.queues[i], err);
+	return code;
 }
 
 /* RabbitMQ closes the channel of a consumer that keeps a message too long, and redelivers all its messages. */
-static void warn_slow(const relmq__engine_queue *q)
+static void warn_slow(const relmq__work_queue *q)
 {
 	static const int64_t consumer_timeout_ms = INT64_C(30) * 60 * 1000; /* RabbitMQ's default */
 	if (relmq__handler_is_external(q->handler) && q->settings->handler_timeout_ms >= consumer_timeout_ms)
@@ -124,7 +74,7 @@ static relmq_code allow_open_files(const relmq__consumer_settings *s, relmq_erro
 	struct rlimit limit;
 	rlim_t calls = 0;
 	for (size_t i = 0; i < s->queue_count; i++)
-		calls += s->queues[i].handler.kind == RELMQ__HANDLER_HTTP ? (rlim_t) s->queues[i].concurrency : 0;
+		calls += factory_of(&s->queues[i])->socket_per_call ? (rlim_t) s->queues[i].concurrency : 0;
 	rlim_t least = calls + calls / SPARE_PART + OTHER_FILES, wanted = least + FD_SETSIZE;
 	if (calls == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted)
 		return RELMQ_OK;
@@ -168,7 +118,6 @@ int relmq__consumer_daemon_open(const relmq__settings *s)
 	relmq_error err;
 	/* If the parent process ignored SIGCHLD, the exit status of children would be lost. */
 	(void) signal(SIGCHLD, SIG_DFL);
-	engine.settings = s;
 	return exit_status(open_queues(&engine, s, &err), &err);
 }
 
@@ -181,12 +130,12 @@ int relmq__consumer_daemon_run(const relmq__settings *s)
 
 void relmq__consumer_daemon_stop(void)
 {
-	relmq__engine_stop(&engine);
+	relmq__control_stop(&engine.control);
 }
 
 void relmq__consumer_daemon_close(void)
 {
-	if (engine.worker_count > 0)
+	if (engine.threads != NULL)
 		_Exit(RELMQ__EXIT_FAILED);
 	for (size_t i = 0; i < engine.queue_count; i++)
 		relmq__handler_close(engine.queues[i].handler);

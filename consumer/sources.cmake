@@ -1,5 +1,12 @@
 list(APPEND relmq_library_sources
-    consumer/consumer.c
+    consumer/admission/deferred.c
+    consumer/admission/preempt.c
+    consumer/admission/repair.c
+    consumer/admission/saga.c
+    consumer/api/consumer.c
+    consumer/api/inbox.c
+    consumer/api/setup.c
+    consumer/api/test_deliver.c
     consumer/delivery/attempt.c
     consumer/delivery/bodies.c
     consumer/delivery/cloudevent.c
@@ -8,57 +15,51 @@ list(APPEND relmq_library_sources
     consumer/delivery/delivery_api.c
     consumer/delivery/emit.c
     consumer/delivery/identity.c
+    consumer/delivery/saga_answer.c
     consumer/delivery/state.c
-    consumer/engine.c
+    consumer/engine/engine.c
     consumer/external/calls.c
     consumer/external/claim.c
     consumer/external/external.c
-    consumer/external/pace.c
     consumer/external/starts.c
     consumer/failure/address.c
     consumer/failure/failure_publisher.c
+    consumer/failure/recorder.c
     consumer/failure/unsendable.c
-    consumer/held_keys/deferred.c
     consumer/held_keys/lists.c
     consumer/held_keys/lists_rows.c
     consumer/held_keys/lists_settle.c
     consumer/held_keys/lists_wake.c
     consumer/held_keys/scheduler.c
-    consumer/partitions/direct.c
+    consumer/inbox/inbox.c
+    consumer/inbox/payload_hash.c
     consumer/partitions/forward.c
+    consumer/partitions/loop.c
     consumer/partitions/members.c
     consumer/partitions/resize.c
-    consumer/partitions/router.c
+    consumer/queue/pace.c
+    consumer/queue/turns.c
+    consumer/queue/work_queue.c
     consumer/receive/channel.c
     consumer/receive/handover.c
+    consumer/receive/loop.c
     consumer/receive/presence.c
-    consumer/receive/receiver.c
     consumer/receive/redelivered.c
     consumer/receive/subscriptions.c
-    consumer/recorder.c
-    consumer/rehearsal.c
     consumer/report/bottleneck.c
     consumer/report/reporter.c
     consumer/report/servers.c
+    consumer/report/stats.c
     consumer/report/tally.c
     consumer/report/write.c
-    consumer/reuse.c
-    consumer/saga/admit.c
-    consumer/saga/answer.c
-    consumer/sessions.c
-    consumer/setup.c
-    consumer/shared.c
-    consumer/stats.c
-    consumer/transaction/inbox.c
-    consumer/transaction/inbox_api.c
-    consumer/transaction/preempt.c
-    consumer/transaction/repair_admit.c
+    consumer/threads/mailboxes.c
+    consumer/threads/session_pool.c
     consumer/transaction/step.c
     consumer/transaction/transaction.c
-    consumer/transaction/turns.c
     consumer/worker/context.c
+    consumer/worker/layout.c
+    consumer/worker/loop.c
     consumer/worker/outcome.c
     consumer/worker/run.c
     consumer/worker/upkeep.c
-    consumer/worker/worker.c
     consumer/worker/worker_queue.c)

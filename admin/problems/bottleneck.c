@@ -10,8 +10,7 @@ static const char *remedy_for_workers(const relmq__snapshot *s, const char *queu
 {
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
 		if (q->consumer != NULL && strcmp(q->name, queue) == 0 &&
-		    (q->consumer->handler.kind == RELMQ__HANDLER_HTTP ||
-		        q->consumer->handler.kind == RELMQ__HANDLER_EXEC))
+		    relmq__handler_kind_is_external(q->consumer->handler.kind))
 			return "set the queue's concurrency to the number of calls that the handler can take at once";
 	return "raise it if the database can take more, or speed up the handler";
 }

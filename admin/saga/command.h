@@ -4,7 +4,7 @@
 #define RELMQ_ADMIN_SAGA_COMMAND_H
 
 #include "admin/saga/rows.h"
-#include "consumer/saga/operate.h"
+#include "consumer/handlers/saga/operate.h"
 #include "program/action.h"
 
 typedef struct relmq__sagas_request {

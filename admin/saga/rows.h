@@ -23,7 +23,7 @@ typedef struct relmq__seen_saga {
 	relmq__saga_state state;
 	bool overdue;
 	int64_t started_us, state_us, due_us, now_us; /* since 1970; due_us 0: no answer is due */
-	json_t *steps, *history;                      /* see consumer/saga/README.md; NULL: not read, or damaged */
+	json_t *steps, *history; /* see consumer/handlers/saga/README.md; NULL: not read, or damaged */
 } relmq__seen_saga;
 
 typedef struct relmq__sagas {

@@ -7,8 +7,9 @@
 
 #include "base/clock.h"
 #include "http/management.h"
+#include "settings/settings.h"
 
-enum { HOUR_MS = 3600000, TIMEOUT_MAX_MS = 24 * 24 * HOUR_MS, PREFETCH_MAX = 2000, PREFETCH_FACTOR = 4 };
+enum { HOUR_MS = 3600000, TIMEOUT_MAX_MS = 24 * 24 * HOUR_MS };
 
 static const char wide_pattern[] = "pattern_with_partitions";
 
@@ -35,8 +36,7 @@ static int64_t larger(int64_t a, int64_t b)
 
 static int64_t external_ms(const relmq__consumer_queue *q)
 {
-	return q->handler.kind == RELMQ__HANDLER_HTTP || q->handler.kind == RELMQ__HANDLER_EXEC ? q->handler_timeout_ms
-	                                                                                        : 0;
+	return relmq__handler_kind_is_external(q->handler.kind) ? q->handler_timeout_ms : 0;
 }
 
 int64_t relmq__policy_handler_ms(const relmq__settings *s)
@@ -61,15 +61,14 @@ bool relmq__policy_holds_keys(const relmq__settings *s, const char *queue)
 static int64_t unacked_ms(const relmq__settings *s, const relmq__dlx_queue *q)
 {
 	const relmq__consumer_settings *c = &s->consumer;
-	int64_t sum = 0, prefetch = relmq__earlier(2 * c->workers * c->batch_max, PREFETCH_MAX);
+	int64_t sum = 0, prefetch = 0;
 	if (q->retry == RELMQ__RETRY_NATIVE || relmq__policy_holds_keys(s, q->queue))
 		return TIMEOUT_MAX_MS;
 	for (size_t i = 0; i < c->queue_count; i++) {
 		sum += external_ms(&c->queues[i]);
-		prefetch = larger(prefetch, PREFETCH_FACTOR * c->queues[i].concurrency);
+		prefetch = larger(prefetch, relmq__settings_prefetch(c, c->queues[i].concurrency));
 	}
-	return sum > 0 ? relmq__earlier((c->prefetch != 0 ? c->prefetch : prefetch) * sum + HOUR_MS, TIMEOUT_MAX_MS)
-	               : 0;
+	return sum > 0 ? relmq__earlier(prefetch * sum + HOUR_MS, TIMEOUT_MAX_MS) : 0;
 }
 
 /* --- the wanted policy ------------------------------------------------------------------------ */

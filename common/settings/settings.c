@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "settings/check_rules.h"
 #include "settings/config.h"
@@ -206,10 +207,19 @@ static relmq_code name_consumers(relmq__consumer_settings *c, relmq_error *err)
 	return RELMQ_OK;
 }
 
+int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t concurrency)
+{
+	enum { PER_CALL = 4 }; /* its message, later ones of its key, and those whose ack waits for an earlier one */
+	if (c->prefetch != 0)
+		return c->prefetch;
+	int64_t for_batches = relmq__earlier(2 * c->workers * c->batch_max, RELMQ__PREFETCH_MAX);
+	return for_batches > PER_CALL * concurrency ? for_batches : PER_CALL * concurrency;
+}
+
 static relmq_code check_concurrency(const relmq__consumer_settings *c, size_t i, const char *file, relmq_error *err)
 {
 	const relmq__consumer_queue *q = &c->queues[i];
-	if (q->concurrency > 0 && q->handler.kind != RELMQ__HANDLER_HTTP && q->handler.kind != RELMQ__HANDLER_EXEC)
+	if (q->concurrency > 0 && !relmq__handler_kind_is_external(q->handler.kind))
 		return relmq__config_refuse(err, file,
 		    "consumer.queues[%zu].concurrency: only for handlers of kind \"http\" or \"exec\"; for others, raise "
 		    "consumer.workers",

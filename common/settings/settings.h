@@ -44,6 +44,9 @@ void relmq__settings_free(relmq__settings *s);
 /** The default AMQP port. */
 int64_t relmq__settings_amqp_port(bool tls);
 
+enum { RELMQ__PREFETCH_MAX = 2000 }; /* without `concurrency` */
+/** The prefetch of a queue with this `concurrency`, which may be 0. */
+int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t concurrency);
 /** The entry of a work queue in `dlx.queues`, or NULL. */
 const relmq__dlx_queue *relmq__settings_dlx(const relmq__settings *s, const char *queue);
 

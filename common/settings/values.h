@@ -141,7 +141,7 @@ typedef enum relmq__written_ids { RELMQ__IDS_UUID = 0, RELMQ__IDS_DERIVED } relm
 
 typedef struct relmq__consumer_settings {
 	int64_t workers, batch_max;
-	int64_t prefetch;      /* 0: 2 * workers * batch_max, at most 2000       */
+	int64_t prefetch;      /* 0: see relmq__settings_prefetch() */
 	int64_t batch_time_ms; /* a batch is cut when its handlers took this long */
 	int64_t lease_ms;      /* of a message at an external handler, or of a held key */
 	int64_t shutdown_timeout_ms;
@@ -159,14 +159,14 @@ typedef struct relmq__consumer_settings {
 
 typedef enum relmq__retry { RELMQ__RETRY_LADDER = 0, RELMQ__RETRY_NATIVE } relmq__retry;
 
-typedef enum relmq__work_queue { RELMQ__QUEUE_OWN = 0, RELMQ__QUEUE_FOREIGN } relmq__work_queue;
+typedef enum relmq__queue_ownership { RELMQ__QUEUE_OWN = 0, RELMQ__QUEUE_FOREIGN } relmq__queue_ownership;
 
 typedef struct relmq__dlx_queue {
 	char *queue;
 	char **tiers; /* as written: "5s", "30s", "5m"; part of the queue's name */
 	size_t tier_count;
 	int retry;      /* relmq__retry; native: one delay and no tier queue */
-	int work_queue; /* relmq__work_queue */
+	int work_queue; /* relmq__queue_ownership */
 	/* No keys: copied from the queue's entry in consumer.queues. */
 	int consumers;      /* relmq__consumers */
 	int64_t partitions; /* 0 or 1: none */

@@ -86,6 +86,21 @@ void relmq__delivery_drop(relmq_delivery *d)
 		relmq__delivery_move(d, RELMQ__DELIVERY_DROPPED);
 }
 
+bool relmq__delivery_channel_gone(const relmq_delivery *d)
+{
+	return d->broker.generation != atomic_load(&d->broker.channel->generation);
+}
+
+/* `leaving` is read first, because it is cleared after the generation has ended. */
+bool relmq__delivery_stale(const relmq_delivery *d, const atomic_bool *draining)
+{
+	if (atomic_load(draining))
+		return true;
+	if (d->row.series != NULL)
+		return d->row.series->broken;
+	return atomic_load(&d->broker.channel->leaving) || relmq__delivery_channel_gone(d);
+}
+
 amqp_bytes_t relmq__delivery_id_bytes(const relmq_delivery *d)
 {
 	bool has = (d->msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0;
@@ -101,6 +116,12 @@ amqp_bytes_t relmq__delivery_type_bytes(const relmq_delivery *d)
 amqp_bytes_t relmq__delivery_key_bytes(const relmq_delivery *d)
 {
 	return relmq__msg_header_bytes(d->msg, "x-relmq-key");
+}
+
+uint64_t relmq__delivery_id_hash(const relmq_delivery *d)
+{
+	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+	return relmq__hash(id.bytes, id.len);
 }
 
 uint64_t relmq__delivery_hash(const relmq_delivery *d)

@@ -3,6 +3,7 @@
 #ifndef RELMQ_CONSUMER_DELIVERY_DELIVERY_H
 #define RELMQ_CONSUMER_DELIVERY_DELIVERY_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
@@ -30,6 +31,12 @@ typedef struct relmq__series {
 	relmq_delivery *ds[];
 } relmq__series;
 
+typedef struct relmq__channel_state { /* one channel of the receiver, as other threads see it */
+	_Atomic uint64_t generation;  /* 0: closed */
+	atomic_bool leaving;          /* workers finish what runs and drop what waits */
+	atomic_bool body_lost;        /* a body could not be read from its file: reopen the channel */
+} relmq__channel_state;
+
 typedef enum relmq__body_place {
 	RELMQ__BODY_UNCOUNTED, /* in `msg`, and not counted against consumer.memory */
 	RELMQ__BODY_IN_MEMORY,
@@ -50,16 +57,18 @@ typedef struct relmq__call_counts { /* of one queue */
 	uint64_t denied;            /* messages */
 } relmq__call_counts;
 
+/* The thread that has the delivery may read all of it. Each part names its owner: the code that writes it. */
 struct relmq_delivery {
-	relmq__item item;                 /* first member: the failure publisher gives it to its sender */
-	TAILQ_ENTRY(relmq_delivery) link; /* in a worker queue, later in the failure publisher's list */
+	/* Owner: the thread that has the delivery. */
+	relmq__item item;                 /* first member: the failure publisher and the router send it */
+	TAILQ_ENTRY(relmq_delivery) link; /* in that thread's list */
 	int64_t not_before_ms;            /* the delivery waits in that list until then; 0: no wait */
 
-	/* Only relmq__delivery_move() writes these two. */
+	/* Owner: relmq__delivery_move(). */
 	relmq__delivery_state state;
 	relmq_verdict verdict; /* 0: none */
 
-	/* Set on arrival, by the receiver or the key scheduler. */
+	/* Owner: the receiver or the key scheduler, on arrival. */
 	relmq__msg *msg;      /* owned: properties, headers, body */
 	const char *queue;    /* borrowed from the queue's settings */
 	const char *consumer; /* borrowed: the name in message_inbox */
@@ -73,7 +82,7 @@ struct relmq_delivery {
 		bool one_per_batch;  /* a batch has only one message of the key */
 	} key;
 
-	/* Written while the handler runs, or after it. */
+	/* Owner: the handler while it runs, and then the thread that deals with its verdict. */
 	char reason[RELMQ__REASON_MAX + 1];
 	bool isolated;              /* a batch with this delivery failed: it shares no batch any more */
 	int64_t retry_after_ms;     /* with RETRY: the least delay that the handler asks for */
@@ -83,8 +92,10 @@ struct relmq_delivery {
 	struct relmq__emit *emit;   /* owned: messages to be written with DONE, or NULL */
 	struct relmq__steps *steps; /* borrowed from the worker: see transaction/step.h */
 
-	struct {                     /* receive/ */
-		uint64_t generation; /* of the channel that delivered the message */
+	/* Owner: receive/. Zero for a message from message_deferred. */
+	struct {
+		relmq__channel_state *channel; /* that delivered the message */
+		uint64_t generation;           /* of that channel */
 		uint64_t tag;
 		bool from_partition; /* else from the work queue itself */
 		unsigned partition;
@@ -92,34 +103,38 @@ struct relmq_delivery {
 		bool with_router; /* the receiver has handed it to the router, and not to a worker */
 	} broker;
 
-	struct { /* partitions/forward.c */
+	/* Owner: partitions/. */
+	struct {
 		relmq__route_step step;
 		unsigned partition; /* that `item` is addressed to */
 		int64_t epoch;      /* of the layout by which it was last sent */
 	} route;
 
-	struct {                       /* held_keys/: the row in message_deferred */
+	/* Owner: held_keys/. The row in message_deferred. */
+	struct {
 		relmq__series *series; /* NULL: the delivery came from the broker */
 		uint64_t position;
 		uint64_t copies; /* that had joined the row when it was taken */
 	} row;
 
-	struct {                       /* transaction/ and external/: the row in message_inbox */
+	/* Owner: the worker, through inbox/, admission/, transaction/ and external/. The row in message_inbox. */
+	struct {
 		unsigned starts;       /* recorded there */
 		bool noted;            /* this worker has noted there that the message starts in a batch */
 		uint64_t epoch;        /* of the claim while an external handler has the message; else 0 */
-		uint64_t payload_hash; /* see reuse.h; 0: not known */
+		uint64_t payload_hash; /* see inbox/payload_hash.h; 0: not known */
 		uint64_t known_hash;   /* the same of the message that had this id before */
 	} inbox;
 
-	struct {                                  /* external/, and the external handlers */
+	/* Owner: external/, and the external handler while the call is open. */
+	struct {
 		TAILQ_ENTRY(relmq_delivery) link; /* in a list of calls.h */
 		void *with;                       /* the handler's request or program */
 		uint64_t begun_at;                /* `exec`: after how many bytes of the program's input */
 		int64_t begun_ms;                 /* by the clock of calls.h */
 		int64_t begun_us, took_us;
 		int64_t spared_ms; /* the pause after a failure that cost no attempt; 0: there was none */
-		/* The evidence of pace.c. Calls have numbers, from 1. */
+		/* Owner: queue/pace.c. Calls have numbers, from 1. */
 		uint64_t number, first;  /* of its last and its first call */
 		uint64_t denied_at;      /* the newest call when this message was first refused */
 		uint64_t failed_before;  /* calls that had failed when its last one began */
@@ -127,7 +142,8 @@ struct relmq_delivery {
 		unsigned suspicion;
 	} call;
 
-	struct {                    /* worker/ */
+	/* Owner: worker/. After crashes, external/ lowers the batch size. */
+	struct {
 		size_t batch_limit; /* the largest batch that may hold the delivery; 0: any */
 		uint64_t passed;    /* the worker's count of successes at the last setback */
 		bool apart;         /* its batch of calls runs beside no other */
@@ -136,24 +152,29 @@ struct relmq_delivery {
 		bool told_lock;     /* the wait for a lock is logged */
 	} worker;
 
-	struct { /* saga/ */
+	/* Owner: admission/. The role is set on arrival, and the reply by the handler. */
+	struct {
 		relmq__saga_role role;
 		bool told_wait; /* the wait for a lease is logged */
 		char *reply;    /* owned: goes with the answer `done`; or NULL */
 	} saga;
 
-	struct { /* failure/ */
+	/* Owner: failure/. */
+	struct {
+		size_t tier; /* the retry tier that has confirmed the message */
 		relmq__crashes crashes;
 		bool told_unsendable; /* the failure to park the message is logged */
 	} failure;
 
-	struct { /* attempt.c */
+	/* Owner: attempt.c. A handler adds the status or the step. */
+	struct {
 		relmq__open_span span;
 		int http_status; /* 0: none */
 		relmq__buf step; /* owned: the encoded span of the saga's step that ends with this commit */
 	} traced;
 
-	struct { /* bodies.c */
+	/* Owner: bodies.c. */
+	struct {
 		relmq__body_place place;
 		int64_t file_at;
 	} body;
@@ -172,6 +193,12 @@ void relmq__delivery_drop(relmq_delivery *d);
 /** A handler gives its answer, once in a run. Only DONE can be changed afterwards, to RETRY. */
 void relmq__delivery_answer(relmq_delivery *d, relmq_verdict verdict);
 
+/** True if the channel of a delivery from the broker is gone, so that the delivery cannot be acked. */
+bool relmq__delivery_channel_gone(const relmq_delivery *d);
+/** True if the delivery must not be started: its channel is gone or is being left, the consumer is `draining`, or an
+ *  earlier message of its series did not succeed. */
+bool relmq__delivery_stale(const relmq_delivery *d, const atomic_bool *draining);
+
 /** Call before handlers run: begins the span of each attempt (attempt.c). */
 void relmq__attempts_begin(relmq_delivery *const *ds, size_t n);
 /** For relmq__delivery_move(): ends that span. */
@@ -183,6 +210,7 @@ amqp_bytes_t relmq__delivery_id_bytes(const relmq_delivery *d);
 amqp_bytes_t relmq__delivery_type_bytes(const relmq_delivery *d);
 /** The business key, or empty when the message has none. */
 amqp_bytes_t relmq__delivery_key_bytes(const relmq_delivery *d);
+uint64_t relmq__delivery_id_hash(const relmq_delivery *d);
 /** The hash of the business key, else of the id. */
 uint64_t relmq__delivery_hash(const relmq_delivery *d);
 /** qsort order of relmq_delivery *: by the bytes of the id. Sessions that lock in this order cannot deadlock. */

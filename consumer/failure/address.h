@@ -2,7 +2,8 @@
 #ifndef RELMQ_CONSUMER_FAILURE_ADDRESS_H
 #define RELMQ_CONSUMER_FAILURE_ADDRESS_H
 
-#include "consumer/shared.h"
+#include "consumer/delivery/delivery.h"
+#include "settings/settings.h"
 
 bool relmq__goes_to_parking(const relmq_delivery *d);
 /** Fills d->item for the open `sender`. The address is written only once, even if the message is sent again. False: out

@@ -15,7 +15,6 @@
 #include "base/outage.h"
 #include "consumer/failure/address.h"
 #include "consumer/failure/unsendable.h"
-#include "consumer/shared.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/window.h"
 #include "records/reason.h"
@@ -47,7 +46,7 @@ typedef struct destination {
 } destination;
 
 typedef struct failure_publisher {
-	relmq__engine *engine;
+	const relmq__failure_publisher_env *env;
 	relmq__sender sender;
 	relmq__unsendable unsendable;
 	relmq__outage broker;      /* the connection */
@@ -95,7 +94,7 @@ static relmq_delivery *take(failure_publisher *p)
 
 static size_t tier_of(const failure_publisher *p, const relmq_delivery *d)
 {
-	return relmq__ladder_tier_after(p->engine->queues[d->queue_index].dlx, d->attempt, d->retry_after_ms);
+	return relmq__ladder_tier_after(p->env->queues[d->queue_index].dlx, d->attempt, d->retry_after_ms);
 }
 
 static destination *destination_of(const failure_publisher *p, const relmq_delivery *d)
@@ -117,17 +116,14 @@ static bool has_room(const failure_publisher *p, const relmq_delivery *d)
 	return relmq__window_room(&destination_of(p, d)->window) > 0;
 }
 
-static void count_forwarded(failure_publisher *p, const relmq_delivery *d)
+static void note_forwarded(failure_publisher *p, relmq_delivery *d)
 {
-	relmq__engine_stats *stats = &p->engine->stats;
 	if (!relmq__goes_to_parking(d)) {
-		stats->retried++;
-		stats->retried_by_tier[tier_of(p, d)]++;
+		d->failure.tier = tier_of(p, d);
 		return;
 	}
-	stats->parked++;
 	LOG_ABOUT(d->msg, d->queue,
-	    relmq__repeats_log(&p->engine->queues[d->queue_index].parking_log,
+	    relmq__repeats_log(&p->env->queues[d->queue_index].parking_log,
 	        "queue %s: message %s is parked after attempt %u: %s", d->queue, relmq_delivery_id(d), d->attempt,
 	        relmq__reason_logged(d->reason)));
 }
@@ -218,11 +214,11 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 		to->window.narrow = 1;
 	if (outcome == RELMQ__CONFIRMED) {
 		RELMQ_FAIL_POINT("consumer.forwarded");
-		count_forwarded(p, d);
+		note_forwarded(p, d);
 		note_confirm(to);
 		relmq__delivery_move(d, RELMQ__DELIVERY_FORWARDED);
-		relmq__engine_finish(p->engine, d);
-		relmq__engine_tell_receiver(p->engine);
+		relmq__mailboxes_finish(p->env->mailboxes, d);
+		relmq__mailboxes_wake_receiver(p->env->mailboxes);
 		return;
 	}
 	if (outcome == RELMQ__REFUSED && item->permanent)
@@ -233,7 +229,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 		note_refusal(to, d);
 	if (silent)
 		note_silence(p, to, d);
-	relmq__bodies_store(&p->engine->bodies, d);
+	relmq__bodies_store(&p->env->mailboxes->bodies, d);
 	if (outcome == RELMQ__UNKNOWN && !silent)
 		put_first(p, d);
 	else
@@ -243,14 +239,14 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 static void drop(failure_publisher *p, relmq_delivery *d)
 {
 	relmq__delivery_move(d, RELMQ__DELIVERY_DROPPED);
-	p->engine->stats.dropped++;
-	relmq__engine_finish(p->engine, d);
-	relmq__engine_tell_receiver(p->engine);
+	p->env->stats->dropped++;
+	relmq__mailboxes_finish(p->env->mailboxes, d);
+	relmq__mailboxes_wake_receiver(p->env->mailboxes);
 }
 
 static void accept_new(failure_publisher *p)
 {
-	for (relmq_delivery *d; (d = relmq__queue_pop(p->engine->to_failure_publisher)) != NULL;) {
+	for (relmq_delivery *d; (d = relmq__queue_pop(p->env->mailboxes->to_failure_publisher)) != NULL;) {
 		d->not_before_ms = 0;
 		put_back(p, d);
 	}
@@ -266,13 +262,13 @@ static bool stuck(const failure_publisher *p)
  * stop does not wait for confirms during an alarm, which may last long. */
 static void drop_stale(failure_publisher *p)
 {
-	bool stopping = atomic_load(&p->engine->draining), all = stopping && stuck(p);
+	bool stopping = atomic_load(&p->env->control->draining), all = stopping && stuck(p);
 	if (all && p->sender.blocked)
 		relmq__sender_lost(&p->sender);
 	for (relmq_delivery *d = TAILQ_FIRST(&p->waiting), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
 		if (!all && !(stopping && wait_ms(p, d) > 0) &&
-		    (d->row.series != NULL || !relmq__engine_orphaned(p->engine, d)))
+		    (d->row.series != NULL || !relmq__delivery_channel_gone(d)))
 			continue;
 		take_out(p, d);
 		drop(p, d);
@@ -300,7 +296,7 @@ static relmq_code send(failure_publisher *p, relmq_delivery *d, relmq_error *err
 
 static void park(failure_publisher *p, relmq_delivery *d)
 {
-	if (!relmq__unsendable_park(&p->unsendable, d))
+	if (!relmq__unsendable_park(&p->unsendable, &p->env->queues[d->queue_index], d))
 		put_back(p, d);
 }
 
@@ -315,11 +311,11 @@ static relmq_code publish(failure_publisher *p, relmq_error *err)
 			break; /* put back and dropped meanwhile */
 		if (wait_ms(p, d) > 0 || !has_room(p, d))
 			put_back(p, d);
-		else if (!relmq__engine_fetch(p->engine, d))
+		else if (!relmq__mailboxes_load_body(p->env->mailboxes, d))
 			drop(p, d);
 		else if (d->state == RELMQ__DELIVERY_UNSENDABLE)
 			park(p, d);
-		else if (relmq__failed_address(d, p->engine->queues[d->queue_index].dlx, &p->sender))
+		else if (relmq__failed_address(d, p->env->queues[d->queue_index].dlx, &p->sender))
 			code = send(p, d, err);
 		else
 			put_back(p, d);
@@ -330,10 +326,10 @@ static relmq_code publish(failure_publisher *p, relmq_error *err)
 static relmq_code turn(failure_publisher *p, relmq_error *err)
 {
 	if (!relmq__sender_is_open(&p->sender)) {
-		if (relmq__outage_wait_ms(&p->broker) > 0 || (p->count == 0 && atomic_load(&p->engine->draining)))
+		if (relmq__outage_wait_ms(&p->broker) > 0 || (p->count == 0 && atomic_load(&p->env->control->draining)))
 			return RELMQ_OK;
-		relmq_code code = relmq__sender_open(
-		    &p->sender, &p->engine->settings->rabbitmq, "relmq-consumer failure publisher", err);
+		relmq_code code =
+		    relmq__sender_open(&p->sender, p->env->rabbitmq, "relmq-consumer failure publisher", err);
 		if (code != RELMQ_OK)
 			return code;
 		relmq__outage_over(&p->broker);
@@ -344,7 +340,7 @@ static relmq_code turn(failure_publisher *p, relmq_error *err)
 
 static void show_state(const failure_publisher *p)
 {
-	relmq__engine_stats *stats = &p->engine->stats;
+	relmq__totals *stats = p->env->stats;
 	bool up = relmq__sender_is_open(&p->sender), refusing = false;
 	for (size_t i = 0; i < p->destination_count; i++)
 		refusing = refusing || p->destinations[i].window.paused;
@@ -371,7 +367,7 @@ static int64_t due_ms(const failure_publisher *p, int64_t most)
 static void rest(failure_publisher *p)
 {
 	struct pollfd fds[2] = {
-		{ .fd = relmq__queue_fd(p->engine->to_failure_publisher), .events = POLLIN },
+		{ .fd = relmq__queue_fd(p->env->mailboxes->to_failure_publisher), .events = POLLIN },
 		{ .fd = relmq__conn_fd(&p->sender.conn), .events = POLLIN },
 	};
 	int64_t wait = relmq__outage_wait_ms(&p->broker);
@@ -384,23 +380,14 @@ static void rest(failure_publisher *p)
 	if (p->count > 0 && wait == 0 && (p->drains || !relmq__sender_ready(&p->sender)))
 		wait = IDLE_MS;
 	(void) poll(fds, 2, wait < IDLE_MS ? (int) wait : IDLE_MS);
-	relmq__queue_clear_wake(p->engine->to_failure_publisher);
+	relmq__queue_clear_wake(p->env->mailboxes->to_failure_publisher);
 }
 
-static void log_repeats(relmq__engine *e)
-{
-	for (size_t i = 0; i < e->queue_count; i++) {
-		relmq__repeats_tick(&e->queues[i].retry_log);
-		relmq__repeats_tick(&e->queues[i].parking_log);
-		relmq__repeats_tick(&e->queues[i].answer_log);
-		relmq__repeats_tick(&e->queues[i].pause_log);
-	}
-}
-
-static bool init(failure_publisher *p, relmq__engine *e)
+static bool init(failure_publisher *p, const relmq__failure_publisher_env *e)
 {
 	memset(p, 0, sizeof(*p));
-	p->engine = p->unsendable.engine = e;
+	p->env = e;
+	p->unsendable = (relmq__unsendable){ .mailboxes = e->mailboxes, .sessions = e->sessions };
 	p->broker = (relmq__outage) RELMQ__OUTAGE_INIT("failure publisher", "rabbitmq");
 	p->broker.where = p->sender.conn.hosts.text;
 	p->destination_count = e->queue_count * DESTINATIONS;
@@ -423,16 +410,16 @@ static bool init(failure_publisher *p, relmq__engine *e)
 
 void *relmq__failure_publisher_main(void *arg)
 {
-	relmq__engine *e = arg;
+	const relmq__failure_publisher_env *e = arg;
 	failure_publisher p;
 	relmq_error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
 	if (!init(&p, e)) {
 		free(p.destinations);
-		relmq__engine_fail(e, &err);
+		relmq__control_fail(e->control, &err);
 		return NULL;
 	}
 	relmq__loop_begin("failure publisher");
-	while (!atomic_load(&e->quit)) {
+	while (!atomic_load(&e->control->quit)) {
 		relmq__loop_turn();
 		accept_new(&p);
 		drop_stale(&p);
@@ -441,7 +428,8 @@ void *relmq__failure_publisher_main(void *arg)
 			relmq__outage_failed(&p.broker, &err);
 		}
 		show_state(&p);
-		log_repeats(e);
+		for (size_t i = 0; i < e->queue_count; i++)
+			relmq__work_queue_tick_logs(&e->queues[i]);
 		rest(&p);
 	}
 	relmq__loop_end();

@@ -6,6 +6,20 @@
 #ifndef RELMQ_CONSUMER_FAILURE_FAILURE_PUBLISHER_H
 #define RELMQ_CONSUMER_FAILURE_FAILURE_PUBLISHER_H
 
-void *relmq__failure_publisher_main(void *arg); /* relmq__engine * */
+#include "consumer/threads/control.h"
+#include "consumer/threads/session_pool.h"
+
+/* What the thread borrows until its end. */
+typedef struct relmq__failure_publisher_env {
+	const relmq__rabbitmq_settings *rabbitmq;
+	relmq__work_queue *queues;
+	size_t queue_count;
+	relmq__control *control;
+	relmq__mailboxes *mailboxes;
+	relmq__session_pool *sessions;
+	relmq__totals *stats;
+} relmq__failure_publisher_env;
+
+void *relmq__failure_publisher_main(void *arg); /* relmq__failure_publisher_env * */
 
 #endif

@@ -23,7 +23,7 @@ static relmq_code insert(relmq__unsendable *u, relmq_delivery *d, relmq_error *e
 		return relmq__fail_nomem(err);
 	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING); /* in case the broker takes the message after all */
 	d->item.routing_key = d->msg->routing_key;
-	relmq_code code = relmq__db_open(&u->db, &u->engine->settings->mysql, LOCK_WAIT_S, err);
+	relmq_code code = relmq__db_open(&u->db, u->sessions->mysql, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
 		code = relmq__parked_table_add(&table, d->msg, d->queue, err);
 	if (code == RELMQ_OK)
@@ -42,7 +42,7 @@ static bool park_in_table(relmq__unsendable *u, relmq_delivery *d)
 	if (insert(u, d, &err) == RELMQ_OK)
 		return true;
 	if (relmq__db_too_many_sessions(&err))
-		relmq__sessions_ask(&u->engine->sessions, relmq__now_ms());
+		relmq__session_pool_request(u->sessions, relmq__now_ms());
 	u->retry_at_ms = relmq__now_ms() + relmq__rest_ms(relmq__now_ms() - began_ms, REST_FACTOR);
 	if (!d->failure.told_unsendable)
 		LOG_ABOUT(d->msg, d->queue,
@@ -54,16 +54,15 @@ static bool park_in_table(relmq__unsendable *u, relmq_delivery *d)
 	return false;
 }
 
-bool relmq__unsendable_park(relmq__unsendable *u, relmq_delivery *d)
+bool relmq__unsendable_park(relmq__unsendable *u, const relmq__work_queue *q, relmq_delivery *d)
 {
-	relmq__engine *e = u->engine;
-	bool by_queue = d->row.series == NULL && e->queues[d->queue_index].parks;
+	bool by_queue = d->row.series == NULL && q->parks;
 	if (!by_queue && !park_in_table(u, d)) {
 		if (d->state == RELMQ__DELIVERY_UNSENDABLE) /* the broker may take the message next time */
 			relmq__delivery_move(
 			    d, d->verdict == RELMQ_REJECT ? RELMQ__DELIVERY_FOR_PARKING : RELMQ__DELIVERY_FOR_TIER);
 		d->not_before_ms = relmq__now_ms() + relmq__jitter_ms(AGAIN_MS);
-		relmq__bodies_store(&e->bodies, d);
+		relmq__bodies_store(&u->mailboxes->bodies, d);
 		return false;
 	}
 	LOG_ABOUT(d->msg, d->queue,
@@ -71,10 +70,9 @@ bool relmq__unsendable_park(relmq__unsendable *u, relmq_delivery *d)
 	        relmq_delivery_id(d), d->item.reason,
 	        by_queue ? "its queue parks it, without the reason" : "it is parked in the table message_parked",
 	        relmq__reason_logged(d->reason)));
-	e->stats.parked++;
 	relmq__delivery_move(d, by_queue ? RELMQ__DELIVERY_DEAD_LETTERED : RELMQ__DELIVERY_FORWARDED);
-	relmq__engine_finish(e, d);
-	relmq__engine_tell_receiver(e);
+	relmq__mailboxes_finish(u->mailboxes, d);
+	relmq__mailboxes_wake_receiver(u->mailboxes);
 	return true;
 }
 

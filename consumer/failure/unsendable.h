@@ -7,17 +7,18 @@
 #ifndef RELMQ_CONSUMER_FAILURE_UNSENDABLE_H
 #define RELMQ_CONSUMER_FAILURE_UNSENDABLE_H
 
-#include "consumer/shared.h"
+#include "consumer/threads/session_pool.h"
 
 typedef struct relmq__unsendable {
-	relmq__engine *engine;
+	relmq__mailboxes *mailboxes;
+	relmq__session_pool *sessions;
 	relmq__db db;        /* open only for an INSERT */
 	int64_t retry_at_ms; /* after a failure: the database must not take up the thread's time */
 } relmq__unsendable;
 
 /** The body is in memory, and d->item.reason says why the broker does not take the message. Blocks for one database
  *  session with one INSERT. True: parked, and the delivery is handed on. False: try again at d->not_before_ms. */
-bool relmq__unsendable_park(relmq__unsendable *u, relmq_delivery *d);
+bool relmq__unsendable_park(relmq__unsendable *u, const relmq__work_queue *q, relmq_delivery *d);
 void relmq__unsendable_free(relmq__unsendable *u);
 
 #endif

@@ -2,7 +2,7 @@
 #ifndef RELMQ_HANDLERS_CALLBACK_H
 #define RELMQ_HANDLERS_CALLBACK_H
 
-#include "consumer/handlers/handler.h"
+#include "consumer/queue/handler.h"
 
 typedef struct relmq__callback {
 	relmq__handler base;
@@ -16,5 +16,8 @@ relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__d
 /** The `run_batch` of such a handler. */
 relmq_verdict relmq__callback_run_batch(relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
     relmq__buf *scratch, int64_t until_ms);
+/** The C callbacks of relmq/consumer.h; `batch` may be NULL. */
+RELMQ_CHECK relmq_code relmq__handler_callback_open(
+    relmq__handler **out, relmq_handler_fn fn, relmq_batch_fn batch, void *arg, relmq_error *err);
 
 #endif

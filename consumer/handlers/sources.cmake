@@ -1,21 +1,12 @@
-list(APPEND relmq_library_sources
-    consumer/handlers/callback.c
-    consumer/handlers/exec/answer.c
-    consumer/handlers/exec/delivery_json.c
-    consumer/handlers/exec/exec.c
-    consumer/handlers/exec/talk.c
-    consumer/handlers/plugin.c
-    consumer/handlers/sql/batch.c
-    consumer/handlers/sql/check.c
-    consumer/handlers/sql/convert.c
-    consumer/handlers/sql/decimal.c
-    consumer/handlers/sql/insert.c
-    consumer/handlers/sql/instant.c
-    consumer/handlers/sql/sql.c
-    consumer/handlers/sql/statement.c
-    consumer/handlers/sql/template.c
-    consumer/handlers/sql/tokens.c
-    consumer/handlers/sql/types.c
-    consumer/handlers/sql/use.c
-    consumer/handlers/sql/value.c
-    consumer/handlers/sql/warnings.c)
+list(APPEND relmq_library_sources consumer/handlers/callback.c)
+
+# Each row of the table names a folder, which adds its files to relmq_library_sources or to relmq_program_handlers.
+set(relmq_program_handlers "")
+set(relmq_kinds_table ${PROJECT_SOURCE_DIR}/common/settings/handler_kinds.h)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${relmq_kinds_table})
+file(READ ${relmq_kinds_table} relmq_kinds)
+string(REGEX MATCHALL "\tX\\([A-Z0-9_]+, [a-z0-9_]+" relmq_kinds "${relmq_kinds}")
+list(TRANSFORM relmq_kinds REPLACE ".* " "")
+foreach(kind IN LISTS relmq_kinds)
+  include(${CMAKE_CURRENT_LIST_DIR}/${kind}/sources.cmake)
+endforeach()

@@ -1,6 +1,6 @@
 /* consumer/held_keys/lists.h - how the key scheduler uses message_deferred. When the first message of a key is due, it
- * is leased together with some later ones. When all are finished, one transaction records their outcomes. deferred.h
- * appends to the lists. Knows no AMQP and no thread.
+ * is leased together with some later ones. When all are finished, one transaction records their outcomes.
+ * admission/deferred.h appends to the lists. Knows no AMQP and no thread.
  *
  * The first row of a list stands for its key: only that row has next_attempt_at, and its removal gives a time to the
  * next. While messages are in flight the time is the end of their lease, so the same scan finds the messages of a dead

@@ -8,32 +8,32 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/outage.h"
+#include "consumer/failure/recorder.h"
 #include "consumer/held_keys/lists.h"
-#include "consumer/recorder.h"
 
 enum {
 	POLL_MIN_MS = 20,
-	POLL_MAX_MS = 1000,  /* another process may have put something off */
-	WAKE_MS = 60000,     /* between scans for stalled lists */
-	WAKE_PAGE_MS = 1000, /* between the pages of such a scan */
-	LOCKED_MS = 100,     /* between tries at rows that other sessions have locked */
-	CROWDED_MS = 100,    /* between tries at a session, which another thread may have given up */
-	REST_MS = 2000,      /* for all other work, after a wait for a lock */
-	TELL_MS = 60000,     /* between two log lines about locks */
-	GATHER_MS = 20,      /* between two turns at the table, while workers still have held messages */
-	RENEW_MAX_MS = 3500, /* a consumer with a shorter lease may cut this one's to 10 s: see lists_wake.c */
-	STEP_US = 1000000,   /* a clock that goes back by more may leave leases that end too late */
-	RENEWALS = 3         /* in a lease's time */
+	POLL_MAX_MS = 1000,     /* another process may have put something off */
+	WAKE_MS = 60000,        /* between scans for stalled lists */
+	WAKE_PAGE_MS = 1000,    /* between the pages of such a scan */
+	LOCKED_MS = 100,        /* between tries at rows that other sessions have locked */
+	SESSION_RETRY_MS = 100, /* between tries at a session, which another thread may have given up */
+	REST_MS = 2000,         /* for all other work, after a wait for a lock */
+	TELL_MS = 60000,        /* between two log lines about locks */
+	GATHER_MS = 20,         /* between two turns at the table, while workers still have held messages */
+	RENEW_MAX_MS = 3500,    /* a consumer with a shorter lease may cut this one's to 10 s: see lists_wake.c */
+	STEP_US = 1000000,      /* a clock that goes back by more may leave leases that end too late */
+	RENEWALS = 3            /* in a lease's time */
 };
 
 typedef struct scheduler {
-	relmq__engine *engine;
+	const relmq__scheduler_env *env;
 	relmq__db db;
 	relmq__lists lists;
 	relmq__recorder recorder;
 	relmq__outage outage;  /* no session can be opened */
 	relmq__outage trouble; /* a session opens, but fails at work */
-	relmq__seat seat;
+	relmq__session_slot slot;
 	struct relmq__series_list in_flight, ended;
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
 	int64_t locked_at_ms;   /* when what could not be settled is tried again */
@@ -48,14 +48,14 @@ typedef struct scheduler {
 
 static bool holds_keys(const scheduler *k, size_t queue_index)
 {
-	return k->engine->queues[queue_index].settings->on_retry == RELMQ__RETRY_HOLD_KEY;
+	return k->env->queues[queue_index].settings->on_retry == RELMQ__RETRY_HOLD_KEY;
 }
 
 /* A conflict is tried again after a moment, and is not logged. */
 static void recover(scheduler *k, const relmq_error *err)
 {
 	if (k->db.class == RELMQ__DB_RETRY_TX) {
-		relmq__queue_wait(k->engine->to_scheduler, (int) relmq__jitter_ms(5));
+		relmq__queue_wait(k->env->mailboxes->to_scheduler, (int) relmq__jitter_ms(5));
 		return;
 	}
 	relmq__outage_failed(&k->trouble, err);
@@ -66,10 +66,10 @@ static void recover(scheduler *k, const relmq_error *err)
 
 static void take_back(scheduler *k)
 {
-	relmq__engine *e = k->engine;
-	for (relmq_delivery *d; (d = relmq__queue_pop(e->to_scheduler)) != NULL;) {
+	const relmq__scheduler_env *e = k->env;
+	for (relmq_delivery *d; (d = relmq__queue_pop(e->mailboxes->to_scheduler)) != NULL;) {
 		d->row.series->back++;
-		atomic_fetch_sub(&e->held_in_flight, 1);
+		atomic_fetch_sub(&e->mailboxes->held_in_flight, 1);
 	}
 	bool try_locked = relmq__now_ms() >= k->locked_at_ms;
 	for (relmq__series *s = TAILQ_FIRST(&k->in_flight), *next; s != NULL; s = next) {
@@ -79,19 +79,19 @@ static void take_back(scheduler *k)
 		TAILQ_REMOVE(&k->in_flight, s, link);
 		TAILQ_INSERT_TAIL(&k->ended, s, link);
 	}
-	if (atomic_load(&e->draining))
-		relmq__engine_tell_receiver(e); /* the receiver waits for the last delivery */
+	if (atomic_load(&e->control->draining))
+		relmq__mailboxes_wake_receiver(e->mailboxes); /* the receiver waits for the last delivery */
 }
 
 static void forget(scheduler *k, struct relmq__series_list *list)
 {
-	relmq__engine *e = k->engine;
+	const relmq__scheduler_env *e = k->env;
 	for (relmq__series *s = TAILQ_FIRST(list), *next; s != NULL; s = next) {
 		next = TAILQ_NEXT(s, link);
 		TAILQ_REMOVE(list, s, link);
 		e->queues[s->ds[0]->queue_index].held_in_flight -= s->count;
 		for (size_t i = 0; i < s->count; i++)
-			relmq__bodies_forget(&e->bodies, s->ds[i]);
+			relmq__bodies_forget(&e->mailboxes->bodies, s->ds[i]);
 		relmq__series_free(s);
 	}
 }
@@ -99,7 +99,7 @@ static void forget(scheduler *k, struct relmq__series_list *list)
 /* An operator may have used up the attempts of a row. Then the message is parked without running. */
 static void give_up_if_over(const scheduler *k, relmq_delivery *d)
 {
-	int64_t max = k->engine->queues[d->queue_index].settings->max_attempts;
+	int64_t max = k->env->queues[d->queue_index].settings->max_attempts;
 	if (d->state == RELMQ__DELIVERY_OPEN && (int64_t) d->attempt > max) {
 		d->attempt--;
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
@@ -110,18 +110,19 @@ static void give_up_if_over(const scheduler *k, relmq_delivery *d)
 
 static void hand_over(scheduler *k, relmq__series *s, unsigned queue_index)
 {
-	relmq__engine *e = k->engine;
-	relmq__engine_place(e, s->ds[0], queue_index);
-	relmq__worker *w = relmq__engine_idlest(e, s->ds[0]); /* one worker for the whole series */
+	const relmq__scheduler_env *e = k->env;
+	relmq__work_queue_assign(&e->queues[queue_index], s->ds[0]);
+	relmq__worker *w = relmq__mailboxes_least_busy(
+	    e->mailboxes, &e->queues[queue_index], s->ds[0]); /* one worker for the whole series */
 	TAILQ_INSERT_TAIL(&k->in_flight, s, link);
 	e->queues[queue_index].held_in_flight += s->count;
-	atomic_fetch_add(&e->held_in_flight, s->count);
+	atomic_fetch_add(&e->mailboxes->held_in_flight, s->count);
 	for (size_t i = 0; i < s->count; i++) {
 		relmq_delivery *d = s->ds[i];
-		relmq__engine_place(e, d, queue_index);
+		relmq__work_queue_assign(&e->queues[queue_index], d);
 		give_up_if_over(k, d);
-		relmq__bodies_store(&e->bodies, d);
-		relmq__engine_hand_to(w, d);
+		relmq__bodies_store(&e->mailboxes->bodies, d);
+		relmq__worker_put(w, d);
 	}
 	relmq__queue_wake(w->in);
 }
@@ -136,7 +137,7 @@ static void keep_locked(scheduler *k, struct relmq__series_list *locked)
 		s->locked = true;
 		k->locked_at_ms = relmq__now_ms() + LOCKED_MS;
 		for (size_t i = 0; i < s->count; i++)
-			relmq__bodies_store(&k->engine->bodies, s->ds[i]);
+			relmq__bodies_store(&k->env->mailboxes->bodies, s->ds[i]);
 	}
 	TAILQ_CONCAT(&k->in_flight, locked, link);
 }
@@ -152,7 +153,7 @@ static bool met_lock(scheduler *k, unsigned queue_index, relmq_code code, const 
 		LOG_WARN("key scheduler",
 		    "queue %s: held keys wait, because another session holds a lock in message_deferred;"
 		    " if that lasts, look for an open transaction",
-		    k->engine->queues[queue_index].settings->queue);
+		    k->env->queues[queue_index].settings->queue);
 	}
 	return true;
 }
@@ -161,13 +162,13 @@ static relmq_code pause_if_locked(scheduler *k, unsigned queue_index, relmq_code
 {
 	if (!met_lock(k, queue_index, code, err))
 		return code;
-	k->engine->queues[queue_index].locked_until_ms = relmq__now_ms() + REST_MS;
+	k->env->queues[queue_index].locked_until_ms = relmq__now_ms() + REST_MS;
 	return RELMQ_OK;
 }
 
 static bool is_paused(const scheduler *k, unsigned queue_index)
 {
-	return relmq__now_ms() < k->engine->queues[queue_index].locked_until_ms;
+	return relmq__now_ms() < k->env->queues[queue_index].locked_until_ms;
 }
 
 /* The first series that has ended, and those of its queue that can share a transaction with it. */
@@ -228,7 +229,7 @@ static relmq_code renew(scheduler *k, relmq_error *err)
 	if (TAILQ_EMPTY(&k->in_flight) || now < k->renew_at_ms)
 		return RELMQ_OK;
 	k->renew_at_ms = now + relmq__earlier(k->lists.lease_ms / RENEWALS, RENEW_MAX_MS);
-	for (unsigned i = 0; i < k->engine->queue_count && code == RELMQ_OK; i++)
+	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++)
 		if (!is_paused(k, i))
 			code = pause_if_locked(k, i, relmq__lists_renew(&k->lists, &k->in_flight, i, err), err);
 	return code;
@@ -237,7 +238,7 @@ static relmq_code renew(scheduler *k, relmq_error *err)
 /* `due_ms`: the time until the queue's next key is due; INT64_MAX: the queue has no held key. */
 static relmq_code take_due(scheduler *k, unsigned queue_index, int64_t *due_ms, relmq_error *err)
 {
-	relmq__engine *e = k->engine;
+	const relmq__scheduler_env *e = k->env;
 	const char *consumer = e->queues[queue_index].consumer;
 	struct relmq__series_list taken = TAILQ_HEAD_INITIALIZER(taken);
 	size_t room = e->queues[queue_index].prefetch - e->queues[queue_index].held_in_flight;
@@ -265,8 +266,8 @@ static relmq_code wake(scheduler *k, relmq_error *err)
 {
 	bool more = false;
 	relmq_code code = RELMQ_OK;
-	while (code == RELMQ_OK && !more && k->wake_queue < k->engine->queue_count) {
-		const char *consumer = k->engine->queues[k->wake_queue].consumer;
+	while (code == RELMQ_OK && !more && k->wake_queue < k->env->queue_count) {
+		const char *consumer = k->env->queues[k->wake_queue].consumer;
 		code = relmq__lists_wake(&k->lists, consumer, &more, err);
 		code = pause_if_locked(k, k->wake_queue, code, err);
 		if (code == RELMQ_OK && !more)
@@ -285,7 +286,7 @@ static relmq_code scan(scheduler *k, int64_t *wait_ms, relmq_error *err)
 {
 	bool all = relmq__now_ms() >= k->wake_at_ms, leftovers = false;
 	relmq_code code = all ? wake(k, err) : RELMQ_OK;
-	for (unsigned i = 0; i < k->engine->queue_count && code == RELMQ_OK; i++) {
+	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++) {
 		int64_t due_ms = INT64_MAX;
 		if (!holds_keys(k, i) && !all && !k->leftovers)
 			continue;
@@ -308,16 +309,16 @@ static bool is_needed(const scheduler *k)
 /* The workers log an outage. This thread connects during one only if it has work. */
 static bool may_work(scheduler *k)
 {
-	const relmq__engine *e = k->engine;
-	if (!is_needed(k) && (relmq__now_ms() < k->wake_at_ms || !relmq__engine_ready(e)))
+	const relmq__scheduler_env *e = k->env;
+	if (!is_needed(k) && (relmq__now_ms() < k->wake_at_ms || !relmq__session_pool_ready(e->sessions)))
 		return false;
-	return relmq__engine_open_session(k->engine, &k->db, &k->seat, &k->outage, &k->waiting) &&
+	return relmq__session_pool_open(k->env->sessions, &k->db, &k->slot, &k->outage, &k->waiting) &&
 	    relmq__outage_wait_ms(&k->trouble) == 0;
 }
 
 static void follow_clock(scheduler *k)
 {
-	int64_t ahead_us = atomic_load(&k->engine->stats.clock_ahead_us);
+	int64_t ahead_us = atomic_load(k->env->clock_ahead_us);
 	if (ahead_us < k->clock_ahead_us - STEP_US)
 		k->wake_at_ms = 0;
 	k->clock_ahead_us = ahead_us;
@@ -331,15 +332,15 @@ static int64_t turn(scheduler *k)
 	take_back(k);
 	follow_clock(k);
 	int64_t gather_ms = k->work_at_ms - relmq__now_ms(); /* a transaction costs much the same for many keys */
-	if (gather_ms > 0 && atomic_load(&k->engine->held_in_flight) > 0)
+	if (gather_ms > 0 && atomic_load(&k->env->mailboxes->held_in_flight) > 0)
 		return gather_ms;
 	if (!may_work(k))
-		return k->seat.refused_ms != 0 ? relmq__earlier(wait_ms, CROWDED_MS) : wait_ms;
+		return k->slot.refused_ms != 0 ? relmq__earlier(wait_ms, SESSION_RETRY_MS) : wait_ms;
 	k->work_at_ms = relmq__now_ms() + GATHER_MS;
 	relmq_code code = settle(k, &err);
 	if (code == RELMQ_OK)
 		code = renew(k, &err);
-	if (code == RELMQ_OK && !atomic_load(&k->engine->draining))
+	if (code == RELMQ_OK && !atomic_load(&k->env->control->draining))
 		code = scan(k, &wait_ms, &err);
 	if (code != RELMQ_OK) {
 		recover(k, &err);
@@ -358,7 +359,7 @@ static int64_t turn(scheduler *k)
 /* Half of the shortest retry delay, between POLL_MIN_MS and POLL_MAX_MS. */
 static int64_t poll_interval(const scheduler *k)
 {
-	const relmq__engine *e = k->engine;
+	const relmq__scheduler_env *e = k->env;
 	int64_t poll_ms = POLL_MAX_MS;
 	for (size_t i = 0; i < e->queue_count; i++) {
 		const relmq__dlx_queue *q = e->queues[i].dlx;
@@ -369,13 +370,14 @@ static int64_t poll_interval(const scheduler *k)
 	return poll_ms < POLL_MIN_MS ? POLL_MIN_MS : poll_ms;
 }
 
-static void init(scheduler *k, relmq__engine *e)
+static void init(scheduler *k, const relmq__scheduler_env *e)
 {
 	memset(k, 0, sizeof(*k));
-	k->engine = e;
+	k->env = e;
 	k->lists.db = &k->db;
-	k->recorder = (relmq__recorder){ .engine = e, .db = &k->db };
-	k->lists.lease_ms = e->settings->consumer.lease_ms;
+	k->recorder = e->recorder;
+	k->recorder.db = &k->db;
+	k->lists.lease_ms = e->lease_ms;
 	k->outage = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "the database");
 	k->trouble = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "message_deferred");
 	k->outage.where = k->trouble.where = k->db.hosts.text;
@@ -412,11 +414,11 @@ void *relmq__scheduler_main(void *arg)
 	scheduler k;
 	init(&k, arg);
 	relmq__loop_begin("key scheduler");
-	while (!atomic_load(&k.engine->scheduler_quit)) {
+	while (!atomic_load(&k.env->control->scheduler_quit)) {
 		relmq__loop_turn();
 		int64_t wait_ms = turn(&k);
 		if (wait_ms > 0)
-			relmq__queue_wait(k.engine->to_scheduler, (int) wait_ms);
+			relmq__queue_wait(k.env->mailboxes->to_scheduler, (int) wait_ms);
 	}
 	relmq__loop_end();
 	fini(&k);

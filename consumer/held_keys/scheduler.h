@@ -6,6 +6,22 @@
 #ifndef RELMQ_CONSUMER_HELD_KEYS_SCHEDULER_H
 #define RELMQ_CONSUMER_HELD_KEYS_SCHEDULER_H
 
-void *relmq__scheduler_main(void *arg); /* relmq__engine * */
+#include "consumer/failure/recorder.h"
+#include "consumer/threads/control.h"
+#include "consumer/threads/session_pool.h"
+
+/* What the thread borrows until its end. */
+typedef struct relmq__scheduler_env {
+	int64_t lease_ms;
+	relmq__work_queue *queues;
+	size_t queue_count;
+	relmq__control *control;
+	relmq__mailboxes *mailboxes;
+	relmq__session_pool *sessions;
+	const _Atomic int64_t *clock_ahead_us; /* see relmq__totals */
+	relmq__recorder recorder;              /* without its `db` */
+} relmq__scheduler_env;
+
+void *relmq__scheduler_main(void *arg); /* relmq__scheduler_env * */
 
 #endif

@@ -24,7 +24,7 @@ static void let_go(relmq__route *r, relmq_delivery *d)
 	TAILQ_REMOVE(&r->deliveries, d, link);
 	d->route.step = RELMQ__ROUTE_WAITING;
 	d->item = (relmq__item){ 0 };
-	relmq__engine_return(r->engine, d);
+	relmq__mailboxes_return(r->env->mailboxes, d);
 }
 
 static void drop(relmq__route *r, relmq_delivery *d)
@@ -97,7 +97,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	} else {
 		if (outcome == RELMQ__REFUSED)
 			note_refusal(r, d);
-		relmq__bodies_store(&r->engine->bodies, d);
+		relmq__bodies_store(&r->env->mailboxes->bodies, d);
 	}
 }
 
@@ -125,7 +125,7 @@ static bool is_ready(relmq__route *r)
 {
 	relmq_error err;
 	if (!relmq__sender_is_open(&r->sender) && relmq__outage_wait_ms(&r->broker) == 0 &&
-	    relmq__sender_open(&r->sender, &r->engine->settings->rabbitmq, "relmq-consumer router", &err) != RELMQ_OK)
+	    relmq__sender_open(&r->sender, &r->env->settings->rabbitmq, "relmq-consumer router", &err) != RELMQ_OK)
 		lose(r, &err);
 	return relmq__sender_ready(&r->sender);
 }
@@ -179,7 +179,7 @@ static bool try_to_send(relmq__route *r, relmq_delivery *d, relmq_error *err)
 	if (!relmq__sender_ready(&r->sender) || (!addressed && !address(r, d, partition)) ||
 	    !relmq__sender_takes(&r->sender, &d->item))
 		return false;
-	if (!relmq__engine_fetch(r->engine, d)) {
+	if (!relmq__mailboxes_load_body(r->env->mailboxes, d)) {
 		drop(r, d);
 		return false;
 	}
@@ -236,7 +236,7 @@ void relmq__forward_pass(relmq__route *r, bool fresh)
 			continue;
 		if (d->route.step == RELMQ__ROUTE_CONFIRMED && fresh)
 			fence(r, d);
-		if (d->state != RELMQ__DELIVERY_ROUTED && relmq__engine_stale(r->engine, d))
+		if (d->state != RELMQ__DELIVERY_ROUTED && relmq__delivery_stale(d, &r->env->control->draining))
 			drop(r, d);
 		else if (d->state == RELMQ__DELIVERY_ROUTED || gives_back)
 			let_go(r, d);

@@ -51,7 +51,7 @@ static bool add_row(members *m, const relmq__route *r, MYSQL_ROW row, int64_t as
 {
 	relmq__report report;
 	const relmq__report_partitions *p = &report.partitions;
-	int order = strcmp(row[ID], relmq__reporter_id(r->engine->reporter));
+	int order = strcmp(row[ID], relmq__reporter_id(r->env->reporter));
 	if (order >= 0)
 		add_self(m);
 	if (order == 0)
@@ -104,7 +104,7 @@ static void assign(relmq__route *r, const members *m)
 	}
 	atomic_store(&p->owned, owned & relmq__partitions_below(r->layout.highest));
 	atomic_store(&p->backed, backed & relmq__partitions_below(r->layout.highest));
-	relmq__engine_tell_receiver(r->engine);
+	relmq__mailboxes_wake_receiver(r->env->mailboxes);
 }
 
 /* A process that does not follow the layout would run a key's later messages while earlier ones wait in a partition. */
@@ -140,7 +140,7 @@ relmq_code relmq__members_look(relmq__route *r, relmq__db *db, relmq_error *err)
 	const char *remedy = code != RELMQ_OK ? relmq__reports_remedy(err) : NULL;
 	if (code != RELMQ_OK && remedy == NULL)
 		return code;
-	r->look_at_ms = relmq__now_ms() + relmq__earlier(r->engine->settings->consumer.report_interval_ms, LOOK_MS);
+	r->look_at_ms = relmq__now_ms() + relmq__earlier(r->env->settings->consumer.report_interval_ms, LOOK_MS);
 	assign(r, &m);
 	agree(r, &m);
 	if (remedy != NULL) {

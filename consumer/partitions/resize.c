@@ -67,7 +67,7 @@ static bool declare(relmq__route *r, unsigned count)
 	relmq__conn conn = { .hosts = r->sender.conn.hosts };
 	if (relmq__now_ms() < r->declare_at_ms)
 		return false;
-	relmq_code code = relmq__conn_open_any(&conn, &r->engine->settings->rabbitmq, "relmq-consumer check", &err);
+	relmq_code code = relmq__conn_open_any(&conn, &r->env->settings->rabbitmq, "relmq-consumer check", &err);
 	if (code == RELMQ_OK) {
 		code = relmq__ladder_compare_work(&conn, r->queue->dlx, &err);
 		if (code == RELMQ_OK)

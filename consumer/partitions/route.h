@@ -3,7 +3,7 @@
 #define RELMQ_CONSUMER_PARTITIONS_ROUTE_H
 
 #include "base/outage.h"
-#include "consumer/shared.h"
+#include "consumer/partitions/router.h"
 #include "mq/window.h"
 
 typedef struct relmq__marker {
@@ -15,8 +15,8 @@ typedef struct relmq__marker {
 } relmq__marker;
 
 typedef struct relmq__route {
-	relmq__engine *engine;
-	relmq__engine_queue *queue;
+	const relmq__router_env *env;
+	relmq__work_queue *queue;
 	const char *name;     /* of the work queue */
 	relmq__layout layout; /* by the last read */
 	relmq__repeats log;
@@ -41,7 +41,7 @@ typedef struct relmq__route {
 	relmq_error loss; /* of a partition that was deleted */
 	int64_t lost_ms;
 	relmq_error hindrance; /* why the layout cannot be changed; code 0: nothing */
-	/* router.c */
+	/* loop.c */
 	int64_t trouble_since_ms;
 } relmq__route;
 

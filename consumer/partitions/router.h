@@ -3,7 +3,21 @@
 #ifndef RELMQ_CONSUMER_PARTITIONS_ROUTER_H
 #define RELMQ_CONSUMER_PARTITIONS_ROUTER_H
 
-/** `arg` is the relmq__engine. */
-void *relmq__router_main(void *arg);
+#include "consumer/threads/control.h"
+#include "consumer/threads/session_pool.h"
+
+/* What the thread borrows until its end. */
+typedef struct relmq__router_env {
+	const relmq__settings *settings;
+	relmq__work_queue *queues;
+	size_t queue_count;
+	relmq__control *control;
+	relmq__mailboxes *mailboxes;
+	relmq__session_pool *sessions;
+	relmq__reporter *reporter;
+	atomic_bool *layouts_unreadable; /* at the last read of relmq_layout, by a worker or the router */
+} relmq__router_env;
+
+void *relmq__router_main(void *arg); /* relmq__router_env * */
 
 #endif

@@ -37,7 +37,7 @@ bool relmq__channel_add(
 	c->receiver = r;
 	c->state = state;
 	c->prefetch = prefetch;
-	c->conn.settings = &r->engine->settings->rabbitmq;
+	c->conn.settings = &r->env->settings->rabbitmq;
 	relmq__dispatcher_init(&c->dispatcher, &c->conn, r->events, c);
 	r->fds[r->channel_count] = (struct pollfd){ .fd = -1 };
 	r->channels[r->channel_count++] = c;
@@ -55,7 +55,7 @@ void relmq__channel_break(relmq__channel *c, int code, const char *what, const c
 
 static void name_partition(const relmq__channel *c, char name[RELMQ__QUEUE_NAME_SIZE])
 {
-	relmq__partition_name(name, c->receiver->engine->queues[c->queue_index].settings->queue, c->partition);
+	relmq__partition_name(name, c->receiver->env->queues[c->queue_index].settings->queue, c->partition);
 }
 
 /* --- opening and closing ---------------------------------------------------------------------- */
@@ -64,14 +64,14 @@ static void name_partition(const relmq__channel *c, char name[RELMQ__QUEUE_NAME_
  * - with hold_key or partitions, the broker takes back only the late messages, which then run out of order;
  * - with native retry, the broker counts a timeout like a nack, so a message that only waited loses an attempt.
  * Brokers before 4.3 ignore the argument. They close the channel, which returns all messages in order. */
-static amqp_table_t consume_arguments(const relmq__engine_queue *q, amqp_table_entry_t *timeout)
+static amqp_table_t consume_arguments(const relmq__work_queue *q, amqp_table_entry_t *timeout)
 {
 	bool patient = q->settings->on_retry == RELMQ__RETRY_HOLD_KEY || q->dlx->retry == RELMQ__RETRY_NATIVE ||
 	    atomic_load(&q->partitioning.in_use);
 	timeout->key = amqp_cstring_bytes("x-consumer-timeout");
 	timeout->value.kind = AMQP_FIELD_KIND_I64;
 	timeout->value.value.i64 = INT64_C(24) * 24 * 60 * 60 * 1000;
-	return (amqp_table_t){ patient && !q->impatient, timeout };
+	return (amqp_table_t){ patient && !q->refuses_timeout, timeout };
 }
 
 /* For the consumers that start afterwards, each by itself. Quorum queues refuse a prefetch for the channel (global). */
@@ -88,7 +88,7 @@ static relmq_code consume(relmq__channel *c, unsigned index, const char *name, r
 {
 	char tag[RELMQ__QUEUE_NAME_SIZE + 16];
 	amqp_table_entry_t timeout;
-	relmq__engine_queue *q = &c->receiver->engine->queues[index];
+	relmq__work_queue *q = &c->receiver->env->queues[index];
 	relmq_code code = set_prefetch(&c->conn, q->prefetch, err);
 	if (code != RELMQ_OK)
 		return code;
@@ -101,25 +101,25 @@ static relmq_code consume(relmq__channel *c, unsigned index, const char *name, r
 		return RELMQ_OK;
 	code = relmq__conn_fail_reply(&c->conn, amqp_get_rpc_reply(c->conn.state), "basic.consume", err);
 	if (err->native == AMQP_PRECONDITION_FAILED) /* a classic queue */
-		q->impatient = true;
+		q->refuses_timeout = true;
 	return code;
 }
 
 static void note_consumed(relmq__receiver *r, size_t index, bool consumed)
 {
-	relmq__engine *e = r->engine;
+	const relmq__receiver_env *e = r->env;
 	relmq__partitioning *p = &e->queues[index].partitioning;
 	relmq__reporter_subscribed(e->reporter, index, consumed && !r->inflows[index].awaits_resize);
 	atomic_store(&p->routes, false);
 	if (atomic_exchange(&p->consumed, consumed) != consumed && atomic_load(&p->in_use))
-		relmq__queue_wake(e->to_router);
+		relmq__queue_wake(e->mailboxes->to_router);
 }
 
 /* During a resize the router could only hold the messages. Each restart would use up one of their deliveries, until the
  * broker parks them. */
 static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error *err)
 {
-	const relmq__engine_queue *q = &r->engine->queues[index];
+	const relmq__work_queue *q = &r->env->queues[index];
 	relmq_code code = relmq__ladder_check(&r->main.conn, q->dlx, err);
 	r->inflows[index].awaits_resize = atomic_load(&q->partitioning.resizes);
 	if (code == RELMQ_OK && !r->inflows[index].awaits_resize)
@@ -131,7 +131,7 @@ static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error 
 
 static relmq_code open_connection(relmq__channel *c, const char *name, relmq_error *err)
 {
-	relmq_code code = relmq__conn_open(&c->conn, &c->receiver->engine->settings->rabbitmq, name, err);
+	relmq_code code = relmq__conn_open(&c->conn, &c->receiver->env->settings->rabbitmq, name, err);
 	return code == RELMQ_OK ? relmq__conn_take_long_headers(&c->conn, err) : code;
 }
 
@@ -150,7 +150,7 @@ static relmq_code open_all(relmq__receiver *r, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__presence_check(&r->presence, &r->main.conn, err);
 	begin_generation(&r->main);
-	for (unsigned i = 0; i < r->engine->queue_count && code == RELMQ_OK; i++)
+	for (unsigned i = 0; i < r->env->queue_count && code == RELMQ_OK; i++)
 		if (!r->presence.absent[i])
 			code = consume_queue(r, i, err);
 	return code;
@@ -168,7 +168,7 @@ relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err)
 		code = consume(c, c->queue_index, name, err);
 	if (code == RELMQ_OK)
 		atomic_fetch_or(
-		    &c->receiver->engine->queues[c->queue_index].partitioning.subscribed, relmq__only(c->partition));
+		    &c->receiver->env->queues[c->queue_index].partitioning.subscribed, relmq__only(c->partition));
 	return code;
 }
 
@@ -179,13 +179,13 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 	while (code == RELMQ_OK && relmq__presence_found(&r->presence, &index)) {
 		code = consume_queue(r, index, err);
 		if (code == RELMQ_OK)
-			LOG_INFO("receiver", "consuming queue %s, too", r->engine->queues[index].settings->queue);
+			LOG_INFO("receiver", "consuming queue %s, too", r->env->queues[index].settings->queue);
 	}
-	for (index = 0; index < r->engine->queue_count && code == RELMQ_OK; index++) {
+	for (index = 0; index < r->env->queue_count && code == RELMQ_OK; index++) {
 		if (!r->inflows[index].awaits_resize || r->presence.absent[index])
 			continue;
 		r->presence.heard_ms[index] = relmq__now_ms(); /* this silence needs no new connection */
-		if (!atomic_load(&r->engine->queues[index].partitioning.resizes))
+		if (!atomic_load(&r->env->queues[index].partitioning.resizes))
 			code = consume_queue(r, index, err);
 	}
 	return code;
@@ -194,7 +194,7 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 /* The generation ends first, so that no thread still counts on an ack. */
 static void end_generation(relmq__channel *c, bool polite)
 {
-	relmq__engine *e = c->receiver->engine;
+	const relmq__receiver_env *e = c->receiver->env;
 	atomic_store(&c->state->generation, 0);
 	atomic_store(&c->state->leaving, false);
 	if (relmq__channel_is_main(c)) {
@@ -218,7 +218,7 @@ void relmq__channel_free(relmq__channel *c)
 static void note_partition_lost(relmq__channel *c, const relmq_error *err)
 {
 	relmq__receiver *r = c->receiver;
-	unsigned count = atomic_load(&r->engine->queues[c->queue_index].partitioning.count);
+	unsigned count = atomic_load(&r->env->queues[c->queue_index].partitioning.count);
 	bool retired = err->native == AMQP_NOT_FOUND && (count == 1 || c->partition >= count);
 	c->open_at_ms = relmq__now_ms() + relmq__jitter_ms(AGAIN_MS);
 	c->gone_until_ms = retired ? relmq__now_ms() + RETIRED_MS : 0;
@@ -235,23 +235,23 @@ void relmq__channel_lost(relmq__channel *c, const relmq_error *err)
 	end_generation(c, false);
 	c->renews = false;
 	if (err->code == RELMQ_ECONFIG) {
-		relmq__engine_fail(r->engine, err);
+		relmq__control_fail(r->env->control, err);
 	} else if (relmq__channel_is_main(c)) {
 		relmq__outage_failed(&r->outage, err);
 		relmq__contact_lost(RELMQ__WITH_BROKER, err->text);
 	} else {
 		note_partition_lost(c, err);
 	}
-	relmq__engine_wake_all(r->engine);
+	relmq__mailboxes_wake_all(r->env->mailboxes);
 }
 
 /* Without the database no delivery could be finished. And without a bound on the deliveries of earlier generations, the
  * queues between the threads could overflow. */
 bool relmq__channel_may_open(const relmq__channel *c)
 {
-	const relmq__engine *e = c->receiver->engine;
-	return !atomic_load(&e->draining) && relmq__engine_ready(e) &&
-	    c->in_flight + c->prefetch <= RELMQ__ROOM_FACTOR * c->prefetch;
+	const relmq__receiver_env *e = c->receiver->env;
+	return !atomic_load(&e->control->draining) && relmq__session_pool_ready(e->sessions) &&
+	    c->in_flight + c->prefetch <= RELMQ__IN_FLIGHT_FACTOR * c->prefetch;
 }
 
 void relmq__receiver_open_if_due(relmq__receiver *r)
@@ -266,14 +266,15 @@ void relmq__receiver_open_if_due(relmq__receiver *r)
 	r->main.opened_ms = relmq__now_ms();
 	relmq__contact_made(RELMQ__WITH_BROKER);
 	if (r->outage.down || r->main.renews)
-		return; /* a connection alone does not end an outage: see proven() in receiver.c */
+		return; /* a connection alone does not end an outage: see proven() in loop.c */
 	LOG_INFO("receiver", "consuming %zu queue(s) on rabbitmq %s, prefetch %zu",
-	    r->engine->queue_count - r->presence.count, r->main.conn.hosts.text, r->engine->prefetch);
-	for (size_t i = 0; i < r->engine->queue_count; i++) {
-		const relmq__engine_queue *q = &r->engine->queues[i];
-		if (q->caller != NULL)
+	    r->env->queue_count - r->presence.count, r->main.conn.hosts.text,
+	    (size_t) relmq__settings_prefetch(&r->env->settings->consumer, 0));
+	for (size_t i = 0; i < r->env->queue_count; i++) {
+		const relmq__work_queue *q = &r->env->queues[i];
+		if (q->concurrency > 0)
 			LOG_INFO("receiver", "queue %s has concurrency %zu and prefetch %zu", q->settings->queue,
-			    q->pace.concurrency, q->prefetch);
+			    q->concurrency, q->prefetch);
 	}
 }
 
@@ -308,9 +309,9 @@ static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
 		name_partition(c, name);
 		return relmq__queue_finish_acks(&c->conn, name, LAST_TAG, err);
 	}
-	for (size_t i = 0; i < r->engine->queue_count && code == RELMQ_OK; i++)
+	for (size_t i = 0; i < r->env->queue_count && code == RELMQ_OK; i++)
 		if (!r->presence.absent[i] && !r->inflows[i].awaits_resize && relmq__now_ms() < end_ms)
-			code = relmq__queue_finish_acks(&c->conn, r->engine->queues[i].settings->queue, LAST_TAG, err);
+			code = relmq__queue_finish_acks(&c->conn, r->env->queues[i].settings->queue, LAST_TAG, err);
 	return code;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/outage.h"
 #include "consumer/receive/presence.h"
+#include "consumer/receive/receiver.h"
 #include "consumer/receive/redelivered.h"
 #include "mq/acks.h"
 #include "mq/dispatcher.h"
@@ -23,7 +24,7 @@ typedef struct relmq__receiver relmq__receiver;
 
 typedef struct relmq__channel {
 	relmq__receiver *receiver;
-	relmq__channel_state *state; /* in the engine */
+	relmq__channel_state *state; /* shared with the other threads */
 	relmq__conn conn;
 	relmq__dispatcher dispatcher;
 	relmq__acks acks;
@@ -54,19 +55,19 @@ typedef struct relmq__inflow {                                /* of one work que
 } relmq__inflow;
 
 struct relmq__receiver {
-	relmq__engine *engine;
+	const relmq__receiver_env *env;
 	const relmq__events *events; /* of each channel */
 	relmq__channel main;
 	relmq__channel **channels; /* the main one first */
-	struct pollfd *fds;        /* of the channels, and then of `finished` */
+	struct pollfd *fds;        /* of the channels, and then of the receiver's mailbox */
 	size_t channel_count;
 	relmq__inflow *inflows; /* by index of the queue */
 	relmq__outage outage, partitions_outage;
 	int64_t partitions_failed_ms;
 	int64_t had_session_ms; /* when a worker last had a database session */
 	relmq__key_slot key_slots[RELMQ__KEY_SLOTS];
-	size_t in_flight;  /* of all channels */
-	bool feeds_router; /* the router got deliveries and was not woken */
+	size_t in_flight;       /* of all channels */
+	bool router_needs_wake; /* the router got deliveries and was not woken */
 	relmq__redelivered requeued;
 	relmq__presence presence;
 	relmq_consumer_stats logged; /* in the last stats line */

@@ -33,24 +33,25 @@ static bool queue_of(const relmq__receiver *r, amqp_bytes_t consumer_tag, unsign
 	char *end;
 	unsigned long n = strtoul(relmq__bytes_text(consumer_tag, tag, sizeof(tag)), &end, 10);
 	*index = (unsigned) n;
-	return end != tag && n < r->engine->queue_count;
+	return end != tag && n < r->env->queue_count;
 }
 
 /* NULL: all deliveries of the queue go to its caller. */
 static relmq__key_slot *slot_of(relmq__receiver *r, const relmq_delivery *d)
 {
-	return r->engine->queues[d->queue_index].caller == NULL ? &r->key_slots[d->key.hash % RELMQ__KEY_SLOTS] : NULL;
+	return r->env->queues[d->queue_index].concurrency == 0 ? &r->key_slots[d->key.hash % RELMQ__KEY_SLOTS] : NULL;
 }
 
 /* A key with deliveries in flight stays with its worker, to keep its order. Any other key goes to the least busy
  * worker, so that it does not wait behind a slow handler. */
 static relmq__worker *choose_worker(relmq__receiver *r, const relmq_delivery *d)
 {
+	const relmq__work_queue *q = &r->env->queues[d->queue_index];
 	relmq__key_slot *w = slot_of(r, d);
 	if (w == NULL)
-		return relmq__engine_idlest(r->engine, d);
+		return relmq__mailboxes_least_busy(r->env->mailboxes, q, d);
 	if (w->in_flight++ == 0)
-		w->worker = relmq__engine_idlest(r->engine, d);
+		w->worker = relmq__mailboxes_least_busy(r->env->mailboxes, q, d);
 	return w->worker;
 }
 
@@ -64,16 +65,16 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 	    "queue %.100s gives back at once what is to wait: retry \"native\" needs "
 	    "delayed-retry-type \"returned\" there, by `relmq-dlx declare` or by a policy",
 	    d->queue);
-	relmq__engine_fail(r->engine, &err);
+	relmq__control_fail(r->env->control, &err);
 }
 
 static void to_worker(relmq__receiver *r, relmq_delivery *d)
 {
 	relmq__worker *w = choose_worker(r, d);
-	r->engine->stats.received++; /* only here, so that a routed message counts once */
+	r->env->stats->received++; /* only here, so that a routed message counts once */
 	d->broker.with_router = false;
-	w->is_fed = true;
-	relmq__engine_hand_to(w, d);
+	w->needs_wake = true;
+	relmq__worker_put(w, d);
 }
 
 static void to_its_side(relmq__receiver *r, relmq_delivery *d)
@@ -84,8 +85,8 @@ static void to_its_side(relmq__receiver *r, relmq_delivery *d)
 		to_worker(r, d);
 		return;
 	}
-	d->broker.with_router = r->feeds_router = true;
-	if (!relmq__queue_put(r->engine->to_router, d)) /* has room for all deliveries of the main channel */
+	d->broker.with_router = r->router_needs_wake = true;
+	if (!relmq__queue_put(r->env->mailboxes->to_router, d)) /* has room for all deliveries of the main channel */
 		abort();
 }
 
@@ -109,7 +110,7 @@ static void keep_recalled(relmq__inflow *in, relmq_delivery *d)
 static void change_sides_if_due(relmq__receiver *r, size_t queue_index)
 {
 	relmq__inflow *in = &r->inflows[queue_index];
-	relmq__partitioning *p = &r->engine->queues[queue_index].partitioning;
+	relmq__partitioning *p = &r->env->queues[queue_index].partitioning;
 	if (in->out > 0 || !atomic_load(&p->recalled))
 		return;
 	atomic_store(&p->recalled, false);
@@ -124,13 +125,13 @@ static void change_sides_if_due(relmq__receiver *r, size_t queue_index)
 static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index)
 {
 	relmq__receiver *r = c->receiver;
-	relmq__engine *e = r->engine;
-	relmq__engine_queue *q = &e->queues[queue_index];
+	const relmq__receiver_env *e = r->env;
+	relmq__work_queue *q = &e->queues[queue_index];
 	relmq__identity_give(&q->identity, d);
-	relmq__engine_place(e, d, queue_index);
+	relmq__work_queue_assign(q, d);
 	if (q->dlx->retry == RELMQ__RETRY_NATIVE)
 		check_requeue_delay(r, d);
-	relmq__bodies_store(&e->bodies, d);
+	relmq__bodies_store(&e->mailboxes->bodies, d);
 	r->in_flight++;
 	c->in_flight++;
 	c->worn += d->broker.worn;
@@ -151,15 +152,15 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 /* Each worker is woken once for all deliveries that arrived together, so batches form by themselves. */
 void relmq__receiver_wake_workers(relmq__receiver *r)
 {
-	for (size_t i = 0; i < r->engine->worker_count; i++) {
-		relmq__worker *w = &r->engine->workers[i];
-		if (w->is_fed)
+	for (size_t i = 0; i < r->env->mailboxes->worker_count; i++) {
+		relmq__worker *w = &r->env->mailboxes->workers[i];
+		if (w->needs_wake)
 			relmq__queue_wake(w->in);
-		w->is_fed = false;
+		w->needs_wake = false;
 	}
-	if (r->feeds_router)
-		relmq__queue_wake(r->engine->to_router);
-	r->feeds_router = false;
+	if (r->router_needs_wake)
+		relmq__queue_wake(r->env->mailboxes->to_router);
+	r->router_needs_wake = false;
 }
 
 static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, uint64_t tag, bool redelivered)
@@ -168,17 +169,19 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	unsigned index;
 	relmq_delivery *d = relmq__delivery_new(msg);
 	if (d == NULL || !queue_of(c->receiver, consumer_tag, &index) || !relmq__acks_delivered(&c->acks, tag) ||
-	    c->in_flight >= RELMQ__ROOM_FACTOR * c->prefetch) {
+	    c->in_flight >= RELMQ__IN_FLIGHT_FACTOR * c->prefetch) {
 		relmq__channel_break(c, 0, "sent", d == NULL ? "more than memory holds" : "what was not asked for");
 		relmq__delivery_free(d);
 		return;
 	}
+	d->broker.channel = c->state;
 	d->broker.generation = c->generation;
 	d->broker.tag = tag;
 	d->may_crash = relmq__redelivered_may_crash(msg, redelivered);
 	d->broker.worn = redelivered && relmq__msg_header_int(msg, "x-delivery-count", 0) >= WORN;
 	/* The broker takes the message back when the channel closes. */
-	bool unwanted = atomic_load(&c->receiver->engine->draining) || atomic_load(&c->state->leaving) || c->is_broken;
+	bool unwanted =
+	    atomic_load(&c->receiver->env->control->draining) || atomic_load(&c->state->leaving) || c->is_broken;
 	if (unwanted || (!relmq__channel_is_main(c) && relmq__subscription_delivered(c, d)))
 		relmq__delivery_free(d);
 	else
@@ -210,8 +213,8 @@ static void give_back(relmq__channel *c, const relmq_delivery *d)
 
 static void finish(relmq__channel *c, relmq_delivery *d)
 {
-	relmq__engine *e = c->receiver->engine;
-	bool current = !relmq__engine_orphaned(e, d);
+	const relmq__receiver_env *e = c->receiver->env;
+	bool current = !relmq__delivery_channel_gone(d);
 	c->receiver->in_flight--;
 	c->in_flight--;
 	c->worn -= d->broker.worn;
@@ -219,7 +222,7 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 		give_back(c, d);
 	else if (current && d->state != RELMQ__DELIVERY_DROPPED)
 		relmq__acks_done(&c->acks, d->broker.tag, relmq__now_ms());
-	relmq__engine_free_delivery(e, d);
+	relmq__mailboxes_free_delivery(e->mailboxes, d);
 }
 
 static void take_back(relmq__receiver *r, relmq_delivery *d)
@@ -244,7 +247,7 @@ void relmq__receiver_collect(relmq__receiver *r)
 {
 	void *items[256];
 	size_t n;
-	while ((n = relmq__queue_pop_many(r->engine->finished, items, sizeof(items) / sizeof(items[0]))) > 0)
+	while ((n = relmq__queue_pop_many(r->env->mailboxes->to_receiver, items, sizeof(items) / sizeof(items[0]))) > 0)
 		for (size_t i = 0; i < n; i++)
 			take_back(r, items[i]);
 	relmq__receiver_wake_workers(r);

@@ -12,11 +12,11 @@ enum { CHECK_MS = 2000 };
 
 static const char subject[] = "receiver";
 
-bool relmq__presence_init(relmq__presence *p, const relmq__engine *e)
+bool relmq__presence_init(relmq__presence *p, const relmq__settings *s, relmq__work_queue *queues, size_t count)
 {
-	*p = (relmq__presence){ .engine = e };
-	p->absent = calloc(e->queue_count, sizeof(*p->absent));
-	p->heard_ms = calloc(e->queue_count, sizeof(*p->heard_ms));
+	*p = (relmq__presence){ .settings = s, .queues = queues, .queue_count = count };
+	p->absent = calloc(p->queue_count, sizeof(*p->absent));
+	p->heard_ms = calloc(p->queue_count, sizeof(*p->heard_ms));
 	return p->absent != NULL && p->heard_ms != NULL;
 }
 
@@ -35,7 +35,7 @@ static bool differs(relmq_code code, const relmq_error *err)
 
 /* A queue with other arguments than expected gets a warning, and is still consumed. The broker reveals a difference
  * only by refusing a declaration, and only to an account that may declare the queue. */
-static void check_arguments(relmq__engine_queue *q, relmq__conn *c)
+static void check_arguments(relmq__work_queue *q, relmq__conn *c)
 {
 	relmq_error err;
 	bool holds = q->settings->on_retry == RELMQ__RETRY_HOLD_KEY;
@@ -57,14 +57,13 @@ static void check_all_arguments(relmq__presence *p)
 {
 	relmq_error err;
 	relmq__conn conn = { 0 };
-	const relmq__engine *e = p->engine;
 	if (p->checked)
 		return;
 	p->checked = true;
-	relmq_code code = relmq__conn_open(&conn, &e->settings->rabbitmq, "relmq-consumer check", &err);
-	for (size_t i = 0; i < e->queue_count && conn.state != NULL; i++)
+	relmq_code code = relmq__conn_open(&conn, &p->settings->rabbitmq, "relmq-consumer check", &err);
+	for (size_t i = 0; i < p->queue_count && conn.state != NULL; i++)
 		if (!p->absent[i])
-			check_arguments(&e->queues[i], &conn);
+			check_arguments(&p->queues[i], &conn);
 	relmq__conn_close(&conn, code == RELMQ_OK);
 }
 
@@ -74,12 +73,12 @@ static void check_all_arguments(relmq__presence *p)
 static relmq_code check_one(relmq__presence *p, relmq__conn *c, size_t i, relmq_error *err)
 {
 	bool was_absent = p->absent[i];
-	relmq_code code = relmq__ladder_check(c, p->engine->queues[i].dlx, err);
+	relmq_code code = relmq__ladder_check(c, p->queues[i].dlx, err);
 	if (code != RELMQ_OK && err->native != AMQP_NOT_FOUND)
 		return code;
 	p->absent[i] = code != RELMQ_OK;
 	p->count += (size_t) p->absent[i] - (size_t) was_absent;
-	if (p->absent[i] && !was_absent && p->engine->queue_count > 1)
+	if (p->absent[i] && !was_absent && p->queue_count > 1)
 		LOG_WARN(subject, "%s; the other queues are consumed meanwhile", err->text);
 	return RELMQ_OK;
 }
@@ -87,14 +86,14 @@ static relmq_code check_one(relmq__presence *p, relmq__conn *c, size_t i, relmq_
 relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, relmq_error *err)
 {
 	relmq_error missing = RELMQ_ERROR_INIT;
-	for (size_t i = 0; i < p->engine->queue_count; i++) {
+	for (size_t i = 0; i < p->queue_count; i++) {
 		relmq_code code = check_one(p, c, i, &missing);
 		if (code != RELMQ_OK) {
 			*err = missing;
 			return code;
 		}
 	}
-	if (p->count == p->engine->queue_count) {
+	if (p->count == p->queue_count) {
 		*err = missing;
 		return RELMQ_EBROKER;
 	}
@@ -109,8 +108,8 @@ bool relmq__presence_found(relmq__presence *p, unsigned *index)
 	bool found = false;
 	if (p->count == 0 || relmq__now_ms() < p->check_at_ms)
 		return false;
-	relmq_code code = relmq__conn_open(&conn, &p->engine->settings->rabbitmq, "relmq-consumer check", &err);
-	for (unsigned i = 0; i < p->engine->queue_count && code == RELMQ_OK && !found; i++) {
+	relmq_code code = relmq__conn_open(&conn, &p->settings->rabbitmq, "relmq-consumer check", &err);
+	for (unsigned i = 0; i < p->queue_count && code == RELMQ_OK && !found; i++) {
 		if (!p->absent[i])
 			continue;
 		code = check_one(p, &conn, i, &err);
@@ -127,8 +126,8 @@ bool relmq__presence_found(relmq__presence *p, unsigned *index)
 
 bool relmq__presence_silent(const relmq__presence *p)
 {
-	int64_t renew_after = p->engine->settings->consumer.renew_after_ms;
-	for (size_t i = 0; i < p->engine->queue_count && renew_after > 0; i++)
+	int64_t renew_after = p->settings->consumer.renew_after_ms;
+	for (size_t i = 0; i < p->queue_count && renew_after > 0; i++)
 		if (!p->absent[i] && relmq__now_ms() - p->heard_ms[i] >= renew_after)
 			return true;
 	return false;

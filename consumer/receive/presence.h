@@ -4,11 +4,14 @@
 #ifndef RELMQ_CONSUMER_RECEIVE_PRESENCE_H
 #define RELMQ_CONSUMER_RECEIVE_PRESENCE_H
 
-#include "consumer/shared.h"
+#include "consumer/queue/work_queue.h"
 #include "mq/connection.h"
 
-typedef struct relmq__presence { /* zero but for `engine` at first */
-	const relmq__engine *engine;
+typedef struct relmq__presence {
+	const relmq__settings *settings;
+	relmq__work_queue *queues;
+	size_t queue_count;
+
 	bool *absent; /* by index of the queue */
 	size_t count; /* of absent queues */
 	int64_t check_at_ms;
@@ -16,7 +19,7 @@ typedef struct relmq__presence { /* zero but for `engine` at first */
 	bool checked;      /* the arguments of the queues were checked */
 } relmq__presence;
 
-bool relmq__presence_init(relmq__presence *p, const relmq__engine *e);
+bool relmq__presence_init(relmq__presence *p, const relmq__settings *s, relmq__work_queue *queues, size_t count);
 void relmq__presence_free(relmq__presence *p);
 
 /** Call before consuming on the channel. RELMQ_EBROKER: an outage, or none of the queues exists. */

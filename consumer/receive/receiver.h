@@ -3,9 +3,22 @@
 #ifndef RELMQ_CONSUMER_RECEIVE_RECEIVER_H
 #define RELMQ_CONSUMER_RECEIVE_RECEIVER_H
 
-#include "consumer/shared.h"
+#include "consumer/threads/control.h"
+#include "consumer/threads/session_pool.h"
+
+/* What the thread borrows until its end. */
+typedef struct relmq__receiver_env {
+	const relmq__settings *settings;
+	relmq__work_queue *queues;
+	size_t queue_count;
+	relmq__control *control;
+	relmq__mailboxes *mailboxes;
+	relmq__session_pool *sessions;
+	relmq__reporter *reporter;
+	relmq__totals *stats;
+} relmq__receiver_env;
 
 /** Runs on the calling thread until the consumer stops. RELMQ_ETIMEDOUT: deliveries outlasted shutdown_timeout. */
-RELMQ_CHECK relmq_code relmq__receiver_run(relmq__engine *e, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__receiver_run(const relmq__receiver_env *e, relmq_error *err);
 
 #endif

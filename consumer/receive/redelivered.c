@@ -2,13 +2,6 @@
 #include "consumer/receive/redelivered.h"
 
 #include "base/clock.h"
-#include "base/hash.h"
-
-static uint64_t hash_of(const relmq_delivery *d)
-{
-	amqp_bytes_t id = relmq__delivery_id_bytes(d);
-	return relmq__hash(id.bytes, id.len);
-}
 
 bool relmq__redelivered_may_crash(const relmq__msg *m, bool redelivered)
 {
@@ -28,7 +21,7 @@ bool relmq__redelivered_read(const relmq__redelivered *r, relmq_delivery *d)
 	int64_t all = relmq__msg_header_int(d->msg, "x-acquired-count", lost);
 	if (all > lost && all - lost < INT32_MAX)
 		d->attempt += (unsigned) (all - lost);
-	return relmq__now_ms() >= r->until_ms || d->attempt <= r->attempt || hash_of(d) != r->hash;
+	return relmq__now_ms() >= r->until_ms || d->attempt <= r->attempt || relmq__delivery_id_hash(d) != r->hash;
 }
 
 /* One sample is enough: a queue that delays no message will not delay this one either. */
@@ -36,5 +29,5 @@ void relmq__redelivered_note(relmq__redelivered *r, const relmq_delivery *d)
 {
 	int64_t now_ms = relmq__now_ms();
 	if (now_ms >= r->until_ms)
-		*r = (relmq__redelivered){ hash_of(d), d->attempt, now_ms + d->delay_ms / 2 };
+		*r = (relmq__redelivered){ relmq__delivery_id_hash(d), d->attempt, now_ms + d->delay_ms / 2 };
 }

@@ -12,9 +12,9 @@ enum {
 	PROVEN_MS = 3000 /* without a failure, which ends an outage */
 };
 
-static relmq__engine_queue *queue_of(const relmq__channel *c)
+static relmq__work_queue *queue_of(const relmq__channel *c)
 {
-	return &c->receiver->engine->queues[c->queue_index];
+	return &c->receiver->env->queues[c->queue_index];
 }
 
 /* --- markers --------------------------------------------------------------------------------- */
@@ -39,7 +39,7 @@ static void pass_marker(relmq__channel *c)
 	RELMQ_FAIL_POINT("resize.marker_reached");
 	_Atomic int64_t *reached = &queue_of(c)->partitioning.all[c->partition].reached;
 	atomic_store(reached, c->marker_epoch + 1);
-	relmq__queue_wake(c->receiver->engine->to_router);
+	relmq__queue_wake(c->receiver->env->mailboxes->to_router);
 	relmq__acks_done(&c->acks, c->marker_tag, relmq__now_ms());
 	c->marker_tag = 0;
 }
@@ -66,9 +66,9 @@ bool relmq__subscription_delivered(relmq__channel *c, relmq_delivery *d)
 /* NULL: out of memory. */
 static relmq__channel *add_channel(relmq__receiver *r, unsigned queue_index, unsigned partition)
 {
-	relmq__engine_queue *q = &r->engine->queues[queue_index];
+	relmq__work_queue *q = &r->env->queues[queue_index];
 	relmq__channel *c = calloc(1, sizeof(*c));
-	if (c == NULL || !relmq__engine_make_room(r->engine, q->prefetch) ||
+	if (c == NULL || !relmq__mailboxes_grow(r->env->mailboxes, q->prefetch) ||
 	    !relmq__channel_add(r, c, &q->partitioning.all[partition].channel, q->prefetch, q->prefetch)) {
 		free(c);
 		return NULL;
@@ -113,20 +113,20 @@ static bool should_yield(const relmq__channel *c)
 
 static void begin_to_leave(relmq__channel *c)
 {
-	relmq__engine *e = c->receiver->engine;
+	const relmq__receiver_env *e = c->receiver->env;
 	if (c->first_ms != 0)
 		LOG_INFO(
 		    "receiver", "queue %s: partition %u goes to its owner", queue_of(c)->settings->queue, c->partition);
 	c->leave_by_ms = relmq__now_ms() + e->settings->consumer.shutdown_timeout_ms;
 	atomic_store(&c->state->leaving, true);
-	relmq__engine_wake_all(e);
+	relmq__mailboxes_wake_all(e->mailboxes);
 	RELMQ_FAIL_POINT("partition.yielding");
 }
 
 /* A handler that outlasts the yield goes on as after a lost connection: the inbox makes the next consumer wait. */
 static void tend_open(relmq__channel *c)
 {
-	int64_t renew_after_ms = c->receiver->engine->settings->consumer.renew_after_ms;
+	int64_t renew_after_ms = c->receiver->env->settings->consumer.renew_after_ms;
 	pass_marker(c);
 	if (!atomic_load(&c->state->leaving) && should_yield(c))
 		begin_to_leave(c);
@@ -154,7 +154,7 @@ static bool open_one(relmq__receiver *r, unsigned queue_index, relmq__partition_
 	return false;
 }
 
-static bool has_partitions(const relmq__engine *e)
+static bool has_partitions(const relmq__receiver_env *e)
 {
 	for (size_t i = 0; i < e->queue_count; i++)
 		if (atomic_load(&e->queues[i].partitioning.count) > 1)
@@ -167,12 +167,12 @@ static bool has_partitions(const relmq__engine *e)
 static void leave_if_cut_off(relmq__receiver *r)
 {
 	int64_t now_ms = relmq__now_ms();
-	if (atomic_load(&r->engine->workers_up) > 0) {
+	if (atomic_load(&r->env->sessions->workers_up) > 0) {
 		r->had_session_ms = now_ms;
 		return;
 	}
 	int64_t leave_ms = RELMQ_FAIL_NUMBER("receiver.leave_ms", LEAVE_MS);
-	for (size_t i = 0; i < r->channel_count && has_partitions(r->engine); i++) {
+	for (size_t i = 0; i < r->channel_count && has_partitions(r->env); i++) {
 		relmq__channel *c = r->channels[i];
 		if (c->conn.state == NULL || c->worn > 0 ||
 		    now_ms - r->had_session_ms < (c->in_flight > 0 ? 2 : 1) * leave_ms)
@@ -190,8 +190,8 @@ bool relmq__subscriptions_tend(relmq__receiver *r)
 	for (size_t i = 1; i < r->channel_count; i++)
 		if (r->channels[i]->conn.state != NULL)
 			tend_open(r->channels[i]);
-	for (unsigned i = 0; i < r->engine->queue_count; i++) {
-		const relmq__partitioning *p = &r->engine->queues[i].partitioning;
+	for (unsigned i = 0; i < r->env->queue_count; i++) {
+		const relmq__partitioning *p = &r->env->queues[i].partitioning;
 		relmq__partition_set closed = ~atomic_load(&p->subscribed);
 		if (open_one(r, i, atomic_load(&p->owned) & closed) || open_one(r, i, atomic_load(&p->backed) & closed))
 			return true;

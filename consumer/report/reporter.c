@@ -287,7 +287,8 @@ static void *reporter_main(void *arg)
 	return NULL;
 }
 
-relmq__reporter *relmq__reporter_new(const relmq__settings *settings, size_t queues, size_t workers)
+relmq__reporter *relmq__reporter_new(
+    const relmq__settings *settings, relmq__totals *stats, size_t queues, size_t workers)
 {
 	relmq__reporter *r = calloc(1, sizeof(*r) + queues * sizeof(r->queues[0]));
 	if (r == NULL)
@@ -301,7 +302,7 @@ relmq__reporter *relmq__reporter_new(const relmq__settings *settings, size_t que
 	r->interval_ms = settings->consumer.report_interval_ms;
 	r->step_ms = settings->alerts.window_ms / MARKS;
 	r->ready_every_ms = settings->alerts.growing_interval_ms;
-	r->tally = relmq__tally_new(queues, workers, settings->alerts.growing_interval_ms);
+	r->tally = relmq__tally_new(stats, queues, workers, settings->alerts.growing_interval_ms);
 	r->wake = relmq__queue_new(1);
 	r->ended = relmq__queue_new(1);
 	if (r->tally == NULL || r->wake == NULL || r->ended == NULL || relmq__uuid7(r->id) != 0 ||

@@ -11,7 +11,8 @@
 typedef struct relmq__reporter relmq__reporter;
 
 /** NULL: out of memory. Name each queue before the start. */
-relmq__reporter *relmq__reporter_new(const relmq__settings *settings, size_t queues, size_t workers);
+relmq__reporter *relmq__reporter_new(
+    const relmq__settings *settings, relmq__totals *stats, size_t queues, size_t workers);
 void relmq__reporter_name_queue(relmq__reporter *r, size_t queue, const relmq__consumer_queue *settings);
 /** Of this process, in its rows. */
 const char *relmq__reporter_id(const relmq__reporter *r);

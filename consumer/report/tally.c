@@ -1,4 +1,5 @@
-/* consumer/report/tally.c - the counters and last events of each queue. */
+/* consumer/report/tally.c - counts each outcome, for its queue and for the whole consumer, and keeps the last events of
+ * each queue. */
 #include "consumer/report/tally.h"
 
 #include <pthread.h>
@@ -7,8 +8,10 @@
 
 #include "base/clock.h"
 #include "base/histogram.h"
+#include "base/log.h"
 #include "consumer/report/bottleneck.h"
-#include "consumer/reuse.h"
+
+enum { REUSE_SLOTS = 4096 };
 
 typedef struct queue_tally {
 	_Atomic uint64_t done, retried, parked, duplicates, ids_reused;
@@ -39,6 +42,8 @@ typedef struct worker_tally {
 } worker_tally;
 
 struct relmq__tally {
+	relmq__totals *stats;
+	_Atomic uint64_t logged_reuses[REUSE_SLOTS]; /* recent log lines, by a hash of queue, id and payload */
 	pthread_mutex_t queues_lock;
 	queue_tally *queues;
 	size_t queue_count, worker_count;
@@ -46,12 +51,13 @@ struct relmq__tally {
 	worker_tally workers[];
 };
 
-relmq__tally *relmq__tally_new(size_t queues, size_t workers, int64_t burst_ms)
+relmq__tally *relmq__tally_new(relmq__totals *stats, size_t queues, size_t workers, int64_t burst_ms)
 {
 	relmq__tally *t = calloc(1, sizeof(*t) + workers * sizeof(t->workers[0]));
 	if (t == NULL)
 		return NULL;
 	(void) pthread_mutex_init(&t->queues_lock, NULL);
+	t->stats = stats;
 	t->queue_count = queues;
 	t->burst_ms = burst_ms;
 	t->queues = calloc(queues, sizeof(*t->queues));
@@ -82,30 +88,7 @@ void relmq__tally_free(relmq__tally *t)
 	free(t);
 }
 
-/* A later attempt has waited on purpose, and so has a SCHEDULED row until it was due. */
-static void count_effect(queue_tally *q, const relmq_delivery *d, int64_t clock_ahead_us)
-{
-	q->done++;
-	int64_t created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
-	if (created_us <= 0 || d->attempt > 1 || clock_ahead_us == 0)
-		return;
-	int64_t due_us = relmq__msg_header_int(d->msg, "x-relmq-due-us", 0);
-	int64_t from_us = due_us > created_us ? due_us : created_us;
-	relmq__histogram_add(&q->latency, relmq__now_us() + clock_ahead_us - from_us, 1);
-}
-
-static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
-{
-	(void) pthread_mutex_lock(&t->queues_lock);
-	q->failure.at_ms = relmq__now_ms();
-	relmq__report_copy_text(q->failure.msg_id, sizeof(q->failure.msg_id), relmq_delivery_id(d));
-	relmq__report_copy_text(q->failure.reason, sizeof(q->failure.reason), d->reason);
-	(void) pthread_mutex_unlock(&t->queues_lock);
-	if (d->verdict == RELMQ_RETRY)
-		q->retried++;
-	else if (d->state != RELMQ__DELIVERY_ANSWERED)
-		q->parked++;
-}
+/* --- outcomes -------------------------------------------------------------------------------- */
 
 static void note_incident(relmq__tally *t, relmq__report_incident *last, const relmq_delivery *d)
 {
@@ -121,20 +104,79 @@ void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d)
 		note_incident(t, &t->queues[d->queue_index].ended, d);
 }
 
-void relmq__tally_count(relmq__tally *t, const relmq_delivery *d, int64_t clock_ahead_us)
+/* A later attempt has waited on purpose, and so has a SCHEDULED row until it was due. The reports leave both out.
+ * relmq_consumer_stats.latency promises the time since the INSERT, and the attempt as a handler sees it. */
+static void count_latency(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
+{
+	int64_t ahead_us = atomic_load(&t->stats->clock_ahead_us);
+	int64_t created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
+	if (created_us <= 0 || d->attempt > 1 || ahead_us == 0)
+		return;
+	int64_t now_us = relmq__now_us() + ahead_us, due_us = relmq__msg_header_int(d->msg, "x-relmq-due-us", 0);
+	relmq__histogram_add(&q->latency, now_us - (due_us > created_us ? due_us : created_us), 1);
+	if (relmq_delivery_attempt(d) <= 1)
+		relmq__histogram_add(&t->stats->latency, now_us - created_us, 1);
+}
+
+static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
+{
+	(void) pthread_mutex_lock(&t->queues_lock);
+	q->failure.at_ms = relmq__now_ms();
+	relmq__report_copy_text(q->failure.msg_id, sizeof(q->failure.msg_id), relmq_delivery_id(d));
+	relmq__report_copy_text(q->failure.reason, sizeof(q->failure.reason), d->reason);
+	(void) pthread_mutex_unlock(&t->queues_lock);
+	if (d->verdict == RELMQ_RETRY) {
+		q->retried++;
+		t->stats->retried++;
+		if (d->state != RELMQ__DELIVERY_DEFERRED) /* native retry counts as the first tier */
+			t->stats->retried_by_tier[d->failure.tier]++;
+	} else if (d->state != RELMQ__DELIVERY_ANSWERED) {
+		q->parked++;
+		t->stats->parked++;
+	}
+}
+
+/* The delivery is dropped as a copy, although its payload differs from the known one. */
+static bool reuses_id(const relmq_delivery *d)
+{
+	return (d->state == RELMQ__DELIVERY_DUPLICATE || d->state == RELMQ__DELIVERY_DEFERRED) &&
+	    d->inbox.known_hash != 0 && d->inbox.payload_hash != 0 && d->inbox.known_hash != d->inbox.payload_hash;
+}
+
+static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
+{
+	uint64_t line = (relmq__delivery_id_hash(d) ^ d->inbox.payload_hash) + d->queue_index;
+	if (atomic_exchange(&t->logged_reuses[line % REUSE_SLOTS], line) != line)
+		LOG_WARN("worker",
+		    "queue %s: message id %s was used before for another payload (hash %016llx, now %016llx):"
+		    " the message is dropped as a duplicate; send it with an id of its own",
+		    d->queue, relmq_delivery_id(d), (unsigned long long) d->inbox.known_hash,
+		    (unsigned long long) d->inbox.payload_hash);
+	q->ids_reused++;
+	t->stats->ids_reused++;
+	note_incident(t, &q->reuse, d);
+}
+
+void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 {
 	queue_tally *q = &t->queues[d->queue_index];
-	if (relmq__reuse_found(d)) {
-		q->ids_reused++;
-		note_incident(t, &q->reuse, d);
-	}
-	if (d->state == RELMQ__DELIVERY_COMMITTED)
-		count_effect(q, d, clock_ahead_us);
-	else if (d->state == RELMQ__DELIVERY_DUPLICATE)
+	if (reuses_id(d))
+		count_reuse(t, q, d);
+	if (d->state == RELMQ__DELIVERY_COMMITTED) {
+		q->done++;
+		t->stats->effects++;
+		count_latency(t, q, d);
+	} else if (d->state == RELMQ__DELIVERY_DUPLICATE) {
 		q->duplicates++;
-	else if (d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT)
+		t->stats->duplicates++;
+	} else if (d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) {
 		count_failure(t, q, d);
+	}
+	if (d->state == RELMQ__DELIVERY_DEFERRED && d->row.series == NULL)
+		t->stats->deferred++;
 }
+
+/* --- workers and calls ----------------------------------------------------------------------- */
 
 static void note_oldest(oldest *o, const relmq_delivery *d, uint64_t turn)
 {

@@ -4,17 +4,17 @@
 #define RELMQ_CONSUMER_REPORT_TALLY_H
 
 #include "consumer/delivery/delivery.h"
+#include "consumer/report/stats.h"
 #include "records/report.h"
 
 typedef struct relmq__tally relmq__tally;
 
-/** A limit is a bottleneck only after `burst_ms`. NULL: out of memory. */
-relmq__tally *relmq__tally_new(size_t queues, size_t workers, int64_t burst_ms);
+/** Only relmq__tally_count() uses `stats`. A limit is a bottleneck only after `burst_ms`. NULL: out of memory. */
+relmq__tally *relmq__tally_new(relmq__totals *stats, size_t queues, size_t workers, int64_t burst_ms);
 void relmq__tally_free(relmq__tally *t); /* NULL is a no-op */
 
-/** Counts a delivery in a final state. `clock_ahead_us` is the database's clock minus the monotonic clock, or 0 if that
- *  is not known. Only a failure or a reused id takes a lock. */
-void relmq__tally_count(relmq__tally *t, const relmq_delivery *d, int64_t clock_ahead_us);
+/** Counts a delivery in a final state, for its queue and in `stats`. Only a failure or a reused id takes a lock. */
+void relmq__tally_count(relmq__tally *t, const relmq_delivery *d);
 /** Notes that a handler has ended its transaction, at this delivery or at a later one of its batch. `t` may be NULL. */
 void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d);
 /** Notes a worker's oldest delivery of each queue. `first` is the head of the worker queue, or NULL. A delivery's time

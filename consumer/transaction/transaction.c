@@ -10,8 +10,8 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
-#include "consumer/saga/answer.h"
-#include "consumer/transaction/inbox.h"
+#include "consumer/delivery/saga_answer.h"
+#include "consumer/inbox/inbox.h"
 #include "spans/context.h"
 
 enum {

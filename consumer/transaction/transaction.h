@@ -3,7 +3,8 @@
 #ifndef RELMQ_CONSUMER_TRANSACTION_TRANSACTION_H
 #define RELMQ_CONSUMER_TRANSACTION_TRANSACTION_H
 
-#include "consumer/shared.h"
+#include "consumer/queue/work_queue.h"
+#include "consumer/report/tally.h"
 #include "consumer/transaction/step.h"
 #include "db/trip.h"
 
@@ -13,9 +14,9 @@ typedef struct relmq__transaction {
 	relmq__buf scratch; /* the handler's */
 	relmq__steps steps; /* `beside` is set: db */
 	relmq__trip trip;
-	relmq__engine_queue *queue;
-	uint64_t turn;  /* see turns.h */
-	uint64_t stamp; /* see inbox.h */
+	relmq__work_queue *queue;
+	uint64_t turn;  /* see queue/turns.h */
+	uint64_t stamp; /* see inbox/inbox.h */
 	int64_t batch_time_ms;
 	const atomic_bool *draining;
 	relmq__histogram *handler_time;

@@ -3,8 +3,8 @@
 
 #include "base/clock.h"
 #include "base/contact.h"
-#include "consumer/partitions/direct.h"
-#include "consumer/transaction/inbox.h"
+#include "consumer/inbox/inbox.h"
+#include "consumer/worker/layout.h"
 #include "schema/migrate.h"
 
 enum { CALLER_LOCK_WAIT_S = 1 }; /* all its calls wait with it, and their leases run */
@@ -15,70 +15,72 @@ void relmq__worker_set_up(relmq__worker_context *w, bool up)
 		return;
 	w->up = up;
 	if (!up && w->db.class == RELMQ__DB_FAIL_OVER)
-		atomic_fetch_add(&w->engine->departures, 1);
+		atomic_fetch_add(&w->env->sessions->failovers, 1);
 	if (!up) /* the second session follows the first, to another server if need be */
 		relmq__db_close(&w->transaction.steps.db);
-	relmq__reporter_worker_up(w->engine->reporter, up);
+	relmq__reporter_worker_up(w->env->reporter, up);
 	if (up)
-		atomic_fetch_add(&w->engine->workers_up, 1);
+		atomic_fetch_add(&w->env->sessions->workers_up, 1);
 	else
-		atomic_fetch_sub(&w->engine->workers_up, 1);
-	relmq__engine_tell_receiver(w->engine); /* the receiver consumes only when a worker is up */
+		atomic_fetch_sub(&w->env->sessions->workers_up, 1);
+	relmq__mailboxes_wake_receiver(w->env->mailboxes); /* the receiver consumes only when a worker is up */
 }
 
-static void go_without(relmq__worker_context *w)
+static void release_session(relmq__worker_context *w)
 {
 	relmq__db_close(&w->db);
 	relmq__worker_set_up(w, false);
-	atomic_store(&w->self->without, true);
-	relmq__engine_tell_receiver(w->engine);
+	atomic_store(&w->self->lacks_session, true);
+	relmq__mailboxes_wake_receiver(w->env->mailboxes);
 }
 
 /* One worker needs a session even if none has messages, or none would ever come. */
 static bool has_work(const relmq__worker_context *w)
 {
-	const relmq__engine *e = w->engine;
-	bool is_needed = atomic_load(&e->workers_up) == (w->up ? 1U : 0U);
-	for (size_t i = 0; is_needed && i < e->worker_count; i++)
-		is_needed = atomic_load(&e->workers[i].load) == 0; /* else that worker asks */
+	const relmq__worker_env *e = w->env;
+	bool is_needed = atomic_load(&e->sessions->workers_up) == (w->up ? 1U : 0U);
+	for (size_t i = 0; is_needed && i < e->mailboxes->worker_count; i++)
+		is_needed = atomic_load(&e->mailboxes->workers[i].load) == 0; /* else that worker asks */
 	return w->queue.count > 0 || is_needed;
 }
 
 int64_t relmq__worker_open_wait_ms(const relmq__worker_context *w)
 {
-	const relmq__engine *e = w->engine;
+	const relmq__worker_env *e = w->env;
 	int64_t now_ms = relmq__now_ms();
-	int64_t wait_ms = relmq__seat_wait_ms(&w->seat, &e->sessions, has_work(w), now_ms);
-	bool may_be_over = w->returns != atomic_load(&e->returns) ||
-	    (w->seat.refused_ms != 0 && relmq__sessions_in_turns(&e->sessions, now_ms));
+	int64_t wait_ms = relmq__session_wait_ms(&w->slot, e->sessions, has_work(w), now_ms);
+	bool may_be_over = w->recoveries != atomic_load(&e->sessions->recoveries) ||
+	    (w->slot.refused_ms != 0 && relmq__session_pool_rotates(e->sessions, now_ms));
 	return wait_ms > 0 || may_be_over ? wait_ms : relmq__outage_wait_ms(&w->outage);
 }
 
 static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 {
-	relmq_code code = relmq__engine_check(w->engine, &w->db, err);
-	return code == RELMQ_OK ? relmq__direct_look(w->engine, &w->db, err) : code;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
+		code = relmq__work_queue_check(&w->env->queues[i], &w->db, err);
+	return code == RELMQ_OK ? relmq__worker_read_layouts(w->env, &w->db, err) : code;
 }
 
 /* The first worker that has a session checks the handlers and reads the layouts. The receiver waits for that. */
 static relmq_code check_handlers(relmq__worker_context *w, relmq_error *err)
 {
-	relmq__engine *e = w->engine;
-	if (atomic_load(&e->checked) || atomic_exchange(&e->checking, true))
+	const relmq__worker_env *e = w->env;
+	if (atomic_load(&e->sessions->checked) || atomic_exchange(&e->sessions->checking, true))
 		return RELMQ_OK;
-	relmq_code code = atomic_load(&e->checked) ? RELMQ_OK : check_once(w, err);
-	atomic_store(&e->checked, code == RELMQ_OK);
-	atomic_store(&e->checking, false);
-	relmq__engine_tell_receiver(e);
+	relmq_code code = atomic_load(&e->sessions->checked) ? RELMQ_OK : check_once(w, err);
+	atomic_store(&e->sessions->checked, code == RELMQ_OK);
+	atomic_store(&e->sessions->checking, false);
+	relmq__mailboxes_wake_receiver(e->mailboxes);
 	return code;
 }
 
 static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 {
-	w->returns = atomic_load(&w->engine->returns);
-	w->departures = atomic_load(&w->engine->departures);
+	w->recoveries = atomic_load(&w->env->sessions->recoveries);
+	w->failovers = atomic_load(&w->env->sessions->failovers);
 	unsigned lock_wait_s = w->self->is_caller ? CALLER_LOCK_WAIT_S : RELMQ__LOCK_WAIT_S;
-	relmq_code code = relmq__db_open(&w->db, &w->engine->settings->mysql, lock_wait_s, err);
+	relmq_code code = relmq__db_open(&w->db, &w->env->settings->mysql, lock_wait_s, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&w->db, err);
 	if (code == RELMQ_OK && !w->inbox_seen) /* later, a missing inbox is an outage */
@@ -90,7 +92,7 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 static void set_lacks_second(relmq__worker_context *w, bool lacks)
 {
 	if (w->lacks_second != lacks)
-		relmq__reporter_worker_up(w->engine->reporter, !lacks);
+		relmq__reporter_worker_up(w->env->reporter, !lacks);
 	w->lacks_second = lacks;
 }
 
@@ -99,18 +101,18 @@ static void set_lacks_second(relmq__worker_context *w, bool lacks)
 static void open_for_steps(relmq__worker_context *w)
 {
 	relmq_error err;
-	relmq__engine *e = w->engine;
+	const relmq__worker_env *e = w->env;
 	relmq__db *second = &w->transaction.steps.db;
 	set_lacks_second(w, w->needs_two && second->mysql == NULL && w->queue.count > 0);
-	if (!w->lacks_second || relmq__seat_wait_ms(&w->second_seat, &e->sessions, true, relmq__now_ms()) > 0)
+	if (!w->lacks_second || relmq__session_wait_ms(&w->second_slot, e->sessions, true, relmq__now_ms()) > 0)
 		return;
 	second->hosts = w->db.hosts;
 	if (relmq__db_open(second, w->db.settings, RELMQ__LOCK_WAIT_S / 2, &err) != RELMQ_OK) {
-		(void) relmq__engine_crowded(e, second, &w->second_seat, true, &err);
+		(void) relmq__session_pool_at_limit(e->sessions, second, &w->second_slot, true, &err);
 		w->needs_two = relmq__db_too_many_sessions(&err); /* the step deals with any other failure */
 		return;
 	}
-	relmq__seat_opened(&w->seat, &e->sessions, relmq__now_ms());
+	relmq__session_opened(&w->slot, e->sessions, relmq__now_ms());
 	relmq__worker_queue_call_back(&w->queue);
 	w->trouble.retry_at_ms = 0;
 }
@@ -118,27 +120,27 @@ static void open_for_steps(relmq__worker_context *w)
 /* At the end of an outage the other workers try at once, or this one would get all keys. */
 static void note_opened(relmq__worker_context *w)
 {
-	relmq__engine *e = w->engine;
+	const relmq__worker_env *e = w->env;
 	w->inbox_seen = true;
-	atomic_store(&e->server_at, w->db.hosts.at);
+	atomic_store(&e->sessions->server_at, w->db.hosts.at);
 	if (w->outage.down) {
-		atomic_fetch_add(&e->returns, 1);
-		for (size_t i = 0; i < e->worker_count; i++)
-			relmq__queue_wake(e->workers[i].in);
+		atomic_fetch_add(&e->sessions->recoveries, 1);
+		for (size_t i = 0; i < e->mailboxes->worker_count; i++)
+			relmq__queue_wake(e->mailboxes->workers[i].in);
 	}
 	relmq__outage_over(&w->outage);
 	relmq__contact_made(RELMQ__WITH_DATABASE);
-	relmq__seat_opened(&w->seat, &e->sessions, relmq__now_ms());
-	atomic_store(&w->self->without, false);
+	relmq__session_opened(&w->slot, e->sessions, relmq__now_ms());
+	atomic_store(&w->self->lacks_session, false);
 	relmq__worker_set_up(w, true);
 }
 
 static void note_failure(relmq__worker_context *w, const relmq_error *err)
 {
-	go_without(w);
+	release_session(w);
 	if ((err->code == RELMQ_ESCHEMA || err->code == RELMQ_ECONFIG) && (err->flags & RELMQ_F_FATAL) != 0) {
-		relmq__engine_fail(w->engine, err);
-	} else if (!relmq__engine_crowded(w->engine, &w->db, &w->seat, has_work(w), err)) {
+		relmq__control_fail(w->env->control, err);
+	} else if (!relmq__session_pool_at_limit(w->env->sessions, &w->db, &w->slot, has_work(w), err)) {
 		relmq__outage_failed(&w->outage, err);
 		relmq__contact_lost(RELMQ__WITH_DATABASE, err->text);
 	}
@@ -147,17 +149,18 @@ static void note_failure(relmq__worker_context *w, const relmq_error *err)
 bool relmq__worker_open_session(relmq__worker_context *w)
 {
 	relmq_error err;
-	relmq__engine *e = w->engine;
-	if (w->db.mysql != NULL && relmq__seat_gives_way(&w->seat, &e->sessions, has_work(w), relmq__now_ms()))
-		go_without(w);
+	const relmq__worker_env *e = w->env;
+	if (w->db.mysql != NULL && relmq__session_should_release(&w->slot, e->sessions, has_work(w), relmq__now_ms()))
+		release_session(w);
 	if (w->queue.count > 0)
 		relmq__db_close_if_dropped(&w->db);
-	else if (w->departures != atomic_load(&e->departures)) /* an idle worker sends nothing that would tell it */
+	else if (w->failovers !=
+	    atomic_load(&e->sessions->failovers)) /* an idle worker sends nothing that would tell it */
 		relmq__db_close(&w->db);
 	bool was_open = w->db.mysql != NULL;
 	if (!was_open) {
 		relmq__worker_set_up(w, false);
-		if (relmq__worker_open_wait_ms(w) > 0 || atomic_load(&e->fatal))
+		if (relmq__worker_open_wait_ms(w) > 0 || atomic_load(&e->control->fatal))
 			return false;
 	}
 	if ((was_open ? check_handlers(w, &err) : open_and_check(w, &err)) != RELMQ_OK) {

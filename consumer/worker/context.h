@@ -10,16 +10,16 @@
 #include "consumer/worker/upkeep.h"
 
 typedef struct relmq__worker_context {
-	relmq__engine *engine;
+	const relmq__worker_env *env;
 	relmq__worker *self;
 	relmq__db db;
 	relmq__transaction transaction;
 	relmq__external external;
 	relmq__outcomes outcomes;
-	relmq__outage outage;          /* no session can be opened */
-	relmq__outage trouble;         /* a session opens, but fails at work */
-	relmq__seat seat, second_seat; /* of its own session, and of that for steps */
-	unsigned returns, departures;  /* the engine's, at the last try to open a session */
+	relmq__outage outage;                  /* no session can be opened */
+	relmq__outage trouble;                 /* a session opens, but fails at work */
+	relmq__session_slot slot, second_slot; /* of its own session, and of that for steps */
+	unsigned recoveries, failovers;        /* the engine's, at the last try to open a session */
 	bool up;
 	bool inbox_seen;
 	bool needs_two, lacks_second; /* a step was once refused its session; the worker waits for it now */

@@ -1,4 +1,4 @@
-/* consumer/worker/outcome.c - chooses where a failed message waits, counts it, and wakes the next thread. */
+/* consumer/worker/outcome.c - chooses where a failed message waits, and wakes the next thread. */
 #include "consumer/worker/outcome.h"
 
 #include <stdlib.h>
@@ -6,8 +6,8 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "consumer/saga/answer.h"
-#include "consumer/transaction/inbox.h"
+#include "consumer/delivery/saga_answer.h"
+#include "consumer/inbox/inbox.h"
 #include "records/reason.h"
 #include "spans/context.h"
 
@@ -20,57 +20,26 @@ static void give_back(relmq__outcomes *o, relmq_delivery *d)
 {
 	if (d->attempt > 1 && (d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE))
 		relmq__failure_list_add(&o->recovered, amqp_cstring_bytes(d->queue), relmq__delivery_id_bytes(d));
-	relmq__engine_finish(o->engine, d);
+	if (d->state == RELMQ__DELIVERY_DROPPED &&
+	    d->row.series == NULL) /* a held message only goes back to its list */
+		o->stats->dropped++;
+	o->effects = o->effects || d->state == RELMQ__DELIVERY_COMMITTED;
+	relmq__mailboxes_finish(o->mailboxes, d);
 	o->gave = true;
 }
 
 void relmq__outcomes_tell(relmq__outcomes *o)
 {
 	if (o->effects)
-		o->engine->stats.batches++;
+		o->stats->batches++;
 	if (o->gave)
-		relmq__engine_tell_receiver(o->engine);
+		relmq__mailboxes_wake_receiver(o->mailboxes);
 	o->effects = o->gave = false;
 	bool gathers = o->queue->count > 0 && o->recovered.count < GATHER_ROWS && relmq__now_ms() < o->record_at_ms;
 	if (o->recovered.count == 0 || gathers)
 		return;
 	relmq__record_recovered(&o->recorder, &o->recovered);
 	o->record_at_ms = relmq__now_ms() + GATHER_MS;
-}
-
-/* --- counting ----------------------------------------------------------------------------- */
-
-static void count_effect(relmq__outcomes *o, const relmq_delivery *d)
-{
-	relmq__engine_stats *stats = &o->engine->stats;
-	stats->effects++;
-	o->effects = true;
-	if (relmq_delivery_attempt(d) > 1)
-		return;
-	int64_t created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
-	if (created_us > 0)
-		relmq__engine_stats_effect(stats, created_us);
-}
-
-static void count(relmq__outcomes *o, const relmq_delivery *d)
-{
-	relmq__engine_stats *stats = &o->engine->stats;
-	if ((d->state == RELMQ__DELIVERY_DUPLICATE || d->state == RELMQ__DELIVERY_DEFERRED) &&
-	    relmq__reuse_report(&o->engine->reuse, d))
-		stats->ids_reused++;
-	if (d->state == RELMQ__DELIVERY_DROPPED) {
-		stats->dropped += d->row.series == NULL; /* a held message only goes back to its list */
-	} else if (d->state == RELMQ__DELIVERY_DUPLICATE) {
-		stats->duplicates++;
-	} else if (d->state == RELMQ__DELIVERY_DEFERRED) {
-		stats->retried += d->verdict == RELMQ_RETRY;
-		stats->deferred += d->row.series == NULL;
-	} else if (d->state == RELMQ__DELIVERY_REQUEUED) {
-		stats->retried++;
-		stats->retried_by_tier[0]++;
-	} else if (d->state != RELMQ__DELIVERY_ANSWERED) {
-		count_effect(o, d);
-	}
 }
 
 /* --- passing on --------------------------------------------------------------------------- */
@@ -83,14 +52,14 @@ static void tell_of_retry(const relmq__outcomes *o, const relmq_delivery *d)
 		return; /* the failure publisher logs parked messages */
 	relmq__duration_text(d->delay_ms, delay);
 	LOG_ABOUT(d->msg, d->queue,
-	    relmq__repeats_log(&o->engine->queues[d->queue_index].retry_log,
+	    relmq__repeats_log(&o->queues[d->queue_index].retry_log,
 	        "queue %s: message %s failed (attempt %u), tries again in %s: %s", d->queue, relmq_delivery_id(d),
 	        d->attempt, delay, relmq__reason_logged(d->reason)));
 }
 
 static bool is_native(const relmq__outcomes *o, const relmq_delivery *d)
 {
-	return o->engine->queues[d->queue_index].dlx->retry == RELMQ__RETRY_NATIVE;
+	return o->queues[d->queue_index].dlx->retry == RELMQ__RETRY_NATIVE;
 }
 
 /* The broker will keep the message until its next attempt. Recorded starts count possible crashes, and this run was no
@@ -120,7 +89,7 @@ static relmq_code answer_failed(relmq__outcomes *o, relmq_delivery *d, relmq_err
 		return RELMQ_OK;
 	relmq__delivery_move(d, RELMQ__DELIVERY_ANSWERED);
 	LOG_ABOUT(d->msg, d->queue,
-	    relmq__repeats_log(&o->engine->queues[d->queue_index].answer_log,
+	    relmq__repeats_log(&o->queues[d->queue_index].answer_log,
 	        "queue %s: command %s is answered `failed` after attempt %u: %s", d->queue, relmq_delivery_id(d),
 	        d->attempt, relmq__reason_logged(d->reason)));
 	return RELMQ_OK;
@@ -130,13 +99,13 @@ static relmq_code answer_failed(relmq__outcomes *o, relmq_delivery *d, relmq_err
 static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
 	RELMQ_FAIL_POINT("consumer.refused");
-	d->delay_ms = relmq__engine_delay_ms(o->engine, d);
+	d->delay_ms = relmq__work_queue_delay_ms(&o->queues[d->queue_index], d);
 	bool waits = d->key.holds_on_retry && d->delay_ms > 0;
 	if (d->row.series != NULL) { /* the key scheduler records the outcome */
 		d->row.series->broken = true;
 		if (waits)
 			relmq__delivery_move(d, RELMQ__DELIVERY_DEFERRED);
-	} else if (waits && relmq__engine_orphaned(o->engine, d)) {
+	} else if (waits && relmq__delivery_channel_gone(d)) {
 		relmq__delivery_move(d, RELMQ__DELIVERY_DROPPED); /* another consumer may have the message already */
 	} else if (waits) {
 		relmq_code code = relmq__deferred_begin(&o->deferred, d, d->delay_ms, err);
@@ -168,14 +137,13 @@ relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_err
 	relmq__worker_queue_remove(o->queue, d);
 	atomic_fetch_sub(&o->worker->load, 1);
 	if (relmq__state_is_final(d->state)) {
-		count(o, d);
 		give_back(o, d);
 		return RELMQ_OK;
 	}
 	bool retries = d->state == RELMQ__DELIVERY_RETRY && d->delay_ms > 0;
 	relmq__delivery_move(d, retries ? RELMQ__DELIVERY_FOR_TIER : RELMQ__DELIVERY_FOR_PARKING);
-	relmq__bodies_store(&o->engine->bodies, d);                 /* the ladder may be full or unreachable */
-	if (!relmq__queue_push(o->engine->to_failure_publisher, d)) /* has room for all deliveries in flight */
+	relmq__bodies_store(&o->mailboxes->bodies, d);                 /* the ladder may be full or unreachable */
+	if (!relmq__queue_push(o->mailboxes->to_failure_publisher, d)) /* has room for all deliveries in flight */
 		abort();
 	return RELMQ_OK;
 }
@@ -184,7 +152,7 @@ void relmq__outcomes_recall(relmq__outcomes *o, relmq_delivery *d)
 {
 	relmq__worker_queue_remove(o->queue, d);
 	atomic_fetch_sub(&o->worker->load, 1);
-	relmq__engine_return(o->engine, d);
+	relmq__mailboxes_return(o->mailboxes, d);
 	o->gave = true;
 }
 

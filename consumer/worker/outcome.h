@@ -1,14 +1,17 @@
 /* consumer/worker/outcome.h - how a delivery leaves its worker: back to the receiver or the key scheduler, or first to
- * the failure publisher. Counts the outcomes, and records failures in message_failure. Knows no handler. */
+ * the failure publisher. Records failures in message_failure. Knows no handler. */
 #ifndef RELMQ_CONSUMER_WORKER_OUTCOME_H
 #define RELMQ_CONSUMER_WORKER_OUTCOME_H
 
-#include "consumer/held_keys/deferred.h"
-#include "consumer/recorder.h"
+#include "consumer/admission/deferred.h"
+#include "consumer/failure/recorder.h"
+#include "consumer/threads/mailboxes.h"
 #include "consumer/worker/worker_queue.h"
 
 typedef struct relmq__outcomes {
-	relmq__engine *engine;
+	relmq__work_queue *queues;
+	relmq__mailboxes *mailboxes;
+	relmq__totals *stats;
 	relmq__worker *worker;
 	relmq__worker_queue *queue;
 	relmq__deferred deferred;

@@ -6,9 +6,10 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "consumer/saga/admit.h"
-#include "consumer/transaction/inbox.h"
-#include "consumer/transaction/repair_admit.h"
+#include "consumer/admission/repair.h"
+#include "consumer/admission/saga.h"
+#include "consumer/inbox/inbox.h"
+#include "consumer/inbox/payload_hash.h"
 #include "spans/context.h"
 
 enum {
@@ -28,7 +29,7 @@ static void step_aside(relmq__worker_context *w, relmq_delivery *d, int64_t took
 	unsigned doublings = d->worker.setbacks > d->worker.conflicts ? d->worker.setbacks : d->worker.conflicts;
 	int64_t least_ms = wait_ms + relmq__jitter_ms(ASIDE_MS << doublings);
 	relmq__worker_queue_step_aside(&w->queue, d, relmq__now_ms() + least_ms, took_ms + wait_ms);
-	relmq__bodies_store(&w->engine->bodies, d);
+	relmq__bodies_store(&w->env->mailboxes->bodies, d);
 }
 
 /* False: the outcome cannot be recorded now. The delivery keeps its state, and other deliveries go on. */
@@ -134,7 +135,8 @@ static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t
 		if (d->pause_ms == 0)
 			continue;
 		asked = true;
-		relmq__engine_pause(w->engine, d);
+		int64_t until_ms = relmq__work_queue_pause(w->transaction.queue, d);
+		relmq__tally_pause(w->transaction.tally, d->queue_index, until_ms, false, d->reason);
 		d->pause_ms = 0;
 		if (d->inbox.starts > 0 &&
 		    relmq__inbox_reset_starts(&w->db, &w->transaction.sql, d, &ignored) == RELMQ_OK)
@@ -202,7 +204,7 @@ static bool pass_on_call(relmq__worker_context *w, relmq_delivery *d)
 	if (relmq__state_is_final(d->state))
 		return pass_on(w, d);
 	relmq__external_renew(&w->external); /* each failure takes a few statements */
-	if (relmq__engine_fetch(w->engine, d))
+	if (relmq__mailboxes_load_body(w->env->mailboxes, d))
 		return pass_on(w, d);
 	relmq__outcomes_drop(&w->outcomes, d);
 	return true;
@@ -282,7 +284,7 @@ static size_t join_held_keys(relmq__worker_context *w)
 	if (settled > 0)
 		RELMQ_FAIL_POINT("consumer.deferred");
 	for (size_t i = settled + unheld; i < w->picked_count; i++) /* their lists are locked */
-		relmq__bodies_store(&w->engine->bodies, w->picked[i]);
+		relmq__bodies_store(&w->env->mailboxes->bodies, w->picked[i]);
 	for (size_t i = 0; i < settled; i++)
 		all = pass_on(w, w->picked[i]) && all;
 	memmove(w->picked, w->picked + settled, unheld * sizeof(relmq_delivery *));
@@ -293,12 +295,12 @@ static size_t join_held_keys(relmq__worker_context *w)
 static bool hash_payloads(relmq__worker_context *w)
 {
 	relmq_error err;
-	if (relmq__reuse_find_column(&w->db, &err) != RELMQ_OK) {
+	if (relmq__payload_hash_find_column(&w->db, &err) != RELMQ_OK) {
 		relmq__worker_recover(w, &err);
 		return false;
 	}
 	for (size_t i = 0; i < w->picked_count; i++)
-		relmq__reuse_hash(&w->db, w->picked[i]);
+		relmq__payload_hash_set(&w->db, w->picked[i]);
 	return true;
 }
 
@@ -309,8 +311,11 @@ static bool admit_saga_messages(relmq__worker_context *w)
 	relmq_error err;
 	bool finished = false;
 	int64_t began_ms = relmq__now_ms();
+	const relmq__participant participant = { .settings = &w->env->settings->consumer,
+		.queue = w->transaction.queue,
+		.clock_ahead_us = atomic_load(&w->env->stats->clock_ahead_us) };
 	relmq_code code = relmq__participant_admit(
-	    w->engine, &w->db, &w->transaction.sql, w->picked, &w->picked_count, &finished, &err);
+	    &participant, &w->db, &w->transaction.sql, w->picked, &w->picked_count, &finished, &err);
 	if (finished)
 		relmq__worker_succeeded(w);
 	if (code != RELMQ_OK && w->picked_count > 1)
@@ -360,7 +365,7 @@ static void run_picked(relmq__worker_context *w)
 void relmq__worker_run(relmq__worker_context *w)
 {
 	relmq_delivery *first = w->picked[0];
-	w->transaction.queue = &w->engine->queues[first->queue_index];
+	w->transaction.queue = &w->env->queues[first->queue_index];
 	int64_t paused_until_ms = atomic_load(&w->transaction.queue->paused_until_ms);
 	if (first->state != RELMQ__DELIVERY_OPEN)
 		(void) pass_on(w, first);

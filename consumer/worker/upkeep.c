@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "consumer/partitions/direct.h"
+#include "consumer/worker/layout.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "records/inbox.h"
@@ -40,9 +40,9 @@ static const struct table {
 };
 enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
 
-void relmq__upkeep_init(relmq__upkeep *u, relmq__engine *e)
+void relmq__upkeep_init(relmq__upkeep *u, const relmq__worker_env *e)
 {
-	u->engine = e;
+	u->env = e;
 	u->page = PAGE_MIN;
 }
 
@@ -54,7 +54,7 @@ void relmq__upkeep_free(relmq__upkeep *u)
 /* 0: nothing is ever purged. */
 static int64_t shortest_retention_ms(const relmq__upkeep *u)
 {
-	const relmq__settings *s = u->engine->settings;
+	const relmq__settings *s = u->env->settings;
 	int64_t ms = s->consumer.inbox_retention_ms;
 	for (size_t i = 0; i < s->saga_count; i++)
 		if (s->sagas[i].retention_ms > 0 && (ms == 0 || s->sagas[i].retention_ms < ms))
@@ -74,7 +74,7 @@ static relmq_code read_clock(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 	/* The server read its clock between the question and the answer. */
 	int64_t middle_us = asked_us + (relmq__now_us() - asked_us) / 2;
 	if (code == RELMQ_OK)
-		atomic_store(&u->engine->stats.clock_ahead_us, clock_us - middle_us);
+		atomic_store(&u->env->stats->clock_ahead_us, clock_us - middle_us);
 	return code;
 }
 
@@ -92,14 +92,14 @@ static bool has_sagas(const struct table *t)
 
 static const relmq__saga_settings *saga_of(const relmq__upkeep *u)
 {
-	return relmq__settings_saga(u->engine->settings, u->engine->queues[u->walk / TABLES].settings->queue);
+	return relmq__settings_saga(u->env->settings, u->env->queues[u->walk / TABLES].settings->queue);
 }
 
 /* 0: this table is not purged for this queue. */
 static int64_t retention_ms(const relmq__upkeep *u)
 {
 	if (!has_sagas(table_of(u)))
-		return u->engine->settings->consumer.inbox_retention_ms;
+		return u->env->settings->consumer.inbox_retention_ms;
 	const relmq__saga_settings *saga = saga_of(u);
 	return saga != NULL ? saga->retention_ms : 0;
 }
@@ -107,7 +107,7 @@ static int64_t retention_ms(const relmq__upkeep *u)
 static void add_owner(relmq__upkeep *u)
 {
 	const struct table *t = table_of(u);
-	const char *name = has_sagas(t) ? saga_of(u)->name : u->engine->queues[u->walk / TABLES].consumer;
+	const char *name = has_sagas(t) ? saga_of(u)->name : u->env->queues[u->walk / TABLES].consumer;
 	char of_handler[RELMQ__INBOX_TEXT_SIZE] = "";
 	if (t->of_handler && !relmq__inbox_handler_name(of_handler, name))
 		u->pace.sql.failed = true;
@@ -167,7 +167,7 @@ static relmq_code delete_page(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 	relmq__buf_adds(&u->pace.sql, " AND ");
 	add_owner(u);
 	relmq_code code = relmq__db_run(db, &u->pace.sql, &deleted, err);
-	u->engine->stats.purged += t->optional || has_sagas(t) ? 0 : deleted;
+	u->env->stats->purged += t->optional || has_sagas(t) ? 0 : deleted;
 	return code;
 }
 
@@ -204,7 +204,7 @@ static void next_walk(relmq__upkeep *u)
 	u->after[0] = '\0';
 	do
 		u->walk++;
-	while (u->walk < u->engine->queue_count * TABLES && retention_ms(u) == 0);
+	while (u->walk < u->env->queue_count * TABLES && retention_ms(u) == 0);
 }
 
 /* A deadlock, a missing privilege or a lack of memory only skips this table: the worker must go on with messages. */
@@ -219,7 +219,7 @@ static bool tolerates(relmq__upkeep *u, const relmq__db *db, relmq_code code, co
 static relmq_code forget(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 {
 	bool whole = false;
-	uint64_t received = atomic_load(&u->engine->stats.received);
+	uint64_t received = atomic_load(&u->env->stats->received);
 	uint64_t came = received - u->received;
 	u->late = came > u->page;
 	int factor = came == 0 ? RELMQ__PURGE_IDLE : u->late ? RELMQ__PURGE_LATE : RELMQ__PURGE_BUSY;
@@ -231,7 +231,7 @@ static relmq_code forget(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 		code = RELMQ_OK;
 	}
 	u->received = received;
-	if (u->walk == u->engine->queue_count * TABLES || code != RELMQ_OK) {
+	if (u->walk == u->env->queue_count * TABLES || code != RELMQ_OK) {
 		u->walk = 0;
 		u->after[0] = '\0';
 		relmq__purger_end_round(&u->pace, shortest_retention_ms(u));
@@ -247,12 +247,12 @@ relmq_code relmq__upkeep_tick(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 	if (relmq__now_ms() < u->clock_ms)
 		return forget(u, db, err);
 	code = read_clock(u, db, err);
-	return code == RELMQ_OK ? relmq__direct_look(u->engine, db, err) : code;
+	return code == RELMQ_OK ? relmq__worker_read_layouts(u->env, db, err) : code;
 }
 
 int64_t relmq__upkeep_wait_ms(const relmq__upkeep *u)
 {
-	if (atomic_load(&u->engine->draining))
+	if (atomic_load(&u->env->control->draining))
 		return INT64_MAX;
 	int64_t due = u->clock_ms;
 	if (shortest_retention_ms(u) > 0 && u->pace.next_ms < due)

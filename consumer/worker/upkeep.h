@@ -7,13 +7,13 @@
 #ifndef RELMQ_CONSUMER_WORKER_UPKEEP_H
 #define RELMQ_CONSUMER_WORKER_UPKEEP_H
 
-#include "consumer/shared.h"
+#include "consumer/worker/worker.h"
 #include "db/purger.h"
 
 enum { RELMQ__DB_TIME_SIZE = 32 };
 
 typedef struct relmq__upkeep {
-	relmq__engine *engine;
+	const relmq__worker_env *env;
 	int64_t clock_ms; /* when to read the database's clock again */
 	relmq__purger pace;
 	size_t walk;                     /* the queue and table that this round has reached */
@@ -23,7 +23,7 @@ typedef struct relmq__upkeep {
 	bool late;                       /* since then more messages arrived than a page holds */
 } relmq__upkeep;
 
-void relmq__upkeep_init(relmq__upkeep *u, relmq__engine *e);
+void relmq__upkeep_init(relmq__upkeep *u, const relmq__worker_env *e);
 void relmq__upkeep_free(relmq__upkeep *u);
 
 /** Does the work that is due. RELMQ_EDB: the session is unusable. A failure that only delays the purge is no error. */

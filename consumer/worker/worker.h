@@ -3,6 +3,25 @@
 #ifndef RELMQ_CONSUMER_WORKER_WORKER_H
 #define RELMQ_CONSUMER_WORKER_WORKER_H
 
-void *relmq__worker_main(void *arg); /* relmq__worker * */
+#include "consumer/failure/recorder.h"
+#include "consumer/threads/control.h"
+#include "consumer/threads/session_pool.h"
+
+/* What the thread borrows until its end. */
+typedef struct relmq__worker_env {
+	relmq__worker *self;
+	const relmq__settings *settings;
+	relmq__work_queue *queues;
+	size_t queue_count;
+	relmq__control *control;
+	relmq__mailboxes *mailboxes;
+	relmq__session_pool *sessions;
+	relmq__reporter *reporter;
+	relmq__totals *stats;
+	relmq__recorder recorder;        /* without its `db` */
+	atomic_bool *layouts_unreadable; /* at the last read of relmq_layout, by a worker or the router */
+} relmq__worker_env;
+
+void *relmq__worker_main(void *arg); /* relmq__worker_env * */
 
 #endif

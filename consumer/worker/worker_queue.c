@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/hash.h"
-
 enum { BATCH_BYTES = 4 << 20 };
 
 bool relmq__worker_queue_init(relmq__worker_queue *q, size_t most, size_t queues)
@@ -93,12 +91,6 @@ static void begin_pick(relmq__worker_queue *q, int64_t now_ms)
 		q->queues[i].wants_more = q->queues[i].drains = false;
 }
 
-static uint64_t hash_of_id(const relmq_delivery *d)
-{
-	amqp_bytes_t id = relmq__delivery_id_bytes(d);
-	return relmq__hash(id.bytes, id.len);
-}
-
 size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, size_t max, int64_t now_ms)
 {
 	size_t n = 0, bytes = 0;
@@ -110,7 +102,7 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 		if (q->blocked_keys.count > 0 && relmq__idset_has(&q->blocked_keys, d->key.order))
 			continue;
 		bool goes = may_start(q, d, now_ms);
-		uint64_t hash = goes ? hash_of_id(d) : 0;
+		uint64_t hash = goes ? relmq__delivery_id_hash(d) : 0;
 		goes = goes && fits(q, out, n, d, hash);
 		if (goes && n > 0 && bytes + d->msg->body.len > BATCH_BYTES)
 			break;

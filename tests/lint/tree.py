@@ -36,12 +36,16 @@ RETIRED = {
 # From the bottom up: a file includes only files of its own layer and of the layers before it.
 LAYERS = ["include", "common/base", "common/json", "common/settings", "common/http", "common/sql", "common/db",
           "common/mq", "common/spans", "common/schema", "common/outbox", "common/records", "common/child",
-          "common/program", "publisher", "dlx", "consumer", "admin", "examples", "tests"]
+          "common/program", "publisher", "dlx",
+          "consumer/delivery", "consumer/queue", "consumer/report", "consumer/threads", "consumer/failure",
+          "consumer/inbox", "consumer/admission", "consumer/external", "consumer/transaction", "consumer/handlers",
+          "consumer/worker", "consumer/held_keys", "consumer/partitions", "consumer/receive", "consumer/engine",
+          "consumer/api", "consumer", "admin", "examples", "tests"]
 # A program's parts are its own. These are the only headers of a program that another program may include.
 PROGRAMS = ("publisher/", "dlx/", "consumer/", "admin/")
 DOORS = {
-    "admin/": ("consumer/saga/operate.h", "consumer/daemon.h", "publisher/daemon.h", "dlx/ladder/ladder.h",
-               "dlx/operate/operate.h"),
+    "admin/": ("consumer/handlers/saga/operate.h", "consumer/daemon.h", "publisher/daemon.h",
+               "dlx/ladder/ladder.h", "dlx/operate/operate.h"),
     "consumer/": ("dlx/ladder/", "dlx/table/"),  # it sends failed messages into the ladder and the table
 }
 INCLUDE_ROOTS = ["", "common", "include", "tests"]
@@ -144,6 +148,15 @@ def check_includes(tree: Tree) -> Findings:
             users[circle[1]] = [user for user in users[circle[1]] if user != circle[0]]
 
 
+def check_kinds(tree: Tree) -> Findings:
+    """The policy scripts run where relmq is not installed, so they have their own list of the external handlers."""
+    script = "rabbit-policies/lib/config.jq"
+    external = re.findall(r"X\(\w+, (\w+), true\)", tree.get("common/settings/handler_kinds.h", ""))
+    wanted = "IN(%s)" % ", ".join(f'"{name}"' for name in external)
+    if external and wanted not in tree.get(script, ""):
+        yield f"{script}: the external kinds of handler differ from their table: write {wanted}"
+
+
 def anchors(page: str) -> set[str]:
     return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in re.findall(r"(?m)^#+ (.*)", page)}
 
@@ -211,7 +224,7 @@ def check_keys(tree: Tree) -> Findings:
 
 
 CHECKS: dict[str, Callable[[Tree], Findings]] = {
-    "words": check_words, "headings": check_headings, "width": check_width, "keys": check_keys,
+    "words": check_words, "headings": check_headings, "width": check_width, "kinds": check_kinds, "keys": check_keys,
     "includes": check_includes, "links": check_links, "paths": check_paths, "excerpts": check_excerpts,
 }
 

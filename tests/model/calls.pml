@@ -49,7 +49,7 @@ hidden byte lost, stuck, late, doubled, repeated, needless, endless;
 #define NEVER_ALONE 7         /* a message that fails again and again stays in company */
 #define KILLER_IN_COMPANY 8   /* so does a message that was started again and again */
 
-/* The code allows more of each. consumer/external/pace.c:judge_failure weighs failures instead of counting them. */
+/* The code allows more of each. consumer/queue/pace.c:judge_failure weighs failures instead of counting them. */
 #define UNCHARGED_MAX 2   /* failures in company, after which a message runs alone */
 #define ALONE_FROM 3      /* the counted start from which a message runs alone */
 #define STARTS_MAX 4

@@ -162,7 +162,7 @@ inline deliver()
 	y = 0
 }
 
-/* consumer/receive/channel.c:relmq__channel_lost, consumer/worker/worker.c:drop_stale: messages that were not begun
+/* consumer/receive/channel.c:relmq__channel_lost, consumer/worker/loop.c:drop_stale: messages that were not begun
  * are dropped. Begun messages continue, but their outcomes ack nothing
  * (consumer/receive/handover.c:relmq__receiver_collect). */
 inline lose_channel(c)
@@ -256,14 +256,14 @@ inline to_failures(c, parks)
 	fi
 }
 
-/* consumer/transaction/inbox.c:relmq__inbox_record_start */
+/* consumer/inbox/inbox.c:relmq__inbox_record_start */
 inline record_start(i)
 {
 	starts[i] = starts[i] + (mutation != START_UNRECORDED);
 	printf("consumer: start %d of message %d is recorded\n", starts[i], i)
 }
 
-/* consumer/held_keys/deferred.c:insert. A copy of a message that is already held is only counted. */
+/* consumer/admission/deferred.c:insert. A copy of a message that is already held is only counted. */
 inline hold(i, when, had)
 {
 	if
@@ -477,15 +477,15 @@ end:
 		i = 0;
 		a = 0;
 		stale = 0 }
-	/* consumer/held_keys/deferred.c:find_held, consumer/held_keys/deferred.c:leave_out_known */
+	/* consumer/admission/deferred.c:find_held, consumer/admission/deferred.c:leave_out_known */
 	:: d_step { worker[c] == CHECK_KEY ->
 		if
 		:: len(list[KEY(at[c])]) == 0 -> worker[c] = START
 		:: len(list[KEY(at[c])]) > 0 && !DONE(at[c]) -> worker[c] = BEHIND
 		:: len(list[KEY(at[c])]) > 0 && DONE(at[c]) -> finish(c)
 		fi }
-	/* consumer/held_keys/deferred.c:append: the list cannot end before this has committed
-	 * (consumer/held_keys/deferred.c:hold_lists) */
+	/* consumer/admission/deferred.c:append: the list cannot end before this has committed
+	 * (consumer/admission/deferred.c:hold_lists) */
 	:: d_step { worker[c] == BEHIND ->
 		if
 		:: len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED -> hold(at[c], NEVER, attempt[c] - 1); finish(c)
@@ -518,7 +518,7 @@ end:
 		printf("consumer %d: message %d says RETRY\n", c, at[c]);
 		worker[c] = FAILED }
 	/* consumer/worker/outcome.c:note_failure, consumer/shared.c:relmq__engine_delay_ms,
-	 * consumer/held_keys/deferred.c:relmq__deferred_begin */
+	 * consumer/admission/deferred.c:relmq__deferred_begin */
 	:: d_step { worker[c] == FAILED ->
 		if
 		:: attempt[c] >= max_attempts -> to_failures(c, 1)

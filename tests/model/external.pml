@@ -133,7 +133,7 @@ end:
 	/* consumer/external/claim.c:relmq__claim_take. A message under another worker's claim is tried again later. */
 	:: d_step { worker[w] == HAS && (state != PROCESSING || lease != LIVE || owner == w + 1 ||
 		mutation == LIVE_IS_DONE || mutation == NO_LEASE) -> claim(w) }
-	/* consumer/worker/worker.c:drop_stale */
+	/* consumer/worker/loop.c:drop_stale */
 	:: d_step { worker[w] == HAS && gone[w] -> finish(w) }
 
 	/* consumer/external/starts.c:relmq__starts_permit */

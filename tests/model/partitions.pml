@@ -243,7 +243,7 @@ end:
 		next++;
 		R.state[m] = (acked[m] -> NONE : (mutation == READ_FIRST -> READY : RECEIVED)) }
 
-	/* consumer/partitions/direct.c:relmq__direct_admit: with a count of 1 the router is an ordinary consumer, which
+	/* consumer/worker/layout.c:relmq__worker_check_layout: with a count of 1 the router is an ordinary consumer, which
 	 * needs no read after the delivery. */
 	:: d_step { (WAITS(m) || R.state[m] == RECEIVED) && MAY_WORK && ALL_BEFORE(m, LETS_WORK) -> R.state[m] = WORKING }
 	:: d_step { R.state[m] == WORKING && ALL_BEFORE(m, IS_NOT_WORKING) -> R.state[m] = DONE_WITH; run_handler(m, 1) }
@@ -281,8 +281,8 @@ proctype router(byte r)
 {
 end:
 	do
-	/* consumer/partitions/router.c:turn, consumer/partitions/forward.c:fence: one read of the row serves what was
-	 * received before it, and is the fence of what was confirmed before it. consumer/partitions/direct.c:look
+	/* consumer/partitions/loop.c:turn, consumer/partitions/forward.c:fence: one read of the row serves what was
+	 * received before it, and is the fence of what was confirmed before it. consumer/worker/layout.c:look
 	 * gives the lease. */
 	:: d_step { !R.is_released && (HOLDS(r, RECEIVED) || HOLDS(r, CONFIRMED) ||
 		(r == current || !IS_IDLE(r)) &&

@@ -94,7 +94,7 @@ hidden byte n, m, k, h, f;               /* scratch of a step */
 
 /* --- effects --------------------------------------------------------------------------------- */
 
-/* consumer/transaction/inbox.c:relmq__inbox_claim_one absorbs duplicates */
+/* consumer/inbox/inbox.c:relmq__inbox_claim_one absorbs duplicates */
 inline arrives(i)
 {
 	if

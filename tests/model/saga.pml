@@ -1,4 +1,4 @@
-/* saga.pml - one saga of two steps and its own undo, as in consumer/saga/: coordinators, a participant for each step,
+/* saga.pml - one saga of two steps and its own undo, as in handlers/saga/: coordinators, a participant for each step,
  * and an operator.
  *
  * Any message of a queue may be the next one, which covers retry tiers, and commands and undos in different queues.
@@ -132,7 +132,7 @@ bit by_hand[3];           /* the operator has skipped the undo, and must still c
 
 /* --- the coordinator ------------------------------------------------------------------------- */
 
-/* consumer/saga/apply.c:next_command */
+/* consumer/handlers/saga/apply.c:next_command */
 inline send_command(i)
 {
 	at = i;
@@ -143,7 +143,7 @@ inline send_command(i)
 	printf("saga: sends command %d\n", at)
 }
 
-/* consumer/saga/apply.c:write_undo. After a skip, a retry is a skip too. */
+/* consumer/handlers/saga/apply.c:write_undo. After a skip, a retry is a skip too. */
 inline send_undo(i)
 {
 	saga = UNDOING;
@@ -159,7 +159,7 @@ inline send_undo(i)
 
 #define TO_UNDO(i) (HAS_UNDO(i) && !(mutation == PASSED_NOT_UNDONE && OPTIONAL(i) && !noted[i]))
 
-/* consumer/saga/apply.c:undo_from sends the last undo of the first `steps` steps, or the saga's own. */
+/* consumer/handlers/saga/apply.c:undo_from sends the last undo of the first `steps` steps, or the saga's own. */
 inline go_back(steps)
 {
 	if
@@ -181,7 +181,7 @@ inline go_back(steps)
 /* common/records/transitions.c:relmq__saga_transition */
 inline transition()
 {
-	/* consumer/saga/coordinator.c:is_effect_after_skip parks the answer, which calls the operator. */
+	/* consumer/handlers/saga/coordinator.c:is_effect_after_skip parks the answer, which calls the operator. */
 	by_hand[answer % 3] = by_hand[answer % 3] ||
 		SAYS == SAYS_DONE && unconfirmed[answer % 3] && !noted[answer % 3] && mutation != LATE_EFFECT_IGNORED;
 	noted[answer % 3] = noted[answer % 3] || SAYS == SAYS_DONE;
@@ -223,7 +223,7 @@ inline drop_past_answers(i)
 #define PUTS_OFF (mutation != LATE_COUNTS && (put_off < MAX_PUT_OFF || mutation == LATE_FOR_EVER))
 #define ABOUT_A_STEP(says) :: COMES(says) :: COMES(says + 1)
 
-/* consumer/saga/coordinator.c:run_group. With the lock on the saga's row a transition is one step,
+/* consumer/handlers/saga/coordinator.c:run_group. With the lock on the saga's row a transition is one step,
  * so one process stands for any number of coordinators. */
 proctype coordinator()
 {
@@ -254,7 +254,7 @@ end:
 			read_at = 0 } }
 	/* Without the lock, a second coordinator reads the row now and writes later. */
 	:: d_step { mutation == NO_LOCK && faults > 0 -> faults--; early_saga = saga; early_at = at }
-	/* consumer/saga/apply.c:renew_timeout */
+	/* consumer/handlers/saga/apply.c:renew_timeout */
 	:: d_step { COMES_LATE && PUTS_OFF ->
 		faults--;
 		put_off++;
@@ -291,13 +291,13 @@ end:
 		parked_undos[i] = 0;
 		undos[i]++;
 		printf("operator: replays undo %d\n", i) }
-	/* consumer/saga/operate.c:relmq__saga_operate */
+	/* consumer/handlers/saga/operate.c:relmq__saga_operate */
 	:: d_step { saga == WAITING && at == i && !ON_ITS_WAY(i) && !ONLY_A_PERSON_KNOWS && retries > 0 ->
 		retries--;
 		retry(i) }
 	:: d_step { MAY(IMPATIENCE) && (saga == WAITING || saga == UNDOING) && at == i -> faults--; retry(i) }
 	:: d_step { MAY(IMPATIENCE) && saga == RUNNING && at == i -> faults--; go_back(i + 1) }
-	/* consumer/saga/operate.c:prepare_skip */
+	/* consumer/handlers/saga/operate.c:prepare_skip */
 	:: d_step { saga == WAITING && at == i && skips > 0 && REFUSED(i) ->
 		skips--;
 		printf("operator: skips without the participant\n");

@@ -1,5 +1,5 @@
 /* saga_participant.pml - the part of saga.pml that runs the commands and undos of step i, as in
- * consumer/saga/. */
+ * consumer/admission/. */
 
 inline take_effect(i)
 {
@@ -38,7 +38,7 @@ inline take_row(i, state)
 #define CLOSED(i) (row[i] == MARKED || row[i] == PREEMPTED)
 #define TOO_OLD(i) (old[i] && mutation != OLD_COMMAND_RUNS)
 
-/* consumer/saga/admit.c:relmq__participant_admit, then
+/* consumer/admission/saga.c:relmq__participant_admit, then
  * consumer/transaction/transaction.c:finish_single or consumer/external/claim.c:relmq__claim_take */
 inline run_command(i, checks_inbox)
 {
@@ -95,14 +95,14 @@ end:
 	od
 }
 
-/* consumer/saga/answer.c:add_id. The coordinator's inbox would drop a second answer with one id. */
+/* consumer/delivery/saga_answer.c:add_id. The coordinator's inbox would drop a second answer with one id. */
 inline answer_undo(i, says)
 {
 	answers[says + i] = answers[says + i] || !answered[i] && !PAST_UNDO(i);
 	answered[i] = mutation == ONE_ANSWER_ID
 }
 
-/* consumer/transaction/preempt.c:relmq__preempt_write */
+/* consumer/admission/preempt.c:relmq__preempt_write */
 inline claim_command(i)
 {
 	if
@@ -122,7 +122,7 @@ inline finish_undo(i)
 	answer_undo(i, SAYS_UNDONE)
 }
 
-/* consumer/saga/admit.c:decide_by_command. The claim commits before the undo's handler runs. */
+/* consumer/admission/saga.c:decide_by_command. The claim commits before the undo's handler runs. */
 inline admit_undo(i)
 {
 	if
@@ -146,7 +146,7 @@ end_absent:
 	!HAS_BIT(no_undos, i);
 end:
 	do
-	/* consumer/saga/admit.c:decide_undo */
+	/* consumer/admission/saga.c:decide_undo */
 	:: d_step { undos[i] > 0 && !undo_row[i] && undoer[i] == IDLE && MAY_BEGIN(i) && !UNKNOWN(i) ->
 		undos[i]--;
 		admit_undo(i) }
@@ -170,7 +170,7 @@ end:
 		undoer[i] = RAN;
 		printf("step %d: the service undoes what it finds\n", i) }
 	:: d_step { undoer[i] == RAN -> undoer[i] = IDLE; finish_undo(i) }
-	/* consumer/saga/admit.c:decide_all */
+	/* consumer/admission/saga.c:decide_all */
 	:: d_step { skip_orders[i] > 0 && undoer[i] != RAN && MAY_BEGIN(i) ->
 		skip_orders[i]--;
 		if
@@ -186,7 +186,7 @@ end:
 	:: d_step { MAY(CRASH) && undoer[i] != IDLE -> faults--; undoer[i] = IDLE; undos[i]++ }
 
 	/* Time passes, and consumer/worker/upkeep.c:forget_page deletes the two rows in any order. The margin of
-	 * consumer/saga/admit.c:find_horizon keeps the purge from a message that is admitted. */
+	 * consumer/admission/saga.c:find_horizon keeps the purge from a message that is admitted. */
 	:: d_step { MAY(FORGET) && (sent[i] && !old[i] || sent_undo[i] && !old_undo[i]) ->
 		faults--;
 		old[i] = 1;

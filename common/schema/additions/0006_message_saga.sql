@@ -5,7 +5,7 @@
 -- reason: why the saga is undone, and while it is STUCK, why the undo failed.
 -- due_at: when the awaited answer is late, NULL when the saga is STUCK or over. timeout_id: the time-out in the outbox.
 -- state_at: when the state began.
--- plan, progress and history are JSON, described in consumer/saga/README.md.
+-- plan, progress and history are JSON, described in consumer/handlers/saga/README.md.
 -- business_key, type, content_type and payload are those of the start.
 CREATE TABLE IF NOT EXISTS message_saga (
 	id VARBINARY(150) NOT NULL,

@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 #include "consumer/delivery/emit.h"
-#include "consumer/saga/answer.h"
+#include "consumer/delivery/saga_answer.h"
 
 static relmq_verdict verdict_of(const json_t *answer)
 {

@@ -11,7 +11,7 @@
 #include "base/log_json.h"
 #include "child/child.h"
 #include "consumer/handlers/exec/talk.h"
-#include "consumer/handlers/handler.h"
+#include "consumer/handlers/factory.h"
 
 enum {
 	FAULT_SHOWN = 110,
@@ -192,23 +192,28 @@ static void close_exec(relmq__handler *h)
 	free(e);
 }
 
-relmq_code relmq__handler_exec_open(relmq__handler **out, const relmq__handler_settings *s, relmq_error *err)
+static relmq_code open_exec(
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
 {
-	static const relmq__handler_ops ops = { .attach = attach,
+	static const relmq__external_ops ops = { .base = { .close = close_exec, .external = true },
+		.attach = attach,
 		.has_room = has_room,
 		.begin = begin,
 		.advance = advance,
 		.watch = watch,
-		.detach = detach,
-		.close = close_exec };
+		.detach = detach };
+	const relmq__handler_settings *h = &q->handler;
+	(void) s;
 	exec_handler *e = calloc(1, sizeof(*e));
 	if (e == NULL)
 		return relmq__fail_nomem(err);
-	e->base.ops = &ops;
-	relmq_code code = relmq__child_command_init(&e->command, s->command, s->command_count, s->directory, err);
+	e->base.ops = &ops.base;
+	relmq_code code = relmq__child_command_init(&e->command, h->command, h->command_count, h->directory, err);
 	if (code == RELMQ_OK)
 		*out = &e->base;
 	else
 		close_exec(&e->base);
 	return code;
 }
+
+const relmq__handler_factory relmq__exec_factory = { .open = open_exec };

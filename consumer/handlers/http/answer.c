@@ -12,7 +12,7 @@
 
 #include "base/utf8.h"
 #include "consumer/delivery/emit.h"
-#include "consumer/saga/answer.h"
+#include "consumer/delivery/saga_answer.h"
 
 enum {
 	HEADERS_MAX = 64 << 10,

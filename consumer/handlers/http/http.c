@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "consumer/handlers/factory.h"
 #include "consumer/handlers/http/headers.h"
 #include "consumer/handlers/http/request.h"
 
@@ -287,13 +288,13 @@ static relmq_code read_settings(http_handler *h, relmq_error *err)
 
 relmq_code relmq__handler_http_open(relmq__handler **out, const relmq__consumer_queue *queue, relmq_error *err)
 {
-	static const relmq__handler_ops ops = { .attach = attach,
+	static const relmq__external_ops ops = { .base = { .close = close_http, .external = true },
+		.attach = attach,
 		.has_room = has_room,
 		.begin = begin,
 		.advance = advance,
 		.watch = watch,
-		.detach = detach,
-		.close = close_http };
+		.detach = detach };
 	if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
 		return relmq__fail_nomem(err);
 	http_handler *h = calloc(1, sizeof(*h));
@@ -301,7 +302,7 @@ relmq_code relmq__handler_http_open(relmq__handler **out, const relmq__consumer_
 		curl_global_cleanup();
 		return relmq__fail_nomem(err);
 	}
-	h->base.ops = &ops;
+	h->base.ops = &ops.base;
 	h->queue = queue;
 	relmq_code code = read_settings(h, err);
 	if (code == RELMQ_OK)
@@ -310,3 +311,12 @@ relmq_code relmq__handler_http_open(relmq__handler **out, const relmq__consumer_
 		close_http(&h->base);
 	return code;
 }
+
+static relmq_code open_http(
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+{
+	(void) s;
+	return relmq__handler_http_open(out, q, err);
+}
+
+const relmq__handler_factory relmq__http_factory = { .open = open_http, .socket_per_call = true };

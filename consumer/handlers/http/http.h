@@ -3,7 +3,7 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_HTTP_HTTP_H
 #define RELMQ_CONSUMER_HANDLERS_HTTP_HTTP_H
 
-#include "consumer/handlers/handler.h"
+#include "consumer/queue/handler.h"
 #include "settings/settings.h"
 
 /** Reads the configured files and makes no connection. `queue` is borrowed until the handler is closed. Do not call

@@ -1,5 +1,7 @@
 /* consumer/handlers/sql/sql.c - the `sql` kind: statements with named parameters run in the inbox transaction, so a
  * message takes effect once without any code. */
+#include "consumer/handlers/sql/sql.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,7 +9,7 @@
 #include "base/error.h"
 #include "consumer/delivery/delivery.h"
 #include "consumer/delivery/identity.h"
-#include "consumer/handlers/handler.h"
+#include "consumer/handlers/factory.h"
 #include "consumer/handlers/sql/batch.h"
 #include "consumer/handlers/sql/check.h"
 
@@ -173,3 +175,12 @@ relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_se
 		close_sql(&h->base);
 	return code;
 }
+
+static relmq_code open_sql(
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+{
+	(void) s;
+	return relmq__handler_sql_open(out, &q->handler, err);
+}
+
+const relmq__handler_factory relmq__sql_factory = { .open = open_sql };

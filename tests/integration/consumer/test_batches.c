@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consumer/admission/deferred.h"
+#include "consumer/admission/preempt.h"
+#include "consumer/admission/saga.h"
 #include "consumer/delivery/emit.h"
-#include "consumer/held_keys/deferred.h"
+#include "consumer/delivery/saga_answer.h"
+#include "consumer/handlers/saga/coordinator.h"
 #include "consumer/held_keys/lists.h"
-#include "consumer/saga/admit.h"
-#include "consumer/saga/answer.h"
-#include "consumer/saga/coordinator.h"
-#include "consumer/transaction/preempt.h"
 #include "support/env/testenv.h"
 #include "support/fakes/testgate.h"
 
@@ -258,12 +258,12 @@ static size_t admit(void)
 	static relmq__settings settings = {
 		.consumer = { .queues = queues, .queue_count = 2, .inbox_retention_ms = SEVEN_DAYS_S * INT64_C(1000) }
 	};
-	static relmq__engine_queue queue = { .settings = queues, .handler = &handler };
-	static relmq__engine engine = { .settings = &settings, .queues = &queue };
+	static relmq__work_queue queue = { .settings = queues, .handler = &handler };
+	relmq__participant participant = { .settings = &settings.consumer, .queue = &queue };
 	bool finished;
 	size_t n = count;
-	engine.stats.clock_ahead_us = env_number(&e, "SELECT UNIX_TIMESTAMP() * 1000000") - now_ms() * 1000;
-	OK(relmq__participant_admit(&engine, &db, &sql, ds, &n, &finished, &err));
+	participant.clock_ahead_us = env_number(&e, "SELECT UNIX_TIMESTAMP() * 1000000") - now_ms() * 1000;
+	OK(relmq__participant_admit(&participant, &db, &sql, ds, &n, &finished, &err));
 	return n;
 }
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "consumer/delivery/delivery.h"
-#include "consumer/handlers/handler.h"
+#include "consumer/handlers/plugin/plugin.h"
 #include "mq/table.h"
 #include "support/env/testdb.h"
 

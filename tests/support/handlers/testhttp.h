@@ -4,7 +4,7 @@
 #define RELMQ_TEST_HTTP_H
 
 #include "consumer/delivery/delivery.h"
-#include "consumer/handlers/handler.h"
+#include "consumer/queue/handler.h"
 #include "support/fakes/fakeweb.h"
 
 enum { PATIENT_MS = 15000, MIB = 1 << 20 };

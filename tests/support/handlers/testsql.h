@@ -4,7 +4,7 @@
 #define RELMQ_TEST_SQL_H
 
 #include "consumer/delivery/delivery.h"
-#include "consumer/handlers/handler.h"
+#include "consumer/handlers/sql/sql.h"
 #include "support/env/testdb.h"
 
 #define BYTES(literal) literal, sizeof(literal) - 1

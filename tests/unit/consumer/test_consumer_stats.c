@@ -3,7 +3,7 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "consumer/stats.h"
+#include "consumer/report/stats.h"
 
 static int64_t number(const json_t *root, const char *name)
 {
@@ -27,7 +27,7 @@ Test(consumer_stats, states_are_now_and_means_since_the_last_line)
 	now.retried_by_tier[0] = 4;
 	now.retried_by_tier[2] = 1;
 	now.workers_up = 2;
-	relmq__engine_stats_json(&text, &before, &now);
+	relmq__totals_json(&text, &before, &now);
 	json_t *root = json_loadb(text.data, text.len, 0, NULL);
 	cr_assert_not_null(root, "%s", text.data);
 	cr_expect_eq(number(root, "effects"), 1375);

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "consumer/external/pace.h"
+#include "consumer/queue/pace.h"
 
 enum { CALLS = 200, TIMEOUT_MS = 1000, MESSAGES = 4096 };
 

@@ -4,7 +4,8 @@
 #include <string.h>
 
 #include "consumer/delivery/delivery.h"
-#include "consumer/handlers/handler.h"
+#include "consumer/handlers/callback.h"
+#include "consumer/handlers/plugin/plugin.h"
 
 static relmq_error err;
 static relmq__db no_db;

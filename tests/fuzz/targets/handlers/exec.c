@@ -27,9 +27,11 @@ static void advance(void *own)
 /* The child's whole output is ready before the request, and is followed by the end of file. */
 static bool run(relmq__talk *t, relmq_delivery **ds, const uint8_t *data, size_t size)
 {
-	static const relmq__handler_ops ops = { .has_room = has_room, .begin = begin, .advance = advance };
+	static const relmq__external_ops ops = {
+		.base.external = true, .has_room = has_room, .begin = begin, .advance = advance
+	};
 	static const relmq__consumer_queue queue = { .handler_timeout_ms = TIMEOUT_MS };
-	static relmq__handler handler = { .ops = &ops };
+	static relmq__handler handler = { .ops = &ops.base };
 	static relmq__pace pace;
 	static relmq__calls calls;
 	int to[2], from[2];

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "consumer/transaction/inbox.h"
+#include "consumer/inbox/inbox.h"
 #include "support/env/testenv.h"
 
 enum { MOST = 1000, LOCK_WAIT_S = 2 };

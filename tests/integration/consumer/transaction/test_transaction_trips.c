@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consumer/handlers/callback.h"
+#include "consumer/handlers/sql/sql.h"
 #include "consumer/transaction/transaction.h"
 #include "support/consumer/testconsumer.h"
 #include "support/fakes/testgate.h"
@@ -20,7 +22,7 @@ static relmq__db db;
 static relmq__histogram times;
 static atomic_bool draining;
 static relmq__consumer_queue queue_settings = { .queue = "orders" };
-static relmq__engine_queue sql_queue = { .settings = &queue_settings }, c_queue = { .settings = &queue_settings };
+static relmq__work_queue sql_queue = { .settings = &queue_settings }, c_queue = { .settings = &queue_settings };
 static relmq__transaction t = { .db = &db, .batch_time_ms = 60000, .draining = &draining, .handler_time = &times };
 static int numbered;
 
@@ -73,7 +75,7 @@ static relmq_delivery *next_delivery(void)
 	return d;
 }
 
-static int trips_once(relmq__engine_queue *queue, size_t n)
+static int trips_once(relmq__work_queue *queue, size_t n)
 {
 	relmq_error err;
 	relmq_delivery *ds[MOST];
@@ -92,7 +94,7 @@ static int trips_once(relmq__engine_queue *queue, size_t n)
 }
 
 /* Types and read_only are asked for once a second, so a try may take more. */
-static void expect_trips(relmq__engine_queue *queue, size_t n, int expected)
+static void expect_trips(relmq__work_queue *queue, size_t n, int expected)
 {
 	int trips = trips_once(queue, n);
 	for (int i = 0; i < 20 && trips > expected; i++)

@@ -1,0 +1,428 @@
+/* consumer/admission/deferred.c - finds the deliveries whose key is held, and inserts their rows. */
+#include "consumer/admission/deferred.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "consumer/inbox/inbox.h"
+#include "consumer/inbox/payload_hash.h"
+#include "db/list.h"
+#include "db/literal.h"
+#include "dlx/ladder/ladder.h"
+#include "mq/encode.h"
+
+enum {
+	KEY_MAX = 255,             /* bytes of business_key */
+	STATEMENT_BYTES = 1 << 20, /* a longer INSERT is no faster */
+	ROW_BYTES = 4096,          /* of SQL, beside the message */
+	PAUSE_MS = 20,             /* before a locked list is tried again: least */
+	PAUSE_MAX_MS = 5000        /* ... and most */
+};
+static const int64_t behind = -1;        /* in place of a delay */
+static const int64_t locked = INT64_MAX; /* in place of not_before_ms, until step_aside() sets a time */
+
+void relmq__deferred_free(relmq__deferred *t)
+{
+	relmq__buf_free(&t->sql);
+	relmq__buf_free(&t->properties);
+	relmq__buf_free(&t->headers);
+	relmq__trip_free(&t->trip);
+}
+
+/* " WHERE consumer = .. AND business_key = " */
+static void add_where(relmq__buf *sql, const relmq_delivery *d)
+{
+	relmq__buf_adds(sql, " WHERE consumer = ");
+	relmq__sql_bytes(sql, d->consumer, strlen(d->consumer));
+	relmq__buf_adds(sql, " AND business_key = ");
+}
+
+/* --- writing ------------------------------------------------------------------------------- */
+
+static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_ms)
+{
+	relmq__buf *sql = &t->sql;
+	amqp_bytes_t key = relmq__delivery_key_bytes(d), id = relmq__delivery_id_bytes(d);
+	bool tried = d->reason[0] != '\0'; /* else the message only waits behind one that failed */
+	relmq__buf_reset(&t->properties);
+	relmq__buf_reset(&t->headers);
+	relmq__props_encode(&d->msg->props, &t->properties, &t->headers);
+	sql->failed = sql->failed || t->properties.failed || t->headers.failed;
+	const amqp_bytes_t columns[] = { { strlen(d->consumer), (void *) (uintptr_t) d->consumer }, key, id,
+		{ t->properties.len, t->properties.data }, { t->headers.len, t->headers.data }, d->msg->body };
+	relmq__buf_adds(sql, "(");
+	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
+		relmq__sql_bytes(sql, columns[i].bytes, columns[i].len);
+		relmq__buf_adds(sql, ",");
+	}
+	relmq__buf_addf(sql, "%u,", tried ? d->attempt : d->attempt - 1);
+	if (delay_ms == behind)
+		relmq__buf_adds(sql, "NULL,");
+	else
+		relmq__buf_addf(sql, "NOW(6) + INTERVAL %lld MICROSECOND,", (long long) delay_ms * 1000);
+	if (tried)
+		relmq__sql_any_text(sql, d->reason, strlen(d->reason));
+	else
+		relmq__buf_adds(sql, "NULL");
+	relmq__buf_adds(sql, ")");
+}
+
+/* Some deliveries were copies of existing rows: reads the payload hashes of those rows. */
+static relmq_code read_hashes(relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	relmq__buf_reset(&t->sql);
+	for (size_t i = 0; i < n; i++) {
+		amqp_bytes_t id = relmq__delivery_id_bytes(ds[i]);
+		relmq__buf_addf(&t->sql,
+		    "%sSELECT %zu, " RELMQ__PAYLOAD_HASH_SQL " FROM message_deferred"
+		    " WHERE copies > 0 AND consumer = ",
+		    i > 0 ? " UNION ALL " : "", i);
+		relmq__sql_bytes(&t->sql, ds[i]->consumer, strlen(ds[i]->consumer));
+		relmq__buf_adds(&t->sql, " AND msg_id = ");
+		relmq__sql_bytes(&t->sql, id.bytes, id.len);
+	}
+	relmq_code code = relmq__db_ask(t->db, &t->sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		size_t i = strtoul(row[0], NULL, 10);
+		if (i < n)
+			ds[i]->inbox.known_hash = relmq__payload_hash_read(row[1]);
+	}
+	mysql_free_result(res);
+	return code;
+}
+
+/* A copy of an existing row is only counted: see lists_settle.c. */
+static relmq_code insert(relmq__deferred *t, relmq_delivery *const *ds, size_t n, int64_t delay_ms, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < n && code == RELMQ_OK;) {
+		size_t from = i;
+		uint64_t affected = 0; /* a copy counts as two */
+		relmq__buf_reset(&t->sql);
+		relmq__buf_adds(&t->sql,
+		    "INSERT INTO message_deferred (consumer, business_key, msg_id, properties,"
+		    " headers, payload, attempts, next_attempt_at, reason) VALUES ");
+		for (bool first = true; i < n && (first || t->sql.len + 2 * ds[i]->msg->body.len < STATEMENT_BYTES);
+		     i++, first = false) {
+			if (!first)
+				relmq__buf_adds(&t->sql, ",");
+			add_row(t, ds[i], delay_ms);
+		}
+		relmq__buf_adds(&t->sql, " ON DUPLICATE KEY UPDATE copies = copies + 1");
+		code = relmq__db_run_impatiently(t->db, &t->sql, &affected, err);
+		if (code == RELMQ_OK && affected > i - from && t->db->has_payload_hash)
+			code = read_hashes(t, ds + from, i - from, err);
+	}
+	relmq__buf_trim(&t->sql, STATEMENT_BYTES);
+	return code;
+}
+
+/* A message that cannot wait in its place is parked, so that the break in its key's order is visible. */
+static void refuse(relmq_delivery *d, const char *why)
+{
+	char was[RELMQ__REASON_MAX / 2];
+	(void) strncpy(was, d->reason, sizeof(was) - 1);
+	was[sizeof(was) - 1] = '\0';
+	relmq_delivery_reason(d, "its key cannot be held: %s%s%s", why, was[0] != '\0' ? "; " : "", was);
+	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+}
+
+/* Returns RELMQ_OK also when the delivery becomes REJECT. */
+static relmq_code prepare(relmq__deferred *t, relmq_delivery *d, relmq_error *err)
+{
+	size_t size = 2 * (d->msg->body.len + relmq__props_size(&d->msg->props) + RELMQ__REASON_MAX) + ROW_BYTES;
+	if (relmq__delivery_key_bytes(d).len > KEY_MAX) {
+		refuse(d, "it is longer than 255 bytes");
+		return RELMQ_OK;
+	}
+	if (!relmq__ladder_note_origin(d->msg, d->queue))
+		return relmq__fail_nomem(err);
+	relmq_code code = relmq__db_check_size(t->db, size, err);
+	if (code != RELMQ_ETOOBIG)
+		return code;
+	refuse(d, err->text);
+	return RELMQ_OK;
+}
+
+/* --- scanning ----------------------------------------------------------------------------- */
+
+/* A delivery that comes from a list is never appended to one. */
+static bool may_follow(const relmq_delivery *d)
+{
+	return d->key.holds_on_retry && d->row.series == NULL && relmq__delivery_key_bytes(d).len <= KEY_MAX;
+}
+
+/* Usually no key is held, and one short query shows that. */
+static relmq_code any_list(relmq__deferred *t, const relmq_delivery *d, bool *any, relmq_error *err)
+{
+	int64_t found = 0;
+	relmq__buf_reset(&t->sql);
+	relmq__buf_adds(&t->sql, "SELECT 1 FROM message_deferred WHERE consumer = ");
+	relmq__sql_bytes(&t->sql, d->consumer, strlen(d->consumer));
+	relmq__buf_adds(&t->sql, " LIMIT 1");
+	if (t->sql.failed)
+		return relmq__fail_nomem(err);
+	relmq_code code = relmq__db_number(t->db, t->sql.data, 0, &found, err);
+	*any = found == 1;
+	return code;
+}
+
+/* One index lookup for each key, however long its list is. */
+static void build_find(relmq__deferred *t, relmq_delivery *const *ds, size_t n)
+{
+	relmq__buf_reset(&t->sql);
+	relmq__list_begin(&t->sql, "SELECT j.i FROM");
+	for (size_t i = 0; i < n; i++) {
+		amqp_bytes_t key = relmq__delivery_key_bytes(ds[i]);
+		if (!may_follow(ds[i]))
+			continue;
+		relmq__list_row(&t->sql);
+		relmq__list_number(&t->sql, i);
+		relmq__list_bytes(&t->sql, key.bytes, key.len);
+	}
+	relmq__list_end(
+	    &t->sql, "i INT, k VARCHAR(510)", " WHERE (SELECT 1 FROM message_deferred d FORCE INDEX (PRIMARY)");
+	add_where(&t->sql, ds[0]);
+	relmq__buf_adds(&t->sql, "UNHEX(j.k) LIMIT 1) = 1 ORDER BY j.i");
+}
+
+/* Lists, in order, the deliveries whose key seems to have a list, and moves them to JOINING. */
+static relmq_code find_held(
+    relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_delivery **found, size_t *count, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	build_find(t, ds, n);
+	relmq_code code = relmq__db_ask(t->db, &t->sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		size_t i = strtoul(row[0], NULL, 10);
+		if (i >= n || *count == n)
+			continue;
+		relmq__delivery_move(ds[i], RELMQ__DELIVERY_JOINING);
+		found[(*count)++] = ds[i];
+	}
+	mysql_free_result(res);
+	return code;
+}
+
+/* --- appending ---------------------------------------------------------------------------- */
+
+static int by_key(const void *a, const void *b)
+{
+	amqp_bytes_t x = relmq__delivery_key_bytes(*(relmq_delivery *const *) a);
+	amqp_bytes_t y = relmq__delivery_key_bytes(*(relmq_delivery *const *) b);
+	size_t common = x.len < y.len ? x.len : y.len;
+	int order = memcmp(x.bytes, y.bytes, common);
+	return order != 0 ? order : x.len < y.len ? -1 : x.len > y.len;
+}
+
+/* Asks in one round trip, for each key of the sorted deliveries, whether one of its rows is there. `how` may lock that
+ * row. Moves the deliveries for which none is found to the front, and counts them in *n. */
+static relmq_code find_rows(relmq__deferred *t, relmq_delivery **sorted, size_t *n, const char *how, relmq_error *err)
+{
+	size_t next = t->trip.count, missing = 0;
+	for (size_t i = 0; i < *n; i++) {
+		amqp_bytes_t key = relmq__delivery_key_bytes(sorted[i]);
+		if (i > 0 && by_key(&sorted[i - 1], &sorted[i]) == 0)
+			continue;
+		relmq__buf_reset(&t->sql);
+		relmq__buf_adds(&t->sql, "SELECT 1 FROM message_deferred");
+		add_where(&t->sql, sorted[i]);
+		relmq__sql_bytes(&t->sql, key.bytes, key.len);
+		relmq__buf_addf(&t->sql, " ORDER BY position DESC LIMIT 1%s", how);
+		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_ROWS);
+	}
+	relmq_code code = relmq__trip_run(t->db, &t->trip, err);
+	bool there = false;
+	relmq_delivery *before = NULL;
+	for (size_t i = 0; i < *n && code == RELMQ_OK; i++) {
+		relmq_delivery *d = sorted[i];
+		if (before == NULL || by_key(&before, &d) != 0)
+			there = mysql_num_rows(t->trip.results[next++].rows) > 0;
+		before = d;
+		if (there)
+			continue;
+		sorted[i] = sorted[missing];
+		sorted[missing++] = d;
+	}
+	*n = missing;
+	return code;
+}
+
+/* Begins the transaction, and locks one row of each list, so that the list cannot end before COMMIT: the last free row,
+ * because the key scheduler wants the first ones. Locks in the order of the keys, as all workers do.
+ *
+ * A delivery whose list has ended is OPEN again. If all rows are locked, another session is removing them or was left
+ * open. Then the delivery tries again later, and other keys go on. */
+static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, size_t n, relmq_error *err)
+{
+	relmq_delivery **sorted = malloc(n * sizeof(*sorted));
+	if (sorted == NULL)
+		return relmq__fail_nomem(err);
+	memcpy(sorted, found, n * sizeof(*sorted));
+	qsort(sorted, n, sizeof(*sorted), by_key);
+	relmq__trip_begin(&t->trip);
+	size_t unlocked = n;
+	relmq_code code = find_rows(t, sorted, &unlocked, " FOR UPDATE SKIP LOCKED", err);
+	size_t ended = unlocked;
+	if (code == RELMQ_OK)
+		code = find_rows(t, sorted, &ended, "", err);
+	for (size_t i = 0; i < unlocked && code == RELMQ_OK; i++) {
+		relmq__delivery_move(sorted[i], RELMQ__DELIVERY_OPEN);
+		if (i < ended)
+			continue;
+		sorted[i]->not_before_ms = locked;
+		RELMQ_FAIL_POINT("consumer.list_locked");
+	}
+	relmq__trip_reset(&t->trip);
+	free(sorted);
+	return code;
+}
+
+static relmq_code append(relmq__deferred *t, relmq_delivery **found, size_t n, relmq_error *err)
+{
+	size_t count = 0;
+	relmq_code code = hold_lists(t, found, n, err);
+	for (size_t i = 0; i < n && code == RELMQ_OK; i++) {
+		if (found[i]->state != RELMQ__DELIVERY_JOINING)
+			continue;
+		code = prepare(t, found[i], err);
+		if (found[i]->state == RELMQ__DELIVERY_JOINING)
+			found[count++] = found[i];
+	}
+	if (code == RELMQ_OK)
+		code = insert(t, found, count, behind, err);
+	code = relmq__db_finish(t->db, code, err);
+	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
+		relmq__delivery_move(found[i], RELMQ__DELIVERY_DEFERRED);
+	return code;
+}
+
+/* A duplicate needs no place in a list. */
+static relmq_code leave_out_known(relmq__deferred *t, relmq_delivery **found, size_t *n, relmq_error *err)
+{
+	size_t count = 0;
+	relmq__inbox_state *states = malloc(*n * sizeof(*states));
+	if (states == NULL)
+		return relmq__fail_nomem(err);
+	relmq_code code = relmq__inbox_known(t->db, &t->sql, found, *n, states, err);
+	for (size_t i = 0; i < *n && code == RELMQ_OK; i++) {
+		if (states[i] == RELMQ__INBOX_DONE)
+			relmq__delivery_move(found[i], RELMQ__DELIVERY_DUPLICATE);
+		else
+			found[count++] = found[i];
+	}
+	free(states);
+	*n = count;
+	return code;
+}
+
+static bool is_settled(const relmq_delivery *d)
+{
+	return d->state != RELMQ__DELIVERY_OPEN;
+}
+
+/* Clears the reasons that an aborted run has left. True: some delivery could belong to a held key. */
+static bool clear_reasons(relmq_delivery *const *ds, size_t n)
+{
+	bool any = false;
+	for (size_t i = 0; i < n; i++) {
+		if (!may_follow(ds[i]))
+			continue;
+		any = true;
+		ds[i]->reason[0] = '\0';
+	}
+	return any;
+}
+
+static bool may_run(const relmq_delivery *d)
+{
+	return d->not_before_ms != locked;
+}
+
+/* Moves the matching deliveries to the front. Both groups keep their order. */
+static size_t to_front(relmq_delivery **ds, size_t n, bool (*is_one)(const relmq_delivery *))
+{
+	size_t count = 0;
+	for (size_t i = 0; i < n; i++) {
+		relmq_delivery *d = ds[i];
+		if (!is_one(d))
+			continue;
+		memmove(ds + count + 1, ds + count, (i - count) * sizeof(*ds));
+		ds[count++] = d;
+	}
+	return count;
+}
+
+static relmq_code follow(relmq__deferred *t, relmq_delivery **ds, size_t n, relmq_error *err)
+{
+	size_t count = 0;
+	relmq_delivery **found = malloc(n * sizeof(*found));
+	if (found == NULL)
+		return relmq__fail_nomem(err);
+	relmq_code code = find_held(t, ds, n, found, &count, err);
+	if (code == RELMQ_OK && count > 0)
+		code = leave_out_known(t, found, &count, err);
+	if (code == RELMQ_OK && count > 0)
+		code = append(t, found, count, err);
+	free(found);
+	return code;
+}
+
+/* Delays the deliveries that met a locked list or a conflict. The pause starts now, and is as long as all such tries
+ * have cost since other deliveries last ran. Otherwise one of them would always be due. */
+static void step_aside(relmq__deferred *t, relmq_delivery **ds, size_t n, bool conflict)
+{
+	int64_t pause_ms = t->cost_ms + PAUSE_MS;
+	if (pause_ms > PAUSE_MAX_MS)
+		pause_ms = PAUSE_MAX_MS;
+	for (size_t i = 0; i < n; i++)
+		if (!may_run(ds[i]) || (conflict && ds[i]->state == RELMQ__DELIVERY_JOINING))
+			ds[i]->not_before_ms = relmq__now_ms() + relmq__jitter_ms(pause_ms);
+}
+
+relmq_code relmq__deferred_follow(
+    relmq__deferred *t, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err)
+{
+	bool any = clear_reasons(ds, n);
+	int64_t began_ms = relmq__now_ms();
+	*settled = 0;
+	*unheld = n;
+	relmq_code code = any ? any_list(t, ds[0], &any, err) : RELMQ_OK;
+	if (code != RELMQ_OK || !any)
+		return code;
+	code = follow(t, ds, n, err);
+	bool conflict = code == RELMQ_EDB && t->db->class == RELMQ__DB_RETRY_TX;
+	if (code == RELMQ_OK)
+		*settled = to_front(ds, n, is_settled);
+	*unheld = code == RELMQ_OK ? to_front(ds + *settled, n - *settled, may_run) : 0;
+	t->cost_ms = relmq__now_ms() - began_ms + t->cost_ms / (*settled + *unheld > 0 ? 2 : 1);
+	step_aside(t, ds, n, conflict);
+	for (size_t i = 0; i < n && code != RELMQ_OK; i++)
+		if (ds[i]->state == RELMQ__DELIVERY_JOINING || ds[i]->state == RELMQ__DELIVERY_REJECT)
+			relmq__delivery_move(ds[i], RELMQ__DELIVERY_OPEN);
+	return conflict ? RELMQ_OK : code;
+}
+
+/* --- beginning ------------------------------------------------------------------------------- */
+
+/* The row gets a due time even if the key has a list after all. Then the key scheduler clears that time, and the row
+ * waits for its turn. */
+relmq_code relmq__deferred_begin(relmq__deferred *t, relmq_delivery *d, int64_t delay_ms, relmq_error *err)
+{
+	relmq__inbox_state state = RELMQ__INBOX_NONE;
+	relmq_code code = prepare(t, d, err);
+	if (code != RELMQ_OK || d->state == RELMQ__DELIVERY_REJECT)
+		return code;
+	code = relmq__inbox_known(t->db, &t->sql, &d, 1, &state, err);
+	bool duplicate = state == RELMQ__INBOX_DONE;
+	if (code == RELMQ_OK && !duplicate)
+		code = insert(t, &d, 1, delay_ms, err);
+	if (code == RELMQ_OK)
+		relmq__delivery_move(d, duplicate ? RELMQ__DELIVERY_DUPLICATE : RELMQ__DELIVERY_DEFERRED);
+	return code;
+}

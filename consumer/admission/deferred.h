@@ -1,0 +1,36 @@
+/* consumer/admission/deferred.h - how a worker writes message_deferred. A message with RETRY begins the list of its
+ * key, and later messages of the key are appended. held_keys/lists.h takes them from there. Knows no AMQP and no
+ * thread.
+ *
+ * A worker that appends keeps a row of the list locked, and the key scheduler needs that lock to remove the row. So a
+ * list cannot end between being found and being appended to. */
+#ifndef RELMQ_CONSUMER_ADMISSION_DEFERRED_H
+#define RELMQ_CONSUMER_ADMISSION_DEFERRED_H
+
+#include "consumer/delivery/delivery.h"
+#include "db/trip.h"
+
+typedef struct relmq__deferred {
+	relmq__db *db;
+	relmq__buf sql, properties, headers;
+	relmq__trip trip;
+	int64_t cost_ms; /* time spent on locked lists; halved when other deliveries go on */
+} relmq__deferred;
+
+void relmq__deferred_free(relmq__deferred *t);
+
+/** Appends those of ds[0..n) whose key has a list, in order and in one transaction (all OPEN, one consumer, no id
+ *  twice). Sorts `ds` into three groups.
+ *
+ * The first `settled` are DEFERRED, DUPLICATE, or REJECT with a reason if the table cannot take them. The next `unheld`
+ *  have no list and may run. The rest met a locked list, and wait until not_before_ms.
+ *
+ * RELMQ_EDB: an outage; nothing is settled. */
+RELMQ_CHECK relmq_code relmq__deferred_follow(
+    relmq__deferred *t, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err);
+
+/** A delivery in state RETRY begins the list of its key, and is due in `delay_ms`. If another consumer has begun a list
+ *  meanwhile, the message waits for its turn there. The delivery is settled as above. */
+RELMQ_CHECK relmq_code relmq__deferred_begin(relmq__deferred *t, relmq_delivery *d, int64_t delay_ms, relmq_error *err);
+
+#endif

@@ -1,0 +1,177 @@
+/* consumer/admission/preempt.c - reads the rows of ids in message_inbox, and claims those that are still as read. */
+#include "consumer/admission/preempt.h"
+
+#include <mysqld_error.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "consumer/inbox/payload_hash.h"
+#include "db/list.h"
+#include "db/literal.h"
+
+/* --- the ids of a batch ------------------------------------------------------------------- */
+
+#define KEY_COLUMNS "n INT, c VARCHAR(510), id VARCHAR(510)"
+#define JOIN_BY_KEY \
+	" STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.consumer = UNHEX(j.c) AND i.msg_id = UNHEX(j.id)"
+
+static void list_key(relmq__buf *sql, size_t n, relmq__inbox_key key)
+{
+	relmq__list_row(sql);
+	relmq__list_number(sql, n);
+	relmq__list_bytes(sql, key.consumer, strlen(key.consumer));
+	relmq__list_bytes(sql, key.id.bytes, key.id.len);
+}
+
+static int by_key(const void *a, const void *b)
+{
+	relmq__inbox_key x = (*(relmq__preemption *const *) a)->key, y = (*(relmq__preemption *const *) b)->key;
+	int order = strcmp(x.consumer, y.consumer);
+	if (order == 0)
+		order = memcmp(x.id.bytes, y.id.bytes, x.id.len < y.id.len ? x.id.len : y.id.len);
+	return order != 0 ? order : (x.id.len > y.id.len) - (x.id.len < y.id.len);
+}
+
+relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption **ps, size_t n, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	qsort(ps, n, sizeof(relmq__preemption *), by_key);
+	relmq__buf_reset(sql);
+	relmq__buf_addf(sql,
+	    "SELECT j.n, CASE WHEN lease_owner = '" RELMQ__INBOX_PREEMPTED "' THEN %d WHEN state = %d THEN %d"
+	    " WHEN lease_until > NOW(6) THEN %d ELSE %d END%s",
+	    RELMQ__ID_PREEMPTED, RELMQ__INBOX_DONE, RELMQ__ID_DONE, RELMQ__ID_LEASED, RELMQ__ID_BEGUN,
+	    relmq__payload_hash_selected(db));
+	relmq__list_begin(sql, " FROM");
+	for (size_t i = 0; i < n; i++) {
+		ps[i]->found = RELMQ__ID_UNKNOWN;
+		list_key(sql, i, ps[i]->key);
+	}
+	relmq__list_end(sql, KEY_COLUMNS, JOIN_BY_KEY);
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		relmq__preemption *p = ps[strtoul(row[0], NULL, 10)];
+		p->found = (relmq__id_history) strtoul(row[1], NULL, 10);
+		if (p->key.known_hash != NULL)
+			*p->key.known_hash = relmq__payload_hash_read(row[2]);
+	}
+	mysql_free_result(res);
+	return code;
+}
+
+bool relmq__preempt_claims(const relmq__preemption *p)
+{
+	return p->wanted && (p->found == RELMQ__ID_UNKNOWN || p->found == RELMQ__ID_BEGUN);
+}
+
+/* Returns the number of rows. The primary key refuses an id that has got a row since the read. */
+static size_t build_insert(relmq__buf *sql, relmq__preemption *const *ps, size_t n)
+{
+	size_t rows = 0;
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, lease_owner) VALUES ");
+	for (size_t i = 0; i < n; i++) {
+		if (!ps[i]->wanted || ps[i]->found != RELMQ__ID_UNKNOWN)
+			continue;
+		relmq__buf_adds(sql, rows++ > 0 ? ",(" : "(");
+		relmq__sql_bytes(sql, ps[i]->key.consumer, strlen(ps[i]->key.consumer));
+		relmq__buf_adds(sql, ",");
+		relmq__sql_bytes(sql, ps[i]->key.id.bytes, ps[i]->key.id.len);
+		relmq__buf_addf(sql, ",'%s')", ps[i]->has_effect ? "" : RELMQ__INBOX_PREEMPTED);
+	}
+	return rows;
+}
+
+/* Returns the number of rows that the statement must change. */
+static size_t build_update(relmq__buf *sql, relmq__preemption *const *ps, size_t n)
+{
+	size_t rows = 0;
+	relmq__buf_reset(sql);
+	relmq__list_begin(sql, "UPDATE");
+	for (size_t i = 0; i < n; i++) {
+		if (!ps[i]->wanted || ps[i]->found != RELMQ__ID_BEGUN)
+			continue;
+		list_key(sql, ps[i]->has_effect, ps[i]->key);
+		rows++;
+	}
+	relmq__list_end(sql, KEY_COLUMNS, JOIN_BY_KEY);
+	relmq__buf_addf(sql,
+	    " SET state = %d, processed_at = NOW(6), lease_until = NULL, lease_owner = IF(j.n, '', '%s')"
+	    " WHERE state <> %d AND (lease_until IS NULL OR lease_until <= NOW(6))",
+	    RELMQ__INBOX_DONE, RELMQ__INBOX_PREEMPTED, RELMQ__INBOX_DONE);
+	return rows;
+}
+
+static relmq_code change(relmq__db *db, const relmq__buf *sql, size_t rows, relmq_error *err)
+{
+	uint64_t changed = 0;
+	relmq_code code = rows > 0 ? relmq__db_run_impatiently(db, sql, &changed, err) : RELMQ_OK;
+	if (code == RELMQ_OK ? changed == rows : code != RELMQ_EDB || err->native != ER_DUP_ENTRY)
+		return code;
+	db->class = RELMQ__DB_RETRY_TX;
+	return relmq__fail(err, RELMQ_EDB, RELMQ_F_RETRY, "another session has changed an id's row in message_inbox");
+}
+
+relmq_code relmq__preempt_write(
+    relmq__db *db, relmq__buf *sql, relmq__preemption *const *ps, size_t n, relmq_error *err)
+{
+	relmq_code code = change(db, sql, build_insert(sql, ps, n), err);
+	return code == RELMQ_OK ? change(db, sql, build_update(sql, ps, n), err) : code;
+}
+
+/* --- a repair ----------------------------------------------------------------------------- */
+
+/* Unlike INSERT IGNORE, this statement locks an existing row exclusively, so no lock has to be upgraded later. */
+static relmq_code insert_or_lock(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq_error *err)
+{
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, processed_at, lease_owner) VALUES (");
+	relmq__sql_bytes(sql, key.consumer, strlen(key.consumer));
+	relmq__buf_adds(sql, ",");
+	relmq__sql_bytes(sql, key.id.bytes, key.id.len);
+	relmq__buf_addf(
+	    sql, ",%d,NOW(6),'%s') ON DUPLICATE KEY UPDATE state = state", RELMQ__INBOX_DONE, RELMQ__INBOX_REPLACED);
+	return relmq__db_run_impatiently(db, sql, NULL, err);
+}
+
+#define IS_REPLACED "lease_owner LIKE '" RELMQ__INBOX_REPLACED "%'"
+
+/* An external handler that failed or died may have had its effect all the same, so a start counts like an end. */
+static relmq_code is_settled(
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, int64_t settled_us, bool *settled, relmq_error *err)
+{
+	int64_t answer = 0;
+	relmq__buf_reset(sql);
+	relmq__buf_addf(sql,
+	    "SELECT %s OR (lease_owner <> '" RELMQ__INBOX_PREEMPTED "' AND"
+	    " UNIX_TIMESTAMP(COALESCE(lease_until, processed_at, created_at)) * 1000000 < %lld) FROM message_inbox",
+	    IS_REPLACED, (long long) settled_us);
+	relmq__inbox_add_where(sql, key);
+	relmq__buf_adds(sql, " FOR UPDATE");
+	if (sql->failed)
+		return relmq__fail_nomem(err);
+	relmq_code code = relmq__db_number(db, sql->data, 0, &answer, err);
+	*settled = answer != 0;
+	return code;
+}
+
+relmq_code relmq__inbox_replace(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, const char *repair_id,
+    int64_t settled_us, bool *replaced, relmq_error *err)
+{
+	*replaced = false;
+	relmq_code code = insert_or_lock(db, sql, key, err);
+	if (code == RELMQ_OK)
+		code = is_settled(db, sql, key, settled_us, replaced, err);
+	if (code != RELMQ_OK || !*replaced)
+		return code;
+	relmq__buf_reset(sql);
+	relmq__buf_addf(sql,
+	    "UPDATE message_inbox SET state = %d, processed_at = NOW(6), lease_until = NULL, lease_owner = CONCAT('%s',",
+	    RELMQ__INBOX_DONE, RELMQ__INBOX_REPLACED);
+	relmq__sql_bytes(sql, repair_id, strlen(repair_id));
+	relmq__buf_adds(sql, ")");
+	relmq__inbox_add_where(sql, key);
+	relmq__buf_addf(sql, " AND (state = %d OR %s)", RELMQ__INBOX_PROCESSING, IS_REPLACED);
+	return relmq__db_run(db, sql, NULL, err);
+}

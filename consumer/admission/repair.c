@@ -1,0 +1,92 @@
+/* consumer/admission/repair.c - reads a repair's headers, and claims the ids that would double its effect. */
+#include "consumer/admission/repair.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/uuid.h"
+#include "consumer/admission/preempt.h"
+#include "records/repair.h"
+#include "spans/context.h"
+
+/* The messages that would double the repair's effect. */
+typedef struct rivals {
+	amqp_bytes_t ids[1 + RELMQ__REPAIR_EARLIER_MAX];
+	size_t count;
+	int64_t settled_us;
+} rivals;
+
+static bool is_own_id(const relmq_delivery *d, amqp_bytes_t id)
+{
+	amqp_bytes_t own = relmq__delivery_id_bytes(d);
+	return id.len > 0 && id.len == own.len && memcmp(id.bytes, own.bytes, id.len) == 0;
+}
+
+bool relmq__repair_is_one(const relmq_delivery *d)
+{
+	return relmq__delivery_id_bytes(d).len == RELMQ__UUID_SIZE - 1 &&
+	    is_own_id(d, relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_ID));
+}
+
+static bool read_rivals(const relmq_delivery *d, rivals *r)
+{
+	amqp_bytes_t earlier = relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_EARLIER);
+	size_t count = (earlier.len + 1) / RELMQ__UUID_SIZE;
+	if (count > RELMQ__REPAIR_EARLIER_MAX || (earlier.len > 0 && count * RELMQ__UUID_SIZE != earlier.len + 1))
+		return false;
+	r->settled_us = relmq__msg_header_int(d->msg, RELMQ__REPAIR_H_SETTLED_US, 0);
+	r->ids[r->count++] = relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_ORIGINAL);
+	for (size_t i = 0; i < count; i++)
+		r->ids[r->count++] =
+		    (amqp_bytes_t){ RELMQ__UUID_SIZE - 1, (char *) earlier.bytes + i * RELMQ__UUID_SIZE };
+	for (size_t i = 0; i < r->count; i++)
+		if (r->ids[i].len == 0 || r->ids[i].len > RELMQ__REPAIR_ORIGINAL_MAX || is_own_id(d, r->ids[i]))
+			return false;
+	return r->settled_us > 0;
+}
+
+/* Claims all rivals, or none. */
+static relmq_code claim(
+    relmq__db *db, relmq__buf *sql, const relmq_delivery *d, const rivals *r, bool *claimed, relmq_error *err)
+{
+	relmq_code code = relmq__db_begin(db, err);
+	*claimed = true;
+	for (size_t i = 0; i < r->count && code == RELMQ_OK && *claimed; i++) {
+		relmq__inbox_key key = { .consumer = d->consumer, .id = r->ids[i] };
+		code = relmq__inbox_replace(db, sql, key, relmq_delivery_id(d), r->settled_us, claimed, err);
+	}
+	if (code != RELMQ_OK || !*claimed)
+		return relmq__db_give_up(db, code);
+	RELMQ_FAIL_POINT("repair.claiming");
+	code = relmq__db_finish(db, RELMQ_OK, err);
+	if (code == RELMQ_OK)
+		RELMQ_FAIL_POINT("repair.claimed");
+	return code;
+}
+
+relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
+{
+	rivals r = { 0 };
+	bool claimed = false;
+	relmq__inbox_state own = RELMQ__INBOX_NONE;
+	if (!read_rivals(d, &r)) {
+		relmq_delivery_reason(d, "the repair's headers are damaged: drop it, and run relmq reconcile again");
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+		return RELMQ_OK;
+	}
+	relmq_code code = relmq__inbox_known(db, sql, &d, 1, &own, err);
+	if (code == RELMQ_OK && own != RELMQ__INBOX_DONE)
+		code = claim(db, sql, d, &r, &claimed, err);
+	if (code != RELMQ_OK || claimed)
+		return code;
+	/* The repair's own id stays free, so the next run can send the repair again. */
+	if (own != RELMQ__INBOX_DONE)
+		LOG_ABOUT(d->msg, d->queue,
+		    LOG_INFO("worker", "queue %s: repair %s does nothing: message %s, or an earlier repair, came first",
+		        d->queue, relmq_delivery_id(d), relmq_delivery_header(d, RELMQ__REPAIR_H_ORIGINAL)));
+	d->inbox.known_hash = 0; /* a repeated repair may have a newer payload, which is no reuse of its id */
+	relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
+	return RELMQ_OK;
+}

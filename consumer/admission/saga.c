@@ -1,0 +1,295 @@
+/* consumer/admission/saga.c - reads what the inbox knows of a batch's undos and their commands, decides in memory, and
+ * commits the claims and the answers of the undos that need no handler. */
+#include "consumer/admission/saga.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "consumer/admission/preempt.h"
+#include "consumer/delivery/saga_answer.h"
+#include "records/saga.h"
+#include "spans/context.h"
+
+enum {
+	RECHECK_MS = 500,        /* between two looks at a lease */
+	MARGIN_PARTS = 10,       /* the margin is this part of inbox_retention, */
+	MARGIN_MAX_MS = 3600000, /* and an hour at most */
+	TRIES = 3                /* while rows change between the read and the claims */
+};
+
+typedef enum decision {
+	RUN,          /* the handler gets the message */
+	WAIT,         /* another handler has the command, or a copy of the undo */
+	FINISH,       /* the undo is done without its handler */
+	ANSWER_AGAIN, /* the undo was done before */
+	REFUSE,
+	BEHIND /* an earlier message of the key waits or is refused */
+} decision;
+
+typedef struct candidate {
+	relmq_delivery *d;
+	relmq__preemption own, command; /* key.consumer NULL: the id is not read */
+	decision decision;
+} candidate;
+
+typedef struct admission {
+	const relmq__participant *participant;
+	relmq__db *db;
+	relmq__buf *sql;
+	int64_t horizon_us; /* the inbox may have forgotten a message that was written before then */
+	candidate *all;
+	size_t count;
+	relmq__preemption **ids;
+	size_t id_count;
+	relmq_delivery **answered;
+} admission;
+
+static decision refuse(relmq_delivery *d, const char *why)
+{
+	relmq_delivery_reason(d, "%s", why);
+	return REFUSE;
+}
+
+static bool says(const relmq_delivery *d, const char *header)
+{
+	const char *value = relmq_delivery_header(d, header);
+	return value != NULL && strcmp(value, "true") == 0;
+}
+
+/* --- age ---------------------------------------------------------------------------------- */
+
+/* The margin allows for a coordinator whose clock is ahead, and for the time between this check and the claim. */
+static relmq_code find_horizon(admission *a, relmq_error *err)
+{
+	int64_t retention_ms = a->participant->settings->inbox_retention_ms;
+	int64_t ahead_us = a->participant->clock_ahead_us, now_us = relmq__now_us() + ahead_us;
+	relmq_code code = RELMQ_OK;
+	if (retention_ms == 0)
+		return RELMQ_OK;
+	if (ahead_us == 0) /* the first worker has not read the database's clock yet */
+		code = relmq__db_number(a->db, "SELECT UNIX_TIMESTAMP() * 1000000", 0, &now_us, err);
+	a->horizon_us = now_us - 1000 * (retention_ms - relmq__earlier(retention_ms / MARGIN_PARTS, MARGIN_MAX_MS));
+	return code;
+}
+
+/* Without the header, the time of the message's outbox row counts. */
+static bool may_be_forgotten(const admission *a, const relmq_delivery *d, const char *header)
+{
+	const char *text = relmq_delivery_header(d, header);
+	int64_t written_us =
+	    text != NULL ? strtoll(text, NULL, 10) : relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
+	return written_us > 0 && written_us < a->horizon_us;
+}
+
+/* --- undos -------------------------------------------------------------------------------- */
+
+/* The name in message_inbox of the queue that `undoes` names, or NULL. */
+static const char *consumer_of_commands(const admission *a)
+{
+	const relmq__consumer_settings *s = a->participant->settings;
+	for (size_t i = 0; i < s->queue_count; i++)
+		if (strcmp(s->queues[i].queue, a->participant->queue->settings->undoes) == 0)
+			return s->queues[i].name[0] != '\0' ? s->queues[i].name : s->queues[i].queue;
+	return NULL;
+}
+
+/* Can a command that never became DONE have left an effect? The handlers of a command and its undo are alike here. */
+static bool may_leave_effects(const relmq__handler *h)
+{
+	return relmq__handler_is_external(h) || h->ops->runs_user_code;
+}
+
+/* Among the ids of another queue, a command that was done would look as if it never came. */
+static void list_ids(admission *a, candidate *c)
+{
+	const char *sent_to = relmq_delivery_header(c->d, RELMQ__SAGA_H_COMMAND_QUEUE);
+	c->own.key = relmq__inbox_key_of(c->d);
+	a->ids[a->id_count++] = &c->own;
+	if (c->d->saga.role != RELMQ__ROLE_STEP_UNDO ||
+	    (sent_to != NULL && strcmp(sent_to, a->participant->queue->settings->undoes) != 0))
+		return;
+	c->command.key.consumer = consumer_of_commands(a);
+	c->command.key.id = (amqp_bytes_t){ c->own.key.id.len - strlen("/undo"), c->own.key.id.bytes };
+	c->command.has_effect = says(c->d, RELMQ__SAGA_H_DONE);
+	if (c->command.key.consumer != NULL)
+		a->ids[a->id_count++] = &c->command;
+}
+
+/* `so_far` is RUN or FINISH. */
+static decision decide_by_command(const admission *a, const candidate *c, decision so_far)
+{
+	if (c->command.key.consumer == NULL) {
+		const char *sent_to = relmq_delivery_header(c->d, RELMQ__SAGA_H_COMMAND_QUEUE);
+		relmq_delivery_reason(c->d, "the message undoes a step of a saga: set `undoes` of this queue to %s",
+		    sent_to != NULL ? sent_to : "the queue of the step's command");
+		return REFUSE;
+	}
+	if (c->command.found == RELMQ__ID_LEASED)
+		return WAIT;
+	if (so_far != RUN || c->command.found == RELMQ__ID_DONE || c->command.has_effect)
+		return so_far;
+	if (c->command.found == RELMQ__ID_UNKNOWN && may_be_forgotten(a, c->d, RELMQ__SAGA_H_COMMAND_US))
+		return refuse(c->d,
+		    "the command is too old for inbox_retention, and may or may not have been done:"
+		    " run relmq saga skip, then undo any effect by hand");
+	return may_leave_effects(a->participant->queue->handler) ? RUN : FINISH;
+}
+
+/* An undo that turns out to be a duplicate later than here needs no answer: its copy has answered since it came. */
+static decision decide_undo(const admission *a, const candidate *c)
+{
+	decision result = says(c->d, RELMQ__SAGA_H_SKIP) ? FINISH : RUN;
+	if (c->own.found == RELMQ__ID_DONE || c->own.found == RELMQ__ID_PREEMPTED)
+		return ANSWER_AGAIN;
+	if (result == RUN && c->own.found == RELMQ__ID_UNKNOWN && may_be_forgotten(a, c->d, RELMQ__SAGA_H_UNDO_US))
+		return refuse(c->d,
+		    "the undo is too old for inbox_retention, and may or may not have been done:"
+		    " run relmq saga skip, then undo any effect by hand");
+	if (c->d->saga.role == RELMQ__ROLE_STEP_UNDO)
+		result = decide_by_command(a, c, result);
+	return result == FINISH && c->own.found == RELMQ__ID_LEASED ? WAIT : result;
+}
+
+/* --- the batch ---------------------------------------------------------------------------- */
+
+static decision decide(const admission *a, const candidate *c)
+{
+	if (c->own.key.consumer != NULL)
+		return decide_undo(a, c);
+	if (c->d->saga.role == RELMQ__ROLE_COMMAND && may_be_forgotten(a, c->d, RELMQ__SAGA_H_COMMAND_US))
+		return refuse(
+		    c->d, "the command is too old for inbox_retention, and may have been done or undone before");
+	return RUN;
+}
+
+static bool holds_back(const candidate *c)
+{
+	return c->decision == WAIT || c->decision == REFUSE;
+}
+
+/* Returns the number of deliveries in `answered`. */
+static size_t decide_all(admission *a)
+{
+	size_t answered = 0;
+	for (candidate *c = a->all; c < a->all + a->count; c++)
+		c->decision = RUN;
+	for (candidate *c = a->all; c < a->all + a->count; c++) {
+		if (c->decision != BEHIND)
+			c->decision = decide(a, c);
+		for (candidate *later = c + 1; holds_back(c) && later < a->all + a->count; later++)
+			if (later->d->key.order == c->d->key.order)
+				later->decision = BEHIND;
+		c->own.wanted = c->decision == FINISH;
+		c->command.wanted = c->decision == FINISH || c->decision == RUN;
+		if (c->decision == FINISH || c->decision == ANSWER_AGAIN)
+			a->answered[answered++] = c->d;
+	}
+	return answered;
+}
+
+/* The usual undo has a command that is DONE, and nothing to write. */
+static relmq_code commit(admission *a, size_t answered, relmq_error *err)
+{
+	relmq__trip trip = { 0 };
+	bool writes = answered > 0;
+	for (size_t i = 0; i < a->id_count; i++)
+		writes = writes || relmq__preempt_claims(a->ids[i]);
+	if (!writes)
+		return RELMQ_OK;
+	relmq_code code = relmq__db_begin(a->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__preempt_write(a->db, a->sql, a->ids, a->id_count, err);
+	if (code == RELMQ_OK) {
+		RELMQ_FAIL_POINT("participant.claiming");
+		relmq__participant_add_answers(&trip, a->sql, a->answered, answered);
+		relmq__trip_commit(&trip);
+		code = relmq__trip_run(a->db, &trip, err);
+	}
+	relmq__trip_free(&trip);
+	return code == RELMQ_OK ? code : relmq__db_give_up(a->db, code);
+}
+
+static relmq_code decide_and_commit(admission *a, relmq_error *err)
+{
+	unsigned tries = 0;
+	relmq_code code;
+	do {
+		code = a->id_count > 0 ? relmq__preempt_read(a->db, a->sql, a->ids, a->id_count, err) : RELMQ_OK;
+		if (code == RELMQ_OK)
+			code = commit(a, decide_all(a), err);
+	} while (relmq__db_again(a->db, code, &tries, TRIES) && !relmq__db_met_lock(err));
+	if (code == RELMQ_OK && a->id_count > 0)
+		RELMQ_FAIL_POINT("participant.claimed");
+	return code;
+}
+
+static void wait_for_lease(relmq_delivery *d)
+{
+	if (!d->saga.told_wait)
+		LOG_ABOUT(d->msg, d->queue,
+		    LOG_INFO("worker", "queue %s: undo %s waits until the running handler of its step has ended",
+		        d->queue, relmq_delivery_id(d)));
+	d->saga.told_wait = true;
+	d->not_before_ms = relmq__now_ms() + relmq__jitter_ms(RECHECK_MS);
+}
+
+/* Returns the number of deliveries that stay in `ds`. */
+static size_t carry_out(const admission *a, relmq_delivery **ds, bool *finished)
+{
+	size_t admitted = 0;
+	for (const candidate *c = a->all; c < a->all + a->count; c++) {
+		if (c->decision == RUN)
+			ds[admitted++] = c->d;
+		else if (c->decision == WAIT)
+			wait_for_lease(c->d);
+		else if (c->decision == REFUSE)
+			relmq__delivery_move(c->d, RELMQ__DELIVERY_REJECT);
+		else if (c->decision == FINISH)
+			relmq__delivery_move(c->d, RELMQ__DELIVERY_COMMITTED);
+		else if (c->decision == ANSWER_AGAIN)
+			relmq__delivery_move(c->d, RELMQ__DELIVERY_DUPLICATE);
+		*finished = *finished || relmq__state_is_final(c->d->state);
+	}
+	return admitted;
+}
+
+static relmq_code admit(admission *a, relmq_delivery **ds, size_t *n, bool *finished, relmq_error *err)
+{
+	for (size_t i = 0; i < a->count; i++) {
+		a->all[i].d = ds[i];
+		if (ds[i]->saga.role != RELMQ__ROLE_NONE && ds[i]->saga.role != RELMQ__ROLE_COMMAND)
+			list_ids(a, &a->all[i]);
+	}
+	relmq_code code = find_horizon(a, err);
+	if (code == RELMQ_OK)
+		code = decide_and_commit(a, err);
+	if (code == RELMQ_OK)
+		*n = carry_out(a, ds, finished);
+	return code;
+}
+
+relmq_code relmq__participant_admit(const relmq__participant *p, relmq__db *db, relmq__buf *sql, relmq_delivery **ds,
+    size_t *n, bool *finished, relmq_error *err)
+{
+	size_t ordinary = 0;
+	*finished = false;
+	while (ordinary < *n && ds[ordinary]->saga.role == RELMQ__ROLE_NONE)
+		ordinary++;
+	if (ordinary == *n)
+		return RELMQ_OK;
+	admission a = { .participant = p, .db = db, .sql = sql, .count = *n };
+	a.all = calloc(*n, sizeof(*a.all));
+	a.ids = calloc(2 * *n, sizeof(relmq__preemption *));
+	a.answered = calloc(*n, sizeof(relmq_delivery *));
+	bool has_memory = a.all != NULL && a.ids != NULL && a.answered != NULL;
+	relmq_code code = has_memory ? admit(&a, ds, n, finished, err) : relmq__fail_nomem(err);
+	free(a.answered);
+	free(a.ids);
+	free(a.all);
+	return code;
+}

@@ -1,0 +1,11 @@
+/* consumer/api/setup.h - declares work queues for an application, on its own thread. */
+#ifndef RELMQ_CONSUMER_API_SETUP_H
+#define RELMQ_CONSUMER_API_SETUP_H
+
+#include "settings/settings.h"
+
+/** relmq_declare() for these queues. */
+RELMQ_CHECK relmq_code relmq__setup_declare(
+    const relmq__rabbitmq_settings *broker, const relmq__dlx_queue *queues, size_t count, relmq_error *err);
+
+#endif

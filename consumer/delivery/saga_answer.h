@@ -1,0 +1,30 @@
+/* consumer/delivery/saga_answer.h - recognises a saga's commands and undos, and writes a participant's answers to
+ * message_outbox. Knows no handler. */
+#ifndef RELMQ_CONSUMER_DELIVERY_SAGA_ANSWER_H
+#define RELMQ_CONSUMER_DELIVERY_SAGA_ANSWER_H
+
+#include <jansson.h>
+
+#include "consumer/delivery/delivery.h"
+#include "db/trip.h"
+
+/** Applications may have `saga-` headers of their own. So a message has a role only if it has reply_to, and its id is
+ *  the one that a coordinator makes of those headers. */
+relmq__saga_role relmq__participant_role(const relmq_delivery *d);
+
+/** Keeps a copy of the `reply` that an external handler returned for a command; NULL and null mean none. Ignores the
+ *  value for any other message. RELMQ_EINVAL: the value is not text of at most 1 KiB. */
+RELMQ_CHECK relmq_code relmq__participant_take_reply(relmq_delivery *d, const json_t *reply, relmq_error *err);
+
+/* These functions write in the session's transaction, if one is open, and send nothing for ordinary messages. No
+ * message can make the table refuse its answer, so RELMQ_EDB is never the fault of a message. */
+
+/** Answers `done` or `undone`. */
+RELMQ_CHECK relmq_code relmq__participant_succeeded(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
+/** The same as statements of a trip. */
+void relmq__participant_add_answers(relmq__trip *trip, relmq__buf *sql, relmq_delivery *const *ds, size_t n);
+/** Answers `failed` or `undo-failed`, with the delivery's reason. */
+RELMQ_CHECK relmq_code relmq__participant_failed(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
+
+#endif

@@ -1,0 +1,86 @@
+/* consumer/failure/recorder.c - turns deliveries into rows of message_failure, and pauses after an error. */
+#include "consumer/failure/recorder.h"
+
+#include "base/clock.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+
+enum {
+	ROWS_MAX = 100,   /* in one statement */
+	REST_FACTOR = 10, /* after a failed write, the pause is this multiple of its time */
+	REST_MAX_MS = 60000
+};
+
+/* A lost session is noticed by the thread's next statement. */
+static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_error *err)
+{
+	int64_t now_ms = relmq__now_ms();
+	relmq__db_class class = r->db->class;
+	if (class == RELMQ__DB_RECONNECT && now_ms - began_ms < r->mysql->read_timeout_ms)
+		return;
+	r->from_ms = now_ms + relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
+	if (!atomic_exchange(r->error_logged, true))
+		LOG_INFO("worker", "messages go on, but relmq trace will miss failures: %s%s", err->text,
+		    class == RELMQ__DB_PERMANENT ? "; run relmq migrate, and check the account's rights" : "");
+}
+
+static relmq__failure failure_of(const relmq_delivery *d)
+{
+	relmq__failure f = { .consumer = d->consumer,
+		.queue = d->queue,
+		.reason = d->reason,
+		.id = relmq__delivery_id_bytes(d),
+		.key = relmq__delivery_key_bytes(d),
+		.attempt = d->attempt,
+		.state = d->state == RELMQ__DELIVERY_ANSWERED ? RELMQ__FAILURE_ANSWERED : RELMQ__FAILURE_PARKED };
+	if (d->verdict == RELMQ_RETRY && d->delay_ms > 0) {
+		f.state = d->state == RELMQ__DELIVERY_DEFERRED ? RELMQ__FAILURE_HELD : RELMQ__FAILURE_RETRYING;
+		f.delay_ms = d->delay_ms;
+	}
+	return f;
+}
+
+static void record(relmq__recorder *r, const relmq__failure *failures, size_t count)
+{
+	relmq_error err;
+	int64_t began_ms = relmq__now_ms();
+	if (count > 0 && began_ms >= r->from_ms && relmq__failure_write(r->db, failures, count, &err) != RELMQ_OK)
+		pause_recording(r, began_ms, &err);
+}
+
+void relmq__record_failure(relmq__recorder *r, const relmq_delivery *d)
+{
+	relmq__failure f = failure_of(d);
+	record(r, &f, f.id.len > 0 ? 1 : 0);
+}
+
+void relmq__record_series(relmq__recorder *r, relmq__series *first)
+{
+	relmq__failure failures[ROWS_MAX];
+	size_t count = 0;
+	for (relmq__series *s = first; s != NULL; s = TAILQ_NEXT(s, link)) {
+		for (size_t i = 0; i < s->count && !s->recorded; i++) {
+			if (s->ds[i]->state == RELMQ__DELIVERY_DEFERRED)
+				failures[count++] = failure_of(s->ds[i]);
+			if (count == ROWS_MAX) {
+				record(r, failures, count);
+				count = 0;
+			}
+		}
+		s->recorded = true;
+	}
+	if (count == 0)
+		return;
+	record(r, failures, count);
+	RELMQ_FAIL_POINT("consumer.held_recorded");
+}
+
+/* Keeps the search for late rows short. After a crash before this write, the inbox still tells the truth. */
+void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list)
+{
+	relmq_error err;
+	int64_t began_ms = relmq__now_ms();
+	if (began_ms >= r->from_ms && relmq__failure_move(r->db, list, RELMQ__FAILURE_DONE, "NOW(6)", &err) != RELMQ_OK)
+		pause_recording(r, began_ms, &err);
+	relmq__failure_list_free(list);
+}

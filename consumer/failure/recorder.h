@@ -1,0 +1,24 @@
+/* consumer/failure/recorder.h - one thread's writes to message_failure, outside any transaction. A missing or locked
+ * table must not stop messages, so no call fails: after an error the recorder writes nothing for a while. */
+#ifndef RELMQ_CONSUMER_FAILURE_RECORDER_H
+#define RELMQ_CONSUMER_FAILURE_RECORDER_H
+
+#include "consumer/delivery/delivery.h"
+#include "records/failure_table.h"
+
+typedef struct relmq__recorder {
+	const relmq__mysql_settings *mysql;
+	atomic_bool *error_logged; /* shared by the recorders of a consumer */
+	relmq__db *db;
+	int64_t from_ms; /* nothing is written before then */
+} relmq__recorder;
+
+/** The delivery has the verdict RETRY or REJECT. */
+void relmq__record_failure(relmq__recorder *r, const relmq_delivery *d);
+/** Records the messages that failed and stay in their lists, from this finished series to the last of its list. Each
+ *  series is recorded once. */
+void relmq__record_series(relmq__recorder *r, relmq__series *first);
+/** Marks messages as done after a failure, and empties the list. */
+void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list);
+
+#endif

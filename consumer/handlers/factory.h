@@ -1,0 +1,21 @@
+/* consumer/handlers/factory.h - how a program makes the handler that its configuration names. The folder of each kind
+ * in settings/handler_kinds.h defines one factory. */
+#ifndef RELMQ_CONSUMER_HANDLERS_FACTORY_H
+#define RELMQ_CONSUMER_HANDLERS_FACTORY_H
+
+#include "consumer/queue/handler.h"
+
+typedef struct relmq__handler_factory {
+	/** Contacts no server. `s` and its queue `q` are borrowed until the handler is closed. RELMQ_ECONFIG. */
+	relmq_code (*open)(
+	    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err);
+	/** For --check-config, if `open` would run code of a user. NULL: the check opens and closes the handler. */
+	relmq_code (*check)(const relmq__consumer_queue *q, relmq_error *err);
+	bool socket_per_call; /* so `concurrency` needs as many open files */
+} relmq__handler_factory;
+
+#define X(id, name, external) extern const relmq__handler_factory relmq__##name##_factory;
+RELMQ__HANDLER_KINDS(X)
+#undef X
+
+#endif

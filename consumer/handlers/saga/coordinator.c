@@ -1,0 +1,217 @@
+/* consumer/handlers/saga/coordinator.c - locks, applies and writes the sagas of a batch, in the worker's
+ * transaction. */
+#include "consumer/handlers/saga/coordinator.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/log_json.h"
+#include "consumer/handlers/factory.h"
+#include "consumer/handlers/saga/apply.h"
+#include "consumer/handlers/saga/input.h"
+#include "consumer/handlers/saga/step_span.h"
+#include "consumer/handlers/saga/store.h"
+#include "settings/sagas.h"
+#include "spans/context.h"
+
+enum { GROUP_BYTES = 256 << 10 }; /* of the payloads of messages that share statements */
+
+typedef struct coordinator {
+	relmq__handler base;
+	const relmq__saga_settings *kind;
+} coordinator;
+
+/* Messages that share statements. */
+typedef struct group {
+	relmq__saga_input *inputs; /* one for each message */
+	size_t count;
+	relmq__saga_store store;
+} group;
+
+static int by_primary_key(const void *a, const void *b)
+{
+	const relmq__saga *x = a, *y = b;
+	int order = strcmp(x->id, y->id);
+	return order != 0 ? order : strcmp(x->name, y->name);
+}
+
+static relmq_verdict read_group(const coordinator *c, group *g, relmq_delivery **ds, size_t n)
+{
+	for (size_t bytes = 0; g->count < n && bytes < GROUP_BYTES; bytes += ds[g->count++]->msg->body.len) {
+		const char *wrong = relmq__saga_read(&g->inputs[g->count], c->kind, ds[g->count]);
+		if (wrong != NULL) {
+			relmq_delivery_reason(ds[g->count], "%s", wrong);
+			return RELMQ_REJECT;
+		}
+	}
+	return RELMQ_DONE;
+}
+
+/* Each saga once, and sorted, so that two workers lock their common sagas in the same order. */
+static void list_sagas(group *g)
+{
+	relmq__saga *sagas = g->store.sagas;
+	for (size_t i = 0; i < g->count; i++) {
+		sagas[i].id = g->inputs[i].id;
+		sagas[i].name = g->inputs[i].name;
+	}
+	qsort(sagas, g->count, sizeof(*sagas), by_primary_key);
+	for (size_t i = 0; i < g->count; i++)
+		if (i == 0 || by_primary_key(&sagas[g->store.count - 1], &sagas[i]) != 0)
+			sagas[g->store.count++] = sagas[i];
+}
+
+static relmq__saga *saga_with(const group *g, const relmq__saga_input *in)
+{
+	const relmq__saga like = { .id = in->id, .name = in->name };
+	relmq__saga *s = bsearch(&like, g->store.sagas, g->store.count, sizeof(like), by_primary_key);
+	s->input = *in;
+	return s;
+}
+
+/* No participant has stopped the command of a step whose skip was not confirmed. */
+static bool is_effect_after_skip(const relmq__saga *s)
+{
+	if (s->input.event != RELMQ__SAGA_ON_DONE)
+		return false;
+	const json_t *step = relmq__saga_step_in(s->progress, relmq__saga_find(s, s->input.step));
+	return relmq__saga_flag(step, "unconfirmed") && !relmq__saga_flag(step, "done");
+}
+
+/* The transition forgets when the awaited step began, so its span is written first, and kept if the step has ended. */
+static bool apply_traced(relmq__saga *s, relmq__buf *span)
+{
+	relmq__saga_state state = s->state;
+	int at = s->at;
+	relmq__buf_reset(span);
+	relmq__saga_step_span_encode(s, span);
+	bool awaited = relmq__saga_apply(s);
+	if (s->state == state && s->at == at)
+		relmq__buf_reset(span);
+	return awaited;
+}
+
+/* An answer without a saga or step may tell of an effect that nothing will undo, so an operator must see it. */
+static relmq_verdict apply(const coordinator *c, relmq__saga *s, relmq_delivery *d)
+{
+	relmq__saga_event event = s->input.event;
+	if (relmq__saga_is_answer(event) && s->state == RELMQ__SAGA_NEW) {
+		relmq_delivery_reason(
+		    d, "saga %s %s is unknown: its retention is over, or it began in another database", s->name, s->id);
+		return RELMQ_REJECT;
+	}
+	if (relmq__saga_is_answer(event) && relmq__saga_find(s, s->input.step) == RELMQ__SAGA_AT_NONE) {
+		relmq_delivery_reason(
+		    d, "saga %s %s has no step \"%s\": an answer must repeat saga-step", s->name, s->id, s->input.step);
+		return RELMQ_REJECT;
+	}
+	if (is_effect_after_skip(s)) {
+		relmq_delivery_reason(d,
+		    "saga %s %s: step %s took effect although its undo was skipped: undo the step by hand, then drop this"
+		    " message",
+		    s->name, s->id, s->input.step);
+		return RELMQ_REJECT;
+	}
+	if (event == RELMQ__SAGA_ON_START && s->state == RELMQ__SAGA_NEW)
+		relmq__saga_begin(s, c->kind, d);
+	bool awaited = apply_traced(s, &d->traced.step);
+	relmq__context_log(d->msg, d->queue);
+	if (event == RELMQ__SAGA_ON_START && s->input.reason[0] != '\0')
+		LOG_WARN("saga", "%s %s: %s", s->name, s->id, s->input.reason);
+	if (awaited && s->state == RELMQ__SAGA_STUCK) {
+		const char *why = relmq__saga_text(s->progress, "stuck");
+		LOG_WARN(
+		    "saga", "%s %s is STUCK: %.*s; see relmq saga show", s->name, s->id, relmq__log_quotable(why), why);
+	}
+	if (!awaited && !relmq__saga_is_timeout(event))
+		LOG_INFO("saga", "%s %s is %s and does not await message %s (%s): ignored", s->name, s->id,
+		    relmq__saga_state_name(s->state), s->input.message_id, relmq__saga_event_name(event));
+	relmq__context_log(NULL, NULL);
+	return RELMQ_DONE;
+}
+
+static relmq_verdict failed(relmq_delivery *d, const relmq_error *err)
+{
+	relmq_delivery_reason(d, "%s", err->text);
+	return err->code == RELMQ_ETOOBIG ? RELMQ_REJECT : RELMQ_RETRY;
+}
+
+/* A later message of a saga meets what the earlier ones have left in memory. */
+static relmq_verdict run_group(const coordinator *c, group *g, relmq_delivery **ds)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	list_sagas(g);
+	if (relmq__saga_store_lock(&g->store, &err) != RELMQ_OK)
+		return failed(ds[0], &err);
+	RELMQ_FAIL_POINT("saga.locked");
+	for (size_t i = 0; i < g->count; i++) {
+		relmq__saga *s = saga_with(g, &g->inputs[i]);
+		if (apply(c, s, ds[i]) != RELMQ_DONE)
+			return RELMQ_REJECT;
+		relmq__saga_store_take(&g->store, s);
+	}
+	return relmq__saga_store_write(&g->store, &err) == RELMQ_OK ? RELMQ_DONE : failed(ds[0], &err);
+}
+
+static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
+    relmq__buf *scratch, int64_t until_ms)
+{
+	const coordinator *c = (const coordinator *) base;
+	group g = { .inputs = calloc(n, sizeof(*g.inputs)),
+		.store = { .db = db, .sagas = calloc(n, sizeof(*g.store.sagas)) } };
+	relmq_verdict verdict = RELMQ_RETRY;
+	(void) scratch;
+	(void) until_ms;
+	if (g.inputs == NULL || g.store.sagas == NULL)
+		relmq_delivery_reason(ds[0], "out of memory");
+	else
+		verdict = read_group(c, &g, ds, n);
+	if (verdict == RELMQ_DONE)
+		verdict = run_group(c, &g, ds);
+	*ran = g.count;
+	relmq__saga_store_free(&g.store);
+	free(g.store.sagas);
+	free(g.inputs);
+	return verdict;
+}
+
+static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
+{
+	size_t ran;
+	return run_batch(base, &d, 1, &ran, db, scratch, 0);
+}
+
+static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
+{
+	(void) base;
+	return relmq__saga_store_check(db, err);
+}
+
+static void close_coordinator(relmq__handler *base)
+{
+	free(base);
+}
+
+relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_settings *kind, relmq_error *err)
+{
+	static const relmq__handler_ops ops = {
+		.run = run, .run_batch = run_batch, .check = check, .close = close_coordinator
+	};
+	coordinator *c = malloc(sizeof(*c));
+	if (c == NULL)
+		return relmq__fail_nomem(err);
+	*c = (coordinator){ .base = { .ops = &ops }, .kind = kind };
+	*out = &c->base;
+	return RELMQ_OK;
+}
+
+static relmq_code open_saga(
+    relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq_error *err)
+{
+	return relmq__handler_saga_open(out, relmq__settings_saga(s, q->queue), err);
+}
+
+const relmq__handler_factory relmq__saga_factory = { .open = open_saga };

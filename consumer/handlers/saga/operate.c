@@ -1,0 +1,144 @@
+/* consumer/handlers/saga/operate.c - locks a saga, applies the order and commits; decides whether a skip must be
+ * confirmed. */
+#include "consumer/handlers/saga/operate.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "consumer/handlers/saga/apply.h"
+#include "consumer/handlers/saga/store.h"
+#include "db/list.h"
+#include "db/literal.h"
+
+enum { SENT = 1, FAILED = 2, ABANDONED = 3 }; /* message_outbox.status */
+
+/* The awaited step's command and undos that are still in the outbox. */
+typedef struct unsent {
+	relmq__buf rows; /* a list of their ids */
+	bool command_refused;
+	size_t undos_refused;
+} unsent;
+
+/* --- a skip without the participant ------------------------------------------------------- */
+
+/* A row counts as refused when any row of its destination is, because the relay soon pauses such a destination and then
+ * tries no further row. The id of the saga's own undo has the form of a command's. */
+static relmq_code find_unsent(relmq__db *db, const relmq__saga *s, unsent *out, relmq_error *err)
+{
+	char undo[RELMQ_ID_SIZE];
+	relmq__buf sql = { 0 };
+	MYSQL_RES *res = NULL;
+	(void) snprintf(
+	    undo, sizeof(undo), "%s/%s/%s%s", s->id, s->name, relmq__saga_awaited(s), s->at >= 0 ? "/undo" : "");
+	relmq__buf_addf(&sql,
+	    "SELECT o.id, EXISTS (SELECT 1 FROM message_outbox f WHERE f.status IN (%d, %d) AND f.exchange = o.exchange"
+	    " AND f.routing_key = o.routing_key), o.msg_id FROM message_outbox o WHERE o.status <> %d AND o.msg_id IN (",
+	    FAILED, ABANDONED, SENT);
+	relmq__sql_bytes(&sql, undo, strlen(undo) - (s->at >= 0 ? strlen("/undo") : 0));
+	relmq__buf_adds(&sql, ",");
+	relmq__sql_bytes(&sql, undo, strlen(undo));
+	relmq__buf_adds(&sql, ")");
+	relmq_code code = relmq__db_ask(db, &sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		bool refused = row[1][0] == '1', is_undo = strcmp(row[2], undo) == 0;
+		relmq__list_number(&out->rows, strtoull(row[0], NULL, 10));
+		out->command_refused |= refused && !is_undo;
+		out->undos_refused += refused && is_undo;
+	}
+	mysql_free_result(res);
+	relmq__buf_free(&sql);
+	return code == RELMQ_OK && out->rows.failed ? relmq__fail_nomem(err) : code;
+}
+
+static size_t undos_written(const relmq__saga *s)
+{
+	size_t count = 0;
+	for (size_t i = 0; i < json_array_size(s->history); i++) {
+		const json_t *entry = json_array_get(s->history, i);
+		const char *sent = relmq__saga_text(entry, "sent");
+		count += (strcmp(sent, "undo") == 0 || strcmp(sent, "skip") == 0) &&
+		    strcmp(relmq__saga_text(entry, "sent_step"), relmq__saga_awaited(s)) == 0;
+	}
+	return count;
+}
+
+/* The participant's confirmation keeps an earlier undo from running after the operator's. None is needed if no undo has
+ * left the outbox, or if there is nothing to undo. Returns NULL if the participant must be asked. */
+static const char *why_unconfirmed(const relmq__saga *s, const unsent *u, bool forced)
+{
+	if (forced)
+		return "forced, without the participant's confirmation";
+	if (s->state != RELMQ__SAGA_STUCK)
+		return NULL;
+	if (u->command_refused && !relmq__saga_flag(relmq__saga_step_in(s->progress, s->at), "done"))
+		return "the broker has refused the step's command";
+	return u->undos_refused > 0 && u->undos_refused >= undos_written(s) ? "the broker has refused the undo" : NULL;
+}
+
+/* A refused command would hold its business key, and run without an undo as soon as its queue exists. */
+static relmq_code withdraw(relmq__db *db, const unsent *u, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	if (u->rows.len == 0)
+		return RELMQ_OK;
+	relmq__list_join(&sql, "DELETE o FROM", &u->rows, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
+	relmq__buf_addf(&sql, " WHERE o.status <> %d", SENT);
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static relmq_code prepare_skip(relmq__db *db, relmq__saga *s, bool forced, relmq__saga_change *out, relmq_error *err)
+{
+	unsent u = { 0 };
+	if (relmq__saga_transition(s->state, RELMQ__SAGA_ON_UNDONE, false) == RELMQ__SAGA_IGNORE)
+		return RELMQ_OK;
+	relmq_code code = find_unsent(db, s, &u, err);
+	out->why_passed = code == RELMQ_OK ? why_unconfirmed(s, &u, forced) : NULL;
+	if (out->why_passed != NULL) {
+		s->input.unconfirmed = true;
+		(void) snprintf(s->input.reason, sizeof(s->input.reason), "%s", out->why_passed);
+		(void) snprintf(out->passed, sizeof(out->passed), "%s", relmq__saga_awaited(s));
+		code = withdraw(db, &u, err);
+	}
+	relmq__buf_free(&u.rows);
+	return code;
+}
+
+/* --- any order ---------------------------------------------------------------------------- */
+
+/* A forced skip stands in for the participant's answer. */
+bool relmq__saga_obeys(const relmq__saga_order *order, relmq__saga_state state)
+{
+	bool answers = order->event == RELMQ__SAGA_ON_SKIP && order->forced;
+	return relmq__saga_transition(state, answers ? RELMQ__SAGA_ON_UNDONE : order->event, false) !=
+	    RELMQ__SAGA_IGNORE;
+}
+
+relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, relmq__saga_change *out, relmq_error *err)
+{
+	relmq__saga saga = { .id = order->id, .name = order->name, .input = { .event = order->event } };
+	relmq__saga_store store = { .db = db, .sagas = &saga, .count = 1 };
+	relmq_code code = relmq__db_begin(db, err);
+	if (code == RELMQ_OK)
+		code = relmq__saga_store_lock(&store, err);
+	*out = (relmq__saga_change){ .found = saga.state != RELMQ__SAGA_NEW, .before = saga.state };
+	bool meant = code == RELMQ_OK && out->found &&
+	    (order->step == NULL || strcmp(order->step, relmq__saga_awaited(&saga)) == 0);
+	if (meant && order->event == RELMQ__SAGA_ON_SKIP)
+		code = prepare_skip(db, &saga, order->forced, out, err);
+	if (meant && code == RELMQ_OK) {
+		saga.input.step = relmq__saga_awaited(&saga);
+		out->changed = relmq__saga_apply(&saga);
+		out->after = saga.state;
+		(void) snprintf(out->step, sizeof(out->step), "%s", relmq__saga_awaited(&saga));
+		relmq__saga_store_take(&store, &saga);
+		code = relmq__saga_store_write(&store, err);
+	}
+	relmq__saga_store_free(&store);
+	RELMQ_FAIL_POINT("saga.operated");
+	return relmq__db_finish(db, code, err);
+}

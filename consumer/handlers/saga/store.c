@@ -1,0 +1,343 @@
+/* consumer/handlers/saga/store.c - builds and runs the statements that lock, read and write a batch of sagas. */
+#include "consumer/handlers/saga/store.h"
+
+#include <float.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "db/list.h"
+#include "db/literal.h"
+#include "schema/migrate.h"
+
+enum {
+	PAYLOAD_READ_MAX = 4096, /* bytes; the server copies a larger payload by itself */
+	NO_SUCH_TABLE = 1146     /* ER_NO_SUCH_TABLE */
+};
+enum { PENDING = 0, SCHEDULED = 4 }; /* message_outbox.status */
+
+/* --- reading ------------------------------------------------------------------------------ */
+
+#define MICROSECONDS(time) " CAST(UNIX_TIMESTAMP(" time ") * 1000000 AS SIGNED),"
+
+enum {
+	INDEX,
+	NOW,
+	STATE_AT,
+	DUE_AT,
+	STATE,
+	STEP,
+	TIMEOUT_ID,
+	PLAN,
+	PROGRESS,
+	HISTORY,
+	KEY,
+	TYPE,
+	CONTENT_TYPE,
+	PAYLOAD
+};
+
+static void build_lock(relmq__saga_store *store)
+{
+	relmq__buf *sql = &store->sql;
+	relmq__buf_adds(sql, "SELECT j.n," MICROSECONDS("NOW(6)") MICROSECONDS("s.state_at") MICROSECONDS("s.due_at"));
+	relmq__buf_addf(sql,
+	    " s.state, s.step, s.timeout_id, s.plan, s.progress, s.history, s.business_key, s.type, s.content_type,"
+	    " IF(OCTET_LENGTH(s.payload) <= %d, s.payload, NULL)",
+	    PAYLOAD_READ_MAX);
+	relmq__list_begin(sql, " FROM" RELMQ__DERIVED);
+	for (size_t i = 0; i < store->count; i++) {
+		const relmq__saga *s = &store->sagas[i];
+		relmq__list_row(sql);
+		relmq__list_number(sql, i);
+		relmq__list_bytes(sql, s->id, strnlen(s->id, RELMQ_ID_SIZE - 1));
+		relmq__list_bytes(sql, s->name, strnlen(s->name, RELMQ_ID_SIZE - 1));
+	}
+	relmq__list_end(sql, "n INT, id VARCHAR(510), name VARCHAR(510)",
+	    RELMQ__DERIVED_END
+	    " LEFT JOIN message_saga s FORCE INDEX (PRIMARY) ON s.id = UNHEX(j.id) AND s.name = UNHEX(j.name)"
+	    " FOR UPDATE");
+}
+
+static int64_t number(const char *text)
+{
+	return text != NULL ? strtoll(text, NULL, 10) : 0;
+}
+
+static bool is_whole(const relmq__saga *s)
+{
+	bool over = s->state == RELMQ__SAGA_DONE || s->state == RELMQ__SAGA_UNDONE;
+	bool awaits = s->at == RELMQ__SAGA_AT_OWN_UNDO || relmq__saga_step_in(s->progress, s->at) != NULL;
+	return s->state > RELMQ__SAGA_NEW && s->state <= RELMQ__SAGA_UNDONE && (over || awaits) &&
+	    relmq__saga_step_in(s->plan, 0) != NULL && json_is_object(s->progress) && json_is_array(s->history);
+}
+
+static relmq_code read_row(relmq__saga *s, MYSQL_ROW row, const unsigned long *len, relmq_error *err)
+{
+	s->now_us = number(row[NOW]);
+	s->at = RELMQ__SAGA_AT_NONE;
+	s->timeout_id = "";
+	if (row[STATE] == NULL)
+		return RELMQ_OK;
+	s->has_row = true;
+	s->state = (relmq__saga_state) number(row[STATE]);
+	s->state_us = number(row[STATE_AT]);
+	s->due_us = number(row[DUE_AT]);
+	s->timeout_id = row[TIMEOUT_ID];
+	s->plan = json_loadb(row[PLAN], len[PLAN], 0, NULL);
+	s->progress = json_loadb(row[PROGRESS], len[PROGRESS], 0, NULL);
+	s->history = json_loadb(row[HISTORY], len[HISTORY], 0, NULL);
+	s->at = relmq__saga_find(s, row[STEP]);
+	s->key = (amqp_bytes_t){ len[KEY], row[KEY] };
+	s->type = (amqp_bytes_t){ len[TYPE], row[TYPE] };
+	s->content_type = (amqp_bytes_t){ len[CONTENT_TYPE], row[CONTENT_TYPE] };
+	s->payload = (amqp_bytes_t){ len[PAYLOAD], row[PAYLOAD] };
+	if (is_whole(s))
+		return RELMQ_OK;
+	return relmq__fail(
+	    err, RELMQ_EINVAL, 0, "saga %s %s: its row in message_saga is damaged; restore the row", s->name, s->id);
+}
+
+relmq_code relmq__saga_store_lock(relmq__saga_store *store, relmq_error *err)
+{
+	build_lock(store);
+	relmq_code code = relmq__db_ask(store->db, &store->sql, &store->rows, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(store->rows)) != NULL;)
+		code = read_row(&store->sagas[number(row[INDEX])], row, mysql_fetch_lengths(store->rows), err);
+	return code;
+}
+
+/* --- values: each is followed by a comma -------------------------------------------------- */
+
+static void add_bytes(relmq__buf *sql, amqp_bytes_t b)
+{
+	relmq__sql_bytes(sql, b.bytes, b.len);
+	relmq__buf_adds(sql, ",");
+}
+
+static void add_string(relmq__buf *sql, const char *text)
+{
+	add_bytes(sql, amqp_cstring_bytes(text));
+}
+
+/* The only fractions are headers, which have no more digits than the relay sends as a number. */
+static void add_json(relmq__buf *sql, const json_t *value)
+{
+	char *text = json_dumps(value, JSON_COMPACT | JSON_REAL_PRECISION(DBL_DIG));
+	if (text != NULL)
+		relmq__sql_text(sql, text, strlen(text));
+	else
+		sql->failed = true;
+	relmq__buf_adds(sql, ",");
+	free(text);
+}
+
+static void add_time(relmq__buf *sql, int64_t us)
+{
+	if (us == 0)
+		relmq__buf_adds(sql, "NULL,");
+	else
+		relmq__buf_addf(
+		    sql, "FROM_UNIXTIME(%lld.%06lld),", (long long) (us / 1000000), (long long) (us % 1000000));
+}
+
+/* Puts `end` in the place of the last comma. */
+static void end_list(relmq__buf *sql, const char *end)
+{
+	if (!sql->failed)
+		sql->len--;
+	relmq__buf_adds(sql, end);
+}
+
+/* --- writing ------------------------------------------------------------------------------ */
+
+#define INSERT_SAGA \
+	"INSERT INTO message_saga (state, id, name, step, reason, state_at, due_at, timeout_id, progress, history"
+
+static void begin_saga(relmq__buf *sql, const relmq__saga *s)
+{
+	relmq__buf_addf(sql, "(%d,", (int) s->state);
+	add_string(sql, s->id);
+	add_string(sql, s->name);
+	add_string(sql, relmq__saga_awaited(s));
+	add_string(sql, relmq__saga_text(s->progress, s->state == RELMQ__SAGA_STUCK ? "stuck" : "cause"));
+	add_time(sql, s->state_us);
+	add_time(sql, s->due_us);
+	add_string(sql, s->timeout_id);
+	add_json(sql, s->progress);
+	add_json(sql, s->history);
+}
+
+static void add_new_saga(relmq__buf *sql, const relmq__saga *s)
+{
+	if (s->has_row)
+		return;
+	begin_saga(sql, s);
+	add_json(sql, s->plan);
+	add_bytes(sql, s->payload);
+	add_time(sql, s->now_us);
+	add_bytes(sql, s->key);
+	add_bytes(sql, s->type);
+	add_bytes(sql, s->content_type);
+	end_list(sql, "),");
+}
+
+/* The row exists and is locked, so the empty plan and payload are never stored. */
+static void add_known_saga(relmq__buf *sql, const relmq__saga *s)
+{
+	if (!s->has_row)
+		return;
+	begin_saga(sql, s);
+	relmq__buf_adds(sql, "'',''),");
+}
+
+static void add_payload(relmq__buf *sql, const relmq__saga *s)
+{
+	if (s->payload.bytes != NULL && s->payload.len <= PAYLOAD_READ_MAX) {
+		add_bytes(sql, s->payload);
+		return;
+	}
+	relmq__buf_adds(sql, "(SELECT s.payload FROM message_saga s WHERE (s.id, s.name) = (");
+	add_string(sql, s->id);
+	add_string(sql, s->name);
+	end_list(sql, ")),");
+}
+
+/* The status is named, because MySQL can miscompute the column's default in a table that has a trigger. */
+static void begin_message(relmq__buf *sql, const relmq__saga_message *m, int64_t due_us)
+{
+	relmq__buf_addf(sql, "(%d,", due_us != 0 ? SCHEDULED : PENDING);
+	add_string(sql, m->id);
+	add_string(sql, m->queue);
+	add_json(sql, m->headers);
+	add_time(sql, due_us);
+}
+
+/* A row that the broker refuses holds its key. An undo must not wait behind such a command, and an optional command
+ * must not hold back the next step. */
+static bool has_key(const relmq__saga *s)
+{
+	return s->state != RELMQ__SAGA_UNDOING && !relmq__saga_flag(relmq__saga_step_in(s->plan, s->at), "optional");
+}
+
+void relmq__saga_store_take(relmq__saga_store *store, relmq__saga *s)
+{
+	relmq__buf *sql = &store->messages;
+	if (s->message.queue == NULL)
+		return;
+	begin_message(sql, &s->message, 0);
+	add_bytes(sql, has_key(s) ? s->key : amqp_empty_bytes);
+	add_bytes(sql, s->type);
+	add_bytes(sql, s->content_type);
+	add_json(sql, s->message.properties);
+	add_payload(sql, s);
+	end_list(sql, "),");
+	relmq__saga_message_clear(&s->message);
+}
+
+static void add_timeout(relmq__buf *sql, const relmq__saga *s)
+{
+	char key[RELMQ_ID_SIZE];
+	if (s->timeout.queue == NULL)
+		return;
+	(void) snprintf(key, sizeof(key), "%s/%s", s->id, s->name);
+	begin_message(sql, &s->timeout, s->due_us);
+	add_string(sql, key);
+	relmq__buf_adds(sql, "'relmq.saga.timeout','',NULL,''),");
+}
+
+static const struct insert {
+	const char *head;
+	bool has_messages; /* its first rows are store->messages */
+	void (*add)(relmq__buf *sql, const relmq__saga *s);
+	const char *tail;
+} inserts[] = {
+	{ INSERT_SAGA ", plan, payload, started_at, business_key, type, content_type) VALUES ", false, add_new_saga,
+	    "" },
+	{ INSERT_SAGA ", plan, payload) VALUES ", false, add_known_saga,
+	    " ON DUPLICATE KEY UPDATE state = VALUES(state), step = VALUES(step), reason = VALUES(reason),"
+	    " state_at = VALUES(state_at), due_at = VALUES(due_at), timeout_id = VALUES(timeout_id),"
+	    " progress = VALUES(progress), history = VALUES(history)" },
+	{ "INSERT INTO message_outbox (status, msg_id, routing_key, headers, next_retry_at, business_key, type,"
+	  " content_type, properties, payload) VALUES ",
+	    true, add_timeout, "" },
+};
+
+/* An INSERT without rows is left out. */
+static void add_insert(relmq__saga_store *store, const struct insert *insert)
+{
+	relmq__buf *sql = &store->sql;
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, insert->head);
+	if (insert->has_messages)
+		relmq__buf_add(sql, store->messages.data, store->messages.len);
+	for (const relmq__saga *s = store->sagas; s < store->sagas + store->count; s++) {
+		sql->failed = sql->failed || s->failed || store->messages.failed;
+		if (s->changed)
+			insert->add(sql, s);
+	}
+	if (!sql->failed && sql->len == strlen(insert->head))
+		return;
+	end_list(sql, insert->tail);
+	(void) relmq__trip_add(&store->trip, sql, RELMQ__TRIP_PLAIN);
+}
+
+static void add_delete(relmq__saga_store *store)
+{
+	relmq__buf *sql = &store->sql;
+	relmq__buf_reset(sql);
+	relmq__list_begin(sql, "DELETE o FROM");
+	size_t empty = sql->len;
+	for (const relmq__saga *s = store->sagas; s < store->sagas + store->count; s++)
+		if (s->obsolete_timeout_id != NULL)
+			relmq__list_bytes(sql, s->obsolete_timeout_id, strlen(s->obsolete_timeout_id));
+	if (!sql->failed && sql->len == empty)
+		return;
+	relmq__list_end(
+	    sql, "id VARCHAR(510)", " STRAIGHT_JOIN message_outbox o FORCE INDEX (msg_id) ON o.msg_id = UNHEX(j.id)");
+	(void) relmq__trip_add(&store->trip, sql, RELMQ__TRIP_PLAIN);
+}
+
+/* The DELETE comes last, because it may fail: without the index msg_id, an obsolete time-out stays in the outbox. It
+ * arrives later, and changes nothing. */
+relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err)
+{
+	for (size_t i = 0; i < sizeof(inserts) / sizeof(inserts[0]); i++)
+		add_insert(store, &inserts[i]);
+	size_t needed = store->trip.count;
+	add_delete(store);
+	relmq_code code = relmq__trip_run(store->db, &store->trip, err);
+	bool only_delete = code == RELMQ_EDB && store->trip.done == needed;
+	return only_delete && err->native == RELMQ__ERROR_NO_SUCH_INDEX ? RELMQ_OK : code;
+}
+
+void relmq__saga_store_free(relmq__saga_store *store)
+{
+	for (size_t i = 0; i < store->count; i++)
+		relmq__saga_free(&store->sagas[i]);
+	mysql_free_result(store->rows);
+	relmq__buf_free(&store->sql);
+	relmq__buf_free(&store->messages);
+	relmq__trip_free(&store->trip);
+}
+
+relmq_code relmq__saga_store_check(relmq__db *db, relmq_error *err)
+{
+	static const char *const probes[] = {
+		"INSERT INTO message_saga SELECT * FROM message_saga WHERE FALSE",
+		"UPDATE message_saga SET state = state WHERE FALSE",
+		"INSERT INTO message_outbox (routing_key) SELECT routing_key FROM message_outbox WHERE FALSE",
+		"DELETE FROM message_outbox WHERE FALSE",
+	};
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < sizeof(probes) / sizeof(probes[0]); i++)
+		code = relmq__db_exec(db, probes[i], strlen(probes[i]), NULL, err);
+	if (code == RELMQ_OK || db->class != RELMQ__DB_PERMANENT)
+		return code;
+	if (mysql_errno(db->mysql) == NO_SUCH_TABLE)
+		return relmq__fail(
+		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "sagas need the table message_saga: run relmq migrate");
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "sagas need rights on message_saga and message_outbox: %s", mysql_error(db->mysql));
+}

@@ -1,0 +1,12 @@
+/* consumer/handlers/sql/sql.h - the `sql` kind. */
+#ifndef RELMQ_CONSUMER_HANDLERS_SQL_SQL_H
+#define RELMQ_CONSUMER_HANDLERS_SQL_SQL_H
+
+#include "consumer/queue/handler.h"
+
+/** `sql`: statements with named parameters. Checks the templates; no I/O. `settings` must outlive the handler.
+ *  RELMQ_ECONFIG. */
+RELMQ_CHECK relmq_code relmq__handler_sql_open(
+    relmq__handler **out, const relmq__handler_settings *settings, relmq_error *err);
+
+#endif

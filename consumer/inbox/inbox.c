@@ -1,0 +1,291 @@
+/* consumer/inbox/inbox.c - builds and runs the statements on message_inbox. */
+#include "consumer/inbox/inbox.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "consumer/inbox/payload_hash.h"
+#include "db/list.h"
+#include "db/literal.h"
+#include "schema/migrate.h"
+
+relmq_code relmq__inbox_check(relmq__db *db, relmq_error *err)
+{
+	bool has = false;
+	relmq_code code = relmq__schema_has(db, "message_inbox", "1", &has, err);
+	if (code != RELMQ_OK || has)
+		return code;
+	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
+	    "database %s has the relmq schema but no readable table message_inbox:"
+	    " restore it, nothing can be recognised without it",
+	    db->settings->database);
+}
+
+static void add_id(relmq__buf *sql, const relmq_delivery *d)
+{
+	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+	relmq__sql_bytes(sql, id.bytes, id.len);
+}
+
+static void add_consumer(relmq__buf *sql, const relmq_delivery *d)
+{
+	relmq__sql_bytes(sql, d->consumer, strlen(d->consumer));
+}
+
+relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d)
+{
+	return (relmq__inbox_key){ d->consumer, relmq__delivery_id_bytes(d), d->inbox.payload_hash,
+		&d->inbox.known_hash, false, 0 };
+}
+
+/* "'consumer' JOINT 'msg_id'" */
+static void add_key(relmq__buf *sql, relmq__inbox_key key, const char *joint)
+{
+	relmq__sql_bytes(sql, key.consumer, strlen(key.consumer));
+	relmq__buf_adds(sql, joint);
+	relmq__sql_bytes(sql, key.id.bytes, key.id.len);
+}
+
+void relmq__inbox_add_where(relmq__buf *sql, relmq__inbox_key key)
+{
+	relmq__buf_adds(sql, " WHERE consumer = ");
+	add_key(sql, key, " AND msg_id = ");
+}
+
+static void add_where_in(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+{
+	relmq__buf_adds(sql, " WHERE consumer = ");
+	add_consumer(sql, ds[0]);
+	relmq__buf_adds(sql, " AND msg_id IN (");
+	for (size_t i = 0; i < n; i++) {
+		if (i > 0)
+			relmq__buf_add(sql, ",", 1);
+		add_id(sql, ds[i]);
+	}
+	relmq__buf_adds(sql, ")");
+}
+
+static void note_state(relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, MYSQL_ROW row, size_t id_len)
+{
+	for (size_t i = 0; i < n; i++) {
+		amqp_bytes_t have = relmq__delivery_id_bytes(ds[i]);
+		if (have.len != id_len || memcmp(have.bytes, row[0], id_len) != 0)
+			continue;
+		states[i] = (relmq__inbox_state) strtoul(row[1], NULL, 10);
+		ds[i]->inbox.known_hash = relmq__payload_hash_read(row[2]);
+	}
+}
+
+relmq_code relmq__inbox_known(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, relmq_error *err)
+{
+	MYSQL_RES *res;
+	for (size_t i = 0; i < n; i++)
+		states[i] = RELMQ__INBOX_NONE;
+	relmq__buf_reset(sql);
+	relmq__buf_addf(
+	    sql, "SELECT msg_id, state%s FROM message_inbox FORCE INDEX (PRIMARY)", relmq__payload_hash_selected(db));
+	add_where_in(sql, ds, n);
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
+		note_state(ds, n, states, row, mysql_fetch_lengths(res)[0]);
+	mysql_free_result(res);
+	return RELMQ_OK;
+}
+
+/* Begins a statement that locks rows in the order of their ids. Free the result. NULL: `sql` has failed. */
+static relmq_delivery **begin_sorted(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+{
+	relmq_delivery **sorted = malloc(n * sizeof(relmq_delivery *));
+	relmq__buf_reset(sql);
+	if (sorted == NULL) {
+		sql->failed = true;
+		return NULL;
+	}
+	memcpy(sorted, ds, n * sizeof(relmq_delivery *));
+	qsort(sorted, n, sizeof(relmq_delivery *), relmq__delivery_by_id);
+	return sorted;
+}
+
+void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp)
+{
+	relmq_delivery **sorted = begin_sorted(sql, ds, n);
+	/* The defaults make a row DONE as of now, and spare the server's parser two values of five. */
+	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s%s) VALUES ", relmq__payload_hash_column(db),
+	    stamp != 0 ? ", epoch" : "");
+	for (size_t i = 0; sorted != NULL && i < n; i++) {
+		relmq__buf_adds(sql, i > 0 ? ",(" : "(");
+		add_key(sql, relmq__inbox_key_of(sorted[i]), ",");
+		relmq__payload_hash_add_value(db, sql, sorted[i]->inbox.payload_hash);
+		if (stamp != 0)
+			relmq__buf_addf(sql, ",%llu", sorted[i] == ds[0] ? (unsigned long long) stamp : 0);
+		relmq__buf_add(sql, ")", 1);
+	}
+	free(sorted);
+}
+
+relmq_code relmq__inbox_has_stamp(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, uint64_t stamp, bool *has, relmq_error *err)
+{
+	int64_t found = 0;
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "SELECT epoch FROM message_inbox");
+	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
+	relmq_code code = sql->failed ? relmq__fail_nomem(err) : relmq__db_number(db, sql->data, -1, &found, err);
+	*has = code == RELMQ_OK && (uint64_t) found == stamp;
+	return code;
+}
+
+void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+{
+	relmq__buf_reset(sql);
+	relmq__list_begin(sql, "DELETE i FROM");
+	for (size_t i = 0; i < n; i++) {
+		amqp_bytes_t id = relmq__delivery_id_bytes(ds[i]);
+		relmq__list_bytes(sql, id.bytes, id.len);
+	}
+	relmq__list_end(sql, "id VARCHAR(510)",
+	    " STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.msg_id = UNHEX(j.id) AND i.consumer = ");
+	add_consumer(sql, ds[0]);
+}
+
+relmq_code relmq__inbox_note_starts(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
+{
+	relmq_delivery **sorted = begin_sorted(sql, ds, n);
+	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, attempts) VALUES ");
+	for (size_t i = 0; sorted != NULL && i < n; i++) {
+		relmq__buf_adds(sql, i > 0 ? ",(" : "(");
+		add_key(sql, relmq__inbox_key_of(sorted[i]), ",");
+		relmq__buf_addf(sql, ",%d,0)", RELMQ__INBOX_PROCESSING);
+		sorted[i]->inbox.noted = true; /* also if the outcome stays unknown */
+	}
+	free(sorted);
+	relmq__buf_adds(sql, " ON DUPLICATE KEY UPDATE state = state");
+	return relmq__db_run(db, sql, NULL, err);
+}
+
+void relmq__inbox_drop_notes(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+{
+	relmq__inbox_unclaims(sql, ds, n);
+	relmq__buf_addf(sql, " WHERE i.state = %d AND i.attempts = 0 AND i.epoch = 0", RELMQ__INBOX_PROCESSING);
+}
+
+static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, const char *lock,
+    relmq__inbox_state *state, unsigned *starts, relmq_error *err)
+{
+	MYSQL_RES *res;
+	*state = RELMQ__INBOX_NONE;
+	*starts = 0;
+	relmq__buf_reset(sql);
+	relmq__buf_addf(
+	    sql, "SELECT state, attempts%s, epoch > 0 FROM message_inbox", relmq__payload_hash_selected(db));
+	relmq__inbox_add_where(sql, key);
+	relmq__buf_adds(sql, lock);
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	MYSQL_ROW row = mysql_fetch_row(res);
+	if (row != NULL) {
+		*state = (relmq__inbox_state) strtoul(row[0], NULL, 10);
+		*starts = (unsigned) strtoul(row[1], NULL, 10);
+		if (key.spares_external && *state == RELMQ__INBOX_PROCESSING && row[3][0] == '1')
+			*state = RELMQ__INBOX_EXTERNAL;
+		if (key.known_hash != NULL)
+			*key.known_hash = relmq__payload_hash_read(row[2]);
+	}
+	mysql_free_result(res);
+	return RELMQ_OK;
+}
+
+static relmq_code become_done(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq_error *err)
+{
+	relmq__buf_reset(sql);
+	relmq__buf_addf(sql, "UPDATE message_inbox SET state = %d, processed_at = NOW(6)", RELMQ__INBOX_DONE);
+	if (db->has_payload_hash && key.payload_hash != 0)
+		relmq__buf_addf(sql, ", payload_hash = %llu", (unsigned long long) key.payload_hash);
+	if (key.stamp != 0)
+		relmq__buf_addf(sql, ", epoch = %llu", (unsigned long long) key.stamp);
+	relmq__inbox_add_where(sql, key);
+	return relmq__db_run(db, sql, NULL, err);
+}
+
+static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key key)
+{
+	relmq__buf_reset(sql);
+	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at%s) VALUES (",
+	    relmq__payload_hash_column(db), key.stamp != 0 ? ", epoch" : "");
+	add_key(sql, key, ",");
+	relmq__payload_hash_add_value(db, sql, key.payload_hash);
+	relmq__buf_addf(sql, ",%d,NOW(6)", RELMQ__INBOX_DONE);
+	if (key.stamp != 0)
+		relmq__buf_addf(sql, ",%llu", (unsigned long long) key.stamp);
+	relmq__buf_adds(sql, ")");
+}
+
+/* The INSERT has taken a shared lock on the existing row. The read uses a shared lock, too, so that two sessions that
+ * ask for the same id do not block each other. */
+static relmq_code claim_known(
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err)
+{
+	unsigned starts;
+	relmq_code code = read_row(db, sql, key, " LOCK IN SHARE MODE", state, &starts, err);
+	if (code != RELMQ_OK || *state == RELMQ__INBOX_DONE || *state == RELMQ__INBOX_EXTERNAL)
+		return code;
+	if (*state == RELMQ__INBOX_NONE)
+		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the inbox refused the message id");
+	return become_done(db, sql, key, err);
+}
+
+relmq_code relmq__inbox_claim_one(
+    relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err)
+{
+	bool inserted = false;
+	*state = RELMQ__INBOX_NONE;
+	build_claim(db, sql, key);
+	relmq_code code = relmq__db_insert_ignore(db, sql, &inserted, err);
+	return code != RELMQ_OK || inserted ? code : claim_known(db, sql, key, state, err);
+}
+
+relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__trip *trip, relmq__buf *sql, relmq__inbox_key key,
+    relmq__inbox_state *state, relmq_error *err)
+{
+	bool inserted = false;
+	*state = RELMQ__INBOX_NONE;
+	build_claim(db, sql, key);
+	relmq__trip_begin(trip);
+	size_t claim = relmq__trip_add(trip, sql, RELMQ__TRIP_PLAIN);
+	relmq_code code = relmq__trip_run(db, trip, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_inserted(db, sql, trip->results[claim].affected, &inserted, err);
+	return code != RELMQ_OK || inserted ? code : claim_known(db, sql, key, state, err);
+}
+
+relmq_code relmq__inbox_record_start(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__inbox_state *state, unsigned *starts, relmq_error *err)
+{
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, processed_at, attempts) VALUES (");
+	add_consumer(sql, d);
+	relmq__buf_add(sql, ",", 1);
+	add_id(sql, d);
+	relmq__buf_addf(sql,
+	    ",%d,NOW(6),1) ON DUPLICATE KEY UPDATE"
+	    " processed_at = CASE WHEN state = %d THEN NOW(6) ELSE processed_at END,"
+	    " attempts = CASE WHEN state = %d THEN attempts + 1 ELSE attempts END",
+	    RELMQ__INBOX_PROCESSING, RELMQ__INBOX_PROCESSING, RELMQ__INBOX_PROCESSING);
+	relmq_code code = relmq__db_run(db, sql, NULL, err);
+	return code == RELMQ_OK ? read_row(db, sql, relmq__inbox_key_of(d), "", state, starts, err) : code;
+}
+
+relmq_code relmq__inbox_reset_starts(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
+{
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "UPDATE message_inbox SET attempts = 0");
+	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
+	relmq__buf_addf(sql, " AND state = %d", RELMQ__INBOX_PROCESSING);
+	return relmq__db_run(db, sql, NULL, err);
+}

@@ -1,0 +1,54 @@
+/* consumer/queue/handler.h - what a worker asks of a handler, whatever its kind. */
+#ifndef RELMQ_CONSUMER_QUEUE_HANDLER_H
+#define RELMQ_CONSUMER_QUEUE_HANDLER_H
+
+#include <stdbool.h>
+
+#include <relmq/consumer.h>
+
+#include "base/buf.h"
+#include "db/session.h"
+#include "settings/settings.h"
+
+typedef struct relmq__handler relmq__handler;
+
+/* One handler object serves all workers at once and is read-only after open, but for what it guards with a
+ * lock. An operation writes to memory of its worker (`scratch`). */
+typedef struct relmq__handler_ops {
+	/** Runs one delivery inside the open transaction. For RETRY and REJECT the handler gives a reason by
+	 *  relmq_delivery_reason(). A database error stays visible in mysql_errno(db->mysql). */
+	relmq_verdict (*run)(relmq__handler *h, relmq_delivery *d, relmq__db *db, relmq__buf *scratch);
+	/** Runs ds[0] together with as many of the following deliveries as possible, and sets *ran to their number.
+	 *  NULL if the kind has nothing faster than `run`. After any result but RELMQ_DONE the worker rolls back and
+	 *  halves the batch (see relmq_batch_fn), or cuts it at the deliveries that the handler has isolated. A handler
+	 *  that can stop between messages does so at `until_ms`. */
+	relmq_verdict (*run_batch)(relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
+	    relmq__buf *scratch, int64_t until_ms);
+	/** Checks once, before consuming, that the database is ready for the handler; changes nothing. May be NULL.
+	 *  RELMQ_ECONFIG with RELMQ_F_FATAL: not ready, and the program exits. RELMQ_EDB: an outage or a conflict, so
+	 *  call again. */
+	relmq_code (*check)(relmq__handler *h, relmq__db *db, relmq_error *err);
+	void (*close)(relmq__handler *h);
+	/** `run` calls the application, which may commit steps or act outside the database. */
+	bool runs_user_code;
+	/** These operations are the start of a relmq__external_ops, and have no `run` and no `run_batch`. */
+	bool external;
+} relmq__handler_ops;
+
+struct relmq__handler {
+	const relmq__handler_ops *ops;
+	bool calls_procedures; /* or has other statements that may end the transaction */
+};
+
+static inline bool relmq__handler_is_external(const relmq__handler *h)
+{
+	return h->ops->external;
+}
+
+static inline void relmq__handler_close(relmq__handler *h)
+{
+	if (h != NULL)
+		h->ops->close(h);
+}
+
+#endif

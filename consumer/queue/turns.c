@@ -1,0 +1,79 @@
+/* consumer/queue/turns.c - the one turn of a process, and the count of the transactions that take it. */
+#include "consumer/queue/turns.h"
+
+#include <pthread.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/loops.h"
+
+enum {
+	SPAN_LEAST = 4,
+	SPAN_MOST = 256,
+	CALM = 8, /* transactions without turns and without a deadlock, after which the span is halved */
+	WAIT_MS = 5000,
+	LOOK_MS = 50
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* also for every relmq__turns */
+static pthread_cond_t given_back = PTHREAD_COND_INITIALIZER;
+static uint64_t newest_turn;
+static int64_t held_until_ms; /* a holder that is later has probably met a lock of somebody else */
+
+static void wait_a_little(void)
+{
+	int64_t until_ms = relmq__now_ms() + LOOK_MS;
+	struct timespec until = { until_ms / 1000, until_ms % 1000 * 1000000 };
+	(void) pthread_cond_clockwait(&given_back, &lock, CLOCK_MONOTONIC, &until);
+}
+
+uint64_t relmq__turns_take(relmq__turns *t, int64_t hold_ms, const atomic_bool *draining)
+{
+	uint64_t turn = 0;
+	if (atomic_load(&t->span) == 0)
+		return 0;
+	int64_t end_ms = relmq__now_ms() + WAIT_MS;
+	relmq__loop_wait(WAIT_MS + LOOK_MS);
+	(void) pthread_mutex_lock(&lock);
+	while (t->count < t->span && relmq__now_ms() < relmq__earlier(held_until_ms, end_ms) && !atomic_load(draining))
+		wait_a_little();
+	if (t->count < t->span) {
+		turn = ++newest_turn;
+		held_until_ms = relmq__now_ms() + hold_ms;
+	}
+	(void) pthread_mutex_unlock(&lock);
+	relmq__loop_resume();
+	return turn;
+}
+
+/* A deadlock during the turns is with a transaction that began before them, or with somebody else. */
+static void count_transaction(relmq__turns *t, bool deadlock)
+{
+	if (deadlock && t->count >= t->span) {
+		t->span = t->span == 0 ? SPAN_LEAST : t->span < SPAN_MOST ? 2 * t->span : SPAN_MOST;
+		t->count = 0;
+	} else if (!deadlock && ++t->count >= t->span + CALM) {
+		t->span = t->span > SPAN_LEAST ? t->span / 2 : 0;
+		t->count = t->span;
+	}
+}
+
+void relmq__turns_give_back(relmq__turns *t, uint64_t turn, bool deadlock, const char *queue)
+{
+	if (turn == 0 && !deadlock && atomic_load(&t->span) == 0)
+		return;
+	(void) pthread_mutex_lock(&lock);
+	count_transaction(t, deadlock);
+	bool tell = t->span == SPAN_MOST && !t->told;
+	t->told = t->told || tell;
+	if (turn == newest_turn)
+		held_until_ms = 0;
+	(void) pthread_cond_broadcast(&given_back);
+	(void) pthread_mutex_unlock(&lock);
+	if (tell)
+		LOG_INFO("worker",
+		    "queue %s: its batches deadlock again and again, so the workers take turns; to run them side by side,"
+		    " give messages that change the same rows the same key",
+		    queue);
+}

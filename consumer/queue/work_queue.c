@@ -1,0 +1,104 @@
+/* consumer/queue/work_queue.c - derives a queue's rules from the configuration, and applies them to a delivery. */
+#include "consumer/queue/work_queue.h"
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "consumer/delivery/saga_answer.h"
+#include "dlx/ladder/ladder.h"
+#include "records/reason.h"
+#include "spans/context.h"
+
+relmq_code relmq__work_queue_configure(
+    relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err)
+{
+	q->settings = entry;
+	q->dlx = relmq__settings_dlx(s, entry->queue);
+	q->consumer = entry->name;
+	return relmq__identity_parse(&q->identity, entry->id_from, err);
+}
+
+void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__consumer_settings *s)
+{
+	q->index = index;
+	/* An application may give a callback to a queue that its configuration has with another handler. */
+	q->concurrency = relmq__handler_is_external(q->handler) ? (size_t) q->settings->concurrency : 0;
+	q->prefetch = (size_t) relmq__settings_prefetch(s, (int64_t) q->concurrency);
+	atomic_store(&q->partitioning.in_use, q->settings->partitions > 1);
+	relmq__pace_init(&q->pace, q->concurrency, q->settings->handler_timeout_ms);
+	relmq__repeats_init(&q->retry_log, RELMQ_LOG_INFO, "worker");
+	relmq__repeats_init(&q->parking_log, RELMQ_LOG_WARN, "failure publisher");
+	relmq__repeats_init(&q->answer_log, RELMQ_LOG_INFO, "worker");
+	relmq__repeats_init(&q->pause_log, RELMQ_LOG_WARN, "worker");
+}
+
+void relmq__work_queue_end(relmq__work_queue *q)
+{
+	relmq__pace_free(&q->pace);
+	relmq__repeats_end(&q->retry_log);
+	relmq__repeats_end(&q->parking_log);
+	relmq__repeats_end(&q->answer_log);
+	relmq__repeats_end(&q->pause_log);
+}
+
+void relmq__work_queue_tick_logs(relmq__work_queue *q)
+{
+	relmq__repeats_tick(&q->retry_log);
+	relmq__repeats_tick(&q->parking_log);
+	relmq__repeats_tick(&q->answer_log);
+	relmq__repeats_tick(&q->pause_log);
+}
+
+/* one_per_batch: if a message fails, an external handler cannot undo what it has begun for the next one of the key. */
+void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
+{
+	bool has_key = relmq__delivery_key_bytes(d).len > 0;
+	d->queue_index = q->index;
+	d->queue = q->settings->queue;
+	d->consumer = q->consumer;
+	d->saga.role = relmq__participant_role(d);
+	d->key.hash = relmq__delivery_hash(d);
+	d->key.order = d->key.hash + q->index;
+	d->key.holds_on_retry = d->row.series != NULL || /* even if the queue no longer holds keys */
+	    (has_key && q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);
+	d->key.one_per_batch = q->concurrency > 0 || (d->key.holds_on_retry && relmq__handler_is_external(q->handler));
+}
+
+int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_delivery *d)
+{
+	if (d->verdict == RELMQ_REJECT || q->dlx->tier_count == 0 || (int64_t) d->attempt >= q->settings->max_attempts)
+		return 0;
+	/* The broker has only the delays of the tiers. A held key can wait for any time. */
+	bool held = d->key.holds_on_retry;
+	size_t tier = relmq__ladder_tier_after(q->dlx, d->attempt, held ? 0 : d->retry_after_ms);
+	int64_t delay_ms = relmq__duration_ms(q->dlx->tiers[tier]);
+	return held && delay_ms < d->retry_after_ms ? d->retry_after_ms : delay_ms;
+}
+
+int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d)
+{
+	char pause[RELMQ__DURATION_SIZE];
+	int64_t until_ms = relmq__now_ms() + d->pause_ms, known_ms = atomic_load(&q->paused_until_ms);
+	while (known_ms < until_ms && !atomic_compare_exchange_weak(&q->paused_until_ms, &known_ms, until_ms))
+		continue;
+	relmq__duration_text(d->pause_ms, pause);
+	LOG_ABOUT(d->msg, d->queue,
+	    relmq__repeats_log(&q->pause_log, "queue %s: the handler of message %s pauses the queue for %s%s%s",
+	        d->queue, relmq_delivery_id(d), pause, d->reason[0] != '\0' ? ": " : "",
+	        relmq__reason_logged(d->reason)));
+	return until_ms;
+}
+
+relmq_code relmq__work_queue_error(const relmq__work_queue *q, const relmq_error *why, relmq_error *err)
+{
+	return relmq__fail_from(
+	    err, why->code, why->flags, why->origin, why->native, "queue %.80s: %s", q->settings->queue, why->text);
+}
+
+relmq_code relmq__work_queue_check(const relmq__work_queue *q, relmq__db *db, relmq_error *err)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__handler *h = q->handler;
+	if (h->ops->check == NULL || h->ops->check(h, db, &why) == RELMQ_OK)
+		return RELMQ_OK;
+	return relmq__work_queue_error(q, &why, err);
+}

@@ -1,0 +1,64 @@
+/* consumer/queue/work_queue.h - one work queue of a consumer: its rules, and the state that the threads share about it.
+ * Knows no thread and no connection. */
+#ifndef RELMQ_CONSUMER_QUEUE_WORK_QUEUE_H
+#define RELMQ_CONSUMER_QUEUE_WORK_QUEUE_H
+
+#include "base/repeats.h"
+#include "consumer/delivery/identity.h"
+#include "consumer/queue/handler.h"
+#include "consumer/queue/pace.h"
+#include "consumer/queue/partitioning.h"
+#include "consumer/queue/turns.h"
+
+typedef struct relmq__work_queue {
+	/* The rules, which do not change while threads run. */
+	relmq__handler *handler;
+	const relmq__consumer_queue *settings;
+	const relmq__dlx_queue *dlx;
+	const char *consumer; /* name in message_inbox */
+	relmq__identity identity;
+	unsigned index; /* among the consumer's queues */
+	size_t prefetch;
+	size_t concurrency; /* 0: the ordinary workers serve the queue */
+	size_t caller;      /* with `concurrency`: the index of the worker that gets all deliveries */
+
+	/* Written by the receiver. */
+	bool refuses_timeout; /* the queue refused x-consumer-timeout */
+	bool parks;           /* the queue parks rejected messages itself; set before its first delivery */
+
+	/* Written by the key scheduler. */
+	size_t held_in_flight;   /* its deliveries of this queue that are not settled */
+	int64_t locked_until_ms; /* a lock blocks this queue's leases */
+
+	/* Written by the workers. */
+	_Atomic int64_t paused_until_ms; /* a C handler has asked for a pause; 0: never */
+	relmq__turns turns;              /* after deadlocks */
+	relmq__pace pace;
+
+	/* Written by several threads. */
+	relmq__partitioning partitioning;
+	relmq__repeats retry_log, parking_log, answer_log, pause_log;
+} relmq__work_queue;
+
+/** Takes the rules from `entry`, which is one of s->consumer.queues and is borrowed. RELMQ_ECONFIG. */
+RELMQ_CHECK relmq_code relmq__work_queue_configure(
+    relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err);
+/** Call for a configured queue with a handler, before the threads start. */
+void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__consumer_settings *s);
+void relmq__work_queue_end(relmq__work_queue *q);
+/** Call now and then: logs the counts of repeated lines that are due. */
+void relmq__work_queue_tick_logs(relmq__work_queue *q);
+
+/** Assigns the delivery to the queue, and sets the members that follow from that. */
+void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d);
+/** The delay between RETRY and the next attempt; 0: there is no next attempt, and the message is parked. */
+int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_delivery *d);
+/** Pauses the queue for the delivery's pause_ms, unless a pause that ends later is in force. Logs the reason. Returns
+ *  the end of the delivery's pause. */
+int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d);
+/** Is the database ready for the handler? Codes as relmq__handler_ops.check; names the queue. */
+RELMQ_CHECK relmq_code relmq__work_queue_check(const relmq__work_queue *q, relmq__db *db, relmq_error *err);
+/** Copies `why` to `err`, with the queue's name in front. */
+relmq_code relmq__work_queue_error(const relmq__work_queue *q, const relmq_error *why, relmq_error *err);
+
+#endif

@@ -1,0 +1,202 @@
+/* consumer/receive/loop.c - polls the broker and the workers, and drains at a stop. */
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "base/loops.h"
+#include "consumer/receive/handover.h"
+#include "consumer/receive/receiver.h"
+#include "consumer/receive/subscriptions.h"
+
+enum {
+	BUDGET = 512,  /* frames read before acks get their turn */
+	TICK_MS = 100, /* heartbeats, single acks, stop */
+	ACK_TICK_MS = 5,
+	PROVEN_MS = 1000, /* a channel that lived so long ends an outage */
+};
+
+/* Of many partitions most are quiet, and need a read only for their heartbeats. */
+static bool needs_read(const relmq__channel *c, const struct pollfd *fd)
+{
+	return relmq__channel_is_main(c) || fd->revents != 0 || relmq__conn_has_buffered(&c->conn) ||
+	    relmq__now_ms() - c->read_ms >= TICK_MS;
+}
+
+static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq_error *err)
+{
+	relmq__receiver *r = c->receiver;
+	relmq_code code = RELMQ_OK;
+	if (needs_read(c, fd)) {
+		c->read_ms = relmq__now_ms();
+		code = relmq__dispatch(&c->dispatcher, BUDGET, err);
+		relmq__receiver_collect(r);
+	}
+	if (atomic_exchange(&c->state->body_lost, false))
+		relmq__channel_break(c, 0, "has to repeat", "a message could not be read from its file");
+	if (code == RELMQ_OK && c->is_broken) {
+		*err = c->broken;
+		code = RELMQ_EBROKER;
+	}
+	if (code == RELMQ_OK)
+		code = relmq__channel_send_acks(c, false, err);
+	return code == RELMQ_OK && relmq__channel_is_main(c) ? relmq__receiver_consume_found(r, err) : code;
+}
+
+static void rest(relmq__receiver *r, int timeout)
+{
+	for (size_t i = 0; i < r->channel_count; i++) {
+		const relmq__channel *c = r->channels[i];
+		r->fds[i] = (struct pollfd){ .fd = relmq__conn_fd(&c->conn), .events = POLLIN };
+		if (c->conn.state != NULL && relmq__conn_has_buffered(&c->conn))
+			timeout = 0;
+		else if (c->conn.state != NULL && c->acks.ready > 0 && timeout > ACK_TICK_MS)
+			timeout = ACK_TICK_MS;
+	}
+	r->fds[r->channel_count] =
+	    (struct pollfd){ .fd = relmq__queue_fd(r->env->mailboxes->to_receiver), .events = POLLIN };
+	(void) poll(r->fds, r->channel_count + 1, timeout);
+	relmq__queue_clear_wake(r->env->mailboxes->to_receiver);
+}
+
+/* Reconnecting costs nothing while no delivery is in flight. Perhaps only this node is silent, so the receiver goes to
+ * the next host of the list. */
+static void renew_if_silent(relmq__receiver *r)
+{
+	if (r->main.in_flight > 0 || !relmq__presence_silent(&r->presence))
+		return;
+	relmq__channel_close(&r->main);
+	relmq__hosts_leave(&r->main.conn.hosts);
+	r->main.renews = true;
+}
+
+/* A channel that breaks right after each opening must not be reopened at full speed. */
+static void proven(relmq__receiver *r)
+{
+	if (r->outage.down && relmq__now_ms() - r->main.opened_ms >= PROVEN_MS)
+		relmq__outage_over(&r->outage);
+}
+
+static void serve_channels(relmq__receiver *r)
+{
+	relmq_error err;
+	if (r->main.conn.state == NULL)
+		relmq__receiver_open_if_due(r);
+	for (size_t i = 0; i < r->channel_count; i++)
+		if (r->channels[i]->conn.state != NULL && turn(r->channels[i], &r->fds[i], &err) != RELMQ_OK)
+			relmq__channel_lost(r->channels[i], &err);
+	if (r->main.conn.state == NULL)
+		return;
+	proven(r);
+	renew_if_silent(r);
+}
+
+static void log_stats(relmq__receiver *r)
+{
+	int64_t every_ms = r->env->settings->consumer.stats_interval_ms;
+	int64_t now_ms = relmq__now_ms();
+	if (every_ms == 0 || now_ms < r->log_at_ms)
+		return;
+	bool first = r->log_at_ms == 0;
+	r->log_at_ms = now_ms + every_ms;
+	if (first)
+		return;
+	relmq_consumer_stats stats;
+	relmq__buf text = { 0 };
+	relmq__totals_read(r->env->stats, atomic_load(&r->env->sessions->workers_up),
+	    atomic_load(&r->main.state->generation) != 0, &stats);
+	relmq__totals_json(&text, &r->logged, &stats);
+	if (!text.failed)
+		LOG_INFO("stats", "%s", text.data);
+	relmq__buf_free(&text);
+	r->logged = stats;
+}
+
+static size_t all_in_flight(const relmq__receiver *r)
+{
+	return r->in_flight + atomic_load(&r->env->mailboxes->held_in_flight);
+}
+
+static relmq_code loop(relmq__receiver *r, relmq_error *err)
+{
+	const relmq__receiver_env *e = r->env;
+	int64_t stop_by = 0;
+	for (;;) {
+		relmq__loop_turn();
+		if (stop_by == 0 && atomic_load(&e->control->stop)) {
+			LOG_INFO("receiver", "stopping: %zu deliveries in flight", all_in_flight(r));
+			stop_by = relmq__now_ms() + e->settings->consumer.shutdown_timeout_ms;
+			atomic_store(&e->control->draining, true);
+			relmq__mailboxes_wake_all(e->mailboxes);
+		}
+		relmq__receiver_collect(r);
+		atomic_store(&e->stats->in_flight, all_in_flight(r));
+		if (stop_by != 0 && all_in_flight(r) == 0)
+			break;
+		if (stop_by != 0 && relmq__now_ms() >= stop_by)
+			return relmq__fail(err, RELMQ_ETIMEDOUT, 0,
+			    "%zu deliveries were not finished within shutdown_timeout; they are "
+			    "delivered again",
+			    all_in_flight(r));
+		serve_channels(r);
+		log_stats(r);
+		rest(r, relmq__subscriptions_tend(r) ? 0 : TICK_MS);
+	}
+	relmq__reporter_stop(e->reporter); /* the last report is written while the channels close */
+	for (size_t i = 0; i < r->channel_count; i++)
+		relmq__channel_close(r->channels[i]);
+	return RELMQ_OK;
+}
+
+static bool add_main_channel(relmq__receiver *r)
+{
+	const relmq__receiver_env *e = r->env;
+	size_t sum = 0, least = UINT16_MAX;
+	for (size_t i = 0; i < e->queue_count; i++) {
+		sum += e->queues[i].prefetch;
+		least = e->queues[i].prefetch < least ? e->queues[i].prefetch : least;
+	}
+	return relmq__channel_add(r, &r->main, &e->mailboxes->main_channel, sum, least);
+}
+
+static bool init(relmq__receiver *r, const relmq__receiver_env *e)
+{
+	memset(r, 0, sizeof(*r));
+	r->env = e;
+	r->events = &relmq__receiver_events;
+	r->outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "rabbitmq");
+	r->outage.where = r->main.conn.hosts.text;
+	r->partitions_outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "a partition");
+	r->inflows = calloc(e->queue_count, sizeof(*r->inflows));
+	for (size_t i = 0; r->inflows != NULL && i < e->queue_count; i++) {
+		TAILQ_INIT(&r->inflows[i].recalled);
+		r->inflows[i].to_router = e->queues[i].settings->partitions > 1;
+	}
+	return r->inflows != NULL && relmq__presence_init(&r->presence, e->settings, e->queues, e->queue_count) &&
+	    add_main_channel(r);
+}
+
+static void fini(relmq__receiver *r)
+{
+	for (size_t i = 0; i < r->channel_count; i++) {
+		relmq__channel_free(r->channels[i]);
+		if (i > 0)
+			free(r->channels[i]);
+	}
+	free(r->channels);
+	free(r->fds);
+	free(r->inflows);
+	relmq__presence_free(&r->presence);
+}
+
+relmq_code relmq__receiver_run(const relmq__receiver_env *e, relmq_error *err)
+{
+	relmq__receiver r;
+	relmq__loop_begin("receiver");
+	relmq_code code = init(&r, e) ? loop(&r, err) : relmq__fail_nomem(err);
+	relmq__loop_end();
+	fini(&r);
+	return code;
+}

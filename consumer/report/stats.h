@@ -1,0 +1,45 @@
+/* consumer/report/stats.h - the counters of a consumer, and their JSON form. Any thread may count and read. Knows no
+ * database and no AMQP. */
+#ifndef RELMQ_CONSUMER_REPORT_STATS_H
+#define RELMQ_CONSUMER_REPORT_STATS_H
+
+#include <stdatomic.h>
+
+#include <relmq/consumer.h>
+
+#include "base/buf.h"
+#include "base/histogram.h"
+
+/* As in relmq_consumer_stats, whose members say what they mean. */
+#define RELMQ__CONSUMER_COUNTERS(X) \
+	X(received)                 \
+	X(effects)                  \
+	X(duplicates)               \
+	X(retried)                  \
+	X(parked)                   \
+	X(deferred)                 \
+	X(dropped)                  \
+	X(batches)                  \
+	X(purged)                   \
+	X(ids_reused)
+#define RELMQ__CONSUMER_GAUGES(X) \
+	X(in_flight)              \
+	X(ladder_up)              \
+	X(ladder_blocked)         \
+	X(ladder_refusing)
+
+typedef struct relmq__totals {
+#define X(name) _Atomic uint64_t name;
+	RELMQ__CONSUMER_COUNTERS(X)
+	RELMQ__CONSUMER_GAUGES(X)
+#undef X
+	_Atomic uint64_t retried_by_tier[RELMQ_TIERS_MAX];
+	_Atomic int64_t clock_ahead_us; /* the database's clock minus the monotonic clock; 0: not known yet */
+	relmq__histogram handler, latency;
+} relmq__totals;
+
+void relmq__totals_read(const relmq__totals *s, unsigned workers_up, bool broker_up, relmq_consumer_stats *out);
+/** Writes one JSON object. Means and percentiles cover the time since `before`. */
+void relmq__totals_json(relmq__buf *out, const relmq_consumer_stats *before, const relmq_consumer_stats *now);
+
+#endif

@@ -1,0 +1,63 @@
+/* consumer/worker/layout.c - a read of the layout is a lease for RELMQ__DIRECT_MS. */
+#include "consumer/worker/layout.h"
+
+#include "base/clock.h"
+
+static bool is_direct(const relmq_delivery *d)
+{
+	return d->row.series == NULL && !d->broker.from_partition && d->state == RELMQ__DELIVERY_OPEN;
+}
+
+/* `picked`, if not NULL, is a queue of which this worker has deliveries. */
+static relmq_code look(const relmq__worker_env *e, relmq__db *db, const relmq__partitioning *picked, relmq_error *err)
+{
+	relmq__layouts layouts = { 0 };
+	int64_t until_ms = relmq__now_ms() + RELMQ__DIRECT_MS;
+	relmq_code code = relmq__layouts_read(db, &layouts, err);
+	if (code != RELMQ_OK)
+		return code;
+	bool news = atomic_exchange(e->layouts_unreadable, layouts.unreadable) != layouts.unreadable;
+	for (size_t i = 0; i < e->queue_count; i++) {
+		relmq__partitioning *p = &e->queues[i].partitioning;
+		const relmq__layout *l = relmq__layouts_find(&layouts, e->queues[i].settings->queue);
+		bool direct = l->count == 1 && !relmq__layout_resizes(l);
+		if ((l->highest > 0 || !direct) && !atomic_exchange(&p->in_use, true))
+			news = true;
+		atomic_store(&p->resizes, relmq__layout_resizes(l));
+		if (direct)
+			atomic_store(&p->direct_until_ms, until_ms);
+		else if (p == picked)
+			atomic_store(&p->recalled, true);
+	}
+	relmq__layouts_free(&layouts);
+	if (news)
+		relmq__queue_wake(e->mailboxes->to_router);
+	return RELMQ_OK;
+}
+
+relmq_code relmq__worker_read_layouts(const relmq__worker_env *e, relmq__db *db, relmq_error *err)
+{
+	return look(e, db, NULL, err);
+}
+
+/* A read that began after the deliveries came permits them, however long it took. */
+relmq_code relmq__worker_check_layout(
+    const relmq__worker_env *e, relmq__db *db, relmq_delivery *const *ds, size_t n, bool *may_run, relmq_error *err)
+{
+	const relmq__partitioning *p = &e->queues[ds[0]->queue_index].partitioning;
+	bool any = false;
+	for (size_t i = 0; i < n && !any; i++)
+		any = is_direct(ds[i]);
+	bool expired = any && relmq__now_ms() >= atomic_load(&p->direct_until_ms);
+	relmq_code code = expired ? look(e, db, p, err) : RELMQ_OK;
+	bool recalled = any && atomic_load(&p->recalled);
+	if (recalled)
+		relmq__mailboxes_wake_all(e->mailboxes);
+	*may_run = code == RELMQ_OK && !recalled;
+	return code;
+}
+
+bool relmq__worker_must_return(const relmq__worker_env *e, const relmq_delivery *d)
+{
+	return atomic_load(&e->queues[d->queue_index].partitioning.recalled) && is_direct(d);
+}

@@ -1,0 +1,254 @@
+/* consumer/worker/loop.c - the worker's loop: take, drop what is stale, pick, run, rest. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/loops.h"
+#include "consumer/worker/layout.h"
+#include "consumer/worker/run.h"
+#include "consumer/worker/worker.h"
+#include "outbox/parent.h"
+
+enum { IDLE_MS = 200 };
+
+/* --- what is next ------------------------------------------------------------------------- */
+
+static void take_new(relmq__worker_context *w)
+{
+	void *items[256];
+	size_t n;
+	while ((n = relmq__queue_pop_many(w->self->in, items, sizeof(items) / sizeof(items[0]))) > 0)
+		for (size_t i = 0; i < n; i++)
+			relmq__worker_queue_add(&w->queue, items[i]);
+}
+
+/* Stale deliveries will be delivered again, and recalled ones go to their partitions. One that an external handler was
+ * given stays until its outcome is recorded. */
+static void drop_stale(relmq__worker_context *w)
+{
+	relmq_delivery *d = TAILQ_FIRST(&w->queue.all);
+	while (d != NULL) {
+		relmq_delivery *next = TAILQ_NEXT(d, link);
+		if (relmq__delivery_stale(d, &w->env->control->draining) && d->inbox.epoch == 0)
+			relmq__outcomes_drop(&w->outcomes, d);
+		else if (relmq__worker_must_return(w->env, d) && d->inbox.epoch == 0)
+			relmq__outcomes_recall(&w->outcomes, d);
+		d = next;
+	}
+}
+
+static bool has_calls_for(const relmq__worker_context *w, unsigned queue_index)
+{
+	const relmq__work_queue *q = &w->env->queues[queue_index];
+	return q->concurrency > 0 ? q->caller == w->self->index
+	                          : !w->self->is_caller && relmq__handler_is_external(q->handler);
+}
+
+/* The refused messages may really be forbidden, so after a pause any other message goes first. */
+static void follow_calls(relmq__worker_context *w, unsigned queue_index, int64_t now_ms)
+{
+	relmq__calls *c = &w->external.queues[queue_index].calls;
+	relmq__source *source = &w->queue.queues[queue_index];
+	source->paused_until_ms = relmq__calls_paused_until_ms(c);
+	source->most = relmq__external_room(&w->external, queue_index);
+	source->busy = c->count > 0;
+	if (c->refused && source->paused_until_ms <= now_ms) {
+		c->refused = false;
+		relmq__worker_queue_denied_to_back(&w->queue);
+	}
+}
+
+static void report_calls(relmq__worker_context *w, unsigned queue_index)
+{
+	const relmq__calls *c = &w->external.queues[queue_index].calls;
+	size_t allowed = atomic_load(&c->pace->allowed);
+	bool waiting = w->queue.queues[queue_index].wants_more && c->count >= allowed;
+	relmq__tally_calls(c->tally, queue_index, c->pace->concurrency, allowed, waiting);
+	size_t prefetch = w->env->queues[queue_index].prefetch;
+	bool nearly_full = w->queue.queues[queue_index].count >= prefetch - prefetch / 8; /* some are on their way */
+	relmq__tally_prefetch(c->tally, queue_index, prefetch, nearly_full && c->count < allowed);
+}
+
+static size_t pick(relmq__worker_context *w)
+{
+	int64_t now_ms = relmq__now_ms();
+	for (unsigned i = 0; i < w->env->queue_count; i++)
+		if (has_calls_for(w, i))
+			follow_calls(w, i, now_ms);
+	w->picked_count = relmq__worker_queue_pick(&w->queue, w->picked, w->batch_max, now_ms);
+	return w->picked_count;
+}
+
+static bool layout_admits(relmq__worker_context *w)
+{
+	relmq_error err;
+	bool may_run = false;
+	if (relmq__worker_check_layout(w->env, &w->db, w->picked, w->picked_count, &may_run, &err) != RELMQ_OK)
+		relmq__worker_recover(w, &err);
+	return may_run;
+}
+
+static bool fetch_bodies(relmq__worker_context *w)
+{
+	for (size_t i = 0; i < w->picked_count; i++) {
+		if (relmq__mailboxes_load_body(w->env->mailboxes, w->picked[i]))
+			continue;
+		relmq__outcomes_drop(&w->outcomes, w->picked[i]);
+		return false;
+	}
+	return true;
+}
+
+/* The upkeep falls to the first worker that can have a session. */
+static bool keeps_up(const relmq__worker_context *w)
+{
+	unsigned first = 0;
+	while (first < w->self->index && atomic_load(&w->env->mailboxes->workers[first].lacks_session))
+		first++;
+	return first == w->self->index;
+}
+
+/* False: the session is gone. That is logged only if no new session can be opened. */
+static bool run_upkeep(relmq__worker_context *w)
+{
+	relmq_error err;
+	if (!keeps_up(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK)
+		return true;
+	relmq__db_close(&w->db);
+	relmq__worker_set_up(w, false);
+	return false;
+}
+
+/* False: there was nothing to do, or it cannot be done now. */
+static bool run_next(relmq__worker_context *w)
+{
+	drop_stale(w);
+	if (!relmq__worker_open_session(w) || relmq__outage_wait_ms(&w->trouble) > 0)
+		return false;
+	bool settles = relmq__external_unsettled(&w->external);
+	if (settles && (!relmq__worker_settle_external(w) || !w->self->is_caller))
+		return true;
+	if (settles) { /* the broker sends further messages while the next calls are claimed */
+		relmq__outcomes_tell(&w->outcomes);
+		drop_stale(w); /* the rest of a series whose message has just failed */
+	}
+	if (!run_upkeep(w))
+		return false;
+	bool picked = pick(w) > 0;
+	if (picked && layout_admits(w) && fetch_bodies(w))
+		relmq__worker_run(w);
+	for (unsigned i = 0; w->self->is_caller && i < w->env->queue_count; i++)
+		if (has_calls_for(w, i))
+			report_calls(w, i);
+	return picked || relmq__external_unsettled(&w->external);
+}
+
+/* --- the thread ---------------------------------------------------------------------------- */
+
+static bool init(relmq__worker_context *w, const relmq__worker_env *e)
+{
+	relmq__worker *self = e->self;
+	const relmq__consumer_settings *s = &e->settings->consumer;
+	relmq__outbox_derive_ids(s->written_ids == RELMQ__IDS_DERIVED);
+	memset(w, 0, sizeof(*w));
+	w->env = e;
+	w->self = self;
+	w->outage = (relmq__outage) RELMQ__OUTAGE_INIT("worker", "the database");
+	w->trouble = (relmq__outage) RELMQ__OUTAGE_INIT("worker", "work on messages");
+	w->outage.where = w->trouble.where = w->db.hosts.text;
+	w->outcomes = (relmq__outcomes){ .queues = e->queues,
+		.mailboxes = e->mailboxes,
+		.stats = e->stats,
+		.recorder = e->recorder,
+		.worker = self,
+		.queue = &w->queue };
+	w->transaction.db = w->outcomes.deferred.db = w->outcomes.recorder.db = &w->db;
+	w->transaction.steps.beside = &w->db;
+	w->transaction.batch_time_ms = s->batch_time_ms;
+	w->transaction.draining = &w->env->control->draining;
+	w->transaction.tally = relmq__reporter_tally(w->env->reporter);
+	w->transaction.handler_time = &w->env->stats->handler;
+	w->external = (relmq__external){ .settings = e->settings,
+		.worker = self,
+		.db = &w->db,
+		.draining = &e->control->draining,
+		.bodies = &e->mailboxes->bodies,
+		.tally = w->transaction.tally,
+		.handler_time = &e->stats->handler };
+	relmq__upkeep_init(&w->upkeep, w->env);
+	w->passed = 1; /* differs from the 0 of a delivery that was never set back */
+	w->batch_max = self->is_caller ? RELMQ__CLAIMS_MAX : (size_t) s->batch_max;
+	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
+	bool ok = relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
+	return relmq__external_init(&w->external, e->queues, e->queue_count) && ok && w->picked != NULL;
+}
+
+static void fini(relmq__worker_context *w)
+{
+	relmq__worker_set_up(w, false);
+	free(w->picked);
+	relmq__worker_queue_free(&w->queue);
+	relmq__external_free(&w->external);
+	relmq__upkeep_free(&w->upkeep);
+	relmq__deferred_free(&w->outcomes.deferred);
+	relmq__transaction_free(&w->transaction);
+	relmq__db_close(&w->db);
+	mysql_thread_end(); /* frees what the client library keeps for a thread */
+}
+
+static int64_t rest_ms(const relmq__worker_context *w)
+{
+	int64_t wait = IDLE_MS;
+	bool up = w->db.mysql != NULL;
+	int64_t outage = up ? relmq__outage_wait_ms(&w->trouble) : relmq__worker_open_wait_ms(w);
+	if (atomic_load(&w->env->control->fatal))
+		wait = IDLE_MS;
+	else if (!up || (w->queue.count > 0 && outage > 0))
+		wait = relmq__earlier(wait, outage);
+	else if (w->queue.count > 0)
+		wait = relmq__earlier(wait, relmq__worker_queue_due_ms(&w->queue) - relmq__now_ms());
+	if (up && outage == 0 && keeps_up(w))
+		wait = relmq__earlier(wait, relmq__upkeep_wait_ms(&w->upkeep));
+	return wait;
+}
+
+/* A caller's calls go on while it rests, also without a database. */
+static void rest(relmq__worker_context *w, bool ran)
+{
+	int64_t wait_ms = ran ? 0 : rest_ms(w);
+	if (relmq__external_busy(&w->external))
+		relmq__external_run(&w->external, wait_ms);
+	else if (wait_ms > 0)
+		relmq__queue_wait(w->self->in, (int) wait_ms);
+}
+
+void *relmq__worker_main(void *arg)
+{
+	relmq__worker_context w;
+	if (!init(&w, arg)) {
+		relmq_error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
+		relmq__control_fail(w.env->control, &err);
+		return NULL;
+	}
+	relmq__tally *tally = relmq__reporter_tally(w.env->reporter);
+	relmq__loop_begin("worker");
+	while (!atomic_load(&w.env->control->quit)) {
+		relmq__loop_turn();
+		take_new(&w);
+		relmq__tally_oldest(tally, w.self->index, TAILQ_FIRST(&w.queue.all));
+		atomic_store(&w.self->turn_ms, relmq__now_ms());
+		bool ran = run_next(&w);
+		atomic_store(&w.self->turn_ms, 0);
+		if (!w.self->is_caller)
+			relmq__tally_behind(tally, w.self->index, ran && w.queue.count > 0);
+		relmq__outcomes_tell(&w.outcomes);
+		rest(&w, ran);
+	}
+	take_new(&w);
+	while (!TAILQ_EMPTY(&w.queue.all))
+		relmq__outcomes_drop(&w.outcomes, TAILQ_FIRST(&w.queue.all));
+	relmq__outcomes_tell(&w.outcomes);
+	relmq__loop_end();
+	fini(&w);
+	return NULL;
+}
