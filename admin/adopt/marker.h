@@ -3,11 +3,14 @@
 #ifndef RELMQ_ADMIN_ADOPT_MARKER_H
 #define RELMQ_ADMIN_ADOPT_MARKER_H
 
+#include "outbox/status.h"
+
 /* A new message that waits for the old rows of its table. */
 #define RELMQ__STAGED_AT "FROM_UNIXTIME(2145960000)"
 /* The marker, one for each table: last_error is the table's name, and payload the command that finishes the work. */
 #define RELMQ__MARKER_AT "FROM_UNIXTIME(2145960001)"
-#define RELMQ__IS_MARKER "status = 4 AND next_retry_at = " RELMQ__MARKER_AT " AND routing_key = 'relmq.adopt'"
+#define RELMQ__IS_MARKER \
+	"status = " RELMQ__SQL_SCHEDULED " AND next_retry_at = " RELMQ__MARKER_AT " AND routing_key = 'relmq.adopt'"
 
 /* The record of a finished adoption is a row of message_check, under a name that no check can have. `error` is the
  * table's name, and `examples` is [database, table, the triggers' account, the dry run's command]. */

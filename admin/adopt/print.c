@@ -4,6 +4,7 @@
 
 #include "admin/adopt/adopt.h"
 #include "base/cell.h"
+#include "outbox/status.h"
 
 #define SAY(a, ...) relmq__adopt_say(relmq__adopt_text(a, __VA_ARGS__))
 
@@ -119,9 +120,9 @@ void relmq__adopt_print_sql(relmq__adoption *a)
 	    "SET NAMES utf8mb4, SESSION sql_mode = 'STRICT_ALL_TABLES', lock_wait_timeout = 1, autocommit = 0;\n"
 	    "USE %s;\nLOCK TABLES %s WRITE, %s AS NEW WRITE, %s WRITE;\n",
 	    a->schema, a->table, a->table, a->outbox);
-	(void) printf(
-	    "INSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS ", status, last_error)\nSELECT\n  %s,\n"
-	    "  IF(%s IS NULL, 0, 3),\n  %s\nFROM %s AS NEW WHERE %s ORDER BY %s;\n%s WHERE %s;\nCOMMIT;\n%s;\n",
+	(void) printf("INSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS ", status, last_error)\nSELECT\n  %s,\n"
+	              "  IF(%s IS NULL, " RELMQ__SQL_PENDING ", " RELMQ__SQL_ABANDONED
+	              "),\n  %s\nFROM %s AS NEW WHERE %s ORDER BY %s;\n%s WHERE %s;\nCOMMIT;\n%s;\n",
 	    a->outbox, a->values, a->fault, a->fault, a->table, a->unsent, a->order, relmq__adopt_settle(a, ""),
 	    a->unsent, relmq__trigger_create(a, RELMQ__SEND));
 	if (a->marks_new)

@@ -1,6 +1,5 @@
 /* admin/adopt/takeover.c - the steps of an adoption and of its undo. Each step can be told from the triggers and the
  * marker, so a repeat goes on where a killed command stopped. README.md has the reasons. */
-#include <mysqld_error.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 #include "db/list.h"
 #include "db/literal.h"
 #include "outbox/indexes.h"
+#include "outbox/status.h"
 
 enum {
 	BATCH_ROWS = 250,     /* in one transaction */
@@ -27,8 +27,9 @@ enum {
 static const char *rows_at(relmq__adoption *a, const char *time)
 {
 	const char *index = relmq__adopt_ok(a) ? relmq__index_to_force(&a->db, RELMQ__INDEX_DUE) : "";
-	return relmq__adopt_text(
-	    a, "message_outbox FORCE INDEX (%s) WHERE status = 4 AND next_retry_at = %s", index, time);
+	return relmq__adopt_text(a,
+	    "message_outbox FORCE INDEX (%s) WHERE status = " RELMQ__SQL_SCHEDULED " AND next_retry_at = %s", index,
+	    time);
 }
 
 static MYSQL_RES *ask_marker(relmq__adoption *a, const char *column)
@@ -97,7 +98,7 @@ static void set_marker(relmq__adoption *a, long long ids)
 {
 	const char *insert = relmq__adopt_text(a,
 	    "INSERT INTO message_outbox (msg_id, routing_key, payload, last_error, status, next_retry_at, retry_count, id)"
-	    " VALUES ('%s', 'relmq.adopt', %s, %s, 4, " RELMQ__MARKER_AT ", %lld,",
+	    " VALUES ('%s', 'relmq.adopt', %s, %s, " RELMQ__SQL_SCHEDULED ", " RELMQ__MARKER_AT ", %lld,",
 	    a->tag, relmq__adopt_literal(a, relmq__adopt_text(a, "%s --yes", this_command(a))),
 	    relmq__adopt_literal(a, a->name), ids);
 	(void) relmq__adopt_run(a, "START TRANSACTION");
@@ -146,7 +147,8 @@ static void release_staged(relmq__adoption *a)
 	size_t fault = strlen(a->tag) + 32 + 1;
 	change_staged(a, staged_rows(a), "UPDATE",
 	    relmq__adopt_text(a,
-	        " SET status = IF(LENGTH(last_error) < %zu, 0, 3), next_retry_at = NULL,"
+	        " SET status = IF(LENGTH(last_error) < %zu, " RELMQ__SQL_PENDING ", " RELMQ__SQL_ABANDONED
+	        "), next_retry_at = NULL,"
 	        " last_error = NULLIF(SUBSTRING(last_error, %zu), '')",
 	        fault, fault));
 }
@@ -187,7 +189,8 @@ static int64_t move_batch(relmq__adoption *a, const batch *b)
 	int64_t moved = relmq__adopt_run(a,
 	    "INSERT INTO message_outbox (id, " RELMQ__MESSAGE_COLUMNS
 	    ", status, last_error) SELECT %lld + FIELD(%s, %s),"
-	    " %s, IF(%s IS NULL, 0, 3), %s FROM %s AS NEW%s WHERE %s IN (%s) AND %s",
+	    " %s, IF(%s IS NULL, " RELMQ__SQL_PENDING ", " RELMQ__SQL_ABANDONED
+	    "), %s FROM %s AS NEW%s WHERE %s IN (%s) AND %s",
 	    b->marker - b->left - 1, id, b->ids.data, a->values, a->fault, a->fault, a->table, b->hint, id, b->ids.data,
 	    a->unsent);
 	RELMQ_FAIL_POINT("adopt.copied");
@@ -395,7 +398,8 @@ void relmq__adopt_undo(relmq__adoption *a)
 	(void) relmq__adopt_run(a, "%s", relmq__adopt_forget(a));
 	remove_marker(a);
 	long long last = relmq__adopt_number(relmq__adopt_ask(a, "SELECT MAX(id) FROM message_outbox"));
-	const char *rows = relmq__adopt_text(a, "message_outbox WHERE status IN (0, 2) AND id <= %lld", last);
+	const char *rows = relmq__adopt_text(
+	    a, "message_outbox WHERE status IN (" RELMQ__SQL_PENDING ", " RELMQ__SQL_FAILED ") AND id <= %lld", last);
 	long long left = wait_for_others(a, rows, "rows are in relmq's outbox; waiting while its relay sends them");
 	if (left > 0)
 		relmq__adopt_refuse(a,

@@ -1,10 +1,10 @@
 /* admin/adopt/triggers.c - the text of the three triggers, and the rights and the lock that a change of them needs.
  * Each body is one statement, so that no tool needs another delimiter. */
-#include <mysqld_error.h>
 #include <poll.h>
 
 #include "admin/adopt/adopt.h"
 #include "base/failpoint.h"
+#include "outbox/status.h"
 
 enum {
 	LOCK_ROUNDS = 10,
@@ -33,9 +33,10 @@ const char *relmq__trigger_create(relmq__adoption *a, relmq__trigger t)
 	if (t == RELMQ__MARK)
 		return relmq__adopt_text(a, "%s\nSET %s", head, a->mark);
 	const char *state = t == RELMQ__SEND
-	    ? relmq__adopt_text(a, "IF(%s IS NULL, 0, 3), NULL,\n  %s", a->fault, a->fault)
-	    : relmq__adopt_text(
-	          a, "4, " RELMQ__STAGED_AT ", CONCAT_WS('', '%s', %s, %s)", a->tag, relmq__staged_row(a), a->fault);
+	    ? relmq__adopt_text(a, "IF(%s IS NULL, " RELMQ__SQL_PENDING ", " RELMQ__SQL_ABANDONED "), NULL,\n  %s",
+	          a->fault, a->fault)
+	    : relmq__adopt_text(a, RELMQ__SQL_SCHEDULED ", " RELMQ__STAGED_AT ", CONCAT_WS('', '%s', %s, %s)", a->tag,
+	          relmq__staged_row(a), a->fault);
 	return relmq__adopt_text(a,
 	    "%s\nINSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS
 	    ", status, next_retry_at, last_error)\nVALUES (\n  %s,\n  %s)",

@@ -11,8 +11,6 @@
 
 #define MS_OF(time) "TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', " time ") DIV 1000"
 
-enum { NO_SUCH_TABLE = 1146 };
-
 typedef struct column {
 	const char *name;
 	enum { TEXT, BYTES, FLAG, TOLD, TIME } type;
@@ -57,10 +55,10 @@ static literal time_literal(int64_t ms)
 
 static relmq_code explain(relmq_code rc, relmq_error *err)
 {
-	if (rc != RELMQ_EDB || err->native != NO_SUCH_TABLE)
+	if (rc != RELMQ_EDB || err->native != ER_NO_SUCH_TABLE)
 		return rc;
 	return relmq__fail_from(
-	    err, rc, 0, err->origin, NO_SUCH_TABLE, "the database has no tables for tickets; run: relmq migrate");
+	    err, rc, 0, err->origin, ER_NO_SUCH_TABLE, "the database has no tables for tickets; run: relmq migrate");
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */

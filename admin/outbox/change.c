@@ -25,7 +25,7 @@
 #include "db/literal.h"
 #include "outbox/status.h"
 
-enum { DEADLOCK = 1213, TRIES = 5 };
+enum { TRIES = 5 };
 
 #define SENT_ALREADY                     \
 	{                                \
@@ -37,7 +37,9 @@ static const struct verb {
 	const char *set;
 	relmq__outbox_effect on[RELMQ__OUTBOX_STATES];
 } verbs[] = {
-	[RELMQ__ACT_RETRY] = { "o.next_retry_at = IF(o.status = 2, NOW(6), NULL), o.status = IF(o.status = 2, 2, 0),"
+	[RELMQ__ACT_RETRY] = { "o.next_retry_at = IF(o.status = " RELMQ__SQL_FAILED
+	                       ", NOW(6), NULL), o.status = IF(o.status = " RELMQ__SQL_FAILED ", " RELMQ__SQL_FAILED
+	                       ", " RELMQ__SQL_PENDING "),"
 	                       " o.retry_count = 0",
 	    {
 	        [RELMQ__PENDING] = { false, "is pending: it is sent without a retry, when its turn comes" },
@@ -46,8 +48,9 @@ static const struct verb {
 	        [RELMQ__ABANDONED] = { true, "abandoned -> pending" },
 	        [RELMQ__SCHEDULED] = { false, "is scheduled: it is sent when its time has come" },
 	    } },
-	[RELMQ__ACT_REDIRECT] = { "o.next_retry_at = IF(o.status = 4, o.next_retry_at, NULL),"
-	                          " o.status = IF(o.status = 4, 4, 0), o.retry_count = 0, o.updated_at = NOW(6)",
+	[RELMQ__ACT_REDIRECT] = { "o.next_retry_at = IF(o.status = " RELMQ__SQL_SCHEDULED ", o.next_retry_at, NULL),"
+	                          " o.status = IF(o.status = " RELMQ__SQL_SCHEDULED ", " RELMQ__SQL_SCHEDULED
+	                          ", " RELMQ__SQL_PENDING "), o.retry_count = 0, o.updated_at = NOW(6)",
 	    {
 	        [RELMQ__PENDING] = { true, "stays pending" },
 	        [RELMQ__SENT] = SENT_ALREADY,
@@ -55,7 +58,7 @@ static const struct verb {
 	        [RELMQ__ABANDONED] = { true, "abandoned -> pending" },
 	        [RELMQ__SCHEDULED] = { true, "stays scheduled" },
 	    } },
-	[RELMQ__ACT_SKIP] = { "o.status = 3, o.next_retry_at = NULL, o.last_error ="
+	[RELMQ__ACT_SKIP] = { "o.status = " RELMQ__SQL_ABANDONED ", o.next_retry_at = NULL, o.last_error ="
 	                      " LEFT(CONCAT('skipped by a person; ', COALESCE(o.last_error, '')), 1024)",
 	    {
 	        [RELMQ__PENDING] = { false, "is pending, not failed: only failed rows are skipped" },
@@ -140,8 +143,8 @@ relmq_code relmq__outbox_change(relmq__record *r, const uint64_t *ids, size_t co
 	}
 	do
 		code = relmq__db_run(r->db, &sql, &changed, err);
-	while (
-	    relmq__db_again(r->db, code, &tries, TRIES) && err->native == DEADLOCK); /* a lock wait is told at once */
+	while (relmq__db_again(r->db, code, &tries, TRIES) &&
+	    err->native == ER_LOCK_DEADLOCK); /* a lock wait is told at once */
 	relmq__buf_free(&sql);
 	r->done += code == RELMQ_OK ? changed : 0;
 	relmq__record_tend(r);

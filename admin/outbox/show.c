@@ -7,6 +7,7 @@
 #include "base/cell.h"
 #include "base/utf8.h"
 #include "outbox/columns.h"
+#include "outbox/status.h"
 #include "program/program.h"
 #include "program/table.h"
 #include "json/write.h"
@@ -14,9 +15,9 @@
 enum { PREVIEW_BYTES = 1024, SHOW_ROWS = 100 };
 
 /* The FAILED row of the same key for which a PENDING row waits. */
-#define HELD_BY                                                                       \
-	"(SELECT MIN(h.id) FROM message_outbox h WHERE o.status = 0 AND h.status = 2" \
-	" AND h.shard = o.shard AND h.key_hash = o.key_hash)"
+#define HELD_BY                                                                        \
+	"(SELECT MIN(h.id) FROM message_outbox h WHERE o.status = " RELMQ__SQL_PENDING \
+	" AND h.status = " RELMQ__SQL_FAILED " AND h.shard = o.shard AND h.key_hash = o.key_hash)"
 
 /* The fields are the table's columns, with held_by after the attempts. The payload's column gives its length, and
  * one more field its first bytes. */

@@ -5,10 +5,12 @@
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "db/literal.h"
+#include "outbox/status.h"
+#include "records/inbox.h"
 
 enum { BUDGET_MS = 500, SAGAS_MS = 250 /* of that budget */ };
 
-#define OUTBOX_ROWS(status) "SELECT COUNT(*) FROM message_outbox WHERE status = " #status
+#define OUTBOX_ROWS "SELECT COUNT(*) FROM message_outbox WHERE status = "
 
 relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err)
 {
@@ -67,18 +69,21 @@ void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s)
 		const char *sql;
 		int64_t *out;
 	} all[] = {
-		{ OUTBOX_ROWS(2), &counts->outbox[2] },
-		{ OUTBOX_ROWS(3), &counts->outbox[3] },
-		{ "SELECT COUNT(DISTINCT business_key) FROM message_outbox WHERE status = 2 AND OCTET_LENGTH(business_key) > 0",
+		{ OUTBOX_ROWS RELMQ__SQL_FAILED, &counts->outbox[RELMQ__FAILED] },
+		{ OUTBOX_ROWS RELMQ__SQL_ABANDONED, &counts->outbox[RELMQ__ABANDONED] },
+		{ "SELECT COUNT(DISTINCT business_key) FROM message_outbox WHERE status = " RELMQ__SQL_FAILED
+		  " AND OCTET_LENGTH(business_key) > 0",
 		    &counts->held_keys },
 		{ "SELECT SUM(replay_at IS NULL), COUNT(replay_at) FROM message_parked WHERE replayed_at IS NULL",
 		    counts->parked },
 		{ "SELECT COUNT(*) FROM message_deferred", &counts->deferred },
 		{ "SELECT COUNT(DISTINCT consumer, business_key) FROM message_deferred", &counts->deferred_keys },
-		{ OUTBOX_ROWS(4), &counts->outbox[4] },
-		{ OUTBOX_ROWS(0), &counts->outbox[0] },
-		{ OUTBOX_ROWS(1), &counts->outbox[1] },
-		{ "SELECT SUM(state = 1), SUM(state = 2) FROM message_inbox", counts->inbox },
+		{ OUTBOX_ROWS RELMQ__SQL_SCHEDULED, &counts->outbox[RELMQ__SCHEDULED] },
+		{ OUTBOX_ROWS RELMQ__SQL_PENDING, &counts->outbox[RELMQ__PENDING] },
+		{ OUTBOX_ROWS RELMQ__SQL_SENT, &counts->outbox[RELMQ__SENT] },
+		{ "SELECT SUM(state = " RELMQ__SQL_INBOX_DONE "), SUM(state = " RELMQ__SQL_INBOX_PROCESSING
+		  ") FROM message_inbox",
+		    counts->inbox },
 	};
 	int64_t deadline_ms = relmq__now_ms() + BUDGET_MS;
 	int64_t sagas_deadline_ms = relmq__now_ms() + SAGAS_MS;

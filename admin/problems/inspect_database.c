@@ -1,6 +1,5 @@
 /* admin/problems/inspect_database.c - reads the tables. Uses the database's clock, and short index ranges wherever a
  * table may be large. A part that cannot be read leaves the other parts known. */
-#include <mysqld_error.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +9,8 @@
 #include "db/literal.h"
 #include "outbox/backlog.h"
 #include "outbox/indexes.h"
+#include "records/failure_table.h"
+#include "records/inbox.h"
 
 enum {
 	LOCK_WAIT_S = 5,
@@ -120,9 +121,10 @@ static relmq__seen_messages *select_late(relmq__buf *sql, relmq__seen_queue *q, 
 	                      " (SELECT * FROM message_failure FORCE INDEX (state) WHERE queue = ");
 	relmq__sql_bytes(sql, q->name, strlen(q->name));
 	relmq__buf_addf(sql,
-	    " AND state = 1 AND state_at < NOW(6) - INTERVAL %lld MICROSECOND ORDER BY state_at DESC LIMIT %d) f"
+	    " AND state = " RELMQ__SQL_FAILURE_RETRYING
+	    " AND state_at < NOW(6) - INTERVAL %lld MICROSECOND ORDER BY state_at DESC LIMIT %d) f"
 	    " LEFT JOIN message_inbox i ON i.consumer = f.consumer AND i.msg_id = f.msg_id"
-	    " AND (i.state = 1 OR i.lease_until > NOW(6))"
+	    " AND (i.state = " RELMQ__SQL_INBOX_DONE " OR i.lease_until > NOW(6))"
 	    " LEFT JOIN message_deferred d ON d.consumer = f.consumer AND d.msg_id = f.msg_id"
 	    " LEFT JOIN message_parked p FORCE INDEX (msg_id) ON p.msg_id = f.msg_id AND p.queue = f.queue"
 	    " AND p.parked_at >= f.failed_at WHERE i.msg_id IS NULL AND d.msg_id IS NULL AND p.id IS NULL",
@@ -191,7 +193,7 @@ static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq_error *ba
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	bool misfit = basics->native == ER_NO_SUCH_TABLE || basics->native == ER_BAD_FIELD_ERROR ||
-	    basics->native == RELMQ__ERROR_NO_SUCH_INDEX;
+	    basics->native == RELMQ__ER_NO_SUCH_INDEX;
 	s->schema = s->tables;
 	if (!s->tables.known && !s->wrong_schema && !misfit)
 		return;

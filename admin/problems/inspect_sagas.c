@@ -1,6 +1,5 @@
 /* admin/problems/inspect_sagas.c - finds the stuck and the overdue sagas of each kind. The table names kinds too, so a
  * saga stays watched when its kind is not in the configuration. */
-#include <mysqld_error.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "records/transitions.h"
 
 enum { TABLE_MS = 2000 /* after this time no further kind is read */, EXAMPLES = 3 };
 
@@ -27,7 +27,8 @@ static relmq_code count_sample(
 static relmq_code read_kind(relmq__db *db, relmq__seen_kind *kind, relmq_error *err)
 {
 	relmq_code code = count_sample(db,
-	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_saga FORCE INDEX (state) WHERE state = 3 AND name = ",
+	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_saga FORCE INDEX (state) WHERE state = " RELMQ__SQL_SAGA_STUCK
+	    " AND name = ",
 	    kind->name, " LIMIT", &kind->stuck, err);
 	if (code == RELMQ_OK)
 		code = count_sample(db, "SELECT SUM(name = ", kind->name,

@@ -3,6 +3,7 @@
 #include "admin/problems/parts.h"
 #include "db/literal.h"
 #include "outbox/indexes.h"
+#include "outbox/status.h"
 
 static void add_equals(relmq__buf *sql, const char *column, const json_t *breaker)
 {
@@ -52,11 +53,12 @@ static void add_candidates(relmq__buf *sql, const char *due_index, bool ordered)
 	for (int shard = 0; shard < RELMQ__SHARDS; shard++)
 		relmq__buf_addf(sql,
 		    "(SELECT MIN(id) AS id FROM (SELECT id, key_hash FROM message_outbox FORCE INDEX (ready)"
-		    " WHERE status = 0 AND shard = %d ORDER BY id LIMIT %d) AS sample GROUP BY %s) UNION ALL ",
+		    " WHERE status = " RELMQ__SQL_PENDING
+		    " AND shard = %d ORDER BY id LIMIT %d) AS sample GROUP BY %s) UNION ALL ",
 		    shard, RELMQ__ROWS_SAMPLED, ordered ? "key_hash" : "sample.id");
 	relmq__buf_addf(sql,
 	    "(SELECT id FROM message_outbox FORCE INDEX (%s)"
-	    " WHERE status = 4 AND next_retry_at <= NOW(6) ORDER BY next_retry_at LIMIT %d)",
+	    " WHERE status = " RELMQ__SQL_SCHEDULED " AND next_retry_at <= NOW(6) ORDER BY next_retry_at LIMIT %d)",
 	    due_index, RELMQ__ROWS_SAMPLED);
 }
 
@@ -66,13 +68,15 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s)
 	relmq_error err = RELMQ_ERROR_INIT;
 	int64_t age_us = -1;
 	bool ordered = s->settings->publisher.ordering != RELMQ__ORDER_NONE;
-	relmq__buf_adds(
-	    &sql, "SELECT TIMESTAMPDIFF(MICROSECOND, IF(status = 4, next_retry_at, created_at), NOW(6)) AS age FROM (");
+	relmq__buf_adds(&sql,
+	    "SELECT TIMESTAMPDIFF(MICROSECOND, IF(status = " RELMQ__SQL_SCHEDULED
+	    ", next_retry_at, created_at), NOW(6)) AS age FROM (");
 	add_candidates(&sql, relmq__index_to_force(db, RELMQ__INDEX_DUE), ordered);
 	relmq__buf_adds(&sql, ") AS candidate STRAIGHT_JOIN message_outbox o WHERE o.id = candidate.id");
 	if (ordered)
 		relmq__buf_adds(&sql,
-		    " AND key_hash NOT IN (SELECT key_hash FROM message_outbox FORCE INDEX (ready) WHERE status = 2)");
+		    " AND key_hash NOT IN (SELECT key_hash FROM message_outbox FORCE INDEX (ready)"
+		    " WHERE status = " RELMQ__SQL_FAILED ")");
 	bool known = leave_out_paused(&sql, &s->relays);
 	int64_t unnamed = leave_out_locked(&sql, &s->relays); /* at worst, these are the oldest */
 	relmq__buf_addf(&sql, " ORDER BY age DESC LIMIT %lld, 1", (long long) unnamed);

@@ -17,8 +17,6 @@ enum {
 	FIRST_READ_MS = 20,
 	NEXT_READ_MS = 110, /* InnoDB refreshes its tables only after 100 ms without a read */
 	READS = 3,
-	ERROR_TABLE_DENIED = 1142,
-	ERROR_RIGHT_MISSING = 1227
 };
 
 enum { COL_CONNECTION, COL_ACCOUNT, COL_AGE };
@@ -143,7 +141,7 @@ void relmq__lock_holder_find(relmq__db *db, uint64_t row_id, relmq__lock_holder 
 	relmq__db_close(&waiter);
 	if (code == RELMQ_OK)
 		return;
-	if (err.native == ERROR_RIGHT_MISSING || err.native == ERROR_TABLE_DENIED)
+	if (err.native == ER_SPECIFIC_ACCESS_DENIED_ERROR || err.native == ER_TABLEACCESS_DENIED_ERROR)
 		(void) snprintf(out->text, sizeof(out->text), "naming the lock's holder needs the right PROCESS%s",
 		    db->is_mariadb ? "" : " and SELECT on performance_schema.data_lock_waits");
 	else

@@ -18,9 +18,6 @@
 enum {
 	LOCK_WAIT_S = 60,
 	MARGIN_MS = 2000, /* the check's own time-out comes first, because its message names the key */
-	NEEDS_PRIVILEGE = 1227,
-	FORBIDDEN_BY_OPTION = 1290,
-	UNKNOWN_TIME_ZONE = 1298
 };
 
 /* --- the warnings that tell of a cut list or value ------------------------------------------- */
@@ -33,19 +30,19 @@ static relmq_code keep_warnings(relmq__db *db, relmq_error *err)
 	relmq_code rc = relmq__db_execf(db, NULL, err, "SET sql_notes = 0");
 	if (rc == RELMQ_OK)
 		rc = relmq__db_execf(db, NULL, err, "SET max_error_count = %d", MOST_WARNINGS);
-	return rc == RELMQ_EDB && err->native == NEEDS_PRIVILEGE ? RELMQ_OK : rc;
+	return rc == RELMQ_EDB && err->native == ER_SPECIFIC_ACCESS_DENIED_ERROR ? RELMQ_OK : rc;
 }
 
 static bool tells_of_cut(long number)
 {
 	static const long cuts[] = {
-		1256, /* UNCOMPRESS() gave NULL for a large value */
-		1260, /* GROUP_CONCAT(), JSON_ARRAYAGG() */
-		1264, /* a number was clipped to the range of its type */
-		1265, /* a column of JSON_TABLE() was too narrow */
-		1301, /* a function gave NULL for a value above max_allowed_packet */
-		1317, /* interrupted */
-		1931, /* max_recursive_iterations, LIMIT ROWS EXAMINED */
+		ER_TOO_BIG_FOR_UNCOMPRESS,         /* UNCOMPRESS() gave NULL for a large value */
+		ER_CUT_VALUE_GROUP_CONCAT,         /* GROUP_CONCAT(), JSON_ARRAYAGG() */
+		ER_WARN_DATA_OUT_OF_RANGE,         /* a number was clipped to the range of its type */
+		WARN_DATA_TRUNCATED,               /* a column of JSON_TABLE() was too narrow */
+		ER_WARN_ALLOWED_PACKET_OVERFLOWED, /* a function gave NULL for a value above max_allowed_packet */
+		ER_QUERY_INTERRUPTED,
+		RELMQ__ER_MARIADB_RESULT_INCOMPLETE, /* max_recursive_iterations, LIMIT ROWS EXAMINED */
 	};
 	for (size_t i = 0; i < sizeof(cuts) / sizeof(cuts[0]); i++)
 		if (cuts[i] == number)
@@ -134,7 +131,8 @@ relmq_code relmq__select_set_zone(relmq__select *q, const char *zone, relmq_erro
 static relmq_code stop_clock(relmq__select *q, int64_t at_s, relmq_error *err)
 {
 	relmq_code rc = relmq__db_execf(&q->db, NULL, err, "SET timestamp = %" PRId64, at_s);
-	if (rc != RELMQ_EDB || (err->native != NEEDS_PRIVILEGE && err->native != FORBIDDEN_BY_OPTION))
+	if (rc != RELMQ_EDB ||
+	    (err->native != ER_SPECIFIC_ACCESS_DENIED_ERROR && err->native != ER_OPTION_PREVENTS_STATEMENT))
 		return rc;
 	relmq__clock_stop(&q->stopped, q->sql, at_s);
 	if (q->stopped.failed)
@@ -160,7 +158,7 @@ static relmq_code set_session(relmq__select *q, const relmq__check_result *run, 
 		rc = relmq__db_execf(&q->db, NULL, err, "SET SESSION TRANSACTION READ ONLY");
 	if (rc == RELMQ_OK)
 		rc = relmq__select_set_zone(q, run->check->time_zone, err);
-	q->lacks_zone = rc == RELMQ_EDB && err->native == UNKNOWN_TIME_ZONE;
+	q->lacks_zone = rc == RELMQ_EDB && err->native == ER_UNKNOWN_TIME_ZONE;
 	return q->lacks_zone ? RELMQ_OK : rc;
 }
 

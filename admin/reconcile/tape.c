@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/temp_file.h"
 
 static relmq_code fail(const relmq__tape *t, const char *verb, int why, relmq_error *err)
 {
@@ -19,22 +19,9 @@ static relmq_code fail(const relmq__tape *t, const char *verb, int why, relmq_er
 	    t->directory, strerror(why));
 }
 
-/* For file systems without O_TMPFILE. */
-static int open_and_unlink(const char *directory)
-{
-	char path[PATH_MAX + 16];
-	(void) snprintf(path, sizeof(path), "%s/relmq-XXXXXX", directory);
-	int fd = mkostemp(path, O_CLOEXEC);
-	if (fd >= 0)
-		(void) unlink(path);
-	return fd;
-}
-
 relmq_code relmq__tape_open(relmq__tape *t, const char *directory, relmq_error *err)
 {
-	*t = (relmq__tape){ .fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600), .directory = directory };
-	if (t->fd < 0 && errno == EOPNOTSUPP)
-		t->fd = open_and_unlink(directory);
+	*t = (relmq__tape){ .fd = relmq__temp_open(directory), .directory = directory };
 	if (t->fd < 0)
 		return fail(t, "create", errno, err);
 	t->buffer = malloc(RELMQ__TAPE_BUFFER);

@@ -8,9 +8,11 @@
 #include "base/error.h"
 #include "base/utf8.h"
 #include "db/literal.h"
+#include "records/failure_table.h"
+#include "records/inbox.h"
 #include "records/reason.h"
 
-enum { COL_REASON, COL_ID, NO_SUCH_TABLE = 1146 };
+enum { COL_REASON, COL_ID };
 
 typedef struct tally {
 	char folded[RELMQ__FOLDED_MAX + 1];
@@ -70,12 +72,12 @@ static relmq_code read_queue(relmq__db *db, const relmq__seen_queue *queue, relm
 	MYSQL_RES *rows = NULL;
 	relmq__buf_adds(&sql,
 	    "SELECT f.reason, f.msg_id FROM (SELECT consumer, msg_id, reason, state_at"
-	    " FROM message_failure FORCE INDEX (state) WHERE state = 2 AND queue = ");
+	    " FROM message_failure FORCE INDEX (state) WHERE state = " RELMQ__SQL_FAILURE_PARKED " AND queue = ");
 	relmq__sql_bytes(&sql, queue->name, strlen(queue->name));
 	relmq__buf_addf(&sql,
 	    " ORDER BY state_at DESC LIMIT %d) f"
-	    " LEFT JOIN message_inbox i ON i.consumer = f.consumer AND i.msg_id = f.msg_id AND i.state = 1"
-	    " WHERE i.msg_id IS NULL ORDER BY f.state_at DESC LIMIT %lld",
+	    " LEFT JOIN message_inbox i ON i.consumer = f.consumer AND i.msg_id = f.msg_id"
+	    " AND i.state = " RELMQ__SQL_INBOX_DONE " WHERE i.msg_id IS NULL ORDER BY f.state_at DESC LIMIT %lld",
 	    RELMQ__ROWS_SAMPLED, (long long) relmq__reasons_parked(queue));
 	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
 	if (code == RELMQ_OK) {
@@ -98,8 +100,8 @@ relmq__reasons *relmq__reasons_new(relmq__db *db, const relmq__snapshot *snapsho
 		part->known = code == RELMQ_OK;
 		if (!part->known)
 			(void) snprintf(part->why, sizeof(part->why), "%.*s", (int) sizeof(part->why) - 1,
-			    err.native == NO_SUCH_TABLE ? "the table message_failure is missing; run relmq migrate"
-			                                : err.text);
+			    err.native == ER_NO_SUCH_TABLE ? "the table message_failure is missing; run relmq migrate"
+			                                   : err.text);
 	}
 	return all;
 }

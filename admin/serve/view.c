@@ -2,8 +2,7 @@
 #include "admin/serve/view.h"
 
 #include "base/histogram.h"
-
-enum { PENDING = 0, FAILED = 2 }; /* values of message_outbox.status */
+#include "outbox/status.h"
 
 int64_t relmq__figures_add(int64_t a, int64_t b)
 {
@@ -13,8 +12,8 @@ int64_t relmq__figures_add(int64_t a, int64_t b)
 
 relmq__minute relmq__figures_of_outbox(const relmq__snapshot *s)
 {
-	relmq__minute m = { s->counts.outbox[PENDING], s->counts.outbox[FAILED], s->relays.part.known ? 0 : -1, -1,
-		-1 };
+	relmq__minute m = { s->counts.outbox[RELMQ__PENDING], s->counts.outbox[RELMQ__FAILED],
+		s->relays.part.known ? 0 : -1, -1, -1 };
 	for (size_t i = 0; i < s->relays.count; i++)
 		m.done =
 		    relmq__figures_add(m.done, relmq__seen_relay_number(&s->relays.items[i], "stats", "confirmed"));

@@ -4,7 +4,6 @@
  * the end of a line ends each statement. What a migration decides while it runs is decided here, while printing. */
 #include "admin/setup/tables.h"
 
-#include <mysqld_error.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -18,5 +18,6 @@ list(APPEND relmq_library_sources
     common/base/outage.c
     common/base/queue.c
     common/base/repeats.c
+    common/base/temp_file.c
     common/base/utf8.c
     common/base/uuid.c)

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 
-enum { EVENT_MAX = 16 << 20, HEARTBEAT_MS = 1000, ERROR_SYNTAX = 1064, ERROR_NEEDS_RIGHT = 1227, ERROR_NO_LOG = 1381 };
+enum { EVENT_MAX = 16 << 20, HEARTBEAT_MS = 1000 };
 
 /* A packet begins with a byte that is 0 before an event. Any other packet ends the stream. */
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
@@ -47,7 +47,7 @@ static relmq_code ask_for_end(relmq__db *db, MYSQL_RES **res, relmq_error *err)
 {
 	static const char older[] = "SHOW MASTER STATUS", newer[] = "SHOW BINARY LOG STATUS";
 	relmq_code code = relmq__db_query(db, older, sizeof(older) - 1, res, err);
-	if (code != RELMQ_OK && err->native == ERROR_SYNTAX)
+	if (code != RELMQ_OK && err->native == ER_PARSE_ERROR)
 		code = relmq__db_query(db, newer, sizeof(newer) - 1, res, err);
 	return code;
 }
@@ -68,7 +68,7 @@ static relmq_code read_from(
 {
 	MYSQL_ROW end = mysql_num_fields(res) >= 2 ? mysql_fetch_row(res) : NULL;
 	if (end == NULL || end[0] == NULL || end[1] == NULL)
-		return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ERROR_NO_LOG,
+		return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ER_NO_BINARY_LOGGING,
 		    "the binary log of %.80s is off: start the server with log_bin", db->hosts.text);
 	db->mysql->net.max_packet_size = EVENT_MAX;
 	if (read_events(db->mysql, end, reader_id, fn, arg))
@@ -85,9 +85,9 @@ relmq_code relmq__binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_
 	if (code == RELMQ_OK)
 		code = read_from(db, res, reader_id, fn, arg, err);
 	mysql_free_result(res);
-	if (code == RELMQ_OK || err->native != ERROR_NEEDS_RIGHT)
+	if (code == RELMQ_OK || err->native != ER_SPECIFIC_ACCESS_DENIED_ERROR)
 		return code;
-	return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ERROR_NEEDS_RIGHT,
+	return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ER_SPECIFIC_ACCESS_DENIED_ERROR,
 	    "%.40s may not read the binary log of %.80s: GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* to it",
 	    db->settings->user, db->hosts.text);
 }

@@ -78,21 +78,20 @@ relmq__db_class relmq__db_classify(unsigned error_number)
 
 bool relmq__db_took_too_long(const relmq_error *err)
 {
-	enum { MYSQL = 3024, MARIADB = 1969 };
-	return err->native == MYSQL || err->native == MARIADB;
+	return err->native == RELMQ__ER_MYSQL_QUERY_TIMEOUT || err->native == RELMQ__ER_MARIADB_STATEMENT_TIMEOUT;
 }
 
 bool relmq__db_met_lock(const relmq_error *err)
 {
-	enum { WAIT_TIMEOUT = 1205, NOWAIT = 3572 };
-	return err->code == RELMQ_EDB && (err->native == WAIT_TIMEOUT || err->native == NOWAIT);
+	return err->code == RELMQ_EDB &&
+	    (err->native == ER_LOCK_WAIT_TIMEOUT || err->native == RELMQ__ER_MYSQL_LOCK_NOWAIT);
 }
 
 bool relmq__db_too_many_sessions(const relmq_error *err)
 {
-	enum { OF_SERVER = 1040, OF_ANY_USER = 1203, OF_THIS_USER = 1226 };
 	return err->code == RELMQ_EDB &&
-	    (err->native == OF_SERVER || err->native == OF_ANY_USER || err->native == OF_THIS_USER);
+	    (err->native == ER_CON_COUNT_ERROR || err->native == ER_TOO_MANY_USER_CONNECTIONS ||
+	        err->native == ER_USER_LIMIT_REACHED);
 }
 
 bool relmq__db_is_outage(relmq__db_class c)

@@ -3,9 +3,24 @@
 #ifndef RELMQ_DB_CLASSIFY_H
 #define RELMQ_DB_CLASSIFY_H
 
+#include <errmsg.h>
+#include <mysqld_error.h>
 #include <stdbool.h>
 
 #include <relmq/error.h>
+
+/* Code names an error as the client library does: ER_* and CR_*. The following are missing in one of the libraries. */
+enum {
+	RELMQ__ER_NO_SUCH_INDEX = 1176,
+	RELMQ__ER_MARIADB_DATA_OVERFLOW = 1916,
+	RELMQ__ER_MARIADB_BAD_DATA = 1918,
+	RELMQ__ER_MARIADB_RESULT_INCOMPLETE = 1931,
+	RELMQ__ER_MARIADB_STATEMENT_TIMEOUT = 1969,
+	RELMQ__ER_MYSQL_QUERY_TIMEOUT = 3024,
+	RELMQ__ER_MYSQL_ROLLBACK_DURING_COMMIT = 3101,
+	RELMQ__ER_MYSQL_LOCK_NOWAIT = 3572,
+	RELMQ__ER_MYSQL_CLIENT_IDLE = 4031
+};
 
 /* What to do next, decided by the server's or client's error number, never by text. */
 typedef enum relmq__db_class {

@@ -29,7 +29,8 @@ relmq_code relmq__guest_fail(
 relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *err)
 {
 	unsigned last = mysql_errno(mysql);
-	if (last == 1213 || last == 1020 || last == 1614 || last == 1180 || last == 3101)
+	if (last == ER_LOCK_DEADLOCK || last == ER_CHECKREAD || last == ER_XA_RBDEADLOCK ||
+	    last == ER_ERROR_DURING_COMMIT || last == RELMQ__ER_MYSQL_ROLLBACK_DURING_COMMIT)
 		return relmq__guest_fail(
 		    subject, last, mysql_sqlstate(mysql), "an earlier error has ended the transaction: roll back", err);
 	if (last != 0 && mysql_ping(mysql) != 0)

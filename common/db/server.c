@@ -5,8 +5,6 @@
 
 #include "base/error.h"
 
-enum { ERROR_SYNTAX = 1064 };
-
 static relmq_code fail_too_old(relmq__db *db, relmq_error *err)
 {
 	static const char sql[] = "SELECT VERSION()";
@@ -34,7 +32,7 @@ relmq_code relmq__server_check(relmq__db *db, relmq_error *err)
 	int64_t by_statement = 0;
 	relmq_error failure = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__db_number(db, sql, 0, &by_statement, &failure);
-	if (code == RELMQ_EDB && failure.native == ERROR_SYNTAX)
+	if (code == RELMQ_EDB && failure.native == ER_PARSE_ERROR)
 		return fail_too_old(db, err);
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
 		return RELMQ_OK; /* a server without binlog_format; any other cause shows at the next statement */

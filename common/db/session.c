@@ -13,8 +13,6 @@
 #include "db/tls.h"
 #include "settings/login.h"
 
-enum { ACCESS_DENIED = 1045, ACCESS_DENIED_NO_PASSWORD = 1698, READ_ONLY_MODE = 1836 };
-
 /* --- errors ------------------------------------------------------------------------ */
 
 /* Server texts quote the statement, line ends included. */
@@ -29,7 +27,7 @@ static relmq_code fail_as(
     relmq__db *db, unsigned number, const char *state, const char *doing, const char *text, relmq_error *err)
 {
 	db->class = relmq__db_classify(number);
-	if (number == 4031 && db->is_mariadb)
+	if (number == RELMQ__ER_MYSQL_CLIENT_IDLE && db->is_mariadb)
 		db->class = RELMQ__DB_PERMANENT; /* on MariaDB: a trigger does not exist */
 	if (db->class == RELMQ__DB_FAIL_OVER)
 		relmq__hosts_leave(&db->hosts);
@@ -46,10 +44,10 @@ static relmq_code fail_as(
 static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
 {
 	if (db->mysql == NULL)
-		return fail_as(db, 2006, "HY000", doing, "not connected", err);
+		return fail_as(db, CR_SERVER_GONE_ERROR, "HY000", doing, "not connected", err);
 	unsigned number = mysql_errno(db->mysql);
 	if (number == 0) /* at worst, the result could not be allocated */
-		return fail_as(db, 2008, "HY000", doing, "no result", err);
+		return fail_as(db, CR_OUT_OF_MEMORY, "HY000", doing, "no result", err);
 	return fail_as(db, number, mysql_sqlstate(db->mysql), doing, mysql_error(db->mysql), err);
 }
 
@@ -66,7 +64,7 @@ relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err)
 
 relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_error *err)
 {
-	return fail_as(db, READ_ONLY_MODE, "HY000", doing, "the server is read-only", err);
+	return fail_as(db, ER_READ_ONLY_MODE, "HY000", doing, "the server is read-only", err);
 }
 
 /* --- open and close ---------------------------------------------------------------- */
@@ -185,7 +183,7 @@ static void pick_server(relmq__db *db, const relmq__mysql_settings *s)
 static bool is_refused(MYSQL *mysql)
 {
 	return mysql != NULL &&
-	    (mysql_errno(mysql) == ACCESS_DENIED || mysql_errno(mysql) == ACCESS_DENIED_NO_PASSWORD);
+	    (mysql_errno(mysql) == ER_ACCESS_DENIED_ERROR || mysql_errno(mysql) == ER_ACCESS_DENIED_NO_PASSWORD_ERROR);
 }
 
 /* Describes the attempt for error texts. */
@@ -217,11 +215,11 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, relmq_error *
 	    by_socket ? 0 : (unsigned) db->hosts.port, &bounded);
 	(void) describe(db, is_refused(db->mysql) ? login->remark : "", doing, sizeof(doing));
 	if (bounded)
-		return fail_as(db, 2013, "HY000", doing, "no TLS handshake within connect_timeout", err);
+		return fail_as(db, CR_SERVER_LOST, "HY000", doing, "no TLS handshake within connect_timeout", err);
 	if (!connected)
 		return fail_last(db, doing, err);
 	if (!relmq__db_tls_kept(db->mysql, &s->tls))
-		return fail_as(db, 2026, "HY000", doing, "the server does not offer TLS", err);
+		return fail_as(db, CR_SSL_CONNECTION_ERROR, "HY000", doing, "the server does not offer TLS", err);
 	db->is_mariadb = strstr(mysql_get_server_info(db->mysql), "MariaDB") != NULL;
 	return RELMQ_OK;
 }

@@ -177,17 +177,15 @@ static relmq_code try_two(relmq__db *db, relmq_error *err)
 
 static relmq_code switch_on(relmq__db *db, relmq_error *err)
 {
-	enum {
-		UNKNOWN_COMMAND = 1047
-	}; /* a proxy's refusal; from Galera it is an outage, which the next statement meets */
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq__hosts hosts = db->hosts;
 	relmq_code code = set_option(db, MYSQL_OPTION_MULTI_STATEMENTS_ON, &why);
 	db->together.on = code == RELMQ_OK;
 	if (code == RELMQ_OK && db->together.max_packet == 0)
 		code = try_two(db, &why);
+	/* An unknown command is a proxy's refusal. From Galera it is an outage, which the next statement meets. */
 	if (code != RELMQ_OK &&
-	    (code != RELMQ_EDB || (db->class != RELMQ__DB_PERMANENT && why.native != UNKNOWN_COMMAND))) {
+	    (code != RELMQ_EDB || (db->class != RELMQ__DB_PERMANENT && why.native != ER_UNKNOWN_COM_ERROR))) {
 		if (err != NULL)
 			*err = why;
 		return code;

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "outbox/status.h"
+
 /* A PENDING row is ready from its creation, and the lowest id of a shard is the oldest. A FAILED or SCHEDULED row is
  * ready from next_retry_at. Each shard gets a short range, because MIN() with GROUP BY reads the whole backlog on both
  * MySQL and MariaDB. */
@@ -14,14 +16,14 @@ static void build(relmq__buf *sql)
 	for (unsigned i = 0; i < RELMQ__SHARDS; i++)
 		relmq__buf_addf(sql,
 		    "%s(SELECT id FROM message_outbox FORCE INDEX (ready)"
-		    " WHERE status = 0 AND shard = %u ORDER BY id LIMIT 1)",
+		    " WHERE status = " RELMQ__SQL_PENDING " AND shard = %u ORDER BY id LIMIT 1)",
 		    i > 0 ? " UNION ALL " : "", i);
 	relmq__buf_adds(sql,
 	    ") AS oldest STRAIGHT_JOIN message_outbox o ON o.id = oldest.id"
 	    " UNION ALL SELECT TIMESTAMPDIFF(MICROSECOND, MIN(next_retry_at), NOW(6))"
-	    " FROM message_outbox WHERE status = 2 AND next_retry_at <= NOW(6)"
+	    " FROM message_outbox WHERE status = " RELMQ__SQL_FAILED " AND next_retry_at <= NOW(6)"
 	    " UNION ALL SELECT TIMESTAMPDIFF(MICROSECOND, MIN(next_retry_at), NOW(6))"
-	    " FROM message_outbox WHERE status = 4 AND next_retry_at <= NOW(6)) AS ages");
+	    " FROM message_outbox WHERE status = " RELMQ__SQL_SCHEDULED " AND next_retry_at <= NOW(6)) AS ages");
 }
 
 relmq_code relmq__backlog_measure(relmq__db *db, int64_t *oldest_us, int64_t *clock_us, relmq_error *err)

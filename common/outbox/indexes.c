@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "outbox/status.h"
 #include "schema/migrate_lock.h"
 
 static const struct {
@@ -35,7 +36,8 @@ relmq_code relmq__count_scheduled(relmq__db *db, int64_t most, int64_t *count, r
 {
 	char sql[160];
 	(void) snprintf(sql, sizeof(sql),
-	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_outbox FORCE INDEX (ready) WHERE status = 4 LIMIT %lld) few",
+	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_outbox FORCE INDEX (ready)"
+	    " WHERE status = " RELMQ__SQL_SCHEDULED " LIMIT %lld) few",
 	    (long long) most);
 	return relmq__db_number(db, sql, 0, count, err);
 }
@@ -50,8 +52,9 @@ static relmq_code find_reasons(relmq__db *db, const relmq__settings *s, relmq__i
 	if (code == RELMQ_OK)
 		code = relmq__db_number(db, "SELECT 1 FROM message_saga LIMIT 1", 0, &sagas, err);
 	if (code == RELMQ_OK)
-		code = relmq__db_number(
-		    db, "SELECT 1 FROM message_outbox FORCE INDEX (ready) WHERE status = 1 LIMIT 1", 0, &sent, err);
+		code = relmq__db_number(db,
+		    "SELECT 1 FROM message_outbox FORCE INDEX (ready) WHERE status = " RELMQ__SQL_SENT " LIMIT 1", 0,
+		    &sent, err);
 	if (code == RELMQ_OK)
 		code = relmq__count_scheduled(db, RELMQ__FEW_SCHEDULED + 1, &scheduled, err);
 	const char **due = &plan[RELMQ__INDEX_DUE].reason, **msg_id = &plan[RELMQ__INDEX_MSG_ID].reason;

@@ -19,7 +19,7 @@ enum {
 const char *relmq__index_name(relmq__index index);
 
 /** One round trip that reads no row. The answer may change at any time: a statement that forces a dropped index fails
- *  with RELMQ__ERROR_NO_SUCH_INDEX. */
+ *  with RELMQ__ER_NO_SUCH_INDEX. */
 RELMQ_CHECK relmq_code relmq__index_exists(relmq__db *db, relmq__index index, bool *exists, relmq_error *err);
 /** The name for FORCE INDEX: that of `index`, or of the index that stands in for it. The same round trip; its failure
  *  is left to the caller's statement. */

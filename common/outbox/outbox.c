@@ -1,14 +1,14 @@
 /* outbox/outbox.c - the writer behind relmq/outbox.h: one INSERT inside the caller's transaction, on the
  * caller's connection. The writer has no session of its own, and must work with any character set, sql_mode and time
  * zone. So byte strings are bound as bytes, and all text is ASCII. */
-#include <relmq/outbox.h>
-
 #include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+
+#include <relmq/outbox.h>
 
 #include "base/buf.h"
 #include "base/error.h"
@@ -18,6 +18,7 @@
 #include "outbox/columns.h"
 #include "outbox/json.h"
 #include "outbox/parent.h"
+#include "outbox/status.h"
 
 enum {
 	SHORT_MAX = 255,     /* AMQP short string                                           */
@@ -134,7 +135,7 @@ static void build_insert(relmq__buf *sql, const char *table, size_t rows)
 		relmq__buf_adds(sql, "FROM_UNIXTIME(UNIX_TIMESTAMP(NOW(6)) + ? * 0.000001),");
 		/* The column's default says the same, but MySQL computes it wrongly under a BEFORE INSERT trigger.
 		 * To read next_retry_at here, the account would need SELECT. */
-		relmq__buf_adds(sql, " IF(? IS NULL, 0, 4))");
+		relmq__buf_adds(sql, " IF(? IS NULL, " RELMQ__SQL_PENDING ", " RELMQ__SQL_SCHEDULED "))");
 	}
 }
 
@@ -156,7 +157,7 @@ static relmq_code prepare(relmq_outbox *ob, relmq_error *err)
 		code = fail_stmt(ob, err);
 	else if (mysql_thread_id(ob->db) != connection)
 		code = relmq__guest_fail(
-		    subject, 2013, "08S01", "the connection was replaced, its transaction is lost", err);
+		    subject, CR_SERVER_LOST, "08S01", "the connection was replaced, its transaction is lost", err);
 	else
 		code = relmq__guest_check(ob->db, subject, err);
 	relmq__buf_free(&sql);
@@ -204,9 +205,9 @@ static bool bind_all(relmq_outbox *ob)
 static bool only_statement_lost(relmq_outbox *ob)
 {
 	unsigned number = mysql_stmt_errno(ob->stmt);
-	if (number == 1243 || number == 2056) /* unknown statement; statement closed */
+	if (number == ER_UNKNOWN_STMT_HANDLER || number == CR_STMT_CLOSED)
 		return true;
-	return number == 2013 && relmq__db_classify(mysql_errno(ob->db)) != RELMQ__DB_RECONNECT;
+	return number == CR_SERVER_LOST && relmq__db_classify(mysql_errno(ob->db)) != RELMQ__DB_RECONNECT;
 }
 
 /* The server ends a connection that sends too large a packet. Only a large message causes a query for the limit, and

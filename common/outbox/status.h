@@ -11,4 +11,11 @@ typedef enum relmq__row_status {
 	RELMQ__SCHEDULED = 4
 } relmq__row_status;
 
+/* The same numbers in the text of a statement. */
+#define RELMQ__SQL_PENDING   "0"
+#define RELMQ__SQL_SENT      "1"
+#define RELMQ__SQL_FAILED    "2"
+#define RELMQ__SQL_ABANDONED "3"
+#define RELMQ__SQL_SCHEDULED "4"
+
 #endif

@@ -14,7 +14,7 @@
 #include "db/purger.h"
 #include "schema/migrate.h"
 
-enum { NAME_BYTES = 255, TEXT_BYTES = 1023, LIST_BYTES = 256 << 10, TEND_MS = 1000, DUPLICATE_KEY = 1062 };
+enum { NAME_BYTES = 255, TEXT_BYTES = 1023, LIST_BYTES = 256 << 10, TEND_MS = 1000 };
 
 #define US(column) "CAST(UNIX_TIMESTAMP(" column ") * 1000000 AS SIGNED)"
 #define HEADS      " FROM message_action FORCE INDEX (action_id) WHERE action_id IS NULL"
@@ -126,7 +126,7 @@ static relmq_code insert_action(relmq__record *r, const char *lock, relmq_error 
 	relmq_code code = relmq__db_run(r->db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	r->id = code == RELMQ_OK ? mysql_insert_id(r->db->mysql) : 0;
-	if (code == RELMQ_OK || err->native != DUPLICATE_KEY || a->token == NULL)
+	if (code == RELMQ_OK || err->native != ER_DUP_ENTRY || a->token == NULL)
 		return code;
 	int64_t first = 0;
 	relmq__buf_adds(&sql, "SELECT id FROM message_action WHERE token = ");

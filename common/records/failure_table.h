@@ -16,6 +16,10 @@ typedef enum relmq__failure_state {
 	RELMQ__FAILURE_ANSWERED /* a saga's command was answered `failed`, and not parked */
 } relmq__failure_state;
 
+/* The same numbers in the text of a statement. */
+#define RELMQ__SQL_FAILURE_RETRYING "1"
+#define RELMQ__SQL_FAILURE_PARKED   "2"
+
 typedef struct relmq__failure {
 	const char *consumer, *queue, *reason;
 	amqp_bytes_t id, key;

@@ -12,6 +12,10 @@ typedef enum relmq__inbox_state { /* contract v1; 0: no row */
 	RELMQ__INBOX_EXTERNAL /* never stored: PROCESSING by an external handler, told only for `spares_external` */
 } relmq__inbox_state;
 
+/* The same numbers in the text of a statement. */
+#define RELMQ__SQL_INBOX_DONE       "1"
+#define RELMQ__SQL_INBOX_PROCESSING "2"
+
 /* The lease_owner of a DONE row whose message no handler has finished. A worker's name has colons. */
 #define RELMQ__INBOX_PREEMPTED "preempted"
 /* The same where a repair stands in for the message. The repair's id follows. */

@@ -1,7 +1,6 @@
 /* records/layout.c - reads the whole table, which has a row only for the few queues with partitions. */
 #include "records/layout.h"
 
-#include <mysqld_error.h>
 #include <stdlib.h>
 #include <string.h>
 

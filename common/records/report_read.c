@@ -1,7 +1,6 @@
 /* records/report_read.c - one statement reads the rows of processes and the sums, so that no count is seen twice. */
 #include "records/report_read.h"
 
-#include <mysqld_error.h>
 #include <stdlib.h>
 #include <string.h>
 

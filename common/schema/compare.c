@@ -1,7 +1,6 @@
 /* schema/compare.c - replays the migrations' DDL in memory, and lists how SHOW CREATE TABLE differs from it. */
 #include "schema/compare.h"
 
-#include <mysqld_error.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

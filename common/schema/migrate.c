@@ -10,15 +10,6 @@
 #include "schema/migrate_lock.h"
 
 enum {
-	ERROR_NO_SUCH_COLUMN = 1054,
-	ERROR_TABLE_DENIED = 1142,
-	ERROR_COLUMN_DENIED = 1143,
-	ERROR_NO_SUCH_TABLE = 1146,
-	ERROR_DUPLICATE_COLUMN = 1060,
-	ERROR_DUPLICATE_KEY_NAME = 1061
-};
-
-enum {
 	IDLE_S = 60,            /* longest idle time of the session between two statements */
 	LOCK_WAIT_S = 10,       /* longest wait for a table that an open transaction has read */
 	ALTER_MAX_MS = 86400000 /* an index of a large table is built in one statement */
@@ -46,7 +37,7 @@ static relmq_code read_version(
 	char sql[128];
 	(void) snprintf(sql, sizeof(sql), "SELECT MAX(version) FROM %s", series->table);
 	relmq_code code = relmq__db_number(db, sql, 0, &number, &failure);
-	*table_missing = code == RELMQ_EDB && failure.native == ERROR_NO_SUCH_TABLE;
+	*table_missing = code == RELMQ_EDB && failure.native == ER_NO_SUCH_TABLE;
 	*version = (int) number;
 	if (code == RELMQ_OK || *table_missing)
 		return RELMQ_OK;
@@ -68,7 +59,7 @@ static relmq_code refuse_newer(const relmq__db *db, int version, relmq_error *er
 static bool is_there_already(const relmq__db *db)
 {
 	unsigned number = mysql_errno(db->mysql);
-	return number == ERROR_DUPLICATE_COLUMN || number == ERROR_DUPLICATE_KEY_NAME;
+	return number == ER_DUP_FIELDNAME || number == ER_DUP_KEYNAME;
 }
 
 static relmq_code run(relmq__db *db, relmq__ddl_statement s, relmq__mend_note *note, relmq_error *err)
@@ -226,9 +217,9 @@ relmq_code relmq__schema_has(relmq__db *db, const char *table, const char *colum
 	(void) snprintf(sql, sizeof(sql), "SELECT %s FROM %s LIMIT 0", column, table);
 	relmq_code code = relmq__db_number(db, sql, 0, &unused, &failure);
 	*has = code == RELMQ_OK;
-	if (*has || failure.native == ERROR_NO_SUCH_TABLE || failure.native == ERROR_NO_SUCH_COLUMN ||
-	    failure.native == RELMQ__ERROR_NO_SUCH_INDEX || failure.native == ERROR_TABLE_DENIED ||
-	    failure.native == ERROR_COLUMN_DENIED) {
+	if (*has || failure.native == ER_NO_SUCH_TABLE || failure.native == ER_BAD_FIELD_ERROR ||
+	    failure.native == RELMQ__ER_NO_SUCH_INDEX || failure.native == ER_TABLEACCESS_DENIED_ERROR ||
+	    failure.native == ER_COLUMNACCESS_DENIED_ERROR) {
 		db->class = RELMQ__DB_OK;
 		return RELMQ_OK;
 	}

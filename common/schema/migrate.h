@@ -6,8 +6,6 @@
 #include "schema/mend.h"
 #include "schema/schema.h"
 
-enum { RELMQ__ERROR_NO_SUCH_INDEX = 1176 };
-
 /** The newest version that this library knows: the number of the last file in common/schema. */
 int relmq__schema_newest(void);
 

@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 
-enum { WAIT_S = 60, CONFLICT_TRIES = 10, ERROR_UNKNOWN_VARIABLE = 1193 };
+enum { WAIT_S = 60, CONFLICT_TRIES = 10 };
 
 /* A lock name is global to the server and has at most 64 characters. A database name alone can be that long. */
 #define LOCK_NAME "CONCAT('relmq.migrate.', LEFT(SHA2(DATABASE(), 256), 32))"
@@ -19,7 +19,7 @@ static relmq_code detect_galera(relmq__migrate_lock *lock, relmq_error *err)
 	relmq_code code =
 	    relmq__db_number(lock->db, "SELECT @@wsrep_on AND @@wsrep_provider <> 'none'", 0, &on, &failure);
 	lock->on_galera = on != 0;
-	if (code == RELMQ_OK || failure.native == ERROR_UNKNOWN_VARIABLE)
+	if (code == RELMQ_OK || failure.native == ER_UNKNOWN_SYSTEM_VARIABLE)
 		return RELMQ_OK;
 	if (err != NULL)
 		*err = failure;

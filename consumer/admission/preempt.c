@@ -1,7 +1,6 @@
 /* consumer/admission/preempt.c - reads the rows of ids in message_inbox, and claims those that are still as read. */
 #include "consumer/admission/preempt.h"
 
-#include <mysqld_error.h>
 #include <stdlib.h>
 #include <string.h>
 

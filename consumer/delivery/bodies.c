@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/temp_file.h"
 
 enum { WORTH_IT = 4096 }; /* bytes: smaller bodies do not fill the memory */
 
@@ -58,26 +58,12 @@ static void tell(relmq__bodies *b)
 		    b->directory, strerror(errno));
 }
 
-/* NFS and some other file systems have no O_TMPFILE. There the file has a name for a moment, and a kill -9 in that
- * moment leaves it behind, empty. */
-static int open_unnamed(const char *directory)
-{
-	char path[PATH_MAX];
-	int fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-	if (fd >= 0 || snprintf(path, sizeof(path), "%s/.relmq-bodies-XXXXXX", directory) >= (int) sizeof(path))
-		return fd;
-	fd = mkostemp(path, O_CLOEXEC);
-	if (fd >= 0)
-		(void) unlink(path);
-	return fd;
-}
-
 static int64_t take_room(relmq__bodies *b, int64_t n)
 {
 	int64_t at = -1;
 	(void) pthread_mutex_lock(&b->lock);
 	if (b->fd < 0)
-		b->fd = open_unnamed(b->directory);
+		b->fd = relmq__temp_open(b->directory);
 	if (b->fd < 0) {
 		tell(b);
 	} else {

@@ -24,7 +24,7 @@ RELMQ_CHECK relmq_code relmq__inbox_known(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, relmq_error *err);
 
 /** Builds the claim of `n` ids that are not known, as DONE: one INSERT sorted by id (so that two workers cannot
- *  deadlock). It fails with 1062 when one is there already. */
+ *  deadlock). It fails with ER_DUP_ENTRY when one is there already. */
 void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp);
 /** Has the delivery's row this stamp? Locks nothing. */
 RELMQ_CHECK relmq_code relmq__inbox_has_stamp(

@@ -17,7 +17,6 @@
 enum {
 	PART_MAX = 255,  /* bytes of each part of the key of message_step */
 	LOCK_WAIT_S = 5, /* less than a worker's wait: the step's own handler may hold the lock */
-	LOCK_WAIT_TIMEOUT = 1205
 };
 
 typedef struct step {
@@ -131,7 +130,7 @@ static bool was_lost(relmq__db *db, const step *s, relmq_error *err)
 		return false;
 	(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);
 	size_t len = strlen(err->text);
-	if (err->native == LOCK_WAIT_TIMEOUT)
+	if (err->native == ER_LOCK_WAIT_TIMEOUT)
 		(void) snprintf(err->text + len, sizeof(err->text) - len, " (does its own caller hold the row?)");
 	return true;
 }

@@ -15,8 +15,6 @@
 #include "spans/context.h"
 
 enum {
-	DUPLICATE_KEY = 1062, /* ER_DUP_ENTRY */
-	DEADLOCK = 1213,      /* ER_LOCK_DEADLOCK */
 	DOUBT_BATCHES = 100,
 	LOOK_MS = 200,  /* the longest call of a handler that can stop between messages; a stop is noticed after it */
 	COMMIT_MS = 400 /* what a turn may take beyond batch_time */
@@ -69,7 +67,7 @@ static void before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n
 static void give_turn_back(relmq__transaction *t, relmq_code code, const relmq_error *err)
 {
 	relmq__turns_give_back(
-	    &t->queue->turns, t->turn, code == RELMQ_EDB && err->native == DEADLOCK, t->queue->settings->queue);
+	    &t->queue->turns, t->turn, code == RELMQ_EDB && err->native == ER_LOCK_DEADLOCK, t->queue->settings->queue);
 	t->turn = 0;
 }
 
@@ -318,7 +316,7 @@ static relmq_code choose(
 
 static bool met_known(const relmq__transaction *t)
 {
-	return t->db->mysql != NULL && mysql_errno(t->db->mysql) == DUPLICATE_KEY;
+	return t->db->mysql != NULL && mysql_errno(t->db->mysql) == ER_DUP_ENTRY;
 }
 
 static relmq_code batch(

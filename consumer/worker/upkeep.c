@@ -21,7 +21,7 @@ enum {
 };
 
 /* A running lease means that a handler has the message. */
-#define NO_LEASE " AND (state = 1 OR lease_until IS NULL OR lease_until < NOW(6))"
+#define NO_LEASE " AND (state = " RELMQ__SQL_INBOX_DONE " OR lease_until IS NULL OR lease_until < NOW(6))"
 
 /* Each table is purged for each queue. */
 static const struct table {

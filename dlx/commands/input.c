@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/temp_file.h"
 #include "base/utf8.h"
 
 enum { POLL_MS = 250, COPY_BYTES = 64 << 10 };
@@ -23,36 +23,16 @@ static relmq_code fail_read(const relmq__input *r, relmq_error *err)
 	    err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno, "cannot read %.120s: %s", r->name, strerror(errno));
 }
 
-static const char *copy_folder(void)
-{
-	const char *folder = getenv("TMPDIR");
-	return folder != NULL && folder[0] != '\0' ? folder : "/var/tmp";
-}
-
 static relmq_code fail_copy(relmq_error *err)
 {
 	return relmq__fail_from(err, RELMQ_ECONFIG, 0, RELMQ_FROM_OS, errno,
-	    "cannot copy the input to %.100s: %s; set TMPDIR, or name a file", copy_folder(), strerror(errno));
-}
-
-static FILE *open_copy(void)
-{
-	char path[PATH_MAX];
-	(void) snprintf(path, sizeof(path), "%s/relmq-import-XXXXXX", copy_folder());
-	int fd = mkostemp(path, O_CLOEXEC);
-	if (fd < 0)
-		return NULL;
-	(void) unlink(path);
-	FILE *file = fdopen(fd, "w+");
-	if (file == NULL)
-		(void) close(fd);
-	return file;
+	    "cannot copy the input to %.100s: %s; set TMPDIR, or name a file", relmq__temp_folder(), strerror(errno));
 }
 
 static relmq_code copy(relmq__input *r, int fd, const volatile sig_atomic_t *stop, relmq_error *err)
 {
 	char part[COPY_BYTES];
-	r->file = open_copy();
+	r->file = relmq__temp_stream(relmq__temp_open(relmq__temp_folder()));
 	if (r->file == NULL)
 		return fail_copy(err);
 	while (!*stop) {

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/temp_file.h"
 #include "program/program.h"
 
 enum { BUFFER = 64 << 10, POLL_MS = 250 };
@@ -62,7 +63,7 @@ static ssize_t put(void *cookie, const char *bytes, size_t n)
 	if (done == n || relmq__spool_is_over(s))
 		return (ssize_t) n;
 	if (s->later == NULL)
-		s->later = tmpfile();
+		s->later = relmq__temp_stream(relmq__temp_open(P_tmpdir));
 	if (s->later == NULL)
 		write_all(s, bytes + done, n - done);
 	else if (fwrite(bytes + done, 1, n - done, s->later) != n - done)

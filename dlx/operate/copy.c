@@ -2,8 +2,6 @@
 #include "dlx/operate/copy.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +11,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/temp_file.h"
 #include "dlx/parking/known.h"
 #include "dlx/table/parked_json.h"
 #include "records/reason.h"
@@ -37,19 +36,9 @@ static relmq_code fail_file(relmq_error *err)
 /* A container may have no folder to write to. */
 static bool open_file(relmq__queue_copy *c)
 {
-	char path[PATH_MAX];
-	const char *folder = getenv("TMPDIR");
-	(void) snprintf(
-	    path, sizeof(path), "%s/relmq-parked-XXXXXX", folder != NULL && folder[0] != '\0' ? folder : "/var/tmp");
-	int fd = mkostemp(path, O_CLOEXEC);
+	int fd = relmq__temp_open(relmq__temp_folder());
 	c->bytes_max = fd >= 0 ? (uint64_t) RELMQ_FAIL_NUMBER("dlx.copy_bytes", FILE_BYTES) : MEMORY_BYTES;
-	if (fd >= 0)
-		(void) unlink(path);
-	else
-		fd = memfd_create("relmq-parked", MFD_CLOEXEC);
-	c->file = fd >= 0 ? fdopen(fd, "w+") : NULL;
-	if (fd >= 0 && c->file == NULL)
-		(void) close(fd);
+	c->file = relmq__temp_stream(fd >= 0 ? fd : memfd_create("relmq-parked", MFD_CLOEXEC));
 	return c->file != NULL;
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "db/list.h"
+#include "outbox/status.h"
 #include "records/envelope.h"
 
 enum {
@@ -79,7 +80,8 @@ static void build(relmq__buf *sql, const relmq__candidate *c, size_t n, size_t l
 	relmq__buf_adds(sql,
 	    "SELECT o.id, o.retry_count, CAST(UNIX_TIMESTAMP(o.created_at) * 1000000 AS UNSIGNED), CRC32(o.msg_id),"
 	    " OCTET_LENGTH(o.payload),"
-	    " CASE WHEN o.status = 4 THEN CAST(UNIX_TIMESTAMP(o.next_retry_at) * 1000000 AS UNSIGNED) END, o.status");
+	    " CASE WHEN o.status = " RELMQ__SQL_SCHEDULED
+	    " THEN CAST(UNIX_TIMESTAMP(o.next_retry_at) * 1000000 AS UNSIGNED) END, o.status");
 	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++)
 		add_column(sql, &relmq__message_columns[i], largest);
 	if (is_dense(c, n)) {

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "outbox/status.h"
 
 enum {
 	DUE_LIMIT = 500,   /* due FAILED, and due SCHEDULED rows that a scan reads */
@@ -74,10 +75,10 @@ static void build_small(relmq__scan *s, const relmq__lease *lease)
 {
 	relmq__buf_reset(&s->sql);
 	leases(s, lease);
-	range(s, "status", s->by_key ? "IN (0,2)" : "= 0");
+	range(s, "status", s->by_key ? "IN (" RELMQ__SQL_PENDING "," RELMQ__SQL_FAILED ")" : "= " RELMQ__SQL_PENDING);
 	in_owned_shards(s, lease);
 	relmq__buf_addf(&s->sql, " LIMIT %d)", SMALL_ROWS);
-	range_of_due(s, "IN (2,4)");
+	range_of_due(s, "IN (" RELMQ__SQL_FAILED "," RELMQ__SQL_SCHEDULED ")");
 	in_owned_shards(s, lease);
 	relmq__buf_addf(&s->sql, " LIMIT %d)", DUE_LIMIT);
 }
@@ -180,19 +181,19 @@ static void build_large(relmq__scan *s, const relmq__lease *lease, size_t want, 
 		}
 		size_t need = wanted_of(s, lease, i, want) + lease->shards[i].in_flight + s->followers.of_shard[i];
 		v->limit[i] = relmq__depth_limit(&s->depth, i, need) + behind;
-		range(s, "0", "= 0");
+		range(s, RELMQ__SQL_PENDING, "= " RELMQ__SQL_PENDING);
 		relmq__buf_addf(&s->sql, " AND shard = %u", i);
 		s->pass[i].now = s->pass[i].next;
 		leave_out(s, i);
 		relmq__buf_addf(&s->sql, " ORDER BY id LIMIT %zu)", v->limit[i]);
 	}
 	if (s->by_key) {
-		range(s, "2", "= 2");
+		range(s, RELMQ__SQL_FAILED, "= " RELMQ__SQL_FAILED);
 		in_owned_shards(s, lease);
 		relmq__buf_adds(&s->sql, ")");
 	}
-	due(s, lease, "= 2", &s->due_failed);
-	due(s, lease, "= 4", &s->due_scheduled);
+	due(s, lease, "= " RELMQ__SQL_FAILED, &s->due_failed);
+	due(s, lease, "= " RELMQ__SQL_SCHEDULED, &s->due_scheduled);
 }
 
 static bool note(relmq__scan *s, const relmq__candidate *c)
@@ -368,9 +369,11 @@ relmq_code relmq__query_probe(relmq__db *db, int64_t ahead_ms, bool *any, relmq_
 	char sql[400];
 	long long us = ahead_ms * 1000;
 	(void) snprintf(sql, sizeof(sql),
-	    "SELECT 1 FROM DUAL WHERE EXISTS (SELECT 1 FROM message_outbox WHERE status = 0)"
-	    " OR EXISTS (SELECT 1 FROM message_outbox WHERE status = 2 AND next_retry_at <= " SOON ")"
-	    " OR EXISTS (SELECT 1 FROM message_outbox WHERE status = 4 AND next_retry_at <= " SOON ")",
+	    "SELECT 1 FROM DUAL WHERE EXISTS (SELECT 1 FROM message_outbox WHERE status = " RELMQ__SQL_PENDING ")"
+	    " OR EXISTS (SELECT 1 FROM message_outbox WHERE status = " RELMQ__SQL_FAILED " AND next_retry_at <= " SOON
+	    ")"
+	    " OR EXISTS (SELECT 1 FROM message_outbox WHERE status = " RELMQ__SQL_SCHEDULED
+	    " AND next_retry_at <= " SOON ")",
 	    us, us);
 	relmq_code code = relmq__db_number(db, sql, 0, &found, err);
 	*any = found != 0;

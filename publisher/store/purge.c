@@ -12,6 +12,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "db/list.h"
+#include "outbox/status.h"
 
 enum {
 	PAGE_ROWS = 100,  /* the store thread does nothing else while it deletes a page */
@@ -38,7 +39,7 @@ static relmq_code read_page(
 	relmq__buf_reset(&p->pace.sql);
 	relmq__buf_addf(&p->pace.sql,
 	    "SELECT id, updated_at < NOW(6) - INTERVAL %lld MICROSECOND FROM message_outbox"
-	    " FORCE INDEX (ready) WHERE status = 1 AND shard = %u AND id > %llu ORDER BY id LIMIT %d",
+	    " FORCE INDEX (ready) WHERE status = " RELMQ__SQL_SENT " AND shard = %u AND id > %llu ORDER BY id LIMIT %d",
 	    (long long) retention_us(s), p->shard, (unsigned long long) p->after, PAGE_ROWS);
 	relmq_code code = relmq__db_ask(db, &p->pace.sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
@@ -59,7 +60,8 @@ static void join_old_rows(relmq__purge *p, const relmq__publisher_settings *s, c
 	relmq__buf_reset(&p->pace.sql);
 	relmq__list_join(&p->pace.sql, head, &p->pace.ids, RELMQ__LIST_ID,
 	    RELMQ__DERIVED_END RELMQ__JOIN_BY_ID("message_outbox", "o"));
-	relmq__buf_addf(&p->pace.sql, " AND o.status = 1 AND o.updated_at < NOW(6) - INTERVAL %lld MICROSECOND",
+	relmq__buf_addf(&p->pace.sql,
+	    " AND o.status = " RELMQ__SQL_SENT " AND o.updated_at < NOW(6) - INTERVAL %lld MICROSECOND",
 	    (long long) retention_us(s));
 }
 
@@ -100,8 +102,8 @@ static relmq_code draw_a_place(relmq__purge *p, relmq__db *db, relmq_error *err)
 {
 	int64_t end = 0;
 	char sql[96];
-	(void) snprintf(
-	    sql, sizeof(sql), "SELECT MAX(id) FROM message_outbox WHERE status = 1 AND shard = %u", p->shard);
+	(void) snprintf(sql, sizeof(sql),
+	    "SELECT MAX(id) FROM message_outbox WHERE status = " RELMQ__SQL_SENT " AND shard = %u", p->shard);
 	relmq_code code = relmq__db_number(db, sql, 0, &end, err);
 	if (code == RELMQ_OK && (uint64_t) end > p->after)
 		p->after += relmq__random_below((uint64_t) end - p->after);

@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "base/failpoint.h"
 #include "db/list.h"
+#include "outbox/status.h"
 
 /* The database can reuse ids: after TRUNCATE, a restored backup, or a failover to a replica that lagged. An outcome
  * must not be applied to another row that has the same id now. */
@@ -83,7 +84,8 @@ static void add_fences(relmq__buf *sql, const relmq__lease *lease, relmq__row *c
 relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, relmq__buf *sql, relmq__row **rows,
     size_t n, bool keep_sent, bool by_ranges, uint64_t *settled, relmq_error *err)
 {
-	const char *set = keep_sent ? " SET o.status = 1, o.next_retry_at = NULL, o.last_error = NULL" : "";
+	const char *set =
+	    keep_sent ? " SET o.status = " RELMQ__SQL_SENT ", o.next_retry_at = NULL, o.last_error = NULL" : "";
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, keep_sent ? "UPDATE" : "DELETE o FROM");
 	if (by_ranges) {

@@ -18,7 +18,6 @@ enum {
 	AROUND_MS = 10000,     /* for this long after meeting a lock, each batch checks for locks first */
 	AROUND_PAUSE_MS = 100, /* pause after a batch whose rows were all locked */
 	ASIDE_MAX = 100000,    /* locked rows in a pile, half a KiB each; further rows keep their room in the window */
-	ERROR_LOCK_WAIT = 1205
 };
 
 enum { CONFIRMED, REFUSED, LOCKED }; /* places in `piles`; LOCKED is added to the other two */
@@ -232,7 +231,7 @@ static relmq_code settle_batch(relmq__settler *s, relmq__pile *p, relmq__db *db,
 	}
 	/* With a short lease the session may time out before the lock wait does, so any error may mean a lock. */
 	s->around_until_ms = relmq__now_ms() + AROUND_MS;
-	if (local.native == ERROR_LOCK_WAIT) {
+	if (local.native == ER_LOCK_WAIT_TIMEOUT) {
 		LOG_WARN("store", "%s: another session has locked rows that were sent; the others are settled first",
 		    local.text);
 		code = RELMQ_OK;

@@ -300,8 +300,8 @@ static unsigned lock_wait_s(const relmq__publisher_settings *p)
 static relmq_code open_session(store *s, relmq_error *err)
 {
 	relmq_code code = relmq__db_open(&s->db, &s->mysql, lock_wait_s(s->settings), err);
-	/* A row that was written with the constraints switched off still breaks them when the relay updates the row, and
-	 * would fail its whole batch for ever. (MySQL has no such switch for a session.) */
+	/* A row that was written with the constraints switched off still breaks them when the relay updates the row,
+	 * and would fail its whole batch for ever. (MySQL has no such switch for a session.) */
 	if (code == RELMQ_OK && s->db.is_mariadb)
 		code = relmq__db_execf(&s->db, NULL, err, "SET SESSION check_constraint_checks = 0");
 	if (code == RELMQ_OK)
@@ -373,7 +373,7 @@ static void rest(store *s)
 /* A failed statement loses no row. The session is replaced, unless only the transaction has to run again. */
 static void recover(store *s, const relmq_error *err)
 {
-	if (err->native == RELMQ__ERROR_NO_SUCH_INDEX && relmq__due_index_gone(&s->scan.due_index, &s->db))
+	if (err->native == RELMQ__ER_NO_SUCH_INDEX && relmq__due_index_gone(&s->scan.due_index, &s->db))
 		return;
 	relmq__outage_failed(&s->outage, err);
 	if (s->db.class == RELMQ__DB_RETRY_TX && s->db.mysql != NULL)

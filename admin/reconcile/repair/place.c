@@ -6,10 +6,9 @@
 #include "base/error.h"
 #include "db/literal.h"
 #include "outbox/indexes.h"
+#include "outbox/status.h"
 #include "records/failure_table.h"
 #include "records/inbox.h"
-
-enum { SENT = 1, ABANDONED = 3 }; /* message_outbox.status */
 
 static const char *consumer_of(const relmq__consumer_settings *s, const char *queue)
 {
@@ -48,8 +47,8 @@ relmq_code relmq__repair_find(
 	relmq__buf_addf(sql,
 	    "(SELECT IF(status = %d, %d, %d) FROM message_outbox FORCE INDEX (%s) WHERE status <> %d"
 	    " AND (exchange <> '' OR routing_key = ",
-	    ABANDONED, RELMQ__PLACE_PARKED, RELMQ__PLACE_ON_ITS_WAY, relmq__index_to_force(r->db, RELMQ__INDEX_MSG_ID),
-	    SENT);
+	    RELMQ__ABANDONED, RELMQ__PLACE_PARKED, RELMQ__PLACE_ON_ITS_WAY,
+	    relmq__index_to_force(r->db, RELMQ__INDEX_MSG_ID), RELMQ__SENT);
 	end_subquery(sql, queue, id);
 	relmq__buf_addf(
 	    sql, "(SELECT %d FROM message_deferred FORCE INDEX (msg_id) WHERE (consumer = ", RELMQ__PLACE_ON_ITS_WAY);

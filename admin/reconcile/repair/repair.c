@@ -10,7 +10,6 @@
 #include "schema/migrate.h"
 
 enum {
-	UNKNOWN_TIME_ZONE = 1298,
 	TRIES = 3,         /* of one repair that meets a lock or a deadlock */
 	FAILURES_MAX = 100 /* in a row: the fault then lies in the statement, and not in single keys */
 };
@@ -89,7 +88,7 @@ static relmq_code set_zone(relmq__repairer *r, relmq_error *err)
 	relmq_code code = relmq__zone_enter(zone, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_execf(r->db, NULL, err, "SET time_zone = '%s'", zone);
-	if (code != RELMQ_EDB || err->native != UNKNOWN_TIME_ZONE)
+	if (code != RELMQ_EDB || err->native != ER_UNKNOWN_TIME_ZONE)
 		return code;
 	relmq__zone_offset_text(relmq__zone_offset_s(r->result->started_us / 1000000), offset);
 	return relmq__db_execf(r->db, NULL, err, "SET time_zone = '%s'", offset);

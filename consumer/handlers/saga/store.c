@@ -13,7 +13,6 @@
 
 enum {
 	PAYLOAD_READ_MAX = 4096, /* bytes; the server copies a larger payload by itself */
-	NO_SUCH_TABLE = 1146     /* ER_NO_SUCH_TABLE */
 };
 enum { PENDING = 0, SCHEDULED = 4 }; /* message_outbox.status */
 
@@ -309,7 +308,7 @@ relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err)
 	add_delete(store);
 	relmq_code code = relmq__trip_run(store->db, &store->trip, err);
 	bool only_delete = code == RELMQ_EDB && store->trip.done == needed;
-	return only_delete && err->native == RELMQ__ERROR_NO_SUCH_INDEX ? RELMQ_OK : code;
+	return only_delete && err->native == RELMQ__ER_NO_SUCH_INDEX ? RELMQ_OK : code;
 }
 
 void relmq__saga_store_free(relmq__saga_store *store)
@@ -335,7 +334,7 @@ relmq_code relmq__saga_store_check(relmq__db *db, relmq_error *err)
 		code = relmq__db_exec(db, probes[i], strlen(probes[i]), NULL, err);
 	if (code == RELMQ_OK || db->class != RELMQ__DB_PERMANENT)
 		return code;
-	if (mysql_errno(db->mysql) == NO_SUCH_TABLE)
+	if (mysql_errno(db->mysql) == ER_NO_SUCH_TABLE)
 		return relmq__fail(
 		    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "sagas need the table message_saga: run relmq migrate");
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,

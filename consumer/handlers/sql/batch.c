@@ -14,9 +14,7 @@
 #include "spans/context.h"
 
 enum {
-	NO_SAVEPOINT = 1305, /* ER_SP_DOES_NOT_EXIST */
-	OVERFLOW = 1690,     /* ER_DATA_OUT_OF_RANGE */
-	WARNS_MS = 60000     /* a statement that has warned is expected to do so for this long */
+	WARNS_MS = 60000 /* a statement that has warned is expected to do so for this long */
 };
 
 typedef relmq__sql_batch batch;
@@ -141,11 +139,11 @@ static void judge_stop(batch *b, const step *s, bool has_failed, const relmq_err
 {
 	b->closed = true;
 	b->added = s->message;
-	if (s->role == END_GUARD && err->native == NO_SAVEPOINT) {
+	if (s->role == END_GUARD && err->native == ER_SP_DOES_NOT_EXIST) {
 		b->added += s->messages;
 		b->ended = true;
 		s->set->trust = RELMQ__SQL_ENDS;
-	} else if (!has_failed && (s->role != CLOCK_GUARD || err->native != OVERFLOW)) {
+	} else if (!has_failed && (s->role != CLOCK_GUARD || err->native != ER_DATA_OUT_OF_RANGE)) {
 		fail_with(b, s, err);
 	}
 }

@@ -6,12 +6,6 @@
 
 #include "base/error.h"
 
-enum {
-	SYNTAX = 1064,      /* ER_PARSE_ERROR                                              */
-	UNSUPPORTED = 1295, /* ER_UNSUPPORTED_PS: the statement can be run but not prepared */
-	NO_ROOM = 1461      /* ER_MAX_PREPARED_STMT_COUNT_REACHED; the limit may well be 0  */
-};
-
 static void add_placeholder(relmq__buf *out, const relmq__sql_part *param, void *count)
 {
 	(void) param;
@@ -22,7 +16,7 @@ static void add_placeholder(relmq__buf *out, const relmq__sql_part *param, void 
 /* In a syntax error only the position matters, and the position follows the server's advice about manuals. */
 static const char *what_counts(unsigned number, const char *text)
 {
-	const char *place = number == SYNTAX ? strstr(text, "near '") : NULL;
+	const char *place = number == ER_PARSE_ERROR ? strstr(text, "near '") : NULL;
 	return place != NULL ? place : text;
 }
 
@@ -30,7 +24,8 @@ static relmq_code refused(relmq__db *db, relmq_error *err)
 {
 	relmq_error why = RELMQ_ERROR_INIT;
 	unsigned number = mysql_errno(db->mysql);
-	if (number == UNSUPPORTED || number == NO_ROOM)
+	/* Some statements can be run but not prepared, and the limit of prepared statements may well be 0. */
+	if (number == ER_UNSUPPORTED_PS || number == ER_MAX_PREPARED_STMT_COUNT_REACHED)
 		return RELMQ_OK;
 	relmq_code code = relmq__db_fail(db, "check a statement", &why);
 	if (db->class != RELMQ__DB_PERMANENT) {
@@ -39,7 +34,7 @@ static relmq_code refused(relmq__db *db, relmq_error *err)
 		return code;
 	}
 	return relmq__fail_from(err, RELMQ_ECONFIG, RELMQ_F_FATAL, RELMQ_FROM_MYSQL, (int) number, "error %u: %s%s",
-	    number, number == SYNTAX ? "syntax error " : "", what_counts(number, mysql_error(db->mysql)));
+	    number, number == ER_PARSE_ERROR ? "syntax error " : "", what_counts(number, mysql_error(db->mysql)));
 }
 
 static relmq_code prepare(relmq__db *db, const relmq__buf *sql, unsigned long params, relmq_error *err)

@@ -10,9 +10,8 @@
 #include "db/literal.h"
 
 enum {
-	NO_SUCH_TABLE = 1146, /* ER_NO_SUCH_TABLE */
-	BINARY_SET = 63,      /* the `charsetnr` of bytes */
-	NOT_FIXED = 31        /* the `decimals` of a FLOAT or DOUBLE without a scale */
+	BINARY_SET = 63, /* the `charsetnr` of bytes */
+	NOT_FIXED = 31   /* the `decimals` of a FLOAT or DOUBLE without a scale */
 };
 
 /* The last answer is kept, because neighbouring parameters mostly have the same question. */
@@ -42,7 +41,7 @@ static MYSQL_RES *ask(asker *a, question *q)
 		q->answer = NULL;
 		relmq_code code = relmq__db_ask(a->db, &q->sql, &q->answer, &why);
 		bool refused = code == RELMQ_EDB && a->db->class == RELMQ__DB_PERMANENT;
-		a->no_table = a->no_table || why.native == NO_SUCH_TABLE;
+		a->no_table = a->no_table || why.native == ER_NO_SUCH_TABLE;
 		a->code = refused ? RELMQ_OK : code;
 		if (a->code != RELMQ_OK && a->err != NULL)
 			*a->err = why;

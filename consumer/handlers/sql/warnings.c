@@ -9,18 +9,18 @@
 static bool changes_a_value(long number)
 {
 	static const long numbers[] = {
-		1048, /* ER_BAD_NULL_ERROR: NULL became 0 or '' */
-		1263, /* ER_WARN_NULL_TO_NOTNULL */
-		1264, /* ER_WARN_DATA_OUT_OF_RANGE */
-		1265, /* WARN_DATA_TRUNCATED */
-		1292, /* ER_TRUNCATED_WRONG_VALUE */
-		1366, /* ER_TRUNCATED_WRONG_VALUE_FOR_FIELD */
-		1367, /* ER_ILLEGAL_VALUE_FOR_TYPE */
-		1406, /* ER_DATA_TOO_LONG */
-		1441, /* ER_DATETIME_FUNCTION_OVERFLOW */
-		1525, /* ER_WRONG_VALUE */
-		1916, /* MariaDB's ER_DATA_OVERFLOW */
-		1918, /* MariaDB's ER_BAD_DATA */
+		ER_BAD_NULL_ERROR, /* NULL became 0 or '' */
+		ER_WARN_NULL_TO_NOTNULL,
+		ER_WARN_DATA_OUT_OF_RANGE,
+		WARN_DATA_TRUNCATED,
+		ER_TRUNCATED_WRONG_VALUE,
+		ER_TRUNCATED_WRONG_VALUE_FOR_FIELD,
+		ER_ILLEGAL_VALUE_FOR_TYPE,
+		ER_DATA_TOO_LONG,
+		ER_DATETIME_FUNCTION_OVERFLOW,
+		ER_WRONG_VALUE,
+		RELMQ__ER_MARIADB_DATA_OVERFLOW,
+		RELMQ__ER_MARIADB_BAD_DATA,
 	};
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
 		if (numbers[i] == number)
