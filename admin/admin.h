@@ -3,7 +3,9 @@
 #ifndef RELMQ_ADMIN_ADMIN_H
 #define RELMQ_ADMIN_ADMIN_H
 
+#include "program/args.h"
 #include "program/usage.h"
+#include "settings/settings.h"
 
 /** Makes the tables, policies and queues that the configuration needs, and verifies them. Exit status 1: a step failed,
  *  or something differs. */
@@ -41,5 +43,24 @@ int relmq__admin_test_alert(const relmq__settings *s, const relmq__args *a);
 int relmq__admin_run(const relmq__settings *s, const relmq__args *a);
 /** Stops `serve` or `run`. For any thread; async-signal-safe. */
 void relmq__admin_stop(void);
+
+/* --- reconcile/command.c --------------------------------------------------------------------- */
+
+/* `relmq reconcile`: reads the command line, and runs checks one after the other. */
+
+/** Exit status 1: a check has a finding, or has failed. The other checks still run. */
+int relmq__admin_reconcile(const relmq__settings *s, const relmq__args *a);
+/** For --check-config: zones and statements, as far as no server is needed. */
+RELMQ_CHECK relmq_code relmq__reconcile_check(const relmq__settings *s, relmq_error *err);
+
+/* --- serve/serve.c --------------------------------------------------------------------------- */
+
+/* Alerts, metrics and the page, for `relmq serve` and `relmq run`. Once a process. */
+
+/** Runs on the main thread until the stop, and returns the exit status. `start_others` may be NULL. It is called when
+ *  the port is open, with the stop signals blocked, and returns 0 or the errno of pthread_create(). */
+int relmq__serve_run(const relmq__settings *s, int (*start_others)(void));
+/** At any time. Async-signal-safe. */
+void relmq__serve_stop(void);
 
 #endif

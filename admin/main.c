@@ -2,7 +2,6 @@
 #include "admin/admin.h"
 #include "admin/alerts/notifier.h"
 #include "admin/problems/rule.h"
-#include "admin/reconcile/command.h"
 #include "admin/serve/access.h"
 #include "consumer/daemon.h"
 #include "program/action.h"

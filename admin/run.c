@@ -6,7 +6,6 @@
 #include <pthread.h>
 
 #include "admin/admin.h"
-#include "admin/serve/serve.h"
 #include "base/log.h"
 #include "consumer/daemon.h"
 #include "program/daemon.h"

@@ -21,7 +21,6 @@ list(APPEND relmq_library_sources
     consumer/external/calls.c
     consumer/external/claim.c
     consumer/external/external.c
-    consumer/external/starts.c
     consumer/failure/address.c
     consumer/failure/failure_publisher.c
     consumer/failure/recorder.c
@@ -48,7 +47,6 @@ list(APPEND relmq_library_sources
     consumer/receive/subscriptions.c
     consumer/report/bottleneck.c
     consumer/report/reporter.c
-    consumer/report/servers.c
     consumer/report/stats.c
     consumer/report/tally.c
     consumer/report/write.c

@@ -14,7 +14,6 @@ list(APPEND relmq_library_sources
     dlx/table/parked_json.c
     dlx/table/parked_table.c)
 set(relmq_mover_sources # of relmq-dlx and of relmq
-    dlx/operate/body.c
     dlx/operate/edit.c
     dlx/operate/mover.c
     dlx/table/failure_marks.c)

@@ -8,6 +8,7 @@
 #include "mq/message.h"
 #include "mq/sender.h"
 #include "outbox/status.h"
+#include "publisher/stats.h"
 #include "spans/span.h"
 
 enum { RELMQ__SLOW_PART = 2 }; /* of a connection's window, for a slow destination */
@@ -72,5 +73,12 @@ void relmq__row_free(relmq__row *row);
 /** These hashes identify a destination, and all destinations of an exchange. They are never 0. */
 uint64_t relmq__destination_hash(amqp_bytes_t exchange, amqp_bytes_t routing_key);
 uint64_t relmq__exchange_hash(amqp_bytes_t exchange);
+
+/* --- spans.c --------------------------------------------------------------------------------- */
+
+/* The spans of a row: its wait in the outbox, and each publish. */
+
+/** Records the spans of a row that has its outcome, if the row's span is open. */
+void relmq__row_end_span(relmq__row *row, const relmq__relay_stats *stats);
 
 #endif

@@ -9,7 +9,6 @@ list(APPEND relmq_library_sources
     publisher/scan/followers.c
     publisher/scan/payload.c
     publisher/scan/query.c
-    publisher/scan/recheck.c
     publisher/scan/scan.c
     publisher/scan/tempo.c
     publisher/spans.c

@@ -1,9 +1,8 @@
 /* publisher/spans.c - names a row's spans and attributes as OpenTelemetry's conventions for RabbitMQ do. */
-#include "publisher/spans.h"
-
 #include <string.h>
 
 #include "base/clock.h"
+#include "publisher/row.h"
 
 static const char *text(amqp_bytes_t bytes)
 {

@@ -2,7 +2,10 @@
 #ifndef RELMQ_ADMIN_ALERTS_ALERTS_H
 #define RELMQ_ADMIN_ALERTS_ALERTS_H
 
+#include <stdio.h>
+
 #include "admin/problems/snapshot.h"
+#include "db/session.h"
 
 typedef struct relmq__alerts relmq__alerts;
 
@@ -13,5 +16,13 @@ RELMQ_CHECK relmq_code relmq__alerts_start(const relmq__settings *s, relmq__aler
 void relmq__alerts_note(relmq__alerts *alerts, const relmq__snapshot *snapshot);
 /** Gives alerts in flight a second, writes their outcome and frees `alerts`. NULL is allowed. */
 void relmq__alerts_stop(relmq__alerts *alerts);
+
+/* --- history.c ------------------------------------------------------------------------------- */
+
+/* What `relmq status --history` prints. */
+
+/** Prints the tickets of the last `span_ms`, and the times at which no `relmq serve` watched, as text or as one JSON
+ *  object. `db` is open and may be read-only. After a failure nothing was printed. */
+RELMQ_CHECK relmq_code relmq__history_print(relmq__db *db, int64_t span_ms, bool json, FILE *out, relmq_error *err);
 
 #endif

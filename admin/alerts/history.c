@@ -1,9 +1,8 @@
 /* admin/alerts/history.c - puts the tickets and the gaps between watched spans on one timeline. */
-#include "admin/alerts/history.h"
-
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/alerts/alerts.h"
 #include "admin/alerts/store.h"
 #include "base/cell.h"
 #include "base/clock.h"

@@ -14,7 +14,7 @@
  *
  * redirect changes rows in id order, whatever their state, and FAILED and ABANDONED rows become PENDING. So the rows of
  * a key are sent in id order, also when the action is killed half-way and run again. A relay notices the change by
- * itself (publisher/scan/recheck.h), and does not record a refusal by the old destination.
+ * itself (publisher/scan/scan.c), and does not record a refusal by the old destination.
  *
  * A later confirm clears the row after any of these changes, because the broker has the message. */
 #include <stdlib.h>

@@ -6,7 +6,6 @@
 
 #include "admin/page/html.h"
 #include "base/utf8.h"
-#include "json/print.h"
 #include "json/text.h"
 
 enum { HEX_SHOWN = 16 << 10, HEX_LINE = 16, INDENT_GROWTH = 8 };

@@ -3,7 +3,7 @@
 
 #include "admin/page/chart.h"
 #include "admin/page/parts.h"
-#include "admin/problems/bottleneck.h"
+#include "admin/problems/findings.h"
 #include "admin/serve/reasons.h"
 #include "admin/serve/view.h"
 #include "admin/shell.h"

@@ -1,9 +1,8 @@
 /* admin/problems/bottleneck.c - one sentence for each cause of a bottleneck. */
-#include "admin/problems/bottleneck.h"
-
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/problems/findings.h"
 #include "base/cell.h"
 
 static const char *remedy_for_workers(const relmq__snapshot *s, const char *queue)

@@ -42,4 +42,15 @@ void relmq__findings_json(const relmq__findings *findings, relmq__buf *out);
 /** The names of the rules, from 0; NULL after the last. */
 const char *relmq__rule_name(size_t index);
 
+/* --- bottleneck.c ---------------------------------------------------------------------------- */
+
+/* Puts into words what holds a queue back, for the rules, `relmq status` and the page. */
+
+typedef struct relmq__bottleneck_text {
+	char text[RELMQ_REASON_SIZE + 256]; /* may quote a handler: escape it before showing it */
+} relmq__bottleneck_text;
+
+/** `lead`, then what holds the queue back, for how long, and what to do. "" if nothing does, or `q` is NULL. */
+relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const relmq__queue_report *q, const char *lead);
+
 #endif

@@ -1,9 +1,8 @@
 /* admin/problems/inspect.c - runs the broker's part in a thread while the caller's thread reads the database. */
-#include "admin/problems/inspect.h"
-
 #include <pthread.h>
 
 #include "admin/problems/parts.h"
+#include "admin/problems/snapshot.h"
 #include "base/loops.h"
 
 /* The broker counts only the active one of a queue's consumers. The reports know those that stand by. */

@@ -1,7 +1,7 @@
 /* admin/problems/rules_consumers.c - the rules that rest on the reports of a queue's live consumers. */
 #include <string.h>
 
-#include "admin/problems/bottleneck.h"
+#include "admin/problems/findings.h"
 #include "admin/problems/rule.h"
 #include "base/cell.h"
 

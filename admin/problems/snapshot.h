@@ -233,4 +233,12 @@ static inline int64_t relmq__seen_relay_number(const relmq__seen_relay *relay, c
 	return json_is_integer(value) ? json_integer_value(value) : -1;
 }
 
+/* --- inspect.c ------------------------------------------------------------------------------- */
+
+/* One inspection, which yields a snapshot. */
+
+/** Inspects database and broker side by side, on connections of its own. Blocks for their time-outs at most. Without
+ *  `with_counts`, which no rule needs, `counts` stay uncounted. `s` must outlive the result. NULL: out of memory. */
+relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, bool with_counts);
+
 #endif

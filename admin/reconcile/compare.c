@@ -1,11 +1,11 @@
 /* admin/reconcile/compare.c - merges the two sorted lists of each look with the findings of the look before. */
-#include "admin/reconcile/compare.h"
-
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
 
-#include "admin/reconcile/course.h"
+#include "admin/reconcile/findings.h"
+#include "admin/reconcile/form.h"
+#include "admin/reconcile/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
 
@@ -26,6 +26,71 @@ typedef struct merge {
 	const relmq__check_finding *ahead; /* the next of these */
 	group expected, found;
 } merge;
+
+/* --- the phases of a difference -------------------------------------------------------------- */
+
+/* What the looks so far say about a key that has differed. No I/O.
+ *
+ * A difference is a finding when it stands still from one look to the next. A difference of the first two looks is also
+ * watched: it is a finding unless a look shows the sides agreeing, or two looks in a row show no such difference. Each
+ * function leaves in `kind` what holds if no further look follows. */
+
+/* Every look at a busy system meets new messages on their way, so watching has to end somewhere. The second look is
+ * included, because a side that was cut after the first look shows there. */
+enum { WATCHED_LOOKS = 2 };
+
+static relmq__check_kind course_kind(uint64_t expected_rows, uint64_t found_rows)
+{
+	if (expected_rows > 1 || found_rows > 1)
+		return RELMQ__CHECK_TWICE;
+	if (found_rows == 0)
+		return RELMQ__CHECK_MISSING;
+	return expected_rows == 0 ? RELMQ__CHECK_EXTRA : RELMQ__CHECK_DIFFERENT;
+}
+
+/* A row that stays absent or doubled stands still however its value changes. */
+static bool stood_still(const relmq__form *form, const relmq__check_finding *a, const relmq__check_finding *b)
+{
+	relmq__check_kind kind = course_kind(a->expected_rows, a->found_rows);
+	if (kind != course_kind(b->expected_rows, b->found_rows))
+		return false;
+	return kind != RELMQ__CHECK_DIFFERENT ||
+	    (relmq__form_equal(form, &a->expected, &b->expected) && relmq__form_equal(form, &a->found, &b->found) &&
+	        relmq__check_same(&a->msg_id, &b->msg_id));
+}
+
+static void enter(relmq__check_finding *f, relmq__check_phase phase, bool watched)
+{
+	bool counts = watched && phase != RELMQ__CHECK_OVER;
+	f->phase = phase;
+	f->watched = watched;
+	f->kind = counts ? course_kind(f->expected_rows, f->found_rows) : RELMQ__CHECK_MOVING;
+}
+
+/* The key differs in the look with this number. `before` is NULL for a key that has not differed yet. */
+static void course_differs(
+    relmq__check_finding *now, const relmq__check_finding *before, const relmq__form *form, int look)
+{
+	if (before != NULL && before->phase != RELMQ__CHECK_OVER && stood_still(form, before, now))
+		enter(now, RELMQ__CHECK_STILL, true);
+	else
+		enter(now, RELMQ__CHECK_CHANGED, look <= WATCHED_LOOKS || (before != NULL && before->watched));
+}
+
+/* Both sides have the key once, with equal values. */
+static void course_agrees(relmq__check_finding *f)
+{
+	enter(f, RELMQ__CHECK_OVER, false);
+}
+
+/* Neither side has the key, or the check does not count the way in which the key differs. */
+static void course_unseen(relmq__check_finding *f)
+{
+	bool first_time = f->phase == RELMQ__CHECK_STILL || f->phase == RELMQ__CHECK_CHANGED;
+	enter(f, first_time ? RELMQ__CHECK_UNSEEN : RELMQ__CHECK_OVER, f->watched);
+}
+
+/* --- the comparison -------------------------------------------------------------------------- */
 
 static relmq_code take_group(relmq__sorter *list, bool has_key, group *g, relmq_error *err)
 {
@@ -95,7 +160,7 @@ static relmq_code note_unseen(merge *m, const relmq__check_value *key, relmq_err
 	while (
 	    rc == RELMQ_OK && m->ahead != NULL && (key == NULL || relmq__check_order(&m->ahead->sort_key, key) < 0)) {
 		relmq__check_finding f = *m->ahead;
-		relmq__course_unseen(&f);
+		course_unseen(&f);
 		rc = replace_ahead(m, &f, err);
 	}
 	return rc;
@@ -104,7 +169,7 @@ static relmq_code note_unseen(merge *m, const relmq__check_value *key, relmq_err
 static relmq_code note_agreement(merge *m, relmq_error *err)
 {
 	relmq__check_finding f = *m->ahead;
-	relmq__course_agrees(&f);
+	course_agrees(&f);
 	return replace_ahead(m, &f, err);
 }
 
@@ -118,11 +183,11 @@ static relmq_code note_difference(merge *m, const relmq__check_row *row, bool kn
 		.msg_id = e->first.msg_id,
 		.expected_rows = e->count,
 		.found_rows = f->count };
-	if (relmq__course_kind(e->count, f->count) == RELMQ__CHECK_DIFFERENT && m->look.keys_only != NULL)
+	if (course_kind(e->count, f->count) == RELMQ__CHECK_DIFFERENT && m->look.keys_only != NULL)
 		return relmq__fail(err, RELMQ_ECONFIG, 0,
 		    "%s: has only keys, but the other side has values; give values to both sides or to neither",
 		    m->look.keys_only);
-	relmq__course_differs(&now, known ? m->ahead : NULL, &m->look.value_form, m->look.number);
+	course_differs(&now, known ? m->ahead : NULL, &m->look.value_form, m->look.number);
 	return known ? replace_ahead(m, &now, err) : note(m, &now, err);
 }
 

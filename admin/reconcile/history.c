@@ -1,10 +1,9 @@
 /* admin/reconcile/history.c - the SQL that begins, records, amends and purges the runs of a check. */
-#include "admin/reconcile/history.h"
-
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/reconcile/parts.h"
 #include "db/literal.h"
 #include "db/purger.h"
 

@@ -1,13 +1,10 @@
 /* admin/reconcile/look.c - opens both sides, settles the form of their keys, and waits for their threads. */
-#include "admin/reconcile/look.h"
-
 #include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdarg.h>
 
-#include "admin/reconcile/select.h"
-#include "admin/reconcile/side_command.h"
+#include "admin/reconcile/parts.h"
 #include "admin/reconcile/zone.h"
 #include "base/clock.h"
 #include "base/error.h"

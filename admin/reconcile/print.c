@@ -1,8 +1,7 @@
 /* admin/reconcile/print.c - reads the findings once for each kind, and writes them as text or JSON. */
-#include "admin/reconcile/print.h"
-
 #include <inttypes.h>
 
+#include "admin/reconcile/parts.h"
 #include "base/cell.h"
 #include "base/error.h"
 #include "base/utf8.h"

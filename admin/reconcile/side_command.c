@@ -1,6 +1,4 @@
 /* admin/reconcile/side_command.c - splits the command's output into lines, and passes their rows to a sink. */
-#include "admin/reconcile/side_command.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -11,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "admin/reconcile/parts.h"
 #include "admin/reconcile/zone.h"
 #include "base/error.h"
 #include "child/child.h"

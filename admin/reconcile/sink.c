@@ -1,8 +1,7 @@
 /* admin/reconcile/sink.c - checks the sizes in a row, gives its key the common form, and passes it to the sorter. */
-#include "admin/reconcile/sink.h"
-
 #include <inttypes.h>
 
+#include "admin/reconcile/parts.h"
 #include "base/error.h"
 
 static relmq_code too_long(uint64_t number, const char *item, int most, const char *advice, relmq_error *err)

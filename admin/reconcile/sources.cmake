@@ -12,11 +12,8 @@ list(APPEND relmq_admin_sources ${relmq_reconcile_plain}
     admin/reconcile/command.c
     admin/reconcile/history.c
     admin/reconcile/print.c
-    admin/reconcile/run.c
     admin/reconcile/compare.c
-    admin/reconcile/course.c
     admin/reconcile/look.c
-    admin/reconcile/frozen_clock.c
     admin/reconcile/side_command.c
     admin/reconcile/select.c
     admin/reconcile/sink.c)

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "admin/saga/command.h"
-#include "admin/trace/saga.h"
+#include "admin/trace/trace.h"
 #include "base/cell.h"
 #include "program/program.h"
 #include "json/write.h"

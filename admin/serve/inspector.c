@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "admin/problems/inspect.h"
+#include "admin/problems/snapshot.h"
 #include "admin/serve/minutes.h"
 #include "admin/serve/reasons.h"
 #include "base/clock.h"

@@ -1,6 +1,4 @@
 /* admin/serve/metrics.c - writes each family of metrics. A test compares the names with docs/monitoring/METRICS.md. */
-#include "admin/serve/metrics.h"
-
 #include <stdio.h>
 #include <string.h>
 

@@ -7,7 +7,6 @@
 #include <time.h>
 
 #include "admin/page/parts.h"
-#include "admin/serve/metrics.h"
 #include "admin/serve/view.h"
 #include "admin/trace/trace.h"
 #include "base/error.h"

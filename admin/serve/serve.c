@@ -1,7 +1,5 @@
 /* admin/serve/serve.c - `relmq serve`: starts and stops the inspector, the HTTP server and the watcher. The main thread
  * never waits for a server, so slow clients are dropped in time. */
-#include "admin/serve/serve.h"
-
 #include <poll.h>
 #include <string.h>
 

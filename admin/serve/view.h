@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "admin/problems/findings.h"
+#include "base/buf.h"
 
 enum { RELMQ__CHART_MINUTES = 180 };
 
@@ -42,5 +43,11 @@ relmq__minute relmq__figures_of_queue(const relmq__snapshot *s, const relmq__see
 int64_t relmq__figures_retrying(const relmq__seen_queue *q);
 /** Do messages stand still? */
 relmq__rule_answer relmq__figures_standstill(const relmq__view *view);
+
+/* --- metrics.c ------------------------------------------------------------------------------- */
+
+/* A view in the text format of Prometheus. A value that is not known has no sample. */
+
+void relmq__metrics_render(const relmq__view *view, relmq__buf *out);
 
 #endif

@@ -10,7 +10,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "program/program.h"
-#include "settings/sharing.h"
+#include "settings/settings.h"
 
 typedef bool step(relmq__setup *u, const relmq__place *at);
 

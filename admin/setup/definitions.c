@@ -1,7 +1,7 @@
 /* admin/setup/definitions.c - writes what `relmq setup` would make on the broker as a file for RabbitMQ's import. */
 #include "admin/setup/broker.h"
 #include "program/program.h"
-#include "json/print.h"
+#include "json/text.h"
 #include "json/write.h"
 
 static bool add_policy(relmq__setup *u, const relmq__policy *p, void *out)

@@ -11,7 +11,7 @@
 
 #include "base/error.h"
 #include "program/program.h"
-#include "schema/default_id.h"
+#include "schema/mend.h"
 
 /* A line can end with a statement, which must not be cut. */
 static void print_note(bool mended, const char *line)

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "admin/admin.h"
-#include "admin/alerts/history.h"
-#include "admin/problems/inspect.h"
+#include "admin/alerts/alerts.h"
+#include "admin/problems/snapshot.h"
 #include "admin/status/print.h"
 #include "base/clock.h"
 #include "program/program.h"

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "admin/outbox/outbox.h"
-#include "admin/problems/bottleneck.h"
+#include "admin/problems/findings.h"
 #include "admin/status/print.h"
 #include "base/cell.h"
 #include "base/histogram.h"

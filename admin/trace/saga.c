@@ -1,9 +1,8 @@
 /* admin/trace/saga.c - a sentence for each entry of a saga's history, and the command that helps now. */
-#include "admin/trace/saga.h"
-
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/trace/trace.h"
 #include "base/cell.h"
 
 #define TEXT(...) relmq__trace_format(t, __VA_ARGS__)

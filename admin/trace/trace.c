@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/trace/saga.h"
 #include "admin/trace/search.h"
 #include "base/error.h"
 #include "mq/topology.h"

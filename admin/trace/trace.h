@@ -3,6 +3,7 @@
 #ifndef RELMQ_ADMIN_TRACE_TRACE_H
 #define RELMQ_ADMIN_TRACE_TRACE_H
 
+#include "admin/saga/rows.h"
 #include "admin/trace/timeline.h"
 #include "db/session.h"
 
@@ -12,5 +13,12 @@ RELMQ_CHECK relmq_code relmq__trace_read(
     relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq_error *err);
 /** Optional. If `in_broker`, connects to the broker and adds a note with the ready messages of each work queue. */
 void relmq__trace_count_queues(relmq__trace *t, const relmq__settings *s);
+
+/* --- saga.c ---------------------------------------------------------------------------------- */
+
+/* Puts the row of a saga into words, for `relmq trace`, `relmq saga show` and the page. */
+
+/** Adds an event for each entry of the history, named after the state that followed, and one place. */
+void relmq__trace_saga(relmq__trace *t, const relmq__seen_saga *saga);
 
 #endif

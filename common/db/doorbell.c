@@ -2,14 +2,17 @@
 #include "db/doorbell.h"
 
 #include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/outage.h"
-#include "db/binlog.h"
 #include "db/binlog_event.h"
+#include "db/session.h"
 
 /* In unheard renewals: the last one may still be on its way; after three more the reader gives up. */
 enum { DISTRUST = 2, GIVE_UP = DISTRUST + 3 };
@@ -22,6 +25,108 @@ typedef struct reader {
 	bool worked;
 	unsigned session; /* of the owner, whose server this reader has */
 } reader;
+
+/* --- reading the binary log ------------------------------------------------------------------ */
+
+/* Turns a session into a reader of the server's binary log, from the log's present end. Keeps no
+ * position, so a purged log does no harm. The events are raw, because neither client library can decode all events of
+ * the other server: see db/binlog_event.h. */
+
+/** `event` is borrowed for the call. False ends the reading. */
+typedef bool (*relmq__event_fn)(void *arg, const unsigned char *event, size_t len);
+
+enum { EVENT_MAX = 16 << 20, HEARTBEAT_MS = 1000 };
+
+/* A packet begins with a byte that is 0 before an event. Any other packet ends the stream. */
+#if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
+#include <mariadb_rpl.h>
+
+static bool read_events(MYSQL *mysql, MYSQL_ROW end, uint32_t reader_id, relmq__event_fn fn, void *arg)
+{
+	MARIADB_RPL *rpl = mariadb_rpl_init(mysql);
+	bool ok = rpl != NULL && mariadb_rpl_optionsv(rpl, MARIADB_RPL_FILENAME, end[0], strlen(end[0])) == 0 &&
+	    mariadb_rpl_optionsv(rpl, MARIADB_RPL_START, strtoul(end[1], NULL, 10)) == 0 &&
+	    mariadb_rpl_optionsv(rpl, MARIADB_RPL_SERVER_ID, reader_id) == 0 && mariadb_rpl_open(rpl) == 0;
+	mariadb_rpl_close(rpl);
+	while (ok) {
+		unsigned long len = mysql_net_read_packet(mysql);
+		ok = len != packet_error && mysql->net.read_pos[0] == 0;
+		if (ok && !fn(arg, mysql->net.read_pos + 1, len - 1))
+			break;
+	}
+	return ok;
+}
+#else
+static bool read_events(MYSQL *mysql, MYSQL_ROW end, uint32_t reader_id, relmq__event_fn fn, void *arg)
+{
+	MYSQL_RPL rpl = { .file_name = end[0], .start_position = strtoull(end[1], NULL, 10), .server_id = reader_id };
+	bool ok = mysql_binlog_open(mysql, &rpl) == 0;
+	while (ok) {
+		ok = mysql_binlog_fetch(mysql, &rpl) == 0 && rpl.size > 0;
+		if (ok && !fn(arg, rpl.buffer + 1, rpl.size - 1))
+			break;
+	}
+	return ok;
+}
+#endif
+
+/* MySQL 8.4 knows only the second statement. */
+static relmq_code ask_for_end(relmq__db *db, MYSQL_RES **res, relmq_error *err)
+{
+	static const char older[] = "SHOW MASTER STATUS", newer[] = "SHOW BINARY LOG STATUS";
+	relmq_code code = relmq__db_query(db, older, sizeof(older) - 1, res, err);
+	if (code != RELMQ_OK && err->native == ER_PARSE_ERROR)
+		code = relmq__db_query(db, newer, sizeof(newer) - 1, res, err);
+	return code;
+}
+
+/* Without the checksum's name a server refuses the reader, and without the capability MariaDB rewrites its GTIDs into
+ * statements. A failed heartbeat also ends the server's thread for a reader that has gone. */
+static relmq_code introduce(relmq__db *db, relmq_error *err)
+{
+	long long ns = relmq__earlier(HEARTBEAT_MS, db->settings->read_timeout_ms / 2) * 1000000;
+	return relmq__db_execf(db, NULL, err,
+	    "SET @master_binlog_checksum = @@global.binlog_checksum, @source_binlog_checksum = @@global.binlog_checksum,"
+	    " @master_heartbeat_period = %lld, @source_heartbeat_period = %lld, @mariadb_slave_capability = 4",
+	    ns, ns);
+}
+
+static relmq_code read_from(
+    relmq__db *db, MYSQL_RES *res, uint32_t reader_id, relmq__event_fn fn, void *arg, relmq_error *err)
+{
+	MYSQL_ROW end = mysql_num_fields(res) >= 2 ? mysql_fetch_row(res) : NULL;
+	if (end == NULL || end[0] == NULL || end[1] == NULL)
+		return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ER_NO_BINARY_LOGGING,
+		    "the binary log of %.80s is off: start the server with log_bin", db->hosts.text);
+	db->mysql->net.max_packet_size = EVENT_MAX;
+	if (read_events(db->mysql, end, reader_id, fn, arg))
+		return RELMQ_OK;
+	return relmq__db_fail(db, "read the binary log", err);
+}
+
+/* Calls `fn` for each event, and for a heartbeat after each second without one. Succeeds when `fn` says so. Fails
+ * after mysql.read_timeout of silence, when another thread shuts the socket down, and at an event of over 16 MiB,
+ * which the library would keep in memory as a whole. The session can then only be closed.
+ *
+ * The server ends an earlier reader that has the same `reader_id`, be it a replica. If the log is off or a right is
+ * missing, `err` says what to do. */
+static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_fn fn, void *arg, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	relmq_code code = introduce(db, err);
+	if (code == RELMQ_OK)
+		code = ask_for_end(db, &res, err);
+	if (code == RELMQ_OK)
+		code = read_from(db, res, reader_id, fn, arg, err);
+	mysql_free_result(res);
+	if (code == RELMQ_OK || err->native != ER_SPECIFIC_ACCESS_DENIED_ERROR)
+		return code;
+	return relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, ER_SPECIFIC_ACCESS_DENIED_ERROR,
+	    "%.40s may not read the binary log of %.80s: GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* to it",
+	    db->settings->user, db->hosts.text);
+}
+
+/* --- the thread ------------------------------------------------------------------------------ */
 
 static void hang_up(relmq__doorbell *d)
 {
@@ -82,7 +187,7 @@ static void listen_once(reader *r, size_t server, uint32_t id, relmq_error *err)
 	r->bell->socket = fcntl(db.mysql->net.fd, F_DUPFD_CLOEXEC, 0);
 	if (r->bell->socket < 0)
 		(void) relmq__fail_nomem(err);
-	else if (r->session == r->bell->sessions && relmq__binlog_follow(&db, id, on_event, r, err) == RELMQ_OK)
+	else if (r->session == r->bell->sessions && binlog_follow(&db, id, on_event, r, err) == RELMQ_OK)
 		(void) relmq__fail(err, RELMQ_EDB, 0,
 		    "the binary log of %.60s has not shown the relay's renewals: the reader has fallen behind, or"
 		    " binlog_do_db or binlog_ignore_db leaves out %.40s",

@@ -1,5 +1,4 @@
 list(APPEND relmq_library_sources
-    common/db/binlog.c
     common/db/binlog_event.c
     common/db/classify.c
     common/db/doorbell.c
@@ -7,7 +6,6 @@ list(APPEND relmq_library_sources
     common/db/list.c
     common/db/literal.c
     common/db/purger.c
-    common/db/server.c
     common/db/session.c
     common/db/statements.c
     common/db/tls.c

@@ -1,6 +1,4 @@
 /* json/digits.c - counts the significant digits of each number, and quotes the numbers that have too many. */
-#include "json/digits.h"
-
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,4 @@
 /* json/place.c - scans the text for a common mistake, or for the line of a key. */
-#include "json/place.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,4 @@
 /* json/print.c - indents checked text token by token. */
-#include "json/print.h"
-
 #include "base/utf8.h"
 #include "json/text.h"
 

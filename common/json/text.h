@@ -6,8 +6,10 @@
 #ifndef RELMQ_JSON_TEXT_H
 #define RELMQ_JSON_TEXT_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdio.h>
 
 #include "base/buf.h"
 
@@ -25,5 +27,39 @@ const char *relmq__json_skip_blanks(const char *at, const char *end);
 void relmq__json_unescape(relmq__buf *out, const char *string, size_t len);
 /** Does the decoded string equal `name`? */
 bool relmq__json_says(const char *string, size_t len, const char *name, size_t name_len);
+
+/* --- digits.c -------------------------------------------------------------------------------- */
+
+/* Keeps the digits of numbers that a JSON parser would round. Recognizes only strings and
+ * numbers. */
+
+/** Does a 64-bit signed integer, or a double, hold all digits of this JSON number? */
+bool relmq__json_number_fits(const char *text, size_t n);
+
+/** Copies `text` to `out` and puts quotes around each number that does not fit: 12345678901234567890 becomes a string
+ *  with the same digits. Invalid JSON stays invalid. When all numbers fit, `*changed` is false, nothing is written, and
+ *  the caller uses `text`. */
+void relmq__json_keep_digits(const char *text, size_t n, relmq__buf *out, bool *changed);
+
+/* --- place.c --------------------------------------------------------------------------------- */
+
+/* Places in JSON that a person has written, for messages: where a key stands, and which common
+ * mistake stopped the parser. jansson tells neither. Accepts or refuses nothing itself. */
+
+/** `e` is jansson's refusal of `text`. True: the cause is a common one, such as a comment or a trailing comma; text,
+ *  line and column of `e` now say that, and quote nothing of the text. */
+bool relmq__json_explain(const char *text, size_t len, json_error_t *e);
+
+/** The line, from 1, of `path` ("a.b[2].c") in valid JSON, or of the member `key` there unless that is NULL. For a
+ *  part that is missing, the line of its parent. */
+int relmq__json_line_of(const char *text, size_t len, const char *path, const char *key);
+
+/* --- print.c --------------------------------------------------------------------------------- */
+
+/* Prints JSON with one member on each line. Numbers, strings and names stay exactly as written. */
+
+/** `text` must have passed relmq__json_check(). Characters that are unsafe on a terminal become JSON escapes. The
+ *  output ends with a newline. */
+void relmq__json_print(FILE *out, const char *text, size_t len);
 
 #endif

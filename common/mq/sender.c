@@ -7,8 +7,9 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/hash.h"
+#include "base/idset.h"
 #include "base/log.h"
-#include "mq/isolation.h"
+#include "mq/item.h"
 
 enum {
 	PUMP_BUDGET = 4096, /* frames a pump reads at most before the owner gets its turn */
@@ -16,6 +17,59 @@ enum {
 	FRAME_OVERHEAD = 8, /* bytes of a frame that are not payload                      */
 	SHORTSTR_MAX = 255
 };
+
+/* --- ids that closed a channel --------------------------------------------------------------- */
+
+/* Which messages are sent only while nothing else is in flight.
+ *
+ * A closed channel does not name the message that caused it, and puts all messages in flight in doubt. So the sender
+ * isolates what may be the cause, and the next failure has only one message to blame. One set holds hashes of message
+ * ids and exchanges; an answer of the broker takes them out. A message that never comes back keeps no other message
+ * waiting. No I/O. */
+
+/* Why an item is isolated; bits. */
+typedef enum relmq__isolation {
+	RELMQ__ID_IN_DOUBT = 1,     /* the message was one of several in flight when a channel closed */
+	RELMQ__ID_BLAMED = 2,       /* the message closed a channel */
+	RELMQ__EXCHANGE_BLAMED = 4, /* the exchange is missing or forbidden: each of its messages closes a channel */
+	RELMQ__ANY_ISOLATION = 7
+} relmq__isolation;
+
+enum { HASHES_MAX = 1 << 17 }; /* more than the largest window */
+
+/* The reason is part of the hash, so an id that is also the name of an exchange does not isolate that exchange. */
+static uint64_t hash_of(const relmq__item *item, unsigned reason)
+{
+	amqp_bytes_t name = reason == RELMQ__EXCHANGE_BLAMED ? item->exchange : item->props->message_id;
+	const uint64_t parts[] = { reason, relmq__hash(name.bytes, name.len) };
+	return relmq__hash(parts, sizeof(parts));
+}
+
+/* A full set starts anew. What is forgotten so, or for lack of memory, costs other messages one more copy. */
+static void isolate(relmq__idset *set, const relmq__item *item, relmq__isolation reason)
+{
+	if (set->count >= HASHES_MAX)
+		relmq__idset_clear(set);
+	(void) relmq__idset_add(set, hash_of(item, reason));
+}
+
+/* The reasons that hold for this item; 0: the item may be in flight beside others. */
+static unsigned isolation_of(const relmq__idset *set, const relmq__item *item)
+{
+	unsigned reasons = 0;
+	for (unsigned reason = 1; set->count > 0 && reason < RELMQ__ANY_ISOLATION; reason *= 2)
+		if (relmq__idset_has(set, hash_of(item, reason)))
+			reasons |= reason;
+	return reasons;
+}
+
+/* These reasons no longer hold for the item's id and exchange. */
+static void isolation_end(relmq__idset *set, const relmq__item *item, unsigned reasons)
+{
+	for (unsigned reason = 1; set->count > 0 && reason <= reasons; reason *= 2)
+		if ((reasons & reason) != 0)
+			relmq__idset_remove(set, hash_of(item, reason));
+}
 
 /* --- outcomes ------------------------------------------------------------------------ */
 
@@ -29,7 +83,7 @@ static void on_settled(void *arg, void *slot, bool ack)
 {
 	relmq__sender *s = arg;
 	relmq__item *item = slot;
-	relmq__isolation_end(&s->isolated, item, RELMQ__ANY_ISOLATION);
+	isolation_end(&s->isolated, item, RELMQ__ANY_ISOLATION);
 	/* A return precedes the ack and wins over it: the broker confirms what it threw away. */
 	if (item->returned) {
 		finish(s, item, RELMQ__REFUSED);
@@ -121,7 +175,7 @@ static void lay_blame(relmq__sender *s)
 		    s->closed_code, s->closed_text, s->window.count);
 		for (const relmq__item *item; (item = relmq__confirms_next(&s->window, &tag)) != NULL;)
 			if (!item->returned)
-				relmq__isolate(&s->isolated, item, RELMQ__ID_IN_DOUBT);
+				isolate(&s->isolated, item, RELMQ__ID_IN_DOUBT);
 		orphan(s);
 		s->searches++;
 		return;
@@ -139,10 +193,10 @@ static void lay_blame(relmq__sender *s)
 		else
 			(void) snprintf(item->reason, sizeof(item->reason),
 			    "the connection breaks each time this message is sent: see the broker's log");
-		relmq__isolation_end(&s->isolated, item, RELMQ__ID_IN_DOUBT);
-		relmq__isolate(&s->isolated, item, RELMQ__ID_BLAMED);
+		isolation_end(&s->isolated, item, RELMQ__ID_IN_DOUBT);
+		isolate(&s->isolated, item, RELMQ__ID_BLAMED);
 		if (item->code == AMQP_NOT_FOUND || item->code == AMQP_ACCESS_REFUSED)
-			relmq__isolate(&s->isolated, item, RELMQ__EXCHANGE_BLAMED);
+			isolate(&s->isolated, item, RELMQ__EXCHANGE_BLAMED);
 		s->fruitless = s->crashes = 0; /* other items may go at once, before this one is due again */
 	}
 	orphan(s);
@@ -282,7 +336,7 @@ bool relmq__sender_ready(const relmq__sender *s)
 
 bool relmq__sender_takes(const relmq__sender *s, const relmq__item *item)
 {
-	return s->window.count == 0 || (item->patience_ms == 0 && relmq__isolation_of(&s->isolated, item) == 0);
+	return s->window.count == 0 || (item->patience_ms == 0 && isolation_of(&s->isolated, item) == 0);
 }
 
 size_t relmq__sender_room(const relmq__sender *s)
@@ -324,7 +378,7 @@ relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_erro
 	}
 	/* The item enters the window before its first byte leaves, so it gets an outcome even if the send fails. */
 	(void) relmq__confirms_add(&s->window, item);
-	s->isolation = relmq__isolation_of(&s->isolated, item);
+	s->isolation = isolation_of(&s->isolated, item);
 	s->own_patience = item->patience_ms != 0;
 	s->sent++;
 	item->end = relmq__output_begin(&s->output, item, header);

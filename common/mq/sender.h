@@ -24,7 +24,7 @@ typedef struct relmq__sender {
 	const char *name;      /* of the connection */
 	size_t bytes;          /* bodies in flight                 */
 	uint64_t sent;         /* handed to the connection, ever   */
-	relmq__idset isolated; /* see isolation.h */
+	relmq__idset isolated; /* see sender.c */
 	unsigned isolation;    /* the reasons for which the newest item is isolated */
 	bool own_patience;     /* the newest item has patience_ms, and so is isolated too */
 	unsigned searches;     /* how often a channel closed with several items in flight */

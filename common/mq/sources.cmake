@@ -5,7 +5,6 @@ list(APPEND relmq_library_sources
     common/mq/dispatcher.c
     common/mq/encode.c
     common/mq/encoding.c
-    common/mq/isolation.c
     common/mq/message.c
     common/mq/number.c
     common/mq/output.c

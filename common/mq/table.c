@@ -8,7 +8,7 @@
 #include "base/base64.h"
 #include "base/utf8.h"
 #include "mq/typed_json.h"
-#include "json/digits.h"
+#include "json/text.h"
 #include "json/write.h"
 
 enum { KEY_MAX = 255, DEPTH_MAX = 32 };

@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "program/help.h"
 
 enum { OPERAND = 1, FIRST_ROW = 256 }; /* results of getopt_long() */
 enum { LIST_SIZE = 200 };

@@ -42,4 +42,20 @@ bool relmq__args_has(const relmq__args *a, const char *name);
 const char *relmq__args_text(const relmq__args *a, const char *name);
 int64_t relmq__args_number(const relmq__args *a, const char *name, int64_t if_absent);
 
+/* --- help.c ---------------------------------------------------------------------------------- */
+
+/* Prints --help from a program's tables. */
+
+/* What holds for every program. */
+extern const relmq__option relmq__common_options[];
+extern const relmq__term relmq__exit_statuses[];
+extern const relmq__term relmq__daemon_signals[];
+
+/** Describes the command `only`, or with NULL all commands. */
+void relmq__help_print(const relmq__program *p, const relmq__command *only);
+
+enum { RELMQ__DAEMON_NAMES_SIZE = 64 };
+/** The commands that are daemons, with commas; or the program's name, if it has no commands. */
+void relmq__help_name_daemons(const relmq__program *p, char out[RELMQ__DAEMON_NAMES_SIZE]);
+
 #endif

@@ -6,11 +6,10 @@
 #include <sys/prctl.h>
 
 #include "base/log.h"
-#include "program/probes.h"
 #include "program/reload.h"
 #include "program/service.h"
 #include "program/signals.h"
-#include "settings/secrets.h"
+#include "settings/settings.h"
 
 #define PART "relmq/" /* begins the name of a part's threads */
 

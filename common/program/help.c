@@ -1,8 +1,8 @@
 /* program/help.c - the rows that all programs share, and the wrapping of --help to 80 columns. */
-#include "program/help.h"
-
 #include <stdio.h>
 #include <string.h>
+
+#include "program/args.h"
 
 enum { COLUMNS = 80, COMMAND_INDENT = 6, HELP_COLUMN = 27 };
 

@@ -1,7 +1,5 @@
 /* program/probes.c - the least of HTTP, on plain sockets that never block, so that every daemon can answer and no
  * client can delay the watchdog. An answer tells no secret, so neither a password nor the Host header is checked. */
-#include "program/probes.h"
-
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
@@ -11,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "program/service.h"
 #include "program/usage.h"
 
 enum { CLIENTS = 32 }; /* one more replaces the oldest, so silent clients need no time-out */

@@ -5,20 +5,21 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <relmq/version.h>
 
 #include "base/log.h"
 #include "base/log_json.h"
+#include "program/args.h"
 #include "program/daemon.h"
-#include "program/help.h"
-#include "program/init.h"
-#include "settings/secrets.h"
+#include "settings/settings.h"
 #include "settings/variables.h"
 
 typedef enum mode { RUN, CHECK_CONFIG, SHOW_CONFIG, HELP_CONFIG, VERSION, HELP } mode;
@@ -31,6 +32,70 @@ typedef struct call { /* what the command line asks for */
 } call;
 
 static const relmq__program *program;
+
+/* --- process 1 ------------------------------------------------------------------------------- */
+
+/* The duties of process 1 in a container. */
+
+enum { KILLED = 128 }; /* plus the signal, as shells and container runtimes report it */
+
+static void reap(pid_t child)
+{
+	int status = 0;
+	for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;)
+		if (pid == child)
+			_exit(WIFSIGNALED(status) ? KILLED + WTERMSIG(status) : WEXITSTATUS(status));
+}
+
+/* A terminal sends the signals of its keys to both processes, and a hang-up only to the first. */
+static bool has_reached_program(const siginfo_t *info)
+{
+	return info->si_code == SI_KERNEL && info->si_signo != SIGHUP;
+}
+
+static _Noreturn void watch_over(pid_t child, const sigset_t *blocked)
+{
+	for (;;) {
+		siginfo_t info;
+		int sig = sigwaitinfo(blocked, &info);
+		if (sig == SIGCHLD)
+			reap(child);
+		else if (sig > 0 && !has_reached_program(&info))
+			(void) kill(child, sig);
+	}
+}
+
+/* A service manager names the process from which it expects signs of life. */
+static void inherit_watchdog(void)
+{
+	char own[24];
+	const char *named = getenv("WATCHDOG_PID");
+	(void) snprintf(own, sizeof(own), "%ld", (long) getpid());
+	if (named != NULL && strcmp(named, "1") == 0)
+		(void) setenv("WATCHDOG_PID", own, 1);
+}
+
+/* Process 1 inherits every orphan, and the kernel drops the signals for which it has no handler. So as process 1 the
+ * caller forks, and only the child returns. The parent reaps, passes signals on, and exits with the child's status, or
+ * with 128 plus the signal that killed the child. Any other process returns at once.
+ *
+ * For a program's main(), before the first thread. No function of the library's interface calls this. */
+static void init_if_first(void)
+{
+	sigset_t all, old;
+	(void) signal(SIGCHLD, SIG_DFL); /* if the starter ignored this signal, no child would leave an exit status */
+	if (getpid() != 1)
+		return;
+	(void) sigfillset(&all);
+	(void) sigprocmask(SIG_SETMASK, &all, &old);
+	pid_t child = fork();
+	if (child > 0)
+		watch_over(child, &all);
+	if (child < 0)
+		perror("warning: process 1 cannot fork, so orphans will stay as zombies; raise the limit on processes");
+	inherit_watchdog();
+	(void) sigprocmask(SIG_SETMASK, &old, NULL);
+}
 
 /* --- messages ----------------------------------------------------------------------- */
 
@@ -267,7 +332,7 @@ int relmq__program_main(const relmq__program *p, int argc, char **argv)
 	call c = { .mode = RUN };
 	program = p;
 	keep_standard_files();
-	relmq__init_if_first();
+	init_if_first();
 	(void) signal(SIGPIPE, SIG_IGN);
 	int status = parse(&c, argc, argv);
 	if (status == RELMQ__EXIT_OK)

@@ -20,7 +20,6 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/queue.h"
-#include "program/probes.h"
 
 enum {
 	TICK_MS = 200,

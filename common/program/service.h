@@ -7,6 +7,8 @@
 
 #include <stdbool.h>
 
+#include "settings/settings.h"
+
 enum { RELMQ__STATUS_SIZE = 1024 }; /* a longer status line is cut */
 
 /** Call on the main thread, before other threads exist. `subject` is for log lines. */
@@ -20,5 +22,17 @@ void relmq__service_reloaded(const char *remark);
 void relmq__service_stopping(void);
 /** Ends the thread, and leaves the last status line. Each datagram that is still due blocks for a second at most. */
 void relmq__service_end(const char *status);
+
+/* --- probes.c -------------------------------------------------------------------------------- */
+
+/* Answers /live and /ready over HTTP, with a status and nothing else.
+ *
+ * It has no thread and judges nothing: service.c lends its thread, and passes the verdicts. */
+
+/** Opens the port. Logs a failure, and returns an exit status. */
+int relmq__probes_listen(const relmq__probes_settings *s);
+/** Blocks until a client has been served a step, `wake_fd` is readable, or `ms` have passed. Without an open port it
+ *  only waits. */
+void relmq__probes_wait(int wake_fd, int ms, bool live, bool ready);
 
 #endif

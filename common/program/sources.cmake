@@ -3,7 +3,6 @@ list(APPEND relmq_library_sources
     common/program/args.c
     common/program/daemon.c
     common/program/help.c
-    common/program/init.c
     common/program/probes.c
     common/program/program.c
     common/program/progress.c

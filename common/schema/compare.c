@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "schema/fit.h"
 
 #define TEXT(t) (t).len, (t).at /* for "%.*s" */
 

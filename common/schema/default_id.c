@@ -1,7 +1,7 @@
 /* schema/default_id.c - reads the default of msg_id, and tries the ALTER TABLE a few times with a short wait. */
-#include "schema/default_id.h"
-
 #include <stdio.h>
+
+#include "schema/mend.h"
 
 enum { TRIES = 5, REST_S = 2 }; /* together well within the lease of migrate_lock.h */
 

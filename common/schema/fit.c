@@ -1,8 +1,8 @@
 /* schema/fit.c - compares types, traits and keys across the two servers' spellings. */
-#include "schema/fit.h"
-
 #include <stdint.h>
 #include <stdlib.h>
+
+#include "schema/compare.h"
 
 typedef relmq__ddl_text text;
 

@@ -3,6 +3,7 @@
 #define RELMQ_SCHEMA_MEND_H
 
 #include "schema/compare.h"
+#include "schema/ddl.h"
 #include "schema/migrate_lock.h"
 
 /** Gets one line about a table. `mended`: the line needs no action. May be NULL. */
@@ -15,5 +16,17 @@ RELMQ_CHECK relmq_code relmq__mend_refuse_foreign(
  *  the operator. `*left` gets the RELMQ_ESCHEMA that names a table which still differs, and is else unchanged. */
 RELMQ_CHECK relmq_code relmq__mend(const relmq__migrate_lock *lock, const relmq__differences *all,
     relmq__mend_note *note, relmq_error *left, relmq_error *err);
+
+/* --- default_id.c ---------------------------------------------------------------------------- */
+
+/* The migration that replaces the default of message_outbox.msg_id. It differs from the others in
+ * two ways: a user may have chosen that default, and the application's own transactions wait while it waits. */
+
+/** Is the default still UUID(), or is the table yet to be made? */
+RELMQ_CHECK relmq_code relmq__default_id_is_old(relmq__db *db, bool *is_old, relmq_error *err);
+/** Runs `alter` if the default is still UUID(), and otherwise notes that the default stays. Holds writers up for a
+ *  second at a time. @retval RELMQ_EDB also: a transaction has kept the table for 13 s */
+RELMQ_CHECK relmq_code relmq__default_id_replace(
+    relmq__db *db, relmq__ddl_text alter, relmq__mend_note *note, relmq_error *err);
 
 #endif

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/server.h"
-#include "schema/default_id.h"
+#include "db/session.h"
+#include "schema/mend.h"
 #include "schema/migrate_lock.h"
 
 enum {
@@ -14,6 +14,56 @@ enum {
 	LOCK_WAIT_S = 10,       /* longest wait for a table that an open transaction has read */
 	ALTER_MAX_MS = 86400000 /* an index of a large table is built in one statement */
 };
+
+/* --- the server's features ------------------------------------------------------------------- */
+
+/* Checks that a server has the features that relmq needs. The check tries the features and ignores the
+ * version, because a proxy reports a version of its own. */
+
+static relmq_code fail_too_old(relmq__db *db, relmq_error *err)
+{
+	static const char sql[] = "SELECT VERSION()";
+	MYSQL_RES *res = NULL;
+	relmq_code code = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	MYSQL_ROW row = mysql_fetch_row(res);
+	(void) relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
+	    "database server %.80s is too old (%.60s): relmq needs MySQL 8.0.16 or MariaDB 10.6, or "
+	    "later",
+	    db->hosts.text, row != NULL && row[0] != NULL ? row[0] : "no version");
+	mysql_free_result(res);
+	return RELMQ_ESCHEMA;
+}
+
+/* One query. RELMQ_ESCHEMA with RELMQ_F_FATAL: the server is unsuitable, and the text says what to do.
+ *
+ * The relay's statements need JSON_TABLE and SKIP LOCKED. Also, relmq's sessions are READ COMMITTED, and such sessions
+ * may not write when the binary log holds statements (error 1665). */
+static relmq_code check_server(relmq__db *db, relmq_error *err)
+{
+	static const char sql[] = "SELECT @@log_bin AND @@binlog_format = 'STATEMENT'"
+	                          " FROM (SELECT n FROM JSON_TABLE('[1]', '$[*]' COLUMNS"
+	                          " (n INT PATH '$')) one) j"
+	                          " FOR UPDATE SKIP LOCKED";
+	int64_t by_statement = 0;
+	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__db_number(db, sql, 0, &by_statement, &failure);
+	if (code == RELMQ_EDB && failure.native == ER_PARSE_ERROR)
+		return fail_too_old(db, err);
+	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
+		return RELMQ_OK; /* a server without binlog_format; any other cause shows at the next statement */
+	if (code != RELMQ_OK && err != NULL)
+		*err = failure;
+	if (code != RELMQ_OK || by_statement == 0)
+		return code;
+	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
+	    "database server %.80s has binlog_format = STATEMENT, which refuses relmq's transactions: set "
+	    "it to ROW or MIXED",
+	    db->hosts.text);
+}
+
+/* --- migrating ------------------------------------------------------------------------------- */
 
 relmq_code relmq__migrate_open(relmq__db *db, relmq__mysql_settings *settings, relmq_error *err)
 {
@@ -122,7 +172,7 @@ static relmq_code look_first(
     relmq__db *db, const relmq__migrations *versions, relmq__mend_note *note, bool *differs, relmq_error *err)
 {
 	relmq__differences all = { 0 };
-	relmq_code code = relmq__server_check(db, err);
+	relmq_code code = check_server(db, err);
 	if (code != RELMQ_OK)
 		return code;
 	code = relmq__schema_compare(db, versions, &all, err);
@@ -174,7 +224,7 @@ relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_e
 {
 	bool table_missing = false;
 	*would = (relmq__migrated){ .versions.to = RELMQ__SCHEMA_BASE, .additions.to = relmq__additions.count };
-	relmq_code code = relmq__server_check(db, err);
+	relmq_code code = check_server(db, err);
 	if (code == RELMQ_OK)
 		code = read_version(db, &relmq__versions, &would->versions.from, &table_missing, err);
 	if (code == RELMQ_OK && would->versions.from > relmq__schema_newest())
@@ -192,7 +242,7 @@ relmq_code relmq__schema_check(relmq__db *db, relmq_error *err)
 {
 	int version = 0;
 	bool table_missing = false;
-	relmq_code code = relmq__server_check(db, err);
+	relmq_code code = check_server(db, err);
 	if (code == RELMQ_OK)
 		code = read_version(db, &relmq__versions, &version, &table_missing, err);
 	if (code != RELMQ_OK || (version >= RELMQ__SCHEMA_BASE && version <= relmq__schema_newest()))

@@ -1,9 +1,8 @@
 /* settings/check_rules.c - refuses double names and contradictory sides in `checks` and `reconcile.servers`. */
-#include "settings/check_rules.h"
-
 #include <string.h>
 
 #include "settings/config.h"
+#include "settings/settings.h"
 #include "settings/tls.h"
 
 const relmq__check_settings *relmq__settings_check_named(const relmq__settings *s, const char *name)

@@ -14,7 +14,7 @@
 #include "base/error.h"
 #include "base/utf8.h"
 #include "settings/config_inside.h"
-#include "json/place.h"
+#include "json/text.h"
 
 enum { FILE_MAX_BYTES = 1 << 20 };
 

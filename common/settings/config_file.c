@@ -11,7 +11,7 @@
 #include "base/utf8.h"
 #include "settings/config.h"
 #include "settings/config_inside.h"
-#include "json/place.h"
+#include "json/text.h"
 
 enum { STEP_BYTES = 4096 };
 

@@ -1,11 +1,10 @@
 /* settings/sagas.c - finds the first fault in a saga, a step or an undo queue, and adds the sagas' queues. */
-#include "settings/sagas.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "settings/keys.h"
+#include "settings/settings.h"
 #include "json/write.h"
 
 /* What is wrong with the value of a key. */

@@ -1,6 +1,4 @@
 /* settings/secrets.c - reads the first line of a file, a variable or a credential, and wipes the copies. */
-#include "settings/secrets.h"
-
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -12,6 +10,7 @@
 #include "base/log.h"
 #include "settings/config.h"
 #include "settings/hosts.h"
+#include "settings/settings.h"
 
 enum { PASSWORD_FILE_MAX = 4096 };
 

@@ -7,13 +7,9 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/error.h"
-#include "settings/check_rules.h"
 #include "settings/config.h"
 #include "settings/hosts.h"
 #include "settings/keys.h"
-#include "settings/sagas.h"
-#include "settings/secrets.h"
-#include "settings/sharing.h"
 #include "settings/tls.h"
 
 static const char no_file[] = "configuration"; /* in place of a file's name */

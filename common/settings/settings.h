@@ -54,4 +54,56 @@ const relmq__dlx_queue *relmq__settings_dlx(const relmq__settings *s, const char
  *  Loading includes this check. The text of RELMQ_ECONFIG begins with `file`. */
 RELMQ_CHECK relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq_error *err);
 
+/* --- sagas.c --------------------------------------------------------------------------------- */
+
+/* Completes and checks the keys `sagas` and `undoes`, and finds the saga of a queue. */
+
+/** Checks, and adds each saga's queue to consumer.queues unless it is there. RELMQ_ECONFIG begins with `file`. */
+RELMQ_CHECK relmq_code relmq__settings_complete_sagas(relmq__settings *s, const char *file, relmq_error *err);
+/** The saga whose queue this is, or NULL. */
+const relmq__saga_settings *relmq__settings_saga(const relmq__settings *s, const char *queue);
+
+/* --- sharing.c ------------------------------------------------------------------------------- */
+
+/* How several consumers share a queue: the keys `consumers` and `partitions`. */
+
+/** Checks the two keys of each consumer queue, and copies them into its ladder. Loading includes this step. The text of
+ *  RELMQ_ECONFIG begins with `file`. */
+RELMQ_CHECK relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq_error *err);
+
+/** N for a name of the form QUEUE.pN, and else -1. A larger N counts as RELMQ__PARTITIONS_MAX or a little more. */
+int64_t relmq__partition_number(const char *name, const char *queue);
+
+/* --- check_rules.c --------------------------------------------------------------------------- */
+
+/* The rules between the keys of `checks` and `reconcile`, and look-ups by name. */
+
+/** RELMQ_ECONFIG begins with `file`. */
+RELMQ_CHECK relmq_code relmq__settings_check_checks(const relmq__settings *s, const char *file, relmq_error *err);
+/** The entry of that name, or NULL. */
+const relmq__check_settings *relmq__settings_check_named(const relmq__settings *s, const char *name);
+const relmq__check_server *relmq__settings_server(const relmq__settings *s, const char *name);
+/** Checks the TLS files of another server and reads its password, which the caller frees. Loading does neither, so
+ *  that the daemons need no right to these files. */
+RELMQ_CHECK relmq_code relmq__settings_server_password(
+    const relmq__check_server *server, char **password, relmq_error *err);
+
+/* --- secrets.c ------------------------------------------------------------------------------- */
+
+/* Where each secret comes from: the configuration's own key, else the environment, else a
+ * credential of systemd. */
+
+/** Fills the passwords and alerts.url. RELMQ_ECONFIG begins with `config`. */
+RELMQ_CHECK relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq_error *err);
+/** Logs each secret whose file or credential is there and empty. That is no error: an account may need none. */
+void relmq__settings_tell_empty_secrets(const relmq__settings *s);
+
+/* --- copy.c ---------------------------------------------------------------------------------- */
+
+/* Copies the settings of the servers, for a thread that may outlive their owner. */
+
+/** Copies the sections `mysql` and `rabbitmq` into zeroed settings. False: out of memory. In both cases
+ *  relmq__settings_free() frees the copy. */
+bool relmq__settings_copy_servers(relmq__settings *to, const relmq__settings *from);
+
 #endif

@@ -1,9 +1,8 @@
 /* settings/sharing.c - checks `consumers` and `partitions` against the other keys, and copies them to the ladders. */
-#include "settings/sharing.h"
-
 #include <string.h>
 
 #include "settings/config.h"
+#include "settings/settings.h"
 
 int64_t relmq__partition_number(const char *name, const char *queue)
 {

@@ -4,6 +4,7 @@ list(APPEND relmq_library_sources
     common/settings/config_file.c
     common/settings/config_show.c
     common/settings/config_text.c
+    common/settings/copy.c
     common/settings/hosts.c
     common/settings/key.c
     common/settings/keys.c

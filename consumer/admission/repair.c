@@ -1,12 +1,11 @@
 /* consumer/admission/repair.c - reads a repair's headers, and claims the ids that would double its effect. */
-#include "consumer/admission/repair.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/uuid.h"
+#include "consumer/admission/admission.h"
 #include "consumer/admission/preempt.h"
 #include "records/repair.h"
 #include "spans/context.h"

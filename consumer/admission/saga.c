@@ -1,7 +1,5 @@
 /* consumer/admission/saga.c - reads what the inbox knows of a batch's undos and their commands, decides in memory, and
  * commits the claims and the answers of the undos that need no handler. */
-#include "consumer/admission/saga.h"
-
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +8,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "consumer/admission/admission.h"
 #include "consumer/admission/preempt.h"
 #include "consumer/delivery/saga_answer.h"
 #include "records/saga.h"

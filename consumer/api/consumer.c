@@ -12,7 +12,7 @@
 #include "consumer/engine/engine.h"
 #include "consumer/handlers/callback.h"
 #include "settings/keys.h"
-#include "settings/sharing.h"
+#include "settings/settings.h"
 #include "settings/uri.h"
 
 static const int64_t shutdown_max_ms = INT64_MAX / 2; /* the clock's time can be added to it */

@@ -101,23 +101,6 @@ bool relmq__delivery_stale(const relmq_delivery *d, const atomic_bool *draining)
 	return atomic_load(&d->broker.channel->leaving) || relmq__delivery_channel_gone(d);
 }
 
-amqp_bytes_t relmq__delivery_id_bytes(const relmq_delivery *d)
-{
-	bool has = (d->msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0;
-	return has ? d->msg->props.message_id : amqp_empty_bytes;
-}
-
-amqp_bytes_t relmq__delivery_type_bytes(const relmq_delivery *d)
-{
-	bool has = (d->msg->props._flags & AMQP_BASIC_TYPE_FLAG) != 0;
-	return has ? d->msg->props.type : amqp_empty_bytes;
-}
-
-amqp_bytes_t relmq__delivery_key_bytes(const relmq_delivery *d)
-{
-	return relmq__msg_header_bytes(d->msg, "x-relmq-key");
-}
-
 uint64_t relmq__delivery_id_hash(const relmq_delivery *d)
 {
 	amqp_bytes_t id = relmq__delivery_id_bytes(d);

@@ -1,4 +1,4 @@
-/* consumer/delivery/delivery_api.c - the public functions by which a handler reads a delivery and adds to its
+/* consumer/delivery/delivery_api.c - the functions by which a handler reads a delivery and adds to its
  * verdict. */
 #include <stdarg.h>
 #include <stdio.h>
@@ -15,6 +15,23 @@
 static const int64_t delay_max_ms = INT64_C(30) * 86400 * 1000, pause_min_ms = 100, pause_max_ms = INT64_C(3600) * 1000;
 
 /* --- reading ------------------------------------------------------------------------------ */
+
+amqp_bytes_t relmq__delivery_id_bytes(const relmq_delivery *d)
+{
+	bool has = (d->msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0;
+	return has ? d->msg->props.message_id : amqp_empty_bytes;
+}
+
+amqp_bytes_t relmq__delivery_type_bytes(const relmq_delivery *d)
+{
+	bool has = (d->msg->props._flags & AMQP_BASIC_TYPE_FLAG) != 0;
+	return has ? d->msg->props.type : amqp_empty_bytes;
+}
+
+amqp_bytes_t relmq__delivery_key_bytes(const relmq_delivery *d)
+{
+	return relmq__msg_header_bytes(d->msg, "x-relmq-key");
+}
 
 /* Every text in a relmq__msg ends with a NUL. */
 static const char *text(amqp_bytes_t bytes)

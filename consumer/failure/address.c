@@ -1,11 +1,10 @@
 /* consumer/failure/address.c - writes the next queue and the ladder's headers into a failed message, and makes them fit
  * into one frame. */
-#include "consumer/failure/address.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "base/utf8.h"
+#include "consumer/failure/parts.h"
 #include "dlx/ladder/ladder.h"
 
 enum { REASON_LEAST = 200 }; /* bytes of the reason that are worth more than a header */

@@ -1,10 +1,9 @@
 /* consumer/failure/unsendable.c - has the work queue dead-letter a message, or inserts it into message_parked. */
-#include "consumer/failure/unsendable.h"
-
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "consumer/failure/parts.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/table/parked_table.h"
 #include "records/reason.h"

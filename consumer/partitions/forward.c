@@ -11,8 +11,10 @@ enum {
 	WINDOW = 1000,
 	WINDOW_BYTES = 8 << 20,
 	CONFIRM_TIMEOUT_MS = 30000,
-	NACK_GAP_MS = 1000, /* ends a run of nacks */
-	NACKS_MS = 5000     /* after a run so long, the connection is replaced */
+	MARKER_AGAIN_MS = 5000, /* after the confirm of a marker: its consumer may have died between ack and answer */
+	MARKER_RETRY_MS = 500,  /* after any other outcome */
+	NACK_GAP_MS = 1000,     /* ends a run of nacks */
+	NACKS_MS = 5000         /* after a run so long, the connection is replaced */
 };
 
 /* Short, because the work queue's prefetch soon holds only messages of the refusing partition. */
@@ -75,13 +77,25 @@ static void replace_if_refusing(relmq__route *r)
 	r->nacks_from_ms = r->nacks_to_ms = 0;
 }
 
+/* False if the item is no marker. */
+static bool note_marker_outcome(relmq__route *r, relmq__item *item, relmq__outcome outcome)
+{
+	if ((uintptr_t) item - (uintptr_t) r->markers >= sizeof(r->markers))
+		return false;
+	relmq__marker *m = (relmq__marker *) item;
+	bool counts = outcome == RELMQ__CONFIRMED && m->header.value.value.i64 == r->layout.epoch;
+	m->due_ms = relmq__now_ms() + (counts ? MARKER_AGAIN_MS : MARKER_RETRY_MS);
+	item->props = NULL;
+	return true;
+}
+
 static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 {
 	relmq__route *r = arg;
 	r->missing = r->missing || (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_RETURNED);
 	if (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_NACK)
 		note_nack(r);
-	if (relmq__resize_marker_sent(r, item, outcome))
+	if (note_marker_outcome(r, item, outcome))
 		return;
 	relmq_delivery *d = (relmq_delivery *) item;
 	relmq__window *w = &r->windows[d->route.partition];

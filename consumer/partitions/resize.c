@@ -11,11 +11,7 @@
 #include "db/literal.h"
 #include "dlx/ladder/ladder.h"
 
-enum {
-	MARKER_AGAIN_MS = 5000, /* after a confirm: its consumer may have died between ack and answer */
-	MARKER_RETRY_MS = 500,  /* after any other outcome */
-	DECLARE_AGAIN_MS = 2000
-};
+enum { DECLARE_AGAIN_MS = 2000 };
 
 static const char subject[] = "router";
 
@@ -115,17 +111,6 @@ static void send_marker(relmq__route *r, unsigned partition)
 	m->item = (relmq__item){ .routing_key = amqp_cstring_bytes(m->queue), .props = &m->props };
 	if (!relmq__forward_send(r, &m->item))
 		m->item.props = NULL;
-}
-
-bool relmq__resize_marker_sent(relmq__route *r, relmq__item *item, relmq__outcome outcome)
-{
-	if ((uintptr_t) item - (uintptr_t) r->markers >= sizeof(r->markers))
-		return false;
-	relmq__marker *m = (relmq__marker *) item;
-	bool counts = outcome == RELMQ__CONFIRMED && m->header.value.value.i64 == r->layout.epoch;
-	m->due_ms = relmq__now_ms() + (counts ? MARKER_AGAIN_MS : MARKER_RETRY_MS);
-	item->props = NULL;
-	return true;
 }
 
 /* --- the row --------------------------------------------------------------------------------- */

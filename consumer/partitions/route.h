@@ -70,8 +70,6 @@ RELMQ_CHECK relmq_code relmq__members_look(relmq__route *r, relmq__db *db, relmq
 void relmq__resize_follow(relmq__route *r, const relmq__layout *now);
 /** Answers markers, and begins, continues or ends a resize. Sets `changed` if it wrote to the row. */
 RELMQ_CHECK relmq_code relmq__resize_steer(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err);
-/** False if the item is no marker. */
-bool relmq__resize_marker_sent(relmq__route *r, relmq__item *item, relmq__outcome outcome);
 /** Notes why the layout cannot be changed, and logs a new reason. */
 void relmq__resize_hindered(relmq__route *r, const relmq_error *why);
 

@@ -1,6 +1,4 @@
 /* consumer/receive/channel.c - opens a connection, starts a consumer on each of its queues, and sends the acks. */
-#include "consumer/receive/channel.h"
-
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +8,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "consumer/receive/parts.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/topology.h"
 

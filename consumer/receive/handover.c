@@ -1,12 +1,10 @@
 /* consumer/receive/handover.c - hands each delivery to a worker or the router, and acks or nacks it afterwards. */
-#include "consumer/receive/handover.h"
-
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "consumer/receive/subscriptions.h"
+#include "consumer/receive/parts.h"
 
 enum { WORN = 10 }; /* deliveries of one message; leaving a channel adds one, and at the limit the broker parks it */
 

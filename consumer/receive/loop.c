@@ -7,9 +7,8 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/loops.h"
-#include "consumer/receive/handover.h"
+#include "consumer/receive/parts.h"
 #include "consumer/receive/receiver.h"
-#include "consumer/receive/subscriptions.h"
 
 enum {
 	BUDGET = 512,  /* frames read before acks get their turn */

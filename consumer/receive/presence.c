@@ -1,11 +1,10 @@
 /* consumer/receive/presence.c - inspects each queue and its ladder, and remembers which can be consumed. */
-#include "consumer/receive/presence.h"
-
 #include <stdlib.h>
 
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "consumer/receive/parts.h"
 #include "dlx/ladder/ladder.h"
 
 enum { CHECK_MS = 2000 };

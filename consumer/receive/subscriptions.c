@@ -1,11 +1,10 @@
 /* consumer/receive/subscriptions.c - opens, leaves and closes the channel of each partition. */
-#include "consumer/receive/subscriptions.h"
-
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "consumer/receive/parts.h"
 
 enum {
 	LEAVE_MS = 5000, /* without a database */

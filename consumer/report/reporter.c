@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/queue.h"
 #include "base/uuid.h"
-#include "consumer/report/servers.h"
+#include "common/settings/settings.h"
 #include "consumer/report/write.h"
 #include "mq/topology.h"
 #include "records/report_read.h"

@@ -1,10 +1,8 @@
 /* consumer/worker/context.c - opens a worker's session, checks the schema, and backs off after failures. */
-#include "consumer/worker/context.h"
-
 #include "base/clock.h"
 #include "base/contact.h"
 #include "consumer/inbox/inbox.h"
-#include "consumer/worker/layout.h"
+#include "consumer/worker/parts.h"
 #include "schema/migrate.h"
 
 enum { CALLER_LOCK_WAIT_S = 1 }; /* all its calls wait with it, and their leases run */

@@ -1,7 +1,6 @@
 /* consumer/worker/layout.c - a read of the layout is a lease for RELMQ__DIRECT_MS. */
-#include "consumer/worker/layout.h"
-
 #include "base/clock.h"
+#include "consumer/worker/parts.h"
 
 static bool is_direct(const relmq_delivery *d)
 {

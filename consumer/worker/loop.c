@@ -4,8 +4,7 @@
 
 #include "base/clock.h"
 #include "base/loops.h"
-#include "consumer/worker/layout.h"
-#include "consumer/worker/run.h"
+#include "consumer/worker/parts.h"
 #include "consumer/worker/worker.h"
 #include "outbox/parent.h"
 

@@ -1,6 +1,4 @@
 /* consumer/worker/outcome.c - chooses where a failed message waits, and wakes the next thread. */
-#include "consumer/worker/outcome.h"
-
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -8,6 +6,7 @@
 #include "base/log.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/inbox/inbox.h"
+#include "consumer/worker/parts.h"
 #include "records/reason.h"
 #include "spans/context.h"
 

@@ -1,15 +1,13 @@
 /* consumer/worker/run.c - takes the picked deliveries through admission, held keys and their handler. */
-#include "consumer/worker/run.h"
-
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "consumer/admission/repair.h"
-#include "consumer/admission/saga.h"
+#include "consumer/admission/admission.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/inbox/payload_hash.h"
+#include "consumer/worker/parts.h"
 #include "spans/context.h"
 
 enum {

@@ -1,16 +1,14 @@
 /* consumer/worker/upkeep.c - a round of the purge visits each table for each queue, one page at a time. */
-#include "consumer/worker/upkeep.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "consumer/worker/layout.h"
+#include "consumer/worker/parts.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "records/inbox.h"
 #include "records/transitions.h"
-#include "settings/sagas.h"
+#include "settings/settings.h"
 
 enum {
 	CLOCK_MS = 10000, /* clocks drift by less than a millisecond in that time */

@@ -17,7 +17,7 @@
 #include "dlx/table/failure_marks.h"
 #include "dlx/table/parked_json.h"
 #include "program/progress.h"
-#include "json/place.h"
+#include "json/text.h"
 
 enum { BAD_SHOWN = 10 };
 

@@ -10,7 +10,6 @@
 #include "dlx/commands/spool.h"
 #include "dlx/table/parked_json.h"
 #include "program/table.h"
-#include "json/print.h"
 #include "json/text.h"
 
 enum { PREVIEW_BYTES = 64 << 10, WHY_SIZE = 128 };

@@ -23,7 +23,7 @@ typedef struct relmq__edit {
 RELMQ_CHECK relmq_code relmq__edit_check(const relmq__edit *e, relmq_error *err);
 
 /** Changes the message. `what` gets the line that the header records.
- *  @retval RELMQ_EINVAL the edit changes nothing, the body is refused (body.h), or a value does not fit its header */
+ *  @retval RELMQ_EINVAL the edit changes nothing, the body is refused (edit.c), or a value does not fit its header */
 RELMQ_CHECK relmq_code relmq__edit_apply(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq_error *err);
 
 #endif

@@ -1,7 +1,7 @@
 /* publisher/scan/choice.c - goes through the candidates once, and notes each key that must wait. */
-#include "publisher/scan/choice.h"
-
 #include <stdlib.h>
+
+#include "publisher/scan/state.h"
 
 /* Sorts by id. A FAILED row can be found twice; the entry that is due comes first. */
 static int by_id(const void *a, const void *b)

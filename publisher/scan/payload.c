@@ -2,8 +2,6 @@
  *
  * Small payloads come many in a statement; a large one is left out there (its length
  * comes instead) and read by itself, so that one page never holds more than the room. */
-#include "publisher/scan/payload.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +9,7 @@
 #include "base/error.h"
 #include "db/list.h"
 #include "outbox/status.h"
+#include "publisher/scan/state.h"
 #include "records/envelope.h"
 
 enum {

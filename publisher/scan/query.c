@@ -3,8 +3,6 @@
  * The query always starts at the lowest id: an id is given at INSERT and seen at COMMIT, so a cursor would pass rows
  * that are committed late. The keys that FAILED rows hold are read by the same statement as the ready rows and the
  * lease: between two statements another relay could fail a row and this one would send its successor. */
-#include "publisher/scan/query.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +11,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "outbox/status.h"
+#include "publisher/scan/state.h"
 
 enum {
 	DUE_LIMIT = 500,   /* due FAILED, and due SCHEDULED rows that a scan reads */

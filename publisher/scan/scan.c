@@ -1,4 +1,4 @@
-/* publisher/scan/scan.c - runs the steps (query.h, choice.h, payload.h), hands out the rows, and
+/* publisher/scan/scan.c - runs the steps (query.c, choice.c, payload.c), hands out the rows, and
  * learns how deep the next scan should read. */
 #include "publisher/scan/scan.h"
 
@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/error.h"
-#include "publisher/scan/choice.h"
-#include "publisher/scan/payload.h"
-#include "publisher/scan/recheck.h"
+#include "db/list.h"
+#include "publisher/scan/state.h"
 
 enum {
 	HOLDING_MS = 50,   /* time that a scan may spend on marking rows of paused destinations */
@@ -22,6 +22,82 @@ enum {
 	PASS_WAIT_MS = 100,
 	PASS_WAIT_MAX_MS = 5000
 };
+
+/* --- held rows that were redirected ---------------------------------------------------------- */
+
+/* Notices that a held row has been given another destination.
+ *
+ * A scan passes the rows of a paused destination by, without reading them. So their destinations are read again, a page
+ * at a time, and a row whose destination is not paused loses its mark. The choice still keeps the order of its key. */
+
+enum {
+	PAGE_ROWS = 2000,
+	ROUND_PAUSE_MS = 1000, /* after the last page */
+	COST_FACTOR = 20       /* the pause after a page without a change is this multiple of the page's time */
+};
+
+enum { COL_ID, COL_KEY_HASH, COL_EXCHANGE, COL_ROUTING_KEY };
+
+/* Builds the statement for the next held rows, and returns their number. They still wait in this scan: a redirection
+ * may be newer than the query, and may also have made an earlier row of the key ready. The next query sees both. */
+static size_t build_page(relmq__scan *s)
+{
+	size_t count = 0;
+	relmq__buf_reset(&s->sql);
+	relmq__list_begin(&s->sql, "SELECT o.id, o.key_hash, o.exchange, o.routing_key FROM");
+	for (size_t i = 0; i < s->found_count && count < PAGE_ROWS; i++) {
+		relmq__candidate *c = &s->found[i];
+		if (c->id <= s->rechecked_id ||
+		    !relmq__idset_has(&s->destinations.held_paused, relmq__held_mark(c->id, c->key_hash)))
+			continue;
+		relmq__list_number(&s->sql, c->id);
+		c->waits = true;
+		count++;
+		s->rechecked_id = c->id;
+	}
+	relmq__list_end(&s->sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
+	return count;
+}
+
+static relmq_code release_redirected(relmq__scan *s, relmq__db *db, size_t *count, relmq_error *err)
+{
+	uint64_t marks[PAGE_ROWS];
+	MYSQL_RES *res = NULL;
+	relmq_code code = relmq__db_ask(db, &s->sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && *count < PAGE_ROWS && (row = mysql_fetch_row(res)) != NULL;) {
+		const unsigned long *len = mysql_fetch_lengths(res);
+		relmq__row bare = { .id = strtoull(row[COL_ID], NULL, 10) };
+		bare.item.exchange = (amqp_bytes_t){ len[COL_EXCHANGE], row[COL_EXCHANGE] };
+		bare.item.routing_key = (amqp_bytes_t){ len[COL_ROUTING_KEY], row[COL_ROUTING_KEY] };
+		bare.destination = relmq__destination_hash(bare.item.exchange, bare.item.routing_key);
+		if (!relmq__destinations_pause(&s->destinations, &bare))
+			marks[(*count)++] = relmq__held_mark(bare.id, (uint32_t) strtoul(row[COL_KEY_HASH], NULL, 10));
+	}
+	mysql_free_result(res);
+	if (*count > 0)
+		relmq__destinations_release(&s->destinations, marks, *count);
+	return code;
+}
+
+/* Reads one page, if one is due, and counts the released rows in `*released`, which is 0 before.
+ * `found` must be sorted by id. */
+static relmq_code recheck_held(relmq__scan *s, relmq__db *db, size_t *released, relmq_error *err)
+{
+	int64_t began_ms = relmq__now_ms();
+	if (s->destinations.held_paused.count == 0 || s->asked != RELMQ__ALL_SHARDS || began_ms < s->recheck_at_ms)
+		return RELMQ_OK;
+	size_t count = build_page(s);
+	relmq_code code = count > 0 ? release_redirected(s, db, released, err) : RELMQ_OK;
+	bool last = count < PAGE_ROWS;
+	int64_t now = relmq__now_ms();
+	if (last)
+		s->rechecked_id = 0;
+	if (*released == 0 && code == RELMQ_OK)
+		s->recheck_at_ms = now + relmq__rest_ms(now - began_ms, COST_FACTOR) + (last ? ROUND_PAUSE_MS : 0);
+	return code;
+}
+
+/* --- the scan -------------------------------------------------------------------------------- */
 
 bool relmq__scan_init(relmq__scan *s, const relmq__publisher_settings *settings)
 {
@@ -208,7 +284,7 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 	s->query_us = relmq__now_us() - began_us;
 	if (code != RELMQ_OK)
 		return code;
-	code = relmq__choice_begin(&c, s, lease, &v) ? relmq__recheck_held(s, db, moved, err) : relmq__fail_nomem(err);
+	code = relmq__choice_begin(&c, s, lease, &v) ? recheck_held(s, db, moved, err) : relmq__fail_nomem(err);
 	if (code == RELMQ_OK)
 		code = hand_out_chosen(&h, db, &c, want, room, err);
 	relmq__choice_end(&c);

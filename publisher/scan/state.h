@@ -63,7 +63,7 @@ typedef struct relmq__scan {
 	relmq__noted_keys failed[RELMQ__SHARDS]; /* of FAILED rows */
 	relmq__pass pass[RELMQ__SHARDS];
 	relmq__due_place due_failed, due_scheduled;
-	uint64_t rechecked_id; /* where the last page of recheck.h ended */
+	uint64_t rechecked_id; /* where the last page of scan.c ended */
 	int64_t recheck_at_ms;
 	size_t row_bytes; /* moving average of a row's size               */
 	relmq__candidate *found;
@@ -92,5 +92,84 @@ static inline void relmq__note_key(relmq__noted_keys *k, uint32_t key_hash)
 		k->hashes[k->count] = key_hash;
 	k->count += k->count <= RELMQ__KEYS_NOTED;
 }
+
+/* --- query.c --------------------------------------------------------------------------------- */
+
+/* The first step of a scan: finds the candidates in the shards that the relay owns at
+ * that moment. Reads ids, key hashes and states into scan->found, but no contents. choice.c decides which rows are
+ * sent. */
+
+/* What one scan saw in each shard. */
+typedef struct relmq__query_result {
+	size_t limit[RELMQ__SHARDS]; /* of the index range                  */
+	size_t read[RELMQ__SHARDS];  /* entries read from the range */
+	size_t rank[RELMQ__SHARDS];  /* entries that the choice has passed */
+	size_t last[RELMQ__SHARDS];  /* rank of the last chosen             */
+	size_t chosen[RELMQ__SHARDS];
+	size_t ahead[RELMQ__SHARDS];     /* chosen rows that are followers */
+	uint64_t reached[RELMQ__SHARDS]; /* the last id of the range as it was read */
+	uint32_t unread;                 /* draining shards, a bit each: their PENDING rows were not read */
+	uint64_t epoch[RELMQ__SHARDS];   /* of the relay's lease; 0: the relay does not own the shard */
+	size_t due_failed, due_scheduled;
+	relmq__due_place last_failed, last_scheduled; /* the last due rows that were read */
+} relmq__query_result;
+
+/** Limits the next scan to these shards (a bit each). False: the relay owns none of them. */
+bool relmq__query_begin(relmq__scan *s, const relmq__lease *lease, uint32_t shards);
+/** Reads far enough to find about `want` rows that may be sent. Then renews the lease if that is due. */
+RELMQ_CHECK relmq_code relmq__query(
+    relmq__scan *s, relmq__db *db, relmq__lease *lease, size_t want, relmq__query_result *v, relmq_error *err);
+/** Asks whether any row is ready, or due within `ahead_ms`. An idle relay runs this cheap query before a scan. */
+RELMQ_CHECK relmq_code relmq__query_probe(relmq__db *db, int64_t ahead_ms, bool *any, relmq_error *err);
+
+/* --- choice.c -------------------------------------------------------------------------------- */
+
+/* Decides which of the rows that a scan found may be sent now, by the order of keys,
+ * paused and slow destinations, and the rows in flight. No I/O. */
+
+typedef struct relmq__choice {
+	relmq__scan *scan;
+	const relmq__lease *lease;
+	relmq__query_result *result;
+	size_t at;                  /* index of the next candidate */
+	relmq__idset held;          /* keys of any FAILED row, and of rows that wait       */
+	relmq__idset behind_failed; /* the keys of `held` whose holding row comes before `at` */
+} relmq__choice;
+
+/** Sorts scan->found by id. False: out of memory; relmq__choice_end() is still needed. */
+bool relmq__choice_begin(relmq__choice *c, relmq__scan *scan, const relmq__lease *lease, relmq__query_result *result);
+void relmq__choice_end(relmq__choice *c);
+
+/** Chooses the next `want` candidates that may be sent, and any followers. Reserves their ids and keys, and moves them
+ * to the front of scan->found. False: out of memory. */
+bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen);
+/** Releases the chosen rows that were not handed out (deleted meanwhile, no room, paused destination, an error). Later
+ * rows of their keys wait for the next scan. */
+void relmq__choice_take_back(relmq__choice *c, size_t chosen);
+
+/* --- payload.c ------------------------------------------------------------------------------- */
+
+/* Read the contents of chosen rows, bounded in bytes. */
+
+/** False: not taken, the row is still the caller's. `follows` is the candidate's. */
+typedef bool (*relmq__take_fn)(void *arg, relmq__row *row, bool follows);
+
+/** Called first, with a row that has only its id, key hash and destination. True: the row is held back. */
+typedef bool (*relmq__keep_fn)(void *arg, const relmq__row *row);
+
+/* In bytes of payload. */
+typedef struct relmq__payload_limits {
+	size_t room;                      /* for all rows; the first row and the first large row may exceed it */
+	size_t row;                       /* what a row is expected to take                       */
+	size_t message;                   /* a larger payload is refused without being read */
+	const char *default_content_type; /* see outbox/columns.h */
+} relmq__payload_limits;
+
+/**
+ * Read rows `c[0..n)` that are still in the state in which they were found and hand each
+ * to `fn`, until the room is used; those that it takes are marked `handed`.
+ */
+RELMQ_CHECK relmq_code relmq__scan_payloads(relmq__db *db, relmq__buf *sql, relmq__candidate *c, size_t n,
+    const relmq__payload_limits *limits, relmq__keep_fn keeps, relmq__take_fn fn, void *arg, relmq_error *err);
 
 #endif

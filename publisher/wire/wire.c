@@ -7,7 +7,7 @@
 #include "base/failpoint.h"
 #include "base/loops.h"
 #include "publisher/context.h"
-#include "publisher/spans.h"
+#include "publisher/row.h"
 #include "publisher/wire/routing.h"
 
 enum {

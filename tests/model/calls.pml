@@ -173,7 +173,7 @@ proctype message(byte m)
 end:
 	do
 	:: d_step { next == m -> next++; has[m] = !acked[m] }
-	/* consumer/external/external.c:relmq__external_claim, consumer/external/starts.c:relmq__starts_permit.
+	/* consumer/external/external.c:relmq__external_claim, consumer/external/external.c:starts_permit.
 	 * One statement
 	 * claims several; nothing depends on that. */
 	:: d_step { MAY_PICK(m) && call[m] == NONE && done[m] -> pass_on(m) }

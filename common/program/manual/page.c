@@ -1,5 +1,5 @@
 /* program/manual/page.c - the man page of a program, from its tables. */
-#include "program/help.h"
+#include "program/args.h"
 #include "program/manual/manual.h"
 #include "program/manual/roff.h"
 

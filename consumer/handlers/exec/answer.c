@@ -1,12 +1,11 @@
 /* consumer/handlers/exec/answer.c - turns the members of an answer into the delivery's outcome. */
-#include "consumer/handlers/exec/answer.h"
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
+#include "consumer/handlers/exec/talk.h"
 
 static relmq_verdict verdict_of(const json_t *answer)
 {

@@ -1,10 +1,9 @@
 /* consumer/handlers/exec/delivery_json.c - writes the members of a message, and matches an answer's id to it. */
-#include "consumer/handlers/exec/delivery_json.h"
-
 #include <string.h>
 
 #include "base/base64.h"
 #include "base/utf8.h"
+#include "consumer/handlers/exec/talk.h"
 #include "mq/encoding.h"
 #include "mq/table.h"
 #include "records/inbox.h"

@@ -11,8 +11,6 @@
 
 #include "base/hash.h"
 #include "base/log.h"
-#include "consumer/handlers/exec/answer.h"
-#include "consumer/handlers/exec/delivery_json.h"
 
 enum {
 	AHEAD_BYTES = 1 << 16,     /* of lines prepared at once; the pipe holds at least as much */

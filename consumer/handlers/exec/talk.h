@@ -7,6 +7,10 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_EXEC_TALK_H
 #define RELMQ_CONSUMER_HANDLERS_EXEC_TALK_H
 
+#include <jansson.h>
+
+#include "base/buf.h"
+#include "consumer/delivery/delivery.h"
 #include "consumer/external/calls.h"
 
 typedef struct relmq__talk {
@@ -42,5 +46,35 @@ bool relmq__talk_is_quiet(relmq__talk *t);
 bool relmq__talk_abandon(relmq__talk *t, relmq_delivery *d);
 /** Appends at most two descriptors. Returns the time until the child's silence is a failure. */
 int64_t relmq__talk_watch(const relmq__talk *t, struct pollfd *fds, size_t *count);
+
+/* --- delivery_json.c ------------------------------------------------------------------------- */
+
+/* A delivery as one line of JSON, for the child.
+ *
+ *   {"id":"..","key":"..","type":"..","queue":"..","headers":{..},"attempt":1,"content_type":"..",
+ *    "correlation_id":"..","created_us":1760000000000000,"body":".."}
+ *
+ * A missing value is "", except that correlation_id and created_us are left out. A body that is not UTF-8, or contains
+ * a NUL, is sent as "body_base64"; other text that is not UTF-8 is sent as "base64:...". Headers have the form that
+ * mq/table.h describes.
+ */
+
+/** Appends the object and a newline. */
+void relmq__delivery_json(relmq__buf *out, const relmq_delivery *d);
+/** Whether `id` equals the member "id" of d's object. */
+bool relmq__delivery_json_is(const relmq_delivery *d, const char *id, size_t len);
+
+/* --- answer.c -------------------------------------------------------------------------------- */
+
+/* The child's answer for one message, a JSON object.
+ *
+ *   {"verdict": "done" | "retry" | "reject", "reason": "text", "emit": [ ... ]}
+ *
+ * `reason` goes with retry and reject, `emit` (see emit.h) with done. Unknown members are ignored.
+ */
+
+/** Sets d's outcome, reason and emit. An invalid answer does not show that the message was handled, so the outcome is
+ *  RETRY, with a reason that names the mistake. */
+void relmq__answer_apply(relmq_delivery *d, const json_t *answer);
 
 #endif

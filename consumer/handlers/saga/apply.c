@@ -1,11 +1,9 @@
 /* consumer/handlers/saga/apply.c - changes a saga's state, progress and history, and prepares its next messages. */
-#include "consumer/handlers/saga/apply.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "base/uuid.h"
-#include "consumer/handlers/saga/step_span.h"
+#include "consumer/handlers/saga/parts.h"
 
 enum {
 	RENEWALS_MAX = 3, /* of one time-out, so that a saga also ends under a lasting backlog */

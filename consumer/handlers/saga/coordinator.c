@@ -10,11 +10,8 @@
 #include "base/log.h"
 #include "base/log_json.h"
 #include "consumer/handlers/factory.h"
-#include "consumer/handlers/saga/apply.h"
-#include "consumer/handlers/saga/input.h"
-#include "consumer/handlers/saga/step_span.h"
-#include "consumer/handlers/saga/store.h"
-#include "settings/sagas.h"
+#include "consumer/handlers/saga/parts.h"
+#include "settings/settings.h"
 #include "spans/context.h"
 
 enum { GROUP_BYTES = 256 << 10 }; /* of the payloads of messages that share statements */

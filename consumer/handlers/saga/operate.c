@@ -8,8 +8,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "consumer/handlers/saga/apply.h"
-#include "consumer/handlers/saga/store.h"
+#include "consumer/handlers/saga/parts.h"
 #include "db/list.h"
 #include "db/literal.h"
 

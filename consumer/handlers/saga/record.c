@@ -1,7 +1,7 @@
 /* consumer/handlers/saga/record.c - reads and sets the members of a saga's JSON columns. */
-#include "consumer/handlers/saga/record.h"
-
 #include <string.h>
+
+#include "consumer/handlers/saga/parts.h"
 
 void relmq__saga_message_clear(relmq__saga_message *m)
 {

@@ -1,12 +1,11 @@
 /* consumer/handlers/saga/step_span.c - derives a step's span id from the saga, the step and the time of its
  * beginning. */
-#include "consumer/handlers/saga/step_span.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "consumer/handlers/saga/parts.h"
 #include "spans/span.h"
 
 static const char *header_of(const relmq__saga *s, int header)

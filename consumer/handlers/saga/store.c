@@ -1,12 +1,11 @@
 /* consumer/handlers/saga/store.c - builds and runs the statements that lock, read and write a batch of sagas. */
-#include "consumer/handlers/saga/store.h"
-
 #include <float.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
+#include "consumer/handlers/saga/parts.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "schema/migrate.h"

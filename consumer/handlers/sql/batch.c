@@ -2,14 +2,15 @@
 #include "consumer/handlers/sql/batch.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "consumer/delivery/delivery.h"
-#include "consumer/handlers/sql/warnings.h"
 #include "db/guest.h"
+#include "db/session.h"
 #include "records/reason.h"
 #include "spans/context.h"
 
@@ -28,6 +29,49 @@ typedef struct step {
 	relmq__sql_set *set;
 	size_t index; /* in the set */
 } step;
+
+/* --- warnings -------------------------------------------------------------------------------- */
+
+/* Finds out whether the server changed a value in a statement. Strict mode
+ * does not stop that in a SELECT, with IGNORE, or in MariaDB's DELETE: the server only warns. */
+
+static bool changes_a_value(long number)
+{
+	static const long numbers[] = {
+		ER_BAD_NULL_ERROR, /* NULL became 0 or '' */
+		ER_WARN_NULL_TO_NOTNULL,
+		ER_WARN_DATA_OUT_OF_RANGE,
+		WARN_DATA_TRUNCATED,
+		ER_TRUNCATED_WRONG_VALUE,
+		ER_TRUNCATED_WRONG_VALUE_FOR_FIELD,
+		ER_ILLEGAL_VALUE_FOR_TYPE,
+		ER_DATA_TOO_LONG,
+		ER_DATETIME_FUNCTION_OVERFLOW,
+		ER_WRONG_VALUE,
+		RELMQ__ER_MARIADB_DATA_OVERFLOW,
+		RELMQ__ER_MARIADB_BAD_DATA,
+	};
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		if (numbers[i] == number)
+			return true;
+	return false;
+}
+
+/* Reads the result of SHOW WARNINGS. RELMQ_EINVAL, with the server's words: a value was cut, clipped or read as
+ * another one.
+ *
+ * A note tells of a result that the statement computed and the column rounded, which is the statement's aim. */
+static relmq_code sql_judge_warnings(MYSQL_RES *rows, relmq_error *err)
+{
+	enum { LEVEL, NUMBER, TEXT };
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
+		if (strcmp(row[LEVEL], "Note") != 0 && changes_a_value(strtol(row[NUMBER], NULL, 10)))
+			return relmq__fail(
+			    err, RELMQ_EINVAL, 0, "the server changed a value, warning %s: %s", row[NUMBER], row[TEXT]);
+	return RELMQ_OK;
+}
+
+/* --- the results ----------------------------------------------------------------------------- */
 
 static const step *step_at(const batch *b, size_t i)
 {
@@ -115,7 +159,7 @@ static bool judge_warnings(batch *b, size_t i)
 	bool shown = code == RELMQ_OK && i + 1 < b->trip.done && step_at(b, i + 1)->role == WARNINGS;
 	MYSQL_RES *rows = shown ? b->trip.results[i + 1].rows : NULL;
 	if (rows != NULL)
-		code = relmq__sql_judge_warnings(rows, &err);
+		code = sql_judge_warnings(rows, &err);
 	if (code == RELMQ_OK &&
 	    (rows == NULL || (s.messages > 1 && mysql_num_rows(rows) < b->trip.results[i].warnings)))
 		code = relmq__fail(&err, RELMQ_EINTERNAL, 0, "the server has not shown all warnings");

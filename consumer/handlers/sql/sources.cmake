@@ -1,9 +1,7 @@
 list(APPEND relmq_library_sources
     consumer/handlers/sql/batch.c
-    consumer/handlers/sql/check.c
     consumer/handlers/sql/convert.c
     consumer/handlers/sql/decimal.c
-    consumer/handlers/sql/insert.c
     consumer/handlers/sql/instant.c
     consumer/handlers/sql/sql.c
     consumer/handlers/sql/statement.c
@@ -11,5 +9,4 @@ list(APPEND relmq_library_sources
     consumer/handlers/sql/tokens.c
     consumer/handlers/sql/types.c
     consumer/handlers/sql/use.c
-    consumer/handlers/sql/value.c
-    consumer/handlers/sql/warnings.c)
+    consumer/handlers/sql/value.c)

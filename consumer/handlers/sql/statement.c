@@ -5,7 +5,6 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "consumer/handlers/sql/types.h"
 #include "sql/lexer.h"
 
 enum { TYPES_LAST_MS = 1000 };

@@ -8,7 +8,9 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "consumer/handlers/sql/convert.h"
 #include "consumer/handlers/sql/value.h"
+#include "db/session.h"
 #include "db/trip.h"
 
 typedef struct relmq__sql_statement {
@@ -36,5 +38,16 @@ RELMQ_CHECK relmq_code relmq__sql_statement_learn(
 /** Appends parts [from, to) with the values of `source`: see relmq__sql_value(). */
 void relmq__sql_statement_render(
     relmq__sql_statement *s, size_t from, size_t to, relmq__sql_source *source, relmq__buf *out);
+
+/* --- types.c --------------------------------------------------------------------------------- */
+
+/* Asks the server for the types of the columns and expressions that a statement's
+ * parameters meet. Nothing is read or changed. This file knows no message. */
+
+/** One type for each use; UNKNOWN where the server refuses the question. *lasting is false if a table does not exist
+ *  yet. Fails after an outage or a conflict. */
+RELMQ_CHECK relmq_code relmq__sql_types_ask(
+    relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq_error *err);
+void relmq__sql_types_free(relmq__sql_type *types, size_t count);
 
 #endif

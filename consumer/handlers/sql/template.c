@@ -2,12 +2,13 @@
 #include "consumer/handlers/sql/template.h"
 
 #include <ctype.h>
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
-#include "consumer/handlers/sql/insert.h"
 #include "sql/lexer.h"
 
 static const struct {
@@ -43,6 +44,110 @@ static const char *const casts[] = { [RELMQ__CAST_TEXT] = "text",
  * inbox row and the effect would no longer be committed together. */
 static const char *const forbidden[] = { "BEGIN", "START", "COMMIT", "ROLLBACK", "CREATE", "ALTER", "DROP", "TRUNCATE",
 	"RENAME", "LOCK", "UNLOCK", "GRANT", "REVOKE", "ANALYZE", "OPTIMIZE", "REPAIR" };
+
+/* --- an INSERT for many messages ------------------------------------------------------------- */
+
+/* Recognises an INSERT that can serve many messages at once:
+ *
+ *   INSERT [IGNORE] INTO t [(columns)] VALUES (one tuple) [AS ..] [ON DUPLICATE KEY UPDATE ..]
+ *
+ * One such statement with many tuples writes the same rows as separate statements do, unless the statement reads the
+ * results of earlier ones, as SELECT and LAST_INSERT_ID do.
+ */
+
+typedef struct cursor {
+	relmq__sql_token t; /* never a blank              */
+	const char *behind; /* the end of the last token before t */
+	const char *end;
+} cursor;
+
+static void step(cursor *c)
+{
+	c->behind = c->t.at + c->t.len;
+	do
+		c->t = relmq__sql_next(c->t.at + c->t.len, c->end);
+	while (c->t.kind == RELMQ__SQL_BLANK);
+}
+
+static bool take_word(cursor *c, const char *word)
+{
+	if (!relmq__sql_is_word(c->t, word))
+		return false;
+	step(c);
+	return true;
+}
+
+/* Whether the token gives the same result in one merged statement as in separate statements. */
+static bool is_local(relmq__sql_token t)
+{
+	return t.kind != RELMQ__SQL_OPEN && !relmq__sql_is_word(t, "SELECT") &&
+	    !relmq__sql_is_word(t, "LAST_INSERT_ID");
+}
+
+/* table, `table`, db.table */
+static bool take_table(cursor *c)
+{
+	for (;;) {
+		if (c->t.kind != RELMQ__SQL_WORD && (c->t.kind != RELMQ__SQL_QUOTED || *c->t.at != '`'))
+			return false;
+		step(c);
+		if (!relmq__sql_is(c->t, '.'))
+			return true;
+		step(c);
+	}
+}
+
+/* Skips from "(" past the matching ")". */
+static bool take_group(cursor *c, bool may_have_params)
+{
+	size_t open = 0;
+	if (!relmq__sql_is(c->t, '('))
+		return false;
+	do {
+		if (c->t.kind == RELMQ__SQL_END || !is_local(c->t))
+			return false;
+		if (c->t.kind == RELMQ__SQL_PARAM && !may_have_params)
+			return false;
+		if (relmq__sql_is(c->t, '('))
+			open++;
+		else if (relmq__sql_is(c->t, ')'))
+			open--;
+		step(c);
+	} while (open > 0);
+	return true;
+}
+
+static bool take_tail(cursor *c)
+{
+	if (c->t.kind != RELMQ__SQL_END && !relmq__sql_is_word(c->t, "AS") && !relmq__sql_is_word(c->t, "ON"))
+		return false;
+	for (; c->t.kind != RELMQ__SQL_END; step(c))
+		if (c->t.kind == RELMQ__SQL_PARAM || !is_local(c->t))
+			return false;
+	return true;
+}
+
+/* Finds the tuple with its parentheses. False unless the statement has the form above, with all parameters inside the
+ * tuple. */
+static bool find_tuple(const char *sql, const char *end, const char **from, const char **to)
+{
+	cursor c = { { RELMQ__SQL_BLANK, sql, 0 }, sql, end };
+	step(&c);
+	if (!take_word(&c, "INSERT"))
+		return false;
+	(void) take_word(&c, "IGNORE");
+	if (!take_word(&c, "INTO") || !take_table(&c))
+		return false;
+	if (relmq__sql_is(c.t, '(') && !take_group(&c, false))
+		return false;
+	if (!take_word(&c, "VALUES"))
+		return false;
+	*from = c.t.at;
+	if (!take_group(&c, true))
+		return false;
+	*to = c.behind; /* not later: a comment without its line end would swallow the next tuple */
+	return take_tail(&c);
+}
 
 /* --- checking the statement ------------------------------------------------------------------- */
 
@@ -242,7 +347,7 @@ static relmq_code add_spaced_param(relmq__sql_template *t, relmq__sql_token *nam
 static relmq_code cut(relmq__sql_template *t, const char *end, relmq_error *err)
 {
 	const char *tuple_from = NULL, *tuple_to = NULL, *text = t->sql;
-	bool has_tuple = relmq__sql_find_tuple(t->sql, end, &tuple_from, &tuple_to);
+	bool has_tuple = find_tuple(t->sql, end, &tuple_from, &tuple_to);
 	for (const char *at = t->sql;;) {
 		relmq__sql_token token = relmq__sql_next(at, end);
 		bool edge = has_tuple && (at == tuple_from || at == tuple_to);

@@ -62,7 +62,7 @@ typedef struct relmq__sql_template {
 	relmq__sql_part *parts;
 	size_t count, capacity;
 	bool reads_json; /* some parameter is a PAYLOAD_PATH */
-	/* The range of parts that forms the tuple of a repeatable INSERT (insert.h). The parts before and after the
+	/* The range of parts that forms the tuple of a repeatable INSERT (template.c). The parts before and after the
 	 * range are rendered once. Both are 0 for any other statement. */
 	size_t tuple_from, tuple_to;
 } relmq__sql_template;

@@ -1,12 +1,11 @@
 /* consumer/handlers/sql/types.c - builds the queries that reveal types, and reads their results. A column that is only
  * written is looked up with SHOW COLUMNS, which needs no SELECT privilege. */
-#include "consumer/handlers/sql/types.h"
-
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/error.h"
+#include "consumer/handlers/sql/statement.h"
 #include "db/literal.h"
 
 enum {

@@ -5,7 +5,6 @@
 #include "fuzz/fuzz.h"
 #include "mq/encode.h"
 #include "mq/table.h"
-#include "json/digits.h"
 #include "json/text.h"
 
 static relmq__buf to_json(const relmq__msg *m)

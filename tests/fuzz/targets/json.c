@@ -3,9 +3,7 @@
 #include <jansson.h>
 
 #include "fuzz/fuzz.h"
-#include "json/digits.h"
 #include "json/path.h"
-#include "json/print.h"
 #include "json/text.h"
 
 enum { FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL };

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consumer/admission/admission.h"
 #include "consumer/admission/deferred.h"
 #include "consumer/admission/preempt.h"
-#include "consumer/admission/saga.h"
 #include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/handlers/saga/coordinator.h"

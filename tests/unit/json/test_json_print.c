@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "json/print.h"
 #include "json/text.h"
 
 static const struct {

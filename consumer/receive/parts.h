@@ -1,17 +1,52 @@
-/* consumer/receive/channel.h - the private data of the receiver, and its AMQP channels: opening, consuming, acking,
+/* consumer/receive/parts.h - what the files of this folder offer each other, from the lowest file upwards. */
+#ifndef RELMQ_CONSUMER_RECEIVE_PARTS_H
+#define RELMQ_CONSUMER_RECEIVE_PARTS_H
+
+#include "base/outage.h"
+#include "consumer/queue/work_queue.h"
+#include "consumer/receive/receiver.h"
+#include "consumer/receive/redelivered.h"
+#include "mq/acks.h"
+#include "mq/connection.h"
+#include "mq/dispatcher.h"
+
+/* --- presence.c ------------------------------------------------------------------------------ */
+
+/* Checks that the queues and their ladders exist, with the arguments that a consumer
+ * needs. A missing queue does not delay the others. The broker answers "no" by closing the channel, so checks during
+ * consumption use a separate connection. */
+
+typedef struct relmq__presence {
+	const relmq__settings *settings;
+	relmq__work_queue *queues;
+	size_t queue_count;
+
+	bool *absent; /* by index of the queue */
+	size_t count; /* of absent queues */
+	int64_t check_at_ms;
+	int64_t *heard_ms; /* when the queue last sent something, or was consumed */
+	bool checked;      /* the arguments of the queues were checked */
+} relmq__presence;
+
+bool relmq__presence_init(relmq__presence *p, const relmq__settings *s, relmq__work_queue *queues, size_t count);
+void relmq__presence_free(relmq__presence *p);
+
+/** Call before consuming on the channel. RELMQ_EBROKER: an outage, or none of the queues exists. */
+RELMQ_CHECK relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, relmq_error *err);
+/** True if an absent queue exists now. Asks the broker every few seconds, while a queue is absent. */
+bool relmq__presence_found(relmq__presence *p, unsigned *index);
+/** True if a queue has been silent for `renew_after`. RabbitMQ can count messages as delivered that never arrive: 3.10
+ *  after a queue is deleted and declared again at once, and any node whose member of a quorum queue has crashed. The
+ *  receiver cannot tell that from an empty queue. Closing the connection frees the messages. */
+bool relmq__presence_silent(const relmq__presence *p);
+
+/* --- channel.c ------------------------------------------------------------------------------- */
+
+/* The private data of the receiver, and its AMQP channels: opening, consuming, acking,
  * closing. The main channel consumes all work queues. Each partition has a channel, and so a connection, of its own.
  *
  * To stop, pause or yield, the receiver closes the channel. It never cancels its consumer, because after a cancel the
  * next consumer gets later messages first. */
-#ifndef RELMQ_CONSUMER_RECEIVE_CHANNEL_H
-#define RELMQ_CONSUMER_RECEIVE_CHANNEL_H
-
-#include "base/outage.h"
-#include "consumer/receive/presence.h"
-#include "consumer/receive/receiver.h"
-#include "consumer/receive/redelivered.h"
-#include "mq/acks.h"
-#include "mq/dispatcher.h"
 
 enum { RELMQ__KEY_SLOTS = 4096 }; /* for keys that are in flight at the same time */
 
@@ -37,7 +72,7 @@ typedef struct relmq__channel {
 	relmq_error broken; /* why the channel cannot be used any more */
 	bool is_broken;
 	bool renews; /* the receiver closed the connection itself: reopening is not logged */
-	/* The rest is for a partition's channel: see subscriptions.h. */
+	/* The rest is for a partition's channel: see subscriptions.c. */
 	unsigned queue_index, partition;
 	int64_t first_ms, heard_ms; /* of the first delivery, or 0; of the last, or of the opening */
 	int64_t open_at_ms, leave_by_ms;
@@ -47,7 +82,7 @@ typedef struct relmq__channel {
 } relmq__channel;
 
 typedef struct relmq__inflow {                                /* of one work queue */
-	bool to_router;                                       /* where its own deliveries go: see handover.h */
+	bool to_router;                                       /* where its own deliveries go: see handover.c */
 	size_t out;                                           /* those that are there */
 	bool awaits_resize;                                   /* it is subscribed when the resize has ended */
 	TAILQ_HEAD(relmq__recalled, relmq_delivery) recalled; /* those that wait to change sides, in order */
@@ -102,5 +137,31 @@ void relmq__channel_break(relmq__channel *c, int code, const char *what, const c
 void relmq__channel_lost(relmq__channel *c, const relmq_error *err);
 /** Sends the last acks, and closes the connection. */
 void relmq__channel_close(relmq__channel *c);
+
+/* --- subscriptions.c ------------------------------------------------------------------------- */
+
+/* The receiver's subscriptions to partitions: it subscribes to those that the router
+ * has assigned to this process, yields the others, and tells the router of markers. */
+
+/** Call in each turn. Opens at most one channel, because that blocks; true if it did. */
+bool relmq__subscriptions_tend(relmq__receiver *r);
+/** Notes a delivery from a partition. True: it is a marker, which the caller only frees. */
+bool relmq__subscription_delivered(relmq__channel *c, relmq_delivery *d);
+
+/* --- handover.c ------------------------------------------------------------------------------ */
+
+/* The receiver hands new deliveries to the workers, and collects the finished ones.
+ *
+ * The deliveries that a work queue itself makes are all on one side: with the workers, or, if it has partitions, with
+ * the router. A side that finds the layout changed recalls them. They change sides, in the order of their arrival, when
+ * the last one has come back or is finished. */
+
+/** For the dispatcher; its argument is the relmq__channel. */
+extern const relmq__events relmq__receiver_events;
+
+/** Wakes the workers, and the router, if they got deliveries since the last call. */
+void relmq__receiver_wake_workers(relmq__receiver *r);
+/** Frees the finished deliveries. By its final state, each gets an ack (sent later), a nack, or nothing. */
+void relmq__receiver_collect(relmq__receiver *r);
 
 #endif

@@ -1,13 +1,28 @@
-/* consumer/failure/unsendable.h - parks a failed message that cannot be published: it is larger than a limit that was
+/* consumer/failure/parts.h - the parts of the failure publisher. */
+#ifndef RELMQ_CONSUMER_FAILURE_PARTS_H
+#define RELMQ_CONSUMER_FAILURE_PARTS_H
+
+#include "consumer/delivery/delivery.h"
+#include "consumer/threads/session_pool.h"
+#include "settings/settings.h"
+
+/* --- address.c ------------------------------------------------------------------------------- */
+
+/* Prepares a failed message for its retry tier or its parking queue. Sends nothing. */
+
+bool relmq__goes_to_parking(const relmq_delivery *d);
+/** Fills d->item for the open `sender`. The address is written only once, even if the message is sent again. False: out
+ *  of memory. */
+bool relmq__failed_address(relmq_delivery *d, const relmq__dlx_queue *ladder, const relmq__sender *sender);
+
+/* --- unsendable.c ---------------------------------------------------------------------------- */
+
+/* Parks a failed message that cannot be published: it is larger than a limit that was
  * lowered since it came in, or the broker crashes over it. Runs on the failure publisher's thread.
  *
  * A work queue that dead-letters to its parking queue parks the message itself. Any other message (of another
  * queue, or of a held key, which was acked long ago) goes into the table message_parked. The INSERT is committed
  * before the ack, so a crash in between loses nothing. */
-#ifndef RELMQ_CONSUMER_FAILURE_UNSENDABLE_H
-#define RELMQ_CONSUMER_FAILURE_UNSENDABLE_H
-
-#include "consumer/threads/session_pool.h"
 
 typedef struct relmq__unsendable {
 	relmq__mailboxes *mailboxes;

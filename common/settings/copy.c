@@ -1,5 +1,5 @@
-/* consumer/report/servers.c - a deep copy that follows the table of configuration keys. */
-#include "consumer/report/servers.h"
+/* common/settings/copy.c - a deep copy that follows the table of configuration keys. */
+#include "common/settings/settings.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,0 +1,44 @@
+/* consumer/admission/admission.h - whether a saga's message or a repair goes to its handler. */
+#ifndef RELMQ_CONSUMER_ADMISSION_ADMISSION_H
+#define RELMQ_CONSUMER_ADMISSION_ADMISSION_H
+
+#include "consumer/delivery/delivery.h"
+#include "consumer/queue/work_queue.h"
+#include "db/session.h"
+
+/* --- saga.c ---------------------------------------------------------------------------------- */
+
+/* Decides whether a command or an undo goes to its handler. A message that does is
+ * run like any other, by every kind of handler and in batches. README.md has the rules. Knows no AMQP and no thread. */
+
+typedef struct relmq__participant {
+	const relmq__consumer_settings *settings;
+	const relmq__work_queue *queue;
+	int64_t clock_ahead_us; /* the database's clock minus the monotonic clock; 0: not known yet */
+} relmq__participant;
+
+/** Call outside a transaction, before each run of ds[0..*n) (all OPEN, one queue, no id twice). Keeps in `ds`, in
+ *  their order, the deliveries that may go to the handler. Commands cost no round trip, and all undos together one
+ *  read and at most one transaction.
+ *
+ * Each of the others is COMMITTED or DUPLICATE and answered, which sets *finished; or REJECT with a reason; or still
+ *  OPEN, and waits until not_before_ms or behind an earlier delivery of its key.
+ *
+ * After an error `ds` and its deliveries are unchanged. RELMQ_EDB: an outage or a conflict. */
+RELMQ_CHECK relmq_code relmq__participant_admit(const relmq__participant *p, relmq__db *db, relmq__buf *sql,
+    relmq_delivery **ds, size_t *n, bool *finished, relmq_error *err);
+
+/* --- repair.c -------------------------------------------------------------------------------- */
+
+/* Decides whether a repair goes to its handler. The claim of the original is
+ * committed first, so no kind of handler has to know of a second id. admin/reconcile/repair/README.md has the rules.
+ * Knows no thread. */
+
+/** Is the message a repair that stands in for other messages? */
+bool relmq__repair_is_one(const relmq_delivery *d);
+
+/** Call outside a transaction, before each run of an OPEN repair. The repair stays OPEN if it may run. Otherwise it is
+ *  DUPLICATE, or REJECT with a reason, and has claimed nothing. RELMQ_EDB: an outage or a conflict. */
+RELMQ_CHECK relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
+
+#endif

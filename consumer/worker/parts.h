@@ -1,0 +1,137 @@
+/* consumer/worker/parts.h - what the files of this folder offer each other, from the lowest file upwards. */
+#ifndef RELMQ_CONSUMER_WORKER_PARTS_H
+#define RELMQ_CONSUMER_WORKER_PARTS_H
+
+#include "base/outage.h"
+#include "consumer/admission/deferred.h"
+#include "consumer/external/external.h"
+#include "consumer/failure/recorder.h"
+#include "consumer/threads/mailboxes.h"
+#include "consumer/transaction/transaction.h"
+#include "consumer/worker/worker.h"
+#include "consumer/worker/worker_queue.h"
+#include "db/purger.h"
+
+/* --- layout.c -------------------------------------------------------------------------------- */
+
+/* Whether a worker may run a delivery that came straight from its work queue. It may
+ * only while the queue has no partitions, where earlier messages of the key could wait. Runs on a worker's thread and
+ * session, so a queue without partitions needs no further session, and at most one statement a second. */
+
+/** Reads the layouts of all queues. Call now and then also without deliveries: partitions may hold a backlog. */
+RELMQ_CHECK relmq_code relmq__worker_read_layouts(const relmq__worker_env *e, relmq__db *db, relmq_error *err);
+/** Call before running deliveries of one queue. If they may not run, the queue's deliveries are recalled. */
+RELMQ_CHECK relmq_code relmq__worker_check_layout(
+    const relmq__worker_env *e, relmq__db *db, relmq_delivery *const *ds, size_t n, bool *may_run, relmq_error *err);
+/** True if the worker must give the delivery back to the receiver, which passes it to the router. */
+bool relmq__worker_must_return(const relmq__worker_env *e, const relmq_delivery *d);
+
+/* --- upkeep.c -------------------------------------------------------------------------------- */
+
+/* What one worker does between its turns: it reads the database's clock and the layouts, and
+ * purges message ids, steps and failures that are older than consumer.inbox_retention, and finished sagas.
+ *
+ * The purge deletes one page, then pauses for a multiple of the page's time. It takes only rows of this process's
+ * consumer names, oldest first. It skips locked rows, which the next round finds. Several processes may purge at
+ * once. */
+
+enum { RELMQ__DB_TIME_SIZE = 32 };
+
+typedef struct relmq__upkeep {
+	const relmq__worker_env *env;
+	int64_t clock_ms; /* when to read the database's clock again */
+	relmq__purger pace;
+	size_t walk;                     /* the queue and table that this round has reached */
+	char after[RELMQ__DB_TIME_SIZE]; /* the time up to which that table is purged; "": not begun */
+	size_t page;                     /* rows */
+	uint64_t received;               /* messages, until the last page */
+	bool late;                       /* since then more messages arrived than a page holds */
+} relmq__upkeep;
+
+void relmq__upkeep_init(relmq__upkeep *u, const relmq__worker_env *e);
+void relmq__upkeep_free(relmq__upkeep *u);
+
+/** Does the work that is due. RELMQ_EDB: the session is unusable. A failure that only delays the purge is no error. */
+RELMQ_CHECK relmq_code relmq__upkeep_tick(relmq__upkeep *u, relmq__db *db, relmq_error *err);
+/** The time until work is due. */
+int64_t relmq__upkeep_wait_ms(const relmq__upkeep *u);
+
+/* --- outcome.c ------------------------------------------------------------------------------- */
+
+/* How a delivery leaves its worker: back to the receiver or the key scheduler, or first to
+ * the failure publisher. Records failures in message_failure. Knows no handler. */
+
+typedef struct relmq__outcomes {
+	relmq__work_queue *queues;
+	relmq__mailboxes *mailboxes;
+	relmq__totals *stats;
+	relmq__worker *worker;
+	relmq__worker_queue *queue;
+	relmq__deferred deferred;
+	relmq__recorder recorder;
+	relmq__failure_list recovered; /* messages that are done after a failure ... */
+	int64_t record_at_ms;          /* ... and when a busy worker records them */
+	bool gave;                     /* deliveries were given back, and the receiver is not woken yet */
+	bool effects;                  /* this turn had an effect */
+} relmq__outcomes;
+
+/** Takes a delivery with an outcome from the worker queue, and gives it to the next thread, which then owns it.
+ *  RELMQ_EDB: the failure cannot be recorded now. The delivery stays in the worker queue in that state; try again. */
+RELMQ_CHECK relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_error *err);
+/** Passes on a stale delivery. Unless its state is final already, the message is delivered again. */
+void relmq__outcomes_drop(relmq__outcomes *o, relmq_delivery *d);
+/** Gives an OPEN delivery back to the receiver, for the router. */
+void relmq__outcomes_recall(relmq__outcomes *o, relmq_delivery *d);
+/** Call after each turn: wakes the receiver once for all deliveries of the turn. */
+void relmq__outcomes_tell(relmq__outcomes *o);
+
+/* --- context.c ------------------------------------------------------------------------------- */
+
+/* The private data of a worker thread, and its database session: opening the session, and
+ * recovering after a failure. */
+
+typedef struct relmq__worker_context {
+	const relmq__worker_env *env;
+	relmq__worker *self;
+	relmq__db db;
+	relmq__transaction transaction;
+	relmq__external external;
+	relmq__outcomes outcomes;
+	relmq__outage outage;                  /* no session can be opened */
+	relmq__outage trouble;                 /* a session opens, but fails at work */
+	relmq__session_slot slot, second_slot; /* of its own session, and of that for steps */
+	unsigned recoveries, failovers;        /* the engine's, at the last try to open a session */
+	bool up;
+	bool inbox_seen;
+	bool needs_two, lacks_second; /* a step was once refused its session; the worker waits for it now */
+	unsigned conflicts;
+	uint64_t passed;           /* transactions that succeeded */
+	relmq__worker_queue queue; /* all deliveries of this worker */
+	relmq_delivery **picked;   /* those that run now or next */
+	size_t picked_count, batch_max;
+	relmq__upkeep upkeep;
+} relmq__worker_context;
+
+/** Tells the receiver whether this worker has a database session. */
+void relmq__worker_set_up(relmq__worker_context *w, bool up);
+/** For a worker without a session: the time until its next try. */
+int64_t relmq__worker_open_wait_ms(const relmq__worker_context *w);
+/** Call between transactions. False: there is no session now. A fatal fault in the schema or in a handler stops the
+ *  consumer. */
+bool relmq__worker_open_session(relmq__worker_context *w);
+/** After a transaction that failed through no fault of its messages. */
+void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err);
+/** After a transaction that succeeded. */
+void relmq__worker_succeeded(relmq__worker_context *w);
+
+/* --- run.c ----------------------------------------------------------------------------------- */
+
+/* Runs the deliveries that a worker has picked, and decides what a failure costs them: a
+ * smaller batch, a pause, or an attempt. */
+
+/** Runs w->picked, whose bodies are in memory. Deliveries without a recorded outcome stay in the worker queue. */
+void relmq__worker_run(relmq__worker_context *w);
+/** Records the outcomes of calls that have ended, and passes their deliveries on. False: the database failed. */
+bool relmq__worker_settle_external(relmq__worker_context *w);
+
+#endif
