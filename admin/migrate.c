@@ -39,13 +39,13 @@ int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq__mysql_settings patient = s->mysql;
+	relmq__mysql_settings long_timeouts = s->mysql;
 	const char *to = relmq__args_text(a, "--to"), *indexes = relmq__args_text(a, "--indexes");
 	int target = RELMQ__SCHEMA_BASE;
 	int status = to != NULL ? read_target(to, &target) : RELMQ__EXIT_OK;
 	if (status != RELMQ__EXIT_OK)
 		return status;
-	relmq_code code = relmq__migrate_open(&db, &patient, &err);
+	relmq_code code = relmq__migrate_open(&db, &long_timeouts, &err);
 	if (code == RELMQ_OK)
 		code = relmq__tables_migrate(&db, target, &err);
 	if (code == RELMQ_OK && indexes != NULL)

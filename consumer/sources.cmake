@@ -1,12 +1,12 @@
 list(APPEND relmq_library_sources
     consumer/admission/deferred.c
+    consumer/admission/participant.c
     consumer/admission/preempt.c
     consumer/admission/repair.c
-    consumer/admission/saga.c
-    consumer/api/consumer.c
-    consumer/api/inbox.c
+    consumer/api/consumer_api.c
+    consumer/api/inbox_api.c
+    consumer/api/local_delivery.c
     consumer/api/setup.c
-    consumer/api/test_deliver.c
     consumer/delivery/attempt.c
     consumer/delivery/bodies.c
     consumer/delivery/cloudevent.c
@@ -36,7 +36,7 @@ list(APPEND relmq_library_sources
     consumer/partitions/loop.c
     consumer/partitions/members.c
     consumer/partitions/resize.c
-    consumer/queue/pace.c
+    consumer/queue/throttle.c
     consumer/queue/turns.c
     consumer/queue/work_queue.c
     consumer/receive/channel.c

@@ -28,7 +28,7 @@ typedef struct relmq__relay {
 	atomic_bool wire_up;             /* false: no broker, so no row is handed out */
 	atomic_bool wire_quit;           /* tells the wire thread to give back its rows and end */
 	/* Rises when the wire thread gives back a row that must be sent before all rows read so far, or has news that
-	 * changes their way. The wire thread then gives back those rows too. */
+	 * changes their connection. The wire thread then gives back those rows too. */
 	_Atomic uint32_t recalls;
 	_Atomic size_t slow_rows, slow_bytes; /* in flight to slow destinations */
 	relmq__doorbell doorbell;

@@ -28,7 +28,7 @@ void relmq__lease_init(relmq__lease *l, int64_t lease_ms)
 uint64_t relmq__lease_epoch(const relmq__lease *l, unsigned shard, uint64_t epoch)
 {
 	const relmq__lease_shard *s = &l->shards[shard];
-	return s->bridged != 0 && s->bridged == epoch ? s->epoch : epoch;
+	return s->previous_epoch != 0 && s->previous_epoch == epoch ? s->epoch : epoch;
 }
 
 static void note_held(relmq__lease *l, unsigned shard, uint64_t epoch)
@@ -36,7 +36,7 @@ static void note_held(relmq__lease *l, unsigned shard, uint64_t epoch)
 	relmq__lease_shard *s = &l->shards[shard];
 	if (s->epoch != epoch) {
 		/* The lease expired and no other relay took it, so rows read under it stay valid. */
-		s->bridged = s->epoch != 0 && epoch == s->epoch + 1 ? s->epoch : 0;
+		s->previous_epoch = s->epoch != 0 && epoch == s->epoch + 1 ? s->epoch : 0;
 		s->epoch = epoch;
 	}
 	s->held = true;

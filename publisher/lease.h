@@ -15,10 +15,10 @@
 
 typedef struct relmq__lease_shard {
 	bool held;
-	bool draining;    /* above the share: takes no new rows, released when in_flight is 0 */
-	uint64_t epoch;   /* raised by the database at every change of owner           */
-	uint64_t bridged; /* this relay's previous epoch, if no other owner came between; else 0 */
-	size_t in_flight; /* rows handed out and not settled                           */
+	bool draining;           /* above the share: takes no new rows, released when in_flight is 0 */
+	uint64_t epoch;          /* raised by the database at every change of owner           */
+	uint64_t previous_epoch; /* this relay's previous epoch, if no other owner came between; else 0 */
+	size_t in_flight;        /* rows handed out and not settled                           */
 } relmq__lease_shard;
 
 typedef struct relmq__lease {

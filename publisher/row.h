@@ -52,9 +52,9 @@ typedef struct relmq__row {
 	/* Each points to the row. The queue to the store thread carries their addresses, and so the kind of news. */
 	struct relmq__row *news[RELMQ__NEWS_KINDS];
 	/* Set by the store thread for the wire thread: */
-	bool apart;        /* needs a connection of its destination's own */
-	bool silent_probe; /* the destination is paused for a silence */
-	uint64_t group;    /* the exchange's hash if the destination has not answered; such a group may be endless */
+	bool own_connection; /* needs a connection of its destination's own */
+	bool silent_probe;   /* the destination is paused for a silence */
+	uint64_t group;      /* the exchange's hash if the destination has not answered; such a group may be endless */
 	relmq__pipeline *pipeline; /* NULL: no other row of the key is in flight */
 	/* Set by the wire thread for the store thread: */
 	bool fast;   /* the answer shows that a slow destination has recovered */

@@ -10,11 +10,11 @@ list(APPEND relmq_library_sources
     publisher/scan/payload.c
     publisher/scan/query.c
     publisher/scan/scan.c
-    publisher/scan/tempo.c
+    publisher/scan/schedule.c
     publisher/spans.c
     publisher/stats.c
     publisher/store/destinations.c
-    publisher/store/destinations_learn.c
+    publisher/store/destinations_resize.c
     publisher/store/pipeline.c
     publisher/store/purge.c
     publisher/store/report.c

@@ -117,7 +117,7 @@ static relmq_code wait_for_turn(relmq__action_run *run, relmq_error *err)
 	bool mine = false;
 	relmq_code code = RELMQ_OK;
 	while (code == RELMQ_OK && !mine && relmq__now_ms() < end_ms && !relmq__catalog_is_stopped(run->catalog)) {
-		relmq__record_tend(&run->record);
+		relmq__record_tick(&run->record);
 		code = relmq__record_check(&run->record, err);
 		if (code == RELMQ_OK)
 			code = relmq__subject_lock(&run->db, run->record.subject, 1, &mine, err);

@@ -126,7 +126,7 @@ static relmq_code read_saga(relmq__db *db, const relmq__action *a, relmq__sagas 
 	const relmq__saga_order order = relmq__sagas_order(a);
 	relmq_code code =
 	    relmq__sagas_with_id(db, a->saga_id != NULL ? a->saga_id : "", a->saga != NULL ? a->saga : "", found, err);
-	if (code == RELMQ_OK && found->count > 0 && relmq__saga_obeys(&order, found->items[0].state))
+	if (code == RELMQ_OK && found->count > 0 && relmq__saga_order_applies(&order, found->items[0].state))
 		return RELMQ_OK;
 	if (code == RELMQ_OK && found->count == 0)
 		(void) relmq__fail(err, RELMQ_EINVAL, 0, "there is no such saga");

@@ -73,7 +73,7 @@ typedef struct relmq__adoption {
 bool relmq__adopt_ok(const relmq__adoption *a);
 void relmq__adopt_refuse(relmq__adoption *a, const char *fmt, ...) RELMQ__FORMAT(2);
 /** Forgets the failure, and returns true, if it is this error of the server. */
-bool relmq__adopt_forgive(relmq__adoption *a, int number);
+bool relmq__adopt_ignore_error(relmq__adoption *a, int number);
 /** The text lives until relmq__adopt_close(). Never NULL. */
 const char *relmq__adopt_text(relmq__adoption *a, const char *fmt, ...) RELMQ__FORMAT(2);
 /** The same for what is in `b`, which is freed. */
@@ -102,7 +102,7 @@ const char *relmq__role_name(relmq__role role);
 void relmq__adopt_map(relmq__adoption *a);
 
 /* sent.c */
-void relmq__adopt_judge_statuses(relmq__adoption *a);
+void relmq__adopt_classify_statuses(relmq__adoption *a);
 /** The statement that marks or deletes rows, without its WHERE. `hint` follows the table. */
 const char *relmq__adopt_settle(relmq__adoption *a, const char *hint);
 

@@ -83,7 +83,7 @@ static void run(relmq__adoption *a)
 	if (relmq__adopt_ok(a) && !has(a, "--undo"))
 		relmq__adopt_map(a);
 	if (relmq__adopt_ok(a) && !has(a, "--undo"))
-		relmq__adopt_judge_statuses(a);
+		relmq__adopt_classify_statuses(a);
 	if (relmq__adopt_ok(a) && !has(a, "--print"))
 		relmq__adopt_check_rights(a);
 	if (has(a, "--yes"))
@@ -96,7 +96,7 @@ static void run(relmq__adoption *a)
 
 int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args)
 {
-	relmq__mysql_settings patient = s->mysql; /* counting the rows of an old table can take long */
+	relmq__mysql_settings long_timeouts = s->mysql; /* counting the rows of an old table can take long */
 	relmq__adoption a = { .args = args, .err = RELMQ_ERROR_INIT };
 	if (args->operand_count != 1)
 		return relmq__program_misuse("adopt: name one table, as DATABASE.TABLE");
@@ -104,7 +104,8 @@ int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args)
 		return relmq__program_misuse("adopt: --print changes nothing, so it takes no --yes");
 	if (has(&a, "--queue") && (has(&a, "--exchange") || has(&a, "--routing-key")))
 		return relmq__program_misuse("adopt: --queue excludes --exchange and --routing-key");
-	if (relmq__migrate_open(&a.db, &patient, &a.err) == RELMQ_OK && relmq__schema_check(&a.db, &a.err) == RELMQ_OK)
+	if (relmq__migrate_open(&a.db, &long_timeouts, &a.err) == RELMQ_OK &&
+	    relmq__schema_check(&a.db, &a.err) == RELMQ_OK)
 		run(&a);
 	bool half = has(&a, "--yes") && a.triggers[RELMQ__STAGE] != NULL && a.triggers[RELMQ__SEND] == NULL;
 	int status = relmq__adopt_ok(&a)

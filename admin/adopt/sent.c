@@ -138,7 +138,7 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 	return mark != NULL ? mark : guess_mark(a, c);
 }
 
-static void judge_column(relmq__adoption *a, const relmq__old_column *c)
+static void classify_column(relmq__adoption *a, const relmq__old_column *c)
 {
 	relmq__buf list = { 0 };
 	bool seen = false;
@@ -153,13 +153,13 @@ static void judge_column(relmq__adoption *a, const relmq__old_column *c)
 	a->mark = relmq__adopt_text(a, "%s = %s", c->sql, mark);
 }
 
-void relmq__adopt_judge_statuses(relmq__adoption *a)
+void relmq__adopt_classify_statuses(relmq__adoption *a)
 {
 	const relmq__old_column *status = a->roles[RELMQ__AS_STATUS], *at = a->roles[RELMQ__AS_SENT_AT];
 	a->statuses = "";
 	a->unsent = at != NULL ? relmq__adopt_text(a, "%s IS NULL", at->sql) : "TRUE";
 	if (status != NULL)
-		judge_column(a, status);
+		classify_column(a, status);
 	else if (relmq__args_has(a->args, "--sent"))
 		relmq__adopt_refuse(
 		    a, "--sent: %s has no column that looks like a status: add --map status=COLUMN", a->name);

@@ -40,7 +40,7 @@ void relmq__adopt_refuse(relmq__adoption *a, const char *fmt, ...)
 	free(why);
 }
 
-bool relmq__adopt_forgive(relmq__adoption *a, int number)
+bool relmq__adopt_ignore_error(relmq__adoption *a, int number)
 {
 	if (a->err.code != RELMQ_EDB || a->err.native != number)
 		return false;

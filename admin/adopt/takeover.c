@@ -228,7 +228,8 @@ static bool move_listed(relmq__adoption *a, batch *b, MYSQL_RES *res, long long 
 	for (next_batch(a, b, res); b->count > 0 && relmq__adopt_ok(a); next_batch(a, b, res)) {
 		int64_t moved = move_batch(a, b);
 		for (int tries = 1; tries < CONFLICTS_MAX &&
-		     (relmq__adopt_forgive(a, ER_LOCK_DEADLOCK) || relmq__adopt_forgive(a, ER_LOCK_WAIT_TIMEOUT));
+		     (relmq__adopt_ignore_error(a, ER_LOCK_DEADLOCK) ||
+		         relmq__adopt_ignore_error(a, ER_LOCK_WAIT_TIMEOUT));
 		     tries++)
 			moved = move_batch(a, b);
 		RELMQ_FAIL_POINT("adopt.moved");

@@ -9,8 +9,8 @@
 enum {
 	LOCK_ROUNDS = 10,
 	LOCK_PAUSE_MS = 2000, /* after a round, in which writers have waited for a second */
-	GLANCES = 200,        /* on MariaDB, a round begins with so many tries that do not wait */
-	GLANCE_PAUSE_MS = 3,
+	NOWAIT_TRIES = 200,   /* on MariaDB, a round begins with so many tries that do not wait */
+	NOWAIT_PAUSE_MS = 3,
 	LOCKED_IDLE_S = 10 /* the server ends a session that has the lock and is silent for so long */
 };
 
@@ -50,8 +50,9 @@ const char *relmq__trigger_drop(relmq__adoption *a, relmq__trigger t)
 
 static void explain(relmq__adoption *a, const char *right, const char *on)
 {
-	if (relmq__adopt_forgive(a, ER_TABLEACCESS_DENIED_ERROR) || relmq__adopt_forgive(a, ER_DBACCESS_DENIED_ERROR) ||
-	    relmq__adopt_forgive(a, ER_COLUMNACCESS_DENIED_ERROR))
+	if (relmq__adopt_ignore_error(a, ER_TABLEACCESS_DENIED_ERROR) ||
+	    relmq__adopt_ignore_error(a, ER_DBACCESS_DENIED_ERROR) ||
+	    relmq__adopt_ignore_error(a, ER_COLUMNACCESS_DENIED_ERROR))
 		relmq__adopt_refuse(a, "the account %s lacks a right: GRANT %s ON %s, or hand `--print sql` to a DBA",
 		    a->db.settings->user, right, on);
 }
@@ -62,7 +63,7 @@ static void try_unlocked(relmq__adoption *a, const char *sql)
 	(void) relmq__adopt_run(a, "LOCK TABLES relmq_schema READ");
 	explain(a, "LOCK TABLES", relmq__adopt_text(a, "%s.*", relmq__adopt_identifier(a, a->db.settings->database)));
 	(void) relmq__adopt_run(a, "%s", sql);
-	(void) relmq__adopt_forgive(a, ER_TABLE_NOT_LOCKED);
+	(void) relmq__adopt_ignore_error(a, ER_TABLE_NOT_LOCKED);
 	(void) relmq__adopt_run(a, "UNLOCK TABLES");
 }
 
@@ -72,13 +73,13 @@ void relmq__adopt_check_rights(relmq__adoption *a)
 	    relmq__adopt_text(a, "CREATE TRIGGER %s.relmq_never AFTER INSERT ON %s FOR EACH ROW DO NEW.`relmq never`",
 	        a->schema, a->table));
 	explain(a, "TRIGGER", a->table);
-	if (relmq__adopt_forgive(a, ER_BINLOG_CREATE_ROUTINE_NEED_SUPER))
+	if (relmq__adopt_ignore_error(a, ER_BINLOG_CREATE_ROUTINE_NEED_SUPER))
 		relmq__adopt_refuse(a,
 		    "a server with a binary log lets only SUPER change triggers: SET GLOBAL "
 		    "log_bin_trust_function_creators = 1, or hand `--print sql` to a DBA");
 	(void) relmq__adopt_run(a, "DELETE FROM message_check WHERE FALSE");
 	explain(a, "SELECT, INSERT, DELETE", a->records);
-	if (relmq__adopt_forgive(a, ER_NO_SUCH_TABLE))
+	if (relmq__adopt_ignore_error(a, ER_NO_SUCH_TABLE))
 		relmq__adopt_refuse(a, "the table message_check is missing: run `relmq migrate`");
 	if (a->values == NULL)
 		return;
@@ -95,12 +96,13 @@ void relmq__adopt_check_rights(relmq__adoption *a)
  * Only the old table is named, so that the locks are taken in a writer's order: the triggers add the outbox. */
 static bool try_lock(relmq__adoption *a)
 {
-	for (int glances = a->db.is_mariadb ? (int) RELMQ_FAIL_NUMBER("adopt.glances", GLANCES) : 0; glances >= 0;
+	for (int glances = a->db.is_mariadb ? (int) RELMQ_FAIL_NUMBER("adopt.glances", NOWAIT_TRIES) : 0; glances >= 0;
 	     glances--) {
 		(void) relmq__adopt_run(a, "LOCK TABLES %s WRITE%s", a->table, glances > 0 ? " NOWAIT" : "");
-		if (!relmq__adopt_forgive(a, ER_LOCK_WAIT_TIMEOUT) && !relmq__adopt_forgive(a, ER_LOCK_DEADLOCK))
+		if (!relmq__adopt_ignore_error(a, ER_LOCK_WAIT_TIMEOUT) &&
+		    !relmq__adopt_ignore_error(a, ER_LOCK_DEADLOCK))
 			return true;
-		(void) poll(NULL, 0, GLANCE_PAUSE_MS);
+		(void) poll(NULL, 0, NOWAIT_PAUSE_MS);
 	}
 	return false;
 }

@@ -156,7 +156,7 @@ static leases advance(const relmq__alerts *a, relmq__tickets *all)
 	int64_t lease_ms = START_MS + s->timeout_ms + END_MS;
 	relmq__tickets_rewind(all, now, now + (lease_ms > s->retry_delay_ms ? lease_ms : s->retry_delay_ms));
 	if (in->fresh)
-		relmq__tickets_judge(all, &v, s);
+		relmq__tickets_update(all, &v, s);
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
 		if (a->senders[to].state == ANSWERED)
 			note_answer(&a->senders[to], all, a->stopping ? 0 : now + s->retry_delay_ms);
@@ -313,9 +313,9 @@ static void *keep_tickets(void *arg)
 	relmq__loop_begin("alerts");
 	while (!a->stopping) {
 		relmq__loop_turn();
-		relmq__loop_away(true);
+		relmq__loop_unwatched(true);
 		wait_for_work(a);
-		relmq__loop_away(false);
+		relmq__loop_unwatched(false);
 		if (a->newest.at_ms != 0)
 			run_round(a);
 	}

@@ -1,4 +1,5 @@
-/* admin/alerts/alerts.h - turns inspections into tickets, and tickets into alerts, on threads of its own. */
+/* admin/alerts/alerts.h - turns inspections into tickets, and tickets into alerts, on threads of its own; prints past
+ * tickets. */
 #ifndef RELMQ_ADMIN_ALERTS_ALERTS_H
 #define RELMQ_ADMIN_ALERTS_ALERTS_H
 

@@ -67,7 +67,7 @@ static relmq_code list_entries(history *h, MYSQL_RES *spans, relmq_error *err)
 
 static bool alert_waits(const relmq__ticket *t)
 {
-	return relmq__ticket_owes_alert(t, RELMQ__TO_COMMAND) || relmq__ticket_owes_alert(t, RELMQ__TO_URL);
+	return relmq__ticket_alert_pending(t, RELMQ__TO_COMMAND) || relmq__ticket_alert_pending(t, RELMQ__TO_URL);
 }
 
 static void print_after(FILE *out, const char *lead, const char *text)

@@ -1,4 +1,4 @@
-/* admin/alerts/notifier.c - pipes an alert to a command or POSTs it, and judges the answer. */
+/* admin/alerts/notifier.c - pipes an alert to a command or POSTs it, and checks the answer. */
 #include "admin/alerts/notifier.h"
 
 #include <ctype.h>
@@ -156,7 +156,7 @@ static void add_reason(relmq__buf *out, const char *reason, const char *url, con
 	}
 }
 
-static bool judge(const relmq__notifier *n, long status, const char *text, const char *url, relmq_error *err)
+static bool check_response(const relmq__notifier *n, long status, const char *text, const char *url, relmq_error *err)
 {
 	json_t *json = text[0] == '{' ? json_loads(text, 0, NULL) : NULL;
 	const relmq__alert_answer answer = { status, text, json };
@@ -180,7 +180,7 @@ static bool send_to_url(const relmq__notifier *n, const relmq__alert *alert, con
 	CURLcode result = url.failed ? CURLE_OUT_OF_MEMORY : post(n, url.data, body, &answer, &status);
 	bool answered = status >= 300 || (status >= 200 && (n->service->accepted == NULL || result == CURLE_OK));
 	bool accepted = answered /* libcurl's longer texts can quote the address */
-	    ? judge(n, status, answer.len > 0 ? answer.data : "", url.data, err)
+	    ? check_response(n, status, answer.len > 0 ? answer.data : "", url.data, err)
 	    : refused(err, result == CURLE_OPERATION_TIMEDOUT ? TIMED_OUT : (int) result,
 	          answer.failed ? "the answer is too long for alerts.format" : curl_easy_strerror(result));
 	if (url.len > 0)

@@ -14,8 +14,8 @@ typedef struct relmq__watched {
 RELMQ_CHECK relmq_code relmq__tickets_clock(relmq__db *db, int64_t *now, relmq_error *err);
 /** Begins a transaction, which only one instance can have at a time. */
 RELMQ_CHECK relmq_code relmq__tickets_lock(relmq__db *db, relmq_error *err);
-/** Locks and appends, oldest first, the tickets that are not closed, owe an alert, or closed at `closed_from` or
- *  later. */
+/** Locks and appends, oldest first, the tickets that are not closed, have an alert pending, or closed at `closed_from`
+ *  or later. */
 RELMQ_CHECK relmq_code relmq__tickets_load(relmq__db *db, int64_t closed_from, relmq__tickets *out, relmq_error *err);
 /** Writes the changed tickets. */
 RELMQ_CHECK relmq_code relmq__tickets_save(relmq__db *db, const relmq__tickets *all, relmq_error *err);

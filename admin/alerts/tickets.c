@@ -140,8 +140,8 @@ void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest)
 		relmq__ticket *t = &all->items[i];
 		int64_t *times[] = { &t->since, &t->first_yes, &t->last_yes, &t->first_no, &t->last_no, &t->opened,
 			&t->closed };
-		if (t->closed != 0 && !relmq__ticket_owes_alert(t, RELMQ__TO_COMMAND) &&
-		    !relmq__ticket_owes_alert(t, RELMQ__TO_URL))
+		if (t->closed != 0 && !relmq__ticket_alert_pending(t, RELMQ__TO_COMMAND) &&
+		    !relmq__ticket_alert_pending(t, RELMQ__TO_URL))
 			continue;
 		for (size_t n = 0; n < sizeof(times) / sizeof(times[0]); n++)
 			cut_back(t, times[n], at - 1);
@@ -150,7 +150,7 @@ void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest)
 	}
 }
 
-void relmq__tickets_judge(relmq__tickets *all, const relmq__observation *v, const relmq__alerts_settings *s)
+void relmq__tickets_update(relmq__tickets *all, const relmq__observation *v, const relmq__alerts_settings *s)
 {
 	for (size_t i = 0; i < v->findings->count; i++) {
 		const relmq__finding *f = &v->findings->items[i];
@@ -201,7 +201,7 @@ void relmq__tickets_settle(relmq__tickets *all, bool stored)
 
 /* --- alerts ----------------------------------------------------------------------------------- */
 
-bool relmq__ticket_owes_alert(const relmq__ticket *t, relmq__recipient to)
+bool relmq__ticket_alert_pending(const relmq__ticket *t, relmq__recipient to)
 {
 	return !t->deleted &&
 	    ((t->told[to] == RELMQ__TOLD_NOTHING && t->opened != 0) ||
@@ -228,7 +228,7 @@ static bool waits_for_earlier(const relmq__tickets *all, const relmq__ticket *t,
 {
 	for (size_t i = 0; i < all->count; i++) {
 		const relmq__ticket *other = &all->items[i];
-		if (other->opened < t->opened && relmq__ticket_owes_alert(other, to) &&
+		if (other->opened < t->opened && relmq__ticket_alert_pending(other, to) &&
 		    relmq__ticket_is_about(other, t->name, t->subject))
 			return true;
 	}
@@ -242,7 +242,7 @@ relmq__ticket *relmq__tickets_next_alert(
 	for (size_t i = 0; i < all->count; i++) {
 		relmq__ticket *t = &all->items[i];
 		bool again = repeats && !t->deleted && t->told[to] == RELMQ__TOLD_OPENED;
-		if ((again || relmq__ticket_owes_alert(t, to)) && t->after[to] <= now &&
+		if ((again || relmq__ticket_alert_pending(t, to)) && t->after[to] <= now &&
 		    (next == NULL || t->after[to] < next->after[to]) && is_covered(t, findings) &&
 		    !waits_for_earlier(all, t, to))
 			next = t;

@@ -56,14 +56,14 @@ bool relmq__ticket_is_about(const relmq__ticket *t, const char *name, const char
  *  and pause by `latest`. */
 void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest);
 /** Creates, opens and closes tickets. Without memory, a new problem waits for the next inspection. */
-void relmq__tickets_judge(relmq__tickets *all, const relmq__observation *v, const relmq__alerts_settings *s);
+void relmq__tickets_update(relmq__tickets *all, const relmq__observation *v, const relmq__alerts_settings *s);
 /** Logs openings and closings, and removes deleted tickets. `stored`: the table has all changes. */
 void relmq__tickets_settle(relmq__tickets *all, bool stored);
 /** Adds the changes that an instance made without the database (`own`) to the tickets of the table. False: out of
  *  memory. */
 bool relmq__tickets_merge(relmq__tickets *table, const relmq__tickets *own);
 
-bool relmq__ticket_owes_alert(const relmq__ticket *t, relmq__recipient to);
+bool relmq__ticket_alert_pending(const relmq__ticket *t, relmq__recipient to);
 /** What the recipient knows when it has accepted the ticket's next alert. */
 relmq__told relmq__ticket_next_told(const relmq__ticket *t, relmq__recipient to);
 /** The ticket whose alert has been due for longest, among the problems that `findings` cover, or NULL. With `repeats`,

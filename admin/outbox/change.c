@@ -147,6 +147,6 @@ relmq_code relmq__outbox_change(relmq__record *r, const uint64_t *ids, size_t co
 	    err->native == ER_LOCK_DEADLOCK); /* a lock wait is told at once */
 	relmq__buf_free(&sql);
 	r->done += code == RELMQ_OK ? changed : 0;
-	relmq__record_tend(r);
+	relmq__record_tick(r);
 	return code;
 }

@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 
-enum { RELMQ__BODY_SHOWN = 256 << 10, RELMQ__BODY_GLIMPSE = 4 << 10 /* in a list */ };
+enum { RELMQ__BODY_SHOWN = 256 << 10, RELMQ__BODY_EXCERPT = 4 << 10 /* in a list */ };
 
 #define RELMQ__BODY_NOT_EDITABLE \
 	"a browser can edit only plain text of up to 256 KiB with one kind of line end: use relmq-dlx replay --edit"

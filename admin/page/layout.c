@@ -76,7 +76,7 @@ void relmq__page_error(relmq__buf *out, const char *error)
 	relmq__page_end(out);
 }
 
-void relmq__page_box(relmq__buf *out, const char *item, const char *name)
+void relmq__page_checkbox(relmq__buf *out, const char *item, const char *name)
 {
 	RELMQ__HTML(
 	    out, "<label><input type='checkbox' name='item' value='%s' aria-label='Choose %s'></label>", item, name);

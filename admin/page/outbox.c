@@ -51,7 +51,7 @@ static void begin_list(const relmq__page_outbox *p)
 static void write_row(relmq__buf *out, MYSQL_ROW row, const unsigned long *lengths)
 {
 	RELMQ__HTML(out, "<li>");
-	relmq__page_box(out, row[ID], row[MSG_ID]);
+	relmq__page_checkbox(out, row[ID], row[MSG_ID]);
 	RELMQ__HTML(out, "<div><div class='head'>");
 	relmq__page_trace_link(out, row[MSG_ID], lengths[MSG_ID]);
 	RELMQ__HTML(

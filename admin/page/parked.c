@@ -109,7 +109,7 @@ static void write_entry(relmq__buf *out, const relmq__parked_entry *e, const cha
 	const char *id = e->id[0] != '\0' ? e->id : "(no id)";
 	RELMQ__HTML(out, "<li>");
 	if (queue != NULL)
-		relmq__page_box(out, relmq__label_number(e->handle).text, id);
+		relmq__page_checkbox(out, relmq__label_number(e->handle).text, id);
 	RELMQ__HTML(out, "<div><div class='head'><a href='message?item=%s", relmq__label_number(e->handle).text);
 	relmq__html_parameter(out, "queue", e->queue);
 	RELMQ__HTML(out, "'>%s</a><small>%s%s", id, queue == NULL ? e->queue : "", queue == NULL ? " · " : "");

@@ -24,7 +24,7 @@ void relmq__page_trace_form(relmq__buf *out, const relmq__page_search *search);
 void relmq__page_sentence(relmq__buf *out, const char *error);
 void relmq__page_error(relmq__buf *out, const char *error);
 /** A box to tick, for one item of an action. */
-void relmq__page_box(relmq__buf *out, const char *item, const char *name);
+void relmq__page_checkbox(relmq__buf *out, const char *item, const char *name);
 /** The links to the pages before and after. `address` is markup, and is freed. */
 void relmq__page_turn(relmq__buf *out, relmq__buf *address, uint64_t offset, uint64_t shown, bool more);
 

@@ -85,7 +85,7 @@ void relmq__page_touched(void *out, const relmq__touched *t)
 	} else if (t->before != NULL) {
 		RELMQ__HTML(out, "<details><summary>Body</summary>");
 		relmq__page_body(out, t->before,
-		    t->before_len < RELMQ__BODY_GLIMPSE ? t->before_len : RELMQ__BODY_GLIMPSE, t->before_len);
+		    t->before_len < RELMQ__BODY_EXCERPT ? t->before_len : RELMQ__BODY_EXCERPT, t->before_len);
 		RELMQ__HTML(out, "</details>");
 	}
 	RELMQ__HTML(out, "</li>\n");

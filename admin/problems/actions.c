@@ -42,23 +42,23 @@ void relmq__inspect_actions(relmq__db *db, relmq__snapshot *s)
 }
 
 /* The sentence reaches the alerts, so it has no name and no reason of a person. */
-void relmq__find_action_cut_short(relmq__judge *j)
+void relmq__find_action_cut_short(relmq__evaluation *j)
 {
 	const relmq__seen_action *a = &j->snapshot->cut_short.oldest;
 	size_t count = j->snapshot->cut_short.count;
 	char total[32] = "", more[40] = "";
-	if (!relmq__judge_knows(j, &j->snapshot->cut_short.part) || count == 0)
+	if (!relmq__evaluation_knows(j, &j->snapshot->cut_short.part) || count == 0)
 		return;
 	relmq__buf_reset(&j->command);
 	if (a->kind <= RELMQ__ACT_DROP)
-		relmq__judge_command(j, "relmq-dlx list --by reason --queue ", a->subject, strlen(a->subject));
+		relmq__evaluation_command(j, "relmq-dlx list --by reason --queue ", a->subject, strlen(a->subject));
 	else
 		relmq__buf_adds(&j->command, a->kind <= RELMQ__ACT_SKIP ? "relmq outbox list" : "relmq saga list");
 	if (a->total > 0)
 		(void) snprintf(total, sizeof(total), " of %llu", (unsigned long long) a->total);
 	if (count > 1)
 		(void) snprintf(more, sizeof(more), "; and %zu more", count - 1);
-	relmq__judge_yes(j, a->seen_us, "action %llu (%s, %s) had done at least %llu%s message(s)%s",
+	relmq__evaluation_yes(j, a->seen_us, "action %llu (%s, %s) had done at least %llu%s message(s)%s",
 	    (unsigned long long) a->id, relmq__action_names[a->kind], a->subject[0] != '\0' ? a->subject : "outbox",
 	    (unsigned long long) a->done, total, more);
 }

@@ -12,7 +12,8 @@ enum { TRIGGERS_MS = 1000 /* after this time no further table is asked for its t
 static void note(relmq__seen_adoptions *all, MYSQL_ROW row)
 {
 	if (all->count == sizeof(all->items) / sizeof(all->items[0])) {
-		(void) snprintf(all->doubt, sizeof(all->doubt), "further adopted tables have this problem");
+		(void) snprintf(
+		    all->incomplete_reason, sizeof(all->incomplete_reason), "further adopted tables have this problem");
 		return;
 	}
 	struct relmq__seen_adoption *seen = &all->items[all->count++];
@@ -48,7 +49,7 @@ static relmq_code find_trigger(relmq__db *db, MYSQL_ROW row, relmq__seen_adoptio
 	if (code == RELMQ_OK && found == 0 && relmq__field_number(row[IS_OURS]) == 1)
 		note(out, row);
 	else if (code == RELMQ_OK && found == 0)
-		(void) snprintf(out->doubt, sizeof(out->doubt),
+		(void) snprintf(out->incomplete_reason, sizeof(out->incomplete_reason),
 		    "the trigger of %.200s is gone, or hidden from this account, which did not create it", row[TABLE]);
 	relmq__buf_free(&schema);
 	relmq__buf_free(&table);
@@ -74,8 +75,8 @@ static relmq_code read_records(relmq__db *db, relmq__seen_adoptions *out, relmq_
 		if (relmq__now_ms() < end_ms)
 			code = find_trigger(db, row, out, err);
 		else
-			(void) snprintf(
-			    out->doubt, sizeof(out->doubt), "reading the triggers of all adopted tables took too long");
+			(void) snprintf(out->incomplete_reason, sizeof(out->incomplete_reason),
+			    "reading the triggers of all adopted tables took too long");
 	}
 	mysql_free_result(res);
 	return code;
@@ -88,26 +89,26 @@ void relmq__inspect_adoptions(relmq__db *db, relmq__snapshot *s)
 	(void) relmq__known_set(&s->broken.part, read_records(db, &s->broken, &err), &err);
 }
 
-static void say_each(relmq__judge *j, const relmq__seen_adoptions *all, const char *details)
+static void say_each(relmq__evaluation *j, const relmq__seen_adoptions *all, const char *details)
 {
-	if (!relmq__judge_knows(j, &all->part))
+	if (!relmq__evaluation_knows(j, &all->part))
 		return;
-	if (all->doubt[0] != '\0')
-		relmq__judge_not_known(j, all->doubt);
+	if (all->incomplete_reason[0] != '\0')
+		relmq__evaluation_not_known(j, all->incomplete_reason);
 	for (const struct relmq__seen_adoption *seen = all->items; seen < all->items + all->count; seen++) {
 		j->subject = seen->table;
 		relmq__buf_reset(&j->command);
 		relmq__buf_adds(&j->command, seen->command);
-		relmq__judge_yes(j, seen->since_us, "%s", details);
+		relmq__evaluation_yes(j, seen->since_us, "%s", details);
 	}
 }
 
-void relmq__find_adoption_unfinished(relmq__judge *j)
+void relmq__find_adoption_unfinished(relmq__evaluation *j)
 {
 	say_each(j, &j->snapshot->unfinished, "its messages may wait; unless the command still runs, repeat it");
 }
 
-void relmq__find_adoption_broken(relmq__judge *j)
+void relmq__find_adoption_broken(relmq__evaluation *j)
 {
 	say_each(j, &j->snapshot->broken, "its new rows are not sent; adopt it again, or end the adoption with --undo");
 }

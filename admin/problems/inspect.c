@@ -30,12 +30,12 @@ relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, bool with_counts
 	pthread_t thread;
 	bool started = pthread_create(&thread, NULL, run_broker_step, snapshot) == 0;
 	relmq__inspect_database(snapshot, with_counts);
-	relmq__loop_away(true);
+	relmq__loop_unwatched(true);
 	if (started)
 		(void) pthread_join(thread, NULL);
 	else
 		relmq__inspect_broker(snapshot);
-	relmq__loop_away(false);
+	relmq__loop_unwatched(false);
 	count_consumers(snapshot);
 	if (relmq__inspect_partitions(snapshot))
 		return snapshot;

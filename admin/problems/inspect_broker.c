@@ -25,7 +25,7 @@ static void set_uncounted(relmq__broker_queue *q, relmq__queue_state state, cons
 	(void) snprintf(q->why, sizeof(q->why), "%s", why);
 }
 
-static bool connect_anew(visit *v)
+static bool reconnect(visit *v)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__conn_close(&v->conn, false);
@@ -50,7 +50,7 @@ static void count(visit *v, relmq__broker_queue *q)
 	} else if (relmq__queue_inspect(&v->conn, q->name, &info, &err) != RELMQ_OK) {
 		set_uncounted(q, err.native == AMQP_NOT_FOUND ? RELMQ__QUEUE_MISSING : RELMQ__QUEUE_UNKNOWN, err.text);
 		if (err.native != AMQP_NOT_FOUND && err.native != AMQP_ACCESS_REFUSED)
-			(void) connect_anew(v);
+			(void) reconnect(v);
 	} else if (info.ready == 0 && info.consumers == 0 && relmq__now_ms() - asked_ms >= LEADER_WAIT_MS) {
 		set_uncounted(q, RELMQ__QUEUE_UNKNOWN, "the queue's leader did not answer within 250 ms");
 		q->slow = q->exists = true;
@@ -77,13 +77,13 @@ static void confirm_empty(visit *v, relmq__broker_queue *q)
 	if (reply.reply_type == AMQP_RESPONSE_NORMAL) {
 		/* A message arrived between the two requests. Closing puts it back at the front; a nack would not. */
 		q->ready = (int64_t) ((amqp_basic_get_ok_t *) reply.reply.decoded)->message_count + 1;
-		(void) connect_anew(v);
+		(void) reconnect(v);
 		return;
 	}
 	relmq_error err = RELMQ_ERROR_INIT;
 	(void) relmq__conn_fail_reply(&v->conn, reply, q->name, &err);
 	bool unanswered = err.native == AMQP_INTERNAL_ERROR || reply.library_error == AMQP_STATUS_TIMEOUT;
-	bool broker_answers = connect_anew(v);
+	bool broker_answers = reconnect(v);
 	set_uncounted(q, unanswered && broker_answers ? RELMQ__QUEUE_NO_LEADER : RELMQ__QUEUE_UNKNOWN, err.text);
 }
 
@@ -108,13 +108,13 @@ static void check_policies(relmq__snapshot *s)
 	}
 }
 
-/* A broker that is known to be away is not waited for again. */
+/* A broker that is known to be down is not waited for again. */
 static void begin(visit *v, relmq__snapshot *s, bool connects)
 {
 	*v = (visit){ .settings = s->settings->rabbitmq, .broker = &s->broker };
 	v->settings.send_timeout_ms = 2 * v->settings.connect_timeout_ms; /* a request's own time-out comes first */
 	if (connects)
-		(void) connect_anew(v);
+		(void) reconnect(v);
 	v->deadline_ms = relmq__now_ms() + v->settings.connect_timeout_ms;
 }
 

@@ -192,14 +192,14 @@ static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq_error *er
 static void read_schema(relmq__db *db, relmq__snapshot *s, const relmq_error *basics)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	bool misfit = basics->native == ER_NO_SUCH_TABLE || basics->native == ER_BAD_FIELD_ERROR ||
+	bool schema_differs = basics->native == ER_NO_SUCH_TABLE || basics->native == ER_BAD_FIELD_ERROR ||
 	    basics->native == RELMQ__ER_NO_SUCH_INDEX;
 	s->schema = s->tables;
-	if (!s->tables.known && !s->wrong_schema && !misfit)
+	if (!s->tables.known && !s->wrong_schema && !schema_differs)
 		return;
 	(void) relmq__known_set(&s->schema, relmq__schema_compare(db, &relmq__versions, &s->differences, &err), &err);
 	s->tables_differ = !s->tables.known &&
-	    (misfit ? s->differences.count > 0 : relmq__differences_foreign(&s->differences) != NULL);
+	    (schema_differs ? s->differences.count > 0 : relmq__differences_foreign(&s->differences) != NULL);
 }
 
 static void read_parts(relmq__db *db, relmq__snapshot *s)

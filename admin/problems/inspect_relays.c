@@ -18,7 +18,7 @@ static const char select_all[] = "SELECT 0, owner, " TIMES ", report FROM outbox
                                  " SELECT 1, owner, " TIMES ", NULL FROM outbox_lease ORDER BY 1, 2";
 
 /* A relay reports after each renewal. Older relays do not name their lease. */
-static bool lies_ahead(const relmq__snapshot *s, const json_t *report, int64_t expires_us, int64_t clock_us)
+static bool expires_too_late(const relmq__snapshot *s, const json_t *report, int64_t expires_us, int64_t clock_us)
 {
 	const json_t *at_us = json_object_get(report, "at_us"), *lease_ms = json_object_get(report, "lease_ms");
 	int64_t left_ms = (expires_us - clock_us - SLACK_US) / 1000;
@@ -34,7 +34,7 @@ static void note_relay(
 {
 	relmq__seen_relays *out = &s->relays;
 	json_t *report = text != NULL ? json_loads(text, 0, NULL) : NULL;
-	if (expires_us > clock_us && !lies_ahead(s, report, expires_us, clock_us)) {
+	if (expires_us > clock_us && !expires_too_late(s, report, expires_us, clock_us)) {
 		out->items[out->count++] = (relmq__seen_relay){ .owner = *owner, .report = report };
 		return;
 	}
@@ -52,9 +52,9 @@ static void note_lease(relmq__seen_relays *out, const relmq__name *owner, int64_
 			return;
 		}
 	}
-	out->stranded_shards += left_us > SLACK_US;
-	if (left_us > SLACK_US && left_us > out->stranded_us)
-		out->stranded_us = left_us;
+	out->unrenewed_shards += left_us > SLACK_US;
+	if (left_us > SLACK_US && left_us > out->unrenewed_us)
+		out->unrenewed_us = left_us;
 }
 
 relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq_error *err)

@@ -81,7 +81,7 @@ static relmq_code read_blockers(relmq__db *db, int64_t waiter_id, MYSQL_RES **ou
 }
 
 /* KILL is suggested only for a single holder: MariaDB gives the id 0 to all transactions that have written nothing, so
- * one of several may be innocent. */
+ * one of several may not hold the lock. */
 static void describe(MYSQL_ROW oldest, uint64_t count, relmq__lock_holder *out)
 {
 	char age[RELMQ__AGE_SIZE];

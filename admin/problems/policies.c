@@ -29,7 +29,7 @@ static const json_t *find_listed(client *c, const char *queue)
 	return relmq__management_find(c->listed, queue);
 }
 
-static void judge(client *c, const char *queue, const char *kind, const json_t *root)
+static void evaluate(client *c, const char *queue, const char *kind, const json_t *root)
 {
 	char wanted[RELMQ__QUEUE_NAME_SIZE + 16];
 	(void) snprintf(wanted, sizeof(wanted), "relmq.%s.%s", kind, c->work_queue);
@@ -61,7 +61,7 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 	if (counts)
 		c->out->subscribers = json_array_size(json_object_get(root, "consumer_details"));
 	if (code == RELMQ_OK)
-		judge(c, queue, kind, root);
+		evaluate(c, queue, kind, root);
 	else if (err.native == RELMQ__HTTP_UNAUTHORIZED)
 		CONCLUDE(c, RELMQ__POLICY_NOT_KNOWN,
 		    "the management API refuses user %s: check the password, and give the user the tag monitoring",
@@ -84,9 +84,9 @@ static void check_ladder(client *c, const relmq__dlx_queue *ladder)
 	for (unsigned i = 0; go_on && c->partitioned && i < ladder->partitions; i++) {
 		relmq__partition_name(name, ladder->queue, i);
 		if (find_listed(c, name) != NULL)
-			judge(c, name, "work", find_listed(c, name));
+			evaluate(c, name, "work", find_listed(c, name));
 		else if (c->listed == NULL)
-			judge(c, name, "work", NULL);
+			evaluate(c, name, "work", NULL);
 		go_on = c->out->state == RELMQ__POLICY_APPLIED;
 	}
 }

@@ -32,18 +32,18 @@ static char *printable_copy(const char *text)
 	return copy;
 }
 
-void relmq__judge_command(relmq__judge *j, const char *text, const char *word, size_t len)
+void relmq__evaluation_command(relmq__evaluation *j, const char *text, const char *word, size_t len)
 {
 	relmq__buf_adds(&j->command, text);
 	relmq__shell_word(&j->command, word, len);
 }
 
-void relmq__judge_trace(relmq__judge *j, const char *id, size_t len)
+void relmq__evaluation_trace(relmq__evaluation *j, const char *id, size_t len)
 {
-	relmq__judge_command(j, id[0] == '-' ? " -- " : " ", id, len);
+	relmq__evaluation_command(j, id[0] == '-' ? " -- " : " ", id, len);
 }
 
-static void begin_answer(relmq__judge *j)
+static void begin_answer(relmq__evaluation *j)
 {
 	j->stands_still = j->rule->stands_still;
 	relmq__buf_reset(&j->command);
@@ -51,7 +51,7 @@ static void begin_answer(relmq__judge *j)
 		if (strncmp(c, "@@", 2) == 0) /* a variable of the database */
 			relmq__buf_add(&j->command, c++, 2);
 		else if (*c == '@')
-			relmq__judge_command(j, "", j->subject, strlen(j->subject));
+			relmq__evaluation_command(j, "", j->subject, strlen(j->subject));
 		else
 			relmq__buf_add(&j->command, c, 1);
 	}
@@ -76,7 +76,7 @@ static relmq__scope scope_of(const char *name)
 }
 
 /* A table that differs explains other problems only if messages cannot do without it. */
-static bool explains(const relmq__judge *j, const relmq__finding *cause, const char *subject)
+static bool explains(const relmq__evaluation *j, const relmq__finding *cause, const char *subject)
 {
 	relmq__scope scope = scope_of(cause->name);
 	if (!cause->stands_still && (j->only_standstills || scope == RELMQ__OF_TABLE))
@@ -84,7 +84,7 @@ static bool explains(const relmq__judge *j, const relmq__finding *cause, const c
 	return cause->answer == RELMQ__YES && (scope != j->rule->scope || strcmp(cause->subject, subject) == 0);
 }
 
-static const char *listed_cause(const relmq__judge *j, const char *subject)
+static const char *listed_cause(const relmq__evaluation *j, const char *subject)
 {
 	for (const char *const *name = j->rule->causes; *name != NULL && !j->no_cause; name++) {
 		for (size_t i = 0; i < j->out->count; i++) {
@@ -114,7 +114,7 @@ static void free_texts(relmq__finding *f)
 }
 
 /* The place for `f`, or NULL when an earlier answer stays. */
-static relmq__finding *make_place(relmq__judge *j, const relmq__finding *f)
+static relmq__finding *make_place(relmq__evaluation *j, const relmq__finding *f)
 {
 	relmq__finding *earlier = look_up(j->out, f->name, f->subject);
 	if (earlier != NULL) {
@@ -132,7 +132,7 @@ static relmq__finding *make_place(relmq__judge *j, const relmq__finding *f)
 	return &items[j->out->count++];
 }
 
-static void record(relmq__judge *j, relmq__rule_answer answer, int64_t since_us, const char *sentence)
+static void record(relmq__evaluation *j, relmq__rule_answer answer, int64_t since_us, const char *sentence)
 {
 	relmq__finding f = {
 		.name = j->rule->name,
@@ -160,7 +160,7 @@ static void record(relmq__judge *j, relmq__rule_answer answer, int64_t since_us,
 		free_texts(&f);
 }
 
-void relmq__judge_yes(relmq__judge *j, int64_t since_us, const char *details, ...)
+void relmq__evaluation_yes(relmq__evaluation *j, int64_t since_us, const char *details, ...)
 {
 	char sentence[2048];
 	const char *lead = j->rule->sentence;
@@ -175,21 +175,21 @@ void relmq__judge_yes(relmq__judge *j, int64_t since_us, const char *details, ..
 	record(j, RELMQ__YES, since_us, sentence);
 }
 
-void relmq__judge_not_known(relmq__judge *j, const char *why)
+void relmq__evaluation_not_known(relmq__evaluation *j, const char *why)
 {
 	record(j, RELMQ__NOT_KNOWN, 0, why);
 }
 
-bool relmq__judge_knows(relmq__judge *j, const relmq__known *part)
+bool relmq__evaluation_knows(relmq__evaluation *j, const relmq__known *part)
 {
 	if (!part->known)
-		relmq__judge_not_known(j, part->why);
+		relmq__evaluation_not_known(j, part->why);
 	return part->known;
 }
 
 /* --- the list ----------------------------------------------------------------------- */
 
-static void apply_rule(relmq__judge *j, const char *subject)
+static void apply_rule(relmq__evaluation *j, const char *subject)
 {
 	j->only_standstills = j->no_cause = false;
 	j->subject = subject;
@@ -199,7 +199,7 @@ static void apply_rule(relmq__judge *j, const char *subject)
 	record(j, RELMQ__NO, 0, "");
 }
 
-static void apply_to_scope(relmq__judge *j)
+static void apply_to_scope(relmq__evaluation *j)
 {
 	const relmq__snapshot *s = j->snapshot;
 	j->queue = NULL;
@@ -232,7 +232,7 @@ static void show_hidden_standstills(relmq__findings *all)
 
 bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 {
-	relmq__judge j = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
+	relmq__evaluation j = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
 	*out = (relmq__findings){ 0 };
 	for (j.rule = relmq__rules; j.rule->name != NULL; j.rule++)
 		apply_to_scope(&j);

@@ -14,9 +14,9 @@ typedef enum relmq__scope {
 	RELMQ__OF_CHECK
 } relmq__scope;
 
-typedef struct relmq__judge relmq__judge;
+typedef struct relmq__evaluation relmq__evaluation;
 /** Runs once, or once for each queue or check. A subject for which the function gives no answer gets a no. */
-typedef void relmq__rule_fn(relmq__judge *j);
+typedef void relmq__rule_fn(relmq__evaluation *j);
 
 typedef struct relmq__rule {
 	const char *name;
@@ -31,7 +31,7 @@ typedef struct relmq__rule {
 
 extern const relmq__rule relmq__rules[]; /* a NULL name ends the table */
 
-struct relmq__judge {
+struct relmq__evaluation {
 	const relmq__snapshot *snapshot;
 	const relmq__alerts_settings *limits;
 	const relmq__seen_queue *queue; /* for RELMQ__OF_QUEUE */
@@ -47,15 +47,15 @@ struct relmq__judge {
 };
 
 /** The first yes about a subject counts, and replaces a not known. */
-void relmq__judge_yes(relmq__judge *j, int64_t since_us, const char *details, ...)
+void relmq__evaluation_yes(relmq__evaluation *j, int64_t since_us, const char *details, ...)
     __attribute__((format(printf, 3, 4)));
-void relmq__judge_not_known(relmq__judge *j, const char *why);
+void relmq__evaluation_not_known(relmq__evaluation *j, const char *why);
 /** Returns part->known, and answers not known when that is false. */
-bool relmq__judge_knows(relmq__judge *j, const relmq__known *part);
+bool relmq__evaluation_knows(relmq__evaluation *j, const relmq__known *part);
 /** Appends `text`, and then `word` as one word of a shell, to the command. */
-void relmq__judge_command(relmq__judge *j, const char *text, const char *word, size_t len);
+void relmq__evaluation_command(relmq__evaluation *j, const char *text, const char *word, size_t len);
 /** Appends an id as the operand of `relmq trace`. */
-void relmq__judge_trace(relmq__judge *j, const char *id, size_t len);
+void relmq__evaluation_trace(relmq__evaluation *j, const char *id, size_t len);
 
 #define RELMQ__SHOW_SESSIONS "mysql -e 'SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST'"
 #define RELMQ__MORE_SESSIONS "raise the limit, or lower consumer.workers"

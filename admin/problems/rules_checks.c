@@ -5,7 +5,7 @@
 
 #define SHRUNK "a side had less than half of its usual rows"
 
-static void say_differs(relmq__judge *j, const relmq__seen_check *c)
+static void say_differs(relmq__evaluation *j, const relmq__seen_check *c)
 {
 	char counts[RELMQ__CHECK_KINDS * 40] = "", age[RELMQ__AGE_SIZE];
 	size_t len = 0;
@@ -14,40 +14,41 @@ static void say_differs(relmq__judge *j, const relmq__seen_check *c)
 			len += (size_t) snprintf(counts + len, sizeof(counts) - len, "%s%lld %s", len > 0 ? ", " : "",
 			    (long long) c->keys[kind], relmq__seen_check_kinds[kind]);
 	relmq__age_text(c->age_us / 1000000, age);
-	relmq__judge_yes(j, c->differs_since_us, "%s, as of %s ago%s%s%s", counts, age, c->shrunk ? "; " SHRUNK : "",
+	relmq__evaluation_yes(j, c->differs_since_us, "%s, as of %s ago%s%s%s", counts, age,
+	    c->shrunk ? "; " SHRUNK : "",
 	    c->repaired > 0 ? "; repairs were written, and no run has confirmed them yet" : "",
 	    c->failed ? "; the last run failed" : "");
 }
 
-void relmq__find_check_differs(relmq__judge *j)
+void relmq__find_check_differs(relmq__evaluation *j)
 {
 	const relmq__seen_check *c = j->check;
-	if (!relmq__judge_knows(j, &c->part))
+	if (!relmq__evaluation_knows(j, &c->part))
 		return;
 	if (c->differs)
 		say_differs(j, c);
 	else if (c->failed)
-		relmq__judge_not_known(j, "the last run of the check failed: `relmq status` shows the error");
+		relmq__evaluation_not_known(j, "the last run of the check failed: `relmq status` shows the error");
 	else if (!c->compared)
-		relmq__judge_not_known(j, "the check has not run yet");
+		relmq__evaluation_not_known(j, "the check has not run yet");
 	else if (c->shrunk)
-		relmq__judge_not_known(j, SHRUNK ": run the check again");
+		relmq__evaluation_not_known(j, SHRUNK ": run the check again");
 	else if (c->late)
-		relmq__judge_not_known(j, "the last result of the check is too old");
+		relmq__evaluation_not_known(j, "the last result of the check is too old");
 }
 
-void relmq__find_check_late(relmq__judge *j)
+void relmq__find_check_late(relmq__evaluation *j)
 {
 	const relmq__seen_check *c = j->check;
 	char every[RELMQ__DURATION_SIZE], age[RELMQ__AGE_SIZE];
-	if (c->settings->every_ms == 0 || !relmq__judge_knows(j, &c->part) || !c->late)
+	if (c->settings->every_ms == 0 || !relmq__evaluation_knows(j, &c->part) || !c->late)
 		return;
 	const char *failure = c->failed ? "; the last run failed" : "";
 	relmq__duration_text(c->settings->every_ms, every);
 	relmq__age_text(c->age_us / 1000000, age);
 	if (c->compared)
-		relmq__judge_yes(
+		relmq__evaluation_yes(
 		    j, c->deadline_us, "a result is due every %s, and the newest is %s old%s", every, age, failure);
 	else
-		relmq__judge_yes(j, 0, "a result is due every %s, and there is none yet%s", every, failure);
+		relmq__evaluation_yes(j, 0, "a result is due every %s, and there is none yet%s", every, failure);
 }

@@ -6,53 +6,54 @@
 #include "base/cell.h"
 
 /* NULL, after the answer not known, when there is no live report. */
-static const relmq__report *live_report(relmq__judge *j)
+static const relmq__report *live_report(relmq__evaluation *j)
 {
-	if (!relmq__judge_knows(j, &j->snapshot->reports))
+	if (!relmq__evaluation_knows(j, &j->snapshot->reports))
 		return NULL;
 	if (j->queue->report != NULL && j->queue->report->live > 0)
 		return &j->queue->report->sum;
-	relmq__judge_not_known(j, "no live consumer reports the queue; older versions write no reports");
+	relmq__evaluation_not_known(j, "no live consumer reports the queue; older versions write no reports");
 	return NULL;
 }
 
-void relmq__find_sessions_lacking(relmq__judge *j)
+void relmq__find_sessions_lacking(relmq__evaluation *j)
 {
 	const relmq__reports *all = &j->snapshot->consumers;
 	if (live_report(j) == NULL)
 		return;
 	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
 		if (p->live && p->report.sessions.lacking > 0 && strcmp(p->queue, j->queue->name) == 0)
-			relmq__judge_yes(j, 0, "process %lld on %s needs %lld more (%s); " RELMQ__MORE_SESSIONS,
+			relmq__evaluation_yes(j, 0, "process %lld on %s needs %lld more (%s); " RELMQ__MORE_SESSIONS,
 			    (long long) p->report.pid, p->report.host, (long long) p->report.sessions.lacking,
 			    p->report.sessions.refusal);
 }
 
 /* The last reused id outlives its consumer, so neither a restart nor an idle queue ends the problem. */
-void relmq__find_ids_reused(relmq__judge *j)
+void relmq__find_ids_reused(relmq__evaluation *j)
 {
 	char age[RELMQ__AGE_SIZE];
-	if (j->limits->ids_reused_ms == 0 || !relmq__judge_knows(j, &j->snapshot->reports) || j->queue->report == NULL)
+	if (j->limits->ids_reused_ms == 0 || !relmq__evaluation_knows(j, &j->snapshot->reports) ||
+	    j->queue->report == NULL)
 		return;
 	const relmq__report *r = &j->queue->report->sum;
 	int64_t age_ms = j->snapshot->clock_us / 1000 - r->reuse.at_ms;
 	if (r->reuse.at_ms == 0 || age_ms >= j->limits->ids_reused_ms)
 		return;
 	relmq__age_text(age_ms > 0 ? age_ms / 1000 : 0, age);
-	relmq__judge_trace(j, r->reuse.msg_id, strlen(r->reuse.msg_id));
-	relmq__judge_yes(j, 0,
+	relmq__evaluation_trace(j, r->reuse.msg_id, strlen(r->reuse.msg_id));
+	relmq__evaluation_yes(j, 0,
 	    "%llu so far, the last %s ago with the id %s; mend the writer, and send them again with ids of their own",
 	    (unsigned long long) r->total.ids_reused, age, r->reuse.msg_id);
 }
 
 /* The fault is in the handler, so it lasts while a process that has seen it runs. It lasts an hour in any case: a crash
  * is what loses messages. */
-void relmq__find_transaction_ended(relmq__judge *j)
+void relmq__find_transaction_ended(relmq__evaluation *j)
 {
 	enum { LASTS_MS = 60 * 60 * 1000 };
 	char age[RELMQ__AGE_SIZE];
 	const relmq__reports *all = &j->snapshot->consumers;
-	if (!relmq__judge_knows(j, &j->snapshot->reports) || j->queue->report == NULL)
+	if (!relmq__evaluation_knows(j, &j->snapshot->reports) || j->queue->report == NULL)
 		return;
 	const relmq__report_incident *last = &j->queue->report->sum.ended;
 	int64_t age_ms = j->snapshot->clock_us / 1000 - last->at_ms;
@@ -62,15 +63,15 @@ void relmq__find_transaction_ended(relmq__judge *j)
 	if (!lasts)
 		return;
 	relmq__age_text(age_ms > 0 ? age_ms / 1000 : 0, age);
-	relmq__judge_trace(j, last->msg_id, strlen(last->msg_id));
-	relmq__judge_yes(j, 0,
+	relmq__evaluation_trace(j, last->msg_id, strlen(last->msg_id));
+	relmq__evaluation_yes(j, 0,
 	    "last %s ago, in the batch of %s; remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, and restart the "
 	    "consumer",
 	    age, last->msg_id);
 }
 
 /* A service may ask for a pause in its normal work. A refusal does not end until somebody acts. */
-void relmq__find_queue_paused(relmq__judge *j)
+void relmq__find_queue_paused(relmq__evaluation *j)
 {
 	const relmq__report *r = live_report(j);
 	if (r == NULL)
@@ -78,45 +79,45 @@ void relmq__find_queue_paused(relmq__judge *j)
 	const relmq__report_bottleneck *b = &r->bottleneck;
 	if (b->cause == RELMQ__CAUSE_REFUSAL ||
 	    (b->cause == RELMQ__CAUSE_PAUSE && b->for_ms >= j->limits->message_stuck_ms))
-		relmq__judge_yes(j, (j->queue->report->reported_at_ms - b->for_ms) * 1000, "%s",
+		relmq__evaluation_yes(j, (j->queue->report->reported_at_ms - b->for_ms) * 1000, "%s",
 		    relmq__bottleneck_say(j->snapshot, j->queue->report, "").text);
 }
 
 /* A retried message returns to the end of its queue. The broker and older consumers retry or park a message without
  * updating message_failure. */
-static void judge_late_retry(relmq__judge *j)
+static void check_late_retry(relmq__evaluation *j)
 {
 	const relmq__seen_queue *q = j->queue;
-	if (!relmq__judge_knows(j, &q->late.part) || q->late.count == 0)
+	if (!relmq__evaluation_knows(j, &q->late.part) || q->late.count == 0)
 		return;
 	if (q->ready != 0 || q->parking.ready != 0 || q->parking.consumers != 0 ||
 	    q->work.consumers > (int64_t) q->report->subscribed) {
-		relmq__judge_not_known(
+		relmq__evaluation_not_known(
 		    j, "a retry is late, but the message may be in the backlog, parked, or at an older consumer");
 		return;
 	}
-	relmq__judge_trace(j, q->late.msg_id.text, q->late.msg_id.len);
-	relmq__judge_yes(
+	relmq__evaluation_trace(j, q->late.msg_id.text, q->late.msg_id.len);
+	relmq__evaluation_yes(
 	    j, q->late.since_us, "%s has not come back for its retry (%s)", q->late.msg_id.text, q->late.reason);
 }
 
-void relmq__find_message_stuck(relmq__judge *j)
+void relmq__find_message_stuck(relmq__evaluation *j)
 {
 	char age[RELMQ__AGE_SIZE];
 	const relmq__report *r = live_report(j);
 	if (r == NULL)
 		return;
 	if (r->longest_ms < j->limits->message_stuck_ms) {
-		judge_late_retry(j);
+		check_late_retry(j);
 		return;
 	}
 	relmq__age_text(r->longest_ms / 1000, age);
-	relmq__judge_trace(j, r->longest_id, strlen(r->longest_id));
-	relmq__judge_yes(j, (j->queue->report->reported_at_ms - r->longest_ms) * 1000,
+	relmq__evaluation_trace(j, r->longest_id, strlen(r->longest_id));
+	relmq__evaluation_yes(j, (j->queue->report->reported_at_ms - r->longest_ms) * 1000,
 	    "a worker of process %lld on %s has had %s for %s", (long long) r->pid, r->host, r->longest_id, age);
 }
 
-void relmq__find_retrying(relmq__judge *j)
+void relmq__find_retrying(relmq__evaluation *j)
 {
 	char window[RELMQ__DURATION_SIZE];
 	const relmq__report *r = live_report(j);
@@ -127,12 +128,12 @@ void relmq__find_retrying(relmq__judge *j)
 	    retried * 100 <= all * (uint64_t) j->limits->retrying_percent)
 		return;
 	relmq__duration_text(j->limits->window_ms, window);
-	relmq__judge_trace(j, r->failure.msg_id, strlen(r->failure.msg_id));
-	relmq__judge_yes(j, 0, "%llu of %llu attempts in the last %s; the last failure was %s (%s)", retried, all,
+	relmq__evaluation_trace(j, r->failure.msg_id, strlen(r->failure.msg_id));
+	relmq__evaluation_yes(j, 0, "%llu of %llu attempts in the last %s; the last failure was %s (%s)", retried, all,
 	    window, r->failure.msg_id, r->failure.reason);
 }
 
-void relmq__find_queue_growing(relmq__judge *j)
+void relmq__find_queue_growing(relmq__evaluation *j)
 {
 	const relmq__seen_queue *q = j->queue;
 	if (q->work.consumers > 0 && q->ready >= 0 && q->ready <= j->limits->growing_messages)
@@ -145,15 +146,15 @@ void relmq__find_queue_growing(relmq__judge *j)
 		first--;
 	int64_t rises = (int64_t) (last - first);
 	if (rises >= j->limits->growing_rises && r->ready[last] > j->limits->growing_messages)
-		relmq__judge_yes(j, j->snapshot->clock_us - rises * j->limits->growing_interval_ms * 1000,
+		relmq__evaluation_yes(j, j->snapshot->clock_us - rises * j->limits->growing_interval_ms * 1000,
 		    "the ready messages rose from %lld to %lld%s", (long long) r->ready[first],
 		    (long long) r->ready[last], relmq__bottleneck_say(j->snapshot, j->queue->report, "; ").text);
 	else if (first == 0 || r->ready[first] < 0 || r->ready[first - 1] < 0)
-		relmq__judge_not_known(j, "the consumer has not counted the queue often enough yet");
+		relmq__evaluation_not_known(j, "the consumer has not counted the queue often enough yet");
 }
 
 /* The threshold is rounded up to a bound of the histogram. */
-void relmq__find_latency(relmq__judge *j)
+void relmq__find_latency(relmq__evaluation *j)
 {
 #define X(ms) ms,
 	static const int64_t bounds_ms[] = { RELMQ_LATENCY_BOUNDS_MS(X) };
@@ -173,8 +174,9 @@ void relmq__find_latency(relmq__judge *j)
 	relmq__duration_text(j->limits->window_ms, window);
 	relmq__duration_text(bounds_ms[at], bound);
 	if (bounds_ms[at] < j->limits->latency_ms)
-		relmq__judge_not_known(j, "alerts.latency is above 1m, the longest time that consumers tell apart");
+		relmq__evaluation_not_known(
+		    j, "alerts.latency is above 1m, the longest time that consumers tell apart");
 	else
-		relmq__judge_yes(j, 0, "%llu of %llu in the last %s took longer than %s%s", slow, all, window, bound,
-		    relmq__bottleneck_say(j->snapshot, j->queue->report, "; ").text);
+		relmq__evaluation_yes(j, 0, "%llu of %llu in the last %s took longer than %s%s", slow, all, window,
+		    bound, relmq__bottleneck_say(j->snapshot, j->queue->report, "; ").text);
 }

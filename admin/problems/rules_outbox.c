@@ -8,81 +8,82 @@ enum { DESTINATION_SIZE = 512 };
 
 static const char no_report[] = "a relay has not reported this: it has just started, or is of an older version";
 
-void relmq__find_no_relay(relmq__judge *j)
+void relmq__find_no_relay(relmq__evaluation *j)
 {
 	const relmq__snapshot *s = j->snapshot;
-	if (!relmq__judge_knows(j, &s->relays.part) || s->relays.count > 0)
+	if (!relmq__evaluation_knows(j, &s->relays.part) || s->relays.count > 0)
 		return;
 	if (s->relays.expired_us > s->clock_us)
-		relmq__judge_yes(
+		relmq__evaluation_yes(
 		    j, 0, "nobody renews the last relay's lease, and the database's clock has gone back since");
 	else if (s->relays.expired_us > 0)
-		relmq__judge_yes(j, s->relays.expired_us, "the last relay died or lost the database");
+		relmq__evaluation_yes(j, s->relays.expired_us, "the last relay died or lost the database");
 	else if (s->oldest_ready_us >= 0)
-		relmq__judge_yes(j, s->clock_us - s->oldest_ready_us, "rows wait in the outbox");
+		relmq__evaluation_yes(j, s->clock_us - s->oldest_ready_us, "rows wait in the outbox");
 }
 
-void relmq__find_clock_behind(relmq__judge *j)
+void relmq__find_clock_behind(relmq__evaluation *j)
 {
 	const relmq__snapshot *s = j->snapshot;
 	char age[RELMQ__AGE_SIZE];
-	if (!relmq__judge_knows(j, &s->relays.part) || s->relays.stranded_shards == 0 || s->oldest_ready_us < 0)
+	if (!relmq__evaluation_knows(j, &s->relays.part) || s->relays.unrenewed_shards == 0 || s->oldest_ready_us < 0)
 		return;
-	relmq__age_text(s->relays.stranded_us / 1000000, age);
-	relmq__judge_yes(j, 0, "rows wait, and the leases of %lld of %d shards, which no relay renews, end only in %s",
-	    (long long) s->relays.stranded_shards, RELMQ__SHARDS, age);
+	relmq__age_text(s->relays.unrenewed_us / 1000000, age);
+	relmq__evaluation_yes(j, 0,
+	    "rows wait, and the leases of %lld of %d shards, which no relay renews, end only in %s",
+	    (long long) s->relays.unrenewed_shards, RELMQ__SHARDS, age);
 }
 
-static void find_relays_with(relmq__judge *j, const char *gauge, int64_t bad)
+static void find_relays_with(relmq__evaluation *j, const char *gauge, int64_t bad)
 {
 	const relmq__seen_relays *relays = &j->snapshot->relays;
-	if (!relmq__judge_knows(j, &relays->part))
+	if (!relmq__evaluation_knows(j, &relays->part))
 		return;
 	for (size_t i = 0; i < relays->count; i++) {
 		const relmq__seen_relay *relay = &relays->items[i];
 		int64_t value = relmq__seen_relay_number(relay, "stats", gauge);
 		j->subject = relay->owner.text;
 		if (value < 0)
-			relmq__judge_not_known(j, no_report);
+			relmq__evaluation_not_known(j, no_report);
 		else if (value == bad && relay->shards > 0)
-			relmq__judge_yes(j, 0, "the rows of %lld of %d shards are not sent", (long long) relay->shards,
-			    RELMQ__SHARDS);
+			relmq__evaluation_yes(j, 0, "the rows of %lld of %d shards are not sent",
+			    (long long) relay->shards, RELMQ__SHARDS);
 	}
 }
 
-void relmq__find_relay_no_broker(relmq__judge *j)
+void relmq__find_relay_no_broker(relmq__evaluation *j)
 {
 	find_relays_with(j, "broker_up", 0);
 }
 
-void relmq__find_relay_blocked(relmq__judge *j)
+void relmq__find_relay_blocked(relmq__evaluation *j)
 {
 	find_relays_with(j, "blocked", 1);
 }
 
 /* A NULL `routing_key` means the whole exchange. */
 static void say_destination(
-    relmq__judge *j, const char *exchange, const char *routing_key, int64_t since_us, const char *details)
+    relmq__evaluation *j, const char *exchange, const char *routing_key, int64_t since_us, const char *details)
 {
 	char subject[DESTINATION_SIZE];
 	(void) snprintf(subject, sizeof(subject), "%s%s%s", exchange, exchange[0] != '\0' ? "/" : "",
 	    routing_key != NULL ? routing_key : "*");
-	relmq__judge_command(j, " --exchange ", exchange, strlen(exchange));
+	relmq__evaluation_command(j, " --exchange ", exchange, strlen(exchange));
 	if (routing_key != NULL)
-		relmq__judge_command(j, " --routing-key ", routing_key, strlen(routing_key));
+		relmq__evaluation_command(j, " --routing-key ", routing_key, strlen(routing_key));
 	j->subject = subject;
-	relmq__judge_yes(j, since_us, "%s", details);
+	relmq__evaluation_yes(j, since_us, "%s", details);
 	j->subject = "";
 }
 
-static void judge_breakers(relmq__judge *j, const relmq__seen_relay *relay)
+static void check_breakers(relmq__evaluation *j, const relmq__seen_relay *relay)
 {
 	const json_t *breakers = json_object_get(relay->report, "breakers");
 	int64_t at_us = json_integer_value(json_object_get(relay->report, "at_us"));
 	if (breakers == NULL)
-		relmq__judge_not_known(j, no_report);
+		relmq__evaluation_not_known(j, no_report);
 	else if (relmq__seen_relay_number(relay, "stats", "breakers_open") > (int64_t) json_array_size(breakers))
-		relmq__judge_not_known(j, "a relay has paused more destinations than its report names");
+		relmq__evaluation_not_known(j, "a relay has paused more destinations than its report names");
 	for (size_t i = 0; i < json_array_size(breakers); i++) {
 		const json_t *b = json_array_get(breakers, i);
 		const char *exchange = json_string_value(json_object_get(b, "exchange"));
@@ -94,20 +95,20 @@ static void judge_breakers(relmq__judge *j, const relmq__seen_relay *relay)
 	}
 }
 
-void relmq__find_destination_paused(relmq__judge *j)
+void relmq__find_destination_paused(relmq__evaluation *j)
 {
 	const relmq__seen_relays *relays = &j->snapshot->relays;
-	if (relmq__judge_knows(j, &relays->part))
+	if (relmq__evaluation_knows(j, &relays->part))
 		for (size_t i = 0; i < relays->count; i++)
-			judge_breakers(j, &relays->items[i]);
+			check_breakers(j, &relays->items[i]);
 }
 
-static void find_rows(relmq__judge *j, const relmq__seen_rows *rows)
+static void find_rows(relmq__evaluation *j, const relmq__seen_rows *rows)
 {
-	if (!relmq__judge_knows(j, &rows->part))
+	if (!relmq__evaluation_knows(j, &rows->part))
 		return;
 	if (rows->capped)
-		relmq__judge_not_known(j, "only the destinations of the first 1000 rows are named, 20 at most");
+		relmq__evaluation_not_known(j, "only the destinations of the first 1000 rows are named, 20 at most");
 	for (size_t i = 0; i < rows->count; i++) {
 		const relmq__seen_destination *d = &rows->items[i];
 		char details[sizeof(d->reason) + 64];
@@ -117,22 +118,22 @@ static void find_rows(relmq__judge *j, const relmq__seen_rows *rows)
 	}
 }
 
-void relmq__find_rows_failed(relmq__judge *j)
+void relmq__find_rows_failed(relmq__evaluation *j)
 {
 	find_rows(j, &j->snapshot->failed);
 }
 
-void relmq__find_rows_abandoned(relmq__judge *j)
+void relmq__find_rows_abandoned(relmq__evaluation *j)
 {
 	find_rows(j, &j->snapshot->abandoned);
 }
 
 /* A relay whose report lacks the time is of an older version, which lets no row overtake. */
-void relmq__find_rows_overtaken(relmq__judge *j)
+void relmq__find_rows_overtaken(relmq__evaluation *j)
 {
 	const relmq__snapshot *s = j->snapshot;
 	char age[RELMQ__AGE_SIZE];
-	if (!relmq__judge_knows(j, &s->relays.part))
+	if (!relmq__evaluation_knows(j, &s->relays.part))
 		return;
 	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++) {
 		int64_t at_us = json_integer_value(json_object_get(r->report, "overtaken_at_us"));
@@ -140,39 +141,40 @@ void relmq__find_rows_overtaken(relmq__judge *j)
 			continue;
 		relmq__age_text(s->clock_us > at_us ? (s->clock_us - at_us) / 1000000 : 0, age);
 		j->subject = r->owner.text;
-		relmq__judge_yes(j, 0, "%lld so far, the last %s ago; its log names each message as \"overtaken\"",
+		relmq__evaluation_yes(j, 0, "%lld so far, the last %s ago; its log names each message as \"overtaken\"",
 		    (long long) relmq__seen_relay_number(r, "stats", "overtaken"), age);
 	}
 }
 
-void relmq__find_rows_locked(relmq__judge *j)
+void relmq__find_rows_locked(relmq__evaluation *j)
 {
 	const relmq__snapshot *s = j->snapshot;
-	if (!relmq__judge_knows(j, &s->relays.part))
+	if (!relmq__evaluation_knows(j, &s->relays.part))
 		return;
 	for (size_t i = 0; i < s->relays.count; i++) {
 		const relmq__seen_relay *relay = &s->relays.items[i];
 		int64_t rows = relmq__seen_relay_number(relay, "locked", "rows");
 		if (rows < 0) {
-			relmq__judge_not_known(j, no_report);
+			relmq__evaluation_not_known(j, no_report);
 		} else if (s->locked_id > 0 && relmq__seen_relay_number(relay, "locked", "id") == s->locked_id) {
-			relmq__judge_command(j, " ", s->lock_holder.statement, strlen(s->lock_holder.statement));
-			relmq__judge_yes(j, s->clock_us - relmq__seen_relay_number(relay, "locked", "oldest_ms") * 1000,
+			relmq__evaluation_command(j, " ", s->lock_holder.statement, strlen(s->lock_holder.statement));
+			relmq__evaluation_yes(j,
+			    s->clock_us - relmq__seen_relay_number(relay, "locked", "oldest_ms") * 1000,
 			    "%lld at relay %s, such as row %lld; %s", (long long) rows, relay->owner.text,
 			    (long long) s->locked_id, s->lock_holder.text);
 		}
 	}
 }
 
-void relmq__find_rows_old(relmq__judge *j)
+void relmq__find_rows_old(relmq__evaluation *j)
 {
 	const relmq__snapshot *s = j->snapshot;
 	char age[RELMQ__AGE_SIZE];
-	if (!relmq__judge_knows(j, &s->tables) || s->oldest_ready_us < j->limits->rows_old_ms * 1000)
+	if (!relmq__evaluation_knows(j, &s->tables) || s->oldest_ready_us < j->limits->rows_old_ms * 1000)
 		return;
 	j->only_standstills = s->oldest_unheld_us >= j->limits->rows_old_ms * 1000;
 	int64_t age_us = j->only_standstills ? s->oldest_unheld_us : s->oldest_ready_us;
 	relmq__age_text(age_us / 1000000, age);
-	relmq__judge_yes(j, s->clock_us - age_us, "the oldest %shas been ready for %s",
+	relmq__evaluation_yes(j, s->clock_us - age_us, "the oldest %shas been ready for %s",
 	    j->only_standstills ? "that no failed row, locked row or paused destination holds " : "", age);
 }

@@ -7,7 +7,7 @@
 enum { FULL = RELMQ__PARTITION_LENGTH * 9 / 10 }; /* the length of a full partition swings below its limit */
 
 /* The queue's live report after `p`, which is NULL at first. NULL after the last. */
-static const relmq__process_report *next_live(const relmq__judge *j, const relmq__process_report *p)
+static const relmq__process_report *next_live(const relmq__evaluation *j, const relmq__process_report *p)
 {
 	const relmq__reports *all = &j->snapshot->consumers;
 	for (size_t i = p == NULL ? 0 : (size_t) (p - all->processes) + 1; i < all->process_count; i++)
@@ -16,7 +16,7 @@ static const relmq__process_report *next_live(const relmq__judge *j, const relmq
 	return NULL;
 }
 
-static bool wants_partitions(const relmq__judge *j)
+static bool wants_partitions(const relmq__evaluation *j)
 {
 	bool wanted = j->queue->consumer != NULL && j->queue->consumer->partitions > 1;
 	for (const relmq__process_report *p = NULL; (p = next_live(j, p)) != NULL;)
@@ -25,15 +25,15 @@ static bool wants_partitions(const relmq__judge *j)
 }
 
 /* An installation that wants no partitions needs no relmq_layout. */
-static bool knows_layout(relmq__judge *j)
+static bool knows_layout(relmq__evaluation *j)
 {
 	if (j->snapshot->layouts_unreadable && !wants_partitions(j))
 		return false;
-	return relmq__judge_knows(j, &j->snapshot->layouts);
+	return relmq__evaluation_knows(j, &j->snapshot->layouts);
 }
 
 /* A partition beyond the layout's count gets only late copies, so it needs no consumer while it is empty. */
-void relmq__find_partition_no_consumer(relmq__judge *j)
+void relmq__find_partition_no_consumer(relmq__evaluation *j)
 {
 	const relmq__seen_queue *q = j->queue;
 	const relmq__broker_queue *first = NULL;
@@ -43,19 +43,19 @@ void relmq__find_partition_no_consumer(relmq__judge *j)
 	for (unsigned i = 0; i < q->partition_count; i++) {
 		const relmq__broker_queue *p = &q->partitions[i].queue;
 		if (p->state == RELMQ__QUEUE_UNKNOWN)
-			relmq__judge_not_known(j, p->why);
+			relmq__evaluation_not_known(j, p->why);
 		if (p->consumers == 0 && (p->ready > 0 || relmq__seen_partition_in_use(q, i)) && count++ == 0)
 			first = p;
 	}
 	if (first != NULL)
-		relmq__judge_yes(j, 0,
+		relmq__evaluation_yes(j, 0,
 		    "%u of %u, such as %s with %lld ready; read the consumers' logs, and check their rights on it%s",
 		    count, q->partition_count, first->name, (long long) first->ready,
 		    first->ready == 0 ? "; or it has lost its leader" : "");
 }
 
 /* Only the router notices a limit that a policy has lowered. */
-void relmq__find_partition_full(relmq__judge *j)
+void relmq__find_partition_full(relmq__evaluation *j)
 {
 	const relmq__seen_queue *q = j->queue;
 	relmq__partition_set refusing = q->router != NULL ? q->router->report.partitions.refusing : 0;
@@ -66,17 +66,17 @@ void relmq__find_partition_full(relmq__judge *j)
 	for (unsigned i = 0; i < q->partition_count; i++) {
 		const relmq__broker_queue *p = &q->partitions[i].queue;
 		if (p->state == RELMQ__QUEUE_UNKNOWN)
-			relmq__judge_not_known(j, p->why);
+			relmq__evaluation_not_known(j, p->why);
 		all += p->ready > 0 ? p->ready : 0;
 		if ((p->ready >= FULL || (p->ready >= 0 && refusing >> i & 1)) &&
 		    (fullest == NULL || p->ready > fullest->ready))
 			fullest = p;
 	}
 	if (fullest != NULL && fullest->ready == 0 && q->router != NULL)
-		relmq__judge_yes(
+		relmq__evaluation_yes(
 		    j, 0, "%s; check its policy, and the router's log", q->router->report.partitions.trouble);
 	else if (fullest != NULL)
-		relmq__judge_yes(j, 0, "%s has %lld ready, and the router waits for room there; %s", fullest->name,
+		relmq__evaluation_yes(j, 0, "%s has %lld ready, and the router waits for room there; %s", fullest->name,
 		    (long long) fullest->ready,
 		    2 * all < fullest->ready * (q->layout.count + 1)
 		        ? "the others have far fewer, so look for a busy key or a slow process"
@@ -90,40 +90,41 @@ static const char *number_of(const relmq__report *r, char text[32])
 }
 
 /* A consumer of 0.1.0, or another program, writes no report. */
-static void judge_unreported(relmq__judge *j)
+static void check_unreported(relmq__evaluation *j)
 {
 	const relmq__seen_queue *q = j->queue;
 	long long reporting = q->report != NULL ? (long long) q->report->live : 0,
 	          listed = (long long) q->policies.subscribers;
 	long long subscribers = listed > q->work.consumers ? listed : q->work.consumers;
 	if (q->layout.count > 1 && subscribers > reporting)
-		relmq__judge_yes(j, 0,
+		relmq__evaluation_yes(j, 0,
 		    "the broker has %lld and only %lld report; one of 0.1.0 or another program can run a key out of order: "
 		    "upgrade or stop it",
 		    subscribers, reporting);
 }
 
-void relmq__find_partitions_differ(relmq__judge *j)
+void relmq__find_partitions_differ(relmq__evaluation *j)
 {
 	const relmq__report *least = NULL, *most = NULL;
 	char a[32], b[32];
 	bool may_have = j->queue->partition_count > 0 || wants_partitions(j) || !j->snapshot->tables.known;
-	if (may_have && !relmq__judge_knows(j, &j->snapshot->reports))
+	if (may_have && !relmq__evaluation_knows(j, &j->snapshot->reports))
 		return;
 	for (const relmq__process_report *p = NULL; (p = next_live(j, p)) != NULL;) {
 		least = least == NULL || p->report.partitions.wanted < least->partitions.wanted ? &p->report : least;
 		most = most == NULL || p->report.partitions.wanted > most->partitions.wanted ? &p->report : most;
 	}
 	if (most != NULL && most->partitions.wanted > 1 && least->partitions.wanted != most->partitions.wanted)
-		relmq__judge_yes(j, 0, "process %lld on %s %s, and process %lld on %s %s; %s", (long long) most->pid,
-		    most->host, number_of(most, a), (long long) least->pid, least->host, number_of(least, b),
+		relmq__evaluation_yes(j, 0, "process %lld on %s %s, and process %lld on %s %s; %s",
+		    (long long) most->pid, most->host, number_of(most, a), (long long) least->pid, least->host,
+		    number_of(least, b),
 		    least->partitions.wanted > 0
 		        ? "the number stays as it is until all have the same key \"partitions\""
 		        : "one process does all the work until you upgrade that one, or let it read relmq_layout");
-	judge_unreported(j);
+	check_unreported(j);
 }
 
-static void say_late_resize(relmq__judge *j)
+static void say_late_resize(relmq__evaluation *j)
 {
 	const relmq__seen_queue *q = j->queue;
 	const relmq__layout *l = &q->layout;
@@ -134,23 +135,23 @@ static void say_late_resize(relmq__judge *j)
 		    (longest == NULL || q->partitions[i].queue.ready > longest->ready))
 			longest = &q->partitions[i].queue;
 	if (longest == NULL)
-		relmq__judge_yes(j, since_us,
+		relmq__evaluation_yes(j, since_us,
 		    "from %u to %u; no consumer finishes it: read their logs, or restart them", l->count, l->wanted);
 	else
-		relmq__judge_yes(j, since_us,
+		relmq__evaluation_yes(j, since_us,
 		    "from %u to %u; new messages wait until the partitions are empty, such as %s with %lld ready; if that "
 		    "number does not fall, read the log of its consumer",
 		    l->count, l->wanted, longest->name, (long long) (longest->ready > 0 ? longest->ready : 0));
 }
 
 /* The trouble of a router with a full or missing partition has its own rules. */
-void relmq__find_resize_stuck(relmq__judge *j)
+void relmq__find_resize_stuck(relmq__evaluation *j)
 {
 	for (const relmq__process_report *p = NULL; j->snapshot->reports.known && (p = next_live(j, p)) != NULL;) {
 		const relmq__report_partitions *r = &p->report.partitions;
 		if (r->trouble[0] != '\0' && r->refusing == 0)
-			relmq__judge_yes(j, (p->reported_at_ms - r->trouble_ms) * 1000, "process %lld on %s says: %s",
-			    (long long) p->report.pid, p->report.host, r->trouble);
+			relmq__evaluation_yes(j, (p->reported_at_ms - r->trouble_ms) * 1000,
+			    "process %lld on %s says: %s", (long long) p->report.pid, p->report.host, r->trouble);
 	}
 	if (knows_layout(j) && relmq__layout_resizes(&j->queue->layout) &&
 	    j->queue->layout.age_ms >= j->limits->message_stuck_ms)

@@ -19,18 +19,18 @@ static const relmq__broker_queue *member(const relmq__seen_queue *q, size_t inde
 	    : NULL;
 }
 
-void relmq__find_queue_missing(relmq__judge *j)
+void relmq__find_queue_missing(relmq__evaluation *j)
 {
 	const relmq__broker_queue *q;
 	bool foreign = j->queue->ladder != NULL && j->queue->ladder->work_queue == RELMQ__QUEUE_FOREIGN;
 	for (size_t i = 0; (q = member(j->queue, i)) != NULL; i++) {
 		if (q->state == RELMQ__QUEUE_MISSING)
-			relmq__judge_yes(j, 0, "the broker has no queue %s%s", q->name,
+			relmq__evaluation_yes(j, 0, "the broker has no queue %s%s", q->name,
 			    foreign && q == &j->queue->work
 			        ? "; it is foreign, so first start the program that declares it"
 			        : "");
 		else if (q->state == RELMQ__QUEUE_UNKNOWN && !q->exists)
-			relmq__judge_not_known(j, q->why);
+			relmq__evaluation_not_known(j, q->why);
 	}
 }
 
@@ -40,14 +40,14 @@ static bool may_lack_leader(const relmq__broker_queue *q)
 	return q->slow || (q->ready == 0 && q->consumers == 0);
 }
 
-static bool has_subscriber(const relmq__judge *j)
+static bool has_subscriber(const relmq__evaluation *j)
 {
 	return j->snapshot->reports.known && j->queue->report != NULL && j->queue->report->subscribed > 0;
 }
 
 /* A report outlives a killed consumer. So a count of 0 contradicts a subscription only if the consumer itself, while it
  * was alive, failed to count the queue. */
-static bool subscriber_cannot_count(const relmq__judge *j)
+static bool subscriber_cannot_count(const relmq__evaluation *j)
 {
 	const relmq__reports *all = &j->snapshot->consumers;
 	for (size_t i = 0; i < all->process_count; i++) {
@@ -59,33 +59,33 @@ static bool subscriber_cannot_count(const relmq__judge *j)
 	return false;
 }
 
-static void say_no_leader(relmq__judge *j, const relmq__broker_queue *q, const char *sign)
+static void say_no_leader(relmq__evaluation *j, const relmq__broker_queue *q, const char *sign)
 {
 	const char *vhost = j->snapshot->settings->rabbitmq.vhost;
-	relmq__judge_command(j, " --vhost ", vhost, strlen(vhost));
-	relmq__judge_command(j, " ", q->name, strlen(q->name));
-	relmq__judge_yes(j, 0, "%s %s", q->name, sign);
+	relmq__evaluation_command(j, " --vhost ", vhost, strlen(vhost));
+	relmq__evaluation_command(j, " ", q->name, strlen(q->name));
+	relmq__evaluation_yes(j, 0, "%s %s", q->name, sign);
 }
 
-void relmq__find_queue_no_leader(relmq__judge *j)
+void relmq__find_queue_no_leader(relmq__evaluation *j)
 {
 	const relmq__broker_queue *q = &j->queue->work;
 	if (may_lack_leader(q) && has_subscriber(j) && (q->slow || subscriber_cannot_count(j)))
 		say_no_leader(j, q, "counts no consumer although a consumer reports it");
 	else if (may_lack_leader(q) && has_subscriber(j))
-		relmq__judge_not_known(j, died_or_no_leader);
-	else if (may_lack_leader(q) && relmq__judge_knows(j, &j->snapshot->reports))
-		relmq__judge_not_known(
+		relmq__evaluation_not_known(j, died_or_no_leader);
+	else if (may_lack_leader(q) && relmq__evaluation_knows(j, &j->snapshot->reports))
+		relmq__evaluation_not_known(
 		    j, "a work queue without messages and consumers looks like one without a leader");
 	for (size_t i = 0; (q = member(j->queue, i)) != NULL; i++) {
 		if (q->state == RELMQ__QUEUE_NO_LEADER)
 			say_no_leader(j, q, "does not answer");
 		else if (q->state == RELMQ__QUEUE_UNKNOWN)
-			relmq__judge_not_known(j, q->why);
+			relmq__evaluation_not_known(j, q->why);
 	}
 }
 
-void relmq__find_no_consumer(relmq__judge *j)
+void relmq__find_no_consumer(relmq__evaluation *j)
 {
 	const relmq__broker_queue *q = &j->queue->work;
 	const relmq__queue_report *report = j->snapshot->reports.known ? j->queue->report : NULL;
@@ -93,34 +93,34 @@ void relmq__find_no_consumer(relmq__judge *j)
 	if (q->consumers > 0 || (report != NULL && report->live > 0 && relmq__layout_resizes(&j->queue->layout)))
 		return; /* a process that starts during a resize subscribes afterwards; see resize-stuck */
 	if (q->state != RELMQ__QUEUE_COUNTED)
-		relmq__judge_not_known(j, q->why);
+		relmq__evaluation_not_known(j, q->why);
 	else if (may_lack_leader(q) && has_subscriber(j) && subscriber_cannot_count(j))
-		relmq__judge_not_known(j, died_or_no_leader);
+		relmq__evaluation_not_known(j, died_or_no_leader);
 	else if (may_lack_leader(q) && has_subscriber(j))
-		relmq__judge_yes(j, j->queue->report->reported_at_ms * 1000,
+		relmq__evaluation_yes(j, j->queue->report->reported_at_ms * 1000,
 		    "the consumer has died since its last report, or the queue has lost its leader");
 	else if (report != NULL && report->live > report->subscribed)
-		relmq__judge_yes(
+		relmq__evaluation_yes(
 		    j, 0, "%lld ready; a consumer runs but has not subscribed, and its log says why", ready);
 	else
-		relmq__judge_yes(j, report != NULL ? report->reported_at_ms * 1000 : 0, "%lld message%s ready", ready,
-		    ready == 1 ? " is" : "s are");
+		relmq__evaluation_yes(j, report != NULL ? report->reported_at_ms * 1000 : 0, "%lld message%s ready",
+		    ready, ready == 1 ? " is" : "s are");
 }
 
-void relmq__find_parked(relmq__judge *j)
+void relmq__find_parked(relmq__evaluation *j)
 {
 	const relmq__broker_queue *q = &j->queue->parking;
 	const relmq__seen_messages *table = &j->queue->parked;
 	long long ready = q->ready > 0 ? q->ready : 0;
 	if (ready + table->count < j->limits->parked_messages) {
 		if (q->state == RELMQ__QUEUE_UNKNOWN)
-			relmq__judge_not_known(j, q->why);
+			relmq__evaluation_not_known(j, q->why);
 		else if (q->state == RELMQ__QUEUE_NO_LEADER)
-			relmq__judge_not_known(j, "the parking queue has no leader");
-		else if (relmq__judge_knows(j, &table->part) && q->consumers > 0)
-			relmq__judge_not_known(j, "a reader of the parking queue may hold messages");
+			relmq__evaluation_not_known(j, "the parking queue has no leader");
+		else if (relmq__evaluation_knows(j, &table->part) && q->consumers > 0)
+			relmq__evaluation_not_known(j, "a reader of the parking queue may hold messages");
 	} else if (table->count == 0) {
-		relmq__judge_yes(j, 0, "%lld in %s", ready, q->name);
+		relmq__evaluation_yes(j, 0, "%lld in %s", ready, q->name);
 	} else {
 		char also[sizeof(q->name) + 32] = "";
 		const char *database = j->snapshot->settings->mysql.database;
@@ -128,39 +128,39 @@ void relmq__find_parked(relmq__judge *j)
 			(void) snprintf(also, sizeof(also), "%lld in %s and ", ready, q->name);
 		} else {
 			relmq__buf_reset(&j->command);
-			relmq__judge_command(j,
+			relmq__evaluation_command(j,
 			    "mysql -e 'SELECT queue, msg_id, reason FROM message_parked_text WHERE replayed_at IS NULL' ",
 			    database, strlen(database));
 		}
-		relmq__judge_yes(j, table->since_us, "%s%s%lld in the table message_parked, such as %s (%s)", also,
+		relmq__evaluation_yes(j, table->since_us, "%s%s%lld in the table message_parked, such as %s (%s)", also,
 		    table->count >= RELMQ__ROWS_SAMPLED ? "at least " : "", (long long) table->count,
 		    table->msg_id.len > 0 ? table->msg_id.text : "one without an id", table->reason);
 	}
 }
 
-void relmq__find_keys_held(relmq__judge *j)
+void relmq__find_keys_held(relmq__evaluation *j)
 {
 	const relmq__seen_messages *held = &j->queue->held;
-	if (!relmq__judge_knows(j, &held->part))
+	if (!relmq__evaluation_knows(j, &held->part))
 		return;
 	if (held->count > 0 && j->snapshot->clock_us - held->since_us >= j->limits->keys_held_ms * 1000) {
-		relmq__judge_trace(j, held->msg_id.text, held->msg_id.len);
-		relmq__judge_yes(j, held->since_us, "key %s waits for message %s (%s)", held->key.text,
+		relmq__evaluation_trace(j, held->msg_id.text, held->msg_id.len);
+		relmq__evaluation_yes(j, held->since_us, "key %s waits for message %s (%s)", held->key.text,
 		    held->msg_id.text, held->reason[0] != '\0' ? held->reason : "not tried yet");
 	} else if (j->queue->consumer == NULL && j->snapshot->oldest_deferred_us >= j->limits->keys_held_ms * 1000) {
-		relmq__judge_not_known(
+		relmq__evaluation_not_known(
 		    j, "a key is held, but consumer.queues does not name the consumer of this queue");
 	}
 }
 
-void relmq__find_policy_missing(relmq__judge *j)
+void relmq__find_policy_missing(relmq__evaluation *j)
 {
 	const relmq__policy_check *check = &j->queue->policies;
 	if (check->state == RELMQ__POLICY_MISSING)
-		relmq__judge_yes(j, 0, "%s", check->text);
+		relmq__evaluation_yes(j, 0, "%s", check->text);
 	else if (j->snapshot->settings->rabbitmq.management_url[0] == '\0')
-		relmq__judge_not_known(
+		relmq__evaluation_not_known(
 		    j, "not checked: set rabbitmq.management_url, or run rabbit-policies/verify.sh --config FILE");
 	else if (check->state == RELMQ__POLICY_NOT_KNOWN)
-		relmq__judge_not_known(j, check->text);
+		relmq__evaluation_not_known(j, check->text);
 }

@@ -3,7 +3,7 @@
 
 #include "admin/problems/rule.h"
 
-static void say_stuck(relmq__judge *j, const relmq__seen_kind *kind)
+static void say_stuck(relmq__evaluation *j, const relmq__seen_kind *kind)
 {
 	const relmq__seen_saga *oldest = &kind->examples.items[0];
 	bool capped = j->snapshot->sagas.capped || kind->stuck >= RELMQ__ROWS_SAMPLED;
@@ -12,20 +12,20 @@ static void say_stuck(relmq__judge *j, const relmq__seen_kind *kind)
 		relmq__buf_reset(&j->command);
 		relmq__sagas_command(&j->command, "show", oldest);
 	} else {
-		relmq__judge_command(j, " --saga ", kind->name, strlen(kind->name));
+		relmq__evaluation_command(j, " --saga ", kind->name, strlen(kind->name));
 	}
-	relmq__judge_yes(j, oldest->overdue ? oldest->due_us : oldest->state_us, "%s%lld, %s %s at step %s (%.320s)",
-	    capped ? "at least " : "", count, count == 1 ? "namely" : "such as", oldest->id, oldest->step,
-	    oldest->overdue ? RELMQ__SAGAS_OVERDUE_REASON : oldest->reason);
+	relmq__evaluation_yes(j, oldest->overdue ? oldest->due_us : oldest->state_us,
+	    "%s%lld, %s %s at step %s (%.320s)", capped ? "at least " : "", count, count == 1 ? "namely" : "such as",
+	    oldest->id, oldest->step, oldest->overdue ? RELMQ__SAGAS_OVERDUE_REASON : oldest->reason);
 }
 
-void relmq__find_saga_stuck(relmq__judge *j)
+void relmq__find_saga_stuck(relmq__evaluation *j)
 {
 	const relmq__seen_kinds *kinds = &j->snapshot->sagas;
-	if (!relmq__judge_knows(j, &kinds->part))
+	if (!relmq__evaluation_knows(j, &kinds->part))
 		return;
 	if (kinds->capped)
-		relmq__judge_not_known(j, "only the first 1000 overdue sagas and 100 kinds of saga are read");
+		relmq__evaluation_not_known(j, "only the first 1000 overdue sagas and 100 kinds of saga are read");
 	for (size_t i = 0; i < kinds->count; i++) {
 		j->subject = kinds->items[i].name;
 		if (kinds->items[i].examples.count > 0)

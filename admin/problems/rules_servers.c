@@ -12,35 +12,35 @@ static bool stops_messages(const relmq__difference *d)
 	return false;
 }
 
-void relmq__find_schema_differs(relmq__judge *j)
+void relmq__find_schema_differs(relmq__evaluation *j)
 {
 	const relmq__snapshot *s = j->snapshot;
-	if (!relmq__judge_knows(j, &s->schema))
+	if (!relmq__evaluation_knows(j, &s->schema))
 		return;
 	for (const relmq__difference *d = s->differences.items; d < s->differences.items + s->differences.count; d++) {
 		const char *mendable = d->mendable.len > 0 ? d->mendable.data : "";
 		j->subject = d->table;
 		j->stands_still = s->tables_differ || stops_messages(d);
 		if (d->by_hand.len == 0) {
-			relmq__judge_yes(j, 0, "it %s", mendable);
+			relmq__evaluation_yes(j, 0, "it %s", mendable);
 			continue;
 		}
 		char show[sizeof(d->table) + 32];
 		(void) snprintf(show, sizeof(show), "SHOW CREATE TABLE %s", d->table);
 		relmq__buf_reset(&j->command);
-		relmq__judge_command(j, "mysql -e ", show, strlen(show));
-		relmq__judge_command(j, " ", s->settings->mysql.database, strlen(s->settings->mysql.database));
+		relmq__evaluation_command(j, "mysql -e ", show, strlen(show));
+		relmq__evaluation_command(j, " ", s->settings->mysql.database, strlen(s->settings->mysql.database));
 		if (d->foreign)
-			relmq__judge_yes(j, 0,
+			relmq__evaluation_yes(j, 0,
 			    "it %s; if it is another program's, rename it or give relmq a database of its own",
 			    d->by_hand.data);
 		else
-			relmq__judge_yes(j, 0, "it %s, which you must alter yourself%s%s", d->by_hand.data,
+			relmq__evaluation_yes(j, 0, "it %s, which you must alter yourself%s%s", d->by_hand.data,
 			    d->mendable.len > 0 ? "; it also " : "", mendable);
 	}
 }
 
-void relmq__find_database_down(relmq__judge *j)
+void relmq__find_database_down(relmq__evaluation *j)
 {
 	if (j->snapshot->tables.known)
 		return;
@@ -48,7 +48,7 @@ void relmq__find_database_down(relmq__judge *j)
 	if (j->snapshot->no_session) {
 		relmq__buf_reset(&j->command);
 		relmq__buf_adds(&j->command, RELMQ__SHOW_SESSIONS);
-		relmq__judge_yes(j, 0,
+		relmq__evaluation_yes(j, 0,
 		    "%s; the server runs, but no session is left for this inspection: " RELMQ__MORE_SESSIONS,
 		    j->snapshot->tables.why);
 		return;
@@ -57,17 +57,17 @@ void relmq__find_database_down(relmq__judge *j)
 		relmq__buf_reset(&j->command);
 		relmq__buf_adds(&j->command, "relmq setup");
 	}
-	relmq__judge_yes(j, 0, "%s", j->snapshot->tables.why);
+	relmq__evaluation_yes(j, 0, "%s", j->snapshot->tables.why);
 }
 
-void relmq__find_database_read_only(relmq__judge *j)
+void relmq__find_database_read_only(relmq__evaluation *j)
 {
-	if (relmq__judge_knows(j, &j->snapshot->database) && j->snapshot->read_only)
-		relmq__judge_yes(j, 0, "relays and consumers wait until a configured server can be written");
+	if (relmq__evaluation_knows(j, &j->snapshot->database) && j->snapshot->read_only)
+		relmq__evaluation_yes(j, 0, "relays and consumers wait until a configured server can be written");
 }
 
-void relmq__find_broker_down(relmq__judge *j)
+void relmq__find_broker_down(relmq__evaluation *j)
 {
 	if (!j->snapshot->broker.known)
-		relmq__judge_yes(j, 0, "%s", j->snapshot->broker.why);
+		relmq__evaluation_yes(j, 0, "%s", j->snapshot->broker.why);
 }

@@ -42,9 +42,9 @@ typedef struct relmq__seen_relays {
 	relmq__seen_relay *items; /* those that renew their row */
 	size_t count;
 	int64_t free_shards;
-	int64_t stranded_shards; /* of those: no relay renews the lease, and yet it has not expired */
-	int64_t stranded_us;     /* until the last of them expires */
-	int64_t expired_us;      /* when the row of the last relay expired, or will; 0: that relay stopped cleanly */
+	int64_t unrenewed_shards; /* of those: no relay renews the lease, and yet it has not expired */
+	int64_t unrenewed_us;     /* until the last of them expires */
+	int64_t expired_us;       /* when the row of the last relay expired, or will; 0: that relay stopped cleanly */
 } relmq__seen_relays;
 
 /** The failed, or the abandoned, rows of one destination. */
@@ -135,7 +135,7 @@ typedef struct relmq__seen_adoptions {
 		int64_t since_us;
 	} items[8];
 	size_t count;
-	char doubt[512]; /* why there may be more; or "" */
+	char incomplete_reason[512]; /* why there may be more; or "" */
 } relmq__seen_adoptions;
 
 /** A check that the configuration names. Its result is the newest run that compared both sides to their ends. */

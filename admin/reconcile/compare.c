@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 
-enum { POLL_MS = 100, KEYS_A_BEAT = 4096, LOOKS_MAX = 5 };
+enum { POLL_MS = 100, KEYS_PER_TICK = 4096, LOOKS_MAX = 5 };
 enum { WITHDRAWN_MAX = 10 }; /* differences that may end because the application has deleted their rows */
 
 /* The rows of one side that have the same key. */
@@ -39,7 +39,7 @@ typedef struct merge {
  * included, because a side that was cut after the first look shows there. */
 enum { WATCHED_LOOKS = 2 };
 
-static relmq__check_kind course_kind(uint64_t expected_rows, uint64_t found_rows)
+static relmq__check_kind phase_kind(uint64_t expected_rows, uint64_t found_rows)
 {
 	if (expected_rows > 1 || found_rows > 1)
 		return RELMQ__CHECK_TWICE;
@@ -49,10 +49,10 @@ static relmq__check_kind course_kind(uint64_t expected_rows, uint64_t found_rows
 }
 
 /* A row that stays absent or doubled stands still however its value changes. */
-static bool stood_still(const relmq__form *form, const relmq__check_finding *a, const relmq__check_finding *b)
+static bool is_unchanged(const relmq__form *form, const relmq__check_finding *a, const relmq__check_finding *b)
 {
-	relmq__check_kind kind = course_kind(a->expected_rows, a->found_rows);
-	if (kind != course_kind(b->expected_rows, b->found_rows))
+	relmq__check_kind kind = phase_kind(a->expected_rows, a->found_rows);
+	if (kind != phase_kind(b->expected_rows, b->found_rows))
 		return false;
 	return kind != RELMQ__CHECK_DIFFERENT ||
 	    (relmq__form_equal(form, &a->expected, &b->expected) && relmq__form_equal(form, &a->found, &b->found) &&
@@ -64,27 +64,27 @@ static void enter(relmq__check_finding *f, relmq__check_phase phase, bool watche
 	bool counts = watched && phase != RELMQ__CHECK_OVER;
 	f->phase = phase;
 	f->watched = watched;
-	f->kind = counts ? course_kind(f->expected_rows, f->found_rows) : RELMQ__CHECK_MOVING;
+	f->kind = counts ? phase_kind(f->expected_rows, f->found_rows) : RELMQ__CHECK_MOVING;
 }
 
 /* The key differs in the look with this number. `before` is NULL for a key that has not differed yet. */
-static void course_differs(
+static void phase_differs(
     relmq__check_finding *now, const relmq__check_finding *before, const relmq__form *form, int look)
 {
-	if (before != NULL && before->phase != RELMQ__CHECK_OVER && stood_still(form, before, now))
+	if (before != NULL && before->phase != RELMQ__CHECK_OVER && is_unchanged(form, before, now))
 		enter(now, RELMQ__CHECK_STILL, true);
 	else
 		enter(now, RELMQ__CHECK_CHANGED, look <= WATCHED_LOOKS || (before != NULL && before->watched));
 }
 
 /* Both sides have the key once, with equal values. */
-static void course_agrees(relmq__check_finding *f)
+static void phase_agrees(relmq__check_finding *f)
 {
 	enter(f, RELMQ__CHECK_OVER, false);
 }
 
 /* Neither side has the key, or the check does not count the way in which the key differs. */
-static void course_unseen(relmq__check_finding *f)
+static void phase_unseen(relmq__check_finding *f)
 {
 	bool first_time = f->phase == RELMQ__CHECK_STILL || f->phase == RELMQ__CHECK_CHANGED;
 	enter(f, first_time ? RELMQ__CHECK_UNSEEN : RELMQ__CHECK_OVER, f->watched);
@@ -160,7 +160,7 @@ static relmq_code note_unseen(merge *m, const relmq__check_value *key, relmq_err
 	while (
 	    rc == RELMQ_OK && m->ahead != NULL && (key == NULL || relmq__check_order(&m->ahead->sort_key, key) < 0)) {
 		relmq__check_finding f = *m->ahead;
-		course_unseen(&f);
+		phase_unseen(&f);
 		rc = replace_ahead(m, &f, err);
 	}
 	return rc;
@@ -169,7 +169,7 @@ static relmq_code note_unseen(merge *m, const relmq__check_value *key, relmq_err
 static relmq_code note_agreement(merge *m, relmq_error *err)
 {
 	relmq__check_finding f = *m->ahead;
-	course_agrees(&f);
+	phase_agrees(&f);
 	return replace_ahead(m, &f, err);
 }
 
@@ -183,15 +183,15 @@ static relmq_code note_difference(merge *m, const relmq__check_row *row, bool kn
 		.msg_id = e->first.msg_id,
 		.expected_rows = e->count,
 		.found_rows = f->count };
-	if (course_kind(e->count, f->count) == RELMQ__CHECK_DIFFERENT && m->look.keys_only != NULL)
+	if (phase_kind(e->count, f->count) == RELMQ__CHECK_DIFFERENT && m->look.keys_only != NULL)
 		return relmq__fail(err, RELMQ_ECONFIG, 0,
 		    "%s: has only keys, but the other side has values; give values to both sides or to neither",
 		    m->look.keys_only);
-	course_differs(&now, known ? m->ahead : NULL, &m->look.value_form, m->look.number);
+	phase_differs(&now, known ? m->ahead : NULL, &m->look.value_form, m->look.number);
 	return known ? replace_ahead(m, &now, err) : note(m, &now, err);
 }
 
-static relmq_code judge_key(merge *m, relmq_error *err)
+static relmq_code compare_key(merge *m, relmq_error *err)
 {
 	const group *e = &m->expected, *f = &m->found;
 	const relmq__check_row *row = e->count > 0 ? &e->first : &f->first;
@@ -204,13 +204,14 @@ static relmq_code judge_key(merge *m, relmq_error *err)
 	return is_wanted(m->run->check->only, e->count, f->count) ? note_difference(m, row, known, err) : RELMQ_OK;
 }
 
-static relmq_code merge_lists(merge *m, relmq__pulse *pulse, relmq_error *err)
+static relmq_code merge_lists(merge *m, relmq__heartbeat *heartbeat, relmq_error *err)
 {
 	relmq_code rc = take_lowest_key(m, err);
 	for (uint64_t keys = 1; rc == RELMQ_OK && m->expected.count + m->found.count > 0; keys++) {
-		rc = judge_key(m, err);
-		if (rc == RELMQ_OK && keys % KEYS_A_BEAT == 0)
-			rc = relmq__pulse_beat(pulse, err, "look %d: %" PRIu64 " keys compared", m->look.number, keys);
+		rc = compare_key(m, err);
+		if (rc == RELMQ_OK && keys % KEYS_PER_TICK == 0)
+			rc = relmq__heartbeat_tick(
+			    heartbeat, err, "look %d: %" PRIu64 " keys compared", m->look.number, keys);
 		if (rc == RELMQ_OK)
 			rc = take_lowest_key(m, err);
 	}
@@ -218,7 +219,8 @@ static relmq_code merge_lists(merge *m, relmq__pulse *pulse, relmq_error *err)
 }
 
 /* Replaces the findings of `run`. */
-static relmq_code take_look(const relmq__settings *s, relmq__check_result *run, relmq__pulse *pulse, relmq_error *err)
+static relmq_code take_look(
+    const relmq__settings *s, relmq__check_result *run, relmq__heartbeat *heartbeat, relmq_error *err)
 {
 	merge m = { .look.number = ++run->looks, .run = run, .earlier = run->findings };
 	memset(run->counts, 0, sizeof(run->counts));
@@ -227,9 +229,9 @@ static relmq_code take_look(const relmq__settings *s, relmq__check_result *run, 
 	if (rc == RELMQ_OK && m.earlier != NULL)
 		rc = relmq__check_findings_next(m.earlier, &m.ahead, err);
 	if (rc == RELMQ_OK)
-		rc = relmq__look_read(&m.look, s, run, pulse, err);
+		rc = relmq__look_read(&m.look, s, run, heartbeat, err);
 	if (rc == RELMQ_OK)
-		rc = merge_lists(&m, pulse, err);
+		rc = merge_lists(&m, heartbeat, err);
 	relmq__look_free(&m.look);
 	relmq__check_findings_free(m.earlier);
 	return rc == RELMQ_OK ? relmq__check_findings_rewind(run->findings, err) : rc;
@@ -243,19 +245,19 @@ static uint64_t count_findings(const relmq__check_result *run)
 	return sum;
 }
 
-static relmq_code wait_grace(const relmq__check_result *run, relmq__pulse *pulse, relmq_error *err)
+static relmq_code wait_grace(const relmq__check_result *run, relmq__heartbeat *heartbeat, relmq_error *err)
 {
 	int64_t end_ms = relmq__now_ms() + run->check->grace_ms;
 	relmq_code rc = RELMQ_OK;
 	for (int64_t left_ms; rc == RELMQ_OK && (left_ms = end_ms - relmq__now_ms()) > 0;) {
 		(void) poll(NULL, 0, (int) relmq__earlier(left_ms, POLL_MS));
-		rc = relmq__pulse_beat(pulse, err, "differences: %" PRIu64 "; %s look in %" PRId64 " s",
+		rc = relmq__heartbeat_tick(heartbeat, err, "differences: %" PRIu64 "; %s look in %" PRId64 " s",
 		    count_findings(run), run->looks == 1 ? "second" : "next", (left_ms + 999) / 1000);
 	}
 	return rc;
 }
 
-/* `leaving` rows may go in the course of things. When most of the others go too, differences may have gone with them,
+/* `leaving` rows may go in normal use. When most of the others go too, differences may have gone with them,
  * so the side counts as shrunk, if need be against what the first look saw. */
 static void note_loss(relmq__check_result *run, uint64_t first, uint64_t leaving, uint64_t now, uint64_t *usual)
 {
@@ -267,18 +269,18 @@ static void note_loss(relmq__check_result *run, uint64_t first, uint64_t leaving
 }
 
 relmq_code relmq__check_compare(
-    const relmq__settings *s, relmq__check_result *run, relmq__pulse *pulse, relmq_error *err)
+    const relmq__settings *s, relmq__check_result *run, relmq__heartbeat *heartbeat, relmq_error *err)
 {
-	relmq_code rc = take_look(s, run, pulse, err);
+	relmq_code rc = take_look(s, run, heartbeat, err);
 	const uint64_t expected = run->expected_rows, found = run->found_rows;
 	const uint64_t withdrawn = run->changing < WITHDRAWN_MAX ? run->changing : WITHDRAWN_MAX;
 	const uint64_t surplus = run->counts[RELMQ__CHECK_EXTRA] + run->counts[RELMQ__CHECK_TWICE];
 	while (rc == RELMQ_OK && run->changing > 0 && run->looks < LOOKS_MAX) {
-		rc = wait_grace(run, pulse, err);
+		rc = wait_grace(run, heartbeat, err);
 		if (rc == RELMQ_OK)
-			rc = take_look(s, run, pulse, err);
+			rc = take_look(s, run, heartbeat, err);
 	}
-	relmq__progress_clear(&pulse->progress);
+	relmq__progress_clear(&heartbeat->progress);
 	if (rc != RELMQ_OK)
 		return rc;
 	note_loss(run, expected, withdrawn, run->expected_rows, &run->usual_expected);

@@ -1,10 +1,10 @@
-/* admin/reconcile/findings.c - packs findings into the records of a tape, and reads them back. */
+/* admin/reconcile/findings.c - packs findings into the records of a spill file, and reads them back. */
 #include "admin/reconcile/findings.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/reconcile/tape.h"
+#include "admin/reconcile/spill_file.h"
 #include "base/error.h"
 
 /* A record is this head, the row of `expected`, and the row of `found` without its key. */
@@ -15,10 +15,10 @@ typedef struct head {
 } head;
 
 struct relmq__check_findings {
-	relmq__tape tape;
-	relmq__tape_reader reader;
+	relmq__spill_file file;
+	relmq__spill_file_reader reader;
 	relmq__check_finding current;
-	char buffer[RELMQ__TAPE_BUFFER];
+	char buffer[RELMQ__SPILL_BUFFER];
 };
 
 const char *relmq__check_kind_name(relmq__check_kind kind)
@@ -30,13 +30,13 @@ const char *relmq__check_kind_name(relmq__check_kind kind)
 relmq_code relmq__check_findings_new(relmq__check_findings **out, const char *directory, relmq_error *err)
 {
 	*out = calloc(1, sizeof(**out));
-	return *out != NULL ? relmq__tape_open(&(*out)->tape, directory, err) : relmq__fail_nomem(err);
+	return *out != NULL ? relmq__spill_file_open(&(*out)->file, directory, err) : relmq__fail_nomem(err);
 }
 
 void relmq__check_findings_free(relmq__check_findings *all)
 {
 	if (all != NULL)
-		relmq__tape_close(&all->tape);
+		relmq__spill_file_close(&all->file);
 	free(all);
 }
 
@@ -50,7 +50,7 @@ relmq_code relmq__check_findings_add(relmq__check_findings *all, const relmq__ch
 		expected.spelling = finding->key;
 	size_t found_at = sizeof(h) + relmq__check_row_size(&expected);
 	char *record = NULL;
-	relmq_code rc = relmq__tape_append(&all->tape, found_at + relmq__check_row_size(&found), &record, err);
+	relmq_code rc = relmq__spill_file_append(&all->file, found_at + relmq__check_row_size(&found), &record, err);
 	if (rc != RELMQ_OK)
 		return rc;
 	memcpy(record, &h, sizeof(h));
@@ -61,9 +61,9 @@ relmq_code relmq__check_findings_add(relmq__check_findings *all, const relmq__ch
 
 relmq_code relmq__check_findings_rewind(relmq__check_findings *all, relmq_error *err)
 {
-	relmq_code rc = relmq__tape_flush(&all->tape, err);
-	all->reader = (relmq__tape_reader){
-		.tape = &all->tape, .to = all->tape.size, .buffer = all->buffer, .capacity = sizeof(all->buffer)
+	relmq_code rc = relmq__spill_file_flush(&all->file, err);
+	all->reader = (relmq__spill_file_reader){
+		.file = &all->file, .to = all->file.size, .buffer = all->buffer, .capacity = sizeof(all->buffer)
 	};
 	return rc;
 }
@@ -73,7 +73,7 @@ relmq_code relmq__check_findings_next(relmq__check_findings *all, const relmq__c
 	head h;
 	relmq__check_row expected, found;
 	const char *record = NULL;
-	relmq_code rc = relmq__tape_read(&all->reader, &record, err);
+	relmq_code rc = relmq__spill_file_read(&all->reader, &record, err);
 	*out = NULL;
 	if (record == NULL)
 		return rc;

@@ -20,7 +20,7 @@ typedef enum relmq__check_kind {
 	RELMQ__CHECK_KINDS
 } relmq__check_kind;
 
-/* What the newest look showed of a difference. looks/course.h has the rules. */
+/* What the newest look showed of a difference. compare.c has the rules. */
 typedef enum relmq__check_phase {
 	RELMQ__CHECK_CHANGED, /* or new */
 	RELMQ__CHECK_STILL,

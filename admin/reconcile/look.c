@@ -26,7 +26,7 @@ typedef struct side {
 	relmq_error error;
 } side;
 
-relmq_code relmq__pulse_beat(relmq__pulse *p, relmq_error *err, const char *fmt, ...)
+relmq_code relmq__heartbeat_tick(relmq__heartbeat *p, relmq_error *err, const char *fmt, ...)
 {
 	if (*p->stop)
 		return relmq__fail(err, RELMQ_ECLOSED, 0, "a signal stopped the run");
@@ -45,7 +45,7 @@ relmq_code relmq__pulse_beat(relmq__pulse *p, relmq_error *err, const char *fmt,
 	return RELMQ_OK;
 }
 
-static relmq_code blame(const side *d, relmq_error *err)
+static relmq_code name_failed_side(const side *d, relmq_error *err)
 {
 	return relmq__fail(err, d->code, 0, "%s: %s", d->name, d->error.text);
 }
@@ -55,7 +55,7 @@ static relmq_code open_side(side *d, const relmq__settings *s, relmq_error *err)
 	d->code = relmq__sorter_new(&d->sink.sorter, s->reconcile.spill_directory, SORT_BYTES, &d->error);
 	if (d->code == RELMQ_OK && d->settings->sql[0] != '\0')
 		d->code = relmq__select_open(&d->select, s, d->settings, d->run, &d->error);
-	return d->code == RELMQ_OK ? RELMQ_OK : blame(d, err);
+	return d->code == RELMQ_OK ? RELMQ_OK : name_failed_side(d, err);
 }
 
 /* When one server lacks the zone, both get its offset, so that both show a TIMESTAMP alike. */
@@ -74,7 +74,7 @@ static relmq_code use_offset(side sides[SIDES], int64_t at_s, relmq_error *err)
 		if (d->select.sql != NULL)
 			d->code = relmq__select_set_zone(&d->select, offset, &d->error);
 		if (d->code != RELMQ_OK)
-			return blame(d, err);
+			return name_failed_side(d, err);
 	}
 	return RELMQ_OK;
 }
@@ -115,18 +115,19 @@ static relmq_code time_out(side *d, relmq_error *err)
 	    d->name, limit, atomic_load(&d->sink.rows));
 }
 
-static relmq_code await(side sides[SIDES], relmq__pulse *pulse, relmq_error *err)
+static relmq_code await(side sides[SIDES], relmq__heartbeat *heartbeat, relmq_error *err)
 {
 	int64_t deadline_ms = relmq__now_ms() + sides->run->check->timeout_ms;
 	for (;;) {
 		side *busy = NULL;
-		relmq_code rc = relmq__pulse_beat(pulse, err, "look %d: %" PRIu64 " rows expected, %" PRIu64 " found",
-		    sides->look, atomic_load(&sides[EXPECTED].sink.rows), atomic_load(&sides[FOUND].sink.rows));
+		relmq_code rc =
+		    relmq__heartbeat_tick(heartbeat, err, "look %d: %" PRIu64 " rows expected, %" PRIu64 " found",
+		        sides->look, atomic_load(&sides[EXPECTED].sink.rows), atomic_load(&sides[FOUND].sink.rows));
 		for (side *d = sides; rc == RELMQ_OK && d < sides + SIDES; d++) {
 			if (!atomic_load(&d->ended))
 				busy = d;
 			else if (d->code != RELMQ_OK)
-				rc = blame(d, err);
+				rc = name_failed_side(d, err);
 		}
 		if (rc != RELMQ_OK || busy == NULL)
 			return rc;
@@ -149,10 +150,10 @@ static int start_threads(side sides[SIDES])
 	return started;
 }
 
-static relmq_code read_both(side sides[SIDES], relmq__pulse *pulse, relmq_error *err)
+static relmq_code read_both(side sides[SIDES], relmq__heartbeat *heartbeat, relmq_error *err)
 {
 	int started = start_threads(sides);
-	relmq_code rc = started == SIDES ? await(sides, pulse, err) : relmq__fail_nomem(err);
+	relmq_code rc = started == SIDES ? await(sides, heartbeat, err) : relmq__fail_nomem(err);
 	for (int i = 0; rc != RELMQ_OK && i < started; i++) {
 		atomic_store(&sides[i].sink.cancelled, true);
 		if (!atomic_load(&sides[i].ended))
@@ -163,8 +164,8 @@ static relmq_code read_both(side sides[SIDES], relmq__pulse *pulse, relmq_error 
 	return rc;
 }
 
-relmq_code relmq__look_read(
-    relmq__look *look, const relmq__settings *s, relmq__check_result *run, relmq__pulse *pulse, relmq_error *err)
+relmq_code relmq__look_read(relmq__look *look, const relmq__settings *s, relmq__check_result *run,
+    relmq__heartbeat *heartbeat, relmq_error *err)
 {
 	side sides[SIDES] = {
 		{ .name = "expected", .settings = &run->check->expected, .run = run, .look = look->number },
@@ -176,7 +177,7 @@ relmq_code relmq__look_read(
 	if (rc == RELMQ_OK)
 		rc = agree(sides, &look->value_form, err);
 	if (rc == RELMQ_OK)
-		rc = read_both(sides, pulse, err);
+		rc = read_both(sides, heartbeat, err);
 	if (rc == RELMQ_OK && sides[FOUND].sink.columns == RELMQ__CHECK_COLUMNS)
 		rc = relmq__fail(err, RELMQ_ECONFIG, 0,
 		    "found: a third column would not be compared; join all values into the second");

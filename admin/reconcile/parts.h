@@ -32,8 +32,7 @@ RELMQ_CHECK relmq_code relmq__sink_add(
 
 /* --- select.c -------------------------------------------------------------------------------- */
 
-/* A side that is a SELECT: a read-only session of its own, whose clock stands
- * still. */
+/* A side that is a SELECT: a read-only session of its own, whose clock stands still. */
 
 typedef struct relmq__select {
 	const char *sql;    /* NULL: not opened */
@@ -78,15 +77,15 @@ RELMQ_CHECK relmq_code relmq__output_read(
 
 /** What the main thread attends to during long work: signals, the progress line, and the session that holds the check's
  *  lock. */
-typedef struct relmq__pulse {
+typedef struct relmq__heartbeat {
 	const char *name; /* of the check */
 	const volatile sig_atomic_t *stop;
 	relmq__db *db;
 	relmq__progress progress;
-} relmq__pulse;
+} relmq__heartbeat;
 
 /** The text is the progress, which only a terminal gets. Fails when the run must end. */
-RELMQ_CHECK relmq_code relmq__pulse_beat(relmq__pulse *p, relmq_error *err, const char *fmt, ...)
+RELMQ_CHECK relmq_code relmq__heartbeat_tick(relmq__heartbeat *p, relmq_error *err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
 typedef struct relmq__look {
@@ -97,8 +96,8 @@ typedef struct relmq__look {
 } relmq__look;
 
 /** Sets the rows and `has_msg_ids` of `run`. When a side fails, the other is cancelled. Free `look` in any case. */
-RELMQ_CHECK relmq_code relmq__look_read(
-    relmq__look *look, const relmq__settings *s, relmq__check_result *run, relmq__pulse *pulse, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__look_read(relmq__look *look, const relmq__settings *s, relmq__check_result *run,
+    relmq__heartbeat *heartbeat, relmq_error *err);
 void relmq__look_free(relmq__look *look);
 
 /* --- compare.c ------------------------------------------------------------------------------- */
@@ -108,12 +107,12 @@ void relmq__look_free(relmq__look *look);
 /** Takes `check` and `started_us` from `run`, and sets outcome, rows, counts and findings. A look follows as long as
  *  a finding is new or changing. The caller has entered the check's zone, and frees the findings in any case. */
 RELMQ_CHECK relmq_code relmq__check_compare(
-    const relmq__settings *s, relmq__check_result *run, relmq__pulse *pulse, relmq_error *err);
+    const relmq__settings *s, relmq__check_result *run, relmq__heartbeat *heartbeat, relmq_error *err);
 
 /* --- history.c ------------------------------------------------------------------------------- */
 
-/* The rows of message_check, and the lock that allows one run of a check at a time. The
- * name of a check needs no escaping. */
+/* The rows of message_check, and the lock that allows one run of a check at a time. The name of a check needs no
+ * escaping. */
 
 /** Does not wait. The lock ends with the session, so a killed run leaves none. */
 RELMQ_CHECK relmq_code relmq__check_lock(relmq__db *db, const char *name, bool *taken, relmq_error *err);
@@ -134,8 +133,7 @@ RELMQ_CHECK relmq_code relmq__check_purge(relmq__db *db, const char *name, int64
 
 /* --- print.c --------------------------------------------------------------------------------- */
 
-/* Shows a complete run to people and to programs. `limit` is the number of keys of each
- * kind. */
+/* Shows a complete run to people and to programs. `limit` is the number of keys of each kind. */
 
 RELMQ_CHECK relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, relmq_error *err);
 /** Adds members to the JSON object in `out`, and flushes `out` to stdout after each finding. */

@@ -14,7 +14,7 @@ typedef struct listing listing;
 struct listing {
 	void (*show)(const listing *l, const relmq__check_finding *f);
 	uint64_t limit;
-	size_t most_bytes; /* of a key or value */
+	size_t max_bytes; /* of a key or value */
 	relmq__buf *json;
 };
 
@@ -41,7 +41,7 @@ static void print_value(const listing *l, const relmq__check_value *v)
 		return;
 	}
 	const char *quote = v->is_number ? "" : "\"";
-	size_t len = relmq__utf8_cut(v->bytes, v->len, l->most_bytes);
+	size_t len = relmq__utf8_cut(v->bytes, v->len, l->max_bytes);
 	(void) printf("%s", quote);
 	relmq__cell_print_whole(stdout, v->bytes, len);
 	(void) printf("%s%s", quote, len < v->len ? "..." : "");
@@ -66,7 +66,7 @@ static void print_place(const listing *l, const relmq__check_value *a, const rel
 		at++;
 	bool beyond_ascii =
 	    (at < a->len && (unsigned char) a->bytes[at] > 127) || (at < b->len && (unsigned char) b->bytes[at] > 127);
-	if (at >= l->most_bytes || beyond_ascii)
+	if (at >= l->max_bytes || beyond_ascii)
 		(void) printf(" (differ from byte %zu)", at + 1);
 }
 
@@ -114,7 +114,7 @@ static void print_summary(const relmq__check_result *run)
 
 relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, relmq_error *err)
 {
-	listing l = { .show = print_line, .limit = limit, .most_bytes = SHORT_BYTES };
+	listing l = { .show = print_line, .limit = limit, .max_bytes = SHORT_BYTES };
 	relmq_code rc = RELMQ_OK;
 	print_summary(run);
 	for (relmq__check_kind kind = 0; rc == RELMQ_OK && kind < RELMQ__CHECK_MOVING; kind++) {
@@ -130,7 +130,7 @@ relmq_code relmq__check_print(const relmq__check_result *run, uint64_t limit, re
 static void add_member(const listing *l, const char *name, const relmq__check_value *v)
 {
 	relmq__json_idn(
-	    l->json, name, v->bytes, v->bytes != NULL ? relmq__utf8_cut(v->bytes, v->len, l->most_bytes) : 0);
+	    l->json, name, v->bytes, v->bytes != NULL ? relmq__utf8_cut(v->bytes, v->len, l->max_bytes) : 0);
 }
 
 static void add_object(const listing *l, const relmq__check_finding *f)
@@ -171,7 +171,7 @@ static relmq_code add_findings(const listing *l, const char *name, const relmq__
 
 relmq_code relmq__check_print_json(const relmq__check_result *run, uint64_t limit, relmq__buf *out, relmq_error *err)
 {
-	listing l = { .show = print_object, .limit = limit, .most_bytes = SIZE_MAX, .json = out };
+	listing l = { .show = print_object, .limit = limit, .max_bytes = SIZE_MAX, .json = out };
 	relmq__json_uint(out, "expected_rows", run->expected_rows);
 	relmq__json_uint(out, "found_rows", run->found_rows);
 	relmq__json_bool(out, "shrunk", run->shrunk);
@@ -182,6 +182,6 @@ relmq_code relmq__check_print_json(const relmq__check_result *run, uint64_t limi
 
 relmq_code relmq__check_examples(const relmq__check_result *run, relmq__buf *out, relmq_error *err)
 {
-	listing l = { .show = add_object, .limit = EXAMPLES, .most_bytes = SHORT_BYTES, .json = out };
+	listing l = { .show = add_object, .limit = EXAMPLES, .max_bytes = SHORT_BYTES, .json = out };
 	return add_findings(&l, NULL, run, err);
 }

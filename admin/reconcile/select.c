@@ -21,8 +21,8 @@ enum {
 
 /* --- the clock in the text ------------------------------------------------------------------- */
 
-/* Stops the clock in the text of a SELECT, for a server that does not let a session
- * set its time (secure_timestamp). Asks no server. */
+/* Stops the clock in the text of a SELECT, for a server that does not let a session set its time (secure_timestamp).
+ * Asks no server. */
 
 typedef struct function {
 	const char *name, *type; /* NULL: a number of seconds */
@@ -93,8 +93,8 @@ static void add_value(relmq__buf *out, const function *f, char digits, int64_t a
 	relmq__buf_adds(out, ")");
 }
 
-/* Appends `sql`, in which NOW(), CURDATE() and their kin are replaced by their values at `at_s` since 1970, with the
- * same type and in the session's zone. */
+/* Appends `sql`, in which NOW(), CURDATE() and similar functions are replaced by their values at `at_s` since 1970,
+ * with the same type and in the session's zone. */
 static void freeze_clock_calls(relmq__buf *out, const char *sql, int64_t at_s)
 {
 	const char *end = sql + strlen(sql);
@@ -116,14 +116,14 @@ static void freeze_clock_calls(relmq__buf *out, const char *sql, int64_t at_s)
 
 /* --- the warnings that tell of a cut list or value ------------------------------------------- */
 
-enum { MOST_WARNINGS = 65535 }; /* of max_error_count, and of the count that the protocol carries */
+enum { WARNINGS_MAX = 65535 }; /* of max_error_count, and of the count that the protocol carries */
 
 /* MySQL lets only an administrator raise max_error_count, which is 1,024 there. */
 static relmq_code keep_warnings(relmq__db *db, relmq_error *err)
 {
 	relmq_code rc = relmq__db_execf(db, NULL, err, "SET sql_notes = 0");
 	if (rc == RELMQ_OK)
-		rc = relmq__db_execf(db, NULL, err, "SET max_error_count = %d", MOST_WARNINGS);
+		rc = relmq__db_execf(db, NULL, err, "SET max_error_count = %d", WARNINGS_MAX);
 	return rc == RELMQ_EDB && err->native == ER_SPECIFIC_ACCESS_DENIED_ERROR ? RELMQ_OK : rc;
 }
 
@@ -144,7 +144,7 @@ static bool tells_of_cut(long number)
 	return false;
 }
 
-static relmq_code judge_warnings(MYSQL_RES *res, unsigned raised, relmq_error *err)
+static relmq_code read_warnings(MYSQL_RES *res, unsigned raised, relmq_error *err)
 {
 	const char *first = "none was kept";
 	unsigned kept = 0;
@@ -154,10 +154,10 @@ static relmq_code judge_warnings(MYSQL_RES *res, unsigned raised, relmq_error *e
 		if (kept == 0)
 			first = row[2];
 	}
-	if (kept < raised || raised == MOST_WARNINGS)
+	if (kept < raised || raised == WARNINGS_MAX)
 		return relmq__fail(err, RELMQ_EDB, 0,
 		    "the server may have cut the result, because it keeps only %u warnings; remove their cause (%.80s)%s",
-		    kept, first, kept < MOST_WARNINGS ? ", or raise its max_error_count" : "");
+		    kept, first, kept < WARNINGS_MAX ? ", or raise its max_error_count" : "");
 	LOG_WARN("reconcile", "the server warns about a SELECT: %s", first);
 	return RELMQ_OK;
 }
@@ -172,7 +172,7 @@ static relmq_code check_warnings(relmq__db *db, relmq_error *err)
 		return RELMQ_OK;
 	relmq_code rc = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
 	if (rc == RELMQ_OK)
-		rc = judge_warnings(res, raised, err);
+		rc = read_warnings(res, raised, err);
 	mysql_free_result(res);
 	return rc;
 }
@@ -299,7 +299,7 @@ static relmq_code take_columns(relmq__select *q, MYSQL_RES *res, relmq_error *er
 	return RELMQ_OK;
 }
 
-static relmq_code learn_columns(relmq__select *q, relmq_error *err)
+static relmq_code describe_columns(relmq__select *q, relmq_error *err)
 {
 	relmq_code rc;
 	MYSQL_STMT *statement = mysql_stmt_init(q->db.mysql);
@@ -333,7 +333,7 @@ relmq_code relmq__select_open(relmq__select *q, const relmq__settings *s, const 
 		rc = copy_socket(q, err);
 	if (rc == RELMQ_OK)
 		rc = set_session(q, run, err);
-	return rc == RELMQ_OK ? learn_columns(q, err) : rc;
+	return rc == RELMQ_OK ? describe_columns(q, err) : rc;
 }
 
 void relmq__select_close(relmq__select *q)

@@ -1,5 +1,5 @@
-/* admin/reconcile/sorter.c - an external merge sort: quicksort in memory, then a heap over the stretches of the
- * tape. */
+/* admin/reconcile/sorter.c - an external merge sort: quicksort in memory, then a heap over the runs of the
+ * spill file. */
 #include "admin/reconcile/sorter.h"
 
 #include <stdlib.h>
@@ -9,21 +9,21 @@
 
 enum { WAYS_MAX = 128 };
 
-typedef struct way {
+typedef struct run_reader {
 	relmq__check_row row;
-	relmq__tape_reader reader;
-} way;
+	relmq__spill_file_reader reader;
+} run_reader;
 
 struct relmq__sorter {
-	relmq__tape tape;
+	relmq__spill_file file;
 	/* While rows arrive, their entries grow from the start of the memory and the rows from its end. Later the
-	 * memory holds the buffers of the ways. */
+	 * memory holds the buffers of the runs' readers. */
 	void *memory;
 	size_t size, row_count, row_bytes;
-	int64_t *ends; /* of the stretches on the tape */
-	size_t stretches, merged;
-	way ways[WAYS_MAX];
-	way *heap[WAYS_MAX];
+	int64_t *ends; /* of the runs in the spill file */
+	size_t runs, merged;
+	run_reader readers[WAYS_MAX];
+	run_reader *heap[WAYS_MAX];
 	size_t heap_count;
 };
 
@@ -90,7 +90,7 @@ static void order_entries(order_entry *entries, size_t count)
 	sort(entries, count, 0, &random);
 }
 
-/* --- on the tape ----------------------------------------------------------------------------- */
+/* --- in the spill file ----------------------------------------------------------------------- */
 
 relmq_code relmq__sorter_new(relmq__sorter **out, const char *directory, size_t memory, relmq_error *err)
 {
@@ -102,7 +102,7 @@ relmq_code relmq__sorter_new(relmq__sorter **out, const char *directory, size_t 
 	if (s->memory == MAP_FAILED)
 		return relmq__fail_nomem(err);
 	s->size = memory;
-	return relmq__tape_open(&s->tape, directory, err);
+	return relmq__spill_file_open(&s->file, directory, err);
 }
 
 void relmq__sorter_free(relmq__sorter *s)
@@ -111,7 +111,7 @@ void relmq__sorter_free(relmq__sorter *s)
 		return;
 	if (s->size > 0)
 		(void) munmap(s->memory, s->size);
-	relmq__tape_close(&s->tape);
+	relmq__spill_file_close(&s->file);
 	free(s->ends);
 	free(s);
 }
@@ -119,20 +119,20 @@ void relmq__sorter_free(relmq__sorter *s)
 static relmq_code write_row(relmq__sorter *s, const relmq__check_row *row, relmq_error *err)
 {
 	char *record = NULL;
-	relmq_code rc = relmq__tape_append(&s->tape, relmq__check_row_size(row), &record, err);
+	relmq_code rc = relmq__spill_file_append(&s->file, relmq__check_row_size(row), &record, err);
 	if (rc == RELMQ_OK)
 		relmq__check_row_pack(row, record);
 	return rc;
 }
 
-static relmq_code end_stretch(relmq__sorter *s, relmq_error *err)
+static relmq_code end_run(relmq__sorter *s, relmq_error *err)
 {
-	int64_t *ends = realloc(s->ends, (s->stretches + 1) * sizeof(*ends));
+	int64_t *ends = realloc(s->ends, (s->runs + 1) * sizeof(*ends));
 	if (ends == NULL)
 		return relmq__fail_nomem(err);
 	s->ends = ends;
-	relmq_code rc = relmq__tape_flush(&s->tape, err);
-	s->ends[s->stretches++] = s->tape.size;
+	relmq_code rc = relmq__spill_file_flush(&s->file, err);
+	s->ends[s->runs++] = s->file.size;
 	return rc;
 }
 
@@ -147,7 +147,7 @@ static relmq_code spill(relmq__sorter *s, relmq_error *err)
 		rc = write_row(s, &row, err);
 	}
 	s->row_count = s->row_bytes = 0;
-	return rc == RELMQ_OK ? end_stretch(s, err) : rc;
+	return rc == RELMQ_OK ? end_run(s, err) : rc;
 }
 
 relmq_code relmq__sorter_add(relmq__sorter *s, const relmq__check_row *row, relmq_error *err)
@@ -165,13 +165,13 @@ relmq_code relmq__sorter_add(relmq__sorter *s, const relmq__check_row *row, relm
 	return RELMQ_OK;
 }
 
-static bool is_before(const way *a, const way *b)
+static bool is_before(const run_reader *a, const run_reader *b)
 {
 	return relmq__check_order(&a->row.key, &b->row.key) < 0;
 }
 
 /* Puts `w` into the heap at the free place `at`, or above. */
-static void rise(relmq__sorter *s, size_t at, way *w)
+static void sift_up(relmq__sorter *s, size_t at, run_reader *w)
 {
 	for (; at > 0 && is_before(w, s->heap[(at - 1) / 2]); at = (at - 1) / 2)
 		s->heap[at] = s->heap[(at - 1) / 2];
@@ -187,8 +187,8 @@ const relmq__check_row *relmq__sorter_top(const relmq__sorter *s)
 relmq_code relmq__sorter_pop(relmq__sorter *s, relmq_error *err)
 {
 	const char *record = NULL;
-	way *w = s->heap[0];
-	relmq_code rc = relmq__tape_read(&w->reader, &record, err);
+	run_reader *w = s->heap[0];
+	relmq_code rc = relmq__spill_file_read(&w->reader, &record, err);
 	if (record != NULL)
 		(void) relmq__check_row_unpack(record, &w->row);
 	else
@@ -199,28 +199,28 @@ relmq_code relmq__sorter_pop(relmq__sorter *s, relmq_error *err)
 			child += is_before(s->heap[child + 1], s->heap[child]);
 		s->heap[at] = s->heap[child];
 	}
-	rise(s, at, w);
+	sift_up(s, at, w);
 	return rc;
 }
 
-/* Begins to merge the `count` oldest stretches. No stretch is empty. */
+/* Begins to merge the `count` oldest runs. No run is empty. */
 static relmq_code open_ways(relmq__sorter *s, size_t count, relmq_error *err)
 {
 	for (size_t i = 0; i < count; i++, s->merged++) {
 		const char *record = NULL;
-		way *w = &s->ways[i];
-		w->reader = (relmq__tape_reader){
-			.tape = &s->tape,
+		run_reader *w = &s->readers[i];
+		w->reader = (relmq__spill_file_reader){
+			.file = &s->file,
 			.from = s->merged > 0 ? s->ends[s->merged - 1] : 0,
 			.to = s->ends[s->merged],
-			.buffer = (char *) s->memory + i * RELMQ__SORTER_STRETCH_BYTES,
-			.capacity = RELMQ__SORTER_STRETCH_BYTES,
+			.buffer = (char *) s->memory + i * RELMQ__SORTER_RUN_BYTES,
+			.capacity = RELMQ__SORTER_RUN_BYTES,
 		};
-		relmq_code rc = relmq__tape_read(&w->reader, &record, err);
+		relmq_code rc = relmq__spill_file_read(&w->reader, &record, err);
 		if (rc != RELMQ_OK)
 			return rc;
 		(void) relmq__check_row_unpack(record, &w->row);
-		rise(s, s->heap_count++, w);
+		sift_up(s, s->heap_count++, w);
 	}
 	return RELMQ_OK;
 }
@@ -235,8 +235,8 @@ static relmq_code merge_oldest(relmq__sorter *s, size_t count, relmq_error *err)
 	}
 	if (rc != RELMQ_OK)
 		return rc;
-	relmq__tape_discard(&s->tape, s->ends[s->merged - 1]);
-	return end_stretch(s, err);
+	relmq__spill_file_discard(&s->file, s->ends[s->merged - 1]);
+	return end_run(s, err);
 }
 
 static size_t smaller(size_t a, size_t b)
@@ -247,9 +247,9 @@ static size_t smaller(size_t a, size_t b)
 relmq_code relmq__sorter_finish(relmq__sorter *s, bool *ready, relmq_error *err)
 {
 	relmq_code rc = s->row_count > 0 ? spill(s, err) : RELMQ_OK;
-	size_t ways = smaller(s->size / RELMQ__SORTER_STRETCH_BYTES, WAYS_MAX), left = s->stretches - s->merged;
-	*ready = left <= ways;
+	size_t readers = smaller(s->size / RELMQ__SORTER_RUN_BYTES, WAYS_MAX), left = s->runs - s->merged;
+	*ready = left <= readers;
 	if (rc != RELMQ_OK)
 		return rc;
-	return *ready ? open_ways(s, left, err) : merge_oldest(s, smaller(left - ways + 1, ways), err);
+	return *ready ? open_ways(s, left, err) : merge_oldest(s, smaller(left - readers + 1, readers), err);
 }

@@ -3,7 +3,7 @@ set(relmq_reconcile_plain
     admin/reconcile/findings.c
     admin/reconcile/row.c
     admin/reconcile/sorter.c
-    admin/reconcile/tape.c
+    admin/reconcile/spill_file.c
     admin/reconcile/form.c
     admin/reconcile/line.c
     admin/reconcile/zone.c)

@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 
-/* The C library takes an unknown name for UTC without a word. */
+/* The C library takes an unknown name for UTC and reports no error. */
 static bool has_file(const char *zone)
 {
 	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-";

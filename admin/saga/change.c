@@ -69,7 +69,7 @@ relmq_code relmq__sagas_act(
 	const relmq__touched touched = { saga->id, .msg_id_len = strlen(saga->id) };
 	order.step = as_seen && order.event != RELMQ__SAGA_ON_UNDO ? saga->step : NULL;
 	*out = (relmq__saga_change){ .found = true, .before = saga->state };
-	if (!relmq__saga_obeys(&order, saga->state))
+	if (!relmq__saga_order_applies(&order, saga->state))
 		return RELMQ_OK;
 	r->total = 1;
 	if (!relmq__record_add(r, &touched) || !relmq__record_write(r))

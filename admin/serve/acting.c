@@ -149,8 +149,8 @@ static relmq_code read_job(relmq__job *job, const char *plan, const relmq__reque
 		    err, RELMQ_EINVAL, 0, "go back, and choose a rate from 1 to %d", RELMQ__PAGE_RATE_MAX);
 	(void) snprintf(job->who, sizeof(job->who), "%s", r->user);
 	(void) snprintf(job->why, sizeof(job->why), "%s", why);
-	relmq__utf8_mend(job->who, strlen(job->who));
-	relmq__utf8_mend(job->why, strlen(job->why));
+	relmq__utf8_sanitize(job->who, strlen(job->who));
+	relmq__utf8_sanitize(job->why, strlen(job->why));
 	a->who = job->who;
 	a->why = job->why;
 	a->rate = (int64_t) rate;
@@ -180,7 +180,7 @@ relmq_code relmq__route_stop(relmq__routes *routes, relmq__db *db, relmq__reques
 	if (signed_field(routes, r, "id") == NULL)
 		return RELMQ_OK;
 	const uint64_t id = relmq__form_number(&r->form, "id");
-	relmq__utf8_mend(r->user, strlen(r->user));
+	relmq__utf8_sanitize(r->user, strlen(r->user));
 	lead_to_record(r, id);
 	return relmq__action_stop(db, id, r->user, err);
 }

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 
-enum { CROWDED = 256 }; /* the other slots are for dropped clients whose threads have not ended yet */
+enum { ACTIVE_MAX = 256 }; /* the other slots are for dropped clients whose threads have not ended yet */
 
 /* The connection's thread sees the end of the stream, and libmicrohttpd closes the socket. */
 static void drop(relmq__client *client)
@@ -28,7 +28,7 @@ relmq__client *relmq__clients_add(relmq__clients *all, int fd)
 		if (c->state == RELMQ__CLIENT_SENDING && (slowest == NULL || c->since_ms < slowest->since_ms))
 			slowest = c;
 	}
-	if (connected >= CROWDED && slowest != NULL)
+	if (connected >= ACTIVE_MAX && slowest != NULL)
 		drop(slowest);
 	if (slot != NULL)
 		*slot = (relmq__client){ RELMQ__CLIENT_SENDING, fd, relmq__now_ms() };

@@ -1,4 +1,4 @@
-/* admin/serve/guesses.c - each wrong password is a debt of some seconds, and a source may owe only so much. */
+/* admin/serve/guesses.c - each wrong password counts for some seconds, and a source may have only so many at a time. */
 #include "admin/serve/guesses.h"
 
 #include <stdio.h>
@@ -8,14 +8,14 @@
 
 enum { COST_MS = 5000, FREE_TRIES = 10, KEPT_MS = 24 * 3600 * 1000 };
 
-/* A stranger with many addresses fills the free slots only: he gains no more tries, and evicts nobody. */
+/* A client with many addresses fills the free slots only: it gains no more tries, and evicts nobody. */
 static relmq__guesser *slot_of(relmq__guesses *all, const char *source, int64_t now_ms)
 {
 	relmq__guesser *unused = NULL;
 	for (relmq__guesser *g = all->slots; g < all->slots + RELMQ__GUESSERS_MAX; g++) {
 		if (strcmp(g->source, source) == 0)
 			return g;
-		if (g->paid_ms <= now_ms && g->kept_ms <= now_ms)
+		if (g->forgotten_at_ms <= now_ms && g->kept_ms <= now_ms)
 			unused = g;
 	}
 	if (unused == NULL)
@@ -28,17 +28,17 @@ bool relmq__guesses_admit(relmq__guesses *all, const char *source, bool right, i
 {
 	(void) pthread_mutex_lock(&all->lock);
 	relmq__guesser *g = slot_of(all, source, now_ms);
-	if (g->paid_ms <= now_ms) {
-		g->paid_ms = now_ms;
+	if (g->forgotten_at_ms <= now_ms) {
+		g->forgotten_at_ms = now_ms;
 		g->logged = false;
 	}
-	bool admitted = g->paid_ms - now_ms <= (FREE_TRIES - 1) * COST_MS;
+	bool admitted = g->forgotten_at_ms - now_ms <= (FREE_TRIES - 1) * COST_MS;
 	bool news = !admitted && !g->logged;
 	g->logged = g->logged || news;
 	if (admitted && right)
 		g->kept_ms = now_ms + KEPT_MS;
 	else if (admitted)
-		g->paid_ms += COST_MS;
+		g->forgotten_at_ms += COST_MS;
 	(void) pthread_mutex_unlock(&all->lock);
 	if (news)
 		LOG_WARN("serve", "%s sends wrong passwords, and now gets one try in %d s", source, COST_MS / 1000);

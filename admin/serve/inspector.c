@@ -117,9 +117,9 @@ static void *inspect_on_demand(void *arg)
 	(void) pthread_mutex_lock(&in->lock);
 	while (!in->stopping) {
 		if (!in->wanted) {
-			relmq__loop_away(true);
+			relmq__loop_unwatched(true);
 			(void) pthread_cond_wait(&in->changed, &in->lock);
-			relmq__loop_away(false);
+			relmq__loop_unwatched(false);
 			continue;
 		}
 		(void) pthread_mutex_unlock(&in->lock);

@@ -64,8 +64,7 @@ static relmq_code group_rows(MYSQL_RES *rows, relmq__reasons *reasons, relmq_err
 	return RELMQ_OK;
 }
 
-/* A row outlives a message that expired or was purged in the broker, so no more rows count than messages are parked.
- * State 2 of message_failure is "parked", and state 1 of message_inbox is "done". */
+/* A row outlives a message that expired or was purged in the broker, so no more rows count than messages are parked. */
 static relmq_code read_queue(relmq__db *db, const relmq__seen_queue *queue, relmq__reasons *reasons, relmq_error *err)
 {
 	relmq__buf sql = { 0 };

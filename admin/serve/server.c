@@ -61,8 +61,8 @@ static bool refuse(visit *v, unsigned status, const char *line)
 	return false;
 }
 
-/* A browser that has once sent the password gets a cookie, and is not made to wait for a stranger at the same address.
- * The cookie replaces no password. Cookies ignore ports, so each installation has its own name for it. */
+/* A browser that has once sent the password gets a cookie, and is not made to wait for another client at the same
+ * address. The cookie replaces no password. Cookies ignore ports, so each installation has its own name for it. */
 static bool may_try(visit *v, bool right)
 {
 	const relmq__settings *s = v->web->settings;
@@ -115,7 +115,7 @@ static bool may_post(visit *v)
 	return true;
 }
 
-/* Decides by the headers, so no byte of a stranger's body is kept. */
+/* Decides by the headers, so no byte of a refused request's body is kept. */
 static bool is_accepted(visit *v, const char *method)
 {
 	const relmq__serve_settings *s = &v->web->settings->serve;

@@ -38,18 +38,18 @@ static void add_word(relmq__buf *out, const char *word)
 	relmq__shell_word(out, word, strlen(word));
 }
 
-/* Frees `cure`, and returns false. */
-static bool fail(const relmq_error *err, relmq__buf *cure)
+/* Frees `remedy`, and returns false. */
+static bool fail(const relmq_error *err, relmq__buf *remedy)
 {
 	(void) fflush(stdout); /* a command for many queues is longer than relmq__program_fail() allows */
 	char text[2 * sizeof(err->text)];
 	relmq__log_escape(err->text, text, sizeof(text));
-	(void) fprintf(stderr, "relmq: setup: %s%s\n", text, cure->len > 0 ? cure->data : "");
-	relmq__buf_free(cure);
+	(void) fprintf(stderr, "relmq: setup: %s%s\n", text, remedy->len > 0 ? remedy->data : "");
+	relmq__buf_free(remedy);
 	return false;
 }
 
-static void add_permissions(const relmq__settings *s, relmq__buf *cure)
+static void add_permissions(const relmq__settings *s, relmq__buf *remedy)
 {
 	relmq__buf queues = { 0 };
 	bool partitions = false;
@@ -60,53 +60,53 @@ static void add_permissions(const relmq__settings *s, relmq__buf *cure)
 			relmq__buf_addf(&queues, strchr(RELMQ__PATTERN_SIGNS, *at) != NULL ? "\\%c" : "%c", *at);
 	}
 	relmq__buf_addf(&queues, ")(\\.retry\\..+|\\.parked%s)?$", partitions ? "|\\.p[0-9]+" : "");
-	relmq__buf_adds(cure, "; the account needs at least: rabbitmqctl set_permissions -p");
-	add_word(cure, s->rabbitmq.vhost);
-	add_word(cure, s->rabbitmq.user);
-	add_word(cure, queues.failed ? ".*" : queues.data);
-	add_word(cure, "^amq\\.default$");
-	add_word(cure, queues.failed ? ".*" : queues.data);
+	relmq__buf_adds(remedy, "; the account needs at least: rabbitmqctl set_permissions -p");
+	add_word(remedy, s->rabbitmq.vhost);
+	add_word(remedy, s->rabbitmq.user);
+	add_word(remedy, queues.failed ? ".*" : queues.data);
+	add_word(remedy, "^amq\\.default$");
+	add_word(remedy, queues.failed ? ".*" : queues.data);
 	relmq__buf_free(&queues);
 }
 
 /* A refused login has the number of a refused queue. */
 static bool fail_amqp(const relmq__setup *u, bool logged_in, const relmq_error *err)
 {
-	relmq__buf cure = { 0 };
+	relmq__buf remedy = { 0 };
 	if (err->code == RELMQ_EBROKER && err->native == AMQP_PRECONDITION_FAILED)
-		relmq__buf_adds(&cure,
+		relmq__buf_adds(&remedy,
 		    "; it exists with other arguments: delete it when it is empty, or if another "
 		    "program declares it, set \"work_queue\": \"foreign\"");
 	if (!logged_in && err->native == AMQP_NOT_ALLOWED) /* the number for a missing virtual host, too */
-		relmq__buf_adds(&cure, "; if the virtual host is missing, an administrator must add it");
+		relmq__buf_adds(&remedy, "; if the virtual host is missing, an administrator must add it");
 	if (err->native == (logged_in ? AMQP_ACCESS_REFUSED : AMQP_NOT_ALLOWED))
-		add_permissions(u->settings, &cure);
-	return fail(err, &cure);
+		add_permissions(u->settings, &remedy);
+	return fail(err, &remedy);
 }
 
 /* set_user_tags replaces all tags, so the command repeats those that the account has. */
 static bool fail_api(relmq__setup *u, const relmq_error *err)
 {
-	relmq__buf cure = { 0 };
+	relmq__buf remedy = { 0 };
 	relmq_error ignored;
 	json_t *me = NULL;
 	if (err->code == RELMQ_EBROKER && (err->native == 0 || err->native == RELMQ__HTTP_NOT_FOUND))
-		relmq__buf_adds(&cure,
+		relmq__buf_adds(&remedy,
 		    "; it must be the address of the broker's management page, such as http://HOST:15672, "
 		    "which needs the plugin rabbitmq_management");
 	if (err->native != RELMQ__HTTP_UNAUTHORIZED)
-		return fail(err, &cure);
-	relmq__buf_addf(&cure,
+		return fail(err, &remedy);
+	relmq__buf_addf(&remedy,
 	    "; have the output of `relmq setup --print definitions --rabbitmq %u.%u` imported for you, "
 	    "or ask for: rabbitmqctl set_user_tags",
 	    u->cluster.version / 10000, u->cluster.version / 100 % 100);
-	add_word(&cure, u->settings->rabbitmq.user);
+	add_word(&remedy, u->settings->rabbitmq.user);
 	if (relmq__management_ask(&u->api, (relmq__request){ .resource = "whoami" }, &me, &ignored) == RELMQ_OK)
 		for (size_t i = 0; json_is_string(json_array_get(json_object_get(me, "tags"), i)); i++)
-			add_word(&cure, json_string_value(json_array_get(json_object_get(me, "tags"), i)));
-	add_word(&cure, "policymaker");
+			add_word(&remedy, json_string_value(json_array_get(json_object_get(me, "tags"), i)));
+	add_word(&remedy, "policymaker");
 	json_decref(me);
-	return fail(err, &cure);
+	return fail(err, &remedy);
 }
 
 /* --- what the broker has ---------------------------------------------------------------------- */
@@ -132,7 +132,7 @@ static bool find_partitions(relmq__setup *u, relmq__dlx_queue *q)
 	char parked[RELMQ__QUEUE_NAME_SIZE];
 	relmq_error err;
 	json_t *queues = NULL;
-	const char *stranger = NULL;
+	const char *foreign_name = NULL;
 	bool ok = relmq__management_ladder(&u->api, q->queue, &queues, &err) == RELMQ_OK || fail_api(u, &err);
 	relmq__ladder_parked_name(parked, q->queue);
 	for (size_t i = 0; i < json_array_size(queues); i++) {
@@ -142,12 +142,12 @@ static bool find_partitions(relmq__setup *u, relmq__dlx_queue *q)
 		bool own = strcmp(relmq__member_text(arguments, "x-dead-letter-routing-key"), parked) == 0 &&
 		    json_integer_value(json_object_get(arguments, "x-max-length")) == RELMQ__PARTITION_LENGTH;
 		if (number >= 0 && !own)
-			stranger = name;
+			foreign_name = name;
 		else if (number >= q->partitions && number < RELMQ__PARTITIONS_MAX)
 			q->partitions = number + 1;
 	}
-	if (stranger != NULL && q->partitions > 1) {
-		(void) relmq__program_fail("setup: " RELMQ__NO_PARTITION, stranger);
+	if (foreign_name != NULL && q->partitions > 1) {
+		(void) relmq__program_fail("setup: " RELMQ__NO_PARTITION, foreign_name);
 		ok = false;
 	}
 	json_decref(queues);

@@ -49,9 +49,9 @@ static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq__mysql_settings patient = s->mysql;
-	relmq_code code =
-	    changes ? relmq__migrate_open(&db, &patient, &err) : relmq__db_open_any(&db, &s->mysql, 10, false, &err);
+	relmq__mysql_settings long_timeouts = s->mysql;
+	relmq_code code = changes ? relmq__migrate_open(&db, &long_timeouts, &err)
+	                          : relmq__db_open_any(&db, &s->mysql, 10, false, &err);
 	if (code == RELMQ_OK)
 		code = changes ? relmq__tables_migrate(&db, RELMQ__SCHEMA_BASE, &err)
 		               : relmq__tables_preview(&db, as_sql, &err);

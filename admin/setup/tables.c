@@ -174,24 +174,24 @@ static void add_account(relmq__buf *out, const relmq__mysql_settings *s)
 int relmq__tables_close(
     relmq__db *db, const char *command, const relmq__mysql_settings *s, relmq_code code, const relmq_error *err)
 {
-	relmq__buf cure = { 0 };
+	relmq__buf remedy = { 0 };
 	relmq__db_close(db);
 	if (code == RELMQ_OK)
 		return RELMQ__EXIT_OK;
 	int number = err->origin == RELMQ_FROM_MYSQL ? err->native : 0;
 	if (number == ER_BAD_DB_ERROR) {
-		relmq__buf_adds(&cure, "; an administrator makes it with: CREATE DATABASE ");
-		add_quoted(&cure, s->database, strlen(s->database));
+		relmq__buf_adds(&remedy, "; an administrator makes it with: CREATE DATABASE ");
+		add_quoted(&remedy, s->database, strlen(s->database));
 	} else if (number == ER_DBACCESS_DENIED_ERROR || number == ER_TABLEACCESS_DENIED_ERROR ||
 	    number == ER_COLUMNACCESS_DENIED_ERROR) {
-		relmq__buf_adds(&cure,
+		relmq__buf_adds(&remedy,
 		    "; have the output of `relmq setup --print sql` run for you, or ask for: "
 		    "GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, DROP, CREATE VIEW ON ");
-		add_quoted(&cure, s->database, strlen(s->database));
-		relmq__buf_adds(&cure, ".* TO ");
-		add_account(&cure, s);
+		add_quoted(&remedy, s->database, strlen(s->database));
+		relmq__buf_adds(&remedy, ".* TO ");
+		add_account(&remedy, s);
 	}
-	int status = relmq__program_fail("%s: %s%s", command, err->text, cure.len > 0 ? cure.data : "");
-	relmq__buf_free(&cure);
+	int status = relmq__program_fail("%s: %s%s", command, err->text, remedy.len > 0 ? remedy.data : "");
+	relmq__buf_free(&remedy);
 	return status;
 }

@@ -44,7 +44,7 @@ static bool fits(const look *l, const json_t *policy)
 }
 
 /* The broker says which policy applies to a queue that exists. False: not relmq's. */
-static bool check_rivals(const look *l)
+static bool check_other_policies(const look *l)
 {
 	const relmq__place *at = l->at;
 	const char *applied = relmq__member_text(at->listed, "policy");
@@ -157,7 +157,7 @@ static void check_work(const look *l)
 	unsigned version = l->setup->cluster.version;
 	bool holds = relmq__policy_holds_keys(s, l->at->ladder->queue);
 	bool ordered = l->at->ladder->consumers != RELMQ__CONSUMERS_ALL && s->publisher.ordering != RELMQ__ORDER_NONE;
-	bool patient = version >= RABBITMQ_4_3 && (holds || l->at->ladder->retry == RELMQ__RETRY_NATIVE);
+	bool long_timeouts = version >= RABBITMQ_4_3 && (holds || l->at->ladder->retry == RELMQ__RETRY_NATIVE);
 	setting timeout = in_force(l, "consumer-timeout");
 	long long handler_ms = relmq__policy_handler_ms(s);
 	if (l->at->listed != NULL && (holds || ordered) && !json_is_true(argument(l, "x-single-active-consumer")))
@@ -167,7 +167,7 @@ static void check_work(const look *l)
 		(void) relmq__program_fail(
 		    "setup: queue %s: make sure that consumer_timeout in rabbitmq.conf is above %lld", l->at->part.name,
 		    handler_ms);
-	else if (!patient && timeout.value != NULL && json_integer_value(timeout.value) <= handler_ms)
+	else if (!long_timeouts && timeout.value != NULL && json_integer_value(timeout.value) <= handler_ms)
 		fault(l, "consumer-timeout must be above the longest handler_timeout, %lld ms: %s", handler_ms,
 		    timeout.source);
 	if (version >= RABBITMQ_4_3 && version < RABBITMQ_4_3_3 && !l->at->part.partition)
@@ -193,7 +193,7 @@ bool relmq__setup_verify(relmq__setup *u, const relmq__place *at)
 		fault(&l, "the management API does not list it: check that rabbitmq.management_url is this broker's");
 	} else if (at->listed != NULL && strstr(type, "quorum") == NULL) {
 		fault(&l, "it is a %s queue: rabbit-policies/migrate-to-quorum.sh converts it", type);
-	} else if (check_rivals(&l)) {
+	} else if (check_other_policies(&l)) {
 		l.operators = operator_definition(&l);
 		check_keys(&l);
 		check_members(&l);

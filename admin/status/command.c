@@ -40,7 +40,7 @@ static int read_options(options *o, const relmq__args *a)
 	return RELMQ__EXIT_OK;
 }
 
-static int judge_age(const options *o, const relmq__snapshot *s)
+static int check_age(const options *o, const relmq__snapshot *s)
 {
 	if (o->max_age_ms < 0 || s->oldest_ready_us <= o->max_age_ms * 1000)
 		return RELMQ__EXIT_OK;
@@ -63,7 +63,7 @@ static int exit_status(const options *o, const relmq__snapshot *s, const relmq__
 		return relmq__program_fail("status: %s", s->tables.why);
 	if (s->counts.error[0] != '\0')
 		return relmq__program_fail("status: %s", s->counts.error);
-	return judge_age(o, s);
+	return check_age(o, s);
 }
 
 static bool print(const options *o, const relmq__snapshot *s, const relmq__findings *findings)
@@ -101,10 +101,10 @@ int relmq__admin_status(const relmq__settings *s, const relmq__args *a)
 		return print_history(&o, s);
 	relmq__findings findings = { 0 };
 	relmq__snapshot *snapshot = relmq__snapshot_take(s, !o.only_problems);
-	bool judged = snapshot != NULL && relmq__findings_make(snapshot, &findings);
-	if (judged && a->operand_count > 0)
+	bool evaluated = snapshot != NULL && relmq__findings_make(snapshot, &findings);
+	if (evaluated && a->operand_count > 0)
 		relmq__findings_keep(&findings, a->operands, a->operand_count);
-	if (judged && print(&o, snapshot, &findings))
+	if (evaluated && print(&o, snapshot, &findings))
 		status = exit_status(&o, snapshot, &findings);
 	else
 		status = relmq__program_fail("status: out of memory");

@@ -30,7 +30,7 @@ static const char *undo_of(relmq__trace *t, const char *step)
 
 /* --- the past ----------------------------------------------------------------------- */
 
-static const char *what_came(relmq__trace *t, const json_t *entry)
+static const char *event_text(relmq__trace *t, const json_t *entry)
 {
 	const char *name = member(t, entry, "event"), *step = member(t, entry, "step");
 	relmq__saga_event event = RELMQ__SAGA_ON_START;
@@ -143,7 +143,7 @@ void relmq__trace_saga(relmq__trace *t, const relmq__seen_saga *saga)
 		relmq__trace_add_note(t, TEXT("the history of saga %s, id %s is damaged", name, id));
 	for (size_t i = 0; i < json_array_size(saga->history); i++) {
 		const json_t *entry = json_array_get(saga->history, i);
-		const char *text = TEXT("%s%s%s%s", what_came(t, entry), bracketed(t, "", member(t, entry, "reason")),
+		const char *text = TEXT("%s%s%s%s", event_text(t, entry), bracketed(t, "", member(t, entry, "reason")),
 		    bracketed(t, "reply: ", member(t, entry, "reply")), what_followed(t, entry));
 		relmq__trace_add_event(t,
 		    &(relmq__trace_event){ json_integer_value(json_object_get(entry, "at_us")), id, "",

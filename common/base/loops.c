@@ -14,7 +14,7 @@ typedef struct loop {
 	bool is_main;
 	atomic_uint steps;
 	_Atomic int64_t wait_ms;
-	atomic_bool away;
+	atomic_bool unwatched;
 	/* The rest is under the lock. */
 	unsigned seen_steps;
 	int64_t quiet_ms;
@@ -80,10 +80,10 @@ void relmq__loop_turn(void)
 	RELMQ_FAIL_POINT(self.name);
 }
 
-void relmq__loop_away(bool away)
+void relmq__loop_unwatched(bool unwatched)
 {
 	relmq__loop_resume();
-	atomic_store_explicit(&self.away, away, memory_order_release);
+	atomic_store_explicit(&self.unwatched, unwatched, memory_order_release);
 }
 
 void relmq__loops_enable(void)
@@ -96,17 +96,17 @@ relmq__main_loop relmq__loops_main(void)
 	return main_loop;
 }
 
-const char *relmq__loops_find_hung(int64_t passed_ms, int64_t patience_ms)
+const char *relmq__loops_find_hung(int64_t passed_ms, int64_t grace_ms)
 {
 	const char *hung = NULL;
 	(void) pthread_mutex_lock(&lock);
 	for (loop *l = LIST_FIRST(&loops); l != NULL; l = LIST_NEXT(l, link)) {
-		bool away = l->away;
+		bool unwatched = l->unwatched;
 		int64_t wait_ms = l->wait_ms;
 		unsigned steps = l->steps;
-		l->quiet_ms = away || steps != l->seen_steps ? 0 : l->quiet_ms + passed_ms;
+		l->quiet_ms = unwatched || steps != l->seen_steps ? 0 : l->quiet_ms + passed_ms;
 		l->seen_steps = steps;
-		if (l->quiet_ms > wait_ms + patience_ms)
+		if (l->quiet_ms > wait_ms + grace_ms)
 			hung = l->name;
 	}
 	(void) pthread_mutex_unlock(&lock);

@@ -1,6 +1,6 @@
 /* base/loops.h - tells a thread that hangs from a thread that waits.
  *
- * A watched thread shows life at each turn of its loop, and announces each wait of over a second with its bound. It
+ * A watched thread counts a step at each turn of its loop, and announces each wait of over a second with its bound. It
  * only counts its steps; the observer keeps the time. Nothing is watched before relmq__loops_enable(), which only
  * relmq's own daemons call. On a thread that is not watched, the calls have no effect. */
 #ifndef RELMQ_BASE_LOOPS_H
@@ -21,15 +21,15 @@ void relmq__loop_wait(int64_t ms);
  *  answer that keeps trickling in. */
 void relmq__loop_wait_for_server(int64_t timeout_ms);
 void relmq__loop_resume(void);
-/** A thread is not judged while it is away: in a handler, or waiting for another thread. */
-void relmq__loop_away(bool away);
+/** A thread is not watched while it is in a handler, or waits for another thread. */
+void relmq__loop_unwatched(bool unwatched);
 
 typedef enum relmq__main_loop { RELMQ__LOOP_NOT_BEGUN, RELMQ__LOOP_RUNS, RELMQ__LOOP_ENDED } relmq__main_loop;
 
 /** Call on the main thread, before other threads exist. */
 void relmq__loops_enable(void);
 relmq__main_loop relmq__loops_main(void);
-/** The name of a thread that is overdue by more than `patience_ms`, or NULL. `passed_ms`: since the previous call. */
-const char *relmq__loops_find_hung(int64_t passed_ms, int64_t patience_ms);
+/** The name of a thread that is overdue by more than `grace_ms`, or NULL. `passed_ms`: since the previous call. */
+const char *relmq__loops_find_hung(int64_t passed_ms, int64_t grace_ms);
 
 #endif

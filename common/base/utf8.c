@@ -51,7 +51,7 @@ size_t relmq__utf8_cut(const char *s, size_t n, size_t max)
 	return cut;
 }
 
-void relmq__utf8_mend(char *s, size_t n)
+void relmq__utf8_sanitize(char *s, size_t n)
 {
 	for (size_t i = 0; i < n;) {
 		size_t width = relmq__utf8_width(s + i, n - i);

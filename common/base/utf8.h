@@ -12,7 +12,7 @@ bool relmq__utf8_ok(const char *s, size_t n);
 /** Largest length <= `max` at which `s` can be cut without splitting a character. */
 size_t relmq__utf8_cut(const char *s, size_t n, size_t max);
 /** In place: each byte that is part of no character becomes '?'. */
-void relmq__utf8_mend(char *s, size_t n);
+void relmq__utf8_sanitize(char *s, size_t n);
 /** Is the character at `s` safe to print? `width` comes from relmq__utf8_width(). Not safe are malformed bytes (width
  *  0), control characters of one or two bytes, and characters that change the direction of text. */
 bool relmq__utf8_plain(const char *s, size_t width);

@@ -246,10 +246,10 @@ void relmq__child_close_input(relmq__child *c)
 }
 
 void relmq__child_end(
-    relmq__child *c, int64_t patience_ms, void (*tick)(void *), void *arg, char how[RELMQ__CHILD_END_SIZE])
+    relmq__child *c, int64_t grace_ms, void (*tick)(void *), void *arg, char how[RELMQ__CHILD_END_SIZE])
 {
 	relmq__child_close_input(c);
-	bool by_itself = wait_end(c, patience_ms, tick, arg);
+	bool by_itself = wait_end(c, grace_ms, tick, arg);
 	if (!by_itself) {
 		(void) kill(-c->pid, SIGTERM);
 		(void) wait_end(c, TERM_MS, tick, arg);

@@ -38,10 +38,10 @@ void relmq__child_close_input(relmq__child *c);
 enum { RELMQ__CHILD_END_SIZE = 160 };
 #define RELMQ__CHILD_WAS_ENDED "was ended" /* by relmq */
 
-/** Stops the child and its group: closes stdin, waits `patience_ms`, sends SIGTERM, waits a second, sends SIGKILL.
+/** Stops the child and its group: closes stdin, waits `grace_ms`, sends SIGTERM, waits a second, sends SIGKILL.
  *  `tick` (or NULL) is called while waiting. `how` receives a text such as "ended with exit status 1", or
  *  RELMQ__CHILD_WAS_ENDED. */
 void relmq__child_end(
-    relmq__child *c, int64_t patience_ms, void (*tick)(void *), void *arg, char how[RELMQ__CHILD_END_SIZE]);
+    relmq__child *c, int64_t grace_ms, void (*tick)(void *), void *arg, char how[RELMQ__CHILD_END_SIZE]);
 
 #endif

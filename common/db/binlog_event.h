@@ -13,7 +13,7 @@ typedef struct relmq__binlog_table { /* the caller sets the names; the rest is z
 
 enum {                             /* bits; none: the event does not matter, as a DELETE does not */
 	RELMQ__EVENT_INSERT = 1,   /* rows are inserted, or a statement names the table */
-	RELMQ__EVENT_DOUBT = 2,    /* rows are updated, or the event cannot be read and may do anything */
+	RELMQ__EVENT_MAYBE = 2,    /* rows are updated, or the event cannot be read and may do anything */
 	RELMQ__EVENT_DATABASE = 4, /* rows of some table of the database change, as far as can be seen */
 };
 

@@ -14,8 +14,9 @@
 #include "db/binlog_event.h"
 #include "db/session.h"
 
-/* In unheard renewals: the last one may still be on its way; after three more the reader gives up. */
-enum { DISTRUST = 2, GIVE_UP = DISTRUST + 3 };
+/* In renewals that the log has not shown: the last one may still be on its way; after three more the reader gives
+ * up. */
+enum { UNTRUSTED_AFTER = 2, GIVE_UP = UNTRUSTED_AFTER + 3 };
 
 static const relmq__outage no_outage = { .subject = "doorbell", .backoff = { 100, 30000, 0 } };
 
@@ -28,9 +29,9 @@ typedef struct reader {
 
 /* --- reading the binary log ------------------------------------------------------------------ */
 
-/* Turns a session into a reader of the server's binary log, from the log's present end. Keeps no
- * position, so a purged log does no harm. The events are raw, because neither client library can decode all events of
- * the other server: see db/binlog_event.h. */
+/* Turns a session into a reader of the server's binary log, from the log's present end. Keeps no position, so a purged
+ * log does no harm. The events are raw, because neither client library can decode all events of the other server: see
+ * db/binlog_event.h. */
 
 /** `event` is borrowed for the call. False ends the reading. */
 typedef bool (*relmq__event_fn)(void *arg, const unsigned char *event, size_t len);
@@ -82,7 +83,7 @@ static relmq_code ask_for_end(relmq__db *db, MYSQL_RES **res, relmq_error *err)
 
 /* Without the checksum's name a server refuses the reader, and without the capability MariaDB rewrites its GTIDs into
  * statements. A failed heartbeat also ends the server's thread for a reader that has gone. */
-static relmq_code introduce(relmq__db *db, relmq_error *err)
+static relmq_code set_reader_variables(relmq__db *db, relmq_error *err)
 {
 	long long ns = relmq__earlier(HEARTBEAT_MS, db->settings->read_timeout_ms / 2) * 1000000;
 	return relmq__db_execf(db, NULL, err,
@@ -113,7 +114,7 @@ static relmq_code read_from(
 static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_fn fn, void *arg, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
-	relmq_code code = introduce(db, err);
+	relmq_code code = set_reader_variables(db, err);
 	if (code == RELMQ_OK)
 		code = ask_for_end(db, &res, err);
 	if (code == RELMQ_OK)
@@ -149,12 +150,12 @@ void relmq__doorbell_move(relmq__doorbell *d, size_t server)
 
 bool relmq__doorbell_works(const relmq__doorbell *d)
 {
-	return d->socket >= 0 && d->unheard < DISTRUST;
+	return d->socket >= 0 && d->unseen_renewals < UNTRUSTED_AFTER;
 }
 
 unsigned relmq__doorbell_ring(relmq__doorbell *d, bool take)
 {
-	return (take ? atomic_exchange(&d->ring, 0) : d->ring) | (relmq__doorbell_works(d) ? 0 : RELMQ__RING_DOUBT);
+	return (take ? atomic_exchange(&d->ring, 0) : d->ring) | (relmq__doorbell_works(d) ? 0 : RELMQ__RING_MAYBE);
 }
 
 /* The owner is woken only by the first ring of a kind. */
@@ -163,16 +164,16 @@ static bool on_event(void *arg, const unsigned char *event, size_t len)
 	reader *r = arg;
 	unsigned news = relmq__binlog_event(&r->table, event, len);
 	if ((news & RELMQ__EVENT_DATABASE) != 0) {
-		r->bell->unheard = 0;
+		r->bell->unseen_renewals = 0;
 		if (!r->worked)
 			LOG_INFO("doorbell", "the binary log wakes this relay");
 		r->worked = true;
 	}
 	if (((news & RELMQ__EVENT_INSERT) != 0 &&
 	        atomic_fetch_add(&r->bell->ring, RELMQ__RING_INSERT) < RELMQ__RING_INSERT) ||
-	    ((news & RELMQ__EVENT_DOUBT) != 0 && atomic_fetch_or(&r->bell->ring, RELMQ__RING_DOUBT) == 0))
+	    ((news & RELMQ__EVENT_MAYBE) != 0 && atomic_fetch_or(&r->bell->ring, RELMQ__RING_MAYBE) == 0))
 		relmq__queue_wake(r->bell->owner);
-	return r->bell->unheard < GIVE_UP;
+	return r->bell->unseen_renewals < GIVE_UP;
 }
 
 static void listen_once(reader *r, size_t server, uint32_t id, relmq_error *err)
@@ -183,7 +184,7 @@ static void listen_once(reader *r, size_t server, uint32_t id, relmq_error *err)
 	if (relmq__db_open(&db, mysql, 1, err) != RELMQ_OK)
 		return;
 	r->table = (relmq__binlog_table){ .database = mysql->database, .table = r->bell->table };
-	r->bell->unheard = DISTRUST;
+	r->bell->unseen_renewals = UNTRUSTED_AFTER;
 	r->bell->socket = fcntl(db.mysql->net.fd, F_DUPFD_CLOEXEC, 0);
 	if (r->bell->socket < 0)
 		(void) relmq__fail_nomem(err);

@@ -1,8 +1,8 @@
 /* db/doorbell.h - a thread that follows the binary log, and tells its owner when a table is worth a look. The log
  * supplies no row, so a wrong or missing ring costs only time.
  *
- * The owner writes to the table's database regularly, and adds 1 to `unheard` before each such renewal. The log is
- * trusted only while it shows them, which covers a filtered log, a dead connection and a reader that is stuck. */
+ * The owner writes to the table's database regularly, and adds 1 to `unseen_renewals` before each such renewal. The log
+ * is trusted only while it shows them, which covers a filtered log, a dead connection and a reader that is stuck. */
 #ifndef RELMQ_DB_DOORBELL_H
 #define RELMQ_DB_DOORBELL_H
 
@@ -11,8 +11,8 @@
 #include "base/queue.h"
 #include "settings/values.h"
 
-/* A ring is the sum of what has happened since the last one was taken: doubt once, and each insert. */
-enum { RELMQ__RING_DOUBT = 1, RELMQ__RING_INSERT = 2 };
+/* A ring is the sum of what has happened since the last one was taken: MAYBE once, and each insert. */
+enum { RELMQ__RING_MAYBE = 1, RELMQ__RING_INSERT = 2 };
 
 typedef struct relmq__doorbell { /* the owner sets the first five members */
 	const relmq__mysql_settings *mysql;
@@ -20,7 +20,7 @@ typedef struct relmq__doorbell { /* the owner sets the first five members */
 	relmq__queue *owner; /* is woken by a ring */
 	relmq__queue *wake;  /* of the thread; holds no item; NULL: the doorbell is off */
 	_Atomic int socket;  /* -1, or a copy of the reader's, closed by the thread that takes it out */
-	_Atomic unsigned ring, unheard;
+	_Atomic unsigned ring, unseen_renewals;
 	_Atomic unsigned sessions; /* that the owner has opened */
 	_Atomic size_t server;     /* of the last one */
 } relmq__doorbell;
@@ -30,7 +30,7 @@ void *relmq__doorbell_main(void *doorbell);
 /** Call for each new session of the owner, with its hosts.at. SIZE_MAX ends the thread: at once, unless it is
  *  connecting. */
 void relmq__doorbell_move(relmq__doorbell *d, size_t server);
-/** False: the doorbell is off or not trusted, and always rings with doubt. */
+/** False: the doorbell is off or not trusted, and always rings with MAYBE. */
 bool relmq__doorbell_works(const relmq__doorbell *d);
 unsigned relmq__doorbell_ring(relmq__doorbell *d, bool take);
 

@@ -31,7 +31,7 @@ relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq_error *er
 	return code;
 }
 
-void relmq__purger_rest(relmq__purger *p, int64_t began_ms, int factor)
+void relmq__purger_pause(relmq__purger *p, int64_t began_ms, int factor)
 {
 	int64_t now = relmq__now_ms();
 	int64_t ms = relmq__rest_ms(now - began_ms, factor);

@@ -34,7 +34,7 @@ typedef struct relmq__purger {
 } relmq__purger;
 
 /** After a page that began at `began_ms`: rests 20 ms at least and 10 s at most. */
-void relmq__purger_rest(relmq__purger *p, int64_t began_ms, int factor);
+void relmq__purger_pause(relmq__purger *p, int64_t began_ms, int factor);
 /** After a round: rests 100 ms at least and a minute at most. */
 void relmq__purger_end_round(relmq__purger *p, int64_t retention_ms);
 /** After a failed page. True: the server refused it (a lock, a deadlock, a missing privilege), which only delays the

@@ -62,7 +62,7 @@ void relmq__db_close(relmq__db *db); /* idempotent */
 /**
  * For the owner of a long-lived session, before new work and outside any transaction. Servers and proxies drop
  * sessions that idle, and that is no outage. A session that was not used for two seconds is tried, and closed
- * without a word if it is gone or its server has become read-only; the owner then opens it as it did the first time.
+ * silently if it is gone or its server has become read-only; the owner then opens it as it did the first time.
  */
 void relmq__db_close_if_dropped(relmq__db *db);
 /** The silence after which the server drops a session with these settings. */
@@ -82,14 +82,14 @@ RELMQ_CHECK relmq_code relmq__db_run(relmq__db *db, const relmq__buf *sql, uint6
 
 /** Like relmq__db_run(), but waits only a second for a row or gap lock: for a thread that has other work. The
  *  statement goes in a trip (db/trip.h). */
-RELMQ_CHECK relmq_code relmq__db_run_impatiently(
+RELMQ_CHECK relmq_code relmq__db_run_short_wait(
     relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err);
 
 /** Runs an INSERT IGNORE of one row. *inserted is false when the key exists, but also after other faults, which IGNORE
  *  turns into warnings: so the caller must read the row. An insert with a warning is RELMQ_EINTERNAL: the server
  *  changed a value, and two keys could have become equal. */
 RELMQ_CHECK relmq_code relmq__db_insert_ignore(relmq__db *db, const relmq__buf *sql, bool *inserted, relmq_error *err);
-/** The same judgement of an INSERT IGNORE that has just run, as the last statement of a trip. */
+/** The same check of an INSERT IGNORE that has just run, as the last statement of a trip. */
 RELMQ_CHECK relmq_code relmq__db_inserted(
     const relmq__db *db, const relmq__buf *sql, uint64_t affected, bool *inserted, relmq_error *err);
 /** Checks `len` against max_allowed_packet. The server drops a client that sends a larger statement, which would look

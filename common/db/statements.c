@@ -113,7 +113,7 @@ relmq_code relmq__db_execf(relmq__db *db, uint64_t *affected, relmq_error *err, 
 	return code;
 }
 
-relmq_code relmq__db_run_impatiently(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
+relmq_code relmq__db_run_short_wait(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
 {
 	char restore[64];
 	relmq__trip trip = { .commits = db->mysql != NULL &&
@@ -125,9 +125,9 @@ relmq_code relmq__db_run_impatiently(relmq__db *db, const relmq__buf *sql, uint6
 	relmq_code code = relmq__trip_run(db, &trip, err);
 	if (code == RELMQ_OK && affected != NULL)
 		*affected = trip.results[at].affected;
-	bool is_hasty = trip.done > 0 && trip.done < trip.count;
+	bool has_short_wait = trip.done > 0 && trip.done < trip.count;
 	relmq__trip_free(&trip);
-	if (!is_hasty || (code == RELMQ_EDB && db->class == RELMQ__DB_RECONNECT))
+	if (!has_short_wait || (code == RELMQ_EDB && db->class == RELMQ__DB_RECONNECT))
 		return code;
 	relmq_code restored = relmq__db_exec(db, restore, strlen(restore), NULL, err);
 	return restored == RELMQ_OK ? code : restored;

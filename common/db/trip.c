@@ -16,8 +16,8 @@ enum {
 	TEXT_STATEMENTS = 2000, /* the server frees a statement's memory only at the end of the text */
 	HEAD_ROOM = 64,
 	PACE_RESULTS = 8,
-	NAP_LEAST_US = 300,
-	NAP_MOST_US = 2000,
+	SLEEP_MIN_US = 300,
+	SLEEP_MAX_US = 2000,
 	WORTH_SWITCHING = 4 /* statements; switching on and off takes two round trips */
 };
 
@@ -113,9 +113,9 @@ static relmq_code fail_next(relmq__db *db, const relmq__trip *trip, relmq_error 
  * statement. So the client sleeps for half the time that the results `left` will take at the present pace. */
 static void let_results_gather(size_t left, int64_t *since_us)
 {
-	int64_t nap_us = (relmq__now_us() - *since_us) * (int64_t) left / PACE_RESULTS / 2;
-	if (nap_us >= NAP_LEAST_US)
-		(void) nanosleep(&(struct timespec){ 0, relmq__earlier(nap_us, NAP_MOST_US) * 1000 }, NULL);
+	int64_t sleep_us = (relmq__now_us() - *since_us) * (int64_t) left / PACE_RESULTS / 2;
+	if (sleep_us >= SLEEP_MIN_US)
+		(void) nanosleep(&(struct timespec){ 0, relmq__earlier(sleep_us, SLEEP_MAX_US) * 1000 }, NULL);
 	*since_us = relmq__now_us();
 }
 

@@ -6,7 +6,7 @@
  *     if (code == RELMQ_OK)
  *             row = mysql_fetch_row(trip->results[read].rows);
  *
- * The server stops at the first statement that fails. It does not stop for what only the caller can judge, such as a
+ * The server stops at the first statement that fails. It does not stop for what only the caller can check, such as a
  * count of 0, so a COMMIT that depends on such a result belongs in a later trip. A trip that writes outside a
  * transaction must set `commits`.
  *

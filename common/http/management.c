@@ -60,12 +60,12 @@ static CURLcode perform(relmq__management *m, const char *url, const char *put, 
 	return code == CURLE_OK ? curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, status) : code;
 }
 
-static relmq_code fail_strange(relmq_error *err)
+static relmq_code fail_unexpected(relmq_error *err)
 {
 	return relmq__fail(err, RELMQ_EBROKER, 0, "rabbitmq.management_url does not answer like the management API");
 }
 
-static relmq_code judge(relmq__request r, CURLcode code, int status, const json_t *answer, relmq_error *err)
+static relmq_code check_response(relmq__request r, CURLcode code, int status, const json_t *answer, relmq_error *err)
 {
 	const char *reason = json_string_value(json_object_get(answer, "reason"));
 	if (code != CURLE_OK)
@@ -76,7 +76,7 @@ static relmq_code judge(relmq__request r, CURLcode code, int status, const json_
 		    "rabbitmq.management_url answers HTTP %d for %s%s%s%s%s", status, r.resource,
 		    r.name != NULL ? " " : "", r.name != NULL ? r.name : "", reason != NULL ? ": " : "",
 		    reason != NULL ? reason : "");
-	return r.put == NULL && answer == NULL ? fail_strange(err) : RELMQ_OK;
+	return r.put == NULL && answer == NULL ? fail_unexpected(err) : RELMQ_OK;
 }
 
 relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t **answer, relmq_error *err)
@@ -96,7 +96,7 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t 
 	if (status == RELMQ__HTTP_UNAUTHORIZED && relmq__login_next(&m->login))
 		sent = perform(m, url.data, put, &body, &status);
 	json_t *root = json_loadb(body.data, body.len, 0, NULL);
-	relmq_code code = judge(r, sent, (int) status, root, err);
+	relmq_code code = check_response(r, sent, (int) status, root, err);
 	if (answer != NULL)
 		*answer = code == RELMQ_OK ? json_incref(root) : NULL;
 	json_decref(root);
@@ -112,10 +112,10 @@ relmq_code relmq__management_list(relmq__management *m, relmq__request r, json_t
 	relmq_code code = relmq__management_ask(m, r, &answer, err);
 	json_t *items = json_is_object(answer) ? json_object_get(answer, "items") : answer; /* a page, or all */
 	if (code == RELMQ_OK && !json_is_array(items))
-		code = fail_strange(err);
+		code = fail_unexpected(err);
 	for (size_t i = 0; code == RELMQ_OK && i < json_array_size(items); i++)
 		if (!json_is_string(json_object_get(json_array_get(items, i), "name")))
-			code = fail_strange(err);
+			code = fail_unexpected(err);
 	*list = code == RELMQ_OK ? json_incref(items) : NULL;
 	json_decref(answer);
 	return code;

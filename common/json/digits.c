@@ -35,7 +35,7 @@ static size_t count_digits(const char *at, const char *end)
 }
 
 /* Finds the significant digits and the magnitude. */
-static void weigh(number *x, const char *at, const char *end)
+static void find_significant(number *x, const char *at, const char *end)
 {
 	size_t seen = 0; /* digits since the first non-zero digit */
 	long place = (long) x->integer_count - 1;
@@ -83,7 +83,7 @@ static number read_number(const char *text, const char *end)
 		at += n + 1;
 		x.whole = false;
 	}
-	weigh(&x, x.digits, at);
+	find_significant(&x, x.digits, at);
 	if (at < end && (*at == 'e' || *at == 'E')) {
 		at = read_exponent(&x, at, end);
 		x.whole = false;

@@ -1,4 +1,4 @@
-/* json/text.h - validates JSON and decodes its strings.
+/* json/text.h - JSON as text: validates it, decodes its strings, keeps its digits, finds places in it, and prints it.
  *
  * Text that passes the check goes into SQL unchanged, with all digits. So the check follows RFC 8259 exactly, and is
  * stricter in one point: half a surrogate pair is refused, because UTF-8 cannot encode one. The check allocates
@@ -30,8 +30,7 @@ bool relmq__json_says(const char *string, size_t len, const char *name, size_t n
 
 /* --- digits.c -------------------------------------------------------------------------------- */
 
-/* Keeps the digits of numbers that a JSON parser would round. Recognizes only strings and
- * numbers. */
+/* Keeps the digits of numbers that a JSON parser would round. Recognizes only strings and numbers. */
 
 /** Does a 64-bit signed integer, or a double, hold all digits of this JSON number? */
 bool relmq__json_number_fits(const char *text, size_t n);
@@ -43,8 +42,8 @@ void relmq__json_keep_digits(const char *text, size_t n, relmq__buf *out, bool *
 
 /* --- place.c --------------------------------------------------------------------------------- */
 
-/* Places in JSON that a person has written, for messages: where a key stands, and which common
- * mistake stopped the parser. jansson tells neither. Accepts or refuses nothing itself. */
+/* Places in JSON that a person has written, for messages: where a key stands, and which common mistake stopped the
+ * parser. jansson tells neither. Accepts or refuses nothing itself. */
 
 /** `e` is jansson's refusal of `text`. True: the cause is a common one, such as a comment or a trailing comma; text,
  *  line and column of `e` now say that, and quote nothing of the text. */

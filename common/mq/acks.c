@@ -37,7 +37,7 @@ void relmq__acks_reset(relmq__acks *a)
 }
 
 /* Frees the places of GONE deliveries that stand behind an open one. */
-static void tidy(relmq__acks *a)
+static void compact(relmq__acks *a)
 {
 	size_t kept = 0;
 	for (size_t i = a->first; i < a->end; i++)
@@ -52,7 +52,7 @@ bool relmq__acks_delivered(relmq__acks *a, uint64_t tag)
 	if (tag != a->next)
 		return false;
 	if (a->end == a->max)
-		tidy(a);
+		compact(a);
 	if (a->end == a->max)
 		return false;
 	a->all[a->end++] = (relmq__ack){ .tag = tag, .state = OPEN };

@@ -318,13 +318,13 @@ unsigned relmq__conn_version(const relmq__conn *c)
 	return (unsigned) version;
 }
 
-void relmq__conn_close(relmq__conn *c, bool polite)
+void relmq__conn_close(relmq__conn *c, bool graceful)
 {
 	if (c->state == NULL)
 		return;
-	if (!polite)
+	if (!graceful)
 		relmq__hosts_leave(&c->hosts);
-	if (polite) {
+	if (graceful) {
 		relmq__conn_begin(c);
 		(void) amqp_connection_close(c->state, AMQP_REPLY_SUCCESS);
 		relmq__conn_end(c);

@@ -43,9 +43,9 @@ RELMQ_CHECK relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *e
 RELMQ_CHECK relmq_code relmq__conn_take_long_headers(relmq__conn *c, relmq_error *err);
 /** The version of the connected broker: 40301 for RabbitMQ 4.3.1; 0 for another product. */
 unsigned relmq__conn_version(const relmq__conn *c);
-/** `polite` tells the broker and waits for its answer, bounded by send_timeout; otherwise the
+/** `graceful` tells the broker and waits for its answer, bounded by send_timeout; otherwise the
  *  connection counts as lost. Idempotent. */
-void relmq__conn_close(relmq__conn *c, bool polite);
+void relmq__conn_close(relmq__conn *c, bool graceful);
 
 int relmq__conn_fd(const relmq__conn *c); /* -1 while closed */
 /** True when a wait for the fd would sleep on frames that are already in memory. */

@@ -26,7 +26,7 @@ typedef enum relmq__refusal {     /* where a refusal came from */
 typedef struct relmq__item {
 	amqp_bytes_t exchange, routing_key, body;
 	const amqp_basic_properties_t *props; /* with message_id, by which returns are matched */
-	int64_t patience_ms;                  /* not 0: the item is isolated, and its confirm may take this long */
+	int64_t timeout_ms;                   /* not 0: the item is isolated, and its confirm may take this long */
 	bool not_mandatory;                   /* the broker confirms and drops the item if no queue takes it */
 	/* set by the sender, valid in the outcome callback */
 	int code; /* REFUSED: AMQP reply code; 0 for a nack or a local refusal */

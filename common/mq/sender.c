@@ -23,15 +23,15 @@ enum {
 /* Which messages are sent only while nothing else is in flight.
  *
  * A closed channel does not name the message that caused it, and puts all messages in flight in doubt. So the sender
- * isolates what may be the cause, and the next failure has only one message to blame. One set holds hashes of message
+ * isolates what may be the cause, and the next failure has only one possible cause. One set holds hashes of message
  * ids and exchanges; an answer of the broker takes them out. A message that never comes back keeps no other message
  * waiting. No I/O. */
 
 /* Why an item is isolated; bits. */
 typedef enum relmq__isolation {
-	RELMQ__ID_IN_DOUBT = 1,     /* the message was one of several in flight when a channel closed */
-	RELMQ__ID_BLAMED = 2,       /* the message closed a channel */
-	RELMQ__EXCHANGE_BLAMED = 4, /* the exchange is missing or forbidden: each of its messages closes a channel */
+	ID_IN_DOUBT = 1,           /* the message was one of several in flight when a channel closed */
+	ID_FAILED_ALONE = 2,       /* the message closed a channel */
+	EXCHANGE_FAILED_ALONE = 4, /* the exchange is missing or forbidden: each of its messages closes a channel */
 	RELMQ__ANY_ISOLATION = 7
 } relmq__isolation;
 
@@ -40,7 +40,7 @@ enum { HASHES_MAX = 1 << 17 }; /* more than the largest window */
 /* The reason is part of the hash, so an id that is also the name of an exchange does not isolate that exchange. */
 static uint64_t hash_of(const relmq__item *item, unsigned reason)
 {
-	amqp_bytes_t name = reason == RELMQ__EXCHANGE_BLAMED ? item->exchange : item->props->message_id;
+	amqp_bytes_t name = reason == EXCHANGE_FAILED_ALONE ? item->exchange : item->props->message_id;
 	const uint64_t parts[] = { reason, relmq__hash(name.bytes, name.len) };
 	return relmq__hash(parts, sizeof(parts));
 }
@@ -71,7 +71,7 @@ static void isolation_end(relmq__idset *set, const relmq__item *item, unsigned r
 			relmq__idset_remove(set, hash_of(item, reason));
 }
 
-/* --- outcomes ------------------------------------------------------------------------ */
+/* --- outcomes -------------------------------------------------------------------------------- */
 
 static void finish(relmq__sender *s, relmq__item *item, relmq__outcome outcome)
 {
@@ -89,7 +89,7 @@ static void on_settled(void *arg, void *slot, bool ack)
 		finish(s, item, RELMQ__REFUSED);
 	} else if (ack) {
 		s->answered_ms = relmq__now_ms();
-		s->fruitless = 0;
+		s->lost_connections = 0;
 		finish(s, item, RELMQ__CONFIRMED);
 	} else {
 		item->refusal = RELMQ__REFUSED_NACK;
@@ -165,7 +165,7 @@ static void orphan(relmq__sender *s)
 }
 
 /* A hard error names no message. The only item in flight is the cause; several are all isolated and handed back. */
-static void lay_blame(relmq__sender *s)
+static void find_cause(relmq__sender *s)
 {
 	uint64_t tag = 0;
 	if (s->window.count > 1) {
@@ -175,7 +175,7 @@ static void lay_blame(relmq__sender *s)
 		    s->closed_code, s->closed_text, s->window.count);
 		for (const relmq__item *item; (item = relmq__confirms_next(&s->window, &tag)) != NULL;)
 			if (!item->returned)
-				isolate(&s->isolated, item, RELMQ__ID_IN_DOUBT);
+				isolate(&s->isolated, item, ID_IN_DOUBT);
 		orphan(s);
 		s->searches++;
 		return;
@@ -193,16 +193,16 @@ static void lay_blame(relmq__sender *s)
 		else
 			(void) snprintf(item->reason, sizeof(item->reason),
 			    "the connection breaks each time this message is sent: see the broker's log");
-		isolation_end(&s->isolated, item, RELMQ__ID_IN_DOUBT);
-		isolate(&s->isolated, item, RELMQ__ID_BLAMED);
+		isolation_end(&s->isolated, item, ID_IN_DOUBT);
+		isolate(&s->isolated, item, ID_FAILED_ALONE);
 		if (item->code == AMQP_NOT_FOUND || item->code == AMQP_ACCESS_REFUSED)
-			isolate(&s->isolated, item, RELMQ__EXCHANGE_BLAMED);
-		s->fruitless = s->crashes = 0; /* other items may go at once, before this one is due again */
+			isolate(&s->isolated, item, EXCHANGE_FAILED_ALONE);
+		s->lost_connections = s->crashes = 0; /* other items may go at once, before this one is due again */
 	}
 	orphan(s);
 }
 
-/* Codes that speak of the connection, the user or the broker, not of a message. */
+/* Codes about the connection, the user or the broker, not about a message. */
 static bool is_outage(const relmq__sender *s, int code)
 {
 	if (code == AMQP_ACCESS_REFUSED)
@@ -213,22 +213,22 @@ static bool is_outage(const relmq__sender *s, int code)
 
 /* A message can crash the broker's channel (an internal error, like the broker's own troubles) or the connection or
  * node (no close frame). So the sender seeks such a message only when several connections in a row end like this over
- * the same items. A single item that was never blamed before gets more tries. */
+ * the same items. A single item that has not failed alone before gets more tries. */
 static bool is_crash(relmq__sender *s)
 {
 	uint64_t tag = 0;
 	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);
 	uint64_t id = relmq__hash(oldest->props->message_id.bytes, oldest->props->message_id.len);
-	bool blamed = (s->isolation & (RELMQ__ID_BLAMED | RELMQ__EXCHANGE_BLAMED)) != 0;
-	unsigned enough = s->window.count > 1 || blamed || s->own_patience ? 3 : 6;
-	bool wordless = s->closed_code == 0 && s->broke && !s->blocked;
-	if (s->closed_code != AMQP_INTERNAL_ERROR && !wordless) {
+	bool failed_alone = (s->isolation & (ID_FAILED_ALONE | EXCHANGE_FAILED_ALONE)) != 0;
+	unsigned enough = s->window.count > 1 || failed_alone || s->has_own_timeout ? 3 : 6;
+	bool closed_silently = s->closed_code == 0 && s->broke && !s->blocked;
+	if (s->closed_code != AMQP_INTERNAL_ERROR && !closed_silently) {
 		s->crashes = 0;
 		return false;
 	}
-	s->crashes = s->fruitless > 1 || id == s->crashed_id ? s->crashes + 1 : 1;
+	s->crashes = s->lost_connections > 1 || id == s->crashed_id ? s->crashes + 1 : 1;
 	s->crashed_id = id;
-	if (wordless)
+	if (closed_silently)
 		(void) snprintf(s->closed_text, sizeof(s->closed_text), "without a word");
 	return s->crashes % enough == 0;
 }
@@ -250,13 +250,13 @@ static void on_connection_closed(void *arg, int code, amqp_bytes_t text)
 	s->closed_code = code;
 	(void) relmq__bytes_text(text, s->closed_text, sizeof(s->closed_text));
 	if (!is_outage(s, code))
-		lay_blame(s);
+		find_cause(s);
 }
 
 static void on_channel_closed(void *arg, int code, amqp_bytes_t text)
 {
 	relmq__sender *s = arg;
-	/* Lay the blame now: the connection may close too before the channel is open again. */
+	/* Find the cause now: the connection may close too before the channel is open again. */
 	on_connection_closed(s, code, text);
 	s->channel_dead = true;
 }
@@ -276,8 +276,8 @@ bool relmq__sender_init(relmq__sender *s)
 	s->bytes = 0;
 	s->sent = 0;
 	s->answered_ms = 0;
-	s->isolation = s->searches = s->fruitless = s->crashes = 0;
-	s->blocked = s->broke = s->channel_dead = s->own_patience = false;
+	s->isolation = s->searches = s->lost_connections = s->crashes = 0;
+	s->blocked = s->broke = s->channel_dead = s->has_own_timeout = false;
 	relmq__dispatcher_init(&s->dispatcher, &s->conn, &sender_events, s);
 	bool ok = relmq__idset_init(&s->isolated, 64);
 	return relmq__confirms_init(&s->window, s->max_count) && ok;
@@ -329,14 +329,14 @@ bool relmq__sender_ready(const relmq__sender *s)
 	if (s->conn.state == NULL || s->blocked || s->channel_dead || relmq__output_busy(&s->output) ||
 	    relmq__confirms_full(&s->window))
 		return false;
-	if (s->isolation != 0 || s->own_patience)
+	if (s->isolation != 0 || s->has_own_timeout)
 		return s->window.count == 0;
 	return s->window.count < s->max_count && (s->bytes < s->max_bytes || s->window.count == 0);
 }
 
 bool relmq__sender_takes(const relmq__sender *s, const relmq__item *item)
 {
-	return s->window.count == 0 || (item->patience_ms == 0 && isolation_of(&s->isolated, item) == 0);
+	return s->window.count == 0 || (item->timeout_ms == 0 && isolation_of(&s->isolated, item) == 0);
 }
 
 size_t relmq__sender_room(const relmq__sender *s)
@@ -379,7 +379,7 @@ relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item, relmq_erro
 	/* The item enters the window before its first byte leaves, so it gets an outcome even if the send fails. */
 	(void) relmq__confirms_add(&s->window, item);
 	s->isolation = isolation_of(&s->isolated, item);
-	s->own_patience = item->patience_ms != 0;
+	s->has_own_timeout = item->timeout_ms != 0;
 	s->sent++;
 	item->end = relmq__output_begin(&s->output, item, header);
 	return note_break(s, relmq__output_write(&s->output, &s->conn, err), err);
@@ -404,7 +404,7 @@ static relmq_code replace_connection(relmq__sender *s, relmq_error *err)
 	return relmq__sender_open(s, s->conn.settings, s->name, err);
 }
 
-static relmq_code revive_channel(relmq__sender *s, relmq_error *err)
+static relmq_code reopen_channel(relmq__sender *s, relmq_error *err)
 {
 	if (is_outage(s, s->closed_code))
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->closed_code,
@@ -419,7 +419,7 @@ relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err)
 {
 	relmq_code code = note_break(s, relmq__dispatch(&s->dispatcher, PUMP_BUDGET, err), err);
 	if (s->channel_dead && (code == RELMQ_OK || relmq__output_busy(&s->output)))
-		code = revive_channel(s, err);
+		code = reopen_channel(s, err);
 	if (code == RELMQ_OK)
 		code = note_break(s, relmq__output_write(&s->output, &s->conn, err), err);
 	if (code == RELMQ_OK)
@@ -432,9 +432,9 @@ void relmq__sender_lost(relmq__sender *s)
 	relmq__dispatcher_reset(&s->dispatcher);
 	relmq__conn_close(&s->conn, false);
 	memset(&s->output, 0, sizeof(s->output));
-	s->fruitless += s->window.count > 0;
+	s->lost_connections += s->window.count > 0;
 	if (s->window.count > 0 && is_crash(s))
-		lay_blame(s);
+		find_cause(s);
 	else if (s->window.count > 0)
 		orphan(s);
 	s->blocked = s->broke = s->channel_dead = false;

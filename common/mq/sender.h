@@ -21,22 +21,22 @@ typedef struct relmq__sender {
 	relmq__dispatcher dispatcher;
 	relmq__confirms window;
 	relmq__output output;
-	const char *name;      /* of the connection */
-	size_t bytes;          /* bodies in flight                 */
-	uint64_t sent;         /* handed to the connection, ever   */
-	relmq__idset isolated; /* see sender.c */
-	unsigned isolation;    /* the reasons for which the newest item is isolated */
-	bool own_patience;     /* the newest item has patience_ms, and so is isolated too */
-	unsigned searches;     /* how often a channel closed with several items in flight */
-	bool blocked;          /* the broker has an alarm and reads nothing */
-	int64_t clock_from_ms; /* the confirm clock stands still while blocked, and while the oldest item travels */
-	int64_t advanced_ms;   /* when the oldest item last had its answer */
-	int64_t answered_ms;   /* when the last confirm came                             */
-	unsigned fruitless;    /* connections lost with items in flight, since the last confirm */
-	unsigned crashes;      /* connections in a row that broke over the same items */
-	uint64_t crashed_id;   /* hash of the oldest of these items */
-	bool broke;            /* the peer ended the connection without a word */
-	int closed_code;       /* channel or connection closed by the broker            */
+	const char *name;          /* of the connection */
+	size_t bytes;              /* bodies in flight                 */
+	uint64_t sent;             /* handed to the connection, ever   */
+	relmq__idset isolated;     /* see sender.c */
+	unsigned isolation;        /* the reasons for which the newest item is isolated */
+	bool has_own_timeout;      /* the newest item has timeout_ms, and so is isolated too */
+	unsigned searches;         /* how often a channel closed with several items in flight */
+	bool blocked;              /* the broker has an alarm and reads nothing */
+	int64_t clock_from_ms;     /* the confirm clock stands still while blocked, and while the oldest item travels */
+	int64_t advanced_ms;       /* when the oldest item last had its answer */
+	int64_t answered_ms;       /* when the last confirm came                             */
+	unsigned lost_connections; /* connections lost with items in flight, since the last confirm */
+	unsigned crashes;          /* connections in a row that broke over the same items */
+	uint64_t crashed_id;       /* hash of the oldest of these items */
+	bool broke;                /* the peer ended the connection without a word */
+	int closed_code;           /* channel or connection closed by the broker            */
 	char closed_text[RELMQ__REFUSAL_MAX];
 	bool channel_dead;
 	/* set by the owner */
@@ -75,8 +75,8 @@ RELMQ_CHECK relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err);
 /** The last step of a pump. RELMQ_EBROKER: a confirm is overdue, and the late items are marked. */
 RELMQ_CHECK relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err);
-/** How long the broker has owed the oldest confirm; 0 while none is owed or the broker is blocked. */
-int64_t relmq__sender_owed_ms(const relmq__sender *s);
+/** How long the oldest item has waited for its confirm; 0 while none waits or the broker is blocked. */
+int64_t relmq__sender_unconfirmed_ms(const relmq__sender *s);
 /** The part of that time in which no earlier item had its answer either. */
 int64_t relmq__sender_stalled_ms(const relmq__sender *s);
 /** The owner waits no longer: what is in flight is overdue. Call relmq__sender_lost() next. */

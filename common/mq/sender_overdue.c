@@ -1,4 +1,4 @@
-/* mq/sender_overdue.c - confirms that do not come: how long the sender waits, and which destination it blames. */
+/* mq/sender_overdue.c - confirms that do not come: how long the sender waits, and which destination is the cause. */
 #include "mq/sender.h"
 
 #include "base/clock.h"
@@ -38,7 +38,7 @@ static relmq_code fail_overdue(const relmq__sender *s, const relmq__item *oldest
 	    oldest->overdue ? ": has its queue a leader?" : "");
 }
 
-int64_t relmq__sender_owed_ms(const relmq__sender *s)
+int64_t relmq__sender_unconfirmed_ms(const relmq__sender *s)
 {
 	uint64_t tag = 0;
 	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);
@@ -49,7 +49,7 @@ int64_t relmq__sender_owed_ms(const relmq__sender *s)
 
 int64_t relmq__sender_stalled_ms(const relmq__sender *s)
 {
-	return relmq__earlier(relmq__sender_owed_ms(s), relmq__now_ms() - s->advanced_ms);
+	return relmq__earlier(relmq__sender_unconfirmed_ms(s), relmq__now_ms() - s->advanced_ms);
 }
 
 void relmq__sender_give_up(relmq__sender *s)
@@ -57,21 +57,21 @@ void relmq__sender_give_up(relmq__sender *s)
 	(void) mark_overdue(s, 0);
 }
 
-/* A broker also stops reading when a queue gives it no answer: so a destination is blamed for a full socket, as
- * for a missing confirm. */
+/* A broker also stops reading when a queue gives it no answer: so a destination counts as the cause of a full socket,
+ * as of a missing confirm. */
 relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err)
 {
 	uint64_t tag = 0;
 	const relmq__item *oldest = relmq__confirms_next(&s->window, &tag);
 	if (oldest == NULL)
 		return RELMQ_OK;
-	bool travels = s->output.received < oldest->end;
-	if (relmq__output_measure(&s->output, &s->conn) && travels && s->output.received < oldest->end)
+	bool in_transit = s->output.received < oldest->end;
+	if (relmq__output_measure(&s->output, &s->conn) && in_transit && s->output.received < oldest->end)
 		s->clock_from_ms = relmq__now_ms();
 	int64_t limit_ms = s->confirm_timeout_ms;
-	if (oldest->patience_ms != 0)
-		limit_ms = relmq__earlier(limit_ms, oldest->patience_ms);
-	if (relmq__sender_owed_ms(s) >= limit_ms)
+	if (oldest->timeout_ms != 0)
+		limit_ms = relmq__earlier(limit_ms, oldest->timeout_ms);
+	if (relmq__sender_unconfirmed_ms(s) >= limit_ms)
 		return fail_overdue(s, oldest, limit_ms, "no confirm within", mark_overdue(s, limit_ms), err);
 	limit_ms = s->conn.settings->send_timeout_ms;
 	if (relmq__output_busy(&s->output) && relmq__sender_stalled_ms(s) >= limit_ms &&

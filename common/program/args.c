@@ -37,8 +37,8 @@ __attribute__((format(printf, 2, 3))) static void refuse(relmq__args *a, const c
 static void add_to_list(char list[LIST_SIZE], const char *word, size_t len, bool last)
 {
 	size_t used = strlen(list);
-	const char *glue = last ? " or " : ", ";
-	(void) snprintf(list + used, LIST_SIZE - used, "%s%.*s", used > 0 ? glue : "", (int) len, word);
+	const char *separator = last ? " or " : ", ";
+	(void) snprintf(list + used, LIST_SIZE - used, "%s%.*s", used > 0 ? separator : "", (int) len, word);
 }
 
 /* --- values ------------------------------------------------------------------------- */

@@ -114,7 +114,7 @@ void relmq__probes_wait(int wake_fd, int ms, bool live, bool ready)
 	struct pollfd fds[FDS];
 	for (size_t i = 0; i < CLIENTS; i++)
 		fds[i] = (struct pollfd){ .fd = clients[i].open ? clients[i].fd : -1, .events = POLLIN };
-	/* Without a free descriptor the listener stays readable, so it sits out one wait. */
+	/* Without a free descriptor the listener stays readable, so it is left out of one wait. */
 	fds[LISTENER] = (struct pollfd){ .fd = cannot_accept ? -1 : listener, .events = POLLIN };
 	fds[WAKE] = (struct pollfd){ .fd = wake_fd, .events = POLLIN };
 	cannot_accept = false;

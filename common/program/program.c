@@ -35,7 +35,8 @@ static const relmq__program *program;
 
 /* --- process 1 ------------------------------------------------------------------------------- */
 
-/* The duties of process 1 in a container. */
+/* The duties of process 1 in a container. A process of its own reaps, because a wait for any child inside the program
+ * would take the exit statuses of handlers, of a check's commands and of a plugin's children. */
 
 enum { KILLED = 128 }; /* plus the signal, as shells and container runtimes report it */
 
@@ -97,7 +98,7 @@ static void init_if_first(void)
 	(void) sigprocmask(SIG_SETMASK, &old, NULL);
 }
 
-/* --- messages ----------------------------------------------------------------------- */
+/* --- messages -------------------------------------------------------------------------------- */
 
 /* Prints exactly one line, whatever a peer or a file put into the text. */
 static void say(const char *fmt, va_list args, const char *tail)
@@ -141,7 +142,7 @@ static int finish(int status)
 	return status != RELMQ__EXIT_OK ? status : RELMQ__EXIT_FAILED;
 }
 
-/* --- command line ------------------------------------------------------------------- */
+/* --- command line ---------------------------------------------------------------------------- */
 
 static bool asks_for_daemon(const call *c)
 {
@@ -181,7 +182,7 @@ static int parse(call *c, int argc, char **argv)
 	return RELMQ__EXIT_OK;
 }
 
-/* --- process ------------------------------------------------------------------------ */
+/* --- process --------------------------------------------------------------------------------- */
 
 /* A socket could get the number of a closed descriptor 0, 1 or 2, and then receive log lines. So /dev/null takes the
  * number, opened in the wrong direction so that using the descriptor still fails. */

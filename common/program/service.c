@@ -1,4 +1,4 @@
-/* program/service.c - judges whether a daemon lives and is ready. Passes that to the probes, and to systemd by the
+/* program/service.c - decides whether a daemon lives and is ready. Passes that to the probes, and to systemd by the
  * protocol of sd_notify(3), without libsystemd: datagrams to NOTIFY_SOCKET. */
 #include "program/service.h"
 
@@ -24,8 +24,8 @@
 enum {
 	TICK_MS = 200,
 	FIRST_CONTACT_MS = 3000, /* so long a missing schema can fail the start, and a silent server delay it */
-	PATIENCE_MIN_MS = 2000,  /* loops do not announce waits of up to a second */
-	PATIENCE_MS = 30000,     /* without a watchdog */
+	GRACE_MIN_MS = 2000,     /* loops do not announce waits of up to a second */
+	GRACE_MS = 30000,        /* without a watchdog */
 	FEEDS = 4,               /* within the watchdog's time */
 	PART_SIZE = RELMQ__STATUS_SIZE / 2 - 2
 };
@@ -168,10 +168,10 @@ static void tell_running(const char *hung, int64_t ran_ms)
 		enter(READY, "READY=1");
 }
 
-static int64_t patience_ms(void)
+static int64_t grace_ms(void)
 {
-	int64_t ms = manager.watchdog_ms > 0 ? manager.watchdog_ms / 2 : RELMQ_FAIL_NUMBER("patience_ms", PATIENCE_MS);
-	return ms > PATIENCE_MIN_MS ? ms : PATIENCE_MIN_MS;
+	int64_t ms = manager.watchdog_ms > 0 ? manager.watchdog_ms / 2 : RELMQ_FAIL_NUMBER("patience_ms", GRACE_MS);
+	return ms > GRACE_MIN_MS ? ms : GRACE_MIN_MS;
 }
 
 static void feed_watchdog(void)
@@ -183,7 +183,7 @@ static void feed_watchdog(void)
 
 /* Answers probes meanwhile. Returns the time that has passed, without any time in which the whole process stood
  * still. */
-static int64_t rest(bool live)
+static int64_t wait_for_work(bool live)
 {
 	int64_t tick_ms = manager.watchdog_ms > 0 ? relmq__earlier(TICK_MS, manager.watchdog_ms / FEEDS + 1) : TICK_MS;
 	int64_t began_ms = relmq__now_ms();
@@ -196,13 +196,13 @@ static int64_t rest(bool live)
 static void *inform(void *arg)
 {
 	const char *was_hung = NULL;
-	int64_t patience = patience_ms();
-	for (int64_t ran_ms = 0, passed_ms = 0; !ending; passed_ms = rest(was_hung == NULL)) {
+	int64_t grace = grace_ms();
+	for (int64_t ran_ms = 0, passed_ms = 0; !ending; passed_ms = wait_for_work(was_hung == NULL)) {
 		relmq__main_loop loop = relmq__loops_main();
 		if (loop == RELMQ__LOOP_NOT_BEGUN)
 			continue;
 		ran_ms += passed_ms;
-		const char *hung = relmq__loops_find_hung(passed_ms, patience);
+		const char *hung = relmq__loops_find_hung(passed_ms, grace);
 		if (hung == NULL)
 			feed_watchdog();
 		if (stopping || loop == RELMQ__LOOP_ENDED) {

@@ -1,7 +1,7 @@
 /* program/service.h - tells the supervisor how a daemon is: systemd by notifications, any other by the probes.
  *
- * One thread reads the vitals (base/loops.h) and sends what has changed, so no loop ever waits for the manager. Without
- * NOTIFY_SOCKET and probes there is no thread, and the calls have no effect. */
+ * One thread reads the step counters (base/loops.h) and sends what has changed, so no loop ever waits for the manager.
+ * Without NOTIFY_SOCKET and probes there is no thread, and the calls have no effect. */
 #ifndef RELMQ_PROGRAM_SERVICE_H
 #define RELMQ_PROGRAM_SERVICE_H
 
@@ -27,7 +27,7 @@ void relmq__service_end(const char *status);
 
 /* Answers /live and /ready over HTTP, with a status and nothing else.
  *
- * It has no thread and judges nothing: service.c lends its thread, and passes the verdicts. */
+ * It has no thread and decides nothing: service.c lends its thread, and passes the verdicts. */
 
 /** Opens the port. Logs a failure, and returns an exit status. */
 int relmq__probes_listen(const relmq__probes_settings *s);

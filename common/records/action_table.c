@@ -14,7 +14,7 @@
 #include "db/purger.h"
 #include "schema/migrate.h"
 
-enum { NAME_BYTES = 255, TEXT_BYTES = 1023, LIST_BYTES = 256 << 10, TEND_MS = 1000 };
+enum { NAME_BYTES = 255, TEXT_BYTES = 1023, LIST_BYTES = 256 << 10, TICK_MS = 1000 };
 
 #define US(column) "CAST(UNIX_TIMESTAMP(" column ") * 1000000 AS SIGNED)"
 #define HEADS      " FROM message_action FORCE INDEX (action_id) WHERE action_id IS NULL"
@@ -219,10 +219,10 @@ bool relmq__record_write(relmq__record *r)
 }
 
 /* The progress goes on after a failure, as long as the session does: the action must not look cut short. */
-void relmq__record_tend(relmq__record *r)
+void relmq__record_tick(relmq__record *r)
 {
 	relmq_error err;
-	if (r->id == 0 || relmq__now_ms() - r->written_ms < TEND_MS)
+	if (r->id == 0 || relmq__now_ms() - r->written_ms < TICK_MS)
 		return;
 	(void) relmq__record_write(r);
 	r->written_ms = relmq__now_ms();

@@ -78,7 +78,7 @@ bool relmq__record_add(relmq__record *r, const relmq__touched *t);
 /** Commits the list. */
 bool relmq__record_write(relmq__record *r);
 /** Writes the list and the progress once a second. Call it during every wait, or the server ends the session. */
-void relmq__record_tend(relmq__record *r);
+void relmq__record_tick(relmq__record *r);
 /** Writes the outcome, through a new session if need be. The state RUNNING leaves the action as cut short. */
 void relmq__record_end(relmq__record *r, relmq__action_state state, const char *result);
 

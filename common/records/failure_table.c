@@ -40,7 +40,7 @@ relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, s
 	    " ON DUPLICATE KEY UPDATE failures = failures + 1, failed_at = NOW(6), queue = VALUES(queue),"
 	    " business_key = VALUES(business_key), reason = VALUES(reason), attempt = VALUES(attempt),"
 	    " state = VALUES(state), state_at = VALUES(state_at)");
-	relmq_code code = relmq__db_run_impatiently(db, &sql, NULL, err);
+	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
 }
@@ -72,7 +72,7 @@ relmq_code relmq__failure_move(
 	    " ON f.msg_id = UNHEX(j.id) AND f.queue = UNHEX(j.queue)");
 	relmq__buf_addf(&sql, " SET f.state = %d, f.state_at = %s WHERE f.state <> %d AND f.failed_at <= %s", (int) to,
 	    at, RELMQ__FAILURE_DONE, at);
-	relmq_code code = relmq__db_run_impatiently(db, &sql, NULL, err);
+	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
 }

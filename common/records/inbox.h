@@ -9,7 +9,7 @@ typedef enum relmq__inbox_state { /* contract v1; 0: no row */
 	RELMQ__INBOX_NONE = 0,
 	RELMQ__INBOX_DONE = 1,
 	RELMQ__INBOX_PROCESSING = 2,
-	RELMQ__INBOX_EXTERNAL /* never stored: PROCESSING by an external handler, told only for `spares_external` */
+	RELMQ__INBOX_EXTERNAL /* never stored: PROCESSING by an external handler, told only for `skips_external` */
 } relmq__inbox_state;
 
 /* The same numbers in the text of a statement. */

@@ -48,7 +48,7 @@ void relmq__report_copy_text(char *to, size_t size, const char *bytes)
 	size_t n = relmq__utf8_cut(bytes, strlen(bytes), size - 1);
 	memcpy(to, bytes, n);
 	to[n] = '\0';
-	relmq__utf8_mend(to, n);
+	relmq__utf8_sanitize(to, n);
 }
 
 /* --- writing -------------------------------------------------------------------------------- */

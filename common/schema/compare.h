@@ -34,8 +34,8 @@ const relmq__difference *relmq__differences_foreign(const relmq__differences *al
 
 /* --- fit.c ----------------------------------------------------------------------------------- */
 
-/* Whether a column or key that the server shows can serve as the one that a migration defines. The two
- * servers spell one definition in several ways, and a user may widen a column or lengthen an index. */
+/* Whether a column or key that the server shows can serve as the one that a migration defines. The two servers spell
+ * one definition in several ways, and a user may widen a column or lengthen an index. */
 
 /** The column `found` keeps every value of the type of `needed`, unchanged. */
 bool relmq__fit_type(const relmq__ddl_element *needed, const relmq__ddl_element *found);

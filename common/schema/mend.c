@@ -42,7 +42,7 @@ static bool is_alter(const char *statement)
 }
 
 /* With LOCK=NONE the server refuses a change that it cannot make while others write. */
-static relmq_code run_gently(relmq__db *db, const char *table, const char *statement, int len, relmq_error *err)
+static relmq_code run_online(relmq__db *db, const char *table, const char *statement, int len, relmq_error *err)
 {
 	char count[128];
 	int64_t large = 0;
@@ -68,7 +68,7 @@ static relmq_code run_script(
 	for (const char *end; (end = strstr(at, ";\n")) != NULL; at = end + 2) {
 		code = relmq__migrate_lock_renew(lock, &failure);
 		if (code == RELMQ_OK)
-			code = run_gently(lock->db, d->table, at, (int) (end - at), &failure);
+			code = run_online(lock->db, d->table, at, (int) (end - at), &failure);
 		if (code != RELMQ_OK)
 			break;
 	}

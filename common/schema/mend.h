@@ -19,8 +19,8 @@ RELMQ_CHECK relmq_code relmq__mend(const relmq__migrate_lock *lock, const relmq_
 
 /* --- default_id.c ---------------------------------------------------------------------------- */
 
-/* The migration that replaces the default of message_outbox.msg_id. It differs from the others in
- * two ways: a user may have chosen that default, and the application's own transactions wait while it waits. */
+/* The migration that replaces the default of message_outbox.msg_id. It differs from the others in two ways: a user may
+ * have chosen that default, and the application's own transactions wait while it waits. */
 
 /** Is the default still UUID(), or is the table yet to be made? */
 RELMQ_CHECK relmq_code relmq__default_id_is_old(relmq__db *db, bool *is_old, relmq_error *err);

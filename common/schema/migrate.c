@@ -17,8 +17,8 @@ enum {
 
 /* --- the server's features ------------------------------------------------------------------- */
 
-/* Checks that a server has the features that relmq needs. The check tries the features and ignores the
- * version, because a proxy reports a version of its own. */
+/* Checks that a server has the features that relmq needs. The check tries the features and ignores the version, because
+ * a proxy reports a version of its own. */
 
 static relmq_code fail_too_old(relmq__db *db, relmq_error *err)
 {

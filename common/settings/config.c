@@ -387,7 +387,7 @@ relmq_code relmq__config_read(
     const relmq__config_key *table, const char *file, void *out, relmq__config_notes *notes, relmq_error *err)
 {
 	relmq__buf text = { 0 };
-	relmq_code rc = relmq__config_slurp(file, FILE_MAX_BYTES, &text, err);
+	relmq_code rc = relmq__config_file_text(file, FILE_MAX_BYTES, &text, err);
 	reader r = { .file = file, .text = text.data, .len = text.len, .notes = notes, .err = err };
 	if (rc == RELMQ_OK)
 		rc = read_root(&r, table, relmq__config_folder(file), out);

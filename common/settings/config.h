@@ -65,7 +65,7 @@ relmq_code relmq__config_refuse(relmq_error *err, const char *file, const char *
     __attribute__((format(printf, 3, 4)));
 /** Append a whole text file, at most `max` bytes, without its UTF-8 byte order mark. RELMQ_ECONFIG with
  *  "FILE: cannot read: why", or for UTF-16 and UTF-32. */
-RELMQ_CHECK relmq_code relmq__config_slurp(const char *file, size_t max, relmq__buf *out, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out, relmq_error *err);
 /** Replaces *secret by the first line of `file`, or if `file` is "", by the variable `env` (NULL: none), or by "".
  *  RELMQ_ECONFIG begins with `config` and `key`. */
 RELMQ_CHECK relmq_code relmq__config_secret(

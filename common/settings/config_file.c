@@ -40,7 +40,7 @@ static relmq_code accept_text(const char *file, relmq__buf *out, size_t start, r
 	return RELMQ_OK;
 }
 
-relmq_code relmq__config_slurp(const char *file, size_t max, relmq__buf *out, relmq_error *err)
+relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out, relmq_error *err)
 {
 	int fd = open(file, O_RDONLY | O_CLOEXEC | O_NOCTTY);
 	if (fd < 0)

@@ -51,15 +51,16 @@ static void show_list(const relmq__config_key *k, const char *base, unsigned dep
 {
 	const char *items = *(char *const *) (const void *) (base + k->offset);
 	size_t count = *(const size_t *) (const void *) (base + k->count_offset);
-	bool apart = k->sub->type == RELMQ__CONFIG_OBJECT && (k->sub->flags & RELMQ__CONFIG_OR_TEXT) == 0 && count > 0;
+	bool one_per_line =
+	    k->sub->type == RELMQ__CONFIG_OBJECT && (k->sub->flags & RELMQ__CONFIG_OR_TEXT) == 0 && count > 0;
 	relmq__buf_adds(out, "[");
 	for (size_t i = 0; i < count; i++) {
-		relmq__buf_adds(out, i == 0 ? "" : apart ? "," : ", ");
-		if (apart)
+		relmq__buf_adds(out, i == 0 ? "" : one_per_line ? "," : ", ");
+		if (one_per_line)
 			show_line(depth + 1, out);
 		show_value(k->sub, items + i * k->size, depth + 1, out);
 	}
-	if (apart)
+	if (one_per_line)
 		show_line(depth, out);
 	relmq__buf_adds(out, "]");
 }

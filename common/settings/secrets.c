@@ -18,7 +18,7 @@ enum { PASSWORD_FILE_MAX = 4096 };
 
 static relmq_code first_line(const char *path, relmq__buf *line, relmq_error *err)
 {
-	relmq_code rc = relmq__config_slurp(path, PASSWORD_FILE_MAX, line, err);
+	relmq_code rc = relmq__config_file_text(path, PASSWORD_FILE_MAX, line, err);
 	if (rc != RELMQ_OK || line->len == 0)
 		return rc;
 	const char *end = memchr(line->data, '\n', line->len);

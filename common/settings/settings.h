@@ -90,8 +90,7 @@ RELMQ_CHECK relmq_code relmq__settings_server_password(
 
 /* --- secrets.c ------------------------------------------------------------------------------- */
 
-/* Where each secret comes from: the configuration's own key, else the environment, else a
- * credential of systemd. */
+/* Where each secret comes from: the configuration's own key, else the environment, else a credential of systemd. */
 
 /** Fills the passwords and alerts.url. RELMQ_ECONFIG begins with `config`. */
 RELMQ_CHECK relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq_error *err);

@@ -15,7 +15,7 @@ enum { PEM_MAX = 1 << 20 };
 static bool readable(const char *key, const char *path, relmq__buf *text, char *why)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (path == NULL || path[0] == '\0' || relmq__config_slurp(path, PEM_MAX, text, &err) == RELMQ_OK)
+	if (path == NULL || path[0] == '\0' || relmq__config_file_text(path, PEM_MAX, text, &err) == RELMQ_OK)
 		return true;
 	(void) snprintf(why, RELMQ__TLS_TEXT_SIZE, "%s: %s", key, err.text);
 	return false;

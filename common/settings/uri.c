@@ -264,7 +264,7 @@ static char *either(char *given, char *otherwise)
 	return given != NULL ? given : otherwise;
 }
 
-/* Of wishes that contradict each other, the safer one holds. */
+/* Of options that contradict each other, the safer one holds. */
 static relmq_code take_tls(parts *p, relmq__tls_settings *t)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
@@ -273,15 +273,15 @@ static relmq_code take_tls(parts *p, relmq__tls_settings *t)
 		.ca_file = either(p->ca_file, t->ca_file),
 		.cert_file = either(p->cert_file, t->cert_file),
 		.key_file = either(p->key_file, t->key_file) };
-	bool has_no_means = (p->wishes & RELMQ__WISH_ANY_SERVER) != 0 && !t->enabled && would.ca_file[0] == '\0';
+	bool has_no_means = (p->tls_options & RELMQ__URI_ANY_SERVER) != 0 && !t->enabled && would.ca_file[0] == '\0';
 	if (!would.enabled)
 		return RELMQ_OK;
 	if (!relmq__tls_check(&would, why))
 		return relmq__uri_refuse(p, "query", why);
 	t->enabled = true;
 	report(p, "tls.enabled");
-	if ((p->wishes & (RELMQ__WISH_VERIFY | RELMQ__WISH_TRUST)) != 0 || has_no_means) {
-		t->verify = (p->wishes & RELMQ__WISH_VERIFY) != 0;
+	if ((p->tls_options & (RELMQ__URI_VERIFY | RELMQ__URI_NO_VERIFY)) != 0 || has_no_means) {
+		t->verify = (p->tls_options & RELMQ__URI_VERIFY) != 0;
 		report(p, "tls.verify");
 	}
 	take(p, "tls.ca_file", &t->ca_file, &p->ca_file);
@@ -313,13 +313,15 @@ static void take_servers(parts *p, char **host, char ***hosts, size_t *count, in
 static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq__uri_report *to, relmq_error *err)
 {
 	bool tls = strncasecmp(uri, "amqps:", 6) == 0;
-	parts p = { .scheme = tls ? "amqps" : "amqp", .wishes = tls ? RELMQ__WISH_TLS : 0, .report = to, .err = err };
+	parts p = {
+		.scheme = tls ? "amqps" : "amqp", .tls_options = tls ? RELMQ__URI_TLS : 0, .report = to, .err = err
+	};
 	relmq_code rc = parse(&p, uri);
 	if (rc == RELMQ_OK && p.path == NULL && (p.path = strdup("/")) == NULL)
 		rc = relmq__fail_nomem(err);
 	if (rc == RELMQ_OK && !tls && relmq__uri_wants_tls(&p))
 		rc = relmq__uri_refuse(&p, "query", "is about TLS, which is amqps://");
-	if (rc == RELMQ_OK && tls && (p.wishes & RELMQ__WISH_PLAIN) != 0)
+	if (rc == RELMQ_OK && tls && (p.tls_options & RELMQ__URI_PLAIN) != 0)
 		rc = relmq__uri_refuse(&p, "tls", "cannot be off with amqps://");
 	if (rc == RELMQ_OK && p.port == 0 && tls && !s->tls.enabled)
 		p.port = relmq__settings_amqp_port(tls);

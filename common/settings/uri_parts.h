@@ -12,11 +12,11 @@ typedef struct relmq__uri_report { /* the caller zeroes and frees it */
 } relmq__uri_report;
 
 enum { /* what an address says about TLS */
-	RELMQ__WISH_TLS = 1,
-	RELMQ__WISH_PLAIN = 2,
-	RELMQ__WISH_VERIFY = 4,
-	RELMQ__WISH_TRUST = 8,      /* do not check the server's certificate */
-	RELMQ__WISH_ANY_SERVER = 16 /* check it only if the settings have TLS already, or name an authority */
+	RELMQ__URI_TLS = 1,
+	RELMQ__URI_PLAIN = 2,
+	RELMQ__URI_VERIFY = 4,
+	RELMQ__URI_NO_VERIFY = 8,  /* do not check the server's certificate */
+	RELMQ__URI_ANY_SERVER = 16 /* check it only if the settings have TLS already, or name an authority */
 };
 
 typedef struct relmq__uri_parts { /* NULL and 0: not there */
@@ -27,7 +27,7 @@ typedef struct relmq__uri_parts { /* NULL and 0: not there */
 	size_t host_count;
 	int64_t port;
 	char *socket, *ca_file, *cert_file, *key_file; /* of the query */
-	unsigned wishes;
+	unsigned tls_options;
 	bool password_in_query;
 	relmq__uri_report *report; /* NULL: an unknown parameter is refused */
 	relmq_error *err;

@@ -15,18 +15,18 @@ enum { WORD_SIZE = 48 };
 
 static const struct {
 	const char *names, *words;
-	unsigned wishes;
+	unsigned tls_options;
 } meanings[] = {
-	{ MODE, " on true 1 ", RELMQ__WISH_TLS },
-	{ MODE, " off false 0 disabled disable ", RELMQ__WISH_PLAIN },
-	{ MODE, " required require preferred prefer ", RELMQ__WISH_TLS | RELMQ__WISH_ANY_SERVER },
+	{ MODE, " on true 1 ", RELMQ__URI_TLS },
+	{ MODE, " off false 0 disabled disable ", RELMQ__URI_PLAIN },
+	{ MODE, " required require preferred prefer ", RELMQ__URI_TLS | RELMQ__URI_ANY_SERVER },
 	{ MODE, " verifyca verifyidentity verifyfull {\"rejectunauthorized\":true} ",
-	    RELMQ__WISH_TLS | RELMQ__WISH_VERIFY },
-	{ MODE, " skipverify trust {\"rejectunauthorized\":false} ", RELMQ__WISH_TLS | RELMQ__WISH_TRUST },
-	{ VERIFY, " verifypeer true 1 strict ", RELMQ__WISH_VERIFY },
-	{ VERIFY, " verifynone false 0 acceptinvalidcerts ", RELMQ__WISH_TRUST },
-	{ TRUST, " true ", RELMQ__WISH_TRUST },
-	{ TRUST, " false ", RELMQ__WISH_VERIFY },
+	    RELMQ__URI_TLS | RELMQ__URI_VERIFY },
+	{ MODE, " skipverify trust {\"rejectunauthorized\":false} ", RELMQ__URI_TLS | RELMQ__URI_NO_VERIFY },
+	{ VERIFY, " verifypeer true 1 strict ", RELMQ__URI_VERIFY },
+	{ VERIFY, " verifynone false 0 acceptinvalidcerts ", RELMQ__URI_NO_VERIFY },
+	{ TRUST, " true ", RELMQ__URI_NO_VERIFY },
+	{ TRUST, " false ", RELMQ__URI_VERIFY },
 };
 
 /* Writes the word between blanks, as the lists have it. */
@@ -53,8 +53,9 @@ bool relmq__uri_is_about_tls(const char *name)
 /* Drivers write useSSL=false&verifyServerCertificate=false, and useSSL=true&requireSSL=false. */
 bool relmq__uri_wants_tls(const relmq__uri_parts *p)
 {
-	return (p->wishes & RELMQ__WISH_TLS) != 0 || (p->wishes != 0 && (p->wishes & RELMQ__WISH_PLAIN) == 0) ||
-	    p->ca_file != NULL || p->cert_file != NULL || p->key_file != NULL;
+	return (p->tls_options & RELMQ__URI_TLS) != 0 ||
+	    (p->tls_options != 0 && (p->tls_options & RELMQ__URI_PLAIN) == 0) || p->ca_file != NULL ||
+	    p->cert_file != NULL || p->key_file != NULL;
 }
 
 static char **text_part(relmq__uri_parts *p, const char *name)
@@ -76,7 +77,7 @@ static char **text_part(relmq__uri_parts *p, const char *name)
 	return NULL;
 }
 
-static relmq_code parse_wish(relmq__uri_parts *p, const char *name, const char *shown, const char *s, size_t n)
+static relmq_code parse_tls_option(relmq__uri_parts *p, const char *name, const char *shown, const char *s, size_t n)
 {
 	char *value = NULL, word[WORD_SIZE] = "?";
 	relmq_code rc = relmq__uri_decode(p, shown, s, n, true, &value);
@@ -85,7 +86,7 @@ static relmq_code parse_wish(relmq__uri_parts *p, const char *name, const char *
 	free(value);
 	for (size_t i = 0; rc == RELMQ_OK && i < sizeof(meanings) / sizeof(meanings[0]); i++)
 		if (strstr(meanings[i].names, name) != NULL && strstr(meanings[i].words, word) != NULL) {
-			p->wishes |= meanings[i].wishes;
+			p->tls_options |= meanings[i].tls_options;
 			return RELMQ_OK;
 		}
 	return rc != RELMQ_OK ? rc : relmq__uri_refuse(p, shown, "has a value that relmq does not know; try true");
@@ -108,7 +109,7 @@ static relmq_code parse_parameter(relmq__uri_parts *p, const char *s, size_t n)
 	if (part != NULL)
 		return relmq__uri_decode(p, shown, equals + 1, n - len - 1, true, part);
 	if (strstr(MODE VERIFY TRUST, name) != NULL && name[1] != ' ')
-		return parse_wish(p, name, shown, equals + 1, n - len - 1);
+		return parse_tls_option(p, name, shown, equals + 1, n - len - 1);
 	if (relmq__uri_is_about_tls(name))
 		return relmq__uri_refuse(
 		    p, shown, "relmq cannot obey this parameter about TLS; remove it, and use the keys of tls");

@@ -6,7 +6,7 @@
 /** Turns spans on if the OTEL_ variables ask for them. Call it before any handler is opened. */
 void relmq__exporter_start(void);
 /** Sends the last spans, and logs how many were dropped. Blocks at most half a second, and not at all for a collector
- *  that fails, or has owed an answer for that long. */
+ *  that fails, or has not answered for that long. */
 void relmq__exporter_stop(void);
 
 #endif

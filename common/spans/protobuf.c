@@ -71,7 +71,7 @@ void relmq__proto_text(relmq__buf *b, int field, const char *text)
 		all |= (unsigned char) text[len];
 	add_text(b, field, text, len);
 	if (all >= MORE && !b->failed)
-		relmq__utf8_mend(b->data + b->len - len, len);
+		relmq__utf8_sanitize(b->data + b->len - len, len);
 }
 
 void relmq__proto_attribute(relmq__buf *b, int field, const char *key, const char *text, uint64_t number)

@@ -6,10 +6,10 @@
 #include "consumer/queue/work_queue.h"
 #include "db/session.h"
 
-/* --- saga.c ---------------------------------------------------------------------------------- */
+/* --- participant.c --------------------------------------------------------------------------- */
 
-/* Decides whether a command or an undo goes to its handler. A message that does is
- * run like any other, by every kind of handler and in batches. README.md has the rules. Knows no AMQP and no thread. */
+/* Decides whether a command or an undo goes to its handler. A message that does is run like any other, by every kind of
+ * handler and in batches. README.md has the rules. Knows no AMQP and no thread. */
 
 typedef struct relmq__participant {
 	const relmq__consumer_settings *settings;
@@ -30,9 +30,8 @@ RELMQ_CHECK relmq_code relmq__participant_admit(const relmq__participant *p, rel
 
 /* --- repair.c -------------------------------------------------------------------------------- */
 
-/* Decides whether a repair goes to its handler. The claim of the original is
- * committed first, so no kind of handler has to know of a second id. admin/reconcile/repair/README.md has the rules.
- * Knows no thread. */
+/* Decides whether a repair goes to its handler. The claim of the original is committed first, so no kind of handler has
+ * to know of a second id. admin/reconcile/repair/README.md has the rules. Knows no thread. */
 
 /** Is the message a repair that stands in for other messages? */
 bool relmq__repair_is_one(const relmq_delivery *d);

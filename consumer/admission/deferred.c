@@ -23,7 +23,7 @@ enum {
 	PAUSE_MAX_MS = 5000        /* ... and most */
 };
 static const int64_t behind = -1;        /* in place of a delay */
-static const int64_t locked = INT64_MAX; /* in place of not_before_ms, until step_aside() sets a time */
+static const int64_t locked = INT64_MAX; /* in place of not_before_ms, until back_off() sets a time */
 
 void relmq__deferred_free(relmq__deferred *t)
 {
@@ -41,7 +41,7 @@ static void add_where(relmq__buf *sql, const relmq_delivery *d)
 	relmq__buf_adds(sql, " AND business_key = ");
 }
 
-/* --- writing ------------------------------------------------------------------------------- */
+/* --- writing --------------------------------------------------------------------------------- */
 
 static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_ms)
 {
@@ -114,7 +114,7 @@ static relmq_code insert(relmq__deferred *t, relmq_delivery *const *ds, size_t n
 			add_row(t, ds[i], delay_ms);
 		}
 		relmq__buf_adds(&t->sql, " ON DUPLICATE KEY UPDATE copies = copies + 1");
-		code = relmq__db_run_impatiently(t->db, &t->sql, &affected, err);
+		code = relmq__db_run_short_wait(t->db, &t->sql, &affected, err);
 		if (code == RELMQ_OK && affected > i - from && t->db->has_payload_hash)
 			code = read_hashes(t, ds + from, i - from, err);
 	}
@@ -149,7 +149,7 @@ static relmq_code prepare(relmq__deferred *t, relmq_delivery *d, relmq_error *er
 	return RELMQ_OK;
 }
 
-/* --- scanning ----------------------------------------------------------------------------- */
+/* --- scanning -------------------------------------------------------------------------------- */
 
 /* A delivery that comes from a list is never appended to one. */
 static bool may_follow(const relmq_delivery *d)
@@ -209,7 +209,7 @@ static relmq_code find_held(
 	return code;
 }
 
-/* --- appending ---------------------------------------------------------------------------- */
+/* --- appending ------------------------------------------------------------------------------- */
 
 static int by_key(const void *a, const void *b)
 {
@@ -375,7 +375,7 @@ static relmq_code follow(relmq__deferred *t, relmq_delivery **ds, size_t n, relm
 
 /* Delays the deliveries that met a locked list or a conflict. The pause starts now, and is as long as all such tries
  * have cost since other deliveries last ran. Otherwise one of them would always be due. */
-static void step_aside(relmq__deferred *t, relmq_delivery **ds, size_t n, bool conflict)
+static void back_off(relmq__deferred *t, relmq_delivery **ds, size_t n, bool conflict)
 {
 	int64_t pause_ms = t->cost_ms + PAUSE_MS;
 	if (pause_ms > PAUSE_MAX_MS)
@@ -401,7 +401,7 @@ relmq_code relmq__deferred_follow(
 		*settled = to_front(ds, n, is_settled);
 	*unheld = code == RELMQ_OK ? to_front(ds + *settled, n - *settled, may_run) : 0;
 	t->cost_ms = relmq__now_ms() - began_ms + t->cost_ms / (*settled + *unheld > 0 ? 2 : 1);
-	step_aside(t, ds, n, conflict);
+	back_off(t, ds, n, conflict);
 	for (size_t i = 0; i < n && code != RELMQ_OK; i++)
 		if (ds[i]->state == RELMQ__DELIVERY_JOINING || ds[i]->state == RELMQ__DELIVERY_REJECT)
 			relmq__delivery_move(ds[i], RELMQ__DELIVERY_OPEN);

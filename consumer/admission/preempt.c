@@ -105,7 +105,7 @@ static size_t build_update(relmq__buf *sql, relmq__preemption *const *ps, size_t
 static relmq_code change(relmq__db *db, const relmq__buf *sql, size_t rows, relmq_error *err)
 {
 	uint64_t changed = 0;
-	relmq_code code = rows > 0 ? relmq__db_run_impatiently(db, sql, &changed, err) : RELMQ_OK;
+	relmq_code code = rows > 0 ? relmq__db_run_short_wait(db, sql, &changed, err) : RELMQ_OK;
 	if (code == RELMQ_OK ? changed == rows : code != RELMQ_EDB || err->native != ER_DUP_ENTRY)
 		return code;
 	db->class = RELMQ__DB_RETRY_TX;
@@ -131,7 +131,7 @@ static relmq_code insert_or_lock(relmq__db *db, relmq__buf *sql, relmq__inbox_ke
 	relmq__sql_bytes(sql, key.id.bytes, key.id.len);
 	relmq__buf_addf(
 	    sql, ",%d,NOW(6),'%s') ON DUPLICATE KEY UPDATE state = state", RELMQ__INBOX_DONE, RELMQ__INBOX_REPLACED);
-	return relmq__db_run_impatiently(db, sql, NULL, err);
+	return relmq__db_run_short_wait(db, sql, NULL, err);
 }
 
 #define IS_REPLACED "lease_owner LIKE '" RELMQ__INBOX_REPLACED "%'"

@@ -11,11 +11,11 @@
 #include "spans/context.h"
 
 /* The messages that would double the repair's effect. */
-typedef struct rivals {
+typedef struct replaced_ids {
 	amqp_bytes_t ids[1 + RELMQ__REPAIR_EARLIER_MAX];
 	size_t count;
 	int64_t settled_us;
-} rivals;
+} replaced_ids;
 
 static bool is_own_id(const relmq_delivery *d, amqp_bytes_t id)
 {
@@ -29,7 +29,7 @@ bool relmq__repair_is_one(const relmq_delivery *d)
 	    is_own_id(d, relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_ID));
 }
 
-static bool read_rivals(const relmq_delivery *d, rivals *r)
+static bool read_replaced_ids(const relmq_delivery *d, replaced_ids *r)
 {
 	amqp_bytes_t earlier = relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_EARLIER);
 	size_t count = (earlier.len + 1) / RELMQ__UUID_SIZE;
@@ -46,9 +46,9 @@ static bool read_rivals(const relmq_delivery *d, rivals *r)
 	return r->settled_us > 0;
 }
 
-/* Claims all rivals, or none. */
+/* Claims all those ids, or none. */
 static relmq_code claim(
-    relmq__db *db, relmq__buf *sql, const relmq_delivery *d, const rivals *r, bool *claimed, relmq_error *err)
+    relmq__db *db, relmq__buf *sql, const relmq_delivery *d, const replaced_ids *r, bool *claimed, relmq_error *err)
 {
 	relmq_code code = relmq__db_begin(db, err);
 	*claimed = true;
@@ -67,10 +67,10 @@ static relmq_code claim(
 
 relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err)
 {
-	rivals r = { 0 };
+	replaced_ids r = { 0 };
 	bool claimed = false;
 	relmq__inbox_state own = RELMQ__INBOX_NONE;
-	if (!read_rivals(d, &r)) {
+	if (!read_replaced_ids(d, &r)) {
 		relmq_delivery_reason(d, "the repair's headers are damaged: drop it, and run relmq reconcile again");
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 		return RELMQ_OK;

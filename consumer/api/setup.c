@@ -35,7 +35,7 @@ static relmq_code migrate(const relmq__settings *s, const relmq_setup_opts *o, r
 	relmq__sigpipe sigpipe;
 	relmq__migrated done;
 	relmq__index_plan plan[RELMQ__INDEXES];
-	relmq__mysql_settings patient = s->mysql;
+	relmq__mysql_settings long_timeouts = s->mysql;
 	int64_t target = o->schema_version != 0 ? o->schema_version : RELMQ__SCHEMA_BASE;
 	if (target < RELMQ__SCHEMA_BASE || target > relmq__schema_newest())
 		return relmq__fail(err, RELMQ_EINVAL, 0, "opts: schema_version must be %d to %d, is %lld",
@@ -43,7 +43,7 @@ static relmq_code migrate(const relmq__settings *s, const relmq_setup_opts *o, r
 	if (o->indexes != NULL && strcmp(o->indexes, "needed") != 0 && strcmp(o->indexes, "all") != 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "opts: indexes must be \"needed\" or \"all\"");
 	relmq__sigpipe_hold(&sigpipe);
-	relmq_code code = relmq__migrate_open(&db, &patient, err);
+	relmq_code code = relmq__migrate_open(&db, &long_timeouts, err);
 	if (code == RELMQ_OK)
 		code = relmq__migrate_to(&db, &relmq__versions, (int) target, log_note, &done, err);
 	if (code == RELMQ_OK && o->indexes != NULL)

@@ -14,10 +14,10 @@
 
 enum { WORTH_IT = 4096 }; /* bytes: smaller bodies do not fill the memory */
 
-void relmq__bodies_init(relmq__bodies *b, int64_t most, const char *directory)
+void relmq__bodies_init(relmq__bodies *b, int64_t max_bytes, const char *directory)
 {
 	memset(b, 0, sizeof(*b));
-	b->most = most;
+	b->max_bytes = max_bytes;
 	b->directory = directory;
 	b->fd = -1;
 	(void) pthread_mutex_init(&b->lock, NULL);
@@ -51,9 +51,9 @@ static bool transfer(int fd, char *bytes, size_t n, int64_t at, bool write)
 }
 
 /* Warns once, until the file works again. */
-static void tell(relmq__bodies *b)
+static void warn_once(relmq__bodies *b)
 {
-	if (!atomic_exchange(&b->told, true))
+	if (!atomic_exchange(&b->logged, true))
 		LOG_WARN("consumer", "large messages that wait stay in memory: no file for them in %s: %s",
 		    b->directory, strerror(errno));
 }
@@ -65,7 +65,7 @@ static int64_t take_room(relmq__bodies *b, int64_t n)
 	if (b->fd < 0)
 		b->fd = relmq__temp_open(b->directory);
 	if (b->fd < 0) {
-		tell(b);
+		warn_once(b);
 	} else {
 		at = b->end;
 		b->end += n;
@@ -97,18 +97,18 @@ void relmq__bodies_store(relmq__bodies *b, relmq_delivery *d)
 	if (d->body.place == RELMQ__BODY_UNCOUNTED)
 		atomic_fetch_add(&b->held, n);
 	d->body.place = RELMQ__BODY_IN_MEMORY;
-	if (atomic_load(&b->held) <= b->most || n < WORTH_IT)
+	if (atomic_load(&b->held) <= b->max_bytes || n < WORTH_IT)
 		return;
 	d->body.file_at = take_room(b, n);
 	if (d->body.file_at < 0)
 		return;
 	if (!transfer(b->fd, d->msg->body.bytes, (size_t) n, d->body.file_at, true)) {
-		tell(b);
+		warn_once(b);
 		give_room(b, d->body.file_at, n);
 		return;
 	}
 	relmq__msg_body_unload(d->msg);
-	atomic_store(&b->told, false);
+	atomic_store(&b->logged, false);
 	d->body.place = RELMQ__BODY_IN_FILE;
 	atomic_fetch_sub(&b->held, n);
 }

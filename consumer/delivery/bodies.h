@@ -14,16 +14,16 @@
 #include "consumer/delivery/delivery.h"
 
 typedef struct relmq__bodies {
-	int64_t most;          /* bytes allowed in memory */
+	int64_t max_bytes;     /* bytes allowed in memory */
 	_Atomic int64_t held;  /* bytes in memory, of all deliveries */
 	const char *directory; /* borrowed */
-	atomic_bool told;      /* a failure to write the file is logged */
+	atomic_bool logged;    /* a failure to write the file is logged */
 	pthread_mutex_t lock;  /* guards the members below */
 	int fd;                /* -1: not needed yet */
 	int64_t end, live;     /* the offset for the next body; bytes in use */
 } relmq__bodies;
 
-void relmq__bodies_init(relmq__bodies *b, int64_t most, const char *directory);
+void relmq__bodies_init(relmq__bodies *b, int64_t max_bytes, const char *directory);
 void relmq__bodies_free(relmq__bodies *b);
 
 /** For a delivery that is going to wait: the body stays in memory if there is room, else it goes into the file. */

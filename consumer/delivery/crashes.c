@@ -2,32 +2,32 @@
 #include "consumer/delivery/crashes.h"
 
 enum {
-	SHARED = 2, /* crashes until a message is isolated */
-	PROOFS = 3,
-	/* Without other traffic there is no proof: so many crashes, over so long a time, stand for it. */
-	UNPROVEN = 20,
-	UNPROVEN_MS = 5 * 60000,
+	ISOLATE_AFTER = 2, /* crashes until a message is isolated */
+	ISOLATED_MAX = 3,
+	/* Without other traffic nothing is confirmed: then it takes so many crashes, over so long a time. */
+	TOTAL_MAX = 20,
+	TOTAL_MS = 5 * 60000,
 	PAUSE_MS = 250, /* more after each crash */
 	PAUSE_MAX_MS = 10000
 };
 
 bool relmq__crashes_isolate(const relmq__crashes *c)
 {
-	return c->count >= SHARED;
+	return c->count >= ISOLATE_AFTER;
 }
 
 bool relmq__crashes_note(relmq__crashes *c, uint64_t confirmed, int64_t now_ms)
 {
 	if (relmq__crashes_isolate(c) && confirmed != c->confirmed)
-		c->proofs++;
+		c->isolated_count++;
 	if (c->count++ == 0)
 		c->first_ms = now_ms;
 	c->confirmed = confirmed;
-	return c->proofs >= PROOFS || (c->count >= UNPROVEN && now_ms - c->first_ms >= UNPROVEN_MS);
+	return c->isolated_count >= ISOLATED_MAX || (c->count >= TOTAL_MAX && now_ms - c->first_ms >= TOTAL_MS);
 }
 
 int64_t relmq__crashes_pause_ms(const relmq__crashes *c)
 {
-	int64_t pause_ms = ((int64_t) c->count - SHARED) * PAUSE_MS;
+	int64_t pause_ms = ((int64_t) c->count - ISOLATE_AFTER) * PAUSE_MS;
 	return pause_ms < 0 ? 0 : pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS;
 }

@@ -7,10 +7,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-typedef struct relmq__crashes { /* of one message; zero at first */
-	unsigned count;         /* with the message in flight */
-	unsigned proofs;        /* crashes while isolated, with other messages confirmed in between */
-	uint64_t confirmed;     /* by its destination, until the last crash */
+typedef struct relmq__crashes {  /* of one message; zero at first */
+	unsigned count;          /* with the message in flight */
+	unsigned isolated_count; /* crashes while isolated, with other messages confirmed in between */
+	uint64_t confirmed;      /* by its destination, until the last crash */
 	int64_t first_ms;
 } relmq__crashes;
 

@@ -99,8 +99,8 @@ struct relmq_delivery {
 		uint64_t tag;
 		bool from_partition; /* else from the work queue itself */
 		unsigned partition;
-		bool worn;        /* see receive/subscriptions.c */
-		bool with_router; /* the receiver has handed it to the router, and not to a worker */
+		bool often_redelivered; /* so its channel is not given up: see receive/subscriptions.c */
+		bool with_router;       /* the receiver has handed it to the router, and not to a worker */
 	} broker;
 
 	/* Owner: partitions/. */
@@ -133,37 +133,37 @@ struct relmq_delivery {
 		uint64_t begun_at;                /* `exec`: after how many bytes of the program's input */
 		int64_t begun_ms;                 /* by the clock of calls.h */
 		int64_t begun_us, took_us;
-		int64_t spared_ms; /* the pause after a failure that cost no attempt; 0: there was none */
-		/* Owner: queue/pace.c. Calls have numbers, from 1. */
+		int64_t backoff_ms; /* the pause after a failure that cost no attempt; 0: there was none */
+		/* Owner: queue/throttle.c. Calls have numbers, from 1. */
 		uint64_t number, first;  /* of its last and its first call */
 		uint64_t denied_at;      /* the newest call when this message was first refused */
 		uint64_t failed_before;  /* calls that had failed when its last one began */
 		relmq__call_counts seen; /* at its first call; `answered` and `failed` at its last failure */
-		unsigned suspicion;
+		unsigned failure_score;
 	} call;
 
 	/* Owner: worker/. After crashes, external/ lowers the batch size. */
 	struct {
-		size_t batch_limit; /* the largest batch that may hold the delivery; 0: any */
-		uint64_t passed;    /* the worker's count of successes at the last setback */
-		bool apart;         /* its batch of calls runs beside no other */
-		unsigned setbacks;  /* runs that the database ended */
-		unsigned conflicts; /* runs that a lock or a deadlock ended */
-		bool told_lock;     /* the wait for a lock is logged */
+		size_t batch_limit;   /* the largest batch that may hold the delivery; 0: any */
+		uint64_t passed;      /* the worker's count of successes at the last database failure */
+		bool in_small_group;  /* its batch of calls runs beside no other */
+		unsigned db_failures; /* runs that the database ended */
+		unsigned conflicts;   /* runs that a lock or a deadlock ended */
+		bool lock_logged;     /* the wait for a lock is logged */
 	} worker;
 
 	/* Owner: admission/. The role is set on arrival, and the reply by the handler. */
 	struct {
 		relmq__saga_role role;
-		bool told_wait; /* the wait for a lease is logged */
-		char *reply;    /* owned: goes with the answer `done`; or NULL */
+		bool wait_logged; /* the wait for a lease is logged */
+		char *reply;      /* owned: goes with the answer `done`; or NULL */
 	} saga;
 
 	/* Owner: failure/. */
 	struct {
 		size_t tier; /* the retry tier that has confirmed the message */
 		relmq__crashes crashes;
-		bool told_unsendable; /* the failure to park the message is logged */
+		bool unsendable_logged; /* the failure to park the message is logged */
 	} failure;
 
 	/* Owner: attempt.c. A handler adds the status or the step. */

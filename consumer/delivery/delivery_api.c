@@ -137,7 +137,7 @@ void relmq_delivery_reason(relmq_delivery *d, const char *fmt, ...)
 	va_end(args);
 	size_t len = relmq__utf8_cut(d->reason, strlen(d->reason), RELMQ__REASON_MAX - 1);
 	d->reason[len] = '\0';
-	relmq__utf8_mend(d->reason, len); /* a handler may quote anything */
+	relmq__utf8_sanitize(d->reason, len); /* a handler may quote anything */
 }
 
 relmq_verdict relmq_delivery_saga_reply(relmq_delivery *d, const char *reply)

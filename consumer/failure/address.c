@@ -40,7 +40,7 @@ static bool readdress(relmq_delivery *d, const relmq__dlx_queue *ladder, const r
 
 /* The message's headers fill a frame, and the added ones do not fit. The reason is cut, if that is enough. Otherwise
  * the message is parked without its longest header, and the reason says so; it could never be sent whole. */
-static bool lighten(relmq_delivery *d, size_t excess)
+static bool shrink_headers(relmq_delivery *d, size_t excess)
 {
 	char was[REASON_LEAST + 1], name[80];
 	size_t len = strlen(d->reason);
@@ -48,7 +48,7 @@ static bool lighten(relmq_delivery *d, size_t excess)
 		d->reason[relmq__utf8_cut(d->reason, len, len - excess)] = '\0';
 		return true;
 	}
-	amqp_bytes_t header = relmq__ladder_lighten(d->msg);
+	amqp_bytes_t header = relmq__ladder_drop_longest_header(d->msg);
 	if (header.bytes == NULL)
 		return false;
 	(void) snprintf(was, sizeof(was), "%.*s", REASON_LEAST, d->reason);
@@ -65,7 +65,7 @@ bool relmq__failed_address(relmq_delivery *d, const relmq__dlx_queue *ladder, co
 	if (d->item.props == NULL && !readdress(d, ladder, sender))
 		return false;
 	for (size_t size; (size = relmq__props_size(&d->msg->props)) > room;)
-		if (!lighten(d, size - room) || !readdress(d, ladder, sender))
+		if (!shrink_headers(d, size - room) || !readdress(d, ladder, sender))
 			break;
 	d->item.body = d->msg->body; /* the body may have been in a file since the last try */
 	return true;

@@ -24,11 +24,11 @@ enum {
 	WINDOW = 100,
 	WINDOW_BYTES = 8 << 20,
 	CONFIRM_TIMEOUT_MS = 30000,
-	UNPROVEN_MS = 2000,    /* the wait for a destination that had a message in flight during a silence */
-	LISTEN_MS = 1000,      /* the wait for a silent destination; doubles each time */
-	LISTEN_MAX_MS = 10000, /* because all other messages wait meanwhile */
-	LISTEN_REST = 4,       /* the pause between such waits, as a multiple of them */
-	CRASH_MS = 5000,       /* a connection that ends later after a publish is no crash */
+	RECHECK_MS = 2000,      /* the wait for a destination that had a message in flight during a silence */
+	PROBE_MS = 1000,        /* the wait for a silent destination; doubles each time */
+	PROBE_MAX_MS = 10000,   /* because all other messages wait meanwhile */
+	PROBE_PAUSE_FACTOR = 4, /* the pause between such waits, as a multiple of them */
+	CRASH_MS = 5000,        /* a connection that ends later after a publish is no crash */
 	IDLE_MS = 200
 };
 
@@ -40,7 +40,7 @@ TAILQ_HEAD(relmq__waiting, relmq_delivery);
 typedef struct destination {
 	relmq__window window; /* paused while the queue is full, missing or silent; narrow while it may be silent */
 	relmq__outage outage; /* logs that */
-	int64_t patience_ms;  /* for the next answer of a silent queue; 0: not silent */
+	int64_t timeout_ms;   /* for the next answer of a silent queue; 0: not silent */
 	uint64_t confirmed;
 } destination;
 
@@ -153,11 +153,11 @@ static void note_crash(const destination *to, relmq_delivery *d)
 static void note_answer(failure_publisher *p, destination *to)
 {
 	to->window.narrow = 0;
-	if (to->patience_ms == 0)
+	if (to->timeout_ms == 0)
 		return;
-	to->patience_ms = 0;
+	to->timeout_ms = 0;
 	for (size_t i = 0; i < p->destination_count; i++)
-		if (p->destinations[i].patience_ms != 0)
+		if (p->destinations[i].timeout_ms != 0)
 			p->destinations[i].window.until_ms = 0;
 }
 
@@ -186,18 +186,18 @@ static void note_refusal(destination *to, const relmq_delivery *d)
 static void note_silence(failure_publisher *p, destination *to, const relmq_delivery *d)
 {
 	const relmq__item *item = &d->item;
-	int64_t longer = to->patience_ms > 0 ? 2 * to->patience_ms : LISTEN_MS;
+	int64_t longer = to->timeout_ms > 0 ? 2 * to->timeout_ms : PROBE_MS;
 	int64_t all_ms = 0;
 	relmq_error err;
-	to->patience_ms = longer < LISTEN_MAX_MS ? longer : LISTEN_MAX_MS;
+	to->timeout_ms = longer < PROBE_MAX_MS ? longer : PROBE_MAX_MS;
 	for (size_t i = 0; i < p->destination_count; i++)
-		all_ms += p->destinations[i].patience_ms;
+		all_ms += p->destinations[i].timeout_ms;
 	(void) relmq__fail_from(&err, RELMQ_ETIMEDOUT, RELMQ_F_RETRY, RELMQ_FROM_AMQP, RELMQ_ETIMEDOUT,
 	    "%.*s gives no answer, message %.64s waits: has it a leader?", (int) item->routing_key.len,
 	    (const char *) item->routing_key.bytes, relmq_delivery_id(d));
 	relmq__outage_failed(&to->outage, &err);
 	(void) relmq__window_refused(&to->window, &pause_rules, true);
-	to->window.until_ms = relmq__now_ms() + LISTEN_REST * all_ms;
+	to->window.until_ms = relmq__now_ms() + PROBE_PAUSE_FACTOR * all_ms;
 }
 
 static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
@@ -279,11 +279,11 @@ static void drop_stale(failure_publisher *p)
 static relmq_code send(failure_publisher *p, relmq_delivery *d, relmq_error *err)
 {
 	destination *to = destination_of(p, d);
-	d->item.patience_ms = to->patience_ms;
-	if (d->item.patience_ms == 0 && relmq__crashes_isolate(&d->failure.crashes))
-		d->item.patience_ms = CONFIRM_TIMEOUT_MS;
-	if (d->item.patience_ms == 0 && to->window.narrow != 0)
-		d->item.patience_ms = UNPROVEN_MS;
+	d->item.timeout_ms = to->timeout_ms;
+	if (d->item.timeout_ms == 0 && relmq__crashes_isolate(&d->failure.crashes))
+		d->item.timeout_ms = CONFIRM_TIMEOUT_MS;
+	if (d->item.timeout_ms == 0 && to->window.narrow != 0)
+		d->item.timeout_ms = RECHECK_MS;
 	p->drains = !relmq__sender_takes(&p->sender, &d->item);
 	if (p->drains) {
 		put_first(p, d);
@@ -348,22 +348,22 @@ static void show_state(const failure_publisher *p)
 	atomic_store(&stats->ladder_refusing, refusing);
 }
 
-/* The time until the first waiting delivery may be sent, at most `most`. */
-static int64_t due_ms(const failure_publisher *p, int64_t most)
+/* The time until the first waiting delivery may be sent, at most `max_ms`. */
+static int64_t due_ms(const failure_publisher *p, int64_t max_ms)
 {
 	const relmq_delivery *d = NULL;
 	TAILQ_FOREACH(d, &p->waiting, link)
 	{
 		int64_t wait = wait_ms(p, d);
 		if (wait > 0 || has_room(p, d)) /* else the probe's outcome wakes the thread */
-			most = wait < most ? wait : most;
-		if (most <= 0)
+			max_ms = wait < max_ms ? wait : max_ms;
+		if (max_ms <= 0)
 			break;
 	}
-	return most;
+	return max_ms;
 }
 
-static void rest(failure_publisher *p)
+static void wait_for_work(failure_publisher *p)
 {
 	struct pollfd fds[2] = {
 		{ .fd = relmq__queue_fd(p->env->mailboxes->to_failure_publisher), .events = POLLIN },
@@ -429,7 +429,7 @@ void *relmq__failure_publisher_main(void *arg)
 		show_state(&p);
 		for (size_t i = 0; i < e->queue_count; i++)
 			relmq__work_queue_tick_logs(&e->queues[i]);
-		rest(&p);
+		wait_for_work(&p);
 	}
 	relmq__loop_end();
 	if (p.sender.window.count == 0)

@@ -17,8 +17,8 @@ bool relmq__failed_address(relmq_delivery *d, const relmq__dlx_queue *ladder, co
 
 /* --- unsendable.c ---------------------------------------------------------------------------- */
 
-/* Parks a failed message that cannot be published: it is larger than a limit that was
- * lowered since it came in, or the broker crashes over it. Runs on the failure publisher's thread.
+/* Parks a failed message that cannot be published: it is larger than a limit that was lowered since it came in, or the
+ * broker crashes over it. Runs on the failure publisher's thread.
  *
  * A work queue that dead-letters to its parking queue parks the message itself. Any other message (of another
  * queue, or of a held key, which was acked long ago) goes into the table message_parked. The INSERT is committed

@@ -137,7 +137,7 @@ static relmq_code choose(taking *t, MYSQL_RES *fronts, relmq_error *err)
 
 /* A row can be due without being the first of its key: an operator changed it, or two consumers began the list at once.
  * Such a row waits for its turn. */
-static void calm_strays(taking *t, MYSQL_RES *due)
+static void clear_misplaced_due_times(taking *t, MYSQL_RES *due)
 {
 	mysql_data_seek(due, 0);
 	for (MYSQL_ROW row; (row = mysql_fetch_row(due)) != NULL;) {
@@ -257,7 +257,7 @@ static relmq_code take_locked(taking *t, struct relmq__series_list *out, relmq_e
 		code = choose(t, fronts, err);
 	if (code != RELMQ_OK)
 		return code;
-	calm_strays(t, due);
+	clear_misplaced_due_times(t, due);
 	code = lock_and_read(t, err);
 	return code == RELMQ_OK ? lease(t, out, err) : code;
 }

@@ -12,7 +12,7 @@ enum {
 	PAGE_LISTS = 1000,
 	LEASE_LEAST_MS = 10000 /* of another consumer, whose own setting is not known */
 };
-enum { AWAKE, STALLED, LEASED_TOO_FAR };
+enum { HEALTHY, STALLED, LEASED_TOO_FAR };
 enum { LIST_POSITION, LIST_KEY, LIST_STATE };
 
 static long long longest_lease_us(const relmq__lists *h)
@@ -33,7 +33,7 @@ static void build_page(relmq__lists *h, const char *consumer)
 	    " WHEN d.starts > 0 AND d.next_attempt_at > NOW(6) + INTERVAL %lld MICROSECOND THEN %d ELSE %d END"
 	    " FROM (SELECT business_key, MIN(position) AS position FROM message_deferred"
 	    " WHERE consumer = ",
-	    STALLED, longest_lease_us(h), LEASED_TOO_FAR, AWAKE);
+	    STALLED, longest_lease_us(h), LEASED_TOO_FAR, HEALTHY);
 	relmq__lists_add_consumer(h, consumer);
 	relmq__buf_adds(&h->sql, " AND business_key > ");
 	relmq__sql_bytes(&h->sql, h->woken.data, h->woken.len);
@@ -43,7 +43,7 @@ static void build_page(relmq__lists *h, const char *consumer)
 	    PAGE_LISTS);
 }
 
-static relmq_code find_sleepers(relmq__lists *h, const char *consumer, bool *more, relmq_error *err)
+static relmq_code find_stalled(relmq__lists *h, const char *consumer, bool *more, relmq_error *err)
 {
 	MYSQL_RES *lists;
 	build_page(h, consumer);
@@ -56,7 +56,7 @@ static relmq_code find_sleepers(relmq__lists *h, const char *consumer, bool *mor
 	relmq__buf_reset(&h->woken);
 	for (MYSQL_ROW row; (row = mysql_fetch_row(lists)) != NULL;) {
 		uint64_t state = strtoull(row[LIST_STATE], NULL, 10);
-		if (state != AWAKE)
+		if (state != HEALTHY)
 			relmq__lists_name(h, strtoull(row[LIST_POSITION], NULL, 10), state);
 		relmq__buf_reset(&h->woken);
 		if (*more)
@@ -68,7 +68,7 @@ static relmq_code find_sleepers(relmq__lists *h, const char *consumer, bool *mor
 
 relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, bool *more, relmq_error *err)
 {
-	relmq_code code = find_sleepers(h, consumer, more, err);
+	relmq_code code = find_stalled(h, consumer, more, err);
 	if (code != RELMQ_OK)
 		return code;
 	char how[320]; /* the rows may have been taken or settled meanwhile */

@@ -18,8 +18,8 @@ enum {
 	WAKE_PAGE_MS = 1000,    /* between the pages of such a scan */
 	LOCKED_MS = 100,        /* between tries at rows that other sessions have locked */
 	SESSION_RETRY_MS = 100, /* between tries at a session, which another thread may have given up */
-	REST_MS = 2000,         /* for all other work, after a wait for a lock */
-	TELL_MS = 60000,        /* between two log lines about locks */
+	LOCK_BACKOFF_MS = 2000, /* for all other work, after a wait for a lock */
+	LOG_MS = 60000,         /* between two log lines about locks */
 	GATHER_MS = 20,         /* between two turns at the table, while workers still have held messages */
 	RENEW_MAX_MS = 3500,    /* a consumer with a shorter lease may cut this one's to 10 s: see lists_wake.c */
 	STEP_US = 1000000,      /* a clock that goes back by more may leave leases that end too late */
@@ -31,14 +31,14 @@ typedef struct scheduler {
 	relmq__db db;
 	relmq__lists lists;
 	relmq__recorder recorder;
-	relmq__outage outage;  /* no session can be opened */
-	relmq__outage trouble; /* a session opens, but fails at work */
+	relmq__outage outage;      /* no session can be opened */
+	relmq__outage work_outage; /* a session opens, but fails at work */
 	relmq__session_slot slot;
 	struct relmq__series_list in_flight, ended;
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
 	int64_t locked_at_ms;   /* when what could not be settled is tried again */
 	int64_t isolated_at_ms; /* the same for series that waited for a lock */
-	int64_t tell_at_ms, work_at_ms;
+	int64_t log_at_ms, work_at_ms;
 	int64_t clock_ahead_us; /* of the database, at the last turn */
 	unsigned wake_queue;    /* the queue whose lists are scanned next */
 	bool waiting;           /* for a session */
@@ -58,7 +58,7 @@ static void recover(scheduler *k, const relmq_error *err)
 		relmq__queue_wait(k->env->mailboxes->to_scheduler, (int) relmq__jitter_ms(5));
 		return;
 	}
-	relmq__outage_failed(&k->trouble, err);
+	relmq__outage_failed(&k->work_outage, err);
 	relmq__db_close(&k->db);
 }
 
@@ -148,8 +148,8 @@ static bool met_lock(scheduler *k, unsigned queue_index, relmq_code code, const 
 {
 	if (code == RELMQ_OK || !relmq__db_met_lock(err))
 		return false;
-	if (relmq__now_ms() >= k->tell_at_ms) {
-		k->tell_at_ms = relmq__now_ms() + TELL_MS;
+	if (relmq__now_ms() >= k->log_at_ms) {
+		k->log_at_ms = relmq__now_ms() + LOG_MS;
 		LOG_WARN("key scheduler",
 		    "queue %s: held keys wait, because another session holds a lock in message_deferred;"
 		    " if that lasts, look for an open transaction",
@@ -162,7 +162,7 @@ static relmq_code pause_if_locked(scheduler *k, unsigned queue_index, relmq_code
 {
 	if (!met_lock(k, queue_index, code, err))
 		return code;
-	k->env->queues[queue_index].locked_until_ms = relmq__now_ms() + REST_MS;
+	k->env->queues[queue_index].locked_until_ms = relmq__now_ms() + LOCK_BACKOFF_MS;
 	return RELMQ_OK;
 }
 
@@ -196,7 +196,7 @@ static relmq_code settle_group(
 		return code;
 	for (s = TAILQ_FIRST(group); s != NULL; s = TAILQ_NEXT(s, link))
 		s->isolated = true;
-	k->isolated_at_ms = relmq__now_ms() + REST_MS;
+	k->isolated_at_ms = relmq__now_ms() + LOCK_BACKOFF_MS;
 	TAILQ_CONCAT(locked, group, link);
 	return RELMQ_OK;
 }
@@ -313,7 +313,7 @@ static bool may_work(scheduler *k)
 	if (!is_needed(k) && (relmq__now_ms() < k->wake_at_ms || !relmq__session_pool_ready(e->sessions)))
 		return false;
 	return relmq__session_pool_open(k->env->sessions, &k->db, &k->slot, &k->outage, &k->waiting) &&
-	    relmq__outage_wait_ms(&k->trouble) == 0;
+	    relmq__outage_wait_ms(&k->work_outage) == 0;
 }
 
 static void follow_clock(scheduler *k)
@@ -346,7 +346,7 @@ static int64_t turn(scheduler *k)
 		recover(k, &err);
 		return 0;
 	}
-	relmq__outage_over(&k->trouble);
+	relmq__outage_over(&k->work_outage);
 	if (!is_needed(k))
 		relmq__db_close(&k->db);
 	int64_t now = relmq__now_ms();
@@ -379,8 +379,8 @@ static void init(scheduler *k, const relmq__scheduler_env *e)
 	k->recorder.db = &k->db;
 	k->lists.lease_ms = e->lease_ms;
 	k->outage = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "the database");
-	k->trouble = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "message_deferred");
-	k->outage.where = k->trouble.where = k->db.hosts.text;
+	k->work_outage = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "message_deferred");
+	k->outage.where = k->work_outage.where = k->db.hosts.text;
 	k->poll_ms = poll_interval(k);
 	for (size_t i = 0; i < e->queue_count; i++)
 		k->holds = k->holds || holds_keys(k, i);

@@ -39,11 +39,11 @@ relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d)
 		&d->inbox.known_hash, false, 0 };
 }
 
-/* "'consumer' JOINT 'msg_id'" */
-static void add_key(relmq__buf *sql, relmq__inbox_key key, const char *joint)
+/* "'consumer' SEPARATOR 'msg_id'" */
+static void add_key(relmq__buf *sql, relmq__inbox_key key, const char *separator)
 {
 	relmq__sql_bytes(sql, key.consumer, strlen(key.consumer));
-	relmq__buf_adds(sql, joint);
+	relmq__buf_adds(sql, separator);
 	relmq__sql_bytes(sql, key.id.bytes, key.id.len);
 }
 
@@ -192,7 +192,7 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	if (row != NULL) {
 		*state = (relmq__inbox_state) strtoul(row[0], NULL, 10);
 		*starts = (unsigned) strtoul(row[1], NULL, 10);
-		if (key.spares_external && *state == RELMQ__INBOX_PROCESSING && row[3][0] == '1')
+		if (key.skips_external && *state == RELMQ__INBOX_PROCESSING && row[3][0] == '1')
 			*state = RELMQ__INBOX_EXTERNAL;
 		if (key.known_hash != NULL)
 			*key.known_hash = relmq__payload_hash_read(row[2]);

@@ -45,7 +45,7 @@ typedef struct relmq__inbox_key {
 	amqp_bytes_t id;
 	uint64_t payload_hash; /* to be stored with DONE */
 	uint64_t *known_hash;  /* gets the hash of a row that is there; may be NULL */
-	bool spares_external;  /* relmq__inbox_claim_one() leaves an external handler's claim as it is */
+	bool skips_external;   /* relmq__inbox_claim_one() leaves an external handler's claim as it is */
 	uint64_t stamp;        /* to be stored with DONE */
 } relmq__inbox_key;
 

@@ -21,7 +21,7 @@ enum {
 static const relmq__pause_rules pause_rules = { .after = 1, .first_ms = 20, .max_ms = 200, .shorter_percent = 50 };
 
 /* The delivery is final, or goes on to a worker. */
-static void let_go(relmq__route *r, relmq_delivery *d)
+static void hand_back(relmq__route *r, relmq_delivery *d)
 {
 	TAILQ_REMOVE(&r->deliveries, d, link);
 	d->route.step = RELMQ__ROUTE_WAITING;
@@ -32,14 +32,14 @@ static void let_go(relmq__route *r, relmq_delivery *d)
 static void drop(relmq__route *r, relmq_delivery *d)
 {
 	relmq__delivery_drop(d);
-	let_go(r, d);
+	hand_back(r, d);
 }
 
 /* A worker records the failure, and the message is parked as any other. */
 static void reject(relmq__route *r, relmq_delivery *d)
 {
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
-	let_go(r, d);
+	hand_back(r, d);
 }
 
 /* --- the broker's answers -------------------------------------------------------------------- */
@@ -50,10 +50,10 @@ static void note_refusal(relmq__route *r, const relmq_delivery *d)
 	bool full = d->item.refusal == RELMQ__REFUSED_NACK;
 	if (!relmq__window_refused(w, &pause_rules, relmq__window_wait_ms(w) == 0))
 		return;
-	(void) relmq__fail(&r->obstacle, RELMQ_EBROKER, RELMQ_F_RETRY, "partition %.200s.p%u takes no messages: %s",
+	(void) relmq__fail(&r->send_error, RELMQ_EBROKER, RELMQ_F_RETRY, "partition %.200s.p%u takes no messages: %s",
 	    r->name, d->route.partition,
 	    full ? "it is full or has no leader; see whether its consumer keeps up" : d->item.reason);
-	relmq__repeats_log(&r->log, "%s; they wait in the work queue", r->obstacle.text);
+	relmq__repeats_log(&r->log, "%s; they wait in the work queue", r->send_error.text);
 }
 
 static void note_nack(relmq__route *r)
@@ -64,8 +64,8 @@ static void note_nack(relmq__route *r)
 	r->nacks_to_ms = now_ms;
 }
 
-/* A channel remembers that a queue is full until the queue tells it otherwise, once. If that word is lost, as when the
- * leader dies, the channel refuses for ever. */
+/* A channel remembers that a queue is full until the queue tells it otherwise, once. If that notice is lost, as when
+ * the leader dies, the channel refuses for ever. */
 static void replace_if_refusing(relmq__route *r)
 {
 	if (r->nacks_to_ms - r->nacks_from_ms < RELMQ_FAIL_NUMBER("router.nacks_ms", NACKS_MS) ||
@@ -117,7 +117,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 
 static void lose(relmq__route *r, const relmq_error *err)
 {
-	r->obstacle = *err;
+	r->send_error = *err;
 	relmq__sender_lost(&r->sender);
 	relmq__outage_failed(&r->broker, err);
 }
@@ -253,7 +253,7 @@ void relmq__forward_pass(relmq__route *r, bool fresh)
 		if (d->state != RELMQ__DELIVERY_ROUTED && relmq__delivery_stale(d, &r->env->control->draining))
 			drop(r, d);
 		else if (d->state == RELMQ__DELIVERY_ROUTED || gives_back)
-			let_go(r, d);
+			hand_back(r, d);
 		else if (relmq__delivery_id_bytes(d).len == 0)
 			reject(r, d); /* identity.c has set the reason */
 	}

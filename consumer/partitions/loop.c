@@ -108,7 +108,7 @@ static relmq_code read_layouts(router *t, relmq_error *err)
 		}
 		(void) relmq__fail(&why, RELMQ_ESCHEMA, 0,
 		    "partitions need the table relmq_layout: run `relmq migrate`, and give the account rights to it");
-		relmq__resize_hindered(r, &why);
+		relmq__resize_blocked(r, &why);
 		if (r->layout.count > 1 || relmq__layout_resizes(&r->layout))
 			code = (*err = why).code;
 	}
@@ -116,20 +116,20 @@ static relmq_code read_layouts(router *t, relmq_error *err)
 }
 
 /* An account that may only read the row still routes by it. */
-static relmq_code steer(router *t, relmq__route *r, bool *changed, relmq_error *err)
+static relmq_code advance_layout(router *t, relmq__route *r, bool *changed, relmq_error *err)
 {
-	relmq_code code = relmq__members_look(r, &t->db, err);
+	relmq_code code = relmq__members_refresh(r, &t->db, err);
 	if (code == RELMQ_OK)
-		code = relmq__resize_steer(r, &t->db, changed, err);
+		code = relmq__resize_advance(r, &t->db, changed, err);
 	if (code != RELMQ_EDB || t->db.class != RELMQ__DB_PERMANENT)
 		return code;
-	relmq__resize_hindered(r, err);
+	relmq__resize_blocked(r, err);
 	r->agreed = 0;
 	return RELMQ_OK;
 }
 
 /* True: each route's layout is fresh. */
-static bool consult(router *t)
+static bool refresh_layouts(router *t)
 {
 	relmq_error err;
 	relmq__route *r;
@@ -145,7 +145,7 @@ static bool consult(router *t)
 	EACH_ROUTE(t, r)
 	{
 		if (code == RELMQ_OK && !t->layouts.unreadable && !atomic_load(&e->control->draining))
-			code = steer(t, r, &changed, &err);
+			code = advance_layout(t, r, &changed, &err);
 	}
 	if (code == RELMQ_OK && changed)
 		code = read_layouts(t, &err);
@@ -163,15 +163,15 @@ static bool consult(router *t)
 static const char *trouble_of(const router *t, const relmq__route *r, bool refused)
 {
 	bool has_work = !TAILQ_EMPTY(&r->deliveries) || relmq__layout_resizes(&r->layout);
-	if (r->hindrance.code != RELMQ_OK)
-		return r->hindrance.text;
+	if (r->resize_error.code != RELMQ_OK)
+		return r->resize_error.text;
 	if (has_work && r->sender.blocked)
 		return "rabbitmq has an alarm and blocks the router: free memory or disk space on the broker";
 	if (has_work && (t->outage.down || t->trouble.down))
 		return "the router cannot read relmq_layout: see the consumer's log";
 	if (r->lost_ms != 0 && relmq__now_ms() - r->lost_ms < LOSS_MS)
 		return r->loss.text;
-	return refused || (has_work && r->broker.down) ? r->obstacle.text : "";
+	return refused || (has_work && r->broker.down) ? r->send_error.text : "";
 }
 
 static void describe(const router *t, relmq__route *r, relmq__report_partitions *out)
@@ -213,9 +213,9 @@ static bool needs_layout(relmq__route *r)
 {
 	bool consumed = atomic_load(&r->queue->partitioning.consumed);
 	if (consumed && !r->was_consumed)
-		r->look_at_ms = 0;
+		r->refresh_at_ms = 0;
 	r->was_consumed = consumed;
-	return !TAILQ_EMPTY(&r->deliveries) || relmq__layout_resizes(&r->layout) || relmq__now_ms() >= r->look_at_ms;
+	return !TAILQ_EMPTY(&r->deliveries) || relmq__layout_resizes(&r->layout) || relmq__now_ms() >= r->refresh_at_ms;
 }
 
 static void turn(router *t)
@@ -233,7 +233,7 @@ static void turn(router *t)
 			relmq__sender_lost(&r->sender);
 		due = needs_layout(r) || due;
 	}
-	bool fresh = due && consult(t);
+	bool fresh = due && refresh_layouts(t);
 	EACH_ROUTE(t, r)
 	{
 		relmq__forward_pass(r, fresh);
@@ -243,7 +243,7 @@ static void turn(router *t)
 	report(t);
 }
 
-static void rest(router *t)
+static void wait_for_work(router *t)
 {
 	relmq__route *r;
 	nfds_t n = 0;
@@ -267,7 +267,7 @@ static void run(router *t)
 	while (!atomic_load(&t->env->control->quit)) {
 		relmq__loop_turn();
 		turn(t);
-		rest(t);
+		wait_for_work(t);
 	}
 	relmq__loop_end();
 	take_new(t);

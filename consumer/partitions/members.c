@@ -13,7 +13,7 @@
 
 enum { ID, REPORT, AGE_MS };
 enum {
-	LOOK_MS = 500,
+	REFRESH_MS = 500,
 	MEMBER_MS = 4000,                       /* four reports; a process that is silent for longer loses its share */
 	MEMBERS_MAX = RELMQ__PARTITIONS_MAX + 1 /* later ones are neither owner nor backup */
 };
@@ -124,29 +124,29 @@ static void agree(relmq__route *r, const members *m)
 		    "process %s has %lld",
 		    r->name, (long long) own, m->wanted_by, (long long) m->other);
 	if (m->other > 0) /* no resize is tried, so none is hindered */
-		r->hindrance.code = RELMQ_OK;
+		r->resize_error.code = RELMQ_OK;
 	uint64_t hash = relmq__hash(line, strlen(line));
-	if (line[0] != '\0' && hash != r->told_about)
+	if (line[0] != '\0' && hash != r->logged_hash)
 		LOG_WARN("router", "%s", line);
-	r->told_about = hash;
+	r->logged_hash = hash;
 }
 
-relmq_code relmq__members_look(relmq__route *r, relmq__db *db, relmq_error *err)
+relmq_code relmq__members_refresh(relmq__route *r, relmq__db *db, relmq_error *err)
 {
 	members m = { .self = SIZE_MAX, .other = -1 };
-	if (relmq__now_ms() < r->look_at_ms)
+	if (relmq__now_ms() < r->refresh_at_ms)
 		return RELMQ_OK;
 	relmq_code code = read_members(&m, r, db, err);
 	const char *remedy = code != RELMQ_OK ? relmq__reports_remedy(err) : NULL;
 	if (code != RELMQ_OK && remedy == NULL)
 		return code;
-	r->look_at_ms = relmq__now_ms() + relmq__earlier(r->env->settings->consumer.report_interval_ms, LOOK_MS);
+	r->refresh_at_ms = relmq__now_ms() + relmq__earlier(r->env->settings->consumer.report_interval_ms, REFRESH_MS);
 	assign(r, &m);
 	agree(r, &m);
 	if (remedy != NULL) {
 		r->agreed = 0;
 		(void) relmq__fail(err, RELMQ_ESCHEMA, 0, "the processes cannot share partitions: %s", remedy);
-		relmq__resize_hindered(r, err);
+		relmq__resize_blocked(r, err);
 	}
 	return RELMQ_OK;
 }

@@ -15,11 +15,11 @@ enum { DECLARE_AGAIN_MS = 2000 };
 
 static const char subject[] = "router";
 
-void relmq__resize_hindered(relmq__route *r, const relmq_error *why)
+void relmq__resize_blocked(relmq__route *r, const relmq_error *why)
 {
-	if (r->hindrance.code == RELMQ_OK || strcmp(r->hindrance.text, why->text) != 0)
+	if (r->resize_error.code == RELMQ_OK || strcmp(r->resize_error.text, why->text) != 0)
 		LOG_WARN(subject, "queue %s: %s", r->name, why->text);
-	r->hindrance = *why;
+	r->resize_error = *why;
 }
 
 void relmq__resize_follow(relmq__route *r, const relmq__layout *now)
@@ -27,7 +27,7 @@ void relmq__resize_follow(relmq__route *r, const relmq__layout *now)
 	const relmq__layout *was = &r->layout;
 	if (now->epoch != was->epoch || now->wanted != was->wanted || now->count != was->count) {
 		r->seen_ms = relmq__now_ms();
-		r->look_at_ms = 0; /* or an old view of the members could undo the change */
+		r->refresh_at_ms = 0; /* or an old view of the members could undo the change */
 		for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
 			r->markers[i].due_ms = 0;
 		if (relmq__layout_resizes(now))
@@ -75,7 +75,7 @@ static bool declare(relmq__route *r, unsigned count)
 	if (code == RELMQ_OK)
 		return true;
 	r->declare_at_ms = relmq__now_ms() + DECLARE_AGAIN_MS;
-	relmq__resize_hindered(r, &err);
+	relmq__resize_blocked(r, &err);
 	return false;
 }
 
@@ -193,7 +193,7 @@ static relmq_code go_on(relmq__route *r, relmq__db *db, bool *changed, relmq_err
 	    r->layout.wanted);
 }
 
-relmq_code relmq__resize_steer(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err)
+relmq_code relmq__resize_advance(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err)
 {
 	const relmq__layout *l = &r->layout;
 	if (r->missing)
@@ -205,6 +205,6 @@ relmq_code relmq__resize_steer(relmq__route *r, relmq__db *db, bool *changed, re
 	}
 	relmq_code code = relmq__layout_resizes(l) ? go_on(r, db, changed, err) : RELMQ_OK;
 	if (code == RELMQ_OK && r->agreed == l->wanted && !r->missing)
-		r->hindrance.code = RELMQ_OK;
+		r->resize_error.code = RELMQ_OK;
 	return code;
 }

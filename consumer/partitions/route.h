@@ -26,21 +26,21 @@ typedef struct relmq__route {
 	relmq__sender sender;
 	relmq__outage broker;
 	relmq__window windows[RELMQ__PARTITIONS_MAX];
-	relmq_error obstacle;               /* the last refusal or outage */
+	relmq_error send_error;             /* the last refusal or outage */
 	int64_t nacks_from_ms, nacks_to_ms; /* the last run of nacks */
 	bool missing;                       /* a message was returned: its partition does not exist */
 	/* members.c */
-	int64_t look_at_ms;
+	int64_t refresh_at_ms;
 	bool was_consumed;
-	unsigned agreed;     /* the number of partitions that all processes want; 0: they differ */
-	uint64_t told_about; /* a hash of the last line about a difference */
+	unsigned agreed;      /* the number of partitions that all processes want; 0: they differ */
+	uint64_t logged_hash; /* a hash of the last line about a difference */
 	/* resize.c */
 	relmq__marker markers[RELMQ__PARTITIONS_MAX];
 	int64_t seen_ms; /* since when this process knows the layout's epoch and `wanted` */
 	int64_t declare_at_ms;
 	relmq_error loss; /* of a partition that was deleted */
 	int64_t lost_ms;
-	relmq_error hindrance; /* why the layout cannot be changed; code 0: nothing */
+	relmq_error resize_error; /* why the layout cannot be changed; code 0: nothing */
 	/* loop.c */
 	int64_t trouble_since_ms;
 } relmq__route;
@@ -62,15 +62,15 @@ relmq__partition_set relmq__forward_refusing(const relmq__route *r);
 /* --- members.c: the processes --- */
 
 /** Reads the reports, if that is due. Sets `agreed`, and this process's share of the partitions. */
-RELMQ_CHECK relmq_code relmq__members_look(relmq__route *r, relmq__db *db, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__members_refresh(relmq__route *r, relmq__db *db, relmq_error *err);
 
 /* --- resize.c: the layout --- */
 
 /** Takes a layout that was just read. */
 void relmq__resize_follow(relmq__route *r, const relmq__layout *now);
 /** Answers markers, and begins, continues or ends a resize. Sets `changed` if it wrote to the row. */
-RELMQ_CHECK relmq_code relmq__resize_steer(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__resize_advance(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err);
 /** Notes why the layout cannot be changed, and logs a new reason. */
-void relmq__resize_hindered(relmq__route *r, const relmq_error *why);
+void relmq__resize_blocked(relmq__route *r, const relmq_error *why);
 
 #endif

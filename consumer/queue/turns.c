@@ -9,11 +9,11 @@
 #include "base/loops.h"
 
 enum {
-	SPAN_LEAST = 4,
-	SPAN_MOST = 256,
-	CALM = 8, /* transactions without turns and without a deadlock, after which the span is halved */
+	SPAN_MIN = 4,
+	SPAN_MAX = 256,
+	HALVE_AFTER = 8, /* transactions without turns and without a deadlock, after which the span is halved */
 	WAIT_MS = 5000,
-	LOOK_MS = 50
+	POLL_MS = 50
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* also for every relmq__turns */
@@ -23,7 +23,7 @@ static int64_t held_until_ms; /* a holder that is later has probably met a lock 
 
 static void wait_a_little(void)
 {
-	int64_t until_ms = relmq__now_ms() + LOOK_MS;
+	int64_t until_ms = relmq__now_ms() + POLL_MS;
 	struct timespec until = { until_ms / 1000, until_ms % 1000 * 1000000 };
 	(void) pthread_cond_clockwait(&given_back, &lock, CLOCK_MONOTONIC, &until);
 }
@@ -34,7 +34,7 @@ uint64_t relmq__turns_take(relmq__turns *t, int64_t hold_ms, const atomic_bool *
 	if (atomic_load(&t->span) == 0)
 		return 0;
 	int64_t end_ms = relmq__now_ms() + WAIT_MS;
-	relmq__loop_wait(WAIT_MS + LOOK_MS);
+	relmq__loop_wait(WAIT_MS + POLL_MS);
 	(void) pthread_mutex_lock(&lock);
 	while (t->count < t->span && relmq__now_ms() < relmq__earlier(held_until_ms, end_ms) && !atomic_load(draining))
 		wait_a_little();
@@ -51,10 +51,10 @@ uint64_t relmq__turns_take(relmq__turns *t, int64_t hold_ms, const atomic_bool *
 static void count_transaction(relmq__turns *t, bool deadlock)
 {
 	if (deadlock && t->count >= t->span) {
-		t->span = t->span == 0 ? SPAN_LEAST : t->span < SPAN_MOST ? 2 * t->span : SPAN_MOST;
+		t->span = t->span == 0 ? SPAN_MIN : t->span < SPAN_MAX ? 2 * t->span : SPAN_MAX;
 		t->count = 0;
-	} else if (!deadlock && ++t->count >= t->span + CALM) {
-		t->span = t->span > SPAN_LEAST ? t->span / 2 : 0;
+	} else if (!deadlock && ++t->count >= t->span + HALVE_AFTER) {
+		t->span = t->span > SPAN_MIN ? t->span / 2 : 0;
 		t->count = t->span;
 	}
 }
@@ -65,8 +65,8 @@ void relmq__turns_give_back(relmq__turns *t, uint64_t turn, bool deadlock, const
 		return;
 	(void) pthread_mutex_lock(&lock);
 	count_transaction(t, deadlock);
-	bool tell = t->span == SPAN_MOST && !t->told;
-	t->told = t->told || tell;
+	bool tell = t->span == SPAN_MAX && !t->logged;
+	t->logged = t->logged || tell;
 	if (turn == newest_turn)
 		held_until_ms = 0;
 	(void) pthread_cond_broadcast(&given_back);

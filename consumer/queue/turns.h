@@ -16,7 +16,7 @@
 typedef struct relmq__turns {  /* of one queue; zero at first */
 	_Atomic unsigned span; /* transactions that take turns after a deadlock; 0: none has happened lately */
 	unsigned count;        /* transactions since that deadlock */
-	bool told;
+	bool logged;
 } relmq__turns;
 
 /** Call before the handlers run. Returns the turn, or 0 if the queue takes none. Waits a few seconds at most, and for

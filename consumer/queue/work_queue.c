@@ -24,7 +24,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 	q->concurrency = relmq__handler_is_external(q->handler) ? (size_t) q->settings->concurrency : 0;
 	q->prefetch = (size_t) relmq__settings_prefetch(s, (int64_t) q->concurrency);
 	atomic_store(&q->partitioning.in_use, q->settings->partitions > 1);
-	relmq__pace_init(&q->pace, q->concurrency, q->settings->handler_timeout_ms);
+	relmq__throttle_init(&q->throttle, q->concurrency, q->settings->handler_timeout_ms);
 	relmq__repeats_init(&q->retry_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->parking_log, RELMQ_LOG_WARN, "failure publisher");
 	relmq__repeats_init(&q->answer_log, RELMQ_LOG_INFO, "worker");
@@ -33,7 +33,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 
 void relmq__work_queue_end(relmq__work_queue *q)
 {
-	relmq__pace_free(&q->pace);
+	relmq__throttle_free(&q->throttle);
 	relmq__repeats_end(&q->retry_log);
 	relmq__repeats_end(&q->parking_log);
 	relmq__repeats_end(&q->answer_log);

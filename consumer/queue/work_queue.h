@@ -6,8 +6,8 @@
 #include "base/repeats.h"
 #include "consumer/delivery/identity.h"
 #include "consumer/queue/handler.h"
-#include "consumer/queue/pace.h"
 #include "consumer/queue/partitioning.h"
+#include "consumer/queue/throttle.h"
 #include "consumer/queue/turns.h"
 
 typedef struct relmq__work_queue {
@@ -33,7 +33,7 @@ typedef struct relmq__work_queue {
 	/* Written by the workers. */
 	_Atomic int64_t paused_until_ms; /* a C handler has asked for a pause; 0: never */
 	relmq__turns turns;              /* after deadlocks */
-	relmq__pace pace;
+	relmq__throttle throttle;
 
 	/* Written by several threads. */
 	relmq__partitioning partitioning;

@@ -57,7 +57,7 @@ static void name_partition(const relmq__channel *c, char name[RELMQ__QUEUE_NAME_
 	relmq__partition_name(name, c->receiver->env->queues[c->queue_index].settings->queue, c->partition);
 }
 
-/* --- opening and closing ---------------------------------------------------------------------- */
+/* --- opening and closing --------------------------------------------------------------------- */
 
 /* The receiver asks for a consumer timeout of 24 days where a timeout of RabbitMQ 4.3 would do harm:
  * - with hold_key or partitions, the broker takes back only the late messages, which then run out of order;
@@ -65,12 +65,12 @@ static void name_partition(const relmq__channel *c, char name[RELMQ__QUEUE_NAME_
  * Brokers before 4.3 ignore the argument. They close the channel, which returns all messages in order. */
 static amqp_table_t consume_arguments(const relmq__work_queue *q, amqp_table_entry_t *timeout)
 {
-	bool patient = q->settings->on_retry == RELMQ__RETRY_HOLD_KEY || q->dlx->retry == RELMQ__RETRY_NATIVE ||
+	bool long_timeout = q->settings->on_retry == RELMQ__RETRY_HOLD_KEY || q->dlx->retry == RELMQ__RETRY_NATIVE ||
 	    atomic_load(&q->partitioning.in_use);
 	timeout->key = amqp_cstring_bytes("x-consumer-timeout");
 	timeout->value.kind = AMQP_FIELD_KIND_I64;
 	timeout->value.value.i64 = INT64_C(24) * 24 * 60 * 60 * 1000;
-	return (amqp_table_t){ patient && !q->refuses_timeout, timeout };
+	return (amqp_table_t){ long_timeout && !q->refuses_timeout, timeout };
 }
 
 /* For the consumers that start afterwards, each by itself. Quorum queues refuse a prefetch for the channel (global). */
@@ -108,7 +108,7 @@ static void note_consumed(relmq__receiver *r, size_t index, bool consumed)
 {
 	const relmq__receiver_env *e = r->env;
 	relmq__partitioning *p = &e->queues[index].partitioning;
-	relmq__reporter_subscribed(e->reporter, index, consumed && !r->inflows[index].awaits_resize);
+	relmq__reporter_subscribed(e->reporter, index, consumed && !r->by_queue[index].awaits_resize);
 	atomic_store(&p->routes, false);
 	if (atomic_exchange(&p->consumed, consumed) != consumed && atomic_load(&p->in_use))
 		relmq__queue_wake(e->mailboxes->to_router);
@@ -120,10 +120,10 @@ static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error 
 {
 	const relmq__work_queue *q = &r->env->queues[index];
 	relmq_code code = relmq__ladder_check(&r->main.conn, q->dlx, err);
-	r->inflows[index].awaits_resize = atomic_load(&q->partitioning.resizes);
-	if (code == RELMQ_OK && !r->inflows[index].awaits_resize)
+	r->by_queue[index].awaits_resize = atomic_load(&q->partitioning.resizes);
+	if (code == RELMQ_OK && !r->by_queue[index].awaits_resize)
 		code = consume(&r->main, index, q->settings->queue, err);
-	r->presence.heard_ms[index] = relmq__now_ms();
+	r->presence.last_delivery_ms[index] = relmq__now_ms();
 	note_consumed(r, index, code == RELMQ_OK);
 	return code;
 }
@@ -181,9 +181,9 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 			LOG_INFO("receiver", "consuming queue %s, too", r->env->queues[index].settings->queue);
 	}
 	for (index = 0; index < r->env->queue_count && code == RELMQ_OK; index++) {
-		if (!r->inflows[index].awaits_resize || r->presence.absent[index])
+		if (!r->by_queue[index].awaits_resize || r->presence.absent[index])
 			continue;
-		r->presence.heard_ms[index] = relmq__now_ms(); /* this silence needs no new connection */
+		r->presence.last_delivery_ms[index] = relmq__now_ms(); /* this silence needs no new connection */
 		if (!atomic_load(&r->env->queues[index].partitioning.resizes))
 			code = consume_queue(r, index, err);
 	}
@@ -191,7 +191,7 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 }
 
 /* The generation ends first, so that no thread still counts on an ack. */
-static void end_generation(relmq__channel *c, bool polite)
+static void end_generation(relmq__channel *c, bool graceful)
 {
 	const relmq__receiver_env *e = c->receiver->env;
 	atomic_store(&c->state->generation, 0);
@@ -203,7 +203,7 @@ static void end_generation(relmq__channel *c, bool polite)
 		atomic_fetch_and(&e->queues[c->queue_index].partitioning.subscribed, ~relmq__only(c->partition));
 		atomic_fetch_and(&e->queues[c->queue_index].partitioning.active, ~relmq__only(c->partition));
 	}
-	relmq__conn_close(&c->conn, polite);
+	relmq__conn_close(&c->conn, graceful);
 	relmq__dispatcher_reset(&c->dispatcher);
 }
 
@@ -265,7 +265,7 @@ void relmq__receiver_open_if_due(relmq__receiver *r)
 	r->main.opened_ms = relmq__now_ms();
 	relmq__contact_made(RELMQ__WITH_BROKER);
 	if (r->outage.down || r->main.renews)
-		return; /* a connection alone does not end an outage: see proven() in loop.c */
+		return; /* a connection alone does not end an outage: see end_outage_if_stable() in loop.c */
 	LOG_INFO("receiver", "consuming %zu queue(s) on rabbitmq %s, prefetch %zu",
 	    r->env->queue_count - r->presence.count, r->main.conn.hosts.text,
 	    (size_t) relmq__settings_prefetch(&r->env->settings->consumer, 0));
@@ -309,7 +309,7 @@ static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
 		return relmq__queue_finish_acks(&c->conn, name, LAST_TAG, err);
 	}
 	for (size_t i = 0; i < r->env->queue_count && code == RELMQ_OK; i++)
-		if (!r->presence.absent[i] && !r->inflows[i].awaits_resize && relmq__now_ms() < end_ms)
+		if (!r->presence.absent[i] && !r->by_queue[i].awaits_resize && relmq__now_ms() < end_ms)
 			code = relmq__queue_finish_acks(&c->conn, r->env->queues[i].settings->queue, LAST_TAG, err);
 	return code;
 }

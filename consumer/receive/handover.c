@@ -6,7 +6,9 @@
 #include "base/failpoint.h"
 #include "consumer/receive/parts.h"
 
-enum { WORN = 10 }; /* deliveries of one message; leaving a channel adds one, and at the limit the broker parks it */
+enum {
+	MANY_REDELIVERIES = 10
+}; /* deliveries of one message; leaving a channel adds one, and at the limit the broker parks it */
 
 /* --- what the broker says ------------------------------------------------------------------ */
 
@@ -75,9 +77,9 @@ static void to_worker(relmq__receiver *r, relmq_delivery *d)
 	relmq__worker_put(w, d);
 }
 
-static void to_its_side(relmq__receiver *r, relmq_delivery *d)
+static void to_router_or_worker(relmq__receiver *r, relmq_delivery *d)
 {
-	relmq__inflow *in = &r->inflows[d->queue_index];
+	relmq__queue_deliveries *in = &r->by_queue[d->queue_index];
 	in->out++;
 	if (!in->to_router) {
 		to_worker(r, d);
@@ -94,7 +96,7 @@ static bool came_before(const relmq_delivery *a, const relmq_delivery *b)
 	                                                    : a->broker.tag < b->broker.tag;
 }
 
-static void keep_recalled(relmq__inflow *in, relmq_delivery *d)
+static void keep_recalled(relmq__queue_deliveries *in, relmq_delivery *d)
 {
 	relmq_delivery *before = TAILQ_LAST(&in->recalled, relmq__recalled);
 	while (before != NULL && came_before(d, before))
@@ -107,7 +109,7 @@ static void keep_recalled(relmq__inflow *in, relmq_delivery *d)
 
 static void change_sides_if_due(relmq__receiver *r, size_t queue_index)
 {
-	relmq__inflow *in = &r->inflows[queue_index];
+	relmq__queue_deliveries *in = &r->by_queue[queue_index];
 	relmq__partitioning *p = &r->env->queues[queue_index].partitioning;
 	if (in->out > 0 || !atomic_load(&p->recalled))
 		return;
@@ -116,7 +118,7 @@ static void change_sides_if_due(relmq__receiver *r, size_t queue_index)
 	atomic_store(&p->routes, in->to_router && atomic_load(&p->consumed));
 	for (relmq_delivery *d; (d = TAILQ_FIRST(&in->recalled)) != NULL;) {
 		TAILQ_REMOVE(&in->recalled, d, link);
-		to_its_side(r, d);
+		to_router_or_worker(r, d);
 	}
 }
 
@@ -132,19 +134,19 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	relmq__bodies_store(&e->mailboxes->bodies, d);
 	r->in_flight++;
 	c->in_flight++;
-	c->worn += d->broker.worn;
+	c->often_redelivered += d->broker.often_redelivered;
 	if (d->broker.from_partition) {
 		to_worker(r, d);
 		return;
 	}
-	relmq__inflow *in = &r->inflows[queue_index];
-	r->presence.heard_ms[queue_index] = relmq__now_ms();
+	relmq__queue_deliveries *in = &r->by_queue[queue_index];
+	r->presence.last_delivery_ms[queue_index] = relmq__now_ms();
 	if (in->to_router)
 		atomic_store(&q->partitioning.routes, true);
 	if (atomic_load(&q->partitioning.recalled))
 		keep_recalled(in, d);
 	else
-		to_its_side(r, d);
+		to_router_or_worker(r, d);
 }
 
 /* Each worker is woken once for all deliveries that arrived together, so batches form by themselves. */
@@ -176,7 +178,8 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	d->broker.generation = c->generation;
 	d->broker.tag = tag;
 	d->may_crash = relmq__redelivered_may_crash(msg, redelivered);
-	d->broker.worn = redelivered && relmq__msg_header_int(msg, "x-delivery-count", 0) >= WORN;
+	d->broker.often_redelivered =
+	    redelivered && relmq__msg_header_int(msg, "x-delivery-count", 0) >= MANY_REDELIVERIES;
 	/* The broker takes the message back when the channel closes. */
 	bool unwanted =
 	    atomic_load(&c->receiver->env->control->draining) || atomic_load(&c->state->leaving) || c->is_broken;
@@ -195,7 +198,7 @@ const relmq__events relmq__receiver_events = {
 /* --- finished deliveries -------------------------------------------------------------------- */
 
 /* The work queue delays the message or parks it. Not basic.reject, which would count towards the delivery-limit. */
-static void give_back(relmq__channel *c, const relmq_delivery *d)
+static void nack(relmq__channel *c, const relmq_delivery *d)
 {
 	if (!relmq__acks_given_back(&c->acks, d->broker.tag, relmq__now_ms()))
 		return;
@@ -215,9 +218,9 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 	bool current = !relmq__delivery_channel_gone(d);
 	c->receiver->in_flight--;
 	c->in_flight--;
-	c->worn -= d->broker.worn;
+	c->often_redelivered -= d->broker.often_redelivered;
 	if (current && (d->state == RELMQ__DELIVERY_REQUEUED || d->state == RELMQ__DELIVERY_DEAD_LETTERED))
-		give_back(c, d);
+		nack(c, d);
 	else if (current && d->state != RELMQ__DELIVERY_DROPPED)
 		relmq__acks_done(&c->acks, d->broker.tag, relmq__now_ms());
 	relmq__mailboxes_free_delivery(e->mailboxes, d);
@@ -225,7 +228,7 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 
 static void take_back(relmq__receiver *r, relmq_delivery *d)
 {
-	relmq__inflow *in = &r->inflows[d->queue_index];
+	relmq__queue_deliveries *in = &r->by_queue[d->queue_index];
 	relmq__key_slot *slot = d->broker.with_router ? NULL : slot_of(r, d);
 	if (slot != NULL)
 		slot->in_flight--;
@@ -238,7 +241,7 @@ static void take_back(relmq__receiver *r, relmq_delivery *d)
 		keep_recalled(in, d);
 	else
 		finish(d->broker.from_partition ? in->partitions[d->broker.partition] : &r->main, d);
-	change_sides_if_due(r, (size_t) (in - r->inflows));
+	change_sides_if_due(r, (size_t) (in - r->by_queue));
 }
 
 void relmq__receiver_collect(relmq__receiver *r)

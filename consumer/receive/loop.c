@@ -11,10 +11,10 @@
 #include "consumer/receive/receiver.h"
 
 enum {
-	BUDGET = 512,  /* frames read before acks get their turn */
-	TICK_MS = 100, /* heartbeats, single acks, stop */
+	FRAMES_PER_TURN = 512, /* frames read before acks get their turn */
+	TICK_MS = 100,         /* heartbeats, single acks, stop */
 	ACK_TICK_MS = 5,
-	PROVEN_MS = 1000, /* a channel that lived so long ends an outage */
+	STABLE_MS = 1000, /* a channel that lived so long ends an outage */
 };
 
 /* Of many partitions most are quiet, and need a read only for their heartbeats. */
@@ -30,7 +30,7 @@ static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq_error *
 	relmq_code code = RELMQ_OK;
 	if (needs_read(c, fd)) {
 		c->read_ms = relmq__now_ms();
-		code = relmq__dispatch(&c->dispatcher, BUDGET, err);
+		code = relmq__dispatch(&c->dispatcher, FRAMES_PER_TURN, err);
 		relmq__receiver_collect(r);
 	}
 	if (atomic_exchange(&c->state->body_lost, false))
@@ -44,7 +44,7 @@ static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq_error *
 	return code == RELMQ_OK && relmq__channel_is_main(c) ? relmq__receiver_consume_found(r, err) : code;
 }
 
-static void rest(relmq__receiver *r, int timeout)
+static void wait_for_work(relmq__receiver *r, int timeout)
 {
 	for (size_t i = 0; i < r->channel_count; i++) {
 		const relmq__channel *c = r->channels[i];
@@ -72,9 +72,9 @@ static void renew_if_silent(relmq__receiver *r)
 }
 
 /* A channel that breaks right after each opening must not be reopened at full speed. */
-static void proven(relmq__receiver *r)
+static void end_outage_if_stable(relmq__receiver *r)
 {
-	if (r->outage.down && relmq__now_ms() - r->main.opened_ms >= PROVEN_MS)
+	if (r->outage.down && relmq__now_ms() - r->main.opened_ms >= STABLE_MS)
 		relmq__outage_over(&r->outage);
 }
 
@@ -88,7 +88,7 @@ static void serve_channels(relmq__receiver *r)
 			relmq__channel_lost(r->channels[i], &err);
 	if (r->main.conn.state == NULL)
 		return;
-	proven(r);
+	end_outage_if_stable(r);
 	renew_if_silent(r);
 }
 
@@ -141,7 +141,7 @@ static relmq_code loop(relmq__receiver *r, relmq_error *err)
 			    all_in_flight(r));
 		serve_channels(r);
 		log_stats(r);
-		rest(r, relmq__subscriptions_tend(r) ? 0 : TICK_MS);
+		wait_for_work(r, relmq__subscriptions_tick(r) ? 0 : TICK_MS);
 	}
 	relmq__reporter_stop(e->reporter); /* the last report is written while the channels close */
 	for (size_t i = 0; i < r->channel_count; i++)
@@ -168,12 +168,12 @@ static bool init(relmq__receiver *r, const relmq__receiver_env *e)
 	r->outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "rabbitmq");
 	r->outage.where = r->main.conn.hosts.text;
 	r->partitions_outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "a partition");
-	r->inflows = calloc(e->queue_count, sizeof(*r->inflows));
-	for (size_t i = 0; r->inflows != NULL && i < e->queue_count; i++) {
-		TAILQ_INIT(&r->inflows[i].recalled);
-		r->inflows[i].to_router = e->queues[i].settings->partitions > 1;
+	r->by_queue = calloc(e->queue_count, sizeof(*r->by_queue));
+	for (size_t i = 0; r->by_queue != NULL && i < e->queue_count; i++) {
+		TAILQ_INIT(&r->by_queue[i].recalled);
+		r->by_queue[i].to_router = e->queues[i].settings->partitions > 1;
 	}
-	return r->inflows != NULL && relmq__presence_init(&r->presence, e->settings, e->queues, e->queue_count) &&
+	return r->by_queue != NULL && relmq__presence_init(&r->presence, e->settings, e->queues, e->queue_count) &&
 	    add_main_channel(r);
 }
 
@@ -186,7 +186,7 @@ static void fini(relmq__receiver *r)
 	}
 	free(r->channels);
 	free(r->fds);
-	free(r->inflows);
+	free(r->by_queue);
 	relmq__presence_free(&r->presence);
 }
 

@@ -12,9 +12,9 @@
 
 /* --- presence.c ------------------------------------------------------------------------------ */
 
-/* Checks that the queues and their ladders exist, with the arguments that a consumer
- * needs. A missing queue does not delay the others. The broker answers "no" by closing the channel, so checks during
- * consumption use a separate connection. */
+/* Checks that the queues and their ladders exist, with the arguments that a consumer needs. A missing queue does not
+ * delay the others. The broker answers "no" by closing the channel, so checks during consumption use a separate
+ * connection. */
 
 typedef struct relmq__presence {
 	const relmq__settings *settings;
@@ -24,8 +24,8 @@ typedef struct relmq__presence {
 	bool *absent; /* by index of the queue */
 	size_t count; /* of absent queues */
 	int64_t check_at_ms;
-	int64_t *heard_ms; /* when the queue last sent something, or was consumed */
-	bool checked;      /* the arguments of the queues were checked */
+	int64_t *last_delivery_ms; /* when the queue last sent something, or was consumed */
+	bool checked;              /* the arguments of the queues were checked */
 } relmq__presence;
 
 bool relmq__presence_init(relmq__presence *p, const relmq__settings *s, relmq__work_queue *queues, size_t count);
@@ -42,8 +42,8 @@ bool relmq__presence_silent(const relmq__presence *p);
 
 /* --- channel.c ------------------------------------------------------------------------------- */
 
-/* The private data of the receiver, and its AMQP channels: opening, consuming, acking,
- * closing. The main channel consumes all work queues. Each partition has a channel, and so a connection, of its own.
+/* The private data of the receiver, and its AMQP channels: opening, consuming, acking, closing. The main channel
+ * consumes all work queues. Each partition has a channel, and so a connection, of its own.
  *
  * To stop, pause or yield, the receiver closes the channel. It never cancels its consumer, because after a cancel the
  * next consumer gets later messages first. */
@@ -63,10 +63,10 @@ typedef struct relmq__channel {
 	relmq__conn conn;
 	relmq__dispatcher dispatcher;
 	relmq__acks acks;
-	size_t prefetch;     /* of all its consumers together */
-	size_t in_flight;    /* with other threads, of any generation */
-	size_t worn;         /* those that have been delivered many times, so that the channel is not left */
-	uint64_t generation; /* counts openings; the copy in `state` is 0 between them */
+	size_t prefetch;          /* of all its consumers together */
+	size_t in_flight;         /* with other threads, of any generation */
+	size_t often_redelivered; /* those that have been delivered many times, so that the channel is not left */
+	uint64_t generation;      /* counts openings; the copy in `state` is 0 between them */
 	int64_t opened_ms;
 	int64_t read_ms;    /* when its frames were last read */
 	relmq_error broken; /* why the channel cannot be used any more */
@@ -74,20 +74,20 @@ typedef struct relmq__channel {
 	bool renews; /* the receiver closed the connection itself: reopening is not logged */
 	/* The rest is for a partition's channel: see subscriptions.c. */
 	unsigned queue_index, partition;
-	int64_t first_ms, heard_ms; /* of the first delivery, or 0; of the last, or of the opening */
+	int64_t first_ms, last_delivery_ms; /* of the first delivery, or 0; of the last, or of the opening */
 	int64_t open_at_ms, leave_by_ms;
 	int64_t gone_until_ms; /* a deleted partition is not looked for until then, unless it comes into use */
 	uint64_t marker_tag;   /* of a marker that waits for the deliveries before it; 0: none */
 	int64_t marker_epoch;
 } relmq__channel;
 
-typedef struct relmq__inflow {                                /* of one work queue */
+typedef struct relmq__queue_deliveries {                      /* of one work queue */
 	bool to_router;                                       /* where its own deliveries go: see handover.c */
 	size_t out;                                           /* those that are there */
 	bool awaits_resize;                                   /* it is subscribed when the resize has ended */
 	TAILQ_HEAD(relmq__recalled, relmq_delivery) recalled; /* those that wait to change sides, in order */
 	relmq__channel *partitions[RELMQ__PARTITIONS_MAX];    /* NULL: never subscribed */
-} relmq__inflow;
+} relmq__queue_deliveries;
 
 struct relmq__receiver {
 	const relmq__receiver_env *env;
@@ -96,7 +96,7 @@ struct relmq__receiver {
 	relmq__channel **channels; /* the main one first */
 	struct pollfd *fds;        /* of the channels, and then of the receiver's mailbox */
 	size_t channel_count;
-	relmq__inflow *inflows; /* by index of the queue */
+	relmq__queue_deliveries *by_queue; /* by index of the queue */
 	relmq__outage outage, partitions_outage;
 	int64_t partitions_failed_ms;
 	int64_t had_session_ms; /* when a worker last had a database session */
@@ -118,10 +118,10 @@ static inline bool relmq__channel_is_main(const relmq__channel *c)
  *  False: out of memory. */
 bool relmq__channel_add(
     relmq__receiver *r, relmq__channel *c, relmq__channel_state *state, size_t prefetch, size_t least);
-/** Closes the connection without a word. */
+/** Closes the connection without AMQP's closing handshake. */
 void relmq__channel_free(relmq__channel *c);
 
-/** False while the database is away, or too many deliveries of the channel's earlier generations are in flight. */
+/** False while the database is down, or too many deliveries of the channel's earlier generations are in flight. */
 bool relmq__channel_may_open(const relmq__channel *c);
 /** Opens the main channel and consumes, unless the receiver has to wait. */
 void relmq__receiver_open_if_due(relmq__receiver *r);
@@ -140,11 +140,11 @@ void relmq__channel_close(relmq__channel *c);
 
 /* --- subscriptions.c ------------------------------------------------------------------------- */
 
-/* The receiver's subscriptions to partitions: it subscribes to those that the router
- * has assigned to this process, yields the others, and tells the router of markers. */
+/* The receiver's subscriptions to partitions: it subscribes to those that the router has assigned to this process,
+ * yields the others, and tells the router of markers. */
 
 /** Call in each turn. Opens at most one channel, because that blocks; true if it did. */
-bool relmq__subscriptions_tend(relmq__receiver *r);
+bool relmq__subscriptions_tick(relmq__receiver *r);
 /** Notes a delivery from a partition. True: it is a marker, which the caller only frees. */
 bool relmq__subscription_delivered(relmq__channel *c, relmq_delivery *d);
 

@@ -15,17 +15,17 @@ bool relmq__presence_init(relmq__presence *p, const relmq__settings *s, relmq__w
 {
 	*p = (relmq__presence){ .settings = s, .queues = queues, .queue_count = count };
 	p->absent = calloc(p->queue_count, sizeof(*p->absent));
-	p->heard_ms = calloc(p->queue_count, sizeof(*p->heard_ms));
-	return p->absent != NULL && p->heard_ms != NULL;
+	p->last_delivery_ms = calloc(p->queue_count, sizeof(*p->last_delivery_ms));
+	return p->absent != NULL && p->last_delivery_ms != NULL;
 }
 
 void relmq__presence_free(relmq__presence *p)
 {
 	free(p->absent);
-	free(p->heard_ms);
+	free(p->last_delivery_ms);
 }
 
-/* --- arguments ---------------------------------------------------------------------------- */
+/* --- arguments ------------------------------------------------------------------------------- */
 
 static bool differs(relmq_code code, const relmq_error *err)
 {
@@ -127,7 +127,7 @@ bool relmq__presence_silent(const relmq__presence *p)
 {
 	int64_t renew_after = p->settings->consumer.renew_after_ms;
 	for (size_t i = 0; i < p->queue_count && renew_after > 0; i++)
-		if (!p->absent[i] && relmq__now_ms() - p->heard_ms[i] >= renew_after)
+		if (!p->absent[i] && relmq__now_ms() - p->last_delivery_ms[i] >= renew_after)
 			return true;
 	return false;
 }

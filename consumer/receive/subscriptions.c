@@ -8,7 +8,7 @@
 
 enum {
 	LEAVE_MS = 5000, /* without a database */
-	PROVEN_MS = 3000 /* without a failure, which ends an outage */
+	STABLE_MS = 3000 /* without a failure, which ends an outage */
 };
 
 static relmq__work_queue *queue_of(const relmq__channel *c)
@@ -46,9 +46,9 @@ static void pass_marker(relmq__channel *c)
 bool relmq__subscription_delivered(relmq__channel *c, relmq_delivery *d)
 {
 	int64_t epoch = relmq__msg_header_int(d->msg, RELMQ__H_MARKER, -1);
-	c->heard_ms = relmq__now_ms();
+	c->last_delivery_ms = relmq__now_ms();
 	if (c->first_ms == 0) {
-		c->first_ms = c->heard_ms;
+		c->first_ms = c->last_delivery_ms;
 		atomic_fetch_or(&queue_of(c)->partitioning.active, relmq__only(c->partition));
 	}
 	if (epoch >= 0 && epoch < INT64_MAX) {
@@ -93,7 +93,7 @@ static bool open_if_due(relmq__channel *c)
 	c->marker_tag = 0;
 	if (relmq__channel_open_partition(c, &err) != RELMQ_OK)
 		relmq__channel_lost(c, &err);
-	c->heard_ms = c->opened_ms;
+	c->last_delivery_ms = c->opened_ms;
 	c->renews = false;
 	return true;
 }
@@ -107,7 +107,7 @@ static bool should_yield(const relmq__channel *c)
 	if ((atomic_load(&p->owned) & it) != 0 || (c->first_ms == 0 && (atomic_load(&p->backed) & it) != 0))
 		return false;
 	int64_t since_ms = c->first_ms != 0 ? c->first_ms : c->opened_ms;
-	return c->worn == 0 && atomic_load(&p->all[c->partition].owner_seen_ms) > since_ms;
+	return c->often_redelivered == 0 && atomic_load(&p->all[c->partition].owner_seen_ms) > since_ms;
 }
 
 static void begin_to_leave(relmq__channel *c)
@@ -123,7 +123,7 @@ static void begin_to_leave(relmq__channel *c)
 }
 
 /* A handler that outlasts the yield goes on as after a lost connection: the inbox makes the next consumer wait. */
-static void tend_open(relmq__channel *c)
+static void tick_open(relmq__channel *c)
 {
 	int64_t renew_after_ms = c->receiver->env->settings->consumer.renew_after_ms;
 	pass_marker(c);
@@ -132,7 +132,7 @@ static void tend_open(relmq__channel *c)
 	if (atomic_load(&c->state->leaving)) {
 		if (c->in_flight == 0 || relmq__now_ms() >= c->leave_by_ms)
 			relmq__channel_close(c);
-	} else if (c->in_flight == 0 && renew_after_ms > 0 && relmq__now_ms() - c->heard_ms >= renew_after_ms) {
+	} else if (c->in_flight == 0 && renew_after_ms > 0 && relmq__now_ms() - c->last_delivery_ms >= renew_after_ms) {
 		relmq__channel_close(c); /* see relmq__presence_silent() */
 		relmq__hosts_leave(&c->conn.hosts);
 		c->renews = true;
@@ -141,7 +141,7 @@ static void tend_open(relmq__channel *c)
 
 static bool open_one(relmq__receiver *r, unsigned queue_index, relmq__partition_set wanted)
 {
-	relmq__channel **channels = r->inflows[queue_index].partitions;
+	relmq__channel **channels = r->by_queue[queue_index].partitions;
 	for (unsigned i = 0; i < RELMQ__PARTITIONS_MAX && wanted >> i != 0; i++) {
 		if ((wanted & relmq__only(i)) == 0)
 			continue;
@@ -173,7 +173,7 @@ static void leave_if_cut_off(relmq__receiver *r)
 	int64_t leave_ms = RELMQ_FAIL_NUMBER("receiver.leave_ms", LEAVE_MS);
 	for (size_t i = 0; i < r->channel_count && has_partitions(r->env); i++) {
 		relmq__channel *c = r->channels[i];
-		if (c->conn.state == NULL || c->worn > 0 ||
+		if (c->conn.state == NULL || c->often_redelivered > 0 ||
 		    now_ms - r->had_session_ms < (c->in_flight > 0 ? 2 : 1) * leave_ms)
 			continue;
 		if (relmq__channel_is_main(c))
@@ -183,12 +183,12 @@ static void leave_if_cut_off(relmq__receiver *r)
 	}
 }
 
-bool relmq__subscriptions_tend(relmq__receiver *r)
+bool relmq__subscriptions_tick(relmq__receiver *r)
 {
 	leave_if_cut_off(r);
 	for (size_t i = 1; i < r->channel_count; i++)
 		if (r->channels[i]->conn.state != NULL)
-			tend_open(r->channels[i]);
+			tick_open(r->channels[i]);
 	for (unsigned i = 0; i < r->env->queue_count; i++) {
 		const relmq__partitioning *p = &r->env->queues[i].partitioning;
 		relmq__partition_set closed = ~atomic_load(&p->subscribed);
@@ -196,7 +196,7 @@ bool relmq__subscriptions_tend(relmq__receiver *r)
 			return true;
 	}
 	if (r->partitions_outage.down && r->main.conn.state != NULL &&
-	    relmq__now_ms() - r->partitions_failed_ms >= PROVEN_MS && relmq__now_ms() - r->main.opened_ms >= PROVEN_MS)
+	    relmq__now_ms() - r->partitions_failed_ms >= STABLE_MS && relmq__now_ms() - r->main.opened_ms >= STABLE_MS)
 		relmq__outage_over(&r->partitions_outage);
 	return false;
 }

@@ -57,7 +57,7 @@ struct relmq__reporter {
 	relmq__conn conn;
 	int64_t step;        /* of the newest mark */
 	int64_t ready_at_ms; /* of the next count */
-	bool told, has_rows;
+	bool logged, has_rows;
 	size_t queue_count;
 	reported_queue queues[];
 };
@@ -174,15 +174,15 @@ static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime
 	return code;
 }
 
-static void tell_once(relmq__reporter *r, const relmq_error *err)
+static void log_once(relmq__reporter *r, const relmq_error *err)
 {
 	const char *remedy = relmq__reports_remedy(err);
 	(void) pthread_mutex_lock(&r->log_lock);
-	if (!r->told && !r->abandoned)
+	if (!r->logged && !r->abandoned)
 		LOG_INFO("reporter", "the consumer works, but cannot keep its reports for `relmq status`: %s",
 		    remedy != NULL ? remedy : err->text);
 	(void) pthread_mutex_unlock(&r->log_lock);
-	r->told = true;
+	r->logged = true;
 }
 
 static int64_t lifetime_of(const relmq__reporter *r)
@@ -209,14 +209,14 @@ static int64_t write_report(relmq__reporter *r)
 	if (code == RELMQ_OK)
 		code = relmq__report_purge(&r->db, &err);
 	if (code == RELMQ_OK) {
-		r->told = false;
+		r->logged = false;
 		return r->interval_ms;
 	}
 	relmq__db_close(&r->db);
 	if (r->db.class == RELMQ__DB_RECONNECT || r->db.class == RELMQ__DB_FAIL_OVER)
 		return soon_ms; /* the workers log an outage */
 	if (!atomic_load(&r->wants_session))
-		tell_once(r, &err);
+		log_once(r, &err);
 	return r->interval_ms;
 }
 
@@ -243,7 +243,7 @@ static void write_last_report(relmq__reporter *r)
 		const relmq__report_counts *c = &r->queues[i].report.total;
 		has_counts = has_counts || c->done + c->retried + c->parked + c->duplicates > 0;
 	}
-	if (!r->has_rows && (!has_counts || r->told))
+	if (!r->has_rows && (!has_counts || r->logged))
 		return;
 	if (open_last_session(r) && relmq__db_begin(&r->db, &ignored) == RELMQ_OK &&
 	    relmq__db_finish(&r->db, write_rows(r, &r->db, 0, &ignored), &ignored) == RELMQ_OK)
@@ -373,7 +373,7 @@ void relmq__reporter_lend(relmq__reporter *r, relmq__db *db)
 		return;
 	if (atomic_exchange(&r->wants_session, false) && write_rows(r, db, lifetime_of(r), &err) != RELMQ_OK &&
 	    db->class == RELMQ__DB_PERMANENT)
-		tell_once(r, &err);
+		log_once(r, &err);
 	(void) pthread_mutex_unlock(&r->turn);
 }
 

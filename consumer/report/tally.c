@@ -252,7 +252,7 @@ bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed)
 	return atomic_exchange(&t->queues[queue].subscribed, subscribed) != subscribed;
 }
 
-/* --- reading -------------------------------------------------------------------------------- */
+/* --- reading --------------------------------------------------------------------------------- */
 
 /* A busy key keeps only one worker behind, and more workers would not help it. So most workers must be behind. */
 static void read_workers(relmq__tally *t, size_t queue, relmq__report *out)

@@ -48,15 +48,15 @@ static relmq_code check(const step *s, relmq_error *err)
 
 /* --- the mark ------------------------------------------------------------------------------ */
 
-static void add_key(relmq__buf *sql, const step *s, const char *const joints[4])
+static void add_key(relmq__buf *sql, const step *s, const char *const separators[4])
 {
-	relmq__buf_adds(sql, joints[0]);
+	relmq__buf_adds(sql, separators[0]);
 	relmq__sql_bytes(sql, s->consumer, strlen(s->consumer));
-	relmq__buf_adds(sql, joints[1]);
+	relmq__buf_adds(sql, separators[1]);
 	relmq__sql_bytes(sql, s->entity.bytes, s->entity.len);
-	relmq__buf_adds(sql, joints[2]);
+	relmq__buf_adds(sql, separators[2]);
 	relmq__sql_bytes(sql, s->name, strlen(s->name));
-	relmq__buf_adds(sql, joints[3]);
+	relmq__buf_adds(sql, separators[3]);
 }
 
 static const char *const as_values[] = { " VALUES (", ",", ",", ")" };
@@ -212,7 +212,7 @@ static relmq_code begin(relmq__steps *s, relmq_error *err)
 
 /* No mark and no COMMIT. A step that this delivery has taken before is skipped, so a test also shows a name that is
  * used for two steps. */
-static relmq_code rehearse(relmq__steps *s, const step *what, relmq_error *err)
+static relmq_code run_in_test(relmq__steps *s, const step *what, relmq_error *err)
 {
 	static const char *const as_entry[] = { "(", ",", ",", ")" };
 	size_t from = s->sql.len;
@@ -234,8 +234,8 @@ static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "step %.60s: it is called inside another step", what->name);
 	s->running = true;
 	relmq_code code;
-	if (s->rehearsal) {
-		code = rehearse(s, what, err);
+	if (s->is_test) {
+		code = run_in_test(s, what, err);
 	} else {
 		code = begin(s, err);
 		if (code == RELMQ_OK)
@@ -264,8 +264,8 @@ relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name
 		s->lost = err;
 	if (d->reason[0] == '\0')
 		relmq_delivery_reason(d, "%s", err.text);
-	bool hopeless = code == RELMQ_EINVAL || (code == RELMQ_EREFUSED && err.flags == 0);
-	return hopeless ? RELMQ_REJECT : RELMQ_RETRY;
+	bool permanent = code == RELMQ_EINVAL || (code == RELMQ_EREFUSED && err.flags == 0);
+	return permanent ? RELMQ_REJECT : RELMQ_RETRY;
 }
 
 void relmq__steps_free(relmq__steps *s)

@@ -12,8 +12,8 @@ typedef struct relmq__steps {
 	relmq__buf sql;
 	bool running;
 	relmq_error lost; /* RELMQ_EDB: a step of the handler that runs, or has just run, could not
-	                   * be taken, and the database is to blame: the handler is to run again */
-	bool rehearsal;   /* relmq_test_deliver(): `db` has the test's connection or none, `sql`
+	                   * be taken, and the database is the cause: the handler is to run again */
+	bool is_test;     /* relmq_test_deliver(): `db` has the test's connection or none, `sql`
 	                   * the names of the steps that were taken */
 } relmq__steps;
 

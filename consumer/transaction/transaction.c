@@ -15,8 +15,9 @@
 #include "spans/context.h"
 
 enum {
-	DOUBT_BATCHES = 100,
-	LOOK_MS = 200,  /* the longest call of a handler that can stop between messages; a stop is noticed after it */
+	READ_FIRST_BATCHES = 100,
+	STOP_CHECK_MS =
+	    200,        /* the longest call of a handler that can stop between messages; a stop is noticed after it */
 	COMMIT_MS = 400 /* what a turn may take beyond batch_time */
 };
 
@@ -77,10 +78,10 @@ static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
 	d->reason[0] = '\0';
 	relmq__attempts_begin(&d, 1);
 	int64_t began_us = relmq__now_us();
-	relmq__loop_away(true);
+	relmq__loop_unwatched(true);
 	relmq_verdict verdict = h->ops->run(h, d, t->db, &t->scratch);
 	relmq__trip_take_back(t->db);
-	relmq__loop_away(false);
+	relmq__loop_unwatched(false);
 	relmq__histogram_add(t->handler_time, relmq__now_us() - began_us, 1);
 	if (t->steps.lost.code != RELMQ_OK)
 		verdict = RELMQ_RETRY;
@@ -94,14 +95,14 @@ static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
  * back at once. Those of the first `done` stay, because their effects were committed, too. `committed` is false if the
  * handler rolled back, which leaves nothing. */
 static relmq_code settle_ended(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done,
-    const relmq_delivery *culprit, bool *committed, relmq_error *err)
+    const relmq_delivery *ended_by, bool *committed, relmq_error *err)
 {
-	LOG_ABOUT(culprit->msg, culprit->queue,
+	LOG_ABOUT(ended_by->msg, ended_by->queue,
 	    LOG_ERROR("worker",
 	        "queue %s: the handler ended the transaction it was given (message %s);"
 	        " exactly-once is lost for it",
-	        culprit->queue, relmq_delivery_id(culprit)));
-	relmq__tally_ended(t->tally, culprit);
+	        ended_by->queue, relmq_delivery_id(ended_by)));
+	relmq__tally_ended(t->tally, ended_by);
 	relmq_code code = relmq__inbox_has_stamp(t->db, &t->sql, ds[0], t->stamp, committed, err);
 	if (code == RELMQ_OK && *committed && done < n) {
 		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
@@ -196,20 +197,20 @@ static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t
 		return call_handler(t, ds[0]);
 	relmq__attempts_begin(ds, n);
 	int64_t began_us = relmq__now_us();
-	relmq__loop_away(true);
-	relmq_verdict verdict =
-	    h->ops->run_batch(h, ds, n, ran, t->db, &t->scratch, relmq__earlier(end_ms, began_us / 1000 + LOOK_MS));
+	relmq__loop_unwatched(true);
+	relmq_verdict verdict = h->ops->run_batch(
+	    h, ds, n, ran, t->db, &t->scratch, relmq__earlier(end_ms, began_us / 1000 + STOP_CHECK_MS));
 	relmq__trip_take_back(t->db);
-	relmq__loop_away(false);
+	relmq__loop_unwatched(false);
 	if (*ran > 0)
 		relmq__histogram_add(t->handler_time, (relmq__now_us() - began_us) / (int64_t) *ran, *ran);
 	return t->steps.lost.code == RELMQ_OK ? verdict : RELMQ_RETRY;
 }
 
-/* Runs until a verdict is not DONE, batch_time is over, or the consumer stops. Returns how many are DONE. `culprit` is
+/* Runs until a verdict is not DONE, batch_time is over, or the consumer stops. Returns how many are DONE. `ended_by` is
  * a delivery of the handler call that ended the transaction. */
 static size_t run_handlers(
-    relmq__transaction *t, relmq_delivery **fresh, size_t n, bool *failed, const relmq_delivery **culprit)
+    relmq__transaction *t, relmq_delivery **fresh, size_t n, bool *failed, const relmq_delivery **ended_by)
 {
 	int64_t end = relmq__now_ms() + t->batch_time_ms;
 	size_t done = 0, ran;
@@ -218,11 +219,11 @@ static size_t run_handlers(
 		*failed = run_some(t, fresh + done, n - done, &ran, end) != RELMQ_DONE ||
 		    statement_lost(t); /* the next handler would write without a transaction */
 		if (!in_transaction(t))
-			*culprit = fresh[*failed ? done : done + ran - 1];
+			*ended_by = fresh[*failed ? done : done + ran - 1];
 		if (*failed)
 			break;
 		done += ran;
-		if (*culprit != NULL || relmq__now_ms() >= end || atomic_load(t->draining))
+		if (*ended_by != NULL || relmq__now_ms() >= end || atomic_load(t->draining))
 			break;
 	}
 	return done;
@@ -277,21 +278,21 @@ static relmq_code check_not_undone(
 static relmq_code run_claimed(
     relmq__transaction *t, relmq_delivery **fresh, size_t n, size_t *done, bool *failed, relmq_error *err)
 {
-	const relmq_delivery *culprit = NULL;
+	const relmq_delivery *ended_by = NULL;
 	*failed = false;
 	*done = 0;
 	relmq_code code = begin_and_claim_all(t, fresh, n, err);
 	if (code != RELMQ_OK)
 		return code;
 	before_handlers(t, fresh, n);
-	*done = run_handlers(t, fresh, n, failed, &culprit);
-	if ((*failed || culprit != NULL) && transaction_lost(t, err)) {
+	*done = run_handlers(t, fresh, n, failed, &ended_by);
+	if ((*failed || ended_by != NULL) && transaction_lost(t, err)) {
 		*failed = true;
 		return roll_back(t, fresh, n, RELMQ_EDB, err);
 	}
-	if (culprit != NULL) {
+	if (ended_by != NULL) {
 		bool committed = false;
-		code = settle_ended(t, fresh, n, *done, culprit, &committed, err);
+		code = settle_ended(t, fresh, n, *done, ended_by, &committed, err);
 		*failed = code == RELMQ_OK && !committed;
 		return code;
 	}
@@ -305,8 +306,8 @@ static relmq_code run_claimed(
 static relmq_code choose(
     relmq__transaction *t, relmq_delivery **ds, size_t *n, relmq_delivery **fresh, size_t *count, relmq_error *err)
 {
-	if (t->doubt > 0 || ds[0]->may_crash) {
-		t->doubt -= t->doubt > 0;
+	if (t->read_first_batches > 0 || ds[0]->may_crash) {
+		t->read_first_batches -= t->read_first_batches > 0;
 		return split_known(t, ds, n, fresh, count, err);
 	}
 	memcpy(fresh, ds, *n * sizeof(relmq_delivery *));
@@ -324,7 +325,7 @@ static relmq_code batch(
 {
 	size_t count = 0, done = 0;
 	bool failed = false;
-	bool asked = t->doubt > 0 || ds[0]->may_crash;
+	bool asked = t->read_first_batches > 0 || ds[0]->may_crash;
 	relmq_code code = choose(t, ds, &n, fresh, &count, err);
 	if (code != RELMQ_OK || n == 0 || count == 0) {
 		*ran = code == RELMQ_OK ? n : 0; /* nothing, or duplicates only */
@@ -334,7 +335,7 @@ static relmq_code batch(
 	if (failed)
 		return code == RELMQ_EDB && t->db->class != RELMQ__DB_PERMANENT ? code : RELMQ_OK;
 	if (code != RELMQ_OK && done == 0 && !asked && met_known(t)) {
-		t->doubt = DOUBT_BATCHES;
+		t->read_first_batches = READ_FIRST_BATCHES;
 		(void) relmq__db_give_up(t->db, RELMQ_OK);
 		return batch(t, ds, n, fresh, ran, err);
 	}

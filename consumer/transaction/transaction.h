@@ -21,7 +21,7 @@ typedef struct relmq__transaction {
 	const atomic_bool *draining;
 	relmq__histogram *handler_time;
 	relmq__tally *tally;
-	unsigned doubt; /* batches that still ask which ids are known before they claim */
+	unsigned read_first_batches; /* batches that still ask which ids are known before they claim */
 } relmq__transaction;
 
 /** Runs as many of `ds[0..n)` as fit into one transaction (all OPEN, one queue, distinct ids, all with may_crash

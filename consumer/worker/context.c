@@ -111,8 +111,8 @@ static void open_for_steps(relmq__worker_context *w)
 		return;
 	}
 	relmq__session_opened(&w->slot, e->sessions, relmq__now_ms());
-	relmq__worker_queue_call_back(&w->queue);
-	w->trouble.retry_at_ms = 0;
+	relmq__worker_queue_end_backoffs(&w->queue);
+	w->work_outage.retry_at_ms = 0;
 }
 
 /* At the end of an outage the other workers try at once, or this one would get all keys. */
@@ -172,7 +172,7 @@ bool relmq__worker_open_session(relmq__worker_context *w)
 	return true;
 }
 
-/* The messages stay in the worker queue. A new session does not end the trouble; only a successful transaction does. */
+/* The messages stay in the worker queue. A new session does not end this outage; only a successful transaction does. */
 void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err)
 {
 	if (w->db.class == RELMQ__DB_RETRY_TX) {
@@ -180,7 +180,7 @@ void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err)
 		relmq__queue_wait(w->self->in, (int) relmq__jitter_ms(5 * (int64_t) w->conflicts));
 		return;
 	}
-	relmq__outage_failed(&w->trouble, err);
+	relmq__outage_failed(&w->work_outage, err);
 	if (relmq__db_too_many_sessions(err) && w->db.mysql != NULL && mysql_errno(w->db.mysql) == 0) {
 		w->needs_two = true; /* it was a step's session that was refused */
 		return;
@@ -193,5 +193,5 @@ void relmq__worker_succeeded(relmq__worker_context *w)
 {
 	w->conflicts = 0;
 	w->passed++;
-	relmq__outage_over(&w->trouble);
+	relmq__outage_over(&w->work_outage);
 }

@@ -8,7 +8,8 @@ static bool is_direct(const relmq_delivery *d)
 }
 
 /* `picked`, if not NULL, is a queue of which this worker has deliveries. */
-static relmq_code look(const relmq__worker_env *e, relmq__db *db, const relmq__partitioning *picked, relmq_error *err)
+static relmq_code read_layouts(
+    const relmq__worker_env *e, relmq__db *db, const relmq__partitioning *picked, relmq_error *err)
 {
 	relmq__layouts layouts = { 0 };
 	int64_t until_ms = relmq__now_ms() + RELMQ__DIRECT_MS;
@@ -36,7 +37,7 @@ static relmq_code look(const relmq__worker_env *e, relmq__db *db, const relmq__p
 
 relmq_code relmq__worker_read_layouts(const relmq__worker_env *e, relmq__db *db, relmq_error *err)
 {
-	return look(e, db, NULL, err);
+	return read_layouts(e, db, NULL, err);
 }
 
 /* A read that began after the deliveries came permits them, however long it took. */
@@ -48,7 +49,7 @@ relmq_code relmq__worker_check_layout(
 	for (size_t i = 0; i < n && !any; i++)
 		any = is_direct(ds[i]);
 	bool expired = any && relmq__now_ms() >= atomic_load(&p->direct_until_ms);
-	relmq_code code = expired ? look(e, db, p, err) : RELMQ_OK;
+	relmq_code code = expired ? read_layouts(e, db, p, err) : RELMQ_OK;
 	bool recalled = any && atomic_load(&p->recalled);
 	if (recalled)
 		relmq__mailboxes_wake_all(e->mailboxes);

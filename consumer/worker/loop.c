@@ -1,4 +1,4 @@
-/* consumer/worker/loop.c - the worker's loop: take, drop what is stale, pick, run, rest. */
+/* consumer/worker/loop.c - the worker's loop: take, drop what is stale, pick, run, wait. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,11 +47,11 @@ static bool has_calls_for(const relmq__worker_context *w, unsigned queue_index)
 static void follow_calls(relmq__worker_context *w, unsigned queue_index, int64_t now_ms)
 {
 	relmq__calls *c = &w->external.queues[queue_index].calls;
-	relmq__source *source = &w->queue.queues[queue_index];
-	source->paused_until_ms = relmq__calls_paused_until_ms(c);
-	source->most = relmq__external_room(&w->external, queue_index);
-	source->busy = c->count > 0;
-	if (c->refused && source->paused_until_ms <= now_ms) {
+	relmq__pick_limits *limits = &w->queue.queues[queue_index];
+	limits->paused_until_ms = relmq__calls_paused_until_ms(c);
+	limits->batch_size = relmq__external_room(&w->external, queue_index);
+	limits->busy = c->count > 0;
+	if (c->refused && limits->paused_until_ms <= now_ms) {
 		c->refused = false;
 		relmq__worker_queue_denied_to_back(&w->queue);
 	}
@@ -60,9 +60,9 @@ static void follow_calls(relmq__worker_context *w, unsigned queue_index, int64_t
 static void report_calls(relmq__worker_context *w, unsigned queue_index)
 {
 	const relmq__calls *c = &w->external.queues[queue_index].calls;
-	size_t allowed = atomic_load(&c->pace->allowed);
+	size_t allowed = atomic_load(&c->throttle->allowed);
 	bool waiting = w->queue.queues[queue_index].wants_more && c->count >= allowed;
-	relmq__tally_calls(c->tally, queue_index, c->pace->concurrency, allowed, waiting);
+	relmq__tally_calls(c->tally, queue_index, c->throttle->concurrency, allowed, waiting);
 	size_t prefetch = w->env->queues[queue_index].prefetch;
 	bool nearly_full = w->queue.queues[queue_index].count >= prefetch - prefetch / 8; /* some are on their way */
 	relmq__tally_prefetch(c->tally, queue_index, prefetch, nearly_full && c->count < allowed);
@@ -99,7 +99,7 @@ static bool fetch_bodies(relmq__worker_context *w)
 }
 
 /* The upkeep falls to the first worker that can have a session. */
-static bool keeps_up(const relmq__worker_context *w)
+static bool does_upkeep(const relmq__worker_context *w)
 {
 	unsigned first = 0;
 	while (first < w->self->index && atomic_load(&w->env->mailboxes->workers[first].lacks_session))
@@ -111,7 +111,7 @@ static bool keeps_up(const relmq__worker_context *w)
 static bool run_upkeep(relmq__worker_context *w)
 {
 	relmq_error err;
-	if (!keeps_up(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK)
+	if (!does_upkeep(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK)
 		return true;
 	relmq__db_close(&w->db);
 	relmq__worker_set_up(w, false);
@@ -122,13 +122,13 @@ static bool run_upkeep(relmq__worker_context *w)
 static bool run_next(relmq__worker_context *w)
 {
 	drop_stale(w);
-	if (!relmq__worker_open_session(w) || relmq__outage_wait_ms(&w->trouble) > 0)
+	if (!relmq__worker_open_session(w) || relmq__outage_wait_ms(&w->work_outage) > 0)
 		return false;
 	bool settles = relmq__external_unsettled(&w->external);
 	if (settles && (!relmq__worker_settle_external(w) || !w->self->is_caller))
 		return true;
 	if (settles) { /* the broker sends further messages while the next calls are claimed */
-		relmq__outcomes_tell(&w->outcomes);
+		relmq__outcomes_flush(&w->outcomes);
 		drop_stale(w); /* the rest of a series whose message has just failed */
 	}
 	if (!run_upkeep(w))
@@ -153,8 +153,8 @@ static bool init(relmq__worker_context *w, const relmq__worker_env *e)
 	w->env = e;
 	w->self = self;
 	w->outage = (relmq__outage) RELMQ__OUTAGE_INIT("worker", "the database");
-	w->trouble = (relmq__outage) RELMQ__OUTAGE_INIT("worker", "work on messages");
-	w->outage.where = w->trouble.where = w->db.hosts.text;
+	w->work_outage = (relmq__outage) RELMQ__OUTAGE_INIT("worker", "work on messages");
+	w->outage.where = w->work_outage.where = w->db.hosts.text;
 	w->outcomes = (relmq__outcomes){ .queues = e->queues,
 		.mailboxes = e->mailboxes,
 		.stats = e->stats,
@@ -175,7 +175,7 @@ static bool init(relmq__worker_context *w, const relmq__worker_env *e)
 		.tally = w->transaction.tally,
 		.handler_time = &e->stats->handler };
 	relmq__upkeep_init(&w->upkeep, w->env);
-	w->passed = 1; /* differs from the 0 of a delivery that was never set back */
+	w->passed = 1; /* differs from the 0 of a delivery that never met a database failure */
 	w->batch_max = self->is_caller ? RELMQ__CLAIMS_MAX : (size_t) s->batch_max;
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
 	bool ok = relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
@@ -199,20 +199,20 @@ static int64_t rest_ms(const relmq__worker_context *w)
 {
 	int64_t wait = IDLE_MS;
 	bool up = w->db.mysql != NULL;
-	int64_t outage = up ? relmq__outage_wait_ms(&w->trouble) : relmq__worker_open_wait_ms(w);
+	int64_t outage = up ? relmq__outage_wait_ms(&w->work_outage) : relmq__worker_open_wait_ms(w);
 	if (atomic_load(&w->env->control->fatal))
 		wait = IDLE_MS;
 	else if (!up || (w->queue.count > 0 && outage > 0))
 		wait = relmq__earlier(wait, outage);
 	else if (w->queue.count > 0)
 		wait = relmq__earlier(wait, relmq__worker_queue_due_ms(&w->queue) - relmq__now_ms());
-	if (up && outage == 0 && keeps_up(w))
+	if (up && outage == 0 && does_upkeep(w))
 		wait = relmq__earlier(wait, relmq__upkeep_wait_ms(&w->upkeep));
 	return wait;
 }
 
-/* A caller's calls go on while it rests, also without a database. */
-static void rest(relmq__worker_context *w, bool ran)
+/* A caller's calls go on while it waits, also without a database. */
+static void wait_for_work(relmq__worker_context *w, bool ran)
 {
 	int64_t wait_ms = ran ? 0 : rest_ms(w);
 	if (relmq__external_busy(&w->external))
@@ -240,13 +240,13 @@ void *relmq__worker_main(void *arg)
 		atomic_store(&w.self->turn_ms, 0);
 		if (!w.self->is_caller)
 			relmq__tally_behind(tally, w.self->index, ran && w.queue.count > 0);
-		relmq__outcomes_tell(&w.outcomes);
-		rest(&w, ran);
+		relmq__outcomes_flush(&w.outcomes);
+		wait_for_work(&w, ran);
 	}
 	take_new(&w);
 	while (!TAILQ_EMPTY(&w.queue.all))
 		relmq__outcomes_drop(&w.outcomes, TAILQ_FIRST(&w.queue.all));
-	relmq__outcomes_tell(&w.outcomes);
+	relmq__outcomes_flush(&w.outcomes);
 	relmq__loop_end();
 	fini(&w);
 	return NULL;

@@ -24,16 +24,16 @@ static void give_back(relmq__outcomes *o, relmq_delivery *d)
 		o->stats->dropped++;
 	o->effects = o->effects || d->state == RELMQ__DELIVERY_COMMITTED;
 	relmq__mailboxes_finish(o->mailboxes, d);
-	o->gave = true;
+	o->receiver_needs_wake = true;
 }
 
-void relmq__outcomes_tell(relmq__outcomes *o)
+void relmq__outcomes_flush(relmq__outcomes *o)
 {
 	if (o->effects)
 		o->stats->batches++;
-	if (o->gave)
+	if (o->receiver_needs_wake)
 		relmq__mailboxes_wake_receiver(o->mailboxes);
-	o->effects = o->gave = false;
+	o->effects = o->receiver_needs_wake = false;
 	bool gathers = o->queue->count > 0 && o->recovered.count < GATHER_ROWS && relmq__now_ms() < o->record_at_ms;
 	if (o->recovered.count == 0 || gathers)
 		return;
@@ -44,7 +44,7 @@ void relmq__outcomes_tell(relmq__outcomes *o)
 /* --- passing on --------------------------------------------------------------------------- */
 
 /* A message in a retry tier is invisible, and may be there for an hour before it is parked. */
-static void tell_of_retry(const relmq__outcomes *o, const relmq_delivery *d)
+static void log_retry(const relmq__outcomes *o, const relmq_delivery *d)
 {
 	char delay[RELMQ__DURATION_SIZE];
 	if (d->delay_ms == 0 || d->verdict != RELMQ_RETRY)
@@ -124,7 +124,7 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 	bool stays_in_list = d->row.series != NULL && waits;
 	if ((d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) && !stays_in_list)
 		relmq__record_failure(&o->recorder, d);
-	tell_of_retry(o, d);
+	log_retry(o, d);
 	return RELMQ_OK;
 }
 
@@ -152,7 +152,7 @@ void relmq__outcomes_recall(relmq__outcomes *o, relmq_delivery *d)
 	relmq__worker_queue_remove(o->queue, d);
 	atomic_fetch_sub(&o->worker->load, 1);
 	relmq__mailboxes_return(o->mailboxes, d);
-	o->gave = true;
+	o->receiver_needs_wake = true;
 }
 
 void relmq__outcomes_drop(relmq__outcomes *o, relmq_delivery *d)

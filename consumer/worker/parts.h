@@ -14,9 +14,9 @@
 
 /* --- layout.c -------------------------------------------------------------------------------- */
 
-/* Whether a worker may run a delivery that came straight from its work queue. It may
- * only while the queue has no partitions, where earlier messages of the key could wait. Runs on a worker's thread and
- * session, so a queue without partitions needs no further session, and at most one statement a second. */
+/* Whether a worker may run a delivery that came straight from its work queue. It may only while the queue has no
+ * partitions, where earlier messages of the key could wait. Runs on a worker's thread and session, so a queue without
+ * partitions needs no further session, and at most one statement a second. */
 
 /** Reads the layouts of all queues. Call now and then also without deliveries: partitions may hold a backlog. */
 RELMQ_CHECK relmq_code relmq__worker_read_layouts(const relmq__worker_env *e, relmq__db *db, relmq_error *err);
@@ -28,8 +28,8 @@ bool relmq__worker_must_return(const relmq__worker_env *e, const relmq_delivery 
 
 /* --- upkeep.c -------------------------------------------------------------------------------- */
 
-/* What one worker does between its turns: it reads the database's clock and the layouts, and
- * purges message ids, steps and failures that are older than consumer.inbox_retention, and finished sagas.
+/* What one worker does between its turns: it reads the database's clock and the layouts, and purges message ids, steps
+ * and failures that are older than consumer.inbox_retention, and finished sagas.
  *
  * The purge deletes one page, then pauses for a multiple of the page's time. It takes only rows of this process's
  * consumer names, oldest first. It skips locked rows, which the next round finds. Several processes may purge at
@@ -40,7 +40,7 @@ enum { RELMQ__DB_TIME_SIZE = 32 };
 typedef struct relmq__upkeep {
 	const relmq__worker_env *env;
 	int64_t clock_ms; /* when to read the database's clock again */
-	relmq__purger pace;
+	relmq__purger purger;
 	size_t walk;                     /* the queue and table that this round has reached */
 	char after[RELMQ__DB_TIME_SIZE]; /* the time up to which that table is purged; "": not begun */
 	size_t page;                     /* rows */
@@ -58,8 +58,8 @@ int64_t relmq__upkeep_wait_ms(const relmq__upkeep *u);
 
 /* --- outcome.c ------------------------------------------------------------------------------- */
 
-/* How a delivery leaves its worker: back to the receiver or the key scheduler, or first to
- * the failure publisher. Records failures in message_failure. Knows no handler. */
+/* How a delivery leaves its worker: back to the receiver or the key scheduler, or first to the failure publisher.
+ * Records failures in message_failure. Knows no handler. */
 
 typedef struct relmq__outcomes {
 	relmq__work_queue *queues;
@@ -71,7 +71,7 @@ typedef struct relmq__outcomes {
 	relmq__recorder recorder;
 	relmq__failure_list recovered; /* messages that are done after a failure ... */
 	int64_t record_at_ms;          /* ... and when a busy worker records them */
-	bool gave;                     /* deliveries were given back, and the receiver is not woken yet */
+	bool receiver_needs_wake;      /* deliveries were given back, and the receiver is not woken yet */
 	bool effects;                  /* this turn had an effect */
 } relmq__outcomes;
 
@@ -83,12 +83,12 @@ void relmq__outcomes_drop(relmq__outcomes *o, relmq_delivery *d);
 /** Gives an OPEN delivery back to the receiver, for the router. */
 void relmq__outcomes_recall(relmq__outcomes *o, relmq_delivery *d);
 /** Call after each turn: wakes the receiver once for all deliveries of the turn. */
-void relmq__outcomes_tell(relmq__outcomes *o);
+void relmq__outcomes_flush(relmq__outcomes *o);
 
 /* --- context.c ------------------------------------------------------------------------------- */
 
-/* The private data of a worker thread, and its database session: opening the session, and
- * recovering after a failure. */
+/* The private data of a worker thread, and its database session: opening the session, and recovering after a
+ * failure. */
 
 typedef struct relmq__worker_context {
 	const relmq__worker_env *env;
@@ -98,9 +98,9 @@ typedef struct relmq__worker_context {
 	relmq__external external;
 	relmq__outcomes outcomes;
 	relmq__outage outage;                  /* no session can be opened */
-	relmq__outage trouble;                 /* a session opens, but fails at work */
+	relmq__outage work_outage;             /* a session opens, but fails at work */
 	relmq__session_slot slot, second_slot; /* of its own session, and of that for steps */
-	unsigned recoveries, failovers;        /* the engine's, at the last try to open a session */
+	unsigned recoveries, failovers;        /* the pool's, at the last try to open a session */
 	bool up;
 	bool inbox_seen;
 	bool needs_two, lacks_second; /* a step was once refused its session; the worker waits for it now */
@@ -126,8 +126,8 @@ void relmq__worker_succeeded(relmq__worker_context *w);
 
 /* --- run.c ----------------------------------------------------------------------------------- */
 
-/* Runs the deliveries that a worker has picked, and decides what a failure costs them: a
- * smaller batch, a pause, or an attempt. */
+/* Runs the deliveries that a worker has picked, and decides what a failure costs them: a smaller batch, a pause, or an
+ * attempt. */
 
 /** Runs w->picked, whose bodies are in memory. Deliveries without a recorded outcome stay in the worker queue. */
 void relmq__worker_run(relmq__worker_context *w);

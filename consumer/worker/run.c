@@ -11,22 +11,22 @@
 #include "spans/context.h"
 
 enum {
-	CONFLICTS_FEW = 3, /* deadlocks in a row before a batch is halved */
-	DOUBLINGS_MAX = 7, /* of the pause of one message after conflicts */
-	SETBACKS_MAX = 10, /* of one message until it is charged */
-	STALL_MS = 1000,   /* the most that counts of the time of a first setback */
-	ASIDE_MS = 5       /* the pause after the first setback; doubles with each */
+	CONFLICTS_FEW = 3,    /* deadlocks in a row before a batch is halved */
+	DOUBLINGS_MAX = 7,    /* of the pause of one message after conflicts */
+	DB_FAILURES_MAX = 10, /* of one message until it is charged */
+	STALL_MS = 1000,      /* the most that counts of the time of a first database failure */
+	BACKOFF_MS = 5        /* the pause after the first database failure; doubles with each */
 };
 
 /* Lets other deliveries pass. The worker's pause after the failure counts as a cost of this delivery, too. A failure
  * that is not `likely_again` was probably a stalled server, whose time says nothing about the message. */
-static void step_aside(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, bool likely_again)
+static void back_off(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, bool likely_again)
 {
 	took_ms = relmq__earlier(took_ms, likely_again ? RELMQ__LOCK_WAIT_S * 1000 : STALL_MS);
-	int64_t wait_ms = relmq__outage_wait_ms(&w->trouble);
-	unsigned doublings = d->worker.setbacks > d->worker.conflicts ? d->worker.setbacks : d->worker.conflicts;
-	int64_t least_ms = wait_ms + relmq__jitter_ms(ASIDE_MS << doublings);
-	relmq__worker_queue_step_aside(&w->queue, d, relmq__now_ms() + least_ms, took_ms + wait_ms);
+	int64_t wait_ms = relmq__outage_wait_ms(&w->work_outage);
+	unsigned doublings = d->worker.db_failures > d->worker.conflicts ? d->worker.db_failures : d->worker.conflicts;
+	int64_t least_ms = wait_ms + relmq__jitter_ms(BACKOFF_MS << doublings);
+	relmq__worker_queue_back_off(&w->queue, d, relmq__now_ms() + least_ms, took_ms + wait_ms);
 	relmq__bodies_store(&w->env->mailboxes->bodies, d);
 }
 
@@ -34,17 +34,17 @@ static void step_aside(relmq__worker_context *w, relmq_delivery *d, int64_t took
 static bool pass_on(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq_error err;
-	bool was_aside = d->worker.setbacks > 0;
+	bool was_backing_off = d->worker.db_failures > 0;
 	int64_t began_ms = relmq__now_ms();
 	if (relmq__outcomes_pass(&w->outcomes, d, &err) == RELMQ_OK) {
-		if (was_aside)
-			relmq__worker_queue_call_back(&w->queue);
+		if (was_backing_off)
+			relmq__worker_queue_end_backoffs(&w->queue);
 		return true;
 	}
 	int64_t took_ms = relmq__now_ms() - began_ms;
 	relmq__worker_recover(w, &err);
-	d->worker.setbacks = 1;
-	step_aside(w, d, took_ms, was_aside || relmq__db_met_lock(&err));
+	d->worker.db_failures = 1;
+	back_off(w, d, took_ms, was_backing_off || relmq__db_met_lock(&err));
 	return false;
 }
 
@@ -74,7 +74,7 @@ static void isolate(relmq__worker_context *w, relmq_delivery **ds, size_t n, con
 		refuse(w, ds[0], why);
 }
 
-/* No message is to blame for an overloaded server (BACK_OFF). It may be for a statement that takes too long. */
+/* A message does not cause an overloaded server (BACK_OFF). It may cause a statement that takes too long. */
 static bool may_be_caused_by_message(const relmq__worker_context *w, const relmq_error *err)
 {
 	return w->db.class != RELMQ__DB_BACK_OFF || relmq__db_took_too_long(err);
@@ -85,10 +85,10 @@ static bool may_be_caused_by_message(const relmq__worker_context *w, const relmq
 static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq_error *err)
 {
 	relmq_error ignored; /* the next redelivery tries again */
-	if (d->worker.told_lock)
+	if (d->worker.lock_logged)
 		return;
-	d->worker.told_lock = true;
-	d->worker.setbacks += d->worker.setbacks == 0;
+	d->worker.lock_logged = true;
+	d->worker.db_failures += d->worker.db_failures == 0;
 	LOG_ABOUT(d->msg, d->queue,
 	    LOG_WARN("worker",
 	        "queue %s: message %s waits for a lock and is charged no attempt; if that lasts, look for an"
@@ -100,7 +100,7 @@ static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq_e
 
 /* The database ended the run, not the handler, and the message lets others pass. A message that loses its session or a
  * deadlock again and again while others go through is charged an attempt. A message that waits for a lock never is. */
-static void set_back(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, const relmq_error *err)
+static void note_db_failure(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, const relmq_error *err)
 {
 	bool conflict = w->db.class == RELMQ__DB_RETRY_TX;
 	/* The server drops a session that is idle so long, and the handler would take as long again. */
@@ -109,12 +109,12 @@ static void set_back(relmq__worker_context *w, relmq_delivery *d, int64_t took_m
 	if (relmq__db_met_lock(err))
 		note_lock(w, d, err);
 	else if (d->worker.passed != w->passed && may_be_caused_by_message(w, err))
-		d->worker.setbacks++;
+		d->worker.db_failures++;
 	d->worker.passed = w->passed;
 	if (!conflict)
 		relmq__worker_recover(w, err);
-	if (d->worker.setbacks < SETBACKS_MAX && !silent) {
-		step_aside(w, d, took_ms, conflict || d->worker.setbacks > 1);
+	if (d->worker.db_failures < DB_FAILURES_MAX && !silent) {
+		back_off(w, d, took_ms, conflict || d->worker.db_failures > 1);
 		return;
 	}
 	relmq_delivery_reason(
@@ -149,7 +149,7 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 	int64_t began_ms = relmq__now_ms();
 	relmq_code code = relmq__transaction_single(&w->transaction, d, &err);
 	if (code == RELMQ_EDB)
-		set_back(w, d, relmq__now_ms() - began_ms, &err);
+		note_db_failure(w, d, relmq__now_ms() - began_ms, &err);
 	else if (code != RELMQ_OK)
 		refuse(w, d, err.text);
 	else if (!pause_if_asked(w, &d, 1) && pass_on(w, d))
@@ -157,7 +157,7 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 }
 
 /* A deadlock is mostly chance, so the same batch runs again a few times. */
-static void set_batch_back(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err)
+static void note_batch_db_failure(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err)
 {
 	bool deadlock = w->db.class == RELMQ__DB_RETRY_TX && !relmq__db_met_lock(err);
 	relmq__worker_recover(w, err);
@@ -167,12 +167,12 @@ static void set_batch_back(relmq__worker_context *w, relmq_delivery **ds, size_t
 
 /* The claims that batch_time leaves unused are inserted and deleted for nothing. So the next pick has twice as many
  * deliveries as ran in that time, and the picks double again while they run to their end. */
-static void learn_most(relmq__worker_context *w, unsigned queue_index, size_t ran, size_t picked)
+static void adapt_batch_size(relmq__worker_context *w, unsigned queue_index, size_t ran, size_t picked)
 {
-	size_t *most = &w->queue.queues[queue_index].most;
-	*most = 2 * (ran < picked ? ran : *most);
-	if (*most > w->batch_max)
-		*most = w->batch_max;
+	size_t *batch_size = &w->queue.queues[queue_index].batch_size;
+	*batch_size = 2 * (ran < picked ? ran : *batch_size);
+	if (*batch_size > w->batch_max)
+		*batch_size = w->batch_max;
 }
 
 static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
@@ -182,14 +182,14 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 	int64_t end_ms = relmq__now_ms() + w->transaction.batch_time_ms;
 	relmq_code code = relmq__transaction_batch(&w->transaction, ds, n, &ran, &err);
 	if (ran == n || (ran > 0 && relmq__now_ms() >= end_ms))
-		learn_most(w, ds[0]->queue_index, ran, n);
+		adapt_batch_size(w, ds[0]->queue_index, ran, n);
 	bool paused = code == RELMQ_OK && pause_if_asked(w, ds, n);
 	for (size_t i = 0; i < ran; i++)
 		(void) pass_on(w, ds[i]);
 	if (ran > 0)
 		relmq__worker_succeeded(w);
 	else if (code == RELMQ_EDB)
-		set_batch_back(w, ds, n, &err);
+		note_batch_db_failure(w, ds, n, &err);
 	else if (!paused)
 		relmq__worker_queue_halve(ds, n);
 }
@@ -213,7 +213,7 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 {
 	relmq_error err;
 	relmq__external *o = &w->external;
-	size_t spared = 0;
+	size_t uncharged = 0;
 	bool all = true;
 	if (relmq__external_settle(o, &err) != RELMQ_OK) {
 		relmq__worker_recover(w, &err);
@@ -223,10 +223,10 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 		relmq_delivery *d = o->settled[i];
 		if (d->state != RELMQ__DELIVERY_OPEN)
 			all = pass_on_call(w, d) && all;
-		else if (d->call.spared_ms > 0)
-			o->settled[spared++] = d;
+		else if (d->call.backoff_ms > 0)
+			o->settled[uncharged++] = d;
 	}
-	relmq__worker_queue_to_back(&w->queue, o->settled, spared);
+	relmq__worker_queue_to_back(&w->queue, o->settled, uncharged);
 	if (all)
 		relmq__worker_succeeded(w);
 	return all;
@@ -259,9 +259,9 @@ static void run_external(relmq__worker_context *w, relmq_delivery **ds, size_t n
 	else if (w->db.class != RELMQ__DB_RETRY_TX)
 		relmq__worker_recover(w, &err); /* whatever its class: a dropped table must not park every message */
 	else if (n > 1)
-		set_batch_back(w, ds, n, &err);
+		note_batch_db_failure(w, ds, n, &err);
 	else
-		set_back(w, ds[0], relmq__now_ms() - began_ms, &err);
+		note_db_failure(w, ds[0], relmq__now_ms() - began_ms, &err);
 }
 
 /* --- before the handler -------------------------------------------------------------------- */
@@ -317,9 +317,9 @@ static bool admit_saga_messages(relmq__worker_context *w)
 	if (finished)
 		relmq__worker_succeeded(w);
 	if (code != RELMQ_OK && w->picked_count > 1)
-		set_batch_back(w, w->picked, w->picked_count, &err);
+		note_batch_db_failure(w, w->picked, w->picked_count, &err);
 	else if (code != RELMQ_OK)
-		set_back(w, w->picked[0], relmq__now_ms() - began_ms, &err);
+		note_db_failure(w, w->picked[0], relmq__now_ms() - began_ms, &err);
 	return code == RELMQ_OK && w->picked_count > 0;
 }
 
@@ -337,7 +337,7 @@ static size_t admit_repair(relmq__worker_context *w)
 	relmq_delivery *d = w->picked[0];
 	int64_t began_ms = relmq__now_ms();
 	if (relmq__repair_admit(&w->db, &w->transaction.sql, d, &err) != RELMQ_OK) {
-		set_back(w, d, relmq__now_ms() - began_ms, &err);
+		note_db_failure(w, d, relmq__now_ms() - began_ms, &err);
 		return 0;
 	}
 	if (relmq__state_is_final(d->state))

@@ -46,7 +46,7 @@ void relmq__upkeep_init(relmq__upkeep *u, const relmq__worker_env *e)
 
 void relmq__upkeep_free(relmq__upkeep *u)
 {
-	relmq__purger_free(&u->pace);
+	relmq__purger_free(&u->purger);
 }
 
 /* 0: nothing is ever purged. */
@@ -108,25 +108,25 @@ static void add_owner(relmq__upkeep *u)
 	const char *name = has_sagas(t) ? saga_of(u)->name : u->env->queues[u->walk / TABLES].consumer;
 	char of_handler[RELMQ__INBOX_TEXT_SIZE] = "";
 	if (t->of_handler && !relmq__inbox_handler_name(of_handler, name))
-		u->pace.sql.failed = true;
+		u->purger.sql.failed = true;
 	name = t->of_handler ? of_handler : name;
 	if (has_sagas(t))
-		relmq__buf_addf(&u->pace.sql, "t.state = %d AND t.name = ", (int) t->state);
+		relmq__buf_addf(&u->purger.sql, "t.state = %d AND t.name = ", (int) t->state);
 	else
-		relmq__buf_adds(&u->pace.sql, "t.consumer = ");
-	relmq__sql_bytes(&u->pace.sql, name, strlen(name));
+		relmq__buf_adds(&u->purger.sql, "t.consumer = ");
+	relmq__sql_bytes(&u->purger.sql, name, strlen(name));
 }
 
 static void build_lock(relmq__upkeep *u)
 {
 	const struct table *t = table_of(u);
-	relmq__buf_reset(&u->pace.sql);
-	relmq__buf_addf(&u->pace.sql, "SELECT %s, %s, %s FROM %s t FORCE INDEX (%s) WHERE ", t->id,
+	relmq__buf_reset(&u->purger.sql);
+	relmq__buf_addf(&u->purger.sql, "SELECT %s, %s, %s FROM %s t FORCE INDEX (%s) WHERE ", t->id,
 	    t->more_id != NULL ? t->more_id : "''", t->since, t->name, has_sagas(t) ? "state" : t->since);
 	add_owner(u);
 	if (u->after[0] != '\0') /* the server need not pass again what it has just deleted */
-		relmq__buf_addf(&u->pace.sql, " AND %s >= '%s'", t->since, u->after);
-	relmq__buf_addf(&u->pace.sql,
+		relmq__buf_addf(&u->purger.sql, " AND %s >= '%s'", t->since, u->after);
+	relmq__buf_addf(&u->purger.sql,
 	    " AND %s < NOW(6) - INTERVAL %lld MICROSECOND%s ORDER BY %s LIMIT %zu"
 	    " FOR UPDATE SKIP LOCKED",
 	    t->since, (long long) retention_ms(u) * 1000, t->free, t->since, u->page);
@@ -138,13 +138,13 @@ static relmq_code lock_page(relmq__upkeep *u, relmq__db *db, size_t *count, relm
 	MYSQL_RES *res = NULL;
 	*count = 0;
 	build_lock(u);
-	relmq_code code = relmq__db_ask(db, &u->pace.sql, &res, err);
-	relmq__buf_reset(&u->pace.ids);
+	relmq_code code = relmq__db_ask(db, &u->purger.sql, &res, err);
+	relmq__buf_reset(&u->purger.ids);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		const unsigned long *len = mysql_fetch_lengths(res);
-		relmq__list_row(&u->pace.ids);
-		relmq__list_bytes(&u->pace.ids, row[0], len[0]);
-		relmq__list_bytes(&u->pace.ids, row[1], len[1]);
+		relmq__list_row(&u->purger.ids);
+		relmq__list_bytes(&u->purger.ids, row[0], len[0]);
+		relmq__list_bytes(&u->purger.ids, row[1], len[1]);
 		++*count;
 		(void) snprintf(u->after, sizeof(u->after), "%s", row[2]);
 	}
@@ -156,21 +156,21 @@ static relmq_code delete_page(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 {
 	const struct table *t = table_of(u);
 	uint64_t deleted = 0;
-	relmq__buf_reset(&u->pace.sql);
-	relmq__list_join(&u->pace.sql, "DELETE t FROM", &u->pace.ids, "id VARCHAR(510), more_id VARCHAR(510)", "");
+	relmq__buf_reset(&u->purger.sql);
+	relmq__list_join(&u->purger.sql, "DELETE t FROM", &u->purger.ids, "id VARCHAR(510), more_id VARCHAR(510)", "");
 	relmq__buf_addf(
-	    &u->pace.sql, " STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) ON t.%s = UNHEX(j.id)", t->name, t->id);
+	    &u->purger.sql, " STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) ON t.%s = UNHEX(j.id)", t->name, t->id);
 	if (t->more_id != NULL)
-		relmq__buf_addf(&u->pace.sql, " AND t.%s = UNHEX(j.more_id)", t->more_id);
-	relmq__buf_adds(&u->pace.sql, " AND ");
+		relmq__buf_addf(&u->purger.sql, " AND t.%s = UNHEX(j.more_id)", t->more_id);
+	relmq__buf_adds(&u->purger.sql, " AND ");
 	add_owner(u);
-	relmq_code code = relmq__db_run(db, &u->pace.sql, &deleted, err);
+	relmq_code code = relmq__db_run(db, &u->purger.sql, &deleted, err);
 	u->env->stats->purged += t->optional || has_sagas(t) ? 0 : deleted;
 	return code;
 }
 
 /* Cold pages of a disk cost a hundred times more than warm ones. The fixed cost of COMMIT is left out. */
-static void learn_page(relmq__upkeep *u, int64_t took_ms)
+static void adapt_page_size(relmq__upkeep *u, int64_t took_ms)
 {
 	int64_t bound_ms = u->late ? LATE_PAGE_MS : PAGE_MS;
 	if (took_ms > bound_ms)
@@ -180,7 +180,7 @@ static void learn_page(relmq__upkeep *u, int64_t took_ms)
 }
 
 /* `whole`: the page was full, so more rows may follow. */
-static relmq_code forget_page(relmq__upkeep *u, relmq__db *db, bool *whole, relmq_error *err)
+static relmq_code purge_page(relmq__upkeep *u, relmq__db *db, bool *whole, relmq_error *err)
 {
 	size_t count = 0;
 	relmq_code code = relmq__db_begin(db, err);
@@ -191,7 +191,7 @@ static relmq_code forget_page(relmq__upkeep *u, relmq__db *db, bool *whole, relm
 		code = delete_page(u, db, err);
 	*whole = count == u->page;
 	if (*whole)
-		learn_page(u, relmq__now_ms() - began_ms);
+		adapt_page_size(u, relmq__now_ms() - began_ms);
 	return relmq__db_finish(db, code, err);
 }
 
@@ -211,10 +211,10 @@ static bool tolerates(relmq__upkeep *u, const relmq__db *db, relmq_code code, co
 	char subject[32];
 	(void) snprintf(subject, sizeof(subject), "%s is", table_of(u)->name);
 	return (code != RELMQ_EDB && db->mysql != NULL) ||
-	    relmq__purger_tolerates(&u->pace, db, code, err, "worker", table_of(u)->optional ? NULL : subject);
+	    relmq__purger_tolerates(&u->purger, db, code, err, "worker", table_of(u)->optional ? NULL : subject);
 }
 
-static relmq_code forget(relmq__upkeep *u, relmq__db *db, relmq_error *err)
+static relmq_code purge(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 {
 	bool whole = false;
 	uint64_t received = atomic_load(&u->env->stats->received);
@@ -222,8 +222,8 @@ static relmq_code forget(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 	u->late = came > u->page;
 	int factor = came == 0 ? RELMQ__PURGE_IDLE : u->late ? RELMQ__PURGE_LATE : RELMQ__PURGE_BUSY;
 	int64_t began_ms = relmq__now_ms();
-	relmq_code code = retention_ms(u) > 0 ? forget_page(u, db, &whole, err) : RELMQ_OK;
-	relmq__purger_rest(&u->pace, began_ms, factor);
+	relmq_code code = retention_ms(u) > 0 ? purge_page(u, db, &whole, err) : RELMQ_OK;
+	relmq__purger_pause(&u->purger, began_ms, factor);
 	if (code == RELMQ_OK ? !whole : tolerates(u, db, code, err)) {
 		next_walk(u);
 		code = RELMQ_OK;
@@ -232,7 +232,7 @@ static relmq_code forget(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 	if (u->walk == u->env->queue_count * TABLES || code != RELMQ_OK) {
 		u->walk = 0;
 		u->after[0] = '\0';
-		relmq__purger_end_round(&u->pace, shortest_retention_ms(u));
+		relmq__purger_end_round(&u->purger, shortest_retention_ms(u));
 	}
 	return code;
 }
@@ -243,7 +243,7 @@ relmq_code relmq__upkeep_tick(relmq__upkeep *u, relmq__db *db, relmq_error *err)
 	if (relmq__upkeep_wait_ms(u) > 0)
 		return code;
 	if (relmq__now_ms() < u->clock_ms)
-		return forget(u, db, err);
+		return purge(u, db, err);
 	code = read_clock(u, db, err);
 	return code == RELMQ_OK ? relmq__worker_read_layouts(u->env, db, err) : code;
 }
@@ -253,8 +253,8 @@ int64_t relmq__upkeep_wait_ms(const relmq__upkeep *u)
 	if (atomic_load(&u->env->control->draining))
 		return INT64_MAX;
 	int64_t due = u->clock_ms;
-	if (shortest_retention_ms(u) > 0 && u->pace.next_ms < due)
-		due = u->pace.next_ms;
+	if (shortest_retention_ms(u) > 0 && u->purger.next_ms < due)
+		due = u->purger.next_ms;
 	int64_t wait = due - relmq__now_ms();
 	return wait > 0 ? wait : 0;
 }

@@ -6,16 +6,16 @@
 
 enum { BATCH_BYTES = 4 << 20 };
 
-bool relmq__worker_queue_init(relmq__worker_queue *q, size_t most, size_t queues)
+bool relmq__worker_queue_init(relmq__worker_queue *q, size_t batch_size, size_t queues)
 {
 	memset(q, 0, sizeof(*q));
 	TAILQ_INIT(&q->all);
 	q->queues = calloc(queues, sizeof(*q->queues));
 	q->queue_count = queues;
 	for (size_t i = 0; q->queues != NULL && i < queues; i++)
-		q->queues[i].most = most;
-	bool ok = q->queues != NULL && relmq__idset_init(&q->blocked_keys, most);
-	return relmq__idset_init(&q->ids, most) && ok;
+		q->queues[i].batch_size = batch_size;
+	bool ok = q->queues != NULL && relmq__idset_init(&q->blocked_keys, batch_size);
+	return relmq__idset_init(&q->ids, batch_size) && ok;
 }
 
 void relmq__worker_queue_free(relmq__worker_queue *q)
@@ -63,23 +63,23 @@ static bool fits(relmq__worker_queue *q, relmq_delivery **out, size_t n, const r
 	        (d->worker.batch_limit == 0 || n < d->worker.batch_limit) && !relmq__idset_has(&q->ids, id));
 }
 
-static size_t at_most(const relmq__worker_queue *q, const relmq_delivery *first, size_t max)
+static size_t pick_limit(const relmq__worker_queue *q, const relmq_delivery *first, size_t max)
 {
-	size_t most = q->queues[first->queue_index].most;
-	size_t least = most < max ? most : max;
+	size_t batch_size = q->queues[first->queue_index].batch_size;
+	size_t least = batch_size < max ? batch_size : max;
 	return first->worker.batch_limit > 0 && first->worker.batch_limit < least ? first->worker.batch_limit : least;
 }
 
 /* Whether the delivery, which is the first of its key, could start now. */
 static bool may_start(relmq__worker_queue *q, const relmq_delivery *d, int64_t now_ms)
 {
-	relmq__source *source = &q->queues[d->queue_index];
+	relmq__pick_limits *limits = &q->queues[d->queue_index];
 	if (d->inbox.epoch != 0 || due_ms(q, d) > now_ms)
 		return false;
-	source->wants_more = source->most == 0;
-	if (source->busy && (d->isolated || d->worker.apart) && d->state == RELMQ__DELIVERY_OPEN)
-		source->drains = true;
-	return !source->wants_more && !source->drains;
+	limits->wants_more = limits->batch_size == 0;
+	if (limits->busy && (d->isolated || d->worker.in_small_group) && d->state == RELMQ__DELIVERY_OPEN)
+		limits->drains = true;
+	return !limits->wants_more && !limits->drains;
 }
 
 static void begin_pick(relmq__worker_queue *q, int64_t now_ms)
@@ -96,8 +96,8 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 	size_t n = 0, bytes = 0;
 	begin_pick(q, now_ms);
 	for (relmq_delivery *d = TAILQ_FIRST(&q->all); d != NULL; d = TAILQ_NEXT(d, link)) {
-		const relmq__source *source = &q->queues[d->queue_index];
-		if (source->wants_more && source->count == q->count)
+		const relmq__pick_limits *limits = &q->queues[d->queue_index];
+		if (limits->wants_more && limits->count == q->count)
 			break;
 		if (q->blocked_keys.count > 0 && relmq__idset_has(&q->blocked_keys, d->key.order))
 			continue;
@@ -110,7 +110,7 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 			bytes += d->msg->body.len;
 			out[n++] = d;
 		}
-		if (goes && (n == at_most(q, out[0], max) || is_isolated(d)))
+		if (goes && (n == pick_limit(q, out[0], max) || is_isolated(d)))
 			break;
 		/* Without memory the pick ends here, so no delivery overtakes another. */
 		if (goes && !relmq__idset_add(&q->ids, hash))
@@ -119,7 +119,7 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 			break;
 	}
 	if (n > 0) /* a pick that takes all there is room for would most likely have found more */
-		q->queues[out[0]->queue_index].wants_more = n == q->queues[out[0]->queue_index].most;
+		q->queues[out[0]->queue_index].wants_more = n == q->queues[out[0]->queue_index].batch_size;
 	return n;
 }
 
@@ -169,23 +169,23 @@ void relmq__worker_queue_halve(relmq_delivery **ds, size_t n)
 	}
 }
 
-/* The pause grows with the number of deliveries that were set back. Otherwise one of them would always be due, and the
+/* The pause grows with the number of deliveries in back-off. Otherwise one of them would always be due, and the
  * healthy ones would never run. */
-void relmq__worker_queue_step_aside(relmq__worker_queue *q, relmq_delivery *d, int64_t from_ms, int64_t cost_ms)
+void relmq__worker_queue_back_off(relmq__worker_queue *q, relmq_delivery *d, int64_t from_ms, int64_t cost_ms)
 {
 	int64_t share = 1;
 	const relmq_delivery *other;
 	TAILQ_FOREACH(other, &q->all, link)
-	if (other != d && other->worker.setbacks > 0)
+	if (other != d && other->worker.db_failures > 0)
 		share += 2;
 	d->not_before_ms = from_ms + share * cost_ms;
 }
 
-void relmq__worker_queue_call_back(relmq__worker_queue *q)
+void relmq__worker_queue_end_backoffs(relmq__worker_queue *q)
 {
 	relmq_delivery *d;
 	TAILQ_FOREACH(d, &q->all, link)
-	if (d->worker.setbacks > 0)
+	if (d->worker.db_failures > 0)
 		d->not_before_ms = 0;
 }
 

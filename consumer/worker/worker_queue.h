@@ -7,20 +7,20 @@
 #include "base/idset.h"
 #include "consumer/delivery/delivery.h"
 
-typedef struct relmq__source { /* one work queue */
+typedef struct relmq__pick_limits { /* one work queue */
 	int64_t paused_until_ms;
-	size_t count; /* its deliveries */
-	size_t most;  /* of those in one pick; may be 0 */
-	bool busy;    /* earlier picks have not finished */
+	size_t count;      /* its deliveries */
+	size_t batch_size; /* of those in one pick; may be 0 */
+	bool busy;         /* earlier picks have not finished */
 	/* Set by a pick. */
-	bool wants_more; /* a delivery could have run, but for `most` */
-	bool drains;     /* a delivery that is isolated or apart waits until the queue is not busy */
-} relmq__source;
+	bool wants_more; /* a delivery could have run, but for `batch_size` */
+	bool drains;     /* a delivery that is isolated or in a small group waits for earlier picks */
+} relmq__pick_limits;
 
 typedef struct relmq__worker_queue {
 	TAILQ_HEAD(relmq__worker_queue_list, relmq_delivery) all;
 	size_t count;
-	relmq__source *queues; /* the owner sets `most` and `busy` before a pick */
+	relmq__pick_limits *queues; /* the owner sets `batch_size` and `busy` before a pick */
 	size_t queue_count;
 	int64_t picked_ms; /* the time of the last pick */
 	/* while picking */
@@ -28,8 +28,8 @@ typedef struct relmq__worker_queue {
 	relmq__idset ids;          /* picked */
 } relmq__worker_queue;
 
-/** `most`: the largest pick. False: out of memory. */
-bool relmq__worker_queue_init(relmq__worker_queue *q, size_t most, size_t queues);
+/** `batch_size`: the largest pick. False: out of memory. */
+bool relmq__worker_queue_init(relmq__worker_queue *q, size_t batch_size, size_t queues);
 void relmq__worker_queue_free(relmq__worker_queue *q); /* the deliveries are the caller's */
 
 void relmq__worker_queue_add(relmq__worker_queue *q, relmq_delivery *d);
@@ -49,10 +49,10 @@ void relmq__worker_queue_denied_to_back(relmq__worker_queue *q);
  *  are held after a failure. If the handler has isolated one, those before it stay together. */
 void relmq__worker_queue_halve(relmq_delivery **ds, size_t n);
 /** The delivery wasted `cost_ms`, and may do so again. From `from_ms` on it waits until the others have had at least as
- *  much time as all set-back deliveries take together. */
-void relmq__worker_queue_step_aside(relmq__worker_queue *q, relmq_delivery *d, int64_t from_ms, int64_t cost_ms);
-/** Ends those waits. Call when a set-back delivery has finished: its obstacle may have blocked the others, too. */
-void relmq__worker_queue_call_back(relmq__worker_queue *q);
+ *  much time as all deliveries in back-off take together. */
+void relmq__worker_queue_back_off(relmq__worker_queue *q, relmq_delivery *d, int64_t from_ms, int64_t cost_ms);
+/** Ends those waits. Call when such a delivery has finished: what blocked it may have blocked the others, too. */
+void relmq__worker_queue_end_backoffs(relmq__worker_queue *q);
 /** When the first delivery is due that was not due at the last pick; INT64_MAX: there is none. */
 int64_t relmq__worker_queue_due_ms(const relmq__worker_queue *q);
 

@@ -65,7 +65,7 @@ static void print_row(dropping *d, const relmq__parked *m)
 	relmq__table_text(&t, m->reason);
 }
 
-static relmq__fate count_one(void *arg, relmq__msg *msg, const relmq__parked *m)
+static relmq__decision count_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	dropping *d = arg;
 	if (relmq__select_is_over(&d->selected))
@@ -159,7 +159,7 @@ static bool write_line(dropping *d)
 	return false;
 }
 
-static relmq__fate drop_one(void *arg, relmq__msg *msg, const relmq__parked *m)
+static relmq__decision drop_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	dropping *d = arg;
 	if (d->count == 0 || d->line.failed)

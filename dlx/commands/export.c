@@ -35,7 +35,7 @@ static bool is_over(const exporting *e)
 	    relmq__select_is_over(&e->selected);
 }
 
-static relmq__fate write_one(void *arg, relmq__msg *msg, const relmq__parked *m)
+static relmq__decision write_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	exporting *e = arg;
 	if (is_over(e))

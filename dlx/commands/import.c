@@ -102,7 +102,7 @@ static relmq_code read_record(importing *in, each_fn fn, relmq_error *err)
 static void report(void *arg)
 {
 	importing *in = arg;
-	relmq__failure_marks_tend(&in->marks);
+	relmq__failure_marks_tick(&in->marks);
 	if (relmq__progress_is_due(&in->progress))
 		relmq__progress_say(&in->progress, "%llu line(s) read, %llu message(s) imported",
 		    (unsigned long long) in->input.line, (unsigned long long) in->arrived);
@@ -138,7 +138,7 @@ static relmq_code count_line(importing *in, relmq__msg *msg, place *p, relmq_err
 	return RELMQ_OK;
 }
 
-static relmq__fate note_parked(void *arg, relmq__msg *msg, const relmq__parked *what)
+static relmq__decision note_parked(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
 	place *p = arg;
 	(void) what;
@@ -197,7 +197,7 @@ static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq_erro
 		return relmq__resend_one(&in->out, msg, in->input.line, &to, err);
 	}
 	relmq__msg_free(msg);
-	return relmq__resend_tend(&in->out, err);
+	return relmq__resend_tick(&in->out, err);
 }
 
 static relmq_code send_all(importing *in, relmq_error *err)

@@ -56,7 +56,7 @@ static void print_json(listing *l, const relmq__msg *msg, const relmq__parked *m
 	l->nomem = !relmq__json_put(&line, l->spool.out);
 }
 
-static relmq__fate list_one(void *arg, relmq__msg *msg, const relmq__parked *m)
+static relmq__decision list_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	listing *l = arg;
 	if (l->nomem || relmq__select_is_over(&l->selected) || relmq__spool_is_over(&l->spool))

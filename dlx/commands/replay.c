@@ -26,7 +26,7 @@ typedef struct choice {
 	relmq__progress progress;
 } choice;
 
-/* --- options ------------------------------------------------------------------------------- */
+/* --- options --------------------------------------------------------------------------------- */
 
 static int read_body(choice *c, const char *path)
 {
@@ -120,7 +120,7 @@ static void print_edit(const relmq__buf *what)
 	(void) printf("\n");
 }
 
-static relmq__fate choose(void *arg, relmq__msg *msg, const relmq__parked *m)
+static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	choice *c = arg;
 	relmq__address to;
@@ -140,7 +140,7 @@ static relmq__fate choose(void *arg, relmq__msg *msg, const relmq__parked *m)
 	return RELMQ__REPLAY;
 }
 
-/* --- the result --------------------------------------------------------------------------- */
+/* --- the result ------------------------------------------------------------------------------ */
 
 static void report(void *arg)
 {

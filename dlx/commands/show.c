@@ -176,7 +176,7 @@ static void print_json(showing *s, const relmq__msg *msg)
 /* --- the command ------------------------------------------------------------------------------------ */
 
 /* Several messages can share an id, so the walk goes on after a match. */
-static relmq__fate show_one(void *arg, relmq__msg *msg, const relmq__parked *m)
+static relmq__decision show_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	showing *s = arg;
 	if (s->nomem || relmq__select_is_over(&s->selected) || relmq__spool_is_over(&s->spool))

@@ -111,7 +111,7 @@ static void lost_broker(watch *w, const relmq_error *err)
 
 /* --- into the table -------------------------------------------------------------------------- */
 
-static relmq__fate move_one(void *arg, relmq__msg *msg, const relmq__parked *what)
+static relmq__decision move_one(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
 	watch *w = arg;
 	relmq_error err;
@@ -209,7 +209,7 @@ static bool turn(watch *w, relmq_error *err)
 }
 
 /* A signal ends the wait early. */
-static void rest(const watch *w)
+static void wait_for_work(const watch *w)
 {
 	int64_t ms = relmq__outage_wait_ms(&w->database);
 	(void) poll(NULL, 0, ms > 0 && ms < TICK_MS ? (int) ms : TICK_MS);
@@ -228,7 +228,7 @@ static int run(watch *w)
 			return RELMQ__EXIT_FAILED;
 		}
 		if (!*w->stop)
-			rest(w);
+			wait_for_work(w);
 	}
 	LOG_INFO(subject, "stopped: %llu moved, %llu replayed", (unsigned long long) w->moved,
 	    (unsigned long long) w->back.replayed);

@@ -116,7 +116,7 @@ bool relmq__ladder_to_partition(relmq__msg *m, const char *queue, unsigned parti
 	return m->routing_key.bytes != NULL;
 }
 
-amqp_bytes_t relmq__ladder_lighten(relmq__msg *m)
+amqp_bytes_t relmq__ladder_drop_longest_header(relmq__msg *m)
 {
 	return relmq__msg_cut_longest(m, dropped, DROPPED);
 }

@@ -77,7 +77,7 @@ bool relmq__ladder_to_partition(relmq__msg *m, const char *queue, unsigned parti
 bool relmq__ladder_note_origin(relmq__msg *m, const char *queue);
 /** For a message whose headers no longer fit a frame: removes the longest header that the ladder did not write.
  *  Returns the header's name, or NULL if there is no such header. */
-amqp_bytes_t relmq__ladder_lighten(relmq__msg *m);
+amqp_bytes_t relmq__ladder_drop_longest_header(relmq__msg *m);
 /** Does a retry, parking or replay write or remove this header? */
 bool relmq__ladder_rewrites(const char *header);
 /** Prepares a parked message for a replay. The id and the first destination stay; the counters are reset. */

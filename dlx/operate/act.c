@@ -97,24 +97,24 @@ relmq_code relmq__catalog_choose(
 typedef struct acting {
 	relmq__catalog *catalog;
 	relmq__mover mover;
-	relmq__fate fate;
+	relmq__decision decision;
 	bool in_queue;
 	relmq__idset handles; /* of the chosen messages of the queue */
 	size_t count, left;   /* of those; an equal message that was parked since lies behind them */
 	volatile sig_atomic_t stop;
 } acting;
 
-static relmq__fate take_one(void *arg, relmq__msg *msg, const relmq__parked *what)
+static relmq__decision take_one(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
 	acting *a = arg;
 	if (!a->in_queue)
-		return a->fate;
+		return a->decision;
 	if (a->left == 0)
 		return RELMQ__ENOUGH;
 	if (!relmq__idset_has(&a->handles, relmq__known_name(msg, what) | RELMQ__NO_ROW))
 		return RELMQ__KEEP;
 	a->left--;
-	return a->fate;
+	return a->decision;
 }
 
 static void copy_stop(void *arg)
@@ -142,7 +142,7 @@ relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__
 {
 	const relmq__action *action = r->action;
 	const relmq__edit edit = edit_of(action);
-	acting a = { c, .fate = action->kind == RELMQ__ACT_DROP ? RELMQ__DROP : RELMQ__REPLAY };
+	acting a = { c, .decision = action->kind == RELMQ__ACT_DROP ? RELMQ__DROP : RELMQ__REPLAY };
 	a.mover = (relmq__mover){
 		.choose = take_one,
 		.meanwhile = copy_stop,

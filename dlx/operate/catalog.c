@@ -20,17 +20,17 @@ enum {
 	LOCK_WAIT_S = 1
 };
 
-typedef struct shelf {         /* of one queue */
+typedef struct cached_queue {  /* of one queue */
 	pthread_mutex_t mutex; /* held while the copy is made: whoever waits for it wants that copy */
 	relmq__queue_copy copy;
 	uint64_t mark; /* another process's action changes it, and so ends the copy's use */
 	int64_t made_ms, good_until_ms;
-} shelf;
+} cached_queue;
 
 struct relmq__catalog {
 	const relmq__settings *settings;
 	atomic_bool stop;
-	shelf shelves[]; /* as dlx.queues */
+	cached_queue cached[]; /* as dlx.queues */
 };
 
 typedef struct run {
@@ -44,11 +44,11 @@ typedef struct run {
 
 relmq__catalog *relmq__catalog_new(const relmq__settings *s)
 {
-	relmq__catalog *c = calloc(1, sizeof(*c) + s->dlx.queue_count * sizeof(shelf));
+	relmq__catalog *c = calloc(1, sizeof(*c) + s->dlx.queue_count * sizeof(cached_queue));
 	if (c != NULL)
 		c->settings = s;
 	for (size_t i = 0; c != NULL && i < s->dlx.queue_count; i++)
-		c->shelves[i].mutex = (pthread_mutex_t) PTHREAD_MUTEX_INITIALIZER;
+		c->cached[i].mutex = (pthread_mutex_t) PTHREAD_MUTEX_INITIALIZER;
 	return c;
 }
 
@@ -70,8 +70,8 @@ const relmq__settings *relmq__catalog_settings(const relmq__catalog *c)
 void relmq__catalog_free(relmq__catalog *c)
 {
 	for (size_t i = 0; c != NULL && i < c->settings->dlx.queue_count; i++) {
-		relmq__copy_free(&c->shelves[i].copy);
-		(void) pthread_mutex_destroy(&c->shelves[i].mutex);
+		relmq__copy_free(&c->cached[i].copy);
+		(void) pthread_mutex_destroy(&c->cached[i].mutex);
 	}
 	free(c);
 }
@@ -216,7 +216,7 @@ static bool is_listed_unlimited(const relmq__rabbitmq_settings *broker, const ch
 	return unlimited;
 }
 
-static void copy_queue(run *r, shelf *s)
+static void copy_queue(run *r, cached_queue *s)
 {
 	relmq_error err;
 	const relmq__walk careful = { &r->catalog->settings->rabbitmq, r->queue, .meanwhile = while_copying, .arg = r,
@@ -242,7 +242,7 @@ static void copy_queue(run *r, shelf *s)
 }
 
 /* A walk beside an action would take messages from it, so the copy is made under the queue's lock. */
-static relmq_code renew(run *r, shelf *s, relmq_error *err)
+static relmq_code renew(run *r, cached_queue *s, relmq_error *err)
 {
 	uint64_t mark;
 	bool mine = false;
@@ -262,7 +262,7 @@ static relmq_code renew(run *r, shelf *s, relmq_error *err)
 	return code;
 }
 
-static relmq_code search_queue(run *r, shelf *s, relmq_error *err)
+static relmq_code search_queue(run *r, cached_queue *s, relmq_error *err)
 {
 	(void) pthread_mutex_lock(&s->mutex);
 	relmq_code code = renew(r, s, err);
@@ -282,7 +282,7 @@ void relmq__catalog_removed(
     relmq__catalog *c, relmq__db *db, const char *queue, uint64_t mark, const relmq__idset *handles, uint64_t count)
 {
 	relmq_error unread;
-	shelf *s = &c->shelves[relmq__settings_dlx(c->settings, queue) - c->settings->dlx.queues];
+	cached_queue *s = &c->cached[relmq__settings_dlx(c->settings, queue) - c->settings->dlx.queues];
 	(void) pthread_mutex_lock(&s->mutex);
 	if (s->mark != mark || s->copy.full || !relmq__copy_remove(&s->copy, handles, count) ||
 	    relmq__seal_mark(db, queue, &s->mark, &unread) != RELMQ_OK)
@@ -302,7 +302,7 @@ relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search
 	for (size_t i = 0; i < dlx->queue_count && code == RELMQ_OK && !r.no_broker && names_handles(s, false); i++) {
 		r.queue = dlx->queues[i].queue;
 		if (s->queue == NULL || strcmp(s->queue, r.queue) == 0)
-			code = search_queue(&r, &c->shelves[i], err);
+			code = search_queue(&r, &c->cached[i], err);
 		if (relmq__catalog_is_stopped(c))
 			code = relmq__fail(err, RELMQ_ECLOSED, 0, "the program is stopping");
 	}

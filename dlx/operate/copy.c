@@ -56,7 +56,7 @@ static void add_json(relmq__queue_copy *c, relmq__part *part)
 	relmq__buf_trim(&c->json, ITEM_KEPT);
 }
 
-static relmq__fate copy_one(void *arg, relmq__msg *msg, const relmq__parked *what)
+static relmq__decision copy_one(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
 	relmq__queue_copy *c = arg;
 	const char *texts[] = { what->id, what->key, what->type, what->reason };

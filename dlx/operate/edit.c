@@ -165,7 +165,7 @@ static bool body_fits(const relmq__msg *m, amqp_bytes_t body, char why[RELMQ__BO
 	return body.len > 0 && is_packed(m) ? packed_fits(m, body, why) : has_format(format_of(m, m->body), body, why);
 }
 
-/* --- what is asked for --------------------------------------------------------------------- */
+/* --- what is asked for ----------------------------------------------------------------------- */
 
 /* "NAME=VALUE"; returns VALUE, or NULL. */
 static const char *split(const char *header, char name[256])
@@ -186,7 +186,7 @@ relmq_code relmq__edit_check(const relmq__edit *e, relmq_error *err)
 	return RELMQ_OK;
 }
 
-/* --- what was changed, in words ------------------------------------------------------------- */
+/* --- what was changed, in words -------------------------------------------------------------- */
 
 /* The length of the excerpt, which never ends inside a character. */
 static size_t cut(const char *text, size_t n)

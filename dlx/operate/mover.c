@@ -71,15 +71,15 @@ static bool record_whole(relmq__mover *m, const relmq__msg *msg)
 	return relmq__record_add(m->record, &t) && (drops(m) || relmq__record_write(m->record));
 }
 
-static relmq__fate decide(void *arg, relmq__msg *msg, const relmq__parked *what)
+static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
 	relmq__mover *m = arg;
 	bool whole = drops(m) || m->edit != NULL;
 	if (m->failed.code != RELMQ_OK || relmq__record_check(m->record, &m->failed) != RELMQ_OK)
 		return RELMQ__ENOUGH;
-	relmq__fate fate = m->choose(m->arg, msg, what);
-	if (fate == RELMQ__KEEP || fate == RELMQ__ENOUGH)
-		return fate;
+	relmq__decision decision = m->choose(m->arg, msg, what);
+	if (decision == RELMQ__KEEP || decision == RELMQ__ENOUGH)
+		return decision;
 	relmq__buf_trim(&m->line, LINE_KEPT);
 	if (whole)
 		relmq__parked_to_json(&m->line, msg, m->walk.queue);
@@ -93,7 +93,7 @@ static relmq__fate decide(void *arg, relmq__msg *msg, const relmq__parked *what)
 		return RELMQ__ENOUGH;
 	if (drops(m))
 		relmq__failure_marks_add(&m->marks, amqp_cstring_bytes(m->walk.queue), msg);
-	return fate;
+	return decision;
 }
 
 static relmq_code save(void *arg, relmq_error *err)
@@ -120,9 +120,9 @@ static void on_meanwhile(void *arg)
 {
 	relmq__mover *m = arg;
 	m->record->done = m->walk.replayed + m->walk.dropped;
-	relmq__record_tend(m->record);
+	relmq__record_tick(m->record);
 	if (!drops(m))
-		relmq__failure_marks_tend(&m->marks);
+		relmq__failure_marks_tick(&m->marks);
 	if (m->meanwhile != NULL)
 		m->meanwhile(m->arg);
 }

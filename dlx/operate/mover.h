@@ -13,7 +13,7 @@
 
 typedef struct relmq__mover {
 	/* Set by the owner. The functions are those of a walk; all but the first may be NULL. */
-	relmq__fate (*choose)(void *arg, relmq__msg *msg, const relmq__parked *what);
+	relmq__decision (*choose)(void *arg, relmq__msg *msg, const relmq__parked *what);
 	relmq_code (*save)(void *arg, relmq_error *err);
 	void (*meanwhile)(void *arg);
 	void (*edited)(const relmq__buf *what);

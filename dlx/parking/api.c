@@ -71,7 +71,7 @@ static void copy_stop(void *arg)
 	a->stop = atomic_load(&a->x->stop);
 }
 
-static relmq__fate ask(void *arg, relmq__msg *msg, const relmq__parked *what)
+static relmq__decision ask(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
 	asking *a = arg;
 	const relmq_parked m = { msg, what };
@@ -117,7 +117,7 @@ relmq_code relmq_dlx_each(
 	return code;
 }
 
-/* --- a message --------------------------------------------------------------------------------- */
+/* --- a message ------------------------------------------------------------------------------- */
 
 const char *relmq_parked_id(const relmq_parked *m)
 {

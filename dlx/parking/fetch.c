@@ -43,7 +43,7 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	p->fetched++;
 	p->fresh = p->fresh || !redelivered;
 	int64_t returns = redelivered ? relmq__msg_header_int(msg, p->counter, 0) : 0;
-	p->most_returns = returns > p->most_returns ? returns : p->most_returns;
+	p->max_redeliveries = returns > p->max_redeliveries ? returns : p->max_redeliveries;
 	relmq__order_add(&p->order, returns);
 }
 

@@ -85,7 +85,7 @@ static void renew(relmq__parking *p, relmq__limit *limit)
 		LOG_WARN("dlx",
 		    "queue %s loses a message at its 21st reading, unless it has relmq's policy: run `relmq setup` "
 		    "before you read it again; a message was read %lld times, and parking it again failed: %s",
-		    p->queue, (long long) p->most_returns + 1, failure.text);
+		    p->queue, (long long) p->max_redeliveries + 1, failure.text);
 		*limit = RELMQ__LIMIT_IGNORE;
 	}
 	relmq__resend_free(&r.resend);
@@ -108,7 +108,7 @@ static bool may_be_limited(const relmq__parking *p, const char *work_queue, relm
 
 static bool needs_renewal(const relmq__parking *p, const char *work_queue, relmq__limit *limit)
 {
-	return *limit == RELMQ__LIMIT_RENEW && p->most_returns >= RENEW_AT && may_be_limited(p, work_queue, limit);
+	return *limit == RELMQ__LIMIT_RENEW && p->max_redeliveries >= RENEW_AT && may_be_limited(p, work_queue, limit);
 }
 
 relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *work_queue,

@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "dlx/ladder/ladder.h"
 
-enum { WINDOW = 1000, WINDOW_BYTES = 8 << 20, CONFIRM_TIMEOUT_MS = 30000, TEND_MS = 100 };
+enum { WINDOW = 1000, WINDOW_BYTES = 8 << 20, CONFIRM_TIMEOUT_MS = 30000, TICK_MS = 100 };
 
 /* A replay sends no probes: a destination that is paused once is given up for the rest of the run. */
 static const relmq__pause_rules pause_rules = { .after = 10 };
@@ -138,7 +138,7 @@ static relmq_code publish_again(relmq__resend *r, relmq_error *err)
 }
 
 /* Takes outcomes, and sends the messages in doubt again. */
-static relmq_code tend(relmq__resend *r, relmq_error *err)
+static relmq_code tick(relmq__resend *r, relmq_error *err)
 {
 	relmq_code code = relmq__sender_pump(&r->sender, err);
 	if (code == RELMQ_OK)
@@ -148,14 +148,14 @@ static relmq_code tend(relmq__resend *r, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__resend_tend(relmq__resend *r, relmq_error *err)
+relmq_code relmq__resend_tick(relmq__resend *r, relmq_error *err)
 {
-	bool due = relmq__sender_is_open(&r->sender) && relmq__now_ms() - r->tended_ms >= TEND_MS;
-	return due ? tend(r, err) : RELMQ_OK;
+	bool due = relmq__sender_is_open(&r->sender) && relmq__now_ms() - r->tended_ms >= TICK_MS;
+	return due ? tick(r, err) : RELMQ_OK;
 }
 
 /* Waits until the broker sends something or the next message is due. */
-static void rest(relmq__resend *r)
+static void wait_for_work(relmq__resend *r)
 {
 	int ms = relmq__sender_sleep_ms(&r->sender);
 	int64_t due_ms = (relmq__rate_wait_us(&r->rate, relmq__now_us()) + 999) / 1000;
@@ -175,8 +175,8 @@ static relmq_code send_in_turn(relmq__resend *r, sent *s, relmq_error *err)
 	while (code == RELMQ_OK && !stopped(r) && !relmq__idset_has(&r->dead, s->target)) {
 		if (may_go(r, s))
 			return publish(r, s, err);
-		rest(r);
-		code = tend(r, err);
+		wait_for_work(r);
+		code = tick(r, err);
 	}
 	free_sent(s);
 	return code;
@@ -216,14 +216,14 @@ relmq_code relmq__resend_settle(relmq__resend *r, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	while (code == RELMQ_OK && (r->in_flight > 0 || r->again != NULL)) {
-		code = tend(r, err);
+		code = tick(r, err);
 		if (code != RELMQ_OK || (r->in_flight == 0 && r->again == NULL))
 			break;
 		if (r->sender.blocked && stopped(r))
 			code = relmq__fail(
 			    err, RELMQ_EBROKER, RELMQ_F_RETRY, "stopped while the broker takes no messages (an alarm)");
 		else
-			rest(r);
+			wait_for_work(r);
 	}
 	if (code != RELMQ_OK)
 		relmq__sender_lost(&r->sender);

@@ -51,7 +51,7 @@ RELMQ_CHECK relmq_code relmq__resend_one(
 /** Was this destination given up? */
 bool relmq__resend_is_dead(const relmq__resend *r, const relmq__address *to);
 /** Takes outcomes and sends heartbeats, when it is time. Call it where nothing is sent for long. */
-RELMQ_CHECK relmq_code relmq__resend_tend(relmq__resend *r, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__resend_tick(relmq__resend *r, relmq_error *err);
 /** Waits for the messages in flight, also through an alarm of the broker. An alarm may last for hours, so a stop ends
  *  that wait. After a failure nothing is in flight. */
 RELMQ_CHECK relmq_code relmq__resend_settle(relmq__resend *r, relmq_error *err);

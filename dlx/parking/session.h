@@ -32,13 +32,13 @@ typedef struct relmq__parking {
 	bool failed;                    /* the broker closed a channel, or exceeded the prefetch */
 	int closed_code;
 	char closed_text[96];
-	bool shared;           /* another reader may hold messages that `there` leaves out */
-	bool lost;             /* the session can fetch no more */
-	bool fresh;            /* a first delivery came, so the session holds all requeued messages */
-	const char *counter;   /* the header that says how often a message was given back */
-	int64_t most_returns;  /* the highest such number */
-	uint64_t parked_again; /* set by the caller: messages that it has added to the queue */
-	unsigned version;      /* of the broker */
+	bool shared;              /* another reader may hold messages that `there` leaves out */
+	bool lost;                /* the session can fetch no more */
+	bool fresh;               /* a first delivery came, so the session holds all requeued messages */
+	const char *counter;      /* the header that says how often a message was given back */
+	int64_t max_redeliveries; /* the highest such number */
+	uint64_t parked_again;    /* set by the caller: messages that it has added to the queue */
+	unsigned version;         /* of the broker */
 	relmq__order order;
 } relmq__parking;
 

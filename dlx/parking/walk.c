@@ -140,7 +140,7 @@ static relmq_code decide_until(run *r, int64_t end_ms, relmq_error *err)
 		if (code != RELMQ_OK)
 			*err = r->lost;
 		else
-			code = relmq__resend_tend(&r->resend, err);
+			code = relmq__resend_tick(&r->resend, err);
 		if (code == RELMQ_OK)
 			code = relmq__parking_next(&r->parking, &msg, &tag, err);
 		r->more = msg != NULL;

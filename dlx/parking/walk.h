@@ -16,18 +16,18 @@
 #include "dlx/parking/target.h"
 #include "settings/settings.h"
 
-typedef enum relmq__fate {
+typedef enum relmq__decision {
 	RELMQ__KEEP,   /* the message stays parked */
 	RELMQ__REPLAY, /* sent to `to` with the same id and reset counters; acked after the confirm */
 	RELMQ__DROP,   /* acked as soon as save() has returned */
 	RELMQ__ENOUGH  /* this message and all later ones stay; the walk ends */
-} relmq__fate;
+} relmq__decision;
 
 typedef struct relmq__walk {
 	const relmq__rabbitmq_settings *settings;
 	const char *queue; /* the work queue */
 	/** Called once for each message, and may change it before a replay. `what` points into the message. */
-	relmq__fate (*decide)(void *arg, relmq__msg *msg, const relmq__parked *what);
+	relmq__decision (*decide)(void *arg, relmq__msg *msg, const relmq__parked *what);
 	/** Makes durable what decide() has written about dropped messages. May be NULL. After a failure these
 	 *  messages stay parked and the walk ends. */
 	relmq_code (*save)(void *arg, relmq_error *err);

@@ -65,7 +65,7 @@ void relmq__failure_marks_warn(const relmq__failure_marks *m)
 		    "warning: relmq trace will not know that the messages have moved: %s", m->failure.text);
 }
 
-void relmq__failure_marks_tend(relmq__failure_marks *m)
+void relmq__failure_marks_tick(relmq__failure_marks *m)
 {
 	if (m->list.count >= LIST_MAX || relmq__now_ms() - m->listed_ms >= LIST_MS)
 		relmq__failure_marks_write(m);

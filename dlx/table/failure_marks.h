@@ -23,7 +23,7 @@ void relmq__failure_marks_add(relmq__failure_marks *m, amqp_bytes_t queue, const
 /** Writes and frees the list. Each wait for the database lasts at most 2 s. */
 void relmq__failure_marks_write(relmq__failure_marks *m);
 /** The same, if the list is long or old enough. */
-void relmq__failure_marks_tend(relmq__failure_marks *m);
+void relmq__failure_marks_tick(relmq__failure_marks *m);
 /** For a command: prints the failure, if there was one. */
 void relmq__failure_marks_warn(const relmq__failure_marks *m);
 

@@ -43,12 +43,12 @@ static relmq_code decide(run *r, const relmq__parked_row *row, relmq_error *err)
 	relmq__parked what;
 	relmq__parked_read(row->msg, w->queue, &what);
 	w->seen++;
-	relmq__fate fate = w->decide(w->arg, row->msg, &what);
-	if (fate == RELMQ__REPLAY)
+	relmq__decision decision = w->decide(w->arg, row->msg, &what);
+	if (decision == RELMQ__REPLAY)
 		return relmq__resend_one(&r->resend, row->msg, row->id, &r->to, err);
-	if (fate == RELMQ__DROP)
+	if (decision == RELMQ__DROP)
 		r->drops[r->drop_count++] = row->id;
-	w->enough = fate == RELMQ__ENOUGH;
+	w->enough = decision == RELMQ__ENOUGH;
 	relmq__msg_free(row->msg);
 	return RELMQ_OK;
 }

@@ -79,7 +79,7 @@ static bool hold_key(relmq__choice *c, uint32_t key_hash)
 
 /* Rows further on would have to be picked from among rows that must wait. Rows side by side are cheaper to read.
  * Keys that wait for a slow destination or for a lock give the broker no work, so they do not count. */
-static bool has_plenty(const relmq__scan *s)
+static bool has_enough(const relmq__scan *s)
 {
 	return s->followers.expected >= s->followers.max && s->keys.count > s->window / 2 + s->slow + s->locked;
 }
@@ -90,7 +90,7 @@ bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen)
 	size_t now = 0; /* chosen rows that are not followers */
 	bool ok = true;
 	*chosen = 0;
-	for (; ok && c->at < s->found_count && now < want && !has_plenty(s); c->at++) {
+	for (; ok && c->at < s->found_count && now < want && !has_enough(s); c->at++) {
 		relmq__candidate row = s->found[c->at];
 		bool waits =
 		    row.waits || relmq__destinations_hold(&s->destinations, relmq__held_mark(row.id, row.key_hash));

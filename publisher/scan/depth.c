@@ -41,7 +41,7 @@ static void end_trial(relmq__depth_shard *s, const relmq__depth_seen *seen, int6
 		s->trial_wait_ms = TRIAL_WAIT_MAX_MS;
 }
 
-void relmq__depth_learn(relmq__depth *d, unsigned shard, const relmq__depth_seen *seen, int64_t now_ms)
+void relmq__depth_adapt(relmq__depth *d, unsigned shard, const relmq__depth_seen *seen, int64_t now_ms)
 {
 	relmq__depth_shard *s = &d->shards[shard];
 	bool cut = seen->read >= seen->limit;
@@ -51,7 +51,7 @@ void relmq__depth_learn(relmq__depth *d, unsigned shard, const relmq__depth_seen
 		end_trial(s, seen, now_ms);
 	if (cut && seen->useful == 0) {
 		deeper(s);
-	} else if (cut && seen->starving && now_ms >= s->next_trial_ms) {
+	} else if (cut && seen->needs_rows && now_ms >= s->next_trial_ms) {
 		s->on_trial = true;
 		s->before = seen->useful;
 		deeper(s);

@@ -29,11 +29,11 @@ typedef struct relmq__depth_seen {
 	size_t read;      /* index entries                                */
 	size_t useful;    /* chosen now, and in flight already            */
 	size_t last_rank; /* how far from the front the last chosen stood; 0: none */
-	bool starving;    /* the wire thread could take more rows */
+	bool needs_rows;  /* the wire thread could take more rows */
 } relmq__depth_seen;
 
 /** Entries to read for a need of `need` rows. */
 size_t relmq__depth_limit(const relmq__depth *d, unsigned shard, size_t need);
-void relmq__depth_learn(relmq__depth *d, unsigned shard, const relmq__depth_seen *seen, int64_t now_ms);
+void relmq__depth_adapt(relmq__depth *d, unsigned shard, const relmq__depth_seen *seen, int64_t now_ms);
 
 #endif

@@ -2,8 +2,8 @@
 #include "publisher/scan/followers.h"
 
 enum {
-	OF_ONE_KEY = 16, /* more followers would take the room of other keys */
-	EARNED_MAX = 484 /* five pipelines in all, which last from one scan to the next */
+	OF_ONE_KEY = 16,       /* more followers would take the room of other keys */
+	EXTRA_PLACES_MAX = 484 /* five pipelines in all, which last from one scan to the next */
 };
 
 static relmq__followers_bucket *bucket_of(relmq__followers *f, uint32_t key_hash)
@@ -15,7 +15,7 @@ static relmq__followers_bucket *bucket_of(relmq__followers *f, uint32_t key_hash
 bool relmq__followers_expect(relmq__followers *f, uint32_t key_hash)
 {
 	relmq__followers_bucket *b = bucket_of(f, key_hash);
-	if (f->expected >= f->max || b->expected >= OF_ONE_KEY + b->earned)
+	if (f->expected >= f->max || b->expected >= OF_ONE_KEY + b->extra_places)
 		return false;
 	f->expected++;
 	f->of_shard[key_hash % RELMQ__SHARDS]++;
@@ -29,7 +29,7 @@ void relmq__followers_give_up(relmq__followers *f, uint32_t key_hash)
 	f->expected--;
 	f->of_shard[key_hash % RELMQ__SHARDS]--;
 	bucket_of(f, key_hash)->expected--;
-	bucket_of(f, key_hash)->earned /= 2;
+	bucket_of(f, key_hash)->extra_places /= 2;
 }
 
 /* The row nearly always belongs at the end, but a lower id may be committed late or retried by an operator. */
@@ -77,7 +77,7 @@ relmq__row *relmq__followers_first(relmq__followers *f, uint32_t key_hash)
 void relmq__followers_send(relmq__followers *f, const relmq__row *first, bool pipelined)
 {
 	relmq__followers_bucket *b = bucket_of(f, first->key_hash);
-	size_t earned = b->earned + (pipelined && b->earned < EARNED_MAX);
+	size_t extra_places = b->extra_places + (pipelined && b->extra_places < EXTRA_PLACES_MAX);
 	(void) relmq__followers_take(f, first->key_hash, 0);
-	b->earned = earned;
+	b->extra_places = extra_places;
 }

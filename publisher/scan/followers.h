@@ -14,8 +14,8 @@ enum { RELMQ__FOLLOWERS_BUCKETS = 4096 };
 
 typedef struct relmq__followers_bucket { /* several keys may share a bucket */
 	relmq__row *first, *last;
-	size_t expected; /* rows in the bucket, and rows being read for it */
-	size_t earned;   /* more places: one for each row sent in a pipeline, halved for each row given up */
+	size_t expected;     /* rows in the bucket, and rows being read for it */
+	size_t extra_places; /* more places: one for each row sent in a pipeline, halved for each row given up */
 } relmq__followers_bucket;
 
 typedef struct relmq__followers {

@@ -140,7 +140,7 @@ void relmq__scan_free(relmq__scan *s)
 }
 
 /* Decides whether the next scan leaves out the busy keys; see relmq__pass. */
-static void learn_pass(relmq__pass *p, size_t went, bool blocked, int64_t query_ms)
+static void adapt_pass(relmq__pass *p, size_t went, bool blocked, int64_t query_ms)
 {
 	int64_t now = relmq__now_ms();
 	if (p->now) {
@@ -154,7 +154,7 @@ static void learn_pass(relmq__pass *p, size_t went, bool blocked, int64_t query_
 	p->now = false;
 }
 
-static void learn(relmq__scan *s, const relmq__lease *lease, const relmq__query_result *v)
+static void adapt(relmq__scan *s, const relmq__lease *lease, const relmq__query_result *v)
 {
 	int64_t now = relmq__now_ms();
 	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
@@ -163,13 +163,13 @@ static void learn(relmq__scan *s, const relmq__lease *lease, const relmq__query_
 			.read = v->read[i],
 			.useful = v->chosen[i] + lease->shards[i].in_flight,
 			.last_rank = v->last[i],
-			.starving = s->ids.count - s->followers.expected < relmq__scan_enough(s) + s->locked,
+			.needs_rows = s->ids.count - s->followers.expected < relmq__scan_enough(s) + s->locked,
 		};
 		if (v->limit[i] == 0)
 			continue;
 		if (!s->pass[i].now)
-			relmq__depth_learn(&s->depth, i, &seen, now);
-		learn_pass(&s->pass[i], v->chosen[i] - v->ahead[i], seen.starving && seen.read >= seen.limit,
+			relmq__depth_adapt(&s->depth, i, &seen, now);
+		adapt_pass(&s->pass[i], v->chosen[i] - v->ahead[i], seen.needs_rows && seen.read >= seen.limit,
 		    s->query_us / 1000);
 		size_t before = s->yield[i] * 3 / 4;
 		s->yield[i] = v->chosen[i] > before ? v->chosen[i] : before;
@@ -288,7 +288,7 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 	if (code == RELMQ_OK)
 		code = hand_out_chosen(&h, db, &c, want, room, err);
 	relmq__choice_end(&c);
-	learn(s, lease, &v);
+	adapt(s, lease, &v);
 	*moved += h.handed + h.ahead + h.held;
 	return code;
 }

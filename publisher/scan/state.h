@@ -1,4 +1,4 @@
-/* publisher/scan/state.h - what the steps of a scan share, and what one scan leaves for the next. */
+/* publisher/scan/state.h - the steps of a scan, what they share, and what one scan leaves for the next. */
 #ifndef RELMQ_PUBLISHER_SCAN_STATE_H
 #define RELMQ_PUBLISHER_SCAN_STATE_H
 
@@ -95,9 +95,8 @@ static inline void relmq__note_key(relmq__noted_keys *k, uint32_t key_hash)
 
 /* --- query.c --------------------------------------------------------------------------------- */
 
-/* The first step of a scan: finds the candidates in the shards that the relay owns at
- * that moment. Reads ids, key hashes and states into scan->found, but no contents. choice.c decides which rows are
- * sent. */
+/* The first step of a scan: finds the candidates in the shards that the relay owns at that moment. Reads ids, key
+ * hashes and states into scan->found, but no contents. choice.c decides which rows are sent. */
 
 /* What one scan saw in each shard. */
 typedef struct relmq__query_result {
@@ -124,8 +123,8 @@ RELMQ_CHECK relmq_code relmq__query_probe(relmq__db *db, int64_t ahead_ms, bool 
 
 /* --- choice.c -------------------------------------------------------------------------------- */
 
-/* Decides which of the rows that a scan found may be sent now, by the order of keys,
- * paused and slow destinations, and the rows in flight. No I/O. */
+/* Decides which of the rows that a scan found may be sent now, by the order of keys, paused and slow destinations, and
+ * the rows in flight. No I/O. */
 
 typedef struct relmq__choice {
 	relmq__scan *scan;

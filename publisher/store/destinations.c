@@ -202,7 +202,7 @@ static void enter(relmq__row *row, relmq__destination *d)
 	row->counted[d->extent] = true;
 	row->probe = row->probe || d->window.paused;
 	row->silent_probe = row->silent_probe || (d->window.paused && d->silent);
-	row->apart = row->apart || row->silent_probe || d->window.narrow != 0;
+	row->own_connection = row->own_connection || row->silent_probe || d->window.narrow != 0;
 }
 
 bool relmq__destinations_admit(relmq__destinations *t, relmq__row *row, bool follows)
@@ -210,8 +210,9 @@ bool relmq__destinations_admit(relmq__destinations *t, relmq__row *row, bool fol
 	if (relmq__destinations_keep(t, row, follows))
 		return false;
 	enter(row, ruling(t, row, RELMQ__EXCHANGE));
-	/* A destination that goes apart for its exchange's sake has one row at a time, or it could fill that window. */
-	relmq__destination *d = row->apart ? relmq__destination_watch(t, row, RELMQ__EXACT) : NULL;
+	/* A destination that gets its own connection because of its exchange has one row at a time, or it could fill
+	 * that window. */
+	relmq__destination *d = row->own_connection ? relmq__destination_watch(t, row, RELMQ__EXACT) : NULL;
 	if (d != NULL && d->window.narrow == 0)
 		d->window.narrow = 1;
 	enter(row, ruling(t, row, RELMQ__EXACT));
@@ -223,7 +224,7 @@ bool relmq__destinations_admit(relmq__destinations *t, relmq__row *row, bool fol
 bool relmq__destinations_trust(const relmq__destinations *t, const relmq__row *row)
 {
 	return ruling(t, row, RELMQ__EXACT) == NULL && ruling(t, row, RELMQ__EXCHANGE) == NULL &&
-	    relmq__now_ms() >= t->wary_ms[row->destination % RELMQ__DESTINATION_PLACES];
+	    relmq__now_ms() >= t->no_pipeline_until_ms[row->destination % RELMQ__DESTINATION_PLACES];
 }
 
 bool relmq__destinations_pause(const relmq__destinations *t, const relmq__row *row)

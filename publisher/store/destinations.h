@@ -3,7 +3,7 @@
  *
  * A row goes to the wire thread only if its destination's window and its exchange's window have room. Otherwise the row
  * is held: it stays unchanged in the table, and scans know its mark and pass it by. A healthy destination has no
- * record. destinations.c admits, holds and releases rows; destinations_learn.c sizes the windows. Store's thread. */
+ * record. destinations.c admits, holds and releases rows; destinations_resize.c sizes the windows. Store's thread. */
 #ifndef RELMQ_PUBLISHER_STORE_DESTINATIONS_H
 #define RELMQ_PUBLISHER_STORE_DESTINATIONS_H
 
@@ -57,7 +57,8 @@ typedef struct relmq__destinations {
 	struct relmq__destination_place places[RELMQ__DESTINATION_PLACES];
 	struct relmq__destination_list all;           /* the latest in trouble first */
 	uint64_t answered[RELMQ__DESTINATION_PLACES]; /* hashes; a newer one takes the place of an older */
-	int64_t wary_ms[RELMQ__DESTINATION_PLACES];   /* no pipeline until then; destinations may share a place */
+	int64_t no_pipeline_until_ms
+	    [RELMQ__DESTINATION_PLACES]; /* no pipeline until then; destinations may share a place */
 	size_t count, paused;
 	relmq__idset held_paused, held_narrow; /* marks */
 	uint64_t total_paused;                 /* rows that a pause has held, ever */
@@ -88,7 +89,7 @@ void relmq__destinations_free(relmq__destinations *t);
 /** Is a window of this row full? Then the row is held from now on. A row that `follows` one of its key may not pass the
  *  held rows of its destination either. Needs no payload. */
 bool relmq__destinations_keep(relmq__destinations *t, const relmq__row *row, bool follows);
-/** The opposite answer. A row that may go takes its place in the windows, and is told its way (row.h). */
+/** The opposite answer. A row that may go takes its place in the windows, and gets its kind of connection (row.h). */
 bool relmq__destinations_admit(relmq__destinations *t, relmq__row *row, bool follows);
 /** May the row join a pipeline? Its windows must be open, and its destination must have refused nothing lately. */
 bool relmq__destinations_trust(const relmq__destinations *t, const relmq__row *row);
@@ -106,7 +107,7 @@ void relmq__destinations_release(relmq__destinations *t, const uint64_t *marks, 
 /** The paused destinations as a JSON array, at most `max` of them. */
 void relmq__destinations_json(const relmq__destinations *t, relmq__buf *out, size_t max);
 
-/* For destinations_learn.c. */
+/* For destinations_resize.c. */
 relmq__destination *relmq__destination_find(const relmq__destinations *t, const relmq__row *row, relmq__extent extent);
 /** Finds or makes the record. NULL: there is no room or memory, and the trouble is met again. */
 relmq__destination *relmq__destination_watch(relmq__destinations *t, const relmq__row *row, relmq__extent extent);

@@ -35,19 +35,19 @@ static relmq_code read_page(
 {
 	MYSQL_RES *res = NULL;
 	*seen = (page){ 0 };
-	relmq__buf_reset(&p->pace.ids);
-	relmq__buf_reset(&p->pace.sql);
-	relmq__buf_addf(&p->pace.sql,
+	relmq__buf_reset(&p->purger.ids);
+	relmq__buf_reset(&p->purger.sql);
+	relmq__buf_addf(&p->purger.sql,
 	    "SELECT id, updated_at < NOW(6) - INTERVAL %lld MICROSECOND FROM message_outbox"
 	    " FORCE INDEX (ready) WHERE status = " RELMQ__SQL_SENT " AND shard = %u AND id > %llu ORDER BY id LIMIT %d",
 	    (long long) retention_us(s), p->shard, (unsigned long long) p->after, PAGE_ROWS);
-	relmq_code code = relmq__db_ask(db, &p->pace.sql, &res, err);
+	relmq_code code = relmq__db_ask(db, &p->purger.sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		seen->rows++;
 		seen->last = strtoull(row[0], NULL, 10);
 		if (row[1][0] != '1')
 			continue;
-		relmq__list_number(&p->pace.ids, seen->last);
+		relmq__list_number(&p->purger.ids, seen->last);
 		seen->old++;
 	}
 	mysql_free_result(res);
@@ -57,10 +57,10 @@ static relmq_code read_page(
 /* Begins a statement about the rows of `ids` that are still SENT and old. */
 static void join_old_rows(relmq__purge *p, const relmq__publisher_settings *s, const char *head)
 {
-	relmq__buf_reset(&p->pace.sql);
-	relmq__list_join(&p->pace.sql, head, &p->pace.ids, RELMQ__LIST_ID,
+	relmq__buf_reset(&p->purger.sql);
+	relmq__list_join(&p->purger.sql, head, &p->purger.ids, RELMQ__LIST_ID,
 	    RELMQ__DERIVED_END RELMQ__JOIN_BY_ID("message_outbox", "o"));
-	relmq__buf_addf(&p->pace.sql,
+	relmq__buf_addf(&p->purger.sql,
 	    " AND o.status = " RELMQ__SQL_SENT " AND o.updated_at < NOW(6) - INTERVAL %lld MICROSECOND",
 	    (long long) retention_us(s));
 }
@@ -71,11 +71,11 @@ static relmq_code lock_free_ones(
 {
 	MYSQL_RES *res = NULL;
 	join_old_rows(p, s, "SELECT o.id FROM" RELMQ__DERIVED);
-	relmq__buf_adds(&p->pace.sql, " FOR UPDATE SKIP LOCKED");
-	relmq_code code = relmq__db_ask(db, &p->pace.sql, &res, err);
-	relmq__buf_reset(&p->pace.ids);
+	relmq__buf_adds(&p->purger.sql, " FOR UPDATE SKIP LOCKED");
+	relmq_code code = relmq__db_ask(db, &p->purger.sql, &res, err);
+	relmq__buf_reset(&p->purger.ids);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count)
-		relmq__list_number(&p->pace.ids, strtoull(row[0], NULL, 10));
+		relmq__list_number(&p->purger.ids, strtoull(row[0], NULL, 10));
 	mysql_free_result(res);
 	return code;
 }
@@ -89,7 +89,7 @@ static relmq_code purge_page(relmq__purge *p, relmq__db *db, const relmq__publis
 		code = lock_free_ones(p, db, s, &count, err);
 	if (code == RELMQ_OK && count > 0) {
 		join_old_rows(p, s, "DELETE o FROM" RELMQ__DERIVED);
-		code = relmq__db_run(db, &p->pace.sql, &deleted, err);
+		code = relmq__db_run(db, &p->purger.sql, &deleted, err);
 	}
 	code = relmq__db_finish(db, code, err);
 	if (code == RELMQ_OK)
@@ -167,21 +167,21 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__lease 
     const relmq__publisher_settings *s, bool idle, relmq_error *err)
 {
 	int64_t began_ms = relmq__now_ms();
-	if (!s->keep_sent || s->sent_retention_ms == 0 || began_ms < p->pace.next_ms)
+	if (!s->keep_sent || s->sent_retention_ms == 0 || began_ms < p->purger.next_ms)
 		return RELMQ_OK;
 	if (!find_shard(p, lease)) { /* all owned shards were walked, or the relay owns none yet */
 		if (p->walked != 0)
-			relmq__purger_end_round(&p->pace, s->sent_retention_ms);
+			relmq__purger_end_round(&p->purger, s->sent_retention_ms);
 		else
-			relmq__purger_rest(&p->pace, began_ms, RELMQ__PURGE_IDLE);
+			relmq__purger_pause(&p->purger, began_ms, RELMQ__PURGE_IDLE);
 		p->walked = 0;
 		return RELMQ_OK;
 	}
 	relmq_code code = step(p, db, s, err);
-	if (relmq__purger_tolerates(&p->pace, db, code, err, "store", "SENT rows are")) {
+	if (relmq__purger_tolerates(&p->purger, db, code, err, "store", "SENT rows are")) {
 		leave_shard(p);
 		code = RELMQ_OK;
 	}
-	relmq__purger_rest(&p->pace, began_ms, idle ? RELMQ__PURGE_IDLE : RELMQ__PURGE_BUSY);
+	relmq__purger_pause(&p->purger, began_ms, idle ? RELMQ__PURGE_IDLE : RELMQ__PURGE_BUSY);
 	return code;
 }

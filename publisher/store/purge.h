@@ -13,7 +13,7 @@
 
 /* A zeroed struct is ready for use. */
 typedef struct relmq__purge {
-	relmq__purger pace;
+	relmq__purger purger;
 	unsigned walked; /* shards finished in this round, a bit each */
 	unsigned shard;  /* the current shard */
 	uint64_t after;  /* the next page starts after this id */

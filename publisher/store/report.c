@@ -26,7 +26,7 @@ void relmq__report_log(relmq__report *r, const relmq__relay *relay)
 	r->logged_ms = relmq__now_ms();
 }
 
-bool relmq__report_misleads(const relmq__report *r, const relmq__relay *relay)
+bool relmq__report_outdated(const relmq__report *r, const relmq__relay *relay)
 {
 	return atomic_load(&relay->stats.broker_up) != r->told.broker_up ||
 	    atomic_load(&relay->stats.blocked) != r->told.blocked ||

@@ -18,7 +18,7 @@ typedef struct relmq__report {
 void relmq__report_log(relmq__report *r, const relmq__relay *relay);
 /** True if the broker has connected, disconnected, blocked or unblocked since the last report, or a row was overtaken.
  * Without a new report, `relmq status` would say that a relay that has just started has no broker. */
-bool relmq__report_misleads(const relmq__report *r, const relmq__relay *relay);
+bool relmq__report_outdated(const relmq__report *r, const relmq__relay *relay);
 /** Reads the backlog's age and the database's clock, and writes the report to outbox_relay. */
 RELMQ_CHECK relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *db,
     const relmq__destinations *destinations, const relmq__settler *settler, relmq_error *err);

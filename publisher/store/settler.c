@@ -1,4 +1,4 @@
-/* publisher/store/settler.c - keeps piles of confirmed and refused rows, and a pile of locked rows beside each. */
+/* publisher/store/settler.c - keeps lists of confirmed and refused rows, and a list of locked rows beside each. */
 #include "publisher/store/settler.h"
 
 #include <stdio.h>
@@ -17,10 +17,10 @@ enum {
 	WAIT_MS = 20,          /* a lone relay's longest wait for a batch to fill */
 	AROUND_MS = 10000,     /* for this long after meeting a lock, each batch checks for locks first */
 	AROUND_PAUSE_MS = 100, /* pause after a batch whose rows were all locked */
-	ASIDE_MAX = 100000,    /* locked rows in a pile, half a KiB each; further rows keep their room in the window */
+	LOCKED_MAX = 100000,   /* locked rows in a list, half a KiB each; further rows keep their room in the window */
 };
 
-enum { CONFIRMED, REFUSED, LOCKED }; /* places in `piles`; LOCKED is added to the other two */
+enum { CONFIRMED, REFUSED, LOCKED }; /* places in `lists`; LOCKED is added to the other two */
 
 bool relmq__settler_init(relmq__settler *s, relmq__relay *relay, size_t room, relmq__settled_fn settled,
     relmq__settled_fn set_aside, void *arg)
@@ -32,11 +32,11 @@ bool relmq__settler_init(relmq__settler *s, relmq__relay *relay, size_t room, re
 	s->set_aside = set_aside;
 	relmq__repeats_init(&s->failed, RELMQ_LOG_WARN, "store");
 	relmq__repeats_init(&s->abandoned, RELMQ_LOG_ERROR, "store");
-	for (int i = 0; i < RELMQ__PILES; i++) {
-		relmq__pile *p = &s->piles[i];
+	for (int i = 0; i < RELMQ__LISTS; i++) {
+		relmq__settle_list *p = &s->lists[i];
 		p->confirmed = i % LOCKED == CONFIRMED;
-		p->aside = i < LOCKED ? &s->piles[i + LOCKED] : NULL;
-		p->rows = calloc(i < LOCKED ? room : ASIDE_MAX, sizeof(relmq__row *));
+		p->aside = i < LOCKED ? &s->lists[i + LOCKED] : NULL;
+		p->rows = calloc(i < LOCKED ? room : LOCKED_MAX, sizeof(relmq__row *));
 		if (p->rows == NULL)
 			return false;
 	}
@@ -45,11 +45,11 @@ bool relmq__settler_init(relmq__settler *s, relmq__relay *relay, size_t room, re
 
 void relmq__settler_free(relmq__settler *s)
 {
-	for (relmq__pile *p = s->piles; p < s->piles + RELMQ__PILES; p++) {
+	for (relmq__settle_list *p = s->lists; p < s->lists + RELMQ__LISTS; p++) {
 		for (size_t i = 0; i < p->count; i++)
 			s->settled(s->arg, p->rows[i]);
 		free(p->rows);
-		*p = (relmq__pile){ 0 };
+		*p = (relmq__settle_list){ 0 };
 	}
 	relmq__buf_free(&s->sql);
 	relmq__repeats_end(&s->failed);
@@ -64,16 +64,16 @@ void relmq__settler_log(relmq__settler *s)
 
 void relmq__settler_add(relmq__settler *s, relmq__row *row)
 {
-	relmq__pile *p = &s->piles[row->outcome == RELMQ__CONFIRMED ? CONFIRMED : REFUSED];
+	relmq__settle_list *p = &s->lists[row->outcome == RELMQ__CONFIRMED ? CONFIRMED : REFUSED];
 	row->outcome_ms = relmq__now_ms();
 	if (p->count == 0)
 		p->since_ms = row->outcome_ms;
 	p->rows[p->count++] = row;
 }
 
-/* --- one batch, the front of a pile --------------------------------------------------- */
+/* --- one batch, the front of a list --------------------------------------------------- */
 
-static relmq_code write_batch(relmq__settler *s, const relmq__pile *p, relmq__db *db, size_t n, bool by_ranges,
+static relmq_code write_batch(relmq__settler *s, const relmq__settle_list *p, relmq__db *db, size_t n, bool by_ranges,
     uint64_t *settled, relmq_error *err)
 {
 	const relmq__publisher_settings *settings = &s->relay->settings->publisher;
@@ -119,7 +119,7 @@ static void note_gone(relmq__settler *s, size_t n, uint64_t settled)
 	    (unsigned long long) (n - settled), n);
 }
 
-static void drop_batch(relmq__settler *s, relmq__pile *p, size_t n, uint64_t settled)
+static void drop_batch(relmq__settler *s, relmq__settle_list *p, size_t n, uint64_t settled)
 {
 	if (p->confirmed)
 		RELMQ_FAIL_POINT("publisher.settled");
@@ -137,7 +137,7 @@ static void drop_batch(relmq__settler *s, relmq__pile *p, size_t n, uint64_t set
 /* --- around the locks of others -------------------------------------------------------- */
 
 /* The log line of a refusal still needs the row's destination and key. */
-static void set_aside(relmq__settler *s, relmq__pile *aside, relmq__row *row)
+static void set_aside(relmq__settler *s, relmq__settle_list *aside, relmq__row *row)
 {
 	s->set_aside(s->arg, row);
 	row->locked = true;
@@ -150,8 +150,8 @@ static void set_aside(relmq__settler *s, relmq__pile *aside, relmq__row *row)
 }
 
 /* Of the first `n` rows, those that can be settled now stay at the front; returns their number. The locked ones
- * are set aside, or go to the end of the pile. */
-static size_t pass_locked(relmq__settler *s, relmq__pile *p, size_t n, const bool *locked)
+ * are set aside, or go to the end of the list. */
+static size_t pass_locked(relmq__settler *s, relmq__settle_list *p, size_t n, const bool *locked)
 {
 	relmq__row *kept[BATCH_ROWS] = { NULL };
 	size_t free_count = 0;
@@ -159,7 +159,7 @@ static size_t pass_locked(relmq__settler *s, relmq__pile *p, size_t n, const boo
 	for (size_t i = 0; i < n; i++) {
 		if (!locked[i])
 			p->rows[free_count++] = p->rows[i];
-		else if (p->aside != NULL && p->aside->count < ASIDE_MAX)
+		else if (p->aside != NULL && p->aside->count < LOCKED_MAX)
 			set_aside(s, p->aside, p->rows[i]);
 		else
 			kept[kept_count++] = p->rows[i];
@@ -173,7 +173,7 @@ static size_t pass_locked(relmq__settler *s, relmq__pile *p, size_t n, const boo
 }
 
 /* Finds the locked rows and settles the others in one transaction, which never waits for the broker. */
-static relmq_code settle_around(relmq__settler *s, relmq__pile *p, relmq__db *db, size_t n, relmq_error *err)
+static relmq_code settle_around(relmq__settler *s, relmq__settle_list *p, relmq__db *db, size_t n, relmq_error *err)
 {
 	bool locked[BATCH_ROWS];
 	uint64_t settled = 0;
@@ -200,7 +200,7 @@ void relmq__settler_locked_json(const relmq__settler *s, relmq__buf *out)
 	int64_t oldest_ms = now;
 	uint64_t id = 0;
 	size_t count = 0;
-	for (const relmq__pile *p = s->piles + LOCKED; p < s->piles + RELMQ__PILES; p++) {
+	for (const relmq__settle_list *p = s->lists + LOCKED; p < s->lists + RELMQ__LISTS; p++) {
 		count += p->count;
 		for (size_t i = 0; i < p->count; i++)
 			if (id == 0 || p->rows[i]->outcome_ms < oldest_ms) {
@@ -217,7 +217,7 @@ void relmq__settler_locked_json(const relmq__settler *s, relmq__buf *out)
 
 /* --- all of it -------------------------------------------------------------------------- */
 
-static relmq_code settle_batch(relmq__settler *s, relmq__pile *p, relmq__db *db, relmq_error *err)
+static relmq_code settle_batch(relmq__settler *s, relmq__settle_list *p, relmq__db *db, relmq_error *err)
 {
 	relmq_error local = RELMQ_ERROR_INIT;
 	size_t n = p->count < BATCH_ROWS ? p->count : BATCH_ROWS;
@@ -243,7 +243,7 @@ static relmq_code settle_batch(relmq__settler *s, relmq__pile *p, relmq__db *db,
 
 /* A relay among three gets a third of the rows, so it waits three times as long for a batch of the same size. A refused
  * row holds its key meanwhile, and does not wait longer. */
-static int64_t due_ms(const relmq__settler *s, const relmq__pile *p)
+static int64_t due_ms(const relmq__settler *s, const relmq__settle_list *p)
 {
 	unsigned held = s->relay->lease.held_count;
 	int64_t wait_ms = p->confirmed && held > 0 ? WAIT_MS * RELMQ__SHARDS / held : WAIT_MS;
@@ -256,14 +256,14 @@ static int64_t due_ms(const relmq__settler *s, const relmq__pile *p)
 int64_t relmq__settler_due_ms(const relmq__settler *s)
 {
 	int64_t due = INT64_MAX;
-	for (int i = 0; i < RELMQ__PILES; i++)
-		due = relmq__earlier(due, due_ms(s, &s->piles[i]));
+	for (int i = 0; i < RELMQ__LISTS; i++)
+		due = relmq__earlier(due, due_ms(s, &s->lists[i]));
 	return due;
 }
 
 /* A fuller batch is worth a wait, because each statement costs a write to the server's disk. The keys of confirmed
  * rows are free meanwhile. */
-static bool ripe(const relmq__settler *s, const relmq__pile *p, bool last)
+static bool batch_is_due(const relmq__settler *s, const relmq__settle_list *p, bool last)
 {
 	int64_t now = relmq__now_ms();
 	return last ? p->count > 0 && now >= p->not_before_ms : due_ms(s, p) <= now;
@@ -272,11 +272,11 @@ static bool ripe(const relmq__settler *s, const relmq__pile *p, bool last)
 relmq_code relmq__settler_run(relmq__settler *s, relmq__db *db, bool last, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
-	for (relmq__pile *p = s->piles; p < s->piles + RELMQ__PILES; p++)
-		while (code == RELMQ_OK && ripe(s, p, last)) {
+	for (relmq__settle_list *p = s->lists; p < s->lists + RELMQ__LISTS; p++)
+		while (code == RELMQ_OK && batch_is_due(s, p, last)) {
 			code = settle_batch(s, p, db, err);
 			if (p->aside == NULL)
-				break; /* a long pile must not delay the renewal of the leases */
+				break; /* a long list must not delay the renewal of the leases */
 		}
 	return code;
 }

@@ -8,23 +8,23 @@
 #include "base/repeats.h"
 #include "publisher/context.h"
 
-typedef struct relmq__pile { /* rows that wait to be settled */
+typedef struct relmq__settle_list { /* rows that wait to be settled */
 	relmq__row **rows;
 	size_t count;
-	bool confirmed;            /* else refused */
-	struct relmq__pile *aside; /* where its locked rows go; NULL: this is such a pile */
-	int64_t since_ms;          /* when the first row came, or the last batch left */
-	int64_t not_before_ms;     /* end of the pause after a batch of locked rows */
-} relmq__pile;
+	bool confirmed;                   /* else refused */
+	struct relmq__settle_list *aside; /* where its locked rows go; NULL: this is such a list */
+	int64_t since_ms;                 /* when the first row came, or the last batch left */
+	int64_t not_before_ms;            /* end of the pause after a batch of locked rows */
+} relmq__settle_list;
 
 /** The row's outcome has committed, or this relay may no longer settle the row. Takes the row. */
 typedef void (*relmq__settled_fn)(void *arg, relmq__row *row);
 
-enum { RELMQ__PILES = 4 }; /* confirmed, refused, and the locked rows of both */
+enum { RELMQ__LISTS = 4 }; /* confirmed, refused, and the locked rows of both */
 
 typedef struct relmq__settler {
 	relmq__relay *relay;
-	relmq__pile piles[RELMQ__PILES];
+	relmq__settle_list lists[RELMQ__LISTS];
 	int64_t around_until_ms; /* until then, batches check for locks first */
 	relmq__settled_fn settled;
 	relmq__settled_fn set_aside; /* the row is locked and takes no room from now on; borrowed */

@@ -14,8 +14,8 @@
 #include "base/outage.h"
 #include "publisher/row.h"
 #include "publisher/scan/scan.h"
+#include "publisher/scan/schedule.h"
 #include "publisher/scan/state.h"
-#include "publisher/scan/tempo.h"
 #include "publisher/store/pipeline.h"
 #include "publisher/store/purge.h"
 #include "publisher/store/report.h"
@@ -33,14 +33,14 @@ typedef struct store {
 	relmq__mysql_settings mysql; /* with time-outs below the lease */
 	relmq__db db;
 	relmq__scan scan;
-	relmq__tempo tempo;
+	relmq__schedule schedule;
 	relmq__report report;
 	relmq__purge purge;
 	relmq__outage outage;
 	relmq__settler settler;
 	size_t outstanding; /* rows handed out and not yet settled */
 	size_t with_wire;   /* outstanding rows that the wire thread still has */
-	size_t untold;      /* rows for which the wire thread has not been woken */
+	size_t unsignalled; /* rows for which the wire thread has not been woken */
 	bool idle;
 	int64_t stop_by_ms; /* 0: not stopping */
 } store;
@@ -108,9 +108,9 @@ static void count_outcome(relmq__relay_stats *stats, const relmq__row *row)
 
 static void tell_wire(store *s)
 {
-	if (s->untold > 0)
+	if (s->unsignalled > 0)
 		relmq__queue_wake(s->relay->to_wire);
-	s->untold = 0;
+	s->unsignalled = 0;
 }
 
 static void hand_out(void *arg, relmq__row *row);
@@ -240,20 +240,20 @@ static void hand_out(void *arg, relmq__row *row)
 	/* The queue has room for all rows that may be in flight. */
 	if (!relmq__queue_put(s->relay->to_wire, row))
 		abort();
-	if (++s->untold == TELL_ROWS)
+	if (++s->unsignalled == TELL_ROWS)
 		tell_wire(s);
 }
 
 static int64_t scan_due_ms(const store *s)
 {
-	return relmq__tempo_due_ms(&s->tempo, relmq__doorbell_ring(&s->relay->doorbell, false));
+	return relmq__schedule_due_ms(&s->schedule, relmq__doorbell_ring(&s->relay->doorbell, false));
 }
 
 /* INT64_MAX: there is no use for rows now. A pause ends early where a row waits for a key that has come free. */
 static int64_t next_scan_ms(const store *s)
 {
 	if (!may_hand_out(s) || (byte_room(s) == 0 && s->outstanding > 0) ||
-	    !relmq__tempo_wants_scan(&s->tempo, &s->scan, s->with_wire, relmq__now_ms()))
+	    !relmq__schedule_wants_scan(&s->schedule, &s->scan, s->with_wire, relmq__now_ms()))
 		return INT64_MAX;
 	return relmq__scan_hot(&s->scan) != 0 ? 0 : scan_due_ms(s);
 }
@@ -262,11 +262,11 @@ static relmq_code scan(store *s, relmq_error *err)
 {
 	int64_t began_us = relmq__now_us();
 	size_t moved = 0;
-	size_t want = relmq__tempo_rows(&s->scan, row_room(s));
+	size_t want = relmq__schedule_rows(&s->scan, row_room(s));
 	bool any = true;
 	bool early = relmq__now_ms() < scan_due_ms(s);
 	unsigned ring = relmq__doorbell_ring(&s->relay->doorbell, !early);
-	int64_t sleep_ms = relmq__tempo_sleep_ms(&s->tempo, ring, relmq__now_ms());
+	int64_t sleep_ms = relmq__schedule_sleep_ms(&s->schedule, ring, relmq__now_ms());
 	uint32_t shards = early ? relmq__scan_hot(&s->scan) : RELMQ__ALL_SHARDS;
 	relmq_code code = RELMQ_OK;
 	relmq__destinations_tick(&s->scan.destinations);
@@ -280,10 +280,10 @@ static relmq_code scan(store *s, relmq_error *err)
 	}
 	tell_wire(s);
 	size_t came_back = relmq__queue_count(s->relay->to_store);
-	relmq__tempo_scanned(&s->tempo, &s->scan, s->with_wire, came_back, relmq__now_ms());
+	relmq__schedule_scanned(&s->schedule, &s->scan, s->with_wire, came_back, relmq__now_ms());
 	if (!early) {
 		s->idle = moved == 0 && s->outstanding == 0;
-		relmq__tempo_pause(&s->tempo, cost_us, moved, want, ring, any ? 0 : sleep_ms);
+		relmq__schedule_pause(&s->schedule, cost_us, moved, want, ring, any ? 0 : sleep_ms);
 	}
 	return code;
 }
@@ -321,12 +321,12 @@ static relmq_code tick(store *s, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	bool due = relmq__now_ms() >= s->relay->lease.next_tick_ms;
-	s->relay->doorbell.unheard += due;
+	s->relay->doorbell.unseen_renewals += due;
 	if (due)
 		code = relmq__lease_tick(&s->relay->lease, &s->db, err);
 	if (code == RELMQ_OK && due)
 		code = relmq__due_index_check(&s->scan.due_index, &s->db, err);
-	if (code == RELMQ_OK && (due || relmq__report_misleads(&s->report, s->relay)))
+	if (code == RELMQ_OK && (due || relmq__report_outdated(&s->report, s->relay)))
 		code = relmq__report_tell(&s->report, s->relay, &s->db, &s->scan.destinations, &s->settler, err);
 	return code;
 }
@@ -349,7 +349,7 @@ static relmq_code work(store *s, relmq_error *err)
 	return code;
 }
 
-static void rest(store *s)
+static void wait_for_work(store *s)
 {
 	int64_t now = relmq__now_ms();
 	int64_t wake = s->db.mysql != NULL ? next_scan_ms(s) : now + relmq__outage_wait_ms(&s->outage);
@@ -360,8 +360,8 @@ static void rest(store *s)
 	/* No pause passes a renewal. One that has failed stays due, and is not repeated at full speed. */
 	if (s->db.mysql != NULL && !s->outage.down)
 		wake = relmq__earlier(wake, s->relay->lease.next_tick_ms);
-	if (s->purge.pace.next_ms > now)
-		wake = relmq__earlier(wake, s->purge.pace.next_ms);
+	if (s->purge.purger.next_ms > now)
+		wake = relmq__earlier(wake, s->purge.purger.next_ms);
 	if (s->stop_by_ms != 0)
 		wake = relmq__earlier(wake, s->stop_by_ms);
 	if (wake > now)
@@ -395,7 +395,7 @@ static bool init(store *s)
 	s->outage = (relmq__outage) RELMQ__OUTAGE_INIT("store", "the database");
 	s->outage.where = s->db.hosts.text;
 	s->report.logged_ms = relmq__now_ms();
-	s->tempo = (relmq__tempo){ .poll_max_ms = s->settings->poll_max_ms, .found_ms = relmq__now_ms() };
+	s->schedule = (relmq__schedule){ .poll_max_ms = s->settings->poll_max_ms, .found_ms = relmq__now_ms() };
 	return relmq__settler_init(&s->settler, s->relay, (size_t) s->settings->window * RELMQ__WINDOWS_MAX, on_settled,
 	           on_set_aside, s) &&
 	    relmq__scan_init(&s->scan, s->settings);
@@ -435,7 +435,7 @@ static relmq_code loop(store *s, relmq_error *err)
 			else if (s->outage.down)
 				relmq__outage_over(&s->outage);
 		}
-		rest(s);
+		wait_for_work(s);
 	}
 	return RELMQ_OK;
 }
@@ -471,7 +471,7 @@ relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
 		code = settle_and_release(&s, err);
 	relmq__settler_free(&s.settler);
 	relmq__scan_free(&s.scan);
-	relmq__purger_free(&s.purge.pace);
+	relmq__purger_free(&s.purge.purger);
 	relmq__db_close(&s.db);
 	return code;
 }

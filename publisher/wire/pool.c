@@ -149,7 +149,7 @@ static void end_opening(relmq__pool *p)
 		return;
 	}
 	/* When the last connections broke over rows and confirmed none, a new one proves nothing. */
-	if (l->sender.fruitless < 2) {
+	if (l->sender.lost_connections < 2) {
 		relmq__outage_over(&p->outage);
 		if (open_links(p) == 0)
 			LOG_INFO("wire", "connected to rabbitmq %s", p->hosts.text);
@@ -184,7 +184,7 @@ static void lose(relmq__link *l, const relmq_error *err)
 	relmq__link_use_for(l, RELMQ__LINK_CLOSED);
 	p->hosts = l->sender.conn.hosts; /* the next host: this node may be cut off from the others */
 	if (silent_destination) {
-		l->sender.fruitless = 0; /* no outage; the log will say that the destination is paused */
+		l->sender.lost_connections = 0; /* no outage; the log will say that the destination is paused */
 		return;
 	}
 	note_failure(p, err);
@@ -196,12 +196,12 @@ void relmq__link_give_up(relmq__link *l)
 	if (l->use == RELMQ__LINK_OWN)
 		relmq__sender_give_up(&l->sender);
 	relmq__sender_lost(&l->sender);
-	l->sender.fruitless = 0;
+	l->sender.lost_connections = 0;
 	relmq__link_use_for(l, RELMQ__LINK_CLOSED);
 }
 
 /* Nothing is in flight on the link. */
-static void tidy(relmq__link *l)
+static void retire_idle(relmq__link *l)
 {
 	relmq__pool *p = l->pool;
 	if (l->use == RELMQ__LINK_OWN || l->use == RELMQ__LINK_MIXED)
@@ -217,16 +217,16 @@ static void tidy(relmq__link *l)
 	}
 }
 
-/* One goodbye at most: a broker that does not answer would take connect_timeout for each. */
+/* One graceful close at most: a broker that does not answer would take connect_timeout for each. */
 void relmq__pool_free(relmq__pool *p)
 {
-	bool goodbye = true;
+	bool graceful = true;
 	if (p->opening.link != NULL)
 		end_opening(p);
 	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
-		if (goodbye && l->use != RELMQ__LINK_CLOSED && l->sender.window.count == 0) {
+		if (graceful && l->use != RELMQ__LINK_CLOSED && l->sender.window.count == 0) {
 			relmq__sender_close(&l->sender);
-			goodbye = false;
+			graceful = false;
 		}
 		if (l->pool != NULL)
 			relmq__sender_free(&l->sender);
@@ -251,7 +251,7 @@ void relmq__pool_pump(relmq__pool *p)
 		else if (l->sender.searches != searches)
 			p->recall(p->arg);
 		if (l->use != RELMQ__LINK_CLOSED && l->sender.window.count == 0)
-			tidy(l);
+			retire_idle(l);
 	}
 	if (open_links(p) == 0)
 		(void) relmq__pool_grow(p);
@@ -271,11 +271,11 @@ void relmq__link_flush(relmq__link *l)
 		lose(l, &err);
 }
 
-bool relmq__pool_wait(const relmq__pool *p, int fd, int64_t most_ms)
+bool relmq__pool_wait(const relmq__pool *p, int fd, int64_t max_ms)
 {
 	struct pollfd fds[1 + RELMQ__LINKS] = { { .fd = fd, .events = POLLIN } };
 	nfds_t count = 1;
-	int64_t ms = relmq__earlier(most_ms, p->opening.link != NULL ? OPENING_MS : IDLE_MS);
+	int64_t ms = relmq__earlier(max_ms, p->opening.link != NULL ? OPENING_MS : IDLE_MS);
 	int64_t retry_ms = relmq__outage_wait_ms(&p->outage);
 	for (const relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
 		if (l->use == RELMQ__LINK_CLOSED)

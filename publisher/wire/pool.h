@@ -70,7 +70,7 @@ relmq__link *relmq__pool_find(relmq__pool *p, relmq__link_use use);
 /** Ask for one more spare link. False: none will come, since all are in use or no host accepts another. */
 bool relmq__pool_grow(relmq__pool *p);
 /** Sleeps until the next pump is due, or `fd` is readable, which it returns. */
-bool relmq__pool_wait(const relmq__pool *p, int fd, int64_t most_ms);
+bool relmq__pool_wait(const relmq__pool *p, int fd, int64_t max_ms);
 
 void relmq__link_use_for(relmq__link *l, relmq__link_use use);
 /** The row's outcome comes by the callback, also when the connection breaks. */

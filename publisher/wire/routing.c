@@ -82,7 +82,7 @@ static bool is_below_share(const relmq__sender *s)
 
 relmq__route relmq__route_row(relmq__pool *p, const relmq__row *row, relmq__link **link)
 {
-	if (!row->apart)
+	if (!row->own_connection)
 		return route_prompt(p, row, link);
 	size_t group_links = 0;
 	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
@@ -133,7 +133,7 @@ static void watch_mixed(relmq__link *l)
 {
 	if (rows_for(l, oldest_row(l)->destination) == l->sender.window.count) {
 		dedicate(l, oldest_row(l));
-	} else if (relmq__sender_owed_ms(&l->sender) >= GIVE_UP_MS) {
+	} else if (relmq__sender_unconfirmed_ms(&l->sender) >= GIVE_UP_MS) {
 		LOG_WARN("wire",
 		    "rabbitmq %s: no confirm within %d ms for %zu rows of several destinations;"
 		    " they go again, each destination on a connection of its own",
@@ -164,7 +164,7 @@ void relmq__routing_watch(relmq__pool *p)
 {
 	int64_t late_ms = RELMQ_FAIL_NUMBER("publisher.late_ms", RELMQ__LATE_MS);
 	for (relmq__link *l = p->links; l < p->links + RELMQ__LINKS; l++) {
-		if (l->use == RELMQ__LINK_CLOSED || relmq__sender_owed_ms(&l->sender) < late_ms)
+		if (l->use == RELMQ__LINK_CLOSED || relmq__sender_unconfirmed_ms(&l->sender) < late_ms)
 			continue;
 		if (l->use == RELMQ__LINK_SHARED)
 			watch_shared(p, l);

@@ -20,7 +20,7 @@ Findings = Iterator[str]
 
 MAX_COLUMNS = 120  # a tab counts as four here; clang-format is stricter with C code
 
-# Retired word -> the word of the glossary in ARCHITECTURE.md. Only words without another use belong here.
+# Retired word -> the word to use. Only words without another use belong here.
 RETIRED = {
     r"sweep(s|ing)?|swept|survey(s|ed|ing)?": "scan",
     r"lanes?": "worker queue",
@@ -31,6 +31,11 @@ RETIRED = {
     r"suspects?|(an?|the|no) closer(?! look)|closers": "isolated",
     r"outside handlers?": "external handler",
     r"under ?way": "in flight",
+    r"worn": "often redelivered",
+    r"guilty|suspicion": "failure score",
+    r"setbacks?": "database failure",
+    r"hindrances?": "error",
+    r"tempo": "schedule",
 }
 
 # From the bottom up: a file includes only files of its own layer and of the layers before it.

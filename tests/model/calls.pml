@@ -46,11 +46,11 @@ hidden byte lost, stuck, late, doubled, repeated, needless, endless;
 #define MARK_BY_OWNER 4       /* the marks name all of the worker's claims */
 #define CLAIM_TWICE 5         /* a redelivered message is claimed while its first call is open */
 #define OVERLOAD_CHARGED 6    /* each refused call costs an attempt */
-#define NEVER_ALONE 7         /* a message that fails again and again stays in company */
+#define NEVER_ALONE 7         /* a message that fails again and again stays among others */
 #define KILLER_IN_COMPANY 8   /* so does a message that was started again and again */
 
-/* The code allows more of each. consumer/queue/pace.c:judge_failure weighs failures instead of counting them. */
-#define UNCHARGED_MAX 2   /* failures in company, after which a message runs alone */
+/* The code allows more of each. consumer/queue/throttle.c:note_failure weighs failures instead of counting them. */
+#define UNCHARGED_MAX 2   /* failures among others, after which a message runs alone */
 #define ALONE_FROM 3      /* the counted start from which a message runs alone */
 #define STARTS_MAX 4
 
@@ -72,7 +72,7 @@ mtype = { NONE, CLAIMED, OPEN, ANSWERED, FAILED, GIVEN_UP };
 mtype call[N];
 bit has[N];               /* a delivery of this channel is in the worker queue */
 bit old[N];               /* the call's delivery is of an earlier channel */
-bit company[N];           /* another call was open beside this one */
+bit overlap[N];           /* another call was open beside this one */
 byte uncharged[N];
 hidden byte i, j;
 
@@ -109,7 +109,7 @@ inline end_call(m)
 {
 	call[m] = NONE;
 	old[m] = 0;
-	company[m] = 0
+	overlap[m] = 0
 }
 
 inline park(m)
@@ -173,7 +173,7 @@ proctype message(byte m)
 end:
 	do
 	:: d_step { next == m -> next++; has[m] = !acked[m] }
-	/* consumer/external/external.c:relmq__external_claim, consumer/external/external.c:starts_permit.
+	/* consumer/external/external.c:relmq__external_claim, consumer/external/external.c:may_start.
 	 * One statement
 	 * claims several; nothing depends on that. */
 	:: d_step { MAY_PICK(m) && call[m] == NONE && done[m] -> pass_on(m) }
@@ -194,7 +194,7 @@ end:
 		for (j : 0 .. N - 1) {
 			late = late || j != m && IS(keyed, j) && IS(keyed, m) && !parked[m] &&
 				(j > m && begun[j] || j < m && !effect[j] && !parked[j]);
-			company[j] = company[j] || call[j] == OPEN && COUNT(IS_OPEN) > 1
+			overlap[j] = overlap[j] || call[j] == OPEN && COUNT(IS_OPEN) > 1
 		};
 		printf("message %d: is called\n", m);
 		assert(!late || !(promises & LATE)) }
@@ -204,7 +204,7 @@ end:
 		take_effect(m) }
 	:: d_step { call[m] == OPEN && IS(poison, m) -> call[m] = FAILED; printf("message %d: fails\n", m); fail(m) }
 	:: d_step { call[m] == OPEN && IS(killer, m) -> printf("message %d: kills the consumer\n", m); fail(m); die() }
-	:: d_step { MAY(OVERLOAD) && call[m] == OPEN && company[m] ->
+	:: d_step { MAY(OVERLOAD) && call[m] == OPEN && overlap[m] ->
 		faults--;
 		call[m] = FAILED;
 		printf("message %d: meets an overload\n", m) }
@@ -216,16 +216,16 @@ proctype worker()
 end:
 	do
 	/* consumer/external/external.c:relmq__external_settle: the marks of all answered calls commit together. A call
-	 * that failed in company is charged no attempt, and its message keeps its place. */
+	 * that failed among others is charged no attempt, and its message keeps its place. */
 	:: d_step { COUNT(IS_ENDED) > 0 ->
 		mark();
 		printf("the worker settles\n");
 		for (j : 0 .. N - 1) {
 			if
 			:: call[j] == ANSWERED -> pass_on(j)
-			:: call[j] == FAILED && company[j] && mutation != OVERLOAD_CHARGED ->
+			:: call[j] == FAILED && overlap[j] && mutation != OVERLOAD_CHARGED ->
 				uncharged[j] = uncharged[j] + (!old[j] && uncharged[j] < UNCHARGED_MAX)
-			:: call[j] == FAILED && !(company[j] && mutation != OVERLOAD_CHARGED) -> park(j)
+			:: call[j] == FAILED && !(overlap[j] && mutation != OVERLOAD_CHARGED) -> park(j)
 			:: call[j] == GIVEN_UP -> park(j)
 			:: else
 			fi;

@@ -338,7 +338,7 @@ inline read_list(key)
 
 /* consumer/held_keys/lists.c:take_locked: a list is taken from its first row or not at all. A message that has failed
  * before runs by itself (consumer/held_keys/lists.c:choose). Later rows have no due time
- * (consumer/held_keys/lists.c:calm_strays). */
+ * (consumer/held_keys/lists.c:clear_misplaced_due_times). */
 inline take(c, key)
 {
 	read_list(key);
@@ -367,7 +367,7 @@ inline take(c, key)
 
 #define CURRENT(c) series[IN(c, now[c])]
 
-/* consumer/shared.c:relmq__engine_stale: after a failed message, no later message of the series begins */
+/* consumer/delivery/delivery.c:relmq__delivery_stale: after a failed message, no later message of the series begins */
 inline goes_on(c, how)
 {
 	outcome[IN(c, now[c])] = how;
@@ -517,7 +517,7 @@ end:
 		retries--;
 		printf("consumer %d: message %d says RETRY\n", c, at[c]);
 		worker[c] = FAILED }
-	/* consumer/worker/outcome.c:note_failure, consumer/shared.c:relmq__engine_delay_ms,
+	/* consumer/worker/outcome.c:note_failure, consumer/queue/work_queue.c:relmq__work_queue_delay_ms,
 	 * consumer/admission/deferred.c:relmq__deferred_begin */
 	:: d_step { worker[c] == FAILED ->
 		if

@@ -136,7 +136,7 @@ end:
 	/* consumer/worker/loop.c:drop_stale */
 	:: d_step { worker[w] == HAS && gone[w] -> finish(w) }
 
-	/* consumer/external/external.c:starts_permit */
+	/* consumer/external/external.c:may_start */
 	:: d_step { worker[w] == CLAIMED && TOO_OFTEN(w) -> worker[w] = GIVEN_UP }
 	/* consumer/external/calls.c:relmq__calls_step */
 	:: d_step { worker[w] == CLAIMED && !TOO_OFTEN(w) && !killer ->

@@ -150,7 +150,7 @@ end:
 	:: d_step { former[p] && mutation != CANCEL -> former[p] = 0 }
 	:: d_step { mutation == MARKER_OUTLIVES && former[p] && HEAD(former[p]) < MARKER -> former[p] = former[p] >> 4 }
 
-	/* consumer/receive/subscriptions.c:should_yield, consumer/receive/subscriptions.c:tend_open. A close gives back
+	/* consumer/receive/subscriptions.c:should_yield, consumer/receive/subscriptions.c:tick_open. A close gives back
 	 * what is not acked, and uses up one of its deliveries. After a cancel the consumer keeps that, and the next one
 	 * gets what follows. */
 	:: d_step { MAY(YIELD) && queue[p] && !former[p] &&
@@ -282,7 +282,7 @@ proctype router(byte r)
 end:
 	do
 	/* consumer/partitions/loop.c:turn, consumer/partitions/forward.c:fence: one read of the row serves what was
-	 * received before it, and is the fence of what was confirmed before it. consumer/worker/layout.c:look
+	 * received before it, and is the fence of what was confirmed before it. consumer/worker/layout.c:read_layouts
 	 * gives the lease. */
 	:: d_step { !R.is_released && (HOLDS(r, RECEIVED) || HOLDS(r, CONFIRMED) ||
 		(r == current || !IS_IDLE(r)) &&

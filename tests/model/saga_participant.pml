@@ -38,7 +38,7 @@ inline take_row(i, state)
 #define CLOSED(i) (row[i] == MARKED || row[i] == PREEMPTED)
 #define TOO_OLD(i) (old[i] && mutation != OLD_COMMAND_RUNS)
 
-/* consumer/admission/saga.c:relmq__participant_admit, then
+/* consumer/admission/participant.c:relmq__participant_admit, then
  * consumer/transaction/transaction.c:finish_single or consumer/external/claim.c:relmq__claim_take */
 inline run_command(i, checks_inbox)
 {
@@ -122,7 +122,7 @@ inline finish_undo(i)
 	answer_undo(i, SAYS_UNDONE)
 }
 
-/* consumer/admission/saga.c:decide_by_command. The claim commits before the undo's handler runs. */
+/* consumer/admission/participant.c:decide_by_command. The claim commits before the undo's handler runs. */
 inline admit_undo(i)
 {
 	if
@@ -146,7 +146,7 @@ end_absent:
 	!HAS_BIT(no_undos, i);
 end:
 	do
-	/* consumer/admission/saga.c:decide_undo */
+	/* consumer/admission/participant.c:decide_undo */
 	:: d_step { undos[i] > 0 && !undo_row[i] && undoer[i] == IDLE && MAY_BEGIN(i) && !UNKNOWN(i) ->
 		undos[i]--;
 		admit_undo(i) }
@@ -170,7 +170,7 @@ end:
 		undoer[i] = RAN;
 		printf("step %d: the service undoes what it finds\n", i) }
 	:: d_step { undoer[i] == RAN -> undoer[i] = IDLE; finish_undo(i) }
-	/* consumer/admission/saga.c:decide_all */
+	/* consumer/admission/participant.c:decide_all */
 	:: d_step { skip_orders[i] > 0 && undoer[i] != RAN && MAY_BEGIN(i) ->
 		skip_orders[i]--;
 		if
@@ -185,8 +185,8 @@ end:
 	:: d_step { MAY(LOSS) && answers[SAYS_UNDONE + i] > 0 -> faults--; answers[SAYS_UNDONE + i]-- }
 	:: d_step { MAY(CRASH) && undoer[i] != IDLE -> faults--; undoer[i] = IDLE; undos[i]++ }
 
-	/* Time passes, and consumer/worker/upkeep.c:forget_page deletes the two rows in any order. The margin of
-	 * consumer/admission/saga.c:find_horizon keeps the purge from a message that is admitted. */
+	/* Time passes, and consumer/worker/upkeep.c:purge_page deletes the two rows in any order. The margin of
+	 * consumer/admission/participant.c:find_horizon keeps the purge from a message that is admitted. */
 	:: d_step { MAY(FORGET) && (sent[i] && !old[i] || sent_undo[i] && !old_undo[i]) ->
 		faults--;
 		old[i] = 1;

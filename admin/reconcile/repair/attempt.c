@@ -28,7 +28,7 @@ static void take_original(attempt *a)
 		memcpy(a->next.original, id.bytes, id.len);
 }
 
-static relmq__repair_outcome judge_kind(attempt *a)
+static relmq__repair_outcome check_kind(attempt *a)
 {
 	relmq__check_kind kind = a->finding->kind;
 	a->statement = kind == RELMQ__CHECK_EXTRA ? a->settings->extra_sql : a->settings->sql;
@@ -51,7 +51,7 @@ static void leave(attempt *a, relmq__repair_outcome outcome, const char *role, c
 }
 
 /* Leaves the finding to a message whose effect may still come, or still come into sight. */
-static void give_way(attempt *a, relmq__repair_place place, const char *role, const char *id)
+static void leave_to_message(attempt *a, relmq__repair_place place, const char *role, const char *id)
 {
 	if (place == RELMQ__PLACE_ON_ITS_WAY)
 		leave(a, RELMQ__REPAIR_ON_ITS_WAY, role, id);
@@ -88,13 +88,13 @@ static relmq_code begin(attempt *a, relmq_error *err)
 	return code == RELMQ_OK ? relmq__ledger_read(a->r, a->finding->key, &a->last, err) : code;
 }
 
-static relmq_code judge_last_repair(attempt *a, relmq_error *err)
+static relmq_code check_last_repair(attempt *a, relmq_error *err)
 {
 	relmq__repair_place place = RELMQ__PLACE_UNKNOWN;
 	if (a->last.id[0] == '\0')
 		return RELMQ_OK;
 	relmq_code code = relmq__repair_find(a->r, a->last.queue, a->last.id, &place, err);
-	give_way(a, place, "repair", a->last.id);
+	leave_to_message(a, place, "repair", a->last.id);
 	bool same_loss = !a->last.closed && strcmp(a->last.original, a->next.original) == 0;
 	if (code != RELMQ_OK || a->outcome != RELMQ__REPAIR_NEW || !same_loss)
 		return code;
@@ -166,18 +166,18 @@ static relmq_code read_message(attempt *a, relmq_error *err)
 }
 
 /* This step comes after the statement, because only the statement knows the queue. */
-static relmq_code judge_original(attempt *a, relmq_error *err)
+static relmq_code check_original(attempt *a, relmq_error *err)
 {
 	relmq__repair_place place = RELMQ__PLACE_UNKNOWN;
 	if (a->next.original[0] == '\0')
 		return RELMQ_OK;
 	relmq_code code = relmq__repair_find(a->r, a->next.queue, a->next.original, &place, err);
-	give_way(a, place, "original", a->next.original);
+	leave_to_message(a, place, "original", a->next.original);
 	return code;
 }
 
 /* An hourly and a nightly check find the same loss, and so does a check that was renamed. */
-static relmq_code judge_other_checks(attempt *a, relmq_error *err)
+static relmq_code check_other_repairs(attempt *a, relmq_error *err)
 {
 	enum { NAME, ID, CLOSED_AT };
 	MYSQL_RES *res = NULL;
@@ -222,8 +222,8 @@ static relmq_code remember(attempt *a, relmq_error *err)
 static relmq_code transact(attempt *a, relmq_error *err)
 {
 	typedef relmq_code step(attempt *, relmq_error *);
-	static step *const steps[] = { begin, judge_last_repair, choose_id, run_statement, read_message, judge_original,
-		judge_other_checks, name_original, remember, NULL };
+	static step *const steps[] = { begin, check_last_repair, choose_id, run_statement, read_message, check_original,
+		check_other_repairs, name_original, remember, NULL };
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; steps[i] != NULL && code == RELMQ_OK && relmq__repair_sends(a->outcome); i++)
 		code = steps[i](a, err);
@@ -243,7 +243,7 @@ relmq_code relmq__repair_attempt(
 	attempt a = { .r = r, .settings = &r->result->check->repair, .finding = f };
 	relmq__buf_reset(&r->detail);
 	take_original(&a);
-	a.outcome = judge_kind(&a);
+	a.outcome = check_kind(&a);
 	relmq_code code = relmq__repair_sends(a.outcome) ? transact(&a, err) : RELMQ_OK;
 	*outcome = a.outcome;
 	return code == RELMQ_OK ? code : relmq__db_give_up(r->db, code);

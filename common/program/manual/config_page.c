@@ -69,13 +69,13 @@ static bool print_key(const relmq__config_key *k, const char *path)
 	return ok;
 }
 
-/* `parent` is the path of the table, and `joint` stands between that path and a key. */
-static bool print_keys(const relmq__config_key *table, const char *parent, const char *joint)
+/* `parent` is the path of the table, and `separator` stands between that path and a key. */
+static bool print_keys(const relmq__config_key *table, const char *parent, const char *separator)
 {
 	bool ok = true, top = parent[0] == '\0';
 	for (const relmq__config_key *k = table; ok && k->key != NULL; k++) {
 		char path[256];
-		(void) snprintf(path, sizeof(path), "%.200s%.3s%.50s", parent, joint, k->key);
+		(void) snprintf(path, sizeof(path), "%.200s%.3s%.50s", parent, separator, k->key);
 		if (top)
 			relmq__roff(".SS ", path, "\n");
 		if (k->type == RELMQ__CONFIG_OBJECT) {

@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
-#include "consumer/handlers/exec/talk.h"
+#include "consumer/handlers/exec/protocol.h"
 
 static relmq_verdict verdict_of(const json_t *answer)
 {

@@ -3,7 +3,7 @@
 
 #include "base/base64.h"
 #include "base/utf8.h"
-#include "consumer/handlers/exec/talk.h"
+#include "consumer/handlers/exec/protocol.h"
 #include "mq/encoding.h"
 #include "mq/table.h"
 #include "records/inbox.h"

@@ -1,5 +1,5 @@
 /* consumer/handlers/exec/exec.c - the `exec` kind: a long-lived child process for each worker, or several for a caller.
- * This file starts and stops the children, and decides which message caused a failure. talk.c has the protocol. */
+ * This file starts and stops the children, and decides which message caused a failure. protocol.c has the protocol. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/log_json.h"
 #include "child/child.h"
-#include "consumer/handlers/exec/talk.h"
+#include "consumer/handlers/exec/protocol.h"
 #include "consumer/handlers/factory.h"
 
 enum {
@@ -25,7 +25,7 @@ typedef struct exec_handler {
 } exec_handler;
 
 typedef struct program {
-	relmq__talk talk; /* must be the first member */
+	relmq__protocol protocol; /* must be the first member */
 	relmq__child child;
 } program;
 
@@ -41,7 +41,7 @@ typedef struct exec_worker { /* one worker's own state */
 static void end_child(program *p, const char *then)
 {
 	char how[RELMQ__CHILD_END_SIZE];
-	relmq__talk *t = &p->talk;
+	relmq__protocol *t = &p->protocol;
 	relmq__child_end(&p->child, t->silent ? EXIT_MS : 0, t->calls->tick, t->calls->arg, how);
 	int shown = t->fault[0] != '\0' && relmq__log_quotable(t->fault) < FAULT_SHOWN ? relmq__log_quotable(t->fault)
 	                                                                               : FAULT_SHOWN;
@@ -54,11 +54,11 @@ static void end_child(program *p, const char *then)
 }
 
 /* If the child had read one unanswered message, or a part of it, that message loses an attempt. Several such messages
- * are lost together. If the child had read nothing, no message is blamed: a program that cannot start must not park
+ * are lost together. If the child had read nothing, no message is charged: a program that cannot start must not park
  * every message. */
-static void blame(program *p)
+static void charge_failure(program *p)
 {
-	relmq__talk *t = &p->talk;
+	relmq__protocol *t = &p->protocol;
 	uint64_t unread = relmq__child_unread(&p->child);
 	uint64_t seen = t->given > unread ? t->given - unread : 0;
 	size_t n = 0;
@@ -69,7 +69,7 @@ static void blame(program *p)
 		next = TAILQ_NEXT(d, call.link);
 		if (d->call.with != t)
 			continue;
-		relmq__call_end how = n > 1 ? RELMQ__CALL_LOST : RELMQ__CALL_BLAMED;
+		relmq__call_end how = n > 1 ? RELMQ__CALL_LOST : RELMQ__CALL_BAD_MESSAGE;
 		if (d->call.begun_at >= seen) {
 			how = RELMQ__CALL_UNSENT;
 		} else if (n == 1) {
@@ -83,12 +83,12 @@ static void blame(program *p)
 
 /* --- calls ------------------------------------------------------------------------------------ */
 
-/* Returns whether a child is ready, starting one if needed. No message is blamed for what an idle child did. */
+/* Returns whether a child is ready, starting one if needed. No message is charged for what an idle child did. */
 static bool ensure_child(const exec_worker *w, program *p)
 {
 	relmq_error err;
 	if (p->child.pid != 0) {
-		if (p->talk.open > 0 || relmq__talk_is_quiet(&p->talk))
+		if (p->protocol.open > 0 || relmq__protocol_is_quiet(&p->protocol))
 			return true;
 		end_child(p, ", between two messages");
 		return false;
@@ -97,7 +97,7 @@ static bool ensure_child(const exec_worker *w, program *p)
 		relmq__calls_pause(w->calls, (int) err.native, "%s", err.text);
 		return false;
 	}
-	relmq__talk_open(&p->talk, p->child.to, p->child.from);
+	relmq__protocol_open(&p->protocol, p->child.to, p->child.from);
 	LOG_DEBUG("handler", "queue %s: started %s, pid %ld", w->calls->queue->queue, w->command->argv[0],
 	    (long) p->child.pid);
 	return true;
@@ -108,7 +108,7 @@ static program *idlest(exec_worker *w)
 {
 	program *best = NULL;
 	for (program *p = w->programs; p < w->programs + w->calls->programs; p++)
-		if (relmq__talk_has_room(&p->talk) && (best == NULL || p->talk.open < best->talk.open))
+		if (relmq__protocol_has_room(&p->protocol) && (best == NULL || p->protocol.open < best->protocol.open))
 			best = p;
 	return best;
 }
@@ -124,7 +124,7 @@ static void begin(void *own, relmq_delivery *d)
 	program *p = idlest(w);
 	d->call.with = NULL;
 	if (ensure_child(w, p))
-		relmq__talk_begin(&p->talk, d);
+		relmq__protocol_begin(&p->protocol, d);
 	else
 		relmq__calls_end(w->calls, d, RELMQ__CALL_UNSENT);
 }
@@ -134,11 +134,11 @@ static void advance(void *own)
 {
 	exec_worker *w = own;
 	for (program *p = w->programs; p < w->programs + w->calls->programs; p++)
-		if (p->talk.open > 0 && !relmq__talk_advance(&p->talk))
-			blame(p);
-	for (relmq_delivery *d; w->calls->pace->concurrency > 0 && (d = relmq__calls_overdue(w->calls)) != NULL;)
-		if (!relmq__talk_abandon(d->call.with, d))
-			blame(d->call.with);
+		if (p->protocol.open > 0 && !relmq__protocol_advance(&p->protocol))
+			charge_failure(p);
+	for (relmq_delivery *d; w->calls->throttle->concurrency > 0 && (d = relmq__calls_overdue(w->calls)) != NULL;)
+		if (!relmq__protocol_abandon(d->call.with, d))
+			charge_failure(d->call.with);
 }
 
 static int64_t watch(void *own, struct pollfd *fds, size_t *count)
@@ -146,8 +146,8 @@ static int64_t watch(void *own, struct pollfd *fds, size_t *count)
 	const exec_worker *w = own;
 	int64_t wait_ms = INT64_MAX;
 	for (const program *p = w->programs; p < w->programs + w->calls->programs; p++)
-		if (p->talk.open > 0)
-			wait_ms = relmq__earlier(wait_ms, relmq__talk_watch(&p->talk, fds, count));
+		if (p->protocol.open > 0)
+			wait_ms = relmq__earlier(wait_ms, relmq__protocol_watch(&p->protocol, fds, count));
 	return wait_ms;
 }
 
@@ -161,7 +161,7 @@ static relmq_code attach(relmq__handler *h, relmq__calls *calls, void **own, rel
 	w->command = &((const exec_handler *) h)->command;
 	w->calls = calls;
 	for (size_t i = 0; i < calls->programs; i++)
-		relmq__talk_init(&w->programs[i].talk, calls);
+		relmq__protocol_init(&w->programs[i].protocol, calls);
 	*own = w;
 	return RELMQ_OK;
 }
@@ -180,7 +180,7 @@ static void detach(void *own)
 			relmq__child_end(&p->child, end_ms - relmq__now_ms(), NULL, NULL, how);
 			LOG_DEBUG("handler", "%s %s", w->command->argv[0], how);
 		}
-		relmq__talk_free(&p->talk);
+		relmq__protocol_free(&p->protocol);
 	}
 	free(w);
 }

@@ -2,4 +2,4 @@ list(APPEND relmq_library_sources
     consumer/handlers/exec/answer.c
     consumer/handlers/exec/delivery_json.c
     consumer/handlers/exec/exec.c
-    consumer/handlers/exec/talk.c)
+    consumer/handlers/exec/protocol.c)

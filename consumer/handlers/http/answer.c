@@ -111,7 +111,7 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 /* --- judging ---------------------------------------------------------------------------------- */
 
 /* Copies the body as valid UTF-8, without trailing white space. */
-static void tidy(const relmq__buf *body, char *out, size_t size)
+static void copy_trimmed(const relmq__buf *body, char *out, size_t size)
 {
 	size_t len = 0, n = body->len;
 	while (n > 0 && strchr("\r\n \t", body->data[n - 1]) != NULL)
@@ -134,7 +134,7 @@ static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answ
 {
 	char text[RELMQ__REASON_MAX];
 	relmq__delivery_answer(d, verdict);
-	tidy(&a->body, text, sizeof(text));
+	copy_trimmed(&a->body, text, sizeof(text));
 	if (a->status >= 300 && a->status <= 399)
 		relmq_delivery_reason(d, "HTTP %d: redirects are not followed, and this one leads to %s", a->status,
 		    a->location[0] != '\0' ? a->location : "nowhere");
@@ -144,7 +144,7 @@ static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answ
 
 /* The server has done its work, but the messages to emit may be incomplete. Repeating the request is better than
  * losing them. */
-static void doubt(relmq_delivery *d, const relmq__http_answer *a, const char *why)
+static void retry_incomplete(relmq_delivery *d, const relmq__http_answer *a, const char *why)
 {
 	relmq__delivery_answer(d, RELMQ_RETRY);
 	relmq_delivery_reason(d, "HTTP %d, but its JSON %s", a->status, why);
@@ -165,10 +165,10 @@ static void read_json(relmq_delivery *d, const relmq__http_answer *a)
 	json_t *root = json_loadb(a->body.data, a->body.len, JSON_ALLOW_NUL, &where);
 	json_t *list = json_object_get(root, "emit");
 	if (root == NULL)
-		doubt(d, a, "cannot be read");
+		retry_incomplete(d, a, "cannot be read");
 	else if (relmq__participant_take_reply(d, json_object_get(root, "reply"), &err) != RELMQ_OK ||
 	    (list != NULL && !json_is_null(list) && relmq__emit_parse(&d->emit, list, &err) != RELMQ_OK))
-		doubt(d, a, err.text);
+		retry_incomplete(d, a, err.text);
 	json_decref(root);
 }
 
@@ -187,7 +187,7 @@ void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d)
 	if (is_good(a)) {
 		relmq__delivery_answer(d, RELMQ_DONE);
 		if (a->json && a->enough)
-			doubt(d, a, "is longer than 1 MiB");
+			retry_incomplete(d, a, "is longer than 1 MiB");
 		else if (a->json)
 			read_json(d, a);
 	} else if (is_final_refusal(status)) {

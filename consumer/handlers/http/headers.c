@@ -349,7 +349,7 @@ static relmq_code read_line(struct curl_slist **list, const char *file, size_t n
 relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq_error *err)
 {
 	relmq__buf text = { 0 };
-	relmq_code code = relmq__config_slurp(file, FILE_MAX, &text, err);
+	relmq_code code = relmq__config_file_text(file, FILE_MAX, &text, err);
 	if (code == RELMQ_OK && text.len > 0 && memchr(text.data, '\0', text.len) != NULL)
 		code = relmq__config_refuse(err, file, "has a NUL inside");
 	relmq__buf_add(&text, "", 1);

@@ -19,7 +19,7 @@
 
 enum {
 	CONNECTING_MAX = 64, /* a burst of connections would overflow the server's backlog */
-	QUIET_MAX_MS = 3600 * 1000,
+	RETRY_AFTER_MAX_MS = 3600 * 1000,
 	NEWS_MS = 10000 /* a shorter pause is logged at debug level only */
 };
 
@@ -56,7 +56,7 @@ static void read_headers_again(http_worker *w, int status)
 		return;
 	LOG_INFO("http", "%s: answers %d; trying the new content of %s", w->handler->server, status, file);
 	w->site.headers = w->headers = lines;
-	w->site.edition++;
+	w->site.headers_version++;
 }
 
 static bool has_newer_headers(http_worker *w, const relmq__http_request *r)
@@ -64,9 +64,9 @@ static bool has_newer_headers(http_worker *w, const relmq__http_request *r)
 	int status = r->answer.status;
 	if (status != UNAUTHORIZED && status != FORBIDDEN && status != PROXY_UNAUTHORIZED)
 		return false;
-	if (r->edition == w->site.edition)
+	if (r->headers_version == w->site.headers_version)
 		read_headers_again(w, status);
-	return r->edition != w->site.edition;
+	return r->headers_version != w->site.headers_version;
 }
 
 /* --- the outcome ------------------------------------------------------------------------------ */
@@ -88,7 +88,7 @@ static relmq__call_end broke_off(const http_handler *h, const relmq__http_reques
 		relmq_delivery_reason(d, "%s: answers with headers without end", h->server);
 	else
 		relmq_delivery_reason(d, "%s: %s", h->server, text_of(r, result));
-	return result == CURLE_OPERATION_TIMEDOUT ? RELMQ__CALL_LATE : RELMQ__CALL_FAILED;
+	return result == CURLE_OPERATION_TIMEDOUT ? RELMQ__CALL_TIMED_OUT : RELMQ__CALL_FAILED;
 }
 
 /* The whole queue waits, because its other messages would fail too. Depending on timing, a refused certificate shows as
@@ -100,29 +100,29 @@ static relmq__call_end found_no_server(const http_worker *w, const relmq__http_r
 	(void) curl_easy_getinfo(r->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel);
 	if (tunnel == PROXY_UNAUTHORIZED) {
 		relmq_delivery_reason(r->delivery, "HTTP %ld from the proxy", tunnel);
-		return RELMQ__CALL_BARRED;
+		return RELMQ__CALL_PROXY_DENIED;
 	}
-	bool shook_hands = h->tls.enabled && (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR);
+	bool after_handshake = h->tls.enabled && (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR);
 	relmq__calls_pause(w->site.calls, (int) result, "%.90s: %.130s", h->server,
-	    r->cert_refused || shook_hands
+	    r->cert_refused || after_handshake
 	        ? "the server hangs up after the TLS handshake: is handler.tls.cert_file what it wants?"
 	        : text_of(r, result));
 	return r->sent_before ? RELMQ__CALL_LOST : RELMQ__CALL_UNSENT;
 }
 
-/* Retry-After describes the server, so the pause applies to all messages, up to QUIET_MAX_MS. */
+/* Retry-After describes the server, so the pause applies to all messages, up to RETRY_AFTER_MAX_MS. */
 static void obey_retry_after(const http_worker *w, const relmq__http_request *r)
 {
-	int64_t wait = relmq__earlier(r->answer.retry_after_ms, QUIET_MAX_MS);
+	int64_t wait = relmq__earlier(r->answer.retry_after_ms, RETRY_AFTER_MAX_MS);
 	bool is_news = wait >= NEWS_MS && relmq__calls_paused_until_ms(w->site.calls) <= relmq__now_ms();
 	if (wait == 0)
 		return;
-	relmq__calls_keep_quiet(w->site.calls, wait, r->delivery->reason);
+	relmq__calls_retry_after(w->site.calls, wait, r->delivery->reason);
 	RELMQ_LOG(is_news ? RELMQ_LOG_INFO : RELMQ_LOG_DEBUG, "http", "%s: answers %d and asks for a pause of %lld s",
 	    w->handler->server, r->answer.status, (long long) wait / 1000);
 }
 
-static relmq__call_end judge(const http_worker *w, const relmq__http_request *r, CURLcode result)
+static relmq__call_end classify_end(const http_worker *w, const relmq__http_request *r, CURLcode result)
 {
 	int status = r->answer.status;
 	if (result != CURLE_OK && !r->answer.enough)
@@ -134,12 +134,12 @@ static relmq__call_end judge(const http_worker *w, const relmq__http_request *r,
 	}
 	if (status == UNAUTHORIZED || status == FORBIDDEN)
 		return RELMQ__CALL_DENIED;
-	return status == PROXY_UNAUTHORIZED ? RELMQ__CALL_BARRED : RELMQ__CALL_ANSWERED;
+	return status == PROXY_UNAUTHORIZED ? RELMQ__CALL_PROXY_DENIED : RELMQ__CALL_ANSWERED;
 }
 
 static void end(http_worker *w, relmq__http_request *r, CURLcode result)
 {
-	relmq__calls_end(w->site.calls, r->delivery, judge(w, r, result));
+	relmq__calls_end(w->site.calls, r->delivery, classify_end(w, r, result));
 	relmq__http_answer_reset(&r->answer);
 	r->next = w->idle;
 	w->idle = r;
@@ -233,7 +233,7 @@ static void detach(void *own)
 static relmq_code attach(relmq__handler *base, relmq__calls *calls, void **own, relmq_error *err)
 {
 	const http_handler *h = (const http_handler *) base;
-	size_t most = calls->pace->concurrency > 0 ? calls->pace->concurrency : 1;
+	size_t most = calls->throttle->concurrency > 0 ? calls->throttle->concurrency : 1;
 	http_worker *w = calloc(1, sizeof(*w) + most * sizeof(relmq__http_request *));
 	if (w == NULL)
 		return relmq__fail_nomem(err);

@@ -138,7 +138,7 @@ relmq__http_request *relmq__http_request_new(relmq__http_site *site, size_t slot
 		relmq__http_request_free(r);
 		return NULL;
 	}
-	if (site->calls->pace->concurrency > 0)
+	if (site->calls->throttle->concurrency > 0)
 		set_up_for_many(r);
 	return r;
 }
@@ -157,7 +157,7 @@ void relmq__http_request_free(relmq__http_request *r)
 static bool build_headers(relmq__http_request *r)
 {
 	r->headers = curl_slist_append(NULL, "Expect:"); /* no 100-continue */
-	r->edition = r->site->edition;
+	r->headers_version = r->site->headers_version;
 	bool ok = r->headers != NULL;
 	for (const struct curl_slist *own = r->site->headers; ok && own != NULL; own = own->next)
 		ok = curl_slist_append(r->headers, own->data) != NULL;

@@ -1,5 +1,5 @@
 /* consumer/handlers/http/request.h - one POST: a libcurl handle that serves one call after the other, and what it has
- * sent and received. Judges nothing. */
+ * sent and received. Decides no outcome. */
 #ifndef RELMQ_CONSUMER_HANDLERS_HTTP_REQUEST_H
 #define RELMQ_CONSUMER_HANDLERS_HTTP_REQUEST_H
 
@@ -12,7 +12,7 @@ typedef struct relmq__http_site { /* what the requests of a worker share */
 	relmq__calls *calls;
 	const relmq__tls_settings *tls;   /* NULL for http:// */
 	const struct curl_slist *headers; /* of headers_file ... */
-	unsigned edition;                 /* ... and how often they have changed */
+	unsigned headers_version;         /* ... and how often they have changed */
 	size_t connecting;                /* requests that run, and have sent nothing yet */
 	relmq__http_pool pool;
 } relmq__http_site;
@@ -29,7 +29,7 @@ typedef struct relmq__http_request {
 	bool sent_before; /* some bytes were sent on a connection that was lost */
 	/* Since the start: */
 	struct curl_slist *headers; /* NULL: the request does not run */
-	unsigned edition;
+	unsigned headers_version;
 	size_t offset; /* in a body that is read from the file */
 	bool connecting;
 	bool sent;                  /* some bytes were sent on the current connection */

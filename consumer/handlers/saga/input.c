@@ -24,8 +24,9 @@ enum {
 	DEPTH_MAX = 16        /* well below what MariaDB takes for JSON */
 };
 
-/* These describe or steer the way of one message. They belong to relmq, the broker, or a plugin of the broker. */
-static const char *const of_the_way[] = { "x-relmq-*", "x-death", "x-first-death-*", "x-last-death-*",
+/* These describe or control the transport of one message. They belong to relmq, the broker, or a plugin of the
+ * broker. */
+static const char *const transport_headers[] = { "x-relmq-*", "x-death", "x-first-death-*", "x-last-death-*",
 	"x-delivery-count", "x-acquired-count", "CC", "BCC", "timestamp_in_ms", "x-routed-by", "x-received-from",
 	"x-shovelled*", "x-stream-offset", "x-delay", "x-deduplication-header", "x-cache-ttl", "x-opt-*",
 	"x-amqp-1.0-*", "x-mqtt-*" };
@@ -40,10 +41,10 @@ static bool is_named(const amqp_table_entry_t *h, const char *pattern)
 	return h->key.len > 0 && fnmatch(pattern, h->key.bytes, 0) == 0;
 }
 
-static bool is_of_the_way(const amqp_table_entry_t *h)
+static bool is_transport_header(const amqp_table_entry_t *h)
 {
-	for (size_t i = 0; i < sizeof(of_the_way) / sizeof(of_the_way[0]); i++)
-		if (is_named(h, of_the_way[i]))
+	for (size_t i = 0; i < sizeof(transport_headers) / sizeof(transport_headers[0]); i++)
+		if (is_named(h, transport_headers[i]))
 			return true;
 	return false;
 }
@@ -112,7 +113,7 @@ static void note_left_out(relmq__saga *s, amqp_bytes_t name)
 	(void) snprintf(reason + len, sizeof(s->input.reason) - len, "%s%.*s",
 	    len == 0 ? "these headers are too large or hold a NUL, and are not handed on: " : ", ", (int) name.len,
 	    name.len > 0 ? (const char *) name.bytes : "");
-	relmq__utf8_mend(reason, strlen(reason));
+	relmq__utf8_sanitize(reason, strlen(reason));
 }
 
 static void keep_other(relmq__saga *s, json_t *kept, amqp_table_entry_t *h, size_t *room)
@@ -136,7 +137,7 @@ static void keep_start_headers(relmq__saga *s, const relmq__msg *start)
 	size_t room = OTHERS_MAX;
 	for (int i = 0; i < headers.num_entries; i++) {
 		amqp_table_entry_t *h = &headers.entries[i];
-		if (is_of_the_way(h))
+		if (is_transport_header(h))
 			continue;
 		if (is_plain(h))
 			relmq__saga_set_text(s, kept, h->key.bytes, h->value.value.bytes.bytes);
@@ -184,7 +185,7 @@ static void read_reason(relmq__saga_input *in, const relmq_delivery *d)
 		return;
 	size_t len = relmq__utf8_cut(reason.bytes, reason.len, RELMQ__SAGA_REASON_MAX);
 	memcpy(in->reason, reason.bytes, len);
-	relmq__utf8_mend(in->reason, len);
+	relmq__utf8_sanitize(in->reason, len);
 }
 
 /* Later steps act on a reply, so a bad reply is neither cut nor left out. */
@@ -217,7 +218,7 @@ const char *relmq__saga_read(relmq__saga_input *in, const relmq__saga_settings *
 	return relmq__msg_header(d->msg, RELMQ__SAGA_H_ANSWER) != NULL ? read_answer(in, d) : read_start(in, kind, d);
 }
 
-/* --- a new saga --------------------------------------------------------------------------- */
+/* --- a new saga ------------------------------------------------------------------------------ */
 
 static void plan_steps(relmq__saga *s, const relmq__saga_settings *kind)
 {

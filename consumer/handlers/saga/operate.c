@@ -110,7 +110,7 @@ static relmq_code prepare_skip(relmq__db *db, relmq__saga *s, bool forced, relmq
 /* --- any order ---------------------------------------------------------------------------- */
 
 /* A forced skip stands in for the participant's answer. */
-bool relmq__saga_obeys(const relmq__saga_order *order, relmq__saga_state state)
+bool relmq__saga_order_applies(const relmq__saga_order *order, relmq__saga_state state)
 {
 	bool answers = order->event == RELMQ__SAGA_ON_SKIP && order->forced;
 	return relmq__saga_transition(state, answers ? RELMQ__SAGA_ON_UNDONE : order->event, false) !=

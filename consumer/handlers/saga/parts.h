@@ -16,8 +16,8 @@
 
 /* --- record.c -------------------------------------------------------------------------------- */
 
-/* One saga during the transitions of a batch: what came, its row, and what is to be
- * written. consumer/handlers/saga/README.md describes the JSON. No I/O. */
+/* One saga during the transitions of a batch: what came, its row, and what is to be written.
+ * consumer/handlers/saga/README.md describes the JSON. No I/O. */
 
 enum { RELMQ__SAGA_AT_OWN_UNDO = -1, RELMQ__SAGA_AT_NONE = -2 }; /* in place of the index of a step */
 enum { RELMQ__SAGA_REASON_MAX = 500 };                           /* bytes that are kept of an answer's reason */
@@ -89,9 +89,9 @@ void relmq__saga_begin(relmq__saga *s, const relmq__saga_settings *kind, const r
 
 /* --- step_span.c ----------------------------------------------------------------------------- */
 
-/* The span of a step or of its undo: from the command to the answer or the
- * time-out. It is a child of the traceparent in the plan. Its id follows from the saga's row, so one coordinator can
- * write the command and another end the span, and nothing more is stored. */
+/* The span of a step or of its undo: from the command to the answer or the time-out. It is a child of the traceparent
+ * in the plan. Its id follows from the saga's row, so one coordinator can write the command and another end the span,
+ * and nothing more is stored. */
 
 /** Makes s->message a child of the awaited step's span, if there is one. */
 void relmq__saga_step_span_adopt(relmq__saga *s);
@@ -108,8 +108,8 @@ bool relmq__saga_apply(relmq__saga *s);
 
 /* --- store.c --------------------------------------------------------------------------------- */
 
-/* The SQL of transitions, inside the caller's transaction. Any number of sagas and
- * transitions takes two round trips: one to lock, and one to write. After a failure the caller must roll back. */
+/* The SQL of transitions, inside the caller's transaction. Any number of sagas and transitions takes two round trips:
+ * one to lock, and one to write. After a failure the caller must roll back. */
 
 typedef struct relmq__saga_store {
 	relmq__db *db;

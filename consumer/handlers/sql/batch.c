@@ -1,4 +1,5 @@
-/* consumer/handlers/sql/batch.c - builds a trip from messages, and lays each failure at its message and statement. */
+/* consumer/handlers/sql/batch.c - builds a trip from messages, and attributes each failure to its message and
+ * statement. */
 #include "consumer/handlers/sql/batch.h"
 
 #include <stdio.h>
@@ -32,8 +33,8 @@ typedef struct step {
 
 /* --- warnings -------------------------------------------------------------------------------- */
 
-/* Finds out whether the server changed a value in a statement. Strict mode
- * does not stop that in a SELECT, with IGNORE, or in MariaDB's DELETE: the server only warns. */
+/* Finds out whether the server changed a value in a statement. Strict mode does not stop that in a SELECT, with IGNORE,
+ * or in MariaDB's DELETE: the server only warns. */
 
 static bool changes_a_value(long number)
 {
@@ -61,7 +62,7 @@ static bool changes_a_value(long number)
  * another one.
  *
  * A note tells of a result that the statement computed and the column rounded, which is the statement's aim. */
-static relmq_code sql_judge_warnings(MYSQL_RES *rows, relmq_error *err)
+static relmq_code read_warnings(MYSQL_RES *rows, relmq_error *err)
 {
 	enum { LEVEL, NUMBER, TEXT };
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
@@ -92,16 +93,16 @@ static void add_own(batch *b, step s, role r, const char *sql)
 	add_step(b, s, r == WARNINGS ? RELMQ__TRIP_ROWS : RELMQ__TRIP_PLAIN);
 }
 
-/* --- failures --------------------------------------------------------------------------------- */
+/* --- failures -------------------------------------------------------------------------------- */
 
-static void fail(batch *b, size_t message, relmq_verdict verdict, bool to_blame)
+static void fail(batch *b, size_t message, relmq_verdict verdict, bool is_message_fault)
 {
 	if (b->failure == 0 || message < b->failed_at) {
 		b->failure = verdict;
 		b->failed_at = message;
 	}
 	b->closed = true;
-	b->ds[message]->isolated = b->ds[message]->isolated || to_blame;
+	b->ds[message]->isolated = b->ds[message]->isolated || is_message_fault;
 }
 
 /* Drops the quoted start of the statement from the error. The number already identifies the statement, and a one-line
@@ -137,7 +138,7 @@ static void fail_unchanged(batch *b, const step *s)
 	fail(b, s->message, RELMQ_REJECT, true);
 }
 
-/* --- results ---------------------------------------------------------------------------------- */
+/* --- results --------------------------------------------------------------------------------- */
 
 static bool has_warnings_checked(const step *s)
 {
@@ -146,7 +147,7 @@ static bool has_warnings_checked(const step *s)
 }
 
 /* The next statement wipes the warnings. So if they were not expected, the batch must run again. */
-static bool judge_warnings(batch *b, size_t i)
+static bool check_warnings(batch *b, size_t i)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	const step s = *step_at(b, i);
@@ -159,7 +160,7 @@ static bool judge_warnings(batch *b, size_t i)
 	bool shown = code == RELMQ_OK && i + 1 < b->trip.done && step_at(b, i + 1)->role == WARNINGS;
 	MYSQL_RES *rows = shown ? b->trip.results[i + 1].rows : NULL;
 	if (rows != NULL)
-		code = sql_judge_warnings(rows, &err);
+		code = read_warnings(rows, &err);
 	if (code == RELMQ_OK &&
 	    (rows == NULL || (s.messages > 1 && mysql_num_rows(rows) < b->trip.results[i].warnings)))
 		code = relmq__fail(&err, RELMQ_EINTERNAL, 0, "the server has not shown all warnings");
@@ -168,9 +169,9 @@ static bool judge_warnings(batch *b, size_t i)
 	return code == RELMQ_OK;
 }
 
-static bool judge(batch *b, size_t i)
+static bool check_result(batch *b, size_t i)
 {
-	if (b->trip.results[i].warnings > 0 && has_warnings_checked(step_at(b, i)) && !judge_warnings(b, i))
+	if (b->trip.results[i].warnings > 0 && has_warnings_checked(step_at(b, i)) && !check_warnings(b, i))
 		return false;
 	const step *s = step_at(b, i);
 	if (!s->set->all[s->index].must_change || b->trip.results[i].affected > 0)
@@ -179,7 +180,7 @@ static bool judge(batch *b, size_t i)
 	return false;
 }
 
-static void judge_stop(batch *b, const step *s, bool has_failed, const relmq_error *err)
+static void check_stop(batch *b, const step *s, bool has_failed, const relmq_error *err)
 {
 	b->closed = true;
 	b->added = s->message;
@@ -206,10 +207,10 @@ static bool flush(batch *b)
 	bool whole = b->steps.len == 0 || relmq__trip_run(b->db, &b->trip, &err) == RELMQ_OK;
 	size_t done = b->trip.done;
 	for (size_t i = 0; i < done; i++)
-		if (step_at(b, i)->role == EFFECT && step_at(b, i)->message != failed && !judge(b, i))
+		if (step_at(b, i)->role == EFFECT && step_at(b, i)->message != failed && !check_result(b, i))
 			failed = step_at(b, i)->message;
 	if (!whole)
-		judge_stop(b, step_at(b, done), step_at(b, done)->message == failed, &err);
+		check_stop(b, step_at(b, done), step_at(b, done)->message == failed, &err);
 	if (was_open && !relmq__guest_in_transaction(b->db->mysql))
 		b->ended = b->closed = true;
 	relmq__trip_reset(&b->trip);
@@ -217,12 +218,12 @@ static bool flush(batch *b)
 	return whole && b->failure == 0;
 }
 
-/* --- statements ------------------------------------------------------------------------------- */
+/* --- statements ------------------------------------------------------------------------------ */
 
-static bool learn(batch *b, const step *s, bool at_once)
+static bool refresh_types(batch *b, const step *s, bool at_once)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (relmq__sql_statement_learn(&s->set->all[s->index], b->db, at_once, &err) == RELMQ_OK)
+	if (relmq__sql_statement_refresh_types(&s->set->all[s->index], b->db, at_once, &err) == RELMQ_OK)
 		return true;
 	fail_with(b, s, &err);
 	return false;
@@ -281,7 +282,7 @@ static bool render_or_refuse(batch *b, const step *s)
 	statement *st = &s->set->all[s->index];
 	size_t room = relmq__trip_room(b->db);
 	if (!render(b, st, room)) {
-		if (!learn(b, s, true))
+		if (!refresh_types(b, s, true))
 			return false;
 		if (!render(b, st, room) || (st->reads_a_count && b->trip.count == 0))
 			return refuse(b, s);
@@ -332,7 +333,7 @@ static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 	return true;
 }
 
-/* --- messages --------------------------------------------------------------------------------- */
+/* --- messages -------------------------------------------------------------------------------- */
 
 /* The largest number plus TRUE is an error in every sql_mode. */
 static void add_clock_guard(batch *b, step s)
@@ -343,8 +344,8 @@ static void add_clock_guard(batch *b, step s)
 		(void) snprintf(sql, sizeof(sql), "SET @relmq_until = UTC_TIMESTAMP(6) + INTERVAL %lld MICROSECOND",
 		    (long long) (b->until_ms - relmq__now_ms()) * 1000);
 		add_own(b, s, OWN, sql);
-	} else if (++b->unlooked >= b->stride) {
-		b->unlooked = 0;
+	} else if (++b->since_clock_check >= b->stride) {
+		b->since_clock_check = 0;
 		add_own(b, s, CLOCK_GUARD, "SET @relmq_late = ~0 + (UTC_TIMESTAMP(6) > @relmq_until)");
 	}
 }
@@ -364,7 +365,7 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 	bool guarded = set->may_end && in_transaction && !stepwise && b->n > 1;
 	for (s.index = 0; s.index < set->count;
 	     s.index++) /* a question between two statements would reset ROW_COUNT() */
-		if (!learn(b, &s, false))
+		if (!refresh_types(b, &s, false))
 			return;
 	s.index = 0;
 	if (same < b->n && !stepwise) /* one INSERT for all needs none */

@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/batch.h - sends the statements of many messages in one round trip, and judges the results in
+/* consumer/handlers/sql/batch.h - sends the statements of many messages in one round trip, and checks the results in
  * order. Knows no configuration.
  *
  * The server runs ahead of the checks (`changes`, warnings), so the caller rolls back after any failure. Two guards
@@ -34,15 +34,15 @@ typedef struct relmq__sql_batch {
 	relmq__buf *sql; /* scratch */
 	relmq_delivery **ds;
 	size_t n;
-	int64_t until_ms; /* no message begins later, except the first and those between two looks at the clock */
-	size_t stride;    /* messages between two looks */
+	int64_t until_ms; /* no message begins later, except the first and those between two checks of the clock */
+	size_t stride;    /* messages between two checks of the clock */
 	relmq__sql_source source;
 
-	size_t added;    /* messages */
-	bool closed;     /* takes no more of them */
-	bool ended;      /* a statement has ended the transaction */
-	bool timed;      /* the server knows `until_ms` */
-	size_t unlooked; /* messages since the last look at the clock */
+	size_t added;             /* messages */
+	bool closed;              /* takes no more of them */
+	bool ended;               /* a statement has ended the transaction */
+	bool timed;               /* the server knows `until_ms` */
+	size_t since_clock_check; /* messages since the last check of the clock */
 	size_t failed_at;
 	relmq_verdict failure; /* the first one; 0: none */
 	relmq__trip trip;

@@ -14,7 +14,7 @@
 #include "consumer/handlers/sql/template.h"
 #include "db/session.h"
 
-/* A look at the clock costs the server a statement. So it follows each message only while messages are slow. */
+/* A check of the clock costs the server a statement. So it follows each message only while messages are slow. */
 enum { QUICK_US = 1000, QUICK_STRIDE = 8 };
 
 typedef relmq__sql_set statements;
@@ -30,8 +30,8 @@ typedef struct sql_handler {
 
 /* --- the check at start-up ------------------------------------------------------------------- */
 
-/* Asks the server at start-up whether a statement is valid, so that a mistake shows
- * before the first message. This file knows no message. */
+/* Asks the server at start-up whether a statement is valid, so that a mistake shows before the first message. This file
+ * knows no message. */
 
 static void add_placeholder(relmq__buf *out, const relmq__sql_part *param, void *count)
 {
@@ -117,7 +117,7 @@ static statements *find(const sql_handler *h, relmq_delivery *d)
 	return NULL;
 }
 
-/* --- messages --------------------------------------------------------------------------------- */
+/* --- messages -------------------------------------------------------------------------------- */
 
 static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
     relmq__buf *scratch, int64_t until_ms)
@@ -150,7 +150,7 @@ static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db,
 	return run_batch(base, &d, 1, &ran, db, scratch, 0);
 }
 
-/* --- open, check and close -------------------------------------------------------------------- */
+/* --- open, check and close ------------------------------------------------------------------- */
 
 /* Names the statement so that a person can find it in the configuration. */
 static relmq_code fail_statement(const statements *s, size_t index, const relmq_error *why, relmq_error *err)

@@ -116,7 +116,7 @@ void relmq__sql_statement_close(relmq__sql_statement *s)
 	relmq__sql_template_free(&s->text);
 }
 
-relmq_code relmq__sql_statement_learn(relmq__sql_statement *s, relmq__db *db, bool at_once, relmq_error *err)
+relmq_code relmq__sql_statement_refresh_types(relmq__sql_statement *s, relmq__db *db, bool at_once, relmq_error *err)
 {
 	relmq__sql_type *types = NULL;
 	bool lasting = false;

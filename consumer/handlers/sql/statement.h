@@ -33,7 +33,7 @@ RELMQ_CHECK relmq_code relmq__sql_statement_open(
 void relmq__sql_statement_close(relmq__sql_statement *s);
 
 /** Asks for the types if they are old, or `at_once`. Must have succeeded before the first rendering. */
-RELMQ_CHECK relmq_code relmq__sql_statement_learn(
+RELMQ_CHECK relmq_code relmq__sql_statement_refresh_types(
     relmq__sql_statement *s, relmq__db *db, bool at_once, relmq_error *err);
 /** Appends parts [from, to) with the values of `source`: see relmq__sql_value(). */
 void relmq__sql_statement_render(
@@ -41,8 +41,8 @@ void relmq__sql_statement_render(
 
 /* --- types.c --------------------------------------------------------------------------------- */
 
-/* Asks the server for the types of the columns and expressions that a statement's
- * parameters meet. Nothing is read or changed. This file knows no message. */
+/* Asks the server for the types of the columns and expressions that a statement's parameters meet. Nothing is read or
+ * changed. This file knows no message. */
 
 /** One type for each use; UNKNOWN where the server refuses the question. *lasting is false if a table does not exist
  *  yet. Fails after an outage or a conflict. */

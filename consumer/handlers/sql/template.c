@@ -149,7 +149,7 @@ static bool find_tuple(const char *sql, const char *end, const char **from, cons
 	return take_tail(&c);
 }
 
-/* --- checking the statement ------------------------------------------------------------------- */
+/* --- checking the statement ------------------------------------------------------------------ */
 
 static relmq_code check_first_word(relmq__sql_token word, relmq_error *err)
 {
@@ -198,7 +198,7 @@ static relmq_code find_end(const char *sql, const char **end, relmq_error *err)
 	return check_first_word(first, err);
 }
 
-/* --- parts ------------------------------------------------------------------------------------ */
+/* --- parts ----------------------------------------------------------------------------------- */
 
 static relmq__sql_part *add_part(relmq__sql_template *t, relmq__sql_part_kind kind)
 {
@@ -322,7 +322,7 @@ static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, cons
 	return code;
 }
 
-/* --- the whole -------------------------------------------------------------------------------- */
+/* --- the whole ------------------------------------------------------------------------------- */
 
 /* A value must not merge with the text beside it, as in 1:payload.n or 'x':msg_id. No blank is added after an
  * operator, because a blank would turn "--" into a comment. */

@@ -1,5 +1,5 @@
 /* consumer/handlers/sql/tokens.h - a statement as a list of tokens that know their brackets, and the few
- * landmarks of SQL's grammar that use.c needs. The server judges the syntax; a wrong one must do no harm here. */
+ * landmarks of SQL's grammar that use.c needs. The server checks the syntax; a wrong one must do no harm here. */
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_TOKENS_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_TOKENS_H
 

@@ -19,17 +19,17 @@ typedef struct question {
 	MYSQL_RES *answer;
 } question;
 
-typedef struct asker {
+typedef struct type_query {
 	relmq__db *db;
 	relmq__buf sql; /* the next question */
 	question probe, columns, definition;
 	bool no_table;
 	relmq_code code;
 	relmq_error *err;
-} asker;
+} type_query;
 
 /* NULL: there is no answer. */
-static MYSQL_RES *ask(asker *a, question *q)
+static MYSQL_RES *ask(type_query *a, question *q)
 {
 	if (a->code == RELMQ_OK && (a->sql.failed || q->sql.len == 0 || strcmp(a->sql.data, q->sql.data) != 0)) {
 		relmq_error why = RELMQ_ERROR_INIT;
@@ -102,7 +102,7 @@ static relmq__sql_family family_of_name(const char *name)
 }
 
 /* `name` is like "decimal(10,2) unsigned" or "datetime(6)". */
-static void read_name(asker *a, const char *name, relmq__sql_type *type)
+static void read_name(type_query *a, const char *name, relmq__sql_type *type)
 {
 	type->family = family_of_name(name);
 	type->is_binary =
@@ -126,7 +126,7 @@ static void add_name(relmq__buf *out, const char *name)
 }
 
 /* MariaDB's JSON is a LONGTEXT with a constraint. */
-static bool is_checked_as_json(asker *a, const char *table, const char *column)
+static bool is_checked_as_json(type_query *a, const char *table, const char *column)
 {
 	relmq__buf_addf(&a->sql, "SHOW CREATE TABLE %s", table);
 	MYSQL_RES *res = ask(a, &a->definition);
@@ -139,7 +139,7 @@ static bool is_checked_as_json(asker *a, const char *table, const char *column)
 	return found;
 }
 
-static void ask_column(asker *a, const char *table, const char *column, int position, relmq__sql_type *type)
+static void ask_column(type_query *a, const char *table, const char *column, int position, relmq__sql_type *type)
 {
 	enum { NAME, TYPE, EXTRA = 5 };
 	relmq__buf_addf(&a->sql, "SHOW COLUMNS FROM %s", table);
@@ -155,7 +155,7 @@ static void ask_column(asker *a, const char *table, const char *column, int posi
 	}
 }
 
-static void ask_argument(asker *a, const relmq__sql_use *use, relmq__sql_type *type)
+static void ask_argument(type_query *a, const relmq__sql_use *use, relmq__sql_type *type)
 {
 	relmq__buf_adds(&a->sql,
 	    "SELECT ORDINAL_POSITION, DTD_IDENTIFIER FROM information_schema.PARAMETERS"
@@ -173,7 +173,7 @@ static void ask_argument(asker *a, const relmq__sql_use *use, relmq__sql_type *t
 			read_name(a, row[1], type);
 }
 
-static const MYSQL_FIELD *ask_probes(asker *a, const relmq__sql_use *use)
+static const MYSQL_FIELD *ask_probes(type_query *a, const relmq__sql_use *use)
 {
 	MYSQL_RES *res = NULL;
 	for (size_t i = 0; res == NULL && i < RELMQ__SQL_PROBES_MAX && use->probes[i] != NULL; i++) {
@@ -184,7 +184,7 @@ static const MYSQL_FIELD *ask_probes(asker *a, const relmq__sql_use *use)
 }
 
 /* An UPDATE may have several tables, and the probe tells which one has the column. */
-static void ask_origin(asker *a, const MYSQL_FIELD *f, relmq__sql_type *type)
+static void ask_origin(type_query *a, const MYSQL_FIELD *f, relmq__sql_type *type)
 {
 	relmq__buf table = { 0 };
 	add_name(&table, f->db);
@@ -197,7 +197,7 @@ static void ask_origin(asker *a, const MYSQL_FIELD *f, relmq__sql_type *type)
 	relmq__buf_free(&table);
 }
 
-static void ask_use(asker *a, const relmq__sql_use *use, relmq__sql_type *type)
+static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *type)
 {
 	const MYSQL_FIELD *f = ask_probes(a, use);
 	if (f != NULL) {
@@ -223,7 +223,7 @@ static void forget(question *q)
 relmq_code relmq__sql_types_ask(
     relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq_error *err)
 {
-	asker a = { .db = db, .err = err };
+	type_query a = { .db = db, .err = err };
 	relmq__sql_type *types = calloc(count, sizeof(*types));
 	if (types == NULL)
 		return relmq__fail_nomem(err);

@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		len = size > SIZE_AT + 1 ? data[SIZE_AT] + data[SIZE_AT + 1] * 256U : 0;
 		len = len > 0 && len < size ? len : size;
 		unsigned news = read_copy(&t, data, len);
-		FUZZ_CHECK(len >= HEADER || news == RELMQ__EVENT_DOUBT, "an event without a header gave %u", news);
+		FUZZ_CHECK(len >= HEADER || news == RELMQ__EVENT_MAYBE, "an event without a header gave %u", news);
 	}
 	unsigned news = insert_into(&t, "\4shop\0\16message_outbox\0", id);
 	FUZZ_CHECK(news == (RELMQ__EVENT_INSERT | RELMQ__EVENT_DATABASE), "the table gave %u", news);

@@ -6,7 +6,7 @@
 
 #include "consumer/delivery/delivery.h"
 #include "consumer/delivery/identity.h"
-#include "consumer/handlers/exec/talk.h"
+#include "consumer/handlers/exec/protocol.h"
 #include "consumer/handlers/http/headers.h"
 #include "dlx/ladder/parked.h"
 #include "dlx/table/parked_json.h"

@@ -191,7 +191,7 @@ static char *example(const char *name)
 	relmq_error err;
 	relmq__buf text = { 0 };
 	(void) snprintf(path, sizeof(path), "%s/examples/sql/%s", RELMQ_SOURCE_DIR, name);
-	cr_assert_eq(relmq__config_slurp(path, 1 << 20, &text, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq__config_file_text(path, 1 << 20, &text, &err), RELMQ_OK, "%s", err.text);
 	relmq__buf_add(&text, "", 1);
 	return text.data;
 }

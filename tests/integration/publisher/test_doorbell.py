@@ -94,8 +94,8 @@ class OnOwnServers(Relays):
         self.configure(publisher={"doorbell": True, "lease": "10m"})
         self.prepare(self.first, self.name)
 
-    def sleeps_after(self, calm_ms):
-        self.env["RELMQ_FAIL"] = f"publisher.calm_ms={calm_ms},publisher.sleep_ms=3600000"
+    def sleeps_after(self, idle_ms):
+        self.env["RELMQ_FAIL"] = f"publisher.idle_ms={idle_ms},publisher.sleep_ms=3600000"
 
     def prepare(self, server, database):
         self.server, self.database = server, database
@@ -231,7 +231,7 @@ class OnOwnServers(Relays):
         self.stop(relay)
 
     def test_the_slow_poll_finds_a_row_that_the_log_lacks(self):
-        self.env["RELMQ_FAIL"] = "publisher.calm_ms=200"
+        self.env["RELMQ_FAIL"] = "publisher.idle_ms=200"
         relay = self.works(self.relay())
         self.rings("SET sql_log_bin = 0", INSERT)
         self.stop(relay)

@@ -423,6 +423,6 @@ Test(random, nothing_is_lost_and_order_is_kept, .timeout = 3600)
 /* A row may follow another at once, but only on its channel. Refusals are frequent, so the relay must not stay wary. */
 Test(random, with_pipelines, .timeout = 3600)
 {
-	cr_assert_eq(setenv("RELMQ_FAIL", "publisher.wary_ms=0", 1), 0);
+	cr_assert_eq(setenv("RELMQ_FAIL", "publisher.no_pipeline_ms=0", 1), 0);
 	cr_expect_gt(run_seeds(PIPELINED_SEEDS, true), 0);
 }

@@ -17,7 +17,7 @@ relmq__handler *handler;
 int64_t paused_until_ms;
 int ticks;
 
-static relmq__pace pace;
+static relmq__throttle throttle;
 static relmq__calls calls;
 static char url[128];
 
@@ -58,8 +58,8 @@ static void open_to(const char *path, int64_t port)
 	queue.handler.url = url;
 	queue.handler_timeout_ms = PATIENT_MS;
 	cr_assert_eq(relmq__handler_http_open(&handler, &queue, &err), RELMQ_OK, "%s", err.text);
-	relmq__pace_init(&pace, (size_t) queue.concurrency, queue.handler_timeout_ms);
-	calls = (relmq__calls){ .handler = handler, .queue = &queue, .pace = &pace };
+	relmq__throttle_init(&throttle, (size_t) queue.concurrency, queue.handler_timeout_ms);
+	calls = (relmq__calls){ .handler = handler, .queue = &queue, .throttle = &throttle };
 	relmq__calls_init(&calls);
 	cr_assert_eq(relmq__calls_attach(&calls, &err), RELMQ_OK, "%s", err.text);
 }

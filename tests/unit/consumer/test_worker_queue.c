@@ -176,7 +176,7 @@ Test(worker_queue, a_queue_has_a_limit_of_its_own)
 	(void) add("b", 2);
 	for (int i = 0; i < 3; i++)
 		add((const char *[]){ "x", "y", "z" }[i], 3 + (uint64_t) i)->queue_index = 1;
-	queue.queues[0].most = 1;
+	queue.queues[0].batch_size = 1;
 	cr_assert_str_eq(pick(MAX, 0), "a");
 	relmq__worker_queue_pause(&queue, 0, 1000);
 	cr_assert_str_eq(pick(MAX, 0), "x y z");
@@ -208,7 +208,7 @@ Test(worker_queue, an_open_call_keeps_only_its_key_waiting)
 	(void) add_call("b2", 2);
 	cr_assert_str_eq(pick(MAX, 0), "b");
 	cr_expect_not(queue.queues[0].wants_more);
-	queue.queues[0].most = 0;
+	queue.queues[0].batch_size = 0;
 	cr_assert_str_eq(pick(MAX, 0), "");
 	cr_expect(queue.queues[0].wants_more);
 }

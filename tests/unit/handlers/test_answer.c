@@ -6,7 +6,7 @@
 
 #include "base/base64.h"
 #include "consumer/delivery/emit.h"
-#include "consumer/handlers/exec/talk.h"
+#include "consumer/handlers/exec/protocol.h"
 
 static relmq_delivery *apply(const char *text)
 {

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "consumer/handlers/exec/talk.h"
+#include "consumer/handlers/exec/protocol.h"
 
 static amqp_table_entry_t entry(const char *name, uint8_t kind)
 {

@@ -149,7 +149,7 @@ Test(sender, an_item_isolated_after_a_silence_has_little_time)
 	cr_expect(items[0].item.late && items[1].item.late && !items[0].item.silent);
 	s.confirm_timeout_ms = SOON_MS;
 	open_sender();
-	items[2].item.patience_ms = 300;
+	items[2].item.timeout_ms = 300;
 	(void) publish(2, 1);
 	cr_expect_not(relmq__sender_ready(&s));
 	cr_expect_leq(pump_until_lost(), SOON_MS / 2);

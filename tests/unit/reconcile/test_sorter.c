@@ -40,7 +40,7 @@ static int sort_rows(uint32_t count, size_t ways)
 	char room[KEY_MAX];
 	int merges = 0;
 	relmq__sorter *s = NULL;
-	relmq_code rc = relmq__sorter_new(&s, ".", ways * RELMQ__SORTER_STRETCH_BYTES, NULL);
+	relmq_code rc = relmq__sorter_new(&s, ".", ways * RELMQ__SORTER_RUN_BYTES, NULL);
 	for (uint32_t n = 0; rc == RELMQ_OK && n < count; n++) {
 		const relmq__check_row row = { key_of(n, room), { large, n % 5000 == 0 ? sizeof(large) : 0, false },
 			{ (const char *) &n, sizeof(n), false }, { 0 } };

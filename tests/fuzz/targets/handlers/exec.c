@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "consumer/handlers/exec/talk.h"
+#include "consumer/handlers/exec/protocol.h"
 #include "fuzz/verdict.h"
 
 enum { MESSAGES = 3, TIMEOUT_MS = 2000, PIPE_BYTES = 1 << 16 };
@@ -16,7 +16,7 @@ static bool has_room(void *own)
 
 static void begin(void *own, relmq_delivery *d)
 {
-	relmq__talk_begin(own, d);
+	relmq__protocol_begin(own, d);
 }
 
 static void advance(void *own)
@@ -25,31 +25,31 @@ static void advance(void *own)
 }
 
 /* The child's whole output is ready before the request, and is followed by the end of file. */
-static bool run(relmq__talk *t, relmq_delivery **ds, const uint8_t *data, size_t size)
+static bool run(relmq__protocol *t, relmq_delivery **ds, const uint8_t *data, size_t size)
 {
 	static const relmq__external_ops ops = {
 		.base.external = true, .has_room = has_room, .begin = begin, .advance = advance
 	};
 	static const relmq__consumer_queue queue = { .handler_timeout_ms = TIMEOUT_MS };
 	static relmq__handler handler = { .ops = &ops.base };
-	static relmq__pace pace;
+	static relmq__throttle throttle;
 	static relmq__calls calls;
 	int to[2], from[2];
 	FUZZ_CHECK(pipe2(to, O_NONBLOCK) == 0 && pipe2(from, O_NONBLOCK) == 0, "no pipes");
 	FUZZ_CHECK(write(from[1], data, size) == (ssize_t) size, "the pipe is too small");
 	(void) close(from[1]);
-	relmq__pace_init(&pace, 0, TIMEOUT_MS);
-	calls = (relmq__calls){ .handler = &handler, .queue = &queue, .pace = &pace, .own = t };
+	relmq__throttle_init(&throttle, 0, TIMEOUT_MS);
+	calls = (relmq__calls){ .handler = &handler, .queue = &queue, .throttle = &throttle, .own = t };
 	relmq__calls_init(&calls);
-	relmq__talk_init(t, &calls);
-	relmq__talk_open(t, to[1], from[0]);
+	relmq__protocol_init(t, &calls);
+	relmq__protocol_open(t, to[1], from[0]);
 	for (size_t i = 0; i < MESSAGES; i++)
 		relmq__calls_add(&calls, ds[i], true);
 	relmq__calls_step(&calls);
 	bool ok = true;
 	while (ok && t->open > 0)
-		ok = relmq__talk_advance(t);
-	relmq__pace_free(&pace);
+		ok = relmq__protocol_advance(t);
+	relmq__throttle_free(&throttle);
 	(void) close(to[0]);
 	(void) close(to[1]);
 	(void) close(from[0]);
@@ -58,7 +58,7 @@ static bool run(relmq__talk *t, relmq_delivery **ds, const uint8_t *data, size_t
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	relmq__talk t;
+	relmq__protocol t;
 	relmq_delivery *ds[] = { fuzz_delivery("1"), fuzz_delivery("2"), fuzz_delivery("3") };
 	bool ok = size < PIPE_BYTES && run(&t, ds, data, size);
 	for (size_t i = 0; i < MESSAGES && size < PIPE_BYTES; i++) {
@@ -68,7 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	if (size < PIPE_BYTES) {
 		FUZZ_CHECK(ok || t.silent || t.fault[0] != '\0', "no fault is named");
-		relmq__talk_free(&t);
+		relmq__protocol_free(&t);
 	}
 	for (size_t i = 0; i < MESSAGES; i++)
 		relmq__delivery_free(ds[i]);

@@ -33,7 +33,7 @@ static const char *inspect(relmq__tickets *all, int step, const char *answers)
 		f.answer = strchr("yY", answers[i]) != NULL ? RELMQ__YES : RELMQ__NO;
 		if (answers[i] == '?')
 			f.answer = RELMQ__NOT_KNOWN;
-		relmq__tickets_judge(all, &(relmq__observation){ &findings, AT(step), AT(step - 1) }, &s);
+		relmq__tickets_update(all, &(relmq__observation){ &findings, AT(step), AT(step - 1) }, &s);
 		relmq__tickets_settle(all, false);
 		relmq__ticket *t =
 		    answers[i] < 'a' ? relmq__tickets_next_alert(all, &findings, RELMQ__TO_URL, false, AT(step)) : NULL;

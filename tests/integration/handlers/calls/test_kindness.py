@@ -1,5 +1,5 @@
 """Who pays when calls fail: a service in trouble costs its messages nothing, and a bad message is still parked.
-tests/unit/consumer/test_pace.c has the rules one by one."""
+tests/unit/consumer/test_throttle.c has the rules one by one."""
 
 import asyncio
 from unittest import mock

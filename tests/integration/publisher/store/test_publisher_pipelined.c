@@ -155,7 +155,7 @@ Test(scripted, a_refusal_is_overtaken_charged_once_and_told)
 Test(scripted, a_destination_is_trusted_again_after_its_time)
 {
 	const fake_publish *p[1 + FEW];
-	begin_pipeline(p, "publisher.wary_ms=0");
+	begin_pipeline(p, "publisher.no_pipeline_ms=0");
 	cr_assert(fake_confirm(&f, p[FEW], true, false));
 	ack(next(1));
 	ack(next(2));
@@ -327,7 +327,7 @@ Test(real, a_full_queue_loses_nothing_and_each_overtaking_is_told)
 	enum { ROWS = 400 };
 	env_declare(&e, e.queue, &(queue_args){ .max_length = 20 });
 	outbox_fill(&e, e.queue, 0, ROWS, 1);
-	relay = relay_start(&e, "publisher.wary_ms=0");
+	relay = relay_start(&e, "publisher.no_pipeline_ms=0");
 	EVENTUALLY(SOON_MS, proc_said(&relay, "nack"));
 	EVENTUALLY(3 * SOON_MS, sips_all(ROWS));
 	expect_stopped(SOON_MS);

@@ -170,7 +170,7 @@ Test(statement, is_fenced_shard_by_shard)
 		env_sql(&e, "UPDATE outbox_lease SET owner = 'other' WHERE shard = 1");
 		env_sql(&e, "UPDATE outbox_lease SET epoch = IF(shard = 4, 8, 9) WHERE shard IN (2, 3, 4)");
 		lease.shards[3].epoch = 9;
-		lease.shards[4] = (relmq__lease_shard){ .epoch = 8, .bridged = 7 };
+		lease.shards[4] = (relmq__lease_shard){ .epoch = 8, .previous_epoch = 7 };
 		cr_expect_eq(settle(keep_sent), 300 - fenced);
 		cr_expect_gt(walked, 290);
 		cr_expect_eq(

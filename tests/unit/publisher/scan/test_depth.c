@@ -14,7 +14,7 @@ static size_t limit(void)
 }
 
 /* One scan over a shard whose first `blocked` entries are held, `free` ones behind. */
-static size_t scan(size_t blocked, size_t free_rows, bool starving, int64_t now_ms)
+static size_t scan(size_t blocked, size_t free_rows, bool needs_rows, int64_t now_ms)
 {
 	size_t lim = limit();
 	size_t read = blocked + free_rows < lim ? blocked + free_rows : lim;
@@ -25,8 +25,8 @@ static size_t scan(size_t blocked, size_t free_rows, bool starving, int64_t now_
 		.read = read,
 		.useful = useful,
 		.last_rank = useful > 0 ? blocked + useful : 0,
-		.starving = starving };
-	relmq__depth_learn(&d, SHARD, &seen, now_ms);
+		.needs_rows = needs_rows };
+	relmq__depth_adapt(&d, SHARD, &seen, now_ms);
 	return useful;
 }
 
@@ -73,7 +73,7 @@ Test(depth, stays_where_nothing_was_chosen)
 	cr_assert_gt(deep, 50000);
 	for (int i = 0; i < 40; i++) {
 		relmq__depth_seen seen = { .limit = deep, .read = 51000, .useful = 50, .last_rank = 0 };
-		relmq__depth_learn(&d, SHARD, &seen, 1000 + i);
+		relmq__depth_adapt(&d, SHARD, &seen, 1000 + i);
 	}
 	cr_expect_eq(limit(), deep);
 }
@@ -94,8 +94,10 @@ Test(depth, a_trial_that_does_not_help_is_ended_and_not_repeated_at_once)
 	for (int64_t now = 0; now < 10000; now += 10) {
 		size_t lim = limit();
 		deep += lim > NEED;
-		relmq__depth_seen seen = { .limit = lim, .read = lim, .useful = 10, .last_rank = 10, .starving = true };
-		relmq__depth_learn(&d, SHARD, &seen, now);
+		relmq__depth_seen seen = {
+			.limit = lim, .read = lim, .useful = 10, .last_rank = 10, .needs_rows = true
+		};
+		relmq__depth_adapt(&d, SHARD, &seen, now);
 	}
 	cr_expect_gt(deep, 0, "it was never tried");
 	cr_expect_lt(deep, 100, "%d of 1000 scans read deep for nothing", deep);
@@ -110,8 +112,8 @@ Test(depth, a_trial_that_helps_is_kept)
 			.read = lim,
 			.useful = lim / 4, /* one in four can go */
 			.last_rank = lim,
-			.starving = lim / 4 < NEED };
-		relmq__depth_learn(&d, SHARD, &seen, now);
+			.needs_rows = lim / 4 < NEED };
+		relmq__depth_adapt(&d, SHARD, &seen, now);
 	}
 	cr_expect_geq(lim / 4, NEED);
 }

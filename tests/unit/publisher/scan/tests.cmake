@@ -1,3 +1,3 @@
 relmq_unit_test(depth)
 relmq_unit_test(followers)
-relmq_unit_test(tempo)
+relmq_unit_test(schedule)

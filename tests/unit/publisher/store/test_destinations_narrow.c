@@ -65,7 +65,7 @@ static void stop(void)
 /* Row 1 is in flight, and the rows up to `last` are held. */
 static void fill(uint64_t last)
 {
-	cr_assert(admit(1, "slow") && rows[1].apart);
+	cr_assert(admit(1, "slow") && rows[1].own_connection);
 	for (uint64_t id = 2; id <= last; id++)
 		cr_assert_not(admit(id, "slow"));
 }
@@ -84,7 +84,7 @@ Test(narrow, it_doubles_up_to_half_a_window_and_the_oldest_rows_go_first)
 		for (; next < confirmed + sizes[round]; next++)
 			cr_assert(!relmq__destinations_hold(&t, next) && admit(next, "slow"));
 		cr_expect_not(admit(next, "slow"));
-		cr_expect(admit(200, "other") && !rows[200].apart);
+		cr_expect(admit(200, "other") && !rows[200].own_connection);
 	}
 }
 
@@ -116,37 +116,37 @@ Test(narrow, only_a_fast_answer_of_the_broker_opens_it)
 	rows[0].fast = true;
 	confirm(0);
 	(void) tick_after(0);
-	cr_expect(relmq__destinations_held(&t) == 0 && admit(2, "slow") && !rows[2].apart);
+	cr_expect(relmq__destinations_held(&t) == 0 && admit(2, "slow") && !rows[2].own_connection);
 }
 
 Test(narrow, a_row_that_was_never_sent_proves_nothing)
 {
 	relmq__destinations_late(&t, to(1, "x", "other"), RELMQ__NEWS_LATE);
-	cr_assert(admit(2, "other") && rows[2].apart);
+	cr_assert(admit(2, "other") && rows[2].own_connection);
 	rows[2].outcome = RELMQ__REFUSED; /* by the sender */
 	cr_expect(relmq__destinations_outcome(&t, &rows[2]));
-	cr_assert(admit(3, "other") && rows[3].apart);
+	cr_assert(admit(3, "other") && rows[3].own_connection);
 	confirm(3);
-	cr_expect(admit(4, "other") && !rows[4].apart, "any answer proves it");
+	cr_expect(admit(4, "other") && !rows[4].own_connection, "any answer proves it");
 }
 
 Test(narrow, a_row_in_flight_during_a_silence_narrows_its_window)
 {
 	to(1, "x", "other")->item.late = true;
 	cr_expect(relmq__destinations_outcome(&t, &rows[1]));
-	cr_expect(admit(2, "other") && rows[2].apart);
+	cr_expect(admit(2, "other") && rows[2].own_connection);
 }
 
 Test(narrow, a_destination_recovers_while_another_stays_late)
 {
 	for (int i = 0; i < 2; i++) {
-		cr_expect(admit(2, "slow") && rows[2].apart);
+		cr_expect(admit(2, "slow") && rows[2].own_connection);
 		confirm(2);
 		relmq__destinations_late(&t, to(1, "x", "other"), RELMQ__NEWS_SLOW);
 		(void) tick_after(LONG_MS / 2);
 	}
-	cr_expect(admit(3, "slow") && !rows[3].apart);
-	cr_expect(admit(4, "other") && rows[4].apart);
+	cr_expect(admit(3, "slow") && !rows[3].own_connection);
+	cr_expect(admit(4, "other") && rows[4].own_connection);
 }
 
 Test(narrow, it_ends_when_its_rows_were_deleted)
@@ -176,14 +176,14 @@ Test(narrow, new_routing_keys_of_the_exchange_share_its_window_with_one_row_each
 		(void) snprintf(key, sizeof(key), "new-%d", (int) id / 2);
 		if (!admit(id, key))
 			continue;
-		cr_expect(id % 2 == 0 && rows[id].apart && rows[id].group != 0);
+		cr_expect(id % 2 == 0 && rows[id].own_connection && rows[id].group != 0);
 		admitted++;
 	}
 	cr_expect_eq(admitted, 32);
-	cr_expect(admit(500, "other") && !rows[500].apart && rows[500].group == 0);
-	cr_expect(relmq__destinations_admit(&t, to(501, "y", "new"), false) && !rows[501].apart);
+	cr_expect(admit(500, "other") && !rows[500].own_connection && rows[500].group == 0);
+	cr_expect(relmq__destinations_admit(&t, to(501, "y", "new"), false) && !rows[501].own_connection);
 	(void) tick_after(5000);
-	cr_expect(admit(502, "newer") && !rows[502].apart);
+	cr_expect(admit(502, "newer") && !rows[502].own_connection);
 }
 
 Test(narrow, silent_routing_keys_beyond_the_paused_ones_take_turns)

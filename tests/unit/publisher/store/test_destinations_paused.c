@@ -189,10 +189,10 @@ Test(paused, silence_for_certain)
 	}
 	cr_assert_eq(b.paused, 2);
 	cr_assert(admit(to(1, "x", "a")));
-	cr_expect(row.silent_probe && row.apart);
+	cr_expect(row.silent_probe && row.own_connection);
 	cr_expect(admit(to(2, "x", "b")));
 	cr_expect(admit(to(3, "x", "c")));
-	cr_expect_not(row.silent_probe || row.apart);
+	cr_expect_not(row.silent_probe || row.own_connection);
 }
 
 Test(paused, what_was_in_flight_when_it_opened_is_charged_nothing)

@@ -62,7 +62,7 @@ static void start(void)
 	pool.outage.retry_at_ms = relmq__now_ms() + LONG_MS;
 	for (uint64_t i = 0; i < 3; i++) {
 		rows[i].destination = 1 + i / 2;
-		rows[i].apart = true;
+		rows[i].own_connection = true;
 		rows[i].outcome = RELMQ__UNKNOWN;
 		rows[i].item.props = &props;
 		rows[i].item.exchange = rows[i].item.routing_key = rows[i].item.body = amqp_cstring_bytes("x");
@@ -101,7 +101,7 @@ Test(routing, a_slow_destination_that_keeps_answering_takes_turns)
 /* Store must have the news before it chooses the next rows. */
 Test(routing, a_late_confirm_recalls_the_rows_after_the_news)
 {
-	rows[0].apart = rows[2].apart = false;
+	rows[0].own_connection = rows[2].own_connection = false;
 	cr_assert(offer(&rows[0]) == RELMQ__ROUTE_GO && offer(&rows[2]) == RELMQ__ROUTE_GO);
 	relmq__routing_watch(&pool);
 	cr_expect_eq(told[RELMQ__NEWS_LATE], 0);

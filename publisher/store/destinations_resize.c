@@ -1,4 +1,4 @@
-/* publisher/store/destinations_learn.c - what late confirms, answers and refusals do to the windows of a row. */
+/* publisher/store/destinations_resize.c - what late confirms, answers and refusals do to the windows of a row. */
 #include "publisher/store/destinations.h"
 
 #include <stdio.h>
@@ -11,7 +11,7 @@
 enum {
 	EXCHANGE_LEAST = 32, /* rows in an exchange's narrow window: more than it gets connections (wire/routing.c) */
 	UNSENT_MS = 250,     /* until a row that found no room on the wire is tried again */
-	WARY_MS = 60000,     /* after a refusal, each key has one row in flight to the destination */
+	NO_PIPELINE_MS = 60000, /* after a refusal, each key has one row in flight to the destination */
 	FORBIDDEN_KEYS = 3,
 	JITTER_PERCENT = 20
 };
@@ -172,11 +172,11 @@ void relmq__destinations_late(relmq__destinations *t, const relmq__row *row, rel
 		(void) note_trouble(t, row, RELMQ__EXACT, SILENCE, false);
 }
 
-typedef enum evidence { NOTHING, GOOD, BAD } evidence;
+typedef enum health { NOTHING, GOOD, BAD } health;
 
 /* A missing exchange is missing for every routing key. A return or a nack proves that the exchange exists. Other
  * refusals, except a missing right, are the row's own fault. */
-static evidence judge(const relmq__row *row, relmq__extent extent)
+static health health_shown_by(const relmq__row *row, relmq__extent extent)
 {
 	const relmq__item *item = &row->item;
 	if (row->outcome == RELMQ__CONFIRMED)
@@ -202,7 +202,7 @@ static bool note_outcome(relmq__destinations *t, relmq__row *row, relmq__extent 
 		note_unsent(t, d, row);
 	if ((counted || (d != NULL && extent == RELMQ__EXACT)) && relmq__is_answer(&row->item, row->outcome))
 		note_answer(t, d, row);
-	evidence found = judge(row, extent);
+	health found = health_shown_by(row, extent);
 	if (found == GOOD && d != NULL)
 		resume(t, d);
 	return found != BAD || note_trouble(t, row, extent, trouble_of(&row->item), true);
@@ -214,7 +214,8 @@ bool relmq__destinations_outcome(relmq__destinations *t, relmq__row *row)
 	if (relmq__is_answer(&row->item, row->outcome))
 		t->answered[place] = row->destination;
 	if (row->item.refusal != RELMQ__REFUSED_LOCAL)
-		t->wary_ms[place] = relmq__now_ms() + RELMQ_FAIL_NUMBER("publisher.wary_ms", WARY_MS);
+		t->no_pipeline_until_ms[place] =
+		    relmq__now_ms() + RELMQ_FAIL_NUMBER("publisher.no_pipeline_ms", NO_PIPELINE_MS);
 	if (row->item.late)
 		relmq__destinations_late(t, row, RELMQ__NEWS_LATE);
 	bool had_turn = row->counted[RELMQ__EXCHANGE] && row->item.overdue;

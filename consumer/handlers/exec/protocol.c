@@ -1,5 +1,5 @@
-/* consumer/handlers/exec/talk.c - writes and reads the pipes, and keeps count of the open calls. */
-#include "consumer/handlers/exec/talk.h"
+/* consumer/handlers/exec/protocol.c - writes and reads the pipes, and keeps count of the open calls. */
+#include "consumer/handlers/exec/protocol.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -21,30 +21,31 @@ enum {
 	QUOTED = 60,               /* bytes of a bad answer that are quoted */
 };
 
-void relmq__talk_init(relmq__talk *t, relmq__calls *calls)
+void relmq__protocol_init(relmq__protocol *t, relmq__calls *calls)
 {
 	memset(t, 0, sizeof(*t));
 	t->calls = calls;
-	t->window = calls->pace->concurrency > 0 ? calls->pace->concurrency : 1;
+	t->window = calls->throttle->concurrency > 0 ? calls->throttle->concurrency : 1;
 	t->in.max = LINE_MAX_BYTES;
 }
 
-void relmq__talk_free(relmq__talk *t)
+void relmq__protocol_free(relmq__protocol *t)
 {
 	relmq__buf_free(&t->out);
 	relmq__buf_free(&t->in);
 }
 
-void relmq__talk_open(relmq__talk *t, int to, int from)
+void relmq__protocol_open(relmq__protocol *t, int to, int from)
 {
 	relmq__buf_trim(&t->out, KEEP_BYTES);
 	relmq__buf_trim(&t->in, KEEP_BYTES);
-	*t =
-	    (relmq__talk){ .calls = t->calls, .window = t->window, .out = t->out, .in = t->in, .to = to, .from = from };
+	*t = (relmq__protocol){
+		.calls = t->calls, .window = t->window, .out = t->out, .in = t->in, .to = to, .from = from
+	};
 }
 
-static bool fault(relmq__talk *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static bool fault(relmq__talk *t, const char *fmt, ...)
+static bool fault(relmq__protocol *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static bool fault(relmq__protocol *t, const char *fmt, ...)
 {
 	va_list args;
 	va_start(args, fmt);
@@ -54,7 +55,7 @@ static bool fault(relmq__talk *t, const char *fmt, ...)
 }
 
 /* Like fault(), and quotes the beginning of the child's output. */
-static bool fault_quoting(relmq__talk *t, const char *what, const char *text, size_t len)
+static bool fault_quoting(relmq__protocol *t, const char *what, const char *text, size_t len)
 {
 	char begin[QUOTED + 1], escaped[4 * QUOTED + 8];
 	size_t n = len < QUOTED ? len : QUOTED;
@@ -68,7 +69,7 @@ static bool fault_quoting(relmq__talk *t, const char *what, const char *text, si
 /* --- answers ---------------------------------------------------------------------------------- */
 
 /* The search starts at the oldest call, which is the usual match. */
-static relmq_delivery *find(const relmq__talk *t, const json_t *id)
+static relmq_delivery *find(const relmq__protocol *t, const json_t *id)
 {
 	relmq_delivery *d = json_is_string(id) ? TAILQ_FIRST(&t->calls->open) : NULL;
 	while (d != NULL &&
@@ -79,9 +80,9 @@ static relmq_delivery *find(const relmq__talk *t, const json_t *id)
 
 /* Adapts the window to what the child answers within SLOW_MS. The window doubles with each round of timely answers,
  * and is halved once for all the answers that were late together. */
-static void learn_window(relmq__talk *t, const relmq_delivery *d)
+static void adapt_window(relmq__protocol *t, const relmq_delivery *d)
 {
-	if (t->calls->pace->concurrency > 0)
+	if (t->calls->throttle->concurrency > 0)
 		return;
 	if (t->heard_ms - d->call.begun_ms < SLOW_MS) {
 		t->window += t->window < t->calls->count;
@@ -91,13 +92,13 @@ static void learn_window(relmq__talk *t, const relmq_delivery *d)
 	}
 }
 
-static void end(relmq__talk *t, relmq_delivery *d, relmq__call_end how)
+static void end(relmq__protocol *t, relmq_delivery *d, relmq__call_end how)
 {
 	t->open--;
 	relmq__calls_end(t->calls, d, how);
 }
 
-static bool take_answer(relmq__talk *t, const char *line, size_t len)
+static bool take_answer(relmq__protocol *t, const char *line, size_t len)
 {
 	json_error_t ignored;
 	json_t *answer = json_loadb(line, len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &ignored);
@@ -110,7 +111,7 @@ static bool take_answer(relmq__talk *t, const char *line, size_t len)
 		ok = fault_quoting(t, "wrote what is no answer", line, len);
 	} else if (d != NULL) {
 		relmq__answer_apply(d, answer);
-		learn_window(t, d);
+		adapt_window(t, d);
 		end(t, d, RELMQ__CALL_ANSWERED);
 	} else if (t->abandoned > 0) {
 		t->abandoned--;
@@ -131,7 +132,7 @@ static char first_of(const char *line)
 }
 
 /* Takes all complete lines. The remainder must be blank or the beginning of a JSON object. */
-static bool take_lines(relmq__talk *t)
+static bool take_lines(relmq__protocol *t)
 {
 	relmq__buf *b = &t->in;
 	size_t start = 0;
@@ -158,7 +159,7 @@ static bool take_lines(relmq__talk *t)
 }
 
 /* Reads one part at a time, so that the leases are renewed in between. */
-static bool listen_to(relmq__talk *t)
+static bool listen_to(relmq__protocol *t)
 {
 	char *at = relmq__buf_reserve(&t->in, READ_BYTES);
 	if (at == NULL)
@@ -174,12 +175,12 @@ static bool listen_to(relmq__talk *t)
 
 /* --- messages --------------------------------------------------------------------------------- */
 
-bool relmq__talk_has_room(const relmq__talk *t)
+bool relmq__protocol_has_room(const relmq__protocol *t)
 {
-	return t->open == 0 || (t->open < t->window && t->out.len < AHEAD_BYTES && !t->deaf);
+	return t->open == 0 || (t->open < t->window && t->out.len < AHEAD_BYTES && !t->stdin_closed);
 }
 
-void relmq__talk_begin(relmq__talk *t, relmq_delivery *d)
+void relmq__protocol_begin(relmq__protocol *t, relmq_delivery *d)
 {
 	size_t before = t->out.len;
 	d->call.with = t;
@@ -197,21 +198,21 @@ void relmq__talk_begin(relmq__talk *t, relmq_delivery *d)
 	t->out.len = before;
 	relmq_delivery_reason(d, "the message is too large for one line of JSON");
 	relmq__delivery_answer(d, RELMQ_RETRY);
-	end(t, d, RELMQ__CALL_BLAMED);
+	end(t, d, RELMQ__CALL_BAD_MESSAGE);
 }
 
 /* A failed write is not yet a fault: a child that has stopped reading may still answer. */
-static void speak(relmq__talk *t)
+static void speak(relmq__protocol *t)
 {
 	if (t->written == t->out.len)
 		return;
 	ssize_t n = write(t->to, t->out.data + t->written, t->out.len - t->written);
-	t->deaf = n < 0 && errno != EAGAIN && errno != EINTR;
+	t->stdin_closed = n < 0 && errno != EAGAIN && errno != EINTR;
 	if (n > 0) {
 		t->written += (size_t) n;
 		t->given += (size_t) n;
 	}
-	if (t->deaf || t->written == t->out.len) {
+	if (t->stdin_closed || t->written == t->out.len) {
 		relmq__buf_trim(&t->out, KEEP_BYTES);
 		t->written = 0;
 	}
@@ -219,12 +220,12 @@ static void speak(relmq__talk *t)
 
 /* --- both ------------------------------------------------------------------------------------- */
 
-static int64_t patience_ms(const relmq__talk *t)
+static int64_t time_left_ms(const relmq__protocol *t)
 {
 	return t->heard_ms + t->calls->queue->handler_timeout_ms - t->calls->now_ms;
 }
 
-static bool fault_late(relmq__talk *t)
+static bool fault_late(relmq__protocol *t)
 {
 	char what[100];
 	bool half = t->in.len > 0;
@@ -233,41 +234,41 @@ static bool fault_late(relmq__talk *t)
 	return half ? fault_quoting(t, what, t->in.data, t->in.len) : fault(t, "%s", what);
 }
 
-static bool is_asked_for(relmq__talk *t)
+static bool is_asked_for(relmq__protocol *t)
 {
 	return t->open + t->abandoned > 0 || t->in.len == 0 || first_of(t->in.data) == '\0' ||
 	    fault_quoting(t, "wrote while no message was in flight", t->in.data, t->in.len);
 }
 
-bool relmq__talk_is_quiet(relmq__talk *t)
+bool relmq__protocol_is_quiet(relmq__protocol *t)
 {
 	return listen_to(t) && is_asked_for(t);
 }
 
-bool relmq__talk_advance(relmq__talk *t)
+bool relmq__protocol_advance(relmq__protocol *t)
 {
 	speak(t);
-	return relmq__talk_is_quiet(t) && (t->open == 0 || patience_ms(t) > 0 || fault_late(t));
+	return relmq__protocol_is_quiet(t) && (t->open == 0 || time_left_ms(t) > 0 || fault_late(t));
 }
 
-bool relmq__talk_abandon(relmq__talk *t, relmq_delivery *d)
+bool relmq__protocol_abandon(relmq__protocol *t, relmq_delivery *d)
 {
 	int64_t timeout_ms = t->calls->queue->handler_timeout_ms;
-	if (patience_ms(t) < timeout_ms / 2)
+	if (time_left_ms(t) < timeout_ms / 2)
 		return fault_late(t);
 	if (t->abandoned == t->window)
 		return fault(t, "left %zu messages unanswered", t->abandoned + 1);
 	t->abandoned++;
 	relmq_delivery_reason(d, "the handler gave no answer within %lld ms", (long long) timeout_ms);
 	relmq__delivery_answer(d, RELMQ_RETRY);
-	end(t, d, RELMQ__CALL_LATE);
+	end(t, d, RELMQ__CALL_TIMED_OUT);
 	return true;
 }
 
-int64_t relmq__talk_watch(const relmq__talk *t, struct pollfd *fds, size_t *count)
+int64_t relmq__protocol_watch(const relmq__protocol *t, struct pollfd *fds, size_t *count)
 {
 	fds[(*count)++] = (struct pollfd){ .fd = t->from, .events = POLLIN };
 	if (t->written < t->out.len)
 		fds[(*count)++] = (struct pollfd){ .fd = t->to, .events = POLLOUT };
-	return patience_ms(t);
+	return time_left_ms(t);
 }

@@ -1,5 +1,5 @@
-/* consumer/admission/saga.c - reads what the inbox knows of a batch's undos and their commands, decides in memory, and
- * commits the claims and the answers of the undos that need no handler. */
+/* consumer/admission/participant.c - reads what the inbox knows of a batch's undos and their commands, decides in
+ * memory, and commits the claims and the answers of the undos that need no handler. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -229,11 +229,11 @@ static relmq_code decide_and_commit(admission *a, relmq_error *err)
 
 static void wait_for_lease(relmq_delivery *d)
 {
-	if (!d->saga.told_wait)
+	if (!d->saga.wait_logged)
 		LOG_ABOUT(d->msg, d->queue,
 		    LOG_INFO("worker", "queue %s: undo %s waits until the running handler of its step has ended",
 		        d->queue, relmq_delivery_id(d)));
-	d->saga.told_wait = true;
+	d->saga.wait_logged = true;
 	d->not_before_ms = relmq__now_ms() + relmq__jitter_ms(RECHECK_MS);
 }
 

@@ -1,5 +1,5 @@
-/* publisher/scan/tempo.c - computes the pause and the size of the next scan from the scans before. */
-#include "publisher/scan/tempo.h"
+/* publisher/scan/schedule.c - computes the pause and the size of the next scan from the scans before. */
+#include "publisher/scan/schedule.h"
 
 #include "base/clock.h"
 #include "base/failpoint.h"
@@ -7,7 +7,7 @@
 enum {
 	SCAN_ROWS = 500, /* rows that a cheap scan hands out at most */
 	POLL_MIN_MS = 1, /* pause after a scan that found less than half of the wanted rows */
-	LULL_PART = 8,   /* the pause grows by this part of the time since a scan last found rows */
+	IDLE_PART = 8,   /* the pause grows by this part of the time since a scan last found rows */
 	CHEAP_US = 1000, /* of a scan's time, which do not lengthen the pause */
 	/* the pause is at least this multiple of the scan's time, reduced by the share of wanted rows found */
 	COST_FACTOR = 2,
@@ -28,7 +28,7 @@ static int64_t longer(int64_t a, int64_t b)
 /* A scan reads past all rows in flight, so few large scans are cheaper than many small scans. Half a window keeps the
  * broker as busy as a full window, and the wire thread should still have that much when the scan ends. While rows wait
  * for their keys, the mark is half of what was in flight or read ahead after the last scan. */
-static bool runs_low(const relmq__tempo *t, const relmq__scan *scan, size_t with_wire)
+static bool runs_low(const relmq__schedule *t, const relmq__scan *scan, size_t with_wire)
 {
 	size_t full = scan->window;
 	size_t have = with_wire;
@@ -40,7 +40,7 @@ static bool runs_low(const relmq__tempo *t, const relmq__scan *scan, size_t with
 }
 
 /* A wire thread that has enough still gets new rows now and then, because some of its rows may get no answer. */
-bool relmq__tempo_wants_scan(const relmq__tempo *t, const relmq__scan *scan, size_t with_wire, int64_t now_ms)
+bool relmq__schedule_wants_scan(const relmq__schedule *t, const relmq__scan *scan, size_t with_wire, int64_t now_ms)
 {
 	bool busy = with_wire > relmq__scan_enough(scan);
 	if (runs_low(t, scan, with_wire) && !(busy && scan->followers.expected > scan->window / 2))
@@ -49,12 +49,13 @@ bool relmq__tempo_wants_scan(const relmq__tempo *t, const relmq__scan *scan, siz
 	return now_ms - t->scanned_ms >= t->poll_max_ms + longer_ms;
 }
 
-size_t relmq__tempo_rows(const relmq__scan *scan, size_t room)
+size_t relmq__schedule_rows(const relmq__scan *scan, size_t room)
 {
 	return room < SCAN_ROWS || scan->query_us > COSTLY_US ? room : SCAN_ROWS;
 }
 
-void relmq__tempo_scanned(relmq__tempo *t, const relmq__scan *scan, size_t with_wire, size_t came_back, int64_t now_ms)
+void relmq__schedule_scanned(
+    relmq__schedule *t, const relmq__scan *scan, size_t with_wire, size_t came_back, int64_t now_ms)
 {
 	t->scanned_ms = now_ms;
 	t->after_scan = with_wire + scan->followers.expected;
@@ -62,18 +63,19 @@ void relmq__tempo_scanned(relmq__tempo *t, const relmq__scan *scan, size_t with_
 }
 
 /* A row can show seconds after its ring, and a writer can keep its rows out of the log. */
-int64_t relmq__tempo_sleep_ms(const relmq__tempo *t, unsigned ring, int64_t now_ms)
+int64_t relmq__schedule_sleep_ms(const relmq__schedule *t, unsigned ring, int64_t now_ms)
 {
-	int64_t calm_ms = ring != 0 ? 0 : now_ms - t->stirred_ms;
-	if (calm_ms < RELMQ_FAIL_NUMBER("publisher.calm_ms", SLEEP_MAX_MS * SLEEP_PART))
-		return calm_ms / SLEEP_PART;
+	int64_t idle_ms = ring != 0 ? 0 : now_ms - t->active_ms;
+	if (idle_ms < RELMQ_FAIL_NUMBER("publisher.idle_ms", SLEEP_MAX_MS * SLEEP_PART))
+		return idle_ms / SLEEP_PART;
 	return RELMQ_FAIL_NUMBER("publisher.sleep_ms", SLEEP_MAX_MS);
 }
 
 /* After a scan that found many rows, the next scan starts at once. Otherwise a growing pause follows, in which
  * outcomes free enough keys to make a scan worth its cost. One slow scan tells of a stalled server or process, not of
  * the table, so the cheaper of the last two counts. */
-void relmq__tempo_pause(relmq__tempo *t, int64_t took_us, size_t moved, size_t want, unsigned ring, int64_t sleep_ms)
+void relmq__schedule_pause(
+    relmq__schedule *t, int64_t took_us, size_t moved, size_t want, unsigned ring, int64_t sleep_ms)
 {
 	int64_t cost_us = relmq__earlier(took_us, t->took_us);
 	t->took_us = took_us;
@@ -84,17 +86,17 @@ void relmq__tempo_pause(relmq__tempo *t, int64_t took_us, size_t moved, size_t w
 	cost_ms = relmq__earlier(cost_ms, PAUSE_MAX_MS);
 	if (moved > 0 || ring >= RELMQ__RING_INSERT)
 		t->found_ms = t->scanned_ms;
-	int64_t pause_ms = relmq__earlier(POLL_MIN_MS + (t->scanned_ms - t->found_ms) / LULL_PART, t->poll_max_ms);
+	int64_t pause_ms = relmq__earlier(POLL_MIN_MS + (t->scanned_ms - t->found_ms) / IDLE_PART, t->poll_max_ms);
 	if (sleep_ms == 0)
-		t->stirred_ms = t->scanned_ms;
+		t->active_ms = t->scanned_ms;
 	if (moved > 0 && ring == moved * RELMQ__RING_INSERT) /* a row for each ring: more scans would find nothing */
 		sleep_ms = t->poll_max_ms;
 	t->insert_ms = t->scanned_ms + (moved < want / 2 ? longer(POLL_MIN_MS, cost_ms) : 0);
-	t->doubt_ms = moved < want / 2 ? longer(t->insert_ms, t->scanned_ms + pause_ms) : t->insert_ms;
-	t->silent_ms = moved < want / 2 ? longer(t->doubt_ms, t->scanned_ms + sleep_ms) : t->insert_ms;
+	t->maybe_ms = moved < want / 2 ? longer(t->insert_ms, t->scanned_ms + pause_ms) : t->insert_ms;
+	t->silent_ms = moved < want / 2 ? longer(t->maybe_ms, t->scanned_ms + sleep_ms) : t->insert_ms;
 }
 
-int64_t relmq__tempo_due_ms(const relmq__tempo *t, unsigned ring)
+int64_t relmq__schedule_due_ms(const relmq__schedule *t, unsigned ring)
 {
-	return ring >= RELMQ__RING_INSERT ? t->insert_ms : ring != 0 ? t->doubt_ms : t->silent_ms;
+	return ring >= RELMQ__RING_INSERT ? t->insert_ms : ring != 0 ? t->maybe_ms : t->silent_ms;
 }

@@ -1,4 +1,4 @@
-/* consumer/api/test_deliver.c - relmq_test_deliver(): turns a message of relmq/outbox.h into the delivery that the
+/* consumer/api/local_delivery.c - relmq_test_deliver(): turns a message of relmq/outbox.h into the delivery that the
  * relay and the broker would make of it, and uses neither. */
 #include <stdio.h>
 #include <time.h>
@@ -64,7 +64,7 @@ relmq_verdict relmq_test_deliver(
 {
 	relmq_error err = { RELMQ_ENOMEM, 0, RELMQ_FROM_LIB, 0, "", "out of memory" };
 	relmq__callback handler = { .fn = fn, .arg = arg };
-	relmq__steps steps = { .db = { .mysql = tx }, .rehearsal = true };
+	relmq__steps steps = { .db = { .mysql = tx }, .is_test = true };
 	relmq_verdict verdict = 0;
 	relmq_delivery *d = NULL;
 	if (fn == NULL || msg == NULL)

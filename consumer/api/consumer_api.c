@@ -1,4 +1,4 @@
-/* consumer/api/consumer.c - the public C API over the engine. */
+/* consumer/api/consumer_api.c - the public C API over the engine. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

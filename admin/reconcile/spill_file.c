@@ -1,5 +1,5 @@
-/* admin/reconcile/tape.c - buffered writes and reads of an unnamed file. */
-#include "admin/reconcile/tape.h"
+/* admin/reconcile/spill_file.c - buffered writes and reads of an unnamed file. */
+#include "admin/reconcile/spill_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,26 +12,26 @@
 #include "base/error.h"
 #include "base/temp_file.h"
 
-static relmq_code fail(const relmq__tape *t, const char *verb, int why, relmq_error *err)
+static relmq_code fail(const relmq__spill_file *t, const char *verb, int why, relmq_error *err)
 {
 	return relmq__fail_from(err, RELMQ_ENOMEM, 0, RELMQ_FROM_OS, why,
 	    "cannot %s a temporary file in %.80s: %s; set reconcile.spill_directory to a folder with free space", verb,
 	    t->directory, strerror(why));
 }
 
-relmq_code relmq__tape_open(relmq__tape *t, const char *directory, relmq_error *err)
+relmq_code relmq__spill_file_open(relmq__spill_file *t, const char *directory, relmq_error *err)
 {
-	*t = (relmq__tape){ .fd = relmq__temp_open(directory), .directory = directory };
+	*t = (relmq__spill_file){ .fd = relmq__temp_open(directory), .directory = directory };
 	if (t->fd < 0)
 		return fail(t, "create", errno, err);
-	t->buffer = malloc(RELMQ__TAPE_BUFFER);
+	t->buffer = malloc(RELMQ__SPILL_BUFFER);
 	if (t->buffer != NULL)
 		return RELMQ_OK;
 	(void) close(t->fd);
 	return relmq__fail_nomem(err);
 }
 
-void relmq__tape_close(relmq__tape *t)
+void relmq__spill_file_close(relmq__spill_file *t)
 {
 	if (t->buffer != NULL)
 		(void) close(t->fd);
@@ -39,7 +39,7 @@ void relmq__tape_close(relmq__tape *t)
 	t->buffer = NULL;
 }
 
-relmq_code relmq__tape_flush(relmq__tape *t, relmq_error *err)
+relmq_code relmq__spill_file_flush(relmq__spill_file *t, relmq_error *err)
 {
 	for (size_t done = 0; done < t->pending;) {
 		ssize_t n = pwrite(t->fd, t->buffer + done, t->pending - done, t->size + (int64_t) done);
@@ -52,10 +52,11 @@ relmq_code relmq__tape_flush(relmq__tape *t, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__tape_append(relmq__tape *t, size_t size, char **record, relmq_error *err)
+relmq_code relmq__spill_file_append(relmq__spill_file *t, size_t size, char **record, relmq_error *err)
 {
 	uint32_t head = (uint32_t) size;
-	relmq_code rc = t->pending + sizeof(head) + size > RELMQ__TAPE_BUFFER ? relmq__tape_flush(t, err) : RELMQ_OK;
+	relmq_code rc =
+	    t->pending + sizeof(head) + size > RELMQ__SPILL_BUFFER ? relmq__spill_file_flush(t, err) : RELMQ_OK;
 	if (rc != RELMQ_OK)
 		return rc;
 	*record = mempcpy(t->buffer + t->pending, &head, sizeof(head));
@@ -63,12 +64,12 @@ relmq_code relmq__tape_append(relmq__tape *t, size_t size, char **record, relmq_
 	return RELMQ_OK;
 }
 
-void relmq__tape_discard(const relmq__tape *t, int64_t offset)
+void relmq__spill_file_discard(const relmq__spill_file *t, int64_t offset)
 {
 	(void) fallocate(t->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, offset);
 }
 
-static bool has_record(const relmq__tape_reader *r, uint32_t *size)
+static bool has_record(const relmq__spill_file_reader *r, uint32_t *size)
 {
 	if (r->end - r->at < sizeof(*size))
 		return false;
@@ -76,7 +77,7 @@ static bool has_record(const relmq__tape_reader *r, uint32_t *size)
 	return r->end - r->at - sizeof(*size) >= *size;
 }
 
-relmq_code relmq__tape_read(relmq__tape_reader *r, const char **record, relmq_error *err)
+relmq_code relmq__spill_file_read(relmq__spill_file_reader *r, const char **record, relmq_error *err)
 {
 	uint32_t size = 0;
 	*record = NULL;
@@ -87,9 +88,9 @@ relmq_code relmq__tape_read(relmq__tape_reader *r, const char **record, relmq_er
 		memmove(r->buffer, r->buffer + r->at, r->end);
 		r->at = 0;
 		int64_t room = (int64_t) (r->capacity - r->end), left = r->to - r->from;
-		ssize_t n = pread(r->tape->fd, r->buffer + r->end, (size_t) (left < room ? left : room), r->from);
+		ssize_t n = pread(r->file->fd, r->buffer + r->end, (size_t) (left < room ? left : room), r->from);
 		if (n <= 0)
-			return fail(r->tape, "read", n < 0 ? errno : EIO, err);
+			return fail(r->file, "read", n < 0 ? errno : EIO, err);
 		r->from += n;
 		r->end += (size_t) n;
 	}

@@ -1,4 +1,4 @@
-/* consumer/api/inbox.c - the claim behind relmq/inbox.h: what a worker does for a message, inside
+/* consumer/api/inbox_api.c - the claim behind relmq/inbox.h: what a worker does for a message, inside
  * the caller's transaction, on the caller's connection. */
 #include <relmq/inbox.h>
 
@@ -72,7 +72,7 @@ relmq_code relmq_inbox_claim(relmq_inbox *in, const void *id, size_t id_len, rel
 	relmq__guest_hold(in->mysql);
 	relmq__db db = relmq__guest_session(in->mysql);
 	relmq__inbox_key key = {
-		.consumer = in->consumer, .id = { id_len, (void *) (uintptr_t) id }, .spares_external = true
+		.consumer = in->consumer, .id = { id_len, (void *) (uintptr_t) id }, .skips_external = true
 	};
 	code = relmq__inbox_claim_one(&db, &in->sql, key, &state, err);
 	/* The consumer may be calling this very service. Were its claim made DONE here, it would take its own message

@@ -1,11 +1,11 @@
-/* consumer/handlers/exec/talk.h - sends messages to a child and reads its answers, one JSON object per line.
+/* consumer/handlers/exec/protocol.h - sends messages to a child and reads its answers, one JSON object per line.
  *
  * Without `concurrency`, only as many calls are open as the child answers within a second, so that little work is
  * repeated when the child dies or the consumer stops. Neither pipe ever blocks, so neither side can block the other.
  * This file knows pipes and no process.
  */
-#ifndef RELMQ_CONSUMER_HANDLERS_EXEC_TALK_H
-#define RELMQ_CONSUMER_HANDLERS_EXEC_TALK_H
+#ifndef RELMQ_CONSUMER_HANDLERS_EXEC_PROTOCOL_H
+#define RELMQ_CONSUMER_HANDLERS_EXEC_PROTOCOL_H
 
 #include <jansson.h>
 
@@ -13,7 +13,7 @@
 #include "consumer/delivery/delivery.h"
 #include "consumer/external/calls.h"
 
-typedef struct relmq__talk {
+typedef struct relmq__protocol {
 	relmq__calls *calls; /* the open ones with this child have it as `call.with` */
 	size_t window;       /* calls that may be open */
 	int64_t shrunk_ms;
@@ -26,26 +26,26 @@ typedef struct relmq__talk {
 	uint64_t made, given; /* bytes prepared, and bytes written to the pipe */
 	uint64_t last_id;     /* hashed: of the last answer */
 	int64_t heard_ms;     /* an answer has been due since this time */
-	bool deaf;            /* the child has closed its stdin */
+	bool stdin_closed;    /* the child has closed its stdin */
 	bool silent;          /* the child has closed its stdout */
 	char fault[240];      /* what the child did wrong; "" if it only closed its stdout */
-} relmq__talk;
+} relmq__protocol;
 
-void relmq__talk_init(relmq__talk *t, relmq__calls *calls);
-void relmq__talk_free(relmq__talk *t);
+void relmq__protocol_init(relmq__protocol *t, relmq__calls *calls);
+void relmq__protocol_free(relmq__protocol *t);
 /** Starts anew with another child. Keeps the window. */
-void relmq__talk_open(relmq__talk *t, int to, int from);
+void relmq__protocol_open(relmq__protocol *t, int to, int from);
 
-bool relmq__talk_has_room(const relmq__talk *t);
-void relmq__talk_begin(relmq__talk *t, relmq_delivery *d);
+bool relmq__protocol_has_room(const relmq__protocol *t);
+void relmq__protocol_begin(relmq__protocol *t, relmq_delivery *d);
 /** Writes and reads once, and ends the calls that are answered. Returns false when the child has failed. */
-bool relmq__talk_advance(relmq__talk *t);
+bool relmq__protocol_advance(relmq__protocol *t);
 /** Call when no call is open. Returns false, and sets `fault`, if the child wrote or closed its stdout meanwhile. */
-bool relmq__talk_is_quiet(relmq__talk *t);
+bool relmq__protocol_is_quiet(relmq__protocol *t);
 /** For an overdue call: ends it alone if the child answers others. Else returns false: the child has failed. */
-bool relmq__talk_abandon(relmq__talk *t, relmq_delivery *d);
+bool relmq__protocol_abandon(relmq__protocol *t, relmq_delivery *d);
 /** Appends at most two descriptors. Returns the time until the child's silence is a failure. */
-int64_t relmq__talk_watch(const relmq__talk *t, struct pollfd *fds, size_t *count);
+int64_t relmq__protocol_watch(const relmq__protocol *t, struct pollfd *fds, size_t *count);
 
 /* --- delivery_json.c ------------------------------------------------------------------------- */
 
