@@ -42,6 +42,8 @@ enum { EVENT_MAX = 16 << 20, HEARTBEAT_MS = 1000 };
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
 #include <mariadb_rpl.h>
 
+#define LIBRARY_READS_LOG true
+
 static bool read_events(MYSQL *mysql, MYSQL_ROW end, uint32_t reader_id, relmq__event_fn fn, void *arg)
 {
 	MARIADB_RPL *rpl = mariadb_rpl_init(mysql);
@@ -58,6 +60,11 @@ static bool read_events(MYSQL *mysql, MYSQL_ROW end, uint32_t reader_id, relmq__
 	return ok;
 }
 #else
+/* libmysqlclient.so 8.0.33 declares these functions, but does not export them. */
+#pragma weak mysql_binlog_open
+#pragma weak mysql_binlog_fetch
+#define LIBRARY_READS_LOG (mysql_binlog_open != NULL)
+
 static bool read_events(MYSQL *mysql, MYSQL_ROW end, uint32_t reader_id, relmq__event_fn fn, void *arg)
 {
 	MYSQL_RPL rpl = { .file_name = end[0], .start_position = strtoull(end[1], NULL, 10), .server_id = reader_id };
@@ -114,6 +121,10 @@ static relmq_code read_from(
 static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_fn fn, void *arg, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
+	if (!LIBRARY_READS_LOG)
+		return relmq__fail(err, RELMQ_EINVAL, 0,
+		    "libmysqlclient %.20s cannot read the binary log: build relmq with 8.4 or with libmariadb",
+		    mysql_get_client_info());
 	relmq_code code = set_reader_variables(db, err);
 	if (code == RELMQ_OK)
 		code = ask_for_end(db, &res, err);

@@ -2,6 +2,7 @@
 proves a ring. They have servers of their own, of the same kind as the stack's."""
 
 import contextlib
+import ctypes
 import re
 import subprocess
 import tempfile
@@ -17,6 +18,12 @@ STACK = SOURCE / "tests/support/stack.sh"
 INSERT = "INSERT INTO message_outbox (routing_key, payload) VALUES ('orders', 'x')"
 RIGHTS = "GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO {}"
 WORKS = "the binary log wakes this relay"
+
+
+def lack_of_library():
+    """What the relay must say if its client library has no functions for the log; else None."""
+    found = re.search(r"=> (\S+/libmysqlclient\S+)", subprocess.check_output(["ldd", PROGRAMS / "relmq"], text=True))
+    return "cannot read the binary log" if found and not hasattr(ctypes.CDLL(found[1]), "mysql_binlog_open") else None
 
 
 class Server:
@@ -72,14 +79,15 @@ class OnTheStack(Relays):
         self.configure(publisher={"doorbell": True})
 
     def test_without_the_rights_the_relay_polls(self):
-        self.stop(self.polls_and_says("GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.*"))
+        self.stop(self.polls_and_says(lack_of_library() or "GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.*"))
 
     def test_with_the_rights_the_log_decides(self):
         self.sql(RIGHTS.format(self.account()))
-        is_on = self.number("SELECT @@log_bin")
-        self.stop(self.daemon("relmq-publisher", says=WORKS) if is_on else self.polls_and_says("with log_bin"))
+        reason = lack_of_library() or (None if self.number("SELECT @@log_bin") else "with log_bin")
+        self.stop(self.polls_and_says(reason) if reason else self.daemon("relmq-publisher", says=WORKS))
 
 
+@unittest.skipIf(lack_of_library(), "this client library cannot read the binary log")
 class OnOwnServers(Relays):
     server = None
 
