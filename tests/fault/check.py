@@ -56,9 +56,7 @@ def unexplained_parked(broker, queues):
         count = broker.queues()[f"{queue}.parked"]
         if count == 0:
             continue
-        request = {"count": count + 1000, "ackmode": "ack_requeue_true", "encoding": "auto", "truncate": 200}
-        seconds = 60 + count // 10  # the broker takes them one by one, each with a write to its log
-        for message in broker.api("POST", f"queues/%2F/{queue}.parked/get", request, seconds):
+        for message in broker.peek(f"{queue}.parked", count):
             properties = message["properties"]
             if properties.get("type") != "parks":
                 headers = properties.get("headers", {})

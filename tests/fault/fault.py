@@ -6,19 +6,23 @@ Start a run with ./dev fault."""
 import argparse
 import os
 import random
+import shutil
 import signal
 import sys
 import threading
 import time
 
 import faults
+import operations.run
 import report
 from messages import MessageWorld
+from operations.scenes import all_scenes
 from rig.servers import ERRORS, Failed, wait_until
 from saga.shop import SagaWorld
 from world import PATIENCE_S, SETTINGS, wipe_servers
 
 OVERTIME_S = 300
+JOBS = min(2 * len(os.sched_getaffinity(0)), 12)
 
 
 class Run:
@@ -27,6 +31,7 @@ class Run:
     def __init__(self, world, seed, only):
         self.world = world
         self.only = only
+        world.observe()
         self.begun = time.monotonic()
         self.faults = []  # {"track", "name", "target", "text", "from", "to", "failed"}, in seconds since the beginning
         self.samples = []  # {"at", "written", "waiting", and the world's CURVES}
@@ -120,9 +125,17 @@ def judge(run):
     wrong = {**wrong, **seen, "ended by itself": world.surprises()}
     if world.has_replica:
         wrong["tables that differ on the replica"] = world.database.differing()
+    of_status, told = world.judge_status(wrong)
+    wrong |= of_status
     if missing and not any(wrong.values()):
         raise Failed(f"the run had no {' and no '.join(missing)}")
-    return wrong, numbers | evidence
+    return wrong, numbers | told | evidence
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise ValueError
+    return int(text)
 
 
 def read_arguments():
@@ -141,11 +154,21 @@ def read_arguments():
     parser.add_argument("--rate", type=int, help="messages a second that are written (600; --saga: 100)")
     parser.add_argument("--seed", type=int, default=random.randrange(10000), help="the schedule of the faults")
     parser.add_argument("--only", default="", metavar="TEXT",
-                        help="only faults with this in their name, such as: cut off")
+                        help="only faults with this in their name, such as: cut off; with --operations, only the"
+                             " scenes that match one of these patterns, such as: outage/*,key/consumer.*")
     parser.add_argument("--keep", action="store_true", help="leave the servers running when something was wrong")
     parser.add_argument("--folder", default=".stack/fault", help="servers, logs and the report (.stack/fault)")
     parser.add_argument("--build", default="build/release", help="where the programs are (build/release)")
+    scenes = parser.add_argument_group("deploys, long outages and restores, in place of the faults")
+    scenes.add_argument("--operations", action="store_true", help="play the scenes, with deploys of some drawn keys")
+    scenes.add_argument("--scenes", type=positive, metavar="N", help="only the first N, in the order of the seed")
+    scenes.add_argument("--jobs", type=positive, default=JOBS, metavar="N", help=f"scenes at once ({JOBS})")
+    scenes.add_argument("--list", action="store_true", help="print the names of all scenes")
     args = parser.parse_args()
+    given = [name for name, value in vars(args).items() if value != parser.get_default(name)]
+    for name in set(given) - {"operations", "seed", "only", "keep", "folder", "build"}:
+        if (name in ("scenes", "jobs", "list")) != args.operations:
+            parser.error(f"--{name.replace('_', '-')} {'is not for' if args.operations else 'needs'} --operations")
     if args.saga and args.one_index:
         parser.error("sagas need all indexes: leave out --one-index")
     if args.saga and args.partitions:
@@ -167,8 +190,9 @@ def prepare_folder(folder):
         pass
     wipe_servers(folder)
     for name in os.listdir(folder):
-        if name != os.path.basename(mark):
-            os.unlink(os.path.join(folder, name))
+        path = os.path.join(folder, name)
+        if path != mark:
+            (shutil.rmtree if os.path.isdir(path) else os.unlink)(path)
 
 
 def interrupted(*_):
@@ -177,6 +201,9 @@ def interrupted(*_):
 
 def main():
     args = read_arguments()
+    if args.list:
+        print(*all_scenes(args.build), sep="\n")
+        return 0
     signal.signal(signal.SIGTERM, interrupted)
     try:
         prepare_folder(args.folder)
@@ -190,6 +217,9 @@ def main():
     kind = SagaWorld if args.saga else MessageWorld
     world, status = None, 2
     try:
+        if args.operations:
+            status = operations.run.run(args)
+            return status
         print(f"fault: seed {args.seed}, {args.nodes} node(s), {args.rate} {kind.UNIT}/s; logs in {args.folder}",
               flush=True)
         world = kind(args)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import check
 import check_calls
+from check_status import Progress
 from faults import Fault
 from partitions import COUNTS, Partitions
 from rig.servers import Failed
@@ -97,6 +98,8 @@ class MessageWorld(World):
         super().__init__(args)
         self.effects = Counter(self.database, "effects")
         self.calls = check_calls.Log(self.path("calls.log"))
+        self.called: set[check_calls.Message] = set()
+        self.done = dict.fromkeys(self.QUEUES, 0)  # at the last sample
         self._prepare(ladders(self.QUEUES))
         if args.one_index:
             self.tool("relmq", "migrate", "--to", "7", "--indexes", "needed")
@@ -109,6 +112,7 @@ class MessageWorld(World):
         self.person = self._configure("person", dlx=dlx)
         self.tool("relmq", "migrate")
         self.declare()
+        self._serve()
 
     def _start_writers(self, rate):
         calls = min(rate / len(WRITERS), CALLS_A_SECOND)
@@ -176,8 +180,30 @@ class MessageWorld(World):
 
     def sample(self):
         written, rows, deferred = self.count()
-        return {"written": int(written), "waiting": rows + deferred, "orders": self.effects.count(),
-                "documents": documents_done(self.path("sink.db")), "calls": len(self.calls.read())}
+        known = len(self.calls.calls)
+        self.called.update((call.stream, call.seq) for call in self.calls.read()[known:])
+        self.done = {"orders": self.effects.count(), "documents": documents_done(self.path("sink.db")),
+                     "calls": len(self.called)}
+        return {"written": int(written), "waiting": rows + deferred, **self.done}
+
+    def queue_of(self, stream: int) -> str:
+        return self.QUEUES[min(stream // 500, 2)]
+
+    def progress(self) -> dict[str, Progress]:
+        """A message that is meant to be parked does not count as waiting."""
+        due = dict.fromkeys(self.QUEUES, 0)
+        for stream, count in self.database.ask(
+                "SELECT MIN(stream), SUM(next_seq - 1) FROM streams GROUP BY stream DIV 500 UNION ALL"
+                " SELECT MIN(stream), -COUNT(*) FROM written WHERE says = 'parks' GROUP BY stream DIV 500"):
+            due[self.queue_of(stream)] += int(count)
+        return {queue: Progress(max(due[queue] - done, 0), done) for queue, done in self.done.items()}
+
+    def harms(self, wrong: dict[str, list]) -> list[tuple[str, str]]:
+        return ([(self.queue_of(stream), harm) for harm in ("lost", "doubled", "out of order")
+                 for stream, _ in wrong[harm]]
+                + [(queue, "parked") for queue, *_ in wrong["parked without a reason"]]
+                + [(queue, "stranded") for queue, progress in self.progress().items()
+                   if progress.waiting and wrong["still unfinished"]])
 
     def finish(self, tell):
         for name in WRITERS:

@@ -9,6 +9,8 @@ import threading
 import time
 from pathlib import Path
 
+import check_status
+from observer import Observer, thresholds
 from rig.links import Link, Proxy
 from rig.programs import DIE_WITH_ME, Program
 from rig.replica import Pair
@@ -19,6 +21,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 PYTHON = "/usr/bin/python3"
 PATIENCE_S = 60  # after the last fault, this long without progress counts as stuck
 COUNTS_LAG_S = 4  # a message can be in a queue for so long before it is counted
+THRESHOLD_S = 5  # of the rules of status
+STANDSTILL_S = 30  # that status may take to report one: several faults in a row can each stay below a threshold
 
 # Timeouts are a few seconds, so that the faults reach them.
 SETTINGS = {
@@ -30,7 +34,8 @@ SETTINGS = {
         "breaker_pause": "500ms",
         "breaker_pause_max": "4s",
     },
-    "consumer": {"lease": "3s", "workers": 2, "shutdown_timeout": "10s", "renew_after": "10s"},
+    "consumer": {"lease": "3s", "workers": 2, "shutdown_timeout": "10s", "renew_after": "10s", "report_interval": "1s"},
+    **thresholds(THRESHOLD_S),
 }
 # A node that is cut off pauses until its peers are back. Two intervals are shortened to save time: the retry of an
 # unconfirmed dead letter (default 3 min), and the message count of a quorum queue (default 5 s).
@@ -39,6 +44,12 @@ BROKER_FILES = {
     "advanced.config": "[{rabbit, [{dead_letter_worker_publisher_confirm_timeout, 5000},"
                        " {quorum_tick_interval, 1000}]}].\n",
 }
+
+
+def write_broker_files(stack: str) -> None:
+    os.makedirs(os.path.join(stack, "broker", "conf.d"), exist_ok=True)
+    for name, text in BROKER_FILES.items():
+        Path(stack, "broker", name).write_text(text, encoding="ascii")
 
 
 def database_options(folder: str, server_id: int) -> dict[str, object]:
@@ -60,6 +71,8 @@ class World:
     """A subclass starts an application, and adds:
 
     sample()       the counts "written", "waiting" and those of CURVES; cheap enough to be asked every second
+    progress()     {queue: check_status.Progress}; as cheap
+    harms(wrong)   the pairs of a queue and a harm that status must have named
     unfinished()   the number of unfinished things by place
     finish(tell)   brings all to rest after the faults; returns {promise: what broke it} of what is seen meanwhile
     judge(run)     ({promise: what broke it}, {label: a number that is only told})
@@ -81,6 +94,8 @@ class World:
         self.proxy = Proxy()
         self.links = {}
         self.programs = {}
+        self.servers = []  # the `relmq serve` of each database, which no fault hits
+        self.alarms = []  # what status said at the end, though all was well
         self.person = None  # the configuration file of the tools
         self._start_servers(args.nodes)
         self.environment = {
@@ -93,11 +108,7 @@ class World:
     def _start_servers(self, nodes):
         folder = os.path.join(self.folder, "stack")
         for i in range(1, nodes + 1):
-            broker = f"{folder}{'' if i == 1 else f'-{i}'}/broker"
-            os.makedirs(os.path.join(broker, "conf.d"), exist_ok=True)
-            for name, text in BROKER_FILES.items():
-                with open(os.path.join(broker, name), "w", encoding="ascii") as file:
-                    file.write(text)
+            write_broker_files(folder if i == 1 else f"{folder}-{i}")
         first = Stack(folder, self.said, database_options(folder, int(self.has_replica or self.doorbell)))
         if self.has_replica:
             second = folder + "-replica"
@@ -115,6 +126,15 @@ class World:
         config = self._configure(name, **sections)
         clock = os.path.join(self.build, "tests/fault/moved_clock.so")
         self._run(name, [os.path.join(self.build, program)], clock, RELMQ_CONFIG=config)
+
+    def _serve(self) -> None:
+        """Starts `relmq serve` with the present configuration of the tools."""
+        environment = {**self.environment, "RELMQ_CONFIG": self.person, "STATE_DIRECTORY": self.folder}
+        self.servers.append(Program(f"serve-{len(self.servers) + 1}", [os.path.join(self.build, "relmq"), "serve"],
+                                    environment, self.folder))
+
+    def observe(self) -> None:
+        self.observer = Observer(self.folder, lambda: self.servers, self.progress)
 
     def _link(self, name):
         self.links[name] = Link(self.proxy, name)
@@ -233,19 +253,33 @@ class World:
 
     # --- the end
 
+    def judge_status(self, wrong: dict[str, list]) -> tuple[dict[str, list[str]], dict[str, int]]:
+        seen = self.observer.seen
+        found = {check_status.SILENT: check_status.silent_standstills(seen, STANDSTILL_S),
+                 check_status.UNNAMED: check_status.unnamed(seen, self.harms(wrong)),
+                 check_status.FALSE_ALARM: [] if any(wrong.values()) else self.alarms}
+        return found, {"answers of status": len(seen),
+                       f"standstills of {STANDSTILL_S} s": len(list(check_status.standstills(seen, STANDSTILL_S)))}
+
+    def _all_programs(self) -> list[Program]:
+        return [*self.programs.values(), *self.servers]
+
     def stop_programs(self):
-        threads = [threading.Thread(target=program.stop) for program in self.programs.values()]
+        """First status gets the time to become quiet."""
+        self.alarms = self.observer.lasting_alarms()
+        self.observer.stop()
+        threads = [threading.Thread(target=program.stop) for program in self._all_programs()]
         for thread in threads:
             thread.start()
         for thread in threads:
             thread.join()
 
     def surprises(self):
-        return [text for program in self.programs.values() for text in program.surprises]
+        return [text for program in self._all_programs() for text in program.surprises]
 
     def end_programs(self):
         """Ends the remaining programs, however the run went. An orderly stop comes earlier."""
-        for program in self.programs.values():
+        for program in self._all_programs():
             program.wanted = False
             program.strike(signal.SIGKILL)
 

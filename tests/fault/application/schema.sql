@@ -16,7 +16,8 @@ CREATE TABLE written (
   seq BIGINT NOT NULL,
   says VARCHAR(10) NOT NULL,
   writer VARCHAR(20) NOT NULL,
-  PRIMARY KEY (stream, seq)
+  PRIMARY KEY (stream, seq),
+  KEY (says)
 );
 
 -- No constraint prevents a duplicate effect.

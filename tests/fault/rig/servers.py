@@ -6,6 +6,7 @@ import base64
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -79,8 +80,9 @@ class Stack:
 
 
 class Database:
-    def __init__(self, stack):
+    def __init__(self, stack, name="relmq"):
         self.stack = stack
+        self.name = name
         self.ports = [self.port]  # of all servers
 
     @property
@@ -93,7 +95,7 @@ class Database:
             unix_socket=self.stack.env["RELMQ_MYSQL_SOCKET"],
             user=self.stack.env["RELMQ_MYSQL_ADMIN_USER"],
             password=self.stack.env["RELMQ_MYSQL_ADMIN_PASSWORD"],
-            database=self.stack.env["RELMQ_MYSQL_DATABASE"],
+            database=self.name,
             charset="utf8mb4",
             autocommit=True,
             **{"connect_timeout": 5, "read_timeout": 60, "write_timeout": 60, **options},
@@ -211,10 +213,23 @@ class Broker:
                 error = failure
         raise Failed(f"no node of the broker answers: {error}")
 
-    def queues(self):
+    def queues(self, vhost="%2F"):
         """Message counts by queue, unacknowledged messages included. The counts lag by a moment."""
         return {q["name"]: q.get("messages", 0)
-                for q in self.api("GET", "queues?disable_stats=true&enable_queue_totals=true")}
+                for q in self.api("GET", f"queues/{vhost}?disable_stats=true&enable_queue_totals=true")}
+
+    def peek(self, queue: str, count: int, vhost: str = "%2F") -> list[dict]:
+        """The messages of a queue that holds about so many. They stay there."""
+        request = {"count": count + 1000, "ackmode": "ack_requeue_true", "encoding": "auto", "truncate": 200}
+        seconds = 60 + count // 10  # the broker takes them one by one, each with a write to its log
+        return self.api("POST", f"queues/{vhost}/{queue}/get", request, seconds)
+
+    def add_vhost(self, name: str) -> None:
+        """The account that makes a virtual host gets all rights on it."""
+        self.api("PUT", f"vhosts/{name}", {}, 60)
+
+    def version(self) -> tuple[int, ...]:
+        return tuple(map(int, re.findall(r"\d+", self.api("GET", "overview")["rabbitmq_version"])[:3]))
 
     def has_all_members(self) -> bool:
         return all(len(q.get("members", [])) == len(self.nodes) for q in self.api("GET", "queues?disable_stats=true"))

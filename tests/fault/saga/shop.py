@@ -6,6 +6,7 @@ import contextlib
 import os
 import sqlite3
 
+from check_status import Progress
 from faults import Fault
 from rig.servers import ERRORS, Failed, wait_until
 from world import HERE, PATIENCE_S, PYTHON, World, ladders
@@ -22,6 +23,7 @@ STEPS = [
 SAGAS = [{"name": name, "queue": name, "within": within, "undo": "order.cancel", "done": "order.done", "steps": STEPS}
          for name, within in (("hasty", "1s"), ("patient", "1d"))]
 RUNNING, STUCK = 1, 3
+HARMS = {"neither DONE nor UNDONE": "stranded", "with a missing, doubled or leftover effect": "wrong effects"}
 
 
 def queue(name, handler, **keys):
@@ -100,6 +102,7 @@ class SagaWorld(World):
         self.person = self._configure(f"person-{name}", **sections)
         self.tool("relmq", "migrate")
         self.declare()
+        self._serve()
         self._run_daemon(f"relay-{name}-1", "relmq-publisher", **sections)
         for i in (1, 2):
             self._run_daemon(f"{name}-{i}", "relmq-consumer", **sections)
@@ -117,6 +120,16 @@ class SagaWorld(World):
         written = self.database.ask("SELECT COALESCE(MAX(id), 0) FROM orders")[0][0]
         done, undone = states.get(books.DONE, 0), states.get(books.UNDONE, 0)
         return {"written": written, "waiting": written - done - undone, "done": done, "undone": undone}
+
+    def progress(self) -> dict[str, Progress]:
+        """A saga passes through all services, so a standstill in any of them counts. Each step is progress."""
+        steps = sum(self.database.ask(f"SELECT COUNT(*) FROM {database}.message_inbox")[0][0]
+                    for database in self.DATABASES.values())
+        return {"sagas": Progress(self.sample()["waiting"], steps)}
+
+    def harms(self, wrong: dict[str, list]) -> list[tuple[str, str]]:
+        kinds = {int(saga): kind.decode() for saga, kind in self.database.ask("SELECT id, name FROM message_saga")}
+        return [(kinds.get(order, "sagas"), harm) for what, harm in HARMS.items() for order in wrong[what]]
 
     def unfinished(self):
         """Parked messages count too: nothing in this run should need an operator."""

@@ -1,0 +1,35 @@
+/* plugin.c - the C handler of the scenes, which writes a row of `effects`. */
+#include <relmq/plugin.h>
+
+#include <mysql.h>
+#include <stdio.h>
+
+enum { BODY_MAX = 200 };
+
+static relmq_verdict on_message(relmq_delivery *d, MYSQL *tx, void *state)
+{
+	size_t len = 0;
+	const char *body = relmq_delivery_body(d, &len);
+	char hex[2 * BODY_MAX + 1];
+	char sql[sizeof(hex) + 300];
+	(void) state;
+
+	if (len > BODY_MAX)
+		return RELMQ_REJECT;
+	(void) mysql_hex_string(hex, body, (unsigned long) len);
+	(void) snprintf(sql, sizeof(sql),
+	    "INSERT INTO effects (n, says, attempt, ms)"
+	    " SELECT JSON_VALUE(body, '$.n'), JSON_VALUE(body, '$.says'), %u, JSON_VALUE(body, '$.ms')"
+	    " FROM (SELECT CONVERT(X'%s' USING utf8mb4) AS body) AS message",
+	    relmq_delivery_attempt(d), hex);
+	if (mysql_query(tx, sql) == 0)
+		return RELMQ_DONE;
+	relmq_delivery_reason(d, "%s", mysql_error(tx));
+	return RELMQ_RETRY;
+}
+
+RELMQ_API const relmq_plugin *relmq_plugin_entry(void)
+{
+	static const relmq_plugin plugin = { .abi = RELMQ_PLUGIN_ABI, .handle = on_message };
+	return &plugin;
+}

@@ -1,0 +1,25 @@
+"""releases.py - the programs of the released versions, built from the history as tests/released builds them."""
+import re
+import subprocess
+from pathlib import Path
+
+from operations.configs import Config
+from rig.servers import Failed
+
+ROOT = Path(__file__).resolve().parents[3]
+COMMITS = dict(re.findall(r"^relmq_release\((\S+) (\w+)", (ROOT / "tests/released/CMakeLists.txt").read_text(), re.M))
+
+
+def build(version: str) -> str:
+    """Returns the folder of the programs."""
+    folder = ROOT / "build/dev/released" / version
+    done = subprocess.run([ROOT / "tests/released/build.sh", COMMITS[version], folder, "-DRELMQ_MYSQL=auto"],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if done.returncode != 0:
+        raise Failed(f"{version} cannot be built: {done.stdout[-500:]}")
+    return str(folder / "build")
+
+
+def remove_monitoring(config: Config) -> None:
+    """0.1.0 has no keys for it."""
+    del config["alerts"], config["serve"], config["consumer"]["report_interval"], config["rabbitmq"]["management_url"]

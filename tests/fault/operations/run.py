@@ -1,0 +1,132 @@
+"""run.py - `./dev fault --operations`: chooses the scenes, plays each in a process of its own, and reports.
+
+Scenes mostly wait, so several run side by side on one pair of servers."""
+import argparse
+import contextlib
+import fnmatch
+import json
+import multiprocessing
+import os
+import random
+import signal
+import time
+import traceback
+from typing import NamedTuple
+
+from operations import expected, keys
+from operations.installation import Installation
+from operations.scenes import WITH_OWN_SERVERS, all_scenes
+from rig.servers import Broker, Database, Failed, Stack
+from world import database_options, write_broker_files
+
+DRAWN_KEYS = 12  # in a run that names no scenes
+SCENE_S = 900  # at most, with the build of a release
+
+brokers: dict[bool, Broker] = {}  # the shared servers (False) and a scene's own; the processes of scenes inherit them
+
+
+class Result(NamedTuple):
+    scene: str
+    seconds: int
+    messages: int
+    findings: dict[str, int]
+    notes: list[str]
+    error: str  # why the scene proves nothing
+
+
+def choose(names: list[str], seed: int, only: str, count: int | None) -> list[str]:
+    names = random.Random(seed).sample(names, len(names))
+    for pattern in filter(None, only.split(",")):
+        if not fnmatch.filter(names, pattern):
+            raise Failed(f"no scene matches '{pattern}': ./dev fault --operations --list names them")
+    if only:
+        return [name for name in names if any(fnmatch.fnmatchcase(name, each) for each in only.split(","))][:count]
+    spare = fnmatch.filter(names, "key/*")[DRAWN_KEYS:]
+    names = [name for name in names if name not in spare]
+    return random.Random(seed).sample(names, len(names))[:count]
+
+
+def start_servers(folder: str, name: str) -> Broker:
+    """No scene crashes the machine, so the servers need not wait for the disk."""
+    log = open(os.path.join(folder, "servers.log"), "a", encoding="utf-8")
+    folder = os.path.join(folder, name)
+    write_broker_files(folder)
+    stack = Stack(folder, log, database_options(folder, 1) | {"max-connections": 1000}, RELMQ_STACK_SYNC="no")
+    Database(stack).ask("GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO relmq")  # for the doorbell
+    return Broker(stack, folder, log, 1)
+
+
+def play(job: tuple[argparse.Namespace, int, str]) -> Result:
+    """The values of a scene depend on the seed and its name alone, so --only repeats it. Its programs end with this
+    process."""
+    args, number, name = job
+    begun, it, error = time.monotonic(), None, ""
+    try:
+        it = Installation(brokers[name in WITH_OWN_SERVERS], f"scene{number}", os.path.join(args.folder, name),
+                          args.build, random.Random(f"{args.seed} {name}"))
+        all_scenes(args.build)[name](it)
+        it.finish()
+    except Failed as failure:
+        error = str(failure)
+    except Exception:  # a mistake in one scene must not hide the results of the others
+        error = traceback.format_exc()
+    if it and not args.keep:
+        with contextlib.suppress(Failed):
+            it.broker.api("DELETE", f"vhosts/{it.vhost}", timeout=120)  # idle quorum queues cost processor time
+    seconds = round(time.monotonic() - begun)
+    if it is None or not it.configs:
+        return Result(name, seconds, 0, {}, it.notes if it else [], error)
+    notes = [keys.describe(it.configs[0]["consumer"]["queues"][0]), *it.notes]
+    return Result(name, seconds, it.traffic.count, dict(+it.findings), notes, error)
+
+
+def begin_session() -> None:
+    """Ctrl-C then reaches only the driver. And where the kernel shares the processors out by session, a scene's proxy
+    gets as much as each program behind it."""
+    os.setsid()
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+def tell(result: Result, verdict: str) -> None:
+    counts = "".join(f", {count} {finding}" for finding, count in sorted(result.findings.items()))
+    print(f"{result.scene}: {verdict}", f"{result.seconds} s, {result.messages} messages{counts}", *result.notes,
+          sep="\n    ", flush=True)
+
+
+def play_all(args: argparse.Namespace, names: list[str]) -> list[tuple[Result, str]]:
+    faults, played = expected.read_faults(brokers[False].version()), []
+    with multiprocessing.get_context("fork").Pool(args.jobs, begin_session, maxtasksperchild=1) as pool:
+        results = pool.imap_unordered(play, [(args, number, name) for number, name in enumerate(names)])
+        for _ in names:
+            try:
+                result = results.next(SCENE_S)
+            except multiprocessing.TimeoutError:
+                raise Failed(f"no scene has ended for {SCENE_S} s") from None
+            verdict = f"NOT PROVED: {result.error}" if result.error else expected.verdict(
+                faults, result.scene, set(result.findings))
+            tell(result, verdict)
+            played.append((result, verdict))
+    return played
+
+
+def run(args: argparse.Namespace) -> int:
+    """Returns the exit status. The caller removes the servers."""
+    for name in [name for name in os.environ if name.startswith("RELMQ_") and not name.startswith("RELMQ_STACK_")]:
+        del os.environ[name]  # a variable would override the scenes' files
+    names = choose(list(all_scenes(args.build)), args.seed, args.only, args.scenes)
+    brokers[False] = start_servers(args.folder, "stack")
+    if set(names) & set(WITH_OWN_SERVERS):
+        brokers[True] = start_servers(args.folder, "stack-2")
+    database = Database(brokers[False].nodes[0].stack).ask("SELECT VERSION()")[0][0]
+    versions = f"database {database}, RabbitMQ {'.'.join(map(str, brokers[False].version()))}"
+    print(f"fault: seed {args.seed}, {len(names)} scene(s), {versions}; logs in {args.folder}", flush=True)
+    played = play_all(args, names)
+    with open(os.path.join(args.folder, "run.json"), "w", encoding="utf-8") as file:
+        json.dump({"seed": args.seed, "versions": versions,
+                   "scenes": [result._asdict() | {"verdict": verdict} for result, verdict in played]}, file, indent=1)
+    failed = [result for result, verdict in played if verdict not in (expected.PASSED, expected.EXPECTED)]
+    for result in failed:
+        print(f"  FAIL: ./dev fault --operations --seed {args.seed} --only {result.scene}")
+    print(f"{sum(verdict == expected.EXPECTED for _, verdict in played)} scene(s) showed a known fault of relmq,"
+          f" and count as passed\n{len(played) - len(failed)} passed, {len(failed)} failed, 0 skipped")
+    return 0 if not failed else 2 if all(result.error for result in failed) else 1

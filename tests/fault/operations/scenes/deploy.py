@@ -1,0 +1,114 @@
+"""deploy.py - rolling deploys that change one thing."""
+import functools
+import json
+import math
+
+from operations import configs, keys, releases
+from operations.configs import Config
+from operations.deployment import Refused
+from operations.installation import Installation
+from operations.keys import QUEUE
+from rig.servers import Failed, wait_until
+
+LONG_TIER = {"dlx.queues[].tiers": ["15s"]}  # a retry waits through a whole deploy
+
+
+def roll(it: Installation, old: Config, new: Config, version: str) -> None:
+    """Each consumer is replaced while it has a backlog. One deploy in four is rolled back halfway."""
+    def add_backlog() -> None:
+        it.traffic.write(3, says="late")
+        it.traffic.write(30 if "sagas" in old else 200, ms=20)
+        it.await_sent()
+
+    def pause() -> None:
+        it.last(it.chance.choice((0, it.chance.uniform(0, 10))))
+        add_backlog()
+
+    it.start(old, version=version)
+    add_backlog()
+    if it.chance.randrange(4) > 0:
+        it.deploy(new, pause)
+    else:
+        it.notes.append("rolled back halfway")
+        it.deploy(old, pause, version, only=it.deploy(new, pause, only=it.shop.processes[:2]))
+
+
+def can_begin_with(it: Installation, config: Config) -> bool:
+    """Nobody else declares a foreign queue here, and native retry needs a newer broker than most."""
+    ladder = config["dlx"]["queues"][0]
+    too_old = ladder.get("retry") == "native" and it.broker.version() < (4, 3, 3)
+    return ladder.get("work_queue") != "foreign" and not too_old
+
+
+def change_key(it: Installation, key: keys.Key) -> None:
+    """In one deploy of three, the old programs are those of a release. relmq may refuse the change."""
+    for old, new in keys.draw_changes(key, it.chance):
+        if can_begin_with(it, old) and it.shop.accepts(old) and it.shop.accepts(new):
+            break
+    else:
+        raise Failed(f"relmq accepts no drawn change of {key.path}: give the key a line in VALUES of keys.py")
+    version = it.chance.choice(list(releases.COMMITS))
+    version = version if it.chance.randrange(3) == 0 and it.shop.accepts(old, version) else ""
+    before, after = (json.dumps(configs.value_of(config, key.path, "default"))[:40] for config in (old, new))
+    it.notes.append(f"{before} to {after}" + f", from {version}" * bool(version))
+    try:
+        roll(it, old, new, version)
+    except Refused as refusal:
+        if not it.configs:
+            raise
+        it.notes.append(f"refused: {refusal}")
+
+
+def upgrade(it: Installation, version: str) -> None:
+    config = next(config for config in (configs.shop(keys.draw_queue(it.chance)) for _ in range(100))
+                  if it.shop.accepts(config, version))
+    roll(it, config, config, version)
+
+
+def change_concurrency(it: Installation, before: int, after: int, partitions: int) -> None:
+    """The prefetch follows `concurrency`, and the backlog is longer than the lower prefetch."""
+    config = configs.shop(configs.queue("http", on_retry="hold_key", partitions=partitions, concurrency=before))
+    it.traffic.keys = 20
+    it.start(config, consumers=3)
+    it.traffic.write(4000, ms=100)
+    it.await_sent()
+    it.deploy(configs.changed(config, {QUEUE + "concurrency": after}), lambda: it.last(1))
+
+
+def hold_keys(it: Installation) -> None:
+    """Retries wait in a tier when `hold_key` arrives. Later messages wait for them, or status says that they do not."""
+    config = configs.changed(configs.shop(configs.queue()), LONG_TIER)
+    it.traffic.some_are_late = False
+    it.start(config)
+    retries = {key: it.traffic.write(1, key=key, says="fails")[0] for key in "abcdefghijklmnopqrst"}
+    wait_until(lambda: it.broker.queues(it.vhost)["orders.retry.15s"] == len(retries), 60, "the retries")
+    it.deploy(configs.changed(config, {QUEUE + "on_retry": "hold_key"}), lambda: None)
+    followers = {key: it.traffic.write(1, key=key)[0] for key in retries}
+    it.await_effects(it.traffic.write(1))
+    it.database.ask("INSERT INTO mended VALUES (1)")
+    place = {n: i for i, n in enumerate(it.come_to_rest().effects)}
+    it.harms["orders", "out of order"] = sum(place.get(followers[key], math.inf) < place.get(n, -1)
+                                             for key, n in retries.items())
+    it.accepted["out of order"] = len(retries)
+
+
+def rename_inbox(it: Installation) -> None:
+    """The queue's `name` changes while keys are held under the old one."""
+    config = configs.shop(configs.queue(on_retry="hold_key", max_attempts=1000))
+    it.start(config)
+    it.traffic.write(20, key="held", says="fails")
+    wait_until(lambda: it.count("message_deferred") >= 20, 60, "the held messages")
+    try:
+        it.deploy(configs.changed(config, {QUEUE + "name": "orders.renamed"}), lambda: None)
+    except Refused as refusal:
+        it.notes.append(f"refused: {refusal}")
+    it.database.ask("INSERT INTO mended VALUES (1)")
+
+
+SCENES = {
+    "concurrency-falls": functools.partial(change_concurrency, before=400, after=20, partitions=2),
+    "concurrency-rises": functools.partial(change_concurrency, before=20, after=400, partitions=6),
+    "hold-keys": hold_keys,
+    "inbox-renamed": rename_inbox,
+    **{f"from-{version}": functools.partial(upgrade, version=version) for version in releases.COMMITS},
+}

@@ -1,0 +1,98 @@
+"""message.py - one key, row or handler misbehaves, and the other messages must not pay for it."""
+import signal
+
+from operations import configs, keys
+from operations.installation import Installation
+from rig.servers import wait_until
+
+PREFETCH = 40
+OTHERS_S = 20  # for the messages of other keys, on a busy machine
+
+
+def key_hangs(it: Installation) -> None:
+    """The key has more messages than the prefetch. Its own calls may time out, and so lose their place."""
+    it.start(configs.shop(configs.queue("http", concurrency=10), prefetch=PREFETCH))
+    it.service.hanging_key = "orders.hangs"
+    it.unordered.update(it.traffic.write(3 * PREFETCH, key="hangs"))
+    it.await_sent()
+    it.expect_effects(it.traffic.write(100), OTHERS_S)
+    it.service.hanging_key = ""
+
+
+def key_fails(it: Installation) -> None:
+    """The key has more messages than the prefetch. Later the cause is mended, and what was parked is replayed."""
+    it.start(configs.shop(keys.draw_queue(it.chance), prefetch=PREFETCH))
+    it.traffic.write(3 * PREFETCH, key="fails", says="fails")
+    it.await_sent()
+    it.expect_effects(it.traffic.write(100), OTHERS_S)
+    wait_until(lambda: it.broker.queues(it.vhost)["orders.parked"], 60, "a parked message")
+    it.database.ask("INSERT INTO mended VALUES (1)")
+    it.come_to_rest()
+    it.shop.tool("relmq-dlx", "replay", "--yes")
+
+
+def row_locked(it: Installation) -> None:
+    """A forgotten transaction has locked the inbox row of one message while its call was open."""
+    it.start(configs.shop(configs.queue("http", concurrency=10)))
+    it.service.hanging_key = "orders.locked"
+    locked = it.traffic.write(1, key="locked")
+    row = f"message_inbox WHERE consumer = 'orders' AND msg_id = 'm{locked[0]}'"
+    wait_until(lambda: it.count(row), 60, "the claim")
+    with it.database.session() as ask:
+        ask("BEGIN")
+        ask(f"SELECT * FROM {row} FOR UPDATE")
+        it.service.hanging_key = ""
+        it.await_effects(locked)
+        it.expect_effects(it.traffic.write(300), OTHERS_S)
+
+
+def start_with_backlog(it: Installation, procedure: str, ms: int) -> range:
+    """The consumer finds a backlog, so its batches are full. Status may go on warning of the procedure."""
+    it.traffic.some_are_late = it.all_is_well = False
+    it.start(configs.shop(configs.queue("call")), consumers=1)
+    it.shop.stop(*it.consumers)
+    numbers = it.traffic.write(200, ms=ms)
+    it.await_sent()
+    it.shop.config = configs.shop(configs.queue(configs.call(procedure)), batch_time="10s")
+    it.shop.start("consumer")
+    return numbers
+
+
+def procedure_commits(it: Installation) -> None:
+    """A procedure has its own transaction, and the consumer is killed once. Each worker may repeat one message."""
+    it.await_effects(start_with_backlog(it, "with_own_transaction", 100), at_least=20)
+    it.consumers[0].restart(signal.SIGKILL)
+    it.accepted["doubled"] = 2
+
+
+def procedure_begins_anew(it: Installation) -> None:
+    """One call of a batch commits and begins anew, and a later one rolls back and begins anew."""
+    start_with_backlog(it, "begins_anew", 0)
+
+
+def priority(it: Installation) -> None:
+    """Keyed messages with a priority come behind a backlog. They keep their place, or status names them."""
+    it.start(configs.shop(configs.queue(on_retry="hold_key")), consumers=1)
+    it.shop.stop(*it.consumers)
+    it.traffic.write(200)
+    it.traffic.write(20, priority=5)
+    it.await_sent()
+    it.shop.start("consumer")
+    it.accepted["out of order"], it.all_is_well = it.traffic.count, False
+
+
+def number_meets_text(it: Installation) -> None:
+    """A number reaches a text column through a variable. The coupon '42' is meant, and not '0042' or '42.0'."""
+    it.database.ask("CREATE TABLE coupons (code VARCHAR(10) PRIMARY KEY)")
+    it.database.ask("INSERT INTO coupons VALUES ('42'), ('0042'), ('42.0')")
+    it.start(configs.shop(configs.queue(
+        configs.sql("SET @code = :payload.ms", "DELETE FROM coupons WHERE code = @code", configs.INSERT))))
+    it.traffic.write(1, ms=42)
+    it.come_to_rest()
+    it.harms["orders", "wrong effects"] = 2 - it.count("coupons WHERE code <> '42'")
+    it.accepted |= {"wrong effects": 2, "parked": 1}
+
+
+SCENES = {"key-hangs": key_hangs, "key-fails": key_fails, "row-locked": row_locked,
+          "procedure-commits": procedure_commits, "procedure-begins-anew": procedure_begins_anew,
+          "priority": priority, "number-meets-text": number_meets_text}

@@ -1,0 +1,51 @@
+"""queue.py - a deploy adds, renames or retires a queue, or gives it another kind of handler."""
+import math
+
+from operations import configs, keys, service
+from operations.installation import Installation
+from operations.scenes.deploy import LONG_TIER
+from rig.servers import wait_until
+
+
+def add(it: Installation) -> None:
+    """The application is deployed first, and writes to a queue that does not exist yet."""
+    orders = keys.draw_queue(it.chance)
+    it.start(configs.shop(orders))
+    it.traffic.rates["sales"] = 12
+    it.last(it.chance.uniform(0, 5))
+    it.deploy(configs.shop(orders, keys.draw_queue(it.chance, name="sales")), lambda: it.last(it.chance.uniform(0, 5)))
+
+
+def rename(it: Installation) -> None:
+    """Keys of the old queue are still held. Nobody can run their messages, so status must name them."""
+    it.start(configs.shop(configs.queue(on_retry="hold_key", max_attempts=1000)))
+    it.traffic.write(20, key="held", says="fails")
+    wait_until(lambda: it.count("message_deferred") >= 20, 60, "the held messages")
+    it.traffic.rates["sales"] = it.traffic.rates.pop("orders")
+    it.deploy(configs.shop(configs.queue(name="sales", on_retry="hold_key")), lambda: None)
+    it.database.ask("INSERT INTO mended VALUES (1)")
+    it.accepted["stranded"] = math.inf
+
+
+def retire(it: Installation) -> None:
+    """The queue leaves the configuration, but a writer has been forgotten."""
+    it.start(configs.shop(keys.draw_queue(it.chance)))
+    it.deploy(configs.shop(), lambda: it.last(it.chance.uniform(0, 3)))
+    it.traffic.write(20)
+    it.accepted["stranded"] = math.inf
+
+
+def http_to_sql(it: Installation) -> None:
+    """Retries wait whose service had committed."""
+    config = configs.changed(configs.shop(configs.queue("http")), LONG_TIER)
+    it.traffic.some_are_late = False
+    it.start(config)
+    with it.traffic.pause:
+        it.await_effects(range(it.traffic.count))
+        it.service.behave(service.LOSES_ANSWERS)
+        it.await_effects(it.traffic.write(20))
+        it.service.behave(service.WORKS)
+    it.deploy(configs.changed(config, {keys.QUEUE + "handler": configs.HANDLERS["sql"]}), lambda: None)
+
+
+SCENES = {"added": add, "renamed": rename, "retired": retire, "http-to-sql": http_to_sql}

@@ -1,0 +1,54 @@
+"""traffic.py - the application's writer: a steady flow of messages, and those that a scene adds."""
+import json
+import random
+import threading
+
+from rig.servers import Database, Failed
+
+TICK_S = 0.5
+LATE_ONE_IN = 40
+
+
+class Traffic:
+    def __init__(self, database: Database, chance: random.Random) -> None:
+        self.db = database.connect()
+        self.chance = chance
+        self.rates = {"orders": 12, "mails": 2}  # messages a second
+        self.keys = 40
+        self.some_are_late = True
+        self.count = 0
+        self.pause = threading.RLock()  # nothing else is written while a thread holds this lock
+        self.over = threading.Event()
+        self.thread = threading.Thread(target=self._flow, daemon=True)
+
+    def write(self, count: int, queue: str = "orders", key: str = "", says: str = "", ms: int = 0,
+              priority: int = 0) -> range:
+        """Commits messages whose effects take `ms` each, by default for the keys in turn. Returns their numbers."""
+        with self.pause, self.db.cursor() as cursor:
+            numbers = range(self.count, self.count + count)
+            self.count += count
+            keys = {n: f"{queue}.{key or n % self.keys}" for n in numbers}
+            properties = json.dumps({"priority": priority}) if priority else None
+            self.db.begin()
+            cursor.executemany("INSERT INTO written VALUES (%s, %s, %s, %s)",
+                               [(n, queue, keys[n], says) for n in numbers])
+            cursor.executemany(
+                "INSERT INTO message_outbox (msg_id, routing_key, business_key, properties, payload)"
+                " VALUES (%s, %s, %s, %s, %s)",
+                [(f"m{n}", queue, keys[n], properties, json.dumps({"n": n, "says": says, "ms": ms})) for n in numbers])
+            self.db.commit()
+        return numbers
+
+    def _flow(self) -> None:
+        while not self.over.wait(TICK_S):
+            for queue, rate in list(self.rates.items()):
+                count = round(rate * TICK_S)
+                self.write(count, queue)
+                if self.some_are_late and self.chance.randrange(LATE_ONE_IN) < count:
+                    self.write(1, queue, says="late")
+
+    def stop(self) -> None:
+        if not self.over.is_set() and not self.thread.is_alive():
+            raise Failed("the writer has died")
+        self.over.set()
+        self.thread.join()
