@@ -1,4 +1,4 @@
-/* records/layout.c - reads the whole table, which has a row only for the few queues with partitions. */
+/* records/layout.c - reads the rows of the few queues that have or had partitions. */
 #include "records/layout.h"
 
 #include <stdlib.h>
@@ -13,7 +13,8 @@ enum { QUEUE, EPOCH, COUNT, WANTED, HIGHEST, DRAINED, AGE_MS, READ_ONLY };
 static const char select_all[] =
     "SELECT queue, epoch, partitions, wanted, highest, drained,"
     " TIMESTAMPDIFF(MICROSECOND, changed_at, NOW(6)) DIV 1000,"
-    " CONCAT(@@read_only) NOT IN ('0', 'OFF') FROM (SELECT 1) one LEFT JOIN relmq_layout ON TRUE";
+    " CONCAT(@@read_only) NOT IN ('0', 'OFF') FROM (SELECT 1) one LEFT JOIN relmq_layout"
+    " ON (epoch, partitions, wanted, highest) <> (0, 1, 1, 0)";
 
 /* A person may have written the row. */
 static unsigned within(const char *text, unsigned least)

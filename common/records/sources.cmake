@@ -4,6 +4,7 @@ list(APPEND relmq_library_sources
     common/records/failure_table.c
     common/records/inbox.c
     common/records/layout.c
+    common/records/queue_row.c
     common/records/reason.c
     common/records/report.c
     common/records/report_read.c

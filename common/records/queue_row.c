@@ -1,0 +1,100 @@
+/* records/queue_row.c - reads and writes the columns of addition 12. */
+#include "records/queue_row.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "db/literal.h"
+
+enum { QUEUE, VHOST, TIERS, INBOX, PREFETCH, HOLDS_KEYS, FAILING_MS, REFUSING };
+
+/* A person may have written the row, and the database's clock may have gone back. */
+static const char select_all[] =
+    "SELECT queue, vhost, tiers, inbox, LEAST(GREATEST(prefetch, 0), 65535), holds_keys,"
+    " GREATEST(TIMESTAMPDIFF(MICROSECOND, failing_since, NOW(6)) DIV 1000, 1), refusing FROM relmq_layout"
+    " ORDER BY queue";
+
+static const char *column(MYSQL_ROW row, int index)
+{
+	return row[index] != NULL ? row[index] : "";
+}
+
+static void read_row(relmq__queue_row *q, MYSQL_ROW row)
+{
+	(void) snprintf(q->queue, sizeof(q->queue), "%s", column(row, QUEUE));
+	(void) snprintf(q->vhost, sizeof(q->vhost), "%s", column(row, VHOST));
+	(void) snprintf(q->tiers, sizeof(q->tiers), "%s", column(row, TIERS));
+	(void) snprintf(q->inbox, sizeof(q->inbox), "%s", column(row, INBOX));
+	q->prefetch = strtoll(column(row, PREFETCH), NULL, 10);
+	q->holds_keys = strtoll(column(row, HOLDS_KEYS), NULL, 10) != 0;
+	q->failing_ms = strtoll(column(row, FAILING_MS), NULL, 10);
+	q->refusing = strtoull(column(row, REFUSING), NULL, 10);
+}
+
+relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	*out = (relmq__queue_rows){ 0 };
+	relmq_code code = relmq__db_query(db, select_all, sizeof(select_all) - 1, &rows, err);
+	out->unreadable = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
+	if (code != RELMQ_OK)
+		return out->unreadable ? RELMQ_OK : code;
+	out->all = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*out->all));
+	for (MYSQL_ROW row; out->all != NULL && (row = mysql_fetch_row(rows)) != NULL;)
+		read_row(&out->all[out->count++], row);
+	mysql_free_result(rows);
+	return out->all != NULL ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+const relmq__queue_row *relmq__queue_rows_find(const relmq__queue_rows *rows, const char *queue)
+{
+	for (size_t i = 0; i < rows->count; i++)
+		if (strcmp(rows->all[i].queue, queue) == 0)
+			return &rows->all[i];
+	return NULL;
+}
+
+void relmq__queue_rows_free(relmq__queue_rows *rows)
+{
+	free(rows->all);
+	*rows = (relmq__queue_rows){ 0 };
+}
+
+/* A tier is a duration, so it needs no escaping. */
+relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const relmq__dlx_queue *ladder, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	size_t tiers = ladder->retry == RELMQ__RETRY_NATIVE ? 0 : ladder->tier_count;
+	relmq__buf_adds(&sql, "INSERT INTO relmq_layout (changed_at, queue, vhost, tiers) VALUES (NOW(6), ");
+	relmq__sql_bytes(&sql, ladder->queue, strlen(ladder->queue));
+	relmq__buf_adds(&sql, ", ");
+	relmq__sql_bytes(&sql, vhost, strlen(vhost));
+	relmq__buf_adds(&sql, ", '");
+	for (size_t i = 0; i < tiers; i++)
+		relmq__buf_addf(&sql, "%s%s", i > 0 ? "," : "", ladder->tiers[i]);
+	relmq__buf_adds(&sql,
+	    "') ON DUPLICATE KEY UPDATE vhost = COALESCE(vhost, VALUES(vhost)), tiers = CONCAT_WS(',', NULLIF(tiers, '')");
+	for (size_t i = 0; i < tiers; i++)
+		relmq__buf_addf(&sql, ", IF(FIND_IN_SET('%s', tiers), NULL, '%s')", ladder->tiers[i], ladder->tiers[i]);
+	relmq__buf_adds(&sql, ")");
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+relmq_code relmq__queue_row_set(relmq__db *db, const char *queue, relmq_error *err, const char *fmt, ...)
+{
+	char set[2048];
+	va_list args;
+	relmq__buf sql = { 0 };
+	va_start(args, fmt);
+	(void) vsnprintf(set, sizeof(set), fmt, args);
+	va_end(args);
+	relmq__buf_addf(&sql, "UPDATE relmq_layout SET %s WHERE queue = ", set);
+	relmq__sql_bytes(&sql, queue, strlen(queue));
+	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}

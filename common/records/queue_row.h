@@ -1,0 +1,40 @@
+/* records/queue_row.h - what the consumers of a work queue must agree on. Each queue that was set up or consumed has a
+ * row in relmq_layout; layout.h reads its partitions, and this file the rest. consumer/queue/README.md has the
+ * rules. */
+#ifndef RELMQ_RECORDS_QUEUE_ROW_H
+#define RELMQ_RECORDS_QUEUE_ROW_H
+
+#include "records/layout.h"
+
+typedef struct relmq__queue_row {
+	char queue[RELMQ__QUEUE_NAME_SIZE];
+	char vhost[256];
+	char tiers[1001]; /* the delays of all retry tiers that may hold messages: "5s,30s" */
+	/* The rest is zero until a consumer has written it. */
+	char inbox[256]; /* the name in message_inbox and message_deferred */
+	int64_t prefetch;
+	bool holds_keys;
+	int64_t failing_ms;            /* since the service's first failure after its last acceptance */
+	relmq__partition_set refusing; /* no router subscribes until these partitions take messages again */
+} relmq__queue_row;
+
+typedef struct relmq__queue_rows {
+	relmq__queue_row *all; /* sorted by queue */
+	size_t count;
+	bool unreadable; /* the table or its columns are missing, or the account may not read them */
+} relmq__queue_rows;
+
+/** One statement, which takes no lock. An unreadable table is no failure, and has no rows. */
+RELMQ_CHECK relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq_error *err);
+/** Borrowed; NULL: the queue has no row. */
+const relmq__queue_row *relmq__queue_rows_find(const relmq__queue_rows *rows, const char *queue);
+void relmq__queue_rows_free(relmq__queue_rows *rows);
+
+/** Makes the queue's row, or adds the ladder's tiers to the row that it has. The first virtual host stays. */
+RELMQ_CHECK relmq_code relmq__queue_row_add(
+    relmq__db *db, const char *vhost, const relmq__dlx_queue *ladder, relmq_error *err);
+/** Runs "UPDATE relmq_layout SET <fmt>" on the queue's row. */
+RELMQ_CHECK relmq_code relmq__queue_row_set(relmq__db *db, const char *queue, relmq_error *err, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+
+#endif
