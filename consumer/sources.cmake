@@ -32,6 +32,7 @@ list(APPEND relmq_library_sources
     consumer/held_keys/scheduler.c
     consumer/inbox/inbox.c
     consumer/inbox/payload_hash.c
+    consumer/inbox/service.c
     consumer/partitions/forward.c
     consumer/partitions/loop.c
     consumer/partitions/members.c
@@ -52,6 +53,8 @@ list(APPEND relmq_library_sources
     consumer/report/write.c
     consumer/threads/mailboxes.c
     consumer/threads/session_pool.c
+    consumer/transaction/finish.c
+    consumer/transaction/marks.c
     consumer/transaction/step.c
     consumer/transaction/transaction.c
     consumer/worker/context.c

@@ -46,8 +46,20 @@ void relmq__find_ids_reused(relmq__evaluation *j)
 	    (unsigned long long) r->total.ids_reused, age, r->reuse.msg_id);
 }
 
+static void add_repeats(relmq__buf *text, const relmq__report_incident *all, int64_t now_ms)
+{
+	char age[RELMQ__AGE_SIZE];
+	for (size_t i = 0; i < RELMQ__REPORT_REPEATS && all[i].at_ms != 0; i++) {
+		relmq__age_text(now_ms > all[i].at_ms ? (now_ms - all[i].at_ms) / 1000 : 0, age);
+		relmq__buf_addf(
+		    text, "%s %s (%s ago)", i == 0 ? "; these may have run twice:" : ",", all[i].msg_id, age);
+	}
+	if (all[RELMQ__REPORT_REPEATS - 1].at_ms != 0)
+		relmq__buf_adds(text, ", and any others in the log");
+}
+
 /* The fault is in the handler, so it lasts while a process that has seen it runs. It lasts an hour in any case: a crash
- * is what loses messages. */
+ * is what doubles effects. */
 void relmq__find_transaction_ended(relmq__evaluation *j)
 {
 	enum { LASTS_MS = 60 * 60 * 1000 };
@@ -63,11 +75,14 @@ void relmq__find_transaction_ended(relmq__evaluation *j)
 	if (!lasts)
 		return;
 	relmq__age_text(age_ms > 0 ? age_ms / 1000 : 0, age);
+	relmq__buf repeats = { 0 };
+	add_repeats(&repeats, j->queue->report->sum.repeats, j->snapshot->clock_us / 1000);
 	relmq__evaluation_trace(j, last->msg_id, strlen(last->msg_id));
 	relmq__evaluation_yes(j, 0,
 	    "last %s ago, in the batch of %s; remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, and restart the "
-	    "consumer",
-	    age, last->msg_id);
+	    "consumer%s",
+	    age, last->msg_id, repeats.len > 0 ? repeats.data : "");
+	relmq__buf_free(&repeats);
 }
 
 /* A service may ask for a pause in its normal work. A refusal does not end until somebody acts. */

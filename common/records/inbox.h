@@ -9,7 +9,7 @@ typedef enum relmq__inbox_state { /* contract v1; 0: no row */
 	RELMQ__INBOX_NONE = 0,
 	RELMQ__INBOX_DONE = 1,
 	RELMQ__INBOX_PROCESSING = 2,
-	RELMQ__INBOX_EXTERNAL /* never stored: PROCESSING by an external handler, told only for `skips_external` */
+	RELMQ__INBOX_EXTERNAL /* never stored: PROCESSING by an external handler, and left to it */
 } relmq__inbox_state;
 
 /* The same numbers in the text of a statement. */
@@ -20,6 +20,8 @@ typedef enum relmq__inbox_state { /* contract v1; 0: no row */
 #define RELMQ__INBOX_PREEMPTED "preempted"
 /* The same where a repair stands in for the message. The repair's id follows. */
 #define RELMQ__INBOX_REPLACED "repair "
+/* The lease_owner of a PROCESSING row whose handler has committed by itself. A number follows. */
+#define RELMQ__INBOX_STAMP "running "
 
 /* An external handler claims a message in its own transaction, beside the consumer's row. Both parts of that key are
  * visible ASCII of at most 255 bytes. Handlers store them, so their form must never change. False: out of memory. */

@@ -32,6 +32,18 @@ void relmq__report_counts_subtract(relmq__report_counts *from, const relmq__repo
 		from->latency.buckets[i] -= earlier->latency.buckets[i];
 }
 
+void relmq__report_add_repeat(relmq__report_incident all[RELMQ__REPORT_REPEATS], const relmq__report_incident *repeat)
+{
+	size_t at = 0;
+	while (at + 1 < RELMQ__REPORT_REPEATS && strcmp(all[at].msg_id, repeat->msg_id) != 0)
+		at++;
+	if (all[at].at_ms >= repeat->at_ms)
+		return;
+	for (; at > 0 && all[at - 1].at_ms < repeat->at_ms; at--)
+		all[at] = all[at - 1];
+	all[at] = *repeat;
+}
+
 void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 {
 	relmq__report_counts_add(&sum->total, &r->total);
@@ -41,6 +53,8 @@ void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 		sum->reuse = r->reuse;
 	if (r->ended.at_ms > sum->ended.at_ms)
 		sum->ended = r->ended;
+	for (size_t i = 0; i < RELMQ__REPORT_REPEATS; i++)
+		relmq__report_add_repeat(sum->repeats, &r->repeats[i]);
 }
 
 void relmq__report_copy_text(char *to, size_t size, const char *bytes)
@@ -83,6 +97,15 @@ static json_t *incident_json(const relmq__report_incident *i)
 	return json_pack("{sI ss}", "at_ms", (json_int_t) i->at_ms, "msg_id", i->msg_id);
 }
 
+static json_t *ended_json(const relmq__report *r)
+{
+	json_t *repeats = json_array();
+	for (size_t i = 0; i < RELMQ__REPORT_REPEATS && r->repeats[i].at_ms != 0; i++)
+		repeats = append(repeats, incident_json(&r->repeats[i]));
+	return json_pack(
+	    "{sI ss so}", "at_ms", (json_int_t) r->ended.at_ms, "msg_id", r->ended.msg_id, "repeats", repeats);
+}
+
 static json_t *set_json(relmq__partition_set set)
 {
 	json_t *numbers = json_array();
@@ -109,7 +132,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    counts_json(&r->total), "recent", counts_json(&r->recent), "failure", "at_ms",
 	    (json_int_t) r->failure.at_ms, "msg_id", r->failure.msg_id, "reason", r->failure.reason, "ready", ready,
 	    "longest_ms", (json_int_t) r->longest_ms, "longest_id", r->longest_id, "reuse", incident_json(&r->reuse),
-	    "ended", incident_json(&r->ended), "sessions", "lacking", (json_int_t) r->sessions.lacking, "refusal",
+	    "ended", ended_json(r), "sessions", "lacking", (json_int_t) r->sessions.lacking, "refusal",
 	    r->sessions.refusal, "bottleneck", bottleneck_json(&r->bottleneck), "partitions",
 	    partitions_json(&r->partitions));
 	char *text = all != NULL ? json_dumps(all, JSON_COMPACT) : NULL;
@@ -210,6 +233,9 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	read_text(r->longest_id, sizeof(r->longest_id), all, "longest_id");
 	read_incident(&r->reuse, json_object_get(all, "reuse"));
 	read_incident(&r->ended, json_object_get(all, "ended"));
+	for (size_t i = 0; i < RELMQ__REPORT_REPEATS; i++)
+		read_incident(
+		    &r->repeats[i], json_array_get(json_object_get(json_object_get(all, "ended"), "repeats"), i));
 	const json_t *sessions = json_object_get(all, "sessions");
 	r->sessions.lacking = number(sessions, "lacking");
 	read_text(r->sessions.refusal, sizeof(r->sessions.refusal), sessions, "refusal");

@@ -29,6 +29,8 @@ typedef struct relmq__report_incident { /* the last message that something happe
 	char msg_id[RELMQ__REPORT_NAME_SIZE];
 } relmq__report_incident;
 
+enum { RELMQ__REPORT_REPEATS = 8 };
+
 typedef struct relmq__report_sessions {
 	int64_t lacking;                 /* threads whose database session the server has refused */
 	char refusal[RELMQ_REASON_SIZE]; /* the last error */
@@ -76,6 +78,7 @@ typedef struct relmq__report {
 	relmq__report_failure failure;
 	relmq__report_incident reuse; /* it was dropped, because another payload had used its id */
 	relmq__report_incident ended; /* its handler ended the transaction that it was given */
+	relmq__report_incident repeats[RELMQ__REPORT_REPEATS]; /* and so it may take effect twice; the newest first */
 	relmq__report_sessions sessions;
 	relmq__report_bottleneck bottleneck;
 	relmq__report_partitions partitions;
@@ -85,6 +88,8 @@ typedef struct relmq__report {
 	char longest_id[RELMQ__REPORT_NAME_SIZE];
 } relmq__report;
 
+/** Keeps the newest incidents, and each message once. */
+void relmq__report_add_repeat(relmq__report_incident all[RELMQ__REPORT_REPEATS], const relmq__report_incident *repeat);
 void relmq__report_counts_add(relmq__report_counts *to, const relmq__report_counts *more);
 void relmq__report_counts_subtract(relmq__report_counts *from, const relmq__report_counts *earlier);
 /** Adds what outlives a process: its totals, and its last failure and incidents if those are the newer ones. */

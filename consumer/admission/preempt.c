@@ -39,7 +39,7 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
 	    "SELECT j.n, CASE WHEN lease_owner = '" RELMQ__INBOX_PREEMPTED "' THEN %d WHEN state = %d THEN %d"
-	    " WHEN lease_until > NOW(6) THEN %d ELSE %d END%s",
+	    " WHEN lease_until > NOW(6) THEN %d ELSE %d END%s, lease_owner LIKE '" RELMQ__INBOX_STAMP "%%', epoch > 0",
 	    RELMQ__ID_PREEMPTED, RELMQ__INBOX_DONE, RELMQ__ID_DONE, RELMQ__ID_LEASED, RELMQ__ID_BEGUN,
 	    relmq__payload_hash_selected(db));
 	relmq__list_begin(sql, " FROM");
@@ -54,6 +54,9 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 		p->found = (relmq__id_history) strtoul(row[1], NULL, 10);
 		if (p->key.known_hash != NULL)
 			*p->key.known_hash = relmq__payload_hash_read(row[2]);
+		p->has_effect = p->has_effect || (p->found == RELMQ__ID_BEGUN && *row[3] == '1');
+		if (p->found == RELMQ__ID_BEGUN && !p->has_effect && *row[4] == '1')
+			code = relmq__service_is_done(db, sql, p->key, &p->has_effect, err);
 	}
 	mysql_free_result(res);
 	return code;

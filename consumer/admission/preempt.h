@@ -22,7 +22,8 @@ typedef struct relmq__preemption {
 	bool has_effect; /* later reads find DONE, and not PREEMPTED */
 } relmq__preemption;
 
-/** Sets `found` of each, by one read that locks nothing. Sorts `ps` as a batch's claims are sorted. */
+/** Sets `found` of each, by one read that locks nothing. Sorts `ps` as a batch's claims are sorted. Sets
+ *  `has_effect` of a BEGUN message whose handler or service has committed by itself. */
 RELMQ_CHECK relmq_code relmq__preempt_read(
     relmq__db *db, relmq__buf *sql, relmq__preemption **ps, size_t n, relmq_error *err);
 /** Will the id be claimed? */

@@ -91,6 +91,7 @@ struct relmq_delivery {
 	int64_t delay_ms;           /* with RETRY: the delay that the worker chose; 0: the message is parked */
 	struct relmq__emit *emit;   /* owned: messages to be written with DONE, or NULL */
 	struct relmq__steps *steps; /* borrowed from the worker: see transaction/step.h */
+	struct relmq__marks *marks; /* the same: see transaction/marks.h */
 
 	/* Owner: receive/. Zero for a message from message_deferred. */
 	struct {

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "consumer/inbox/payload_hash.h"
+#include "db/guest.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "schema/migrate.h"
@@ -36,7 +37,7 @@ static void add_consumer(relmq__buf *sql, const relmq_delivery *d)
 relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d)
 {
 	return (relmq__inbox_key){ d->consumer, relmq__delivery_id_bytes(d), d->inbox.payload_hash,
-		&d->inbox.known_hash, false, 0 };
+		&d->inbox.known_hash, false, 0, NULL };
 }
 
 /* "'consumer' SEPARATOR 'msg_id'" */
@@ -45,6 +46,19 @@ static void add_key(relmq__buf *sql, relmq__inbox_key key, const char *separator
 	relmq__sql_bytes(sql, key.consumer, strlen(key.consumer));
 	relmq__buf_adds(sql, separator);
 	relmq__sql_bytes(sql, key.id.bytes, key.id.len);
+}
+
+void relmq__inbox_add_key(relmq__buf *sql, relmq__inbox_key key)
+{
+	add_key(sql, key, ",");
+}
+
+void relmq__inbox_add_stamp(relmq__buf *sql, uint64_t stamp)
+{
+	relmq__buf_adds(sql, stamp != 0 ? "'" RELMQ__INBOX_STAMP : "'");
+	if (stamp != 0)
+		relmq__buf_addu(sql, stamp);
+	relmq__buf_adds(sql, "'");
 }
 
 void relmq__inbox_add_where(relmq__buf *sql, relmq__inbox_key key)
@@ -66,11 +80,16 @@ static void add_where_in(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 	relmq__buf_adds(sql, ")");
 }
 
+static bool has_id(const relmq_delivery *d, const char *id, size_t len)
+{
+	amqp_bytes_t have = relmq__delivery_id_bytes(d);
+	return have.len == len && memcmp(have.bytes, id, len) == 0;
+}
+
 static void note_state(relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, MYSQL_ROW row, size_t id_len)
 {
 	for (size_t i = 0; i < n; i++) {
-		amqp_bytes_t have = relmq__delivery_id_bytes(ds[i]);
-		if (have.len != id_len || memcmp(have.bytes, row[0], id_len) != 0)
+		if (!has_id(ds[i], row[0], id_len))
 			continue;
 		states[i] = (relmq__inbox_state) strtoul(row[1], NULL, 10);
 		ds[i]->inbox.known_hash = relmq__payload_hash_read(row[2]);
@@ -110,32 +129,44 @@ static relmq_delivery **begin_sorted(relmq__buf *sql, relmq_delivery *const *ds,
 	return sorted;
 }
 
-void relmq__inbox_claims(const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp)
+void relmq__inbox_claims(
+    const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp, bool together)
 {
 	relmq_delivery **sorted = begin_sorted(sql, ds, n);
 	/* The defaults make a row DONE as of now, and spare the server's parser two values of five. */
 	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s%s) VALUES ", relmq__payload_hash_column(db),
-	    stamp != 0 ? ", epoch" : "");
+	    stamp != 0 ? ", state, processed_at, lease_owner" : "");
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__buf_adds(sql, i > 0 ? ",(" : "(");
 		add_key(sql, relmq__inbox_key_of(sorted[i]), ",");
 		relmq__payload_hash_add_value(db, sql, sorted[i]->inbox.payload_hash);
-		if (stamp != 0)
-			relmq__buf_addf(sql, ",%llu", sorted[i] == ds[0] ? (unsigned long long) stamp : 0);
+		if (stamp != 0) {
+			relmq__buf_adds(sql, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),");
+			relmq__inbox_add_stamp(sql, together || sorted[i] == ds[0] ? stamp : 0);
+		}
 		relmq__buf_add(sql, ")", 1);
 	}
 	free(sorted);
 }
 
-relmq_code relmq__inbox_has_stamp(
-    relmq__db *db, relmq__buf *sql, relmq_delivery *d, uint64_t stamp, bool *has, relmq_error *err)
+relmq_code relmq__inbox_find_stamp(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp,
+    size_t *first, size_t *count, relmq_error *err)
 {
-	int64_t found = 0;
+	MYSQL_RES *res = NULL;
+	*first = n;
+	*count = 0;
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "SELECT epoch FROM message_inbox");
-	relmq__inbox_add_where(sql, relmq__inbox_key_of(d));
-	relmq_code code = sql->failed ? relmq__fail_nomem(err) : relmq__db_number(db, sql->data, -1, &found, err);
-	*has = code == RELMQ_OK && (uint64_t) found == stamp;
+	relmq__buf_adds(sql, "SELECT msg_id FROM message_inbox FORCE INDEX (PRIMARY)");
+	add_where_in(sql, ds, n);
+	relmq__buf_adds(sql, " AND state = " RELMQ__SQL_INBOX_PROCESSING " AND lease_owner = ");
+	relmq__inbox_add_stamp(sql, stamp);
+	relmq__buf_adds(sql, relmq__guest_in_transaction(db->mysql) ? " FOR UPDATE" : "");
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count)
+		for (size_t i = 0; i < *first; i++)
+			if (has_id(ds[i], row[0], mysql_fetch_lengths(res)[0]))
+				*first = i;
+	mysql_free_result(res);
 	return code;
 }
 
@@ -150,6 +181,15 @@ void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 	relmq__list_end(sql, "id VARCHAR(510)",
 	    " STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.msg_id = UNHEX(j.id) AND i.consumer = ");
 	add_consumer(sql, ds[0]);
+}
+
+void relmq__inbox_drop_stamped(relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp)
+{
+	relmq__inbox_unclaims(sql, ds, n);
+	relmq__buf_adds(
+	    sql, " WHERE i.state = " RELMQ__SQL_INBOX_PROCESSING " AND i.epoch = 0 AND i.lease_owner IN ('',");
+	relmq__inbox_add_stamp(sql, stamp);
+	relmq__buf_adds(sql, ")");
 }
 
 relmq_code relmq__inbox_note_starts(
@@ -171,18 +211,23 @@ relmq_code relmq__inbox_note_starts(
 void relmq__inbox_drop_notes(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 {
 	relmq__inbox_unclaims(sql, ds, n);
-	relmq__buf_addf(sql, " WHERE i.state = %d AND i.attempts = 0 AND i.epoch = 0", RELMQ__INBOX_PROCESSING);
+	relmq__buf_addf(sql, " WHERE i.state = %d AND i.attempts = 0 AND i.epoch = 0 AND i.lease_owner = ''",
+	    RELMQ__INBOX_PROCESSING);
 }
 
+/* A start in the future proves that the clock has gone back, and then a dead owner's lease could last for hours. */
 static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, const char *lock,
     relmq__inbox_state *state, unsigned *starts, relmq_error *err)
 {
+	enum { STATE, ATTEMPTS, HASH, EXTERNAL, LEASED, STAMPED };
 	MYSQL_RES *res;
 	*state = RELMQ__INBOX_NONE;
 	*starts = 0;
 	relmq__buf_reset(sql);
-	relmq__buf_addf(
-	    sql, "SELECT state, attempts%s, epoch > 0 FROM message_inbox", relmq__payload_hash_selected(db));
+	relmq__buf_addf(sql,
+	    "SELECT state, attempts%s, epoch > 0, (NOW(6) BETWEEN processed_at AND lease_until) IS TRUE,"
+	    " lease_owner LIKE '" RELMQ__INBOX_STAMP "%%' FROM message_inbox",
+	    relmq__payload_hash_selected(db));
 	relmq__inbox_add_where(sql, key);
 	relmq__buf_adds(sql, lock);
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
@@ -190,25 +235,38 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 		return code;
 	MYSQL_ROW row = mysql_fetch_row(res);
 	if (row != NULL) {
-		*state = (relmq__inbox_state) strtoul(row[0], NULL, 10);
-		*starts = (unsigned) strtoul(row[1], NULL, 10);
-		if (key.skips_external && *state == RELMQ__INBOX_PROCESSING && row[3][0] == '1')
-			*state = RELMQ__INBOX_EXTERNAL;
+		*state = (relmq__inbox_state) strtoul(row[STATE], NULL, 10);
+		*starts = (unsigned) strtoul(row[ATTEMPTS], NULL, 10);
 		if (key.known_hash != NULL)
-			*key.known_hash = relmq__payload_hash_read(row[2]);
+			*key.known_hash = relmq__payload_hash_read(row[HASH]);
+	}
+	if (row != NULL && *state == RELMQ__INBOX_PROCESSING) {
+		if ((key.skips_external && *row[EXTERNAL] == '1') || (key.past != NULL && *row[LEASED] == '1'))
+			*state = RELMQ__INBOX_EXTERNAL;
+		if (key.past != NULL)
+			*key.past =
+			    (relmq__inbox_past){ .stamped = *row[STAMPED] == '1', .external = *row[EXTERNAL] == '1' };
 	}
 	mysql_free_result(res);
 	return RELMQ_OK;
 }
 
-static relmq_code become_done(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq_error *err)
+static relmq__inbox_state claimed_state(relmq__inbox_key key)
+{
+	return key.stamp != 0 ? RELMQ__INBOX_PROCESSING : RELMQ__INBOX_DONE;
+}
+
+/* A higher epoch tells a stalled external owner that it has lost the claim. */
+static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq_error *err)
 {
 	relmq__buf_reset(sql);
-	relmq__buf_addf(sql, "UPDATE message_inbox SET state = %d, processed_at = NOW(6)", RELMQ__INBOX_DONE);
+	relmq__buf_addf(sql,
+	    "UPDATE message_inbox SET state = %d, processed_at = NOW(6), epoch = epoch + (epoch > 0), lease_until = NULL,"
+	    " lease_owner = ",
+	    claimed_state(key));
+	relmq__inbox_add_stamp(sql, key.stamp);
 	if (db->has_payload_hash && key.payload_hash != 0)
 		relmq__buf_addf(sql, ", payload_hash = %llu", (unsigned long long) key.payload_hash);
-	if (key.stamp != 0)
-		relmq__buf_addf(sql, ", epoch = %llu", (unsigned long long) key.stamp);
 	relmq__inbox_add_where(sql, key);
 	return relmq__db_run(db, sql, NULL, err);
 }
@@ -217,12 +275,12 @@ static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 {
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at%s) VALUES (",
-	    relmq__payload_hash_column(db), key.stamp != 0 ? ", epoch" : "");
+	    relmq__payload_hash_column(db), key.stamp != 0 ? ", lease_owner" : "");
 	add_key(sql, key, ",");
 	relmq__payload_hash_add_value(db, sql, key.payload_hash);
-	relmq__buf_addf(sql, ",%d,NOW(6)", RELMQ__INBOX_DONE);
+	relmq__buf_addf(sql, ",%d,NOW(6)%s", claimed_state(key), key.stamp != 0 ? "," : "");
 	if (key.stamp != 0)
-		relmq__buf_addf(sql, ",%llu", (unsigned long long) key.stamp);
+		relmq__inbox_add_stamp(sql, key.stamp);
 	relmq__buf_adds(sql, ")");
 }
 
@@ -237,7 +295,11 @@ static relmq_code claim_known(
 		return code;
 	if (*state == RELMQ__INBOX_NONE)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the inbox refused the message id");
-	return become_done(db, sql, key, err);
+	if (key.past != NULL && key.past->external) {
+		code = relmq__service_lock(db, sql, key, &key.past->served, err);
+		key.stamp = key.past->served ? 0 : key.stamp;
+	}
+	return code == RELMQ_OK ? take_over(db, sql, key, err) : code;
 }
 
 relmq_code relmq__inbox_claim_one(

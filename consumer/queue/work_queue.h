@@ -32,6 +32,7 @@ typedef struct relmq__work_queue {
 
 	/* Written by the workers. */
 	_Atomic int64_t paused_until_ms; /* a C handler has asked for a pause; 0: never */
+	atomic_int single_runs;          /* that are left before batches resume: see transaction/finish.c */
 	relmq__turns turns;              /* after deadlocks */
 	relmq__throttle throttle;
 

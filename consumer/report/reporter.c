@@ -168,6 +168,8 @@ static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime
 			dated.reuse.at_ms += ahead_ms;
 		if (dated.ended.at_ms != 0)
 			dated.ended.at_ms += ahead_ms;
+		for (size_t k = 0; k < RELMQ__REPORT_REPEATS && dated.repeats[k].at_ms != 0; k++)
+			dated.repeats[k].at_ms += ahead_ms;
 		code = relmq__report_write(db, &r->queues[i].row, &dated, lifetime_ms, err);
 		r->has_rows = r->has_rows || code == RELMQ_OK;
 	}

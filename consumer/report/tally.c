@@ -18,7 +18,7 @@ typedef struct queue_tally {
 	relmq__histogram latency;
 	atomic_bool subscribed;
 	relmq__report_failure failure; /* from here on under queues_lock */
-	relmq__report_incident reuse, ended;
+	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
 	relmq__pauses pauses;
 	relmq__pressure waiting; /* for a call */
 	relmq__pressure too_few_keys;
@@ -98,10 +98,17 @@ static void note_incident(relmq__tally *t, relmq__report_incident *last, const r
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
-void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d)
+void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d, bool may_repeat)
 {
-	if (t != NULL)
-		note_incident(t, &t->queues[d->queue_index].ended, d);
+	relmq__report_incident now = { .at_ms = relmq__now_ms() };
+	if (t == NULL)
+		return;
+	relmq__report_copy_text(now.msg_id, sizeof(now.msg_id), relmq_delivery_id(d));
+	(void) pthread_mutex_lock(&t->queues_lock);
+	t->queues[d->queue_index].ended = now;
+	if (may_repeat)
+		relmq__report_add_repeat(t->queues[d->queue_index].repeats, &now);
+	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
 /* A later attempt has waited on purpose, and so has a SCHEDULED row until it was due. The reports leave both out.
@@ -312,6 +319,7 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	out->failure = q->failure;
 	out->reuse = q->reuse;
 	out->ended = q->ended;
+	memcpy(out->repeats, q->repeats, sizeof(out->repeats));
 	read_pause_and_calls(t, q, &out->bottleneck);
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }

@@ -15,8 +15,8 @@ void relmq__tally_free(relmq__tally *t); /* NULL is a no-op */
 
 /** Counts a delivery in a final state, for its queue and in `stats`. Only a failure or a reused id takes a lock. */
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d);
-/** Notes that a handler has ended its transaction, at this delivery or at a later one of its batch. `t` may be NULL. */
-void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d);
+/** Notes that a handler has ended its transaction, and whether the effect may happen twice. `t` may be NULL. */
+void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d, bool may_repeat);
 /** Notes a worker's oldest delivery of each queue. `first` is the head of the worker queue, or NULL. A delivery's time
  *  runs from when it became the oldest, so a long worker queue that moves does not look stuck. */
 void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery *first);

@@ -1,4 +1,4 @@
-/* consumer/transaction/transaction.c - the transactions of a batch and of a single delivery, and their ways to fail. */
+/* consumer/transaction/transaction.c - the transactions of a batch and of a single delivery: claims and handlers. */
 #include "consumer/transaction/transaction.h"
 
 #include <stdlib.h>
@@ -11,58 +11,48 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "consumer/delivery/saga_answer.h"
-#include "consumer/inbox/inbox.h"
 #include "spans/context.h"
 
 enum {
 	READ_FIRST_BATCHES = 100,
+	LEASE_CHECK_MS = 500, /* between two looks at an external handler's claim */
 	STOP_CHECK_MS =
 	    200,        /* the longest call of a handler that can stop between messages; a stop is noticed after it */
 	COMMIT_MS = 400 /* what a turn may take beyond batch_time */
 };
 
-static bool in_transaction(const relmq__transaction *t)
-{
-	return (t->db->mysql->server_status & SERVER_STATUS_IN_TRANS) != 0;
-}
-
-/* Did an outage or a conflict end the handler's last statement? */
-static bool statement_lost(const relmq__transaction *t)
-{
-	unsigned number = mysql_errno(t->db->mysql);
-	relmq__db_class class = relmq__db_classify(number);
-	return number != 0 && (class == RELMQ__DB_RETRY_TX || relmq__db_is_outage(class));
-}
-
-/* True if that happened to the handler or to one of its steps. Then no verdict counts, not even DONE: the transaction
- * is gone, and its deliveries run again. */
-static bool transaction_lost(relmq__transaction *t, relmq_error *err)
-{
-	if (t->steps.lost.code != RELMQ_OK) {
-		*err = t->steps.lost;
-		t->db->class = relmq__db_classify((unsigned) err->native);
-		return true;
-	}
-	if (!statement_lost(t))
-		return false;
-	(void) relmq__db_fail(t->db, "handler", err);
-	return true;
-}
-
 /* The session is lent before the transaction, whose first trip is too short to switch multi-statements on again. */
-static relmq_code prepare(relmq__transaction *t, relmq_error *err)
+static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, relmq_error *err)
 {
 	const relmq__handler *h = t->queue->handler;
-	t->stamp = h->ops->runs_user_code || h->calls_procedures ? 1 + relmq__random_below(INT64_MAX / 2) : 0;
+	bool may_end = h->ops->runs_user_code || h->calls_procedures;
+	t->marks = (relmq__marks){ .stamp = may_end ? 1 + relmq__random_below(INT64_MAX) : 0, .unmarked = ds };
+	t->past = (relmq__inbox_past){ 0 };
 	return h->ops->runs_user_code ? relmq__trip_lend(t->db, err) : RELMQ_OK;
 }
 
-static void before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n)
+static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_error *err)
 {
 	t->turn = relmq__turns_take(&t->queue->turns, t->batch_time_ms + COMMIT_MS, t->draining);
 	t->steps.lost.code = RELMQ_OK;
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
 		ds[i]->steps = &t->steps;
+		ds[i]->marks = &t->marks;
+	}
+	return t->queue->handler->ops->runs_user_code ? relmq__db_execf(t->db, NULL, err, RELMQ__SAVEPOINT_SET)
+	                                              : RELMQ_OK;
+}
+
+/* An error packet does not say whether a transaction is open, so the server is asked if the handler ignored one. */
+static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, relmq_error *err)
+{
+	if (relmq__transaction_lost(t, err))
+		return RELMQ_EDB;
+	bool is_unsure =
+	    t->queue->handler->ops->runs_user_code && verdict == RELMQ_DONE && mysql_errno(t->db->mysql) != 0;
+	relmq_code code = is_unsure ? relmq__db_execf(t->db, NULL, err, "DO 0") : RELMQ_OK;
+	t->marks.ended = t->marks.ended || (code == RELMQ_OK && !relmq__transaction_is_open(t));
+	return code;
 }
 
 static void give_turn_back(relmq__transaction *t, relmq_code code, const relmq_error *err)
@@ -91,70 +81,9 @@ static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
 	return verdict;
 }
 
-/* A handler that commits makes the claims of the whole batch durable. The claims of messages that did not run are taken
- * back at once. Those of the first `done` stay, because their effects were committed, too. `committed` is false if the
- * handler rolled back, which leaves nothing. */
-static relmq_code settle_ended(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done,
-    const relmq_delivery *ended_by, bool *committed, relmq_error *err)
+bool relmq__transaction_may_batch(const relmq__transaction *t)
 {
-	LOG_ABOUT(ended_by->msg, ended_by->queue,
-	    LOG_ERROR("worker",
-	        "queue %s: the handler ended the transaction it was given (message %s);"
-	        " exactly-once is lost for it",
-	        ended_by->queue, relmq_delivery_id(ended_by)));
-	relmq__tally_ended(t->tally, ended_by);
-	relmq_code code = relmq__inbox_has_stamp(t->db, &t->sql, ds[0], t->stamp, committed, err);
-	if (code == RELMQ_OK && *committed && done < n) {
-		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
-		code = relmq__db_run(t->db, &t->sql, NULL, err);
-	}
-	if (code == RELMQ_OK && *committed)
-		code = relmq__participant_succeeded(t->db, &t->sql, ds, done, err);
-	return code;
-}
-
-/* Rolls back after a handler has failed, and returns `code`. The client cannot see a commit that an error or a new
- * transaction has followed. Nobody knows which effects that commit took along, so all messages must run again. */
-static relmq_code roll_back(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_code code, relmq_error *err)
-{
-	relmq_error why = RELMQ_ERROR_INIT;
-	bool committed = false;
-	relmq__db_class class = t->db->class;
-	(void) relmq__db_give_up(t->db, code);
-	if (t->stamp == 0 || t->db->mysql == NULL)
-		return code;
-	relmq_code found = relmq__inbox_has_stamp(t->db, &t->sql, ds[0], t->stamp, &committed, &why);
-	if (committed) {
-		LOG_ABOUT(ds[0]->msg, ds[0]->queue,
-		    LOG_ERROR("worker",
-		        "queue %s: the handler committed and then failed; exactly-once is lost for %zu messages from %s on:"
-		        " remove its COMMIT, START TRANSACTION or DDL",
-		        ds[0]->queue, n, relmq_delivery_id(ds[0])));
-		relmq__tally_ended(t->tally, ds[0]);
-		relmq__inbox_unclaims(&t->sql, ds, n);
-		found = relmq__db_run(t->db, &t->sql, NULL, &why);
-	}
-	if (found != RELMQ_OK && code == RELMQ_OK) {
-		*err = why;
-		return found;
-	}
-	t->db->class = class;
-	return code;
-}
-
-/* The deliveries from `done` on were not run, so they must not stay claimed. Does not roll back after a failure,
- * because that would clear the error that batch() reads. */
-static relmq_code commit(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done, relmq_error *err)
-{
-	relmq__trip_reset(&t->trip);
-	relmq__participant_add_answers(&t->trip, &t->sql, ds, done);
-	if (done < n) {
-		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
-		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
-	}
-	relmq__trip_commit(&t->trip);
-	RELMQ_FAIL_POINT("consumer.before_commit");
-	return relmq__trip_run(t->db, &t->trip, err);
+	return atomic_load(&t->queue->single_runs) <= 0;
 }
 
 void relmq__transaction_free(relmq__transaction *t)
@@ -207,26 +136,25 @@ static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t
 	return t->steps.lost.code == RELMQ_OK ? verdict : RELMQ_RETRY;
 }
 
-/* Runs until a verdict is not DONE, batch_time is over, or the consumer stops. Returns how many are DONE. `ended_by` is
- * a delivery of the handler call that ended the transaction. */
-static size_t run_handlers(
-    relmq__transaction *t, relmq_delivery **fresh, size_t n, bool *failed, const relmq_delivery **ended_by)
+/* Runs until a verdict is not DONE, the transaction has ended, batch_time is over, or the consumer stops. Then ends the
+ * transaction; *done deliveries are committed. A `sql` handler sends the marks between its messages itself. */
+static relmq_code run_claimed(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
 {
-	int64_t end = relmq__now_ms() + t->batch_time_ms;
-	size_t done = 0, ran;
-	*failed = false;
-	while (done < n) {
-		*failed = run_some(t, fresh + done, n - done, &ran, end) != RELMQ_DONE ||
-		    statement_lost(t); /* the next handler would write without a transaction */
-		if (!in_transaction(t))
-			*ended_by = fresh[*failed ? done : done + ran - 1];
-		if (*failed)
+	relmq_code code = before_handlers(t, ds, n, err);
+	int64_t end_ms = relmq__now_ms() + t->batch_time_ms;
+	while (code == RELMQ_OK && !t->marks.ended) {
+		size_t ran = 0;
+		relmq_verdict verdict = run_some(t, ds + *done, n - *done, &ran, end_ms);
+		code = after_handler(t, verdict, err);
+		if (code != RELMQ_OK || verdict != RELMQ_DONE)
 			break;
-		done += ran;
-		if (*ended_by != NULL || relmq__now_ms() >= end || atomic_load(t->draining))
-			break;
+		*done += ran;
+		if (*done == n || t->marks.ended || relmq__now_ms() >= end_ms || atomic_load(t->draining))
+			return relmq__transaction_commit(t, ds, n, done, err);
+		if (t->queue->handler->ops->runs_user_code)
+			code = relmq__marks_advance(&t->marks, t->db, &t->sql, err);
 	}
-	return done;
+	return relmq__transaction_roll_back(t, ds, n, done, code, err);
 }
 
 static size_t count_up_to(relmq_delivery **ds, size_t n, const relmq_delivery *stop)
@@ -239,6 +167,7 @@ static size_t count_up_to(relmq_delivery **ds, size_t n, const relmq_delivery *s
 
 static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fresh, size_t n, relmq_error *err)
 {
+	const relmq__handler_ops *ops = t->queue->handler->ops;
 	relmq_code code = RELMQ_OK;
 	relmq__trip_begin(&t->trip);
 	if (fresh[0]->may_crash) {
@@ -248,57 +177,10 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
 	}
 	if (code == RELMQ_OK)
-		code = prepare(t, err);
-	relmq__inbox_claims(t->db, &t->sql, fresh, n, t->stamp);
+		code = prepare(t, fresh, err);
+	relmq__inbox_claims(t->db, &t->sql, fresh, n, t->marks.stamp, ops->runs_user_code && ops->run_batch != NULL);
 	(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
 	return code == RELMQ_OK ? relmq__trip_run(t->db, &t->trip, err) : code;
-}
-
-/* A handler that rolls back and begins anew has undone the messages before its own, and the client cannot see that. */
-static relmq_code check_not_undone(
-    relmq__transaction *t, relmq_delivery **fresh, size_t done, bool *undone, relmq_error *err)
-{
-	bool has = true;
-	relmq_code code = RELMQ_OK;
-	if (t->stamp != 0 && done > 1)
-		code = relmq__inbox_has_stamp(t->db, &t->sql, fresh[0], t->stamp, &has, err);
-	*undone = code == RELMQ_OK && !has;
-	if (*undone) {
-		relmq__tally_ended(t->tally, fresh[0]);
-		LOG_ABOUT(fresh[0]->msg, fresh[0]->queue,
-		    LOG_ERROR("worker",
-		        "queue %s: the handler rolled back the transaction it was given, so %zu messages from %s on run again:"
-		        " remove its ROLLBACK",
-		        fresh[0]->queue, done, relmq_delivery_id(fresh[0])));
-	}
-	return code;
-}
-
-/* `failed`: a handler has failed, and the transaction is rolled back. */
-static relmq_code run_claimed(
-    relmq__transaction *t, relmq_delivery **fresh, size_t n, size_t *done, bool *failed, relmq_error *err)
-{
-	const relmq_delivery *ended_by = NULL;
-	*failed = false;
-	*done = 0;
-	relmq_code code = begin_and_claim_all(t, fresh, n, err);
-	if (code != RELMQ_OK)
-		return code;
-	before_handlers(t, fresh, n);
-	*done = run_handlers(t, fresh, n, failed, &ended_by);
-	if ((*failed || ended_by != NULL) && transaction_lost(t, err)) {
-		*failed = true;
-		return roll_back(t, fresh, n, RELMQ_EDB, err);
-	}
-	if (ended_by != NULL) {
-		bool committed = false;
-		code = settle_ended(t, fresh, n, *done, ended_by, &committed, err);
-		*failed = code == RELMQ_OK && !committed;
-		return code;
-	}
-	if (!*failed && (code = check_not_undone(t, fresh, *done, failed, err)) != RELMQ_OK)
-		return code;
-	return *failed ? roll_back(t, fresh, n, RELMQ_OK, err) : commit(t, fresh, n, *done, err);
 }
 
 /* Known ids are rare, and come in bursts after a publisher's restart. Reading them first costs as much as claiming. So
@@ -324,30 +206,23 @@ static relmq_code batch(
     relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_delivery **fresh, size_t *ran, relmq_error *err)
 {
 	size_t count = 0, done = 0;
-	bool failed = false;
 	bool asked = t->read_first_batches > 0 || ds[0]->may_crash;
 	relmq_code code = choose(t, ds, &n, fresh, &count, err);
 	if (code != RELMQ_OK || n == 0 || count == 0) {
 		*ran = code == RELMQ_OK ? n : 0; /* nothing, or duplicates only */
 		return code;
 	}
-	code = run_claimed(t, fresh, count, &done, &failed, err);
-	if (failed)
-		return code == RELMQ_EDB && t->db->class != RELMQ__DB_PERMANENT ? code : RELMQ_OK;
-	if (code != RELMQ_OK && done == 0 && !asked && met_known(t)) {
+	code = begin_and_claim_all(t, fresh, count, err);
+	if (code != RELMQ_OK && !asked && met_known(t)) {
 		t->read_first_batches = READ_FIRST_BATCHES;
 		(void) relmq__db_give_up(t->db, RELMQ_OK);
 		return batch(t, ds, n, fresh, ran, err);
 	}
-	if (code != RELMQ_OK && relmq__db_classify((unsigned) mysql_errno(t->db->mysql)) == RELMQ__DB_PERMANENT) {
-		/* another session claimed an id meanwhile: smaller batches sort that out */
-		bool lost = code == RELMQ_EDB && t->db->class != RELMQ__DB_PERMANENT;
-		(void) relmq__db_give_up(t->db, code);
-		return lost ? code : RELMQ_OK;
-	}
-	if (code != RELMQ_OK)
-		return relmq__db_give_up(t->db, code);
-	RELMQ_FAIL_POINT("consumer.committed");
+	code = code == RELMQ_OK ? run_claimed(t, fresh, count, &done, err) : relmq__db_give_up(t->db, code);
+	if (code == RELMQ_EDB && t->db->class != RELMQ__DB_PERMANENT)
+		return code;
+	if (done == 0) /* a message is bad, or another session has claimed an id: smaller batches sort that out */
+		return RELMQ_OK;
 	for (size_t i = 0; i < done; i++)
 		relmq__delivery_move(fresh[i], RELMQ__DELIVERY_COMMITTED);
 	*ran = done < count ? count_up_to(ds, n, fresh[done]) : n;
@@ -396,17 +271,17 @@ static relmq_code before_start(relmq__transaction *t, relmq_delivery *d, relmq_e
 
 static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
 {
-	relmq_code code = prepare(t, err);
 	relmq__inbox_key key = relmq__inbox_key_of(d);
-	key.stamp = t->stamp;
-	return code == RELMQ_OK ? relmq__inbox_begin_with(t->db, &t->trip, &t->sql, key, state, err) : code;
+	key.stamp = t->marks.stamp;
+	key.past = &t->past;
+	return relmq__inbox_begin_with(t->db, &t->trip, &t->sql, key, state, err);
 }
 
 /* A fresh copy of a message with recorded starts counts anew. That is committed before the handler can crash. */
 static relmq_code claim_single(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
 {
 	relmq_code code = begin_and_claim(t, d, state, err);
-	if (code != RELMQ_OK || *state != RELMQ__INBOX_PROCESSING || d->may_crash)
+	if (code != RELMQ_OK || *state != RELMQ__INBOX_PROCESSING || d->may_crash || t->past.served)
 		return code;
 	code = relmq__db_execf(t->db, NULL, err, "ROLLBACK");
 	if (code == RELMQ_OK)
@@ -414,29 +289,44 @@ static relmq_code claim_single(relmq__transaction *t, relmq_delivery *d, relmq__
 	return code == RELMQ_OK ? begin_and_claim(t, d, state, err) : code;
 }
 
-static relmq_code finish_ended(relmq__transaction *t, relmq_delivery *d, relmq_verdict *verdict, relmq_error *err)
+/* The service's answer never came, so a saga still waits for one. */
+static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
-	bool committed = false;
-	relmq_code code = settle_ended(t, &d, 1, *verdict == RELMQ_DONE ? 1 : 0, d, &committed, err);
-	if (*verdict == RELMQ_DONE && !committed) {
-		relmq_delivery_reason(d, "handler ended the transaction it was given");
-		*verdict = RELMQ_RETRY;
-	}
-	return code;
+	relmq_code code = relmq__db_finish(t->db, relmq__participant_succeeded(t->db, &t->sql, &d, 1, err), err);
+	if (code != RELMQ_OK)
+		return code;
+	LOG_ABOUT(d->msg, d->queue,
+	    LOG_INFO("worker",
+	        "queue %s: message %s is a duplicate: the service of an earlier handler has committed it", d->queue,
+	        relmq_delivery_id(d)));
+	relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
+	return RELMQ_OK;
 }
 
-static relmq_code finish_single(relmq__transaction *t, relmq_delivery *d, relmq_verdict *verdict, relmq_error *err)
+static relmq_code run_single(relmq__transaction *t, relmq_delivery **ds, relmq_error *err)
 {
-	if (transaction_lost(t, err))
-		return roll_back(t, &d, 1, RELMQ_EDB, err);
-	if (!in_transaction(t))
-		return finish_ended(t, d, verdict, err);
-	if (*verdict != RELMQ_DONE)
-		return roll_back(t, &d, 1, RELMQ_OK, err);
-	relmq_code code = commit(t, &d, 1, 1, err);
-	if (code != RELMQ_OK) /* if the outcome is unknown, the next claim waits and finds out */
-		return relmq__db_give_up(t->db, code);
-	RELMQ_FAIL_POINT("consumer.committed");
+	relmq_delivery *d = ds[0];
+	size_t done = 1;
+	if (t->past.stamped)
+		relmq__transaction_name_repeat(t, d, "committed and was cut off");
+	if (!relmq__transaction_may_batch(t))
+		atomic_fetch_sub(&t->queue->single_runs, 1);
+	RELMQ_FAIL_POINT("consumer.claimed");
+	relmq_code code = before_handlers(t, ds, 1, err);
+	relmq_verdict verdict = code == RELMQ_OK ? call_handler(t, d) : RELMQ_RETRY;
+	if (code == RELMQ_OK)
+		code = after_handler(t, verdict, err);
+	code = code == RELMQ_OK && verdict == RELMQ_DONE ? relmq__transaction_commit(t, ds, 1, &done, err)
+	                                                 : relmq__transaction_roll_back(t, ds, 1, &done, code, err);
+	give_turn_back(t, code, err);
+	if (verdict == RELMQ_DONE && done == 0 && code == RELMQ_OK) {
+		relmq_delivery_reason(d, "handler ended the transaction it was given");
+		verdict = RELMQ_RETRY;
+	}
+	if (code == RELMQ_OK && verdict == RELMQ_DONE)
+		relmq__delivery_move(d, RELMQ__DELIVERY_COMMITTED);
+	else if (code == RELMQ_OK && d->pause_ms == 0)
+		relmq__delivery_answer(d, verdict);
 	return code;
 }
 
@@ -446,22 +336,15 @@ relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, r
 	relmq_code code = before_start(t, d, err);
 	if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_OPEN)
 		return code;
-	code = claim_single(t, d, &state, err);
-	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE) {
+	t->single = d;
+	code = prepare(t, &t->single, err);
+	if (code == RELMQ_OK)
+		code = claim_single(t, d, &state, err);
+	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)
 		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
-		(void) relmq__db_give_up(t->db, RELMQ_OK);
-		return RELMQ_OK;
-	}
-	if (code != RELMQ_OK)
-		return relmq__db_give_up(t->db, code);
-	RELMQ_FAIL_POINT("consumer.claimed");
-	before_handlers(t, &d, 1);
-	relmq_verdict verdict = call_handler(t, d);
-	code = finish_single(t, d, &verdict, err);
-	give_turn_back(t, code, err);
-	if (code == RELMQ_OK && verdict == RELMQ_DONE)
-		relmq__delivery_move(d, RELMQ__DELIVERY_COMMITTED);
-	else if (code == RELMQ_OK && d->pause_ms == 0)
-		relmq__delivery_answer(d, verdict);
-	return code;
+	else if (code == RELMQ_OK && state == RELMQ__INBOX_EXTERNAL)
+		d->not_before_ms = relmq__now_ms() + LEASE_CHECK_MS;
+	else if (code == RELMQ_OK)
+		return t->past.served ? finish_served(t, d, err) : run_single(t, &t->single, err);
+	return relmq__db_give_up(t->db, code);
 }

@@ -3,8 +3,10 @@
 #ifndef RELMQ_CONSUMER_TRANSACTION_TRANSACTION_H
 #define RELMQ_CONSUMER_TRANSACTION_TRANSACTION_H
 
+#include "consumer/inbox/inbox.h"
 #include "consumer/queue/work_queue.h"
 #include "consumer/report/tally.h"
+#include "consumer/transaction/marks.h"
 #include "consumer/transaction/step.h"
 #include "db/trip.h"
 
@@ -15,8 +17,10 @@ typedef struct relmq__transaction {
 	relmq__steps steps; /* `beside` is set: db */
 	relmq__trip trip;
 	relmq__work_queue *queue;
-	uint64_t turn;  /* see queue/turns.h */
-	uint64_t stamp; /* see inbox/inbox.h */
+	uint64_t turn; /* see queue/turns.h */
+	relmq__marks marks;
+	relmq_delivery *single; /* the delivery that runs by itself, as a batch of one */
+	relmq__inbox_past past; /* of that delivery */
 	int64_t batch_time_ms;
 	const atomic_bool *draining;
 	relmq__histogram *handler_time;
@@ -32,11 +36,41 @@ RELMQ_CHECK relmq_code relmq__transaction_batch(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq_error *err);
 
 /** Runs one OPEN delivery in a transaction of its own. It becomes COMMITTED or DUPLICATE; or RETRY or REJECT, with a
- *  rollback and a reason. If the handler asks for a pause (pause_ms), it stays OPEN after the rollback.
+ *  rollback and a reason. If the handler asks for a pause (pause_ms), it stays OPEN after the rollback. Under an
+ *  external handler's lease it stays OPEN, too, and waits for not_before_ms.
  *
  * After an error it stays OPEN. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
 RELMQ_CHECK relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
 
+/** False for a while after the queue's handler has ended a transaction. */
+bool relmq__transaction_may_batch(const relmq__transaction *t);
+
 void relmq__transaction_free(relmq__transaction *t);
+
+/* --- finish.c --------------------------------------------------------------------------------- */
+
+/* For transaction.c: ends a transaction whose handlers have run, whatever they have done to it. */
+
+/** Did an outage or a conflict end the handler's last statement, or one of its steps? Then no verdict counts, not even
+ *  DONE. */
+bool relmq__transaction_lost(relmq__transaction *t, relmq_error *err);
+
+/** Call when ds[0..*done) have said DONE, and the other claimed deliveries up to `n` have not run. Afterwards *done is
+ *  the number of deliveries that are committed, which is lower if the handler has rolled back. */
+RELMQ_CHECK relmq_code relmq__transaction_commit(
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err);
+
+/** Rolls back, and returns `code` unless that is RELMQ_OK and the database fails. *done is the number of deliveries
+ *  that the handler had committed with their marks. */
+RELMQ_CHECK relmq_code relmq__transaction_roll_back(
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq_error *err);
+
+/** Tells the log and the report that an effect of the delivery may be committed without its mark. */
+void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened);
+
+static inline bool relmq__transaction_is_open(const relmq__transaction *t)
+{
+	return (t->db->mysql->server_status & SERVER_STATUS_IN_TRANS) != 0;
+}
 
 #endif

@@ -152,7 +152,7 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 		note_db_failure(w, d, relmq__now_ms() - began_ms, &err);
 	else if (code != RELMQ_OK)
 		refuse(w, d, err.text);
-	else if (!pause_if_asked(w, &d, 1) && pass_on(w, d))
+	else if (!pause_if_asked(w, &d, 1) && d->state != RELMQ__DELIVERY_OPEN && pass_on(w, d))
 		relmq__worker_succeeded(w);
 }
 
@@ -354,7 +354,7 @@ static void run_picked(relmq__worker_context *w)
 		return;
 	if (relmq__handler_is_external(w->transaction.queue->handler))
 		run_external(w, w->picked, n);
-	else if (n > 1)
+	else if (n > 1 && relmq__transaction_may_batch(&w->transaction))
 		run_batch(w, w->picked, n);
 	else
 		run_single(w, w->picked[0]);

@@ -5,6 +5,7 @@
  * turns; rates and ratio cover all rounds. --statements and --shared give the handler an UPDATE and a second INSERT.
  * --large measures memory instead, while large messages wait for a slow handler. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -31,6 +32,7 @@ enum {
 #define EXEC                                                                                          \
 	"{\"kind\":\"exec\",\"command\":[\"python3\",\"" RELMQ_SOURCE_DIR "/examples/exec/sink.py\"," \
 	"\"%s/sink.db\"]}"
+#define CALL "{\"kind\":\"sql\",\"statements\":[\"CALL bench_take(:payload.n, :business_key)\"]}"
 #define SLOW "{\"kind\":\"sql\",\"statements\":[\"DO SLEEP(0.02)\",\"" BENCH_STATEMENT "\"]}"
 
 /* In a batch, the messages of different keys reach the few shared rows in any order. */
@@ -225,6 +227,8 @@ int main(int argc, char **argv)
 	int status = 0;
 	bool large = bench_flag(&argc, argv, "--large");
 	bool shared = bench_flag(&argc, argv, "--shared");
+	bool call = bench_flag(&argc, argv, "--call"), c_function = bench_flag(&argc, argv, "--c-function");
+	const char *handler = bench_flag(&argc, argv, "--c-batch") || c_function ? PLUGIN : call ? CALL : NULL;
 	int64_t asked_prefetch = bench_option(&argc, argv, "--prefetch", 0, PREFETCH_MAX);
 	int64_t workers = bench_option(&argc, argv, "--workers", 0, BENCH_WORKERS_MAX);
 	job j = {
@@ -241,10 +245,16 @@ int main(int argc, char **argv)
 	b.settings.consumer.prefetch = asked_prefetch;
 	if (workers > 0)
 		b.settings.consumer.workers = workers;
+	if (c_function)
+		(void) setenv("BENCH_PLUGIN_SINGLY", "yes", 1);
+	if (call)
+		bench_sql(&b,
+		    "CREATE PROCEDURE bench_take (number BIGINT, name VARBINARY(255))"
+		    " INSERT INTO bench_effect (n, business_key, at) VALUES (number, name, NOW(6))");
 	if (large)
 		status = report_large(&b, j.count);
 	else
-		compare(&b, &j, shared ? SHARED_ROW : j.statements ? OWN_ROW : NULL);
+		compare(&b, &j, shared ? SHARED_ROW : j.statements ? OWN_ROW : handler);
 	bench_close(&b);
 	return status;
 }

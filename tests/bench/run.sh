@@ -19,7 +19,9 @@ usage: run.sh NAME [ARGS]
     --prefetch N              of both consumers (400)
     --workers N               of relmq-consumer (2)
     --statements              instead of one INSERT: an UPDATE of the key's row, and two INSERTs
-    --shared                  the same, but all keys update the same 8 rows; counts deadlocks
+    --call                    instead: a procedure with that INSERT
+    --c-function, --c-batch   instead: a plugin that sends it for each message, or for each batch
+    --shared                  as --statements, but all keys update the same 8 rows; counts deadlocks
     --seconds N               a turn ends after this time (with three statements 5; 0: never)
     --spans                   as for relay
     --plugin                  also with a plugin as handler

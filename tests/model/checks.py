@@ -98,6 +98,30 @@ consumer("removed_before_parked", "a held message leaves the table before parkin
 consumer("copy_not_seen", "a parked message leaves the table although it has come back", "LOST", "", "COPY_UNSEEN",
          HOLD_KEY=1, RETRIES=2, REPLAYS=1, FAULTS=0)
 
+# --- marks.pml -----------------------------------------------------------------------------------
+
+
+def marks(name, about, promises, hazards, without=None, **size):
+    add("marks", "marks_" + name, about, promises, hazards, without, {"FAULTS": 5, **size})
+
+
+for kind, in_c in (("call", 0), ("c", 1)):
+    marks(kind, "a handler ends its transaction in any way", "LOST REPEATED", "CRASH COMMITS UNDOES FAILS", IN_C=in_c)
+    marks(kind + "_named", "each double after a commit is named", "UNNAMED", "CRASH COMMITS FAILS", IN_C=in_c)
+    marks(kind + "_awake", "commits alone double nothing", "DOUBLED", "COMMITS", IN_C=in_c)
+marks("new_kind", "a service commits before, during or after the new handler", "LOST DOUBLED", "CRASH FAILS",
+      WAS_EXTERNAL=1)
+marks("new_kind_commits", "... which ends its transaction", "LOST", "CRASH COMMITS UNDOES FAILS", WAS_EXTERNAL=1)
+
+marks("done_first", "the claims are DONE", "LOST", "CRASH COMMITS", "DONE_FIRST")
+marks("at_end", "a batch is marked as a whole", "REPEATED", "CRASH COMMITS", "MARK_AT_END")
+marks("no_savepoint", "a new transaction passes for the old one", "LOST", "UNDOES", "NO_SAVEPOINT")
+marks("stamp_unchecked", "a rollback passes for a commit", "LOST", "UNDOES", "STAMP_UNCHECKED", IN_C=1)
+marks("stamp_ignored", "a claim does not look for a stamp", "UNNAMED", "CRASH COMMITS", "STAMP_IGNORED")
+marks("service_unread", "the service's claim is not looked up", "DOUBLED", "", "SERVICE_UNREAD", WAS_EXTERNAL=1)
+marks("service_unfenced", "it is only read", "DOUBLED", "", "SERVICE_UNFENCED", WAS_EXTERNAL=1)
+marks("service_first", "it is written before the effect", "LOST", "CRASH COMMITS", "SERVICE_FIRST", WAS_EXTERNAL=1)
+
 # --- external.pml ---------------------------------------------------------------------------------
 
 
@@ -283,4 +307,5 @@ QUICK = {name for name, check in CHECKS.items() if check["without"]} | {
     "ranges", "one_relay", "two_relays", "no_retries", "ladder", "held_key", "killer", "external", "external_awake",
     "external_copies", "external_killer"} | {
     name for name in CHECKS
-    if name.startswith(("calls_", "partitions_", "saga_")) and not name.endswith(("_two_faults", "_large", "_control"))}
+    if name.startswith(("marks_", "calls_", "partitions_", "saga_"))
+    and not name.endswith(("_two_faults", "_large", "_control"))}

@@ -278,7 +278,7 @@ inline hold(i, when, had)
 
 #define DONE(i) ((done & (1 << (i))) && mutation != NO_INBOX)
 
-/* consumer/transaction/transaction.c:finish_single: effect and inbox row in one transaction */
+/* consumer/transaction/transaction.c:run_single: effect and inbox row in one transaction */
 inline commit(i)
 {
 	effect(i);

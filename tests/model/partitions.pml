@@ -81,7 +81,7 @@ byte inbox[N];            /* a bit for each name under which the message is DONE
 
 hidden byte i;
 
-/* consumer/transaction/transaction.c:finish_single */
+/* consumer/transaction/transaction.c:run_single */
 inline run_handler(m, name)
 {
 	if

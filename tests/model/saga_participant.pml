@@ -39,7 +39,7 @@ inline take_row(i, state)
 #define TOO_OLD(i) (old[i] && mutation != OLD_COMMAND_RUNS)
 
 /* consumer/admission/participant.c:relmq__participant_admit, then
- * consumer/transaction/transaction.c:finish_single or consumer/external/claim.c:relmq__claim_take */
+ * consumer/transaction/transaction.c:run_single or consumer/external/claim.c:relmq__claim_take */
 inline run_command(i, checks_inbox)
 {
 	if
@@ -157,7 +157,7 @@ end:
 		:: mutation != ANSWERED_ONCE -> answer_undo(i, SAYS_UNDONE)
 		:: else
 		fi }
-	/* consumer/transaction/transaction.c:finish_single. A skip may have taken the undo's id meanwhile. */
+	/* consumer/transaction/transaction.c:run_single. A skip may have taken the undo's id meanwhile. */
 	:: d_step { undoer[i] == CLAIMED && !external && !undo_row[i] ->
 		undoer[i] = IDLE;
 		take_back(i);

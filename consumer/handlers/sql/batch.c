@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "consumer/delivery/delivery.h"
+#include "consumer/transaction/marks.h"
 #include "db/guest.h"
 #include "db/session.h"
 #include "records/reason.h"
@@ -22,7 +22,7 @@ enum {
 typedef relmq__sql_batch batch;
 typedef relmq__sql_statement statement;
 
-typedef enum role { OWN, EFFECT, WARNINGS, CLOCK_GUARD, END_GUARD } role;
+typedef enum role { OWN, EFFECT, WARNINGS, CLOCK_GUARD, SAVEPOINT, END_GUARD } role;
 
 typedef struct step {
 	role role;
@@ -203,16 +203,15 @@ static bool flush(batch *b)
 		fail(b, 0, RELMQ_RETRY, false);
 		return false;
 	}
-	bool was_open = relmq__guest_in_transaction(b->db->mysql);
 	bool whole = b->steps.len == 0 || relmq__trip_run(b->db, &b->trip, &err) == RELMQ_OK;
 	size_t done = b->trip.done;
 	for (size_t i = 0; i < done; i++)
-		if (step_at(b, i)->role == EFFECT && step_at(b, i)->message != failed && !check_result(b, i))
+		if (step_at(b, i)->role == SAVEPOINT && b->ds[0]->marks != NULL)
+			b->ds[0]->marks->unmarked = b->ds + step_at(b, i)->message;
+		else if (step_at(b, i)->role == EFFECT && step_at(b, i)->message != failed && !check_result(b, i))
 			failed = step_at(b, i)->message;
 	if (!whole)
 		check_stop(b, step_at(b, done), step_at(b, done)->message == failed, &err);
-	if (was_open && !relmq__guest_in_transaction(b->db->mysql))
-		b->ended = b->closed = true;
 	relmq__trip_reset(&b->trip);
 	relmq__buf_reset(&b->steps);
 	return whole && b->failure == 0;
@@ -358,11 +357,26 @@ static bool must_go_stepwise(const batch *b, const relmq__sql_set *set)
 	    (set->may_end && (set->trust != RELMQ__SQL_KEEPS || b->ds[b->added]->isolated));
 }
 
+/* The message may commit the effects before it, so those get their marks first. */
+static void add_marks_and_savepoint(batch *b, step s)
+{
+	const relmq__marks *m = b->ds[0]->marks;
+	relmq_delivery **next = b->ds + s.message;
+	if (m != NULL) {
+		relmq_delivery **from = b->unmarked != NULL ? b->unmarked : m->unmarked;
+		size_t statements = b->trip.count;
+		relmq__marks_add(m, &b->trip, b->sql, from, (size_t) (next - from), *next);
+		for (s.role = OWN; statements < b->trip.count; statements++)
+			relmq__buf_add(&b->steps, &s, sizeof(s));
+		b->unmarked = next;
+	}
+	add_own(b, s, SAVEPOINT, RELMQ__SAVEPOINT_SET);
+}
+
 static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwise)
 {
 	step s = { .role = EFFECT, .message = b->added, .messages = 1, .set = set };
-	bool in_transaction = relmq__guest_in_transaction(b->db->mysql);
-	bool guarded = set->may_end && in_transaction && !stepwise && b->n > 1;
+	bool guarded = set->may_end && relmq__guest_in_transaction(b->db->mysql);
 	for (s.index = 0; s.index < set->count;
 	     s.index++) /* a question between two statements would reset ROW_COUNT() */
 		if (!refresh_types(b, &s, false))
@@ -371,16 +385,16 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 	if (same < b->n && !stepwise) /* one INSERT for all needs none */
 		add_clock_guard(b, s);
 	if (guarded)
-		add_own(b, s, OWN, "SAVEPOINT relmq_open");
+		add_marks_and_savepoint(b, s);
 	for (; s.index < set->count; s.index++)
 		if (!add_statement(b, &s, same, stepwise))
 			return;
 	if (guarded)
-		add_own(b, s, END_GUARD, "RELEASE SAVEPOINT relmq_open");
+		add_own(b, s, END_GUARD, RELMQ__SAVEPOINT_RELEASE);
 	b->added += s.messages;
-	b->closed = b->closed || stepwise || b->trip.sql.len >= relmq__trip_room(b->db) / 2;
-	if (stepwise && in_transaction && set->trust != RELMQ__SQL_ENDS)
-		set->trust = b->ended ? RELMQ__SQL_ENDS : RELMQ__SQL_KEEPS;
+	b->closed = b->closed || stepwise || set->may_use || b->trip.sql.len >= relmq__trip_room(b->db) / 2;
+	if (stepwise && guarded && flush(b) && set->trust == RELMQ__SQL_UNTRIED)
+		set->trust = RELMQ__SQL_KEEPS;
 }
 
 void relmq__sql_batch_add(relmq__sql_batch *b, relmq__sql_set *set, size_t same)
@@ -397,7 +411,9 @@ relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran)
 {
 	if (b->failure == 0)
 		(void) flush(b);
-	if (b->ended && b->added > 0 && b->failure != 0) { /* a rollback cannot undo these messages */
+	if (b->ended && b->ds[0]->marks != NULL)
+		b->ds[0]->marks->ended = true;
+	if (b->ended && b->failure != 0) { /* a rollback cannot undo these messages */
 		if (b->failed_at < b->added)
 			LOG_ABOUT(b->ds[b->failed_at]->msg, b->ds[0]->queue,
 			    LOG_ERROR("worker",

@@ -24,6 +24,7 @@ typedef struct relmq__sql_set {
 	bool reads_json; /* some statement reads the payload as JSON */
 	bool shared;     /* a single INSERT that can serve many messages */
 	bool may_end;    /* some statement may end the transaction */
+	bool may_use;    /* some statement may select another database, where no mark can follow */
 	bool stepwise;   /* no statement may run behind a required change that is missing */
 	_Atomic relmq__sql_trust trust;
 } relmq__sql_set;
@@ -38,11 +39,12 @@ typedef struct relmq__sql_batch {
 	size_t stride;    /* messages between two checks of the clock */
 	relmq__sql_source source;
 
-	size_t added;             /* messages */
-	bool closed;              /* takes no more of them */
-	bool ended;               /* a statement has ended the transaction */
-	bool timed;               /* the server knows `until_ms` */
-	size_t since_clock_check; /* messages since the last check of the clock */
+	size_t added;              /* messages */
+	relmq_delivery **unmarked; /* the first whose mark is not added; NULL: no marks are */
+	bool closed;               /* takes no more of them */
+	bool ended;                /* the last message has ended the transaction */
+	bool timed;                /* the server knows `until_ms` */
+	size_t since_clock_check;  /* messages since the last check of the clock */
 	size_t failed_at;
 	relmq_verdict failure; /* the first one; 0: none */
 	relmq__trip trip;

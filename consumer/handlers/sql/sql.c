@@ -12,6 +12,7 @@
 #include "consumer/handlers/factory.h"
 #include "consumer/handlers/sql/batch.h"
 #include "consumer/handlers/sql/template.h"
+#include "consumer/transaction/marks.h"
 #include "db/session.h"
 
 /* A check of the clock costs the server a statement. So it follows each message only while messages are slow. */
@@ -147,7 +148,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
 {
 	size_t ran;
-	return run_batch(base, &d, 1, &ran, db, scratch, 0);
+	return run_batch(base, d->marks != NULL ? d->marks->unmarked : &d, 1, &ran, db, scratch, 0);
 }
 
 /* --- open, check and close ------------------------------------------------------------------- */
@@ -199,6 +200,7 @@ static relmq_code add_set(
 			return fail_statement(s, s->count, &why, err);
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
 		s->may_end = s->may_end || s->all[s->count].may_end;
+		s->may_use = s->may_use || s->all[s->count].results == RELMQ__TRIP_ANY;
 		s->stepwise = s->stepwise || (h->unbatched && s->all[s->count].must_change && s->count + 1 < count);
 	}
 	h->base.calls_procedures = h->base.calls_procedures || s->may_end;

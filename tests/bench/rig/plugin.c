@@ -1,4 +1,4 @@
-/* plugin.c - the effect of BENCH_STATEMENT written by a plugin: one INSERT a batch. */
+/* plugin.c - the effect of BENCH_STATEMENT written by a plugin: one INSERT a batch, or a message. */
 #include <relmq/plugin.h>
 
 #include <mysql.h>
@@ -45,5 +45,6 @@ RELMQ_API const relmq_plugin *relmq_plugin_entry(void)
 		.handle = on_message,
 		.handle_batch = on_batch,
 	};
-	return &plugin;
+	static const relmq_plugin singly = { .abi = RELMQ_PLUGIN_ABI, .handle = on_message };
+	return getenv("BENCH_PLUGIN_SINGLY") != NULL ? &singly : &plugin;
 }

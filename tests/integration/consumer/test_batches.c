@@ -313,6 +313,16 @@ Test(batches, undos_of_every_kind_share_one_transaction)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE headers LIKE '%%\"undone\"%%'"), 244);
 }
 
+Test(batches, an_undo_runs_if_a_procedure_or_an_earlier_service_has_committed_its_command)
+{
+	env_sql(&e,
+	    "INSERT INTO message_inbox (consumer, msg_id, state, epoch, lease_owner) VALUES"
+	    " ('do', 'a/order/stock', 2, 0, 'running 7'), ('do', 'b/order/stock', 2, 1, ''),"
+	    " ('do/relmq-handler', 'b/order/stock', 1, 0, ''), ('do', 'c/order/stock', 2, 1, '')");
+	relmq_delivery *a = add_undo("a", NULL, NULL), *b = add_undo("b", NULL, NULL), *c = add_undo("c", NULL, NULL);
+	cr_expect(admit() == 2 && ds[0] == a && ds[1] == b && c->state == RELMQ__DELIVERY_COMMITTED);
+}
+
 Test(batches, an_undo_that_waits_or_is_refused_holds_back_only_its_key_and_claims_nothing)
 {
 	command_is("leased", "2, NOW(6) + INTERVAL 1 HOUR");
@@ -331,7 +341,7 @@ Test(batches, a_row_that_has_changed_since_the_read_is_not_claimed)
 	static const char *const changes[][2] = { { NULL, "1, NULL" }, { NULL, "2, NOW(6) + INTERVAL 1 HOUR" },
 		{ "2, NULL", "1, NULL" }, { "2, NULL", "2, NOW(6) + INTERVAL 1 HOUR" } };
 	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
-		relmq__preemption command = { { "do", amqp_cstring_bytes("a/order/stock"), 0, NULL, false, 0 },
+		relmq__preemption command = { { "do", amqp_cstring_bytes("a/order/stock"), 0, NULL, false, 0, NULL },
 			.wanted = true };
 		relmq__preemption *all = &command;
 		env_sql(&e, "DELETE FROM message_inbox");

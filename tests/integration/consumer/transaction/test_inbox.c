@@ -41,7 +41,7 @@ static void take_back(relmq__db *db, size_t n)
 	relmq_error err;
 	relmq__buf sql = { 0 };
 	cr_assert_eq(relmq__db_execf(db, NULL, &err, "START TRANSACTION"), RELMQ_OK);
-	relmq__inbox_claims(db, &sql, ds, n, 0);
+	relmq__inbox_claims(db, &sql, ds, n, 0, false);
 	cr_assert_eq(relmq__db_run(db, &sql, NULL, &err), RELMQ_OK, "%zu: %s", n, err.text);
 	relmq__inbox_unclaims(&sql, ds + 1, n - 1);
 	cr_assert_eq(relmq__db_run(db, &sql, NULL, &err), RELMQ_OK, "%zu: %s", n, err.text);

@@ -20,13 +20,18 @@ static void close_env(void)
 
 TestSuite(transaction_ends, .fini = close_env, .timeout = 120);
 
-static bool is_reported(void)
+static bool status_says(const char *text)
 {
 	char *said = NULL;
 	(void) env_run(&e, &said, "relmq", (char *[]){ "status", "transaction-ended", NULL });
-	bool found = strstr(said, "remove its COMMIT") != NULL;
+	bool found = strstr(said, text) != NULL;
 	free(said);
 	return found;
+}
+
+static bool is_reported(void)
+{
+	return status_says("remove its COMMIT");
 }
 
 static void expect_none_lost(proc *p, int parked_count, const char *line)
@@ -41,7 +46,7 @@ static void expect_none_lost(proc *p, int parked_count, const char *line)
 		cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE msg_id = '" BAD "'"), 0);
 }
 
-static proc start_procedure(const char *for_the_bad)
+static void set_up_procedure(const char *for_the_bad)
 {
 	consumer_open(&e,
 	    &(setup){ .consumer = "\"workers\":1",
@@ -52,7 +57,24 @@ static proc start_procedure(const char *for_the_bad)
 	    " INSERT INTO effects (id, `key`, attempt) VALUES (m, '', 1); END",
 	    for_the_bad);
 	put_numbered(&e, e.queue, 1, MESSAGES, 7, NULL);
+}
+
+static proc start_procedure(const char *for_the_bad)
+{
+	set_up_procedure(for_the_bad);
 	return consumer_start(&e, NULL);
+}
+
+Test(transaction_ends, a_kill_after_a_commit_repeats_one_message_and_status_names_it)
+{
+	set_up_procedure("COMMIT");
+	proc p = consumer_start(&e, "consumer.handler_ended=kill@1");
+	cr_assert_eq(proc_wait(&p, SOON_MS), 128 + 9);
+	p = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, effects_of(&e, BAD) == 2);
+	expect_none_lost(&p, 0, "message " BAD " may take effect twice");
+	cr_expect_eq(effects(&e), MESSAGES + 1);
+	cr_expect(status_says("these may have run twice: " BAD " (") && !status_says("ago), "));
 }
 
 Test(transaction_ends, a_procedure_commits_and_fails)

@@ -117,7 +117,21 @@ Test(transaction_trips, a_c_handler_finds_multi_statements_off)
 		cr_assert(db.together.on);
 		(void) trips_once(&c_queue, n);
 	}
-	expect_trips(&c_queue, 2, 2 + 2 + 2); /* nothing is switched for a queue of C handlers alone */
+	/* Nothing is switched for a queue of C handlers alone. Each message has its statement, a question after the
+	 * ignored error, and its mark. */
+	expect_trips(&c_queue, 2, 3 + 2 * 3 + 2);
+}
+
+Test(transaction_trips, are_three_for_a_procedure_too)
+{
+	relmq__statement call = { "CALL take(:msg_id)", 0 };
+	const relmq__handler_settings s = { .statements = &call, .statement_count = 1 };
+	env_sql(&e, "CREATE PROCEDURE take (m VARBINARY(99)) INSERT INTO effects (id) VALUES (m)");
+	relmq__handler_close(sql_queue.handler);
+	cr_assert_eq(relmq__handler_sql_open(&sql_queue.handler, &s, NULL), RELMQ_OK);
+	expect_trips(&sql_queue, 1, 3);
+	expect_trips(&sql_queue, 10, 3);
+	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1"), numbered);
 }
 
 /* --- a consumer --------------------------------------------------------------------------------- */

@@ -1,0 +1,177 @@
+/* consumer/transaction/finish.c - COMMIT and ROLLBACK. After a handler has ended the transaction itself, the stamp
+ * tells what is left of it. */
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "consumer/transaction/transaction.h"
+#include "records/reason.h"
+#include "spans/context.h"
+
+enum { SINGLE_RUNS = 100 }; /* after a handler has ended a transaction */
+
+bool relmq__transaction_lost(relmq__transaction *t, relmq_error *err)
+{
+	if (t->steps.lost.code != RELMQ_OK) {
+		*err = t->steps.lost;
+		t->db->class = relmq__db_classify((unsigned) err->native);
+		return true;
+	}
+	unsigned number = mysql_errno(t->db->mysql);
+	relmq__db_class class = relmq__db_classify(number);
+	if (number == 0 || (class != RELMQ__DB_RETRY_TX && !relmq__db_is_outage(class)))
+		return false;
+	(void) relmq__db_fail(t->db, "handler", err);
+	return true;
+}
+
+/* --- telling the operator ------------------------------------------------------------------ */
+
+/* The handler will probably do it again, and in a batch that wastes the claims of all other messages. */
+static void note_end(relmq__transaction *t, const relmq_delivery *d, const char *how)
+{
+	relmq__tally_ended(t->tally, d, false);
+	if (atomic_exchange(&t->queue->single_runs, SINGLE_RUNS) <= 0)
+		LOG_ABOUT(d->msg, d->queue,
+		    LOG_ERROR("worker",
+		        "queue %s: the handler %s the transaction it was given (message %s), so a crash can double an"
+		        " effect: remove its COMMIT, ROLLBACK, START TRANSACTION or DDL",
+		        d->queue, how, relmq_delivery_id(d)));
+}
+
+void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened)
+{
+	relmq__tally_ended(t->tally, d, true);
+	LOG_ABOUT(d->msg, d->queue,
+	    LOG_ERROR("worker", "queue %s: message %s may take effect twice, because the handler %s: check its effect",
+	        d->queue, relmq_delivery_id(d), what_happened));
+}
+
+/* A `sql` handler checks results only after the server has run the later messages, too. */
+static void name_committed_failures(relmq_delivery **ds, size_t done)
+{
+	for (size_t i = 0; i < done; i++)
+		if (ds[i]->isolated)
+			LOG_ABOUT(ds[i]->msg, ds[i]->queue,
+			    LOG_ERROR("worker",
+			        "queue %s: message %s failed, but the handler has committed its effect: %s",
+			        ds[i]->queue, relmq_delivery_id(ds[i]), relmq__reason_logged(ds[i]->reason)));
+}
+
+/* --- rollback ------------------------------------------------------------------------------ */
+
+/* A stamp that outlasts the rollback shows where the handler has last committed. */
+static relmq_code keep_committed(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
+{
+	size_t first = 0, stamped = 0;
+	relmq_code code = relmq__inbox_find_stamp(t->db, &t->sql, ds, n, t->marks.stamp, &first, &stamped, err);
+	if (code == RELMQ_OK && stamped == 0 && t->marks.ended)
+		note_end(t, *t->marks.unmarked, "rolled back");
+	if (code != RELMQ_OK || stamped == 0)
+		return code;
+	note_end(t, ds[first], "ended");
+	name_committed_failures(ds, first);
+	for (size_t i = first; i < first + stamped; i++)
+		relmq__transaction_name_repeat(t, ds[i], "committed and then failed");
+	*done = first;
+	relmq__inbox_drop_stamped(&t->sql, ds + first, n - first, t->marks.stamp);
+	code = relmq__db_run(t->db, &t->sql, NULL, err);
+	/* The handler may have switched autocommit off. */
+	return relmq__db_finish(t->db, code, err);
+}
+
+relmq_code relmq__transaction_roll_back(
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq_error *err)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__db_class class = t->db->class;
+	*done = 0;
+	(void) relmq__db_give_up(t->db, code);
+	if (t->marks.stamp == 0 || t->db->mysql == NULL) /* the next claim finds a stamp that is left */
+		return code;
+	relmq_code kept = keep_committed(t, ds, n, done, &why);
+	if (kept != RELMQ_OK && code == RELMQ_OK) {
+		*err = why;
+		return kept;
+	}
+	t->db->class = class;
+	return code;
+}
+
+/* --- commit -------------------------------------------------------------------------------- */
+
+/* A `sql` handler checks savepoints of its own. */
+static relmq_code check_savepoint(relmq__transaction *t, relmq_error *err)
+{
+	if (!t->queue->handler->ops->runs_user_code || t->marks.ended)
+		return RELMQ_OK;
+	relmq_code code = relmq__db_execf(t->db, NULL, err, RELMQ__SAVEPOINT_RELEASE);
+	t->marks.ended = code == RELMQ_EDB && err->native == ER_SP_DOES_NOT_EXIST;
+	return t->marks.ended ? RELMQ_OK : code;
+}
+
+/* The handler has rolled back, and has had its effect in a new transaction. The rollback has also removed the claim. */
+static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *claimed, relmq_error *err)
+{
+	relmq__inbox_state state = RELMQ__INBOX_NONE;
+	relmq__inbox_key key = relmq__inbox_key_of(d);
+	key.stamp = t->marks.stamp;
+	key.past = &t->past;
+	relmq_code code = relmq__inbox_claim_one(t->db, &t->sql, key, &state, err);
+	*claimed = (state == RELMQ__INBOX_NONE || state == RELMQ__INBOX_PROCESSING) && !t->past.served;
+	return code;
+}
+
+/* `intact`: every effect is committed or in the open transaction, which has locked the rows that need a mark. */
+static relmq_code resume(relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq_error *err)
+{
+	size_t first = 0, stamped = 0;
+	relmq_delivery **ds = t->marks.unmarked;
+	bool was_open = relmq__transaction_is_open(t);
+	RELMQ_FAIL_POINT("consumer.handler_ended");
+	relmq_code code = was_open ? RELMQ_OK : relmq__db_begin(t->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__inbox_find_stamp(t->db, &t->sql, ds, unmarked, t->marks.stamp, &first, &stamped, err);
+	if (code != RELMQ_OK)
+		return code;
+	*intact = stamped == unmarked;
+	note_end(t, ds[0], *intact ? "ended" : "rolled back");
+	for (size_t i = 0; stamped == 0 && !was_open && i < unmarked; i++)
+		relmq__transaction_name_repeat(t, ds[i], "rolled back and went on without a transaction");
+	return !*intact && was_open && n == 1 ? claim_again(t, ds[0], intact, err) : RELMQ_OK;
+}
+
+/* The deliveries from `done` on were not run, so they must not stay claimed. */
+static void build_commit(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done)
+{
+	const relmq__marks *m = &t->marks;
+	relmq__trip_reset(&t->trip);
+	relmq__marks_add(m, &t->trip, &t->sql, m->unmarked, (size_t) (ds + done - m->unmarked), NULL);
+	if (m->stamp != 0 && t->past.external) {
+		relmq__service_claim(&t->sql, relmq__inbox_key_of(ds[0]));
+		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
+	}
+	if (done < n && m->stamp != 0)
+		relmq__inbox_drop_stamped(&t->sql, ds + done, n - done, m->stamp);
+	else if (done < n)
+		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
+	if (done < n)
+		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
+	relmq__trip_commit(&t->trip);
+}
+
+relmq_code relmq__transaction_commit(
+    relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
+{
+	bool intact = true;
+	relmq_code code = check_savepoint(t, err);
+	if (code == RELMQ_OK && t->marks.ended)
+		code = resume(t, n, (size_t) (ds + *done - t->marks.unmarked), &intact, err);
+	if (code == RELMQ_OK && intact) {
+		build_commit(t, ds, n, *done);
+		RELMQ_FAIL_POINT("consumer.before_commit");
+		code = relmq__trip_run(t->db, &t->trip, err);
+	}
+	if (code != RELMQ_OK || !intact) /* if the outcome is unknown, the next claim waits and finds out */
+		return relmq__transaction_roll_back(t, ds, n, done, code, err);
+	RELMQ_FAIL_POINT("consumer.committed");
+	return RELMQ_OK;
+}

@@ -1,0 +1,34 @@
+/* consumer/transaction/marks.h - writes DONE last, for a handler that can end its transaction.
+ *
+ * Such a handler's COMMIT makes all claims of the batch durable. So the claims are PROCESSING, and a **mark** makes a
+ * row DONE only after its effect. The row of the running message has the transaction's stamp (inbox/inbox.h), and each
+ * mark moves the stamp on. Whenever the handler commits, the rows therefore tell the truth:
+ *
+ *     DONE ... DONE    stamped                   PROCESSING ... PROCESSING
+ *     had its effect   may have had its effect   has not begun */
+#ifndef RELMQ_CONSUMER_TRANSACTION_MARKS_H
+#define RELMQ_CONSUMER_TRANSACTION_MARKS_H
+
+#include "consumer/delivery/delivery.h"
+#include "db/trip.h"
+
+/* The second statement fails with ER_SP_DOES_NOT_EXIST if a transaction has ended since the first. */
+#define RELMQ__SAVEPOINT_SET     "SAVEPOINT relmq_open"
+#define RELMQ__SAVEPOINT_RELEASE "RELEASE SAVEPOINT relmq_open"
+
+typedef struct relmq__marks {
+	uint64_t stamp;            /* 0: the handler cannot end a transaction, and its claims are DONE */
+	relmq_delivery **unmarked; /* the first delivery of the batch that has no mark; its row has the stamp */
+	bool ended;                /* the handler has ended the transaction, and may have begun another */
+} relmq__marks;
+
+/** Adds to the trip what must be committed with the effects of ds[0..n): their marks, and a saga's answers. The stamp
+ *  moves to `next`, which may be NULL. */
+void relmq__marks_add(const relmq__marks *m, relmq__trip *trip, relmq__buf *sql, relmq_delivery *const *ds, size_t n,
+    relmq_delivery *next);
+
+/** Marks one delivery and moves the stamp to the next, in a round trip of its own. Sets `ended` instead if the stamp is
+ *  not where it was left: the handler has undone earlier effects, and the caller must roll back. */
+RELMQ_CHECK relmq_code relmq__marks_advance(relmq__marks *m, relmq__db *db, relmq__buf *sql, relmq_error *err);
+
+#endif

@@ -1,0 +1,45 @@
+"""Today's consumer is killed after its procedure has committed a batch's claims. The release finishes those rows,
+also with a handler of another kind."""
+
+from rig import NEW, OLD, Case
+
+IDS = [f"m{n:02}" for n in range(20)]
+CUT_OFF = IDS[7]
+
+
+class Procedures(Case):
+    def kill_after_commit(self):
+        self.configure({"consumer": {"workers": 1, "batch_time": "1m", "queues": [
+            {"queue": "work", "handler": {"kind": "sql", "statements": ["CALL take(:msg_id)"]}}]}})
+        self.migrate(OLD)
+        self.call(OLD / "relmq-dlx", "declare")
+        self.sql(f"GRANT EXECUTE ON {self.name}.* TO {self.name};"
+                 "CREATE TABLE effects (n SERIAL, id VARCHAR(9)); CREATE TABLE mended (n SERIAL);"
+                 "CREATE PROCEDURE take (m VARCHAR(9)) BEGIN INSERT INTO effects (id) VALUES (m);"
+                 f" IF m = '{CUT_OFF}' AND NOT EXISTS (SELECT * FROM mended) THEN"
+                 " COMMIT; DO GET_LOCK(DATABASE(), 60); END IF; END")
+        for msg_id in IDS:
+            self.send("work", msg_id, '"done"', "key")
+        self.start(OLD / "relmq-publisher")
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
+        with self.session() as gate:
+            gate.cursor().execute("DO GET_LOCK(DATABASE(), 0)")
+            consumer = self.start(NEW / "relmq-consumer")
+            self.until_sql("SELECT MAX(id) FROM effects", CUT_OFF)
+            self.kill(consumer)
+        self.sql("INSERT INTO mended () VALUES ()")
+
+    def finish_with_the_release(self):
+        self.start(OLD / "relmq-consumer")
+        self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE state = 1", len(IDS))
+
+    def test_the_release_repeats_one_message(self):
+        self.kill_after_commit()
+        self.finish_with_the_release()
+        self.assertEqual(self.sql("SELECT id FROM effects ORDER BY id").split(), sorted([*IDS, CUT_OFF]))
+
+    def test_an_external_handler_gets_what_is_not_done(self):
+        self.kill_after_commit()
+        self.configure({"consumer": {"queues": [self.gated("work")]}})
+        self.finish_with_the_release()
+        self.assertEqual(sorted(message["id"] for message in self.handled("done")), IDS[IDS.index(CUT_OFF):])
