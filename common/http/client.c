@@ -1,8 +1,12 @@
-/* http/client.c - makes libcurl handles with relmq's rules for TLS and redirects. */
+/* http/client.c - makes libcurl handles with relmq's rules for TLS and redirects, and reads Retry-After. */
 #include "http/client.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
 
 #include <relmq/version.h>
 
@@ -68,4 +72,58 @@ bool relmq__http_server(const char *url, char out[RELMQ__HTTP_SERVER_SIZE])
 	curl_free(port);
 	curl_url_cleanup(parts);
 	return ok;
+}
+
+/* The stall was seen with 7.88. The versions up to 8.4 rebuilt the buffers of HTTP/2 step by step. */
+bool relmq__http2_is_sound(void)
+{
+	return curl_version_info(CURLVERSION_NOW)->version_num >= 0x080500;
+}
+
+/* --- Retry-After ------------------------------------------------------------------------------ */
+
+/* An HTTP date, or one of RFC 3339. -1: neither. */
+static time_t read_date(const char *value)
+{
+	struct tm parts = { 0 };
+	const char *rest = strptime(value, "%Y-%m-%dT%H:%M:%S", &parts);
+	if (rest == NULL || strptime(rest + strspn(rest, ".0123456789"), "%z", &parts) == NULL)
+		return curl_getdate(value, NULL);
+	long offset = parts.tm_gmtoff;
+	return timegm(&parts) - offset;
+}
+
+/* Beyond the standard, services send a fraction, the unit, the header twice in one line, or seconds since 1970. */
+int64_t relmq__http_retry_after_ms(const char *value)
+{
+	enum { WAIT_MAX_S = 30 * 86400, YEAR_2001_S = 1000000000 };
+	char *end;
+	int64_t seconds = strtoll(value, &end, 10), ms = 0;
+	if (*end == '.' && value[0] != '-')
+		for (int64_t worth = 100; isdigit((unsigned char) *++end); worth /= 10)
+			ms += (*end - '0') * worth;
+	end += strspn(end, " \t");
+	bool is_number = end > value && (strchr(",;\r\n", end[*end == 's']) != NULL || strncmp(end, "sec", 3) == 0);
+	if (!is_number)
+		seconds = read_date(value);
+	if (!is_number || seconds >= YEAR_2001_S)
+		seconds -= time(NULL);
+	if (seconds < 0)
+		return 0;
+	return seconds < WAIT_MAX_S ? seconds * 1000 + ms : WAIT_MAX_S * INT64_C(1000);
+}
+
+static size_t on_header(const char *line, size_t size, size_t n, void *wait_ms)
+{
+	static const char name[] = "Retry-After:";
+	char text[128] = "";
+	memcpy(text, line, size * n < sizeof(text) ? size * n : sizeof(text) - 1);
+	if (strncasecmp(text, name, strlen(name)) == 0)
+		*(int64_t *) wait_ms = relmq__http_retry_after_ms(text + strlen(name));
+	return size * n;
+}
+
+bool relmq__http_watch_retry_after(CURL *easy, int64_t *wait_ms)
+{
+	return RELMQ__HTTP_SET(easy, HEADERFUNCTION, on_header) && RELMQ__HTTP_SET(easy, HEADERDATA, wait_ms);
 }

@@ -23,5 +23,11 @@ void relmq__http_keep_authorities(CURL *easy, const relmq__tls_settings *tls, lo
 bool relmq__http_set_text(CURL *easy, CURLoption option, const char *text);
 /** Writes scheme://host:port, which is safe to log: a path may be secret. False: `url` is not valid. */
 bool relmq__http_server(const char *url, char out[RELMQ__HTTP_SERVER_SIZE]);
+/** False for a libcurl in which a large answer over HTTP/2 may stall. */
+bool relmq__http2_is_sound(void);
+/** The wait that a value of Retry-After asks for, at most 30 days. 0: none, or the value means nothing. */
+int64_t relmq__http_retry_after_ms(const char *value);
+/** Makes each answer's Retry-After go to `*wait_ms`, which the caller clears. Takes the handle's header callback. */
+bool relmq__http_watch_retry_after(CURL *easy, int64_t *wait_ms);
 
 #endif

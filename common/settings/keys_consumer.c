@@ -36,6 +36,8 @@ static const relmq__config_key handler_case_item = { .type = RELMQ__CONFIG_OBJEC
 
 static const char *const missings[] = { "null", "reject", NULL };
 
+static const char *const http2_uses[] = { "auto", "offer", "never", NULL };
+
 static const relmq__config_key handler_keys[] = {
 	{ "kind", CHOICE(handler_settings, kind), .flags = RELMQ__CONFIG_REQUIRED, .choices = handler_kinds,
 	    .help = "Kind of handler. Use saga only for the queue of an entry in sagas" },
@@ -64,6 +66,9 @@ static const relmq__config_key handler_keys[] = {
 	{ "cloudevents_source", TEXT(handler_settings, cloudevents_source), .fallback = "", .max = 1024,
 	    .help = "http: send each message as a CloudEvent in binary mode, with this source, such as /shop/orders; "
 	            "empty: no CloudEvents" },
+	{ "http2", CHOICE(handler_settings, http2), .fallback = "auto", .choices = http2_uses,
+	    .help = "http: whether HTTP/2 is offered to an https:// URL. auto: with concurrency, if libcurl is 8.5 or "
+	            "newer or the service refuses HTTP/1.1" },
 	{ "tls", SECTION(handler_settings, tls, relmq__tls_settings), .sub = relmq__tls_keys + 1,
 	    .help = "TLS for an http handler with an https:// URL" },
 	{ "command", LIST(handler_settings, command, char **, command_count), .max = 256, .sub = &relmq__word_item,

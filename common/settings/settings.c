@@ -136,6 +136,7 @@ static relmq_code check_handler(const relmq__handler_settings *h, size_t i, cons
 		{ "url", RELMQ__HANDLER_HTTP, is_there(h->url), "an address" },
 		{ "headers_file", RELMQ__HANDLER_HTTP, is_there(h->headers_file), NULL },
 		{ "cloudevents_source", RELMQ__HANDLER_HTTP, is_there(h->cloudevents_source), NULL },
+		{ "http2", RELMQ__HANDLER_HTTP, h->http2 != RELMQ__HTTP2_AUTO, NULL },
 		{ "tls", RELMQ__HANDLER_HTTP, tls, NULL },
 		{ "command", RELMQ__HANDLER_EXEC, h->command_count > 0 && is_there(h->command[0]), "a program" },
 		{ "directory", RELMQ__HANDLER_EXEC, is_there(h->directory), NULL },

@@ -83,6 +83,8 @@ typedef struct relmq__handler_case { /* sql: for messages of one type */
 	size_t statement_count;
 } relmq__handler_case;
 
+typedef enum relmq__http2 { RELMQ__HTTP2_AUTO = 0, RELMQ__HTTP2_OFFER, RELMQ__HTTP2_NEVER } relmq__http2;
+
 typedef struct relmq__handler_settings {
 	int kind;                     /* relmq__handler_kind */
 	relmq__statement *statements; /* sql                 */
@@ -96,6 +98,7 @@ typedef struct relmq__handler_settings {
 	char *argument;  /* plugin: handed to open()  */
 	char *url;       /* http                      */
 	char *headers_file;
+	int http2;                /* http: relmq__http2 */
 	char *cloudevents_source; /* http: NULL or "": no CloudEvents */
 	relmq__tls_settings tls;  /* http: `enabled` is unused, the URL decides */
 	char **command;           /* exec: program and arguments */

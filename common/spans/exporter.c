@@ -41,7 +41,7 @@ static struct {
 	relmq__span_batch *batch;
 	relmq__buf request, answer;
 	relmq__outage outage;
-	int64_t taken_ms, flush_ms, tell_ms;
+	int64_t taken_ms, flush_ms, tell_ms, retry_after_ms;
 	uint64_t told;
 } x = { .outage = RELMQ__OUTAGE_INIT("spans", "the collector") };
 
@@ -100,6 +100,7 @@ static CURLcode post(void)
 	struct curl_waitfd wake = { .fd = relmq__queue_fd(x.batches), .events = CURL_WAIT_POLLIN };
 	int running = 1, more;
 	relmq__buf_reset(&x.answer);
+	x.retry_after_ms = 0;
 	if (x.request.failed || !RELMQ__HTTP_SET(x.easy, POSTFIELDSIZE_LARGE, (curl_off_t) x.request.len) ||
 	    !RELMQ__HTTP_SET(x.easy, POSTFIELDS, x.request.data) || curl_multi_add_handle(x.multi, x.easy) != CURLM_OK)
 		return CURLE_OUT_OF_MEMORY;
@@ -120,7 +121,6 @@ static CURLcode post(void)
 static void note_failure(CURLcode result, long status)
 {
 	relmq_error err;
-	curl_off_t wait_s = 0;
 	if (result != CURLE_OK)
 		(void) relmq__fail_from(&err, RELMQ_ECLOSED, RELMQ_F_RETRY, RELMQ_FROM_LIB, -(int) result,
 		    "collector %s: %s", x.otel.server, curl_easy_strerror(result));
@@ -129,8 +129,8 @@ static void note_failure(CURLcode result, long status)
 		    "collector %s answers HTTP %ld%s", x.otel.server, status,
 		    status < 429 ? ": check the endpoint's path and OTEL_EXPORTER_OTLP_HEADERS" : "");
 	relmq__outage_failed(&x.outage, &err);
-	if (result == CURLE_OK && curl_easy_getinfo(x.easy, CURLINFO_RETRY_AFTER, &wait_s) == CURLE_OK && wait_s > 0)
-		x.outage.retry_at_ms = relmq__now_ms() + relmq__earlier(wait_s, GIVE_UP_MS / 1000) * 1000;
+	if (result == CURLE_OK && x.retry_after_ms > 0)
+		x.outage.retry_at_ms = relmq__now_ms() + relmq__earlier(x.retry_after_ms, GIVE_UP_MS);
 }
 
 /* False: the stop has come first. */
@@ -141,6 +141,8 @@ static bool send_batch(void)
 	if (result == CURLE_ABORTED_BY_CALLBACK)
 		return false;
 	(void) curl_easy_getinfo(x.easy, CURLINFO_RESPONSE_CODE, &status);
+	if (status >= 200 && result != CURLE_OUT_OF_MEMORY) /* the status decides, whatever follows it */
+		result = CURLE_OK;
 	bool taken = result == CURLE_OK && status / 100 == 2;
 	bool may_repeat = result != CURLE_OK || status == 429 || (status >= 502 && status <= 504);
 	if (taken)
@@ -214,6 +216,7 @@ static bool open_handles(void)
 	    (x.easy = relmq__http_new(&x.otel.tls)) != NULL && RELMQ__HTTP_SET(x.easy, URL, x.otel.url.data) &&
 	    RELMQ__HTTP_SET(x.easy, HTTPHEADER, x.otel.headers) && RELMQ__HTTP_SET(x.easy, WRITEFUNCTION, on_answer) &&
 	    RELMQ__HTTP_SET(x.easy, TIMEOUT_MS, (long) x.otel.timeout_ms) && RELMQ__HTTP_SET(x.easy, KEYPASSWD, "") &&
+	    relmq__http_watch_retry_after(x.easy, &x.retry_after_ms) &&
 	    (x.batches = relmq__queue_new(RELMQ__BATCHES_MAX)) != NULL;
 }
 

@@ -2,36 +2,35 @@
  * bound. */
 #include "consumer/handlers/http/answer.h"
 
-#include <curl/curl.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 
 #include "base/utf8.h"
 #include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
+#include "http/client.h"
 
 enum {
-	HEADERS_MAX = 64 << 10,
+	HEADERS_MAX = 256 << 10,
 	DRAIN_MAX = 64 << 10, /* discarding this many bytes is cheaper than a new connection */
-	JSON_MAX = 1 << 20,
-	KEPT_MAX = 4 << 10, /* of memory, between two answers */
-	WAIT_MAX_S = 30 * 86400
+	KEPT_MAX = 4 << 10    /* of memory, between two answers */
 };
 
 void relmq__http_answer_reset(relmq__http_answer *a)
 {
 	relmq__buf body = a->body;
 	relmq__buf_trim(&body, KEPT_MAX);
+	relmq__http_members_free(&a->members);
 	*a = (relmq__http_answer){ .body = body };
 }
 
 void relmq__http_answer_free(relmq__http_answer *a)
 {
 	relmq__buf_free(&a->body);
+	relmq__http_members_free(&a->members);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -41,25 +40,11 @@ static bool is_good(const relmq__http_answer *a)
 	return a->status >= 200 && a->status <= 299;
 }
 
-/* Retry-After is a number of seconds or a date. */
-static int64_t wait_ms(const char *value)
-{
-	char *end;
-	long long seconds = strtoll(value, &end, 10);
-	if (end == value || *end != '\0') {
-		time_t date = curl_getdate(value, NULL);
-		seconds = date != -1 ? (long long) date - (long long) time(NULL) : 0;
-	}
-	if (seconds <= 0)
-		return 0;
-	return (seconds < WAIT_MAX_S ? seconds : WAIT_MAX_S) * 1000;
-}
-
 static bool is_json(const char *type)
 {
 	static const char json[] = "application/json";
 	size_t len = sizeof(json) - 1;
-	return strncasecmp(type, json, len) == 0 && strchr("; \t", type[len]) != NULL; /* or the end */
+	return strncasecmp(type, json, len) == 0 && strchr(";, \t", type[len]) != NULL; /* or the end */
 }
 
 /* A new status line replaces any interim answer (1xx). */
@@ -67,9 +52,24 @@ static void begin(relmq__http_answer *a, const char *line)
 {
 	const char *space = strchr(line, ' ');
 	a->status = space != NULL ? (int) strtol(space, NULL, 10) : 0;
-	a->json = false;
+	a->typed = a->json = a->deflated = a->other_packing = false;
 	a->retry_after_ms = 0;
 	a->location[0] = '\0';
+}
+
+static void take_header(relmq__http_answer *a, const char *name, const char *value)
+{
+	if (strcasecmp(name, "Content-Type") == 0) {
+		a->typed = true;
+		a->json = a->json || is_json(value);
+	} else if (strcasecmp(name, "Content-Encoding") == 0) {
+		a->deflated = a->deflated || strcasestr(value, "gzip") != NULL || strcasestr(value, "deflate") != NULL;
+		a->other_packing = a->other_packing || strcasecmp(value, "br") == 0 || strcasecmp(value, "zstd") == 0;
+	} else if (strcasecmp(name, "Retry-After") == 0) {
+		a->retry_after_ms = relmq__http_retry_after_ms(value);
+	} else if (strcasecmp(name, "Location") == 0) { /* a query may have secrets */
+		(void) snprintf(a->location, sizeof(a->location), "%.*s", (int) strcspn(value, "?#"), value);
+	}
 }
 
 bool relmq__http_answer_header(relmq__http_answer *a, const char *line, size_t n)
@@ -84,14 +84,12 @@ bool relmq__http_answer_header(relmq__http_answer *a, const char *line, size_t n
 	if (*value != '\0')
 		*value++ = '\0';
 	value += strspn(value, " \t");
-	if (strncmp(text, "HTTP/", 5) == 0)
+	if (a->status < 200 && strncmp(text, "HTTP/", 5) == 0)
 		begin(a, text);
-	else if (strcasecmp(text, "Content-Type") == 0)
-		a->json = is_json(value);
-	else if (strcasecmp(text, "Retry-After") == 0)
-		a->retry_after_ms = wait_ms(value);
-	else if (strcasecmp(text, "Location") == 0) /* a query may have secrets */
-		(void) snprintf(a->location, sizeof(a->location), "%.*s", (int) strcspn(value, "?#"), value);
+	else if (n > 0 && (line[0] == '\r' || line[0] == '\n'))
+		a->in_body = a->status >= 200;
+	else if (!a->in_body) /* a trailer changes nothing */
+		take_header(a, text, value);
 	a->header_bytes += n;
 	a->too_much = a->header_bytes > HEADERS_MAX;
 	return !a->too_much;
@@ -99,13 +97,23 @@ bool relmq__http_answer_header(relmq__http_answer *a, const char *line, size_t n
 
 bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 {
-	size_t keep = !is_good(a) ? RELMQ__REASON_MAX : a->json ? JSON_MAX : 0;
-	size_t most = keep > DRAIN_MAX ? keep : DRAIN_MAX;
-	size_t room = keep - a->body.len;
+	size_t room = is_good(a) ? 0 : RELMQ__REASON_MAX - a->body.len;
 	relmq__buf_add(&a->body, bytes, n < room ? n : room);
 	a->body_bytes += n;
-	a->enough = a->body_bytes > most;
+	if (is_good(a) && a->json)
+		a->enough = !relmq__http_members_read(&a->members, bytes, n, a->deflated && !a->unpacked);
+	else
+		a->enough = a->body_bytes > DRAIN_MAX;
 	return !a->enough;
+}
+
+/* Only a success in JSON can have something that relmq needs. */
+bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted)
+{
+	enum { NO_CONTENT = 204 };
+	if (a->enough || !is_good(a) || a->status == NO_CONTENT)
+		return a->status >= 200;
+	return a->json ? !relmq__http_members_may_follow(&a->members) : a->typed || a->in_body || !interrupted;
 }
 
 /* --- judging ---------------------------------------------------------------------------------- */
@@ -150,26 +158,42 @@ static void retry_incomplete(relmq_delivery *d, const relmq__http_answer *a, con
 	relmq_delivery_reason(d, "HTTP %d, but its JSON %s", a->status, why);
 }
 
-static bool mentions(const relmq__http_answer *a, const char *name)
+/* Returns what is wrong, or NULL. */
+static const char *parse_member(const relmq__http_member *m, json_t **value)
 {
-	return a->body.len > 0 && memmem(a->body.data, a->body.len, name, strlen(name)) != NULL;
+	if (m->value.failed)
+		return "has an emit or a reply of more than 1 MiB";
+	if (m->value.len > 0)
+		*value = json_loadb(m->value.data, m->value.len, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+	return m->unplaced || (m->value.len > 0 && *value == NULL) ? "cannot be read" : NULL;
 }
 
-/* Most servers answer with JSON of their own, so a body without "emit", or a command's "reply", is not parsed. */
+static const char *why_unread(const relmq__http_answer *a)
+{
+	const relmq__http_members *m = &a->members;
+	if (a->other_packing && !a->unpacked && a->body_bytes > 0 && (m->first != '{' || m->depth > 0))
+		return "is compressed, though the request did not allow that";
+	if (!a->enough || !relmq__http_members_may_follow(m))
+		return NULL;
+	return m->damaged ? "cannot be unpacked" : "is longer than 64 MiB";
+}
+
 static void read_json(relmq_delivery *d, const relmq__http_answer *a)
 {
-	json_error_t where;
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (!mentions(a, "\"emit\"") && (d->saga.role != RELMQ__ROLE_COMMAND || !mentions(a, "\"reply\"")))
-		return;
-	json_t *root = json_loadb(a->body.data, a->body.len, JSON_ALLOW_NUL, &where);
-	json_t *list = json_object_get(root, "emit");
-	if (root == NULL)
-		retry_incomplete(d, a, "cannot be read");
-	else if (relmq__participant_take_reply(d, json_object_get(root, "reply"), &err) != RELMQ_OK ||
+	json_t *list = NULL, *reply = NULL;
+	const char *wrong = why_unread(a);
+	if (wrong == NULL)
+		wrong = parse_member(&a->members.of[RELMQ__MEMBER_EMIT], &list);
+	if (wrong == NULL && d->saga.role == RELMQ__ROLE_COMMAND)
+		wrong = parse_member(&a->members.of[RELMQ__MEMBER_REPLY], &reply);
+	if (wrong != NULL)
+		retry_incomplete(d, a, wrong);
+	else if (relmq__participant_take_reply(d, reply, &err) != RELMQ_OK ||
 	    (list != NULL && !json_is_null(list) && relmq__emit_parse(&d->emit, list, &err) != RELMQ_OK))
 		retry_incomplete(d, a, err.text);
-	json_decref(root);
+	json_decref(list);
+	json_decref(reply);
 }
 
 /* Every request has an Idempotency-Key, so 409 says that an earlier request with this key is still running.
@@ -186,9 +210,7 @@ void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d)
 	int status = d->traced.http_status = a->status;
 	if (is_good(a)) {
 		relmq__delivery_answer(d, RELMQ_DONE);
-		if (a->json && a->enough)
-			retry_incomplete(d, a, "is longer than 1 MiB");
-		else if (a->json)
+		if (a->json)
 			read_json(d, a);
 	} else if (is_final_refusal(status)) {
 		say(d, RELMQ_REJECT, a);

@@ -11,18 +11,24 @@
 
 #include "base/buf.h"
 #include "consumer/delivery/delivery.h"
+#include "consumer/handlers/http/members.h"
 
 enum { RELMQ__HTTP_LOCATION_SIZE = 256 };
 
 typedef struct relmq__http_answer {
-	int status; /* 0: no status received */
-	bool json;
+	int status;             /* 0: no status received */
+	bool typed, json;       /* a Content-Type has come; it names JSON */
+	bool in_body;           /* the headers are over */
+	bool deflated;          /* by Content-Encoding: gzip or deflate ... */
+	bool other_packing;     /* ... or a compression that only libcurl knows */
+	bool unpacked;          /* set by the owner: libcurl unpacks the body */
 	int64_t retry_after_ms; /* relative to now; 0: no Retry-After */
 	char location[RELMQ__HTTP_LOCATION_SIZE];
 	size_t header_bytes, body_bytes; /* received so far */
-	relmq__buf body;                 /* the beginning of the body */
-	bool enough;                     /* reading stopped at the body's limit; the answer counts */
-	bool too_much;                   /* reading stopped at the headers' limit; the answer does not count */
+	relmq__buf body;                 /* the beginning of a failure's body */
+	relmq__http_members members;     /* of a success in JSON */
+	bool enough;                     /* reading stopped within the body, on purpose */
+	bool too_much;                   /* reading stopped at the headers' limit */
 } relmq__http_answer;
 
 /** Prepares for the next answer and keeps the memory. */
@@ -33,7 +39,10 @@ void relmq__http_answer_free(relmq__http_answer *a);
 bool relmq__http_answer_header(relmq__http_answer *a, const char *line, size_t n);
 bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n);
 
-/** Sets d's outcome, reason, emit and retry_after_ms from a complete answer. */
+/** Whether an answer that libcurl did not read to its end gives the outcome all the same. `interrupted`: the connection
+ *  broke or the time ran out, so the same request may get a whole answer. */
+bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted);
+/** Sets d's outcome, reason, emit and retry_after_ms from an answer that is whole, or suffices. */
 void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d);
 
 #endif

@@ -125,7 +125,7 @@ static void obey_retry_after(const http_worker *w, const relmq__http_request *r)
 static relmq__call_end classify_end(const http_worker *w, const relmq__http_request *r, CURLcode result)
 {
 	int status = r->answer.status;
-	if (result != CURLE_OK && !r->answer.enough)
+	if (!relmq__http_request_is_answered(r, result))
 		return r->sent && !r->cert_refused ? broke_off(w->handler, r, result) : found_no_server(w, r, result);
 	relmq__http_answer_apply(&r->answer, r->delivery);
 	if (status == 429 || (status >= 502 && status <= 504)) { /* too many requests, or nothing behind the gateway */
@@ -145,19 +145,20 @@ static void end(http_worker *w, relmq__http_request *r, CURLcode result)
 	w->idle = r;
 }
 
-/* A request is repeated at once, one time for each reason: a stale connection, or a new token. */
+/* A request is repeated at once, one time for each reason: a stale connection, a refused HTTP/1.1, or a new token. */
 static void on_done(void *arg, void *request, CURLcode result)
 {
 	http_worker *w = arg;
 	relmq__http_request *r = request;
-	bool stale = !r->fresh && relmq__http_request_was_stale(r, result);
+	bool turned = relmq__http_request_turn_to_http2(r, result);
+	bool stale = turned || (!r->fresh && relmq__http_request_was_stale(r, result));
 	relmq__http_request_stop(r);
 	bool renewed = !stale && !r->repeated && has_newer_headers(w, r);
 	if (!stale && !renewed) {
 		end(w, r, result);
 		return;
 	}
-	r->fresh = r->fresh || stale;
+	r->fresh = r->fresh || (stale && !turned);
 	r->repeated = r->repeated || renewed;
 	r->sent_before = stale && (r->sent || r->sent_before);
 	if (!relmq__http_request_start(r))
@@ -198,7 +199,7 @@ static void begin(void *own, relmq_delivery *d)
 	d->call.with = r;
 	r->delivery = d;
 	r->fresh = d->isolated;
-	r->repeated = r->sent_before = false;
+	r->repeated = r->sent_before = r->tries_http2 = false;
 	if (!relmq__http_request_start(r))
 		end(w, r, CURLE_OUT_OF_MEMORY);
 }

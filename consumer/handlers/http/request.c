@@ -26,6 +26,7 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
 static size_t on_body(char *bytes, size_t size, size_t n, void *arg)
 {
 	relmq__http_request *r = arg;
+	r->site->needs_unpacking = r->site->needs_unpacking || (r->answer.json && r->answer.other_packing);
 	return relmq__http_answer_body(&r->answer, bytes, size * n) ? size * n : 0;
 }
 
@@ -101,7 +102,6 @@ static bool set_callbacks(relmq__http_request *r)
 	    RELMQ__HTTP_SET(e, ERRORBUFFER, r->text) && RELMQ__HTTP_SET(e, PRIVATE, r);
 }
 
-/* A libcurl without HTTP/2 refuses that option, and keeps to HTTP/1.1. */
 static void set_up_for_many(const relmq__http_request *r)
 {
 	(void) RELMQ__HTTP_SET(r->easy, UPLOAD_BUFFERSIZE, (long) UPLOAD_BYTES);
@@ -110,8 +110,6 @@ static void set_up_for_many(const relmq__http_request *r)
 		return;
 	}
 	relmq__http_keep_authorities(r->easy, r->site->tls, TRUST_S);
-	if (RELMQ__HTTP_SET(r->easy, HTTP_VERSION, (long) CURL_HTTP_VERSION_2TLS))
-		(void) RELMQ__HTTP_SET(r->easy, PIPEWAIT, 1L); /* for a connection that may carry all calls */
 }
 
 static bool set_up(relmq__http_request *r)
@@ -120,7 +118,6 @@ static bool set_up(relmq__http_request *r)
 	const relmq__consumer_queue *q = r->site->calls->queue;
 	return set_callbacks(r) && RELMQ__HTTP_SET(e, URL, q->handler.url) &&
 	    RELMQ__HTTP_SET(e, ACCEPT_ENCODING, "identity") && RELMQ__HTTP_SET(e, POST, 1L) &&
-	    RELMQ__HTTP_SET(e, HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1) &&
 	    RELMQ__HTTP_SET(e, SUPPRESS_CONNECT_HEADERS, 1L) &&
 	    RELMQ__HTTP_SET(e, CONNECTTIMEOUT_MS, (long) relmq__earlier(q->handler_timeout_ms, CONNECT_MS)) &&
 	    RELMQ__HTTP_SET(e, VERBOSE, 1L); /* the output goes to on_debug only */
@@ -152,6 +149,53 @@ void relmq__http_request_free(relmq__http_request *r)
 	free(r);
 }
 
+/* --- the version of HTTP ---------------------------------------------------------------------- */
+
+static bool may_choose(const relmq__http_site *s)
+{
+	return s->tls != NULL && s->calls->queue->handler.http2 == RELMQ__HTTP2_AUTO &&
+	    s->calls->throttle->concurrency > 0;
+}
+
+/* A libcurl without HTTP/2 refuses that option, and keeps to HTTP/1.1. */
+static void set_version(relmq__http_request *r)
+{
+	const relmq__http_site *s = r->site;
+	bool wanted = s->tls != NULL && s->calls->queue->handler.http2 == RELMQ__HTTP2_OFFER;
+	r->offers_http2 = wanted || r->tries_http2 || s->needs_http2 || (may_choose(s) && relmq__http2_is_sound());
+	if (RELMQ__HTTP_SET(
+	        r->easy, HTTP_VERSION, (long) (r->offers_http2 ? CURL_HTTP_VERSION_2TLS : CURL_HTTP_VERSION_1_1)))
+		(void) RELMQ__HTTP_SET(
+		    r->easy, PIPEWAIT, (long) r->offers_http2); /* one connection may carry all calls */
+}
+
+/* A service without HTTP/1.1 fails the handshake, hangs up, sends a frame, or says so. */
+static bool refuses_http1(const relmq__http_request *r, CURLcode result)
+{
+	enum { UPGRADE_REQUIRED = 426, VERSION_NOT_SUPPORTED = 505 };
+	if (r->answer.status != 0)
+		return r->answer.status == UPGRADE_REQUIRED || r->answer.status == VERSION_NOT_SUPPORTED;
+	return result == CURLE_SSL_CONNECT_ERROR || result == CURLE_GOT_NOTHING || result == CURLE_SEND_ERROR ||
+	    result == CURLE_RECV_ERROR || result == CURLE_UNSUPPORTED_PROTOCOL;
+}
+
+bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result)
+{
+	relmq__http_site *s = r->site;
+	long version = 0;
+	if (!may_choose(s) || s->speaks_http1)
+		return false;
+	if (!r->offers_http2 && !r->cert_refused && refuses_http1(r, result)) {
+		r->tries_http2 = true;
+		return true;
+	}
+	if (r->answer.status != 0 && curl_easy_getinfo(r->easy, CURLINFO_HTTP_VERSION, &version) == CURLE_OK) {
+		s->needs_http2 = version == CURL_HTTP_VERSION_2_0;
+		s->speaks_http1 = !s->needs_http2;
+	}
+	return false;
+}
+
 /* --- one message ------------------------------------------------------------------------------ */
 
 static bool build_headers(relmq__http_request *r)
@@ -175,8 +219,11 @@ bool relmq__http_request_start(relmq__http_request *r)
 	r->text[0] = '\0';
 	r->offset = 0;
 	r->sent = r->cert_refused = false;
+	r->answer.unpacked = r->site->needs_unpacking; /* libcurl would fail on a label that it does not know */
 	set_connecting(r, true);
+	set_version(r);
 	if (build_headers(r) && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
+	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.unpacked) &&
 	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDSIZE_LARGE, (curl_off_t) len) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDS, body) && curl_multi_add_handle(r->multi, r->easy) == CURLM_OK)
@@ -192,6 +239,13 @@ void relmq__http_request_stop(relmq__http_request *r)
 	curl_slist_free_all(r->headers);
 	r->headers = NULL;
 	set_connecting(r, false);
+}
+
+bool relmq__http_request_is_answered(const relmq__http_request *r, CURLcode result)
+{
+	bool interrupted = result == CURLE_OPERATION_TIMEDOUT || result == CURLE_RECV_ERROR ||
+	    result == CURLE_SEND_ERROR || result == CURLE_PARTIAL_FILE || result == CURLE_GOT_NOTHING;
+	return result == CURLE_OK || relmq__http_answer_suffices(&r->answer, interrupted);
 }
 
 /* libcurl repeats such a request itself, but only a limited number of times in the life of a handle. */

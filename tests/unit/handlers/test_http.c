@@ -5,8 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+#include <zlib.h>
 
 #include "base/clock.h"
+#include "consumer/handlers/http/answer.h"
+#include "http/client.h"
 #include "support/handlers/testhttp.h"
 
 enum { TIMEOUT_MS = 400 };
@@ -24,6 +27,8 @@ typedef struct answer {
 
 #define EMPTY "Content-Length: 0\r\n\r\n"
 #define BODY  "Content-Length: 5\r\n\r\nabc\n\n"
+#define OK    "HTTP/1.1 200 OK\r\n"
+#define JSON  "Content-Type: application/json\r\n"
 
 static const answer answers[] = {
 	{ "HTTP/1.1 200 OK\r\n" EMPTY, false, RELMQ_DONE, "" },
@@ -44,13 +49,27 @@ static const answer answers[] = {
 	{ "HTTP/1.1 302 Found\r\nLocation: https://sso/login?secret=1\r\n" EMPTY, false, RELMQ_RETRY,
 	    "HTTP 302: redirects are not followed, and this one leads to https://sso/login" },
 	{ "HTTP/1.1 308 Moved\r\n" EMPTY, false, RELMQ_RETRY, "leads to nowhere" },
+	/* nothing behind the status is needed */
+	{ OK "Content-Length: 9\r\n\r\nhalf", false, RELMQ_DONE, "" },
+	{ OK "Content-Length: 9\r\n\r\nhalf", true, RELMQ_DONE, "" },
+	{ OK "Content-Length: -1\r\n\r\n", false, RELMQ_DONE, "" },
+	{ OK "no colon\r\n" EMPTY, false, RELMQ_DONE, "" },
+	{ OK "HTTP/1.1 500: x\r\n" EMPTY, false, RELMQ_DONE, "" },
+	{ OK "Transfer-Encoding: chunked\r\n\r\nno chunk", false, RELMQ_DONE, "" },
+	{ OK "Content-Encoding: gzip\r\n" BODY, false, RELMQ_DONE, "" },
+	{ OK JSON "Content-Encoding: UTF-8\r\n\r\n{}", false, RELMQ_DONE, "" },
+	{ OK JSON "Content-Encoding: gzip\r\n\r\n{}", false, RELMQ_DONE, "" },
+	{ OK JSON "Content-Length: 9\r\n\r\n{}", false, RELMQ_DONE, "" },
+	{ OK JSON "Content-Length: 9\r\n\r\n[1,", false, RELMQ_DONE, "" },
+	{ "HTTP/1.1 422 No\r\nContent-Length: 9\r\n\r\nhalf", false, RELMQ_REJECT, "HTTP 422: half" },
 	/* no answers */
+	{ OK "Server: x\r\n", true, RELMQ_RETRY, ": no whole answer within 400ms" },
 	{ "", false, RELMQ_RETRY, "http://127.0.0.1:" },
 	{ "", true, RELMQ_RETRY, ": no whole answer within 400ms" },
 	{ "HTTP/1.1 20", false, RELMQ_RETRY, "http://127.0.0.1:" },
 	{ "HTTP/1.1 20", true, RELMQ_RETRY, ": no whole answer within 400ms" },
-	{ "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf", false, RELMQ_RETRY, "http://127.0.0.1:" },
-	{ "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf", true, RELMQ_RETRY, ": no whole answer within 400ms" },
+	{ OK JSON "Content-Length: 9\r\n\r\n{", false, RELMQ_RETRY, "http://127.0.0.1:" },
+	{ OK JSON "Content-Length: 9\r\n\r\n{", true, RELMQ_RETRY, ": no whole answer within 400ms" },
 	{ "\x16\x03\x01\xff garbage \x01\x02\r\n\r\n", false, RELMQ_RETRY, "http://127.0.0.1:" },
 	{ "220 mail.example.com ESMTP\r\n", false, RELMQ_RETRY, "http://127.0.0.1:" },
 };
@@ -87,7 +106,7 @@ static bool hang_up_by_reset(web_caller *c, const web_request *r, const void *ar
 {
 	(void) r;
 	if (arg != NULL)
-		(void) web_say(c, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf", 43);
+		(void) web_say(c, arg, strlen(arg));
 	web_reset(c);
 	return false;
 }
@@ -100,7 +119,7 @@ Test(http, a_reset_is_charged_to_the_message)
 		run(&d, 1);
 		cr_expect_eq(d->verdict, RELMQ_RETRY, "%s", d->reason);
 		relmq__delivery_free(d);
-		web_tell(&server, "half an answer");
+		web_tell(&server, OK JSON "Content-Length: 9\r\n\r\n{");
 	}
 }
 
@@ -150,11 +169,11 @@ static bool flood(web_caller *c, const web_request *r, const void *arg)
 
 static const answer floods[] = {
 	{ "HTTP/1.1 200 OK\r\n" GIB, true, RELMQ_DONE, "" },
-	{ "HTTP/1.1 200 OK\r\nContent-Type: application/json; charset=utf-8\r\n" GIB, true, RELMQ_RETRY,
-	    "HTTP 200, but its JSON is longer than 1 MiB" },
+	{ "HTTP/1.1 200 OK\r\nContent-Type: application/json; charset=utf-8\r\n" GIB, true, RELMQ_DONE, "" },
 	{ "HTTP/1.1 500 Oh\r\n" GIB, true, RELMQ_RETRY, "HTTP 500: aaa" },
 	{ "HTTP/1.1 404 No\r\n" GIB, true, RELMQ_REJECT, "HTTP 404: aaa" },
-	{ "HTTP/1.1 200 OK\r\nX: ", true, RELMQ_RETRY, "http://127.0.0.1:" },
+	{ OK "X: ", true, RELMQ_DONE, "" },
+	{ OK JSON "X: ", true, RELMQ_RETRY, "http://127.0.0.1:" },
 };
 
 Test(http, a_gibibyte_is_not_read)
@@ -177,7 +196,7 @@ static bool many_headers(web_caller *c, const web_request *r, const void *arg)
 {
 	(void) r;
 	(void) arg;
-	(void) web_say(c, "HTTP/1.1 200 OK\r\n", 17);
+	(void) web_say(c, OK JSON, strlen(OK JSON));
 	while (web_say(c, "X-Again: and again\r\n", 20))
 		;
 	return false;
@@ -226,6 +245,24 @@ Test(http, retry_after_in_seconds_or_as_a_date)
 	(void) strftime(date, sizeof(date), "%a, %d %b %Y %H:%M:%S GMT", gmtime(&then));
 	int64_t ms = retry_after(date);
 	cr_expect(ms >= (then - time(NULL) - 1) * 1000 && ms <= 100000, "%lld", (long long) ms);
+}
+
+Test(http, retry_after_as_services_write_it)
+{
+	static const struct {
+		const char *value;
+		int64_t ms;
+	} waits[] = { { "12.5", 12500 }, { "0.25", 250 }, { ".5", 500 }, { "1.000000", 1000 }, { " 3\r\n", 3000 },
+		{ "7, 7", 7000 }, { "5s", 5000 }, { "5 seconds", 5000 }, { "-0.5", 0 }, { "", 0 },
+		{ "1500000000", 0 } };
+	char text[64];
+	for (size_t i = 0; i < sizeof(waits) / sizeof(waits[0]); i++)
+		cr_expect_eq(relmq__http_retry_after_ms(waits[i].value), waits[i].ms, "%s", waits[i].value);
+	time_t then = time(NULL) + 3600 + 190;
+	(void) strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S.000+01:00", gmtime(&then));
+	cr_expect_eq(relmq__http_retry_after_ms(text) / 100000, 1);
+	(void) snprintf(text, sizeof(text), "%lld", (long long) time(NULL) + 190);
+	cr_expect_eq(relmq__http_retry_after_ms(text) / 100000, 1);
 }
 
 Test(http, the_queue_is_paused_until_the_time_of_retry_after)
@@ -316,6 +353,12 @@ static const emit_case emits[] = {
 	{ "application/json", "{\"emit\":[{\"routing_key\":\"mail\",\"body\":\"hi\"}]}", RELMQ_DONE, true, "" },
 	{ "Application/JSON;charset=utf-8", "{\"emit\":[{\"routing_key\":\"mail\"}]}", RELMQ_DONE, true, "" },
 	{ "text/plain", "{\"emit\":[{\"routing_key\":\"mail\"}]}", RELMQ_DONE, false, "" },
+	{ "application/json", "\xef\xbb\xbf{\"a\":NaN,\"emit\" : [{\"routing_key\":\"m,}\\\"\"}],\"b\":\"\xff\"}",
+	    RELMQ_DONE, true, "" },
+	{ "application/json", "{\"a\":\"emit\",\"b\":{\"emit\":1},\"\\\"emit\":1e999}", RELMQ_DONE, false, "" },
+	{ "application/json", "Warning: x {\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false, "cannot be read" },
+	{ "application/json", "{\"a\":\"5\"\",\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false,
+	    "cannot be read" },
 	{ "application/json", "", RELMQ_DONE, false, "" },
 	{ "application/json", "OK", RELMQ_DONE, false, "" },
 	{ "application/json", "{\"id\":123456789012345678901234567890}", RELMQ_DONE, false, "" },
@@ -348,4 +391,36 @@ Test(http, messages_to_be_sent)
 		cr_expect_not_null(strstr(d->reason, emits[i].reason), "%s", d->reason);
 		relmq__delivery_free(d);
 	}
+}
+
+static void expect_json(const char *header, const void *body, size_t len, const char *reason)
+{
+	const char *lines[] = { OK, JSON, header, "\r\n" };
+	relmq__http_answer a = { 0 };
+	relmq_delivery *d = message("id", "x", 1);
+	for (size_t i = 0; i < 4; i++)
+		cr_assert(relmq__http_answer_header(&a, lines[i], strlen(lines[i])));
+	(void) (relmq__http_answer_body(&a, body, 1) && relmq__http_answer_body(&a, (const char *) body + 1, len - 1));
+	relmq__http_answer_apply(&a, d);
+	cr_expect_eq(d->emit != NULL, reason[0] == '\0', "%s", d->reason);
+	cr_expect_not_null(strstr(d->reason, reason), "%s", d->reason);
+	relmq__http_answer_free(&a);
+	relmq__delivery_free(d);
+}
+
+Test(http, emit_is_found_in_a_long_or_packed_body)
+{
+	static Bytef packed[MIB / 16];
+	uLongf len = sizeof(packed);
+	relmq__buf body = { 0 };
+	relmq__buf_addf(&body, "{\"text\":\"%*s\",\"emit\":[{\"routing_key\":\"mail\"}]}", MIB + 1, "");
+	cr_assert_eq(compress(packed, &len, (const Bytef *) body.data, body.len), Z_OK);
+	expect_json("Content-Encoding: gzip\r\n", body.data, body.len, "");
+	expect_json("Content-Encoding: deflate\r\n", packed, len, "");
+	expect_json("Content-Encoding: br\r\n", packed, len, "is compressed");
+	expect_json("Content-Encoding: gzip\r\n", "\x1f no", 4, "cannot be unpacked");
+	relmq__buf_reset(&body);
+	relmq__buf_addf(&body, "{\"emit\":[%*s]}", MIB + 1, "");
+	expect_json("A: b\r\n", body.data, body.len, "more than 1 MiB");
+	relmq__buf_free(&body);
 }

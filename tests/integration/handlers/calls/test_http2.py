@@ -35,7 +35,7 @@ class Http2(Calls):
         first, large = ids(range(300), range(2)), ids(range(100), [2])
         self.put(first)
         server = self.serve()
-        self.configure(128, {"memory": 1_000_000}, handler=self.handler, max_attempts=1)
+        self.configure(128, {"memory": 1_000_000}, handler=self.handler | {"http2": "offer"}, max_attempts=1)
         self.start()
         self.until(self.marked, sorted(first))
         keys = self.seen(r"idempotency-key: (\S+)")
@@ -51,14 +51,15 @@ class Http2(Calls):
         self.stop(self.process)
         self.assertEqual(sum(map(int, self.seen(r"recv DATA frame <length=(\d+)"))), len(large) * 100_000)
 
-    def test_without_concurrency_http2_is_not_offered(self):
+    def test_by_default_only_concurrency_reaches_a_service_without_http1(self):
         self.serve()
-        self.configure(None, handler=self.handler, max_attempts=1000)
         self.put(["a.0"])
-        self.start()
-        self.until(lambda: "localhost" in self.process.log())
-        self.stop(self.process)
-        self.assertEqual((self.seen("idempotency-key"), self.marked()), ([], []))
+        for concurrency, http2 in (None, "auto"), (1, "never"):
+            self.configure(concurrency, handler=self.handler | {"http2": http2}, max_attempts=1000)
+            self.start()
+            self.until(lambda: "localhost" in self.process.log())
+            self.stop(self.process)
+            self.assertEqual((self.seen("idempotency-key"), self.marked()), ([], []))
         self.configure(1, handler=self.handler, max_attempts=1000)
         self.start()
         self.until(self.marked, ["a.0"])

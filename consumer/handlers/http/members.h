@@ -1,0 +1,33 @@
+/* consumer/handlers/http/members.h - picks `emit` and `reply` out of a JSON body while it arrives. The rest of the body
+ * belongs to the service: it is neither kept nor checked, so it may be long, or invalid. */
+#ifndef RELMQ_CONSUMER_HANDLERS_HTTP_MEMBERS_H
+#define RELMQ_CONSUMER_HANDLERS_HTTP_MEMBERS_H
+
+#include "base/buf.h"
+
+enum { RELMQ__MEMBER_EMIT, RELMQ__MEMBER_REPLY, RELMQ__MEMBERS };
+
+typedef struct relmq__http_member {
+	relmq__buf value; /* as written; `failed` beyond 1 MiB */
+	bool unplaced;    /* the name has appeared, but not within a complete object or array */
+	bool named;       /* the last token is the name */
+	bool reading;     /* the next byte belongs to the value */
+	size_t matched;   /* bytes of the quoted name */
+} relmq__http_member;
+
+typedef struct relmq__http_members { /* zero: nothing is read yet */
+	relmq__http_member of[RELMQ__MEMBERS];
+	struct z_stream_s *packed;
+	size_t bytes, depth;
+	char first; /* of the JSON; 0: not seen yet */
+	bool in_string, escaped;
+	bool damaged; /* the compressed stream is */
+} relmq__http_members;
+
+/** Takes the next piece. `labelled`: the answer claims to be in gzip or deflate. False: stop reading. */
+bool relmq__http_members_read(relmq__http_members *m, const char *bytes, size_t n, bool labelled);
+/** Whether more of the body could bring a member. */
+bool relmq__http_members_may_follow(const relmq__http_members *m);
+void relmq__http_members_free(relmq__http_members *m);
+
+#endif
