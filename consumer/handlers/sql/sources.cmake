@@ -1,5 +1,6 @@
 list(APPEND relmq_library_sources
     consumer/handlers/sql/batch.c
+    consumer/handlers/sql/carry.c
     consumer/handlers/sql/convert.c
     consumer/handlers/sql/decimal.c
     consumer/handlers/sql/instant.c

@@ -195,17 +195,22 @@ static relmq_code add_set(
 	s->all = calloc(count > 0 ? count : 1, sizeof(*s->all));
 	if (s->all == NULL)
 		return relmq__fail_nomem(err);
+	relmq__buf variables = { 0 };
 	for (; s->count < count; s->count++) {
-		if (relmq__sql_statement_open(&s->all[s->count], &given[s->count], &why) != RELMQ_OK)
-			return fail_statement(s, s->count, &why, err);
+		if (relmq__sql_statement_open(&s->all[s->count], &given[s->count], &variables, &why) != RELMQ_OK)
+			break;
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
 		s->may_end = s->may_end || s->all[s->count].may_end;
 		s->may_use = s->may_use || s->all[s->count].results == RELMQ__TRIP_ANY;
 		s->stepwise = s->stepwise || (h->unbatched && s->all[s->count].must_change && s->count + 1 < count);
 	}
+	relmq__buf_free(&variables);
+	if (s->count < count)
+		return fail_statement(s, s->count, &why, err);
 	h->base.calls_procedures = h->base.calls_procedures || s->may_end;
 	/* A merged INSERT has one count, in which an updated row (two) hides an unchanged one. */
-	s->shared = count == 1 && s->all[0].text.tuple_to > 0 && !s->all[0].must_change;
+	s->shared = count == 1 && s->all[0].text.tuple_to > 0 && !s->all[0].must_change &&
+	    s->all[0].use_count == s->all[0].text.count;
 	return RELMQ_OK;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "consumer/handlers/sql/carry.h"
 #include "sql/lexer.h"
 
 enum { TYPES_LAST_MS = 1000 };
@@ -89,7 +90,8 @@ static void note_verb(relmq__sql_statement *s)
 		s->results = RELMQ__TRIP_ANY;
 }
 
-relmq_code relmq__sql_statement_open(relmq__sql_statement *s, const relmq__statement *given, relmq_error *err)
+relmq_code relmq__sql_statement_open(
+    relmq__sql_statement *s, const relmq__statement *given, relmq__buf *variables, relmq_error *err)
 {
 	*s = (relmq__sql_statement){ .must_change = given->changes == RELMQ__CHANGES_REQUIRED };
 	relmq_code code = s->must_change ? check_counts_changes(given->sql, err) : RELMQ_OK;
@@ -98,7 +100,9 @@ relmq_code relmq__sql_statement_open(relmq__sql_statement *s, const relmq__state
 	if (code != RELMQ_OK)
 		return code;
 	s->uses = relmq__sql_uses_find(&s->text);
-	if (s->uses == NULL) {
+	s->use_count = s->text.count;
+	if (s->uses == NULL || !relmq__sql_carriers_find(&s->text, variables, &s->uses, &s->use_count)) {
+		relmq__sql_uses_free(s->uses, s->use_count);
 		relmq__sql_template_free(&s->text);
 		return relmq__fail_nomem(err);
 	}
@@ -111,8 +115,8 @@ relmq_code relmq__sql_statement_open(relmq__sql_statement *s, const relmq__state
 void relmq__sql_statement_close(relmq__sql_statement *s)
 {
 	(void) pthread_rwlock_destroy(&s->lock);
-	relmq__sql_types_free(s->types, s->text.count);
-	relmq__sql_uses_free(s->uses, s->text.count);
+	relmq__sql_types_free(s->types, s->use_count);
+	relmq__sql_uses_free(s->uses, s->use_count);
 	relmq__sql_template_free(&s->text);
 }
 
@@ -123,7 +127,7 @@ relmq_code relmq__sql_statement_refresh_types(relmq__sql_statement *s, relmq__db
 	int64_t now = relmq__now_ms();
 	if (!at_once && now < atomic_load(&s->types_until_ms))
 		return RELMQ_OK;
-	relmq_code code = relmq__sql_types_ask(db, s->uses, s->text.count, &types, &lasting, err);
+	relmq_code code = relmq__sql_types_ask(db, s->uses, s->use_count, &types, &lasting, err);
 	if (code != RELMQ_OK)
 		return code;
 	(void) pthread_rwlock_wrlock(&s->lock);
@@ -131,8 +135,40 @@ relmq_code relmq__sql_statement_refresh_types(relmq__sql_statement *s, relmq__db
 	s->types = types;
 	(void) pthread_rwlock_unlock(&s->lock);
 	atomic_store(&s->types_until_ms, lasting ? now + TYPES_LAST_MS : 0);
-	relmq__sql_types_free(old, s->text.count);
+	relmq__sql_types_free(old, s->use_count);
 	return RELMQ_OK;
+}
+
+/* Adds the brackets that end or begin at `at`, and returns the next such place up to `end`. CONCAT() makes a number
+ * text, and leaves text as it is, with its collation. Without COALESCE(), MySQL gives a number in a variable a
+ * collation that may clash with the column's. */
+static const char *convert_carriers(const relmq__sql_statement *s, const char *at, const char *end, relmq__buf *out)
+{
+	for (size_t i = s->text.count; i < s->use_count; i++) {
+		const relmq__sql_use *use = &s->uses[i];
+		if (s->types[i].family != RELMQ__FAMILY_TEXT && s->types[i].family != RELMQ__FAMILY_CHOICE)
+			continue;
+		relmq__buf_adds(out, use->from == at ? " CONCAT(COALESCE(" : use->to == at ? "))" : "");
+		const char *next = use->from > at ? use->from : use->to;
+		end = next > at && next < end ? next : end;
+	}
+	return end;
+}
+
+static void render_with_carriers(const relmq__sql_statement *s, relmq__sql_source *source, relmq__buf *out)
+{
+	const char *at = NULL;
+	for (const relmq__sql_part *part = s->text.parts; part < s->text.parts + s->text.count; part++) {
+		for (at = part->text; at < part->text + part->len;) {
+			const char *next = convert_carriers(s, at, part->text + part->len, out);
+			if (part->kind == RELMQ__SQL_TEXT)
+				relmq__buf_add(out, at, (size_t) (next - at));
+			else
+				relmq__sql_value(out, part, source);
+			at = next;
+		}
+	}
+	(void) convert_carriers(s, at, at, out);
 }
 
 void relmq__sql_statement_render(
@@ -142,6 +178,9 @@ void relmq__sql_statement_render(
 	source->parts = s->text.parts;
 	source->uses = s->uses;
 	source->types = s->types;
-	relmq__sql_template_render(&s->text, from, to, out, relmq__sql_value, source);
+	if (s->use_count > s->text.count)
+		render_with_carriers(s, source, out);
+	else
+		relmq__sql_template_render(&s->text, from, to, out, relmq__sql_value, source);
 	(void) pthread_rwlock_unlock(&s->lock);
 }

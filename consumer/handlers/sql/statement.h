@@ -15,7 +15,8 @@
 
 typedef struct relmq__sql_statement {
 	relmq__sql_template text;
-	relmq__sql_use *uses; /* one for each part of the text */
+	relmq__sql_use *uses; /* one for each part of the text, and then one for each carrier */
+	size_t use_count;
 	bool must_change;
 	bool takes_values;  /* from parameters or variables */
 	bool reads_a_count; /* ROW_COUNT() or FOUND_ROWS(), so nothing may run between it and the statement before */
@@ -23,19 +24,20 @@ typedef struct relmq__sql_statement {
 	relmq__trip_kind results;
 	_Atomic int64_t warns_until_ms; /* SHOW WARNINGS follows the statement until then */
 	pthread_rwlock_t lock;
-	relmq__sql_type *types; /* under the lock: one for each part */
+	relmq__sql_type *types; /* under the lock: one for each use */
 	_Atomic int64_t types_until_ms;
 } relmq__sql_statement;
 
-/** No I/O. RELMQ_ECONFIG. On failure nothing is left to close. */
+/** No I/O. RELMQ_ECONFIG. On failure nothing is left to close. `variables`: see carry.h. */
 RELMQ_CHECK relmq_code relmq__sql_statement_open(
-    relmq__sql_statement *s, const relmq__statement *given, relmq_error *err);
+    relmq__sql_statement *s, const relmq__statement *given, relmq__buf *variables, relmq_error *err);
 void relmq__sql_statement_close(relmq__sql_statement *s);
 
 /** Asks for the types if they are old, or `at_once`. Must have succeeded before the first rendering. */
 RELMQ_CHECK relmq_code relmq__sql_statement_refresh_types(
     relmq__sql_statement *s, relmq__db *db, bool at_once, relmq_error *err);
-/** Appends parts [from, to) with the values of `source`: see relmq__sql_value(). */
+/** Appends parts [from, to) with the values of `source`: see relmq__sql_value(). A statement with carriers is
+ *  rendered as a whole. */
 void relmq__sql_statement_render(
     relmq__sql_statement *s, size_t from, size_t to, relmq__sql_source *source, relmq__buf *out);
 

@@ -126,6 +126,22 @@ relmq__sql_span relmq__sql_name(const relmq__sql_tokens *s, int i)
 	return name;
 }
 
+bool relmq__sql_is_table(const relmq__sql_tokens *s, int i)
+{
+	int before = i - 1;
+	if (relmq__sql_among(s, before, ","))
+		before = relmq__sql_seek(s, before, -1, "FROM UPDATE SELECT SET WHERE BY");
+	return relmq__sql_among(s, before, "FROM UPDATE JOIN STRAIGHT_JOIN LATERAL USING AS");
+}
+
+int relmq__sql_alias(const relmq__sql_tokens *s, int last)
+{
+	int next = last + 1 + relmq__sql_among(s, last + 1, "AS");
+	relmq__sql_token_kind kind = relmq__sql_at(s, next).token.kind;
+	bool is_keyword = relmq__sql_among(s, next, borders) || relmq__sql_among(s, next, "USING WINDOW");
+	return (kind == RELMQ__SQL_WORD || kind == RELMQ__SQL_QUOTED) && !is_keyword ? next : last;
+}
+
 /* --- text ------------------------------------------------------------------------------------- */
 
 void relmq__sql_add_span(relmq__buf *out, const relmq__sql_tokens *s, relmq__sql_span span)

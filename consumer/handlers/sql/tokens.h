@@ -38,6 +38,10 @@ relmq__sql_span relmq__sql_operand(const relmq__sql_tokens *s, int i);
 relmq__sql_span relmq__sql_item(const relmq__sql_tokens *s, int open, int index);
 /** The name that starts at `i`, with its qualifiers. */
 relmq__sql_span relmq__sql_name(const relmq__sql_tokens *s, int i);
+/** Whether token `i` begins a table: behind FROM and its like, or as the brackets of a WITH. */
+bool relmq__sql_is_table(const relmq__sql_tokens *s, int i);
+/** The alias of the table that ends with token `last`, or `last` if it has none. */
+int relmq__sql_alias(const relmq__sql_tokens *s, int last);
 
 /** Appends the span's text, with a constant for each parameter. */
 void relmq__sql_add_span(relmq__buf *out, const relmq__sql_tokens *s, relmq__sql_span span);

@@ -200,7 +200,8 @@ static void ask_origin(type_query *a, const MYSQL_FIELD *f, relmq__sql_type *typ
 static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *type)
 {
 	const MYSQL_FIELD *f = ask_probes(a, use);
-	if (f != NULL) {
+	/* A probe has NULL for each parameter, which a derived table may make a BINARY(0). */
+	if (f != NULL && (f->length > 0 || !use->is_carrier)) {
 		type->family = family_of_field(f);
 		type->places = f->decimals < NOT_FIXED ? (int) f->decimals : -1;
 		type->is_binary = f->charsetnr == BINARY_SET && type->family == RELMQ__FAMILY_TEXT;

@@ -7,8 +7,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "consumer/handlers/sql/tokens.h"
-
 #define EQUALITY    "= <=> <> !="
 #define ORDER       "< <= > >="
 #define PRODUCT     "* / % DIV MOD & | ^ ~ << >>"
@@ -20,9 +18,10 @@ typedef relmq__sql_span span;
 typedef struct search {
 	const relmq__sql_tokens *tokens;
 	relmq__sql_use *use;
-	span value;  /* the parameter, or what hands it on */
-	int element; /* its place if `value` is a row such as (a, b); else -1 */
-	bool failed; /* out of memory */
+	span value;         /* the parameter, or what hands it on */
+	int element;        /* its place if `value` is a row such as (a, b); else -1 */
+	int list, position; /* see relmq__sql_place */
+	bool failed;        /* out of memory */
 } search;
 
 static bool is(const search *s, int i, const char *words)
@@ -101,7 +100,7 @@ static span tables_of(const search *s, int verb)
 	return (span){ from + 1, end - 1 };
 }
 
-static char *probe(search *s, span column, span tables)
+static char *probe(search *s, int qualifier, span column, span tables)
 {
 	relmq__buf sql = { 0 };
 	int with = s->value.first;
@@ -110,6 +109,8 @@ static char *probe(search *s, span column, span tables)
 	if (with > 0)
 		relmq__sql_add_span(&sql, s->tokens, (span){ with, seek(s, with, 1, "SELECT UPDATE DELETE") - 1 });
 	relmq__buf_adds(&sql, " SELECT ");
+	relmq__sql_add_span(&sql, s->tokens, (span){ qualifier, qualifier });
+	relmq__buf_adds(&sql, qualifier > 0 ? "." : "");
 	relmq__sql_add_span(&sql, s->tokens, column);
 	relmq__buf_adds(&sql, tables.first <= tables.last ? " FROM " : "");
 	relmq__sql_add_span(&sql, s->tokens, tables);
@@ -117,16 +118,22 @@ static char *probe(search *s, span column, span tables)
 	return keep_buffer(s, &sql);
 }
 
+char *relmq__sql_probe_column(const relmq__sql_tokens *tokens, int verb, int qualifier, int name)
+{
+	search s = { .tokens = tokens, .value = { verb, verb } };
+	return probe(&s, qualifier, (span){ name, name }, tables_of(&s, verb));
+}
+
 static void add_probes(search *s, span column)
 {
 	size_t n = 0;
-	for (int i = s->value.first - 1; i > 0 && n < RELMQ__SQL_PROBES_MAX; i--) {
+	for (int i = column.first - 1; i > 0 && n < RELMQ__SQL_PROBES_MAX; i--) {
 		i = seek(s, i, -1, "SELECT UPDATE DELETE");
 		if (is(s, i, "SELECT UPDATE DELETE"))
-			s->use->probes[n++] = probe(s, column, tables_of(s, i));
+			s->use->probes[n++] = probe(s, 0, column, tables_of(s, i));
 	}
 	if (n < RELMQ__SQL_PROBES_MAX && (n == 0 || is_insert(s)))
-		s->use->probes[n] = probe(s, column, is_insert(s) ? tables_of(s, 1) : (span){ 1, 0 });
+		s->use->probes[n] = probe(s, 0, column, is_insert(s) ? tables_of(s, 1) : (span){ 1, 0 });
 }
 
 /* --- uses ------------------------------------------------------------------------------------- */
@@ -137,12 +144,21 @@ static bool has_fixed_type(const search *s, span other)
 	return other.first <= other.last && *at(s, other.first).token.at != '@' && !is(s, other.first, "JSON_EXTRACT");
 }
 
+/* A carrier may also hold a time, which is rightly compared with a quoted constant. */
+static bool suits_carrier(const search *s, span other)
+{
+	for (int i = other.first; i <= other.last && !is(s, i, "FROM"); i++)
+		if (*at(s, i).token.at == '@')
+			return false;
+	return other.first < other.last || strchr("'\"", *at(s, other.first).token.at) == NULL;
+}
+
 static void compared(search *s, relmq__sql_role role, span other)
 {
 	other.first += is(s, other.first, "ANY SOME ALL") && is(s, other.first + 1, "(");
 	if (s->element >= 0)
 		other = relmq__sql_item(s->tokens, other.first + is(s, other.first, "ROW"), s->element);
-	if (s->use->computed || !has_fixed_type(s, other))
+	if (s->use->computed || !has_fixed_type(s, other) || (s->use->is_carrier && !suits_carrier(s, other)))
 		return;
 	s->use->role = role;
 	add_probes(s, other);
@@ -252,6 +268,10 @@ static bool in_brackets(search *s, int open, int position)
 	bool alone = position == 0 && !is(s, s->value.last + 1, ",");
 	if (is_tuple(s, open)) {
 		inserted(s, position);
+	} else if (at(s, open).parent > 0 && is(s, at(s, open).parent + 1, "VALUES") &&
+	    relmq__sql_is_table(s->tokens, at(s, open).parent)) {
+		s->list = at(s, open).parent + 1;
+		s->position = position;
 	} else if (is(s, 1, "CALL") && open == relmq__sql_name(s->tokens, 2).last + 1) {
 		passed(s, position);
 	} else if (is(s, open - 1, "IN")) {
@@ -278,7 +298,14 @@ static bool in_list(search *s)
 		return false;
 	if (is_insert(s) && open == 0)
 		inserted(s, position);
-	return open > 0 && position == 0 && !is(s, s->value.last + 1, ",") && in_brackets(s, open, 0);
+	if (open == 0 || relmq__sql_is_table(s->tokens, open)) {
+		s->list = start;
+		s->position = position;
+		return false;
+	}
+	bool is_row = position > 0 || is(s, seek(s, s->value.last + 1, 1, marks), ",");
+	s->element = is_row ? position : s->element;
+	return in_brackets(s, open, position);
 }
 
 static bool in_arithmetic(search *s, int left, int right)
@@ -321,6 +348,8 @@ static bool look_around(search *s)
 {
 	int left = s->value.first - 1, right = s->value.last + 1;
 	bool goes_on = is(s, right, "IS NOT LIKE REGEXP RLIKE SOUNDS MEMBER COLLATE AND OR XOR && ||");
+	if (s->use->is_carrier && (is_assignment(s, right) || is(s, left, "SET")))
+		return false;
 	if (is(s, left, "+ - " PRODUCT) || is(s, right, "+ - " PRODUCT))
 		return in_arithmetic(s, left, right);
 	if (is(s, left, "LIMIT OFFSET") || is(s, left - 2, "LIMIT") ||
@@ -350,6 +379,15 @@ static bool look_around(search *s)
 
 /* --- the whole -------------------------------------------------------------------------------- */
 
+bool relmq__sql_use_find(const relmq__sql_tokens *tokens, relmq__sql_place *place, relmq__sql_use *use)
+{
+	search s = { .tokens = tokens, .use = use, .value = place->value, .element = -1 };
+	for (int steps = 0; steps < tokens->count && look_around(&s);) /* bounded for wrong statements */
+		steps++;
+	*place = (relmq__sql_place){ s.value, s.list, s.position };
+	return !s.failed;
+}
+
 relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t)
 {
 	relmq__sql_tokens tokens;
@@ -361,10 +399,7 @@ relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t)
 			continue;
 		while (i <= tokens.count && tokens.nodes[i].token.at != t->parts[part].text)
 			i++;
-		search s = { .tokens = &tokens, .use = &uses[part], .value = { i, i }, .element = -1 };
-		for (int steps = 0; steps < tokens.count && look_around(&s);) /* bounded for wrong statements */
-			steps++;
-		failed = s.failed;
+		failed = !relmq__sql_use_find(&tokens, &(relmq__sql_place){ .value = { i, i } }, &uses[part]);
 	}
 	free(tokens.nodes);
 	if (failed)
@@ -372,14 +407,18 @@ relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t)
 	return failed ? NULL : uses;
 }
 
+void relmq__sql_use_clear(relmq__sql_use *use)
+{
+	for (size_t i = 0; i < RELMQ__SQL_PROBES_MAX; i++)
+		free(use->probes[i]);
+	free(use->table);
+	free(use->schema);
+	free(use->column);
+}
+
 void relmq__sql_uses_free(relmq__sql_use *uses, size_t count)
 {
-	for (size_t i = 0; uses != NULL && i < count; i++) {
-		for (size_t j = 0; j < RELMQ__SQL_PROBES_MAX; j++)
-			free(uses[i].probes[j]);
-		free(uses[i].table);
-		free(uses[i].schema);
-		free(uses[i].column);
-	}
+	for (size_t i = 0; uses != NULL && i < count; i++)
+		relmq__sql_use_clear(&uses[i]);
 	free(uses);
 }

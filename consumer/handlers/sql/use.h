@@ -3,7 +3,7 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_USE_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_USE_H
 
-#include "consumer/handlers/sql/template.h"
+#include "consumer/handlers/sql/tokens.h"
 
 enum { RELMQ__SQL_PROBES_MAX = 4 };
 
@@ -26,11 +26,24 @@ typedef struct relmq__sql_use {
 	/* SELECTs without rows, whose only column is the other operand, or the column that an UPDATE sets. Each takes
 	 * its tables from one query block, the innermost first. The first that the server accepts counts. */
 	char *probes[RELMQ__SQL_PROBES_MAX];
-	char *table;  /* STORED: as SQL. PASSED: the procedure's name */
-	char *schema; /* PASSED; NULL: the session's */
-	char *column; /* STORED; NULL: the one at `position` */
-	int position; /* from 0 */
+	char *table;           /* STORED: as SQL. PASSED: the procedure's name */
+	char *schema;          /* PASSED; NULL: the session's */
+	char *column;          /* STORED; NULL: the one at `position` */
+	int position;          /* from 0 */
+	bool is_carrier;       /* the use of a carrier (carry.h), and not of a parameter */
+	const char *from, *to; /* the carrier in the statement's text */
 } relmq__sql_use;
+
+typedef struct relmq__sql_place {
+	relmq__sql_span value;
+	int list, position; /* if `value` is an item of a SELECT or of VALUES: that keyword, and its place; else 0 */
+} relmq__sql_place;
+
+/** Finds the use of place->value, and widens that over whatever hands it on. False: out of memory. */
+bool relmq__sql_use_find(const relmq__sql_tokens *tokens, relmq__sql_place *place, relmq__sql_use *use);
+void relmq__sql_use_clear(relmq__sql_use *use);
+/** A probe for a column of the query block at `verb`. `qualifier` may be 0. NULL: out of memory. */
+char *relmq__sql_probe_column(const relmq__sql_tokens *tokens, int verb, int qualifier, int name);
 
 /** One use for each part of `t`. NULL: out of memory. */
 relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t);

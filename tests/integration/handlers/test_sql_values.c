@@ -17,10 +17,24 @@ typedef struct example {
 	const char *sql, *json, *rows;
 } example;
 
+/* A ";" parts the statements. */
+static relmq__handler *open_statements(const char *sql)
+{
+	char text[400], *rest = text;
+	relmq__statement all[4] = { 0 };
+	relmq__handler_settings s = { .statements = all };
+	relmq__handler *h = NULL;
+	(void) snprintf(text, sizeof(text), "%s", sql);
+	while (rest != NULL)
+		all[s.statement_count++].sql = strsep(&rest, ";");
+	cr_assert_eq(relmq__handler_sql_open(&h, &s, &err), RELMQ_OK, "%s", err.text);
+	return h;
+}
+
 static void expect_delivery(const char *sql, relmq_delivery *d, const char *query, const char *rows)
 {
 	char same[400];
-	relmq__handler *h = open_handler(sql);
+	relmq__handler *h = open_statements(sql);
 	run_sql("START TRANSACTION");
 	relmq_verdict verdict = h->ops->run(h, d, &db, &scratch);
 	const char *body = d->msg->body.bytes;
@@ -112,10 +126,97 @@ Test(sql_values, in_every_form_of_comparison)
 		"DELETE c FROM carts c JOIN (SELECT :payload.a AS a) x ON customer = x.a",
 	};
 	create_carts();
-	for (size_t i = 0; i + 1 < COUNT(statements); i++)
+	for (size_t i = 0; i < COUNT(statements); i++)
 		expect_example((example){ statements[i], "42", "1|1" }, GONE);
-	/* relmq does not follow the value here, and the server's warning ends the message. */
-	expect_example((example){ statements[COUNT(statements) - 1], "0", "!1292" }, GONE);
+	/* The statement asks for a number here, and the server's warning ends the message. */
+	expect_example((example){ "DELETE FROM carts WHERE customer = :payload.a + 0", "0", "!1292" }, GONE);
+}
+
+#define WHERE   "DELETE FROM carts WHERE "
+#define JOIN    "DELETE c FROM carts c JOIN "
+#define DERIVED "(SELECT 1 AS one, :payload.a AS customer) x "
+
+/* No row makes the server warn, so a wrong match would pass unseen. */
+static void create_numeric_carts(void)
+{
+	create_carts();
+	run_sql("UPDATE carts SET customer = '7' WHERE id IN (0, 4)");
+}
+
+Test(sql_values, through_variables_derived_tables_and_functions)
+{
+	static const char *const statements[] = {
+		"SET @a = :payload.a;" WHERE "customer = @a",
+		"SET @b = 1, @A := COALESCE(:header.a, 0);" WHERE "@a=customer",
+		"SET @a = :payload.a; SET @b = @a;" WHERE "customer IN ('x', IFNULL(@b, 0))",
+		"SELECT 1, :payload.a INTO @b, @a;" WHERE "(id > 0, customer) = (@b, @a)",
+		"SELECT customer FROM " DERIVED "INTO @a;" WHERE "CASE customer WHEN @a THEN 1 END",
+		"DO @a := :payload.a;" WHERE "customer IN (SELECT @a)",
+		"SET @a = (SELECT :payload.a);" JOIN "(SELECT @a a) x ON customer = a",
+		"SET @a = :payload.a; SET @n = (SELECT MAX(id) FROM carts WHERE customer = @a);" WHERE "id = @n",
+		JOIN DERIVED "ON c.customer = x.customer",
+		JOIN DERIVED "USING (customer)",
+		JOIN "(SELECT :payload.a `a b`) AS `x` WHERE`x`.`a b`<=>customer",
+		JOIN "(SELECT 9 AS a UNION ALL SELECT :payload.a) x ON customer = a",
+		JOIN "(SELECT * FROM " DERIVED ") y ON y.customer = c.customer",
+		JOIN "(SELECT x.customer AS b FROM " DERIVED ") y ON b = customer",
+		JOIN "(SELECT MAX(customer) OVER () AS b FROM " DERIVED ") y ON b = customer",
+		"DELETE c FROM " DERIVED "JOIN carts c USING (customer)",
+		"DELETE c FROM " DERIVED "NATURAL JOIN carts AS c",
+		"DELETE c FROM carts c NATURAL JOIN " DERIVED,
+		"DELETE c FROM carts c, " DERIVED "WHERE EXISTS (SELECT 1 FROM DUAL WHERE c.customer = x.customer)",
+		WHERE "customer IN (SELECT customer FROM " DERIVED ")",
+		WHERE "customer IN (SELECT * FROM (SELECT :payload.a) x)",
+		WHERE "customer = (SELECT MAX(customer) FROM " DERIVED ")",
+		WHERE "customer IN (WITH w AS (SELECT :payload.a AS a) SELECT w.a FROM w)",
+		WHERE "customer IN (WITH v AS (SELECT 1), w (n, a) AS (SELECT 1, :payload.a) SELECT y.a FROM v, w y)",
+		WHERE "customer IN (WITH RECURSIVE w AS (SELECT :payload.a a UNION SELECT * FROM w) SELECT a FROM w)",
+		WHERE "(hit, customer) IN (SELECT 0, :payload.a)",
+		WHERE "customer = NULLIF(:payload.a, 0)",
+		WHERE "customer = GREATEST(9, :payload.a)",
+	};
+	create_numeric_carts();
+	for (size_t i = 0; i < COUNT(statements); i++)
+		expect_example((example){ statements[i], "42", "1|1" }, GONE);
+	expect_example(
+	    (example){ db.is_mariadb ? WHERE "customer IN (WITH w (n, a) AS (VALUES (1, :payload.a)) SELECT a FROM w)"
+	                             : JOIN "(VALUES ROW(1, :payload.a)) x (n, a) ON customer = a",
+	        "42", "1|1" },
+	    GONE);
+}
+
+Test(sql_values, a_carried_number_suits_any_text_column)
+{
+	static const char *const types[] = { "VARCHAR(9) CHARSET latin1", "VARCHAR(9) COLLATE utf8mb4_unicode_ci",
+		"VARBINARY(9)", "ENUM('7', '42', '0042', '42.0', '4.2e1')" };
+	char sql[100];
+	create_numeric_carts();
+	for (size_t i = 0; i < COUNT(types); i++) {
+		(void) snprintf(sql, sizeof(sql), "ALTER TABLE carts MODIFY customer %s", types[i]);
+		run_sql(sql);
+		expect_example((example){ "SET @a = :payload.a;" WHERE "customer = @a", "42", "1|1" }, GONE);
+		expect_example((example){ JOIN DERIVED "ON c.customer = x.customer", "42.0", "1|3" }, GONE);
+		expect_example((example){ "SET @a = :payload.a;" WHERE "customer = @a", "null", "0|0" }, GONE);
+		expect_example(
+		    (example){ JOIN "(SELECT :payload.a customer UNION SELECT 5) x USING (customer)", "42", "1|1" },
+		    GONE);
+	}
+}
+
+Test(sql_values, a_carried_number_stays_a_number_elsewhere)
+{
+	static const example examples[] = {
+		{ "SET @a = :payload.a;" WHERE "customer = @a AND @a < '100'", "42", "1|1" },
+		{ "SET @a = :payload.a;" WHERE "customer = @a", "\"0042\"", "1|2" },
+		{ "SET @a = :payload.a;" WHERE "customer < @a", "10", "2|4" },
+		{ "SET @a = :payload.a::number;" WHERE "customer = @a", "42", "4|11" },
+		{ "SET @a = :payload.a; SET @b = 1, @a = LOWER(7);" WHERE "customer = @a", "42", "2|4" },
+		{ JOIN "(SELECT :payload.a AS id) x ON x.id > 0 AND c.id + 0 = 1 AND c.id = CONCAT('0', 1)", "42",
+		    "1|1" },
+		{ JOIN "(SELECT :payload.a a, :attempt b LIMIT 1) x ON a - a + b = b AND id = a", "3.0", "1|3" },
+	};
+	create_numeric_carts();
+	expect_examples(examples, COUNT(examples), GONE);
 }
 
 Test(sql_values, text_against_a_number)

@@ -90,7 +90,7 @@ def number_meets_text(it: Installation) -> None:
     it.traffic.write(1, ms=42)
     it.come_to_rest()
     it.harms["orders", "wrong effects"] = 2 - it.count("coupons WHERE code <> '42'")
-    it.accepted |= {"wrong effects": 2, "parked": 1}
+    it.harms["orders", "wrong effects"] += it.count("coupons WHERE code = '42'")
 
 
 SCENES = {"key-hangs": key_hangs, "key-fails": key_fails, "row-locked": row_locked,

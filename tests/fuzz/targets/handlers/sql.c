@@ -3,6 +3,7 @@
  * becomes two. Parts: statement, payload, message id, type, business key, the header "h".
  * The types that the parameters meet follow from the length of the input. */
 #include "consumer/delivery/delivery.h"
+#include "consumer/handlers/sql/carry.h"
 #include "consumer/handlers/sql/value.h"
 #include "db/trip.h"
 #include "fuzz/fuzz.h"
@@ -176,7 +177,14 @@ static void render(const relmq__sql_template *t, relmq_delivery *d, size_t tuple
 		check_ends(&sql);
 	}
 	relmq__sql_source_free(&r.source);
-	relmq__sql_uses_free(uses, t->count);
+	size_t count = t->count;
+	relmq__buf variables = { 0 };
+	FUZZ_CHECK(relmq__sql_carriers_find(t, &variables, &uses, &count), "no memory");
+	for (size_t i = t->count; i < count; i++)
+		FUZZ_CHECK(t->sql <= uses[i].from && uses[i].from < uses[i].to && uses[i].to <= t->sql + strlen(t->sql),
+		    "a carrier lies outside its statement");
+	relmq__buf_free(&variables);
+	relmq__sql_uses_free(uses, count);
 	free(types);
 	relmq__buf_free(&sql);
 }
