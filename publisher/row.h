@@ -57,8 +57,9 @@ typedef struct relmq__row {
 	uint64_t group;      /* the exchange's hash if the destination has not answered; such a group may be endless */
 	relmq__pipeline *pipeline; /* NULL: no other row of the key is in flight */
 	/* Set by the wire thread for the store thread: */
-	bool fast;   /* the answer shows that a slow destination has recovered */
-	bool unsent; /* the destination has its share in flight, or no connection */
+	bool fast;      /* the answer shows that a slow destination has recovered */
+	bool reordered; /* by its priority, maybe, which the operator must hear of */
+	bool unsent;    /* the destination has its share in flight, or no connection */
 	/* Used by the store thread only: */
 	bool counted[RELMQ__EXTENTS]; /* in that window */
 	bool probe, back;             /* back: has its outcome, but is still in its pipeline */

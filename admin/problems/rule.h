@@ -66,7 +66,7 @@ relmq__rule_fn relmq__find_schema_differs, relmq__find_database_down, relmq__fin
 /* rules_outbox.c */
 relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_blocked,
     relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned, relmq__find_rows_locked,
-    relmq__find_rows_overtaken, relmq__find_rows_old;
+    relmq__find_rows_overtaken, relmq__find_priority_overtakes, relmq__find_rows_old;
 /* adoptions.c */
 relmq__rule_fn relmq__find_adoption_unfinished, relmq__find_adoption_broken;
 /* rules_queues.c */

@@ -36,6 +36,8 @@ const relmq__rule relmq__rules[] = {
 	    "relmq outbox retry --all --status abandoned", { NULL } },
 	{ "rows-overtaken", RELMQ__OF_RELAY, relmq__find_rows_overtaken, MOVES,
 	    "Relay @ has sent rows out of their key's order", "relmq status", { NULL } },
+	{ "priority-overtakes", RELMQ__OF_RELAY, relmq__find_priority_overtakes, MOVES,
+	    "Relay @ has sent rows whose priority breaks their key's order", "relmq trace", { NULL } },
 	{ "rows-locked", RELMQ__OF_WHOLE, relmq__find_rows_locked, MOVES, "Sent rows are locked and cannot be cleared",
 	    "mysql -e", { NULL } },
 	{ "rows-old", RELMQ__OF_WHOLE, relmq__find_rows_old, STANDS_STILL, "Rows wait too long in the outbox",

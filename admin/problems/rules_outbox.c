@@ -146,6 +146,26 @@ void relmq__find_rows_overtaken(relmq__evaluation *j)
 	}
 }
 
+void relmq__find_priority_overtakes(relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	if (!relmq__evaluation_knows(j, &s->relays.part))
+		return;
+	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++) {
+		const json_t *last = json_object_get(r->report, "priority");
+		const char *id = json_string_value(json_object_get(last, "msg_id"));
+		const char *routing_key = json_string_value(json_object_get(last, "routing_key"));
+		if (id == NULL || routing_key == NULL ||
+		    s->clock_us - relmq__seen_relay_number(r, "priority", "at_us") >= j->limits->window_ms * 1000)
+			continue;
+		j->subject = r->owner.text;
+		relmq__evaluation_trace(j, id, strlen(id));
+		relmq__evaluation_yes(j, 0,
+		    "%lld so far, the last %s for %s; set publisher.keyed_priority to drop for the order, or to keep",
+		    (long long) relmq__seen_relay_number(r, "priority", "rows"), id, routing_key);
+	}
+}
+
 void relmq__find_rows_locked(relmq__evaluation *j)
 {
 	const relmq__snapshot *s = j->snapshot;

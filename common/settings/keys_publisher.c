@@ -2,6 +2,7 @@
 #include "settings/keys_rows.h"
 
 static const char *const orderings[] = { "key", "none", "pipelined", NULL };
+static const char *const keyed_priorities[] = { "warn", "drop", "keep", NULL };
 
 static const relmq__config_key delay_item = { .type = RELMQ__CONFIG_DURATION, .min = 1, .max = 30 * DAY };
 
@@ -14,6 +15,10 @@ const relmq__config_key relmq__publisher_keys[] = {
 	{ "ordering", CHOICE(publisher_settings, ordering), .fallback = "key", .choices = orderings,
 	    .help = "key: messages with the same business key are sent in order; pipelined: the same, unless the "
 	            "broker refuses one, with up to 100 of a key in flight; none: messages are sent in any order" },
+	{ "keyed_priority", CHOICE(publisher_settings, keyed_priority), .fallback = "warn", .choices = keyed_priorities,
+	    .help = "For a row with a business key and a priority, which RabbitMQ 4 delivers out of the key's order. "
+	            "drop: send it without its priority; keep: send it with its priority; warn: the same, and relmq "
+	            "status reports it" },
 	{ "lease", DURATION(publisher_settings, lease_ms), .fallback = "10s", .min = SECOND, .max = 10 * MINUTE,
 	    .help = "Duration of a relay's lease on its rows. When a relay dies, a relay on another machine can "
 	            "take over after this time" },

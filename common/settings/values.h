@@ -48,11 +48,17 @@ typedef struct relmq__rabbitmq_settings {
 } relmq__rabbitmq_settings;
 
 typedef enum relmq__ordering { RELMQ__ORDER_KEY = 0, RELMQ__ORDER_NONE, RELMQ__ORDER_PIPELINED } relmq__ordering;
+typedef enum relmq__keyed_priority {
+	RELMQ__PRIORITY_WARN = 0,
+	RELMQ__PRIORITY_DROP,
+	RELMQ__PRIORITY_KEEP
+} relmq__keyed_priority;
 
 typedef struct relmq__publisher_settings {
 	int64_t window;       /* messages in flight on each connection */
 	int64_t window_bytes; /* payload bytes in flight on each connection */
 	int ordering;         /* relmq__ordering           */
+	int keyed_priority;   /* relmq__keyed_priority     */
 	int64_t lease_ms, poll_max_ms, confirm_timeout_ms, shutdown_timeout_ms;
 	int64_t *retry_delays_ms;
 	size_t retry_delay_count;

@@ -10,6 +10,32 @@
 
 enum { PAUSED_TOLD = 20 }; /* paused destinations that a report names; the rest are counted */
 
+void relmq__report_priority(relmq__report *r, const relmq__row *row)
+{
+	enum { LOG_MS = 60000 };
+	r->priority.at_ms = relmq__now_ms();
+	(void) relmq__bytes_text(row->msg->props.message_id, r->priority.msg_id, sizeof(r->priority.msg_id));
+	(void) relmq__bytes_text(row->item.routing_key, r->priority.routing_key, sizeof(r->priority.routing_key));
+	if (r->priority.rows++ > 0 && r->priority.at_ms - r->priority.logged_ms < LOG_MS)
+		return;
+	r->priority.logged_ms = r->priority.at_ms;
+	LOG_WARN("store",
+	    "message %s for %s has priority %u, so the broker may deliver its key out of order (%llu so far):"
+	    " set publisher.keyed_priority",
+	    r->priority.msg_id, r->priority.routing_key, row->msg->props.priority,
+	    (unsigned long long) r->priority.rows);
+}
+
+static void write_priority(const relmq__report *r, relmq__buf *text, int64_t clock_us)
+{
+	relmq__json_object(text, "priority");
+	relmq__json_uint(text, "rows", r->priority.rows);
+	relmq__json_int(text, "at_us", clock_us - (relmq__now_ms() - r->priority.at_ms) * 1000);
+	relmq__json_string(text, "msg_id", r->priority.msg_id);
+	relmq__json_string(text, "routing_key", r->priority.routing_key);
+	relmq__json_end_object(text);
+}
+
 void relmq__report_log(relmq__report *r, const relmq__relay *relay)
 {
 	int64_t every_ms = relay->settings->publisher.stats_interval_ms;
@@ -46,6 +72,8 @@ static void write_text(relmq__report *r, relmq__buf *text, const relmq__relay *r
 	relmq__json_int(text, "overtaken_at_us", r->overtaken_us);
 	relmq__json_int(text, "at_us", clock_us);
 	relmq__json_int(text, "lease_ms", relay->lease.lease_ms);
+	if (r->priority.rows > 0)
+		write_priority(r, text, clock_us);
 	if (relay->settings->publisher.doorbell)
 		relmq__json_int(text, "doorbell", relmq__doorbell_works(&relay->doorbell));
 	relmq__json_end_object(text);

@@ -12,8 +12,15 @@ typedef struct relmq__report {
 	relmq_publisher_stats told;   /* as of the last writing into the table  */
 	int64_t logged_ms;            /* the time of that line, or of the start */
 	int64_t overtaken_us;         /* the database's clock at the last overtaking; 0: none */
+	struct {                      /* rows whose priority may have broken their key's order */
+		uint64_t rows;
+		int64_t at_ms, logged_ms;
+		char msg_id[256], routing_key[256]; /* of the last */
+	} priority;
 } relmq__report;
 
+/** Notes a confirmed row that is `reordered`. */
+void relmq__report_priority(relmq__report *r, const relmq__row *row);
 /** Write the log line if it is due. */
 void relmq__report_log(relmq__report *r, const relmq__relay *relay);
 /** True if the broker has connected, disconnected, blocked or unblocked since the last report, or a row was overtaken.

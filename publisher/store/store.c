@@ -173,6 +173,8 @@ static void end_pipeline(store *s, const relmq__row *first)
 static void sort_outcome(store *s, relmq__row *row)
 {
 	count_outcome(&s->relay->stats, row);
+	if (row->reordered && row->outcome == RELMQ__CONFIRMED)
+		relmq__report_priority(&s->report, row);
 	if (!relmq__destinations_outcome(&s->scan.destinations, row))
 		row->outcome = RELMQ__UNKNOWN; /* the row stays unchanged in the table */
 	row->back = true;

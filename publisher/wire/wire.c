@@ -113,6 +113,22 @@ static bool keeps_order(relmq__pipeline *p, const relmq__link *link)
 	return p == NULL || (!p->broken && p->link == link);
 }
 
+/* A quorum queue treats a message without a priority like one with 4. RabbitMQ 3 ignores priorities there, 4.0 to 4.2
+ * know only normal and higher ones, and later versions each level. */
+static void apply_keyed_priority(const relmq__publisher_settings *s, relmq__row *row, const relmq__link *link)
+{
+	enum { NORMAL = 4 };
+	amqp_basic_properties_t *p = &row->msg->props;
+	if ((p->_flags & AMQP_BASIC_PRIORITY_FLAG) == 0 || relmq__msg_header(row->msg, "x-relmq-key") == NULL)
+		return;
+	if (s->keyed_priority == RELMQ__PRIORITY_DROP)
+		p->_flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
+	if (s->keyed_priority != RELMQ__PRIORITY_WARN || s->ordering == RELMQ__ORDER_NONE)
+		return;
+	int64_t version = RELMQ_FAIL_NUMBER("publisher.broker_version", relmq__conn_version(&link->sender.conn));
+	row->reordered = version >= 40300 ? p->priority != NORMAL : version >= 40000 && p->priority > NORMAL;
+}
+
 /* Publishes the row or gives it back. Otherwise (FULL, NO_LINK) the row is still the caller's. */
 static relmq__route offer(wire *w, relmq__row *row)
 {
@@ -132,6 +148,7 @@ static relmq__route offer(wire *w, relmq__row *row)
 	} else if (route == RELMQ__ROUTE_GO) {
 		(void) relmq__rate_take(&w->rate, relmq__now_us());
 		relmq__span_open(&row->span, row->msg);
+		apply_keyed_priority(&w->relay->settings->publisher, row, link);
 		relmq__link_publish(link, row);
 		RELMQ_FAIL_POINT("publisher.sent");
 	}

@@ -11,10 +11,11 @@ SILENT, UNNAMED, FALSE_ALARM = "silent standstills", "harms not named", "false a
 TELLS_OF = {
     "lost": {"ids-reused", "transaction-ended"},
     "doubled": {"transaction-ended"},
-    "out of order": {"rows-overtaken"},
+    "out of order": {"rows-overtaken", "priority-overtakes"},
     "wrong effects": {"saga-stuck"},
     "parked": {"parked"},
 }
+OF_RELAYS = {"rows-overtaken", "priority-overtakes"}  # their subject is no queue
 
 
 class Problem(NamedTuple):
@@ -75,8 +76,8 @@ def has_named(seen: list[Observation], queue: str, harm: str) -> bool:
     """A stranded message is still there, so any problem of its queue will do, but that problem must still be shown."""
     if harm == "stranded":
         return any(problem.queue == queue for problem in seen[-1].problems)
-    return any(problem.name in TELLS_OF[harm] and (problem.queue == queue or problem.name == "rows-overtaken")
-               for each in seen for problem in each.problems)  # the subject of rows-overtaken is a relay
+    return any(problem.name in TELLS_OF[harm] and (problem.queue == queue or problem.name in OF_RELAYS)
+               for each in seen for problem in each.problems)
 
 
 def unnamed(seen: list[Observation], harms: Iterable[tuple[str, str]]) -> list[str]:

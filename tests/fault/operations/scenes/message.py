@@ -70,15 +70,17 @@ def procedure_begins_anew(it: Installation) -> None:
     start_with_backlog(it, "begins_anew", 0)
 
 
-def priority(it: Installation) -> None:
+def priority(it: Installation, choice: str = "warn") -> None:
     """Keyed messages with a priority come behind a backlog. They keep their place, or status names them."""
-    it.start(configs.shop(configs.queue(on_retry="hold_key")), consumers=1)
+    config = configs.shop(configs.queue(on_retry="hold_key"))
+    it.start(configs.changed(config, {"publisher.keyed_priority": choice}), consumers=1)
     it.shop.stop(*it.consumers)
     it.traffic.write(200)
     it.traffic.write(20, priority=5)
     it.await_sent()
     it.shop.start("consumer")
-    it.accepted["out of order"], it.all_is_well = it.traffic.count, False
+    if choice == "warn":
+        it.accepted["out of order"], it.all_is_well = it.traffic.count, False
 
 
 def number_meets_text(it: Installation) -> None:
@@ -95,4 +97,5 @@ def number_meets_text(it: Installation) -> None:
 
 SCENES = {"key-hangs": key_hangs, "key-fails": key_fails, "row-locked": row_locked,
           "procedure-commits": procedure_commits, "procedure-begins-anew": procedure_begins_anew,
-          "priority": priority, "number-meets-text": number_meets_text}
+          "priority": priority, "priority-dropped": lambda it: priority(it, "drop"),
+          "number-meets-text": number_meets_text}

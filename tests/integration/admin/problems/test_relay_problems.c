@@ -118,6 +118,45 @@ Test(relay_problems, relay_blocked)
 	problem_ends(&e, "relay-blocked", NULL);
 }
 
+/* Sends a row without a key, and then the priorities 3, 5 and 4 for one key. Returns how many arrive with one. */
+static int send_priorities(const char *publisher, const char *fail)
+{
+	int kept = 0;
+	proc_kill(&relay);
+	env_sql(&e, "DELETE FROM outbox_relay");
+	env_sql(&e, "UPDATE outbox_lease SET owner = ''");
+	configure(publisher);
+	outbox_row(&e, "keyless", e.queue, "properties", "'{\"priority\":9}'");
+	outbox_row(&e, "low", e.queue, "business_key, properties", "'k', '{\"priority\":3}'");
+	outbox_row(&e, "high", e.queue, "business_key, properties", "'k', '{\"priority\":5}'");
+	outbox_row(&e, "normal", e.queue, "business_key, properties", "'k', '{\"priority\":4}'");
+	relay = relay_start(&e, fail);
+	EVENTUALLY(SOON_MS,
+	    outbox_rows(&e) == 0 &&
+	        env_number(
+	            &e, "SELECT COUNT(*) FROM outbox_relay WHERE JSON_EXTRACT(report, '$.stats.confirmed') = 4"));
+	for (relmq__msg *m; (m = env_get(&e, e.queue)) != NULL; relmq__msg_free(m))
+		kept += (m->props._flags & AMQP_BASIC_PRIORITY_FLAG) != 0;
+	return kept;
+}
+
+Test(relay_problems, priority_overtakes)
+{
+	env_declare(&e, e.queue, NULL);
+	cr_expect_eq(send_priorities("", "publisher.broker_version=31300"), 4);
+	expect_no("priority-overtakes");
+	cr_expect_eq(send_priorities("", "publisher.broker_version=40205"), 4);
+	problem_begins(&e, "priority-overtakes", NULL);
+	problem_says("1 so far, the last high for");
+	cr_expect_eq(send_priorities("", "publisher.broker_version=40301"), 4);
+	problem_begins(&e, "priority-overtakes", NULL);
+	problem_says("2 so far");
+	cr_expect_eq(send_priorities("\"keyed_priority\":\"keep\",", "publisher.broker_version=40205"), 4);
+	expect_no("priority-overtakes");
+	cr_expect_eq(send_priorities("\"keyed_priority\":\"drop\",", "publisher.broker_version=40205"), 1);
+	expect_no("priority-overtakes");
+}
+
 Test(relay_problems, destination_paused)
 {
 	start_relay();
