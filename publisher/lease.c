@@ -12,6 +12,7 @@
 
 enum {
 	RENEWALS = 3,       /* renewals in a lease's time */
+	PATIENCE = 2,       /* a relay keeps its shards without a broker for this part of a lease */
 	MARGIN = 10,        /* the wire thread stops a tenth of the lease before the lease expires */
 	SLACK_US = 1000000, /* a statement's NOW() is that of its start, and the clocks of a cluster differ */
 };
@@ -74,14 +75,16 @@ static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq_error *err)
 	return RELMQ_OK;
 }
 
+/* A relay that makes way lets its own row expire, so that relays of every version share the shards without it. */
 static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
 {
 	long long us = (long long) l->lease_ms * 1000;
+	long long own_us = l->makes_way ? 0 : us;
 	int64_t asked_ms = relmq__now_ms();
 	relmq_code code = relmq__db_execf(db, NULL, err,
 	    "INSERT INTO outbox_relay (owner, expires_at) VALUES ('%s', " UNTIL ")"
 	    " ON DUPLICATE KEY UPDATE expires_at = " UNTIL,
-	    l->owner, us, us);
+	    l->owner, own_us, own_us);
 	if (code == RELMQ_OK)
 		code = relmq__db_execf(db, NULL, err,
 		    "UPDATE outbox_lease SET expires_at = " UNTIL " WHERE owner = '%s' AND expires_at > NOW(6)", us,
@@ -169,7 +172,7 @@ static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, re
 	}
 	mysql_free_result(res);
 	l->relays = live > 0 ? live : 1;
-	*share = RELMQ__SHARDS / l->relays + (rank < RELMQ__SHARDS % l->relays);
+	*share = l->makes_way ? 0 : RELMQ__SHARDS / l->relays + (rank < RELMQ__SHARDS % l->relays);
 	return code;
 }
 
@@ -215,17 +218,49 @@ static void tell_of_wait(relmq__lease *l)
 	char lease[RELMQ__DURATION_SIZE];
 	bool told = l->waiting;
 	l->waiting = l->held_count == 0;
-	if (!l->waiting || told)
+	if (!l->waiting || told || l->makes_way)
 		return;
 	relmq__duration_text(l->lease_ms, lease);
 	LOG_INFO("lease", "no shard is free yet, %u relays live; one that died counts until its lease is over (%s)",
 	    l->relays, lease);
 }
 
+void relmq__lease_note_broker(relmq__lease *l, bool up)
+{
+	if (up || l->no_broker_since_ms == 0)
+		l->no_broker_since_ms = up ? 0 : relmq__now_ms();
+}
+
+static bool lacks_broker(const relmq__lease *l)
+{
+	return l->no_broker_since_ms != 0 && relmq__now_ms() - l->no_broker_since_ms >= l->lease_ms / PATIENCE;
+}
+
+/* A relay leaves only for one that has its broker. It stays away while any other relay is live, so an outage of the
+ * broker itself moves no shard. */
+static relmq_code decide_on_making_way(relmq__lease *l, relmq__db *db, relmq_error *err)
+{
+	char sql[320];
+	int64_t others = 0;
+	(void) snprintf(sql, sizeof(sql),
+	    "SELECT COUNT(*) FROM outbox_relay r WHERE expires_at > NOW(6) AND owner <> '%s'%s", l->owner,
+	    l->makes_way ? "" : " AND " REPORTED("stats.broker_up") " = 1");
+	relmq_code code = lacks_broker(l) ? relmq__db_number(db, sql, 0, &others, err) : RELMQ_OK;
+	if (code != RELMQ_OK || l->makes_way == (others > 0))
+		return code;
+	l->makes_way = others > 0;
+	if (l->makes_way)
+		LOG_WARN(
+		    "lease", "this relay has no broker and another has, so it gives up its shards until it connects");
+	return RELMQ_OK;
+}
+
 relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 {
 	unsigned share = 0;
-	relmq_code code = renew(l, db, err);
+	relmq_code code = decide_on_making_way(l, db, err);
+	if (code == RELMQ_OK)
+		code = renew(l, db, err);
 	if (code == RELMQ_OK)
 		code = fair_share(l, db, &share, err);
 	if (code == RELMQ_OK)

@@ -26,13 +26,17 @@ typedef struct relmq__lease {
 	int64_t lease_ms;
 	relmq__lease_shard shards[RELMQ__SHARDS];
 	unsigned held_count;
-	unsigned relays;         /* live relays, including this relay */
-	bool waiting;            /* the relay owns no shard and has logged that */
+	unsigned relays;            /* live relays, including this relay */
+	bool waiting;               /* the relay owns no shard and has logged that */
+	int64_t no_broker_since_ms; /* 0: the relay has its broker */
+	bool makes_way;          /* for relays that have their broker: it does not count as live, and its share is 0 */
 	int64_t next_tick_ms;    /* when relmq__lease_tick() is due         */
 	_Atomic int64_t stop_ms; /* the wire thread publishes nothing after this moment */
 } relmq__lease;
 
 void relmq__lease_init(relmq__lease *l, int64_t lease_ms);
+/** Call whenever the relay may have gained or lost its broker. */
+void relmq__lease_note_broker(relmq__lease *l, bool up);
 /** Renew, count the live relays, claim or drain towards the fair share. A few short
  *  statements, each a transaction of its own. */
 RELMQ_CHECK relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err);

@@ -64,9 +64,9 @@ void relmq__evaluation_trace(relmq__evaluation *j, const char *id, size_t len);
 relmq__rule_fn relmq__find_schema_differs, relmq__find_database_down, relmq__find_database_read_only,
     relmq__find_broker_down;
 /* rules_outbox.c */
-relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_blocked,
-    relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned, relmq__find_rows_locked,
-    relmq__find_rows_overtaken, relmq__find_priority_overtakes, relmq__find_rows_old;
+relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_makes_way,
+    relmq__find_relay_blocked, relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned,
+    relmq__find_rows_locked, relmq__find_rows_overtaken, relmq__find_priority_overtakes, relmq__find_rows_old;
 /* adoptions.c */
 relmq__rule_fn relmq__find_adoption_unfinished, relmq__find_adoption_broken;
 /* rules_queues.c */

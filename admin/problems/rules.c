@@ -25,6 +25,8 @@ const relmq__rule relmq__rules[] = {
 	    "mysql -e 'SELECT NOW(), shard, owner, expires_at FROM outbox_lease'", { "no-relay" } },
 	{ "relay-no-broker", RELMQ__OF_RELAY, relmq__find_relay_no_broker, STANDS_STILL,
 	    "Relay @ is not connected to the broker", "relmq-publisher --show-config", { "broker-down" } },
+	{ "relay-makes-way", RELMQ__OF_RELAY, relmq__find_relay_makes_way, MOVES,
+	    "Relay @ is not connected to the broker", "relmq-publisher --show-config", { "broker-down" } },
 	{ "relay-blocked", RELMQ__OF_RELAY, relmq__find_relay_blocked, STANDS_STILL,
 	    "A memory or disk alarm of the broker blocks relay @", "rabbitmq-diagnostics alarms",
 	    { "broker-down", "relay-no-broker" } },

@@ -56,6 +56,18 @@ void relmq__find_relay_no_broker(relmq__evaluation *j)
 	find_relays_with(j, "broker_up", 0);
 }
 
+void relmq__find_relay_makes_way(relmq__evaluation *j)
+{
+	const relmq__seen_relays *relays = &j->snapshot->relays;
+	if (!relmq__evaluation_knows(j, &relays->part))
+		return;
+	for (const relmq__seen_relay *r = relays->items; r < relays->items + relays->count; r++) {
+		j->subject = r->owner.text;
+		if (json_is_true(json_object_get(r->report, "makes_way")) && r->shards == 0)
+			relmq__evaluation_yes(j, 0, "it has left its shards to the other relays");
+	}
+}
+
 void relmq__find_relay_blocked(relmq__evaluation *j)
 {
 	find_relays_with(j, "blocked", 1);

@@ -72,6 +72,8 @@ static void write_text(relmq__report *r, relmq__buf *text, const relmq__relay *r
 	relmq__json_int(text, "overtaken_at_us", r->overtaken_us);
 	relmq__json_int(text, "at_us", clock_us);
 	relmq__json_int(text, "lease_ms", relay->lease.lease_ms);
+	if (relay->lease.makes_way)
+		relmq__json_bool(text, "makes_way", true);
 	if (r->priority.rows > 0)
 		write_priority(r, text, clock_us);
 	if (relay->settings->publisher.doorbell)

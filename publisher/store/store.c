@@ -322,6 +322,7 @@ static relmq_code open_session(store *s, relmq_error *err)
 static relmq_code tick(store *s, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
+	relmq__lease_note_broker(&s->relay->lease, atomic_load(&s->relay->wire_up));
 	bool due = relmq__now_ms() >= s->relay->lease.next_tick_ms;
 	s->relay->doorbell.unseen_renewals += due;
 	if (due)

@@ -20,7 +20,7 @@ function(relmq_release version commit)
       TODAY_CHART=${PROJECT_SOURCE_DIR}/packaging/helm
       STACK_SCRIPT=${PROJECT_SOURCE_DIR}/tests/support/stack.sh
       MYSQL_PACKAGE=${relmq_mysql_pc})
-  foreach(name upgrade commands config examples headers procedures ${ARGN})
+  foreach(name upgrade commands config examples headers procedures relays ${ARGN})
     add_test(NAME released.${version}.${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
         COMMAND ${stack_for} /usr/bin/python3 -B -m unittest -v test_${name})
     set_tests_properties(released.${version}.${name} PROPERTIES

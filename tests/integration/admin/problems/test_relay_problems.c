@@ -105,6 +105,62 @@ Test(relay_problems, relay_no_broker)
 	gate_stop(&broker);
 }
 
+static proc start_relay_behind(gate *broker)
+{
+	gate_start(broker, e.settings.rabbitmq.port);
+	gate_set(broker, true);
+	e.settings.rabbitmq.port = broker->port;
+	configure("");
+	proc p = relay_start(&e, NULL);
+	EVENTUALLY(SOON_MS, proc_said(&p, "connected to rabbitmq"));
+	e.settings.rabbitmq.port = broker->server;
+	configure("");
+	return p;
+}
+
+static int64_t shards_of(const proc *p)
+{
+	return env_number(&e, "SELECT COUNT(*) FROM outbox_lease WHERE owner LIKE '%%:%d:%%'", (int) p->pid);
+}
+
+/* Waits until each relay has reported a whole lease from now. */
+static void expect_no_shard_moves(void)
+{
+	int64_t epochs = env_number(&e, "SELECT SUM(epoch) FROM outbox_lease");
+	long long since_us = env_number(&e, "SELECT UNIX_TIMESTAMP(NOW(6)) * 1000000");
+	EVENTUALLY(SOON_MS,
+	    env_number(&e,
+	        "SELECT COUNT(*) FROM outbox_relay"
+	        " WHERE JSON_EXTRACT(report, '$.at_us') - 1000 * JSON_EXTRACT(report, '$.lease_ms') > %lld",
+	        since_us) == 2);
+	cr_expect_eq(env_number(&e, "SELECT SUM(epoch) FROM outbox_lease WHERE owner <> ''"), epochs);
+}
+
+Test(relay_problems, relay_makes_way)
+{
+	gate first = { 0 }, second = { 0 };
+	env_declare(&e, e.queue, NULL);
+	relay = start_relay_behind(&first);
+	proc other = start_relay_behind(&second);
+	EVENTUALLY(SOON_MS, shards_of(&relay) == 8 && shards_of(&other) == 8);
+	gate_set(&first, false);
+	gate_set(&second, false);
+	expect_no_shard_moves();
+	outbox_fill(&e, e.queue, 0, 200, 100);
+	gate_set(&second, true);
+	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0 && shards_of(&other) == RELMQ__SHARDS);
+	problem_begins(&e, "relay-makes-way", NULL);
+	expect_no("relay-no-broker");
+	gate_set(&second, false);
+	expect_no_shard_moves();
+	proc_kill(&other);
+	EVENTUALLY(SOON_MS, shards_of(&relay) == RELMQ__SHARDS);
+	problem_ends(&e, "relay-makes-way", NULL);
+	problem_begins(&e, "relay-no-broker", NULL);
+	gate_stop(&first);
+	gate_stop(&second);
+}
+
 /* The broker blocks a connection only when it publishes. */
 Test(relay_problems, relay_blocked)
 {
