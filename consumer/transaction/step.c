@@ -1,4 +1,7 @@
-/* consumer/transaction/step.c - runs each step of relmq/step.h in a transaction of its own: mark, function, COMMIT. */
+/* consumer/transaction/step.c - runs each step of relmq/step.h in a transaction of its own: mark, function, COMMIT.
+ *
+ * A function that commits would make its mark durable before its work. So while the function runs, the mark has a random
+ * name, which serves as the stamp of inbox/inbox.h. The lock on the true name lasts, and keeps rivals waiting. */
 #include "consumer/transaction/step.h"
 
 #include <relmq/step.h>
@@ -7,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -25,6 +29,7 @@ typedef struct step {
 	const char *name;
 	relmq_step_fn fn;
 	void *arg;
+	relmq__step_faults *faults;
 } step;
 
 static relmq_code check(const step *s, relmq_error *err)
@@ -92,12 +97,26 @@ static relmq_code mark(relmq__db *db, relmq__buf *sql, const step *s, bool *ours
 	return code;
 }
 
-static relmq_code unmark(relmq__db *db, relmq__buf *sql, const step *s, relmq_error *err)
+static relmq_code unmark(relmq__db *db, relmq__buf *sql, const step *s, uint64_t *deleted, relmq_error *err)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "DELETE FROM message_step");
 	add_key(sql, s, as_where);
-	return relmq__db_run(db, sql, NULL, err);
+	return relmq__db_run(db, sql, deleted, err);
+}
+
+/* `found`: the mark was there. */
+static relmq_code rename_mark(
+    relmq__db *db, relmq__buf *sql, const step *from, const step *to, bool *found, relmq_error *err)
+{
+	uint64_t changed = 0;
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "UPDATE message_step FORCE INDEX (PRIMARY) SET step = ");
+	relmq__sql_bytes(sql, to->name, strlen(to->name));
+	add_key(sql, from, as_where);
+	relmq_code code = relmq__db_run(db, sql, &changed, err);
+	*found = changed > 0;
+	return code;
 }
 
 /* --- one step ------------------------------------------------------------------------------- */
@@ -150,44 +169,86 @@ static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, re
 	return RELMQ_EREFUSED;
 }
 
-/* A function that commits has made its mark durable, with part of its work. Unless it says DONE, the mark must go, or
- * the rest would never be done. A function that rolls back leaves no mark. */
-static relmq_code settle_ended(relmq__db *db, relmq__buf *sql, const step *s, relmq_verdict verdict, relmq_error *err)
+static void note_end(const step *s, bool may_repeat)
 {
-	bool marked = false;
-	relmq_code code;
+	s->faults->ended = true;
+	s->faults->may_repeat = s->faults->may_repeat || may_repeat;
 	LOG_ERROR("step",
-	    "consumer %s, step %s: its function ended the transaction it was given;"
-	    " exactly-once is lost for it",
+	    "consumer %s, step %s: its function ended the transaction it was given; exactly-once is lost for it",
 	    s->consumer, s->name);
-	if (verdict != RELMQ_DONE) {
-		code = unmark(db, sql, s, err);
-		if (code == RELMQ_OK)
-			code = relmq__db_execf(db, NULL, err, "COMMIT"); /* autocommit may be off */
-		return code == RELMQ_OK ? refuse(db, s, verdict, err) : code;
-	}
-	code = give_up(db, is_marked(db, sql, s, &marked, err));
-	if (code == RELMQ_OK && !marked)
-		return relmq__fail(
-		    err, RELMQ_EREFUSED, RELMQ_F_RETRY, "step %.60s: it ended the transaction it was given", s->name);
+}
+
+/* Rolls back, and removes a mark that the function has committed. Under the true name, the mark may be a rival's. */
+static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const step *running, relmq_code code)
+{
+	relmq_error ignored;
+	uint64_t deleted = 0;
+	bool may_be_ours = running->name != s->name || !in_transaction(db);
+	(void) give_up(db, code);
+	if (may_be_ours && unmark(db, sql, running, &deleted, &ignored) == RELMQ_OK && deleted > 0)
+		note_end(s, true);
+	if (in_transaction(db)) /* autocommit may be off */
+		(void) !relmq__db_execf(db, NULL, &ignored, deleted > 0 ? "COMMIT" : "ROLLBACK");
 	return code;
+}
+
+/* Gives the mark its true name. If the mark is gone, the function has rolled back. Not `ours`: a rival has taken the
+ * step since the function ended the transaction. */
+static relmq_code mark_done(
+    relmq__db *db, relmq__buf *sql, const step *s, const step *running, bool *ours, relmq_error *err)
+{
+	bool was_open = in_transaction(db), found = true;
+	relmq_code code = RELMQ_OK;
+	if (running->name != s->name)
+		code = rename_mark(db, sql, running, s, &found, err);
+	else if (!was_open)
+		code = is_marked(db, sql, s, &found, err);
+	*ours = code == RELMQ_OK;
+	if (code != RELMQ_OK)
+		return code == RELMQ_EDB && err->native == ER_DUP_ENTRY ? RELMQ_OK : code;
+	if (!was_open || !found)
+		note_end(s, !was_open && !found);
+	if (found || was_open)
+		return found ? RELMQ_OK : mark(db, sql, s, ours, err);
+	return relmq__fail(
+	    err, RELMQ_EREFUSED, RELMQ_F_RETRY, "step %.60s: it ended the transaction it was given", s->name);
+}
+
+/* An account without the right to UPDATE leaves the mark its true name. */
+static relmq_code mark_running(
+    relmq__db *db, relmq__buf *sql, const step *s, step *running, bool *ours, relmq_error *err)
+{
+	bool found = false;
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq_code code = mark(db, sql, s, ours, err);
+	if (code != RELMQ_OK || !*ours || rename_mark(db, sql, s, running, &found, &why) == RELMQ_OK)
+		return code;
+	running->name = s->name;
+	if (why.native == ER_TABLEACCESS_DENIED_ERROR || why.native == ER_COLUMNACCESS_DENIED_ERROR)
+		return relmq__db_execf(db, NULL, err, "DO 0"); /* the function must not find that error */
+	*err = why;
+	return why.code;
 }
 
 /* Runs the step in the transaction that was just begun, and ends that transaction. */
 static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error *err)
 {
 	bool ours = false;
-	relmq_code code = mark(db, sql, s, &ours, err);
+	char stamp[40];
+	step running = *s;
+	(void) snprintf(
+	    stamp, sizeof(stamp), "relmq running %llu", (unsigned long long) relmq__random_below(INT64_MAX));
+	running.name = stamp;
+	relmq_code code = mark_running(db, sql, s, &running, &ours, err);
 	if (code != RELMQ_OK || !ours)
 		return give_up(db, code);
 	relmq_verdict verdict = s->fn(db->mysql, s->arg);
 	relmq__trip_take_back(db);
 	if (was_lost(db, s, err))
-		return give_up(db, RELMQ_EDB);
-	if (!in_transaction(db))
-		return settle_ended(db, sql, s, verdict, err);
-	if (verdict != RELMQ_DONE)
-		return give_up(db, refuse(db, s, verdict, err));
+		return abandon(db, sql, s, &running, RELMQ_EDB);
+	code = verdict == RELMQ_DONE ? mark_done(db, sql, s, &running, &ours, err) : refuse(db, s, verdict, err);
+	if (code != RELMQ_OK || !ours)
+		return abandon(db, sql, s, &running, code);
 	RELMQ_FAIL_POINT("step.before_commit");
 	code = relmq__db_execf(db, NULL, err, "COMMIT");
 	if (code != RELMQ_OK)
@@ -251,7 +312,7 @@ relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name
 	relmq_error err = RELMQ_ERROR_INIT;
 	assert(s != NULL); /* set while a handler runs */
 	const step what = { d->consumer, entity != NULL ? amqp_cstring_bytes(entity) : relmq__delivery_id_bytes(d),
-		name, fn, arg };
+		name, fn, arg, &s->faults };
 	if (s->lost.code != RELMQ_OK) /* the handler ignored a lost step; it will run again */
 		return RELMQ_RETRY;
 	d->reason[0] = '\0';
@@ -281,7 +342,8 @@ relmq_code relmq_step_on(MYSQL *mysql, const char *consumer, const char *entity,
 {
 	relmq_error unwanted;
 	relmq__buf sql = { 0 };
-	const step what = { consumer, entity != NULL ? amqp_cstring_bytes(entity) : amqp_empty_bytes, name, fn, arg };
+	const step what = { consumer, entity != NULL ? amqp_cstring_bytes(entity) : amqp_empty_bytes, name, fn, arg,
+		&(relmq__step_faults){ 0 } };
 	if (err == NULL)
 		err = &unwanted;
 	if (mysql == NULL)

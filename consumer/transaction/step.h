@@ -6,14 +6,20 @@
 #include "consumer/delivery/delivery.h"
 #include "db/session.h"
 
+typedef struct relmq__step_faults {
+	bool ended;      /* a step's function has ended its transaction */
+	bool may_repeat; /* and an effect of it may be committed without the mark */
+} relmq__step_faults;
+
 typedef struct relmq__steps {
 	const relmq__db *beside; /* the worker's own session: its settings, its server */
 	relmq__db db;            /* closed until the first step */
 	relmq__buf sql;
 	bool running;
-	relmq_error lost; /* RELMQ_EDB: a step of the handler that runs, or has just run, could not
+	relmq__step_faults faults; /* since the worker last asked */
+	relmq_error lost;          /* RELMQ_EDB: a step of the handler that runs, or has just run, could not
 	                   * be taken, and the database is the cause: the handler is to run again */
-	bool is_test;     /* relmq_test_deliver(): `db` has the test's connection or none, `sql`
+	bool is_test;              /* relmq_test_deliver(): `db` has the test's connection or none, `sql`
 	                   * the names of the steps that were taken */
 } relmq__steps;
 

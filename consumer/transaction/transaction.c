@@ -46,6 +46,11 @@ static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, si
 /* An error packet does not say whether a transaction is open, so the server is asked if the handler ignored one. */
 static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, relmq_error *err)
 {
+	if (t->steps.faults.may_repeat)
+		relmq__transaction_name_repeat(t, *t->marks.unmarked, "committed in a step that did not finish");
+	else if (t->steps.faults.ended)
+		relmq__tally_ended(t->tally, *t->marks.unmarked, false);
+	t->steps.faults = (relmq__step_faults){ 0 };
 	if (relmq__transaction_lost(t, err))
 		return RELMQ_EDB;
 	bool is_unsure =

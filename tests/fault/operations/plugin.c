@@ -1,10 +1,21 @@
-/* plugin.c - the C handler of the scenes, which writes a row of `effects`. */
+/* plugin.c - the C handler of the scenes, which writes a row of `effects`. With an argument, it then commits. */
 #include <relmq/plugin.h>
 
 #include <mysql.h>
+#include <stdbool.h>
 #include <stdio.h>
 
 enum { BODY_MAX = 200 };
+
+static bool commits;
+
+static int open_plugin(const char *argument, void **state, relmq_error *err)
+{
+	(void) state;
+	(void) err;
+	commits = argument[0] != '\0';
+	return 0;
+}
 
 static relmq_verdict on_message(relmq_delivery *d, MYSQL *tx, void *state)
 {
@@ -22,7 +33,7 @@ static relmq_verdict on_message(relmq_delivery *d, MYSQL *tx, void *state)
 	    " SELECT JSON_VALUE(body, '$.n'), JSON_VALUE(body, '$.says'), %u, JSON_VALUE(body, '$.ms')"
 	    " FROM (SELECT CONVERT(X'%s' USING utf8mb4) AS body) AS message",
 	    relmq_delivery_attempt(d), hex);
-	if (mysql_query(tx, sql) == 0)
+	if (mysql_query(tx, sql) == 0 && (!commits || mysql_query(tx, "COMMIT AND CHAIN") == 0))
 		return RELMQ_DONE;
 	relmq_delivery_reason(d, "%s", mysql_error(tx));
 	return RELMQ_RETRY;
@@ -30,6 +41,6 @@ static relmq_verdict on_message(relmq_delivery *d, MYSQL *tx, void *state)
 
 RELMQ_API const relmq_plugin *relmq_plugin_entry(void)
 {
-	static const relmq_plugin plugin = { .abi = RELMQ_PLUGIN_ABI, .handle = on_message };
+	static const relmq_plugin plugin = { .abi = RELMQ_PLUGIN_ABI, .open = open_plugin, .handle = on_message };
 	return &plugin;
 }

@@ -46,28 +46,28 @@ def row_locked(it: Installation) -> None:
         it.expect_effects(it.traffic.write(300), OTHERS_S)
 
 
-def start_with_backlog(it: Installation, procedure: str, ms: int) -> range:
+def start_with_backlog(it: Installation, handler: configs.Config, ms: int) -> range:
     """The consumer finds a backlog, so its batches are full. Status may go on warning of the procedure."""
     it.traffic.some_are_late = it.all_is_well = False
     it.start(configs.shop(configs.queue("call")), consumers=1)
     it.shop.stop(*it.consumers)
     numbers = it.traffic.write(200, ms=ms)
     it.await_sent()
-    it.shop.config = configs.shop(configs.queue(configs.call(procedure)), batch_time="10s")
+    it.shop.config = configs.shop(configs.queue(handler), batch_time="10s")
     it.shop.start("consumer")
     return numbers
 
 
-def procedure_commits(it: Installation) -> None:
-    """A procedure has its own transaction, and the consumer is killed once. Each worker may repeat one message."""
-    it.await_effects(start_with_backlog(it, "with_own_transaction", 100), at_least=20)
+def handler_commits(it: Installation, handler: configs.Config) -> None:
+    """A handler commits by itself, and the consumer is killed once. Each worker may repeat one message."""
+    it.await_effects(start_with_backlog(it, handler, 100), at_least=20)
     it.consumers[0].restart(signal.SIGKILL)
     it.accepted["doubled"] = 2
 
 
 def procedure_begins_anew(it: Installation) -> None:
     """One call of a batch commits and begins anew, and a later one rolls back and begins anew."""
-    start_with_backlog(it, "begins_anew", 0)
+    start_with_backlog(it, configs.call("begins_anew"), 0)
 
 
 def priority(it: Installation, choice: str = "warn") -> None:
@@ -96,6 +96,8 @@ def number_meets_text(it: Installation) -> None:
 
 
 SCENES = {"key-hangs": key_hangs, "key-fails": key_fails, "row-locked": row_locked,
-          "procedure-commits": procedure_commits, "procedure-begins-anew": procedure_begins_anew,
+          "procedure-commits": lambda it: handler_commits(it, configs.call("with_own_transaction")),
+          "plugin-commits": lambda it: handler_commits(it, configs.HANDLERS["plugin"] | {"argument": "commit"}),
+          "procedure-begins-anew": procedure_begins_anew,
           "priority": priority, "priority-dropped": lambda it: priority(it, "drop"),
           "number-meets-text": number_meets_text}

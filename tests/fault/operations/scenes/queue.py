@@ -35,8 +35,8 @@ def retire(it: Installation) -> None:
     it.accepted["stranded"] = math.inf
 
 
-def http_to_sql(it: Installation) -> None:
-    """Retries wait whose service had committed."""
+def from_http(it: Installation, *kinds: str) -> None:
+    """Retries wait whose service had committed, while the queue gets each of these kinds of handler."""
     config = configs.changed(configs.shop(configs.queue("http")), LONG_TIER)
     it.traffic.some_are_late = False
     it.start(config)
@@ -45,7 +45,11 @@ def http_to_sql(it: Installation) -> None:
         it.service.behave(service.LOSES_ANSWERS)
         it.await_effects(it.traffic.write(20))
         it.service.behave(service.WORKS)
-    it.deploy(configs.changed(config, {keys.QUEUE + "handler": configs.HANDLERS["sql"]}), lambda: None)
+    for kind in kinds:
+        it.deploy(configs.changed(config, {keys.QUEUE + "handler": configs.HANDLERS[kind]}), lambda: None)
+        it.traffic.write(60, ms=20)
 
 
-SCENES = {"added": add, "renamed": rename, "retired": retire, "http-to-sql": http_to_sql}
+SCENES = {"added": add, "renamed": rename, "retired": retire, "http-to-sql": lambda it: from_http(it, "sql"),
+          "kinds-in-turn": lambda it: from_http(it, "sql", it.chance.choice(configs.EXTERNAL),
+                                                it.chance.choice(("call", "plugin")))}

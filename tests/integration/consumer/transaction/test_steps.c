@@ -14,6 +14,7 @@
 #include "consumer/delivery/delivery.h"
 #include "support/consumer/testconsumer.h"
 #include "support/fakes/testgate.h"
+#include "support/outbox/testoutbox.h"
 
 enum { KILLED = 128 + SIGKILL };
 
@@ -141,6 +142,21 @@ Test(step_on, a_function_that_ends_its_transaction)
 	}
 }
 
+Test(step_on, a_function_that_fails_in_a_transaction_of_its_own_runs_again)
+{
+	order o = { .first = "START TRANSACTION", .then = WORK, .verdict = RELMQ_RETRY };
+	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED);
+	cr_expect_eq(marks(), 0);
+	o.then = "KILL CONNECTION_ID()";
+	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EDB);
+	relmq__db_close(&service);
+	env_session(&e, &service);
+	o = (order){ .first = "ROLLBACK AND CHAIN", .then = WORK, .verdict = RELMQ_DONE };
+	for (int i = 0; i < 2; i++)
+		cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(worked(), 1);
+}
+
 typedef struct rival {
 	pthread_t thread;
 	relmq__db db;
@@ -171,6 +187,10 @@ Test(step_on, the_second_waits_and_skips)
 {
 	rival r = { .order = { .first = WORK, .verdict = RELMQ_DONE } };
 	env_session(&e, &r.db);
+	for (int i = 0; i < 2; i++) /* as in most applications; its locks are the wider ones */
+		cr_assert_eq(mysql_query(i == 0 ? r.db.mysql : service.mysql,
+		                 "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"),
+		    0);
 	cr_expect_eq(
 	    relmq_step_on(service.mysql, "shop", "order-1", "pay", be_rivalled, &r, &err), RELMQ_OK, "%s", err.text);
 	(void) pthread_join(r.thread, NULL);
@@ -187,20 +207,29 @@ static relmq_verdict work_and_cut(MYSQL *tx, void *arg)
 	return RELMQ_DONE;
 }
 
+/* An account without UPDATE sends nothing between the function and the COMMIT. */
 Test(step_on, a_commit_without_an_answer_is_settled_by_the_next_call)
 {
 	gate door;
 	relmq__db through = { 0 };
 	order o = { .first = WORK, .verdict = RELMQ_DONE };
-	int64_t port = e.settings.mysql.port;
-	gate_start(&door, port);
+	char sql[200], password[] = "No-upd4te";
+	relmq__mysql_settings narrow = e.settings.mysql;
+	(void) snprintf(sql, sizeof(sql), "CREATE USER '%s' IDENTIFIED BY '%s'", e.name, password);
+	admin_sql(&e, sql);
+	(void) snprintf(sql, sizeof(sql), "GRANT SELECT, INSERT ON %s.* TO '%s'", e.name, e.name);
+	admin_sql(&e, sql);
+	gate_start(&door, narrow.port);
 	gate_set(&door, true);
-	e.settings.mysql.port = door.port;
-	env_session(&e, &through);
-	e.settings.mysql.port = port;
+	narrow.port = door.port;
+	narrow.user = e.name;
+	narrow.password = password;
+	cr_assert_eq(relmq__db_open(&through, &narrow, 5, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(relmq_step_on(through.mysql, "shop", "order-1", "pay", work_and_cut, &door, &err), RELMQ_EDB);
 	cr_expect_eq(err.flags & RELMQ_F_RETRY, RELMQ_F_RETRY, "%s", err.text);
 	relmq__db_close(&through);
+	(void) snprintf(sql, sizeof(sql), "DROP USER '%s'", e.name);
+	admin_sql(&e, sql);
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(o.calls, 0);
 	cr_expect_eq(worked(), 1);
