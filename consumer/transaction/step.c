@@ -1,7 +1,7 @@
 /* consumer/transaction/step.c - runs each step of relmq/step.h in a transaction of its own: mark, function, COMMIT.
  *
- * A function that commits would make its mark durable before its work. So while the function runs, the mark has a random
- * name, which serves as the stamp of inbox/inbox.h. The lock on the true name lasts, and keeps rivals waiting. */
+ * A function that commits would make its mark durable before its work. So while the function runs, the mark has a
+ * random name, like the stamp of inbox/inbox.h. The lock on the true name lasts, and keeps rivals waiting. */
 #include "consumer/transaction/step.h"
 
 #include <relmq/step.h>

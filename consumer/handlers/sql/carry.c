@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/idset.h"
+
 #define VERBS    "SELECT UPDATE DELETE"
 #define LIST_END "FROM INTO WHERE GROUP HAVING ORDER LIMIT UNION EXCEPT INTERSECT"
 #define CHOOSERS "GREATEST LEAST NULLIF MAX MIN ANY_VALUE FIRST_VALUE LAST_VALUE NTH_VALUE LAG LEAD"
@@ -16,8 +18,8 @@ typedef struct flow {
 	relmq__buf *variables;
 	relmq__sql_use *uses;
 	size_t count;
-	int origin; /* the parameter or variable that is being followed */
-	int *seen;  /* for each token: the name for which it was last followed, because a WITH may be recursive */
+	int origin;        /* the parameter or variable that is being followed */
+	relmq__idset seen; /* pairs of a token and the name for which it was followed: a WITH may be recursive */
 	bool failed;
 } flow;
 
@@ -146,6 +148,15 @@ static void follow_star(flow *f, int star, int name)
 	}
 }
 
+static bool is_new(flow *f, int i, int name)
+{
+	uint64_t pair = (uint64_t) i << 32 | (uint64_t) name;
+	if (relmq__idset_has(&f->seen, pair))
+		return false;
+	f->failed = f->failed || !relmq__idset_add(&f->seen, pair);
+	return !f->failed;
+}
+
 /* An alias counts only inside the brackets of its query block. */
 static void follow_mentions(flow *f, int alias, int name)
 {
@@ -153,9 +164,9 @@ static void follow_mentions(flow *f, int alias, int name)
 	for (int i = scope + 1; i <= last; i++) {
 		bool is_star = is(f, i, "*") && is(f, i - 1, "SELECT DISTINCT , .");
 		bool is_mention = is_named(f, i, name_at(f, name)) && !is(f, i + 1, ". (");
-		if ((!is_star && !is_mention && !is(f, i, "NATURAL")) || f->seen[i] == name || !belongs_to(f, i, alias))
+		if ((!is_star && !is_mention && !is(f, i, "NATURAL")) || !belongs_to(f, i, alias) ||
+		    !is_new(f, i, name))
 			continue;
-		f->seen[i] = name;
 		if (is_star)
 			follow_star(f, i, name);
 		else if (!is_mention)
@@ -242,8 +253,7 @@ bool relmq__sql_carriers_find(const relmq__sql_template *t, relmq__buf *variable
 {
 	flow f = { .variables = variables, .uses = *uses, .count = *count };
 	const relmq__sql_part *part = t->parts;
-	f.failed = !relmq__sql_tokens_read(&f.tokens, t) ||
-	    (f.seen = calloc((size_t) f.tokens.count + 1, sizeof(int))) == NULL;
+	f.failed = !relmq__sql_tokens_read(&f.tokens, t) || !relmq__idset_init(&f.seen, t->count);
 	for (f.origin = 1; !f.failed && f.origin <= f.tokens.count; f.origin++) {
 		relmq__sql_token token = at(&f, f.origin).token;
 		while (part + 1 < t->parts + t->count && part[1].text <= token.at)
@@ -256,7 +266,7 @@ bool relmq__sql_carriers_find(const relmq__sql_template *t, relmq__buf *variable
 	}
 	*uses = f.uses;
 	*count = f.count;
-	free(f.seen);
+	relmq__idset_free(&f.seen);
 	free(f.tokens.nodes);
 	return !f.failed && !variables->failed;
 }
