@@ -21,6 +21,7 @@ list(APPEND relmq_library_sources
     consumer/external/calls.c
     consumer/external/claim.c
     consumer/external/external.c
+    consumer/external/settle.c
     consumer/failure/address.c
     consumer/failure/failure_publisher.c
     consumer/failure/recorder.c
@@ -42,6 +43,7 @@ list(APPEND relmq_library_sources
     consumer/queue/work_queue.c
     consumer/receive/channel.c
     consumer/receive/handover.c
+    consumer/receive/leaving.c
     consumer/receive/loop.c
     consumer/receive/presence.c
     consumer/receive/redelivered.c
@@ -51,16 +53,20 @@ list(APPEND relmq_library_sources
     consumer/report/stats.c
     consumer/report/tally.c
     consumer/report/write.c
+    consumer/threads/liveness.c
     consumer/threads/mailboxes.c
     consumer/threads/session_pool.c
     consumer/transaction/finish.c
     consumer/transaction/marks.c
     consumer/transaction/step.c
     consumer/transaction/transaction.c
+    consumer/worker/agreement.c
     consumer/worker/context.c
+    consumer/worker/defer.c
     consumer/worker/layout.c
     consumer/worker/loop.c
     consumer/worker/outcome.c
+    consumer/worker/peers.c
     consumer/worker/run.c
     consumer/worker/upkeep.c
     consumer/worker/worker_queue.c)

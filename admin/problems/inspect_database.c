@@ -136,6 +136,20 @@ static relmq__seen_messages *select_late(relmq__buf *sql, relmq__seen_queue *q, 
 	return &q->late;
 }
 
+static relmq__seen_messages *select_retrying(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings)
+{
+	(void) settings;
+	relmq__buf_adds(sql,
+	    "SELECT 1, 0, msg_id, business_key, '' FROM"
+	    " (SELECT msg_id, business_key FROM message_failure FORCE INDEX (state) WHERE queue = ");
+	relmq__sql_bytes(sql, q->name, strlen(q->name));
+	relmq__buf_addf(sql,
+	    " AND state = " RELMQ__SQL_FAILURE_RETRYING
+	    " AND state_at > NOW(6) - INTERVAL 1 SECOND LIMIT %d) f ORDER BY business_key = '' LIMIT 1",
+	    RELMQ__ROWS_SAMPLED);
+	return &q->retrying;
+}
+
 static relmq_code read_messages(relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq_error *err)
 {
 	enum { COUNT, SINCE, MSG_ID, KEY, REASON };
@@ -217,6 +231,7 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 	read_for_each_queue(db, s, "message_parked", select_parked);
 	read_for_each_queue(db, s, "message_deferred", select_held);
 	read_for_each_queue(db, s, "message_failure", select_late);
+	read_for_each_queue(db, s, "message_failure", select_retrying);
 	(void) relmq__known_set(&s->sagas.part, relmq__inspect_sagas(db, s, &err), &err);
 	relmq__inspect_adoptions(db, s);
 	relmq__inspect_actions(db, s);

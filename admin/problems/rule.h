@@ -79,6 +79,8 @@ relmq__rule_fn relmq__find_partition_no_consumer, relmq__find_partition_full, re
 relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find_transaction_ended,
     relmq__find_queue_paused, relmq__find_message_stuck, relmq__find_retrying, relmq__find_queue_growing,
     relmq__find_latency;
+/* rules_order.c */
+relmq__rule_fn relmq__find_out_of_order;
 /* rules_sagas.c */
 relmq__rule_fn relmq__find_saga_stuck;
 /* actions.c */

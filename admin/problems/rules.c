@@ -78,6 +78,8 @@ const relmq__rule relmq__rules[] = {
 	    { QUEUE_CAUSES, "message-stuck", "resize-stuck" } },
 	{ "parked", RELMQ__OF_QUEUE, relmq__find_parked, MOVES, "Messages of @ are parked",
 	    "relmq-dlx list --by reason --queue @", { NULL } },
+	{ "out-of-order", RELMQ__OF_QUEUE, relmq__find_out_of_order, MOVES, "Messages of @ do not keep their order",
+	    "relmq trace", { NULL } },
 	{ "ids-reused", RELMQ__OF_QUEUE, relmq__find_ids_reused, MOVES,
 	    "Messages of @ were dropped because their ids were used before", "relmq trace", { NULL } },
 	{ "transaction-ended", RELMQ__OF_QUEUE, relmq__find_transaction_ended, MOVES,

@@ -100,12 +100,13 @@ typedef struct relmq__seen_queue {
 	size_t tier_count;
 	relmq__seen_partition *partitions; /* all that are consumed, also those beyond the layout's count */
 	unsigned partition_count;
-	relmq__layout layout;        /* `count` is 0 while it is not known */
-	int64_t ready;               /* in the work queue and its partitions; or RELMQ__UNCOUNTED */
-	int64_t consumers;           /* of the work queue, with those that stand by; or RELMQ__UNCOUNTED */
-	relmq__seen_messages parked; /* message_parked, not yet replayed */
-	relmq__seen_messages held;   /* message_deferred; the count is 0 or 1 */
-	relmq__seen_messages late;   /* message_failure: the next attempt is overdue */
+	relmq__layout layout;          /* `count` is 0 while it is not known */
+	int64_t ready;                 /* in the work queue and its partitions; or RELMQ__UNCOUNTED */
+	int64_t consumers;             /* of the work queue, with those that stand by; or RELMQ__UNCOUNTED */
+	relmq__seen_messages parked;   /* message_parked, not yet replayed */
+	relmq__seen_messages held;     /* message_deferred; the count is 0 or 1 */
+	relmq__seen_messages late;     /* message_failure: the next attempt is overdue */
+	relmq__seen_messages retrying; /* message_failure: waits in a tier; one with a key, if there is any */
 	relmq__policy_check policies;
 	const relmq__queue_report *report;   /* NULL: no consumer has reported the queue */
 	const relmq__process_report *router; /* NULL: no process reports that it routes */

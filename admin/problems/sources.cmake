@@ -18,6 +18,7 @@ list(APPEND relmq_admin_sources
     admin/problems/rules.c
     admin/problems/rules_checks.c
     admin/problems/rules_consumers.c
+    admin/problems/rules_order.c
     admin/problems/rules_outbox.c
     admin/problems/rules_partitions.c
     admin/problems/rules_queues.c

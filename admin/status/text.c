@@ -281,6 +281,8 @@ static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_repo
 			continue;
 		(void) printf("    process %lld", (long long) p->report.pid);
 		print_safely(" on ", p->report.host, p->report.subscribed ? "\n" : ", not subscribed\n");
+		if (p->report.wants.note[0] != '\0')
+			print_safely("      ", p->report.wants.note, "\n");
 	}
 	if (q->sum.bottleneck.cause != RELMQ__CAUSE_NONE)
 		print_safely("    bottleneck: ", relmq__bottleneck_say(s, q, "").text, "\n");

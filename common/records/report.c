@@ -47,6 +47,8 @@ void relmq__report_add_repeat(relmq__report_incident all[RELMQ__REPORT_REPEATS],
 void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 {
 	relmq__report_counts_add(&sum->total, &r->total);
+	if (r->overtaken.at_ms > sum->overtaken.at_ms)
+		sum->overtaken = r->overtaken;
 	if (r->failure.at_ms > sum->failure.at_ms)
 		sum->failure = r->failure;
 	if (r->reuse.at_ms > sum->reuse.at_ms)
@@ -122,6 +124,13 @@ static json_t *partitions_json(const relmq__report_partitions *p)
 	    set_json(p->refusing), "trouble", p->trouble, "trouble_ms", (json_int_t) p->trouble_ms);
 }
 
+static json_t *wants_json(const relmq__report_wants *w)
+{
+	return json_pack("{ss ss sI sb sI sb ss}", "vhost", w->vhost, "inbox", w->inbox, "prefetch",
+	    (json_int_t) w->prefetch, "holds_keys", w->holds_keys, "in_hand", (json_int_t) w->in_hand, "failing",
+	    w->failing, "note", w->note);
+}
+
 char *relmq__report_to_json(const relmq__report *r)
 {
 	json_t *ready = json_array();
@@ -135,7 +144,9 @@ char *relmq__report_to_json(const relmq__report *r)
 	    "ended", ended_json(r), "sessions", "lacking", (json_int_t) r->sessions.lacking, "refusal",
 	    r->sessions.refusal, "bottleneck", bottleneck_json(&r->bottleneck), "partitions",
 	    partitions_json(&r->partitions));
-	char *text = all != NULL ? json_dumps(all, JSON_COMPACT) : NULL;
+	bool whole = json_object_set_new(all, "wants", wants_json(&r->wants)) == 0 &&
+	    json_object_set_new(all, "overtaken", incident_json(&r->overtaken)) == 0;
+	char *text = whole ? json_dumps(all, JSON_COMPACT) : NULL;
 	json_decref(all);
 	return text;
 }
@@ -208,6 +219,17 @@ static void read_partitions(relmq__report_partitions *p, const json_t *object)
 	p->trouble_ms = number(object, "trouble_ms");
 }
 
+static void read_wants(relmq__report_wants *w, const json_t *object)
+{
+	read_text(w->vhost, sizeof(w->vhost), object, "vhost");
+	read_text(w->inbox, sizeof(w->inbox), object, "inbox");
+	w->prefetch = number(object, "prefetch");
+	w->holds_keys = json_is_true(json_object_get(object, "holds_keys"));
+	w->in_hand = number(object, "in_hand");
+	w->failing = json_is_true(json_object_get(object, "failing"));
+	read_text(w->note, sizeof(w->note), object, "note");
+}
+
 bool relmq__report_from_json(relmq__report *r, const char *text)
 {
 	memset(r, 0, sizeof(*r));
@@ -239,6 +261,8 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	const json_t *sessions = json_object_get(all, "sessions");
 	r->sessions.lacking = number(sessions, "lacking");
 	read_text(r->sessions.refusal, sizeof(r->sessions.refusal), sessions, "refusal");
+	read_wants(&r->wants, json_object_get(all, "wants"));
+	read_incident(&r->overtaken, json_object_get(all, "overtaken"));
 	read_bottleneck(&r->bottleneck, json_object_get(all, "bottleneck"));
 	read_partitions(&r->partitions, json_object_get(all, "partitions"));
 	json_decref(all);

@@ -69,6 +69,15 @@ typedef struct relmq__report_partitions {
 	int64_t trouble_ms;              /* for how long */
 } relmq__report_partitions;
 
+typedef struct relmq__report_wants { /* what the process needs the queue's other processes to know */
+	char vhost[RELMQ__REPORT_NAME_SIZE], inbox[RELMQ__REPORT_NAME_SIZE];
+	int64_t prefetch; /* 0: the process is of 0.3.0 or earlier, and all of this is zero */
+	bool holds_keys;
+	int64_t in_hand;              /* unacknowledged deliveries */
+	bool failing;                 /* its last calls have failed, so no process makes way for it */
+	char note[RELMQ_REASON_SIZE]; /* why the process does not do what its configuration says; "": it does */
+} relmq__report_wants;
+
 typedef struct relmq__report {
 	char host[RELMQ__REPORT_NAME_SIZE];
 	int64_t pid, started_at_ms;
@@ -82,6 +91,8 @@ typedef struct relmq__report {
 	relmq__report_sessions sessions;
 	relmq__report_bottleneck bottleneck;
 	relmq__report_partitions partitions;
+	relmq__report_wants wants;
+	relmq__report_incident overtaken;    /* the broker had delivered a later message of its key first */
 	int64_t ready[RELMQ__READY_SAMPLES]; /* one for each alerts.growing_interval, oldest first; -1: not known */
 	size_t ready_count;
 	int64_t longest_ms; /* how long a worker had had `longest_id` at the time of the report; 0: no delivery */

@@ -42,6 +42,8 @@ typedef struct relmq__config_key {
 	unsigned flags;
 	const char *instead; /* names a list in the same table; if the list has items, this key is refused */
 	const char *help;    /* one line, without a final full stop */
+	/* What a change does in a rolling deploy. Each key below consumer and dlx has this, or gets it from its OBJECT. */
+	const char *deploy;
 } relmq__config_key;
 
 enum { RELMQ__VARIABLE_SIZE = 80 };

@@ -2,6 +2,10 @@
 #include "settings/keys.h"
 #include "settings/keys_rows.h"
 
+#define HARMLESS       .deploy = "harmless"
+#define WHEN_SAFE(how) .deploy = "takes effect when that is safe: " how
+#define REFUSED(how)   .deploy = "refused at the start: " how
+
 static const char *const handler_kinds[] = { RELMQ__HANDLER_KIND_NAMES };
 
 static const char *const changes[] = { "any", "required", NULL };
@@ -84,37 +88,49 @@ static const char *const consumer_counts[] = { "one", "all", NULL };
 
 const relmq__config_key relmq__consumer_queue_keys[] = {
 	{ "queue", TEXT(consumer_queue, queue), .flags = RELMQ__CONFIG_REQUIRED, .min = 1, .max = 200,
+	    WHEN_SAFE("when `relmq setup` has declared the new queue; status watches the old one until you retire it"),
 	    .help = "Name of the work queue" },
 	{ "name", TEXT(consumer_queue, name), .fallback = "", .max = 255,
+	    REFUSED("let the queue and its held keys run empty, and stop all its consumers first"),
 	    .help = "Name of the consumer in message_inbox. Each queue needs a different name; empty: the name of "
 	            "the queue" },
 	{ "id_from", TEXT(consumer_queue, id_from), .fallback = "", .max = 1024,
+	    .deploy = "harmless, unless a publisher sends the same message before and after the change",
 	    .help = "Where to read the id when a message has no message_id: header.NAME, "
 	            "payload.path.to[0].field, correlation_id, or random. With random, a redelivered message is "
 	            "handled again. With cloudevent, an event's source and id also replace a message_id; empty: a "
 	            "message without an id is parked, unless it is a CloudEvent" },
-	{ "max_attempts", INT(consumer_queue, max_attempts), .fallback = "5", .min = 1, .max = 1000,
+	{ "max_attempts", INT(consumer_queue, max_attempts), .fallback = "5", .min = 1, .max = 1000, HARMLESS,
 	    .help = "Number of failed attempts after which a message is parked" },
 	{ "handler_timeout", DURATION(consumer_queue, handler_timeout_ms), .fallback = "30s", .min = 100, .max = DAY,
-	    .help = "exec, http: time-out for the handler's answer to one message" },
+	    HARMLESS, .help = "exec, http: time-out for the handler's answer to one message" },
+	{ "outage_limit", DURATION(consumer_queue, outage_limit_ms), .fallback = "6h", .min = 0, .max = 365 * DAY,
+	    HARMLESS,
+	    .help = "exec, http, plugin: while the handler's service accepts no message, its failures cost no attempt "
+	            "for this long; 0s: every failure costs an attempt" },
 	{ "concurrency", INT(consumer_queue, concurrency), .fallback = "0", .min = 0, .max = 10000,
+	    WHEN_SAFE("at once, and the default prefetch as told for that key"),
 	    .help = "exec, http: the most calls at once, each for another key; 0: each worker calls the handler for "
 	            "one batch at a time" },
 	{ "on_retry", CHOICE(consumer_queue, on_retry), .fallback = "pass", .choices = retries,
+	    WHEN_SAFE("hold_key at once, and status names the retries that are still in a tier; pass when all "
+	              "consumers have it"),
 	    .help = "What happens to later messages with the same business key while one message waits for a "
 	            "retry. pass: they are handled first; hold_key: they wait, so the key stays in order (the "
 	            "queue needs a single active consumer)" },
 	{ "consumers", CHOICE(consumer_queue, consumers), .fallback = "one", .choices = consumer_counts,
+	    REFUSED("`relmq setup` says how to declare the queue anew"),
 	    .help = "How many processes receive the queue's messages at once. one: the others stand by, and each key "
 	            "stays in order; all: every process works, and there is no order" },
 	{ "partitions", INT(consumer_queue, partitions), .fallback = "1", .min = 1, .max = RELMQ__PARTITIONS_MAX,
+	    WHEN_SAFE("when all consumers have it"),
 	    .help = "Number of partitions, which the queue's consumers share while each key stays in order. A new "
 	            "number takes effect when all running consumers of the queue have it; 1: no partitions" },
-	{ "undoes", TEXT(consumer_queue, undoes), .fallback = "", .max = 200,
+	{ "undoes", TEXT(consumer_queue, undoes), .fallback = "", .max = 200, HARMLESS,
 	    .help = "Set this on a queue that receives the undos (compensations) of a saga step. The value is the "
 	            "queue that receives the commands of that step, which must be in the same file" },
 	{ "handler", SECTION(consumer_queue, handler, relmq__handler_settings), .flags = RELMQ__CONFIG_REQUIRED,
-	    .sub = handler_keys,
+	    .sub = handler_keys, HARMLESS,
 	    .help = "The queue's handler; required. A key marked with a kind, such as sql, applies to that kind only" },
 	{ .key = NULL },
 };
@@ -126,44 +142,53 @@ static const char *const id_forms[] = { "uuid", "derived", NULL };
 
 const relmq__config_key relmq__consumer_keys[] = {
 	{ "workers", INT(consumer_settings, workers), .fallback = "2", .min = 1, .max = 64,
+	    WHEN_SAFE("at once, and the default prefetch as told for that key"),
 	    .help = "Number of worker threads. Each has its own database session" },
 	{ "batch_max", INT(consumer_settings, batch_max), .fallback = "100", .min = 1, .max = 1000,
+	    WHEN_SAFE("at once, and the default prefetch as told for that key"),
 	    .help = "Maximum number of messages in one transaction" },
 	{ "prefetch", INT(consumer_settings, prefetch), .fallback = "0", .min = 0, .max = 2000,
+	    WHEN_SAFE("a higher value at once; a lower one when all consumers have it and there is no backlog"),
 	    .help = "Maximum number of unacknowledged messages for each queue; 0: 2 * workers * batch_max, but at "
 	            "most 2000, or 4 * the queue's concurrency if that is more" },
 	{ "batch_time", DURATION(consumer_settings, batch_time_ms), .fallback = "100ms", .min = 1, .max = MINUTE,
-	    .help = "A worker ends a batch early when its handlers have run for this long" },
+	    HARMLESS, .help = "A worker ends a batch early when its handlers have run for this long" },
 	{ "lease", DURATION(consumer_settings, lease_ms), .fallback = "10s", .min = SECOND, .max = 10 * MINUTE,
+	    HARMLESS,
 	    .help = "exec, http, hold_key: duration of a consumer's lease on a message. When a consumer dies, "
 	            "another consumer can take over the message after this time" },
 	{ "shutdown_timeout", DURATION(consumer_settings, shutdown_timeout_ms), .fallback = "30s", .min = 0,
-	    .max = 60 * MINUTE, .help = "How long a stopping consumer waits for running handlers" },
+	    .max = 60 * MINUTE, HARMLESS, .help = "How long a stopping consumer waits for running handlers" },
 	{ "memory", INT(consumer_settings, memory_bytes), .fallback = "33554432", .min = 0, .max = 1024 * 1024 * MIB,
+	    HARMLESS,
 	    .help = "Maximum bytes of memory for the payloads of waiting messages. Further payloads go to a "
 	            "temporary file" },
 	{ "spill_directory", TEXT(consumer_settings, spill_directory), .fallback = "/var/tmp", .min = 1, .max = 4095,
+	    HARMLESS,
 	    .help = "Folder for the temporary file of payloads. A relative path starts at the working directory" },
 	{ "inbox_retention", DURATION(consumer_settings, inbox_retention_ms), .fallback = "30d", .min = 0,
-	    .max = 3650 * DAY,
+	    .max = 3650 * DAY, HARMLESS,
 	    .help = "How long message_inbox keeps a message id to detect duplicates. Must be at least parking_age "
 	            "+ (max_attempts - 1) * the longest retry tier; 0s: forever" },
 	{ "parking_age", DURATION(consumer_settings, parking_age_ms), .fallback = "14d", .min = 0, .max = 3650 * DAY,
+	    HARMLESS,
 	    .help = "The longest time that you plan to leave a message parked before you replay it. relmq checks "
 	            "inbox_retention against this value, and never deletes a parked message because of its age" },
-	{ "renew_after", DURATION(consumer_settings, renew_after_ms), .fallback = "5m", .min = 0, .max = DAY,
+	{ "renew_after", DURATION(consumer_settings, renew_after_ms), .fallback = "5m", .min = 0, .max = DAY, HARMLESS,
 	    .help = "When a queue has delivered nothing for this long, the consumer subscribes again at the next "
 	            "host, because RabbitMQ can lose a subscription silently; 0s: never" },
 	{ "stats_interval", DURATION(consumer_settings, stats_interval_ms), .fallback = "1m", .min = 0, .max = DAY,
-	    .help = "Interval between statistics lines in the log; 0s: log no statistics" },
+	    HARMLESS, .help = "Interval between statistics lines in the log; 0s: log no statistics" },
 	{ "report_interval", DURATION(consumer_settings, report_interval_ms), .fallback = "5s", .min = 50,
-	    .max = MINUTE, .help = "Interval at which the consumer writes its report to the table relmq_consumer" },
-	{ "written_ids", CHOICE(consumer_settings, written_ids), .fallback = "uuid", .choices = id_forms,
+	    .max = MINUTE, HARMLESS,
+	    .help = "Interval at which the consumer writes its report to the table relmq_consumer" },
+	{ "written_ids", CHOICE(consumer_settings, written_ids), .fallback = "uuid", .choices = id_forms, HARMLESS,
 	    .help = "The id that a message gets when a handler writes it to the outbox without one. uuid: a new "
 	            "UUID; derived: the id of the handled message plus a suffix (ID/1.TAG), so that `relmq trace` "
 	            "can link the two" },
 	{ "queues", LIST(consumer_settings, queues, relmq__consumer_queue *, queue_count), .max = RELMQ__QUEUES_MAX,
-	    .sub = &consumer_queue_item, .help = "The queues to consume, each with its handler" },
+	    .sub = &consumer_queue_item, WHEN_SAFE("as the key queue"),
+	    .help = "The queues to consume, each with its handler" },
 	{ .key = NULL },
 };
 
@@ -217,16 +242,19 @@ static const char *const retry_places[] = { "ladder", "native", NULL };
 
 const relmq__config_key relmq__dlx_queue_keys[] = {
 	{ "queue", TEXT(dlx_queue, queue), .flags = RELMQ__CONFIG_REQUIRED, .min = 1, .max = 200,
+	    WHEN_SAFE("when `relmq setup` has declared the new queue; status watches the old one until you retire it"),
 	    .help = "Name of the work queue" },
 	{ "tiers", LIST(dlx_queue, tiers, char **, tier_count), .fallback = "5s 30s 5m", .min = 1, .max = 10,
 	    .flags = RELMQ__CONFIG_UNIQUE, .sub = &tier_item,
+	    WHEN_SAFE("when `relmq setup` has declared the new tiers; the old ones still return their messages"),
 	    .help = "Back-off: the delay before the first retry, before the second, and so on. The last delay "
 	            "repeats. The delays must all differ, and have no jitter. In a ladder, each delay is a queue: "
 	            "30s for the work queue orders gives orders.retry.30s" },
 	{ "retry", CHOICE(dlx_queue, retry), .fallback = "ladder", .choices = retry_places,
+	    REFUSED("`relmq setup` says how to declare the queue anew"),
 	    .help = "Where a message waits for its retry. ladder: in a retry tier; native: in the work queue "
 	            "(needs RabbitMQ 4.3.3 or later, and exactly one entry in tiers)" },
-	{ "work_queue", CHOICE(dlx_queue, work_queue), .fallback = "own", .choices = work_queues,
+	{ "work_queue", CHOICE(dlx_queue, work_queue), .fallback = "own", .choices = work_queues, HARMLESS,
 	    .help = "own: relmq-dlx declares the work queue; foreign: another program declares it, with any "
 	            "arguments" },
 	{ .key = NULL },
@@ -236,7 +264,7 @@ static const relmq__config_key dlx_queue_item = { .type = RELMQ__CONFIG_OBJECT, 
 
 const relmq__config_key relmq__dlx_keys[] = {
 	{ "queues", LIST(dlx_settings, queues, relmq__dlx_queue *, queue_count), .max = RELMQ__QUEUES_MAX,
-	    .sub = &dlx_queue_item,
+	    .sub = &dlx_queue_item, WHEN_SAFE("as the key queue"),
 	    .help = "The ladder (retry tiers and parking queue) of each work queue. List every queue of "
 	            "consumer.queues; other queues are allowed too; empty: every queue of consumer.queues gets "
 	            "the default ladder" },

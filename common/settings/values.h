@@ -138,11 +138,12 @@ typedef struct relmq__consumer_queue {
 	char *id_from; /* see consumer/delivery/identity.h; "": nowhere */
 	int64_t max_attempts;
 	int64_t handler_timeout_ms; /* exec, http: for the answer to one message */
-	int64_t concurrency;        /* exec, http: the most calls at once; 0: not set */
-	int on_retry;               /* relmq__on_retry */
-	int consumers;              /* relmq__consumers */
-	int64_t partitions;         /* 1: none */
-	char *undoes;               /* the `queue` of another entry; "": none */
+	int64_t outage_limit_ms;
+	int64_t concurrency; /* exec, http: the most calls at once; 0: not set */
+	int on_retry;        /* relmq__on_retry */
+	int consumers;       /* relmq__consumers */
+	int64_t partitions;  /* 1: none */
+	char *undoes;        /* the `queue` of another entry; "": none */
 	relmq__handler_settings handler;
 } relmq__consumer_queue;
 

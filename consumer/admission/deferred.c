@@ -1,4 +1,4 @@
-/* consumer/admission/deferred.c - finds the deliveries whose key is held, and inserts their rows. */
+/* consumer/admission/deferred.c - finds the deliveries whose key has a list, and inserts their rows. */
 #include "consumer/admission/deferred.h"
 
 #include <stdlib.h>
@@ -23,6 +23,7 @@ enum {
 	PAUSE_MAX_MS = 5000        /* ... and most */
 };
 static const int64_t behind = -1;        /* in place of a delay */
+static const int64_t if_leading = 0;     /* the same: due at once if the delivery leads its key */
 static const int64_t locked = INT64_MAX; /* in place of not_before_ms, until back_off() sets a time */
 
 void relmq__deferred_free(relmq__deferred *t)
@@ -43,24 +44,41 @@ static void add_where(relmq__buf *sql, const relmq_delivery *d)
 
 /* --- writing --------------------------------------------------------------------------------- */
 
+/* The body of an open call must stay where it is. */
+static void add_body(relmq__deferred *t, const relmq_delivery *d)
+{
+	size_t len = d->msg->body.len;
+	if (d->body.place != RELMQ__BODY_IN_FILE) {
+		relmq__sql_bytes(&t->sql, d->msg->body.bytes, len);
+		return;
+	}
+	char *copy = malloc(len);
+	if (copy != NULL && relmq__bodies_read(t->bodies, d, 0, copy, len))
+		relmq__sql_bytes(&t->sql, copy, len);
+	else
+		t->sql.failed = true;
+	free(copy);
+}
+
 static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_ms)
 {
 	relmq__buf *sql = &t->sql;
-	amqp_bytes_t key = relmq__delivery_key_bytes(d), id = relmq__delivery_id_bytes(d);
-	bool tried = d->reason[0] != '\0'; /* else the message only waits behind one that failed */
+	amqp_bytes_t key = relmq__delivery_list_key(d), id = relmq__delivery_id_bytes(d);
+	bool tried = delay_ms > 0; /* else the message only waits */
 	relmq__buf_reset(&t->properties);
 	relmq__buf_reset(&t->headers);
 	relmq__props_encode(&d->msg->props, &t->properties, &t->headers);
 	sql->failed = sql->failed || t->properties.failed || t->headers.failed;
 	const amqp_bytes_t columns[] = { { strlen(d->consumer), (void *) (uintptr_t) d->consumer }, key, id,
-		{ t->properties.len, t->properties.data }, { t->headers.len, t->headers.data }, d->msg->body };
+		{ t->properties.len, t->properties.data }, { t->headers.len, t->headers.data } };
 	relmq__buf_adds(sql, "(");
 	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
 		relmq__sql_bytes(sql, columns[i].bytes, columns[i].len);
 		relmq__buf_adds(sql, ",");
 	}
-	relmq__buf_addf(sql, "%u,", tried ? d->attempt : d->attempt - 1);
-	if (delay_ms == behind)
+	add_body(t, d);
+	relmq__buf_addf(sql, ",%u,%d,", tried ? d->attempt : d->attempt - 1, delay_ms == if_leading && d->may_crash);
+	if (delay_ms == behind || (delay_ms == if_leading && !d->worker.leads))
 		relmq__buf_adds(sql, "NULL,");
 	else
 		relmq__buf_addf(sql, "NOW(6) + INTERVAL %lld MICROSECOND,", (long long) delay_ms * 1000);
@@ -106,7 +124,7 @@ static relmq_code insert(relmq__deferred *t, relmq_delivery *const *ds, size_t n
 		relmq__buf_reset(&t->sql);
 		relmq__buf_adds(&t->sql,
 		    "INSERT INTO message_deferred (consumer, business_key, msg_id, properties,"
-		    " headers, payload, attempts, next_attempt_at, reason) VALUES ");
+		    " headers, payload, attempts, starts, next_attempt_at, reason) VALUES ");
 		for (bool first = true; i < n && (first || t->sql.len + 2 * ds[i]->msg->body.len < STATEMENT_BYTES);
 		     i++, first = false) {
 			if (!first)
@@ -132,21 +150,22 @@ static void refuse(relmq_delivery *d, const char *why)
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }
 
-/* Returns RELMQ_OK also when the delivery becomes REJECT. */
-static relmq_code prepare(relmq__deferred *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__deferred_prepare(relmq__deferred *t, relmq_delivery *d, relmq_error *err)
 {
 	size_t size = 2 * (d->msg->body.len + relmq__props_size(&d->msg->props) + RELMQ__REASON_MAX) + ROW_BYTES;
-	if (relmq__delivery_key_bytes(d).len > KEY_MAX) {
-		refuse(d, "it is longer than 255 bytes");
-		return RELMQ_OK;
-	}
-	if (!relmq__ladder_note_origin(d->msg, d->queue))
-		return relmq__fail_nomem(err);
 	relmq_code code = relmq__db_check_size(t->db, size, err);
-	if (code != RELMQ_ETOOBIG)
+	if (code != RELMQ_OK || d->worker.prepared)
 		return code;
-	refuse(d, err->text);
-	return RELMQ_OK;
+	d->worker.prepared = relmq__ladder_note_origin(d->msg, d->queue);
+	return d->worker.prepared ? code : relmq__fail_nomem(err);
+}
+
+relmq_code relmq__deferred_write(relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_error *err)
+{
+	relmq_code code = relmq__db_begin(t->db, err);
+	if (code == RELMQ_OK)
+		code = insert(t, ds, n, if_leading, err);
+	return relmq__db_finish(t->db, code, err);
 }
 
 /* --- scanning -------------------------------------------------------------------------------- */
@@ -154,22 +173,17 @@ static relmq_code prepare(relmq__deferred *t, relmq_delivery *d, relmq_error *er
 /* A delivery that comes from a list is never appended to one. */
 static bool may_follow(const relmq_delivery *d)
 {
-	return d->key.holds_on_retry && d->row.series == NULL && relmq__delivery_key_bytes(d).len <= KEY_MAX;
+	return d->row.series == NULL && relmq__delivery_key_bytes(d).len > 0;
 }
 
-/* Usually no key is held, and one short query shows that. */
-static relmq_code any_list(relmq__deferred *t, const relmq_delivery *d, bool *any, relmq_error *err)
+relmq_code relmq__deferred_count(relmq__deferred *t, const char *consumer, int64_t max, int64_t *rows, relmq_error *err)
 {
-	int64_t found = 0;
 	relmq__buf_reset(&t->sql);
-	relmq__buf_adds(&t->sql, "SELECT 1 FROM message_deferred WHERE consumer = ");
-	relmq__sql_bytes(&t->sql, d->consumer, strlen(d->consumer));
-	relmq__buf_adds(&t->sql, " LIMIT 1");
-	if (t->sql.failed)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_number(t->db, t->sql.data, 0, &found, err);
-	*any = found == 1;
-	return code;
+	relmq__buf_addf(
+	    &t->sql, "%sSELECT 1 FROM message_deferred WHERE consumer = ", max > 1 ? "SELECT COUNT(*) FROM (" : "");
+	relmq__sql_bytes(&t->sql, consumer, strlen(consumer));
+	relmq__buf_addf(&t->sql, " LIMIT %lld%s", (long long) max, max > 1 ? ") d" : "");
+	return t->sql.failed ? relmq__fail_nomem(err) : relmq__db_number(t->db, t->sql.data, 0, rows, err);
 }
 
 /* One index lookup for each key, however long its list is. */
@@ -178,7 +192,7 @@ static void build_find(relmq__deferred *t, relmq_delivery *const *ds, size_t n)
 	relmq__buf_reset(&t->sql);
 	relmq__list_begin(&t->sql, "SELECT j.i FROM");
 	for (size_t i = 0; i < n; i++) {
-		amqp_bytes_t key = relmq__delivery_key_bytes(ds[i]);
+		amqp_bytes_t key = relmq__delivery_list_key(ds[i]);
 		if (!may_follow(ds[i]))
 			continue;
 		relmq__list_row(&t->sql);
@@ -213,8 +227,8 @@ static relmq_code find_held(
 
 static int by_key(const void *a, const void *b)
 {
-	amqp_bytes_t x = relmq__delivery_key_bytes(*(relmq_delivery *const *) a);
-	amqp_bytes_t y = relmq__delivery_key_bytes(*(relmq_delivery *const *) b);
+	amqp_bytes_t x = relmq__delivery_list_key(*(relmq_delivery *const *) a);
+	amqp_bytes_t y = relmq__delivery_list_key(*(relmq_delivery *const *) b);
 	size_t common = x.len < y.len ? x.len : y.len;
 	int order = memcmp(x.bytes, y.bytes, common);
 	return order != 0 ? order : x.len < y.len ? -1 : x.len > y.len;
@@ -226,7 +240,7 @@ static relmq_code find_rows(relmq__deferred *t, relmq_delivery **sorted, size_t 
 {
 	size_t next = t->trip.count, missing = 0;
 	for (size_t i = 0; i < *n; i++) {
-		amqp_bytes_t key = relmq__delivery_key_bytes(sorted[i]);
+		amqp_bytes_t key = relmq__delivery_list_key(sorted[i]);
 		if (i > 0 && by_key(&sorted[i - 1], &sorted[i]) == 0)
 			continue;
 		relmq__buf_reset(&t->sql);
@@ -283,6 +297,26 @@ static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, s
 	return code;
 }
 
+/* Unless its key is held, a message for which the table has no room waits for the end of the list. The later ones of
+ * its key wait with it. */
+static relmq_code prepare_first(relmq__deferred *t, relmq_delivery **ds, size_t n, relmq_error *err)
+{
+	bool holds = ds[0]->key.holds_on_retry;
+	relmq_code code = t->full && !holds ? RELMQ_ETOOBIG : relmq__deferred_prepare(t, ds[0], err);
+	if (code != RELMQ_ETOOBIG)
+		return code;
+	if (holds)
+		refuse(ds[0], err->text);
+	for (size_t i = 0; i < n && !holds; i++) {
+		if (ds[i]->state != RELMQ__DELIVERY_JOINING || by_key(&ds[0], &ds[i]) != 0)
+			continue;
+		relmq__delivery_move(ds[i], RELMQ__DELIVERY_OPEN);
+		ds[i]->not_before_ms = locked;
+		ds[i]->worker.awaits_list = true;
+	}
+	return RELMQ_OK;
+}
+
 static relmq_code append(relmq__deferred *t, relmq_delivery **found, size_t n, relmq_error *err)
 {
 	size_t count = 0;
@@ -290,7 +324,7 @@ static relmq_code append(relmq__deferred *t, relmq_delivery **found, size_t n, r
 	for (size_t i = 0; i < n && code == RELMQ_OK; i++) {
 		if (found[i]->state != RELMQ__DELIVERY_JOINING)
 			continue;
-		code = prepare(t, found[i], err);
+		code = prepare_first(t, found + i, n - i, err);
 		if (found[i]->state == RELMQ__DELIVERY_JOINING)
 			found[count++] = found[i];
 	}
@@ -388,12 +422,11 @@ static void back_off(relmq__deferred *t, relmq_delivery **ds, size_t n, bool con
 relmq_code relmq__deferred_follow(
     relmq__deferred *t, relmq_delivery **ds, size_t n, size_t *settled, size_t *unheld, relmq_error *err)
 {
-	bool any = clear_reasons(ds, n);
-	int64_t began_ms = relmq__now_ms();
+	int64_t rows = 0, began_ms = relmq__now_ms();
 	*settled = 0;
 	*unheld = n;
-	relmq_code code = any ? any_list(t, ds[0], &any, err) : RELMQ_OK;
-	if (code != RELMQ_OK || !any)
+	relmq_code code = clear_reasons(ds, n) ? relmq__deferred_count(t, ds[0]->consumer, 1, &rows, err) : RELMQ_OK;
+	if (code != RELMQ_OK || rows == 0) /* usually no key is held, and one short query shows that */
 		return code;
 	code = follow(t, ds, n, err);
 	bool conflict = code == RELMQ_EDB && t->db->class == RELMQ__DB_RETRY_TX;
@@ -415,9 +448,13 @@ relmq_code relmq__deferred_follow(
 relmq_code relmq__deferred_begin(relmq__deferred *t, relmq_delivery *d, int64_t delay_ms, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
-	relmq_code code = prepare(t, d, err);
-	if (code != RELMQ_OK || d->state == RELMQ__DELIVERY_REJECT)
-		return code;
+	relmq_code code = relmq__delivery_key_bytes(d).len > KEY_MAX
+	    ? relmq__fail(err, RELMQ_ETOOBIG, 0, "it is longer than 255 bytes")
+	    : relmq__deferred_prepare(t, d, err);
+	if (code == RELMQ_ETOOBIG)
+		refuse(d, err->text);
+	if (code != RELMQ_OK)
+		return code == RELMQ_ETOOBIG ? RELMQ_OK : code;
 	code = relmq__inbox_known(t->db, &t->sql, &d, 1, &state, err);
 	bool duplicate = state == RELMQ__INBOX_DONE;
 	if (code == RELMQ_OK && !duplicate)

@@ -7,11 +7,13 @@
 #ifndef RELMQ_CONSUMER_ADMISSION_DEFERRED_H
 #define RELMQ_CONSUMER_ADMISSION_DEFERRED_H
 
-#include "consumer/delivery/delivery.h"
+#include "consumer/delivery/bodies.h"
 #include "db/trip.h"
 
 typedef struct relmq__deferred {
 	relmq__db *db;
+	const relmq__bodies *bodies;
+	bool full; /* set by the owner: only a held key may add rows */
 	relmq__buf sql, properties, headers;
 	relmq__trip trip;
 	int64_t cost_ms; /* time spent on locked lists; halved when other deliveries go on */
@@ -23,7 +25,7 @@ void relmq__deferred_free(relmq__deferred *t);
  *  twice). Sorts `ds` into three groups.
  *
  * The first `settled` are DEFERRED, DUPLICATE, or REJECT with a reason if the table cannot take them. The next `unheld`
- *  have no list and may run. The rest met a locked list, and wait until not_before_ms.
+ *  have no list and may run. The rest cannot join their lists now, and wait until not_before_ms.
  *
  * RELMQ_EDB: an outage; nothing is settled. */
 RELMQ_CHECK relmq_code relmq__deferred_follow(
@@ -32,5 +34,14 @@ RELMQ_CHECK relmq_code relmq__deferred_follow(
 /** A delivery in state RETRY begins the list of its key, and is due in `delay_ms`. If another consumer has begun a list
  *  meanwhile, the message waits for its turn there. The delivery is settled as above. */
 RELMQ_CHECK relmq_code relmq__deferred_begin(relmq__deferred *t, relmq_delivery *d, int64_t delay_ms, relmq_error *err);
+
+/** Counts the consumer's rows, up to `max`. */
+RELMQ_CHECK relmq_code relmq__deferred_count(
+    relmq__deferred *t, const char *consumer, int64_t max, int64_t *rows, relmq_error *err);
+/** Prepares a message for its row. RELMQ_ETOOBIG: the table cannot take it. */
+RELMQ_CHECK relmq_code relmq__deferred_prepare(relmq__deferred *t, relmq_delivery *d, relmq_error *err);
+/** Writes prepared deliveries to the ends of their lists, in one transaction, and changes no state. A row that `leads`
+ *  is due at once, unless its key has a list already. */
+RELMQ_CHECK relmq_code relmq__deferred_write(relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_error *err);
 
 #endif

@@ -101,6 +101,14 @@ bool relmq__delivery_stale(const relmq_delivery *d, const atomic_bool *draining)
 	return atomic_load(&d->broker.channel->leaving) || relmq__delivery_channel_gone(d);
 }
 
+amqp_bytes_t relmq__delivery_list_key(const relmq_delivery *d)
+{
+	amqp_bytes_t key = relmq__delivery_key_bytes(d);
+	if (key.len > UINT8_MAX)
+		key.len = UINT8_MAX;
+	return key.len > 0 ? key : relmq__delivery_id_bytes(d);
+}
+
 uint64_t relmq__delivery_id_hash(const relmq_delivery *d)
 {
 	amqp_bytes_t id = relmq__delivery_id_bytes(d);

@@ -52,11 +52,6 @@ typedef enum relmq__saga_role {
 
 typedef enum relmq__route_step { RELMQ__ROUTE_WAITING, RELMQ__ROUTE_SENT, RELMQ__ROUTE_CONFIRMED } relmq__route_step;
 
-typedef struct relmq__call_counts { /* of one queue */
-	uint64_t answered, failed;  /* calls */
-	uint64_t denied;            /* messages */
-} relmq__call_counts;
-
 /* The thread that has the delivery may read all of it. Each part names its owner: the code that writes it. */
 struct relmq_delivery {
 	/* Owner: the thread that has the delivery. */
@@ -100,7 +95,9 @@ struct relmq_delivery {
 		uint64_t tag;
 		bool from_partition; /* else from the work queue itself */
 		unsigned partition;
-		bool often_redelivered; /* so its channel is not given up: see receive/subscriptions.c */
+		bool redelivered;
+		bool often_redelivered; /* the broker would soon park it: see worker/defer.c */
+		bool overtaken;         /* the broker has delivered a later message of its key before it */
 		bool with_router;       /* the receiver has handed it to the router, and not to a worker */
 	} broker;
 
@@ -122,6 +119,7 @@ struct relmq_delivery {
 	struct {
 		unsigned starts;       /* recorded there */
 		bool noted;            /* this worker has noted there that the message starts in a batch */
+		bool locked;           /* by another session, at the last look */
 		uint64_t epoch;        /* of the claim while an external handler has the message; else 0 */
 		uint64_t payload_hash; /* see inbox/payload_hash.h; 0: not known */
 		uint64_t known_hash;   /* the same of the message that had this id before */
@@ -136,17 +134,21 @@ struct relmq_delivery {
 		int64_t begun_us, took_us;
 		int64_t backoff_ms; /* the pause after a failure that cost no attempt; 0: there was none */
 		/* Owner: queue/throttle.c. Calls have numbers, from 1. */
-		uint64_t number, first;  /* of its last and its first call */
-		uint64_t denied_at;      /* the newest call when this message was first refused */
-		uint64_t failed_before;  /* calls that had failed when its last one began */
-		relmq__call_counts seen; /* at its first call; `answered` and `failed` at its last failure */
-		unsigned failure_score;
+		uint64_t number;        /* of its last call */
+		uint64_t failed_at;     /* the newest call at its last failure; 0: it has not failed here */
+		uint64_t first_refused; /* its first call that was refused */
+		unsigned proofs, losses;
 	} call;
 
 	/* Owner: worker/. After crashes, external/ lowers the batch size. */
 	struct {
 		size_t batch_limit;   /* the largest batch that may hold the delivery; 0: any */
 		uint64_t passed;      /* the worker's count of successes at the last database failure */
+		int64_t picked_ms;    /* for the first time */
+		bool prepared;        /* for a row in message_deferred */
+		bool awaits_list;     /* it could not join its key's list, and waits for the list's end */
+		bool leads;           /* it is the first of its key among those that move to message_deferred */
+		bool has_row;         /* it was copied to message_deferred during its call */
 		bool in_small_group;  /* its batch of calls runs beside no other */
 		unsigned db_failures; /* runs that the database ended */
 		unsigned conflicts;   /* runs that a lock or a deadlock ended */
@@ -211,6 +213,8 @@ amqp_bytes_t relmq__delivery_id_bytes(const relmq_delivery *d);
 amqp_bytes_t relmq__delivery_type_bytes(const relmq_delivery *d);
 /** The business key, or empty when the message has none. */
 amqp_bytes_t relmq__delivery_key_bytes(const relmq_delivery *d);
+/** The name of its list in message_deferred: the key's first 255 bytes, or else the id. */
+amqp_bytes_t relmq__delivery_list_key(const relmq_delivery *d);
 uint64_t relmq__delivery_id_hash(const relmq_delivery *d);
 /** The hash of the business key, else of the id. */
 uint64_t relmq__delivery_hash(const relmq_delivery *d);

@@ -12,7 +12,7 @@
 	/* With a worker or the router. No outcome yet: the handler runs, or is still to run. */ \
 	X(OPEN,          NONE,   TO(JOINING) TO(DONE) TO(RETRY) TO(REJECT) TO(COMMITTED) TO(DUPLICATE) TO(ROUTED) \
 	                         TO(DROPPED)) \
-	/* The key is held, and the worker is about to append the message to the key's list. */ \
+	/* The worker is about to append the message to its key's list in message_deferred. */ \
 	X(JOINING,       NONE,   TO(OPEN) TO(REJECT) TO(DEFERRED) TO(DUPLICATE)) \
 	/* An outcome that is not recorded yet. It is void (OPEN) if, for example, the claim was taken over. */ \
 	X(DONE,          DONE,   TO(OPEN) TO(RETRY) TO(COMMITTED) TO(DUPLICATE) TO(DROPPED)) \

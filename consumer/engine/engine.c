@@ -20,6 +20,7 @@ typedef struct thread {
 
 typedef struct relmq__engine_threads {
 	relmq__reporter *reporter;
+	relmq__agreement *agreement;
 	thread failure_publisher, router, scheduler;
 	relmq__failure_publisher_env failure_publisher_env;
 	relmq__router_env router_env;
@@ -56,13 +57,16 @@ static bool open_parts(relmq__engine *e)
 	e->sessions.workers = m->workers;
 	e->sessions.worker_count = m->worker_count;
 	e->sessions.reporter = t->reporter;
-	return true;
+	t->agreement = relmq__agreement_new(e->settings, e->queues, e->queue_count, &e->sessions);
+	return t->agreement != NULL;
 }
 
 static void close_parts(relmq__engine *e)
 {
-	if (e->threads != NULL)
+	if (e->threads != NULL) {
 		relmq__reporter_release(e->threads->reporter);
+		free(e->threads->agreement);
+	}
 	free(e->threads);
 	e->threads = NULL;
 	for (size_t i = 0; i < e->queue_count; i++)
@@ -138,6 +142,7 @@ static bool start_worker(relmq__engine *e, threads *t, size_t i)
 		.sessions = &e->sessions,
 		.reporter = t->reporter,
 		.stats = &e->stats,
+		.agreement = t->agreement,
 		.recorder = recorder_of(e),
 		.layouts_unreadable = &e->layouts_unreadable };
 	return start(&t->workers[i].thread, relmq__worker_main, &t->workers[i].env);

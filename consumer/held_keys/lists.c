@@ -60,7 +60,7 @@ typedef struct choice {
 typedef struct taking {
 	relmq__lists *h;
 	const char *consumer;
-	size_t room, count, bytes;
+	size_t room, per_key, count, bytes;
 	choice *rows;
 	relmq__idset seen;
 } taking;
@@ -94,7 +94,7 @@ static relmq_code read_fronts(taking *t, MYSQL_RES *due, MYSQL_RES **fronts, rel
 		if (!relmq__idset_add(&t->seen, hash))
 			return relmq__fail_nomem(err);
 		size_t share = strcmp(row[DUE_ATTEMPTS], "0") == 0 ? t->room / (size_t) mysql_num_rows(due) : 1;
-		relmq__lists_add_front(t->h, t->consumer, key, columns, share);
+		relmq__lists_add_front(t->h, t->consumer, key, columns, share < t->per_key ? share : t->per_key);
 	}
 	return relmq__lists_ask(t->h, fronts, err);
 }
@@ -216,15 +216,18 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 /* The first row's time becomes the end of the lease. */
 static void lease_sql(const relmq__lists *h, const char *also, char *how, size_t size)
 {
+	char lock[sizeof(h->lock) + 20] = "";
+	if (h->lock[0] != '\0')
+		(void) snprintf(lock, sizeof(lock), ", d.lease_lock = '%s'", h->lock);
 	(void) snprintf(how, size,
-	    " SET d.next_attempt_at = CASE j.n WHEN 1 THEN NOW(6) + INTERVAL %lld MICROSECOND END%s",
-	    (long long) h->lease_ms * 1000, also);
+	    " SET d.next_attempt_at = CASE j.n WHEN 1 THEN NOW(6) + INTERVAL %lld MICROSECOND END%s%s",
+	    (long long) h->lease_ms * 1000, lock, also);
 }
 
 /* Makes a series of each key's rows, up to the first that was not read. */
 static relmq_code lease(taking *t, struct relmq__series_list *out, relmq_error *err)
 {
-	char how[160];
+	char how[256];
 	for (size_t i = 0, end; i < t->count; i = end) {
 		for (end = i + 1; end < t->count && !t->rows[end].first;)
 			end++;
@@ -271,10 +274,10 @@ static relmq_code take(taking *t, struct relmq__series_list *out, relmq_error *e
 	return code;
 }
 
-relmq_code relmq__lists_take(
-    relmq__lists *h, const char *consumer, size_t room, struct relmq__series_list *out, relmq_error *err)
+relmq_code relmq__lists_take(relmq__lists *h, const char *consumer, size_t room, size_t per_key,
+    struct relmq__series_list *out, relmq_error *err)
 {
-	taking t = { .h = h, .consumer = consumer, .room = room };
+	taking t = { .h = h, .consumer = consumer, .room = room, .per_key = per_key };
 	relmq_code code = RELMQ_ENOMEM;
 	t.rows = calloc(room, sizeof(*t.rows));
 	if (t.rows != NULL && relmq__idset_init(&t.seen, KEYS_MAX))
@@ -293,7 +296,7 @@ relmq_code relmq__lists_take(
 relmq_code relmq__lists_renew(
     relmq__lists *h, const struct relmq__series_list *list, unsigned queue_index, relmq_error *err)
 {
-	char how[160];
+	char how[256];
 	const relmq__series *s;
 	TAILQ_FOREACH(s, list, link)
 	if (s->ds[0]->queue_index == queue_index)

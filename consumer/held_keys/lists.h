@@ -20,6 +20,7 @@ typedef struct relmq__lists {
 	relmq__buf named; /* a list of rows: see relmq__lists_name() */
 	relmq__buf woken; /* the key up to which lists were woken; empty: none yet */
 	int64_t lease_ms;
+	char lock[48]; /* that this session holds, and writes to lease_lock; "": none, or no such column */
 } relmq__lists;
 
 void relmq__lists_free(relmq__lists *h);
@@ -30,14 +31,16 @@ RELMQ_CHECK relmq_code relmq__lists_due(relmq__lists *h, const char *consumer, i
  *  consumers had it at once. Also cuts a lease that ends too far ahead, because the database's clock has gone back.
  *  Handles one page. `more`: call again for the same consumer. */
 RELMQ_CHECK relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, bool *more, relmq_error *err);
+/** Ends the leases of key schedulers whose lock is free. Looks only at the rows that are due within a lease's time. */
+RELMQ_CHECK relmq_code relmq__lists_end_dead_leases(relmq__lists *h, const char *consumer, relmq_error *err);
 
-/** Takes at most `room` due messages, and appends one series for each key to `out`. A delivery has its message,
- *  consumer, position, coming attempt and last reason, and may_crash if a consumer died with it. A damaged row gives
- *  the state REJECT.
+/** Takes at most `room` due messages, and `per_key` of one key. Appends one series for each key to `out`. A delivery
+ *  has its message, consumer, position, coming attempt and last reason, and may_crash if a consumer died with it. A
+ *  damaged row gives the state REJECT.
  *
  * After a failure the caller frees the series in `out`. Rows that were leased in vain are free when the lease ends. */
-RELMQ_CHECK relmq_code relmq__lists_take(
-    relmq__lists *h, const char *consumer, size_t room, struct relmq__series_list *out, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__lists_take(relmq__lists *h, const char *consumer, size_t room, size_t per_key,
+    struct relmq__series_list *out, relmq_error *err);
 /** Renews the leases of one queue's series. A locked row is skipped: no other consumer can take it either. */
 RELMQ_CHECK relmq_code relmq__lists_renew(
     relmq__lists *h, const struct relmq__series_list *list, unsigned queue_index, relmq_error *err);

@@ -21,6 +21,12 @@ static row_outcome outcome_of(const relmq_delivery *d)
 	return d->state == RELMQ__DELIVERY_DROPPED ? UNTOUCHED : d->state == RELMQ__DELIVERY_DEFERRED ? LATER : GONE;
 }
 
+/* An older consumer leases a row without naming a lock. */
+static const char *set_unleased(const relmq__lists *h)
+{
+	return h->lock[0] != '\0' ? " SET d.starts = 0, d.lease_lock = NULL" : " SET d.starts = 0";
+}
+
 /* Names the rows with this outcome, each with its count of copies. */
 static void name_rows(relmq__lists *h, const struct relmq__series_list *list, row_outcome outcome)
 {
@@ -67,9 +73,10 @@ static void put_off(relmq__lists *h, const struct relmq__series_list *list)
 	relmq__lists_begin(h, "");
 	relmq__list_join(&h->sql, "UPDATE", &rows,
 	    "p BIGINT UNSIGNED, tries INT UNSIGNED, us BIGINT, why VARCHAR(1024) CHARACTER SET utf8mb4",
-	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p"
-	    " SET d.attempts = j.tries, d.next_attempt_at = NOW(6) + INTERVAL j.us MICROSECOND, d.reason = j.why,"
-	    " d.starts = 0");
+	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p");
+	relmq__buf_addf(&h->sql,
+	    "%s, d.attempts = j.tries, d.next_attempt_at = NOW(6) + INTERVAL j.us MICROSECOND, d.reason = j.why",
+	    set_unleased(h));
 	relmq__buf_free(&rows);
 	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
 }
@@ -91,7 +98,7 @@ static void go_on(relmq__lists *h, const struct relmq__series_list *list)
 	size_t empty = h->sql.len;
 	TAILQ_FOREACH(s, list, link)
 	if (!waits(s))
-		relmq__lists_add_front(h, s->ds[0]->consumer, relmq__delivery_key_bytes(s->ds[0]), "", 1);
+		relmq__lists_add_front(h, s->ds[0]->consumer, relmq__delivery_list_key(s->ds[0]), "", 1);
 	if (h->sql.len == empty && !h->sql.failed)
 		return;
 	relmq__buf_adds(&h->sql,
@@ -112,7 +119,7 @@ static relmq_code read_fronts(relmq__lists *h, const struct relmq__series_list *
 	{
 		char first[32];
 		(void) snprintf(first, sizeof(first), ", %llu", (unsigned long long) s->ds[0]->row.position);
-		relmq__lists_add_front(h, s->ds[0]->consumer, relmq__delivery_key_bytes(s->ds[0]), first, s->count + 1);
+		relmq__lists_add_front(h, s->ds[0]->consumer, relmq__delivery_list_key(s->ds[0]), first, s->count + 1);
 	}
 	return relmq__lists_ask(h, out, err);
 }
@@ -163,7 +170,7 @@ relmq_code relmq__lists_settle(
 		remove_gone(h, list, any_copies);
 		put_off(h, list);
 		name_rows(h, list, UNTOUCHED);
-		relmq__lists_write(h, "UPDATE", " SET d.starts = 0");
+		relmq__lists_write(h, "UPDATE", set_unleased(h));
 		go_on(h, list);
 	}
 	code = relmq__lists_commit(h, code, err);

@@ -78,3 +78,24 @@ relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, bool *more, 
 	    STALLED, STALLED, longest_lease_us(h));
 	return relmq__lists_change(h, how, err);
 }
+
+#define DEAD_LEASE "d.starts > 0 AND d.lease_lock LIKE 'relmq.%' AND IS_FREE_LOCK(d.lease_lock)"
+
+relmq_code relmq__lists_end_dead_leases(relmq__lists *h, const char *consumer, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq__lists_begin(h,
+	    "SELECT position FROM (SELECT position, starts, lease_lock FROM message_deferred FORCE INDEX (due)"
+	    " WHERE consumer = ");
+	relmq__lists_add_consumer(h, consumer);
+	relmq__buf_addf(&h->sql,
+	    " AND next_attempt_at BETWEEN NOW(6) AND NOW(6) + INTERVAL %lld MICROSECOND"
+	    " ORDER BY next_attempt_at DESC LIMIT %d) d WHERE %s",
+	    longest_lease_us(h), PAGE_LISTS, DEAD_LEASE);
+	relmq_code code = relmq__db_ask(h->db, &h->sql, &rows, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
+		relmq__lists_name(h, strtoull(row[0], NULL, 10), 0);
+	mysql_free_result(rows);
+	return code == RELMQ_OK ? relmq__lists_change(h, " AND " DEAD_LEASE " SET d.next_attempt_at = NOW(6)", err)
+	                        : code;
+}

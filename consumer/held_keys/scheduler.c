@@ -10,6 +10,8 @@
 #include "base/outage.h"
 #include "consumer/failure/recorder.h"
 #include "consumer/held_keys/lists.h"
+#include "consumer/threads/liveness.h"
+#include "schema/migrate.h"
 
 enum {
 	POLL_MIN_MS = 20,
@@ -23,6 +25,8 @@ enum {
 	GATHER_MS = 20,         /* between two turns at the table, while workers still have held messages */
 	RENEW_MAX_MS = 3500,    /* a consumer with a shorter lease may cut this one's to 10 s: see lists_wake.c */
 	STEP_US = 1000000,      /* a clock that goes back by more may leave leases that end too late */
+	DEAD_MS = 1000,         /* between two looks for the leases of dead processes */
+	SERIES_PART = 8,        /* of the room, for one key of an external handler: its call may hang */
 	RENEWALS = 3            /* in a lease's time */
 };
 
@@ -38,17 +42,18 @@ typedef struct scheduler {
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
 	int64_t locked_at_ms;   /* when what could not be settled is tried again */
 	int64_t isolated_at_ms; /* the same for series that waited for a lock */
-	int64_t log_at_ms, work_at_ms;
+	int64_t log_at_ms, work_at_ms, dead_at_ms;
+	int64_t opened_ms;      /* of the session that has taken its lock */
 	int64_t clock_ahead_us; /* of the database, at the last turn */
 	unsigned wake_queue;    /* the queue whose lists are scanned next */
 	bool waiting;           /* for a session */
 	bool holds;             /* some queue has on_retry "hold_key" */
-	bool leftovers;         /* a queue without "hold_key" still has rows */
+	bool leftovers;         /* a queue without "hold_key" has rows */
 } scheduler;
 
 static bool holds_keys(const scheduler *k, size_t queue_index)
 {
-	return k->env->queues[queue_index].settings->on_retry == RELMQ__RETRY_HOLD_KEY;
+	return atomic_load(&k->env->queues[queue_index].agreed.holds_keys);
 }
 
 /* A conflict is tried again after a moment, and is not logged. */
@@ -242,14 +247,15 @@ static relmq_code take_due(scheduler *k, unsigned queue_index, int64_t *due_ms, 
 	const char *consumer = e->queues[queue_index].consumer;
 	struct relmq__series_list taken = TAILQ_HEAD_INITIALIZER(taken);
 	size_t room = e->queues[queue_index].prefetch - e->queues[queue_index].held_in_flight;
+	size_t per_key = relmq__handler_is_external(e->queues[queue_index].handler) ? 1 + room / SERIES_PART : room;
 	*due_ms = k->poll_ms;
-	if (is_paused(k, queue_index))
+	if (is_paused(k, queue_index) || atomic_load(&e->queues[queue_index].agreed.makes_way))
 		return RELMQ_OK;
 	if (room == 0)
 		return RELMQ_OK; /* a finished delivery wakes this thread */
 	relmq_code code = relmq__lists_due(&k->lists, consumer, due_ms, err);
 	if (code == RELMQ_OK && *due_ms == 0)
-		code = relmq__lists_take(&k->lists, consumer, room, &taken, err);
+		code = relmq__lists_take(&k->lists, consumer, room, per_key, &taken, err);
 	if (TAILQ_EMPTY(&taken) && *due_ms == 0)
 		*due_ms = POLL_MIN_MS; /* another consumer is taking them */
 	for (relmq__series *s; (s = TAILQ_FIRST(&taken)) != NULL;) {
@@ -285,12 +291,18 @@ static relmq_code wake(scheduler *k, relmq_error *err)
 static relmq_code scan(scheduler *k, int64_t *wait_ms, relmq_error *err)
 {
 	bool all = relmq__now_ms() >= k->wake_at_ms, leftovers = false;
+	bool for_dead = k->lists.lock[0] != '\0' && relmq__now_ms() >= k->dead_at_ms;
 	relmq_code code = all ? wake(k, err) : RELMQ_OK;
+	if (for_dead)
+		k->dead_at_ms = relmq__now_ms() + DEAD_MS;
 	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++) {
 		int64_t due_ms = INT64_MAX;
 		if (!holds_keys(k, i) && !all && !k->leftovers)
 			continue;
 		code = pause_if_locked(k, i, take_due(k, i, &due_ms, err), err);
+		if (code == RELMQ_OK && for_dead && due_ms <= k->lists.lease_ms && !is_paused(k, i))
+			code = pause_if_locked(
+			    k, i, relmq__lists_end_dead_leases(&k->lists, k->env->queues[i].consumer, err), err);
 		*wait_ms = due_ms < *wait_ms ? due_ms : *wait_ms;
 		leftovers = leftovers || (!holds_keys(k, i) && due_ms != INT64_MAX);
 	}
@@ -306,14 +318,36 @@ static bool is_needed(const scheduler *k)
 	return k->holds || k->leftovers || !TAILQ_EMPTY(&k->in_flight) || !TAILQ_EMPTY(&k->ended);
 }
 
+/* What has cost this thread its session may have cost the other processes their locks. So after an outage their leases
+ * decide. */
+static void take_lock(scheduler *k)
+{
+	relmq_error ignored; /* the next statement fails too */
+	char prefix[RELMQ__LOCK_NAME_SIZE];
+	const char *process = relmq__reporter_id(k->env->sessions->reporter);
+	bool has_column = false;
+	if (k->opened_ms != 0)
+		k->dead_at_ms = relmq__now_ms() + k->lists.lease_ms;
+	k->opened_ms = k->slot.opened_ms;
+	k->lists.lock[0] = '\0';
+	relmq__liveness_prefix(prefix, process);
+	if (relmq__liveness_take(&k->db, process, RELMQ__AS_SCHEDULER) &&
+	    relmq__schema_has(&k->db, "message_deferred", "lease_lock", &has_column, &ignored) == RELMQ_OK &&
+	    has_column)
+		(void) snprintf(k->lists.lock, sizeof(k->lists.lock), "%s.%d", prefix, RELMQ__AS_SCHEDULER);
+}
+
 /* The workers log an outage. This thread connects during one only if it has work. */
 static bool may_work(scheduler *k)
 {
 	const relmq__scheduler_env *e = k->env;
 	if (!is_needed(k) && (relmq__now_ms() < k->wake_at_ms || !relmq__session_pool_ready(e->sessions)))
 		return false;
-	return relmq__session_pool_open(k->env->sessions, &k->db, &k->slot, &k->outage, &k->waiting) &&
-	    relmq__outage_wait_ms(&k->work_outage) == 0;
+	if (!relmq__session_pool_open(e->sessions, &k->db, &k->slot, &k->outage, &k->waiting))
+		return false;
+	if (k->opened_ms != k->slot.opened_ms)
+		take_lock(k);
+	return relmq__outage_wait_ms(&k->work_outage) == 0;
 }
 
 static void follow_clock(scheduler *k)
@@ -324,6 +358,15 @@ static void follow_clock(scheduler *k)
 	k->clock_ahead_us = ahead_us;
 }
 
+static void follow_queues(scheduler *k)
+{
+	k->holds = false;
+	for (size_t i = 0; i < k->env->queue_count; i++) {
+		k->holds = k->holds || holds_keys(k, i);
+		k->leftovers = atomic_exchange(&k->env->queues[i].has_lists, false) || k->leftovers;
+	}
+}
+
 /* Returns how long there is nothing to do. */
 static int64_t turn(scheduler *k)
 {
@@ -331,6 +374,7 @@ static int64_t turn(scheduler *k)
 	int64_t wait_ms = k->poll_ms;
 	take_back(k);
 	follow_clock(k);
+	follow_queues(k);
 	int64_t gather_ms = k->work_at_ms - relmq__now_ms(); /* a transaction costs much the same for many keys */
 	if (gather_ms > 0 && atomic_load(&k->env->mailboxes->held_in_flight) > 0)
 		return gather_ms;
@@ -347,8 +391,10 @@ static int64_t turn(scheduler *k)
 		return 0;
 	}
 	relmq__outage_over(&k->work_outage);
-	if (!is_needed(k))
+	if (!is_needed(k)) {
 		relmq__db_close(&k->db);
+		k->opened_ms = 0;
+	}
 	int64_t now = relmq__now_ms();
 	if (k->locked_at_ms > now && k->locked_at_ms - now < wait_ms)
 		wait_ms = k->locked_at_ms - now;
@@ -382,8 +428,6 @@ static void init(scheduler *k, const relmq__scheduler_env *e)
 	k->work_outage = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "message_deferred");
 	k->outage.where = k->work_outage.where = k->db.hosts.text;
 	k->poll_ms = poll_interval(k);
-	for (size_t i = 0; i < e->queue_count; i++)
-		k->holds = k->holds || holds_keys(k, i);
 	TAILQ_INIT(&k->in_flight);
 	TAILQ_INIT(&k->ended);
 }

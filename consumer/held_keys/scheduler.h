@@ -2,7 +2,7 @@
  * second broker, hands them to workers, renews their leases, and records their outcomes. Owns a database session; knows
  * no AMQP.
  *
- * If no queue holds keys, the thread scans once a minute for rows from an earlier configuration, and runs those. */
+ * If no queue holds keys, the thread has a session only while a queue has lists, and for a scan each minute. */
 #ifndef RELMQ_CONSUMER_HELD_KEYS_SCHEDULER_H
 #define RELMQ_CONSUMER_HELD_KEYS_SCHEDULER_H
 

@@ -62,6 +62,8 @@ static bool add_row(members *m, const relmq__route *r, MYSQL_ROW row, int64_t as
 		m->other = p->wanted;
 		(void) snprintf(m->wanted_by, sizeof(m->wanted_by), "%lld on %s", (long long) report.pid, report.host);
 	}
+	if (report.wants.prefetch == 0) /* the receiver must know that before it yields */
+		atomic_store(&r->queue->agreed.beside_older, true);
 	int64_t age_ms = strtoll(row[AGE_MS], NULL, 10);
 	if (p->wanted > 0 && age_ms < MEMBER_MS && (report.subscribed || p->subscribed != 0))
 		add(m, p->subscribed, asked_ms - (age_ms > 0 ? age_ms : 0));

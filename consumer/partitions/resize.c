@@ -10,8 +10,9 @@
 #include "consumer/partitions/route.h"
 #include "db/literal.h"
 #include "dlx/ladder/ladder.h"
+#include "records/queue_row.h"
 
-enum { DECLARE_AGAIN_MS = 2000 };
+enum { DECLARE_AGAIN_MS = 2000, NOTE_AGAIN_MS = 60000 };
 
 static const char subject[] = "router";
 
@@ -39,7 +40,7 @@ void relmq__resize_follow(relmq__route *r, const relmq__layout *now)
 		atomic_store(&r->queue->partitioning.all[i].reached, 0);
 	r->layout = *now;
 	atomic_store(&r->queue->partitioning.count, now->count);
-	atomic_store(&r->queue->partitioning.resizes, relmq__layout_resizes(now));
+	relmq__work_queue_resizes(r->queue, relmq__layout_resizes(now));
 }
 
 /* --- the partitions -------------------------------------------------------------------------- */
@@ -95,14 +96,14 @@ static void replace_missing(relmq__route *r)
 /* --- markers --------------------------------------------------------------------------------- */
 
 /* Priority 0, because on RabbitMQ 4.3 a message without a priority overtakes those with a low one. */
-static void send_marker(relmq__route *r, unsigned partition)
+static void send_marker(relmq__route *r, unsigned partition, int64_t epoch)
 {
 	relmq__marker *m = &r->markers[partition];
 	if (m->item.props != NULL || relmq__now_ms() < m->due_ms)
 		return;
 	relmq__partition_name(m->queue, r->name, partition);
-	m->header = (amqp_table_entry_t){ amqp_cstring_bytes(RELMQ__H_MARKER),
-		{ AMQP_FIELD_KIND_I64, { .i64 = r->layout.epoch } } };
+	m->header =
+	    (amqp_table_entry_t){ amqp_cstring_bytes(RELMQ__H_MARKER), { AMQP_FIELD_KIND_I64, { .i64 = epoch } } };
 	m->props = (amqp_basic_properties_t){ .delivery_mode = AMQP_DELIVERY_PERSISTENT,
 		.headers = { 1, &m->header },
 		.message_id = amqp_cstring_bytes("relmq-marker"),
@@ -111,6 +112,24 @@ static void send_marker(relmq__route *r, unsigned partition)
 	m->item = (relmq__item){ .routing_key = amqp_cstring_bytes(m->queue), .props = &m->props };
 	if (!relmq__forward_send(r, &m->item))
 		m->item.props = NULL;
+}
+
+/* The router's messages cannot wait in message_deferred, because earlier ones of their keys are in the partition. So
+ * the row keeps new routers from subscribing, until the partition has taken a marker. */
+static void follow_refusals(relmq__route *r, relmq__db *db)
+{
+	relmq_error ignored; /* the table may lack the column */
+	relmq__partition_set in_use = r->layout.count > 1 ? relmq__partitions_below(r->layout.count) : 0;
+	relmq__partition_set noted = atomic_load(&r->queue->partitioning.refusing);
+	relmq__partition_set now = ((noted & ~r->taking) | relmq__forward_endangering(r)) & in_use;
+	r->taking = 0;
+	atomic_store(&r->queue->partitioning.refusing, now);
+	if (now != noted && relmq__now_ms() >= r->note_at_ms &&
+	    relmq__queue_row_set(db, r->name, &ignored, "refusing = %llu", (unsigned long long) now) != RELMQ_OK)
+		r->note_at_ms = relmq__now_ms() + (db->class == RELMQ__DB_PERMANENT ? NOTE_AGAIN_MS : 0);
+	for (unsigned i = 0; i < r->layout.count; i++)
+		if ((now & relmq__only(i)) != 0)
+			send_marker(r, i, RELMQ__PROBE_EPOCH);
 }
 
 /* --- the row --------------------------------------------------------------------------------- */
@@ -183,7 +202,7 @@ static relmq_code go_on(relmq__route *r, relmq__db *db, bool *changed, relmq_err
 	relmq__partition_set undrained = relmq__layout_undrained(&r->layout);
 	for (unsigned i = 0; i < r->layout.count; i++)
 		if ((undrained & relmq__only(i)) != 0)
-			send_marker(r, i);
+			send_marker(r, i, r->layout.epoch);
 	if (undrained != 0 || relmq__now_ms() - r->seen_ms < RELMQ__RESIZE_MS)
 		return answer(r, db, changed, err);
 	RELMQ_FAIL_POINT("resize.ending");
@@ -198,6 +217,8 @@ relmq_code relmq__resize_advance(relmq__route *r, relmq__db *db, bool *changed, 
 	const relmq__layout *l = &r->layout;
 	if (r->missing)
 		replace_missing(r);
+	if (!relmq__layout_resizes(l))
+		follow_refusals(r, db);
 	bool differs = r->agreed != 0 && r->agreed != l->wanted;
 	if (differs && r->was_consumed && (r->agreed == 1 || r->agreed == l->count || declare(r, r->agreed))) {
 		*changed = true;

@@ -29,6 +29,7 @@ typedef struct relmq__route {
 	relmq_error send_error;             /* the last refusal or outage */
 	int64_t nacks_from_ms, nacks_to_ms; /* the last run of nacks */
 	bool missing;                       /* a message was returned: its partition does not exist */
+	relmq__partition_set taking;        /* partitions that have confirmed a probe since the last turn */
 	/* members.c */
 	int64_t refresh_at_ms;
 	bool was_consumed;
@@ -37,7 +38,7 @@ typedef struct relmq__route {
 	/* resize.c */
 	relmq__marker markers[RELMQ__PARTITIONS_MAX];
 	int64_t seen_ms; /* since when this process knows the layout's epoch and `wanted` */
-	int64_t declare_at_ms;
+	int64_t declare_at_ms, note_at_ms;
 	relmq_error loss; /* of a partition that was deleted */
 	int64_t lost_ms;
 	relmq_error resize_error; /* why the layout cannot be changed; code 0: nothing */
@@ -58,6 +59,8 @@ void relmq__forward_pass(relmq__route *r, bool fresh);
 bool relmq__forward_send(relmq__route *r, relmq__item *item);
 /** The partitions that refuse messages. */
 relmq__partition_set relmq__forward_refusing(const relmq__route *r);
+/** Those that keep a message waiting which the broker has delivered many times. */
+relmq__partition_set relmq__forward_endangering(const relmq__route *r);
 
 /* --- members.c: the processes --- */
 

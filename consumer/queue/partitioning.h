@@ -7,7 +7,8 @@
 #include "consumer/delivery/delivery.h"
 #include "records/layout.h"
 
-#define RELMQ__H_MARKER "x-relmq-marker" /* the header of a marker; its value is the epoch */
+#define RELMQ__H_MARKER    "x-relmq-marker" /* the header of a marker; its value is the epoch */
+#define RELMQ__PROBE_EPOCH (INT64_MAX - 1)  /* of a marker that only asks whether its partition has room */
 
 enum {
 	RELMQ__DIRECT_MS = 1000, /* a layout without partitions is trusted this long after its read began */
@@ -25,8 +26,9 @@ typedef struct relmq__partitioning { /* zero at first */
 	/* The workers or the router, whichever have the work queue's deliveries, give them back. The side that has
 	 * one sets this, and the receiver clears it when none is left. */
 	atomic_bool recalled;
-	_Atomic int64_t direct_until_ms; /* workers: so long they may run the work queue's deliveries */
-	atomic_bool resizes;             /* workers and router: by the last read of the layout */
+	_Atomic int64_t direct_until_ms;       /* workers: so long they may run the work queue's deliveries */
+	atomic_bool resizes;                   /* workers and router: by the last read of the layout */
+	_Atomic relmq__partition_set refusing; /* workers and router: by the queue's row */
 	/* Written by the receiver. */
 	atomic_bool consumed; /* the work queue is subscribed, or will be when the resize has ended */
 	atomic_bool routes;   /* its deliveries go to the router */

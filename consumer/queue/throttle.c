@@ -1,32 +1,25 @@
-/* consumer/queue/throttle.c - keeps the window of calls, and keeps a failure score for each message. */
+/* consumer/queue/throttle.c - keeps the window of calls, and counts the proofs against each message. */
 #include "consumer/queue/throttle.h"
 
 #include <string.h>
 
+#include "base/failpoint.h"
+
 enum {
-	OPEN_CALLS_MIN = 32,     /* fewer open calls say little about the service's capacity */
-	GROWTH = 8,              /* above its threshold, the window grows by this part in a round */
-	ANSWERS_PER_FAILURE = 8, /* answers for each failure, in a service that works */
-	OVERLOADED_MS = 250,
-	DENIED_MS = 1000 /* back-offs of an uncharged message, while other calls test the service */
+	OPEN_CALLS_MIN = 32, /* fewer open calls say little about the service's capacity */
+	GROWTH = 8,          /* above its threshold, the window grows by this part in a round */
+	PROOFS = 3,          /* with one, a service that sheds load at random costs many messages an attempt */
+	LOSSES = 4,          /* with `concurrency`: lost calls until a message runs alone */
+	BACKOFF_MS = 400,    /* of an uncharged message, while other calls test the service; doubles with each proof */
+	REFUSAL_LIMIT_MS = 6000 /* in place of outage_limit, while only one or two messages are refused */
 };
 
-/* What a failure adds to the score of its message. At SCORE_LIMIT the message is charged an attempt. */
-enum {
-	SCORE_AMONG_OTHERS = 1,
-	SCORE_LOST = 3,
-	SCORE_TIMED_OUT = 4,      /* a further try costs a whole handler_timeout */
-	SCORE_OTHERS_SUCCEED = 4, /* the others succeed */
-	SCORE_ALONE = 6,          /* while the service has fewer calls than usual */
-	SCORE_LIMIT = 12
-};
-
-void relmq__throttle_init(relmq__throttle *p, size_t concurrency, int64_t timeout_ms)
+void relmq__throttle_init(relmq__throttle *p, size_t concurrency, int64_t outage_limit_ms)
 {
 	memset(p, 0, sizeof(*p));
 	p->allowed = p->concurrency = concurrency;
 	p->window = (double) concurrency;
-	p->timeout_ms = timeout_ms;
+	p->outage_limit_ms = outage_limit_ms;
 	p->recovers = true;
 	(void) pthread_mutex_init(&p->lock, NULL);
 }
@@ -36,16 +29,11 @@ void relmq__throttle_free(relmq__throttle *p)
 	(void) pthread_mutex_destroy(&p->lock);
 }
 
-void relmq__throttle_begin(relmq__throttle *p, relmq_delivery *d)
+void relmq__throttle_begin(relmq__throttle *p, relmq_delivery *const *ds, size_t n)
 {
-	(void) pthread_mutex_lock(&p->lock);
-	d->call.number = ++p->begun;
-	d->call.failed_before = p->counts.failed;
-	if (d->call.first == 0) {
-		d->call.first = d->call.number;
-		d->call.seen = p->counts;
-	}
-	(void) pthread_mutex_unlock(&p->lock);
+	uint64_t number = ++p->begun;
+	for (size_t i = 0; i < n; i++)
+		ds[i]->call.number = number;
 }
 
 /* --- the window --------------------------------------------------------------------------- */
@@ -76,108 +64,122 @@ static void grow(relmq__throttle *p, const relmq_delivery *d)
 
 static void note_answer(relmq__throttle *p, const relmq_delivery *d)
 {
-	p->counts.answered++;
-	p->streak_count = p->in_a_row = 0;
-	if (d->verdict == RELMQ_DONE && d->call.number > p->accepted) {
-		p->accepted = d->call.number;
-		p->accepted_begun_ms = d->call.begun_ms;
+	relmq__service_health *h = &p->health;
+	h->failed.count = h->in_a_row = 0;
+	if (d->verdict == RELMQ_DONE && d->call.number > h->accepted) {
+		h->accepted = d->call.number;
+		h->outage_since_ms = p->refused_since_ms = 0;
+		p->refused.count = 0;
 	}
 	grow(p, d);
 }
 
 /* --- failures ----------------------------------------------------------------------------- */
 
-/* True: so many different messages have failed in a row that the service is the likely cause. */
-static bool add_to_streak(relmq__throttle *p, const relmq_delivery *d)
+/* False: the set has the id already, or is full. */
+static bool add_id(relmq__few_ids *ids, const relmq_delivery *d)
 {
 	uint64_t hash = relmq__delivery_id_hash(d);
-	bool known = false;
-	for (unsigned i = 0; i < p->streak_count; i++)
-		known = known || p->streak[i] == hash;
-	if (!known && p->streak_count < RELMQ__FAILURE_STREAK)
-		p->streak[p->streak_count++] = hash;
-	return p->streak_count == RELMQ__FAILURE_STREAK;
+	for (unsigned i = 0; i < ids->count; i++)
+		if (ids->hashes[i] == hash)
+			return false;
+	if (ids->count == RELMQ__SEVERAL)
+		return false;
+	ids->hashes[ids->count++] = hash;
+	return true;
 }
 
-static void retry_uncharged(relmq_delivery *d, int64_t pause_ms)
+static void count_failure(relmq__service_health *h, int64_t now_ms)
+{
+	if (h->in_a_row++ == 0)
+		h->since_ms = now_ms;
+	h->failed_ms = now_ms;
+}
+
+static void reopen(relmq_delivery *d)
 {
 	if (d->state != RELMQ__DELIVERY_OPEN)
 		relmq__delivery_move(d, RELMQ__DELIVERY_OPEN);
-	d->call.backoff_ms = pause_ms;
 }
 
-/* The message failed before, and nearly all calls since then were answered. Or it hung while later calls succeeded. */
-static unsigned score_if_service_works(const relmq__throttle *p, const relmq_delivery *d, relmq__call_end end)
+/* True: for some seconds, the service has refused too few different messages to seem at fault. */
+static bool note_refusal(relmq__throttle *p, relmq_delivery *d, int64_t now_ms)
 {
-	uint64_t answered = p->counts.answered - d->call.seen.answered, failed = p->counts.failed - d->call.seen.failed;
-	if (end == RELMQ__CALL_TIMED_OUT && p->accepted_begun_ms > d->call.begun_ms + p->timeout_ms / 2)
-		return SCORE_LIMIT;
-	return end != RELMQ__CALL_LOST && d->call.failure_score > 0 && answered >= ANSWERS_PER_FAILURE * (failed + 1)
-	    ? SCORE_OTHERS_SUCCEED
-	    : 0;
+	if (d->call.first_refused == 0)
+		d->call.first_refused = d->call.number;
+	bool is_new = p->health.accepted < d->call.first_refused && add_id(&p->refused, d);
+	if (is_new || p->refused_since_ms == 0)
+		p->refused_since_ms = now_ms;
+	int64_t for_ms = now_ms - p->refused_since_ms;
+	return p->refused.count < RELMQ__SEVERAL &&
+	    (for_ms >= p->outage_limit_ms || for_ms >= RELMQ_FAIL_NUMBER("throttle.refusal_ms", REFUSAL_LIMIT_MS));
 }
 
-/* A call that fails alone shrinks the window only after another message has failed, so one bad message cannot. */
-static unsigned score_if_service_fails(relmq__throttle *p, const relmq_delivery *d, relmq__call_end end, size_t others)
+/* Without a proof the service may be at fault after all, so a REJECT becomes a RETRY. */
+static void charge_attempt(relmq_delivery *d)
 {
-	bool alone = others == 0 && p->counts.failed == d->call.failed_before;
-	if (!alone || p->streak_count > 1)
-		shrink(p, d, others);
-	if (alone)
-		return p->window < (double) p->concurrency ? SCORE_ALONE : SCORE_LIMIT;
-	return end == RELMQ__CALL_TIMED_OUT ? SCORE_TIMED_OUT
-	    : end == RELMQ__CALL_LOST       ? SCORE_LOST
-	                                    : SCORE_AMONG_OTHERS;
+	if (d->verdict != RELMQ_REJECT)
+		return;
+	reopen(d);
+	relmq__delivery_answer(d, RELMQ_RETRY);
 }
 
-/* Each failure adds to the score, so a message that always fails loses its attempts in the end. A lost call has no
- * verdict: its message runs alone, where a failure is its own. Without `concurrency` every failure is charged. */
-static void note_failure(relmq__throttle *p, relmq_delivery *d, relmq__call_end end, size_t others)
+/* The rule. True: the message is the cause, so the failure says nothing about the service. */
+static bool blame(relmq__throttle *p, relmq_delivery *d, relmq__call_end end, int64_t now_ms)
 {
-	unsigned score = p->concurrency == 0 ? SCORE_LIMIT : score_if_service_works(p, d, end);
-	(void) add_to_streak(p, d);
-	if (score == 0)
-		score = score_if_service_fails(p, d, end, others);
-	p->counts.failed++;
-	d->call.seen.answered = p->counts.answered;
-	d->call.seen.failed = p->counts.failed;
-	d->call.failure_score += score;
-	if (d->call.failure_score < SCORE_LIMIT)
-		retry_uncharged(d, OVERLOADED_MS);
-	else if (end == RELMQ__CALL_LOST)
-		d->isolated = true;
-}
-
-/* One failure may be caused by the message. With `concurrency`, the pause waits for the last call of the round. */
-static bool seems_down(relmq__throttle *p, size_t others)
-{
-	return ++p->in_a_row > 1 && (p->concurrency == 0 || (p->streak_count > 1 && others == 0));
-}
-
-/* A message is rejected when it is refused twice, and the service accepts another in between. If no other message was
- * refused, an accepted call that began after its first one is enough.
- *
- * A lone refused message may hold back all other messages, if they have its key. It takes an ordinary
- * retry, which lets them run. */
-static bool note_denial(relmq__throttle *p, relmq_delivery *d)
-{
-	bool again = d->call.denied_at != 0;
-	if (!again) {
-		d->call.denied_at = p->begun;
-		p->counts.denied++;
+	relmq__service_health *h = &p->health;
+	if (d->call.failed_at != 0 && h->accepted > d->call.failed_at)
+		d->call.proofs++;
+	else
+		(void) add_id(&h->failed, d);
+	d->call.failed_at = p->begun;
+	if (d->call.proofs >= PROOFS)
+		return true;
+	if (end != RELMQ__CALL_FAILED && note_refusal(p, d, now_ms)) {
+		if (end == RELMQ__CALL_DENIED && h->accepted < d->call.first_refused) /* a token may have expired */
+			charge_attempt(d);
+		return true;
 	}
-	uint64_t denied = p->counts.denied - d->call.seen.denied; /* messages, with this one */
-	if (again && p->accepted > (denied == 1 ? d->call.first : d->call.denied_at))
-		return false;
-	bool refuses_caller = add_to_streak(p, d);
-	bool is_lone = again && !refuses_caller && denied < RELMQ__FAILURE_STREAK;
-	retry_uncharged(d, is_lone ? 0 : DENIED_MS);
-	if (is_lone)
-		relmq__delivery_answer(d, RELMQ_RETRY);
-	return refuses_caller;
+	if (h->outage_since_ms == 0)
+		h->outage_since_ms = now_ms;
+	if (now_ms - h->outage_since_ms >= p->outage_limit_ms) {
+		charge_attempt(d);
+	} else {
+		reopen(d);
+		d->call.backoff_ms = (int64_t) BACKOFF_MS << d->call.proofs;
+	}
+	return false;
 }
 
-static relmq__service_state note_end(relmq__throttle *p, relmq_delivery *d, relmq__call_end end, size_t others)
+/* One bad message shrinks the window once at most. A pause waits for the last call of the round, unless the service
+ * refuses one message after another. */
+static relmq__service_state note_failure(
+    relmq__throttle *p, relmq_delivery *d, relmq__call_end end, size_t others, int64_t now_ms)
+{
+	relmq__service_health *h = &p->health;
+	bool is_first = d->call.failed_at == 0;
+	if (blame(p, d, end, now_ms))
+		return RELMQ__SERVICE_UP;
+	count_failure(h, now_ms);
+	if (end != RELMQ__CALL_FAILED && p->refused.count == RELMQ__SEVERAL)
+		return end == RELMQ__CALL_DENIED ? RELMQ__SERVICE_REFUSES : RELMQ__SERVICE_DOWN;
+	bool several = h->failed.count > 1 || (h->in_a_row > 1 && h->failed.count == 0);
+	if (end == RELMQ__CALL_FAILED && (several || (is_first && others > 0)))
+		shrink(p, d, others);
+	return h->in_a_row > 1 && others == 0 ? RELMQ__SERVICE_DOWN : RELMQ__SERVICE_UP;
+}
+
+/* A lost call has no verdict. In the end its message runs alone, where a failure is its own. */
+static void note_loss(const relmq__throttle *p, relmq_delivery *d)
+{
+	if (p->concurrency == 0 || ++d->call.losses >= LOSSES)
+		d->isolated = true;
+	else
+		d->call.backoff_ms = BACKOFF_MS;
+}
+
+static relmq__service_state note_end(
+    relmq__throttle *p, relmq_delivery *d, relmq__call_end end, size_t others, int64_t now_ms)
 {
 	switch (end) {
 	case RELMQ__CALL_ANSWERED:
@@ -185,32 +187,68 @@ static relmq__service_state note_end(relmq__throttle *p, relmq_delivery *d, relm
 		break;
 	case RELMQ__CALL_BAD_MESSAGE:
 		break;
+	case RELMQ__CALL_FAILED:
+	case RELMQ__CALL_REFUSED:
+	case RELMQ__CALL_DENIED:
+		return note_failure(p, d, end, others, now_ms);
 	case RELMQ__CALL_UNSENT:
+	case RELMQ__CALL_LOST:
+		if (end == RELMQ__CALL_LOST)
+			note_loss(p, d);
+		count_failure(&p->health, now_ms);
 		shrink(p, d, others);
 		break;
-	case RELMQ__CALL_LOST:
-		note_failure(p, d, end, others);
-		break;
-	case RELMQ__CALL_FAILED:
-	case RELMQ__CALL_TIMED_OUT:
-		note_failure(p, d, end, others);
-		return seems_down(p, others) ? RELMQ__SERVICE_DOWN : RELMQ__SERVICE_UP;
-	case RELMQ__CALL_DENIED:
-		return note_denial(p, d) ? RELMQ__SERVICE_REFUSES : RELMQ__SERVICE_UP;
 	case RELMQ__CALL_PROXY_DENIED:
-		retry_uncharged(d, 0);
+		reopen(d);
+		count_failure(&p->health, now_ms);
 		return RELMQ__SERVICE_REFUSES;
 	}
 	return RELMQ__SERVICE_UP;
 }
 
-/* While the caller is refused, one call at a time asks whether that is over. */
-relmq__service_state relmq__throttle_end(relmq__throttle *p, relmq_delivery *d, relmq__call_end end, size_t others)
+/* While the service is down, one call at a time asks whether that is over. */
+relmq__service_state relmq__throttle_end(
+    relmq__throttle *p, relmq_delivery *d, relmq__call_end end, size_t others, int64_t now_ms)
 {
 	(void) pthread_mutex_lock(&p->lock);
-	relmq__service_state service = note_end(p, d, end, others);
+	d->call.backoff_ms = 0;
+	relmq__service_state service = note_end(p, d, end, others, now_ms);
+	bool probes = service == RELMQ__SERVICE_REFUSES ||
+	    (service == RELMQ__SERVICE_DOWN && p->health.failed.count == RELMQ__SEVERAL);
 	if (p->concurrency > 0)
-		atomic_store(&p->allowed, service == RELMQ__SERVICE_REFUSES ? 1 : (size_t) p->window);
+		atomic_store(&p->allowed, probes && others < (size_t) p->window ? others + 1 : (size_t) p->window);
 	(void) pthread_mutex_unlock(&p->lock);
 	return service;
+}
+
+/* --- the service's health ------------------------------------------------------------------ */
+
+void relmq__throttle_unable(relmq__throttle *p, int64_t now_ms)
+{
+	(void) pthread_mutex_lock(&p->lock);
+	count_failure(&p->health, now_ms);
+	(void) pthread_mutex_unlock(&p->lock);
+}
+
+relmq__service_health relmq__throttle_health(relmq__throttle *p)
+{
+	(void) pthread_mutex_lock(&p->lock);
+	relmq__service_health health = p->health;
+	(void) pthread_mutex_unlock(&p->lock);
+	return health;
+}
+
+void relmq__throttle_set_outage(relmq__throttle *p, const relmq__service_health *seen, int64_t since_ms)
+{
+	(void) pthread_mutex_lock(&p->lock);
+	if (p->health.accepted == seen->accepted && p->health.outage_since_ms == seen->outage_since_ms)
+		p->health.outage_since_ms = since_ms;
+	(void) pthread_mutex_unlock(&p->lock);
+}
+
+void relmq__throttle_forget(relmq__throttle *p)
+{
+	(void) pthread_mutex_lock(&p->lock);
+	p->health.failed.count = p->health.in_a_row = 0;
+	(void) pthread_mutex_unlock(&p->lock);
 }

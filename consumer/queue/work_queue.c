@@ -23,11 +23,14 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 	/* An application may give a callback to a queue that its configuration has with another handler. */
 	q->concurrency = relmq__handler_is_external(q->handler) ? (size_t) q->settings->concurrency : 0;
 	q->prefetch = (size_t) relmq__settings_prefetch(s, (int64_t) q->concurrency);
+	atomic_store(&q->agreed.prefetch, q->prefetch);
+	atomic_store(&q->agreed.holds_keys, q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);
 	atomic_store(&q->partitioning.in_use, q->settings->partitions > 1);
-	relmq__throttle_init(&q->throttle, q->concurrency, q->settings->handler_timeout_ms);
+	relmq__throttle_init(&q->throttle, q->concurrency, q->settings->outage_limit_ms);
 	relmq__repeats_init(&q->retry_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->parking_log, RELMQ_LOG_WARN, "failure publisher");
 	relmq__repeats_init(&q->answer_log, RELMQ_LOG_INFO, "worker");
+	relmq__repeats_init(&q->defer_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->pause_log, RELMQ_LOG_WARN, "worker");
 }
 
@@ -37,6 +40,7 @@ void relmq__work_queue_end(relmq__work_queue *q)
 	relmq__repeats_end(&q->retry_log);
 	relmq__repeats_end(&q->parking_log);
 	relmq__repeats_end(&q->answer_log);
+	relmq__repeats_end(&q->defer_log);
 	relmq__repeats_end(&q->pause_log);
 }
 
@@ -45,21 +49,35 @@ void relmq__work_queue_tick_logs(relmq__work_queue *q)
 	relmq__repeats_tick(&q->retry_log);
 	relmq__repeats_tick(&q->parking_log);
 	relmq__repeats_tick(&q->answer_log);
+	relmq__repeats_tick(&q->defer_log);
 	relmq__repeats_tick(&q->pause_log);
+}
+
+void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes)
+{
+	if (atomic_load(&q->partitioning.resizes))
+		q->lists_version++;
+	atomic_store(&q->partitioning.resizes, resizes);
+}
+
+/* A message from a list that has failed there stays there, and so does one that has no retry tier to go to. */
+static bool holds_on_retry(const relmq__work_queue *q, const relmq_delivery *d)
+{
+	if (d->row.series != NULL && (d->reason[0] != '\0' || q->dlx->retry == RELMQ__RETRY_NATIVE))
+		return true;
+	return relmq__delivery_key_bytes(d).len > 0 && atomic_load(&q->agreed.holds_keys);
 }
 
 /* one_per_batch: if a message fails, an external handler cannot undo what it has begun for the next one of the key. */
 void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 {
-	bool has_key = relmq__delivery_key_bytes(d).len > 0;
 	d->queue_index = q->index;
 	d->queue = q->settings->queue;
 	d->consumer = q->consumer;
 	d->saga.role = relmq__participant_role(d);
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;
-	d->key.holds_on_retry = d->row.series != NULL || /* even if the queue no longer holds keys */
-	    (has_key && q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);
+	d->key.holds_on_retry = holds_on_retry(q, d);
 	d->key.one_per_batch = q->concurrency > 0 || (d->key.holds_on_retry && relmq__handler_is_external(q->handler));
 }
 

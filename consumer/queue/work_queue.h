@@ -17,14 +17,24 @@ typedef struct relmq__work_queue {
 	const relmq__dlx_queue *dlx;
 	const char *consumer; /* name in message_inbox */
 	relmq__identity identity;
-	unsigned index; /* among the consumer's queues */
-	size_t prefetch;
+	unsigned index;     /* among the consumer's queues */
+	size_t prefetch;    /* that this process wants */
 	size_t concurrency; /* 0: the ordinary workers serve the queue */
 	size_t caller;      /* with `concurrency`: the index of the worker that gets all deliveries */
 
+	/* Written by worker/agreement.c. */
+	struct {
+		_Atomic size_t prefetch;
+		_Atomic int64_t prefetch_changed_ms; /* 0: not since this process began */
+		atomic_bool holds_keys;
+		atomic_bool makes_way;    /* this process fails, and leaves the queue to one that can work */
+		atomic_bool beside_older; /* a process of 0.3.0 or earlier runs, which reads none of this */
+	} agreed;
+
 	/* Written by the receiver. */
-	bool refuses_timeout; /* the queue refused x-consumer-timeout */
-	bool parks;           /* the queue parks rejected messages itself; set before its first delivery */
+	_Atomic size_t in_hand; /* deliveries from the broker */
+	bool refuses_timeout;   /* the queue refused x-consumer-timeout */
+	bool parks;             /* the queue parks rejected messages itself; set before its first delivery */
 
 	/* Written by the key scheduler. */
 	size_t held_in_flight;   /* its deliveries of this queue that are not settled */
@@ -37,8 +47,10 @@ typedef struct relmq__work_queue {
 	relmq__throttle throttle;
 
 	/* Written by several threads. */
+	_Atomic unsigned lists_version; /* rises when a list may have begun that a worker does not know of */
+	atomic_bool has_lists;          /* news for the key scheduler, which clears it */
 	relmq__partitioning partitioning;
-	relmq__repeats retry_log, parking_log, answer_log, pause_log;
+	relmq__repeats retry_log, parking_log, answer_log, pause_log, defer_log;
 } relmq__work_queue;
 
 /** Takes the rules from `entry`, which is one of s->consumer.queues and is borrowed. RELMQ_ECONFIG. */
@@ -49,6 +61,9 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 void relmq__work_queue_end(relmq__work_queue *q);
 /** Call now and then: logs the counts of repeated lines that are due. */
 void relmq__work_queue_tick_logs(relmq__work_queue *q);
+
+/** Notes whether a resize runs. A resize brings keys whose lists another process has begun. */
+void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes);
 
 /** Assigns the delivery to the queue, and sets the members that follow from that. */
 void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d);

@@ -20,8 +20,7 @@ enum {
 
 static const char LAST_TAG[] = "~"; /* sorts after the receiver's consumer tags, which begin with a digit */
 
-bool relmq__channel_add(
-    relmq__receiver *r, relmq__channel *c, relmq__channel_state *state, size_t prefetch, size_t least)
+bool relmq__channel_add(relmq__receiver *r, relmq__channel *c, relmq__channel_state *state)
 {
 	relmq__channel **channels = realloc(r->channels, (r->channel_count + 1) * sizeof(relmq__channel *));
 	if (channels == NULL)
@@ -31,11 +30,8 @@ bool relmq__channel_add(
 	if (fds == NULL)
 		return false;
 	r->fds = fds;
-	if (!relmq__acks_init(&c->acks, least, (prefetch + least - 1) / least))
-		return false;
 	c->receiver = r;
 	c->state = state;
-	c->prefetch = prefetch;
 	c->conn.settings = &r->env->settings->rabbitmq;
 	relmq__dispatcher_init(&c->dispatcher, &c->conn, r->events, c);
 	r->fds[r->channel_count] = (struct pollfd){ .fd = -1 };
@@ -65,7 +61,7 @@ static void name_partition(const relmq__channel *c, char name[RELMQ__QUEUE_NAME_
  * Brokers before 4.3 ignore the argument. They close the channel, which returns all messages in order. */
 static amqp_table_t consume_arguments(const relmq__work_queue *q, amqp_table_entry_t *timeout)
 {
-	bool long_timeout = q->settings->on_retry == RELMQ__RETRY_HOLD_KEY || q->dlx->retry == RELMQ__RETRY_NATIVE ||
+	bool long_timeout = atomic_load(&q->agreed.holds_keys) || q->dlx->retry == RELMQ__RETRY_NATIVE ||
 	    atomic_load(&q->partitioning.in_use);
 	timeout->key = amqp_cstring_bytes("x-consumer-timeout");
 	timeout->value.kind = AMQP_FIELD_KIND_I64;
@@ -83,12 +79,13 @@ static relmq_code set_prefetch(relmq__conn *conn, size_t prefetch, relmq_error *
 }
 
 /* `name` is that of the work queue with this index, or of one of its partitions. */
-static relmq_code consume(relmq__channel *c, unsigned index, const char *name, relmq_error *err)
+static relmq_code consume(relmq__channel *c, unsigned index, const char *name, size_t prefetch, relmq_error *err)
 {
 	char tag[RELMQ__QUEUE_NAME_SIZE + 16];
 	amqp_table_entry_t timeout;
 	relmq__work_queue *q = &c->receiver->env->queues[index];
-	relmq_code code = set_prefetch(&c->conn, q->prefetch, err);
+	q->lists_version++;
+	relmq_code code = set_prefetch(&c->conn, prefetch, err);
 	if (code != RELMQ_OK)
 		return code;
 	(void) snprintf(tag, sizeof(tag), "%u:%.210s", index, name);
@@ -108,21 +105,28 @@ static void note_consumed(relmq__receiver *r, size_t index, bool consumed)
 {
 	const relmq__receiver_env *e = r->env;
 	relmq__partitioning *p = &e->queues[index].partitioning;
-	relmq__reporter_subscribed(e->reporter, index, consumed && !r->by_queue[index].awaits_resize);
+	relmq__reporter_subscribed(e->reporter, index, consumed && !r->by_queue[index].waits);
 	atomic_store(&p->routes, false);
 	if (atomic_exchange(&p->consumed, consumed) != consumed && atomic_load(&p->in_use))
 		relmq__queue_wake(e->mailboxes->to_router);
 }
 
-/* During a resize the router could only hold the messages. Each restart would use up one of their deliveries, until the
- * broker parks them. */
+/* During a resize, and while a partition refuses, the router could only hold the messages. Each restart would use up
+ * one of their deliveries, until the broker parks them. */
+static bool must_wait(const relmq__work_queue *q)
+{
+	const relmq__partitioning *p = &q->partitioning;
+	return atomic_load(&q->agreed.makes_way) || atomic_load(&p->resizes) ||
+	    (atomic_load(&p->in_use) && atomic_load(&p->refusing) != 0);
+}
+
 static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error *err)
 {
 	const relmq__work_queue *q = &r->env->queues[index];
 	relmq_code code = relmq__ladder_check(&r->main.conn, q->dlx, err);
-	r->by_queue[index].awaits_resize = atomic_load(&q->partitioning.resizes);
-	if (code == RELMQ_OK && !r->by_queue[index].awaits_resize)
-		code = consume(&r->main, index, q->settings->queue, err);
+	r->by_queue[index].waits = must_wait(q);
+	if (code == RELMQ_OK && !r->by_queue[index].waits)
+		code = consume(&r->main, index, q->settings->queue, r->by_queue[index].prefetch, err);
 	r->presence.last_delivery_ms[index] = relmq__now_ms();
 	note_consumed(r, index, code == RELMQ_OK);
 	return code;
@@ -134,11 +138,33 @@ static relmq_code open_connection(relmq__channel *c, const char *name, relmq_err
 	return code == RELMQ_OK ? relmq__conn_take_long_headers(&c->conn, err) : code;
 }
 
+/* `least` is the smallest prefetch of the channel's consumers. */
+static relmq_code make_room(relmq__channel *c, size_t prefetch, size_t least, relmq_error *err)
+{
+	if (prefetch > c->room && relmq__mailboxes_grow(c->receiver->env->mailboxes, prefetch - c->room))
+		c->room = prefetch;
+	c->prefetch = prefetch;
+	relmq__acks_free(&c->acks);
+	bool ok = prefetch <= c->room && relmq__acks_init(&c->acks, least, (prefetch + least - 1) / least);
+	return ok ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+static relmq_code make_room_for_all(relmq__receiver *r, relmq_error *err)
+{
+	size_t sum = 0, least = UINT16_MAX;
+	for (size_t i = 0; i < r->env->queue_count; i++) {
+		size_t prefetch = r->by_queue[i].prefetch = atomic_load(&r->env->queues[i].agreed.prefetch);
+		sum += prefetch;
+		least = prefetch < least ? prefetch : least;
+	}
+	return make_room(&r->main, sum, least, err);
+}
+
 static void begin_generation(relmq__channel *c)
 {
 	relmq__acks_reset(&c->acks);
-	c->is_broken = false;
-	c->opened_ms = relmq__now_ms();
+	c->is_broken = c->gets_returned = false;
+	c->opened_ms = c->backlog_ms = relmq__now_ms();
 	atomic_store(&c->state->generation, ++c->generation);
 }
 
@@ -148,6 +174,8 @@ static relmq_code open_all(relmq__receiver *r, relmq_error *err)
 	relmq_code code = open_connection(&r->main, "relmq-consumer receiver", err);
 	if (code == RELMQ_OK)
 		code = relmq__presence_check(&r->presence, &r->main.conn, err);
+	if (code == RELMQ_OK)
+		code = make_room_for_all(r, err);
 	begin_generation(&r->main);
 	for (unsigned i = 0; i < r->env->queue_count && code == RELMQ_OK; i++)
 		if (!r->presence.absent[i])
@@ -160,11 +188,14 @@ relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err)
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	name_partition(c, name);
 	relmq_code code = open_connection(c, "relmq-consumer partition", err);
+	size_t prefetch = atomic_load(&c->receiver->env->queues[c->queue_index].agreed.prefetch);
+	if (code == RELMQ_OK)
+		code = make_room(c, prefetch, prefetch, err);
 	begin_generation(c);
 	if (code == RELMQ_OK)
 		code = relmq__ladder_find(&c->conn, name, NULL, err);
 	if (code == RELMQ_OK)
-		code = consume(c, c->queue_index, name, err);
+		code = consume(c, c->queue_index, name, prefetch, err);
 	if (code == RELMQ_OK)
 		atomic_fetch_or(
 		    &c->receiver->env->queues[c->queue_index].partitioning.subscribed, relmq__only(c->partition));
@@ -181,10 +212,10 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 			LOG_INFO("receiver", "consuming queue %s, too", r->env->queues[index].settings->queue);
 	}
 	for (index = 0; index < r->env->queue_count && code == RELMQ_OK; index++) {
-		if (!r->by_queue[index].awaits_resize || r->presence.absent[index])
+		if (!r->by_queue[index].waits || r->presence.absent[index])
 			continue;
 		r->presence.last_delivery_ms[index] = relmq__now_ms(); /* this silence needs no new connection */
-		if (!atomic_load(&r->env->queues[index].partitioning.resizes))
+		if (!must_wait(&r->env->queues[index]))
 			code = consume_queue(r, index, err);
 	}
 	return code;
@@ -250,7 +281,8 @@ bool relmq__channel_may_open(const relmq__channel *c)
 {
 	const relmq__receiver_env *e = c->receiver->env;
 	return !atomic_load(&e->control->draining) && relmq__session_pool_ready(e->sessions) &&
-	    c->in_flight + c->prefetch <= RELMQ__IN_FLIGHT_FACTOR * c->prefetch;
+	    atomic_load(&e->sessions->answered_ms) > c->receiver->cut_off_ms &&
+	    c->in_flight + c->room <= RELMQ__IN_FLIGHT_FACTOR * c->room;
 }
 
 void relmq__receiver_open_if_due(relmq__receiver *r)
@@ -273,7 +305,7 @@ void relmq__receiver_open_if_due(relmq__receiver *r)
 		const relmq__work_queue *q = &r->env->queues[i];
 		if (q->concurrency > 0)
 			LOG_INFO("receiver", "queue %s has concurrency %zu and prefetch %zu", q->settings->queue,
-			    q->concurrency, q->prefetch);
+			    q->concurrency, r->by_queue[i].prefetch);
 	}
 }
 
@@ -309,7 +341,7 @@ static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
 		return relmq__queue_finish_acks(&c->conn, name, LAST_TAG, err);
 	}
 	for (size_t i = 0; i < r->env->queue_count && code == RELMQ_OK; i++)
-		if (!r->presence.absent[i] && !r->by_queue[i].awaits_resize && relmq__now_ms() < end_ms)
+		if (!r->presence.absent[i] && !r->by_queue[i].waits && relmq__now_ms() < end_ms)
 			code = relmq__queue_finish_acks(&c->conn, r->env->queues[i].settings->queue, LAST_TAG, err);
 	return code;
 }

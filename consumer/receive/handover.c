@@ -7,8 +7,9 @@
 #include "consumer/receive/parts.h"
 
 enum {
-	MANY_REDELIVERIES = 10
-}; /* deliveries of one message; leaving a channel adds one, and at the limit the broker parks it */
+	MANY_REDELIVERIES = 15, /* leaving a channel adds one, and RabbitMQ 4 without a policy parks a message at 20 */
+	BACKLOG_PART = 8        /* of its prefetch in flight, and a channel counts as having a backlog */
+};
 
 /* --- what the broker says ------------------------------------------------------------------ */
 
@@ -66,6 +67,21 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 	    "delayed-retry-type \"returned\" there, by `relmq-dlx declare` or by a policy",
 	    d->queue);
 	relmq__control_fail(r->env->control, &err);
+}
+
+/* A message has been delivered at least as often as each later one of its queue. So a count that rises shows that the
+ * broker has changed their order. Competing consumers and delayed returns have no order to keep. */
+static void check_order(relmq__receiver *r, const relmq__work_queue *q, relmq_delivery *d)
+{
+	if (q->settings->consumers == RELMQ__CONSUMERS_ALL || q->dlx->retry == RELMQ__RETRY_NATIVE ||
+	    (q->dlx->work_queue == RELMQ__QUEUE_FOREIGN && !d->key.holds_on_retry))
+		return;
+	relmq__last_delivery *last = &r->last_deliveries[d->key.order % RELMQ__KEY_SLOTS];
+	int64_t count = d->broker.redelivered ? relmq__msg_header_int(d->msg, "x-delivery-count", 1) : 0;
+	d->broker.overtaken = count > last->redeliveries && last->order == d->key.order &&
+	    last->channel == d->broker.channel && last->generation == d->broker.generation;
+	if (!d->broker.overtaken)
+		*last = (relmq__last_delivery){ d->key.order, d->broker.generation, d->broker.channel, count };
 }
 
 static void to_worker(relmq__receiver *r, relmq_delivery *d)
@@ -132,8 +148,11 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	if (q->dlx->retry == RELMQ__RETRY_NATIVE)
 		check_requeue_delay(r, d);
 	relmq__bodies_store(&e->mailboxes->bodies, d);
+	check_order(r, q, d);
+	q->in_hand++;
 	r->in_flight++;
-	c->in_flight++;
+	if (c->in_flight++ > q->prefetch / BACKLOG_PART || d->broker.redelivered)
+		c->backlog_ms = c->read_ms;
 	c->often_redelivered += d->broker.often_redelivered;
 	if (d->broker.from_partition) {
 		to_worker(r, d);
@@ -169,7 +188,7 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	unsigned index;
 	relmq_delivery *d = relmq__delivery_new(msg);
 	if (d == NULL || !queue_of(c->receiver, consumer_tag, &index) || !relmq__acks_delivered(&c->acks, tag) ||
-	    c->in_flight >= RELMQ__IN_FLIGHT_FACTOR * c->prefetch) {
+	    c->in_flight >= RELMQ__IN_FLIGHT_FACTOR * c->room) {
 		relmq__channel_break(c, 0, "sent", d == NULL ? "more than memory holds" : "what was not asked for");
 		relmq__delivery_free(d);
 		return;
@@ -177,6 +196,7 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	d->broker.channel = c->state;
 	d->broker.generation = c->generation;
 	d->broker.tag = tag;
+	d->broker.redelivered = c->gets_returned = redelivered;
 	d->may_crash = relmq__redelivered_may_crash(msg, redelivered);
 	d->broker.often_redelivered =
 	    redelivered && relmq__msg_header_int(msg, "x-delivery-count", 0) >= MANY_REDELIVERIES;
@@ -216,8 +236,10 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 {
 	const relmq__receiver_env *e = c->receiver->env;
 	bool current = !relmq__delivery_channel_gone(d);
+	e->queues[d->queue_index].in_hand--;
 	c->receiver->in_flight--;
-	c->in_flight--;
+	if (--c->in_flight > e->queues[d->queue_index].prefetch / BACKLOG_PART)
+		c->backlog_ms = c->read_ms;
 	c->often_redelivered -= d->broker.often_redelivered;
 	if (current && (d->state == RELMQ__DELIVERY_REQUEUED || d->state == RELMQ__DELIVERY_DEAD_LETTERED))
 		nack(c, d);

@@ -141,23 +141,13 @@ static relmq_code loop(relmq__receiver *r, relmq_error *err)
 			    all_in_flight(r));
 		serve_channels(r);
 		log_stats(r);
+		relmq__leaving_tick(r);
 		wait_for_work(r, relmq__subscriptions_tick(r) ? 0 : TICK_MS);
 	}
 	relmq__reporter_stop(e->reporter); /* the last report is written while the channels close */
 	for (size_t i = 0; i < r->channel_count; i++)
 		relmq__channel_close(r->channels[i]);
 	return RELMQ_OK;
-}
-
-static bool add_main_channel(relmq__receiver *r)
-{
-	const relmq__receiver_env *e = r->env;
-	size_t sum = 0, least = UINT16_MAX;
-	for (size_t i = 0; i < e->queue_count; i++) {
-		sum += e->queues[i].prefetch;
-		least = e->queues[i].prefetch < least ? e->queues[i].prefetch : least;
-	}
-	return relmq__channel_add(r, &r->main, &e->mailboxes->main_channel, sum, least);
 }
 
 static bool init(relmq__receiver *r, const relmq__receiver_env *e)
@@ -168,13 +158,15 @@ static bool init(relmq__receiver *r, const relmq__receiver_env *e)
 	r->outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "rabbitmq");
 	r->outage.where = r->main.conn.hosts.text;
 	r->partitions_outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "a partition");
+	r->main.room = e->mailboxes->capacity / RELMQ__IN_FLIGHT_FACTOR;
+	r->last_deliveries = calloc(RELMQ__KEY_SLOTS, sizeof(*r->last_deliveries));
 	r->by_queue = calloc(e->queue_count, sizeof(*r->by_queue));
 	for (size_t i = 0; r->by_queue != NULL && i < e->queue_count; i++) {
 		TAILQ_INIT(&r->by_queue[i].recalled);
 		r->by_queue[i].to_router = e->queues[i].settings->partitions > 1;
 	}
 	return r->by_queue != NULL && relmq__presence_init(&r->presence, e->settings, e->queues, e->queue_count) &&
-	    add_main_channel(r);
+	    r->last_deliveries != NULL && relmq__channel_add(r, &r->main, &e->mailboxes->main_channel);
 }
 
 static void fini(relmq__receiver *r)
@@ -187,6 +179,7 @@ static void fini(relmq__receiver *r)
 	free(r->channels);
 	free(r->fds);
 	free(r->by_queue);
+	free(r->last_deliveries);
 	relmq__presence_free(&r->presence);
 }
 

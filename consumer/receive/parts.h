@@ -55,6 +55,12 @@ typedef struct relmq__key_slot { /* shared by keys, by their hash */
 	size_t in_flight; /* deliveries */
 } relmq__key_slot;
 
+typedef struct relmq__last_delivery { /* of a key; another key with a similar hash replaces it */
+	uint64_t order, generation;
+	const relmq__channel_state *channel;
+	int64_t redeliveries;
+} relmq__last_delivery;
+
 typedef struct relmq__receiver relmq__receiver;
 
 typedef struct relmq__channel {
@@ -64,18 +70,22 @@ typedef struct relmq__channel {
 	relmq__dispatcher dispatcher;
 	relmq__acks acks;
 	size_t prefetch;          /* of all its consumers together */
+	size_t room;              /* the highest prefetch that it has had */
 	size_t in_flight;         /* with other threads, of any generation */
 	size_t often_redelivered; /* those that have been delivered many times, so that the channel is not left */
 	uint64_t generation;      /* counts openings; the copy in `state` is 0 between them */
 	int64_t opened_ms;
-	int64_t read_ms;    /* when its frames were last read */
-	relmq_error broken; /* why the channel cannot be used any more */
+	int64_t backlog_ms;  /* when its deliveries last showed that more may wait */
+	bool gets_returned;  /* its last delivery was a redelivery */
+	int64_t leave_by_ms; /* while it is being left */
+	int64_t read_ms;     /* when its frames were last read */
+	relmq_error broken;  /* why the channel cannot be used any more */
 	bool is_broken;
 	bool renews; /* the receiver closed the connection itself: reopening is not logged */
 	/* The rest is for a partition's channel: see subscriptions.c. */
 	unsigned queue_index, partition;
 	int64_t first_ms, last_delivery_ms; /* of the first delivery, or 0; of the last, or of the opening */
-	int64_t open_at_ms, leave_by_ms;
+	int64_t open_at_ms;
 	int64_t gone_until_ms; /* a deleted partition is not looked for until then, unless it comes into use */
 	uint64_t marker_tag;   /* of a marker that waits for the deliveries before it; 0: none */
 	int64_t marker_epoch;
@@ -84,7 +94,8 @@ typedef struct relmq__channel {
 typedef struct relmq__queue_deliveries {                      /* of one work queue */
 	bool to_router;                                       /* where its own deliveries go: see handover.c */
 	size_t out;                                           /* those that are there */
-	bool awaits_resize;                                   /* it is subscribed when the resize has ended */
+	bool waits;                                           /* it is not subscribed for now: see must_wait() */
+	size_t prefetch;                                      /* in this generation of the main channel */
 	TAILQ_HEAD(relmq__recalled, relmq_delivery) recalled; /* those that wait to change sides, in order */
 	relmq__channel *partitions[RELMQ__PARTITIONS_MAX];    /* NULL: never subscribed */
 } relmq__queue_deliveries;
@@ -100,9 +111,11 @@ struct relmq__receiver {
 	relmq__outage outage, partitions_outage;
 	int64_t partitions_failed_ms;
 	int64_t had_session_ms; /* when a worker last had a database session */
+	int64_t cut_off_ms;     /* when a channel was last left for lack of the database */
 	relmq__key_slot key_slots[RELMQ__KEY_SLOTS];
-	size_t in_flight;       /* of all channels */
-	bool router_needs_wake; /* the router got deliveries and was not woken */
+	relmq__last_delivery *last_deliveries; /* as many */
+	size_t in_flight;                      /* of all channels */
+	bool router_needs_wake;                /* the router got deliveries and was not woken */
 	relmq__redelivered requeued;
 	relmq__presence presence;
 	relmq_consumer_stats logged; /* in the last stats line */
@@ -114,10 +127,8 @@ static inline bool relmq__channel_is_main(const relmq__channel *c)
 	return c == &c->receiver->main;
 }
 
-/** Prepares a zeroed channel, and adds it to the receiver's list. `least` is the smallest prefetch of its consumers.
- *  False: out of memory. */
-bool relmq__channel_add(
-    relmq__receiver *r, relmq__channel *c, relmq__channel_state *state, size_t prefetch, size_t least);
+/** Prepares a zeroed channel, and adds it to the receiver's list. False: out of memory. */
+bool relmq__channel_add(relmq__receiver *r, relmq__channel *c, relmq__channel_state *state);
 /** Closes the connection without AMQP's closing handshake. */
 void relmq__channel_free(relmq__channel *c);
 
@@ -125,7 +136,7 @@ void relmq__channel_free(relmq__channel *c);
 bool relmq__channel_may_open(const relmq__channel *c);
 /** Opens the main channel and consumes, unless the receiver has to wait. */
 void relmq__receiver_open_if_due(relmq__receiver *r);
-/** Also consumes the queues that were missing and exist now, and those whose resize has ended. */
+/** Also consumes the queues that were missing and exist now, and those that need not wait any more. */
 RELMQ_CHECK relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err);
 /** Opens a partition's channel, and consumes. */
 RELMQ_CHECK relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err);
@@ -137,6 +148,17 @@ void relmq__channel_break(relmq__channel *c, int code, const char *what, const c
 void relmq__channel_lost(relmq__channel *c, const relmq_error *err);
 /** Sends the last acks, and closes the connection. */
 void relmq__channel_close(relmq__channel *c);
+
+/* --- leaving.c ------------------------------------------------------------------------------- */
+
+/* When the receiver closes a channel that works: this process cannot work, or the queue's prefetch has changed. */
+
+/** Call in each turn. Also closes the channels that are being left, when their deliveries have ended. */
+void relmq__leaving_tick(relmq__receiver *r);
+/** Workers drop the channel's waiting deliveries, and get `within_ms` to finish the others. */
+void relmq__channel_leave(relmq__channel *c, int64_t within_ms);
+/** Whether the broker would keep the order of a partition's messages if its channel closed now. */
+bool relmq__channel_may_yield(const relmq__channel *c);
 
 /* --- subscriptions.c ------------------------------------------------------------------------- */
 

@@ -6,10 +6,7 @@
 #include "base/log.h"
 #include "consumer/receive/parts.h"
 
-enum {
-	LEAVE_MS = 5000, /* without a database */
-	STABLE_MS = 3000 /* without a failure, which ends an outage */
-};
+enum { STABLE_MS = 3000 }; /* without a failure, which ends an outage */
 
 static relmq__work_queue *queue_of(const relmq__channel *c)
 {
@@ -22,7 +19,7 @@ static relmq__work_queue *queue_of(const relmq__channel *c)
 static void take_marker(relmq__channel *c, uint64_t tag, int64_t epoch)
 {
 	uint64_t needless = tag;
-	if (c->marker_tag == 0 || epoch > c->marker_epoch) {
+	if (epoch != RELMQ__PROBE_EPOCH && (c->marker_tag == 0 || epoch > c->marker_epoch)) {
 		needless = c->marker_tag;
 		c->marker_tag = tag;
 		c->marker_epoch = epoch;
@@ -49,6 +46,7 @@ bool relmq__subscription_delivered(relmq__channel *c, relmq_delivery *d)
 	c->last_delivery_ms = relmq__now_ms();
 	if (c->first_ms == 0) {
 		c->first_ms = c->last_delivery_ms;
+		queue_of(c)->lists_version++;
 		atomic_fetch_or(&queue_of(c)->partitioning.active, relmq__only(c->partition));
 	}
 	if (epoch >= 0 && epoch < INT64_MAX) {
@@ -67,8 +65,7 @@ static relmq__channel *add_channel(relmq__receiver *r, unsigned queue_index, uns
 {
 	relmq__work_queue *q = &r->env->queues[queue_index];
 	relmq__channel *c = calloc(1, sizeof(*c));
-	if (c == NULL || !relmq__mailboxes_grow(r->env->mailboxes, q->prefetch) ||
-	    !relmq__channel_add(r, c, &q->partitioning.all[partition].channel, q->prefetch, q->prefetch)) {
+	if (c == NULL || !relmq__channel_add(r, c, &q->partitioning.all[partition].channel)) {
 		free(c);
 		return NULL;
 	}
@@ -107,7 +104,7 @@ static bool should_yield(const relmq__channel *c)
 	if ((atomic_load(&p->owned) & it) != 0 || (c->first_ms == 0 && (atomic_load(&p->backed) & it) != 0))
 		return false;
 	int64_t since_ms = c->first_ms != 0 ? c->first_ms : c->opened_ms;
-	return c->often_redelivered == 0 && atomic_load(&p->all[c->partition].owner_seen_ms) > since_ms;
+	return relmq__channel_may_yield(c) && atomic_load(&p->all[c->partition].owner_seen_ms) > since_ms;
 }
 
 static void begin_to_leave(relmq__channel *c)
@@ -116,9 +113,7 @@ static void begin_to_leave(relmq__channel *c)
 	if (c->first_ms != 0)
 		LOG_INFO(
 		    "receiver", "queue %s: partition %u goes to its owner", queue_of(c)->settings->queue, c->partition);
-	c->leave_by_ms = relmq__now_ms() + e->settings->consumer.shutdown_timeout_ms;
-	atomic_store(&c->state->leaving, true);
-	relmq__mailboxes_wake_all(e->mailboxes);
+	relmq__channel_leave(c, e->settings->consumer.shutdown_timeout_ms);
 	RELMQ_FAIL_POINT("partition.yielding");
 }
 
@@ -127,11 +122,10 @@ static void tick_open(relmq__channel *c)
 {
 	int64_t renew_after_ms = c->receiver->env->settings->consumer.renew_after_ms;
 	pass_marker(c);
-	if (!atomic_load(&c->state->leaving) && should_yield(c))
+	if (atomic_load(&c->state->leaving))
+		return;
+	if (should_yield(c)) {
 		begin_to_leave(c);
-	if (atomic_load(&c->state->leaving)) {
-		if (c->in_flight == 0 || relmq__now_ms() >= c->leave_by_ms)
-			relmq__channel_close(c);
 	} else if (c->in_flight == 0 && renew_after_ms > 0 && relmq__now_ms() - c->last_delivery_ms >= renew_after_ms) {
 		relmq__channel_close(c); /* see relmq__presence_silent() */
 		relmq__hosts_leave(&c->conn.hosts);
@@ -153,45 +147,15 @@ static bool open_one(relmq__receiver *r, unsigned queue_index, relmq__partition_
 	return false;
 }
 
-static bool has_partitions(const relmq__receiver_env *e)
-{
-	for (size_t i = 0; i < e->queue_count; i++)
-		if (atomic_load(&e->queues[i].partitioning.count) > 1)
-			return true;
-	return false;
-}
-
-/* The broker replaces only a consumer that has gone, and the others may still reach the database. Channels with
- * deliveries close last, or an outage for all would hand their messages from process to process. */
-static void leave_if_cut_off(relmq__receiver *r)
-{
-	int64_t now_ms = relmq__now_ms();
-	if (atomic_load(&r->env->sessions->workers_up) > 0) {
-		r->had_session_ms = now_ms;
-		return;
-	}
-	int64_t leave_ms = RELMQ_FAIL_NUMBER("receiver.leave_ms", LEAVE_MS);
-	for (size_t i = 0; i < r->channel_count && has_partitions(r->env); i++) {
-		relmq__channel *c = r->channels[i];
-		if (c->conn.state == NULL || c->often_redelivered > 0 ||
-		    now_ms - r->had_session_ms < (c->in_flight > 0 ? 2 : 1) * leave_ms)
-			continue;
-		if (relmq__channel_is_main(c))
-			LOG_WARN("receiver",
-			    "this process has no database session, and leaves its queues to the other processes meanwhile");
-		relmq__channel_close(c);
-	}
-}
-
 bool relmq__subscriptions_tick(relmq__receiver *r)
 {
-	leave_if_cut_off(r);
 	for (size_t i = 1; i < r->channel_count; i++)
 		if (r->channels[i]->conn.state != NULL)
 			tick_open(r->channels[i]);
 	for (unsigned i = 0; i < r->env->queue_count; i++) {
 		const relmq__partitioning *p = &r->env->queues[i].partitioning;
-		relmq__partition_set closed = ~atomic_load(&p->subscribed);
+		relmq__partition_set closed =
+		    atomic_load(&r->env->queues[i].agreed.makes_way) ? 0 : ~atomic_load(&p->subscribed);
 		if (open_one(r, i, atomic_load(&p->owned) & closed) || open_one(r, i, atomic_load(&p->backed) & closed))
 			return true;
 	}

@@ -32,6 +32,7 @@ typedef struct reported_queue {
 	relmq__report report;                /* its times are by the monotonic clock */
 	relmq__report_counts marks[MARKS];   /* a ring: the totals at the start of each step of the window */
 	relmq__report_partitions partitions; /* from the router, under notes_lock */
+	relmq__report_wants wants;           /* from the workers, under notes_lock */
 	_Atomic unsigned highest;
 } reported_queue;
 
@@ -41,6 +42,7 @@ struct relmq__reporter {
 	relmq__queue *wake, *ended; /* only their wake-ups are used */
 	atomic_int owners, workers_down;
 	atomic_bool stop, has_ended, wants_session;
+	_Atomic int64_t asked_ms; /* when it began the report that it is writing; 0: it writes none */
 	pthread_mutex_t log_lock;
 	bool abandoned; /* under log_lock: the application's log callback may be gone */
 	pthread_t thread;
@@ -87,6 +89,7 @@ static void read_tally(relmq__reporter *r)
 		q->report.sessions = sessions;
 		(void) pthread_mutex_lock(&r->notes_lock);
 		q->report.partitions = q->partitions;
+		q->report.wants = q->wants;
 		(void) pthread_mutex_unlock(&r->notes_lock);
 		q->report.recent = q->report.total;
 		relmq__report_counts_subtract(&q->report.recent, &q->marks[(step + 1) % MARKS]);
@@ -162,6 +165,8 @@ static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime
 	for (size_t i = 0; i < r->queue_count && code == RELMQ_OK; i++) {
 		relmq__report dated = r->queues[i].report;
 		dated.started_at_ms += ahead_ms;
+		if (dated.overtaken.at_ms != 0)
+			dated.overtaken.at_ms += ahead_ms;
 		if (dated.failure.at_ms != 0)
 			dated.failure.at_ms += ahead_ms;
 		if (dated.reuse.at_ms != 0)
@@ -272,7 +277,9 @@ static void *reporter_main(void *arg)
 		read_tally(r);
 		if (relmq__now_ms() >= r->ready_at_ms)
 			count_ready(r);
+		atomic_store(&r->asked_ms, relmq__now_ms());
 		int64_t wait_ms = relmq__earlier(write_report(r), shares_partitions(r) ? SHARING_MS : INT64_MAX);
+		atomic_store(&r->asked_ms, 0);
 		(void) pthread_mutex_unlock(&r->turn);
 		wait_ms = relmq__earlier(wait_ms, r->ready_at_ms - relmq__now_ms());
 		relmq__queue_wait(r->wake, wait_ms > 0 ? (int) wait_ms : 0);
@@ -395,6 +402,23 @@ void relmq__reporter_partitions(relmq__reporter *r, size_t queue, const relmq__r
 	(void) pthread_mutex_unlock(&r->notes_lock);
 	if (atomic_exchange(&r->queues[queue].highest, highest) != highest || news)
 		relmq__queue_wake(r->wake);
+}
+
+void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report_wants *now)
+{
+	relmq__report_wants *was = &r->queues[queue].wants;
+	(void) pthread_mutex_lock(&r->notes_lock);
+	bool news = now->failing != was->failing;
+	*was = *now;
+	(void) pthread_mutex_unlock(&r->notes_lock);
+	if (news)
+		relmq__queue_wake(r->wake);
+}
+
+int64_t relmq__reporter_waits_ms(const relmq__reporter *r)
+{
+	int64_t asked_ms = atomic_load(&r->asked_ms);
+	return asked_ms != 0 ? relmq__now_ms() - asked_ms : 0;
 }
 
 void relmq__reporter_stop(relmq__reporter *r)

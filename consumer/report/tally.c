@@ -22,6 +22,7 @@ typedef struct queue_tally {
 	relmq__pauses pauses;
 	relmq__pressure waiting; /* for a call */
 	relmq__pressure too_few_keys;
+	relmq__report_incident overtaken;
 	size_t concurrency, allowed, prefetch;
 } queue_tally;
 
@@ -169,6 +170,8 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 	queue_tally *q = &t->queues[d->queue_index];
 	if (reuses_id(d))
 		count_reuse(t, q, d);
+	if (d->broker.overtaken && d->state != RELMQ__DELIVERY_DUPLICATE && d->state != RELMQ__DELIVERY_DROPPED)
+		note_incident(t, &q->overtaken, d);
 	if (d->state == RELMQ__DELIVERY_COMMITTED) {
 		q->done++;
 		t->stats->effects++;
@@ -316,6 +319,7 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	relmq__histogram_read(&q->latency, &out->total.latency);
 	read_workers(t, queue, out);
 	(void) pthread_mutex_lock(&t->queues_lock);
+	out->overtaken = q->overtaken;
 	out->failure = q->failure;
 	out->reuse = q->reuse;
 	out->ended = q->ended;

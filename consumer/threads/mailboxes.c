@@ -75,7 +75,7 @@ void relmq__mailboxes_close(relmq__mailboxes *m)
 bool relmq__mailboxes_grow(relmq__mailboxes *m, size_t prefetch)
 {
 	size_t capacity = m->capacity + RELMQ__IN_FLIGHT_FACTOR * prefetch;
-	bool ok = relmq__queue_reserve(m->to_receiver, capacity) &&
+	bool ok = relmq__queue_reserve(m->to_receiver, capacity) && relmq__queue_reserve(m->to_router, capacity) &&
 	    relmq__queue_reserve(m->to_failure_publisher, capacity + m->held_capacity);
 	for (size_t i = 0; ok && i < m->worker_count; i++)
 		ok = relmq__queue_reserve(m->workers[i].in, capacity + m->held_capacity);

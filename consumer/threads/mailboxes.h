@@ -44,7 +44,7 @@ bool relmq__mailboxes_open(
     relmq__mailboxes *m, const relmq__consumer_settings *s, relmq__work_queue *queues, size_t count);
 /** Frees all but `to_receiver`, which relmq__control_stop() may still be waking. */
 void relmq__mailboxes_close(relmq__mailboxes *m);
-/** Receiver: makes room between the threads for one more channel. False: out of memory. */
+/** Receiver: makes room between the threads for so much more prefetch. False: out of memory. */
 bool relmq__mailboxes_grow(relmq__mailboxes *m, size_t prefetch);
 
 /** The queue's caller, or else the least busy other worker, for a key that has no delivery in flight. Workers without a

@@ -23,6 +23,7 @@ typedef struct relmq__session_pool { /* any thread */
 
 	/* Written by the workers. */
 	_Atomic unsigned workers_up;   /* with a session */
+	_Atomic int64_t answered_ms;   /* when the database last did some work for one of them */
 	_Atomic unsigned recoveries;   /* how often a worker has got a session after an outage */
 	_Atomic unsigned failovers;    /* how often a worker has left a server that became read-only */
 	_Atomic size_t server_at;      /* in mysql.hosts, of the newest session of a worker */

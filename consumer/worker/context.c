@@ -7,6 +7,19 @@
 
 enum { CALLER_LOCK_WAIT_S = 1 }; /* all its calls wait with it, and their leases run */
 
+void relmq__worker_take_new(relmq__worker_context *w)
+{
+	void *items[256];
+	size_t n;
+	while ((n = relmq__queue_pop_many(w->self->in, items, sizeof(items) / sizeof(items[0]))) > 0) {
+		for (size_t i = 0; i < n; i++) {
+			relmq_delivery *d = items[i];
+			relmq__worker_queue_add(&w->queue, d);
+			w->lists[d->queue_index].often_redelivered |= d->broker.often_redelivered;
+		}
+	}
+}
+
 void relmq__worker_set_up(relmq__worker_context *w, bool up)
 {
 	if (w->up == up)
@@ -57,10 +70,12 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
 		code = relmq__work_queue_check(&w->env->queues[i], &w->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__agreement_join(w->env->agreement, &w->db, err);
 	return code == RELMQ_OK ? relmq__worker_read_layouts(w->env, &w->db, err) : code;
 }
 
-/* The first worker that has a session checks the handlers and reads the layouts. The receiver waits for that. */
+/* The first worker that has a session checks the handlers and reads the queues' rows. The receiver waits for that. */
 static relmq_code check_handlers(relmq__worker_context *w, relmq_error *err)
 {
 	const relmq__worker_env *e = w->env;
@@ -81,6 +96,8 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 	relmq_code code = relmq__db_open(&w->db, &w->env->settings->mysql, lock_wait_s, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&w->db, err);
+	if (code == RELMQ_OK)
+		relmq__claimer_opened(&w->external.claimer);
 	if (code == RELMQ_OK && !w->inbox_seen) /* later, a missing inbox is an outage */
 		code = relmq__inbox_check(&w->db, err);
 	return code == RELMQ_OK ? check_handlers(w, err) : code;
@@ -120,6 +137,7 @@ static void note_opened(relmq__worker_context *w)
 {
 	const relmq__worker_env *e = w->env;
 	w->inbox_seen = true;
+	atomic_store(&e->sessions->answered_ms, relmq__now_ms());
 	atomic_store(&e->sessions->server_at, w->db.hosts.at);
 	if (w->outage.down) {
 		atomic_fetch_add(&e->sessions->recoveries, 1);
@@ -181,6 +199,8 @@ void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err)
 		return;
 	}
 	relmq__outage_failed(&w->work_outage, err);
+	if (w->db.class == RELMQ__DB_PERMANENT && w->transaction.queue != NULL) /* another account may have the right */
+		relmq__throttle_unable(&w->transaction.queue->throttle, relmq__now_ms());
 	if (relmq__db_too_many_sessions(err) && w->db.mysql != NULL && mysql_errno(w->db.mysql) == 0) {
 		w->needs_two = true; /* it was a step's session that was refused */
 		return;
@@ -193,5 +213,6 @@ void relmq__worker_succeeded(relmq__worker_context *w)
 {
 	w->conflicts = 0;
 	w->passed++;
+	atomic_store(&w->env->sessions->answered_ms, relmq__now_ms());
 	relmq__outage_over(&w->work_outage);
 }

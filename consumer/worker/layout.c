@@ -23,7 +23,7 @@ static relmq_code read_layouts(
 		bool direct = l->count == 1 && !relmq__layout_resizes(l);
 		if ((l->highest > 0 || !direct) && !atomic_exchange(&p->in_use, true))
 			news = true;
-		atomic_store(&p->resizes, relmq__layout_resizes(l));
+		relmq__work_queue_resizes(&e->queues[i], relmq__layout_resizes(l));
 		if (direct)
 			atomic_store(&p->direct_until_ms, until_ms);
 		else if (p == picked)

@@ -8,17 +8,14 @@
 #include "consumer/worker/worker.h"
 #include "outbox/parent.h"
 
-enum { IDLE_MS = 200 };
+enum { IDLE_MS = 200, END_SILENT_MS = 1000 };
 
 /* --- what is next ------------------------------------------------------------------------- */
 
-static void take_new(relmq__worker_context *w)
+static bool is_stale(const relmq__worker_context *w, const relmq_delivery *d)
 {
-	void *items[256];
-	size_t n;
-	while ((n = relmq__queue_pop_many(w->self->in, items, sizeof(items) / sizeof(items[0]))) > 0)
-		for (size_t i = 0; i < n; i++)
-			relmq__worker_queue_add(&w->queue, items[i]);
+	return relmq__delivery_stale(d, &w->env->control->draining) ||
+	    (d->row.series != NULL && atomic_load(&w->env->queues[d->queue_index].agreed.makes_way));
 }
 
 /* Stale deliveries will be delivered again, and recalled ones go to their partitions. One that an external handler was
@@ -28,7 +25,7 @@ static void drop_stale(relmq__worker_context *w)
 	relmq_delivery *d = TAILQ_FIRST(&w->queue.all);
 	while (d != NULL) {
 		relmq_delivery *next = TAILQ_NEXT(d, link);
-		if (relmq__delivery_stale(d, &w->env->control->draining) && d->inbox.epoch == 0)
+		if (is_stale(w, d) && d->inbox.epoch == 0)
 			relmq__outcomes_drop(&w->outcomes, d);
 		else if (relmq__worker_must_return(w->env, d) && d->inbox.epoch == 0)
 			relmq__outcomes_recall(&w->outcomes, d);
@@ -43,17 +40,16 @@ static bool has_calls_for(const relmq__worker_context *w, unsigned queue_index)
 	                          : !w->self->is_caller && relmq__handler_is_external(q->handler);
 }
 
-/* The refused messages may really be forbidden, so after a pause any other message goes first. */
 static void follow_calls(relmq__worker_context *w, unsigned queue_index, int64_t now_ms)
 {
 	relmq__calls *c = &w->external.queues[queue_index].calls;
 	relmq__pick_limits *limits = &w->queue.queues[queue_index];
 	limits->paused_until_ms = relmq__calls_paused_until_ms(c);
 	limits->batch_size = relmq__external_room(&w->external, queue_index);
-	limits->busy = c->count > 0;
-	if (c->refused && limits->paused_until_ms <= now_ms) {
-		c->refused = false;
-		relmq__worker_queue_denied_to_back(&w->queue);
+	limits->busy = relmq__calls_busy(c) || !TAILQ_EMPTY(&c->ended);
+	if (c->probes && limits->paused_until_ms <= now_ms) {
+		c->probes = false;
+		relmq__worker_queue_newest_to_front(&w->queue, queue_index);
 	}
 }
 
@@ -63,7 +59,7 @@ static void report_calls(relmq__worker_context *w, unsigned queue_index)
 	size_t allowed = atomic_load(&c->throttle->allowed);
 	bool waiting = w->queue.queues[queue_index].wants_more && c->count >= allowed;
 	relmq__tally_calls(c->tally, queue_index, c->throttle->concurrency, allowed, waiting);
-	size_t prefetch = w->env->queues[queue_index].prefetch;
+	size_t prefetch = atomic_load(&w->env->queues[queue_index].agreed.prefetch);
 	bool nearly_full = w->queue.queues[queue_index].count >= prefetch - prefetch / 8; /* some are on their way */
 	relmq__tally_prefetch(c->tally, queue_index, prefetch, nearly_full && c->count < allowed);
 }
@@ -98,6 +94,15 @@ static bool fetch_bodies(relmq__worker_context *w)
 	return true;
 }
 
+/* The consumer that had a redelivered message may have left a transaction open. */
+static void end_silent_sessions(relmq__worker_context *w)
+{
+	if (!w->picked[0]->broker.redelivered || relmq__now_ms() < w->end_silent_at_ms)
+		return;
+	relmq__liveness_end_silent(&w->db, w->external.process, w->env->settings->consumer.lease_ms);
+	w->end_silent_at_ms = relmq__now_ms() + END_SILENT_MS;
+}
+
 /* The upkeep falls to the first worker that can have a session. */
 static bool does_upkeep(const relmq__worker_context *w)
 {
@@ -111,7 +116,8 @@ static bool does_upkeep(const relmq__worker_context *w)
 static bool run_upkeep(relmq__worker_context *w)
 {
 	relmq_error err;
-	if (!does_upkeep(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK)
+	if (relmq__agreement_tick(w->env->agreement, &w->db, &err) == RELMQ_OK &&
+	    (!does_upkeep(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK))
 		return true;
 	relmq__db_close(&w->db);
 	relmq__worker_set_up(w, false);
@@ -124,6 +130,7 @@ static bool run_next(relmq__worker_context *w)
 	drop_stale(w);
 	if (!relmq__worker_open_session(w) || relmq__outage_wait_ms(&w->work_outage) > 0)
 		return false;
+	relmq__external_retry_locked(&w->external);
 	bool settles = relmq__external_unsettled(&w->external);
 	if (settles && (!relmq__worker_settle_external(w) || !w->self->is_caller))
 		return true;
@@ -133,7 +140,11 @@ static bool run_next(relmq__worker_context *w)
 	}
 	if (!run_upkeep(w))
 		return false;
+	if (relmq__worker_defer(w, false))
+		return true;
 	bool picked = pick(w) > 0;
+	if (picked)
+		end_silent_sessions(w);
 	if (picked && layout_admits(w) && fetch_bodies(w))
 		relmq__worker_run(w);
 	for (unsigned i = 0; w->self->is_caller && i < w->env->queue_count; i++)
@@ -162,12 +173,14 @@ static bool init(relmq__worker_context *w, const relmq__worker_env *e)
 		.worker = self,
 		.queue = &w->queue };
 	w->transaction.db = w->outcomes.deferred.db = w->outcomes.recorder.db = &w->db;
+	w->outcomes.deferred.bodies = &e->mailboxes->bodies;
 	w->transaction.steps.beside = &w->db;
 	w->transaction.batch_time_ms = s->batch_time_ms;
 	w->transaction.draining = &w->env->control->draining;
 	w->transaction.tally = relmq__reporter_tally(w->env->reporter);
 	w->transaction.handler_time = &w->env->stats->handler;
 	w->external = (relmq__external){ .settings = e->settings,
+		.process = relmq__reporter_id(e->reporter),
 		.worker = self,
 		.db = &w->db,
 		.draining = &e->control->draining,
@@ -178,7 +191,8 @@ static bool init(relmq__worker_context *w, const relmq__worker_env *e)
 	w->passed = 1; /* differs from the 0 of a delivery that never met a database failure */
 	w->batch_max = self->is_caller ? RELMQ__CLAIMS_MAX : (size_t) s->batch_max;
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
-	bool ok = relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
+	w->lists = calloc(e->queue_count, sizeof(*w->lists));
+	bool ok = w->lists != NULL && relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
 	return relmq__external_init(&w->external, e->queues, e->queue_count) && ok && w->picked != NULL;
 }
 
@@ -186,6 +200,7 @@ static void fini(relmq__worker_context *w)
 {
 	relmq__worker_set_up(w, false);
 	free(w->picked);
+	free(w->lists);
 	relmq__worker_queue_free(&w->queue);
 	relmq__external_free(&w->external);
 	relmq__upkeep_free(&w->upkeep);
@@ -233,7 +248,7 @@ void *relmq__worker_main(void *arg)
 	relmq__loop_begin("worker");
 	while (!atomic_load(&w.env->control->quit)) {
 		relmq__loop_turn();
-		take_new(&w);
+		relmq__worker_take_new(&w);
 		relmq__tally_oldest(tally, w.self->index, TAILQ_FIRST(&w.queue.all));
 		atomic_store(&w.self->turn_ms, relmq__now_ms());
 		bool ran = run_next(&w);
@@ -243,7 +258,7 @@ void *relmq__worker_main(void *arg)
 		relmq__outcomes_flush(&w.outcomes);
 		wait_for_work(&w, ran);
 	}
-	take_new(&w);
+	relmq__worker_take_new(&w);
 	while (!TAILQ_EMPTY(&w.queue.all))
 		relmq__outcomes_drop(&w.outcomes, TAILQ_FIRST(&w.queue.all));
 	relmq__outcomes_flush(&w.outcomes);

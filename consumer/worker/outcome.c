@@ -110,6 +110,7 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 		relmq_code code = relmq__deferred_begin(&o->deferred, d, d->delay_ms, err);
 		if (code != RELMQ_OK)
 			return code;
+		o->queues[d->queue_index].lists_version++;
 		RELMQ_FAIL_POINT("consumer.deferred");
 	} else if (d->delay_ms > 0 && is_native(o, d)) {
 		relmq_code code = requeue(o, d, err);

@@ -90,6 +90,13 @@ void relmq__outcomes_flush(relmq__outcomes *o);
 /* The private data of a worker thread, and its database session: opening the session, and recovering after a
  * failure. */
 
+typedef struct relmq__known_lists { /* of one queue: see defer.c */
+	int64_t rows, until_ms;     /* in message_deferred; how long that count is trusted */
+	unsigned version;           /* the queue's lists_version before the count */
+	int64_t defer_at_ms;        /* the next look for deliveries that cannot start */
+	bool often_redelivered;     /* such a delivery may be in the worker queue */
+} relmq__known_lists;
+
 typedef struct relmq__worker_context {
 	const relmq__worker_env *env;
 	relmq__worker *self;
@@ -109,9 +116,13 @@ typedef struct relmq__worker_context {
 	relmq__worker_queue queue; /* all deliveries of this worker */
 	relmq_delivery **picked;   /* those that run now or next */
 	size_t picked_count, batch_max;
+	relmq__known_lists *lists; /* by index of the queue */
+	int64_t end_silent_at_ms;  /* the next look for the sessions of silent processes */
 	relmq__upkeep upkeep;
 } relmq__worker_context;
 
+/** Moves the deliveries from the worker's mailbox to its worker queue. */
+void relmq__worker_take_new(relmq__worker_context *w);
 /** Tells the receiver whether this worker has a database session. */
 void relmq__worker_set_up(relmq__worker_context *w, bool up);
 /** For a worker without a session: the time until its next try. */
@@ -123,6 +134,21 @@ bool relmq__worker_open_session(relmq__worker_context *w);
 void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err);
 /** After a transaction that succeeded. */
 void relmq__worker_succeeded(relmq__worker_context *w);
+
+/* --- defer.c --------------------------------------------------------------------------------- */
+
+/* Moves deliveries that cannot start soon to message_deferred, whatever the queue's on_retry. */
+
+/** Whether a key of the queue may have a list, which its messages must join. */
+RELMQ_CHECK relmq_code relmq__worker_has_lists(
+    relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err);
+/** Call between transactions, with a session. `stuck`: the worker has long been waiting for a call, and so can start
+ *  nothing. True: deliveries were moved. */
+bool relmq__worker_defer(relmq__worker_context *w, bool stuck);
+/** Whether the delivery's call began so long ago that others should not wait for it. */
+bool relmq__worker_call_hangs(const relmq_delivery *d);
+/** Ends a delivery whose row is written, unless it has had its effect. Any other outcome is left to the row's run. */
+void relmq__worker_leave_to_row(relmq_delivery *d);
 
 /* --- run.c ----------------------------------------------------------------------------------- */
 

@@ -15,6 +15,7 @@ enum {
 	DOUBLINGS_MAX = 7,    /* of the pause of one message after conflicts */
 	DB_FAILURES_MAX = 10, /* of one message until it is charged */
 	STALL_MS = 1000,      /* the most that counts of the time of a first database failure */
+	HEAD_START_MS = 20,   /* of other messages, after the pause that a message has asked for */
 	BACKOFF_MS = 5        /* the pause after the first database failure; doubles with each */
 };
 
@@ -122,11 +123,36 @@ static void note_db_failure(relmq__worker_context *w, relmq_delivery *d, int64_t
 	relmq__delivery_move(d, RELMQ__DELIVERY_RETRY); /* passed on later: holding its key needs a session */
 }
 
+/* A pause is a failure for which the service may be at fault. In a batch it may have been asked for any message. */
+static void note_pause(relmq__worker_context *w, relmq_delivery *d, bool alone, int64_t until_ms)
+{
+	if (d->state != RELMQ__DELIVERY_OPEN)
+		return;
+	(void) relmq__throttle_end(&w->transaction.queue->throttle, d, RELMQ__CALL_FAILED, 0, relmq__now_ms());
+	if (d->call.backoff_ms == 0 && alone) {
+		relmq__delivery_answer(d, RELMQ_RETRY);
+		return;
+	}
+	d->isolated = d->isolated || d->call.backoff_ms == 0;
+	d->not_before_ms = until_ms + HEAD_START_MS;
+	relmq__worker_queue_to_back(&w->queue, &d, 1);
+	relmq__worker_queue_newest_to_front(&w->queue, d->queue_index);
+}
+
+static void note_accepted(relmq__worker_context *w, relmq_delivery **ds, size_t n)
+{
+	while (n > 0 && ds[n - 1]->state != RELMQ__DELIVERY_COMMITTED)
+		n--;
+	if (n > 0)
+		(void) relmq__throttle_end(&w->transaction.queue->throttle, ds[n - 1], RELMQ__CALL_ANSWERED, 0, 0);
+}
+
 /* Call before the deliveries are passed on. True: a C handler has asked for a pause, and all workers obey it. The
  * message may be redelivered many times during an outage, and this start was no crash. */
 static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
 	bool asked = false;
+	note_accepted(w, ds, n);
 	for (size_t i = 0; i < n; i++) {
 		relmq_delivery *d = ds[i];
 		relmq_error ignored; /* the next pause tries again */
@@ -136,6 +162,7 @@ static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t
 		int64_t until_ms = relmq__work_queue_pause(w->transaction.queue, d);
 		relmq__tally_pause(w->transaction.tally, d->queue_index, until_ms, false, d->reason);
 		d->pause_ms = 0;
+		note_pause(w, d, n == 1, until_ms);
 		if (d->inbox.starts > 0 &&
 		    relmq__inbox_reset_starts(&w->db, &w->transaction.sql, d, &ignored) == RELMQ_OK)
 			d->inbox.starts = 0;
@@ -221,6 +248,8 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 	}
 	for (size_t i = 0; i < o->settled_count; i++) {
 		relmq_delivery *d = o->settled[i];
+		if (d->worker.has_row)
+			relmq__worker_leave_to_row(d);
 		if (d->state != RELMQ__DELIVERY_OPEN)
 			all = pass_on_call(w, d) && all;
 		else if (d->call.backoff_ms > 0)
@@ -232,6 +261,19 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 	return all;
 }
 
+/* While a call hangs, the worker's other deliveries must not keep the prefetch full. */
+static void during_call(void *arg)
+{
+	relmq__worker_context *w = arg;
+	const relmq_delivery *oldest = TAILQ_FIRST(&w->external.queues[w->transaction.queue->index].calls.open);
+	if (oldest == NULL || !relmq__worker_call_hangs(oldest) || w->db.mysql == NULL)
+		return;
+	relmq__worker_take_new(w);
+	if (relmq__worker_defer(w, true) && relmq__external_unsettled(&w->external))
+		(void) relmq__worker_settle_external(w);
+	relmq__outcomes_flush(&w->outcomes);
+}
+
 /* A caller leaves the calls open. Any other worker waits for them, and records their outcomes together. */
 static void run_claimed(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
@@ -240,7 +282,7 @@ static void run_claimed(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 		if (ds[i]->state == RELMQ__DELIVERY_DUPLICATE)
 			(void) pass_on(w, ds[i]);
 	if (!w->self->is_caller)
-		relmq__external_run_batch(&w->external, queue_index);
+		relmq__external_run_batch(&w->external, queue_index, during_call, w);
 	if (!w->self->is_caller && relmq__external_unsettled(&w->external))
 		(void) relmq__worker_settle_external(w);
 	else
@@ -266,16 +308,19 @@ static void run_external(relmq__worker_context *w, relmq_delivery **ds, size_t n
 
 /* --- before the handler -------------------------------------------------------------------- */
 
-/* Appends the deliveries of held keys to their lists. Returns how many deliveries stay picked and can run. */
-static size_t join_held_keys(relmq__worker_context *w)
+/* Appends the deliveries whose keys have lists to those. Returns how many deliveries stay picked and can run. */
+static size_t join_lists(relmq__worker_context *w)
 {
 	relmq_error err;
 	size_t settled = 0, unheld = 0;
-	bool all = true;
-	if (w->transaction.queue->settings->on_retry != RELMQ__RETRY_HOLD_KEY)
+	bool all = true, any = false;
+	relmq_code code = relmq__worker_has_lists(w, w->transaction.queue, &any, &err);
+	if (code == RELMQ_OK && !any)
 		return w->picked_count;
-	if (relmq__deferred_follow(&w->outcomes.deferred, w->picked, w->picked_count, &settled, &unheld, &err) !=
-	    RELMQ_OK) {
+	if (code == RELMQ_OK)
+		code =
+		    relmq__deferred_follow(&w->outcomes.deferred, w->picked, w->picked_count, &settled, &unheld, &err);
+	if (code != RELMQ_OK) {
 		relmq__worker_recover(w, &err);
 		return 0;
 	}
@@ -347,14 +392,17 @@ static size_t admit_repair(relmq__worker_context *w)
 
 static void run_picked(relmq__worker_context *w)
 {
-	size_t n = hash_payloads(w) && admit_saga_messages(w) ? join_held_keys(w) : 0;
+	size_t n = hash_payloads(w) && admit_saga_messages(w) ? join_lists(w) : 0;
 	if (n > 0)
 		n = admit_repair(w);
 	if (n == 0)
 		return;
-	if (relmq__handler_is_external(w->transaction.queue->handler))
+	if (relmq__handler_is_external(w->transaction.queue->handler)) {
 		run_external(w, w->picked, n);
-	else if (n > 1 && relmq__transaction_may_batch(&w->transaction))
+		return;
+	}
+	relmq__throttle_begin(&w->transaction.queue->throttle, w->picked, n);
+	if (n > 1 && relmq__transaction_may_batch(&w->transaction))
 		run_batch(w, w->picked, n);
 	else
 		run_single(w, w->picked[0]);
@@ -365,9 +413,13 @@ void relmq__worker_run(relmq__worker_context *w)
 	relmq_delivery *first = w->picked[0];
 	w->transaction.queue = &w->env->queues[first->queue_index];
 	int64_t paused_until_ms = atomic_load(&w->transaction.queue->paused_until_ms);
+	int64_t now_ms = relmq__now_ms();
+	for (size_t i = 0; i < w->picked_count; i++)
+		if (w->picked[i]->worker.picked_ms == 0)
+			w->picked[i]->worker.picked_ms = now_ms;
 	if (first->state != RELMQ__DELIVERY_OPEN)
 		(void) pass_on(w, first);
-	else if (paused_until_ms != 0 && paused_until_ms > relmq__now_ms())
+	else if (paused_until_ms > now_ms)
 		relmq__worker_queue_pause(&w->queue, first->queue_index, paused_until_ms);
 	else if (relmq__delivery_id_bytes(first).len == 0)
 		reject_without_id(w, first);

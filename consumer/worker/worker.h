@@ -5,7 +5,7 @@
 
 #include "consumer/failure/recorder.h"
 #include "consumer/threads/control.h"
-#include "consumer/threads/session_pool.h"
+#include "consumer/worker/agreement.h"
 
 /* What the thread borrows until its end. */
 typedef struct relmq__worker_env {
@@ -18,6 +18,7 @@ typedef struct relmq__worker_env {
 	relmq__session_pool *sessions;
 	relmq__reporter *reporter;
 	relmq__totals *stats;
+	relmq__agreement *agreement;
 	relmq__recorder recorder;        /* without its `db` */
 	atomic_bool *layouts_unreadable; /* at the last read of relmq_layout, by a worker or the router */
 } relmq__worker_env;

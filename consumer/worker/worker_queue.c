@@ -82,6 +82,18 @@ static bool may_start(relmq__worker_queue *q, const relmq_delivery *d, int64_t n
 	return !limits->wants_more && !limits->drains;
 }
 
+/* A delivery that waits for the end of its key's list must let the list's messages pass. */
+static uint64_t blocked_by(const relmq_delivery *d)
+{
+	return d->worker.awaits_list ? ~d->key.order : d->key.order;
+}
+
+static bool is_blocked(const relmq__worker_queue *q, const relmq_delivery *d)
+{
+	return relmq__idset_has(&q->blocked_keys, d->key.order) ||
+	    (d->row.series == NULL && relmq__idset_has(&q->blocked_keys, ~d->key.order));
+}
+
 static void begin_pick(relmq__worker_queue *q, int64_t now_ms)
 {
 	relmq__idset_clear(&q->blocked_keys);
@@ -99,7 +111,7 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 		const relmq__pick_limits *limits = &q->queues[d->queue_index];
 		if (limits->wants_more && limits->count == q->count)
 			break;
-		if (q->blocked_keys.count > 0 && relmq__idset_has(&q->blocked_keys, d->key.order))
+		if (q->blocked_keys.count > 0 && is_blocked(q, d))
 			continue;
 		bool goes = may_start(q, d, now_ms);
 		uint64_t hash = goes ? relmq__delivery_id_hash(d) : 0;
@@ -115,7 +127,7 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 		/* Without memory the pick ends here, so no delivery overtakes another. */
 		if (goes && !relmq__idset_add(&q->ids, hash))
 			break;
-		if ((!goes || d->key.one_per_batch) && !relmq__idset_add(&q->blocked_keys, d->key.order))
+		if ((!goes || d->key.one_per_batch) && !relmq__idset_add(&q->blocked_keys, blocked_by(d)))
 			break;
 	}
 	if (n > 0) /* a pick that takes all there is room for would most likely have found more */
@@ -123,13 +135,13 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 	return n;
 }
 
-/* Moves the keys of `blocked_keys`. A key for which that set had no memory stays in front. */
-static void move_to_back(relmq__worker_queue *q)
+/* Moves the keys that are `listed` in `blocked_keys`, or else all others. */
+static void move_to_back(relmq__worker_queue *q, bool listed)
 {
 	struct relmq__worker_queue_list back = TAILQ_HEAD_INITIALIZER(back);
 	for (relmq_delivery *d = TAILQ_FIRST(&q->all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
-		if (!relmq__idset_has(&q->blocked_keys, d->key.order))
+		if (relmq__idset_has(&q->blocked_keys, d->key.order) != listed)
 			continue;
 		TAILQ_REMOVE(&q->all, d, link);
 		TAILQ_INSERT_TAIL(&back, d, link);
@@ -144,16 +156,22 @@ void relmq__worker_queue_to_back(relmq__worker_queue *q, relmq_delivery *const *
 	relmq__idset_clear(&q->blocked_keys);
 	for (size_t i = 0; i < n; i++)
 		(void) relmq__idset_add(&q->blocked_keys, ds[i]->key.order);
-	move_to_back(q);
+	move_to_back(q, true);
 }
 
-void relmq__worker_queue_denied_to_back(relmq__worker_queue *q)
+void relmq__worker_queue_newest_to_front(relmq__worker_queue *q, unsigned queue_index)
 {
+	const relmq_delivery *newest = NULL;
 	relmq__idset_clear(&q->blocked_keys);
-	for (const relmq_delivery *d = TAILQ_FIRST(&q->all); d != NULL; d = TAILQ_NEXT(d, link))
-		if (d->call.denied_at != 0)
+	for (const relmq_delivery *d = TAILQ_FIRST(&q->all); d != NULL; d = TAILQ_NEXT(d, link)) {
+		if (d->call.failed_at != 0)
 			(void) relmq__idset_add(&q->blocked_keys, d->key.order);
-	move_to_back(q);
+		else if (d->queue_index == queue_index && !relmq__idset_has(&q->blocked_keys, d->key.order))
+			newest = d;
+	}
+	relmq__idset_clear(&q->blocked_keys);
+	if (newest != NULL && relmq__idset_add(&q->blocked_keys, newest->key.order))
+		move_to_back(q, false);
 }
 
 /* Halving finds the bad message, so that one in a hundred costs a dozen transactions and not a hundred. A held message

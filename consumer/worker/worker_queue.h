@@ -43,8 +43,8 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 void relmq__worker_queue_pause(relmq__worker_queue *q, unsigned queue_index, int64_t until_ms);
 /** Moves all deliveries of the keys of `ds` to the end, so that other keys are tried first. */
 void relmq__worker_queue_to_back(relmq__worker_queue *q, relmq_delivery *const *ds, size_t n);
-/** The same for the keys of all messages that their service has refused. */
-void relmq__worker_queue_denied_to_back(relmq__worker_queue *q);
+/** Moves the queue's newest key that has not failed to the front. The messages before it may all be bad. */
+void relmq__worker_queue_newest_to_front(relmq__worker_queue *q, unsigned queue_index);
 /** These deliveries failed together. From now on they run in halves, or isolated if they are few or
  *  are held after a failure. If the handler has isolated one, those before it stay together. */
 void relmq__worker_queue_halve(relmq_delivery **ds, size_t n);

@@ -11,7 +11,7 @@ SILENT, UNNAMED, FALSE_ALARM = "silent standstills", "harms not named", "false a
 TELLS_OF = {
     "lost": {"ids-reused", "transaction-ended"},
     "doubled": {"transaction-ended"},
-    "out of order": {"rows-overtaken", "priority-overtakes"},
+    "out of order": {"out-of-order", "rows-overtaken", "priority-overtakes"},
     "wrong effects": {"saga-stuck"},
     "parked": {"parked"},
 }

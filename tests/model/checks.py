@@ -172,6 +172,25 @@ calls_without("OVERLOAD_CHARGED", "an overload costs each call an attempt", "NEE
 calls_without("NEVER_ALONE", "messages that fail together are never run alone", "ENDLESS", "", POISON=0b011)
 calls_without("KILLER_IN_COMPANY", "a message that was started often is not run alone", "NEEDLESS", "", KILLER=0b001)
 
+# --- returns.pml ---------------------------------------------------------------------------------
+
+
+def returns(name, about, before, after, promises="LOST LATE STUCK", hazards="CRASH ROLLBACK BLOCKED", without=None):
+    add("returns", "returns_" + name, about, promises, hazards, without,
+        {"BEFORE": before, "AFTER": after, "FAULTS": 4})
+
+
+returns("falls", "a deploy lowers the prefetch", 4, 2)
+returns("rises", "a deploy raises the prefetch", 2, 4)
+
+returns("own_prefetch_falls", "each process has its own prefetch", 4, 2, "LATE", "CRASH", "OWN_PREFETCH")
+returns("own_prefetch_rises", "... also when that rises", 2, 4, "LATE", "CRASH", "OWN_PREFETCH")
+returns("falls_at_once", "the prefetch falls during a backlog", 4, 2, "LATE", "CRASH", "FALLS_AT_ONCE")
+returns("not_renewed", "a standby keeps its lower prefetch", 2, 4, "LATE", "CRASH", "NOT_RENEWED")
+returns("call_has_no_row", "a key moves without the message in its call", 2, 4, "LATE", "CRASH BLOCKED",
+        "CALL_HAS_NO_ROW")
+returns("list_ignored", "a queue that holds no keys ignores its lists", 2, 4, "LATE", "BLOCKED", "LIST_IGNORED")
+
 # --- partitions.pml ------------------------------------------------------------------------------
 
 SHARED = "CUT YIELD REFUSAL NO_CONFIRM SLEEP"
@@ -307,5 +326,6 @@ QUICK = {name for name, check in CHECKS.items() if check["without"]} | {
     "ranges", "one_relay", "two_relays", "no_retries", "ladder", "held_key", "killer", "external", "external_awake",
     "external_copies", "external_killer"} | {
     name for name in CHECKS
-    if name.startswith(("marks_", "calls_", "partitions_", "saga_"))
+    if name.startswith(("marks_", "calls_", "returns_", "partitions_", "saga_"))
+   
     and not name.endswith(("_two_faults", "_large", "_control"))}

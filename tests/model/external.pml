@@ -156,8 +156,8 @@ end:
 		worker[w] = FAILED;
 		printf("worker %d: the message says RETRY\n", w) }
 
-	/* consumer/external/external.c:finish, consumer/external/claim.c:relmq__claim_finish. A worker whose claim was
-	 * taken over checks again (consumer/external/external.c:recheck): the message is DONE, or the worker waits
+	/* consumer/external/settle.c:finish, consumer/external/claim.c:relmq__claim_finish. A worker whose claim was
+	 * taken over checks again (consumer/external/settle.c:recheck): the message is DONE, or the worker waits
 	 * for the new claim. */
 	:: d_step { worker[w] == RAN ->
 		if
@@ -166,7 +166,7 @@ end:
 		:: else -> under[w] = 0; had[w] = 0; worker[w] = HAS; printf("worker %d: the claim was taken over\n", w)
 		fi }
 	:: d_step { MAY(NO_ANSWER) && worker[w] == RAN && OWNS(w) -> faults--; state = DONE; lease = FREE }
-	/* consumer/external/external.c:release, consumer/external/claim.c:relmq__claim_release; then ladder or parking,
+	/* consumer/external/settle.c:release, consumer/external/claim.c:relmq__claim_release; then ladder or parking,
 	 * and the ack */
 	:: d_step { worker[w] == FAILED || worker[w] == GIVEN_UP ->
 		if

@@ -67,7 +67,7 @@ end:
 		commands[i]--;
 		answers[SAYS_FAILED + i] = 1;
 		printf("step %d: gives the command up\n", i) }
-	/* consumer/external/calls.c:relmq__calls_step, then consumer/external/external.c:finish_together */
+	/* consumer/external/calls.c:relmq__calls_step, then consumer/external/settle.c:finish_together */
 	:: d_step { worker[i] == CLAIMED -> serve(i); worker[i] = RAN }
 	:: d_step { worker[i] == RAN -> worker[i] = IDLE; row[i] = MARKED; answers[SAYS_DONE + i]++ }
 	:: d_step { stray[i] -> stray[i] = 0; serve(i) }
@@ -163,7 +163,7 @@ end:
 		take_back(i);
 		finish_undo(i) }
 	:: d_step { undoer[i] == CLAIMED && undo_row[i] -> undoer[i] = IDLE }
-	/* consumer/external/calls.c:relmq__calls_step, then consumer/external/external.c:finish_together */
+	/* consumer/external/calls.c:relmq__calls_step, then consumer/external/settle.c:finish_together */
 	:: d_step { undoer[i] == CLAIMED && external && !undo_row[i] ->
 		undid[i] = did[i];
 		refuses[i] = remembers && mutation != SERVICE_FORGETS;

@@ -12,3 +12,6 @@ ALTER TABLE relmq_layout ADD COLUMN holds_keys TINYINT NULL /*!80023 INVISIBLE *
 ALTER TABLE relmq_layout ADD COLUMN failing_since DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */;
 -- Bit N: partition N refuses messages that the broker has delivered many times.
 ALTER TABLE relmq_layout ADD COLUMN refusing BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */;
+
+-- The named lock of the key scheduler that has leased a row. When that lock is free, the lease has ended.
+ALTER TABLE message_deferred ADD COLUMN lease_lock VARBINARY(64) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */;

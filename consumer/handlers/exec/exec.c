@@ -53,7 +53,7 @@ static void end_child(program *p, const char *then)
 	    t->calls, kind, "queue %.60s: the handler %.*s%s", t->calls->queue->queue, shown, t->fault, then);
 }
 
-/* If the child had read one unanswered message, or a part of it, that message loses an attempt. Several such messages
+/* If the child had read one unanswered message, or a part of it, that message may be the cause. Several such messages
  * are lost together. If the child had read nothing, no message is charged: a program that cannot start must not park
  * every message. */
 static void charge_failure(program *p)
@@ -69,7 +69,7 @@ static void charge_failure(program *p)
 		next = TAILQ_NEXT(d, call.link);
 		if (d->call.with != t)
 			continue;
-		relmq__call_end how = n > 1 ? RELMQ__CALL_LOST : RELMQ__CALL_BAD_MESSAGE;
+		relmq__call_end how = n > 1 ? RELMQ__CALL_LOST : RELMQ__CALL_REFUSED;
 		if (d->call.begun_at >= seen) {
 			how = RELMQ__CALL_UNSENT;
 		} else if (n == 1) {

@@ -42,7 +42,7 @@ typedef struct http_worker {
 
 /* --- refusals --------------------------------------------------------------------------------- */
 
-enum { UNAUTHORIZED = 401, FORBIDDEN = 403, PROXY_UNAUTHORIZED = 407 };
+enum { UNAUTHORIZED = 401, FORBIDDEN = 403, NOT_FOUND = 404, PROXY_UNAUTHORIZED = 407 };
 
 /* After a refused login the file may hold a new token. A file that is empty or wrong may be half written. */
 static void read_headers_again(http_worker *w, int status)
@@ -88,7 +88,7 @@ static relmq__call_end broke_off(const http_handler *h, const relmq__http_reques
 		relmq_delivery_reason(d, "%s: answers with headers without end", h->server);
 	else
 		relmq_delivery_reason(d, "%s: %s", h->server, text_of(r, result));
-	return result == CURLE_OPERATION_TIMEDOUT ? RELMQ__CALL_TIMED_OUT : RELMQ__CALL_FAILED;
+	return RELMQ__CALL_FAILED;
 }
 
 /* The whole queue waits, because its other messages would fail too. Depending on timing, a refused certificate shows as
@@ -134,6 +134,8 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	}
 	if (status == UNAUTHORIZED || status == FORBIDDEN)
 		return RELMQ__CALL_DENIED;
+	if (status == NOT_FOUND) /* a gateway says that, too, while it has no route to the service */
+		return RELMQ__CALL_REFUSED;
 	return status == PROXY_UNAUTHORIZED ? RELMQ__CALL_PROXY_DENIED : RELMQ__CALL_ANSWERED;
 }
 

@@ -204,6 +204,31 @@ Test(consumer_handlers, a_batch_function_pauses)
 	pauses(40, "\"max_attempts\":1", call_service_together);
 }
 
+static relmq_verdict pause_for_bad(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	static app a;
+	(void) arg;
+	if (strcmp(relmq_delivery_id(d), "bad") != 0)
+		return write_effect(d, tx, &a);
+	relmq_delivery_pause_queue(d, PAUSE_MS);
+	refusals++;
+	return RELMQ_RETRY;
+}
+
+Test(consumer_handlers, a_message_that_pauses_while_others_succeed_is_parked)
+{
+	put(&e, e.queue, &(note){ .id = "bad" }, 1);
+	start("200ms", "\"max_attempts\":1", pause_for_bad, NULL);
+	for (int n = 1; n <= 3; n++) {
+		int before = refusals;
+		EVENTUALLY(SOON, refusals > before + 1);
+		cr_assert_eq(env_ready(&e, parked(&e)), 0);
+		put_numbered(&e, e.queue, n, 1, 1, NULL);
+		EVENTUALLY(SOON, effects(&e) == n);
+	}
+	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1);
+}
+
 /* Each stop redelivers the message, and from the second time on its starts are recorded. */
 Test(consumer_handlers, a_paused_start_is_no_crash)
 {

@@ -78,15 +78,16 @@ ParameterizedTest(crash *b, exec_crash, killed_between_two_lines)
 /* Two consumers each get a copy of one message. The first consumer claims the message and holds no other. */
 static void two_copies(proc *first, proc *second, const char *order)
 {
+	static const char keeps_copy[] = "defer.blocked_ms=600000";
 	const note copy = { .id = "one", .order = order };
 	exec_open(&e, "\"workers\":1,\"prefetch\":1,\"lease\":\"1s\"", "\"max_attempts\":1", "");
 	env_delete_queue(&e, e.queue); /* the declared queue has a single active consumer */
 	env_declare(&e, e.queue, NULL);
 	put(&e, e.queue, &copy, 1);
-	*first = consumer_start(&e, NULL);
+	*first = consumer_start(&e, keeps_copy);
 	EVENTUALLY(15000, runs_of(&e, "one") == 1);
 	put(&e, e.queue, &copy, 1);
-	*second = consumer_start(&e, NULL);
+	*second = consumer_start(&e, keeps_copy);
 }
 
 /* The consumer takes one message at a time, so its copy is acked when the next message runs. */

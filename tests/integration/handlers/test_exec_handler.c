@@ -70,7 +70,7 @@ Test(exec_handler, a_fault_costs_the_others_nothing)
 {
 	enum { BETWEEN = 8, ALL = FAULTS * BETWEEN };
 	char id[32];
-	exec_open(&e, "\"workers\":1", "\"max_attempts\":1,\"handler_timeout\":\"3s\"", "");
+	exec_open(&e, "\"workers\":1", "\"max_attempts\":1,\"handler_timeout\":\"3s\",\"outage_limit\":\"0s\"", "");
 	for (int i = 0; i < FAULTS; i++) {
 		put_numbered(&e, e.queue, 1 + i * BETWEEN, BETWEEN, 1000, NULL);
 		(void) snprintf(id, sizeof(id), "bad-%d", i);

@@ -134,7 +134,7 @@ static bool be_busy_twice(web_caller *c, const web_request *r, const void *arg)
 Test(http_handler, not_before_the_time_of_retry_after)
 {
 	start_server(be_busy_twice);
-	open_with(&(setup){ .tiers = "\"200ms\",\"1s\"" }, "http", "127.0.0.1", "");
+	open_with(&(setup){ .tiers = "\"200ms\",\"1s\"", .queue = "\"outage_limit\":\"0s\"" }, "http", "127.0.0.1", "");
 	put(&e, e.queue, &(note){ .id = "patient", .key = "k" }, 1);
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, web_requests(&server) == 3);

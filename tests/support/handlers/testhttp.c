@@ -58,7 +58,7 @@ static void open_to(const char *path, int64_t port)
 	queue.handler.url = url;
 	queue.handler_timeout_ms = PATIENT_MS;
 	cr_assert_eq(relmq__handler_http_open(&handler, &queue, &err), RELMQ_OK, "%s", err.text);
-	relmq__throttle_init(&throttle, (size_t) queue.concurrency, queue.handler_timeout_ms);
+	relmq__throttle_init(&throttle, (size_t) queue.concurrency, queue.outage_limit_ms);
 	calls = (relmq__calls){ .handler = handler, .queue = &queue, .throttle = &throttle };
 	relmq__calls_init(&calls);
 	cr_assert_eq(relmq__calls_attach(&calls, &err), RELMQ_OK, "%s", err.text);

@@ -37,7 +37,7 @@ static const answer answers[] = {
 	{ "HTTP/1.1 200 OK\r\n\r\nuntil the end", false, RELMQ_DONE, "" },
 	{ "HTTP/1.1 103 Early\r\nRetry-After: 5\r\n\r\nHTTP/1.1 200 OK\r\n" EMPTY, false, RELMQ_DONE, "" },
 	{ "HTTP/1.1 400 Bad\r\n" BODY, false, RELMQ_REJECT, "HTTP 400: abc" },
-	{ "HTTP/1.1 401 No\r\n" EMPTY, false, 0, "HTTP 401" }, /* it may be about the caller */
+	{ "HTTP/1.1 401 No\r\n" EMPTY, false, RELMQ_RETRY, "HTTP 401" }, /* it may be about the caller */
 	{ "HTTP/1.1 407 No\r\n" EMPTY, false, 0, "HTTP 407" },
 	{ "HTTP/1.1 422 No\r\n" BODY, false, RELMQ_REJECT, "HTTP 422: abc" },
 	{ "HTTP/1.1 408 Late\r\n" BODY, false, RELMQ_RETRY, "HTTP 408: abc" },

@@ -99,9 +99,22 @@ static const char *help_of(const relmq__config_key *k)
 	return k->help;
 }
 
+static const char *deploy_of(const relmq__config_key *k)
+{
+	if (k->deploy == NULL) {
+		(void) fprintf(stderr, "the key \"%s\" needs a .deploy text, as its neighbours have\n", k->key);
+		exit(EXIT_FAILURE);
+	}
+	return k->deploy;
+}
+
 static void print_rows(const relmq__config_key *table, const char *parent)
 {
-	(void) printf("| Key | Type | Default | Range | Meaning |\n|---|---|---|---|---|\n");
+	bool deploys = false;
+	for (const relmq__config_key *k = table; k->key != NULL; k++)
+		deploys = deploys || k->deploy != NULL;
+	(void) printf("| Key | Type | Default | Range | Meaning |%s\n|---|---|---|---|---|%s\n",
+	    deploys ? " A change in a rolling deploy |" : "", deploys ? "---|" : "");
 	for (const relmq__config_key *k = table; k->key != NULL; k++) {
 		if (k->type == RELMQ__CONFIG_SECRET || k->type == RELMQ__CONFIG_OBJECT)
 			continue;
@@ -114,7 +127,10 @@ static void print_rows(const relmq__config_key *table, const char *parent)
 		print_default(k);
 		(void) printf(" | ");
 		print_range(k);
-		(void) printf(" | %s. |\n", help_of(k));
+		(void) printf(" | %s. |", help_of(k));
+		if (deploys)
+			(void) printf(" %s |", deploy_of(k));
+		(void) printf("\n");
 	}
 }
 
@@ -131,6 +147,8 @@ static void print_sections(const relmq__config_key *table, const char *parent)
 		    path, sizeof(path), "%.200s%s%.50s%s", parent, top ? "" : ".", k->key, object != k ? "[]" : "");
 		(void) printf("\n%s `%s`\n\n%s.\n\n", top ? "##" : "###", path,
 		    object != k && !top ? "Each object of the list has these keys" : help_of(k));
+		if (object == k && k->deploy != NULL)
+			(void) printf("A change of any key below it in a rolling deploy: %s.\n\n", k->deploy);
 		print_rows(object->sub, path);
 		print_sections(object->sub, path);
 	}

@@ -38,7 +38,7 @@ static bool run(relmq__protocol *t, relmq_delivery **ds, const uint8_t *data, si
 	FUZZ_CHECK(pipe2(to, O_NONBLOCK) == 0 && pipe2(from, O_NONBLOCK) == 0, "no pipes");
 	FUZZ_CHECK(write(from[1], data, size) == (ssize_t) size, "the pipe is too small");
 	(void) close(from[1]);
-	relmq__throttle_init(&throttle, 0, TIMEOUT_MS);
+	relmq__throttle_init(&throttle, 0, 0);
 	calls = (relmq__calls){ .handler = &handler, .queue = &queue, .throttle = &throttle, .own = t };
 	relmq__calls_init(&calls);
 	relmq__protocol_init(t, &calls);

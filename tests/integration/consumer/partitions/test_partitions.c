@@ -51,14 +51,13 @@ Test(partitions, a_process_without_partitions_hands_what_waits_to_its_router)
 	EVENTUALLY(SOON_MS, proc_said(&old, "pauses the queue") && reports(&old, "owned") == 0);
 	proc new = start(2, NULL);
 	EVENTUALLY(SOON_MS, proc_said(&new, "until all its processes have the same \"partitions\": this one has 2"));
-	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM relmq_layout"), 0);
+	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM relmq_layout WHERE highest > 0"), 0);
 	consumer_stop(&new);
 	/* As if the report of `old` had expired: the row decides. */
 	declare();
 	new = start(2, NULL);
 	EVENTUALLY(SOON_MS, reports(&new, "owned") == 0); /* or `old` thinks itself alone, and calls the resize off */
-	env_sql(
-	    &e, "INSERT INTO relmq_layout (queue, wanted, highest, changed_at) VALUES ('%s', 2, 2, NOW())", e.queue);
+	env_sql(&e, "UPDATE relmq_layout SET wanted = 2, highest = 2, changed_at = NOW()");
 	EVENTUALLY(SOON_MS, layout_is(2, 2) && reports(&old, "active") + reports(&new, "active") >= 2);
 	put_numbered(&e, e.queue, 100, 100, 10, NULL);
 	end_the_pause();
@@ -125,5 +124,6 @@ Test(partitions, a_queue_works_as_before_while_it_cannot_have_them)
 	all_done(40);
 	consumer_stop(&p);
 	cr_expect_eq(proc_said_times(&p, ".p1 is no partition"), 1);
-	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM relmq_layout") + env_ready(&e, partition(1)), 0);
+	cr_expect_eq(
+	    env_number(&e, "SELECT COUNT(*) FROM relmq_layout WHERE highest > 0") + env_ready(&e, partition(1)), 0);
 }

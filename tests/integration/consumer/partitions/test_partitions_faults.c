@@ -150,11 +150,11 @@ Test(faults, a_process_that_knows_no_partitions_brings_the_queue_back_to_one)
 Test(faults, a_full_partition_makes_messages_wait_and_parks_none)
 {
 	char policy[300];
+	base.consumer = "\"prefetch\":20,";
 	proc p = start_with_all(2, NULL);
 	(void) snprintf(policy, sizeof(policy), "set_policy --apply-to queues test.%s '^%s.p' '{\"max-length\":10}'",
 	    e.name, e.queue);
 	cr_assert_eq(env_ctl(policy), 0);
-	base.consumer = "\"prefetch\":20,";
 	restart_with(&p, 2, NULL);
 	put_numbered(&e, e.queue, 0, 300, 30, "pause");
 	EVENTUALLY(SOON_MS, reports(&p, "refusing") > 0 && proc_said(&p, "takes no messages: it is full"));

@@ -208,7 +208,7 @@ Test(locks, a_session_that_idled_is_opened_anew_without_a_word)
 	        .handler = SQL("\"SET SESSION wait_timeout = 3\","
 	                       "\"INSERT INTO effects (id, attempt) VALUES (:payload.id, CONNECTION_ID())\"") });
 	put(&e, e.queue, &(note){ .id = "json", .body = amqp_cstring_bytes("{\"id\":1}") }, 1);
-	consumer = consumer_start(&e, NULL);
+	consumer = consumer_start(&e, "agreement.round_ms=60000");
 	EVENTUALLY(SOON_MS, effects(&e) == 1);
 	EVENTUALLY(SOON_MS,
 	    env_number(

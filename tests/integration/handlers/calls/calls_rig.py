@@ -11,6 +11,7 @@ from rig import ENV, Case, manage
 from service import Gate, Service
 
 QUEUES = ("work", "work.undo", "next")
+QUICK = "agreement.round_ms=200,defer.blocked_ms=300,defer.outage_ms=300"
 
 
 def ids(keys, numbers=(0,)):
@@ -50,8 +51,8 @@ class Calls(Case):
         self.database, self.broker = Gate(ENV["RELMQ_MYSQL_PORT"]), Gate(ENV["RELMQ_AMQP_PORT"])
         for listener in self.service, self.database, self.broker:
             self.addCleanup(listener.close)
-        self.ask("DELETE FROM message_outbox")
-        self.ask("DELETE FROM relmq_consumer")
+        for table in "message_outbox", "message_deferred", "relmq_consumer", "relmq_layout":
+            self.ask(f"DELETE FROM {table}")
 
     def configure(self, concurrency, consumer=None, alerts=None, handler=None, **keys):
         queue = {"queue": "work", "name": self.inbox, "handler": self.service.handler() | (handler or {}),
@@ -59,10 +60,16 @@ class Calls(Case):
         self.config = {"consumer": {"queues": [queue], "report_interval": "100ms"} | (consumer or {}), "dlx": self.dlx,
                        "alerts": {"growing_interval": "200ms"} | (alerts or {})}
 
-    def start(self):
+    def start(self, fail=""):
         with mock.patch.dict(ENV, RELMQ_MYSQL_PORT=str(self.database.port), RELMQ_AMQP_PORT=str(self.broker.port)):
-            self.process = self.spawn(self.config, "relmq-consumer")
+            self.process = self.spawn(self.config, "relmq-consumer", fail=fail)
         self.addCleanup(self.end, self.process)
+        return self.process
+
+    def kill_process(self):
+        self.process.kill()
+        self.process.wait()
+        self.until_disconnected()
 
     def end(self, process):
         """After a failure, the next test must not get this one's messages."""
@@ -104,9 +111,15 @@ class Calls(Case):
     def status(self):
         return json.loads(self.call(self.config, "relmq", "status", "--json"))
 
+    def reports(self):
+        rows = self.ask("SELECT report FROM relmq_consumer WHERE queue = 'work' AND report <> '{}' ORDER BY id")
+        return [json.loads(row) for row in rows]
+
+    def subscribed(self):
+        return [report["subscribed"] for report in self.reports()]
+
     def bottleneck(self):
-        reports = self.ask("SELECT report FROM relmq_consumer WHERE queue = 'work'")
-        return json.loads(reports[0]).get("bottleneck", {}).get("cause") if reports else None
+        return next((report["bottleneck"]["cause"] for report in self.reports()), None)
 
     def finish(self, msg_ids):
         """Lets all calls succeed. Each message must then be done, each key in order, and nothing be left. The deadline

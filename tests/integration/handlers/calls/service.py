@@ -56,7 +56,9 @@ class Listener:
 
 
 class Gate(Listener):
-    """Passes connections on to a port, unless it is shut."""
+    """Passes connections on to a port, unless it is shut. A silent gate keeps them open, and passes nothing."""
+
+    silent = False
 
     def __init__(self, port):
         self.to, self.shut, self.most, self.refused = int(port), False, 0, 0
@@ -66,7 +68,7 @@ class Gate(Listener):
         async def copy(source, sink):
             try:
                 while part := await source.read(1 << 18):
-                    sink.write(part)
+                    sink.write(b"" if self.silent else part)
                     await sink.drain()
             finally:
                 sink.close()

@@ -60,7 +60,7 @@ class Http(Calls):
     def test_a_call_that_times_out_on_a_quiet_queue_leaves_room_for_others(self):
         self.put(["hangs.0"])
         self.configure(50, {"workers": 1}, handler_timeout=self.short_timeout, max_attempts=100)
-        self.service.follow(lambda call: 200 if call.key == "hangs" and call.attempt > 1 else None)
+        self.service.follow(lambda call: 200 if call.key == "hangs" and len(self.service.calls) > 2 else None)
         self.start()
         self.until(self.marked, ["hangs.0"])  # so the one program runs, and no time-out is about to end it
         self.put(others := ids(range(10)))
@@ -194,9 +194,7 @@ class Http(Calls):
         self.assertEqual(self.service.most, 500)
 
     def kill(self):
-        self.process.kill()
-        self.process.wait()
-        self.until_disconnected()
+        self.kill_process()
         self.ask("UPDATE message_inbox SET lease_until = NOW(6) WHERE lease_until > NOW(6)")
 
     def until_group_is_open(self):

@@ -7,6 +7,8 @@ from unittest import mock
 from calls_rig import Calls, ids
 from rig import ENV, PROGRAMS, manage
 
+PARKED = "SELECT msg_id FROM message_failure WHERE consumer = %s AND state = 2"
+
 
 class Parking(Calls):
     def finish_but(self, messages, bad):
@@ -43,6 +45,13 @@ class Http(Parking):
         self.service.follow(lambda call: 503 if call.id in bad else 200)
         self.configure(20, max_attempts=1)
         self.start()
+        for n in range(1, 5):  # a proof needs a success between two failures
+            calls = len(self.service.calls)
+            self.until(lambda: all(msg_id in self.service.ids()[calls:] + self.ask(PARKED, self.inbox)
+                                   for msg_id in bad))
+            messages += ids([0], [n])
+            self.put(messages[-1:])
+            self.until(lambda: messages[-1] in self.marked())
         self.finish_but(messages, bad)
 
     def test_a_service_that_crashes_costs_no_attempt(self):
@@ -60,9 +69,9 @@ class Http(Parking):
         self.put(messages)
         self.service.follow(lambda call: status if call.id in bad else 200)
         self.configure(concurrency)
-        self.start()
+        self.start("throttle.refusal_ms=2000")
         self.finish_but(messages, bad)
-        self.assertEqual([call.attempt for call in self.service.calls if call.id in bad], [1, 1])
+        self.assertEqual({call.attempt for call in self.service.calls}, {1})
 
     def test_one_403_among_successes_is_parked(self):
         self.one_refused_message_is_parked(10, 403)
@@ -142,7 +151,7 @@ class Exec(Parking):
         messages = ids([0], range(60))
         self.put(["hangs.0", *messages])
         self.service.follow(answer_slowly)
-        self.configure(5, {"workers": 1}, handler_timeout="2s", max_attempts=1)
+        self.configure(5, {"workers": 1}, handler_timeout="2s", max_attempts=1, outage_limit="0s")
         self.start()
         self.until(lambda: "gave no answer within 2000 ms" in self.process.log())
         self.service.release("hangs.0")  # too late

@@ -38,7 +38,7 @@ class Trouble(Calls):
         self.put(first)
         self.put(later)
         self.configure(5, {"prefetch": 16})
-        self.start()
+        self.start("defer.blocked_ms=600000")
         self.until_said("prefetch", "the 16 prefetched messages have had too few keys")
         self.assertEqual(self.service.open_ids(), first[:1])
         self.service.follow(done)

@@ -1,0 +1,110 @@
+/* consumer/receive/leaving.c - closes the channels that another process should get, or that have an old prefetch. Each
+ * close uses up a delivery of the messages in hand, so a channel stays while the broker would soon park one of them. */
+#include "base/clock.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "consumer/receive/parts.h"
+
+enum {
+	CUT_OFF_MS = 5000,  /* without the database; twice as long for a channel with deliveries */
+	MAKE_WAY_MS = 1000, /* for the handlers that run */
+	IDLE_MS = 1000,     /* without a backlog */
+	RENEWED_MS = 5000   /* until the standbys have subscribed with a new prefetch */
+};
+
+void relmq__channel_leave(relmq__channel *c, int64_t within_ms)
+{
+	c->leave_by_ms = relmq__now_ms() + within_ms;
+	atomic_store(&c->state->leaving, true);
+	relmq__mailboxes_wake_all(c->receiver->env->mailboxes);
+}
+
+/* --- the prefetch ---------------------------------------------------------------------------- */
+
+/* Such a channel returns next to nothing, and no returned message waits behind it. */
+static bool is_idle(const relmq__channel *c)
+{
+	return c->in_flight == 0 && relmq__now_ms() - c->backlog_ms >= IDLE_MS;
+}
+
+bool relmq__channel_may_yield(const relmq__channel *c)
+{
+	const relmq__work_queue *q = &c->receiver->env->queues[c->queue_index];
+	size_t agreed = atomic_load(&q->agreed.prefetch);
+	int64_t changed_ms = atomic_load(&q->agreed.prefetch_changed_ms);
+	bool others_have_it =
+	    !atomic_load(&q->agreed.beside_older) && (changed_ms == 0 || relmq__now_ms() - changed_ms >= RENEWED_MS);
+	bool fits = c->prefetch == agreed || (c->prefetch < agreed && !c->gets_returned);
+	return c->often_redelivered == 0 && ((others_have_it && fits) || is_idle(c));
+}
+
+/* 0: the channel does not consume this queue. */
+static size_t prefetch_of(const relmq__channel *c, size_t index)
+{
+	const relmq__receiver *r = c->receiver;
+	if (!relmq__channel_is_main(c))
+		return c->prefetch;
+	return r->presence.absent[index] || r->by_queue[index].waits ? 0 : r->by_queue[index].prefetch;
+}
+
+static void follow_agreement(relmq__channel *c)
+{
+	const relmq__receiver_env *e = c->receiver->env;
+	bool is_main = relmq__channel_is_main(c);
+	for (size_t i = is_main ? 0 : c->queue_index, end = is_main ? e->queue_count : i + 1; i < end; i++) {
+		const relmq__work_queue *q = &e->queues[i];
+		size_t prefetch = prefetch_of(c, i), agreed = atomic_load(&q->agreed.prefetch);
+		bool renews = prefetch != agreed && is_idle(c);
+		if (prefetch == 0 || !(renews || atomic_load(&q->agreed.makes_way)))
+			continue;
+		if (renews && is_main)
+			LOG_INFO("receiver", "queue %s: this process subscribes anew with prefetch %zu",
+			    q->settings->queue, agreed);
+		c->renews = true;
+		relmq__channel_leave(c, MAKE_WAY_MS);
+		return;
+	}
+}
+
+/* --- the database ---------------------------------------------------------------------------- */
+
+/* For how long this process has lacked its database. Silent workers may be in slow handlers, so a server that does not
+ * answer shows only by the reporter. */
+static int64_t cut_off_for_ms(relmq__receiver *r, int64_t limit_ms)
+{
+	const relmq__session_pool *pool = r->env->sessions;
+	int64_t now_ms = relmq__now_ms(), waits_ms = relmq__reporter_waits_ms(r->env->reporter);
+	if (atomic_load(&pool->workers_up) == 0)
+		return now_ms - r->had_session_ms;
+	r->had_session_ms = now_ms;
+	return waits_ms > limit_ms / 2 ? relmq__earlier(now_ms - atomic_load(&pool->answered_ms), waits_ms + limit_ms)
+	                               : 0;
+}
+
+static void leave_for_database(relmq__channel *c)
+{
+	if (relmq__channel_is_main(c))
+		LOG_WARN("receiver",
+		    "this process has no database session, and leaves its queues to the other processes meanwhile");
+	c->receiver->cut_off_ms = relmq__now_ms();
+	relmq__channel_close(c);
+}
+
+/* The broker replaces only a consumer that has gone, and the others may still reach the database. Channels with
+ * deliveries close last, or an outage for all would hand their messages from process to process. */
+void relmq__leaving_tick(relmq__receiver *r)
+{
+	int64_t limit_ms = RELMQ_FAIL_NUMBER("receiver.leave_ms", CUT_OFF_MS), for_ms = cut_off_for_ms(r, limit_ms);
+	for (size_t i = 0; i < r->channel_count; i++) {
+		relmq__channel *c = r->channels[i];
+		if (c->conn.state == NULL)
+			continue;
+		bool may_leave = c->often_redelivered == 0;
+		if (may_leave && for_ms >= (c->in_flight > 0 ? 2 : 1) * limit_ms)
+			leave_for_database(c);
+		else if (may_leave && !atomic_load(&c->state->leaving))
+			follow_agreement(c);
+		if (atomic_load(&c->state->leaving) && (c->in_flight == 0 || relmq__now_ms() >= c->leave_by_ms))
+			relmq__channel_close(c);
+	}
+}

@@ -1,0 +1,82 @@
+/* consumer/threads/liveness.c - takes the locks, and ends sessions whose owner is gone. Ending a session is safe at any
+ * moment: its owner goes on as after a lost connection. */
+#include "consumer/threads/liveness.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+
+enum {
+	PROCESS_DIGITS = 12, /* the random end of a UUID */
+	SILENT_MS = 7000,    /* less than a process without its database waits before it leaves its queues */
+	IDLE_S = 5
+};
+
+void relmq__liveness_prefix(char prefix[RELMQ__LOCK_NAME_SIZE], const char *process)
+{
+	(void) snprintf(prefix, RELMQ__LOCK_NAME_SIZE, "relmq.%s", process + strlen(process) - PROCESS_DIGITS);
+}
+
+/* 0 also after a failure. */
+static int64_t ask(relmq__db *db, const char *sql)
+{
+	relmq_error ignored;
+	int64_t answer = 0;
+	return relmq__db_number(db, sql, 0, &answer, &ignored) == RELMQ_OK ? answer : 0;
+}
+
+/* A proxy that shares sessions greets its clients with connection ids of its own. */
+static bool locks_tell(relmq__db *db)
+{
+	static const char galera[] = "SHOW VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'";
+	relmq_error ignored;
+	MYSQL_RES *rows = NULL;
+	bool one_server =
+	    relmq__db_query(db, galera, sizeof(galera) - 1, &rows, &ignored) == RELMQ_OK && mysql_num_rows(rows) == 0;
+	mysql_free_result(rows);
+	return one_server && ask(db, "SELECT 0 + CONNECTION_ID()") == (int64_t) mysql_thread_id(db->mysql);
+}
+
+static bool end_session(relmq__db *db, int64_t id)
+{
+	relmq_error ignored; /* it may just have ended */
+	return id > 0 && relmq__db_execf(db, NULL, &ignored, "KILL %lld", (long long) id) == RELMQ_OK;
+}
+
+/* The server may not have noticed that the worker's earlier session is lost. */
+bool relmq__liveness_take(relmq__db *db, const char *process, unsigned worker)
+{
+	char prefix[RELMQ__LOCK_NAME_SIZE], sql[192];
+	if (!locks_tell(db))
+		return false;
+	relmq__liveness_prefix(prefix, process);
+	(void) snprintf(sql, sizeof(sql), "SELECT IS_USED_LOCK('%s.%u'), GET_LOCK(CONCAT('%s#', CONNECTION_ID()), 0)",
+	    prefix, worker, prefix);
+	(void) end_session(db, ask(db, sql));
+	(void) snprintf(sql, sizeof(sql), "SELECT GET_LOCK('%s.%u', 1)", prefix, worker);
+	return ask(db, sql) == 1;
+}
+
+/* A report lives for four intervals, and is overdue after one and a half. A lease is renewed after a third of its time,
+ * so the claims that become free here could have run out by now. */
+void relmq__liveness_end_silent(relmq__db *db, const char *process, int64_t lease_ms)
+{
+	relmq_error ignored;
+	MYSQL_RES *rows = NULL;
+	relmq__buf sql = { 0 };
+	relmq__buf_addf(&sql,
+	    "SELECT DISTINCT p.id, p.host FROM (SELECT DISTINCT id FROM relmq_consumer WHERE id <> '%s'"
+	    " AND TIMESTAMPDIFF(MICROSECOND, reported_at, NOW(6)) >"
+	    " GREATEST(%d000, %lld000, TIMESTAMPDIFF(MICROSECOND, reported_at, expires_at) * 3 / 8)) c"
+	    " JOIN information_schema.PROCESSLIST p ON p.command = 'Sleep' AND p.time >= %d"
+	    " AND IS_USED_LOCK(CONCAT('relmq.', RIGHT(c.id, %d), '#', p.id)) = p.id",
+	    process, SILENT_MS, (long long) lease_ms * 2 / 3, IDLE_S, PROCESS_DIGITS);
+	relmq_code code = relmq__db_ask(db, &sql, &rows, &ignored);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
+		if (end_session(db, strtoll(row[0], NULL, 10)))
+			LOG_INFO("worker", "ended database session %s from %s, whose consumer has stopped reporting",
+			    row[0], row[1] != NULL ? row[1] : "");
+	mysql_free_result(rows);
+	relmq__buf_free(&sql);
+}

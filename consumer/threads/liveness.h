@@ -1,0 +1,22 @@
+/* consumer/threads/liveness.h - the named locks by which the database tells whether a consumer's sessions live.
+ *
+ * Each worker holds the lock relmq.PROCESS.WORKER, and its leases name that lock; so do the key scheduler's.
+ * Each of these sessions also holds relmq.PROCESS#CONNECTION, so that another process can find it. Knows no message. */
+#ifndef RELMQ_CONSUMER_THREADS_LIVENESS_H
+#define RELMQ_CONSUMER_THREADS_LIVENESS_H
+
+#include "db/session.h"
+
+enum { RELMQ__LOCK_NAME_SIZE = 32 };
+enum { RELMQ__AS_SCHEDULER = 1000 }; /* in place of a worker's index */
+
+/** Writes relmq.PROCESS. `process` is the id of the process's reports. */
+void relmq__liveness_prefix(char prefix[RELMQ__LOCK_NAME_SIZE], const char *process);
+/** Call for a new session. False: locks tell nothing here, as on Galera or behind
+ *  a proxy that shares sessions. A lost session is left to the caller's next statement. */
+bool relmq__liveness_take(relmq__db *db, const char *process, unsigned worker);
+/** Ends the idle sessions of processes that have stopped reporting. The server would keep their open transactions for a
+ *  minute, and with them the rows that the next consumer needs. Reaches only the sessions of this account. */
+void relmq__liveness_end_silent(relmq__db *db, const char *process, int64_t lease_ms);
+
+#endif

@@ -1,0 +1,353 @@
+/* consumer/worker/agreement.c - a round reads the rows, reads the reports if they matter, and then applies one rule
+ * after another to each queue. */
+#include "consumer/worker/agreement.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "consumer/threads/liveness.h"
+#include "consumer/worker/peers.h"
+#include "db/literal.h"
+#include "records/queue_row.h"
+
+enum {
+	ROUND_MS = 2000,
+	QUIET_ROUNDS = 5,    /* from one read of the reports to the next, while nothing fails or waits */
+	STEADY_ROUNDS = 5,   /* before a value falls: the process that has raised it may not have reported yet */
+	DENIED_ROUNDS = 30,  /* without a write, after one was refused */
+	FAILING_ROUNDS = 5,  /* until a process makes way */
+	FORGET_ROUNDS = 30,  /* without a call, after which a failing process offers to work again ... */
+	FORGET_DOUBLINGS = 4 /* ... twice as many each time, so that a long outage moves the queue seldom */
+};
+
+typedef struct queue_state {
+	relmq__report_wants wants;
+	unsigned steady_rounds; /* since a value last rose */
+	uint64_t accepted;      /* the throttle's, at the last round */
+	int64_t peer_works_ms;  /* since when another process could work; 0: none can */
+	unsigned forgotten;     /* how often, since the last acceptance */
+} queue_state;
+
+struct relmq__agreement {
+	const relmq__settings *settings;
+	relmq__work_queue *queues;
+	size_t count;
+	relmq__session_pool *sessions;
+	_Atomic int64_t due_ms; /* INT64_MAX while a worker runs a round, and owns the members below */
+	int64_t round_ms, last_ms;
+	uint64_t round, write_from, peers_at; /* numbers of rounds */
+	bool logged;
+	relmq__peers *peers;
+	queue_state states[];
+};
+
+typedef struct step { /* of one queue in one round */
+	relmq__agreement *a;
+	relmq__db *db;
+	relmq__work_queue *q;
+	queue_state *state;
+	const relmq__peers *peers;
+	const relmq__queue_row *row;
+	relmq__service_health health;
+	relmq__buf set; /* ", column = value" for each change of the row */
+} step;
+
+#define NOTE(s, ...) (void) snprintf((s)->state->wants.note, sizeof((s)->state->wants.note), __VA_ARGS__)
+
+/* Messages go on without an agreement, as they did before the tables had one. */
+static relmq_code unless_lost(const relmq__db *db, relmq_code code)
+{
+	bool lost = db->mysql == NULL || db->class == RELMQ__DB_RECONNECT || db->class == RELMQ__DB_FAIL_OVER;
+	return code == RELMQ_EDB && lost ? code : RELMQ_OK;
+}
+
+/* --- the inbox's name ------------------------------------------------------------------------ */
+
+/* 1 or 0; -1: not known. */
+static int64_t has_rows(relmq__db *db, const char *table, const char *consumer)
+{
+	relmq_error ignored;
+	relmq__buf sql = { 0 };
+	int64_t found = 0;
+	relmq__buf_addf(&sql, "SELECT 1 FROM %s WHERE consumer = ", table);
+	relmq__sql_bytes(&sql, consumer, strlen(consumer));
+	relmq__buf_adds(&sql, " LIMIT 1");
+	if (sql.failed || relmq__db_number(db, sql.data, 0, &found, &ignored) != RELMQ_OK)
+		found = -1;
+	relmq__buf_free(&sql);
+	return found;
+}
+
+/* An older process does not say its name. But if it works, the inbox has rows of that name. */
+static relmq_code check_name(const step *s, relmq_error *err)
+{
+	const char *queue = s->q->settings->queue, *was = s->row->inbox;
+	bool renamed = was[0] != '\0' && strcmp(was, s->q->consumer) != 0;
+	if (s->peers->other_inbox || (s->peers->older_works && has_rows(s->db, "message_inbox", s->q->consumer) == 0))
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "queue %.60s: its running consumers have another \"name\", so a message could take effect twice: keep"
+		    " the name, or let the queue run empty and stop them all first",
+		    queue);
+	if (renamed && has_rows(s->db, "message_deferred", was) == 1)
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "queue %.60s: messages wait in message_deferred under the name %.60s: keep that \"name\" until they"
+		    " are done, then stop all consumers and change it",
+		    queue, was);
+	if (renamed)
+		LOG_WARN("worker",
+		    "queue %s: its name changes from %s to %s, so copies of earlier messages would run again", queue,
+		    was, s->q->consumer);
+	return RELMQ_OK;
+}
+
+/* --- values that rise at once, and fall when that is safe ------------------------------------ */
+
+static void agree_on_prefetch(step *s)
+{
+	int64_t own = s->state->wants.prefetch, value = s->row->prefetch;
+	int64_t wanted = s->peers->prefetch > own ? s->peers->prefetch : own;
+	int64_t was = s->a->round == 0 ? value : (int64_t) atomic_load(&s->q->agreed.prefetch);
+	if (value != was || !atomic_load(&s->q->partitioning.consumed))
+		s->state->steady_rounds = 0;
+	bool fits = !s->peers->older && s->peers->in_hand <= wanted && s->state->wants.in_hand <= wanted;
+	bool steady = s->state->steady_rounds >= (s->peers->count > 0 ? STEADY_ROUNDS : 2);
+	if (wanted > value || (wanted < value && fits && steady)) {
+		value = wanted;
+		relmq__buf_addf(&s->set, ", prefetch = IF(prefetch > %lld, GREATEST(prefetch, %lld), %lld)",
+		    (long long) s->row->prefetch, (long long) value, (long long) value);
+	}
+	if (value != was && s->peers->count > 0)
+		atomic_store(&s->q->agreed.prefetch_changed_ms, relmq__now_ms());
+	atomic_store(&s->q->agreed.prefetch, (size_t) value);
+	if (value > own)
+		NOTE(s, "its prefetch falls from %lld to %lld when %s", (long long) value, (long long) own,
+		    wanted > own || s->peers->older ? "all consumers want that" : "the queue has no backlog");
+}
+
+/* Every queue follows its lists, so a key that is held stays in order after the change back. */
+static void agree_on_held_keys(step *s)
+{
+	bool wanted = s->state->wants.holds_keys || s->peers->holds_keys, value = s->row->holds_keys;
+	if (value != atomic_load(&s->q->agreed.holds_keys))
+		s->state->steady_rounds = 0;
+	if (wanted != value && (wanted || s->a->round == 0 || s->state->steady_rounds >= STEADY_ROUNDS)) {
+		value = wanted;
+		relmq__buf_addf(&s->set, ", holds_keys = %d", value);
+	}
+	atomic_store(&s->q->agreed.holds_keys, value);
+	if (value && !s->state->wants.holds_keys)
+		NOTE(s, "its on_retry becomes \"pass\" when all consumers want that");
+}
+
+/* --- outages --------------------------------------------------------------------------------- */
+
+/* The clock is in the row, so that restarts do not put off outage_limit for ever. */
+static void keep_outage_clock(step *s)
+{
+	const relmq__service_health *h = &s->health;
+	bool accepted = h->accepted != s->state->accepted, runs = s->row->failing_ms > 0;
+	if (accepted && runs)
+		relmq__buf_adds(&s->set, ", failing_since = NULL");
+	else if (!accepted && !runs && h->outage_since_ms != 0 && h->failed_ms >= s->a->last_ms)
+		relmq__buf_adds(&s->set, ", failing_since = COALESCE(failing_since, NOW(6))");
+	else if (!accepted && s->a->round >= s->a->write_from)
+		relmq__throttle_set_outage(&s->q->throttle, h, runs ? relmq__now_ms() - s->row->failing_ms : 0);
+}
+
+static bool fails(const relmq__service_health *h)
+{
+	return h->in_a_row > 1;
+}
+
+/* A process without messages cannot learn that its service is back. */
+static void forget_old_failures(step *s)
+{
+	int64_t after_ms = (FORGET_ROUNDS * s->a->round_ms) << s->state->forgotten;
+	if (s->health.accepted != s->state->accepted)
+		s->state->forgotten = 0;
+	if (!fails(&s->health) || s->state->wants.in_hand > 0 || relmq__now_ms() - s->health.failed_ms < after_ms)
+		return;
+	relmq__throttle_forget(&s->q->throttle);
+	s->health.in_a_row = 0;
+	s->state->forgotten += s->state->forgotten < FORGET_DOUBLINGS;
+}
+
+/* Only a failure while the other process could work counts: at the end of an outage, one process notices first. A
+ * service that has asked for a long pause would not want to hear from another process either. */
+static void decide_to_make_way(step *s)
+{
+	const relmq__service_health *h = &s->health;
+	int64_t now_ms = relmq__now_ms(), after_ms = FAILING_ROUNDS * s->a->round_ms;
+	if (!s->peers->can_work || s->state->peer_works_ms == 0)
+		s->state->peer_works_ms = s->peers->can_work ? now_ms : 0;
+	bool goes = fails(h) && s->peers->can_work && h->failed_ms > s->state->peer_works_ms &&
+	    now_ms - h->since_ms >= after_ms &&
+	    atomic_load(&s->q->throttle.retry_after_until_ms) < h->failed_ms + after_ms;
+	if (goes)
+		NOTE(s, "its handler fails, so it has left the queue to the other consumers");
+	if (!atomic_exchange(&s->q->agreed.makes_way, goes) && goes)
+		LOG_WARN("worker", "queue %s: the handler has failed for %lld s, so this process makes way for another",
+		    s->q->settings->queue, (long long) (now_ms - h->since_ms) / 1000);
+	s->state->wants.failing = fails(h);
+}
+
+/* --- a round --------------------------------------------------------------------------------- */
+
+static relmq_code write_row(step *s, relmq_error *err)
+{
+	relmq__agreement *a = s->a;
+	relmq_code code = RELMQ_OK;
+	if (a->round < a->write_from)
+		return code;
+	if (a->round == 0 || s->row->inbox[0] == '\0') {
+		code = relmq__queue_row_add(s->db, a->settings->rabbitmq.vhost, s->q->dlx, err);
+		relmq__buf_adds(&s->set, ", inbox = ");
+		relmq__sql_bytes(&s->set, s->q->consumer, strlen(s->q->consumer));
+	}
+	if (code == RELMQ_OK && s->set.len > 0 && !s->set.failed)
+		code = relmq__queue_row_set(s->db, s->q->settings->queue, err, "%s", s->set.data + strlen(", "));
+	if (code != RELMQ_EDB || s->db->class != RELMQ__DB_PERMANENT)
+		return unless_lost(s->db, code);
+	a->write_from = a->round + DENIED_ROUNDS;
+	if (!a->logged)
+		LOG_INFO("worker", "the consumer works, but needs the right to write relmq_layout for safe deploys: %s",
+		    err->text);
+	a->logged = true;
+	return RELMQ_OK;
+}
+
+/* Without a row of its own, the queue has only the reports to go by. A queue for all consumers keeps no order. */
+static relmq_code run_step(step *s, const relmq__queue_rows *rows, relmq_error *err)
+{
+	static const relmq__queue_row none;
+	const relmq__queue_row *row = relmq__queue_rows_find(rows, s->q->settings->queue);
+	bool is_own = !rows->unreadable &&
+	    (row == NULL || row->vhost[0] == '\0' || strcmp(row->vhost, s->a->settings->rabbitmq.vhost) == 0);
+	s->row = is_own && row != NULL ? row : &none;
+	s->health = relmq__throttle_health(&s->q->throttle);
+	if (s->a->round == 0 && check_name(s, err) != RELMQ_OK)
+		return err->code;
+	s->state->wants.note[0] = '\0';
+	s->state->wants.in_hand = (int64_t) atomic_load(&s->q->in_hand);
+	s->state->steady_rounds++;
+	if (s->q->settings->consumers != RELMQ__CONSUMERS_ALL)
+		agree_on_prefetch(s);
+	agree_on_held_keys(s);
+	if (is_own)
+		keep_outage_clock(s);
+	forget_old_failures(s);
+	decide_to_make_way(s);
+	s->state->accepted = s->health.accepted;
+	atomic_store(&s->q->partitioning.refusing, s->row->refusing);
+	if (s->row->refusing != 0)
+		NOTE(s, "a partition takes no messages, so no new consumer subscribes to the work queue until it does");
+	relmq__reporter_wants(s->a->sessions->reporter, s->q->index, &s->state->wants);
+	return is_own ? write_row(s, err) : RELMQ_OK;
+}
+
+static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq_error *err)
+{
+	const char *process = relmq__reporter_id(a->sessions->reporter);
+	bool due = a->round >= a->peers_at;
+	for (size_t i = 0; i < a->count && !due; i++)
+		due = a->states[i].wants.failing || a->states[i].wants.note[0] != '\0' || a->peers[i].older;
+	if (!due)
+		return RELMQ_OK;
+	a->peers_at = a->round + QUIET_ROUNDS;
+	relmq__liveness_end_silent(db, process, a->settings->consumer.lease_ms);
+	relmq_code code = relmq__peers_read(db, a->settings, process, a->queues, a->count, a->peers, err);
+	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++)
+		atomic_store(&a->queues[i].agreed.beside_older, a->peers[i].older);
+	return unless_lost(db, code);
+}
+
+/* Another process may have left lists behind, and the key scheduler sleeps while it knows of none. */
+static relmq_code find_lists(relmq__agreement *a, relmq__db *db, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq__buf sql = { 0 };
+	for (size_t i = 0; i < a->count; i++) {
+		if (atomic_load(&a->queues[i].agreed.holds_keys))
+			continue;
+		relmq__buf_addf(
+		    &sql, "%s(SELECT %zu FROM message_deferred WHERE consumer = ", sql.len > 0 ? " UNION ALL " : "", i);
+		relmq__sql_bytes(&sql, a->queues[i].consumer, strlen(a->queues[i].consumer));
+		relmq__buf_adds(&sql, " LIMIT 1)");
+	}
+	relmq_code code = sql.len > 0 ? relmq__db_ask(db, &sql, &rows, err) : RELMQ_OK;
+	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
+		size_t i = strtoul(row[0], NULL, 10);
+		if (i < a->count)
+			atomic_store(&a->queues[i].has_lists, true);
+	}
+	mysql_free_result(rows);
+	relmq__buf_free(&sql);
+	return unless_lost(db, code);
+}
+
+static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err)
+{
+	relmq__queue_rows rows = { 0 };
+	int64_t began_ms = relmq__now_ms();
+	relmq_code code = relmq__queue_rows_read(db, &rows, err);
+	if (code == RELMQ_OK)
+		code = read_peers(a, db, err);
+	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {
+		step s = { .a = a, .db = db, .q = &a->queues[i], .state = &a->states[i], .peers = &a->peers[i] };
+		code = run_step(&s, &rows, err);
+		relmq__buf_free(&s.set);
+	}
+	relmq__queue_rows_free(&rows);
+	if (code == RELMQ_OK && a->round > 0)
+		code = find_lists(a, db, err);
+	if (code != RELMQ_OK) {
+		a->peers_at = 0;
+		return code;
+	}
+	a->round++;
+	a->last_ms = began_ms;
+	atomic_store(&a->sessions->answered_ms, relmq__now_ms());
+	return code;
+}
+
+relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db, relmq_error *err)
+{
+	return a->round == 0 ? run_round(a, db, err) : RELMQ_OK;
+}
+
+/* After a lost session the next worker tries at once, so that idle workers notice an outage, too. */
+relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq_error *err)
+{
+	int64_t due_ms = atomic_load(&a->due_ms);
+	if (relmq__now_ms() < due_ms || !atomic_load(&a->sessions->checked) ||
+	    !atomic_compare_exchange_strong(&a->due_ms, &due_ms, INT64_MAX))
+		return RELMQ_OK;
+	relmq_code code = unless_lost(db, run_round(a, db, err));
+	atomic_store(&a->due_ms, code == RELMQ_OK ? relmq__now_ms() + a->round_ms : due_ms);
+	return code;
+}
+
+relmq__agreement *relmq__agreement_new(
+    const relmq__settings *s, relmq__work_queue *queues, size_t count, relmq__session_pool *sessions)
+{
+	relmq__agreement *a = calloc(1, sizeof(*a) + count * (sizeof(queue_state) + sizeof(relmq__peers)));
+	if (a == NULL)
+		return NULL;
+	*a = (relmq__agreement){ .settings = s, .queues = queues, .count = count, .sessions = sessions };
+	a->peers = (relmq__peers *) (void *) (a->states + count);
+	a->round_ms = RELMQ_FAIL_NUMBER("agreement.round_ms", ROUND_MS);
+	a->due_ms = relmq__now_ms() + a->round_ms;
+	for (size_t i = 0; i < count; i++) {
+		relmq__report_wants *w = &a->states[i].wants;
+		relmq__report_copy_text(w->vhost, sizeof(w->vhost), s->rabbitmq.vhost);
+		relmq__report_copy_text(w->inbox, sizeof(w->inbox), queues[i].consumer);
+		w->prefetch = (int64_t) queues[i].prefetch;
+		w->holds_keys = queues[i].settings->on_retry == RELMQ__RETRY_HOLD_KEY;
+		relmq__reporter_wants(sessions->reporter, i, w);
+	}
+	return a;
+}

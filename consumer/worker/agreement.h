@@ -1,0 +1,20 @@
+/* consumer/worker/agreement.h - keeps this process in line with each queue's row and with the queue's other processes:
+ * the inbox's name, the prefetch, on_retry, the clock of an outage, and who makes way. It writes `agreed` of each work
+ * queue. Any worker that has a session and is between two turns does this; ../queue/README.md has the rules. */
+#ifndef RELMQ_CONSUMER_WORKER_AGREEMENT_H
+#define RELMQ_CONSUMER_WORKER_AGREEMENT_H
+
+#include "consumer/threads/session_pool.h"
+
+typedef struct relmq__agreement relmq__agreement;
+
+/** Borrows its arguments, and tells the pool's reporter what this process wants. To be freed; NULL: out of memory. */
+relmq__agreement *relmq__agreement_new(
+    const relmq__settings *s, relmq__work_queue *queues, size_t count, relmq__session_pool *sessions);
+/** Call until it succeeds, before the first subscription. Works without the tables, and without the right to them.
+ *  @retval RELMQ_ECONFIG a queue's `name` has changed when that is not safe */
+RELMQ_CHECK relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db, relmq_error *err);
+/** Does what is due, unless another worker does. RELMQ_EDB: the session is unusable. */
+RELMQ_CHECK relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq_error *err);
+
+#endif

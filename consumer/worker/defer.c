@@ -1,0 +1,256 @@
+/* consumer/worker/defer.c - chooses the deliveries that leave the prefetch for message_deferred: those of blocked keys,
+ * when they keep other keys in the broker, and those that the broker would soon park for their many deliveries.
+ *
+ * A key moves from its first delivery on, in order. So a delivery that is in a call gets a row too: after a crash it
+ * would otherwise join the end of the list. Its row waits for the claim, and is a duplicate if the call succeeds. */
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "consumer/inbox/payload_hash.h"
+#include "consumer/worker/parts.h"
+
+enum {
+	BLOCKED_MS = 2000, /* from a delivery's first try */
+	LOOK_MS = 100,
+	COUNT_MS = 1000,   /* for which a count of the rows is trusted */
+	OUTAGE_MS = 30000, /* between two moves while the service is down: further keys would probably fail too */
+	ROWS_MAX = 100000, /* a longer backlog stays in the broker */
+	MOVE_MAX = 1000,
+	MOVE_BYTES = 4 << 20
+};
+
+typedef struct move {
+	relmq__worker_context *w;
+	relmq__work_queue *q;
+	relmq__idset keys, begun; /* that move; that have a delivery in `ds` */
+	relmq_delivery *ds[MOVE_MAX];
+	size_t count;
+} move;
+
+/* --- the lists that exist -------------------------------------------------------------------- */
+
+/* An account that never held keys may have no right to the table. */
+static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, relmq_error *err)
+{
+	relmq__known_lists *known = &w->lists[q->index];
+	int64_t now_ms = relmq__now_ms(), max = RELMQ_FAIL_NUMBER("defer.rows_max", ROWS_MAX);
+	bool resizes = atomic_load(&q->partitioning.resizes);
+	unsigned version = atomic_load(&q->lists_version);
+	if (now_ms >= known->until_ms || (known->rows == 0 && (resizes || version != known->version))) {
+		relmq_code code = relmq__deferred_count(&w->outcomes.deferred, q->consumer, max, &known->rows, err);
+		if (code != RELMQ_OK && (code != RELMQ_EDB || w->db.class != RELMQ__DB_PERMANENT))
+			return code;
+		known->version = version;
+		known->until_ms = now_ms + COUNT_MS;
+	}
+	w->outcomes.deferred.full = known->rows >= max;
+	return RELMQ_OK;
+}
+
+relmq_code relmq__worker_has_lists(relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err)
+{
+	bool holds = atomic_load(&q->agreed.holds_keys);
+	w->outcomes.deferred.full = false;
+	relmq_code code = holds ? RELMQ_OK : count_rows(w, q, err);
+	*any = holds || w->lists[q->index].rows > 0;
+	return code;
+}
+
+/* --- which keys ------------------------------------------------------------------------------ */
+
+static int64_t blocked_ms(void)
+{
+	return RELMQ_FAIL_NUMBER("defer.blocked_ms", BLOCKED_MS);
+}
+
+bool relmq__worker_call_hangs(const relmq_delivery *d)
+{
+	return d->inbox.epoch != 0 && d->call.begun_us != 0 &&
+	    relmq__now_us() - d->call.begun_us >= blocked_ms() * 1000;
+}
+
+static bool is_blocked(const relmq_delivery *d, int64_t now_ms)
+{
+	bool waits = d->call.failed_at != 0 || d->not_before_ms > now_ms;
+	return (waits && now_ms - d->worker.picked_ms >= blocked_ms()) || relmq__worker_call_hangs(d);
+}
+
+static bool has_idle_worker(const relmq__mailboxes *m)
+{
+	for (size_t i = 0; i < m->ordinary_count; i++)
+		if (atomic_load(&m->workers[i].turn_ms) == 0 && !atomic_load(&m->workers[i].lacks_session))
+			return true;
+	return false;
+}
+
+/* The prefetch is full, and yet another key could start. An older consumer follows lists only if it holds keys. */
+static bool needs_room(const relmq__worker_context *w, const relmq__work_queue *q, bool stuck)
+{
+	size_t prefetch = atomic_load(&q->agreed.prefetch);
+	prefetch = q->prefetch < prefetch ? q->prefetch : prefetch; /* a subscription may be older than the agreement */
+	if (atomic_load(&q->in_hand) < prefetch - prefetch / 8 ||
+	    (atomic_load(&q->agreed.beside_older) && !atomic_load(&q->agreed.holds_keys)))
+		return false;
+	if (q->concurrency > 0)
+		return w->external.queues[q->index].calls.count < q->concurrency;
+	return !stuck || has_idle_worker(w->env->mailboxes);
+}
+
+/* True: the blocked keys have most of the deliveries that wait here. */
+static bool choose_blocked(move *m, bool stuck)
+{
+	size_t waiting = 0, blocked = 0;
+	int64_t now_ms = relmq__now_ms();
+	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link)) {
+		if (d->queue_index != m->q->index)
+			continue;
+		if (stuck || is_blocked(d, now_ms))
+			(void) relmq__idset_add(&m->begun, d->key.order);
+		if (d->row.series != NULL || d->worker.has_row || (d->inbox.epoch != 0 && d->call.begun_us != 0))
+			continue;
+		waiting++;
+		blocked += relmq__idset_has(&m->begun, d->key.order) && relmq__idset_add(&m->keys, d->key.order);
+	}
+	relmq__idset_clear(&m->begun);
+	return 2 * blocked > waiting;
+}
+
+static bool choose_often_redelivered(move *m)
+{
+	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
+		if (d->queue_index == m->q->index && d->broker.often_redelivered && !d->worker.has_row)
+			(void) relmq__idset_add(&m->keys, d->key.order);
+	return m->keys.count > 0;
+}
+
+/* --- moving ---------------------------------------------------------------------------------- */
+
+static bool can_move(const move *m, relmq_delivery *d)
+{
+	if (relmq__delivery_id_bytes(d).len == 0 || relmq__delivery_stale(d, &m->w->env->control->draining))
+		return false;
+	return d->inbox.epoch != 0 ||
+	    (d->state == RELMQ__DELIVERY_OPEN && relmq__mailboxes_load_body(m->w->env->mailboxes, d));
+}
+
+/* A delivery that cannot move keeps the later ones of its key here. */
+static relmq_code gather(move *m, relmq_error *err)
+{
+	size_t bytes = 0;
+	relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all);
+	for (; d != NULL && m->count < MOVE_MAX && bytes < MOVE_BYTES; d = TAILQ_NEXT(d, link)) {
+		if (d->queue_index != m->q->index || d->row.series != NULL || d->worker.has_row ||
+		    !relmq__idset_has(&m->keys, d->key.order))
+			continue;
+		relmq_code code = relmq__deferred_prepare(&m->w->outcomes.deferred, d, err);
+		if (code != RELMQ_OK && code != RELMQ_ETOOBIG)
+			return code;
+		if (code != RELMQ_OK || !can_move(m, d)) {
+			relmq__idset_remove(&m->keys, d->key.order);
+			continue;
+		}
+		if (d->inbox.epoch == 0)
+			relmq__payload_hash_set(&m->w->db, d);
+		d->worker.leads = !relmq__idset_has(&m->begun, d->key.order);
+		(void) relmq__idset_add(&m->begun, d->key.order);
+		bytes += d->msg->body.len;
+		m->ds[m->count++] = d;
+	}
+	return RELMQ_OK;
+}
+
+void relmq__worker_leave_to_row(relmq_delivery *d)
+{
+	if (relmq__state_is_final(d->state))
+		return;
+	if (d->state != RELMQ__DELIVERY_OPEN)
+		relmq__delivery_move(d, RELMQ__DELIVERY_OPEN);
+	relmq__delivery_move(d, RELMQ__DELIVERY_JOINING);
+	relmq__delivery_move(d, RELMQ__DELIVERY_DEFERRED);
+}
+
+/* Leaves in `count` how many were moved. The rows may exist after a failure, too. */
+static relmq_code move_keys(move *m, relmq_error *err)
+{
+	relmq__worker_context *w = m->w;
+	bool may_run = false;
+	relmq_code code = relmq__payload_hash_find_column(&w->db, err);
+	if (code == RELMQ_OK)
+		code = gather(m, err);
+	if (code == RELMQ_OK && m->count > 0)
+		code = relmq__worker_check_layout(w->env, &w->db, m->ds, m->count, &may_run, err);
+	if (may_run) {
+		code = relmq__deferred_write(&w->outcomes.deferred, m->ds, m->count, err);
+		m->q->lists_version++;
+	}
+	if (code != RELMQ_OK || !may_run) {
+		m->count = 0;
+		return code;
+	}
+	RELMQ_FAIL_POINT("consumer.moved");
+	w->lists[m->q->index].rows += (int64_t) m->count;
+	for (size_t i = 0; i < m->count; i++) {
+		m->ds[i]->worker.has_row = true;
+		if (m->ds[i]->inbox.epoch != 0)
+			continue;
+		relmq__worker_leave_to_row(m->ds[i]);
+		(void) !relmq__outcomes_pass(&w->outcomes, m->ds[i], err); /* a final state needs no database */
+	}
+	atomic_store(&m->q->has_lists, true);
+	relmq__queue_wake(w->env->mailboxes->to_scheduler);
+	return RELMQ_OK;
+}
+
+/* Sets the time of the next look. */
+static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
+{
+	relmq__known_lists *known = &m->w->lists[m->q->index];
+	relmq_code code = RELMQ_OK;
+	int64_t wait_ms = 0;
+	known->often_redelivered = known->often_redelivered && choose_often_redelivered(m);
+	if (known->often_redelivered) {
+		code = move_keys(m, err);
+	} else if (needs_room(m->w, m->q, stuck) && choose_blocked(m, stuck)) {
+		code = count_rows(m->w, m->q, err);
+		if (code == RELMQ_OK && !m->w->outcomes.deferred.full)
+			code = move_keys(m, err);
+		if (relmq__throttle_health(&m->q->throttle).failed.count == RELMQ__SEVERAL)
+			wait_ms = RELMQ_FAIL_NUMBER("defer.outage_ms", OUTAGE_MS);
+	}
+	known->defer_at_ms = relmq__now_ms() + (m->count > 0 ? wait_ms : LOOK_MS);
+	return code;
+}
+
+/* A failure leaves the deliveries where they were. A lost session is left to the worker's next statement. */
+static size_t try_queue(relmq__worker_context *w, relmq__work_queue *q, bool stuck)
+{
+	relmq_error err;
+	move m = { .w = w, .q = q };
+	bool has_memory = relmq__idset_init(&m.keys, 0) && relmq__idset_init(&m.begun, 0);
+	if ((has_memory ? defer_queue(&m, stuck, &err) : relmq__fail_nomem(&err)) != RELMQ_OK) {
+		w->lists[q->index].defer_at_ms = relmq__now_ms() + BLOCKED_MS;
+		relmq__repeats_log(&q->defer_log, "queue %s: messages that cannot start stay in the prefetch: %s",
+		    q->settings->queue, err.text);
+	} else if (m.count > 0) {
+		relmq__repeats_log(&q->defer_log,
+		    "queue %s: %zu message(s) go on waiting in message_deferred, because %s", q->settings->queue,
+		    m.count,
+		    w->lists[q->index].often_redelivered ? "the broker has delivered them many times"
+		                                         : "their keys are blocked and fill the prefetch");
+	}
+	relmq__idset_free(&m.keys);
+	relmq__idset_free(&m.begun);
+	return m.count;
+}
+
+bool relmq__worker_defer(relmq__worker_context *w, bool stuck)
+{
+	size_t moved = 0;
+	int64_t now_ms = relmq__now_ms();
+	for (size_t i = 0; i < w->env->queue_count && w->db.mysql != NULL; i++)
+		if (w->queue.queues[i].count > 0 && now_ms >= w->lists[i].defer_at_ms &&
+		    (w->lists[i].often_redelivered || needs_room(w, &w->env->queues[i], stuck)))
+			moved += try_queue(w, &w->env->queues[i], stuck);
+	return moved > 0;
+}

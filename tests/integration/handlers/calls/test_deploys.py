@@ -1,0 +1,126 @@
+"""What the consumers of a queue agree on through its row, and what status says meanwhile."""
+
+from calls_rig import QUICK, Calls, done, ids
+from rig import manage
+
+ROUNDS = QUICK.partition(",")[0]  # and no message leaves the prefetch
+
+
+class Deploys(Calls):
+    def row(self, column):
+        return self.ask(f"SELECT {column} FROM relmq_layout WHERE queue = 'work'")
+
+    def in_hand(self):
+        return sorted(each["wants"]["in_hand"] for each in self.reports())
+
+    def start_with(self, prefetch=10, **keys):
+        count = len(self.reports())
+        self.configure(1, {"prefetch": prefetch, "report_interval": "500ms"}, **keys)
+        process = self.start(ROUNDS)
+        self.until(self.subscribed, [True] * (count + 1))
+        return process
+
+    def kill_and_forget(self):
+        self.kill_process()
+        self.ask("DELETE FROM relmq_consumer")
+
+    def until_said(self, words):
+        self.until(lambda: words in self.call(self.config, "relmq", "status"))
+
+    def disorder(self):
+        return "".join(each["sentence"] for each in self.status()["problems"] if each["name"] == "out-of-order")
+
+    def test_a_lower_prefetch_waits_for_the_end_of_the_backlog(self):
+        self.put(messages := ids([0], range(40)))
+        for prefetch in 30, 10:
+            self.start_with(prefetch)
+            self.until(self.in_hand, [30])
+            self.kill_and_forget()
+        self.start_with(10)
+        self.until_said("its prefetch falls from 30 to 10 when the queue has no backlog")
+        self.service.follow(done)
+        self.until(lambda: self.row("prefetch"), [10])
+        self.until(lambda: "subscribes anew with prefetch 10" in self.process.log())
+        self.service.follow(lambda _: None)
+        self.put(more := ids([1], range(40)))
+        self.until(self.in_hand, [10])
+        self.finish(messages + more)
+        self.assertEqual(self.disorder(), "")
+
+    def test_a_higher_prefetch_holds_for_all_at_once(self):
+        old = self.start_with(10)
+        self.start_with(30)
+        self.until(lambda: "subscribes anew with prefetch 30" in old.log())
+        self.until_said("its prefetch falls from 30 to 10 when all consumers want that")
+        self.put(messages := ids([0], range(40)))
+        self.until(self.in_hand, [0, 30])
+        self.finish(messages)
+        self.stop(old)
+
+    def test_status_sees_when_the_broker_has_changed_the_order(self):
+        self.put(messages := ids([0], range(30)))
+        for prefetch in 30, 10:
+            self.start_with(prefetch)
+            self.until(self.in_hand, [prefetch])
+            self.kill_and_forget()
+            self.ask("DELETE FROM relmq_layout")  # as an older consumer, which reads no row
+        self.service.follow(done)
+        self.start_with(10)
+        self.until(self.marked, messages)
+        self.stop(self.process)
+        self.assertEqual(self.service.ids(200), messages[10:] + messages[:10])
+        self.assertIn(f"the broker delivered {messages[9]} after a later message", self.disorder())
+        self.ask("DELETE FROM relmq_consumer_sum")
+
+    def test_hold_key_holds_in_the_old_process_too(self):
+        old = self.start_with()
+        new = self.start_with(on_retry="hold_key")
+        self.until_said('its on_retry becomes "pass" when all consumers want that')
+        self.service.follow(lambda call: 500 if call.id == "a.0" and call.attempt < 3 else 200)
+        self.put(["a.0", "a.1"])
+        self.until(lambda: self.service.ids(200), ["a.0", "a.1"])
+        self.stop(new)
+        self.until(lambda: self.row("holds_keys"), [0])
+        self.stop(old)
+
+    def test_status_names_the_retries_from_before_hold_key(self):
+        self.dlx = {"queues": [{"queue": "work", "tiers": ["1h"]}]}
+        self.call({"dlx": self.dlx}, "relmq-dlx", "declare")
+        self.service.follow(lambda _: 500)
+        self.put(["a.0", ".keyless"])
+        self.start_with()
+        self.until(lambda: self.reports()[0]["total"]["retried"], 2)
+        self.assertEqual(self.disorder(), "")
+        self.stop(self.process)
+        self.start_with(on_retry="hold_key")
+        self.until(lambda: "such as a.0" in self.disorder())
+        self.ask("DELETE FROM message_failure WHERE msg_id = 'a.0'")
+        self.assertEqual(self.disorder(), "")
+        self.stop(self.process)
+        manage("DELETE", f"queues/{self.name}/work.retry.1h")
+
+    def test_another_name_is_refused_until_that_is_safe(self):
+        def refusal():
+            self.configure(1, name="other")
+            return self.call(self.config, "relmq-consumer", status=2)
+
+        self.service.follow(lambda _: 500)
+        self.put(["a.0"])
+        self.start_with(on_retry="hold_key", max_attempts=1000)
+        self.assertIn('its running consumers have another "name"', refusal())
+        self.until(lambda: len(self.service.calls) > 1)
+        self.stop(self.process)
+        self.assertIn(f"messages wait in message_deferred under the name {self.inbox}", refusal())
+        self.start_with(max_attempts=1000)
+        self.finish(["a.0"])
+        self.stop(self.start_with(name="other"))
+        self.assertEqual(self.row("inbox"), ["other"])
+
+    def test_the_row_of_another_virtual_host_is_left_alone(self):
+        self.ask("INSERT INTO relmq_layout (queue, changed_at, vhost, inbox, prefetch)"
+                 " VALUES ('work', NOW(), 'staging', 'other', 30)")
+        self.put(messages := ids([0], range(40)))
+        self.start_with(10)
+        self.until(self.in_hand, [10])
+        self.finish(messages)
+        self.assertEqual(self.row("CONCAT(inbox, prefetch)"), ["other30"])

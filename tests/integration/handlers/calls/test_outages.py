@@ -1,0 +1,263 @@
+"""An outage costs no message anything, whoever can work does, and what cannot start leaves the prefetch."""
+
+import signal
+
+from calls_rig import QUICK, Calls, done, ids
+from rig import manage
+from service import Service
+
+
+class Outage(Calls):
+    def costs_nothing(self, answer, concurrency, **keys):
+        messages = ids(range(5), range(3))
+        self.put(messages)
+        self.service.follow(answer)
+        self.configure(concurrency, max_attempts=1, **keys)
+        self.start()
+        self.until(lambda: max(map(self.service.ids().count, messages)) > 1)
+        self.until(self.bottleneck, "pause")
+        self.finish(messages)
+
+    def test_503(self):
+        self.costs_nothing(lambda _: 503, None)
+
+    def test_404(self):
+        self.costs_nothing(lambda _: 404, 10, on_retry="hold_key")
+
+    def test_a_program_that_ends_with_each_message(self):
+        def fail(call):
+            self.service.open.remove(call)
+            call.link.write(b"no database\n")
+
+        self.service.kind = "exec"
+        self.costs_nothing(fail, None)
+
+    def until_parked(self, count):
+        self.until(lambda: self.status()["queues"][0]["parked"], count)
+        manage("DELETE", f"queues/{self.name}/work.parked/contents")
+
+    def test_a_lone_404_is_parked(self):
+        self.put(["a.0", "a.1"])
+        self.service.follow(lambda call: 404 if call.id == "a.0" else 200)
+        self.configure(None)
+        self.start("throttle.refusal_ms=500")
+        self.until_parked(1)
+        self.finish(["a.1"])
+        self.assertEqual({call.attempt for call in self.service.calls}, {1})
+
+    def test_the_third_proof_costs_an_attempt(self):
+        self.put(["bad.0"])
+        self.service.follow(lambda call: None if call.key == "bad" else 200)
+        self.configure(5, max_attempts=1)
+        self.start()
+        for good in (others := ids(range(4))):
+            self.until(self.service.open_ids, ["bad.0"])
+            self.put([good])
+            self.until(lambda: good in self.marked())
+            self.service.release("bad.0", 503)
+        self.until_parked(1)
+        self.finish(others)
+
+    def test_the_clock_of_an_outage_outlasts_a_restart(self):
+        def runs():
+            return self.ask("SELECT failing_since IS NOT NULL FROM relmq_layout")
+
+        self.put(["bad.0"])
+        self.service.follow(lambda call: 503 if call.key == "bad" else 200)
+        self.configure(None, max_attempts=1)
+        self.start(QUICK)
+        self.until(runs, [1])
+        self.stop(self.process)
+        self.ask("UPDATE relmq_layout SET failing_since = failing_since - INTERVAL 6 HOUR")
+        self.start(QUICK)
+        self.until_parked(1)
+        self.put(["good.0"])
+        self.until(runs, [0])
+        self.finish(["good.0"])
+
+    def test_a_prefetch_of_bad_messages_lets_later_ones_in(self):
+        bad = ids(range(6))
+        self.put(bad)
+        self.put(["good.0"])
+        self.service.follow(lambda call: 503 if call.id in bad else 200)
+        self.configure(4, {"prefetch": 4})
+        self.start(QUICK)
+        self.until(self.marked, ["good.0"])
+        self.finish([*bad, "good.0"])
+
+
+class MakingWay(Calls):
+    def start_two(self, answer):
+        """The active consumer has a service of its own."""
+        self.broken = Service("http")
+        self.addCleanup(self.broken.close)
+        self.broken.follow(answer)
+        self.configure(5, handler=self.broken.handler(), max_attempts=1)
+        first = self.start(QUICK)
+        self.until(self.subscribed, [True])
+        self.configure(5, max_attempts=1)
+        self.start(QUICK)
+        self.until(self.subscribed, [True, True])
+        return first
+
+    def test_a_consumer_whose_service_fails_makes_way(self):
+        first = self.start_two(lambda _: 503)
+        self.put(messages := ids(range(5), range(3)))
+        self.until_open(5)
+        self.assertIn("makes way", first.log())
+        self.finish(messages)
+        self.broken.follow(done)
+        self.put(["z.0"])
+        self.until(lambda: "z.0" in self.marked())
+        self.stop(first)
+
+    def test_when_all_fail_the_queue_stays(self):
+        self.service.follow(lambda _: 503)
+        first = self.start_two(lambda _: 503)
+        self.put(messages := ids(range(5)))
+        self.until(lambda: len(self.service.calls) > 5)
+        self.until(lambda: [(each["subscribed"], each["wants"]["failing"]) for each in self.reports()],
+                   [(True, True)] * 2)
+        self.stop(first)
+        self.finish(messages)
+
+    def test_the_next_consumer_ends_the_transaction_of_one_whose_database_is_silent(self):
+        hold = self.folder / self.inbox
+        hold.touch()
+        self.configure(None)
+        self.config["consumer"]["queues"][0]["handler"] = {"kind": "sql", "statements": ["DO 1"]}
+        self.start(f"consumer.before_commit=hold:{hold},receiver.leave_ms=3800")
+        self.until(self.subscribed, [True])
+        standby = self.consumer(self.config)
+        self.put(["a.0"])
+        self.until(lambda: hold.stat().st_size > 0)
+        self.database.silent = True
+        hold.unlink()
+        self.until(self.marked, ["a.0"])
+        self.until(lambda: "whose consumer has stopped reporting" in standby.log())
+        self.kill_process()
+
+    def test_the_calls_and_held_keys_of_a_killed_consumer_are_free_at_once(self):
+        messages = ids(range(4), range(2))
+        self.put(messages)
+        self.service.follow(lambda call: 500 if call.id in messages[:2] and call.attempt == 1 else None)
+        self.configure(10, {"lease": "10m"}, on_retry="hold_key")
+        self.start()
+        self.until_open(4)
+        self.kill_process()
+        self.start()
+        self.finish(messages)
+
+
+class Blocked(Calls):
+    slow, others = ids([0], range(50)), ids(range(1, 6), range(2))
+
+    def deferred(self):
+        return self.ask("SELECT COUNT(*) FROM message_deferred WHERE consumer = %s", self.inbox)[0]
+
+    def hang(self, concurrency, fail="", size=2, **consumer):
+        self.put(self.slow, size=size)
+        self.put(self.others)
+        self.service.follow(lambda call: None if call.id == self.slow[0] else 200)
+        self.configure(concurrency, {"prefetch": 16} | consumer)
+        self.start(QUICK + fail)
+
+    def pass_and_finish(self):
+        self.until(self.marked, sorted(self.others))
+        self.service.follow(done)
+        self.put(last := ids([0], [99]))
+        self.finish(self.slow + self.others + last)
+        self.assertEqual(self.deferred(), 0)
+
+    def test_a_hanging_key_leaves_the_prefetch(self):
+        self.hang(4, size=5000, memory=0)
+        self.until(self.marked, sorted(self.others))
+        self.assertEqual(self.ask("SELECT DISTINCT payload FROM message_deferred"), ["x" * 5000])
+        self.pass_and_finish()
+
+    def test_also_without_concurrency(self):
+        self.hang(None)
+        self.pass_and_finish()
+
+    def test_a_kill_during_the_move_keeps_the_order(self):
+        self.hang(4, ",consumer.moved=kill")
+        self.until(self.process.poll, -signal.SIGKILL)
+        self.until_disconnected()
+        self.start(QUICK)
+        self.pass_and_finish()
+
+    def test_a_retry_is_still_passed(self):
+        self.hang(4)
+        self.until(self.marked, sorted(self.others))
+        self.service.follow(lambda call: 500 if call.id == self.slow[0] and call.attempt == 1 else 200)
+        self.until(self.marked, sorted(self.slow + self.others))
+        self.stop(self.process)
+        self.assertEqual(self.service.ids(200)[len(self.others):], self.slow[1:] + self.slow[:1])
+
+    def test_the_table_takes_only_so_many(self):
+        self.hang(4, ",defer.rows_max=10")
+        self.until(lambda: self.deferred() > 0)
+        self.until(lambda: self.reports()[0]["bottleneck"]["for_ms"] > 1500)
+        self.assertEqual((self.deferred() <= 16, self.marked()), (True, []))
+        self.finish(self.slow + self.others)
+
+    def test_a_locked_claim_delays_only_its_key(self):
+        self.put(["mark.0", "mark.1"])
+        self.configure(4, {"lease": "1s"})
+        self.start()
+        self.until_open(1)
+        with self.session() as locker:
+            locker.begin()
+            self.ask("SELECT 1 FROM message_inbox WHERE consumer = %s AND msg_id = 'mark.0' FOR UPDATE", self.inbox,
+                     session=locker)
+            self.ask("INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, 'new.0')", self.inbox, session=locker)
+            self.service.follow(done)
+            self.put(["new.0", "new.1", *self.others])
+            self.until(self.marked, sorted(self.others))
+            self.until(lambda: self.process.log().count("waits for a lock"), 2)
+            waits = self.lock_waits()
+            self.put(self.slow)
+            self.until(self.marked, sorted(self.slow + self.others))
+            self.assertEqual(self.lock_waits(), waits)
+        self.finish(["mark.0", "mark.1", "new.0", "new.1", *self.slow, *self.others])
+
+    def restart_until(self, condition, has_messages):
+        for _ in range(20):  # the delivery limit of RabbitMQ 4 without a policy
+            self.start(QUICK.replace("blocked_ms=", "blocked_ms=999"))
+            self.until(has_messages)
+            self.stop(self.process)
+            if condition():
+                return
+        self.fail("the messages were delivered 20 times")
+
+    def test_restarts_move_messages_before_the_broker_parks_them(self):
+        self.put(messages := [*ids(range(3), range(3)), ".keyless"])
+        self.service.follow(lambda _: 503)
+        self.configure(4, max_attempts=1)
+        self.restart_until(lambda: self.deferred() == len(messages), lambda: "fails" in self.process.log())
+        self.start()
+        self.finish(messages)
+        self.assertEqual(self.deferred(), 0)
+
+    def test_restarts_do_not_park_what_a_full_partition_refuses(self):
+        def limit(length):
+            manage("PUT", f"policies/{self.name}/full", {"pattern": r"^work\.p\d", "apply-to": "queues",
+                                                         "definition": {"max-length": length, "delivery-limit": 100}})
+
+        first, later = ids(range(50)), ids(range(2), range(1, 20))
+        self.service.follow(lambda _: 503)
+        self.configure(2, {"prefetch": 2}, partitions=2, max_attempts=1)
+        self.put(first)
+        self.start("defer.blocked_ms=999999")
+        self.until(lambda: [each["wants"]["in_hand"] for each in self.reports() if each["partitions"]["active"]], [4])
+        self.until(lambda: sum(each["ready"] or 0 for each in self.status()["queues"][0]["partitions"]["queues"]), 46)
+        self.stop(self.process)
+        limit(1)
+        self.put(later)
+        self.restart_until(lambda: self.ask("SELECT refusing FROM relmq_layout")[0],
+                           lambda: any(each["partitions"]["refusing"] for each in self.reports()))
+        self.start()
+        self.until(lambda: [bool(each["partitions"]["active"]) for each in self.reports()], [True])
+        self.assertEqual(self.subscribed(), [False])
+        limit(10_000)
+        self.finish(first + later)
