@@ -49,6 +49,8 @@ list(APPEND relmq_library_sources
     consumer/receive/redelivered.c
     consumer/receive/subscriptions.c
     consumer/report/bottleneck.c
+    consumer/report/last_effect.c
+    consumer/report/progress.c
     consumer/report/reporter.c
     consumer/report/stats.c
     consumer/report/tally.c

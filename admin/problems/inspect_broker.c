@@ -118,13 +118,21 @@ static void begin(visit *v, relmq__snapshot *s, bool connects)
 	v->deadline_ms = relmq__now_ms() + v->settings.connect_timeout_ms;
 }
 
-void relmq__inspect_partition_queues(relmq__snapshot *s)
+void relmq__inspect_further_queues(relmq__snapshot *s)
 {
 	visit v;
 	begin(&v, s, s->broker.known);
-	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+	relmq__seen_queue *q;
+	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++) {
 		for (unsigned i = 0; i < q->partition_count; i++)
 			count(&v, &q->partitions[i].queue);
+		if (n < s->queue_count)
+			continue;
+		count(&v, &q->work);
+		count(&v, &q->parking);
+		for (size_t i = 0; i < q->tier_count; i++)
+			count(&v, &q->tiers[i]);
+	}
 	relmq__conn_close(&v.conn, true);
 }
 

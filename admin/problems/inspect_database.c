@@ -101,12 +101,11 @@ static relmq__seen_messages *select_parked(relmq__buf *sql, relmq__seen_queue *q
 static relmq__seen_messages *select_held(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings)
 {
 	(void) settings;
-	const char *consumer = q->consumer != NULL ? q->consumer->name : q->name;
 	relmq__buf_adds(sql,
 	    "SELECT 1, " RELMQ__EPOCH_US(
 	        "created_at") ", msg_id, business_key, COALESCE(reason, '')"
 	                      " FROM message_deferred FORCE INDEX (position) WHERE consumer = ");
-	relmq__sql_bytes(sql, consumer, strlen(consumer));
+	relmq__sql_bytes(sql, q->inbox, strlen(q->inbox));
 	relmq__buf_adds(sql, " ORDER BY position LIMIT 1");
 	return &q->held;
 }
@@ -170,10 +169,11 @@ static relmq_code read_messages(relmq__db *db, const relmq__buf *sql, relmq__see
 static void read_for_each_queue(relmq__db *db, relmq__snapshot *s, const char *table, select_fn *write_select)
 {
 	int64_t deadline_ms = relmq__now_ms() + TABLE_MS;
-	for (size_t i = 0; i < s->queue_count; i++) {
+	size_t count = s->queue_count + (write_select == select_parked ? s->other_count : 0);
+	for (size_t i = 0; i < count; i++) {
 		relmq_error err = RELMQ_ERROR_INIT;
 		relmq__buf sql = { 0 };
-		relmq__seen_messages *out = write_select(&sql, &s->queues[i], s->settings);
+		relmq__seen_messages *out = write_select(&sql, relmq__snapshot_queue(s, i), s->settings);
 		relmq_code code = relmq__now_ms() < deadline_ms
 		    ? read_messages(db, &sql, out, &err)
 		    : relmq__fail(&err, RELMQ_EDB, 0, "reading %s took too long", table);
@@ -223,8 +223,12 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 	(void) relmq__known_set(&s->reports, relmq__reports_read(db, &s->consumers, &err), &err);
 	if (s->read_only)
 		s->relays.part = s->reports = (relmq__known){ .why = "no program can report to a read-only database" };
-	for (size_t i = 0; i < s->queue_count; i++)
-		s->queues[i].report = relmq__reports_find(&s->consumers, s->queues[i].name);
+	(void) relmq__known_set(&s->all_queues, relmq__inspect_others(db, s, &err), &err);
+	relmq__seen_queue *q;
+	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++)
+		q->report = relmq__reports_find(&s->consumers, q->name);
+	(void) relmq__known_set(&s->progress, relmq__inspect_progress(db, s, &err), &err);
+	(void) relmq__known_set(&s->all_losses, relmq__losses_read(db, &s->losses, &err), &err);
 	relmq__inspect_layouts(db, s);
 	(void) relmq__known_set(&s->failed.part, read_rows(db, STATUS_FAILED, &s->failed, &err), &err);
 	(void) relmq__known_set(&s->abandoned.part, read_rows(db, STATUS_ABANDONED, &s->abandoned, &err), &err);
@@ -258,6 +262,7 @@ void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
 			relmq__inspect_counts(&db, s);
 	} else {
 		s->relays.part = s->reports = s->failed.part = s->abandoned.part = s->sagas.part = s->tables;
+		s->all_queues = s->progress = s->all_losses = s->tables;
 		s->cut_short.part = s->unfinished.part = s->broken.part = s->layouts = s->tables;
 		for (size_t i = 0; i < s->queue_count; i++)
 			s->queues[i].parked.part = s->queues[i].held.part = s->queues[i].late.part = s->tables;

@@ -12,8 +12,9 @@ void relmq__inspect_layouts(relmq__db *db, relmq__snapshot *s)
 		code = relmq__fail(&err, RELMQ_ESCHEMA, 0,
 		    "relmq_layout cannot be read: run `relmq migrate`, and check the account's rights");
 	(void) relmq__known_set(&s->layouts, code, &err);
-	for (size_t i = 0; s->layouts.known && i < s->queue_count; i++)
-		s->queues[i].layout = *relmq__layouts_find(&layouts, s->queues[i].name);
+	relmq__seen_queue *q;
+	for (size_t n = 0; s->layouts.known && (q = relmq__snapshot_queue(s, n)) != NULL; n++)
+		q->layout = *relmq__layouts_find(&layouts, q->name);
 	relmq__layouts_free(&layouts);
 }
 
@@ -72,15 +73,16 @@ static int64_t backlog(const relmq__seen_queue *q)
 
 bool relmq__inspect_partitions(relmq__snapshot *s)
 {
-	bool any = false;
-	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+	relmq__seen_queue *q;
+	bool any = s->other_count > 0;
+	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++) {
 		if (!add_partitions(s, q))
 			return false;
 		any = any || q->partition_count > 0;
 	}
 	if (any)
-		relmq__inspect_partition_queues(s);
-	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		relmq__inspect_further_queues(s);
+	for (size_t n = 0; (q = relmq__snapshot_queue(s, n)) != NULL; n++)
 		q->ready = backlog(q);
 	return true;
 }

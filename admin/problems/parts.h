@@ -12,6 +12,9 @@
 
 /** Limits each further statement on the server, which would otherwise continue after the client has given up. */
 RELMQ_CHECK relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err);
+/** After the reports, and before any part that is about all queues. */
+RELMQ_CHECK relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_error *err);
 void relmq__inspect_layouts(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_actions(relmq__db *db, relmq__snapshot *s);
@@ -25,7 +28,8 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s);
 
 void relmq__inspect_database(relmq__snapshot *s, bool with_counts);
 void relmq__inspect_broker(relmq__snapshot *s);
-void relmq__inspect_partition_queues(relmq__snapshot *s);
+/** Counts the queues that only the database names: partitions, and those outside the configuration. */
+void relmq__inspect_further_queues(relmq__snapshot *s);
 /** After the database's part, because only the layouts say which partitions there are. False: out of memory. */
 bool relmq__inspect_partitions(relmq__snapshot *s);
 

@@ -54,12 +54,15 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *root = NULL;
-	bool counts = c->partitioned && queue == c->work_queue; /* AMQP counts only the active consumer */
+	bool counts = queue == c->work_queue; /* AMQP counts only the active consumer, and the ready messages */
 	relmq__request r = { "queues", c->api.broker->vhost, queue,
-		.query = counts ? "columns=name,policy,consumer_details" : "columns=name,policy" };
+		.query =
+		    counts ? "columns=name,policy,consumer_details,messages_unacknowledged" : "columns=name,policy" };
 	relmq_code code = relmq__management_ask(&c->api, r, &root, &err);
-	if (counts)
+	if (counts) {
 		c->out->subscribers = json_array_size(json_object_get(root, "consumer_details"));
+		c->out->unacknowledged = json_integer_value(json_object_get(root, "messages_unacknowledged"));
+	}
 	if (code == RELMQ_OK)
 		evaluate(c, queue, kind, root);
 	else if (err.native == RELMQ__HTTP_UNAUTHORIZED)

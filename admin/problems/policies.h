@@ -13,8 +13,9 @@ typedef enum relmq__policy_state {
 
 typedef struct relmq__policy_check {
 	relmq__policy_state state;
-	size_t subscribers; /* of a work queue with partitions, with those that stand by; 0 if not known */
-	char text[900];     /* which queue lacks which policy, or why that is not known */
+	int64_t unacknowledged; /* of the work queue, some seconds ago; 0 if not known */
+	size_t subscribers;     /* of the work queue, with those that stand by; 0 if not known */
+	char text[900];         /* which queue lacks which policy, or why that is not known */
 } relmq__policy_check;
 
 /** Checks the work queue, its ladder and its configured partitions at `management_url`, with the account and the TLS

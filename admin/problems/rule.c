@@ -72,7 +72,12 @@ static relmq__scope scope_of(const char *name)
 	const relmq__rule *rule = relmq__rules;
 	while (rule->name != NULL && strcmp(rule->name, name) != 0)
 		rule++;
-	return rule->scope;
+	return rule->scope == RELMQ__OF_ANY_QUEUE ? RELMQ__OF_QUEUE : rule->scope;
+}
+
+static bool is_about(const relmq__finding *cause, const char *name, const char *subject)
+{
+	return scope_of(cause->name) != scope_of(name) || strcmp(cause->subject, subject) == 0;
 }
 
 /* A table that differs explains other problems only if messages cannot do without it. */
@@ -81,7 +86,7 @@ static bool explains(const relmq__evaluation *j, const relmq__finding *cause, co
 	relmq__scope scope = scope_of(cause->name);
 	if (!cause->stands_still && (j->only_standstills || scope == RELMQ__OF_TABLE))
 		return false;
-	return cause->answer == RELMQ__YES && (scope != j->rule->scope || strcmp(cause->subject, subject) == 0);
+	return cause->answer == RELMQ__YES && is_about(cause, j->rule->name, subject);
 }
 
 static const char *listed_cause(const relmq__evaluation *j, const char *subject)
@@ -209,6 +214,10 @@ static void apply_to_scope(relmq__evaluation *j)
 			j->queue = &s->queues[i];
 			apply_rule(j, j->queue->name);
 		}
+	} else if (j->rule->scope == RELMQ__OF_ANY_QUEUE) {
+		for (size_t i = 0; (j->queue = relmq__snapshot_queue(s, i)) != NULL; i++)
+			apply_rule(j, j->queue->name);
+		apply_rule(j, "");
 	} else if (j->rule->scope == RELMQ__OF_CHECK) {
 		for (size_t i = 0; i < s->check_count; i++) {
 			j->check = &s->checks[i];
@@ -225,7 +234,8 @@ static void show_hidden_standstills(relmq__findings *all)
 	for (size_t i = 0; i < all->count; i++) {
 		const char *cause = all->items[i].stands_still ? all->items[i].hidden_by : NULL;
 		for (size_t c = 0; cause != NULL && c < i; c++)
-			if (relmq__finding_is_problem(&all->items[c]) && strcmp(all->items[c].name, cause) == 0)
+			if (relmq__finding_is_problem(&all->items[c]) && strcmp(all->items[c].name, cause) == 0 &&
+			    is_about(&all->items[c], all->items[i].name, all->items[i].subject))
 				all->items[c].stands_still = true;
 	}
 }

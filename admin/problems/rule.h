@@ -10,6 +10,7 @@ typedef enum relmq__scope {
 	RELMQ__OF_RELAY,
 	RELMQ__OF_DESTINATION,
 	RELMQ__OF_QUEUE,
+	RELMQ__OF_ANY_QUEUE, /* also those outside the configuration; and once without a queue, for all that are gone */
 	RELMQ__OF_SAGA,
 	RELMQ__OF_CHECK
 } relmq__scope;
@@ -81,6 +82,8 @@ relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find
     relmq__find_latency;
 /* rules_order.c */
 relmq__rule_fn relmq__find_out_of_order;
+/* rules_progress.c */
+relmq__rule_fn relmq__find_standstill, relmq__find_stranded, relmq__find_database_went_back, relmq__find_queue_lost;
 /* rules_sagas.c */
 relmq__rule_fn relmq__find_saga_stuck;
 /* actions.c */

@@ -5,9 +5,47 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/clock.h"
 #include "records/ladder_names.h"
 
 static const relmq__broker_queue unasked = { .ready = RELMQ__UNCOUNTED, .consumers = RELMQ__UNCOUNTED };
+
+static void name_queue(relmq__seen_queue *q, const char *name)
+{
+	q->work = q->parking = unasked;
+	q->ready = RELMQ__UNCOUNTED;
+	(void) snprintf(q->work.name, sizeof(q->work.name), "%s", name);
+	relmq__ladder_parked_name(q->parking.name, name);
+}
+
+bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name, const relmq__queue_row *row)
+{
+	char delays[sizeof(row->tiers)], *rest = NULL;
+	relmq__seen_queue **others = realloc(s->others, (s->other_count + 1) * sizeof(relmq__seen_queue *));
+	if (others == NULL)
+		return false;
+	s->others = others;
+	relmq__seen_queue *q = calloc(1, sizeof(*q));
+	if (q == NULL)
+		return false;
+	others[s->other_count++] = q;
+	name_queue(q, name);
+	q->name = q->inbox = q->work.name;
+	(void) snprintf(delays, sizeof(delays), "%s", row != NULL ? row->tiers : "");
+	q->tiers = calloc(strlen(delays) / 2 + 1, sizeof(*q->tiers));
+	for (char *d = strtok_r(delays, ",", &rest); q->tiers != NULL && d != NULL; d = strtok_r(NULL, ",", &rest)) {
+		q->tiers[q->tier_count] = unasked;
+		relmq__ladder_tier_name(q->tiers[q->tier_count++].name, name, d);
+	}
+	return q->tiers != NULL;
+}
+
+relmq__seen_queue *relmq__snapshot_queue(const relmq__snapshot *s, size_t index)
+{
+	if (index < s->queue_count)
+		return &s->queues[index];
+	return index - s->queue_count < s->other_count ? s->others[index - s->queue_count] : NULL;
+}
 
 static bool add_queue(relmq__snapshot *s, const char *name, const relmq__consumer_queue *consumer)
 {
@@ -15,13 +53,11 @@ static bool add_queue(relmq__snapshot *s, const char *name, const relmq__consume
 		if (strcmp(s->queues[i].name, name) == 0)
 			return true;
 	relmq__seen_queue *q = &s->queues[s->queue_count++];
+	name_queue(q, name);
 	q->name = name;
+	q->inbox = consumer != NULL ? consumer->name : name;
 	q->consumer = consumer;
 	q->ladder = relmq__settings_dlx(s->settings, name);
-	q->work = q->parking = unasked;
-	q->ready = RELMQ__UNCOUNTED;
-	(void) snprintf(q->work.name, sizeof(q->work.name), "%s", name);
-	relmq__ladder_parked_name(q->parking.name, name);
 	if (q->ladder == NULL || q->ladder->retry == RELMQ__RETRY_NATIVE)
 		return true;
 	q->tiers = calloc(q->ladder->tier_count + 1, sizeof(*q->tiers));
@@ -74,6 +110,7 @@ relmq__snapshot *relmq__snapshot_new(const relmq__settings *s)
 	struct timespec now;
 	(void) clock_gettime(CLOCK_REALTIME, &now);
 	snapshot->settings = s;
+	snapshot->began_ms = relmq__now_ms();
 	snapshot->clock_us = (int64_t) now.tv_sec * 1000000 + now.tv_nsec / 1000;
 	snapshot->oldest_ready_us = snapshot->oldest_deferred_us = snapshot->oldest_unheld_us = -1;
 	snapshot->relays.free_shards = U;
@@ -91,10 +128,16 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 		return;
 	for (size_t i = 0; i < snapshot->relays.count; i++)
 		json_decref(snapshot->relays.items[i].report);
-	for (size_t i = 0; i < snapshot->queue_count; i++) {
-		free(snapshot->queues[i].tiers);
-		free(snapshot->queues[i].partitions);
+	relmq__seen_queue *q;
+	for (size_t i = 0; (q = relmq__snapshot_queue(snapshot, i)) != NULL; i++) {
+		free(q->tiers);
+		free(q->partitions);
 	}
+	for (size_t i = 0; i < snapshot->other_count; i++)
+		free(snapshot->others[i]);
+	free(snapshot->others);
+	free(snapshot->losses.items);
+	relmq__queue_rows_free(&snapshot->rows);
 	for (size_t i = 0; i < snapshot->sagas.count; i++)
 		relmq__sagas_free(&snapshot->sagas.items[i].examples);
 	free(snapshot->sagas.items);

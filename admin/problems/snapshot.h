@@ -12,6 +12,8 @@
 #include "admin/reconcile/result.h"
 #include "admin/saga/rows.h"
 #include "records/action_table.h"
+#include "records/loss.h"
+#include "records/queue_row.h"
 #include "records/report_read.h"
 #include "schema/compare.h"
 #include "settings/settings.h"
@@ -91,9 +93,24 @@ typedef struct relmq__seen_partition {
 	    *holder; /* the process that it delivers to, or else its owner; NULL: none reports it */
 } relmq__seen_partition;
 
-/** A work queue that the configuration names. */
+typedef struct relmq__seen_deferred {
+	int64_t count;  /* sampled */
+	int64_t due_us; /* the earliest next attempt; 0: none */
+} relmq__seen_deferred;
+
+typedef struct relmq__seen_progress {
+	int64_t finished_us, waiting_us; /* the clock in the queue's row; 0: not set */
+	bool seen_waiting;               /* a consumer has just seen work wait */
+	bool has_orphans;
+	relmq__seen_deferred deferred;
+	relmq__seen_deferred orphans; /* under the queue's own name, which no known consumer has */
+} relmq__seen_progress;
+
+/** A work queue. One that the configuration does not name has neither `consumer` nor `ladder`. */
 typedef struct relmq__seen_queue {
-	const char *name;
+	const char *name, *inbox;
+	const relmq__queue_row *row; /* NULL: none, or that of another virtual host */
+	relmq__seen_progress progress;
 	const relmq__consumer_queue *consumer; /* NULL: only in dlx.queues */
 	const relmq__dlx_queue *ladder;        /* NULL: only in consumer.queues */
 	relmq__broker_queue work, parking, *tiers;
@@ -203,11 +220,21 @@ typedef struct relmq__snapshot {
 	relmq__known broker; /* known: a connection was opened */
 	relmq__seen_queue *queues;
 	size_t queue_count;
+	relmq__seen_queue **others; /* that only the database names */
+	size_t other_count;
+	relmq__queue_rows rows;
+	relmq__known all_queues, progress, all_losses;
+	relmq__losses losses;
+	int64_t began_ms; /* by the monotonic clock */
 } relmq__snapshot;
 
 /** Has the queues and checks of `s`, which must outlive the result, and no facts. NULL: out of memory. */
 relmq__snapshot *relmq__snapshot_new(const relmq__settings *s);
 void relmq__snapshot_free(relmq__snapshot *snapshot);
+/** `row` may be NULL. False: out of memory. */
+bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name, const relmq__queue_row *row);
+/** The configured queues, and then the others; NULL after the last. */
+relmq__seen_queue *relmq__snapshot_queue(const relmq__snapshot *s, size_t index);
 
 /** Does the router send messages to this partition? */
 static inline bool relmq__seen_partition_in_use(const relmq__seen_queue *q, unsigned partition)
@@ -233,6 +260,20 @@ static inline int64_t relmq__seen_relay_number(const relmq__seen_relay *relay, c
 	const json_t *value = json_object_get(json_object_get(relay->report, group), name);
 	return json_is_integer(value) ? json_integer_value(value) : -1;
 }
+
+/* --- progress.c ------------------------------------------------------------------------------ */
+
+/* With `at_worst`, these two read nothing of the broker's part, and assume that it has messages and consumers. */
+
+/** A process that has stopped reporting and seems to be still subscribed, or NULL. */
+const relmq__process_report *relmq__silent_consumer(
+    const relmq__snapshot *s, const relmq__seen_queue *q, bool at_worst);
+/** Since when work has waited and nothing was finished; not before the snapshot's clock if nothing waits. */
+int64_t relmq__standstill_since_us(const relmq__snapshot *s, const relmq__seen_queue *q, bool at_worst);
+int64_t relmq__standstill_limit_ms(const relmq__snapshot *s, const relmq__seen_queue *q);
+int64_t relmq__seen_in_tiers(const relmq__seen_queue *q);
+/** Counts the queue's messages in all places, and appends a text such as "3 ready, 2 parked". */
+int64_t relmq__seen_waiting(const relmq__seen_queue *q, relmq__buf *text);
 
 /* --- inspect.c ------------------------------------------------------------------------------- */
 

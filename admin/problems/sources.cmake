@@ -9,11 +9,13 @@ list(APPEND relmq_admin_sources
     admin/problems/inspect_counts.c
     admin/problems/inspect_database.c
     admin/problems/inspect_partitions.c
+    admin/problems/inspect_progress.c
     admin/problems/inspect_relays.c
     admin/problems/inspect_sagas.c
     admin/problems/inspect_unheld.c
     admin/problems/locks.c
     admin/problems/policies.c
+    admin/problems/progress.c
     admin/problems/rule.c
     admin/problems/rules.c
     admin/problems/rules_checks.c
@@ -21,6 +23,7 @@ list(APPEND relmq_admin_sources
     admin/problems/rules_order.c
     admin/problems/rules_outbox.c
     admin/problems/rules_partitions.c
+    admin/problems/rules_progress.c
     admin/problems/rules_queues.c
     admin/problems/rules_sagas.c
     admin/problems/rules_servers.c

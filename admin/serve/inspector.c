@@ -18,7 +18,7 @@
 
 /* --- one inspection -------------------------------------------------------------------------- */
 
-enum { LOCK_WAIT_S = 1 };
+enum { LOCK_WAIT_S = 1, START_MS = 4000, START_STEP_MS = 200 };
 
 /* One snapshot cannot tell when some problems began, such as broker-down. Their tickets can. */
 static relmq_code read_since(relmq__db *db, relmq__inspection *in, relmq_error *err)
@@ -99,10 +99,27 @@ static void note_contact(relmq__contact with, const relmq__known *part)
 		relmq__contact_lost(with, part->why);
 }
 
-static relmq__inspection *inspect(const relmq__inspector *in)
+static bool lacks_a_part(const relmq__findings *all)
 {
-	relmq__loop_turn();
-	relmq__inspection *fresh = new_inspection(in->settings);
+	static const char *const names[] = { "no-relay", "relay-no-broker", "no-consumer", "partition-no-consumer" };
+	for (size_t i = 0; i < all->count; i++)
+		for (size_t n = 0; n < sizeof(names) / sizeof(names[0]); n++)
+			if (relmq__finding_is_problem(&all->items[i]) && strcmp(all->items[i].name, names[n]) == 0)
+				return true;
+	return false;
+}
+
+/* In `relmq run`, the first inspection waits for the relay and the consumer, which start at the same moment. */
+static relmq__inspection *inspect(relmq__inspector *in)
+{
+	int64_t started_by_ms = in->rounds == 0 && !in->tells_contact ? relmq__now_ms() + START_MS : 0;
+	relmq__inspection *fresh = NULL;
+	do {
+		relmq__loop_turn();
+		relmq__inspection_release(fresh);
+		fresh = new_inspection(in->settings);
+	} while (fresh != NULL && relmq__now_ms() < started_by_ms && lacks_a_part(&fresh->findings) &&
+	    relmq__inspector_idle(in, relmq__now_ms() + START_STEP_MS));
 	if (fresh != NULL && in->tells_contact) {
 		note_contact(RELMQ__WITH_DATABASE, &fresh->snapshot->tables);
 		note_contact(RELMQ__WITH_BROKER, &fresh->snapshot->broker);

@@ -23,7 +23,7 @@ typedef struct watcher {
 	relmq__inspector *inspector;
 	relmq__alerts *alerts;
 	int64_t written_minute;
-	bool cannot_write, cannot_purge; /* and the log has said so */
+	bool cannot_write, cannot_purge, cannot_count; /* and the log has said so */
 } watcher;
 
 /* An installation need not have the record of actions. */
@@ -57,6 +57,38 @@ static void write_minute(watcher *w, const relmq__snapshot *s)
 	relmq__db_close(&db);
 }
 
+/* A classic queue of another program also seems missing while its node is down. */
+static relmq_code write_count(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, relmq_error *err)
+{
+	bool with_ladder = q->parking.state == RELMQ__QUEUE_MISSING;
+	if (q->work.state == RELMQ__QUEUE_MISSING &&
+	    (with_ladder || (q->ladder != NULL && q->ladder->work_queue == RELMQ__QUEUE_OWN)))
+		return relmq__loss_of_queue(db, q->name, with_ladder, relmq__now_ms() - s->began_ms,
+		    "relmq serve found the queue missing", err);
+	if (q->ready < 0 || q->parking.ready < 0)
+		return RELMQ_OK;
+	return relmq__queue_counted(db, q->name, q->ready, relmq__seen_in_tiers(q) + q->parking.ready, err);
+}
+
+/* The counts say later what a broker has lost. */
+static void write_counts(watcher *w, const relmq__snapshot *s)
+{
+	if (!s->all_losses.known || !s->broker.known || s->read_only || s->rows.count == 0)
+		return;
+	relmq__db db;
+	relmq_error err = RELMQ_ERROR_INIT;
+	const relmq__seen_queue *q;
+	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, true, &err);
+	for (size_t i = 0; code == RELMQ_OK && (q = relmq__snapshot_queue(s, i)) != NULL; i++)
+		if (q->row != NULL)
+			code = write_count(&db, s, q, &err);
+	if (code != RELMQ_OK && !w->cannot_count)
+		LOG_INFO(
+		    "serve", "the counts of the queues are not kept, so a lost queue may go unnoticed: %s", err.text);
+	w->cannot_count = code != RELMQ_OK;
+	relmq__db_close(&db);
+}
+
 static void *watch(void *arg)
 {
 	watcher *w = arg;
@@ -69,6 +101,7 @@ static void *watch(void *arg)
 			continue;
 		relmq__alerts_note(w->alerts, in->snapshot);
 		write_minute(w, in->snapshot);
+		write_counts(w, in->snapshot);
 		relmq__inspection_release(in);
 	}
 	relmq__loop_end();

@@ -61,7 +61,8 @@ relmq__rule_answer relmq__figures_standstill(const relmq__view *view)
 			return RELMQ__YES;
 	const relmq__snapshot *s = view->snapshot;
 	bool known = s->tables.known && s->relays.part.known;
-	for (size_t i = 0; i < s->queue_count; i++)
-		known = known && s->queues[i].work.state != RELMQ__QUEUE_UNKNOWN;
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		known = known && q->work.state != RELMQ__QUEUE_UNKNOWN &&
+		    relmq__findings_answer(view->findings, "standstill", q->name) == RELMQ__NO;
 	return known ? RELMQ__NO : RELMQ__NOT_KNOWN;
 }

@@ -30,6 +30,8 @@ typedef struct relmq__place {
 bool relmq__setup_connect(relmq__setup *u);
 /** Checks what exists, then sets the policies, declares the queues, and verifies them. */
 bool relmq__setup_broker(relmq__setup *u);
+/** Before the queues are `declared`, records those that the broker has lost. Afterwards, gives each queue its row. */
+bool relmq__setup_rows(relmq__setup *u, bool declared);
 void relmq__setup_close(relmq__setup *u);
 
 typedef bool relmq__policy_step(relmq__setup *u, const relmq__policy *p, void *arg);

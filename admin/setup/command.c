@@ -100,7 +100,8 @@ static bool set_up(relmq__setup *u, const relmq__args *a)
 	(void) fflush(stdout);
 	if (s->dlx.queue_count == 0)
 		return printf("broker: the configuration names no queue\n") > 0;
-	if (!relmq__setup_connect(u) || !relmq__setup_broker(u))
+	if (!relmq__setup_connect(u) || !relmq__setup_rows(u, false) || !relmq__setup_broker(u) ||
+	    !relmq__setup_rows(u, true))
 		return false;
 	if (s->rabbitmq.management_url[0] == '\0')
 		print_script_call(a);

@@ -18,6 +18,7 @@ list(APPEND relmq_admin_sources
     admin/setup/command.c
     admin/setup/definitions.c
     admin/setup/policy.c
+    admin/setup/rows.c
     admin/setup/tables.c
     admin/setup/verify.c
     common/http/management.c)

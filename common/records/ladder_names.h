@@ -15,7 +15,7 @@ static inline void relmq__ladder_tier_name(char out[RELMQ__QUEUE_NAME_SIZE], con
 
 static inline void relmq__ladder_parked_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue)
 {
-	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%s.parked", queue);
+	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%.248s.parked", queue);
 }
 
 static inline void relmq__partition_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue, unsigned partition)

@@ -145,6 +145,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    r->sessions.refusal, "bottleneck", bottleneck_json(&r->bottleneck), "partitions",
 	    partitions_json(&r->partitions));
 	bool whole = json_object_set_new(all, "wants", wants_json(&r->wants)) == 0 &&
+	    json_object_set_new(all, "timeout_ms", json_integer(r->timeout_ms)) == 0 &&
 	    json_object_set_new(all, "overtaken", incident_json(&r->overtaken)) == 0;
 	char *text = whole ? json_dumps(all, JSON_COMPACT) : NULL;
 	json_decref(all);
@@ -251,6 +252,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 		const json_t *sample = json_array_get(ready, r->ready_count);
 		r->ready[r->ready_count++] = json_is_integer(sample) ? json_integer_value(sample) : -1;
 	}
+	r->timeout_ms = number(all, "timeout_ms");
 	r->longest_ms = number(all, "longest_ms");
 	read_text(r->longest_id, sizeof(r->longest_id), all, "longest_id");
 	read_incident(&r->reuse, json_object_get(all, "reuse"));

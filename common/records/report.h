@@ -97,6 +97,7 @@ typedef struct relmq__report {
 	size_t ready_count;
 	int64_t longest_ms; /* how long a worker had had `longest_id` at the time of the report; 0: no delivery */
 	char longest_id[RELMQ__REPORT_NAME_SIZE];
+	int64_t timeout_ms; /* of an external handler's call; else 0 */
 } relmq__report;
 
 /** Keeps the newest incidents, and each message once. */

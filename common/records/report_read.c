@@ -38,6 +38,7 @@ static void add_live(relmq__queue_report *q, const relmq__report *r)
 		sum->bottleneck = r->bottleneck;
 	if (r->longest_ms > sum->longest_ms) {
 		sum->longest_ms = r->longest_ms;
+		sum->timeout_ms = r->timeout_ms;
 		sum->pid = r->pid;
 		memcpy(sum->longest_id, r->longest_id, sizeof(sum->longest_id));
 		memcpy(sum->host, r->host, sizeof(sum->host));

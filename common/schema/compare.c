@@ -304,6 +304,15 @@ static relmq_code compare_view(relmq__db *db, visit *v, relmq_error *err)
 	return RELMQ_OK;
 }
 
+/* A dump first makes each view from constants, and replaces it at its end. A load that has stopped leaves that view. */
+static void check_placeholder(visit *v, const char *definition)
+{
+	if (v->out->foreign || strstr(definition, " from ") != NULL)
+		return;
+	relmq__buf_adds(&v->out->mendable, "is a dump's placeholder, which reads no table");
+	relmq__buf_addf(&v->out->script, "%.*s;\n", TEXT(v->create->is.text));
+}
+
 static void say_missing(visit *v)
 {
 	if (!v->create->recorded)
@@ -334,6 +343,8 @@ static relmq_code compare_one(relmq__db *db, visit *v, relmq_error *err)
 		code = compare_view(db, v, err);
 	else if (row != NULL)
 		code = compare_table(db, v, err);
+	if (view && code == RELMQ_OK && row != NULL && row[1] != NULL)
+		check_placeholder(v, row[1]);
 	mysql_free_result(res);
 	if (code != RELMQ_EDB)
 		return code;

@@ -11,6 +11,7 @@
 #include "base/queue.h"
 #include "base/uuid.h"
 #include "common/settings/settings.h"
+#include "consumer/report/progress.h"
 #include "consumer/report/write.h"
 #include "mq/topology.h"
 #include "records/report_read.h"
@@ -34,6 +35,7 @@ typedef struct reported_queue {
 	relmq__report_partitions partitions; /* from the router, under notes_lock */
 	relmq__report_wants wants;           /* from the workers, under notes_lock */
 	_Atomic unsigned highest;
+	relmq__progress progress;
 } reported_queue;
 
 struct relmq__reporter {
@@ -53,7 +55,8 @@ struct relmq__reporter {
 	/* The reporter's own. A worker that lends its session uses them while it holds `turn`. */
 	pthread_mutex_t turn;
 	relmq__settings servers;
-	int64_t interval_ms, step_ms, ready_every_ms;
+	int64_t interval_ms, step_ms, ready_every_ms, retention_ms;
+	relmq__heartbeat heartbeat;
 	char id[RELMQ__UUID_SIZE];
 	relmq__db db;
 	relmq__conn conn;
@@ -87,6 +90,7 @@ static void read_tally(relmq__reporter *r)
 			q->marks[s % MARKS] = q->report.total;
 		relmq__tally_read(r->tally, i, &q->report);
 		q->report.sessions = sessions;
+		q->progress.has_work = q->report.longest_ms > 0;
 		(void) pthread_mutex_lock(&r->notes_lock);
 		q->report.partitions = q->partitions;
 		q->report.wants = q->wants;
@@ -144,6 +148,7 @@ static void count_ready(relmq__reporter *r)
 	for (size_t i = 0; i < r->queue_count; i++) {
 		bool in_time = relmq__now_ms() < end_ms && !atomic_load(&r->stop);
 		add_ready(&r->queues[i].report, in_time ? ask_with_partitions(r, &r->queues[i], end_ms) : -1);
+		r->queues[i].progress.counted = true;
 	}
 	relmq__conn_close(&r->conn, true);
 }
@@ -153,7 +158,10 @@ static void count_ready(relmq__reporter *r)
 static relmq_code open_session(relmq__reporter *r, relmq_error *err)
 {
 	relmq__db_close_if_dropped(&r->db);
-	return r->db.mysql != NULL ? RELMQ_OK : relmq__db_open(&r->db, &r->servers.mysql, LOCK_WAIT_S, err);
+	if (r->db.mysql != NULL)
+		return RELMQ_OK;
+	relmq__last_effect_doubt(relmq__tally_last_effect(r->tally));
+	return relmq__db_open(&r->db, &r->servers.mysql, LOCK_WAIT_S, err);
 }
 
 static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err)
@@ -198,6 +206,21 @@ static int64_t lifetime_of(const relmq__reporter *r)
 	return ms > LIFETIME_MIN_MS ? ms : LIFETIME_MIN_MS;
 }
 
+/* The heartbeat, and the clocks of the queues. */
+static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, relmq_error *err)
+{
+	relmq_code code = relmq__last_effect_beat(
+	    relmq__tally_last_effect(r->tally), &r->heartbeat, db, stops ? 0 : r->interval_ms, r->retention_ms, err);
+	(void) pthread_mutex_lock(&r->log_lock);
+	if (r->heartbeat.went_back && !r->abandoned)
+		LOG_WARN("reporter", RELMQ__WENT_BACK);
+	(void) pthread_mutex_unlock(&r->log_lock);
+	r->heartbeat.went_back = false;
+	for (reported_queue *q = r->queues; code == RELMQ_OK && q < r->queues + r->queue_count; q++)
+		code = relmq__progress_write(&q->progress, db, q->row.queue, &q->report, lifetime_of(r), err);
+	return code;
+}
+
 /* Returns the time until the next report. */
 static int64_t write_report(relmq__reporter *r)
 {
@@ -214,10 +237,12 @@ static int64_t write_report(relmq__reporter *r)
 	if (code == RELMQ_OK)
 		code = write_rows(r, &r->db, lifetime_of(r), &err);
 	if (code == RELMQ_OK)
+		code = write_progress(r, &r->db, false, &err);
+	if (code == RELMQ_OK)
 		code = relmq__report_purge(&r->db, &err);
 	if (code == RELMQ_OK) {
 		r->logged = false;
-		return r->interval_ms;
+		return r->heartbeat.doubts ? soon_ms : r->interval_ms;
 	}
 	relmq__db_close(&r->db);
 	if (r->db.class == RELMQ__DB_RECONNECT || r->db.class == RELMQ__DB_FAIL_OVER)
@@ -249,12 +274,17 @@ static void write_last_report(relmq__reporter *r)
 	for (size_t i = 0; i < r->queue_count; i++) {
 		const relmq__report_counts *c = &r->queues[i].report.total;
 		has_counts = has_counts || c->done + c->retried + c->parked + c->duplicates > 0;
+		/* In a loop of restarts, no process lives until its second report. */
+		r->queues[i].progress.has_work =
+		    c->done + c->parked + c->duplicates == 0 && relmq__tally_had_work(r->tally, i);
 	}
 	if (!r->has_rows && (!has_counts || r->logged))
 		return;
 	if (open_last_session(r) && relmq__db_begin(&r->db, &ignored) == RELMQ_OK &&
 	    relmq__db_finish(&r->db, write_rows(r, &r->db, 0, &ignored), &ignored) == RELMQ_OK)
 		(void) !relmq__report_retire(&r->db, r->id, &ignored);
+	if (r->db.mysql != NULL)
+		(void) !write_progress(r, &r->db, true, &ignored);
 }
 
 /* --- the thread ----------------------------------------------------------------------------- */
@@ -309,6 +339,7 @@ relmq__reporter *relmq__reporter_new(
 	r->workers_down = (int) workers;
 	r->queue_count = queues;
 	r->interval_ms = settings->consumer.report_interval_ms;
+	r->retention_ms = settings->consumer.inbox_retention_ms;
 	r->step_ms = settings->alerts.window_ms / MARKS;
 	r->ready_every_ms = settings->alerts.growing_interval_ms;
 	r->tally = relmq__tally_new(stats, queues, workers, settings->alerts.growing_interval_ms);
@@ -334,6 +365,8 @@ void relmq__reporter_name_queue(relmq__reporter *r, size_t queue, const relmq__c
 	q->partitions.wanted = settings->partitions;
 	(void) gethostname(host, sizeof(host) - 1);
 	relmq__report_copy_text(q->report.host, sizeof(q->report.host), host);
+	q->report.timeout_ms =
+	    relmq__handler_kind_is_external(settings->handler.kind) ? settings->handler_timeout_ms : 0;
 	q->report.pid = getpid();
 	q->report.started_at_ms = relmq__now_ms();
 }
@@ -359,6 +392,8 @@ bool relmq__reporter_start(relmq__reporter *r)
 
 void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 {
+	if (!up)
+		relmq__last_effect_doubt(relmq__tally_last_effect(r->tally));
 	(void) pthread_mutex_lock(&r->notes_lock);
 	r->workers_down += up ? -1 : 1;
 	if (r->workers_down == 0)
@@ -380,7 +415,8 @@ void relmq__reporter_lend(relmq__reporter *r, relmq__db *db)
 	relmq_error err;
 	if (!atomic_load(&r->wants_session) || db->mysql == NULL || pthread_mutex_trylock(&r->turn) != 0)
 		return;
-	if (atomic_exchange(&r->wants_session, false) && write_rows(r, db, lifetime_of(r), &err) != RELMQ_OK &&
+	if (atomic_exchange(&r->wants_session, false) &&
+	    (write_rows(r, db, lifetime_of(r), &err) != RELMQ_OK || write_progress(r, db, false, &err) != RELMQ_OK) &&
 	    db->class == RELMQ__DB_PERMANENT)
 		log_once(r, &err);
 	(void) pthread_mutex_unlock(&r->turn);

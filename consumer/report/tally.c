@@ -45,6 +45,7 @@ typedef struct worker_tally {
 struct relmq__tally {
 	relmq__totals *stats;
 	_Atomic uint64_t logged_reuses[REUSE_SLOTS]; /* recent log lines, by a hash of queue, id and payload */
+	relmq__last_effect last_effect;
 	pthread_mutex_t queues_lock;
 	queue_tally *queues;
 	size_t queue_count, worker_count;
@@ -58,6 +59,7 @@ relmq__tally *relmq__tally_new(relmq__totals *stats, size_t queues, size_t worke
 	if (t == NULL)
 		return NULL;
 	(void) pthread_mutex_init(&t->queues_lock, NULL);
+	(void) pthread_mutex_init(&t->last_effect.lock, NULL);
 	t->stats = stats;
 	t->queue_count = queues;
 	t->burst_ms = burst_ms;
@@ -85,6 +87,7 @@ void relmq__tally_free(relmq__tally *t)
 		free(t->workers[i].by_queue);
 	}
 	(void) pthread_mutex_destroy(&t->queues_lock);
+	(void) pthread_mutex_destroy(&t->last_effect.lock);
 	free(t->queues);
 	free(t);
 }
@@ -112,7 +115,7 @@ void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d, bool may_repea
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
-/* A later attempt has waited on purpose, and so has a SCHEDULED row until it was due. The reports leave both out.
+/* A later attempt, a replay, and a SCHEDULED row until it was due have waited on purpose. The reports leave that out.
  * relmq_consumer_stats.latency promises the time since the INSERT, and the attempt as a handler sees it. */
 static void count_latency(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
 {
@@ -121,7 +124,8 @@ static void count_latency(relmq__tally *t, queue_tally *q, const relmq_delivery 
 	if (created_us <= 0 || d->attempt > 1 || ahead_us == 0)
 		return;
 	int64_t now_us = relmq__now_us() + ahead_us, due_us = relmq__msg_header_int(d->msg, "x-relmq-due-us", 0);
-	relmq__histogram_add(&q->latency, now_us - (due_us > created_us ? due_us : created_us), 1);
+	if (relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) == 0)
+		relmq__histogram_add(&q->latency, now_us - (due_us > created_us ? due_us : created_us), 1);
 	if (relmq_delivery_attempt(d) <= 1)
 		relmq__histogram_add(&t->stats->latency, now_us - created_us, 1);
 }
@@ -176,6 +180,7 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 		q->done++;
 		t->stats->effects++;
 		count_latency(t, q, d);
+		relmq__last_effect_note(&t->last_effect, d);
 	} else if (d->state == RELMQ__DELIVERY_DUPLICATE) {
 		q->duplicates++;
 		t->stats->duplicates++;
@@ -307,6 +312,22 @@ static void read_pause_and_calls(const relmq__tally *t, queue_tally *q, relmq__r
 	} else if (keys_ms >= t->burst_ms) {
 		*b = (relmq__report_bottleneck){ RELMQ__CAUSE_PREFETCH, keys_ms, prefetch, prefetch, "" };
 	}
+}
+
+bool relmq__tally_had_work(relmq__tally *t, size_t queue)
+{
+	bool had = false;
+	for (worker_tally *w = t->workers; !had && w < t->workers + t->worker_count; w++) {
+		(void) pthread_mutex_lock(&w->lock);
+		had = w->by_queue[queue].turn != 0;
+		(void) pthread_mutex_unlock(&w->lock);
+	}
+	return had;
+}
+
+relmq__last_effect *relmq__tally_last_effect(relmq__tally *t)
+{
+	return &t->last_effect;
 }
 
 void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)

@@ -4,6 +4,7 @@
 #define RELMQ_CONSUMER_REPORT_TALLY_H
 
 #include "consumer/delivery/delivery.h"
+#include "consumer/report/last_effect.h"
 #include "consumer/report/stats.h"
 #include "records/report.h"
 
@@ -13,7 +14,7 @@ typedef struct relmq__tally relmq__tally;
 relmq__tally *relmq__tally_new(relmq__totals *stats, size_t queues, size_t workers, int64_t burst_ms);
 void relmq__tally_free(relmq__tally *t); /* NULL is a no-op */
 
-/** Counts a delivery in a final state, for its queue and in `stats`. Only a failure or a reused id takes a lock. */
+/** Counts a delivery in a final state, for its queue and in `stats`. */
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d);
 /** Notes that a handler has ended its transaction, and whether the effect may happen twice. `t` may be NULL. */
 void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d, bool may_repeat);
@@ -33,6 +34,9 @@ void relmq__tally_pause(relmq__tally *t, size_t queue, int64_t until_ms, bool re
 /** True if that is a change. */
 bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed);
 
+/** Has a worker ever had a delivery of the queue? */
+bool relmq__tally_had_work(relmq__tally *t, size_t queue);
+relmq__last_effect *relmq__tally_last_effect(relmq__tally *t); /* borrowed */
 /** Sets `subscribed`, `total`, `failure`, `reuse`, `ended`, `bottleneck` and `longest_*`. The times are by the
  *  monotonic clock. */
 void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out);

@@ -8,11 +8,11 @@
 /* Headers that a copy loses. relmq writes its own again, and keeps the first destination in them. The broker's
  * headers must go: 3.x counts a client's x-death (4.x ignores it), and drops a message whose x-death shows a cycle.
  * CC and BCC would send more copies to the queues of the first publish. */
-static const char *const dropped[] = { "x-relmq-exchange", "x-relmq-routing-key", "x-relmq-queue", "x-relmq-attempt",
-	"x-relmq-reason", "x-death", "x-first-death-exchange", "x-first-death-queue", "x-first-death-reason",
-	"x-last-death-exchange", "x-last-death-queue", "x-last-death-reason", "x-delivery-count", "x-acquired-count",
-	"CC", "BCC" };
-enum { DROPPED = sizeof(dropped) / sizeof(dropped[0]), ORIGIN = 3, OWN = 5 /* the first so many headers */ };
+static const char *const dropped[] = { "x-relmq-exchange", "x-relmq-routing-key", "x-relmq-queue", "x-relmq-replayed",
+	"x-relmq-attempt", "x-relmq-reason", "x-death", "x-first-death-exchange", "x-first-death-queue",
+	"x-first-death-reason", "x-last-death-exchange", "x-last-death-queue", "x-last-death-reason",
+	"x-delivery-count", "x-acquired-count", "CC", "BCC" };
+enum { DROPPED = sizeof(dropped) / sizeof(dropped[0]), ORIGIN = 3, OWN = 6 /* the first so many headers */ };
 
 static void entry_bytes(amqp_table_entry_t *e, const char *key, amqp_bytes_t value)
 {
@@ -132,12 +132,13 @@ bool relmq__ladder_rewrites(const char *header)
 bool relmq__ladder_leave(relmq__msg *m, amqp_bytes_t exchange, amqp_bytes_t routing_key)
 {
 	relmq__parked what;
-	amqp_table_entry_t first[2];
+	amqp_table_entry_t set[3] = { { amqp_cstring_bytes("x-relmq-replayed"),
+	    { AMQP_FIELD_KIND_I32, { .i32 = 1 } } } };
 	relmq__parked_read(m, "", &what);
 	bool known = what.exchange != NULL && what.routing_key != NULL;
-	entry_bytes(&first[0], "x-relmq-exchange", amqp_cstring_bytes(known ? what.exchange : ""));
-	entry_bytes(&first[1], "x-relmq-routing-key", amqp_cstring_bytes(known ? what.routing_key : ""));
-	if (!neutralise(m) || !relmq__msg_edit_headers(m, dropped, DROPPED, first, known ? 2 : 0))
+	entry_bytes(&set[1], "x-relmq-exchange", amqp_cstring_bytes(known ? what.exchange : ""));
+	entry_bytes(&set[2], "x-relmq-routing-key", amqp_cstring_bytes(known ? what.routing_key : ""));
+	if (!neutralise(m) || !relmq__msg_edit_headers(m, dropped, DROPPED, set, known ? 3 : 1))
 		return false;
 	m->exchange = relmq__msg_bytes(m, exchange.bytes, exchange.len);
 	m->routing_key = relmq__msg_bytes(m, routing_key.bytes, routing_key.len);

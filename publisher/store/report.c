@@ -109,3 +109,12 @@ relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *
 	relmq__buf_free(&sql);
 	return code;
 }
+
+relmq_code relmq__report_beat(relmq__report *r, relmq__db *db, int64_t interval_ms, relmq_error *err)
+{
+	relmq_code code = relmq__heartbeat_write(&r->heartbeat, db, interval_ms, false, err);
+	if (r->heartbeat.went_back)
+		LOG_WARN("store", RELMQ__WENT_BACK);
+	r->heartbeat.went_back = false;
+	return code;
+}

@@ -6,6 +6,7 @@
 #include "publisher/context.h"
 #include "publisher/store/destinations.h"
 #include "publisher/store/settler.h"
+#include "records/heartbeat.h"
 
 typedef struct relmq__report {
 	relmq_publisher_stats logged; /* as of the last line                    */
@@ -17,6 +18,7 @@ typedef struct relmq__report {
 		int64_t at_ms, logged_ms;
 		char msg_id[256], routing_key[256]; /* of the last */
 	} priority;
+	relmq__heartbeat heartbeat;
 } relmq__report;
 
 /** Notes a confirmed row that is `reordered`. */
@@ -29,5 +31,7 @@ bool relmq__report_outdated(const relmq__report *r, const relmq__relay *relay);
 /** Reads the backlog's age and the database's clock, and writes the report to outbox_relay. */
 RELMQ_CHECK relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *db,
     const relmq__destinations *destinations, const relmq__settler *settler, relmq_error *err);
+/** Writes the heartbeat. `interval_ms` 0: the relay stops. */
+RELMQ_CHECK relmq_code relmq__report_beat(relmq__report *r, relmq__db *db, int64_t interval_ms, relmq_error *err);
 
 #endif

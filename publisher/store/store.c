@@ -328,6 +328,8 @@ static relmq_code tick(store *s, relmq_error *err)
 	if (due)
 		code = relmq__lease_tick(&s->relay->lease, &s->db, err);
 	if (code == RELMQ_OK && due)
+		code = relmq__report_beat(&s->report, &s->db, s->settings->lease_ms / 3, err);
+	if (code == RELMQ_OK && due)
 		code = relmq__due_index_check(&s->scan.due_index, &s->db, err);
 	if (code == RELMQ_OK && (due || relmq__report_outdated(&s->report, s->relay)))
 		code = relmq__report_tell(&s->report, s->relay, &s->db, &s->scan.destinations, &s->settler, err);
@@ -452,6 +454,8 @@ static relmq_code settle_and_release(store *s, relmq_error *err)
 		code = settle(s, err);
 	if (s->db.mysql != NULL && code == RELMQ_OK)
 		code = relmq__lease_release_all(&s->relay->lease, &s->db, err);
+	if (s->db.mysql != NULL && code == RELMQ_OK)
+		code = relmq__report_beat(&s->report, &s->db, 0, err);
 	if (s->outstanding > 0)
 		return relmq__fail(err, RELMQ_ETIMEDOUT, 0,
 		    "%zu rows were not settled within shutdown_timeout; they go again under the "

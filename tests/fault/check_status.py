@@ -9,7 +9,7 @@ SILENT, UNNAMED, FALSE_ALARM = "silent standstills", "harms not named", "false a
 
 # The problems that tell an operator of a harm. Any other, such as `latency`, says only that messages are late.
 TELLS_OF = {
-    "lost": {"ids-reused", "transaction-ended"},
+    "lost": {"ids-reused", "transaction-ended", "database-went-back", "queue-lost"},
     "doubled": {"transaction-ended"},
     "out of order": {"out-of-order", "rows-overtaken", "priority-overtakes"},
     "wrong effects": {"saga-stuck"},
@@ -76,7 +76,7 @@ def has_named(seen: list[Observation], queue: str, harm: str) -> bool:
     """A stranded message is still there, so any problem of its queue will do, but that problem must still be shown."""
     if harm == "stranded":
         return any(problem.queue == queue for problem in seen[-1].problems)
-    return any(problem.name in TELLS_OF[harm] and (problem.queue == queue or problem.name in OF_RELAYS)
+    return any(problem.name in TELLS_OF[harm] and (problem.queue in (queue, "") or problem.name in OF_RELAYS)
                for each in seen for problem in each.problems)
 
 

@@ -95,7 +95,7 @@ Test(bottlenecks, queue_paused)
 	configure("\"message_stuck\":\"500ms\""); /* longer than one pause */
 	problem_begins(&e, "queue-paused", e.queue);
 	problem_says("the table late is missing");
-	problem_says("stands_still=\n");
+	problem_says("stands_still=true");
 	cr_expect_neq(problem_answer(&e, "message-stuck", e.queue), YES);
 	env_sql(&e, "CREATE TABLE late (n INT)");
 	problem_ends(&e, "queue-paused", e.queue);

@@ -1,0 +1,168 @@
+/* admin/problems/inspect_progress.c - finds the queues that the database knows and the configuration does not, and
+ * reads for every queue since when its work has waited. */
+#include "admin/problems/parts.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "db/literal.h"
+#include "records/loss.h"
+
+enum { OTHERS_MAX = 200, INBOX_MS = 1000 /* after this time the inbox is not asked about further queues */ };
+
+/* --- which queues there are --------------------------------------------------------- */
+
+static relmq__seen_queue *find(const relmq__snapshot *s, const char *name, bool by_inbox)
+{
+	relmq__seen_queue *q;
+	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++)
+		if (strcmp(by_inbox ? q->inbox : q->name, name) == 0)
+			break;
+	return q;
+}
+
+static bool is_elsewhere(const relmq__snapshot *s, const relmq__queue_row *row)
+{
+	return row != NULL && row->vhost[0] != '\0' && strcmp(row->vhost, s->settings->rabbitmq.vhost) != 0;
+}
+
+static relmq_code add_other(relmq__snapshot *s, const char *name, relmq_error *err)
+{
+	const relmq__queue_row *row = relmq__queue_rows_find(&s->rows, name);
+	if (name[0] == '\0' || find(s, name, false) != NULL || is_elsewhere(s, row))
+		return RELMQ_OK;
+	if (s->other_count == OTHERS_MAX)
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "only %d queues outside the configuration are watched", OTHERS_MAX);
+	return relmq__snapshot_add_other(s, name, row) ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+static bool is_known_inbox(const relmq__snapshot *s, const char *name)
+{
+	for (size_t i = 0; i < s->rows.count; i++)
+		if (strcmp(s->rows.all[i].inbox, name) == 0)
+			return true;
+	return find(s, name, true) != NULL;
+}
+
+/* Rows under an inbox name that no queue has any more count as a queue of that name. If there is such a queue, it has
+ * left them behind. */
+static relmq_code add_from_table(relmq__db *db, relmq__snapshot *s, const char *sql, bool inboxes, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq_code code = relmq__db_query(db, sql, strlen(sql), &rows, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		if (inboxes && is_known_inbox(s, row[0]))
+			continue;
+		code = add_other(s, row[0], err);
+		relmq__seen_queue *q = inboxes ? find(s, row[0], false) : NULL;
+		if (q != NULL)
+			q->progress.has_orphans = true;
+	}
+	mysql_free_result(rows);
+	return code;
+}
+
+relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error *err)
+{
+	relmq_code code = relmq__queue_rows_read(db, &s->rows, err);
+	for (const relmq__queue_row *row = s->rows.all; code == RELMQ_OK && row < s->rows.all + s->rows.count; row++) {
+		code = add_other(s, row->queue, err);
+		relmq__seen_queue *q = is_elsewhere(s, row) ? NULL : find(s, row->queue, false);
+		if (q != NULL) {
+			q->row = row;
+			q->inbox = row->inbox[0] != '\0' ? row->inbox : q->inbox;
+		}
+	}
+	for (size_t i = 0; code == RELMQ_OK && i < s->consumers.queue_count; i++)
+		code = add_other(s, s->consumers.queues[i].queue, err);
+	if (code == RELMQ_OK)
+		code = add_from_table(db, s, "SELECT DISTINCT consumer FROM message_deferred", true, err);
+	if (code == RELMQ_OK)
+		code = add_from_table(db, s, "SELECT DISTINCT queue FROM message_parked", false, err);
+	return code;
+}
+
+/* --- since when work has waited ----------------------------------------------------- */
+
+/* Without the clocks, the reports and the tables still show most standstills. */
+static void read_clocks(relmq__db *db, relmq__snapshot *s)
+{
+	static const char sql[] = "SELECT queue, " RELMQ__EPOCH_US("finished_at") ", " RELMQ__EPOCH_US(
+	    "waiting_since") ", waiting_until > NOW(6) FROM relmq_layout";
+	relmq_error ignored;
+	MYSQL_RES *rows = NULL;
+	if (relmq__db_query(db, sql, sizeof(sql) - 1, &rows, &ignored) != RELMQ_OK)
+		return;
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
+		relmq__seen_queue *q = find(s, row[0], false);
+		if (q == NULL || q->row == NULL)
+			continue;
+		q->progress.finished_us = relmq__field_number(row[1]);
+		q->progress.waiting_us = relmq__field_number(row[2]);
+		q->progress.seen_waiting = relmq__field_number(row[3]) != 0;
+	}
+	mysql_free_result(rows);
+}
+
+/* The name completes `select`. */
+static relmq_code ask(
+    relmq__db *db, const char *select, const char *name, const char *end, int64_t *out, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, select);
+	relmq__sql_bytes(&sql, name, strlen(name));
+	relmq__buf_adds(&sql, end);
+	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, sql.data, 0, out, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static relmq_code read_deferred(relmq__db *db, const char *inbox, relmq__seen_deferred *out, relmq_error *err)
+{
+	char limit[40];
+	(void) snprintf(limit, sizeof(limit), " LIMIT %d) AS sample", RELMQ__ROWS_SAMPLED);
+	relmq_code code = ask(db, "SELECT COUNT(*) FROM (SELECT 1 FROM message_deferred WHERE consumer = ", inbox,
+	    limit, &out->count, err);
+	if (code != RELMQ_OK || out->count == 0)
+		return code;
+	return ask(db,
+	    "SELECT " RELMQ__EPOCH_US("MIN(next_attempt_at)") " FROM message_deferred WHERE consumer = ", inbox, "",
+	    &out->due_us, err);
+}
+
+/* Released consumers keep no clock, and any report is seconds old. The inbox knows better, but the search may read
+ * all recent rows of other queues. So it runs only when a standstill is near, and the clocks decide if it fails. */
+static void read_inbox(relmq__db *db, const relmq__snapshot *s, relmq__seen_queue *q)
+{
+	char recent[200];
+	relmq_error ignored;
+	int64_t since_us = s->clock_us - relmq__standstill_limit_ms(s, q) * 1000, done_us = 0;
+	if (relmq__standstill_since_us(s, q, true) > since_us)
+		return;
+	(void) snprintf(recent, sizeof(recent),
+	    " AND processed_at BETWEEN " RELMQ__SQL_MOMENT " AND NOW(6) ORDER BY processed_at DESC LIMIT 1",
+	    (long long) since_us);
+	if (ask(db,
+	        "SELECT " RELMQ__EPOCH_US(
+	            "processed_at") " FROM message_inbox IGNORE INDEX (PRIMARY) WHERE consumer = ",
+	        q->inbox, recent, &done_us, &ignored) == RELMQ_OK &&
+	    done_us > 0)
+		q->progress.finished_us = done_us;
+}
+
+relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_error *err)
+{
+	relmq__seen_queue *q;
+	relmq_code code = RELMQ_OK;
+	int64_t deadline_ms = relmq__now_ms() + INBOX_MS;
+	read_clocks(db, s);
+	for (size_t i = 0; code == RELMQ_OK && (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
+		if (q->progress.has_orphans)
+			code = read_deferred(db, q->name, &q->progress.orphans, err);
+		bool only_orphans = q->progress.has_orphans && strcmp(q->inbox, q->name) == 0;
+		if (code == RELMQ_OK && s->oldest_deferred_us != -1 && !only_orphans)
+			code = read_deferred(db, q->inbox, &q->progress.deferred, err);
+		if (code == RELMQ_OK && relmq__now_ms() < deadline_ms)
+			read_inbox(db, s, q);
+	}
+	return code;
+}

@@ -1,0 +1,127 @@
+/* admin/problems/rules_progress.c - the rules about outcomes, whatever their cause: messages stand still, nobody is
+ * left to take them, or a server has lost them. */
+#include <string.h>
+
+#include "admin/problems/rule.h"
+#include "base/cell.h"
+
+static void say(relmq__evaluation *j, int64_t since_us, relmq__buf *text)
+{
+	j->failed = j->failed || text->failed;
+	if (!text->failed)
+		relmq__evaluation_yes(j, since_us, "%s", text->data);
+}
+
+static void add_observations(const relmq__evaluation *j, relmq__buf *text)
+{
+	const relmq__seen_queue *q = j->queue;
+	const relmq__process_report *silent = relmq__silent_consumer(j->snapshot, q, false);
+	if (relmq__seen_waiting(q, text) == 0)
+		relmq__buf_adds(text, "none ready");
+	relmq__buf_addf(text, "; %zu consumer(s) report", q->report != NULL ? q->report->live : 0);
+	if (q->report == NULL)
+		return;
+	const relmq__report *r = &q->report->sum;
+	if (silent != NULL)
+		relmq__buf_addf(text, "; process %lld on %s has stopped reporting, so it may hang or lack the database",
+		    (long long) silent->report.pid, silent->report.host);
+	if (r->longest_ms > 0)
+		relmq__buf_addf(text, "; process %lld on %s has %s", (long long) r->pid, r->host, r->longest_id);
+	if (r->failure.at_ms * 1000 > q->progress.finished_us)
+		relmq__buf_addf(text, "; the last failure was %s (%s)", r->failure.msg_id, r->failure.reason);
+	relmq__buf_adds(text, relmq__bottleneck_say(j->snapshot, q->report, "; ").text);
+}
+
+void relmq__find_standstill(relmq__evaluation *j)
+{
+	char age[RELMQ__AGE_SIZE];
+	const relmq__snapshot *s = j->snapshot;
+	const relmq__seen_queue *q = j->queue;
+	if (!relmq__evaluation_knows(j, &s->progress) || q == NULL)
+		return;
+	int64_t since_us = relmq__standstill_since_us(s, q, false);
+	if (s->clock_us - since_us < relmq__standstill_limit_ms(s, q) * 1000) {
+		if (s->settings->rabbitmq.management_url[0] == '\0' && relmq__silent_consumer(s, q, false) != NULL)
+			relmq__evaluation_not_known(j,
+			    "a consumer has stopped reporting, and only rabbitmq.management_url shows whether it holds messages");
+		return;
+	}
+	relmq__buf text = { 0 };
+	relmq__age_text((s->clock_us - since_us) / 1000000, age);
+	relmq__buf_addf(&text, "work waits, and nothing has been finished for %s; the cause is unknown: ", age);
+	add_observations(j, &text);
+	say(j, since_us, &text);
+	relmq__buf_free(&text);
+}
+
+/* Another service may share the database. Its consumer gets alerts.message_stuck for a restart. */
+static bool is_served(const relmq__evaluation *j)
+{
+	const relmq__seen_queue *q = j->queue;
+	return q->consumer != NULL || q->ladder != NULL || q->work.consumers > 0 ||
+	    (q->report != NULL &&
+	        (q->report->live > 0 ||
+	            j->snapshot->clock_us / 1000 - q->report->reported_at_ms < j->limits->message_stuck_ms));
+}
+
+/* A released consumer does not say which name it has. So its rows count only when nobody runs them. */
+static void check_orphans(relmq__evaluation *j)
+{
+	const relmq__seen_deferred *d = &j->queue->progress.orphans;
+	if (d->count == 0 || j->snapshot->clock_us - d->due_us < j->limits->message_stuck_ms * 1000)
+		return;
+	if (j->queue->work.state != RELMQ__QUEUE_MISSING && is_served(j)) {
+		relmq__buf_reset(&j->command);
+		relmq__buf_adds(&j->command, "relmq-consumer --show-config");
+	}
+	relmq__evaluation_yes(j, d->due_us,
+	    "%s%lld in message_deferred, and no consumer has that name; run one with that name until they are done",
+	    d->count >= RELMQ__ROWS_SAMPLED ? "at least " : "", (long long) d->count);
+}
+
+void relmq__find_stranded(relmq__evaluation *j)
+{
+	const relmq__seen_queue *q = j->queue;
+	if (q == NULL) {
+		if (relmq__evaluation_knows(j, &j->snapshot->all_queues))
+			(void) relmq__evaluation_knows(j, &j->snapshot->progress);
+		return;
+	}
+	relmq__buf text = { 0 };
+	int64_t waiting = is_served(j) ? 0 : relmq__seen_waiting(q, &text) - q->progress.orphans.count;
+	if (!is_served(j) && q->work.state == RELMQ__QUEUE_UNKNOWN) {
+		relmq__evaluation_not_known(j, q->work.why);
+	} else if (waiting > 0) {
+		j->stands_still = waiting > q->parked.count + (q->parking.ready > 0 ? q->parking.ready : 0);
+		relmq__buf_adds(
+		    &text, "; the queue has no consumer, and is not in this configuration: put it back, or retire it");
+		say(j, q->report != NULL ? q->report->reported_at_ms * 1000 : 0, &text);
+	} else {
+		(void) relmq__evaluation_knows(j, &j->snapshot->progress);
+	}
+	relmq__buf_free(&text);
+	check_orphans(j);
+}
+
+static void find_losses(relmq__evaluation *j, bool of_broker)
+{
+	const relmq__losses *all = &j->snapshot->losses;
+	if (!relmq__evaluation_knows(j, &j->snapshot->all_losses))
+		return;
+	for (const relmq__loss *l = all->items; l < all->items + all->count; l++) {
+		j->subject = l->queue;
+		if ((l->queue[0] != '\0') == of_broker)
+			relmq__evaluation_yes(j, l->noticed_us,
+			    "%s; send again what is missing, and then run `relmq acknowledge`", l->text);
+	}
+}
+
+void relmq__find_database_went_back(relmq__evaluation *j)
+{
+	find_losses(j, false);
+}
+
+void relmq__find_queue_lost(relmq__evaluation *j)
+{
+	find_losses(j, true);
+}

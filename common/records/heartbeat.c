@@ -1,0 +1,101 @@
+/* records/heartbeat.c - writes a heartbeat, and records a loss when an earlier one is missing. The loss is committed
+ * before the next heartbeat, which would hide it. */
+#include "records/heartbeat.h"
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "records/loss.h"
+
+enum {
+	GAP_MS = 900,       /* between two beats, at least */
+	WITHOUT_MS = 10000, /* between two tries while the table or a right is missing */
+	KEPT_DAYS = 30
+};
+
+/* A dump of stopped programs has lost nothing: that is a planned move. A table that is rebuilt under running programs
+ * has a heartbeat that has not expired. */
+static const char select_restored[] =
+    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', beat_at)"
+    " FROM (SELECT beat_at, expires_at FROM relmq_process ORDER BY beat_at DESC LIMIT 1) AS newest"
+    " WHERE (SELECT MAX(expires_at) FROM relmq_process) BETWEEN beat_at AND NOW(6) AND beat_at <"
+    " (SELECT create_time FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'relmq_process')";
+
+static relmq_code record_loss(
+    relmq__heartbeat *h, relmq__db *db, int64_t had_us, const char *evidence, relmq_error *err)
+{
+	relmq_code code = relmq__loss_of_commits(db, had_us, evidence, err);
+	if (code == RELMQ_OK)
+		*h = (relmq__heartbeat){ .beat_us = had_us, .went_back = true };
+	return code;
+}
+
+/* The id is new, so the row collides neither with an INSERT whose outcome was unknown, nor with a dump that is being
+ * loaded. */
+static relmq_code begin(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, relmq_error *err)
+{
+	int64_t had_us = 0;
+	relmq_code code = h->beat_us == 0 ? relmq__db_number(db, select_restored, 0, &had_us, err) : RELMQ_OK;
+	if (code == RELMQ_OK && had_us > 0)
+		code = record_loss(h, db, had_us, "the tables were loaded from a backup of running programs", err);
+	if (code == RELMQ_OK && relmq__uuid7(h->id) != 0)
+		code = relmq__fail(err, RELMQ_EINTERNAL, 0, "the kernel gives no random bytes");
+	if (code == RELMQ_OK)
+		code = relmq__db_execf(db, NULL, err,
+		    "DELETE FROM relmq_process WHERE beat_at < NOW(6) - INTERVAL %d DAY"
+		    " OR (expires_at IS NULL AND beat_at < NOW(6) - INTERVAL 1 HOUR) ORDER BY id LIMIT 1000",
+		    KEPT_DAYS);
+	if (code != RELMQ_OK)
+		return code;
+	return relmq__db_execf(db, NULL, err,
+	    "INSERT INTO relmq_process (id, beats, beat_at, expires_at)"
+	    " VALUES ('%s', 1, NOW(6), NOW(6) + INTERVAL NULLIF(%lld, 0) MICROSECOND)",
+	    h->id, (long long) lifetime_us);
+}
+
+/* A node of a cluster may still be applying the last commits, so only the second look decides. */
+static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, bool lacks_commit, relmq_error *err)
+{
+	uint64_t found = 0;
+	relmq_code code = RELMQ_OK;
+	if (h->beats > 0 && !lacks_commit)
+		code = relmq__db_execf(db, &found, err,
+		    "UPDATE relmq_process SET beats = %lld, beat_at = NOW(6),"
+		    " expires_at = NOW(6) + INTERVAL NULLIF(%lld, 0) MICROSECOND WHERE id = '%s' AND beats >= %lld",
+		    (long long) h->beats + 1, (long long) lifetime_us, h->id, (long long) h->beats);
+	if (code != RELMQ_OK)
+		return code;
+	bool misses = h->beats > 0 && found == 0;
+	if (misses && !h->doubts && lifetime_us > 0) {
+		h->doubts = true;
+		return RELMQ_OK;
+	}
+	if (misses)
+		code = record_loss(h, db, h->beat_us, "a running process misses what it had committed", err);
+	if (code == RELMQ_OK && h->beats == 0)
+		code = begin(h, db, lifetime_us, err);
+	if (code != RELMQ_OK)
+		return code;
+	h->doubts = false;
+	h->beats++;
+	int64_t now_us = 0;
+	code = relmq__db_number(db, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6))", 0, &now_us, err);
+	h->beat_us = code == RELMQ_OK ? now_us : h->beat_us;
+	return code;
+}
+
+relmq_code relmq__heartbeat_write(
+    relmq__heartbeat *h, relmq__db *db, int64_t interval_ms, bool lacks_commit, relmq_error *err)
+{
+	relmq_error failure = RELMQ_ERROR_INIT;
+	if (interval_ms > 0 ? relmq__now_ms() < h->next_ms : h->beats == 0)
+		return RELMQ_OK;
+	int64_t lifetime_ms = interval_ms > 0 ? interval_ms + 2 * (int64_t) GAP_MS : 0;
+	relmq_code code = beat(h, db, lifetime_ms * 1000, lacks_commit, &failure);
+	if (code == RELMQ_EDB && (db->class == RELMQ__DB_RECONNECT || db->class == RELMQ__DB_FAIL_OVER)) {
+		if (err != NULL)
+			*err = failure;
+		return code;
+	}
+	h->next_ms = relmq__now_ms() + (code != RELMQ_OK && h->beat_us == 0 ? WITHOUT_MS : GAP_MS);
+	return RELMQ_OK;
+}

@@ -1,0 +1,64 @@
+/* consumer/report/last_effect.c - remembers a message until a heartbeat has been committed after it. */
+#include "consumer/report/last_effect.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "db/literal.h"
+
+void relmq__last_effect_note(relmq__last_effect *l, const relmq_delivery *d)
+{
+	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+	size_t name_len = strlen(d->consumer);
+	if (id.len == 0 || id.len > sizeof(l->newest.id) || name_len >= sizeof(l->newest.consumer))
+		return;
+	(void) pthread_mutex_lock(&l->lock);
+	memcpy(l->newest.consumer, d->consumer, name_len + 1);
+	memcpy(l->newest.id, id.bytes, id.len);
+	l->newest.id_len = id.len;
+	l->newest.at_ms = relmq__now_ms();
+	(void) pthread_mutex_unlock(&l->lock);
+}
+
+void relmq__last_effect_doubt(relmq__last_effect *l)
+{
+	(void) pthread_mutex_lock(&l->lock);
+	if (l->in_doubt.at_ms == 0)
+		l->in_doubt = l->newest;
+	(void) pthread_mutex_unlock(&l->lock);
+}
+
+/* After a failure the heartbeat decides alone, or fails too. */
+static bool is_missing(relmq__db *db, const relmq__effect *e)
+{
+	relmq_error ignored;
+	relmq__buf sql = { 0 };
+	int64_t found = 0;
+	relmq__buf_adds(&sql, "SELECT 1 FROM message_inbox WHERE consumer = ");
+	relmq__sql_bytes(&sql, e->consumer, strlen(e->consumer));
+	relmq__buf_adds(&sql, " AND msg_id = ");
+	relmq__sql_bytes(&sql, e->id, e->id_len);
+	bool known = !sql.failed && relmq__db_number(db, sql.data, 0, &found, &ignored) == RELMQ_OK;
+	relmq__buf_free(&sql);
+	return known && found == 0;
+}
+
+relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, relmq__db *db, int64_t interval_ms,
+    int64_t retention_ms, relmq_error *err)
+{
+	int64_t began_ms = relmq__now_ms(), last_beat_us = h->beat_us;
+	(void) pthread_mutex_lock(&l->lock);
+	relmq__effect e = l->in_doubt;
+	(void) pthread_mutex_unlock(&l->lock);
+	bool asks = h->beats > 0 && e.at_ms != 0 && (retention_ms == 0 || began_ms - e.at_ms < retention_ms / 2);
+	relmq_code code = relmq__heartbeat_write(h, db, interval_ms, asks && is_missing(db, &e), err);
+	if (code != RELMQ_OK || h->beat_us == last_beat_us)
+		return code;
+	(void) pthread_mutex_lock(&l->lock);
+	if (e.at_ms != 0)
+		l->in_doubt.at_ms = 0;
+	if (l->newest.at_ms < began_ms)
+		l->newest.at_ms = 0;
+	(void) pthread_mutex_unlock(&l->lock);
+	return RELMQ_OK;
+}

@@ -1,0 +1,31 @@
+/* consumer/report/last_effect.h - a consumer's heartbeat, and the last message that it has committed. A replica that
+ * lagged by a second may have every heartbeat. So after a lost session, that message is looked up in the inbox. */
+#ifndef RELMQ_CONSUMER_REPORT_LAST_EFFECT_H
+#define RELMQ_CONSUMER_REPORT_LAST_EFFECT_H
+
+#include <pthread.h>
+
+#include "consumer/delivery/delivery.h"
+#include "records/heartbeat.h"
+
+typedef struct relmq__effect {
+	char consumer[256], id[256];
+	size_t id_len;
+	int64_t at_ms; /* 0: none */
+} relmq__effect;
+
+typedef struct relmq__last_effect {
+	pthread_mutex_t lock; /* never held during I/O */
+	relmq__effect newest; /* since the last heartbeat */
+	relmq__effect in_doubt;
+} relmq__last_effect;
+
+/** For any thread: a delivery is COMMITTED. */
+void relmq__last_effect_note(relmq__last_effect *l, const relmq_delivery *d);
+/** For any thread: a session has ended, so the next one may be on another server. */
+void relmq__last_effect_doubt(relmq__last_effect *l);
+/** Looks for the message that is in doubt, and calls relmq__heartbeat_write(). */
+RELMQ_CHECK relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, relmq__db *db,
+    int64_t interval_ms, int64_t retention_ms, relmq_error *err);
+
+#endif

@@ -1,0 +1,23 @@
+/* consumer/report/progress.h - one process's part in the clock of a queue's progress, which is in the queue's row.
+ *
+ * The clock starts when any process sees work wait, and stops when any process finishes a message. It also stops when
+ * no process has seen work for a while. A process must itself have been idle for that long, so a restart stops
+ * nothing. */
+#ifndef RELMQ_CONSUMER_REPORT_PROGRESS_H
+#define RELMQ_CONSUMER_REPORT_PROGRESS_H
+
+#include "db/session.h"
+#include "records/report.h"
+
+typedef struct relmq__progress {    /* zero at first */
+	bool has_work;              /* set by the owner: the process has deliveries */
+	bool counted;               /* set by the owner: the report's last count of ready messages is new */
+	uint64_t finished, retried; /* as last written */
+	int64_t idle_since_ms;
+} relmq__progress;
+
+/** Call after each report. Only an outage is a failure: a row that cannot be written is tried again next time. */
+RELMQ_CHECK relmq_code relmq__progress_write(relmq__progress *p, relmq__db *db, const char *queue,
+    const relmq__report *r, int64_t lifetime_ms, relmq_error *err);
+
+#endif
