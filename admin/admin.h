@@ -33,6 +33,16 @@ int relmq__admin_outbox(const relmq__settings *s, const relmq__args *a);
  *  status 1: the id names no saga, or the change was not made. */
 int relmq__admin_saga(const relmq__settings *s, const relmq__args *a);
 
+/** `queue retire` and `uninstall`. Without `--yes` they change nothing. Safe to repeat after a kill. Exit status 1:
+ *  messages wait, programs run, or a step failed. */
+int relmq__admin_queue(const relmq__settings *s, const relmq__args *a);
+int relmq__admin_uninstall(const relmq__settings *s, const relmq__args *a);
+
+/** After a disaster: record the loss, send again what is missing, and end the problem. Safe while programs run. */
+int relmq__admin_restored(const relmq__settings *s, const relmq__args *a);
+int relmq__admin_resend(const relmq__settings *settings, const relmq__args *a);
+int relmq__admin_acknowledge(const relmq__settings *s, const relmq__args *a);
+
 /** Watches for problems and answers HTTP requests until SIGTERM or SIGINT, also while the servers are down. */
 int relmq__admin_serve(const relmq__settings *s, const relmq__args *a);
 

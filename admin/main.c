@@ -106,6 +106,58 @@ static const relmq__command saga_commands[] = {
 	{ 0 },
 };
 
+/* --- removing and recovering -------------------------------------------------------- */
+
+static const char yes_help[] = "make the change; without it, this is a dry run";
+
+static const relmq__option retire_options[] = {
+	{ "--to", "Q", .help = "first move all that waits to this queue", .offer = RELMQ__OFFER_QUEUE, .min = 1,
+	    .max = NAME_BYTES_MAX },
+	{ "--keep-queue", .help = "leave the work queue itself, which another program declares" },
+	{ "--yes", .help = yes_help },
+	{ 0 },
+};
+
+static const relmq__command queue_commands[] = {
+	{ "retire", "[OPTION]... QUEUE",
+	    "remove a queue with its ladder, partitions and policies, unless messages wait",
+	    .options = retire_options },
+	{ 0 },
+};
+
+static const relmq__option uninstall_options[] = {
+	{ "--yes", .help = yes_help },
+	{ 0 },
+};
+
+static const relmq__option restored_options[] = {
+	{ "--age", "DURATION", .help = "how old the backup is; default: as its last heartbeat",
+	    .takes = RELMQ__TAKES_DURATION, .min = 1 },
+	{ "--broker", .help = "instead, record that the broker has lost its messages" },
+	{ 0 },
+};
+
+static const relmq__option resend_options[] = {
+	{ "--queue", "Q", .help = "only messages for this queue", .offer = RELMQ__OFFER_QUEUE, .min = 1,
+	    .max = NAME_BYTES_MAX },
+	{ "--exchange", "X", .help = "those that reach --queue through this exchange", .min = 1,
+	    .max = NAME_BYTES_MAX },
+	{ "--routing-key", "R", .help = "only messages with this routing key", .min = 1, .max = NAME_BYTES_MAX },
+	{ "--since", "DURATION", .help = "only messages that were sent in this time, such as 6h",
+	    .takes = RELMQ__TAKES_DURATION, .min = 1 },
+	{ "--all", .help = "do not ask the inbox, which is in another database; needs --since" },
+	{ "--yes", .help = yes_help },
+	RELMQ__WHY_OPTION,
+	{ 0 },
+};
+
+static const relmq__option acknowledge_options[] = {
+	{ "--queue", "Q", .help = "only the loss of this queue", .offer = RELMQ__OFFER_QUEUE, .min = 1,
+	    .max = NAME_BYTES_MAX },
+	{ "--why", "TEXT", .help = "say what was done about it" },
+	{ 0 },
+};
+
 /* --- the program -------------------------------------------------------------------- */
 
 static const relmq__option setup_options[] = {
@@ -212,6 +264,17 @@ static const relmq__command commands[] = {
 	    .run = relmq__admin_serve, .daemon = true },
 	{ "test-alert", "[--close]", "send an alert about no real problem to alerts.command and alerts.url",
 	    .run = relmq__admin_test_alert, .options = test_alert_options, .no_operands = true },
+	{ "restored", "[OPTION]...", "record that the database has gone back to a backup", .run = relmq__admin_restored,
+	    .options = restored_options, .no_operands = true },
+	{ "resend", "[OPTION]...",
+	    "find sent messages that never took effect, and send them again; needs publisher.keep_sent",
+	    .run = relmq__admin_resend, .options = resend_options, .no_operands = true },
+	{ "acknowledge", "[OPTION]...", "record that you have seen the losses, which ends their problems",
+	    .run = relmq__admin_acknowledge, .options = acknowledge_options, .no_operands = true },
+	{ "queue", "retire ...", "manage work queues", .run = relmq__admin_queue, .subcommands = queue_commands },
+	{ "uninstall", "[--yes]",
+	    "remove all queues, policies and tables of relmq, unless messages wait or programs run",
+	    .run = relmq__admin_uninstall, .options = uninstall_options, .no_operands = true },
 	{ 0 },
 };
 

@@ -23,6 +23,7 @@ list(APPEND relmq_admin_sources
     dlx/operate/browse.c
     dlx/operate/catalog.c
     dlx/operate/copy.c
+    dlx/operate/transfer.c
     dlx/table/row_walk.c)
 list(APPEND relmq_dlx_sources
     ${relmq_mover_sources}

@@ -25,4 +25,13 @@ RELMQ_CHECK relmq_code relmq__action_begin(relmq__catalog *c, const relmq__setti
  *  record: see relmq__actions_read(). */
 void relmq__action_finish(relmq__action_run *run);
 
+/** Does the action send something that may fail again? */
+static inline bool relmq__action_sends(relmq__action_kind kind)
+{
+	return kind != RELMQ__ACT_DROP && kind != RELMQ__ACT_SKIP;
+}
+
+/** Fills `since` of the actions that are done, for up to 10,000 messages each, as far as about a second allows. */
+void relmq__actions_follow(relmq__db *db, relmq__seen_action *actions, size_t count);
+
 #endif

@@ -47,6 +47,10 @@ void relmq__page_button(relmq__buf *out, const relmq__action *a, const char *lab
 /** "Replay 3 messages"; with the count 0, "Replay messages". */
 relmq__label relmq__page_action_title(relmq__action_kind kind, uint64_t count);
 
+/* loss.c */
+/** `token` is the signature of `name`, which the form sends back. */
+void relmq__page_loss(relmq__buf *out, const relmq__loss *loss, const char *name, const char *token);
+
 /* record.c: begin, then each touched message, then end. */
 /** With `stop_token`, asks whether to stop the action. */
 void relmq__page_action_begin(relmq__buf *out, const relmq__seen_action *a, const char *stop_token);

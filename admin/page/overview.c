@@ -33,6 +33,8 @@ static bool write_remedy(relmq__buf *out, const relmq__finding *problem, const r
 		{ "rows-abandoned", "outbox", "Retry or redirect", .rows = &s->abandoned },
 		{ "destination-paused", "outbox", "Retry, redirect or skip", .rows = &s->failed },
 		{ "saga-stuck", "sagas", "Retry, skip or undo", .parameter = "saga" },
+		{ "database-went-back", "loss", "Acknowledge", .parameter = "queue" },
+		{ "queue-lost", "loss", "Acknowledge", .parameter = "queue" },
 	};
 	if (relmq__page_acts && strcmp(problem->name, "action-cut-short") == 0) {
 		relmq__page_what_is_left(out, &s->cut_short.oldest);

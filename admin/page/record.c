@@ -11,14 +11,42 @@ void relmq__page_what_is_left(relmq__buf *out, const relmq__seen_action *a)
 	RELMQ__HTML(out, "'>See what is left</a></div>");
 }
 
-static const struct {
+typedef struct verdict {
 	const char *word, *tone;
-} states[] = {
+} verdict;
+
+static const verdict states[] = {
 	[RELMQ__ACTION_RUNNING] = { "running", "" },
 	[RELMQ__ACTION_DONE] = { "done", "good" },
 	[RELMQ__ACTION_FAILED] = { "not completed", "warn" },
 	[RELMQ__ACTION_CUT_SHORT] = { "cut short", "warn" },
 };
+
+/* Sending is no success. */
+static verdict verdict_of(const relmq__seen_action *a)
+{
+	if (a->state != RELMQ__ACTION_DONE || !relmq__action_sends(a->kind))
+		return states[a->state];
+	if (a->since.failed > 0)
+		return (verdict){ a->kind >= RELMQ__ACT_SAGA_RETRY ? "stuck again" : "failed again", "warn" };
+	return a->since.succeeded >= (int64_t) a->done ? states[a->state] : (verdict){ "sent", "" };
+}
+
+static void write_results(relmq__buf *out, const relmq__seen_action *a)
+{
+	const bool saga = a->kind >= RELMQ__ACT_SAGA_RETRY;
+	const int64_t open = (int64_t) a->done - a->since.succeeded - a->since.failed;
+	if (a->state != RELMQ__ACTION_DONE || !relmq__action_sends(a->kind))
+		return;
+	RELMQ__HTML(out, "<p id='results'>Since then: %s %s, %s %s again", relmq__label_count(a->since.succeeded).text,
+	    saga ? "ended" : (a->kind >= RELMQ__ACT_RETRY ? "left the outbox" : "took effect"),
+	    relmq__label_count(a->since.failed).text, saga ? "stuck" : "failed");
+	if (open > 0)
+		RELMQ__HTML(out, ", %s not known yet. <a href='action?id=%s'>Look again</a></p>",
+		    relmq__label_count(open).text, relmq__label_number(a->id).text);
+	else
+		RELMQ__HTML(out, ".</p>");
+}
 
 static void write_title(relmq__buf *out, const relmq__seen_action *a)
 {
@@ -52,13 +80,14 @@ void relmq__page_action_begin(relmq__buf *out, const relmq__seen_action *a, cons
 	RELMQ__HTML(out, "<h1 class='search'><small>Action %s</small><br>", relmq__label_number(a->id).text);
 	write_title(out, a);
 	RELMQ__HTML(out, "</h1><article class='card %s' id='state'><div class='head'><h3 class='tone'>%s</h3><b>%s",
-	    states[a->state].tone, states[a->state].word, relmq__label_count((int64_t) a->done).text);
+	    verdict_of(a).tone, verdict_of(a).word, relmq__label_count((int64_t) a->done).text);
 	if (a->total > 0)
 		RELMQ__HTML(out, " of %s</b></div><progress aria-label='Progress' value='%s' max='%s'></progress>",
 		    relmq__label_count((int64_t) a->total).text, relmq__label_number(a->done).text,
 		    relmq__label_number(a->total).text);
 	else
 		RELMQ__HTML(out, " touched</b></div>");
+	write_results(out, a);
 	if (a->result[0] != '\0')
 		RELMQ__HTML(out, "<p class='sentence'>%s</p>", a->result);
 	if (a->state == RELMQ__ACTION_CUT_SHORT)
@@ -109,8 +138,7 @@ void relmq__page_actions(relmq__buf *out, const relmq__seen_action *actions, siz
 	for (const relmq__seen_action *a = actions; a < actions + count && a < actions + RELMQ__PAGE_ROWS; a++) {
 		RELMQ__HTML(out, "<li><div class='head'><a href='action?id=%s'>", relmq__label_number(a->id).text);
 		write_title(out, a);
-		RELMQ__HTML(
-		    out, "</a><small><span class='tone %s'>%s</span>", states[a->state].tone, states[a->state].word);
+		RELMQ__HTML(out, "</a><small><span class='tone %s'>%s</span>", verdict_of(a).tone, verdict_of(a).word);
 		if (a->done < a->total)
 			RELMQ__HTML(out, " · %s touched", relmq__label_count((int64_t) a->done).text);
 		RELMQ__HTML(out, " · <time>%s UTC</time></small></div><p class='failure'><b>%s</b>%s%s</p></li>\n",

@@ -16,6 +16,7 @@ list(APPEND relmq_admin_sources
     admin/page/difference.c
     admin/page/html.c
     admin/page/layout.c
+    admin/page/loss.c
     admin/page/outbox.c
     admin/page/overview.c
     admin/page/parked.c

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "records/inbox.h"
 #include "records/loss.h"
 
 enum { OTHERS_MAX = 200, INBOX_MS = 1000 /* after this time the inbox is not asked about further queues */ };
@@ -139,7 +140,8 @@ static void read_inbox(relmq__db *db, const relmq__snapshot *s, relmq__seen_queu
 	if (relmq__standstill_since_us(s, q, true) > since_us)
 		return;
 	(void) snprintf(recent, sizeof(recent),
-	    " AND processed_at BETWEEN " RELMQ__SQL_MOMENT " AND NOW(6) ORDER BY processed_at DESC LIMIT 1",
+	    " AND state = " RELMQ__SQL_INBOX_DONE " AND processed_at BETWEEN " RELMQ__SQL_MOMENT
+	    " AND NOW(6) ORDER BY processed_at DESC LIMIT 1",
 	    (long long) since_us);
 	if (ask(db,
 	        "SELECT " RELMQ__EPOCH_US(

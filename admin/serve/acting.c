@@ -13,7 +13,7 @@
 #include "base/utf8.h"
 #include "base/uuid.h"
 
-enum { PREVIEW_LASTS_S = 3600, TOUCHED_SHOWN = 20 };
+enum { PREVIEW_LASTS_S = 3600, TOUCHED_SHOWN = 20, INSPECTION_MS = 3000 };
 
 /* --- /preview -------------------------------------------------------------------------------- */
 
@@ -185,6 +185,62 @@ relmq_code relmq__route_stop(relmq__routes *routes, relmq__db *db, relmq__reques
 	return relmq__action_stop(db, id, r->user, err);
 }
 
+/* --- /loss and /acknowledge ------------------------------------------------------------------ */
+
+/* A further loss of the same subject gives another name, so nobody acknowledges what the page has not shown. */
+static relmq__label name_of(const relmq__loss *loss)
+{
+	relmq__label name;
+	(void) snprintf(name.text, sizeof(name.text), "loss-%lld", (long long) loss->last_id);
+	return name;
+}
+
+static relmq_code find_loss(relmq__db *db, const char *text, bool by_queue, relmq__loss *out, relmq_error *err)
+{
+	relmq__losses all;
+	relmq_code code = relmq__losses_read(db, &all, err);
+	*out = (relmq__loss){ .last_id = 0 };
+	for (size_t i = 0; i < all.count; i++)
+		if (strcmp(text, by_queue ? all.items[i].queue : name_of(&all.items[i]).text) == 0)
+			*out = all.items[i];
+	free(all.items);
+	if (code == RELMQ_OK && out->last_id == 0)
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "the loss was acknowledged or has grown: load the overview again");
+	return code;
+}
+
+relmq_code relmq__route_loss(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+{
+	relmq__loss loss;
+	const char *queue = relmq__form_text(&r->form, "queue");
+	relmq_code code = find_loss(db, queue != NULL ? queue : "", true, &loss, err);
+	const relmq__label name = name_of(&loss);
+	if (code == RELMQ_OK)
+		relmq__page_loss(
+		    &r->body, &loss, name.text, relmq__access_sign(routes->jobs.settings, r->user, name.text).text);
+	return code;
+}
+
+relmq_code relmq__route_acknowledge(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+{
+	relmq__loss loss;
+	const char *name = signed_field(routes, r, "loss"), *why = relmq__form_text(&r->form, "why");
+	if (name == NULL)
+		return RELMQ_OK;
+	if (why == NULL)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "go back, and say what was done about the loss");
+	relmq_code code = find_loss(db, name, false, &loss, err);
+	if (code == RELMQ_OK)
+		code = relmq__loss_acknowledge(db, &loss, r->user, why, err);
+	if (code != RELMQ_OK)
+		return code;
+	relmq__inspection_release(relmq__inspector_get(routes->inspector, 0, INSPECTION_MS)); /* renews the overview */
+	r->status = MHD_HTTP_SEE_OTHER;
+	(void) snprintf(r->location, sizeof(r->location), "./");
+	return RELMQ_OK;
+}
+
 /* --- the record ------------------------------------------------------------------------------ */
 
 relmq_code relmq__route_action(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
@@ -199,6 +255,7 @@ relmq_code relmq__route_action(relmq__routes *routes, relmq__db *db, relmq__requ
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the record has no such action");
 	const relmq__token token = relmq__access_sign(routes->jobs.settings, r->user, relmq__label_number(id).text);
 	const bool running = action.state == RELMQ__ACTION_RUNNING, stops = relmq__form_find(&r->form, "stop") != NULL;
+	relmq__actions_follow(db, &action, 1);
 	r->refresh = running && !stops;
 	relmq__page_action_begin(&r->body, &action, stops ? token.text : NULL);
 	if (!running)
@@ -217,8 +274,10 @@ relmq_code relmq__route_actions(relmq__routes *routes, relmq__db *db, relmq__req
 		return relmq__fail_nomem(err);
 	relmq_code code =
 	    relmq__actions_read(db, last != 0 ? last : INT64_MAX, actions, RELMQ__PAGE_ROWS + 1, &count, err);
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK) {
+		relmq__actions_follow(db, actions, count);
 		relmq__page_actions(&r->body, actions, count);
+	}
 	free(actions);
 	return code;
 }

@@ -139,6 +139,8 @@ static bool answer_for_actions(relmq__routes *routes, relmq__request *r)
 		{ "/stop", relmq__route_stop, true },
 		{ "/action", relmq__route_action, false },
 		{ "/actions", relmq__route_actions, false },
+		{ "/loss", relmq__route_loss, false },
+		{ "/acknowledge", relmq__route_acknowledge, true },
 	};
 	for (size_t i = 0; routes->jobs.catalog != NULL && i < sizeof(table) / sizeof(table[0]); i++) {
 		if (strcmp(r->path, table[i].path) != 0)

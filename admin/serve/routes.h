@@ -29,6 +29,7 @@ typedef relmq_code relmq__route(relmq__routes *routes, relmq__db *db, relmq__req
 /* browsing.c */
 relmq__route relmq__route_parked, relmq__route_message, relmq__route_outbox, relmq__route_sagas;
 /* acting.c */
-relmq__route relmq__route_preview, relmq__route_act, relmq__route_stop, relmq__route_action, relmq__route_actions;
+relmq__route relmq__route_preview, relmq__route_act, relmq__route_stop, relmq__route_action, relmq__route_actions,
+    relmq__route_loss, relmq__route_acknowledge;
 
 #endif

@@ -38,7 +38,8 @@ static void add_part(relmq__buf *url, const char *part)
 }
 
 /* The broker's password goes to the broker only, and through no proxy of the environment. */
-static CURLcode perform(relmq__management *m, const char *url, const char *put, relmq__buf *body, long *status)
+static CURLcode perform(
+    relmq__management *m, const char *method, const char *url, const char *put, relmq__buf *body, long *status)
 {
 	static char json[] = "Content-Type: application/json";
 	static struct curl_slist headers = { json, NULL };
@@ -52,7 +53,7 @@ static CURLcode perform(relmq__management *m, const char *url, const char *put, 
 	    relmq__http_set_text(easy, CURLOPT_PASSWORD, m->login.password) &&
 	    RELMQ__HTTP_SET(easy, WRITEFUNCTION, on_body) && RELMQ__HTTP_SET(easy, WRITEDATA, body) &&
 	    RELMQ__HTTP_SET(easy, TIMEOUT_MS, (long) left_ms) && RELMQ__HTTP_SET(easy, HTTPHEADER, &headers) &&
-	    relmq__http_set_text(easy, CURLOPT_CUSTOMREQUEST, put != NULL ? "PUT" : NULL) &&
+	    relmq__http_set_text(easy, CURLOPT_CUSTOMREQUEST, method) &&
 	    (put != NULL ? RELMQ__HTTP_SET(easy, POSTFIELDS, put) : RELMQ__HTTP_SET(easy, HTTPGET, 1L));
 	relmq__loop_wait_for_server(left_ms);
 	CURLcode code = ready ? curl_easy_perform(easy) : CURLE_FAILED_INIT;
@@ -76,7 +77,7 @@ static relmq_code check_response(relmq__request r, CURLcode code, int status, co
 		    "rabbitmq.management_url answers HTTP %d for %s%s%s%s%s", status, r.resource,
 		    r.name != NULL ? " " : "", r.name != NULL ? r.name : "", reason != NULL ? ": " : "",
 		    reason != NULL ? reason : "");
-	return r.put == NULL && answer == NULL ? fail_unexpected(err) : RELMQ_OK;
+	return r.put == NULL && !r.deletes && answer == NULL ? fail_unexpected(err) : RELMQ_OK;
 }
 
 relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t **answer, relmq_error *err)
@@ -91,10 +92,11 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t 
 	if (r.query != NULL)
 		relmq__buf_addf(&url, "?%s", r.query);
 	char *put = json_dumps(r.put, JSON_COMPACT);
+	const char *method = r.deletes ? "DELETE" : (r.put != NULL ? "PUT" : NULL);
 	bool ready = !url.failed && (put != NULL || r.put == NULL);
-	CURLcode sent = ready ? perform(m, url.data, put, &body, &status) : CURLE_OUT_OF_MEMORY;
+	CURLcode sent = ready ? perform(m, method, url.data, put, &body, &status) : CURLE_OUT_OF_MEMORY;
 	if (status == RELMQ__HTTP_UNAUTHORIZED && relmq__login_next(&m->login))
-		sent = perform(m, url.data, put, &body, &status);
+		sent = perform(m, method, url.data, put, &body, &status);
 	json_t *root = json_loadb(body.data, body.len, 0, NULL);
 	relmq_code code = check_response(r, sent, (int) status, root, err);
 	if (answer != NULL)

@@ -25,13 +25,14 @@ typedef struct relmq__request {
 	const char *vhost, *name; /* the further parts of the path, or NULL */
 	const char *query;        /* encoded already, or NULL */
 	const json_t *put;        /* NULL: GET */
+	bool deletes;
 } relmq__request;
 
 /** Sends nothing, and cannot fail. */
 void relmq__management_open(relmq__management *m, const relmq__rabbitmq_settings *broker, int64_t deadline_ms);
 void relmq__management_close(relmq__management *m);
 
-/** `*answer` is the caller's, and NULL after a failure; `answer` is NULL for a PUT. `err` is required.
+/** `*answer` is the caller's, and NULL after a failure; `answer` is NULL for a change. `err` is required.
  *  @retval RELMQ_EBROKER `native` is the HTTP status, or 0 without an answer */
 RELMQ_CHECK relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t **answer, relmq_error *err);
 /** The same for an array of objects that have a `name`. */

@@ -69,3 +69,14 @@ relmq_code relmq__queue_finish_acks(relmq__conn *c, const char *queue, const cha
 	}
 	return code;
 }
+
+relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t prefetch, relmq_error *err)
+{
+	relmq__conn_begin(c);
+	if (amqp_basic_qos(c->state, RELMQ__CHANNEL, 0, prefetch, 0) != NULL)
+		(void) amqp_basic_consume(
+		    c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), amqp_empty_bytes, 0, 0, 0, amqp_empty_table);
+	amqp_rpc_reply_t reply = amqp_get_rpc_reply(c->state);
+	relmq__conn_end(c);
+	return reply.reply_type == AMQP_RESPONSE_NORMAL ? RELMQ_OK : relmq__conn_fail_reply(c, reply, queue, err);
+}

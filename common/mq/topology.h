@@ -23,6 +23,9 @@ RELMQ_CHECK relmq_code relmq__queue_inspect(
  */
 RELMQ_CHECK relmq_code relmq__queue_declare(relmq__conn *c, const char *queue, amqp_table_t args, relmq_error *err);
 
+/** Subscribe, with acks, until the channel closes. Unlike basic.get, this works with a single active consumer. */
+RELMQ_CHECK relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t prefetch, relmq_error *err);
+
 /** Wait until every message that was acked on this channel has left the queue. Blocks for six answers of the broker.
  *  Prefetch is 1 afterwards. A message that comes meanwhile goes back when the channel closes; `tag` (up to 250 bytes)
  *  decides its place, because the broker takes messages back in the order of their consumers' tags. */

@@ -9,7 +9,7 @@
 
 #include "program/program.h"
 
-static void name_login(char *out, size_t size)
+void relmq__login_name(char *out, size_t size)
 {
 	char uid[32], host[64] = "";
 	const char *name = getuid() == 0 ? getenv("SUDO_USER") : NULL;
@@ -33,7 +33,7 @@ void relmq__command_action_init(
 {
 	*c = (relmq__command_action){ .action = { .kind = kind, .who = c->who, .why = why },
 		.record = { .action = &c->action, .subject = "", .what = c->what } };
-	name_login(c->who, sizeof(c->who));
+	relmq__login_name(c->who, sizeof(c->who));
 	add_word(c, a->program->name);
 	add_word(c, a->command->name);
 	add_word(c, a->subcommand != NULL ? a->subcommand->name : "");

@@ -17,6 +17,8 @@ typedef struct relmq__command_action { /* points into itself */
 	char who[128], what[1024];
 } relmq__command_action;
 
+/** Who runs the command, as "user@host". */
+void relmq__login_name(char *out, size_t size);
 /** No I/O: the record begins with the first message. */
 void relmq__command_action_init(
     relmq__command_action *c, relmq__action_kind kind, const char *why, const relmq__args *a);

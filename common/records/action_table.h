@@ -24,6 +24,9 @@ typedef struct relmq__seen_action {
 	char subject[256]; /* the work queue, or the kind of saga; "": the outbox */
 	char what[1024];   /* which messages, and how, in words */
 	char result[1024]; /* why it failed, or what it left out; or "" */
+	struct {           /* what has become of the messages; zero until somebody has looked */
+		int64_t succeeded, failed;
+	} since;
 } relmq__seen_action;
 
 /** The `room` newest actions with an id up to `last_id`, newest first. For one action, check the id of the first.

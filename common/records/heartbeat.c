@@ -18,7 +18,8 @@ static const char select_restored[] =
     "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', beat_at)"
     " FROM (SELECT beat_at, expires_at FROM relmq_process ORDER BY beat_at DESC LIMIT 1) AS newest"
     " WHERE (SELECT MAX(expires_at) FROM relmq_process) BETWEEN beat_at AND NOW(6) AND beat_at <"
-    " (SELECT create_time FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'relmq_process')";
+    " (SELECT create_time FROM information_schema.tables"
+    " WHERE table_schema = DATABASE() AND table_name = 'relmq_process')";
 
 static relmq_code record_loss(
     relmq__heartbeat *h, relmq__db *db, int64_t had_us, const char *evidence, relmq_error *err)

@@ -89,8 +89,10 @@ relmq_code relmq__loss_of_commits(relmq__db *db, int64_t had_us, const char *evi
 relmq_code relmq__queue_counted(relmq__db *db, const char *queue, int64_t ready, int64_t in_ladder, relmq_error *err)
 {
 	return relmq__queue_row_set(db, queue, err,
-	    "counted_at = NOW(6), ready = %lld, in_ladder = IF(%lld < 0, in_ladder, %lld)", (long long) ready,
-	    (long long) in_ladder, (long long) in_ladder);
+	    "ready = IF(ready = " RELMQ__SQL_RETIRING " AND counted_at > NOW(6) - INTERVAL 1 MINUTE, ready, %lld),"
+	    " counted_at = IF(ready = " RELMQ__SQL_RETIRING
+	    ", counted_at, NOW(6)), in_ladder = IF(%lld < 0, in_ladder, %lld)",
+	    (long long) ready, (long long) in_ladder, (long long) in_ladder);
 }
 
 static relmq_code move_count(

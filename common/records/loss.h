@@ -8,6 +8,8 @@
 #include "records/ladder_names.h"
 
 #define RELMQ__SQL_MOMENT "(TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND)"
+/* In `ready` of a queue's row: the queue goes on purpose. For a minute no count replaces this. */
+#define RELMQ__SQL_RETIRING "-1"
 
 /** All losses of one subject that nobody has acknowledged. */
 typedef struct relmq__loss {

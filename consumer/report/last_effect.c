@@ -28,6 +28,14 @@ void relmq__last_effect_doubt(relmq__last_effect *l)
 	(void) pthread_mutex_unlock(&l->lock);
 }
 
+bool relmq__last_effect_is_in_doubt(relmq__last_effect *l)
+{
+	(void) pthread_mutex_lock(&l->lock);
+	bool doubts = l->in_doubt.at_ms != 0;
+	(void) pthread_mutex_unlock(&l->lock);
+	return doubts;
+}
+
 /* After a failure the heartbeat decides alone, or fails too. */
 static bool is_missing(relmq__db *db, const relmq__effect *e)
 {

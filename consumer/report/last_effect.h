@@ -24,6 +24,7 @@ typedef struct relmq__last_effect {
 void relmq__last_effect_note(relmq__last_effect *l, const relmq_delivery *d);
 /** For any thread: a session has ended, so the next one may be on another server. */
 void relmq__last_effect_doubt(relmq__last_effect *l);
+bool relmq__last_effect_is_in_doubt(relmq__last_effect *l);
 /** Looks for the message that is in doubt, and calls relmq__heartbeat_write(). */
 RELMQ_CHECK relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, relmq__db *db,
     int64_t interval_ms, int64_t retention_ms, relmq_error *err);

@@ -5,16 +5,19 @@
 #include "records/loss.h"
 #include "records/queue_row.h"
 
+enum { IN_HAND_MS = 3000 }; /* a report's `in_hand` is not older */
+
 static int64_t last_ready(const relmq__report *r)
 {
 	return r->ready_count > 0 ? r->ready[r->ready_count - 1] : -1;
 }
 
-/* A retry finishes nothing. */
+/* A retry finishes nothing. `in_hand` also has the deliveries that wait for the router or the failure publisher. */
 static bool sees_work(const relmq__progress *p, const relmq__report *r)
 {
 	return p->has_work || r->total.retried != p->retried || (p->counted && last_ready(r) > 0) ||
-	    r->partitions.refusing != 0 || (r->subscribed && r->bottleneck.cause >= RELMQ__CAUSE_PAUSE);
+	    r->partitions.refusing != 0 || (r->wants.in_hand > 0 && relmq__now_ms() - p->finished_ms > IN_HAND_MS) ||
+	    (r->subscribed && r->bottleneck.cause >= RELMQ__CAUSE_PAUSE);
 }
 
 static relmq_code write_clock(
@@ -38,6 +41,7 @@ static relmq_code write_clock(
 		    db, queue, err, "waiting_since = IF(waiting_until > NOW(6), waiting_since, NULL)");
 	}
 	if (code == RELMQ_OK) {
+		p->finished_ms = finished != p->finished ? now_ms : p->finished_ms;
 		p->finished = finished;
 		p->retried = r->total.retried;
 	}

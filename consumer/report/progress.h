@@ -13,7 +13,7 @@ typedef struct relmq__progress {    /* zero at first */
 	bool has_work;              /* set by the owner: the process has deliveries */
 	bool counted;               /* set by the owner: the report's last count of ready messages is new */
 	uint64_t finished, retried; /* as last written */
-	int64_t idle_since_ms;
+	int64_t finished_ms, idle_since_ms;
 } relmq__progress;
 
 /** Call after each report. Only an outage is a failure: a row that cannot be written is tried again next time. */

@@ -242,7 +242,9 @@ static int64_t write_report(relmq__reporter *r)
 		code = relmq__report_purge(&r->db, &err);
 	if (code == RELMQ_OK) {
 		r->logged = false;
-		return r->heartbeat.doubts ? soon_ms : r->interval_ms;
+		bool asks =
+		    r->heartbeat.beats > 0 && relmq__last_effect_is_in_doubt(relmq__tally_last_effect(r->tally));
+		return asks || r->heartbeat.doubts ? soon_ms : r->interval_ms;
 	}
 	relmq__db_close(&r->db);
 	if (r->db.class == RELMQ__DB_RECONNECT || r->db.class == RELMQ__DB_FAIL_OVER)
@@ -399,6 +401,8 @@ void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 	if (r->workers_down == 0)
 		r->refusal[0] = '\0';
 	(void) pthread_mutex_unlock(&r->notes_lock);
+	if (up && relmq__last_effect_is_in_doubt(relmq__tally_last_effect(r->tally)))
+		relmq__queue_wake(r->wake);
 }
 
 void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err)

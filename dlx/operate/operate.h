@@ -81,4 +81,17 @@ RELMQ_CHECK relmq_code relmq__catalog_choose(
 RELMQ_CHECK relmq_code relmq__catalog_act(
     relmq__catalog *c, relmq__record *r, const relmq__seal *seal, relmq_error *err);
 
+/** Moves the messages of a queue that is retired, with their ids and with their attempts reset. */
+typedef struct relmq__transfer {
+	const relmq__rabbitmq_settings *broker;
+	relmq__db *db;
+	const char *inbox;    /* of the old queue */
+	uint64_t moved, done; /* so far; done: dropped, because they have had their effect */
+} relmq__transfer;
+
+RELMQ_CHECK relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq_error *err);
+/** Moves as many messages as `from` has at first. `parks`: both are parking queues. */
+RELMQ_CHECK relmq_code relmq__transfer_queue(
+    relmq__transfer *t, const char *from, const char *to, bool parks, relmq_error *err);
+
 #endif

@@ -251,11 +251,64 @@ static relmq__saga_action action_of(const relmq__saga *s)
 	    s->state, s->input.unconfirmed ? RELMQ__SAGA_ON_UNDONE : s->input.event, optional);
 }
 
-/* What has delayed the time-out may have delayed the command or its answer too. */
+/* --- after a restore ---------------------------------------------------------------------- */
+
+static int64_t command_us(const relmq__saga *s, int at)
+{
+	return relmq__saga_number(relmq__saga_step_in(s->progress, at), "command_us");
+}
+
+/* The awaited step may have timed out by then, and its undo may have run. */
+static bool was_due(const relmq__saga *s, int64_t by_us)
+{
+	const json_t *step = relmq__saga_step_in(s->plan, s->at);
+	return !relmq__saga_flag(step, "optional") &&
+	    command_us(s, s->at) + relmq__saga_number(step, "within_ms") * 1000 < by_us;
+}
+
+static bool may_undo(const relmq__saga *s, int64_t by_us)
+{
+	if (s->state != RELMQ__SAGA_RUNNING)
+		return false;
+	relmq__saga_action action = action_of(s);
+	return action == RELMQ__SAGA_UNDO_THIS || (action == RELMQ__SAGA_NEXT_COMMAND && was_due(s, by_us));
+}
+
+bool relmq__saga_depends_on_restore(const relmq__saga *s)
+{
+	return may_undo(s, s->now_us);
+}
+
+/* A start that was written before the restore may have begun the saga once already. */
+static bool has_lost_its_past(const relmq__saga *s)
+{
+	int64_t written_us = relmq__saga_number(s->progress, "written_us"), noticed_us = s->restore.noticed_us;
+	return noticed_us > 0 && may_undo(s, noticed_us) &&
+	    (command_us(s, 0) < noticed_us || (written_us > 0 && written_us < noticed_us));
+}
+
+/* Any later step may have run. A participant takes an undo without its command, so each step gets one. */
+static void undo_every_step(relmq__saga *s)
+{
+	json_t *begun = json_object_get(s->progress, "steps");
+	int last = s->at;
+	for (; relmq__saga_step_in(s->plan, last + 1) != NULL; last++)
+		if (json_array_append_new(begun, json_pack("{sI}", "command_us", (json_int_t) command_us(s, s->at))) !=
+		    0)
+			s->failed = true;
+	bool has_reason = s->input.event == RELMQ__SAGA_ON_FAILED || s->input.event == RELMQ__SAGA_ON_UNDO;
+	relmq__saga_set(s, s->progress, "cause",
+	    has_reason ? explain(s) : json_string("the database went back while the saga ran"));
+	undo_from(s, last);
+}
+
+/* --- the transition ----------------------------------------------------------------------- */
+
+/* What has delayed the time-out may have delayed the command or its answer too. An outage may also be a restore. */
 static bool tells_of_outage(const relmq__saga *s)
 {
 	return relmq__saga_is_timeout(s->input.event) &&
-	    s->now_us - s->due_us > relmq__saga_number(s->plan, "grace_ms") * 1000;
+	    (s->restore.undecided || s->now_us - s->due_us > relmq__saga_number(s->plan, "grace_ms") * 1000);
 }
 
 static void renew_timeout(relmq__saga *s)
@@ -276,6 +329,8 @@ bool relmq__saga_apply(relmq__saga *s)
 		note_done(s);
 	if (tells_of_outage(s) && relmq__saga_number(s->progress, "renewals") < RENEWALS_MAX)
 		renew_timeout(s);
+	else if (has_lost_its_past(s))
+		undo_every_step(s);
 	else
 		act(s, action);
 	relmq__saga_set_text(s, last_entry(s), "state", relmq__saga_state_name(s->state));

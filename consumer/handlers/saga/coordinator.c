@@ -146,6 +146,8 @@ static relmq_verdict run_group(const coordinator *c, group *g, relmq_delivery **
 	RELMQ_FAIL_POINT("saga.locked");
 	for (size_t i = 0; i < g->count; i++) {
 		relmq__saga *s = saga_with(g, &g->inputs[i]);
+		if (relmq__saga_store_prepare(&g->store, s, &err) != RELMQ_OK)
+			return failed(ds[0], &err);
 		if (apply(c, s, ds[i]) != RELMQ_DONE)
 			return RELMQ_REJECT;
 		relmq__saga_store_take(&g->store, s);

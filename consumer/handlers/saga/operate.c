@@ -129,6 +129,8 @@ relmq_code relmq__saga_operate(relmq__db *db, const relmq__saga_order *order, re
 	    (order->step == NULL || strcmp(order->step, relmq__saga_awaited(&saga)) == 0);
 	if (meant && order->event == RELMQ__SAGA_ON_SKIP)
 		code = prepare_skip(db, &saga, order->forced, out, err);
+	if (meant && code == RELMQ_OK)
+		code = relmq__saga_store_prepare(&store, &saga, err);
 	if (meant && code == RELMQ_OK) {
 		saga.input.step = relmq__saga_awaited(&saga);
 		out->changed = relmq__saga_apply(&saga);

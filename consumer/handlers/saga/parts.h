@@ -37,10 +37,18 @@ typedef struct relmq__saga_input {
 	bool unconfirmed; /* a skip that the participant is not asked to confirm */
 } relmq__saga_input;
 
+/* Whether the database has gone back. Zero until a transition depends on it. */
+typedef struct relmq__saga_restore {
+	bool asked;
+	bool undecided;     /* all heartbeats have expired, so no process has looked yet */
+	int64_t noticed_us; /* of the last time; 0: never */
+} relmq__saga_restore;
+
 /* JSON is owned. Texts and bytes are borrowed from the deliveries, the locked rows or the JSON. */
 typedef struct relmq__saga {
 	const char *id, *name;
 	relmq__saga_input input; /* of the current transition */
+	relmq__saga_restore restore;
 
 	bool has_row;
 	relmq__saga_state state;          /* NEW: it has not begun */
@@ -102,6 +110,8 @@ void relmq__saga_step_span_encode(const relmq__saga *s, relmq__buf *out);
 
 /* Carries out the actions of common/records/transitions.h in memory. No I/O. */
 
+/** Would s->input have another effect after a restore? */
+bool relmq__saga_depends_on_restore(const relmq__saga *s);
 /** Applies s->input, once. False: the input was not awaited. The history still notes a participant's answer.
  *  Take s->message before the next call. */
 bool relmq__saga_apply(relmq__saga *s);
@@ -119,10 +129,13 @@ typedef struct relmq__saga_store {
 	relmq__buf sql;
 	relmq__buf messages; /* rows for the outbox, in the order of the transitions */
 	relmq__trip trip;
+	relmq__saga_restore restore;
 } relmq__saga_store;
 
 /** Locks and reads the row of each saga, by id and name. RELMQ_EINVAL: a row is damaged. */
 RELMQ_CHECK relmq_code relmq__saga_store_lock(relmq__saga_store *store, relmq_error *err);
+/** Call before each transition: fills s->restore if that matters. One more round trip, once for each store. */
+RELMQ_CHECK relmq_code relmq__saga_store_prepare(relmq__saga_store *store, relmq__saga *s, relmq_error *err);
 /** Call after each transition: takes the saga's message. No I/O. */
 void relmq__saga_store_take(relmq__saga_store *store, relmq__saga *s);
 /** Writes the changed rows, their messages and time-outs, and deletes obsolete time-outs. RELMQ_ETOOBIG: a statement

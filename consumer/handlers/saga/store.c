@@ -106,6 +106,26 @@ relmq_code relmq__saga_store_lock(relmq__saga_store *store, relmq_error *err)
 	return code;
 }
 
+/* Without the tables or the rights, no restore is known. */
+relmq_code relmq__saga_store_prepare(relmq__saga_store *store, relmq__saga *s, relmq_error *err)
+{
+	static const char sql[] = "SELECT" MICROSECONDS(
+	    "MAX(noticed_at)") " (SELECT MAX(expires_at) < NOW(6) FROM relmq_process) FROM relmq_loss WHERE queue = ''";
+	MYSQL_RES *rows = NULL;
+	if (!store->restore.asked && relmq__saga_depends_on_restore(s)) {
+		relmq_code code = relmq__db_query(store->db, sql, sizeof(sql) - 1, &rows, err);
+		if (code != RELMQ_OK && err->native != ER_NO_SUCH_TABLE && err->native != ER_TABLEACCESS_DENIED_ERROR)
+			return code;
+		MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
+		store->restore =
+		    (relmq__saga_restore){ true, row != NULL && number(row[1]) != 0, row != NULL ? number(row[0]) : 0 };
+		store->db->class = RELMQ__DB_OK;
+		mysql_free_result(rows);
+	}
+	s->restore = store->restore;
+	return RELMQ_OK;
+}
+
 /* --- values: each is followed by a comma -------------------------------------------------- */
 
 static void add_bytes(relmq__buf *sql, amqp_bytes_t b)

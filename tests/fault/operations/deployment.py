@@ -38,7 +38,8 @@ class Client:
         amqp = "RELMQ_AMQP_TLS_PORT" if config["rabbitmq"].get("tls", {}).get("enabled") else "RELMQ_AMQP_PORT"
         mysql_port, amqp_port = deployment.database.port, int(env[amqp])
         if deployment.has_doors:
-            mysql_port, amqp_port = self.to_database.door(mysql_port), self.to_broker.door(amqp_port)
+            mysql_port = self.to_database.door(lambda: deployment.database.port)
+            amqp_port = self.to_broker.door(amqp_port)
         config = changed(config, {
             "mysql.port": mysql_port,
             "mysql.database": deployment.database.name,
@@ -107,9 +108,10 @@ class Deployment:
         return [process for process in self.processes if process.role in roles]
 
     def tool(self, program: str, *args: str, config: Config | None = None, version: str = "",
-             good: tuple[int, ...] = (0,)) -> None:
+             good: tuple[int, ...] = (0,), variables: dict[str, str] | None = None) -> None:
         """Runs a command as an operator does."""
         client = Client(self, "tool", config or self.config, version)
+        client.environment |= variables or {}
         done = subprocess.run([*DIE_WITH_ME, os.path.join(client.programs, program), *args], text=True, check=False,
                               env=os.environ | client.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, timeout=3 * START_S)

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from operations import expected, keys
 from operations.installation import Installation
-from operations.scenes import WITH_OWN_SERVERS, all_scenes
+from operations.scenes import ON_REQUEST, WITH_OWN_SERVERS, all_scenes
 from rig.servers import Broker, Database, Failed, Stack
 from world import database_options, write_broker_files
 
@@ -35,6 +35,7 @@ class Result(NamedTuple):
 
 
 def choose(names: list[str], seed: int, only: str, count: int | None) -> list[str]:
+    names = [name for name in names if name not in ON_REQUEST or name in only.split(",")]
     names = random.Random(seed).sample(names, len(names))
     for pattern in filter(None, only.split(",")):
         if not fnmatch.filter(names, pattern):

@@ -1,4 +1,8 @@
 """healthy.py - nothing is wrong, so status must be quiet all the time."""
+import functools
+import time
+
+import check_status
 from operations import configs, keys
 from operations.installation import Installation
 from rig.servers import wait_until
@@ -14,6 +18,28 @@ def traffic(it: Installation) -> None:
             it.last(2 * configs.THRESHOLD_S)
         it.await_effects(it.traffic.write(4, ms=300))
         it.deploy(config, lambda: it.last(it.chance.uniform(0, 5)))
+
+
+def for_minutes(it: Installation, minutes: int) -> None:
+    """The same again and again, with calls and with partitions. A problem of two inspections would open a ticket."""
+    config = configs.changed(
+        configs.shop(configs.queue("http", concurrency=10, on_retry="hold_key"),
+                     configs.queue(name="sales", partitions=2)),
+        {"alerts.latency": "1m", "alerts.message_stuck": "15s", "alerts.keys_held": "15s", "alerts.rows_old": "15s",
+         "alerts.interval": "2s", "alerts.after": "2s"})
+    it.traffic.rates["sales"] = 4
+    it.start(config)
+    end, rounds = time.monotonic() + 60 * minutes, 0
+    with it.expect_quiet():
+        while time.monotonic() < end:
+            it.await_effects(it.traffic.write(500, it.chance.choice(("orders", "sales"))))
+            with it.traffic.pause:
+                it.last(it.chance.uniform(16, 30))
+                it.await_effects(it.traffic.write(4, key="slow", ms=5000))
+            it.deploy(config, lambda: it.last(it.chance.uniform(0, 5)))
+            rounds += 1
+    it.notes.append(f"{rounds} rounds, {len(it.observer.seen)} observations, {it.count('relmq_problem')} tickets")
+    it.report(check_status.FALSE_ALARM, [f"ticket {row}" for row in it.database.ask("SELECT name FROM relmq_problem")])
 
 
 def start(it: Installation) -> None:
@@ -42,4 +68,5 @@ def replay(it: Installation) -> None:
         it.last(configs.THRESHOLD_S)
 
 
-SCENES = {"traffic": traffic, "start": start, "replay": replay}
+SCENES = {"traffic": traffic, "start": start, "replay": replay,
+          "ten-minutes": functools.partial(for_minutes, minutes=10)}

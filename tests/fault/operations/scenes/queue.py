@@ -27,6 +27,14 @@ def rename(it: Installation) -> None:
     it.accepted["stranded"] = math.inf
 
 
+def move(it: Installation) -> None:
+    """After such a rename, the operator moves what is left, and nothing may be missing."""
+    rename(it)
+    del it.accepted["stranded"]
+    it.await_sent()
+    it.shop.tool("relmq", "queue", "retire", "orders", "--to", "sales", "--yes")
+
+
 def retire(it: Installation) -> None:
     """The queue leaves the configuration, but a writer has been forgotten."""
     it.start(configs.shop(keys.draw_queue(it.chance)))
@@ -50,6 +58,7 @@ def from_http(it: Installation, *kinds: str) -> None:
         it.traffic.write(60, ms=20)
 
 
-SCENES = {"added": add, "renamed": rename, "retired": retire, "http-to-sql": lambda it: from_http(it, "sql"),
+SCENES = {"added": add, "renamed": rename, "moved": move, "retired": retire,
+          "http-to-sql": lambda it: from_http(it, "sql"),
           "kinds-in-turn": lambda it: from_http(it, "sql", it.chance.choice(configs.EXTERNAL),
                                                 it.chance.choice(("call", "plugin")))}

@@ -1,15 +1,23 @@
-"""restore.py - the database goes back to a backup, or the broker comes back empty.
+"""restore.py - the database goes back to a backup or to a replica that lags, or the broker comes back empty.
 
 Messages are then lost, whatever relmq does. Status must say so, and the manual's steps must bring them all back."""
 import functools
-import json
 import os
 import re
+import shlex
 
 import check_status
 from operations import audit, configs, keys, releases
 from operations.installation import Installation
-from rig.servers import Database, Failed, wait_until
+from rig.replica import Pair
+from rig.servers import Database, Failed, Stack, wait_until
+from world import database_options
+
+
+def commands_of_the_manual(heading: str) -> list[list[str]]:
+    page = (releases.ROOT / "docs/BACKUPS.md").read_text(encoding="utf-8")
+    section = page.split(f"\n## {heading}\n")[1].partition("\n## ")[0]
+    return [shlex.split(line) for line in re.findall(r"(?m)^    (.*)", section)]
 
 
 def start_with_backlog(it: Installation) -> range:
@@ -24,8 +32,8 @@ def start_with_backlog(it: Installation) -> range:
 
 def back_up(it: Installation, *options: str) -> str:
     path = os.path.join(it.shop.folder, "backup.sql")
-    it.shop.stack.run("dump", "--single-transaction", "--loose-set-gtid-purged=OFF", *options,
-                      f"--result-file={path}", it.database.name)
+    words = [word.replace("shop", it.database.name) for word in commands_of_the_manual("What to back up")[0][1:]]
+    it.shop.stack.run("dump", "--loose-set-gtid-purged=OFF", *options, f"--result-file={path}", *words)
     return path
 
 
@@ -39,15 +47,8 @@ def load(it: Installation, backup: str) -> None:
             process.to_database.refuse(False)
 
 
-def check_of_the_manual(queue: str) -> configs.Config:
-    """The check "relmq against itself", for this queue. The installation is at rest, so no hour is left out."""
-    page = (releases.ROOT / "docs/checks/REPAIR.md").read_text(encoding="utf-8")
-    text = re.findall(r"## relmq against itself.*?```json\n(.*?)```", page, re.S)[0]
-    check = json.loads(text.replace("points", queue).replace("NOW() - INTERVAL 1 HOUR", "NOW(6)"))
-    return configs.changed(check, {"grace": "0s", "repair.settle": "0s"})
-
-
-def recover(it: Installation) -> None:
+def recover(it: Installation, heading: str = "Restoring the database") -> None:
+    """Status must have noticed the loss before the operator says anything."""
     facts = it.come_to_rest()
     lost = audit.missing(facts)
     if not lost:
@@ -56,8 +57,8 @@ def recover(it: Installation) -> None:
     queues = sorted({facts.written[n].queue for n in lost})
     it.report(check_status.UNNAMED, check_status.unnamed(it.observer.seen, [(queue, "lost") for queue in queues]))
     it.unordered |= lost
-    it.shop.tool("relmq", "reconcile", "--repair", "--yes", good=(0, 1),
-                 config=it.shop.config | {"checks": [check_of_the_manual(queue) for queue in queues]})
+    for command in commands_of_the_manual(heading):
+        it.shop.tool(*command)
 
 
 def database(it: Installation, stopped: bool) -> None:
@@ -76,10 +77,32 @@ def database(it: Installation, stopped: bool) -> None:
     recover(it)
 
 
+def replica(it: Installation) -> None:
+    """The replica stops applying for a moment, and then the primary's address leads to it."""
+    it.shop.has_doors = True
+    folder = os.path.join(os.path.dirname(it.shop.stack.folder), "stack-replica")
+    options = database_options(folder, 2) | {"replicate-wild-do-table": f"{it.database.name}.%"}
+    pair = Pair(it.shop.stack, Stack(folder, it.shop.stack.log, options, "up-db", RELMQ_STACK_SYNC="no"))
+    numbers = start_with_backlog(it)
+    pair.catch_up()
+    pair.replica.ask("STOP REPLICA")
+    it.shop.start("consumer")
+    it.await_effects(numbers)
+    it.last(it.chance.uniform(0.5, 2))
+    pair.replica.ask("SET GLOBAL read_only = 0")
+    with it.traffic.pause:
+        it.database.stack = pair.replica.stack
+        it.traffic.db = it.database.connect()
+        for process in it.shop.processes:
+            process.to_database.cut()
+    it.last(5)
+    recover(it)
+
+
 def broker(it: Installation) -> None:
     """The node loses its disk. The operator makes the virtual host again, and runs setup, as status advises."""
     start_with_backlog(it)
-    it.last(configs.THRESHOLD_S)
+    wait_until(lambda: it.count("relmq_layout WHERE ready >= 100"), 60, "a count of the backlog")
     node = it.broker.nodes[0]
     node.kill()
     node.forget_all()
@@ -88,7 +111,7 @@ def broker(it: Installation) -> None:
     it.shop.set_up(it.shop.config)
     it.shop.start("consumer")
     it.last(5)
-    recover(it)
+    recover(it, "Replacing the broker")
 
 
 def coordinator(it: Installation) -> None:
@@ -124,11 +147,18 @@ def under_another_account(it: Installation) -> None:
             stack.run("sql", f"--user={name}", name, stdin=file)
     except Failed as error:
         it.report("failed steps", str(error).splitlines()[-1:])
+        return
+    account = {"RELMQ_MYSQL_DATABASE": name, "RELMQ_MYSQL_USER": name,
+               "RELMQ_MYSQL_PASSWORD": stack.env["RELMQ_MYSQL_ADMIN_PASSWORD"]}
+    it.shop.tool("relmq", "migrate", variables=account)
+    if Database(stack, name).ask("SELECT * FROM message_parked_text"):
+        it.report("failed steps", ["message_parked_text shows a message that does not exist"])
 
 
 SCENES = {
     "running": functools.partial(database, stopped=False),
     "stopped": functools.partial(database, stopped=True),
+    "replica": replica,
     "broker": broker,
     "coordinator": coordinator,
     "under-another-account": under_another_account,

@@ -184,7 +184,8 @@ class Person:
     def confirm(self, title, **fields):
         self.begin(title, **fields)
         state, count = self.outcome()
-        assert state == "done", self.texts("main")
+        assert state == ("done" if re.match(r"Drop|Skip.* row", title) else "sent") or "1 ended" in self.texts(
+            "#state")[0], self.texts("main")  # no relay or consumer runs
         return count
 
 

@@ -192,7 +192,7 @@ def double_click_and_back(shop, person, _):
     person.type("#rate", "2")  # the first answer takes a second, so the second click finds the same page
     person.leave(lambda: person.driver.execute_script(
         "const b = document.querySelector('#confirm button'); b.click(); setTimeout(() => b.click(), 300)"))
-    assert person.outcome() == ["done", "6 of 6"]
+    assert person.outcome() == ["sent", "6 of 6"]
     person.driver.refresh()
     person.driver.back()
     if person.texts("#confirm"):  # the browser has kept the page
@@ -200,7 +200,7 @@ def double_click_and_back(shop, person, _):
     else:
         assert person.texts("#error")
         person.driver.forward()
-    assert person.outcome() == ["done", "6 of 6"]
+    assert person.outcome() == ["sent", "6 of 6"]
     assert recorded(shop) == before + 1 and len(shop.ids("orders")) == 6
 
 

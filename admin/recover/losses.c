@@ -1,0 +1,100 @@
+/* admin/recover/losses.c - `relmq restored` records a loss that relmq cannot see, and `relmq acknowledge` records who
+ * has seen a loss. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/admin.h"
+#include "base/cell.h"
+#include "base/error.h"
+#include "program/action.h"
+#include "program/program.h"
+#include "records/loss.h"
+#include "records/queue_row.h"
+
+enum { LOCK_WAIT_S = 10 };
+
+#define EVIDENCE "an operator ran relmq restored"
+
+static void print_loss(const char *verb, const relmq__loss *l)
+{
+	char line[sizeof(l->queue) + sizeof(l->text) + 64];
+	(void) snprintf(
+	    line, sizeof(line), "%s: %s%s: %s", verb, l->queue[0] != '\0' ? "queue " : "database", l->queue, l->text);
+	relmq__cell_print_whole(stdout, line, strlen(line));
+	(void) printf("\n");
+}
+
+/* Once a program has run on the restored database, the last heartbeat no longer tells the backup's time. */
+static relmq_code record_database(relmq__db *db, int64_t age_ms, relmq_error *err)
+{
+	return relmq__db_execf(db, NULL, err,
+	    "INSERT INTO relmq_loss (intact_at, noticed_at, evidence) SELECT IF(%lld > 0, NOW(6) - INTERVAL %lld SECOND,"
+	    " IF(MAX(expires_at) > NOW(6), NULL, MAX(beat_at))), NOW(6), '" EVIDENCE "' FROM relmq_process",
+	    (long long) age_ms, (long long) (age_ms + 999) / 1000);
+}
+
+static relmq_code record_broker(relmq__db *db, const char *vhost, relmq_error *err)
+{
+	relmq__queue_rows rows;
+	relmq_code code = relmq__queue_rows_read(db, &rows, err);
+	for (size_t i = 0; code == RELMQ_OK && i < rows.count; i++)
+		if (strcmp(rows.all[i].vhost, vhost) == 0)
+			code = relmq__loss_of_queue(db, rows.all[i].queue, true, 0, EVIDENCE, err);
+	relmq__queue_rows_free(&rows);
+	return code;
+}
+
+int relmq__admin_restored(const relmq__settings *s, const relmq__args *a)
+{
+	relmq__db db;
+	relmq__losses losses = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	bool broker = relmq__args_has(a, "--broker");
+	if (broker && relmq__args_has(a, "--age"))
+		return relmq__program_misuse(
+		    "restored: --age is that of a database's backup, so --broker does not take it");
+	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
+	if (code == RELMQ_OK)
+		code = broker ? record_broker(&db, s->rabbitmq.vhost, &err)
+		              : record_database(&db, relmq__args_number(a, "--age", 0), &err);
+	if (code == RELMQ_OK)
+		code = relmq__losses_read(&db, &losses, &err);
+	if (code == RELMQ_OK && losses.count == 0)
+		code = relmq__fail(
+		    &err, RELMQ_EINVAL, 0, "no queue of this virtual host was ever counted: check rabbitmq.vhost");
+	for (size_t i = 0; i < losses.count; i++)
+		print_loss("recorded", &losses.items[i]);
+	free(losses.items);
+	relmq__db_close(&db);
+	if (code == RELMQ_OK)
+		return RELMQ__EXIT_OK;
+	return relmq__program_fail(
+	    "restored: %s%s", err.text, err.native == ER_NO_SUCH_TABLE ? "; run `relmq migrate` first" : "");
+}
+
+int relmq__admin_acknowledge(const relmq__settings *s, const relmq__args *a)
+{
+	char who[128];
+	relmq__db db;
+	relmq__losses losses = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	const char *why = relmq__args_text(a, "--why"), *queue = relmq__args_text(a, "--queue");
+	size_t count = 0;
+	relmq__login_name(who, sizeof(who));
+	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
+	if (code == RELMQ_OK)
+		code = relmq__losses_read(&db, &losses, &err);
+	for (size_t i = 0; code == RELMQ_OK && i < losses.count; i++) {
+		if (queue != NULL && strcmp(queue, losses.items[i].queue) != 0)
+			continue;
+		code = relmq__loss_acknowledge(&db, &losses.items[i], who, why != NULL ? why : "", &err);
+		if (code == RELMQ_OK)
+			print_loss("acknowledged", &losses.items[i]);
+		count++;
+	}
+	if (code == RELMQ_OK && count == 0)
+		(void) printf("there is no loss to acknowledge\n");
+	free(losses.items);
+	relmq__db_close(&db);
+	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("acknowledge: %s", err.text);
+}

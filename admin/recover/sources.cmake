@@ -1,0 +1,3 @@
+list(APPEND relmq_admin_sources
+    admin/recover/losses.c
+    admin/recover/resend.c)

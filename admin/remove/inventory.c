@@ -1,0 +1,196 @@
+/* admin/remove/inventory.c - finds the queues and rows that belong to a work queue, and counts their messages. */
+#include <string.h>
+
+#include "admin/remove/remove.h"
+#include "admin/setup/policy.h"
+#include "base/cell.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "db/literal.h"
+#include "outbox/status.h"
+#include "program/program.h"
+#include "records/report_read.h"
+
+enum { LOCK_WAIT_S = 10 };
+
+relmq_code relmq__remover_open(relmq__remover *r)
+{
+	const relmq__settings *s = r->settings;
+	r->err = (relmq_error) RELMQ_ERROR_INIT;
+	if (s->rabbitmq.management_url[0] != '\0')
+		relmq__management_open(&r->api, &s->rabbitmq, 0);
+	relmq_code code = relmq__db_open_any(&r->db, &s->mysql, LOCK_WAIT_S, true, &r->err);
+	if (code == RELMQ_OK)
+		code = relmq__queue_rows_read(&r->db, &r->rows, &r->err);
+	return code == RELMQ_OK ? relmq__layouts_read(&r->db, &r->layouts, &r->err) : code;
+}
+
+int relmq__remover_close(relmq__remover *r, const char *command, relmq_code code)
+{
+	if (r->api.broker != NULL)
+		relmq__management_close(&r->api);
+	relmq__conn_close(&r->conn, true);
+	relmq__db_close(&r->db);
+	relmq__queue_rows_free(&r->rows);
+	relmq__layouts_free(&r->layouts);
+	if (code == RELMQ_OK && !r->changes)
+		(void) printf("this was a dry run: add --yes\n");
+	(void) fflush(stdout);
+	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("%s: %s", command, r->err.text);
+}
+
+relmq_code relmq__remover_sql(relmq__remover *r, const char *sql, const char *name, int64_t *number)
+{
+	relmq__buf text = { 0 };
+	relmq__buf_adds(&text, sql);
+	if (name != NULL)
+		relmq__sql_bytes(&text, name, strlen(name));
+	relmq_code code = number == NULL || text.failed ? relmq__db_run(&r->db, &text, NULL, &r->err)
+	                                                : relmq__db_number(&r->db, text.data, 0, number, &r->err);
+	relmq__buf_free(&text);
+	return code == RELMQ_EDB && r->err.native == ER_NO_SUCH_TABLE ? RELMQ_OK : code;
+}
+
+static void end_line(const char *name)
+{
+	relmq__cell_print_whole(stdout, name, strlen(name));
+	(void) printf("\n");
+	(void) fflush(stdout);
+}
+
+void relmq__remover_say(const relmq__remover *r, const char *what, const char *name)
+{
+	(void) printf("%s %s ", r->changes ? "removed" : "would remove", what);
+	end_line(name);
+}
+
+/* --- the broker --------------------------------------------------------------------- */
+
+static relmq_code add_member(relmq__remover *r, relmq__inventory *v, const char *name, bool parks)
+{
+	relmq__queue_info info;
+	for (size_t i = 0; i < v->member_count; i++)
+		if (strcmp(v->members[i].name, name) == 0)
+			return RELMQ_OK;
+	if (relmq__queue_inspect(&r->conn, name, &info, &r->err) != RELMQ_OK)
+		return r->err.native == AMQP_NOT_FOUND ? RELMQ_OK : r->err.code;
+	if (v->member_count == RELMQ__MEMBERS_MAX)
+		return relmq__fail(
+		    &r->err, RELMQ_EINVAL, 0, "%s has too many retry tiers: delete some empty ones", v->queue);
+	struct relmq__member *m = &v->members[v->member_count++];
+	*m = (struct relmq__member){ .ready = info.ready, .parks = parks };
+	(void) snprintf(m->name, sizeof(m->name), "%s", name);
+	v->waiting += info.ready;
+	v->consumers += info.consumers;
+	return RELMQ_OK;
+}
+
+static relmq_code add_tier(relmq__remover *r, relmq__inventory *v, const char *delay)
+{
+	char name[RELMQ__QUEUE_NAME_SIZE];
+	relmq__ladder_tier_name(name, v->queue, delay);
+	return add_member(r, v, name, false);
+}
+
+/* Only the broker knows the tiers from before the queue had a row, and partitions that no consumer has used. A queue
+ * belongs to the ladder only if it sends its dead letters as relmq's do. */
+static relmq_code add_listed(relmq__remover *r, relmq__inventory *v, const char *parking, unsigned *partitions)
+{
+	char prefix[RELMQ__QUEUE_NAME_SIZE];
+	json_t *queues = NULL;
+	relmq_code code = relmq__management_ladder(&r->api, v->queue, &queues, &r->err);
+	relmq__ladder_tier_name(prefix, v->queue, "");
+	for (size_t i = 0; code == RELMQ_OK && i < json_array_size(queues); i++) {
+		const json_t *q = json_array_get(queues, i);
+		const char *name = relmq__member_text(q, "name");
+		const char *target = relmq__member_text(json_object_get(q, "arguments"), "x-dead-letter-routing-key");
+		int64_t number = relmq__partition_number(name, v->queue);
+		if (strncmp(name, prefix, strlen(prefix)) == 0 && relmq__duration_ms(name + strlen(prefix)) > 0 &&
+		    strcmp(target, v->queue) == 0)
+			code = add_member(r, v, name, false);
+		else if (number >= *partitions && number < RELMQ__PARTITIONS_MAX && strcmp(target, parking) == 0)
+			*partitions = (unsigned) number + 1;
+	}
+	json_decref(queues);
+	return code;
+}
+
+/* In the order in which messages move by themselves, so that none is missed. That is also their order of age. */
+static relmq_code add_members(relmq__remover *r, relmq__inventory *v, const relmq__queue_row *row)
+{
+	char delays[sizeof(row->tiers)], *rest = NULL, name[RELMQ__QUEUE_NAME_SIZE], parking[RELMQ__QUEUE_NAME_SIZE];
+	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, v->queue);
+	unsigned partitions = relmq__layouts_find(&r->layouts, v->queue)->highest;
+	if (ladder != NULL && ladder->partitions > 1 && ladder->partitions > partitions)
+		partitions = (unsigned) ladder->partitions;
+	relmq__ladder_parked_name(parking, v->queue);
+	(void) snprintf(delays, sizeof(delays), "%s", row != NULL ? row->tiers : "");
+	relmq_code code = r->api.broker != NULL ? add_listed(r, v, parking, &partitions) : RELMQ_OK;
+	for (char *d = strtok_r(delays, ",", &rest); code == RELMQ_OK && d != NULL; d = strtok_r(NULL, ",", &rest))
+		code = add_tier(r, v, d);
+	for (size_t i = 0; code == RELMQ_OK && ladder != NULL && i < ladder->tier_count; i++)
+		code = add_tier(r, v, ladder->tiers[i]);
+	for (unsigned i = 0; code == RELMQ_OK && i < partitions; i++) {
+		relmq__partition_name(name, v->queue, i);
+		code = add_member(r, v, name, false);
+	}
+	if (code == RELMQ_OK && !v->keeps_work)
+		code = add_member(r, v, v->queue, false);
+	return code == RELMQ_OK ? add_member(r, v, parking, true) : code;
+}
+
+/* --- the whole ---------------------------------------------------------------------- */
+
+static relmq_code count_rows(relmq__remover *r, relmq__inventory *v)
+{
+	relmq_code code = relmq__remover_sql(r,
+	    "SELECT COUNT(*) FROM relmq_consumer WHERE " RELMQ__REPORT_LIVE " AND queue = ", v->queue, &v->consumers);
+	if (code == RELMQ_OK && !v->keeps_work)
+		code = relmq__remover_sql(r,
+		    "SELECT COUNT(*) FROM message_outbox WHERE status <> " RELMQ__SQL_SENT
+		    " AND exchange = '' AND routing_key = ",
+		    v->queue, &v->unsent);
+	if (code == RELMQ_OK && !v->shares_inbox)
+		code = relmq__remover_sql(
+		    r, "SELECT COUNT(*) FROM message_deferred WHERE consumer = ", v->inbox, &v->deferred);
+	if (code == RELMQ_OK)
+		code = relmq__remover_sql(r,
+		    "SELECT COUNT(*) FROM message_parked WHERE replayed_at IS NULL AND queue = ", v->queue, &v->parked);
+	v->waiting = v->unsent + v->deferred + v->parked;
+	return code;
+}
+
+relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v)
+{
+	const relmq__queue_row *row = relmq__queue_rows_find(&r->rows, v->queue);
+	v->inbox = row != NULL && row->inbox[0] != '\0' ? row->inbox : v->queue;
+	v->member_count = 0;
+	for (size_t i = 0; i < r->rows.count; i++)
+		v->shares_inbox =
+		    v->shares_inbox || (&r->rows.all[i] != row && strcmp(r->rows.all[i].inbox, v->inbox) == 0);
+	if (row != NULL && row->vhost[0] != '\0' && strcmp(row->vhost, r->settings->rabbitmq.vhost) != 0)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "queue %s is in the virtual host %s: retire it with a configuration for that", v->queue,
+		    row->vhost);
+	relmq_code code = count_rows(r, v);
+	if (code == RELMQ_OK && r->conn.state == NULL)
+		code = relmq__conn_open_any(&r->conn, &r->settings->rabbitmq, "relmq removal", &r->err);
+	return code == RELMQ_OK ? add_members(r, v, row) : code;
+}
+
+static void print_place(int64_t count, const char *place, const char *name)
+{
+	if (count == 0)
+		return;
+	(void) printf("%lld message(s) in %s ", (long long) count, place);
+	end_line(name);
+}
+
+void relmq__inventory_print(const relmq__inventory *v)
+{
+	print_place(v->deferred, "message_deferred for", v->queue);
+	for (size_t i = 0; i < v->member_count; i++)
+		print_place(v->members[i].ready, "queue", v->members[i].name);
+	print_place(v->parked, "message_parked for", v->queue);
+	print_place(v->unsent, "message_outbox for", v->queue);
+}

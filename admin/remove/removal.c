@@ -1,0 +1,135 @@
+/* admin/remove/removal.c - deletes the queues, policies and rows of a work queue in which nothing waits. */
+#include "admin/remove/remove.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "program/program.h"
+#include "records/loss.h"
+
+/* A quorum queue cannot be deleted "if empty". So a message that comes in the last moment is a loss, and is told. */
+static relmq_code fail_lost(relmq__remover *r, const char *queue, unsigned count)
+{
+	char sql[256];
+	(void) snprintf(sql, sizeof(sql),
+	    "INSERT INTO relmq_loss SET intact_at = NOW(6), noticed_at = NOW(6), messages = %u,"
+	    " evidence = 'they came while the queue was retired', queue = ",
+	    count);
+	(void) !relmq__remover_sql(r, sql, queue, NULL);
+	return relmq__fail(&r->err, RELMQ_EBROKER, 0,
+	    "%u message(s) reached %s while it was deleted, and are lost: stop their writer, and send them again",
+	    count, queue);
+}
+
+static bool has_delivery(relmq__conn *c, long wait_us)
+{
+	amqp_frame_t frame;
+	struct timeval wait = { .tv_usec = wait_us };
+	bool found = false;
+	relmq__conn_begin(c);
+	while (!found && amqp_simple_wait_frame_noblock(c->state, &frame, &wait) == AMQP_STATUS_OK)
+		found = frame.frame_type == AMQP_FRAME_METHOD && frame.payload.method.id == AMQP_BASIC_DELIVER_METHOD;
+	relmq__conn_end(c);
+	return found;
+}
+
+/* A queue without a leader counts 0 messages too. So a count is believed only if it includes our own subscription. A
+ * message that this takes goes back when the connection closes. */
+static relmq_code check_empty(relmq__remover *r, const char *queue)
+{
+	enum { TRIES = 10, DELIVERY_US = 50000 };
+	relmq__queue_info info = { 0 };
+	relmq_code code = relmq__queue_consume(&r->conn, queue, 1, &r->err);
+	for (int i = 0; code == RELMQ_OK && info.consumers == 0 && i < TRIES; i++) {
+		code = relmq__queue_inspect(&r->conn, queue, &info, &r->err);
+		if (code == RELMQ_OK && (info.ready > 0 || has_delivery(&r->conn, DELIVERY_US)))
+			return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+			    "a message has just reached %s: stop its writer, and try again", queue);
+	}
+	if (code == RELMQ_OK && info.consumers != 1)
+		return relmq__fail(
+		    &r->err, RELMQ_EBROKER, 0, "%s has a new consumer, or its leader is slow: try again", queue);
+	return code;
+}
+
+static relmq_code delete_queue(relmq__remover *r, const char *queue)
+{
+	relmq_code code = check_empty(r, queue);
+	if (code != RELMQ_OK)
+		return code;
+	RELMQ_FAIL_POINT("remove.found_empty");
+	relmq__conn_begin(&r->conn);
+	const amqp_queue_delete_ok_t *deleted =
+	    amqp_queue_delete(r->conn.state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), 0, 0);
+	relmq__conn_end(&r->conn);
+	if (deleted == NULL)
+		return relmq__conn_fail_reply(&r->conn, amqp_get_rpc_reply(r->conn.state), queue, &r->err);
+	RELMQ_FAIL_POINT("remove.queue_deleted");
+	unsigned lost = deleted->message_count;
+	lost += has_delivery(&r->conn, 0);
+	return lost > 0 ? fail_lost(r, queue, lost) : RELMQ_OK;
+}
+
+static relmq_code remove_policy(relmq__remover *r, const json_t *policies, const char *kind, const char *queue)
+{
+	char name[RELMQ__QUEUE_NAME_SIZE + 16];
+	(void) snprintf(name, sizeof(name), "relmq.%s.%s", kind, queue);
+	if (relmq__management_find(policies, name) == NULL)
+		return RELMQ_OK;
+	relmq__request request = { "policies", r->settings->rabbitmq.vhost, name, .deletes = true };
+	relmq_code code = r->changes ? relmq__management_ask(&r->api, request, NULL, &r->err) : RELMQ_OK;
+	if (code == RELMQ_OK)
+		relmq__remover_say(r, "policy", name);
+	return code;
+}
+
+static relmq_code remove_policies(relmq__remover *r, const char *queue)
+{
+	static const char *const kinds[] = { "work", "tier", "parked" };
+	json_t *policies = NULL;
+	if (r->api.broker == NULL) {
+		(void) relmq__program_fail(
+		    "warning: without rabbitmq.management_url, the policies relmq.*.%s stay: remove them with "
+		    "rabbitmqctl clear_policy",
+		    queue);
+		return RELMQ_OK;
+	}
+	relmq__request request = { .resource = "policies", .vhost = r->settings->rabbitmq.vhost };
+	relmq_code code = relmq__management_list(&r->api, request, &policies, &r->err);
+	for (size_t i = 0; code == RELMQ_OK && i < sizeof(kinds) / sizeof(kinds[0]); i++)
+		code = remove_policy(r, policies, kinds[i], queue);
+	json_decref(policies);
+	return code;
+}
+
+/* The inbox keeps its rows: a queue of this name may come back, and get copies. */
+static relmq_code remove_rows(relmq__remover *r, const char *queue)
+{
+	static const char *const statements[] = { "DELETE FROM message_failure WHERE queue = ",
+		"DELETE FROM relmq_consumer WHERE queue = ", "DELETE FROM relmq_consumer_sum WHERE queue = ",
+		"DELETE FROM relmq_layout WHERE queue = " };
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; r->changes && code == RELMQ_OK && i < sizeof(statements) / sizeof(statements[0]); i++)
+		code = relmq__remover_sql(r, statements[i], queue, NULL);
+	if (code == RELMQ_OK && relmq__queue_rows_find(&r->rows, queue) != NULL)
+		relmq__remover_say(r, "the row and the reports of", queue);
+	return code;
+}
+
+/* A queue that goes on purpose is no loss, so its count goes first. */
+relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *v)
+{
+	relmq_code code = RELMQ_OK;
+	if (r->changes)
+		code = relmq__remover_sql(r,
+		    "UPDATE relmq_layout SET counted_at = NOW(6), ready = " RELMQ__SQL_RETIRING " WHERE queue = ",
+		    v->queue, NULL);
+	if (code == RELMQ_EDB && r->err.native == ER_BAD_FIELD_ERROR)
+		code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < v->member_count; i++) {
+		code = r->changes ? delete_queue(r, v->members[i].name) : RELMQ_OK;
+		if (code == RELMQ_OK)
+			relmq__remover_say(r, "queue", v->members[i].name);
+	}
+	if (code == RELMQ_OK)
+		code = remove_policies(r, v->queue);
+	return code == RELMQ_OK ? remove_rows(r, v->queue) : code;
+}

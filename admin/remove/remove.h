@@ -1,0 +1,64 @@
+/* admin/remove/remove.h - what `relmq queue retire` and `relmq uninstall` share.
+ *
+ * All checks come before the first removal. Each step may be repeated, and the queue's row goes last, so the next run
+ * finishes one that was killed. */
+#ifndef RELMQ_ADMIN_REMOVE_REMOVE_H
+#define RELMQ_ADMIN_REMOVE_REMOVE_H
+
+#include "http/management.h"
+#include "mq/topology.h"
+#include "records/queue_row.h"
+
+typedef struct relmq__remover {
+	const relmq__settings *settings;
+	bool changes; /* else a dry run */
+	relmq__db db;
+	relmq__conn conn;
+	relmq__management api; /* `broker` is NULL without management_url */
+	relmq__queue_rows rows;
+	relmq__layouts layouts;
+	relmq_error err;
+} relmq__remover;
+
+enum { RELMQ__MEMBERS_MAX = 256 };
+
+/** What the servers have of one work queue. */
+typedef struct relmq__inventory {
+	const char *queue;
+	bool keeps_work; /* the work queue is left as it is, and is no member */
+	/* results */
+	const char *inbox;
+	struct relmq__member {
+		char name[RELMQ__QUEUE_NAME_SIZE];
+		int64_t ready;
+		bool parks;
+	} members[RELMQ__MEMBERS_MAX]; /* that exist: tiers, partitions, the work queue, the parking queue */
+	size_t member_count;
+	int64_t deferred, parked, unsent; /* rows */
+	int64_t waiting;                  /* in all places */
+	int64_t consumers;
+	bool shares_inbox; /* with another queue, whose consumer runs the rows of message_deferred */
+} relmq__inventory;
+
+/* --- inventory.c: changes nothing ---------------------------------------------------- */
+
+/** `r` has its settings, and is otherwise zero. Close it also after a failure. */
+RELMQ_CHECK relmq_code relmq__remover_open(relmq__remover *r);
+/** Prints r->err after a failure, and returns the exit status. */
+int relmq__remover_close(relmq__remover *r, const char *command, relmq_code code);
+/** Runs `sql` with `name` as a literal behind it, unless that is NULL. `number` is NULL unless it is a SELECT. A table
+ *  that is missing has no rows. */
+RELMQ_CHECK relmq_code relmq__remover_sql(relmq__remover *r, const char *sql, const char *name, int64_t *number);
+/** Prints a line such as "removed queue orders", or "would remove ...". */
+void relmq__remover_say(const relmq__remover *r, const char *what, const char *name);
+
+RELMQ_CHECK relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v);
+/** Prints a line for each place that has messages. */
+void relmq__inventory_print(const relmq__inventory *v);
+
+/* --- removal.c ----------------------------------------------------------------------- */
+
+/** Removes the members, which must be empty, and then the policies and the row. */
+RELMQ_CHECK relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *v);
+
+#endif

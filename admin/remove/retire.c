@@ -1,0 +1,118 @@
+/* admin/remove/retire.c - `relmq queue retire`: moves what waits for a queue if it is told where, and removes it. */
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admin/remove/remove.h"
+#include "base/error.h"
+#include "db/literal.h"
+#include "dlx/operate/operate.h"
+#include "outbox/status.h"
+#include "program/program.h"
+
+enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
+
+static relmq_code rename_rows(
+    relmq__remover *r, const char *update, const char *to, const char *where, const char *from)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, update);
+	relmq__sql_bytes(&sql, to, strlen(to));
+	relmq__buf_adds(&sql, where);
+	relmq_code code = sql.failed ? relmq__fail_nomem(&r->err) : relmq__remover_sql(r, sql.data, from, NULL);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* The oldest messages of a key go first. The inventory's connection would miss its heartbeats meanwhile. */
+static relmq_code move(relmq__remover *r, const relmq__inventory *v, const char *to, const char *parking)
+{
+	relmq__transfer t = { .broker = &r->settings->rabbitmq, .db = &r->db, .inbox = v->inbox };
+	relmq__conn_close(&r->conn, true);
+	relmq_code code = v->deferred > 0 ? relmq__transfer_deferred(&t, to, &r->err) : RELMQ_OK;
+	for (const struct relmq__member *m = v->members; code == RELMQ_OK && m < v->members + v->member_count; m++)
+		code = relmq__transfer_queue(&t, m->name, m->parks ? parking : to, m->parks, &r->err);
+	if (code == RELMQ_OK && v->parked > 0)
+		code = rename_rows(
+		    r, "UPDATE message_parked SET queue = ", to, " WHERE replayed_at IS NULL AND queue = ", v->queue);
+	if (code == RELMQ_OK && v->unsent > 0)
+		code = rename_rows(r, "UPDATE message_outbox SET routing_key = ", to,
+		    " WHERE status <> " RELMQ__SQL_SENT " AND exchange = '' AND routing_key = ", v->queue);
+	if (code == RELMQ_OK)
+		(void) printf("moved %lld message(s) to %s; %llu more had taken effect already\n",
+		    (long long) t.moved + v->parked + v->unsent, to, (unsigned long long) t.done);
+	return code;
+}
+
+static relmq_code check_target(relmq__remover *r, const char *name)
+{
+	relmq__queue_info info;
+	relmq_code code = relmq__queue_inspect(&r->conn, name, &info, &r->err);
+	if (code != RELMQ_OK && r->err.native == AMQP_NOT_FOUND)
+		return relmq__fail(
+		    &r->err, RELMQ_EINVAL, 0, "the broker has no queue %s: run `relmq setup` first", name);
+	return code;
+}
+
+static relmq_code empty(relmq__remover *r, relmq__inventory *v, const char *to)
+{
+	char parking[RELMQ__QUEUE_NAME_SIZE];
+	if (to == NULL)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "%lld message(s) of %s wait: let a consumer finish them, or move them with --to QUEUE",
+		    (long long) v->waiting, v->queue);
+	relmq__ladder_parked_name(parking, to);
+	relmq_code code = check_target(r, to);
+	if (code == RELMQ_OK)
+		code = check_target(r, parking);
+	if (code == RELMQ_OK && !r->changes)
+		(void) printf(
+		    "would move %lld message(s) to %s, behind those that it has\n", (long long) v->waiting, to);
+	if (code != RELMQ_OK || !r->changes)
+		return code;
+	code = move(r, v, to, parking);
+	if (code == RELMQ_OK)
+		code = relmq__inventory_take(r, v);
+	if (code == RELMQ_OK && v->waiting > 0)
+		return relmq__fail(
+		    &r->err, RELMQ_EINVAL, 0, "messages still reach %s: stop their writer, and try again", v->queue);
+	return code;
+}
+
+/* A mistyped name must not remove another program's queue. */
+static bool is_known(const relmq__remover *r, const relmq__inventory *v)
+{
+	return relmq__queue_rows_find(&r->rows, v->queue) != NULL || v->deferred + v->parked > 0 ||
+	    (v->member_count > 0 && v->members[v->member_count - 1].parks);
+}
+
+static relmq_code retire(relmq__remover *r, relmq__inventory *v, const char *to)
+{
+	relmq_code code = relmq__inventory_take(r, v);
+	if (code != RELMQ_OK)
+		return code;
+	if (!is_known(r, v))
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "relmq has no work queue %s: check the name, and rabbitmq.vhost", v->queue);
+	relmq__inventory_print(v);
+	if (v->consumers > 0)
+		return relmq__fail(
+		    &r->err, RELMQ_EINVAL, 0, "%s or its ladder has a consumer: stop that first", v->queue);
+	code = v->waiting > 0 ? empty(r, v, to) : RELMQ_OK;
+	return code == RELMQ_OK ? relmq__inventory_remove(r, v) : code;
+}
+
+int relmq__admin_queue(const relmq__settings *s, const relmq__args *a)
+{
+	const char *to = relmq__args_text(a, "--to");
+	if (a->operand_count != 1 || a->operands[0][0] == '\0' || strlen(a->operands[0]) > QUEUE_BYTES_MAX)
+		return relmq__program_misuse("queue retire takes the name of one work queue");
+	relmq__inventory v = { .queue = a->operands[0], .keeps_work = relmq__args_has(a, "--keep-queue") };
+	if (to != NULL && strcmp(to, v.queue) == 0)
+		return relmq__program_misuse("queue retire: --to must name another queue");
+	if (relmq__settings_dlx(s, v.queue) != NULL)
+		return relmq__program_fail(
+		    "queue retire: the configuration still names %s: remove it there first", v.queue);
+	relmq__remover r = { .settings = s, .changes = relmq__args_has(a, "--yes") };
+	relmq_code code = relmq__remover_open(&r);
+	return relmq__remover_close(&r, "queue retire", code == RELMQ_OK ? retire(&r, &v, to) : code);
+}

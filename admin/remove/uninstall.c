@@ -1,0 +1,149 @@
+/* admin/remove/uninstall.c - `relmq uninstall`: retires all queues, and drops the tables that the migrations make. */
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admin/remove/remove.h"
+#include "base/error.h"
+#include "outbox/status.h"
+#include "records/report_read.h"
+#include "records/transitions.h"
+#include "schema/compare.h"
+
+#define COUNT_UNSENT "SELECT COUNT(*) FROM message_outbox WHERE status <> " RELMQ__SQL_SENT
+
+static const struct {
+	const char *count, *what;
+} obstacles[] = {
+	{ "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)", "relay(s) run: stop them" },
+	{ "SELECT COUNT(*) FROM relmq_consumer WHERE " RELMQ__REPORT_LIVE, "consumer(s) run: stop them" },
+	{ COUNT_UNSENT, "row(s) of message_outbox are not sent: see `relmq outbox list`" },
+	{ "SELECT COUNT(*) FROM message_deferred", "message(s) wait in message_deferred: let a consumer finish them" },
+	{ "SELECT COUNT(*) FROM message_parked WHERE replayed_at IS NULL",
+	    "message(s) are in message_parked: replay or delete them" },
+	{ "SELECT COUNT(*) FROM message_saga WHERE state <= " RELMQ__SQL_SAGA_STUCK,
+	    "saga(s) have not ended: see `relmq saga list`" },
+	{ "SELECT COUNT(*) FROM information_schema.triggers WHERE action_statement LIKE '%message_outbox%' AND"
+	  " (trigger_schema = DATABASE()"
+	  " OR INSTR(REPLACE(action_statement, '`', ''), CONCAT(' ', DATABASE(), '.message_outbox')))",
+	    "trigger(s) write to message_outbox: run `relmq adopt --undo`, or drop them" },
+};
+
+static relmq_code check_tables(relmq__remover *r, int *found)
+{
+	relmq__differences differences;
+	relmq_code code = relmq__schema_compare(&r->db, &relmq__versions, &differences, &r->err);
+	if (code == RELMQ_OK && relmq__differences_foreign(&differences) != NULL)
+		code = relmq__fail(&r->err, RELMQ_ESCHEMA, 0,
+		    "%s is not relmq's, so nothing was removed: check mysql.database",
+		    relmq__differences_foreign(&differences)->table);
+	relmq__differences_free(&differences);
+	for (size_t i = 0; code == RELMQ_OK && i < sizeof(obstacles) / sizeof(obstacles[0]); i++) {
+		int64_t count = 0;
+		code = relmq__remover_sql(r, obstacles[i].count, NULL, &count);
+		if (count > 0)
+			(void) printf("%lld %s\n", (long long) count, obstacles[i].what);
+		*found += count > 0;
+	}
+	return code;
+}
+
+/* Only the configuration says that a work queue is another program's. */
+static relmq_code visit_queue(relmq__remover *r, const char *queue, bool removes, int *found)
+{
+	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, queue);
+	relmq__inventory v = { .queue = queue,
+		.keeps_work = ladder != NULL && ladder->work_queue == RELMQ__QUEUE_FOREIGN };
+	relmq_code code = relmq__inventory_take(r, &v);
+	if (code != RELMQ_OK)
+		return code;
+	relmq__inventory_print(&v);
+	if (v.consumers > 0)
+		(void) printf("%s or its ladder has a consumer: stop it\n", queue);
+	*found += v.waiting + v.consumers > 0;
+	return removes && *found == 0 ? relmq__inventory_remove(r, &v) : RELMQ_OK;
+}
+
+static relmq_code visit_queues(relmq__remover *r, bool removes, int *found)
+{
+	const relmq__dlx_settings *dlx = &r->settings->dlx;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < dlx->queue_count; i++)
+		code = visit_queue(r, dlx->queues[i].queue, removes, found);
+	for (size_t i = 0; code == RELMQ_OK && i < r->rows.count; i++)
+		if (relmq__settings_dlx(r->settings, r->rows.all[i].queue) == NULL)
+			code = visit_queue(r, r->rows.all[i].queue, removes, found);
+	if (code == RELMQ_OK && *found > 0)
+		return relmq__fail(
+		    &r->err, RELMQ_EINVAL, 0, "relmq is still in use: deal with the lines above, and try again");
+	return code;
+}
+
+/* The lock keeps a writer from committing a row between the count and the DROP. A failure ends the session. */
+static relmq_code drop_outbox(relmq__remover *r)
+{
+	int64_t unsent = 0;
+	relmq_code code = relmq__remover_sql(r, "LOCK TABLES message_outbox WRITE", NULL, NULL);
+	if (code == RELMQ_OK)
+		code = relmq__remover_sql(r, COUNT_UNSENT, NULL, &unsent);
+	if (unsent > 0)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "an application still writes to message_outbox: the tables stay, and `relmq setup` brings the queues back");
+	if (code == RELMQ_OK)
+		code = relmq__remover_sql(r, "DROP TABLE message_outbox", NULL, NULL);
+	return code == RELMQ_OK ? relmq__remover_sql(r, "UNLOCK TABLES", NULL, NULL) : code;
+}
+
+static relmq_code drop(relmq__remover *r, const char *kind, const char *name)
+{
+	char sql[256];
+	int64_t exists = 0;
+	(void) snprintf(sql, sizeof(sql),
+	    "SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '%s'", name);
+	relmq_code code = relmq__remover_sql(r, sql, NULL, &exists);
+	if (code != RELMQ_OK || exists == 0)
+		return code;
+	if (r->changes)
+		code = strcmp(name, "message_outbox") == 0
+		    ? drop_outbox(r)
+		    : relmq__db_execf(&r->db, NULL, &r->err, "DROP %s %s", kind, name);
+	if (code == RELMQ_OK)
+		relmq__remover_say(r, kind, name);
+	return code;
+}
+
+static relmq_code drop_series(relmq__remover *r, const relmq__migrations *series)
+{
+	char name[65];
+	relmq_code code = RELMQ_OK;
+	for (const relmq__migration *m = series->items; m < series->items + series->count; m++) {
+		for (const char *at = m->sql, *end; code == RELMQ_OK && (end = strstr(at, ";\n")) != NULL;
+		     at = end + 2) {
+			relmq__ddl_statement s = relmq__ddl_statement_of(at, (size_t) (end - at));
+			if (s.kind != RELMQ__DDL_TABLE && s.kind != RELMQ__DDL_VIEW)
+				continue;
+			(void) snprintf(name, sizeof(name), "%.*s", s.table.len, s.table.at);
+			code = drop(r, s.kind == RELMQ__DDL_VIEW ? "view" : "table", name);
+		}
+	}
+	return code;
+}
+
+int relmq__admin_uninstall(const relmq__settings *s, const relmq__args *a)
+{
+	int found = 0;
+	relmq__remover r = { .settings = s, .changes = relmq__args_has(a, "--yes") };
+	relmq_code code = relmq__remover_open(&r);
+	if (code == RELMQ_OK)
+		code = check_tables(&r, &found);
+	if (code == RELMQ_OK)
+		code = visit_queues(&r, false, &found);
+	if (code == RELMQ_OK)
+		code = visit_queues(&r, true, &found);
+	if (code == RELMQ_OK)
+		code = drop_series(&r, &relmq__versions);
+	if (code == RELMQ_OK)
+		code = drop_series(&r, &relmq__additions);
+	if (code == RELMQ_OK) /* only Galera has it */
+		code = drop(&r, "table", "relmq_migration_lock");
+	return relmq__remover_close(&r, "uninstall", code);
+}

@@ -1,0 +1,229 @@
+/* dlx/operate/transfer.c - moves the messages of a queue that is retired. A batch leaves its old place only after the
+ * broker has confirmed all of it, so a crash copies messages under their ids, and loses none. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "db/literal.h"
+#include "dlx/ladder/ladder.h"
+#include "dlx/operate/operate.h"
+#include "dlx/parking/resend.h"
+#include "mq/encode.h"
+#include "mq/topology.h"
+#include "records/inbox.h"
+
+enum { BATCH = 50, RECEIVE_S = 3 };
+
+static void on_arrival(void *transfer, uint64_t tag, const relmq__msg *msg)
+{
+	(void) tag;
+	(void) msg;
+	((relmq__transfer *) transfer)->moved++;
+}
+
+static void on_wait(void *transfer)
+{
+	(void) transfer;
+}
+
+static relmq_code open_resend(relmq__transfer *t, relmq__resend *r, bool parks, relmq_error *err)
+{
+	*r = (relmq__resend){
+		.settings = t->broker, .parks = parks, .arrived = on_arrival, .meanwhile = on_wait, .arg = t
+	};
+	return relmq__resend_init(r) ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+static void add_key(relmq__buf *sql, const char *consumer, amqp_bytes_t id)
+{
+	relmq__buf_adds(sql, "consumer = ");
+	relmq__sql_bytes(sql, consumer, strlen(consumer));
+	relmq__buf_adds(sql, " AND msg_id = ");
+	relmq__sql_bytes(sql, id.bytes, id.len);
+}
+
+/* The new queue has another name in the inbox, and would run such a message again. */
+static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *found, relmq_error *err)
+{
+	char name[RELMQ__INBOX_TEXT_SIZE], claim[RELMQ__INBOX_TEXT_SIZE];
+	relmq__buf sql = { 0 };
+	if (!relmq__inbox_handler_name(name, t->inbox) || !relmq__inbox_handler_id(claim, id.bytes, id.len))
+		return relmq__fail_nomem(err);
+	relmq__buf_adds(&sql, "SELECT 1 FROM message_inbox WHERE state = " RELMQ__SQL_INBOX_DONE " AND (");
+	add_key(&sql, t->inbox, id);
+	relmq__buf_adds(&sql, " OR ");
+	add_key(&sql, name, amqp_cstring_bytes(claim));
+	relmq__buf_adds(&sql, ")");
+	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(t->db, sql.data, 0, found, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Takes `m`. A person must see a parked message, whatever the inbox says. */
+static relmq_code send_on(relmq__transfer *t, relmq__resend *r, relmq__msg *m, const char *to, relmq_error *err)
+{
+	int64_t done = 0;
+	bool has_id = (m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && m->props.message_id.len > 0;
+	relmq_code code = has_id && !r->parks ? find_effect(t, m->props.message_id, &done, err) : RELMQ_OK;
+	if (code == RELMQ_OK && done == 0)
+		return relmq__resend_one(r, m, 0, &(relmq__address){ amqp_empty_bytes, amqp_cstring_bytes(to) }, err);
+	t->done += (uint64_t) done;
+	relmq__msg_free(m);
+	return code;
+}
+
+static relmq_code confirm(relmq__resend *r, relmq_error *err)
+{
+	relmq_code code = relmq__resend_settle(r, err);
+	if (code == RELMQ_OK && r->refused > 0)
+		return relmq__fail(err, RELMQ_EBROKER, 0, "%s", r->refusal.text);
+	RELMQ_FAIL_POINT("transfer.confirmed");
+	return code;
+}
+
+/* --- from message_deferred ---------------------------------------------------------- */
+
+static relmq_code send_row(
+    relmq__transfer *t, relmq__resend *r, MYSQL_ROW row, const unsigned long *len, const char *to, relmq_error *err)
+{
+	enum { POSITION, PROPERTIES, HEADERS, PAYLOAD };
+	relmq__msg *m = relmq__msg_new();
+	if (m != NULL &&
+	    relmq__props_decode(
+	        m, (amqp_bytes_t){ len[PROPERTIES], row[PROPERTIES] }, (amqp_bytes_t){ len[HEADERS], row[HEADERS] }) &&
+	    relmq__msg_set_body(m, row[PAYLOAD], len[PAYLOAD]))
+		return send_on(t, r, m, to, err);
+	relmq__msg_free(m);
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "the row of message_deferred at position %s cannot be read: restore or delete it", row[POSITION]);
+}
+
+/* A list whose first rows have gone needs a due time, in case that its consumer comes back. */
+static relmq_code remove_rows(relmq__transfer *t, uint64_t last, relmq_error *err)
+{
+	relmq__buf name = { 0 };
+	relmq__sql_bytes(&name, t->inbox, strlen(t->inbox));
+	relmq_code code = name.failed ? relmq__fail_nomem(err) : relmq__db_begin(t->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_execf(t->db, NULL, err,
+		    "UPDATE (SELECT DISTINCT (SELECT MIN(position) FROM message_deferred n WHERE n.consumer = g.consumer"
+		    " AND n.business_key = g.business_key AND n.position > %llu) AS head"
+		    " FROM message_deferred g FORCE INDEX (position) WHERE consumer = %s AND position <= %llu) AS heads"
+		    " JOIN message_deferred d ON d.position = head SET d.next_attempt_at = NOW(6)",
+		    (unsigned long long) last, name.data, (unsigned long long) last);
+	if (code == RELMQ_OK)
+		code = relmq__db_execf(t->db, NULL, err,
+		    "DELETE FROM message_deferred WHERE consumer = %s AND position <= %llu", name.data,
+		    (unsigned long long) last);
+	relmq__buf_free(&name);
+	return relmq__db_finish(t->db, code, err);
+}
+
+/* *last is the position of the batch's last row; 0: there was none. */
+static relmq_code move_rows(relmq__transfer *t, relmq__resend *r, const char *to, uint64_t *last, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq__buf sql = { 0 };
+	*last = 0;
+	relmq__buf_adds(&sql,
+	    "SELECT position, properties, headers, payload FROM message_deferred FORCE INDEX (position) WHERE consumer = ");
+	relmq__sql_bytes(&sql, t->inbox, strlen(t->inbox));
+	relmq__buf_addf(&sql, " ORDER BY position LIMIT %d", BATCH);
+	relmq_code code = relmq__db_ask(t->db, &sql, &rows, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		*last = strtoull(row[0], NULL, 10);
+		code = send_row(t, r, row, mysql_fetch_lengths(rows), to, err);
+	}
+	mysql_free_result(rows);
+	relmq__buf_free(&sql);
+	if (code != RELMQ_OK || *last == 0)
+		return code;
+	code = confirm(r, err);
+	return code == RELMQ_OK ? remove_rows(t, *last, err) : code;
+}
+
+relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq_error *err)
+{
+	relmq__resend r;
+	relmq_code code = open_resend(t, &r, false, err);
+	for (uint64_t last = 1; code == RELMQ_OK && last != 0;)
+		code = move_rows(t, &r, to, &last, err);
+	relmq__resend_free(&r);
+	return code;
+}
+
+/* --- from a queue ------------------------------------------------------------------- */
+
+/* *tag stays as it is if no message comes: those of a retry tier may have expired since the count. */
+static relmq_code receive(relmq__conn *c, const char *queue, relmq__msg *m, uint64_t *tag, relmq_error *err)
+{
+	amqp_envelope_t e;
+	struct timeval wait = { .tv_sec = RECEIVE_S };
+	amqp_maybe_release_buffers(c->state);
+	relmq__conn_begin(c);
+	amqp_rpc_reply_t reply = amqp_consume_message(c->state, &e, &wait, 0);
+	relmq__conn_end(c);
+	if (reply.reply_type != AMQP_RESPONSE_NORMAL)
+		return reply.library_error == AMQP_STATUS_TIMEOUT ? RELMQ_OK
+		                                                  : relmq__conn_fail_reply(c, reply, queue, err);
+	*tag = e.delivery_tag;
+	m->exchange = relmq__msg_bytes(m, e.exchange.bytes, e.exchange.len);
+	m->routing_key = relmq__msg_bytes(m, e.routing_key.bytes, e.routing_key.len);
+	bool copied = m->exchange.bytes != NULL && m->routing_key.bytes != NULL &&
+	    relmq__msg_set_props(m, &e.message.properties) &&
+	    relmq__msg_set_body(m, e.message.body.bytes, e.message.body.len);
+	amqp_destroy_envelope(&e);
+	return copied ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+/* Lowers *left, to 0 if the queue is empty. */
+static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *r, const char *from, const char *to,
+    int64_t *left, relmq_error *err)
+{
+	uint64_t tag = 0;
+	relmq_code code = RELMQ_OK;
+	for (int i = 0; code == RELMQ_OK && *left > 0 && i < BATCH; i++) {
+		uint64_t before = tag;
+		relmq__msg *m = relmq__msg_new();
+		if (m == NULL)
+			return relmq__fail_nomem(err);
+		code = receive(c, from, m, &tag, err);
+		*left = tag != before ? *left - 1 : 0;
+		if (code == RELMQ_OK && tag != before && !r->parks && !relmq__ladder_note_origin(m, to))
+			code = relmq__fail_nomem(err);
+		if (code == RELMQ_OK && tag != before)
+			code = send_on(t, r, m, to, err);
+		else
+			relmq__msg_free(m);
+	}
+	if (code != RELMQ_OK || tag == 0 || (code = confirm(r, err)) != RELMQ_OK)
+		return code;
+	relmq__conn_begin(c);
+	int status = amqp_basic_ack(c->state, RELMQ__CHANNEL, tag, 1);
+	relmq__conn_end(c);
+	return status == AMQP_STATUS_OK ? RELMQ_OK : relmq__conn_fail_status(c, status, from, err);
+}
+
+relmq_code relmq__transfer_queue(relmq__transfer *t, const char *from, const char *to, bool parks, relmq_error *err)
+{
+	relmq__resend r;
+	relmq__conn c = { 0 };
+	relmq__queue_info info = { 0 };
+	relmq_code code = open_resend(t, &r, parks, err);
+	if (code == RELMQ_OK)
+		code = relmq__conn_open_any(&c, t->broker, "relmq queue retire", err);
+	if (code == RELMQ_OK)
+		code = relmq__conn_take_long_headers(&c, err);
+	if (code == RELMQ_OK)
+		code = relmq__queue_inspect(&c, from, &info, err);
+	if (code == RELMQ_OK && info.ready > 0)
+		code = relmq__queue_consume(&c, from, BATCH, err);
+	for (int64_t left = info.ready; code == RELMQ_OK && left > 0;)
+		code = move_batch(t, &c, &r, from, to, &left, err);
+	if (code == RELMQ_OK && info.ready > 0)
+		code = relmq__queue_finish_acks(&c, from, "relmq.retire", err);
+	relmq__conn_close(&c, true);
+	relmq__resend_free(&r);
+	return code;
+}

@@ -1,0 +1,114 @@
+"""A database that goes back and a broker that forgets are named, repaired and acknowledged."""
+import re
+import signal
+
+from rig import ENV, manage
+from shop import Shop, stack
+
+
+class Losses(Shop):
+    def dump(self):
+        return stack("dump", "--single-transaction", "--loose-set-gtid-purged=OFF", self.name).stdout
+
+    def load(self, dump):
+        """The server keeps a table's age in whole seconds."""
+        self.until_count("relmq_process WHERE COALESCE(expires_at, beat_at + INTERVAL 1 SECOND) > NOW(6)", 0)
+        self.assertEqual(stack("sql", self.name, text=dump).returncode, 0)
+
+    def test_a_replica_has_every_heartbeat_but_not_the_last_effect(self):
+        self.configure(consumer={"report_interval": "1m"})
+        consumer = self.start("relmq-consumer")
+        self.until_count("relmq_process", 1)
+        self.send([1])
+        self.until_count("effects", 1)
+        consumer.send_signal(signal.SIGSTOP)
+        self.sql("DELETE FROM message_inbox; DELETE FROM effects")
+        for session in self.sql(f"SELECT id FROM information_schema.processlist WHERE db = '{self.name}'", "mysql"):
+            stack("sql", "-e", f"KILL {session}")
+        consumer.send_signal(signal.SIGCONT)
+        self.send([2])
+        self.assertRegex(self.problem("database-went-back")["sentence"], r"between 2\S+ \S+ and 2\S+ \S+ UTC")
+        self.until(lambda: "has gone back" in consumer.log())
+
+    def test_a_relay_notices_and_a_person_acknowledges(self):
+        relay = self.start("relmq-publisher")
+        self.until_count("relmq_process WHERE beats > 1", 1)
+        self.sql("UPDATE relmq_process SET beats = 1, beat_at = '2001-02-03 04:05:06'")
+        self.assertIn("between 2001-02-03 04:05:06 and", self.problem("database-went-back")["sentence"])
+        self.stop(relay)
+        self.assertIn("no loss", self.relmq("acknowledge", "--queue", "orders"))
+        self.assertIn("acknowledged: database", self.relmq("acknowledge", "--why", "seen"))
+        self.assertNotIn("database-went-back", self.problems())
+        self.assertEqual(self.sql("SELECT who LIKE '%@%', why FROM relmq_loss"), ["1", "seen"])
+
+    def test_only_a_dump_of_running_programs_is_a_loss(self):
+        consumer = self.start("relmq-consumer")
+        self.until_count("relmq_process", 1)
+        running = self.dump()
+        self.stop(consumer)
+        self.load(self.dump())
+        self.consume_until("relmq_process", 2)
+        self.assertEqual(self.count("relmq_loss"), 0)
+        self.load(running)
+        self.until_count("relmq_process WHERE expires_at > NOW(6)", 0)
+        self.consume_until("relmq_loss", 1)
+
+    def test_a_load_that_stops_at_a_definer_leaves_a_placeholder(self):
+        dump, user = self.dump(), self.name
+        self.sql(f"CREATE USER {user} IDENTIFIED BY '{ENV['RELMQ_MYSQL_ADMIN_PASSWORD']}';"
+                 f"GRANT ALL ON {user}.* TO {user}")
+        self.addCleanup(self.sql, f"DROP USER {user}")
+        self.assertIn(b"1227", stack("sql", f"--user={user}", self.name, text=dump).stderr)
+        self.assertEqual(self.count("message_parked_text"), 1)
+        self.assertIn("placeholder", self.problems()["schema-differs"]["sentence"])
+        self.relmq("migrate")
+        self.assertEqual((self.count("message_parked_text"), self.count("message_outbox_text")), (0, 0))
+        self.assertNotIn("schema-differs", self.problems())
+
+    def test_a_new_broker(self):
+        self.send([1, 2])
+        self.send([3], body="bad")
+        self.consume_until("(SELECT 1 FROM effects UNION ALL SELECT 1 FROM message_failure) AS both_kinds", 3)
+        self.assertIn("0 of 3", self.relmq("resend"))
+        self.send(range(10, 60))
+        server = self.serve_actions()
+        self.until_count("relmq_layout WHERE ready = 50 AND in_ladder = 1", 1)
+        self.stop(server)
+        manage("DELETE", f"vhosts/{self.name}")
+        manage("PUT", f"vhosts/{self.name}")
+        self.assertIn("has lost queue orders", self.relmq("setup"))
+        self.relmq("setup")
+        self.assertIn(": 51 message(s)", self.problems()["queue-lost"]["sentence"])
+        self.assertIn("51 of 53", self.relmq("resend"))
+        self.assertEqual(self.count("message_outbox WHERE status = 0"), 0)
+        self.relmq("resend", "--yes")
+        self.start("relmq-publisher")
+        self.consume_until("effects", 52)
+
+        self.serve_actions()
+        link = "/" + re.search(r"href='(loss\?queue=orders)", self.page("/"))[1]
+        self.assertEqual(self.submit(link, "/acknowledge", why="sent", token="wrong").status, 403)
+        self.assertIn("queue-lost", self.problems())
+        self.assertEqual(self.submit(link, "/acknowledge", why="sent").status, 303)
+        self.assertNotIn("queue-lost", self.problems())
+        self.assertEqual(self.sql("SELECT who, why FROM relmq_loss"), ["anna", "sent"])
+        for queue in "orders.parked", "orders":
+            manage("DELETE", f"queues/{self.name}/{queue}")
+        self.assertIn("relmq serve", self.problem("queue-lost")["sentence"])
+
+    def test_what_resend_chooses(self):
+        self.refused("no sent row", "resend")
+        self.write(range(2500))
+        self.sql("UPDATE message_outbox SET status = 1; UPDATE message_outbox SET exchange = 'events' WHERE id <= 5;"
+                 "UPDATE message_outbox SET created_at = NOW() - INTERVAL 29 DAY WHERE id = 6;"
+                 "INSERT INTO message_inbox (consumer, msg_id)"
+                 " SELECT 'orders', msg_id FROM message_outbox WHERE id MOD 2")
+        self.assertRegex(self.relmq("resend"), "1247 of 2494 .*\n1 are left alone.*\n5 were not compared")
+        self.assertIn("2 of 5", self.relmq("resend", "--exchange", "events", "--queue", "orders"))
+        self.refused("needs --since", "resend", "--all")
+        self.assertIn("sends 2499", self.relmq("resend", "--all", "--since", "1h"))
+        self.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES ('earlier-name', 'm9')")
+        self.relmq("resend", "--yes")
+        self.assertEqual(self.sql("SELECT COUNT(*), SUM(id MOD 2) FROM message_outbox WHERE status = 0"), ["1246", "0"])
+        self.assertIn("an unknown time", self.relmq("restored"))
+        self.assertIn("queue orders", self.relmq("restored", "--broker"))
