@@ -183,10 +183,13 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 		relmq__worker_succeeded(w);
 }
 
-/* A deadlock is mostly chance, so the same batch runs again a few times. */
+/* A deadlock is mostly chance, so the same batch runs again a few times. Halving would wait for a
+ * locked claim again and again. */
 static void note_batch_db_failure(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err)
 {
 	bool deadlock = w->db.class == RELMQ__DB_RETRY_TX && !relmq__db_met_lock(err);
+	if (relmq__db_met_lock(err) && relmq__external_find_locked(&w->external, ds, n, true))
+		return;
 	relmq__worker_recover(w, err);
 	if (!deadlock || w->conflicts > CONFLICTS_FEW)
 		relmq__worker_queue_halve(ds, n);
@@ -395,7 +398,7 @@ static void run_picked(relmq__worker_context *w)
 	size_t n = hash_payloads(w) && admit_saga_messages(w) ? join_lists(w) : 0;
 	if (n > 0)
 		n = admit_repair(w);
-	if (n == 0)
+	if (n == 0 || relmq__external_find_locked(&w->external, w->picked, n, false))
 		return;
 	if (relmq__handler_is_external(w->transaction.queue->handler)) {
 		run_external(w, w->picked, n);

@@ -221,6 +221,22 @@ class Blocked(Calls):
             self.assertEqual(self.lock_waits(), waits)
         self.finish(["mark.0", "mark.1", "new.0", "new.1", *self.slow, *self.others])
 
+    def test_a_batch_in_a_transaction_waits_for_a_locked_claim_only_once(self):
+        self.put(messages := ids(range(50)))
+        self.configure(None, {"workers": 1})
+        self.config["consumer"]["queues"][0]["handler"] = {"kind": "sql", "statements": ["DO 1"]}
+        self.config["mysql"] = {"read_timeout": "5s"}
+        with self.session() as locker:
+            locker.begin()
+            self.ask("INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, %s)", self.inbox, messages[25],
+                     session=locker)
+            waits = self.lock_waits()
+            self.start()
+            self.until(self.marked, messages[:25] + messages[26:])
+            self.assertEqual(self.lock_waits(), waits + 1)
+        self.until(self.marked, messages)
+        self.stop(self.process)
+
     def restart_until(self, condition, has_messages):
         for _ in range(20):  # the delivery limit of RabbitMQ 4 without a policy
             self.start(QUICK.replace("blocked_ms=", "blocked_ms=999"))
