@@ -36,6 +36,7 @@ class Installation:
         self.harms: audit.Harms = collections.Counter()  # that the checker cannot see by itself
         self.unordered: set[int] = set()  # messages that may lose their place
         self.accepted: dict[str, float] = {}  # harm: the most messages that may suffer it, if status names it
+        self.standstill_s = STANDSTILL_S
         self.all_is_well = True  # at the end, unless the checker finds a harm
 
     # --- what an orchestrator does
@@ -166,7 +167,7 @@ class Installation:
             else:
                 self.findings[harm] += count
         self.report(check_status.UNNAMED, check_status.unnamed(seen, harms))
-        self.report(check_status.SILENT, check_status.silent_standstills(seen, STANDSTILL_S))
+        self.report(check_status.SILENT, check_status.silent_standstills(seen, self.standstill_s))
         for deployment in self.deployments:
             deployment.stop(*deployment.processes)
             self.report("unexpected exits", deployment.surprises)

@@ -96,13 +96,14 @@ def tell(result: Result, verdict: str) -> None:
 
 def play_all(args: argparse.Namespace, names: list[str]) -> list[tuple[Result, str]]:
     faults, played = expected.read_faults(brokers[False].version()), []
+    limit_s = SCENE_S + 3600 * any(name in ON_REQUEST for name in names)
     with multiprocessing.get_context("fork").Pool(args.jobs, begin_session, maxtasksperchild=1) as pool:
         results = pool.imap_unordered(play, [(args, number, name) for number, name in enumerate(names)])
         for _ in names:
             try:
-                result = results.next(SCENE_S)
+                result = results.next(limit_s)
             except multiprocessing.TimeoutError:
-                raise Failed(f"no scene has ended for {SCENE_S} s") from None
+                raise Failed(f"no scene has ended for {limit_s} s") from None
             verdict = f"NOT PROVED: {result.error}" if result.error else expected.verdict(
                 faults, result.scene, set(result.findings))
             tell(result, verdict)

@@ -9,7 +9,7 @@ from operations.scenes import deploy, healthy, message, orchestrator, outage, qu
 Scene = Callable[[Installation], None]
 
 WITH_OWN_SERVERS = ("restore/broker",)
-ON_REQUEST = ("healthy/ten-minutes",)  # too long for a pattern to choose them
+ON_REQUEST = ("healthy/ten-minutes", "outage/an-hour")  # too long for a pattern to choose them
 
 
 def all_scenes(build: str) -> dict[str, Scene]:

@@ -71,7 +71,7 @@ def kill_with_open_calls(it: Installation) -> None:
     it.start(configs.shop(configs.queue("http", on_retry="hold_key", concurrency=20), lease="20s"))
     it.service.behave(service.HANGS)
     numbers = it.traffic.write(100)
-    wait_until(lambda: it.service.open_calls == 20, 60, "the open calls")
+    wait_until(lambda: it.service.open_calls >= 20, 60, "the open calls")  # the standby may run a held key
     it.consumers[0].restart(signal.SIGKILL)
     it.service.behave(service.WORKS)
     it.expect_effects(numbers, 8)

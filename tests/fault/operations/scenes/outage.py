@@ -3,6 +3,7 @@ import functools
 
 from operations import configs, keys, service
 from operations.installation import Installation
+from rig.servers import wait_until
 
 BEHAVIOURS = (service.REFUSES, service.HANGS, "401", "404", "429", "503")
 TAKE_OVER_S = 22  # a process makes way after 10 s; the rest is for a time-out, the backlog and a busy machine
@@ -37,9 +38,38 @@ def at_night(it: Installation) -> None:
     it.service.behave(service.WORKS)
 
 
+def bad_message(it: Installation) -> None:
+    """A lone message always gets 503. It is parked after `outage_limit`, although each process lives for less."""
+    it.traffic.rates["orders"] = 0
+    it.start(configs.shop(configs.queue("http", max_attempts=1, outage_limit="12s")), consumers=1)
+    it.service.behave("503")
+    it.traffic.write(1, says="fails")
+    for _ in range(3):
+        it.last(6)
+        it.consumers[0].restart()
+    wait_until(lambda: it.broker.queues(it.vhost)["orders.parked"], 10, "the parked message")
+    it.service.behave(service.WORKS)
+
+
+def an_hour(it: Installation) -> None:
+    """A gateway answers 503 for a real hour, and every setting has its default. Late effects are a problem then."""
+    queues = [configs.queue("http"), configs.queue("http", "sales", on_retry="hold_key", concurrency=50),
+              configs.queue(name="mails")]
+    it.traffic.rates = {"orders": 2, "sales": 2, "mails": 2}
+    it.traffic.some_are_late = it.all_is_well = False
+    it.standstill_s = 330
+    it.start({"rabbitmq": {}, "publisher": {}, "consumer": {"queues": queues}, "serve": {"port": 0}})
+    it.service.behave("503")
+    it.last(3600)
+    it.notes.append(f"{it.count('message_deferred')} deferred, {it.count('message_failure')} charged")
+    it.service.behave(service.WORKS)
+
+
 SCENES = {
     **{behaviour: functools.partial(for_all, behaviour=behaviour) for behaviour in BEHAVIOURS},
     **{f"{behaviour}-for-one": functools.partial(for_one, behaviour=behaviour) for behaviour in BEHAVIOURS},
     "404-for-seconds": functools.partial(for_all, behaviour="404", seconds=5),
     "503-at-night": at_night,
+    "bad-message": bad_message,
+    "an-hour": an_hour,
 }
