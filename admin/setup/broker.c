@@ -77,6 +77,8 @@ static bool fail_amqp(const relmq__setup *u, bool logged_in, const relmq_error *
 		relmq__buf_adds(&remedy,
 		    "; it exists with other arguments: delete it when it is empty, or if another "
 		    "program declares it, set \"work_queue\": \"foreign\"");
+	if (relmq__conn_at_limit(err))
+		relmq__buf_adds(&remedy, "; for the limits, see rabbitmqctl list_vhost_limits and list_user_limits");
 	if (!logged_in && err->native == AMQP_NOT_ALLOWED) /* the number for a missing virtual host, too */
 		relmq__buf_adds(&remedy, "; if the virtual host is missing, an administrator must add it");
 	if (err->native == (logged_in ? AMQP_ACCESS_REFUSED : AMQP_NOT_ALLOWED))
@@ -266,7 +268,7 @@ static void guard_other(relmq__setup *u, const relmq__place *at, const json_t *o
 	relmq__buf_free(&keys);
 }
 
-static bool guard_queue(relmq__setup *u, const relmq__place *at)
+static bool guard_listed(relmq__setup *u, const relmq__place *at)
 {
 	bool other_type = at->listed != NULL && strcmp(relmq__member_text(at->listed, "type"), "quorum") != 0;
 	if (other_type && u->cluster.version < RELMQ__RABBITMQ_3_12) { /* relmq's policy would end its mirroring */
@@ -278,6 +280,30 @@ static bool guard_queue(relmq__setup *u, const relmq__place *at)
 	for (size_t i = 0; !other_type && i < json_array_size(u->cluster.policies); i++)
 		guard_other(u, at, json_array_get(u->cluster.policies, i));
 	return true;
+}
+
+/* Only AMQP's word counts for a queue being absent. Another run may have declared it since the list was read. */
+static bool guard_queue(relmq__setup *u, const relmq__place *at)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__queue_info info;
+	json_t *queues = NULL;
+	if (at->listed != NULL || u->force)
+		return guard_listed(u, at);
+	if (relmq__queue_inspect(&u->conn, at->part.name, &info, &err) != RELMQ_OK)
+		return err.native == AMQP_NOT_FOUND ? guard_listed(u, at) : fail_amqp(u, true, &err);
+	if (relmq__management_ladder(&u->api, at->ladder->queue, &queues, &err) != RELMQ_OK)
+		return fail_api(u, &err);
+	relmq__place again = *at;
+	again.listed = relmq__management_find(queues, at->part.name);
+	if (again.listed == NULL)
+		(void) relmq__program_fail(
+		    "setup: the broker was not changed: queue %s exists, but rabbitmq.management_url "
+		    "does not list it, so its policy is not known; is that the same broker?",
+		    at->part.name);
+	bool ok = again.listed != NULL && guard_listed(u, &again);
+	json_decref(queues);
+	return ok;
 }
 
 static bool guard_values(relmq__setup *u, const relmq__policy *p, void *unused)
@@ -323,7 +349,7 @@ static relmq_code declare(relmq__setup *u, const relmq__dlx_queue *q, relmq_erro
 		if (err->native != AMQP_NOT_FOUND)
 			return code;
 		if (!part.foreign && !u->dry_run &&
-		    relmq__queue_declare(&u->conn, part.name, (amqp_table_t){ part.count, part.entries }, err) !=
+		    relmq__queue_create(&u->conn, part.name, (amqp_table_t){ part.count, part.entries }, err) !=
 		        RELMQ_OK)
 			return err->code;
 		say(u, !part.foreign, "queue", part.name,

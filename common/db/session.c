@@ -190,7 +190,7 @@ static bool is_refused(MYSQL *mysql)
 static const char *describe(const relmq__db *db, const char *remark, char *doing, size_t size)
 {
 	const relmq__mysql_settings *s = db->settings;
-	bool named = s->tls.enabled && s->tls.verify;
+	bool named = s->tls.enabled && s->tls.verify && !s->tls.any_name;
 	(void) snprintf(doing, size, "connect to %.80s as %.40s%s%s%.40s%s", db->hosts.text, s->user, remark,
 	    named ? " (TLS, certificate for " : "", named ? db->hosts.name : "", named ? ")" : "");
 	return doing;
@@ -229,7 +229,7 @@ static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
 	relmq__login login;
 	relmq__login_mysql(&login, db->settings);
 	relmq_code code = log_in(db, &login, err);
-	if (code != RELMQ_OK && is_refused(db->mysql) && relmq__login_next(&login)) {
+	while (code != RELMQ_OK && is_refused(db->mysql) && relmq__login_next(&login)) {
 		relmq__db_close(db);
 		db->class = RELMQ__DB_OK;
 		code = log_in(db, &login, err);

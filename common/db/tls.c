@@ -41,6 +41,34 @@ static bool connect_at_once(
 }
 
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
+#if MARIADB_PACKAGE_VERSION_ID >= 30402
+static _Thread_local const MYSQL *connecting;
+
+/* The handshake has checked the chain; the library's own callback would add the name. */
+static int refuse_bad_chain(void *tls, unsigned flags)
+{
+	(void) tls, (void) flags;
+	return connecting->net.tls_verify_status != 0;
+}
+#endif
+
+/* The library has no mode for this. Where it cannot be done, the name stays checked. Before 3.4, an authority alone
+ * makes OpenSSL check the chain, and an empty fingerprint keeps the password from a server without TLS. */
+static void accept_any_name(MYSQL *mysql)
+{
+	const char *library = "";
+	my_bool off = 0;
+	(void) mariadb_get_infov(mysql, MARIADB_TLS_LIBRARY, &library);
+	if (strncmp(library, "OpenSSL", strlen("OpenSSL")) != 0)
+		return;
+	if (mysql_get_client_version() / 100 == 303 && mysql_options(mysql, MARIADB_OPT_TLS_PEER_FP, "") == 0)
+		(void) mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &off);
+#if MARIADB_PACKAGE_VERSION_ID >= 30402
+	connecting = mysql;
+	(void) mysql_optionsv(mysql, MARIADB_OPT_TLS_VERIFICATION_CALLBACK, refuse_bad_chain);
+#endif
+}
+
 static void set_mode(MYSQL *mysql, const relmq__tls_settings *t)
 {
 	my_bool on = 1;
@@ -48,6 +76,8 @@ static void set_mode(MYSQL *mysql, const relmq__tls_settings *t)
 	(void) mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
 	if (t->enabled)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &on);
+	if (verify && t->any_name)
+		accept_any_name(mysql);
 }
 
 /* Since 3.4 the library accepts any certificate name at these two addresses, although a tunnel may end there. The
@@ -70,7 +100,7 @@ bool relmq__db_connect(
 #else
 static void set_mode(MYSQL *mysql, const relmq__tls_settings *t)
 {
-	unsigned mode = t->verify ? SSL_MODE_VERIFY_IDENTITY : SSL_MODE_REQUIRED;
+	unsigned mode = !t->verify ? SSL_MODE_REQUIRED : t->any_name ? SSL_MODE_VERIFY_CA : SSL_MODE_VERIFY_IDENTITY;
 	if (t->enabled)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_MODE, &mode);
 }
@@ -134,7 +164,8 @@ void relmq__db_set_tls(MYSQL *mysql, const relmq__tls_settings *t)
 	set_mode(mysql, t);
 	if (!t->enabled)
 		return;
-	(void) mysql_options(mysql, MYSQL_OPT_TLS_VERSION, "TLSv1.2,TLSv1.3");
+	(void) mysql_options(
+	    mysql, MYSQL_OPT_TLS_VERSION, t->min_version == RELMQ__TLS_1_3 ? "TLSv1.3" : "TLSv1.2,TLSv1.3");
 	set_authorities(mysql, t);
 	if (or_null(t->cert_file) != NULL)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_CERT, t->cert_file);

@@ -22,9 +22,10 @@ static bool set_tls(CURL *easy, const relmq__tls_settings *t)
 #if LIBCURL_VERSION_NUM >= 0x075700
 	(void) RELMQ__HTTP_SET(easy, CA_CACHE_TIMEOUT, 0L); /* each new connection reads the authorities again */
 #endif
-	return RELMQ__HTTP_SET(easy, SSLVERSION, (long) CURL_SSLVERSION_TLSv1_2) &&
+	return RELMQ__HTTP_SET(easy, SSLVERSION,
+	           (long) (t->min_version == RELMQ__TLS_1_3 ? CURL_SSLVERSION_TLSv1_3 : CURL_SSLVERSION_TLSv1_2)) &&
 	    RELMQ__HTTP_SET(easy, SSL_VERIFYPEER, (long) t->verify) &&
-	    RELMQ__HTTP_SET(easy, SSL_VERIFYHOST, t->verify ? 2L : 0L) &&
+	    RELMQ__HTTP_SET(easy, SSL_VERIFYHOST, t->verify && !t->any_name ? 2L : 0L) &&
 	    relmq__http_set_text(easy, CURLOPT_CAINFO, own ? t->ca_file : relmq__tls_system_file()) &&
 	    relmq__http_set_text(easy, CURLOPT_CAPATH, own ? NULL : relmq__tls_system_folder()) &&
 	    relmq__http_set_text(easy, CURLOPT_SSLCERT, t->cert_file) &&

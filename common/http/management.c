@@ -7,14 +7,17 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "base/loops.h"
 
-enum { ANSWER_MAX_BYTES = 16 << 20, HTTP_REDIRECT = 300 };
+enum { ANSWER_MAX_BYTES = 16 << 20, HTTP_OK = 200, HTTP_REDIRECT = 300, PAGES_MAX = 1000 };
 
 void relmq__management_open(relmq__management *m, const relmq__rabbitmq_settings *broker, int64_t deadline_ms)
 {
 	*m = (relmq__management){ .broker = broker, .deadline_ms = deadline_ms, .easy = relmq__http_new(&broker->tls) };
 	relmq__login_rabbitmq(&m->login, broker);
+	if (m->easy != NULL && !relmq__http2_is_sound())
+		(void) RELMQ__HTTP_SET(m->easy, HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
 }
 
 void relmq__management_close(relmq__management *m)
@@ -69,6 +72,9 @@ static relmq_code fail_unexpected(relmq_error *err)
 static relmq_code check_response(relmq__request r, CURLcode code, int status, const json_t *answer, relmq_error *err)
 {
 	const char *reason = json_string_value(json_object_get(answer, "reason"));
+	if (code == CURLE_WRITE_ERROR)
+		return relmq__fail(
+		    err, RELMQ_EBROKER, 0, "rabbitmq.management_url answers with more than 16 MiB of %s", r.resource);
 	if (code != CURLE_OK)
 		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY, "no answer from rabbitmq.management_url: %s",
 		    curl_easy_strerror(code));
@@ -80,13 +86,34 @@ static relmq_code check_response(relmq__request r, CURLcode code, int status, co
 	return r.put == NULL && !r.deletes && answer == NULL ? fail_unexpected(err) : RELMQ_OK;
 }
 
+/* Platforms hand out the address with its /api. But that may also be the broker's path prefix, so the broker is asked. */
+static size_t find_base(relmq__management *m)
+{
+	static const char api[] = "/api";
+	const char *base = m->broker->management_url;
+	size_t len = strlen(base);
+	while (base[len - 1] == '/')
+		len--;
+	size_t shorter = len - strlen(api);
+	if (strncmp(base + shorter, api, strlen(api)) != 0 || base[shorter - 1] == '/') /* or the host's name is api */
+		return len;
+	long status = 0;
+	relmq__buf url = { 0 }, body = { .max = ANSWER_MAX_BYTES };
+	relmq__buf_addf(&url, "%.*s/whoami", (int) len, base);
+	bool is_prefix = !url.failed && perform(m, NULL, url.data, NULL, &body, &status) == CURLE_OK &&
+	    status != HTTP_OK && status != RELMQ__HTTP_UNAUTHORIZED;
+	relmq__buf_free(&url);
+	relmq__buf_free(&body);
+	return is_prefix ? len : shorter;
+}
+
 relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t **answer, relmq_error *err)
 {
 	long status = 0;
 	relmq__buf url = { 0 }, body = { .max = ANSWER_MAX_BYTES };
-	const char *base = m->broker->management_url;
-	size_t len = strlen(base);
-	relmq__buf_addf(&url, "%.*s/api/%s", (int) (base[len - 1] == '/' ? len - 1 : len), base, r.resource);
+	if (m->base_len == 0)
+		m->base_len = find_base(m);
+	relmq__buf_addf(&url, "%.*s/api/%s", (int) m->base_len, m->broker->management_url, r.resource);
 	add_part(&url, r.vhost);
 	add_part(&url, r.name);
 	if (r.query != NULL)
@@ -95,7 +122,7 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t 
 	const char *method = r.deletes ? "DELETE" : (r.put != NULL ? "PUT" : NULL);
 	bool ready = !url.failed && (put != NULL || r.put == NULL);
 	CURLcode sent = ready ? perform(m, method, url.data, put, &body, &status) : CURLE_OUT_OF_MEMORY;
-	if (status == RELMQ__HTTP_UNAUTHORIZED && relmq__login_next(&m->login))
+	while (sent == CURLE_OK && status == RELMQ__HTTP_UNAUTHORIZED && relmq__login_next(&m->login))
 		sent = perform(m, method, url.data, put, &body, &status);
 	json_t *root = json_loadb(body.data, body.len, 0, NULL);
 	relmq_code code = check_response(r, sent, (int) status, root, err);
@@ -108,7 +135,7 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t 
 	return code;
 }
 
-relmq_code relmq__management_list(relmq__management *m, relmq__request r, json_t **list, relmq_error *err)
+static relmq_code read_page(relmq__management *m, relmq__request r, json_t **list, json_int_t *pages, relmq_error *err)
 {
 	json_t *answer = NULL;
 	relmq_code code = relmq__management_ask(m, r, &answer, err);
@@ -118,21 +145,63 @@ relmq_code relmq__management_list(relmq__management *m, relmq__request r, json_t
 	for (size_t i = 0; code == RELMQ_OK && i < json_array_size(items); i++)
 		if (!json_is_string(json_object_get(json_array_get(items, i), "name")))
 			code = fail_unexpected(err);
+	*pages = json_integer_value(json_object_get(answer, "page_count"));
 	*list = code == RELMQ_OK ? json_incref(items) : NULL;
 	json_decref(answer);
 	return code;
 }
 
-/* Brokers differ in how they decode a pattern, so wildcards stand for all but letters and digits. */
+/* A part of a list must not pass for the whole. */
+relmq_code relmq__management_list(relmq__management *m, relmq__request r, json_t **list, relmq_error *err)
+{
+	json_int_t pages = 0;
+	relmq__buf query = { 0 };
+	const char *given = r.query != NULL ? r.query : "";
+	relmq_code code = RELMQ_OK;
+	*list = json_array();
+	for (int page = 1; code == RELMQ_OK && (page == 1 || page <= pages); page++) {
+		json_t *items = NULL;
+		relmq__buf_reset(&query);
+		relmq__buf_addf(&query, "%s&page=%d", given, page);
+		if (r.in_pages || page > 1)
+			r.query = query.data;
+		code = pages > PAGES_MAX ? fail_unexpected(err) : read_page(m, r, &items, &pages, err);
+		if (code == RELMQ_OK && (query.failed || json_array_extend(*list, items) != 0))
+			code = relmq__fail_nomem(err);
+		json_decref(items);
+	}
+	relmq__buf_free(&query);
+	if (code != RELMQ_OK) {
+		json_decref(*list);
+		*list = NULL;
+	}
+	return code;
+}
+
+/* Brokers differ in how they decode a pattern, so wildcards stand for all but ASCII's letters and digits. A broker may
+ * count bytes or characters. */
+static void add_pattern(relmq__buf *query, const char *name)
+{
+	while (*name != '\0') {
+		size_t len = 0;
+		while ((name[len] & 0x80) != 0)
+			len++;
+		if (len > 0)
+			relmq__buf_addf(query, ".%%7B%zu%%2C%zu%%7D", (len + 3) / 4, len);
+		else
+			relmq__buf_add(query, isalnum((unsigned char) *name) ? name : ".", 1);
+		name += len > 0 ? len : 1;
+	}
+}
+
 relmq_code relmq__management_ladder(relmq__management *m, const char *work_queue, json_t **queues, relmq_error *err)
 {
 	relmq__buf query = { 0 };
-	const char *at = work_queue;
-	relmq__buf_adds(&query, "disable_stats=true&page=1&page_size=500&use_regex=true&name=%5E");
-	for (; *at != '\0' && (*at & 0x80) == 0; at++)
-		relmq__buf_add(&query, isalnum((unsigned char) *at) ? at : ".", 1);
-	relmq__buf_adds(&query, *at == '\0' ? "(.retry.%7C.parked%7C.p%5B0-9%5D%7C%24)" : "");
-	relmq__request r = { "queues", m->broker->vhost, .query = query.data };
+	relmq__buf_addf(&query, "disable_stats=true&sort=name&page_size=%d&use_regex=true&name=%%5E",
+	    (int) RELMQ_FAIL_NUMBER("management.page_size", 500));
+	add_pattern(&query, work_queue);
+	relmq__buf_adds(&query, "(.retry.%7C.parked%7C.p%5B0-9%5D%7C%24)");
+	relmq__request r = { "queues", m->broker->vhost, .query = query.data, .in_pages = true };
 	*queues = NULL;
 	relmq_code code = query.failed ? relmq__fail_nomem(err) : relmq__management_list(m, r, queues, err);
 	relmq__buf_free(&query);

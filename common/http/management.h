@@ -16,6 +16,7 @@ enum { RELMQ__HTTP_UNAUTHORIZED = 401, RELMQ__HTTP_NOT_FOUND = 404 };
 typedef struct relmq__management {
 	const relmq__rabbitmq_settings *broker;
 	int64_t deadline_ms; /* of all requests; 0: each may take rabbitmq.send_timeout */
+	size_t base_len;     /* of the part of management_url before /api; 0: not known yet */
 	CURL *easy;
 	relmq__login login;
 } relmq__management;
@@ -26,6 +27,7 @@ typedef struct relmq__request {
 	const char *query;        /* encoded already, or NULL */
 	const json_t *put;        /* NULL: GET */
 	bool deletes;
+	bool in_pages; /* of a list whose query has a page_size */
 } relmq__request;
 
 /** Sends nothing, and cannot fail. */
@@ -35,9 +37,9 @@ void relmq__management_close(relmq__management *m);
 /** `*answer` is the caller's, and NULL after a failure; `answer` is NULL for a change. `err` is required.
  *  @retval RELMQ_EBROKER `native` is the HTTP status, or 0 without an answer */
 RELMQ_CHECK relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t **answer, relmq_error *err);
-/** The same for an array of objects that have a `name`. */
+/** The same for an array of objects that have a `name`, with all its pages. */
 RELMQ_CHECK relmq_code relmq__management_list(relmq__management *m, relmq__request r, json_t **list, relmq_error *err);
-/** Lists a work queue and its ladder, and perhaps a few others, as an array. Without statistics, because only then
+/** Lists a work queue and its ladder, and perhaps some others, as an array. Without statistics, because only then
  *  does an entry always have its queue's policy. */
 RELMQ_CHECK relmq_code relmq__management_ladder(
     relmq__management *m, const char *work_queue, json_t **queues, relmq_error *err);

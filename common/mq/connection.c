@@ -51,6 +51,21 @@ relmq_code relmq__conn_fail_status(const relmq__conn *c, int status, const char 
 	    where(c, at, sizeof(at)), doing, text);
 }
 
+/* RabbitMQ answers 530 both for a missing right and at a limit of connections or channels. Only its words differ, so
+ * they are read here, once, and a limit gets AMQP's number for a lack of resources. */
+static int native_of(int code, amqp_bytes_t reason)
+{
+	char text[256];
+	(void) relmq__bytes_text(reason, text, sizeof(text));
+	bool at_limit = strstr(text, "connection limit") != NULL || strstr(text, "has reached the maximum") != NULL;
+	return code == AMQP_NOT_ALLOWED && at_limit ? AMQP_RESOURCE_ERROR : code;
+}
+
+bool relmq__conn_at_limit(const relmq_error *err)
+{
+	return err->code == RELMQ_EBROKER && err->origin == RELMQ_FROM_AMQP && err->native == AMQP_RESOURCE_ERROR;
+}
+
 relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, const char *doing, relmq_error *err)
 {
 	char at[96];
@@ -71,8 +86,8 @@ relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, 
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, 0,
 		    "%s: %s: unexpected answer", where(c, at, sizeof(at)), doing);
 	}
-	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, code, "%s: %s: %d %s",
-	    where(c, at, sizeof(at)), doing, code, relmq__bytes_text(reason, text, sizeof(text)));
+	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, native_of(code, reason),
+	    "%s: %s: %d %s", where(c, at, sizeof(at)), doing, code, relmq__bytes_text(reason, text, sizeof(text)));
 }
 
 bool relmq__reply_closed_channel(amqp_rpc_reply_t reply)
@@ -188,7 +203,9 @@ static relmq_code connect_socket(relmq__conn *c, relmq_error *err)
 	const relmq__rabbitmq_settings *s = c->settings;
 	struct timeval bound = to_timeval(s->connect_timeout_ms);
 	if (s->tls.enabled) {
-		if (relmq__tls_socket(c->state, &s->tls, c->hosts.name, &c->tls_verdict, err) == NULL)
+		bool renamed = s->server_name != NULL && s->server_name[0] != '\0';
+		if (relmq__tls_socket(
+		        c->state, &s->tls, renamed ? s->server_name : c->hosts.name, &c->tls_verdict, err) == NULL)
 			return RELMQ_EBROKER;
 	} else if (amqp_tcp_socket_new(c->state) == NULL) {
 		return relmq__fail_nomem(err);
@@ -257,7 +274,7 @@ relmq_code relmq__conn_open(
 	c->settings = settings;
 	relmq__login_rabbitmq(&as, settings);
 	relmq_code code = open_as(c, name, &as, &why);
-	if (code != RELMQ_OK && why.native == AMQP_ACCESS_REFUSED && relmq__login_next(&as)) {
+	while (code != RELMQ_OK && why.native == AMQP_ACCESS_REFUSED && relmq__login_next(&as)) {
 		c->hosts = picked;
 		code = open_as(c, name, &as, &why);
 	}

@@ -66,6 +66,8 @@ void relmq__conn_end(relmq__conn *c);
 /** Turn a status of rabbitmq-c, or the reply of an RPC, into an error. */
 relmq_code relmq__conn_fail_status(const relmq__conn *c, int status, const char *doing, relmq_error *err);
 relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, const char *doing, relmq_error *err);
+/** Was the failure a limit of the broker, such as max-connections, max-channels or max-queues? */
+bool relmq__conn_at_limit(const relmq_error *err);
 /** Was this reply a channel.close of the broker? Then the channel can be opened again. */
 bool relmq__reply_closed_channel(amqp_rpc_reply_t reply);
 

@@ -33,6 +33,24 @@ static int on_verify(int ok, X509_STORE_CTX *store)
 	return ok;
 }
 
+static int on_verify_any_name(int ok, X509_STORE_CTX *store)
+{
+	int error = X509_STORE_CTX_get_error(store);
+	if (error != X509_V_ERR_HOSTNAME_MISMATCH && error != X509_V_ERR_IP_ADDRESS_MISMATCH)
+		return on_verify(ok, store);
+	X509_STORE_CTX_set_error(store, X509_V_OK);
+	return 1;
+}
+
+/* rabbitmq-c asks for the name to which it connects, which may differ from the expected one. */
+static void on_progress(const SSL *ssl, int where, int result)
+{
+	char *name = X509_VERIFY_PARAM_get0_host(SSL_CTX_get0_param(SSL_get_SSL_CTX(ssl)), 0);
+	(void) result;
+	if ((where & SSL_CB_HANDSHAKE_START) != 0 && name != NULL)
+		(void) SSL_set_tlsext_host_name((SSL *) ssl, name);
+}
+
 static relmq_code fail_file(const char *key, const char *path, const char *host, relmq_error *err)
 {
 	return relmq__fail(
@@ -77,9 +95,13 @@ amqp_socket_t *relmq__tls_socket(
 	amqp_ssl_socket_set_verify_peer(socket, s->verify);
 	amqp_ssl_socket_set_verify_hostname(socket, 0);
 	SSL_CTX_set_app_data(ctx, verdict);
-	SSL_CTX_set_verify(ctx, s->verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, on_verify);
+	SSL_CTX_set_verify(ctx, s->verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE,
+	    s->any_name || !s->verify ? on_verify_any_name : on_verify);
 	SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
-	if (SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) != 1 || (s->verify && !expect_host(ctx, host))) {
+	SSL_CTX_set_info_callback(ctx, on_progress);
+	if (SSL_CTX_set_min_proto_version(ctx, s->min_version == RELMQ__TLS_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION) !=
+	        1 ||
+	    !expect_host(ctx, host)) {
 		(void) relmq__fail_nomem(err);
 		return NULL;
 	}

@@ -2,6 +2,9 @@
 #include "mq/topology.h"
 
 #include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
 
 static relmq_code declare(
     relmq__conn *c, const char *queue, bool passive, amqp_table_t args, relmq__queue_info *info, relmq_error *err)
@@ -42,6 +45,21 @@ relmq_code relmq__queue_inspect(relmq__conn *c, const char *queue, relmq__queue_
 relmq_code relmq__queue_declare(relmq__conn *c, const char *queue, amqp_table_t args, relmq_error *err)
 {
 	return declare(c, queue, false, args, NULL, err);
+}
+
+/* The broker also answers 406 at max-queues, and for an argument that it does not allow. */
+relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t args, relmq_error *err)
+{
+	relmq_error found = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__queue_declare(c, queue, args, err);
+	if (code == RELMQ_OK || err->native != AMQP_PRECONDITION_FAILED ||
+	    relmq__queue_inspect(c, queue, NULL, &found) == RELMQ_OK || found.native != AMQP_NOT_FOUND)
+		return code;
+	const relmq_error refusal = *err;
+	const char *reason = strstr(refusal.text, "406 ");
+	return relmq__fail_from(err, code, refusal.flags, RELMQ_FROM_AMQP, AMQP_RESOURCE_ERROR,
+	    "the broker refuses a new queue: %s; at a limit, raise max-queues or use fewer tiers",
+	    reason != NULL ? reason : refusal.text);
 }
 
 static relmq_code come_and_go(relmq__conn *c, const char *queue, const char *tag, relmq_error *err)

@@ -22,6 +22,9 @@ RELMQ_CHECK relmq_code relmq__queue_inspect(
  * @retval RELMQ_EBROKER native 406: it exists with other arguments (the text names which)
  */
 RELMQ_CHECK relmq_code relmq__queue_declare(relmq__conn *c, const char *queue, amqp_table_t args, relmq_error *err);
+/** The same for a queue that was missing. `err` is required.
+ *  @retval RELMQ_EBROKER native 506: the queue still does not exist, and the broker refuses it, as at max-queues */
+RELMQ_CHECK relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t args, relmq_error *err);
 
 /** Subscribe, with acks, until the channel closes. Unlike basic.get, this works with a single active consumer. */
 RELMQ_CHECK relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t prefetch, relmq_error *err);

@@ -226,12 +226,11 @@ static relmq_code read_short_form(reader *r, const relmq__config_key *table, jso
 static relmq_code remark_reference(reader *r, const relmq__config_key *k, json_t *value)
 {
 	char name[RELMQ__VARIABLE_SIZE], line[PATH_MAX];
-	const char *text = text_of(value), *begin = text != NULL ? strstr(text, "${") : NULL;
-	if (r->notes == NULL || begin == NULL || strchr(begin, '}') == NULL || k->type == RELMQ__CONFIG_OBJECT ||
-	    (k->flags & RELMQ__CONFIG_CODE) != 0)
+	const char *text = text_of(value), *form = text != NULL ? relmq__config_unreplaced(text) : NULL;
+	if (r->notes == NULL || form == NULL || k->type == RELMQ__CONFIG_OBJECT || (k->flags & RELMQ__CONFIG_CODE) != 0)
 		return RELMQ_OK;
 	bool has_variable = r->len > 0 && relmq__config_variable(r->path, name);
-	(void) snprintf(line, sizeof(line), "%s: relmq does not replace ${...}; %s%s", r->path,
+	(void) snprintf(line, sizeof(line), "%s: relmq does not replace %s; %s%s", r->path, form,
 	    has_variable ? "remove the key, and set the variable " : "write the value itself",
 	    has_variable ? name : "");
 	if (k->type != RELMQ__CONFIG_STRING && k->type != RELMQ__CONFIG_PATH)

@@ -73,4 +73,10 @@ RELMQ_CHECK relmq_code relmq__config_secret(
 /** The folder of systemd's credentials, or NULL. */
 const char *relmq__config_credentials(void);
 
+/** Removes blanks and line ends from both ends of `text`. False: there were none. */
+bool relmq__config_trim(char *text);
+/** The form of a reference in `text` that a shell, Kubernetes or a template should have replaced, such as "${...}"; or
+ *  NULL. */
+const char *relmq__config_unreplaced(const char *text);
+
 #endif

@@ -236,3 +236,38 @@ relmq_code relmq__config_refuse(relmq_error *err, const char *file, const char *
 	int cut = (int) relmq__utf8_cut(text, len, TEXT_SIZE - 4);
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%.*s...", cut, text);
 }
+
+bool relmq__config_trim(char *text)
+{
+	static const char blanks[] = " \t\r\n";
+	size_t all = strlen(text), before = strspn(text, blanks), len = all - before;
+	while (len > 0 && strchr(blanks, text[before + len - 1]) != NULL)
+		len--;
+	memmove(text, text + before, len);
+	memset(text + len, 0, all - len);
+	return len < all;
+}
+
+/* A generated password may have $ and brackets, so the forms that a URL allows must enclose a name. */
+const char *relmq__config_unreplaced(const char *text)
+{
+	static const char capitals[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ_";
+	static const char name[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz0123456789.-";
+	static const char *const pairs[][3] = { { "${", "}", "${...}" }, { "{{", "}}", "{{...}}" },
+		{ "%env(", ")%", "%env(...)%" } };
+	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+		const char *begin = strstr(text, pairs[i][0]);
+		if (begin != NULL && strstr(begin, pairs[i][1]) != NULL)
+			return pairs[i][2];
+	}
+	for (const char *at = text; (at = strchr(at, '$')) != NULL; at++) {
+		if (at[1] == '(' && at[2] != ')' && at[2 + strspn(at + 2, name)] == ')')
+			return "$(...)";
+		size_t len = strspn(at + 1, capitals);
+		bool whole_part =
+		    (at == text || strchr(":/@=", at[-1]) != NULL) && strchr(":/@?&", at[1 + len]) != NULL;
+		if (len > 1 && whole_part && strncmp(at, "$CREDENTIALS_DIRECTORY", len + 1) != 0)
+			return "$NAME";
+	}
+	return NULL;
+}

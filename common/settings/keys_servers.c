@@ -3,6 +3,8 @@
 
 const relmq__config_key relmq__host_item = { .type = RELMQ__CONFIG_STRING, .min = 1, .max = 263 };
 
+static const char *const tls_versions[] = { "1.2", "1.3", NULL };
+
 const relmq__config_key relmq__tls_keys[] = {
 	/* `enabled` must stay first: an http handler skips this row, because its URL decides about TLS. */
 	{ "enabled", BOOL(tls_settings, enabled), .fallback = "false",
@@ -15,6 +17,10 @@ const relmq__config_key relmq__tls_keys[] = {
 	    .help = "PEM file with the client certificate and its chain, for a server that asks for one" },
 	{ "key_file", FILE_AT(tls_settings, key_file), .fallback = "",
 	    .help = "PEM file with the private key of cert_file, without a passphrase" },
+	{ "any_name", BOOL(tls_settings, any_name), .fallback = "false",
+	    .help = "Accept a certificate of an authority in ca_file for any host name, as MySQL's VERIFY_CA does" },
+	{ "min_version", CHOICE(tls_settings, min_version), .fallback = "1.2", .choices = tls_versions,
+	    .help = "Oldest version of TLS to accept" },
 	{ .key = NULL },
 };
 
@@ -91,5 +97,7 @@ const relmq__config_key relmq__rabbitmq_keys[] = {
 	            "policies are neither set nor checked" },
 	{ "tls", SECTION(rabbitmq_settings, tls, relmq__tls_settings), .sub = relmq__tls_keys,
 	    .help = "TLS for the broker" },
+	{ "server_name", TEXT(rabbitmq_settings, server_name), .fallback = "", .max = 255,
+	    .help = "With TLS: the name to ask for (SNI) and to expect in the certificate; empty: the host's" },
 	{ .key = NULL },
 };

@@ -2,21 +2,29 @@
 #include "settings/login.h"
 
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/log.h"
 #include "settings/config.h"
 
 enum { PATH_SHOWN = 60 }; /* the last bytes */
 
+static void forget(char **secret)
+{
+	if (*secret != NULL)
+		explicit_bzero(*secret, strlen(*secret));
+	free(*secret);
+	*secret = NULL;
+}
+
 void relmq__login_end(relmq__login *l)
 {
-	if (l->read != NULL)
-		explicit_bzero(l->read, strlen(l->read));
-	free(l->read);
-	l->read = NULL;
+	forget(&l->read);
+	forget(&l->trimmed);
 	l->password = l->loaded;
 }
 
@@ -34,6 +42,15 @@ static bool read_again(relmq__login *l, const char *path)
 	return true;
 }
 
+/* An env file of Docker keeps quotes, and Kubernetes leaves a reference to an unknown variable as it is. */
+static const char *oddity(const char *password)
+{
+	size_t len = strlen(password);
+	if (len > 1 && strchr("\"'", password[0]) != NULL && password[len - 1] == password[0])
+		return " with a password that has quotes around it";
+	return relmq__config_unreplaced(password) != NULL ? " with a password that names a variable" : "";
+}
+
 static void begin(relmq__login *l, const char *loaded, const char *file, const char *credential)
 {
 	char joined[PATH_MAX];
@@ -46,6 +63,7 @@ static void begin(relmq__login *l, const char *loaded, const char *file, const c
 		path = joined;
 	}
 	bool is_file = read_again(l, path);
+	(void) snprintf(l->remark, sizeof(l->remark), "%s", oddity(l->password));
 	if (l->password[0] != '\0')
 		return;
 	size_t cut = strlen(path) > PATH_SHOWN ? strlen(path) - PATH_SHOWN : 0;
@@ -69,8 +87,24 @@ void relmq__login_rabbitmq(relmq__login *l, const relmq__rabbitmq_settings *s)
 	begin(l, s->password, s->password_file, s->credential);
 }
 
+static bool try_trimmed(relmq__login *l)
+{
+	static atomic_bool told;
+	if (l->trimmed != NULL || (l->trimmed = strdup(l->password)) == NULL || !relmq__config_trim(l->trimmed) ||
+	    l->trimmed[0] == '\0')
+		return false;
+	if (!atomic_exchange(&told, true))
+		LOG_WARN("secrets",
+		    "a refused password begins or ends with a blank or a line end; trying without that. "
+		    "Remove it from the file or the variable");
+	l->password = l->trimmed;
+	return true;
+}
+
 bool relmq__login_next(relmq__login *l)
 {
+	if (try_trimmed(l))
+		return true;
 	bool other = l->read != NULL && l->loaded[0] != '\0';
 	relmq__login_end(l);
 	return other;

@@ -1,8 +1,8 @@
 /* settings/login.h - the passwords to try at one login.
  *
  * A password's file may be rewritten while a program runs, before or after the server learns the new password. So a
- * login tries what the file holds now, and after a refusal what it held at the start. Loaded settings never change, and
- * threads share nothing. */
+ * login tries what the file holds now, and after a refusal what it held at the start. Each is tried as it is, and
+ * then without white space at its ends. Loaded settings never change. */
 #ifndef RELMQ_SETTINGS_LOGIN_H
 #define RELMQ_SETTINGS_LOGIN_H
 
@@ -12,7 +12,8 @@ typedef struct relmq__login {
 	const char *password; /* the one to try */
 	const char *loaded;
 	char *read;       /* NULL: the file has nothing new */
-	char remark[112]; /* to follow the user's name in an error: "", or that there is no password, and why */
+	char *trimmed;    /* NULL: `password` is as it was given */
+	char remark[112]; /* to follow the user's name in an error: "", or what is odd about the password */
 } relmq__login;
 
 /** Reads the password's file, if that is a regular one. A file that cannot be read, or is empty, changes nothing. */

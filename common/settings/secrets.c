@@ -158,6 +158,8 @@ static relmq_code read_alerts_url(relmq__alerts_settings *a, const char *config,
 		if (!relmq__config_is_placeholder(a->url))
 			origin = "credential relmq.alerts-url";
 	}
+	if (rc == RELMQ_OK && !written)
+		(void) relmq__config_trim(a->url);
 	const char *wrong = rc == RELMQ_OK ? relmq__uri_web_wrong(a->url) : NULL;
 	return wrong == NULL ? rc : relmq__config_refuse(err, config, "%s: the address %s", origin, wrong);
 }
@@ -173,6 +175,8 @@ relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, 
 		    &s->rabbitmq.password, &s->rabbitmq.credential, s->rabbitmq.password_file, &rabbitmq, config, err);
 	if (rc == RELMQ_OK)
 		rc = read_password(&s->alerts.secret, NULL, s->alerts.secret_file, &alerts_secret, config, err);
+	if (rc == RELMQ_OK)
+		(void) relmq__config_trim(s->alerts.secret); /* no service issues one with blanks */
 	if (rc == RELMQ_OK)
 		rc = read_password(&s->serve.password, NULL, s->serve.password_file, &serve, config, err);
 	if (rc == RELMQ_OK && s->serve.password_file[0] != '\0' && s->serve.password[0] == '\0')
@@ -205,6 +209,10 @@ static void tell_if_empty(
 
 void relmq__settings_tell_empty_secrets(const relmq__settings *s)
 {
+	size_t len = strlen(s->serve.password);
+	if (len > 0 && strchr(" \t\r", s->serve.password[len - 1]) != NULL)
+		LOG_WARN("secrets",
+		    "the password of relmq serve ends in white space, which counts; remove it if it is a mistake");
 	tell_if_empty(
 	    s->mysql.password, s->mysql.password_file, &mysql, RELMQ_LOG_WARN, "the database gets no password");
 	tell_if_empty(

@@ -119,7 +119,8 @@ static relmq_code check_handler(const relmq__handler_settings *h, size_t i, cons
 {
 	static const char *const kinds[] = { RELMQ__HANDLER_KIND_NAMES };
 	const relmq__tls_settings *t = &h->tls;
-	bool tls = !t->verify || is_there(t->ca_file) || is_there(t->cert_file) || is_there(t->key_file);
+	bool tls = !t->verify || t->any_name || t->min_version != RELMQ__TLS_1_2 || is_there(t->ca_file) ||
+	    is_there(t->cert_file) || is_there(t->key_file);
 	const struct {
 		const char *key;
 		int kind;
@@ -360,7 +361,9 @@ relmq_code relmq__settings_check_retention(const relmq__settings *s, const char 
 static relmq_code complete_monitoring(relmq__settings *s, const char *file, relmq_error *err)
 {
 	relmq__alerts_settings *a = &s->alerts;
-	const char *api = s->rabbitmq.management_url;
+	char *api = s->rabbitmq.management_url, *page = strstr(api, "/#/");
+	if (page != NULL) /* the address was copied from a browser */
+		*page = '\0';
 	const char *wrong = is_there(api) ? relmq__uri_web_wrong(api) : NULL;
 	if (strchr(api, '@') != NULL)
 		wrong = "has an @: leave out user and password, because relmq logs in as rabbitmq.user";

@@ -52,6 +52,11 @@ bool relmq__tls_check(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZ
 	relmq__buf key = { 0 };
 	if (!t->enabled)
 		return true;
+	if (t->any_name && t->verify && t->ca_file[0] == '\0') {
+		(void) snprintf(why, RELMQ__TLS_TEXT_SIZE,
+		    "any_name: needs ca_file, because the system's authorities sign for everybody");
+		return false;
+	}
 	if ((t->cert_file[0] != '\0') != (t->key_file[0] != '\0')) {
 		(void) snprintf(why, RELMQ__TLS_TEXT_SIZE,
 		    "%s: is missing; cert_file and key_file "

@@ -24,11 +24,13 @@ static void free_list(char **list, size_t count)
 
 static void free_parts(parts *p)
 {
-	char *texts[] = { p->user, p->password, p->host, p->path, p->socket, p->ca_file, p->cert_file, p->key_file };
-	if (p->password != NULL)
-		explicit_bzero(p->password, strlen(p->password));
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+	char *texts[] = { p->user, p->password, p->host, p->path, p->socket, p->ca_file, p->cert_file, p->key_file,
+		p->server_name, p->query_password };
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		if (texts[i] != NULL)
+			explicit_bzero(texts[i], strlen(texts[i]));
 		free(texts[i]);
+	}
 	free_list(p->hosts, p->host_count);
 }
 
@@ -185,19 +187,34 @@ static relmq_code parse_hosts(parts *p, const char *s, size_t n)
 	return rc;
 }
 
+/* The length of the first of `words` with which `text` begins, or 0. A blank follows each word. */
+static size_t begins_with(const char *text, const char *words)
+{
+	for (size_t len; (len = strcspn(words, " ")) > 0; words += len + 1)
+		if (strncasecmp(text, words, len) == 0)
+			return len;
+	return 0;
+}
+
+#define AMQP_SCHEMES  "amqp: pyamqp: librabbitmq: rabbitmq: "
+#define AMQPS_SCHEMES "amqps: rabbitmqs: amqp+ssl: "
+
 /* Returns what follows "://", or NULL. A database's scheme may name a driver, as in mysql2, mysql+pymysql and
  * jdbc:mariadb:sequential, but nothing that changes how the server is found or reached. */
 static const char *after_scheme(const parts *p, const char *uri)
 {
 	char driver[32];
 	const char *end = strstr(uri, "://");
-	size_t len = p->is_database && strncasecmp(uri, "mariadb", 7) == 0 ? 7 : strlen(p->scheme);
-	if (end == NULL || strncasecmp(uri, len == 7 ? "mariadb" : p->scheme, len) != 0)
+	if (end == NULL)
 		return NULL;
-	if (uri + len == end)
-		return end + 3;
+	if (!p->is_database)
+		return uri + begins_with(uri, AMQP_SCHEMES AMQPS_SCHEMES) == end + 1 ? end + 3 : NULL;
+	uri += begins_with(uri, "r2dbc:pool: r2dbc: aws-wrapper: pdo- pdo_ ");
+	size_t len = begins_with(uri, "mysql-connector mysqlgis mysqli mysql mariadb trilogy ");
+	if (len == 0 || uri + len == end)
+		return len > 0 ? end + 3 : NULL;
 	(void) snprintf(driver, sizeof(driver), "%.*s", (int) (end - uri - (ptrdiff_t) len), uri + len);
-	bool fits = p->is_database && strchr("2+:", driver[0]) != NULL && strcasestr(driver, "srv") == NULL;
+	bool fits = strchr("2+:", driver[0]) != NULL && strcasestr(driver, "srv") == NULL;
 	return fits && !relmq__uri_is_about_tls(driver) ? end + 3 : NULL;
 }
 
@@ -221,7 +238,9 @@ static relmq_code parse(parts *p, const char *uri)
 		rc = parse_hosts(p, s, len);
 	s += len;
 	len = strcspn(s, "?#");
-	if (rc == RELMQ_OK && len > 1)
+	if (rc == RELMQ_OK && !p->is_database && strncmp(s, "//", 2) == 0) /* Celery does not encode a vhost's slash */
+		rc = relmq__uri_decode(p, "vhost", s + 1, len - 1, true, &p->path);
+	else if (rc == RELMQ_OK && len > 1)
 		rc = decode(p, p->is_database ? "database" : "vhost", s + 1, len - 1, &p->path);
 	if (rc == RELMQ_OK && p->path != NULL && strcasestr(p->path, "password=") != NULL)
 		rc = relmq__uri_refuse(p, "query", "must begin with ?, and have & between its parameters");
@@ -264,12 +283,25 @@ static char *either(char *given, char *otherwise)
 	return given != NULL ? given : otherwise;
 }
 
+static void take_tls_details(const parts *p, relmq__tls_settings *t)
+{
+	if ((p->tls_options & (RELMQ__URI_NAME | RELMQ__URI_ANY_NAME)) != 0) {
+		t->any_name = (p->tls_options & RELMQ__URI_NAME) == 0 && t->ca_file[0] != '\0';
+		report(p, "tls.any_name");
+	}
+	if ((p->tls_options & RELMQ__URI_TLS_1_3) != 0) {
+		t->min_version = RELMQ__TLS_1_3;
+		report(p, "tls.min_version");
+	}
+}
+
 /* Of options that contradict each other, the safer one holds. */
 static relmq_code take_tls(parts *p, relmq__tls_settings *t)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
 	relmq__tls_settings would = { .enabled = relmq__uri_wants_tls(p),
 		.verify = t->verify,
+		.any_name = t->any_name,
 		.ca_file = either(p->ca_file, t->ca_file),
 		.cert_file = either(p->cert_file, t->cert_file),
 		.key_file = either(p->key_file, t->key_file) };
@@ -312,7 +344,7 @@ static void take_servers(parts *p, char **host, char ***hosts, size_t *count, in
 
 static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq__uri_report *to, relmq_error *err)
 {
-	bool tls = strncasecmp(uri, "amqps:", 6) == 0;
+	bool tls = begins_with(uri, AMQPS_SCHEMES) > 0;
 	parts p = {
 		.scheme = tls ? "amqps" : "amqp", .tls_options = tls ? RELMQ__URI_TLS : 0, .report = to, .err = err
 	};
@@ -328,8 +360,10 @@ static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, r
 	if (rc == RELMQ_OK)
 		rc = take_tls(&p, &s->tls);
 	if (rc == RELMQ_OK) {
+		take_tls_details(&p, &s->tls);
 		take_login(&p, &s->user, &s->password, s->password_file, &s->credential);
 		take_servers(&p, &s->host, &s->hosts, &s->host_count, &s->port);
+		take(&p, "server_name", &s->server_name, &p.server_name);
 		take(&p, "vhost", &s->vhost, &p.path);
 	}
 	free_parts(&p);
@@ -340,6 +374,11 @@ static relmq_code apply_mysql(const char *uri, relmq__mysql_settings *s, relmq__
 {
 	parts p = { .scheme = "mysql", .is_database = true, .report = to, .err = err };
 	relmq_code rc = parse(&p, uri);
+	if (p.ca_file == NULL && p.key_file == NULL &&
+	    s->tls.key_file[0] == '\0') { /* Prisma's sslcert is an authority */
+		p.ca_file = p.cert_file;
+		p.cert_file = NULL;
+	}
 	/* In the C API a configuration's socket has always outranked the address. */
 	bool replaces_socket = to != NULL && s->socket[0] != '\0' && (p.host != NULL || p.host_count > 0);
 	if (rc == RELMQ_OK && replaces_socket && p.socket == NULL && (p.socket = strdup("")) == NULL)
@@ -349,6 +388,7 @@ static relmq_code apply_mysql(const char *uri, relmq__mysql_settings *s, relmq__
 	if (rc == RELMQ_OK) {
 		take_login(&p, &s->user, &s->password, s->password_file, &s->credential);
 		take_servers(&p, &s->host, &s->hosts, &s->host_count, &s->port);
+		take_tls_details(&p, &s->tls);
 		take(&p, "socket", &s->socket, &p.socket);
 		take(&p, "database", &s->database, &p.path);
 	}

@@ -15,8 +15,12 @@ enum { /* what an address says about TLS */
 	RELMQ__URI_TLS = 1,
 	RELMQ__URI_PLAIN = 2,
 	RELMQ__URI_VERIFY = 4,
-	RELMQ__URI_NO_VERIFY = 8,  /* do not check the server's certificate */
-	RELMQ__URI_ANY_SERVER = 16 /* check it only if the settings have TLS already, or name an authority */
+	RELMQ__URI_NO_VERIFY = 8,   /* do not check the server's certificate */
+	RELMQ__URI_ANY_SERVER = 16, /* check it only if the settings have TLS already, or name an authority */
+	/* These do not ask for TLS by themselves. */
+	RELMQ__URI_NAME = 32,
+	RELMQ__URI_ANY_NAME = 64, /* if an authority is named */
+	RELMQ__URI_TLS_1_3 = 128
 };
 
 typedef struct relmq__uri_parts { /* NULL and 0: not there */
@@ -26,9 +30,9 @@ typedef struct relmq__uri_parts { /* NULL and 0: not there */
 	char **hosts; /* instead of host and port */
 	size_t host_count;
 	int64_t port;
-	char *socket, *ca_file, *cert_file, *key_file; /* of the query */
+	char *socket, *ca_file, *cert_file, *key_file, *server_name, *query_password; /* of the query */
 	unsigned tls_options;
-	bool password_in_query;
+	bool user_in_query;
 	relmq__uri_report *report; /* NULL: an unknown parameter is refused */
 	relmq_error *err;
 } relmq__uri_parts;

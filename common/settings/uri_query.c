@@ -9,24 +9,42 @@
 
 enum { WORD_SIZE = 48 };
 
-#define MODE   " tls ssl usessl requiressl sslmode "
-#define VERIFY " verify verifyservercertificate sslverifycert sslverifyidentity sslverifyservercert sslaccept "
-#define TRUST  " trustservercertificate "
+#define MODE      " tls ssl usessl requiressl sslmode "
+#define VERIFY    " verify verifyservercertificate sslverifycert sslverifyservercert sslaccept "
+#define TRUST     " trustservercertificate noverifyssl "
+#define NAME      " sslcheckhostname "
+#define NO_NAME   " disablesslhostnameverification "
+#define IDENTITY  " sslverifyidentity "
+#define NO_TLS    " ssldisabled "
+#define MECHANISM " authmechanism "
+#define VERSIONS  " enabledtlsprotocols enabledsslprotocolsuites tlsversion tlsversions "
+#define YES       " true on yes 1 "
+#define NO        " false off no 0 "
 
 static const struct {
 	const char *names, *words;
 	unsigned tls_options;
 } meanings[] = {
-	{ MODE, " on true 1 ", RELMQ__URI_TLS },
-	{ MODE, " off false 0 disabled disable ", RELMQ__URI_PLAIN },
+	{ MODE, YES, RELMQ__URI_TLS },
+	{ MODE, NO "disabled disable none ", RELMQ__URI_PLAIN },
 	{ MODE, " required require preferred prefer ", RELMQ__URI_TLS | RELMQ__URI_ANY_SERVER },
-	{ MODE, " verifyca verifyidentity verifyfull {\"rejectunauthorized\":true} ",
-	    RELMQ__URI_TLS | RELMQ__URI_VERIFY },
+	{ MODE, " verifyca ", RELMQ__URI_TLS | RELMQ__URI_VERIFY | RELMQ__URI_ANY_NAME },
+	{ MODE, " verifyidentity verifyfull {\"rejectunauthorized\":true} ",
+	    RELMQ__URI_TLS | RELMQ__URI_VERIFY | RELMQ__URI_NAME },
 	{ MODE, " skipverify trust {\"rejectunauthorized\":false} ", RELMQ__URI_TLS | RELMQ__URI_NO_VERIFY },
 	{ VERIFY, " verifypeer true 1 strict ", RELMQ__URI_VERIFY },
 	{ VERIFY, " verifynone false 0 acceptinvalidcerts ", RELMQ__URI_NO_VERIFY },
-	{ TRUST, " true ", RELMQ__URI_NO_VERIFY },
-	{ TRUST, " false ", RELMQ__URI_VERIFY },
+	{ IDENTITY, YES "verifypeer strict ", RELMQ__URI_VERIFY | RELMQ__URI_NAME },
+	{ IDENTITY, NO "verifynone acceptinvalidcerts ", RELMQ__URI_NO_VERIFY | RELMQ__URI_ANY_NAME },
+	{ TRUST, YES, RELMQ__URI_NO_VERIFY },
+	{ TRUST, NO, RELMQ__URI_VERIFY },
+	{ NAME, YES, RELMQ__URI_NAME },
+	{ NAME, NO, RELMQ__URI_ANY_NAME },
+	{ NO_NAME, YES, RELMQ__URI_ANY_NAME },
+	{ NO_NAME, NO, 0 },
+	{ NO_TLS, YES, RELMQ__URI_PLAIN },
+	{ NO_TLS, NO, 0 },
+	{ MECHANISM, " plain amqplain ", 0 },
 };
 
 /* Writes the word between blanks, as the lists have it. */
@@ -54,8 +72,9 @@ bool relmq__uri_is_about_tls(const char *name)
 bool relmq__uri_wants_tls(const relmq__uri_parts *p)
 {
 	return (p->tls_options & RELMQ__URI_TLS) != 0 ||
-	    (p->tls_options != 0 && (p->tls_options & RELMQ__URI_PLAIN) == 0) || p->ca_file != NULL ||
-	    p->cert_file != NULL || p->key_file != NULL;
+	    ((p->tls_options & (RELMQ__URI_VERIFY | RELMQ__URI_NO_VERIFY)) != 0 &&
+	        (p->tls_options & RELMQ__URI_PLAIN) == 0) ||
+	    p->ca_file != NULL || p->cert_file != NULL || p->key_file != NULL;
 }
 
 static char **text_part(relmq__uri_parts *p, const char *name)
@@ -65,11 +84,12 @@ static char **text_part(relmq__uri_parts *p, const char *name)
 		char **part;
 	} known[] = {
 		{ " user username ", &p->user },
-		{ " password ", &p->password },
-		{ " cacertfile sslca sslrootcert serversslcert ", &p->ca_file },
-		{ " certfile sslcert ", &p->cert_file },
-		{ " keyfile sslkey ", &p->key_file },
-		{ p->is_database ? " socket unixsocket socketpath " : "", &p->socket },
+		{ " password ", &p->query_password },
+		{ " cacertfile cacert cafile sslcacerts sslca sslrootcert serversslcert ", &p->ca_file },
+		{ " certfile sslcertfile sslcert ", &p->cert_file },
+		{ " keyfile sslkeyfile sslkey ", &p->key_file },
+		{ p->is_database ? " socket unixsocket socketpath localsocket " : "", &p->socket },
+		{ p->is_database ? "" : " servernameindication ", &p->server_name },
 	};
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
 		if (strstr(known[i].names, name) != NULL)
@@ -84,12 +104,21 @@ static relmq_code parse_tls_option(relmq__uri_parts *p, const char *name, const 
 	if (rc == RELMQ_OK)
 		simplify(value, strlen(value), word);
 	free(value);
+	if (strstr(VERSIONS, name) != NULL) {
+		p->tls_options |= strstr(word, "1.2") == NULL ? RELMQ__URI_TLS_1_3 : 0;
+		bool is_recent = strstr(word, "1.2") != NULL || strstr(word, "1.3") != NULL;
+		return is_recent || rc != RELMQ_OK ? rc
+		                                   : relmq__uri_refuse(p, shown, "must include TLSv1.2 or TLSv1.3");
+	}
 	for (size_t i = 0; rc == RELMQ_OK && i < sizeof(meanings) / sizeof(meanings[0]); i++)
 		if (strstr(meanings[i].names, name) != NULL && strstr(meanings[i].words, word) != NULL) {
 			p->tls_options |= meanings[i].tls_options;
 			return RELMQ_OK;
 		}
-	return rc != RELMQ_OK ? rc : relmq__uri_refuse(p, shown, "has a value that relmq does not know; try true");
+	return rc != RELMQ_OK ? rc
+	                      : relmq__uri_refuse(p, shown,
+	                            strcmp(name, MECHANISM) == 0 ? "relmq logs in only with a password; remove it"
+	                                                         : "has a value that relmq does not know; try true");
 }
 
 /* What follows a password may be the rest of it, after an & that was not encoded. So that name is not shown. */
@@ -102,14 +131,16 @@ static relmq_code parse_parameter(relmq__uri_parts *p, const char *s, size_t n)
 		    p, "query", "must be NAME=VALUE, with & between; in a part ? is %3F and & is %26");
 	size_t len = (size_t) (equals - s);
 	simplify(s, len, name);
-	if (!p->password_in_query)
+	if (p->query_password == NULL)
 		(void) snprintf(shown, sizeof(shown), "%.*s", (int) len, s);
 	char **part = text_part(p, name);
-	p->password_in_query |= part == &p->password;
+	p->user_in_query |= part == &p->user;
 	if (part != NULL)
 		return relmq__uri_decode(p, shown, equals + 1, n - len - 1, true, part);
-	if (strstr(MODE VERIFY TRUST, name) != NULL && name[1] != ' ')
+	if (strstr(MODE VERIFY TRUST NAME NO_NAME IDENTITY NO_TLS MECHANISM VERSIONS, name) != NULL && name[1] != ' ')
 		return parse_tls_option(p, name, shown, equals + 1, n - len - 1);
+	if (strcmp(name, " failifnopeercert ") == 0) /* an option of servers, which RabbitMQ's examples of URIs have */
+		return RELMQ_OK;
 	if (relmq__uri_is_about_tls(name))
 		return relmq__uri_refuse(
 		    p, shown, "relmq cannot obey this parameter about TLS; remove it, and use the keys of tls");
@@ -119,6 +150,29 @@ static relmq_code parse_parameter(relmq__uri_parts *p, const char *s, size_t n)
 	return RELMQ_OK;
 }
 
+/* In RabbitMQ's URIs `password` is the passphrase of the key, which must not go to the broker. It is the login only
+ * beside `user`, or where nothing else can be meant. */
+static bool is_login(const relmq__uri_parts *p)
+{
+	return p->is_database || (p->password == NULL && (p->user_in_query || !relmq__uri_wants_tls(p)));
+}
+
+static void interpret(relmq__uri_parts *p)
+{
+	if (p->query_password != NULL && is_login(p)) {
+		char *replaced = p->password;
+		p->password = p->query_password;
+		p->query_password = replaced;
+	} else if (p->query_password != NULL && p->report != NULL) {
+		relmq__buf_addf(
+		    &p->report->unused, "%spassword (a key's passphrase)", p->report->unused.len > 0 ? ", " : "");
+	}
+	if (p->server_name != NULL && strcmp(p->server_name, "disable") == 0) {
+		p->server_name[0] = '\0';
+		p->tls_options |= RELMQ__URI_ANY_NAME;
+	}
+}
+
 relmq_code relmq__uri_parse_query(relmq__uri_parts *p, const char *s)
 {
 	relmq_code rc = RELMQ_OK;
@@ -126,9 +180,10 @@ relmq_code relmq__uri_parse_query(relmq__uri_parts *p, const char *s)
 		return relmq__uri_refuse(p, "fragment", "there is none here; # is %23 in a part");
 	while (rc == RELMQ_OK && *s != '\0') {
 		size_t n = strcspn(++s, "&");
-		rc = parse_parameter(p, s, n);
+		rc = n > 0 ? parse_parameter(p, s, n) : RELMQ_OK;
 		s += n;
 	}
+	interpret(p);
 	if (rc == RELMQ_OK && p->socket != NULL && relmq__uri_wants_tls(p))
 		return relmq__uri_refuse(p, "query", "asks for TLS over a socket, which never leaves this machine");
 	return rc;

@@ -12,11 +12,15 @@ enum { RELMQ__SHARDS = 16 }; /* contract v1: shard = key_hash mod 16 */
 enum { RELMQ__QUEUES_MAX = 256 };
 enum { RELMQ__PARTITIONS_MAX = 64 }; /* of one queue: a set of them is a 64-bit number */
 
+typedef enum relmq__tls_version { RELMQ__TLS_1_2 = 0, RELMQ__TLS_1_3 } relmq__tls_version;
+
 typedef struct relmq__tls_settings {
 	bool enabled;
 	bool verify;   /* chain and host name */
 	char *ca_file; /* "": the system's authorities */
 	char *cert_file, *key_file;
+	bool any_name;   /* `verify` leaves out the host name */
+	int min_version; /* relmq__tls_version */
 } relmq__tls_settings;
 
 typedef struct relmq__mysql_settings {
@@ -43,6 +47,7 @@ typedef struct relmq__rabbitmq_settings {
 	int64_t send_timeout_ms;    /* longest time in which the broker takes no byte */
 	int64_t heartbeat_ms;       /* whole seconds; a dead peer is noticed within two heartbeats */
 	int64_t frame_max;
+	char *server_name;    /* for TLS; NULL or "": the host's */
 	char *management_url; /* "": policies are not checked */
 	relmq__tls_settings tls;
 } relmq__rabbitmq_settings;
@@ -204,8 +209,9 @@ typedef struct relmq__alerts_settings {
 	char *directory; /* of the command; never "" after loading, if there is a command */
 	char *url;       /* from the file or from url_file; never printed; "": none */
 	char *url_file, *ca_file;
-	int format;   /* relmq__alert_format */
-	char *secret; /* a routing key, or the secret of signatures; "": none */
+	char *installation; /* "": it has no name */
+	int format;         /* relmq__alert_format */
+	char *secret;       /* a routing key, or the secret of signatures; "": none */
 	char *secret_file;
 	int64_t timeout_ms, retry_delay_ms;
 	/* Thresholds of the rules. */

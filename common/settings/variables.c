@@ -246,7 +246,18 @@ static char *without_newline(const variable *v, const char *text)
 	bool whole = strcmp(v->path, "mysql.password") == 0 || strcmp(v->path, "rabbitmq.password") == 0;
 	while (!whole && len > 0 && strchr("\r\n", text[len - 1]) != NULL)
 		len--;
-	return strndup(text, len);
+	bool quoted = v->key == NULL && len > 1 && strchr("\"'", text[0]) != NULL && text[len - 1] == text[0];
+	return quoted ? strndup(text + 1, len - 2)
+	              : strndup(text, len); /* an env file of Docker keeps a URL's quotes */
+}
+
+static void remark_reference(loader *l, const variable *v, const char *text)
+{
+	const char *form = relmq__config_unreplaced(text);
+	if (form != NULL)
+		relmq__config_remark(&l->from->notes, RELMQ_LOG_ERROR,
+		    "%s: relmq does not replace %s; define that variable before this one, or write the value itself",
+		    v->name, form);
 }
 
 static relmq_code apply_key(loader *l, const variable *v, const char *text)
@@ -258,6 +269,8 @@ static relmq_code apply_key(loader *l, const variable *v, const char *text)
 	bool may_be_url = is_secret(v) || strcmp(strrchr(v->name, '_'), "_URL") == 0 || text[0] == '[';
 	if (!may_be_url && strstr(text, "://") != NULL)
 		return relmq__config_refuse(l->err, v->name, "is a URL, which %s does not take", v->path);
+	if (v->key->type == RELMQ__CONFIG_SECRET && text[0] == '$' && strchr(")}", text[strlen(text) - 1]) != NULL)
+		remark_reference(l, v, text);
 	relmq_code rc = displace(l, v);
 	return rc == RELMQ_OK ? set(l, v, text, v) : rc;
 }
@@ -281,13 +294,17 @@ static relmq_code apply_url(loader *l, const variable *url, const char *text)
 			    &inner, RELMQ_ECONFIG, 0, "asks for TLS, which %s turns off; remove one", v->name);
 		l->from->variable[v - all] = url->name;
 	}
+	if (rc == RELMQ_OK)
+		remark_reference(l, url, text);
 	if (rc == RELMQ_OK && report.unused.len > 0)
 		relmq__config_remark(
 		    &l->from->notes, RELMQ_LOG_INFO, "%s: relmq has no use for: %s", url->name, report.unused.data);
 	relmq__buf_free(&report.keys);
 	relmq__buf_free(&report.unused);
+	const char *form = relmq__config_unreplaced(text);
 	if (rc == RELMQ_ECONFIG)
-		return relmq__config_refuse(l->err, url->name, "%s", inner.text);
+		return relmq__config_refuse(l->err, url->name, "%s%s%s", inner.text,
+		    form != NULL ? "; relmq does not replace " : "", form != NULL ? form : "");
 	return rc == RELMQ_OK ? rc : relmq__fail_nomem(l->err);
 }
 

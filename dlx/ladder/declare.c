@@ -174,7 +174,7 @@ static relmq_code declare_one(relmq__conn *c, part *a, pass which, relmq_error *
 		return code;
 	if (which == EXISTING)
 		return RELMQ_OK;
-	return relmq__queue_declare(c, a->name, (amqp_table_t){ a->count, a->entries }, err);
+	return relmq__queue_create(c, a->name, (amqp_table_t){ a->count, a->entries }, err);
 }
 
 static bool has_other_consumers(relmq__conn *c, const relmq__dlx_queue *q)

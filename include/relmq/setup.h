@@ -72,6 +72,7 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_migrate(const relmq_setup_opts *opts, rel
  *
  * @retval RELMQ_OK      all queues exist, except a "foreign" work queue that its owner has not declared yet.
  * @retval RELMQ_EBROKER see err->native. 406: a queue exists with other arguments, and nothing was changed.
+ *         506: a limit of the broker is reached, such as max-queues.
  * @retval RELMQ_ECONFIG the configuration is wrong or has no queue, or the broker is too old for it.
  * @retval RELMQ_EINVAL, RELMQ_ENOMEM
  */

@@ -16,9 +16,9 @@ UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 # Patterns of the keys that no drawn deploy changes, with the reason.
 LEFT_OUT = {
-    r"(mysql|rabbitmq)\.(hosts?|port|socket|user|password_file|database|vhost|management_url)":
+    r"(mysql|rabbitmq)\.(hosts?|port|socket|user|password_file|database|vhost|management_url|server_name)":
         "says where the servers are, which only the rig knows",
-    r".*\.tls\.(verify|\w+_file)": "is read only at a login; tls.enabled is covered",
+    r".*\.tls\.(verify|any_name|min_version|\w+_file)": "is read only at a login; tls.enabled is covered",
     r"(checks|reconcile|serve|probes)\b.*|alerts\.(?!window|growing_interval).*": "is not on the way of a message",
     r"(consumer|dlx)\.queues(\[\]\.queue)?": "names queues, which the scenes queue/* change",
     r"sagas(\[\]\.(name|queue|undo|done|steps(\[\]\.(command|undo))?))?|.*\.undoes": "would make another saga",

@@ -3,7 +3,10 @@
 import json
 import secrets
 import signal
+import socket
+import ssl
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
 from rig import ENV, PROGRAMS, SOON_S, Case, manage
@@ -78,6 +81,42 @@ class Variables(Case):
         variables = {"RELMQ_RABBITMQ_URL": amqps, "RELMQ_DLX_QUEUES": '[{"queue": "secure"}]'}
         self.assertIn("certificate", self.attempt(variables, "relmq-dlx", "declare", status=1).stderr)
         self.attempt(variables | {"RELMQ_RABBITMQ_TLS_CA_FILE": authority}, "relmq-dlx", "declare")
+
+    def test_a_chain_is_checked_without_the_name_or_with_another(self):
+        """The servers' certificate is for localhost only."""
+        own, other = f"{ENV['RELMQ_TLS_DIR']}/ca.pem", ssl.get_default_verify_paths().cafile
+        for mode, authority, status in ("CA", own, 0), ("CA", other, 1), ("IDENTITY", own, 1):
+            url = f"{self.urls['RELMQ_MYSQL_URL']}&ssl-mode=VERIFY_{mode}&sslcert={authority}&tlsVersions=TLSv1.3"
+            self.attempt({"RELMQ_MYSQL_URL": url}, "relmq", "outbox", "list", status=status)
+        for name, authority, status in (("localhost", own, 0), ("another", own, 1), ("disable", own, 0),
+                                        ("disable", other, 1)):
+            url = (f"amqps://{self.name}:{self.password}@127.0.0.1:{ENV['RELMQ_AMQP_TLS_PORT']}/{self.name}"
+                   f"?cacertfile={authority}&server_name_indication={name}&password=phrase")
+            self.attempt({"RELMQ_RABBITMQ_URL": url, "RELMQ_DLX_QUEUES": '[{"queue": "secure"}]'}, "relmq-dlx",
+                         "declare", status=status)
+
+    def first_bytes(self, greeting, variable, url, *command):
+        """What the program sends to a server that says nothing but the greeting."""
+        with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as pool:
+            server.settimeout(SOON_S)
+            variables = {variable: url.format(server.getsockname()[1]), "RELMQ_DLX_QUEUES": '[{"queue": "q"}]'}
+            run = pool.submit(self.attempt, variables, *command, status=1)
+            with server.accept()[0] as client:
+                client.sendall(greeting)
+                sent = client.recv(4096)
+            run.result()
+            return sent
+
+    def test_the_server_name_is_sent(self):
+        url = "amqps://127.0.0.1:{}?server_name_indication=mq.test"
+        self.assertIn(b"mq.test", self.first_bytes(b"", "RELMQ_RABBITMQ_URL", url, "relmq-dlx", "declare"))
+
+    def test_with_any_name_a_database_without_tls_gets_no_login(self):
+        with socket.create_connection(("127.0.0.1", int(ENV["RELMQ_MYSQL_PORT"]))) as database:
+            greeting = bytearray(database.recv(4096))
+        greeting[greeting.index(0, 5) + 15] &= ~8  # CLIENT_SSL
+        url = f"mysql://anna:s3cret@127.0.0.1:{{}}/d?ssl-mode=VERIFY_CA&ssl-ca={ENV['RELMQ_TLS_DIR']}/ca.pem"
+        self.assertNotIn(b"anna", self.first_bytes(greeting, "RELMQ_MYSQL_URL", url, "relmq", "outbox", "list"))
 
     def test_a_reload_keeps_the_variables(self):
         file = self.folder / "reloaded.json"

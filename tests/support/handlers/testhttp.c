@@ -79,7 +79,8 @@ void http_set_up(void)
 	(void) signal(SIGPIPE, SIG_IGN); /* real workers block this signal */
 	queue.queue = name;
 	queue.handler.headers_file = none;
-	queue.handler.tls = (relmq__tls_settings){ false, true, none, none, none };
+	queue.handler.tls =
+	    (relmq__tls_settings){ .verify = true, .ca_file = none, .cert_file = none, .key_file = none };
 }
 
 void http_tear_down(void)

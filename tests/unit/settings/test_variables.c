@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "settings/keys.h"
+#include "settings/login.h"
 #include "settings/variables.h"
 #include "support/env/scratch.h"
 
@@ -112,6 +113,17 @@ static const struct {
 	{ NULL, DB "mysql://h?ssl-mode=REQUIRED|RELMQ_MYSQL_TLS_CA_FILE=/dev/null", DB_TLS(CHECKED), "" },
 	{ NULL, DB "mysql://h?ssl-mode=REQUIRED|RELMQ_MYSQL_TLS_VERIFY=true", DB_TLS(CHECKED), "" },
 	{ NULL, DB "mysql://h?ssl={\"rejectUnauthorized\":true}", DB_TLS(CHECKED), "" },
+	{ NULL, DB "\"trilogy://u:s3cr$(t@h/d\"", "database:d", "s3cr$(t" },
+	{ NULL, DB "r2dbc:pool:mysql://h/d", "database:d", "" },
+	{ NULL, DB "pdo-mysql://h/d?ssl_disabled=true", DB_TLS(OFF), "" },
+	{ NULL, DB "jdbc:mysql://h?enabledTLSProtocols=TLSv1.1,TLSv1.2&", DB_TLS(OFF), "" },
+	{ NULL, DB "jdbc:mysql://h?useSSL=true&tlsVersions=TLSv1.3", "min_version:1.3", "" },
+	{ NULL, DB "mysql://h?sslcert=/dev/null", DB_TLS(CHECKED) ",ca_file:/dev/null,cert_file:,", "" },
+	{ NULL, DB "mysql://h?ssl-mode=VERIFY_CA&ssl-ca=/dev/null", "any_name:true", "" },
+	{ NULL, DB "mysql://h?ssl-mode=VERIFY_CA", CHECKED ",ca_file:,cert_file:,key_file:,any_name:false", "" },
+	{ NULL, DB "mysql://h?ssl_ca=/dev/null&ssl_check_hostname=false", "any_name:true", "" },
+	{ NULL, MQ "amqps://h?server_name_indication=n", "server_name:n}", "" },
+	{ NULL, "RELMQ_RABBITMQ_MANAGEMENT_URL=http://h/#/queues", "management_url:http://h,", "" },
 	{ NULL, DB "mysql://h?sslaccept=strict", DB_TLS(CHECKED), "" },
 	{ NULL, DB "mysql://h?tls=skip-verify", DB_TLS(TRUSTED), "" },
 	{ NULL, DB "jdbc:mysql://h?useSSL=true&requireSSL=false", DB_TLS(CHECKED), "" },
@@ -159,6 +171,9 @@ static const struct {
 	{ NULL, DB "jdbc:mysql://h/d;password=s3cret", "address: query: " },
 	{ NULL, DB "jdbc:mysql://h/d?password=x&s3cret", "address: query: " },
 	{ NULL, DB "jdbc:mysql://h/d?password=x&s3crssl=1", "a parameter after password: " },
+	{ NULL, DB "mysql://h?tls-version=TLSv1.1", "must include TLSv1.2" },
+	{ NULL, DB "mysql://$(HOST)/d", "relmq does not replace $(...)" },
+	{ NULL, "RELMQ_MYSQL_TLS_ENABLED=1|RELMQ_MYSQL_TLS_ANY_NAME=1", "any_name: needs ca_file" },
 	{ NULL, DB "mysql://a,,b", "address: host: " },
 	{ NULL, DB "mysql://h?ssl-mode=s3cret", "ssl-mode: has a value" },
 	{ NULL, DB "mysql://h?ssl=", "ssl: has a value" },
@@ -196,6 +211,11 @@ static const struct {
 	{ "{\"rabbitmq\":{\"hosts\":[\"${A}\"]}}", "", "set the variable RELMQ_RABBITMQ_HOSTS\n" },
 	{ "{\"dlx\":{\"queues\":[{\"queue\":\"${Q}.a\"}]}}", "",
 	    "queue: relmq does not replace ${...}; write the value" },
+	{ NULL, DB "mysql://u:$(PASSWORD)@h", "E RELMQ_MYSQL_URL: relmq does not replace $(...)" },
+	{ NULL, MQ "amqp://$MQ_USER@h", "E RELMQ_RABBITMQ_URL: relmq does not replace $NAME" },
+	{ NULL, "RELMQ_MYSQL_PASSWORD=$(PASSWORD)", "E RELMQ_MYSQL_PASSWORD: relmq does not replace" },
+	{ NULL, "RELMQ_MYSQL_HOST=$(NAME).svc", "does not replace $(...)" },
+	{ NULL, "RELMQ_MYSQL_USER={{ .Values.user }}", "does not replace {{...}}" },
 	{ NULL, "RELMQ_RABBITMQ_HOST=${A}", "E RELMQ_RABBITMQ_HOST: rabbitmq.host: relmq does not replace" },
 };
 
@@ -274,4 +294,20 @@ Test(variables, the_library_reads_none)
 	cr_assert_eq(relmq__settings_load(&s, NULL, NULL), RELMQ_OK);
 	cr_expect_eq(s.publisher.window, 1000);
 	relmq__settings_free(&s);
+}
+
+Test(variables, each_refused_password_is_tried_without_white_space)
+{
+	static const char *const tried[] = { " new ", "new", "old\r\n", "old" };
+	char old[] = "old\r\n", quoted[] = "'old'", file[256];
+	relmq__login login;
+	(void) snprintf(file, sizeof(file), "%s", scratch_text("password", " new \n"));
+	relmq__login_mysql(&login, &(relmq__mysql_settings){ .password = old, .password_file = file });
+	for (size_t i = 0; i < 4; i++) {
+		cr_expect_str_eq(login.password, tried[i]);
+		cr_expect_eq(relmq__login_next(&login), i < 3);
+	}
+	relmq__login_mysql(&login, &(relmq__mysql_settings){ .password = quoted });
+	HAS(login.remark, "quotes", quoted);
+	cr_expect_not(relmq__login_next(&login));
 }

@@ -7,7 +7,7 @@ import shlex
 import signal
 import threading
 
-from setup_rig import API, ENV, EVERYTHING, Fresh, manage, new_database
+from setup_rig import API, ENV, EVERYTHING, PROGRAMS, Fresh, manage, new_database, run
 
 
 class Broker(Fresh):
@@ -68,6 +68,43 @@ class Broker(Fresh):
         self.assertIn("verified", self.setup())
         self.setup(RELMQ_RABBITMQ_PASSWORD="mistyped", status=1)
         self.assertNotRegex(self.stderr, "rabbitmqctl|mistyped")
+
+    def test_a_queue_on_a_later_page_keeps_its_policy(self):
+        for number in range(3):
+            self.declare(f"aa{number}{self.queue}")
+        self.queue = self.config["dlx"]["queues"][0]["queue"] = "订单" + self.queue
+        self.declare(self.queue, queue_type="quorum", single_active_consumer=True)
+        self.policy(0, {"max-length": 5})
+        before, pages = self.state(), {"RELMQ_FAIL": "management.page_size=2"}
+        self.setup(status=1, **pages)
+        self.assertIn("hides your policy", self.stderr)
+        self.assertEqual(self.state(), before)
+        self.assertIn("verified", self.setup("--force", **pages))
+
+    def test_a_list_without_an_existing_queue_changes_nothing(self):
+        class Empty(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n[]")
+
+        self.declare(self.queue, queue_type="quorum", single_active_consumer=True)
+        web = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Empty))
+        threading.Thread(target=web.serve_forever, args=[0.01]).start()
+        self.addCleanup(web.shutdown)
+        self.config["rabbitmq"]["management_url"] = f"http://127.0.0.1:{web.server_port}"
+        self.refused("the broker was not changed", "does not list it")
+
+    def test_a_limit_is_not_taken_for_other_arguments_or_rights(self):
+        for limit in "max-queues", "max-connections":
+            self.put("vhost-limits", limit, {"value": 0})
+            self.addCleanup(manage, "DELETE", f"vhost-limits/{self.vhost}/{limit}")
+            self.refused("is reached", "list_vhost_limits")
+            said = self.stderr + run(PROGRAMS / "relmq-dlx", "declare", status=1, env=self.environment()).stderr
+            self.assertNotRegex(said, "other arguments|delete|set_permissions")
+
+    def test_an_address_with_api_and_passwords_with_line_ends(self):
+        self.config["rabbitmq"]["management_url"] += "/api/"
+        self.assertIn("verified", self.setup(RELMQ_RABBITMQ_PASSWORD=ENV["RELMQ_AMQP_PASSWORD"] + "\r",
+                                             RELMQ_MYSQL_PASSWORD=ENV["RELMQ_MYSQL_PASSWORD"] + " \n"))
 
     def test_a_missing_virtual_host_is_to_be_added(self):
         self.config["rabbitmq"]["vhost"] = self.queue
