@@ -10,7 +10,9 @@
 #include "base/clock.h"
 #include "base/error.h"
 
-enum { ANSWER_MAX_BYTES = 16 << 20 };
+/* Login proxies add cookies and tokens. The library copies the cookies, and closes without an answer if no memory is
+ * left for that, so a connection has several times what relmq accepts. */
+enum { ANSWER_MAX_BYTES = 16 << 20, HEADERS_MAX_BYTES = 128 << 10, CONNECTION_BYTES = 512 << 10 };
 
 static const char plain_text[] = "text/plain; charset=utf-8";
 
@@ -119,6 +121,10 @@ static bool may_post(visit *v)
 static bool is_accepted(visit *v, const char *method)
 {
 	const relmq__serve_settings *s = &v->web->settings->serve;
+	if (MHD_get_connection_info(v->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)->header_size >
+	    HEADERS_MAX_BYTES)
+		return refuse(v, MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE,
+		    "the headers are larger than 128 KiB: let the proxy drop its cookies");
 	if (!relmq__access_host(s, socket_of(v->connection), header(v, "Host")))
 		return refuse(v, MHD_HTTP_FORBIDDEN, "unknown host name: add the name to serve.names");
 	if (!logs_in(v))
@@ -266,7 +272,8 @@ relmq_code relmq__web_start(relmq__web *web, relmq_error *err)
 	web->daemon = MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC, 0,
 	    NULL, NULL, on_request, web, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
 	    (unsigned) RELMQ__CLIENTS_MAX, MHD_OPTION_NOTIFY_CONNECTION, on_connection, web,
-	    MHD_OPTION_NOTIFY_COMPLETED, on_request_end, web, MHD_OPTION_END);
+	    MHD_OPTION_NOTIFY_COMPLETED, on_request_end, web, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+	    (size_t) CONNECTION_BYTES, MHD_OPTION_END);
 	if (web->daemon == NULL)
 		return relmq__fail(err, RELMQ_EINTERNAL, 0,
 		    "cannot start the HTTP server on %s: check the limits for threads and open files", web->where);

@@ -15,7 +15,7 @@
 #include "records/inbox.h"
 #include "records/saga.h"
 #include "settings/config.h"
-#include "spans/span.h"
+#include "spans/context.h"
 
 enum { FILE_MAX = 64 << 10 };
 
@@ -171,7 +171,7 @@ static void add_senders(writer *w, relmq_delivery *d, const amqp_table_entry_t *
 static void add_trace(writer *w, const relmq_delivery *d)
 {
 	add(w, "traceparent", relmq__msg_header_bytes(d->msg, "traceparent"));
-	for (int h = RELMQ__TRACESTATE; relmq__spans_on() && h <= RELMQ__BAGGAGE; h++) {
+	for (int h = RELMQ__TRACESTATE; h <= RELMQ__BAGGAGE; h++) {
 		const char *value = relmq__context_of(d->msg, h);
 		if (value == NULL)
 			continue;
@@ -244,12 +244,27 @@ static void add_own_attributes(writer *w, const relmq_delivery *d, const char *p
 	}
 }
 
-/* An event in structured mode needs no header. One in binary mode keeps its attributes, and gets no optional ones. */
-static void add_event(writer *w, const relmq_delivery *d, const char *source)
+static bool is_typed_as_event(const relmq_delivery *d)
 {
 	static const char structured[] = "application/cloudevents";
-	if (strncasecmp(relmq_delivery_content_type(d), structured, sizeof(structured) - 1) == 0)
-		return;
+	return strncasecmp(relmq_delivery_content_type(d), structured, sizeof(structured) - 1) == 0;
+}
+
+/* Many producers give an event in structured mode the type of any JSON. A saga's command and its undo repeat the
+ * start's body, so they stay wrapped, each with its own id. */
+static bool is_event_of_other_type(const relmq_delivery *d)
+{
+	relmq__cloudevent e = { 0 };
+	bool is_event = !is_typed_as_event(d) && relmq__msg_header(d->msg, RELMQ__SAGA_H_ID) == NULL &&
+	    relmq__cloudevent_prefix(d->msg) == NULL && relmq__cloudevent_read(&e, d->msg) && e.id.len > 0 &&
+	    e.source.len > 0 && e.type.len > 0;
+	relmq__cloudevent_free(&e);
+	return is_event;
+}
+
+/* An event in binary mode keeps its attributes, and gets no optional ones. */
+static void add_event(writer *w, const relmq_delivery *d, const char *source)
+{
 	const char *prefix = relmq__cloudevent_prefix(d->msg);
 	if (relmq__msg_header(d->msg, RELMQ__SAGA_H_ID) !=
 	    NULL) /* a command and its undo both repeat the start's headers */
@@ -277,7 +292,11 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const c
 	const amqp_table_t *t = &d->msg->props.headers;
 	char attempt[16];
 	(void) snprintf(attempt, sizeof(attempt), "%u", relmq_delivery_attempt(d));
-	add_content_type(&w, d);
+	bool as_event = source != NULL && source[0] != '\0', retyped = as_event && is_event_of_other_type(d);
+	if (retyped)
+		add(&w, "Content-Type", amqp_cstring_bytes("application/cloudevents+json"));
+	else
+		add_content_type(&w, d);
 	if (!has_line(*list, "Content-Encoding:"))
 		add_content_encoding(&w, d);
 	add(&w, "X-Relmq-Content-Encoding", relmq__encoding_of(d->msg));
@@ -296,7 +315,7 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const c
 	const char *created = relmq_delivery_header(d, "x-relmq-created-us");
 	add(&w, "X-Relmq-Created-Us", amqp_cstring_bytes(created != NULL ? created : ""));
 	add_trace(&w, d);
-	if (source != NULL && source[0] != '\0')
+	if (as_event && !retyped && !is_typed_as_event(d))
 		add_event(&w, d, source);
 	for (int i = 0; i < t->num_entries; i++)
 		add_senders(&w, d, &t->entries[i]);

@@ -12,7 +12,8 @@
 #include "consumer/delivery/delivery.h"
 
 /** Appends the message's headers to *list, which the caller frees. A Content-Encoding that is there already stands.
- *  So does an attribute of a CloudEvent, which is sent unless `source` is NULL or "". False: out of memory. */
+ *  So does an attribute of a CloudEvent, which is sent unless `source` is NULL or ""; the body must then be in
+ *  memory. False: out of memory. */
 RELMQ_CHECK bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const char *source);
 
 /** Appends the lines "Name: value" of a file, skipping empty lines and lines that start with #. RELMQ_ECONFIG names the

@@ -205,13 +205,20 @@ static bool build_headers(relmq__http_request *r)
 	bool ok = r->headers != NULL;
 	for (const struct curl_slist *own = r->site->headers; ok && own != NULL; own = own->next)
 		ok = curl_slist_append(r->headers, own->data) != NULL;
-	return ok &&
-	    relmq__http_headers_of(&r->headers, r->delivery, r->site->calls->queue->handler.cloudevents_source);
+	relmq__bodies *bodies = r->site->calls->bodies;
+	const char *source = r->site->calls->queue->handler.cloudevents_source;
+	bool fetches = source != NULL && source[0] != '\0' && r->delivery->body.place == RELMQ__BODY_IN_FILE;
+	ok = ok && (!fetches || relmq__bodies_fetch(bodies, r->delivery, NULL) == RELMQ_OK) &&
+	    relmq__http_headers_of(&r->headers, r->delivery, source);
+	if (fetches)
+		relmq__bodies_store(bodies, r->delivery);
+	return ok;
 }
 
 /* Without POSTFIELDS, libcurl asks on_read() for the body. */
 bool relmq__http_request_start(relmq__http_request *r)
 {
+	bool has_headers = build_headers(r); /* may move the body */
 	size_t len = r->delivery->msg->body.len;
 	const void *body =
 	    r->delivery->body.place != RELMQ__BODY_IN_FILE ? relmq_delivery_body(r->delivery, &len) : NULL;
@@ -222,7 +229,7 @@ bool relmq__http_request_start(relmq__http_request *r)
 	r->answer.unpacked = r->site->needs_unpacking; /* libcurl would fail on a label that it does not know */
 	set_connecting(r, true);
 	set_version(r);
-	if (build_headers(r) && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
+	if (has_headers && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
 	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.unpacked) &&
 	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDSIZE_LARGE, (curl_off_t) len) &&

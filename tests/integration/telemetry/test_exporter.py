@@ -36,7 +36,7 @@ class Exporter(Watched):
         self.assertEqual([{name: value for name, value in request.headers.items() if "trace" in name or "bagg" in name}
                           for request in self.service.requests],
                          [{"traceparent": self.traceparent, "X-Relmq-Header-tracestate": "a=1",
-                           "X-Relmq-Header-baggage": "b=2"}, {}])
+                           "X-Relmq-Header-baggage": "b=2", "tracestate": "a=1", "baggage": "b=2"}, {}])
         self.assertNotIn("spans", daemons[0].log() + daemons[1].log())
 
     def test_variables_that_turn_spans_off(self):

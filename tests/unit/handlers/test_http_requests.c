@@ -209,6 +209,8 @@ Test(http, the_request_tells_of_the_message)
 	add_text(d, "x-relmq-key", "Zo\xc3\xab 100%", 9);
 	add_text(d, "x-relmq-reason", "internal", 8);
 	add_text(d, "traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", 55);
+	add_text(d, "tracestate", "a=1, b=2", 8);
+	add_text(d, "baggage", "u=A%20L", 7);
 	add_text(d, "Tenant", "acme", 4);
 	add_text(d, "empty", "", 0);
 	add_header(d, "x-relmq-created-us", number);
@@ -226,10 +228,26 @@ Test(http, the_request_tells_of_the_message)
 	expect_header(r, "X-Relmq-Attempt", "3");
 	expect_header(r, "X-Relmq-Created-Us", "1700000000123456");
 	expect_header(r, "traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01");
+	expect_header(r, "tracestate", "a=1, b=2");
+	expect_header(r, "baggage", "u=A%20L");
 	expect_header(r, "X-Relmq-Header-Tenant", "acme");
 	expect_header(r, "X-Relmq-Header-vip", "true");
 	cr_expect_not_null(strstr(r->head.data, "X-Relmq-Header-empty:\r\n"), "%s", r->head.data);
 	cr_expect_null(strstr(r->head.data, "internal"), "%s", r->head.data);
+}
+
+Test(http, an_event_of_another_type_is_not_wrapped)
+{
+	static char source[] = "/shop";
+	static const char event[] = "{\"specversion\":\"1.0\",\"id\":\"e\",\"source\":\"/s\",\"type\":\"t\"}";
+	static const char other[] = "{\"specversion\":\"1.0\",\"id\":\"e\"}";
+	start(be_fine, NULL);
+	expect_header(send_one(message("m", event, strlen(event))), "Content-Type", "application/octet-stream");
+	queue.handler.cloudevents_source = source;
+	const web_request *r = send_one(message("m", event, strlen(event)));
+	expect_header(r, "Content-Type", "application/cloudevents+json");
+	expect_header(r, "ce-id", "");
+	expect_header(send_one(message("m", other, strlen(other))), "ce-id", "m");
 }
 
 /* Every text of the message tries to inject a header. */

@@ -28,6 +28,13 @@ class Http(Case):
         client.sendall(text)
         return client
 
+    def test_the_cookies_and_tokens_of_a_login_proxy_get_an_answer(self):
+        self.serve()
+        for count in range(1, 56):
+            cookies = "; ".join(f"c{n}={'x' * 4000}" for n in range(count))
+            answer = self.get("/style.css", Cookie=cookies, Authorization="Bearer " + "x" * 8000)
+            self.assertEqual(answer.status, 200 if count <= 30 else 431, count)
+
     def test_every_path_answers_with_a_strict_policy(self):
         self.serve()
         for path, status in PATHS.items():
