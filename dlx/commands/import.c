@@ -19,7 +19,7 @@
 #include "program/progress.h"
 #include "json/text.h"
 
-enum { BAD_SHOWN = 10 };
+enum { BAD_SHOWN = 10, BAD_MAX = 10000 };
 
 typedef struct place {     /* a parking queue */
 	const char *queue; /* its work queue */
@@ -113,7 +113,7 @@ static relmq_code read_file(importing *in, each_fn fn, bool count_bad, relmq_err
 {
 	bool found = true;
 	relmq_code code = relmq__input_rewind(&in->input, err);
-	while (code == RELMQ_OK && found && !*in->stop) {
+	while (code == RELMQ_OK && found && !*in->stop && in->bad < BAD_MAX) {
 		report(in);
 		code = relmq__input_next(&in->input, &found, err);
 		if (code == RELMQ_OK && found)
@@ -150,8 +150,8 @@ static relmq_code check_input(importing *in, relmq_error *err)
 {
 	relmq_code code = read_file(in, count_line, true, err);
 	if (code == RELMQ_OK && in->bad > 0)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "%llu line(s) of %.100s are no good: nothing was imported",
-		    (unsigned long long) in->bad, in->input.name);
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%s%llu line(s) of %.100s are no good: nothing was imported",
+		    in->bad == BAD_MAX ? "at least " : "", (unsigned long long) in->bad, in->input.name);
 	for (size_t i = 0; i < in->settings->dlx.queue_count && code == RELMQ_OK; i++) {
 		place *p = &in->places[i];
 		relmq__walk w = { .settings = &in->settings->rabbitmq,

@@ -13,7 +13,12 @@
 #include "base/temp_file.h"
 #include "base/utf8.h"
 
-enum { POLL_MS = 250, COPY_BYTES = 64 << 10 };
+enum {
+	POLL_MS = 250,
+	COPY_BYTES = 64 << 10,
+	AT_ONCE_BYTES = 1 << 20,     /* a longer record is measured first, and then read again */
+	RECORD_MAX_BYTES = 768 << 20 /* RabbitMQ's largest message has 683 MiB in base64 */
+};
 
 /* --- an input that can be read twice --------------------------------------------------------- */
 
@@ -39,12 +44,12 @@ static relmq_code copy(relmq__input *r, int fd, const volatile sig_atomic_t *sto
 		if (poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, POLL_MS) <= 0)
 			continue;
 		ssize_t n = read(fd, part, sizeof(part));
-		if (n == 0)
-			return fflush(r->file) == 0 ? RELMQ_OK : fail_copy(err);
 		if (n < 0 && errno != EAGAIN && errno != EINTR)
 			return fail_read(r, err);
 		if (n > 0 && fwrite(part, 1, (size_t) n, r->file) != (size_t) n)
 			return fail_copy(err);
+		if (n == 0 || (n > 0 && memchr(part, '\0', (size_t) n) != NULL)) /* the first pass ends at a NUL */
+			return fflush(r->file) == 0 ? RELMQ_OK : fail_copy(err);
 	}
 	return relmq__fail(err, RELMQ_ECLOSED, 0, "stopped: nothing was imported");
 }
@@ -54,7 +59,7 @@ relmq_code relmq__input_open(relmq__input *r, const char *path, const volatile s
 	struct stat st;
 	/* /dev/stdin cannot be opened by name when it is a socket, or the pipe of another user. */
 	bool is_stdin = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0;
-	*r = (relmq__input){ .name = is_stdin ? "standard input" : path };
+	*r = (relmq__input){ .name = is_stdin ? "standard input" : path, .stop = stop };
 	int fd = is_stdin ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
 	                  : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	if (fd < 0)
@@ -99,19 +104,30 @@ static bool is_blank(int c)
 	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
+static void give_up(relmq__input *r, const char *why)
+{
+	r->hopeless = why;
+	r->next = EOF;
+}
+
 static int skip(relmq__input *r)
 {
 	int c = r->next;
 	r->next_line += c == '\n';
-	r->next = getc_unlocked(r->file);
+	r->next = *r->stop ? EOF : getc_unlocked(r->file);
 	return c;
 }
 
 static int take(relmq__input *r)
 {
-	if (r->text.len + 1 < r->text.cap || relmq__buf_reserve(&r->text, 1) != NULL)
+	if (r->len++ < AT_ONCE_BYTES && (r->text.len + 1 < r->text.cap || relmq__buf_reserve(&r->text, 1) != NULL))
 		r->text.data[r->text.len++] = (char) r->next;
-	return skip(r);
+	int c = skip(r);
+	if (c == '\0')
+		give_up(r, "has a NUL byte, so it is no JSON; a record is text of at most 768 MiB");
+	else if (r->len > RECORD_MAX_BYTES)
+		give_up(r, "has a record of more than 768 MiB");
+	return c;
 }
 
 static bool in_line(const relmq__input *r)
@@ -155,9 +171,11 @@ static void take_other(relmq__input *r)
 	while (in_line(r)) {
 		(void) take(r);
 		if (relmq__utf8_bom(r->text.data, r->text.len) > 0) {
-			r->text.len = 0;
+			r->text.len = r->len = 0;
 			return;
 		}
+		if (r->len > AT_ONCE_BYTES)
+			give_up(r, "has more than 1 MiB that is no JSON object");
 	}
 }
 
@@ -191,19 +209,37 @@ static void advance(relmq__input *r)
 	}
 }
 
+/* The buffer gets the exact size: doubling might not fit into memory. */
+static relmq_code read_whole(relmq__input *r, relmq_error *err)
+{
+	relmq__buf_free(&r->text);
+	char *all = malloc(r->len + 1);
+	if (all == NULL)
+		return relmq__fail_nomem(err);
+	r->text = (relmq__buf){ .data = all, .len = r->len, .cap = r->len + 1 };
+	off_t from = ftello(r->file) - (r->next != EOF) - (off_t) r->len;
+	errno = EIO;
+	return pread(fileno(r->file), all, r->len, from) == (ssize_t) r->len ? RELMQ_OK : fail_read(r, err);
+}
+
 relmq_code relmq__input_next(relmq__input *r, bool *found, relmq_error *err)
 {
 	relmq__buf_reset(&r->text);
 	r->wrong = NULL;
+	r->len = 0;
 	r->cut = *found = false;
 	while (!*found && (r->next != EOF || r->last != 0)) {
 		if (is_blank(r->next))
 			(void) skip(r);
 		else
 			advance(r);
-		*found = r->text.len > 0 || r->wrong != NULL;
+		*found = r->len > 0 || r->wrong != NULL;
 	}
 	if (ferror(r->file))
 		return fail_read(r, err);
-	return r->text.failed ? relmq__fail_nomem(err) : RELMQ_OK;
+	if (r->hopeless != NULL)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "line %llu: %.100s %s: give a file that `export` has written",
+		    (unsigned long long) r->line, r->name, r->hopeless);
+	*found = *found && !*r->stop;
+	return *found && r->len > r->text.len ? read_whole(r, err) : RELMQ_OK;
 }

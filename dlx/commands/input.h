@@ -15,11 +15,14 @@ typedef struct relmq__input {
 	const char *name; /* of the input, for messages */
 	FILE *file;
 	off_t start;
-	int next;           /* the byte that is read next, or EOF */
-	uint64_t next_line; /* the line of that byte */
-	int last;           /* in an array: '[', ',', or '}' after an item; outside: 0 */
+	const volatile sig_atomic_t *stop;
+	const char *hopeless; /* not NULL: why reading has ended early */
+	int next;             /* the byte that is read next, or EOF */
+	uint64_t next_line;   /* the line of that byte */
+	int last;             /* in an array: '[', ',', or '}' after an item; outside: 0 */
 	/* The current record: */
 	relmq__buf text;
+	size_t len;        /* while it is read, `text` has only its beginning */
 	uint64_t line;     /* where the record starts */
 	bool cut;          /* the input ends inside the record */
 	const char *wrong; /* not NULL: there is no record, but this mistake */
@@ -31,7 +34,7 @@ RELMQ_CHECK relmq_code relmq__input_open(
     relmq__input *r, const char *path, const volatile sig_atomic_t *stop, relmq_error *err);
 /** Begins a pass. */
 RELMQ_CHECK relmq_code relmq__input_rewind(relmq__input *r, relmq_error *err);
-/** `*found` is false at the end of the input. */
+/** `*found` is false at the end of the input, and after `stop`. RELMQ_EINVAL: the input is past a limit. */
 RELMQ_CHECK relmq_code relmq__input_next(relmq__input *r, bool *found, relmq_error *err);
 void relmq__input_close(relmq__input *r);
 

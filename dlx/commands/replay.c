@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/cell.h"
 #include "base/clock.h"
@@ -30,15 +31,21 @@ typedef struct choice {
 
 static int read_body(choice *c, const char *path)
 {
+	enum { BODY_MAX = (512 << 20) - 1 };
+	char part[BUFSIZ];
+	struct stat facts;
 	FILE *f = fopen(path, "rb");
-	size_t n = 1;
-	while (f != NULL && n > 0) {
-		char *to = relmq__buf_reserve(&c->body, BUFSIZ);
-		n = to != NULL ? fread(to, 1, BUFSIZ, f) : 0;
-		c->body.len += n;
+	bool too_large = f != NULL && fstat(fileno(f), &facts) == 0 && facts.st_size > BODY_MAX;
+	for (size_t n = 1; f != NULL && n > 0 && !too_large && !c->body.failed;) {
+		n = fread(part, 1, sizeof(part), f);
+		too_large = c->body.len + n > BODY_MAX;
+		relmq__buf_add(&c->body, part, too_large ? 0 : n);
 	}
 	int status = RELMQ__EXIT_OK;
-	if (f == NULL || ferror(f) || c->body.failed)
+	if (too_large)
+		status =
+		    relmq__program_fail("%.120s is too large: RabbitMQ's limit for a body is 512 MiB at most", path);
+	else if (f == NULL || ferror(f) || c->body.failed)
 		status = relmq__program_fail("cannot read %.120s: %s", path, strerror(c->body.failed ? ENOMEM : errno));
 	if (f != NULL)
 		(void) fclose(f);

@@ -1,4 +1,4 @@
-"""What `replay --edit` takes as the new body of a message."""
+"""What `replay --edit` takes as the new body of a message, and the limits of that and of `import`."""
 
 import gzip
 import zlib
@@ -16,6 +16,17 @@ class Edits(Parking):
     def edit(self, file, *words, status=0):
         (self.folder / "body").write_bytes(file)
         return self.dlx("replay", "--yes", "--edit", self.folder / "body", *words, "order", status=status)
+
+    def test_input_past_a_limit_is_refused_with_the_limit(self):
+        huge = self.folder / "huge"
+        for start, reason in ((b"", "NUL byte"), (b'{"body": "', "768 MiB"), (b"x" * 2**21, "more than 1 MiB"),
+                              (b"x\n" * 20000, "at least 10000 line")):
+            with huge.open("wb") as file:
+                file.write(start)
+                file.truncate(4 << 30)  # takes no room
+            self.assertIn(reason, self.dlx("import", huge, status=1))
+        self.assertIn("NUL byte", self.dlx("import", "/dev/zero", status=1))
+        self.assertIn("512 MiB", self.dlx("replay", "--edit", huge, "order", status=1))
 
     def test_refused_unless_forced(self):
         for old, properties, files in [
