@@ -5,6 +5,8 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
+#include <time.h>
 
 #include "admin/alerts/notifier.h"
 #include "admin/alerts/spool.h"
@@ -34,14 +36,16 @@ typedef struct inspection {
 	bool writable, fresh;
 } inspection;
 
-/* One alert for one recipient. While SENDING, the sender's thread owns `ticket`, `accepted` and `why`. */
+/* One message for one recipient. While SENDING, the sender's thread owns `message`, `accepted` and `why`. */
 typedef struct sender {
 	relmq__alerts *alerts;
 	relmq__recipient to;
 	enum { IDLE, SENDING, ANSWERED } state;
 	pthread_t thread;
 	bool finished; /* under the lock */
-	relmq__ticket ticket;
+	relmq__ticket tickets[RELMQ__BURST_MAX];
+	relmq__sending message;
+	size_t burst_max; /* halved by a refusal, which may be about the text of one alert */
 	int64_t start_by_ms;
 	bool accepted;
 	relmq_error why;
@@ -69,11 +73,13 @@ struct relmq__alerts {
 	bool alone;        /* the last round did not reach the table */
 	int64_t offset_ms; /* from the monotonic clock to the database's */
 	int64_t purge_at_ms;
+	int64_t resume_at_ms; /* the end of a pause for which an alert waits; 0: none */
 };
 
 typedef struct leases { /* taken in one round */
-	const relmq__ticket *of[RELMQ__RECIPIENTS];
-	int64_t at_ms;
+	const relmq__ticket *of[RELMQ__RECIPIENTS][RELMQ__BURST_MAX];
+	size_t count[RELMQ__RECIPIENTS];
+	int64_t at_ms, resume_at_ms;
 } leases;
 
 static void wake_and_unlock(relmq__alerts *a)
@@ -93,7 +99,7 @@ static void *send_alert(void *arg)
 		(void) relmq__fail(
 		    &s->why, RELMQ_EINTERNAL, RELMQ_F_RETRY, "the lease ran out before the alert was sent");
 	else
-		s->accepted = relmq__notifier_send(&s->alerts->notifier, s->to, &s->ticket, &s->why);
+		s->accepted = relmq__notifier_send(&s->alerts->notifier, &s->message, &s->why);
 	RELMQ_FAIL_POINT("alerts.told");
 	(void) pthread_mutex_lock(&s->alerts->lock);
 	s->finished = true;
@@ -102,10 +108,12 @@ static void *send_alert(void *arg)
 }
 
 /* Without a thread the lease expires, and the alert is tried again. */
-static void start_sending(sender *s, const relmq__ticket *t, int64_t leased_ms)
+static void start_sending(sender *s, const leases *taken)
 {
-	s->ticket = *t;
-	s->start_by_ms = leased_ms + START_MS;
+	for (size_t i = 0; i < taken->count[s->to]; i++)
+		s->tickets[i] = *taken->of[s->to][i];
+	s->message = (relmq__sending){ s->to, s->tickets, .count = taken->count[s->to] };
+	s->start_by_ms = taken->at_ms + START_MS;
 	s->accepted = s->finished = false;
 	s->why = (relmq_error) RELMQ_ERROR_INIT;
 	if (pthread_create(&s->thread, NULL, send_alert, s) == 0)
@@ -118,29 +126,74 @@ static void end_sending(sender *s)
 {
 	(void) pthread_join(s->thread, NULL);
 	s->state = ANSWERED;
+	if (s->message.wait_ms == 0)
+		s->burst_max = s->accepted ? RELMQ__BURST_MAX : (s->message.count + 1) / 2;
 	if (s->accepted && s->quiet_until_ms != 0) {
 		LOG_INFO("alerts", "%s accepts alerts again", relmq__recipient_key(s->to));
 		s->quiet_until_ms = 0;
 	} else if (!s->accepted && !s->alerts->stopping && relmq__now_ms() >= s->quiet_until_ms) {
-		LOG_WARN("alerts", "%s did not accept the alert for %s: %s; trying again after alerts.retry_delay",
-		    relmq__recipient_key(s->to), s->ticket.name, s->why.text);
+		LOG_WARN("alerts", "%s did not accept the alert for %s: %s; trying again after %s",
+		    relmq__recipient_key(s->to), s->tickets[0].name, s->why.text,
+		    s->message.wait_ms > 0 ? "the pause that it asks for" : "alerts.retry_delay");
 		s->quiet_until_ms = relmq__now_ms() + QUIET_MS;
 	}
 }
 
 /* --- one round -------------------------------------------------------------------------------- */
 
-static void note_answer(const sender *s, const relmq__tickets *all, int64_t retry_at)
+static void note_told(const sender *s, const relmq__ticket *sent, const relmq__tickets *all, int64_t retry_at)
 {
-	relmq__ticket *t = relmq__tickets_by_id(all, s->ticket.id);
+	relmq__ticket *t = relmq__tickets_by_id(all, sent->id);
 	if (t == NULL)
 		return;
 	bool repeated = t->closed == 0 && relmq__notifier_repeats(&s->alerts->notifier, s->to);
-	if (t->after[s->to] == s->ticket.after[s->to]) /* else another instance has the lease by now */
+	if (t->after[s->to] == sent->after[s->to]) /* else another instance has the lease by now */
 		t->after[s->to] = s->accepted && !repeated ? 0 : retry_at;
 	if (s->accepted)
-		relmq__tickets_told(all, t, s->to, relmq__ticket_next_told(&s->ticket, s->to));
+		relmq__tickets_told(all, t, s->to, relmq__ticket_next_told(sent, s->to));
 	t->changed = true;
+}
+
+static void extend_pause(const sender *s, relmq__pause *pause, int64_t now, int64_t wait_ms)
+{
+	int64_t gap_ms = s->to == RELMQ__TO_URL ? s->alerts->notifier.service->gap_ms : 0;
+	int64_t until = now + (wait_ms > gap_ms ? wait_ms : gap_ms);
+	if (until > now && until > pause->until)
+		*pause = (relmq__pause){ now, until };
+}
+
+/* A pause that the service asks for holds all alerts, so the refused ones keep their turn. */
+static void note_answer(const sender *s, relmq__tickets *all, int64_t now, int64_t retry_at)
+{
+	for (size_t i = 0; i < s->message.count; i++)
+		note_told(s, &s->tickets[i], all, s->message.wait_ms > 0 ? 0 : retry_at);
+	extend_pause(s, &all->pause, now, s->message.wait_ms);
+}
+
+/* Leases the alerts of the recipient's next message. */
+static void lease_message(const sender *s, relmq__tickets *all, int64_t lease_ms, leases *taken)
+{
+	enum { WORDS_BYTES = 32 }; /* around a ticket's texts */
+	const relmq__alerts *a = s->alerts;
+	const relmq__recipient to = s->to;
+	int64_t now = taken->at_ms + a->offset_ms;
+	size_t most = to == RELMQ__TO_URL && a->notifier.service->is_chat ? s->burst_max : 1;
+	for (size_t bytes = 0; taken->count[to] < most && bytes < RELMQ__BURST_BYTES;) {
+		relmq__ticket *t = relmq__tickets_next_alert(
+		    all, &a->newest.findings, to, relmq__notifier_repeats(&a->notifier, to), now);
+		if (t == NULL)
+			break;
+		if (to == RELMQ__TO_URL && now < all->pause.until) {
+			taken->resume_at_ms = all->pause.until - a->offset_ms;
+			break;
+		}
+		t->after[to] = now + lease_ms;
+		t->changed = true;
+		taken->of[to][taken->count[to]++] = t;
+		bytes += strlen(t->name) + strlen(t->subject) + strlen(t->sentence) + strlen(t->command) + WORDS_BYTES;
+	}
+	if (taken->count[to] > 0)
+		extend_pause(s, &all->pause, now, 0);
 }
 
 /* Changes nothing but `all`, so that a failed transaction can be repeated. */
@@ -159,16 +212,9 @@ static leases advance(const relmq__alerts *a, relmq__tickets *all)
 		relmq__tickets_update(all, &v, s);
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
 		if (a->senders[to].state == ANSWERED)
-			note_answer(&a->senders[to], all, a->stopping ? 0 : now + s->retry_delay_ms);
-		if (a->senders[to].state == SENDING || a->stopping || !relmq__recipient_is_set(s, to))
-			continue;
-		relmq__ticket *t =
-		    relmq__tickets_next_alert(all, &in->findings, to, relmq__notifier_repeats(&a->notifier, to), now);
-		if (t != NULL) {
-			t->after[to] = now + lease_ms;
-			t->changed = true;
-		}
-		taken.of[to] = t;
+			note_answer(&a->senders[to], all, now, a->stopping ? 0 : now + s->retry_delay_ms);
+		if (a->senders[to].state != SENDING && !a->stopping && relmq__recipient_is_set(s, to))
+			lease_message(&a->senders[to], all, lease_ms, &taken);
 	}
 	return taken;
 }
@@ -212,10 +258,17 @@ static relmq_code transact(relmq__alerts *a, leases *taken, relmq_error *err)
 {
 	relmq__tickets table = { 0 };
 	relmq_code rc = read_table(a, &table, err);
+	if (rc == RELMQ_OK)
+		rc = relmq__pause_load(&a->db, &table.pause, err);
+	const int64_t stored_until = table.pause.until;
+	if (a->alone && a->tickets.pause.until > stored_until)
+		table.pause = a->tickets.pause;
 	if (rc == RELMQ_OK) {
 		*taken = advance(a, &table);
 		rc = relmq__tickets_save(&a->db, &table, err);
 	}
+	if (rc == RELMQ_OK && table.pause.until != stored_until)
+		rc = relmq__pause_save(&a->db, table.pause, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__watched_save(&a->db, &a->span, err);
 	if (rc == RELMQ_OK) {
@@ -270,12 +323,13 @@ static void run_round(relmq__alerts *a)
 	if (stored && a->alone)
 		LOG_INFO("alerts", "tickets are in the database again");
 	a->alone = !stored;
+	a->resume_at_ms = taken.resume_at_ms;
 	a->newest.fresh = false;
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
 		if (a->senders[to].state == ANSWERED)
 			a->senders[to].state = IDLE;
-		if (taken.of[to] != NULL)
-			start_sending(&a->senders[to], taken.of[to], taken.at_ms);
+		if (taken.count[to] > 0)
+			start_sending(&a->senders[to], &taken);
 	}
 	relmq__tickets_settle(&a->tickets, stored);
 }
@@ -286,8 +340,10 @@ static void wait_for_work(relmq__alerts *a)
 {
 	bool finished[RELMQ__RECIPIENTS];
 	(void) pthread_mutex_lock(&a->lock);
-	while (!a->has_work)
-		(void) pthread_cond_wait(&a->wake, &a->lock);
+	const struct timespec resume = { a->resume_at_ms / 1000, a->resume_at_ms % 1000 * 1000000 };
+	for (int timed_out = 0; !a->has_work && timed_out == 0;)
+		timed_out = a->resume_at_ms != 0 ? pthread_cond_clockwait(&a->wake, &a->lock, CLOCK_MONOTONIC, &resume)
+		                                 : pthread_cond_wait(&a->wake, &a->lock);
 	a->has_work = false;
 	a->stopping = a->asked_to_stop;
 	if (a->handed.fresh) {
@@ -372,8 +428,11 @@ relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, re
 	a->mysql = s->mysql;
 	a->mysql.read_timeout_ms = relmq__earlier(s->mysql.read_timeout_ms, DATABASE_MS);
 	a->mysql.write_timeout_ms = relmq__earlier(s->mysql.write_timeout_ms, DATABASE_MS);
-	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++)
-		a->senders[to] = (sender){ .alerts = a, .to = to };
+	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
+		a->senders[to].alerts = a;
+		a->senders[to].to = to;
+		a->senders[to].burst_max = RELMQ__BURST_MAX;
+	}
 	(void) pthread_mutex_init(&a->lock, NULL);
 	(void) pthread_cond_init(&a->wake, NULL);
 	relmq_code rc =

@@ -12,7 +12,7 @@
 #include "base/utf8.h"
 #include "json/write.h"
 
-enum { TEXT_SIZE = sizeof(relmq__ticket) + 512, PAGERDUTY_SUMMARY_MAX = 1024, DAY_MS = 86400000 };
+enum { TEXT_SIZE = RELMQ__BURST_BYTES + sizeof(relmq__ticket) + 1024, PAGERDUTY_SUMMARY_MAX = 1024, DAY_MS = 86400000 };
 
 static char *headline(const relmq__alert *a, char out[TEXT_SIZE])
 {
@@ -22,13 +22,33 @@ static char *headline(const relmq__alert *a, char out[TEXT_SIZE])
 	return out;
 }
 
+static bool is_named(const relmq__alert *a)
+{
+	return a->installation[0] != '\0';
+}
+
 /* Always has the word "relmq", for a bot that demands a keyword. */
 static char *chat_text(const relmq__alert *a, char out[TEXT_SIZE])
 {
-	size_t len = strlen(headline(a, out));
-	(void) snprintf(out + len, TEXT_SIZE - len, "%s%s\nFrom relmq, database %s",
-	    a->closing ? "" : "\nRun: ", a->closing ? "" : a->ticket->command, a->database);
+	char line[TEXT_SIZE];
+	size_t len = 0;
+	for (const relmq__ticket *t = a->ticket; t <= a->ticket + a->more; t++) {
+		const relmq__alert one = { t,
+			.closing = relmq__ticket_next_told(t, RELMQ__TO_URL) == RELMQ__TOLD_CLOSED };
+		(void) snprintf(out + len, TEXT_SIZE - len, "%.4000s%s%s\n", headline(&one, line),
+		    one.closing ? "" : "\nRun: ", one.closing ? "" : t->command);
+		len += strlen(out + len);
+	}
+	(void) snprintf(out + len, TEXT_SIZE - len, "From relmq, %s%sdatabase %s", a->installation,
+	    is_named(a) ? ", " : "", a->database);
 	return out;
+}
+
+static void add_origin(const relmq__alert *a, relmq__buf *out)
+{
+	relmq__json_string(out, "database", a->database);
+	if (is_named(a))
+		relmq__json_string(out, "installation", a->installation);
 }
 
 /* By the rule and not by the ticket, so that it stays the same from the opening to the closing. */
@@ -63,7 +83,7 @@ static void compose_json(const relmq__alert *a, relmq__buf *out)
 	char text[TEXT_SIZE];
 	relmq__json_string(out, "event", a->closing ? "closed" : "opened");
 	relmq__ticket_json(a->ticket, out);
-	relmq__json_string(out, "database", a->database);
+	add_origin(a, out);
 	relmq__json_string(out, "text", headline(a, text));
 }
 
@@ -111,7 +131,10 @@ static void compose_teams(const relmq__alert *a, relmq__buf *out)
 		relmq__json_object(out, NULL);
 		relmq__json_string(out, "type", "TextRun");
 		relmq__json_string(out, "text", line);
-		relmq__json_string(out, "color", line != text ? "default" : a->closing ? "good" : "attention");
+		relmq__json_string(out, "color",
+		    strncmp(line, "RESOLVED", 8) == 0      ? "good"
+		        : strncmp(line, "PROBLEM", 7) == 0 ? "attention"
+		                                           : "default");
 		relmq__json_end_object(out);
 		relmq__json_end_array(out);
 		relmq__json_end_object(out);
@@ -134,10 +157,10 @@ static void compose_pagerduty(const relmq__alert *a, relmq__buf *out)
 {
 	const relmq__ticket *t = a->ticket;
 	const relmq__part parts[] = { { a->database, strlen(a->database) }, { t->name, strlen(t->name) },
-		{ t->subject, strlen(t->subject) } };
+		{ t->subject, strlen(t->subject) }, { a->installation, strlen(a->installation) } };
 	unsigned char key[RELMQ__DIGEST_SIZE] = { 0 }; /* a subject can be longer than a dedup_key */
 	char text[TEXT_SIZE];
-	out->failed |= !relmq__digest(key, parts, sizeof(parts) / sizeof(parts[0]));
+	out->failed |= !relmq__digest(key, parts, is_named(a) ? 4 : 3);
 	relmq__json_string(out, "routing_key", a->secret);
 	relmq__json_string(out, "event_action", a->closing ? "resolve" : "trigger");
 	relmq__json_hex(out, "dedup_key", key, sizeof(key));
@@ -147,7 +170,7 @@ static void compose_pagerduty(const relmq__alert *a, relmq__buf *out)
 	relmq__json_string(out, "client", "relmq");
 	relmq__json_object(out, "payload");
 	relmq__json_stringn(out, "summary", text, relmq__utf8_cut(text, len, PAGERDUTY_SUMMARY_MAX));
-	relmq__json_string(out, "source", a->database);
+	relmq__json_string(out, "source", is_named(a) ? a->installation : a->database);
 	relmq__json_string(out, "severity", t->stands_still ? "critical" : severity(t));
 	relmq__json_time(out, "timestamp", t->since * 1000, 3);
 	relmq__json_string(out, "class", t->name);
@@ -176,7 +199,7 @@ static void compose_alertmanager(const relmq__alert *a, relmq__buf *out)
 	relmq__json_object(out, "labels");
 	relmq__json_string(out, "alertname", t->name);
 	relmq__json_string(out, "job", "relmq");
-	relmq__json_string(out, "database", a->database);
+	add_origin(a, out);
 	if (t->subject[0] != '\0')
 		relmq__json_string(out, "subject", t->subject);
 	relmq__json_string(out, "severity", severity(t));
@@ -274,10 +297,17 @@ static bool feishu_accepted(const relmq__alert_answer *answer)
 
 static const relmq__alert_service services[] = {
 	[RELMQ__ALERT_JSON] = { .compose = compose_json },
-	[RELMQ__ALERT_SLACK] = { .compose = compose_slack, .accepted = slack_accepted },
-	[RELMQ__ALERT_TEAMS] = { .compose = compose_teams, .accepted = teams_accepted },
+	[RELMQ__ALERT_SLACK] = { .compose = compose_slack,
+	    .accepted = slack_accepted,
+	    .gap_ms = 1000,
+	    .is_chat = true },
+	[RELMQ__ALERT_TEAMS] = { .compose = compose_teams,
+	    .accepted = teams_accepted,
+	    .gap_ms = 1000,
+	    .is_chat = true },
 	[RELMQ__ALERT_PAGERDUTY] = { .compose = compose_pagerduty,
 	    .accepted = pagerduty_accepted,
+	    .gap_ms = 500,
 	    .needs_secret = true },
 	[RELMQ__ALERT_ALERTMANAGER] = { .compose = compose_alertmanager,
 	    .accepted = alertmanager_accepted,
@@ -286,9 +316,13 @@ static const relmq__alert_service services[] = {
 	[RELMQ__ALERT_DINGTALK] = { .compose = compose_dingtalk,
 	    .accepted = dingtalk_accepted,
 	    .sign = sign_dingtalk,
+	    .gap_ms = 3500, /* over 20 a minute, it blocks the bot for ten */
+	    .is_chat = true,
 	    .servers = { "https://oapi.dingtalk.com:443" } },
 	[RELMQ__ALERT_FEISHU] = { .compose = compose_feishu,
 	    .accepted = feishu_accepted,
+	    .gap_ms = 1000,
+	    .is_chat = true,
 	    .servers = { "https://open.feishu.cn:443", "https://open.larksuite.com:443" } },
 };
 

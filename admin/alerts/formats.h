@@ -5,10 +5,14 @@
 
 #include "admin/alerts/tickets.h"
 
+/* Of one message to a chat. DingTalk and Feishu take a body of 20 KB. */
+enum { RELMQ__BURST_MAX = 50, RELMQ__BURST_BYTES = 12000 };
+
 typedef struct relmq__alert {
 	const relmq__ticket *ticket;
 	bool closing;
-	const char *database;
+	size_t more; /* tickets that follow `ticket` in its array, for the same message to a chat */
+	const char *database, *installation;
 	const char *secret; /* "": none */
 	int64_t now_ms;     /* since 1970, by this machine's clock */
 } relmq__alert;
@@ -27,6 +31,8 @@ typedef struct relmq__alert_service {
 	/** Appends the parameters that the URL needs; or NULL. */
 	void (*sign)(const relmq__alert *alert, relmq__buf *query);
 	const char *servers[3]; /* the service's own, which take no other format */
+	int64_t gap_ms;         /* between two messages, by the vendor's limit */
+	bool is_chat;           /* several alerts may share a message */
 	bool needs_secret;
 	bool in_array; /* the body is an array with the object */
 	bool forgets;  /* an open alert must be repeated */

@@ -17,8 +17,16 @@
 #include "http/client.h"
 #include "settings/config.h"
 #include "settings/hosts.h"
+#include "json/text.h"
 
 enum { POLL_MS = 10, TIMED_OUT = -1, ANSWER_MAX = 65536, REASON_MAX = 160, SECRET_WORD_MIN = 6 };
+enum { TOO_MANY_REQUESTS = 429, WAIT_MAX_MS = 3600 * 1000 };
+
+typedef struct response {
+	long status;
+	int64_t retry_after_ms;
+	relmq__buf body;
+} response;
 
 static bool refused(relmq_error *err, int number, const char *reason)
 {
@@ -105,9 +113,10 @@ static void add_url(const relmq__notifier *n, const relmq__alert *alert, relmq__
 	struct stat facts;
 	char *url = NULL;
 	bool fresh = stat(s->url_file, &facts) == 0 && S_ISREG(facts.st_mode) &&
-	    relmq__config_secret(&url, s->url_file, NULL, "", "", NULL) == RELMQ_OK &&
-	    relmq__uri_web_wrong(url) == NULL;
-	relmq__buf_adds(out, fresh ? url : s->url);
+	    relmq__config_secret(&url, s->url_file, NULL, "", "", NULL) == RELMQ_OK;
+	if (fresh)
+		(void) relmq__config_trim(url);
+	relmq__buf_adds(out, fresh && relmq__uri_web_wrong(url) == NULL ? url : s->url);
 	if (url != NULL)
 		explicit_bzero(url, strlen(url));
 	free(url);
@@ -118,7 +127,7 @@ static void add_url(const relmq__notifier *n, const relmq__alert *alert, relmq__
 }
 
 /* Where only the status counts, the first byte of a body ends the transfer. */
-static CURLcode post(const relmq__notifier *n, const char *url, const char *body, relmq__buf *answer, long *status)
+static CURLcode post(const relmq__notifier *n, const char *url, const char *body, response *r)
 {
 	const relmq__alerts_settings *s = &n->settings->alerts;
 	CURL *easy = relmq__http_new(&(relmq__tls_settings){ .verify = true, .ca_file = s->ca_file });
@@ -128,10 +137,11 @@ static CURLcode post(const relmq__notifier *n, const char *url, const char *body
 	    RELMQ__HTTP_SET(easy, URL, url) && RELMQ__HTTP_SET(easy, TIMEOUT_MS, (long) s->timeout_ms) &&
 	    RELMQ__HTTP_SET(easy, XFERINFOFUNCTION, on_progress) && RELMQ__HTTP_SET(easy, XFERINFODATA, n) &&
 	    RELMQ__HTTP_SET(easy, NOPROGRESS, 0L) && RELMQ__HTTP_SET(easy, HTTPHEADER, headers) &&
-	    RELMQ__HTTP_SET(easy, POSTFIELDS, body) && RELMQ__HTTP_SET(easy, WRITEDATA, answer) &&
+	    RELMQ__HTTP_SET(easy, POSTFIELDS, body) && RELMQ__HTTP_SET(easy, WRITEDATA, &r->body) &&
+	    relmq__http_watch_retry_after(easy, &r->retry_after_ms) &&
 	    RELMQ__HTTP_SET(easy, WRITEFUNCTION, n->service->accepted != NULL ? keep_answer : refuse_body)) {
 		result = curl_easy_perform(easy);
-		(void) curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, status);
+		(void) curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &r->status);
 	}
 	curl_easy_cleanup(easy);
 	curl_slist_free_all(headers);
@@ -172,31 +182,49 @@ static bool check_response(const relmq__notifier *n, long status, const char *te
 	return accepted;
 }
 
-static bool send_to_url(const relmq__notifier *n, const relmq__alert *alert, const char *body, relmq_error *err)
+/* Whether a body says all that it has to, though its transfer failed, as with a wrong Content-Length. */
+static bool is_whole(const relmq__buf *body)
 {
-	relmq__buf url = { 0 }, answer = { .max = ANSWER_MAX };
-	long status = 0;
+	char why[96];
+	return body->len > 0 &&
+	    (strcmp(body->data, "ok") == 0 || relmq__json_check(body->data, body->len, why, sizeof(why)));
+}
+
+/* libcurl's longer texts can quote the address. */
+static bool send_to_url(
+    const relmq__notifier *n, const relmq__alert *alert, const char *body, int64_t *wait_ms, relmq_error *err)
+{
+	relmq__buf url = { 0 };
+	response r = { .body.max = ANSWER_MAX };
 	add_url(n, alert, &url);
-	CURLcode result = url.failed ? CURLE_OUT_OF_MEMORY : post(n, url.data, body, &answer, &status);
-	bool answered = status >= 300 || (status >= 200 && (n->service->accepted == NULL || result == CURLE_OK));
-	bool accepted = answered /* libcurl's longer texts can quote the address */
-	    ? check_response(n, status, answer.len > 0 ? answer.data : "", url.data, err)
+	CURLcode result = url.failed ? CURLE_OUT_OF_MEMORY : post(n, url.data, body, &r);
+	bool answered = r.status >= 300 ||
+	    (r.status >= 200 && (n->service->accepted == NULL || result == CURLE_OK || is_whole(&r.body)));
+	bool accepted = answered
+	    ? check_response(n, r.status, r.body.len > 0 ? r.body.data : "", url.data, err)
 	    : refused(err, result == CURLE_OPERATION_TIMEDOUT ? TIMED_OUT : (int) result,
-	          answer.failed ? "the answer is too long for alerts.format" : curl_easy_strerror(result));
+	          r.body.failed ? "the answer is too long for alerts.format" : curl_easy_strerror(result));
+	if (!accepted && r.retry_after_ms > 0)
+		*wait_ms = relmq__earlier(r.retry_after_ms, WAIT_MAX_MS);
+	else if (r.status == TOO_MANY_REQUESTS)
+		*wait_ms = n->settings->alerts.retry_delay_ms;
 	if (url.len > 0)
 		explicit_bzero(url.data, url.len);
 	relmq__buf_free(&url);
-	relmq__buf_free(&answer);
+	relmq__buf_free(&r.body);
 	return accepted;
 }
 
 /* --- both ------------------------------------------------------------------------------------- */
 
-bool relmq__notifier_send(const relmq__notifier *n, relmq__recipient to, const relmq__ticket *t, relmq_error *err)
+bool relmq__notifier_send(const relmq__notifier *n, relmq__sending *m, relmq_error *err)
 {
-	const relmq__alert alert = { .ticket = t,
-		.closing = relmq__ticket_next_told(t, to) == RELMQ__TOLD_CLOSED,
+	const relmq__recipient to = m->to;
+	const relmq__alert alert = { .ticket = m->tickets,
+		.more = m->count - 1,
+		.closing = relmq__ticket_next_told(m->tickets, to) == RELMQ__TOLD_CLOSED,
 		.database = n->settings->mysql.database,
+		.installation = n->settings->alerts.installation,
 		.secret = n->settings->alerts.secret,
 		.now_ms = relmq__calendar_ms() };
 	relmq__buf body = { 0 };
@@ -206,7 +234,7 @@ bool relmq__notifier_send(const relmq__notifier *n, relmq__recipient to, const r
 	if (body.failed)
 		(void) relmq__fail_nomem(err);
 	else if (to == RELMQ__TO_URL)
-		accepted = send_to_url(n, &alert, body.data, err);
+		accepted = send_to_url(n, &alert, body.data, &m->wait_ms, err);
 	else
 		accepted = run_command(n, &body, err);
 	relmq__buf_free(&body);

@@ -1,4 +1,4 @@
-/* admin/alerts/notifier.h - sends one alert to alerts.command or alerts.url. Knows no database. */
+/* admin/alerts/notifier.h - sends one message to alerts.command or alerts.url. Knows no database. */
 #ifndef RELMQ_ADMIN_ALERTS_NOTIFIER_H
 #define RELMQ_ADMIN_ALERTS_NOTIFIER_H
 
@@ -20,9 +20,17 @@ RELMQ_CHECK relmq_code relmq__notifier_check(const relmq__alerts_settings *s, re
 /** `n` is zero. Free it after a failure too. */
 RELMQ_CHECK relmq_code relmq__notifier_init(relmq__notifier *n, const relmq__settings *s, relmq_error *err);
 void relmq__notifier_free(relmq__notifier *n);
-/** Sends the ticket's next alert. Blocks for alerts.timeout, and two seconds to kill a command. The thread
+
+typedef struct relmq__sending { /* one message */
+	relmq__recipient to;
+	const relmq__ticket *tickets;
+	size_t count;    /* above 1 only for a chat */
+	int64_t wait_ms; /* result: the pause that the service asks for; 0: none */
+} relmq__sending;
+
+/** Sends each ticket's next alert. Blocks for alerts.timeout, and two seconds to kill a command. The thread
  *  must block SIGPIPE. False: not accepted, and `err` has the reason without the address. */
-bool relmq__notifier_send(const relmq__notifier *n, relmq__recipient to, const relmq__ticket *t, relmq_error *err);
+bool relmq__notifier_send(const relmq__notifier *n, relmq__sending *m, relmq_error *err);
 /** True if the recipient forgets an open alert that is not repeated. */
 bool relmq__notifier_repeats(const relmq__notifier *n, relmq__recipient to);
 

@@ -58,6 +58,8 @@ bool relmq__spool_init(relmq__spool *spool, const relmq__settings *s)
 	bool tells = relmq__recipient_is_set(&s->alerts, RELMQ__TO_COMMAND) ||
 	    relmq__recipient_is_set(&s->alerts, RELMQ__TO_URL);
 	relmq__buf_addf(&text, "%s\n%s", m->database, tells ? s->alerts.url : spool->servers);
+	if (s->alerts.installation[0] != '\0')
+		relmq__buf_addf(&text, "\n%s", s->alerts.installation);
 	ok = make_mark(spool->recipients, &text, s->alerts.command, s->alerts.command_count) && ok;
 	return ok && relmq__uuid7(spool->id) == 0;
 }

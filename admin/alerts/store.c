@@ -111,6 +111,19 @@ relmq_code relmq__tickets_load(relmq__db *db, int64_t closed_from, relmq__ticket
 	return select_tickets(db, condition, out, err);
 }
 
+relmq_code relmq__pause_load(relmq__db *db, relmq__pause *out, relmq_error *err)
+{
+	static const char sql[] =
+	    "SELECT " MS_OF("started_at") ", " MS_OF("overdue_at") " FROM relmq_watch WHERE id = 'lock'";
+	MYSQL_RES *res = NULL;
+	relmq_code rc = relmq__db_query(db, sql, sizeof(sql) - 1, &res, err);
+	MYSQL_ROW row = rc == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	if (row != NULL && row[0] != NULL && row[1] != NULL)
+		*out = (relmq__pause){ strtoll(row[0], NULL, 10), strtoll(row[1], NULL, 10) };
+	mysql_free_result(res);
+	return rc;
+}
+
 relmq_code relmq__tickets_past(relmq__db *db, int64_t from, size_t limit, relmq__tickets *out, relmq_error *err)
 {
 	char condition[256];
@@ -189,6 +202,13 @@ relmq_code relmq__tickets_save(relmq__db *db, const relmq__tickets *all, relmq_e
 	}
 	relmq__buf_free(&sql);
 	return rc;
+}
+
+relmq_code relmq__pause_save(relmq__db *db, relmq__pause pause, relmq_error *err)
+{
+	return relmq__db_execf(db, NULL, err,
+	    "UPDATE relmq_watch SET started_at = %s, overdue_at = %s WHERE id = 'lock'", time_literal(pause.from).sql,
+	    time_literal(pause.until).sql);
 }
 
 relmq_code relmq__watched_save(relmq__db *db, const relmq__watched *span, relmq_error *err)

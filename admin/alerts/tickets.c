@@ -136,6 +136,8 @@ static void cut_back(relmq__ticket *t, int64_t *time, int64_t limit)
 
 void relmq__tickets_rewind(relmq__tickets *all, int64_t at, int64_t latest)
 {
+	if (all->pause.from > at + RELMQ__CLOCK_SLACK_MS)
+		all->pause = (relmq__pause){ at, at + all->pause.until - all->pause.from };
 	for (size_t i = 0; i < all->count; i++) {
 		relmq__ticket *t = &all->items[i];
 		int64_t *times[] = { &t->since, &t->first_yes, &t->last_yes, &t->first_no, &t->last_no, &t->opened,
@@ -235,6 +237,16 @@ static bool waits_for_earlier(const relmq__tickets *all, const relmq__ticket *t,
 	return false;
 }
 
+static bool is_urgent(const relmq__ticket *t, relmq__recipient to)
+{
+	return t->stands_still && t->told[to] == RELMQ__TOLD_NOTHING;
+}
+
+static bool goes_before(const relmq__ticket *a, const relmq__ticket *b, relmq__recipient to)
+{
+	return is_urgent(a, to) != is_urgent(b, to) ? is_urgent(a, to) : a->after[to] < b->after[to];
+}
+
 relmq__ticket *relmq__tickets_next_alert(
     const relmq__tickets *all, const relmq__findings *findings, relmq__recipient to, bool repeats, int64_t now)
 {
@@ -243,7 +255,7 @@ relmq__ticket *relmq__tickets_next_alert(
 		relmq__ticket *t = &all->items[i];
 		bool again = repeats && !t->deleted && t->told[to] == RELMQ__TOLD_OPENED;
 		if ((again || relmq__ticket_alert_pending(t, to)) && t->after[to] <= now &&
-		    (next == NULL || t->after[to] < next->after[to]) && is_covered(t, findings) &&
+		    (next == NULL || goes_before(t, next, to)) && is_covered(t, findings) &&
 		    !waits_for_earlier(all, t, to))
 			next = t;
 	}

@@ -73,6 +73,8 @@ class Request(BaseHTTPRequestHandler):
         self.server.shown += [text] if text is not None else []
         answer = (answer if isinstance(answer, str) else json.dumps(answer)).encode()
         self.send_response(status)
+        if status == 429:
+            self.send_header("Retry-After", "1.5")
         self.send_header("Content-Length", str(len(answer)))
         self.end_headers()
         self.wfile.write(answer)
@@ -81,7 +83,7 @@ class Request(BaseHTTPRequestHandler):
         pass
 
 
-class Mocked(Case):
+class Mock(Case):
     def setUp(self):
         super().setUp()
         self.env["no_proxy"] = "*"
@@ -96,6 +98,8 @@ class Mocked(Case):
         (self.folder / "secret").write_text(secret + "\r\n")
         self.configure(alerts={"format": name or service.__name__})
 
+
+class Mocked(Mock):
     def test_each_service_shows_the_opening_and_the_closing(self):
         self.configure(mysql={"database": MARKUP})
         for service in slack, teams, dingtalk, feishu, pagerduty:
@@ -109,8 +113,14 @@ class Mocked(Case):
                     self.assertTrue(all(text.endswith("relmq, database " + MARKUP) for text in self.web.shown))
         self.configure(mysql={"database": "another"})
         self.call("relmq", "test-alert")
-        opened, closed, another = (body["dedup_key"] for body in self.web.bodies)
-        self.assertEqual((closed == opened, another == opened), (True, False))
+        self.configure(alerts={"installation": "staging"})
+        self.call("relmq", "test-alert")
+        opened, closed, another, staging = (body["dedup_key"] for body in self.web.bodies)
+        self.assertEqual((closed, len({opened, another, staging})), (opened, 3))
+        for name in "json", "alertmanager", "slack":
+            self.use(lambda *_: (200, "", None), name)
+            self.call("relmq", "test-alert")
+            self.assertRegex(json.dumps(self.web.bodies), '"installation": "staging"|relmq, staging, database')
 
     def test_a_wrong_secret_is_refused_and_not_quoted(self):
         for service, reason in [(dingtalk, "200: sign not match"), (feishu, "200: sign match fail"),
@@ -153,6 +163,35 @@ class Mocked(Case):
             self.assertIn("alerts.secret_file", self.call("relmq", *arguments, status=2))
         self.configure(alerts={"url": ""})
         self.assertIn("no recipient", self.call("relmq", "test-alert", status=2))
+
+
+class Burst(Mock, OnServers):
+    def test_two_instances_send_one_message_after_the_pause_that_is_asked_for(self):
+        times = []
+
+        def limited(body, query):
+            times.append(time.monotonic())
+            return slack(body, query) if len(times) > 1 else (429, "rate_limited", None)
+
+        self.use(limited, "slack")
+        self.configure(alerts={"after": "0s", "interval": "10m", "retry_delay": "1h"},
+                       dlx={"queues": [{"queue": f"q{n}"} for n in range(21)]})
+        self.call("relmq", "migrate")
+        self.serve()
+        self.until(lambda: times)
+        self.serve()
+        self.until(lambda: self.sql("SELECT DISTINCT url_told FROM relmq_problem") == ["1"])
+        self.assertEqual([text.count("PROBLEM queue-missing") for text in self.web.shown], [21])
+        self.assertGreater(times[1] - times[0], 1.4)
+
+    def test_a_pager_gets_each_alert_alone_at_its_pace(self):
+        times = []
+        self.use(lambda *request: times.append(time.monotonic()) or pagerduty(*request), "pagerduty")
+        self.configure(alerts={"after": "0s", "interval": "10m"}, dlx={"queues": [{"queue": q} for q in "abc"]})
+        self.call("relmq", "migrate")
+        self.serve()
+        self.until(lambda: len(times) >= 3)
+        self.assertGreater(times[2] - times[0], 0.9)
 
 
 class Alertmanager(OnServers):

@@ -118,3 +118,16 @@ Test(tickets, a_bot_gets_its_format_without_being_named)
 	cr_assert_eq(relmq__alert_service_of(RELMQ__ALERT_JSON, "https://open.larksuite.com:443"), feishu);
 	cr_assert_null(relmq__alert_service_of(RELMQ__ALERT_JSON, "https://oapi.dingtalk.com.example:443")->accepted);
 }
+
+Test(tickets, a_standstill_is_told_first)
+{
+	char none[] = "";
+	relmq__finding f = { .name = "parked", .subject = none };
+	relmq__ticket two[] = { { .name = "parked", .subject = "a", .opened = 1 },
+		{ .name = "parked", .subject = "b", .opened = 2, .stands_still = true, .after = { 3, 3 } } };
+	const relmq__tickets all = { .items = two, .count = 2 };
+	const relmq__findings findings = { &f, 1 };
+	cr_expect_eq(relmq__tickets_next_alert(&all, &findings, RELMQ__TO_URL, true, 9), &two[1]);
+	two[1].told[RELMQ__TO_URL] = RELMQ__TOLD_OPENED;
+	cr_expect_eq(relmq__tickets_next_alert(&all, &findings, RELMQ__TO_URL, true, 9), &two[0]);
+}
