@@ -99,6 +99,24 @@ static relmq_code set_reader_variables(relmq__db *db, relmq_error *err)
 	    ns, ns);
 }
 
+/* Since 11.4 MariaDB keeps expired logs while too few replicas are connected, and it counts every reader as one. */
+static relmq_code refuse_to_count(relmq__db *db, relmq_error *err)
+{
+	int64_t counts = 0;
+	relmq_code code = relmq__db_number(db,
+	    "SELECT @@slave_connections_needed_for_purge > 0"
+	    " AND (@@binlog_expire_logs_seconds > 0 OR @@max_binlog_total_size > 0)",
+	    0, &counts, err);
+	if (code != RELMQ_OK)
+		return err->native == ER_UNKNOWN_SYSTEM_VARIABLE ? RELMQ_OK : code;
+	if (counts == 0)
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_EDB, 0,
+	    "%.60s would count the doorbell as a replica, and purge logs that a stopped replica needs:"
+	    " set slave_connections_needed_for_purge = 0, or leave publisher.doorbell off",
+	    db->hosts.text);
+}
+
 static relmq_code read_from(
     relmq__db *db, MYSQL_RES *res, uint32_t reader_id, relmq__event_fn fn, void *arg, relmq_error *err)
 {
@@ -128,6 +146,8 @@ static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_
 	relmq_code code = set_reader_variables(db, err);
 	if (code == RELMQ_OK)
 		code = ask_for_end(db, &res, err);
+	if (code == RELMQ_OK && db->is_mariadb && mysql_num_rows(res) > 0)
+		code = refuse_to_count(db, err);
 	if (code == RELMQ_OK)
 		code = read_from(db, res, reader_id, fn, arg, err);
 	mysql_free_result(res);

@@ -45,6 +45,9 @@ static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
 {
 	if (db->mysql == NULL)
 		return fail_as(db, CR_SERVER_GONE_ERROR, "HY000", doing, "not connected", err);
+	if (db->writable.cut_off)
+		return fail_as(db, ER_READ_ONLY_MODE, "HY000", doing,
+		    "the server cannot commit: no majority of its group answers within connect_timeout", err);
 	unsigned number = mysql_errno(db->mysql);
 	if (number == 0) /* at worst, the result could not be allocated */
 		return fail_as(db, CR_OUT_OF_MEMORY, "HY000", doing, "no result", err);
@@ -163,7 +166,9 @@ static relmq_code set_session(relmq__db *db, unsigned lock_wait_s, const char *d
 /* relmq leaves a replica even if the account could write there. */
 static relmq_code refuse_read_only(relmq__db *db, const char *doing, relmq_error *err)
 {
-	relmq__answer answer = relmq__writable_begin(&db->writable, db->mysql);
+	bool may_have_group = db->settings->host_count > 1 && !db->is_mariadb;
+	relmq__answer answer =
+	    relmq__writable_begin(&db->writable, db->mysql, may_have_group ? db->settings->connect_timeout_ms : 0);
 	if (answer == RELMQ__NO_ANSWER)
 		return fail_last(db, doing, err);
 	return answer == RELMQ__WRITABLE ? RELMQ_OK : relmq__db_fail_read_only(db, doing, err);
@@ -319,7 +324,7 @@ void relmq__db_close_if_dropped(relmq__db *db)
 	relmq__db_announce_wait(db);
 	if (db->writable.watched ? relmq__writable_ask(&db->writable, db->mysql) != RELMQ__WRITABLE
 	                         : mysql_ping(db->mysql) != 0) {
-		if (mysql_errno(db->mysql) == 0) /* it has answered */
+		if (mysql_errno(db->mysql) == 0 || db->writable.cut_off) /* it has answered */
 			(void) relmq__db_fail_read_only(db, "", NULL);
 		relmq__db_close(db);
 	}

@@ -1,16 +1,55 @@
 /* db/writable.c - reads @@read_only and the account's grants, and recognizes statements that commit. */
 #include "db/writable.h"
 
+#include <poll.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "base/clock.h"
 #include "db/classify.h"
 
-enum { EVERY_MS = 1000 };
+enum { EVERY_MS = 1000, GROUP_EVERY_MS = 5000 };
 
 static MYSQL_RES *rows_of(MYSQL *mysql, const char *sql)
 {
 	return mysql_real_query(mysql, sql, (unsigned long) strlen(sql)) == 0 ? mysql_store_result(mysql) : NULL;
+}
+
+static bool in_transaction(const MYSQL *mysql)
+{
+	return (mysql->server_status & SERVER_STATUS_IN_TRANS) != 0;
+}
+
+static bool is_lost(MYSQL *mysql)
+{
+	return relmq__db_classify(mysql_errno(mysql)) == RELMQ__DB_RECONNECT;
+}
+
+/* The table of members needs a right that relmq's account lacks. But a read with the consistency BEFORE waits for a
+ * majority, as a commit does, and holds no lock meanwhile. False: the connection has an error. */
+static bool ask_group(relmq__writable *w, MYSQL *mysql)
+{
+	static const char nothing[] = "SELECT 1 FROM information_schema.engines LIMIT 0";
+	if (w->group_ms == 0 || in_transaction(mysql) || relmq__now_ms() < w->ask_group_at_ms)
+		return true;
+	w->ask_group_at_ms = relmq__now_ms() + GROUP_EVERY_MS;
+	if (mysql_query(mysql, "SET SESSION group_replication_consistency = 'BEFORE'") != 0 ||
+	    mysql_send_query(mysql, nothing, sizeof(nothing) - 1) != 0)
+		return !is_lost(mysql);
+	w->cut_off = poll(&(struct pollfd){ .fd = mysql->net.fd, .events = POLLIN }, 1, (int) w->group_ms) == 0;
+	if (w->cut_off)
+		(void) shutdown(mysql->net.fd, SHUT_RDWR);
+	if (!mysql_read_query_result(mysql))
+		mysql_free_result(mysql_store_result(mysql));
+	return !is_lost(mysql) && mysql_query(mysql, "SET SESSION group_replication_consistency = DEFAULT") == 0;
+}
+
+static bool has_group(MYSQL *mysql)
+{
+	MYSQL_RES *res = rows_of(mysql, "SELECT 1 FROM DUAL WHERE @@group_replication_group_name <> ''");
+	bool found = res != NULL && mysql_num_rows(res) > 0;
+	mysql_free_result(res);
+	return found;
 }
 
 relmq__answer relmq__writable_ask(relmq__writable *w, MYSQL *mysql)
@@ -24,6 +63,8 @@ relmq__answer relmq__writable_ask(relmq__writable *w, MYSQL *mysql)
 	MYSQL_ROW row = mysql_fetch_row(res);
 	bool read_only = row != NULL && row[0] != NULL && row[0][0] != '0';
 	mysql_free_result(res);
+	if (!read_only && !ask_group(w, mysql))
+		return RELMQ__NO_ANSWER;
 	mysql->insert_id = insert_id;
 	mysql->affected_rows = affected;
 	mysql->warning_count = warnings;
@@ -44,21 +85,17 @@ static bool lifts_read_only(const char *grant)
 
 /* Unlike information_schema, SHOW GRANTS includes the rights of active roles. An account whose rights are not shown
  * (--skip-grant-tables, a proxy) counts as exempt. */
-relmq__answer relmq__writable_begin(relmq__writable *w, MYSQL *mysql)
+relmq__answer relmq__writable_begin(relmq__writable *w, MYSQL *mysql, int64_t group_ms)
 {
 	MYSQL_RES *grants = rows_of(mysql, "SHOW GRANTS");
-	if (grants == NULL && relmq__db_classify(mysql_errno(mysql)) == RELMQ__DB_RECONNECT)
+	if (grants == NULL && is_lost(mysql))
 		return RELMQ__NO_ANSWER;
 	*w = (relmq__writable){ .watched = true, .exempt = grants == NULL };
 	for (MYSQL_ROW row; grants != NULL && (row = mysql_fetch_row(grants)) != NULL;)
 		w->exempt = w->exempt || (row[0] != NULL && lifts_read_only(row[0]));
 	mysql_free_result(grants);
+	w->group_ms = group_ms > 0 && has_group(mysql) ? group_ms : 0;
 	return relmq__writable_ask(w, mysql);
-}
-
-static bool in_transaction(const MYSQL *mysql)
-{
-	return (mysql->server_status & SERVER_STATUS_IN_TRANS) != 0;
 }
 
 bool relmq__writable_due(const relmq__writable *w, const MYSQL *mysql)

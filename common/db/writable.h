@@ -5,7 +5,10 @@
  * - once a second, before a statement outside a transaction;
  * - if the account is exempt from read_only, also before and after each commit. The first question keeps the
  *   transaction off the server. The second covers a switch between that question and the commit: the commit then counts
- *   as failed, no message is acked for it, and the work is repeated on the next server. */
+ *   as failed, no message is acked for it, and the work is repeated on the next server.
+ *
+ * A primary of Group Replication that has lost its majority is not read-only, but its commits hang. Where there is
+ * another server to go to, the question of every fifth second includes the group. */
 #ifndef RELMQ_DB_WRITABLE_H
 #define RELMQ_DB_WRITABLE_H
 
@@ -19,6 +22,9 @@ typedef struct relmq__writable { /* zero: the session asks nothing */
 	bool exempt;      /* the account can write on a read-only server */
 	bool may_lose;    /* set by the session's owner: a lost commit does no harm, so nothing is asked after one */
 	int64_t asked_ms; /* when the server was last seen writable */
+	int64_t group_ms; /* for the answer of the server's group; 0: that is not asked */
+	int64_t ask_group_at_ms;
+	bool cut_off; /* the group has not answered, and the connection is shut down */
 } relmq__writable;
 
 typedef enum relmq__answer {
@@ -27,8 +33,8 @@ typedef enum relmq__answer {
 	RELMQ__NO_ANSWER /* the connection has the error */
 } relmq__answer;
 
-/** Begins to watch a new session: two round trips. */
-relmq__answer relmq__writable_begin(relmq__writable *w, MYSQL *mysql);
+/** Begins to watch a new session: two round trips. With `group_ms`, also the server's group, if it has one. */
+relmq__answer relmq__writable_begin(relmq__writable *w, MYSQL *mysql, int64_t group_ms);
 /** One round trip. Keeps the last statement's insert id, affected rows and count of warnings. */
 relmq__answer relmq__writable_ask(relmq__writable *w, MYSQL *mysql);
 /** Is the question of each second due? */

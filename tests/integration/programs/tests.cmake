@@ -21,3 +21,10 @@ add_test(NAME integration.variables
     COMMAND ${support}/with-stack.sh ${stack} /usr/bin/python3 -B -m unittest -v test_variables test_json_log)
 set_tests_properties(integration.variables PROPERTIES LABELS integration FIXTURES_REQUIRED stack TIMEOUT 600
     WORKING_DIRECTORY ${CMAKE_CURRENT_LIST_DIR} ENVIRONMENT "${process_one_environment}")
+find_program(RELMQ_MICROMAMBA micromamba)
+if(RELMQ_MICROMAMBA) # it gets the MySQL that has Group Replication
+  add_test(NAME integration.group
+      COMMAND ${support}/with-stack.sh ${stack} /usr/bin/python3 -B -m unittest -v test_group)
+  set_tests_properties(integration.group PROPERTIES LABELS "integration;slow" FIXTURES_REQUIRED stack TIMEOUT 900
+      WORKING_DIRECTORY ${CMAKE_CURRENT_LIST_DIR} ENVIRONMENT "${process_one_environment}")
+endif()

@@ -146,6 +146,14 @@ class OnOwnServers(Relays):
     def logs_of_server(self):
         return [name for name in self.sql("SHOW BINARY LOGS") if name.startswith("changes.")]
 
+    def test_the_doorbell_does_not_stand_in_for_a_stopped_replica(self):
+        """Only MariaDB 11.4 and later count the readers before they purge."""
+        self.set_global("binlog_expire_logs_seconds", 86400)
+        if self.sql("SHOW VARIABLES LIKE 'slave_connections_needed_for_purge'"):
+            self.stop(self.daemon("relmq-publisher", says="would count the doorbell as a replica"))
+            self.set_global("slave_connections_needed_for_purge", 0)
+        self.stop(self.works(self.relay()))
+
     def test_rows_ring_in_any_image_and_after_rotation_and_purge(self):
         relay = self.works(self.relay())
         self.rings(INSERT)
