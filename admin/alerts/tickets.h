@@ -71,8 +71,8 @@ bool relmq__tickets_merge(relmq__tickets *table, const relmq__tickets *own);
 bool relmq__ticket_alert_pending(const relmq__ticket *t, relmq__recipient to);
 /** What the recipient knows when it has accepted the ticket's next alert. */
 relmq__told relmq__ticket_next_told(const relmq__ticket *t, relmq__recipient to);
-/** The ticket whose alert has been due for longest, among the problems that `findings` cover, or NULL. A standstill that
- *  the recipient does not know comes first. With `repeats`, an opening that was accepted becomes due again. */
+/** The ticket whose alert has been due for longest, among the problems that `findings` cover, or NULL. A standstill
+ *  that the recipient does not know comes first. With `repeats`, an opening that was accepted becomes due again. */
 relmq__ticket *relmq__tickets_next_alert(
     const relmq__tickets *all, const relmq__findings *findings, relmq__recipient to, bool repeats, int64_t now);
 /** Records that a recipient has accepted an alert. */

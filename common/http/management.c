@@ -86,7 +86,7 @@ static relmq_code check_response(relmq__request r, CURLcode code, int status, co
 	return r.put == NULL && !r.deletes && answer == NULL ? fail_unexpected(err) : RELMQ_OK;
 }
 
-/* Platforms hand out the address with its /api. But that may also be the broker's path prefix, so the broker is asked. */
+/* Platforms hand out the address with its /api. That may also be the broker's path prefix, so the broker is asked. */
 static size_t find_base(relmq__management *m)
 {
 	static const char api[] = "/api";
