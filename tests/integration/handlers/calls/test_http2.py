@@ -1,11 +1,12 @@
 """The `http` handler against nghttpd, which speaks nothing but HTTP/2."""
 
+import ctypes
 import re
 import socket
 import subprocess
 
 from calls_rig import Calls, ids
-from rig import ENV
+from rig import ENV, SOON_S
 
 NGHTTPD = ["stdbuf", "-oL", "/usr/sbin/nghttpd", "-v", "-a", "127.0.0.1"]  # newer versions buffer their log
 
@@ -35,7 +36,8 @@ class Http2(Calls):
         first, large = ids(range(300), range(2)), ids(range(100), [2])
         self.put(first)
         server = self.serve()
-        self.configure(128, {"memory": 1_000_000}, handler=self.handler | {"http2": "offer"}, max_attempts=1)
+        handler = self.handler | {"http2": "offer", "cloudevents_source": "/shop"}  # which looks at each body
+        self.configure(128, {"memory": 1_000_000}, handler=handler, max_attempts=1)
         self.start()
         self.until(self.marked, sorted(first))
         keys = self.seen(r"idempotency-key: (\S+)")
@@ -50,6 +52,19 @@ class Http2(Calls):
         self.until(self.marked, sorted(first + large))
         self.stop(self.process)
         self.assertEqual(sum(map(int, self.seen(r"recv DATA frame <length=(\d+)"))), len(large) * 100_000)
+
+    def test_an_old_libcurl_does_not_offer_http2_at_first(self):
+        library = ctypes.CDLL("libcurl.so.4")
+        library.curl_version.restype = ctypes.c_char_p
+        version = tuple(map(int, re.findall(rb"\d+", library.curl_version())[:2]))
+        with socket.create_server(("127.0.0.1", self.port)) as server:
+            server.settimeout(SOON_S)
+            self.put(["a.0"])
+            self.configure(1, handler=self.handler, max_attempts=1000)
+            self.start()
+            with server.accept()[0] as client:
+                self.assertEqual(b"\x02h2\x08http/1.1" in client.recv(4096), version >= (8, 5))
+        self.stop(self.process)
 
     def test_by_default_only_concurrency_reaches_a_service_without_http1(self):
         self.serve()
