@@ -47,6 +47,7 @@ list(APPEND relmq_library_sources
     consumer/receive/loop.c
     consumer/receive/presence.c
     consumer/receive/redelivered.c
+    consumer/receive/rotation.c
     consumer/receive/subscriptions.c
     consumer/report/bottleneck.c
     consumer/report/last_effect.c

@@ -28,6 +28,17 @@ void relmq__find_sessions_lacking(relmq__evaluation *j)
 			    p->report.sessions.refusal);
 }
 
+void relmq__find_connections_lacking(relmq__evaluation *j)
+{
+	const relmq__reports *all = &j->snapshot->consumers;
+	if (live_report(j) == NULL)
+		return;
+	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
+		if (p->live && p->report.sessions.broker_limit[0] != '\0' && strcmp(p->queue, j->queue->name) == 0)
+			relmq__evaluation_yes(j, 0, "process %lld on %s needs more (%s); " RELMQ__MORE_CONNECTIONS,
+			    (long long) p->report.pid, p->report.host, p->report.sessions.broker_limit);
+}
+
 /* The last reused id outlives its consumer, so neither a restart nor an idle queue ends the problem. */
 void relmq__find_ids_reused(relmq__evaluation *j)
 {

@@ -146,6 +146,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    partitions_json(&r->partitions));
 	bool whole = json_object_set_new(all, "wants", wants_json(&r->wants)) == 0 &&
 	    json_object_set_new(all, "timeout_ms", json_integer(r->timeout_ms)) == 0 &&
+	    json_object_set_new(all, "broker_limit", json_string(r->sessions.broker_limit)) == 0 &&
 	    json_object_set_new(all, "overtaken", incident_json(&r->overtaken)) == 0;
 	char *text = whole ? json_dumps(all, JSON_COMPACT) : NULL;
 	json_decref(all);
@@ -263,6 +264,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	const json_t *sessions = json_object_get(all, "sessions");
 	r->sessions.lacking = number(sessions, "lacking");
 	read_text(r->sessions.refusal, sizeof(r->sessions.refusal), sessions, "refusal");
+	read_text(r->sessions.broker_limit, sizeof(r->sessions.broker_limit), all, "broker_limit");
 	read_wants(&r->wants, json_object_get(all, "wants"));
 	read_incident(&r->overtaken, json_object_get(all, "overtaken"));
 	read_bottleneck(&r->bottleneck, json_object_get(all, "bottleneck"));

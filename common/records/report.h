@@ -32,9 +32,12 @@ typedef struct relmq__report_incident { /* the last message that something happe
 enum { RELMQ__REPORT_REPEATS = 8 };
 
 typedef struct relmq__report_sessions {
-	int64_t lacking;                 /* threads whose database session the server has refused */
-	char refusal[RELMQ_REASON_SIZE]; /* the last error */
+	int64_t lacking;                      /* threads whose database session the server has refused */
+	char refusal[RELMQ_REASON_SIZE];      /* the last error */
+	char broker_limit[RELMQ_REASON_SIZE]; /* the broker's recent refusal of a connection; "": none */
 } relmq__report_sessions;
+
+#define RELMQ__MORE_CONNECTIONS "raise max-connections or max-channels, or use fewer partitions"
 
 typedef enum relmq__cause { /* of a bottleneck */
 	RELMQ__CAUSE_NONE = 0,

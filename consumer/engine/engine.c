@@ -101,6 +101,7 @@ static bool start_failure_publisher(relmq__engine *e, threads *t)
 		.control = &e->control,
 		.mailboxes = &e->mailboxes,
 		.sessions = &e->sessions,
+		.reporter = t->reporter,
 		.stats = &e->stats };
 	return start(&t->failure_publisher, relmq__failure_publisher_main, &t->failure_publisher_env);
 }

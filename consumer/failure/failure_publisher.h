@@ -17,6 +17,7 @@ typedef struct relmq__failure_publisher_env {
 	relmq__control *control;
 	relmq__mailboxes *mailboxes;
 	relmq__session_pool *sessions;
+	relmq__reporter *reporter;
 	relmq__totals *stats;
 } relmq__failure_publisher_env;
 

@@ -120,6 +120,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 static void lose(relmq__route *r, const relmq_error *err)
 {
 	r->send_error = *err;
+	relmq__reporter_broker_failed(r->env->reporter, err);
 	relmq__sender_lost(&r->sender);
 	relmq__outage_failed(&r->broker, err);
 }

@@ -71,6 +71,8 @@ static bool declare(relmq__route *r, unsigned count)
 			code = relmq__ladder_declare_partitions(&conn, r->queue->dlx, count, &err);
 		if (code != RELMQ_OK && err.native == AMQP_ACCESS_REFUSED)
 			code = find_all(&conn, r, count, &err);
+	} else {
+		relmq__reporter_broker_failed(r->env->reporter, &err);
 	}
 	relmq__conn_close(&conn, code == RELMQ_OK);
 	if (code == RELMQ_OK)

@@ -252,7 +252,7 @@ static void note_partition_lost(relmq__channel *c, const relmq_error *err)
 	bool retired = err->native == AMQP_NOT_FOUND && (count == 1 || c->partition >= count);
 	c->open_at_ms = relmq__now_ms() + relmq__jitter_ms(AGAIN_MS);
 	c->gone_until_ms = retired ? relmq__now_ms() + RETIRED_MS : 0;
-	if (retired)
+	if (retired || relmq__conn_at_limit(err)) /* rotation.c logs that */
 		return;
 	r->partitions_failed_ms = relmq__now_ms();
 	relmq__outage_failed(&r->partitions_outage, err);
@@ -264,6 +264,7 @@ void relmq__channel_lost(relmq__channel *c, const relmq_error *err)
 	relmq__receiver *r = c->receiver;
 	end_generation(c, false);
 	c->renews = false;
+	relmq__reporter_broker_failed(r->env->reporter, err);
 	if (err->code == RELMQ_ECONFIG) {
 		relmq__control_fail(r->env->control, err);
 	} else if (relmq__channel_is_main(c)) {

@@ -86,6 +86,7 @@ typedef struct relmq__channel {
 	unsigned queue_index, partition;
 	int64_t first_ms, last_delivery_ms; /* of the first delivery, or 0; of the last, or of the opening */
 	int64_t open_at_ms;
+	int64_t turn_ms;       /* of its last try that no limit of the broker has stopped */
 	int64_t gone_until_ms; /* a deleted partition is not looked for until then, unless it comes into use */
 	uint64_t marker_tag;   /* of a marker that waits for the deliveries before it; 0: none */
 	int64_t marker_epoch;
@@ -99,6 +100,13 @@ typedef struct relmq__queue_deliveries {                      /* of one work que
 	TAILQ_HEAD(relmq__recalled, relmq_delivery) recalled; /* those that wait to change sides, in order */
 	relmq__channel *partitions[RELMQ__PARTITIONS_MAX];    /* NULL: never subscribed */
 } relmq__queue_deliveries;
+
+typedef struct relmq__rotation {
+	size_t most;                /* open channels of partitions; 0: any number */
+	int64_t until_ms;           /* of `most` */
+	int64_t judged_ms;          /* an earlier refusal changes nothing */
+	const relmq__channel *next; /* the one that may open */
+} relmq__rotation;
 
 struct relmq__receiver {
 	const relmq__receiver_env *env;
@@ -118,6 +126,7 @@ struct relmq__receiver {
 	bool router_needs_wake;                /* the router got deliveries and was not woken */
 	relmq__redelivered requeued;
 	relmq__presence presence;
+	relmq__rotation rotation;
 	relmq_consumer_stats logged; /* in the last stats line */
 	int64_t log_at_ms;           /* of the next one; 0: not planned yet */
 };
@@ -159,6 +168,12 @@ void relmq__leaving_tick(relmq__receiver *r);
 void relmq__channel_leave(relmq__channel *c, int64_t within_ms);
 /** Whether the broker would keep the order of a partition's messages if its channel closed now. */
 bool relmq__channel_may_yield(const relmq__channel *c);
+
+/* --- rotation.c ------------------------------------------------------------------------------ */
+
+/** Call before opening a partition's channel. At the broker's limit, leaves a channel whose turn is over. */
+void relmq__rotation_tick(relmq__receiver *r);
+bool relmq__rotation_allow(const relmq__channel *c);
 
 /* --- subscriptions.c ------------------------------------------------------------------------- */
 

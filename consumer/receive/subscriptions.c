@@ -77,12 +77,13 @@ static relmq__channel *add_channel(relmq__receiver *r, unsigned queue_index, uns
 /* Only while the main channel is open, and on its broker, which is known to answer. */
 static bool open_if_due(relmq__channel *c)
 {
-	relmq_error err;
+	relmq_error err = RELMQ_ERROR_INIT;
 	const relmq__channel *first = &c->receiver->main;
 	unsigned count = atomic_load(&queue_of(c)->partitioning.count);
 	if (relmq__now_ms() < c->gone_until_ms && (count == 1 || c->partition >= count))
 		return false;
-	if (first->conn.state == NULL || relmq__now_ms() < c->open_at_ms || !relmq__channel_may_open(c))
+	if (first->conn.state == NULL || relmq__now_ms() < c->open_at_ms || !relmq__channel_may_open(c) ||
+	    !relmq__rotation_allow(c))
 		return false;
 	if (!c->renews)
 		c->conn.hosts = first->conn.hosts;
@@ -90,6 +91,8 @@ static bool open_if_due(relmq__channel *c)
 	c->marker_tag = 0;
 	if (relmq__channel_open_partition(c, &err) != RELMQ_OK)
 		relmq__channel_lost(c, &err);
+	if (!relmq__conn_at_limit(&err))
+		c->turn_ms = c->opened_ms;
 	c->last_delivery_ms = c->opened_ms;
 	c->renews = false;
 	return true;
@@ -152,6 +155,7 @@ bool relmq__subscriptions_tick(relmq__receiver *r)
 	for (size_t i = 1; i < r->channel_count; i++)
 		if (r->channels[i]->conn.state != NULL)
 			tick_open(r->channels[i]);
+	relmq__rotation_tick(r);
 	for (unsigned i = 0; i < r->env->queue_count; i++) {
 		const relmq__partitioning *p = &r->env->queues[i].partitioning;
 		relmq__partition_set closed =

@@ -51,6 +51,8 @@ struct relmq__reporter {
 	bool started;
 	pthread_mutex_t notes_lock;
 	char refusal[RELMQ_REASON_SIZE]; /* "": none since all threads last had a session */
+	char broker_limit[RELMQ_REASON_SIZE];
+	_Atomic int64_t at_limit_ms;
 
 	/* The reporter's own. A worker that lends its session uses them while it holds `turn`. */
 	pthread_mutex_t turn;
@@ -76,6 +78,8 @@ static relmq__report_sessions read_sessions(relmq__reporter *r)
 	if (r->refusal[0] != '\0')
 		sessions.lacking = atomic_load(&r->workers_down);
 	memcpy(sessions.refusal, r->refusal, sizeof(sessions.refusal));
+	if ((relmq__now_ms() - atomic_load(&r->at_limit_ms)) / 2 < RELMQ__ASK_BROKER_AGAIN_MS)
+		memcpy(sessions.broker_limit, r->broker_limit, sizeof(sessions.broker_limit));
 	(void) pthread_mutex_unlock(&r->notes_lock);
 	return sessions;
 }
@@ -403,6 +407,21 @@ void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 	(void) pthread_mutex_unlock(&r->notes_lock);
 	if (up && relmq__last_effect_is_in_doubt(relmq__tally_last_effect(r->tally)))
 		relmq__queue_wake(r->wake);
+}
+
+void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err)
+{
+	if (!relmq__conn_at_limit(err))
+		return;
+	(void) pthread_mutex_lock(&r->notes_lock);
+	relmq__report_copy_text(r->broker_limit, sizeof(r->broker_limit), err->text);
+	atomic_store(&r->at_limit_ms, relmq__now_ms());
+	(void) pthread_mutex_unlock(&r->notes_lock);
+}
+
+int64_t relmq__reporter_at_limit_ms(const relmq__reporter *r)
+{
+	return atomic_load(&r->at_limit_ms);
 }
 
 void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err)

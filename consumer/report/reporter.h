@@ -4,6 +4,7 @@
 #ifndef RELMQ_CONSUMER_REPORT_REPORTER_H
 #define RELMQ_CONSUMER_REPORT_REPORTER_H
 
+#include "base/failpoint.h"
 #include "consumer/report/tally.h"
 #include "db/session.h"
 #include "settings/settings.h"
@@ -26,6 +27,12 @@ void relmq__reporter_worker_up(relmq__reporter *r, bool up);
 /** Notes why a thread got no session. If the server's limit is the reason, then until all threads have one the reports
  *  say so, and the reporter gives its own session up. */
 void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err);
+/** Notes why a thread has no broker connection. If a limit is the reason, the reports say so for twice the time within
+ *  which each thread asks again. */
+void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err);
+#define RELMQ__ASK_BROKER_AGAIN_MS RELMQ_FAIL_NUMBER("receiver.ask_again_ms", 10000)
+/** When that last happened; 0: never. */
+int64_t relmq__reporter_at_limit_ms(const relmq__reporter *r);
 /** A reporter without a session writes the reports that are due through `db`, on the caller's thread. Call often, with
  *  an open session and outside a transaction. A failure is left to the caller's next statement. */
 void relmq__reporter_lend(relmq__reporter *r, relmq__db *db);
