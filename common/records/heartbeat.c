@@ -12,14 +12,13 @@ enum {
 	KEPT_DAYS = 30
 };
 
-/* A dump of stopped programs has lost nothing: that is a planned move. A table that is rebuilt under running programs
- * has a heartbeat that has not expired. */
+/* A dump of stopped programs has lost nothing: that is a planned move. The answer is -1 until all heartbeats have
+ * expired, because the table may have been rebuilt under a process that is about to write its next one. */
 static const char select_restored[] =
-    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', beat_at)"
-    " FROM (SELECT beat_at, expires_at FROM relmq_process ORDER BY beat_at DESC LIMIT 1) AS newest"
-    " WHERE (SELECT MAX(expires_at) FROM relmq_process) BETWEEN beat_at AND NOW(6) AND beat_at <"
-    " (SELECT create_time FROM information_schema.tables"
-    " WHERE table_schema = DATABASE() AND table_name = 'relmq_process')";
+    "SELECT IF(expires_at > NOW(6), -1, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', beat_at))"
+    " FROM (SELECT MAX(beat_at) AS beat_at, MAX(expires_at) AS expires_at FROM relmq_process) AS newest"
+    " WHERE expires_at >= beat_at AND (SELECT create_time FROM information_schema.tables"
+    " WHERE table_schema = DATABASE() AND table_name = 'relmq_process') BETWEEN beat_at AND NOW(6)";
 
 static relmq_code record_loss(
     relmq__heartbeat *h, relmq__db *db, int64_t had_us, const char *evidence, relmq_error *err)
@@ -36,6 +35,9 @@ static relmq_code begin(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us,
 {
 	int64_t had_us = 0;
 	relmq_code code = h->beat_us == 0 ? relmq__db_number(db, select_restored, 0, &had_us, err) : RELMQ_OK;
+	h->doubts = had_us < 0;
+	if (h->doubts)
+		return code;
 	if (code == RELMQ_OK && had_us > 0)
 		code = record_loss(h, db, had_us, "the tables were loaded from a backup of running programs", err);
 	if (code == RELMQ_OK && relmq__uuid7(h->id) != 0)
@@ -74,7 +76,7 @@ static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, 
 		code = record_loss(h, db, h->beat_us, "a running process misses what it had committed", err);
 	if (code == RELMQ_OK && h->beats == 0)
 		code = begin(h, db, lifetime_us, err);
-	if (code != RELMQ_OK)
+	if (code != RELMQ_OK || (h->beats == 0 && h->doubts))
 		return code;
 	h->doubts = false;
 	h->beats++;

@@ -16,7 +16,7 @@ typedef struct relmq__heartbeat { /* zero at first */
 	int64_t beats;   /* that are known to be committed */
 	int64_t beat_us; /* of the last one, by the database's clock */
 	int64_t next_ms;
-	bool doubts;    /* the last look has missed a commit */
+	bool doubts;    /* the last look could not decide */
 	bool went_back; /* a loss was recorded; the owner logs RELMQ__WENT_BACK, and clears this */
 } relmq__heartbeat;
 

@@ -42,7 +42,7 @@ class Client:
             amqp_port = self.to_broker.door(amqp_port)
         config = changed(config, {
             "mysql.port": mysql_port,
-            "mysql.database": deployment.database.name,
+            "mysql.database": config["mysql"].get("database", deployment.database.name),
             "rabbitmq.port": amqp_port,
             "rabbitmq.vhost": deployment.vhost,
             "rabbitmq.management_url": f"http://127.0.0.1:{env['RELMQ_MGMT_PORT']}",
@@ -108,10 +108,9 @@ class Deployment:
         return [process for process in self.processes if process.role in roles]
 
     def tool(self, program: str, *args: str, config: Config | None = None, version: str = "",
-             good: tuple[int, ...] = (0,), variables: dict[str, str] | None = None) -> None:
+             good: tuple[int, ...] = (0,)) -> None:
         """Runs a command as an operator does."""
         client = Client(self, "tool", config or self.config, version)
-        client.environment |= variables or {}
         done = subprocess.run([*DIE_WITH_ME, os.path.join(client.programs, program), *args], text=True, check=False,
                               env=os.environ | client.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, timeout=3 * START_S)

@@ -22,7 +22,7 @@ from world import database_options, write_broker_files
 DRAWN_KEYS = 12  # in a run that names no scenes
 SCENE_S = 900  # at most, with the build of a release
 
-brokers: dict[bool, Broker] = {}  # the shared servers (False) and a scene's own; the processes of scenes inherit them
+brokers: dict[str, Broker] = {}  # the shared servers ("") and a scene's own; the processes of scenes inherit them
 
 
 class Result(NamedTuple):
@@ -63,7 +63,7 @@ def play(job: tuple[argparse.Namespace, int, str]) -> Result:
     args, number, name = job
     begun, it, error = time.monotonic(), None, ""
     try:
-        it = Installation(brokers[name in WITH_OWN_SERVERS], f"scene{number}", os.path.join(args.folder, name),
+        it = Installation(brokers.get(name, brokers[""]), f"scene{number}", os.path.join(args.folder, name),
                           args.build, random.Random(f"{args.seed} {name}"))
         all_scenes(args.build)[name](it)
         it.finish()
@@ -95,7 +95,7 @@ def tell(result: Result, verdict: str) -> None:
 
 
 def play_all(args: argparse.Namespace, names: list[str]) -> list[tuple[Result, str]]:
-    faults, played = expected.read_faults(brokers[False].version()), []
+    faults, played = expected.read_faults(brokers[""].version()), []
     limit_s = SCENE_S + 3600 * any(name in ON_REQUEST for name in names)
     with multiprocessing.get_context("fork").Pool(args.jobs, begin_session, maxtasksperchild=1) as pool:
         results = pool.imap_unordered(play, [(args, number, name) for number, name in enumerate(names)])
@@ -116,11 +116,11 @@ def run(args: argparse.Namespace) -> int:
     for name in [name for name in os.environ if name.startswith("RELMQ_") and not name.startswith("RELMQ_STACK_")]:
         del os.environ[name]  # a variable would override the scenes' files
     names = choose(list(all_scenes(args.build)), args.seed, args.only, args.scenes)
-    brokers[False] = start_servers(args.folder, "stack")
-    if set(names) & set(WITH_OWN_SERVERS):
-        brokers[True] = start_servers(args.folder, "stack-2")
-    database = Database(brokers[False].nodes[0].stack).ask("SELECT VERSION()")[0][0]
-    versions = f"database {database}, RabbitMQ {'.'.join(map(str, brokers[False].version()))}"
+    brokers[""] = start_servers(args.folder, "stack")
+    for name in WITH_OWN_SERVERS.keys() & names:
+        brokers[name] = start_servers(args.folder, WITH_OWN_SERVERS[name])
+    database = Database(brokers[""].nodes[0].stack).ask("SELECT VERSION()")[0][0]
+    versions = f"database {database}, RabbitMQ {'.'.join(map(str, brokers[''].version()))}"
     print(f"fault: seed {args.seed}, {len(names)} scene(s), {versions}; logs in {args.folder}", flush=True)
     played = play_all(args, names)
     with open(os.path.join(args.folder, "run.json"), "w", encoding="utf-8") as file:

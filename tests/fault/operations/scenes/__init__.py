@@ -8,7 +8,7 @@ from operations.scenes import deploy, healthy, message, orchestrator, outage, qu
 
 Scene = Callable[[Installation], None]
 
-WITH_OWN_SERVERS = ("restore/broker",)
+WITH_OWN_SERVERS = {"restore/broker": "stack-2", "restore/replica": "stack-3"}  # their folders
 ON_REQUEST = ("healthy/ten-minutes", "outage/an-hour")  # too long for a pattern to choose them
 
 

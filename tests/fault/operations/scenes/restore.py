@@ -81,7 +81,7 @@ def replica(it: Installation) -> None:
     """The replica stops applying for a moment, and then the primary's address leads to it."""
     it.shop.has_doors = True
     folder = os.path.join(os.path.dirname(it.shop.stack.folder), "stack-replica")
-    options = database_options(folder, 2) | {"replicate-wild-do-table": f"{it.database.name}.%"}
+    options = database_options(folder, 2)
     pair = Pair(it.shop.stack, Stack(folder, it.shop.stack.log, options, "up-db", RELMQ_STACK_SYNC="no"))
     numbers = start_with_backlog(it)
     pair.catch_up()
@@ -148,9 +148,9 @@ def under_another_account(it: Installation) -> None:
     except Failed as error:
         it.report("failed steps", str(error).splitlines()[-1:])
         return
-    account = {"RELMQ_MYSQL_DATABASE": name, "RELMQ_MYSQL_USER": name,
-               "RELMQ_MYSQL_PASSWORD": stack.env["RELMQ_MYSQL_ADMIN_PASSWORD"]}
-    it.shop.tool("relmq", "migrate", variables=account)
+    Database(stack).ask(f"ALTER USER {name} IDENTIFIED BY '{stack.env['RELMQ_MYSQL_PASSWORD']}'")
+    account = {"mysql.database": name, "mysql.user": name}
+    it.shop.tool("relmq", "migrate", config=configs.changed(it.shop.config, account))
     if Database(stack, name).ask("SELECT * FROM message_parked_text"):
         it.report("failed steps", ["message_parked_text shows a message that does not exist"])
 

@@ -50,7 +50,6 @@ class Losses(Shop):
         self.consume_until("relmq_process", 2)
         self.assertEqual(self.count("relmq_loss"), 0)
         self.load(running)
-        self.until_count("relmq_process WHERE expires_at > NOW(6)", 0)
         self.consume_until("relmq_loss", 1)
 
     def test_a_load_that_stops_at_a_definer_leaves_a_placeholder(self):

@@ -2,7 +2,7 @@
 import re
 import signal
 
-from shop import Shop
+from shop import Shop, stack
 
 
 class Progress(Shop):
@@ -33,6 +33,16 @@ class Progress(Shop):
         self.send([1])
         self.assertRegex(self.problem("standstill")["sentence"],
                          f"unknown: 1 unacknowledged.* {consumer.pid} .* stopped")
+
+    def test_a_router_that_an_alarm_blocks(self):
+        self.use("orders", partitions=2)
+        self.consume_until("relmq_layout WHERE partitions = 2", 1)
+        self.send([1, 2, 3], key="k")
+        self.addCleanup(stack, "ctl", "eval", "rabbit_alarm:clear_alarm({resource_limit, memory, node()}).")
+        stack("ctl", "eval", "rabbit_alarm:set_alarm({{resource_limit, memory, node()}, []}).")
+        self.start("relmq-consumer")
+        self.until(lambda: self.stands_still() in (["standstill"], ["resize-stuck"]))
+        self.assertLess(self.count("effects"), 3)
 
     def test_a_slow_call_is_no_standstill(self):
         self.dead.listen()

@@ -127,7 +127,7 @@ class OnTheStack(WithActions, OnServers):
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload, status) VALUES ('q', 'later', '', 3)")
         with ThreadPoolExecutor(4) as pool:
             (place,) = set(pool.map(lambda _: self.post("/act", form).getheader("Location"), range(4)))
-        self.until(lambda: ">done<" in self.get("/" + place, Authorization=ANNA).text)
+        self.until(lambda: ">sent<" in self.get("/" + place, Authorization=ANNA).text)
         self.assertEqual(self.sql("SELECT status FROM message_outbox ORDER BY id"), ["0", "3"])
         self.assertEqual(self.record().count("<b>anna</b>: mended"), 1)
 
