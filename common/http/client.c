@@ -75,7 +75,7 @@ bool relmq__http_server(const char *url, char out[RELMQ__HTTP_SERVER_SIZE])
 	return ok;
 }
 
-/* The stall was seen with 7.88. The versions up to 8.4 rebuilt the buffers of HTTP/2 step by step. */
+/* The stall was seen with 7.88. The version that ended it is not known, so the bound leaves a margin. */
 bool relmq__http2_is_sound(void)
 {
 	return curl_version_info(CURLVERSION_NOW)->version_num >= 0x080500;

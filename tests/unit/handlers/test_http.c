@@ -393,6 +393,27 @@ Test(http, messages_to_be_sent)
 	}
 }
 
+static bool say_zstd(web_caller *c, const web_request *r, const void *arg)
+{
+	static const char text[] = OK JSON "Content-Encoding: zstd\r\nContent-Length: 39\r\n\r\n"
+	                                   "\x28\xb5\x2f\xfd\x20\x1e\xf1\0\0{\"emit\":[{\"routing_key\":\"m\"}]}";
+	(void) r;
+	(void) arg;
+	return web_say(c, text, sizeof(text) - 1);
+}
+
+Test(http, another_compression_is_read_from_the_second_answer_on)
+{
+	start(say_zstd, NULL);
+	for (int i = 0; i < 2; i++) {
+		relmq_delivery *d = message("id", "x", 1);
+		run(&d, 1);
+		cr_expect_eq(d->verdict, i == 0 ? RELMQ_RETRY : RELMQ_DONE, "%s", d->reason);
+		cr_expect_eq(d->emit != NULL, i == 1);
+		relmq__delivery_free(d);
+	}
+}
+
 static void expect_json(const char *header, const void *body, size_t len, const char *reason)
 {
 	const char *lines[] = { OK, JSON, header, "\r\n" };

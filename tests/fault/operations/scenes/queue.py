@@ -1,4 +1,4 @@
-"""queue.py - a deploy adds, renames or retires a queue, or gives it another kind of handler."""
+"""queue.py - a deploy adds, renames or retires a queue, or gives it another kind of handler or more partitions."""
 import math
 
 from operations import configs, keys, service
@@ -43,6 +43,18 @@ def retire(it: Installation) -> None:
     it.accepted["stranded"] = math.inf
 
 
+def past_the_brokers_limit(it: Installation) -> None:
+    """A deploy asks for more partitions than the broker allows connections. The operator raises the limit later."""
+    limit = f"vhost-limits/{it.vhost}/max-connections"
+    it.start(configs.shop(configs.queue()))
+    it.broker.api("PUT", limit, {"value": 14})
+    it.deploy(configs.shop(configs.queue(partitions=8)), lambda: None)
+    it.last(10)
+    it.expect_effects(it.traffic.write(100), 60)
+    it.broker.api("DELETE", limit)
+    it.last(20)  # so long the reports keep a refusal
+
+
 def from_http(it: Installation, *kinds: str) -> None:
     """Retries wait whose service had committed, while the queue gets each of these kinds of handler."""
     config = configs.changed(configs.shop(configs.queue("http")), LONG_TIER)
@@ -58,7 +70,8 @@ def from_http(it: Installation, *kinds: str) -> None:
         it.traffic.write(60, ms=20)
 
 
-SCENES = {"added": add, "renamed": rename, "moved": move, "retired": retire,
+SCENES = {"past-the-brokers-limit": past_the_brokers_limit,
+          "added": add, "renamed": rename, "moved": move, "retired": retire,
           "http-to-sql": lambda it: from_http(it, "sql"),
           "kinds-in-turn": lambda it: from_http(it, "sql", it.chance.choice(configs.EXTERNAL),
                                                 it.chance.choice(("call", "plugin")))}
