@@ -183,6 +183,8 @@ static const relmq__option migrate_options[] = {
 };
 
 static const relmq__option adopt_options[] = {
+	{ "--by", "HOW", .help = "reading: relays read committed rows; default: triggers", .offer = RELMQ__OFFER_CHOICE,
+	    .choices = "reading triggers", .takes = RELMQ__TAKES_CHOICE },
 	{ "--queue", "Q", .help = "send all messages to this queue", .offer = RELMQ__OFFER_QUEUE, .min = 1,
 	    .max = NAME_BYTES_MAX },
 	{ "--exchange", "X", .help = "send to this exchange, by default with the type as routing key", .min = 1,
@@ -191,11 +193,14 @@ static const relmq__option adopt_options[] = {
 	{ "--content-type", "T", .help = "default: application/json for a JSON column", .max = NAME_BYTES_MAX },
 	{ "--map", "ROLE=COLUMN", .help = "correct one line of the proposed mapping; may be repeated" },
 	{ "--sent", "VALUE,...", .help = "the statuses of sent rows; the first is the mark", .min = 1, .max = 1024 },
+	{ "--ignore", "COLUMN", .help = "this column says nothing about sending; may be repeated" },
+	{ "--all-unsent", .help = "the table has no mark: send and delete every row" },
+	{ "--time-zone", "ZONE", .help = "of the application's DATETIME columns, such as +00:00", .min = 1, .max = 64 },
 	{ "--no-mark", .help = "do not mark new rows as sent" },
 	{ "--only-new", .help = "leave the existing rows alone" },
 	{ "--wait", "DURATION", .help = "go on when the other relay has sent nothing for so long; default: 10s",
 	    .takes = RELMQ__TAKES_DURATION },
-	{ "--undo", .help = "drop the triggers again" },
+	{ "--undo", .help = "end the adoption" },
 	{ "--print", "sql", .help = "print a script for a DBA", .offer = RELMQ__OFFER_CHOICE, .choices = "sql",
 	    .takes = RELMQ__TAKES_CHOICE },
 	{ "--yes", .help = "make the change; without it, this is a dry run" },

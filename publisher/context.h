@@ -8,6 +8,7 @@
 #include "base/queue.h"
 #include "db/doorbell.h"
 #include "publisher/lease.h"
+#include "publisher/reader/reader.h"
 #include "publisher/row.h"
 #include "publisher/stats.h"
 #include "settings/settings.h"
@@ -32,6 +33,7 @@ typedef struct relmq__relay {
 	_Atomic uint32_t recalls;
 	_Atomic size_t slow_rows, slow_bytes; /* in flight to slow destinations */
 	relmq__doorbell doorbell;
+	relmq__reader reader;
 	relmq__relay_stats stats;
 } relmq__relay;
 

@@ -45,6 +45,19 @@ static relmq_code run_wire_and_store(relmq__relay *r, relmq_error *err)
 	return code;
 }
 
+static relmq_code run_with_reader(relmq__relay *r, relmq_error *err)
+{
+	pthread_t reader;
+	r->reader = (relmq__reader){ .settings = r->settings, .stop = &r->stop, .wake = relmq__queue_new(0) };
+	if (r->reader.wake == NULL || start(&reader, relmq__reader_main, &r->reader) != 0)
+		return relmq__fail_nomem(err);
+	relmq_code code = run_wire_and_store(r, err);
+	atomic_store(&r->stop, true);
+	relmq__queue_wake(r->reader.wake);
+	(void) pthread_join(reader, NULL);
+	return code;
+}
+
 relmq_code relmq__relay_run(relmq__relay *r, const relmq__settings *settings, relmq_error *err)
 {
 	pthread_t doorbell;
@@ -59,11 +72,11 @@ relmq_code relmq__relay_run(relmq__relay *r, const relmq__settings *settings, re
 	if (r->to_wire == NULL || r->to_store == NULL)
 		return relmq__fail_nomem(err);
 	if (!settings->publisher.doorbell)
-		return run_wire_and_store(r, err);
+		return run_with_reader(r, err);
 	r->doorbell.wake = relmq__queue_new(0);
 	if (r->doorbell.wake == NULL || start(&doorbell, relmq__doorbell_main, &r->doorbell) != 0)
 		return relmq__fail_nomem(err);
-	relmq_code code = run_wire_and_store(r, err);
+	relmq_code code = run_with_reader(r, err);
 	relmq__doorbell_move(&r->doorbell, SIZE_MAX);
 	(void) pthread_join(doorbell, NULL);
 	return code;
@@ -82,7 +95,8 @@ void relmq__relay_free(relmq__relay *r)
 	relmq__queue_free(r->to_wire);
 	relmq__queue_free(r->to_store);
 	relmq__queue_free(r->doorbell.wake);
-	r->to_wire = r->to_store = r->doorbell.wake = NULL;
+	relmq__queue_free(r->reader.wake);
+	r->to_wire = r->to_store = r->doorbell.wake = r->reader.wake = NULL;
 }
 
 /* --- the C API ---------------------------------------------------------------------------- */

@@ -1,6 +1,9 @@
 list(APPEND relmq_library_sources
     publisher/lease.c
     publisher/owner.c
+    publisher/reader/move.c
+    publisher/reader/reader.c
+    publisher/reader/swapped.c
     publisher/relay.c
     publisher/row.c
     publisher/scan/choice.c

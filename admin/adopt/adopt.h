@@ -8,9 +8,13 @@
 #include "admin/adopt/marker.h"
 #include "db/session.h"
 #include "program/args.h"
+#include "records/adoption.h"
 
-#define RELMQ__MESSAGE_COLUMNS "msg_id, business_key, exchange, routing_key, type, content_type, headers, payload"
-#define RELMQ__FORMAT(at)      __attribute__((format(printf, at, (at) + 1)))
+#define RELMQ__FORMAT(at) __attribute__((format(printf, at, (at) + 1)))
+
+#define RELMQ__FRESH_ID   "CAST(UUID() AS CHAR)"
+
+enum { RELMQ__ADOPT_WAIT_MS = 10000 }; /* the default of --wait */
 
 typedef enum relmq__role { /* what a column can be used for; begins with RELMQ__MESSAGE_COLUMNS */
 	RELMQ__AS_ID,
@@ -26,10 +30,12 @@ typedef enum relmq__role { /* what a column can be used for; begins with RELMQ__
 	RELMQ__AS_SENT_AT,
 	RELMQ__AS_RETRIES,
 	RELMQ__AS_ORDER,
+	RELMQ__AS_DUE,
+	RELMQ__AS_HOLD,
 	RELMQ__ROLES
 } relmq__role;
 
-typedef enum relmq__trigger { RELMQ__STAGE, RELMQ__SEND, RELMQ__MARK, RELMQ__TRIGGERS } relmq__trigger;
+typedef enum relmq__trigger { RELMQ__STAGE, RELMQ__SEND, RELMQ__CHANGE, RELMQ__MARK, RELMQ__TRIGGERS } relmq__trigger;
 
 typedef struct relmq__old_column {
 	const char *name, *type, *charset, *comment, *usual; /* `usual` is the default; "" stands for none */
@@ -37,21 +43,27 @@ typedef struct relmq__old_column {
 	const char *constraints;                             /* the CHECKs, unique and foreign keys that name it */
 	const char *index;                                   /* a unique one of this column alone; or NULL */
 	long length;
-	bool nullable, counts_up, number, binary, time, json;
+	bool nullable, counts_up, number, binary, time, json, flag;
+	bool leads_index;
+	bool ignored; /* by the user */
 } relmq__old_column;
 
 typedef struct relmq__adoption {
 	const relmq__args *args;
+	bool reads;   /* --by reading */
+	bool is_read; /* the table is adopted by reading already */
 	relmq__db db;
 	relmq_error err;
 	const char *refusal; /* stands in for the text of `err`, which has no room for a command; or NULL */
 	void *texts;         /* owns every text of this struct */
 	/* table.c */
 	const char *name, *schema, *table, *outbox; /* the name is for people, the others are quoted */
+	const char *bare_table;                     /* quoted, without its database */
 	const char *literals[2];                    /* the names of its database and of itself */
 	const char *records;                        /* message_check, quoted */
 	const char *where;                          /* finds the table in information_schema */
 	const char *tag;                            /* stands for the table in rows of the outbox */
+	bool gone, beside_outbox, has_record;
 	relmq__old_column *columns;
 	size_t column_count;
 	const relmq__old_column *row_id;
@@ -59,14 +71,22 @@ typedef struct relmq__adoption {
 	/* mapping.c */
 	const relmq__old_column *roles[RELMQ__ROLES]; /* or NULL */
 	const char *constants[RELMQ__ROLES];          /* or NULL */
-	const char *order;                            /* of the old rows, for ORDER BY */
-	const char *values;                           /* of RELMQ__MESSAGE_COLUMNS */
-	const char *fault;                            /* why the row cannot be sent; NULL in SQL if it can */
+	bool by_hand[RELMQ__ROLES];
+	const char *id, *key, *contents; /* the parts of `values` */
+	const char *order;               /* of the old rows, for ORDER BY */
+	const char *values;              /* of RELMQ__MESSAGE_COLUMNS */
+	const char *fault;               /* why the row cannot be sent; NULL in SQL if it can */
 	/* sent.c */
-	const char *unsent;   /* a condition */
-	const char *mark;     /* the assignments that make a row sent; NULL: sent rows are deleted */
-	const char *statuses; /* for people: the values, and what they are taken for */
+	const char *says_unsent; /* a condition */
+	const char *unsent;      /* the same, for the rows that relmq is to take now */
+	const char *marks[2];    /* the values of status and sent_at; or NULL */
+	const char *mark;        /* the assignments that make a row sent; NULL: sent rows are deleted */
+	const char *statuses;    /* for people: the values, and what they are taken for */
 	bool marks_new;
+	/* renamed.c */
+	const char *renamed;  /* the table to which the triggers have moved; or NULL */
+	long long generation; /* of the row ids */
+	bool begins_generation;
 } relmq__adoption;
 
 /* session.c */
@@ -80,6 +100,10 @@ const char *relmq__adopt_text(relmq__adoption *a, const char *fmt, ...) RELMQ__F
 const char *relmq__adopt_keep(relmq__adoption *a, relmq__buf *b);
 const char *relmq__adopt_identifier(relmq__adoption *a, const char *name);
 const char *relmq__adopt_literal(relmq__adoption *a, const char *text);
+/** One word of a shell. */
+const char *relmq__adopt_word(relmq__adoption *a, const char *text);
+/** The expression with another name in the place of NEW. */
+const char *relmq__adopt_alias(relmq__adoption *a, const char *sql, const char *alias);
 /** 16 hex digits. */
 const char *relmq__adopt_digest(relmq__adoption *a, const char *text);
 /** Returns the number of changed rows. */
@@ -90,36 +114,76 @@ MYSQL_ROW relmq__adopt_row(MYSQL_RES *res);
 /** The first value of a result, which is freed; 0 or "" if there is none. */
 int64_t relmq__adopt_number(MYSQL_RES *res);
 const char *relmq__adopt_value(relmq__adoption *a, MYSQL_RES *res);
+/** Rows of the old table. */
+int64_t relmq__adopt_count(relmq__adoption *a, const char *condition);
+bool relmq__adopt_has_row(relmq__adoption *a, const char *condition);
+/** 0 if the table, or the right to it, is missing. */
+int64_t relmq__adopt_count_if_allowed(relmq__adoption *a, const char *from);
+void relmq__adopt_commit(relmq__adoption *a);
+/** Between two looks at a table; longer after a slow look. */
+void relmq__adopt_pause(int64_t began_ms);
 void relmq__adopt_close(relmq__adoption *a);
 
 /* table.c */
-/** For an undo of a table that is gone, this removes the record, and leaves `table` NULL. */
+/** A table that is `gone` has its names, but no columns. */
 void relmq__adopt_read_table(relmq__adoption *a, const char *operand);
-void relmq__adopt_read_triggers(relmq__adoption *a);
+void relmq__adopt_read_triggers(relmq__adoption *a, const char *table_literal, const char *names[RELMQ__TRIGGERS]);
+/** A trigger makes messages of new rows. */
+bool relmq__adopt_has_triggers(const relmq__adoption *a);
+/** NULL if there is none. */
+relmq__old_column *relmq__adopt_column(const relmq__adoption *a, const char *name);
 
 /* mapping.c */
 const char *relmq__role_name(relmq__role role);
 void relmq__adopt_map(relmq__adoption *a);
+bool relmq__adopt_uses(const relmq__adoption *a, const relmq__old_column *c);
+/** False: the table's only id is the number of the row. */
+bool relmq__adopt_has_id(const relmq__adoption *a);
+void relmq__adopt_write_values(relmq__adoption *a);
+/** The values of status and last_error. */
+const char *relmq__adopt_state(relmq__adoption *a, const char *fault);
 
 /* sent.c */
 void relmq__adopt_classify_statuses(relmq__adoption *a);
+/** The present as the application would write it into this column, for a session in UTC. */
+const char *relmq__adopt_now(relmq__adoption *a, const relmq__old_column *c);
+/** The options by which the rows that have a time in `at` are the sent ones. */
+const char *relmq__adopt_trust_time(relmq__adoption *a, const relmq__old_column *at);
 /** The statement that marks or deletes rows, without its WHERE. `hint` follows the table. */
 const char *relmq__adopt_settle(relmq__adoption *a, const char *hint);
+
+/* questions.c */
+void relmq__adopt_ask_user(relmq__adoption *a);
 
 /* triggers.c */
 /** Depends on the mapping. */
 const char *relmq__trigger_name(relmq__adoption *a, relmq__trigger t);
+/** Must run in the table's database. */
 const char *relmq__trigger_create(relmq__adoption *a, relmq__trigger t);
-const char *relmq__trigger_drop(relmq__adoption *a, relmq__trigger t);
+const char *relmq__trigger_drop(relmq__adoption *a, const char *name);
 /** What a staged row has in last_error: the table's tag, 32 digits for the old row, and any fault. */
 const char *relmq__staged_row(relmq__adoption *a);
 /** Fails if the account could not create the triggers, or could not run them. Does not lock the old table. */
 void relmq__adopt_check_rights(relmq__adoption *a);
+/** The part of that which reading needs too. */
+void relmq__adopt_check_writes(relmq__adoption *a);
 /** Waits until no transaction uses the table, and keeps all out until the unlock. `meanwhile` may be NULL. */
 void relmq__adopt_lock(relmq__adoption *a, void (*meanwhile)(relmq__adoption *a));
+void relmq__adopt_lock_table(relmq__adoption *a, const char *table, void (*meanwhile)(relmq__adoption *a));
 void relmq__adopt_unlock(relmq__adoption *a);
 
+/* renamed.c */
+void relmq__adopt_find_renamed(relmq__adoption *a);
+const char *relmq__adopt_renamed_table(relmq__adoption *a);
+void relmq__adopt_drop_renamed(relmq__adoption *a);
+bool relmq__adopt_lost_triggers(const relmq__adoption *a);
+void relmq__adopt_choose_generation(relmq__adoption *a);
+/** The statement that records it. */
+const char *relmq__adopt_new_generation(relmq__adoption *a);
+
 /* takeover.c */
+/** Without the options that make it more than a dry run. */
+const char *relmq__adopt_command(relmq__adoption *a);
 /** The command of an unfinished adoption; or "". */
 const char *relmq__adopt_unfinished(relmq__adoption *a);
 /** There is a marker, and not that of an undo. */
@@ -129,9 +193,21 @@ const char *relmq__adopt_forget(relmq__adoption *a);
 const char *relmq__adopt_record(relmq__adoption *a);
 void relmq__adopt_take_over(relmq__adoption *a);
 void relmq__adopt_undo(relmq__adoption *a);
+/** Fails if the relay does not send what the outbox has now. */
+void relmq__adopt_await_outbox(relmq__adoption *a);
+
+/* reading.c */
+bool relmq__adopt_is_read(relmq__adoption *a);
+/** The table tells the order of each key's rows, or has no keys. */
+bool relmq__adopt_has_order(const relmq__adoption *a);
+void relmq__adopt_check_reading(relmq__adoption *a);
+void relmq__adopt_start_reading(relmq__adoption *a);
+void relmq__adopt_stop_reading(relmq__adoption *a);
 
 /* print.c */
 void relmq__adopt_say(const char *line);
+/** The command is about triggers, and reading would fit. */
+bool relmq__adopt_could_read(const relmq__adoption *a);
 void relmq__adopt_print_plan(relmq__adoption *a);
 void relmq__adopt_print_sql(relmq__adoption *a);
 

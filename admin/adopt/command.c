@@ -20,6 +20,34 @@ static void be_alone(relmq__adoption *a)
 		relmq__adopt_refuse(a, "another `relmq adopt` is at work: repeat the command when that one has ended");
 }
 
+/* An undo that is repeated finds no trace of the adoption, so it has to be told that there were no triggers. */
+static bool concerns_triggers(const relmq__adoption *a)
+{
+	return a->has_record || relmq__adopt_has_triggers(a) || !(a->is_read || a->reads);
+}
+
+static void leave_renamed(relmq__adoption *a)
+{
+	if (a->begins_generation)
+		(void) relmq__adopt_run(a, "%s", relmq__adopt_new_generation(a));
+	relmq__adopt_drop_renamed(a);
+}
+
+static void end_adoption(relmq__adoption *a)
+{
+	leave_renamed(a);
+	if (a->is_read)
+		relmq__adopt_stop_reading(a);
+	if (concerns_triggers(a))
+		relmq__adopt_undo(a);
+	if (!a->gone)
+		relmq__adopt_await_outbox(a);
+	if (relmq__adopt_ok(a))
+		relmq__adopt_say(relmq__adopt_text(a, "%s is %s", a->name,
+		    a->gone ? "gone, and relmq has forgotten its adoption"
+		            : "not adopted: its new rows are the old relay's"));
+}
+
 static void undo(relmq__adoption *a)
 {
 	const char *unfinished = relmq__adopt_unfinished(a);
@@ -27,20 +55,18 @@ static void undo(relmq__adoption *a)
 	/* The staged messages would overtake the old rows. */
 	if (staging && ((!sending && relmq__adopt_can_finish(a)) || has(a, "--print")))
 		relmq__adopt_refuse(a, "first finish the adoption of %s: %s", a->name, unfinished);
-	else if (has(a, "--print") && !sending)
+	else if (has(a, "--print") && !sending && a->renamed == NULL)
 		relmq__adopt_refuse(a, "%s has no trigger of relmq that this account can see", a->name);
 	if (!relmq__adopt_ok(a))
 		return;
 	if (has(a, "--print")) {
 		relmq__adopt_print_sql(a);
 	} else if (has(a, "--yes")) {
-		relmq__adopt_undo(a);
-		if (relmq__adopt_ok(a))
-			relmq__adopt_say(
-			    relmq__adopt_text(a, "%s is not adopted: its new rows are the old relay's", a->name));
+		end_adoption(a);
 	} else {
+		bool adopted = sending || a->is_read || a->has_record || a->renamed != NULL;
 		relmq__adopt_say(relmq__adopt_text(a, "%s is %sadopted. Nothing was changed%s", a->name,
-		    sending ? "" : "not ", sending ? ": add --yes to drop the triggers." : "."));
+		    adopted ? "" : "not ", adopted ? ": add --yes to end the adoption." : "."));
 	}
 }
 
@@ -61,7 +87,8 @@ static void adopt(relmq__adoption *a)
 	} else if (has(a, "--yes")) {
 		if (*a->statuses != '\0')
 			relmq__adopt_say(relmq__adopt_text(a, "%s%s", a->roles[RELMQ__AS_STATUS]->name, a->statuses));
-		relmq__adopt_take_over(a);
+		leave_renamed(a);
+		(a->reads ? relmq__adopt_start_reading : relmq__adopt_take_over)(a);
 		if (relmq__adopt_ok(a))
 			relmq__adopt_say(relmq__adopt_text(a, "%s is adopted: its new rows become messages", a->name));
 	} else {
@@ -69,29 +96,69 @@ static void adopt(relmq__adoption *a)
 		if (relmq__adopt_ok(a))
 			(void) printf("\nNothing was changed: %s.\n",
 			    t == RELMQ__SEND && *unfinished == '\0' ? "the table is adopted already"
-			                                            : "add --yes to adopt the table");
+			        : a->is_read ? "the table is adopted already, and --yes replaces its mapping"
+			                     : "add --yes to adopt the table");
 	}
+}
+
+static void read_state(relmq__adoption *a)
+{
+	relmq__adopt_read_table(a, a->args->operands[0]);
+	relmq__adopt_read_triggers(a, a->literals[1], a->triggers);
+	relmq__adopt_find_renamed(a);
+	a->is_read = relmq__adopt_is_read(a);
+	a->has_record =
+	    relmq__adopt_count_if_allowed(a, relmq__adopt_text(a, "FROM message_check WHERE name = '%s'", a->tag)) > 0;
+	if (a->gone && !(has(a, "--undo") && (a->is_read || a->has_record || a->renamed != NULL)))
+		relmq__adopt_refuse(a, "there is no table %s, or the account has no right to it", a->args->operands[0]);
+}
+
+/* A table that has its triggers is past the questions, which an earlier version did not ask. */
+static void plan(relmq__adoption *a)
+{
+	bool triggers =
+	    relmq__adopt_has_triggers(a) || a->triggers[RELMQ__CHANGE] != NULL || a->triggers[RELMQ__MARK] != NULL;
+	if (a->reads ? triggers || a->has_record : a->is_read)
+		relmq__adopt_refuse(
+		    a, "%s is adopted by %s: --undo takes that back", a->name, a->reads ? "triggers" : "reading");
+	if (relmq__adopt_ok(a))
+		relmq__adopt_map(a);
+	if (!relmq__adopt_ok(a))
+		return;
+	if (!relmq__adopt_has_triggers(a))
+		relmq__adopt_ask_user(a);
+	relmq__adopt_classify_statuses(a);
+	relmq__adopt_choose_generation(a);
+	relmq__adopt_write_values(a);
+}
+
+/* The record is the only sign that the table has lost its triggers, and the next adoption will not have it. */
+static void plan_undo(relmq__adoption *a)
+{
+	a->begins_generation = relmq__adopt_lost_triggers(a) && *relmq__adopt_unfinished(a) == '\0';
+}
+
+static void check_triggers(relmq__adoption *a)
+{
+	relmq__adopt_check_rights(a);
+	if (a->refusal != NULL && relmq__adopt_could_read(a))
+		a->refusal = relmq__adopt_text(a, "%s; --by reading needs only SELECT and UPDATE", a->refusal);
 }
 
 static void run(relmq__adoption *a)
 {
-	relmq__adopt_read_table(a, a->args->operands[0]);
-	if (relmq__adopt_ok(a) && a->table == NULL) {
-		relmq__adopt_say(relmq__adopt_text(a, "%s is gone, and relmq has forgotten its adoption", a->name));
-		return;
-	}
-	if (relmq__adopt_ok(a) && !has(a, "--undo"))
-		relmq__adopt_map(a);
-	if (relmq__adopt_ok(a) && !has(a, "--undo"))
-		relmq__adopt_classify_statuses(a);
-	if (relmq__adopt_ok(a) && !has(a, "--print"))
-		relmq__adopt_check_rights(a);
 	if (has(a, "--yes"))
 		be_alone(a);
+	read_state(a);
+	(has(a, "--undo") ? plan_undo : plan)(a);
 	if (!relmq__adopt_ok(a))
 		return;
-	relmq__adopt_read_triggers(a);
-	(has(a, "--undo") ? undo : adopt)(a);
+	if (a->reads && !has(a, "--undo"))
+		relmq__adopt_check_reading(a);
+	else if (!has(a, "--print") && !a->gone && concerns_triggers(a))
+		check_triggers(a);
+	if (relmq__adopt_ok(a))
+		(has(a, "--undo") ? undo : adopt)(a);
 }
 
 int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args)
@@ -104,6 +171,11 @@ int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args)
 		return relmq__program_misuse("adopt: --print changes nothing, so it takes no --yes");
 	if (has(&a, "--queue") && (has(&a, "--exchange") || has(&a, "--routing-key")))
 		return relmq__program_misuse("adopt: --queue excludes --exchange and --routing-key");
+	a.reads = has(&a, "--by") && strcmp(relmq__args_text(args, "--by"), "reading") == 0;
+	if (a.reads && (has(&a, "--no-mark") || has(&a, "--only-new") || has(&a, "--print")))
+		return relmq__program_misuse("adopt: --by reading excludes --no-mark, --only-new and --print");
+	if (has(&a, "--all-unsent") && has(&a, "--only-new"))
+		return relmq__program_misuse("adopt: --all-unsent excludes --only-new");
 	if (relmq__migrate_open(&a.db, &long_timeouts, &a.err) == RELMQ_OK &&
 	    relmq__schema_check(&a.db, &a.err) == RELMQ_OK)
 		run(&a);

@@ -2,7 +2,6 @@
  * value may make them fail or warn, because a trigger would then fail the application's INSERT. */
 #include <ctype.h>
 #include <string.h>
-#include <strings.h>
 
 #include "admin/adopt/adopt.h"
 
@@ -18,13 +17,17 @@ static const struct {
 	{ "routing_key", .usual = "routingkey queue queuename topic destination" },
 	{ "type", .usual = "eventtype type messagetype msgtype biztype eventname" },
 	{ "content_type", .usual = "contenttype" },
-	{ "headers", "headers", "a JSON column" },
-	{ "payload", .usual = "payload body messagebody msgbody eventdata content message data" },
+	{ "headers", "headers", "a column of JSON or text" },
+	{ "payload", .usual = "payload body messagebody msgbody eventdata content message data serializedevent" },
 	{ "aggregate_type", "aggregatetype", "a column of text" },
 	{ "status", .usual = "status state sendstatus published ispublished processed isprocessed sent issent" },
 	{ "sent_at", "publishedat sentat processedat senttime publishtime", "a column for a time or NULL" },
 	{ "retries", "retrycount retries attempts retrytimes", "a column of numbers" },
-	{ "order", .usual = "seq sequence createdat createtime createdon occurredat occurredon timestamp" },
+	{ "order",
+	    .usual =
+	        "seq sequence createdat createtime createdon occurredat occurredon timestamp publicationdate added" },
+	{ "due", "", "a column for a time, or of numbers" },
+	{ "hold", .usual = "" },
 };
 
 const char *relmq__role_name(relmq__role role)
@@ -36,6 +39,15 @@ static bool fits(relmq__role role, const relmq__old_column *c)
 {
 	return (role != RELMQ__AS_HEADERS || c->json) && (role != RELMQ__AS_AGGREGATE || !c->binary) &&
 	    (role != RELMQ__AS_SENT_AT || (c->time && c->nullable)) && (role != RELMQ__AS_RETRIES || c->number);
+}
+
+/* What only the user can know: that a text is JSON, or that a number is a time. */
+static bool fits_by_hand(relmq__role role, const relmq__old_column *c)
+{
+	if (role == RELMQ__AS_DUE)
+		return c->time || c->number;
+	return fits(role, c) || (role == RELMQ__AS_HEADERS && *c->charset != '\0') ||
+	    (role == RELMQ__AS_SENT_AT && c->number && c->nullable);
 }
 
 static bool is_named(const char *name, const char *word)
@@ -52,7 +64,8 @@ static const relmq__old_column *guess(const relmq__adoption *a, relmq__role role
 		return a->row_id;
 	for (const char *word = roles[role].usual; *word != '\0'; word += strcspn(word, " "), word += *word == ' ')
 		for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
-			if (is_named(c->name, word) && fits(role, c) && (role != RELMQ__AS_ID || c->index != NULL))
+			if (!c->ignored && is_named(c->name, word) && fits(role, c) &&
+			    (role != RELMQ__AS_ID || c->index != NULL))
 				return c;
 	return role == RELMQ__AS_ID ? a->row_id : NULL;
 }
@@ -67,19 +80,28 @@ static void map_by_hand(relmq__adoption *a, const char *pair)
 	if (role == RELMQ__ROLES || pair[len] != '=') {
 		relmq__adopt_refuse(a,
 		    "--map %s: write ROLE=COLUMN, where ROLE is one of " RELMQ__MESSAGE_COLUMNS
-		    ", aggregate_type, status, sent_at, retries, order",
+		    ", aggregate_type, status, sent_at, retries, order, due, hold",
 		    pair);
 		return;
 	}
 	const char *name = pair + len + 1;
-	a->roles[role] = NULL;
-	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
-		if (strcasecmp(c->name, name) == 0)
-			a->roles[role] = c;
+	if (a->roles[role] != NULL) /* the user has turned the proposal down */
+		a->columns[a->roles[role] - a->columns].ignored = true;
+	a->roles[role] = relmq__adopt_column(a, name);
+	a->by_hand[role] = true;
 	if (a->roles[role] == NULL && *name != '\0')
 		relmq__adopt_refuse(a, "--map %s: %s has no column %s", pair, a->name, name);
-	else if (a->roles[role] != NULL && !fits(role, a->roles[role]))
+	else if (a->roles[role] != NULL && !fits_by_hand(role, a->roles[role]))
 		relmq__adopt_refuse(a, "--map %s: this role needs %s", pair, roles[role].needs);
+}
+
+static void ignore(relmq__adoption *a, const char *name)
+{
+	relmq__old_column *c = relmq__adopt_column(a, name);
+	if (c != NULL)
+		c->ignored = true;
+	else
+		relmq__adopt_refuse(a, "--ignore: %s has no column %s", a->name, name);
 }
 
 static void fix(relmq__adoption *a, relmq__role role, const char *value)
@@ -94,6 +116,9 @@ static void choose(relmq__adoption *a)
 {
 	const relmq__old_column **r = a->roles;
 	const char *queue = relmq__args_text(a->args, "--queue");
+	for (size_t i = 0; i < a->args->option_count; i++)
+		if (strcmp(a->args->options[i].name, "--ignore") == 0)
+			ignore(a, a->args->options[i].text);
 	for (relmq__role role = 0; role < RELMQ__ROLES; role++)
 		r[role] = guess(a, role);
 	for (size_t i = 0; i < a->args->option_count; i++)
@@ -121,13 +146,23 @@ static const char *shortened(relmq__adoption *a, const char *value)
 	return relmq__adopt_text(a, "IF(OCTET_LENGTH(%s) > 255, SHA2(%s, 256), %s)", value, value, value);
 }
 
+bool relmq__adopt_has_id(const relmq__adoption *a)
+{
+	const relmq__old_column *c = a->roles[RELMQ__AS_ID];
+	return c != NULL && (c != a->row_id || !c->number);
+}
+
 static const char *id_of(relmq__adoption *a)
 {
 	const relmq__old_column *c = a->roles[RELMQ__AS_ID];
 	const char *prefix = relmq__adopt_literal(a, relmq__adopt_text(a, "%s/", a->name));
+	if (a->generation > 0)
+		prefix = relmq__adopt_text(a, "%s, '%lld/'", prefix, a->generation + 1);
 	const char *of_row = relmq__adopt_text(a, "CONCAT(%s, %s)", prefix, a->row_id->text);
-	if (c == NULL || (c == a->row_id && c->number))
-		return shortened(a, of_row);
+	if (!relmq__adopt_has_id(a))
+		return a->reads && (c == NULL || !a->by_hand[RELMQ__AS_ID]) ? RELMQ__FRESH_ID : shortened(a, of_row);
+	if (a->reads)
+		of_row = RELMQ__FRESH_ID;
 	return shortened(a, relmq__adopt_text(a, "IF(OCTET_LENGTH(%s) > 0, %s, %s)", c->text, c->text, of_row));
 }
 
@@ -152,17 +187,23 @@ static const char *headers_of(relmq__adoption *a, relmq__buf *faults)
 	const relmq__old_column *c = a->roles[RELMQ__AS_HEADERS], *aggregate = a->roles[RELMQ__AS_AGGREGATE];
 	const char *headers = "NULL";
 	if (c != NULL) {
-		headers = relmq__adopt_text(a, "IF(JSON_TYPE(%s) = 'OBJECT', %s, NULL)", c->sql, c->text);
+		/* PHP writes an empty map as []. */
+		const char *type = c->json
+		    ? relmq__adopt_text(a, "JSON_TYPE(%s)", c->sql)
+		    : relmq__adopt_text(a,
+		          "JSON_TYPE(IF(COALESCE(%s, '') IN ('', '[]'), 'null', IF(JSON_VALID(%s), %s, '0')))", c->text,
+		          c->text, c->text);
+		headers = relmq__adopt_text(a, "IF(%s = 'OBJECT', %s, NULL)", type, c->text);
 		relmq__buf_addf(faults,
-		    " WHEN JSON_TYPE(%s) NOT IN ('OBJECT', 'NULL') THEN 'the headers of the adopted row are no object'",
-		    c->sql);
+		    " WHEN %s NOT IN ('OBJECT', 'NULL') THEN 'the headers of the adopted row are no object'", type);
 	}
 	return aggregate == NULL
 	    ? headers
 	    : relmq__adopt_text(a, "JSON_INSERT(COALESCE(%s, '{}'), '$.aggregate_type', %s)", headers, aggregate->text);
 }
 
-static void write_values(relmq__adoption *a)
+/* The names of released triggers are a digest of this text, so the same options must give the same text. */
+void relmq__adopt_write_values(relmq__adoption *a)
 {
 	const relmq__old_column *key = a->roles[RELMQ__AS_KEY], *payload = a->roles[RELMQ__AS_PAYLOAD];
 	const relmq__old_column *order = a->roles[RELMQ__AS_ORDER];
@@ -171,14 +212,16 @@ static void write_values(relmq__adoption *a)
 		[RELMQ__AS_TYPE] = "",
 		[RELMQ__AS_CONTENT_TYPE] = payload->json ? "application/json" : "application/octet-stream" };
 	relmq__buf values = { 0 }, faults = { 0 };
-	relmq__buf_addf(&values, "%s,\n  COALESCE(%s, '')", id_of(a), key != NULL ? shortened(a, key->text) : "NULL");
+	a->id = id_of(a);
+	a->key = relmq__adopt_text(a, "COALESCE(%s, '')", key != NULL ? shortened(a, key->text) : "NULL");
 	for (relmq__role role = RELMQ__AS_EXCHANGE; role <= RELMQ__AS_CONTENT_TYPE; role++)
-		relmq__buf_addf(&values, ",\n  %s", short_text(a, role, otherwise[role], &faults));
-	relmq__buf_addf(&values, ",\n  %s,\n  COALESCE(%s, '')", headers_of(a, &faults),
-	    payload->binary ? payload->sql : payload->text);
+		relmq__buf_addf(&values, "%s,\n  ", short_text(a, role, otherwise[role], &faults));
+	relmq__buf_addf(
+	    &values, "%s,\n  COALESCE(%s, '')", headers_of(a, &faults), payload->binary ? payload->sql : payload->text);
 	a->order = order == NULL || order == a->row_id ? a->row_id->sql
 	                                               : relmq__adopt_text(a, "%s, %s", order->sql, a->row_id->sql);
-	a->values = relmq__adopt_keep(a, &values);
+	a->contents = relmq__adopt_keep(a, &values);
+	a->values = relmq__adopt_text(a, "%s,\n  %s,\n  %s", a->id, a->key, a->contents);
 	a->fault = faults.len > 0 ? relmq__adopt_text(a, "CASE%s END", relmq__adopt_keep(a, &faults)) : "NULL";
 }
 
@@ -189,6 +232,18 @@ void relmq__adopt_map(relmq__adoption *a)
 		    a, "%s has no column that tells its rows apart: add a primary key of one column", a->name);
 	else
 		choose(a);
-	if (relmq__adopt_ok(a))
-		write_values(a);
+}
+
+bool relmq__adopt_uses(const relmq__adoption *a, const relmq__old_column *c)
+{
+	for (relmq__role r = 0; r < RELMQ__ROLES; r++)
+		if (a->roles[r] == c)
+			return true;
+	return c == a->row_id;
+}
+
+const char *relmq__adopt_state(relmq__adoption *a, const char *fault)
+{
+	return relmq__adopt_text(
+	    a, "IF(%s IS NULL, " RELMQ__SQL_PENDING ", " RELMQ__SQL_ABANDONED "),\n  %s", fault, fault);
 }

@@ -4,7 +4,6 @@
 
 #include "admin/adopt/adopt.h"
 #include "base/cell.h"
-#include "outbox/status.h"
 
 #define SAY(a, ...) relmq__adopt_say(relmq__adopt_text(a, __VA_ARGS__))
 
@@ -27,20 +26,26 @@ static void print_mapping(relmq__adoption *a)
 			    r == RELMQ__AS_STATUS ? a->statuses : "");
 	}
 	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++) {
-		bool used = c == a->row_id;
-		for (relmq__role r = 0; r < RELMQ__ROLES; r++)
-			used = used || a->roles[r] == c;
-		if (!used)
+		if (!relmq__adopt_uses(a, c))
 			relmq__buf_addf(&unused, "%s%s", unused.len > 0 ? ", " : "", c->name);
 	}
 	if (unused.len > 0)
 		SAY(a, "  %-15s%s", "not sent", relmq__adopt_keep(a, &unused));
 }
 
+/* Only the ids are sorted: MySQL fails when a payload does not fit its sort buffer. The LIMIT keeps their order. */
+static const char *in_order(relmq__adoption *a, const char *condition, const char *order, long long limit)
+{
+	const char *ids = relmq__adopt_text(a, "SELECT %s AS id FROM %s AS ids WHERE %s ORDER BY %s LIMIT %lld",
+	    a->row_id->sql, a->table, condition, order, limit);
+	return relmq__adopt_text(a, "(%s) j\n  STRAIGHT_JOIN %s AS NEW FORCE INDEX (%s) ON %s = j.id",
+	    relmq__adopt_alias(a, ids, "ids"), a->table, a->row_id->index, a->row_id->sql);
+}
+
 static void print_messages(relmq__adoption *a, bool unsent)
 {
-	MYSQL_RES *res = relmq__adopt_ask(a, "SELECT %s, %s FROM %s AS NEW WHERE %s ORDER BY %s LIMIT 3", a->values,
-	    a->fault, a->table, unsent ? a->unsent : "TRUE", unsent ? a->order : a->row_id->sql);
+	MYSQL_RES *res = relmq__adopt_ask(a, "SELECT %s, %s FROM %s", a->values, a->fault,
+	    in_order(a, unsent ? a->unsent : "TRUE", unsent ? a->order : a->row_id->sql, 3));
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;) {
 		(void) printf("\n%s row would become:\n", unsent ? "An unsent" : "Written now, an old");
 		for (relmq__role r = 0; r <= RELMQ__AS_PAYLOAD + 1; r++) {
@@ -67,22 +72,58 @@ static void print_risks(relmq__adoption *a)
 		const char *charset = i < RELMQ__AS_STATUS && r[i] != NULL ? r[i]->charset : "";
 		if (*charset != '\0' && strncmp(charset, "utf", 3) != 0)
 			SAY(a, "- %s is converted from %s to UTF-8.%s", r[i]->name, charset,
-			    strcmp(charset, "latin1") == 0
+			    a->reads || strcmp(charset, "latin1") == 0
 			        ? ""
 			        : " A byte that is no character there fails the INSERT, or becomes '?'.");
-		if (r[i] != NULL && i >= RELMQ__AS_STATUS && a->marks_new && *r[i]->constraints != '\0')
+		if (r[i] != NULL && i >= RELMQ__AS_STATUS && a->marks_new && !a->reads && *r[i]->constraints != '\0')
 			SAY(a,
 			    "- A constraint names %s. If it refuses a row that is marked as sent, the INSERT fails: see --no-mark.",
 			    r[i]->name);
 	}
+	const relmq__old_column *headers = relmq__adopt_column(a, "headers");
+	if (headers != NULL && r[RELMQ__AS_HEADERS] == NULL && !headers->ignored)
+		SAY(a, "- %s is not sent. If it holds JSON, add --map headers=%s.", headers->name, headers->name);
+	SAY(a, "- A NULL payload is sent as an empty one. An id or key of over 255 bytes becomes its SHA-256.");
+	if (a->renamed != NULL)
+		SAY(a, "- The table's triggers have moved to %s. They are dropped, so its new rows are not sent.",
+		    a->renamed);
+}
+
+static void print_reading(relmq__adoption *a)
+{
+	const relmq__old_column *mark =
+	    a->roles[a->roles[RELMQ__AS_STATUS] != NULL ? RELMQ__AS_STATUS : RELMQ__AS_SENT_AT];
+	SAY(a, "- Stop the old job first. A row that its writer deletes, or writes as sent, is never sent.");
+	SAY(a, "- %s",
+	    strcmp(a->id, RELMQ__FRESH_ID) == 0
+	        ? "Each message gets a new id, so a row that is set back to unsent takes effect again."
+	        : "A row that is set back to unsent goes again with its id, which an inbox takes for a duplicate.");
+	SAY(a, "- The relay's account needs SELECT and %s on the table.", mark != NULL ? "UPDATE" : "DELETE");
+	if (mark != NULL && !mark->leads_index)
+		SAY(a,
+		    "- Each poll reads the whole table, so the relay polls less often: ALTER TABLE %s ADD INDEX (%s)",
+		    a->table, relmq__adopt_identifier(a, mark->name));
+	if (!a->db.is_mariadb)
+		SAY(a, "- A transaction that locks unsent rows through a secondary index can get a deadlock error.");
+}
+
+static void print_triggers(relmq__adoption *a)
+{
 	if (!a->marks_new)
 		SAY(a, "- New rows stay as they are written, so an old relay that runs sends them too.");
-	SAY(a, "- A NULL payload is sent as an empty one. An id or key of over 255 bytes becomes its SHA-256.");
+	SAY(a, "- A trigger sends a row as it is inserted. %s",
+	    a->marks_new ? "If an UPDATE changes its payload or resets it, that message waits as ABANDONED."
+	                 : "What an UPDATE or an upsert changes is not sent.");
 	SAY(a,
 	    "- Writers wait twice for about a second. A transaction that reads"
 	    " the table before it writes can then get a deadlock error.");
 	SAY(a, "- The triggers run as %s. INSERTs fail if that account loses its rights, or a mapped column goes.",
 	    relmq__adopt_value(a, relmq__adopt_ask(a, "SELECT CURRENT_USER()")));
+}
+
+bool relmq__adopt_could_read(const relmq__adoption *a)
+{
+	return !a->reads && a->marks_new && relmq__adopt_has_order(a) && !relmq__args_has(a->args, "--only-new");
 }
 
 void relmq__adopt_print_plan(relmq__adoption *a)
@@ -95,38 +136,57 @@ void relmq__adopt_print_plan(relmq__adoption *a)
 		print_messages(a, counts[0][0] != '0');
 		(void) printf("\n- Each new row becomes a message%s.\n", a->marks_new ? ", and is marked as sent" : "");
 		SAY(a, "- %s old rows are unsent. They are taken over, and %s.", counts[0],
-		    a->mark != NULL ? "marked as sent" : "DELETED from the table; --only-new leaves them alone");
+		    a->mark != NULL ? "marked as sent"
+		        : a->reads  ? "DELETED from the table, as new rows are"
+		                    : "DELETED from the table; --only-new leaves them alone");
 		if (counts[1][0] != '0')
 			SAY(a, "- %s of them cannot be sent, and wait in relmq's outbox as ABANDONED.", counts[1]);
 		print_risks(a);
+		(a->reads ? print_reading : print_triggers)(a);
+		if (relmq__adopt_could_read(a))
+			SAY(a,
+			    "- Recommended: stop the old job and add --by reading, which needs no trigger and no table lock.");
 	}
 	mysql_free_result(res);
+}
+
+static void print_drops(relmq__adoption *a, const char *table, const char *literal)
+{
+	const char *names[RELMQ__TRIGGERS] = { 0 };
+	relmq__adopt_read_triggers(a, literal, names);
+	(void) printf("SET NAMES utf8mb4, SESSION lock_wait_timeout = 1;\nLOCK TABLES %s WRITE;\n", table);
+	for (int t = RELMQ__MARK; t >= RELMQ__STAGE; t--)
+		if (names[t] != NULL)
+			(void) printf("%s;\n", relmq__trigger_drop(a, names[t]));
+	(void) printf("UNLOCK TABLES;\n");
 }
 
 /* The script cannot loop, so it does everything under one lock. The triggers keep the session's sql_mode. */
 void relmq__adopt_print_sql(relmq__adoption *a)
 {
+	if (a->renamed != NULL)
+		print_drops(a, relmq__adopt_renamed_table(a), relmq__adopt_literal(a, a->renamed));
+	if (a->begins_generation)
+		(void) printf("%s;\n", relmq__adopt_new_generation(a));
 	if (relmq__args_has(a->args, "--undo")) {
-		(void) printf("SET NAMES utf8mb4, SESSION lock_wait_timeout = 1;\nLOCK TABLES %s WRITE;\n", a->table);
-		for (int t = RELMQ__MARK; t >= RELMQ__STAGE; t--)
-			if (a->triggers[t] != NULL)
-				(void) printf("%s;\n", relmq__trigger_drop(a, (relmq__trigger) t));
-		(void) printf("UNLOCK TABLES;\n%s;\n", relmq__adopt_forget(a));
+		if (!a->gone)
+			print_drops(a, a->table, a->literals[1]);
+		(void) printf("%s;\n", relmq__adopt_forget(a));
 		return;
 	}
 	(void) printf(
 	    "-- Stop the old relay first. Writers wait while the unsent rows are copied. If the lock times out, run the\n"
 	    "-- script again. The triggers run as the account that creates them.\n"
 	    "SET NAMES utf8mb4, SESSION sql_mode = 'STRICT_ALL_TABLES', lock_wait_timeout = 1, autocommit = 0;\n"
-	    "USE %s;\nLOCK TABLES %s WRITE, %s AS NEW WRITE, %s WRITE;\n",
-	    a->schema, a->table, a->table, a->outbox);
+	    "USE %s;\nLOCK TABLES %s WRITE, %s AS NEW WRITE, %s AS ids READ, %s WRITE;\n",
+	    a->schema, a->table, a->table, a->table, a->outbox);
 	(void) printf("INSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS ", status, last_error)\nSELECT\n  %s,\n"
-	              "  IF(%s IS NULL, " RELMQ__SQL_PENDING ", " RELMQ__SQL_ABANDONED
-	              "),\n  %s\nFROM %s AS NEW WHERE %s ORDER BY %s;\n%s WHERE %s;\nCOMMIT;\n%s;\n",
-	    a->outbox, a->values, a->fault, a->fault, a->table, a->unsent, a->order, relmq__adopt_settle(a, ""),
-	    a->unsent, relmq__trigger_create(a, RELMQ__SEND));
+	              "  %s\nFROM %s;\n%s WHERE %s;\nCOMMIT;\n%s;\n",
+	    a->outbox, a->values, relmq__adopt_state(a, a->fault), in_order(a, a->unsent, a->order, INT64_MAX),
+	    relmq__adopt_settle(a, ""), a->unsent, relmq__trigger_create(a, RELMQ__SEND));
 	if (a->marks_new)
-		(void) printf("%s;\n", relmq__trigger_create(a, RELMQ__MARK));
+		(void) printf(
+		    "%s;\n%s;\n", relmq__trigger_create(a, RELMQ__CHANGE), relmq__trigger_create(a, RELMQ__MARK));
 	(void) printf(
 	    "UNLOCK TABLES;\nSET SESSION autocommit = 1;\n%s;\n%s;\n", relmq__adopt_forget(a), relmq__adopt_record(a));
 }

@@ -109,7 +109,7 @@ static const char *literal(relmq__adoption *a, const relmq__old_column *c, const
 static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, relmq__buf *list, bool *seen)
 {
 	const relmq__old_column *retries = a->roles[RELMQ__AS_RETRIES];
-	const char *given = relmq__args_text(a->args, "--sent"), *mark = NULL;
+	const char *given = relmq__args_text(a->args, "--sent"), *mark = NULL, *unknown = NULL, *words = "";
 	for (const char *at = given; at != NULL; at = strchr(at, ','), at += at != NULL) {
 		const char *value = relmq__adopt_text(a, "%.*s", (int) strcspn(at, ","), at);
 		relmq__buf_addf(list, "%s, ", literal(a, c, value));
@@ -125,9 +125,9 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 		if (given == NULL && (m = guess(a, c, row[0], row[2][0] == '1')) == SENT)
 			relmq__buf_addf(list, "%s, ", literal(a, c, row[0]));
 		if (m == UNKNOWN || (given == NULL && mysql_num_rows(res) == STATUSES_MAX))
-			relmq__adopt_refuse(a,
-			    "cannot tell whether %s '%s' means sent: list the values that do in --sent", c->name,
-			    row[0]);
+			unknown = unknown != NULL ? unknown : relmq__adopt_text(a, "%s", row[0]);
+		if (m == SENT)
+			words = relmq__adopt_text(a, "%s,%s", words, row[0]);
 		if (m == SENT && mark == NULL)
 			mark = relmq__adopt_text(a, "%s", row[0]);
 		*seen = *seen || (m == SENT && strcmp(mark, row[0]) == 0);
@@ -135,11 +135,51 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 		    a, "%s; %s is %s (%s rows)", a->statuses, row[0], m == SENT ? "sent" : "unsent", row[1]);
 	}
 	mysql_free_result(res);
+	if (unknown != NULL)
+		relmq__adopt_refuse(a, "cannot tell whether %s '%s' means sent: list the values that do in --sent%s",
+		    c->name, unknown,
+		    *words != '\0' && !c->number
+		        ? relmq__adopt_text(a, "; if it does not, `--sent %s`", relmq__adopt_word(a, words + 1))
+		        : "");
 	return mark != NULL ? mark : guess_mark(a, c);
+}
+
+const char *relmq__adopt_trust_time(relmq__adoption *a, const relmq__old_column *at)
+{
+	const relmq__old_column *c = a->roles[RELMQ__AS_STATUS];
+	const char *values = relmq__adopt_value(a,
+	    relmq__adopt_ask(a,
+	        "SELECT IF(MIN(always), GROUP_CONCAT(v ORDER BY n DESC), '') FROM (SELECT %s AS v, COUNT(%s) AS n,"
+	        " COUNT(%s) = COUNT(*) AS always FROM %s AS NEW GROUP BY 1) s WHERE v IS NOT NULL AND n > 0",
+	        c->text, at->sql, at->sql, a->table));
+	return *values != '\0' ? relmq__adopt_text(a, "--sent %s", relmq__adopt_word(a, values)) : "--map status=";
+}
+
+/* Names can mislead: PUBLISHED may be a first state, and so may 1. */
+static void check_guess(relmq__adoption *a, const relmq__old_column *c, const char *mark, bool seen)
+{
+	const relmq__old_column *at = a->roles[RELMQ__AS_SENT_AT];
+	if (at != NULL &&
+	    (a->by_hand[RELMQ__AS_SENT_AT] ||
+	        relmq__adopt_has_row(a, relmq__adopt_text(a, "%s IS NOT NULL", at->sql))) &&
+	    relmq__adopt_has_row(a, relmq__adopt_text(a, "%s <> (%s IS NULL)", a->says_unsent, at->sql)))
+		relmq__adopt_refuse(a,
+		    "%s and %s disagree on which rows are sent: if %s is right, add `%s`; otherwise "
+		    "list the sent statuses in --sent",
+		    c->name, at->name, at->name, relmq__adopt_trust_time(a, at));
+	if (strcmp(mark, "1") == 0 && (seen ? at == NULL : a->reads) && !c->flag && strcmp(c->usual, "0") != 0 &&
+	    commented(a, c->comment, "1") != SENT && !relmq__adopt_has_row(a, relmq__adopt_text(a, "%s = 0", c->sql)))
+		relmq__adopt_refuse(
+		    a, "cannot tell whether %s '1' means sent: list the values that do in --sent", c->name);
+	/* The application may read the status into an enum, or write a sent status that the table does not show yet. */
+	if (a->reads && !seen && !c->number &&
+	    strcasestr(relmq__adopt_text(a, "%s%s%s", c->type, c->constraints, c->comment), mark) == NULL)
+		relmq__adopt_refuse(a, "no row shows what %s says when it is sent: name that value in --sent", c->name);
 }
 
 static void classify_column(relmq__adoption *a, const relmq__old_column *c)
 {
+	const relmq__old_column *at = a->roles[RELMQ__AS_SENT_AT];
 	relmq__buf list = { 0 };
 	bool seen = false;
 	const char *mark = list_sent(a, c, &list, &seen);
@@ -147,27 +187,67 @@ static void classify_column(relmq__adoption *a, const relmq__old_column *c)
 		relmq__adopt_refuse(a,
 		    "the column %s may not take '%s' as the mark of a sent row: name a value in --sent", c->name, mark);
 	a->statuses = relmq__adopt_text(a, "%s; the mark is %s", a->statuses, mark);
-	mark = literal(a, c, mark);
-	a->unsent =
-	    relmq__adopt_text(a, "(%s IS NULL OR %s NOT IN (%s%s))", c->sql, c->sql, relmq__adopt_keep(a, &list), mark);
-	a->mark = relmq__adopt_text(a, "%s = %s", c->sql, mark);
+	a->marks[0] = literal(a, c, mark);
+	a->says_unsent = relmq__adopt_text(a, "(%s IS NULL%s OR %s IS NOT NULL AND %s NOT IN (%s%s))", c->sql,
+	    at != NULL ? relmq__adopt_text(a, " AND %s IS NULL", at->sql) : "", c->sql, c->sql,
+	    relmq__adopt_keep(a, &list), a->marks[0]);
+	a->mark = relmq__adopt_text(a, "%s = %s", c->sql, a->marks[0]);
+	if (!relmq__args_has(a->args, "--sent") && !relmq__adopt_has_triggers(a))
+		check_guess(a, c, mark, seen);
+}
+
+const char *relmq__adopt_now(relmq__adoption *a, const relmq__old_column *c)
+{
+	const char *zone = relmq__args_text(a->args, "--time-zone");
+	if (strncmp(c->type, "datetime", 8) != 0)
+		return c->number ? "UNIX_TIMESTAMP()" : "NOW(6)";
+	const char *now = relmq__adopt_text(
+	    a, "CONVERT_TZ(NOW(6), '+00:00', %s)", zone != NULL ? relmq__adopt_literal(a, zone) : "@@global.time_zone");
+	if (zone != NULL && relmq__adopt_number(relmq__adopt_ask(a, "SELECT %s IS NULL", now)) == 1)
+		relmq__adopt_refuse(
+		    a, "the server does not know the time zone %s: give an offset such as +01:00", zone);
+	return now;
+}
+
+/* A number is a time in seconds since 1970, or in milliseconds if it is too large for that. */
+static void leave_waiting_rows(relmq__adoption *a)
+{
+	const relmq__old_column *due = a->roles[RELMQ__AS_DUE], *hold = a->roles[RELMQ__AS_HOLD];
+	if (!a->reads && (due != NULL || hold != NULL))
+		relmq__adopt_refuse(
+		    a, "a trigger sends each row at once, so the roles due and hold need `--by reading`");
+	if (due != NULL && strncmp(due->type, "datetime", 8) == 0 && !relmq__args_has(a->args, "--time-zone"))
+		relmq__adopt_refuse(
+		    a, "%s has no time zone: name the application's, such as `--time-zone +00:00`", due->name);
+	if (due != NULL)
+		a->unsent = relmq__adopt_text(a, "%s AND (%s IS NULL OR %s <= %s%s)", a->unsent, due->sql, due->sql,
+		    relmq__adopt_now(a, due),
+		    due->number ? relmq__adopt_text(a, " * IF(%s > 1e11, 1000, 1)", due->sql) : "");
+	if (hold != NULL)
+		a->unsent =
+		    relmq__adopt_text(a, "%s AND COALESCE(%s, '') IN ('', '0', 'N', 'false')", a->unsent, hold->text);
 }
 
 void relmq__adopt_classify_statuses(relmq__adoption *a)
 {
 	const relmq__old_column *status = a->roles[RELMQ__AS_STATUS], *at = a->roles[RELMQ__AS_SENT_AT];
 	a->statuses = "";
-	a->unsent = at != NULL ? relmq__adopt_text(a, "%s IS NULL", at->sql) : "TRUE";
+	a->says_unsent = at != NULL ? relmq__adopt_text(a, "%s IS NULL", at->sql) : "TRUE";
 	if (status != NULL)
 		classify_column(a, status);
 	else if (relmq__args_has(a->args, "--sent"))
 		relmq__adopt_refuse(
 		    a, "--sent: %s has no column that looks like a status: add --map status=COLUMN", a->name);
-	if (at != NULL)
+	if (at != NULL) {
+		a->marks[1] = a->reads || at->number ? relmq__adopt_now(a, at) : "NOW()";
 		a->mark = relmq__adopt_text(
-		    a, "%s%s%s = NOW()", status != NULL ? a->mark : "", status != NULL ? ", " : "", at->sql);
-	if (relmq__args_has(a->args, "--only-new"))
-		a->unsent = "FALSE";
+		    a, "%s%s%s = %s", status != NULL ? a->mark : "", status != NULL ? ", " : "", at->sql, a->marks[1]);
+	}
+	if (a->mark != NULL && relmq__args_has(a->args, "--all-unsent"))
+		relmq__adopt_refuse(
+		    a, "--all-unsent: a column of %s says which rows are sent: leave the option out", a->name);
+	a->unsent = relmq__args_has(a->args, "--only-new") ? "FALSE" : a->says_unsent;
+	leave_waiting_rows(a);
 	a->marks_new = a->mark != NULL && !relmq__args_has(a->args, "--no-mark");
 }
 

@@ -1,10 +1,13 @@
 /* admin/adopt/session.c - texts that need no freeing, and statements that stop at the first failure. */
+#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "admin/adopt/adopt.h"
+#include "admin/shell.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/hash.h"
 #include "db/literal.h"
@@ -79,10 +82,7 @@ const char *relmq__adopt_keep(relmq__adoption *a, relmq__buf *b)
 const char *relmq__adopt_identifier(relmq__adoption *a, const char *name)
 {
 	relmq__buf b = { 0 };
-	relmq__buf_adds(&b, "`");
-	for (; *name != '\0'; name++)
-		relmq__buf_addf(&b, "%c%s", *name, *name == '`' ? "`" : "");
-	relmq__buf_adds(&b, "`");
+	relmq__sql_backticks(&b, name);
 	return relmq__adopt_keep(a, &b);
 }
 
@@ -93,6 +93,28 @@ const char *relmq__adopt_literal(relmq__adoption *a, const char *text)
 	if (text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./: ")] == '\0')
 		return relmq__adopt_text(a, "'%s'", text);
 	relmq__sql_text(&b, text, strlen(text));
+	return relmq__adopt_keep(a, &b);
+}
+
+const char *relmq__adopt_word(relmq__adoption *a, const char *text)
+{
+	relmq__buf b = { 0 };
+	relmq__shell_word(&b, text, strlen(text));
+	return relmq__adopt_keep(a, &b);
+}
+
+/* No literal holds a backtick, so each one opens or closes a name. */
+const char *relmq__adopt_alias(relmq__adoption *a, const char *sql, const char *alias)
+{
+	relmq__buf b = { 0 };
+	for (bool quoted = false; *sql != '\0'; sql++) {
+		if (!quoted && strncmp(sql, "NEW.`", 5) == 0) {
+			relmq__buf_adds(&b, alias);
+			sql += 3;
+		}
+		quoted = quoted != (*sql == '`');
+		relmq__buf_add(&b, sql, 1);
+	}
 	return relmq__adopt_keep(a, &b);
 }
 
@@ -141,6 +163,40 @@ const char *relmq__adopt_value(relmq__adoption *a, MYSQL_RES *res)
 	const char *text = relmq__adopt_text(a, "%s", row != NULL && row[0] != NULL ? row[0] : "");
 	mysql_free_result(res);
 	return text;
+}
+
+int64_t relmq__adopt_count(relmq__adoption *a, const char *condition)
+{
+	return relmq__adopt_number(relmq__adopt_ask(a, "SELECT COUNT(*) FROM %s AS NEW WHERE %s", a->table, condition));
+}
+
+bool relmq__adopt_has_row(relmq__adoption *a, const char *condition)
+{
+	return relmq__adopt_number(
+	    relmq__adopt_ask(a, "SELECT 1 FROM %s AS NEW WHERE %s LIMIT 1", a->table, condition));
+}
+
+int64_t relmq__adopt_count_if_allowed(relmq__adoption *a, const char *from)
+{
+	if (!relmq__adopt_ok(a))
+		return 0;
+	int64_t count = relmq__adopt_number(relmq__adopt_ask(a, "SELECT COUNT(*) %s", from));
+	(void) relmq__adopt_ignore_error(a, ER_NO_SUCH_TABLE);
+	(void) relmq__adopt_ignore_error(a, ER_TABLEACCESS_DENIED_ERROR);
+	return count;
+}
+
+void relmq__adopt_commit(relmq__adoption *a)
+{
+	(void) relmq__adopt_run(a, "COMMIT");
+	if (!relmq__adopt_ok(a))
+		(void) relmq__db_give_up(&a->db, a->err.code);
+}
+
+void relmq__adopt_pause(int64_t began_ms)
+{
+	enum { LOOK_MS = 200 };
+	(void) poll(NULL, 0, LOOK_MS + (int) relmq__earlier(relmq__now_ms() - began_ms, RELMQ__ADOPT_WAIT_MS));
 }
 
 void relmq__adopt_close(relmq__adoption *a)

@@ -17,6 +17,21 @@ static const char *next_name(relmq__adoption *a, const char **at)
 	return relmq__adopt_keep(a, &name);
 }
 
+static void set_names(relmq__adoption *a, const char *schema, const char *table)
+{
+	const char *home = relmq__adopt_identifier(a, relmq__adopt_value(a, relmq__adopt_ask(a, "SELECT DATABASE()")));
+	a->literals[0] = relmq__adopt_literal(a, schema);
+	a->literals[1] = relmq__adopt_literal(a, table);
+	a->name = relmq__adopt_text(a, "%s.%s", schema, table);
+	a->schema = relmq__adopt_identifier(a, schema);
+	a->bare_table = relmq__adopt_identifier(a, table);
+	a->table = relmq__adopt_text(a, "%s.%s", a->schema, a->bare_table);
+	a->outbox = relmq__adopt_text(a, "%s.`message_outbox`", home);
+	a->records = relmq__adopt_text(a, "%s.`message_check`", home);
+	a->tag = relmq__adopt_text(a, "relmq adopt %s ", relmq__adopt_digest(a, a->table));
+	a->beside_outbox = strcmp(home, a->schema) == 0;
+}
+
 /* Takes the server's spelling of the names, on which the tag and the default ids depend. */
 static void find_table(relmq__adoption *a, const char *operand)
 {
@@ -25,32 +40,18 @@ static void find_table(relmq__adoption *a, const char *operand)
 	const char *table = next_name(a, &at);
 	if (*at != '\0' || *schema == '\0' || *table == '\0')
 		relmq__adopt_refuse(a, "write the table as DATABASE.TABLE, and a name with a dot in backticks");
-	a->literals[0] = relmq__adopt_literal(a, schema);
-	a->literals[1] = relmq__adopt_literal(a, table);
-	a->name = relmq__adopt_text(a, "%s.%s", schema, table);
-	a->where = relmq__adopt_text(a, "TABLE_SCHEMA = %s AND TABLE_NAME = %s", a->literals[0], a->literals[1]);
+	a->where = relmq__adopt_text(a, "TABLE_SCHEMA = %s AND TABLE_NAME = %s", relmq__adopt_literal(a, schema),
+	    relmq__adopt_literal(a, table));
 	MYSQL_RES *res = relmq__adopt_ask(a,
-	    "SELECT TABLE_SCHEMA, TABLE_NAME, COALESCE(ENGINE, 'a view'), DATABASE() FROM information_schema.TABLES"
-	    " WHERE %s",
+	    "SELECT TABLE_SCHEMA, TABLE_NAME, COALESCE(ENGINE, 'a view') FROM information_schema.TABLES WHERE %s",
 	    a->where);
 	MYSQL_ROW row = relmq__adopt_row(res);
-	if (row == NULL) {
-		if (!relmq__args_has(a->args, "--undo") || !relmq__args_has(a->args, "--yes") ||
-		    relmq__adopt_run(a, "DELETE FROM message_check WHERE %s AND error = %s", RELMQ__IS_RECORD,
-		        relmq__adopt_literal(a, a->name)) == 0)
-			relmq__adopt_refuse(a, "there is no table %s, or the account has no right to it", operand);
-	} else {
-		a->name = relmq__adopt_text(a, "%s.%s", row[0], row[1]);
-		a->schema = relmq__adopt_identifier(a, row[0]);
-		a->table = relmq__adopt_text(a, "%s.%s", a->schema, relmq__adopt_identifier(a, row[1]));
-		a->outbox = relmq__adopt_text(a, "%s.`message_outbox`", relmq__adopt_identifier(a, row[3]));
-		a->records = relmq__adopt_text(a, "%s.`message_check`", relmq__adopt_identifier(a, row[3]));
-		a->tag = relmq__adopt_text(a, "relmq adopt %s ", relmq__adopt_digest(a, a->table));
-		if (strcmp(row[2], "InnoDB") != 0)
-			relmq__adopt_refuse(a, "%s is %s, but only an InnoDB table can be adopted", a->name, row[2]);
-		if (strcmp(a->table, a->outbox) == 0)
-			relmq__adopt_refuse(a, "%s is relmq's own outbox: give relmq a database of its own", a->name);
-	}
+	a->gone = row == NULL;
+	set_names(a, row != NULL ? row[0] : schema, row != NULL ? row[1] : table);
+	if (row != NULL && strcmp(row[2], "InnoDB") != 0)
+		relmq__adopt_refuse(a, "%s is %s, but only an InnoDB table can be adopted", a->name, row[2]);
+	if (strcmp(a->table, a->outbox) == 0)
+		relmq__adopt_refuse(a, "%s is relmq's own outbox: give relmq a database of its own", a->name);
 	mysql_free_result(res);
 }
 
@@ -81,6 +82,7 @@ static void read_column(relmq__adoption *a, relmq__old_column *c, MYSQL_ROW row,
 	c->constraints = constraints_of(a, definition, quoted);
 	c->json = strcmp(c->type, "json") == 0 ||
 	    strstr(c->constraints, relmq__adopt_text(a, "CHECK (json_valid(%s))", quoted)) != NULL;
+	c->flag = strcmp(c->type, "bit(1)") == 0 || strncmp(c->type, "tinyint(1)", 10) == 0;
 	c->text = c->sql = relmq__adopt_text(a, "NEW.%s", quoted);
 	if (strcmp(c->type, "binary(16)") == 0)
 		c->text = relmq__adopt_text(a,
@@ -122,6 +124,7 @@ static void read_keys(relmq__adoption *a)
 	    a->where);
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;) {
 		for (relmq__old_column *c = a->columns; row[0] != NULL && c < a->columns + a->column_count; c++) {
+			c->leads_index = c->leads_index || strcmp(c->name, row[0]) == 0;
 			if (c->index != NULL || strcmp(c->name, row[0]) != 0 || (row[2][0] != '1' && !c->counts_up))
 				continue;
 			c->index = relmq__adopt_identifier(a, row[1]);
@@ -135,19 +138,33 @@ static void read_keys(relmq__adoption *a)
 void relmq__adopt_read_table(relmq__adoption *a, const char *operand)
 {
 	find_table(a, operand);
-	if (!relmq__adopt_ok(a) || a->table == NULL)
+	if (!relmq__adopt_ok(a) || a->gone)
 		return;
 	read_columns(a);
 	read_keys(a);
 }
 
-void relmq__adopt_read_triggers(relmq__adoption *a)
+void relmq__adopt_read_triggers(relmq__adoption *a, const char *table_literal, const char *names[RELMQ__TRIGGERS])
 {
 	MYSQL_RES *res = relmq__adopt_ask(a,
-	    "SELECT TRIGGER_NAME, FIELD(SUBSTRING(TRIGGER_NAME, 24), 'stage', 'send', 'mark') FROM " RELMQ__OUR_TRIGGERS,
-	    a->literals[0], a->literals[1]);
+	    "SELECT TRIGGER_NAME, FIELD(SUBSTRING(TRIGGER_NAME, 24), 'stage', 'send', 'change', 'mark')"
+	    " FROM " RELMQ__OUR_TRIGGERS,
+	    a->literals[0], table_literal);
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;)
 		if (row[1][0] != '0')
-			a->triggers[row[1][0] - '1'] = relmq__adopt_text(a, "%s", row[0]);
+			names[row[1][0] - '1'] = relmq__adopt_text(a, "%s", row[0]);
 	mysql_free_result(res);
+}
+
+bool relmq__adopt_has_triggers(const relmq__adoption *a)
+{
+	return a->triggers[RELMQ__STAGE] != NULL || a->triggers[RELMQ__SEND] != NULL;
+}
+
+relmq__old_column *relmq__adopt_column(const relmq__adoption *a, const char *name)
+{
+	for (size_t i = 0; i < a->column_count; i++)
+		if (strcasecmp(a->columns[i].name, name) == 0)
+			return &a->columns[i];
+	return NULL;
 }

@@ -1,6 +1,5 @@
 /* admin/adopt/takeover.c - the steps of an adoption and of its undo. Each step can be told from the triggers and the
  * marker, so a repeat goes on where a killed command stopped. README.md has the reasons. */
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,9 +16,7 @@ enum {
 	BATCH_ROWS = 250,     /* in one transaction */
 	LISTED_ROWS = 200000, /* row ids in memory */
 	SPARE_IDS = 1000000,  /* for the INSERTs between two statements; and for the rows until the first lock */
-	CONFLICTS_MAX = 5,
-	WAIT_MS = 10000,
-	LOOK_MS = 200
+	CONFLICTS_MAX = 5
 };
 
 /* --- the marker --------------------------------------------------------------------- */
@@ -53,8 +50,7 @@ static void remove_marker(relmq__adoption *a)
 	(void) relmq__adopt_run(a, "DELETE FROM message_outbox WHERE id = %lld AND " RELMQ__IS_MARKER, (long long) id);
 }
 
-/* Without the options that make it more than a dry run. */
-static const char *this_command(relmq__adoption *a)
+const char *relmq__adopt_command(relmq__adoption *a)
 {
 	relmq__buf b = { 0 };
 	relmq__buf_adds(&b, "relmq adopt ");
@@ -83,14 +79,7 @@ const char *relmq__adopt_record(relmq__adoption *a)
 	    "INSERT INTO %s SET name = '%s', outcome = 0, started_at = UTC_TIMESTAMP(), ended_at = UTC_TIMESTAMP(),\n"
 	    "  error = %s, examples = JSON_ARRAY(%s, %s, CURRENT_USER(), %s)",
 	    a->records, a->tag, relmq__adopt_literal(a, a->name), a->literals[0], a->literals[1],
-	    relmq__adopt_literal(a, this_command(a)));
-}
-
-static void finish_transaction(relmq__adoption *a)
-{
-	(void) relmq__adopt_run(a, "COMMIT");
-	if (!relmq__adopt_ok(a))
-		(void) relmq__db_give_up(&a->db, a->err.code);
+	    relmq__adopt_literal(a, relmq__adopt_command(a)));
 }
 
 /* The marker skips `ids` ids of the outbox, and counts in retry_count how many of those below its own are left. */
@@ -99,7 +88,7 @@ static void set_marker(relmq__adoption *a, long long ids)
 	const char *insert = relmq__adopt_text(a,
 	    "INSERT INTO message_outbox (msg_id, routing_key, payload, last_error, status, next_retry_at, retry_count, id)"
 	    " VALUES ('%s', 'relmq.adopt', %s, %s, " RELMQ__SQL_SCHEDULED ", " RELMQ__MARKER_AT ", %lld,",
-	    a->tag, relmq__adopt_literal(a, relmq__adopt_text(a, "%s --yes", this_command(a))),
+	    a->tag, relmq__adopt_literal(a, relmq__adopt_text(a, "%s --yes", relmq__adopt_command(a))),
 	    relmq__adopt_literal(a, a->name), ids);
 	(void) relmq__adopt_run(a, "START TRANSACTION");
 	remove_marker(a);
@@ -109,7 +98,7 @@ static void set_marker(relmq__adoption *a, long long ids)
 		remove_marker(a);
 		(void) relmq__adopt_run(a, "%s %lld)", insert, id + SPARE_IDS + ids);
 	}
-	finish_transaction(a);
+	relmq__adopt_commit(a);
 	RELMQ_FAIL_POINT("adopt.marked");
 }
 
@@ -158,7 +147,7 @@ static void release_staged(relmq__adoption *a)
 /* Waits while the count falls. Returns the count. */
 static int64_t wait_for_others(relmq__adoption *a, const char *rows, const char *news)
 {
-	int64_t wait_ms = relmq__args_number(a->args, "--wait", WAIT_MS), end_ms = 0;
+	int64_t wait_ms = relmq__args_number(a->args, "--wait", RELMQ__ADOPT_WAIT_MS), end_ms = 0;
 	for (int64_t before = -1;;) {
 		int64_t began_ms = relmq__now_ms(),
 		        count = relmq__adopt_number(relmq__adopt_ask(a, "SELECT COUNT(*) FROM %s", rows));
@@ -169,7 +158,7 @@ static int64_t wait_for_others(relmq__adoption *a, const char *rows, const char 
 		if (before < 0)
 			relmq__adopt_say(relmq__adopt_text(a, "%lld %s", (long long) count, news));
 		before = count;
-		(void) poll(NULL, 0, LOOK_MS + (int) relmq__earlier(relmq__now_ms() - began_ms, WAIT_MS));
+		relmq__adopt_pause(began_ms);
 	}
 }
 
@@ -201,7 +190,7 @@ static int64_t move_batch(relmq__adoption *a, const batch *b)
 		    a, "rows of %s stay unsent when they are marked: look at its UPDATE triggers", a->name);
 	(void) relmq__adopt_run(
 	    a, "UPDATE message_outbox SET retry_count = %lld WHERE id = %lld", b->left - b->count, b->marker);
-	finish_transaction(a);
+	relmq__adopt_commit(a);
 	return moved;
 }
 
@@ -290,17 +279,27 @@ static void move_old_rows(relmq__adoption *a)
 
 static void create(relmq__adoption *a, relmq__trigger t)
 {
+	(void) relmq__adopt_run(a, "USE %s", a->schema);
 	(void) relmq__adopt_run(a, "%s", relmq__trigger_create(a, t));
 	if (relmq__adopt_ok(a))
 		a->triggers[t] = relmq__trigger_name(a, t);
-	RELMQ_FAIL_POINT("adopt.created");
+	if (a->db.mysql != NULL && mysql_select_db(a->db.mysql, a->db.settings->database) != 0 && relmq__adopt_ok(a))
+		(void) relmq__db_fail(&a->db, "USE", &a->err);
+	RELMQ_FAIL_POINT(t == RELMQ__CHANGE ? "adopt.watching" : "adopt.created");
+}
+
+static void create_mark(relmq__adoption *a)
+{
+	if (a->triggers[RELMQ__CHANGE] == NULL)
+		create(a, RELMQ__CHANGE);
+	create(a, RELMQ__MARK);
 }
 
 static void drop(relmq__adoption *a, relmq__trigger t)
 {
 	if (a->triggers[t] == NULL)
 		return;
-	(void) relmq__adopt_run(a, "%s", relmq__trigger_drop(a, t));
+	(void) relmq__adopt_run(a, "%s", relmq__trigger_drop(a, a->triggers[t]));
 	if (relmq__adopt_ok(a))
 		a->triggers[t] = NULL;
 	RELMQ_FAIL_POINT("adopt.dropped");
@@ -319,9 +318,8 @@ static void begin(relmq__adoption *a)
 {
 	if (a->marks_new)
 		try_mark(a);
-	int64_t unsent =
-	    relmq__adopt_number(relmq__adopt_ask(a, "SELECT COUNT(*) FROM %s AS NEW WHERE %s", a->table, a->unsent));
-	set_marker(a, unsent + 10LL * SPARE_IDS);
+	release_staged(a); /* of a table that was swapped away, whose row ids say nothing about this one */
+	set_marker(a, relmq__adopt_count(a, a->unsent) + 10LL * SPARE_IDS);
 	relmq__adopt_lock(a, NULL);
 	create(a, RELMQ__STAGE);
 	if (a->triggers[RELMQ__STAGE] != NULL || relmq__db_is_outage(a->db.class))
@@ -345,7 +343,7 @@ static void stage_and_switch(relmq__adoption *a)
 	else if (lacks_mark)
 		relmq__adopt_lock(a, NULL);
 	if (lacks_mark)
-		create(a, RELMQ__MARK);
+		create_mark(a);
 	relmq__adopt_unlock(a);
 	move_old_rows(a);
 	relmq__adopt_lock(a, release_staged);
@@ -373,14 +371,14 @@ void relmq__adopt_take_over(relmq__adoption *a)
 	drop_copies(a);
 	if (a->marks_new && a->triggers[RELMQ__MARK] == NULL) {
 		relmq__adopt_lock(a, NULL);
-		create(a, RELMQ__MARK);
+		create_mark(a);
 		relmq__adopt_unlock(a);
 	}
 	(void) relmq__adopt_run(a, "START TRANSACTION");
 	(void) relmq__adopt_run(a, "%s", relmq__adopt_forget(a));
 	(void) relmq__adopt_run(a, "%s", relmq__adopt_record(a));
 	remove_marker(a);
-	finish_transaction(a);
+	relmq__adopt_commit(a);
 }
 
 /* The mark goes first: a row that is marked and not sent would be lost. */
@@ -388,7 +386,7 @@ void relmq__adopt_undo(relmq__adoption *a)
 {
 	if (a->triggers[RELMQ__SEND] != NULL)
 		drop_copies(a);
-	if (a->triggers[RELMQ__STAGE] != NULL || a->triggers[RELMQ__SEND] != NULL || a->triggers[RELMQ__MARK] != NULL) {
+	if (relmq__adopt_has_triggers(a) || a->triggers[RELMQ__CHANGE] != NULL || a->triggers[RELMQ__MARK] != NULL) {
 		set_marker(a, 0);
 		relmq__adopt_lock(a, NULL);
 		for (int t = RELMQ__MARK; t >= RELMQ__STAGE; t--)
@@ -398,13 +396,17 @@ void relmq__adopt_undo(relmq__adoption *a)
 	release_staged(a);
 	(void) relmq__adopt_run(a, "%s", relmq__adopt_forget(a));
 	remove_marker(a);
+}
+
+void relmq__adopt_await_outbox(relmq__adoption *a)
+{
 	long long last = relmq__adopt_number(relmq__adopt_ask(a, "SELECT MAX(id) FROM message_outbox"));
 	const char *rows = relmq__adopt_text(
 	    a, "message_outbox WHERE status IN (" RELMQ__SQL_PENDING ", " RELMQ__SQL_FAILED ") AND id <= %lld", last);
 	long long left = wait_for_others(a, rows, "rows are in relmq's outbox; waiting while its relay sends them");
 	if (left > 0)
 		relmq__adopt_refuse(a,
-		    "the triggers are gone, but relmq has yet to send %lld rows, which the old relay could overtake: see "
-		    "`relmq status`, and repeat the command",
-		    left);
+		    "the adoption has ended, but relmq has yet to send %lld rows, which the old relay could overtake: see "
+		    "`relmq status`, and repeat the command%s",
+		    left, a->is_read && !a->reads ? " with --by reading" : "");
 }

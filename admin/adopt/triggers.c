@@ -1,4 +1,4 @@
-/* admin/adopt/triggers.c - the text of the three triggers, and the rights and the lock that a change of them needs.
+/* admin/adopt/triggers.c - the text of the triggers, and the rights and the lock that a change of them needs.
  * Each body is one statement, so that no tool needs another delimiter. */
 #include <poll.h>
 
@@ -16,7 +16,7 @@ enum {
 
 const char *relmq__trigger_name(relmq__adoption *a, relmq__trigger t)
 {
-	static const char *const kinds[RELMQ__TRIGGERS] = { "stage", "send", "mark" };
+	static const char *const kinds[RELMQ__TRIGGERS] = { "stage", "send", "change", "mark" };
 	const char *all = relmq__adopt_text(a, "%s%s%s", a->table, a->outbox, a->values);
 	return relmq__adopt_text(a, "relmq_%s_%s", relmq__adopt_digest(a, all), kinds[t]);
 }
@@ -26,26 +26,86 @@ const char *relmq__staged_row(relmq__adoption *a)
 	return relmq__adopt_text(a, "LEFT(SHA2(%s, 256), 32)", a->row_id->text);
 }
 
-const char *relmq__trigger_create(relmq__adoption *a, relmq__trigger t)
+/* NOW(6) is constant within a statement. So `change` can tell that `mark` has run in the same one: an upsert. */
+#define INSERTED_AT "@relmq_inserted_at"
+#define IS_UPSERT   INSERTED_AT " <=> CONCAT(NOW(6))"
+
+/* In a trigger, DATABASE() is the table's. A copy under another name must not write to the original's outbox. A table
+ * beside the outbox names it without a database, so its copy writes to the copy. */
+static const char *is_original(relmq__adoption *a)
 {
-	const char *head = relmq__adopt_text(a, "CREATE TRIGGER %s.%s %s INSERT ON %s FOR EACH ROW", a->schema,
-	    relmq__trigger_name(a, t), t == RELMQ__MARK ? "BEFORE" : "AFTER", a->table);
-	if (t == RELMQ__MARK)
-		return relmq__adopt_text(a, "%s\nSET %s", head, a->mark);
-	const char *state = t == RELMQ__SEND
-	    ? relmq__adopt_text(a, "IF(%s IS NULL, " RELMQ__SQL_PENDING ", " RELMQ__SQL_ABANDONED "), NULL,\n  %s",
-	          a->fault, a->fault)
-	    : relmq__adopt_text(a, RELMQ__SQL_SCHEDULED ", " RELMQ__STAGED_AT ", CONCAT_WS('', '%s', %s, %s)", a->tag,
-	          relmq__staged_row(a), a->fault);
-	return relmq__adopt_text(a,
-	    "%s\nINSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS
-	    ", status, next_retry_at, last_error)\nVALUES (\n  %s,\n  %s)",
-	    head, a->outbox, a->values, state);
+	return a->beside_outbox ? "TRUE" : relmq__adopt_text(a, "CAST(DATABASE() AS BINARY) = %s", a->literals[0]);
 }
 
-const char *relmq__trigger_drop(relmq__adoption *a, relmq__trigger t)
+static const char *insert(relmq__adoption *a, const char *values, const char *state, const char *due)
 {
-	return relmq__adopt_text(a, "DROP TRIGGER %s.%s", a->schema, relmq__adopt_identifier(a, a->triggers[t]));
+	return relmq__adopt_text(a,
+	    "INSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS
+	    ", status, last_error, next_retry_at)\nSELECT\n  %s,\n  %s, %s\nFROM DUAL WHERE %s",
+	    a->beside_outbox ? "`message_outbox`" : a->outbox, values, state, due, is_original(a));
+}
+
+static const char *mark_body(relmq__adoption *a)
+{
+	const relmq__old_column *columns[] = { a->roles[RELMQ__AS_STATUS], a->roles[RELMQ__AS_SENT_AT] };
+	const char *body = "SET " INSERTED_AT " = CONCAT(NOW(6))";
+	for (int i = 0; i < 2; i++)
+		if (columns[i] != NULL)
+			body = relmq__adopt_text(a, "%s,\n  %s = IF(%s, %s, %s%s)", body, columns[i]->sql,
+			    is_original(a), a->marks[i], columns[i]->sql, columns[i]->number ? " + 0" : "");
+	return body;
+}
+
+static const char *differs(relmq__adoption *a, const relmq__old_column *c)
+{
+	return relmq__adopt_text(
+	    a, "NOT (CAST(%s AS BINARY) <=> CAST(%s AS BINARY))", c->sql, relmq__adopt_alias(a, c->sql, "OLD"));
+}
+
+/* An upsert takes the mark into a row that `send` never sees, so its message is sent from here. An UPDATE may be a
+ * request to send, or a migration of old rows. Its message waits for an operator, and has no key that it could hold. */
+static const char *change_body(relmq__adoption *a)
+{
+	const relmq__old_column *payload = a->roles[RELMQ__AS_PAYLOAD];
+	const char *was_unsent = relmq__adopt_alias(a, a->says_unsent, "OLD"), *is_new = was_unsent;
+	for (relmq__role r = 0; r <= RELMQ__AS_AGGREGATE; r++)
+		if (a->roles[r] != NULL)
+			is_new = relmq__adopt_text(a, "%s\n    OR %s", is_new, differs(a, a->roles[r]));
+	const char *sends = relmq__adopt_text(a, "(" IS_UPSERT " AND NOT (%s))", a->says_unsent);
+	const char *id = relmq__adopt_has_id(a) ? relmq__adopt_text(a, "IF(%s, %s, " RELMQ__FRESH_ID ")", sends, a->id)
+	                                        : RELMQ__FRESH_ID;
+	const char *values = relmq__adopt_text(a, "%s,\n  IF(%s, %s, ''),\n  %s", id, sends, a->key, a->contents);
+	const char *fault = relmq__adopt_text(a,
+	    "IF(%s, %s, 'an UPDATE changed or reset the adopted row after it was sent: see relmq adopt --by reading')",
+	    sends, a->fault);
+	return relmq__adopt_text(a, "%s AND IF(%s,\n  %s,\n  NOT (%s) AND (%s OR %s AND OCTET_LENGTH(%s) > 0))",
+	    insert(a, values, relmq__adopt_state(a, fault), "NULL"), sends, is_new, was_unsent, a->says_unsent,
+	    differs(a, payload), payload->sql);
+}
+
+static const char *body_of(relmq__adoption *a, relmq__trigger t)
+{
+	if (t == RELMQ__SEND)
+		return insert(a, a->values, relmq__adopt_state(a, a->fault), "NULL");
+	if (t != RELMQ__STAGE)
+		return t == RELMQ__MARK ? mark_body(a) : change_body(a);
+	return insert(a, a->values,
+	    relmq__adopt_text(
+	        a, RELMQ__SQL_SCHEDULED ", CONCAT_WS('', '%s', %s, %s)", a->tag, relmq__staged_row(a), a->fault),
+	    RELMQ__STAGED_AT);
+}
+
+/* A dump repeats this statement as it is, so a database in it would lead back to the original table. */
+const char *relmq__trigger_create(relmq__adoption *a, relmq__trigger t)
+{
+	return relmq__adopt_text(a, "CREATE TRIGGER %s %s %s ON %s FOR EACH ROW\n%s", relmq__trigger_name(a, t),
+	    t == RELMQ__MARK ? "BEFORE" : "AFTER", t == RELMQ__CHANGE ? "UPDATE" : "INSERT", a->bare_table,
+	    body_of(a, t));
+}
+
+const char *relmq__trigger_drop(relmq__adoption *a, const char *name)
+{
+	return relmq__adopt_text(a, "DROP TRIGGER %s.%s", a->schema, relmq__adopt_identifier(a, name));
 }
 
 static void explain(relmq__adoption *a, const char *right, const char *on)
@@ -53,8 +113,8 @@ static void explain(relmq__adoption *a, const char *right, const char *on)
 	if (relmq__adopt_ignore_error(a, ER_TABLEACCESS_DENIED_ERROR) ||
 	    relmq__adopt_ignore_error(a, ER_DBACCESS_DENIED_ERROR) ||
 	    relmq__adopt_ignore_error(a, ER_COLUMNACCESS_DENIED_ERROR))
-		relmq__adopt_refuse(a, "the account %s lacks a right: GRANT %s ON %s, or hand `--print sql` to a DBA",
-		    a->db.settings->user, right, on);
+		relmq__adopt_refuse(a, "the account %s lacks a right: GRANT %s ON %s%s", a->db.settings->user, right,
+		    on, a->reads ? "" : ", or hand `--print sql` to a DBA");
 }
 
 /* While a session has locked one table, the server refuses a statement on another, but only after its rights. */
@@ -81,8 +141,12 @@ void relmq__adopt_check_rights(relmq__adoption *a)
 	explain(a, "SELECT, INSERT, DELETE", a->records);
 	if (relmq__adopt_ignore_error(a, ER_NO_SUCH_TABLE))
 		relmq__adopt_refuse(a, "the table message_check is missing: run `relmq migrate`");
-	if (a->values == NULL)
-		return;
+	if (a->values != NULL)
+		relmq__adopt_check_writes(a);
+}
+
+void relmq__adopt_check_writes(relmq__adoption *a)
+{
 	(void) relmq__adopt_run(
 	    a, "INSERT INTO message_outbox (routing_key, payload) SELECT '', '' FROM DUAL WHERE FALSE");
 	explain(a, "INSERT", a->outbox);
@@ -94,11 +158,11 @@ void relmq__adopt_check_rights(relmq__adoption *a)
 /* A request that waits stops all later writers. If one of them has read the table before, the server ends that deadlock
  * by failing the writer. So MariaDB is first asked for a moment in which the table is free; MySQL has no such request.
  * Only the old table is named, so that the locks are taken in a writer's order: the triggers add the outbox. */
-static bool try_lock(relmq__adoption *a)
+static bool try_lock(relmq__adoption *a, const char *table)
 {
 	for (int glances = a->db.is_mariadb ? (int) RELMQ_FAIL_NUMBER("adopt.glances", NOWAIT_TRIES) : 0; glances >= 0;
 	     glances--) {
-		(void) relmq__adopt_run(a, "LOCK TABLES %s WRITE%s", a->table, glances > 0 ? " NOWAIT" : "");
+		(void) relmq__adopt_run(a, "LOCK TABLES %s WRITE%s", table, glances > 0 ? " NOWAIT" : "");
 		if (!relmq__adopt_ignore_error(a, ER_LOCK_WAIT_TIMEOUT) &&
 		    !relmq__adopt_ignore_error(a, ER_LOCK_DEADLOCK))
 			return true;
@@ -109,11 +173,16 @@ static bool try_lock(relmq__adoption *a)
 
 void relmq__adopt_lock(relmq__adoption *a, void (*meanwhile)(relmq__adoption *a))
 {
+	relmq__adopt_lock_table(a, a->table, meanwhile);
+}
+
+void relmq__adopt_lock_table(relmq__adoption *a, const char *table, void (*meanwhile)(relmq__adoption *a))
+{
 	for (long long rounds = RELMQ_FAIL_NUMBER("adopt.lock_rounds", LOCK_ROUNDS); rounds > 0; rounds--) {
 		if (meanwhile != NULL)
 			meanwhile(a);
 		(void) relmq__adopt_run(a, "SET SESSION lock_wait_timeout = 1, wait_timeout = %d", LOCKED_IDLE_S);
-		if (try_lock(a)) {
+		if (try_lock(a, table)) {
 			explain(a, "LOCK TABLES", relmq__adopt_text(a, "%s.*", a->schema));
 			return;
 		}

@@ -1,15 +1,17 @@
-/* admin/problems/adoptions.c - finds the adoptions that are unfinished, and those whose trigger is gone. */
+/* admin/problems/adoptions.c - finds the adoptions that are unfinished, whose triggers do not work, or whose rows
+ * the relays do not read. */
 #include "admin/adopt/marker.h"
 #include "admin/problems/parts.h"
 #include "admin/problems/rule.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "records/adoption.h"
 
 enum { TABLE, COMMAND, SINCE, SCHEMA_NAME, TABLE_NAME, IS_OURS };
 enum { TRIGGERS_MS = 1000 /* after this time no further table is asked for its triggers */ };
 
-static void note(relmq__seen_adoptions *all, MYSQL_ROW row)
+static void note(relmq__seen_adoptions *all, MYSQL_ROW row, const char *details, bool if_old)
 {
 	if (all->count == sizeof(all->items) / sizeof(all->items[0])) {
 		(void) snprintf(
@@ -19,6 +21,8 @@ static void note(relmq__seen_adoptions *all, MYSQL_ROW row)
 	struct relmq__seen_adoption *seen = &all->items[all->count++];
 	relmq__report_copy_text(seen->table, sizeof(seen->table), row[TABLE]);
 	relmq__report_copy_text(seen->command, sizeof(seen->command), row[COMMAND]);
+	relmq__report_copy_text(seen->details, sizeof(seen->details), details);
+	seen->if_old = if_old;
 	seen->since_us = relmq__field_number(row[SINCE]);
 }
 
@@ -29,26 +33,66 @@ static relmq_code read_markers(relmq__db *db, relmq__seen_adoptions *out, relmq_
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_query(db, sql, strlen(sql), &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
-		note(out, row);
+		note(out, row, "its messages may wait; unless the command still runs, repeat it", false);
 	mysql_free_result(res);
 	return code;
+}
+
+/* Appends each NEW.`column` of a trigger's body, after a comma. */
+static void add_columns(relmq__buf *sql, const char *body)
+{
+	for (const char *end; body != NULL && (body = strstr(body, "NEW.`")) != NULL; body = end + 1) {
+		for (end = strchr(body + 5, '`'); end != NULL && end[1] == '`';)
+			end = strchr(end + 2, '`');
+		if (end == NULL)
+			return;
+		relmq__buf_addf(sql, ", %.*s", (int) (end + 1 - body), body);
+	}
+}
+
+/* The server lets a migration rename or drop a column that a trigger uses. */
+static relmq_code check_columns(
+    relmq__db *db, MYSQL_ROW row, relmq__buf *select, relmq__seen_adoptions *out, relmq_error *err)
+{
+	MYSQL_RES *res;
+	relmq__buf_adds(select, " FROM ");
+	relmq__sql_table(select, row[SCHEMA_NAME], row[TABLE_NAME]);
+	relmq__buf_adds(select, " AS NEW LIMIT 0");
+	relmq_code code = relmq__db_ask(db, select, &res, err);
+	mysql_free_result(res);
+	if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR)
+		note(out, row,
+		    "every INSERT fails, because a column that they use is gone; add --undo --yes, and adopt it again",
+		    false);
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 }
 
 /* The server hides triggers from an account without the right. Only the triggers' own account is sure to have that. */
 static relmq_code find_trigger(relmq__db *db, MYSQL_ROW row, relmq__seen_adoptions *out, relmq_error *err)
 {
 	relmq__buf schema = { 0 }, table = { 0 }, sql = { 0 };
-	int64_t found = 0;
+	MYSQL_RES *res;
+	bool sends = false;
 	relmq__sql_text(&schema, row[SCHEMA_NAME], strlen(row[SCHEMA_NAME]));
 	relmq__sql_text(&table, row[TABLE_NAME], strlen(row[TABLE_NAME]));
-	if (!schema.failed && !table.failed)
-		relmq__buf_addf(&sql, "SELECT 1 FROM " RELMQ__OUR_TRIGGERS " AND RIGHT(TRIGGER_NAME, 5) = '_send'",
+	sql.failed = schema.failed || table.failed;
+	if (!sql.failed)
+		relmq__buf_addf(&sql, "SELECT RIGHT(TRIGGER_NAME, 5), ACTION_STATEMENT FROM " RELMQ__OUR_TRIGGERS,
 		    schema.data, table.data);
-	relmq_code code =
-	    sql.len == 0 || sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, sql.data, 0, &found, err);
-	if (code == RELMQ_OK && found == 0 && relmq__field_number(row[IS_OURS]) == 1)
-		note(out, row);
-	else if (code == RELMQ_OK && found == 0)
+	relmq_code code = relmq__db_ask(db, &sql, &res, err);
+	relmq__buf_reset(&sql);
+	relmq__buf_adds(&sql, "SELECT 1");
+	for (MYSQL_ROW trigger; code == RELMQ_OK && (trigger = mysql_fetch_row(res)) != NULL;) {
+		sends = sends || strcmp(trigger[0], "_send") == 0;
+		add_columns(&sql, trigger[1]);
+	}
+	mysql_free_result(res);
+	if (sends)
+		code = check_columns(db, row, &sql, out, err);
+	else if (code == RELMQ_OK && relmq__field_number(row[IS_OURS]) == 1)
+		note(out, row,
+		    "they are gone, and new rows are not sent; adopt it again, or end the adoption with --undo", false);
+	else if (code == RELMQ_OK)
 		(void) snprintf(out->incomplete_reason, sizeof(out->incomplete_reason),
 		    "the trigger of %.200s is gone, or hidden from this account, which did not create it", row[TABLE]);
 	relmq__buf_free(&schema);
@@ -82,33 +126,65 @@ static relmq_code read_records(relmq__db *db, relmq__seen_adoptions *out, relmq_
 	return code;
 }
 
+/* What the relays have recorded. Failures come first, and then the tables that have waited longest. */
+static relmq_code read_mappings(relmq__db *db, relmq__seen_adoptions *out, relmq_error *err)
+{
+	enum { FAILURE = SINCE + 1, WAIT };
+	static const char sql[] =
+	    "SELECT CONCAT(" RELMQ__ADOPTED_DATABASE ", '.', name), command, TIMESTAMPDIFF(MICROSECOND, '1970-01-01',"
+	    " IF(oldest_row IS NULL, LEAST(expected_at, NOW(6)), oldest_since)) AS since,"
+	    " IF(" RELMQ__ADOPTION_IS_COPY
+	    ", CONCAT('the adoption is a copy of that in ', home, '; end it with --undo'),"
+	    " COALESCE(CONCAT(last_error, COALESCE(CONCAT('; the oldest unsent row is ', oldest_row), '')),"
+	    " CONCAT('unsent rows were left in ', left_in, '; adopt that table too, or move them back'))) AS failure,"
+	    " IF(expected_at < NOW(6) - INTERVAL 1 SECOND, 'no relay reads the table',"
+	    " CONCAT('the oldest unsent row, ', oldest_row, ', is locked by a transaction')) AS waits"
+	    " FROM relmq_adoption HAVING failure IS NOT NULL OR waits IS NOT NULL ORDER BY failure IS NULL, since";
+	MYSQL_RES *res = NULL;
+	relmq_code code = relmq__db_query(db, sql, strlen(sql), &res, err);
+	if (code != RELMQ_OK)
+		return relmq__reports_remedy(err) != NULL ? RELMQ_OK : code;
+	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
+		note(out, row, row[row[FAILURE] != NULL ? FAILURE : WAIT], row[FAILURE] == NULL);
+	mysql_free_result(res);
+	return RELMQ_OK;
+}
+
 void relmq__inspect_adoptions(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	(void) relmq__known_set(&s->unfinished.part, read_markers(db, &s->unfinished, &err), &err);
 	(void) relmq__known_set(&s->broken.part, read_records(db, &s->broken, &err), &err);
+	(void) relmq__known_set(&s->stalled.part, read_mappings(db, &s->stalled, &err), &err);
 }
 
-static void say_each(relmq__evaluation *j, const relmq__seen_adoptions *all, const char *details)
+static void say_each(relmq__evaluation *j, const relmq__seen_adoptions *all)
 {
 	if (!relmq__evaluation_knows(j, &all->part))
 		return;
 	if (all->incomplete_reason[0] != '\0')
 		relmq__evaluation_not_known(j, all->incomplete_reason);
 	for (const struct relmq__seen_adoption *seen = all->items; seen < all->items + all->count; seen++) {
+		if (seen->if_old && j->snapshot->clock_us - seen->since_us < j->limits->rows_old_ms * 1000)
+			continue;
 		j->subject = seen->table;
 		relmq__buf_reset(&j->command);
 		relmq__buf_adds(&j->command, seen->command);
-		relmq__evaluation_yes(j, seen->since_us, "%s", details);
+		relmq__evaluation_yes(j, seen->since_us, "%s", seen->details);
 	}
 }
 
 void relmq__find_adoption_unfinished(relmq__evaluation *j)
 {
-	say_each(j, &j->snapshot->unfinished, "its messages may wait; unless the command still runs, repeat it");
+	say_each(j, &j->snapshot->unfinished);
 }
 
 void relmq__find_adoption_broken(relmq__evaluation *j)
 {
-	say_each(j, &j->snapshot->broken, "its new rows are not sent; adopt it again, or end the adoption with --undo");
+	say_each(j, &j->snapshot->broken);
+}
+
+void relmq__find_adoption_stalled(relmq__evaluation *j)
+{
+	say_each(j, &j->snapshot->stalled);
 }

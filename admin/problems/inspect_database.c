@@ -263,7 +263,7 @@ void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
 	} else {
 		s->relays.part = s->reports = s->failed.part = s->abandoned.part = s->sagas.part = s->tables;
 		s->all_queues = s->progress = s->all_losses = s->tables;
-		s->cut_short.part = s->unfinished.part = s->broken.part = s->layouts = s->tables;
+		s->cut_short.part = s->unfinished.part = s->broken.part = s->stalled.part = s->layouts = s->tables;
 		for (size_t i = 0; i < s->queue_count; i++)
 			s->queues[i].parked.part = s->queues[i].held.part = s->queues[i].late.part = s->tables;
 		for (size_t i = 0; i < s->check_count; i++)

@@ -149,8 +149,9 @@ typedef struct relmq__seen_kinds {
 typedef struct relmq__seen_adoptions {
 	relmq__known part;
 	struct relmq__seen_adoption {
-		char table[400], command[1024];
+		char table[400], command[1024], details[640];
 		int64_t since_us;
+		bool if_old; /* a problem only after alerts.rows_old */
 	} items[8];
 	size_t count;
 	char incomplete_reason[512]; /* why there may be more; or "" */
@@ -202,7 +203,7 @@ typedef struct relmq__snapshot {
 	relmq__seen_relays relays;
 	relmq__seen_rows failed, abandoned;
 	relmq__seen_kinds sagas;
-	relmq__seen_adoptions unfinished, broken;
+	relmq__seen_adoptions unfinished, broken, stalled;
 	struct {
 		relmq__known part;
 		size_t count;

@@ -22,6 +22,7 @@ static const struct {
 	    "message(s) are in message_parked: replay or delete them" },
 	{ "SELECT COUNT(*) FROM message_saga WHERE state <= " RELMQ__SQL_SAGA_STUCK,
 	    "saga(s) have not ended: see `relmq saga list`" },
+	{ "SELECT COUNT(*) FROM relmq_adoption", "table(s) are adopted by reading: run `relmq adopt --undo`" },
 	{ "SELECT COUNT(*) FROM information_schema.triggers WHERE action_statement LIKE '%message_outbox%' AND"
 	  " (trigger_schema = DATABASE()"
 	  " OR INSTR(REPLACE(action_statement, '`', ''), CONCAT(' ', DATABASE(), '.message_outbox')))",

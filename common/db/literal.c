@@ -26,3 +26,18 @@ void relmq__sql_any_text(relmq__buf *b, const char *bytes, size_t n)
 	}
 	relmq__buf_adds(b, "'");
 }
+
+void relmq__sql_backticks(relmq__buf *b, const char *name)
+{
+	relmq__buf_adds(b, "`");
+	for (; *name != '\0'; name++)
+		relmq__buf_addf(b, "%c%s", *name, *name == '`' ? "`" : "");
+	relmq__buf_adds(b, "`");
+}
+
+void relmq__sql_table(relmq__buf *b, const char *database, const char *table)
+{
+	relmq__sql_backticks(b, database);
+	relmq__buf_adds(b, ".");
+	relmq__sql_backticks(b, table);
+}

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "db/literal.h"
 #include "outbox/backlog.h"
+#include "records/adoption.h"
 #include "json/write.h"
 
 enum { PAUSED_TOLD = 20 }; /* paused destinations that a report names; the rest are counted */
@@ -72,6 +73,7 @@ static void write_text(relmq__report *r, relmq__buf *text, const relmq__relay *r
 	relmq__json_int(text, "overtaken_at_us", r->overtaken_us);
 	relmq__json_int(text, "at_us", clock_us);
 	relmq__json_int(text, "lease_ms", relay->lease.lease_ms);
+	relmq__json_bool(text, RELMQ__READS_TABLES, true);
 	if (relay->lease.makes_way)
 		relmq__json_bool(text, "makes_way", true);
 	if (r->priority.rows > 0)
@@ -107,7 +109,7 @@ relmq_code relmq__report_tell(relmq__report *r, relmq__relay *relay, relmq__db *
 	code = text.failed ? relmq__fail_nomem(err) : relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&text);
 	relmq__buf_free(&sql);
-	return code;
+	return code == RELMQ_OK ? relmq__reader_look(&relay->reader, db, err) : code;
 }
 
 relmq_code relmq__report_beat(relmq__report *r, relmq__db *db, int64_t interval_ms, relmq_error *err)

@@ -33,6 +33,7 @@ declare -A group=(
 	[install]='g++'
 	[manual]='man-db bash-completion zsh'
 	[model]='spin gcc libc6-dev python3'
+	[percona]='percona-toolkit mariadb-client|mysql-client-core' # with the dump program
 	[prometheus]='prometheus prometheus-alertmanager'
 	[valgrind]='valgrind'
 )

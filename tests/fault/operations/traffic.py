@@ -15,6 +15,7 @@ class Traffic:
         self.chance = chance
         self.rates = {"orders": 12, "mails": 2}  # messages a second
         self.keys = 40
+        self.table = "message_outbox"
         self.some_are_late = True
         self.count = 0
         self.pause = threading.RLock()  # nothing else is written while a thread holds this lock
@@ -33,7 +34,7 @@ class Traffic:
             cursor.executemany("INSERT INTO written VALUES (%s, %s, %s, %s)",
                                [(n, queue, keys[n], says) for n in numbers])
             cursor.executemany(
-                "INSERT INTO message_outbox (msg_id, routing_key, business_key, properties, payload)"
+                f"INSERT INTO {self.table} (msg_id, routing_key, business_key, properties, payload)"
                 " VALUES (%s, %s, %s, %s, %s)",
                 [(f"m{n}", queue, keys[n], properties, json.dumps({"n": n, "says": says, "ms": ms})) for n in numbers])
             self.db.commit()

@@ -4,12 +4,15 @@ import contextlib
 import json
 import os
 import secrets
+import shlex
 import signal
 import subprocess
 
 import pymysql
-from rig import ENV, PROGRAMS, SOON_S, Case
+from rig import ENV, PROGRAMS, SOON_S, SOURCE, Case
 
+Q = ("--queue", "q")
+READING = ("--by", "reading")
 KILLED = -signal.SIGKILL
 COLUMNS = ("msg_id", "business_key", "exchange", "routing_key", "type", "content_type", "headers", "payload", "status",
            "last_error")
@@ -53,8 +56,8 @@ class Adopting(Case):
         self.sql(f"CREATE DATABASE {self.app} CHARACTER SET utf8mb4")
         self.addCleanup(self.sql, f"DROP DATABASE {self.app}")
         self.db.select_db(self.app)
-        self.sql(f"DELETE FROM {self.name}.message_outbox")
-        self.sql(f"DELETE FROM {self.name}.message_check")
+        for table in ("relmq_adoption", "message_outbox", "message_check", "outbox_relay"):
+            self.sql(f"DELETE FROM {self.name}.{table}")
 
     def sql(self, statement, *values):
         return ask(self.db, statement, *values)
@@ -96,6 +99,21 @@ class Adopting(Case):
         yield process
         os.unlink(gate)
 
+    def relay(self, fail=""):
+        """Its broker is a port that refuses connections."""
+        self.configure(publisher={"lease": "3s"})
+        self.env["RELMQ_FAIL"] = fail
+        process = self.start("relmq-publisher")
+        del self.env["RELMQ_FAIL"]
+        return process
+
+    def stack(self, command, *words, script=""):
+        return subprocess.run([SOURCE / "tests/support/stack.sh", command, ENV["RELMQ_STACK_DIR"], *words], check=True,
+                              input=script, stdout=subprocess.PIPE, encoding="utf-8", timeout=SOON_S).stdout
+
+    def as_dba(self, script):
+        self.stack("sql", script=script)
+
     def triggers(self):
         names = self.sql("SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = %s", self.app)
         return sorted(name.rsplit("_", 1)[-1] for name, in names)
@@ -111,6 +129,30 @@ class Adopting(Case):
         """The command of each problem of the database, by name and subject."""
         run = subprocess.run([PROGRAMS / "relmq", "status", "--problems", "--json"], env=self.env,
                              stdout=subprocess.PIPE, timeout=SOON_S)
+        self.said = str(json.loads(run.stdout)["problems"])
         self.doubts = [doubt["name"] for doubt in json.loads(run.stdout)["not_known"]]
         return {(found["name"], found["subject"]): found["command"] for found in json.loads(run.stdout)["problems"]
-                if found["name"] in ("adoption-unfinished", "adoption-broken", "rows-abandoned")}
+                if found["name"] in ("adoption-unfinished", "adoption-broken", "adoption-stalled", "rows-abandoned")}
+
+
+class Events(Adopting):
+    """With a plain table `t`, whose payloads are numbers."""
+
+    def setUp(self):
+        super().setUp()
+        self.sql("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, biz_id VARCHAR(9) DEFAULT 'k', payload TEXT,"
+                 " status INT NOT NULL DEFAULT 0)")
+
+    def write(self, *numbers, key="k"):
+        self.sql("INSERT INTO t (biz_id, payload) VALUES " + ", ".join(f"('{key}', {n})" for n in numbers))
+
+    def expect(self, *numbers):
+        self.until(lambda: self.one(f"SELECT COUNT(*) FROM {self.name}.message_outbox") >= len(numbers))
+        self.assertEqual(self.outbox("payload", "status"), [(str(n).encode(), 0) for n in numbers])
+
+    def swap(self):
+        self.sql("CREATE TABLE copy LIKE t")
+        self.sql("RENAME TABLE t TO away, copy TO t")
+
+    def follow_status(self, problem, *options):
+        self.call(*shlex.split(self.problems()[problem, f"{self.app}.t"]), *options, "--yes")

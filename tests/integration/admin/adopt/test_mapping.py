@@ -4,12 +4,11 @@ import hashlib
 import json
 import secrets
 
-from adopt_rig import Adopting, ask, connect
+from adopt_rig import Q, Adopting, ask, connect
 from rig import ENV
 
 EVENTS = ("CREATE TABLE events (id INT AUTO_INCREMENT PRIMARY KEY, biz_id VARCHAR(64), payload TEXT,"
           " status TINYINT DEFAULT 0, retry_count INT DEFAULT 0, note TEXT)")
-Q = ("--queue", "q")
 
 
 class Mapping(Adopting):
@@ -46,7 +45,8 @@ class Mapping(Adopting):
         self.refused("add --queue", "events")
         self.refused("has no column colour", "events", *Q, "--map", "payload=colour")
         self.refused("ROLE is one of", "events", *Q, "--map", "colour=note")
-        self.refused("needs a JSON column", "events", *Q, "--map", "headers=note")
+        self.refused("needs a column of JSON or text", "events", *Q, "--map", "headers=id")
+        self.refused("has no column colour", "events", *Q, "--ignore", "colour")
         self.refused("'1) OR (1' is none", "events", *Q, "--sent", "1) OR (1")
         self.refused("may not take '300'", "events", *Q, "--sent", "300")
         self.assertIn("own outbox", self.call("relmq", "adopt", f"{self.name}.message_outbox", status=1))
@@ -151,8 +151,8 @@ class Mapping(Adopting):
         key = "X'000102030405060708090a0b0c0d0e0f'"
         self.sql(f"INSERT INTO t VALUES ('a', {key}, 'late', NULL, '2030-01-02'),"
                  " ('b', NULL, 'early', X'00ff', '2030-01-01')")
-        self.assertIn("DELETED", self.adopt("t", "--exchange", "x"))
-        self.adopt("t", "--exchange", "x", "--yes")
+        self.assertIn("DELETED", self.adopt("t", "--exchange", "x", "--all-unsent"))
+        self.adopt("t", "--exchange", "x", "--all-unsent", "--yes")
         self.assertEqual(self.outbox("msg_id", "business_key", "routing_key", "payload"), [
             (b"62000000-0000-0000-0000-000000000000", b"", b"early", b"\0\xff"),
             (b"61000000-0000-0000-0000-000000000000", b"00010203-0405-0607-0809-0a0b0c0d0e0f", b"late", b"")])

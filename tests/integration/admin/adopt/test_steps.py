@@ -1,12 +1,10 @@
 """`relmq adopt` beside open transactions and an old relay, interrupted, by a DBA's script, and backwards."""
 
 import shlex
-import subprocess
 
-from adopt_rig import Adopting, ask
-from rig import ENV, SOON_S, SOURCE
+from adopt_rig import Q, Adopting, ask
+from rig import ENV
 
-Q = ("--queue", "q")
 HASTY = "adopt.glances=2,adopt.lock_pause_ms=1"
 
 
@@ -177,10 +175,6 @@ class Steps(Adopting):
         self.sql(f"GRANT TRIGGER ON t TO {user}")
         self.assertEqual(self.problems(), {})
         self.assertNotIn("adoption-broken", self.doubts)
-
-    def as_dba(self, script):
-        subprocess.run([SOURCE / "tests/support/stack.sh", "sql", ENV["RELMQ_STACK_DIR"]], input=script,
-                       encoding="utf-8", check=True, timeout=SOON_S)
 
     def test_the_printed_scripts_do_the_same(self):
         self.write()

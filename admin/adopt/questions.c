@@ -1,0 +1,117 @@
+/* admin/adopt/questions.c - stops the command while the table may say something about its rows that the mapping does
+ * not use. A column's name and type only choose the options that are proposed: the user decides. */
+#include <ctype.h>
+#include <string.h>
+
+#include "admin/adopt/adopt.h"
+
+#define STATE_WORDS "status state phase stage"
+#define SENT_WORDS                                                                \
+	"sent send publish process complet dispatch deliver finish done handled " \
+	"consumed ack relayed confirm"
+#define FAILED_WORDS "fail blocked blacklisted dead cancel discard deleted poison abandon"
+#define DUE_WORDS    "availab due schedul run next before after visible delay execute"
+#define LOCK_WORDS   "reserved locked lease claimed"
+#define OTHER_WORDS  "creat updat modif expir occurred timestamp attempts count reason id by sender"
+
+typedef struct questions {
+	relmq__buf columns, options;
+	bool filled[RELMQ__ROLES]; /* by the mapping or by a proposal */
+} questions;
+
+/* A word of the name begins with one of `words`. */
+static bool has_word(const char *name, const char *words)
+{
+	for (const char *at = name; *at != '\0'; at++) {
+		if (at > name && isalpha((unsigned char) at[-1]) &&
+		    !(islower((unsigned char) at[-1]) && isupper((unsigned char) *at)))
+			continue;
+		for (const char *word = words; *word != '\0'; word += strcspn(word, " "), word += *word == ' ')
+			if (strncasecmp(at, word, strcspn(word, " ")) == 0)
+				return true;
+	}
+	return false;
+}
+
+/* Triggers have always sent a failed row at once. A first attempt that is yet to come is another matter. */
+static bool only_delays_retries(relmq__adoption *a, const relmq__old_column *c)
+{
+	const relmq__old_column *retries = a->roles[RELMQ__AS_RETRIES];
+	return !a->reads && c->time && has_word(c->name, "retry") &&
+	    !relmq__adopt_has_row(a,
+	        relmq__adopt_text(a, "%s > %s AND COALESCE(%s, 0) = 0", c->sql, relmq__adopt_now(a, c),
+	            retries != NULL ? retries->sql : "0"));
+}
+
+/* False: the column says nothing about sending. *role is RELMQ__ROLES if there is none to propose. */
+static bool may_tell(relmq__adoption *a, const relmq__old_column *c, relmq__role *role)
+{
+	bool moment = c->time || (c->number && has_word(c->name, "at time date"));
+	*role = RELMQ__ROLES;
+	if (c->json || c->length > 255)
+		return false;
+	if (!moment && has_word(c->name, STATE_WORDS))
+		*role = RELMQ__AS_STATUS;
+	else if (has_word(c->name, OTHER_WORDS))
+		return false;
+	else if (has_word(c->name, LOCK_WORDS " last"))
+		return moment || c->flag;
+	else if (has_word(c->name, FAILED_WORDS))
+		*role = RELMQ__AS_HOLD;
+	else if (has_word(c->name, DUE_WORDS))
+		*role = moment ? RELMQ__AS_DUE : RELMQ__ROLES;
+	else if (has_word(c->name, SENT_WORDS))
+		*role = !moment ? RELMQ__AS_STATUS : c->nullable ? RELMQ__AS_SENT_AT : RELMQ__ROLES;
+	else
+		return c->flag || strncmp(c->type, "enum", 4) == 0 || (c->time && c->nullable);
+	return *role != RELMQ__AS_DUE || !only_delays_retries(a, c);
+}
+
+static void propose(relmq__adoption *a, questions *q, const relmq__old_column *c, relmq__role role)
+{
+	const char *name = relmq__adopt_word(a, c->name);
+	relmq__buf_addf(&q->columns, "%s%s", q->columns.len > 0 ? ", " : "", c->name);
+	/* Beside a due time, Symfony's delivered_at only says that a worker has begun. */
+	if (role == RELMQ__ROLES || q->filled[role] ||
+	    (q->filled[RELMQ__AS_DUE] && strcmp(c->name, "delivered_at") == 0 &&
+	        relmq__adopt_column(a, "queue_name") != NULL)) {
+		relmq__buf_addf(&q->options, " --ignore %s", name);
+		return;
+	}
+	q->filled[role] = true;
+	relmq__buf_addf(&q->options, " --map %s=%s", relmq__role_name(role), name);
+	if (role == RELMQ__AS_SENT_AT && a->roles[RELMQ__AS_STATUS] != NULL && !relmq__args_has(a->args, "--sent"))
+		relmq__buf_addf(&q->options, " %s", relmq__adopt_trust_time(a, c));
+}
+
+/* Debezium's table is known to have no mark, and its writers to delete their rows. */
+static void ask_without_mark(relmq__adoption *a)
+{
+	if (a->roles[RELMQ__AS_STATUS] != NULL || a->roles[RELMQ__AS_SENT_AT] != NULL || a->by_hand[RELMQ__AS_STATUS] ||
+	    relmq__args_has(a->args, "--all-unsent") || relmq__args_has(a->args, "--only-new"))
+		return;
+	if (a->reads || (relmq__adopt_column(a, "aggregatetype") == NULL && relmq__adopt_has_row(a, "TRUE")))
+		relmq__adopt_refuse(a,
+		    "no column of %s says which rows are sent: if the old job deletes them, add `--all-unsent`, which "
+		    "sends and DELETES every row; if it keeps its place elsewhere, use triggers with `--only-new`",
+		    a->name);
+}
+
+void relmq__adopt_ask_user(relmq__adoption *a)
+{
+	questions q = { 0 };
+	relmq__role role;
+	for (role = 0; role < RELMQ__ROLES; role++)
+		q.filled[role] = a->roles[role] != NULL;
+	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
+		if (!c->ignored && !relmq__adopt_uses(a, c) && may_tell(a, c, &role))
+			propose(a, &q, c, role);
+	bool needs_reading = !a->reads && (q.filled[RELMQ__AS_DUE] || q.filled[RELMQ__AS_HOLD]);
+	const char *columns = relmq__adopt_keep(a, &q.columns), *options = relmq__adopt_keep(a, &q.options);
+	if (*columns != '\0')
+		relmq__adopt_refuse(a,
+		    "%s may say in %s that a row is sent, failed or not yet due: give each such column a role, or "
+		    "--ignore it; probably `%s%s`",
+		    a->name, columns, options + (*options == ' '), needs_reading ? " --by reading" : "");
+	ask_without_mark(a);
+}

@@ -1,0 +1,123 @@
+/* admin/adopt/reading.c - an adoption by reading is one row of relmq_adoption. The relays do the rest. */
+#include <string.h>
+
+#include "admin/adopt/adopt.h"
+#include "base/clock.h"
+
+#define LIVE_RELAYS "FROM outbox_relay WHERE expires_at > NOW(6)"
+
+static const char *its_row(relmq__adoption *a)
+{
+	return relmq__adopt_text(a, "FROM relmq_adoption WHERE " RELMQ__ADOPTED_DATABASE " = %s AND name = %s",
+	    a->literals[0], a->literals[1]);
+}
+
+bool relmq__adopt_is_read(relmq__adoption *a)
+{
+	return relmq__adopt_count_if_allowed(a, its_row(a)) > 0;
+}
+
+/* The DELETE waits for a relay's batch, and no batch begins without the row. */
+void relmq__adopt_stop_reading(relmq__adoption *a)
+{
+	(void) relmq__adopt_run(a, "DELETE %s", its_row(a));
+}
+
+bool relmq__adopt_has_order(const relmq__adoption *a)
+{
+	const relmq__old_column *c = a->roles[RELMQ__AS_ORDER];
+	if (a->roles[RELMQ__AS_KEY] == NULL)
+		return true;
+	if (c == NULL)
+		return false;
+	return c->time ? strstr(c->type, "(6)") != NULL : c->index != NULL || a->by_hand[RELMQ__AS_ORDER];
+}
+
+void relmq__adopt_check_reading(relmq__adoption *a)
+{
+	if (!relmq__adopt_has_order(a))
+		relmq__adopt_refuse(a,
+		    "%s has no AUTO_INCREMENT column and no time in microseconds, so reading cannot keep a key's order: "
+		    "use triggers, name such a column in --map order=COLUMN, or give up the order with --map business_key=",
+		    a->name);
+	(void) relmq__adopt_run(a, "DELETE FROM relmq_adoption WHERE FALSE");
+	if (relmq__adopt_ignore_error(a, ER_NO_SUCH_TABLE))
+		relmq__adopt_refuse(a, "the table relmq_adoption is missing: run `relmq migrate`");
+	relmq__adopt_check_writes(a);
+	const char *old = relmq__adopt_value(a,
+	    relmq__adopt_ask(a,
+	        "SELECT owner " LIVE_RELAYS " AND NOT JSON_CONTAINS_PATH(report, 'one', '$." RELMQ__READS_TABLES "')"));
+	if (*old != '\0')
+		relmq__adopt_refuse(a, "the relay %s is too old to read an adopted table: upgrade it first", old);
+}
+
+/* Writers only add unsent rows, and a purge only removes sent ones. The first row shows a job that deletes rows more
+ * slowly than writers add them. */
+static void watch_for_old_job(relmq__adoption *a)
+{
+	int64_t wait_ms = relmq__args_number(a->args, "--wait", RELMQ__ADOPT_WAIT_MS), sent = INT64_MAX, unsent = 0;
+	const char *digest = relmq__staged_row(a), *first = "";
+	for (int64_t end_ms = relmq__now_ms() + wait_ms, began_ms = 0; wait_ms > 0 && began_ms < end_ms;) {
+		began_ms = relmq__now_ms();
+		int64_t now_unsent = relmq__adopt_count(a, a->says_unsent);
+		int64_t now_sent = relmq__adopt_count(a, relmq__adopt_text(a, "NOT (%s)", a->says_unsent));
+		if (now_sent > sent || now_unsent < unsent ||
+		    (*first != '\0' &&
+		        !relmq__adopt_has_row(a, relmq__adopt_text(a, "%s AND %s = '%s'", a->unsent, digest, first))))
+			relmq__adopt_refuse(a,
+			    "another job still sends rows of %s, which would go twice: stop it, and repeat the command",
+			    a->name);
+		if (!relmq__adopt_ok(a))
+			return;
+		first = relmq__adopt_value(a,
+		    relmq__adopt_ask(a, "SELECT %s FROM %s AS NEW WHERE %s ORDER BY %s LIMIT 1", digest, a->table,
+		        a->unsent, a->order));
+		if (sent == INT64_MAX)
+			relmq__adopt_say("watching whether the old job has stopped");
+		sent = now_sent;
+		unsent = now_unsent;
+		relmq__adopt_pause(began_ms);
+	}
+}
+
+static const char *assignments(relmq__adoption *a)
+{
+	const relmq__old_column *key = a->roles[RELMQ__AS_KEY] != NULL ? a->roles[RELMQ__AS_KEY] : a->row_id;
+	const char *const columns[][2] = {
+		{ "command", relmq__adopt_command(a) },
+		{ "row_id", a->row_id->sql },
+		{ "row_index", a->row_id->index },
+		{ "row_key",
+		    relmq__adopt_text(
+		        a, "IF(OCTET_LENGTH(%s) > 0, CRC32(%s), CRC32(%s))", key->sql, key->sql, a->row_id->sql) },
+		{ "row_order", a->order },
+		{ "unsent", a->unsent },
+		{ "payload", a->roles[RELMQ__AS_PAYLOAD]->sql },
+		{ "message", relmq__adopt_text(a, "%s,\n  %s", a->values, relmq__adopt_state(a, a->fault)) },
+		{ "mark", a->mark },
+	};
+	relmq__buf b = { 0 };
+	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++)
+		if (columns[i][1] != NULL)
+			relmq__buf_addf(&b, ", %s = %s", columns[i][0], relmq__adopt_literal(a, columns[i][1]));
+	return relmq__adopt_keep(a, &b);
+}
+
+void relmq__adopt_start_reading(relmq__adoption *a)
+{
+	if (!a->is_read)
+		watch_for_old_job(a);
+	const char *tables = relmq__adopt_value(a,
+	    relmq__adopt_ask(a,
+	        "SELECT JSON_ARRAYAGG(CRC32(TABLE_NAME)) FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s",
+	        a->literals[0]));
+	(void) relmq__adopt_run(a, "START TRANSACTION");
+	relmq__adopt_stop_reading(a);
+	(void) relmq__adopt_run(a,
+	    "INSERT INTO relmq_adoption SET in_database = %s, name = %s, home = DATABASE(), known_tables = '%s',"
+	    " expected_at = NOW(6) + INTERVAL 10 SECOND%s",
+	    a->beside_outbox ? "''" : a->literals[0], a->literals[1], tables, assignments(a));
+	relmq__adopt_commit(a);
+	if (relmq__adopt_number(relmq__adopt_ask(a, "SELECT COUNT(*) = 0 " LIVE_RELAYS)) == 1)
+		relmq__adopt_say("no relay runs: the rows wait until one starts");
+}

@@ -1,0 +1,71 @@
+/* admin/adopt/renamed.c - what RENAME TABLE does to an adoption by triggers: they follow the table to its new name, and
+ * a table that takes the old name may use the same row ids again. */
+#include <string.h>
+
+#include "admin/adopt/adopt.h"
+
+/* Every trigger that sends has the table's first name in its ids. No trigger can leave its database. */
+void relmq__adopt_find_renamed(relmq__adoption *a)
+{
+	const char *prefix = strchr(relmq__adopt_literal(a, relmq__adopt_text(a, "%s/", a->name)), '\'');
+	const char *name = relmq__adopt_value(a,
+	    relmq__adopt_ask(a,
+	        "SELECT EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s"
+	        " AND LEFT(TRIGGER_NAME, 6) = 'relmq_' AND CAST(EVENT_OBJECT_TABLE AS BINARY) <> %s"
+	        " AND INSTR(CAST(ACTION_STATEMENT AS BINARY), %s)",
+	        a->literals[0], a->literals[1], relmq__adopt_literal(a, prefix != NULL ? prefix : "")));
+	a->renamed = *name != '\0' ? name : NULL;
+}
+
+const char *relmq__adopt_renamed_table(relmq__adoption *a)
+{
+	return relmq__adopt_text(a, "%s.%s", a->schema, relmq__adopt_identifier(a, a->renamed));
+}
+
+void relmq__adopt_drop_renamed(relmq__adoption *a)
+{
+	const char *names[RELMQ__TRIGGERS] = { 0 };
+	if (a->renamed == NULL)
+		return;
+	relmq__adopt_read_triggers(a, relmq__adopt_literal(a, a->renamed), names);
+	relmq__adopt_lock_table(a, relmq__adopt_renamed_table(a), NULL);
+	for (int t = RELMQ__MARK; t >= RELMQ__STAGE; t--)
+		if (names[t] != NULL)
+			(void) relmq__adopt_run(a, "%s", relmq__trigger_drop(a, names[t]));
+	relmq__adopt_unlock(a);
+	if (relmq__adopt_ok(a))
+		relmq__adopt_say(relmq__adopt_text(a, "dropped the triggers that had moved to %s", a->renamed));
+}
+
+bool relmq__adopt_lost_triggers(const relmq__adoption *a)
+{
+	return (a->has_record || a->renamed != NULL) && !relmq__adopt_has_triggers(a);
+}
+
+/* Each generation is a row of message_check. An undo leaves those rows, because inboxes still know the ids. */
+static const char *generation_name(relmq__adoption *a)
+{
+	return relmq__adopt_text(a, "name = 'relmq ids %s'", relmq__adopt_digest(a, a->table));
+}
+
+/* With a mark, relmq has sent no unsent row, so new ids double nothing. Without one, only equal ids keep a row that
+ * is taken over again from taking effect twice: they change only if the table has fallen behind the renamed one. */
+void relmq__adopt_choose_generation(relmq__adoption *a)
+{
+	bool lost = relmq__adopt_lost_triggers(a);
+	a->begins_generation = lost && a->marks_new;
+	if (lost && !a->marks_new && a->renamed != NULL && a->row_id->number)
+		a->begins_generation =
+		    relmq__adopt_number(relmq__adopt_ask(a,
+		        "SELECT COALESCE(MAX(%s), 0) < (SELECT MAX(%s) FROM %s AS NEW) FROM %s AS NEW", a->row_id->sql,
+		        a->row_id->sql, relmq__adopt_renamed_table(a), a->table)) == 1;
+	a->generation = a->begins_generation +
+	    relmq__adopt_count_if_allowed(a, relmq__adopt_text(a, "FROM message_check WHERE %s", generation_name(a)));
+}
+
+const char *relmq__adopt_new_generation(relmq__adoption *a)
+{
+	return relmq__adopt_text(a,
+	    "INSERT INTO %s SET %s, outcome = 0, started_at = UTC_TIMESTAMP(), ended_at = UTC_TIMESTAMP(), examples = '[]'",
+	    a->records, generation_name(a));
+}

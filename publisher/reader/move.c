@@ -1,0 +1,280 @@
+/* publisher/reader/move.c - one pass over an adopted table: a list of its unsent rows, and a transaction for each batch
+ * of them. README.md has the reasons. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "db/list.h"
+#include "publisher/reader/parts.h"
+
+enum { LIST_ROWS = 10000, BATCH_ROWS = 500, BATCH_BYTES = 4 << 20, HELD_KEYS = 1000 };
+
+typedef struct listed {
+	const char *id;
+	size_t id_len;
+	uint32_t key;  /* a hash */
+	int64_t bytes; /* of the payload; -1: the row is not locked by us */
+	bool chosen;   /* for the next statement */
+} listed;
+
+typedef struct mover {
+	const atomic_bool *stop;
+	relmq__db *db;
+	const relmq__adopted *t;
+	relmq__pass *pass;
+	relmq__buf sql;
+	char listed_id[256]; /* j.id in the type of the table's row id */
+	bool binary_ids;
+	uint32_t held[HELD_KEYS];
+	size_t held_count;
+} mover;
+
+/* When no more keys can be remembered, all count as held. */
+static bool is_held(const mover *m, const listed *row)
+{
+	for (size_t i = 0; i < m->held_count; i++)
+		if (m->held[i] == row->key)
+			return true;
+	return m->held_count == HELD_KEYS;
+}
+
+static void hold(mover *m, const listed *row)
+{
+	if (m->held_count == 0) {
+		relmq__buf id = { 0 };
+		relmq__buf_adds(&id, m->binary_ids ? "0x" : "");
+		(m->binary_ids ? relmq__buf_add_hex : relmq__buf_add)(&id, row->id, row->id_len);
+		(void) snprintf(m->pass->oldest_row, sizeof(m->pass->oldest_row), "%s", id.len > 0 ? id.data : "''");
+		relmq__buf_free(&id);
+	}
+	if (!is_held(m, row))
+		m->held[m->held_count++] = row->key;
+}
+
+static relmq__buf *statement(mover *m)
+{
+	relmq__buf_reset(&m->sql);
+	return &m->sql;
+}
+
+/* Appends the chosen rows as the table NEW, in the list's order. j.n is a row's place in `rows`. */
+static void join(mover *m, const listed *rows, size_t count, bool locking)
+{
+	char columns[64];
+	size_t longest = 1;
+	relmq__list_begin(&m->sql, locking ? RELMQ__DERIVED : "");
+	for (size_t i = 0; i < count; i++) {
+		if (!rows[i].chosen)
+			continue;
+		relmq__list_row(&m->sql);
+		relmq__list_number(&m->sql, i);
+		relmq__list_bytes(&m->sql, rows[i].id, rows[i].id_len);
+		longest = rows[i].id_len > longest ? rows[i].id_len : longest;
+	}
+	(void) snprintf(columns, sizeof(columns), "n INT, id VARCHAR(%zu)", 2 * longest);
+	relmq__list_end(&m->sql, columns, locking ? RELMQ__DERIVED_END : "");
+	relmq__buf_addf(&m->sql, " STRAIGHT_JOIN %s AS NEW FORCE INDEX (%s) ON %s = %s", m->t->table, m->t->row_index,
+	    m->t->row_id, m->listed_id);
+}
+
+static relmq_code has_row(mover *m, bool *found, relmq_error *err)
+{
+	MYSQL_RES *res;
+	relmq_code code = relmq__db_ask(m->db, &m->sql, &res, err);
+	*found = code == RELMQ_OK && mysql_num_rows(res) > 0;
+	mysql_free_result(res);
+	return code;
+}
+
+static relmq_code lock_rows(mover *m, listed *rows, size_t count, relmq_error *err)
+{
+	MYSQL_RES *res;
+	for (size_t i = 0; i < count; i++) {
+		rows[i].chosen = !is_held(m, &rows[i]);
+		rows[i].bytes = -1;
+	}
+	relmq__buf_addf(statement(m), "SELECT j.n, COALESCE(OCTET_LENGTH(%s), 0) FROM", m->t->payload);
+	join(m, rows, count, true);
+	relmq__buf_addf(&m->sql, " WHERE %s FOR UPDATE SKIP LOCKED", m->t->unsent);
+	relmq_code code = relmq__db_ask(m->db, &m->sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
+		rows[strtoul(row[0], NULL, 10)].bytes = strtoll(row[1], NULL, 10);
+	mysql_free_result(res);
+	return code;
+}
+
+/* Returns the number of chosen rows, and cuts *count to the batch's bytes. A larger row goes alone. */
+static size_t choose(mover *m, listed *rows, size_t *count)
+{
+	size_t chosen = 0, i = 0;
+	for (int64_t bytes = 0; i < *count && (chosen == 0 || bytes + rows[i].bytes <= BATCH_BYTES); i++) {
+		if (rows[i].bytes < 0)
+			hold(m, &rows[i]);
+		rows[i].chosen = !is_held(m, &rows[i]);
+		chosen += rows[i].chosen;
+		bytes += rows[i].chosen ? rows[i].bytes : 0;
+	}
+	*count = i;
+	return chosen;
+}
+
+static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relmq_error *err)
+{
+	bool unsent = false;
+	relmq__buf_addf(statement(m),
+	    "INSERT INTO message_outbox (" RELMQ__MESSAGE_COLUMNS ", status, last_error) SELECT %s FROM",
+	    m->t->message);
+	join(m, rows, count, false);
+	relmq_code code = relmq__db_run(m->db, &m->sql, NULL, err);
+	if (code != RELMQ_OK)
+		return code;
+	RELMQ_FAIL_POINT("reader.copied");
+	/* A mark that waited for a lock in an index could close a deadlock, which the application might lose. */
+	relmq__buf_addf(statement(m), "%s%s",
+	    m->db->is_mariadb ? "SET STATEMENT innodb_lock_wait_timeout = 0 FOR " : "",
+	    m->t->mark != NULL ? "UPDATE" : "DELETE NEW FROM");
+	join(m, rows, count, false);
+	if (m->t->mark != NULL)
+		relmq__buf_addf(&m->sql, " SET %s", m->t->mark);
+	if ((code = relmq__db_run(m->db, &m->sql, NULL, err)) != RELMQ_OK)
+		return code;
+	RELMQ_FAIL_POINT("reader.marked");
+	relmq__buf_adds(statement(m), "SELECT 1 FROM");
+	join(m, rows, count, false);
+	relmq__buf_addf(&m->sql, " WHERE %s LIMIT 1", m->t->unsent);
+	code = has_row(m, &unsent, err);
+	return unsent
+	    ? relmq__fail(err, RELMQ_EINVAL, 0, "a row stays unsent when it is marked: look at the UPDATE triggers")
+	    : code;
+}
+
+static relmq_code move_batch(mover *m, listed *rows, size_t *count, relmq_error *err)
+{
+	bool ours = false;
+	size_t chosen = 0;
+	relmq__buf_addf(statement(m), "SELECT 1 FROM relmq_adoption WHERE id = %s FOR UPDATE SKIP LOCKED", m->t->id);
+	relmq_code code = relmq__db_begin(m->db, err);
+	if (code == RELMQ_OK)
+		code = has_row(m, &ours, err);
+	m->pass->taken = code == RELMQ_OK && !ours;
+	if (ours && (code = lock_rows(m, rows, *count, err)) == RELMQ_OK)
+		chosen = choose(m, rows, count);
+	if (chosen > 0)
+		code = copy_and_mark(m, rows, *count, err);
+	code = relmq__db_finish(m->db, code, err);
+	if (code == RELMQ_OK && chosen > 0) {
+		m->pass->moved += chosen;
+		RELMQ_FAIL_POINT("reader.moved");
+	}
+	return code;
+}
+
+/* The SQLSTATE class 42 is a missing table, column or right, which no other row would escape. */
+static bool may_be_one_row(const mover *m, const relmq_error *err)
+{
+	return m->db->mysql != NULL &&
+	    (err->code == RELMQ_EINVAL ||
+	        (err->code == RELMQ_EDB && m->db->class == RELMQ__DB_PERMANENT &&
+	            strncmp(err->sqlstate, "42", 2) != 0));
+}
+
+/* A refused batch is halved until the row is found. */
+static relmq_code move_listed(mover *m, listed *rows, size_t total, relmq_error *err)
+{
+	for (size_t at = 0, size = BATCH_ROWS; at < total && !m->pass->taken && !atomic_load(m->stop);) {
+		if (is_held(m, &rows[at])) {
+			at++;
+			continue;
+		}
+		size_t count = total - at < size ? total - at : size;
+		int64_t began_us = relmq__now_us();
+		relmq_code code = move_batch(m, rows + at, &count, err);
+		if (code == RELMQ_OK) {
+			at += count;
+			size = 2 * size < BATCH_ROWS ? 2 * size : BATCH_ROWS;
+			continue;
+		}
+		if (!may_be_one_row(m, err)) {
+			hold(m, &rows[at]);
+			return code;
+		}
+		m->pass->overhead_us += relmq__now_us() - began_us;
+		size = (count + 1) / 2;
+		if (count == 1 && m->pass->refusal.code == RELMQ_OK)
+			m->pass->refusal = *err;
+		if (count == 1)
+			hold(m, &rows[at]);
+	}
+	return RELMQ_OK;
+}
+
+/* The index serves only a value of its own collation, which a migration may change at any time. */
+static void learn_id_type(mover *m, const MYSQL_FIELD *id, const char *charset, const char *collation)
+{
+	bool number = IS_NUM(id->type);
+	m->binary_ids = !number && strcmp(charset, "binary") == 0;
+	if (number || m->binary_ids)
+		(void) snprintf(m->listed_id, sizeof(m->listed_id), "%s",
+		    number ? "CAST(UNHEX(j.id) AS DECIMAL(65))" : "UNHEX(j.id)");
+	else
+		(void) snprintf(m->listed_id, sizeof(m->listed_id),
+		    "CONVERT(CONVERT(UNHEX(j.id) USING utf8mb4) USING %s) COLLATE %s", charset, collation);
+}
+
+static relmq_code list(mover *m, MYSQL_RES **res, relmq_error *err)
+{
+	const relmq__adopted *t = m->t;
+	long long limit = RELMQ_FAIL_NUMBER("reader.list_rows", LIST_ROWS);
+	int64_t began_us = relmq__now_us();
+	relmq__buf_addf(statement(m), "SELECT %s, %s, CHARSET(%s), COLLATION(%s) FROM %s AS NEW WHERE %s", t->row_id,
+	    t->row_key, t->row_id, t->row_id, t->table, t->unsent);
+	if (m->held_count > 0)
+		relmq__buf_addf(&m->sql, " AND %s NOT IN (", t->row_key);
+	for (size_t i = 0; i < m->held_count; i++)
+		relmq__buf_addf(&m->sql, "%u%c", m->held[i], i + 1 < m->held_count ? ',' : ')');
+	relmq__buf_addf(&m->sql, " ORDER BY %s LIMIT %lld", t->row_order, limit);
+	relmq_code code = relmq__db_ask(m->db, &m->sql, res, err);
+	m->pass->overhead_us += relmq__now_us() - began_us;
+	m->pass->more = code == RELMQ_OK && (long long) mysql_num_rows(*res) == limit;
+	return code;
+}
+
+static relmq_code list_and_move(mover *m, relmq_error *err)
+{
+	enum { ID, KEY, CHARSET, COLLATION };
+	MYSQL_RES *res;
+	size_t count = 0;
+	relmq_code code = list(m, &res, err);
+	if (code != RELMQ_OK)
+		return code;
+	listed *rows = calloc(mysql_num_rows(res) + 1, sizeof(*rows));
+	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(res)) != NULL; count++) {
+		if (count == 0)
+			learn_id_type(m, mysql_fetch_fields(res), row[CHARSET], row[COLLATION]);
+		rows[count].id = row[ID] != NULL ? row[ID] : "";
+		rows[count].id_len = mysql_fetch_lengths(res)[ID];
+		rows[count].key = row[KEY] != NULL ? (uint32_t) strtoul(row[KEY], NULL, 10) : 0;
+	}
+	code = rows != NULL ? move_listed(m, rows, count, err) : relmq__fail_nomem(err);
+	free(rows);
+	mysql_free_result(res);
+	return code;
+}
+
+/* Held keys may fill a list, so the next list leaves them out. Each repeat holds a further key. */
+relmq_code relmq__reader_move(
+    const atomic_bool *stop, relmq__db *db, const relmq__adopted *t, relmq__pass *out, relmq_error *err)
+{
+	mover m = { .stop = stop, .db = db, .t = t, .pass = out };
+	relmq_code code;
+	size_t held;
+	do {
+		held = m.held_count;
+		code = list_and_move(&m, err);
+	} while (code == RELMQ_OK && out->more && out->moved < BATCH_ROWS && m.held_count > held);
+	relmq__buf_free(&m.sql);
+	return code;
+}

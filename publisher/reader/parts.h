@@ -1,0 +1,32 @@
+/* publisher/reader/parts.h - what the files of the reader share. */
+#ifndef RELMQ_PUBLISHER_READER_PARTS_H
+#define RELMQ_PUBLISHER_READER_PARTS_H
+
+#include <stdatomic.h>
+
+#include "db/session.h"
+#include "records/adoption.h"
+
+/** A row of relmq_adoption. `table` is quoted, with its database. */
+typedef struct relmq__adopted {
+	const char *id, *database, *name, *row_id, *row_index, *row_key, *row_order, *unsent, *payload, *message, *mark;
+	const char *table;
+} relmq__adopted;
+
+/** The result of one pass over a table. */
+typedef struct relmq__pass {
+	size_t moved;
+	bool more;            /* the list was full */
+	bool taken;           /* another relay is moving rows, or the mapping is gone */
+	int64_t overhead_us;  /* of lists and failed batches */
+	char oldest_row[256]; /* the first that stayed; or "" */
+	relmq_error refusal;  /* of the first row that the server refused */
+} relmq__pass;
+
+/** Lists unsent rows and moves them. `out` starts as zero, and is valid after a failure too. */
+RELMQ_CHECK relmq_code relmq__reader_move(
+    const atomic_bool *stop, relmq__db *db, const relmq__adopted *t, relmq__pass *out, relmq_error *err);
+/** Sets or clears the column left_in. */
+RELMQ_CHECK relmq_code relmq__reader_find_swapped(relmq__db *db, const relmq__adopted *t, relmq_error *err);
+
+#endif

@@ -1,0 +1,169 @@
+/* publisher/reader/reader.c - decides when each adopted table is read, and records the result for `relmq status`. */
+#include "publisher/reader/reader.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/outage.h"
+#include "db/literal.h"
+#include "publisher/reader/parts.h"
+
+enum {
+	LOCK_WAIT_S = 1,
+	PAUSE_PER_COST = 10,
+	RECORD_MS = 1000, /* also the longest sleep, after which new mappings are seen */
+	SWAPPED_MS = 10000
+};
+
+typedef struct timers {
+	int64_t id; /* of the mapping */
+	int64_t pass_ms, record_ms, swapped_ms;
+	bool failed; /* the last pass */
+} timers;
+
+typedef struct reading {
+	relmq__reader *reader;
+	relmq__db db;
+	timers *tables; /* in the order of the mappings */
+	size_t count;
+} reading;
+
+static relmq_code record(relmq__db *db, const char *id, const relmq__pass *pass, int64_t pause_ms, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, "UPDATE relmq_adoption SET oldest_since = IF(oldest_row = ");
+	relmq__sql_any_text(&sql, pass->oldest_row, strlen(pass->oldest_row));
+	relmq__buf_adds(&sql, ", oldest_since, NOW(6)), oldest_row = NULLIF(");
+	relmq__sql_any_text(&sql, pass->oldest_row, strlen(pass->oldest_row));
+	relmq__buf_adds(&sql, ", ''), last_error = NULLIF(");
+	relmq__sql_any_text(&sql, pass->refusal.text, strlen(pass->refusal.text));
+	relmq__buf_addf(&sql, ", ''), expected_at = NOW(6) + INTERVAL %lld MICROSECOND WHERE id = %s",
+	    (long long) (pause_ms + RECORD_MS) * 1000, id);
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static int64_t pause_after(const reading *r, const relmq__pass *pass)
+{
+	int64_t pause_ms = PAUSE_PER_COST * pass->overhead_us / 1000,
+	        idle_ms = r->reader->settings->publisher.poll_max_ms;
+	if (pass->moved > 0)
+		return pass->more ? 0 : pause_ms;
+	return pause_ms > idle_ms ? pause_ms : idle_ms;
+}
+
+static bool is_conflict(const reading *r, relmq_code code)
+{
+	return code == RELMQ_EDB && r->db.mysql != NULL && r->db.class == RELMQ__DB_RETRY_TX;
+}
+
+/* A table's own failure is recorded, and does not stop the other tables. A conflict shows only by lasting. */
+static relmq_code read_table(reading *r, const relmq__adopted *t, timers *next, relmq_error *err)
+{
+	relmq__pass pass = { .refusal = RELMQ_ERROR_INIT };
+	relmq_code code = relmq__reader_move(r->reader->stop, &r->db, t, &pass, err);
+	int64_t pause_ms = pause_after(r, &pass), now_ms = relmq__now_ms();
+	next->pass_ms = now_ms + pause_ms;
+	if (code != RELMQ_OK && (r->db.mysql == NULL || (code == RELMQ_EDB && relmq__db_is_outage(r->db.class))))
+		return code;
+	if (pass.moved == 0 && (pass.taken || (is_conflict(r, code) && pass.oldest_row[0] == '\0')))
+		return RELMQ_OK;
+	if (code != RELMQ_OK && !is_conflict(r, code))
+		pass.refusal = *err;
+	bool failed = pass.refusal.code != RELMQ_OK;
+	if (failed && !next->failed)
+		LOG_WARN("reader", "rows of %s.%s are not sent: %s", t->database, t->name, pass.refusal.text);
+	if (failed == next->failed && next->pass_ms < next->record_ms)
+		return RELMQ_OK;
+	next->failed = failed;
+	next->record_ms = now_ms + RECORD_MS;
+	code = record(&r->db, t->id, &pass, pause_ms, err);
+	if (code == RELMQ_OK && now_ms >= next->swapped_ms) {
+		code = relmq__reader_find_swapped(&r->db, t, err);
+		next->swapped_ms = now_ms + RELMQ_FAIL_NUMBER("reader.swapped_ms", SWAPPED_MS) +
+		    PAUSE_PER_COST * (relmq__now_ms() - now_ms);
+	}
+	return is_conflict(r, code) ? RELMQ_OK : code;
+}
+
+static relmq_code read_if_due(reading *r, MYSQL_ROW row, timers *next, relmq_error *err)
+{
+	int64_t id = strtoll(row[0], NULL, 10);
+	if (next->id != id)
+		*next = (timers){ .id = id };
+	if (relmq__now_ms() < next->pass_ms || atomic_load(r->reader->stop))
+		return RELMQ_OK;
+	relmq__buf table = { 0 };
+	relmq__sql_table(&table, row[1], row[2]);
+	const relmq__adopted t = { row[0], row[1], row[2], row[3], row[4], row[5], row[6], row[7], row[8], row[9],
+		row[10], table.data };
+	relmq_code code = table.failed ? relmq__fail_nomem(err) : read_table(r, &t, next, err);
+	relmq__buf_free(&table);
+	return code;
+}
+
+static relmq_code read_tables(reading *r, int64_t *wake_ms, relmq_error *err)
+{
+	static const char sql[] = "SELECT id, " RELMQ__ADOPTED_DATABASE
+	                          ", name, row_id, row_index, row_key, row_order, unsent, payload, message, mark"
+	                          " FROM relmq_adoption WHERE NOT " RELMQ__ADOPTION_IS_COPY " ORDER BY id";
+	MYSQL_RES *res = NULL;
+	relmq__db_close_if_dropped(&r->db);
+	relmq_code code =
+	    r->db.mysql != NULL ? RELMQ_OK : relmq__db_open(&r->db, &r->reader->settings->mysql, LOCK_WAIT_S, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_query(&r->db, sql, sizeof(sql) - 1, &res, err);
+	if (code == RELMQ_OK && mysql_num_rows(res) != r->count) {
+		free(r->tables);
+		r->tables = calloc(mysql_num_rows(res) + 1, sizeof(*r->tables));
+		r->count = r->tables != NULL ? mysql_num_rows(res) : 0;
+		code = r->tables != NULL ? RELMQ_OK : relmq__fail_nomem(err);
+	}
+	for (size_t i = 0; code == RELMQ_OK && i < r->count; i++) {
+		code = read_if_due(r, mysql_fetch_row(res), &r->tables[i], err);
+		*wake_ms = relmq__earlier(*wake_ms, r->tables[i].pass_ms);
+	}
+	mysql_free_result(res);
+	return code;
+}
+
+void *relmq__reader_main(void *reader)
+{
+	reading r = { .reader = reader };
+	relmq__outage outage = RELMQ__OUTAGE_INIT("reader", "database");
+	while (!atomic_load(r.reader->stop)) {
+		relmq_error err = RELMQ_ERROR_INIT;
+		int64_t wake_ms = relmq__now_ms() + RECORD_MS, wait_ms = -1;
+		if (!atomic_load(&r.reader->needed)) {
+			relmq__db_close(&r.db);
+		} else if (read_tables(&r, &wake_ms, &err) == RELMQ_OK) {
+			relmq__outage_over(&outage);
+			wait_ms = wake_ms - relmq__earlier(wake_ms, relmq__now_ms());
+		} else {
+			relmq__db_close(&r.db);
+			relmq__outage_failed(&outage, &err);
+			wait_ms = relmq__outage_wait_ms(&outage);
+		}
+		relmq__queue_wait(r.reader->wake, (int) wait_ms);
+	}
+	relmq__db_close(&r.db);
+	free(r.tables);
+	mysql_thread_end();
+	return NULL;
+}
+
+relmq_code relmq__reader_look(relmq__reader *r, relmq__db *db, relmq_error *err)
+{
+	int64_t any = 0;
+	relmq_code code = relmq__db_number(db, "SELECT 1 FROM relmq_adoption LIMIT 1", 0, &any, err);
+	if (code != RELMQ_OK) /* the table, or the right to it, may be missing */
+		return relmq__db_is_outage(db->class) ? code : RELMQ_OK;
+	if (!atomic_exchange(&r->needed, any != 0) && any != 0)
+		relmq__queue_wake(r->wake);
+	return RELMQ_OK;
+}

@@ -1,0 +1,66 @@
+"""adoption.py - the application writes an outbox table of its own, which relmq has adopted in one of the two ways."""
+import functools
+import signal
+from collections.abc import Callable
+
+from operations import configs
+from operations.installation import Installation
+from operations.scenes import restore
+from rig.servers import wait_until
+
+
+def adopt(it: Installation, by: str) -> None:
+    """The ids are relmq's to make. With a binary log, only an administrator may create triggers."""
+    env = it.shop.stack.env
+    admin = {f"RELMQ_MYSQL_{name}": env[f"RELMQ_MYSQL_ADMIN_{name}"] for name in ("USER", "PASSWORD")}
+    it.shop.tool("relmq", "adopt", f"{it.database.name}.events", "--by", by, "--wait", "0s", "--yes",
+                 variables=admin if by == "triggers" else None)
+
+
+def kill(it: Installation, _: str) -> None:
+    for relay in it.shop.of_role("relay") * 3:
+        it.traffic.write(600)
+        it.last(it.chance.uniform(0, 0.2))
+        relay.restart(signal.SIGKILL)
+
+
+def swap(it: Installation, by: str) -> None:
+    """An empty table takes the name, so row ids begin again."""
+    it.database.ask("CREATE TABLE emptied LIKE events")
+    with it.traffic.pause:
+        wait_until(lambda: it.count("events WHERE status = 0") == 0, 60, "the last rows")
+        it.database.ask("RENAME TABLE events TO archive, emptied TO events")
+    it.last(2)
+    if by == "triggers":
+        adopt(it, by)
+
+
+def go_back(it: Installation, _: str) -> None:
+    """The backup has rows that the relay has yet to send."""
+    with it.traffic.pause:
+        it.await_effects(range(it.traffic.count))
+        it.shop.stop(*it.shop.of_role("relay"))
+        numbers = it.traffic.write(100)
+        backup = restore.back_up(it)
+        it.shop.start("relay")
+        it.await_effects(numbers)
+        restore.load(it, backup)
+    it.await_effects(numbers)
+    it.all_is_well = False  # status says that the database went back
+
+
+def scene(it: Installation, by: str, event: Callable[[Installation, str], None]) -> None:
+    it.shop.has_doors = True
+    it.start(configs.shop(configs.queue()))
+    it.database.ask("CREATE TABLE events (id INT AUTO_INCREMENT PRIMARY KEY, msg_id TEXT, routing_key TEXT,"
+                    " business_key TEXT, properties TEXT, payload TEXT, status INT NOT NULL DEFAULT 0, KEY (status))")
+    it.traffic.table = "events"
+    numbers = it.traffic.write(100)
+    adopt(it, by)
+    it.await_effects(numbers)
+    event(it, by)
+    it.await_effects(it.traffic.write(100))
+
+
+SCENES = {f"{by}-{name}": functools.partial(scene, by=by, event=event)
+          for by in ("reading", "triggers") for name, event in (("kill", kill), ("swap", swap), ("restore", go_back))}

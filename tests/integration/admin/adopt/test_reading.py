@@ -1,0 +1,149 @@
+"""`relmq adopt --by reading`, and the relay's reader. The relays have no broker, so messages stay in the outbox."""
+
+from adopt_rig import KILLED, Q, READING, Events, ask
+from rig import ENV, SOON_S
+
+
+class Reading(Events):
+    def read(self, *options, table="t", fail=""):
+        self.adopt(table, *Q, *READING, *options, "--yes")
+        return self.relay(fail)
+
+    def stalled(self, text):
+        self.until(lambda: ("adoption-stalled", f"{self.app}.t") in self.problems() and text in self.said)
+
+    def test_the_committed_row_is_sent_and_a_reset_row_again(self):
+        self.relay()
+        self.assertIn("Recommended: stop the old job and add --by reading", self.adopt("t", *Q))
+        self.assertIn("ADD INDEX (`status`)", self.adopt("t", *Q, *READING))
+        self.adopt("t", *Q, *READING, "--yes")
+        app = self.session(autocommit=False)
+        ask(app, "INSERT INTO t (biz_id) VALUES ('slow')")
+        self.write(1, 2)
+        self.expect(1, 2)
+        ask(app, "UPDATE t SET payload = 4711 WHERE id = 1")
+        app.commit()
+        self.expect(1, 2, 4711)
+        self.sql("UPDATE t SET status = 0 WHERE id = 2")
+        self.expect(1, 2, 4711, 1)
+        self.assertEqual((len(set(self.outbox("msg_id"))), self.triggers(), self.problems()), (4, [], {}))
+        self.assertIn("adopted by reading", self.adopt("t", *Q, "--yes", status=1))
+        self.assertIn("has yet to send 4 rows", self.adopt("t", "--undo", "--yes", status=1))
+        self.assertEqual(self.sql(f"SELECT * FROM {self.name}.relmq_adoption"), [])
+
+    def test_kills_and_two_relays_lose_double_and_reorder_nothing(self):
+        self.write(*range(1200))
+        self.adopt("t", *Q, *READING, "--yes")
+        for point in ("copied", "marked", "moved"):
+            self.assertEqual(self.relay(f"reader.{point}=kill").wait(SOON_S), KILLED)
+        self.expect(*range(500))
+        relays = self.relay(), self.relay()
+        for n in range(1200, 1500):
+            self.write(n)
+        self.expect(*range(1500))
+        self.assertEqual(len(set(self.outbox("msg_id"))), 1500)
+        for relay in relays:
+            self.stop(relay)
+
+    def test_a_locked_or_refused_row_holds_only_its_key(self):
+        self.configure(alerts={"rows_old": "1s"})
+        self.sql("ALTER TABLE t ADD CONSTRAINT never CHECK (status = 0 OR payload <> '6')")
+        self.write(1, 2, 3, 4, 5, key="locked")
+        self.write(6, 7, key="refused")
+        self.write(8)
+        app = self.session(autocommit=False)
+        ask(app, "SELECT * FROM t WHERE id = 1 FOR UPDATE")
+        self.read(fail="reader.list_rows=4")
+        self.expect(8)
+        self.stalled("never")
+        self.sql("UPDATE t SET payload = 66 WHERE id = 6")
+        self.expect(8, 66, 7)
+        self.stalled("row, 1, is locked")
+        app.commit()
+        self.expect(8, 66, 7, 1, 2, 3, 4, 5)
+        self.until(lambda: not self.problems())
+
+    def test_a_mark_that_does_not_last_sends_nothing(self):
+        self.sql("CREATE TRIGGER keep BEFORE UPDATE ON t FOR EACH ROW SET NEW.status = 0")
+        self.write(1)
+        self.read()
+        self.stalled("stays unsent")
+        self.assertEqual(self.messages(), [])
+
+    def test_a_renamed_column_fails_no_insert_and_is_named(self):
+        self.read()
+        self.sql("ALTER TABLE t RENAME COLUMN payload TO body")
+        self.sql("INSERT INTO t (body) VALUES (1)")
+        self.stalled("NEW.payload")
+        self.follow_status("adoption-stalled")
+        self.expect(1)
+        self.assertEqual(self.problems(), {})
+
+    def test_rows_that_were_swapped_away_are_named(self):
+        self.adopt("t", *Q, *READING, "--yes")
+        self.write(1)
+        self.swap()
+        self.write(2)
+        self.sql("CREATE TABLE another (id SERIAL, payload TEXT, status INT, colour TEXT)")
+        self.sql("INSERT INTO another (status) VALUES (0)")
+        self.relay("reader.swapped_ms=1")
+        self.stalled("left in away")
+        self.adopt("away", *Q, *READING, "--yes")
+        self.expect(2, 1)
+        self.until(lambda: not self.problems())
+
+    def test_an_old_job_an_old_relay_and_no_relay_are_noticed(self):
+        self.write(1)
+        process = self.begin("t", *Q, *READING, "--yes", "--wait", "1h")
+        while "watching" not in (line := process.stdout.readline()):
+            self.assertTrue(line)
+        self.sql("UPDATE t SET status = 1")
+        self.assertIn("another job still sends", self.end(process, 1))
+        self.sql(f"INSERT INTO {self.name}.outbox_relay SET owner = 'old', expires_at = '2037-01-01', report = '{{}}'")
+        self.assertIn("relay old is too old", self.adopt("t", *Q, *READING, "--yes", status=1))
+        self.sql(f"DELETE FROM {self.name}.outbox_relay")
+        self.assertIn("no relay runs", self.adopt("t", *Q, *READING, "--yes", "--wait", "1ms"))
+        self.sql(f"UPDATE {self.name}.relmq_adoption SET expected_at = expected_at - INTERVAL 1 HOUR")
+        self.stalled("no relay reads")
+
+    def test_select_and_update_are_enough(self):
+        user = self.name[-14:]
+        self.sql(f"CREATE USER {user} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
+        self.addCleanup(self.sql, f"DROP USER {user}")
+        self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {self.name}.* TO {user}")
+        self.sql(f"GRANT SELECT, UPDATE ON t TO {user}")
+        self.configure(mysql={"user": user})
+        self.assertIn("--by reading needs only", self.adopt("t", *Q, status=1))
+        self.write(1)
+        self.read()
+        self.expect(1)
+        self.assertIn("repeat the command with --by reading", self.adopt("t", "--undo", "--yes", status=1))
+        self.sql(f"DELETE FROM {self.name}.message_outbox")
+        self.adopt("t", *READING, "--undo", "--yes")
+
+    def test_order_needs_microseconds_and_due_times_their_zone(self):
+        self.sql("CREATE TABLE u (id BINARY(16) PRIMARY KEY, biz_id INT DEFAULT 1, payload TEXT, created_at DATETIME,"
+                 " run_at DATETIME, sent_at DATETIME)")
+        options = "--map", "due=run_at", "--time-zone", "+09:00"
+        self.assertIn("microseconds", self.adopt("u", *Q, *READING, *options, status=1))
+        self.sql("ALTER TABLE u MODIFY created_at DATETIME(6)")
+        self.assertIn("time zone Mars", self.adopt("u", *Q, *READING, *options[:3], "Mars", status=1))
+        for n, hours in enumerate((8, 10, 8)):
+            self.sql(f"INSERT INTO u VALUES (X'ff0{9 - n}', 1, {n}, NOW(6), UTC_TIMESTAMP() + INTERVAL {hours} HOUR,"
+                     " NULL)")
+        self.read(*options, table="u")
+        self.expect(0, 2)
+        self.assertEqual(self.one("SELECT ROUND(MAX(TIMESTAMPDIFF(MINUTE, UTC_TIMESTAMP(), sent_at)) / 60) FROM u"), 9)
+
+    def test_no_statement_sorts_payloads_and_a_batch_has_four_megabytes(self):
+        self.sql("CREATE TABLE u (id CHAR(36) CHARACTER SET latin1 PRIMARY KEY, payload JSON, created_at DATETIME(6),"
+                 " sent BOOL)")
+        ids = [f"é{9 - n}".encode() for n in range(8)]
+        for id in ids:
+            self.sql("INSERT INTO u VALUES (%s, JSON_ARRAY(REPEAT('x', 600000)), NOW(6), 0)", id.decode())
+        self.assertRegex(self.adopt("u", *Q), "(?s)é9.*é8.*é7")
+        script = self.adopt("u", *Q, "--print", "sql")
+        self.assertEqual(self.read(table="u", fail="reader.moved=kill").wait(SOON_S), KILLED)
+        self.assertEqual(self.outbox("msg_id"), ids[:6])
+        self.as_dba(script)
+        self.assertEqual(self.outbox("msg_id"), ids)

@@ -1,0 +1,62 @@
+"""Adopted tables under the real tools that copy tables: the server's dump program, and pt-online-schema-change."""
+
+import subprocess
+
+from adopt_rig import Q, READING, Events
+from rig import ENV, SOON_S
+
+
+class Tools(Events):
+    def copy_of(self, database):
+        copy = database + "_copy"
+        self.sql(f"CREATE DATABASE {copy}")
+        self.addCleanup(self.sql, f"DROP DATABASE {copy}")
+        self.stack("sql", copy, script=self.stack("dump", "--loose-set-gtid-purged=OFF", "--hex-blob", database))
+        return copy
+
+    def adopt_beside_the_outbox(self, *options):
+        self.sql(f"CREATE TABLE {self.name}.near LIKE t")
+        self.addCleanup(self.sql, f"DROP TABLE {self.name}.near")
+        self.call("relmq", "adopt", f"{self.name}.near", *Q, *options, "--wait", "0s", "--yes")
+
+    def test_the_triggers_of_a_copy_never_feed_the_original(self):
+        self.adopt("t", *Q, "--yes")
+        self.adopt_beside_the_outbox()
+        app, home = self.copy_of(self.app), self.copy_of(self.name)
+        self.sql(f"INSERT INTO {app}.t (payload) VALUES (1)")
+        self.sql(f"INSERT INTO {home}.near (payload) VALUES (2)")
+        self.write(3)
+        self.expect(3)
+        self.assertEqual(self.sql(f"SELECT status FROM {app}.t"), [(0,)])
+        self.assertEqual(self.sql(f"SELECT payload FROM {home}.message_outbox"), [(b"2",)])
+
+    def test_the_relay_of_a_copy_never_reads_the_original(self):
+        self.adopt("t", *Q, *READING, "--yes")
+        self.adopt_beside_the_outbox(*READING)
+        home = self.copy_of(self.name)
+        for n, table in enumerate(("t", f"{self.name}.near", f"{home}.near")):
+            self.sql(f"INSERT INTO {table} (payload) VALUES ({n})")
+        self.configure(mysql={"database": home})
+        self.relay()
+        self.assertEqual(self.until(lambda: self.sql(f"SELECT payload FROM {home}.message_outbox")), [(b"2",)])
+        self.assertEqual(list(self.problems()), [("adoption-stalled", f"{self.app}.t")])
+
+    def test_pt_online_schema_change_under_a_writer(self):
+        count = 2000
+        self.write(*range(count))
+        self.adopt("t", *Q, *READING, "--yes")
+        self.relay("reader.swapped_ms=1")
+        account = self.folder / "my.cnf"
+        account.write_text(f"[client]\nuser={ENV['RELMQ_MYSQL_ADMIN_USER']}\n"
+                           f"password={ENV['RELMQ_MYSQL_ADMIN_PASSWORD']}\n")
+        tool = self.enterContext(subprocess.Popen(
+            ["timeout", str(4 * SOON_S), "pt-online-schema-change", "--no-version-check", "--recursion-method=none",
+             "--execute", "--quiet", "--chunk-size=200", "--no-drop-old-table", "--no-check-plan",
+             "--alter=ADD note TEXT, ADD KEY (status)", f"F={account},S={ENV['RELMQ_MYSQL_SOCKET']},D={self.app},t=t"]))
+        while tool.poll() is None:
+            self.write(count)
+            count += 1
+        self.assertEqual(tool.returncode, 0)
+        self.sql(f"INSERT INTO t (payload, note) VALUES ({count}, '')")
+        self.expect(*range(count + 1))
+        self.until(lambda: not self.problems())

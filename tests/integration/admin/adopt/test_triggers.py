@@ -1,0 +1,60 @@
+"""An adoption by triggers, when the application does more than INSERT, and when a migration renames things."""
+
+from adopt_rig import Q, Events
+
+
+class Triggers(Events):
+    def setUp(self):
+        super().setUp()
+        self.write(1)
+        self.adopt("t", *Q, "--yes")
+
+    def test_an_upsert_is_sent_unless_it_changes_nothing(self):
+        for payload in (2, 2, 3):
+            self.sql(f"INSERT INTO t (id, payload, status) VALUES (1, {payload}, 0)"
+                     " ON DUPLICATE KEY UPDATE payload = VALUES(payload), status = VALUES(status)")
+        self.expect(1, 2, 3)
+        self.assertEqual((len(set(self.outbox("msg_id"))), set(self.outbox("business_key"))), (3, {b"k"}))
+
+    def test_an_update_waits_for_an_operator(self):
+        self.sql("UPDATE t SET payload = NULL")
+        self.assertEqual(self.problems(), {})
+        for change in ("payload = 4711", "status = 0", "status = 1"):
+            self.sql(f"UPDATE t SET {change}")
+        self.assertEqual(self.outbox("payload", "status"), [(b"1", 0), (b"4711", 3), (b"4711", 3)])
+        self.assertIn(("rows-abandoned", "q"), self.problems())
+
+    def test_after_a_swap_row_ids_that_begin_again_are_new_ids(self):
+        self.swap()
+        self.write(2)
+        self.follow_status("adoption-broken")
+        self.adopt("t", *Q, "--yes")
+        self.write(3)
+        self.sql("INSERT INTO away (payload) VALUES (0)")
+        self.expect(1, 2, 3)
+        self.assertEqual(self.outbox("msg_id"), [f"{self.app}.t/{id}".encode() for id in ("1", "2/1", "2/2")])
+        self.assertEqual(self.problems(), {})
+
+    def test_the_script_mends_a_swap_too(self):
+        self.swap()
+        self.write(2)
+        self.as_dba(self.adopt("t", *Q, "--print", "sql"))
+        self.assertEqual((self.outbox("msg_id")[1], len(self.triggers())), (f"{self.app}.t/2/1".encode(), 3))
+
+    def test_undo_finds_the_triggers_of_a_renamed_table(self):
+        self.sql("RENAME TABLE t TO away")
+        self.assertIn("moved to away", self.adopt("t", "--undo", "--yes"))
+        self.assertEqual((self.triggers(), self.problems()), ([], {}))
+        self.sql("CREATE TABLE t LIKE away")
+        self.adopt("t", *Q, "--yes")
+        self.write(2)
+        self.assertEqual(self.outbox("msg_id")[1], f"{self.app}.t/2/1".encode())
+
+    def test_a_renamed_column_is_a_problem(self):
+        self.sql("ALTER TABLE t RENAME COLUMN payload TO body")
+        self.sql(f"DELETE FROM {self.name}.message_outbox")
+        self.follow_status("adoption-broken", "--undo")
+        self.assertIn("every INSERT fails", self.said)
+        self.sql("INSERT INTO t (body) VALUES (2)")
+        self.adopt("t", *Q, "--yes")
+        self.expect(2)
