@@ -181,6 +181,7 @@ Test(consumer_outage, a_commit_without_an_answer)
 {
 	open_behind_door(&e.settings.mysql.port);
 	env_sql(&e, "DROP TABLE relmq_consumer"); /* the reporter leaves after one try */
+	gate_misbehave(&door, GATE_STRIP_TLS);
 	hold commit = hold_at(&e, "consumer.before_commit", 1);
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);
 	consumer = consumer_start(&e, commit.fail);
@@ -188,7 +189,7 @@ Test(consumer_outage, a_commit_without_an_answer)
 	/* The key scheduler has finished its scan, so the remaining session is the worker's. */
 	EVENTUALLY(SOON_MS, atomic_load(&door.callers) == 3 && atomic_load(&door.inside) == 1);
 	int64_t begun = effects_begun(&e);
-	gate_misbehave(&door, GATE_CUT);
+	gate_misbehave(&door, GATE_CUT_COMMIT);
 	hold_end(&commit);
 	put_numbered(&e, e.queue, 11, 1, 3, NULL); /* goes when the others are through */
 	EVENTUALLY(SOON_MS, effects(&e) == 11);

@@ -94,6 +94,8 @@ static bool pass_request(gate *g, int from, int to, bool *answered)
 	size_t kept = (size_t) n < room ? (size_t) n : room;
 	memcpy(g->heard + g->heard_len, bytes, kept);
 	g->heard_len += kept;
+	if (atomic_load(&g->fault) == GATE_CUT_COMMIT && n >= 6 && memcmp(bytes + n - 6, "COMMIT", 6) == 0)
+		atomic_store(&g->fault, GATE_CUT);
 	if (atomic_load(&g->fault) == GATE_OLD)
 		make_old(bytes, (size_t) n);
 	if (atomic_load(&g->fault) == GATE_SLOW) {

@@ -11,15 +11,16 @@
 
 typedef enum gate_fault {
 	GATE_FAIR,
-	GATE_SILENT,    /* accepts clients and passes nothing on: a half-open peer */
-	GATE_DEAF,      /* passes the server's bytes and drops the client's */
-	GATE_SLOW,      /* the server gets 3 MB a second at most */
-	GATE_CUT,       /* loses the next answer and its connection, once */
-	GATE_STRIP_TLS, /* removes the TLS capability from a database's greeting */
-	GATE_OLD,       /* turns JSON_TABLE into JSON_TUBLE, to act like an old database */
-	GATE_HALF,      /* passes half of a long answer, and loses the connection */
-	GATE_NO_OPTION, /* makes the command that switches multi-statements an unknown one */
-	GATE_ONE_BY_ONE /* lets that command succeed without an effect */
+	GATE_SILENT,     /* accepts clients and passes nothing on: a half-open peer */
+	GATE_DEAF,       /* passes the server's bytes and drops the client's */
+	GATE_SLOW,       /* the server gets 3 MB a second at most */
+	GATE_CUT,        /* loses the next answer and its connection, once */
+	GATE_STRIP_TLS,  /* removes the TLS capability from a database's greeting */
+	GATE_CUT_COMMIT, /* becomes GATE_CUT when a COMMIT passes */
+	GATE_OLD,        /* turns JSON_TABLE into JSON_TUBLE, to act like an old database */
+	GATE_HALF,       /* passes half of a long answer, and loses the connection */
+	GATE_NO_OPTION,  /* makes the command that switches multi-statements an unknown one */
+	GATE_ONE_BY_ONE  /* lets that command succeed without an effect */
 } gate_fault;
 
 typedef struct gate {
