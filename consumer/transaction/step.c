@@ -105,13 +105,13 @@ static relmq_code unmark(relmq__db *db, relmq__buf *sql, const step *s, uint64_t
 	return relmq__db_run(db, sql, deleted, err);
 }
 
-/* `found`: the mark was there. */
+/* `found`: the mark was there. The table may be a view, which takes no index hint. */
 static relmq_code rename_mark(
     relmq__db *db, relmq__buf *sql, const step *from, const step *to, bool *found, relmq_error *err)
 {
 	uint64_t changed = 0;
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "UPDATE message_step FORCE INDEX (PRIMARY) SET step = ");
+	relmq__buf_adds(sql, "UPDATE message_step SET step = ");
 	relmq__sql_bytes(sql, to->name, strlen(to->name));
 	add_key(sql, from, as_where);
 	relmq_code code = relmq__db_run(db, sql, &changed, err);
