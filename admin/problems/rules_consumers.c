@@ -96,16 +96,19 @@ void relmq__find_transaction_ended(relmq__evaluation *j)
 	relmq__buf_free(&repeats);
 }
 
-/* A service may ask for a pause in its normal work. A refusal does not end until somebody acts. */
+/* A service may ask for a pause in its normal work. A refusal does not end until somebody acts. The row's clock goes on
+ * when the queue moves to another process. */
 void relmq__find_queue_paused(relmq__evaluation *j)
 {
 	const relmq__report *r = live_report(j);
 	if (r == NULL)
 		return;
 	const relmq__report_bottleneck *b = &r->bottleneck;
+	const relmq__queue_row *row = j->queue->row;
+	int64_t for_ms = row != NULL && row->failing_ms > b->for_ms ? row->failing_ms : b->for_ms;
 	if (b->cause == RELMQ__CAUSE_REFUSAL ||
-	    (b->cause == RELMQ__CAUSE_PAUSE && b->for_ms >= j->limits->message_stuck_ms))
-		relmq__evaluation_yes(j, (j->queue->report->reported_at_ms - b->for_ms) * 1000, "%s",
+	    (b->cause == RELMQ__CAUSE_PAUSE && for_ms >= j->limits->message_stuck_ms))
+		relmq__evaluation_yes(j, (j->queue->report->reported_at_ms - for_ms) * 1000, "%s",
 		    relmq__bottleneck_say(j->snapshot, j->queue->report, "").text);
 }
 

@@ -94,11 +94,12 @@ static void read_tally(relmq__reporter *r)
 			q->marks[s % MARKS] = q->report.total;
 		relmq__tally_read(r->tally, i, &q->report);
 		q->report.sessions = sessions;
-		q->progress.has_work = q->report.longest_ms > 0;
 		(void) pthread_mutex_lock(&r->notes_lock);
 		q->report.partitions = q->partitions;
 		q->report.wants = q->wants;
 		(void) pthread_mutex_unlock(&r->notes_lock);
+		bool router_waits = q->report.partitions.trouble[0] != '\0' && q->report.wants.in_hand > 0;
+		q->progress.has_work = q->report.longest_ms > 0 || router_waits;
 		q->report.recent = q->report.total;
 		relmq__report_counts_subtract(&q->report.recent, &q->marks[(step + 1) % MARKS]);
 	}

@@ -92,6 +92,9 @@ Test(bottlenecks, queue_paused)
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, status_says("the handler has paused the queue (the table late is missing)"));
 	cr_expect_eq(problem_answer(&e, "queue-paused", e.queue), NO, "%s", problem_output);
+	env_sql(&e, "UPDATE relmq_layout SET failing_since = NOW(6) - INTERVAL 10 MINUTE"); /* under another process */
+	problem_begins(&e, "queue-paused", e.queue);
+	env_sql(&e, "UPDATE relmq_layout SET failing_since = NULL");
 	configure("\"message_stuck\":\"500ms\""); /* longer than one pause */
 	problem_begins(&e, "queue-paused", e.queue);
 	problem_says("the table late is missing");
