@@ -8,7 +8,7 @@ import unittest
 from operations import expected, keys
 from operations.audit import Facts, Message, find_harms, half_done_sagas
 from operations.run import DRAWN_KEYS, choose
-from operations.scenes import all_scenes
+from operations.scenes import ON_REQUEST, all_scenes
 from rig.servers import Failed
 
 BUILD = sys.argv.pop(1)
@@ -74,7 +74,7 @@ class Choice(unittest.TestCase):
         self.assertEqual(first, again)
         self.assertNotEqual(set(first), set(other))
         self.assertEqual(len(fnmatch.filter(first, "key/*")), DRAWN_KEYS)
-        self.assertTrue(all(name.startswith("key/") for name in set(names) - set(first)))
+        self.assertTrue(all(name.startswith("key/") for name in set(names) - {*first, *ON_REQUEST}))
 
     def test_patterns(self):
         self.assertCountEqual(choose(["a/1", "a/2", "b/1", "c/1"], 1, "a/*,c/1", None), ["a/1", "a/2", "c/1"])

@@ -137,10 +137,10 @@ static relmq_verdict coordinate(relmq_delivery **batch, size_t n)
 	return verdict;
 }
 
-static void coordinate_and_commit(relmq_delivery **batch, size_t n)
+static void coordinate_and_commit(relmq_delivery **batch, size_t n, int trips)
 {
 	cr_assert_eq(coordinate(batch, n), RELMQ_DONE, "%s", batch[0]->reason);
-	expect_trips(2);
+	expect_trips(trips);
 	OK(relmq__db_finish(&db, RELMQ_OK, &err));
 }
 
@@ -151,13 +151,13 @@ Test(batches, starts_and_answers_take_two_round_trips)
 		new_batch();
 		for (int i = 0; i < n; i++)
 			(void) add(text("old-%d-%d", n, i), NULL);
-		coordinate_and_commit(ds, count);
+		coordinate_and_commit(ds, count, 2);
 		new_batch();
 		for (int i = 0; i < n; i++) {
 			add_answer(text("old-%d-%d", n, i), "stock", "done");
 			(void) add(text("new-%d-%d", n, i), NULL);
 		}
-		coordinate_and_commit(ds, count);
+		coordinate_and_commit(ds, count, 2);
 	}
 	expect_text("SELECT GROUP_CONCAT(step, n ORDER BY step) FROM (SELECT step, COUNT(*) n FROM message_saga"
 	            " GROUP BY step) steps",
@@ -196,7 +196,8 @@ Test(batches, several_messages_of_one_saga_end_as_they_do_one_by_one)
 				add_answer(saga, answers[i - 1][0], answers[i - 1][1]);
 			for (size_t at = 0, n; at < total; at += n) {
 				n = way == 0 || (way == 2 && at == 0) ? 1 : total - at;
-				coordinate_and_commit(ds + at, n);
+				bool begins_undo = at <= 3 && at + n > 3; /* which asks for a restore first */
+				coordinate_and_commit(ds + at, n, 2 + begins_undo);
 			}
 			seen[way] = traces(saga);
 		}
@@ -224,7 +225,7 @@ Test(batches, sagas_are_locked_in_the_order_of_their_ids)
 {
 	for (const char *id = "cba"; *id != '\0'; id++)
 		(void) add(text("%c", *id), NULL);
-	coordinate_and_commit(ds, count);
+	coordinate_and_commit(ds, count, 2);
 	env_sql(&e, "START TRANSACTION");
 	env_sql(&e, "UPDATE message_saga SET reason = 'mine' WHERE id = 'b' AND name = 'order'");
 	cr_assert_eq(coordinate(ds, count), RELMQ_RETRY); /* the statement ends after a second, and keeps its locks */

@@ -125,6 +125,7 @@ class Failover(OwnServers):
         self.stop_all()
 
     def test_semi_sync_keeps_effects_that_the_replica_lacks_from_being_acked(self):
+        self.stop(self.consumer())  # a first start writes the queue's row, and would wait for the replica too
         self.lag()
         self.old.sql("SET GLOBAL rpl_semi_sync_master_enabled = 1, rpl_semi_sync_master_timeout = 86400000,"
                      " rpl_semi_sync_master_wait_point = AFTER_SYNC")
