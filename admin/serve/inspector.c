@@ -18,7 +18,7 @@
 
 /* --- one inspection -------------------------------------------------------------------------- */
 
-enum { LOCK_WAIT_S = 1, START_MS = 4000, START_STEP_MS = 200 };
+enum { LOCK_WAIT_S = 1, START_MS = 4000, START_STEP_MS = 200, SLOW_START_MS = 60000 };
 
 /* One snapshot cannot tell when some problems began, such as broker-down. Their tickets can. */
 static relmq_code read_since(relmq__db *db, relmq__inspection *in, relmq_error *err)
@@ -130,6 +130,7 @@ static relmq__inspection *inspect(relmq__inspector *in)
 static void *inspect_on_demand(void *arg)
 {
 	relmq__inspector *in = arg;
+	int64_t started_by_ms = in->tells_contact ? 0 : relmq__now_ms() + SLOW_START_MS;
 	relmq__loop_begin("inspector");
 	(void) pthread_mutex_lock(&in->lock);
 	while (!in->stopping) {
@@ -145,6 +146,9 @@ static void *inspect_on_demand(void *arg)
 		relmq__inspection_release(in->newest);
 		in->newest = fresh;
 		in->ended_ms = relmq__now_ms();
+		if (fresh != NULL && in->ended_ms < started_by_ms &&
+		    relmq__figures_standstill(&fresh->view) == RELMQ__YES)
+			in->ended_ms -= in->settings->serve.cache_ms; /* a slow start may end at any moment */
 		in->rounds++;
 		in->wanted = false;
 		(void) pthread_cond_broadcast(&in->changed);
