@@ -10,11 +10,7 @@ from rig.servers import wait_until
 
 
 def adopt(it: Installation, by: str) -> None:
-    """The ids are relmq's to make. With a binary log, only an administrator may create triggers."""
-    env = it.shop.stack.env
-    admin = {f"RELMQ_MYSQL_{name}": env[f"RELMQ_MYSQL_ADMIN_{name}"] for name in ("USER", "PASSWORD")}
-    it.shop.tool("relmq", "adopt", f"{it.database.name}.events", "--by", by, "--wait", "0s", "--yes",
-                 variables=admin if by == "triggers" else None)
+    it.shop.tool("relmq", "adopt", f"{it.database.name}.events", "--by", by, "--wait", "0s", "--yes")
 
 
 def kill(it: Installation, _: str) -> None:
@@ -54,6 +50,8 @@ def scene(it: Installation, by: str, event: Callable[[Installation, str], None])
     it.start(configs.shop(configs.queue()))
     it.database.ask("CREATE TABLE events (id INT AUTO_INCREMENT PRIMARY KEY, msg_id TEXT, routing_key TEXT,"
                     " business_key TEXT, properties TEXT, payload TEXT, status INT NOT NULL DEFAULT 0, KEY (status))")
+    if by == "triggers":
+        it.database.ask("SET GLOBAL log_bin_trust_function_creators = 1")
     it.traffic.table = "events"
     numbers = it.traffic.write(100)
     adopt(it, by)

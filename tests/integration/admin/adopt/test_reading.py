@@ -1,5 +1,7 @@
 """`relmq adopt --by reading`, and the relay's reader. The relays have no broker, so messages stay in the outbox."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 from adopt_rig import KILLED, Q, READING, Events, ask
 from rig import ENV, SOON_S
 
@@ -44,6 +46,26 @@ class Reading(Events):
         self.assertEqual(len(set(self.outbox("msg_id"))), 1500)
         for relay in relays:
             self.stop(relay)
+
+    def test_writers_that_read_first_or_roll_back_get_no_error(self):
+        self.sql("ALTER TABLE t ADD KEY (status)")
+        self.read()
+        self.write(0)
+        self.expect(0)
+
+        def write(key, app):
+            for n in range(200):
+                ask(app, "SELECT COUNT(*) FROM t WHERE status = 0")
+                ask(app, "INSERT INTO t (biz_id) VALUES (%s)", key)
+                ask(app, "UPDATE t SET payload = %s WHERE id = LAST_INSERT_ID()", n)
+                ask(app, "ROLLBACK" if n % 2 else "COMMIT")
+
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(write, "abcd", [self.session(autocommit=False) for _ in range(4)]))
+        self.until(lambda: not self.sql("SELECT 1 FROM t WHERE status = 0"))
+        rows = self.outbox("business_key", "payload")
+        for key in b"a", b"b", b"c", b"d":
+            self.assertEqual([int(n) for its_key, n in rows if its_key == key], list(range(0, 200, 2)))
 
     def test_a_locked_or_refused_row_holds_only_its_key(self):
         self.configure(alerts={"rows_old": "1s"})
