@@ -109,11 +109,19 @@ static void print_reading(relmq__adoption *a)
 
 static void print_triggers(relmq__adoption *a)
 {
+	bool released = a->triggers[RELMQ__MARK] != NULL && a->triggers[RELMQ__CHANGE] == NULL;
+	if (released)
+		SAY(a,
+		    "- The triggers are those of 0.3.0, whose dump feeds this outbox: to renew them, undo and adopt.");
+	if (!relmq__adopt_has_id(a))
+		SAY(a, "- A row that takes an old %s, by REPLACE or after TRUNCATE, looks like a duplicate.",
+		    a->row_id->name);
 	if (!a->marks_new)
 		SAY(a, "- New rows stay as they are written, so an old relay that runs sends them too.");
 	SAY(a, "- A trigger sends a row as it is inserted. %s",
-	    a->marks_new ? "If an UPDATE changes its payload or resets it, that message waits as ABANDONED."
-	                 : "What an UPDATE or an upsert changes is not sent.");
+	    a->marks_new && !released
+	        ? "If an UPDATE changes its payload or resets it, that message waits as ABANDONED."
+	        : "What an UPDATE or an upsert changes is not sent.");
 	SAY(a,
 	    "- Writers wait twice for about a second. A transaction that reads"
 	    " the table before it writes can then get a deadlock error.");

@@ -42,6 +42,7 @@ class Adopted(Case):
         self.write()
         self.migrate(NEW)
         self.write()
+        self.assertIn("those of 0.3.0", self.call(NEW / "relmq", "adopt", *ADMIN, f"{self.name}.events", *QUEUE))
         self.call(*self.adopt(NEW, *QUEUE))
         self.write()
         self.assertEqual(self.sql("SELECT COUNT(*) FROM message_outbox"), "4")
