@@ -3,6 +3,8 @@
 import subprocess
 
 from adopt_rig import Q, READING, Events
+from pymysql import OperationalError
+from pymysql.constants import ER
 from rig import ENV, SOON_S
 
 
@@ -54,8 +56,11 @@ class Tools(Events):
              "--execute", "--quiet", "--chunk-size=200", "--no-drop-old-table", "--no-check-plan",
              "--alter=ADD note TEXT, ADD KEY (status)", f"F={account},S={ENV['RELMQ_MYSQL_SOCKET']},D={self.app},t=t"]))
         while tool.poll() is None:
-            self.write(count)
-            count += 1
+            try:
+                self.write(count)
+                count += 1
+            except OperationalError as error:  # the tool's copy and its own trigger both want the AUTO-INC lock
+                self.assertEqual(error.args[0], ER.LOCK_DEADLOCK)
         self.assertEqual(tool.returncode, 0)
         self.sql(f"INSERT INTO t (payload, note) VALUES ({count}, '')")
         self.expect(*range(count + 1))
