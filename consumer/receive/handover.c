@@ -70,10 +70,11 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 }
 
 /* A message has been delivered at least as often as each later one of its queue. So a count that rises shows that the
- * broker has changed their order. Competing consumers and delayed returns have no order to keep. */
+ * broker has changed their order. Competing consumers and retries have no order to keep, and on RabbitMQ 4 a retry
+ * keeps the count of a look into its tier. */
 static void check_order(relmq__receiver *r, const relmq__work_queue *q, relmq_delivery *d)
 {
-	if (q->settings->consumers == RELMQ__CONSUMERS_ALL || q->dlx->retry == RELMQ__RETRY_NATIVE ||
+	if (q->settings->consumers == RELMQ__CONSUMERS_ALL || q->dlx->retry == RELMQ__RETRY_NATIVE || d->attempt > 1 ||
 	    (q->dlx->work_queue == RELMQ__QUEUE_FOREIGN && !d->key.holds_on_retry))
 		return;
 	relmq__last_delivery *last = &r->last_deliveries[d->key.order % RELMQ__KEY_SLOTS];

@@ -57,8 +57,8 @@ class Deploys(Calls):
         self.finish(messages)
         self.stop(old)
 
-    def test_status_sees_when_the_broker_has_changed_the_order(self):
-        self.put(messages := ids([0], range(30)))
+    def let_the_broker_reorder(self, headers=None):
+        self.put(messages := ids([0], range(30)), headers=headers)
         for prefetch in 30, 10:
             self.start_with(prefetch)
             self.until(self.in_hand, [prefetch])
@@ -69,6 +69,14 @@ class Deploys(Calls):
         self.until(self.marked, messages)
         self.stop(self.process)
         self.assertEqual(self.service.ids(200), messages[10:] + messages[:10])
+        return messages
+
+    def test_retries_have_no_order(self):
+        self.let_the_broker_reorder({"x-relmq-attempt": 2})
+        self.assertEqual(self.disorder(), "")
+
+    def test_status_sees_when_the_broker_has_changed_the_order(self):
+        messages = self.let_the_broker_reorder()
         self.assertIn(f"the broker delivered {messages[9]} after a later message", self.disorder())
         self.ask("DELETE FROM relmq_consumer_sum")
 
