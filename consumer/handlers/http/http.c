@@ -122,12 +122,25 @@ static void obey_retry_after(const http_worker *w, const relmq__http_request *r)
 	    w->handler->server, r->answer.status, (long long) wait / 1000);
 }
 
+/* libcurl reads nothing behind a malformed header. */
+static void note_body(const http_worker *w, const relmq__http_request *r)
+{
+	r->site->emits = r->site->emits || r->delivery->emit != NULL;
+	if (r->delivery->verdict != RELMQ_DONE || r->answer.typed || r->answer.in_body || r->site->logged_unread)
+		return;
+	r->site->logged_unread = true;
+	LOG_WARN("http",
+	    "%s: the answer to %s counts as done, but a malformed header hides any emit or reply in it; mend the header",
+	    w->handler->server, relmq_delivery_id(r->delivery));
+}
+
 static relmq__call_end classify_end(const http_worker *w, const relmq__http_request *r, CURLcode result)
 {
 	int status = r->answer.status;
 	if (!relmq__http_request_is_answered(r, result))
 		return r->sent && !r->cert_refused ? broke_off(w->handler, r, result) : found_no_server(w, r, result);
 	relmq__http_answer_apply(&r->answer, r->delivery);
+	note_body(w, r);
 	if (status == 429 || (status >= 502 && status <= 504)) { /* too many requests, or nothing behind the gateway */
 		obey_retry_after(w, r);
 		return RELMQ__CALL_FAILED;

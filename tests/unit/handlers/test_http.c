@@ -62,6 +62,9 @@ static const answer answers[] = {
 	{ OK JSON "Content-Length: 9\r\n\r\n{}", false, RELMQ_DONE, "" },
 	{ OK JSON "Content-Length: 9\r\n\r\n[1,", false, RELMQ_DONE, "" },
 	{ "HTTP/1.1 422 No\r\nContent-Length: 9\r\n\r\nhalf", false, RELMQ_REJECT, "HTTP 422: half" },
+	/* a service that has shown that its bodies matter */
+	{ OK JSON "\r\n{\"emit\":[{\"routing_key\":\"a\"}]}", false, RELMQ_DONE, "" },
+	{ OK "Content-Length: -1\r\n" JSON "\r\n{}", false, RELMQ_RETRY, "http://127.0.0.1:" },
 	/* no answers */
 	{ OK "Server: x\r\n", true, RELMQ_RETRY, ": no whole answer within 400ms" },
 	{ "", false, RELMQ_RETRY, "http://127.0.0.1:" },
