@@ -90,7 +90,7 @@ class Together(Case):
 
     def test_the_second_coordinator_waits_for_the_row(self):
         gate = self.folder / "gate"
-        self.sql("UPDATE relmq_layout SET prefetch = 1")  # that of earlier tests would fall only after seconds
+        self.sql("UPDATE relmq_layout SET prefetch = 1; DELETE FROM relmq_consumer")  # what earlier tests agreed on
         self.consumer(COORDINATOR | {"consumer": {"prefetch": 1}}, fail=f"saga.locked=hold:{gate}@2")
         self.until_handled(self.send(self.saga))
         gate.touch()
