@@ -126,9 +126,9 @@ static json_t *partitions_json(const relmq__report_partitions *p)
 
 static json_t *wants_json(const relmq__report_wants *w)
 {
-	return json_pack("{ss ss sI sb sI sb ss}", "vhost", w->vhost, "inbox", w->inbox, "prefetch",
+	return json_pack("{ss ss sI sb sI sb ss sb}", "vhost", w->vhost, "inbox", w->inbox, "prefetch",
 	    (json_int_t) w->prefetch, "holds_keys", w->holds_keys, "in_hand", (json_int_t) w->in_hand, "failing",
-	    w->failing, "note", w->note);
+	    w->failing, "note", w->note, "without_broker", w->without_broker);
 }
 
 char *relmq__report_to_json(const relmq__report *r)
@@ -227,6 +227,7 @@ static void read_wants(relmq__report_wants *w, const json_t *object)
 	read_text(w->inbox, sizeof(w->inbox), object, "inbox");
 	w->prefetch = number(object, "prefetch");
 	w->holds_keys = json_is_true(json_object_get(object, "holds_keys"));
+	w->without_broker = json_is_true(json_object_get(object, "without_broker"));
 	w->in_hand = number(object, "in_hand");
 	w->failing = json_is_true(json_object_get(object, "failing"));
 	read_text(w->note, sizeof(w->note), object, "note");

@@ -76,6 +76,7 @@ typedef struct relmq__report_wants { /* what the process needs the queue's other
 	char vhost[RELMQ__REPORT_NAME_SIZE], inbox[RELMQ__REPORT_NAME_SIZE];
 	int64_t prefetch; /* 0: the process is of 0.3.0 or earlier, and all of this is zero */
 	bool holds_keys;
+	bool without_broker;          /* its configuration has "broker": "none" */
 	int64_t in_hand;              /* unacknowledged deliveries */
 	bool failing;                 /* its last calls have failed, so no process makes way for it */
 	char note[RELMQ_REASON_SIZE]; /* why the process does not do what its configuration says; "": it does */

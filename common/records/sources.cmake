@@ -1,5 +1,7 @@
 list(APPEND relmq_library_sources
     common/records/action_table.c
+    common/records/append.c
+    common/records/broker_row.c
     common/records/envelope.c
     common/records/failure_table.c
     common/records/heartbeat.c
@@ -10,5 +12,6 @@ list(APPEND relmq_library_sources
     common/records/reason.c
     common/records/report.c
     common/records/report_read.c
+    common/records/routes.c
     common/records/seal.c
     common/records/transitions.c)

@@ -29,4 +29,5 @@ relmq_embed_migrations(relmq_schema_c additions relmq_schema_addition
     common/schema/additions/0011_message_action.sql
     common/schema/additions/0012_queue_row.sql
     common/schema/additions/0013_progress_and_losses.sql
-    common/schema/additions/0014_adoptions.sql)
+    common/schema/additions/0014_adoptions.sql
+    common/schema/additions/0015_bindings_and_broker.sql)

@@ -4,7 +4,12 @@
 
 #include "settings/keys_rows.h"
 
+static const char *const brokers[] = { "rabbitmq", "none", NULL };
+
 const relmq__config_key relmq__settings_keys[] = {
+	{ "broker", CHOICE(settings, broker), .fallback = "rabbitmq", .choices = brokers,
+	    .help = "Where messages wait for their consumers. rabbitmq: in RabbitMQ; none: in the table "
+	            "message_deferred, and no program connects to RabbitMQ" },
 	{ "mysql", SECTION(settings, mysql, relmq__mysql_settings), .sub = relmq__mysql_keys,
 	    .help = "The connection to MySQL or MariaDB" },
 	{ "rabbitmq", SECTION(settings, rabbitmq, relmq__rabbitmq_settings), .sub = relmq__rabbitmq_keys,

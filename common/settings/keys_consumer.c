@@ -83,6 +83,16 @@ static const relmq__config_key handler_keys[] = {
 	{ .key = NULL },
 };
 
+static const relmq__config_key binding_keys[] = {
+	{ "exchange", TEXT(binding, exchange), .flags = RELMQ__CONFIG_REQUIRED, .min = 1, .max = 255,
+	    .help = "Name of the exchange. One that exists keeps its type; a new one is a durable topic exchange" },
+	{ "routing_key", TEXT(binding, routing_key), .fallback = "#", .max = 255,
+	    .help = "The routing key, or a topic pattern: * stands for one word between dots, and # for any number" },
+	{ .key = NULL },
+};
+
+static const relmq__config_key binding_item = { .type = RELMQ__CONFIG_OBJECT, .sub = binding_keys };
+
 static const char *const retries[] = { "pass", "hold_key", NULL };
 static const char *const consumer_counts[] = { "one", "all", NULL };
 
@@ -129,6 +139,10 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	{ "undoes", TEXT(consumer_queue, undoes), .fallback = "", .max = 200, HARMLESS,
 	    .help = "Set this on a queue that receives the undos (compensations) of a saga step. The value is the "
 	            "queue that receives the commands of that step, which must be in the same file" },
+	{ "bindings", LIST(consumer_queue, bindings, relmq__binding *, binding_count), .max = 256, .sub = &binding_item,
+	    WHEN_SAFE("when `relmq setup` has run"),
+	    .help = "The events that the queue subscribes to. It also gets every message that has no exchange, and the "
+	            "queue's name as its routing key" },
 	{ "handler", SECTION(consumer_queue, handler, relmq__handler_settings), .flags = RELMQ__CONFIG_REQUIRED,
 	    .sub = handler_keys, HARMLESS,
 	    .help = "The queue's handler; required. A key marked with a kind, such as sql, applies to that kind only" },

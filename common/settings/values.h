@@ -137,6 +137,11 @@ typedef enum relmq__on_retry { RELMQ__RETRY_PASS = 0, RELMQ__RETRY_HOLD_KEY } re
 
 typedef enum relmq__consumers { RELMQ__CONSUMERS_ONE = 0, RELMQ__CONSUMERS_ALL } relmq__consumers;
 
+typedef struct relmq__binding {
+	char *exchange;
+	char *routing_key; /* a topic pattern */
+} relmq__binding;
+
 typedef struct relmq__consumer_queue {
 	char *queue;
 	char *name;    /* in message_inbox; never "" after loading */
@@ -145,10 +150,13 @@ typedef struct relmq__consumer_queue {
 	int64_t handler_timeout_ms; /* exec, http: for the answer to one message */
 	int64_t outage_limit_ms;
 	int64_t concurrency; /* exec, http: the most calls at once; 0: not set */
+	int64_t rate;        /* the most calls a second, over all processes; 0: no limit */
 	int on_retry;        /* relmq__on_retry */
 	int consumers;       /* relmq__consumers */
 	int64_t partitions;  /* 1: none */
 	char *undoes;        /* the `queue` of another entry; "": none */
+	relmq__binding *bindings;
+	size_t binding_count;
 	relmq__handler_settings handler;
 } relmq__consumer_queue;
 
@@ -294,7 +302,10 @@ typedef struct relmq__log_settings {
 	int format; /* relmq__log_format */
 } relmq__log_settings;
 
+typedef enum relmq__broker { RELMQ__BROKER_RABBITMQ = 0, RELMQ__BROKER_NONE } relmq__broker;
+
 typedef struct relmq__settings {
+	int broker; /* relmq__broker */
 	relmq__mysql_settings mysql;
 	relmq__rabbitmq_settings rabbitmq;
 	relmq__publisher_settings publisher;

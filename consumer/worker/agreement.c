@@ -347,6 +347,7 @@ relmq__agreement *relmq__agreement_new(
 		relmq__report_copy_text(w->inbox, sizeof(w->inbox), queues[i].consumer);
 		w->prefetch = (int64_t) queues[i].prefetch;
 		w->holds_keys = queues[i].settings->on_retry == RELMQ__RETRY_HOLD_KEY;
+		w->without_broker = s->broker == RELMQ__BROKER_NONE;
 		relmq__reporter_wants(sessions->reporter, i, w);
 	}
 	return a;

@@ -1,0 +1,337 @@
+/* records/append.c - routes the messages, locks the ends of their lists, and inserts the rows. */
+#include "records/append.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <zlib.h>
+
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/hash.h"
+#include "base/idset.h"
+#include "base/uuid.h"
+#include "db/list.h"
+#include "db/literal.h"
+#include "mq/encode.h"
+#include "records/broker_row.h"
+#include "records/routes.h"
+
+enum {
+	NAME_BYTES = 255,         /* of a list, and of an id */
+	INSERT_BYTES = 512 << 10, /* a longer INSERT is no faster */
+	ROW_BYTES = 16 << 10,     /* of SQL for a parked row, beside the message */
+	PARKED_GROWTH = 12,       /* of a header's byte: escaped in JSON, and then in hex */
+	CONFLICT_TRIES = 3
+};
+
+#define INSERT_ROWS                                                                                                    \
+	"INSERT INTO message_deferred (consumer, business_key, properties, headers, payload, next_attempt_at, msg_id)" \
+	" VALUES "
+
+typedef struct row { /* one message for one queue */
+	const relmq__msg *msg;
+	const char *consumer;
+	amqp_bytes_t id, key;
+	bool due; /* it may be the first of its list */
+} row;
+
+typedef struct batch {
+	relmq__appender *a;
+	relmq__append_item *items;
+	size_t item_count;
+	row *rows;
+	size_t count, capacity;
+	bool has_copies; /* some id has a row already */
+} batch;
+
+void relmq__appender_free(relmq__appender *a)
+{
+	relmq__trip_free(&a->trip);
+	relmq__buf_free(&a->sql);
+	relmq__buf_free(&a->properties);
+	relmq__buf_free(&a->headers);
+}
+
+/* --- routing --------------------------------------------------------------------------------- */
+
+/* A row has no column for the destination. BCC is for the routing alone, as with a broker. */
+static bool note_destination(relmq__msg *m)
+{
+	static const char *const dropped[] = { "BCC" };
+	const amqp_table_entry_t added[] = {
+		{ amqp_cstring_bytes("x-relmq-exchange"), { AMQP_FIELD_KIND_UTF8, { .bytes = m->exchange } } },
+		{ amqp_cstring_bytes("x-relmq-routing-key"), { AMQP_FIELD_KIND_UTF8, { .bytes = m->routing_key } } },
+	};
+	return relmq__msg_edit_headers(m, dropped, 1, added, relmq__msg_header(m, "x-relmq-exchange") != NULL ? 0 : 2);
+}
+
+/* A replayed message may lack an id, which its consumer then looks for by id_from. Its row needs one. */
+static bool name_row(row *r, relmq__msg *m)
+{
+	char uuid[RELMQ__UUID_SIZE];
+	bool has_id = (m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && m->props.message_id.len > 0;
+	if (!has_id && relmq__uuid7(uuid) != 0)
+		return false;
+	r->msg = m;
+	r->id = has_id ? m->props.message_id : relmq__msg_text(m, uuid);
+	r->key = relmq__msg_header_bytes(m, "x-relmq-key");
+	if (r->key.len == 0)
+		r->key = r->id;
+	r->key.len = r->key.len < NAME_BYTES ? r->key.len : NAME_BYTES;
+	return r->id.bytes != NULL;
+}
+
+static bool add_rows(batch *b, const relmq__routes *routes, relmq__msg *m, size_t queues)
+{
+	row named = { 0 };
+	if (b->count + queues > b->capacity) {
+		size_t capacity = 2 * b->capacity + queues + b->item_count;
+		row *rows = realloc(b->rows, capacity * sizeof(*rows));
+		if (rows == NULL)
+			return false;
+		b->rows = rows;
+		b->capacity = capacity;
+	}
+	if (!name_row(&named, m))
+		return false;
+	for (size_t i = 0; i < routes->queue_count; i++) {
+		named.consumer = routes->queues[i].consumer;
+		if (routes->queues[i].chosen)
+			b->rows[b->count++] = named;
+	}
+	return true;
+}
+
+/* A message is taken only if it could be parked too. */
+static relmq_code check_size(relmq__db *db, relmq__append_item *item, relmq_error *err)
+{
+	const relmq__msg *m = item->msg;
+	size_t size = 2 * m->body.len + PARKED_GROWTH * relmq__props_size(&m->props) + ROW_BYTES;
+	relmq_code code = relmq__db_check_size(db, size, err);
+	if (code != RELMQ_ETOOBIG)
+		return code;
+	item->result = RELMQ__APPEND_TOO_BIG;
+	(void) snprintf(item->reason, sizeof(item->reason),
+	    "a message of %zu bytes is too large for message_deferred: %.120s; raise that, or send a reference",
+	    m->body.len, err->text);
+	return RELMQ_OK;
+}
+
+static bool chain_is_broken(const batch *b, const relmq__append_item *item)
+{
+	for (const relmq__append_item *earlier = b->items; item->chain != NULL && earlier < item; earlier++)
+		if (earlier->chain == item->chain && earlier->result != RELMQ__APPENDED)
+			return true;
+	return false;
+}
+
+static relmq_code route(batch *b, relmq__routes *routes, relmq_error *err)
+{
+	bool all = true;
+	for (relmq__append_item *item = b->items; item < b->items + b->item_count; item++) {
+		size_t queues = relmq__routes_choose(routes, item->msg);
+		relmq_code code = RELMQ_OK;
+		item->result = RELMQ__APPENDED;
+		if (!all && chain_is_broken(b, item)) {
+			item->result = RELMQ__APPEND_HELD_BACK;
+		} else if (queues > 0) {
+			code = check_size(b->a->db, item, err);
+		} else if (!item->may_drop) {
+			item->result = RELMQ__APPEND_NO_ROUTE;
+			relmq__routes_explain(routes, item->msg, item->reason, sizeof(item->reason));
+		}
+		if (code != RELMQ_OK)
+			return code;
+		all = all && item->result == RELMQ__APPENDED;
+		if (item->result == RELMQ__APPENDED && queues > 0 && !add_rows(b, routes, item->msg, queues))
+			return relmq__fail_nomem(err);
+	}
+	return RELMQ_OK;
+}
+
+/* --- the ends of the lists ------------------------------------------------------------------- */
+
+/* Names the first row of each list in the statement, and takes it for due. Two lists with one hash would leave a row
+ * without a due time, which the key scheduler repairs within a minute. */
+static bool name_lists(batch *b)
+{
+	relmq__buf *sql = &b->a->sql;
+	relmq__idset seen;
+	bool ok = relmq__idset_init(&seen, b->count);
+	for (row *r = b->rows; ok && r < b->rows + b->count; r++) {
+		uint64_t hash =
+		    relmq__hash(r->key.bytes, r->key.len) + 31 * relmq__hash(r->consumer, strlen(r->consumer));
+		r->due = !relmq__idset_has(&seen, hash);
+		if (!r->due)
+			continue;
+		ok = relmq__idset_add(&seen, hash);
+		relmq__list_row(sql);
+		relmq__list_number(sql, (uint64_t) (r - b->rows));
+		relmq__list_bytes(sql, r->consumer, strlen(r->consumer));
+		relmq__list_bytes(sql, r->key.bytes, r->key.len);
+	}
+	relmq__idset_free(&seen);
+	return ok;
+}
+
+/* A list whose last row this transaction has locked cannot end before COMMIT, so the new rows just follow. A row that
+ * is in flight is left alone, because the key scheduler is about to need its lock. Then, and without a list, the first
+ * new row is due; the key scheduler clears that time if the row has to wait. */
+static relmq_code lock_ends(batch *b, relmq_error *err)
+{
+	relmq__appender *a = b->a;
+	relmq__buf_reset(&a->sql);
+	relmq__list_begin(&a->sql,
+	    "SELECT e.i FROM (SELECT DISTINCT j.i, (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY)"
+	    " WHERE l.consumer = UNHEX(j.c) AND l.business_key = UNHEX(j.k) ORDER BY l.position DESC LIMIT 1) AS p FROM");
+	if (!name_lists(b))
+		return relmq__fail_nomem(err);
+	relmq__list_end(&a->sql, "i INT, c VARCHAR(510), k VARCHAR(510)",
+	    ") e STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = e.p"
+	    " WHERE d.starts = 0 FOR UPDATE SKIP LOCKED");
+	size_t at = relmq__trip_add(&a->trip, &a->sql, RELMQ__TRIP_ROWS);
+	relmq_code code = relmq__trip_run(a->db, &a->trip, err);
+	for (MYSQL_ROW found; code == RELMQ_OK && (found = mysql_fetch_row(a->trip.results[at].rows)) != NULL;)
+		b->rows[strtoul(found[0], NULL, 10) % b->count].due = false;
+	return code;
+}
+
+/* --- inserting ------------------------------------------------------------------------------- */
+
+/* All values but the id. */
+static void begin_values(relmq__appender *a, const row *r)
+{
+	relmq__msg noted = { .props = r->msg->props, .exchange = r->msg->exchange, .routing_key = r->msg->routing_key };
+	init_amqp_pool(&noted.pool, 1024);
+	relmq__buf_reset(&a->properties);
+	relmq__buf_reset(&a->headers);
+	bool ok = note_destination(&noted);
+	if (ok)
+		relmq__props_encode(&noted.props, &a->properties, &a->headers);
+	empty_amqp_pool(&noted.pool);
+	a->sql.failed = a->sql.failed || !ok || a->properties.failed || a->headers.failed;
+	const amqp_bytes_t columns[] = { amqp_cstring_bytes(r->consumer), r->key,
+		{ a->properties.len, a->properties.data }, { a->headers.len, a->headers.data }, r->msg->body };
+	relmq__buf_adds(&a->sql, "(");
+	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
+		relmq__sql_bytes(&a->sql, columns[i].bytes, columns[i].len);
+		relmq__buf_adds(&a->sql, ",");
+	}
+	relmq__buf_adds(&a->sql, r->due ? "NOW(6)," : "NULL,");
+}
+
+/* Fails with a duplicate key if an id has a row already. */
+static void insert_new(batch *b)
+{
+	relmq__buf *sql = &b->a->sql;
+	for (const row *r = b->rows, *end = r + b->count; r < end;) {
+		relmq__buf_reset(sql);
+		relmq__buf_adds(sql, INSERT_ROWS);
+		for (const row *first = r; r < end && (r == first || sql->len + 2 * r->msg->body.len < INSERT_BYTES);
+		     r++) {
+			relmq__buf_adds(sql, r == first ? "" : ",");
+			begin_values(b->a, r);
+			relmq__sql_bytes(sql, r->id.bytes, r->id.len);
+			relmq__buf_adds(sql, ")");
+		}
+		(void) relmq__trip_add(&b->a->trip, sql, RELMQ__TRIP_PLAIN);
+	}
+}
+
+/* A copy is only counted in its row. Another payload under the same id gets a row of its own, so that the consumer
+ * judges it as it does a delivery. A copy's row may be anywhere, so no new row counts on the one before. */
+static void insert_or_join(batch *b, row *r)
+{
+	relmq__buf *sql = &b->a->sql;
+	char suffix[16];
+	unsigned long crc = crc32_z(0, r->msg->body.bytes, r->msg->body.len);
+	size_t kept = NAME_BYTES - (size_t) snprintf(suffix, sizeof(suffix), "#%08lx", crc);
+	relmq__buf_reset(sql);
+	relmq__buf_addf(
+	    sql, "SET @relmq_other = (SELECT CRC32(payload) <> %lu FROM message_deferred WHERE consumer = ", crc);
+	relmq__sql_bytes(sql, r->consumer, strlen(r->consumer));
+	relmq__buf_adds(sql, " AND msg_id = ");
+	relmq__sql_bytes(sql, r->id.bytes, r->id.len);
+	relmq__buf_adds(sql, ")");
+	(void) relmq__trip_add(&b->a->trip, sql, RELMQ__TRIP_PLAIN);
+	r->due = true;
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, INSERT_ROWS);
+	begin_values(b->a, r);
+	relmq__buf_adds(sql, "IF(@relmq_other, CONCAT(");
+	relmq__sql_bytes(sql, r->id.bytes, r->id.len < kept ? r->id.len : kept);
+	relmq__buf_addf(sql, ", _binary '%s'), ", suffix);
+	relmq__sql_bytes(sql, r->id.bytes, r->id.len);
+	relmq__buf_adds(sql, ")) ON DUPLICATE KEY UPDATE copies = copies + 1");
+	(void) relmq__trip_add(&b->a->trip, sql, RELMQ__TRIP_PLAIN);
+}
+
+static relmq_code insert_and_commit(batch *b, relmq_error *err)
+{
+	relmq__appender *a = b->a;
+	relmq_code code = b->count > 0 && !b->has_copies ? lock_ends(b, err) : RELMQ_OK;
+	if (code != RELMQ_OK)
+		return code;
+	for (size_t i = 0; i < b->count && b->has_copies; i++)
+		insert_or_join(b, &b->rows[i]);
+	if (!b->has_copies)
+		insert_new(b);
+	RELMQ_FAIL_POINT("append.locked");
+	relmq__trip_commit(&a->trip);
+	return relmq__trip_run(a->db, &a->trip, err);
+}
+
+/* --- the transaction ------------------------------------------------------------------------- */
+
+static relmq_code append_once(batch *b, relmq__routes *routes, relmq_error *err)
+{
+	relmq__appender *a = b->a;
+	relmq__trip_begin(&a->trip);
+	relmq__buf_reset(&a->sql);
+	relmq__buf_adds(&a->sql, RELMQ__BROKER_ROW_SHARED);
+	size_t broker_at = relmq__trip_add(&a->trip, &a->sql, RELMQ__TRIP_ROWS);
+	size_t routes_at = relmq__routes_ask(&a->trip);
+	relmq_code code = relmq__trip_run(a->db, &a->trip, err);
+	if (code != RELMQ_OK)
+		return code;
+	MYSQL_ROW is_none = mysql_fetch_row(a->trip.results[broker_at].rows);
+	if (is_none == NULL || is_none[0][0] != '1')
+		return relmq__broker_row_differs(err);
+	if (!relmq__routes_read(routes, a->settings, &a->trip, routes_at))
+		return relmq__fail_nomem(err);
+	b->count = 0;
+	code = route(b, routes, err);
+	return code == RELMQ_OK ? insert_and_commit(b, err) : code;
+}
+
+static bool met_copy(batch *b, relmq_code code, const relmq_error *err)
+{
+	if (code != RELMQ_EDB || err->native != ER_DUP_ENTRY || b->has_copies || b->a->db->mysql == NULL)
+		return false;
+	b->has_copies = true;
+	return true;
+}
+
+relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t count, relmq_error *err)
+{
+	batch b = { .a = a, .items = items, .item_count = count };
+	unsigned tries = 0;
+	relmq_code code = a->checked ? RELMQ_OK : relmq__broker_row_require_none(a->db, err);
+	if (code != RELMQ_OK)
+		return code;
+	a->checked = true;
+	do {
+		relmq__routes routes = { 0 };
+		code = append_once(&b, &routes, err);
+		relmq__routes_free(&routes);
+		relmq__trip_reset(&a->trip);
+		if (code != RELMQ_OK)
+			(void) relmq__db_give_up(a->db, code);
+	} while (met_copy(&b, code, err) || relmq__db_again(a->db, code, &tries, CONFLICT_TRIES));
+	free(b.rows);
+	relmq__buf_trim(&a->sql, INSERT_BYTES);
+	if (code == RELMQ_OK)
+		RELMQ_FAIL_POINT("append.committed");
+	return code;
+}

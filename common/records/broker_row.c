@@ -1,0 +1,80 @@
+/* records/broker_row.c - the statements on relmq_broker. */
+#include "records/broker_row.h"
+
+#include <string.h>
+
+#include "base/error.h"
+
+/* Relays of 0.3.0 and earlier write no row, but each has raised the epoch of a lease. */
+#define HAS_RUN "EXISTS (SELECT 1 FROM outbox_lease WHERE epoch > 0)"
+
+static const char *name_of(int broker)
+{
+	return broker == RELMQ__BROKER_NONE ? "none" : "rabbitmq";
+}
+
+/* `sql` gives 1 for "none", 0 for RabbitMQ, and NULL or no row if there is no choice. */
+static relmq_code ask(relmq__db *db, const char *sql, relmq__broker_row *out, relmq_error *err)
+{
+	int64_t is_none = -1;
+	relmq_code code = relmq__db_number(db, sql, -1, &is_none, err);
+	*out = (relmq__broker_row){ .unreadable = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT };
+	if (code != RELMQ_OK)
+		return out->unreadable ? RELMQ_OK : code;
+	out->chosen = is_none >= 0;
+	out->broker = is_none == 1 ? RELMQ__BROKER_NONE : RELMQ__BROKER_RABBITMQ;
+	return RELMQ_OK;
+}
+
+relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_error *err)
+{
+	return ask(db,
+	    "SELECT COALESCE((SELECT broker = 'none' FROM relmq_broker WHERE id = 1), IF(" HAS_RUN ", 0, NULL))", out,
+	    err);
+}
+
+/* An account that may not write the row has made no choice. */
+relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err)
+{
+	relmq_code code = ask(db, RELMQ__BROKER_ROW_SHARED, out, err);
+	if (code != RELMQ_OK || out->chosen || out->unreadable)
+		return code;
+	code = relmq__db_execf(db, NULL, err,
+	    "INSERT IGNORE INTO relmq_broker (id, broker, changed_at) SELECT 1, IF(" HAS_RUN
+	    ", 'rabbitmq', '%s'), NOW(6)",
+	    name_of(broker));
+	if (code == RELMQ_OK)
+		return ask(db, RELMQ__BROKER_ROW_SHARED, out, err);
+	out->unreadable = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT;
+	return out->unreadable ? RELMQ_OK : code;
+}
+
+relmq_code relmq__broker_row_set(relmq__db *db, int broker, relmq_error *err)
+{
+	return relmq__db_execf(db, NULL, err,
+	    "INSERT INTO relmq_broker (id, broker, changed_at) VALUES (1, '%s', NOW(6)) ON DUPLICATE KEY UPDATE"
+	    " changed_at = IF(broker = VALUES(broker), changed_at, NOW(6)), broker = VALUES(broker)",
+	    name_of(broker));
+}
+
+relmq_code relmq__broker_row_differs(relmq_error *err)
+{
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "this database's messages go through RabbitMQ, but the configuration has \"broker\": \"none\": remove that"
+	    " key, or run `relmq setup` to leave RabbitMQ");
+}
+
+relmq_code relmq__broker_row_require_none(relmq__db *db, relmq_error *err)
+{
+	relmq__broker_row row;
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__broker_row_offer(db, RELMQ__BROKER_NONE, &row, &why);
+	if (code != RELMQ_OK)
+		return relmq__fail_from(err, why.code, why.flags, why.origin, why.native, "%s", why.text);
+	if (row.unreadable)
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "\"broker\": \"none\" needs the table relmq_broker: run `relmq setup`, and check the account's"
+		    " rights: %s",
+		    why.text);
+	return row.broker == RELMQ__BROKER_NONE ? RELMQ_OK : relmq__broker_row_differs(err);
+}

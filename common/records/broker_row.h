@@ -1,0 +1,32 @@
+/* records/broker_row.h - the one row of relmq_broker, which says where the outbox's messages go. All relays must agree
+ * on that, or a key's messages would wait in two places and overtake each other.
+ *
+ * The first relay with RabbitMQ changes the row to "rabbitmq" before it takes a shard. Each append reads the row under
+ * a shared lock, so none commits after that change. Only `relmq setup` changes the row back. */
+#ifndef RELMQ_RECORDS_BROKER_ROW_H
+#define RELMQ_RECORDS_BROKER_ROW_H
+
+#include "db/session.h"
+
+#define RELMQ__BROKER_ROW_SHARED "SELECT broker = 'none' FROM relmq_broker WHERE id = 1 LOCK IN SHARE MODE"
+
+typedef struct relmq__broker_row {
+	bool unreadable; /* the table is missing, or the account may not read it */
+	bool chosen;     /* false: there is no row, and no relay has ever run */
+	int broker;      /* relmq__broker; RabbitMQ unless the row says otherwise */
+} relmq__broker_row;
+
+/** One statement, which takes no lock. An unreadable table is no failure. */
+RELMQ_CHECK relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_error *err);
+/** Writes `broker` if none is chosen yet, and reads the row under a shared lock. */
+RELMQ_CHECK relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err);
+/** Writes the row. Waits for the appends in flight, and inside a transaction keeps further ones waiting. */
+RELMQ_CHECK relmq_code relmq__broker_row_set(relmq__db *db, int broker, relmq_error *err);
+
+/** For a process with "broker": "none", before it writes messages: offers that choice.
+ *  @retval RELMQ_ECONFIG the outbox uses RabbitMQ, or the table is unreadable; the text says what to do */
+RELMQ_CHECK relmq_code relmq__broker_row_require_none(relmq__db *db, relmq_error *err);
+/** That first error. */
+relmq_code relmq__broker_row_differs(relmq_error *err);
+
+#endif

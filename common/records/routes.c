@@ -1,0 +1,187 @@
+/* records/routes.c - joins the configuration's queues and bindings with those of the tables, and matches messages. */
+#include "records/routes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "mq/connection.h"
+
+typedef struct relmq__route_binding {
+	amqp_bytes_t exchange, pattern;
+	relmq__route_queue *to;
+} binding;
+
+static bool equal(amqp_bytes_t a, amqp_bytes_t b)
+{
+	return a.len == b.len && (a.len == 0 || memcmp(a.bytes, b.bytes, a.len) == 0);
+}
+
+/* --- topics ---------------------------------------------------------------------------------- */
+
+/* The word that begins at *at, which then points to the next. An empty text has no word. */
+static bool next_word(amqp_bytes_t text, size_t *at, amqp_bytes_t *word)
+{
+	if (text.len == 0 || *at > text.len)
+		return false;
+	char *from = (char *) text.bytes + *at;
+	const char *dot = memchr(from, '.', text.len - *at);
+	*word = (amqp_bytes_t){ dot != NULL ? (size_t) (dot - from) : text.len - *at, from };
+	*at += word->len + 1;
+	return true;
+}
+
+/* After a mismatch, only the last # takes one more word. So the time is bounded by the product of the lengths. */
+bool relmq__topic_matches(amqp_bytes_t pattern, amqp_bytes_t routing_key)
+{
+	size_t in_pattern = 0, in_key = 0, after_hash = SIZE_MAX, hash_end = 0;
+	amqp_bytes_t wanted, word;
+	for (;;) {
+		bool wants = next_word(pattern, &in_pattern, &wanted);
+		if (wants && equal(wanted, amqp_cstring_bytes("#"))) {
+			after_hash = in_pattern;
+			hash_end = in_key;
+			continue;
+		}
+		bool has = next_word(routing_key, &in_key, &word);
+		if (!wants && !has)
+			return true;
+		if (wants && has && (equal(wanted, amqp_cstring_bytes("*")) || equal(wanted, word)))
+			continue;
+		if (after_hash == SIZE_MAX || !next_word(routing_key, &hash_end, &word))
+			return false;
+		in_pattern = after_hash;
+		in_key = hash_end;
+	}
+}
+
+/* --- reading --------------------------------------------------------------------------------- */
+
+static size_t add_select(relmq__trip *trip, const char *text)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, text);
+	size_t at = relmq__trip_add(trip, &sql, RELMQ__TRIP_ROWS);
+	relmq__buf_free(&sql);
+	return at;
+}
+
+size_t relmq__routes_ask(relmq__trip *trip)
+{
+	size_t at = add_select(trip, "SELECT queue, NULLIF(inbox, '') FROM relmq_layout");
+	(void) add_select(trip, "SELECT queue, exchange, routing_key FROM relmq_binding");
+	return at;
+}
+
+static relmq__route_queue *find_queue(const relmq__routes *r, amqp_bytes_t name)
+{
+	for (relmq__route_queue *q = r->queues; q < r->queues + r->queue_count; q++)
+		if (equal(amqp_cstring_bytes(q->queue), name))
+			return q;
+	return NULL;
+}
+
+static relmq__route_queue *add_queue(relmq__routes *r, const char *name)
+{
+	relmq__route_queue *q = find_queue(r, amqp_cstring_bytes(name));
+	if (q != NULL)
+		return q;
+	r->queues[r->queue_count] = (relmq__route_queue){ .queue = name, .consumer = name };
+	return &r->queues[r->queue_count++];
+}
+
+static void add_binding(relmq__routes *r, relmq__route_queue *to, const char *exchange, const char *pattern)
+{
+	r->bindings[r->binding_count++] = (binding){ amqp_cstring_bytes(exchange), amqp_cstring_bytes(pattern), to };
+}
+
+static void add_configured(relmq__routes *r, const relmq__settings *s)
+{
+	for (size_t i = 0; i < s->dlx.queue_count; i++)
+		(void) add_queue(r, s->dlx.queues[i].queue);
+	for (size_t i = 0; i < s->consumer.queue_count; i++) {
+		const relmq__consumer_queue *entry = &s->consumer.queues[i];
+		relmq__route_queue *q = add_queue(r, entry->queue);
+		q->consumer = entry->name;
+		for (size_t j = 0; j < entry->binding_count; j++)
+			add_binding(r, q, entry->bindings[j].exchange, entry->bindings[j].routing_key);
+	}
+}
+
+/* A queue's row decides on its name in the inbox. */
+bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq__trip *trip, size_t at)
+{
+	MYSQL_RES *queues = trip->results[at].rows, *bindings = trip->results[at + 1].rows;
+	size_t binding_max = (size_t) mysql_num_rows(bindings);
+	size_t queue_max = (size_t) mysql_num_rows(queues) + binding_max + s->dlx.queue_count + s->consumer.queue_count;
+	for (size_t i = 0; i < s->consumer.queue_count; i++)
+		binding_max += s->consumer.queues[i].binding_count;
+	*r = (relmq__routes){ .queues = calloc(queue_max + 1, sizeof(*r->queues)),
+		.bindings = calloc(binding_max + 1, sizeof(*r->bindings)) };
+	if (r->queues == NULL || r->bindings == NULL)
+		return false;
+	add_configured(r, s);
+	for (MYSQL_ROW row; (row = mysql_fetch_row(queues)) != NULL;) {
+		relmq__route_queue *q = add_queue(r, row[0]);
+		q->consumer = row[1] != NULL ? row[1] : q->consumer;
+	}
+	for (MYSQL_ROW row; (row = mysql_fetch_row(bindings)) != NULL;)
+		add_binding(r, add_queue(r, row[0]), row[1], row[2]);
+	return true;
+}
+
+void relmq__routes_free(relmq__routes *r)
+{
+	free(r->queues);
+	free(r->bindings);
+	*r = (relmq__routes){ 0 };
+}
+
+/* --- choosing -------------------------------------------------------------------------------- */
+
+static void choose_by_key(relmq__routes *r, amqp_bytes_t exchange, amqp_bytes_t routing_key)
+{
+	relmq__route_queue *named = exchange.len == 0 ? find_queue(r, routing_key) : NULL;
+	if (named != NULL)
+		named->chosen = true;
+	for (const binding *b = r->bindings; exchange.len > 0 && b < r->bindings + r->binding_count; b++)
+		if (!b->to->chosen && equal(b->exchange, exchange))
+			b->to->chosen = relmq__topic_matches(b->pattern, routing_key);
+}
+
+static void choose_by_header(relmq__routes *r, const relmq__msg *msg, const char *name)
+{
+	const amqp_field_value_t *keys = relmq__msg_header(msg, name);
+	for (int i = 0; keys != NULL && keys->kind == AMQP_FIELD_KIND_ARRAY && i < keys->value.array.num_entries; i++)
+		if (keys->value.array.entries[i].kind == AMQP_FIELD_KIND_UTF8)
+			choose_by_key(r, msg->exchange, keys->value.array.entries[i].value.bytes);
+}
+
+size_t relmq__routes_choose(relmq__routes *r, const relmq__msg *msg)
+{
+	size_t count = 0;
+	for (size_t i = 0; i < r->queue_count; i++)
+		r->queues[i].chosen = false;
+	choose_by_key(r, msg->exchange, msg->routing_key);
+	choose_by_header(r, msg, "CC");
+	choose_by_header(r, msg, "BCC");
+	for (size_t i = 0; i < r->queue_count; i++)
+		count += r->queues[i].chosen;
+	return count;
+}
+
+void relmq__routes_explain(const relmq__routes *r, const relmq__msg *msg, char *why, size_t size)
+{
+	char exchange[64], key[64];
+	bool known = false;
+	for (size_t i = 0; i < r->binding_count; i++)
+		known = known || equal(r->bindings[i].exchange, msg->exchange);
+	(void) relmq__bytes_text(msg->exchange, exchange, sizeof(exchange));
+	(void) relmq__bytes_text(msg->routing_key, key, sizeof(key));
+	if (msg->exchange.len == 0)
+		(void) snprintf(why, size, "312 NO_ROUTE: there is no queue \"%s\" in consumer.queues", key);
+	else if (known)
+		(void) snprintf(why, size, "312 NO_ROUTE: no binding to exchange \"%s\" matches \"%s\"", exchange, key);
+	else
+		(void) snprintf(why, size, "312 NO_ROUTE: no queue has a binding to exchange \"%s\"", exchange);
+}

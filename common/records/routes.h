@@ -1,0 +1,37 @@
+/* records/routes.h - which queues get a message when there is no broker. The queues are those of the configuration and
+ * of relmq_layout, and the bindings those of the configuration and of relmq_binding. So a relay also serves the queues
+ * that another service's file has set up. Every exchange is a topic exchange. */
+#ifndef RELMQ_RECORDS_ROUTES_H
+#define RELMQ_RECORDS_ROUTES_H
+
+#include "db/trip.h"
+#include "mq/message.h"
+
+typedef struct relmq__route_queue {
+	const char *queue;
+	const char *consumer; /* its name in message_deferred */
+	bool chosen;          /* by the last relmq__routes_choose() */
+} relmq__route_queue;
+
+typedef struct relmq__routes { /* borrows from the settings and from the trip */
+	relmq__route_queue *queues;
+	size_t queue_count;
+	struct relmq__route_binding *bindings;
+	size_t binding_count;
+} relmq__routes;
+
+/** Adds the statements to a trip, and returns the position of the first. */
+size_t relmq__routes_ask(relmq__trip *trip);
+/** Reads their results, after the trip has run. False: out of memory; free all the same. */
+bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq__trip *trip, size_t at);
+void relmq__routes_free(relmq__routes *r);
+
+/** Marks the queues that get the message, also by its headers CC and BCC, and returns their number. */
+size_t relmq__routes_choose(relmq__routes *r, const relmq__msg *msg);
+/** Says why no queue was chosen, and what to do. */
+void relmq__routes_explain(const relmq__routes *r, const relmq__msg *msg, char *why, size_t size);
+
+/** RabbitMQ's rule: words are separated by dots, * stands for one word, and # for any number. */
+bool relmq__topic_matches(amqp_bytes_t pattern, amqp_bytes_t routing_key);
+
+#endif
