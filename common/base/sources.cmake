@@ -14,6 +14,7 @@ list(APPEND relmq_library_sources
     common/base/log.c
     common/base/log_json.c
     common/base/loops.c
+    common/base/nearest.c
     common/base/opts.c
     common/base/outage.c
     common/base/queue.c

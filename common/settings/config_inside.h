@@ -18,8 +18,6 @@ relmq_code relmq__config_json(const char *file, const char *text, size_t len, js
 void relmq__config_describe(const json_t *value, char out[RELMQ__CONFIG_SHOWN_SIZE]);
 /** What to do about a refused value that is nearly right, as "; ..."; else "". */
 const char *relmq__config_advice(const relmq__config_key *k, const json_t *value);
-/** The edit distance of two names, whatever their case; SIZE_MAX for a very long one. */
-size_t relmq__config_distance(const char *a, const char *b);
 /** The value that a text stands for, in a variable or as a default. If the key's type has no such value, the result
  *  is a string, which the reader refuses. NULL: out of memory. */
 json_t *relmq__config_value(const relmq__config_key *k, const char *text);

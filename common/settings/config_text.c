@@ -1,5 +1,4 @@
 /* settings/config_text.c - the texts of refusals: what was given, what is allowed, and what may have been meant. */
-#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,15 +6,15 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/nearest.h"
 #include "base/utf8.h"
 #include "settings/config.h"
 #include "settings/config_inside.h"
 
 enum {
 	TEXT_SIZE = sizeof(((relmq_error *) 0)->text),
-	FILE_SHOWN = 70,  /* bytes of a file's name that a message has room for */
-	VALUE_SHOWN = 40, /* bytes shown of a value or an unknown key */
-	WORD_MAX = 64     /* longest name that is checked for a typing mistake */
+	FILE_SHOWN = 70, /* bytes of a file's name that a message has room for */
+	VALUE_SHOWN = 40 /* bytes shown of a value or an unknown key */
 };
 
 /* --- what is allowed ---------------------------------------------------------------- */
@@ -125,43 +124,12 @@ const char *relmq__config_advice(const relmq__config_key *k, const json_t *value
 	return "";
 }
 
-size_t relmq__config_distance(const char *a, const char *b)
-{
-	size_t row[WORD_MAX + 1];
-	size_t n = strlen(b);
-	if (strlen(a) > WORD_MAX || n > WORD_MAX)
-		return SIZE_MAX;
-	for (size_t j = 0; j <= n; j++)
-		row[j] = j;
-	for (size_t i = 1; a[i - 1] != '\0'; i++) {
-		size_t diagonal = row[0];
-		row[0] = i;
-		for (size_t j = 1; j <= n; j++) {
-			size_t best =
-			    diagonal + (tolower((unsigned char) a[i - 1]) != tolower((unsigned char) b[j - 1]));
-			diagonal = row[j];
-			if (row[j] + 1 < best)
-				best = row[j] + 1;
-			if (row[j - 1] + 1 < best)
-				best = row[j - 1] + 1;
-			row[j] = best;
-		}
-	}
-	return row[n];
-}
-
 static const char *nearest(const relmq__config_key *table, const char *key)
 {
-	const char *best = NULL;
-	size_t least = strlen(key) / 3 + 2;
-	for (const relmq__config_key *k = table; k->key != NULL; k++) {
-		size_t d = relmq__config_distance(key, k->key);
-		if (d < least) {
-			least = d;
-			best = k->key;
-		}
-	}
-	return best;
+	relmq__nearest near = { .word = key };
+	for (const relmq__config_key *k = table; k->key != NULL; k++)
+		relmq__nearest_offer(&near, k->key);
+	return near.best;
 }
 
 void relmq__config_unknown(const relmq__config_key *table, const char *key, relmq__buf *out)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/nearest.h"
 #include "settings/config_inside.h"
 #include "settings/keys.h"
 #include "settings/uri.h"
@@ -122,9 +123,9 @@ static void remark_unknown(relmq__config_notes *notes, const char *entry)
 		return;
 	const char *nearest = "RELMQ_CONFIG";
 	for (const variable *v = all; v < all + count; v++)
-		if (relmq__config_distance(name, v->name) < relmq__config_distance(name, nearest))
+		if (relmq__distance(name, v->name) < relmq__distance(name, nearest))
 			nearest = v->name;
-	if (relmq__config_distance(name, nearest) <= NEAR || begins_with_section(name + strlen(prefix)))
+	if (relmq__distance(name, nearest) <= NEAR || begins_with_section(name + strlen(prefix)))
 		relmq__config_remark(
 		    notes, RELMQ_LOG_WARN, "%s: relmq has no such variable; did you mean %s?", name, nearest);
 }
