@@ -43,9 +43,9 @@ size_t relmq__distance(const char *a, const char *b)
 void relmq__nearest_offer(relmq__nearest *n, const char *name)
 {
 	size_t len = strlen(n->word), distance = relmq__distance(n->word, name);
-	bool begins = len >= START_MIN && strncasecmp(n->word, name, len) == 0;
-	bool near = begins || (distance <= len / 3 + 1 && distance < len);
-	if (near && (n->best == NULL || distance < n->distance)) {
+	if (distance > 1 && len >= START_MIN && strncasecmp(n->word, name, len) == 0)
+		distance = 1; /* to leave the end out is one slip */
+	if (len > 0 && distance <= len / 3 + 1 && (n->best == NULL || distance < n->distance)) {
 		n->best = name;
 		n->distance = distance;
 	}

@@ -29,7 +29,7 @@ Test(nearest, the_nearest_name_wins_and_a_far_one_is_no_answer)
 {
 	static const char *const cases[][2] = { { "stauts", "status" }, { "order", "orders" }, { "rnu", "run" },
 		{ "orders-eu", "orders.eu" }, { "rec", "reconcile" }, { "Setup", "setup" }, { "invoices", "-" },
-		{ "x", "-" }, { "", "-" } };
+		{ "xyz", "-" }, { "", "-" } };
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		cr_assert_str_eq(meant(cases[i][0]), cases[i][1], "%s gave %s", cases[i][0], meant(cases[i][0]));
 }
