@@ -58,13 +58,28 @@ static void name_committed_failures(relmq_delivery **ds, size_t done)
 
 /* --- rollback ------------------------------------------------------------------------------ */
 
+/* Without its stamp, the running message has rolled back. No row tells whether it has committed something since. */
+static void name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n)
+{
+	const relmq__handler_ops *ops = t->queue->handler->ops;
+	relmq_error ignored = RELMQ_ERROR_INIT;
+	relmq_delivery **running = t->marks.unmarked;
+	size_t count = ops->runs_user_code && ops->run_batch != NULL ? (size_t) (ds + n - running) : 1;
+	size_t first = 0, stamped = 0;
+	if (relmq__inbox_find_stamp(t->db, &t->sql, running, 1, t->marks.stamp, &first, &stamped, &ignored) !=
+	        RELMQ_OK ||
+	    stamped > 0)
+		return;
+	note_end(t, *running, "rolled back");
+	for (size_t i = 0; i < count; i++)
+		relmq__transaction_name_repeat(t, running[i], "rolled back, and may have committed afterwards");
+}
+
 /* A stamp that outlasts the rollback shows where the handler has last committed. */
 static relmq_code keep_committed(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
 {
 	size_t first = 0, stamped = 0;
 	relmq_code code = relmq__inbox_find_stamp(t->db, &t->sql, ds, n, t->marks.stamp, &first, &stamped, err);
-	if (code == RELMQ_OK && stamped == 0 && t->marks.ended)
-		note_end(t, *t->marks.unmarked, "rolled back");
 	if (code != RELMQ_OK || stamped == 0)
 		return code;
 	note_end(t, ds[first], "ended");
@@ -84,6 +99,8 @@ relmq_code relmq__transaction_roll_back(
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq__db_class class = t->db->class;
 	*done = 0;
+	if (code == RELMQ_OK && t->marks.stamp != 0)
+		name_rolled_back(t, ds, n);
 	(void) relmq__db_give_up(t->db, code);
 	if (t->marks.stamp == 0 || t->db->mysql == NULL) /* the next claim finds a stamp that is left */
 		return code;
@@ -134,8 +151,6 @@ static relmq_code resume(relmq__transaction *t, size_t n, size_t unmarked, bool 
 		return code;
 	*intact = stamped == unmarked;
 	note_end(t, ds[0], *intact ? "ended" : "rolled back");
-	for (size_t i = 0; stamped == 0 && !was_open && i < unmarked; i++)
-		relmq__transaction_name_repeat(t, ds[i], "rolled back and went on without a transaction");
 	return !*intact && was_open && n == 1 ? claim_again(t, ds[0], intact, err) : RELMQ_OK;
 }
 

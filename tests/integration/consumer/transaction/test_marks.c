@@ -174,6 +174,17 @@ Test(marks, a_c_function_loses_nothing_and_each_double_is_named)
 	play_all_pairs(C_FUNCTION);
 }
 
+/* The rollback takes the stamp away, so no row tells of the commit behind it. */
+Test(marks, a_commit_behind_a_rollback_is_named)
+{
+	static const char *const plans[] = { "REF", "RSECF", "RSECSF", "RECS" };
+	for (kind k = CALL; k < KINDS; k++)
+		for (size_t i = 0; i < sizeof(plans) / sizeof(plans[0]); i++)
+			cr_expect_geq(play(k, "E", plans[i]), 1, "%d, %s", k, plans[i]);
+	for (kind k = CALL; k < KINDS; k++)
+		cr_expect_geq(play(k, "ECS", "RSECF"), k != CALL, "%d", k);
+}
+
 Test(marks, a_batch_function_repeats_its_batch_at_most)
 {
 	cr_expect_eq(play(C_BATCH, "SEC", "SEC"), 0);
