@@ -53,6 +53,7 @@ static void begin(relmq__http_answer *a, const char *line)
 	const char *space = strchr(line, ' ');
 	a->status = space != NULL ? (int) strtol(space, NULL, 10) : 0;
 	a->typed = a->json = a->deflated = a->other_packing = false;
+	a->delimited = strncmp(line, "HTTP/1", strlen("HTTP/1")) != 0;
 	a->retry_after_ms = 0;
 	a->location[0] = '\0';
 }
@@ -65,6 +66,8 @@ static void take_header(relmq__http_answer *a, const char *name, const char *val
 	} else if (strcasecmp(name, "Content-Encoding") == 0) {
 		a->deflated = a->deflated || strcasestr(value, "gzip") != NULL || strcasestr(value, "deflate") != NULL;
 		a->other_packing = a->other_packing || strcasecmp(value, "br") == 0 || strcasecmp(value, "zstd") == 0;
+	} else if (strcasecmp(name, "Content-Length") == 0 || strcasecmp(name, "Transfer-Encoding") == 0) {
+		a->delimited = true;
 	} else if (strcasecmp(name, "Retry-After") == 0) {
 		a->retry_after_ms = relmq__http_retry_after_ms(value);
 	} else if (strcasecmp(name, "Location") == 0) { /* a query may have secrets */
@@ -114,6 +117,12 @@ bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted)
 	if (a->enough || !is_good(a) || a->status == NO_CONTENT)
 		return a->status >= 200;
 	return a->json ? !relmq__http_members_may_follow(&a->members) : a->typed || a->in_body || !interrupted;
+}
+
+bool relmq__http_answer_is_whole(const relmq__http_answer *a, bool emits)
+{
+	bool has_its_end = a->in_body && (a->delimited || (a->members.first == '\0' && !emits));
+	return has_its_end || !is_good(a) || relmq__http_answer_suffices(a, emits);
 }
 
 /* --- judging ---------------------------------------------------------------------------------- */

@@ -19,6 +19,7 @@ typedef struct relmq__http_answer {
 	int status;             /* 0: no status received */
 	bool typed, json;       /* a Content-Type has come; it names JSON */
 	bool in_body;           /* the headers are over */
+	bool delimited;         /* the body's end is marked by more than the end of the connection */
 	bool deflated;          /* by Content-Encoding: gzip or deflate ... */
 	bool other_packing;     /* ... or a compression that only libcurl knows */
 	bool unpacked;          /* set by the owner: libcurl unpacks the body */
@@ -42,6 +43,9 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 /** Whether an answer that libcurl did not read to its end gives the outcome all the same. `interrupted`: the connection
  *  broke or the time ran out, so the same request may get a whole answer. */
 bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted);
+/** The same for an answer that libcurl takes for whole, as it does when the service dies and its socket is closed.
+ *  `emits`: the service is known to send `emit`. */
+bool relmq__http_answer_is_whole(const relmq__http_answer *a, bool emits);
 /** Sets d's outcome, reason, emit and retry_after_ms from an answer that is whole, or suffices. */
 void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d);
 

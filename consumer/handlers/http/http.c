@@ -84,6 +84,8 @@ static relmq__call_end broke_off(const http_handler *h, const relmq__http_reques
 	relmq__delivery_answer(d, RELMQ_RETRY);
 	if (result == CURLE_OPERATION_TIMEDOUT)
 		relmq_delivery_reason(d, "%s: no whole answer within %s", h->server, timeout);
+	else if (result == CURLE_OK)
+		relmq_delivery_reason(d, "%s: closes the connection within its answer", h->server);
 	else if (r->answer.too_much)
 		relmq_delivery_reason(d, "%s: answers with headers without end", h->server);
 	else

@@ -252,7 +252,9 @@ bool relmq__http_request_is_answered(const relmq__http_request *r, CURLcode resu
 {
 	bool interrupted = result == CURLE_OPERATION_TIMEDOUT || result == CURLE_RECV_ERROR ||
 	    result == CURLE_SEND_ERROR || result == CURLE_PARTIAL_FILE || result == CURLE_GOT_NOTHING;
-	return result == CURLE_OK || relmq__http_answer_suffices(&r->answer, interrupted || r->site->emits);
+	if (result == CURLE_OK)
+		return relmq__http_answer_is_whole(&r->answer, r->site->emits);
+	return relmq__http_answer_suffices(&r->answer, interrupted || r->site->emits);
 }
 
 /* libcurl repeats such a request itself, but only a limited number of times in the life of a handle. */

@@ -61,10 +61,20 @@ static const answer answers[] = {
 	{ OK JSON "Content-Encoding: gzip\r\n\r\n{}", false, RELMQ_DONE, "" },
 	{ OK JSON "Content-Length: 9\r\n\r\n{}", false, RELMQ_DONE, "" },
 	{ OK JSON "Content-Length: 9\r\n\r\n[1,", false, RELMQ_DONE, "" },
+	{ OK JSON "Content-Length: 1\r\n\r\n{", false, RELMQ_DONE, "" },
+	{ OK JSON "Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n0\r\n\r\n", false, RELMQ_DONE, "" },
+	{ OK JSON "\r\n", false, RELMQ_DONE, "" },
+	/* the end of the connection looks like the end of the answer, but an emit may be missing */
+	{ OK JSON, false, RELMQ_RETRY, "http://127.0.0.1:" },
+	{ OK JSON "\r\n{\"id\":1,\"em", false, RELMQ_RETRY, "closes the connection within its answer" },
 	{ "HTTP/1.1 422 No\r\nContent-Length: 9\r\n\r\nhalf", false, RELMQ_REJECT, "HTTP 422: half" },
 	/* a service that has shown that its bodies matter */
 	{ OK JSON "\r\n{\"emit\":[{\"routing_key\":\"a\"}]}", false, RELMQ_DONE, "" },
 	{ OK "Content-Length: -1\r\n" JSON "\r\n{}", false, RELMQ_RETRY, "http://127.0.0.1:" },
+	{ OK JSON "\r\n", false, RELMQ_RETRY, "closes the connection within its answer" },
+	{ OK "Server: x\r\n", false, RELMQ_RETRY, "http://127.0.0.1:" },
+	{ OK JSON EMPTY, false, RELMQ_DONE, "" },
+	{ "HTTP/1.1 204 No Content\r\n" JSON "\r\n", false, RELMQ_DONE, "" },
 	/* no answers */
 	{ OK "Server: x\r\n", true, RELMQ_RETRY, ": no whole answer within 400ms" },
 	{ "", false, RELMQ_RETRY, "http://127.0.0.1:" },
