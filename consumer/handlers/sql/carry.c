@@ -108,7 +108,7 @@ static bool has_tables(const flow *f, int verb)
 	return !is(f, verb, "SELECT") || (is(f, from, "FROM") && !is(f, from + 1, "DUAL"));
 }
 
-/* In a subquery with tables of its own, a name without a qualifier is probably theirs. */
+/* False also where only the server can tell: see follow_outer_name(). */
 static bool belongs_to(const flow *f, int i, int alias)
 {
 	if (is(f, i - 1, "."))
@@ -117,6 +117,24 @@ static bool belongs_to(const flow *f, int i, int alias)
 	while (!has_tables(f, block))
 		block = block_of(f, at(f, block).parent);
 	return block == block_of(f, alias);
+}
+
+/* In a subquery with tables of its own, a name without a qualifier is the outer table's if none of them has it. */
+static void follow_outer_name(flow *f, int i, int alias)
+{
+	relmq__sql_use use = { .is_carrier = true };
+	relmq__sql_place end = { .value = { i, i } };
+	int block = block_of(f, i), outer = block_of(f, alias);
+	for (size_t n = 0; block != outer && at(f, block).parent > 0 && n < RELMQ__SQL_PROBES_MAX;) {
+		if (has_tables(f, block)) {
+			use.shadows[n] = relmq__sql_probe_column(&f->tokens, block, 0, i);
+			f->failed = use.shadows[n++] == NULL || f->failed;
+		}
+		block = block_of(f, at(f, block).parent);
+	}
+	if (block == outer)
+		f->failed = !relmq__sql_use_find(&f->tokens, &end, &use) || f->failed;
+	keep_if_matched(f, &use, (span){ i, i });
 }
 
 /* USING and NATURAL leave no room for a conversion, so the value is converted at its origin. `right` is the alias of
@@ -150,7 +168,7 @@ static void follow_star(flow *f, int star, int name)
 
 static bool is_new(flow *f, int i, int name)
 {
-	uint64_t pair = (uint64_t) i << 32 | (uint64_t) name;
+	uint64_t pair = (uint64_t) i << 32 | (uint32_t) name;
 	if (relmq__idset_has(&f->seen, pair))
 		return false;
 	f->failed = f->failed || !relmq__idset_add(&f->seen, pair);
@@ -164,8 +182,12 @@ static void follow_mentions(flow *f, int alias, int name)
 	for (int i = scope + 1; i <= last; i++) {
 		bool is_star = is(f, i, "*") && is(f, i - 1, "SELECT DISTINCT , .");
 		bool is_mention = is_named(f, i, name_at(f, name)) && !is(f, i + 1, ". (");
-		if ((!is_star && !is_mention && !is(f, i, "NATURAL")) || !belongs_to(f, i, alias) ||
-		    !is_new(f, i, name))
+		if (!is_star && !is_mention && !is(f, i, "NATURAL"))
+			continue;
+		bool belongs = belongs_to(f, i, alias);
+		if (!belongs && is_mention && !is(f, i - 1, ".") && is_new(f, i, -name))
+			follow_outer_name(f, i, alias);
+		if (!belongs || !is_new(f, i, name))
 			continue;
 		if (is_star)
 			follow_star(f, i, name);

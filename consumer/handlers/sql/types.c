@@ -173,11 +173,11 @@ static void ask_argument(type_query *a, const relmq__sql_use *use, relmq__sql_ty
 			read_name(a, row[1], type);
 }
 
-static const MYSQL_FIELD *ask_probes(type_query *a, const relmq__sql_use *use)
+static const MYSQL_FIELD *ask_probes(type_query *a, char *const probes[RELMQ__SQL_PROBES_MAX])
 {
 	MYSQL_RES *res = NULL;
-	for (size_t i = 0; res == NULL && i < RELMQ__SQL_PROBES_MAX && use->probes[i] != NULL; i++) {
-		relmq__buf_adds(&a->sql, use->probes[i]);
+	for (size_t i = 0; res == NULL && i < RELMQ__SQL_PROBES_MAX && probes[i] != NULL; i++) {
+		relmq__buf_adds(&a->sql, probes[i]);
 		res = ask(a, &a->probe);
 	}
 	return res != NULL ? mysql_fetch_field_direct(res, 0) : NULL;
@@ -199,7 +199,9 @@ static void ask_origin(type_query *a, const MYSQL_FIELD *f, relmq__sql_type *typ
 
 static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *type)
 {
-	const MYSQL_FIELD *f = ask_probes(a, use);
+	if (ask_probes(a, use->shadows) != NULL)
+		return;
+	const MYSQL_FIELD *f = ask_probes(a, use->probes);
 	/* A probe has NULL for each parameter, which a derived table may make a BINARY(0). */
 	if (f != NULL && (f->length > 0 || !use->is_carrier)) {
 		type->family = family_of_field(f);

@@ -409,8 +409,10 @@ relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t)
 
 void relmq__sql_use_clear(relmq__sql_use *use)
 {
-	for (size_t i = 0; i < RELMQ__SQL_PROBES_MAX; i++)
+	for (size_t i = 0; i < RELMQ__SQL_PROBES_MAX; i++) {
 		free(use->probes[i]);
+		free(use->shadows[i]);
+	}
 	free(use->table);
 	free(use->schema);
 	free(use->column);

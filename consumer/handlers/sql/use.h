@@ -26,6 +26,8 @@ typedef struct relmq__sql_use {
 	/* SELECTs without rows, whose only column is the other operand, or the column that an UPDATE sets. Each takes
 	 * its tables from one query block, the innermost first. The first that the server accepts counts. */
 	char *probes[RELMQ__SQL_PROBES_MAX];
+	/* Probes for the carrier itself. If the server accepts one, the name means the column of a nearer table. */
+	char *shadows[RELMQ__SQL_PROBES_MAX];
 	char *table;           /* STORED: as SQL. PASSED: the procedure's name */
 	char *schema;          /* PASSED; NULL: the session's */
 	char *column;          /* STORED; NULL: the one at `position` */

@@ -141,6 +141,7 @@ static void create_numeric_carts(void)
 {
 	create_carts();
 	run_sql("UPDATE carts SET customer = '7' WHERE id IN (0, 4)");
+	run_sql("CREATE TABLE carts2 AS SELECT *, 42 AS own FROM carts");
 }
 
 Test(sql_values, through_variables_derived_tables_and_functions)
@@ -171,6 +172,9 @@ Test(sql_values, through_variables_derived_tables_and_functions)
 		WHERE "customer IN (WITH w AS (SELECT :payload.a AS a) SELECT w.a FROM w)",
 		WHERE "customer IN (WITH v AS (SELECT 1), w (n, a) AS (SELECT 1, :payload.a) SELECT y.a FROM v, w y)",
 		WHERE "customer IN (WITH RECURSIVE w AS (SELECT :payload.a a UNION SELECT * FROM w) SELECT a FROM w)",
+		"DELETE c FROM carts c, (SELECT :payload.a a) x WHERE c.id IN (SELECT id FROM carts2 WHERE customer = a)",
+		"DELETE c FROM carts c, (SELECT :payload.a a) x WHERE EXISTS (SELECT 1 FROM carts2 d WHERE d.id = c.id"
+		" AND EXISTS (SELECT 1 FROM carts2 e WHERE e.id = d.id AND a = e.customer))",
 		WHERE "(hit, customer) IN (SELECT 0, :payload.a)",
 		WHERE "customer = NULLIF(:payload.a, 0)",
 		WHERE "customer = GREATEST(9, :payload.a)",
@@ -213,6 +217,8 @@ Test(sql_values, a_carried_number_stays_a_number_elsewhere)
 		{ "SET @a = :payload.a; SET @b = 1, @a = LOWER(7);" WHERE "customer = @a", "42", "2|4" },
 		{ JOIN "(SELECT :payload.a AS id) x ON x.id > 0 AND c.id + 0 = 1 AND c.id = CONCAT('0', 1)", "42",
 		    "1|1" },
+		{ JOIN "(SELECT :payload.a own) x ON c.id IN (SELECT id FROM carts2 WHERE customer = own)", "7",
+		    "4|11" },
 		{ JOIN "(SELECT :payload.a a, :attempt b LIMIT 1) x ON a - a + b = b AND id = a", "3.0", "1|3" },
 	};
 	create_numeric_carts();
