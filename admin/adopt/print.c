@@ -98,6 +98,9 @@ static void print_reading(relmq__adoption *a)
 	    strcmp(a->id, RELMQ__FRESH_ID) == 0
 	        ? "Each message gets a new id, so a row that is set back to unsent takes effect again."
 	        : "A row that is set back to unsent goes again with its id, which an inbox takes for a duplicate.");
+	if (a->roles[RELMQ__AS_STATUS] != NULL)
+		SAY(a,
+		    "- A row that gets any other status is unsent, and goes again: list all later statuses in --sent.");
 	SAY(a, "- The relay's account needs SELECT and %s on the table.", mark != NULL ? "UPDATE" : "DELETE");
 	if (mark != NULL && !mark->leads_index)
 		SAY(a,

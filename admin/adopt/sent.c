@@ -177,6 +177,27 @@ static void check_guess(relmq__adoption *a, const relmq__old_column *c, const ch
 		relmq__adopt_refuse(a, "no row shows what %s says when it is sent: name that value in --sent", c->name);
 }
 
+static void ask_if_unseen(relmq__adoption *a, const relmq__old_column *c, const char *value, const char *mark)
+{
+	if (strcasecmp(value, mark) != 0 && strstr(a->statuses, relmq__adopt_text(a, "; %s is ", value)) == NULL)
+		relmq__adopt_refuse(
+		    a, "cannot tell whether %s '%s' means sent: list the values that do in --sent", c->name, value);
+}
+
+/* The reader would send a row again that gets such a status later. */
+static void check_declared(relmq__adoption *a, const relmq__old_column *c, const char *mark)
+{
+	for (int digit = 0; c->number && digit <= 9; digit++)
+		if (commented(a, c->comment, relmq__adopt_text(a, "%d", digit)) == SENT)
+			ask_if_unseen(a, c, relmq__adopt_text(a, "%d", digit), mark);
+	const char *at = strncmp(c->type, "enum", 4) == 0 ? strchr(c->type, '\'') : NULL;
+	for (const char *end; at != NULL && (end = strchr(at + 1, '\'')) != NULL; at = strchr(end + 1, '\'')) {
+		const char *member = relmq__adopt_text(a, "%.*s", (int) (end - at - 1), at + 1);
+		if (guess(a, c, member, false) != UNSENT)
+			ask_if_unseen(a, c, member, mark);
+	}
+}
+
 static void classify_column(relmq__adoption *a, const relmq__old_column *c)
 {
 	const relmq__old_column *at = a->roles[RELMQ__AS_SENT_AT];
@@ -194,6 +215,8 @@ static void classify_column(relmq__adoption *a, const relmq__old_column *c)
 	a->mark = relmq__adopt_text(a, "%s = %s", c->sql, a->marks[0]);
 	if (!relmq__args_has(a->args, "--sent") && !relmq__adopt_has_triggers(a))
 		check_guess(a, c, mark, seen);
+	if (!relmq__args_has(a->args, "--sent") && a->reads)
+		check_declared(a, c, mark);
 }
 
 const char *relmq__adopt_now(relmq__adoption *a, const relmq__old_column *c)

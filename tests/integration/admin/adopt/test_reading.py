@@ -85,6 +85,20 @@ class Reading(Events):
         self.expect(8, 66, 7, 1, 2, 3, 4, 5)
         self.until(lambda: not self.problems())
 
+    def test_a_declared_status_that_no_row_has_yet_is_not_taken_for_unsent(self):
+        for n, (column, new, sent, later) in enumerate((
+                ("ENUM('NEW', 'FAILED', 'SENT', 'ARCHIVED')", "NEW", "SENT", "ARCHIVED"),
+                ("INT COMMENT '0 new, 1 sent, 2 consumed, 3 failed'", "0", "1", "2"))):
+            self.sql(f"CREATE TABLE u{n} (id SERIAL, payload TEXT, status {column})")
+            self.sql(f"INSERT INTO u{n} (payload, status) VALUES (0, '{sent}')")
+            self.assertIn(f"whether status '{later}' means sent", self.adopt(f"u{n}", *Q, *READING, "--yes", status=1))
+            options = *Q, *READING, "--sent", f"{sent},{later}"
+            self.assertIn("any other status is unsent", self.adopt(f"u{n}", *options))
+            self.adopt(f"u{n}", *options, "--yes")
+            self.sql(f"INSERT INTO u{n} (payload, status) VALUES (0, '{later}'), (1, '{new}')")
+        self.relay()
+        self.expect(1, 1)
+
     def test_a_mark_that_does_not_last_sends_nothing(self):
         self.sql("CREATE TRIGGER keep BEFORE UPDATE ON t FOR EACH ROW SET NEW.status = 0")
         self.write(1)
