@@ -17,6 +17,7 @@
 #include "json/text.h"
 
 enum { FILE_MAX_BYTES = 1 << 20 };
+static const double DOUBLE_ERROR = 1e-12; /* relative: a double has no exact 0.1 */
 
 typedef struct reader {
 	const char *file;
@@ -159,6 +160,15 @@ static relmq_code read_duration(reader *r, const relmq__config_key *k, json_t *v
 	return RELMQ_OK;
 }
 
+static relmq_code read_decimal(reader *r, const relmq__config_key *k, json_t *value, int64_t *at)
+{
+	double thousandths = json_number_value(value) * 1000;
+	if (!json_is_number(value) || thousandths < (double) k->min || thousandths > (double) k->max)
+		return refuse(r, k, value);
+	*at = (int64_t) (thousandths * (1 + DOUBLE_ERROR));
+	return (double) *at >= thousandths * (1 - DOUBLE_ERROR) ? RELMQ_OK : refuse(r, k, value);
+}
+
 static relmq_code read_choice(reader *r, const relmq__config_key *k, json_t *value, int *at)
 {
 	const char *text = text_of(value);
@@ -255,6 +265,8 @@ static relmq_code read_value(reader *r, const relmq__config_key *k, json_t *valu
 	case RELMQ__CONFIG_INT:
 		*(int64_t *) at = json_integer_value(value);
 		return json_is_integer(value) && in_range(k, *(int64_t *) at) ? RELMQ_OK : refuse(r, k, value);
+	case RELMQ__CONFIG_DECIMAL:
+		return read_decimal(r, k, value, at);
 	case RELMQ__CONFIG_DURATION:
 	case RELMQ__CONFIG_DURATION_TEXT:
 		return read_duration(r, k, value, at);
@@ -430,6 +442,7 @@ static void free_value(const relmq__config_key *k, char *base)
 		break;
 	case RELMQ__CONFIG_BOOL:
 	case RELMQ__CONFIG_INT:
+	case RELMQ__CONFIG_DECIMAL:
 	case RELMQ__CONFIG_DURATION:
 	case RELMQ__CONFIG_CHOICE:
 		break;

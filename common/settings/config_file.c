@@ -124,7 +124,7 @@ json_t *relmq__config_value(const relmq__config_key *k, const char *text)
 	char *end = NULL;
 	long long number = strtoll(text, &end, 10);
 	bool yes = strcasecmp(text, "true") == 0 || strcmp(text, "1") == 0;
-	if (k->type == RELMQ__CONFIG_INT && end != text && *end == '\0')
+	if ((k->type == RELMQ__CONFIG_INT || k->type == RELMQ__CONFIG_DECIMAL) && end != text && *end == '\0')
 		return json_integer(number);
 	if (k->type == RELMQ__CONFIG_BOOL && (yes || strcasecmp(text, "false") == 0 || strcmp(text, "0") == 0))
 		return json_boolean(yes);

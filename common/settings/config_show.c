@@ -104,6 +104,7 @@ static void show_object(const relmq__config_key *table, const char *base, unsign
 
 static void show_value(const relmq__config_key *k, const char *at, unsigned depth, relmq__buf *out)
 {
+	char decimal[RELMQ__DECIMAL_SIZE];
 	const void *value = at;
 	switch (k->type) {
 	case RELMQ__CONFIG_STRING:
@@ -119,6 +120,9 @@ static void show_value(const relmq__config_key *k, const char *at, unsigned dept
 		break;
 	case RELMQ__CONFIG_INT:
 		relmq__buf_addf(out, "%lld", (long long) *(const int64_t *) value);
+		break;
+	case RELMQ__CONFIG_DECIMAL:
+		relmq__buf_adds(out, relmq__config_decimal(*(const int64_t *) value, decimal));
 		break;
 	case RELMQ__CONFIG_DURATION:
 		show_duration(*(const int64_t *) value, out);
@@ -181,7 +185,7 @@ void relmq__config_changes(const relmq__config_key *key, const void *a, const vo
 
 static void refer_default(const relmq__config_key *k, relmq__buf *out)
 {
-	bool quoted = k->type != RELMQ__CONFIG_INT && k->type != RELMQ__CONFIG_BOOL;
+	bool quoted = !relmq__config_is_bare(k);
 	const char *text = k->fallback != NULL ? k->fallback : "";
 	if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
 		relmq__buf_adds(out, " (required)");

@@ -55,6 +55,13 @@ static void allowed_list(const relmq__config_key *k, relmq__buf *out)
 	relmq__buf_addf(out, "a list of %lld to %lld %s", (long long) k->min, (long long) k->max, items);
 }
 
+static void allowed_decimal(const relmq__config_key *k, relmq__buf *out)
+{
+	char min[RELMQ__DECIMAL_SIZE], max[RELMQ__DECIMAL_SIZE];
+	relmq__buf_addf(out, "a number from %s to %s, with up to three decimals", relmq__config_decimal(k->min, min),
+	    relmq__config_decimal(k->max, max));
+}
+
 void relmq__config_allowed(const relmq__config_key *k, relmq__buf *out)
 {
 	switch (k->type) {
@@ -70,6 +77,9 @@ void relmq__config_allowed(const relmq__config_key *k, relmq__buf *out)
 		break;
 	case RELMQ__CONFIG_INT:
 		relmq__buf_addf(out, "a whole number from %lld to %lld", (long long) k->min, (long long) k->max);
+		break;
+	case RELMQ__CONFIG_DECIMAL:
+		allowed_decimal(k, out);
 		break;
 	case RELMQ__CONFIG_DURATION:
 	case RELMQ__CONFIG_DURATION_TEXT:
@@ -115,6 +125,8 @@ const char *relmq__config_advice(const relmq__config_key *k, const json_t *value
 	if (text == NULL || text[0] == '\0')
 		return "";
 	if (k->type == RELMQ__CONFIG_INT && text[strspn(text, "-0123456789")] == '\0')
+		return "; write the number without quotes";
+	if (k->type == RELMQ__CONFIG_DECIMAL && text[strspn(text, ".0123456789")] == '\0')
 		return "; write the number without quotes";
 	if (k->type == RELMQ__CONFIG_BOOL && (strcmp(text, "true") == 0 || strcmp(text, "false") == 0))
 		return "; write it without quotes";

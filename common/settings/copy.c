@@ -50,6 +50,7 @@ static bool copy_value(const relmq__config_key *key, char *to, const char *from)
 		memcpy(copy, value, sizeof(bool));
 		break;
 	case RELMQ__CONFIG_INT:
+	case RELMQ__CONFIG_DECIMAL:
 	case RELMQ__CONFIG_DURATION:
 		memcpy(copy, value, sizeof(int64_t));
 		break;

@@ -1,4 +1,4 @@
-/* settings/key.c - the rule that names the variable of a key. */
+/* settings/key.c - names the variable of a key, and writes a decimal number. */
 #include "settings/key.h"
 
 #include <ctype.h>
@@ -12,4 +12,14 @@ bool relmq__config_variable(const char *path, char name[RELMQ__VARIABLE_SIZE])
 	for (char *c = name; *c != '\0'; c++)
 		*c = (char) (*c == '.' ? '_' : toupper((unsigned char) *c));
 	return strstr(path, "].") == NULL;
+}
+
+const char *relmq__config_decimal(int64_t thousandths, char text[RELMQ__DECIMAL_SIZE])
+{
+	unsigned long long n = thousandths > 0 ? (unsigned long long) thousandths : 0;
+	int len = snprintf(text, RELMQ__DECIMAL_SIZE, "%llu.%03llu", n / 1000, n % 1000);
+	while (text[len - 1] == '0')
+		len--;
+	text[text[len - 1] == '.' ? len - 1 : len] = '\0';
+	return text;
 }

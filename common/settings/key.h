@@ -12,6 +12,7 @@ typedef enum relmq__config_type {
 	RELMQ__CONFIG_SECRET,        /* char *, never in the file and never shown               */
 	RELMQ__CONFIG_BOOL,          /* bool                                                    */
 	RELMQ__CONFIG_INT,           /* int64_t, min..max                                       */
+	RELMQ__CONFIG_DECIMAL,       /* int64_t thousandths, min..max; 0.5 in the file          */
 	RELMQ__CONFIG_DURATION,      /* int64_t milliseconds, min..max; "5s" in the file        */
 	RELMQ__CONFIG_DURATION_TEXT, /* char *: a duration kept as written                      */
 	RELMQ__CONFIG_CHOICE,        /* int: index into `choices`                               */
@@ -46,7 +47,16 @@ typedef struct relmq__config_key {
 	const char *deploy;
 } relmq__config_key;
 
-enum { RELMQ__VARIABLE_SIZE = 80 };
+enum { RELMQ__VARIABLE_SIZE = 80, RELMQ__DECIMAL_SIZE = 32 };
+
+/** Does the key's value stand in the file without quotes or brackets? */
+static inline bool relmq__config_is_bare(const relmq__config_key *k)
+{
+	return k->type == RELMQ__CONFIG_INT || k->type == RELMQ__CONFIG_DECIMAL || k->type == RELMQ__CONFIG_BOOL;
+}
+
+/** A DECIMAL as the file has it: 500 is "0.5", and 2000 is "2". Returns `text`. */
+const char *relmq__config_decimal(int64_t thousandths, char text[RELMQ__DECIMAL_SIZE]);
 
 /** The variable of the key at `path`: RELMQ_MYSQL_HOST for mysql.host. False: a key inside a list has none. */
 bool relmq__config_variable(const char *path, char name[RELMQ__VARIABLE_SIZE]);

@@ -11,6 +11,7 @@
 #define FILE_AT(S, m)  .type = RELMQ__CONFIG_PATH, AT(S, m, char *), .max = 4095
 #define SECRET(S, m)   .type = RELMQ__CONFIG_SECRET, AT(S, m, char *)
 #define INT(S, m)      .type = RELMQ__CONFIG_INT, AT(S, m, int64_t)
+#define DECIMAL(S, m)  .type = RELMQ__CONFIG_DECIMAL, AT(S, m, int64_t)
 #define BOOL(S, m)     .type = RELMQ__CONFIG_BOOL, AT(S, m, bool)
 #define DURATION(S, m) .type = RELMQ__CONFIG_DURATION, AT(S, m, int64_t)
 #define CHOICE(S, m)   .type = RELMQ__CONFIG_CHOICE, AT(S, m, int)

@@ -22,6 +22,8 @@ static const char *type_name(const relmq__config_key *k)
 		return "boolean";
 	case RELMQ__CONFIG_INT:
 		return "integer";
+	case RELMQ__CONFIG_DECIMAL:
+		return "number";
 	case RELMQ__CONFIG_DURATION:
 	case RELMQ__CONFIG_DURATION_TEXT:
 		return "duration";
@@ -41,7 +43,7 @@ static void print_default(const relmq__config_key *k)
 	const char *text = k->fallback != NULL ? k->fallback : "";
 	if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
 		(void) printf("required");
-	} else if (k->type == RELMQ__CONFIG_INT || k->type == RELMQ__CONFIG_BOOL) {
+	} else if (relmq__config_is_bare(k)) {
 		(void) printf("`%s`", text);
 	} else if (k->type != RELMQ__CONFIG_LIST) {
 		(void) printf("`\"%s\"`", text);
@@ -58,8 +60,11 @@ static void print_default(const relmq__config_key *k)
 
 static void print_range(const relmq__config_key *k)
 {
-	char min[RELMQ__DURATION_SIZE], max[RELMQ__DURATION_SIZE];
+	char min[RELMQ__DURATION_SIZE], max[RELMQ__DURATION_SIZE], from[RELMQ__DECIMAL_SIZE], to[RELMQ__DECIMAL_SIZE];
 	switch (k->type) {
+	case RELMQ__CONFIG_DECIMAL:
+		(void) printf("%s to %s", relmq__config_decimal(k->min, from), relmq__config_decimal(k->max, to));
+		break;
 	case RELMQ__CONFIG_STRING:
 	case RELMQ__CONFIG_PATH:
 	case RELMQ__CONFIG_INT:

@@ -103,6 +103,29 @@ Test(config, an_empty_object_is_all_defaults, .fini = scratch_remove)
 	relmq__config_free(table, &o);
 }
 
+Test(config, a_decimal_has_up_to_three_places)
+{
+	static const relmq__config_key keys[] = {
+		{ "n", RELMQ__CONFIG_DECIMAL, .fallback = "0", .max = 100000000 },
+		{ .key = NULL },
+	};
+	static const char *const good[] = { "0", "0.001", "0.5", "1.001", "16.667", "20", "99999.999", "100000" };
+	static const char *const bad[] = { "-1", "0.0005", "1e-30", "1.0001", "100000.001", "1e300", "\"5\"", "null" };
+	char text[64], shown[RELMQ__DECIMAL_SIZE];
+	relmq_error err = RELMQ_ERROR_INIT;
+	int64_t n = 0;
+	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+		(void) snprintf(text, sizeof(text), "{\"n\": %s}", good[i]);
+		cr_assert_eq(relmq__config_read_text(keys, "c", text, &n, &err), RELMQ_OK, "%s", err.text);
+		cr_expect_str_eq(relmq__config_decimal(n, shown), good[i]);
+	}
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+		(void) snprintf(text, sizeof(text), "{\"n\": %s}", bad[i]);
+		cr_assert_eq(relmq__config_read_text(keys, "c", text, &n, &err), RELMQ_ECONFIG, "%s", bad[i]);
+		cr_expect(strstr(err.text, "a number from 0 to 100000, with up to three decimals"), "%s", err.text);
+	}
+}
+
 Test(config, every_type_is_read, .fini = scratch_remove)
 {
 	outer o;
