@@ -8,9 +8,9 @@
 #include "admin/serve/view.h"
 #include "admin/shell.h"
 
-static void write_state(relmq__buf *out, const relmq__seen_queue *queue)
+static void write_state(relmq__buf *out, const relmq__snapshot *s, const relmq__seen_queue *queue)
 {
-	const int64_t consumers = queue->consumers, retrying = relmq__figures_retrying(queue);
+	const int64_t consumers = queue->consumers, retrying = relmq__figures_retrying(s, queue);
 	if (queue->work.state == RELMQ__QUEUE_MISSING)
 		RELMQ__HTML(out, "<span class='tone stop'>missing</span>");
 	else if (queue->work.state == RELMQ__QUEUE_NO_LEADER)
@@ -74,7 +74,7 @@ static void write_queue(relmq__buf *out, const relmq__view *view, const relmq__s
 	const relmq__series *series = relmq__chart_series(view, queue->name);
 	const relmq__minute now = relmq__figures_of_queue(view->snapshot, queue);
 	RELMQ__HTML(out, "<article class='card'><div class='head'><h3>%s</h3><small>", queue->name);
-	write_state(out, queue);
+	write_state(out, view->snapshot, queue);
 	RELMQ__HTML(out, "</small></div><div class='charts'>\n");
 	relmq__chart_write(out, &ready, series, now.ready);
 	relmq__chart_write(out, &done, series, relmq__chart_newest(&done, series));
@@ -131,21 +131,22 @@ static void write_groups(relmq__buf *out, const relmq__reasons *reasons, int64_t
 	RELMQ__HTML(out, "</ul>\n");
 }
 
-static void write_commands(relmq__buf *out, const relmq__seen_queue *queue)
+static void write_commands(relmq__buf *out, bool without_broker, const relmq__seen_queue *queue)
 {
-	if (queue->parking.ready > 0) {
+	if (queue->parking.ready > 0 || without_broker) {
 		relmq__buf command = { 0 };
 		relmq__buf_adds(&command, "relmq-dlx list --by reason --queue ");
 		relmq__shell_word(&command, queue->name, strlen(queue->name));
 		relmq__page_command(out, command.failed ? NULL : command.data);
 		relmq__buf_free(&command);
 	}
-	if (queue->parked.count > 0)
+	if (queue->parked.count > 0 && !without_broker)
 		relmq__page_command(
 		    out, "SELECT queue, reason, COUNT(*) FROM message_parked WHERE replayed_at IS NULL GROUP BY 1, 2;");
 }
 
-static void write_parked(relmq__buf *out, const relmq__seen_queue *queue, const relmq__reasons *reasons)
+static void write_parked(
+    relmq__buf *out, const relmq__snapshot *s, const relmq__seen_queue *queue, const relmq__reasons *reasons)
 {
 	const int64_t parked = relmq__reasons_parked(queue);
 	RELMQ__HTML(out, "<article class='card'><div class='head'><h3>%s</h3><small>%s%s parked</small></div>\n",
@@ -160,7 +161,7 @@ static void write_parked(relmq__buf *out, const relmq__seen_queue *queue, const 
 		relmq__html_parameter(out, "queue", queue->name);
 		RELMQ__HTML(out, "'>Browse</a></div>");
 	} else {
-		write_commands(out, queue);
+		write_commands(out, relmq__without_broker(s), queue);
 	}
 	RELMQ__HTML(out, "</article>\n");
 }
@@ -173,7 +174,7 @@ void relmq__page_parked(relmq__buf *out, const relmq__view *view)
 	for (size_t i = 0; i < snapshot->queue_count; i++) {
 		const relmq__seen_queue *queue = &snapshot->queues[i];
 		if (relmq__reasons_parked(queue) > 0) {
-			write_parked(out, queue, view->reasons != NULL ? &view->reasons[i] : NULL);
+			write_parked(out, snapshot, queue, view->reasons != NULL ? &view->reasons[i] : NULL);
 			shown++;
 		} else if (relmq__figures_of_queue(snapshot, queue).parked < 0) {
 			not_known++;

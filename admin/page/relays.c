@@ -24,7 +24,10 @@ static void write_relay(relmq__buf *out, const relmq__seen_relay *relay)
 	const int64_t broker_up = relmq__seen_relay_number(relay, "stats", "broker_up");
 	RELMQ__HTML(out, "<li><div class='head'><h3>%.*s</h3>", (int) relay->owner.len, relay->owner.text);
 	if (broker_up == 0)
-		RELMQ__HTML(out, "<small class='tone stop'>not connected to the broker</small>");
+		RELMQ__HTML(out, "<small class='tone stop'>%s</small>",
+		    json_is_true(json_object_get(relay->report, "without_broker"))
+		        ? "no database session for the queues"
+		        : "not connected to the broker");
 	else if (relmq__seen_relay_number(relay, "stats", "blocked") == 1)
 		RELMQ__HTML(out, "<small class='tone stop'>blocked by the broker</small>");
 	else

@@ -27,6 +27,11 @@ relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, bool with_counts
 	relmq__snapshot *snapshot = relmq__snapshot_new(s);
 	if (snapshot == NULL)
 		return NULL;
+	if (relmq__without_broker(snapshot)) {
+		relmq__inspect_database(snapshot, with_counts);
+		relmq__inspect_without_broker(snapshot);
+		return snapshot;
+	}
 	pthread_t thread;
 	bool started = pthread_create(&thread, NULL, run_broker_step, snapshot) == 0;
 	relmq__inspect_database(snapshot, with_counts);

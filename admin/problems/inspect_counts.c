@@ -19,6 +19,23 @@ relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err)
 	    (long long) ms);
 }
 
+relmq_code relmq__inspect_messages(relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq_error *err)
+{
+	enum { COUNT, SINCE, MSG_ID, KEY, REASON };
+	MYSQL_RES *res = NULL;
+	relmq_code code = relmq__db_ask(db, sql, &res, err);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	if (row != NULL) {
+		out->count = relmq__field_number(row[COUNT]);
+		out->since_us = relmq__field_number(row[SINCE]);
+		relmq__field_name(&out->msg_id, res, row, MSG_ID);
+		relmq__field_name(&out->key, res, row, KEY);
+		relmq__report_copy_text(out->reason, sizeof(out->reason), row[REASON]);
+	}
+	mysql_free_result(res);
+	return code;
+}
+
 /* `out` has room for each column of the result. */
 static relmq_code count(relmq__db *db, const char *sql, int64_t limit_ms, int64_t *out, relmq_error *err)
 {
@@ -59,6 +76,16 @@ static void count_sagas(relmq__db *db, relmq__snapshot *s, relmq__saga_state sta
 	}
 }
 
+/* Then a count of that table would only use up the time of the others. */
+static bool has_long_lists(const relmq__snapshot *s)
+{
+	const relmq__seen_queue *q;
+	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++)
+		if (q->lists.waiting.cut || q->lists.retrying.cut)
+			return true;
+	return false;
+}
+
 void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s)
 {
 	relmq__counts *counts = &s->counts;
@@ -90,5 +117,6 @@ void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s)
 	for (size_t i = 0; i < sizeof(saga_states) / sizeof(saga_states[0]) && s->sagas.part.known; i++)
 		count_sagas(db, s, saga_states[i], sagas_deadline_ms);
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-		count_before(db, all[i].sql, deadline_ms, all[i].out, counts);
+		if (!has_long_lists(s) || (all[i].out != &counts->deferred && all[i].out != &counts->deferred_keys))
+			count_before(db, all[i].sql, deadline_ms, all[i].out, counts);
 }

@@ -149,23 +149,6 @@ static relmq__seen_messages *select_retrying(relmq__buf *sql, relmq__seen_queue 
 	return &q->retrying;
 }
 
-static relmq_code read_messages(relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq_error *err)
-{
-	enum { COUNT, SINCE, MSG_ID, KEY, REASON };
-	MYSQL_RES *res = NULL;
-	relmq_code code = relmq__db_ask(db, sql, &res, err);
-	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
-	if (row != NULL) {
-		out->count = relmq__field_number(row[COUNT]);
-		out->since_us = relmq__field_number(row[SINCE]);
-		relmq__field_name(&out->msg_id, res, row, MSG_ID);
-		relmq__field_name(&out->key, res, row, KEY);
-		relmq__report_copy_text(out->reason, sizeof(out->reason), row[REASON]);
-	}
-	mysql_free_result(res);
-	return code;
-}
-
 static void read_for_each_queue(relmq__db *db, relmq__snapshot *s, const char *table, select_fn *write_select)
 {
 	int64_t deadline_ms = relmq__now_ms() + TABLE_MS;
@@ -175,7 +158,7 @@ static void read_for_each_queue(relmq__db *db, relmq__snapshot *s, const char *t
 		relmq__buf sql = { 0 };
 		relmq__seen_messages *out = write_select(&sql, relmq__snapshot_queue(s, i), s->settings);
 		relmq_code code = relmq__now_ms() < deadline_ms
-		    ? read_messages(db, &sql, out, &err)
+		    ? relmq__inspect_messages(db, &sql, out, &err)
 		    : relmq__fail(&err, RELMQ_EDB, 0, "reading %s took too long", table);
 		if (code != RELMQ_OK && relmq__reports_remedy(&err) != NULL)
 			code = relmq__fail(&err, RELMQ_ESCHEMA, 0,
@@ -229,13 +212,19 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 		q->report = relmq__reports_find(&s->consumers, q->name);
 	(void) relmq__known_set(&s->progress, relmq__inspect_progress(db, s, &err), &err);
 	(void) relmq__known_set(&s->all_losses, relmq__losses_read(db, &s->losses, &err), &err);
-	relmq__inspect_layouts(db, s);
+	relmq__inspect_choice(db, s);
 	(void) relmq__known_set(&s->failed.part, read_rows(db, STATUS_FAILED, &s->failed, &err), &err);
 	(void) relmq__known_set(&s->abandoned.part, read_rows(db, STATUS_ABANDONED, &s->abandoned, &err), &err);
 	read_for_each_queue(db, s, "message_parked", select_parked);
-	read_for_each_queue(db, s, "message_deferred", select_held);
-	read_for_each_queue(db, s, "message_failure", select_late);
-	read_for_each_queue(db, s, "message_failure", select_retrying);
+	if (s->uses_lists)
+		relmq__inspect_lists(db, s);
+	else
+		read_for_each_queue(db, s, "message_deferred", select_held);
+	if (!relmq__without_broker(s)) {
+		relmq__inspect_layouts(db, s);
+		read_for_each_queue(db, s, "message_failure", select_late);
+		read_for_each_queue(db, s, "message_failure", select_retrying);
+	}
 	(void) relmq__known_set(&s->sagas.part, relmq__inspect_sagas(db, s, &err), &err);
 	relmq__inspect_adoptions(db, s);
 	relmq__inspect_actions(db, s);
@@ -262,10 +251,11 @@ void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
 			relmq__inspect_counts(&db, s);
 	} else {
 		s->relays.part = s->reports = s->failed.part = s->abandoned.part = s->sagas.part = s->tables;
-		s->all_queues = s->progress = s->all_losses = s->tables;
+		s->all_queues = s->progress = s->all_losses = s->choice.part = s->tables;
 		s->cut_short.part = s->unfinished.part = s->broken.part = s->stalled.part = s->layouts = s->tables;
 		for (size_t i = 0; i < s->queue_count; i++)
-			s->queues[i].parked.part = s->queues[i].held.part = s->queues[i].late.part = s->tables;
+			s->queues[i].parked.part = s->queues[i].held.part = s->queues[i].late.part =
+			    s->queues[i].lists.part = s->tables;
 		for (size_t i = 0; i < s->check_count; i++)
 			s->checks[i].part = s->tables;
 	}

@@ -20,9 +20,11 @@ static relmq__seen_queue *find(const relmq__snapshot *s, const char *name, bool 
 	return q;
 }
 
+/* Without a broker there are no virtual hosts. */
 static bool is_elsewhere(const relmq__snapshot *s, const relmq__queue_row *row)
 {
-	return row != NULL && row->vhost[0] != '\0' && strcmp(row->vhost, s->settings->rabbitmq.vhost) != 0;
+	return !relmq__without_broker(s) && row != NULL && row->vhost[0] != '\0' &&
+	    strcmp(row->vhost, s->settings->rabbitmq.vhost) != 0;
 }
 
 static relmq_code add_other(relmq__snapshot *s, const char *name, relmq_error *err)

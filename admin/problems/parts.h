@@ -15,6 +15,13 @@ RELMQ_CHECK relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_err
 /** After the reports, and before any part that is about all queues. */
 RELMQ_CHECK relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_error *err);
+/** Runs a statement that selects (count, since, msg_id, key, reason). */
+RELMQ_CHECK relmq_code relmq__inspect_messages(
+    relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq_error *err);
+/** After the relays, because a relay changes the broker's row before it takes a shard. */
+void relmq__inspect_choice(relmq__db *db, relmq__snapshot *s);
+/** After the progress. */
+void relmq__inspect_lists(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_layouts(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_actions(relmq__db *db, relmq__snapshot *s);
@@ -28,6 +35,8 @@ int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s);
 
 void relmq__inspect_database(relmq__snapshot *s, bool with_counts);
 void relmq__inspect_broker(relmq__snapshot *s);
+/** After the database's part. Takes the place of all parts below, and of the broker's. */
+void relmq__inspect_without_broker(relmq__snapshot *s);
 /** Counts the queues that only the database names: partitions, and those outside the configuration. */
 void relmq__inspect_further_queues(relmq__snapshot *s);
 /** After the database's part, because only the layouts say which partitions there are. False: out of memory. */

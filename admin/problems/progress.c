@@ -8,7 +8,7 @@
 const relmq__process_report *relmq__silent_consumer(const relmq__snapshot *s, const relmq__seen_queue *q, bool at_worst)
 {
 	const relmq__process_report *last = NULL;
-	if (q->report == NULL)
+	if (q->report == NULL || relmq__without_broker(s))
 		return NULL;
 	size_t reporting = q->report->subscribed;
 	if (!at_worst &&
@@ -69,7 +69,7 @@ int64_t relmq__seen_in_tiers(const relmq__seen_queue *q)
 	return sum;
 }
 
-int64_t relmq__seen_waiting(const relmq__seen_queue *q, relmq__buf *text)
+int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__buf *text)
 {
 	int64_t in_partitions = 0, sum = 0;
 	for (unsigned i = 0; i < q->partition_count; i++)
@@ -79,7 +79,7 @@ int64_t relmq__seen_waiting(const relmq__seen_queue *q, relmq__buf *text)
 		const char *place;
 		bool sampled;
 	} places[] = {
-		{ counted(&q->work), "ready", false },
+		{ relmq__without_broker(s) ? 0 : counted(&q->work), "ready", false },
 		{ in_partitions, "in partitions", false },
 		{ q->work.consumers > 0 ? q->policies.unacknowledged : 0, "unacknowledged", false },
 		{ relmq__seen_in_tiers(q), "in retry tiers", false },

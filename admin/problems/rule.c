@@ -240,12 +240,34 @@ static void show_hidden_standstills(relmq__findings *all)
 	}
 }
 
+static void find_nothing(relmq__evaluation *j)
+{
+	(void) j;
+}
+
+static relmq__rule variant_of(const relmq__rule *rule, const relmq__snapshot *s)
+{
+	relmq__rule variant = *rule;
+	for (const relmq__rule_variant *v = relmq__rules_without_broker; v->name != NULL; v++) {
+		if (!relmq__without_broker(s) || strcmp(v->name, rule->name) != 0)
+			continue;
+		variant.sentence = v->sentence != NULL ? v->sentence : rule->sentence;
+		variant.command = v->command != NULL ? v->command : rule->command;
+		variant.find = v->sentence == NULL && v->command == NULL ? find_nothing : rule->find;
+	}
+	return variant;
+}
+
 bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 {
 	relmq__evaluation j = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
 	*out = (relmq__findings){ 0 };
-	for (j.rule = relmq__rules; j.rule->name != NULL; j.rule++)
+	relmq__rule variant;
+	j.rule = &variant;
+	for (const relmq__rule *rule = relmq__rules; rule->name != NULL; rule++) {
+		variant = variant_of(rule, snapshot);
 		apply_to_scope(&j);
+	}
 	show_hidden_standstills(out);
 	relmq__buf_free(&j.command);
 	if (j.failed)

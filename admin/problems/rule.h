@@ -32,6 +32,13 @@ typedef struct relmq__rule {
 
 extern const relmq__rule relmq__rules[]; /* a NULL name ends the table */
 
+/** How a rule differs without a broker. With neither text, the rule is about the broker, and its answer is no. */
+typedef struct relmq__rule_variant {
+	const char *name, *sentence, *command;
+} relmq__rule_variant;
+
+extern const relmq__rule_variant relmq__rules_without_broker[]; /* a NULL name ends the table */
+
 struct relmq__evaluation {
 	const relmq__snapshot *snapshot;
 	const relmq__alerts_settings *limits;
@@ -64,6 +71,10 @@ void relmq__evaluation_trace(relmq__evaluation *j, const char *id, size_t len);
 /* rules_servers.c */
 relmq__rule_fn relmq__find_schema_differs, relmq__find_database_down, relmq__find_database_read_only,
     relmq__find_broker_down;
+/* rules_broker.c */
+relmq__rule_fn relmq__find_broker_differs;
+/** A live consumer of the queue whose configuration has, or has not, "broker": "none"; or NULL. */
+const relmq__process_report *relmq__consumer_with(const relmq__evaluation *j, bool none);
 /* rules_outbox.c */
 relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_makes_way,
     relmq__find_relay_blocked, relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned,

@@ -19,6 +19,8 @@ const relmq__rule relmq__rules[] = {
 	    "The database is read-only", "mysql -e 'SELECT @@hostname, @@read_only, @@innodb_read_only'", { NULL } },
 	{ "broker-down", RELMQ__OF_WHOLE, relmq__find_broker_down, STANDS_STILL, "The broker cannot be used",
 	    "rabbitmq-diagnostics status", { NULL } },
+	{ "broker-differs", RELMQ__OF_ANY_QUEUE, relmq__find_broker_differs, MOVES, "Not all agree on the broker",
+	    "relmq status", { NULL } },
 	{ "database-went-back", RELMQ__OF_WHOLE, relmq__find_database_went_back, MOVES,
 	    "The database has gone back to an earlier state", "relmq resend", { NULL } },
 	{ "queue-lost", RELMQ__OF_DESTINATION, relmq__find_queue_lost, MOVES, "The broker has lost queue @",
@@ -99,8 +101,8 @@ const relmq__rule relmq__rules[] = {
 	    "relmq queue retire @", { "database-read-only" } },
 	{ "standstill", RELMQ__OF_ANY_QUEUE, relmq__find_standstill, STANDS_STILL, "Queue @ stands still",
 	    "relmq status",
-	    { QUEUE_CAUSES, "stranded", "sessions-lacking", "message-stuck", "resize-stuck", "partition-full",
-	        "retrying", "keys-held" } },
+	    { QUEUE_CAUSES, "broker-differs", "stranded", "sessions-lacking", "message-stuck", "resize-stuck",
+	        "partition-full", "retrying", "keys-held" } },
 	{ "latency", RELMQ__OF_QUEUE, relmq__find_latency, MOVES, "Messages of @ take effect late", "relmq status",
 	    { RELAY_CAUSES, "broker-down", "rows-old", "queue-missing", "queue-no-leader", "no-consumer",
 	        "partition-no-consumer", "queue-paused", "message-stuck", "resize-stuck", "partition-full", "retrying",
@@ -115,6 +117,25 @@ const relmq__rule relmq__rules[] = {
 	    { "database-read-only" } },
 	{ "policy-missing", RELMQ__OF_QUEUE, relmq__find_policy_missing, MOVES, "A policy of @ is missing",
 	    "relmq setup", { "queue-missing" } },
+	{ .name = NULL },
+};
+
+#define NO_WAY_TO_QUEUES "Relay @ has no database session for the queues"
+
+const relmq__rule_variant relmq__rules_without_broker[] = {
+	{ .name = "broker-down" },
+	{ "relay-no-broker", .sentence = NO_WAY_TO_QUEUES },
+	{ "relay-makes-way", .sentence = NO_WAY_TO_QUEUES },
+	{ .name = "relay-blocked" },
+	{ .name = "queue-missing" },
+	{ .name = "queue-no-leader" },
+	{ .name = "connections-lacking" },
+	{ .name = "partition-no-consumer" },
+	{ .name = "partitions-differ" },
+	{ .name = "resize-stuck" },
+	{ .name = "partition-full" },
+	{ "queue-growing", .command = "relmq status" },
+	{ .name = "policy-missing" },
 	{ .name = NULL },
 };
 

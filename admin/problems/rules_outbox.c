@@ -1,6 +1,7 @@
 /* admin/problems/rules_outbox.c - the rules about relays and the rows of the outbox. */
 #include <string.h>
 
+#include "admin/problems/no_route.h"
 #include "admin/problems/rule.h"
 #include "base/cell.h"
 
@@ -73,6 +74,22 @@ void relmq__find_relay_blocked(relmq__evaluation *j)
 	find_relays_with(j, "blocked", 1);
 }
 
+/* The same destination would be refused again. */
+static relmq__no_route advise_on_route(relmq__evaluation *j, const char *exchange, const char *routing_key)
+{
+	relmq__buf retry = { 0 };
+	relmq__no_route n = relmq__no_route_explain(
+	    j->snapshot->settings, &j->snapshot->rows, exchange, routing_key != NULL ? routing_key : "#");
+	const char *filters = j->command.failed ? NULL : strstr(j->command.data, " --exchange ");
+	relmq__buf_addf(&retry, "relmq outbox retry --all%s%s",
+	    j->rule->find == relmq__find_rows_abandoned ? " --status abandoned" : "", filters != NULL ? filters : "");
+	j->failed = j->failed || retry.failed || filters == NULL;
+	relmq__buf_reset(&j->command);
+	relmq__no_route_command(&n, retry.failed ? "" : retry.data, &j->command);
+	relmq__buf_free(&retry);
+	return n;
+}
+
 /* A NULL `routing_key` means the whole exchange. */
 static void say_destination(
     relmq__evaluation *j, const char *exchange, const char *routing_key, int64_t since_us, const char *details)
@@ -84,7 +101,11 @@ static void say_destination(
 	if (routing_key != NULL)
 		relmq__evaluation_command(j, " --routing-key ", routing_key, strlen(routing_key));
 	j->subject = subject;
-	relmq__evaluation_yes(j, since_us, "%s", details);
+	if (relmq__is_no_route(details))
+		relmq__evaluation_yes(j, since_us, "%.*s; %s", relmq__no_route_lead(details), details,
+		    advise_on_route(j, exchange, routing_key).text);
+	else
+		relmq__evaluation_yes(j, since_us, "%s", details);
 	j->subject = "";
 }
 

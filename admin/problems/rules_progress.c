@@ -16,7 +16,7 @@ static void add_observations(const relmq__evaluation *j, relmq__buf *text)
 {
 	const relmq__seen_queue *q = j->queue;
 	const relmq__process_report *silent = relmq__silent_consumer(j->snapshot, q, false);
-	if (relmq__seen_waiting(q, text) == 0)
+	if (relmq__seen_waiting(j->snapshot, q, text) == 0)
 		relmq__buf_adds(text, "none ready");
 	relmq__buf_addf(text, "; %zu consumer(s) report", q->report != NULL ? q->report->live : 0);
 	if (q->report == NULL)
@@ -88,7 +88,7 @@ void relmq__find_stranded(relmq__evaluation *j)
 		return;
 	}
 	relmq__buf text = { 0 };
-	int64_t waiting = is_served(j) ? 0 : relmq__seen_waiting(q, &text) - q->progress.orphans.count;
+	int64_t waiting = is_served(j) ? 0 : relmq__seen_waiting(j->snapshot, q, &text) - q->progress.orphans.count;
 	if (!is_served(j) && q->work.state == RELMQ__QUEUE_UNKNOWN) {
 		relmq__evaluation_not_known(j, q->work.why);
 	} else if (waiting > 0) {

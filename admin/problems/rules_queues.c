@@ -89,9 +89,13 @@ void relmq__find_no_consumer(relmq__evaluation *j)
 {
 	const relmq__broker_queue *q = &j->queue->work;
 	const relmq__queue_report *report = j->snapshot->reports.known ? j->queue->report : NULL;
+	const relmq__amount waiting = j->queue->lists.waiting;
 	long long ready = j->queue->ready >= 0 ? j->queue->ready : q->ready;
+	ready += relmq__without_broker(j->snapshot) ? 0 : waiting.count;
 	if (q->consumers > 0 || (report != NULL && report->live > 0 && relmq__layout_resizes(&j->queue->layout)))
 		return; /* a process that starts during a resize subscribes afterwards; see resize-stuck */
+	if (report != NULL && relmq__consumer_with(j, true) != NULL)
+		return; /* it serves the lists; for messages in RabbitMQ, see broker-differs */
 	if (q->state != RELMQ__QUEUE_COUNTED)
 		relmq__evaluation_not_known(j, q->why);
 	else if (may_lack_leader(q) && has_subscriber(j) && subscriber_cannot_count(j))
@@ -103,8 +107,8 @@ void relmq__find_no_consumer(relmq__evaluation *j)
 		relmq__evaluation_yes(
 		    j, 0, "%lld ready; a consumer runs but has not subscribed, and its log says why", ready);
 	else
-		relmq__evaluation_yes(j, report != NULL ? report->reported_at_ms * 1000 : 0, "%lld message%s ready",
-		    ready, ready == 1 ? " is" : "s are");
+		relmq__evaluation_yes(j, report != NULL ? report->reported_at_ms * 1000 : 0, "%s%lld message%s ready",
+		    relmq__at_least(waiting), ready, ready == 1 ? " is" : "s are");
 }
 
 void relmq__find_parked(relmq__evaluation *j)
@@ -126,7 +130,7 @@ void relmq__find_parked(relmq__evaluation *j)
 		const char *database = j->snapshot->settings->mysql.database;
 		if (ready > 0) {
 			(void) snprintf(also, sizeof(also), "%lld in %s and ", ready, q->name);
-		} else {
+		} else if (!relmq__without_broker(j->snapshot)) {
 			relmq__buf_reset(&j->command);
 			relmq__evaluation_command(j,
 			    "mysql -e 'SELECT queue, msg_id, reason FROM message_parked_text WHERE replayed_at IS NULL' ",
@@ -147,6 +151,10 @@ void relmq__find_keys_held(relmq__evaluation *j)
 		relmq__evaluation_trace(j, held->msg_id.text, held->msg_id.len);
 		relmq__evaluation_yes(j, held->since_us, "key %s waits for message %s (%s)", held->key.text,
 		    held->msg_id.text, held->reason[0] != '\0' ? held->reason : "not tried yet");
+	} else if (j->snapshot->uses_lists) {
+		if (!j->queue->lists.all_first_rows &&
+		    j->snapshot->oldest_deferred_us >= j->limits->keys_held_ms * 1000)
+			relmq__evaluation_not_known(j, "the backlog has too many keys to look at each");
 	} else if (j->queue->consumer == NULL && j->snapshot->oldest_deferred_us >= j->limits->keys_held_ms * 1000) {
 		relmq__evaluation_not_known(
 		    j, "a key is held, but consumer.queues does not name the consumer of this queue");

@@ -12,6 +12,7 @@
 #include "admin/reconcile/result.h"
 #include "admin/saga/rows.h"
 #include "records/action_table.h"
+#include "records/broker_row.h"
 #include "records/loss.h"
 #include "records/queue_row.h"
 #include "records/report_read.h"
@@ -98,6 +99,21 @@ typedef struct relmq__seen_deferred {
 	int64_t due_us; /* the earliest next attempt; 0: none */
 } relmq__seen_deferred;
 
+typedef struct relmq__amount {
+	int64_t count;
+	bool cut; /* there may be more */
+} relmq__amount;
+
+/** A queue's messages in message_deferred. The part is known only with the snapshot's `uses_lists`. */
+typedef struct relmq__seen_lists {
+	relmq__known part;
+	relmq__amount waiting;  /* due, or behind a row that is due or running */
+	relmq__amount running;  /* first rows that a consumer has leased */
+	relmq__amount retrying; /* first rows whose next attempt is not due */
+	relmq__amount held;     /* behind a first row that has failed */
+	bool all_first_rows;    /* were searched for one that has failed */
+} relmq__seen_lists;
+
 typedef struct relmq__seen_progress {
 	int64_t finished_us, waiting_us; /* the clock in the queue's row; 0: not set */
 	bool seen_waiting;               /* a consumer has just seen work wait */
@@ -111,6 +127,7 @@ typedef struct relmq__seen_queue {
 	const char *name, *inbox;
 	const relmq__queue_row *row; /* NULL: none, or that of another virtual host */
 	relmq__seen_progress progress;
+	relmq__seen_lists lists;
 	const relmq__consumer_queue *consumer; /* NULL: only in dlx.queues */
 	const relmq__dlx_queue *ladder;        /* NULL: only in consumer.queues */
 	relmq__broker_queue work, parking, *tiers;
@@ -121,7 +138,7 @@ typedef struct relmq__seen_queue {
 	int64_t ready;                 /* in the work queue and its partitions; or RELMQ__UNCOUNTED */
 	int64_t consumers;             /* of the work queue, with those that stand by; or RELMQ__UNCOUNTED */
 	relmq__seen_messages parked;   /* message_parked, not yet replayed */
-	relmq__seen_messages held;     /* message_deferred; the count is 0 or 1 */
+	relmq__seen_messages held;     /* message_deferred: the key that is held longest; the count is 0 or 1 */
 	relmq__seen_messages late;     /* message_failure: the next attempt is overdue */
 	relmq__seen_messages retrying; /* message_failure: waits in a tier; one with a key, if there is any */
 	relmq__policy_check policies;
@@ -218,7 +235,14 @@ typedef struct relmq__snapshot {
 	relmq__known reports;     /* of consumers; not known while the database is read-only */
 	relmq__reports consumers; /* of all queues. The totals are there also while the database is read-only */
 
-	relmq__known broker; /* known: a connection was opened */
+	struct { /* which broker the outbox uses */
+		relmq__known part;
+		relmq__broker_row row;
+		int64_t changed_us; /* 0: there is no row */
+	} choice;
+	bool uses_lists; /* messages wait in message_deferred: there is no broker, or lists of that time are left */
+
+	relmq__known broker; /* known: a connection was opened, or there is no broker */
 	relmq__seen_queue *queues;
 	size_t queue_count;
 	relmq__seen_queue **others; /* that only the database names */
@@ -236,6 +260,24 @@ void relmq__snapshot_free(relmq__snapshot *snapshot);
 bool relmq__snapshot_add_other(relmq__snapshot *s, const char *name, const relmq__queue_row *row);
 /** The configured queues, and then the others; NULL after the last. */
 relmq__seen_queue *relmq__snapshot_queue(const relmq__snapshot *s, size_t index);
+
+/** Then `work`, `ready` and `consumers` of each queue come from its lists and reports. */
+static inline bool relmq__without_broker(const relmq__snapshot *s)
+{
+	return s->settings->broker == RELMQ__BROKER_NONE;
+}
+
+static inline const char *relmq__at_least(relmq__amount a)
+{
+	return a.cut ? "at least " : "";
+}
+
+/** The rows of message_parked. */
+static inline relmq__amount relmq__seen_parked(const relmq__seen_queue *q)
+{
+	return (relmq__amount){ q->parked.part.known ? q->parked.count : RELMQ__UNCOUNTED,
+		q->parked.count >= RELMQ__ROWS_SAMPLED };
+}
 
 /** Does the router send messages to this partition? */
 static inline bool relmq__seen_partition_in_use(const relmq__seen_queue *q, unsigned partition)
@@ -274,7 +316,7 @@ int64_t relmq__standstill_since_us(const relmq__snapshot *s, const relmq__seen_q
 int64_t relmq__standstill_limit_ms(const relmq__snapshot *s, const relmq__seen_queue *q);
 int64_t relmq__seen_in_tiers(const relmq__seen_queue *q);
 /** Counts the queue's messages in all places, and appends a text such as "3 ready, 2 parked". */
-int64_t relmq__seen_waiting(const relmq__seen_queue *q, relmq__buf *text);
+int64_t relmq__seen_waiting(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__buf *text);
 
 /* --- inspect.c ------------------------------------------------------------------------------- */
 

@@ -8,16 +8,19 @@ list(APPEND relmq_admin_sources
     admin/problems/inspect_checks.c
     admin/problems/inspect_counts.c
     admin/problems/inspect_database.c
+    admin/problems/inspect_lists.c
     admin/problems/inspect_partitions.c
     admin/problems/inspect_progress.c
     admin/problems/inspect_relays.c
     admin/problems/inspect_sagas.c
     admin/problems/inspect_unheld.c
     admin/problems/locks.c
+    admin/problems/no_route.c
     admin/problems/policies.c
     admin/problems/progress.c
     admin/problems/rule.c
     admin/problems/rules.c
+    admin/problems/rules_broker.c
     admin/problems/rules_checks.c
     admin/problems/rules_consumers.c
     admin/problems/rules_order.c

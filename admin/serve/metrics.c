@@ -85,7 +85,7 @@ static void add_inspection(writer *w, const relmq__view *view)
 	family(w, "database_up", "gauge", "1 if the database accepted a connection.");
 	sample(w, NULL, view->snapshot->database.known);
 	family(w, "broker_up", "gauge", "1 if the broker accepted a connection.");
-	sample(w, NULL, view->snapshot->broker.known);
+	sample(w, NULL, relmq__without_broker(view->snapshot) ? -1 : view->snapshot->broker.known);
 	family(w, "standstill", "gauge", "1 if a problem keeps messages from moving.");
 	sample_answer(w, NULL, relmq__figures_standstill(view));
 }
@@ -106,6 +106,15 @@ static void add_problems(writer *w, const relmq__findings *findings)
 	}
 }
 
+static int64_t of_held_keys(const relmq__snapshot *s)
+{
+	const relmq__seen_queue *q;
+	int64_t sum = s->tables.known ? 0 : -1;
+	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++)
+		sum = relmq__figures_add(sum, q->lists.part.known ? q->lists.retrying.count + q->lists.held.count : -1);
+	return sum;
+}
+
 static void add_tables(writer *w, const relmq__snapshot *s)
 {
 	family(w, "outbox_rows", "gauge", "Rows of the outbox.");
@@ -115,7 +124,7 @@ static void add_tables(writer *w, const relmq__snapshot *s)
 	    w, "outbox_oldest_ready_age_seconds", "gauge", "How long the oldest ready row has waited; 0 without one.");
 	sample_seconds(w, NULL, relmq__figures_of_outbox(s).latency_ms * 1000);
 	family(w, "deferred_messages", "gauge", "Messages that wait in the database because their key is held.");
-	sample(w, NULL, s->counts.deferred);
+	sample(w, NULL, s->uses_lists ? of_held_keys(s) : s->counts.deferred);
 }
 
 /* A relay has a new name after each start, so the counters of one name never fall. */
@@ -158,10 +167,24 @@ static void add_queues(writer *w, const relmq__snapshot *s)
 		sample(w, LABELS("queue", q[i].name), q[i].ready);
 	family(w, "queue_retrying_messages", "gauge", "Messages that wait in the retry tiers.");
 	for (size_t i = 0; i < s->queue_count; i++)
-		sample(w, LABELS("queue", q[i].name), relmq__figures_retrying(&q[i]));
+		sample(w, LABELS("queue", q[i].name), relmq__figures_retrying(s, &q[i]));
 	family(w, "queue_parked_messages", "gauge", "Messages in the parking queue, and up to 1000 in message_parked.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), relmq__figures_of_queue(s, &q[i]).parked);
+}
+
+static void add_lists(writer *w, const relmq__snapshot *s)
+{
+	family(w, "queue_list_messages", "gauge",
+	    "Messages in message_deferred without a broker, or left from that time.");
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		if (!q->lists.part.known)
+			continue;
+		sample(w, LABELS("queue", q->name, "state", "waiting"), q->lists.waiting.count);
+		sample(w, LABELS("queue", q->name, "state", "running"), q->lists.running.count);
+		sample(w, LABELS("queue", q->name, "state", "retrying"), q->lists.retrying.count);
+		sample(w, LABELS("queue", q->name, "state", "held"), q->lists.held.count);
+	}
 }
 
 static void add_partitions(writer *w, const relmq__snapshot *s)
@@ -295,6 +318,7 @@ void relmq__metrics_render(const relmq__view *view, relmq__buf *out)
 	add_tables(&w, view->snapshot);
 	add_relays(&w, &view->snapshot->relays);
 	add_queues(&w, view->snapshot);
+	add_lists(&w, view->snapshot);
 	add_partitions(&w, view->snapshot);
 	add_consumers(&w, view->snapshot);
 	add_sagas(&w, &view->snapshot->sagas);

@@ -73,7 +73,7 @@ static relmq_code write_count(relmq__db *db, const relmq__snapshot *s, const rel
 /* The counts say later what a broker has lost. */
 static void write_counts(watcher *w, const relmq__snapshot *s)
 {
-	if (!s->all_losses.known || !s->broker.known || s->read_only || s->rows.count == 0)
+	if (!s->all_losses.known || !s->broker.known || relmq__without_broker(s) || s->read_only || s->rows.count == 0)
 		return;
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;

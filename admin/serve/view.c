@@ -46,8 +46,10 @@ relmq__minute relmq__figures_of_queue(const relmq__snapshot *s, const relmq__see
 	return m;
 }
 
-int64_t relmq__figures_retrying(const relmq__seen_queue *q)
+int64_t relmq__figures_retrying(const relmq__snapshot *s, const relmq__seen_queue *q)
 {
+	if (relmq__without_broker(s))
+		return q->lists.part.known ? q->lists.retrying.count : -1;
 	int64_t sum = q->tier_count > 0 ? 0 : -1; /* with native retry the broker keeps these messages to itself */
 	for (size_t i = 0; i < q->tier_count; i++)
 		sum = relmq__figures_add(sum, q->tiers[i].ready);

@@ -134,6 +134,26 @@ static void add_partitions(relmq__buf *b, const relmq__snapshot *s, const relmq_
 	relmq__json_end_object(b);
 }
 
+/* Only while messages wait in the lists by design. */
+static void add_lists(relmq__buf *b, const relmq__snapshot *s, const relmq__seen_lists *l)
+{
+	const struct {
+		const char *name;
+		relmq__amount amount;
+	} all[] = { { "waiting", l->waiting }, { "running", l->running }, { "retrying", l->retrying },
+		{ "held", l->held } };
+	bool cut = false;
+	if (!s->uses_lists)
+		return;
+	relmq__json_object(b, "lists");
+	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+		relmq__json_count(b, all[i].name, l->part.known ? all[i].amount.count : RELMQ__UNCOUNTED);
+		cut = cut || all[i].amount.cut;
+	}
+	relmq__json_bool(b, "at_least", cut);
+	relmq__json_end_object(b);
+}
+
 static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 {
 	relmq__json_array(b, "queues");
@@ -141,7 +161,8 @@ static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 		begin_item(b, "queue", q->name);
 		relmq__json_count(b, "ready", q->ready);
 		relmq__json_count(b, "consumers", q->consumers);
-		relmq__json_count(b, "parked", q->parking.ready);
+		relmq__json_count(
+		    b, "parked", relmq__without_broker(s) ? relmq__seen_parked(q).count : q->parking.ready);
 		relmq__json_array(b, "tiers");
 		for (size_t i = 0; i < q->tier_count; i++) {
 			begin_item(b, "queue", q->tiers[i].name);
@@ -150,6 +171,7 @@ static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 		}
 		relmq__json_end_array(b);
 		add_partitions(b, s, q);
+		add_lists(b, s, &q->lists);
 		relmq__json_end_object(b);
 	}
 	relmq__json_end_array(b);

@@ -129,7 +129,9 @@ static void print_report(const json_t *report, int64_t clock_us)
 	if (number(stats, "blocked") == 1)
 		(void) printf("    blocked: the broker has an alarm and accepts nothing\n");
 	if (number(stats, "broker_up") == 0)
-		(void) printf("    not connected to the broker\n");
+		(void) printf("    %s\n",
+		    json_is_true(json_object_get(report, "without_broker")) ? "no database session for the queues"
+		                                                            : "not connected to the broker");
 	if (number(report, "doorbell") == 0)
 		(void) printf(
 		    "    polling: the binary log does not wake this relay; if that lasts, its log says why\n");
@@ -239,12 +241,44 @@ static void print_broker_queue(const relmq__broker_queue *q, int64_t standing_by
 	(void) printf("\n");
 }
 
+static void print_amount(relmq__amount a, const char *what)
+{
+	if (a.count > 0)
+		(void) printf(", %s%lld %s", relmq__at_least(a), (long long) a.count, what);
+}
+
+static void begin_lists(const char *name, const relmq__seen_lists *l)
+{
+	char number[40];
+	(void) snprintf(number, sizeof(number), "%s%lld", relmq__at_least(l->waiting), (long long) l->waiting.count);
+	begin_line(name, -1, l->part.known ? number : "not known");
+	if (!l->part.known)
+		return;
+	(void) printf(" waiting");
+	print_amount(l->running, "running");
+	print_amount(l->retrying, "retrying");
+	print_amount(l->held, "held");
+}
+
+static void print_without_broker(const relmq__seen_queue *q)
+{
+	begin_lists(q->name, &q->lists);
+	print_amount(relmq__seen_parked(q), "parked");
+	if (q->consumers > 0)
+		(void) printf(", %lld consumer%s", (long long) q->consumers, q->consumers == 1 ? "" : "s");
+	(void) printf("%s\n", q->consumers == 0 ? ", no consumer" : "");
+}
+
 static void print_queues(const relmq__snapshot *s)
 {
-	(void) printf("queues\n");
+	(void) printf("queues%s\n", relmq__without_broker(s) ? " (in the database, without a broker)" : "");
 	if (s->queue_count == 0)
 		(void) printf("  not checked: the configuration names none in consumer.queues or dlx.queues\n");
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		if (relmq__without_broker(s)) {
+			print_without_broker(q);
+			continue;
+		}
 		if (relmq__seen_partitioned(q))
 			print_partitions(q);
 		else
@@ -252,6 +286,10 @@ static void print_queues(const relmq__snapshot *s)
 		for (size_t i = 0; i < q->tier_count; i++)
 			print_broker_queue(&q->tiers[i], 0);
 		print_broker_queue(&q->parking, 0);
+		if (s->uses_lists && q->progress.deferred.count > 0) {
+			begin_lists("  in message_deferred", &q->lists);
+			(void) printf("\n");
+		}
 	}
 }
 
@@ -361,11 +399,12 @@ void relmq__status_print_state(const relmq__snapshot *s)
 	(void) printf("inbox\n");
 	line("done", s->counts.inbox[0]);
 	line("processing", s->counts.inbox[1]);
-	(void) printf("deferred\n");
+	(void) printf("%s\n", s->uses_lists ? "message_deferred" : "deferred");
 	line("messages", s->counts.deferred);
-	line("keys held by them", s->counts.deferred_keys);
+	line(s->uses_lists ? "lists" : "keys held by them", s->counts.deferred_keys);
 	line_age("oldest", s->oldest_deferred_us);
-	(void) printf("parked, in the table (relmq-dlx list has those at the broker)\n");
+	(void) printf(
+	    "parked%s\n", relmq__without_broker(s) ? "" : ", in the table (relmq-dlx list has those at the broker)");
 	line("waiting", s->counts.parked[0]);
 	line("replaying", s->counts.parked[1]);
 	print_sagas(&s->sagas);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/problems/no_route.h"
 #include "base/cell.h"
 #include "records/action_table.h"
 #include "records/failure_table.h"
@@ -57,6 +58,11 @@ static const char *word(const message *m, int column)
 static const char *operand(const message *m, const char *bytes, size_t len)
 {
 	return TEXT("%s%s", len > 0 && bytes[0] == '-' ? "-- " : "", relmq__trace_word(m->trace, bytes, len));
+}
+
+static bool without_broker(const message *m)
+{
+	return m->search->settings->broker == RELMQ__BROKER_NONE;
 }
 
 static bool is_future(const message *m, int column)
@@ -178,26 +184,42 @@ static void place_pending_row(const message *m)
 		    m, "pending", TEXT("waits in the outbox for a relay; written %s", when(m, O_CREATED)), ask_status);
 }
 
-static void read_outbox_row(message *m)
+/* A retry to a destination that does not exist would be refused again. */
+static void place_refused_row(const message *m, const char *state, const char *what)
 {
 	const char *retry = TEXT("relmq outbox retry %s", text(m, O_ROW));
+	if (m->row[O_ERROR] == NULL || !relmq__is_no_route(m->row[O_ERROR])) {
+		place(m, state, what, retry);
+		return;
+	}
+	relmq__buf command = { 0 };
+	relmq__no_route n =
+	    relmq__no_route_explain(m->search->settings, &m->search->queues, m->row[O_EXCHANGE], m->row[O_ROUTING]);
+	relmq__no_route_command(&n, retry, &command);
+	place(m, state, TEXT("%s; %s", what, relmq__trace_printable(m->trace, n.text, strlen(n.text))),
+	    relmq__trace_take(m->trace, &command));
+}
+
+static void read_outbox_row(message *m)
+{
 	const char *to = m->lengths[O_EXCHANGE] > 0 ? TEXT("exchange %s, routing key", text(m, O_EXCHANGE)) : "queue";
 	event(m, O_CREATED, "written",
 	    TEXT("outbox row %s for %s %s%s%s", text(m, O_ROW), to, text(m, O_ROUTING),
 	        m->lengths[O_KEY] > 0 ? ", key " : "", text(m, O_KEY)));
 	switch (number(m, O_STATUS)) {
 	case RELMQ__TRACE_SENT:
-		event(m, O_UPDATED, "sent", "the broker confirmed the message");
+		event(m, O_UPDATED, "sent",
+		    without_broker(m) ? "the relay passed the message on" : "the broker confirmed the message");
 		m->sent = true;
 		break;
 	case RELMQ__TRACE_FAILED:
 		event(m, O_UPDATED, "refused", TEXT("%s time(s): %s", text(m, O_REFUSALS), text(m, O_ERROR)));
-		place(m, "refused", TEXT("waits in the outbox after a refusal; the next attempt %s", due(m, O_NEXT)),
-		    retry);
+		place_refused_row(
+		    m, "refused", TEXT("waits in the outbox after a refusal; the next attempt %s", due(m, O_NEXT)));
 		break;
 	case RELMQ__TRACE_ABANDONED:
 		event(m, O_UPDATED, "abandoned", text(m, O_ERROR));
-		place(m, "abandoned", "is abandoned in the outbox; no relay will send it", retry);
+		place_refused_row(m, "abandoned", "is abandoned in the outbox; no relay will send it");
 		break;
 	case RELMQ__TRACE_SCHEDULED:
 		place(m, "scheduled", TEXT("is scheduled in the outbox, and %s", due(m, O_NEXT)),
@@ -234,7 +256,7 @@ static void offer_retry(message *m, int64_t weight)
 
 static void read_failure_row(message *m)
 {
-	const char *queue = text(m, F_QUEUE);
+	const char *parking = without_broker(m) ? "message_parked" : TEXT("%s.parked", text(m, F_QUEUE));
 	int64_t weight = number(m, F_FAILED);
 	if (number(m, F_FAILURES) > 1)
 		event(m, F_FIRST_FAILED, "failed",
@@ -242,20 +264,22 @@ static void read_failure_row(message *m)
 	event(m, F_FAILED, "failed", TEXT("attempt %s: %s", text(m, F_ATTEMPT), text(m, F_REASON)));
 	switch (number(m, F_STATE)) {
 	case RELMQ__FAILURE_PARKED:
-		event(m, F_STATE_AT, "parked", TEXT("in %s.parked", queue));
-		offer(m, weight, "parked", TEXT("is parked in %s.parked", queue),
+		if (!without_broker(m)) /* else the parked row has this event, and that of its replay */
+			event(m, F_STATE_AT, "parked", TEXT("in %s", parking));
+		offer(m, weight, "parked", TEXT("is parked in %s", parking),
 		    TEXT("relmq-dlx replay --queue %s %s", word(m, F_QUEUE), m->operand));
 		break;
 	case RELMQ__FAILURE_DONE:
 		offer(m, weight, "done", TEXT("was done %s", when(m, F_STATE_AT)), "");
 		break;
 	case RELMQ__FAILURE_REPLAYED:
-		event(m, F_STATE_AT, "replayed", TEXT("from %s.parked", queue));
+		if (!without_broker(m))
+			event(m, F_STATE_AT, "replayed", TEXT("from %s", parking));
 		offer(m, weight, "replayed",
 		    TEXT("was replayed %s, and has no outcome here since", when(m, F_STATE_AT)), ask_status);
 		break;
 	case RELMQ__FAILURE_DROPPED:
-		event(m, F_STATE_AT, "dropped", TEXT("from %s.parked", queue));
+		event(m, F_STATE_AT, "dropped", TEXT("from %s", parking));
 		offer_dropped(m, weight);
 		break;
 	case RELMQ__FAILURE_ANSWERED:
@@ -302,6 +326,9 @@ static void read_parked_row(message *m)
 	} else if (m->row[P_REPLAY] != NULL) {
 		offer(m, weight, "parked", TEXT("is parked in %s; its replay %s", row, due(m, P_REPLAY)),
 		    is_future(m, P_REPLAY) ? "" : "relmq-dlx watch");
+	} else if (without_broker(m)) {
+		offer(m, weight, "parked", TEXT("is parked in %s", row),
+		    TEXT("relmq-dlx replay --queue %s %s", word(m, P_QUEUE), m->operand));
 	} else {
 		offer(m, weight, "parked", TEXT("is parked in %s; this SQL lets relmq-dlx watch replay it", row),
 		    TEXT("UPDATE message_parked SET replay_at = NOW(6) WHERE id = %s;", text(m, P_ROW)));
@@ -322,30 +349,72 @@ static void read_parked(message *m)
 
 /* --- message_deferred --------------------------------------------------------------------- */
 
-enum { D_KEY = 1, D_REASON, D_CREATED, D_NEXT, D_FIRST };
+enum { D_KEY = 1, D_REASON, D_CREATED, D_NEXT, D_APPENDED, D_FIRST, D_FIRST_FAILED, D_FIRST_LEASED };
 
-static void read_deferred_row(message *m)
+static const char *trace_first(const message *m)
+{
+	return TEXT("relmq trace %s", operand(m, m->row[D_FIRST], m->lengths[D_FIRST]));
+}
+
+static void offer_held(message *m, bool is_first)
 {
 	const char *key = text(m, D_KEY);
-	event(m, D_CREATED, "held",
-	    TEXT("with key %s%s%s", key, m->lengths[D_REASON] > 0 ? ": " : "", text(m, D_REASON)));
-	if (strcmp(text(m, D_FIRST), m->id) != 0)
+	if (!is_first)
 		offer(m, WEIGHT_HELD, "held", TEXT("is held behind message %s of key %s", text(m, D_FIRST), key),
-		    TEXT("relmq trace %s", operand(m, m->row[D_FIRST], m->lengths[D_FIRST])));
+		    trace_first(m));
 	else
 		offer(m, WEIGHT_HELD, "holding", TEXT("holds its key %s; the next attempt %s", key, due(m, D_NEXT)),
 		    is_future(m, D_NEXT) ? TEXT("relmq trace --key %s", word(m, D_KEY)) : ask_status);
 }
 
+/* Every message waits in a list, so only a failure holds a key. A message without a key has a list of its own. */
+static void read_queued_row(message *m, bool is_first)
+{
+	const char *key = text(m, D_KEY);
+	const bool has_key = strcmp(key, m->id) != 0, failed = number(m, D_FIRST_FAILED) != 0;
+	event(m, D_CREATED, "queued", has_key ? TEXT("in message_deferred, with key %s", key) : "in message_deferred");
+	if (is_first && number(m, D_FIRST_LEASED) != 0)
+		offer(
+		    m, WEIGHT_HELD, "running", TEXT("is taken by a consumer; the lease ends %s", when(m, D_NEXT)), "");
+	else if (failed && (has_key || !is_first))
+		offer_held(m, is_first);
+	else if (!is_first)
+		offer(m, WEIGHT_HELD, "waiting",
+		    TEXT("waits for its turn, after message %s of key %s", text(m, D_FIRST), key), trace_first(m));
+	else if (is_future(m, D_NEXT))
+		offer(m, WEIGHT_HELD, "retrying", TEXT("waits for a retry; the next attempt %s", due(m, D_NEXT)), "");
+	else
+		offer(
+		    m, WEIGHT_HELD, "waiting", TEXT("waits for a consumer; queued %s", when(m, D_CREATED)), ask_status);
+}
+
+static void read_deferred_row(message *m)
+{
+	const bool is_first = strcmp(text(m, D_FIRST), m->id) == 0;
+	if (without_broker(m) || number(m, D_APPENDED) != 0) {
+		read_queued_row(m, is_first);
+		return;
+	}
+	event(m, D_CREATED, "held",
+	    TEXT("with key %s%s%s", text(m, D_KEY), m->lengths[D_REASON] > 0 ? ": " : "", text(m, D_REASON)));
+	offer_held(m, is_first);
+}
+
+/* A first row that notes its destination and has not failed is left from the time without a broker. */
 static void read_deferred(message *m)
 {
 	read_rows(m, read_deferred_row,
-	    TEXT("SELECT consumer, business_key, reason, %s, %s,"
-	         " (SELECT f.msg_id FROM message_deferred f FORCE INDEX (PRIMARY)"
-	         " WHERE f.consumer = d.consumer AND f.business_key = d.business_key"
-	         " ORDER BY f.consumer, f.business_key, f.position LIMIT 1)"
-	         " FROM message_deferred d FORCE INDEX (msg_id) WHERE consumer IN (%s) AND msg_id = %s",
-	        US("created_at"), US("COALESCE(next_attempt_at, NOW(6))"), m->search->consumers, m->literal));
+	    TEXT("SELECT d.consumer, d.business_key, d.reason, %s, %s,"
+	         " f.attempts = 0 AND LOCATE('x-relmq-exchange', f.headers) > 0,"
+	         " f.msg_id, f.attempts > 0, f.starts > 0 AND f.next_attempt_at > NOW(6) FROM"
+	         " (SELECT consumer, business_key, reason, created_at, next_attempt_at,"
+	         " (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY)"
+	         " WHERE l.consumer = o.consumer AND l.business_key = o.business_key"
+	         " ORDER BY l.consumer, l.business_key, l.position LIMIT 1) AS front"
+	         " FROM message_deferred o FORCE INDEX (msg_id) WHERE consumer IN (%s) AND msg_id = %s LIMIT %d) d"
+	         " STRAIGHT_JOIN message_deferred f FORCE INDEX (position) ON f.position = d.front",
+	        US("d.created_at"), US("COALESCE(d.next_attempt_at, NOW(6))"), m->search->consumers, m->literal,
+	        OFFERS_MAX + 1));
 }
 
 /* --- message_inbox ------------------------------------------------------------------------ */
@@ -404,7 +473,10 @@ static void read_inbox_row(message *m)
 		offer(m, WEIGHT_RUNNING, "running",
 		    TEXT("is claimed for a handler by %s; the lease ends %s", text(m, I_OWNER), when(m, I_LEASE)), "");
 	else
-		offer(m, 0, "started", "was started and has no outcome: a handler or the broker has it", ask_status);
+		offer(m, 0, "started",
+		    without_broker(m) ? "was started and has no outcome"
+		                      : "was started and has no outcome: a handler or the broker has it",
+		    ask_status);
 }
 
 static void read_inbox(message *m)
@@ -438,7 +510,9 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 		t->in_broker = t->in_broker || m.offers[i].place.command == ask_status;
 	}
 	if (m.sent && m.offer_count == 0) {
-		place(&m, "sent", "was sent: it lies in a queue, a handler has it, or another program took it",
+		place(&m, "sent",
+		    without_broker(&m) ? "was sent, and no queue has a record of it any more"
+		                       : "was sent: it lies in a queue, a handler has it, or another program took it",
 		    ask_status);
 		t->in_broker = true;
 	}

@@ -6,6 +6,7 @@
 #include "admin/saga/rows.h"
 #include "admin/trace/timeline.h"
 #include "db/session.h"
+#include "records/queue_row.h"
 
 enum { RELMQ__TRACE_ID_MAX = 255, RELMQ__TRACE_CONSUMERS_MAX = 200, RELMQ__TRACE_SAGAS_MAX = 20 };
 
@@ -27,7 +28,8 @@ typedef struct relmq__trace_search {
 	bool has_actions;         /* and message_action */
 	const char *msg_id_index; /* of message_outbox: see outbox/indexes.h */
 	int64_t now_us;
-	const char *consumers; /* their names, as a list for SQL's IN */
+	relmq__queue_rows queues; /* that the database knows */
+	const char *consumers;    /* their names, as a list for SQL's IN */
 	relmq__trace_id ids[RELMQ__TRACE_MESSAGES_MAX];
 	size_t id_count;
 } relmq__trace_search;

@@ -20,6 +20,8 @@ static relmq_code begin(relmq__trace_search *s)
 	if (code == RELMQ_OK)
 		code = relmq__db_number(
 		    s->db, "SELECT CAST(UNIX_TIMESTAMP(NOW(6)) * 1000000 AS SIGNED)", 0, &s->now_us, s->err);
+	if (code == RELMQ_OK)
+		code = relmq__queue_rows_read(s->db, &s->queues, s->err);
 	return code == RELMQ_OK ? relmq__db_begin_snapshot(s->db, true, s->err) : code;
 }
 
@@ -42,8 +44,9 @@ static void add_unknown(relmq__trace *t, const relmq__settings *s, const char *w
 		"is the key of no waiting or failed message", "relmq status --problems", "" };
 	relmq__duration_text(s->consumer.inbox_retention_ms, kept);
 	if (!by_key)
-		place.text = relmq__trace_format(t,
-		    "is in no table: it was never committed, is in a queue or a handler, or another program took it%s",
+		place.text = relmq__trace_format(t, "is in no table: it was never committed%s%s",
+		    s->broker == RELMQ__BROKER_NONE ? ", or no queue wanted it"
+		                                    : ", is in a queue or a handler, or another program took it",
 		    s->consumer.inbox_retention_ms > 0 ? relmq__trace_format(t, "; ids are forgotten after %s", kept)
 		                                       : "");
 	relmq__trace_add_place(t, &place);
@@ -76,6 +79,7 @@ relmq_code relmq__trace_read(
 	add_sagas(&search, what, by_key);
 	for (size_t i = 0; i < search.id_count; i++)
 		relmq__trace_message(&search, &search.ids[i]);
+	relmq__queue_rows_free(&search.queues);
 	if (search.code != RELMQ_OK)
 		return relmq__db_give_up(db, search.code);
 	if (t->message_count + t->saga_count == 0)
@@ -124,7 +128,7 @@ void relmq__trace_count_queues(relmq__trace *t, const relmq__settings *s)
 {
 	relmq__conn conn = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (!t->in_broker || s->dlx.queue_count == 0)
+	if (!t->in_broker || s->broker == RELMQ__BROKER_NONE || s->dlx.queue_count == 0)
 		return;
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq trace", &err);
 	for (size_t i = 0; i < s->dlx.queue_count && code == RELMQ_OK; i++)

@@ -1,0 +1,171 @@
+/* admin/problems/rules_broker.c - the rule that the configuration, the live processes and relmq_broker agree on the
+ * broker. A change-over gets alerts.message_stuck for its deploy, unless messages wait that nobody will serve. */
+#include <string.h>
+
+#include "admin/problems/rule.h"
+
+static const char *name_of(bool none)
+{
+	return none ? "\"broker\": \"none\"" : "RabbitMQ";
+}
+
+/* Until a relay has run, the configuration is the best guess. */
+static bool outbox_has_none(const relmq__snapshot *s)
+{
+	return s->choice.row.chosen ? s->choice.row.broker == RELMQ__BROKER_NONE : relmq__without_broker(s);
+}
+
+static bool is_recent(const relmq__evaluation *j, int64_t at_us)
+{
+	return j->snapshot->clock_us - at_us < j->limits->message_stuck_ms * 1000;
+}
+
+static void advise(relmq__evaluation *j, const char *command)
+{
+	relmq__buf_reset(&j->command);
+	relmq__buf_adds(&j->command, command);
+}
+
+/* --- relays and this configuration -------------------------------------------------- */
+
+/* One that has not reported yet has not said which broker it has. */
+static const relmq__seen_relay *relay_with(const relmq__snapshot *s, bool none)
+{
+	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++)
+		if (r->report != NULL && json_is_true(json_object_get(r->report, "without_broker")) == none)
+			return r;
+	return NULL;
+}
+
+static void check_relays(relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	const relmq__seen_relay *r = s->choice.row.chosen ? relay_with(s, !outbox_has_none(s)) : NULL;
+	if (r == NULL)
+		return;
+	if (outbox_has_none(s) && r->shards > 0)
+		relmq__evaluation_yes(j, 0,
+		    "the outbox uses no broker, but relay %s sends to RabbitMQ, where its messages may find no consumer;"
+		    " stop that relay, or give it \"broker\": \"none\"",
+		    r->owner.text);
+	else if (!outbox_has_none(s) && !is_recent(j, s->choice.changed_us))
+		relmq__evaluation_yes(j, s->choice.changed_us,
+		    "the outbox uses RabbitMQ, but relay %s has \"broker\": \"none\"; remove that key, and restart it",
+		    r->owner.text);
+}
+
+/* The way to RabbitMQ may begin with the consumers. The way from it begins with `relmq setup`. */
+static bool changes_over(const relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	const relmq__reports *all = &s->consumers;
+	if (!outbox_has_none(s))
+		return is_recent(j, s->choice.changed_us) &&
+		    (relay_with(s, false) != NULL ||
+		        s->clock_us - s->choice.changed_us < s->settings->publisher.lease_ms * 1000);
+	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
+		if (p->live && !p->report.wants.without_broker && is_recent(j, p->report.started_at_ms * 1000))
+			return true;
+	return false;
+}
+
+static void check_configuration(relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	if (outbox_has_none(s) == relmq__without_broker(s))
+		return;
+	if (changes_over(j)) {
+		relmq__evaluation_not_known(j,
+		    outbox_has_none(s)
+		        ? "a change to RabbitMQ has begun; the outbox follows when the first relay with RabbitMQ starts"
+		        : "the outbox has just changed to RabbitMQ, whose queues this configuration does not see");
+		return;
+	}
+	advise(j, "relmq --show-config");
+	if (outbox_has_none(s))
+		relmq__evaluation_yes(j, 0,
+		    "the outbox uses no broker, but this configuration has RabbitMQ; add \"broker\": \"none\", or start a"
+		    " relay with this configuration to change over");
+	else
+		relmq__evaluation_yes(j, 0,
+		    "the outbox uses RabbitMQ, but this configuration has \"broker\": \"none\", and sees no message there;"
+		    " remove that key, or run `relmq setup` to leave RabbitMQ");
+}
+
+/* --- a queue's consumers ------------------------------------------------------------ */
+
+const relmq__process_report *relmq__consumer_with(const relmq__evaluation *j, bool none)
+{
+	const relmq__reports *all = &j->snapshot->consumers;
+	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
+		if (p->live && p->report.wants.without_broker == none && strcmp(p->queue, j->queue->name) == 0)
+			return p;
+	return NULL;
+}
+
+static void check_left_in_broker(relmq__evaluation *j)
+{
+	const relmq__seen_queue *q = j->queue;
+	const relmq__process_report *p = relmq__consumer_with(j, true);
+	long long left = (q->ready > 0 ? q->ready : 0) + relmq__seen_in_tiers(q);
+	if (relmq__without_broker(j->snapshot) || p == NULL || q->work.consumers != 0 || left == 0)
+		return;
+	j->stands_still = true;
+	relmq__evaluation_yes(j, 0,
+	    "%lld message%s of %s wait%s in RabbitMQ, and its consumers have \"broker\": \"none\", such as process %lld"
+	    " on %s; run one with RabbitMQ",
+	    left, left == 1 ? "" : "s", q->name, left == 1 ? "s" : "", (long long) p->report.pid, p->report.host);
+}
+
+/* Consumers of 0.3.0 and earlier run lists only with "hold_key". */
+static void check_left_in_lists(relmq__evaluation *j)
+{
+	const relmq__seen_queue *q = j->queue;
+	const relmq__reports *all = &j->snapshot->consumers;
+	int64_t due_us = q->progress.deferred.due_us;
+	if (!q->lists.part.known || q->lists.running.count > 0 || q->work.consumers <= 0 || due_us == 0 ||
+	    is_recent(j, due_us))
+		return;
+	for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
+		if (p->live && p->report.wants.prefetch > 0 && strcmp(p->queue, q->name) == 0)
+			return;
+	j->stands_still = true;
+	relmq__evaluation_yes(j, due_us,
+	    "messages of %s wait in message_deferred, and its consumers are too old to take them; upgrade one",
+	    q->name);
+}
+
+static void check_consumers(relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	const bool none = outbox_has_none(s);
+	const relmq__process_report *p = relmq__consumer_with(j, !none);
+	if (p == NULL || is_recent(j, s->choice.changed_us) || (none && is_recent(j, p->report.started_at_ms * 1000)))
+		return;
+	relmq__evaluation_yes(j, 0, "the outbox uses %s, but process %lld on %s consumes %s with %s; %s",
+	    none ? "no broker" : "RabbitMQ", (long long) p->report.pid, p->report.host, j->queue->name, name_of(!none),
+	    none ? "give it \"broker\": \"none\", or start a relay with RabbitMQ to change over"
+	         : "remove that key, and restart it");
+}
+
+void relmq__find_broker_differs(relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	if (!relmq__evaluation_knows(j, &s->choice.part))
+		return;
+	if (s->choice.row.unreadable) {
+		advise(j, "relmq setup");
+		if (j->queue == NULL && relmq__without_broker(s))
+			relmq__evaluation_yes(j, 0,
+			    "\"broker\": \"none\" needs the table relmq_broker, which is missing, or which this account may"
+			    " not read");
+	} else if (j->queue == NULL) {
+		if (relmq__evaluation_knows(j, &s->relays.part))
+			check_relays(j);
+		check_configuration(j);
+	} else if (relmq__evaluation_knows(j, &s->reports)) {
+		check_left_in_broker(j);
+		check_left_in_lists(j);
+		check_consumers(j);
+	}
+}

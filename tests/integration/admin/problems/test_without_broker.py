@@ -1,0 +1,226 @@
+"""Status, trace and serve with "broker": "none", and on the way to RabbitMQ and back. Rows and reports are written by
+hand, so that each state lasts."""
+import json
+import re
+import secrets
+import subprocess
+
+from rig import ENV, PROGRAMS, SOON_S, Case, OnServers
+
+HANDLER = {"kind": "sql", "statements": ["DO 1"]}
+NOW, LONG_AGO = "NOW(6)", "NOW(6) - INTERVAL 1 HOUR"
+LATER, LEASED = "NOW(6) + INTERVAL 1 HOUR", "NOW(6) + INTERVAL 9 MINUTE"
+OF_RABBITMQ = r"(?i)rabbitmq|\.parked|\.retry|leader|policy"
+ROW = ("INSERT INTO message_deferred (consumer, business_key, msg_id, attempts, starts, next_attempt_at, created_at,"
+       " reason, properties, headers, payload)")
+
+
+class Tools:
+    def relmq(self, *arguments, status=(0,)):
+        run = subprocess.run([PROGRAMS / "relmq", *arguments], env=self.env, text=True, capture_output=True,
+                             timeout=SOON_S, check=False)
+        self.assertIn(run.returncode, status, run.stdout + run.stderr)
+        return run.stdout
+
+    def run_sql(self, script):
+        return OnServers.sql(self, "SET time_zone = '+00:00';" + script)
+
+    def status(self):
+        return json.loads(self.relmq("status", "--json"))
+
+    def problems(self):
+        return {f"{p['name']} {p['subject']}".strip(): p for p in self.status()["problems"]}
+
+    def now(self, msg_id):
+        return json.loads(self.relmq("trace", "--json", msg_id))["now"][0]
+
+    def row(self, key, msg_id, due="NULL", attempts=0, starts=0, created=NOW, inbox="orders"):
+        reason = "'no stock'" if attempts else "NULL"
+        self.run_sql(f"{ROW} VALUES ('{inbox}', '{key}', '{msg_id}', {attempts}, {starts}, {due}, {created}, {reason},"
+                     " '', 'x-relmq-exchange', '{}')")
+
+    def report(self, queue="orders", none=True, pid=1, **members):
+        report = {"host": "h", "pid": pid, "subscribed": none, "wants": {"prefetch": 1, "without_broker": none}}
+        self.run_sql(f"REPLACE INTO relmq_consumer VALUES ('{pid}', '{queue}', '{json.dumps(report | members)}',"
+                     f" {NOW}, {LATER})")
+
+    def choose(self, broker, at):
+        self.run_sql(f"REPLACE INTO relmq_broker VALUES (1, '{broker}', {at})")
+
+
+class WithoutBroker(Tools, Case):
+    sql = OnServers.sql
+
+    def setUp(self):
+        super().setUp()
+        self.dead.listen()
+        self.dead.setblocking(False)
+        self.name = "relmq_none_" + secrets.token_hex(4)
+        self.sql(f"CREATE DATABASE {self.name}", "mysql")
+        self.addCleanup(self.sql, f"DROP DATABASE {self.name}")
+        del self.config["dlx"]
+        self.configure(
+            broker="none", rabbitmq={"management_url": f"http://127.0.0.1:{self.dead.getsockname()[1]}"},
+            mysql={"port": int(ENV["RELMQ_MYSQL_PORT"]), "user": ENV["RELMQ_MYSQL_USER"], "database": self.name},
+            consumer={"queues": [{"queue": "orders", "on_retry": "hold_key", "handler": HANDLER,
+                                  "bindings": [{"exchange": "shop", "routing_key": "order.paid"}]}]})
+        self.relmq("migrate")
+        self.choose("none", LONG_AGO)
+        self.report()
+
+    def tearDown(self):
+        self.assertRaises(BlockingIOError, self.dead.accept)
+
+    def test_a_healthy_installation_has_an_answer_to_every_rule(self):
+        status = self.status()
+        self.assertEqual((status["problems"], status["not_known"]), ([], []))
+        self.assertNotRegex(self.relmq("status"), OF_RABBITMQ)
+        self.relmq("trace", "nobody", status=(1,))
+        self.serve()
+        self.assertEqual(json.loads(self.get("/health").text)["stands_still"], False)
+        self.assertIn("No problems", self.get("/").text)
+        self.assertNotIn("broker_up", self.metrics())
+
+    def test_each_row_counts_once_and_trace_says_the_same(self):
+        self.row("a", "a1", NOW)
+        self.row("a", "a2")
+        self.row("b", "b1", LEASED, starts=1)
+        self.row("b", "b2")
+        self.row("c", "c1", LATER, attempts=1)
+        for n in 2, 3, 4:
+            self.row("c", f"c{n}")
+        self.row("d", "d", LATER, attempts=2)
+        self.run_sql("INSERT INTO message_parked (queue, msg_id, reason, properties, headers, payload)"
+                     " VALUES ('orders', 'p', 'no', '{}', '{}', '')")
+        queue = self.status()["queues"][0]
+        self.assertEqual(queue, {"queue": "orders", "ready": 3, "consumers": 1, "parked": 1, "tiers": [], "lists": {
+            "waiting": 3, "running": 1, "retrying": 2, "held": 3, "at_least": False}})
+        text = self.relmq("status")
+        self.assertRegex(text, r"orders +3 waiting, 1 running, 2 retrying, 3 held, 1 parked, 1 consumer\n")
+        self.assertNotRegex(text, OF_RABBITMQ)
+        self.assertEqual({name: p["command"] for name, p in self.problems().items()},
+                         {"parked orders": "relmq-dlx list --by reason --queue orders"})
+        states = {"a1": "waiting", "a2": "waiting", "b1": "running", "b2": "waiting", "c1": "holding", "c2": "held",
+                  "d": "retrying", "p": "parked"}
+        self.assertEqual({msg_id: self.now(msg_id)["state"] for msg_id in states}, states)
+        self.assertEqual(self.now("p")["command"], "relmq-dlx replay --queue orders p")
+        self.serve()
+        metrics = self.metrics()
+        for name, count in ("ready", 3), ("retrying", 2), ("parked", 1):
+            self.assertEqual(metrics[f'queue_{name}_messages{{queue="orders"}}'], count)
+        self.assertEqual((metrics['queue_list_messages{queue="orders",state="held"}'], metrics["deferred_messages"]),
+                         (3, 5))
+        self.assertNotRegex(self.get("/").text, OF_RABBITMQ)
+
+    def test_only_a_failure_holds_a_key(self):
+        self.row("a", "a1", LEASED, starts=1, created=LONG_AGO)
+        self.row("a", "a2", created=LONG_AGO)
+        self.row("d", "d", LATER, attempts=2, created=LONG_AGO)
+        self.row("c", "c1", LATER, attempts=1, created=LONG_AGO)
+        self.run_sql("INSERT INTO message_failure (consumer, msg_id, queue, state)"
+                     " VALUES ('orders', 'c1', 'orders', 1)")
+        self.assertEqual(self.problems(), {}, "the row has waited long, but has only just failed")
+        self.run_sql(f"UPDATE message_failure SET first_failed_at = {LONG_AGO}")
+        self.assertIn("key c waits for message c1 (no stock)", self.problems()["keys-held orders"]["sentence"])
+
+    def test_a_standstill_no_consumer_and_stranded_rows(self):
+        self.row("a", "a1", LONG_AGO, created=LONG_AGO)
+        self.assertIn("unknown: 1 in message_deferred;", self.problems()["standstill orders"]["sentence"])
+        self.run_sql("DELETE FROM relmq_consumer")
+        self.row("a", "a1", LONG_AGO, inbox="mail")
+        self.run_sql("INSERT INTO relmq_layout (queue, vhost, changed_at) VALUES ('mail', 'another', NOW())")
+        problems = self.problems()
+        self.assertEqual(set(problems), {"no-consumer orders", "stranded mail"})
+        self.assertIn("1 message is ready", problems["no-consumer orders"]["sentence"])
+        self.serve()
+        self.assertEqual(self.get("/health").status, 503)
+
+    def test_a_count_that_is_cut_says_so_and_a_growing_queue_has_its_bottleneck(self):
+        numbers = ("(WITH RECURSIVE t (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM t WHERE n < 100)"
+                   " SELECT a.n * 101 + b.n AS n FROM t a, t b) numbers")
+        self.row("c", "c", LATER, attempts=1)
+        self.row("a", "a", NOW)
+        self.run_sql(f"{ROW} SELECT 'orders', 'c', n, 0, 0, NULL, {NOW}, NULL, '', '', '' FROM {numbers}")
+        self.assertRegex(self.relmq("status"), "orders +at least 1 waiting, 1 retrying, at least 10000 held")
+        self.assertTrue(self.status()["queues"][0]["lists"]["at_least"])
+        self.run_sql(f"UPDATE message_deferred SET attempts = 0, next_attempt_at = {NOW} WHERE msg_id = 'c'")
+        self.assertRegex(self.relmq("status"), "orders +10203 waiting, 1 consumer")
+        self.report(ready=list(range(2000, 9000, 1000)), bottleneck={"cause": "workers", "limit": 4, "for_ms": 60000})
+        problem = self.problems()["queue-growing orders"]
+        self.assertIn("consumer.workers is 4", problem["sentence"])
+        self.assertEqual(problem["command"], "relmq status")
+
+    def test_a_mistyped_destination_gets_the_command_that_helps(self):
+        cases = {("", "ordres"): ('did you mean "orders"?', "--to-queue orders"),
+                 ("", "mail"): ('knows no queue "mail": add it to consumer.queues', "--to-queue QUEUE"),
+                 ("shpo", "order.paid"): ('did you mean "shop"?', "--to-exchange shop"),
+                 ("shop", "order.piad"): ('did you mean "order.paid"?', "--to-routing-key order.paid"),
+                 ("shop", "x"): ("add that to a queue's `bindings`", "--to-queue QUEUE"),
+                 ("", "orders"): ("was not set up", "relmq setup && ")}
+        for n, (exchange, key) in enumerate(cases):
+            self.run_sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, payload, status, next_retry_at,"
+                         f" last_error) VALUES ('{exchange}', '{key}', 'm{n}', '', 2, {LATER}, '312 NO_ROUTE: words')")
+        problems = self.problems()
+        for n, ((exchange, key), (text, command)) in enumerate(cases.items()):
+            problem, place = problems[f"rows-failed {exchange}{'/' * bool(exchange)}{key}"], self.now(f"m{n}")
+            for said, advised in (problem["sentence"], problem["command"]), (place["text"], place["command"]):
+                self.assertIn(text, said)
+                self.assertIn(command, advised)
+        for command in problems["rows-failed ordres"]["command"], self.now("m2")["command"]:
+            subprocess.run(["bash", "-c", f"{PROGRAMS}/{command} --yes"], env=self.env, check=True, timeout=SOON_S,
+                           stdout=subprocess.DEVNULL)
+        self.assertEqual(self.sql("SELECT CONCAT(exchange, '/', routing_key) FROM message_outbox WHERE status = 0"
+                                  " ORDER BY id"), ["/orders", "shop/order.paid"])
+
+    def relay(self, **report):
+        self.run_sql(f"REPLACE INTO outbox_relay (owner, expires_at, report)"
+                     f" VALUES ('r', {LATER}, '{json.dumps(report)}');"
+                     f"UPDATE outbox_lease SET owner = 'r', expires_at = {LATER}")
+
+    def test_a_change_over_has_its_time_and_what_stays_behind_is_a_problem(self):
+        self.choose("rabbitmq", "NOW(6) - INTERVAL 1 MINUTE")
+        self.assertIn("this configuration has", self.problems()["broker-differs"]["sentence"])
+        self.relay()
+        self.assertEqual(self.problems(), {})
+        self.assertIn("has just changed to RabbitMQ", self.relmq("status"))
+        self.choose("rabbitmq", LONG_AGO)
+        problems = self.problems()
+        self.assertEqual(set(problems), {"broker-differs", "broker-differs orders"})
+        self.assertIn("process 1 on h consumes orders", problems["broker-differs orders"]["sentence"])
+        self.choose("none", NOW)
+        self.assertIn("relay r sends to RabbitMQ", self.problems()["broker-differs"]["sentence"])
+        self.relay(without_broker=True, stats={"broker_up": 0})
+        self.assertEqual([p["sentence"][:31] for p in self.problems().values()], ["Relay r has no database session"])
+        self.run_sql("DROP TABLE relmq_broker")
+        self.assertEqual(self.problems()["broker-differs"]["command"], "relmq setup")
+
+
+class WithRabbitMQ(Tools, OnServers):
+    def test_lists_that_are_left_wait_and_messages_that_nobody_serves_are_a_problem(self):
+        self.configure(consumer={"queues": [{"queue": "orders", "handler": HANDLER}]})
+        self.relmq("migrate")
+        self.call("relmq-dlx", "declare")
+        self.report()
+        self.choose("none", LONG_AGO)
+        self.assertEqual(set(self.problems()), {"broker-differs"})
+        self.report(none=False, pid=2, started_at_ms=int(self.sql("SELECT UNIX_TIMESTAMP()")[0]) * 1000)
+        self.assertEqual(self.problems(), {}, "a consumer with RabbitMQ has just started")
+        self.run_sql("DELETE FROM relmq_consumer WHERE id = '2'")
+
+        self.choose("rabbitmq", NOW)
+        self.row("a", "a1", NOW, created=LONG_AGO)
+        self.row("a", "a2", created=LONG_AGO)
+        self.assertEqual(self.problems(), {})
+        self.assertTrue(re.search(r"in message_deferred +2 waiting\n", self.relmq("status")))
+        self.assertEqual(self.now("a2")["state"], "waiting")
+
+        relay = self.start("relmq-publisher")
+        self.run_sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('orders', '{}')")
+        problem = self.until(lambda: self.problems().get("broker-differs orders"))
+        self.assertIn("1 message of orders waits in RabbitMQ", problem["sentence"])
+        self.assertTrue(problem["stands_still"])
+        self.stop(relay)
+
+        self.run_sql("DELETE FROM relmq_consumer; UPDATE message_deferred SET headers = ''")
+        self.assertEqual(self.now("a2")["state"], "held", "a consumer with RabbitMQ wrote these rows")
+        self.assertNotIn("lists", self.status()["queues"][0])
