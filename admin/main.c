@@ -162,7 +162,10 @@ static const relmq__option acknowledge_options[] = {
 
 static const relmq__option setup_options[] = {
 	{ "--dry-run", .help = "say what would change, and change nothing" },
-	{ "--force", .help = "set relmq's policies even where they replace settings of yours" },
+	{ "--force",
+	    .help = "set relmq's policies even where they replace settings of yours; with broker \"none\": leave a "
+	            "RabbitMQ that is gone" },
+	{ "--prune", .help = "remove the bindings that relmq has made, and that their queue no longer names" },
 	{ "--print", "WHAT",
 	    .help =
 	        "change nothing; sql: print the statements that the database lacks; definitions: print policies and "
@@ -240,7 +243,7 @@ static const relmq__option reconcile_options[] = {
 
 static const relmq__command commands[] = {
 	{ "setup", "[OPTION]...",
-	    "create or update the tables, policies and queues, and verify them; safe to run again",
+	    "create or update the tables, policies, queues and bindings, and verify them; safe to run again",
 	    .run = relmq__admin_setup, .options = setup_options, .no_operands = true },
 	{ "migrate", "[OPTION]...", "create or update relmq's tables; safe to run again, and while older programs run",
 	    .run = relmq__admin_migrate, .options = migrate_options, .no_operands = true },

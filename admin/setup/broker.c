@@ -21,15 +21,6 @@ static bool has_api(const relmq__setup *u)
 	return u->settings->rabbitmq.management_url[0] != '\0';
 }
 
-static void say(const relmq__setup *u, bool change, const char *what, const char *name, const char *how)
-{
-	char raw[1024], text[2048];
-	(void) snprintf(raw, sizeof(raw), "%s %s: %s", what, name, how);
-	relmq__log_escape(raw, text, sizeof(text));
-	(void) printf("%s%s\n", change && u->dry_run ? "would change: " : "", text);
-	(void) fflush(stdout);
-}
-
 /* --- missing rights --------------------------------------------------------------------------- */
 
 static void add_word(relmq__buf *out, const char *word)
@@ -185,6 +176,8 @@ void relmq__setup_close(relmq__setup *u)
 		relmq__management_close(&u->api);
 	json_decref(u->cluster.policies);
 	json_decref(u->cluster.operators);
+	relmq__bindings_free(&u->bindings);
+	relmq__db_close(&u->db);
 }
 
 /* Only the tag monitoring shows the nodes. But a quorum queue with three members shows that there are as many. */
@@ -330,7 +323,8 @@ static bool set_policy(relmq__setup *u, const relmq__policy *p, void *unused)
 	bool ok =
 	    !differs || u->dry_run || relmq__management_ask(&u->api, r, NULL, &err) == RELMQ_OK || fail_api(u, &err);
 	if (ok && differs)
-		say(u, true, "policy", p->name, p->now != NULL && !changes.failed ? changes.data : "created");
+		relmq__setup_say(
+		    u, true, "policy", p->name, p->now != NULL && !changes.failed ? changes.data : "created");
 	RELMQ_FAIL_POINT("setup.policy_set");
 	relmq__buf_free(&changes);
 	return ok;
@@ -352,7 +346,7 @@ static relmq_code declare(relmq__setup *u, const relmq__dlx_queue *q, relmq_erro
 		    relmq__queue_create(&u->conn, part.name, (amqp_table_t){ part.count, part.entries }, err) !=
 		        RELMQ_OK)
 			return err->code;
-		say(u, !part.foreign, "queue", part.name,
+		relmq__setup_say(u, !part.foreign, "queue", part.name,
 		    part.foreign ? "missing; run `relmq setup` again when its own program has declared it" : "created");
 		RELMQ_FAIL_POINT("setup.queue_declared");
 	}
@@ -385,7 +379,7 @@ static bool verify(relmq__setup *u)
 static bool say_verified(relmq__setup *u, const relmq__place *at)
 {
 	if (at->listed != NULL && strcmp(at->part.name, at->ladder->queue) == 0)
-		say(u, false, "queue", at->part.name,
+		relmq__setup_say(u, false, "queue", at->part.name,
 		    at->ladder->partitions > 1 ? "verified, with its ladder and partitions"
 		                               : "verified, with its ladder");
 	return true;

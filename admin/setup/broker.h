@@ -6,11 +6,16 @@
 #include "admin/setup/policy.h"
 #include "dlx/ladder/ladder.h"
 #include "http/management.h"
+#include "records/bindings.h"
+
+enum { RELMQ__SETUP_LOCK_WAIT_S = 10 };
 
 typedef struct relmq__setup {
 	const relmq__settings *settings;
 	relmq__dlx_queue *ladders; /* of `settings`. Their `partitions` grow to the number that exists */
-	bool dry_run, force;
+	bool dry_run, force, prune;
+	relmq__db db;
+	relmq__bindings bindings;
 	relmq__cluster cluster;
 	relmq__conn conn;
 	relmq__management api;
@@ -42,5 +47,14 @@ bool relmq__setup_each_policy(relmq__setup *u, relmq__policy_step *take, void *a
 bool relmq__setup_verify(relmq__setup *u, const relmq__place *at);
 /** Prints the policies and queues in RabbitMQ's import format; `with_vhost`: and the virtual host. */
 bool relmq__setup_print_definitions(relmq__setup *u, bool with_vhost);
+
+/** All that follows the tables when there is no broker. Leaves u->db open. `err` is required. */
+RELMQ_CHECK relmq_code relmq__setup_without_broker(relmq__setup *u, relmq_error *err);
+
+/** Prints "WHAT NAME: HOW". In a dry run, a `change` begins with "would change". */
+void relmq__setup_say(const relmq__setup *u, bool change, const char *what, const char *name, const char *how);
+void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding *b, const char *how);
+/** Is the binding to be removed? Warns of one that only --prune would remove. */
+bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b);
 
 #endif

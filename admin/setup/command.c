@@ -34,6 +34,8 @@ static const char *misuse_in(const relmq__args *a, mode m)
 	const char *version = relmq__args_text(a, "--rabbitmq");
 	if (m != SET_UP && (relmq__args_has(a, "--dry-run") || relmq__args_has(a, "--force")))
 		return "--print changes nothing, and takes neither --dry-run nor --force";
+	if (m != SET_UP && relmq__args_has(a, "--prune"))
+		return "--print changes nothing, and does not take --prune";
 	if (m != PRINT_SQL && relmq__args_has(a, "--from-nothing"))
 		return "--from-nothing needs --print sql";
 	if (m == PRINT_SQL && relmq__args_has(a, "--nodes"))
@@ -92,12 +94,21 @@ static void print_script_call(const relmq__args *a)
 	relmq__buf_free(&file);
 }
 
+static bool set_up_without_broker(relmq__setup *u)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__setup_without_broker(u, &err);
+	return relmq__tables_close(&u->db, "setup", &u->settings->mysql, code, &err) == RELMQ__EXIT_OK;
+}
+
 static bool set_up(relmq__setup *u, const relmq__args *a)
 {
 	const relmq__settings *s = u->settings;
 	if (set_up_tables(s, !u->dry_run, false) != RELMQ__EXIT_OK)
 		return false;
 	(void) fflush(stdout);
+	if (s->broker == RELMQ__BROKER_NONE)
+		return set_up_without_broker(u);
 	if (s->dlx.queue_count == 0)
 		return printf("broker: the configuration names no queue\n") > 0;
 	if (!relmq__setup_connect(u) || !relmq__setup_rows(u, false) || !relmq__setup_broker(u) ||
@@ -116,6 +127,9 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		return relmq__program_misuse("setup: %s", misuse);
 	if (m == PRINT_SQL)
 		return print_sql(s, relmq__args_has(a, "--from-nothing"));
+	if (s->broker == RELMQ__BROKER_NONE && (m == PRINT_DEFINITIONS || relmq__args_has(a, "--nodes")))
+		return relmq__program_misuse("setup: %s needs a broker, but broker is \"none\"",
+		    m == PRINT_DEFINITIONS ? "--print definitions" : "--nodes");
 	if (m == PRINT_DEFINITIONS && s->dlx.queue_count == 0)
 		return relmq__program_misuse("setup: the configuration names no queue, so there are no definitions");
 	relmq__dlx_queue ladders[2 * RELMQ__QUEUES_MAX]; /* each saga can add one */
@@ -127,6 +141,7 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		.ladders = ladders,
 		.dry_run = relmq__args_has(a, "--dry-run"),
 		.force = relmq__args_has(a, "--force"),
+		.prune = relmq__args_has(a, "--prune"),
 		.cluster.nodes = (size_t) relmq__args_number(a, "--nodes", 0) };
 	bool ok = m == SET_UP ? set_up(&u, a) : print_definitions(&u, relmq__args_text(a, "--rabbitmq"));
 	relmq__setup_close(&u);

@@ -17,8 +17,10 @@ list(APPEND relmq_admin_sources
     admin/setup/broker.c
     admin/setup/command.c
     admin/setup/definitions.c
+    admin/setup/no_broker.c
     admin/setup/policy.c
     admin/setup/rows.c
+    admin/setup/say.c
     admin/setup/tables.c
     admin/setup/verify.c
     common/http/management.c)

@@ -20,6 +20,8 @@ typedef struct relmq__broker_row {
 RELMQ_CHECK relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_error *err);
 /** Writes `broker` if none is chosen yet, and reads the row under a shared lock. */
 RELMQ_CHECK relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err);
+/** In a transaction: reads the row, waits for the appends in flight, and keeps further ones waiting. */
+RELMQ_CHECK relmq_code relmq__broker_row_lock(relmq__db *db, relmq__broker_row *out, relmq_error *err);
 /** Writes the row. Waits for the appends in flight, and inside a transaction keeps further ones waiting. */
 RELMQ_CHECK relmq_code relmq__broker_row_set(relmq__db *db, int broker, relmq_error *err);
 

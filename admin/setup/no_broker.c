@@ -1,0 +1,136 @@
+/* admin/setup/no_broker.c - with "broker": "none", a queue is its row in relmq_layout and its rows in relmq_binding.
+ *
+ * One transaction writes them while it holds the row of relmq_broker. Each append shares that lock, so it routes by all
+ * of a change or by none of it. */
+#include <string.h>
+
+#include "admin/setup/broker.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "db/literal.h"
+#include "program/program.h"
+#include "records/broker_row.h"
+#include "records/queue_row.h"
+
+/* The row gets no virtual host: the first one that uses the queue will own it. */
+static relmq_code write_row(relmq__db *db, const char *queue, const char *inbox, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, "INSERT INTO relmq_layout (changed_at, queue, inbox) VALUES (NOW(6), ");
+	relmq__sql_bytes(&sql, queue, strlen(queue));
+	relmq__buf_adds(&sql, ", ");
+	relmq__sql_bytes(&sql, inbox, strlen(inbox));
+	relmq__buf_adds(&sql, ") ON DUPLICATE KEY UPDATE inbox = VALUES(inbox)");
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* NULL: only dlx.queues names the queue. */
+static const char *configured_inbox(const relmq__consumer_settings *c, const char *queue)
+{
+	for (size_t i = 0; i < c->queue_count; i++)
+		if (strcmp(c->queues[i].queue, queue) == 0)
+			return c->queues[i].name;
+	return NULL;
+}
+
+/* A name that is in use changes only at a consumer's start, which checks what waits and who runs. */
+static relmq_code is_in_use(relmq__db *db, const relmq__queue_row *row, int64_t *used, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, "SELECT EXISTS (SELECT 1 FROM message_deferred WHERE consumer = ");
+	relmq__sql_bytes(&sql, row->inbox, strlen(row->inbox));
+	relmq__buf_adds(&sql, ") OR EXISTS (SELECT 1 FROM relmq_consumer WHERE queue = ");
+	relmq__sql_bytes(&sql, row->queue, strlen(row->queue));
+	relmq__buf_adds(&sql, ")");
+	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, sql.data, 0, used, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static relmq_code set_up_queue(relmq__setup *u, const char *queue, const relmq__queue_row *row, relmq_error *err)
+{
+	char how[RELMQ__QUEUE_NAME_SIZE + 32];
+	int64_t used = 0;
+	const char *inbox = configured_inbox(&u->settings->consumer, queue);
+	bool named = row != NULL && row->inbox[0] != '\0';
+	if (named && (inbox == NULL || strcmp(inbox, row->inbox) == 0))
+		return RELMQ_OK;
+	inbox = inbox != NULL ? inbox : queue;
+	relmq_code code = named ? is_in_use(&u->db, row, &used, err) : RELMQ_OK;
+	if (used != 0)
+		(void) relmq__program_fail("setup: warning: queue %s keeps the name %s until a consumer starts as %s, "
+		                           "which needs an empty queue and no other consumer",
+		    queue, row->inbox, inbox);
+	if (code != RELMQ_OK || used != 0)
+		return code;
+	code = u->dry_run ? RELMQ_OK : write_row(&u->db, queue, inbox, err);
+	(void) snprintf(how, sizeof(how), "its name is now %s", inbox);
+	if (code == RELMQ_OK)
+		relmq__setup_say(u, true, "queue", queue, row == NULL ? "created" : how);
+	return code;
+}
+
+static relmq_code set_up_queues(relmq__setup *u, relmq_error *err)
+{
+	const relmq__dlx_settings *dlx = &u->settings->dlx;
+	relmq__queue_rows rows;
+	relmq_code code = relmq__queue_rows_read(&u->db, &rows, err);
+	for (size_t i = 0; code == RELMQ_OK && i < dlx->queue_count; i++)
+		code = set_up_queue(u, dlx->queues[i].queue, relmq__queue_rows_find(&rows, dlx->queues[i].queue), err);
+	relmq__queue_rows_free(&rows);
+	return code;
+}
+
+static relmq_code set_up_bindings(relmq__setup *u, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < u->bindings.count; i++) {
+		const relmq__queue_binding *b = &u->bindings.all[i];
+		bool adds = !b->recorded, removes = relmq__setup_prunes(u, b);
+		if (adds && !u->dry_run)
+			code = relmq__binding_record(&u->db, b, err);
+		if (removes && !u->dry_run)
+			code = relmq__binding_forget(&u->db, b, err);
+		if (code == RELMQ_OK && (adds || removes))
+			relmq__setup_say_binding(u, b, adds ? "created" : "removed");
+	}
+	return code;
+}
+
+/* A dry run may find no tables yet. */
+static relmq_code change(relmq__setup *u, relmq_error *err)
+{
+	relmq__broker_row row;
+	relmq_code code =
+	    u->dry_run ? relmq__broker_row_read(&u->db, &row, err) : relmq__broker_row_lock(&u->db, &row, err);
+	if (code == RELMQ_OK && row.unreadable && !u->dry_run)
+		return err->code;
+	if (code == RELMQ_OK)
+		code = relmq__bindings_read(&u->db, u->settings, &u->bindings, err);
+	if (code == RELMQ_OK && row.chosen && row.broker != RELMQ__BROKER_NONE)
+		code = relmq__broker_row_differs(err);
+	if (code == RELMQ_OK)
+		code = set_up_queues(u, err);
+	if (code == RELMQ_OK)
+		code = set_up_bindings(u, err);
+	RELMQ_FAIL_POINT("setup.rows_written");
+	return code;
+}
+
+relmq_code relmq__setup_without_broker(relmq__setup *u, relmq_error *err)
+{
+	const relmq__dlx_settings *dlx = &u->settings->dlx;
+	relmq__broker_row row = { 0 };
+	relmq_code code = relmq__db_open_any(&u->db, &u->settings->mysql, RELMQ__SETUP_LOCK_WAIT_S, !u->dry_run, err);
+	if (code == RELMQ_OK && !u->dry_run)
+		code = relmq__broker_row_offer(&u->db, RELMQ__BROKER_NONE, &row, err);
+	if (code != RELMQ_OK || row.unreadable)
+		return err->code;
+	code = relmq__db_begin(&u->db, err);
+	code = relmq__db_finish(&u->db, code == RELMQ_OK ? change(u, err) : code, err);
+	for (size_t i = 0; code == RELMQ_OK && !u->dry_run && i < dlx->queue_count; i++)
+		relmq__setup_say(u, false, "queue", dlx->queues[i].queue, "ready, without a broker");
+	return code;
+}

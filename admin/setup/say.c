@@ -1,0 +1,30 @@
+/* admin/setup/say.c - the lines that `relmq setup` prints in the same way with and without a broker. */
+#include "admin/setup/broker.h"
+#include "base/log.h"
+#include "program/program.h"
+
+void relmq__setup_say(const relmq__setup *u, bool change, const char *what, const char *name, const char *how)
+{
+	char raw[1024], text[2048];
+	(void) snprintf(raw, sizeof(raw), "%s %s: %s", what, name, how);
+	relmq__log_escape(raw, text, sizeof(text));
+	(void) printf("%s%s\n", change && u->dry_run ? "would change: " : "", text);
+	(void) fflush(stdout);
+}
+
+void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding *b, const char *how)
+{
+	char name[RELMQ__BINDING_TEXT_SIZE];
+	relmq__setup_say(u, true, "binding", relmq__binding_text(b, name), how);
+}
+
+/* In a rolling deploy an older file may be set up after a newer one. A removal would then lose events. */
+bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b)
+{
+	char name[RELMQ__BINDING_TEXT_SIZE];
+	if (b->dropped && !u->prune)
+		(void) relmq__program_fail(
+		    "setup: warning: binding %s stays, although the configuration lacks it: `relmq setup --prune` removes it",
+		    relmq__binding_text(b, name));
+	return b->dropped && u->prune;
+}

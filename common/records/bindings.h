@@ -1,0 +1,39 @@
+/* records/bindings.h - the bindings that the configuration names, joined with those that `relmq setup` has recorded in
+ * relmq_binding. The rows also show the subscriptions of other services, whose files a program never sees. */
+#ifndef RELMQ_RECORDS_BINDINGS_H
+#define RELMQ_RECORDS_BINDINGS_H
+
+#include "db/session.h"
+#include "records/ladder_names.h"
+
+enum { RELMQ__BINDING_TEXT_SIZE = 3 * RELMQ__QUEUE_NAME_SIZE + 8 };
+
+typedef struct relmq__queue_binding {
+	char queue[RELMQ__QUEUE_NAME_SIZE], exchange[256], routing_key[256];
+	bool configured, recorded;
+	bool dropped; /* only recorded, although consumer.queues has its queue */
+} relmq__queue_binding;
+
+typedef struct relmq__bindings {
+	relmq__queue_binding *all; /* each once, sorted by queue, exchange and routing key */
+	size_t count;
+	bool unreadable; /* the table is missing, or the account may not read it */
+} relmq__bindings;
+
+/** One statement, which takes no lock. An unreadable table is no failure, and has no rows; nor has a NULL `db`. Free
+ *  `out` also after a failure. */
+RELMQ_CHECK relmq_code relmq__bindings_read(
+    relmq__db *db, const relmq__settings *s, relmq__bindings *out, relmq_error *err);
+/** Borrowed, or NULL. */
+const relmq__queue_binding *relmq__bindings_find(
+    const relmq__bindings *bindings, const char *queue, const char *exchange, const char *routing_key);
+void relmq__bindings_free(relmq__bindings *bindings);
+
+/** Write and delete a row. Both may be repeated. */
+RELMQ_CHECK relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__binding_forget(relmq__db *db, const relmq__queue_binding *b, relmq_error *err);
+
+/** Writes `shop "order.*" -> billing`, without escaping anything, and returns `out`. */
+const char *relmq__binding_text(const relmq__queue_binding *b, char out[RELMQ__BINDING_TEXT_SIZE]);
+
+#endif

@@ -1,0 +1,66 @@
+"""relmq setup with "broker": "none"."""
+import signal
+import socket
+
+from setup_rig import Fresh
+
+HANDLER = {"kind": "sql", "statements": ["DO 1"]}
+
+
+def entry(queue, *bindings, **keys):
+    return {"queue": queue, "handler": HANDLER,
+            "bindings": [{"exchange": exchange, "routing_key": key} for exchange, key in bindings]} | keys
+
+
+class NoBroker(Fresh):
+    def setUp(self):
+        super().setUp()
+        self.listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.listener.setblocking(False)
+        port = self.listener.getsockname()[1]
+        self.config = {"broker": "none", "mysql": self.config["mysql"],
+                       "rabbitmq": {"port": port, "management_url": f"http://127.0.0.1:{port}"}}
+
+    def tearDown(self):
+        self.assertRaises(BlockingIOError, self.listener.accept)
+
+    def use(self, *queues):
+        self.config["consumer"] = {"queues": queues}
+
+    def rows(self):
+        return self.sql("SELECT broker FROM relmq_broker; SELECT queue, inbox FROM relmq_layout;"
+                        " SELECT * FROM relmq_binding").splitlines()
+
+    def test_it_says_what_it_changes(self):
+        self.use(entry("billing", ("shop", "order.*"), ("shop", ""), ("shop", ""), name="bills"), entry("mail"))
+        plan = self.setup("--dry-run")
+        self.assertEqual(self.sql("SHOW TABLES"), "")
+        self.assertEqual(self.setup().splitlines()[:-2], plan.replace("would change: ", "").splitlines())
+        self.assertEqual(self.rows(), ["none", "billing bills", "mail mail", "billing shop ", "billing shop order.*"])
+        self.assertEqual((self.setup(), self.stderr), ("schema: already at 6\nqueue billing: ready, without a broker\n"
+                                                       "queue mail: ready, without a broker\n", ""))
+        self.refused("needs a broker", arguments=["--print", "definitions"], status=2)
+
+    def test_only_prune_removes_a_binding_and_only_of_its_own_queues(self):
+        self.use(entry("billing", ("shop", "old")), entry("mail", ("shop", "#")))
+        self.setup()
+        before = self.rows()
+        self.use(entry("billing", ("shop", "new")))
+        self.setup("--prune", RELMQ_FAIL="setup.rows_written=kill", status=-signal.SIGKILL)
+        self.assertIn('would change: binding shop "old" -> billing: removed', self.setup("--prune", "--dry-run"))
+        self.assertEqual(self.rows(), before)
+        self.refused('binding shop "old" -> billing stays', status=0)
+        self.assertEqual(self.rows()[3:], ["billing shop new", "billing shop old", "mail shop #"])
+        self.setup("--prune")
+        self.assertEqual(self.rows()[3:], ["billing shop new", "mail shop #"])
+
+    def test_a_name_changes_only_while_it_is_not_in_use(self):
+        self.use(entry("billing"))
+        self.setup()
+        self.use(entry("billing", name="bills"))
+        self.assertIn("its name is now bills", self.setup())
+        self.sql("INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload)"
+                 " VALUES ('bills', 'k', 'm', '', '', '')")
+        self.use(entry("billing"))
+        self.refused("keeps the name bills", status=0)
+        self.assertEqual(self.rows(), ["none", "billing bills"])
