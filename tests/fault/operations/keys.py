@@ -12,13 +12,16 @@ from operations import configs
 from operations.configs import INSERT, Config
 
 QUEUE, HANDLER = "consumer.queues[].", "consumer.queues[].handler."
+SERVERS = ("mysql", "rabbitmq")
+WITH_TLS = {"enabled": True, "ca_file": "@TLS@/ca.pem"}
 UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 # Patterns of the keys that no drawn deploy changes, with the reason.
 LEFT_OUT = {
-    r"(mysql|rabbitmq)\.(hosts?|port|socket|user|password_file|database|vhost|management_url|server_name)":
+    r"(mysql|rabbitmq)\.(hosts?|port|socket|user|password_file|database|vhost|management_url)":
         "says where the servers are, which only the rig knows",
-    r".*\.tls\.(verify|any_name|min_version|\w+_file)": "is read only at a login; tls.enabled is covered",
+    r".*\.tls\.\w+_file": "names a file, which only the rig knows",
+    r".*\.handler\.tls\..*": "needs a service with TLS",
     r"(checks|reconcile|serve|probes)\b.*|alerts\.(?!window|growing_interval).*": "is not on the way of a message",
     r"(consumer|dlx)\.queues(\[\]\.queue)?": "names queues, which the scenes queue/* change",
     r"sagas(\[\]\.(name|queue|undo|done|steps(\[\]\.(command|undo))?))?|.*\.undoes": "would make another saga",
@@ -27,6 +30,8 @@ LEFT_OUT = {
 }
 # The values that a type does not give, or where most values would break the application itself.
 VALUES: dict[str, list[Any]] = {
+    "rabbitmq.server_name": ["localhost"],
+    **{f"{server}.tls.min_version": ["1.3"] for server in SERVERS},
     "rabbitmq.heartbeat": ["2s", "12s"],
     "publisher.retry_delays": [["100ms"], ["1s", "3s", "9s"]],
     "publisher.default_content_type": ["", "application/json"],
@@ -61,7 +66,10 @@ VALUES: dict[str, list[Any]] = {
 BESIDE: dict[str, dict[str, Any]] = {
     **{f"{HANDLER}statements[].{key}": {HANDLER + "statements": [{"sql": INSERT}]} for key in ("sql", "changes")},
     # The servers' certificate has a name, and no address.
-    **{f"{server}.tls.enabled": {f"{server}.host": "localhost"} for server in ("mysql", "rabbitmq")},
+    **{f"{server}.tls.enabled": {f"{server}.host": "localhost"} for server in SERVERS},
+    **{f"{server}.tls.{key}": {f"{server}.host": "localhost", f"{server}.tls": WITH_TLS}
+       for server in SERVERS for key in ("verify", "any_name", "min_version")},
+    "rabbitmq.server_name": {"rabbitmq.host": "localhost", "rabbitmq.tls": WITH_TLS},
     "dlx.queues[].retry": {"dlx.queues[].tiers": ["500ms"]},
 }
 
