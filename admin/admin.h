@@ -22,6 +22,11 @@ int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args);
  *  exit status is 1 when a row has been ready for longer. */
 int relmq__admin_status(const relmq__settings *s, const relmq__args *a);
 
+/** Writes one message to the outbox. With `--wait`, exit status 3: it has no outcome yet; 4: it has failed. */
+int relmq__admin_send(const relmq__settings *s, const relmq__args *a);
+/** Prints the messages that finish, until SIGTERM or SIGINT. */
+int relmq__admin_tail(const relmq__settings *s, const relmq__args *a);
+
 /** Prints the timeline of a message. Exit status 1: nothing was found, or the database cannot be read. */
 int relmq__admin_trace(const relmq__settings *s, const relmq__args *a);
 

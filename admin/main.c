@@ -158,6 +158,40 @@ static const relmq__option acknowledge_options[] = {
 	{ 0 },
 };
 
+/* --- trying ------------------------------------------------------------------------- */
+
+/* clang-format off */
+#define MESSAGE_OPTIONS \
+	{ "--text", "TEXT", .help = "the payload, if it is neither JSON nor in a file" }, \
+	{ "--id", "ID", .help = "the message id; default: a new UUID", .min = 1, .max = NAME_BYTES_MAX }, \
+	{ "--key", "K", .help = "the business key", .max = NAME_BYTES_MAX }, \
+	{ "--type", "T", .help = "the message type", .max = NAME_BYTES_MAX }, \
+	{ "--header", "NAME=VALUE", .help = "add a header; may be repeated" }, \
+	{ "--content-type", "T", .help = "take the payload as it is; default: application/json for JSON", .min = 1, \
+	    .max = NAME_BYTES_MAX }, \
+	{ "--correlation-id", "ID", .help = "default: the message id", .max = NAME_BYTES_MAX }, \
+	{ "--reply-to", "Q", .help = "the queue for an answer", .offer = RELMQ__OFFER_QUEUE, .max = NAME_BYTES_MAX }
+/* clang-format on */
+
+static const relmq__option send_options[] = {
+	{ "--wait", .help = "wait for the outcome in each queue; exit 4 when it failed, and 3 when the time is over" },
+	{ "--timeout", "DURATION", .help = "wait at most so long; default: 30s beyond --delay",
+	    .takes = RELMQ__TAKES_DURATION, .min = 1 },
+	MESSAGE_OPTIONS,
+	{ "--exchange", "X", .help = "send to this exchange, with QUEUE as the routing key", .max = NAME_BYTES_MAX },
+	{ "--delay", "DURATION", .help = "send the message after this time", .takes = RELMQ__TAKES_DURATION },
+	{ "--force", .help = "write the message even if no queue would get it" },
+	{ "--json", .help = "print JSON" },
+	{ 0 },
+};
+
+static const relmq__option tail_options[] = {
+	{ "--since", "DURATION", .help = "begin so far in the past; default: 1m", .takes = RELMQ__TAKES_DURATION },
+	{ "--once", .help = "show what has finished, and end" },
+	{ "--json", .help = "print a line of JSON for each message" },
+	{ 0 },
+};
+
 /* --- the program -------------------------------------------------------------------- */
 
 static const relmq__option setup_options[] = {
@@ -249,6 +283,10 @@ static const relmq__command commands[] = {
 	    .run = relmq__admin_migrate, .options = migrate_options, .no_operands = true },
 	{ "run", NULL, "run the relay, the consumer and serve in one process, until it is stopped",
 	    .run = relmq__admin_run, .no_operands = true, .daemon = true, .check = relmq__consumer_daemon_check },
+	{ "send", "[OPTION]... QUEUE PAYLOAD", "write a message to the outbox; PAYLOAD is JSON, a file, or - for stdin",
+	    .run = relmq__admin_send, .options = send_options, .offer = RELMQ__OFFER_QUEUE },
+	{ "tail", "[OPTION]... [QUEUE]...", "show messages as they are done, retried or parked",
+	    .run = relmq__admin_tail, .options = tail_options, .offer = RELMQ__OFFER_QUEUE },
 	{ "adopt", "[OPTION]... DATABASE.TABLE", "send the rows of an outbox table that the application already writes",
 	    .run = relmq__admin_adopt, .options = adopt_options },
 	{ "status", "[OPTION]... [PROBLEM]...",

@@ -15,4 +15,5 @@ list(APPEND relmq_library_sources
     common/records/report_read.c
     common/records/routes.c
     common/records/seal.c
+    common/records/successes.c
     common/records/transitions.c)

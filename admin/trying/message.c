@@ -1,0 +1,154 @@
+/* admin/trying/message.c - reads a payload from the command line, a file or stdin, and finds out whether it is JSON. */
+#include "admin/trying/message.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/utf8.h"
+#include "outbox/json.h"
+#include "program/program.h"
+#include "json/text.h"
+
+enum { READ_BYTES = 64 << 10, PAYLOAD_MAX = 512 << 20 };
+
+static bool begins_like_json(const char *text, size_t len)
+{
+	const char *at = relmq__json_skip_blanks(text, text + len);
+	return at < text + len && (*at == '{' || *at == '[');
+}
+
+/* --- the bytes ------------------------------------------------------------------------------- */
+
+static int read_stream(relmq__typed_message *m, FILE *in, const char *command)
+{
+	char part[READ_BYTES];
+	for (size_t n; !m->payload.failed && (n = fread(part, 1, sizeof(part), in)) > 0;)
+		relmq__buf_add(&m->payload, part, n);
+	if (ferror(in))
+		return relmq__program_misuse("%s: cannot read %s: %s", command, m->source, strerror(errno));
+	if (m->payload.failed)
+		return relmq__program_misuse("%s: %s is too large for a message", command, m->source);
+	if (m->payload.len == 0)
+		return relmq__program_misuse(
+		    "%s: %s is empty; for an empty payload, say --text ''", command, m->source);
+	return RELMQ__EXIT_OK;
+}
+
+static int read_file(relmq__typed_message *m, const char *path, const char *command)
+{
+	const char *ending = strrchr(path, '.');
+	FILE *in = fopen(path, "re");
+	if (in == NULL)
+		return relmq__program_misuse(
+		    "%s: cannot open the file %.200s: %s; a payload that is no JSON object or array"
+		    " goes behind --text",
+		    command, path, strerror(errno));
+	m->source = path;
+	m->claims_json = ending != NULL && strcasecmp(ending, ".json") == 0;
+	int status = read_stream(m, in, command);
+	(void) fclose(in);
+	return status;
+}
+
+int relmq__typed_message_read(relmq__typed_message *m, const relmq__args *a)
+{
+	const char *command = a->command->name, *text = relmq__args_text(a, "--text");
+	*m = (relmq__typed_message){ .source = "the payload", .payload.max = PAYLOAD_MAX };
+	if (a->operand_count + (text != NULL) != 2 || a->operand_count == 0)
+		return relmq__program_misuse(
+		    "%s takes a QUEUE and one payload: JSON in quotes, a file, - or --text", command);
+	const char *given = text != NULL ? text : a->operands[1];
+	if (text != NULL || begins_like_json(given, strlen(given))) {
+		relmq__buf_adds(&m->payload, given);
+		return m->payload.failed ? relmq__program_fail("out of memory") : RELMQ__EXIT_OK;
+	}
+	if (strcmp(given, "-") != 0)
+		return read_file(m, given, command);
+	m->source = "standard input";
+	return read_stream(m, stdin, command);
+}
+
+/* --- the message ----------------------------------------------------------------------------- */
+
+static int refuse_json(const relmq__typed_message *m, const char *command, const char *why)
+{
+	static const char hint[] = "--content-type takes it as it is";
+	json_error_t e;
+	json_t *parsed = json_loadb(m->msg.body, m->msg.body_len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &e);
+	bool explained = parsed == NULL && relmq__json_explain(m->msg.body, m->msg.body_len, &e);
+	json_decref(parsed);
+	if (explained)
+		return relmq__program_misuse(
+		    "%s: %s is not JSON: line %d: %s; %s", command, m->source, e.line, e.text, hint);
+	return relmq__program_misuse("%s: %s is not JSON: %s; %s", command, m->source, why, hint);
+}
+
+/* What is meant as JSON must be JSON, because a handler would park it. No reader of JSON expects a byte order mark. */
+static int find_content_type(relmq__typed_message *m, const char *command)
+{
+	char why[96];
+	const char *text = m->msg.body, *other = relmq__utf8_other_encoding(text, m->msg.body_len);
+	size_t mark = relmq__utf8_bom(text, m->msg.body_len), len = m->msg.body_len - mark;
+	bool has_wide_mark = len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
+	if (other != NULL && (m->claims_json || has_wide_mark))
+		return relmq__program_misuse(
+		    "%s: %s is %s text: save it as UTF-8; --content-type takes it as it is", command, m->source, other);
+	if (!m->claims_json && !begins_like_json(text + mark, len))
+		return RELMQ__EXIT_OK;
+	m->msg.body = text + mark;
+	m->msg.body_len = len;
+	m->msg.content_type = "application/json";
+	return relmq__json_check(text + mark, len, why, sizeof(why)) ? RELMQ__EXIT_OK : refuse_json(m, command, why);
+}
+
+static int read_headers(relmq__typed_message *m, const relmq__args *a)
+{
+	for (size_t i = 0; i < a->option_count; i++)
+		if (strcmp(a->options[i].name, "--header") == 0)
+			relmq__buf_add(&m->header_texts, a->options[i].text, strlen(a->options[i].text) + 1);
+	m->msg.headers = m->headers = calloc(a->option_count + 1, sizeof(*m->headers));
+	if (m->headers == NULL || m->header_texts.failed)
+		return relmq__program_fail("out of memory");
+	for (size_t at = 0; at < m->header_texts.len;) {
+		char *name = m->header_texts.data + at, *equals = strchr(name, '=');
+		if (equals == NULL)
+			return relmq__program_misuse("%s: --header takes NAME=VALUE", a->command->name);
+		at += strlen(name) + 1;
+		*equals = '\0';
+		m->headers[m->msg.header_count++] = (relmq_header){ name, equals + 1 };
+	}
+	return RELMQ__EXIT_OK;
+}
+
+int relmq__typed_message_build(relmq__typed_message *m, const relmq__args *a)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	m->msg = (relmq_msg){ .struct_size = sizeof(relmq_msg),
+		.exchange = relmq__args_text(a, "--exchange"),
+		.routing_key = a->operands[0],
+		.content_type = relmq__args_text(a, "--content-type"),
+		.message_id = relmq__args_text(a, "--id"),
+		.business_key = relmq__args_text(a, "--key"),
+		.body = m->payload.len > 0 ? m->payload.data : "",
+		.body_len = m->payload.len,
+		.delay_ms = relmq__args_number(a, "--delay", 0),
+		.type = relmq__args_text(a, "--type"),
+		.correlation_id = relmq__args_text(a, "--correlation-id"),
+		.reply_to = relmq__args_text(a, "--reply-to") };
+	int status = read_headers(m, a);
+	if (status == RELMQ__EXIT_OK && m->msg.content_type == NULL && !relmq__args_has(a, "--text"))
+		status = find_content_type(m, a->command->name);
+	if (status == RELMQ__EXIT_OK && relmq__outbox_check(&m->msg, &err) != RELMQ_OK)
+		status = relmq__program_misuse("%s: %s", a->command->name, err.text);
+	return status;
+}
+
+void relmq__typed_message_free(relmq__typed_message *m)
+{
+	relmq__buf_free(&m->payload);
+	relmq__buf_free(&m->header_texts);
+	free(m->headers);
+}

@@ -1,0 +1,21 @@
+/* admin/trying/queues.h - the queues that relmq knows: those of the configuration, and those that other services have
+ * set up in the same database. */
+#ifndef RELMQ_ADMIN_TRYING_QUEUES_H
+#define RELMQ_ADMIN_TRYING_QUEUES_H
+
+#include "records/routes.h"
+
+typedef struct relmq__known_queues {
+	relmq__routes routes;
+	relmq__trip trip; /* which `routes` borrows from */
+} relmq__known_queues;
+
+/** Leaves out a table that is missing, or that the account may not read. Free `k` in any case. */
+RELMQ_CHECK relmq_code relmq__known_queues_read(
+    relmq__known_queues *k, relmq__db *db, const relmq__settings *s, relmq_error *err);
+void relmq__known_queues_free(relmq__known_queues *k);
+
+/** "; did you mean NAME?" for a mistyped queue, or else the first names. Borrowed until the next call. */
+const char *relmq__known_queues_hint(const relmq__known_queues *k, const char *typed);
+
+#endif

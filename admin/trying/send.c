@@ -1,0 +1,164 @@
+/* admin/trying/send.c - `relmq send`: makes sure that a queue would get the message, and writes it to the outbox. */
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admin/trying/message.h"
+#include "admin/trying/queues.h"
+#include "admin/trying/wait.h"
+#include "base/cell.h"
+#include "base/error.h"
+#include "mq/topology.h"
+#include "program/program.h"
+#include "json/write.h"
+
+enum { LOCK_WAIT_S = 5, TIMEOUT_MS = 30000 };
+
+/* --- the destination ------------------------------------------------------------------------- */
+
+static relmq_code find_exchange(relmq__conn *c, const char *name, relmq_error *err)
+{
+	relmq__conn_begin(c);
+	(void) amqp_exchange_declare(
+	    c->state, RELMQ__CHANNEL, amqp_cstring_bytes(name), amqp_empty_bytes, 1, 0, 0, 0, amqp_empty_table);
+	relmq__conn_end(c);
+	amqp_rpc_reply_t reply = amqp_get_rpc_reply(c->state);
+	return reply.reply_type == AMQP_RESPONSE_NORMAL ? RELMQ_OK
+	                                                : relmq__conn_fail_reply(c, reply, "find the exchange", err);
+}
+
+/* Another program may have declared it. A refusal other than "not found" shows that it is there. */
+static relmq_code ask_broker(const relmq__settings *s, const relmq__msg *m, bool *found, relmq_error *err)
+{
+	relmq__conn conn = { 0 };
+	relmq__queue_info info;
+	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq send", err);
+	if (code != RELMQ_OK)
+		return code;
+	code = m->exchange.len > 0 ? find_exchange(&conn, m->exchange.bytes, err)
+	                           : relmq__queue_inspect(&conn, m->routing_key.bytes, &info, err);
+	relmq__conn_close(&conn, code == RELMQ_OK || m->exchange.len == 0);
+	*found = code == RELMQ_OK || err->native == AMQP_ACCESS_REFUSED || err->native == AMQP_RESOURCE_LOCKED;
+	return *found || err->native == AMQP_NOT_FOUND ? RELMQ_OK : code;
+}
+
+/* A row that no queue gets would be refused again and again, and hold its key. Returns an exit status. */
+static int choose_queues(relmq__known_queues *k, const relmq__settings *s, const relmq_msg *msg, bool force)
+{
+	char why[300];
+	relmq_error err = RELMQ_ERROR_INIT;
+	const relmq__msg m = { .exchange = amqp_cstring_bytes(msg->exchange != NULL ? msg->exchange : ""),
+		.routing_key = amqp_cstring_bytes(msg->routing_key) };
+	bool found = relmq__routes_choose(&k->routes, &m) > 0 || force;
+	relmq_code code = found || s->broker == RELMQ__BROKER_NONE ? RELMQ_OK : ask_broker(s, &m, &found, &err);
+	if (found)
+		return RELMQ__EXIT_OK;
+	const char *hint = m.exchange.len == 0 ? relmq__known_queues_hint(k, msg->routing_key) : "";
+	if (m.exchange.len == 0)
+		(void) snprintf(why, sizeof(why), "there is no queue %s", msg->routing_key);
+	else if (s->broker == RELMQ__BROKER_NONE)
+		relmq__routes_explain(&k->routes, &m, why, sizeof(why));
+	else
+		(void) snprintf(why, sizeof(why), "there is no exchange %s", msg->exchange);
+	if (code != RELMQ_OK)
+		(void) relmq__program_fail(
+		    "send: nothing was written, because relmq does not know %s, and cannot ask the"
+		    " broker (%s); --force writes without asking%s",
+		    m.exchange.len > 0 ? msg->exchange : msg->routing_key, err.text, hint);
+	else
+		(void) relmq__program_fail("send: nothing was written, because %s%s", why, hint);
+	return code != RELMQ_OK ? RELMQ__EXIT_FAILED : RELMQ__EXIT_USAGE;
+}
+
+/* --- writing --------------------------------------------------------------------------------- */
+
+/* `id` stays empty unless the COMMIT was sent. */
+static relmq_code write_message(relmq__db *db, const relmq_msg *msg, char id[RELMQ_ID_SIZE], relmq_error *err)
+{
+	relmq_outbox *writer = NULL;
+	relmq_code code = relmq__db_begin(db, err);
+	if (code == RELMQ_OK)
+		code = relmq_outbox_open(&writer, db->mysql, NULL, err);
+	if (code == RELMQ_OK)
+		code = relmq_outbox_add(writer, msg, id, err);
+	relmq_outbox_close(writer);
+	return relmq__db_finish(db, code, err);
+}
+
+static void print_written(const relmq_msg *msg, const char *id)
+{
+	char delay[RELMQ__DURATION_SIZE];
+	bool to_exchange = msg->exchange != NULL && msg->exchange[0] != '\0';
+	(void) printf("wrote message ");
+	relmq__cell_print_whole(stdout, id, strlen(id));
+	(void) printf(to_exchange ? " for exchange " : " for queue ");
+	if (to_exchange) {
+		relmq__cell_print_whole(stdout, msg->exchange, strlen(msg->exchange));
+		(void) printf(", routing key ");
+	}
+	relmq__cell_print_whole(stdout, msg->routing_key, strlen(msg->routing_key));
+	relmq__duration_text(msg->delay_ms, delay);
+	(void) printf("%s%s\n", msg->delay_ms > 0 ? ", due in " : "", msg->delay_ms > 0 ? delay : "");
+	(void) fflush(stdout);
+}
+
+static int write_and_wait(relmq__wait *w, const relmq_msg *msg, const relmq__args *a)
+{
+	char id[RELMQ_ID_SIZE] = "";
+	relmq__buf json = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code =
+	    relmq__db_number(w->db, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6))", 0, &w->written_us, &err);
+	if (code == RELMQ_OK)
+		code = write_message(w->db, msg, id, &err);
+	if (code != RELMQ_OK && id[0] != '\0')
+		return relmq__program_fail("send: the message may be written: %s; repeat with --id %s", err.text, id);
+	if (code != RELMQ_OK)
+		return relmq__program_fail("send: nothing was written: %s%s", err.text,
+		    err.native == ER_NO_SUCH_TABLE ? "; run relmq setup" : "");
+	w->id = id;
+	w->json = relmq__args_has(a, "--json") ? &json : NULL;
+	if (w->json == NULL)
+		print_written(msg, id);
+	relmq__json_object(&json, NULL);
+	relmq__json_id(&json, "msg_id", id);
+	bool waits = relmq__args_has(a, "--wait") || relmq__args_has(a, "--timeout");
+	int status = waits ? relmq__wait_for_message(w) : RELMQ__EXIT_OK;
+	relmq__json_end_object(&json);
+	if (w->json != NULL && !relmq__json_put(&json, stdout))
+		status = relmq__program_fail("send: the message is written, but memory ran out");
+	relmq__buf_free(&json);
+	w->id = NULL;
+	w->json = NULL;
+	return status;
+}
+
+static int send_message(const relmq__settings *s, const relmq_msg *msg, const relmq__args *a)
+{
+	relmq__db db;
+	relmq__known_queues known = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__wait w = { s, &db, &known.routes,
+		.timeout_ms = relmq__args_number(a, "--timeout", TIMEOUT_MS + msg->delay_ms) };
+	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
+	if (code == RELMQ_OK)
+		code = relmq__known_queues_read(&known, &db, s, &err);
+	int status = code == RELMQ_OK ? choose_queues(&known, s, msg, relmq__args_has(a, "--force"))
+	                              : relmq__program_fail("send: nothing was written: %s", err.text);
+	if (status == RELMQ__EXIT_OK)
+		status = write_and_wait(&w, msg, a);
+	relmq__known_queues_free(&known);
+	relmq__db_close(&db);
+	return status;
+}
+
+int relmq__admin_send(const relmq__settings *s, const relmq__args *a)
+{
+	relmq__typed_message m;
+	int status = relmq__typed_message_read(&m, a);
+	if (status == RELMQ__EXIT_OK)
+		status = relmq__typed_message_build(&m, a);
+	if (status == RELMQ__EXIT_OK)
+		status = send_message(s, &m.msg, a);
+	relmq__typed_message_free(&m);
+	return status;
+}

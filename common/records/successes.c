@@ -1,0 +1,45 @@
+/* records/successes.c - reads the end of a consumer's range in the index on processed_at. */
+#include "records/successes.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "db/literal.h"
+
+enum { FEW_ROWS = 100, MANY_ROWS = 10000 };
+
+static relmq_code read_among(
+    relmq__db *db, const char *consumer, int rows, relmq__success *out, size_t max, size_t *count, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	MYSQL_RES *res = NULL;
+	relmq__buf_adds(&sql,
+	    "SELECT i.msg_id, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', i.processed_at) FROM"
+	    " (SELECT consumer, msg_id FROM message_inbox IGNORE INDEX (PRIMARY) WHERE consumer = ");
+	relmq__sql_bytes(&sql, consumer, strlen(consumer));
+	relmq__buf_addf(&sql,
+	    " AND processed_at <= NOW(6) ORDER BY processed_at DESC LIMIT %d) k STRAIGHT_JOIN message_inbox i"
+	    " FORCE INDEX (PRIMARY) ON i.consumer = k.consumer AND i.msg_id = k.msg_id WHERE " RELMQ__SQL_SUCCEEDED
+	    " ORDER BY i.processed_at DESC, i.msg_id DESC LIMIT %zu",
+	    rows, max);
+	relmq_code code = relmq__db_ask(db, &sql, &res, err);
+	*count = 0;
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count) {
+		relmq__success *s = &out[*count];
+		size_t len = mysql_fetch_lengths(res)[0];
+		*s = (relmq__success){ .id_len = len < sizeof(s->id) ? len : sizeof(s->id) - 1,
+			.at_us = strtoll(row[1], NULL, 10) };
+		memcpy(s->id, row[0], s->id_len);
+	}
+	mysql_free_result(res);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* The calls that are open lie at that end too. */
+relmq_code relmq__successes_read(
+    relmq__db *db, const char *consumer, relmq__success *out, size_t max, size_t *count, relmq_error *err)
+{
+	relmq_code code = read_among(db, consumer, FEW_ROWS, out, max, count, err);
+	return code == RELMQ_OK && *count < max ? read_among(db, consumer, MANY_ROWS, out, max, count, err) : code;
+}

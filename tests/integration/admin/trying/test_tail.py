@@ -1,0 +1,108 @@
+"""relmq tail: each outcome once, however late it commits."""
+
+import json
+import subprocess
+
+from desk import Desk, sql_queue
+from rig import PROGRAMS, SOON_S
+
+DONE = "INSERT INTO message_inbox (consumer, msg_id) VALUES ('orders', '%s')"
+MANY = ("INSERT INTO message_inbox (consumer, msg_id) WITH RECURSIVE d (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM d"
+        " WHERE n < 99) SELECT 'orders', CONCAT('many', a.n, '-', b.n) FROM d a, d b WHERE a.n < 70")
+
+
+class Tail(Desk):
+    broker = "rabbitmq"
+
+    def setUp(self):
+        super().setUp()
+        self.sql("CREATE TABLE once (n INT PRIMARY KEY)")
+        self.set_up(sql_queue("orders", "INSERT INTO once VALUES (:payload.n)", max_attempts=2),
+                    sql_queue("mail", "DO 0", name="post"), tiers=["2s"])
+
+    def follow(self, *arguments):
+        self.tail, self.marks = self.background("tail", "--json", *arguments), 0
+        self.pass_a_look()
+
+    def lines(self):
+        return [json.loads(line) for line in self.tail.log().split("\n")[:-1] if line.startswith("{")]
+
+    def ids(self):
+        return [line["msg_id"] for line in self.lines() if not line.get("msg_id", "mark").startswith("mark")]
+
+    def pass_a_look(self):
+        self.marks += 1
+        self.sql(DONE % f"mark{self.marks}")
+        self.until_said(self.tail, f'"mark{self.marks}"')
+
+    def test_it_shows_done_retry_and_parked_without_the_payload(self):
+        self.follow()
+        self.background("run")
+        self.relmq("send", "--wait", "--id", "a", "orders", '{"n": 1, "card": "secret"}')
+        self.relmq("send", "--wait", "--id", "b\x1b", "--key", "k", "orders", '{"n": 1, "card": "secret"}', status=4)
+        self.relmq("send", "--wait", "--id", "c", "mail", "{}")
+        self.until_said(self.tail, '"c"')
+        self.stop(self.tail)
+        self.assertEqual([(m["queue"], m["outcome"], m["msg_id"], m.get("key"), m.get("attempt"))
+                          for m in self.lines()[1:]],
+                         [("orders", "done", "a", None, None), ("orders", "retry", "b\x1b", "k", 1),
+                          ("orders", "parked", "b\x1b", "k", 2), ("mail", "done", "c", None, None)])
+        text = self.relmq("tail", "--once", "--since", "1h", "orders")
+        self.assertRegex(text, r"UTC  done    orders  a\n.* UTC  parked  orders  b\\x1b  attempt 2: .*1062.*\n$")
+        self.assertNotIn("secret", text + self.tail.log())
+        self.assertEqual(self.relmq("tail", "--once", "--since", "0s"), "")
+
+    def test_a_row_shows_once_when_it_commits_however_late(self):
+        self.follow("--since", "1h")
+        late, undone = self.session(), self.session()
+        late("BEGIN;" + DONE % "late")
+        undone("BEGIN;" + DONE % "undone")
+        self.pass_a_look()
+        began = self.sql("SELECT UNIX_TIMESTAMP()")[0]
+        # as if its statement had waited ten seconds for a lock
+        self.sql("INSERT INTO message_inbox (consumer, msg_id, processed_at)"
+                 " VALUES ('orders', 'waited', NOW(6) - INTERVAL 10 SECOND);"
+                 "INSERT INTO message_inbox (consumer, msg_id, state, processed_at, lease_owner) VALUES"
+                 " ('orders', 'runs', 2, NOW(6), ''), ('orders', 'undo', 1, NOW(6), 'preempted'),"
+                 " ('orders', 'repaired', 1, NOW(6), 'repair r')")
+        self.until(lambda: self.sql(f"SELECT UNIX_TIMESTAMP() > {began} + 16") == ["1"])  # beyond the second reading
+        self.pass_a_look()
+        self.assertEqual(self.ids(), ["waited"])
+        late("COMMIT")
+        undone("ROLLBACK")
+        self.pass_a_look()
+        self.pass_a_look()
+        self.assertEqual(self.ids(), ["waited", "late"])
+        self.assertEqual(len(self.lines()), 2 + self.marks)
+
+    def test_a_flood_is_counted_and_hides_no_other_queue(self):
+        self.follow()
+        late = self.session()
+        late("BEGIN;" + DONE % "late")
+        self.pass_a_look()
+        self.sql(MANY + "; INSERT INTO message_inbox (consumer, msg_id) VALUES ('post', 'quiet')")
+        self.pass_a_look()
+        late("COMMIT")
+        self.until_said(self.tail, '"late"')
+        self.pass_a_look()
+        skipped = sum(line["done"] for line in self.lines() if line["outcome"] == "skipped")
+        self.assertGreater(skipped, 0)
+        self.assertEqual(len(self.ids()), len(set(self.ids())))
+        self.assertEqual(len(self.ids()) + skipped, 7002)
+        self.assertIn("quiet", self.ids())
+
+    def test_it_goes_on_after_a_lost_session(self):
+        self.follow()
+        ask = f"SELECT MAX(id) FROM information_schema.processlist WHERE db = '{self.name}' HAVING COUNT(*) = 1"
+        [session] = self.until(lambda: self.sql(ask, "mysql"))
+        self.sql(f"KILL {session};" + DONE % "meanwhile")
+        self.pass_a_look()
+        self.assertEqual(self.ids(), ["meanwhile"])
+
+    def test_it_ends_with_its_reader_and_names_a_mistyped_queue(self):
+        with subprocess.Popen([PROGRAMS / "relmq", "tail"], env=self.env, stdout=subprocess.PIPE) as tail:
+            self.addCleanup(tail.kill)
+            tail.stdout.close()
+            self.assertEqual(tail.wait(SOON_S), 0)
+        self.relmq("tail", "ordres", status=2)
+        self.assertIn("did you mean orders?", self.said)
