@@ -253,6 +253,38 @@ partitions_without("YIELDS_FOR_EVER", "handovers use up the delivery limit", "2"
 partitions_without("NOT_UPGRADED", "a released consumer takes the queue while partitions hold messages", "2", "LATE",
                    "RELEASED")
 
+# --- broker.pml ----------------------------------------------------------------------------------
+
+CHANGE = "CRASH SLEEP RESTART OTHER_KEY"
+
+
+def broker(name, about, promises="LOST LATE STUCK REVERTED", hazards=CHANGE, without=None, **size):
+    add("broker", "broker_" + name, about, promises, hazards, without, {"ROWS": 2, "FAULTS": 2, **size})
+
+
+def broker_without(rule, about, hazards, promise="LATE", **size):
+    broker(rule.lower(), about, promise, hazards, rule, **size)
+    broker(rule.lower() + "_control", "... the same size and hazards hold with the rule", promise, hazards, **size)
+
+
+broker("added", "from no broker to RabbitMQ")
+broker("left", "... and back, and to RabbitMQ again", hazards=CHANGE + " BACK")
+broker("left_large", "three messages and three faults", hazards=CHANGE + " BACK", ROWS=3, FAULTS=3)
+
+broker_without("ROW_UNREAD", "an old relay reads the row only at its start", "RESTART CRASH")
+broker_without("ROW_UNLOCKED", "an append reads the row without a lock", "OTHER_KEY")
+broker_without("ROW_NOT_SET", "a relay with RabbitMQ leaves the row alone", "CRASH")
+broker_without("SET_ONCE", "it sets the row only at its start", "SLEEP BACK", FAULTS=3)
+broker_without("LIST_IGNORED", "a delivery passes its key's list", "")
+broker_without("ALWAYS_TRUSTED", "no lists are expected while relays still append", "OTHER_KEY")
+broker_without("LISTS_FIRST", "a look reads the lists before the row", "OTHER_KEY")
+broker_without("ROW_REMEMBERED", "a consumer does not read the row again", "CRASH BACK OTHER_KEY", FAULTS=4)
+broker_without("TRUST_OUTLASTS", "RabbitMQ is left for less than a second", "CRASH BACK OTHER_KEY", FAULTS=3)
+broker_without("QUEUE_UNREAD", "RabbitMQ is left with messages in it", "CRASH BACK")
+broker_without("RELAYS_UNREAD", "... or with a live relay", "BACK", "REVERTED")
+broker_without("NO_FENCE", "a relay that has slept through the way back still settles", "SLEEP BACK")
+broker_without("QUEUE_FIRST", "setup looks at the queue before it ends the leases", "CRASH BACK")
+
 # --- saga.pml ------------------------------------------------------------------------------------
 
 ORDINARY = "REFUSAL SLOW"
@@ -326,6 +358,5 @@ QUICK = {name for name, check in CHECKS.items() if check["without"]} | {
     "ranges", "one_relay", "two_relays", "no_retries", "ladder", "held_key", "killer", "external", "external_awake",
     "external_copies", "external_killer"} | {
     name for name in CHECKS
-    if name.startswith(("marks_", "calls_", "returns_", "partitions_", "saga_"))
-   
+    if name.startswith(("marks_", "calls_", "returns_", "partitions_", "broker_", "saga_"))
     and not name.endswith(("_two_faults", "_large", "_control"))}
