@@ -16,7 +16,7 @@ from messages import Failure
 STACK = Path(os.environ["RELMQ_STACK_DIR"]).resolve()
 BUILD = Path(os.environ["RELMQ_BUILD_DIR"])
 STACK_SCRIPT = Path(__file__).resolve().parents[2] / "support/stack.sh"
-PROGRAMS = STACK / "programs"
+PROGRAMS = STACK / "peers"
 WORK = STACK / "work"  # emptied before each turn
 EXCHANGE = "peers"
 NEAR = int(os.environ["RELMQ_MYSQL_PORT"]), int(os.environ["RELMQ_AMQP_PORT"])
