@@ -70,6 +70,9 @@ usage: run.sh NAME [ARGS]
     --steps A,B               only these steps of a turn; `peers --help` lists them
     --scale X                 of rows and seconds (1)
     --append                  add the turns to those of the run before
+  direct [PART...]            relmq without a broker (backlog latency scaling neighbours memory)
+    --of A,B                  who runs backlog and latency (none,rabbitmq,db-scheduler,namastack)
+    --rounds N                turns of each of them (1); `direct --help` lists each part's size
 
 For relay, consumer, service, inbox, held, latency, saga and crowd:
   --against FOLDER            also the programs of another build, in turns with this build's
@@ -118,10 +121,10 @@ database_options() { # LINE...
 }
 
 main() {
-	local name=${1:-} program
+	local name=${1:-} program up=up
 	case $name in
 	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
-	partitions | page | reconcile | peers) ;;
+	partitions | page | reconcile | peers | direct) ;;
 	-h | --help | help)
 		usage
 		return 0
@@ -139,6 +142,9 @@ main() {
 		program=$root/tests/bench/peers/peers.py
 		# Debezium reads the binary log, so the server writes one for every relay.
 		database_options log-bin=binlog binlog-format=ROW sync-binlog=1 server-id=1 default-time-zone=+00:00
+	elif [[ $name == direct ]]; then
+		program=$root/tests/bench/direct/direct.py up=up-db
+		export PYTHONPATH=$root/tests/bench/peers
 	elif [[ " $* " == *' --doorbell '* ]]; then
 		database_options log-bin=binlog server-id=1
 	elif [[ $name == inbox ]]; then
@@ -156,7 +162,7 @@ main() {
 	trap 'exit 130' INT
 	trap 'exit 143' TERM
 	"$stack" wipe "$dir" >&2
-	"$stack" up "$dir" >&2 8>&-
+	"$stack" "$up" "$dir" >&2 8>&-
 	set -a
 	# shellcheck source=/dev/null
 	. "$dir/env"

@@ -2,7 +2,7 @@
 #
 # install.sh FOLDER OUT - fetches the libraries of one folder into the user's cache, and compiles its programs into OUT.
 set -euo pipefail
-out=$(realpath -m -- "${2:?usage: install.sh go|debezium|namastack|spring OUT}")
+out=$(realpath -m -- "${2:?usage: install.sh FOLDER OUT}")
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/relmq/peers
 cd -- "$(dirname -- "${BASH_SOURCE[0]}")/$1"
 mkdir -p -- "$cache" "$out"

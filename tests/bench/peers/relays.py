@@ -11,10 +11,10 @@ from servers import BUILD, EXCHANGE, PROGRAMS, run, sql
 Sizes = namedtuple("Sizes", "backlog one_key far_backlog far_one_key")
 
 
-def java(folder):
+def java(folder, main="Relay"):
     """Without a limit, the heap would grow with the machine's memory rather than with the need."""
     return ["java", "-Xmx512m", "-XX:+UseParallelGC", "-XX:-UsePerfData", "-XX:-UseDynamicNumberOfCompilerThreads",
-            "-cp", f"{PROGRAMS / folder}:{PROGRAMS / folder}/libraries/*", "Relay"]
+            "-cp", f"{PROGRAMS / folder}:{PROGRAMS / folder}/libraries/*", main]
 
 
 class Relay:
@@ -105,6 +105,13 @@ class Watermill(Relay):
         run(self.command[0], "prepare", str(self.tables))
 
 
+def create_namastack_tables(folder):
+    """The library orders a key by created_at, for which the whole seconds of its own table are too coarse."""
+    with ZipFile(next((PROGRAMS / folder / "libraries").glob("namastack-outbox-jdbc-*"))) as archive:
+        tables = archive.read("schema/mariadb/outbox-tables.sql").decode()
+    sql(*filter(str.strip, tables.split(";")), "ALTER TABLE outbox_record MODIFY created_at TIMESTAMP(6) NOT NULL")
+
+
 class Namastack(Relay):
     title, folder, warm_ups, sizes = "namastack", "namastack", 3, Sizes(6000, 600, 2000, 150)
     command = java(folder)
@@ -115,10 +122,7 @@ class Namastack(Relay):
            " NOW(), 'NEW', 0, 'Relay$Order', 'Relay#send(Relay$Order)'")
 
     def prepare(self):
-        """The library orders a key by created_at, for which the whole seconds of its own table are too coarse."""
-        with ZipFile(next((PROGRAMS / "namastack/libraries").glob("namastack-outbox-jdbc-*"))) as archive:
-            tables = archive.read("schema/mariadb/outbox-tables.sql").decode()
-        sql(*filter(str.strip, tables.split(";")), "ALTER TABLE outbox_record MODIFY created_at TIMESTAMP(6) NOT NULL")
+        create_namastack_tables(self.folder)
 
 
 RELAYS = {
