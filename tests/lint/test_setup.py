@@ -20,6 +20,7 @@ FAKES = {
     "tests/support/stack.sh": ":",
     "tests/support/readme_config.sh": ":",
     "examples/shop/demo.sh": ":",
+    "examples/mongodb/run.py": "broker=False",
 }
 FOR_TESTS_ONLY = {"libcriterion-dev", "chromium", "clang", "php-cli", "prometheus", "systemd-container", "python3"}
 
@@ -38,7 +39,8 @@ class Setup(unittest.TestCase):
         for name in ("disabled", "installed", "built"):
             (self.folder / name).touch()
         env = {"PATH": f"{self.folder}:{os.environ['PATH']}", "SERVICE": service, "APT_STATUS": str(apt_status)}
-        run = subprocess.run([self.folder / "dev", command], env=env, capture_output=True, text=True, timeout=60)
+        run = subprocess.run([self.folder / "dev", *command.split()], env=env, capture_output=True, text=True,
+                             timeout=60, cwd=self.folder)
         self.assertEqual((run.returncode, (self.folder / "policy").exists()), (apt_status, False), run.stderr)
         return run.stdout
 
@@ -55,10 +57,15 @@ class Setup(unittest.TestCase):
 
     def test_the_first_commands_install_little(self):
         both = {"gcc", "rabbitmq-server"}
-        for command, needed in (("demo", both), ("build", {"gcc"}), ("up", {"rabbitmq-server"})):
+        for command, needed in (("demo", both), ("build", {"gcc"}), ("up", {"rabbitmq-server"}),
+                                ("up --no-broker", set())):
             with self.subTest(command):
                 self.dev(command)
                 self.assertEqual(self.words("installed") & (both | FOR_TESTS_ONLY), needed)
+
+    def test_the_example_without_a_broker_installs_none(self):
+        self.dev("example mongodb")
+        self.assertEqual(self.words("installed") & {"mariadb-server-core", "rabbitmq-server"}, {"mariadb-server-core"})
 
     def test_the_demo_says_what_it_installs_and_builds_no_test(self):
         said = self.dev("demo")

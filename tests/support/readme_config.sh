@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 #
-# readme_config.sh STACK DIR - write the README's configuration for the servers of a stack: DIR/relmq.json and its two
-# password files. An existing configuration keeps its edits; only the ports and the database are written anew.
+# readme_config.sh STACK DIR [--no-broker] - write the README's configuration for the servers of a stack:
+# DIR/relmq.json and its password files. An existing configuration keeps its edits; only the ports, the database and the
+# choice of the broker are written anew.
 
 set -euo pipefail
 stack=$1
@@ -16,7 +17,7 @@ umask 077
 # The README's here-document, with the accounts and the virtual host that every stack has.
 from_readme() {
 	sed -n '/<<JSON$/,/^JSON$/{/JSON$/d; s/[$][A-Z]*_PORT/0/; p}' "$readme" |
-		jq -n 'input | .mysql.user = "relmq" | .rabbitmq += {user: "relmq", vhost: "/"}'
+		jq -n 'input | .mysql.user = "relmq" | del(.rabbitmq)'
 }
 
 if [[ -s $config ]]; then
@@ -25,8 +26,12 @@ else
 	before=$(from_readme)
 fi
 jq --argjson mysql "$RELMQ_MYSQL_PORT" --argjson amqp "$RELMQ_AMQP_PORT" --arg database "$RELMQ_MYSQL_DATABASE" \
-	--arg api "http://127.0.0.1:$RELMQ_MGMT_PORT" \
-	'.mysql += {port: $mysql, database: $database} | .rabbitmq += {port: $amqp, management_url: $api}' \
+	--arg api "http://127.0.0.1:$RELMQ_MGMT_PORT" --arg option "${3:-}" '
+	.mysql += {port: $mysql, database: $database} | del(.broker) |
+	if $option == "--no-broker" then {broker: "none"} + . else
+		.rabbitmq //= {host: "127.0.0.1", vhost: "/", user: "relmq", password_file: "rabbitmq.password"} |
+		.rabbitmq += {port: $amqp, management_url: $api}
+	end' \
 	<<<"$before" >"$config.new"
 mv -- "$config.new" "$config"
 printf '%s\n' "$RELMQ_MYSQL_PASSWORD" >"$dir/mysql.password"

@@ -13,6 +13,7 @@ declare -A group=(
 		libjansson-dev libcurl4-openssl-dev libmicrohttpd-dev zlib1g-dev jq openssl'
 	[servers]='rabbitmq-server mariadb-server-core|mysql-server-core mariadb-client-core|mysql-client-core
 		curl jq openssl'
+	[database]='mariadb-server-core|mysql-server-core mariadb-client-core|mysql-client-core curl jq openssl'
 	[python]='python3 python3-pymysql python3-cryptography' # the last lets PyMySQL log in to Oracle's MySQL
 	# servers that do not wait for the disk; the releases, from the history; the time zones of checks; HTTP/2
 	[test]='libcriterion-dev libeatmydata1 git tzdata procps nghttp2-server'

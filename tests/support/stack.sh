@@ -90,7 +90,7 @@ cmd_up() { # up|up-db
 	choose_programs
 	mkdir -p "$log" "$run" "$broker"
 	lock
-	find_programs
+	find_programs "$1"
 	[[ -f $dir/env ]] || create
 	load
 	make_certificates
@@ -98,7 +98,7 @@ cmd_up() { # up|up-db
 	if is_peer || { recover_pid mysqld && db_answers; }; then need_db=; fi
 	if [[ $1 == up-db ]] || broker_runs; then need_broker=; fi
 	if [[ -z $need_db$need_broker ]]; then
-		say "already running: $(summary)"
+		say "already running: $(summary "$1")"
 		return 0
 	fi
 
@@ -124,14 +124,18 @@ cmd_up() { # up|up-db
 		if [[ -n $need_db ]] && await_db; then need_db=; fi
 		if [[ -n $need_broker ]] && await_broker; then need_broker=; fi
 		if [[ -z $need_db$need_broker ]]; then
-			say "up: $(summary)"
+			say "up: $(summary "$1")"
 			return 0
 		fi
 	done
 	die "no free ports after $((try - 1)) attempts"
 }
 
-summary() {
+summary() { # up|up-db
+	if [[ $1 == up-db ]]; then
+		printf '%s on port %s' "$(basename "$mysqld")" "$RELMQ_MYSQL_PORT"
+		return
+	fi
 	is_peer || printf '%s on port %s, ' "$(basename "$mysqld")" "$RELMQ_MYSQL_PORT"
 	printf 'RabbitMQ on port %s (management %s)' "$RELMQ_AMQP_PORT" "$RELMQ_MGMT_PORT"
 }
@@ -223,9 +227,9 @@ main() {
 	load
 	case $command in
 	env | status) ;;
-	ctl | queues | sql | dump) find_programs ;;
+	ctl | queues | sql | dump) find_programs "$command" ;;
 	*)
-		find_programs
+		find_programs "$command"
 		umask 077
 		lock
 		;;

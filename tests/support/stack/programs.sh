@@ -69,13 +69,15 @@ find_db_tool() { # VARIABLE NAME...
 	die "$2 not found${root:+ in $root} (./dev setup installs it)"
 }
 
-find_programs() {
+find_programs() { # COMMAND OF stack.sh
 	rabbit_bin='' epmd='' mysqld='' client=''
 	server_path=${programs:+$programs/bin:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 	[[ -z $programs || -d $programs ]] || die "the servers of $dir came from $programs, which is gone: wipe the stack"
-	find_broker "${programs:-/usr}" || find_broker /usr || find_broker /opt/rabbitmq ||
-		die "rabbitmq-server not found${root:+ in $root} (./dev setup installs it)"
-	first_of epmd {"${programs:-/usr}",/usr,/usr/local,/usr/lib/erlang}/bin/epmd || die "epmd (Erlang) not found"
+	if [[ $1 != @(*-db|sql|dump) ]]; then # a database alone needs no RabbitMQ on the machine
+		find_broker "${programs:-/usr}" || find_broker /usr || find_broker /opt/rabbitmq ||
+			die "rabbitmq-server not found${root:+ in $root} (./dev setup installs it)"
+		first_of epmd {"${programs:-/usr}",/usr,/usr/local,/usr/lib/erlang}/bin/epmd || die "epmd (Erlang) not found"
+	fi
 	find_database "${programs:-/usr}" || find_database /usr || find_database /usr/local ||
 		die "neither mariadbd nor mysqld found${root:+ in $root} (./dev setup installs one)"
 	find_db_tool client mariadb mysql
