@@ -53,6 +53,8 @@ int relmq__admin_restored(const relmq__settings *s, const relmq__args *a)
 	if (broker && relmq__args_has(a, "--age"))
 		return relmq__program_misuse(
 		    "restored: --age is that of a database's backup, so --broker does not take it");
+	if (broker && s->broker == RELMQ__BROKER_NONE)
+		return relmq__program_misuse("restored: --broker needs a broker, but broker is \"none\"");
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
 		code = broker ? record_broker(&db, s->rabbitmq.vhost, &err)

@@ -17,15 +17,21 @@ relmq_code relmq__remover_open(relmq__remover *r)
 {
 	const relmq__settings *s = r->settings;
 	r->err = (relmq_error) RELMQ_ERROR_INIT;
-	if (s->rabbitmq.management_url[0] != '\0')
+	if (s->broker != RELMQ__BROKER_NONE && s->rabbitmq.management_url[0] != '\0')
 		relmq__management_open(&r->api, &s->rabbitmq, 0);
 	relmq_code code = relmq__db_open_any(&r->db, &s->mysql, LOCK_WAIT_S, true, &r->err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_rows_read(&r->db, &r->rows, &r->err);
+	if (code == RELMQ_OK)
+		code = relmq__bindings_read(&r->db, s, &r->bindings, &r->err);
+	if (code == RELMQ_OK)
+		code = relmq__broker_row_read(&r->db, &r->choice, &r->err);
+	if (code == RELMQ_OK && s->broker == RELMQ__BROKER_NONE && r->choice.chosen && r->choice.broker != s->broker)
+		return relmq__broker_row_differs(&r->err); /* its queues may hold messages */
 	return code == RELMQ_OK ? relmq__layouts_read(&r->db, &r->layouts, &r->err) : code;
 }
 
-int relmq__remover_close(relmq__remover *r, const char *command, relmq_code code)
+void relmq__remover_free(relmq__remover *r)
 {
 	if (r->api.broker != NULL)
 		relmq__management_close(&r->api);
@@ -33,6 +39,12 @@ int relmq__remover_close(relmq__remover *r, const char *command, relmq_code code
 	relmq__db_close(&r->db);
 	relmq__queue_rows_free(&r->rows);
 	relmq__layouts_free(&r->layouts);
+	relmq__bindings_free(&r->bindings);
+}
+
+int relmq__remover_close(relmq__remover *r, const char *command, relmq_code code)
+{
+	relmq__remover_free(r);
 	if (code == RELMQ_OK && !r->changes)
 		(void) printf("this was a dry run: add --yes\n");
 	(void) fflush(stdout);
@@ -116,8 +128,9 @@ static relmq_code add_listed(relmq__remover *r, relmq__inventory *v, const char 
 }
 
 /* In the order in which messages move by themselves, so that none is missed. That is also their order of age. */
-static relmq_code add_members(relmq__remover *r, relmq__inventory *v, const relmq__queue_row *row)
+relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *v)
 {
+	const relmq__queue_row *row = relmq__queue_rows_find(&r->rows, v->queue);
 	char delays[sizeof(row->tiers)], *rest = NULL, name[RELMQ__QUEUE_NAME_SIZE], parking[RELMQ__QUEUE_NAME_SIZE];
 	const relmq__dlx_queue *ladder = relmq__settings_dlx(r->settings, v->queue);
 	unsigned partitions = relmq__layouts_find(&r->layouts, v->queue)->highest;
@@ -168,6 +181,8 @@ relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v)
 	for (size_t i = 0; i < r->rows.count; i++)
 		v->shares_inbox =
 		    v->shares_inbox || (&r->rows.all[i] != row && strcmp(r->rows.all[i].inbox, v->inbox) == 0);
+	if (r->settings->broker == RELMQ__BROKER_NONE)
+		return count_rows(r, v);
 	if (row != NULL && row->vhost[0] != '\0' && strcmp(row->vhost, r->settings->rabbitmq.vhost) != 0)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "queue %s is in the virtual host %s: retire it with a configuration for that", v->queue,
@@ -175,7 +190,7 @@ relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v)
 	relmq_code code = count_rows(r, v);
 	if (code == RELMQ_OK && r->conn.state == NULL)
 		code = relmq__conn_open_any(&r->conn, &r->settings->rabbitmq, "relmq removal", &r->err);
-	return code == RELMQ_OK ? add_members(r, v, row) : code;
+	return code == RELMQ_OK ? relmq__inventory_of_broker(r, v) : code;
 }
 
 static void print_place(int64_t count, const char *place, const char *name)

@@ -1,4 +1,6 @@
-/* admin/remove/removal.c - deletes the queues, policies and rows of a work queue in which nothing waits. */
+/* admin/remove/removal.c - deletes the bindings, queues, policies and rows of a work queue in which nothing waits. */
+#include <string.h>
+
 #include "admin/remove/remove.h"
 #include "base/error.h"
 #include "base/failpoint.h"
@@ -33,7 +35,7 @@ static bool has_delivery(relmq__conn *c, long wait_us)
 
 /* A queue without a leader counts 0 messages too. So a count is believed only if it includes our own subscription. A
  * message that this takes goes back when the connection closes. */
-static relmq_code check_empty(relmq__remover *r, const char *queue)
+relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue)
 {
 	enum { TRIES = 10, DELIVERY_US = 50000 };
 	relmq__queue_info info = { 0 };
@@ -52,7 +54,7 @@ static relmq_code check_empty(relmq__remover *r, const char *queue)
 
 static relmq_code delete_queue(relmq__remover *r, const char *queue)
 {
-	relmq_code code = check_empty(r, queue);
+	relmq_code code = relmq__remover_check_empty(r, queue);
 	if (code != RELMQ_OK)
 		return code;
 	RELMQ_FAIL_POINT("remove.found_empty");
@@ -100,24 +102,75 @@ static relmq_code remove_policies(relmq__remover *r, const char *queue)
 	return code;
 }
 
+/* A work queue that stays is another program's, which may have made the same binding. */
+relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *v)
+{
+	char name[RELMQ__BINDING_TEXT_SIZE];
+	bool on_broker = r->changes && r->settings->broker != RELMQ__BROKER_NONE && !v->keeps_work;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < r->bindings.count; i++) {
+		relmq__queue_binding *b = &r->bindings.all[i];
+		if (!b->recorded || strcmp(b->queue, v->queue) != 0)
+			continue;
+		if (on_broker)
+			code = relmq__queue_unbind(&r->conn, b->queue, b->exchange, b->routing_key, &r->err);
+		if (code == RELMQ_OK && r->changes)
+			code = relmq__binding_forget(&r->db, b, &r->err);
+		if (code == RELMQ_OK)
+			relmq__remover_say(
+			    r, v->keeps_work ? "the row of binding" : "binding", relmq__binding_text(b, name));
+		b->recorded = false;
+	}
+	return code;
+}
+
+/* Without a broker, the queue exists as long as its row does. Each append shares the lock on the broker's row, so one
+ * either is counted here, or finds the queue gone. */
+static relmq_code hold_appends(relmq__remover *r, const relmq__inventory *v)
+{
+	int64_t deferred = 0;
+	relmq_code code = relmq__broker_row_lock(&r->db, &r->choice, &r->err);
+	if (code == RELMQ_OK && r->choice.unreadable)
+		return r->err.code;
+	if (code == RELMQ_OK && !v->shares_inbox)
+		code = relmq__remover_sql(
+		    r, "SELECT COUNT(*) FROM message_deferred WHERE consumer = ", v->inbox, &deferred);
+	RELMQ_FAIL_POINT("remove.appends_held");
+	if (deferred > 0)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "a message has just reached %s: stop its writer, and try again", v->queue);
+	return code;
+}
+
 /* The inbox keeps its rows: a queue of this name may come back, and get copies. */
-static relmq_code remove_rows(relmq__remover *r, const char *queue)
+static relmq_code delete_rows(relmq__remover *r, const relmq__inventory *v)
 {
 	static const char *const statements[] = { "DELETE FROM message_failure WHERE queue = ",
 		"DELETE FROM relmq_consumer WHERE queue = ", "DELETE FROM relmq_consumer_sum WHERE queue = ",
 		"DELETE FROM relmq_layout WHERE queue = " };
-	relmq_code code = RELMQ_OK;
-	for (size_t i = 0; r->changes && code == RELMQ_OK && i < sizeof(statements) / sizeof(statements[0]); i++)
-		code = relmq__remover_sql(r, statements[i], queue, NULL);
-	if (code == RELMQ_OK && relmq__queue_rows_find(&r->rows, queue) != NULL)
-		relmq__remover_say(r, "the row and the reports of", queue);
+	relmq_code code = relmq__db_begin(&r->db, &r->err);
+	if (code == RELMQ_OK && r->choice.broker == RELMQ__BROKER_NONE)
+		code = hold_appends(r, v);
+	for (size_t i = 0; code == RELMQ_OK && i < sizeof(statements) / sizeof(statements[0]); i++)
+		code = relmq__remover_sql(r, statements[i], v->queue, NULL);
+	return relmq__db_finish(&r->db, code, &r->err);
+}
+
+static relmq_code remove_rows(relmq__remover *r, const relmq__inventory *v)
+{
+	RELMQ_FAIL_POINT("remove.before_rows");
+	relmq_code code = r->changes ? delete_rows(r, v) : RELMQ_OK;
+	if (code == RELMQ_OK && relmq__queue_rows_find(&r->rows, v->queue) != NULL)
+		relmq__remover_say(r, "the row and the reports of", v->queue);
 	return code;
 }
 
 /* A queue that goes on purpose is no loss, so its count goes first. */
 relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *v)
 {
-	relmq_code code = RELMQ_OK;
+	relmq_code code = relmq__inventory_unbind(r, v);
+	if (code != RELMQ_OK || r->settings->broker == RELMQ__BROKER_NONE)
+		return code == RELMQ_OK ? remove_rows(r, v) : code;
 	if (r->changes)
 		code = relmq__remover_sql(r,
 		    "UPDATE relmq_layout SET counted_at = NOW(6), ready = " RELMQ__SQL_RETIRING " WHERE queue = ",
@@ -131,5 +184,5 @@ relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *v)
 	}
 	if (code == RELMQ_OK)
 		code = remove_policies(r, v->queue);
-	return code == RELMQ_OK ? remove_rows(r, v->queue) : code;
+	return code == RELMQ_OK ? remove_rows(r, v) : code;
 }

@@ -7,6 +7,8 @@
 
 #include "http/management.h"
 #include "mq/topology.h"
+#include "records/bindings.h"
+#include "records/broker_row.h"
 #include "records/queue_row.h"
 
 typedef struct relmq__remover {
@@ -17,6 +19,8 @@ typedef struct relmq__remover {
 	relmq__management api; /* `broker` is NULL without management_url */
 	relmq__queue_rows rows;
 	relmq__layouts layouts;
+	relmq__bindings bindings;
+	relmq__broker_row choice;
 	relmq_error err;
 } relmq__remover;
 
@@ -44,7 +48,8 @@ typedef struct relmq__inventory {
 
 /** `r` has its settings, and is otherwise zero. Close it also after a failure. */
 RELMQ_CHECK relmq_code relmq__remover_open(relmq__remover *r);
-/** Prints r->err after a failure, and returns the exit status. */
+void relmq__remover_free(relmq__remover *r);
+/** Frees, prints r->err after a failure, and returns the exit status. */
 int relmq__remover_close(relmq__remover *r, const char *command, relmq_code code);
 /** Runs `sql` with `name` as a literal behind it, unless that is NULL. `number` is NULL unless it is a SELECT. A table
  *  that is missing has no rows. */
@@ -53,12 +58,18 @@ RELMQ_CHECK relmq_code relmq__remover_sql(relmq__remover *r, const char *sql, co
 void relmq__remover_say(const relmq__remover *r, const char *what, const char *name);
 
 RELMQ_CHECK relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v);
+/** Only its part about the broker: `members`, and their share of `waiting` and `consumers`. */
+RELMQ_CHECK relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *v);
 /** Prints a line for each place that has messages. */
 void relmq__inventory_print(const relmq__inventory *v);
 
 /* --- removal.c ----------------------------------------------------------------------- */
 
-/** Removes the members, which must be empty, and then the policies and the row. */
+/** Fails unless the queue's leader confirms that it has no message and no consumer. Stays subscribed. */
+RELMQ_CHECK relmq_code relmq__remover_check_empty(relmq__remover *r, const char *queue);
+/** Removes the bindings that relmq has made, so that no more events come. May be repeated. */
+RELMQ_CHECK relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *v);
+/** Removes the bindings, the members, which must be empty, the policies and the row. */
 RELMQ_CHECK relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *v);
 
 #endif

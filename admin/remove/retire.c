@@ -43,7 +43,7 @@ static relmq_code move(relmq__remover *r, const relmq__inventory *v, const char 
 	return code;
 }
 
-static relmq_code check_target(relmq__remover *r, const char *name)
+static relmq_code check_queue(relmq__remover *r, const char *name)
 {
 	relmq__queue_info info;
 	relmq_code code = relmq__queue_inspect(&r->conn, name, &info, &r->err);
@@ -51,6 +51,20 @@ static relmq_code check_target(relmq__remover *r, const char *name)
 		return relmq__fail(
 		    &r->err, RELMQ_EINVAL, 0, "the broker has no queue %s: run `relmq setup` first", name);
 	return code;
+}
+
+/* Messages that went to the broker while relays still append would be overtaken. */
+static relmq_code check_target(relmq__remover *r, const char *to, const char *parking)
+{
+	if (r->settings->broker == RELMQ__BROKER_NONE && relmq__queue_rows_find(&r->rows, to) == NULL)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "there is no queue %s: run `relmq setup` first", to);
+	if (r->settings->broker == RELMQ__BROKER_NONE)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "--to needs a broker: let a consumer finish the messages");
+	if (r->choice.broker == RELMQ__BROKER_NONE)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "no relay sends to RabbitMQ yet: start one first, or set \"broker\": \"none\" for this command");
+	relmq_code code = check_queue(r, to);
+	return code == RELMQ_OK ? check_queue(r, parking) : code;
 }
 
 static relmq_code empty(relmq__remover *r, relmq__inventory *v, const char *to)
@@ -61,15 +75,17 @@ static relmq_code empty(relmq__remover *r, relmq__inventory *v, const char *to)
 		    "%lld message(s) of %s wait: let a consumer finish them, or move them with --to QUEUE",
 		    (long long) v->waiting, v->queue);
 	relmq__ladder_parked_name(parking, to);
-	relmq_code code = check_target(r, to);
+	relmq_code code = check_target(r, to, parking);
 	if (code == RELMQ_OK)
-		code = check_target(r, parking);
+		code = relmq__inventory_unbind(r, v);
 	if (code == RELMQ_OK && !r->changes)
 		(void) printf(
 		    "would move %lld message(s) to %s, behind those that it has\n", (long long) v->waiting, to);
 	if (code != RELMQ_OK || !r->changes)
 		return code;
-	code = move(r, v, to, parking);
+	code = relmq__inventory_take(r, v); /* with the events that came until the bindings went */
+	if (code == RELMQ_OK)
+		code = move(r, v, to, parking);
 	if (code == RELMQ_OK)
 		code = relmq__inventory_take(r, v);
 	if (code == RELMQ_OK && v->waiting > 0)
@@ -91,8 +107,8 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *v, const char *to)
 	if (code != RELMQ_OK)
 		return code;
 	if (!is_known(r, v))
-		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-		    "relmq has no work queue %s: check the name, and rabbitmq.vhost", v->queue);
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "relmq has no work queue %s: check the name%s", v->queue,
+		    r->settings->broker == RELMQ__BROKER_NONE ? "" : ", and rabbitmq.vhost");
 	relmq__inventory_print(v);
 	if (v->consumers > 0)
 		return relmq__fail(

@@ -6,9 +6,7 @@
 
 #include <string.h>
 
-#include "admin/shell.h"
 #include "base/failpoint.h"
-#include "base/log.h"
 #include "program/program.h"
 #include "settings/settings.h"
 
@@ -21,87 +19,6 @@ static bool has_api(const relmq__setup *u)
 	return u->settings->rabbitmq.management_url[0] != '\0';
 }
 
-/* --- missing rights --------------------------------------------------------------------------- */
-
-static void add_word(relmq__buf *out, const char *word)
-{
-	relmq__buf_adds(out, " ");
-	relmq__shell_word(out, word, strlen(word));
-}
-
-/* Frees `remedy`, and returns false. */
-static bool fail(const relmq_error *err, relmq__buf *remedy)
-{
-	(void) fflush(stdout); /* a command for many queues is longer than relmq__program_fail() allows */
-	char text[2 * sizeof(err->text)];
-	relmq__log_escape(err->text, text, sizeof(text));
-	(void) fprintf(stderr, "relmq: setup: %s%s\n", text, remedy->len > 0 ? remedy->data : "");
-	relmq__buf_free(remedy);
-	return false;
-}
-
-static void add_permissions(const relmq__settings *s, relmq__buf *remedy)
-{
-	relmq__buf queues = { 0 };
-	bool partitions = false;
-	for (size_t i = 0; i < s->dlx.queue_count; i++) {
-		partitions = partitions || s->dlx.queues[i].partitions > 1;
-		relmq__buf_adds(&queues, i == 0 ? "^(" : "|");
-		for (const char *at = s->dlx.queues[i].queue; *at != '\0'; at++)
-			relmq__buf_addf(&queues, strchr(RELMQ__PATTERN_SIGNS, *at) != NULL ? "\\%c" : "%c", *at);
-	}
-	relmq__buf_addf(&queues, ")(\\.retry\\..+|\\.parked%s)?$", partitions ? "|\\.p[0-9]+" : "");
-	relmq__buf_adds(remedy, "; the account needs at least: rabbitmqctl set_permissions -p");
-	add_word(remedy, s->rabbitmq.vhost);
-	add_word(remedy, s->rabbitmq.user);
-	add_word(remedy, queues.failed ? ".*" : queues.data);
-	add_word(remedy, "^amq\\.default$");
-	add_word(remedy, queues.failed ? ".*" : queues.data);
-	relmq__buf_free(&queues);
-}
-
-/* A refused login has the number of a refused queue. */
-static bool fail_amqp(const relmq__setup *u, bool logged_in, const relmq_error *err)
-{
-	relmq__buf remedy = { 0 };
-	if (err->code == RELMQ_EBROKER && err->native == AMQP_PRECONDITION_FAILED)
-		relmq__buf_adds(&remedy,
-		    "; it exists with other arguments: delete it when it is empty, or if another "
-		    "program declares it, set \"work_queue\": \"foreign\"");
-	if (relmq__conn_at_limit(err))
-		relmq__buf_adds(&remedy, "; for the limits, see rabbitmqctl list_vhost_limits and list_user_limits");
-	if (!logged_in && err->native == AMQP_NOT_ALLOWED) /* the number for a missing virtual host, too */
-		relmq__buf_adds(&remedy, "; if the virtual host is missing, an administrator must add it");
-	if (err->native == (logged_in ? AMQP_ACCESS_REFUSED : AMQP_NOT_ALLOWED))
-		add_permissions(u->settings, &remedy);
-	return fail(err, &remedy);
-}
-
-/* set_user_tags replaces all tags, so the command repeats those that the account has. */
-static bool fail_api(relmq__setup *u, const relmq_error *err)
-{
-	relmq__buf remedy = { 0 };
-	relmq_error ignored;
-	json_t *me = NULL;
-	if (err->code == RELMQ_EBROKER && (err->native == 0 || err->native == RELMQ__HTTP_NOT_FOUND))
-		relmq__buf_adds(&remedy,
-		    "; it must be the address of the broker's management page, such as http://HOST:15672, "
-		    "which needs the plugin rabbitmq_management");
-	if (err->native != RELMQ__HTTP_UNAUTHORIZED)
-		return fail(err, &remedy);
-	relmq__buf_addf(&remedy,
-	    "; have the output of `relmq setup --print definitions --rabbitmq %u.%u` imported for you, "
-	    "or ask for: rabbitmqctl set_user_tags",
-	    u->cluster.version / 10000, u->cluster.version / 100 % 100);
-	add_word(&remedy, u->settings->rabbitmq.user);
-	if (relmq__management_ask(&u->api, (relmq__request){ .resource = "whoami" }, &me, &ignored) == RELMQ_OK)
-		for (size_t i = 0; json_is_string(json_array_get(json_object_get(me, "tags"), i)); i++)
-			add_word(&remedy, json_string_value(json_array_get(json_object_get(me, "tags"), i)));
-	add_word(&remedy, "policymaker");
-	json_decref(me);
-	return fail(err, &remedy);
-}
-
 /* --- what the broker has ---------------------------------------------------------------------- */
 
 static bool read_list(relmq__setup *u, const char *resource, json_t **list)
@@ -109,7 +26,7 @@ static bool read_list(relmq__setup *u, const char *resource, json_t **list)
 	relmq_error err;
 	json_decref(*list);
 	relmq__request r = { .resource = resource, .vhost = u->settings->rabbitmq.vhost };
-	return relmq__management_list(&u->api, r, list, &err) == RELMQ_OK || fail_api(u, &err);
+	return relmq__management_list(&u->api, r, list, &err) == RELMQ_OK || relmq__setup_fail_api(u, &err);
 }
 
 static bool read_policies(relmq__setup *u)
@@ -126,7 +43,8 @@ static bool find_partitions(relmq__setup *u, relmq__dlx_queue *q)
 	relmq_error err;
 	json_t *queues = NULL;
 	const char *foreign_name = NULL;
-	bool ok = relmq__management_ladder(&u->api, q->queue, &queues, &err) == RELMQ_OK || fail_api(u, &err);
+	bool ok =
+	    relmq__management_ladder(&u->api, q->queue, &queues, &err) == RELMQ_OK || relmq__setup_fail_api(u, &err);
 	relmq__ladder_parked_name(parked, q->queue);
 	for (size_t i = 0; i < json_array_size(queues); i++) {
 		const char *name = relmq__member_text(json_array_get(queues, i), "name");
@@ -152,7 +70,7 @@ bool relmq__setup_connect(relmq__setup *u)
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *nodes = NULL;
 	if (relmq__conn_open_any(&u->conn, &u->settings->rabbitmq, "relmq setup", &err) != RELMQ_OK)
-		return fail_amqp(u, false, &err);
+		return relmq__setup_fail_amqp(u, false, &err);
 	u->cluster.version = relmq__conn_version(&u->conn);
 	if (!has_api(u))
 		return true;
@@ -177,6 +95,7 @@ void relmq__setup_close(relmq__setup *u)
 	json_decref(u->cluster.policies);
 	json_decref(u->cluster.operators);
 	relmq__bindings_free(&u->bindings);
+	relmq__queue_rows_free(&u->rows);
 	relmq__db_close(&u->db);
 }
 
@@ -215,7 +134,8 @@ static bool each_place_of(relmq__setup *u, const relmq__dlx_queue *q, step *take
 	relmq_error err;
 	json_t *queues = NULL;
 	relmq__place at = { .ladder = q };
-	bool ok = relmq__management_ladder(&u->api, q->queue, &queues, &err) == RELMQ_OK || fail_api(u, &err);
+	bool ok =
+	    relmq__management_ladder(&u->api, q->queue, &queues, &err) == RELMQ_OK || relmq__setup_fail_api(u, &err);
 	count_members(&u->cluster, queues);
 	for (size_t i = 0; ok && relmq__ladder_part_at(q, u->cluster.version, i, &at.part); i++) {
 		at.listed = relmq__management_find(queues, at.part.name);
@@ -284,9 +204,9 @@ static bool guard_queue(relmq__setup *u, const relmq__place *at)
 	if (at->listed != NULL || u->force)
 		return guard_listed(u, at);
 	if (relmq__queue_inspect(&u->conn, at->part.name, &info, &err) != RELMQ_OK)
-		return err.native == AMQP_NOT_FOUND ? guard_listed(u, at) : fail_amqp(u, true, &err);
+		return err.native == AMQP_NOT_FOUND ? guard_listed(u, at) : relmq__setup_fail_amqp(u, true, &err);
 	if (relmq__management_ladder(&u->api, at->ladder->queue, &queues, &err) != RELMQ_OK)
-		return fail_api(u, &err);
+		return relmq__setup_fail_api(u, &err);
 	relmq__place again = *at;
 	again.listed = relmq__management_find(queues, at->part.name);
 	if (again.listed == NULL)
@@ -320,8 +240,8 @@ static bool set_policy(relmq__setup *u, const relmq__policy *p, void *unused)
 	(void) unused;
 	(void) relmq__policy_changes(p, &changes);
 	bool differs = changes.len > 0 || changes.failed;
-	bool ok =
-	    !differs || u->dry_run || relmq__management_ask(&u->api, r, NULL, &err) == RELMQ_OK || fail_api(u, &err);
+	bool ok = !differs || u->dry_run || relmq__management_ask(&u->api, r, NULL, &err) == RELMQ_OK ||
+	    relmq__setup_fail_api(u, &err);
 	if (ok && differs)
 		relmq__setup_say(
 		    u, true, "policy", p->name, p->now != NULL && !changes.failed ? changes.data : "created");
@@ -359,7 +279,7 @@ static bool each_ladder(relmq__setup *u, bool declares)
 	for (size_t i = 0; i < u->settings->dlx.queue_count; i++) {
 		const relmq__dlx_queue *q = &u->settings->dlx.queues[i];
 		if ((declares ? declare(u, q, &err) : relmq__ladder_compare(&u->conn, q, &err)) != RELMQ_OK)
-			return fail_amqp(u, true, &err);
+			return relmq__setup_fail_amqp(u, true, &err);
 	}
 	return true;
 }
@@ -387,7 +307,7 @@ static bool say_verified(relmq__setup *u, const relmq__place *at)
 
 bool relmq__setup_broker(relmq__setup *u)
 {
-	if (!each_ladder(u, false))
+	if (!each_ladder(u, false) || !relmq__setup_check_bindings(u))
 		return false;
 	if (!has_api(u))
 		return each_ladder(u, true);
@@ -400,5 +320,5 @@ bool relmq__setup_broker(relmq__setup *u)
 	}
 	if (!relmq__setup_each_policy(u, set_policy, NULL) || !each_ladder(u, true) || !verify(u))
 		return false;
-	return u->faults == 0 && (u->dry_run || each_place(u, say_verified));
+	return u->faults > 0 || u->dry_run || each_place(u, say_verified);
 }

@@ -101,6 +101,16 @@ static bool set_up_without_broker(relmq__setup *u)
 	return relmq__tables_close(&u->db, "setup", &u->settings->mysql, code, &err) == RELMQ__EXIT_OK;
 }
 
+static bool read_rows(relmq__setup *u)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (relmq__setup_session(u, &err) == RELMQ_OK && relmq__broker_row_read(&u->db, &u->choice, &err) == RELMQ_OK &&
+	    relmq__setup_read_rows(u, &err) == RELMQ_OK)
+		return true;
+	(void) relmq__program_fail("setup: %s", err.text);
+	return false;
+}
+
 static bool set_up(relmq__setup *u, const relmq__args *a)
 {
 	const relmq__settings *s = u->settings;
@@ -111,9 +121,12 @@ static bool set_up(relmq__setup *u, const relmq__args *a)
 		return set_up_without_broker(u);
 	if (s->dlx.queue_count == 0)
 		return printf("broker: the configuration names no queue\n") > 0;
-	if (!relmq__setup_connect(u) || !relmq__setup_rows(u, false) || !relmq__setup_broker(u) ||
-	    !relmq__setup_rows(u, true))
+	if (!read_rows(u) || !relmq__setup_connect(u) || !relmq__setup_rows(u, false) || !relmq__setup_broker(u) ||
+	    !relmq__setup_rows(u, true) || !relmq__setup_bindings(u))
 		return false;
+	if (u->faults > 0)
+		return false;
+	relmq__setup_tell_of_others(u);
 	if (s->rabbitmq.management_url[0] == '\0')
 		print_script_call(a);
 	return true;

@@ -1,4 +1,6 @@
 /* admin/setup/definitions.c - writes what `relmq setup` would make on the broker as a file for RabbitMQ's import. */
+#include <string.h>
+
 #include "admin/setup/broker.h"
 #include "program/program.h"
 #include "json/text.h"
@@ -32,6 +34,52 @@ static void add_queue(const char *vhost, const relmq__ladder_part *part, relmq__
 	relmq__json_end_object(out);
 }
 
+static bool is_first(const relmq__bindings *bindings, const relmq__queue_binding *b)
+{
+	for (const relmq__queue_binding *before = bindings->all; before < b; before++)
+		if (strcmp(before->exchange, b->exchange) == 0)
+			return false;
+	return true;
+}
+
+/* An import leaves an exchange that exists as it is. */
+static void add_exchanges(const char *vhost, const relmq__bindings *bindings, relmq__buf *out)
+{
+	relmq__json_array(out, "exchanges");
+	for (const relmq__queue_binding *b = bindings->all; b < bindings->all + bindings->count; b++) {
+		if (!is_first(bindings, b) || relmq__exchange_is_reserved(b->exchange))
+			continue;
+		relmq__json_object(out, NULL);
+		relmq__json_string(out, "vhost", vhost);
+		relmq__json_string(out, "name", b->exchange);
+		relmq__json_string(out, "type", "topic");
+		relmq__json_bool(out, "durable", true);
+		relmq__json_bool(out, "auto_delete", false);
+		relmq__json_bool(out, "internal", false);
+		relmq__json_object(out, "arguments");
+		relmq__json_end_object(out);
+		relmq__json_end_object(out);
+	}
+	relmq__json_end_array(out);
+}
+
+static void add_bindings(const char *vhost, const relmq__bindings *bindings, relmq__buf *out)
+{
+	relmq__json_array(out, "bindings");
+	for (const relmq__queue_binding *b = bindings->all; b < bindings->all + bindings->count; b++) {
+		relmq__json_object(out, NULL);
+		relmq__json_string(out, "vhost", vhost);
+		relmq__json_string(out, "source", b->exchange);
+		relmq__json_string(out, "destination", b->queue);
+		relmq__json_string(out, "destination_type", "queue");
+		relmq__json_string(out, "routing_key", b->routing_key);
+		relmq__json_object(out, "arguments");
+		relmq__json_end_object(out);
+		relmq__json_end_object(out);
+	}
+	relmq__json_end_array(out);
+}
+
 /* An import would overwrite the description and tags of a virtual host that exists. */
 bool relmq__setup_print_definitions(relmq__setup *u, bool with_vhost)
 {
@@ -55,6 +103,11 @@ bool relmq__setup_print_definitions(relmq__setup *u, bool with_vhost)
 			if (!part.foreign)
 				add_queue(s->rabbitmq.vhost, &part, &out);
 	relmq__json_end_array(&out);
+	out.failed = relmq__bindings_read(NULL, s, &u->bindings, NULL) != RELMQ_OK || out.failed;
+	if (u->bindings.count > 0) {
+		add_exchanges(s->rabbitmq.vhost, &u->bindings, &out);
+		add_bindings(s->rabbitmq.vhost, &u->bindings, &out);
+	}
 	relmq__json_end_object(&out);
 	bool ok = !out.failed;
 	if (ok)

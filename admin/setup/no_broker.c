@@ -9,8 +9,6 @@
 #include "base/failpoint.h"
 #include "db/literal.h"
 #include "program/program.h"
-#include "records/broker_row.h"
-#include "records/queue_row.h"
 
 /* The row gets no virtual host: the first one that uses the queue will own it. */
 static relmq_code write_row(relmq__db *db, const char *queue, const char *inbox, relmq_error *err)
@@ -75,11 +73,10 @@ static relmq_code set_up_queue(relmq__setup *u, const char *queue, const relmq__
 static relmq_code set_up_queues(relmq__setup *u, relmq_error *err)
 {
 	const relmq__dlx_settings *dlx = &u->settings->dlx;
-	relmq__queue_rows rows;
-	relmq_code code = relmq__queue_rows_read(&u->db, &rows, err);
+	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && i < dlx->queue_count; i++)
-		code = set_up_queue(u, dlx->queues[i].queue, relmq__queue_rows_find(&rows, dlx->queues[i].queue), err);
-	relmq__queue_rows_free(&rows);
+		code =
+		    set_up_queue(u, dlx->queues[i].queue, relmq__queue_rows_find(&u->rows, dlx->queues[i].queue), err);
 	return code;
 }
 
@@ -99,18 +96,22 @@ static relmq_code set_up_bindings(relmq__setup *u, relmq_error *err)
 	return code;
 }
 
+static bool leaves_broker(const relmq__setup *u)
+{
+	return u->choice.chosen && u->choice.broker != RELMQ__BROKER_NONE;
+}
+
 /* A dry run may find no tables yet. */
 static relmq_code change(relmq__setup *u, relmq_error *err)
 {
-	relmq__broker_row row;
-	relmq_code code =
-	    u->dry_run ? relmq__broker_row_read(&u->db, &row, err) : relmq__broker_row_lock(&u->db, &row, err);
-	if (code == RELMQ_OK && row.unreadable && !u->dry_run)
+	relmq_code code = u->dry_run ? relmq__broker_row_read(&u->db, &u->choice, err)
+	                             : relmq__broker_row_lock(&u->db, &u->choice, err);
+	if (code == RELMQ_OK && u->choice.unreadable && !u->dry_run)
 		return err->code;
 	if (code == RELMQ_OK)
-		code = relmq__bindings_read(&u->db, u->settings, &u->bindings, err);
-	if (code == RELMQ_OK && row.chosen && row.broker != RELMQ__BROKER_NONE)
-		code = relmq__broker_row_differs(err);
+		code = relmq__setup_read_rows(u, err);
+	if (code == RELMQ_OK && leaves_broker(u))
+		code = relmq__setup_leave_broker(u, err);
 	if (code == RELMQ_OK)
 		code = set_up_queues(u, err);
 	if (code == RELMQ_OK)
@@ -122,14 +123,16 @@ static relmq_code change(relmq__setup *u, relmq_error *err)
 relmq_code relmq__setup_without_broker(relmq__setup *u, relmq_error *err)
 {
 	const relmq__dlx_settings *dlx = &u->settings->dlx;
-	relmq__broker_row row = { 0 };
-	relmq_code code = relmq__db_open_any(&u->db, &u->settings->mysql, RELMQ__SETUP_LOCK_WAIT_S, !u->dry_run, err);
+	relmq_code code = relmq__setup_session(u, err);
 	if (code == RELMQ_OK && !u->dry_run)
-		code = relmq__broker_row_offer(&u->db, RELMQ__BROKER_NONE, &row, err);
-	if (code != RELMQ_OK || row.unreadable)
+		code = relmq__broker_row_offer(&u->db, RELMQ__BROKER_NONE, &u->choice, err);
+	if (code != RELMQ_OK || u->choice.unreadable)
 		return err->code;
 	code = relmq__db_begin(&u->db, err);
 	code = relmq__db_finish(&u->db, code == RELMQ_OK ? change(u, err) : code, err);
+	if (code == RELMQ_OK && leaves_broker(u))
+		relmq__setup_say(
+		    u, true, "broker", "RabbitMQ", "left; start relays and consumers with this configuration");
 	for (size_t i = 0; code == RELMQ_OK && !u->dry_run && i < dlx->queue_count; i++)
 		relmq__setup_say(u, false, "queue", dlx->queues[i].queue, "ready, without a broker");
 	return code;

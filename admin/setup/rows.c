@@ -4,11 +4,40 @@
 #include <string.h>
 
 #include "admin/setup/broker.h"
+#include "base/error.h"
+#include "db/literal.h"
 #include "program/program.h"
 #include "records/loss.h"
 #include "records/queue_row.h"
 
-enum { LOCK_WAIT_S = 10, NOT_KNOWN = -1, MISSING = -2 };
+enum { NOT_KNOWN = -1, MISSING = -2 };
+
+relmq_code relmq__setup_session(relmq__setup *u, relmq_error *err)
+{
+	if (u->db.mysql != NULL)
+		relmq__db_close_if_dropped(&u->db);
+	return u->db.mysql != NULL
+	    ? RELMQ_OK
+	    : relmq__db_open_any(&u->db, &u->settings->mysql, RELMQ__SETUP_LOCK_WAIT_S, !u->dry_run, err);
+}
+
+relmq_code relmq__setup_read_rows(relmq__setup *u, relmq_error *err)
+{
+	relmq_code code = relmq__queue_rows_read(&u->db, &u->rows, err);
+	return code == RELMQ_OK ? relmq__bindings_read(&u->db, u->settings, &u->bindings, err) : code;
+}
+
+static bool has_no_broker_yet(const relmq__setup *u)
+{
+	return u->choice.broker == RELMQ__BROKER_NONE;
+}
+
+bool relmq__setup_owns_row(const relmq__setup *u, const char *queue)
+{
+	const relmq__queue_row *row = relmq__queue_rows_find(&u->rows, queue);
+	return row == NULL || row->vhost[0] == '\0' || strcmp(row->vhost, u->settings->rabbitmq.vhost) == 0 ||
+	    has_no_broker_yet(u);
+}
 
 /* The next step of setup explains a refusal. */
 static int64_t count(relmq__setup *u, const char *name)
@@ -30,11 +59,24 @@ static relmq_code note_loss(relmq__setup *u, relmq__db *db, const char *queue, r
 	    db, queue, count(u, parking) == MISSING, 0, "relmq setup found the queue missing", err);
 }
 
+/* A row from the time without a broker goes to the virtual host that is set up for it. */
+static relmq_code take_row(relmq__setup *u, const char *queue, relmq_error *err)
+{
+	relmq__buf vhost = { 0 };
+	relmq__sql_bytes(&vhost, u->settings->rabbitmq.vhost, strlen(u->settings->rabbitmq.vhost));
+	relmq_code code =
+	    vhost.failed ? relmq__fail_nomem(err) : relmq__queue_row_set(&u->db, queue, err, "vhost = %s", vhost.data);
+	relmq__buf_free(&vhost);
+	return code;
+}
+
 static relmq_code add_row(relmq__setup *u, relmq__db *db, const relmq__dlx_queue *q, relmq_error *err)
 {
 	relmq__ladder_part part;
 	int64_t ready = 0, in_ladder = 0;
 	relmq_code code = relmq__queue_row_add(db, u->settings->rabbitmq.vhost, q, err);
+	if (code == RELMQ_OK && has_no_broker_yet(u))
+		code = take_row(u, q->queue, err);
 	for (size_t i = 0; code == RELMQ_OK && relmq__ladder_part_at(q, u->cluster.version, i, &part); i++) {
 		int64_t messages = count(u, part.name);
 		if (messages < 0)
@@ -58,37 +100,59 @@ static relmq_code print_losses(relmq__db *db, relmq_error *err)
 	return code;
 }
 
-static relmq_code write_rows(relmq__setup *u, relmq__db *db, bool declared, relmq_error *err)
+static relmq_code write_rows(relmq__setup *u, bool declared, relmq_error *err)
 {
 	const relmq__settings *s = u->settings;
-	relmq__queue_rows rows;
-	relmq_code code = relmq__queue_rows_read(db, &rows, err);
-	for (size_t i = 0; code == RELMQ_OK && !declared && i < rows.count; i++)
-		if (strcmp(rows.all[i].vhost, s->rabbitmq.vhost) == 0)
-			code = note_loss(u, db, rows.all[i].queue, err);
-	for (size_t i = 0; code == RELMQ_OK && declared && i < s->dlx.queue_count; i++) {
-		const relmq__queue_row *row = relmq__queue_rows_find(&rows, s->dlx.queues[i].queue);
-		if (row == NULL || row->vhost[0] == '\0' || strcmp(row->vhost, s->rabbitmq.vhost) == 0)
-			code = add_row(u, db, &s->dlx.queues[i], err);
-	}
-	relmq__queue_rows_free(&rows);
-	return code == RELMQ_OK && declared ? print_losses(db, err) : code;
+	relmq_code code = relmq__setup_session(u, err);
+	for (size_t i = 0; code == RELMQ_OK && !declared && !has_no_broker_yet(u) && i < u->rows.count; i++)
+		if (strcmp(u->rows.all[i].vhost, s->rabbitmq.vhost) == 0)
+			code = note_loss(u, &u->db, u->rows.all[i].queue, err);
+	for (size_t i = 0; code == RELMQ_OK && declared && i < s->dlx.queue_count; i++)
+		if (relmq__setup_owns_row(u, s->dlx.queues[i].queue))
+			code = add_row(u, &u->db, &s->dlx.queues[i], err);
+	return code == RELMQ_OK && declared ? print_losses(&u->db, err) : code;
 }
 
 /* An account without the rights could set the broker up before there were rows, and still can. */
-bool relmq__setup_rows(relmq__setup *u, bool declared)
+bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq_error *err)
 {
-	relmq__db db;
-	relmq_error err = RELMQ_ERROR_INIT;
-	if (u->dry_run)
-		return true;
-	relmq_code code = relmq__db_open_any(&db, &u->settings->mysql, LOCK_WAIT_S, true, &err);
-	if (code == RELMQ_OK)
-		code = write_rows(u, &db, declared, &err);
-	relmq__db_close(&db);
-	bool denied = code == RELMQ_ESCHEMA || (code == RELMQ_EDB && err.native == ER_TABLEACCESS_DENIED_ERROR);
+	bool denied = code == RELMQ_ESCHEMA || (code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR);
 	if (code != RELMQ_OK)
 		(void) relmq__program_fail(
-		    "setup: %sthe queues' rows were not written: %s", denied ? "warning: " : "", err.text);
+		    "setup: %s%s were not written: %s", denied ? "warning: " : "", what, err->text);
 	return code == RELMQ_OK || denied;
+}
+
+bool relmq__setup_rows(relmq__setup *u, bool declared)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	return u->dry_run || relmq__setup_rows_written(write_rows(u, declared, &err), "the queues' rows", &err);
+}
+
+/* --- other services -------------------------------------------------------------------------- */
+
+static bool subscribes(const relmq__bindings *bindings, const char *queue)
+{
+	for (size_t i = 0; i < bindings->count; i++)
+		if (strcmp(bindings->all[i].queue, queue) == 0)
+			return true;
+	return false;
+}
+
+/* An event that reaches one of its subscribers counts as sent, so a missing queue misses it unseen. */
+void relmq__setup_tell_of_others(relmq__setup *u)
+{
+	for (size_t i = 0; i < u->rows.count; i++) {
+		const char *queue = u->rows.all[i].queue;
+		if (relmq__settings_dlx(u->settings, queue) == NULL && relmq__setup_owns_row(u, queue) &&
+		    (has_no_broker_yet(u) || subscribes(&u->bindings, queue)) && count(u, queue) == MISSING)
+			(void) relmq__program_fail(
+			    "setup: warning: the broker lacks queue %s, which would miss its messages: "
+			    "run `relmq setup` with its configuration before a relay sends to RabbitMQ",
+			    queue);
+	}
+	if (has_no_broker_yet(u) && !u->dry_run)
+		(void) printf(
+		    "broker: RabbitMQ is ready, and not in use yet: restart the consumers with this configuration, "
+		    "and then the relays\n");
 }

@@ -14,13 +14,16 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/policy_files.c CONTENT [[
 
 list(APPEND relmq_admin_sources
     ${PROJECT_BINARY_DIR}/policy_files.c
+    admin/setup/bindings.c
     admin/setup/broker.c
     admin/setup/command.c
     admin/setup/definitions.c
     admin/setup/no_broker.c
     admin/setup/policy.c
+    admin/setup/refusals.c
     admin/setup/rows.c
     admin/setup/say.c
     admin/setup/tables.c
     admin/setup/verify.c
+    admin/setup/way_back.c
     common/http/management.c)

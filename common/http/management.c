@@ -116,6 +116,7 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t 
 	relmq__buf_addf(&url, "%.*s/api/%s", (int) m->base_len, m->broker->management_url, r.resource);
 	add_part(&url, r.vhost);
 	add_part(&url, r.name);
+	add_part(&url, r.below);
 	if (r.query != NULL)
 		relmq__buf_addf(&url, "?%s", r.query);
 	char *put = json_dumps(r.put, JSON_COMPACT);
@@ -206,6 +207,46 @@ relmq_code relmq__management_ladder(relmq__management *m, const char *work_queue
 	relmq_code code = query.failed ? relmq__fail_nomem(err) : relmq__management_list(m, r, queues, err);
 	relmq__buf_free(&query);
 	return code;
+}
+
+relmq_code relmq__management_bindings(relmq__management *m, const char *queue, json_t **bindings, relmq_error *err)
+{
+	relmq__request r = { "queues", m->broker->vhost, queue, .below = "bindings" };
+	relmq_code code = relmq__management_ask(m, r, bindings, err);
+	if (code != RELMQ_OK || json_is_array(*bindings))
+		return code;
+	json_decref(*bindings);
+	*bindings = NULL;
+	return fail_unexpected(err);
+}
+
+static bool has_text(const json_t *object, const char *name, const char *wanted)
+{
+	const char *text = json_string_value(json_object_get(object, name));
+	return text != NULL && strcmp(text, wanted) == 0;
+}
+
+bool relmq__management_binds(const json_t *bindings, const char *exchange, const char *routing_key)
+{
+	for (size_t i = 0; i < json_array_size(bindings); i++) {
+		const json_t *b = json_array_get(bindings, i);
+		if (has_text(b, "source", exchange) && has_text(b, "routing_key", routing_key) &&
+		    json_object_size(json_object_get(b, "arguments")) == 0)
+			return true;
+	}
+	return false;
+}
+
+relmq_code relmq__management_exchange_type(
+    relmq__management *m, const char *exchange, char type[RELMQ__EXCHANGE_TYPE_SIZE], relmq_error *err)
+{
+	json_t *answer = NULL;
+	relmq__request r = { "exchanges", m->broker->vhost, exchange, .query = "disable_stats=true" };
+	relmq_code code = relmq__management_ask(m, r, &answer, err);
+	const char *text = json_string_value(json_object_get(answer, "type"));
+	(void) snprintf(type, RELMQ__EXCHANGE_TYPE_SIZE, "%s", text != NULL ? text : "");
+	json_decref(answer);
+	return code == RELMQ_OK && type[0] == '\0' ? fail_unexpected(err) : code;
 }
 
 json_t *relmq__management_find(const json_t *list, const char *name)

@@ -12,6 +12,7 @@
 #include "settings/login.h"
 
 enum { RELMQ__HTTP_UNAUTHORIZED = 401, RELMQ__HTTP_NOT_FOUND = 404 };
+enum { RELMQ__EXCHANGE_TYPE_SIZE = 64 };
 
 typedef struct relmq__management {
 	const relmq__rabbitmq_settings *broker;
@@ -27,7 +28,8 @@ typedef struct relmq__request {
 	const char *query;        /* encoded already, or NULL */
 	const json_t *put;        /* NULL: GET */
 	bool deletes;
-	bool in_pages; /* of a list whose query has a page_size */
+	bool in_pages;     /* of a list whose query has a page_size */
+	const char *below; /* a last part of the path, or NULL */
 } relmq__request;
 
 /** Sends nothing, and cannot fail. */
@@ -43,6 +45,13 @@ RELMQ_CHECK relmq_code relmq__management_list(relmq__management *m, relmq__reque
  *  does an entry always have its queue's policy. */
 RELMQ_CHECK relmq_code relmq__management_ladder(
     relmq__management *m, const char *work_queue, json_t **queues, relmq_error *err);
+/** Lists the bindings of a queue, as an array. A queue that is missing has none. */
+RELMQ_CHECK relmq_code relmq__management_bindings(
+    relmq__management *m, const char *queue, json_t **bindings, relmq_error *err);
+/** Does that array have this binding, without arguments? */
+bool relmq__management_binds(const json_t *bindings, const char *exchange, const char *routing_key);
+RELMQ_CHECK relmq_code relmq__management_exchange_type(
+    relmq__management *m, const char *exchange, char type[RELMQ__EXCHANGE_TYPE_SIZE], relmq_error *err);
 /** The entry of an array that has this `name`, or NULL. */
 json_t *relmq__management_find(const json_t *list, const char *name);
 

@@ -1,10 +1,29 @@
-/* mq/topology.c - queue.declare, passive or not, and the short-lived consumer that waits for acks. */
+/* mq/topology.c - declarations, passive or not, bindings, and the short-lived consumer that waits for acks. */
 #include "mq/topology.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/error.h"
+
+/* After a refusal the channel is open again. */
+static relmq_code refused(relmq__conn *c, const char *kind, const char *name, relmq_error *err)
+{
+	char doing[300];
+	(void) snprintf(doing, sizeof(doing), "%s %s", kind, name);
+	amqp_rpc_reply_t reply = amqp_get_rpc_reply(c->state);
+	relmq_code code = relmq__conn_fail_reply(c, reply, doing, err);
+	if (relmq__reply_closed_channel(reply)) {
+		relmq_error again; /* the refusal is what the caller wants to know */
+		amqp_channel_close_ok_t close_ok = { 0 };
+		relmq__conn_begin(c);
+		(void) amqp_send_method(c->state, RELMQ__CHANNEL, AMQP_CHANNEL_CLOSE_OK_METHOD, &close_ok);
+		relmq__conn_end(c);
+		if (relmq__conn_reopen_channel(c, &again) != RELMQ_OK && err != NULL)
+			*err = again;
+	}
+	return code;
+}
 
 static relmq_code declare(
     relmq__conn *c, const char *queue, bool passive, amqp_table_t args, relmq__queue_info *info, relmq_error *err)
@@ -21,20 +40,7 @@ static relmq_code declare(
 		amqp_maybe_release_buffers(c->state);
 		return RELMQ_OK;
 	}
-	char doing[300];
-	(void) snprintf(doing, sizeof(doing), "queue %s", queue);
-	amqp_rpc_reply_t reply = amqp_get_rpc_reply(c->state);
-	relmq_code code = relmq__conn_fail_reply(c, reply, doing, err);
-	if (relmq__reply_closed_channel(reply)) {
-		relmq_error again; /* the refusal is what the caller wants to know */
-		amqp_channel_close_ok_t close_ok = { 0 };
-		relmq__conn_begin(c);
-		(void) amqp_send_method(c->state, RELMQ__CHANNEL, AMQP_CHANNEL_CLOSE_OK_METHOD, &close_ok);
-		relmq__conn_end(c);
-		if (relmq__conn_reopen_channel(c, &again) != RELMQ_OK && err != NULL)
-			*err = again;
-	}
-	return code;
+	return refused(c, "queue", queue, err);
 }
 
 relmq_code relmq__queue_inspect(relmq__conn *c, const char *queue, relmq__queue_info *info, relmq_error *err)
@@ -60,6 +66,63 @@ relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t a
 	return relmq__fail_from(err, code, refusal.flags, RELMQ_FROM_AMQP, AMQP_RESOURCE_ERROR,
 	    "the broker refuses a new queue: %s; at a limit, raise max-queues or use fewer tiers",
 	    reason != NULL ? reason : refusal.text);
+}
+
+static relmq_code declare_exchange(relmq__conn *c, const char *name, const char *type, bool passive, relmq_error *err)
+{
+	relmq__conn_begin(c);
+	bool ok = amqp_exchange_declare(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(name), amqp_cstring_bytes(type),
+	              passive, 1, 0, 0, amqp_empty_table) != NULL;
+	relmq__conn_end(c);
+	return ok ? RELMQ_OK : refused(c, "exchange", name, err);
+}
+
+relmq_code relmq__exchange_inspect(relmq__conn *c, const char *exchange, relmq_error *err)
+{
+	return declare_exchange(c, exchange, "topic", true, err);
+}
+
+relmq_code relmq__exchange_declare(relmq__conn *c, const char *exchange, const char *type, relmq_error *err)
+{
+	return declare_exchange(c, exchange, type, false, err);
+}
+
+bool relmq__exchange_is_reserved(const char *exchange)
+{
+	return strncmp(exchange, "amq.", strlen("amq.")) == 0;
+}
+
+relmq_code relmq__queue_bind(relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq_error *err)
+{
+	relmq__conn_begin(c);
+	bool ok = amqp_queue_bind(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), amqp_cstring_bytes(exchange),
+	              amqp_cstring_bytes(key), amqp_empty_table) != NULL;
+	relmq__conn_end(c);
+	return ok ? RELMQ_OK : refused(c, "a binding of queue", queue, err);
+}
+
+relmq_code relmq__queue_unbind(
+    relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq_error *err)
+{
+	relmq__conn_begin(c);
+	bool ok = amqp_queue_unbind(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), amqp_cstring_bytes(exchange),
+	              amqp_cstring_bytes(key), amqp_empty_table) != NULL;
+	relmq__conn_end(c);
+	return ok ? RELMQ_OK : refused(c, "a binding of queue", queue, err);
+}
+
+relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < q->binding_count; i++) {
+		const relmq__binding *b = &q->bindings[i];
+		code = relmq__exchange_inspect(c, b->exchange, err);
+		if (code != RELMQ_OK && err->native == AMQP_NOT_FOUND)
+			code = relmq__exchange_declare(c, b->exchange, "topic", err);
+		if (code == RELMQ_OK)
+			code = relmq__queue_bind(c, q->queue, b->exchange, b->routing_key, err);
+	}
+	return code;
 }
 
 static relmq_code come_and_go(relmq__conn *c, const char *queue, const char *tag, relmq_error *err)

@@ -1,4 +1,4 @@
-/* mq/topology.h - ask for queues, declare them and wait for them, on an open connection. */
+/* mq/topology.h - declares queues, exchanges and bindings, and asks and waits for queues, on an open connection. */
 #ifndef RELMQ_MQ_TOPOLOGY_H
 #define RELMQ_MQ_TOPOLOGY_H
 
@@ -25,6 +25,22 @@ RELMQ_CHECK relmq_code relmq__queue_declare(relmq__conn *c, const char *queue, a
 /** The same for a queue that was missing. `err` is required.
  *  @retval RELMQ_EBROKER native 506: the queue still does not exist, and the broker refuses it, as at max-queues */
 RELMQ_CHECK relmq_code relmq__queue_create(relmq__conn *c, const char *queue, amqp_table_t args, relmq_error *err);
+
+/** Passive declare, with the refusals of relmq__queue_inspect(). */
+RELMQ_CHECK relmq_code relmq__exchange_inspect(relmq__conn *c, const char *exchange, relmq_error *err);
+/** A durable exchange without arguments. @retval RELMQ_EBROKER native 406: it exists, and differs */
+RELMQ_CHECK relmq_code relmq__exchange_declare(
+    relmq__conn *c, const char *exchange, const char *type, relmq_error *err);
+/** Only the broker may declare an exchange of this name. */
+bool relmq__exchange_is_reserved(const char *exchange);
+
+/** Both may be repeated. Binding needs the queue and the exchange to exist. */
+RELMQ_CHECK relmq_code relmq__queue_bind(
+    relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__queue_unbind(
+    relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq_error *err);
+/** Makes the entry's bindings, and a topic exchange for each exchange that is missing. `err` is required. */
+RELMQ_CHECK relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q, relmq_error *err);
 
 /** Subscribe, with acks, until the channel closes. Unlike basic.get, this works with a single active consumer. */
 RELMQ_CHECK relmq_code relmq__queue_consume(relmq__conn *c, const char *queue, uint16_t prefetch, relmq_error *err);

@@ -2,7 +2,7 @@ set(setup_environment RELMQ_BINARY_DIR=${PROJECT_BINARY_DIR} RELMQ_TEST_SLOWER=$
     PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/integration/saga/coordinator)
 add_test(NAME integration.admin_setup
     COMMAND ${support}/with-stack.sh ${stack} /usr/bin/python3 -B -m unittest -v test_tables test_broker
-        test_no_broker)
+        test_bindings test_no_broker)
 add_test(NAME integration.admin_setup_scripts
     COMMAND ${support}/with-stack.sh ${stack} /usr/bin/python3 -B -m unittest -v test_scripts)
 add_test(NAME integration.admin_sharing

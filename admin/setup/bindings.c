@@ -1,0 +1,154 @@
+/* admin/setup/bindings.c - binds the work queues to their exchanges, and removes bindings for --prune.
+ *
+ * A binding's row is written before the binding, and deleted after it, so a kill leaves no binding that relmq has
+ * forgotten. New bindings come before removals, so an event that fits an old and a new pattern is never unbound. */
+#include <string.h>
+
+#include "admin/setup/broker.h"
+#include "base/failpoint.h"
+#include "program/program.h"
+
+static bool has_wildcard(const char *key)
+{
+	for (const char *at = key; (at = strpbrk(at, "*#")) != NULL; at++)
+		if ((at == key || at[-1] == '.') && (at[1] == '\0' || at[1] == '.'))
+			return true;
+	return false;
+}
+
+/* AMQP does not tell the type of an exchange, but it accepts a declaration that repeats it. */
+static bool is_direct(relmq__setup *u, const char *exchange)
+{
+	char type[RELMQ__EXCHANGE_TYPE_SIZE];
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (u->api.broker != NULL && relmq__management_exchange_type(&u->api, exchange, type, &err) == RELMQ_OK)
+		return strcmp(type, "direct") == 0;
+	return strcmp(exchange, "amq.direct") == 0 ||
+	    (!u->dry_run && relmq__exchange_declare(&u->conn, exchange, "direct", &err) == RELMQ_OK);
+}
+
+bool relmq__setup_check_bindings(relmq__setup *u)
+{
+	char name[RELMQ__BINDING_TEXT_SIZE];
+	relmq_error err = RELMQ_ERROR_INIT;
+	for (size_t i = 0; i < u->bindings.count; i++) {
+		const relmq__queue_binding *b = &u->bindings.all[i];
+		relmq_code code = b->configured ? relmq__exchange_inspect(&u->conn, b->exchange, &err) : RELMQ_OK;
+		const char *wrong = NULL;
+		if (code != RELMQ_OK && err.native != AMQP_NOT_FOUND)
+			return relmq__setup_fail_amqp(u, true, &err);
+		if (code != RELMQ_OK && relmq__exchange_is_reserved(b->exchange))
+			wrong = "RabbitMQ keeps names with \"amq.\" for itself: choose another exchange";
+		if (b->configured && strcmp(b->exchange, "amq.default") == 0)
+			wrong = "the default exchange takes no bindings: remove this one";
+		else if (b->configured && code == RELMQ_OK && has_wildcard(b->routing_key) && is_direct(u, b->exchange))
+			wrong = "a direct exchange knows no patterns: give each routing_key a binding of its own";
+		if (wrong != NULL) {
+			(void) relmq__program_fail(
+			    "setup: the broker was not changed: binding %s: %s", relmq__binding_text(b, name), wrong);
+			return false;
+		}
+	}
+	return true;
+}
+
+/* A row that another virtual host owns says nothing about this one. */
+static bool has_rows(const relmq__setup *u, const char *queue)
+{
+	return !u->bindings.unreadable && relmq__setup_owns_row(u, queue);
+}
+
+static bool write_row(relmq__setup *u, const relmq__queue_binding *b, bool records)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (u->dry_run || !has_rows(u, b->queue))
+		return true;
+	relmq_code code = relmq__setup_session(u, &err);
+	if (code == RELMQ_OK)
+		code = records ? relmq__binding_record(&u->db, b, &err) : relmq__binding_forget(&u->db, b, &err);
+	return relmq__setup_rows_written(code, "the bindings' rows", &err);
+}
+
+/* A dry run would not find what it has announced, so each exchange has its turn once. */
+static bool add_exchange(relmq__setup *u, const relmq__queue_binding *b)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	for (const relmq__queue_binding *before = u->bindings.all; before < b; before++)
+		if (before->configured && strcmp(before->exchange, b->exchange) == 0)
+			return true;
+	if (relmq__exchange_inspect(&u->conn, b->exchange, &err) == RELMQ_OK)
+		return true;
+	if (err.native != AMQP_NOT_FOUND ||
+	    (!u->dry_run && relmq__exchange_declare(&u->conn, b->exchange, "topic", &err) != RELMQ_OK))
+		return relmq__setup_fail_amqp(u, true, &err);
+	relmq__setup_say(u, true, "exchange", b->exchange, "created");
+	return true;
+}
+
+/* Without the management API only the row tells. Then the binding is made again, which changes nothing if it exists. */
+static bool find(relmq__setup *u, const relmq__queue_binding *b, bool *exists)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	json_t *listed = NULL;
+	*exists = b->recorded;
+	if (u->api.broker == NULL)
+		return true;
+	if (relmq__management_bindings(&u->api, b->queue, &listed, &err) != RELMQ_OK)
+		return relmq__setup_fail_api(u, &err);
+	*exists = relmq__management_binds(listed, b->exchange, b->routing_key);
+	json_decref(listed);
+	return true;
+}
+
+static bool add_binding(relmq__setup *u, const relmq__queue_binding *b)
+{
+	char name[RELMQ__BINDING_TEXT_SIZE];
+	relmq_error err = RELMQ_ERROR_INIT;
+	bool exists = false, binds = !u->dry_run;
+	if (relmq__settings_dlx(u->settings, b->queue)->work_queue == RELMQ__QUEUE_FOREIGN &&
+	    relmq__queue_inspect(&u->conn, b->queue, NULL, &err) != RELMQ_OK && err.native == AMQP_NOT_FOUND) {
+		relmq__setup_say(u, false, "binding", relmq__binding_text(b, name), "missing, as its queue is");
+		return true;
+	}
+	if (!find(u, b, &exists) || (!b->recorded && !write_row(u, b, true)))
+		return false;
+	RELMQ_FAIL_POINT("setup.binding_recorded");
+	if (binds && !(exists && u->api.broker != NULL) &&
+	    relmq__queue_bind(&u->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
+		return relmq__setup_fail_amqp(u, true, &err);
+	if (!exists)
+		relmq__setup_say_binding(u, b, "created");
+	else if (binds)
+		relmq__setup_say(u, false, "binding", relmq__binding_text(b, name), "verified");
+	return true;
+}
+
+static bool remove_binding(relmq__setup *u, const relmq__queue_binding *b)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (!u->dry_run && relmq__queue_unbind(&u->conn, b->queue, b->exchange, b->routing_key, &err) != RELMQ_OK)
+		return relmq__setup_fail_amqp(u, true, &err);
+	RELMQ_FAIL_POINT("setup.unbound");
+	if (!write_row(u, b, false))
+		return false;
+	relmq__setup_say_binding(u, b, "removed");
+	return true;
+}
+
+bool relmq__setup_bindings(relmq__setup *u)
+{
+	const relmq__queue_binding *all = u->bindings.all;
+	bool ok = true, any = false;
+	for (size_t i = 0; ok && i < u->bindings.count; i++) {
+		any = any || all[i].configured;
+		ok = !all[i].configured || (add_exchange(u, &all[i]) && add_binding(u, &all[i]));
+	}
+	for (size_t i = 0; ok && i < u->bindings.count; i++)
+		if (has_rows(u, all[i].queue) && relmq__setup_prunes(u, &all[i]))
+			ok = remove_binding(u, &all[i]);
+	if (ok && any && u->bindings.unreadable && !u->dry_run)
+		(void) relmq__program_fail(
+		    "setup: warning: this account may not read relmq_binding, so --prune and the "
+		    "status of other services do not know the bindings");
+	return ok;
+}

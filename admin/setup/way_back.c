@@ -1,0 +1,209 @@
+/* admin/setup/way_back.c - changes the row of relmq_broker from RabbitMQ to none, if nothing is left in the broker.
+ *
+ * The order matters, and tests/model/broker.pml checks it. The caller has locked the row. No relay with RabbitMQ may
+ * live. Then all leases end, so a relay that was only frozen can no longer delete a row. Only then are the queues
+ * counted. A refusal rolls all of that back. */
+#include <string.h>
+
+#include "admin/remove/remove.h"
+#include "admin/setup/broker.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "db/literal.h"
+#include "program/program.h"
+#include "records/report_read.h"
+
+#define REFUSE(err, ...) relmq__fail(err, RELMQ_EINVAL, 0, "relmq cannot leave RabbitMQ yet: " __VA_ARGS__)
+
+/* A relay that makes way has let its own row expire, but holds no lease either. */
+static relmq_code end_relays(relmq__setup *u, relmq_error *err)
+{
+	int64_t relays = 0;
+	relmq_code code = relmq__db_number(&u->db,
+	    "SELECT COUNT(*) FROM (SELECT owner FROM outbox_relay WHERE expires_at > NOW(6)"
+	    " UNION SELECT owner FROM outbox_lease WHERE expires_at > NOW(6) AND owner <> '') live"
+	    " LEFT JOIN outbox_relay r ON r.owner = live.owner"
+	    " WHERE JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$.without_broker') IS NULL",
+	    0, &relays, err);
+	if (code == RELMQ_OK && relays > 0)
+		return REFUSE(err,
+		    "%lld relay(s) with RabbitMQ run: stop them, or wait for the lease of one that was killed",
+		    (long long) relays);
+	if (code != RELMQ_OK || u->dry_run)
+		return code;
+	return relmq__db_execf(
+	    &u->db, NULL, err, "UPDATE outbox_lease SET owner = '', epoch = epoch + 1, expires_at = NOW(6)");
+}
+
+/* Such a consumer would send its next retry into the broker. */
+static relmq_code check_consumers(relmq__setup *u, relmq_error *err)
+{
+	relmq__reports reports;
+	relmq_code code = relmq__reports_read(&u->db, &reports, err);
+	for (size_t i = 0; code == RELMQ_OK && i < reports.process_count; i++)
+		if (reports.processes[i].live && !reports.processes[i].report.wants.without_broker)
+			code = REFUSE(err, "a consumer of %s runs with RabbitMQ: let it empty the queue, and stop it",
+			    reports.processes[i].queue);
+	relmq__reports_free(&reports);
+	return code == RELMQ_ESCHEMA && u->dry_run ? RELMQ_OK : code;
+}
+
+/* --- the broker ------------------------------------------------------------------------------ */
+
+/* Without an address or an account of its own, the section would mean whichever broker runs on this machine. */
+static relmq_code check_section(const relmq__rabbitmq_settings *r, relmq_error *err)
+{
+	relmq__settings usual;
+	relmq_code code = relmq__settings_default(&usual, err);
+	const relmq__rabbitmq_settings *d = &usual.rabbitmq;
+	if (code == RELMQ_OK && r->host_count == 0 && r->port == d->port && strcmp(r->host, d->host) == 0 &&
+	    strcmp(r->vhost, d->vhost) == 0 && strcmp(r->user, d->user) == 0 && r->management_url[0] == '\0')
+		code = relmq__fail(err, RELMQ_ECONFIG, 0, "the section rabbitmq names no broker");
+	relmq__settings_free(&usual);
+	return code;
+}
+
+/* Without a broker every exchange is a topic exchange, and only relmq's bindings count. */
+static relmq_code check_binding(relmq__setup *u, relmq__remover *r, const char *queue, const json_t *listed)
+{
+	char type[RELMQ__EXCHANGE_TYPE_SIZE];
+	const char *exchange = relmq__member_text(listed, "source"), *key = relmq__member_text(listed, "routing_key");
+	if (exchange[0] == '\0')
+		return RELMQ_OK;
+	relmq_code code = relmq__management_exchange_type(&r->api, exchange, type, &r->err);
+	if (code == RELMQ_OK && strcmp(type, "topic") != 0 && strcmp(type, "direct") != 0)
+		key = "#";
+	if (code == RELMQ_OK && relmq__bindings_find(&u->bindings, queue, exchange, key) == NULL &&
+	    relmq__bindings_find(&u->bindings, queue, exchange, "#") == NULL)
+		return REFUSE(&r->err,
+		    "%.50s would miss events: add exchange \"%.50s\" with routing_key \"%.50s\" to its bindings, or give"
+		    " --force",
+		    queue, exchange, key);
+	return code;
+}
+
+static relmq_code check_bindings(relmq__setup *u, relmq__remover *r, const char *queue)
+{
+	json_t *listed = NULL;
+	relmq_code code = relmq__management_bindings(&r->api, queue, &listed, &r->err);
+	for (size_t i = 0; code == RELMQ_OK && i < json_array_size(listed); i++)
+		code = check_binding(u, r, queue, json_array_get(listed, i));
+	json_decref(listed);
+	return code;
+}
+
+/* A queue that was counted once, and cannot be counted now, may have had messages. */
+static relmq_code give_up_queue(relmq__setup *u, const char *queue, relmq_error *err)
+{
+	int64_t counted = 0;
+	relmq__buf row = { 0 }, sql = { 0 };
+	relmq__buf_adds(&row, " FROM relmq_layout WHERE counted_at IS NOT NULL AND ready >= 0 AND queue = ");
+	relmq__sql_bytes(&row, queue, strlen(queue));
+	relmq__buf_addf(&sql, "SELECT 1%s", row.failed ? "" : row.data);
+	relmq_code code = row.failed || sql.failed ? relmq__fail_nomem(err) : RELMQ_OK;
+	if (code == RELMQ_OK && relmq__queue_rows_find(&u->rows, queue) != NULL)
+		code = relmq__db_number(&u->db, sql.data, 0, &counted, err);
+	if (counted > 0 && !u->force)
+		code = REFUSE(err, "this broker lacks %s: check the section rabbitmq, or give --force", queue);
+	else if (counted > 0 && !u->dry_run)
+		code = relmq__db_execf(&u->db, NULL, err,
+		    "INSERT INTO relmq_loss (queue, intact_at, noticed_at, messages, evidence) SELECT queue, counted_at,"
+		    " NOW(6), ready + COALESCE(in_ladder, 0), 'relmq setup --force left the broker'%s",
+		    row.data);
+	if (counted > 0 && code == RELMQ_OK)
+		relmq__setup_say(u, true, "queue", queue, "recorded as lost; `relmq resend` finds its messages");
+	relmq__buf_free(&row);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static relmq_code check_members(relmq__setup *u, relmq__remover *r, const relmq__inventory *v)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < v->member_count; i++)
+		if (v->members[i].ready > 0)
+			return REFUSE(&r->err, "%lld message(s) are in %s: %s", (long long) v->members[i].ready,
+			    v->members[i].name,
+			    v->members[i].parks ? "let `relmq-dlx watch` move them to message_parked, or replay them"
+			                        : "let a consumer with RabbitMQ finish them");
+	if (v->consumers > 0)
+		return REFUSE(&r->err, "%s or its ladder has a consumer, which may hold messages: stop it", v->queue);
+	for (size_t i = 0; code == RELMQ_OK && !u->dry_run && i < v->member_count; i++)
+		code = relmq__remover_check_empty(r, v->members[i].name);
+	return code == RELMQ_OK && r->api.broker != NULL && !u->force ? check_bindings(u, r, v->queue) : code;
+}
+
+/* `found` counts the queues that the broker has. */
+static relmq_code check_queue(relmq__setup *u, relmq__remover *r, const char *queue, size_t *found)
+{
+	relmq__inventory v = { .queue = queue };
+	const relmq__queue_row *row = relmq__queue_rows_find(&u->rows, queue);
+	bool elsewhere = row != NULL && row->vhost[0] != '\0' && strcmp(row->vhost, u->settings->rabbitmq.vhost) != 0;
+	if (elsewhere && !u->force)
+		return REFUSE(&r->err, "%.80s is in the virtual host %.80s: check rabbitmq.vhost, or retire that queue",
+		    queue, row->vhost);
+	relmq_code code = r->conn.state != NULL && !elsewhere ? relmq__inventory_of_broker(r, &v) : RELMQ_OK;
+	*found += v.member_count > 0;
+	if (code != RELMQ_OK)
+		return code;
+	return v.member_count > 0 ? check_members(u, r, &v) : give_up_queue(u, queue, &r->err);
+}
+
+/* Programs of 0.3.0 wrote no rows, so a wrong address shows only in that the broker has none of the queues. */
+static relmq_code check_queues(relmq__setup *u, relmq__remover *r)
+{
+	const relmq__dlx_settings *dlx = &u->settings->dlx;
+	size_t found = 0;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < u->rows.count; i++)
+		code = check_queue(u, r, u->rows.all[i].queue, &found);
+	for (size_t i = 0; code == RELMQ_OK && i < dlx->queue_count; i++)
+		if (relmq__queue_rows_find(&u->rows, dlx->queues[i].queue) == NULL)
+			code = check_queue(u, r, dlx->queues[i].queue, &found);
+	if (code == RELMQ_OK && found == 0 && dlx->queue_count > 0 && !u->force)
+		return REFUSE(
+		    &r->err, "this broker has none of the queues: check the section rabbitmq, or give --force");
+	return code;
+}
+
+static relmq_code check_broker(relmq__setup *u, relmq_error *err)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__settings with_broker = *u->settings;
+	with_broker.broker = RELMQ__BROKER_RABBITMQ;
+	relmq__remover r = { .settings = &with_broker };
+	bool named = check_section(&with_broker.rabbitmq, &why) == RELMQ_OK;
+	relmq_code code = relmq__remover_open(&r);
+	if (code == RELMQ_OK &&
+	    (!named || relmq__conn_open_any(&r.conn, &with_broker.rabbitmq, "relmq setup", &why) != RELMQ_OK)) {
+		relmq__conn_close(&r.conn, false);
+		if (u->force)
+			(void) relmq__program_fail(
+			    "setup: warning: the broker's queues were not counted: %s", why.text);
+		else
+			code = REFUSE(&r.err, "its queues must be counted; --force says that it is gone: %s", why.text);
+	}
+	if (code == RELMQ_OK)
+		code = check_queues(u, &r);
+	if (code != RELMQ_OK)
+		*err = r.err;
+	relmq__remover_free(&r);
+	return code;
+}
+
+/* The rows forget the broker, so that a later one does not seem to have lost its queues. */
+relmq_code relmq__setup_leave_broker(relmq__setup *u, relmq_error *err)
+{
+	relmq_code code = end_relays(u, err);
+	if (code == RELMQ_OK)
+		code = check_consumers(u, err);
+	if (code == RELMQ_OK)
+		code = check_broker(u, err);
+	RELMQ_FAIL_POINT("setup.broker_counted");
+	if (code != RELMQ_OK || u->dry_run)
+		return code;
+	code = relmq__db_execf(&u->db, NULL, err,
+	    "UPDATE relmq_layout SET vhost = NULL, counted_at = NULL, ready = NULL, in_ladder = NULL, refusing = NULL,"
+	    " epoch = 0, partitions = 1, wanted = 1, highest = 0, drained = 0");
+	return code == RELMQ_OK ? relmq__broker_row_set(&u->db, RELMQ__BROKER_NONE, err) : code;
+}

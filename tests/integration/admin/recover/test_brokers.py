@@ -1,0 +1,106 @@
+"""The way from RabbitMQ to no broker and back, and what removes a queue in either state."""
+from rig import SOON_S, manage
+from shop import Shop, stack
+
+DEFERRED = ("INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload)"
+            " VALUES ('orders', 'k', 'm', '', '', '')")
+
+
+class Brokers(Shop):
+    def choice(self):
+        return self.sql("SELECT COALESCE(MAX(broker), 'rabbitmq') FROM relmq_broker")
+
+    def stays(self, text, *arguments):
+        """The refusal changes nothing, not even a lease."""
+        before = self.sql("SELECT epoch FROM outbox_lease")
+        self.configure(broker="none")
+        self.refused(text, "setup", *arguments)
+        self.configure(broker="rabbitmq")
+        self.assertEqual((self.choice(), self.sql("SELECT epoch FROM outbox_lease")), (["rabbitmq"], before))
+
+    def bound(self):
+        return b"shop" in stack("ctl", "-s", "-p", self.name, "list_bindings").stdout
+
+    def test_the_way_back_needs_an_idle_and_empty_broker(self):
+        self.use("orders", bindings=[{"exchange": "shop"}], partitions=2)
+        relay = self.start("relmq-publisher")
+        self.until_count("outbox_lease WHERE owner <> ''", 16)
+        self.stays("1 relay(s) with RabbitMQ run", "--force")
+        self.stop(relay)
+        self.send([1])
+        self.stays("1 message(s) are in orders", "--force")
+        consumer = self.start("relmq-consumer")
+        self.until_count("effects", 1)
+        self.until(lambda: self.count("relmq_consumer WHERE expires_at > NOW(6)"))
+        self.stays("a consumer of orders runs")
+        self.stop(consumer)
+        self.sql("DELETE FROM relmq_binding")
+        self.use("orders")
+        self.stays('add exchange "shop" with routing_key "#"')
+        self.use("orders", bindings=[{"exchange": "shop"}])
+
+        self.configure(broker="none")
+        self.refused("go through RabbitMQ", "uninstall")
+        self.assertIn("would change: broker RabbitMQ: left", self.relmq("setup", "--dry-run"))
+        self.relmq("setup", fail="setup.broker_counted=kill", status=(-9,))
+        self.assertEqual(self.choice(), ["rabbitmq"])
+        epochs = int(self.sql("SELECT SUM(epoch) FROM outbox_lease")[0])
+        self.assertIn("RabbitMQ: left", self.relmq("setup"))
+        self.assertEqual(self.sql("SELECT broker FROM relmq_broker; SELECT SUM(epoch) FROM outbox_lease;"
+                                  " SELECT partitions, counted_at FROM relmq_layout"),
+                         ["none", str(epochs + 16), "1", "NULL"])
+
+    def test_a_broker_that_is_gone_is_a_loss(self):
+        self.send([1])
+        self.relmq("setup")
+        manage("DELETE", f"vhosts/{self.name}")
+        manage("PUT", f"vhosts/{self.name}")
+        self.stays("this broker lacks orders")
+        self.configure(rabbitmq={"port": self.dead.getsockname()[1]})
+        self.stays("--force says that it is gone")
+        self.configure(broker="none")
+        self.assertIn("orders: recorded as lost", self.relmq("setup", "--force"))
+        self.assertIn("1 message(s) waited", self.problems()["queue-lost"]["sentence"])
+        self.assertIn("sends 1 message(s) again", self.relmq("resend", "--yes"))
+        self.refused("needs a broker", "restored", "--broker")
+
+    def test_the_way_to_rabbitmq_names_the_queues_that_are_not_ready(self):
+        self.configure(broker="none")
+        self.use("sales")
+        self.configure(broker="rabbitmq")
+        self.use("mail")
+        said = self.relmq("setup")
+        self.assertIn("the broker lacks queue sales", said)
+        self.assertIn("RabbitMQ is ready, and not in use yet", said)
+        self.assertEqual((self.choice(), self.count("relmq_loss")), (["none"], 0))
+
+    def test_a_retired_queue_loses_its_bindings_before_its_messages_move(self):
+        self.use("orders", bindings=[{"exchange": "shop"}])
+        self.send([1])
+        self.use("sales")
+        self.refused("1 message(s) of orders wait", "queue", "retire", "orders", "--yes")
+        self.assertTrue(self.bound())
+        retire = ("queue", "retire", "orders", "--to", "sales", "--yes")
+        self.relmq(*retire, fail="transfer.confirmed=kill", status=(-9,))
+        self.assertEqual((self.bound(), self.count("relmq_binding")), (False, 0))
+        self.relmq(*retire)
+
+    def test_removing_without_a_broker(self):
+        self.configure(broker="none", rabbitmq={"port": self.dead.getsockname()[1], "management_url": ""})
+        self.use("orders", bindings=[{"exchange": "shop"}])
+        self.use("sales", bindings=[{"exchange": "shop"}])
+        hold = self.folder / "hold"
+        hold.touch()
+        self.env["RELMQ_FAIL"] = f"remove.before_rows=hold:{hold}"
+        retire = self.start("relmq", "queue", "retire", "orders", "--yes")
+        self.until(hold.read_bytes)
+        self.sql(DEFERRED)
+        hold.unlink()
+        self.assertEqual((retire.wait(SOON_S), self.count("relmq_layout")), (1, 2), retire.log())
+        self.refused("no queue typo", "queue", "retire", "orders", "--to", "typo", "--yes")
+        self.refused("wait in message_deferred", "uninstall", "--yes")
+        self.sql("DELETE FROM message_deferred")
+        self.relmq("queue", "retire", "orders", "--yes")
+        self.assertEqual(self.sql("SELECT queue FROM relmq_layout; SELECT queue FROM relmq_binding"), ["sales"] * 2)
+        self.assertNotIn("rabbit", self.relmq("uninstall", "--yes").lower())
+        self.assertEqual(self.sql("SHOW TABLES"), ["effects"])

@@ -1,0 +1,89 @@
+"""consumer.queues[].bindings with RabbitMQ."""
+import json
+import re
+import shlex
+import signal
+
+from setup_rig import ENV, EVERYTHING, Fresh, manage
+from test_no_broker import entry
+
+
+class Bindings(Fresh):
+    def setUp(self):
+        super().setUp()
+        self.exchange, self.other = f"{self.queue}.events", f"{self.queue}b"
+
+    def use(self, *keys, queue=None, exchange=None):
+        queue = queue or self.queue
+        self.config["consumer"] = {"queues": [entry(queue, *[(exchange or self.exchange, key) for key in keys])]}
+        self.config["dlx"] = {"queues": [{"queue": queue, "tiers": ["1s"]}]}
+
+    def bound(self):
+        listed = json.loads(manage("GET", f"bindings/{self.vhost}"))
+        return sorted((b["destination"], b["routing_key"]) for b in listed if b["source"] == self.exchange)
+
+    def bind(self, queue, key):
+        manage("POST", f"bindings/{self.vhost}/e/{self.exchange}/q/{queue}", {"routing_key": key})
+
+    def test_it_says_what_it_changes(self):
+        self.use("order.*", "ü/ \"x\"", "")
+        plan = self.setup("--dry-run")
+        self.assertEqual(self.listed("exchanges"), {})
+        changes = [line for line in self.setup().splitlines() if "verified" not in line]
+        self.assertEqual((changes, self.stderr), (plan.replace("would change: ", "").splitlines(), ""))
+        made = self.listed("exchanges")[self.exchange]
+        self.assertEqual((made["type"], made["durable"], made["auto_delete"]), ("topic", True, False))
+        self.assertEqual(self.bound(), [(self.queue, key) for key in ("", "order.*", "ü/ \"x\"")])
+        self.assertEqual(re.findall("binding .*: (.*)", self.setup()), ["verified"] * 3)
+
+    def test_prune_removes_only_what_relmq_has_made_for_its_own_queue(self):
+        self.use("#", queue=self.other)
+        self.setup()
+        self.use("old")
+        self.setup(RELMQ_FAIL="setup.binding_recorded=kill", status=-signal.SIGKILL)
+        self.setup()
+        self.bind(self.queue, "by hand")
+        self.use("new")
+        self.refused('"old" -> ' + self.queue + " stays", status=0)
+        self.assertEqual(len(self.bound()), 4)
+        self.setup("--prune", RELMQ_FAIL="setup.unbound=kill", status=-signal.SIGKILL)
+        self.assertIn("removed", self.setup("--prune"))
+        self.assertEqual(self.bound(), [(self.queue, "by hand"), (self.queue, "new"), (self.other, "#")])
+        self.assertEqual(self.sql("SELECT routing_key FROM relmq_binding").splitlines(), ["new", "#"])
+        manage("DELETE", f"queues/{self.vhost}/{self.other}")
+        self.refused(f"the broker lacks queue {self.other}", status=0)
+
+    def test_bindings_that_cannot_work_change_nothing(self):
+        self.put("exchanges", self.exchange, {"type": "direct", "durable": True})
+        for _ in "with the management API", "without":
+            for exchange, text in (None, "knows no patterns"), ("amq.mine", "for itself"), ("amq.default", "default"):
+                self.use("order.#", exchange=exchange)
+                self.refused(text)
+            self.config["rabbitmq"].pop("management_url", None)
+        self.assertEqual(self.listed("queues"), {})
+        self.use("order#1")
+        self.setup()
+        self.assertEqual(self.listed("exchanges")[self.exchange]["type"], "direct")
+
+    def test_the_definitions_make_the_same(self):
+        self.put("exchanges", self.exchange, {"type": "fanout", "durable": True})
+        self.use("a", "b")
+        self.config["consumer"]["queues"][0]["bindings"] += [{"exchange": "amq.topic"}, {"exchange": self.other}]
+        manage("POST", "definitions", json.loads(self.setup("--print", "definitions")))
+        self.assertEqual({name: made["type"] for name, made in self.listed("exchanges").items()},
+                         {self.exchange: "fanout", self.other: "topic"})
+        self.assertNotIn("created", self.setup())
+        self.assertEqual(self.sql("SELECT COUNT(*) FROM relmq_binding"), "4")
+
+    def test_the_named_rights_are_enough(self):
+        user = self.config["rabbitmq"]["user"] = self.queue
+        manage("PUT", f"users/{user}", {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": "policymaker"})
+        self.addCleanup(manage, "DELETE", f"users/{user}")
+        self.use("a", "b")
+        self.refused("rabbitmqctl set_permissions")
+        rights = dict(zip(EVERYTHING, shlex.split(re.search("rabbitmqctl .*", self.stderr)[0])[5:]))
+        manage("PUT", f"permissions/{self.vhost}/{user}", rights)
+        self.setup()
+        self.use("a")
+        self.setup("--prune")
+        self.assertEqual(self.bound(), [(self.queue, "a")])
