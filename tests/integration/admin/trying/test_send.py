@@ -104,6 +104,18 @@ class Waiting(Desk):
         self.assertIn("orders: a duplicate", self.relmq("send", "--wait", "--id", "m", "orders", '{"n": 3}'))
         self.assertEqual(self.sql("SELECT n FROM once ORDER BY n"), ["1", "2"])
 
+    def test_every_queue_that_gets_the_message_counts(self):
+        bound = {"bindings": [{"exchange": "shop", "routing_key": "order.*"}]}
+        self.set_up(ORDERS | bound, ORDERS | {"queue": "idle"},
+                    sql_queue("mail", "INSERT INTO effects VALUES (:queue, :payload.m::integer)", name="post", **bound))
+        self.background("run")
+        send = "send", "--wait", "--json", "--exchange", "shop", "order.new"
+        for payload, status, mail in ('{"n": 1, "m": 1}', 0, "done"), ('{"n": 2, "m": "x"}', 4, "failed"):
+            seen = json.loads(self.relmq(*send, payload, status=status))
+            self.assertEqual((seen["outcome"], {q["queue"]: q["outcome"] for q in seen["queues"]}),
+                             (mail, {"orders": "done", "mail": mail}))
+        self.assertEqual(self.sql("SELECT * FROM effects ORDER BY 1, 2"), ["mail 1", "orders 1", "orders 2"])
+
     def test_a_signal_ends_the_wait(self):
         self.set_up(ORDERS)
         send = self.background("send", "--timeout", "5m", "orders", "{}")

@@ -1,0 +1,109 @@
+"""docs/RECIPES.md as it is written."""
+
+import json
+import os
+import random
+import re
+import runpy
+import subprocess
+import threading
+
+from desk import CLIENT, Desk
+from rig import SOON_S, SOURCE
+
+PAGE = (SOURCE / "docs/RECIPES.md").read_text()
+
+
+def blocks(heading):
+    return re.findall(r"(?s)```\w+\n(.*?)```", PAGE.split(f"\n## {heading}")[1].split("\n## ")[0])
+
+
+class Recipes(Desk):
+    broker = "rabbitmq"
+
+    def run_queue(self, entry):
+        self.configure(consumer={"report_interval": "1s"})
+        self.set_up(json.loads(entry))
+        self.background("run")
+
+    def test_each_slot_takes_effect_once(self):
+        write, queue = blocks("A recurring message")
+        self.sql("CREATE TABLE reports (slot DATETIME)")
+        self.run_queue(queue)
+        for second, zone in (0, "+00:00"), (1800, "+05:30"), (3599, "-08:00"), (3600, "+00:00"), (3601, "+01:00"):
+            self.sql(f"SET timestamp = 1772359200 + {second}, time_zone = '{zone}'; {write}")
+        self.until(lambda: self.sql("SELECT JSON_EXTRACT(report, '$.total.duplicates') FROM relmq_consumer") == ["3"])
+        self.assertEqual(self.sql("SELECT * FROM reports ORDER BY 1"), ["2026-03-01 10:00:00", "2026-03-01 11:00:00"])
+
+    def test_a_large_body_outlasts_a_retry_and_goes_with_the_effect(self):
+        table, write, queue = blocks("A body that is too large")
+        self.sql(table + "CREATE TABLE documents (body LONGBLOB, n INT DEFAULT 1 UNIQUE);"
+                 "INSERT INTO documents (body) VALUES ('in the way')")
+        self.configure(publisher={"max_message_bytes": 65536})
+        self.run_queue(queue)
+        self.sql("SET @body = REPEAT('x', 3000000);" + write)
+        self.until(lambda: self.sql("SELECT 1 FROM message_failure"))
+        self.sql("DELETE FROM documents")
+        self.until(lambda: self.sql("SELECT LENGTH(body) FROM documents") == ["3000000"])
+        self.assertEqual(self.sql("SELECT id FROM large_bodies"), [])
+        self.assertIn("changed no row", self.relmq("send", "--wait", "documents", '{"body_id": 1}', status=4))
+
+    def test_only_the_handler_sees_an_encrypted_payload(self):
+        module, queue = blocks("A payload that the writer encrypts")
+        (self.folder / "keys").mkdir()
+        (self.folder / "keys/2026").write_bytes(os.urandom(32))
+        (self.folder / "sealed.py").write_text(module)
+        (self.folder / "handler.py").write_text(
+            "import pathlib, sealed\nsealed.serve(lambda name, plain: pathlib.Path(name).write_bytes(plain))")
+        self.env["PATH"] = "/usr/bin:" + self.env["PATH"]
+        self.run_queue(queue)
+        payload = runpy.run_path(str(self.folder / "sealed.py"))["seal"]("2026", "m", b"card 4111")
+        self.assertNotIn("card 4111", payload)
+        self.relmq("send", "--wait", "--id", "m", "cards", payload)
+        self.assertEqual((self.folder / "m").read_bytes(), b"card 4111")
+        for name, wrong in ("moved", payload), ("plain", "[]"):
+            self.assertIn("cannot be decrypted", self.relmq("send", "--wait", "--id", name, "cards", wrong, status=4))
+        self.relmq("send", "--id", "early", "cards", payload.replace("2026", "2027"))
+        self.until(lambda: self.sql("SELECT 1 FROM message_failure WHERE reason LIKE '%lacks the key%'"))
+
+    def write_until(self, stop, writer):
+        """Each writer has its own rows, and names them with rising numbers. A statement that fails changes nothing."""
+        chance, number = random.Random(writer), 0
+        with subprocess.Popen([*CLIENT, "--force", self.name], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              stderr=subprocess.DEVNULL, encoding="utf-8") as client:
+            while not stop.is_set():
+                number += 1
+                row, other = (10 * (2 * chance.randrange(100) + writer) for _ in "ab")
+                change = chance.choice([f"DELETE FROM customers WHERE id = {row}",
+                                        f"INSERT IGNORE INTO customers VALUES ({row}, {number})",
+                                        f"UPDATE customers SET id = {other}, name = {number} WHERE id = {row}",
+                                        *[f"UPDATE customers SET name = {number} WHERE id = {row}"] * 3])
+                print(f"{change};\nSELECT 1;", file=client.stdin, flush=True)
+                client.stdout.readline()
+
+    def test_a_backfill_beside_writers_misses_and_reorders_nothing(self):
+        triggers, backfill, queue = blocks("A table's changes")
+        self.sql("CREATE TABLE customers (id INT PRIMARY KEY, name INT); CREATE TABLE customer_copies LIKE customers;"
+                 "CREATE TABLE seen (n SERIAL, id INT, name INT); CREATE TRIGGER seen AFTER INSERT ON customer_copies"
+                 " FOR EACH ROW INSERT INTO seen (id, name) VALUES (NEW.id, NEW.name);"
+                 "INSERT INTO customers VALUES " + ",".join(f"({n}, 0)" for n in range(0, 2000, 5)))
+        self.run_queue(queue)
+        stop = threading.Event()
+        writers = [threading.Thread(target=self.write_until, args=(stop, n)) for n in (0, 1)]
+        self.addCleanup(stop.set)
+        for writer in writers:
+            writer.start()
+        self.until(lambda: self.sql("SELECT 1 FROM customers WHERE name > 0 LIMIT 1"))
+        self.sql(triggers)
+        self.until(lambda: self.sql("SELECT 1 FROM seen LIMIT 1"))
+        for start in 0, 1000, 0, 1000:
+            self.until(lambda: subprocess.run([*CLIENT, self.name], input=f"SET @from = {start}; {backfill}", text=True,
+                                              stdout=subprocess.DEVNULL, timeout=SOON_S).returncode == 0)
+        stop.set()
+        for writer in writers:
+            writer.join(SOON_S)
+        rows = self.sql("SELECT * FROM customers ORDER BY id")
+        self.until(lambda: not self.sql("SELECT 1 FROM message_outbox LIMIT 1")
+                   and self.sql("SELECT * FROM customer_copies ORDER BY id") == rows)
+        self.assertEqual(self.sql("SELECT id FROM (SELECT id, name, LAG(name) OVER (PARTITION BY id ORDER BY n) AS was"
+                                  " FROM seen) s WHERE name < was"), [])
