@@ -225,9 +225,11 @@ static relmq_code read_twice(look *l, relmq__buf *out, int64_t *skipped)
 	if (committed != NULL)
 		report_new(l, committed, out);
 	int64_t cut_us = later(cut_at(written), cut_at(committed));
-	if (code == RELMQ_OK && cut_us >= s->floor_us)
+	/* A flood that is not committed yet cannot be counted, so the next look reads this range again. */
+	bool goes_on = committed == NULL || cut_us == 0 || cut_at(committed) != 0;
+	if (code == RELMQ_OK && goes_on && cut_us >= s->floor_us)
 		code = count_skipped(l, cut_us, skipped);
-	if (code == RELMQ_OK) {
+	if (code == RELMQ_OK && goes_on) {
 		keep_open_up_to(s, cut_us);
 		list_unreported(l, written, &s->open);
 		s->floor_us = later(s->floor_us, cut_us + 1);
