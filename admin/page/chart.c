@@ -1,4 +1,4 @@
-/* admin/page/chart.c - draws a series as one SVG path. A minute is one unit wide; the style sheet stretches the
+/* admin/page/chart.c - draws a series as one SVG path. A point is one unit wide; the style sheet stretches the
  * picture. */
 #include "admin/page/chart.h"
 
@@ -43,22 +43,40 @@ static void write_path(relmq__buf *out, const int64_t *values, int64_t peak)
 	}
 }
 
+static int64_t higher(int64_t a, int64_t b)
+{
+	return a > b ? a : b;
+}
+
+static int64_t earlier_peak(const relmq__chart *chart, const relmq__series *series)
+{
+	int64_t peak = -1;
+	for (int point = 0; point < LAST; point++)
+		peak = higher(peak, value_at(chart, series, point));
+	return peak;
+}
+
+int64_t relmq__chart_draw(relmq__buf *out, const relmq__chart *chart, const relmq__series *series, int64_t now)
+{
+	int64_t values[RELMQ__CHART_MINUTES], peak = earlier_peak(chart, series);
+	if (series == NULL || peak < 0)
+		return -1;
+	for (int point = 0; point <= LAST; point++)
+		values[point] = value_at(chart, series, point);
+	values[LAST] = series->step > 1 ? higher(now, values[LAST]) : now;
+	peak = higher(peak, values[LAST]);
+	RELMQ__HTML(out, "<svg viewBox='%d 0 %d %d' preserveAspectRatio='none' aria-hidden='true'><path d='",
+	    series->first, LAST - series->first, HEIGHT);
+	write_path(out, values, peak);
+	RELMQ__HTML(out, "'/></svg>");
+	return peak;
+}
+
 void relmq__chart_write(relmq__buf *out, const relmq__chart *chart, const relmq__series *series, int64_t now)
 {
-	int64_t values[RELMQ__CHART_MINUTES], peak = -1;
-	for (int minute = 0; minute < LAST; minute++) {
-		values[minute] = value_at(chart, series, minute);
-		peak = values[minute] > peak ? values[minute] : peak;
-	}
-	values[LAST] = now;
-	RELMQ__HTML(out, "<figure class='%s'><figcaption>%s</figcaption><b>%s</b>",
-	    now >= 0 || peak >= 0 ? "known" : "", chart->title, chart->label(now).text);
-	if (peak >= 0) {
-		peak = now > peak ? now : peak;
-		RELMQ__HTML(out, "<svg viewBox='0 0 %d %d' preserveAspectRatio='none' aria-hidden='true'><path d='",
-		    LAST, HEIGHT);
-		write_path(out, values, peak);
-		RELMQ__HTML(out, "'/></svg><small>peak %s</small>", chart->label(peak).text);
-	}
+	RELMQ__HTML(out, "<figure><figcaption>%s</figcaption><b>%s</b>", chart->title, chart->label(now).text);
+	const int64_t peak = relmq__chart_draw(out, chart, series, now);
+	if (peak >= 0)
+		RELMQ__HTML(out, "<small>peak %s</small>", chart->label(peak).text);
 	RELMQ__HTML(out, "</figure>\n");
 }

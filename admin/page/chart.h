@@ -1,4 +1,4 @@
-/* admin/page/chart.h - one number, with a small SVG picture of its last hours. */
+/* admin/page/chart.h - one number, with a small SVG picture of its past. */
 #ifndef RELMQ_ADMIN_PAGE_CHART_H
 #define RELMQ_ADMIN_PAGE_CHART_H
 
@@ -16,7 +16,10 @@ typedef struct relmq__chart {
 const relmq__series *relmq__chart_series(const relmq__view *view, const char *queue);
 /** The value of the current minute, or else of the minute before; -1 when neither is known. `series` may be NULL. */
 int64_t relmq__chart_newest(const relmq__chart *chart, const relmq__series *series);
-/** Writes `now` and, if an earlier minute is known, a picture that ends at `now`. An unknown minute is a gap. */
+/** If an earlier point is known, writes a picture that ends at `now`, and returns its peak; else -1. An unknown point
+ *  is a gap. */
+int64_t relmq__chart_draw(relmq__buf *out, const relmq__chart *chart, const relmq__series *series, int64_t now);
+/** The picture with its title, `now` and its peak. */
 void relmq__chart_write(relmq__buf *out, const relmq__chart *chart, const relmq__series *series, int64_t now);
 
 #endif

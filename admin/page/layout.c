@@ -2,11 +2,11 @@
 #include "admin/page/parts.h"
 #include "base/utf8.h"
 
-enum { LINK_BYTES = 48 }; /* a UUID and a suffix fit */
+enum { LINK_BYTES = 48 /* a UUID and a suffix fit */, REFRESH_S = 2, SLOW_REFRESH_S = 30 };
 
 bool relmq__page_acts;
 
-void relmq__page_begin(relmq__buf *out, const char *title)
+static void write_frame(relmq__buf *out, const char *title)
 {
 	RELMQ__HTML(out,
 	    "<!doctype html>\n<html lang='en'><head><meta charset='utf-8'>\n"
@@ -21,9 +21,66 @@ void relmq__page_begin(relmq__buf *out, const char *title)
 		    "<a href='parked'>Parked</a> <a href='outbox'>Outbox</a> <a href='sagas'>Sagas</a>"
 		    " <a href='actions'>Actions</a>");
 	else
+		RELMQ__HTML(out, "<a href='./#queues'>Queues</a> <a href='./#relays'>Relays</a>");
+	RELMQ__HTML(out, " <a href='trace'>Trace</a></nav>");
+}
+
+void relmq__page_begin(relmq__buf *out, const char *title)
+{
+	write_frame(out, title);
+	RELMQ__HTML(out, "<main>\n");
+}
+
+/* There is no news before the cache expires. A long range costs a query for each request, and changes slowly. */
+void relmq__page_begin_live(relmq__buf *out, const char *title, const relmq__view *view, const relmq__period *p)
+{
+	const int least_s = p->range->step > 1 ? SLOW_REFRESH_S : REFRESH_S;
+	const int cache_s = (int) (view->settings->serve.cache_ms / 1000);
+	write_frame(out, title);
+	RELMQ__HTML(out,
+	    "<p id='notice' role='status'></p><script src='live.js' defer></script><main data-seconds='%d'>\n",
+	    cache_s > least_s ? cache_s : least_s);
+}
+
+void relmq__page_inspected(relmq__buf *out, const relmq__view *view)
+{
+	RELMQ__HTML(out,
+	    "<p class='head quiet'><span>Database %s%s</span>"
+	    " <span><time>%s UTC</time> · <a href=''>Reload</a></span></p>\n",
+	    view->settings->mysql.database, relmq__without_broker(view->snapshot) ? ", no broker" : "",
+	    relmq__label_time(view->snapshot->clock_us).text);
+}
+
+void relmq__page_ago(relmq__buf *out, int64_t at_us, int64_t clock_us)
+{
+	RELMQ__HTML(out, "<time title='%s UTC'>%s ago</time>", relmq__label_time(at_us).text,
+	    relmq__label_span(clock_us > at_us ? (clock_us - at_us) / 1000000 * 1000 : 0).text);
+}
+
+static void write_range(relmq__buf *out, const relmq__range *range, const char *queue, bool chosen)
+{
+	RELMQ__HTML(out, "<a aria-current='%s' href='%s?", chosen ? "page" : "false", queue != NULL ? "queue" : "./");
+	relmq__html_parameter(out, "name", queue);
+	relmq__html_parameter(out, "range", range->name);
+	RELMQ__HTML(out, "%s'>%s</a>", queue != NULL ? "" : "#relays", range->words);
+}
+
+void relmq__page_ranges(
+    relmq__buf *out, const relmq__view *view, const char *heading, const char *queue, const relmq__period *p)
+{
+	const relmq__range *shown = p->series != NULL ? p->range : relmq__range_of_view;
+	RELMQ__HTML(out, "<div class='head'><h2>%s</h2><p class='tabs ranges'>", heading);
+	for (const relmq__range *r = relmq__ranges; r->name != NULL && view->series_count > 0; r++)
+		if (r == shown || r <= relmq__range_of_view ||
+		    r->minutes * INT64_C(60000) <= view->settings->serve.retention_ms)
+			write_range(out, r, queue, r == shown);
+	RELMQ__HTML(out, "</p></div>");
+	if (view->series_count == 0)
 		RELMQ__HTML(out,
-		    "<a href='./#queues'>Queues</a> <a href='./#relays'>Relays</a> <a href='./#parked'>Parked</a>");
-	RELMQ__HTML(out, " <a href='trace'>Trace</a></nav><main>\n");
+		    "<p class='quiet'>No charts: the table <code>relmq_minute</code> cannot be read. A dash means not"
+		    " known.</p>");
+	else if (p->error != NULL)
+		RELMQ__HTML(out, "<p class='quiet'>The last %s cannot be shown: %s</p>", p->range->words, p->error);
 }
 
 void relmq__page_end(relmq__buf *out)
@@ -57,7 +114,7 @@ void relmq__page_trace_form(relmq__buf *out, const relmq__page_search *search)
 	    "<form action='trace' class='search' id='trace' role='search'><input name='id' value='%.*s' required"
 	    " aria-label='Message id, a prefix ending in /, or a business key'"
 	    " placeholder='Message id, prefix/ or business key'"
-	    " autocapitalize='none' autocorrect='off' spellcheck='false'>"
+	    " autocomplete='off' autocapitalize='none' autocorrect='off' spellcheck='false'>"
 	    "<button>Trace id</button><button name='is_key' value='1'>Trace key</button></form>\n",
 	    (int) search->len, search->text);
 }

@@ -6,8 +6,8 @@
 #include "admin/serve/view.h"
 #include "base/buf.h"
 
-/** The text of style.css, ended by a NUL. */
-extern const char relmq__page_style[];
+/** The texts of style.css and live.js, each ended by a NUL. */
+extern const char relmq__page_style[], relmq__page_script[];
 
 typedef struct relmq__page_search {
 	const char *text; /* what the user typed: any bytes */
@@ -15,9 +15,20 @@ typedef struct relmq__page_search {
 	bool by_key;
 } relmq__page_search;
 
+/** What the charts of a page cover. */
+typedef struct relmq__period {
+	const relmq__range *range;
+	const relmq__series *series; /* NULL: that of the view, which has the range relmq__range_of_view */
+	const char *error;           /* why `range` cannot be shown; or NULL */
+} relmq__period;
+
 struct relmq__trace;
 
-void relmq__page_overview(const relmq__view *view, relmq__buf *out);
+/* These two pages load live.js. */
+void relmq__page_overview(const relmq__view *view, const relmq__period *p, relmq__buf *out);
+/** `queue` is one of the snapshot's configured queues. */
+void relmq__page_queue(
+    const relmq__view *view, const relmq__seen_queue *queue, const relmq__period *p, relmq__buf *out);
 /** Shows `trace`. If `trace` is NULL, shows the sentence `error`, or only the form if `error` is NULL too. */
 void relmq__page_trace(
     const relmq__page_search *search, const struct relmq__trace *trace, const char *error, relmq__buf *out);

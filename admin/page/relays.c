@@ -3,20 +3,21 @@
 #include "admin/page/parts.h"
 #include "admin/serve/view.h"
 
-static void write_outbox(relmq__buf *out, const relmq__view *view)
+static void write_outbox(relmq__buf *out, const relmq__view *view, const relmq__period *p)
 {
 	static const relmq__chart ready = { "Pending", offsetof(relmq__minute, ready), relmq__label_count };
 	static const relmq__chart sent = { "Sent / min", offsetof(relmq__minute, done), relmq__label_count };
 	static const relmq__chart oldest = { "Longest wait", offsetof(relmq__minute, latency_ms), relmq__label_span };
 	static const relmq__chart failed = { "Failed", offsetof(relmq__minute, parked), relmq__label_count };
-	const relmq__series *series = relmq__chart_series(view, "");
+	const relmq__series *recent = relmq__chart_series(view, "");
+	const relmq__series *series = p->series != NULL ? p->series : recent;
 	const relmq__minute now = relmq__figures_of_outbox(view->snapshot);
-	RELMQ__HTML(out, "<article class='card'><h3>Rows of the outbox</h3><div class='charts'>\n");
+	RELMQ__HTML(out, "<div class='card charts four'>\n");
 	relmq__chart_write(out, &ready, series, now.ready);
-	relmq__chart_write(out, &sent, series, relmq__chart_newest(&sent, series));
+	relmq__chart_write(out, &sent, series, relmq__chart_newest(&sent, recent));
 	relmq__chart_write(out, &oldest, series, now.latency_ms);
 	relmq__chart_write(out, &failed, series, now.parked);
-	RELMQ__HTML(out, "</div></article>\n");
+	RELMQ__HTML(out, "</div>\n");
 }
 
 static void write_relay(relmq__buf *out, const relmq__seen_relay *relay)
@@ -38,10 +39,12 @@ static void write_relay(relmq__buf *out, const relmq__seen_relay *relay)
 	    relmq__label_count(relmq__seen_relay_number(relay, "stats", "confirmed")).text);
 }
 
-void relmq__page_relays(relmq__buf *out, const relmq__view *view)
+void relmq__page_relays(relmq__buf *out, const relmq__view *view, const relmq__period *p)
 {
 	const relmq__seen_relays *relays = &view->snapshot->relays;
-	RELMQ__HTML(out, "<section id='relays'><h2>Relays</h2>\n");
+	RELMQ__HTML(out, "<section id='relays'>");
+	relmq__page_ranges(out, view, "Outbox and relays", NULL, p);
+	write_outbox(out, view, p);
 	if (!relays->part.known) {
 		relmq__page_not_known(out, relays->part.why);
 	} else if (relays->count == 0) {
@@ -53,6 +56,5 @@ void relmq__page_relays(relmq__buf *out, const relmq__view *view)
 			write_relay(out, &relays->items[i]);
 		RELMQ__HTML(out, "</ul>\n");
 	}
-	write_outbox(out, view);
 	RELMQ__HTML(out, "</section>\n");
 }

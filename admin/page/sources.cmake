@@ -1,11 +1,15 @@
-# The style sheet is compiled in, so the server opens no file.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/style.css)
-file(READ ${CMAKE_CURRENT_LIST_DIR}/style.css relmq_style HEX)
-string(REGEX REPLACE "(..)" "'\\\\x\\1'," relmq_style "${relmq_style}")
+# The style sheet and the script are compiled in, so the server opens no file.
+foreach(file style.css live.js)
+  get_filename_component(stem ${file} NAME_WE)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/${file})
+  file(READ ${CMAKE_CURRENT_LIST_DIR}/${file} hex HEX)
+  string(REGEX REPLACE "(..)" "'\\\\x\\1'," relmq_page_${stem} "${hex}")
+endforeach()
 file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/page_style.c CONTENT [[
-/* Generated from admin/page/style.css. */
+/* Generated from admin/page/style.css and live.js. */
 #include "admin/page/page.h"
-const char relmq__page_style[] = { @relmq_style@ 0 };
+const char relmq__page_style[] = { @relmq_page_style@ 0 };
+const char relmq__page_script[] = { @relmq_page_live@ 0 };
 ]])
 
 list(APPEND relmq_admin_sources
@@ -21,8 +25,11 @@ list(APPEND relmq_admin_sources
     admin/page/overview.c
     admin/page/parked.c
     admin/page/preview.c
+    admin/page/problems.c
+    admin/page/queue.c
     admin/page/queues.c
     admin/page/record.c
     admin/page/relays.c
     admin/page/sagas.c
+    admin/page/successes.c
     admin/page/timeline.c)

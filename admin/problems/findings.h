@@ -32,6 +32,8 @@ void relmq__findings_keep(relmq__findings *findings, char *const *names, size_t 
 
 /** True for a yes that no cause hides: these findings are shown and alerted. */
 bool relmq__finding_is_problem(const relmq__finding *finding);
+/** Is it about this queue, or about sending to it? With NULL: about any queue or destination? */
+bool relmq__finding_is_of_queue(const relmq__finding *finding, const char *queue);
 /** The answer for a ticket. A hidden yes is not known, and so is a queue or check that is not configured. */
 relmq__rule_answer relmq__findings_answer(const relmq__findings *findings, const char *name, const char *subject);
 

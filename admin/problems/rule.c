@@ -309,6 +309,13 @@ bool relmq__finding_is_problem(const relmq__finding *finding)
 	return finding->answer == RELMQ__YES && finding->hidden_by == NULL;
 }
 
+bool relmq__finding_is_of_queue(const relmq__finding *finding, const char *queue)
+{
+	relmq__scope scope = scope_of(finding->name);
+	return (scope == RELMQ__OF_QUEUE || scope == RELMQ__OF_DESTINATION) &&
+	    (queue != NULL ? strcmp(finding->subject, queue) == 0 : finding->subject[0] != '\0');
+}
+
 relmq__rule_answer relmq__findings_answer(const relmq__findings *findings, const char *name, const char *subject)
 {
 	const relmq__finding *f = look_up(findings, name, subject);

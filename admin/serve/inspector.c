@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "admin/problems/snapshot.h"
+#include "admin/serve/latest.h"
 #include "admin/serve/minutes.h"
 #include "admin/serve/reasons.h"
 #include "base/clock.h"
@@ -54,6 +55,8 @@ static void read_for_page(relmq__inspection *in)
 	in->view.series = in->series;
 	if (db.mysql != NULL && read_since(&db, in, &err) != RELMQ_OK)
 		LOG_DEBUG("serve", "no tickets: %s", err.text);
+	if (db.mysql != NULL)
+		in->view.latest = in->latest = relmq__latest_new(&db, in->snapshot);
 	relmq__db_close(&db);
 }
 
@@ -83,6 +86,7 @@ void relmq__inspection_release(relmq__inspection *inspection)
 	if (inspection == NULL || atomic_fetch_sub(&inspection->holders, 1) > 1)
 		return;
 	free(inspection->reasons);
+	free(inspection->latest);
 	free(inspection->series);
 	relmq__findings_free(&inspection->findings);
 	relmq__snapshot_free(inspection->snapshot);

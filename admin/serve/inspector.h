@@ -18,6 +18,7 @@ typedef struct relmq__inspection {
 	relmq__findings findings;
 	relmq__series *series;
 	struct relmq__reasons *reasons;
+	struct relmq__latest *latest;
 } relmq__inspection;
 
 /** The last holder frees the inspection. Accepts NULL. */

@@ -79,15 +79,13 @@ static relmq__minute with_rates(const stored *before, const stored *now)
 	return m;
 }
 
-static relmq__series *new_series(const relmq__snapshot *s)
+static void begin_series(relmq__series *series, const char *queue, const relmq__range *range)
 {
-	relmq__series *all = calloc(s->queue_count + 1, sizeof(*all));
-	for (size_t i = 0; all != NULL && i <= s->queue_count; i++) {
-		(void) snprintf(all[i].queue, sizeof(all[i].queue), "%s", i > 0 ? s->queues[i - 1].name : "");
-		for (int m = 0; m < RELMQ__CHART_MINUTES; m++)
-			all[i].minutes[m] = (relmq__minute){ -1, -1, -1, -1, -1 };
-	}
-	return all;
+	(void) snprintf(series->queue, sizeof(series->queue), "%s", queue);
+	series->step = range->step;
+	series->first = RELMQ__CHART_MINUTES - range->minutes / range->step;
+	for (int m = 0; m < RELMQ__CHART_MINUTES; m++)
+		series->minutes[m] = (relmq__minute){ -1, -1, -1, -1, -1 };
 }
 
 static relmq__series *series_named(relmq__series *all, size_t count, const char *queue)
@@ -98,7 +96,23 @@ static relmq__series *series_named(relmq__series *all, size_t count, const char 
 	return NULL;
 }
 
-static void fill(relmq__series *all, size_t count, int64_t first, MYSQL_RES *rows)
+static int64_t higher(int64_t a, int64_t b)
+{
+	return a > b ? a : b;
+}
+
+/* The points begin at multiples of the step, so a chart keeps its shape as time goes by. */
+static void add_minute(relmq__series *series, int64_t ago_points, relmq__minute m)
+{
+	int64_t point = RELMQ__CHART_MINUTES - 1 - ago_points;
+	if (point < series->first || point >= RELMQ__CHART_MINUTES)
+		return;
+	relmq__minute *p = &series->minutes[point];
+	*p = (relmq__minute){ higher(p->ready, m.ready), higher(p->parked, m.parked), higher(p->done, m.done),
+		higher(p->retried, m.retried), higher(p->latency_ms, m.latency_ms) };
+}
+
+static void fill(relmq__series *all, size_t count, int64_t last, MYSQL_RES *rows)
 {
 	relmq__series *series = NULL;
 	stored before = { 0 };
@@ -109,29 +123,55 @@ static void fill(relmq__series *all, size_t count, int64_t first, MYSQL_RES *row
 		}
 		stored now = { number(row[1]), number(row[2]),
 			{ number(row[3]), number(row[4]), number(row[5]), number(row[6]), number(row[7]) } };
-		if (series != NULL && now.minute >= first && now.minute < first + RELMQ__CHART_MINUTES)
-			series->minutes[now.minute - first] = with_rates(&before, &now);
+		if (series != NULL && now.minute <= last)
+			add_minute(series, last / series->step - now.minute / series->step, with_rates(&before, &now));
 		before = now;
 	}
+}
+
+/* With `only`, reads the rows of that one queue. */
+static relmq_code read_rows(relmq__db *db, const relmq__snapshot *s, const relmq__range *range, const char *only,
+    MYSQL_RES **rows, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_addf(&sql, "SELECT " COLUMNS " FROM relmq_minute WHERE minute >= %lld",
+	    (long long) relmq__minute_of(s) - range->minutes);
+	if (only != NULL) {
+		relmq__buf_adds(&sql, " AND queue = ");
+		relmq__sql_bytes(&sql, only, strlen(only));
+	}
+	relmq__buf_adds(&sql, " ORDER BY queue, minute");
+	relmq_code code = relmq__db_ask(db, &sql, rows, err);
+	relmq__buf_free(&sql);
+	return code;
 }
 
 relmq_code relmq__minutes_read(
     relmq__db *db, const relmq__snapshot *s, relmq__series **series, size_t *count, relmq_error *err)
 {
-	int64_t first = relmq__minute_of(s) - RELMQ__CHART_MINUTES + 1;
-	relmq__buf sql = { 0 };
 	MYSQL_RES *rows = NULL;
-	relmq__buf_addf(&sql, "SELECT " COLUMNS " FROM relmq_minute WHERE minute >= %lld ORDER BY queue, minute",
-	    (long long) first - 1);
-	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
-	relmq__buf_free(&sql);
+	relmq_code code = read_rows(db, s, relmq__range_of_view, NULL, &rows, err);
 	if (code != RELMQ_OK)
 		return code;
-	*series = new_series(s);
+	*series = calloc(s->queue_count + 1, sizeof(**series));
 	if (*series != NULL) {
 		*count = s->queue_count + 1;
-		fill(*series, *count, first, rows);
+		for (size_t i = 0; i < *count; i++)
+			begin_series(&(*series)[i], i > 0 ? s->queues[i - 1].name : "", relmq__range_of_view);
+		fill(*series, *count, relmq__minute_of(s), rows);
 	}
 	mysql_free_result(rows);
 	return *series != NULL ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+relmq_code relmq__minutes_read_range(relmq__db *db, const relmq__snapshot *s, const char *queue,
+    const relmq__range *range, relmq__series *series, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq_code code = read_rows(db, s, range, queue, &rows, err);
+	begin_series(series, queue, range);
+	if (code == RELMQ_OK)
+		fill(series, 1, relmq__minute_of(s), rows);
+	mysql_free_result(rows);
+	return code;
 }

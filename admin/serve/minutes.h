@@ -13,5 +13,8 @@ RELMQ_CHECK relmq_code relmq__minutes_write(relmq__db *db, const relmq__snapshot
 /** One series for the outbox, then one for each queue of the snapshot. The caller frees *series. */
 RELMQ_CHECK relmq_code relmq__minutes_read(
     relmq__db *db, const relmq__snapshot *s, relmq__series **series, size_t *count, relmq_error *err);
+/** The series of one queue, or of the outbox for "", over any range. */
+RELMQ_CHECK relmq_code relmq__minutes_read_range(relmq__db *db, const relmq__snapshot *s, const char *queue,
+    const relmq__range *range, relmq__series *series, relmq_error *err);
 
 #endif

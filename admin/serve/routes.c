@@ -1,5 +1,5 @@
-/* admin/serve/routes.c - answers from the newest inspection; only a trace and the pages of actions ask the
- * servers themselves. */
+/* admin/serve/routes.c - answers from the newest inspection; only a trace, a chart of another range and the pages
+ * of actions ask the servers themselves. */
 #include "admin/serve/routes.h"
 
 #include <microhttpd.h>
@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "admin/page/parts.h"
+#include "admin/serve/minutes.h"
 #include "admin/serve/view.h"
 #include "admin/trace/trace.h"
 #include "base/error.h"
@@ -24,21 +25,17 @@ enum {
 
 static const char html[] = "text/html; charset=utf-8";
 
-static void answer_page(const relmq__view *view, relmq__request *r)
+static void answer_metrics(relmq__routes *routes, const relmq__view *view, relmq__request *r)
 {
-	r->type = html;
-	relmq__page_overview(view, &r->body);
-}
-
-static void answer_metrics(const relmq__view *view, relmq__request *r)
-{
+	(void) routes;
 	r->type = "text/plain; version=0.0.4; charset=utf-8";
 	relmq__metrics_render(view, &r->body);
 }
 
-static void answer_health(const relmq__view *view, relmq__request *r)
+static void answer_health(relmq__routes *routes, const relmq__view *view, relmq__request *r)
 {
 	static const char *const json[] = { [RELMQ__NOT_KNOWN] = "null", [RELMQ__NO] = "false", [RELMQ__YES] = "true" };
+	(void) routes;
 	relmq__rule_answer standstill = relmq__figures_standstill(view);
 	r->type = "application/json";
 	r->status = standstill == RELMQ__YES ? MHD_HTTP_SERVICE_UNAVAILABLE : MHD_HTTP_OK;
@@ -51,8 +48,9 @@ static void answer_health(const relmq__view *view, relmq__request *r)
 
 /* A silent server makes every inspection slow. The previous inspection then answers, and names that server. */
 static void with_view(
-    relmq__inspector *inspector, relmq__request *r, void (*answer)(const relmq__view *, relmq__request *))
+    relmq__routes *routes, relmq__request *r, void (*answer)(relmq__routes *, const relmq__view *, relmq__request *))
 {
+	relmq__inspector *inspector = routes->inspector;
 	int64_t cache_ms = inspector->settings->serve.cache_ms;
 	relmq__inspection *in = relmq__inspector_get(inspector, cache_ms, FRESH_WAIT_MS);
 	if (in == NULL)
@@ -61,7 +59,7 @@ static void with_view(
 		relmq__request_refuse(
 		    r, MHD_HTTP_SERVICE_UNAVAILABLE, "the database or the broker has not answered yet: try again");
 	else
-		answer(&in->view, r);
+		answer(routes, &in->view, r);
 	relmq__inspection_release(in);
 }
 
@@ -70,21 +68,88 @@ unsigned relmq__routes_status(relmq_code code)
 	return code == RELMQ_EINVAL ? MHD_HTTP_BAD_REQUEST : MHD_HTTP_SERVICE_UNAVAILABLE;
 }
 
-static relmq_code with_session(relmq__routes *routes, relmq__request *r, relmq__route *route, relmq_error *err)
+static void end_session(relmq__routes *routes, relmq__db *db)
+{
+	relmq__db_close(db);
+	mysql_thread_end();
+	(void) sem_post(&routes->sessions);
+}
+
+/* After a success, the caller ends the session. */
+static relmq_code begin_session(relmq__routes *routes, relmq__db *db, bool to_write, relmq_error *err)
 {
 	struct timespec until;
 	(void) clock_gettime(CLOCK_REALTIME, &until);
 	until.tv_sec += SESSION_WAIT_S;
 	if (sem_timedwait(&routes->sessions, &until) != 0)
 		return relmq__fail(err, RELMQ_ETIMEDOUT, RELMQ_F_RETRY, "other requests are still running: try again");
-	relmq__db db;
-	relmq_code code = relmq__db_open_any(&db, &routes->inspector->settings->mysql, LOCK_WAIT_S, r->post, err);
-	if (code == RELMQ_OK)
-		code = route(routes, &db, r, err);
-	relmq__db_close(&db);
-	mysql_thread_end();
-	(void) sem_post(&routes->sessions);
+	relmq_code code = relmq__db_open_any(db, &routes->inspector->settings->mysql, LOCK_WAIT_S, to_write, err);
+	if (code != RELMQ_OK)
+		end_session(routes, db);
 	return code;
+}
+
+static relmq_code with_session(relmq__routes *routes, relmq__request *r, relmq__route *route, relmq_error *err)
+{
+	relmq__db db;
+	relmq_code code = begin_session(routes, &db, r->post, err);
+	if (code != RELMQ_OK)
+		return code;
+	code = route(routes, &db, r, err);
+	end_session(routes, &db);
+	return code;
+}
+
+/* A range that does not exist gives the usual one. */
+static const relmq__range *range_of(const relmq__request *r)
+{
+	const char *name = relmq__form_text(&r->form, "range");
+	for (const relmq__range *range = relmq__ranges; name != NULL && range->name != NULL; range++)
+		if (strcmp(range->name, name) == 0)
+			return range;
+	return relmq__range_of_view;
+}
+
+/* `queue` NULL: the overview, whose charts are those of the outbox. */
+static void answer_live(
+    relmq__routes *routes, const relmq__view *view, const relmq__seen_queue *queue, relmq__request *r)
+{
+	relmq__db db;
+	relmq__series series;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__period period = { .range = range_of(r) };
+	if (period.range != relmq__range_of_view && view->series_count > 0) {
+		relmq_code code = begin_session(routes, &db, false, &err);
+		if (code == RELMQ_OK) {
+			code = relmq__minutes_read_range(
+			    &db, view->snapshot, queue != NULL ? queue->name : "", period.range, &series, &err);
+			end_session(routes, &db);
+		}
+		period.series = code == RELMQ_OK ? &series : NULL;
+		period.error = code == RELMQ_OK ? NULL : err.text;
+	}
+	r->type = html;
+	r->live = true;
+	if (queue != NULL)
+		relmq__page_queue(view, queue, &period, &r->body);
+	else
+		relmq__page_overview(view, &period, &r->body);
+}
+
+static void answer_page(relmq__routes *routes, const relmq__view *view, relmq__request *r)
+{
+	answer_live(routes, view, NULL, r);
+}
+
+static void answer_queue(relmq__routes *routes, const relmq__view *view, relmq__request *r)
+{
+	const char *name = relmq__form_text(&r->form, "name");
+	const relmq__seen_queue *queue = name != NULL ? relmq__figures_queue(view->snapshot, name) : NULL;
+	if (queue != NULL)
+		answer_live(routes, view, queue, r);
+	else
+		relmq__request_refuse(
+		    r, MHD_HTTP_NOT_FOUND, "the configuration names no such queue; / lists the queues");
 }
 
 static relmq__page_search search_of(const relmq__request *r)
@@ -160,10 +225,10 @@ static bool answer_for_actions(relmq__routes *routes, relmq__request *r)
 	return false;
 }
 
-static void answer_style(relmq__request *r)
+static void answer_file(relmq__request *r, const char *type, const char *text)
 {
-	r->type = "text/css; charset=utf-8";
-	relmq__buf_adds(&r->body, relmq__page_style);
+	r->type = type;
+	relmq__buf_adds(&r->body, text);
 }
 
 relmq_code relmq__routes_init(relmq__routes *routes, relmq__inspector *inspector, relmq_error *err)
@@ -194,17 +259,20 @@ void relmq__routes_end(relmq__routes *routes)
 
 void relmq__routes_answer(void *routes, relmq__request *request)
 {
-	relmq__inspector *inspector = ((relmq__routes *) routes)->inspector;
 	if (strcmp(request->path, "/") == 0)
-		with_view(inspector, request, answer_page);
+		with_view(routes, request, answer_page);
+	else if (strcmp(request->path, "/queue") == 0)
+		with_view(routes, request, answer_queue);
 	else if (strcmp(request->path, "/metrics") == 0)
-		with_view(inspector, request, answer_metrics);
+		with_view(routes, request, answer_metrics);
 	else if (strcmp(request->path, "/health") == 0)
-		with_view(inspector, request, answer_health);
+		with_view(routes, request, answer_health);
 	else if (strcmp(request->path, "/trace") == 0)
 		answer_trace(routes, request);
 	else if (strcmp(request->path, "/style.css") == 0)
-		answer_style(request);
+		answer_file(request, "text/css; charset=utf-8", relmq__page_style);
+	else if (strcmp(request->path, "/live.js") == 0)
+		answer_file(request, "text/javascript; charset=utf-8", relmq__page_script);
 	else if (!answer_for_actions(routes, request))
 		relmq__request_refuse(
 		    request, MHD_HTTP_NOT_FOUND, "no such page; there are /, /trace, /metrics and /health");

@@ -14,6 +14,10 @@
  * left for that, so a connection has several times what relmq accepts. */
 enum { ANSWER_MAX_BYTES = 16 << 20, HEADERS_MAX_BYTES = 128 << 10, CONNECTION_BYTES = 512 << 10 };
 
+#define POLICY                                                                                              \
+	"default-src 'none'; style-src 'self'; img-src 'self' data:; form-action 'self'; base-uri 'none'; " \
+	"frame-ancestors 'none'"
+
 static const char plain_text[] = "text/plain; charset=utf-8";
 
 /* A request from its headers to its answer. */
@@ -172,8 +176,7 @@ static enum MHD_Result add_headers(const visit *v, struct MHD_Response *response
 	} headers[] = {
 		{ true, "Content-Type", r->type },
 		{ true, "Content-Security-Policy",
-		    "default-src 'none'; style-src 'self'; img-src 'self' data:; form-action 'self'; base-uri 'none'; "
-		    "frame-ancestors 'none'" },
+		    r->live ? POLICY "; script-src 'self'; connect-src 'self'" : POLICY },
 		{ true, "Cross-Origin-Resource-Policy", "same-origin" },
 		{ true, "X-Content-Type-Options", "nosniff" },
 		/* With no-referrer, a browser posts the page's own forms with "Origin: null". */

@@ -18,6 +18,7 @@ typedef struct relmq__request {
 	const char *type;
 	relmq__buf body;
 	char location[64]; /* with status 303 */
+	bool live;         /* the page may run live.js, which asks for it again */
 	bool refresh;      /* the browser shall ask again in two seconds */
 } relmq__request;
 

@@ -7,6 +7,7 @@ list(APPEND relmq_admin_sources
     admin/serve/guesses.c
     admin/serve/inspector.c
     admin/serve/jobs.c
+    admin/serve/latest.c
     admin/serve/metrics.c
     admin/serve/minutes.c
     admin/serve/plan.c

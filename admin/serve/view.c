@@ -1,8 +1,30 @@
 /* admin/serve/view.c - derives the figures of the outbox and of each queue, and whether messages stand still. */
 #include "admin/serve/view.h"
 
+#include <string.h>
+
 #include "base/histogram.h"
 #include "outbox/status.h"
+
+enum { HOUR = 60, DAY = 24 * HOUR };
+
+const relmq__range relmq__ranges[] = {
+	{ "1h", "1 hour", HOUR, 1 },
+	{ "3h", "3 hours", RELMQ__CHART_MINUTES, 1 },
+	{ "24h", "24 hours", DAY, DAY / RELMQ__CHART_MINUTES },
+	{ "2d", "2 days", 2 * DAY, 2 * DAY / RELMQ__CHART_MINUTES },
+	{ "7d", "7 days", 7 * DAY, 7 * DAY / RELMQ__CHART_MINUTES },
+	{ .name = NULL },
+};
+const relmq__range *const relmq__range_of_view = &relmq__ranges[1];
+
+const relmq__seen_queue *relmq__figures_queue(const relmq__snapshot *s, const char *name)
+{
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		if (strcmp(q->name, name) == 0)
+			return q;
+	return NULL;
+}
 
 int64_t relmq__figures_add(int64_t a, int64_t b)
 {

@@ -19,9 +19,19 @@ typedef struct relmq__minute { /* -1: not known */
 	int64_t latency_ms;    /* 99th percentile of the last minutes; of the outbox: age of the oldest ready row */
 } relmq__minute;
 
+typedef struct relmq__range {
+	const char *name, *words; /* "3h", "3 hours" */
+	int minutes, step;        /* a point stands for `step` minutes, and has their highest values */
+} relmq__range;
+
+extern const relmq__range relmq__ranges[]; /* the shortest first; a NULL name ends the table */
+extern const relmq__range *const relmq__range_of_view;
+
 typedef struct relmq__series {
 	char queue[256];                             /* "": the outbox */
-	relmq__minute minutes[RELMQ__CHART_MINUTES]; /* oldest first; the last is the current minute */
+	relmq__minute minutes[RELMQ__CHART_MINUTES]; /* the points, oldest first; the last has the current minute */
+	int first;                                   /* earlier points lie outside the range, and are not known */
+	int step;
 } relmq__series;
 
 typedef struct relmq__view {
@@ -31,8 +41,12 @@ typedef struct relmq__view {
 	const relmq__series *series; /* none when relmq_minute cannot be read */
 	size_t series_count;
 	const struct relmq__reasons *reasons; /* one for each queue of the snapshot; NULL: not known */
+	const struct relmq__latest *latest;   /* likewise */
 	int64_t took_us;                      /* how long the inspection took */
 } relmq__view;
+
+/** The configured queue of that name, or NULL. */
+const relmq__seen_queue *relmq__figures_queue(const relmq__snapshot *s, const char *name);
 
 /* Figures that are derived from an inspection. -1 means not known, and so does a sum with such a part. */
 int64_t relmq__figures_add(int64_t a, int64_t b);

@@ -21,7 +21,8 @@ OVERFLOWING = """return [...document.querySelectorAll('html, body *:not(input, s
     .map(e => e.outerHTML.slice(0, 80))"""
 # The page has no <u> of its own, and the tests' names and ids have one.
 ACTIVE = """return [...document.querySelectorAll('*')]
-    .filter(e => e.matches('script, img, iframe, u') || e.getAttributeNames().some(name => name.startsWith('on')))
+    .filter(e => e.matches('script:not([src="live.js"]:empty), img, iframe, u')
+        || e.getAttributeNames().some(name => name.startsWith('on')))
     .map(e => e.outerHTML)"""
 
 
@@ -81,7 +82,10 @@ class Browser:
         """Every request since the last check went to the server of the open page, and the browser blocked nothing."""
         home = urllib.parse.urljoin(self.driver.current_url, "/")
         events = [json.loads(entry["message"])["message"] for entry in self.driver.get_log("performance")]
-        urls = {e["params"]["request"]["url"] for e in events if e["method"] == "Network.requestWillBeSent"}
+        sent = [e["params"] for e in events if e["method"] == "Network.requestWillBeSent"]
+        # The page before, of another server, may have asked for itself again.
+        urls = {r["request"]["url"] for r in sent
+                if r["type"] != "Fetch" or r["request"]["url"] != r["documentURL"].partition("#")[0]}
         assert home + "style.css" in urls, urls
         assert all(url.startswith((home, "data:")) for url in urls), urls
         complaints = [entry for entry in self.driver.get_log("browser") if entry["source"] != "network"]

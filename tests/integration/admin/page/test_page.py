@@ -11,8 +11,8 @@ import socket
 import sys
 import time
 
-from browser import Browser
-from system import System, eventually
+from browser import ACTIVE, SCREENS, Browser
+from system import System, eventually, stop
 
 CHINESE = "订单 'a' <u>"
 LONG = "warehouse" * 22
@@ -32,14 +32,16 @@ def send(system, queue, msg_id, key="", **answer):
                [(queue, msg_id, key, json.dumps({"answer": answer, "secret": PAYLOAD}))])
 
 
-def write_history(system):
+def write_history(system, *names):
     """Three hours of made-up numbers, with a quarter of an hour in which no server watched."""
-    now, done, rows = int(time.time()) // 60, 0, []
-    for ago in range(179, 0, -1):
-        done += int(900 + 400 * math.sin(ago / 17) + ago * 37 % 90)
-        ready = max(0, 1200 - 80 * abs(ago - 40))
-        if not 100 < ago <= 115:
-            rows += [(now - ago, queue, (now - ago) * 60000, ready, done, 10 + ready * 2) for queue in ("", "orders")]
+    now, rows = int(time.time()) // 60, []
+    for n, queue in enumerate(names):
+        done = 0
+        for ago in range(179, 0, -1):
+            done += int(900 + 400 * math.sin(ago / (17 + 5 * n) + n) + ago * 37 % 90) // (1 + n * n)
+            ready = max(0, 1200 - 80 * abs(ago - 40))
+            if not 100 < ago <= 115:
+                rows.append((now - ago, queue, (now - ago) * 60000, ready, done, 10 + ready * 2))
     system.sql("REPLACE INTO relmq_minute (minute, queue, taken_ms, ready, done, latency_ms, parked, retried)"
                " VALUES (%s, %s, %s, %s, %s, %s, 0, 0)", rows)
 
@@ -88,19 +90,91 @@ def one_problem(system, browser):
     system.shell(system.config("declared", consumer=queues("orders", CHINESE, LONG)), "relmq-dlx declare")
     system.start(running, "relmq-publisher")
     system.start(running, "relmq-consumer")
-    write_history(system)
+    write_history(system, "orders", "")
     send(system, "orders", "order-1", "anna", verdict="done")
     send(system, "orders", "order-2", "anna", verdict="reject", reason="the address has no postcode")
     for n in (3, 4, 5):
         send(system, "orders", f"order-{n}", "ben", verdict="reject", reason=f"no article 420001{n}")
     url = system.serve(system.config("orders", consumer=queues("orders")))
-    reload_until(browser, url, "h1, .reasons b", ["1 problem", "3", "1"])
-    browser.check("one-problem")
-    assert browser.texts(".reasons p")[0].startswith("no article 420001"), "the largest group is first"
-    assert browser.texts("#queues figure small")[0] == "peak 1,200"
-    assert browser.texts("#queues figure small")[-1] == "peak 4", "a chart ends at the current value"
-    assert browser.find("#queues path").get_attribute("d").count("M") >= 2, "unwatched minutes are a gap"
+    reload_until(browser, url, "h1, #queues td.warn", ["1 problem", "4"])
     assert len(browser.texts("#relays li")) == 1
+    browser.follow(".problem h3 a")
+    reload_until(browser, browser.driver.current_url, ".reasons b", ["3", "1"])
+    browser.check("queue")
+    assert browser.texts(".problem .tone") == ["parked"]
+    assert browser.texts("#successes a") == ["order-1"]
+    assert PAYLOAD not in browser.driver.page_source
+    assert browser.texts(".reasons p")[0].startswith("no article 420001"), "the largest group is first"
+    assert browser.texts("figure small")[0] == "peak 1,200"
+    assert browser.texts("figure small")[-1] == "peak 4", "a chart ends at the current value"
+    assert browser.find("figure path").get_attribute("d").count("M") >= 2, "unwatched minutes are a gap"
+    system.sql("INSERT INTO relmq_minute (minute, queue, taken_ms, ready)"
+               " VALUES (UNIX_TIMESTAMP() DIV 60 - 1000, 'orders', 0, 5000)")
+    assert browser.texts(".ranges a") == ["1 hour", "3 hours", "24 hours", "2 days"]
+    browser.follow("a[href$='24h']")
+    assert browser.texts("[aria-current=page], figure:first-child small") == ["24 hours", "peak 5,000"]
+    browser.follow("a[href$='1h']")
+    assert browser.find("figure path").get_attribute("d").count("M") == 1, "the gap is over an hour old"
+    browser.check_requests()
+
+
+def eight_queues(system, browser):
+    others = ["invoices.create", "mail.send", "payments.capture", "refunds.pay", "search.update", "shipping.label",
+              "stock.count"]
+    consumer = {"report_interval": "200ms", "workers": 1,
+                "queues": [{"queue": name, "handler": {"kind": "sql", "statements": ["DO 1"]}} for name in others]}
+    config = system.config("others", consumer=consumer)
+    system.shell(config, "relmq-dlx declare")
+    process, _ = system.start(config, "relmq-consumer")
+    write_history(system, "orders", *others)
+    for n, name in enumerate(others):
+        send(system, name, f"{name.split('.')[0]}-{4711 + n}")
+    url = system.serve(system.config("eight", consumer=queues("orders", *others)))
+    reload_until(browser, url, "#queues th small", ["1 consumer"] * 8)
+    eventually(lambda: system.sql("SELECT COUNT(*) > 7 FROM message_inbox WHERE state = 1")[0][0], "the successes")
+    browser.open(url)
+    browser.check("eight-queues")
+    browser.show_on(*SCREENS[0])
+    height = browser.driver.execute_script("return document.body.scrollHeight")
+    print("height with eight queues:", height)
+    assert height < 1600
+    assert len(browser.texts("#successes li")) == 5
+    keeps_current(system, browser, url)
+    stop(process)
+
+
+def keeps_current(system, browser, url):
+    script = browser.driver.execute_script
+    odd_id = ODD_ID + "!"
+
+    def succeed(msg_id):
+        system.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES ('orders', %s)", [(msg_id,)])
+
+    def shows(selector, text):
+        eventually(lambda: browser.texts(selector)[0].startswith(text), text)
+
+    browser.find("#trace input").send_keys("half typ")
+    script("window.stayed = true; document.querySelector('#queues a').focus()")
+    succeed(odd_id)
+    shows("#notice", "Not updated while")
+    assert odd_id not in browser.texts("#successes a")
+    script("document.querySelector('#trace').reset(); document.dispatchEvent(new Event('visibilitychange'))")
+    shows("#successes a", odd_id)
+    assert script("return window.stayed && document.activeElement.matches('#queues a')"), "the focus stays"
+    assert not script(ACTIVE) and browser.texts("#notice") == [""]
+
+    browser.driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": True})
+    browser.open(url)
+    succeed("without-script")
+    browser.follow("#queues a")
+    assert browser.texts("#successes a")[0] == "without-script"
+    browser.driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": False})
+
+    browser.open(url)
+    stop(system.server)
+    shows("#notice", "relmq serve does not answer")
+    assert browser.driver.title == "No answer · relmq"
+    browser.check_requests()
 
 
 def ten_problems(system, browser):
@@ -110,8 +184,8 @@ def ten_problems(system, browser):
     send(system, "ordres", "mistyped")
     config = system.config("all", consumer=queues(CHINESE, "orders", LONG, *missing))
     url = system.serve(config)
-    reload_until(browser, url, ".problem .tone, .reasons b",
-                 ["queue-missing", "no-consumer", "rows-abandoned", "parked", "3", "1", "1", "1"])
+    reload_until(browser, url, ".problem .tone, #queues td.warn",
+                 ["queue-missing", "no-consumer", "rows-abandoned", "parked", "5", "1"])
     browser.check("ten-problems")
     assert browser.texts("h1") == ["10 problems, messages stand still"]
     assert not browser.texts(".problem.warn ~ .problem.stop"), "what stops messages is first"
@@ -120,9 +194,16 @@ def ten_problems(system, browser):
     assert len(browser.texts(".problem .command")) == 5, "a command that serves six problems stands once"
     assert browser.find("#trace").location["y"] < browser.find(".problem").location["y"]
     assert not browser.texts(".button, form[method], nav a[href=actions]"), "the page is read-only"
-    assert browser.texts("#queues h3")[:3] == [CHINESE, "orders", LONG]
-    assert browser.texts(".reasons p")[0].startswith(SCRIPT)
+    assert browser.texts("#queues a")[:3] == [CHINESE, "orders", LONG]
+    assert browser.texts("#queues th small")[2:4] == ["no consumer", "missing"]
+    reload_until(browser, url + "queue?name=orders", ".reasons b", ["3", "1", "1"])
+    browser.check("queue-odd-reason")
     assert "\u202e" not in browser.driver.page_source
+    browser.open(url)
+    browser.follow("#queues a")
+    browser.check("queue-odd-name")
+    assert browser.texts(".problem .tone") == ["parked"], "the problems of other queues stay out"
+    assert browser.texts(".reasons p")[0].startswith(SCRIPT)
     assert PAYLOAD not in browser.driver.page_source
     assert SCRIPT in system.shell(config, browser.copy("#parked .command")), "a copied command runs as it is"
 
@@ -184,7 +265,10 @@ def servers_down(system, browser):
     browser.check("down")
     assert browser.texts(".problem .tone") == ["database-down", "broker-down"]
     assert "no-consumer" in browser.texts("#not-known")[0]
-    assert set(browser.texts("figure b")) == {"–"}, "what is not known is never shown as 0"
+    assert set(browser.texts("figure b, td:not(.line)")) == {"–"}, "what is not known is never shown as 0"
+    browser.follow("#queues a")
+    assert browser.texts(".problem .tone") == ["database-down", "broker-down"]
+    assert set(browser.texts("figure b")) == {"–"}
     assert "Not known" in browser.texts("#parked")[0]
 
 
@@ -197,7 +281,7 @@ def main():
     with contextlib.ExitStack() as cleanup:
         system, browser = System(build, folder, cleanup), Browser(folder, cleanup)
         # Each step builds on the one before.
-        for step in (no_data, checks, one_problem, ten_problems, traces, sagas, servers_down):
+        for step in (no_data, checks, one_problem, eight_queues, ten_problems, traces, sagas, servers_down):
             step(system, browser)
             print("passed:", step.__name__, flush=True)
 

@@ -110,7 +110,9 @@ class WithoutBroker(Tools, Case):
             self.assertEqual(metrics[f'queue_{name}_messages{{queue="orders"}}'], count)
         self.assertEqual((metrics['queue_list_messages{queue="orders",state="held"}'], metrics["deferred_messages"]),
                          (3, 5))
-        self.assertNotRegex(self.get("/").text, OF_RABBITMQ)
+        page = self.get("/queue?name=orders").text
+        self.assertIn("3 waiting · 1 running · 2 retrying · 3 held", page)
+        self.assertNotRegex(self.get("/").text + page, OF_RABBITMQ)
 
     def test_only_a_failure_holds_a_key(self):
         self.row("a", "a1", LEASED, starts=1, created=LONG_AGO)

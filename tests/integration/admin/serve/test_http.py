@@ -11,6 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 from rig import SOON_S, Case
 
 PATHS = {"/": 200, "/metrics": 200, "/health": 503, "/trace": 200, "/trace?id=x": 503, "/style.css": 200,
+         "/live.js": 200, "/queue?name=orders": 200, "/queue?name=orders&range=%ff": 200, "/queue?name=x": 404,
+         "/queue": 404,
          "/relmq.json": 404, "/../relmq.json": 404}
 
 
@@ -41,7 +43,11 @@ class Http(Case):
             answer = self.get(path)
             self.assertEqual(answer.status, status, path)
             self.assertRegex(answer.getheader("Content-Security-Policy"), "^default-src 'none';")
-            self.assertNotRegex(answer.getheader("Content-Security-Policy"), r"unsafe|script|http|\*")
+            policy = answer.getheader("Content-Security-Policy")
+            if path == "/" or "name=orders" in path:
+                self.assertIn(own_script := "; script-src 'self'; connect-src 'self'", policy)
+                policy = policy.replace(own_script, "")
+            self.assertNotRegex(policy, r"unsafe|script|connect|http|\*")
         health = json.loads(self.get("/health").text)
         self.assertEqual([problem["name"] for problem in health["problems"]], ["database-down", "broker-down"])
 

@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 from rig import SOURCE, OnServers
@@ -63,7 +64,7 @@ class Metrics(OnServers):
                     f"latency_seconds_count{{{LABEL}}}": 3, f'latency_seconds_bucket{{{LABEL},le="+Inf"}}': 3}
         self.until(lambda: expected.items() <= counters().items())
         self.until(lambda: [value for name, value in counters().items() if "relay_confirmed" in name] == [4])
-        for path in "/", "/trace?id=bad":
+        for path in "/queue?name=" + urllib.parse.quote(QUEUE), "/trace?id=bad":
             self.until(lambda: "cannot be null" in self.get(path).text)  # the reason
             self.assertNotIn("private-payload", self.get(path).text)
         self.assertEqual(self.get("/trace?id=" + "a" * 256).status, 400)
@@ -137,7 +138,9 @@ class Metrics(OnServers):
                  + ",".join(f"(@now - {ago}, '{QUEUE}', (@now - {ago}) * 60000 + {second}000, {total})"
                             for ago, second, total in rows))
         self.serve()
-        self.assertEqual(set(re.findall(r"peak (\d+)", self.get("/").text)) - {"0"}, {"200"})
+        for chosen in "1h", "3h", "24h", "7d":
+            page = self.get(f"/queue?name={urllib.parse.quote(QUEUE)}&range={chosen}").text
+            self.assertEqual(set(re.findall(r"peak (\d+)", page)) - {"0"}, {"200"}, chosen)
 
     def test_a_problem_without_a_time_takes_that_of_its_ticket(self):
         self.call("relmq", "migrate")

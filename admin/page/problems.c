@@ -1,0 +1,220 @@
+/* admin/page/problems.c - the cards of the problems, and the list of what is not known. */
+#include <string.h>
+
+#include "admin/page/acting.h"
+
+enum { UNFOLDED = 3 /* problems of one name */ };
+
+/* Only the list of one destination offers to redirect all of its rows. */
+static void write_destination(relmq__buf *out, const relmq__seen_rows *rows, const char *subject)
+{
+	for (const relmq__seen_destination *d = rows->items; d < rows->items + rows->count; d++) {
+		const size_t len = strlen(d->exchange.text);
+		if (strncmp(subject, d->exchange.text, len) != 0 || (len > 0 && subject[len] != '/') ||
+		    strcmp(subject + len + (len > 0), d->routing_key.text) != 0)
+			continue;
+		relmq__html_parameter(out, "exchange", d->exchange.text);
+		relmq__html_parameter(out, "routing_key", d->routing_key.text);
+		return;
+	}
+}
+
+/* The page on which a problem is put right. The other problems need a shell, and have their command. */
+static bool write_remedy(relmq__buf *out, const relmq__finding *problem, const relmq__snapshot *s)
+{
+	const struct {
+		const char *name, *page, *label, *parameter;
+		const relmq__seen_rows *rows;
+	} remedies[] = {
+		{ "parked", "parked", "Replay or drop", .parameter = "queue" },
+		{ "rows-failed", "outbox", "Retry, redirect or skip", .rows = &s->failed },
+		{ "rows-abandoned", "outbox", "Retry or redirect", .rows = &s->abandoned },
+		{ "destination-paused", "outbox", "Retry, redirect or skip", .rows = &s->failed },
+		{ "saga-stuck", "sagas", "Retry, skip or undo", .parameter = "saga" },
+		{ "database-went-back", "loss", "Acknowledge", .parameter = "queue" },
+		{ "queue-lost", "loss", "Acknowledge", .parameter = "queue" },
+	};
+	if (relmq__page_acts && strcmp(problem->name, "action-cut-short") == 0) {
+		relmq__page_what_is_left(out, &s->cut_short.oldest);
+		return true;
+	}
+	for (size_t i = 0; relmq__page_acts && i < sizeof(remedies) / sizeof(remedies[0]); i++) {
+		if (strcmp(problem->name, remedies[i].name) != 0)
+			continue;
+		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='%s?", remedies[i].page);
+		if (remedies[i].rows != NULL)
+			write_destination(out, remedies[i].rows, problem->subject);
+		else
+			relmq__html_parameter(out, remedies[i].parameter, problem->subject);
+		RELMQ__HTML(out, "'>%s</a></div>", remedies[i].label);
+		return true;
+	}
+	return false;
+}
+
+/* The problems of one name, and what they have in common. */
+typedef struct card {
+	const relmq__finding *first, *end;
+	const char *queue; /* whose page this is; or NULL */
+	int count;
+	bool stands_still, one_command;
+	int64_t since_us; /* the earliest; 0: not known */
+} card;
+
+/* A queue's page has its own problems, and those that stop the messages of all queues. */
+static bool is_shown(const card *c, const relmq__finding *f)
+{
+	return relmq__finding_is_problem(f) &&
+	    (c->queue == NULL || relmq__finding_is_of_queue(f, c->queue) ||
+	        (f->stands_still && !relmq__finding_is_of_queue(f, NULL)));
+}
+
+/* The findings of a rule lie next to each other. */
+static card card_at(const relmq__finding *from, const relmq__finding *end, const char *queue)
+{
+	card c = { .end = from, .queue = queue, .one_command = true };
+	for (; c.end < end && strcmp(c.end->name, from->name) == 0; c.end++) {
+		const relmq__finding *f = c.end;
+		if (!is_shown(&c, f))
+			continue;
+		if (c.count++ == 0)
+			c.first = f;
+		c.stands_still = c.stands_still || f->stands_still;
+		c.one_command = c.one_command && strcmp(f->command, c.first->command) == 0;
+		if (f->since_us > 0 && (c.since_us == 0 || f->since_us < c.since_us))
+			c.since_us = f->since_us;
+	}
+	return c;
+}
+
+static void write_subject(relmq__buf *out, const card *c, const relmq__snapshot *s)
+{
+	const relmq__seen_queue *q = relmq__figures_queue(s, c->first->subject);
+	if (c->queue == NULL && q != NULL && relmq__finding_is_of_queue(c->first, q->name))
+		relmq__page_queue_link(out, q->name);
+	else
+		RELMQ__HTML(out, "%s", c->first->subject);
+}
+
+static void write_head(relmq__buf *out, const card *c, const relmq__snapshot *s)
+{
+	const int64_t clock_us = s->clock_us;
+	RELMQ__HTML(out, "<div class='head'><h3><span class='tone'>%s</span> ", c->first->name);
+	if (c->count == 1)
+		write_subject(out, c, s);
+	else
+		RELMQ__HTML(out, "%d times", c->count);
+	RELMQ__HTML(out, "</h3><small>");
+	if (c->stands_still)
+		RELMQ__HTML(out, "stops messages%s", c->since_us > 0 ? " · " : "");
+	if (c->since_us > 0) {
+		int64_t seconds = clock_us > c->since_us ? (clock_us - c->since_us) / 1000000 : 0;
+		RELMQ__HTML(out, "<span title='%s UTC'>began %s ago</span>", relmq__label_time(c->since_us).text,
+		    relmq__label_span(seconds * 1000).text);
+	}
+	RELMQ__HTML(out, "</small></div>");
+}
+
+static void begin_fold(relmq__buf *out, const card *c, const relmq__finding *from)
+{
+	RELMQ__HTML(out, "<details><summary>%d more: %s", c->count - UNFOLDED, from->subject);
+	for (const relmq__finding *f = from + 1; f < c->end; f++)
+		if (is_shown(c, f))
+			RELMQ__HTML(out, ", %s", f->subject);
+	RELMQ__HTML(out, "</summary>");
+}
+
+static void write_card(relmq__buf *out, const card *c, const relmq__snapshot *s)
+{
+	int written = 0;
+	RELMQ__HTML(out, "<article class='card problem %s'>", c->stands_still ? "stop" : "warn");
+	write_head(out, c, s);
+	for (const relmq__finding *f = c->first; f < c->end; f++) {
+		if (!is_shown(c, f))
+			continue;
+		if (written++ == UNFOLDED)
+			begin_fold(out, c, f);
+		RELMQ__HTML(out, "<div class='one'><p>%s</p>", f->sentence);
+		if (!write_remedy(out, f, s) && (!c->one_command || c->count == 1))
+			relmq__page_command(out, f->command);
+		RELMQ__HTML(out, "</div>");
+	}
+	if (written > UNFOLDED)
+		RELMQ__HTML(out, "</details>");
+	if (c->one_command && c->count > 1)
+		relmq__page_command(out, c->first->command);
+	RELMQ__HTML(out, "</article>\n");
+}
+
+static void write_problems(relmq__buf *out, const relmq__view *view, const char *queue, bool stands_still)
+{
+	const relmq__finding *end = view->findings->items + view->findings->count;
+	for (card c = { .end = view->findings->items }; c.end < end;) {
+		c = card_at(c.end, end, queue);
+		if (c.count > 0 && c.stands_still == stands_still)
+			write_card(out, &c, view->snapshot);
+	}
+}
+
+void relmq__page_problems(relmq__buf *out, const relmq__view *view, const char *queue)
+{
+	RELMQ__HTML(out, "<section id='problems'>\n");
+	write_problems(out, view, queue, true);
+	write_problems(out, view, queue, false);
+	RELMQ__HTML(out, "</section>\n");
+}
+
+static const char *cause_of(const relmq__finding *finding)
+{
+	return finding->hidden_by != NULL ? finding->hidden_by : finding->sentence;
+}
+
+static bool not_known_for(const relmq__finding *finding, const char *cause)
+{
+	return finding->answer == RELMQ__NOT_KNOWN && strcmp(cause_of(finding), cause) == 0;
+}
+
+static bool first_of_its_cause(const relmq__findings *findings, size_t index)
+{
+	for (size_t i = index; i-- > 0;)
+		if (not_known_for(&findings->items[i], cause_of(&findings->items[index])))
+			return false;
+	return true;
+}
+
+/* One outage leaves many rules without an answer for every queue. The page names the cause once, and each rule once. */
+static void write_cause(relmq__buf *out, const relmq__findings *findings, size_t index)
+{
+	const relmq__finding *first = &findings->items[index], *last = first;
+	RELMQ__HTML(out, "<li><p>%s%s</p><p class='quiet'>%s", first->hidden_by != NULL ? "because of " : "",
+	    cause_of(first), first->name);
+	for (size_t i = index + 1; i < findings->count; i++) {
+		const relmq__finding *finding = &findings->items[i];
+		if (!not_known_for(finding, cause_of(first)))
+			continue;
+		if (strcmp(finding->name, last->name) != 0)
+			RELMQ__HTML(out, ", %s", finding->name);
+		last = finding;
+	}
+	if (last == first && first->subject[0] != '\0')
+		RELMQ__HTML(out, " (%s)", first->subject);
+	RELMQ__HTML(out, "</p>");
+	if (last == first)
+		relmq__page_command(out, first->command);
+	RELMQ__HTML(out, "</li>\n");
+}
+
+void relmq__page_unanswered(relmq__buf *out, const relmq__findings *findings)
+{
+	bool begun = false;
+	for (size_t i = 0; i < findings->count; i++) {
+		if (findings->items[i].answer != RELMQ__NOT_KNOWN || !first_of_its_cause(findings, i))
+			continue;
+		if (!begun)
+			RELMQ__HTML(out, "<section id='not-known'><h2>Not known</h2><ul class='card rows'>\n");
+		begun = true;
+		write_cause(out, findings, i);
+	}
+	if (begun)
+		RELMQ__HTML(out, "</ul></section>\n");
+}

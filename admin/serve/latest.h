@@ -1,0 +1,21 @@
+/* admin/serve/latest.h - the latest successes of each queue. They come from the inbox, so the consumers do nothing for
+ * them, and they have no payload. */
+#ifndef RELMQ_ADMIN_SERVE_LATEST_H
+#define RELMQ_ADMIN_SERVE_LATEST_H
+
+#include "admin/problems/snapshot.h"
+#include "records/successes.h"
+
+enum { RELMQ__LATEST_MAX = 10 };
+
+typedef struct relmq__latest {
+	relmq__known part;
+	relmq__success items[RELMQ__LATEST_MAX]; /* newest first */
+	size_t count;
+} relmq__latest;
+
+/** One element for each configured queue of the snapshot; release with free(). Asks about no further queue after half
+ *  a second, and leaves the session with that limit for each statement. NULL: out of memory. */
+relmq__latest *relmq__latest_new(relmq__db *db, const relmq__snapshot *snapshot);
+
+#endif
