@@ -24,6 +24,7 @@ list(APPEND relmq_library_sources
     consumer/external/settle.c
     consumer/failure/address.c
     consumer/failure/failure_publisher.c
+    consumer/failure/parking.c
     consumer/failure/recorder.c
     consumer/failure/unsendable.c
     consumer/held_keys/lists.c
@@ -31,6 +32,7 @@ list(APPEND relmq_library_sources
     consumer/held_keys/lists_settle.c
     consumer/held_keys/lists_wake.c
     consumer/held_keys/scheduler.c
+    consumer/held_keys/take_size.c
     consumer/inbox/inbox.c
     consumer/inbox/payload_hash.c
     consumer/inbox/service.c

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/clock.h"
 #include "base/queue.h"
 #include "db/doorbell.h"
 #include "publisher/lease.h"
@@ -37,7 +38,17 @@ typedef struct relmq__relay {
 	relmq__relay_stats stats;
 } relmq__relay;
 
+/** For the wire thread: a stale row goes back unsent, and store decides anew. The lease is checked here because store
+ *  may hang. */
+static inline bool relmq__row_is_stale(const relmq__relay *r, const relmq__row *row)
+{
+	return atomic_load(&r->stop) || row->recalls != atomic_load(&r->recalls) ||
+	    relmq__now_ms() >= atomic_load(&r->lease.stop_ms);
+}
+
+/* The wire thread: to RabbitMQ, or without a broker to message_deferred. */
 void *relmq__wire_main(void *relay);
+void *relmq__table_wire_main(void *relay);
 /** The store thread is the caller. Runs until the relay stops, then ends and joins the thread `wire`. */
 RELMQ_CHECK relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err);
 

@@ -13,7 +13,7 @@ int relmq__relay_daemon_run(const relmq__settings *s)
 	if (relmq__relay_run(&relay, s, &err) == RELMQ_OK)
 		return RELMQ__EXIT_OK;
 	LOG_ERROR("relay", "%s", err.text);
-	return RELMQ__EXIT_FAILED;
+	return err.code == RELMQ_ECONFIG ? RELMQ__EXIT_USAGE : RELMQ__EXIT_FAILED;
 }
 
 void relmq__relay_daemon_stop(void)

@@ -9,6 +9,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "db/literal.h"
+#include "records/broker_row.h"
 
 enum {
 	RENEWALS = 3,       /* renewals in a lease's time */
@@ -24,6 +25,18 @@ void relmq__lease_init(relmq__lease *l, int64_t lease_ms)
 	memset(l, 0, sizeof(*l));
 	relmq__owner_make(l->owner);
 	l->lease_ms = lease_ms;
+}
+
+/* The server must report a lock wait time-out first. With a short lease both time-outs would come together, and a lock
+ * would be taken for an outage. */
+relmq__mysql_settings relmq__lease_bound_session(const relmq__settings *s, unsigned lock_wait_s)
+{
+	relmq__mysql_settings mysql = s->mysql;
+	int64_t half = s->publisher.lease_ms / 2, locked = (int64_t) lock_wait_s * 1000 + 1000;
+	int64_t bound = half > locked ? half : locked;
+	mysql.read_timeout_ms = relmq__earlier(mysql.read_timeout_ms, bound);
+	mysql.write_timeout_ms = relmq__earlier(mysql.write_timeout_ms, bound);
+	return mysql;
 }
 
 uint64_t relmq__lease_epoch(const relmq__lease *l, unsigned shard, uint64_t epoch)
@@ -176,13 +189,40 @@ static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, re
 	return code;
 }
 
+/* The change ends all relays without a broker, so only a relay that has reached RabbitMQ makes it. */
+static relmq_code choose_rabbitmq(const relmq__lease *l, relmq__db *db, bool *chosen, bool *changed, relmq_error *err)
+{
+	relmq__broker_row row;
+	relmq_code code = relmq__broker_row_offer(db, RELMQ__BROKER_RABBITMQ, &row, err);
+	*changed = code == RELMQ_OK && row.broker == RELMQ__BROKER_NONE && l->no_broker_since_ms == 0;
+	*chosen = *changed || row.broker == RELMQ__BROKER_RABBITMQ;
+	return *changed ? relmq__broker_row_set(db, RELMQ__BROKER_RABBITMQ, err) : code;
+}
+
+/* The broker's row stays locked until the shards are taken, so `relmq setup` cannot change it back in between. */
+static relmq_code take_shards(const relmq__lease *l, relmq__db *db, unsigned count, uint64_t *got, relmq_error *err)
+{
+	bool may_take = true, changed = false;
+	relmq_code code = relmq__db_begin(db, err);
+	if (code == RELMQ_OK && !l->without_broker)
+		code = choose_rabbitmq(l, db, &may_take, &changed, err);
+	if (code == RELMQ_OK && may_take)
+		code = relmq__db_execf(db, got, err,
+		    "UPDATE outbox_lease SET owner = '%s', epoch = epoch + 1, expires_at = " UNTIL
+		    " WHERE expires_at <= NOW(6) OR owner = '' ORDER BY shard LIMIT %u",
+		    l->owner, (long long) l->lease_ms * 1000, count);
+	code = relmq__db_finish(db, code, err);
+	if (code != RELMQ_OK || !changed)
+		return code;
+	RELMQ_FAIL_POINT("publisher.broker_changed");
+	LOG_INFO("lease", "the outbox's messages go through RabbitMQ from now on, and relays without a broker end");
+	return code;
+}
+
 static relmq_code claim(relmq__lease *l, relmq__db *db, unsigned share, relmq_error *err)
 {
 	uint64_t got = 0;
-	relmq_code code = relmq__db_execf(db, &got, err,
-	    "UPDATE outbox_lease SET owner = '%s', epoch = epoch + 1, expires_at = " UNTIL
-	    " WHERE expires_at <= NOW(6) OR owner = '' ORDER BY shard LIMIT %u",
-	    l->owner, (long long) l->lease_ms * 1000, share - l->held_count);
+	relmq_code code = take_shards(l, db, share - l->held_count, &got, err);
 	if (code != RELMQ_OK || got == 0)
 		return code;
 	/* Rows of relays that are long gone would only confuse an operator. */
@@ -258,7 +298,9 @@ static relmq_code decide_on_making_way(relmq__lease *l, relmq__db *db, relmq_err
 relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 {
 	unsigned share = 0;
-	relmq_code code = decide_on_making_way(l, db, err);
+	relmq_code code = l->without_broker ? relmq__broker_row_require_none(db, err) : RELMQ_OK;
+	if (code == RELMQ_OK)
+		code = decide_on_making_way(l, db, err);
 	if (code == RELMQ_OK)
 		code = renew(l, db, err);
 	if (code == RELMQ_OK)

@@ -24,6 +24,7 @@ typedef struct relmq__lease_shard {
 typedef struct relmq__lease {
 	char owner[RELMQ__OWNER_SIZE]; /* this process's run */
 	int64_t lease_ms;
+	bool without_broker; /* set by the owner */
 	relmq__lease_shard shards[RELMQ__SHARDS];
 	unsigned held_count;
 	unsigned relays;            /* live relays, including this relay */
@@ -38,10 +39,13 @@ void relmq__lease_init(relmq__lease *l, int64_t lease_ms);
 /** Call whenever the relay may have gained or lost its broker. */
 void relmq__lease_note_broker(relmq__lease *l, bool up);
 /** Renew, count the live relays, claim or drain towards the fair share. A few short
- *  statements, each a transaction of its own. */
+ *  transactions. With a claim, a relay with RabbitMQ makes that the outbox's broker: see records/broker_row.h.
+ *  @retval RELMQ_ECONFIG this relay has no broker, and the outbox has one */
 RELMQ_CHECK relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err);
 /** Releases all shards, so that another relay need not wait for the expiry. */
 RELMQ_CHECK relmq_code relmq__lease_release_all(relmq__lease *l, relmq__db *db, relmq_error *err);
+/** The settings of a relay's session, which must be given up well before the lease when it hangs. Borrows the texts. */
+relmq__mysql_settings relmq__lease_bound_session(const relmq__settings *s, unsigned lock_wait_s);
 /** The epoch under which a row read under `epoch` may be settled now. */
 uint64_t relmq__lease_epoch(const relmq__lease *l, unsigned shard, uint64_t epoch);
 

@@ -35,7 +35,7 @@ static void log_totals(relmq__relay *r)
 static relmq_code run_wire_and_store(relmq__relay *r, relmq_error *err)
 {
 	pthread_t wire;
-	if (start(&wire, relmq__wire_main, r) != 0)
+	if (start(&wire, r->lease.without_broker ? relmq__table_wire_main : relmq__wire_main, r) != 0)
 		return relmq__fail_nomem(err);
 	relmq__sigpipe sigpipe;
 	relmq__sigpipe_hold(&sigpipe); /* for the calling thread, which is the store thread */
@@ -65,6 +65,7 @@ relmq_code relmq__relay_run(relmq__relay *r, const relmq__settings *settings, re
 	r->settings = settings;
 	relmq__stats_init(&r->stats);
 	relmq__lease_init(&r->lease, settings->publisher.lease_ms);
+	r->lease.without_broker = settings->broker == RELMQ__BROKER_NONE;
 	r->to_wire = relmq__queue_new(room);
 	r->to_store = relmq__queue_new(2 * room); /* outcomes, and as much other news */
 	atomic_store(&r->to_wake, r->to_store);

@@ -26,4 +26,5 @@ list(APPEND relmq_library_sources
     publisher/store/store.c
     publisher/wire/pool.c
     publisher/wire/routing.c
+    publisher/wire/table.c
     publisher/wire/wire.c)

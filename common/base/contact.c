@@ -9,6 +9,7 @@ enum { UNTRIED, MADE, LOST };
 
 static atomic_int states[RELMQ__CONTACTS];
 static atomic_bool reached[RELMQ__CONTACTS];
+static atomic_bool needs_no_broker;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of the reasons */
 static char reasons[RELMQ__CONTACTS][320];
 
@@ -18,9 +19,14 @@ void relmq__contact_made(relmq__contact with)
 	reached[with] = true;
 }
 
+void relmq__contact_needs_no_broker(void)
+{
+	needs_no_broker = true;
+}
+
 bool relmq__contact_reached_both(void)
 {
-	return reached[RELMQ__WITH_DATABASE] && reached[RELMQ__WITH_BROKER];
+	return reached[RELMQ__WITH_DATABASE] && (reached[RELMQ__WITH_BROKER] || needs_no_broker);
 }
 
 void relmq__contact_lost(relmq__contact with, const char *why)
@@ -35,7 +41,7 @@ void relmq__contact_lost(relmq__contact with, const char *why)
 bool relmq__contact_describe(char *text, size_t size)
 {
 	static const char *const names[] = { "the database", "the broker" };
-	for (int with = 0; with < RELMQ__CONTACTS; with++) {
+	for (int with = 0; with < (needs_no_broker ? RELMQ__WITH_BROKER : RELMQ__CONTACTS); with++) {
 		int state = states[with];
 		if (state == UNTRIED) {
 			(void) snprintf(text, size, "connecting to %s", names[with]);
@@ -48,6 +54,6 @@ bool relmq__contact_describe(char *text, size_t size)
 			return true;
 		}
 	}
-	(void) snprintf(text, size, "connected to the database and the broker");
+	(void) snprintf(text, size, "connected to the database%s", needs_no_broker ? "" : " and the broker");
 	return true;
 }

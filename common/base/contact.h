@@ -8,6 +8,8 @@
 
 typedef enum relmq__contact { RELMQ__WITH_DATABASE, RELMQ__WITH_BROKER, RELMQ__CONTACTS } relmq__contact;
 
+/** Call at the start of a process that needs only the database. */
+void relmq__contact_needs_no_broker(void);
 void relmq__contact_made(relmq__contact with);
 void relmq__contact_lost(relmq__contact with, const char *why);
 /** Describes the first server that is missing, or says that none is. False: the first try is still going on. */

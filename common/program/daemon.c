@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "base/contact.h"
 #include "base/log.h"
 #include "program/reload.h"
 #include "program/service.h"
@@ -73,6 +74,8 @@ void relmq__daemon_prepare(const relmq__program *p)
 
 int relmq__daemon_start(const char *file, const relmq__settings *s)
 {
+	if (s->broker == RELMQ__BROKER_NONE)
+		relmq__contact_needs_no_broker();
 	reload.subject = program->name;
 	reload.file = file;
 	reload.in_force = s;

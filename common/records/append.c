@@ -14,6 +14,7 @@
 #include "db/list.h"
 #include "db/literal.h"
 #include "mq/encode.h"
+#include "records/arrivals.h"
 #include "records/broker_row.h"
 #include "records/routes.h"
 
@@ -183,13 +184,13 @@ static relmq_code lock_ends(batch *b, relmq_error *err)
 	relmq__appender *a = b->a;
 	relmq__buf_reset(&a->sql);
 	relmq__list_begin(&a->sql,
-	    "SELECT e.i FROM (SELECT DISTINCT j.i, (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY)"
+	    "SELECT e.i FROM (SELECT DISTINCT j.i, j.k, (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY)"
 	    " WHERE l.consumer = UNHEX(j.c) AND l.business_key = UNHEX(j.k) ORDER BY l.position DESC LIMIT 1) AS p FROM");
 	if (!name_lists(b))
 		return relmq__fail_nomem(err);
 	relmq__list_end(&a->sql, "i INT, c VARCHAR(510), k VARCHAR(510)",
 	    ") e STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = e.p"
-	    " WHERE d.starts = 0 FOR UPDATE SKIP LOCKED");
+	    " WHERE d.starts = 0 AND d.business_key = UNHEX(e.k) FOR UPDATE SKIP LOCKED");
 	size_t at = relmq__trip_add(&a->trip, &a->sql, RELMQ__TRIP_ROWS);
 	relmq_code code = relmq__trip_run(a->db, &a->trip, err);
 	for (MYSQL_ROW found; code == RELMQ_OK && (found = mysql_fetch_row(a->trip.results[at].rows)) != NULL;)
@@ -331,7 +332,9 @@ relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t c
 	} while (met_copy(&b, code, err) || relmq__db_again(a->db, code, &tries, CONFLICT_TRIES));
 	free(b.rows);
 	relmq__buf_trim(&a->sql, INSERT_BYTES);
-	if (code == RELMQ_OK)
-		RELMQ_FAIL_POINT("append.committed");
+	if (code != RELMQ_OK)
+		return code;
+	RELMQ_FAIL_POINT("append.committed");
+	relmq__arrivals_announce();
 	return code;
 }

@@ -82,7 +82,10 @@ relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const relmq__d
 	relmq__buf_adds(&sql, "INSERT INTO relmq_layout (changed_at, queue, vhost, tiers) VALUES (NOW(6), ");
 	relmq__sql_bytes(&sql, ladder->queue, strlen(ladder->queue));
 	relmq__buf_adds(&sql, ", ");
-	relmq__sql_bytes(&sql, vhost, strlen(vhost));
+	if (vhost != NULL)
+		relmq__sql_bytes(&sql, vhost, strlen(vhost));
+	else
+		relmq__buf_adds(&sql, "NULL");
 	relmq__buf_adds(&sql, ", '");
 	for (size_t i = 0; i < tiers; i++)
 		relmq__buf_addf(&sql, "%s%s", i > 0 ? "," : "", ladder->tiers[i]);

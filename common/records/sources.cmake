@@ -1,6 +1,7 @@
 list(APPEND relmq_library_sources
     common/records/action_table.c
     common/records/append.c
+    common/records/arrivals.c
     common/records/bindings.c
     common/records/broker_row.c
     common/records/envelope.c

@@ -28,6 +28,9 @@ typedef struct relmq__series {
 	bool isolated;      /* key scheduler: the series waited for a lock, and is settled by itself */
 	bool recorded;      /* key scheduler: its failure is in message_failure */
 	bool broken;        /* worker: a delivery failed or was dropped */
+	int64_t taken_ms;
+	size_t list_len;
+	char list[UINT8_MAX]; /* the name of its list: mostly that of relmq__delivery_list_key() */
 	relmq_delivery *ds[];
 } relmq__series;
 
@@ -113,6 +116,8 @@ struct relmq_delivery {
 		relmq__series *series; /* NULL: the delivery came from the broker */
 		uint64_t position;
 		uint64_t copies; /* that had joined the row when it was taken */
+		bool overdue;    /* it has waited longer than its expiration, and was never started */
+		bool leaves;     /* after RETRY it moves to a list of its own, so that its key goes on */
 	} row;
 
 	/* Owner: the worker, through inbox/, admission/, transaction/ and external/. The row in message_inbox. */

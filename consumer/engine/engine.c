@@ -122,12 +122,13 @@ static bool start_router(relmq__engine *e, threads *t)
 static bool start_scheduler(relmq__engine *e, threads *t)
 {
 	t->scheduler_env = (relmq__scheduler_env){ .lease_ms = e->settings->consumer.lease_ms,
+		.without_broker = e->settings->broker == RELMQ__BROKER_NONE,
+		.stats = &e->stats,
 		.queues = e->queues,
 		.queue_count = e->queue_count,
 		.control = &e->control,
 		.mailboxes = &e->mailboxes,
 		.sessions = &e->sessions,
-		.clock_ahead_us = &e->stats.clock_ahead_us,
 		.recorder = recorder_of(e) };
 	return start(&t->scheduler, relmq__scheduler_main, &t->scheduler_env);
 }
@@ -168,7 +169,9 @@ static bool start_threads(relmq__engine *e, threads *t)
 	sigset_t all, old;
 	(void) sigfillset(&all);
 	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
-	bool ok = start_failure_publisher(e, t) && relmq__reporter_start(t->reporter) && start_router(e, t);
+	bool ok = relmq__reporter_start(t->reporter);
+	if (e->settings->broker != RELMQ__BROKER_NONE)
+		ok = ok && start_failure_publisher(e, t) && start_router(e, t);
 	for (size_t i = 0; ok && i < e->mailboxes.worker_count; i++)
 		ok = start_worker(e, t, i);
 	ok = ok && start_scheduler(e, t); /* last, because the key scheduler needs the workers */

@@ -13,11 +13,10 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/outage.h"
+#include "consumer/failure/parking.h"
 #include "consumer/failure/parts.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/window.h"
-#include "records/reason.h"
-#include "spans/context.h"
 
 enum {
 	DESTINATIONS = 1 + RELMQ_TIERS_MAX, /* of each work queue */
@@ -117,14 +116,10 @@ static bool has_room(const failure_publisher *p, const relmq_delivery *d)
 
 static void note_forwarded(failure_publisher *p, relmq_delivery *d)
 {
-	if (!relmq__goes_to_parking(d)) {
+	if (relmq__goes_to_parking(d))
+		relmq__parking_log(&p->env->queues[d->queue_index], d);
+	else
 		d->failure.tier = tier_of(p, d);
-		return;
-	}
-	LOG_ABOUT(d->msg, d->queue,
-	    relmq__repeats_log(&p->env->queues[d->queue_index].parking_log,
-	        "queue %s: message %s is parked after attempt %u: %s", d->queue, relmq_delivery_id(d), d->attempt,
-	        relmq__reason_logged(d->reason)));
 }
 
 /* Did the channel or the connection end right after the message was sent, for a reason that may lie in it? */

@@ -34,7 +34,8 @@ static relmq__failure failure_of(const relmq_delivery *d)
 		.attempt = d->attempt,
 		.state = d->state == RELMQ__DELIVERY_ANSWERED ? RELMQ__FAILURE_ANSWERED : RELMQ__FAILURE_PARKED };
 	if (d->verdict == RELMQ_RETRY && d->delay_ms > 0) {
-		f.state = d->state == RELMQ__DELIVERY_DEFERRED ? RELMQ__FAILURE_HELD : RELMQ__FAILURE_RETRYING;
+		bool holds = d->state == RELMQ__DELIVERY_DEFERRED && d->key.holds_on_retry;
+		f.state = holds ? RELMQ__FAILURE_HELD : RELMQ__FAILURE_RETRYING;
 		f.delay_ms = d->delay_ms;
 	}
 	return f;

@@ -3,9 +3,9 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "consumer/failure/parking.h"
 #include "consumer/failure/parts.h"
 #include "dlx/ladder/ladder.h"
-#include "dlx/table/parked_table.h"
 #include "records/reason.h"
 #include "spans/context.h"
 
@@ -17,17 +17,13 @@ enum {
 
 static relmq_code insert(relmq__unsendable *u, relmq_delivery *d, relmq_error *err)
 {
-	relmq__parked_table table = { .db = &u->db };
 	if (d->verdict != RELMQ_REJECT && !relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason))
 		return relmq__fail_nomem(err);
 	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING); /* in case the broker takes the message after all */
 	d->item.routing_key = d->msg->routing_key;
 	relmq_code code = relmq__db_open(&u->db, u->sessions->mysql, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
-		code = relmq__parked_table_add(&table, d->msg, d->queue, err);
-	if (code == RELMQ_OK)
-		code = relmq__parked_table_write(&table, err);
-	relmq__parked_table_free(&table);
+		code = relmq__parking_insert(&u->db, d, err);
 	relmq__db_close(&u->db);
 	return code;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
@@ -12,8 +13,8 @@
 #include "mq/encode.h"
 
 enum {
-	KEYS_MAX = 100,        /* lists read at once */
-	TAKE_BYTES = 8 << 20,  /* of payloads taken at once; one is always taken */
+	TAKE_BYTES = 8 << 20, /* of payloads taken at once; one is always taken */
+	EXPIRATION_LEAST_MS = 200,
 	ATTEMPTS_MAX = 1000000 /* a person may have written anything */
 };
 
@@ -34,18 +35,27 @@ void relmq__series_free(relmq__series *s)
 
 /* --- scanning ----------------------------------------------------------------------------- */
 
-relmq_code relmq__lists_due(relmq__lists *h, const char *consumer, int64_t *wait_ms, relmq_error *err)
+relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count, relmq_error *err)
 {
-	int64_t us = 0;
-	relmq__lists_begin(h,
-	    "SELECT TIMESTAMPDIFF(MICROSECOND, NOW(6), next_attempt_at) FROM message_deferred"
-	    " FORCE INDEX (due) WHERE next_attempt_at IS NOT NULL AND consumer = ");
-	relmq__lists_add_consumer(h, consumer);
-	relmq__buf_adds(&h->sql, " ORDER BY next_attempt_at LIMIT 1");
-	if (h->sql.failed)
-		return relmq__fail_nomem(err);
-	relmq_code code = relmq__db_number(h->db, h->sql.data, INT64_MAX, &us, err);
-	*wait_ms = us == INT64_MAX ? us : us > 0 ? us / 1000 + 1 : 0;
+	MYSQL_RES *rows = NULL;
+	relmq__lists_begin(h, "");
+	for (size_t i = 0; i < count; i++) {
+		if (due[i].consumer == NULL)
+			continue;
+		due[i].wait_ms = INT64_MAX;
+		relmq__buf_addf(&h->sql,
+		    "%s(SELECT %zu, TIMESTAMPDIFF(MICROSECOND, NOW(6), next_attempt_at) FROM message_deferred"
+		    " FORCE INDEX (due) WHERE next_attempt_at IS NOT NULL AND consumer = ",
+		    h->sql.len > 0 ? " UNION ALL " : "", i);
+		relmq__lists_add_consumer(h, due[i].consumer);
+		relmq__buf_adds(&h->sql, " ORDER BY next_attempt_at LIMIT 1)");
+	}
+	relmq_code code = h->sql.len > 0 || h->sql.failed ? relmq__db_ask(h->db, &h->sql, &rows, err) : RELMQ_OK;
+	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
+		int64_t us = row[1] != NULL ? strtoll(row[1], NULL, 10) : 0;
+		due[strtoul(row[0], NULL, 10) % count].wait_ms = us > 0 ? us / 1000 + 1 : 0;
+	}
+	mysql_free_result(rows);
 	return code;
 }
 
@@ -54,13 +64,14 @@ relmq_code relmq__lists_due(relmq__lists *h, const char *consumer, int64_t *wait
 typedef struct choice {
 	uint64_t position;
 	bool first, may_crash; /* the first row of its key; a consumer died while it had the row */
+	amqp_bytes_t list;     /* in the result of read_fronts() */
 	relmq_delivery *d;
 } choice;
 
 typedef struct taking {
 	relmq__lists *h;
 	const char *consumer;
-	size_t room, per_key, count, bytes;
+	size_t room, keys, per_key, count, bytes;
 	choice *rows;
 	relmq__idset seen;
 } taking;
@@ -76,7 +87,7 @@ static relmq_code find_due(taking *t, MYSQL_RES **due, relmq_error *err)
 	    " WHERE next_attempt_at <= NOW(6) AND consumer = ");
 	relmq__lists_add_consumer(t->h, t->consumer);
 	relmq__buf_addf(&t->h->sql, " ORDER BY next_attempt_at LIMIT %zu FOR UPDATE SKIP LOCKED",
-	    t->room < KEYS_MAX ? t->room : KEYS_MAX);
+	    t->room < t->keys ? t->room : t->keys);
 	return relmq__lists_ask(t->h, due, err);
 }
 
@@ -116,7 +127,8 @@ static relmq_code choose(taking *t, MYSQL_RES *fronts, relmq_error *err)
 		const unsigned long *len = mysql_fetch_lengths(fronts);
 		choice c = { .position = strtoull(row[FRONT_POSITION], NULL, 10),
 			.first = key == NULL || len[FRONT_KEY] != key_len || memcmp(row[FRONT_KEY], key, key_len) != 0,
-			.may_crash = strtoul(row[FRONT_STARTS], NULL, 10) > 0 };
+			.may_crash = strtoul(row[FRONT_STARTS], NULL, 10) > 0,
+			.list = { len[FRONT_KEY], row[FRONT_KEY] } };
 		size_t bytes = strtoul(row[FRONT_LENGTH], NULL, 10);
 		if (c.first) {
 			key = row[FRONT_KEY];
@@ -135,22 +147,41 @@ static relmq_code choose(taking *t, MYSQL_RES *fronts, relmq_error *err)
 	return RELMQ_OK;
 }
 
-/* A row can be due without being the first of its key: an operator changed it, or two consumers began the list at once.
- * Such a row waits for its turn. */
-static void clear_misplaced_due_times(taking *t, MYSQL_RES *due)
+static bool is_of_key(MYSQL_RES *fronts, MYSQL_ROW front, amqp_bytes_t key)
 {
+	return mysql_fetch_lengths(fronts)[FRONT_KEY] == key.len && memcmp(front[FRONT_KEY], key.bytes, key.len) == 0;
+}
+
+/* A row can be due without being the first of its key: it was appended while the list was in flight, an operator
+ * changed it, or two consumers began the list at once. Such a row waits for its turn. Its time is cleared only under
+ * the lock of the first row, or a transaction that is just removing that row would leave the list without a time. */
+static relmq_code clear_misplaced_due_times(taking *t, MYSQL_RES *due, MYSQL_RES *fronts, relmq_error *err)
+{
+	MYSQL_RES *locked = NULL;
 	mysql_data_seek(due, 0);
-	for (MYSQL_ROW row; (row = mysql_fetch_row(due)) != NULL;) {
+	for (MYSQL_ROW row, front; (row = mysql_fetch_row(due)) != NULL;) {
 		uint64_t position = strtoull(row[DUE_POSITION], NULL, 10);
-		if (!relmq__idset_has(&t->seen, position))
-			relmq__lists_name(t->h, position, 0);
+		amqp_bytes_t key = { mysql_fetch_lengths(due)[DUE_KEY], row[DUE_KEY] };
+		if (relmq__idset_has(&t->seen, position))
+			continue;
+		mysql_data_seek(fronts, 0);
+		while ((front = mysql_fetch_row(fronts)) != NULL && !is_of_key(fronts, front, key))
+			continue;
+		if (front != NULL)
+			relmq__lists_name(t->h, strtoull(front[FRONT_POSITION], NULL, 10), position);
 	}
+	if (t->h->named.len == 0 && !t->h->named.failed)
+		return RELMQ_OK;
+	relmq_code code = relmq__lists_lock(t->h, "SELECT j.n FROM", &locked, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(locked)) != NULL;)
+		relmq__lists_name(t->h, strtoull(row[0], NULL, 10), 0);
 	relmq__lists_write(t->h, "UPDATE", " SET d.next_attempt_at = NULL");
+	return code;
 }
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-enum { ROW_INDEX, ROW_KEY, ROW_ID, ROW_ATTEMPTS, ROW_COPIES, ROW_REASON, ROW_PROPS, ROW_HEADERS, ROW_BODY };
+enum { ROW_INDEX, ROW_KEY, ROW_ID, ROW_ATTEMPTS, ROW_COPIES, ROW_REASON, ROW_AGE, ROW_PROPS, ROW_HEADERS, ROW_BODY };
 
 static amqp_bytes_t column(MYSQL_ROW row, const unsigned long *len, int i)
 {
@@ -171,6 +202,14 @@ static bool patch_up(relmq_delivery *d, amqp_bytes_t id, amqp_bytes_t key)
 	return relmq__msg_set_props(d->msg, &props);
 }
 
+/* An expiration of 0 asks for a consumer that is ready at once, which here means within a poll. */
+static bool is_overdue(const relmq__msg *m, int64_t age_ms)
+{
+	char digits[24];
+	return (m->props._flags & AMQP_BASIC_EXPIRATION_FLAG) != 0 && age_ms > EXPIRATION_LEAST_MS &&
+	    age_ms > strtoll(relmq__bytes_text(m->props.expiration, digits, sizeof(digits)), NULL, 10);
+}
+
 static relmq_delivery *read_row(const taking *t, const choice *c, MYSQL_ROW row, const unsigned long *len)
 {
 	relmq__msg *msg = relmq__msg_new();
@@ -188,8 +227,10 @@ static relmq_delivery *read_row(const taking *t, const choice *c, MYSQL_ROW row,
 		relmq_delivery_reason(d, "%s", row[ROW_REASON]);
 	if (relmq__msg_set_body(msg, body.bytes, body.len) &&
 	    (relmq__props_decode(msg, column(row, len, ROW_PROPS), column(row, len, ROW_HEADERS)) ||
-	        patch_up(d, column(row, len, ROW_ID), column(row, len, ROW_KEY))))
+	        patch_up(d, column(row, len, ROW_ID), column(row, len, ROW_KEY)))) {
+		d->row.overdue = attempts == 0 && !c->may_crash && is_overdue(msg, strtoll(row[ROW_AGE], NULL, 10));
 		return d;
+	}
 	relmq__delivery_free(d);
 	return NULL;
 }
@@ -203,7 +244,8 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 	for (size_t i = 0; i < t->count; i++)
 		relmq__lists_name(t->h, t->rows[i].position, i);
 	relmq_code code = relmq__lists_lock(t->h,
-	    "SELECT j.n, d.business_key, d.msg_id, d.attempts, d.copies, d.reason, d.properties, d.headers, d.payload FROM",
+	    "SELECT j.n, d.business_key, d.msg_id, d.attempts, d.copies, d.reason,"
+	    " TIMESTAMPDIFF(MICROSECOND, d.created_at, NOW(6)) DIV 1000, d.properties, d.headers, d.payload FROM",
 	    &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		choice *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
@@ -237,6 +279,9 @@ static relmq_code lease(taking *t, struct relmq__series_list *out, relmq_error *
 		if (s == NULL)
 			return relmq__fail_nomem(err);
 		TAILQ_INSERT_TAIL(out, s, link);
+		s->taken_ms = relmq__now_ms();
+		s->list_len = t->rows[i].list.len < sizeof(s->list) ? t->rows[i].list.len : sizeof(s->list);
+		memcpy(s->list, t->rows[i].list.bytes, s->list_len);
 		for (choice *c = t->rows + i; c < t->rows + end && c->d != NULL; c++) {
 			relmq__lists_name(t->h, c->position, c->first);
 			c->d->row.series = s;
@@ -258,10 +303,10 @@ static relmq_code take_locked(taking *t, struct relmq__series_list *out, relmq_e
 	code = read_fronts(t, due, &fronts, err);
 	if (code == RELMQ_OK)
 		code = choose(t, fronts, err);
-	if (code != RELMQ_OK)
-		return code;
-	clear_misplaced_due_times(t, due);
-	code = lock_and_read(t, err);
+	if (code == RELMQ_OK)
+		code = clear_misplaced_due_times(t, due, fronts, err);
+	if (code == RELMQ_OK)
+		code = lock_and_read(t, err);
 	return code == RELMQ_OK ? lease(t, out, err) : code;
 }
 
@@ -274,13 +319,15 @@ static relmq_code take(taking *t, struct relmq__series_list *out, relmq_error *e
 	return code;
 }
 
-relmq_code relmq__lists_take(relmq__lists *h, const char *consumer, size_t room, size_t per_key,
-    struct relmq__series_list *out, relmq_error *err)
+relmq_code relmq__lists_take(
+    relmq__lists *h, const char *consumer, const relmq__take *bounds, struct relmq__series_list *out, relmq_error *err)
 {
-	taking t = { .h = h, .consumer = consumer, .room = room, .per_key = per_key };
+	taking t = {
+		.h = h, .consumer = consumer, .room = bounds->rows, .keys = bounds->keys, .per_key = bounds->per_key
+	};
 	relmq_code code = RELMQ_ENOMEM;
-	t.rows = calloc(room, sizeof(*t.rows));
-	if (t.rows != NULL && relmq__idset_init(&t.seen, KEYS_MAX))
+	t.rows = calloc(t.room, sizeof(*t.rows));
+	if (t.rows != NULL && relmq__idset_init(&t.seen, t.keys))
 		code = take(&t, out, err);
 	else
 		(void) relmq__fail_nomem(err);

@@ -9,6 +9,7 @@
 #define RELMQ_CONSUMER_HELD_KEYS_LISTS_H
 
 #include "consumer/delivery/delivery.h"
+#include "consumer/held_keys/take_size.h"
 #include "db/trip.h"
 
 TAILQ_HEAD(relmq__series_list, relmq__series);
@@ -25,8 +26,13 @@ typedef struct relmq__lists {
 
 void relmq__lists_free(relmq__lists *h);
 
-/** The time until a held key of this consumer is due. 0: one is due; INT64_MAX: no key is held. */
-RELMQ_CHECK relmq_code relmq__lists_due(relmq__lists *h, const char *consumer, int64_t *wait_ms, relmq_error *err);
+typedef struct relmq__next_due {
+	const char *consumer; /* NULL: is not asked for, and `wait_ms` stays */
+	int64_t wait_ms;      /* until one of its lists is due; 0: one is; INT64_MAX: it has none */
+} relmq__next_due;
+
+/** One statement at most. */
+RELMQ_CHECK relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count, relmq_error *err);
 /** Makes stalled lists due: an operator deleted the first row, or the first row has had its effect because two
  *  consumers had it at once. Also cuts a lease that ends too far ahead, because the database's clock has gone back.
  *  Handles one page. `more`: call again for the same consumer. */
@@ -34,13 +40,13 @@ RELMQ_CHECK relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, 
 /** Ends the leases of key schedulers whose lock is free. Looks only at the rows that are due within a lease's time. */
 RELMQ_CHECK relmq_code relmq__lists_end_dead_leases(relmq__lists *h, const char *consumer, relmq_error *err);
 
-/** Takes at most `room` due messages, and `per_key` of one key. Appends one series for each key to `out`. A delivery
+/** Takes due messages within the bounds. Appends one series for each key to `out`. A delivery
  *  has its message, consumer, position, coming attempt and last reason, and may_crash if a consumer died with it. A
  *  damaged row gives the state REJECT.
  *
  * After a failure the caller frees the series in `out`. Rows that were leased in vain are free when the lease ends. */
-RELMQ_CHECK relmq_code relmq__lists_take(relmq__lists *h, const char *consumer, size_t room, size_t per_key,
-    struct relmq__series_list *out, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__lists_take(
+    relmq__lists *h, const char *consumer, const relmq__take *bounds, struct relmq__series_list *out, relmq_error *err);
 /** Renews the leases of one queue's series. A locked row is skipped: no other consumer can take it either. */
 RELMQ_CHECK relmq_code relmq__lists_renew(
     relmq__lists *h, const struct relmq__series_list *list, unsigned queue_index, relmq_error *err);

@@ -21,6 +21,11 @@ static row_outcome outcome_of(const relmq_delivery *d)
 	return d->state == RELMQ__DELIVERY_DROPPED ? UNTOUCHED : d->state == RELMQ__DELIVERY_DEFERRED ? LATER : GONE;
 }
 
+static amqp_bytes_t list_of(const relmq__series *s)
+{
+	return (amqp_bytes_t){ s->list_len, (void *) (uintptr_t) s->list };
+}
+
 /* An older consumer leases a row without naming a lock. */
 static const char *set_unleased(const relmq__lists *h)
 {
@@ -52,11 +57,13 @@ static void remove_gone(relmq__lists *h, const struct relmq__series_list *list, 
 	    " d.next_attempt_at = CASE WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END");
 }
 
-/* The count is set and not raised, so that it may be written twice. */
+/* The count is set and not raised, so that it may be written twice. A list of its own has the name of its message, which
+ * must differ from the name of the list that it leaves. */
 static void put_off(relmq__lists *h, const struct relmq__series_list *list)
 {
 	const relmq__series *s;
 	relmq__buf rows = { 0 };
+	bool any_leaves = false;
 	TAILQ_FOREACH(s, list, link)
 	for (size_t i = 0; i < s->count; i++) {
 		const relmq_delivery *d = s->ds[i];
@@ -66,17 +73,23 @@ static void put_off(relmq__lists *h, const struct relmq__series_list *list)
 		relmq__list_number(&rows, d->row.position);
 		relmq__list_number(&rows, d->attempt);
 		relmq__list_number(&rows, (uint64_t) d->delay_ms * 1000);
+		relmq__list_number(&rows, d->row.leaves);
 		relmq__list_text(&rows, d->reason);
+		any_leaves = any_leaves || d->row.leaves;
 	}
 	if (rows.len == 0 && !rows.failed)
 		return;
 	relmq__lists_begin(h, "");
 	relmq__list_join(&h->sql, "UPDATE", &rows,
-	    "p BIGINT UNSIGNED, tries INT UNSIGNED, us BIGINT, why VARCHAR(1024) CHARACTER SET utf8mb4",
+	    "p BIGINT UNSIGNED, tries INT UNSIGNED, us BIGINT, goes INT, why VARCHAR(1024) CHARACTER SET utf8mb4",
 	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.p");
 	relmq__buf_addf(&h->sql,
 	    "%s, d.attempts = j.tries, d.next_attempt_at = NOW(6) + INTERVAL j.us MICROSECOND, d.reason = j.why",
 	    set_unleased(h));
+	if (any_leaves)
+		relmq__buf_adds(&h->sql,
+		    ", d.business_key = CASE WHEN j.goes = 0 THEN d.business_key WHEN d.business_key <> d.msg_id"
+		    " THEN d.msg_id ELSE CONCAT(LEFT(d.msg_id, 254), '/') END");
 	relmq__buf_free(&rows);
 	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
 }
@@ -85,7 +98,7 @@ static bool waits(const relmq__series *s)
 {
 	bool waits = false;
 	for (size_t i = 0; i < s->count; i++)
-		waits = waits || outcome_of(s->ds[i]) == LATER;
+		waits = waits || (outcome_of(s->ds[i]) == LATER && !s->ds[i]->row.leaves);
 	return waits;
 }
 
@@ -98,7 +111,7 @@ static void go_on(relmq__lists *h, const struct relmq__series_list *list)
 	size_t empty = h->sql.len;
 	TAILQ_FOREACH(s, list, link)
 	if (!waits(s))
-		relmq__lists_add_front(h, s->ds[0]->consumer, relmq__delivery_list_key(s->ds[0]), "", 1);
+		relmq__lists_add_front(h, s->ds[0]->consumer, list_of(s), "", 1);
 	if (h->sql.len == empty && !h->sql.failed)
 		return;
 	relmq__buf_adds(&h->sql,
@@ -119,7 +132,7 @@ static relmq_code read_fronts(relmq__lists *h, const struct relmq__series_list *
 	{
 		char first[32];
 		(void) snprintf(first, sizeof(first), ", %llu", (unsigned long long) s->ds[0]->row.position);
-		relmq__lists_add_front(h, s->ds[0]->consumer, relmq__delivery_list_key(s->ds[0]), first, s->count + 1);
+		relmq__lists_add_front(h, s->ds[0]->consumer, list_of(s), first, s->count + 1);
 	}
 	return relmq__lists_ask(h, out, err);
 }

@@ -11,6 +11,7 @@
 #include "consumer/failure/recorder.h"
 #include "consumer/held_keys/lists.h"
 #include "consumer/threads/liveness.h"
+#include "records/arrivals.h"
 #include "schema/migrate.h"
 
 enum {
@@ -18,7 +19,7 @@ enum {
 	POLL_MAX_MS = 1000,     /* another process may have put something off */
 	WAKE_MS = 60000,        /* between scans for stalled lists */
 	WAKE_PAGE_MS = 1000,    /* between the pages of such a scan */
-	LOCKED_MS = 100,        /* between tries at rows that other sessions have locked */
+	LOCKED_MS = 100,        /* between tries at rows that other sessions have locked, at most */
 	SESSION_RETRY_MS = 100, /* between tries at a session, which another thread may have given up */
 	LOCK_BACKOFF_MS = 2000, /* for all other work, after a wait for a lock */
 	LOG_MS = 60000,         /* between two log lines about locks */
@@ -27,7 +28,16 @@ enum {
 	STEP_US = 1000000,      /* a clock that goes back by more may leave leases that end too late */
 	DEAD_MS = 1000,         /* between two looks for the leases of dead processes */
 	SERIES_PART = 8,        /* of the room, for one key of an external handler: its call may hang */
+	KEYS_MAX = 100,         /* lists read at once */
 	RENEWALS = 3            /* in a lease's time */
+};
+
+enum {                        /* without a broker */
+	ARRIVAL_MIN_MS = 2,   /* between two polls; also in place of GATHER_MS */
+	ARRIVAL_MAX_MS = 100, /* ... which are an eighth of the time since the last take apart, ... */
+	IDLE_PART = 8,
+	REST_FACTOR = 10, /* ... and this multiple of their own cost */
+	FAILS_MS = 10000  /* after a failed call; longer than the pauses of an outage */
 };
 
 typedef struct scheduler {
@@ -39,6 +49,11 @@ typedef struct scheduler {
 	relmq__outage work_outage; /* a session opens, but fails at work */
 	relmq__session_slot slot;
 	struct relmq__series_list in_flight, ended;
+	relmq__next_due *due;    /* by index of the queue */
+	relmq__take_size *sizes; /* the same */
+	relmq__listener listener;
+	int64_t found_ms, poll_cost_us; /* of the last take; of the last poll */
+	int64_t locked_ms;              /* the last wait for locked rows */
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
 	int64_t locked_at_ms;   /* when what could not be settled is tried again */
 	int64_t isolated_at_ms; /* the same for series that waited for a lock */
@@ -47,13 +62,24 @@ typedef struct scheduler {
 	int64_t clock_ahead_us; /* of the database, at the last turn */
 	unsigned wake_queue;    /* the queue whose lists are scanned next */
 	bool waiting;           /* for a session */
-	bool holds;             /* some queue has on_retry "hold_key" */
-	bool leftovers;         /* a queue without "hold_key" has rows */
+	bool holds;             /* some queue always has_lists() */
+	bool leftovers;         /* another queue has rows */
 } scheduler;
 
-static bool holds_keys(const scheduler *k, size_t queue_index)
+/* Whether lists are part of the queue's ordinary work. */
+static bool has_lists(const scheduler *k, size_t queue_index)
 {
-	return atomic_load(&k->env->queues[queue_index].agreed.holds_keys);
+	const relmq__work_queue *q = &k->env->queues[queue_index];
+	return q->without_broker || atomic_load(&q->agreed.holds_keys) || atomic_load(&q->agreed.gets_appends);
+}
+
+/* Without a broker, only a poll finds what another process has appended. */
+static int64_t arrival_poll_ms(const scheduler *k)
+{
+	int64_t ms = relmq__earlier((relmq__now_ms() - k->found_ms) / IDLE_PART, ARRIVAL_MAX_MS);
+	int64_t rest_ms = relmq__earlier(REST_FACTOR * k->poll_cost_us / 1000, POLL_MAX_MS);
+	ms = ms > rest_ms ? ms : rest_ms;
+	return ms > ARRIVAL_MIN_MS ? ms : ARRIVAL_MIN_MS;
 }
 
 /* A conflict is tried again after a moment, and is not logged. */
@@ -73,7 +99,13 @@ static void take_back(scheduler *k)
 {
 	const relmq__scheduler_env *e = k->env;
 	for (relmq_delivery *d; (d = relmq__queue_pop(e->mailboxes->to_scheduler)) != NULL;) {
-		d->row.series->back++;
+		relmq__series *s = d->row.series;
+		if (++s->back == s->count)
+			relmq__take_size_ran(&k->sizes[d->queue_index], s->count, relmq__now_ms() - s->taken_ms);
+		if (e->without_broker) {
+			e->queues[d->queue_index].in_hand--;
+			e->stats->received += d->state != RELMQ__DELIVERY_DROPPED;
+		}
 		atomic_fetch_sub(&e->mailboxes->held_in_flight, 1);
 	}
 	bool try_locked = relmq__now_ms() >= k->locked_at_ms;
@@ -101,7 +133,8 @@ static void forget(scheduler *k, struct relmq__series_list *list)
 	}
 }
 
-/* An operator may have used up the attempts of a row. Then the message is parked without running. */
+/* An operator may have used up the attempts of a row. Then the message is parked without running. So is one that a
+ * broker would have let expire. */
 static void give_up_if_over(const scheduler *k, relmq_delivery *d)
 {
 	int64_t max = k->env->queues[d->queue_index].settings->max_attempts;
@@ -110,21 +143,27 @@ static void give_up_if_over(const scheduler *k, relmq_delivery *d)
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 		if (d->reason[0] == '\0')
 			relmq_delivery_reason(d, "given up before its first attempt");
+	} else if (d->state == RELMQ__DELIVERY_OPEN && d->row.overdue && k->env->without_broker) {
+		relmq_delivery_reason(d, "expired: it was not consumed within the time that it had");
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 	}
 }
 
 static void hand_over(scheduler *k, relmq__series *s, unsigned queue_index)
 {
 	const relmq__scheduler_env *e = k->env;
-	relmq__work_queue_assign(&e->queues[queue_index], s->ds[0]);
+	for (size_t i = 0; i < s->count; i++) {
+		relmq__identity_give(&e->queues[queue_index].identity, s->ds[i]); /* an appended row may have no id */
+		relmq__work_queue_assign(&e->queues[queue_index], s->ds[i]);
+	}
 	relmq__worker *w = relmq__mailboxes_least_busy(
 	    e->mailboxes, &e->queues[queue_index], s->ds[0]); /* one worker for the whole series */
 	TAILQ_INSERT_TAIL(&k->in_flight, s, link);
 	e->queues[queue_index].held_in_flight += s->count;
+	e->queues[queue_index].in_hand += e->without_broker ? s->count : 0;
 	atomic_fetch_add(&e->mailboxes->held_in_flight, s->count);
 	for (size_t i = 0; i < s->count; i++) {
 		relmq_delivery *d = s->ds[i];
-		relmq__work_queue_assign(&e->queues[queue_index], d);
 		give_up_if_over(k, d);
 		relmq__bodies_store(&e->mailboxes->bodies, d);
 		relmq__worker_put(w, d);
@@ -140,7 +179,7 @@ static void keep_locked(scheduler *k, struct relmq__series_list *locked)
 	TAILQ_FOREACH(s, locked, link)
 	{
 		s->locked = true;
-		k->locked_at_ms = relmq__now_ms() + LOCKED_MS;
+		k->locked_at_ms = relmq__now_ms() + k->locked_ms;
 		for (size_t i = 0; i < s->count; i++)
 			relmq__bodies_store(&k->env->mailboxes->bodies, s->ds[i]);
 	}
@@ -212,7 +251,11 @@ static relmq_code settle(scheduler *k, relmq_error *err)
 {
 	struct relmq__series_list locked = TAILQ_HEAD_INITIALIZER(locked);
 	relmq_code code = RELMQ_OK;
+	if (TAILQ_EMPTY(&k->ended))
+		return code;
 	relmq__record_series(&k->recorder, TAILQ_FIRST(&k->ended));
+	bool again = TAILQ_FIRST(&k->ended)->locked; /* an append keeps its locks only for a moment */
+	k->locked_ms = again || !k->env->without_broker ? relmq__earlier(2 * k->locked_ms, LOCKED_MS) : ARRIVAL_MIN_MS;
 	while (code == RELMQ_OK && !TAILQ_EMPTY(&k->ended)) {
 		struct relmq__series_list group = TAILQ_HEAD_INITIALIZER(group);
 		bool rests = TAILQ_FIRST(&k->ended)->isolated && relmq__now_ms() < k->isolated_at_ms;
@@ -240,31 +283,43 @@ static relmq_code renew(scheduler *k, relmq_error *err)
 	return code;
 }
 
-/* `due_ms`: the time until the queue's next key is due; INT64_MAX: the queue has no held key. */
+/* No rows: the queue gets nothing now. When it lacks room, a finished delivery wakes this thread. */
+static relmq__take bounds_of(scheduler *k, unsigned queue_index)
+{
+	relmq__work_queue *q = &k->env->queues[queue_index];
+	size_t room = q->prefetch - q->held_in_flight;
+	if (is_paused(k, queue_index) || atomic_load(&q->agreed.makes_way))
+		return (relmq__take){ 0 };
+	if (!q->without_broker)
+		return (relmq__take){ room, KEYS_MAX,
+			relmq__handler_is_external(q->handler) ? 1 + room / SERIES_PART : room };
+	int64_t failed_ms = relmq__throttle_health(&q->throttle).failed_ms;
+	bool fails = failed_ms != 0 && relmq__now_ms() - failed_ms < FAILS_MS;
+	return relmq__take_size_next(&k->sizes[queue_index], q->held_in_flight, fails);
+}
+
+/* `due_ms` is 0, and stays so if more may be due. */
 static relmq_code take_due(scheduler *k, unsigned queue_index, int64_t *due_ms, relmq_error *err)
 {
-	const relmq__scheduler_env *e = k->env;
-	const char *consumer = e->queues[queue_index].consumer;
 	struct relmq__series_list taken = TAILQ_HEAD_INITIALIZER(taken);
-	size_t room = e->queues[queue_index].prefetch - e->queues[queue_index].held_in_flight;
-	size_t per_key = relmq__handler_is_external(e->queues[queue_index].handler) ? 1 + room / SERIES_PART : room;
-	*due_ms = k->poll_ms;
-	if (is_paused(k, queue_index) || atomic_load(&e->queues[queue_index].agreed.makes_way))
-		return RELMQ_OK;
-	if (room == 0)
-		return RELMQ_OK; /* a finished delivery wakes this thread */
-	relmq_code code = relmq__lists_due(&k->lists, consumer, due_ms, err);
-	if (code == RELMQ_OK && *due_ms == 0)
-		code = relmq__lists_take(&k->lists, consumer, room, per_key, &taken, err);
-	if (TAILQ_EMPTY(&taken) && *due_ms == 0)
-		*due_ms = POLL_MIN_MS; /* another consumer is taking them */
-	for (relmq__series *s; (s = TAILQ_FIRST(&taken)) != NULL;) {
+	const relmq__take bounds = bounds_of(k, queue_index);
+	size_t rows = 0, keys = 0;
+	relmq_code code = RELMQ_OK;
+	if (bounds.rows > 0)
+		code = relmq__lists_take(&k->lists, k->env->queues[queue_index].consumer, &bounds, &taken, err);
+	for (relmq__series *s; (s = TAILQ_FIRST(&taken)) != NULL; keys++) {
 		TAILQ_REMOVE(&taken, s, link);
+		rows += s->count;
 		if (code == RELMQ_OK)
 			hand_over(k, s, queue_index);
 		else
 			relmq__series_free(s);
 	}
+	relmq__take_size_took(&k->sizes[queue_index], &bounds, rows, keys);
+	if (keys > 0)
+		k->found_ms = relmq__now_ms();
+	else /* another session has locked the rows */
+		*due_ms = k->env->without_broker ? arrival_poll_ms(k) : POLL_MIN_MS;
 	return code;
 }
 
@@ -287,6 +342,20 @@ static relmq_code wake(scheduler *k, relmq_error *err)
 	return RELMQ_OK;
 }
 
+/* A queue that gets nothing now counts as having a list that is due at the next poll. */
+static relmq_code read_due_times(scheduler *k, bool all, relmq_error *err)
+{
+	for (unsigned i = 0; i < k->env->queue_count; i++) {
+		bool wanted = all || has_lists(k, i) || k->leftovers, asks = wanted && bounds_of(k, i).rows > 0;
+		k->due[i] =
+		    (relmq__next_due){ asks ? k->env->queues[i].consumer : NULL, wanted ? k->poll_ms : INT64_MAX };
+	}
+	int64_t began_us = relmq__now_us();
+	relmq_code code = relmq__lists_due(&k->lists, k->due, k->env->queue_count, err);
+	k->poll_cost_us = relmq__now_us() - began_us;
+	return code;
+}
+
 /* `wait_ms` is lowered to the time until the next key is due. */
 static relmq_code scan(scheduler *k, int64_t *wait_ms, relmq_error *err)
 {
@@ -295,16 +364,17 @@ static relmq_code scan(scheduler *k, int64_t *wait_ms, relmq_error *err)
 	relmq_code code = all ? wake(k, err) : RELMQ_OK;
 	if (for_dead)
 		k->dead_at_ms = relmq__now_ms() + DEAD_MS;
+	if (code == RELMQ_OK)
+		code = read_due_times(k, all, err);
 	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++) {
-		int64_t due_ms = INT64_MAX;
-		if (!holds_keys(k, i) && !all && !k->leftovers)
-			continue;
-		code = pause_if_locked(k, i, take_due(k, i, &due_ms, err), err);
+		int64_t due_ms = k->due[i].wait_ms;
+		if (due_ms == 0)
+			code = pause_if_locked(k, i, take_due(k, i, &due_ms, err), err);
 		if (code == RELMQ_OK && for_dead && due_ms <= k->lists.lease_ms && !is_paused(k, i))
 			code = pause_if_locked(
 			    k, i, relmq__lists_end_dead_leases(&k->lists, k->env->queues[i].consumer, err), err);
 		*wait_ms = due_ms < *wait_ms ? due_ms : *wait_ms;
-		leftovers = leftovers || (!holds_keys(k, i) && due_ms != INT64_MAX);
+		leftovers = leftovers || (!has_lists(k, i) && due_ms != INT64_MAX);
 	}
 	if (code == RELMQ_OK)
 		k->leftovers = leftovers;
@@ -343,6 +413,9 @@ static bool may_work(scheduler *k)
 	const relmq__scheduler_env *e = k->env;
 	if (!is_needed(k) && (relmq__now_ms() < k->wake_at_ms || !relmq__session_pool_ready(e->sessions)))
 		return false;
+	if (e->without_broker && TAILQ_EMPTY(&k->in_flight) && TAILQ_EMPTY(&k->ended) &&
+	    !relmq__session_pool_ready(e->sessions))
+		return false; /* the receiver wakes this thread */
 	if (!relmq__session_pool_open(e->sessions, &k->db, &k->slot, &k->outage, &k->waiting))
 		return false;
 	if (k->opened_ms != k->slot.opened_ms)
@@ -352,7 +425,7 @@ static bool may_work(scheduler *k)
 
 static void follow_clock(scheduler *k)
 {
-	int64_t ahead_us = atomic_load(k->env->clock_ahead_us);
+	int64_t ahead_us = atomic_load(&k->env->stats->clock_ahead_us);
 	if (ahead_us < k->clock_ahead_us - STEP_US)
 		k->wake_at_ms = 0;
 	k->clock_ahead_us = ahead_us;
@@ -362,7 +435,7 @@ static void follow_queues(scheduler *k)
 {
 	k->holds = false;
 	for (size_t i = 0; i < k->env->queue_count; i++) {
-		k->holds = k->holds || holds_keys(k, i);
+		k->holds = k->holds || has_lists(k, i);
 		k->leftovers = atomic_exchange(&k->env->queues[i].has_lists, false) || k->leftovers;
 	}
 }
@@ -371,7 +444,7 @@ static void follow_queues(scheduler *k)
 static int64_t turn(scheduler *k)
 {
 	relmq_error err;
-	int64_t wait_ms = k->poll_ms;
+	int64_t wait_ms = k->env->without_broker ? arrival_poll_ms(k) : k->poll_ms;
 	take_back(k);
 	follow_clock(k);
 	follow_queues(k);
@@ -380,7 +453,7 @@ static int64_t turn(scheduler *k)
 		return gather_ms;
 	if (!may_work(k))
 		return k->slot.refused_ms != 0 ? relmq__earlier(wait_ms, SESSION_RETRY_MS) : wait_ms;
-	k->work_at_ms = relmq__now_ms() + GATHER_MS;
+	k->work_at_ms = relmq__now_ms() + (k->env->without_broker ? ARRIVAL_MIN_MS : GATHER_MS);
 	relmq_code code = settle(k, &err);
 	if (code == RELMQ_OK)
 		code = renew(k, &err);
@@ -410,13 +483,14 @@ static int64_t poll_interval(const scheduler *k)
 	for (size_t i = 0; i < e->queue_count; i++) {
 		const relmq__dlx_queue *q = e->queues[i].dlx;
 		int64_t half = q->tier_count > 0 ? relmq__duration_ms(q->tiers[0]) / 2 : poll_ms;
-		if (holds_keys(k, i) && half < poll_ms)
+		if (has_lists(k, i) && half < poll_ms)
 			poll_ms = half;
 	}
 	return poll_ms < POLL_MIN_MS ? POLL_MIN_MS : poll_ms;
 }
 
-static void init(scheduler *k, const relmq__scheduler_env *e)
+/* False: out of memory. */
+static bool init(scheduler *k, const relmq__scheduler_env *e)
 {
 	memset(k, 0, sizeof(*k));
 	k->env = e;
@@ -430,6 +504,17 @@ static void init(scheduler *k, const relmq__scheduler_env *e)
 	k->poll_ms = poll_interval(k);
 	TAILQ_INIT(&k->in_flight);
 	TAILQ_INIT(&k->ended);
+	k->locked_ms = LOCKED_MS;
+	k->listener.wake = e->mailboxes->to_scheduler;
+	relmq__arrivals_listen(&k->listener);
+	k->due = calloc(e->queue_count, sizeof(*k->due));
+	k->sizes = calloc(e->queue_count, sizeof(*k->sizes));
+	for (size_t i = 0; k->sizes != NULL && i < e->queue_count; i++) {
+		const relmq__work_queue *q = &e->queues[i];
+		relmq__take_size_init(
+		    &k->sizes[i], q->concurrency > 0 ? q->concurrency : e->mailboxes->ordinary_count, q->prefetch);
+	}
+	return k->due != NULL && k->sizes != NULL;
 }
 
 /* The other threads have ended and given back their deliveries. If an outcome cannot be recorded, the inbox still knows
@@ -448,6 +533,9 @@ static void fini(scheduler *k)
 		LOG_WARN("key scheduler", "%s; what waits is free when its lease is over", err.text);
 	TAILQ_CONCAT(&k->ended, &k->in_flight, link);
 	forget(k, &k->ended);
+	relmq__arrivals_leave(&k->listener);
+	free(k->due);
+	free(k->sizes);
 	relmq__lists_free(&k->lists);
 	relmq__db_close(&k->db);
 	mysql_thread_end(); /* frees what the client library keeps for a thread */
@@ -456,9 +544,12 @@ static void fini(scheduler *k)
 void *relmq__scheduler_main(void *arg)
 {
 	scheduler k;
-	init(&k, arg);
+	relmq_error err = { RELMQ_ENOMEM, RELMQ_F_FATAL, RELMQ_FROM_LIB, 0, "", "out of memory" };
+	bool ready = init(&k, arg);
+	if (!ready)
+		relmq__control_fail(k.env->control, &err);
 	relmq__loop_begin("key scheduler");
-	while (!atomic_load(&k.env->control->scheduler_quit)) {
+	while (ready && !atomic_load(&k.env->control->scheduler_quit)) {
 		relmq__loop_turn();
 		int64_t wait_ms = turn(&k);
 		if (wait_ms > 0)

@@ -1,6 +1,8 @@
 /* consumer/queue/work_queue.c - derives a queue's rules from the configuration, and applies them to a delivery. */
 #include "consumer/queue/work_queue.h"
 
+#include <string.h>
+
 #include "base/clock.h"
 #include "base/error.h"
 #include "consumer/delivery/saga_answer.h"
@@ -14,6 +16,7 @@ relmq_code relmq__work_queue_configure(
 	q->settings = entry;
 	q->dlx = relmq__settings_dlx(s, entry->queue);
 	q->consumer = entry->name;
+	q->without_broker = s->broker == RELMQ__BROKER_NONE;
 	return relmq__identity_parse(&q->identity, entry->id_from, err);
 }
 
@@ -60,9 +63,20 @@ void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes)
 	atomic_store(&q->partitioning.resizes, resizes);
 }
 
-/* A message from a list that has failed there stays there, and so does one that has no retry tier to go to. */
+static bool is_in_list_of_key(const relmq_delivery *d)
+{
+	const relmq__series *s = d->row.series;
+	amqp_bytes_t list = relmq__delivery_list_key(d);
+	return s != NULL && relmq__delivery_key_bytes(d).len > 0 && s->list_len == list.len &&
+	    memcmp(s->list, list.bytes, list.len) == 0;
+}
+
+/* A message from a list that has failed there stays there, and so does one that has no retry tier to go to. Without a
+ * broker, a list of its own takes the place of a retry tier. */
 static bool holds_on_retry(const relmq__work_queue *q, const relmq_delivery *d)
 {
+	if (q->without_broker && d->row.series != NULL && !is_in_list_of_key(d))
+		return false;
 	if (d->row.series != NULL && (d->reason[0] != '\0' || q->dlx->retry == RELMQ__RETRY_NATIVE))
 		return true;
 	return relmq__delivery_key_bytes(d).len > 0 && atomic_load(&q->agreed.holds_keys);
@@ -78,6 +92,7 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;
 	d->key.holds_on_retry = holds_on_retry(q, d);
+	d->row.leaves = q->without_broker && !d->key.holds_on_retry && is_in_list_of_key(d);
 	d->key.one_per_batch = q->concurrency > 0 || (d->key.holds_on_retry && relmq__handler_is_external(q->handler));
 }
 
@@ -85,8 +100,8 @@ int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_deliv
 {
 	if (d->verdict == RELMQ_REJECT || q->dlx->tier_count == 0 || (int64_t) d->attempt >= q->settings->max_attempts)
 		return 0;
-	/* The broker has only the delays of the tiers. A held key can wait for any time. */
-	bool held = d->key.holds_on_retry;
+	/* The broker has only the delays of the tiers. A row can wait for any time. */
+	bool held = d->key.holds_on_retry || q->without_broker;
 	size_t tier = relmq__ladder_tier_after(q->dlx, d->attempt, held ? 0 : d->retry_after_ms);
 	int64_t delay_ms = relmq__duration_ms(q->dlx->tiers[tier]);
 	return held && delay_ms < d->retry_after_ms ? d->retry_after_ms : delay_ms;

@@ -17,22 +17,24 @@ typedef struct relmq__work_queue {
 	const relmq__dlx_queue *dlx;
 	const char *consumer; /* name in message_inbox */
 	relmq__identity identity;
-	unsigned index;     /* among the consumer's queues */
-	size_t prefetch;    /* that this process wants */
-	size_t concurrency; /* 0: the ordinary workers serve the queue */
-	size_t caller;      /* with `concurrency`: the index of the worker that gets all deliveries */
+	bool without_broker; /* all messages come from message_deferred */
+	unsigned index;      /* among the consumer's queues */
+	size_t prefetch;     /* that this process wants */
+	size_t concurrency;  /* 0: the ordinary workers serve the queue */
+	size_t caller;       /* with `concurrency`: the index of the worker that gets all deliveries */
 
 	/* Written by worker/agreement.c. */
 	struct {
 		_Atomic size_t prefetch;
 		_Atomic int64_t prefetch_changed_ms; /* 0: not since this process began */
 		atomic_bool holds_keys;
+		atomic_bool gets_appends; /* relmq_broker says "none", so a list may begin at any moment */
 		atomic_bool makes_way;    /* this process fails, and leaves the queue to one that can work */
 		atomic_bool beside_older; /* a process of 0.3.0 or earlier runs, which reads none of this */
 	} agreed;
 
 	/* Written by the receiver. */
-	_Atomic size_t in_hand; /* deliveries from the broker */
+	_Atomic size_t in_hand; /* deliveries from the broker; without one, the key scheduler counts its own */
 	bool refuses_timeout;   /* the queue refused x-consumer-timeout */
 	bool parks;             /* the queue parks rejected messages itself; set before its first delivery */
 

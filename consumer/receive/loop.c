@@ -92,6 +92,36 @@ static void serve_channels(relmq__receiver *r)
 	renew_if_silent(r);
 }
 
+/* The key scheduler brings all messages, and the workers park them. So the process consumes, and counts as having its
+ * broker, while it has its database. */
+static void serve_without_broker(relmq__receiver *r)
+{
+	const relmq__receiver_env *e = r->env;
+	bool up = relmq__session_pool_ready(e->sessions);
+	atomic_store(&e->stats->ladder_up, up);
+	if (atomic_exchange(&r->main.state->generation, up) == 0 && up)
+		relmq__queue_wake(e->mailboxes->to_scheduler);
+	for (size_t i = 0; i < e->queue_count; i++) {
+		relmq__reporter_subscribed(e->reporter, i, up && !atomic_load(&e->queues[i].agreed.makes_way));
+		relmq__work_queue_tick_logs(&e->queues[i]);
+	}
+	if (up && !r->has_begun)
+		LOG_INFO("receiver", "consuming %zu queue(s) from message_deferred, without a broker", e->queue_count);
+	r->has_begun = r->has_begun || up;
+}
+
+/* True: there is more to do at once. */
+static bool serve(relmq__receiver *r)
+{
+	if (r->env->settings->broker == RELMQ__BROKER_NONE) {
+		serve_without_broker(r);
+		return false;
+	}
+	serve_channels(r);
+	relmq__leaving_tick(r);
+	return relmq__subscriptions_tick(r);
+}
+
 static void log_stats(relmq__receiver *r)
 {
 	int64_t every_ms = r->env->settings->consumer.stats_interval_ms;
@@ -139,10 +169,9 @@ static relmq_code loop(relmq__receiver *r, relmq_error *err)
 			    "%zu deliveries were not finished within shutdown_timeout; they are "
 			    "delivered again",
 			    all_in_flight(r));
-		serve_channels(r);
+		bool more = serve(r);
 		log_stats(r);
-		relmq__leaving_tick(r);
-		wait_for_work(r, relmq__subscriptions_tick(r) ? 0 : TICK_MS);
+		wait_for_work(r, more ? 0 : TICK_MS);
 	}
 	relmq__reporter_stop(e->reporter); /* the last report is written while the channels close */
 	for (size_t i = 0; i < r->channel_count; i++)

@@ -124,6 +124,7 @@ struct relmq__receiver {
 	relmq__last_delivery *last_deliveries; /* as many */
 	size_t in_flight;                      /* of all channels */
 	bool router_needs_wake;                /* the router got deliveries and was not woken */
+	bool has_begun;                        /* without a broker: the start is logged */
 	relmq__redelivered requeued;
 	relmq__presence presence;
 	relmq__rotation rotation;

@@ -52,7 +52,7 @@ relmq_code relmq__progress_write(
     relmq__progress *p, relmq__db *db, const char *queue, const relmq__report *r, int64_t lifetime_ms, relmq_error *err)
 {
 	relmq_code code = write_clock(p, db, queue, r, lifetime_ms, err);
-	if (code == RELMQ_OK && p->counted && last_ready(r) >= 0)
+	if (code == RELMQ_OK && p->counted && last_ready(r) >= 0 && !r->wants.without_broker)
 		code = relmq__queue_counted(db, queue, last_ready(r), -1, err);
 	p->counted = false;
 	return db->class == RELMQ__DB_RECONNECT || db->class == RELMQ__DB_FAIL_OVER ? code : RELMQ_OK;

@@ -2,6 +2,7 @@
 #include "consumer/report/reporter.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@
 #include "common/settings/settings.h"
 #include "consumer/report/progress.h"
 #include "consumer/report/write.h"
+#include "db/literal.h"
 #include "mq/topology.h"
 #include "records/report_read.h"
 
@@ -23,6 +25,7 @@ enum {
 	BROKER_MS = 2000, /* for one answer, and for starting questions: a silent broker must not let reports expire */
 	RECONNECT_MS = 1000,
 	SHARING_MS = 1000, /* between reports at most, while the processes share partitions by them */
+	ROWS_MAX = 100000, /* counted of a queue without a broker */
 	STOP_MS = 1000,
 	STOP_RETRY_MS = 50,
 	LOCK_WAIT_S = 1,
@@ -36,6 +39,7 @@ typedef struct reported_queue {
 	relmq__report_wants wants;           /* from the workers, under notes_lock */
 	_Atomic unsigned highest;
 	relmq__progress progress;
+	char inbox[UINT8_MAX + 1];
 } reported_queue;
 
 struct relmq__reporter {
@@ -64,7 +68,7 @@ struct relmq__reporter {
 	relmq__conn conn;
 	int64_t step;        /* of the newest mark */
 	int64_t ready_at_ms; /* of the next count */
-	bool logged, has_rows;
+	bool logged, has_rows, without_broker;
 	size_t queue_count;
 	reported_queue queues[];
 };
@@ -132,6 +136,34 @@ static int64_t ask_with_partitions(relmq__reporter *r, const reported_queue *q, 
 	return sum;
 }
 
+/* Without a broker. A queue whose lists all wait for a retry has nothing ready. */
+static int64_t count_rows(relmq__reporter *r, const reported_queue *q)
+{
+	relmq_error ignored; /* the next report fails too */
+	relmq__buf sql = { 0 };
+	int64_t rows = -1;
+	relmq__buf_addf(&sql,
+	    "SELECT IF(%d OR EXISTS (SELECT 1 FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6)"
+	    " AND consumer = ",
+	    q->progress.has_work);
+	relmq__sql_bytes(&sql, q->inbox, strlen(q->inbox));
+	relmq__buf_adds(
+	    &sql, "), COUNT(*), 0) FROM (SELECT 1 FROM message_deferred FORCE INDEX (due) WHERE consumer = ");
+	relmq__sql_bytes(&sql, q->inbox, strlen(q->inbox));
+	relmq__buf_addf(&sql, " LIMIT %d) d", ROWS_MAX);
+	if (r->db.mysql == NULL || sql.failed || relmq__db_number(&r->db, sql.data, -1, &rows, &ignored) != RELMQ_OK)
+		rows = -1;
+	relmq__buf_free(&sql);
+	return rows;
+}
+
+static int64_t count_queue(relmq__reporter *r, const reported_queue *q, int64_t end_ms)
+{
+	if (relmq__now_ms() >= end_ms || atomic_load(&r->stop))
+		return -1;
+	return r->without_broker ? count_rows(r, q) : ask_with_partitions(r, q, end_ms);
+}
+
 static void add_ready(relmq__report *report, int64_t ready)
 {
 	if (report->ready_count == RELMQ__READY_SAMPLES)
@@ -147,12 +179,11 @@ static void count_ready(relmq__reporter *r)
 	r->ready_at_ms = relmq__now_ms() + r->ready_every_ms;
 	for (size_t i = 0; i < r->queue_count; i++)
 		subscribed = subscribed || r->queues[i].report.subscribed;
-	if (subscribed)
+	if (subscribed && !r->without_broker)
 		(void) !relmq__conn_open(&r->conn, &r->servers.rabbitmq, "relmq-consumer reporter", &ignored);
 	int64_t end_ms = relmq__now_ms() + BROKER_MS;
 	for (size_t i = 0; i < r->queue_count; i++) {
-		bool in_time = relmq__now_ms() < end_ms && !atomic_load(&r->stop);
-		add_ready(&r->queues[i].report, in_time ? ask_with_partitions(r, &r->queues[i], end_ms) : -1);
+		add_ready(&r->queues[i].report, count_queue(r, &r->queues[i], end_ms));
 		r->queues[i].progress.counted = true;
 	}
 	relmq__conn_close(&r->conn, true);
@@ -345,6 +376,7 @@ relmq__reporter *relmq__reporter_new(
 	r->owners = 1;
 	r->workers_down = (int) workers;
 	r->queue_count = queues;
+	r->without_broker = settings->broker == RELMQ__BROKER_NONE;
 	r->interval_ms = settings->consumer.report_interval_ms;
 	r->retention_ms = settings->consumer.inbox_retention_ms;
 	r->step_ms = settings->alerts.window_ms / MARKS;
@@ -369,6 +401,7 @@ void relmq__reporter_name_queue(relmq__reporter *r, size_t queue, const relmq__c
 	reported_queue *q = &r->queues[queue];
 	q->row.id = r->id;
 	relmq__report_copy_text(q->row.queue, sizeof(q->row.queue), settings->queue);
+	(void) snprintf(q->inbox, sizeof(q->inbox), "%s", settings->name);
 	q->partitions.wanted = settings->partitions;
 	(void) gethostname(host, sizeof(host) - 1);
 	relmq__report_copy_text(q->report.host, sizeof(q->report.host), host);

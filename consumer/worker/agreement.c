@@ -12,6 +12,7 @@
 #include "consumer/threads/liveness.h"
 #include "consumer/worker/peers.h"
 #include "db/literal.h"
+#include "records/broker_row.h"
 #include "records/queue_row.h"
 
 enum {
@@ -40,7 +41,7 @@ struct relmq__agreement {
 	_Atomic int64_t due_ms; /* INT64_MAX while a worker runs a round, and owns the members below */
 	int64_t round_ms, last_ms;
 	uint64_t round, write_from, peers_at; /* numbers of rounds */
-	bool logged;
+	bool logged, broker_logged;
 	relmq__peers *peers;
 	queue_state states[];
 };
@@ -204,7 +205,8 @@ static relmq_code write_row(step *s, relmq_error *err)
 	if (a->round < a->write_from)
 		return code;
 	if (a->round == 0 || s->row->inbox[0] == '\0') {
-		code = relmq__queue_row_add(s->db, a->settings->rabbitmq.vhost, s->q->dlx, err);
+		code = relmq__queue_row_add(
+		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->dlx, err);
 		relmq__buf_adds(&s->set, ", inbox = ");
 		relmq__sql_bytes(&s->set, s->q->consumer, strlen(s->q->consumer));
 	}
@@ -226,7 +228,8 @@ static relmq_code run_step(step *s, const relmq__queue_rows *rows, relmq_error *
 	static const relmq__queue_row none;
 	const relmq__queue_row *row = relmq__queue_rows_find(rows, s->q->settings->queue);
 	bool is_own = !rows->unreadable &&
-	    (row == NULL || row->vhost[0] == '\0' || strcmp(row->vhost, s->a->settings->rabbitmq.vhost) == 0);
+	    (row == NULL || row->vhost[0] == '\0' || s->q->without_broker ||
+	        strcmp(row->vhost, s->a->settings->rabbitmq.vhost) == 0);
 	s->row = is_own && row != NULL ? row : &none;
 	s->health = relmq__throttle_health(&s->q->throttle);
 	if (s->a->round == 0 && check_name(s, err) != RELMQ_OK)
@@ -234,7 +237,7 @@ static relmq_code run_step(step *s, const relmq__queue_rows *rows, relmq_error *
 	s->state->wants.note[0] = '\0';
 	s->state->wants.in_hand = (int64_t) atomic_load(&s->q->in_hand);
 	s->state->steady_rounds++;
-	if (s->q->settings->consumers != RELMQ__CONSUMERS_ALL)
+	if (s->q->settings->consumers != RELMQ__CONSUMERS_ALL && !s->q->without_broker)
 		agree_on_prefetch(s);
 	agree_on_held_keys(s);
 	if (is_own)
@@ -271,7 +274,7 @@ static relmq_code find_lists(relmq__agreement *a, relmq__db *db, relmq_error *er
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
 	for (size_t i = 0; i < a->count; i++) {
-		if (atomic_load(&a->queues[i].agreed.holds_keys))
+		if (atomic_load(&a->queues[i].agreed.holds_keys) || a->queues[i].without_broker)
 			continue;
 		relmq__buf_addf(
 		    &sql, "%s(SELECT %zu FROM message_deferred WHERE consumer = ", sql.len > 0 ? " UNION ALL " : "", i);
@@ -289,11 +292,35 @@ static relmq_code find_lists(relmq__agreement *a, relmq__db *db, relmq_error *er
 	return unless_lost(db, code);
 }
 
+/* After the row has changed to RabbitMQ nothing is appended, so a later "no lists" can be trusted again. A consumer
+ * without a broker goes on with the lists that are left. */
+static relmq_code follow_broker(relmq__agreement *a, relmq__db *db, relmq_error *err)
+{
+	relmq__broker_row row;
+	relmq_code code = relmq__broker_row_read(db, &row, err);
+	bool appends = row.broker == RELMQ__BROKER_NONE;
+	for (relmq__work_queue *q = a->queues; code == RELMQ_OK && q < a->queues + a->count; q++) {
+		if (atomic_load(&q->agreed.gets_appends))
+			q->lists_version++;
+		atomic_store(&q->agreed.gets_appends, appends);
+	}
+	if (code == RELMQ_OK && row.chosen && !appends && a->settings->broker == RELMQ__BROKER_NONE &&
+	    !a->broker_logged) {
+		a->broker_logged = true;
+		LOG_WARN("worker",
+		    "this database's messages go through RabbitMQ, so this consumer gets only those that are left in"
+		    " message_deferred: remove \"broker\": \"none\" from its configuration");
+	}
+	return a->round > 0 ? unless_lost(db, code) : code;
+}
+
 static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err)
 {
 	relmq__queue_rows rows = { 0 };
 	int64_t began_ms = relmq__now_ms();
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
+	if (code == RELMQ_OK)
+		code = follow_broker(a, db, err);
 	if (code == RELMQ_OK)
 		code = read_peers(a, db, err);
 	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {

@@ -2,7 +2,9 @@
  * when they keep other keys in the broker, and those that the broker would soon park for their many deliveries.
  *
  * A key moves from its first delivery on, in order. So a delivery that is in a call gets a row too: after a crash it
- * would otherwise join the end of the list. Its row waits for the claim, and is a duplicate if the call succeeds. */
+ * would otherwise join the end of the list. Its row waits for the claim, and is a duplicate if the call succeeds.
+ *
+ * Without a broker each delivery has its row already, and is only given back to the key scheduler. */
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
@@ -50,10 +52,10 @@ static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, rel
 
 relmq_code relmq__worker_has_lists(relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err)
 {
-	bool holds = atomic_load(&q->agreed.holds_keys);
+	bool always = atomic_load(&q->agreed.holds_keys) || atomic_load(&q->agreed.gets_appends) || q->without_broker;
 	w->outcomes.deferred.full = false;
-	relmq_code code = holds ? RELMQ_OK : count_rows(w, q, err);
-	*any = holds || w->lists[q->index].rows > 0;
+	relmq_code code = always ? RELMQ_OK : count_rows(w, q, err);
+	*any = always || w->lists[q->index].rows > 0;
 	return code;
 }
 
@@ -87,6 +89,8 @@ static bool has_idle_worker(const relmq__mailboxes *m)
 /* The prefetch is full, and yet another key could start. An older consumer follows lists only if it holds keys. */
 static bool needs_room(const relmq__worker_context *w, const relmq__work_queue *q, bool stuck)
 {
+	if (stuck && q->without_broker) /* the key scheduler takes only what it expects to run soon */
+		return has_idle_worker(w->env->mailboxes);
 	size_t prefetch = atomic_load(&q->agreed.prefetch);
 	prefetch = q->prefetch < prefetch ? q->prefetch : prefetch; /* a subscription may be older than the agreement */
 	if (atomic_load(&q->in_hand) < prefetch - prefetch / 8 ||
@@ -107,7 +111,8 @@ static bool choose_blocked(move *m, bool stuck)
 			continue;
 		if (stuck || is_blocked(d, now_ms))
 			(void) relmq__idset_add(&m->begun, d->key.order);
-		if (d->row.series != NULL || d->worker.has_row || (d->inbox.epoch != 0 && d->call.begun_us != 0))
+		bool has_row = d->worker.has_row || (d->row.series != NULL && !m->q->without_broker);
+		if (has_row || (d->inbox.epoch != 0 && d->call.begun_us != 0))
 			continue;
 		waiting++;
 		blocked += relmq__idset_has(&m->begun, d->key.order) && relmq__idset_add(&m->keys, d->key.order);
@@ -202,6 +207,29 @@ static relmq_code move_keys(move *m, relmq_error *err)
 	return RELMQ_OK;
 }
 
+/* The keys are due again at once, behind all that are due now. */
+static void give_keys_back(move *m)
+{
+	for (relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all), *next; d != NULL; d = next) {
+		next = TAILQ_NEXT(d, link);
+		if (d->queue_index != m->q->index || d->inbox.epoch != 0 || d->state != RELMQ__DELIVERY_OPEN ||
+		    !relmq__idset_has(&m->keys, d->key.order))
+			continue;
+		relmq__outcomes_drop(&m->w->outcomes, d);
+		m->count++;
+	}
+}
+
+static relmq_code move_blocked(move *m, relmq_error *err)
+{
+	if (m->q->without_broker) {
+		give_keys_back(m);
+		return RELMQ_OK;
+	}
+	relmq_code code = count_rows(m->w, m->q, err);
+	return code == RELMQ_OK && !m->w->outcomes.deferred.full ? move_keys(m, err) : code;
+}
+
 /* Sets the time of the next look. */
 static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
 {
@@ -212,9 +240,7 @@ static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
 	if (known->often_redelivered) {
 		code = move_keys(m, err);
 	} else if (needs_room(m->w, m->q, stuck) && choose_blocked(m, stuck)) {
-		code = count_rows(m->w, m->q, err);
-		if (code == RELMQ_OK && !m->w->outcomes.deferred.full)
-			code = move_keys(m, err);
+		code = move_blocked(m, err);
 		if (relmq__throttle_health(&m->q->throttle).failed.count == RELMQ__SEVERAL)
 			wait_ms = RELMQ_FAIL_NUMBER("defer.outage_ms", OUTAGE_MS);
 	}
@@ -232,7 +258,7 @@ static size_t try_queue(relmq__worker_context *w, relmq__work_queue *q, bool stu
 		w->lists[q->index].defer_at_ms = relmq__now_ms() + BLOCKED_MS;
 		relmq__repeats_log(&q->defer_log, "queue %s: messages that cannot start stay in the prefetch: %s",
 		    q->settings->queue, err.text);
-	} else if (m.count > 0) {
+	} else if (m.count > 0 && !q->without_broker) {
 		relmq__repeats_log(&q->defer_log,
 		    "queue %s: %zu message(s) go on waiting in message_deferred, because %s", q->settings->queue,
 		    m.count,

@@ -2,11 +2,14 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/delivery/saga_answer.h"
+#include "consumer/failure/parking.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/worker/parts.h"
+#include "dlx/ladder/ladder.h"
 #include "records/reason.h"
 #include "spans/context.h"
 
@@ -94,14 +97,30 @@ static relmq_code answer_failed(relmq__outcomes *o, relmq_delivery *d, relmq_err
 	return RELMQ_OK;
 }
 
+/* Without a broker. The key scheduler removes the row afterwards. */
+static relmq_code park(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
+{
+	if (!relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason))
+		return relmq__fail_nomem(err);
+	relmq_code code = relmq__parking_insert(o->deferred.db, d, err);
+	if (code != RELMQ_OK)
+		return code;
+	RELMQ_FAIL_POINT("consumer.forwarded");
+	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARKING);
+	relmq__delivery_move(d, RELMQ__DELIVERY_FORWARDED);
+	relmq__parking_log(&o->queues[d->queue_index], d);
+	return RELMQ_OK;
+}
+
 /* Decides where a message waits after RETRY. The state stays RETRY or REJECT if the failure publisher is needed. */
 static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
 	RELMQ_FAIL_POINT("consumer.refused");
 	d->delay_ms = relmq__work_queue_delay_ms(&o->queues[d->queue_index], d);
-	bool waits = d->key.holds_on_retry && d->delay_ms > 0;
+	bool has_tiers = !o->queues[d->queue_index].without_broker;
+	bool waits = (d->key.holds_on_retry || !has_tiers) && d->delay_ms > 0;
 	if (d->row.series != NULL) { /* the key scheduler records the outcome */
-		d->row.series->broken = true;
+		d->row.series->broken = d->row.series->broken || !d->row.leaves;
 		if (waits)
 			relmq__delivery_move(d, RELMQ__DELIVERY_DEFERRED);
 	} else if (waits && relmq__delivery_channel_gone(d)) {
@@ -126,7 +145,7 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 	if ((d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) && !stays_in_list)
 		relmq__record_failure(&o->recorder, d);
 	log_retry(o, d);
-	return RELMQ_OK;
+	return has_tiers || relmq__state_is_final(d->state) ? RELMQ_OK : park(o, d, err);
 }
 
 relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)

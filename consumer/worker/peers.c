@@ -27,15 +27,17 @@ static void add(relmq__peers *p, const relmq__settings *s, const relmq__work_que
 	bool older = w->prefetch == 0;
 	relmq__report_copy_text(vhost, sizeof(vhost), s->rabbitmq.vhost);
 	relmq__report_copy_text(inbox, sizeof(inbox), q->consumer);
-	if (!older && strcmp(w->vhost, vhost) != 0)
+	if (!older && !w->without_broker && !q->without_broker && strcmp(w->vhost, vhost) != 0)
 		return;
-	int64_t prefetch = older ? implied_prefetch(&s->consumer, &r->bottleneck) : w->prefetch;
+	bool alike = w->without_broker == q->without_broker; /* else it gets other messages */
+	int64_t prefetch = older ? implied_prefetch(&s->consumer, &r->bottleneck) : alike ? w->prefetch : 0;
 	bool subscribed = r->subscribed || r->partitions.subscribed != 0;
 	p->count++;
 	p->prefetch = prefetch > p->prefetch && prefetch <= UINT16_MAX ? prefetch : p->prefetch;
 	p->in_hand = w->in_hand > p->in_hand ? w->in_hand : p->in_hand;
 	p->holds_keys = p->holds_keys || w->holds_keys;
-	p->can_work = p->can_work || (!older && subscribed && !w->failing); /* an older one charges for an outage */
+	p->can_work =
+	    p->can_work || (!older && alike && subscribed && !w->failing); /* an older one charges for an outage */
 	p->other_inbox = p->other_inbox || (!older && subscribed && strcmp(w->inbox, inbox) != 0);
 	p->older = p->older || older;
 	p->older_works = p->older_works || (older && r->recent.done > 0);

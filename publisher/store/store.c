@@ -120,12 +120,19 @@ static relmq__row *next_of_key(store *s, const relmq__row *row, bool pipelined)
 	return may_hand_out(s) ? relmq__scan_next_of_key(&s->scan, &s->relay->lease, row, pipelined) : NULL;
 }
 
+/* Without a broker a pipeline risks nothing: an append stops at the first row of a key that it refuses. */
+static bool pipelines(const store *s)
+{
+	return s->settings->ordering == RELMQ__ORDER_PIPELINED ||
+	    (s->settings->ordering == RELMQ__ORDER_KEY && s->relay->lease.without_broker);
+}
+
 /* The confirm of `row` is the fresh ack on which its key's pipeline grows. Pipelines leave the window that is read
  * ahead to other keys. True: rows of the key are in flight. */
 static bool fill_pipeline(store *s, const relmq__row *row)
 {
 	relmq__pipeline *p = row->pipeline;
-	if (p == NULL && (s->settings->ordering != RELMQ__ORDER_PIPELINED || (p = calloc(1, sizeof(*p))) == NULL))
+	if (p == NULL && (!pipelines(s) || (p = calloc(1, sizeof(*p))) == NULL))
 		return false;
 	for (relmq__row *next; p->count < RELMQ__PIPELINE_MAX && s->with_wire < s->scan.window + s->scan.slow &&
 	     (next = next_of_key(s, row, true)) != NULL;) {
@@ -389,14 +396,7 @@ static void recover(store *s, const relmq_error *err)
 
 static bool init(store *s)
 {
-	/* A session that hangs must be given up well before the lease is. */
-	int64_t bound = s->settings->lease_ms / 2;
-	/* But the server must report a lock wait time-out first. With a short lease both time-outs would come
-	 * together, and a lock would be taken for an outage. */
-	int64_t locked = (int64_t) lock_wait_s(s->settings) * 1000 + 1000;
-	bound = bound > locked ? bound : locked;
-	s->mysql.read_timeout_ms = relmq__earlier(s->mysql.read_timeout_ms, bound);
-	s->mysql.write_timeout_ms = relmq__earlier(s->mysql.write_timeout_ms, bound);
+	s->mysql = relmq__lease_bound_session(s->relay->settings, lock_wait_s(s->settings));
 	s->outage = (relmq__outage) RELMQ__OUTAGE_INIT("store", "the database");
 	s->outage.where = s->db.hosts.text;
 	s->report.logged_ms = relmq__now_ms();
@@ -433,7 +433,7 @@ static relmq_code loop(store *s, relmq_error *err)
 		show(s);
 		if (s->db.mysql != NULL || relmq__outage_wait_ms(&s->outage) == 0) {
 			relmq_code code = work(s, err);
-			if (code == RELMQ_ESCHEMA && (err->flags & RELMQ_F_FATAL) != 0)
+			if ((code == RELMQ_ESCHEMA || code == RELMQ_ECONFIG) && (err->flags & RELMQ_F_FATAL) != 0)
 				return code;
 			if (code != RELMQ_OK)
 				recover(s, err);
@@ -466,7 +466,8 @@ static relmq_code settle_and_release(store *s, relmq_error *err)
 
 relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
 {
-	store s = { .relay = r, .settings = &r->settings->publisher, .mysql = r->settings->mysql };
+	store s = { .relay = r, .settings = &r->settings->publisher };
+	relmq_error ignored;
 	relmq__loop_begin("store");
 	relmq_code code = init(&s) ? loop(&s, err) : relmq__fail_nomem(err);
 	relmq__loop_end();
@@ -476,6 +477,8 @@ relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
 	collect(&s);                     /* that thread has left wire_up false, so no follower is handed out */
 	if (code == RELMQ_OK)
 		code = settle_and_release(&s, err);
+	else if (code == RELMQ_ECONFIG) /* the relays with RabbitMQ wait for the shards */
+		(void) settle_and_release(&s, &ignored);
 	relmq__settler_free(&s.settler);
 	relmq__scan_free(&s.scan);
 	relmq__purger_free(&s.purge.purger);

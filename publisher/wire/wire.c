@@ -66,13 +66,6 @@ static void recall(void *arg)
 	atomic_fetch_add(&w->relay->recalls, 1);
 }
 
-/* A stale row goes back unsent, and store decides anew. The lease is checked here because store may hang. */
-static bool is_stale(const wire *w, const relmq__row *row)
-{
-	return !w->pool.up || atomic_load(&w->relay->stop) || row->recalls != atomic_load(&w->relay->recalls) ||
-	    relmq__now_ms() >= atomic_load(&w->relay->lease.stop_ms);
-}
-
 /* One wake-up for all that a turn brought: one confirm of the broker is for hundreds of rows. */
 static void tell_store(wire *w)
 {
@@ -133,7 +126,7 @@ static void apply_keyed_priority(const relmq__publisher_settings *s, relmq__row 
 static relmq__route offer(wire *w, relmq__row *row)
 {
 	relmq__link *link = NULL;
-	if (is_stale(w, row)) {
+	if (!w->pool.up || relmq__row_is_stale(w->relay, row)) {
 		give_back(w, row, false);
 		return RELMQ__ROUTE_GO;
 	}

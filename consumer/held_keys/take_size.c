@@ -1,0 +1,48 @@
+/* consumer/held_keys/take_size.c - the limit doubles with each round that is quick, and halves with each slow one. */
+#include "consumer/held_keys/take_size.h"
+
+enum {
+	QUICK_MS = 400,
+	SLOW_MS = 1000,
+	SERIES_PER_SLOT = 2, /* one runs, and one waits */
+	KEYS_MAX = 500
+};
+
+static size_t clamp(size_t n, size_t least, size_t most)
+{
+	return n > most ? most : n < least ? least : n;
+}
+
+void relmq__take_size_init(relmq__take_size *t, size_t at_once, size_t prefetch)
+{
+	size_t least = clamp(SERIES_PER_SLOT * at_once, 1, prefetch);
+	*t = (relmq__take_size){ .least = least, .most = prefetch, .limit = least, .depth = 1 };
+}
+
+/* Long series of few keys cost the database least, and leave keys to the other processes. But each worker or call
+ * needs a key. */
+relmq__take relmq__take_size_next(const relmq__take_size *t, size_t in_flight, bool fails)
+{
+	size_t limit = fails ? t->most : t->limit;
+	relmq__take next = { .rows = limit > in_flight ? limit - in_flight : 0, .per_key = t->limit / t->least };
+	size_t depth = clamp(t->depth, 1, next.per_key);
+	next.keys = clamp((next.rows + depth - 1) / depth, 1, KEYS_MAX);
+	return next;
+}
+
+void relmq__take_size_took(relmq__take_size *t, const relmq__take *bounds, size_t rows, size_t keys)
+{
+	size_t asked = keys > 0 ? clamp(bounds->rows / keys, 1, bounds->per_key) : 0;
+	bool deeper = rows > 0 && rows >= keys * asked;
+	t->filled = deeper || keys == bounds->keys;
+	if (keys > 0)
+		t->depth = deeper ? 2 * asked : rows / keys;
+}
+
+void relmq__take_size_ran(relmq__take_size *t, size_t rows, int64_t took_ms)
+{
+	if (took_ms < QUICK_MS && t->filled)
+		t->limit = clamp(t->limit + rows, t->least, t->most);
+	else if (took_ms > SLOW_MS)
+		t->limit = clamp(t->limit - clamp((rows + 1) / 2, 0, t->limit), t->least, t->most);
+}

@@ -1,0 +1,186 @@
+/* publisher/wire/table.c - the wire thread without a broker: appends the rows that store hands over to the lists in
+ * message_deferred, and hands every row back with exactly one outcome. The COMMIT is the confirm. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/failpoint.h"
+#include "base/loops.h"
+#include "base/outage.h"
+#include "publisher/context.h"
+#include "records/append.h"
+
+enum {
+	BATCH_BYTES = 4 << 20, /* of payloads in one transaction; one is always taken */
+	LOCK_WAIT_S = 1,
+	IDLE_MS = 1000
+};
+
+typedef struct table_wire {
+	relmq__relay *relay;
+	relmq__mysql_settings mysql; /* with time-outs below the lease */
+	relmq__db db;
+	relmq__appender appender;
+	relmq__outage outage;
+	relmq__rate rate;
+	relmq__row *rows[RELMQ__APPEND_MAX];
+	relmq__append_item items[RELMQ__APPEND_MAX];
+	size_t count;
+} table_wire;
+
+/* --- back to store --------------------------------------------------------------------------- */
+
+static void give_back(table_wire *w, relmq__row *row, relmq__outcome outcome)
+{
+	row->outcome = outcome;
+	if (outcome == RELMQ__CONFIRMED)
+		RELMQ_FAIL_POINT("publisher.confirmed");
+	else if (row->pipeline != NULL)
+		row->pipeline->broken = true;
+	relmq__row_end_span(row, &w->relay->stats);
+	if (!relmq__queue_put(w->relay->to_store, &row->news[RELMQ__NEWS_OUTCOME])) /* has room for all outcomes */
+		abort();
+}
+
+/* A message without a queue is refused as a broker would return it. */
+static relmq__outcome outcome_of(relmq__row *row, const relmq__append_item *appended)
+{
+	relmq__item *item = &row->item;
+	if (appended->result == RELMQ__APPENDED)
+		return RELMQ__CONFIRMED;
+	if (appended->result == RELMQ__APPEND_HELD_BACK) {
+		item->sent_ms = 0;
+		return RELMQ__UNKNOWN;
+	}
+	item->permanent = appended->result == RELMQ__APPEND_TOO_BIG;
+	item->refusal = item->permanent ? RELMQ__REFUSED_LOCAL : RELMQ__REFUSED_RETURNED;
+	item->code = item->permanent ? 0 : AMQP_NO_ROUTE;
+	memcpy(item->reason, appended->reason, sizeof(item->reason));
+	return RELMQ__REFUSED;
+}
+
+/* Once the wire is down, all rows that store has chosen so far are stale. */
+static void set_up(table_wire *w, bool up)
+{
+	relmq__relay *r = w->relay;
+	atomic_store(&r->stats.broker_up, up);
+	if (atomic_exchange(&r->wire_up, up) == up)
+		return;
+	if (!up)
+		atomic_fetch_add(&r->recalls, 1);
+	relmq__queue_wake(r->to_store);
+}
+
+/* --- to the table ---------------------------------------------------------------------------- */
+
+/* The store thread ends a relay whose configuration differs from the outbox's broker, and says why. */
+static void note_failure(table_wire *w, const relmq_error *err)
+{
+	if (err->code == RELMQ_ECONFIG)
+		w->outage.retry_at_ms = relmq__now_ms() + IDLE_MS;
+	else
+		relmq__outage_failed(&w->outage, err);
+	relmq__db_close(&w->db);
+	set_up(w, false);
+}
+
+static void open_if_due(table_wire *w)
+{
+	relmq_error err;
+	relmq__db_close_if_dropped(&w->db);
+	if (w->db.mysql != NULL || relmq__outage_wait_ms(&w->outage) > 0)
+		return;
+	if (relmq__db_open(&w->db, &w->mysql, LOCK_WAIT_S, &err) == RELMQ_OK)
+		set_up(w, true);
+	else
+		note_failure(w, &err);
+}
+
+static bool may_go(const table_wire *w, const relmq__row *row)
+{
+	return w->db.mysql != NULL && !relmq__row_is_stale(w->relay, row) &&
+	    (row->pipeline == NULL || !row->pipeline->broken);
+}
+
+static int64_t limited_ms(const table_wire *w)
+{
+	int64_t wait_us = relmq__rate_wait_us(&w->rate, relmq__now_us());
+	return wait_us > 0 && w->db.mysql != NULL && !atomic_load(&w->relay->stop) ? wait_us / 1000 + 1 : 0;
+}
+
+/* A row that may not go is given back unsent, and store decides anew. */
+static void gather(table_wire *w)
+{
+	size_t bytes = 0;
+	w->count = 0;
+	for (relmq__row *row; w->count < RELMQ__APPEND_MAX && bytes < BATCH_BYTES && limited_ms(w) == 0 &&
+	     (row = relmq__queue_pop(w->relay->to_wire)) != NULL;) {
+		if (!may_go(w, row)) {
+			give_back(w, row, RELMQ__UNKNOWN);
+			relmq__queue_wake(w->relay->to_store);
+			continue;
+		}
+		(void) relmq__rate_take(&w->rate, relmq__now_us());
+		relmq__span_open(&row->span, row->msg);
+		row->item.sent_ms = relmq__now_ms();
+		bytes += row->item.body.len;
+		w->rows[w->count] = row;
+		w->items[w->count++] =
+		    (relmq__append_item){ row->msg, row->pipeline, .may_drop = row->item.not_mandatory };
+	}
+}
+
+static void append(table_wire *w)
+{
+	relmq_error err;
+	relmq__relay_stats *stats = &w->relay->stats;
+	stats->published += w->count;
+	atomic_store(&stats->in_flight, w->count);
+	bool done = relmq__append(&w->appender, w->items, w->count, &err) == RELMQ_OK;
+	if (done)
+		relmq__outage_over(&w->outage);
+	else
+		note_failure(w, &err);
+	atomic_store(&stats->in_flight, 0);
+	for (size_t i = 0; i < w->count; i++)
+		give_back(w, w->rows[i], done ? outcome_of(w->rows[i], &w->items[i]) : RELMQ__UNKNOWN);
+	relmq__queue_wake(w->relay->to_store);
+}
+
+/* --- the thread ------------------------------------------------------------------------------ */
+
+static void wait_for_work(table_wire *w)
+{
+	int64_t wait_ms = w->db.mysql != NULL ? IDLE_MS : relmq__earlier(IDLE_MS, relmq__outage_wait_ms(&w->outage));
+	if (relmq__queue_count(w->relay->to_wire) > 0)
+		wait_ms = relmq__earlier(wait_ms, limited_ms(w));
+	if (wait_ms > 0)
+		relmq__queue_wait(w->relay->to_wire, (int) wait_ms);
+}
+
+void *relmq__table_wire_main(void *relay)
+{
+	table_wire w = { .relay = relay, .outage = RELMQ__OUTAGE_INIT("wire", "message_deferred") };
+	const relmq__settings *settings = w.relay->settings;
+	w.mysql = relmq__lease_bound_session(settings, LOCK_WAIT_S);
+	w.appender = (relmq__appender){ .db = &w.db, .settings = settings };
+	w.outage.where = w.db.hosts.text;
+	w.rate.per_s = settings->publisher.rate_limit;
+	relmq__loop_begin("wire");
+	while (!atomic_load(&w.relay->wire_quit)) {
+		relmq__loop_turn();
+		open_if_due(&w);
+		gather(&w);
+		if (w.count > 0)
+			append(&w);
+		wait_for_work(&w);
+	}
+	relmq__loop_end();
+	relmq__db_close(&w.db);
+	set_up(&w, false);
+	gather(&w); /* without a session every row goes back */
+	relmq__appender_free(&w.appender);
+	mysql_thread_end();
+	return NULL;
+}
