@@ -48,9 +48,10 @@ static int64_t higher(int64_t a, int64_t b)
 	return a > b ? a : b;
 }
 
+/* A last point of several minutes has a past of its own. */
 static int64_t earlier_peak(const relmq__chart *chart, const relmq__series *series)
 {
-	int64_t peak = -1;
+	int64_t peak = series != NULL && series->step > 1 ? value_at(chart, series, LAST) : -1;
 	for (int point = 0; point < LAST; point++)
 		peak = higher(peak, value_at(chart, series, point));
 	return peak;
