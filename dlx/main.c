@@ -13,6 +13,8 @@ static const relmq__option filters[] = {
 	{ "--newer", "DURATION", .help = "only messages written within this time", .takes = RELMQ__TAKES_DURATION,
 	    .min = 1 },
 	{ "--attempts", "N", .help = "only messages tried at least N times", .takes = RELMQ__TAKES_NUMBER, .min = 1 },
+	{ "--from", "WHERE", .help = "only the parking queue, only the table message_parked, or both",
+	    .takes = RELMQ__TAKES_CHOICE, .offer = RELMQ__OFFER_CHOICE, .choices = "queue table both" },
 	{ "--limit", "N", .help = "only the first N messages that match", .takes = RELMQ__TAKES_NUMBER, .min = 1 },
 	{ 0 },
 };
@@ -116,8 +118,11 @@ static const relmq__manual manual = {
 	.description =
 	    "A message that fails waits in a retry tier, and goes to a parking queue after its last attempt. "
 	    "relmq-dlx declares these queues for each configured work queue, and manages the parked messages.\n"
-	    "Reading removes nothing. A command hides the messages from other readers for some seconds, so run one "
-	    "at a time. A replayed message keeps its id, and leaves parking only after the broker's confirm.",
+	    "Without a broker, the parked messages are rows of the table message_parked. With one, list and show have "
+	    "these rows too; their JSON and raw output, and the other commands, only with --from.\n"
+	    "Reading removes nothing. A command hides the messages of a parking queue from other readers for some "
+	    "seconds, so run one at a time. A replayed message keeps its id, and leaves parking only after it has "
+	    "arrived.",
 	.examples = examples,
 	.environment = environment,
 };

@@ -2,7 +2,6 @@ list(APPEND relmq_library_sources
     dlx/ladder/declare.c
     dlx/ladder/ladder.c
     dlx/ladder/parked.c
-    dlx/parking/api.c
     dlx/parking/fetch.c
     dlx/parking/give_back.c
     dlx/parking/known.c
@@ -11,8 +10,11 @@ list(APPEND relmq_library_sources
     dlx/parking/resend.c
     dlx/parking/target.c
     dlx/parking/walk.c
+    dlx/table/api.c
     dlx/table/parked_json.c
-    dlx/table/parked_table.c)
+    dlx/table/parked_rows.c
+    dlx/table/parked_table.c
+    dlx/table/row_walk.c)
 set(relmq_mover_sources # of relmq-dlx and of relmq
     dlx/operate/edit.c
     dlx/operate/mover.c
@@ -23,8 +25,7 @@ list(APPEND relmq_admin_sources
     dlx/operate/browse.c
     dlx/operate/catalog.c
     dlx/operate/copy.c
-    dlx/operate/transfer.c
-    dlx/table/row_walk.c)
+    dlx/operate/transfer.c)
 list(APPEND relmq_dlx_sources
     ${relmq_mover_sources}
     dlx/commands/copies.c

@@ -30,6 +30,10 @@ int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a)
 	int status = relmq__select_check_queue(s, only);
 	if (status != RELMQ__EXIT_OK)
 		return status;
+	if (s->broker == RELMQ__BROKER_NONE) {
+		(void) puts("without a broker there is nothing to declare; `relmq setup` makes the tables");
+		return RELMQ__EXIT_OK;
+	}
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq-dlx declare", &err);
 	for (size_t i = 0; i < s->dlx.queue_count && code == RELMQ_OK; i++)
 		if (is_wanted(only, &s->dlx.queues[i]))

@@ -1,4 +1,4 @@
-/* dlx/commands/drop.c - `relmq-dlx drop`: writes parked messages to a file, then removes them from the broker.
+/* dlx/commands/drop.c - `relmq-dlx drop`: writes parked messages to a file, then removes them.
  *
  * The first walk counts, so no message is held while a person checks the number. The second walk drops only the
  * counted messages, even if others were parked meanwhile. */
@@ -77,9 +77,9 @@ static relmq__decision count_one(void *arg, relmq__msg *msg, const relmq__parked
 	return RELMQ__KEEP;
 }
 
-static relmq_code walk(dropping *d, const relmq__settings *s, relmq_error *err)
+static relmq_code walk(dropping *d, relmq_error *err)
 {
-	relmq_code code = relmq__select_walk(&d->selected, s, &d->mover.walk, err);
+	relmq_code code = relmq__select_walk(&d->selected, &d->mover.walk, err);
 	relmq__progress_clear(&d->progress);
 	return code;
 }
@@ -185,12 +185,13 @@ static relmq_code drop(dropping *d, const relmq__settings *s, relmq_error *err)
 {
 	const volatile sig_atomic_t *stop = d->mover.walk.stop;
 	d->selected.taken = 0;
+	d->selected.rows.changes = true;
 	d->command.record.total = d->count;
 	d->mover = (relmq__mover){ .choose = drop_one, .save = save, .meanwhile = report, .arg = d };
 	relmq__mover_init(&d->mover, s, &d->command.record, stop);
 	relmq_code code = open_file(d, err);
 	if (code == RELMQ_OK)
-		code = relmq__mover_end(&d->mover, walk(d, s, err), err);
+		code = relmq__mover_end(&d->mover, walk(d, err), err);
 	relmq__failure_marks_warn(&d->mover.marks);
 	if (code == RELMQ_OK)
 		code = d->line.failed ? relmq__fail_nomem(err) : check_file(d, true, err);
@@ -253,7 +254,7 @@ int relmq__dlx_drop(const relmq__settings *s, const relmq__args *a)
 {
 	static dropping d;
 	relmq_error err;
-	int status = relmq__select_init(&d.selected, s, a);
+	int status = relmq__select_init(&d.selected, s, a, RELMQ__TO_DROP);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	if (relmq__select_is_empty(&d.selected) && !relmq__args_has(a, "--all"))
@@ -267,7 +268,7 @@ int relmq__dlx_drop(const relmq__settings *s, const relmq__args *a)
 	    (relmq__walk){ .decide = count_one, .meanwhile = report, .arg = &d, .stop = relmq__program_stop() };
 	if (!relmq__idset_init(&d.counted, 0))
 		return relmq__program_fail("out of memory");
-	if (walk(&d, s, &err) != RELMQ_OK)
+	if (walk(&d, &err) != RELMQ_OK)
 		status = relmq__program_fail("%s", err.text);
 	else if (*d.mover.walk.stop)
 		status = RELMQ__EXIT_STOPPED;

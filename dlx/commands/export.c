@@ -57,10 +57,10 @@ static void report(void *arg)
 }
 
 /* RELMQ_ECLOSED: a signal has stopped the export. */
-static relmq_code run(exporting *e, const relmq__settings *s, relmq_error *err)
+static relmq_code run(exporting *e, relmq_error *err)
 {
 	e->walk = (relmq__walk){ .decide = write_one, .meanwhile = report, .arg = e, .stop = relmq__program_stop() };
-	relmq_code code = relmq__select_walk(&e->selected, s, &e->walk, err);
+	relmq_code code = relmq__select_walk(&e->selected, &e->walk, err);
 	relmq__progress_clear(&e->progress);
 	if (code == RELMQ_OK && *e->walk.stop)
 		code = relmq__fail(err, RELMQ_ECLOSED, 0, "stopped before all was written");
@@ -79,27 +79,27 @@ static int fail(const relmq_error *err, const char *more)
 	return err->code == RELMQ_ECLOSED ? RELMQ__EXIT_STOPPED : RELMQ__EXIT_FAILED;
 }
 
-static int to_output(exporting *e, const relmq__settings *s)
+static int to_output(exporting *e)
 {
 	relmq_error err;
 	if (!relmq__spool_open(&e->spool))
 		return relmq__program_fail("out of memory");
 	e->out = e->spool.out;
-	relmq_code code = run(e, s, &err);
+	relmq_code code = run(e, &err);
 	int status = relmq__spool_close(&e->spool);
 	if (code != RELMQ_OK && code != RELMQ_ECLOSED)
 		return fail(&err, "");
 	return status != RELMQ__EXIT_OK ? status : relmq__select_tell_missing(&e->selected, &e->walk);
 }
 
-static int to_file(exporting *e, const relmq__settings *s)
+static int to_file(exporting *e)
 {
 	relmq_error err;
 	relmq_code code = relmq__safe_file_open(&e->file, e->path, &err);
 	if (code != RELMQ_OK)
 		return relmq__program_fail("%s", err.text);
 	e->out = e->file.out;
-	code = run(e, s, &err);
+	code = run(e, &err);
 	int missing = code == RELMQ_OK ? relmq__select_tell_missing(&e->selected, &e->walk) : RELMQ__EXIT_OK;
 	bool is_wanted = missing == RELMQ__EXIT_OK || e->selected.taken > 0;
 	if (code == RELMQ_OK && is_wanted)
@@ -117,9 +117,9 @@ static int to_file(exporting *e, const relmq__settings *s)
 int relmq__dlx_export(const relmq__settings *s, const relmq__args *a)
 {
 	static exporting e;
-	int status = relmq__select_init(&e.selected, s, a);
+	int status = relmq__select_init(&e.selected, s, a, RELMQ__FOR_PROGRAMS);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	e.path = relmq__args_text(a, "--save");
-	return e.path != NULL ? to_file(&e, s) : to_output(&e, s);
+	return e.path != NULL ? to_file(&e) : to_output(&e);
 }

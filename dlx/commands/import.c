@@ -16,6 +16,7 @@
 #include "dlx/parking/resend.h"
 #include "dlx/table/failure_marks.h"
 #include "dlx/table/parked_json.h"
+#include "dlx/table/parked_table.h"
 #include "program/progress.h"
 #include "json/text.h"
 
@@ -34,7 +35,11 @@ typedef struct importing {
 	const char *path, *to;
 	bool yes;
 	place *places;
+	relmq__select selected; /* what is parked already; without a broker, its session also writes */
 	relmq__resend out;
+	relmq__parked_table table;
+	uint64_t unwritten;  /* messages that the table has not committed yet */
+	relmq_error refusal; /* the first; RELMQ_OK: none */
 	relmq__progress progress;
 	relmq__failure_marks marks;
 	const volatile sig_atomic_t *stop;
@@ -102,7 +107,8 @@ static relmq_code read_record(importing *in, each_fn fn, relmq_error *err)
 static void report(void *arg)
 {
 	importing *in = arg;
-	relmq__failure_marks_tick(&in->marks);
+	if (in->unwritten == 0)
+		relmq__failure_marks_tick(&in->marks);
 	if (relmq__progress_is_due(&in->progress))
 		relmq__progress_say(&in->progress, "%llu line(s) read, %llu message(s) imported",
 		    (unsigned long long) in->input.line, (unsigned long long) in->arrived);
@@ -154,13 +160,10 @@ static relmq_code check_input(importing *in, relmq_error *err)
 		    in->bad == BAD_MAX ? "at least " : "", (unsigned long long) in->bad, in->input.name);
 	for (size_t i = 0; i < in->settings->dlx.queue_count && code == RELMQ_OK; i++) {
 		place *p = &in->places[i];
-		relmq__walk w = { .settings = &in->settings->rabbitmq,
-			.queue = p->queue,
-			.decide = note_parked,
-			.arg = p,
-			.stop = in->stop };
+		relmq__walk w = { .decide = note_parked, .arg = p, .stop = in->stop };
+		in->selected.queue = p->queue;
 		if (p->wanted > 0)
-			code = relmq__walk_run(&w, err);
+			code = relmq__select_walk(&in->selected, &w, err);
 		if (code == RELMQ_OK && p->nomem)
 			code = relmq__fail_nomem(err);
 		if (code == RELMQ_OK && !w.enough && (w.shared || w.seen < w.there))
@@ -183,6 +186,37 @@ static void on_arrived(void *arg, uint64_t tag, const relmq__msg *msg)
 	in->arrived++;
 }
 
+static relmq_code write_rows(importing *in, relmq_error *err)
+{
+	relmq_code code = relmq__parked_rows_open(&in->selected.rows, err);
+	if (code == RELMQ_OK)
+		code = relmq__parked_table_write(&in->table, err);
+	if (code != RELMQ_OK)
+		return code;
+	in->arrived += in->unwritten;
+	in->unwritten = 0;
+	return RELMQ_OK;
+}
+
+/* Takes the message. */
+static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq_error *err)
+{
+	relmq_code code = relmq__parked_rows_open(&in->selected.rows, err);
+	if (code == RELMQ_OK && !relmq__ladder_park_again(msg, amqp_cstring_bytes(p->parked)))
+		code = relmq__fail_nomem(err);
+	if (code == RELMQ_OK)
+		code = relmq__parked_table_add(&in->table, msg, p->queue, err);
+	if (code == RELMQ_OK)
+		relmq__failure_marks_add(&in->marks, amqp_cstring_bytes(p->queue), msg);
+	relmq__msg_free(msg);
+	if (code == RELMQ_ETOOBIG && in->refusal.code == RELMQ_OK)
+		(void) relmq__fail(&in->refusal, code, 0, "line %llu is not imported: %.150s",
+		    (unsigned long long) in->input.line, err->text);
+	if (code != RELMQ_OK)
+		return code == RELMQ_ETOOBIG ? RELMQ_OK : code;
+	return ++in->unwritten == RELMQ__TAKE_MAX ? write_rows(in, err) : RELMQ_OK;
+}
+
 static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq_error *err)
 {
 	bool known;
@@ -192,6 +226,8 @@ static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq_erro
 	}
 	in->known += known;
 	in->chosen += !known;
+	if (!known && in->yes && in->selected.from_table)
+		return add_row(in, msg, p, err);
 	if (!known && in->yes) {
 		const relmq__address to = { amqp_empty_bytes, amqp_cstring_bytes(p->parked) };
 		return relmq__resend_one(&in->out, msg, in->input.line, &to, err);
@@ -212,17 +248,24 @@ static relmq_code send_all(importing *in, relmq_error *err)
 		.arg = in };
 	if (!relmq__resend_init(&in->out))
 		return relmq__fail_nomem(err);
+	in->selected.rows.changes = true;
+	in->table.db = &in->selected.rows.db;
 	relmq_code code = read_file(in, send_line, false, err);
 	relmq_code settled = relmq__resend_settle(&in->out, &later);
+	if (in->unwritten > 0 && (code == RELMQ_OK || code == RELMQ_ECLOSED))
+		settled = write_rows(in, &later);
 	if (code == RELMQ_OK && settled != RELMQ_OK)
 		*err = later;
 	code = code == RELMQ_OK ? settled : code;
-	if (code == RELMQ_OK && in->out.refusal.code != RELMQ_OK) {
-		*err = in->out.refusal;
+	if (in->out.refusal.code != RELMQ_OK)
+		in->refusal = in->out.refusal;
+	if (code == RELMQ_OK && in->refusal.code != RELMQ_OK) {
+		*err = in->refusal;
 		code = err->code;
 	}
 	relmq__resend_free(&in->out);
-	relmq__failure_marks_write(&in->marks);
+	if (in->unwritten == 0)
+		relmq__failure_marks_write(&in->marks);
 	relmq__failure_marks_warn(&in->marks);
 	return code;
 }
@@ -254,8 +297,8 @@ static int run(importing *in)
 	relmq__progress_clear(&in->progress);
 	if (code == RELMQ_OK)
 		return RELMQ__EXIT_OK;
-	(void) relmq__program_fail(
-	    "%s%s", err.text, in->arrived > 0 ? " (the same command again brings in the rest)" : "");
+	(void) relmq__program_fail("%s%s", err.text,
+	    in->arrived > 0 && code != RELMQ_ETOOBIG ? " (the same command again brings in the rest)" : "");
 	return code == RELMQ_ECLOSED ? RELMQ__EXIT_STOPPED : RELMQ__EXIT_FAILED;
 }
 
@@ -269,6 +312,7 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 	if (a->operand_count != 1)
 		return relmq__program_misuse("import takes one file (- is standard input), --queue and --yes");
 	in.settings = s;
+	relmq__select_all(&in.selected, s, RELMQ__TO_SEND);
 	in.stop = relmq__program_stop();
 	in.path = a->operands[0];
 	in.yes = relmq__args_has(a, "--yes");
@@ -281,6 +325,9 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 	}
 	status = run(&in);
 	relmq__input_close(&in.input);
+	relmq__parked_table_free(&in.table);
+	relmq__parked_rows_close(&in.selected.rows);
+	relmq__failure_list_free(&in.marks.list);
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		relmq__copies_free(&in.places[i].copies);
 	free(in.places);

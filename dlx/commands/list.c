@@ -17,7 +17,8 @@ typedef struct listing {
 	const char *by; /* NULL: each message by itself */
 	bool json;
 	bool nomem;
-	uint64_t count;
+	relmq__walk walk;
+	uint64_t count, rows; /* that are listed; of those, in message_parked */
 } listing;
 
 /* --- the table ---------------------------------------------------------------------------------- */
@@ -71,13 +72,15 @@ static relmq__decision list_one(void *arg, relmq__msg *msg, const relmq__parked 
 		print_row(&l->table, m);
 	}
 	l->count++;
+	l->rows += l->walk.row != 0;
 	return RELMQ__KEEP;
 }
 
 /* --- the command ------------------------------------------------------------------------------------ */
 
-static void print_end(listing *l, const relmq__walk *w)
+static void print_end(listing *l)
 {
+	const relmq__walk *w = &l->walk;
 	FILE *out = l->spool.out;
 	if (l->by != NULL)
 		l->nomem = !relmq__summary_print(&l->groups, out, l->json) || l->nomem;
@@ -87,7 +90,9 @@ static void print_end(listing *l, const relmq__walk *w)
 	if (!relmq__select_is_empty(&l->selected))
 		(void) fprintf(out, "of %llu ", (unsigned long long) w->there);
 	(void) fputs("parked message(s)", out);
-	if (w->there == 0)
+	if (l->rows > 0 && l->selected.from_queue)
+		(void) fprintf(out, ", %llu of them in the table message_parked", (unsigned long long) l->rows);
+	if (w->there == 0 && (!l->selected.from_table || l->selected.no_database))
 		(void) fputs("; `relmq status` counts those in the table message_parked", out);
 	else if (l->by == NULL && l->count > MANY)
 		(void) fputs("; --by reason tells how many there are of each kind", out);
@@ -97,14 +102,14 @@ static void print_end(listing *l, const relmq__walk *w)
 static int list_all(listing *l, const relmq__settings *s)
 {
 	relmq_error err;
-	relmq__walk w = { .decide = list_one, .arg = l, .stop = relmq__program_stop() };
+	l->walk = (relmq__walk){ .decide = list_one, .arg = l, .stop = relmq__program_stop() };
 	columns[QUEUE_COLUMN].hidden = l->selected.queue != NULL || s->dlx.queue_count == 1;
 	if (!relmq__spool_open(&l->spool))
 		return relmq__program_fail("list: out of memory");
 	l->table = (relmq__table){ l->spool.out, .columns = columns };
-	relmq_code code = relmq__select_walk(&l->selected, s, &w, &err);
-	if (code == RELMQ_OK || (err.native == AMQP_NOT_FOUND && w.there > 0))
-		print_end(l, &w);
+	relmq_code code = relmq__select_walk(&l->selected, &l->walk, &err);
+	if (code == RELMQ_OK || (err.native == AMQP_NOT_FOUND && l->walk.there > 0))
+		print_end(l);
 	int status = relmq__spool_close(&l->spool);
 	if (code != RELMQ_OK)
 		return relmq__program_fail("%s", err.text);
@@ -113,16 +118,16 @@ static int list_all(listing *l, const relmq__settings *s)
 	if (l->groups.others > 0)
 		return relmq__program_fail("list: too many groups, so %llu message(s) are in none: add a filter",
 		    (unsigned long long) l->groups.others);
-	return status != RELMQ__EXIT_OK ? status : relmq__select_tell_missing(&l->selected, &w);
+	return status != RELMQ__EXIT_OK ? status : relmq__select_tell_missing(&l->selected, &l->walk);
 }
 
 int relmq__dlx_list(const relmq__settings *s, const relmq__args *a)
 {
 	static listing l;
-	int status = relmq__select_init(&l.selected, s, a);
+	l.json = relmq__args_has(a, "--json");
+	int status = relmq__select_init(&l.selected, s, a, l.json ? RELMQ__FOR_PROGRAMS : RELMQ__FOR_PEOPLE);
 	if (status != RELMQ__EXIT_OK)
 		return status;
-	l.json = relmq__args_has(a, "--json");
 	l.by = relmq__args_text(a, "--by");
 	l.groups.by = (unsigned) relmq__args_number(a, "--by", 0);
 	status = list_all(&l, s);

@@ -43,8 +43,7 @@ static int read_body(choice *c, const char *path)
 	}
 	int status = RELMQ__EXIT_OK;
 	if (too_large)
-		status =
-		    relmq__program_fail("%.120s is too large: RabbitMQ's limit for a body is 512 MiB at most", path);
+		status = relmq__program_fail("%.120s is too large: a body has 512 MiB at most", path);
 	else if (f == NULL || ferror(f) || c->body.failed)
 		status = relmq__program_fail("cannot read %.120s: %s", path, strerror(c->body.failed ? ENOMEM : errno));
 	if (f != NULL)
@@ -187,7 +186,7 @@ static void print_sum(const choice *c)
 		    (unsigned long long) c->nowhere);
 }
 
-static int finish(const choice *c, relmq_code code, const relmq_error *err)
+static int finish(choice *c, relmq_code code, const relmq_error *err)
 {
 	const relmq__walk *w = &c->mover.walk;
 	if (c->mover.failed.code == RELMQ_EINVAL)
@@ -212,15 +211,16 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__command_action_init(&c.command, RELMQ__ACT_REPLAY, relmq__args_text(a, "--why"), a);
 	c.mover = (relmq__mover){ .choose = choose, .edited = print_edit, .meanwhile = report, .arg = &c };
-	int status = relmq__select_init(&c.selected, s, a);
+	int status = relmq__select_init(&c.selected, s, a, RELMQ__TO_SEND);
 	if (status == RELMQ__EXIT_OK)
 		status = take_options(&c, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	c.remembered_ms = s->consumer.inbox_retention_ms;
 	c.mover.dry = !c.yes;
+	c.selected.rows.changes = c.yes;
 	relmq__mover_init(&c.mover, s, &c.command.record, relmq__program_stop());
-	relmq_code code = relmq__mover_end(&c.mover, relmq__select_walk(&c.selected, s, &c.mover.walk, &err), &err);
+	relmq_code code = relmq__mover_end(&c.mover, relmq__select_walk(&c.selected, &c.mover.walk, &err), &err);
 	relmq__progress_clear(&c.progress);
 	relmq__failure_marks_warn(&c.mover.marks);
 	status = relmq__command_action_end(&c.command, finish(&c, code, &err), &err);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "dlx/parking/resend.h"
 #include "program/program.h"
 #include "records/ladder_names.h"
 
@@ -32,21 +33,57 @@ int relmq__select_check_queue(const relmq__settings *settings, const char *queue
 	return relmq__program_fail("%s", why);
 }
 
-int relmq__select_init(relmq__select *s, const relmq__settings *settings, const relmq__args *a)
+/* A configuration that says nothing about the database has these values. */
+static bool names_database(const relmq__mysql_settings *m)
+{
+	return (m->password != NULL && m->password[0] != '\0') || m->host_count > 0 || m->socket[0] != '\0' ||
+	    m->port != 3306 || strcmp(m->host, "127.0.0.1") != 0 || strcmp(m->user, "relmq") != 0 ||
+	    strcmp(m->database, "relmq") != 0;
+}
+
+void relmq__select_all(relmq__select *s, const relmq__settings *settings, relmq__select_use use)
+{
+	bool broker = settings->broker != RELMQ__BROKER_NONE;
+	*s = (relmq__select){ .rows = { settings, .hurried = broker },
+		.use = use,
+		.from_queue = broker,
+		.from_table = !broker || use == RELMQ__FOR_PEOPLE,
+		.by_default = broker,
+		.no_database = broker && !names_database(&settings->mysql) };
+}
+
+static int take_from(relmq__select *s, const char *from)
+{
+	if (from == NULL)
+		return RELMQ__EXIT_OK;
+	if (!s->from_queue && strcmp(from, "queue") == 0)
+		return relmq__program_misuse("--from queue needs a broker, but broker is \"none\"");
+	s->from_queue = s->from_queue && strcmp(from, "table") != 0;
+	s->from_table = strcmp(from, "queue") != 0;
+	s->by_default = false;
+	s->rows.hurried = !s->from_table;
+	s->no_database = s->no_database && !s->from_table;
+	return RELMQ__EXIT_OK;
+}
+
+int relmq__select_init(relmq__select *s, const relmq__settings *settings, const relmq__args *a, relmq__select_use use)
 {
 	if (a->operand_count > RELMQ__SELECT_IDS_MAX)
 		return relmq__program_misuse("more than %d ids", RELMQ__SELECT_IDS_MAX);
-	*s = (relmq__select){ .queue = relmq__args_text(a, "--queue"),
-		.key = relmq__args_text(a, "--key"),
-		.type = relmq__args_text(a, "--type"),
-		.reason = relmq__args_text(a, "--reason"),
-		.older_ms = relmq__args_number(a, "--older", 0),
-		.newer_ms = relmq__args_number(a, "--newer", 0),
-		.attempts = relmq__args_number(a, "--attempts", 0),
-		.limit = (uint64_t) relmq__args_number(a, "--limit", 0),
-		.ids = a->operands,
-		.id_count = (int) a->operand_count };
-	return relmq__select_check_queue(settings, s->queue);
+	relmq__select_all(s, settings, use);
+	s->queue = relmq__args_text(a, "--queue");
+	s->key = relmq__args_text(a, "--key");
+	s->type = relmq__args_text(a, "--type");
+	s->reason = relmq__args_text(a, "--reason");
+	s->older_ms = relmq__args_number(a, "--older", 0);
+	s->newer_ms = relmq__args_number(a, "--newer", 0);
+	s->attempts = relmq__args_number(a, "--attempts", 0);
+	s->limit = (uint64_t) relmq__args_number(a, "--limit", 0);
+	s->ids = s->rows.ids = a->operands;
+	s->id_count = (int) a->operand_count;
+	s->rows.id_count = a->operand_count;
+	int status = take_from(s, relmq__args_text(a, "--from"));
+	return status == RELMQ__EXIT_OK ? relmq__select_check_queue(settings, s->queue) : status;
 }
 
 /* --- messages ------------------------------------------------------------------------------- */
@@ -88,6 +125,8 @@ bool relmq__select_takes(relmq__select *s, const relmq__parked *m)
 	return true;
 }
 
+/* --- the walk ------------------------------------------------------------------------------- */
+
 static relmq_code count_parked(relmq__walk *w, relmq_error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
@@ -102,17 +141,71 @@ static relmq_code count_parked(relmq__walk *w, relmq_error *err)
 	return RELMQ_OK;
 }
 
-/* The other queues are still walked when one is missing, cannot be counted, or refuses replays. */
-relmq_code relmq__select_walk(const relmq__select *s, const relmq__settings *settings, relmq__walk *w, relmq_error *err)
+/* A command that can do without the database goes on. */
+static relmq_code database_failed(relmq__select *s, const relmq_error *err)
 {
+	if (!s->rows.hurried)
+		return err->code;
+	if (s->from_table)
+		(void) relmq__program_fail("warning: rows of message_parked are left out: %s", err->text);
+	s->no_database = true;
+	return RELMQ_OK;
+}
+
+/* With RabbitMQ in the configuration, `differs` stops only a command that sends: the others can still save what a
+ * parking queue has. */
+static relmq_code check_broker(relmq__select *s, relmq_error *differs, relmq_error *err)
+{
+	const relmq__settings *settings = s->rows.settings;
+	if (s->no_database || (!s->from_table && s->use != RELMQ__TO_SEND))
+		return RELMQ_OK;
+	if (relmq__parked_rows_open(&s->rows, err) != RELMQ_OK)
+		return database_failed(s, err);
+	relmq_code code = relmq__resend_check(settings, &s->rows.db, err);
+	if (code != RELMQ_ECONFIG)
+		return code == RELMQ_OK ? code : database_failed(s, err);
+	*differs = *err;
+	return settings->broker == RELMQ__BROKER_NONE || s->use == RELMQ__TO_SEND ? code : RELMQ_OK;
+}
+
+static relmq_code walk_rows(relmq__select *s, relmq__walk *w, relmq_error *err)
+{
+	uint64_t unseen = w->there - w->seen;
+	if (!s->from_table || s->no_database || *w->stop)
+		return RELMQ_OK;
+	relmq_code code = relmq__parked_rows_walk(&s->rows, w, err);
+	if (code == RELMQ_OK || !s->rows.hurried)
+		return code;
+	w->there = w->seen + unseen;
+	return database_failed(s, err);
+}
+
+static relmq_code walk_queue(relmq__select *s, relmq__walk *w, relmq_error *err)
+{
+	if (!s->from_queue)
+		return RELMQ_OK;
+	return w->enough ? count_parked(w, err) : relmq__walk_run(w, err);
+}
+
+static bool is_selected(const relmq__select *s, const char *queue)
+{
+	return s->queue == NULL || strcmp(s->queue, queue) == 0;
+}
+
+/* The other queues are still walked when one is missing, cannot be counted, or refuses replays. The rows are older than
+ * the messages that are still in the parking queue. */
+static relmq_code walk_all(relmq__select *s, relmq__walk *w, relmq_error *err)
+{
+	const relmq__dlx_settings *dlx = &s->rows.settings->dlx;
 	relmq_code first = RELMQ_OK;
+	bool only_refusals = false;
 	relmq_error now;
-	w->settings = &settings->rabbitmq;
-	for (size_t i = 0; i < settings->dlx.queue_count; i++) {
-		w->queue = settings->dlx.queues[i].queue;
-		if (s->queue != NULL && strcmp(s->queue, w->queue) != 0)
+	for (size_t i = 0; i < 2 * dlx->queue_count; i++) {
+		w->queue = dlx->queues[i / 2].queue;
+		if (!is_selected(s, w->queue))
 			continue;
-		relmq_code code = w->enough ? count_parked(w, &now) : relmq__walk_run(w, &now);
+		w->refusals = false;
+		relmq_code code = i % 2 == 0 ? walk_rows(s, w, &now) : walk_queue(s, w, &now);
 		if (code == RELMQ_OK)
 			continue;
 		bool goes_on = w->refusals || now.native == AMQP_NOT_FOUND || now.native == RELMQ__PARKING_BUSY ||
@@ -120,12 +213,37 @@ relmq_code relmq__select_walk(const relmq__select *s, const relmq__settings *set
 		if (first == RELMQ_OK || !goes_on) {
 			first = code;
 			*err = now;
+			only_refusals = w->refusals;
 		}
 		if (!goes_on)
 			break;
 	}
+	w->refusals = only_refusals;
 	return first;
 }
+
+relmq_code relmq__select_walk(relmq__select *s, relmq__walk *w, relmq_error *err)
+{
+	relmq_error differs = RELMQ_ERROR_INIT, now;
+	w->settings = &s->rows.settings->rabbitmq;
+	s->rows.damaged = 0;
+	relmq_code code = check_broker(s, &differs, &now);
+	if (!s->from_table)
+		relmq__parked_rows_close(&s->rows);
+	if (code == RELMQ_OK)
+		code = walk_all(s, w, &now);
+	relmq__parked_rows_close(&s->rows);
+	if (code == RELMQ_EBROKER && differs.code != RELMQ_OK)
+		now = differs;
+	else if (code == RELMQ_OK && differs.code != RELMQ_OK && !s->rows.changes)
+		(void) relmq__program_fail("warning: %s", differs.text);
+	if (code == RELMQ_OK)
+		return RELMQ_OK;
+	*err = now;
+	return err->code;
+}
+
+/* --- reports -------------------------------------------------------------------------------- */
 
 void relmq__select_report(const relmq__walk *w, relmq__progress *p)
 {
@@ -140,8 +258,24 @@ void relmq__select_report(const relmq__walk *w, relmq__progress *p)
 	    (unsigned long long) w->there, done);
 }
 
+static void tell_of_rows(relmq__select *s)
+{
+	const relmq__dlx_settings *dlx = &s->rows.settings->dlx;
+	relmq_error unread;
+	bool any = false;
+	for (size_t i = 0; i < dlx->queue_count && !any && !s->no_database; i++)
+		if (is_selected(s, dlx->queues[i].queue))
+			s->no_database =
+			    relmq__parked_rows_any(&s->rows, dlx->queues[i].queue, &any, &unread) != RELMQ_OK;
+	relmq__parked_rows_close(&s->rows);
+	(void) fflush(stdout);
+	if (any)
+		(void) relmq__program_fail(
+		    "warning: rows of message_parked are left out; --from table or --from both takes them");
+}
+
 /* An id counts as missing only if the walk has seen all messages. */
-int relmq__select_tell_missing(const relmq__select *s, const relmq__walk *w)
+int relmq__select_tell_missing(relmq__select *s, const relmq__walk *w)
 {
 	int status = RELMQ__EXIT_OK;
 	if (w->seen < w->there && !w->enough)
@@ -154,5 +288,11 @@ int relmq__select_tell_missing(const relmq__select *s, const relmq__walk *w)
 	for (int i = 0; i < s->id_count && !w->enough; i++)
 		if (!s->found[i])
 			status = relmq__program_fail("no parked message has id %s", s->ids[i]);
+	if (s->rows.damaged > 0 && !s->rows.hurried)
+		status =
+		    relmq__program_fail("%llu row(s) of message_parked cannot be read: correct or delete them by SQL",
+		        (unsigned long long) s->rows.damaged);
+	if (s->by_default && !s->from_table && (s->use != RELMQ__FOR_PROGRAMS || status != RELMQ__EXIT_OK))
+		tell_of_rows(s);
 	return status;
 }

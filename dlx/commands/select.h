@@ -1,14 +1,24 @@
 /* dlx/commands/select.h - the filters and ids that select parked messages, the same for all commands of
- * relmq-dlx, and the walk over the selected queues. */
+ * relmq-dlx, and the walk over the selected queues and their rows in message_parked.
+ *
+ * Without a broker, only the table is read. With one, a script of 0.3.0 must get and change what it did then, and needs
+ * no database. So unless --from says otherwise, only output for people has the rows, and only if they can be read. */
 #ifndef RELMQ_DLX_COMMANDS_SELECT_H
 #define RELMQ_DLX_COMMANDS_SELECT_H
 
-#include "dlx/parking/walk.h"
+#include "dlx/table/parked_rows.h"
 #include "program/args.h"
 #include "program/progress.h"
 #include "settings/settings.h"
 
 enum { RELMQ__SELECT_IDS_MAX = 1000, RELMQ__SELECT_WHY_SIZE = 800 };
+
+typedef enum relmq__select_use {
+	RELMQ__FOR_PEOPLE,
+	RELMQ__FOR_PROGRAMS,
+	RELMQ__TO_DROP,
+	RELMQ__TO_SEND /* refused if the outbox uses another broker */
+} relmq__select_use;
 
 typedef struct relmq__select {
 	const char *queue;          /* a work queue; NULL: all of dlx.queues */
@@ -21,12 +31,19 @@ typedef struct relmq__select {
 	bool found[RELMQ__SELECT_IDS_MAX]; /* a message has that id */
 	int id_count;                      /* 0: any                                */
 	uint64_t taken;
+	relmq__parked_rows rows; /* the command sets `changes` for a walk that replays or drops */
+	relmq__select_use use;
+	bool from_queue, from_table;
+	bool by_default;  /* there is a broker, and no --from */
+	bool no_database; /* by default: none is configured, or it has failed */
 } relmq__select;
 
 /** Takes the filters and ids. Both calls return the exit status, and print the reason unless it is 0. */
-int relmq__select_init(relmq__select *s, const relmq__settings *settings, const relmq__args *a);
+int relmq__select_init(relmq__select *s, const relmq__settings *settings, const relmq__args *a, relmq__select_use use);
 /** For a command whose only filter is --queue. `queue` may be NULL. */
 int relmq__select_check_queue(const relmq__settings *settings, const char *queue);
+/** Selects every message, as a command without options would. */
+void relmq__select_all(relmq__select *s, const relmq__settings *settings, relmq__select_use use);
 /** Says that `queue` is not configured, and which queues are. */
 void relmq__select_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE]);
 
@@ -36,13 +53,13 @@ bool relmq__select_takes(relmq__select *s, const relmq__parked *m);
 /** True when `limit` is reached. */
 bool relmq__select_is_over(const relmq__select *s);
 
-/** Calls relmq__walk_run() for each selected queue, and sets w->queue. The counts add up: `there` covers all these
- *  queues, even if the walk ends early. Refusals make the call fail at the end. */
-RELMQ_CHECK relmq_code relmq__select_walk(
-    const relmq__select *s, const relmq__settings *settings, relmq__walk *w, relmq_error *err);
+/** Walks the rows and then the parking queue of each selected queue, and sets w->queue. The counts add up: `there`
+ *  covers all these queues, even if the walk ends early. Refusals make the call fail at the end. */
+RELMQ_CHECK relmq_code relmq__select_walk(relmq__select *s, relmq__walk *w, relmq_error *err);
 /** For the walk's meanwhile(): prints the progress when a report is due. */
 void relmq__select_report(const relmq__walk *w, relmq__progress *p);
-/** After the walk: reports unseen messages, and each id that no message had. Returns the exit status. */
-int relmq__select_tell_missing(const relmq__select *s, const relmq__walk *w);
+/** After the walk: reports unseen messages, each id that no message had, and rows that were left out. Returns the
+ *  exit status. */
+int relmq__select_tell_missing(relmq__select *s, const relmq__walk *w);
 
 #endif

@@ -150,6 +150,9 @@ static void print_message(showing *s, const relmq__msg *msg, const relmq__parked
 	print_field(out, "key", m->key);
 	print_field(out, "type", m->type);
 	print_field(out, "failed in", m->queue);
+	if (s->walk.row != 0)
+		(void) fprintf(
+		    label(out, "parked in"), "row %llu of message_parked\n", (unsigned long long) s->walk.row);
 	print_origin(out, m);
 	(void) fprintf(label(out, "attempts"), "%lld\n", (long long) m->attempts);
 	print_field(out, "age", age);
@@ -195,10 +198,8 @@ static relmq__decision show_one(void *arg, relmq__msg *msg, const relmq__parked 
 	return RELMQ__KEEP;
 }
 
-static int take_options(showing *s, const relmq__args *a)
+static int check_options(const showing *s)
 {
-	s->json = relmq__args_has(a, "--json");
-	s->form = (form) relmq__args_number(a, "--body", FITTING);
 	if (s->json && s->form != FITTING)
 		return relmq__program_misuse("--json has the whole body: not with --body");
 	if (relmq__select_is_empty(&s->selected))
@@ -206,7 +207,7 @@ static int take_options(showing *s, const relmq__args *a)
 	return RELMQ__EXIT_OK;
 }
 
-static int tell_count(const showing *s)
+static int tell_count(showing *s)
 {
 	if (s->nomem)
 		return relmq__program_fail("show: out of memory");
@@ -220,13 +221,13 @@ static int tell_count(const showing *s)
 	return missing;
 }
 
-static int show_all(showing *s, const relmq__settings *settings)
+static int show_all(showing *s)
 {
 	relmq_error err;
 	s->walk = (relmq__walk){ .decide = show_one, .arg = s, .stop = relmq__program_stop() };
 	if (!relmq__spool_open(&s->spool))
 		return relmq__program_fail("show: out of memory");
-	relmq_code code = relmq__select_walk(&s->selected, settings, &s->walk, &err);
+	relmq_code code = relmq__select_walk(&s->selected, &s->walk, &err);
 	if (s->form == RAW && s->count == 1 && !s->nomem && code == RELMQ_OK)
 		(void) fwrite(s->text.data, 1, s->text.len, s->spool.out);
 	else if (s->count > 1 && !s->json && s->form != RAW)
@@ -240,11 +241,14 @@ static int show_all(showing *s, const relmq__settings *settings)
 int relmq__dlx_show(const relmq__settings *settings, const relmq__args *a)
 {
 	static showing s;
-	int status = relmq__select_init(&s.selected, settings, a);
+	s.json = relmq__args_has(a, "--json");
+	s.form = (form) relmq__args_number(a, "--body", FITTING);
+	int status = relmq__select_init(
+	    &s.selected, settings, a, s.json || s.form == RAW ? RELMQ__FOR_PROGRAMS : RELMQ__FOR_PEOPLE);
 	if (status == RELMQ__EXIT_OK)
-		status = take_options(&s, a);
+		status = check_options(&s);
 	if (status == RELMQ__EXIT_OK)
-		status = show_all(&s, settings);
+		status = show_all(&s);
 	relmq__buf_free(&s.text);
 	return status;
 }

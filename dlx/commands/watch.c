@@ -1,5 +1,5 @@
 /* dlx/commands/watch.c - `relmq-dlx watch`: a daemon that moves parked messages from the broker into the table
- * message_parked, and replays the rows that a person has marked (row_replay.h).
+ * message_parked, and replays the rows that a person has marked (row_replay.h). Without a broker it only replays.
  *
  * Moving is a walk (walk.h) that drops each stored message: INSERT, COMMIT, ack. So a message is always in the
  * queue, in the table, or in both. */
@@ -54,6 +54,11 @@ typedef struct watch {
 } watch;
 
 /* --- the two servers ------------------------------------------------------------------------- */
+
+static bool has_broker(const watch *w)
+{
+	return w->settings->broker != RELMQ__BROKER_NONE;
+}
 
 static void lost_database(watch *w, const relmq_error *err)
 {
@@ -200,7 +205,10 @@ static bool turn(watch *w, relmq_error *err)
 	bool busy = false;
 	if (!open_database(w, err))
 		return false;
-	if (relmq__row_replay_run(&w->back, err) != RELMQ_OK)
+	relmq_code code = has_broker(w) ? RELMQ_OK : relmq__resend_check(w->settings, &w->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__row_replay_run(&w->back, err);
+	if (code != RELMQ_OK && code != RELMQ_ECONFIG)
 		lost_database(w, err);
 	for (size_t i = 0; i < w->place_count && !*w->stop && w->db.mysql != NULL; i++)
 		if (needs_walk(w, &w->places[i]) && open_database(w, err))
@@ -217,13 +225,17 @@ static void wait_for_work(const watch *w)
 
 static int run(watch *w)
 {
-	LOG_INFO(subject, "moving what is parked of %zu queue(s) to message_parked", w->place_count);
+	if (!has_broker(w))
+		LOG_INFO(subject,
+		    "replaying the rows of message_parked that are due; without a broker there is nothing to move");
+	else
+		LOG_INFO(subject, "moving what is parked of %zu queue(s) to message_parked", w->place_count);
 	while (!*w->stop) {
 		relmq__loop_turn();
 		relmq_error err = RELMQ_ERROR_INIT;
 		if (turn(w, &err))
 			continue;
-		if (err.code == RELMQ_ESCHEMA) {
+		if (err.code == RELMQ_ESCHEMA || (err.code == RELMQ_ECONFIG && w->db.mysql != NULL)) {
 			LOG_ERROR(subject, "%s", err.text);
 			return RELMQ__EXIT_FAILED;
 		}
@@ -249,7 +261,7 @@ static bool set_up(watch *w, const relmq__settings *s, const char *queue)
 	w->database.where = w->db.hosts.text;
 	w->rabbitmq.where = w->conn.hosts.text;
 	w->places = calloc(s->dlx.queue_count, sizeof(*w->places));
-	for (size_t i = 0; i < s->dlx.queue_count && w->places != NULL; i++) {
+	for (size_t i = 0; i < s->dlx.queue_count && w->places != NULL && has_broker(w); i++) {
 		const char *name = s->dlx.queues[i].queue;
 		if (queue != NULL && strcmp(queue, name) != 0)
 			continue;

@@ -9,6 +9,7 @@
 #include "dlx/operate/catalog.h"
 #include "dlx/operate/mover.h"
 #include "dlx/parking/known.h"
+#include "dlx/parking/resend.h"
 #include "dlx/table/parked_json.h"
 #include "dlx/table/row_walk.h"
 
@@ -59,6 +60,17 @@ static void choose_one(void *arg, const char *queue, const relmq__found *m)
 		try_edit(c, m);
 }
 
+static relmq_code check_broker(const relmq__catalog *catalog, relmq__db *db, relmq_error *err)
+{
+	relmq_error why;
+	relmq_code code = relmq__resend_check(relmq__catalog_settings(catalog), db, &why);
+	if (code == RELMQ_ECONFIG)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", why.text);
+	if (code != RELMQ_OK)
+		*err = why;
+	return code;
+}
+
 relmq_code relmq__catalog_choose(
     relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__seal *seal, relmq_error *err)
 {
@@ -74,7 +86,9 @@ relmq_code relmq__catalog_choose(
 		s.text = a->search;
 		s.group = a->group;
 	}
-	relmq_code code = relmq__catalog_search(catalog, db, &s, err);
+	relmq_code code = a->kind == RELMQ__ACT_DROP ? RELMQ_OK : check_broker(catalog, db, err);
+	if (code == RELMQ_OK)
+		code = relmq__catalog_search(catalog, db, &s, err);
 	if (code == RELMQ_OK && c.edit.code != RELMQ_OK)
 		return relmq__fail(err, c.edit.code, 0, "%s", c.edit.text);
 	relmq__preview *p = seal->preview;
@@ -133,7 +147,8 @@ static relmq_code move(acting *a, relmq__db *db, const relmq__chosen *chosen, si
 	bool room = relmq__idset_init(&a->handles, a->left);
 	for (size_t i = rows; i < count && room; i++)
 		room = relmq__idset_add(&a->handles, chosen[i].handle);
-	relmq_code code = room ? relmq__row_walk_run(w, db, chosen, rows, err) : relmq__fail_nomem(err);
+	relmq__row_source table = { relmq__catalog_settings(a->catalog), db, .changes = true };
+	relmq_code code = room ? relmq__row_walk_run(w, &table, chosen, rows, err) : relmq__fail_nomem(err);
 	a->in_queue = true;
 	return code == RELMQ_OK && a->left > 0 && !w->enough ? relmq__walk_run(w, err) : code;
 }

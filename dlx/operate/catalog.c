@@ -38,7 +38,7 @@ typedef struct run {
 	relmq__db *db;
 	relmq__search *search;
 	const char *queue;
-	bool no_broker;
+	bool no_broker;             /* none is configured, or it does not answer */
 	volatile sig_atomic_t stop; /* a copy of the catalog's, in the type that a walk reads */
 } run;
 
@@ -293,7 +293,7 @@ void relmq__catalog_removed(
 relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search *s, relmq_error *err)
 {
 	const relmq__dlx_settings *dlx = &c->settings->dlx;
-	run r = { c, db, .search = s };
+	run r = { c, db, .search = s, .no_broker = c->settings->broker == RELMQ__BROKER_NONE };
 	s->mark = UINT64_MAX;
 	s->text = s->text != NULL && s->text[0] != '\0' ? s->text : NULL;
 	if (s->queue != NULL && relmq__settings_dlx(c->settings, s->queue) == NULL)

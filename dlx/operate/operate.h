@@ -85,8 +85,9 @@ RELMQ_CHECK relmq_code relmq__catalog_act(
 typedef struct relmq__transfer {
 	const relmq__rabbitmq_settings *broker;
 	relmq__db *db;
-	const char *inbox;    /* of the old queue */
-	uint64_t moved, done; /* so far; done: dropped, because they have had their effect */
+	const char *inbox;               /* of the old queue */
+	uint64_t moved, done;            /* so far; done: dropped, because they have had their effect */
+	const relmq__settings *settings; /* not NULL: decides between the broker and an append through `db` */
 } relmq__transfer;
 
 RELMQ_CHECK relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq_error *err);

@@ -1,5 +1,5 @@
-/* dlx/operate/transfer.c - moves the messages of a queue that is retired. A batch leaves its old place only after the
- * broker has confirmed all of it, so a crash copies messages under their ids, and loses none. */
+/* dlx/operate/transfer.c - moves the messages of a queue that is retired. A batch leaves its old place only after all
+ * of it is confirmed, so a crash copies messages under their ids, and loses none. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,6 +32,8 @@ static relmq_code open_resend(relmq__transfer *t, relmq__resend *r, bool parks, 
 	*r = (relmq__resend){
 		.settings = t->broker, .parks = parks, .arrived = on_arrival, .meanwhile = on_wait, .arg = t
 	};
+	if (t->settings != NULL)
+		relmq__resend_through(r, t->settings, t->db);
 	return relmq__resend_init(r) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 

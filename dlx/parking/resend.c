@@ -1,4 +1,5 @@
-/* dlx/parking/resend.c - feeds the sender, repeats the messages in doubt, and gives up destinations that refuse. */
+/* dlx/parking/resend.c - feeds the sender or the append, repeats the messages in doubt, and gives up destinations that
+ * refuse. */
 #include "dlx/parking/resend.h"
 
 #include <poll.h>
@@ -10,8 +11,9 @@
 #include "base/failpoint.h"
 #include "base/hash.h"
 #include "dlx/ladder/ladder.h"
+#include "records/broker_row.h"
 
-enum { WINDOW = 1000, WINDOW_BYTES = 8 << 20, CONFIRM_TIMEOUT_MS = 30000, TICK_MS = 100 };
+enum { WINDOW = 1000, WINDOW_BYTES = 8 << 20, CONFIRM_TIMEOUT_MS = 30000, TICK_MS = 100, ID_BYTES = 255 };
 
 /* A replay sends no probes: a destination that is paused once is given up for the rest of the run. */
 static const relmq__pause_rules pause_rules = { .after = 10 };
@@ -93,6 +95,61 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	free_sent(s);
 }
 
+/* --- without a broker ----------------------------------------------------------------------- */
+
+static bool appends(const relmq__resend *r)
+{
+	return r->appender.db != NULL;
+}
+
+static void note_result(relmq__resend *r, sent *s, const relmq__append_item *appended)
+{
+	relmq__item *item = &s->item;
+	item->permanent = appended->result == RELMQ__APPEND_TOO_BIG;
+	item->code = appended->result == RELMQ__APPEND_NO_ROUTE ? AMQP_NO_ROUTE : 0;
+	if (item->permanent)
+		(void) snprintf(item->reason, sizeof(item->reason),
+		    "a body of %zu bytes needs a larger max_allowed_packet", item->body.len);
+	else
+		memcpy(item->reason, appended->reason, sizeof(item->reason));
+	on_outcome(r, item, appended->result == RELMQ__APPENDED ? RELMQ__CONFIRMED : RELMQ__REFUSED);
+}
+
+/* After a failure the messages are not reported, so they stay parked, whether or not they have arrived. */
+static relmq_code append_batch(relmq__resend *r, relmq_error *err)
+{
+	size_t count = r->in_flight;
+	if (count == 0)
+		return RELMQ_OK;
+	relmq__append_item *items = calloc(count, sizeof(*items));
+	for (size_t i = 0; i < count && items != NULL; i++)
+		items[i].msg = r->batch[i]->msg;
+	relmq_code code = items != NULL ? relmq__append(&r->appender, items, count, err) : relmq__fail_nomem(err);
+	for (size_t i = 0; i < count; i++)
+		if (code == RELMQ_OK && items != NULL)
+			note_result(r, r->batch[i], &items[i]);
+		else
+			free_sent(r->batch[i]);
+	r->in_flight = r->batch_bytes = 0;
+	free(items);
+	return code;
+}
+
+/* A row that was changed by hand may have a longer id, which would fail its whole batch. */
+static relmq_code add_to_batch(relmq__resend *r, sent *s, relmq_error *err)
+{
+	if (s->msg->props.message_id.len > ID_BYTES) {
+		s->item.permanent = true;
+		(void) snprintf(s->item.reason, sizeof(s->item.reason), "its id has more than %d bytes", ID_BYTES);
+		note_refused(r, s);
+		free_sent(s);
+		return RELMQ_OK;
+	}
+	r->batch[r->in_flight++] = s;
+	r->batch_bytes += s->item.body.len;
+	return r->in_flight == RELMQ__APPEND_MAX || r->batch_bytes >= WINDOW_BYTES ? append_batch(r, err) : RELMQ_OK;
+}
+
 /* --- sending ------------------------------------------------------------------------------ */
 
 /* Tries each broker of the list once. */
@@ -140,7 +197,7 @@ static relmq_code publish_again(relmq__resend *r, relmq_error *err)
 /* Takes outcomes, and sends the messages in doubt again. */
 static relmq_code tick(relmq__resend *r, relmq_error *err)
 {
-	relmq_code code = relmq__sender_pump(&r->sender, err);
+	relmq_code code = appends(r) ? append_batch(r, err) : relmq__sender_pump(&r->sender, err);
 	if (code == RELMQ_OK)
 		code = publish_again(r, err);
 	r->tended_ms = relmq__now_ms();
@@ -150,23 +207,24 @@ static relmq_code tick(relmq__resend *r, relmq_error *err)
 
 relmq_code relmq__resend_tick(relmq__resend *r, relmq_error *err)
 {
-	bool due = relmq__sender_is_open(&r->sender) && relmq__now_ms() - r->tended_ms >= TICK_MS;
+	bool due = (appends(r) || relmq__sender_is_open(&r->sender)) && relmq__now_ms() - r->tended_ms >= TICK_MS;
 	return due ? tick(r, err) : RELMQ_OK;
 }
 
 /* Waits until the broker sends something or the next message is due. */
 static void wait_for_work(relmq__resend *r)
 {
-	int ms = relmq__sender_sleep_ms(&r->sender);
+	int ms = appends(r) ? TICK_MS : relmq__sender_sleep_ms(&r->sender);
 	int64_t due_ms = (relmq__rate_wait_us(&r->rate, relmq__now_us()) + 999) / 1000;
-	struct pollfd fd = { .fd = relmq__conn_fd(&r->sender.conn), .events = POLLIN };
-	(void) poll(&fd, 1, due_ms > 0 && due_ms < ms ? (int) due_ms : ms);
+	struct pollfd fd = { .fd = appends(r) ? -1 : relmq__conn_fd(&r->sender.conn), .events = POLLIN };
+	(void) poll(&fd, 1, (due_ms > 0 || appends(r)) && due_ms < ms ? (int) due_ms : ms);
 }
 
 static bool may_go(relmq__resend *r, const sent *s)
 {
-	return r->again == NULL && relmq__sender_ready(&r->sender) && relmq__sender_takes(&r->sender, &s->item) &&
-	    relmq__rate_take(&r->rate, relmq__now_us());
+	bool has_room = appends(r) ||
+	    (r->again == NULL && relmq__sender_ready(&r->sender) && relmq__sender_takes(&r->sender, &s->item));
+	return has_room && relmq__rate_take(&r->rate, relmq__now_us());
 }
 
 static relmq_code send_in_turn(relmq__resend *r, sent *s, relmq_error *err)
@@ -174,9 +232,9 @@ static relmq_code send_in_turn(relmq__resend *r, sent *s, relmq_error *err)
 	relmq_code code = RELMQ_OK;
 	while (code == RELMQ_OK && !stopped(r) && !relmq__idset_has(&r->dead, s->target)) {
 		if (may_go(r, s))
-			return publish(r, s, err);
+			return appends(r) ? add_to_batch(r, s, err) : publish(r, s, err);
 		wait_for_work(r);
-		code = tick(r, err);
+		code = appends(r) ? relmq__resend_tick(r, err) : tick(r, err);
 	}
 	free_sent(s);
 	return code;
@@ -200,7 +258,7 @@ relmq_code relmq__resend_one(
 	s->item.routing_key = msg->routing_key;
 	s->item.body = msg->body;
 	s->item.props = &msg->props;
-	relmq_code code = relmq__sender_is_open(&r->sender) ? RELMQ_OK : open_sender(r, err);
+	relmq_code code = appends(r) || relmq__sender_is_open(&r->sender) ? RELMQ_OK : open_sender(r, err);
 	if (code == RELMQ_OK)
 		return send_in_turn(r, s, err);
 	free_sent(s);
@@ -225,7 +283,7 @@ relmq_code relmq__resend_settle(relmq__resend *r, relmq_error *err)
 		else
 			wait_for_work(r);
 	}
-	if (code != RELMQ_OK)
+	if (code != RELMQ_OK && !appends(r))
 		relmq__sender_lost(&r->sender);
 	while (r->again != NULL)
 		free_sent(take_again(r));
@@ -233,6 +291,26 @@ relmq_code relmq__resend_settle(relmq__resend *r, relmq_error *err)
 }
 
 /* --- life ----------------------------------------------------------------------------------- */
+
+void relmq__resend_through(relmq__resend *r, const relmq__settings *s, relmq__db *db)
+{
+	r->settings = &s->rabbitmq;
+	if (s->broker == RELMQ__BROKER_NONE)
+		r->appender = (relmq__appender){ .db = db, .settings = s };
+}
+
+relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq_error *err)
+{
+	relmq__broker_row row;
+	relmq_code code = relmq__broker_row_read(db, &row, err);
+	if (code != RELMQ_OK || !row.chosen || row.broker == s->broker)
+		return code;
+	if (s->broker == RELMQ__BROKER_NONE)
+		return relmq__broker_row_differs(err);
+	return relmq__fail(err, RELMQ_ECONFIG, 0,
+	    "this database's messages go through no broker, but the configuration has RabbitMQ: set \"broker\": \"none\","
+	    " or first start a relay with RabbitMQ");
+}
 
 bool relmq__resend_init(relmq__resend *r)
 {
@@ -252,6 +330,9 @@ void relmq__resend_free(relmq__resend *r)
 		relmq__sender_close(&r->sender);
 	while (r->again != NULL)
 		free_sent(take_again(r));
+	while (appends(r) && r->in_flight > 0)
+		free_sent(r->batch[--r->in_flight]);
+	relmq__appender_free(&r->appender);
 	relmq__sender_free(&r->sender);
 	relmq__idset_free(&r->dead);
 }

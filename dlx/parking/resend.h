@@ -1,6 +1,8 @@
 /* dlx/parking/resend.h - publishes parked messages with confirms, within a window and a rate, and reports each one that
  * has arrived. Does not know where the messages come from. One thread.
  *
+ * Without a broker it appends them in batches instead (records/append.h), and the COMMIT is the confirm.
+ *
  * A message that can never be taken (too large) does not count against its destination. A destination that refuses ten
  * messages in a row is missing or full, and is sent nothing more. */
 #ifndef RELMQ_DLX_PARKING_RESEND_H
@@ -12,6 +14,7 @@
 #include "dlx/parking/target.h"
 #include "mq/sender.h"
 #include "mq/window.h"
+#include "records/append.h"
 
 enum { RELMQ__RESEND_ROWS = 64 };
 
@@ -19,14 +22,17 @@ typedef struct relmq__resend {
 	relmq__sender sender;
 	size_t in_flight;
 	int64_t tended_ms;
-	struct relmq__sent *again, **again_end; /* in doubt since a channel closed: at most a window */
-	relmq__idset dead;                      /* hashes of the destinations that were given up */
+	struct relmq__sent *again, **again_end;       /* in doubt since a channel closed: at most a window */
+	struct relmq__sent *batch[RELMQ__APPEND_MAX]; /* without a broker: those in flight */
+	size_t batch_bytes;
+	relmq__appender appender; /* has a session only without a broker */
+	relmq__idset dead;        /* hashes of the destinations that were given up */
 	struct {
 		uint64_t target;
 		relmq__window window;
 	} rows[RELMQ__RESEND_ROWS];
 	/* set by the owner before relmq__resend_init() */
-	const relmq__rabbitmq_settings *settings;
+	const relmq__rabbitmq_settings *settings; /* or call relmq__resend_through() */
 	bool parks; /* the messages go into parking queues, and keep their failure headers */
 	relmq__rate rate;
 	const volatile sig_atomic_t *stop; /* or NULL */
@@ -40,12 +46,18 @@ typedef struct relmq__resend {
 	relmq_error refusal; /* the first; RELMQ_OK: none */
 } relmq__resend;
 
+/** Chooses the broker of the settings or, if they have none, `db`. No transaction may be open on `db` during a call. */
+void relmq__resend_through(relmq__resend *r, const relmq__settings *s, relmq__db *db);
+/** Messages must go where the outbox's go, or no consumer may ever see them. An unreadable relmq_broker is no failure.
+ *  @retval RELMQ_ECONFIG the settings say otherwise; the text says what to do */
+RELMQ_CHECK relmq_code relmq__resend_check(const relmq__settings *s, relmq__db *db, relmq_error *err);
+
 bool relmq__resend_init(relmq__resend *r); /* false: out of memory */
 void relmq__resend_free(relmq__resend *r);
 
 /** Takes the message and sends it when its turn has come; the first call connects. After a stop, or when its
  *  destination has been given up, the message is neither sent nor reported.
- *  @retval RELMQ_EBROKER the connection is lost */
+ *  @retval RELMQ_EBROKER the connection is lost. Without a broker, the failures are those of relmq__append() */
 RELMQ_CHECK relmq_code relmq__resend_one(
     relmq__resend *r, relmq__msg *msg, uint64_t tag, const relmq__address *to, relmq_error *err);
 /** Was this destination given up? */

@@ -19,8 +19,9 @@ enum {
 	COLUMN_BYTES = 1024,       /* columns that only repeat a header may be cut */
 	REASON_BYTES = 1023,
 	TAKE_BYTES = 8 << 20, /* of payloads taken at once; one is always taken */
-	LEASE_S = 60
 };
+
+#define LEASE_END "NOW(6) + INTERVAL 60 SECOND"
 
 static const char subject[] = "message_parked";
 
@@ -186,10 +187,7 @@ static relmq_code lease(relmq__parked_table *t, uint64_t *ids, size_t *count, re
 	mysql_free_result(due);
 	if (*count == 0)
 		return RELMQ_OK;
-	char change[120];
-	(void) snprintf(
-	    change, sizeof(change), " SET p.replay_at = NOW(6) + INTERVAL %d SECOND, p.digest = NULL", LEASE_S);
-	return update_rows(t, change, ids, *count, err);
+	return update_rows(t, " SET p.replay_at = " LEASE_END ", p.digest = NULL", ids, *count, err);
 }
 
 enum { ROW_ID, ROW_QUEUE, ROW_MSG_ID, ROW_PROPERTIES, ROW_HEADERS, ROW_PAYLOAD };
@@ -232,13 +230,16 @@ static bool read_row(relmq__parked_row *out, MYSQL_ROW row, const unsigned long 
 	return false;
 }
 
-/* A row that a manual change has damaged loses its replay_at. Otherwise the row would be due again every minute. */
+typedef struct damage { /* by manual changes */
+	uint64_t ids[RELMQ__TAKE_MAX];
+	size_t count;
+	const char *effect;
+} damage;
+
 static relmq_code read_rows(relmq__parked_table *t, const char *where, const uint64_t *ids, size_t taken,
-    relmq__parked_row *rows, size_t *count, relmq_error *err)
+    relmq__parked_row *rows, size_t *count, damage *damaged, relmq_error *err)
 {
 	char why[200] = "";
-	uint64_t damaged[RELMQ__TAKE_MAX];
-	size_t damaged_count = 0;
 	MYSQL_RES *res = NULL;
 	join_rows(&t->sql, "SELECT p.id, p.queue, p.msg_id, p.properties, p.headers, p.payload FROM", ids, taken);
 	relmq__buf_adds(&t->sql, where);
@@ -250,13 +251,24 @@ static relmq_code read_rows(relmq__parked_table *t, const char *where, const uin
 		} else if (why[0] == '\0') {
 			code = relmq__fail_nomem(err);
 		} else {
-			LOG_WARN(subject, "row %s is not replayed: %s", row[ROW_ID], why);
-			damaged[damaged_count++] = strtoull(row[ROW_ID], NULL, 10);
+			LOG_WARN(subject, "row %s is %s: %s", row[ROW_ID], damaged->effect, why);
+			damaged->ids[damaged->count++] = strtoull(row[ROW_ID], NULL, 10);
 		}
 	}
 	mysql_free_result(res);
-	if (code == RELMQ_OK && damaged_count > 0)
-		code = update_rows(t, " SET p.replay_at = NULL", damaged, damaged_count, err);
+	while (code != RELMQ_OK && *count > 0)
+		relmq__msg_free(rows[--*count].msg);
+	return code;
+}
+
+/* A damaged row loses its replay_at. Otherwise the row would be due again every minute. */
+static relmq_code read_leased(
+    relmq__parked_table *t, const uint64_t *ids, size_t taken, relmq__parked_row *rows, size_t *count, relmq_error *err)
+{
+	damage damaged = { .effect = "not replayed" };
+	relmq_code code = read_rows(t, "", ids, taken, rows, count, &damaged, err);
+	if (code == RELMQ_OK && damaged.count > 0)
+		code = update_rows(t, " SET p.replay_at = NULL", damaged.ids, damaged.count, err);
 	while (code != RELMQ_OK && *count > 0)
 		relmq__msg_free(rows[--*count].msg);
 	return code;
@@ -279,25 +291,56 @@ relmq_code relmq__parked_table_take(
 	if (code != RELMQ_OK)
 		return code;
 	RELMQ_FAIL_POINT("watch.taken");
-	return taken > 0 ? read_rows(t, "", ids, taken, rows, count, err) : RELMQ_OK;
+	return taken > 0 ? read_leased(t, ids, taken, rows, count, err) : RELMQ_OK;
 }
 
-/* A row that `watch` has leased has no digest, and is due within a minute. A claim takes replay_at from the other rows
- * that are due so soon, and so needs no lease: after a crash the rows are simply parked. */
-relmq_code relmq__parked_table_claim(relmq__parked_table *t, const uint64_t *ids, size_t id_count,
-    relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, relmq_error *err)
+/* A row that `watch` has leased has no digest, and is due within a minute. */
+#define WAITING    " WHERE p.replayed_at IS NULL"
+#define DUE_LATER  "p.replay_at > " LEASE_END
+#define NEVER_SOON "p.replay_at IS NULL OR " DUE_LATER
+#define TO_CLEAR   "p.digest IS NOT NULL OR p.replay_at <= NOW(6)"
+
+/* The server would sort the payloads too. */
+static int by_id(const void *a, const void *b)
 {
-	char later[64], change[320], where[160];
-	(void) snprintf(later, sizeof(later), "p.replay_at > NOW(6) + INTERVAL %d SECOND", LEASE_S);
-	(void) snprintf(change, sizeof(change),
-	    " SET p.replay_at = IF(%s, p.replay_at, NULL), p.digest = NULL"
-	    " WHERE p.replayed_at IS NULL AND (p.digest IS NOT NULL OR p.replay_at <= NOW(6))",
-	    later);
-	(void) snprintf(
-	    where, sizeof(where), " WHERE p.replayed_at IS NULL AND (p.replay_at IS NULL OR %s) ORDER BY p.id", later);
+	const relmq__parked_row *x = a, *y = b;
+	return x->id < y->id ? -1 : x->id > y->id;
+}
+
+relmq_code relmq__parked_table_read(relmq__parked_table *t, const uint64_t *ids, size_t id_count, bool unleased,
+    relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, size_t *damaged, relmq_error *err)
+{
+	damage found = { .effect = "left out" };
 	*count = 0;
-	relmq_code code = update_rows(t, change, ids, id_count, err);
-	return code == RELMQ_OK ? read_rows(t, where, ids, id_count, rows, count, err) : code;
+	relmq_code code = read_rows(t, unleased ? WAITING " AND (" TO_CLEAR " OR " NEVER_SOON ")" : WAITING, ids,
+	    id_count, rows, count, &found, err);
+	qsort(rows, *count, sizeof(*rows), by_id);
+	*damaged = found.count;
+	return code;
+}
+
+/* A claim takes replay_at from the rows that are due soon, and so needs no lease: after a crash the rows are simply
+ * parked. It clears the digest for the reason that a lease does. */
+relmq_code relmq__parked_table_claim(
+    relmq__parked_table *t, const uint64_t *ids, size_t count, bool *claimed, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	relmq_code code = update_rows(t,
+	    " SET p.replay_at = IF(" DUE_LATER ", p.replay_at, NULL), p.digest = NULL" WAITING " AND (" TO_CLEAR ")",
+	    ids, count, err);
+	if (code != RELMQ_OK)
+		return code;
+	join_rows(&t->sql, "SELECT p.id FROM", ids, count);
+	relmq__buf_adds(&t->sql, WAITING " AND (" NEVER_SOON ") ORDER BY p.id");
+	code = relmq__db_ask(t->db, &t->sql, &res, err);
+	relmq__buf_reset(&t->sql);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	for (size_t i = 0; i < count; i++) {
+		claimed[i] = row != NULL && strtoull(row[0], NULL, 10) == ids[i];
+		row = claimed[i] ? mysql_fetch_row(res) : row;
+	}
+	mysql_free_result(res);
+	return code;
 }
 
 relmq_code relmq__parked_table_delete(relmq__parked_table *t, const uint64_t *ids, size_t count, relmq_error *err)

@@ -34,13 +34,17 @@ typedef struct relmq__parked_row {
  *  then is due again. An unreadable row is logged and waits for a person. After a failure `*count` is 0. */
 RELMQ_CHECK relmq_code relmq__parked_table_take(
     relmq__parked_table *t, relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, relmq_error *err);
-/** Reads the named rows for an action, lowest id first. Leaves out rows that are gone, replayed, unreadable, or leased.
- *  `id_count` is at most RELMQ__TAKE_MAX. */
-RELMQ_CHECK relmq_code relmq__parked_table_claim(relmq__parked_table *t, const uint64_t *ids, size_t id_count,
-    relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, relmq_error *err);
+/** Reads up to RELMQ__TAKE_MAX named rows, lowest id first, and changes nothing. Leaves out rows that are gone or
+ *  replayed, and with `unleased` those that are leased. An unreadable row is logged, and counted in `*damaged`. */
+RELMQ_CHECK relmq_code relmq__parked_table_read(relmq__parked_table *t, const uint64_t *ids, size_t id_count,
+    bool unleased, relmq__parked_row rows[RELMQ__TAKE_MAX], size_t *count, size_t *damaged, relmq_error *err);
+/** Call before rows that were read are replayed or dropped. `ids` ascend. Sets `claimed[i]`, unless the row is gone,
+ *  replayed or leased by now. */
+RELMQ_CHECK relmq_code relmq__parked_table_claim(
+    relmq__parked_table *t, const uint64_t *ids, size_t count, bool *claimed, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__parked_table_delete(
     relmq__parked_table *t, const uint64_t *ids, size_t count, relmq_error *err);
-/** Marks the rows whose messages the broker has confirmed. */
+/** Marks the rows whose messages were confirmed. */
 RELMQ_CHECK relmq_code relmq__parked_table_replayed(
     relmq__parked_table *t, const uint64_t *ids, size_t count, relmq_error *err);
 

@@ -1,4 +1,4 @@
-/* dlx/table/row_replay.c - passes leased rows to one publishing connection until no row is due. */
+/* dlx/table/row_replay.c - passes leased rows to one resend until no row is due. */
 #include "dlx/table/row_replay.h"
 
 #include "base/clock.h"
@@ -87,16 +87,13 @@ static relmq_code send_all(relmq__row_replay *r, relmq__parked_row *rows, size_t
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq_code code = RELMQ_OK;
 	r->give_up = 0;
-	r->out = (relmq__resend){ .settings = &r->settings->rabbitmq,
-		.stop = &r->give_up,
-		.arrived = on_arrived,
-		.meanwhile = on_meanwhile,
-		.arg = r };
-	bool goes_on = relmq__resend_init(&r->out);
+	r->out = (relmq__resend){ .stop = &r->give_up, .arrived = on_arrived, .meanwhile = on_meanwhile, .arg = r };
+	relmq__resend_through(&r->out, r->settings, r->table->db);
+	if (!relmq__resend_init(&r->out))
+		code = relmq__fail_nomem(err);
+	bool goes_on = code == RELMQ_OK && relmq__resend_check(r->settings, r->table->db, &why) == RELMQ_OK;
 	while (!goes_on && count > 0)
 		relmq__msg_free(rows[--count].msg);
-	if (!goes_on)
-		code = relmq__fail_nomem(err);
 	while (code == RELMQ_OK && count > 0) {
 		warn_of_forgotten(r, rows, count);
 		goes_on = send_rows(r, rows, count, &why) == RELMQ_OK;

@@ -1,71 +1,115 @@
-/* dlx/table/row_walk.c - claims the rows in portions, and settles each portion before the next. */
+/* dlx/table/row_walk.c - reads the rows in portions, asks about each, and then claims and settles the chosen ones. */
 #include "dlx/table/row_walk.h"
 
+#include <stdlib.h>
+
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "dlx/parking/resend.h"
 #include "dlx/table/parked_table.h"
 
-enum { PORTION_BYTES = 8 << 20 };
+enum { PORTION_BYTES = 8 << 20, SETTLE_MS = 1000 /* the longest time for which decisions are collected */ };
+
+typedef struct choice {
+	relmq__msg *msg; /* to be replayed; NULL: the row is dropped */
+	relmq__address to;
+} choice;
 
 typedef struct run {
 	relmq__walk *walk;
+	relmq__row_source *from;
 	relmq__parked_table table;
 	relmq__resend resend;
-	relmq__address to;
-	uint64_t arrived[RELMQ__TAKE_MAX], drops[RELMQ__TAKE_MAX];
-	size_t arrived_count, drop_count;
+	volatile sig_atomic_t give_up; /* ends the resend's waits */
+	bool dead;                     /* the only destination takes no more */
+	relmq__parked_row rows[RELMQ__TAKE_MAX];
+	choice chosen[RELMQ__TAKE_MAX];
+	uint64_t chosen_ids[RELMQ__TAKE_MAX], arrived[RELMQ__TAKE_MAX], drops[RELMQ__TAKE_MAX];
+	size_t chosen_count, arrived_count, drop_count;
 } run;
+
+static bool stopped(const run *r)
+{
+	return r->walk->stop != NULL && *r->walk->stop;
+}
+
+static bool goes_on(const run *r)
+{
+	return !r->walk->enough && !stopped(r) && !r->dead;
+}
+
+static relmq_code revive(const run *r, relmq_error *err)
+{
+	return r->from->revive != NULL ? r->from->revive(r->from->arg, err) : RELMQ_OK;
+}
 
 static void on_arrived(void *arg, uint64_t row, const relmq__msg *msg)
 {
 	run *r = arg;
 	r->arrived[r->arrived_count++] = row;
 	r->walk->replayed++;
-	r->walk->arrived(r->walk->arg, msg);
+	if (r->walk->arrived != NULL)
+		r->walk->arrived(r->walk->arg, msg);
 }
 
+/* After a stop the chosen messages are still sent, unless they would have to wait. */
 static void on_meanwhile(void *arg)
 {
-	const run *r = arg;
-	r->walk->meanwhile(r->walk->arg);
+	run *r = arg;
+	if (r->walk->meanwhile != NULL)
+		r->walk->meanwhile(r->walk->arg);
+	r->give_up = stopped(r) && (r->walk->rate > 0 || r->resend.sender.blocked);
 }
 
-static bool goes_on(const run *r)
-{
-	return !r->walk->enough && !*r->walk->stop && !relmq__resend_is_dead(&r->resend, &r->to);
-}
+/* --- settling --------------------------------------------------------------------------------- */
 
-/* Takes the row's message. */
-static relmq_code decide(run *r, const relmq__parked_row *row, relmq_error *err)
+/* Takes the chosen messages. A row that another program has taken since it was read counts as not seen. */
+static relmq_code claim_and_send(run *r, relmq_code code, relmq_error *err)
 {
-	relmq__walk *w = r->walk;
-	relmq__parked what;
-	relmq__parked_read(row->msg, w->queue, &what);
-	w->seen++;
-	relmq__decision decision = w->decide(w->arg, row->msg, &what);
-	if (decision == RELMQ__REPLAY)
-		return relmq__resend_one(&r->resend, row->msg, row->id, &r->to, err);
-	if (decision == RELMQ__DROP)
-		r->drops[r->drop_count++] = row->id;
-	w->enough = decision == RELMQ__ENOUGH;
-	relmq__msg_free(row->msg);
-	return RELMQ_OK;
+	bool claimed[RELMQ__TAKE_MAX] = { false };
+	if (code == RELMQ_OK)
+		code = revive(r, err);
+	if (code == RELMQ_OK)
+		code = relmq__parked_table_claim(&r->table, r->chosen_ids, r->chosen_count, claimed, err);
+	for (size_t i = 0; i < r->chosen_count; i++) {
+		const choice *c = &r->chosen[i];
+		if (code != RELMQ_OK || !claimed[i]) {
+			r->walk->seen -= code == RELMQ_OK;
+			relmq__msg_free(c->msg);
+		} else if (c->msg == NULL) {
+			r->drops[r->drop_count++] = r->chosen_ids[i];
+		} else {
+			code = relmq__resend_one(&r->resend, c->msg, r->chosen_ids[i], &c->to, err);
+		}
+	}
+	r->chosen_count = 0;
+	return code;
 }
 
 /* Marks the confirmed rows, also after a failure. */
-static relmq_code settle(run *r, relmq_code code, relmq_error *err)
+static relmq_code mark(run *r, relmq_code code, relmq_error *err)
 {
-	relmq__walk *w = r->walk;
 	relmq_error later;
 	relmq_code settled = relmq__resend_settle(&r->resend, code == RELMQ_OK ? err : &later);
 	code = code == RELMQ_OK ? settled : code;
-	relmq_code marked =
-	    relmq__parked_table_replayed(&r->table, r->arrived, r->arrived_count, code == RELMQ_OK ? err : &later);
-	code = code == RELMQ_OK ? marked : code;
+	relmq_error *why = code == RELMQ_OK ? err : &later;
+	relmq_code marked = r->arrived_count > 0 ? revive(r, why) : RELMQ_OK;
+	if (marked == RELMQ_OK)
+		marked = relmq__parked_table_replayed(&r->table, r->arrived, r->arrived_count, why);
+	return code == RELMQ_OK ? marked : code;
+}
+
+static relmq_code settle(run *r, relmq_code code, relmq_error *err)
+{
+	relmq__walk *w = r->walk;
+	if (r->chosen_count == 0)
+		return code;
+	r->arrived_count = r->drop_count = 0;
+	code = mark(r, claim_and_send(r, code, err), err);
 	if (code != RELMQ_OK || r->drop_count == 0)
 		return code;
-	code = w->save(w->arg, err);
+	code = w->save != NULL ? w->save(w->arg, err) : RELMQ_OK;
 	RELMQ_FAIL_POINT("dlx.saved");
 	if (code == RELMQ_OK)
 		code = relmq__parked_table_delete(&r->table, r->drops, r->drop_count, err);
@@ -73,49 +117,109 @@ static relmq_code settle(run *r, relmq_code code, relmq_error *err)
 	return code;
 }
 
-static relmq_code run_portion(run *r, const uint64_t *ids, size_t id_count, relmq_error *err)
+/* --- deciding --------------------------------------------------------------------------------- */
+
+/* Takes the row's message. */
+static void decide(run *r, const relmq__parked_row *row)
 {
-	relmq__parked_row rows[RELMQ__TAKE_MAX];
-	size_t count = 0;
-	r->arrived_count = r->drop_count = 0;
-	relmq_code code = relmq__parked_table_claim(&r->table, ids, id_count, rows, &count, err);
-	for (size_t i = 0; i < count; i++)
-		if (code == RELMQ_OK && goes_on(r))
-			code = decide(r, &rows[i], err);
-		else
-			relmq__msg_free(rows[i].msg);
-	code = settle(r, code, err);
-	on_meanwhile(r);
+	relmq__walk *w = r->walk;
+	relmq__parked what;
+	choice c = { 0 };
+	relmq__parked_read(row->msg, w->queue, &what);
+	w->seen++;
+	w->row = row->id;
+	RELMQ_FAIL_POINT("dlx.decided");
+	relmq__decision decision = w->decide(w->arg, row->msg, &what);
+	w->row = 0;
+	w->enough = decision == RELMQ__ENOUGH;
+	if (decision == RELMQ__REPLAY && relmq__target_address(&w->to, &what, w->queue, &c.to)) {
+		c.msg = relmq__resend_is_dead(&r->resend, &c.to) ? NULL : row->msg;
+		r->dead = c.msg == NULL && relmq__target_is_one(&w->to);
+	}
+	if (c.msg == NULL)
+		relmq__msg_free(row->msg);
+	if (c.msg == NULL && decision != RELMQ__DROP)
+		return;
+	r->chosen_ids[r->chosen_count] = row->id;
+	r->chosen[r->chosen_count++] = c;
+}
+
+static relmq_code read_portion(run *r, const uint64_t *ids, size_t id_count, size_t *count, relmq_error *err)
+{
+	size_t damaged = 0;
+	relmq_code code = revive(r, err);
+	if (code == RELMQ_OK)
+		code =
+		    relmq__parked_table_read(&r->table, ids, id_count, r->from->changes, r->rows, count, &damaged, err);
+	r->from->damaged += damaged;
+	r->walk->seen += damaged;
+	if (code == RELMQ_OK && !r->from->changes) /* the others are not parked any more */
+		r->walk->there -= id_count - *count - damaged;
 	return code;
 }
 
-/* A portion is a second's work at most, because a crash sends its confirmed rows a second time. */
-relmq_code relmq__row_walk_run(relmq__walk *w, relmq__db *db, const relmq__chosen *rows, size_t count, relmq_error *err)
+static relmq_code run_portion(run *r, const uint64_t *ids, size_t id_count, relmq_error *err)
 {
-	size_t most = w->rate > 0 && w->rate < RELMQ__TAKE_MAX ? (size_t) w->rate : RELMQ__TAKE_MAX;
-	run r = { w, .table.db = db, .to = { amqp_empty_bytes, amqp_cstring_bytes(w->queue) } };
-	r.resend = (relmq__resend){ .settings = w->settings,
-		.rate.per_s = w->rate,
-		.stop = w->stop,
-		.arrived = on_arrived,
-		.meanwhile = on_meanwhile,
-		.arg = &r };
-	relmq_code code = relmq__resend_init(&r.resend) ? RELMQ_OK : relmq__fail_nomem(err);
-	for (size_t at = 0; code == RELMQ_OK && at < count && goes_on(&r);) {
+	size_t count = 0;
+	relmq_code code = read_portion(r, ids, id_count, &count, err);
+	int64_t settled_ms = relmq__now_ms();
+	for (size_t i = 0; i < count; i++) {
+		if (code == RELMQ_OK && goes_on(r))
+			decide(r, &r->rows[i]);
+		else
+			relmq__msg_free(r->rows[i].msg);
+		if (relmq__now_ms() - settled_ms < SETTLE_MS)
+			continue;
+		code = settle(r, code, err);
+		settled_ms = relmq__now_ms();
+	}
+	code = settle(r, code, err);
+	on_meanwhile(r);
+	return code == RELMQ_OK ? relmq__resend_tick(&r->resend, err) : code;
+}
+
+/* A portion is a second's work at most, because a crash sends its confirmed rows a second time. */
+static relmq_code run_portions(run *r, const relmq__chosen *rows, size_t count, relmq_error *err)
+{
+	int64_t rate = r->from->changes ? r->walk->rate : 0;
+	size_t most = rate > 0 && rate < RELMQ__TAKE_MAX ? (size_t) rate : RELMQ__TAKE_MAX;
+	relmq_code code = RELMQ_OK;
+	for (size_t at = 0; code == RELMQ_OK && at < count && goes_on(r);) {
 		uint64_t ids[RELMQ__TAKE_MAX], bytes = 0;
 		size_t n = 0;
 		for (; at < count && n < most && (n == 0 || bytes + rows[at].size <= PORTION_BYTES); at++) {
 			bytes += rows[at].size;
 			ids[n++] = rows[at].handle;
 		}
-		code = run_portion(&r, ids, n, err);
+		code = run_portion(r, ids, n, err);
 	}
-	w->refused += r.resend.refused;
-	if (code == RELMQ_OK && r.resend.refused > 0) {
-		*err = r.resend.refusal;
+	return code;
+}
+
+relmq_code relmq__row_walk_run(
+    relmq__walk *w, relmq__row_source *from, const relmq__chosen *rows, size_t count, relmq_error *err)
+{
+	run *r = calloc(1, sizeof(*r));
+	if (r == NULL)
+		return relmq__fail_nomem(err);
+	r->walk = w;
+	r->from = from;
+	r->table.db = from->db;
+	r->resend = (relmq__resend){
+		.rate.per_s = w->rate, .stop = &r->give_up, .arrived = on_arrived, .meanwhile = on_meanwhile, .arg = r
+	};
+	relmq__resend_through(&r->resend, from->settings, from->db);
+	w->there += count;
+	relmq_code code = relmq__resend_init(&r->resend) ? run_portions(r, rows, count, err) : relmq__fail_nomem(err);
+	w->refused += r->resend.refused;
+	w->enough = w->enough || stopped(r);
+	w->refusals = code == RELMQ_OK && r->resend.refused > 0;
+	if (w->refusals) {
+		*err = r->resend.refusal;
 		code = err->code;
 	}
-	relmq__resend_free(&r.resend);
-	relmq__parked_table_free(&r.table);
+	relmq__resend_free(&r->resend);
+	relmq__parked_table_free(&r->table);
+	free(r);
 	return code;
 }

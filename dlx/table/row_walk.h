@@ -6,8 +6,18 @@
 #include "dlx/parking/walk.h"
 #include "records/seal.h"
 
-/** Replays go to w->queue. Ends at the first refusal that gives the queue up. All of w's functions are required. */
+typedef struct relmq__row_source {
+	const relmq__settings *settings;
+	relmq__db *db;
+	bool changes; /* messages may be replayed or dropped, so `db` holds the queue's named lock */
+	/** Called before `db` is used, because the server drops a session that has idled. May be NULL. */
+	relmq_code (*revive)(void *arg, relmq_error *err);
+	void *arg;
+	uint64_t damaged; /* result: rows that cannot be read; each is logged, and counts as seen */
+} relmq__row_source;
+
+/** Adds the rows to w->there. A walk that changes does not see a row that `watch` is replaying. */
 RELMQ_CHECK relmq_code relmq__row_walk_run(
-    relmq__walk *w, relmq__db *db, const relmq__chosen *rows, size_t count, relmq_error *err);
+    relmq__walk *w, relmq__row_source *from, const relmq__chosen *rows, size_t count, relmq_error *err);
 
 #endif

@@ -5,7 +5,8 @@
  * A message that failed because a service was down is replayed. A price that is a day old is worthless, so its message
  * is written to FILE and dropped. All other messages stay for `relmq-dlx list`. Start reading at decide().
  *
- * The broker's address comes from the environment: RELMQ_AMQP_URI=amqp://user:password@host/vhost.
+ * The broker's address comes from the environment: RELMQ_AMQP_URI=amqp://user:password@host/vhost. Or
+ * RELMQ_CONFIG names the programs' configuration file, which may also say "broker": "none".
  */
 #include <relmq/dlx.h>
 
@@ -67,6 +68,7 @@ int main(int argc, char **argv)
 		fprintf(stderr, "usage: tidy QUEUE FILE\n");
 		return 2;
 	}
+	o.config_file = getenv("RELMQ_CONFIG");
 	o.amqp_uri = getenv("RELMQ_AMQP_URI");
 	int status = 1;
 	if (relmq_dlx_open(&parking, &o, &err) == RELMQ_OK)

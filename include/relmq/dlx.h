@@ -16,6 +16,9 @@
  *             code = relmq_dlx_each(x, "orders", decide, NULL, &n, &err);
  *     relmq_dlx_close(x);
  *
+ * With "broker": "none" in the configuration, the parked messages are the rows of message_parked, and no broker is
+ * contacted. Otherwise they are those of the parking queue, and no database is contacted.
+ *
  * OWNERSHIP  Texts passed in are borrowed for the call.
  * THREADS    One call at a time for each relmq_dlx, from any thread; relmq_dlx_stop() may be called at any time.
  * BLOCKING   Only relmq_dlx_each().
@@ -64,12 +67,13 @@ typedef relmq_fate (*relmq_parked_fn)(const relmq_parked *m, void *arg);
 typedef struct relmq_dlx_opts {
 	size_t struct_size;
 	const char *config_file; /* the programs' configuration file; NULL: none             */
-	const char *config;      /* or the content of such a file, not both; only the section rabbitmq is used */
+	const char *config;      /* or the content of such a file, not both */
 	const char *amqp_uri;    /* overrides the configuration; written as in consumer.h */
+	const char *mysql_dsn;   /* the same, for "broker": "none" (since 0.4) */
 } relmq_dlx_opts;
-#define RELMQ_DLX_OPTS_INIT                     \
-	{                                       \
-		sizeof(relmq_dlx_opts), 0, 0, 0 \
+#define RELMQ_DLX_OPTS_INIT                        \
+	{                                          \
+		sizeof(relmq_dlx_opts), 0, 0, 0, 0 \
 	}
 
 /**
@@ -110,6 +114,9 @@ typedef struct relmq_dlx_counts {
  *     messages (the others were still replayed, unless ten in a row were refused). Call again when the cause is fixed.
  *     Also returned when the parking queue only seems empty: the queue does not answer (native 541), or another reader
  *     may hold its messages (native 405).
+ * @retval RELMQ_EDB without a broker: the database failed, or another action is at work on the queue (native 405).
+ * @retval RELMQ_ESCHEMA, RELMQ_ECONFIG without a broker: a table is missing, or the database's messages go through
+ *     RabbitMQ.
  * @retval RELMQ_EINVAL, RELMQ_ENOMEM
  */
 RELMQ_API RELMQ_CHECK relmq_code relmq_dlx_each(

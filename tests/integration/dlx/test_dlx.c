@@ -127,7 +127,7 @@ Test(dlx, usage)
 {
 	consumer_open(&e, &(setup){ 0 });
 	RUN(0, "list");
-	cr_assert(printed("0 parked message(s); `relmq status` counts those in the table"));
+	cr_assert(printed("0 parked message(s)"));
 	RUN(2, "show");
 	RUN(2, "replay", "--sure");
 	RUN(2, "forget");

@@ -7,7 +7,7 @@ add_dependencies(relmq_test_tools test_act)
 
 set(actions_environment RELMQ_BINARY_DIR=${PROJECT_BINARY_DIR} RELMQ_TEST_SLOWER=${relmq_slower}
     PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/integration/saga/coordinator:${PROJECT_SOURCE_DIR}/tests/integration/dlx)
-foreach(name record rows parked limit)
+foreach(name record rows parked limit no_broker)
   add_test(NAME integration.actions_${name}
       COMMAND ${support}/with-stack.sh ${stack} /usr/bin/python3 -B -m unittest -v test_${name})
   set_tests_properties(integration.actions_${name} PROPERTIES LABELS integration FIXTURES_REQUIRED stack TIMEOUT 600

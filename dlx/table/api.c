@@ -1,4 +1,4 @@
-/* dlx/parking/api.c - the functions of relmq/dlx.h, on top of the walk. */
+/* dlx/table/api.c - the functions of relmq/dlx.h, on top of the walk over a queue or, without a broker, over rows. */
 #include <relmq/dlx.h>
 
 #include <limits.h>
@@ -7,7 +7,8 @@
 
 #include "base/error.h"
 #include "base/opts.h"
-#include "dlx/parking/walk.h"
+#include "dlx/parking/resend.h"
+#include "dlx/table/parked_rows.h"
 #include "settings/uri.h"
 
 struct relmq_dlx {
@@ -32,7 +33,7 @@ relmq_code relmq_dlx_open(relmq_dlx **out, const relmq_dlx_opts *opts, relmq_err
 	relmq_dlx *x = calloc(1, sizeof(*x));
 	if (x == NULL)
 		return relmq__fail_nomem(err);
-	code = relmq__uri_configure(&x->settings, o.config_file, o.config, o.amqp_uri, NULL, err);
+	code = relmq__uri_configure(&x->settings, o.config_file, o.config, o.amqp_uri, o.mysql_dsn, err);
 	if (code != RELMQ_OK) {
 		relmq_dlx_close(x);
 		return code;
@@ -99,6 +100,20 @@ static void write_counts(const relmq__walk *w, uint64_t asked, relmq_dlx_counts 
 		relmq__opts_answer(counts, &all, sizeof(all));
 }
 
+static relmq_code walk(const relmq__settings *s, relmq__walk *w, relmq_error *err)
+{
+	relmq__parked_rows rows = { s, .changes = true };
+	if (s->broker != RELMQ__BROKER_NONE)
+		return relmq__walk_run(w, err);
+	relmq_code code = relmq__parked_rows_open(&rows, err);
+	if (code == RELMQ_OK)
+		code = relmq__resend_check(s, &rows.db, err);
+	if (code == RELMQ_OK)
+		code = relmq__parked_rows_walk(&rows, w, err);
+	relmq__parked_rows_close(&rows);
+	return code;
+}
+
 relmq_code relmq_dlx_each(
     relmq_dlx *x, const char *queue, relmq_parked_fn fn, void *arg, relmq_dlx_counts *counts, relmq_error *err)
 {
@@ -112,7 +127,7 @@ relmq_code relmq_dlx_each(
 	relmq_error unread;
 	if (queue == NULL || queue[0] == '\0' || fn == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a work queue and a function are required");
-	relmq_code code = atomic_load(&x->stop) ? RELMQ_OK : relmq__walk_run(&w, err != NULL ? err : &unread);
+	relmq_code code = atomic_load(&x->stop) ? RELMQ_OK : walk(&x->settings, &w, err != NULL ? err : &unread);
 	write_counts(&w, a.asked, counts);
 	return code;
 }

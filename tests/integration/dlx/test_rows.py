@@ -1,0 +1,72 @@
+"""Rows of message_parked beside a parking queue: which commands take them, and the change of the broker."""
+
+import json
+import socket
+
+from parking_rig import CONFIG, Parking
+from rig import manage
+from rows_rig import Rows
+
+NONE = CONFIG | {"broker": "none"}
+LEFT_OUT = "rows of message_parked are left out; --from table"
+
+
+class Beside(Rows, Parking):
+    @classmethod
+    def setUpClass(cls):
+        cls.open_servers()
+        cls.call({}, "relmq", "migrate")
+        cls.call(CONFIG, "relmq-dlx", "declare")
+        manage("DELETE", f"queues/{cls.name}/orders")
+        manage("PUT", f"queues/{cls.name}/orders", {"durable": True})
+
+    def setUp(self):
+        self.sql("DELETE FROM message_parked; DELETE FROM relmq_broker")
+        manage("DELETE", f"queues/{self.name}/orders.parked/contents")
+        self.put("row")
+        self.park("queued", b"queued")
+
+    def ids(self, *words):
+        return [json.loads(line)["id"] for line in self.dlx(*words).splitlines()]
+
+    def test_a_person_sees_the_rows_and_a_script_of_an_earlier_release_does_not(self):
+        self.assertRegex(self.dlx("list"), r"(?s)\nrow .*\nqueued .*\n2 parked message\(s\), 1 of them in the table")
+        self.assertRegex(self.dlx("show", "row"), r"row \d+ of message_parked")
+        self.assertNotIn("row", self.dlx("list", "--from", "queue"))
+        for words in ("list", "--json"), ("export",), ("show", "--json", "--key", "k"):
+            self.assertEqual(self.ids(*words), ["queued"])
+            self.assertEqual(self.ids(*words, "--from", "both"), ["row", "queued"])
+        for words in ("show", "--body", "raw"), ("replay", "--yes"), ("drop", "--yes", "1"):
+            self.assertIn(LEFT_OUT, self.dlx(*words, "row", status=1))
+        self.assertIn("add --yes 1 ", self.dlx("drop", "--all"))
+        self.assertIn(LEFT_OUT, self.dlx("replay", "--yes"))
+        self.assertEqual((self.take(), self.waiting()), ([b"queued"], ["row"]))
+
+    def test_from_both_and_from_table(self):
+        self.put("dropped")
+        self.dlx("drop", "--from", "table", "--yes", "1", "--save", self.folder / "dropped", "dropped")
+        self.assertNotIn(LEFT_OUT, self.dlx("replay", "--yes", "--from", "both"))
+        self.assertEqual((self.take(), self.waiting()), ([b"row", b"queued"], []))
+
+    def test_only_from_needs_the_database(self):
+        closed = self.enterContext(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        for mysql in {"port": closed.getsockname()[1]}, {"user": "nobody"}, {"database": "information_schema"}:
+            config = CONFIG | {"mysql": mysql}
+            self.assertRegex(self.call(config, "relmq-dlx", "list"), r"(?s)rows .* left out: .*\n1 parked message")
+            self.assertNotIn("warning", self.call(config, "relmq-dlx", "replay"))
+            self.call(config, "relmq-dlx", "list", "--from", "both", status=1)
+
+    def test_messages_are_replayed_after_a_change_of_the_broker_in_either_direction(self):
+        self.choose("none")
+        self.assertIn("warning: this database's messages go through no broker", self.dlx("list"))
+        self.sql("UPDATE message_parked SET replay_at = NOW(6)")
+        watch = self.spawn(CONFIG, "relmq-dlx", "watch")
+        self.until(lambda: (self.waiting(), "through no broker" in watch.log()), (["row", "queued"], True))
+        self.stop(watch)
+        self.call(NONE, "relmq-dlx", "replay", "--yes", "queued")
+        self.assertEqual((self.take(), self.sql("SELECT payload FROM message_deferred")), ([], "queued"))
+        self.choose("rabbitmq")
+        self.sql("UPDATE message_parked SET replay_at = NULL")
+        self.dlx("replay", "--yes", "--from", "table")
+        self.assertEqual((self.take(), self.waiting()), ([b"row"], []))
