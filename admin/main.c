@@ -1,9 +1,12 @@
 /* admin/main.c - the program `relmq`: the table of its commands. */
 #include "admin/admin.h"
 #include "admin/alerts/notifier.h"
+#include "admin/init/init.h"
 #include "admin/problems/rule.h"
 #include "admin/serve/access.h"
+#include "base/log.h"
 #include "consumer/daemon.h"
+#include "consumer/review.h"
 #include "program/action.h"
 #include "program/manual/manual.h"
 
@@ -194,6 +197,17 @@ static const relmq__option tail_options[] = {
 
 /* --- the program -------------------------------------------------------------------- */
 
+static const relmq__option init_options[] = {
+	{ "--queue", "Q", .help = "the first queue, with --sql or --url; default: hello, an example without an effect",
+	    .min = 1, .max = 200 },
+	{ "--sql", "STATEMENT", .help = "handle its messages by this statement; may be repeated" },
+	{ "--url", "URL", .help = "handle its messages by a POST to this address" },
+	{ "--management-url", "URL", .help = "the broker's management API, such as http://HOST:15672" },
+	{ "--offline", .help = "do not try the logins" },
+	{ "--force", .help = "replace files that exist" },
+	{ 0 },
+};
+
 static const relmq__option setup_options[] = {
 	{ "--dry-run", .help = "say what would change, and change nothing" },
 	{ "--force",
@@ -276,6 +290,10 @@ static const relmq__option reconcile_options[] = {
 };
 
 static const relmq__command commands[] = {
+	{ "init", "[OPTION]... MYSQL_URL [AMQP_URL]",
+	    "write a first configuration, by default relmq.json; with one URL it needs no broker. "
+	    "A password may come from RELMQ_MYSQL_PASSWORD or RELMQ_RABBITMQ_PASSWORD",
+	    .run = relmq__admin_init, .options = init_options, .makes_config = true },
 	{ "setup", "[OPTION]...",
 	    "create or update the tables, policies, queues and bindings, and verify them; safe to run again",
 	    .run = relmq__admin_setup, .options = setup_options, .no_operands = true },
@@ -325,6 +343,7 @@ static const relmq__command commands[] = {
 };
 
 static const relmq__term examples[] = {
+	{ "relmq init mysql://app@127.0.0.1/shop", "write relmq.json" },
 	{ "relmq --config relmq.json setup", "create the tables, policies and queues" },
 	{ "relmq --config relmq.json run", "send and handle messages, and watch for problems" },
 	{ "relmq status --problems no-relay no-consumer", "let a probe fail while no relay or no consumer runs" },
@@ -357,8 +376,11 @@ static const relmq__manual manual = {
 	.problem = problem,
 };
 
+/* The files of handlers get only a warning here: an operator's machine need not have them. */
 static relmq_code check_config(const relmq__settings *s, relmq_error *err)
 {
+	if (relmq__consumer_daemon_check(s, err) != RELMQ_OK)
+		LOG_WARN("consumer", "cannot start on this machine: %s", err->text);
 	relmq_code rc = relmq__access_check(s, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__notifier_check(&s->alerts, err);
@@ -375,6 +397,7 @@ int main(int argc, char **argv)
 		.filters = filters,
 		.filters_help = "A FILTER chooses rows of the outbox. A row must match every filter.",
 		.check = check_config,
+		.review = relmq__consumer_review,
 		.stop = relmq__admin_stop,
 	};
 	return relmq__manual_main(&program, argc, argv);

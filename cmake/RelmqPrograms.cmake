@@ -5,7 +5,7 @@ pkg_check_modules(relmq_microhttpd REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.7
 # The programs link the objects, because they call internal functions that the shared library hides.
 # They export the public functions for plugins.
 function(relmq_program target alias)
-  add_executable(${target} ${ARGN} $<TARGET_OBJECTS:relmq_objects>)
+  add_executable(${target} ${ARGN} consumer/review.c $<TARGET_OBJECTS:relmq_objects>)
   add_executable(${alias} ALIAS ${target})
   relmq_compile_as_product(${target})
   set_target_properties(${target} PROPERTIES ENABLE_EXPORTS ON)

@@ -1,5 +1,6 @@
 /* consumer/main.c - relmq-consumer: runs one consumer as a daemon. */
 #include "consumer/daemon.h"
+#include "consumer/review.h"
 #include "program/manual/manual.h"
 #include "spans/exporter.h"
 
@@ -43,6 +44,7 @@ static const relmq__program program = {
 	.name = "relmq-consumer",
 	.summary = "give each message its effect once, in order per key",
 	.manual = &manual,
+	.review = relmq__consumer_review,
 	.unused = { "publisher", "serve", "checks", "reconcile" },
 	.run = run,
 	.check = relmq__consumer_daemon_check,

@@ -1,4 +1,5 @@
 /* dlx/main.c - relmq-dlx: the table of commands, and the help. */
+#include "consumer/review.h"
 #include "dlx/commands/commands.h"
 #include "program/action.h"
 #include "program/manual/manual.h"
@@ -131,6 +132,7 @@ static const relmq__program program = {
 	.name = "relmq-dlx",
 	.summary = "the retry ladder and the parked messages of a queue",
 	.manual = &manual,
+	.review = relmq__consumer_review,
 	.commands = commands,
 	.unused = { "publisher", "alerts", "serve", "checks", "reconcile" },
 	.filters = filters,

@@ -1,4 +1,5 @@
 /* publisher/main.c - relmq-publisher: runs one relay as a daemon. */
+#include "consumer/review.h"
 #include "program/manual/manual.h"
 #include "publisher/daemon.h"
 #include "spans/exporter.h"
@@ -33,6 +34,7 @@ static const relmq__program program = {
 	.name = "relmq-publisher",
 	.summary = "publish the committed rows of message_outbox with confirms",
 	.manual = &manual,
+	.review = relmq__consumer_review,
 	.unused = { "consumer", "dlx", "alerts", "serve", "sagas", "checks", "reconcile" },
 	.run = run,
 	.stop = relmq__relay_daemon_stop,

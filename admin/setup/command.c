@@ -4,6 +4,7 @@
 
 #include "admin/admin.h"
 #include "admin/setup/broker.h"
+#include "admin/setup/statements.h"
 #include "admin/setup/tables.h"
 #include "admin/shell.h"
 #include "program/program.h"
@@ -158,5 +159,7 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		.cluster.nodes = (size_t) relmq__args_number(a, "--nodes", 0) };
 	bool ok = m == SET_UP ? set_up(&u, a) : print_definitions(&u, relmq__args_text(a, "--rabbitmq"));
 	relmq__setup_close(&u);
+	if (ok && m == SET_UP && !u.dry_run)
+		relmq__setup_statements(s);
 	return ok ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
 }

@@ -23,6 +23,7 @@ list(APPEND relmq_admin_sources
     admin/setup/refusals.c
     admin/setup/rows.c
     admin/setup/say.c
+    admin/setup/statements.c
     admin/setup/tables.c
     admin/setup/verify.c
     admin/setup/way_back.c

@@ -158,6 +158,25 @@ static relmq_code binlog_follow(relmq__db *db, uint32_t reader_id, relmq__event_
 	    db->settings->user, db->hosts.text);
 }
 
+/* The id lies far above those that people give to replicas. */
+static uint32_t new_reader_id(void)
+{
+	return (uint32_t) (1U << 31 | relmq__random_below(1U << 31));
+}
+
+static bool stop_at_once(void *arg, const unsigned char *event, size_t len)
+{
+	(void) arg;
+	(void) event;
+	(void) len;
+	return false;
+}
+
+relmq_code relmq__doorbell_try(relmq__db *db, relmq_error *err)
+{
+	return binlog_follow(db, new_reader_id(), stop_at_once, NULL, err);
+}
+
 /* --- the thread ------------------------------------------------------------------------------ */
 
 static void hang_up(relmq__doorbell *d)
@@ -229,13 +248,13 @@ static void listen_once(reader *r, size_t server, uint32_t id, relmq_error *err)
 	relmq__db_close(&db);
 }
 
-/* The id lies far above those that people give to replicas. It stays the same, so that the server ends an earlier
- * reader whose connection has died. One that has worked starts over at once: it may have met a huge event. */
+/* The id stays the same, so that the server ends an earlier reader whose connection has died. One that has worked
+ * starts over at once: it may have met a huge event. */
 void *relmq__doorbell_main(void *doorbell)
 {
 	reader r = { .bell = doorbell };
 	relmq__outage outage = no_outage;
-	uint32_t id = (uint32_t) (1U << 31 | relmq__random_below(1U << 31));
+	uint32_t id = new_reader_id();
 	for (;;) {
 		relmq_error err;
 		relmq__queue_wait(r.bell->wake, r.session == 0 ? -1 : (int) relmq__outage_wait_ms(&outage));

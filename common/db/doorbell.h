@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "base/queue.h"
+#include "db/session.h"
 #include "settings/values.h"
 
 /* A ring is the sum of what has happened since the last one was taken: MAYBE once, and each insert. */
@@ -25,6 +26,8 @@ typedef struct relmq__doorbell { /* the owner sets the first five members */
 	_Atomic size_t server;     /* of the last one */
 } relmq__doorbell;
 
+/** Whether a doorbell could read the log of this session's server. The session can then only be closed. */
+RELMQ_CHECK relmq_code relmq__doorbell_try(relmq__db *db, relmq_error *err);
 /** The thread, which must block all signals. It connects after the first move. */
 void *relmq__doorbell_main(void *doorbell);
 /** Call for each new session of the owner, with its hosts.at. SIZE_MAX ends the thread: at once, unless it is

@@ -240,7 +240,13 @@ bool relmq__json_check(const char *text, size_t len, char *why, size_t why_size)
 		(void) fail(&r, "something stands behind the value");
 	if (r.problem == NULL)
 		return true;
-	(void) snprintf(why, why_size, "%s (byte %zu)", r.problem, (size_t) (r.at - r.text));
+	size_t line = 1, byte = (size_t) (r.at - r.text);
+	for (size_t i = 0; i < byte; i++)
+		line += text[i] == '\n';
+	if (line > 1)
+		(void) snprintf(why, why_size, "%s (line %zu, byte %zu)", r.problem, line, byte);
+	else
+		(void) snprintf(why, why_size, "%s (byte %zu)", r.problem, byte);
 	return false;
 }
 

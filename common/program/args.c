@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/nearest.h"
 
 enum { OPERAND = 1, FIRST_ROW = 256 }; /* results of getopt_long() */
 enum { LIST_SIZE = 200 };
@@ -110,6 +111,22 @@ static bool is_spelled_out(const relmq__option *o, const char *word)
 	return strlen(o->name) == len && memcmp(o->name, word, len) == 0;
 }
 
+static void refuse_option(relmq__args *a, const char *word)
+{
+	char name[LIST_SIZE], hint[LIST_SIZE] = "";
+	relmq__nearest near = { .word = name };
+	(void) snprintf(name, sizeof(name), "%.*s", (int) strcspn(word, "="), word);
+	size_t dashes = strspn(name, "-");
+	near.word += dashes;
+	for (const relmq__option *const *o = a->valid; *o != NULL && strlen(name) > 3; o++)
+		relmq__nearest_offer(&near, (*o)->name + strlen("--"));
+	if (near.best != NULL)
+		(void) snprintf(hint, sizeof(hint), "; did you mean --%s?", near.best);
+	else if (a->command != NULL && dashes == 1)
+		(void) snprintf(hint, sizeof(hint), "; write -- before such an id");
+	refuse(a, "no such option%s: %s%s", a->command != NULL ? " here" : "", word, hint);
+}
+
 static void take_option(parser *p, int result, const char *word)
 {
 	relmq__args *a = p->args;
@@ -118,9 +135,7 @@ static void take_option(parser *p, int result, const char *word)
 	if (strcmp(word, "-h") == 0) {
 		a->options[a->option_count++] = (relmq__arg){ "--help", "", 0 };
 	} else if (o == NULL || !is_spelled_out(o, word)) {
-		bool may_be_id = a->command != NULL && word[1] != '-';
-		refuse(a, "no such option%s: %s%s", a->command != NULL ? " here" : "", word,
-		    may_be_id ? "; write -- before such an id" : "");
+		refuse_option(a, word);
 	} else if (result == ':') {
 		a->lacks_value = o;
 		refuse(a, "%s needs %s", o->name, o->takes == RELMQ__TAKES_DURATION ? DURATION : "a value");
@@ -149,13 +164,45 @@ static bool lacks_subcommand(const relmq__args *a)
 	return a->command != NULL && a->command->subcommands != NULL && a->subcommand == NULL;
 }
 
+/* The word may also be a subcommand without its command, or a common option without its dashes. */
+static void refuse_command(relmq__args *a, const char *word)
+{
+	const char *name = a->program->name;
+	char hint[LIST_SIZE] = "";
+	relmq__nearest near = { .word = word };
+	for (const relmq__command *c = a->program->commands; c->name != NULL; c++)
+		relmq__nearest_offer(&near, c->name);
+	if (near.best != NULL)
+		(void) snprintf(hint, sizeof(hint), "; did you mean `%s %s`?", name, near.best);
+	for (const relmq__command *c = a->program->commands; c->name != NULL; c++)
+		for (const relmq__command *sub = c->subcommands; sub != NULL && sub->name != NULL; sub++) {
+			const char *before = near.best;
+			relmq__nearest_offer(&near, sub->name);
+			if (near.best != before)
+				(void) snprintf(
+				    hint, sizeof(hint), "; did you mean `%s %s %s`?", name, c->name, sub->name);
+		}
+	for (const relmq__option *o = relmq__common_options; o->name != NULL; o++)
+		if (strcmp(o->name + strlen("--"), word) == 0)
+			(void) snprintf(hint, sizeof(hint), "; did you mean `%s %s`?", name, o->name);
+	refuse(a, "no such command: %s%s", word, hint);
+}
+
 /* `word` is NULL at the end of the command line. */
 static void refuse_subcommand(relmq__args *a, const char *word)
 {
 	char list[LIST_SIZE] = "";
-	for (const relmq__command *c = a->command->subcommands; c->name != NULL; c++)
+	const char *name = a->command->name;
+	relmq__nearest near = { .word = word != NULL ? word : "" };
+	for (const relmq__command *c = a->command->subcommands; c->name != NULL; c++) {
 		add_to_list(list, c->name, strlen(c->name), c[1].name == NULL);
-	refuse(a, "%s takes %s%s%s", a->command->name, list, word != NULL ? ", not " : "", word != NULL ? word : "");
+		relmq__nearest_offer(&near, c->name);
+	}
+	if (near.best != NULL)
+		refuse(a, "%s takes %s, not %s; did you mean `%s %s %s`?", name, list, word, a->program->name, name,
+		    near.best);
+	else
+		refuse(a, "%s takes %s%s%s", name, list, word != NULL ? ", not " : "", near.word);
 }
 
 static void take_operand(parser *p, char *word)
@@ -166,7 +213,7 @@ static void take_operand(parser *p, char *word)
 	} else if (a->command == NULL) {
 		a->command = enter(p, a->program->commands, word);
 		if (a->command == NULL)
-			refuse(a, "no such command: %s", word);
+			refuse_command(a, word);
 	} else if (lacks_subcommand(a)) {
 		a->subcommand = enter(p, a->command->subcommands, word);
 		if (a->subcommand == NULL)

@@ -11,6 +11,7 @@ const relmq__option relmq__common_options[] = {
 	{ "--check-config", .help = "read the configuration, and say whether it is good" },
 	{ "--show-config", .help = "print the values in force and their origins, but no secret" },
 	{ "--help-config", .help = "print every key with its default and range" },
+	{ "--config-schema", .help = "print a JSON Schema of the configuration, for editors" },
 	{ "--version", .help = "print the version" },
 	{ "--help", .help = "print the help; also -h" },
 	{ 0 },

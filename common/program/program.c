@@ -19,10 +19,12 @@
 #include "base/log_json.h"
 #include "program/args.h"
 #include "program/daemon.h"
+#include "program/mistyped.h"
+#include "settings/json_schema.h"
 #include "settings/settings.h"
 #include "settings/variables.h"
 
-typedef enum mode { RUN, CHECK_CONFIG, SHOW_CONFIG, HELP_CONFIG, VERSION, HELP } mode;
+typedef enum mode { RUN, CHECK_CONFIG, SHOW_CONFIG, HELP_CONFIG, CONFIG_SCHEMA, VERSION, HELP } mode;
 
 typedef struct call { /* what the command line asks for */
 	mode mode;
@@ -32,6 +34,7 @@ typedef struct call { /* what the command line asks for */
 } call;
 
 static const relmq__program *program;
+static relmq__mistyped mistyped; /* until a message has told of it */
 
 /* --- process 1 ------------------------------------------------------------------------------- */
 
@@ -106,6 +109,12 @@ static void say(const char *fmt, va_list args, const char *tail)
 	char raw[1024];
 	char text[2048];
 	(void) vsnprintf(raw, sizeof(raw), fmt, args);
+	if (mistyped.word != NULL && strstr(raw, mistyped.word) != NULL) {
+		size_t len = strlen(raw);
+		if (strstr(raw, mistyped.meant) == NULL || strstr(raw, "did you mean") == NULL)
+			(void) snprintf(raw + len, sizeof(raw) - len, "; did you mean %s?", mistyped.meant);
+		mistyped.word = NULL;
+	}
 	relmq__log_escape(raw, text, sizeof(text));
 	(void) fflush(stdout);
 	if (relmq__log_is_json())
@@ -161,6 +170,7 @@ static int parse(call *c, int argc, char **argv)
 	static const char *const modes[] = { [CHECK_CONFIG] = "--check-config",
 		[SHOW_CONFIG] = "--show-config",
 		[HELP_CONFIG] = "--help-config",
+		[CONFIG_SCHEMA] = "--config-schema",
 		[VERSION] = "--version",
 		[HELP] = "--help" };
 	const relmq__args *a = &c->args;
@@ -217,15 +227,44 @@ static bool tell_remarks(const call *c, relmq_log_level least)
 	return passes;
 }
 
+/* An empty RELMQ_CONFIG asks for the defaults, and a script for a DBA needs no configuration. */
+static bool lacks_config(const call *c)
+{
+	bool lacks = c->config == NULL && getenv("RELMQ_CONFIG") == NULL;
+	for (size_t i = 0; i < RELMQ__KEYS_MAX; i++)
+		lacks = lacks && c->from.variable[i] == NULL;
+	for (size_t i = 0; i < c->args.option_count; i++)
+		lacks = lacks && strcmp(c->args.options[i].name, "--print") != 0;
+	return lacks;
+}
+
+static int run_command(const call *c, const relmq__settings *s)
+{
+	if (!asks_for_daemon(c) || program->stop == NULL) /* else several threads may write messages */
+		mistyped = relmq__mistyped_find(s, &c->args);
+	int status = c->args.command->run(s, &c->args);
+	relmq__mistyped left = mistyped;
+	mistyped.word = NULL;
+	if (left.word != NULL)
+		(void) relmq__program_fail(
+		    "warning: the configuration has no %s %s; did you mean %s?", left.kind, left.word, left.meant);
+	return status;
+}
+
 static int run(const call *c, const relmq__settings *s)
 {
 	relmq_log_set(relmq__log_stderr, (relmq_log_level) s->log.level, NULL);
+	if (lacks_config(c))
+		(void) relmq__program_fail("warning: no configuration, so every key has its default; %s",
+		    access("relmq.json", F_OK) == 0
+		        ? "for the file in this folder, add --config relmq.json"
+		        : "name a file with --config or RELMQ_CONFIG, or write one with `relmq init`");
 	(void) tell_remarks(c, asks_for_daemon(c) ? RELMQ_LOG_DEBUG : RELMQ_LOG_WARN);
 	warn_unverified("mysql", &s->mysql.tls);
 	warn_unverified("rabbitmq", &s->rabbitmq.tls);
 	int status = asks_for_daemon(c) ? relmq__daemon_start(c->config, s) : RELMQ__EXIT_OK;
 	if (status == RELMQ__EXIT_OK)
-		status = c->args.command != NULL ? c->args.command->run(s, &c->args) : program->run(s);
+		status = c->args.command != NULL ? run_command(c, s) : program->run(s);
 	relmq__daemon_end();
 	return status;
 }
@@ -305,12 +344,27 @@ static int with_settings(call *c)
 		(void) relmq__program_fail("%s", err.text);
 		return RELMQ__EXIT_USAGE;
 	}
+	if (program->review != NULL && (c->mode == CHECK_CONFIG || (c->mode == RUN && asks_for_daemon(c)))) {
+		c->from.notes.only_doubts = c->mode == RUN; /* a consumer refuses the mistakes itself */
+		program->review(&s, &c->from.notes);
+	}
 	if (c->mode == CHECK_CONFIG)
 		status = check_config(c, &s);
 	else if (c->mode == SHOW_CONFIG)
 		status = show_config(c, &s);
 	else
 		status = run(c, &s);
+	relmq__settings_free(&s);
+	return status;
+}
+
+static int with_defaults(const call *c)
+{
+	relmq__settings s;
+	relmq_error err;
+	if (relmq__settings_default(&s, &err) != RELMQ_OK)
+		return relmq__program_fail("%s", err.text);
+	int status = c->args.command->run(&s, &c->args);
 	relmq__settings_free(&s);
 	return status;
 }
@@ -323,6 +377,10 @@ static int answer(call *c)
 		(void) printf("%s %s\n", program->name, relmq_version());
 	else if (c->mode == HELP_CONFIG)
 		return relmq__settings_reference(stdout) ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED;
+	else if (c->mode == CONFIG_SCHEMA)
+		return relmq__json_schema_print(stdout) ? RELMQ__EXIT_OK : relmq__program_fail("out of memory");
+	else if (c->mode == RUN && c->args.command != NULL && c->args.command->makes_config)
+		return with_defaults(c);
 	else
 		return with_settings(c);
 	return RELMQ__EXIT_OK;

@@ -3,6 +3,7 @@ list(APPEND relmq_library_sources
     common/program/args.c
     common/program/daemon.c
     common/program/help.c
+    common/program/mistyped.c
     common/program/probes.c
     common/program/program.c
     common/program/progress.c

@@ -44,6 +44,7 @@ typedef struct relmq__command {
 	const relmq__option *options;             /* also for its subcommands; or NULL */
 	bool filters;                             /* the command also takes the program's filters */
 	bool no_operands;                         /* the parser refuses any operand */
+	bool makes_config;                        /* `run` gets the defaults: no file and no variable is read */
 	bool daemon;                              /* the command runs until it is stopped */
 	relmq__offer offer;                       /* for the operands */
 	const struct relmq__command *subcommands; /* or NULL */
@@ -71,6 +72,8 @@ enum { /* exit status */
 	RELMQ__EXIT_STOPPED = 3 /* a signal stopped a command; the remaining work is untouched */
 };
 
+struct relmq__config_notes;
+
 typedef struct relmq__program {
 	const char *name, *summary;
 	const relmq__command *commands; /* NULL: a daemon, which has `run` and `stop` */
@@ -84,6 +87,8 @@ typedef struct relmq__program {
 	/** The program's own checks for --check-config; may be NULL. Must not contact a server or run a user's code.
 	 *  Fails with RELMQ_ECONFIG. */
 	relmq_code (*check)(const relmq__settings *s, relmq_error *err);
+	/** Adds a remark for each mistake in the text of the handlers, and each doubt; may be NULL. */
+	void (*review)(const relmq__settings *s, struct relmq__config_notes *notes);
 	/** Called at the first SIGTERM or SIGINT, perhaps before run() has begun. Must be async-signal-safe. */
 	void (*stop)(void);
 } relmq__program;

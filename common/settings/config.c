@@ -383,6 +383,8 @@ static relmq_code read_root(reader *r, const relmq__config_key *table, char *fol
 	json_t *root = NULL;
 	r->folder = folder;
 	relmq_code rc = relmq__config_json(r->file, r->text, r->len, &root, r->err);
+	if (json_is_string(json_object_get(root, "$schema"))) /* is for editors */
+		(void) json_object_del(root, "$schema");
 	if (r->notes != NULL)
 		r->notes->file = json_incref(root);
 	if (rc == RELMQ_OK)
@@ -402,7 +404,12 @@ relmq_code relmq__config_read(
 	reader r = { .file = file, .text = text.data, .len = text.len, .notes = notes, .err = err };
 	if (rc == RELMQ_OK)
 		rc = read_root(&r, table, relmq__config_folder(file), out);
-	relmq__buf_free(&text);
+	if (notes == NULL) {
+		relmq__buf_free(&text);
+		return rc;
+	}
+	notes->text = text;
+	notes->name = file;
 	return rc;
 }
 

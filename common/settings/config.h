@@ -20,6 +20,9 @@ enum { RELMQ__CONFIG_PATH_SIZE = 192 };
 /* What a program's reading finds besides the values. Zero at first; relmq__config_notes_free() ends it. */
 typedef struct relmq__config_notes {
 	struct json_t *file; /* as it was written; NULL: none, or no JSON */
+	relmq__buf text;     /* of that file */
+	const char *name;    /* borrowed: of that file */
+	bool only_doubts;    /* relmq__config_remark_at() leaves out the level error */
 	relmq__buf remarks;  /* each is a byte with its relmq_log_level, a text and a NUL */
 } relmq__config_notes;
 
@@ -40,6 +43,10 @@ RELMQ_CHECK relmq_code relmq__config_set(const relmq__config_key *key, const cha
     relmq__config_notes *notes, relmq_error *err);
 void relmq__config_remark(relmq__config_notes *notes, relmq_log_level level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/** The same for the key at `path`: the text follows "FILE:LINE: " if the file has that key. */
+void relmq__config_remark_at(relmq__config_notes *notes, relmq_log_level level, const char *path, const char *text);
+/** The line of the key at `path`, or of its nearest parent. 0: the file has one line, or lacks even the section. */
+int relmq__config_line(const relmq__config_notes *notes, const char *path);
 void relmq__config_notes_free(relmq__config_notes *notes);
 /** Returns the absolute folder in which `file` was named, where relative paths start. The caller frees the result.
  *  NULL: out of memory, or the folder is gone. */

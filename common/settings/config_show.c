@@ -104,7 +104,7 @@ static void show_object(const relmq__config_key *table, const char *base, unsign
 
 static void show_value(const relmq__config_key *k, const char *at, unsigned depth, relmq__buf *out)
 {
-	char decimal[RELMQ__DECIMAL_SIZE];
+	char decimal[RELMQ__CONFIG_DECIMAL_SIZE];
 	const void *value = at;
 	switch (k->type) {
 	case RELMQ__CONFIG_STRING:

@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "settings/config.h"
 #include "settings/config_inside.h"
+#include "json/text.h"
 
 enum {
 	TEXT_SIZE = sizeof(((relmq_error *) 0)->text),
@@ -57,7 +58,7 @@ static void allowed_list(const relmq__config_key *k, relmq__buf *out)
 
 static void allowed_decimal(const relmq__config_key *k, relmq__buf *out)
 {
-	char min[RELMQ__DECIMAL_SIZE], max[RELMQ__DECIMAL_SIZE];
+	char min[RELMQ__CONFIG_DECIMAL_SIZE], max[RELMQ__CONFIG_DECIMAL_SIZE];
 	relmq__buf_addf(out, "a number from %s to %s, with up to three decimals", relmq__config_decimal(k->min, min),
 	    relmq__config_decimal(k->max, max));
 }
@@ -175,8 +176,30 @@ void relmq__config_remark(relmq__config_notes *notes, relmq_log_level level, con
 	relmq__buf_addf(&notes->remarks, "%c%s%c", (int) level, text, '\0');
 }
 
+int relmq__config_line(const relmq__config_notes *notes, const char *path)
+{
+	char section[RELMQ__VARIABLE_SIZE];
+	const relmq__buf *t = &notes->text;
+	(void) snprintf(section, sizeof(section), "%.*s", (int) strcspn(path, ".["), path);
+	if (json_object_get(notes->file, section) == NULL || t->len == 0 || memchr(t->data, '\n', t->len - 1) == NULL)
+		return 0;
+	return relmq__json_line_of(t->data, t->len, path, NULL);
+}
+
+void relmq__config_remark_at(relmq__config_notes *notes, relmq_log_level level, const char *path, const char *text)
+{
+	int line = relmq__config_line(notes, path);
+	if (level == RELMQ_LOG_ERROR && notes->only_doubts)
+		return;
+	if (line > 0)
+		relmq__config_remark(notes, level, "%s:%d: %s", notes->name, line, text);
+	else
+		relmq__config_remark(notes, level, "%s", text);
+}
+
 void relmq__config_notes_free(relmq__config_notes *notes)
 {
+	relmq__buf_free(&notes->text);
 	json_decref(notes->file);
 	notes->file = NULL;
 	relmq__buf_free(&notes->remarks);

@@ -14,10 +14,10 @@ bool relmq__config_variable(const char *path, char name[RELMQ__VARIABLE_SIZE])
 	return strstr(path, "].") == NULL;
 }
 
-const char *relmq__config_decimal(int64_t thousandths, char text[RELMQ__DECIMAL_SIZE])
+const char *relmq__config_decimal(int64_t thousandths, char text[RELMQ__CONFIG_DECIMAL_SIZE])
 {
 	unsigned long long n = thousandths > 0 ? (unsigned long long) thousandths : 0;
-	int len = snprintf(text, RELMQ__DECIMAL_SIZE, "%llu.%03llu", n / 1000, n % 1000);
+	int len = snprintf(text, RELMQ__CONFIG_DECIMAL_SIZE, "%llu.%03llu", n / 1000, n % 1000);
 	while (text[len - 1] == '0')
 		len--;
 	text[text[len - 1] == '.' ? len - 1 : len] = '\0';

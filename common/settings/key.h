@@ -47,7 +47,7 @@ typedef struct relmq__config_key {
 	const char *deploy;
 } relmq__config_key;
 
-enum { RELMQ__VARIABLE_SIZE = 80, RELMQ__DECIMAL_SIZE = 32 };
+enum { RELMQ__VARIABLE_SIZE = 80, RELMQ__CONFIG_DECIMAL_SIZE = 32 };
 
 /** Does the key's value stand in the file without quotes or brackets? */
 static inline bool relmq__config_is_bare(const relmq__config_key *k)
@@ -56,7 +56,7 @@ static inline bool relmq__config_is_bare(const relmq__config_key *k)
 }
 
 /** A DECIMAL as the file has it: 500 is "0.5", and 2000 is "2". Returns `text`. */
-const char *relmq__config_decimal(int64_t thousandths, char text[RELMQ__DECIMAL_SIZE]);
+const char *relmq__config_decimal(int64_t thousandths, char text[RELMQ__CONFIG_DECIMAL_SIZE]);
 
 /** The variable of the key at `path`: RELMQ_MYSQL_HOST for mysql.host. False: a key inside a list has none. */
 bool relmq__config_variable(const char *path, char name[RELMQ__VARIABLE_SIZE]);

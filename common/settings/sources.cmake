@@ -6,6 +6,7 @@ list(APPEND relmq_library_sources
     common/settings/config_text.c
     common/settings/copy.c
     common/settings/hosts.c
+    common/settings/json_schema.c
     common/settings/key.c
     common/settings/keys.c
     common/settings/keys_checks.c

@@ -2,6 +2,7 @@
 #include "settings/variables.h"
 
 #include <assert.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -341,6 +342,21 @@ static void blame_variable(const relmq__sources *from, relmq_error *err)
 	}
 }
 
+/* Or else the key's line follows the file's name. */
+static void blame_line(const relmq__sources *from, relmq_error *err)
+{
+	char path[RELMQ__CONFIG_PATH_SIZE], place[PATH_MAX + 16];
+	const relmq_error told = *err;
+	const char *rest = strstr(told.text, ": ");
+	if (rest == NULL || from->file == NULL || strncmp(told.text, "RELMQ_", strlen("RELMQ_")) == 0)
+		return;
+	(void) snprintf(path, sizeof(path), "%.*s", (int) strcspn(rest + 2, ": "), rest + 2);
+	int line = relmq__config_line(&from->notes, path);
+	(void) snprintf(place, sizeof(place), "%s:%d", from->file, line);
+	if (line > 0)
+		(void) relmq__config_refuse(err, place, "%s", rest + 2);
+}
+
 /* A script that exports them wants no line about it, but another host than the one in use deserves one. */
 static void remark_yielded(loader *l)
 {
@@ -371,10 +387,12 @@ relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__so
 	relmq__buf_free(&l.yielded);
 	if (rc == RELMQ_OK && from->notes.remarks.failed)
 		rc = relmq__fail_nomem(err);
-	if (rc != RELMQ_OK)
+	if (rc != RELMQ_OK) {
 		relmq__settings_free(s);
-	else if ((rc = relmq__settings_complete(s, path, err)) == RELMQ_ECONFIG)
+	} else if ((rc = relmq__settings_complete(s, path, err)) == RELMQ_ECONFIG) {
 		blame_variable(from, err);
+		blame_line(from, err);
+	}
 	return rc;
 }
 

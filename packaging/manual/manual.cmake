@@ -1,4 +1,4 @@
-# Installs the shells' completions, and the man pages that the programs print. README.md describes the variables.
+# Installs the shells' completions, and the man pages and the JSON Schema that the programs print: see README.md.
 
 set(RELMQ_ZSH_COMPLETION_DIR ${CMAKE_INSTALL_DATADIR}/zsh/site-functions CACHE STRING "Folder for zsh's completion")
 set(RELMQ_NATIVE_PROGRAMS "" CACHE PATH "For a cross build: folder of relmq programs that can print the man pages")
@@ -11,10 +11,25 @@ foreach(name relmq relmq-publisher relmq-consumer relmq-dlx)
 endforeach()
 
 # A sanitizer's runtime does not start under every kernel or sandbox, and that must not fail a build.
-if(NOT RELMQ_MAN_PAGES OR RELMQ_SANITIZE)
+if(RELMQ_SANITIZE)
   return()
 elseif(CMAKE_CROSSCOMPILING AND NOT CMAKE_CROSSCOMPILING_EMULATOR AND NOT RELMQ_NATIVE_PROGRAMS)
   message(STATUS "relmq: no man pages; a cross build needs RELMQ_NATIVE_PROGRAMS or CMAKE_CROSSCOMPILING_EMULATOR")
+  return()
+endif()
+
+set(schema_program ${relmq_admin_target})
+if(RELMQ_NATIVE_PROGRAMS)
+  set(schema_program ${RELMQ_NATIVE_PROGRAMS}/relmq)
+endif()
+add_custom_command(OUTPUT ${PROJECT_BINARY_DIR}/relmq.schema.json
+    COMMAND ${schema_program} --config-schema > relmq.schema.json.part
+    COMMAND ${CMAKE_COMMAND} -E rename relmq.schema.json.part relmq.schema.json
+    DEPENDS ${schema_program} WORKING_DIRECTORY ${PROJECT_BINARY_DIR} VERBATIM)
+add_custom_target(relmq_json_schema ALL DEPENDS ${PROJECT_BINARY_DIR}/relmq.schema.json)
+install(FILES ${PROJECT_BINARY_DIR}/relmq.schema.json DESTINATION ${CMAKE_INSTALL_DATADIR}/relmq OPTIONAL)
+
+if(NOT RELMQ_MAN_PAGES)
   return()
 endif()
 
@@ -42,3 +57,4 @@ foreach(name relmq relmq-publisher relmq-consumer relmq-dlx)
 endforeach()
 relmq_man_page(relmq.json 5 relmq --man-page-config)
 add_custom_target(relmq_man_pages ALL DEPENDS ${relmq_pages})
+add_dependencies(relmq_man_pages relmq_json_schema)

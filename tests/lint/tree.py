@@ -53,6 +53,7 @@ DOORS = {
                "dlx/ladder/ladder.h", "dlx/operate/operate.h"),
     "consumer/": ("dlx/ladder/", "dlx/table/"),  # it sends failed messages into the ladder and the table
 }
+REVIEW = "consumer/review.h"  # each program's main.c, and relmq, check the whole configuration through it
 INCLUDE_ROOTS = ["", "common", "include", "tests"]
 
 DATA = re.compile(r"^tests/fuzz/(corpus|found)/|/recorded/|/go\.sum$|(?<!languages/shop)\.(json|json\.in|png|svg)$")
@@ -137,6 +138,8 @@ def check_includes(tree: Tree) -> Findings:
         own, other = layer(path), layer(target)
         if own is None or other is None:
             yield f"{path}:{number}: {path if own is None else target} is in no layer: see LAYERS in tests/lint/tree.py"
+        elif target == REVIEW and (path.endswith("/main.c") or path.startswith("admin/")):
+            pass
         elif other > own:
             yield f"{path}:{number}: includes {target}, but {LAYERS[other]} lies above {LAYERS[own]}"
         elif is_private(path, target):

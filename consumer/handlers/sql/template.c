@@ -5,10 +5,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
+#include "base/nearest.h"
 #include "sql/lexer.h"
 
 static const struct {
@@ -233,6 +235,19 @@ static relmq_code fail_param(const char *what, const char *at, size_t len, relmq
 	    (int) (len < 60 ? len : 60), at, allowed);
 }
 
+static relmq_code fail_unknown(relmq__sql_token name, relmq_error *err)
+{
+	char word[61];
+	relmq__nearest near = { .word = word };
+	(void) snprintf(word, sizeof(word), "%.*s", (int) name.len, name.at);
+	for (size_t i = 0; i < sizeof(params) / sizeof(params[0]); i++)
+		relmq__nearest_offer(&near, params[i].name);
+	if (near.best == NULL)
+		return fail_param("unknown", name.at, name.len, err);
+	return relmq__fail(
+	    err, RELMQ_ECONFIG, RELMQ_F_FATAL, "unknown parameter %s; did you mean %s?", word, near.best);
+}
+
 /* Parses ".NAME" after ":header". */
 static relmq_code add_header(relmq__sql_part *part, relmq__sql_token *name, const char *end, relmq_error *err)
 {
@@ -303,7 +318,7 @@ static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, cons
 	while (i < known && (strlen(params[i].name) != name->len || memcmp(params[i].name, name->at, name->len) != 0))
 		i++;
 	if (i == known)
-		return fail_param("unknown", name->at, name->len, err);
+		return fail_unknown(*name, err);
 	relmq__sql_part *part = add_part(t, params[i].kind);
 	if (part == NULL)
 		return relmq__fail_nomem(err);
@@ -389,6 +404,26 @@ void relmq__sql_template_free(relmq__sql_template *t)
 	free(t->parts);
 	free(t->sql);
 	*t = (relmq__sql_template){ 0 };
+}
+
+/* A colon behind a word, as in 'urn:type', begins no parameter. */
+static bool names_parameter(const char *at, relmq__sql_token name)
+{
+	for (size_t i = 0; !isalnum((unsigned char) at[-1]) && i < sizeof(params) / sizeof(params[0]); i++)
+		if (name.len == strlen(params[i].name) && memcmp(at, params[i].name, name.len) == 0)
+			return true;
+	return false;
+}
+
+relmq__sql_token relmq__sql_template_quoted(const relmq__sql_template *t)
+{
+	const char *end = t->sql + strlen(t->sql);
+	relmq__sql_token token = relmq__sql_next(t->sql, end);
+	for (; token.kind != RELMQ__SQL_END; token = relmq__sql_next(token.at + token.len, end))
+		for (const char *at = token.at; token.kind == RELMQ__SQL_QUOTED && at < token.at + token.len; at++)
+			if (*at == ':' && names_parameter(at, relmq__sql_next(at, end)))
+				return relmq__sql_next(at, end);
+	return token;
 }
 
 void relmq__sql_template_render(

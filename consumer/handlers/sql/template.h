@@ -17,6 +17,7 @@
 #include <relmq/error.h>
 
 #include "base/buf.h"
+#include "sql/lexer.h"
 #include "json/path.h"
 
 typedef enum relmq__sql_part_kind {
@@ -71,6 +72,9 @@ typedef struct relmq__sql_template {
  *  end the transaction. On failure nothing is left to free. */
 RELMQ_CHECK relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq_error *err);
 void relmq__sql_template_free(relmq__sql_template *t);
+
+/** The first name of a parameter that stands inside quotes, and so is plain text. An END token: there is none. */
+relmq__sql_token relmq__sql_template_quoted(const relmq__sql_template *t);
 
 /** Appends the literal that a parameter stands for. */
 typedef void (*relmq__sql_value_fn)(relmq__buf *out, const relmq__sql_part *param, void *arg);

@@ -124,22 +124,23 @@ Test(options, configuration_that_is_wrong)
 	env_expect_line(&e, "relmq", migrate, USAGE, file);
 }
 
-/* Mistakes that only the consumer's own check finds. */
+/* All programs find a mistake in the text. Only the consumer needs the handlers' files. */
 Test(options, check_config_looks_into_the_consumer_queues)
 {
 	static const struct {
 		const char *queue, *what;
+		bool in_text;
 	} wrong[] = {
 		{ "\"handler\":{\"kind\":\"sql\",\"statements\":[\"DO 1\",\"DO :nothing\"]}",
-		    "queue a: statement 2: unknown parameter :nothing" },
+		    "queue a: statement 2: unknown parameter :nothing", true },
 		{ "\"id_from\":\"x-id\",\"handler\":{\"kind\":\"plugin\",\"path\":\"/no.so\"}",
-		    "queue a: id_from must be header.NAME" },
+		    "queue a: id_from must be header.NAME", true },
 		{ "\"handler\":{\"kind\":\"plugin\",\"path\":\"/no/such.so\"}",
-		    "queue a: plugin /no/such.so: No such file" },
-		{ "\"handler\":{\"kind\":\"exec\",\"command\":[\"/no/such\"]}",
-		    "queue a: exec /no/such: No such file" },
+		    "queue a: plugin /no/such.so: No such file", false },
+		{ "\"handler\":{\"kind\":\"exec\",\"command\":[\"/no/such\"]}", "queue a: exec /no/such: No such file",
+		    false },
 		{ "\"handler\":{\"kind\":\"http\",\"url\":\"http://a/\",\"headers_file\":\"/no/such\"}",
-		    "queue a: handler.headers_file: /no/such: cannot read" },
+		    "queue a: handler.headers_file: /no/such: cannot read", false },
 	};
 	char *check[] = { (char *) "--check-config", NULL };
 	EACH(i, wrong)
@@ -149,6 +150,7 @@ Test(options, check_config_looks_into_the_consumer_queues)
 		    config, sizeof(config), "{\"consumer\":{\"queues\":[{\"queue\":\"a\",%s}]}}", wrong[i].queue);
 		write_config(config);
 		env_expect_line(&e, "relmq-consumer", check, USAGE, wrong[i].what);
-		env_expect_line(&e, "relmq-publisher", check, 0, "ok");
+		env_expect_line(&e, "relmq-publisher", check, wrong[i].in_text ? USAGE : 0,
+		    wrong[i].in_text ? wrong[i].what : "ok");
 	}
 }

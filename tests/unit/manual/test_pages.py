@@ -36,7 +36,7 @@ def options_in(*patterns):
     return {option for file in files for option in re.findall(r'"(--[a-z][a-z-]*)"', file.read_text())}
 
 
-COMMON = options_in("common/program/program.c")
+COMMON = options_in("common/program/program.c") - {"--print"}  # the frame only looks for it
 ALL = [command for program in PROGRAMS for command in commands(program)]
 VALUES = {"--by": "key", "--body": "hex", "--indexes": "all", "--print": "sql"}  # any other option takes "1" or "1s"
 
@@ -72,7 +72,7 @@ class Tables(unittest.TestCase):
         for command in ALL:
             others = {option for other in ALL if other[0] == command[0] for option in offers(*other, "-")}
             for option in others - set(offers(*command, "-")):
-                self.assertEqual(refusal(*command, option), f"no such option: {option}", command)
+                self.assertEqual(refusal(*command, option).split(";")[0], f"no such option: {option}", command)
 
     def test_subcommands_and_choices_are_those_that_a_refusal_names(self):
         for line in "outbox", "saga", "outbox list --status", "saga list --state":

@@ -172,7 +172,7 @@ static int finish(child *c)
 
 static void no_environment(void)
 {
-	(void) unsetenv("RELMQ_CONFIG");
+	(void) setenv("RELMQ_CONFIG", "", 1); /* the defaults, without a warning */
 	(void) unsetenv("RELMQ_MYSQL_PASSWORD");
 	(void) unsetenv("RELMQ_RABBITMQ_PASSWORD");
 }
@@ -202,9 +202,9 @@ static const struct {
 	{ { "go", "in", "--n=" }, 2, "", "tool: --n takes a number" },
 	{ { "bare", "x" }, 2, "", "tool: bare takes no operand: x (" },
 	{ { "echo", "-h1" }, 2, "", "tool: no such option here: -h1; write -- before such an id (" },
-	{ { "echo", "--ye" }, 2, "", "tool: no such option here: --ye (" },
-	{ { "echo", "--ke=a" }, 2, "", "tool: no such option here: --ke=a (" },
-	{ { "--vers" }, 2, "", "tool: no such option: --vers (" },
+	{ { "echo", "--ye" }, 2, "", "tool: no such option here: --ye; did you mean --yes? (" },
+	{ { "echo", "--ke=a" }, 2, "", "tool: no such option here: --ke=a; did you mean --key? (" },
+	{ { "--vers" }, 2, "", "tool: no such option: --vers; did you mean --version? (" },
 	{ { "--version=1" }, 2, "", "tool: --version takes no value (" },
 	{ { "echo", "--key" }, 2, "", "tool: --key needs a value (" },
 	{ { "echo", "--name=" }, 2, "", "tool: --name takes a name of 1 to 3 bytes (" },
@@ -223,6 +223,11 @@ static const struct {
 	{ { "fail" }, 1, "", "tool: two\\x0alines\n" },
 	{ { "fail", "x" }, 2, "", "tool: takes no x (--help tells more)\n" },
 	{ { NULL }, 2, "", "tool: which command? (--help tells more)\n" },
+	{ { "ehco" }, 2, "", "tool: no such command: ehco; did you mean `tool echo`? (" },
+	{ { "out" }, 2, "", "tool: no such command: out; did you mean `tool go out`? (" },
+	{ { "help" }, 2, "", "tool: no such command: help; did you mean `tool --help`? (" },
+	{ { "go", "otu" }, 2, "", "tool: go takes in or out, not otu; did you mean `tool go out`? (" },
+	{ { "echo", "-yes" }, 2, "", "tool: no such option here: -yes; did you mean --yes? (" },
 	{ { "nope" }, 2, "", "tool: no such command: nope (--help tells more)\n" },
 	{ { "--nope", "echo" }, 2, "", "tool: no such option: --nope (--help tells more)\n" },
 	{ { "echo", "--config" }, 2, "", "tool: --config needs a file (--help tells more)\n" },
@@ -233,8 +238,8 @@ static const struct {
 	{ { "--check-config", "--config", "good.json" }, 0, "good.json: ok\n", "" },
 	{ { "--check-config", "--config", "bad.json" }, 2, "", "tool: bad.json: log: must be" },
 	{ { "--check-config" }, 0, "no file, defaults: ok\n", "" },
-	{ { "--show-config" }, 0, "{\n  \"mysql\": {\n", "" },
-	{ { "--help-config" }, 0, "mysql.host = \"127.0.0.1\"\n", "" },
+	{ { "--show-config" }, 0, "{\n  \"broker\": ", "" },
+	{ { "--help-config" }, 0, "broker = \"rabbitmq\"\n", "" },
 	{ { "--version" }, 0, "tool ", "" },
 	{ { "--help" }, 0, "tool - a tool\n\nusage: tool [OPTION]... COMMAND", "" },
 	{ { "echo", "--help", "--config", "bad.json" }, 0, "tool - a tool\n", "" },
@@ -297,9 +302,9 @@ Test(program, the_default_file_counts_when_it_has_content_and_none_is_named)
 	(void) scratch_text("good.json", "{\"publisher\":{\"window\":5}}");
 	cr_assert_eq(chdir(scratch), 0);
 	(void) unsetenv("RELMQ_CONFIG");
-	expect_packaged(NULL, 0, "window 1000\n", "");
+	expect_packaged(NULL, 0, "window 1000\n", "tool: warning: no configuration");
 	(void) scratch_text("default.json", "");
-	expect_packaged(NULL, 0, "window 1000\n", "");
+	expect_packaged(NULL, 0, "window 1000\n", "tool: warning: no configuration");
 	(void) scratch_text("default.json", "{");
 	expect_packaged(NULL, 2, "", "tool: default.json:1");
 	(void) scratch_text("default.json", "{\"publisher\":{\"window\":7}}");

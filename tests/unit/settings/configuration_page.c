@@ -60,7 +60,8 @@ static void print_default(const relmq__config_key *k)
 
 static void print_range(const relmq__config_key *k)
 {
-	char min[RELMQ__DURATION_SIZE], max[RELMQ__DURATION_SIZE], from[RELMQ__DECIMAL_SIZE], to[RELMQ__DECIMAL_SIZE];
+	char min[RELMQ__DURATION_SIZE], max[RELMQ__DURATION_SIZE], from[RELMQ__CONFIG_DECIMAL_SIZE],
+	    to[RELMQ__CONFIG_DECIMAL_SIZE];
 	switch (k->type) {
 	case RELMQ__CONFIG_DECIMAL:
 		(void) printf("%s to %s", relmq__config_decimal(k->min, from), relmq__config_decimal(k->max, to));

@@ -111,7 +111,7 @@ Test(config, a_decimal_has_up_to_three_places)
 	};
 	static const char *const good[] = { "0", "0.001", "0.5", "1.001", "16.667", "20", "99999.999", "100000" };
 	static const char *const bad[] = { "-1", "0.0005", "1e-30", "1.0001", "100000.001", "1e300", "\"5\"", "null" };
-	char text[64], shown[RELMQ__DECIMAL_SIZE];
+	char text[64], shown[RELMQ__CONFIG_DECIMAL_SIZE];
 	relmq_error err = RELMQ_ERROR_INIT;
 	int64_t n = 0;
 	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {

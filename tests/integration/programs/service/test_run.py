@@ -25,7 +25,7 @@ class BeforeTheStart(Managed):
         self.handle({"kind": "plugin", "path": "gone.so"})
         self.assertRegex(self.call("relmq", "run", status=2), r"\A[^\n]* error consumer: queue orders: .*gone.so.*\n\Z")
         self.assertIn("gone.so", self.call("relmq", "run", "--check-config", status=2))
-        self.call("relmq", "--check-config")
+        self.assertRegex(self.call("relmq", "--check-config"), "cannot start on this machine: .*gone.so")
 
 
 class Running(Managed, OnServers):

@@ -1,0 +1,31 @@
+/* admin/setup/statements.c - prepares each queue's statements in a session of its own. Runs none of them. */
+#include "admin/setup/statements.h"
+
+#include "consumer/review.h"
+#include "program/program.h"
+
+enum { LOCK_WAIT_S = 2 };
+
+void relmq__setup_statements(const relmq__settings *s)
+{
+	relmq__db db = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	for (const relmq__consumer_queue *q = s->consumer.queues; q < s->consumer.queues + s->consumer.queue_count;
+	     q++) {
+		if (q->handler.kind != RELMQ__HANDLER_SQL)
+			continue;
+		relmq_code code =
+		    db.mysql != NULL ? RELMQ_OK : relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);
+		if (code == RELMQ_OK)
+			code = relmq__consumer_prepare(q, &db, &err);
+		if (code == RELMQ_ECONFIG) {
+			(void) relmq__program_fail(
+			    "setup: warning: queue %s: %s; its consumer cannot start until that is mended", q->queue,
+			    err.text);
+		} else if (code != RELMQ_OK) {
+			(void) relmq__program_fail("setup: warning: the statements were not all checked: %s", err.text);
+			break;
+		}
+	}
+	relmq__db_close(&db);
+}

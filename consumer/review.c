@@ -1,0 +1,88 @@
+/* consumer/review.c - parses each statement, `id_from` and `type_from` as the consumer does. */
+#include "consumer/review.h"
+
+#include <stdio.h>
+
+#include "consumer/delivery/identity.h"
+#include "consumer/handlers/sql/sql.h"
+#include "consumer/handlers/sql/statement.h"
+
+typedef struct review {
+	relmq__config_notes *notes;
+	const relmq__consumer_queue *queue;
+	size_t index; /* of the queue */
+} review;
+
+static void remark(const review *r, relmq_log_level level, const char *key, const char *where, const char *what)
+{
+	char path[RELMQ__CONFIG_PATH_SIZE], text[1024];
+	(void) snprintf(path, sizeof(path), "consumer.queues[%zu].%.100s", r->index, key);
+	(void) snprintf(text, sizeof(text), "queue %.80s: %s%s", r->queue->queue, where, what);
+	relmq__config_remark_at(r->notes, level, path, text);
+}
+
+static void review_statement(const review *r, const relmq__statement *given, const char *key, const char *where)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__sql_statement s;
+	relmq__buf variables = { 0 };
+	relmq_code code = relmq__sql_statement_open(&s, given, &variables, &err);
+	relmq__buf_free(&variables);
+	if (code != RELMQ_OK) {
+		remark(r, RELMQ_LOG_ERROR, key, where, err.text);
+		return;
+	}
+	relmq__sql_token quoted = relmq__sql_template_quoted(&s.text);
+	if (quoted.kind != RELMQ__SQL_END) {
+		char text[200];
+		(void) snprintf(text, sizeof(text),
+		    "%.*s stands inside quotes, so it is plain text and gets no value; remove the quotes, or use CONCAT()",
+		    (int) quoted.len, quoted.at);
+		remark(r, RELMQ_LOG_WARN, key, where, text);
+	}
+	relmq__sql_statement_close(&s);
+}
+
+static void review_handler(const review *r, const relmq__handler_settings *h)
+{
+	char key[100], where[120];
+	for (size_t i = 0; i < h->statement_count; i++) {
+		(void) snprintf(key, sizeof(key), "handler.statements[%zu]", i);
+		(void) snprintf(where, sizeof(where), "statement %zu: ", i + 1);
+		review_statement(r, &h->statements[i], key, where);
+	}
+	for (size_t c = 0; c < h->when_count; c++)
+		for (size_t i = 0; i < h->when[c].statement_count; i++) {
+			(void) snprintf(key, sizeof(key), "handler.when[%zu].statements[%zu]", c, i);
+			(void) snprintf(
+			    where, sizeof(where), "type \"%.60s\", statement %zu: ", h->when[c].type, i + 1);
+			review_statement(r, &h->when[c].statements[i], key, where);
+		}
+}
+
+void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes)
+{
+	for (size_t i = 0; i < s->consumer.queue_count; i++) {
+		const relmq__consumer_queue *q = &s->consumer.queues[i];
+		const review r = { notes, q, i };
+		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__identity identity = { 0 };
+		if (relmq__identity_parse(&identity, q->id_from, &err) != RELMQ_OK)
+			remark(&r, RELMQ_LOG_ERROR, "id_from", "", err.text);
+		if (q->handler.kind != RELMQ__HANDLER_SQL)
+			continue;
+		if (relmq__identity_parse_type(&identity, q->handler.type_from, &err) != RELMQ_OK)
+			remark(&r, RELMQ_LOG_ERROR, "handler.type_from", "", err.text);
+		review_handler(&r, &q->handler);
+	}
+}
+
+relmq_code relmq__consumer_prepare(const relmq__consumer_queue *q, relmq__db *db, relmq_error *err)
+{
+	relmq__handler *h = NULL;
+	relmq_code code = relmq__handler_sql_open(&h, &q->handler, err);
+	if (code == RELMQ_OK)
+		code = h->ops->check(h, db, err);
+	relmq__handler_close(h);
+	return code;
+}

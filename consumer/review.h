@@ -1,0 +1,15 @@
+/* consumer/review.h - judges the text of the queues and their handlers. All four programs use it, so that they agree on
+ * a configuration. Opens none of a handler's files, and runs no statement. */
+#ifndef RELMQ_CONSUMER_REVIEW_H
+#define RELMQ_CONSUMER_REVIEW_H
+
+#include "db/session.h"
+#include "settings/config.h"
+
+/** A mistake is a remark of the level error, and a parameter inside quotes a warning. Contacts no server. */
+void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes);
+/** Has the server prepare the statements of an sql handler, as a consumer does at its start. RELMQ_ECONFIG names the
+ *  first that it refuses. */
+RELMQ_CHECK relmq_code relmq__consumer_prepare(const relmq__consumer_queue *q, relmq__db *db, relmq_error *err);
+
+#endif
