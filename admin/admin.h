@@ -22,6 +22,8 @@ int relmq__admin_adopt(const relmq__settings *s, const relmq__args *args);
  *  exit status is 1 when a row has been ready for longer. */
 int relmq__admin_status(const relmq__settings *s, const relmq__args *a);
 
+/** Gives a message to a queue's handler, and commits nothing. Exit status 4: the handler has failed it. */
+int relmq__admin_try(const relmq__settings *s, const relmq__args *a);
 /** Writes one message to the outbox. With `--wait`, exit status 3: it has no outcome yet; 4: it has failed. */
 int relmq__admin_send(const relmq__settings *s, const relmq__args *a);
 /** Prints the messages that finish, until SIGTERM or SIGINT. */

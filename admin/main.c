@@ -188,6 +188,14 @@ static const relmq__option send_options[] = {
 	{ 0 },
 };
 
+static const relmq__option try_options[] = {
+	{ "--parked", "ID", .help = "take this parked message, which stays parked", .min = 1, .max = NAME_BYTES_MAX },
+	{ "--call",
+	    .help = "also do what no rollback undoes: call an http, exec or plugin handler, or change a MyISAM table" },
+	MESSAGE_OPTIONS,
+	{ 0 },
+};
+
 static const relmq__option tail_options[] = {
 	{ "--since", "DURATION", .help = "begin so far in the past; default: 1m", .takes = RELMQ__TAKES_DURATION },
 	{ "--once", .help = "show what has finished, and end" },
@@ -301,6 +309,10 @@ static const relmq__command commands[] = {
 	    .run = relmq__admin_migrate, .options = migrate_options, .no_operands = true },
 	{ "run", NULL, "run the relay, the consumer and serve in one process, until it is stopped",
 	    .run = relmq__admin_run, .no_operands = true, .daemon = true, .check = relmq__consumer_daemon_check },
+	{ "try", "[OPTION]... QUEUE [PAYLOAD]",
+	    "run a message through the queue's handler, show what happens, and roll back; PAYLOAD is JSON, a file, - for "
+	    "stdin, or a file of relmq-dlx export. Exit 4 when the handler fails it",
+	    .run = relmq__admin_try, .options = try_options, .offer = RELMQ__OFFER_QUEUE },
 	{ "send", "[OPTION]... QUEUE PAYLOAD", "write a message to the outbox; PAYLOAD is JSON, a file, or - for stdin",
 	    .run = relmq__admin_send, .options = send_options, .offer = RELMQ__OFFER_QUEUE },
 	{ "tail", "[OPTION]... [QUEUE]...", "show messages as they are done, retried or parked",

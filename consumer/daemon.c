@@ -16,20 +16,12 @@
 
 static relmq__engine engine;
 
-static const relmq__handler_factory *factory_of(const relmq__consumer_queue *entry)
-{
-#define X(id, name, external) &relmq__##name##_factory,
-	static const relmq__handler_factory *const by_kind[] = { RELMQ__HANDLER_KINDS(X) };
-#undef X
-	return by_kind[entry->handler.kind];
-}
-
 static relmq_code open_queue(
     relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err)
 {
 	relmq_error why = RELMQ_ERROR_INIT;
 	if (relmq__work_queue_configure(q, s, entry, &why) != RELMQ_OK ||
-	    factory_of(entry)->open(&q->handler, s, entry, &why) != RELMQ_OK)
+	    relmq__handler_factory_of(entry)->open(&q->handler, s, entry, &why) != RELMQ_OK)
 		return relmq__work_queue_error(q, &why, err);
 	assert(relmq__handler_is_external(q->handler) == relmq__handler_kind_is_external(entry->handler.kind));
 	return RELMQ_OK;
@@ -39,7 +31,7 @@ static relmq_code check_queue(const relmq__settings *s, const relmq__consumer_qu
 {
 	relmq_error why = RELMQ_ERROR_INIT;
 	relmq__work_queue q = { 0 };
-	const relmq__handler_factory *factory = factory_of(entry);
+	const relmq__handler_factory *factory = relmq__handler_factory_of(entry);
 	relmq_code code = relmq__work_queue_configure(&q, s, entry, &why);
 	if (code == RELMQ_OK)
 		code = factory->check != NULL ? factory->check(entry, &why) : factory->open(&q.handler, s, entry, &why);
@@ -74,7 +66,8 @@ static relmq_code allow_open_files(const relmq__consumer_settings *s, relmq_erro
 	struct rlimit limit;
 	rlim_t calls = 0;
 	for (size_t i = 0; i < s->queue_count; i++)
-		calls += factory_of(&s->queues[i])->socket_per_call ? (rlim_t) s->queues[i].concurrency : 0;
+		calls +=
+		    relmq__handler_factory_of(&s->queues[i])->socket_per_call ? (rlim_t) s->queues[i].concurrency : 0;
 	rlim_t least = calls + calls / SPARE_PART + OTHER_FILES, wanted = least + FD_SETSIZE;
 	if (calls == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted)
 		return RELMQ_OK;

@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "outbox/json.h"
 #include "program/program.h"
+#include "json/path.h"
 #include "json/text.h"
 
 enum { READ_BYTES = 64 << 10, PAYLOAD_MAX = 512 << 20 };
@@ -18,6 +19,39 @@ static bool begins_like_json(const char *text, size_t len)
 {
 	const char *at = relmq__json_skip_blanks(text, text + len);
 	return at < text + len && (*at == '{' || *at == '[');
+}
+
+/* --- exports --------------------------------------------------------------------------------- */
+
+bool relmq__typed_message_next(const relmq__typed_message *m, relmq__export_record *e)
+{
+	json_error_t why;
+	if (m->payload.len == 0)
+		return false;
+	const char *at = m->payload.data, *end = at + m->payload.len;
+	at = e->text != NULL ? e->text + e->len : at + relmq__utf8_bom(at, m->payload.len);
+	at += strspn(at, " \t\r\n[,]");
+	if (at == end)
+		return false;
+	json_t *record = json_loadb(at, (size_t) (end - at), JSON_DISABLE_EOF_CHECK, &why);
+	*e = (relmq__export_record){ at, (size_t) why.position, e->number + 1, "" };
+	if (record == NULL)
+		(void) snprintf(e->wrong, sizeof(e->wrong), "not JSON: %s", why.text);
+	json_decref(record);
+	return e->wrong[0] == '\0';
+}
+
+static bool has_member(const relmq__export_record *e, const char *name)
+{
+	return relmq__json_find(e->text, e->len, &(relmq__json_step){ name, strlen(name), 0 }, 1).kind !=
+	    RELMQ__JSON_MISSING;
+}
+
+static bool is_export(const relmq__typed_message *m)
+{
+	relmq__export_record e = { 0 };
+	return relmq__typed_message_next(m, &e) && has_member(&e, "queue") && has_member(&e, "properties") &&
+	    has_member(&e, "headers") && (has_member(&e, "body") || has_member(&e, "body_base64"));
 }
 
 /* --- the bytes ------------------------------------------------------------------------------- */
@@ -53,7 +87,7 @@ static int read_file(relmq__typed_message *m, const char *path, const char *comm
 	return status;
 }
 
-int relmq__typed_message_read(relmq__typed_message *m, const relmq__args *a)
+static int read_payload(relmq__typed_message *m, const relmq__args *a)
 {
 	const char *command = a->command->name, *text = relmq__args_text(a, "--text");
 	*m = (relmq__typed_message){ .source = "the payload", .payload.max = PAYLOAD_MAX };
@@ -69,6 +103,14 @@ int relmq__typed_message_read(relmq__typed_message *m, const relmq__args *a)
 		return read_file(m, given, command);
 	m->source = "standard input";
 	return read_stream(m, stdin, command);
+}
+
+int relmq__typed_message_read(relmq__typed_message *m, const relmq__args *a)
+{
+	int status = read_payload(m, a);
+	m->is_export = status == RELMQ__EXIT_OK && !relmq__args_has(a, "--text") &&
+	    !relmq__args_has(a, "--content-type") && is_export(m);
+	return status;
 }
 
 /* --- the message ----------------------------------------------------------------------------- */
@@ -144,6 +186,16 @@ int relmq__typed_message_build(relmq__typed_message *m, const relmq__args *a)
 	if (status == RELMQ__EXIT_OK && relmq__outbox_check(&m->msg, &err) != RELMQ_OK)
 		status = relmq__program_misuse("%s: %s", a->command->name, err.text);
 	return status;
+}
+
+const char *relmq__typed_message_option(const relmq__args *a)
+{
+	static const char *const names[] = { "--text", "--id", "--key", "--type", "--header", "--content-type",
+		"--correlation-id", "--reply-to" };
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (relmq__args_has(a, names[i]))
+			return names[i];
+	return NULL;
 }
 
 void relmq__typed_message_free(relmq__typed_message *m)

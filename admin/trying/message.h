@@ -11,6 +11,7 @@ typedef struct relmq__typed_message {
 	relmq_msg msg;      /* borrows from the members below, and from the command line */
 	const char *source; /* of the payload, for messages */
 	bool claims_json;   /* by its file's name */
+	bool is_export;     /* the payload is what `relmq-dlx export` writes */
 	relmq__buf payload, header_texts;
 	relmq_header *headers;
 } relmq__typed_message;
@@ -22,5 +23,16 @@ int relmq__typed_message_read(relmq__typed_message *m, const relmq__args *a);
 /** Makes `msg` of those bytes and the options, for the queue that the first operand names, and checks it. */
 int relmq__typed_message_build(relmq__typed_message *m, const relmq__args *a);
 void relmq__typed_message_free(relmq__typed_message *m);
+/** The first option that describes the message, or NULL. */
+const char *relmq__typed_message_option(const relmq__args *a);
+
+typedef struct relmq__export_record { /* zero: before the first */
+	const char *text;             /* valid JSON, in the payload */
+	size_t len, number;
+	char wrong[200]; /* why the records have ended early; or "" */
+} relmq__export_record;
+
+/** Moves to the next message of an export: JSON objects on one line or several, also in arrays. False: the end. */
+bool relmq__typed_message_next(const relmq__typed_message *m, relmq__export_record *e);
 
 #endif

@@ -5,6 +5,7 @@
 #ifndef RELMQ_JSON_PATH_H
 #define RELMQ_JSON_PATH_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 enum { RELMQ__JSON_STEPS_MAX = 32 };
@@ -41,5 +42,14 @@ relmq__json_value relmq__json_find(const char *text, size_t len, const relmq__js
  *  bytes above 127; a quoted name ends at the next quote. Names point into `text`. Returns the number of bytes parsed.
  *  *count is SIZE_MAX when the next step is malformed or exceeds RELMQ__JSON_STEPS_MAX. */
 size_t relmq__json_steps(const char *text, size_t len, relmq__json_step steps[RELMQ__JSON_STEPS_MAX], size_t *count);
+
+/* --- nearest.c ------------------------------------------------------------------------------- */
+
+enum { RELMQ__JSON_PATH_SIZE = 256 };
+
+/** For a path that checked text lacks: writes the nearest one that it has, such as ".items[0].price". False: it has
+ *  none. Parses the whole text into memory, so it is for messages to people only. */
+bool relmq__json_nearest(
+    const char *text, size_t len, const relmq__json_step *steps, size_t count, char out[RELMQ__JSON_PATH_SIZE]);
 
 #endif

@@ -1,5 +1,6 @@
 list(APPEND relmq_library_sources
     common/json/digits.c
+    common/json/nearest.c
     common/json/path.c
     common/json/place.c
     common/json/print.c

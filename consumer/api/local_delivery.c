@@ -1,5 +1,7 @@
 /* consumer/api/local_delivery.c - relmq_test_deliver(): turns a message of relmq/outbox.h into the delivery that the
  * relay and the broker would make of it, and uses neither. */
+#include "consumer/api/local_delivery.h"
+
 #include <stdio.h>
 #include <time.h>
 
@@ -11,8 +13,8 @@
 #include "records/envelope.h"
 
 /* What relmq_outbox_add() writes and the relay reads again. */
-static bool fill(
-    relmq__msg *out, const relmq_msg *m, const relmq__buf *headers, const relmq__buf *properties, relmq_error *err)
+static bool fill(relmq__msg *out, const relmq_msg *m, const relmq__buf *headers, const relmq__buf *properties,
+    const char *default_content_type, relmq_error *err)
 {
 	relmq__item item = { 0 };
 	char made[RELMQ__UUID_SIZE] = "";
@@ -25,6 +27,7 @@ static bool fill(
 		with_id.message_id = made;
 	relmq__row_columns columns = relmq__outbox_values(&with_id, headers, properties);
 	columns.created_us = (uint64_t) time(NULL) * 1000000;
+	columns.default_content_type = default_content_type;
 	if (relmq__envelope(&item, out, &columns))
 		return true;
 	if (item.reason[0] != '\0') /* else there was no memory */
@@ -34,7 +37,7 @@ static bool fill(
 	return false;
 }
 
-static relmq_delivery *make_delivery(const relmq_msg *msg, relmq_error *err)
+relmq_delivery *relmq__local_delivery(const relmq_msg *msg, const char *default_content_type, relmq_error *err)
 {
 	relmq_msg m;
 	relmq_delivery *d = NULL;
@@ -49,7 +52,7 @@ static relmq_delivery *make_delivery(const relmq_msg *msg, relmq_error *err)
 		code = relmq__outbox_headers(&headers, &m, err);
 	if (code == RELMQ_OK)
 		code = relmq__outbox_properties(&properties, &m, err);
-	if (code == RELMQ_OK && fill(sent, &m, &headers, &properties, err)) {
+	if (code == RELMQ_OK && fill(sent, &m, &headers, &properties, default_content_type, err)) {
 		d = relmq__delivery_new(sent);
 		sent = NULL;
 	}
@@ -70,7 +73,7 @@ relmq_verdict relmq_test_deliver(
 	if (fn == NULL || msg == NULL)
 		(void) relmq__fail(&err, RELMQ_EINVAL, 0, "handler or message is NULL");
 	else
-		d = make_delivery(msg, &err);
+		d = relmq__local_delivery(msg, NULL, &err);
 	if (d != NULL) {
 		d->queue = d->consumer = msg->routing_key;
 		d->attempt = attempt;

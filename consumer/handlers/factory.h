@@ -18,4 +18,12 @@ typedef struct relmq__handler_factory {
 RELMQ__HANDLER_KINDS(X)
 #undef X
 
+static inline const relmq__handler_factory *relmq__handler_factory_of(const relmq__consumer_queue *entry)
+{
+#define X(id, name, external) &relmq__##name##_factory,
+	static const relmq__handler_factory *const by_kind[] = { RELMQ__HANDLER_KINDS(X) };
+#undef X
+	return by_kind[entry->handler.kind];
+}
+
 #endif

@@ -282,6 +282,12 @@ static relmq_code run_in_test(relmq__steps *s, const step *what, relmq_error *er
 		return relmq__fail_nomem(err);
 	if (strstr(s->sql.data, s->sql.data + from) != s->sql.data + from)
 		return RELMQ_OK;
+	relmq__buf sql = { 0 };
+	bool marked = false;
+	relmq_code code = s->skips_marked ? is_marked(&s->db, &sql, what, &marked, err) : RELMQ_OK;
+	relmq__buf_free(&sql);
+	if (code != RELMQ_OK || marked)
+		return code;
 	relmq_verdict verdict = what->fn(s->db.mysql, what->arg);
 	if (verdict == RELMQ_DONE)
 		return RELMQ_OK;

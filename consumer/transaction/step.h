@@ -21,6 +21,7 @@ typedef struct relmq__steps {
 	                   * be taken, and the database is the cause: the handler is to run again */
 	bool is_test;              /* relmq_test_deliver(): `db` has the test's connection or none, `sql`
 	                   * the names of the steps that were taken */
+	bool skips_marked;         /* with `is_test`, for `relmq try`: message_step is read */
 } relmq__steps;
 
 void relmq__steps_free(relmq__steps *s);

@@ -171,6 +171,8 @@ static bool check_warnings(batch *b, size_t i)
 
 static bool check_result(batch *b, size_t i)
 {
+	if (b->observer != NULL)
+		b->observer->ran(&step_at(b, i)->set->all[step_at(b, i)->index], &b->trip.results[i]);
 	if (b->trip.results[i].warnings > 0 && has_warnings_checked(step_at(b, i)) && !check_warnings(b, i))
 		return false;
 	const step *s = step_at(b, i);
@@ -320,7 +322,10 @@ static void share(batch *b, step *s, size_t same)
 static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 {
 	statement *st = &s->set->all[s->index];
-	if (!render_or_refuse(b, s))
+	bool is_valid = render_or_refuse(b, s);
+	if (b->observer != NULL)
+		b->observer->rendered(st, s->index, &b->source);
+	if (!is_valid)
 		return false;
 	if (same > 1)
 		share(b, s, same);
@@ -353,7 +358,7 @@ static void add_clock_guard(batch *b, step s)
  * So do those of a message that has failed before. */
 static bool must_go_stepwise(const batch *b, const relmq__sql_set *set)
 {
-	return b->db->together.refused || set->stepwise ||
+	return b->db->together.refused || set->stepwise || b->observer != NULL ||
 	    (set->may_end && (set->trust != RELMQ__SQL_KEEPS || b->ds[b->added]->isolated));
 }
 

@@ -29,6 +29,13 @@ typedef struct relmq__sql_set {
 	_Atomic relmq__sql_trust trust;
 } relmq__sql_set;
 
+/* For `relmq try`. The statements of an observed batch go one by one. */
+typedef struct relmq__sql_observer {
+	/** `source` has given the statement its values, or has refused one. */
+	void (*rendered)(const relmq__sql_statement *s, size_t index, const relmq__sql_source *source);
+	void (*ran)(const relmq__sql_statement *s, const relmq__trip_result *result);
+} relmq__sql_observer;
+
 typedef struct relmq__sql_batch {
 	/* Set by the caller; the other members are zero at first. */
 	relmq__db *db;
@@ -38,6 +45,7 @@ typedef struct relmq__sql_batch {
 	int64_t until_ms; /* no message begins later, except the first and those between two checks of the clock */
 	size_t stride;    /* messages between two checks of the clock */
 	relmq__sql_source source;
+	const relmq__sql_observer *observer; /* or NULL */
 
 	size_t added;              /* messages */
 	relmq_delivery **unmarked; /* the first whose mark is not added; NULL: no marks are */

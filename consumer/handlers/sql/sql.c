@@ -27,6 +27,7 @@ typedef struct sql_handler {
 	bool strict, unbatched;
 	atomic_bool quick; /* the messages of the last batch were */
 	relmq__identity type_from;
+	const relmq__sql_observer *observer;
 } sql_handler;
 
 /* --- the check at start-up ------------------------------------------------------------------- */
@@ -131,6 +132,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 		.n = n,
 		.until_ms = until_ms,
 		.stride = h->quick ? QUICK_STRIDE : 1,
+		.observer = h->observer,
 		.source.strict = h->strict };
 	while (b.added < n && !b.closed) {
 		statements *s = find(h, ds[b.added]);
@@ -149,6 +151,16 @@ static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db,
 {
 	size_t ran;
 	return run_batch(base, d->marks != NULL ? d->marks->unmarked : &d, 1, &ran, db, scratch, 0);
+}
+
+const relmq__sql_set *relmq__handler_sql_choose(const relmq__handler *h, relmq_delivery *d)
+{
+	return find((const sql_handler *) h, d);
+}
+
+void relmq__handler_sql_observe(relmq__handler *h, const relmq__sql_observer *observer)
+{
+	((sql_handler *) h)->observer = observer;
 }
 
 /* --- open, check and close ------------------------------------------------------------------- */

@@ -9,4 +9,10 @@
 RELMQ_CHECK relmq_code relmq__handler_sql_open(
     relmq__handler **out, const relmq__handler_settings *settings, relmq_error *err);
 
+/* For `relmq try`; see batch.h. */
+struct relmq__sql_observer;
+/** The statements for the message's type; NULL: it has none. */
+const struct relmq__sql_set *relmq__handler_sql_choose(const relmq__handler *h, relmq_delivery *d);
+void relmq__handler_sql_observe(relmq__handler *h, const struct relmq__sql_observer *observer);
+
 #endif

@@ -83,6 +83,7 @@ static void note_verb(relmq__sql_statement *s)
 	relmq__sql_token verb = find_verb(sql, end), next = next_outer_word(verb, end);
 	bool sets = relmq__sql_is_word(verb, "SET") && !relmq__sql_is_word(next, "STATEMENT");
 	bool sets_its_own = sets && *next.at == '@' && strcasestr(sql, "autocommit") == NULL;
+	s->counts_changes = writes(verb);
 	s->may_end = !writes(verb) && !relmq__sql_is_word(verb, "SELECT") && !sets_its_own;
 	if (relmq__sql_is_word(verb, "CALL"))
 		s->results = RELMQ__TRIP_CALL;

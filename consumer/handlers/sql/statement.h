@@ -18,9 +18,10 @@ typedef struct relmq__sql_statement {
 	relmq__sql_use *uses; /* one for each part of the text, and then one for each carrier */
 	size_t use_count;
 	bool must_change;
-	bool takes_values;  /* from parameters or variables */
-	bool reads_a_count; /* ROW_COUNT() or FOUND_ROWS(), so nothing may run between it and the statement before */
-	bool may_end;       /* the transaction, as a procedure may */
+	bool counts_changes; /* an INSERT, UPDATE, DELETE or REPLACE */
+	bool takes_values;   /* from parameters or variables */
+	bool reads_a_count;  /* ROW_COUNT() or FOUND_ROWS(), so nothing may run between it and the statement before */
+	bool may_end;        /* the transaction, as a procedure may */
 	relmq__trip_kind results;
 	_Atomic int64_t warns_until_ms; /* SHOW WARNINGS follows the statement until then */
 	pthread_rwlock_t lock;

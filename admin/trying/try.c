@@ -1,0 +1,190 @@
+/* admin/trying/try.c - `relmq try`: finds the message on the command line, among the parked ones or in an export, and
+ * gives it to a trial. */
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admin/trying/message.h"
+#include "admin/trying/wait.h"
+#include "base/error.h"
+#include "base/nearest.h"
+#include "consumer/trial/trial.h"
+#include "dlx/operate/operate.h"
+#include "program/program.h"
+#include "json/path.h"
+#include "json/text.h"
+#include "json/write.h"
+
+enum { LOCK_WAIT_S = 5 };
+
+typedef struct request {
+	const relmq__settings *settings;
+	const char *queue, *parked_id;
+	bool calls;
+	relmq__trial *trial;
+	size_t ends[RELMQ__TRIAL_UNKNOWN + 1]; /* how many messages have ended so */
+} request;
+
+static int fail(const relmq_error *err)
+{
+	(void) relmq__program_fail("try: %s", err->text);
+	return err->code == RELMQ_ECONFIG || err->code == RELMQ_EINVAL ? RELMQ__EXIT_USAGE : RELMQ__EXIT_FAILED;
+}
+
+/* The functions below return an exit status, which is 0 for any outcome of the handler. */
+
+static int try_typed(request *r, relmq__typed_message *m, const relmq__args *a)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
+	int status = relmq__typed_message_build(m, a);
+	if (status == RELMQ__EXIT_OK && relmq__trial_run(r->trial, &m->msg, &end, &err) != RELMQ_OK)
+		return fail(&err);
+	r->ends[end]++;
+	return status;
+}
+
+/* --- a parked message ------------------------------------------------------------------------ */
+
+static relmq_code read_parked(const request *r, relmq__buf *record, relmq_error *err)
+{
+	relmq__db db;
+	relmq__opened o = { 0 };
+	relmq__catalog *catalog = relmq__catalog_new(r->settings);
+	if (catalog == NULL)
+		return relmq__fail_nomem(err);
+	relmq_code code = relmq__db_open_any(&db, &r->settings->mysql, LOCK_WAIT_S, false, err);
+	if (code == RELMQ_OK)
+		code = relmq__catalog_open(catalog, &db, r->queue, 0, r->parked_id, &o, err);
+	if (code == RELMQ_OK && o.body.len < o.entry.size)
+		code = relmq__fail(err, RELMQ_ETOOBIG, 0, "it is too large: try the file of relmq-dlx export");
+	if (code == RELMQ_OK) {
+		relmq__json_object(record, NULL);
+		relmq__json_string(record, "id", r->parked_id);
+		relmq__json_rawn(record, "properties", o.properties.data, o.properties.len);
+		relmq__json_rawn(record, "headers", o.headers.data, o.headers.len);
+		relmq__json_base64(record, "body_base64", o.body.len > 0 ? o.body.data : "", o.body.len);
+		relmq__json_end_object(record);
+	}
+	relmq__opened_free(&o);
+	relmq__catalog_free(catalog);
+	relmq__db_close(&db);
+	return record->failed ? relmq__fail_nomem(err) : code;
+}
+
+static int try_parked(request *r)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__buf record = { 0 };
+	relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
+	int status = RELMQ__EXIT_OK;
+	if (read_parked(r, &record, &err) != RELMQ_OK)
+		status = relmq__program_fail(
+		    "try: cannot read the parked message %s of queue %s: %s", r->parked_id, r->queue, err.text);
+	else if (relmq__trial_run_parked(r->trial, record.data, record.len, &end, &err) != RELMQ_OK)
+		status = fail(&err);
+	r->ends[end]++;
+	relmq__buf_free(&record);
+	return status;
+}
+
+/* --- an export ------------------------------------------------------------------------------- */
+
+static bool member_is(const relmq__export_record *e, const char *name, const char *text)
+{
+	relmq__json_value v = relmq__json_find(e->text, e->len, &(relmq__json_step){ name, strlen(name), 0 }, 1);
+	return v.kind == RELMQ__JSON_STRING && relmq__json_says(v.text, v.len, text, strlen(text));
+}
+
+static bool is_chosen(const request *r, const relmq__export_record *e)
+{
+	return member_is(e, "queue", r->queue) && (r->parked_id == NULL || member_is(e, "id", r->parked_id));
+}
+
+static int check_export(const request *r, const relmq__typed_message *m)
+{
+	relmq__export_record e = { 0 };
+	size_t chosen = 0;
+	while (relmq__typed_message_next(m, &e))
+		chosen += is_chosen(r, &e);
+	if (e.wrong[0] != '\0')
+		return relmq__program_misuse("try: %s, message %zu: %s", m->source, e.number, e.wrong);
+	if (chosen == 0)
+		return relmq__program_misuse("try: %s has no message%s%s of queue %s", m->source,
+		    r->parked_id != NULL ? " " : "", r->parked_id != NULL ? r->parked_id : "", r->queue);
+	if (chosen > 1 && r->calls)
+		return relmq__program_misuse("try: --call takes one message: choose it with --parked ID");
+	return RELMQ__EXIT_OK;
+}
+
+static int try_export(request *r, const relmq__typed_message *m)
+{
+	relmq__export_record e = { 0 };
+	size_t tried = 0;
+	int status = check_export(r, m);
+	while (status == RELMQ__EXIT_OK && relmq__typed_message_next(m, &e)) {
+		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
+		if (!is_chosen(r, &e))
+			continue;
+		if (tried++ > 0)
+			(void) putchar('\n');
+		relmq_code code = relmq__trial_run_parked(r->trial, e.text, e.len, &end, &err);
+		if (code == RELMQ_EINVAL)
+			return relmq__program_misuse("try: %s, message %zu: %s", m->source, e.number, err.text);
+		status = code == RELMQ_OK ? status : fail(&err);
+		r->ends[end]++;
+	}
+	if (status == RELMQ__EXIT_OK && e.number > 1 && r->parked_id == NULL)
+		(void) printf("\n%zu messages: %zu done, %zu failed, %zu without an outcome, %zu of other queues\n",
+		    e.number, r->ends[RELMQ__TRIAL_DONE], r->ends[RELMQ__TRIAL_FAILED],
+		    r->ends[RELMQ__TRIAL_SHOWN] + r->ends[RELMQ__TRIAL_UNKNOWN], e.number - tried);
+	return status;
+}
+
+/* --- the command ----------------------------------------------------------------------------- */
+
+static int try_messages(request *r, const relmq__args *a)
+{
+	relmq__typed_message m = { 0 };
+	bool from_parking = r->parked_id != NULL && a->operand_count == 1;
+	int status = from_parking ? RELMQ__EXIT_OK : relmq__typed_message_read(&m, a);
+	const char *option = relmq__typed_message_option(a);
+	if (status == RELMQ__EXIT_OK && (m.is_export || from_parking) && option != NULL)
+		status = relmq__program_misuse("try: a parked message is tried as it is, without %s", option);
+	else if (status == RELMQ__EXIT_OK && (m.is_export || from_parking))
+		status = from_parking ? try_parked(r) : try_export(r, &m);
+	else if (status == RELMQ__EXIT_OK && r->parked_id != NULL)
+		status =
+		    relmq__program_misuse("try: --parked takes no payload, but at most a file of relmq-dlx export");
+	else if (status == RELMQ__EXIT_OK)
+		status = try_typed(r, &m, a);
+	relmq__typed_message_free(&m);
+	if (status != RELMQ__EXIT_OK)
+		return status;
+	if (r->ends[RELMQ__TRIAL_FAILED] > 0)
+		return RELMQ__EXIT_MESSAGE_FAILED;
+	return r->ends[RELMQ__TRIAL_UNKNOWN] > 0 ? RELMQ__EXIT_FAILED : RELMQ__EXIT_OK;
+}
+
+int relmq__admin_try(const relmq__settings *s, const relmq__args *a)
+{
+	request r = { s, a->operands[0], relmq__args_text(a, "--parked"), .calls = relmq__args_has(a, "--call") };
+	relmq__nearest near = { .word = r.queue };
+	relmq_error err = RELMQ_ERROR_INIT;
+	const relmq__consumer_queue *queue = NULL;
+	if (r.queue == NULL)
+		return relmq__program_misuse("try takes a QUEUE, and a payload or --parked ID");
+	for (size_t i = 0; i < s->consumer.queue_count; i++) {
+		relmq__nearest_offer(&near, s->consumer.queues[i].queue);
+		queue = strcmp(s->consumer.queues[i].queue, r.queue) == 0 ? &s->consumer.queues[i] : queue;
+	}
+	if (queue == NULL && near.best != NULL)
+		return relmq__program_misuse(
+		    "try: consumer.queues has no queue %s; did you mean %s?", r.queue, near.best);
+	if (queue == NULL)
+		return relmq__program_misuse("try: consumer.queues has no queue %s", r.queue);
+	int status =
+	    relmq__trial_open(&r.trial, s, queue, r.calls, &err) == RELMQ_OK ? try_messages(&r, a) : fail(&err);
+	relmq__trial_close(r.trial);
+	return status;
+}

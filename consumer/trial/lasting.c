@@ -1,0 +1,130 @@
+/* consumer/trial/lasting.c - finds out whether a statement may reach a table that no rollback restores. Knows no
+ * grammar: a statement may reach whatever it names, and whatever the definition of that names. */
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/idset.h"
+#include "consumer/trial/parts.h"
+#include "sql/lexer.h"
+
+#define NOT_THE_SERVERS " NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')"
+
+enum { SCHEMA, NAME, TEXT };
+
+static const char tables_sql[] =
+    "SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_SCHEMA" NOT_THE_SERVERS
+    " AND TABLE_TYPE <> 'SEQUENCE' AND ENGINE IN"
+    " (SELECT ENGINE FROM information_schema.ENGINES WHERE TRANSACTIONS <> 'YES')";
+
+/* A definition that the account may not read is NULL or empty. */
+static const char *const definitions_sql[] = {
+	"SELECT ROUTINE_SCHEMA, ROUTINE_NAME, ROUTINE_DEFINITION FROM information_schema.ROUTINES"
+	" WHERE ROUTINE_SCHEMA" NOT_THE_SERVERS,
+	"SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE, ACTION_STATEMENT FROM information_schema.TRIGGERS"
+	" WHERE EVENT_OBJECT_SCHEMA" NOT_THE_SERVERS,
+	"SELECT TABLE_SCHEMA, TABLE_NAME, VIEW_DEFINITION FROM information_schema.VIEWS"
+	" WHERE TABLE_SCHEMA" NOT_THE_SERVERS,
+};
+
+enum { KINDS = sizeof(definitions_sql) / sizeof(definitions_sql[0]) };
+
+typedef struct reach {
+	relmq__idset names;
+	bool anything; /* by SQL that cannot be read */
+	bool file;
+} reach;
+
+/* Leaves out case and quotes. */
+static uint64_t hash_of(const char *name, size_t len)
+{
+	uint64_t hash = 0;
+	for (size_t i = 0; i < len; i++)
+		if (name[i] != '`' && name[i] != '"')
+			hash = hash * 1000003 + (uint64_t) tolower((unsigned char) name[i]);
+	return hash;
+}
+
+static void add_name(reach *r, const char *name, size_t len)
+{
+	r->anything = !relmq__idset_add(&r->names, hash_of(name, len)) || r->anything;
+}
+
+static void add_names(reach *r, const char *sql)
+{
+	const char *end = sql + strlen(sql);
+	for (relmq__sql_token t = relmq__sql_next(sql, end); t.kind != RELMQ__SQL_END;
+	     t = relmq__sql_next(t.at + t.len, end)) {
+		if (t.kind == RELMQ__SQL_WORD || (t.kind == RELMQ__SQL_QUOTED && *t.at != '\''))
+			add_name(r, t.at, t.len);
+		r->anything = r->anything || relmq__sql_is_word(t, "EXECUTE") || t.kind == RELMQ__SQL_OPEN;
+		r->file = r->file || relmq__sql_is_word(t, "OUTFILE") || relmq__sql_is_word(t, "DUMPFILE");
+	}
+}
+
+static bool is_named(const reach *r, MYSQL_ROW row)
+{
+	return relmq__idset_has(&r->names, hash_of(row[SCHEMA], strlen(row[SCHEMA]))) &&
+	    relmq__idset_has(&r->names, hash_of(row[NAME], strlen(row[NAME])));
+}
+
+static void add_definitions(reach *r, MYSQL_RES *rows)
+{
+	mysql_data_seek(rows, 0);
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
+		if (!is_named(r, row))
+			continue;
+		if (row[TEXT] == NULL || row[TEXT][0] == '\0')
+			r->anything = true;
+		else
+			add_names(r, row[TEXT]);
+	}
+}
+
+static relmq_code follow(reach *r, relmq__db *db, relmq_error *err)
+{
+	MYSQL_RES *all[KINDS] = { 0 };
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < KINDS && code == RELMQ_OK; i++)
+		code = relmq__db_query(db, definitions_sql[i], strlen(definitions_sql[i]), &all[i], err);
+	for (size_t known = 0; code == RELMQ_OK && known < r->names.count;) {
+		known = r->names.count;
+		for (size_t i = 0; i < KINDS; i++)
+			add_definitions(r, all[i]);
+	}
+	for (size_t i = 0; i < KINDS; i++)
+		mysql_free_result(all[i]);
+	return code;
+}
+
+static void name_table(const reach *r, MYSQL_RES *tables, bool by_name, relmq__buf *why)
+{
+	mysql_data_seek(tables, 0);
+	for (MYSQL_ROW row; why->len == 0 && (row = mysql_fetch_row(tables)) != NULL;)
+		if (!by_name || is_named(r, row))
+			relmq__buf_addf(why, "%smay change %s.%s, a %s table",
+			    by_name ? "" : "runs SQL that cannot be read, and so ", row[SCHEMA], row[NAME], row[TEXT]);
+}
+
+relmq_code relmq__trial_find_lasting(relmq__db *db, const char *sql, relmq__buf *why, relmq_error *err)
+{
+	reach r = { 0 };
+	MYSQL_RES *tables = NULL;
+	if (!relmq__idset_init(&r.names, 0))
+		return relmq__fail_nomem(err);
+	add_name(&r, db->settings->database, strlen(db->settings->database));
+	add_names(&r, sql);
+	relmq_code code = follow(&r, db, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_query(db, tables_sql, strlen(tables_sql), &tables, err);
+	if (code == RELMQ_OK)
+		name_table(&r, tables, true, why);
+	if (code == RELMQ_OK && r.anything)
+		name_table(&r, tables, false, why);
+	if (r.file && why->len == 0)
+		relmq__buf_adds(why, "may write a file");
+	mysql_free_result(tables);
+	relmq__idset_free(&r.names);
+	return why->failed ? relmq__fail_nomem(err) : code;
+}

@@ -1,0 +1,57 @@
+/* consumer/trial/parts.h - what the files of this folder share. */
+#ifndef RELMQ_CONSUMER_TRIAL_PARTS_H
+#define RELMQ_CONSUMER_TRIAL_PARTS_H
+
+#include "consumer/delivery/delivery.h"
+#include "consumer/queue/work_queue.h"
+
+enum { RELMQ__TRIAL_LOCK_WAIT_S = 5 };
+
+typedef struct relmq__trial relmq__trial;
+
+struct relmq__trial {
+	const relmq__settings *settings;
+	relmq__work_queue queue; /* has no handler for a plugin that may not act */
+	bool may_act;
+	relmq__db db;     /* a new session for each message, so that none meets the variables of another */
+	char xid[64];     /* of the XA transaction; "": the server has none */
+	int64_t last_row; /* of the outbox, before the handler; -1: new rows cannot be found */
+};
+
+/* --- print.c --------------------------------------------------------------------------------- */
+
+/** Prints a line in which no byte can harm a terminal. */
+void relmq__trial_say(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/** Prints the beginning of a payload of `size` bytes, indented. */
+void relmq__trial_say_body(const char *bytes, size_t len, size_t size);
+
+/* --- transaction.c --------------------------------------------------------------------------- */
+
+/** Begins a transaction that no statement can commit, unless `xid` is "" afterwards. */
+RELMQ_CHECK relmq_code relmq__trial_begin(relmq__trial *t, relmq_error *err);
+/** Prints the rows that the transaction has added to the outbox. */
+RELMQ_CHECK relmq_code relmq__trial_say_emits(relmq__trial *t, relmq_error *err);
+/** Rolls back, says so, and closes the session. */
+void relmq__trial_roll_back(relmq__trial *t);
+
+/* --- lasting.c ------------------------------------------------------------------------------- */
+
+/** Says in `why` what a statement may change for good: a table without transactions, or a file. Follows names through
+ *  views, triggers and routines, and so errs on the safe side as far as the account sees them. "": nothing. */
+RELMQ_CHECK relmq_code relmq__trial_find_lasting(relmq__db *db, const char *sql, relmq__buf *why, relmq_error *err);
+
+/* --- statements.c ---------------------------------------------------------------------------- */
+
+/** For `sql`: says which of the message's statements no rollback would undo. */
+RELMQ_CHECK relmq_code relmq__trial_check_statements(relmq__trial *t, relmq_delivery *d, bool *lasts, relmq_error *err);
+/** Runs the `sql` handler, and prints each statement with its values and its result. */
+relmq_verdict relmq__trial_run_statements(relmq__trial *t, relmq_delivery *d, relmq__buf *scratch);
+
+/* --- call.c ---------------------------------------------------------------------------------- */
+
+/** Prints what an external handler would get. */
+RELMQ_CHECK relmq_code relmq__trial_say_request(const relmq__trial *t, relmq_delivery *d, relmq_error *err);
+/** Makes one call. The delivery has no verdict if the service never had it; the log says why. */
+RELMQ_CHECK relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq_error *err);
+
+#endif

@@ -1,0 +1,99 @@
+/* consumer/trial/transaction.c - the transaction of a trial.
+ *
+ * It is an XA transaction that is never prepared. In one of those the server refuses COMMIT, ROLLBACK and all that
+ * commits implicitly, also inside a procedure, and the end of the session rolls it back. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "consumer/trial/parts.h"
+
+enum { EMITS_SHOWN = 20, EMIT_BYTES = 4000 };
+
+/* The session's clock stands still, so its rows are those with that time. Others commit rows meanwhile. */
+static void prepare_for_emits(relmq__trial *t)
+{
+	relmq_error ignored;
+	if (relmq__db_number(&t->db, "SELECT MAX(id) FROM message_outbox", 0, &t->last_row, &ignored) != RELMQ_OK ||
+	    relmq__db_execf(&t->db, NULL, &ignored, "SET timestamp = UNIX_TIMESTAMP(NOW(6))") != RELMQ_OK)
+		t->last_row = -1;
+}
+
+relmq_code relmq__trial_begin(relmq__trial *t, relmq_error *err)
+{
+	prepare_for_emits(t);
+	(void) snprintf(t->xid, sizeof(t->xid), "relmq try %llu", (unsigned long long) relmq__random_below(INT64_MAX));
+	relmq_code code = relmq__db_execf(&t->db, NULL, err, "XA START '%s'", t->xid);
+	if (code == RELMQ_EDB && err->native == ER_NOT_SUPPORTED_YET) { /* Galera */
+		t->xid[0] = '\0';
+		code = relmq__db_begin(&t->db, err);
+	}
+	return code == RELMQ_OK ? relmq__db_execf(&t->db, NULL, err, "SAVEPOINT relmq_trial") : code;
+}
+
+static void say_emit(MYSQL_ROW row, const unsigned long *lengths)
+{
+	enum { ID, EXCHANGE, ROUTING_KEY, KEY, TYPE, DELAY_MS, HEADERS, SIZE, PAYLOAD };
+	char delay[RELMQ__DURATION_SIZE];
+	relmq__buf line = { 0 };
+	if (lengths[EXCHANGE] > 0)
+		relmq__buf_addf(&line, "exchange %s, routing key %s", row[EXCHANGE], row[ROUTING_KEY]);
+	else
+		relmq__buf_addf(&line, "queue %s", row[ROUTING_KEY]);
+	if (lengths[KEY] > 0)
+		relmq__buf_addf(&line, ", key %s", row[KEY]);
+	if (lengths[TYPE] > 0)
+		relmq__buf_addf(&line, ", type %s", row[TYPE]);
+	if (row[DELAY_MS] != NULL && row[DELAY_MS][0] != '-') {
+		relmq__duration_text(strtoll(row[DELAY_MS], NULL, 10), delay);
+		relmq__buf_addf(&line, ", due in %s", delay);
+	}
+	relmq__trial_say("emits message %s for %s", row[ID], line.failed ? "?" : line.data);
+	if (row[HEADERS] != NULL)
+		relmq__trial_say("    headers %s", row[HEADERS]);
+	relmq__trial_say_body(row[PAYLOAD], lengths[PAYLOAD], strtoull(row[SIZE], NULL, 10));
+	relmq__buf_free(&line);
+}
+
+relmq_code relmq__trial_say_emits(relmq__trial *t, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	MYSQL_RES *res = NULL;
+	if (t->last_row < 0) {
+		relmq__trial_say(
+		    "note: emits are not shown, because the account may not read message_outbox or set timestamp");
+		return RELMQ_OK;
+	}
+	relmq__buf_addf(&sql,
+	    "SELECT msg_id, exchange, routing_key, business_key, type,"
+	    " TIMESTAMPDIFF(MICROSECOND, NOW(6), next_retry_at) DIV 1000, headers, OCTET_LENGTH(payload),"
+	    " LEFT(payload, %d) FROM message_outbox WHERE id > %lld AND updated_at = NOW(6) ORDER BY id LIMIT %d",
+	    EMIT_BYTES, (long long) t->last_row, EMITS_SHOWN + 1);
+	relmq_code code = relmq__db_ask(&t->db, &sql, &res, err);
+	MYSQL_ROW row;
+	for (int i = 0; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; i++)
+		if (i < EMITS_SHOWN)
+			say_emit(row, mysql_fetch_lengths(res));
+		else
+			relmq__trial_say("emits further messages");
+	mysql_free_result(res);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* The savepoint's warning tells of a table without transactions. The locks are free before the session ends. */
+void relmq__trial_roll_back(relmq__trial *t)
+{
+	relmq_error ignored;
+	bool is_open = t->db.mysql != NULL;
+	bool lasts = is_open && relmq__db_execf(&t->db, NULL, &ignored, "ROLLBACK TO relmq_trial") == RELMQ_OK &&
+	    mysql_warning_count(t->db.mysql) > 0;
+	if (is_open && t->xid[0] != '\0') {
+		(void) !relmq__db_execf(&t->db, NULL, &ignored, "XA END '%s'", t->xid);
+		(void) !relmq__db_execf(&t->db, NULL, &ignored, "XA ROLLBACK '%s'", t->xid);
+	} else if (is_open) {
+		(void) relmq__db_give_up(&t->db, RELMQ_OK);
+	}
+	relmq__db_close(&t->db);
+	relmq__trial_say("rolled back%s", lasts ? ", but the changes to a table without transactions stay" : "");
+}

@@ -1,0 +1,284 @@
+/* consumer/trial/trial.c - makes the delivery, runs the queue's handler as a worker would, and says the outcome. */
+#include "consumer/trial/trial.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "consumer/api/local_delivery.h"
+#include "consumer/delivery/emit.h"
+#include "consumer/delivery/saga_answer.h"
+#include "consumer/handlers/factory.h"
+#include "consumer/transaction/step.h"
+#include "consumer/trial/parts.h"
+#include "db/literal.h"
+#include "db/trip.h"
+#include "dlx/ladder/ladder.h"
+#include "dlx/ladder/parked.h"
+#include "dlx/table/parked_json.h"
+#include "outbox/parent.h"
+#include "records/inbox.h"
+
+static int kind_of(const relmq__trial *t)
+{
+	return t->queue.settings->handler.kind;
+}
+
+/* --- outcomes -------------------------------------------------------------------------------- */
+
+static relmq__trial_end say_no_outcome(relmq__trial_end end, const char *why)
+{
+	relmq__trial_say("no outcome: %s", why);
+	return end;
+}
+
+static relmq__trial_end say_outcome(const relmq__trial *t, relmq_delivery *d)
+{
+	char delay[RELMQ__DURATION_SIZE];
+	const char *reason = d->reason[0] != '\0' ? d->reason : "the handler gave no reason";
+	if (d->verdict == RELMQ_DONE) {
+		relmq__trial_say("outcome: done");
+		return RELMQ__TRIAL_DONE;
+	}
+	int64_t delay_ms = d->pause_ms > 0 ? d->pause_ms : relmq__work_queue_delay_ms(&t->queue, d);
+	relmq__duration_text(delay_ms, delay);
+	if (delay_ms > 0)
+		relmq__trial_say(
+		    "outcome: %s %s: %s", d->pause_ms > 0 ? "pause the queue for" : "retry in", delay, reason);
+	else
+		relmq__trial_say("outcome: %s: %s", d->saga.role == RELMQ__ROLE_COMMAND ? "failed" : "parked", reason);
+	return RELMQ__TRIAL_FAILED;
+}
+
+/* What a consumer commits with DONE. */
+static relmq_code write_emits(relmq__trial *t, relmq_delivery *d, relmq_error *err)
+{
+	relmq_outbox *writer = NULL;
+	relmq__buf sql = { 0 };
+	relmq_code code = d->emit != NULL ? relmq_outbox_open(&writer, t->db.mysql, NULL, err) : RELMQ_OK;
+	if (writer != NULL)
+		code = relmq__emit_gather(d->emit, relmq_delivery_id(d), writer, err);
+	if (writer != NULL && code == RELMQ_OK)
+		code = relmq__outbox_flush(writer, err);
+	relmq_outbox_close(writer);
+	if (code == RELMQ_OK)
+		code = relmq__participant_succeeded(&t->db, &sql, &d, 1, err);
+	relmq__buf_free(&sql);
+	return code == RELMQ_OK ? relmq__trial_say_emits(t, err) : code;
+}
+
+/* --- handlers -------------------------------------------------------------------------------- */
+
+static relmq_code run_external(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+{
+	relmq_code code = relmq__trial_call(t, d, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (d->verdict == 0) {
+		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN,
+		    d->reason[0] != '\0' ? d->reason
+		                         : "the handler never had the message, so a consumer would wait for it");
+		return RELMQ_OK;
+	}
+	*end = say_outcome(t, d);
+	if (d->verdict != RELMQ_DONE || (d->emit == NULL && d->saga.role == RELMQ__ROLE_NONE))
+		return RELMQ_OK;
+	relmq__db_close(&t->db); /* the server may have dropped it during the call */
+	code = relmq__db_open_any(&t->db, &t->settings->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
+	if (code == RELMQ_OK)
+		code = relmq__trial_begin(t, err);
+	if (code == RELMQ_OK)
+		code = write_emits(t, d, err);
+	relmq__trial_roll_back(t);
+	return code;
+}
+
+/* A plugin's steps run in the same transaction. */
+static relmq_verdict run_handler(relmq__trial *t, relmq_delivery *d)
+{
+	relmq__handler *h = t->queue.handler;
+	relmq__buf scratch = { 0 };
+	relmq__steps steps = { .db = { .mysql = t->db.mysql }, .is_test = true, .skips_marked = true };
+	d->steps = &steps;
+	relmq_verdict verdict = kind_of(t) == RELMQ__HANDLER_SQL ? relmq__trial_run_statements(t, d, &scratch)
+	                                                         : h->ops->run(h, d, &t->db, &scratch);
+	d->steps = NULL;
+	relmq__trip_take_back(&t->db);
+	relmq__buf_free(&steps.sql);
+	relmq__buf_free(&scratch);
+	return steps.lost.code == RELMQ_OK ? verdict : RELMQ_RETRY;
+}
+
+static relmq_code run_and_judge(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+{
+	relmq__delivery_answer(d, run_handler(t, d));
+	unsigned number = t->db.mysql != NULL ? mysql_errno(t->db.mysql) : CR_SERVER_LOST;
+	relmq__db_class class = relmq__db_classify(number);
+	if (number == ER_XAER_RMFAIL) {
+		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN,
+		    "the server has refused a COMMIT, ROLLBACK, START TRANSACTION or DDL, which could not be rolled back."
+		    " Remove it: in a consumer it lets a crash double the effect");
+	} else if (number != 0 && (class == RELMQ__DB_RETRY_TX || relmq__db_is_outage(class))) {
+		relmq__trial_say(
+		    "no outcome: a consumer would run the message again, and count no attempt: %s", d->reason);
+		*end = RELMQ__TRIAL_UNKNOWN;
+	} else {
+		relmq_code code = d->verdict == RELMQ_DONE ? write_emits(t, d, err) : RELMQ_OK;
+		if (code != RELMQ_OK)
+			return code;
+		*end = say_outcome(t, d);
+	}
+	return RELMQ_OK;
+}
+
+static relmq_code run_in_transaction(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+{
+	const relmq__handler *h = t->queue.handler;
+	bool lasts = false;
+	relmq_code code = relmq__work_queue_check(&t->queue, &t->db, err);
+	if (code == RELMQ_OK && kind_of(t) == RELMQ__HANDLER_SQL)
+		code = relmq__trial_check_statements(t, d, &lasts, err);
+	if (code == RELMQ_OK && h->ops->runs_user_code)
+		code = relmq__trip_lend(&t->db, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (lasts && !t->may_act) {
+		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN, "nothing has run; --call runs it all the same");
+		return RELMQ_OK;
+	}
+	code = relmq__trial_begin(t, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (t->xid[0] == '\0' && (h->calls_procedures || h->ops->runs_user_code))
+		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN,
+		    "nothing has run: the handler could commit, and this server has no XA transactions to prevent that");
+	else
+		code = run_and_judge(t, d, end, err);
+	relmq__trial_roll_back(t);
+	return code;
+}
+
+/* --- a delivery ------------------------------------------------------------------------------ */
+
+static relmq_code ask_inbox(relmq__trial *t, const relmq_delivery *d, bool *is_done, relmq_error *err)
+{
+	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+	relmq__buf sql = { 0 };
+	MYSQL_RES *res = NULL;
+	relmq__buf_adds(&sql, "SELECT 1 FROM message_inbox WHERE state = " RELMQ__SQL_INBOX_DONE " AND consumer = ");
+	relmq__sql_bytes(&sql, d->consumer, strlen(d->consumer));
+	relmq__buf_adds(&sql, " AND msg_id = ");
+	relmq__sql_bytes(&sql, id.bytes, id.len);
+	relmq_code code = relmq__db_ask(&t->db, &sql, &res, err);
+	*is_done = code == RELMQ_OK && mysql_num_rows(res) > 0;
+	mysql_free_result(res);
+	relmq__buf_free(&sql);
+	return code == RELMQ_EDB && err->native == ER_NO_SUCH_TABLE ? RELMQ_OK : code;
+}
+
+static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+{
+	bool is_done = false;
+	relmq_code code = relmq__db_open_any(&t->db, &t->settings->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
+	if (code == RELMQ_OK)
+		code = ask_inbox(t, d, &is_done, err);
+	if (is_done)
+		relmq__trial_say(
+		    "note: the inbox has this id as done, so a consumer would drop the message as a duplicate");
+	if (is_done && t->may_act)
+		*end = say_no_outcome(RELMQ__TRIAL_UNKNOWN, "nothing has run, because --call would repeat the effect");
+	else if (code == RELMQ_OK && relmq__handler_is_external(t->queue.handler))
+		code = run_external(t, d, end, err);
+	else if (code == RELMQ_OK)
+		code = run_in_transaction(t, d, end, err);
+	relmq__db_close(&t->db);
+	return code;
+}
+
+static relmq_code run(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
+{
+	bool is_external = relmq__handler_kind_is_external(kind_of(t));
+	if (relmq__delivery_id_bytes(d).len == 0) {
+		relmq__delivery_answer(d, RELMQ_REJECT);
+		*end = say_outcome(t, d);
+		return RELMQ_OK;
+	}
+	if (d->saga.role == RELMQ__ROLE_STEP_UNDO)
+		relmq__trial_say("note: a consumer first asks whether the command of this undo had an effect");
+	relmq_code code = is_external ? relmq__trial_say_request(t, d, err) : RELMQ_OK;
+	if (code != RELMQ_OK || t->may_act || (!is_external && t->queue.handler != NULL))
+		return code == RELMQ_OK ? run_with_database(t, d, end, err) : code;
+	*end = say_no_outcome(RELMQ__TRIAL_SHOWN,
+	    is_external ? "--call sends this request, and the handler then acts for real"
+	                : "a plugin may act outside the database; --call runs it, and rolls its transaction back");
+	return RELMQ_OK;
+}
+
+/* Takes the delivery. */
+static relmq_code deliver(
+    relmq__trial *t, relmq_delivery *d, const char *failure, relmq__trial_end *end, relmq_error *err)
+{
+	static const char *const kinds[] = { RELMQ__HANDLER_KIND_NAMES };
+	relmq__identity_give(&t->queue.identity, d);
+	relmq__work_queue_assign(&t->queue, d);
+	relmq__trial_say("message %s, for the %s handler of queue %s",
+	    relmq__delivery_id_bytes(d).len > 0 ? relmq_delivery_id(d) : "without an id", kinds[kind_of(t)], d->queue);
+	if (failure[0] != '\0')
+		relmq__trial_say("was parked for: %s", failure);
+	relmq_code code = run(t, d, end, err);
+	relmq__delivery_free(d);
+	return code;
+}
+
+relmq_code relmq__trial_run(relmq__trial *t, const relmq_msg *msg, relmq__trial_end *end, relmq_error *err)
+{
+	(void) relmq__fail_nomem(err);
+	relmq_delivery *d = relmq__local_delivery(msg, t->settings->publisher.default_content_type, err);
+	return d != NULL ? deliver(t, d, "", end, err) : err->code;
+}
+
+relmq_code relmq__trial_run_parked(
+    relmq__trial *t, const char *record, size_t len, relmq__trial_end *end, relmq_error *err)
+{
+	char why[200], failure[RELMQ_REASON_SIZE];
+	const char *queue = NULL;
+	relmq__parked parked;
+	relmq__msg *msg = relmq__parked_from_json(record, len, &queue, why, sizeof(why));
+	if (msg == NULL)
+		return why[0] != '\0' ? relmq__fail(err, RELMQ_EINVAL, 0, "%s", why) : relmq__fail_nomem(err);
+	relmq__parked_read(msg, t->queue.settings->queue, &parked);
+	(void) snprintf(failure, sizeof(failure), "%s", parked.reason);
+	if (!relmq__ladder_leave(msg, amqp_empty_bytes, amqp_cstring_bytes(t->queue.settings->queue))) {
+		relmq__msg_free(msg);
+		return relmq__fail_nomem(err);
+	}
+	relmq_delivery *d = relmq__delivery_new(msg);
+	return d != NULL ? deliver(t, d, failure, end, err) : relmq__fail_nomem(err);
+}
+
+/* --- opening --------------------------------------------------------------------------------- */
+
+relmq_code relmq__trial_open(
+    relmq__trial **out, const relmq__settings *s, const relmq__consumer_queue *queue, bool may_act, relmq_error *err)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	const relmq__handler_factory *factory = relmq__handler_factory_of(queue);
+	relmq__trial *t = *out = calloc(1, sizeof(*t));
+	if (t == NULL)
+		return relmq__fail_nomem(err);
+	t->settings = s;
+	t->may_act = may_act;
+	relmq__outbox_derive_ids(s->consumer.written_ids == RELMQ__IDS_DERIVED);
+	relmq_code code = relmq__work_queue_configure(&t->queue, s, queue, &why);
+	if (code == RELMQ_OK)
+		code = factory->check != NULL && !may_act ? factory->check(queue, &why)
+		                                          : factory->open(&t->queue.handler, s, queue, &why);
+	return code == RELMQ_OK ? code : relmq__work_queue_error(&t->queue, &why, err);
+}
+
+void relmq__trial_close(relmq__trial *t)
+{
+	if (t != NULL)
+		relmq__handler_close(t->queue.handler);
+	free(t);
+}

@@ -1,0 +1,31 @@
+/* consumer/trial/trial.h - gives one message to a queue's handler, and prints what happens: for `relmq try`. A trial
+ * claims no id and commits nothing. Needs libcurl, so it is no part of the library. One thread. */
+#ifndef RELMQ_CONSUMER_TRIAL_TRIAL_H
+#define RELMQ_CONSUMER_TRIAL_TRIAL_H
+
+#include <relmq/outbox.h>
+
+#include "db/session.h"
+
+typedef enum relmq__trial_end {
+	RELMQ__TRIAL_DONE,
+	RELMQ__TRIAL_FAILED, /* the handler says retry or reject */
+	RELMQ__TRIAL_SHOWN,  /* the handler was not called */
+	RELMQ__TRIAL_UNKNOWN /* it could not run to its end */
+} relmq__trial_end;
+
+typedef struct relmq__trial relmq__trial;
+
+/** `queue` is one of s->consumer.queues. Without `may_act`, nothing runs whose effect could outlast a rollback.
+ *  Contacts no server. Close the trial in any case. RELMQ_ECONFIG. */
+RELMQ_CHECK relmq_code relmq__trial_open(
+    relmq__trial **out, const relmq__settings *s, const relmq__consumer_queue *queue, bool may_act, relmq_error *err);
+void relmq__trial_close(relmq__trial *t);
+
+/** The message as the relay would send it. */
+RELMQ_CHECK relmq_code relmq__trial_run(relmq__trial *t, const relmq_msg *msg, relmq__trial_end *end, relmq_error *err);
+/** A record of `relmq-dlx export`, as a replay would send it. RELMQ_EINVAL: the record is wrong. */
+RELMQ_CHECK relmq_code relmq__trial_run_parked(
+    relmq__trial *t, const char *record, size_t len, relmq__trial_end *end, relmq_error *err);
+
+#endif
