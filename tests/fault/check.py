@@ -49,11 +49,12 @@ def check_documents(database, store):
     return found, runs - len(ids)
 
 
-def unexplained_parked(broker, queues):
+def unexplained_parked(database, broker, queues):
     """Parked messages that no handler wanted parked, with the reason they carry."""
-    found = []
+    found = [(queue.decode(), payload[:200], reason) for queue, payload, reason in database.ask(
+        "SELECT queue, payload, reason FROM message_parked WHERE type <> 'parks'")]
     for queue in queues:
-        count = broker.queues()[f"{queue}.parked"]
+        count = broker.queues()[f"{queue}.parked"] if broker.nodes else 0
         if count == 0:
             continue
         for message in broker.peek(f"{queue}.parked", count):

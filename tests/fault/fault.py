@@ -123,6 +123,8 @@ def judge(run):
     run.sampler.join()
     wrong, numbers = world.judge(run)
     wrong = {**wrong, **seen, "ended by itself": world.surprises()}
+    if not world.has_broker:
+        wrong["connections to a broker"] = world.broker.callers()
     if world.has_replica:
         wrong["tables that differ on the replica"] = world.database.differing()
     of_status, told = world.judge_status(wrong)
@@ -145,6 +147,9 @@ def read_arguments():
     parser.add_argument("--messages", type=int, help="until so many are committed (--saga: started), instead")
     parser.add_argument("--long", action="store_const", dest="seconds", const=3600, help="an hour")
     parser.add_argument("--nodes", type=int, default=3, choices=[1, 3], help="of the broker (3)")
+    parser.add_argument("--no-broker", action="store_true", help='"broker": "none"; no RabbitMQ is started')
+    parser.add_argument("--fail-points", action="store_true",
+                        help="with --no-broker: a development build, which also dies at each fail point on the way")
     parser.add_argument("--one-index", action="store_true", help="drop the outbox's other indexes (not with --saga)")
     parser.add_argument("--pipelined", action="store_true", help="that ordering; a refusal may then change the order")
     parser.add_argument("--partitions", action="store_true",
@@ -166,13 +171,18 @@ def read_arguments():
     scenes.add_argument("--list", action="store_true", help="print the names of all scenes")
     args = parser.parse_args()
     given = [name for name, value in vars(args).items() if value != parser.get_default(name)]
-    for name in set(given) - {"operations", "seed", "only", "keep", "folder", "build"}:
+    for name in set(given) - {"operations", "no_broker", "seed", "only", "keep", "folder", "build"}:
         if (name in ("scenes", "jobs", "list")) != args.operations:
             parser.error(f"--{name.replace('_', '-')} {'is not for' if args.operations else 'needs'} --operations")
     if args.saga and args.one_index:
         parser.error("sagas need all indexes: leave out --one-index")
     if args.saga and args.partitions:
         parser.error("the sagas' queues have no partitions: leave out --partitions")
+    if args.no_broker and (args.partitions or "nodes" in given):
+        parser.error("--nodes and --partitions need a broker: leave out --no-broker")
+    if args.fail_points and (args.saga or not args.no_broker):
+        parser.error("--fail-points needs --no-broker, and is not for --saga")
+    args.nodes = 0 if args.no_broker else args.nodes
     args.rate = args.rate or (100 if args.saga else 600)
     if not args.messages and not args.seconds:
         args.messages, args.seconds = (10000, None) if args.saga else (None, 180)
@@ -202,7 +212,7 @@ def interrupted(*_):
 def main():
     args = read_arguments()
     if args.list:
-        print(*all_scenes(args.build), sep="\n")
+        print(*all_scenes(args.build, not args.no_broker), sep="\n")
         return 0
     signal.signal(signal.SIGTERM, interrupted)
     try:
@@ -220,8 +230,8 @@ def main():
         if args.operations:
             status = operations.run.run(args)
             return status
-        print(f"fault: seed {args.seed}, {args.nodes} node(s), {args.rate} {kind.UNIT}/s; logs in {args.folder}",
-              flush=True)
+        print(f"fault: seed {args.seed}, {args.nodes or 'no'} node(s), {args.rate} {kind.UNIT}/s;"
+              f" logs in {args.folder}", flush=True)
         world = kind(args)
         run = Run(world, args.seed, args.only)
         run.last(args.messages, args.seconds)

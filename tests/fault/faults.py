@@ -82,6 +82,34 @@ PROGRAMS = [
     Fault("clock a day behind:", move_clock(-86400), 1, (1, 6), relays_and_consumers),
 ]
 
+# Where the programs may die when there is no broker.
+RELAY_POINTS = ("append.locked", "append.committed", "publisher.confirmed", "publisher.settled")
+CONSUMER_POINTS = ("consumer.taken", "consumer.committed", "consumer.external_ran", "consumer.held_recorded",
+                   "consumer.settled")
+POINT_S = 6  # at most, for a program to reach its fail point
+
+
+def kill_at_fail_point(world, _target, seconds):
+    """Restarts a program so that it kills itself at the point with the fewest kills. Returns that program."""
+    point = min(world.kills_at, key=lambda point: (world.kills_at[point] > 0, world.tries_at[point]))
+    names = world.reaching(point)
+    program = world.programs[names[world.tries_at[point] % len(names)]]
+    world.tries_at[point] += 1
+    program.fail_point = f"{point}=kill@{1 + round(10 * seconds)}"
+    program.strike(signal.SIGKILL)
+    deadline = time.monotonic() + POINT_S
+    while program.fail_point and time.monotonic() < deadline and not world.over.wait(0.05):
+        pass
+    if program.fail_point:
+        program.fail_point = ""
+        program.strike(signal.SIGKILL)
+    else:
+        world.kills_at[point] += 1
+    return program.name
+
+
+FAIL_POINTS = [Fault("kill -9 at a fail point", kill_at_fail_point, 1, (0, 0.3))]
+
 # --- links
 
 
@@ -373,7 +401,7 @@ def broker_faults(nodes):
         Fault("rolling restart", roll, 1),
         Fault("wiped and joined again, node", replace_node, 1, targets=every_node),
     ]
-    return alone + cluster if nodes > 2 else alone
+    return alone * (nodes > 0) + cluster * (nodes > 2)
 
 
 def tracks(world, only=""):
@@ -383,6 +411,7 @@ def tracks(world, only=""):
     all_tracks = [
         ("programs", (0.5, 4), PROGRAMS),
         ("calls", (8, 20), world.CALLS),
+        ("points", (1, 3), FAIL_POINTS * bool(world.kills_at)),
         ("links", (0.5, 4), LINKS),
         ("database", (4, 12), database),
         ("broker", (4, 12), broker),

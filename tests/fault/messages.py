@@ -10,10 +10,10 @@ from pathlib import Path
 import check
 import check_calls
 from check_status import Progress
-from faults import Fault
+from faults import RELAY_POINTS, Fault
 from partitions import COUNTS, Partitions
 from rig.servers import Failed
-from world import HERE, PATIENCE_S, PYTHON, World, ladders
+from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, ladders
 
 WRITERS = ("writer-c", "writer-python", "writer-php", "writer-calls")
 CALLS_A_SECOND = 300  # at most: the slow service must be able to catch up after a fault
@@ -96,6 +96,7 @@ class MessageWorld(World):
 
     def __init__(self, args):
         super().__init__(args)
+        self.TABLES += () if self.has_broker else TABLES_FOR_BROKER
         self.effects = Counter(self.database, "effects")
         self.calls = check_calls.Log(self.path("calls.log"))
         self.called: set[check_calls.Message] = set()
@@ -154,6 +155,14 @@ class MessageWorld(World):
         self._run("service", [PYTHON, service, str(port), self.folder])
         return f"http://127.0.0.1:{port}"
 
+    def reaching(self, point: str) -> list[str]:
+        kinds = ["relay"] if point in RELAY_POINTS else ["calls", "documents"] if "external" in point else ["orders"]
+        return [f"{kind}-{i}" for i in (1, 2) for kind in kinds]
+
+    def has_parked(self) -> bool:
+        return (any(n for place, n in self.broker.queues().items() if place.endswith(".parked"))
+                or bool(self.database.ask("SELECT 1 FROM message_parked WHERE replayed_at IS NULL LIMIT 1")))
+
     def replay(self, *which, killed_after=None):
         with self.hands:
             return self.tool("relmq-dlx", "replay", "--yes", *which, killed_after=killed_after)
@@ -210,10 +219,10 @@ class MessageWorld(World):
             self.programs[name].stop()
         tell("the writers have stopped; waiting until all messages are finished")
         left = self.come_to_rest(PATIENCE_S)
-        unexplained = check.unexplained_parked(self.broker, self.QUEUES)
+        unexplained = check.unexplained_parked(self.database, self.broker, self.QUEUES)
         tell("what failed for good is mended, and parked messages are replayed")
         self.mend()
-        while not left and any(n for place, n in self.broker.queues().items() if place.endswith(".parked")):
+        while not left and self.has_parked():
             self.replay()
             left = self.come_to_rest(PATIENCE_S)
         self.stop_programs()

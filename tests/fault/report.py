@@ -15,7 +15,8 @@ RATES, WAITING, TRACK, GAP = 200, 110, 22, 34  # heights
 COLOURS = {"written": "#888888", "orders": "#0072b2", "documents": "#d55e00", "waiting": "#009e73",
            "calls": "#cc79a7", "done": "#0072b2", "undone": "#d55e00"}
 TRACK_COLOURS = {"programs": "#cc79a7", "calls": "#cc79a7", "links": "#e69f00", "database": "#009e73",
-                 "broker": "#d55e00", "person": "#0072b2", "resizes": "#56b4e9", "members": "#cc79a7"}
+                 "broker": "#d55e00", "points": "#cc79a7",
+                 "person": "#0072b2", "resizes": "#56b4e9", "members": "#cc79a7"}
 
 
 def write(args, run, wrong, numbers):
@@ -54,7 +55,7 @@ def text(result):
     happened = [fault for fault in result["faults"] if "failed" not in fault]
     lines = [f"{n:>10}  {what}" for what, n in result["numbers"].items()]
     lines.append(f"{len(happened):>10}  faults in {result['seconds']:.0f} s,"
-                 f" seed {result['seed']}, {result['nodes']} broker node(s):")
+                 f" seed {result['seed']}, {result['nodes'] or 'no'} broker node(s):")
     kinds = collections.Counter(f"{fault['track']}: {kind(fault)}" for fault in happened)
     lines += [f"{'':>14}{n:>6}  {name}" for name, n in sorted(kinds.items())]
     for fault in result["faults"]:

@@ -1,5 +1,6 @@
 """world.py - what every fault run has: servers, proxy, relmq's programs and an operator's tools.
 This module knows how relmq is configured, and nothing about faults and results."""
+import collections
 import json
 import os
 import shutil
@@ -10,11 +11,12 @@ import time
 from pathlib import Path
 
 import check_status
+from faults import CONSUMER_POINTS, RELAY_POINTS
 from observer import Observer, thresholds
 from rig.links import Link, Proxy
 from rig.programs import DIE_WITH_ME, Program
 from rig.replica import Pair
-from rig.servers import ERRORS, Broker, Database, Failed, Stack, wait_until
+from rig.servers import ERRORS, Broker, Database, Failed, NoBroker, Stack, wait_until
 from rig.smalldisk import SmallDisk
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -23,6 +25,7 @@ PATIENCE_S = 60  # after the last fault, this long without progress counts as st
 COUNTS_LAG_S = 4  # a message can be in a queue for so long before it is counted
 THRESHOLD_S = 5  # of the rules of status
 STANDSTILL_S = 30  # that status may take to report one: several faults in a row can each stay below a threshold
+TABLES_FOR_BROKER = ("message_deferred", "message_parked", "relmq_broker", "relmq_binding")  # in its place
 
 # Timeouts are a few seconds, so that the faults reach them.
 SETTINGS = {
@@ -63,6 +66,11 @@ def database_options(folder: str, server_id: int) -> dict[str, object]:
             "loose-slave-parallel-threads": 2}
 
 
+def describe_servers(database: Database, broker: Broker | NoBroker) -> str:
+    rabbitmq = f"RabbitMQ {'.'.join(map(str, broker.version()))}" if broker.nodes else "no broker"
+    return f"database {database.ask('SELECT VERSION()')[0][0]}, {rabbitmq}"
+
+
 def ladders(queues):
     return {"queues": [{"queue": queue, "tiers": ["500ms", "2s"]} for queue in queues]}
 
@@ -77,7 +85,8 @@ class World:
     finish(tell)   brings all to rest after the faults; returns {promise: what broke it} of what is seen meanwhile
     judge(run)     ({promise: what broke it}, {label: a number that is only told})
     UNIT, CURVES, VERDICTS                          for the report
-    QUEUES, TABLES, HANDLERS, PUBLISHERS, PERSON    the targets of faults, and an operator's actions"""
+    QUEUES, TABLES, HANDLERS, PUBLISHERS, PERSON    the targets of faults, and an operator's actions
+    reaching(point)                                 for --fail-points: the programs that pass this one"""
 
     CALLS = ()  # faults that need calls to be open
     partitions = None  # a partitions.Partitions
@@ -87,6 +96,9 @@ class World:
         self.build = args.build
         self.doorbell = args.doorbell
         self.has_replica = args.replica
+        self.has_broker = args.nodes > 0
+        self.kills_at = dict.fromkeys(RELAY_POINTS + CONSUMER_POINTS if args.fail_points else (), 0)
+        self.tries_at = collections.Counter()
         self.over = threading.Event()  # no new fault begins, and running faults end now
         self.hands = threading.Lock()  # held while an operator's action changes the queues
         self.said = open(os.path.join(folder, "servers.log"), "a", encoding="utf-8")
@@ -109,7 +121,8 @@ class World:
         folder = os.path.join(self.folder, "stack")
         for i in range(1, nodes + 1):
             write_broker_files(folder if i == 1 else f"{folder}-{i}")
-        first = Stack(folder, self.said, database_options(folder, int(self.has_replica or self.doorbell)))
+        first = Stack(folder, self.said, database_options(folder, int(self.has_replica or self.doorbell)),
+                      "up" if nodes else "up-db")
         if self.has_replica:
             second = folder + "-replica"
             self.database = Pair(first, Stack(second, self.said, database_options(second, 2), "up-db"))
@@ -117,7 +130,7 @@ class World:
             self.database = Database(first)
         if self.doorbell:
             self.database.ask("GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO relmq")
-        self.broker = Broker(first, folder, self.said, nodes)
+        self.broker = Broker(first, folder, self.said, nodes) if nodes else NoBroker()
 
     def _run(self, name, command, clock=None, **environment):
         self.programs[name] = Program(name, command, {**self.environment, **environment}, self.folder, clock)
@@ -146,7 +159,6 @@ class World:
 
     def _configure(self, name, **sections):
         """Writes a program's configuration, with the program's own doors to all servers."""
-        to_broker = self._link(f"{name} to broker")
         to_database = self._link(f"{name} to database")
         config = {
             "mysql": {
@@ -155,17 +167,17 @@ class World:
                 "read_timeout": "6s",
                 "write_timeout": "6s",
             },
-            "rabbitmq": {
-                "hosts": [f"127.0.0.1:{to_broker.door(node.port_for_clients)}" for node in self.broker.nodes],
-                "connect_timeout": "4s",
-                "send_timeout": "5s",
-                "heartbeat": "2s",
-            },
+            **(self._doors_to_broker(name) if self.has_broker else self.broker.keys),
             **SETTINGS,
         }
         for section, keys in sections.items():
             config[section] = {**config[section], **keys} if section in config else keys
         return self._write_config(name, config)
+
+    def _doors_to_broker(self, name: str) -> dict[str, object]:
+        link = self._link(f"{name} to broker")
+        return {"rabbitmq": {"hosts": [f"127.0.0.1:{link.door(node.port_for_clients)}" for node in self.broker.nodes],
+                             "connect_timeout": "4s", "send_timeout": "5s", "heartbeat": "2s"}}
 
     def _write_config(self, name: str, config: dict) -> str:
         """The program may start at any moment, so the file changes in one step."""
@@ -212,7 +224,8 @@ class World:
         return output
 
     def declare(self):
-        wait_until(lambda: self.tool("relmq-dlx", "declare") is not None, 60, "queues declared")
+        command = ("relmq-dlx", "declare") if self.has_broker else ("relmq", "setup")
+        wait_until(lambda: self.tool(*command) is not None, 60, "queues declared")
 
     def sleep(self, seconds):
         """A fault lasts so long, or until the run is over."""
@@ -245,11 +258,10 @@ class World:
             seen["times a relay began to follow the binary log"] = self.count_in_logs(relays, "the binary log wakes")
         if self.has_replica:
             seen["switchovers to the replica"] = self.database.switchovers
-        return seen
+        return seen | {f"kills at {point}": count for point, count in self.kills_at.items()}
 
     def versions(self):
-        database = self.database.ask("SELECT VERSION()")[0][0]
-        return f"database {database}, RabbitMQ {self.broker.api('GET', 'overview')['rabbitmq_version']}"
+        return describe_servers(self.database, self.broker)
 
     # --- the end
 

@@ -10,10 +10,12 @@ from rig.servers import Broker, Database
 
 Harms = collections.Counter[tuple[str, str]]  # (queue, harm): messages
 
-# A business key begins with the name of its queue and a dot, and so does every queue that belongs to it.
+# A business key begins with the name of its queue and a dot, and so does every queue that belongs to it. A list that
+# is named after its only message has no dot.
 IN_TABLES = """
     SELECT SUBSTRING_INDEX(routing_key, '.', 1), 0, COUNT(*) FROM message_outbox WHERE status <> 1 GROUP BY 1
-    UNION ALL SELECT SUBSTRING_INDEX(business_key, '.', 1), 0, COUNT(*) FROM message_deferred GROUP BY 1
+    UNION ALL SELECT SUBSTRING_INDEX(IF(business_key LIKE '%.%', business_key, consumer), '.', 1), 0, COUNT(*)
+        FROM message_deferred GROUP BY 1
     UNION ALL SELECT SUBSTRING_INDEX(queue, '.', 1), 1, COUNT(*) FROM message_parked
         WHERE replayed_at IS NULL GROUP BY 1
     UNION ALL SELECT queue, 1, COUNT(*) FROM effects JOIN written USING (n) GROUP BY 1"""

@@ -77,6 +77,14 @@ def participants() -> Config:
                      *(queue(handler(step, -1), f"orders.un{step}", undoes=f"orders.{step}") for step in STEPS))
 
 
+def with_participants(config: Config) -> Config:
+    """Without a broker, a saga's participants have the coordinator's database."""
+    config = copy.deepcopy(config)
+    for section in ("consumer", "dlx") if "sagas" in config else ():
+        config[section]["queues"] += participants()[section]["queues"]
+    return config
+
+
 def _section(config: Config, path: str) -> tuple[Config, str]:
     """A path is written as in --help-config. `[]` stands for the first entry of a list."""
     *sections, key = path.split(".")

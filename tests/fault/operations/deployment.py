@@ -2,21 +2,22 @@
 import itertools
 import json
 import os
+import re
 import signal
 import subprocess
 from pathlib import Path
 
 from operations import releases
-from operations.configs import HERE, Config, changed
+from operations.configs import HERE, Config, changed, with_participants
 from operations.service import Service
 from rig.links import Link, Proxy
 from rig.programs import DIE_WITH_ME, Program
 from rig.servers import Database, Failed, Stack, wait_until
 
 START_S = 60
-# Each role's command, and the line of its log from which it counts as started.
+# Each role's command, and a pattern for the line of its log from which it counts as started.
 ROLES = {
-    "relay": (["relmq-publisher"], b"connected to rabbitmq"),
+    "relay": (["relmq-publisher"], b"connected to rabbitmq|this relay owns|no shard is free"),
     "consumer": (["relmq-consumer"], b"consuming "),
     "serve": (["relmq", "serve"], b"listening on"),
     "run": (["relmq", "run"], b"listening on"),
@@ -47,6 +48,8 @@ class Client:
             "rabbitmq.vhost": deployment.vhost,
             "rabbitmq.management_url": f"http://127.0.0.1:{env['RELMQ_MGMT_PORT']}",
         })
+        if deployment.in_place_of_broker:
+            config = with_participants(config) | deployment.in_place_of_broker
         if version == "0.1.0":
             releases.remove_monitoring(config)
         text = json.dumps(config, indent=2)
@@ -71,17 +74,17 @@ class Process(Client):
         self._await_start(0)
         if self.program.surprises:
             self.program.stop()
-            raise (Refused if self.program.process.returncode == 2 else Failed)(self._log().splitlines()[-1].decode())
+            raise (Refused if self.program.process.returncode == 2 else Failed)(self.log().splitlines()[-1].decode())
 
-    def _log(self) -> bytes:
+    def log(self) -> bytes:
         return Path(self.program.log).read_bytes()
 
     def _await_start(self, offset: int) -> None:
-        wait_until(lambda: ROLES[self.role][1] in self._log()[offset:] or self.program.surprises, START_S,
-                   f"the start of {self.program.name}")
+        wait_until(lambda: re.search(ROLES[self.role][1], self.log()[offset:]) or self.program.surprises,
+                   START_S, f"the start of {self.program.name}")
 
     def restart(self, number: int = signal.SIGTERM) -> None:
-        offset = len(self._log())
+        offset = len(self.log())
         self.program.strike(number)
         self._await_start(offset)
 
@@ -98,6 +101,7 @@ class Deployment:
                       "password": stack.env["RELMQ_MYSQL_PASSWORD"], "database": database}
         self.proxy = Proxy()
         self.has_doors = False  # the proxy costs processor time, so only a scene that breaks links sets this
+        self.in_place_of_broker: Config = {}  # keys for every process of a run without a broker
         self.service = Service(self.login)
         self.numbers = itertools.count(1)
         self.config: Config = {}  # of the next process

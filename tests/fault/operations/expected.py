@@ -12,7 +12,7 @@ PASSED, EXPECTED = "passed", "failed as expected"
 def read_faults(broker: tuple[int, ...]) -> list[Fault]:
     """The known faults that this version of the broker can show."""
     faults = tomllib.loads(Path(__file__).with_name("expected_failures.toml").read_text(encoding="utf-8"))
-    return [fault for fault in faults.get("fault", []) if broker[0] >= fault.get("from_rabbitmq", 0)]
+    return [fault for fault in faults.get("fault", []) if (*broker, 0)[0] >= fault.get("from_rabbitmq", 0)]
 
 
 def listed(faults: list[Fault], how_often: str, scene: str) -> list[set[str]]:

@@ -13,7 +13,7 @@ from operations import audit, configs
 from operations.configs import Config
 from operations.deployment import Deployment, Process
 from operations.traffic import Traffic
-from rig.servers import Broker, Failed, wait_until
+from rig.servers import Broker, Failed, NoBroker, Stack, wait_until
 
 STANDSTILL_S = 3 * configs.THRESHOLD_S  # that status may take to report one
 STRANDED_S = STANDSTILL_S + 10  # without any progress, when nothing is broken any more
@@ -22,10 +22,15 @@ REST_S = 300
 
 
 class Installation:
-    def __init__(self, broker: Broker, name: str, folder: str, build: str, chance: random.Random) -> None:
-        self.broker, self.vhost, self.chance = broker, name, chance
-        broker.add_vhost(name)
-        self.shop = Deployment(broker.nodes[0].stack, f"relmq_{name}", name, folder, build)
+    def __init__(self, stack: Stack, broker: Broker | NoBroker, name: str, folder: str, build: str,
+                 chance: random.Random) -> None:
+        self.has_broker = bool(broker.nodes)
+        self.broker, self.vhost, self.chance = broker if self.has_broker else NoBroker(), name, chance
+        self.shop = Deployment(stack, f"relmq_{name}", name, folder, build)
+        if self.has_broker:
+            broker.add_vhost(name)
+        else:
+            self.shop.in_place_of_broker = self.broker.keys
         self.deployments = [self.shop]  # with sagas, the participants are the second
         self.database, self.service = self.shop.database, self.shop.service
         self.traffic = Traffic(self.database, random.Random(chance.random()))
@@ -43,7 +48,7 @@ class Installation:
 
     def start(self, config: Config, consumers: int = 2, version: str = "") -> None:
         """The first consumer is the active one. Returns when messages flow and status is quiet."""
-        if "sagas" in config:
+        if "sagas" in config and self.has_broker:
             self.deployments.append(Deployment(self.shop.stack, self.database.name + "_steps", self.vhost,
                                                os.path.join(self.shop.folder, "steps"), self.shop.build))
         for deployment, its_config in zip(self.deployments, (config, configs.participants())):
@@ -89,6 +94,10 @@ class Installation:
 
     def count(self, rows: str) -> int:
         return int(self.database.ask(f"SELECT COUNT(*) FROM {rows}")[0][0])
+
+    def parked(self, queue: str = "orders") -> int:
+        return (self.broker.queues(self.vhost).get(f"{queue}.parked", 0)
+                + self.count(f"message_parked WHERE queue = '{queue}' AND replayed_at IS NULL"))
 
     def without_effect(self, numbers: range) -> int:
         return self.count(f"written WHERE n >= {numbers.start} AND n < {numbers.stop}"
@@ -147,9 +156,9 @@ class Installation:
     def _find_harms(self, facts: audit.Facts) -> audit.Harms:
         unordered = self.unordered | {n for n, each in facts.written.items() if not self._keeps_its_place(each)}
         harms = audit.find_harms(facts, unordered)
-        for participants in self.deployments[1:]:
+        if "sagas" in self.configs[0]:
             ends = dict(self.database.ask("SELECT n, says FROM effects WHERE says IN ('done', 'undone')"))
-            steps = participants.database.ask("SELECT n, step, SUM(sign) FROM steps GROUP BY n, step")
+            steps = self.deployments[-1].database.ask("SELECT n, step, SUM(sign) FROM steps GROUP BY n, step")
             harms["orders", "wrong effects"] += audit.half_done_sagas(
                 ends, {(n, step): balance for n, step, balance in steps}, configs.STEPS)
         return harms + self.harms
@@ -171,3 +180,5 @@ class Installation:
         for deployment in self.deployments:
             deployment.stop(*deployment.processes)
             self.report("unexpected exits", deployment.surprises)
+        if not self.has_broker:
+            self.report("connections to a broker", self.broker.callers())

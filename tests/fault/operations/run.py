@@ -16,13 +16,14 @@ from typing import NamedTuple
 from operations import expected, keys
 from operations.installation import Installation
 from operations.scenes import ON_REQUEST, WITH_OWN_SERVERS, all_scenes
-from rig.servers import Broker, Database, Failed, Stack
-from world import database_options, write_broker_files
+from rig.servers import Broker, Database, Failed, NoBroker, Stack
+from world import database_options, describe_servers, write_broker_files
 
 DRAWN_KEYS = 12  # in a run that names no scenes
 SCENE_S = 900  # at most, with the build of a release
 
-brokers: dict[str, Broker] = {}  # the shared servers ("") and a scene's own; the processes of scenes inherit them
+# The shared servers ("") and a scene's own. The processes of scenes inherit them.
+servers: dict[str, tuple[Stack, Broker | NoBroker]] = {}
 
 
 class Result(NamedTuple):
@@ -47,14 +48,15 @@ def choose(names: list[str], seed: int, only: str, count: int | None) -> list[st
     return random.Random(seed).sample(names, len(names))[:count]
 
 
-def start_servers(folder: str, name: str) -> Broker:
+def start_servers(folder: str, name: str, with_broker: bool) -> tuple[Stack, Broker | NoBroker]:
     """No scene crashes the machine, so the servers need not wait for the disk."""
     log = open(os.path.join(folder, "servers.log"), "a", encoding="utf-8")
     folder = os.path.join(folder, name)
     write_broker_files(folder)
-    stack = Stack(folder, log, database_options(folder, 1) | {"max-connections": 1000}, RELMQ_STACK_SYNC="no")
+    stack = Stack(folder, log, database_options(folder, 1) | {"max-connections": 1000},
+                  "up" if with_broker else "up-db", RELMQ_STACK_SYNC="no")
     Database(stack).ask("GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO relmq")  # for the doorbell
-    return Broker(stack, folder, log, 1)
+    return stack, Broker(stack, folder, log, 1) if with_broker else NoBroker()
 
 
 def play(job: tuple[argparse.Namespace, int, str]) -> Result:
@@ -63,7 +65,7 @@ def play(job: tuple[argparse.Namespace, int, str]) -> Result:
     args, number, name = job
     begun, it, error = time.monotonic(), None, ""
     try:
-        it = Installation(brokers.get(name, brokers[""]), f"scene{number}", os.path.join(args.folder, name),
+        it = Installation(*servers.get(name, servers[""]), f"scene{number}", os.path.join(args.folder, name),
                           args.build, random.Random(f"{args.seed} {name}"))
         all_scenes(args.build)[name](it)
         it.finish()
@@ -71,7 +73,7 @@ def play(job: tuple[argparse.Namespace, int, str]) -> Result:
         error = str(failure)
     except Exception:  # a mistake in one scene must not hide the results of the others
         error = traceback.format_exc()
-    if it and not args.keep:
+    if it and it.has_broker and not args.keep:
         with contextlib.suppress(Failed):
             it.broker.api("DELETE", f"vhosts/{it.vhost}", timeout=120)  # idle quorum queues cost processor time
     seconds = round(time.monotonic() - begun)
@@ -95,7 +97,7 @@ def tell(result: Result, verdict: str) -> None:
 
 
 def play_all(args: argparse.Namespace, names: list[str]) -> list[tuple[Result, str]]:
-    faults, played = expected.read_faults(brokers[""].version()), []
+    faults, played = expected.read_faults(servers[""][1].version()), []
     limit_s = SCENE_S + 3600 * any(name in ON_REQUEST for name in names)
     with multiprocessing.get_context("fork").Pool(args.jobs, begin_session, maxtasksperchild=1) as pool:
         results = pool.imap_unordered(play, [(args, number, name) for number, name in enumerate(names)])
@@ -115,12 +117,11 @@ def run(args: argparse.Namespace) -> int:
     """Returns the exit status. The caller removes the servers."""
     for name in [name for name in os.environ if name.startswith("RELMQ_") and not name.startswith("RELMQ_STACK_")]:
         del os.environ[name]  # a variable would override the scenes' files
-    names = choose(list(all_scenes(args.build)), args.seed, args.only, args.scenes)
-    brokers[""] = start_servers(args.folder, "stack")
+    names = choose(list(all_scenes(args.build, not args.no_broker)), args.seed, args.only, args.scenes)
+    servers[""] = stack, broker = start_servers(args.folder, "stack", not args.no_broker)
     for name in WITH_OWN_SERVERS.keys() & names:
-        brokers[name] = start_servers(args.folder, WITH_OWN_SERVERS[name])
-    database = Database(brokers[""].nodes[0].stack).ask("SELECT VERSION()")[0][0]
-    versions = f"database {database}, RabbitMQ {'.'.join(map(str, brokers[''].version()))}"
+        servers[name] = start_servers(args.folder, WITH_OWN_SERVERS[name], not args.no_broker)
+    versions = describe_servers(Database(stack), broker)
     print(f"fault: seed {args.seed}, {len(names)} scene(s), {versions}; logs in {args.folder}", flush=True)
     played = play_all(args, names)
     with open(os.path.join(args.folder, "run.json"), "w", encoding="utf-8") as file:
@@ -128,7 +129,8 @@ def run(args: argparse.Namespace) -> int:
                    "scenes": [result._asdict() | {"verdict": verdict} for result, verdict in played]}, file, indent=1)
     failed = [result for result, verdict in played if verdict not in (expected.PASSED, expected.EXPECTED)]
     for result in failed:
-        print(f"  FAIL: ./dev fault --operations --seed {args.seed} --only {result.scene}")
+        print(f"  FAIL: ./dev fault --operations{' --no-broker' * args.no_broker} --seed {args.seed}"
+              f" --only {result.scene}")
     print(f"{sum(verdict == expected.EXPECTED for _, verdict in played)} scene(s) showed a known fault of relmq,"
           f" and count as passed\n{len(played) - len(failed)} passed, {len(failed)} failed, 0 skipped")
     return 0 if not failed else 2 if all(result.error for result in failed) else 1

@@ -29,6 +29,7 @@ class Program:
         self.may_start = threading.Event()  # cleared while a program that has ended stays away
         self.may_start.set()
         self.struck = False  # a fault has ended the program, or is about to
+        self.fail_point = ""  # RELMQ_FAIL of each start, until the program has killed itself there
         self.process = None
         self.lock = threading.Lock()
         self.supervisor = threading.Thread(target=self._supervise, name=name, daemon=True)
@@ -38,7 +39,9 @@ class Program:
         while self.may_start.wait() and self.wanted:
             self._start()
             status = self.process.wait()
-            if self.wanted and not self.struck:
+            if self.armed and status == -signal.SIGKILL and not self.struck:
+                self.fail_point = ""
+            elif self.wanted and not self.struck:
                 self.surprises.append(f"{self.name} ended by itself, status {status}")
                 time.sleep(1)
 
@@ -46,10 +49,11 @@ class Program:
         with self.lock, open(self.log, "ab") as log:
             self.struck = False
             self.starts += 1
+            self.armed = {"RELMQ_FAIL": self.fail_point} if self.fail_point else {}
             # The program gets its own session: a closing terminal sends SIGHUP to stopped processes.
             self.process = subprocess.Popen(
                 DIE_WITH_ME + self.command,
-                env=self.environment,
+                env=self.environment | self.armed,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

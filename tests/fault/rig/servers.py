@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 import time
@@ -253,3 +254,35 @@ class Broker:
         for node in self.nodes:
             node.start()
         self.await_all()
+
+
+class NoBroker:
+    """Stands where a run has no broker. Programs are given its port, so a connection shows who looks for one."""
+
+    nodes = ()
+
+    def __init__(self) -> None:
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.listener.setblocking(False)
+        port = self.listener.getsockname()[1]
+        self.keys = {"broker": "none", "rabbitmq": {"port": port, "management_url": f"http://127.0.0.1:{port}"}}
+
+    def callers(self) -> list[str]:
+        """The first bytes of each connection since the last call."""
+        found = []
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                with self.listener.accept()[0] as connection:
+                    found.append("nothing")
+                    with contextlib.suppress(OSError):
+                        found[-1] = repr(connection.recv(40, socket.MSG_DONTWAIT))
+        return found
+
+    def queues(self, _vhost: str = "") -> dict[str, int]:
+        return {}
+
+    def version(self) -> tuple[int, ...]:
+        return ()
+
+    def await_all(self) -> None:
+        pass

@@ -1,7 +1,7 @@
 """shop.py - the world of the run with sagas: an order service with two coordinators, and three participants.
 
 Stock has sql handlers, payment has exec handlers, and shipping is the Python program of examples/saga. Each has its
-own store and runs twice."""
+own store and runs twice. Without a broker, all services share relmq's tables, and shipping has exec handlers too."""
 import contextlib
 import os
 import sqlite3
@@ -9,7 +9,7 @@ import sqlite3
 from check_status import Progress
 from faults import Fault
 from rig.servers import ERRORS, Failed, wait_until
-from world import HERE, PATIENCE_S, PYTHON, World, ladders
+from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, ladders
 
 from saga import books, payment
 
@@ -41,13 +41,19 @@ ORDER_QUEUES = [
 ]
 STOCK_QUEUES = [
     queue("stock.reserve", sql(
-        "INSERT INTO moves (order_id, pieces) VALUES (:payload.order_id, 0 - :payload.pieces)",
-        {"sql": "UPDATE stock SET pieces = pieces - :payload.pieces"
+        "INSERT INTO relmq_stock.moves (order_id, pieces) VALUES (:payload.order_id, 0 - :payload.pieces)",
+        {"sql": "UPDATE relmq_stock.stock SET pieces = pieces - :payload.pieces"
                 " WHERE article = :payload.article AND pieces >= :payload.pieces", "changes": "required"})),
     queue("stock.release", sql(
-        "INSERT INTO moves (order_id, pieces) VALUES (:payload.order_id, :payload.pieces)",
-        "UPDATE stock SET pieces = pieces + :payload.pieces WHERE article = :payload.article"), undoes="stock.reserve"),
+        "INSERT INTO relmq_stock.moves (order_id, pieces) VALUES (:payload.order_id, :payload.pieces)",
+        "UPDATE relmq_stock.stock SET pieces = pieces + :payload.pieces WHERE article = :payload.article"),
+        undoes="stock.reserve"),
 ]
+
+
+def external(command, undo, program, store):
+    handler = {"kind": "exec", "command": [PYTHON, os.path.join(HERE, "saga", program), store]}
+    return [queue(command, handler, handler_timeout="5s"), queue(undo, handler, handler_timeout="5s", undoes=command)]
 
 
 def operate(command, state):
@@ -77,14 +83,21 @@ class SagaWorld(World):
     def __init__(self, args):
         super().__init__(args)
         self._fill_stores()
-        self._start_shipping()
-        pay = {"kind": "exec", "command": [PYTHON, payment.__file__, self.path("payment.db")]}
+        if self.has_broker:
+            self._start_shipping()
+        else:
+            self.DATABASES = dict.fromkeys((*self.DATABASES, "shipping"), "relmq")
+            self.TABLES = (*self.TABLES[:4], *TABLES_FOR_BROKER)
+            self.HANDLERS += ("shipping-1", "shipping-2")
+            self._start_service("shipping", external("shipping.book", "shipping.cancel", "carrier.py",
+                                                     self.path("shipping.db")))
         self._start_service("stock", STOCK_QUEUES)
-        self._start_service("payment", [queue("payment.charge", pay, handler_timeout="5s"),
-                                        queue("payment.refund", pay, handler_timeout="5s", undoes="payment.charge")])
+        self._start_service("payment", external("payment.charge", "payment.refund", "payment.py",
+                                                self.path("payment.db")))
         self._start_service("order", ORDER_QUEUES, SAGAS)
         self.person = self._configure("person", dlx=ladders(self.QUEUES))
-        wait_until(lambda: "shipping.parked" in self.broker.queues(), 60, "the queues of the shipping service")
+        if self.has_broker:
+            wait_until(lambda: "shipping.parked" in self.broker.queues(), 60, "the queues of the shipping service")
         self._run("writer-1", [PYTHON, "-m", "saga.writer", str(args.rate), str(args.messages or 0)],
                   RELMQ_MYSQL_PORT=self._writer_port("writer-1"), PYTHONPATH=HERE)
 
@@ -124,7 +137,7 @@ class SagaWorld(World):
     def progress(self) -> dict[str, Progress]:
         """A saga passes through all services, so a standstill in any of them counts. Each step is progress."""
         steps = sum(self.database.ask(f"SELECT COUNT(*) FROM {database}.message_inbox")[0][0]
-                    for database in self.DATABASES.values())
+                    for database in set(self.DATABASES.values()))
         return {"sagas": Progress(self.sample()["waiting"], steps)}
 
     def harms(self, wrong: dict[str, list]) -> list[tuple[str, str]]:
@@ -134,8 +147,9 @@ class SagaWorld(World):
     def unfinished(self):
         """Parked messages count too: nothing in this run should need an operator."""
         places = {"sagas": self.sample()["waiting"], **self.broker.queues()}
-        for table in (f"{database}.message_outbox" for database in self.DATABASES.values()):
-            places[table] = self.database.ask(f"SELECT COUNT(*) FROM {table}")[0][0]
+        for database in set(self.DATABASES.values()):
+            for table in (f"{database}.message_{name}" for name in ("outbox", "deferred", "parked")):
+                places[table] = self.database.ask(f"SELECT COUNT(*) FROM {table}")[0][0]
         return {place: n for place, n in places.items() if n}
 
     def finish(self, tell):

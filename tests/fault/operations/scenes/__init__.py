@@ -1,21 +1,29 @@
 """The scenes. A scene is a function that starts an installation, does one thing to it, and repairs what it broke."""
+import fnmatch
 import functools
 from collections.abc import Callable
 
 from operations import keys
 from operations.installation import Installation
-from operations.scenes import adoption, deploy, healthy, message, orchestrator, outage, queue, restore
+from operations.scenes import adoption, broker, deploy, healthy, message, orchestrator, outage, queue, restore
 
 Scene = Callable[[Installation], None]
 
 WITH_OWN_SERVERS = {"restore/broker": "stack-2", "restore/replica": "stack-3"}  # their folders
 ON_REQUEST = ("healthy/ten-minutes", "outage/an-hour")  # too long for a pattern to choose them
+ON_REQUEST += ("broker/left", "broker/left-with-frozen-relay")  # not yet shown to be dependable
+# The scenes that a run with --no-broker leaves out. No release before 0.4.0 runs without a broker.
+NEED_A_BROKER = ("broker/*", "*-broker-*", "*/broker", "*brokers-limit", "*partitions", "orchestrator/owner-*",
+                 "deploy/from-*", "key/rabbitmq.*", "key/dlx.queues.retry", "key/dlx.queues.work_queue",
+                 "restore/running", "restore/stopped", "restore/replica", "restore/coordinator")
 
 
-def all_scenes(build: str) -> dict[str, Scene]:
+def all_scenes(build: str, with_broker: bool = True) -> dict[str, Scene]:
     """Each scene by its name, which is GROUP/WHAT. The group `key` has a deploy for each key of the configuration."""
     scenes = {f"{module.__name__.rpartition('.')[2]}/{name}": scene
-              for module in (healthy, deploy, queue, outage, orchestrator, message, restore, adoption)
+              for module in (healthy, deploy, queue, outage, orchestrator, message, restore, adoption, broker)
               for name, scene in module.SCENES.items()}
-    return scenes | {"key/" + key.path.replace("[]", ""): functools.partial(deploy.change_key, key=key)
-                     for key in keys.read_table(build) if not keys.is_left_out(key)}
+    scenes |= {"key/" + key.path.replace("[]", ""): functools.partial(deploy.change_key, key=key)
+               for key in keys.read_table(build) if not keys.is_left_out(key)}
+    return {name: scene for name, scene in scenes.items()
+            if with_broker or not any(fnmatch.fnmatchcase(name, pattern) for pattern in NEED_A_BROKER)}

@@ -48,7 +48,7 @@ def change_key(it: Installation, key: keys.Key) -> None:
     else:
         raise Failed(f"relmq accepts no drawn change of {key.path}: give the key a line in VALUES of keys.py")
     version = it.chance.choice(list(releases.COMMITS))
-    version = version if it.chance.randrange(3) == 0 and it.shop.accepts(old, version) else ""
+    version = version if it.chance.randrange(3) == 0 and it.has_broker and it.shop.accepts(old, version) else ""
     before, after = (json.dumps(configs.value_of(config, key.path, "default"))[:40] for config in (old, new))
     it.notes.append(f"{before} to {after}" + f", from {version}" * bool(version))
     try:
@@ -81,7 +81,8 @@ def hold_keys(it: Installation) -> None:
     it.traffic.some_are_late = False
     it.start(config)
     retries = {key: it.traffic.write(1, key=key, says="fails")[0] for key in "abcdefghijklmnopqrst"}
-    wait_until(lambda: it.broker.queues(it.vhost)["orders.retry.15s"] == len(retries), 60, "the retries")
+    wait_until(lambda: len(retries) == (it.broker.queues(it.vhost)["orders.retry.15s"] if it.has_broker
+                                        else it.count("message_deferred WHERE attempts > 0")), 60, "the retries")
     it.deploy(configs.changed(config, {QUEUE + "on_retry": "hold_key"}), lambda: None)
     followers = {key: it.traffic.write(1, key=key)[0] for key in retries}
     it.await_effects(it.traffic.write(1))

@@ -59,7 +59,7 @@ def replay(it: Installation) -> None:
     """Messages that were parked some time ago are replayed, and all succeed."""
     it.start(configs.shop(configs.queue(max_attempts=3)))
     numbers = it.traffic.write(30, says="fails")
-    wait_until(lambda: it.broker.queues(it.vhost)["orders.parked"] == len(numbers), 60, "the parked messages")
+    wait_until(lambda: it.parked() == len(numbers), 60, "the parked messages")
     it.last(3 * configs.THRESHOLD_S)
     it.database.ask("INSERT INTO mended VALUES (1)")
     it.shop.tool("relmq-dlx", "replay", "--yes")

@@ -25,7 +25,7 @@ def key_fails(it: Installation) -> None:
     it.traffic.write(3 * PREFETCH, key="fails", says="fails")
     it.await_sent()
     it.expect_effects(it.traffic.write(100), OTHERS_S)
-    wait_until(lambda: it.broker.queues(it.vhost)["orders.parked"], 60, "a parked message")
+    wait_until(it.parked, 60, "a parked message")
     it.database.ask("INSERT INTO mended VALUES (1)")
     it.come_to_rest()
     it.shop.tool("relmq-dlx", "replay", "--yes")

@@ -47,7 +47,7 @@ def bad_message(it: Installation) -> None:
     for _ in range(3):
         it.last(6)
         it.consumers[0].restart()
-    wait_until(lambda: it.broker.queues(it.vhost)["orders.parked"], 10, "the parked message")
+    wait_until(it.parked, 10, "the parked message")
     it.service.behave(service.WORKS)
 
 
