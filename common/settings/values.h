@@ -150,7 +150,6 @@ typedef struct relmq__consumer_queue {
 	int64_t handler_timeout_ms; /* exec, http: for the answer to one message */
 	int64_t outage_limit_ms;
 	int64_t concurrency; /* exec, http: the most calls at once; 0: not set */
-	int64_t rate;        /* the most calls a second, over all processes; 0: no limit */
 	int on_retry;        /* relmq__on_retry */
 	int consumers;       /* relmq__consumers */
 	int64_t partitions;  /* 1: none */

@@ -106,7 +106,8 @@ class Pages(unittest.TestCase):
                 self.assertLessEqual(set(offers(*command, "-")), set(re.findall(r"^ +(--\S+)", page, re.M)))
 
     def test_problems(self):
-        names = re.findall(r'^\t\{ "(.+?)"', (ROOT / "admin/problems/rules.c").read_text(), re.M)
+        rules = (ROOT / "admin/problems/rules.c").read_text().split("relmq__rules_without_broker")[0]
+        names = re.findall(r'^\t\{ "(.+?)"', rules, re.M)
         self.assertEqual(list(offers("relmq", "status", "")), names)
         self.assertLessEqual(set(names), set(self.render("relmq", "--man-page").split()))
         self.assertIn("no problem is named parkd", run("relmq", "status", "parkd", status=2).stderr)
