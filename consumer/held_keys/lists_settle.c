@@ -57,8 +57,8 @@ static void remove_gone(relmq__lists *h, const struct relmq__series_list *list, 
 	    " d.next_attempt_at = CASE WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END");
 }
 
-/* The count is set and not raised, so that it may be written twice. A list of its own has the name of its message, which
- * must differ from the name of the list that it leaves. */
+/* The count is set and not raised, so that it may be written twice. A list of its own has the name of its message,
+ * which must differ from the name of the list that it leaves. */
 static void put_off(relmq__lists *h, const struct relmq__series_list *list)
 {
 	const relmq__series *s;
