@@ -40,9 +40,9 @@ typedef struct relmq__relay {
 
 /** For the wire thread: a stale row goes back unsent, and store decides anew. The lease is checked here because store
  *  may hang. */
-static inline bool relmq__row_is_stale(const relmq__relay *r, const relmq__row *row)
+static inline bool relmq__row_is_stale(const relmq__relay *r, const relmq__row *chosen)
 {
-	return atomic_load(&r->stop) || row->recalls != atomic_load(&r->recalls) ||
+	return atomic_load(&r->stop) || chosen->recalls != atomic_load(&r->recalls) ||
 	    relmq__now_ms() >= atomic_load(&r->lease.stop_ms);
 }
 

@@ -7,12 +7,12 @@ import subprocess
 from rig import ENV, PROGRAMS, SOON_S, Case, OnServers
 
 INSERT = "INSERT INTO effects (queue, k, n) VALUES ('{}', :business_key, :payload.n)"
-ALLOWED = "UPDATE allowed SET uses = uses + 1 WHERE n = :payload.n"
+ALLOWED = "INSERT INTO uses (n) VALUES (:payload.n)"
 
 
 def queue(name, guarded=False, **keys):
     """A guarded queue retries a message until its number is in the table `allowed`."""
-    guard = [{"sql": ALLOWED, "changes": "required"}] if guarded else []
+    guard = [ALLOWED] if guarded else []
     return {"queue": name, "handler": {"kind": "sql", "statements": [*guard, INSERT.format(name)]}} | keys
 
 
@@ -27,7 +27,8 @@ class OnlyMysql(Case):
         self.sql(f"CREATE DATABASE {self.name}", "mysql")
         self.addCleanup(self.sql, f"DROP DATABASE {self.name}")
         self.sql("CREATE TABLE effects (id SERIAL PRIMARY KEY, queue VARCHAR(20), k VARCHAR(20), n INT);"
-                 "CREATE TABLE allowed (n INT PRIMARY KEY, uses INT DEFAULT 0)")
+                 "CREATE TABLE allowed (n INT PRIMARY KEY);"
+                 "CREATE TABLE uses (id SERIAL PRIMARY KEY, n INT, FOREIGN KEY (n) REFERENCES allowed (n))")
         del self.config["dlx"]
         self.configure(
             broker="none", publisher={"lease": "2s"},
