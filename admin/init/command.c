@@ -65,7 +65,7 @@ static int take_urls(relmq__init *in)
 	int status = take_url(in, mysql, "mysql");
 	if (status == RELMQ__EXIT_OK && in->has_broker)
 		status = take_url(in, broker, "rabbitmq");
-	for (size_t i = 0; i < a->operand_count; i++)
+	for (size_t i = 0; i < a->operand_count && a->operands[i] != NULL; i++)
 		explicit_bzero(a->operands[i], strlen(a->operands[i]));
 	if (status == RELMQ__EXIT_OK)
 		status = take_password(&in->s.mysql.password, "RELMQ_MYSQL_PASSWORD");

@@ -193,6 +193,7 @@ static relmq_code add_sources(tail *t, const relmq__routes *r, int64_t since_ms,
 		return code;
 	if (!has_failures)
 		(void) relmq__program_fail("tail: failures are left out, because message_failure cannot be read");
+	t->count = 0;
 	t->sources = calloc(2 * r->queue_count, sizeof(*t->sources));
 	if (t->sources == NULL)
 		return relmq__fail_nomem(err);

@@ -17,7 +17,7 @@ enum { VALUE_SHOWN = 200 };
 static void add_readable(relmq__buf *out, const relmq__buf *literal)
 {
 	static const char text[] = "_utf8mb4";
-	char bytes[VALUE_SHOWN + 4];
+	char bytes[VALUE_SHOWN + 4] = "";
 	const char *hex = strncmp(literal->data, text, strlen(text)) == 0 ? strstr(literal->data, "X'") : NULL;
 	if (hex == NULL) {
 		relmq__buf_addf(out, "%.*s%s", VALUE_SHOWN, literal->data, literal->len > VALUE_SHOWN ? "..." : "");
