@@ -53,7 +53,9 @@ relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count,
 	relmq_code code = h->sql.len > 0 || h->sql.failed ? relmq__db_ask(h->db, &h->sql, &rows, err) : RELMQ_OK;
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		int64_t us = row[1] != NULL ? strtoll(row[1], NULL, 10) : 0;
-		due[strtoul(row[0], NULL, 10) % count].wait_ms = us > 0 ? us / 1000 + 1 : 0;
+		size_t i = strtoul(row[0], NULL, 10);
+		if (i < count)
+			due[i].wait_ms = us > 0 ? us / 1000 + 1 : 0;
 	}
 	mysql_free_result(rows);
 	return code;
