@@ -147,7 +147,7 @@ static relmq_code database_failed(relmq__select *s, const relmq_error *err)
 	if (!s->rows.hurried)
 		return err->code;
 	if (s->from_table)
-		(void) relmq__program_fail("warning: rows of message_parked are left out: %s", err->text);
+		s->left_out = *err;
 	s->no_database = true;
 	return RELMQ_OK;
 }
@@ -233,6 +233,9 @@ relmq_code relmq__select_walk(relmq__select *s, relmq__walk *w, relmq_error *err
 	if (code == RELMQ_OK)
 		code = walk_all(s, w, &now);
 	relmq__parked_rows_close(&s->rows);
+	if (code == RELMQ_OK && s->left_out.code != RELMQ_OK) /* a command that fails says only why */
+		(void) relmq__program_fail("warning: rows of message_parked are left out: %s", s->left_out.text);
+	s->left_out.code = RELMQ_OK;
 	if (code == RELMQ_EBROKER && differs.code != RELMQ_OK)
 		now = differs;
 	else if (code == RELMQ_OK && differs.code != RELMQ_OK && !s->rows.changes)

@@ -34,8 +34,9 @@ typedef struct relmq__select {
 	relmq__parked_rows rows; /* the command sets `changes` for a walk that replays or drops */
 	relmq__select_use use;
 	bool from_queue, from_table;
-	bool by_default;  /* there is a broker, and no --from */
-	bool no_database; /* by default: none is configured, or it has failed */
+	bool by_default;      /* there is a broker, and no --from */
+	bool no_database;     /* by default: none is configured, or it has failed */
+	relmq_error left_out; /* that failure, until it is printed */
 } relmq__select;
 
 /** Takes the filters and ids. Both calls return the exit status, and print the reason unless it is 0. */

@@ -25,7 +25,8 @@ class Trouble(Calls):
         self.until(lambda: "listening on" in serve.log())
         url = re.search(r"http://127.0.0.1:\d+/", serve.log())[0]
         get = urllib.request.build_opener(urllib.request.ProxyHandler({})).open
-        for path, text in [("", "concurrency is 3"), ("metrics", 'bottleneck{queue="work",cause="concurrency"} 1')]:
+        for path, text in [("queue?name=work", "concurrency is 3"),
+                           ("metrics", 'bottleneck{queue="work",cause="concurrency"} 1')]:
             with get(url + path) as answer:
                 self.assertIn(text, answer.read().decode())
         self.stop(serve)
