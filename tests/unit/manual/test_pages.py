@@ -61,6 +61,7 @@ class Tables(unittest.TestCase):
                     kind = re.search(rf"^ +{option} (\S*)", text, re.M)[1]
                     value = VALUES.get(option, "1s" if kind == "DURATION" else "1")
                     value = "reading" if (command[-1], option) == ("adopt", "--by") else value
+                    value = "table" if (command[0], option) == ("relmq-dlx", "--from") else value
                     if kind:
                         self.assertEqual(refusal(*command, option, value), fine)
                         self.assertEqual(refusal(*command, f"{option}={value}"), fine)
