@@ -134,6 +134,7 @@ class OnlyMysql(Case):
 
     def test_a_message_without_a_queue_or_too_large_stays_in_the_outbox_with_the_reason(self):
         self.use(queue("orders"))
+        self.configure(publisher={"max_message_bytes": 64 << 20})  # else that limit comes first on MySQL
         self.write([1], to="ordres")
         self.write([2])
         self.write([3], key="'other'")
