@@ -53,9 +53,12 @@ list(APPEND relmq_library_sources
     consumer/receive/subscriptions.c
     consumer/report/bottleneck.c
     consumer/report/last_effect.c
+    consumer/report/notes.c
     consumer/report/progress.c
+    consumer/report/ready.c
     consumer/report/reporter.c
     consumer/report/stats.c
+    consumer/report/store.c
     consumer/report/tally.c
     consumer/report/write.c
     consumer/threads/liveness.c

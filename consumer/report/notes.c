@@ -1,0 +1,107 @@
+/* consumer/report/notes.c - takes what other threads tell the reporter, and gathers that and the tally into reports. */
+#include <string.h>
+
+#include "base/clock.h"
+#include "consumer/report/reporter.h"
+#include "consumer/report/state.h"
+
+void relmq__reporter_worker_up(relmq__reporter *r, bool up)
+{
+	if (!up)
+		relmq__last_effect_doubt(relmq__tally_last_effect(r->tally));
+	(void) pthread_mutex_lock(&r->notes_lock);
+	r->workers_down += up ? -1 : 1;
+	if (r->workers_down == 0)
+		r->refusal[0] = '\0';
+	(void) pthread_mutex_unlock(&r->notes_lock);
+	if (up && relmq__last_effect_is_in_doubt(relmq__tally_last_effect(r->tally)))
+		relmq__queue_wake(r->wake);
+}
+
+void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err)
+{
+	if (!relmq__conn_at_limit(err))
+		return;
+	(void) pthread_mutex_lock(&r->notes_lock);
+	relmq__report_copy_text(r->broker_limit, sizeof(r->broker_limit), err->text);
+	atomic_store(&r->at_limit_ms, relmq__now_ms());
+	(void) pthread_mutex_unlock(&r->notes_lock);
+}
+
+int64_t relmq__reporter_at_limit_ms(const relmq__reporter *r)
+{
+	return atomic_load(&r->at_limit_ms);
+}
+
+void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err)
+{
+	if (!relmq__db_too_many_sessions(err))
+		return;
+	(void) pthread_mutex_lock(&r->notes_lock);
+	relmq__report_copy_text(r->refusal, sizeof(r->refusal), err->text);
+	(void) pthread_mutex_unlock(&r->notes_lock);
+}
+
+void relmq__reporter_subscribed(relmq__reporter *r, size_t queue, bool subscribed)
+{
+	if (relmq__tally_subscribed(r->tally, queue, subscribed))
+		relmq__queue_wake(r->wake);
+}
+
+void relmq__reporter_partitions(relmq__reporter *r, size_t queue, const relmq__report_partitions *now, unsigned highest)
+{
+	relmq__report_partitions *was = &r->queues[queue].partitions;
+	(void) pthread_mutex_lock(&r->notes_lock);
+	bool news = now->wanted != was->wanted || now->routes != was->routes || now->subscribed != was->subscribed ||
+	    now->active != was->active;
+	*was = *now;
+	(void) pthread_mutex_unlock(&r->notes_lock);
+	if (atomic_exchange(&r->queues[queue].highest, highest) != highest || news)
+		relmq__queue_wake(r->wake);
+}
+
+void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report_wants *now)
+{
+	relmq__report_wants *was = &r->queues[queue].wants;
+	(void) pthread_mutex_lock(&r->notes_lock);
+	bool news = now->failing != was->failing;
+	*was = *now;
+	(void) pthread_mutex_unlock(&r->notes_lock);
+	if (news)
+		relmq__queue_wake(r->wake);
+}
+
+relmq__report_sessions relmq__reporter_sessions(relmq__reporter *r)
+{
+	relmq__report_sessions sessions = { 0 };
+	(void) pthread_mutex_lock(&r->notes_lock);
+	if (r->refusal[0] != '\0')
+		sessions.lacking = atomic_load(&r->workers_down);
+	memcpy(sessions.refusal, r->refusal, sizeof(sessions.refusal));
+	if ((relmq__now_ms() - atomic_load(&r->at_limit_ms)) / 2 < RELMQ__ASK_BROKER_AGAIN_MS)
+		memcpy(sessions.broker_limit, r->broker_limit, sizeof(sessions.broker_limit));
+	(void) pthread_mutex_unlock(&r->notes_lock);
+	return sessions;
+}
+
+void relmq__reporter_gather(relmq__reporter *r)
+{
+	int64_t step = relmq__now_ms() / r->step_ms;
+	relmq__report_sessions sessions = relmq__reporter_sessions(r);
+	for (size_t i = 0; i < r->queue_count; i++) {
+		relmq__reported_queue *q = &r->queues[i];
+		for (int64_t s = step; s > r->step && s > step - RELMQ__REPORT_MARKS; s--)
+			q->marks[s % RELMQ__REPORT_MARKS] = q->report.total;
+		relmq__tally_read(r->tally, i, &q->report);
+		q->report.sessions = sessions;
+		(void) pthread_mutex_lock(&r->notes_lock);
+		q->report.partitions = q->partitions;
+		q->report.wants = q->wants;
+		(void) pthread_mutex_unlock(&r->notes_lock);
+		bool router_waits = q->report.partitions.trouble[0] != '\0' && q->report.wants.in_hand > 0;
+		q->progress.has_work = q->report.longest_ms > 0 || router_waits;
+		q->report.recent = q->report.total;
+		relmq__report_counts_subtract(&q->report.recent, &q->marks[(step + 1) % RELMQ__REPORT_MARKS]);
+	}
+	r->step = step;
+}

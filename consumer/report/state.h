@@ -1,0 +1,76 @@
+/* consumer/report/state.h - the reporter's state, for the files of this folder that work on it. */
+#ifndef RELMQ_CONSUMER_REPORT_STATE_H
+#define RELMQ_CONSUMER_REPORT_STATE_H
+
+#include <pthread.h>
+
+#include "base/queue.h"
+#include "base/uuid.h"
+#include "consumer/report/progress.h"
+#include "consumer/report/tally.h"
+#include "consumer/report/write.h"
+#include "mq/topology.h"
+#include "settings/settings.h"
+
+enum {
+	RELMQ__REPORT_MARKS = 30, /* `recent` is exact to this fraction of the window, plus one interval */
+	/* For one answer, and for starting questions: a silent broker must not let reports expire. */
+	RELMQ__REPORTER_BROKER_MS = 2000,
+	RELMQ__REPORTER_STOP_MS = 1000,
+};
+
+typedef struct relmq__reported_queue {
+	relmq__report_row row;
+	relmq__report report; /* its times are by the monotonic clock */
+	relmq__report_counts
+	    marks[RELMQ__REPORT_MARKS];      /* a ring: the totals at the start of each step of the window */
+	relmq__report_partitions partitions; /* from the router, under notes_lock */
+	relmq__report_wants wants;           /* from the workers, under notes_lock */
+	_Atomic unsigned highest;
+	relmq__progress progress;
+	char inbox[UINT8_MAX + 1];
+} relmq__reported_queue;
+
+typedef struct relmq__reporter {
+	/* Shared with the consumer's threads. */
+	relmq__tally *tally;
+	relmq__queue *wake, *ended; /* only their wake-ups are used */
+	atomic_int owners, workers_down;
+	atomic_bool stop, has_ended, wants_session;
+	_Atomic int64_t asked_ms; /* when it began the report that it is writing; 0: it writes none */
+	pthread_mutex_t log_lock;
+	bool abandoned; /* under log_lock: the application's log callback may be gone */
+	pthread_t thread;
+	bool started;
+	pthread_mutex_t notes_lock;
+	char refusal[RELMQ_REASON_SIZE]; /* "": none since all threads last had a session */
+	char broker_limit[RELMQ_REASON_SIZE];
+	_Atomic int64_t at_limit_ms;
+
+	/* The reporter's own. A worker that lends its session uses them while it holds `turn`. */
+	pthread_mutex_t turn;
+	relmq__settings servers;
+	int64_t interval_ms, step_ms, ready_every_ms, retention_ms;
+	relmq__heartbeat heartbeat;
+	char id[RELMQ__UUID_SIZE];
+	relmq__db db;
+	relmq__conn conn;
+	int64_t step;        /* of the newest mark */
+	int64_t ready_at_ms; /* of the next count */
+	bool logged, has_rows, without_broker;
+	size_t queue_count;
+	relmq__reported_queue queues[];
+} relmq__reporter;
+
+/* The caller of each of these holds `turn`. */
+
+/** Brings each queue's report up to date from the tally and the notes. */
+void relmq__reporter_gather(relmq__reporter *r);
+relmq__report_sessions relmq__reporter_sessions(relmq__reporter *r);
+/** Adds a count of ready messages to each report. */
+void relmq__reporter_count_ready(relmq__reporter *r);
+/** Returns the time until the next report. */
+int64_t relmq__reporter_store(relmq__reporter *r);
+void relmq__reporter_store_last(relmq__reporter *r);
+
+#endif

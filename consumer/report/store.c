@@ -1,0 +1,159 @@
+/* consumer/report/store.c - stores the reports of all queues, through the reporter's session or a lent one. */
+#include "base/clock.h"
+#include "base/log.h"
+#include "consumer/report/reporter.h"
+#include "consumer/report/state.h"
+#include "records/report_read.h"
+
+enum {
+	LIFETIME_INTERVALS = 4, /* until a report expires */
+	LIFETIME_MIN_MS = 2000,
+	RECONNECT_MS = 1000,
+	STOP_RETRY_MS = 50,
+	LOCK_WAIT_S = 1,
+};
+
+static relmq_code open_session(relmq__reporter *r, relmq_error *err)
+{
+	relmq__db_close_if_dropped(&r->db);
+	if (r->db.mysql != NULL)
+		return RELMQ_OK;
+	relmq__last_effect_doubt(relmq__tally_last_effect(r->tally));
+	return relmq__db_open(&r->db, &r->servers.mysql, LOCK_WAIT_S, err);
+}
+
+static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err)
+{
+	int64_t clock_ms = 0;
+	relmq_code code =
+	    relmq__db_number(db, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6)) DIV 1000", 0, &clock_ms, err);
+	int64_t ahead_ms = clock_ms - relmq__now_ms();
+	for (size_t i = 0; i < r->queue_count && code == RELMQ_OK; i++) {
+		relmq__report dated = r->queues[i].report;
+		dated.started_at_ms += ahead_ms;
+		if (dated.overtaken.at_ms != 0)
+			dated.overtaken.at_ms += ahead_ms;
+		if (dated.failure.at_ms != 0)
+			dated.failure.at_ms += ahead_ms;
+		if (dated.reuse.at_ms != 0)
+			dated.reuse.at_ms += ahead_ms;
+		if (dated.ended.at_ms != 0)
+			dated.ended.at_ms += ahead_ms;
+		for (size_t k = 0; k < RELMQ__REPORT_REPEATS && dated.repeats[k].at_ms != 0; k++)
+			dated.repeats[k].at_ms += ahead_ms;
+		code = relmq__report_write(db, &r->queues[i].row, &dated, lifetime_ms, err);
+		r->has_rows = r->has_rows || code == RELMQ_OK;
+	}
+	return code;
+}
+
+static void log_once(relmq__reporter *r, const relmq_error *err)
+{
+	const char *remedy = relmq__reports_remedy(err);
+	(void) pthread_mutex_lock(&r->log_lock);
+	if (!r->logged && !r->abandoned)
+		LOG_INFO("reporter", "the consumer works, but cannot keep its reports for `relmq status`: %s",
+		    remedy != NULL ? remedy : err->text);
+	(void) pthread_mutex_unlock(&r->log_lock);
+	r->logged = true;
+}
+
+static int64_t lifetime_of(const relmq__reporter *r)
+{
+	int64_t ms = LIFETIME_INTERVALS * r->interval_ms;
+	return ms > LIFETIME_MIN_MS ? ms : LIFETIME_MIN_MS;
+}
+
+/* The heartbeat, and the clocks of the queues. */
+static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, relmq_error *err)
+{
+	relmq_code code = relmq__last_effect_beat(
+	    relmq__tally_last_effect(r->tally), &r->heartbeat, db, stops ? 0 : r->interval_ms, r->retention_ms, err);
+	(void) pthread_mutex_lock(&r->log_lock);
+	if (r->heartbeat.went_back && !r->abandoned)
+		LOG_WARN("reporter", RELMQ__WENT_BACK);
+	(void) pthread_mutex_unlock(&r->log_lock);
+	r->heartbeat.went_back = false;
+	for (relmq__reported_queue *q = r->queues; code == RELMQ_OK && q < r->queues + r->queue_count; q++)
+		code = relmq__progress_write(&q->progress, db, q->row.queue, &q->report, lifetime_of(r), err);
+	return code;
+}
+
+int64_t relmq__reporter_store(relmq__reporter *r)
+{
+	relmq_error err;
+	int64_t soon_ms = relmq__earlier(r->interval_ms, RECONNECT_MS);
+	if (relmq__reporter_sessions(r).lacking > 0)
+		relmq__db_close(&r->db);
+	if (r->db.mysql == NULL && atomic_load(&r->workers_down) > 0) {
+		atomic_store(&r->wants_session, true);
+		return soon_ms;
+	}
+	relmq_code code = open_session(r, &err);
+	atomic_store(&r->wants_session, code != RELMQ_OK);
+	if (code == RELMQ_OK)
+		code = write_rows(r, &r->db, lifetime_of(r), &err);
+	if (code == RELMQ_OK)
+		code = write_progress(r, &r->db, false, &err);
+	if (code == RELMQ_OK)
+		code = relmq__report_purge(&r->db, &err);
+	if (code == RELMQ_OK) {
+		r->logged = false;
+		bool asks =
+		    r->heartbeat.beats > 0 && relmq__last_effect_is_in_doubt(relmq__tally_last_effect(r->tally));
+		return asks || r->heartbeat.doubts ? soon_ms : r->interval_ms;
+	}
+	relmq__db_close(&r->db);
+	if (r->db.class == RELMQ__DB_RECONNECT || r->db.class == RELMQ__DB_FAIL_OVER)
+		return soon_ms; /* the workers log an outage */
+	if (!atomic_load(&r->wants_session))
+		log_once(r, &err);
+	return r->interval_ms;
+}
+
+void relmq__reporter_lend(relmq__reporter *r, relmq__db *db)
+{
+	relmq_error err;
+	if (!atomic_load(&r->wants_session) || db->mysql == NULL || pthread_mutex_trylock(&r->turn) != 0)
+		return;
+	if (atomic_exchange(&r->wants_session, false) &&
+	    (write_rows(r, db, lifetime_of(r), &err) != RELMQ_OK || write_progress(r, db, false, &err) != RELMQ_OK) &&
+	    db->class == RELMQ__DB_PERMANENT)
+		log_once(r, &err);
+	(void) pthread_mutex_unlock(&r->turn);
+}
+
+/* A server that allowed no session for the reporter has room once the workers have closed theirs. */
+static bool open_last_session(relmq__reporter *r)
+{
+	relmq_error ignored;
+	int64_t end_ms = relmq__now_ms() + RELMQ__REPORTER_STOP_MS;
+	while (open_session(r, &ignored) != RELMQ_OK) {
+		if (!relmq__db_too_many_sessions(&ignored) || relmq__now_ms() >= end_ms)
+			return false;
+		relmq__queue_wait(r->wake, STOP_RETRY_MS);
+	}
+	return true;
+}
+
+/* The last reports share one commit and expire at once. If they cannot be retired, another consumer does that later. */
+void relmq__reporter_store_last(relmq__reporter *r)
+{
+	relmq_error ignored;
+	bool has_counts = false;
+	relmq__reporter_gather(r);
+	for (size_t i = 0; i < r->queue_count; i++) {
+		const relmq__report_counts *c = &r->queues[i].report.total;
+		has_counts = has_counts || c->done + c->retried + c->parked + c->duplicates > 0;
+		/* In a loop of restarts, no process lives until its second report. */
+		r->queues[i].progress.has_work =
+		    c->done + c->parked + c->duplicates == 0 && relmq__tally_had_work(r->tally, i);
+	}
+	if (!r->has_rows && (!has_counts || r->logged))
+		return;
+	if (open_last_session(r) && relmq__db_begin(&r->db, &ignored) == RELMQ_OK &&
+	    relmq__db_finish(&r->db, write_rows(r, &r->db, 0, &ignored), &ignored) == RELMQ_OK)
+		(void) !relmq__report_retire(&r->db, r->id, &ignored);
+	if (r->db.mysql != NULL)
+		(void) !write_progress(r, &r->db, true, &ignored);
+}
