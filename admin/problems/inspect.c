@@ -22,27 +22,30 @@ static void *run_broker_step(void *snapshot)
 	return NULL;
 }
 
-relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, bool with_counts)
+static bool inspect_servers(relmq__snapshot *s, bool with_counts)
 {
-	relmq__snapshot *snapshot = relmq__snapshot_new(s);
-	if (snapshot == NULL)
-		return NULL;
-	if (relmq__without_broker(snapshot)) {
-		relmq__inspect_database(snapshot, with_counts);
-		relmq__inspect_without_broker(snapshot);
-		return snapshot;
+	if (relmq__without_broker(s)) {
+		relmq__inspect_database(s, with_counts);
+		relmq__inspect_without_broker(s);
+		return true;
 	}
 	pthread_t thread;
-	bool started = pthread_create(&thread, NULL, run_broker_step, snapshot) == 0;
-	relmq__inspect_database(snapshot, with_counts);
+	bool started = pthread_create(&thread, NULL, run_broker_step, s) == 0;
+	relmq__inspect_database(s, with_counts);
 	relmq__loop_unwatched(true);
 	if (started)
 		(void) pthread_join(thread, NULL);
 	else
-		relmq__inspect_broker(snapshot);
+		relmq__inspect_broker(s);
 	relmq__loop_unwatched(false);
-	count_consumers(snapshot);
-	if (relmq__inspect_partitions(snapshot))
+	count_consumers(s);
+	return relmq__inspect_partitions(s);
+}
+
+relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, bool with_counts)
+{
+	relmq__snapshot *snapshot = relmq__snapshot_new(s);
+	if (snapshot != NULL && inspect_servers(snapshot, with_counts) && relmq__inspect_bindings(snapshot))
 		return snapshot;
 	relmq__snapshot_free(snapshot);
 	return NULL;

@@ -212,6 +212,7 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 		q->report = relmq__reports_find(&s->consumers, q->name);
 	(void) relmq__known_set(&s->progress, relmq__inspect_progress(db, s, &err), &err);
 	(void) relmq__known_set(&s->all_losses, relmq__losses_read(db, &s->losses, &err), &err);
+	(void) relmq__known_set(&s->all_bindings, relmq__bindings_read(db, s->settings, &s->bindings, &err), &err);
 	relmq__inspect_choice(db, s);
 	(void) relmq__known_set(&s->failed.part, read_rows(db, STATUS_FAILED, &s->failed, &err), &err);
 	(void) relmq__known_set(&s->abandoned.part, read_rows(db, STATUS_ABANDONED, &s->abandoned, &err), &err);
@@ -251,7 +252,7 @@ void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
 			relmq__inspect_counts(&db, s);
 	} else {
 		s->relays.part = s->reports = s->failed.part = s->abandoned.part = s->sagas.part = s->tables;
-		s->all_queues = s->progress = s->all_losses = s->choice.part = s->tables;
+		s->all_queues = s->progress = s->all_losses = s->all_bindings = s->choice.part = s->tables;
 		s->cut_short.part = s->unfinished.part = s->broken.part = s->stalled.part = s->layouts = s->tables;
 		for (size_t i = 0; i < s->queue_count; i++)
 			s->queues[i].parked.part = s->queues[i].held.part = s->queues[i].late.part =

@@ -41,6 +41,8 @@ void relmq__inspect_without_broker(relmq__snapshot *s);
 void relmq__inspect_further_queues(relmq__snapshot *s);
 /** After the database's part, because only the layouts say which partitions there are. False: out of memory. */
 bool relmq__inspect_partitions(relmq__snapshot *s);
+/** Last, with and without a broker. False: out of memory. */
+bool relmq__inspect_bindings(relmq__snapshot *s);
 
 /** Marks the part as known, or as not known for the reason in `err`. Returns part->known. */
 static inline bool relmq__known_set(relmq__known *part, relmq_code code, const relmq_error *err)

@@ -59,6 +59,8 @@ const relmq__rule relmq__rules[] = {
 	    "Rows of the adopted table @ are not sent", "relmq adopt", { NULL } },
 	{ "queue-missing", RELMQ__OF_QUEUE, relmq__find_queue_missing, STANDS_STILL, "Queue @ cannot be consumed",
 	    "relmq setup", { NULL } },
+	{ "binding-missing", RELMQ__OF_ANY_QUEUE, relmq__find_binding_missing, MOVES, "Queue @ lacks a binding",
+	    "relmq setup", { "queue-missing" } },
 	{ "queue-no-leader", RELMQ__OF_QUEUE, relmq__find_queue_no_leader, STANDS_STILL, "A queue has no leader",
 	    "rabbitmq-queues quorum_status", { NULL } },
 	{ "sessions-lacking", RELMQ__OF_QUEUE, relmq__find_sessions_lacking, MOVES,

@@ -139,6 +139,7 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 	free(snapshot->others);
 	free(snapshot->losses.items);
 	relmq__queue_rows_free(&snapshot->rows);
+	relmq__bindings_free(&snapshot->bindings);
 	for (size_t i = 0; i < snapshot->sagas.count; i++)
 		relmq__sagas_free(&snapshot->sagas.items[i].examples);
 	free(snapshot->sagas.items);

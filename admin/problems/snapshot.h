@@ -12,6 +12,7 @@
 #include "admin/reconcile/result.h"
 #include "admin/saga/rows.h"
 #include "records/action_table.h"
+#include "records/bindings.h"
 #include "records/broker_row.h"
 #include "records/loss.h"
 #include "records/queue_row.h"
@@ -122,6 +123,13 @@ typedef struct relmq__seen_progress {
 	relmq__seen_deferred orphans; /* under the queue's own name, which no known consumer has */
 } relmq__seen_progress;
 
+typedef struct relmq__seen_bindings {
+	bool expected;     /* the queue should have bindings */
+	relmq__known part; /* not known: more may be missing */
+	size_t missing;
+	const relmq__queue_binding *first; /* of those; or NULL */
+} relmq__seen_bindings;
+
 /** A work queue. One that the configuration does not name has neither `consumer` nor `ladder`. */
 typedef struct relmq__seen_queue {
 	const char *name, *inbox;
@@ -142,6 +150,7 @@ typedef struct relmq__seen_queue {
 	relmq__seen_messages late;     /* message_failure: the next attempt is overdue */
 	relmq__seen_messages retrying; /* message_failure: waits in a tier; one with a key, if there is any */
 	relmq__policy_check policies;
+	relmq__seen_bindings bindings;
 	const relmq__queue_report *report;   /* NULL: no consumer has reported the queue */
 	const relmq__process_report *router; /* NULL: no process reports that it routes */
 } relmq__seen_queue;
@@ -248,7 +257,8 @@ typedef struct relmq__snapshot {
 	relmq__seen_queue **others; /* that only the database names */
 	size_t other_count;
 	relmq__queue_rows rows;
-	relmq__known all_queues, progress, all_losses;
+	relmq__bindings bindings; /* without `all_bindings`, those of the configuration */
+	relmq__known all_queues, progress, all_losses, all_bindings;
 	relmq__losses losses;
 	int64_t began_ms; /* by the monotonic clock */
 } relmq__snapshot;

@@ -4,6 +4,7 @@ list(APPEND relmq_admin_sources
     admin/problems/bottleneck.c
     admin/problems/findings.c
     admin/problems/inspect.c
+    admin/problems/inspect_bindings.c
     admin/problems/inspect_broker.c
     admin/problems/inspect_checks.c
     admin/problems/inspect_counts.c
@@ -20,6 +21,7 @@ list(APPEND relmq_admin_sources
     admin/problems/progress.c
     admin/problems/rule.c
     admin/problems/rules.c
+    admin/problems/rules_bindings.c
     admin/problems/rules_broker.c
     admin/problems/rules_checks.c
     admin/problems/rules_consumers.c

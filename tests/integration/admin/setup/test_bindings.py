@@ -3,9 +3,10 @@ import json
 import re
 import shlex
 import signal
+import subprocess
 
-from setup_rig import ENV, EVERYTHING, Fresh, manage
-from test_no_broker import entry
+from setup_rig import ENV, EVERYTHING, PROGRAMS, Fresh, manage
+from test_no_broker import entry, missing_bindings
 
 
 class Bindings(Fresh):
@@ -24,6 +25,44 @@ class Bindings(Fresh):
 
     def bind(self, queue, key):
         manage("POST", f"bindings/{self.vhost}/e/{self.exchange}/q/{queue}", {"routing_key": key})
+
+    def test_one_event_reaches_two_queues_and_status_names_a_binding_that_is_gone(self):
+        def send(number):
+            self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, payload)"
+                     f" VALUES ('{self.exchange}', 'order.paid', 'm{number}', '')")
+
+        def handled():
+            return self.sql("SELECT consumer, msg_id FROM message_inbox ORDER BY 1, 2").splitlines()
+
+        del self.config["dlx"]
+        mine = entry(self.queue, (self.exchange, "order.*"), (self.exchange, "#.paid"))
+        self.config["consumer"] = {"queues": [mine, entry(self.other, (self.exchange, "order.paid"))]}
+        self.config["serve"] = {"port": 0}
+        self.setup()
+        process = self.enterContext(subprocess.Popen([PROGRAMS / "relmq", "run"], env=ENV | self.environment(),
+                                                     stderr=subprocess.DEVNULL))
+        self.addCleanup(process.terminate)
+        send(1)
+        self.until(handled, [f"{self.queue} m1", f"{self.other} m1"])
+        self.assertEqual(missing_bindings(self), {})
+
+        manage("DELETE", f"bindings/{self.vhost}/e/{self.exchange}/q/{self.other}/order.paid")
+        send(2)
+        self.until(handled, [f"{self.queue} m1", f"{self.queue} m2", f"{self.other} m1"])
+        self.assertEqual(list(found := missing_bindings(self)), [self.other])
+        self.assertIn(f'exchange {self.exchange} with "order.paid"', found[self.other])
+        theirs = self.config["consumer"]["queues"].pop()
+        self.assertIn("its own configuration", missing_bindings(self)[self.other])
+        self.config["consumer"]["queues"].append(theirs)
+        self.setup()
+        self.assertEqual(missing_bindings(self), {})
+
+        del self.config["rabbitmq"]["management_url"]
+        self.assertIn("binding-missing", self.relmq("status", "--json"))
+        self.assertEqual(missing_bindings(self), {})
+        manage("DELETE", f"exchanges/{self.vhost}/{self.exchange}")
+        self.assertEqual(list(found := missing_bindings(self)), [self.queue, self.other])
+        self.assertIn("and 1 more", found[self.queue])
 
     def test_it_says_what_it_changes(self):
         self.use("order.*", "ü/ \"x\"", "")

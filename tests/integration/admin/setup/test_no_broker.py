@@ -1,4 +1,5 @@
 """relmq setup with "broker": "none"."""
+import json
 import signal
 import socket
 
@@ -10,6 +11,11 @@ HANDLER = {"kind": "sql", "statements": ["DO 1"]}
 def entry(queue, *bindings, **keys):
     return {"queue": queue, "handler": HANDLER,
             "bindings": [{"exchange": exchange, "routing_key": key} for exchange, key in bindings]} | keys
+
+
+def missing_bindings(case):
+    problems = json.loads(case.relmq("status", "--json"))["problems"]
+    return {found["subject"]: found["sentence"] for found in problems if found["name"] == "binding-missing"}
 
 
 class NoBroker(Fresh):
@@ -53,6 +59,19 @@ class NoBroker(Fresh):
         self.assertEqual(self.rows()[3:], ["billing shop new", "billing shop old", "mail shop #"])
         self.setup("--prune")
         self.assertEqual(self.rows()[3:], ["billing shop new", "mail shop #"])
+
+    def test_status_names_a_binding_without_its_row(self):
+        self.use(entry("billing", ("shop", "old")), entry("mail", ("shop", "#")))
+        self.setup()
+        self.assertEqual(missing_bindings(self), {})
+        self.use(entry("billing", ("shop", "new")), entry("mail", ("shop", "#")))
+        self.assertEqual(list(found := missing_bindings(self)), ["billing"])
+        self.assertIn('exchange shop with "new";', found["billing"])
+        self.setup()
+        self.sql("DELETE FROM relmq_binding WHERE queue = 'mail'")
+        self.assertEqual(list(missing_bindings(self)), ["mail"])
+        self.setup()
+        self.assertEqual(missing_bindings(self), {})
 
     def test_a_name_changes_only_while_it_is_not_in_use(self):
         self.use(entry("billing"))

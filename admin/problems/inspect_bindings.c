@@ -1,0 +1,113 @@
+/* admin/problems/inspect_bindings.c - looks for the bindings that the configuration names, and for those that other
+ * services have set up. Without a broker a binding is its row. RabbitMQ shows bindings only in its management API;
+ * AMQP can only tell that an exchange is missing. */
+#include "admin/problems/parts.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "http/management.h"
+#include "mq/topology.h"
+
+typedef struct search {
+	const relmq__snapshot *s;
+	relmq__rabbitmq_settings broker;
+	relmq__management api; /* `broker` is NULL without management_url */
+	relmq__conn conn;      /* is opened when the API first gives no answer */
+	int64_t deadline_ms;
+} search;
+
+/* A binding that has left the file is no longer wanted, although its row stays until `relmq setup --prune`. */
+static bool is_wanted(const relmq__queue_binding *b, const relmq__seen_queue *q)
+{
+	return !b->dropped && strcmp(b->queue, q->name) == 0;
+}
+
+static bool has_bindings(const relmq__snapshot *s, const relmq__seen_queue *q)
+{
+	for (size_t i = 0; i < s->bindings.count; i++)
+		if (is_wanted(&s->bindings.all[i], q))
+			return true;
+	return false;
+}
+
+static relmq_code list_bindings(search *f, const char *queue, json_t **listed, relmq_error *err)
+{
+	if (f->api.broker == NULL)
+		return relmq__fail(
+		    err, RELMQ_ECONFIG, 0, "not checked: set rabbitmq.management_url, or run `relmq setup`");
+	relmq_code code = relmq__management_bindings(&f->api, queue, listed, err);
+	if (code != RELMQ_OK && err->native == RELMQ__HTTP_UNAUTHORIZED)
+		return relmq__fail(err, code, 0,
+		    "the management API refuses user %s: check the password, and give the user the tag monitoring",
+		    f->broker.user);
+	return code;
+}
+
+/* False also if that is not known. */
+static bool lacks_exchange(search *f, const char *exchange)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (relmq__now_ms() > f->deadline_ms)
+		return false;
+	relmq_code code =
+	    f->conn.state != NULL ? RELMQ_OK : relmq__conn_open_any(&f->conn, &f->broker, "relmq inspection", &err);
+	if (code == RELMQ_OK)
+		code = relmq__exchange_inspect(&f->conn, exchange, &err);
+	if (code != RELMQ_OK && err.native != AMQP_NOT_FOUND && err.native != AMQP_ACCESS_REFUSED)
+		f->deadline_ms = 0;
+	return code != RELMQ_OK && err.native == AMQP_NOT_FOUND;
+}
+
+static relmq_code check_rows(const relmq__snapshot *s, relmq_error *err)
+{
+	if (!s->all_bindings.known)
+		return relmq__fail(err, RELMQ_EDB, 0, "%s", s->all_bindings.why);
+	if (s->bindings.unreadable)
+		return relmq__fail(err, RELMQ_ESCHEMA, 0,
+		    "relmq_binding cannot be read: run `relmq setup`, and check the account's rights");
+	return RELMQ_OK;
+}
+
+static bool is_missing(search *f, const relmq__queue_binding *b, bool known, const json_t *listed)
+{
+	if (relmq__without_broker(f->s))
+		return known && !b->recorded;
+	return known ? !relmq__management_binds(listed, b->exchange, b->routing_key) : lacks_exchange(f, b->exchange);
+}
+
+static void check_queue(search *f, relmq__seen_queue *q)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	json_t *listed = NULL;
+	relmq_code code =
+	    relmq__without_broker(f->s) ? check_rows(f->s, &err) : list_bindings(f, q->name, &listed, &err);
+	bool known = relmq__known_set(&q->bindings.part, code, &err);
+	for (size_t i = 0; i < f->s->bindings.count; i++) {
+		const relmq__queue_binding *b = &f->s->bindings.all[i];
+		if (is_wanted(b, q) && is_missing(f, b, known, listed) && q->bindings.missing++ == 0)
+			q->bindings.first = b;
+	}
+	json_decref(listed);
+}
+
+bool relmq__inspect_bindings(relmq__snapshot *s)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__seen_queue *q;
+	search f = { .s = s, .broker = s->settings->rabbitmq };
+	if (!s->all_bindings.known && relmq__bindings_read(NULL, s->settings, &s->bindings, &err) != RELMQ_OK)
+		return false;
+	f.broker.send_timeout_ms = 2 * f.broker.connect_timeout_ms;
+	f.deadline_ms = relmq__now_ms() + f.broker.connect_timeout_ms;
+	if (s->bindings.count > 0 && !relmq__without_broker(s) && f.broker.management_url[0] != '\0')
+		relmq__management_open(&f.api, &s->settings->rabbitmq, f.deadline_ms);
+	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
+		q->bindings.expected = has_bindings(s, q);
+		q->bindings.part = s->broker;
+		if (q->bindings.expected && s->broker.known)
+			check_queue(&f, q);
+	}
+	if (f.api.broker != NULL)
+		relmq__management_close(&f.api);
+	relmq__conn_close(&f.conn, true);
+	return true;
+}

@@ -1,0 +1,29 @@
+/* admin/problems/rules_bindings.c - the rule that each queue has its bindings. An event counts as sent when one queue
+ * has it, so nothing else shows that another queue has missed it. */
+#include "admin/problems/rule.h"
+
+void relmq__find_binding_missing(relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	const relmq__seen_queue *q = j->queue;
+	char more[40] = "";
+	if (q == NULL) {
+		if (relmq__evaluation_knows(j, &s->all_queues))
+			(void) relmq__evaluation_knows(j, &s->all_bindings);
+		return;
+	}
+	const relmq__queue_binding *b = q->bindings.first;
+	if (b == NULL) {
+		if (q->consumer == NULL)
+			(void) relmq__evaluation_knows(j, &s->all_bindings);
+		if (q->bindings.expected)
+			(void) relmq__evaluation_knows(j, &q->bindings.part);
+		return;
+	}
+	if (q->bindings.missing > 1)
+		(void) snprintf(more, sizeof(more), ", and %zu more", q->bindings.missing - 1);
+	relmq__evaluation_yes(j, 0, "exchange %s with \"%s\"%s; %s%s", b->exchange, b->routing_key, more,
+	    relmq__without_broker(s) ? "it gets such events only from a relay whose own file has the binding"
+	                             : "it gets no such events, also when other queues do",
+	    q->consumer == NULL ? "; set it up with its own configuration" : "");
+}
