@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "base/hash.h"
 #include "base/idset.h"
 #include "db/literal.h"
@@ -33,6 +34,11 @@ typedef struct look {
 	relmq__idset found; /* the hashes of source->found */
 	relmq_error *err;
 } look;
+
+static int64_t again_us(void)
+{
+	return RELMQ_FAIL_NUMBER("tail.again_us", AGAIN_US);
+}
 
 static const char *time_column(const source *s)
 {
@@ -74,8 +80,8 @@ static relmq_code read_rows(const look *l, const char *isolation, MYSQL_RES **ou
 	    s->failures ? ", state, attempt, business_key, reason" : "");
 	add_from(&sql, s);
 	add_range(&sql, s, " AND (", later(s->floor_us, s->looked_us - OVERLAP_US), l->now_us);
-	if (l->now_us - AGAIN_US >= s->floor_us)
-		add_range(&sql, s, " OR ", later(s->floor_us, s->looked_us - AGAIN_US), l->now_us - AGAIN_US);
+	if (l->now_us - again_us() >= s->floor_us)
+		add_range(&sql, s, " OR ", later(s->floor_us, s->looked_us - again_us()), l->now_us - again_us());
 	for (size_t i = 0; i < s->open.len / sizeof(*open); i++)
 		add_range(&sql, s, " OR ", open[i], open[i]);
 	relmq__buf_addf(&sql, ")%s ORDER BY %s DESC LIMIT %d", s->failures ? "" : " AND " RELMQ__SQL_SUCCEEDED,
@@ -93,6 +99,7 @@ static relmq_code count_skipped(const look *l, int64_t to_us, int64_t *skipped)
 	const source *s = l->source;
 	const row_key *found = (const row_key *) (const void *) s->found.data;
 	int64_t from_us = later(s->floor_us, s->looked_us - OVERLAP_US);
+	from_us = to_us < from_us ? to_us : from_us; /* the rows of a slow statement are older than the last look */
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql, "SELECT COUNT(*)");
 	add_from(&sql, s);
@@ -196,7 +203,7 @@ static void forget_old(source *s)
 	row_key *found = (row_key *) (void *) s->found.data;
 	size_t kept = 0;
 	for (size_t i = 0; i < s->found.len / sizeof(*found); i++)
-		if (found[i].at_us >= later(s->floor_us, s->looked_us - AGAIN_US) || is_open(s, found[i].at_us))
+		if (found[i].at_us >= later(s->floor_us, s->looked_us - again_us()) || is_open(s, found[i].at_us))
 			found[kept++] = found[i];
 	s->found.len = kept * sizeof(*found);
 }

@@ -11,9 +11,7 @@ MANY = ("INSERT INTO message_inbox (consumer, msg_id) WITH RECURSIVE d (n) AS (S
         " WHERE n < 99) SELECT 'orders', CONCAT('many', a.n, '-', b.n) FROM d a, d b WHERE a.n < 70")
 
 
-class Tail(Desk):
-    broker = "rabbitmq"
-
+class Following(Desk):
     def setUp(self):
         super().setUp()
         self.sql("CREATE TABLE once (n INT PRIMARY KEY)")
@@ -35,6 +33,8 @@ class Tail(Desk):
         self.sql(DONE % f"mark{self.marks}")
         self.until_said(self.tail, f'"mark{self.marks}"')
 
+
+class Outcomes(Following):
     def test_it_shows_done_retry_and_parked_without_the_payload(self):
         self.follow()
         self.background("run")
@@ -52,20 +52,27 @@ class Tail(Desk):
         self.assertNotIn("secret", text + self.tail.log())
         self.assertEqual(self.relmq("tail", "--once", "--since", "0s"), "")
 
+
+class OutcomesWithBroker(Outcomes):
+    broker = "rabbitmq"
+
+
+class Rows(Following):
     def test_a_row_shows_once_when_it_commits_however_late(self):
+        self.env["RELMQ_FAIL"] = "tail.again_us=4000000"
         self.follow("--since", "1h")
         late, undone = self.session(), self.session()
         late("BEGIN;" + DONE % "late")
         undone("BEGIN;" + DONE % "undone")
         self.pass_a_look()
         began = self.sql("SELECT UNIX_TIMESTAMP()")[0]
-        # as if its statement had waited ten seconds for a lock
+        # as if its statement had waited a second for a lock
         self.sql("INSERT INTO message_inbox (consumer, msg_id, processed_at)"
-                 " VALUES ('orders', 'waited', NOW(6) - INTERVAL 10 SECOND);"
+                 " VALUES ('orders', 'waited', NOW(6) - INTERVAL 1 SECOND);"
                  "INSERT INTO message_inbox (consumer, msg_id, state, processed_at, lease_owner) VALUES"
                  " ('orders', 'runs', 2, NOW(6), ''), ('orders', 'undo', 1, NOW(6), 'preempted'),"
                  " ('orders', 'repaired', 1, NOW(6), 'repair r')")
-        self.until(lambda: self.sql(f"SELECT UNIX_TIMESTAMP() > {began} + 16") == ["1"])  # beyond the second reading
+        self.until(lambda: self.sql(f"SELECT UNIX_TIMESTAMP() > {began} + 4") == ["1"])  # beyond the second reading
         self.pass_a_look()
         self.assertEqual(self.ids(), ["waited"])
         late("COMMIT")
@@ -81,7 +88,11 @@ class Tail(Desk):
         late("BEGIN;" + DONE % "late")
         self.pass_a_look()
         flood = self.session()
-        flood("BEGIN;" + MANY)
+        flood("SET timestamp = UNIX_TIMESTAMP(NOW(6)); BEGIN;" + DONE % "first")  # as in a slow statement
+        began = self.sql("SELECT UNIX_TIMESTAMP(NOW(6))")[0]
+        self.until(lambda: self.sql(f"SELECT UNIX_TIMESTAMP(NOW(6)) > {began} + 0.6") == ["1"])
+        self.pass_a_look()
+        flood(MANY)
         self.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES ('post', 'quiet')")
         self.until_said(self.tail, '"quiet"')
         flood("COMMIT")
@@ -92,7 +103,7 @@ class Tail(Desk):
         skipped = sum(line["done"] for line in self.lines() if line["outcome"] == "skipped")
         self.assertGreater(skipped, 0)
         self.assertEqual(len(self.ids()), len(set(self.ids())))
-        self.assertEqual(len(self.ids()) + skipped, 7002)
+        self.assertEqual(len(self.ids()) + skipped, 7003)
         self.assertIn("quiet", self.ids())
 
     def test_it_goes_on_after_a_lost_session(self):
