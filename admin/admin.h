@@ -67,7 +67,7 @@ void relmq__admin_stop(void);
 
 /** Exit status 1: a check has a finding, or has failed. The other checks still run. */
 int relmq__admin_reconcile(const relmq__settings *s, const relmq__args *a);
-/** For --check-config: zones and statements, as far as no server is needed. */
+/** For --check-config: whether this machine knows the time zones. */
 RELMQ_CHECK relmq_code relmq__reconcile_check(const relmq__settings *s, relmq_error *err);
 
 /* --- serve/serve.c --------------------------------------------------------------------------- */

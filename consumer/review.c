@@ -1,4 +1,4 @@
-/* consumer/review.c - parses each statement, `id_from` and `type_from` as the consumer does. */
+/* consumer/review.c - parses each statement, `id_from` and `type_from` as the consumer does, and the checks. */
 #include "consumer/review.h"
 
 #include <stdio.h>
@@ -6,6 +6,7 @@
 #include "consumer/delivery/identity.h"
 #include "consumer/handlers/sql/sql.h"
 #include "consumer/handlers/sql/statement.h"
+#include "sql/checks.h"
 
 typedef struct review {
 	relmq__config_notes *notes;
@@ -60,8 +61,32 @@ static void review_handler(const review *r, const relmq__handler_settings *h)
 		}
 }
 
+static void review_side(relmq__config_notes *notes, size_t index, const char *side, const char *sql)
+{
+	char path[RELMQ__CONFIG_PATH_SIZE], text[1024];
+	relmq_error err = RELMQ_ERROR_INIT;
+	if (sql[0] == '\0' || relmq__select_check(sql, &err) == RELMQ_OK)
+		return;
+	(void) snprintf(path, sizeof(path), "checks[%zu].%s.sql", index, side);
+	(void) snprintf(text, sizeof(text), "checks[%zu].%s.%s", index, side, err.text);
+	relmq__config_remark_at(notes, RELMQ_LOG_ERROR, path, text);
+}
+
+static void review_check(relmq__config_notes *notes, size_t index, const relmq__check_settings *c)
+{
+	char path[RELMQ__CONFIG_PATH_SIZE];
+	relmq_error err = RELMQ_ERROR_INIT;
+	review_side(notes, index, "expected", c->expected.sql);
+	review_side(notes, index, "found", c->found.sql);
+	(void) snprintf(path, sizeof(path), "checks[%zu].repair", index);
+	if (relmq__repair_check(c, &err) != RELMQ_OK)
+		relmq__config_remark_at(notes, RELMQ_LOG_ERROR, path, err.text);
+}
+
 void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes)
 {
+	for (size_t i = 0; i < s->check_count; i++)
+		review_check(notes, i, &s->checks[i]);
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
 		const relmq__consumer_queue *q = &s->consumer.queues[i];
 		const review r = { notes, q, i };

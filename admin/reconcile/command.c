@@ -15,6 +15,7 @@
 #include "schema/migrate.h"
 #include "settings/settings.h"
 #include "settings/values.h"
+#include "sql/checks.h"
 #include "json/write.h"
 
 enum { DEFAULT_LIMIT = 10 };
@@ -230,18 +231,10 @@ static bool check_run(const relmq__settings *s, const relmq__check_settings *che
 relmq_code relmq__reconcile_check(const relmq__settings *s, relmq_error *err)
 {
 	relmq_error why;
-	relmq_code rc = RELMQ_OK;
-	for (size_t i = 0; rc == RELMQ_OK && i < s->check_count; i++) {
-		const relmq__check_settings *c = &s->checks[i];
-		if (relmq__zone_enter(c->time_zone, &why) != RELMQ_OK)
+	for (size_t i = 0; i < s->check_count; i++)
+		if (relmq__zone_enter(s->checks[i].time_zone, &why) != RELMQ_OK)
 			return relmq__fail(err, why.code, 0, "checks[%zu].%s", i, why.text);
-		if (c->expected.sql[0] != '\0' && relmq__select_check(c->expected.sql, &why) != RELMQ_OK)
-			return relmq__fail(err, why.code, 0, "checks[%zu].expected.%s", i, why.text);
-		if (c->found.sql[0] != '\0' && relmq__select_check(c->found.sql, &why) != RELMQ_OK)
-			return relmq__fail(err, why.code, 0, "checks[%zu].found.%s", i, why.text);
-		rc = relmq__repair_check(c, err);
-	}
-	return rc;
+	return RELMQ_OK;
 }
 
 static int refuse_name(const relmq__settings *s, const char *name)

@@ -47,8 +47,6 @@ typedef struct relmq__select {
 	bool lacks_zone; /* the server does not know the name of the check's zone */
 } relmq__select;
 
-/** Asks no server. RELMQ_ECONFIG: the text is not one SELECT that returns its rows. */
-RELMQ_CHECK relmq_code relmq__select_check(const char *sql, relmq_error *err);
 /** Connects and learns the columns, without reading a row. Close `q` after a failure too. */
 RELMQ_CHECK relmq_code relmq__select_open(relmq__select *q, const relmq__settings *s, const relmq__check_side *side,
     const relmq__check_result *run, relmq_error *err);

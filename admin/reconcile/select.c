@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "settings/settings.h"
-#include "sql/lexer.h"
+#include "sql/checks.h"
 
 enum {
 	LOCK_WAIT_S = 60,
@@ -178,32 +178,6 @@ static relmq_code check_warnings(relmq__db *db, relmq_error *err)
 }
 
 /* --- the session ----------------------------------------------------------------------------- */
-
-relmq_code relmq__select_check(const char *sql, relmq_error *err)
-{
-	const char *end = sql + strlen(sql), *wrong = NULL;
-	bool begun = false, ended = false;
-	relmq__sql_token t = relmq__sql_next(sql, end);
-	for (; wrong == NULL && t.kind != RELMQ__SQL_END; t = relmq__sql_next(t.at + t.len, end)) {
-		if (t.kind == RELMQ__SQL_BLANK || relmq__sql_is(t, '('))
-			continue;
-		if (!begun && !relmq__sql_is_word(t, "SELECT") && !relmq__sql_is_word(t, "WITH"))
-			break;
-		if (ended)
-			wrong = "has several statements; write one SELECT";
-		else if (t.kind == RELMQ__SQL_OPEN)
-			wrong = "has a quote or a comment that does not end";
-		else if (t.kind == RELMQ__SQL_PARAM)
-			wrong = "takes no parameters; use NOW() or CURDATE() for the time of the run";
-		else if (relmq__sql_is_word(t, "INTO"))
-			wrong = "must return its rows; remove INTO";
-		begun = true;
-		ended = relmq__sql_is(t, ';');
-	}
-	if (!begun)
-		wrong = "must begin with SELECT or WITH";
-	return wrong == NULL ? RELMQ_OK : relmq__fail(err, RELMQ_ECONFIG, 0, "sql: %s", wrong);
-}
 
 static relmq_code copy_socket(relmq__select *q, relmq_error *err)
 {

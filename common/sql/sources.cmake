@@ -1,2 +1,3 @@
 list(APPEND relmq_library_sources
+    common/sql/checks.c
     common/sql/lexer.c)

@@ -20,8 +20,6 @@ typedef struct relmq__repairer { /* of one run */
 
 /* --- statement.c -------------------------------------------------------------------------- */
 
-/** What is wrong with a user's statement, or NULL. */
-const char *relmq__repair_statement_fault(const char *statement);
 /** Appends a statement that has no fault, with literals for its parameters. */
 void relmq__repair_render(relmq__buf *out, const char *statement, const relmq__check_finding *f, const char *repair_id);
 

@@ -14,23 +14,6 @@ enum {
 	FAILURES_MAX = 100 /* in a row: the fault then lies in the statement, and not in single keys */
 };
 
-static relmq_code check_statement(const char *name, const char *key, const char *statement, relmq_error *err)
-{
-	const char *fault = statement[0] != '\0' ? relmq__repair_statement_fault(statement) : NULL;
-	return fault == NULL ? RELMQ_OK
-	                     : relmq__fail(err, RELMQ_ECONFIG, 0, "check %s: repair.%s %s", name, key, fault);
-}
-
-relmq_code relmq__repair_check(const relmq__check_settings *check, relmq_error *err)
-{
-	if (check->repair.extra_sql[0] != '\0' && !check->repair.repeatable)
-		return relmq__fail(err, RELMQ_ECONFIG, 0,
-		    "check %s: repair.extra_sql needs repair.repeatable, because an extra key has no original",
-		    check->name);
-	relmq_code code = check_statement(check->name, "sql", check->repair.sql, err);
-	return code == RELMQ_OK ? check_statement(check->name, "extra_sql", check->repair.extra_sql, err) : code;
-}
-
 /* A failure that may be due to this key is an outcome, so that one bad key does not block all later ones. */
 static relmq_code repair_one(
     relmq__repairer *r, const relmq__check_finding *f, relmq__repair_outcome *outcome, relmq_error *err)

@@ -6,9 +6,6 @@
 #include "admin/reconcile/result.h"
 #include "db/session.h"
 
-/** Checks the statements of a repair without a server. RELMQ_ECONFIG names the check and the key. */
-RELMQ_CHECK relmq_code relmq__repair_check(const relmq__check_settings *check, relmq_error *err);
-
 /** Call after every complete run, also without --repair: the repairs of differences that are gone are closed. `db` is
  *  writable and outside a transaction. Each repair is committed by itself, so `out` is true also after an error. */
 RELMQ_CHECK relmq_code relmq__repair_run(relmq__repair_report *out, relmq__db *db, const relmq__settings *settings,
