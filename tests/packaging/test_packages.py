@@ -65,7 +65,7 @@ class Packages(unittest.TestCase):
         parts = {"relmq": ["share/man/man5/relmq.json.5.gz", "share/zsh/vendor-completions/_relmq",
                            "share/relmq/rabbit-policies/apply.sh", "share/relmq/monitoring/relmq.rules.yml",
                            "**/systemd/system/relmq-consumer@.service", "share/doc/relmq/docs/install/SERVICES.md",
-                           "**/systemd/system/relmq-run.service",
+                           "**/systemd/system/relmq-run.service", "share/relmq/relmq.schema.json",
                            *(path % name for path in each for name in PROGRAMS)],
                  "librelmq-dev": ["include/relmq/outbox.h", "lib/*/librelmq.a", "lib/*/pkgconfig/relmq.pc",
                                   "lib/*/cmake/relmq/relmq-config.cmake"]}

@@ -36,6 +36,7 @@ declare -A group=(
 	[model]='spin gcc libc6-dev python3'
 	[percona]='percona-toolkit mariadb-client|mysql-client-core' # with the dump program
 	[prometheus]='prometheus prometheus-alertmanager'
+	[schema]='python3-jsonschema'
 	[valgrind]='valgrind'
 )
 

@@ -17,4 +17,5 @@ foreach(part base consumer db dlx handlers json manual mq
   include(${part}/tests.cmake)
 endforeach()
 relmq_label(needs:manual unit.manual_completion unit.manual_pages)
+relmq_label(needs:schema unit.json_schema)
 relmq_label(slow unit.policy_versions) # starts jq for half a minute
