@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "consumer/handlers/sql/unseen.h"
 #include "consumer/transaction/marks.h"
 #include "db/guest.h"
 #include "db/session.h"
@@ -231,12 +232,20 @@ static bool refresh_types(batch *b, const step *s, bool at_once)
 }
 
 /* The scratch buffer fails if the statement exceeds `max`. */
+/* With "missing": "reject" the message's reason names the path, and `relmq try` names it itself. */
+static void render_parts(batch *b, statement *st, size_t from, size_t to)
+{
+	relmq__sql_statement_render(st, from, to, &b->source, b->sql);
+	if (!b->source.strict && b->observer == NULL)
+		relmq__sql_watch_paths(st, from, to, &b->source);
+}
+
 static bool render(batch *b, statement *st, size_t max)
 {
 	relmq__buf_reset(b->sql);
 	b->source.fault = NULL;
 	b->sql->max = max;
-	relmq__sql_statement_render(st, 0, st->text.count, &b->source, b->sql);
+	render_parts(b, st, 0, st->text.count);
 	b->sql->max = 0;
 	return b->source.fault == NULL;
 }
@@ -308,7 +317,7 @@ static void share(batch *b, step *s, size_t same)
 		if (!relmq__sql_source_begin(&b->source, b->ds[s->message + s->messages], s->set->reads_json))
 			break;
 		relmq__buf_add(b->sql, ",", 1);
-		relmq__sql_statement_render(st, t->tuple_from, t->tuple_to, &b->source, b->sql);
+		render_parts(b, st, t->tuple_from, t->tuple_to);
 		if (b->source.fault != NULL || b->sql->failed) {
 			b->sql->len = len;
 			b->sql->failed = false;

@@ -9,5 +9,6 @@ list(APPEND relmq_library_sources
     consumer/handlers/sql/template.c
     consumer/handlers/sql/tokens.c
     consumer/handlers/sql/types.c
+    consumer/handlers/sql/unseen.c
     consumer/handlers/sql/use.c
     consumer/handlers/sql/value.c)

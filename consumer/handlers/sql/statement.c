@@ -1,6 +1,7 @@
 /* consumer/handlers/sql/statement.c - opens a statement, renews its types, and renders it under a read lock. */
 #include "consumer/handlers/sql/statement.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -102,7 +103,10 @@ relmq_code relmq__sql_statement_open(
 		return code;
 	s->uses = relmq__sql_uses_find(&s->text);
 	s->use_count = s->text.count;
-	if (s->uses == NULL || !relmq__sql_carriers_find(&s->text, variables, &s->uses, &s->use_count)) {
+	s->lacks = calloc(s->text.count + 1, sizeof(*s->lacks));
+	if (s->uses == NULL || s->lacks == NULL ||
+	    !relmq__sql_carriers_find(&s->text, variables, &s->uses, &s->use_count)) {
+		free(s->lacks);
 		relmq__sql_uses_free(s->uses, s->use_count);
 		relmq__sql_template_free(&s->text);
 		return relmq__fail_nomem(err);
@@ -116,6 +120,7 @@ relmq_code relmq__sql_statement_open(
 void relmq__sql_statement_close(relmq__sql_statement *s)
 {
 	(void) pthread_rwlock_destroy(&s->lock);
+	free(s->lacks);
 	relmq__sql_types_free(s->types, s->use_count);
 	relmq__sql_uses_free(s->uses, s->use_count);
 	relmq__sql_template_free(&s->text);

@@ -24,6 +24,7 @@ typedef struct relmq__sql_statement {
 	bool may_end;        /* the transaction, as a procedure may */
 	relmq__trip_kind results;
 	_Atomic int64_t warns_until_ms; /* SHOW WARNINGS follows the statement until then */
+	atomic_uint *lacks;             /* one for each part of the text; see unseen.h */
 	pthread_rwlock_t lock;
 	relmq__sql_type *types; /* under the lock: one for each use */
 	_Atomic int64_t types_until_ms;

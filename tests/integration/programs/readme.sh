@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 #
-# readme.sh BUILD_DIR - run the steps of README.md as they are written: with step 1a and no broker, and then with step 1b
-# and the RabbitMQ of docs/install/INIT.md. Four things are replaced: ./dev (the test has its build and its servers
-# already), the lines that a reader adapts to the servers, the page's fixed port, and sleep.
+# readme.sh BUILD_DIR - run the steps of README.md as they are written: with step 1a and no broker, and then with
+# step 1b and the RabbitMQ of docs/install/INIT.md. Four things are replaced: ./dev (the test has its build and its
+# servers already), the lines that a reader adapts to the servers, the page's fixed port, and sleep.
 
 set -euo pipefail
 build=$(realpath -- "$1")

@@ -19,8 +19,6 @@ def blocks(heading):
 
 
 class Recipes(Desk):
-    broker = "rabbitmq"
-
     def run_queue(self, entry):
         self.configure(consumer={"report_interval": "1s"})
         self.set_up(json.loads(entry))

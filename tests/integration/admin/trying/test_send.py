@@ -68,10 +68,14 @@ class Writing(Desk):
         self.assertIn("cannot be followed", self.relmq("send", "--wait", "orders", "{}", status=3))
         self.assertEqual(len(self.sql(ROW)), 2)
 
+    def test_a_signal_ends_a_wait(self):
+        send = self.background("send", "--timeout", "5m", "orders", "{}")
+        self.until_said(send, "no relay runs")
+        send.terminate()
+        self.assertEqual(send.wait(SOON_S), 3)
+
 
 class Waiting(Desk):
-    broker = "rabbitmq"
-
     def setUp(self):
         super().setUp()
         self.sql("CREATE TABLE effects (queue VARCHAR(20), n INT)")
@@ -116,15 +120,12 @@ class Waiting(Desk):
                              (mail, {"orders": "done", "mail": mail}))
         self.assertEqual(self.sql("SELECT * FROM effects ORDER BY 1, 2"), ["mail 1", "orders 1", "orders 2"])
 
-    def test_a_signal_ends_the_wait(self):
-        self.set_up(ORDERS)
-        send = self.background("send", "--timeout", "5m", "orders", "{}")
-        self.until_said(send, "no relay runs")
-        send.terminate()
-        self.assertEqual(send.wait(SOON_S), 3)
+
+class Names(Desk):
+    broker = "rabbitmq"
 
     def test_the_broker_is_asked_for_a_name_that_relmq_does_not_know(self):
-        self.set_up(ORDERS)
+        self.set_up(sql_queue("orders", "DO 0"))
         self.relmq("send", "ordres", "{}", status=2)
         self.assertIn("did you mean orders?", self.said)
         self.relmq("send", "--exchange", "shpo", "order.new", "{}", status=2)

@@ -209,8 +209,6 @@ class OtherKinds(Trial):
 
 
 class Parked(Trial):
-    broker = "rabbitmq"
-
     def test_a_fix_is_tried_before_the_replay(self):
         self.handle("INSERT INTO orders VALUES (:payload.id, :header.by)", max_attempts=2)
         run = self.background("run")
@@ -236,3 +234,7 @@ class Parked(Trial):
                                 (["send", "orders", "lines"], "relmq-dlx import")]:
             self.assertEqual(self.relmq(*arguments, status=2), "")
             self.assertIn(text, self.said)
+
+
+class ParkedWithBroker(Parked):
+    broker = "rabbitmq"

@@ -1,0 +1,66 @@
+/* consumer/handlers/sql/unseen.c - counts the messages that lack a path, until one has it. */
+#include "consumer/handlers/sql/unseen.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "base/nearest.h"
+#include "consumer/delivery/delivery.h"
+
+enum { LACKS_MAX = 100 }; /* a count from here on means that the path is watched no more */
+
+#define PAYLOAD ":payload"
+
+static bool reads_path(const relmq__sql_template *t, const char *path)
+{
+	size_t len = strlen(path), skip = strlen(PAYLOAD);
+	for (const relmq__sql_part *p = t->parts; p < t->parts + t->count; p++)
+		if (p->kind == RELMQ__SQL_PAYLOAD_PATH && p->len >= skip + len &&
+		    memcmp(p->text + skip, path, len) == 0 && (p->len == skip + len || p->text[skip + len] == ':'))
+			return true;
+	return false;
+}
+
+/* A path of the body that `p` may be a slip for. One that the statement reads too, as line1 beside line2, is none. */
+static bool find_like(
+    const relmq__sql_template *t, const relmq__sql_part *p, amqp_bytes_t body, char like[RELMQ__JSON_PATH_SIZE])
+{
+	char written[RELMQ__JSON_PATH_SIZE];
+	(void) snprintf(written, sizeof(written), "%.*s", (int) (p->len - strlen(PAYLOAD)), p->text + strlen(PAYLOAD));
+	char *cast = strstr(written, "::");
+	if (cast != NULL)
+		*cast = '\0';
+	relmq__nearest near = { .word = written };
+	if (relmq__json_nearest(body.bytes, body.len, p->steps, p->step_count, like) && !reads_path(t, like))
+		relmq__nearest_offer(&near, like);
+	return near.best != NULL;
+}
+
+static void watch(
+    const relmq__sql_template *t, const relmq__sql_part *p, atomic_uint *lacks, const relmq__sql_source *s)
+{
+	enum { SEARCHED_MAX = 256 * 1024 }; /* the search for a like path parses the body into memory */
+	char like[RELMQ__JSON_PATH_SIZE] = "";
+	if (relmq__json_find(s->body.bytes, s->body.len, p->steps, p->step_count).kind != RELMQ__JSON_MISSING) {
+		atomic_store(lacks, LACKS_MAX);
+		return;
+	}
+	unsigned count = atomic_fetch_add(lacks, 1) + 1;
+	if (count == 1 && s->body.len <= SEARCHED_MAX && find_like(t, p, s->body, like) &&
+	    atomic_exchange(lacks, LACKS_MAX) < LACKS_MAX)
+		LOG_WARN("worker", "queue %s: no message has had %.*s, so it is NULL; did you mean " PAYLOAD "%s?",
+		    relmq_delivery_queue(s->d), (int) p->len, p->text, like);
+	else if (count == LACKS_MAX)
+		LOG_WARN("worker",
+		    "queue %s: no message has had %.*s, so it was NULL %d times; if it is a mistake, correct it, and set"
+		    " \"missing\": \"reject\"",
+		    relmq_delivery_queue(s->d), (int) p->len, p->text, LACKS_MAX);
+}
+
+void relmq__sql_watch_paths(relmq__sql_statement *s, size_t from, size_t to, const relmq__sql_source *source)
+{
+	for (size_t i = from; i < to; i++)
+		if (s->text.parts[i].kind == RELMQ__SQL_PAYLOAD_PATH && atomic_load(&s->lacks[i]) < LACKS_MAX)
+			watch(&s->text, &s->text.parts[i], &s->lacks[i], source);
+}
