@@ -125,6 +125,21 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 	return relmq__inspect_messages(r->db, &r->sql, &q->held, err);
 }
 
+/* A retry from before "hold_key" has left its key's list. The header is looked for as AMQP encodes it. */
+static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_error *err)
+{
+	if (r->s->settings->broker != RELMQ__BROKER_NONE || q->row == NULL || !q->row->holds_keys)
+		return RELMQ_OK;
+	relmq__buf_reset(&r->sql);
+	relmq__buf_addf(&r->sql,
+	    "SELECT 1, 0, f.msg_id, f.business_key, '' FROM " FIRST_ROWS
+	    " WHERE f.business_key IN (f.msg_id, CONCAT(f.msg_id, '/')) AND LOCATE('x-relmq-key', f.headers) > 0"
+	    " AND LOCATE(CONCAT('x-relmq-keyS', X'000000', CHAR(LENGTH(f.business_key)), f.business_key), f.headers) = 0"
+	    " LIMIT 1",
+	    r->name.data, FIRST_ROWS_MAX);
+	return relmq__inspect_messages(r->db, &r->sql, &q->retrying, err);
+}
+
 static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms, relmq_error *err)
 {
 	if (!r->s->progress.known)
@@ -142,6 +157,8 @@ static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms,
 	relmq_code code = count(r, &q->lists, spent_ms < FULL_COUNTS_MS ? ENTRIES_MAX : RELMQ__ROWS_SAMPLED, err);
 	if (code != RELMQ_OK && relmq__db_took_too_long(err))
 		code = count(r, &q->lists, RELMQ__ROWS_SAMPLED, err);
+	if (code == RELMQ_OK)
+		code = find_passed_retry(r, q, err);
 	return code == RELMQ_OK ? find_held_key(r, q, err) : code;
 }
 

@@ -34,8 +34,16 @@ typedef struct row { /* one message for one queue */
 	const relmq__msg *msg;
 	const char *consumer;
 	amqp_bytes_t id, key;
-	bool due; /* it may be the first of its list */
+	bool due;    /* it may be the first of its list */
+	bool joined; /* it is a copy of a row */
 } row;
+
+/* An id that has a row already fails the transaction, which is then tried in the next way. */
+typedef enum way {
+	ALL_NEW,
+	SOME_COPIES, /* as after a relay's death: these join their rows first */
+	ONE_BY_ONE   /* an id is twice in the batch, or has another payload */
+} way;
 
 typedef struct batch {
 	relmq__appender *a;
@@ -43,7 +51,7 @@ typedef struct batch {
 	size_t item_count;
 	row *rows;
 	size_t count, capacity;
-	bool has_copies; /* some id has a row already */
+	way way;
 } batch;
 
 void relmq__appender_free(relmq__appender *a)
@@ -151,6 +159,63 @@ static relmq_code route(batch *b, relmq__routes *routes, relmq_error *err)
 	return RELMQ_OK;
 }
 
+/* --- copies ---------------------------------------------------------------------------------- */
+
+static unsigned long payload_crc(const row *r)
+{
+	return crc32_z(0, r->msg->body.bytes, r->msg->body.len);
+}
+
+/* By position, as the key scheduler does: through the index msg_id, the two would lock in opposite orders. */
+static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq_error *err)
+{
+	relmq__appender *a = b->a;
+	relmq__buf_reset(&a->sql);
+	relmq__list_begin(&a->sql,
+	    "SELECT e.i, d.position, CRC32(d.payload) FROM (SELECT DISTINCT j.i, (SELECT l.position"
+	    " FROM message_deferred l FORCE INDEX (msg_id) WHERE l.consumer = UNHEX(j.c) AND l.msg_id = UNHEX(j.m))"
+	    " AS p FROM");
+	for (const row *r = b->rows; r < b->rows + b->count; r++) {
+		relmq__list_row(&a->sql);
+		relmq__list_number(&a->sql, (uint64_t) (r - b->rows));
+		relmq__list_bytes(&a->sql, r->consumer, strlen(r->consumer));
+		relmq__list_bytes(&a->sql, r->id.bytes, r->id.len);
+	}
+	relmq__list_end(&a->sql, "i INT, c VARCHAR(510), m VARCHAR(510)",
+	    ") e STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = e.p FOR UPDATE");
+	size_t at = relmq__trip_add(&a->trip, &a->sql, RELMQ__TRIP_ROWS);
+	relmq_code code = relmq__trip_run(a->db, &a->trip, err);
+	*found = code == RELMQ_OK ? a->trip.results[at].rows : NULL;
+	return code;
+}
+
+/* A copy is only counted in its row, and leaves the batch. */
+static relmq_code join_copies(batch *b, relmq_error *err)
+{
+	relmq__buf *sql = &b->a->sql;
+	MYSQL_RES *found;
+	size_t left = 0;
+	relmq_code code = lock_same_ids(b, &found, err);
+	if (code != RELMQ_OK)
+		return code;
+	relmq__buf_reset(sql);
+	relmq__list_begin(sql, "UPDATE");
+	for (MYSQL_ROW same; (same = mysql_fetch_row(found)) != NULL;) {
+		row *r = &b->rows[strtoul(same[0], NULL, 10) % b->count];
+		r->joined = strtoul(same[2], NULL, 10) == payload_crc(r);
+		if (r->joined)
+			relmq__list_number(sql, strtoull(same[1], NULL, 10));
+	}
+	relmq__list_end(sql, RELMQ__LIST_ID,
+	    " STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = j.id SET d.copies = d.copies + 1");
+	(void) relmq__trip_add(&b->a->trip, sql, RELMQ__TRIP_PLAIN);
+	for (const row *r = b->rows; r < b->rows + b->count; r++)
+		if (!r->joined)
+			b->rows[left++] = *r;
+	b->count = left;
+	return RELMQ_OK;
+}
+
 /* --- the ends of the lists ------------------------------------------------------------------- */
 
 /* Names the first row of each list in the statement, and takes it for due. Two lists with one hash would leave a row
@@ -246,7 +311,7 @@ static void insert_or_join(batch *b, row *r)
 {
 	relmq__buf *sql = &b->a->sql;
 	char suffix[16];
-	unsigned long crc = crc32_z(0, r->msg->body.bytes, r->msg->body.len);
+	unsigned long crc = payload_crc(r);
 	size_t kept = NAME_BYTES - (size_t) snprintf(suffix, sizeof(suffix), "#%08lx", crc);
 	relmq__buf_reset(sql);
 	relmq__buf_addf(
@@ -271,12 +336,14 @@ static void insert_or_join(batch *b, row *r)
 static relmq_code insert_and_commit(batch *b, relmq_error *err)
 {
 	relmq__appender *a = b->a;
-	relmq_code code = b->count > 0 && !b->has_copies ? lock_ends(b, err) : RELMQ_OK;
+	relmq_code code = b->count > 0 && b->way == SOME_COPIES ? join_copies(b, err) : RELMQ_OK;
+	if (code == RELMQ_OK && b->count > 0 && b->way != ONE_BY_ONE)
+		code = lock_ends(b, err);
 	if (code != RELMQ_OK)
 		return code;
-	for (size_t i = 0; i < b->count && b->has_copies; i++)
+	for (size_t i = 0; i < b->count && b->way == ONE_BY_ONE; i++)
 		insert_or_join(b, &b->rows[i]);
-	if (!b->has_copies)
+	if (b->way != ONE_BY_ONE)
 		insert_new(b);
 	RELMQ_FAIL_POINT("append.locked");
 	relmq__trip_commit(&a->trip);
@@ -308,9 +375,9 @@ static relmq_code append_once(batch *b, relmq__routes *routes, relmq_error *err)
 
 static bool met_copy(batch *b, relmq_code code, const relmq_error *err)
 {
-	if (code != RELMQ_EDB || err->native != ER_DUP_ENTRY || b->has_copies || b->a->db->mysql == NULL)
+	if (code != RELMQ_EDB || err->native != ER_DUP_ENTRY || b->way == ONE_BY_ONE || b->a->db->mysql == NULL)
 		return false;
-	b->has_copies = true;
+	b->way = b->way == ALL_NEW ? SOME_COPIES : ONE_BY_ONE;
 	return true;
 }
 

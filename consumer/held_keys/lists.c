@@ -78,6 +78,8 @@ typedef struct taking {
 	relmq__idset seen;
 } taking;
 
+#define MAY_BE_TAKEN "next_attempt_at IS NULL OR next_attempt_at <= NOW(6)" /* said of a first row */
+
 enum { DUE_POSITION, DUE_KEY, DUE_ATTEMPTS };
 enum { FRONT_POSITION, FRONT_KEY, FRONT_STARTS, FRONT_LENGTH, FRONT_DUE, FRONT_ATTEMPTS };
 
@@ -96,8 +98,7 @@ static relmq_code find_due(taking *t, MYSQL_RES **due, relmq_error *err)
 /* The first rows of each of these keys, as they are now that one of the key is locked. */
 static relmq_code read_fronts(taking *t, MYSQL_RES *due, MYSQL_RES **fronts, relmq_error *err)
 {
-	static const char columns[] =
-	    ", business_key, starts, OCTET_LENGTH(payload), next_attempt_at IS NULL OR next_attempt_at <= NOW(6), attempts";
+	static const char columns[] = ", business_key, starts, OCTET_LENGTH(payload), " MAY_BE_TAKEN ", attempts";
 	relmq__lists_begin(t->h, "");
 	for (MYSQL_ROW row; (row = mysql_fetch_row(due)) != NULL;) {
 		amqp_bytes_t key = { mysql_fetch_lengths(due)[DUE_KEY], row[DUE_KEY] };
@@ -184,6 +185,7 @@ static relmq_code clear_misplaced_due_times(taking *t, MYSQL_RES *due, MYSQL_RES
 /* --- reading ------------------------------------------------------------------------------- */
 
 enum { ROW_INDEX, ROW_KEY, ROW_ID, ROW_ATTEMPTS, ROW_COPIES, ROW_REASON, ROW_AGE, ROW_PROPS, ROW_HEADERS, ROW_BODY };
+enum { ROW_DUE = ROW_BODY + 1 };
 
 static amqp_bytes_t column(MYSQL_ROW row, const unsigned long *len, int i)
 {
@@ -237,7 +239,8 @@ static relmq_delivery *read_row(const taking *t, const choice *c, MYSQL_ROW row,
 	return NULL;
 }
 
-/* A row that another session has locked or deleted gets no delivery. */
+/* A row that another session has locked or deleted gets no delivery. If the due row was a later one, another process
+ * may have leased the first since it was chosen. */
 static relmq_code lock_and_read(taking *t, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
@@ -247,10 +250,13 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 		relmq__lists_name(t->h, t->rows[i].position, i);
 	relmq_code code = relmq__lists_lock(t->h,
 	    "SELECT j.n, d.business_key, d.msg_id, d.attempts, d.copies, d.reason,"
-	    " TIMESTAMPDIFF(MICROSECOND, d.created_at, NOW(6)) DIV 1000, d.properties, d.headers, d.payload FROM",
+	    " TIMESTAMPDIFF(MICROSECOND, d.created_at, NOW(6)) DIV 1000, d.properties, d.headers, d.payload,"
+	    " " MAY_BE_TAKEN " FROM",
 	    &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		choice *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
+		if (c->first && row[ROW_DUE][0] != '1')
+			continue;
 		c->d = read_row(t, c, row, mysql_fetch_lengths(res));
 		code = c->d != NULL ? RELMQ_OK : relmq__fail_nomem(err);
 	}
@@ -305,6 +311,7 @@ static relmq_code take_locked(taking *t, struct relmq__series_list *out, relmq_e
 	code = read_fronts(t, due, &fronts, err);
 	if (code == RELMQ_OK)
 		code = choose(t, fronts, err);
+	RELMQ_FAIL_POINT("consumer.chosen");
 	if (code == RELMQ_OK)
 		code = clear_misplaced_due_times(t, due, fronts, err);
 	if (code == RELMQ_OK)

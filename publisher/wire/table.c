@@ -26,7 +26,7 @@ typedef struct table_wire {
 	relmq__rate rate;
 	relmq__row *rows[RELMQ__APPEND_MAX];
 	relmq__append_item items[RELMQ__APPEND_MAX];
-	size_t count;
+	size_t count, most;
 } table_wire;
 
 /* --- back to store --------------------------------------------------------------------------- */
@@ -114,7 +114,7 @@ static void gather(table_wire *w)
 {
 	size_t bytes = 0;
 	w->count = 0;
-	for (relmq__row *row; w->count < RELMQ__APPEND_MAX && bytes < BATCH_BYTES && limited_ms(w) == 0 &&
+	for (relmq__row *row; w->count < w->most && bytes < BATCH_BYTES && limited_ms(w) == 0 &&
 	     (row = relmq__queue_pop(w->relay->to_wire)) != NULL;) {
 		if (!may_go(w, row)) {
 			give_back(w, row, RELMQ__UNKNOWN);
@@ -131,6 +131,15 @@ static void gather(table_wire *w)
 	}
 }
 
+/* A batch that was too much for the session's time-out, or for max_allowed_packet, would be so again. */
+static void size_next_batch(table_wire *w, bool done)
+{
+	if (!done)
+		w->most = (w->count + 3) / 4;
+	else if (w->count == w->most)
+		w->most = (size_t) relmq__earlier((int64_t) (w->most + w->most / 4 + 1), RELMQ__APPEND_MAX);
+}
+
 static void append(table_wire *w)
 {
 	relmq_error err;
@@ -142,6 +151,7 @@ static void append(table_wire *w)
 		relmq__outage_over(&w->outage);
 	else
 		note_failure(w, &err);
+	size_next_batch(w, done);
 	atomic_store(&stats->in_flight, 0);
 	for (size_t i = 0; i < w->count; i++)
 		give_back(w, w->rows[i], done ? outcome_of(w->rows[i], &w->items[i]) : RELMQ__UNKNOWN);
@@ -166,6 +176,7 @@ void *relmq__table_wire_main(void *relay)
 	w.mysql = relmq__lease_bound_session(settings, LOCK_WAIT_S);
 	w.appender = (relmq__appender){ .db = &w.db, .settings = settings };
 	w.outage.where = w.db.hosts.text;
+	w.most = RELMQ__APPEND_MAX;
 	w.rate.per_s = settings->publisher.rate_limit;
 	relmq__loop_begin("wire");
 	while (!atomic_load(&w.relay->wire_quit)) {

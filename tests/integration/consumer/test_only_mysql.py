@@ -88,6 +88,60 @@ class OnlyMysql(Case):
         for process in processes:
             self.stop(process)
 
+    def test_copies_join_their_rows_and_each_list_keeps_one_due_time(self):
+        self.use(queue("orders"))
+        self.write([1])
+        self.env["RELMQ_FAIL"] = "publisher.settled=kill"
+        self.assertEqual(self.start("relmq-publisher").wait(SOON_S), -signal.SIGKILL)
+        self.write([2], key="'other'")
+        self.env["RELMQ_FAIL"] = "append.committed=kill"
+        self.assertEqual(self.start("relmq-publisher").wait(SOON_S), -signal.SIGKILL)
+        del self.env["RELMQ_FAIL"]
+        self.write([3])
+        relay = self.start("relmq-publisher")
+        self.has("DUAL WHERE NOT EXISTS (SELECT 1 FROM message_outbox)")
+        self.assertEqual(self.sql("SELECT CONCAT_WS(':', msg_id, copies, next_attempt_at IS NOT NULL)"
+                                  " FROM message_deferred ORDER BY position"), ["m1:0:1", "m2:1:1", "m3:0:0"])
+        self.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES ('m1', 'orders', 'another')")
+        self.has("message_deferred WHERE msg_id LIKE 'm1#%' AND payload = 'another'")
+        self.stop(relay)
+
+    def test_a_batch_that_fails_for_its_size_is_not_tried_for_ever(self):
+        self.use(queue("orders"))
+        self.sql("CREATE TRIGGER at_most_20 BEFORE INSERT ON message_deferred FOR EACH ROW SET"  # in a statement
+                 " @rows = IF(@at = NOW(6), @rows + 1, 1), @at = NOW(6),"
+                 " NEW.payload = IF(@rows > 20, NULL, NEW.payload)")
+        self.write(range(100))
+        process = self.start("relmq", "run")
+        self.drains()
+        self.assertEqual(self.effects(), list(range(100)))
+        self.assertIn("cannot be null", process.log())
+        self.stop(process)
+
+    def test_a_key_is_not_taken_once_another_process_has_leased_it(self):
+        self.use(queue("orders"))
+        self.write([1, 2])
+        relay = self.start("relmq-publisher")
+        self.has("message_deferred WHERE msg_id = 'm2'")
+        self.sql("UPDATE message_deferred SET attempts = 1, next_attempt_at = NOW(6) + INTERVAL 1 HOUR"
+                 " WHERE msg_id = 'm1'")
+        hold = self.file.with_name("hold")
+        self.env["RELMQ_FAIL"] = f"consumer.chosen=hold:{hold}@0"
+        consumer = self.start("relmq-consumer")
+        self.write([3], key="'other'")
+        self.has("effects WHERE NOT EXISTS (SELECT 1 FROM message_deferred WHERE msg_id = 'm3')")
+        hold.touch()
+        self.sql("UPDATE message_deferred SET next_attempt_at = IF(msg_id = 'm2', NOW(6), NULL)")
+        self.until(hold.read_bytes)
+        self.sql("UPDATE message_deferred SET starts = 1, next_attempt_at = NOW(6) + INTERVAL 1 HOUR"
+                 " WHERE consumer = 'orders' AND business_key = 'k' AND position = 1")
+        hold.unlink()
+        self.write([4], key="'other'")
+        self.has("effects WHERE n = 4")
+        self.assertEqual(self.effects(), [3, 4])
+        self.stop(relay)
+        self.stop(consumer)
+
     def test_one_event_reaches_each_queue_once_and_each_keeps_its_own_order(self):
         bound = {"bindings": [{"exchange": "shop", "routing_key": "order.*"}], "max_attempts": 1000}
         self.use(queue("plain", **bound), queue("holds", True, on_retry="hold_key", **bound),
@@ -101,6 +155,25 @@ class OnlyMysql(Case):
         self.sql("INSERT INTO allowed (n) VALUES (2)")
         self.drains()
         self.assertEqual([self.effects(q) for q in ("plain", "holds", "passes")], [[1, 2, 3], [1, 2, 3], [1, 3, 2]])
+        self.stop(process)
+
+    def test_status_names_a_retry_that_left_its_key_before_the_key_was_held(self):
+        def named():
+            status = subprocess.run([PROGRAMS / "relmq", "status", "--json"], env=self.env, capture_output=True,
+                                    timeout=SOON_S, check=False)
+            return "out-of-order" in [problem["name"] for problem in json.loads(status.stdout)["problems"]]
+
+        for on_retry, number, key in (("pass", 1, "'k'"), ("hold_key", 2, "'m2'")):
+            self.use(queue("orders", True, on_retry=on_retry, max_attempts=1000))
+            self.write([number], key=key)
+            process = self.start("relmq", "run")
+            self.has(f"message_deferred WHERE msg_id = 'm{number}' AND attempts > 0")
+            if on_retry == "pass":
+                self.assertFalse(named())
+                self.stop(process)
+        self.until(named)
+        self.sql("INSERT INTO allowed (n) VALUES (1)")
+        self.until(lambda: not named())
         self.stop(process)
 
     def test_a_parked_message_survives_a_kill_and_is_replayed(self):
