@@ -149,7 +149,7 @@ def read_arguments():
     parser.add_argument("--nodes", type=int, default=3, choices=[1, 3], help="of the broker (3)")
     parser.add_argument("--no-broker", action="store_true", help='"broker": "none"; no RabbitMQ is started')
     parser.add_argument("--fail-points", action="store_true",
-                        help="with --no-broker: a development build, which also dies at each fail point on the way")
+                        help="with --no-broker or --operations: a development build, which also dies at fail points")
     parser.add_argument("--one-index", action="store_true", help="drop the outbox's other indexes (not with --saga)")
     parser.add_argument("--pipelined", action="store_true", help="that ordering; a refusal may then change the order")
     parser.add_argument("--partitions", action="store_true",
@@ -171,7 +171,7 @@ def read_arguments():
     scenes.add_argument("--list", action="store_true", help="print the names of all scenes")
     args = parser.parse_args()
     given = [name for name, value in vars(args).items() if value != parser.get_default(name)]
-    for name in set(given) - {"operations", "no_broker", "seed", "only", "keep", "folder", "build"}:
+    for name in set(given) - {"operations", "no_broker", "fail_points", "seed", "only", "keep", "folder", "build"}:
         if (name in ("scenes", "jobs", "list")) != args.operations:
             parser.error(f"--{name.replace('_', '-')} {'is not for' if args.operations else 'needs'} --operations")
     if args.saga and args.one_index:
@@ -180,8 +180,8 @@ def read_arguments():
         parser.error("the sagas' queues have no partitions: leave out --partitions")
     if args.no_broker and (args.partitions or "nodes" in given):
         parser.error("--nodes and --partitions need a broker: leave out --no-broker")
-    if args.fail_points and (args.saga or not args.no_broker):
-        parser.error("--fail-points needs --no-broker, and is not for --saga")
+    if args.fail_points and (args.saga or not (args.no_broker or args.operations)):
+        parser.error("--fail-points needs --no-broker or --operations, and is not for --saga")
     args.nodes = 0 if args.no_broker else args.nodes
     args.rate = args.rate or (100 if args.saga else 600)
     if not args.messages and not args.seconds:

@@ -95,7 +95,7 @@ def kill_at_fail_point(world, _target, seconds):
     names = world.reaching(point)
     program = world.programs[names[world.tries_at[point] % len(names)]]
     world.tries_at[point] += 1
-    program.fail_point = f"{point}=kill@{1 + round(10 * seconds)}"
+    program.fail_point = f"{point}=kill@{1 + round(10 * seconds) if world.kills_at[point] else 1}"
     program.strike(signal.SIGKILL)
     deadline = time.monotonic() + POINT_S
     while program.fail_point and time.monotonic() < deadline and not world.over.wait(0.05):

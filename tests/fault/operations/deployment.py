@@ -64,13 +64,13 @@ class Client:
 
 
 class Process(Client):
-    def __init__(self, deployment: "Deployment", role: str, config: Config, version: str) -> None:
+    def __init__(self, deployment: "Deployment", role: str, config: Config, version: str, fail_point: str) -> None:
         name = f"{role}-{next(deployment.numbers)}"
         super().__init__(deployment, name, config, version)
         self.role = role
         program, *arguments = ROLES[role][0]
         self.program = Program(name, [os.path.join(self.programs, program), *arguments], self.environment,
-                               deployment.folder)
+                               deployment.folder, fail_point=fail_point)
         self._await_start(0)
         if self.program.surprises:
             self.program.stop()
@@ -135,9 +135,9 @@ class Deployment:
         self.tool("relmq", "setup", config=config)
         self.config = config
 
-    def start(self, role: str, version: str = "") -> Process:
+    def start(self, role: str, version: str = "", fail_point: str = "") -> Process:
         """The monitoring is always today's, because that is what the checker judges."""
-        self.processes.append(Process(self, role, self.config, "" if role == "serve" else version))
+        self.processes.append(Process(self, role, self.config, "" if role == "serve" else version, fail_point))
         return self.processes[-1]
 
     def stop(self, *processes: Process) -> None:

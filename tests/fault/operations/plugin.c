@@ -1,4 +1,4 @@
-/* plugin.c - the C handler of the scenes, which writes a row of `effects`. With an argument, it then commits. */
+/* plugin.c - the C handler of the scenes, which writes a row of `effects`, and commits if its argument says so. */
 #include <relmq/plugin.h>
 
 #include <mysql.h>
@@ -13,7 +13,7 @@ static int open_plugin(const char *argument, void **state, relmq_error *err)
 {
 	(void) state;
 	(void) err;
-	commits = argument[0] != '\0';
+	commits = strcmp(argument, "commit") == 0;
 	return 0;
 }
 

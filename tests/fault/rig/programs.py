@@ -13,7 +13,7 @@ DIE_WITH_ME = ["setpriv", "--pdeathsig", "KILL", "--"]
 
 
 class Program:
-    def __init__(self, name, command, environment, folder, clock=None):
+    def __init__(self, name, command, environment, folder, clock=None, fail_point=""):
         self.name = name
         self.command = command
         self.environment = {**os.environ, **environment}
@@ -29,7 +29,7 @@ class Program:
         self.may_start = threading.Event()  # cleared while a program that has ended stays away
         self.may_start.set()
         self.struck = False  # a fault has ended the program, or is about to
-        self.fail_point = ""  # RELMQ_FAIL of each start, until the program has killed itself there
+        self.fail_point = fail_point  # RELMQ_FAIL of each start, until the program has killed itself there
         self.process = None
         self.lock = threading.Lock()
         self.supervisor = threading.Thread(target=self._supervise, name=name, daemon=True)

@@ -15,6 +15,7 @@ ON_REQUEST += ("broker/left", "broker/left-with-frozen-relay")  # not yet shown 
 # The scenes that a run with --no-broker leaves out. No release before 0.4.0 runs without a broker.
 NEED_A_BROKER = ("broker/*", "*-broker-*", "*/broker", "*brokers-limit", "*partitions", "orchestrator/owner-*",
                  "deploy/from-*", "key/rabbitmq.*", "key/dlx.queues.retry", "key/dlx.queues.work_queue",
+                 "queue/moved",
                  "restore/running", "restore/stopped", "restore/replica", "restore/coordinator")
 
 

@@ -13,6 +13,7 @@ from rig.servers import Failed, wait_until
 NONE = {"broker": "none"}
 SLOW_KEYS, FAILING_KEYS = "abc", "uvwxyz"
 WHY = "this database's messages go through RabbitMQ"
+CHANGED = "publisher.broker_changed"
 NAMED_S = 30  # for status to name a disagreement
 
 
@@ -47,6 +48,17 @@ def await_refusals(it: Installation, relay: Process) -> None:
         it.report("failed steps", [f"{relay.program.name} does not say why it ends"])
 
 
+def change_over(it: Installation) -> Process:
+    """In a build with fail points, the first relay with RabbitMQ dies right after it has changed the row."""
+    relay = it.shop.start("relay", fail_point=f"{CHANGED}=kill")
+    wait_until(lambda: broker_is(it, "rabbitmq"), 60, "the change to RabbitMQ")
+    wait_until(lambda: not relay.program.fail_point or b"from now on" in relay.log(), 60, "the relay's next step")
+    if not relay.program.fail_point:
+        it.notes.append(f"killed at {CHANGED}")
+    relay.program.fail_point = ""
+    return relay
+
+
 def add(it: Installation, handler: str, on_retry: str) -> None:
     """At the change, some keys have seconds of work in their lists, and others wait for a retry. Their next messages
     go through RabbitMQ. An old consumer and the old relay are restarted after that."""
@@ -65,8 +77,7 @@ def add(it: Installation, handler: str, on_retry: str) -> None:
     backlog = write_to_each(it, SLOW_KEYS, 40, ms=200)
     it.traffic.write(300)
     it.await_sent()
-    new_relay = it.shop.start("relay")
-    wait_until(lambda: broker_is(it, "rabbitmq"), 60, "the change to RabbitMQ")
+    new_relay = change_over(it)
     write_to_each(it, SLOW_KEYS, 5)
     behind += write_to_each(it, FAILING_KEYS, 3)
     if not consumer_first:
