@@ -433,7 +433,7 @@ end:
 		i = 0 }
 
 	/* publisher/wire/wire.c:offer_burst, common/mq/sender.c:relmq__sender_publish. The model does not rely
-	 * on the check of the lease (publisher/wire/wire.c:is_stale), because the thread may sleep right after that
+	 * on the check of the lease (publisher/wire/wire.c:offer), because the thread may sleep right after that
 	 * check. */
 	:: d_step { ANY(r, TO_WIRE) ->
 		i = FIRST(r, TO_WIRE);

@@ -173,7 +173,8 @@ class Running(Shared):
         self.until(lambda: "listening" in serve.log())
         url = re.search("http://[^/]*", serve.log())[0]
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        return [opener.open(url + path, timeout=SOON_S).read().decode() for path in ("/", "/metrics")]
+        paths = f"/queue?name={self.queue}", "/metrics"
+        return [opener.open(url + path, timeout=SOON_S).read().decode() for path in paths]
 
     def test_who_has_which_partition_and_how_much_waits(self):
         self.setup()
