@@ -15,17 +15,6 @@ enum { LOCK_WAIT_S = 5, TIMEOUT_MS = 30000 };
 
 /* --- the destination ------------------------------------------------------------------------- */
 
-static relmq_code find_exchange(relmq__conn *c, const char *name, relmq_error *err)
-{
-	relmq__conn_begin(c);
-	(void) amqp_exchange_declare(
-	    c->state, RELMQ__CHANNEL, amqp_cstring_bytes(name), amqp_empty_bytes, 1, 0, 0, 0, amqp_empty_table);
-	relmq__conn_end(c);
-	amqp_rpc_reply_t reply = amqp_get_rpc_reply(c->state);
-	return reply.reply_type == AMQP_RESPONSE_NORMAL ? RELMQ_OK
-	                                                : relmq__conn_fail_reply(c, reply, "find the exchange", err);
-}
-
 /* Another program may have declared it. A refusal other than "not found" shows that it is there. */
 static relmq_code ask_broker(const relmq__settings *s, const relmq__msg *m, bool *found, relmq_error *err)
 {
@@ -34,9 +23,9 @@ static relmq_code ask_broker(const relmq__settings *s, const relmq__msg *m, bool
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq send", err);
 	if (code != RELMQ_OK)
 		return code;
-	code = m->exchange.len > 0 ? find_exchange(&conn, m->exchange.bytes, err)
+	code = m->exchange.len > 0 ? relmq__exchange_inspect(&conn, m->exchange.bytes, err)
 	                           : relmq__queue_inspect(&conn, m->routing_key.bytes, &info, err);
-	relmq__conn_close(&conn, code == RELMQ_OK || m->exchange.len == 0);
+	relmq__conn_close(&conn, true);
 	*found = code == RELMQ_OK || err->native == AMQP_ACCESS_REFUSED || err->native == AMQP_RESOURCE_LOCKED;
 	return *found || err->native == AMQP_NOT_FOUND ? RELMQ_OK : code;
 }

@@ -33,6 +33,14 @@ static relmq__mistyped judge(const relmq__settings *s, const relmq__program *p, 
 	return near.best != NULL ? (relmq__mistyped){ word, near.best, kinds[kind] } : (relmq__mistyped){ 0 };
 }
 
+static relmq__offer kind_of_operands(const relmq__args *a)
+{
+	for (size_t i = 0; i < a->option_count; i++)
+		if (strcmp(a->options[i].name, "--exchange") == 0 && a->options[i].text[0] != '\0')
+			return RELMQ__OFFER_NOTHING; /* a routing key takes the queue's place */
+	return (a->subcommand != NULL ? a->subcommand : a->command)->offer;
+}
+
 /* Only the first operand can be a queue: a payload may follow it. */
 relmq__mistyped relmq__mistyped_find(const relmq__settings *s, const relmq__args *a)
 {
@@ -41,7 +49,7 @@ relmq__mistyped relmq__mistyped_find(const relmq__settings *s, const relmq__args
 		for (const relmq__option *const *o = a->valid; found.word == NULL && *o != NULL; o++)
 			if (strcmp((*o)->name, a->options[i].name) == 0)
 				found = judge(s, a->program, (*o)->offer, a->options[i].text);
-	relmq__offer kind = (a->subcommand != NULL ? a->subcommand : a->command)->offer;
+	relmq__offer kind = kind_of_operands(a);
 	for (size_t i = 0; found.word == NULL && i < a->operand_count && (i == 0 || kind != RELMQ__OFFER_QUEUE); i++)
 		found = judge(s, a->program, kind, a->operands[i]);
 	return found;

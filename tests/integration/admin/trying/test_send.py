@@ -54,6 +54,10 @@ class Writing(Desk):
         self.relmq("send", "--force", "ordres", "{}")
         self.assertEqual(len(self.sql(ROW)), 1)
 
+    def test_a_routing_key_is_no_mistyped_queue(self):
+        self.relmq("send", "--exchange", "shop", "order.s", "{}")
+        self.assertEqual(self.said, "")
+
     def test_another_service_has_set_the_queue_up(self):
         self.configure(consumer={"queues": []}, dlx={"queues": []})
         self.relmq("send", "orders", "{}")
