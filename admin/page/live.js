@@ -14,9 +14,12 @@ function inUse() {
   return pressed || !getSelection().isCollapsed || [...main.querySelectorAll("input, textarea")].some(filledIn);
 }
 
+// Not `node.id`: for a form with a field named "id", that is the field.
+const idOf = node => node.getAttribute?.("id");
+
 // Elements stay where they can, so the focus, the scroll position and what was unfolded stay too.
 function update(old, fresh) {
-  if (old.nodeName !== fresh.nodeName || old.id !== fresh.id) {
+  if (old.nodeName !== fresh.nodeName || idOf(old) !== idOf(fresh)) {
     old.replaceWith(fresh);
   } else if (old.nodeType !== Node.ELEMENT_NODE) {
     if (old.nodeValue !== fresh.nodeValue) old.nodeValue = fresh.nodeValue;

@@ -154,13 +154,14 @@ def keeps_current(system, browser, url):
         eventually(lambda: browser.texts(selector)[0].startswith(text), text)
 
     browser.find("#trace input").send_keys("half typ")
-    script("window.stayed = true; document.querySelector('#queues a').focus()")
+    script("window.stayed = document.querySelector('#trace'); document.querySelector('#queues a').focus()")
     succeed(odd_id)
     shows("#notice", "Not updated while")
     assert odd_id not in browser.texts("#successes a")
     script("document.querySelector('#trace').reset(); document.dispatchEvent(new Event('visibilitychange'))")
     shows("#successes a", odd_id)
-    assert script("return window.stayed && document.activeElement.matches('#queues a')"), "the focus stays"
+    assert script("return document.activeElement.matches('#queues a')"), "the focus stays"
+    assert script("return window.stayed.isConnected"), "so does the form, whose buttons can have the focus too"
     assert not script(ACTIVE) and browser.texts("#notice") == [""]
 
     browser.driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": True})
