@@ -6,7 +6,10 @@
 #include "base/clock.h"
 #include "dlx/parking/holder.h"
 
-enum { PIECES_MAX = 20 }; /* to restore the order; each piece needs a connection */
+enum {
+	PIECES_MAX = 20,   /* to restore the order; each piece needs a connection */
+	RESTORE_MS = 15000 /* longest wait for the messages whose order is to be restored */
+};
 
 static void hold_one(relmq__parking *p)
 {
@@ -40,12 +43,12 @@ static relmq_code end_channel(const relmq__parking *p, relmq__holder *h)
 }
 
 /* The messages are ready again only after the queue has written the channel's end to disk, and the next reader must
- * find them. The wait is short, because another reader may take some meanwhile. */
-static void wait_until_requeued(const relmq__parking *p, relmq__holder *h)
+ * find them. The wait has a bound, because another reader may take some meanwhile. */
+static void wait_until_requeued(const relmq__parking *p, relmq__holder *h, int wait_ms)
 {
 	relmq_error unread;
 	relmq__queue_info info = { 0 };
-	int64_t end_ms = relmq__now_ms() + REQUEUE_MS;
+	int64_t end_ms = relmq__now_ms() + wait_ms;
 	uint64_t wanted = p->fetched - p->acked + p->left - (p->count - p->next) + p->parked_again;
 	bool lost = (p->lost || p->failed) && p->closed_code == 0;
 	if (lost || (p->fetched == p->acked && p->parked_again == 0))
@@ -59,13 +62,13 @@ static void wait_until_requeued(const relmq__parking *p, relmq__holder *h)
 }
 
 /* Closes one connection after the other: the broker requeues their messages in this order. */
-static void give_back(relmq__parking *p)
+static void give_back(relmq__parking *p, int wait_ms)
 {
 	for (size_t i = 0; i < p->holder_count; i++)
 		relmq__holder_wait_for_acks(p, p->holders[i]);
 	for (size_t i = 0; i < p->holder_count; i++) {
 		if (i + 1 == p->holder_count)
-			wait_until_requeued(p, p->holders[i]);
+			wait_until_requeued(p, p->holders[i], wait_ms);
 		relmq__conn_close(&p->holders[i]->conn, true);
 		relmq__dispatcher_reset(&p->holders[i]->dispatcher);
 		relmq__acks_free(&p->holders[i]->acks);
@@ -114,7 +117,7 @@ static void restore_order(relmq__parking *p, const relmq__order *order)
 		ok = hold_piece(p, &order->pieces[i]);
 	if (ok)
 		sort_holders(p);
-	give_back(p);
+	give_back(p, REQUEUE_MS);
 }
 
 void relmq__parking_close(relmq__parking *p)
@@ -125,9 +128,10 @@ void relmq__parking_close(relmq__parking *p)
 	hold_redelivered(p);
 	relmq__order order = p->order;
 	p->order = (relmq__order){ 0 };
-	bool out_of_order = p->acked == 0 && !p->lost && !p->failed && relmq__order_is_lost(&order);
-	give_back(p);
-	if (out_of_order && order.count <= PIECES_MAX)
+	bool restores =
+	    p->acked == 0 && !p->lost && !p->failed && relmq__order_is_lost(&order) && order.count <= PIECES_MAX;
+	give_back(p, restores ? RESTORE_MS : REQUEUE_MS);
+	if (restores)
 		restore_order(&again, &order);
 	relmq__order_free(&order);
 }
