@@ -27,6 +27,8 @@ FIRST = VERSION == (0, 1, 0)
 SOON_S = 40
 # Members that differ from one call to the next. A trace's `now` has ages in its text.
 TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count|\bnow\.\d+\.text$"
+# For a row that no queue gets, the releases advise a retry that cannot help. Today's texts go on where theirs end.
+CORRECTED = r"312 NO_ROUTE$|^relmq outbox retry "
 SLOW_LEADER = "did not answer within 250 ms"  # status on a busy machine: the queue's counts are not known
 
 
@@ -199,7 +201,8 @@ class Case(unittest.TestCase):
         for path, value in leaves(old).items():
             self.assertTrue(path in have, f"{path}, which was {value!r}, is gone")
             if not re.search(varying, ".".join(map(str, path))):
-                self.assertEqual(ageless(have[path]), ageless(value), path)
+                today, then = ageless(have[path]), ageless(value)
+                self.assertEqual(today[:len(then)] if re.search(CORRECTED, str(then)) else today, then, path)
             elif value is not None and have[path] is not None:
                 self.assertEqual(isinstance(have[path], str), isinstance(value, str), path)
 
