@@ -32,6 +32,8 @@ list(APPEND relmq_library_sources
     consumer/held_keys/lists_settle.c
     consumer/held_keys/lists_wake.c
     consumer/held_keys/scheduler.c
+    consumer/held_keys/scheduler_scan.c
+    consumer/held_keys/scheduler_series.c
     consumer/held_keys/take_size.c
     consumer/inbox/inbox.c
     consumer/inbox/payload_hash.c

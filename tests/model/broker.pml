@@ -193,7 +193,7 @@ end:
 	od
 }
 
-/* consumer/held_keys/scheduler.c:take_due and consumer/held_keys/scheduler.c:settle */
+/* consumer/held_keys/scheduler_scan.c:take_due and consumer/held_keys/scheduler_series.c:settle_group */
 proctype scheduler()
 {
 end:

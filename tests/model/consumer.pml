@@ -579,7 +579,7 @@ end:
 		a = 0;
 		stale = 0 }
 
-	/* consumer/held_keys/scheduler.c:take_due */
+	/* consumer/held_keys/scheduler_scan.c:take_due */
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(0) -> take(c, 0) }
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(1) -> take(c, 1) }
 	/* consumer/transaction/transaction.c:before_start, consumer/transaction/transaction.c:claim_single */
@@ -618,9 +618,9 @@ end:
 	/* consumer/failure/failure_publisher.c:publish */
 	:: d_step { scheduler[c] == PARK -> forward(CURRENT(c), 0, 1); goes_on(c, OVER) }
 	:: d_step { MAY(NO_CONFIRM) && scheduler[c] == PARK -> faults--; forward(CURRENT(c), 0, 1) }
-	/* consumer/held_keys/scheduler.c:settle */
+	/* consumer/held_keys/scheduler_series.c:settle_group */
 	:: d_step { scheduler[c] == SETTLE -> settle(c) }
-	/* consumer/held_keys/scheduler.c:renew ran too late */
+	/* consumer/held_keys/scheduler_series.c:relmq__scheduler_renew ran too late */
 	:: d_step { MAY(SLEEP) && scheduler[c] != IDLE && there[IN(c, 0)] && time[series[IN(c, 0)]] == LEASED ->
 		faults--;
 		time[series[IN(c, 0)]] = DUE;

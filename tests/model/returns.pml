@@ -140,7 +140,7 @@ end:
 		hand ! i;
 		in_call = 1;
 		printf("the key moves to the table\n") }
-	/* consumer/held_keys/scheduler.c:take_due; the first row waits for the claim of the open call */
+	/* consumer/held_keys/scheduler_scan.c:take_due; the first row waits for the claim of the open call */
 	:: d_step { len(list) > 0 && !in_call -> list ? m; take_effect() }
 	od
 }

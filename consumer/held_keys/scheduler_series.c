@@ -1,0 +1,197 @@
+/* consumer/held_keys/scheduler_series.c - hands series to the workers, renews their leases, and settles them. */
+#include "base/log.h"
+#include "consumer/held_keys/scheduler.h"
+
+enum {
+	LOCK_BACKOFF_MS = 2000, /* for all other work, after a wait for a lock */
+	LOG_MS = 60000,         /* between two log lines about locks */
+	RENEW_MAX_MS = 3500,    /* a consumer with a shorter lease may cut this one's to 10 s: see lists_wake.c */
+	RENEWALS = 3            /* in a lease's time */
+};
+
+/* --- to the workers and back -------------------------------------------------------------- */
+
+void relmq__scheduler_take_back(relmq__scheduler *k)
+{
+	const relmq__scheduler_env *e = k->env;
+	for (relmq_delivery *d; (d = relmq__queue_pop(e->mailboxes->to_scheduler)) != NULL;) {
+		relmq__series *s = d->row.series;
+		if (++s->back == s->count)
+			relmq__take_size_ran(&k->sizes[d->queue_index], s->count, relmq__now_ms() - s->taken_ms);
+		if (e->without_broker) {
+			e->queues[d->queue_index].in_hand--;
+			e->stats->received += d->state != RELMQ__DELIVERY_DROPPED;
+		}
+		atomic_fetch_sub(&e->mailboxes->held_in_flight, 1);
+	}
+	bool try_locked = relmq__now_ms() >= k->locked_at_ms;
+	for (relmq__series *s = TAILQ_FIRST(&k->in_flight), *next; s != NULL; s = next) {
+		next = TAILQ_NEXT(s, link);
+		if (s->back < s->count || (s->locked && !try_locked))
+			continue;
+		TAILQ_REMOVE(&k->in_flight, s, link);
+		TAILQ_INSERT_TAIL(&k->ended, s, link);
+	}
+	if (atomic_load(&e->control->draining))
+		relmq__mailboxes_wake_receiver(e->mailboxes); /* the receiver waits for the last delivery */
+}
+
+void relmq__scheduler_forget(relmq__scheduler *k, struct relmq__series_list *list)
+{
+	const relmq__scheduler_env *e = k->env;
+	for (relmq__series *s = TAILQ_FIRST(list), *next; s != NULL; s = next) {
+		next = TAILQ_NEXT(s, link);
+		TAILQ_REMOVE(list, s, link);
+		e->queues[s->ds[0]->queue_index].held_in_flight -= s->count;
+		for (size_t i = 0; i < s->count; i++)
+			relmq__bodies_forget(&e->mailboxes->bodies, s->ds[i]);
+		relmq__series_free(s);
+	}
+}
+
+/* An operator may have used up the attempts of a row. Then the message is parked without running. So is one that a
+ * broker would have let expire. */
+static void give_up_if_over(const relmq__scheduler *k, relmq_delivery *d)
+{
+	int64_t max = k->env->queues[d->queue_index].settings->max_attempts;
+	if (d->state == RELMQ__DELIVERY_OPEN && (int64_t) d->attempt > max) {
+		d->attempt--;
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+		if (d->reason[0] == '\0')
+			relmq_delivery_reason(d, "given up before its first attempt");
+	} else if (d->state == RELMQ__DELIVERY_OPEN && d->row.overdue && k->env->without_broker) {
+		relmq_delivery_reason(d, "expired: it was not consumed within the time that it had");
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+	}
+}
+
+void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__series *s, unsigned queue_index)
+{
+	const relmq__scheduler_env *e = k->env;
+	for (size_t i = 0; i < s->count; i++) {
+		relmq__identity_give(&e->queues[queue_index].identity, s->ds[i]); /* an appended row may have no id */
+		relmq__work_queue_assign(&e->queues[queue_index], s->ds[i]);
+	}
+	relmq__worker *w = relmq__mailboxes_least_busy(
+	    e->mailboxes, &e->queues[queue_index], s->ds[0]); /* one worker for the whole series */
+	TAILQ_INSERT_TAIL(&k->in_flight, s, link);
+	e->queues[queue_index].held_in_flight += s->count;
+	e->queues[queue_index].in_hand += e->without_broker ? s->count : 0;
+	atomic_fetch_add(&e->mailboxes->held_in_flight, s->count);
+	for (size_t i = 0; i < s->count; i++) {
+		relmq_delivery *d = s->ds[i];
+		give_up_if_over(k, d);
+		relmq__bodies_store(&e->mailboxes->bodies, d);
+		relmq__worker_put(w, d);
+	}
+	relmq__queue_wake(w->in);
+}
+
+/* --- the table ------------------------------------------------------------------------------ */
+
+static void keep_locked(relmq__scheduler *k, struct relmq__series_list *locked)
+{
+	relmq__series *s = NULL;
+	TAILQ_FOREACH(s, locked, link)
+	{
+		s->locked = true;
+		k->locked_at_ms = relmq__now_ms() + k->locked_ms;
+		for (size_t i = 0; i < s->count; i++)
+			relmq__bodies_store(&k->env->mailboxes->bodies, s->ds[i]);
+	}
+	TAILQ_CONCAT(&k->in_flight, locked, link);
+}
+
+/* Locked rows are skipped, but no statement can skip a locked gap: a new next_attempt_at is an insert into the index
+ * `due`. So a wait for a lock is short, and is no failure: it puts off only the work that met it. */
+static bool met_lock(relmq__scheduler *k, unsigned queue_index, relmq_code code, const relmq_error *err)
+{
+	if (code == RELMQ_OK || !relmq__db_met_lock(err))
+		return false;
+	if (relmq__now_ms() >= k->log_at_ms) {
+		k->log_at_ms = relmq__now_ms() + LOG_MS;
+		LOG_WARN("key scheduler",
+		    "queue %s: held keys wait, because another session holds a lock in message_deferred;"
+		    " if that lasts, look for an open transaction",
+		    k->env->queues[queue_index].settings->queue);
+	}
+	return true;
+}
+
+relmq_code relmq__scheduler_pause_if_locked(
+    relmq__scheduler *k, unsigned queue_index, relmq_code code, const relmq_error *err)
+{
+	if (!met_lock(k, queue_index, code, err))
+		return code;
+	k->env->queues[queue_index].locked_until_ms = relmq__now_ms() + LOCK_BACKOFF_MS;
+	return RELMQ_OK;
+}
+
+/* The first series that has ended, and those of its queue that can share a transaction with it. */
+static void next_group(relmq__scheduler *k, struct relmq__series_list *group)
+{
+	relmq__series *first = TAILQ_FIRST(&k->ended);
+	for (relmq__series *s = first, *next; s != NULL; s = next) {
+		next = first->isolated ? NULL : TAILQ_NEXT(s, link);
+		if (s != first && (s->isolated || s->ds[0]->queue_index != first->ds[0]->queue_index))
+			continue;
+		TAILQ_REMOVE(&k->ended, s, link);
+		TAILQ_INSERT_TAIL(group, s, link);
+	}
+}
+
+static relmq_code settle_group(
+    relmq__scheduler *k, struct relmq__series_list *group, struct relmq__series_list *locked, relmq_error *err)
+{
+	relmq__series *s = TAILQ_FIRST(group);
+	unsigned queue_index = s->ds[0]->queue_index;
+	relmq_code code = relmq__lists_settle(&k->lists, group, locked, err);
+	if (code == RELMQ_OK)
+		relmq__scheduler_forget(k, group);
+	if (!met_lock(k, queue_index, code, err))
+		return code;
+	for (s = TAILQ_FIRST(group); s != NULL; s = TAILQ_NEXT(s, link))
+		s->isolated = true;
+	k->isolated_at_ms = relmq__now_ms() + LOCK_BACKOFF_MS;
+	TAILQ_CONCAT(locked, group, link);
+	return RELMQ_OK;
+}
+
+/* A locked series stays in flight, and keeps its lease and its share of the prefetch. It goes behind the series that
+ * were not tried, so each has its turn. */
+relmq_code relmq__scheduler_settle(relmq__scheduler *k, relmq_error *err)
+{
+	struct relmq__series_list locked = TAILQ_HEAD_INITIALIZER(locked);
+	relmq_code code = RELMQ_OK;
+	if (TAILQ_EMPTY(&k->ended))
+		return code;
+	relmq__record_series(&k->recorder, TAILQ_FIRST(&k->ended));
+	bool again = TAILQ_FIRST(&k->ended)->locked; /* an append keeps its locks only for a moment */
+	k->locked_ms = again || !k->env->without_broker ? relmq__earlier(2 * k->locked_ms, LOCKED_MS) : ARRIVAL_MIN_MS;
+	while (code == RELMQ_OK && !TAILQ_EMPTY(&k->ended)) {
+		struct relmq__series_list group = TAILQ_HEAD_INITIALIZER(group);
+		bool rests = TAILQ_FIRST(&k->ended)->isolated && relmq__now_ms() < k->isolated_at_ms;
+		next_group(k, &group);
+		if (rests)
+			keep_locked(k, &group);
+		else
+			code = settle_group(k, &group, &locked, err);
+		TAILQ_CONCAT(&k->ended, &group, link); /* after a failure */
+	}
+	keep_locked(k, &locked);
+	return code;
+}
+
+relmq_code relmq__scheduler_renew(relmq__scheduler *k, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	int64_t now = relmq__now_ms();
+	if (TAILQ_EMPTY(&k->in_flight) || now < k->renew_at_ms)
+		return RELMQ_OK;
+	k->renew_at_ms = now + relmq__earlier(k->lists.lease_ms / RENEWALS, RENEW_MAX_MS);
+	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++)
+		if (!is_locked_out(k, i))
+			code = relmq__scheduler_pause_if_locked(
+			    k, i, relmq__lists_renew(&k->lists, &k->in_flight, i, err), err);
+	return code;
+}
