@@ -222,6 +222,8 @@ class MessageWorld(World):
         unexplained = check.unexplained_parked(self.database, self.broker, self.QUEUES)
         tell("what failed for good is mended, and parked messages are replayed")
         self.mend()
+        # Status rightly tells of a killed replay that has left nothing in its queue. This is the manual's step.
+        self.database.ask("UPDATE message_action SET state = 3, result = 'cut short' WHERE state = 1")
         while not left and self.has_parked():
             self.replay()
             left = self.come_to_rest(PATIENCE_S)

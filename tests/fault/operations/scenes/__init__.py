@@ -11,7 +11,6 @@ Scene = Callable[[Installation], None]
 
 WITH_OWN_SERVERS = {"restore/broker": "stack-2", "restore/replica": "stack-3"}  # their folders
 ON_REQUEST = ("healthy/ten-minutes", "outage/an-hour")  # too long for a pattern to choose them
-ON_REQUEST += ("broker/left", "broker/left-with-frozen-relay")  # not yet shown to be dependable
 # The scenes that a run with --no-broker leaves out. No release before 0.4.0 runs without a broker.
 NEED_A_BROKER = ("broker/*", "*-broker-*", "*/broker", "*brokers-limit", "*partitions", "orchestrator/owner-*",
                  "deploy/from-*", "key/rabbitmq.*", "key/dlx.queues.retry", "key/dlx.queues.work_queue",

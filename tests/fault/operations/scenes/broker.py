@@ -138,6 +138,11 @@ def expect_refusal(it: Installation, config: Config, why: str) -> None:
 
 
 def await_leaving(it: Installation, config: Config) -> None:
+    """The manual's steps, once no relay sends any more."""
+    sent = ("written WHERE n NOT IN (SELECT n FROM effects)"
+            " AND CONCAT('m', n) NOT IN (SELECT msg_id FROM message_outbox)")
+    wait_until(lambda: it.count(sent) == 0 and not any(it.broker.queues(it.vhost).values()), 120, "empty queues")
+    it.shop.stop(*it.consumers)
     wait_until(lambda: it.shop.set_up(config | NONE) is None, 90, "relmq setup without a broker")
     it.configs.append(it.shop.config)
 
@@ -154,11 +159,12 @@ def leave(it: Installation) -> None:
     it.await_sent()
     it.shop.stop(relay)
     expect_refusal(it, config, "messages wait there")
-    consumer = it.shop.start("consumer")
+    it.shop.start("consumer")
     await_leaving(it, config)
     it.shop.start("relay")
+    it.shop.start("consumer")
     it.traffic.write(200, ms=10)
-    replace(it, consumer, serve)
+    replace(it, serve)
 
 
 def leave_with_frozen_relay(it: Installation) -> None:
@@ -170,13 +176,15 @@ def leave_with_frozen_relay(it: Installation) -> None:
     sleeper.signal(signal.SIGSTOP)
     try:
         await_leaving(it, config)
-        relay = it.shop.start("relay")
+        relay, consumer = it.shop.start("relay"), it.shop.start("consumer")
         write_to_each(it, SLOW_KEYS, 30, ms=200)
         it.await_sent()
     finally:
         sleeper.signal(signal.SIGCONT)
     write_to_each(it, SLOW_KEYS, 5)
     await_refusals(it, relay)
+    it.shop.set_up(config)
+    replace(it, consumer)
     write_to_each(it, SLOW_KEYS, 5)
 
 
