@@ -24,6 +24,13 @@ class Triggers(Events):
         self.assertEqual(self.outbox("payload", "status"), [(b"1", 0), (b"4711", 3), (b"4711", 3)])
         self.assertIn(("rows-abandoned", "q"), self.problems())
 
+    def test_a_change_that_ignore_skips_is_never_sent(self):
+        """MariaDB runs the trigger of such an UPDATE all the same."""
+        self.write(2)
+        self.sql("UPDATE IGNORE t SET id = 1, payload = 3 WHERE id = 2")
+        self.sql("INSERT IGNORE INTO t (id, payload) VALUES (2, 4) ON DUPLICATE KEY UPDATE id = 1, payload = 4")
+        self.assertEqual([row for row in self.outbox("payload", "status") if row != (b"3", 3)], [(b"1", 0), (b"2", 0)])
+
     def test_after_a_swap_row_ids_that_begin_again_are_new_ids(self):
         self.swap()
         self.write(2)
