@@ -14,6 +14,7 @@ from operations.configs import INSERT, Config
 QUEUE, HANDLER = "consumer.queues[].", "consumer.queues[].handler."
 SERVERS = ("mysql", "rabbitmq")
 WITH_TLS = {"enabled": True, "ca_file": "@TLS@/ca.pem"}
+HTTPS = {"kind": "http", "url": "https://localhost:@SERVICE@/", "tls": {"ca_file": "@TLS@/ca.pem"}}
 UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 # Patterns of the keys that no drawn deploy changes, with the reason.
@@ -21,8 +22,8 @@ LEFT_OUT = {
     r"(mysql|rabbitmq)\.(hosts?|port|socket|user|password_file|database|vhost|management_url)":
         "says where the servers are, which only the rig knows",
     r".*\.tls\.\w+_file": "names a file, which only the rig knows",
-    r".*\.handler\.tls\..*": "needs a service with TLS",
-    r"(checks|reconcile|serve|probes)\b.*|alerts\.(?!window|growing_interval).*": "is not on the way of a message",
+    r"(checks|reconcile|serve|probes)\b.*|alerts\.(?!window|growing_interval|installation).*":
+        "is not on the way of a message",
     r"(consumer|dlx)\.queues(\[\]\.queue)?": "names queues, which the scenes queue/* change",
     r"sagas(\[\]\.(name|queue|undo|done|steps(\[\]\.(command|undo))?))?|.*\.undoes": "would make another saga",
     r"broker|.*\.bindings(\[\]\..*)?": "changes where messages go, which the scenes broker/* and queue/* do",
@@ -53,6 +54,7 @@ VALUES: dict[str, list[Any]] = {
     HANDLER + "path": ["@BUILD@/tests/./fault/scene_plugin.so"],
     HANDLER + "argument": ["another"],
     HANDLER + "url": ["http://127.0.0.1:@SERVICE@/v2"],
+    HANDLER + "tls.min_version": ["1.3"],
     HANDLER + "headers_file": [os.devnull],
     HANDLER + "cloudevents_source": ["/shop"],
     HANDLER + "command": [["env", *configs.HANDLERS["exec"]["command"]]],
@@ -60,6 +62,7 @@ VALUES: dict[str, list[Any]] = {
     "sagas[].steps[].name": ["charge"],
     "sagas[].steps[].within": ["5m"],
     "dlx.queues[].tiers": [["400ms"], ["300ms", "1s", "3s"]],
+    "alerts.installation": ["staging"],
     "log.level": ["debug"],  # the rig reads the lines of `info`
 }
 # What a key needs beside it, before and after the change.
@@ -70,6 +73,7 @@ BESIDE: dict[str, dict[str, Any]] = {
     **{f"{server}.tls.{key}": {f"{server}.host": "localhost", f"{server}.tls": WITH_TLS}
        for server in SERVERS for key in ("verify", "any_name", "min_version")},
     "rabbitmq.server_name": {"rabbitmq.host": "localhost", "rabbitmq.tls": WITH_TLS},
+    **{f"{HANDLER}tls.{key}": {QUEUE + "handler": HTTPS} for key in ("verify", "any_name", "min_version")},
     "dlx.queues[].retry": {"dlx.queues[].tiers": ["500ms"]},
 }
 

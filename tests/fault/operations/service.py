@@ -2,6 +2,7 @@
 import asyncio
 import json
 import socket
+import ssl
 from typing import Any
 
 from operations.effect import Effects
@@ -19,6 +20,11 @@ class Service:
         self.hanging_key = ""
         self.open_calls = 0
         self.ports: list[Port] = []
+        self.tls: ssl.SSLContext | None = None  # of a new port
+
+    def use_tls(self, certificates: str) -> None:
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self.tls.load_cert_chain(f"{certificates}/server.pem", f"{certificates}/server.key")
 
     def open_port(self) -> "Port":
         self.ports.append(Port(self))
@@ -48,7 +54,7 @@ class Port:
     async def _listen(self, on: bool) -> None:
         if on and not self.listener:
             self.listener = await asyncio.start_server(self._serve, "127.0.0.1", self.number, reuse_port=True,
-                                                       backlog=4096)
+                                                       backlog=4096, ssl=self.service.tls)
         elif not on and self.listener:
             for each in (self.listener, *self.connections):
                 each.close()

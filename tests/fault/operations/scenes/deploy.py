@@ -42,6 +42,8 @@ def can_begin_with(it: Installation, config: Config) -> bool:
 
 def change_key(it: Installation, key: keys.Key) -> None:
     """In one deploy of three, the old programs are those of a release. relmq may refuse the change."""
+    if key.path.startswith(keys.HANDLER + "tls."):
+        it.service.use_tls(it.shop.stack.env["RELMQ_TLS_DIR"])
     for old, new in keys.draw_changes(key, it.chance):
         if can_begin_with(it, old) and it.shop.accepts(old) and it.shop.accepts(new):
             break

@@ -1,6 +1,7 @@
 """orchestrator.py - processes are restarted and scaled, and one of them loses a server."""
 import functools
 import signal
+import time
 from collections.abc import Callable
 
 from operations import configs, keys, service
@@ -10,6 +11,8 @@ from rig.links import Link
 from rig.servers import wait_until
 
 RESTARTS = 60  # the broker's delivery limit is 50
+# From the loss of a consumer's database until another consumer has handled the messages.
+WITHOUT_DATABASE_S: dict[Callable[[Link, bool], None], int] = {Link.refuse: 15, Link.stall: 20}
 
 
 def restart_often(it: Installation) -> None:
@@ -61,8 +64,11 @@ def lose(it: Installation, role: str, link: str, fault: Callable[[Link, bool], N
     it.start(configs.shop(keys.draw_queue(it.chance, partitions=partitions)))
     it.shop.start("relay")
     lost = getattr(it.shop.of_role(role)[0], link)
+    limit = WITHOUT_DATABASE_S[fault] if (role, link) == ("consumer", "to_database") else TAKE_OVER_S + 5
+    lost_at = time.monotonic()
     fault(lost, True)
-    it.expect_effects(it.traffic.write(100), TAKE_OVER_S + 5)
+    it.expect_effects(it.traffic.write(100), lost_at + limit - time.monotonic())
+    it.notes.append(f"{time.monotonic() - lost_at:.1f} of {limit} s")
     fault(lost, False)
 
 
