@@ -90,7 +90,7 @@ relmq__rule_fn relmq__find_binding_missing;
 relmq__rule_fn relmq__find_partition_no_consumer, relmq__find_partition_full, relmq__find_partitions_differ,
     relmq__find_resize_stuck;
 /* rules_consumers.c */
-relmq__rule_fn relmq__find_connections_lacking;
+relmq__rule_fn relmq__find_connections_lacking, relmq__find_effect_uncertain;
 relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find_transaction_ended,
     relmq__find_queue_paused, relmq__find_message_stuck, relmq__find_retrying, relmq__find_queue_growing,
     relmq__find_latency;

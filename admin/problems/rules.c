@@ -97,6 +97,8 @@ const relmq__rule relmq__rules[] = {
 	    "Messages of @ were dropped because their ids were used before", "relmq trace", { NULL } },
 	{ "transaction-ended", RELMQ__OF_QUEUE, relmq__find_transaction_ended, MOVES,
 	    "The handler of @ ends its transaction, which can double or lose effects", "relmq trace", { NULL } },
+	{ "effect-uncertain", RELMQ__OF_QUEUE, relmq__find_effect_uncertain, MOVES,
+	    "A message of @ may have had a wrong or partial effect", "relmq trace", { NULL } },
 	{ "keys-held", RELMQ__OF_QUEUE, relmq__find_keys_held, MOVES, "A key of @ is held too long", "relmq trace",
 	    { QUEUE_CAUSES } },
 	{ "stranded", RELMQ__OF_ANY_QUEUE, relmq__find_stranded, STANDS_STILL, "Messages of @ are stranded",

@@ -96,6 +96,21 @@ void relmq__find_transaction_ended(relmq__evaluation *j)
 	relmq__buf_free(&repeats);
 }
 
+void relmq__find_effect_uncertain(relmq__evaluation *j)
+{
+	enum { LASTS_MS = 60 * 60 * 1000 };
+	char age[RELMQ__AGE_SIZE];
+	if (!relmq__evaluation_knows(j, &j->snapshot->reports) || j->queue->report == NULL)
+		return;
+	const relmq__report_failure *last = &j->queue->report->sum.uncertain;
+	int64_t age_ms = j->snapshot->clock_us / 1000 - last->at_ms;
+	if (last->at_ms == 0 || age_ms >= LASTS_MS)
+		return;
+	relmq__age_text(age_ms > 0 ? age_ms / 1000 : 0, age);
+	relmq__evaluation_trace(j, last->msg_id, strlen(last->msg_id));
+	relmq__evaluation_yes(j, 0, "last %s ago, %s: %s", age, last->msg_id, last->reason);
+}
+
 /* A service may ask for a pause in its normal work. A refusal does not end until somebody acts. The row's clock goes on
  * when the queue moves to another process. */
 void relmq__find_queue_paused(relmq__evaluation *j)

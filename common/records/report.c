@@ -51,6 +51,8 @@ void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 		sum->overtaken = r->overtaken;
 	if (r->failure.at_ms > sum->failure.at_ms)
 		sum->failure = r->failure;
+	if (r->uncertain.at_ms > sum->uncertain.at_ms)
+		sum->uncertain = r->uncertain;
 	if (r->reuse.at_ms > sum->reuse.at_ms)
 		sum->reuse = r->reuse;
 	if (r->ended.at_ms > sum->ended.at_ms)
@@ -99,6 +101,11 @@ static json_t *incident_json(const relmq__report_incident *i)
 	return json_pack("{sI ss}", "at_ms", (json_int_t) i->at_ms, "msg_id", i->msg_id);
 }
 
+static json_t *failure_json(const relmq__report_failure *f)
+{
+	return json_pack("{sI ss ss}", "at_ms", (json_int_t) f->at_ms, "msg_id", f->msg_id, "reason", f->reason);
+}
+
 static json_t *ended_json(const relmq__report *r)
 {
 	json_t *repeats = json_array();
@@ -136,17 +143,17 @@ char *relmq__report_to_json(const relmq__report *r)
 	json_t *ready = json_array();
 	for (size_t i = 0; i < r->ready_count; i++)
 		ready = append(ready, r->ready[i] >= 0 ? json_integer(r->ready[i]) : json_null());
-	json_t *all = json_pack("{ss sI sI sb so so s{sI ss ss} so sI ss so so s{sI ss} so so}", "host", r->host, "pid",
+	json_t *all = json_pack("{ss sI sI sb so so so so sI ss so so s{sI ss} so so}", "host", r->host, "pid",
 	    (json_int_t) r->pid, "started_at_ms", (json_int_t) r->started_at_ms, "subscribed", r->subscribed, "total",
-	    counts_json(&r->total), "recent", counts_json(&r->recent), "failure", "at_ms",
-	    (json_int_t) r->failure.at_ms, "msg_id", r->failure.msg_id, "reason", r->failure.reason, "ready", ready,
-	    "longest_ms", (json_int_t) r->longest_ms, "longest_id", r->longest_id, "reuse", incident_json(&r->reuse),
-	    "ended", ended_json(r), "sessions", "lacking", (json_int_t) r->sessions.lacking, "refusal",
-	    r->sessions.refusal, "bottleneck", bottleneck_json(&r->bottleneck), "partitions",
+	    counts_json(&r->total), "recent", counts_json(&r->recent), "failure", failure_json(&r->failure), "ready",
+	    ready, "longest_ms", (json_int_t) r->longest_ms, "longest_id", r->longest_id, "reuse",
+	    incident_json(&r->reuse), "ended", ended_json(r), "sessions", "lacking", (json_int_t) r->sessions.lacking,
+	    "refusal", r->sessions.refusal, "bottleneck", bottleneck_json(&r->bottleneck), "partitions",
 	    partitions_json(&r->partitions));
 	bool whole = json_object_set_new(all, "wants", wants_json(&r->wants)) == 0 &&
 	    json_object_set_new(all, "timeout_ms", json_integer(r->timeout_ms)) == 0 &&
 	    json_object_set_new(all, "broker_limit", json_string(r->sessions.broker_limit)) == 0 &&
+	    json_object_set_new(all, "uncertain", failure_json(&r->uncertain)) == 0 &&
 	    json_object_set_new(all, "overtaken", incident_json(&r->overtaken)) == 0;
 	char *text = whole ? json_dumps(all, JSON_COMPACT) : NULL;
 	json_decref(all);
@@ -198,6 +205,13 @@ static void read_incident(relmq__report_incident *i, const json_t *object)
 	read_text(i->msg_id, sizeof(i->msg_id), object, "msg_id");
 }
 
+static void read_failure(relmq__report_failure *f, const json_t *object)
+{
+	f->at_ms = number(object, "at_ms");
+	read_text(f->msg_id, sizeof(f->msg_id), object, "msg_id");
+	read_text(f->reason, sizeof(f->reason), object, "reason");
+}
+
 static relmq__partition_set read_set(const json_t *object, const char *key)
 {
 	relmq__partition_set set = 0;
@@ -240,16 +254,15 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	json_t *all = json_loads(text, 0, NULL);
 	if (all == NULL)
 		return errno != ENOMEM;
-	const json_t *failure = json_object_get(all, "failure"), *ready = json_object_get(all, "ready");
+	const json_t *ready = json_object_get(all, "ready");
 	read_text(r->host, sizeof(r->host), all, "host");
 	r->pid = number(all, "pid");
 	r->started_at_ms = number(all, "started_at_ms");
 	r->subscribed = json_is_true(json_object_get(all, "subscribed"));
 	read_counts(&r->total, json_object_get(all, "total"));
 	read_counts(&r->recent, json_object_get(all, "recent"));
-	r->failure.at_ms = number(failure, "at_ms");
-	read_text(r->failure.msg_id, sizeof(r->failure.msg_id), failure, "msg_id");
-	read_text(r->failure.reason, sizeof(r->failure.reason), failure, "reason");
+	read_failure(&r->failure, json_object_get(all, "failure"));
+	read_failure(&r->uncertain, json_object_get(all, "uncertain"));
 	while (r->ready_count < RELMQ__READY_SAMPLES && r->ready_count < json_array_size(ready)) {
 		const json_t *sample = json_array_get(ready, r->ready_count);
 		r->ready[r->ready_count++] = json_is_integer(sample) ? json_integer_value(sample) : -1;

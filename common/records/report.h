@@ -92,6 +92,7 @@ typedef struct relmq__report {
 	relmq__report_incident reuse; /* it was dropped, because another payload had used its id */
 	relmq__report_incident ended; /* its handler ended the transaction that it was given */
 	relmq__report_incident repeats[RELMQ__REPORT_REPEATS]; /* and so it may take effect twice; the newest first */
+	relmq__report_failure uncertain; /* the last message that is done, but may have had a wrong or partial effect */
 	relmq__report_sessions sessions;
 	relmq__report_bottleneck bottleneck;
 	relmq__report_partitions partitions;

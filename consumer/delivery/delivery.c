@@ -53,6 +53,7 @@ void relmq__delivery_begin_run(relmq_delivery *d)
 	relmq__buf_free(&d->headers_json);
 	d->emit = NULL;
 	d->saga.reply = NULL;
+	d->caveat = NULL;
 	d->reason[0] = '\0';
 	d->retry_after_ms = d->pause_ms = 0;
 }

@@ -88,6 +88,7 @@ struct relmq_delivery {
 	relmq__buf headers_json;    /* owned: made when a C handler asks for it */
 	int64_t delay_ms;           /* with RETRY: the delay that the worker chose; 0: the message is parked */
 	struct relmq__emit *emit;   /* owned: messages to be written with DONE, or NULL */
+	const char *caveat;         /* a constant: why the effect may be wrong or partial though DONE; or NULL */
 	struct relmq__steps *steps; /* borrowed from the worker: see transaction/step.h */
 	struct relmq__marks *marks; /* the same: see transaction/marks.h */
 

@@ -35,6 +35,8 @@ static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime
 			dated.overtaken.at_ms += ahead_ms;
 		if (dated.failure.at_ms != 0)
 			dated.failure.at_ms += ahead_ms;
+		if (dated.uncertain.at_ms != 0)
+			dated.uncertain.at_ms += ahead_ms;
 		if (dated.reuse.at_ms != 0)
 			dated.reuse.at_ms += ahead_ms;
 		if (dated.ended.at_ms != 0)

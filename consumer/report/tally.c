@@ -17,7 +17,7 @@ typedef struct queue_tally {
 	_Atomic uint64_t done, retried, parked, duplicates, ids_reused;
 	relmq__histogram latency;
 	atomic_bool subscribed;
-	relmq__report_failure failure; /* from here on under queues_lock */
+	relmq__report_failure failure, uncertain; /* from here on under queues_lock */
 	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
 	relmq__pauses pauses;
 	relmq__pressure waiting; /* for a call */
@@ -130,13 +130,18 @@ static void count_latency(relmq__tally *t, queue_tally *q, const relmq_delivery 
 		relmq__histogram_add(&t->stats->latency, now_us - created_us, 1);
 }
 
-static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
+static void note_reason(relmq__tally *t, relmq__report_failure *last, const relmq_delivery *d, const char *reason)
 {
 	(void) pthread_mutex_lock(&t->queues_lock);
-	q->failure.at_ms = relmq__now_ms();
-	relmq__report_copy_text(q->failure.msg_id, sizeof(q->failure.msg_id), relmq_delivery_id(d));
-	relmq__report_copy_text(q->failure.reason, sizeof(q->failure.reason), d->reason);
+	last->at_ms = relmq__now_ms();
+	relmq__report_copy_text(last->msg_id, sizeof(last->msg_id), relmq_delivery_id(d));
+	relmq__report_copy_text(last->reason, sizeof(last->reason), reason);
 	(void) pthread_mutex_unlock(&t->queues_lock);
+}
+
+static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
+{
+	note_reason(t, &q->failure, d, d->reason);
 	if (d->verdict == RELMQ_RETRY) {
 		q->retried++;
 		t->stats->retried++;
@@ -176,6 +181,8 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 		count_reuse(t, q, d);
 	if (d->broker.overtaken && d->state != RELMQ__DELIVERY_DUPLICATE && d->state != RELMQ__DELIVERY_DROPPED)
 		note_incident(t, &q->overtaken, d);
+	if (d->caveat != NULL && (d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE))
+		note_reason(t, &q->uncertain, d, d->caveat);
 	if (d->state == RELMQ__DELIVERY_COMMITTED) {
 		q->done++;
 		t->stats->effects++;
@@ -342,6 +349,7 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	(void) pthread_mutex_lock(&t->queues_lock);
 	out->overtaken = q->overtaken;
 	out->failure = q->failure;
+	out->uncertain = q->uncertain;
 	out->reuse = q->reuse;
 	out->ended = q->ended;
 	memcpy(out->repeats, q->repeats, sizeof(out->repeats));

@@ -134,6 +134,9 @@ static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *cl
 	key.past = &t->past;
 	relmq_code code = relmq__inbox_claim_one(t->db, &t->sql, key, &state, err);
 	*claimed = (state == RELMQ__INBOX_NONE || state == RELMQ__INBOX_PROCESSING) && !t->past.served;
+	/* An earlier run will have done the same, and then no row tells whether it has committed. */
+	if (code == RELMQ_OK && *claimed && (d->broker.redelivered || d->may_crash))
+		relmq__transaction_name_repeat(t, d, "rolls back, and may have committed in a run that was cut off");
 	return code;
 }
 

@@ -304,6 +304,8 @@ static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq_
 	    LOG_INFO("worker",
 	        "queue %s: message %s is a duplicate: the service of an earlier handler has committed it", d->queue,
 	        relmq_delivery_id(d)));
+	d->caveat = "the service of an earlier handler has committed it, but its answer was lost; if that service uses"
+	            " emit or reply, send those yourself";
 	relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 	return RELMQ_OK;
 }

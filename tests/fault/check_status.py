@@ -12,7 +12,7 @@ TELLS_OF = {
     "lost": {"ids-reused", "transaction-ended", "database-went-back", "queue-lost"},
     "doubled": {"transaction-ended"},
     "out of order": {"out-of-order", "rows-overtaken", "priority-overtakes"},
-    "wrong effects": {"saga-stuck"},
+    "wrong effects": {"saga-stuck", "effect-uncertain"},
     "parked": {"parked"},
 }
 OF_RELAYS = {"rows-overtaken", "priority-overtakes"}  # their subject is no queue

@@ -128,7 +128,10 @@ static void obey_retry_after(const http_worker *w, const relmq__http_request *r)
 static void note_body(const http_worker *w, const relmq__http_request *r)
 {
 	r->site->emits = r->site->emits || r->delivery->emit != NULL;
-	if (r->delivery->verdict != RELMQ_DONE || r->answer.typed || r->answer.in_body || r->site->logged_unread)
+	if (r->delivery->verdict != RELMQ_DONE || r->answer.typed || r->answer.in_body)
+		return;
+	r->delivery->caveat = "a malformed header hides any emit or reply in the service's answer; mend the header";
+	if (r->site->logged_unread)
 		return;
 	r->site->logged_unread = true;
 	LOG_WARN("http",

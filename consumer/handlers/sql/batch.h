@@ -27,6 +27,7 @@ typedef struct relmq__sql_set {
 	bool may_use;    /* some statement may select another database, where no mark can follow */
 	bool stepwise;   /* no statement may run behind a required change that is missing */
 	_Atomic relmq__sql_trust trust;
+	relmq__buf variables; /* see carry.h */
 } relmq__sql_set;
 
 /* For `relmq try`. The statements of an observed batch go one by one. */

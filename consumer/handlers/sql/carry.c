@@ -18,7 +18,8 @@ typedef struct flow {
 	relmq__buf *variables;
 	relmq__sql_use *uses;
 	size_t count;
-	int origin;        /* the parameter or variable that is being followed */
+	int origin;                    /* the parameter or variable that is being followed */
+	const relmq__sql_part *source; /* the parameter whose value that is */
 	relmq__idset seen; /* pairs of a token and the name for which it was followed: a WITH may be recursive */
 	bool failed;
 } flow;
@@ -59,20 +60,47 @@ static bool is_named(const flow *f, int i, relmq__sql_token name)
 	return t.len > 0 && t.len == name.len && strncasecmp(t.at, name.at, t.len) == 0;
 }
 
-static bool is_carrying_variable(const flow *f, int i)
+static bool is_set(const flow *f, int i)
 {
-	const relmq__sql_token *all = (const void *) f->variables->data;
-	for (size_t k = 0; k < f->variables->len / sizeof(*all); k++)
-		if (is_named(f, i, all[k]))
-			return !is(f, i + 1, ".");
-	return false;
+	return is(f, i + 1, ":=") || (is(f, 1, "SET") && is(f, i - 1, "SET ,") && is(f, i + 1, "=")) ||
+	    (is(f, 1, "SELECT") && is(f, seek(f, i, -1, "INTO FROM"), "INTO"));
+}
+
+/* Is token `i` a variable with a parameter's value? Notes what the statement does with it. */
+static bool meet_variable(flow *f, int i)
+{
+	relmq__sql_variable *all = (void *) f->variables->data;
+	bool found = false, executes = is(f, 1, "EXECUTE");
+	for (size_t k = 0; k < f->variables->len / sizeof(*all); k++) {
+		if (!is_named(f, i, all[k].name) || is(f, i + 1, "."))
+			continue;
+		found = true;
+		f->source = all[k].source;
+		all[k].is_read = all[k].is_read || (!executes && !is_set(f, i));
+		all[k].is_executed = all[k].is_executed || executes;
+	}
+	return found;
+}
+
+static bool meet_parameter(flow *f, const relmq__sql_part *part)
+{
+	relmq__sql_variable executed = { .source = part, .is_executed = true };
+	bool may_be_number = part->kind == RELMQ__SQL_PAYLOAD_PATH || part->kind == RELMQ__SQL_HEADER ||
+	    part->kind == RELMQ__SQL_ATTEMPT;
+	if (!may_be_number || part->cast != RELMQ__CAST_NONE)
+		return false;
+	f->source = part;
+	if (is(f, 1, "EXECUTE"))
+		relmq__buf_add(f->variables, &executed, sizeof(executed));
+	return true;
 }
 
 static void note_variable(flow *f, int i)
 {
 	relmq__sql_token t = at(f, i).token;
 	if (t.len > 1 && t.at[0] == '@' && t.at[1] != '@')
-		relmq__buf_add(f->variables, &t, sizeof(t));
+		relmq__buf_add(f->variables, &(relmq__sql_variable){ .name = t, .source = f->source },
+		    sizeof(relmq__sql_variable));
 }
 
 /* Takes `use`. */
@@ -281,9 +309,7 @@ bool relmq__sql_carriers_find(const relmq__sql_template *t, relmq__buf *variable
 		while (part + 1 < t->parts + t->count && part[1].text <= token.at)
 			part++;
 		bool is_parameter = part->kind != RELMQ__SQL_TEXT;
-		bool may_be_number = part->kind == RELMQ__SQL_PAYLOAD_PATH || part->kind == RELMQ__SQL_HEADER ||
-		    part->kind == RELMQ__SQL_ATTEMPT;
-		if (is_parameter ? may_be_number && part->cast == RELMQ__CAST_NONE : is_carrying_variable(&f, f.origin))
+		if (is_parameter ? meet_parameter(&f, part) : meet_variable(&f, f.origin))
 			follow(&f, (span){ f.origin, f.origin }, !is_parameter);
 	}
 	*uses = f.uses;

@@ -8,9 +8,16 @@
 
 #include "consumer/handlers/sql/use.h"
 
+typedef struct relmq__sql_variable {
+	relmq__sql_token name;         /* empty for a parameter that EXECUTE gets directly */
+	const relmq__sql_part *source; /* the parameter whose value it has */
+	bool is_read;                  /* by a statement other than EXECUTE */
+	bool is_executed;
+} relmq__sql_variable;
+
 /** Appends a use for each carrier that `t` matches with something to *uses, which has *count items. `variables` lists
- *  the variables that earlier statements have given a parameter's value, as tokens, and gets those of `t`. False: out
- *  of memory. */
+ *  each relmq__sql_variable that earlier statements have given a parameter's value, and gets those of `t`. False:
+ *  out of memory. */
 bool relmq__sql_carriers_find(
     const relmq__sql_template *t, relmq__buf *variables, relmq__sql_use **uses, size_t *count);
 

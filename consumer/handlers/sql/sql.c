@@ -11,6 +11,7 @@
 #include "consumer/delivery/identity.h"
 #include "consumer/handlers/factory.h"
 #include "consumer/handlers/sql/batch.h"
+#include "consumer/handlers/sql/hidden.h"
 #include "consumer/handlers/sql/template.h"
 #include "consumer/transaction/marks.h"
 #include "db/session.h"
@@ -183,7 +184,10 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
 		for (size_t j = 0; j < h->sets[i].count; j++)
 			if (check_statement(db, &h->sets[i].all[j].text, &why) != RELMQ_OK)
 				return fail_statement(&h->sets[i], j, &why, err);
-	return RELMQ_OK;
+	relmq_code code = RELMQ_OK;
+	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++)
+		code = relmq__sql_hidden_find(db, s->all, s->count, &s->variables, err);
+	return code;
 }
 
 static void close_sql(relmq__handler *base)
@@ -193,6 +197,7 @@ static void close_sql(relmq__handler *base)
 		for (size_t j = 0; j < h->sets[i].count; j++)
 			relmq__sql_statement_close(&h->sets[i].all[j]);
 		free(h->sets[i].all);
+		relmq__buf_free(&h->sets[i].variables);
 	}
 	free(h->sets);
 	free(h);
@@ -207,16 +212,14 @@ static relmq_code add_set(
 	s->all = calloc(count > 0 ? count : 1, sizeof(*s->all));
 	if (s->all == NULL)
 		return relmq__fail_nomem(err);
-	relmq__buf variables = { 0 };
 	for (; s->count < count; s->count++) {
-		if (relmq__sql_statement_open(&s->all[s->count], &given[s->count], &variables, &why) != RELMQ_OK)
+		if (relmq__sql_statement_open(&s->all[s->count], &given[s->count], &s->variables, &why) != RELMQ_OK)
 			break;
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
 		s->may_end = s->may_end || s->all[s->count].may_end;
 		s->may_use = s->may_use || s->all[s->count].results == RELMQ__TRIP_ANY;
 		s->stepwise = s->stepwise || (h->unbatched && s->all[s->count].must_change && s->count + 1 < count);
 	}
-	relmq__buf_free(&variables);
 	if (s->count < count)
 		return fail_statement(s, s->count, &why, err);
 	h->base.calls_procedures = h->base.calls_procedures || s->may_end;

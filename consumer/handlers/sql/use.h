@@ -3,6 +3,8 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_USE_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_USE_H
 
+#include <stdatomic.h>
+
 #include "consumer/handlers/sql/tokens.h"
 
 enum { RELMQ__SQL_PROBES_MAX = 4 };
@@ -32,6 +34,7 @@ typedef struct relmq__sql_use {
 	char *schema;          /* PASSED; NULL: the session's */
 	char *column;          /* STORED; NULL: the one at `position` */
 	int position;          /* from 0 */
+	atomic_bool is_hidden; /* a number may be matched with text out of the handler's reach: see hidden.h */
 	bool is_carrier;       /* the use of a carrier (carry.h), and not of a parameter */
 	const char *from, *to; /* the carrier in the statement's text */
 } relmq__sql_use;

@@ -225,6 +225,56 @@ Test(sql_values, a_carried_number_stays_a_number_elsewhere)
 	expect_examples(examples, COUNT(examples), GONE);
 }
 
+static void expect_caveat(const char *sql, const char *body, bool expected)
+{
+	relmq__handler *h = open_statements(sql);
+	relmq_delivery *d = deliver("7", "{}", body, strlen(body));
+	cr_expect_eq(h->ops->check(h, &db, &err), RELMQ_OK, "%s: %s", sql, err.text);
+	cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_DONE, "%s: %s", sql, d->reason);
+	cr_expect_eq(d->caveat != NULL, expected, "%s with %s", sql, body);
+	relmq__delivery_free(d);
+	relmq__handler_close(h);
+}
+
+Test(sql_values, a_number_that_other_code_may_match_with_text_is_told)
+{
+	static const char *const told[] = {
+		"SET @a = :payload.a; CALL by_code(0)",
+		"SET @b = :payload.a; SET @a = @b; CALL indirect()",
+		"SET @a = :payload.a; CALL by_code(@a)",
+		"SELECT 1, :payload.a INTO @b, @a; CALL by_code(@b)",
+		"SET @b = 1, @t := :payload.a; DELETE FROM notes",
+		"SET @for_invisible_code = :payload.a; CALL by_id()",
+		"SET @a = :payload.a; PREPARE s FROM 'DELETE FROM coupons WHERE code = ?'; EXECUTE s USING @a",
+		"SET @a = :payload.a; PREPARE s FROM 'DELETE FROM coupons WHERE code IN (@a)'; EXECUTE s",
+	};
+	static const char *const right[] = {
+		"SET @a = :payload.a; CALL by_id()",
+		"SET @actor = :payload.a; INSERT INTO notes VALUES ('')",
+		"SET @a = :payload.a; SET @b = @a; INSERT INTO notes VALUES (@b)",
+		"SET @a = :payload.a::number, @b = :payload.a::text; CALL by_code(:payload.a)",
+		"SET @a = :attempt, @b = :payload.a; CALL by_code(@b)",
+		"SET @a = :payload.a; PREPARE s FROM 'DELETE FROM coupons WHERE id = ?'; EXECUTE s USING @a",
+	};
+	run_sql("CREATE TABLE coupons (id INT, code VARCHAR(9))");
+	run_sql("CREATE TABLE notes (actor VARCHAR(9))");
+	run_sql("CREATE PROCEDURE by_code (p TEXT) DELETE FROM coupons WHERE code = @a");
+	run_sql("CREATE PROCEDURE indirect () CALL by_code(0)");
+	run_sql("CREATE PROCEDURE by_id () IF @a IS NOT NULL AND @a > 0 THEN"
+	        " UPDATE coupons c SET code = @a WHERE @a = c.id OR `id` IN (@a); END IF");
+	run_sql("CREATE TRIGGER signs BEFORE INSERT ON notes FOR EACH ROW SET NEW.actor = @actor");
+	run_sql("CREATE TRIGGER redeems AFTER DELETE ON notes FOR EACH ROW DELETE FROM coupons WHERE @t <=> code");
+	for (size_t i = 0; i < COUNT(told); i++) {
+		expect_caveat(told[i], "{\"a\":42}", true);
+		expect_caveat(told[i], "{\"a\":\"42\"}", false);
+	}
+	for (size_t i = 0; i < COUNT(right); i++)
+		expect_caveat(right[i], "{\"a\":42}", false);
+	if (db.is_mariadb)
+		expect_caveat(
+		    "EXECUTE IMMEDIATE 'DELETE FROM coupons WHERE code = ?' USING :payload.a", "{\"a\":42}", true);
+}
+
 Test(sql_values, text_against_a_number)
 {
 	static const example examples[] = {

@@ -7,6 +7,7 @@ from rig.servers import wait_until
 
 PREFETCH = 40
 OTHERS_S = 20  # for the messages of other keys, on a busy machine
+REDEEM = "DELETE FROM coupons WHERE code = @code"
 
 
 def key_hangs(it: Installation) -> None:
@@ -83,16 +84,24 @@ def priority(it: Installation, choice: str = "warn") -> None:
         it.accepted["out of order"], it.all_is_well = it.traffic.count, False
 
 
-def number_meets_text(it: Installation) -> None:
+def number_meets_text(it: Installation, statement: str = REDEEM) -> None:
     """A number reaches a text column through a variable. The coupon '42' is meant, and not '0042' or '42.0'."""
     it.database.ask("CREATE TABLE coupons (code VARCHAR(10) PRIMARY KEY)")
     it.database.ask("INSERT INTO coupons VALUES ('42'), ('0042'), ('42.0')")
-    it.start(configs.shop(configs.queue(
-        configs.sql("SET @code = :payload.ms", "DELETE FROM coupons WHERE code = @code", configs.INSERT))))
+    it.start(configs.shop(configs.queue()))
+    it.deploy(configs.shop(configs.queue(configs.sql("SET @code = :payload.ms", statement, configs.INSERT))),
+              lambda: None)
     it.traffic.write(1, ms=42)
     it.come_to_rest()
     it.harms["orders", "wrong effects"] = 2 - it.count("coupons WHERE code <> '42'")
     it.harms["orders", "wrong effects"] += it.count("coupons WHERE code = '42'")
+
+
+def number_meets_text_in_procedure(it: Installation) -> None:
+    """The handler cannot rewrite a procedure, so status must name the message."""
+    it.database.ask(f"CREATE PROCEDURE redeem () {REDEEM}")
+    it.accepted["wrong effects"] = 2
+    number_meets_text(it, "CALL redeem()")
 
 
 SCENES = {"key-hangs": key_hangs, "key-fails": key_fails, "row-locked": row_locked,
@@ -100,4 +109,4 @@ SCENES = {"key-hangs": key_hangs, "key-fails": key_fails, "row-locked": row_lock
           "plugin-commits": lambda it: handler_commits(it, configs.HANDLERS["plugin"] | {"argument": "commit"}),
           "procedure-begins-anew": procedure_begins_anew,
           "priority": priority, "priority-dropped": lambda it: priority(it, "drop"),
-          "number-meets-text": number_meets_text}
+          "number-meets-text": number_meets_text, "number-meets-text-in-procedure": number_meets_text_in_procedure}

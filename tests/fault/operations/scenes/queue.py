@@ -58,7 +58,7 @@ def past_the_brokers_limit(it: Installation) -> None:
 def from_http(it: Installation, *kinds: str) -> None:
     """Retries wait whose service had committed, while the queue gets each of these kinds of handler."""
     config = configs.changed(configs.shop(configs.queue("http")), LONG_TIER)
-    it.traffic.some_are_late = False
+    it.traffic.some_are_late = it.all_is_well = False  # status says that the lost answers may have had an emit
     it.start(config)
     with it.traffic.pause:
         it.await_effects(range(it.traffic.count))

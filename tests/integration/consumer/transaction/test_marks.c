@@ -185,6 +185,19 @@ Test(marks, a_commit_behind_a_rollback_is_named)
 		cr_expect_geq(play(k, "ECS", "RSECF"), k != CALL, "%d", k);
 }
 
+/* The rollback has removed the claim, so the run that was cut off has left no row. */
+Test(marks, a_redelivery_whose_handler_rolls_back_is_named)
+{
+	for (int redelivered = 0; redelivered < 2; redelivered++) {
+		begin_case(CALL);
+		env_sql(&e, "REPLACE INTO plans VALUES ('m 0', 'RSECS')");
+		ds[0]->broker.redelivered = redelivered;
+		run_single(0);
+		cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_COMMITTED);
+		cr_expect_eq(named[0], redelivered);
+	}
+}
+
 Test(marks, a_batch_function_repeats_its_batch_at_most)
 {
 	cr_expect_eq(play(C_BATCH, "SEC", "SEC"), 0);

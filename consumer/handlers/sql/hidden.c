@@ -1,0 +1,245 @@
+/* consumer/handlers/sql/hidden.c - looks for a variable in the code. Within a condition it is harmless only before IS,
+ * or where it is ordered, or matched with a number or a numeric column. */
+#include "consumer/handlers/sql/hidden.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/error.h"
+#include "consumer/handlers/sql/carry.h"
+#include "db/literal.h"
+
+#define CODE                                                                                         \
+	"SELECT CONVERT(ROUTINE_NAME USING utf8mb4), CONVERT(ROUTINE_DEFINITION USING utf8mb4)"      \
+	" FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = DATABASE()"                        \
+	" AND ROUTINE_DEFINITION IS NOT NULL UNION ALL"                                              \
+	" SELECT CONVERT(EVENT_OBJECT_TABLE USING utf8mb4), CONVERT(ACTION_STATEMENT USING utf8mb4)" \
+	" FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = DATABASE() AND ACTION_STATEMENT IS NOT NULL"
+
+typedef relmq__sql_token token;
+typedef enum finding { ABSENT, HARMLESS, MATCHED } finding;
+
+typedef struct unit {
+	const char *name; /* of a routine, or of a trigger's table; NULL: a statement of the handler */
+	const char *text;
+	bool is_reached; /* the handler names it, or a unit that is reached does */
+} unit;
+
+typedef struct search {
+	relmq__db *db;
+	unit *units;
+	size_t count;
+	const unit *unit; /* that is being read */
+	token name;
+	relmq_code code;
+	relmq_error *err;
+} search;
+
+/* NULL: there is no answer. A refusal is no failure. */
+static MYSQL_RES *ask(search *s, relmq__buf *sql)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	MYSQL_RES *res = NULL;
+	relmq_code code = s->code == RELMQ_OK ? relmq__db_ask(s->db, sql, &res, &why) : RELMQ_OK;
+	if (code != RELMQ_OK && (code != RELMQ_EDB || s->db->class != RELMQ__DB_PERMANENT)) {
+		s->code = code;
+		if (s->err != NULL)
+			*s->err = why;
+	}
+	relmq__buf_free(sql);
+	return res;
+}
+
+static bool is_letter(char c)
+{
+	return isalnum((unsigned char) c) != 0 || c == '_';
+}
+
+static bool has_word(const char *text, const char *word)
+{
+	for (const char *at = text; *word != '\0' && (at = strcasestr(at, word)) != NULL; at++)
+		if ((at == text || !is_letter(at[-1])) && !is_letter(at[strlen(word)]))
+			return true;
+	return false;
+}
+
+static void reach(search *s, unit *from)
+{
+	from->is_reached = true;
+	for (unit *u = s->units; u < s->units + s->count; u++)
+		if (!u->is_reached && u->name != NULL && has_word(from->text, u->name))
+			reach(s, u);
+}
+
+/* --- one mention ------------------------------------------------------------------------------ */
+
+static bool is_among(token t, const char *words)
+{
+	char word[sizeof("HAVING")] = "";
+	if (t.kind == RELMQ__SQL_WORD && t.len < sizeof(word))
+		memcpy(word, t.at, t.len);
+	return has_word(words, word);
+}
+
+static token next(token t, const char *end)
+{
+	do
+		t = relmq__sql_next(t.at + t.len, end);
+	while (t.kind == RELMQ__SQL_BLANK);
+	return t;
+}
+
+static bool is_operator(token t)
+{
+	return t.kind == RELMQ__SQL_SYMBOL && t.len == 1 && strchr("=<>!", *t.at) != NULL;
+}
+
+/* A number, or a name that only numeric columns have, among the tables that the unit names. */
+static bool is_numeric(search *s, token t)
+{
+	relmq__buf sql = { 0 };
+	bool any = false, all = true;
+	if (t.kind == RELMQ__SQL_QUOTED && *t.at == '`')
+		t = (token){ RELMQ__SQL_WORD, t.at + 1, t.len - 2 };
+	if (t.kind != RELMQ__SQL_WORD || strspn(t.at, "0123456789") >= t.len)
+		return t.kind == RELMQ__SQL_WORD;
+	relmq__buf_adds(&sql,
+	    "SELECT TABLE_NAME, NUMERIC_PRECISION FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE()"
+	    " AND COLUMN_NAME = ");
+	relmq__sql_text(&sql, t.at, t.len);
+	MYSQL_RES *res = ask(s, &sql);
+	for (MYSQL_ROW row; res != NULL && (row = mysql_fetch_row(res)) != NULL;) {
+		if (!has_word(s->unit->text, row[0]) && (s->unit->name == NULL || strcmp(s->unit->name, row[0]) != 0))
+			continue;
+		any = true;
+		all = all && row[1] != NULL;
+	}
+	mysql_free_result(res);
+	return any && all;
+}
+
+typedef struct context {
+	bool in_condition;
+	token operand; /* the last token that is no operator */
+	char sign[4];  /* the operator since then */
+} context;
+
+static void advance(context *c, token t)
+{
+	if (is_among(t, "WHERE ON HAVING AND OR NOT IF ELSEIF CASE WHEN WHILE UNTIL USING"))
+		c->in_condition = true;
+	else if (relmq__sql_is(t, ';') || is_among(t, "THEN DO UPDATE LIMIT"))
+		c->in_condition = false;
+	size_t len = strlen(c->sign);
+	if (is_operator(t) && len + 1 < sizeof(c->sign))
+		c->sign[len] = *t.at;
+	else if (!relmq__sql_is(t, '(') && !relmq__sql_is_word(t, "IN") && *t.at != ':')
+		*c = (context){ c->in_condition, t, "" };
+}
+
+static bool is_harmless_against(search *s, const char *sign, token other)
+{
+	bool orders = (*sign == '<' || *sign == '>') && strchr(sign + 1, '>') == NULL;
+	return orders || is_numeric(s, other);
+}
+
+static bool is_harmless(search *s, const context *before, token t, const char *end)
+{
+	context after = { 0 };
+	if (!before->in_condition) /* unless it goes on into another variable */
+		return before->operand.len == 0 || *before->operand.at != '@';
+	for (t = next(t, end); is_operator(t); t = next(t, end))
+		advance(&after, t);
+	if (after.sign[0] == '\0')
+		return is_among(t, "IS") || is_harmless_against(s, before->sign, before->operand);
+	while (relmq__sql_is(next(t, end), '.'))
+		t = next(next(t, end), end);
+	return is_harmless_against(s, after.sign, t);
+}
+
+/* --- the whole -------------------------------------------------------------------------------- */
+
+/* A string may be prepared, so it is read as code, too. */
+static finding find_in(search *s, const char *at, const char *end, bool only_strings)
+{
+	finding worst = ABSENT;
+	context c = { 0 };
+	token t = next((token){ RELMQ__SQL_BLANK, at, 0 }, end);
+	for (; t.kind != RELMQ__SQL_END && worst != MATCHED; t = next(t, end)) {
+		finding here = ABSENT;
+		if (t.kind == RELMQ__SQL_QUOTED && *t.at != '`')
+			here = find_in(s, t.at + 1, t.at + t.len - 1, false);
+		else if (!only_strings && t.len == s->name.len && strncasecmp(t.at, s->name.at, t.len) == 0)
+			here = is_harmless(s, &c, t, end) ? HARMLESS : MATCHED;
+		worst = here > worst ? here : worst;
+		advance(&c, t);
+	}
+	return worst;
+}
+
+/* carry.c has followed the variable through the handler's own statements, but not into their strings. */
+static finding find(search *s, token name, bool in_handler_only)
+{
+	finding worst = ABSENT;
+	s->name = name;
+	for (const unit *u = s->units; u < s->units + s->count; u++) {
+		if (!u->is_reached || (in_handler_only && u->name != NULL))
+			continue;
+		s->unit = u;
+		finding here = find_in(s, u->text, u->text + strlen(u->text), u->name == NULL);
+		worst = here > worst ? here : worst;
+	}
+	return worst;
+}
+
+/* A variable that nothing is seen to read is for code that the account may not see. */
+static bool is_hidden(search *s, const relmq__sql_variable *v)
+{
+	if (v->is_executed && find(s, (token){ RELMQ__SQL_SYMBOL, "?", 1 }, true) != HARMLESS)
+		return true;
+	finding found = v->name.len > 0 ? find(s, v->name, false) : ABSENT;
+	return found == MATCHED || (found == ABSENT && !v->is_read && !v->is_executed);
+}
+
+static void mark(relmq__sql_statement *all, size_t count, const relmq__sql_part *source)
+{
+	for (relmq__sql_statement *st = all; st < all + count; st++)
+		for (size_t i = 0; i < st->text.count; i++)
+			if (&st->text.parts[i] == source)
+				st->uses[i].is_hidden = true;
+}
+
+static void add_units(search *s, const relmq__sql_statement *all, size_t count, MYSQL_RES *code)
+{
+	for (size_t i = 0; i < count; i++)
+		s->units[s->count++] = (unit){ .text = all[i].text.sql };
+	for (MYSQL_ROW row; code != NULL && (row = mysql_fetch_row(code)) != NULL;)
+		s->units[s->count++] = (unit){ .name = row[0], .text = row[1] };
+	for (size_t i = 0; i < count; i++)
+		reach(s, &s->units[i]);
+}
+
+relmq_code relmq__sql_hidden_find(
+    relmq__db *db, relmq__sql_statement *all, size_t count, const relmq__buf *variables, relmq_error *err)
+{
+	const relmq__sql_variable *vs = (const void *) variables->data;
+	search s = { .db = db, .err = err };
+	relmq__buf sql = { 0 };
+	if (variables->len == 0)
+		return RELMQ_OK;
+	relmq__buf_adds(&sql, CODE);
+	MYSQL_RES *code = ask(&s, &sql);
+	s.units = calloc(count + (code != NULL ? (size_t) mysql_num_rows(code) : 0), sizeof(*s.units));
+	if (s.units != NULL)
+		add_units(&s, all, count, code);
+	else
+		s.code = relmq__fail_nomem(err);
+	for (size_t k = 0; k < variables->len / sizeof(*vs) && s.code == RELMQ_OK; k++)
+		if (is_hidden(&s, &vs[k]) && s.code == RELMQ_OK)
+			mark(all, count, vs[k].source);
+	free(s.units);
+	mysql_free_result(code);
+	return s.code;
+}

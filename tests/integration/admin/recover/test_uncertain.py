@@ -1,0 +1,44 @@
+"""A message that counts as done, but may have had a wrong or partial effect, is named with the cure."""
+import socketserver
+import threading
+
+from shop import Shop
+
+
+class Malformed(socketserver.StreamRequestHandler):
+    def handle(self):
+        while self.rfile.readline().strip():
+            pass
+        self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: -1\r\nContent-Type: application/json\r\n\r\n{}")
+        self.rfile.read()
+
+
+class Uncertain(Shop):
+    def handle(self, n, **how):
+        self.send([n], **how)
+        self.consume_until(f"message_inbox WHERE consumer = 'orders' AND msg_id = 'm{n}' AND state = 1", 1)
+        return self.problems().get("effect-uncertain", {}).get("sentence", "")
+
+    def test_a_number_that_only_a_procedure_reads(self):
+        self.sql("CREATE TABLE coupons (code VARCHAR(9)); INSERT INTO coupons VALUES ('42'), ('0042');"
+                 "CREATE PROCEDURE redeem() DELETE FROM coupons WHERE code = @code")
+        self.use("orders", handler={"kind": "sql", "statements": ["SET @code = :payload.n", "CALL redeem()"]})
+        self.assertEqual(self.handle(1, body='{"n": "1"}'), "")
+        self.assertRegex(self.handle(42), "m42: .*write ::text or ::number")
+        self.assertEqual(self.count("coupons"), 0)
+        self.sql("UPDATE relmq_consumer_sum SET report ="
+                 " JSON_SET(report, '$.uncertain.at_ms', (UNIX_TIMESTAMP() - 3700) * 1000)")
+        self.assertNotIn("effect-uncertain", self.problems())
+
+    def test_the_lost_answer_of_an_earlier_handlers_service(self):
+        self.sql("INSERT INTO message_inbox (consumer, msg_id, state, epoch)"
+                 " VALUES ('orders', 'm1', 2, 1), ('orders/relmq-handler', 'm1', 1, 0)")
+        self.assertRegex(self.handle(1), "m1: .*its answer was lost")
+        self.assertEqual(self.count("effects"), 0)
+
+    def test_a_header_that_hides_the_body(self):
+        web = self.enterContext(socketserver.TCPServer(("127.0.0.1", 0), Malformed))
+        threading.Thread(target=web.serve_forever, args=[0.01]).start()
+        self.addCleanup(web.shutdown)
+        self.use("orders", handler={"kind": "http", "url": f"http://127.0.0.1:{web.server_address[1]}/"})
+        self.assertRegex(self.handle(1), "m1: .*malformed header")
