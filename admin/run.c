@@ -55,7 +55,7 @@ int relmq__admin_run(const relmq__settings *s, const relmq__args *a)
 	wanted = consumes ? 2 : 1;
 	if (!consumes)
 		LOG_INFO("relmq", "consumer.queues is empty, so only the relay and serve run");
-	relmq__exporter_start();
+	relmq__exporter_start(s);
 	int status = consumes ? relmq__consumer_daemon_open(s) : RELMQ__EXIT_OK;
 	if (status == RELMQ__EXIT_OK)
 		status = relmq__serve_run(s, start_parts);

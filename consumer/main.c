@@ -6,7 +6,7 @@
 
 static int run(const relmq__settings *s)
 {
-	relmq__exporter_start();
+	relmq__exporter_start(s);
 	int status = relmq__consumer_daemon_open(s);
 	if (status == RELMQ__EXIT_OK)
 		status = relmq__consumer_daemon_run(s);

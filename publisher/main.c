@@ -6,7 +6,7 @@
 
 static int run(const relmq__settings *s)
 {
-	relmq__exporter_start();
+	relmq__exporter_start(s);
 	int status = relmq__relay_daemon_run(s);
 	relmq__exporter_stop();
 	return status;

@@ -58,7 +58,7 @@ void relmq__row_end_span(relmq__row *row, const relmq__relay_stats *stats)
 		.began_us = row->span.began_us,
 		.ended_us = relmq__now_us(),
 		.error = error_of(row),
-		.attributes = { { "messaging.system", .text = "rabbitmq" },
+		.attributes = { { "messaging.system", .text = relmq__spans_system() },
 		    { "messaging.operation.name", .text = "send" }, { "messaging.operation.type", .text = "send" },
 		    { "messaging.destination.name", .text = destination },
 		    { "messaging.rabbitmq.destination.routing_key", .text = routing_key },

@@ -23,7 +23,7 @@ relmq-consumer and relmq-dlx, with rights on the work queues QUEUE, their tiers 
   --prefix P           names of the accounts: P-publisher, ... (default V; relmq for vhost /)
   --max-connections N  limits of the virtual host; -1: none. Without these two, what
   --max-queues N       was set before stays.
-  --config FILE        take queues and virtual host from the programs' configuration
+  --config FILE        take queues, their bindings' exchanges and the virtual host from the programs' configuration
   --node N             Erlang node, as in rabbitmqctl -n
   --dry-run            print what would be done; change nothing
 
@@ -50,6 +50,7 @@ main() {
 	[[ $prefix != / ]] || prefix=relmq
 	# The prefix becomes a file name and an argument.
 	[[ $prefix != */* && $prefix != -* ]] || die "--prefix is needed: accounts cannot be called after $prefix"
+	read_bound_exchanges
 	connect
 	provide_vhost
 	provide_limits
@@ -60,6 +61,11 @@ main() {
 		provide_account "$prefix-$program"
 		provide_rights "$prefix-$program" "$program"
 	done
+}
+
+read_bound_exchanges() {
+	mapfile -t bound < <(jq -r '[.consumer.queues[]? | select(.queue | IN($ARGS.positional[])) | .bindings[]?.exchange]
+		| unique[]' --args -- "${queues[@]}" <"${option[config]:-/dev/null}")
 }
 
 unchanged() { printf '%s: unchanged\n' "$1"; }
@@ -133,8 +139,9 @@ provide_rights() { # USER PROGRAM
 	work="($(alternatives "${queues[@]}"))"
 	ladder='(\.retry\.[0-9]+[a-z]+|\.parked)'
 	((${#partitioned[@]} == 0)) || partitions="|^($(alternatives "${partitioned[@]}"))\\.p[0-9]+\$"
-	if [[ $2 != consumer && -n ${option[exchange]:-} ]]; then
-		mapfile -t exchanges <<<"${option[exchange]}"
+	mapfile -t exchanges < <(printf '%s' "${option[exchange]:-}")
+	exchanges+=("${bound[@]}")
+	if [[ $2 != consumer && ${#exchanges[@]} -gt 0 ]]; then
 		write="^(amq\\.default|$(alternatives "${exchanges[@]}"))\$"
 	fi
 	case $2 in
@@ -144,6 +151,10 @@ provide_rights() { # USER PROGRAM
 		;;
 	dlx)
 		configure="^$work$ladder?\$$partitions"
+		if ((${#bound[@]} > 0)); then # a binding reads its exchange, and writes to its queue
+			configure+="|^($(alternatives "${bound[@]}"))\$"
+			write+="|^$work\$"
+		fi
 		read=$configure
 		;;
 	esac

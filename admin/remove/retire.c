@@ -26,7 +26,9 @@ static relmq_code rename_rows(
 /* The oldest messages of a key go first. The inventory's connection would miss its heartbeats meanwhile. */
 static relmq_code move(relmq__remover *r, const relmq__inventory *v, const char *to, const char *parking)
 {
-	relmq__transfer t = { .broker = &r->settings->rabbitmq, .db = &r->db, .inbox = v->inbox };
+	relmq__transfer t = {
+		.broker = &r->settings->rabbitmq, .db = &r->db, .inbox = v->inbox, .settings = r->settings
+	};
 	relmq__conn_close(&r->conn, true);
 	relmq_code code = v->deferred > 0 ? relmq__transfer_deferred(&t, to, &r->err) : RELMQ_OK;
 	for (const struct relmq__member *m = v->members; code == RELMQ_OK && m < v->members + v->member_count; m++)
@@ -53,13 +55,23 @@ static relmq_code check_queue(relmq__remover *r, const char *name)
 	return code;
 }
 
+/* A row that is appended under the old queue's inbox name would join itself, and then be deleted. The inventory counts
+ * no rows under a name that two queues share, but it can tell that only of a queue whose row has its name. */
+static relmq_code check_inbox(relmq__remover *r, const relmq__inventory *v, const relmq__queue_row *to)
+{
+	if (v->deferred > 0 && to->inbox[0] == '\0')
+		return relmq__fail(
+		    &r->err, RELMQ_EINVAL, 0, "%s has no name in the inbox yet: run `relmq setup` first", to->queue);
+	return RELMQ_OK;
+}
+
 /* Messages that went to the broker while relays still append would be overtaken. */
-static relmq_code check_target(relmq__remover *r, const char *to, const char *parking)
+static relmq_code check_target(relmq__remover *r, const relmq__inventory *v, const char *to, const char *parking)
 {
 	if (r->settings->broker == RELMQ__BROKER_NONE && relmq__queue_rows_find(&r->rows, to) == NULL)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "there is no queue %s: run `relmq setup` first", to);
 	if (r->settings->broker == RELMQ__BROKER_NONE)
-		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "--to needs a broker: let a consumer finish the messages");
+		return check_inbox(r, v, relmq__queue_rows_find(&r->rows, to));
 	if (r->choice.broker == RELMQ__BROKER_NONE)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "no relay sends to RabbitMQ yet: start one first, or set \"broker\": \"none\" for this command");
@@ -75,7 +87,7 @@ static relmq_code empty(relmq__remover *r, relmq__inventory *v, const char *to)
 		    "%lld message(s) of %s wait: let a consumer finish them, or move them with --to QUEUE",
 		    (long long) v->waiting, v->queue);
 	relmq__ladder_parked_name(parking, to);
-	relmq_code code = check_target(r, to, parking);
+	relmq_code code = check_target(r, v, to, parking);
 	if (code == RELMQ_OK)
 		code = relmq__inventory_unbind(r, v);
 	if (code == RELMQ_OK && !r->changes)

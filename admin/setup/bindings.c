@@ -8,14 +8,6 @@
 #include "base/failpoint.h"
 #include "program/program.h"
 
-static bool has_wildcard(const char *key)
-{
-	for (const char *at = key; (at = strpbrk(at, "*#")) != NULL; at++)
-		if ((at == key || at[-1] == '.') && (at[1] == '\0' || at[1] == '.'))
-			return true;
-	return false;
-}
-
 /* AMQP does not tell the type of an exchange, but it accepts a declaration that repeats it. */
 static bool is_direct(relmq__setup *u, const char *exchange)
 {
@@ -41,7 +33,8 @@ bool relmq__setup_check_bindings(relmq__setup *u)
 			wrong = "RabbitMQ keeps names with \"amq.\" for itself: choose another exchange";
 		if (b->configured && strcmp(b->exchange, "amq.default") == 0)
 			wrong = "the default exchange takes no bindings: remove this one";
-		else if (b->configured && code == RELMQ_OK && has_wildcard(b->routing_key) && is_direct(u, b->exchange))
+		else if (b->configured && code == RELMQ_OK && relmq__key_is_pattern(b->routing_key) &&
+		    is_direct(u, b->exchange))
 			wrong = "a direct exchange knows no patterns: give each routing_key a binding of its own";
 		if (wrong != NULL) {
 			(void) relmq__program_fail(

@@ -111,12 +111,27 @@ relmq_code relmq__queue_unbind(
 	return ok ? RELMQ_OK : refused(c, "a binding of queue", queue, err);
 }
 
+bool relmq__key_is_pattern(const char *key)
+{
+	for (const char *at = key; (at = strpbrk(at, "*#")) != NULL; at++)
+		if ((at == key || at[-1] == '.') && (at[1] == '\0' || at[1] == '.'))
+			return true;
+	return false;
+}
+
+/* AMQP does not tell the type of an exchange, but it accepts a declaration that repeats it. */
 relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && i < q->binding_count; i++) {
 		const relmq__binding *b = &q->bindings[i];
 		code = relmq__exchange_inspect(c, b->exchange, err);
+		if (code == RELMQ_OK && relmq__key_is_pattern(b->routing_key) &&
+		    (strcmp(b->exchange, "amq.direct") == 0 ||
+		        relmq__exchange_declare(c, b->exchange, "direct", err) == RELMQ_OK))
+			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+			    "queue %.60s: the direct exchange %.60s knows no patterns: give each routing_key a binding of its own",
+			    q->queue, b->exchange);
 		if (code != RELMQ_OK && err->native == AMQP_NOT_FOUND)
 			code = relmq__exchange_declare(c, b->exchange, "topic", err);
 		if (code == RELMQ_OK)

@@ -39,7 +39,10 @@ RELMQ_CHECK relmq_code relmq__queue_bind(
     relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__queue_unbind(
     relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq_error *err);
-/** Makes the entry's bindings, and a topic exchange for each exchange that is missing. `err` is required. */
+/** Has a binding's routing key the word * or #? */
+bool relmq__key_is_pattern(const char *key);
+/** Makes the entry's bindings, and a topic exchange for each exchange that is missing. `err` is required.
+ *  @retval RELMQ_ECONFIG a pattern is meant for a direct exchange */
 RELMQ_CHECK relmq_code relmq__queue_bind_all(relmq__conn *c, const relmq__consumer_queue *q, relmq_error *err);
 
 /** Subscribe, with acks, until the channel closes. Unlike basic.get, this works with a single active consumer. */

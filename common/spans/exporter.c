@@ -221,7 +221,7 @@ static bool open_handles(void)
 }
 
 /* The thread blocks all signals, which must interrupt the main thread. */
-void relmq__exporter_start(void)
+void relmq__exporter_start(const relmq__settings *s)
 {
 	sigset_t all, old;
 	if (!relmq__otel_read(&x.otel))
@@ -234,6 +234,8 @@ void relmq__exporter_start(void)
 		LOG_WARN("spans", "out of memory, descriptors or threads: no spans are sent");
 		return;
 	}
+	if (s->broker == RELMQ__BROKER_NONE)
+		relmq__spans_set_system("relmq");
 	relmq__spans_turn_on(x.batches);
 	LOG_INFO("spans", "sending spans to %s", x.otel.server);
 }

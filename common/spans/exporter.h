@@ -3,8 +3,10 @@
 #ifndef RELMQ_SPANS_EXPORTER_H
 #define RELMQ_SPANS_EXPORTER_H
 
+#include "settings/settings.h"
+
 /** Turns spans on if the OTEL_ variables ask for them. Call it before any handler is opened. */
-void relmq__exporter_start(void);
+void relmq__exporter_start(const relmq__settings *s);
 /** Sends the last spans, and logs how many were dropped. Blocks at most half a second, and not at all for a collector
  *  that fails, or has not answered for that long. */
 void relmq__exporter_stop(void);

@@ -15,6 +15,17 @@ static _Atomic(relmq__queue *) full; /* NULL: spans are off */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static relmq__span_batch *filling; /* under the lock, as are the two counts */
 static uint64_t recorded, without_room;
+static const char *messaging_system = "rabbitmq";
+
+const char *relmq__spans_system(void)
+{
+	return messaging_system;
+}
+
+void relmq__spans_set_system(const char *name)
+{
+	messaging_system = name;
+}
 
 bool relmq__spans_on(void)
 {

@@ -8,6 +8,8 @@
 
 /** False unless the process has an exporter. Nothing may be recorded then, and no header may change. */
 bool relmq__spans_on(void);
+/** The attribute messaging.system. */
+const char *relmq__spans_system(void);
 /** Whether spans are recorded below this traceparent, which may be NULL or not valid. */
 bool relmq__spans_wanted(const char *traceparent);
 
@@ -69,6 +71,8 @@ typedef struct relmq__span_batch {
 	uint64_t count;
 } relmq__span_batch;
 
+/** Before spans are turned on; "rabbitmq" without this call. `name` must stay. */
+void relmq__spans_set_system(const char *name);
 /** Turns spans on for good. Full batches go into `batches`, whose reader frees them. */
 void relmq__spans_turn_on(relmq__queue *batches);
 /** Adds the batch that is not full yet, if it has a span and the queue has room. */

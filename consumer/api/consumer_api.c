@@ -288,7 +288,7 @@ relmq_code relmq_consumer_declare(relmq_consumer *c, relmq_error *err)
 		return relmq__fail_nomem(err);
 	for (size_t i = 0; i < count; i++)
 		ladders[i] = *relmq__settings_dlx(&c->settings, c->settings.consumer.queues[c->entries[i]].queue);
-	relmq_code code = relmq__setup_declare(&c->settings.rabbitmq, ladders, count, err);
+	relmq_code code = relmq__setup_declare(&c->settings, ladders, count, err);
 	free(ladders);
 	return code;
 }

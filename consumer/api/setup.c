@@ -8,9 +8,12 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/opts.h"
+#include "db/literal.h"
 #include "dlx/ladder/ladder.h"
 #include "outbox/indexes.h"
 #include "program/sigpipe.h"
+#include "records/bindings.h"
+#include "records/broker_row.h"
 #include "settings/uri.h"
 
 /* The caller frees `s`, also after a failure. */
@@ -70,19 +73,70 @@ relmq_code relmq_migrate(const relmq_setup_opts *opts, relmq_error *err)
 /* --- queues ------------------------------------------------------------------------------- */
 
 /* All existing queues are compared first, so that a difference shows before any queue is made. */
-relmq_code relmq__setup_declare(
-    const relmq__rabbitmq_settings *broker, const relmq__dlx_queue *queues, size_t count, relmq_error *err)
+static relmq_code declare_on_broker(
+    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err)
 {
 	relmq__conn conn = { 0 };
+	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq declare", err);
+	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
+		code = relmq__ladder_compare(&conn, &queues[i], err);
+	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
+		code = relmq__ladder_declare(&conn, &queues[i], err);
+	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
+		code = relmq__ladder_bind(&conn, s, &queues[i], err);
+	relmq__conn_close(&conn, true);
+	return code;
+}
+
+/* A row that exists keeps its name in the inbox: only a consumer's start may change that. */
+static relmq_code add_queue_row(relmq__db *db, const relmq__consumer_settings *c, const char *queue, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	const char *inbox = queue;
+	for (size_t i = 0; i < c->queue_count; i++)
+		if (strcmp(c->queues[i].queue, queue) == 0)
+			inbox = c->queues[i].name;
+	relmq__buf_adds(&sql, "INSERT INTO relmq_layout (changed_at, queue, inbox) VALUES (NOW(6), ");
+	relmq__sql_bytes(&sql, queue, strlen(queue));
+	relmq__buf_adds(&sql, ", ");
+	relmq__sql_bytes(&sql, inbox, strlen(inbox));
+	relmq__buf_adds(&sql, ") ON DUPLICATE KEY UPDATE queue = queue");
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Without a broker, a queue is its row, and so is a binding. A relay with another configuration routes by them. */
+static relmq_code declare_in_tables(
+    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err)
+{
+	enum { LOCK_WAIT_S = 10 };
+	relmq__db db;
+	relmq__bindings bindings = { 0 };
+	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, err);
+	if (code == RELMQ_OK)
+		code = relmq__broker_row_require_none(&db, err);
+	if (code == RELMQ_OK)
+		code = relmq__bindings_read(&db, s, &bindings, err);
+	for (size_t i = 0; i < count && code == RELMQ_OK; i++) {
+		code = add_queue_row(&db, &s->consumer, queues[i].queue, err);
+		for (size_t n = 0; n < bindings.count && code == RELMQ_OK; n++)
+			if (!bindings.all[n].recorded && strcmp(bindings.all[n].queue, queues[i].queue) == 0)
+				code = relmq__binding_record(&db, &bindings.all[n], err);
+	}
+	relmq__bindings_free(&bindings);
+	relmq__db_close(&db);
+	return code;
+}
+
+relmq_code relmq__setup_declare(
+    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err)
+{
 	relmq__sigpipe sigpipe;
 	relmq_error failure = RELMQ_ERROR_INIT; /* each missing queue leaves a 404 here */
 	relmq__sigpipe_hold(&sigpipe);
-	relmq_code code = relmq__conn_open_any(&conn, broker, "relmq declare", &failure);
-	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
-		code = relmq__ladder_compare(&conn, &queues[i], &failure);
-	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
-		code = relmq__ladder_declare(&conn, &queues[i], &failure);
-	relmq__conn_close(&conn, true);
+	relmq_code code = s->broker == RELMQ__BROKER_NONE ? declare_in_tables(s, queues, count, &failure)
+	                                                  : declare_on_broker(s, queues, count, &failure);
 	relmq__sigpipe_release(&sigpipe);
 	if (code != RELMQ_OK && err != NULL)
 		*err = failure;
@@ -97,7 +151,7 @@ relmq_code relmq_declare(const relmq_setup_opts *opts, relmq_error *err)
 	if (code == RELMQ_OK && s.dlx.queue_count == 0)
 		code = relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "dlx.queues is empty: name at least one queue");
 	if (code == RELMQ_OK)
-		code = relmq__setup_declare(&s.rabbitmq, s.dlx.queues, s.dlx.queue_count, err);
+		code = relmq__setup_declare(&s, s.dlx.queues, s.dlx.queue_count, err);
 	relmq__settings_free(&s);
 	return code;
 }

@@ -6,6 +6,6 @@
 
 /** relmq_declare() for these queues. */
 RELMQ_CHECK relmq_code relmq__setup_declare(
-    const relmq__rabbitmq_settings *broker, const relmq__dlx_queue *queues, size_t count, relmq_error *err);
+    const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err);
 
 #endif

@@ -34,7 +34,7 @@ static void record(const relmq_delivery *d, relmq__delivery_state to)
 		.began_us = s->began_us,
 		.ended_us = relmq__now_us(),
 		.error = to == RELMQ__DELIVERY_RETRY || to == RELMQ__DELIVERY_REJECT ? outcomes[to] : NULL,
-		.attributes = { { "messaging.system", .text = "rabbitmq" },
+		.attributes = { { "messaging.system", .text = relmq__spans_system() },
 		    { "messaging.operation.name", .text = "process" },
 		    { "messaging.operation.type", .text = "process" },
 		    { "messaging.destination.name", .text = destination },

@@ -1,4 +1,4 @@
-/* dlx/commands/declare.c - `relmq-dlx declare`: compares the existing queues, then declares the missing ones. */
+/* dlx/commands/declare.c - `relmq-dlx declare`: compares the existing queues, then declares and binds. */
 #include "dlx/commands/commands.h"
 
 #include <stdio.h>
@@ -31,7 +31,8 @@ int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a)
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	if (s->broker == RELMQ__BROKER_NONE) {
-		(void) puts("without a broker there is nothing to declare; `relmq setup` makes the tables");
+		(void) puts(
+		    "without a broker there is nothing to declare; `relmq setup` makes the tables and bindings");
 		return RELMQ__EXIT_OK;
 	}
 	relmq_code code = relmq__conn_open_any(&conn, &s->rabbitmq, "relmq-dlx declare", &err);
@@ -43,6 +44,8 @@ int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a)
 		if (!is_wanted(only, q))
 			continue;
 		code = relmq__ladder_declare(&conn, q, &err);
+		if (code == RELMQ_OK)
+			code = relmq__ladder_bind(&conn, s, q, &err);
 		if (code == RELMQ_OK)
 			say_declared(q);
 	}

@@ -38,6 +38,9 @@ bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t i
  *  @retval RELMQ_EBROKER native 406: a queue exists with other arguments (the text names which)
  *  @retval RELMQ_ECONFIG native 406: the same, because of `consumers` or `partitions` (the text says what to do) */
 RELMQ_CHECK relmq_code relmq__ladder_declare(relmq__conn *c, const relmq__dlx_queue *q, relmq_error *err);
+/** After that, makes the work queue's bindings in consumer.queues. A foreign queue that is missing gets none. */
+RELMQ_CHECK relmq_code relmq__ladder_bind(
+    relmq__conn *c, const relmq__settings *s, const relmq__dlx_queue *q, relmq_error *err);
 /** Declares the first `count` partitions, whatever is configured. Their arguments make them safe without a policy.
  *  @retval RELMQ_ECONFIG native 406: another queue has such a name, and must not be used
  *  @retval RELMQ_EBROKER native 403: the account lacks a right */

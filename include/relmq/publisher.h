@@ -40,7 +40,7 @@ typedef struct relmq_publisher relmq_publisher; /* opaque */
 typedef struct relmq_publisher_opts {
 	size_t struct_size;
 	const char *config_file; /* the programs' configuration file; NULL: none             */
-	/* or its content, not both; only the sections mysql, rabbitmq and publisher are used */
+	/* or its content, not both; mysql, rabbitmq and publisher are used, and with "broker": "none" the queues */
 	const char *config;
 	const char *amqp_uri;  /* amqp://user:pass@host:port/vhost */
 	const char *mysql_dsn; /* mysql://user:pass@host:port/database */

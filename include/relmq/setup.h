@@ -64,8 +64,11 @@ typedef struct relmq_setup_opts {
 RELMQ_API RELMQ_CHECK relmq_code relmq_migrate(const relmq_setup_opts *opts, relmq_error *err);
 
 /**
- * Declare every work queue of the configuration, with its retry tiers and its parking queue. The call sets no
- * policies: see rabbit-policies/README.md.
+ * Declare every work queue of the configuration, with its retry tiers, its parking queue and its bindings. The call
+ * removes no binding, and sets no policies: see rabbit-policies/README.md.
+ *
+ * With "broker": "none", the call writes the rows of the queues and bindings instead, after relmq_migrate(). It then
+ * fails with RELMQ_EDB, or with RELMQ_ECONFIG if the database's messages go through RabbitMQ.
  *
  * The call makes a few round trips for each queue, and the time-outs of the section `rabbitmq` bound each of them.
  * After a failure or a crash, the next call declares the rest. A work queue is never made before its ladder.

@@ -5,7 +5,7 @@ import shlex
 import signal
 import subprocess
 
-from setup_rig import ENV, EVERYTHING, PROGRAMS, Fresh, manage
+from setup_rig import ENV, EVERYTHING, PROGRAMS, Fresh, manage, run
 from test_no_broker import entry, missing_bindings
 
 
@@ -103,6 +103,25 @@ class Bindings(Fresh):
         self.use("order#1")
         self.setup()
         self.assertEqual(self.listed("exchanges")[self.exchange]["type"], "direct")
+
+    def test_declare_binds_with_the_account_of_the_script(self):
+        def declare(status=0):
+            return run(PROGRAMS / "relmq-dlx", "declare", status=status,
+                       env={"RELMQ_CONFIG": self.environment()["RELMQ_CONFIG"]})
+
+        self.use("order.*", "x")
+        self.script("provision.sh", "--passwords", self.folder, "--prefix", self.queue)
+        for program in "publisher", "consumer", "dlx":
+            self.addCleanup(manage, "DELETE", f"users/{self.queue}-{program}")
+        relay = json.loads(manage("GET", f"permissions/{self.vhost}/{self.queue}-publisher"))
+        self.assertRegex(self.exchange, relay["write"])
+        self.config["rabbitmq"] |= {"user": f"{self.queue}-dlx", "password_file": f"{self.queue}-dlx"}
+        for _ in "new", "again":
+            declare()
+            self.assertEqual(self.bound(), [(self.queue, "order.*"), (self.queue, "x")])
+        manage("DELETE", f"exchanges/{self.vhost}/{self.exchange}")
+        self.put("exchanges", self.exchange, {"type": "direct", "durable": True})
+        self.assertIn("knows no patterns", declare(1).stderr)
 
     def test_the_definitions_make_the_same(self):
         self.put("exchanges", self.exchange, {"type": "fanout", "durable": True})
