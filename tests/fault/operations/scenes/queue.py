@@ -1,4 +1,5 @@
-"""queue.py - a deploy adds, renames or retires a queue, or gives it another kind of handler or more partitions."""
+"""queue.py - a deploy adds, renames or retires a queue, or changes its handler, partitions or bindings."""
+import functools
 import math
 
 from operations import configs, keys, service
@@ -70,7 +71,35 @@ def from_http(it: Installation, *kinds: str) -> None:
         it.traffic.write(60, ms=20)
 
 
-SCENES = {"past-the-brokers-limit": past_the_brokers_limit,
+def unbound(it: Installation) -> None:
+    """Two queues get one event. Somebody removes the binding of one, status names it, and setup makes it again."""
+    def send(numbers: range, *to: str) -> None:
+        rows = ", ".join(f"('shop', 'order.paid', JSON_OBJECT('n', {n}))" for n in numbers)
+        it.database.ask(f"INSERT INTO message_outbox (exchange, routing_key, payload) VALUES {rows}")
+        for name in to:
+            steps = f"steps WHERE step = '{name}' AND n BETWEEN {numbers[0]} AND {numbers[-1]}"
+            wait_until(functools.partial(lambda rows: it.count(rows) == len(numbers), steps), 60, f"events in {name}")
+
+    def named() -> list[str]:
+        return [problem.subject for problem in it.observer.next().problems if problem.name == "binding-missing"]
+
+    keys_of = {"billing": "order.*", "news": "order.paid"}
+    it.start(configs.shop(configs.queue(), *(
+        configs.queue(configs.sql(f"INSERT INTO steps (n, step, sign) VALUES (:payload.n, '{name}', 1)"), name,
+                      bindings=[{"exchange": "shop", "routing_key": key}]) for name, key in keys_of.items())))
+    send(range(20), *keys_of)
+    if it.has_broker:
+        it.broker.api("DELETE", f"bindings/{it.vhost}/e/shop/q/news/order.paid")
+    else:
+        it.database.ask("DELETE FROM relmq_binding WHERE queue = 'news'")
+    send(range(20, 40), "billing")
+    wait_until(lambda: named() == ["news"], 30, "status to name the binding")
+    it.shop.set_up(it.shop.config)
+    wait_until(lambda: not named(), 30, "the end of the problem")
+    send(range(40, 60), *keys_of)
+
+
+SCENES = {"unbound": unbound, "past-the-brokers-limit": past_the_brokers_limit,
           "added": add, "renamed": rename, "moved": move, "retired": retire,
           "http-to-sql": lambda it: from_http(it, "sql"),
           "kinds-in-turn": lambda it: from_http(it, "sql", it.chance.choice(configs.EXTERNAL),
