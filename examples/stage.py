@@ -44,10 +44,11 @@ def output_of(*command: str | Path, env: dict[str, str] | None = None, text: str
 
 
 class Stage:
-    """A virtual host, a scratch folder and the running programs. `cleanup` removes them all."""
+    """A scratch folder, the running programs, and with a broker a virtual host. `cleanup` removes them all."""
 
-    def __init__(self, name: str, servers: Path, cleanup: contextlib.ExitStack) -> None:
+    def __init__(self, name: str, servers: Path, cleanup: contextlib.ExitStack, broker: bool) -> None:
         self.vhost = f"example-{name}"
+        self.broker = broker
         self.servers = servers
         self.cleanup = cleanup
         self.folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="relmq-example-")))
@@ -55,12 +56,17 @@ class Stage:
         self.begun = time.monotonic()
         self.env = env = dict(os.environ)
         env.update(line.partition("=")[::2] for line in (servers / "env").read_text().splitlines())
+        if broker:
+            self._add_vhost()
+
+    def _add_vhost(self) -> None:
+        env = self.env
         env["RELMQ_RABBITMQ_PASSWORD"] = env["RELMQ_AMQP_PASSWORD"]
         env["AMQP_URL"] = f"amqp://{self._account()}@127.0.0.1:{env['RELMQ_AMQP_PORT']}/{self.vhost}"
         with contextlib.suppress(OSError):
             self.api("DELETE", f"vhosts/{self.vhost}")  # left by an example that was killed
         self.api("PUT", f"vhosts/{self.vhost}", {})
-        cleanup.callback(self.api, "DELETE", f"vhosts/{self.vhost}")
+        self.cleanup.callback(self.api, "DELETE", f"vhosts/{self.vhost}")
         self.api("PUT", f"permissions/{self.vhost}/{env['RELMQ_AMQP_USER']}",
                  {"configure": ".*", "write": ".*", "read": ".*"})
 
@@ -130,11 +136,14 @@ class Service:
         self.config: dict[str, Any] = {
             **json.loads((folder / f"{name}.json").read_text()),
             "mysql": {"port": port, "user": user, "database": database},
-            "rabbitmq": {"port": int(env["RELMQ_AMQP_PORT"]), "user": env["RELMQ_AMQP_USER"], "vhost": stage.vhost},
         }
+        if stage.broker:
+            self.config["rabbitmq"] = {"port": int(env["RELMQ_AMQP_PORT"]), "user": env["RELMQ_AMQP_USER"],
+                                       "vhost": stage.vhost}
+        else:
+            self.config["broker"] = "none"
         self.file.write_text(json.dumps(self.config))
-        self.tool("relmq", "migrate")
-        self.tool("relmq-dlx", "declare")
+        self.tool("relmq", "setup")
 
     def start(self) -> None:
         """Starts or restarts the relay and the consumer, with `config` as it is now."""
@@ -160,16 +169,16 @@ class Service:
 
 
 @contextlib.contextmanager
-def open_stage(name: str) -> Iterator[Stage]:
+def open_stage(name: str, broker: bool = True) -> Iterator[Stage]:
     """A stage on the running servers in RELMQ_STACK_DIR, or else on new servers that are removed at the end."""
     with contextlib.ExitStack() as cleanup:
         given = os.environ.get("RELMQ_STACK_DIR")
         servers = Path(given or ROOT / f".stack/example-{name}").resolve()
         if not given:
-            print("Starting a private database and a private broker.", flush=True)
+            print(f"Starting a private database{' and a private broker' if broker else ''}.", flush=True)
             cleanup.callback(output_of, STACK, "wipe", servers)
-            output_of(STACK, "up", servers)
-        stage = Stage(name, servers, cleanup)
+            output_of(STACK, "up" if broker else "up-db", servers)
+        stage = Stage(name, servers, cleanup, broker)
         try:
             yield stage
         except Exception:
@@ -180,14 +189,15 @@ def open_stage(name: str) -> Iterator[Stage]:
                 stage.stop(program, signal.SIGKILL)
 
 
-def perform(name: str, example: Callable[[Stage], None], prepare: Callable[[], dict[str, str]] = dict) -> int:
+def perform(name: str, example: Callable[[Stage], None], prepare: Callable[[], dict[str, str]] = dict,
+            broker: bool = True) -> int:
     """Runs an example, and returns the exit status.
 
     `prepare` runs before any server starts, and returns further variables for the stage's programs."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         variables = prepare()
-        with open_stage(name) as stage:
+        with open_stage(name, broker) as stage:
             stage.env.update(variables)
             example(stage)
     except (Failed, OSError, subprocess.TimeoutExpired, pymysql.MySQLError) as error:

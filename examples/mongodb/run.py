@@ -95,4 +95,4 @@ def charges_and_points(stage: Stage) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(perform("mongodb", charges_and_points, prepare))
+    sys.exit(perform("mongodb", charges_and_points, prepare, broker=False))
