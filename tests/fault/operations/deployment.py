@@ -112,8 +112,8 @@ class Deployment:
         return [process for process in self.processes if process.role in roles]
 
     def tool(self, program: str, *args: str, config: Config | None = None, version: str = "",
-             good: tuple[int, ...] = (0,)) -> None:
-        """Runs a command as an operator does."""
+             good: tuple[int, ...] = (0,)) -> str:
+        """Runs a command as an operator does, and returns its output."""
         client = Client(self, "tool", config or self.config, version)
         done = subprocess.run([*DIE_WITH_ME, os.path.join(client.programs, program), *args], text=True, check=False,
                               env=os.environ | client.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
@@ -123,6 +123,7 @@ class Deployment:
         if done.returncode not in good:
             last = done.stdout.strip().rpartition("\n")[2]
             raise (Refused if done.returncode > 0 else Failed)(f"{program} {args[0]}: {last}")
+        return done.stdout
 
     def accepts(self, config: Config, version: str = "") -> bool:
         try:
