@@ -33,7 +33,7 @@ bool relmq__typed_message_next(const relmq__typed_message *m, relmq__export_reco
 	at += strspn(at, " \t\r\n[,]");
 	if (at == end)
 		return false;
-	json_t *record = json_loadb(at, (size_t) (end - at), JSON_DISABLE_EOF_CHECK, &why);
+	json_t *record = json_loadb(at, (size_t) (end - at), JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, &why);
 	*e = (relmq__export_record){ at, (size_t) why.position, e->number + 1, "" };
 	if (record == NULL)
 		(void) snprintf(e->wrong, sizeof(e->wrong), "not JSON: %s", why.text);
@@ -81,7 +81,7 @@ static int read_file(relmq__typed_message *m, const char *path, const char *comm
 		    " goes behind --text",
 		    command, path, strerror(errno));
 	m->source = path;
-	m->claims_json = ending != NULL && strcasecmp(ending, ".json") == 0;
+	m->claims_json = ending != NULL && (strcasecmp(ending, ".json") == 0 || strcasecmp(ending, ".jsonl") == 0);
 	int status = read_stream(m, in, command);
 	(void) fclose(in);
 	return status;

@@ -229,7 +229,11 @@ class Parked(Trial):
             self.assertIn("2 messages: 1 done, 1 failed", self.attempt("orders", name, status=4))
             self.assertEqual(self.attempt("orders", name, "--parked", "a"), out)
         (self.folder / "cut").write_text(export[:-9])
-        for arguments, text in [(["try", "orders", "cut"], "cut, message 2: not JSON"),
+        (self.folder / "noted.jsonl").write_text("// for Anna\n" + export)
+        (self.folder / "nul").write_text(export.replace('"me"', '"m\\u0000e"'))
+        self.assertIn("2 messages: 1 done, 1 failed", self.attempt("orders", "nul", status=4))
+        for arguments, text in [(["send", "orders", "noted.jsonl"], "a comment is not allowed"),
+                                (["try", "orders", "cut"], "cut, message 2: not JSON"),
                                 (["try", "--call", "orders", "lines"], "takes one message"),
                                 (["send", "orders", "lines"], "relmq-dlx import")]:
             self.assertEqual(self.relmq(*arguments, status=2), "")
