@@ -4,6 +4,7 @@
 
 #include "admin/problems/findings.h"
 #include "base/cell.h"
+#include "settings/key.h"
 
 static const char *remedy_for_workers(const relmq__snapshot *s, const char *queue)
 {
@@ -17,7 +18,7 @@ static const char *remedy_for_workers(const relmq__snapshot *s, const char *queu
 relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const relmq__queue_report *q, const char *lead)
 {
 	relmq__bottleneck_text t = { "" };
-	char age[RELMQ__AGE_SIZE];
+	char age[RELMQ__AGE_SIZE], rate[RELMQ__CONFIG_DECIMAL_SIZE];
 	if (q == NULL || !s->reports.known)
 		return t;
 	const relmq__report_bottleneck *b = &q->sum.bottleneck;
@@ -46,6 +47,11 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 		SAY("messages have waited for an overloaded service, which gets %lld calls at once although the queue's"
 		    " concurrency is %lld; give the service more capacity, or lower concurrency",
 		    (long long) b->allowed, limit);
+		break;
+	case RELMQ__CAUSE_RATE:
+		SAY("messages have waited for the queue's rate, which is %s a second;"
+		    " raise it if the service allows more",
+		    relmq__config_decimal(q->sum.rate, rate));
 		break;
 	case RELMQ__CAUSE_PAUSE:
 		SAY("the handler has paused the queue (%s); the consumer goes on when the handler's service is back",

@@ -94,7 +94,12 @@ static bool find_in_outbox(look *l, leg *out)
 static void explain_queue(look *l, leg *out)
 {
 	const relmq__queue_report *r = l->has_reports ? relmq__reports_find(&l->reports, out->queue) : NULL;
-	if (l->has_reports && (r == NULL || r->live == 0))
+	const relmq__queue_row *row = relmq__queue_rows_find(&l->rows, out->queue);
+	if (row != NULL && row->pause.since_us != 0)
+		*out = (leg){ out->queue, WAITING, TEXT("%s has paused the queue", printable(l, row->pause.who)),
+			TEXT("relmq queue resume %s", relmq__trace_word(&l->trace, row->queue, strlen(row->queue))),
+			"by hand" };
+	else if (l->has_reports && (r == NULL || r->live == 0))
 		*out = (leg){ out->queue, WAITING, "no consumer runs", "relmq run", "no consumer" };
 	else if (r != NULL && r->sum.bottleneck.cause >= RELMQ__CAUSE_PAUSE)
 		*out = (leg){ out->queue, WAITING,

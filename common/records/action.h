@@ -18,11 +18,19 @@ typedef enum relmq__action_kind {
 	RELMQ__ACT_SAGA_RETRY,
 	RELMQ__ACT_SAGA_SKIP,
 	RELMQ__ACT_SAGA_UNDO,
+	RELMQ__ACT_PAUSE, /* of a queue */
+	RELMQ__ACT_RESUME,
 	RELMQ__ACT_KINDS
 } relmq__action_kind;
 
-/** "replay" ... "saga-undo", as the record spells them. */
+/** "replay" ... "resume", as the record spells them. */
 extern const char *const relmq__action_names[RELMQ__ACT_KINDS];
+
+/** A pause and its end touch a queue, and no message. */
+static inline bool relmq__action_is_on_queue(relmq__action_kind kind)
+{
+	return kind == RELMQ__ACT_PAUSE || kind == RELMQ__ACT_RESUME;
+}
 
 /* Borrows all it points to. Zero and NULL mean "any", or "not said". */
 typedef struct relmq__action {
@@ -34,7 +42,7 @@ typedef struct relmq__action {
 	/* Which messages. With `items` the filters do not count. An edit needs one item, a skip at least one. */
 	const uint64_t *items; /* handles of parked messages, or ids of rows of the outbox */
 	size_t item_count;
-	const char *queue; /* parked messages: the work queue; required */
+	const char *queue; /* parked messages, a pause: the work queue; required */
 	uint64_t group;
 	const char *search;
 	const char *exchange, *routing_key; /* rows: failed and abandoned ones; to redirect: all unsent ones */

@@ -20,7 +20,7 @@ enum { NAME_BYTES = 255, TEXT_BYTES = 1023, LIST_BYTES = 256 << 10, TICK_MS = 10
 #define HEADS      " FROM message_action FORCE INDEX (action_id) WHERE action_id IS NULL"
 
 const char *const relmq__action_names[RELMQ__ACT_KINDS] = { "replay", "edit", "drop", "retry", "redirect", "skip",
-	"saga-retry", "saga-skip", "saga-undo" };
+	"saga-retry", "saga-skip", "saga-undo", "pause", "resume" };
 
 static void add_text(relmq__buf *sql, const char *before, const char *text, size_t max)
 {

@@ -1,4 +1,4 @@
-/* records/queue_row.c - reads and writes the columns of addition 12. */
+/* records/queue_row.c - reads and writes the columns of additions 12 and 16. */
 #include "records/queue_row.h"
 
 #include <stdarg.h>
@@ -6,15 +6,37 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/utf8.h"
 #include "db/literal.h"
 
-enum { QUEUE, VHOST, TIERS, INBOX, PREFETCH, HOLDS_KEYS, FAILING_MS, REFUSING };
+enum {
+	QUEUE,
+	VHOST,
+	TIERS,
+	INBOX,
+	PREFETCH,
+	HOLDS_KEYS,
+	FAILING_MS,
+	REFUSING,
+	PAUSED,
+	RESUMED,
+	LASTED_MS,
+	ENDED_MS,
+	WHO,
+	WHY
+};
+enum { TEXT_BYTES = 255 };
+
+#define IS_PAUSED "(paused_at IS NOT NULL AND resumed_at IS NULL)"
 
 /* A person may have written the row, and the database's clock may have gone back. */
 static const char select_all[] =
     "SELECT queue, vhost, tiers, inbox, LEAST(GREATEST(prefetch, 0), 65535), holds_keys,"
-    " GREATEST(TIMESTAMPDIFF(MICROSECOND, failing_since, NOW(6)) DIV 1000, 1), refusing FROM relmq_layout"
-    " ORDER BY queue";
+    " GREATEST(TIMESTAMPDIFF(MICROSECOND, failing_since, NOW(6)) DIV 1000, 1), refusing,"
+    " IF(" IS_PAUSED ", GREATEST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', paused_at), 1), 0),"
+    " TIMESTAMPDIFF(MICROSECOND, '1970-01-01', resumed_at),"
+    " GREATEST(TIMESTAMPDIFF(MICROSECOND, paused_at, COALESCE(resumed_at, NOW(6))) DIV 1000, 0),"
+    " TIMESTAMPDIFF(MICROSECOND, resumed_at, NOW(6)) DIV 1000, paused_by, paused_why FROM relmq_layout ORDER BY queue";
 
 static const char *column(MYSQL_ROW row, int index)
 {
@@ -31,6 +53,12 @@ static void read_row(relmq__queue_row *q, MYSQL_ROW row)
 	q->holds_keys = strtoll(column(row, HOLDS_KEYS), NULL, 10) != 0;
 	q->failing_ms = strtoll(column(row, FAILING_MS), NULL, 10);
 	q->refusing = strtoull(column(row, REFUSING), NULL, 10);
+	q->pause.since_us = strtoll(column(row, PAUSED), NULL, 10);
+	q->pause.resumed_us = strtoll(column(row, RESUMED), NULL, 10);
+	q->pause.lasted_ms = strtoll(column(row, LASTED_MS), NULL, 10);
+	q->pause.ended_ms = strtoll(column(row, ENDED_MS), NULL, 10);
+	(void) snprintf(q->pause.who, sizeof(q->pause.who), "%s", column(row, WHO));
+	(void) snprintf(q->pause.why, sizeof(q->pause.why), "%s", column(row, WHY));
 }
 
 relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq_error *err)
@@ -85,6 +113,43 @@ relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const relmq__d
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
+}
+
+static void add_text(relmq__buf *sql, const char *before, const char *text)
+{
+	relmq__buf_adds(sql, before);
+	text = text != NULL ? text : "";
+	relmq__sql_bytes(sql, text, relmq__utf8_cut(text, strlen(text), TEXT_BYTES));
+}
+
+/* `sql` has the beginning of the UPDATE, and is freed. */
+static relmq_code switch_pause(
+    relmq__db *db, relmq__buf *sql, const char *queue, bool was_paused, bool *changed, relmq_error *err)
+{
+	uint64_t rows = 0;
+	relmq__buf_addf(
+	    sql, ", failing_since = NULL, waiting_since = NULL WHERE " IS_PAUSED " = %d AND queue = ", was_paused);
+	relmq__sql_bytes(sql, queue, strlen(queue));
+	relmq_code code = relmq__db_run(db, sql, &rows, err);
+	relmq__buf_free(sql);
+	*changed = rows > 0;
+	return code;
+}
+
+relmq_code relmq__queue_row_pause(
+    relmq__db *db, const char *queue, const char *who, const char *why, bool *changed, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	add_text(&sql, "UPDATE relmq_layout SET paused_at = NOW(6), resumed_at = NULL, paused_by = ", who);
+	add_text(&sql, ", paused_why = ", why);
+	return switch_pause(db, &sql, queue, false, changed, err);
+}
+
+relmq_code relmq__queue_row_resume(relmq__db *db, const char *queue, bool *changed, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, "UPDATE relmq_layout SET resumed_at = NOW(6)");
+	return switch_pause(db, &sql, queue, true, changed, err);
 }
 
 relmq_code relmq__queue_row_set(relmq__db *db, const char *queue, relmq_error *err, const char *fmt, ...)

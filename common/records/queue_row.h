@@ -6,10 +6,19 @@
 
 #include "records/layout.h"
 
+typedef struct relmq__hand_pause { /* times are since 1970, by the database's clock */
+	int64_t since_us;          /* 0: the queue is not paused by hand */
+	int64_t resumed_us;        /* the end of the last pause; 0: none, or the queue is paused */
+	int64_t lasted_ms;         /* the present pause so far, or the last one */
+	int64_t ended_ms;          /* since resumed_us */
+	char who[256], why[256];   /* of that pause; they come from users */
+} relmq__hand_pause;
+
 typedef struct relmq__queue_row {
 	char queue[RELMQ__QUEUE_NAME_SIZE];
 	char vhost[256];
 	char tiers[1001]; /* the delays of all retry tiers that may hold messages: "5s,30s" */
+	relmq__hand_pause pause;
 	/* The rest is zero until a consumer has written it. */
 	char inbox[256]; /* the name in message_inbox and message_deferred */
 	int64_t prefetch;
@@ -33,6 +42,11 @@ void relmq__queue_rows_free(relmq__queue_rows *rows);
 /** Makes the queue's row, or adds the ladder's tiers to the row that it has. The first virtual host stays. */
 RELMQ_CHECK relmq_code relmq__queue_row_add(
     relmq__db *db, const char *vhost, const relmq__dlx_queue *ladder, relmq_error *err);
+/** Pauses the queue by hand. `*changed` is false if it is paused already, or has no row. */
+RELMQ_CHECK relmq_code relmq__queue_row_pause(
+    relmq__db *db, const char *queue, const char *who, const char *why, bool *changed, relmq_error *err);
+/** Ends that pause. The clocks of an outage and of progress begin anew. */
+RELMQ_CHECK relmq_code relmq__queue_row_resume(relmq__db *db, const char *queue, bool *changed, relmq_error *err);
 /** Runs "UPDATE relmq_layout SET <fmt>" on the queue's row. */
 RELMQ_CHECK relmq_code relmq__queue_row_set(relmq__db *db, const char *queue, relmq_error *err, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));

@@ -7,7 +7,7 @@
 
 #include "base/utf8.h"
 
-const char *const relmq__cause_names[] = { "none", "workers", "prefetch", "concurrency", "overload", "pause",
+const char *const relmq__cause_names[] = { "none", "workers", "prefetch", "concurrency", "overload", "rate", "pause",
 	"refusal" };
 
 void relmq__report_counts_add(relmq__report_counts *to, const relmq__report_counts *more)
@@ -133,9 +133,10 @@ static json_t *partitions_json(const relmq__report_partitions *p)
 
 static json_t *wants_json(const relmq__report_wants *w)
 {
-	return json_pack("{ss ss sI sb sI sb ss sb}", "vhost", w->vhost, "inbox", w->inbox, "prefetch",
+	return json_pack("{ss ss sI sb sI sb ss sb sI}", "vhost", w->vhost, "inbox", w->inbox, "prefetch",
 	    (json_int_t) w->prefetch, "holds_keys", w->holds_keys, "in_hand", (json_int_t) w->in_hand, "failing",
-	    w->failing, "note", w->note, "without_broker", w->without_broker);
+	    w->failing, "note", w->note, "without_broker", w->without_broker, "stopped_for_us",
+	    (json_int_t) w->stopped_for_us);
 }
 
 char *relmq__report_to_json(const relmq__report *r)
@@ -152,6 +153,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    partitions_json(&r->partitions));
 	bool whole = json_object_set_new(all, "wants", wants_json(&r->wants)) == 0 &&
 	    json_object_set_new(all, "timeout_ms", json_integer(r->timeout_ms)) == 0 &&
+	    json_object_set_new(all, "rate_thousandths", json_integer(r->rate)) == 0 &&
 	    json_object_set_new(all, "broker_limit", json_string(r->sessions.broker_limit)) == 0 &&
 	    json_object_set_new(all, "uncertain", failure_json(&r->uncertain)) == 0 &&
 	    json_object_set_new(all, "overtaken", incident_json(&r->overtaken)) == 0;
@@ -242,6 +244,7 @@ static void read_wants(relmq__report_wants *w, const json_t *object)
 	w->prefetch = number(object, "prefetch");
 	w->holds_keys = json_is_true(json_object_get(object, "holds_keys"));
 	w->without_broker = json_is_true(json_object_get(object, "without_broker"));
+	w->stopped_for_us = number(object, "stopped_for_us");
 	w->in_hand = number(object, "in_hand");
 	w->failing = json_is_true(json_object_get(object, "failing"));
 	read_text(w->note, sizeof(w->note), object, "note");
@@ -268,6 +271,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 		r->ready[r->ready_count++] = json_is_integer(sample) ? json_integer_value(sample) : -1;
 	}
 	r->timeout_ms = number(all, "timeout_ms");
+	r->rate = number(all, "rate_thousandths");
 	r->longest_ms = number(all, "longest_ms");
 	read_text(r->longest_id, sizeof(r->longest_id), all, "longest_id");
 	read_incident(&r->reuse, json_object_get(all, "reuse"));

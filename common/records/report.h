@@ -45,6 +45,7 @@ typedef enum relmq__cause { /* of a bottleneck */
 	RELMQ__CAUSE_PREFETCH,    /* the prefetched messages have fewer keys than calls may be open */
 	RELMQ__CAUSE_CONCURRENCY, /* messages wait for the end of a call */
 	RELMQ__CAUSE_OVERLOAD,    /* the same, while an overloaded service gets fewer calls */
+	RELMQ__CAUSE_RATE,        /* messages wait for the queue's rate */
 	RELMQ__CAUSE_PAUSE,       /* the handler has paused the queue */
 	RELMQ__CAUSE_REFUSAL      /* the same, because the service refuses the caller */
 } relmq__cause;
@@ -54,7 +55,7 @@ extern const char *const relmq__cause_names[RELMQ__CAUSE_REFUSAL + 1];
 typedef struct relmq__report_bottleneck { /* what holds the queue back */
 	relmq__cause cause;
 	int64_t for_ms;
-	int64_t limit;                  /* `workers`, the prefetch or `concurrency`; 0 in a pause */
+	int64_t limit;                  /* `workers`, the prefetch or `concurrency`; else 0 */
 	int64_t allowed;                /* how much of the limit may be used now */
 	char reason[RELMQ_REASON_SIZE]; /* of a pause */
 } relmq__report_bottleneck;
@@ -79,6 +80,7 @@ typedef struct relmq__report_wants { /* what the process needs the queue's other
 	bool without_broker;          /* its configuration has "broker": "none" */
 	int64_t in_hand;              /* unacknowledged deliveries */
 	bool failing;                 /* its last calls have failed, so no process makes way for it */
+	int64_t stopped_for_us;       /* the beginning of the pause by hand for which it runs nothing; or 0 */
 	char note[RELMQ_REASON_SIZE]; /* why the process does not do what its configuration says; "": it does */
 } relmq__report_wants;
 
@@ -103,6 +105,7 @@ typedef struct relmq__report {
 	int64_t longest_ms; /* how long a worker had had `longest_id` at the time of the report; 0: no delivery */
 	char longest_id[RELMQ__REPORT_NAME_SIZE];
 	int64_t timeout_ms; /* of an external handler's call; else 0 */
+	int64_t rate;       /* the key, in thousandths */
 } relmq__report;
 
 /** Keeps the newest incidents, and each message once. */

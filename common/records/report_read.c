@@ -34,6 +34,8 @@ static void add_live(relmq__queue_report *q, const relmq__report *r)
 		memcpy(sum->ready, r->ready, sizeof(sum->ready));
 		sum->ready_count = r->ready_count;
 	}
+	if (r->rate > 0 && (sum->rate == 0 || r->rate < sum->rate))
+		sum->rate = r->rate;
 	if (r->bottleneck.cause > sum->bottleneck.cause)
 		sum->bottleneck = r->bottleneck;
 	if (r->longest_ms > sum->longest_ms) {

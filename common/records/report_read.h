@@ -21,7 +21,7 @@ typedef struct relmq__queue_report {
 	int64_t reported_at_ms;  /* the newest report, also of an ended process */
 	/* `total` never falls: like `failure`, it includes ended processes. The other members are of live processes:
 	 * `ready` of the one that knows most numbers, `host` and `pid` of the one that has `longest_id`, `bottleneck`
-	 * of the one with the gravest cause. */
+	 * of the one with the gravest cause, and the lowest `rate`. */
 	relmq__report sum;
 } relmq__queue_report;
 

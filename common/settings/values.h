@@ -72,6 +72,7 @@ typedef struct relmq__publisher_settings {
 	char *default_content_type; /* "": the message has none */
 	bool keep_sent;
 	bool doorbell;
+	bool few_indexes;
 	int64_t sent_retention_ms; /* 0: for ever */
 	int64_t rate_limit;        /* messages/s; 0: none                                */
 	int64_t breaker_after;     /* refusals in a row of one destination; 0: no breaker */
@@ -150,6 +151,7 @@ typedef struct relmq__consumer_queue {
 	int64_t handler_timeout_ms; /* exec, http: for the answer to one message */
 	int64_t outage_limit_ms;
 	int64_t concurrency; /* exec, http: the most calls at once; 0: not set */
+	int64_t rate;        /* calls in 1000 s at most, over all processes; 0: no limit */
 	int on_retry;        /* relmq__on_retry */
 	int consumers;       /* relmq__consumers */
 	int64_t partitions;  /* 1: none */
