@@ -42,8 +42,12 @@ int relmq__admin_saga(const relmq__settings *s, const relmq__args *a);
 
 /** `queue retire` and `uninstall`. Without `--yes` they change nothing. Safe to repeat after a kill. Exit status 1:
  *  messages wait, programs run, or a step failed. */
-int relmq__admin_queue(const relmq__settings *s, const relmq__args *a);
+int relmq__admin_retire(const relmq__settings *s, const relmq__args *a);
 int relmq__admin_uninstall(const relmq__settings *s, const relmq__args *a);
+
+/** `queue pause` and `queue resume`. Safe to repeat. Exit status 1: nothing was changed, or a consumer has not stopped;
+ *  the pause holds then. */
+int relmq__admin_pause(const relmq__settings *s, const relmq__args *a);
 
 /** After a disaster: record the loss, send again what is missing, and end the problem. Safe while programs run. */
 int relmq__admin_restored(const relmq__settings *s, const relmq__args *a);

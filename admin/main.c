@@ -121,7 +121,27 @@ static const relmq__option retire_options[] = {
 	{ 0 },
 };
 
+static const relmq__option pause_options[] = {
+	{ "--wait", "DURATION", .help = "for the consumers to stop; default: 1m; 0s: do not wait",
+	    .takes = RELMQ__TAKES_DURATION },
+	RELMQ__WHY_OPTION,
+	{ 0 },
+};
+
+static const relmq__option resume_options[] = {
+	RELMQ__WHY_OPTION,
+	{ 0 },
+};
+
+static int run_queue_command(const relmq__settings *s, const relmq__args *a)
+{
+	return a->subcommand->options == retire_options ? relmq__admin_retire(s, a) : relmq__admin_pause(s, a);
+}
+
 static const relmq__command queue_commands[] = {
+	{ "pause", "[OPTION]... QUEUE", "let all consumers finish what runs, and start nothing until you resume",
+	    .options = pause_options, .offer = RELMQ__OFFER_QUEUE },
+	{ "resume", "QUEUE", "end a pause by hand", .options = resume_options, .offer = RELMQ__OFFER_QUEUE },
 	{ "retire", "[OPTION]... QUEUE",
 	    "remove a queue with its ladder, partitions and policies, unless messages wait",
 	    .options = retire_options },
@@ -347,7 +367,8 @@ static const relmq__command commands[] = {
 	    .run = relmq__admin_resend, .options = resend_options, .no_operands = true },
 	{ "acknowledge", "[OPTION]...", "record that you have seen the losses, which ends their problems",
 	    .run = relmq__admin_acknowledge, .options = acknowledge_options, .no_operands = true },
-	{ "queue", "retire ...", "manage work queues", .run = relmq__admin_queue, .subcommands = queue_commands },
+	{ "queue", "pause|resume|retire ...", "manage work queues", .run = run_queue_command,
+	    .subcommands = queue_commands },
 	{ "uninstall", "[--yes]",
 	    "remove all queues, policies and tables of relmq, unless messages wait or programs run",
 	    .run = relmq__admin_uninstall, .options = uninstall_options, .no_operands = true },

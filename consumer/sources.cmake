@@ -42,6 +42,7 @@ list(APPEND relmq_library_sources
     consumer/partitions/loop.c
     consumer/partitions/members.c
     consumer/partitions/resize.c
+    consumer/queue/rate.c
     consumer/queue/throttle.c
     consumer/queue/turns.c
     consumer/queue/work_queue.c
@@ -76,6 +77,7 @@ list(APPEND relmq_library_sources
     consumer/worker/layout.c
     consumer/worker/loop.c
     consumer/worker/outcome.c
+    consumer/worker/pace.c
     consumer/worker/peers.c
     consumer/worker/run.c
     consumer/worker/upkeep.c

@@ -29,6 +29,8 @@ static target target_of(const relmq__action *a)
 {
 	if (a->kind <= RELMQ__ACT_DROP)
 		return (target){ a->queue != NULL ? a->queue : "", relmq__catalog_choose, relmq__catalog_act };
+	if (relmq__action_is_on_queue(a->kind))
+		return (target){ a->queue != NULL ? a->queue : "", relmq__choose_queue, relmq__act_on_queue };
 	if (a->kind <= RELMQ__ACT_SKIP)
 		return (target){ "", relmq__choose_rows, relmq__act_on_rows };
 	return (target){ a->saga != NULL ? a->saga : "", relmq__choose_saga, relmq__act_on_saga };
@@ -63,7 +65,9 @@ static void add_name(relmq__buf *out, const char *label, const char *name)
 static void describe(relmq__buf *out, const relmq__action *a)
 {
 	bool parked = a->kind <= RELMQ__ACT_DROP;
-	if (a->kind > RELMQ__ACT_SKIP)
+	if (relmq__action_is_on_queue(a->kind))
+		relmq__buf_adds(out, "all consumers of the queue");
+	else if (a->kind > RELMQ__ACT_SKIP)
 		relmq__buf_addf(out, "saga %s", a->saga_id != NULL ? a->saga_id : "");
 	else
 		relmq__buf_addf(
@@ -111,10 +115,11 @@ relmq_code relmq__action_begin(relmq__catalog *c, const relmq__settings *s, cons
 	return code;
 }
 
+/* A pause must not wait for a long replay, which may be the reason for it. */
 static relmq_code wait_for_turn(relmq__action_run *run, relmq_error *err)
 {
 	int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("action.turn_ms", TURN_MS);
-	bool mine = false;
+	bool mine = relmq__action_is_on_queue(run->record.action->kind);
 	relmq_code code = RELMQ_OK;
 	while (code == RELMQ_OK && !mine && relmq__now_ms() < end_ms && !relmq__catalog_is_stopped(run->catalog)) {
 		relmq__record_tick(&run->record);

@@ -1,7 +1,8 @@
 /* admin/actions/actions.h - any action in three steps: preview, begin, run. Prints nothing. For any thread.
  *
  * A run has exactly the messages of its preview, or is refused: see records/seal.h.
- * Actions on one queue, on the outbox, or on one kind of saga run one after the other, also across processes.
+ * Actions on one queue, on the outbox, or on one kind of saga run one after the other, also across processes. Only
+ * a pause and its end do not wait.
  *
  * RELMQ_EINVAL: the request is wrong, or nothing matches; the text is for the person who asked. */
 #ifndef RELMQ_ADMIN_ACTIONS_ACTIONS_H
@@ -28,7 +29,7 @@ void relmq__action_finish(relmq__action_run *run);
 /** Does the action send something that may fail again? */
 static inline bool relmq__action_sends(relmq__action_kind kind)
 {
-	return kind != RELMQ__ACT_DROP && kind != RELMQ__ACT_SKIP;
+	return kind != RELMQ__ACT_DROP && kind != RELMQ__ACT_SKIP && !relmq__action_is_on_queue(kind);
 }
 
 /** Fills `since` of the actions that are done, for up to 10,000 messages each, as far as about a second allows. */

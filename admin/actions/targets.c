@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/outbox/outbox.h"
+#include "admin/pause/pause.h"
 #include "admin/saga/command.h"
 #include "base/error.h"
 #include "base/hash.h"
@@ -169,4 +170,46 @@ relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__
 	if (code == RELMQ_OK && !change.changed)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing was done: the saga has moved on; look again");
 	return code;
+}
+
+/* --- a queue ---------------------------------------------------------------------------------- */
+
+static void warn_of_released(relmq__db *db, const relmq__queue_row *row, const relmq__seal *seal)
+{
+	relmq__reports reports;
+	relmq_error ignored;
+	if (relmq__reports_read(db, &reports, &ignored) == RELMQ_OK &&
+	    relmq__pause_follow(&reports, row).released != NULL)
+		warn(seal, "A consumer of 0.3.0 or earlier runs. It cannot be paused, and will go on.");
+	relmq__reports_free(&reports);
+}
+
+/* The handle changes with each pause and its end, so an old preview cannot end a later pause. */
+relmq_code relmq__choose_queue(
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__seal *seal, relmq_error *err)
+{
+	char line[600] = "is not paused by hand";
+	relmq__queue_row row;
+	(void) c;
+	relmq_code code = relmq__pause_read(db, a->queue != NULL ? a->queue : "", &row, err);
+	if (code != RELMQ_OK)
+		return code;
+	const relmq__hand_pause *p = &row.pause;
+	if (p->since_us != 0)
+		(void) snprintf(
+		    line, sizeof(line), "was paused by %s%s%s", p->who, p->why[0] != '\0' ? ": " : "", p->why);
+	if ((p->since_us != 0) == (a->kind == RELMQ__ACT_PAUSE))
+		return relmq__fail(err, RELMQ_EINVAL, 0, "there is nothing to do: the queue %.200s", line);
+	uint64_t handle = (uint64_t) (p->since_us != 0 ? p->since_us : p->resumed_us) | RELMQ__NO_ROW;
+	(void) relmq__seal_offer(seal, (relmq__chosen){ .handle = handle }, row.queue, line);
+	if (a->kind == RELMQ__ACT_PAUSE)
+		warn_of_released(db, &row, seal);
+	return RELMQ_OK;
+}
+
+relmq_code relmq__act_on_queue(relmq__catalog *c, relmq__record *r, const relmq__seal *seal, relmq_error *err)
+{
+	(void) c;
+	(void) seal;
+	return relmq__pause_switch(r, err);
 }

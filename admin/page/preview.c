@@ -29,6 +29,11 @@ static const struct {
 	    "The participant confirms the current undo without running it, and the saga goes on to the next.", true },
 	[RELMQ__ACT_SAGA_UNDO] = { "Undo", "saga", "sagas",
 	    "The saga stops, and undoes its steps, the current one first.", true },
+	[RELMQ__ACT_PAUSE] = { "Pause", "queue", "queue",
+	    "All consumers finish what runs, and start nothing until the queue is resumed. Messages keep their "
+	    "order and their attempts. The time-outs of sagas go on, unless the saga's own queue is paused.",
+	    false },
+	[RELMQ__ACT_RESUME] = { "Resume", "queue", "queue", "The consumers go on within seconds.", false },
 };
 
 static const char forced_skip[] = "The saga goes on at once, without the participant. A command or an undo that has "
@@ -37,6 +42,10 @@ static const char forced_skip[] = "The saga goes on at once, without the partici
 relmq__label relmq__page_action_title(relmq__action_kind kind, uint64_t count)
 {
 	relmq__label title;
+	if (relmq__action_is_on_queue(kind)) {
+		(void) snprintf(title.text, sizeof(title.text), "%s consumers", kinds[kind].verb);
+		return title;
+	}
 	(void) snprintf(title.text, sizeof(title.text), "%s %.13s%s%s%s", kinds[kind].verb,
 	    count > 0 ? relmq__label_count((int64_t) count).text : "", count > 0 ? " " : "", kinds[kind].noun,
 	    count == 1 ? "" : "s");
@@ -63,7 +72,7 @@ static void end_form(relmq__buf *out, const relmq__action *a, const char *style,
 {
 	RELMQ__HTML(
 	    out, "<div class='buttons'><button class='%s'>%s</button><a href='%s?", style, label, kinds[a->kind].list);
-	relmq__html_parameter(out, "queue", a->queue);
+	relmq__html_parameter(out, relmq__action_is_on_queue(a->kind) ? "name" : "queue", a->queue);
 	RELMQ__HTML(out, "'>Cancel</a></div></form>\n");
 }
 

@@ -1,8 +1,8 @@
 /* admin/page/queue.c - the page "/queue": one work queue with its problems, charts, consumers and outcomes. */
 #include <string.h>
 
+#include "admin/page/acting.h"
 #include "admin/page/chart.h"
-#include "admin/page/parts.h"
 #include "admin/serve/reasons.h"
 #include "admin/shell.h"
 
@@ -31,6 +31,15 @@ static void write_charts(
 }
 
 /* --- now ------------------------------------------------------------------------------------- */
+
+static void write_command(relmq__buf *out, const char *lead, const relmq__seen_queue *queue)
+{
+	relmq__buf command = { 0 };
+	relmq__buf_adds(&command, lead);
+	relmq__shell_word(&command, queue->name, strlen(queue->name));
+	relmq__page_command(out, command.failed ? NULL : command.data);
+	relmq__buf_free(&command);
+}
 
 static void write_amount(relmq__buf *out, const char *lead, relmq__amount a, const char *what)
 {
@@ -65,10 +74,32 @@ static void write_consumers(relmq__buf *out, const relmq__snapshot *s, const rel
 	for (size_t i = 0; s->reports.known && i < all->process_count; i++) {
 		const relmq__report *r = &all->processes[i].report;
 		if (all->processes[i].live && strcmp(all->processes[i].queue, queue->name) == 0)
-			RELMQ__HTML(out, "<br><small>process %d on %s%s%s</small>", (int) r->pid, r->host,
+			RELMQ__HTML(out, "<br><small>process %d on %s%s%s%s</small>", (int) r->pid, r->host,
+			    r->wants.stopped_for_us != 0 ? " · stopped for the pause" : "",
 			    r->wants.note[0] != '\0' ? " · " : "", r->wants.note);
 	}
 	RELMQ__HTML(out, "</dd>");
+}
+
+static void write_pause(relmq__buf *out, const relmq__hand_pause *pause, int64_t clock_us)
+{
+	RELMQ__HTML(out, "<dt>Paused</dt><dd class='failure' id='pause'>");
+	relmq__page_ago(out, pause->since_us, clock_us);
+	RELMQ__HTML(out, " by %s%s%s</dd>", pause->who, pause->why[0] != '\0' ? ": " : "", pause->why);
+}
+
+/* A page without actions shows only the way out of a pause. */
+static void write_switch(relmq__buf *out, const relmq__seen_queue *queue)
+{
+	const bool paused = relmq__seen_pause(queue) != NULL;
+	const relmq__action a = { paused ? RELMQ__ACT_RESUME : RELMQ__ACT_PAUSE, .queue = queue->name };
+	if (relmq__page_acts && queue->row != NULL) {
+		RELMQ__HTML(out, "<div class='buttons'>");
+		relmq__page_button(out, &a, paused ? "Resume…" : "Pause…");
+		RELMQ__HTML(out, "</div>");
+	} else if (paused) {
+		write_command(out, "relmq queue resume ", queue);
+	}
 }
 
 static void write_holder(relmq__buf *out, const char *lead, const relmq__process_report *p)
@@ -112,6 +143,8 @@ static void write_now(relmq__buf *out, const relmq__snapshot *s, const relmq__se
 	const relmq__bottleneck_text bottleneck = relmq__bottleneck_say(s, queue->report, "");
 	RELMQ__HTML(out, "<section id='now'><dl class='card'>");
 	write_consumers(out, s, queue);
+	if (relmq__seen_pause(queue) != NULL)
+		write_pause(out, relmq__seen_pause(queue), s->clock_us);
 	write_messages(out, s, queue);
 	if (relmq__seen_partitioned(queue))
 		write_partitions(out, queue);
@@ -119,7 +152,9 @@ static void write_now(relmq__buf *out, const relmq__snapshot *s, const relmq__se
 		RELMQ__HTML(out, "<dt>Bottleneck</dt><dd>%s</dd>", bottleneck.text);
 	if (queue->report != NULL && queue->report->sum.failure.at_ms > 0)
 		write_last_failure(out, &queue->report->sum.failure, s->clock_us);
-	RELMQ__HTML(out, "</dl></section>\n");
+	RELMQ__HTML(out, "</dl>");
+	write_switch(out, queue);
+	RELMQ__HTML(out, "</section>\n");
 }
 
 /* --- parked messages ------------------------------------------------------------------------- */
@@ -145,13 +180,8 @@ static void write_groups(relmq__buf *out, const relmq__reasons *reasons, int64_t
 
 static void write_commands(relmq__buf *out, bool without_broker, const relmq__seen_queue *queue)
 {
-	if (queue->parking.ready > 0 || without_broker) {
-		relmq__buf command = { 0 };
-		relmq__buf_adds(&command, "relmq-dlx list --by reason --queue ");
-		relmq__shell_word(&command, queue->name, strlen(queue->name));
-		relmq__page_command(out, command.failed ? NULL : command.data);
-		relmq__buf_free(&command);
-	}
+	if (queue->parking.ready > 0 || without_broker)
+		write_command(out, "relmq-dlx list --by reason --queue ", queue);
 	if (queue->parked.count > 0 && !without_broker)
 		relmq__page_command(
 		    out, "SELECT queue, reason, COUNT(*) FROM message_parked WHERE replayed_at IS NULL GROUP BY 1, 2;");

@@ -17,6 +17,8 @@ void relmq__page_queue_state(relmq__buf *out, const relmq__seen_queue *queue)
 		RELMQ__HTML(out, "<span class='tone stop'>missing</span>");
 	else if (queue->work.state == RELMQ__QUEUE_NO_LEADER)
 		RELMQ__HTML(out, "<span class='tone stop'>no leader</span>");
+	else if (relmq__seen_pause(queue) != NULL)
+		RELMQ__HTML(out, "<span class='tone warn'>paused by hand</span>");
 	else if (queue->work.state != RELMQ__QUEUE_COUNTED)
 		RELMQ__HTML(out, "not known");
 	else if (queue->consumers == 0)

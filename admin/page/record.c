@@ -5,6 +5,12 @@
 void relmq__page_what_is_left(relmq__buf *out, const relmq__seen_action *a)
 {
 	const bool parked = a->kind < RELMQ__ACT_RETRY;
+	if (relmq__action_is_on_queue(a->kind)) {
+		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='queue?");
+		relmq__html_parameter(out, "name", a->subject);
+		RELMQ__HTML(out, "'>See the queue</a></div>");
+		return;
+	}
 	RELMQ__HTML(out, "<div class='buttons'><a class='button' href='%s?",
 	    parked ? "parked" : (a->kind < RELMQ__ACT_SAGA_RETRY ? "outbox" : "sagas"));
 	relmq__html_parameter(out, "queue", parked && a->subject[0] != '\0' ? a->subject : NULL);
@@ -51,7 +57,10 @@ static void write_results(relmq__buf *out, const relmq__seen_action *a)
 static void write_title(relmq__buf *out, const relmq__seen_action *a)
 {
 	RELMQ__HTML(out, "%s%s%s", relmq__page_action_title(a->kind, a->total > 0 ? a->total : a->done).text,
-	    a->subject[0] == '\0' ? "" : (a->kind < RELMQ__ACT_SAGA_RETRY ? " of " : ": "), a->subject);
+	    a->subject[0] == '\0'
+	        ? ""
+	        : (a->kind < RELMQ__ACT_SAGA_RETRY || relmq__action_is_on_queue(a->kind) ? " of " : ": "),
+	    a->subject);
 }
 
 static void write_next_step(relmq__buf *out, const relmq__seen_action *a, const char *stop_token)

@@ -7,14 +7,14 @@ enum { ACTIONS_READ = 200 };
 
 static const int64_t told_us = INT64_C(86400) * 1000000;
 
-/* `newest` has the later actions before `a`. */
+/* `newest` has the later actions before `a`. A pause is never half done, and makes up for nothing. */
 static bool is_open(const relmq__seen_action *newest, const relmq__seen_action *a, int64_t now_us)
 {
-	if (a->state != RELMQ__ACTION_CUT_SHORT || now_us - a->seen_us > told_us)
+	if (a->state != RELMQ__ACTION_CUT_SHORT || now_us - a->seen_us > told_us || relmq__action_is_on_queue(a->kind))
 		return false;
 	for (const relmq__seen_action *later = newest; later < a; later++)
 		if (later->state == RELMQ__ACTION_DONE && later->began_us > a->seen_us &&
-		    strcmp(later->subject, a->subject) == 0)
+		    !relmq__action_is_on_queue(later->kind) && strcmp(later->subject, a->subject) == 0)
 			return false;
 	return true;
 }

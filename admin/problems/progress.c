@@ -40,7 +40,7 @@ int64_t relmq__standstill_since_us(const relmq__snapshot *s, const relmq__seen_q
 		since_us = relmq__earlier(since_us, s->clock_us - q->report->sum.bottleneck.for_ms * 1000);
 	if (silent != NULL && at_broker)
 		since_us = relmq__earlier(since_us, silent->reported_at_ms * 1000);
-	return p->finished_us > since_us ? p->finished_us : since_us;
+	return relmq__seen_unpaused_us(q, p->finished_us > since_us ? p->finished_us : since_us);
 }
 
 /* A call that is within its time-out is no standstill, unless the calls before it have failed. */
@@ -48,6 +48,8 @@ int64_t relmq__standstill_limit_ms(const relmq__snapshot *s, const relmq__seen_q
 {
 	int64_t limit_ms = s->settings->alerts.message_stuck_ms;
 	const relmq__report *r = q->report != NULL ? &q->report->sum : NULL;
+	if (r != NULL && r->rate > 0) /* from one call to the next */
+		limit_ms += 1000 * 1000 / r->rate;
 	if (r == NULL || r->longest_ms == 0 || r->bottleneck.cause >= RELMQ__CAUSE_PAUSE ||
 	    (q->row != NULL && q->row->failing_ms > 0))
 		return limit_ms;

@@ -199,7 +199,8 @@ static void apply_rule(relmq__evaluation *j, const char *subject)
 	j->only_standstills = j->no_cause = false;
 	j->subject = subject;
 	begin_answer(j);
-	j->rule->find(j);
+	if (!relmq__pause_explains(j))
+		j->rule->find(j);
 	j->subject = subject;
 	record(j, RELMQ__NO, 0, "");
 }

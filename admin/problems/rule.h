@@ -98,6 +98,12 @@ relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find
 relmq__rule_fn relmq__find_out_of_order;
 /* rules_progress.c */
 relmq__rule_fn relmq__find_standstill, relmq__find_stranded, relmq__find_database_went_back, relmq__find_queue_lost;
+/* rules_pause.c */
+relmq__rule_fn relmq__find_pause_ignored;
+/** Is the queue paused by hand, or was it a moment ago? `q` may be NULL. */
+bool relmq__seen_at_rest(const relmq__seen_queue *q);
+/** True: the rule would only find what a pause by hand is meant to do, so its answer is no. */
+bool relmq__pause_explains(const relmq__evaluation *j);
 /* rules_sagas.c */
 relmq__rule_fn relmq__find_saga_stuck;
 /* actions.c */

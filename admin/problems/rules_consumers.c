@@ -199,7 +199,7 @@ void relmq__find_queue_growing(relmq__evaluation *j)
 		relmq__evaluation_not_known(j, "the consumer has not counted the queue often enough yet");
 }
 
-/* The threshold is rounded up to a bound of the histogram. */
+/* The threshold is rounded up to a bound of the histogram. Under a rate, messages are late on purpose. */
 void relmq__find_latency(relmq__evaluation *j)
 {
 #define X(ms) ms,
@@ -207,7 +207,7 @@ void relmq__find_latency(relmq__evaluation *j)
 #undef X
 	char window[RELMQ__DURATION_SIZE], bound[RELMQ__DURATION_SIZE];
 	const relmq__report *r = live_report(j);
-	if (r == NULL)
+	if (r == NULL || r->rate > 0)
 		return;
 	size_t at = 0;
 	while (at + 2 < RELMQ_LATENCY_BUCKETS && bounds_ms[at] < j->limits->latency_ms)

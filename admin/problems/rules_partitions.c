@@ -153,7 +153,8 @@ void relmq__find_resize_stuck(relmq__evaluation *j)
 			relmq__evaluation_yes(j, (p->reported_at_ms - r->trouble_ms) * 1000,
 			    "process %lld on %s says: %s", (long long) p->report.pid, p->report.host, r->trouble);
 	}
+	int64_t now_us = j->snapshot->clock_us, began_us = now_us - j->queue->layout.age_ms * 1000;
 	if (knows_layout(j) && relmq__layout_resizes(&j->queue->layout) &&
-	    j->queue->layout.age_ms >= j->limits->message_stuck_ms)
+	    now_us - relmq__seen_unpaused_us(j->queue, began_us) >= j->limits->message_stuck_ms * 1000)
 		say_late_resize(j);
 }

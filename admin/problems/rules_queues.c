@@ -147,7 +147,9 @@ void relmq__find_keys_held(relmq__evaluation *j)
 	const relmq__seen_messages *held = &j->queue->held;
 	if (!relmq__evaluation_knows(j, &held->part))
 		return;
-	if (held->count > 0 && j->snapshot->clock_us - held->since_us >= j->limits->keys_held_ms * 1000) {
+	if (held->count > 0 &&
+	    j->snapshot->clock_us - relmq__seen_unpaused_us(j->queue, held->since_us) >=
+	        j->limits->keys_held_ms * 1000) {
 		relmq__evaluation_trace(j, held->msg_id.text, held->msg_id.len);
 		relmq__evaluation_yes(j, held->since_us, "key %s waits for message %s (%s)", held->key.text,
 		    held->msg_id.text, held->reason[0] != '\0' ? held->reason : "not tried yet");

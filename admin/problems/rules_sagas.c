@@ -19,6 +19,17 @@ static void say_stuck(relmq__evaluation *j, const relmq__seen_kind *kind)
 	    oldest->id, oldest->step, oldest->overdue ? RELMQ__SAGAS_OVERDUE_REASON : oldest->reason);
 }
 
+/* The time-outs wait in the saga's queue. */
+static bool is_paused(const relmq__snapshot *s, const char *kind)
+{
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		const relmq__saga_settings *saga = relmq__settings_saga(s->settings, q->name);
+		if (saga != NULL && strcmp(saga->name, kind) == 0)
+			return relmq__seen_at_rest(q);
+	}
+	return false;
+}
+
 void relmq__find_saga_stuck(relmq__evaluation *j)
 {
 	const relmq__seen_kinds *kinds = &j->snapshot->sagas;
@@ -28,7 +39,8 @@ void relmq__find_saga_stuck(relmq__evaluation *j)
 		relmq__evaluation_not_known(j, "only the first 1000 overdue sagas and 100 kinds of saga are read");
 	for (size_t i = 0; i < kinds->count; i++) {
 		j->subject = kinds->items[i].name;
-		if (kinds->items[i].examples.count > 0)
+		if (kinds->items[i].examples.count > 0 &&
+		    (kinds->items[i].stuck > 0 || !is_paused(j->snapshot, j->subject)))
 			say_stuck(j, &kinds->items[i]);
 	}
 }

@@ -289,6 +289,18 @@ static inline relmq__amount relmq__seen_parked(const relmq__seen_queue *q)
 		q->parked.count >= RELMQ__ROWS_SAMPLED };
 }
 
+/** NULL: the queue is not paused by hand. */
+static inline const relmq__hand_pause *relmq__seen_pause(const relmq__seen_queue *q)
+{
+	return q->row != NULL && q->row->pause.since_us != 0 ? &q->row->pause : NULL;
+}
+
+/** A time, or the end of the queue's last pause by hand if that is later: waiting counts from there. */
+static inline int64_t relmq__seen_unpaused_us(const relmq__seen_queue *q, int64_t since_us)
+{
+	return q->row != NULL && q->row->pause.resumed_us > since_us ? q->row->pause.resumed_us : since_us;
+}
+
 /** Does the router send messages to this partition? */
 static inline bool relmq__seen_partition_in_use(const relmq__seen_queue *q, unsigned partition)
 {

@@ -28,6 +28,7 @@ list(APPEND relmq_admin_sources
     admin/problems/rules_order.c
     admin/problems/rules_outbox.c
     admin/problems/rules_partitions.c
+    admin/problems/rules_pause.c
     admin/problems/rules_progress.c
     admin/problems/rules_queues.c
     admin/problems/rules_sagas.c

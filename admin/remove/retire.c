@@ -129,7 +129,7 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *v, const char *to)
 	return code == RELMQ_OK ? relmq__inventory_remove(r, v) : code;
 }
 
-int relmq__admin_queue(const relmq__settings *s, const relmq__args *a)
+int relmq__admin_retire(const relmq__settings *s, const relmq__args *a)
 {
 	const char *to = relmq__args_text(a, "--to");
 	if (a->operand_count != 1 || a->operands[0][0] == '\0' || strlen(a->operands[0]) > QUEUE_BYTES_MAX)

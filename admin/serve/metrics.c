@@ -165,6 +165,9 @@ static void add_queues(writer *w, const relmq__snapshot *s)
 	family(w, "queue_ready_messages", "gauge", "Messages that wait in the work queue and its partitions.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), q[i].ready);
+	family(w, "queue_paused_by_hand", "gauge", "1 if an operator has paused the queue.");
+	for (size_t i = 0; i < s->queue_count && s->all_queues.known; i++)
+		sample(w, LABELS("queue", q[i].name), relmq__seen_pause(&q[i]) != NULL);
 	family(w, "queue_retrying_messages", "gauge", "Messages that wait in the retry tiers.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), relmq__figures_retrying(s, &q[i]));

@@ -32,6 +32,15 @@ static void answer_metrics(relmq__routes *routes, const relmq__view *view, relmq
 	relmq__metrics_render(view, &r->body);
 }
 
+static void add_paused_queues(const relmq__snapshot *s, relmq__buf *out)
+{
+	relmq__json_array(out, "paused_by_hand");
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		if (relmq__seen_pause(q) != NULL)
+			relmq__json_string(out, NULL, q->name);
+	relmq__json_end_array(out);
+}
+
 static void answer_health(relmq__routes *routes, const relmq__view *view, relmq__request *r)
 {
 	static const char *const json[] = { [RELMQ__NOT_KNOWN] = "null", [RELMQ__NO] = "false", [RELMQ__YES] = "true" };
@@ -42,6 +51,7 @@ static void answer_health(relmq__routes *routes, const relmq__view *view, relmq_
 	relmq__json_object(&r->body, NULL);
 	relmq__json_raw(&r->body, "stands_still", json[standstill]);
 	relmq__findings_json(view->findings, &r->body);
+	add_paused_queues(view->snapshot, &r->body);
 	relmq__json_end_object(&r->body);
 	relmq__buf_adds(&r->body, "\n");
 }

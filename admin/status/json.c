@@ -154,6 +154,18 @@ static void add_lists(relmq__buf *b, const relmq__snapshot *s, const relmq__seen
 	relmq__json_end_object(b);
 }
 
+/* A queue that is not paused by hand has no such member. */
+static void add_pause(relmq__buf *b, const relmq__hand_pause *pause)
+{
+	if (pause == NULL)
+		return;
+	relmq__json_object(b, "paused_by_hand");
+	relmq__json_time(b, "since", pause->since_us, 0);
+	relmq__json_string(b, "who", pause->who);
+	relmq__json_string(b, "why", pause->why);
+	relmq__json_end_object(b);
+}
+
 static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 {
 	relmq__json_array(b, "queues");
@@ -171,6 +183,7 @@ static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 		}
 		relmq__json_end_array(b);
 		add_partitions(b, s, q);
+		add_pause(b, relmq__seen_pause(q));
 		add_lists(b, s, &q->lists);
 		relmq__json_end_object(b);
 	}

@@ -269,6 +269,17 @@ static void print_without_broker(const relmq__seen_queue *q)
 	(void) printf("%s\n", q->consumers == 0 ? ", no consumer" : "");
 }
 
+static void print_pause(const relmq__hand_pause *pause)
+{
+	char age[RELMQ__AGE_SIZE];
+	if (pause == NULL)
+		return;
+	relmq__age_text(pause->lasted_ms / 1000, age);
+	(void) printf("    paused by hand %s ago", age);
+	print_safely(" by ", pause->who, pause->why[0] != '\0' ? ": " : "");
+	print_safely("", pause->why, "\n");
+}
+
 static void print_queues(const relmq__snapshot *s)
 {
 	(void) printf("queues%s\n", relmq__without_broker(s) ? " (in the database, without a broker)" : "");
@@ -277,12 +288,14 @@ static void print_queues(const relmq__snapshot *s)
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		if (relmq__without_broker(s)) {
 			print_without_broker(q);
+			print_pause(relmq__seen_pause(q));
 			continue;
 		}
 		if (relmq__seen_partitioned(q))
 			print_partitions(q);
 		else
 			print_broker_queue(&q->work, q->consumers - q->work.consumers);
+		print_pause(relmq__seen_pause(q));
 		for (size_t i = 0; i < q->tier_count; i++)
 			print_broker_queue(&q->tiers[i], 0);
 		print_broker_queue(&q->parking, 0);
@@ -318,7 +331,9 @@ static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_repo
 		if (!p->live || strcmp(p->queue, q->queue) != 0)
 			continue;
 		(void) printf("    process %lld", (long long) p->report.pid);
-		print_safely(" on ", p->report.host, p->report.subscribed ? "\n" : ", not subscribed\n");
+		const char *state = p->report.subscribed ? "\n" : ", not subscribed\n";
+		print_safely(
+		    " on ", p->report.host, p->report.wants.stopped_for_us != 0 ? ", stopped for the pause\n" : state);
 		if (p->report.wants.note[0] != '\0')
 			print_safely("      ", p->report.wants.note, "\n");
 	}

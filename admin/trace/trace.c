@@ -67,6 +67,16 @@ static void add_notes(const relmq__trace_search *s, bool by_key)
 		        t, "only %zu messages are shown: trace one id, or a longer prefix", t->message_count));
 }
 
+/* No table says in which queue a message lies, so each pause is named. */
+static void add_pauses(relmq__trace *t, const relmq__queue_rows *rows)
+{
+	for (const relmq__queue_row *q = rows->all; q < rows->all + rows->count; q++)
+		if (q->pause.since_us != 0)
+			relmq__trace_add_note(t,
+			    relmq__trace_format(t, "queue %s is paused by hand, and its messages wait",
+			        relmq__trace_printable(t, q->queue, strlen(q->queue))));
+}
+
 relmq_code relmq__trace_read(
     relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq_error *err)
 {
@@ -79,6 +89,7 @@ relmq_code relmq__trace_read(
 	add_sagas(&search, what, by_key);
 	for (size_t i = 0; i < search.id_count; i++)
 		relmq__trace_message(&search, &search.ids[i]);
+	add_pauses(t, &search.queues);
 	relmq__queue_rows_free(&search.queues);
 	if (search.code != RELMQ_OK)
 		return relmq__db_give_up(db, search.code);

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/idset.h"
 #include "program/program.h"
+#include "records/queue_row.h"
 #include "records/report_read.h"
 #include "json/write.h"
 
@@ -34,6 +35,7 @@ typedef struct look { /* the trace owns the texts */
 	const char *id; /* as the trace writes it */
 	relmq__reports reports;
 	bool has_reports;
+	relmq__queue_rows rows;
 	int64_t relays; /* that are alive; -1: not known */
 	leg *legs;
 	size_t count;
@@ -155,6 +157,8 @@ static void read_causes(look *l)
 	static const char relays[] = "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)";
 	relmq_error ignored;
 	l->has_reports = relmq__reports_read(l->wait->db, &l->reports, &ignored) == RELMQ_OK;
+	if (relmq__queue_rows_read(l->wait->db, &l->rows, &ignored) != RELMQ_OK)
+		relmq__queue_rows_free(&l->rows);
 	if (relmq__db_number(l->wait->db, relays, 0, &l->relays, &ignored) != RELMQ_OK)
 		l->relays = -1;
 }
@@ -163,6 +167,7 @@ static void free_look(look *l)
 {
 	relmq__trace_free(&l->trace);
 	relmq__reports_free(&l->reports);
+	relmq__queue_rows_free(&l->rows);
 	free(l->legs);
 }
 

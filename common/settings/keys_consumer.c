@@ -122,6 +122,10 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    WHEN_SAFE("at once, and the default prefetch as told for that key"),
 	    .help = "exec, http: the most calls at once, each for another key; 0: each worker calls the handler for "
 	            "one batch at a time" },
+	{ "rate", DECIMAL(consumer_queue, rate), .fallback = "0", .min = 0, .max = 10000 * 1000,
+	    WHEN_SAFE("in each process that has it; the others' calls are not counted"),
+	    .help = "The most calls of the handler in a second, over all processes and with retries; 0.5 is one call "
+	            "in two seconds; 0: no limit" },
 	{ "on_retry", CHOICE(consumer_queue, on_retry), .fallback = "pass", .choices = retries,
 	    WHEN_SAFE("hold_key at once, and status names the retries that are still in a tier; pass when all "
 	              "consumers have it"),

@@ -72,7 +72,6 @@ typedef struct relmq__publisher_settings {
 	char *default_content_type; /* "": the message has none */
 	bool keep_sent;
 	bool doorbell;
-	bool few_indexes;
 	int64_t sent_retention_ms; /* 0: for ever */
 	int64_t rate_limit;        /* messages/s; 0: none                                */
 	int64_t breaker_after;     /* refusals in a row of one destination; 0: no breaker */

@@ -150,6 +150,7 @@ struct relmq_delivery {
 	struct {
 		size_t batch_limit;   /* the largest batch that may hold the delivery; 0: any */
 		uint64_t passed;      /* the worker's count of successes at the last database failure */
+		int64_t taken_ms;     /* from the mailbox */
 		int64_t picked_ms;    /* for the first time */
 		bool prepared;        /* for a row in message_deferred */
 		bool awaits_list;     /* it could not join its key's list, and waits for the list's end */

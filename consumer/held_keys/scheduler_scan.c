@@ -29,7 +29,7 @@ static relmq__take bounds_of(relmq__scheduler *k, unsigned queue_index)
 {
 	relmq__work_queue *q = &k->env->queues[queue_index];
 	size_t room = q->prefetch - q->held_in_flight;
-	if (is_locked_out(k, queue_index) || atomic_load(&q->agreed.makes_way))
+	if (is_locked_out(k, queue_index) || atomic_load(&q->agreed.leaves))
 		return (relmq__take){ 0 };
 	if (!q->without_broker)
 		return (relmq__take){ room, KEYS_MAX,

@@ -208,6 +208,12 @@ static void report(router *t)
 
 /* --- the thread ------------------------------------------------------------------------------ */
 
+static bool is_busy(const relmq__route *r)
+{
+	return !TAILQ_EMPTY(&r->deliveries) ||
+	    (relmq__layout_resizes(&r->layout) && !atomic_load(&r->queue->agreed.paused));
+}
+
 /* The first deliveries of a new process wait for its look at the members, which may begin a resize. */
 static bool needs_layout(relmq__route *r)
 {
@@ -215,7 +221,7 @@ static bool needs_layout(relmq__route *r)
 	if (consumed && !r->was_consumed)
 		r->refresh_at_ms = 0;
 	r->was_consumed = consumed;
-	return !TAILQ_EMPTY(&r->deliveries) || relmq__layout_resizes(&r->layout) || relmq__now_ms() >= r->refresh_at_ms;
+	return is_busy(r) || relmq__now_ms() >= r->refresh_at_ms;
 }
 
 static void turn(router *t)
@@ -251,8 +257,7 @@ static void wait_for_work(router *t)
 	t->fds[n++] = (struct pollfd){ .fd = relmq__queue_fd(t->env->mailboxes->to_router), .events = POLLIN };
 	EACH_ROUTE(t, r)
 	{
-		bool busy = !TAILQ_EMPTY(&r->deliveries) || relmq__layout_resizes(&r->layout);
-		wait_ms = relmq__earlier(wait_ms, busy ? BUSY_MS : 2 * REPORT_MS);
+		wait_ms = relmq__earlier(wait_ms, is_busy(r) ? BUSY_MS : 2 * REPORT_MS);
 		wait_ms = relmq__earlier(wait_ms, relmq__sender_sleep_ms(&r->sender));
 		t->fds[n++] = (struct pollfd){ .fd = relmq__conn_fd(&r->sender.conn), .events = POLLIN };
 	}

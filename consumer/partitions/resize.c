@@ -217,6 +217,8 @@ static relmq_code go_on(relmq__route *r, relmq__db *db, bool *changed, relmq_err
 relmq_code relmq__resize_advance(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err)
 {
 	const relmq__layout *l = &r->layout;
+	if (atomic_load(&r->queue->agreed.paused)) /* nobody would take the markers out of the partitions */
+		return RELMQ_OK;
 	if (r->missing)
 		replace_missing(r);
 	if (!relmq__layout_resizes(l))

@@ -252,3 +252,11 @@ void relmq__throttle_forget(relmq__throttle *p)
 	p->health.failed.count = p->health.in_a_row = 0;
 	(void) pthread_mutex_unlock(&p->lock);
 }
+
+void relmq__throttle_rest(relmq__throttle *p)
+{
+	(void) pthread_mutex_lock(&p->lock);
+	p->health.failed.count = p->health.in_a_row = p->refused.count = 0;
+	p->health.outage_since_ms = p->refused_since_ms = 0;
+	(void) pthread_mutex_unlock(&p->lock);
+}

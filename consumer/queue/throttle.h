@@ -79,5 +79,7 @@ relmq__service_health relmq__throttle_health(relmq__throttle *p);
 void relmq__throttle_set_outage(relmq__throttle *p, const relmq__service_health *seen, int64_t since_ms);
 /** Forgets the failures in a row, which are too old to say anything about the service. */
 void relmq__throttle_forget(relmq__throttle *p);
+/** The same during a pause by hand, which also stops the clocks of an outage and of refusals. */
+void relmq__throttle_rest(relmq__throttle *p);
 
 #endif

@@ -20,16 +20,29 @@ relmq_code relmq__work_queue_configure(
 	return relmq__identity_parse(&q->identity, entry->id_from, err);
 }
 
+enum { RATE_PREFETCH_MS = 30000 };
+
+/* More than the rate lets start soon would only wait for the broker's consumer time-out. */
+static size_t prefetch_for(const relmq__work_queue *q, const relmq__consumer_settings *s)
+{
+	const relmq__consumer_queue *entry = q->settings;
+	int64_t prefetch = relmq__settings_prefetch(s, (int64_t) q->concurrency);
+	bool has_long_calls = q->concurrency > 0 && entry->handler_timeout_ms > RATE_PREFETCH_MS;
+	int64_t soon = entry->rate * (has_long_calls ? entry->handler_timeout_ms : RATE_PREFETCH_MS) / 1000000;
+	return (size_t) (entry->rate > 0 ? relmq__earlier(prefetch, 2 + soon / entry->partitions) : prefetch);
+}
+
 void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__consumer_settings *s)
 {
 	q->index = index;
 	/* An application may give a callback to a queue that its configuration has with another handler. */
 	q->concurrency = relmq__handler_is_external(q->handler) ? (size_t) q->settings->concurrency : 0;
-	q->prefetch = (size_t) relmq__settings_prefetch(s, (int64_t) q->concurrency);
+	q->prefetch = prefetch_for(q, s);
 	atomic_store(&q->agreed.prefetch, q->prefetch);
 	atomic_store(&q->agreed.holds_keys, q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);
 	atomic_store(&q->partitioning.in_use, q->settings->partitions > 1);
 	relmq__throttle_init(&q->throttle, q->concurrency, q->settings->outage_limit_ms);
+	relmq__call_rate_init(&q->rate, q->settings->rate);
 	relmq__repeats_init(&q->retry_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->parking_log, RELMQ_LOG_WARN, "failure publisher");
 	relmq__repeats_init(&q->answer_log, RELMQ_LOG_INFO, "worker");

@@ -7,6 +7,7 @@
 #include "consumer/delivery/identity.h"
 #include "consumer/queue/handler.h"
 #include "consumer/queue/partitioning.h"
+#include "consumer/queue/rate.h"
 #include "consumer/queue/throttle.h"
 #include "consumer/queue/turns.h"
 
@@ -29,7 +30,10 @@ typedef struct relmq__work_queue {
 		_Atomic int64_t prefetch_changed_ms; /* 0: not since this process began */
 		atomic_bool holds_keys;
 		atomic_bool gets_appends; /* relmq_broker says "none", so a list may begin at any moment */
-		atomic_bool makes_way;    /* this process fails, and leaves the queue to one that can work */
+		atomic_bool paused;       /* by hand */
+		atomic_bool leaves;       /* it is paused, or this process makes way for one that can work */
+		_Atomic int64_t
+		    paused_ms; /* the length of a pause by hand for which the inbox must keep its ids longer */
 		atomic_bool beside_older; /* a process of 0.3.0 or earlier runs, which reads none of this */
 	} agreed;
 
@@ -39,14 +43,15 @@ typedef struct relmq__work_queue {
 	bool parks;             /* the queue parks rejected messages itself; set before its first delivery */
 
 	/* Written by the key scheduler. */
-	size_t held_in_flight;   /* its deliveries of this queue that are not settled */
-	int64_t locked_until_ms; /* a lock blocks this queue's leases */
+	_Atomic size_t held_in_flight; /* its deliveries of this queue that are not settled */
+	int64_t locked_until_ms;       /* a lock blocks this queue's leases */
 
 	/* Written by the workers. */
 	_Atomic int64_t paused_until_ms; /* a C handler has asked for a pause; 0: never */
 	atomic_int single_runs;          /* that are left before batches resume: see transaction/finish.c */
 	relmq__turns turns;              /* after deadlocks */
 	relmq__throttle throttle;
+	relmq__call_rate rate;
 
 	/* Written by several threads. */
 	_Atomic unsigned lists_version; /* rises when a list may have begun that a worker does not know of */

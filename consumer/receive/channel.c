@@ -116,7 +116,7 @@ static void note_consumed(relmq__receiver *r, size_t index, bool consumed)
 static bool must_wait(const relmq__work_queue *q)
 {
 	const relmq__partitioning *p = &q->partitioning;
-	return atomic_load(&q->agreed.makes_way) || atomic_load(&p->resizes) ||
+	return atomic_load(&q->agreed.leaves) || atomic_load(&p->resizes) ||
 	    (atomic_load(&p->in_use) && atomic_load(&p->refusing) != 0);
 }
 

@@ -1,5 +1,6 @@
-/* consumer/receive/leaving.c - closes the channels that another process should get, or that have an old prefetch. Each
- * close uses up a delivery of the messages in hand, so a channel stays while the broker would soon park one of them. */
+/* consumer/receive/leaving.c - closes the channels that another process should get, that have a paused queue, or an old
+ * prefetch. Each close uses up a delivery of the messages in hand, so a channel stays while the broker would soon park
+ * one of them. */
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -55,7 +56,7 @@ static void follow_agreement(relmq__channel *c)
 		const relmq__work_queue *q = &e->queues[i];
 		size_t prefetch = prefetch_of(c, i), agreed = atomic_load(&q->agreed.prefetch);
 		bool renews = prefetch != agreed && is_idle(c);
-		if (prefetch == 0 || !(renews || atomic_load(&q->agreed.makes_way)))
+		if (prefetch == 0 || !(renews || atomic_load(&q->agreed.leaves)))
 			continue;
 		if (renews && is_main)
 			LOG_INFO("receiver", "queue %s: this process subscribes anew with prefetch %zu",

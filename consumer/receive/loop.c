@@ -102,7 +102,7 @@ static void serve_without_broker(relmq__receiver *r)
 	if (atomic_exchange(&r->main.state->generation, up) == 0 && up)
 		relmq__queue_wake(e->mailboxes->to_scheduler);
 	for (size_t i = 0; i < e->queue_count; i++) {
-		relmq__reporter_subscribed(e->reporter, i, up && !atomic_load(&e->queues[i].agreed.makes_way));
+		relmq__reporter_subscribed(e->reporter, i, up && !atomic_load(&e->queues[i].agreed.leaves));
 		relmq__work_queue_tick_logs(&e->queues[i]);
 	}
 	if (up && !r->has_begun)

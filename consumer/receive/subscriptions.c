@@ -159,7 +159,7 @@ bool relmq__subscriptions_tick(relmq__receiver *r)
 	for (unsigned i = 0; i < r->env->queue_count; i++) {
 		const relmq__partitioning *p = &r->env->queues[i].partitioning;
 		relmq__partition_set closed =
-		    atomic_load(&r->env->queues[i].agreed.makes_way) ? 0 : ~atomic_load(&p->subscribed);
+		    atomic_load(&r->env->queues[i].agreed.leaves) ? 0 : ~atomic_load(&p->subscribed);
 		if (open_one(r, i, atomic_load(&p->owned) & closed) || open_one(r, i, atomic_load(&p->backed) & closed))
 			return true;
 	}

@@ -64,7 +64,7 @@ void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report
 {
 	relmq__report_wants *was = &r->queues[queue].wants;
 	(void) pthread_mutex_lock(&r->notes_lock);
-	bool news = now->failing != was->failing;
+	bool news = now->failing != was->failing || now->stopped_for_us != was->stopped_for_us;
 	*was = *now;
 	(void) pthread_mutex_unlock(&r->notes_lock);
 	if (news)

@@ -91,6 +91,7 @@ void relmq__reporter_name_queue(relmq__reporter *r, size_t queue, const relmq__c
 	relmq__report_copy_text(q->report.host, sizeof(q->report.host), host);
 	q->report.timeout_ms =
 	    relmq__handler_kind_is_external(settings->handler.kind) ? settings->handler_timeout_ms : 0;
+	q->report.rate = settings->rate;
 	q->report.pid = getpid();
 	q->report.started_at_ms = relmq__now_ms();
 }

@@ -41,7 +41,7 @@ void relmq__reporter_subscribed(relmq__reporter *r, size_t queue, bool subscribe
 /** The same, except for a trouble. `highest` is that of the layout: those partitions count as part of the queue. */
 void relmq__reporter_partitions(
     relmq__reporter *r, size_t queue, const relmq__report_partitions *now, unsigned highest);
-/** A change of `failing` is reported at once. */
+/** A change of `failing` or `stopped_for_us` is reported at once. */
 void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report_wants *now);
 /** For how long the reporter has now been waiting for the database. Its statements are short, unlike a handler's. */
 int64_t relmq__reporter_waits_ms(const relmq__reporter *r);

@@ -17,11 +17,13 @@ typedef struct queue_tally {
 	_Atomic uint64_t done, retried, parked, duplicates, ids_reused;
 	relmq__histogram latency;
 	atomic_bool subscribed;
+	_Atomic int64_t resumed_us;
 	relmq__report_failure failure, uncertain; /* from here on under queues_lock */
 	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
 	relmq__pauses pauses;
 	relmq__pressure waiting; /* for a call */
-	relmq__pressure too_few_keys;
+	relmq__pressure too_few_keys, for_rate;
+	bool rate_refused; /* since its last permit */
 	relmq__report_incident overtaken;
 	size_t concurrency, allowed, prefetch;
 } queue_tally;
@@ -115,7 +117,7 @@ void relmq__tally_ended(relmq__tally *t, const relmq_delivery *d, bool may_repea
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
-/* A later attempt, a replay, and a SCHEDULED row until it was due have waited on purpose. The reports leave that out.
+/* A later attempt, a replay, a SCHEDULED row and a paused queue have waited on purpose. The reports leave that out.
  * relmq_consumer_stats.latency promises the time since the INSERT, and the attempt as a handler sees it. */
 static void count_latency(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
 {
@@ -124,6 +126,8 @@ static void count_latency(relmq__tally *t, queue_tally *q, const relmq_delivery 
 	if (created_us <= 0 || d->attempt > 1 || ahead_us == 0)
 		return;
 	int64_t now_us = relmq__now_us() + ahead_us, due_us = relmq__msg_header_int(d->msg, "x-relmq-due-us", 0);
+	int64_t resumed_us = relmq__earlier(atomic_load(&q->resumed_us), now_us);
+	due_us = resumed_us > due_us ? resumed_us : due_us;
 	if (relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) == 0)
 		relmq__histogram_add(&q->latency, now_us - (due_us > created_us ? due_us : created_us), 1);
 	if (relmq_delivery_attempt(d) <= 1)
@@ -259,6 +263,24 @@ void relmq__tally_prefetch(relmq__tally *t, size_t queue, size_t prefetch, bool 
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
+void relmq__tally_rate(relmq__tally *t, unsigned worker, size_t queue, int64_t wait_ms, bool has_backlog)
+{
+	queue_tally *q = &t->queues[queue];
+	worker_tally *w = &t->workers[worker];
+	(void) pthread_mutex_lock(&w->lock);
+	w->by_queue[queue].since_ms += wait_ms;
+	(void) pthread_mutex_unlock(&w->lock);
+	(void) pthread_mutex_lock(&t->queues_lock);
+	relmq__pressure_set(&q->for_rate, wait_ms > 0 || (q->rate_refused && has_backlog), relmq__now_ms());
+	q->rate_refused = wait_ms > 0;
+	(void) pthread_mutex_unlock(&t->queues_lock);
+}
+
+void relmq__tally_resumed(relmq__tally *t, size_t queue, int64_t at_us)
+{
+	atomic_store(&t->queues[queue].resumed_us, at_us);
+}
+
 void relmq__tally_pause(relmq__tally *t, size_t queue, int64_t until_ms, bool refused, const char *reason)
 {
 	queue_tally *q = &t->queues[queue];
@@ -276,11 +298,12 @@ bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed)
 
 /* --- reading --------------------------------------------------------------------------------- */
 
-/* A busy key keeps only one worker behind, and more workers would not help it. So most workers must be behind. */
-static void read_workers(relmq__tally *t, size_t queue, relmq__report *out)
+/* A busy key keeps only one worker behind, and more workers would not help it. So most workers must be behind. True: a
+ * worker or a caller has a delivery of the queue. */
+static bool read_workers(relmq__tally *t, size_t queue, relmq__report *out)
 {
 	int64_t workers = 0, behind = 0, least_ms = INT64_MAX;
-	bool has_deliveries = false;
+	bool has_deliveries = false, any = false;
 	out->longest_ms = 0;
 	out->longest_id[0] = '\0';
 	for (worker_tally *w = t->workers; w < t->workers + t->worker_count; w++) {
@@ -289,6 +312,7 @@ static void read_workers(relmq__tally *t, size_t queue, relmq__report *out)
 		int64_t now_ms = relmq__now_ms(), behind_ms = relmq__pressure_ms(&w->behind, now_ms);
 		workers += w->ordinary;
 		has_deliveries = has_deliveries || (w->ordinary && o->turn == w->turn);
+		any = any || o->turn == w->turn;
 		if (o->turn == w->turn && now_ms - o->since_ms > out->longest_ms) {
 			out->longest_ms = now_ms - o->since_ms;
 			relmq__report_copy_text(out->longest_id, sizeof(out->longest_id), o->id);
@@ -302,6 +326,7 @@ static void read_workers(relmq__tally *t, size_t queue, relmq__report *out)
 	out->bottleneck = (relmq__report_bottleneck){ RELMQ__CAUSE_NONE };
 	if (has_deliveries && behind * 2 > workers)
 		out->bottleneck = (relmq__report_bottleneck){ RELMQ__CAUSE_WORKERS, least_ms, workers, workers, "" };
+	return any;
 }
 
 /* These causes take precedence over the workers. */
@@ -309,10 +334,13 @@ static void read_pause_and_calls(const relmq__tally *t, queue_tally *q, relmq__r
 {
 	int64_t now_ms = relmq__now_ms(), calls_ms = relmq__pressure_ms(&q->waiting, now_ms);
 	int64_t keys_ms = relmq__pressure_ms(&q->too_few_keys, now_ms), prefetch = (int64_t) q->prefetch;
+	int64_t rate_ms = relmq__pressure_ms(&q->for_rate, now_ms);
 	if (relmq__pauses_last(&q->pauses, atomic_load(&q->done), now_ms)) {
 		relmq__cause cause = q->pauses.refused ? RELMQ__CAUSE_REFUSAL : RELMQ__CAUSE_PAUSE;
 		*b = (relmq__report_bottleneck){ .cause = cause, .for_ms = now_ms - q->pauses.since_ms };
 		memcpy(b->reason, q->pauses.reason, sizeof(b->reason));
+	} else if (rate_ms >= t->burst_ms) {
+		*b = (relmq__report_bottleneck){ .cause = RELMQ__CAUSE_RATE, .for_ms = rate_ms };
 	} else if (q->concurrency > 0 && calls_ms >= t->burst_ms) {
 		relmq__cause cause = q->allowed < q->concurrency ? RELMQ__CAUSE_OVERLOAD : RELMQ__CAUSE_CONCURRENCY;
 		*b = (relmq__report_bottleneck){ cause, calls_ms, (int64_t) q->concurrency, (int64_t) q->allowed, "" };
@@ -345,8 +373,10 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	RELMQ__REPORT_COUNTERS(X)
 #undef X
 	relmq__histogram_read(&q->latency, &out->total.latency);
-	read_workers(t, queue, out);
+	bool has_deliveries = read_workers(t, queue, out);
 	(void) pthread_mutex_lock(&t->queues_lock);
+	if (!has_deliveries)
+		relmq__pressure_set(&q->for_rate, false, relmq__now_ms());
 	out->overtaken = q->overtaken;
 	out->failure = q->failure;
 	out->uncertain = q->uncertain;

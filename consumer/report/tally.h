@@ -29,6 +29,11 @@ void relmq__tally_behind(relmq__tally *t, unsigned worker, bool behind);
 void relmq__tally_calls(relmq__tally *t, size_t queue, size_t concurrency, size_t allowed, bool waiting);
 /** `too_few_keys`: there is room for more calls, but all of the `prefetch` deliveries wait for their keys. */
 void relmq__tally_prefetch(relmq__tally *t, size_t queue, size_t prefetch, bool too_few_keys);
+/** Notes what the queue's rate has answered a worker. That wait does not count as time of its oldest delivery.
+ *  `has_backlog`: the process has further deliveries of the queue. */
+void relmq__tally_rate(relmq__tally *t, unsigned worker, size_t queue, int64_t wait_ms, bool has_backlog);
+/** Notes when a pause by hand has ended, by the database's clock. No latency counts from an earlier time. */
+void relmq__tally_resumed(relmq__tally *t, size_t queue, int64_t at_us);
 /** Notes a pause of a queue, which ends by itself. `refused`: the service refuses the caller. */
 void relmq__tally_pause(relmq__tally *t, size_t queue, int64_t until_ms, bool refused, const char *reason);
 /** True if that is a change. */

@@ -30,7 +30,8 @@ typedef struct queue_state {
 	unsigned steady_rounds; /* since a value last rose */
 	uint64_t accepted;      /* the throttle's, at the last round */
 	int64_t peer_works_ms;  /* since when another process could work; 0: none can */
-	unsigned forgotten;     /* how often, since the last acceptance */
+	bool makes_way;
+	unsigned forgotten; /* how often, since the last acceptance */
 } queue_state;
 
 struct relmq__agreement {
@@ -112,7 +113,7 @@ static void agree_on_prefetch(step *s)
 	int64_t own = s->state->wants.prefetch, value = s->row->prefetch;
 	int64_t wanted = s->peers->prefetch > own ? s->peers->prefetch : own;
 	int64_t was = s->a->round == 0 ? value : (int64_t) atomic_load(&s->q->agreed.prefetch);
-	if (value != was || !atomic_load(&s->q->partitioning.consumed))
+	if (value != was || !atomic_load(&s->q->partitioning.consumed) || atomic_load(&s->q->agreed.paused))
 		s->state->steady_rounds = 0;
 	bool fits = !s->peers->older && s->peers->in_hand <= wanted && s->state->wants.in_hand <= wanted;
 	bool steady = s->state->steady_rounds >= (s->peers->count > 0 ? STEADY_ROUNDS : 2);
@@ -190,10 +191,43 @@ static void decide_to_make_way(step *s)
 	    atomic_load(&s->q->throttle.retry_after_until_ms) < h->failed_ms + after_ms;
 	if (goes)
 		NOTE(s, "its handler fails, so it has left the queue to the other consumers");
-	if (!atomic_exchange(&s->q->agreed.makes_way, goes) && goes)
+	if (goes && !s->state->makes_way)
 		LOG_WARN("worker", "queue %s: the handler has failed for %lld s, so this process makes way for another",
 		    s->q->settings->queue, (long long) (now_ms - h->since_ms) / 1000);
+	s->state->makes_way = goes;
 	s->state->wants.failing = fails(h);
+	atomic_store(&s->q->agreed.leaves, goes || atomic_load(&s->q->agreed.paused));
+}
+
+/* --- the operator's hand --------------------------------------------------------------------- */
+
+/* The flag is set before the deliveries are counted: a worker that has missed it still has its delivery. */
+static void follow_pause(step *s)
+{
+	relmq__work_queue *q = s->q;
+	const relmq__hand_pause *p = &s->row->pause;
+	bool paused = p->since_us != 0, was_paused = atomic_exchange(&q->agreed.paused, paused);
+	if (paused && !was_paused)
+		LOG_INFO("worker", "queue %s is paused by hand, so this process finishes what runs and leaves it",
+		    q->settings->queue);
+	else if (was_paused && !paused)
+		LOG_INFO("worker", "queue %s is resumed", q->settings->queue);
+	if (paused || was_paused)
+		relmq__throttle_rest(&q->throttle);
+	bool has_stopped = s->state->wants.stopped_for_us == p->since_us ||
+	    atomic_load(&q->in_hand) + atomic_load(&q->held_in_flight) == 0;
+	s->state->wants.stopped_for_us = has_stopped ? p->since_us : 0;
+	bool is_forgotten = p->ended_ms > s->a->settings->consumer.inbox_retention_ms;
+	atomic_store(&q->agreed.paused_ms, is_forgotten ? 0 : p->lasted_ms);
+	relmq__tally_resumed(relmq__reporter_tally(s->a->sessions->reporter), q->index, p->resumed_us);
+}
+
+static void share_rate(step *s)
+{
+	atomic_store(&s->q->rate.peers, s->peers->count);
+	if (relmq__call_rate_is_alone(&s->q->rate))
+		NOTE(s,
+		    "it cannot write relmq_layout, so it uses only an equal share of the rate, even if others are idle");
 }
 
 /* --- a round --------------------------------------------------------------------------------- */
@@ -231,6 +265,8 @@ static relmq_code run_step(step *s, const relmq__queue_rows *rows, relmq_error *
 	    (row == NULL || row->vhost[0] == '\0' || s->q->without_broker ||
 	        strcmp(row->vhost, s->a->settings->rabbitmq.vhost) == 0);
 	s->row = is_own && row != NULL ? row : &none;
+	if (!rows->unreadable) /* a pause outlasts a lost right */
+		follow_pause(s);
 	s->health = relmq__throttle_health(&s->q->throttle);
 	if (s->a->round == 0 && check_name(s, err) != RELMQ_OK)
 		return err->code;
@@ -240,7 +276,8 @@ static relmq_code run_step(step *s, const relmq__queue_rows *rows, relmq_error *
 	if (s->q->settings->consumers != RELMQ__CONSUMERS_ALL && !s->q->without_broker)
 		agree_on_prefetch(s);
 	agree_on_held_keys(s);
-	if (is_own)
+	share_rate(s);
+	if (is_own && !atomic_load(&s->q->agreed.paused))
 		keep_outage_clock(s);
 	forget_old_failures(s);
 	decide_to_make_way(s);

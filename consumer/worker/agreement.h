@@ -1,6 +1,7 @@
 /* consumer/worker/agreement.h - keeps this process in line with each queue's row and with the queue's other processes:
- * the inbox's name, the prefetch, on_retry, the clock of an outage, and who makes way. It writes `agreed` of each work
- * queue. Any worker that has a session and is between two turns does this; ../queue/README.md has the rules. */
+ * the inbox's name, the prefetch, on_retry, the clock of an outage, who makes way, and a pause by hand. It writes
+ * `agreed` of each work queue. Any worker that has a session and is between two turns does this; ../queue/README.md has
+ * the rules. */
 #ifndef RELMQ_CONSUMER_WORKER_AGREEMENT_H
 #define RELMQ_CONSUMER_WORKER_AGREEMENT_H
 

@@ -12,8 +12,10 @@ void relmq__worker_take_new(relmq__worker_context *w)
 	void *items[256];
 	size_t n;
 	while ((n = relmq__queue_pop_many(w->self->in, items, sizeof(items) / sizeof(items[0]))) > 0) {
+		int64_t now_ms = relmq__now_ms();
 		for (size_t i = 0; i < n; i++) {
 			relmq_delivery *d = items[i];
+			d->worker.taken_ms = now_ms;
 			relmq__worker_queue_add(&w->queue, d);
 			w->lists[d->queue_index].often_redelivered |= d->broker.often_redelivered;
 		}

@@ -1,5 +1,6 @@
 /* consumer/worker/defer.c - chooses the deliveries that leave the prefetch for message_deferred: those of blocked keys,
- * when they keep other keys in the broker, and those that the broker would soon park for their many deliveries.
+ * when they keep other keys in the broker, those that the broker would soon park for their many deliveries, and those
+ * that wait so long for the queue's rate that the broker would take them back.
  *
  * A key moves from its first delivery on, in order. So a delivery that is in a call gets a row too: after a crash it
  * would otherwise join the end of the list. Its row waits for the claim, and is a duplicate if the call succeeds.
@@ -15,6 +16,7 @@
 enum {
 	BLOCKED_MS = 2000, /* from a delivery's first try */
 	LOOK_MS = 100,
+	RATE_MS = 300000,  /* in a worker queue; the broker's consumer time-out is 30 minutes by default */
 	COUNT_MS = 1000,   /* for which a count of the rows is trusted */
 	OUTAGE_MS = 30000, /* between two moves while the service is down: further keys would probably fail too */
 	ROWS_MAX = 100000, /* a longer backlog stays in the broker */
@@ -28,6 +30,7 @@ typedef struct move {
 	relmq__idset keys, begun; /* that move; that have a delivery in `ds` */
 	relmq_delivery *ds[MOVE_MAX];
 	size_t count;
+	const char *why;
 } move;
 
 /* --- the lists that exist -------------------------------------------------------------------- */
@@ -86,15 +89,20 @@ static bool has_idle_worker(const relmq__mailboxes *m)
 	return false;
 }
 
-/* The prefetch is full, and yet another key could start. An older consumer follows lists only if it holds keys. */
+/* An older consumer follows lists only if it holds keys. */
+static bool all_follow_lists(const relmq__work_queue *q)
+{
+	return !atomic_load(&q->agreed.beside_older) || atomic_load(&q->agreed.holds_keys);
+}
+
+/* The prefetch is full, and yet another key could start. */
 static bool needs_room(const relmq__worker_context *w, const relmq__work_queue *q, bool stuck)
 {
 	if (stuck && q->without_broker) /* the key scheduler takes only what it expects to run soon */
 		return has_idle_worker(w->env->mailboxes);
 	size_t prefetch = atomic_load(&q->agreed.prefetch);
 	prefetch = q->prefetch < prefetch ? q->prefetch : prefetch; /* a subscription may be older than the agreement */
-	if (atomic_load(&q->in_hand) < prefetch - prefetch / 8 ||
-	    (atomic_load(&q->agreed.beside_older) && !atomic_load(&q->agreed.holds_keys)))
+	if (atomic_load(&q->in_hand) < prefetch - prefetch / 8 || !all_follow_lists(q))
 		return false;
 	if (q->concurrency > 0)
 		return w->external.queues[q->index].calls.count < q->concurrency;
@@ -125,6 +133,19 @@ static bool choose_often_redelivered(move *m)
 {
 	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
 		if (d->queue_index == m->q->index && d->broker.often_redelivered && !d->worker.has_row)
+			(void) relmq__idset_add(&m->keys, d->key.order);
+	return m->keys.count > 0;
+}
+
+/* The rate lowers the prefetch, but that cannot fall during a backlog. */
+static bool choose_overdue(move *m)
+{
+	int64_t before_ms = relmq__now_ms() - RELMQ_FAIL_NUMBER("defer.rate_ms", RATE_MS);
+	if (m->q->rate.burst == 0 || !all_follow_lists(m->q))
+		return false;
+	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
+		if (d->queue_index == m->q->index && d->worker.taken_ms < before_ms && d->row.series == NULL &&
+		    d->inbox.epoch == 0)
 			(void) relmq__idset_add(&m->keys, d->key.order);
 	return m->keys.count > 0;
 }
@@ -237,9 +258,12 @@ static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
 	relmq_code code = RELMQ_OK;
 	int64_t wait_ms = 0;
 	known->often_redelivered = known->often_redelivered && choose_often_redelivered(m);
-	if (known->often_redelivered) {
+	if (known->often_redelivered || choose_overdue(m)) {
+		m->why = known->often_redelivered ? "the broker has delivered them many times"
+		                                  : "they have waited long for the queue's rate";
 		code = move_keys(m, err);
 	} else if (needs_room(m->w, m->q, stuck) && choose_blocked(m, stuck)) {
+		m->why = "their keys are blocked and fill the prefetch";
 		code = move_blocked(m, err);
 		if (relmq__throttle_health(&m->q->throttle).failed.count == RELMQ__SEVERAL)
 			wait_ms = RELMQ_FAIL_NUMBER("defer.outage_ms", OUTAGE_MS);
@@ -261,9 +285,7 @@ static size_t try_queue(relmq__worker_context *w, relmq__work_queue *q, bool stu
 	} else if (m.count > 0 && !q->without_broker) {
 		relmq__repeats_log(&q->defer_log,
 		    "queue %s: %zu message(s) go on waiting in message_deferred, because %s", q->settings->queue,
-		    m.count,
-		    w->lists[q->index].often_redelivered ? "the broker has delivered them many times"
-		                                         : "their keys are blocked and fill the prefetch");
+		    m.count, m.why);
 	}
 	relmq__idset_free(&m.keys);
 	relmq__idset_free(&m.begun);
@@ -276,7 +298,8 @@ bool relmq__worker_defer(relmq__worker_context *w, bool stuck)
 	int64_t now_ms = relmq__now_ms();
 	for (size_t i = 0; i < w->env->queue_count && w->db.mysql != NULL; i++)
 		if (w->queue.queues[i].count > 0 && now_ms >= w->lists[i].defer_at_ms &&
-		    (w->lists[i].often_redelivered || needs_room(w, &w->env->queues[i], stuck)))
+		    (w->lists[i].often_redelivered || w->env->queues[i].rate.burst > 0 ||
+		        needs_room(w, &w->env->queues[i], stuck)))
 			moved += try_queue(w, &w->env->queues[i], stuck);
 	return moved > 0;
 }

@@ -15,7 +15,7 @@ enum { IDLE_MS = 200, END_SILENT_MS = 1000 };
 static bool is_stale(const relmq__worker_context *w, const relmq_delivery *d)
 {
 	return relmq__delivery_stale(d, &w->env->control->draining) ||
-	    (d->row.series != NULL && atomic_load(&w->env->queues[d->queue_index].agreed.makes_way));
+	    (d->row.series != NULL && atomic_load(&w->env->queues[d->queue_index].agreed.leaves));
 }
 
 /* Stale deliveries will be delivered again, and recalled ones go to their partitions. One that an external handler was
@@ -193,6 +193,8 @@ static bool init(relmq__worker_context *w, const relmq__worker_env *e)
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
 	w->lists = calloc(e->queue_count, sizeof(*w->lists));
 	bool ok = w->lists != NULL && relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
+	for (size_t i = 0; ok && i < e->queue_count; i++)
+		w->queue.queues[i].most = e->queues[i].rate.burst;
 	return relmq__external_init(&w->external, e->queues, e->queue_count) && ok && w->picked != NULL;
 }
 

@@ -118,6 +118,7 @@ typedef struct relmq__worker_context {
 	size_t picked_count, batch_max;
 	relmq__known_lists *lists; /* by index of the queue */
 	int64_t end_silent_at_ms;  /* the next look for the sessions of silent processes */
+	relmq__permit permit;      /* the last that a queue's rate gave */
 	relmq__upkeep upkeep;
 } relmq__worker_context;
 
@@ -149,6 +150,19 @@ bool relmq__worker_defer(relmq__worker_context *w, bool stuck);
 bool relmq__worker_call_hangs(const relmq_delivery *d);
 /** Ends a delivery whose row is written, unless it has had its effect. Any other outcome is left to the row's run. */
 void relmq__worker_leave_to_row(relmq_delivery *d);
+
+/* --- pace.c ---------------------------------------------------------------------------------- */
+
+/* A pause by hand and the rate, for the queue of the picked deliveries. A queue that is held back is not picked for a
+ * while, and other queues go on. */
+
+bool relmq__pace_is_paused(relmq__worker_context *w);
+/** Call last before the claim: may so many calls begin now? */
+bool relmq__pace_permits(relmq__worker_context *w, size_t calls);
+/** No handler was called after all. */
+void relmq__pace_give_back(relmq__worker_context *w);
+/** Call after the run, with the number of deliveries that have left the worker. */
+void relmq__pace_adapt(relmq__worker_context *w, size_t permitted, size_t finished);
 
 /* --- run.c ----------------------------------------------------------------------------------- */
 

@@ -175,6 +175,8 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 	relmq_error err;
 	int64_t began_ms = relmq__now_ms();
 	relmq_code code = relmq__transaction_single(&w->transaction, d, &err);
+	if (d->state == RELMQ__DELIVERY_DUPLICATE)
+		relmq__pace_give_back(w);
 	if (code == RELMQ_EDB)
 		note_db_failure(w, d, relmq__now_ms() - began_ms, &err);
 	else if (code != RELMQ_OK)
@@ -281,9 +283,14 @@ static void during_call(void *arg)
 static void run_claimed(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
 	unsigned queue_index = ds[0]->queue_index;
-	for (size_t i = 0; i < n; i++)
+	bool has_calls = false;
+	for (size_t i = 0; i < n; i++) {
+		has_calls = has_calls || ds[i]->inbox.epoch != 0;
 		if (ds[i]->state == RELMQ__DELIVERY_DUPLICATE)
 			(void) pass_on(w, ds[i]);
+	}
+	if (!has_calls)
+		relmq__pace_give_back(w);
 	if (!w->self->is_caller)
 		relmq__external_run_batch(&w->external, queue_index, during_call, w);
 	if (!w->self->is_caller && relmq__external_unsettled(&w->external))
@@ -393,6 +400,19 @@ static size_t admit_repair(relmq__worker_context *w)
 	return d->state == RELMQ__DELIVERY_OPEN ? 1 : 0;
 }
 
+static void run_handler(relmq__worker_context *w, size_t n)
+{
+	if (relmq__handler_is_external(w->transaction.queue->handler)) {
+		run_external(w, w->picked, n);
+		return;
+	}
+	relmq__throttle_begin(&w->transaction.queue->throttle, w->picked, n);
+	if (n > 1)
+		run_batch(w, w->picked, n);
+	else
+		run_single(w, w->picked[0]);
+}
+
 static void run_picked(relmq__worker_context *w)
 {
 	size_t n = hash_payloads(w) && admit_saga_messages(w) ? join_lists(w) : 0;
@@ -400,15 +420,14 @@ static void run_picked(relmq__worker_context *w)
 		n = admit_repair(w);
 	if (n == 0 || relmq__external_find_locked(&w->external, w->picked, n, false))
 		return;
-	if (relmq__handler_is_external(w->transaction.queue->handler)) {
-		run_external(w, w->picked, n);
+	if (!relmq__handler_is_external(w->transaction.queue->handler) &&
+	    !relmq__transaction_may_batch(&w->transaction))
+		n = 1;
+	if (!relmq__pace_permits(w, n))
 		return;
-	}
-	relmq__throttle_begin(&w->transaction.queue->throttle, w->picked, n);
-	if (n > 1 && relmq__transaction_may_batch(&w->transaction))
-		run_batch(w, w->picked, n);
-	else
-		run_single(w, w->picked[0]);
+	size_t had = w->queue.count;
+	run_handler(w, n);
+	relmq__pace_adapt(w, n, had > w->queue.count ? had - w->queue.count : 0);
 }
 
 void relmq__worker_run(relmq__worker_context *w)
@@ -426,6 +445,6 @@ void relmq__worker_run(relmq__worker_context *w)
 		relmq__worker_queue_pause(&w->queue, first->queue_index, paused_until_ms);
 	else if (relmq__delivery_id_bytes(first).len == 0)
 		reject_without_id(w, first);
-	else
+	else if (!relmq__pace_is_paused(w))
 		run_picked(w);
 }

@@ -93,13 +93,14 @@ static const relmq__saga_settings *saga_of(const relmq__upkeep *u)
 	return relmq__settings_saga(u->env->settings, u->env->queues[u->walk / TABLES].settings->queue);
 }
 
-/* 0: this table is not purged for this queue. */
+/* 0: this table is not purged for this queue. A copy of a finished message may wait out a pause by hand, so the time of
+ * that pause does not count. */
 static int64_t retention_ms(const relmq__upkeep *u)
 {
-	if (!has_sagas(table_of(u)))
-		return u->env->settings->consumer.inbox_retention_ms;
-	const relmq__saga_settings *saga = saga_of(u);
-	return saga != NULL ? saga->retention_ms : 0;
+	int64_t ms = u->env->settings->consumer.inbox_retention_ms;
+	if (has_sagas(table_of(u)))
+		ms = saga_of(u) != NULL ? saga_of(u)->retention_ms : 0;
+	return ms > 0 ? ms + atomic_load(&u->env->queues[u->walk / TABLES].agreed.paused_ms) : 0;
 }
 
 static void add_owner(relmq__upkeep *u)
@@ -253,7 +254,7 @@ int64_t relmq__upkeep_wait_ms(const relmq__upkeep *u)
 	if (atomic_load(&u->env->control->draining))
 		return INT64_MAX;
 	int64_t due = u->clock_ms;
-	if (shortest_retention_ms(u) > 0 && u->purger.next_ms < due)
+	if (shortest_retention_ms(u) > 0 && atomic_load(&u->env->sessions->checked) && u->purger.next_ms < due)
 		due = u->purger.next_ms;
 	int64_t wait = due - relmq__now_ms();
 	return wait > 0 ? wait : 0;

@@ -46,7 +46,9 @@ void relmq__worker_queue_pause(relmq__worker_queue *q, unsigned queue_index, int
 
 static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
 {
-	int64_t paused = q->queues[d->queue_index].paused_until_ms;
+	const relmq__pick_limits *limits = &q->queues[d->queue_index];
+	int64_t paused =
+	    limits->paused_until_ms > limits->not_before_ms ? limits->paused_until_ms : limits->not_before_ms;
 	return paused > d->not_before_ms ? paused : d->not_before_ms;
 }
 
@@ -65,8 +67,9 @@ static bool fits(relmq__worker_queue *q, relmq_delivery **out, size_t n, const r
 
 static size_t pick_limit(const relmq__worker_queue *q, const relmq_delivery *first, size_t max)
 {
-	size_t batch_size = q->queues[first->queue_index].batch_size;
-	size_t least = batch_size < max ? batch_size : max;
+	const relmq__pick_limits *limits = &q->queues[first->queue_index];
+	size_t least = limits->batch_size < max ? limits->batch_size : max;
+	least = limits->most > 0 && limits->most < least ? limits->most : least;
 	return first->worker.batch_limit > 0 && first->worker.batch_limit < least ? first->worker.batch_limit : least;
 }
 

@@ -8,10 +8,12 @@
 #include "consumer/delivery/delivery.h"
 
 typedef struct relmq__pick_limits { /* one work queue */
-	int64_t paused_until_ms;
-	size_t count;      /* its deliveries */
-	size_t batch_size; /* of those in one pick; may be 0 */
-	bool busy;         /* earlier picks have not finished */
+	int64_t paused_until_ms;    /* by the handler */
+	int64_t not_before_ms;      /* for the rate, or a pause by hand */
+	size_t most;                /* in one pick, for the rate; 0: any number */
+	size_t count;               /* its deliveries */
+	size_t batch_size;          /* of those in one pick; may be 0 */
+	bool busy;                  /* earlier picks have not finished */
 	/* Set by a pick. */
 	bool wants_more; /* a delivery could have run, but for `batch_size` */
 	bool drains;     /* a delivery that is isolated or in a small group waits for earlier picks */

@@ -45,6 +45,7 @@ VALUES: dict[str, list[Any]] = {
     QUEUE + "id_from": ["payload.n", "random", "cloudevent"],
     QUEUE + "max_attempts": [4, 20],
     QUEUE + "concurrency": [0, 5, 50, 400],
+    QUEUE + "rate": [0, 300],
     QUEUE + "partitions": [1, 2, 5],
     HANDLER + "kind": list(configs.HANDLERS.values()),  # its other keys change with it
     HANDLER + "statements": [["DO 1", INSERT]],

@@ -3,6 +3,7 @@ import asyncio
 import json
 import socket
 import ssl
+import time
 from typing import Any
 
 from operations.effect import Effects
@@ -19,6 +20,7 @@ class Service:
         self.behaviour = WORKS  # of a new port
         self.hanging_key = ""
         self.open_calls = 0
+        self.called_at: list[float] = []
         self.ports: list[Port] = []
         self.tls: ssl.SSLContext | None = None  # of a new port
 
@@ -76,6 +78,7 @@ class Port:
 
     async def _answer(self, message: dict[str, Any], reader: asyncio.StreamReader) -> str:
         """A call whose caller has gone has no effect."""
+        self.service.called_at.append(time.monotonic())
         if self.behaviour.isdigit():
             return self.behaviour
         self.service.open_calls += 1

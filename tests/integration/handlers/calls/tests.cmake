@@ -13,6 +13,9 @@ relmq_calls_test(calls integration test_calls.Http test_trouble
     test_calls.Exec.test_a_hanging_call_delays_only_its_key test_calls.Exec.test_kills_repeat_only_the_open_calls)
 relmq_calls_test(outages integration test_outages)
 relmq_calls_test(deploys integration test_deploys)
+relmq_calls_test(pause integration test_pause.Pause)
+relmq_calls_test(rate integration test_rate.Rate)
+relmq_calls_test(pause_slow "integration;slow" test_pause.Slow test_rate.Figures)
 relmq_calls_test(calls_exec "integration;slow" test_calls.Exec)
 if(NOT RELMQ_SANITIZE) # a sanitizer's own memory would count
   relmq_calls_test(calls_large "integration;slow" test_large)

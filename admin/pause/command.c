@@ -1,0 +1,232 @@
+/* admin/pause/command.c - `relmq queue pause` and `resume`: changes the row, and waits for the consumers. */
+#include <poll.h>
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admin/pause/pause.h"
+#include "admin/shell.h"
+#include "base/cell.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "mq/topology.h"
+#include "program/action.h"
+#include "program/program.h"
+
+enum {
+	LOCK_WAIT_S = 10,
+	WAIT_MS = 60000,
+	LOOK_MS = 200,
+	STARTING_MS = 1000, /* from a process's first look at the row to its first report */
+	SILENT_MS = 5000    /* for a subscription without a report: its process may just have started */
+};
+
+typedef struct job {
+	const relmq__settings *settings;
+	const char *queue;
+	relmq__db db;
+	relmq__conn conn;
+	relmq__queue_row row;
+	relmq_error err;
+} job;
+
+static void print_text(const char *before, const char *text)
+{
+	(void) printf("%s", before);
+	relmq__cell_print_whole(stdout, text, strlen(text));
+}
+
+static void print_command(const char *before, const char *verb, const char *queue)
+{
+	relmq__buf word = { 0 };
+	relmq__shell_word(&word, queue, strlen(queue));
+	(void) printf("%s: relmq queue %s %s\n", before, verb, word.failed ? "QUEUE" : word.data);
+	relmq__buf_free(&word);
+}
+
+/* A queue of the configuration can be paused before its first consumer starts. */
+static relmq_code find_row(job *j, bool adds)
+{
+	const char *vhost = j->settings->broker == RELMQ__BROKER_NONE ? NULL : j->settings->rabbitmq.vhost;
+	const relmq__dlx_queue *ladder = relmq__settings_dlx(j->settings, j->queue);
+	relmq_code code = relmq__pause_read(&j->db, j->queue, &j->row, &j->err);
+	if (code == RELMQ_EINVAL && ladder != NULL) {
+		code = adds ? relmq__queue_row_add(&j->db, vhost, ladder, &j->err) : RELMQ_OK;
+		j->err.code = code;
+	}
+	if (code == RELMQ_OK && vhost != NULL && j->row.vhost[0] != '\0' && strcmp(j->row.vhost, vhost) != 0)
+		return relmq__fail(&j->err, RELMQ_EINVAL, 0,
+		    "the row of %.100s belongs to the virtual host %.100s, and only that queue can be paused", j->queue,
+		    j->row.vhost);
+	return code;
+}
+
+/* The record ends before the wait, so a command that is interrupted there is no action that was cut short. */
+static relmq_code change(job *j, relmq__action_kind kind, const relmq__args *a)
+{
+	relmq__command_action c;
+	relmq__command_action_init(&c, kind, relmq__args_text(a, "--why"), a);
+	c.action.queue = c.record.subject = j->queue;
+	c.record.db = &j->db;
+	relmq_code code = relmq__pause_switch(&c.record, &j->err);
+	(void) relmq__command_action_end(&c, code == RELMQ_OK ? RELMQ__EXIT_OK : RELMQ__EXIT_FAILED, &j->err);
+	return code == RELMQ_OK ? relmq__pause_read(&j->db, j->queue, &j->row, &j->err) : code;
+}
+
+/* --- what a pause does not stop --------------------------------------------------------------- */
+
+static bool awaits(const relmq__saga_settings *saga, const char *queue)
+{
+	bool found = strcmp(saga->undo, queue) == 0;
+	for (size_t i = 0; i < saga->step_count && !found; i++)
+		found = strcmp(saga->steps[i].command, queue) == 0 || strcmp(saga->steps[i].undo, queue) == 0;
+	return found;
+}
+
+static void tell_of_sagas(job *j)
+{
+	const relmq__settings *s = j->settings;
+	for (const relmq__saga_settings *saga = s->sagas; saga < s->sagas + s->saga_count; saga++) {
+		relmq__queue_row row;
+		relmq_error ignored;
+		if (!awaits(saga, j->queue) ||
+		    (relmq__pause_read(&j->db, saga->queue, &row, &ignored) == RELMQ_OK && row.pause.since_us != 0))
+			continue;
+		(void) printf(
+		    "the time-outs of saga %s go on, so sagas that wait for this queue will be undone", saga->name);
+		print_command("; to prevent that", "pause", saga->queue);
+	}
+}
+
+/* --- waiting ---------------------------------------------------------------------------------- */
+
+/* A consumer of 0.1.0, or another program, writes no report. -1: not known. */
+static int64_t count_subscribers(job *j)
+{
+	relmq__queue_info info;
+	if (j->settings->broker == RELMQ__BROKER_NONE)
+		return 0;
+	relmq_code code = j->conn.state != NULL
+	    ? RELMQ_OK
+	    : relmq__conn_open_any(&j->conn, &j->settings->rabbitmq, "relmq queue pause", &j->err);
+	if (code == RELMQ_OK)
+		code = relmq__queue_inspect(&j->conn, j->queue, &info, &j->err);
+	if (code == RELMQ_OK)
+		return info.consumers;
+	return j->err.native == AMQP_NOT_FOUND ? 0 : -1;
+}
+
+static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscribers)
+{
+	const relmq__report *r = p->released != NULL ? p->released : p->first;
+	if (p->released != NULL)
+		return relmq__program_fail(
+		    "queue pause: process %lld on %s is of 0.3.0 or earlier and cannot be paused, so it goes on with %s:"
+		    " upgrade or stop it",
+		    (long long) r->pid, r->host, j->queue);
+	if (p->going > 0)
+		return relmq__program_fail(
+		    "queue pause: %zu consumer(s) have not stopped yet, such as process %lld on %s%s%s; the pause holds:"
+		    " run this command again to wait longer",
+		    p->going, (long long) r->pid, r->host, r->longest_ms > 0 ? ", which has message " : "",
+		    r->longest_id);
+	if (subscribers > 0)
+		return relmq__program_fail(
+		    "queue pause: %s still has a consumer that writes no report; one of 0.1.0 or another program"
+		    " cannot be paused: stop it",
+		    j->queue);
+	if (subscribers < 0)
+		(void) relmq__program_fail(
+		    "warning: only the broker knows of consumers that write no report: %s", j->err.text);
+	if (p->stopped > 0)
+		(void) printf("%zu consumer(s) have stopped, and no handler of the queue runs\n", p->stopped);
+	else
+		(void) printf("no consumer runs; one that starts will leave the queue alone\n");
+	return RELMQ__EXIT_OK;
+}
+
+/* Returns the exit status, or -1 to go on waiting. */
+static int look(job *j, int64_t *end_ms)
+{
+	relmq__reports reports;
+	if (relmq__pause_read(&j->db, j->queue, &j->row, &j->err) != RELMQ_OK ||
+	    relmq__reports_read(&j->db, &reports, &j->err) != RELMQ_OK)
+		return relmq__program_fail(
+		    "queue pause: it is not known whether the consumers have stopped: %s", j->err.text);
+	relmq__pause_progress p = relmq__pause_follow(&reports, &j->row);
+	bool resumed = j->row.pause.since_us == 0;
+	int64_t subscribers = p.going == 0 && p.released == NULL ? count_subscribers(j) : 0;
+	if (subscribers > 0 && p.subscribed == 0)
+		*end_ms = relmq__earlier(*end_ms, relmq__now_ms() + RELMQ_FAIL_NUMBER("pause.silent_ms", SILENT_MS));
+	bool is_new = j->row.pause.lasted_ms < RELMQ_FAIL_NUMBER("pause.starting_ms", STARTING_MS);
+	int status = -1;
+	if (resumed)
+		status = relmq__program_fail("queue pause: somebody has resumed %s meanwhile", j->queue);
+	else if ((p.going == 0 && subscribers <= 0 && !is_new) || relmq__now_ms() >= *end_ms)
+		status = tell_end(j, &p, subscribers);
+	relmq__reports_free(&reports);
+	return status;
+}
+
+static int wait_for_consumers(job *j, int64_t wait_ms)
+{
+	int64_t end_ms = relmq__now_ms() + wait_ms;
+	int status = RELMQ__EXIT_OK;
+	(void) fflush(stdout);
+	while (wait_ms > 0 && (status = look(j, &end_ms)) < 0)
+		(void) poll(NULL, 0, LOOK_MS);
+	return status;
+}
+
+/* --- the commands ----------------------------------------------------------------------------- */
+
+static int pause_queue(job *j, const relmq__args *a)
+{
+	char age[RELMQ__AGE_SIZE];
+	bool was_paused = j->row.pause.since_us != 0;
+	if (!was_paused && change(j, RELMQ__ACT_PAUSE, a) != RELMQ_OK)
+		return relmq__program_fail("queue pause: %s", j->err.text);
+	print_text("queue ", j->queue);
+	if (was_paused) {
+		relmq__age_text(j->row.pause.lasted_ms / 1000, age);
+		(void) printf(" was paused %s ago", age);
+		print_text(" by ", j->row.pause.who);
+		print_text(j->row.pause.why[0] != '\0' ? ": " : "", j->row.pause.why);
+	}
+	print_command(was_paused ? "; to end that" : " is paused by hand; to end that", "resume", j->queue);
+	tell_of_sagas(j);
+	return wait_for_consumers(j, relmq__args_number(a, "--wait", WAIT_MS));
+}
+
+static int resume_queue(job *j, const relmq__args *a)
+{
+	char age[RELMQ__AGE_SIZE];
+	bool was_paused = j->row.pause.since_us != 0;
+	if (was_paused && change(j, RELMQ__ACT_RESUME, a) != RELMQ_OK)
+		return relmq__program_fail("queue resume: %s", j->err.text);
+	relmq__age_text(j->row.pause.lasted_ms / 1000, age);
+	print_text("queue ", j->queue);
+	if (was_paused)
+		(void) printf(" is resumed after %s; its consumers go on within seconds\n", age);
+	else
+		(void) printf(" is not paused by hand\n");
+	return RELMQ__EXIT_OK;
+}
+
+int relmq__admin_pause(const relmq__settings *s, const relmq__args *a)
+{
+	const char *verb = a->subcommand->name;
+	bool pauses = strcmp(verb, "pause") == 0;
+	if (a->operand_count != 1 || a->operands[0][0] == '\0')
+		return relmq__program_misuse("queue %s takes the name of one work queue", verb);
+	job j = { .settings = s, .queue = a->operands[0], .err = RELMQ_ERROR_INIT };
+	int status;
+	if (relmq__db_open_any(&j.db, &s->mysql, LOCK_WAIT_S, true, &j.err) != RELMQ_OK ||
+	    find_row(&j, pauses) != RELMQ_OK)
+		status = relmq__program_fail("queue %s: %s", verb, j.err.text);
+	else
+		status = pauses ? pause_queue(&j, a) : resume_queue(&j, a);
+	relmq__conn_close(&j.conn, true);
+	relmq__db_close(&j.db);
+	return status;
+}

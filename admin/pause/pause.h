@@ -1,0 +1,25 @@
+/* admin/pause/pause.h - a queue's pause by hand, for the command, the page and the rules. Prints nothing. */
+#ifndef RELMQ_ADMIN_PAUSE_PAUSE_H
+#define RELMQ_ADMIN_PAUSE_PAUSE_H
+
+#include "records/action_table.h"
+#include "records/queue_row.h"
+#include "records/report_read.h"
+
+/** Reads the queue's row.
+ *  @retval RELMQ_EINVAL it has none; the text offers a similar name
+ *  @retval RELMQ_ESCHEMA the columns are missing, or the account may not read them */
+RELMQ_CHECK relmq_code relmq__pause_read(relmq__db *db, const char *queue, relmq__queue_row *out, relmq_error *err);
+/** Pauses or resumes r->subject, as r->action says. r->done stays 0 if the queue was so already. */
+RELMQ_CHECK relmq_code relmq__pause_switch(relmq__record *r, relmq_error *err);
+
+typedef struct relmq__pause_progress { /* of the processes that report a paused queue; the reports are borrowed */
+	size_t stopped, going;         /* `going` is without those that cannot pause */
+	size_t subscribed;             /* of all */
+	const relmq__report *first;    /* of those that are going, the one that started first */
+	const relmq__report *released; /* one of 0.3.0 or earlier, which cannot pause */
+} relmq__pause_progress;
+
+relmq__pause_progress relmq__pause_follow(const relmq__reports *all, const relmq__queue_row *row);
+
+#endif

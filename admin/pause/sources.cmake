@@ -1,0 +1,3 @@
+list(APPEND relmq_admin_sources
+    admin/pause/command.c
+    admin/pause/pause.c)

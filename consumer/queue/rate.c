@@ -1,0 +1,136 @@
+/* consumer/queue/rate.c - the schedule of calls, and the compare-and-set that moves it on. */
+#include "consumer/queue/rate.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "db/literal.h"
+
+enum {
+	SECOND_US = 1000000,
+	BURSTS = 20,         /* a second at most: each costs a commit */
+	CATCH_UP_US = 25000, /* a permit that is this late delays no later one */
+	DELAY_US = 25000,    /* allowed for the claim, between a permit and its calls */
+	SPREAD_MS = 15,      /* workers that wait come back at random, so that none always wins */
+	ALONE_MS = 10000     /* until the row is tried again */
+};
+
+/* A second may begin with a late call and end with a whole burst, and must still have no more than the rate. */
+void relmq__call_rate_init(relmq__call_rate *r, int64_t thousandths)
+{
+	memset(r, 0, sizeof(*r));
+	if (thousandths == 0)
+		return;
+	int64_t burst = thousandths / 1000 > BURSTS ? thousandths / 1000 / BURSTS : 1;
+	int64_t spaced = thousandths - (burst - 1) * 1000, margin_us = CATCH_UP_US + DELAY_US;
+	int64_t whole_us = INT64_C(1000) * SECOND_US + margin_us * relmq__earlier(thousandths, 1000);
+	r->burst = (size_t) burst;
+	r->gap_us = (whole_us + spaced - 1) / spaced;
+}
+
+/* A time that is too far ahead was set under a lower rate, or before the database's clock went back. */
+relmq__permit relmq__call_rate_plan(
+    const relmq__call_rate *r, size_t shares, size_t calls, int64_t next_us, int64_t now_us)
+{
+	int64_t gap_us = r->gap_us * (int64_t) shares;
+	relmq__permit p = { .was_us = next_us };
+	if (next_us > now_us + gap_us * (int64_t) r->burst + SECOND_US)
+		next_us = now_us;
+	if (next_us > now_us)
+		p.wait_ms = (next_us - now_us + 999) / 1000;
+	else
+		p.next_us =
+		    (next_us > now_us - CATCH_UP_US ? next_us : now_us - CATCH_UP_US) + gap_us * (int64_t) calls;
+	return p;
+}
+
+/* `*found` is false if the queue has no row. */
+static relmq_code plan_by_row(const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls,
+    relmq__permit *out, bool *found, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql,
+	    "SELECT COALESCE(next_call_us, 0), TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6)) FROM relmq_layout"
+	    " WHERE queue = ");
+	relmq__sql_bytes(&sql, queue, strlen(queue));
+	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
+	*found = row != NULL;
+	if (row != NULL)
+		*out = relmq__call_rate_plan(r, 1, calls, strtoll(row[0], NULL, 10), strtoll(row[1], NULL, 10));
+	mysql_free_result(rows);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static relmq_code move_row(
+    relmq__db *db, const char *queue, int64_t from_us, int64_t to_us, uint64_t *moved, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_addf(&sql,
+	    "UPDATE relmq_layout SET next_call_us = %lld WHERE COALESCE(next_call_us, 0) = %lld AND queue = ",
+	    (long long) to_us, (long long) from_us);
+	relmq__sql_bytes(&sql, queue, strlen(queue));
+	relmq_code code = relmq__db_run_short_wait(db, &sql, moved, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Leaves `in_row` false if the row cannot be used. */
+static relmq_code ask_row(
+    const relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err)
+{
+	bool found = false;
+	uint64_t moved = 0;
+	relmq_code code = plan_by_row(r, db, queue, calls, out, &found, err);
+	if (found && out->wait_ms == 0) {
+		code = move_row(db, queue, out->was_us, out->next_us, &moved, err);
+		out->wait_ms = moved == 0; /* another worker was first */
+	}
+	out->in_row = found && code == RELMQ_OK;
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+}
+
+static relmq__permit ask_alone(relmq__call_rate *r, size_t calls)
+{
+	int64_t next_us = atomic_load(&r->own_next_us);
+	relmq__permit p = relmq__call_rate_plan(r, 1 + atomic_load(&r->peers), calls, next_us, relmq__now_us());
+	if (p.wait_ms == 0 && !atomic_compare_exchange_strong(&r->own_next_us, &next_us, p.next_us))
+		p.wait_ms = 1;
+	return p;
+}
+
+bool relmq__call_rate_is_alone(const relmq__call_rate *r)
+{
+	return atomic_load(&r->alone_until_ms) != 0;
+}
+
+relmq_code relmq__call_rate_ask(
+    relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err)
+{
+	*out = (relmq__permit){ 0 };
+	if (relmq__now_ms() >= atomic_load(&r->alone_until_ms)) {
+		relmq_code code = ask_row(r, db, queue, calls, out, err);
+		if (code != RELMQ_OK)
+			return code;
+		atomic_store(&r->alone_until_ms, out->in_row ? 0 : relmq__now_ms() + ALONE_MS);
+	}
+	if (!out->in_row)
+		*out = ask_alone(r, calls);
+	if (out->wait_ms > 0)
+		out->wait_ms += (int64_t) relmq__random_below(SPREAD_MS);
+	return RELMQ_OK;
+}
+
+void relmq__call_rate_give_back(relmq__call_rate *r, relmq__db *db, const char *queue, const relmq__permit *permit)
+{
+	relmq_error ignored;
+	int64_t next_us = permit->next_us;
+	if (!permit->in_row)
+		(void) atomic_compare_exchange_strong(&r->own_next_us, &next_us, permit->was_us);
+	else if (db->mysql != NULL)
+		(void) !move_row(db, queue, next_us, permit->was_us, NULL, &ignored);
+}

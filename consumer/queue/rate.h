@@ -1,0 +1,41 @@
+/* consumer/queue/rate.h - keeps a queue's calls within its `rate`, over all processes. One for each queue; any thread.
+ *
+ * The queue's row has the time of the next call. A worker that is about to begin calls moves that time on, if it has
+ * come. Nothing is reserved ahead, so a standby takes no share, and neither a start nor a kill causes a burst. */
+#ifndef RELMQ_CONSUMER_QUEUE_RATE_H
+#define RELMQ_CONSUMER_QUEUE_RATE_H
+
+#include <stdatomic.h>
+
+#include "db/session.h"
+
+typedef struct relmq__call_rate {
+	size_t burst;   /* the most calls that begin together; 0: the queue has no rate */
+	int64_t gap_us; /* that each call takes of the schedule */
+	/* While the row cannot be used, each process keeps a schedule of its own, for an equal share. */
+	_Atomic int64_t alone_until_ms;
+	_Atomic int64_t own_next_us; /* by the monotonic clock */
+	_Atomic size_t peers;        /* other processes that report the queue */
+} relmq__call_rate;
+
+typedef struct relmq__permit {
+	int64_t wait_ms;         /* 0: the calls may begin now; else ask again after this time */
+	int64_t was_us, next_us; /* the schedule before and after */
+	bool in_row;
+} relmq__permit;
+
+/** `thousandths` of calls a second; 0: no limit. */
+void relmq__call_rate_init(relmq__call_rate *r, int64_t thousandths);
+/** The rule, without a clock or a database: may `calls` begin at `now_us`, if the next call is due at `next_us`? */
+relmq__permit relmq__call_rate_plan(
+    const relmq__call_rate *r, size_t shares, size_t calls, int64_t next_us, int64_t now_us);
+
+/** Asks for up to `burst` calls. Call outside a transaction. RELMQ_EDB: an outage, or the row is locked. */
+RELMQ_CHECK relmq_code relmq__call_rate_ask(
+    relmq__call_rate *r, relmq__db *db, const char *queue, size_t calls, relmq__permit *out, relmq_error *err);
+/** None of the permitted calls was needed. A failure is left to the caller's next statement. */
+void relmq__call_rate_give_back(relmq__call_rate *r, relmq__db *db, const char *queue, const relmq__permit *permit);
+/** Is the row out of use, because it is missing or may not be written? */
+bool relmq__call_rate_is_alone(const relmq__call_rate *r);
+
+#endif

@@ -1,0 +1,59 @@
+/* consumer/worker/pace.c - holds a queue's deliveries back while it is paused by hand, or until its rate allows. */
+#include "base/clock.h"
+#include "consumer/worker/parts.h"
+
+enum {
+	PAUSED_MS = 100, /* between two looks, until the receiver has left the queue */
+	LOCKED_MS = 1000 /* for other queues, after a wait for the queue's row */
+};
+
+static relmq__pick_limits *limits_of(relmq__worker_context *w)
+{
+	return &w->queue.queues[w->transaction.queue->index];
+}
+
+/* The deliveries are not dropped: if the pause ends before their channel closes, later ones would overtake them.
+ * At a start, the key scheduler may bring messages before the queue's row is read. */
+bool relmq__pace_is_paused(relmq__worker_context *w)
+{
+	if (atomic_load(&w->env->sessions->checked) && !atomic_load(&w->transaction.queue->agreed.paused))
+		return false;
+	limits_of(w)->not_before_ms = relmq__now_ms() + PAUSED_MS;
+	return true;
+}
+
+bool relmq__pace_permits(relmq__worker_context *w, size_t calls)
+{
+	relmq_error err;
+	relmq__work_queue *q = w->transaction.queue;
+	relmq__pick_limits *limits = limits_of(w);
+	if (q->rate.burst == 0)
+		return true;
+	if (relmq__call_rate_ask(&q->rate, &w->db, q->settings->queue, calls, &w->permit, &err) != RELMQ_OK) {
+		relmq__worker_recover(w, &err);
+		limits->not_before_ms = relmq__now_ms() + LOCKED_MS;
+		return false;
+	}
+	int64_t wait_ms = w->permit.wait_ms;
+	bool has_backlog = atomic_load(&q->in_hand) + atomic_load(&q->held_in_flight) > calls;
+	relmq__tally_rate(w->transaction.tally, w->self->index, q->index, wait_ms, has_backlog);
+	limits->not_before_ms = relmq__now_ms() + wait_ms;
+	return wait_ms == 0;
+}
+
+void relmq__pace_give_back(relmq__worker_context *w)
+{
+	relmq__work_queue *q = w->transaction.queue;
+	if (q->rate.burst > 0)
+		relmq__call_rate_give_back(&q->rate, &w->db, q->settings->queue, &w->permit);
+}
+
+/* A slow handler gets only to a part of its batch, and the rest of the permit is lost. */
+void relmq__pace_adapt(relmq__worker_context *w, size_t permitted, size_t finished)
+{
+	size_t *most = &limits_of(w)->most, burst = w->transaction.queue->rate.burst;
+	if (burst == 0 || w->self->is_caller)
+		return;
+	*most = finished < permitted ? finished : *most + *most / 8 + 1;
+	*most = *most == 0 ? 1 : *most > burst ? burst : *most;
+}
