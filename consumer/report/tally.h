@@ -42,8 +42,8 @@ bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed);
 /** Has a worker ever had a delivery of the queue? */
 bool relmq__tally_had_work(relmq__tally *t, size_t queue);
 relmq__last_effect *relmq__tally_last_effect(relmq__tally *t); /* borrowed */
-/** Sets `subscribed`, `total`, `failure`, `uncertain`, `reuse`, `ended`, `bottleneck` and `longest_*`. The times are by the
- *  monotonic clock. */
+/** Sets `subscribed`, `total`, `failure`, `uncertain`, `reuse`, `ended`, `bottleneck` and `longest_*`. The times are
+ *  by the monotonic clock. */
 void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out);
 
 #endif

@@ -70,7 +70,7 @@ steps_without() { # STEP
 		/^### / { step = $2 }
 		/^```/ { fenced = !fenced; next }
 		step == "1b." && /^export MYSQL=/ { $0 = adapted }
-		without == "1a." && fenced && / relmq init / { while (/\\$/) getline; $0 = ". ./init_with_broker" }
+		without == "1a." && fenced && / relmq init / { while (/\\$/) getline; $0 = ". ./broker_steps" }
 		/^relmq run / { print "use_any_port" }
 		/# parked: / { $0 = "is_parked " $0 }
 		/^sleep / { $0 = "await result_" ++results }
@@ -109,8 +109,8 @@ follow_without() ( # STEP, BROKER
 	cd -- "$work"
 	rm -rf tryout
 	steps_without "$1" >steps
-	init_with_broker >init_with_broker
-	! grep -E 'sudo|\b(3306|1?5672)\b' steps init_with_broker || fail "this step would reach the machine's own servers"
+	init_with_broker >broker_steps
+	! grep -E 'sudo|\b(3306|1?5672)\b' steps broker_steps || fail "this step would reach the machine's own servers"
 	trap 'jobs -pr | xargs -r kill; wait' EXIT
 	# shellcheck source=/dev/null
 	HOME=$work . ./steps
