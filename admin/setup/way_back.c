@@ -185,6 +185,10 @@ static relmq_code check_broker(relmq__setup *u, relmq_error *err)
 	}
 	if (code == RELMQ_OK)
 		code = check_queues(u, &r);
+	if (code == RELMQ_OK && r.conn.state != NULL && r.api.broker == NULL)
+		(void) relmq__program_fail(
+		    "setup: warning: without rabbitmq.management_url, bindings that were made by hand"
+		    " cannot be seen: name each in its queue's `bindings`, or the queue misses events");
 	if (code != RELMQ_OK)
 		*err = r.err;
 	relmq__remover_free(&r);
