@@ -116,16 +116,17 @@ static const char *deploy_of(const relmq__config_key *k)
 
 static void print_rows(const relmq__config_key *table, const char *parent)
 {
-	bool deploys = false;
-	for (const relmq__config_key *k = table; k->key != NULL; k++)
+	bool deploys = false, top = parent[0] == '\0';
+	for (const relmq__config_key *k = table; !top && k->key != NULL; k++)
 		deploys = deploys || k->deploy != NULL;
 	(void) printf("| Key | Type | Default | Range | Meaning |%s\n|---|---|---|---|---|%s\n",
 	    deploys ? " A change in a rolling deploy |" : "", deploys ? "---|" : "");
 	for (const relmq__config_key *k = table; k->key != NULL; k++) {
-		if (k->type == RELMQ__CONFIG_SECRET || k->type == RELMQ__CONFIG_OBJECT)
+		if (k->type == RELMQ__CONFIG_SECRET || k->type == RELMQ__CONFIG_OBJECT ||
+		    (top && k->type == RELMQ__CONFIG_LIST))
 			continue;
 		char path[320], variable[RELMQ__VARIABLE_SIZE];
-		(void) snprintf(path, sizeof(path), "%.255s.%.50s", parent, k->key);
+		(void) snprintf(path, sizeof(path), "%.255s%s%.50s", parent, top ? "" : ".", k->key);
 		(void) printf("| `%s`", k->key);
 		if (relmq__config_variable(path, variable))
 			(void) printf("<br>`%s`", variable);
@@ -177,6 +178,8 @@ int main(int argc, char **argv)
 		(void) fprintf(stderr, "usage: print_configuration_page PAGE, which has the line %s", marker);
 		return EXIT_FAILURE;
 	}
+	(void) printf("\n## Outside the sections\n\n");
+	print_rows(relmq__settings_keys, "");
 	print_sections(relmq__settings_keys, "");
 	return fflush(stdout) == 0 && !ferror(stdout) ? EXIT_SUCCESS : EXIT_FAILURE;
 }

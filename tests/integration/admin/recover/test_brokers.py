@@ -50,6 +50,10 @@ class Brokers(Shop):
                                   " SELECT partitions, counted_at FROM relmq_layout"),
                          ["none", str(epochs + 16), "1", "NULL"])
 
+    def test_the_way_back_says_that_it_cannot_see_bindings(self):
+        self.configure(broker="none", rabbitmq={"management_url": ""})
+        self.assertIn("bindings that were made by hand cannot be seen", self.relmq("setup", "--dry-run"))
+
     def test_a_broker_that_is_gone_is_a_loss(self):
         self.send([1])
         self.relmq("setup")
