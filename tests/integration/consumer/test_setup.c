@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <relmq/dlx.h>
+#include <relmq/publisher.h>
 #include <relmq/setup.h>
 
 #include "support/consumer/testapp.h"
@@ -71,6 +73,67 @@ Test(setup, from_nothing_to_an_effect)
 	run_well();
 	cr_expect_eq(effects_of(&e, "again"), 1);
 	cr_expect_eq(env_ready(&e, parked(&e)), 1);
+}
+
+static void *run_relay(void *relay)
+{
+	cr_expect_eq(relmq_publisher_run(relay, NULL), RELMQ_OK);
+	return NULL;
+}
+
+static relmq_fate drop(const relmq_parked *m, void *arg)
+{
+	(void) arg;
+	cr_expect_str_eq(relmq_parked_id(m), "bad");
+	return RELMQ_DROP;
+}
+
+/* The relay's configuration names no queue, so it routes by the rows that the consumer has declared. */
+Test(setup, from_nothing_to_an_effect_without_a_broker)
+{
+	app a = { 0 };
+	char config[512];
+	pthread_t thread;
+	relmq_publisher *relay;
+	relmq_dlx *parking;
+	relmq_dlx_counts counts = RELMQ_DLX_COUNTS_INIT;
+	relmq_consumer_opts embedded = RELMQ_CONSUMER_OPTS_INIT;
+	const char *none = "{\"broker\":\"none\"}";
+	const relmq_publisher_opts sends = { sizeof(sends), .config = none, .amqp_uri = o.amqp_uri,
+		.mysql_dsn = o.mysql_dsn };
+	const relmq_dlx_opts tidies = { sizeof(tidies), .config = none, .amqp_uri = o.amqp_uri,
+		.mysql_dsn = o.mysql_dsn };
+	(void) snprintf(config, sizeof(config),
+	    "{\"broker\":\"none\",\"dlx\":{\"queues\":[{\"queue\":\"%s\",\"tiers\":[\"200ms\"]}]},\"consumer\":{\"queues\":"
+	    "[{\"queue\":\"%s\",\"bindings\":[{\"exchange\":\"shop\"}],"
+	    "\"handler\":{\"kind\":\"sql\",\"statements\":[\"DO 0\"]}}]}}",
+	    e.queue, e.queue);
+	embedded.config = config;
+	embedded.amqp_uri = o.amqp_uri;
+	embedded.mysql_dsn = o.mysql_dsn;
+	(void) migrate(NULL);
+	env_sql(&e, "CREATE TABLE effects (id VARBINARY(255), `key` BLOB, body BLOB, attempt INT)");
+	cr_assert_eq(relmq_consumer_open(&consumer, &embedded, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_consumer_handle(consumer, e.queue, stop_at_the_retry, &a, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_consumer_declare(consumer, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_consumer_declare(consumer, NULL), RELMQ_OK);
+	cr_expect_eq(env_ready(&e, e.queue), -1);
+	env_sql(&e,
+	    "INSERT INTO message_outbox (exchange, routing_key, msg_id, type, payload)"
+	    " VALUES ('shop', 'a', 'bad', 'bad', ''), ('shop', 'b', 'again', 'again', '')");
+	cr_assert_eq(relmq_publisher_open(&relay, &sends, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(pthread_create(&thread, NULL, run_relay, relay), 0);
+	run_well();
+	relmq_publisher_stop(relay);
+	(void) pthread_join(thread, NULL);
+	relmq_publisher_close(relay);
+	cr_expect_eq(effects_of(&e, "again"), 1);
+	cr_assert_eq(relmq_dlx_open(&parking, &tidies, &err), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(relmq_dlx_each(parking, e.queue, drop, NULL, &counts, &err), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(counts.dropped, 1);
+	relmq_dlx_close(parking);
+	env_sql(&e, "UPDATE relmq_broker SET broker = 'rabbitmq'");
+	cr_expect_eq(relmq_consumer_declare(consumer, &err), RELMQ_ECONFIG);
 }
 
 Test(setup, versions_and_indexes)
