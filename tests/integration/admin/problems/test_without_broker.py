@@ -65,6 +65,7 @@ class WithoutBroker(Tools, Case):
             consumer={"queues": [{"queue": "orders", "on_retry": "hold_key", "handler": HANDLER,
                                   "bindings": [{"exchange": "shop", "routing_key": "order.paid"}]}]})
         self.relmq("migrate")
+        self.sql("INSERT INTO relmq_binding VALUES ('orders', 'shop', 'order.paid')")
         self.choose("none", LONG_AGO)
         self.report()
 

@@ -51,6 +51,7 @@ class Brokers(Shop):
                          ["none", str(epochs + 16), "1", "NULL"])
 
     def test_the_way_back_says_that_it_cannot_see_bindings(self):
+        self.sql("REPLACE INTO relmq_broker VALUES (1, 'rabbitmq', NOW())")
         self.configure(broker="none", rabbitmq={"management_url": ""})
         self.assertIn("bindings that were made by hand cannot be seen", self.relmq("setup", "--dry-run"))
 

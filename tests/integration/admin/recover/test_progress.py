@@ -23,7 +23,7 @@ class Progress(Shop):
         self.use("orders")
         self.start("relmq-consumer")
         self.until_count("effects", 1)
-        self.assertEqual(self.get("/health").status, 200)
+        self.until(lambda: self.get("/health").status == 200)  # with the consumer's next report
 
     def test_a_frozen_consumer(self):
         self.configure(rabbitmq={"heartbeat": "2m"})

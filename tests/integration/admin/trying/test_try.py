@@ -231,8 +231,8 @@ class Parked(Trial):
         (self.folder / "cut").write_text(export[:-9])
         (self.folder / "noted.jsonl").write_text("// for Anna\n" + export)
         (self.folder / "nul").write_text(export.replace('"me"', '"m\\u0000e"'))
-        self.assertIn("2 messages: 1 done, 1 failed", self.attempt("orders", "nul", status=4))
         for arguments, text in [(["send", "orders", "noted.jsonl"], "a comment is not allowed"),
+                                (["try", "orders", "nul"], "nul, message 1: no JSON object"),
                                 (["try", "orders", "cut"], "cut, message 2: not JSON"),
                                 (["try", "--call", "orders", "lines"], "takes one message"),
                                 (["send", "orders", "lines"], "relmq-dlx import")]:
