@@ -42,6 +42,8 @@ class Pace(test_only_mysql.OnlyMysql):
         self.sql("UPDATE message_deferred SET next_attempt_at = next_attempt_at - INTERVAL 9 DAY;"
                  "UPDATE relmq_layout SET paused_at = paused_at - INTERVAL 9 DAY")
         first.kill()
+        first.wait()
+        self.sql("UPDATE relmq_consumer SET expires_at = expires_at - INTERVAL 9 DAY")
         self.serve(cache="0s")
         second = self.start("relmq", "run")
         self.write([20], to="mails")
@@ -64,7 +66,7 @@ class Pace(test_only_mysql.OnlyMysql):
         self.use(queue("orders"))
         (self.folder / "password").write_text("sesame")
         self.serve(cache="0s", actions=True, password_file=str(self.folder / "password"))
-        self.assertIn("by ann: &lt;new&gt; prices", self.follow("/queue?name=orders", "Pause"))
+        self.assertIn("by ann: &#60;new&#62; prices", self.follow("/queue?name=orders", "Pause"))
         self.has("relmq_layout WHERE paused_at IS NOT NULL AND resumed_at IS NULL")
         self.assertNotIn("paused by hand", self.follow("/queue?name=orders", "Resume"))
         self.assertEqual(self.sql("SELECT kind, who FROM message_action ORDER BY id"),
