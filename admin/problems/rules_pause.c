@@ -40,9 +40,9 @@ static bool is_late(const relmq__evaluation *j, const relmq__report *r)
 void relmq__find_pause_ignored(relmq__evaluation *j)
 {
 	const relmq__seen_queue *q = j->queue;
-	if (q == NULL)
-		(void) relmq__evaluation_knows(j, &j->snapshot->all_queues);
-	if (q == NULL || relmq__seen_pause(q) == NULL || !relmq__evaluation_knows(j, &j->snapshot->reports))
+	if (!relmq__evaluation_knows(j, &j->snapshot->all_queues) || q == NULL)
+		return;
+	if (relmq__seen_pause(q) == NULL || !relmq__evaluation_knows(j, &j->snapshot->reports))
 		return;
 	const relmq__hand_pause *pause = &q->row->pause;
 	relmq__pause_progress p = relmq__pause_follow(&j->snapshot->consumers, q->row);

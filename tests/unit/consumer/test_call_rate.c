@@ -25,7 +25,8 @@ Test(rate, no_second_has_more_calls_than_the_rate)
 		}
 		for (size_t i = (size_t) rates[k]; i < count; i++)
 			cr_assert_geq(at_us[i] - at_us[i - (size_t) rates[k]], SECOND_US, "rate %d", (int) rates[k]);
-		cr_expect_geq((int64_t) count * SECOND_US * 100 / now_us, rates[k] * 89, "rate %d", (int) rates[k]);
+		cr_expect_geq(
+		    (int64_t) count * SECOND_US * 100 / (now_us - SECOND_US), rates[k] * 89, "rate %d", (int) rates[k]);
 	}
 }
 

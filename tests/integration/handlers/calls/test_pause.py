@@ -102,7 +102,7 @@ class Pause(Paused):
         self.until(self.marked, ["a.0"])
         self.assertEqual(len(self.service.calls), calls)
         self.assertEqual([each for each in self.problems().values() if "work " in each and "Many" not in each], [])
-        self.service.follow(lambda call: None if call.key == "b" else 503)
+        self.service.follow(lambda _: 503)
         self.assertIn("resumed after 40d", self.relmq("queue", "resume", "work"))
         self.until(lambda: len([call for call in self.service.calls[calls:] if call.key == "c"]) > 2)
         self.assertEqual(self.problems().keys() & {"standstill", "keys-held", "queue-paused"}, set())
