@@ -74,20 +74,23 @@ void relmq__find_relay_blocked(relmq__evaluation *j)
 	find_relays_with(j, "blocked", 1);
 }
 
-/* The same destination would be refused again. */
-static relmq__no_route advise_on_route(relmq__evaluation *j, const char *exchange, const char *routing_key)
+/* The same destination would be refused again. The command that helps stands in the sentence: scripts may run the
+ * problem's own command, which only lists the rows. */
+static void advise_on_route(
+    relmq__evaluation *j, const char *exchange, const char *routing_key, int64_t since_us, const char *details)
 {
-	relmq__buf retry = { 0 };
+	relmq__buf retry = { 0 }, command = { 0 };
 	relmq__no_route n = relmq__no_route_explain(
 	    j->snapshot->settings, &j->snapshot->rows, exchange, routing_key != NULL ? routing_key : "#");
 	const char *filters = j->command.failed ? NULL : strstr(j->command.data, " --exchange ");
 	relmq__buf_addf(&retry, "relmq outbox retry --all%s%s",
 	    j->rule->find == relmq__find_rows_abandoned ? " --status abandoned" : "", filters != NULL ? filters : "");
-	j->failed = j->failed || retry.failed || filters == NULL;
-	relmq__buf_reset(&j->command);
-	relmq__no_route_command(&n, retry.failed ? "" : retry.data, &j->command);
+	relmq__no_route_command(&n, retry.failed ? "" : retry.data, &command);
+	j->failed = j->failed || retry.failed || command.failed || filters == NULL;
+	relmq__evaluation_yes(j, since_us, "%.*s; %s (`%s`)", relmq__no_route_lead(details), details, n.text,
+	    command.failed ? "" : command.data);
 	relmq__buf_free(&retry);
-	return n;
+	relmq__buf_free(&command);
 }
 
 /* A NULL `routing_key` means the whole exchange. */
@@ -102,8 +105,7 @@ static void say_destination(
 		relmq__evaluation_command(j, " --routing-key ", routing_key, strlen(routing_key));
 	j->subject = subject;
 	if (relmq__is_no_route(details))
-		relmq__evaluation_yes(j, since_us, "%.*s; %s", relmq__no_route_lead(details), details,
-		    advise_on_route(j, exchange, routing_key).text);
+		advise_on_route(j, exchange, routing_key, since_us, details);
 	else
 		relmq__evaluation_yes(j, since_us, "%s", details);
 	j->subject = "";

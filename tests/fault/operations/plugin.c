@@ -4,6 +4,7 @@
 #include <mysql.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { BODY_MAX = 200 };
 

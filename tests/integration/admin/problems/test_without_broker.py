@@ -166,10 +166,11 @@ class WithoutBroker(Tools, Case):
         problems = self.problems()
         for n, ((exchange, key), (text, command)) in enumerate(cases.items()):
             problem, place = problems[f"rows-failed {exchange}{'/' * bool(exchange)}{key}"], self.now(f"m{n}")
-            for said, advised in (problem["sentence"], problem["command"]), (place["text"], place["command"]):
+            self.assertRegex(problem["command"], "^relmq outbox list ")
+            for said, advised in (problem["sentence"], problem["sentence"]), (place["text"], place["command"]):
                 self.assertIn(text, said)
                 self.assertIn(command, advised)
-        for command in problems["rows-failed ordres"]["command"], self.now("m2")["command"]:
+        for command in problems["rows-failed ordres"]["sentence"].split("`")[-2], self.now("m2")["command"]:
             subprocess.run(["bash", "-c", f"{PROGRAMS}/{command} --yes"], env=self.env, check=True, timeout=SOON_S,
                            stdout=subprocess.DEVNULL)
         self.assertEqual(self.sql("SELECT CONCAT(exchange, '/', routing_key) FROM message_outbox WHERE status = 0"
