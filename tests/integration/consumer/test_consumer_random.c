@@ -40,6 +40,7 @@ typedef struct message {
 typedef struct fleet {
 	proc procs[2];
 	unsigned wakes[2]; /* when a suspended consumer resumes; 0: not suspended */
+	bool mortal[2];    /* it has a fail point */
 	int count;
 } fleet;
 
@@ -117,6 +118,7 @@ static void launch(fleet *f, int i, unsigned tick)
 	    1 + draw(OF_START, tick, 2, 6));
 	tell("%u: consumer %d starts%s%s\n", tick, i, mortal ? ", " : "", mortal ? fail : "");
 	faults += mortal;
+	f->mortal[i] = mortal;
 	f->procs[i] = consumer_start(&e, mortal ? fail : NULL);
 }
 
@@ -212,6 +214,24 @@ static bool calm(fleet *f, arrived *in_parking)
 			queue_sip(&e, parked(&e), in_parking);
 	} while ((ended(in_parking) < MESSAGES || left() > 0) && now_ms() < until);
 	return ended(in_parking) == MESSAGES && left() == 0;
+}
+
+/* A consumer may reach its fail point behind the last effect, and others must then finish what it had. One that has
+ * just been launched does not catch signals yet. */
+static bool calm_and_stop(fleet *f, arrived *in_parking)
+{
+	bool done = calm(f, in_parking), died = false;
+	for (int i = 0; i < f->count; i++) {
+		if (f->mortal[i]) {
+			int status = proc_stop(&f->procs[i], STOP_MS);
+			cr_assert(status == 0 || status == 128 + SIGKILL, "exit status %d", status);
+			died = died || status != 0;
+		} else {
+			consumer_consumes(&f->procs[i]);
+			consumer_stop(&f->procs[i]);
+		}
+	}
+	return done && died ? calm_and_stop(f, in_parking) : done;
 }
 
 static void check(bool is_true, const char *what, const char *id)
@@ -320,9 +340,7 @@ static void run_seed(void)
 	forget_all();
 	configure();
 	rough_times(&f);
-	bool done = calm(&f, &in_parking);
-	for (int i = 0; i < f.count; i++)
-		consumer_stop(&f.procs[i]);
+	bool done = calm_and_stop(&f, &in_parking);
 	for (int i = 0; i < MESSAGES; i++)
 		check_message(&messages[i], &in_parking);
 	check(done, "stalls", "something");
