@@ -1,6 +1,7 @@
 /* db/session.c - opens, sets up and closes a session, and translates its errors. */
 #include "db/session.h"
 
+#include <openssl/crypto.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -75,9 +76,11 @@ relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_erro
 static pthread_once_t library_once = PTHREAD_ONCE_INIT;
 static int library_failed;
 
-/* mysql_init() would initialize the library at its first call, but that is not thread-safe. */
+/* mysql_init() would initialize the library at its first call, but that is not thread-safe.
+ * A thread that has outlived its bound may still use OpenSSL at exit(), so OpenSSL must free nothing then. */
 static void start_library(void)
 {
+	(void) OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
 	library_failed = mysql_library_init(0, NULL, NULL);
 }
 

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <openssl/crypto.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -393,6 +394,7 @@ int relmq__program_main(const relmq__program *p, int argc, char **argv)
 	keep_standard_files();
 	init_if_first();
 	(void) signal(SIGPIPE, SIG_IGN);
+	(void) OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); /* before libcurl's first use: see db/session.c */
 	int status = parse(&c, argc, argv);
 	if (status == RELMQ__EXIT_OK)
 		status = answer(&c);
