@@ -22,10 +22,10 @@ static void *run(void *arg)
 }
 
 /* `keys` are those of the queue in the configuration. */
-static void start(const char *tiers, const char *keys, relmq_handler_fn fn, relmq_batch_fn batch)
+static void start_with(
+    relmq_consumer_opts o, const char *tiers, const char *keys, relmq_handler_fn fn, relmq_batch_fn batch)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq_consumer_opts o = options();
 	consumer_config(&e, &(setup){ .queue = keys });
 	o.config_file = e.config;
 	o.retry_tiers = tiers;
@@ -35,6 +35,11 @@ static void start(const char *tiers, const char *keys, relmq_handler_fn fn, relm
 	cr_assert_eq(code, RELMQ_OK, "%s", err.text);
 	cr_assert_eq(relmq_consumer_declare(consumer, &err), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(pthread_create(&thread, NULL, run, NULL), 0);
+}
+
+static void start(const char *tiers, const char *keys, relmq_handler_fn fn, relmq_batch_fn batch)
+{
+	start_with(options(), tiers, keys, fn, batch);
 }
 
 static void finish(void)
@@ -215,10 +220,13 @@ static relmq_verdict pause_for_bad(relmq_delivery *d, MYSQL *tx, void *arg)
 	return RELMQ_RETRY;
 }
 
+/* A success is no proof if it overlaps a failure, and with one worker none does. */
 Test(consumer_handlers, a_message_that_pauses_while_others_succeed_is_parked)
 {
+	relmq_consumer_opts o = options();
+	o.workers = 1;
 	put(&e, e.queue, &(note){ .id = "bad" }, 1);
-	start("200ms", "\"max_attempts\":1", pause_for_bad, NULL);
+	start_with(o, "200ms", "\"max_attempts\":1", pause_for_bad, NULL);
 	for (int n = 1; n <= 3; n++) {
 		int before = refusals;
 		EVENTUALLY(SOON, refusals > before + 1);
