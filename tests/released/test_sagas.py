@@ -36,6 +36,9 @@ class Sagas(Case):
         self.send("unanswered", "late")
         self.until_sql(STATES, "done:done,late:running,running:running,skipped:stuck,stuck:stuck,undoing:running")
         self.call(programs / "relmq", "saga", "undo", "undoing")
+        # Only an undo that has been tried has claimed its command, which else may come first when the gate opens.
+        self.until(lambda: any(m["id"].startswith("undoing/") and m["queue"] == "stock.undo"
+                               for m in self.handled("retry")), True)
         self.until_sql("SELECT COUNT(*) FROM message_outbox WHERE status = 0", 0)
         self.stop(*running)
 

@@ -30,6 +30,8 @@ class Recipes(Desk):
         self.run_queue(queue)
         for second, zone in (0, "+00:00"), (1800, "+05:30"), (3599, "-08:00"), (3600, "+00:00"), (3601, "+01:00"):
             self.sql(f"SET timestamp = 1772359200 + {second}, time_zone = '{zone}'; {write}")
+            # A copy that finds its original still waiting joins that row, and never reaches the inbox.
+            self.until(lambda: not self.sql("SELECT 1 FROM message_outbox UNION SELECT 1 FROM message_deferred"))
         self.until(lambda: self.sql("SELECT JSON_EXTRACT(report, '$.total.duplicates') FROM relmq_consumer") == ["3"])
         self.assertEqual(self.sql("SELECT * FROM reports ORDER BY 1"), ["2026-03-01 10:00:00", "2026-03-01 11:00:00"])
 
