@@ -272,6 +272,7 @@ static const relmq__option adopt_options[] = {
 	{ "--content-type", "T", .help = "default: application/json for a JSON column", .max = NAME_BYTES_MAX },
 	{ "--map", "ROLE=COLUMN", .help = "correct one line of the proposed mapping; may be repeated" },
 	{ "--sent", "VALUE,...", .help = "the statuses of sent rows; the first is the mark", .min = 1, .max = 1024 },
+	{ "--unsent", "VALUE,...", .help = "statuses of unsent rows that no row has now", .min = 1, .max = 1024 },
 	{ "--ignore", "COLUMN", .help = "this column says nothing about sending; may be repeated" },
 	{ "--all-unsent", .help = "the table has no mark: send and delete every row" },
 	{ "--time-zone", "ZONE", .help = "of the application's DATETIME columns, such as +00:00", .min = 1, .max = 64 },

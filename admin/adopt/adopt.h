@@ -79,6 +79,7 @@ typedef struct relmq__adoption {
 	/* sent.c */
 	const char *says_unsent; /* a condition */
 	const char *unsent;      /* the same, for the rows that relmq is to take now */
+	const char *unknown;     /* by reading: the row has a status that nobody has named; or NULL */
 	const char *marks[2];    /* the values of status and sent_at; or NULL */
 	const char *mark;        /* the assignments that make a row sent; NULL: sent rows are deleted */
 	const char *statuses;    /* for people: the values, and what they are taken for */

@@ -99,8 +99,7 @@ static void print_reading(relmq__adoption *a)
 	        ? "Each message gets a new id, so a row that is set back to unsent takes effect again."
 	        : "A row that is set back to unsent goes again with its id, which an inbox takes for a duplicate.");
 	if (a->roles[RELMQ__AS_STATUS] != NULL)
-		SAY(a,
-		    "- A row that gets any other status is unsent, and goes again: list all later statuses in --sent.");
+		SAY(a, "- A row that gets any other status stays, and `relmq status` asks for --sent or --unsent.");
 	SAY(a, "- The relay's account needs SELECT and %s on the table.", mark != NULL ? "UPDATE" : "DELETE");
 	if (mark != NULL && !mark->leads_index)
 		SAY(a,

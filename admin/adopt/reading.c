@@ -95,6 +95,7 @@ static const char *assignments(relmq__adoption *a)
 		{ "payload", a->roles[RELMQ__AS_PAYLOAD]->sql },
 		{ "message", relmq__adopt_text(a, "%s,\n  %s", a->values, relmq__adopt_state(a, a->fault)) },
 		{ "mark", a->mark },
+		{ "unknown_status", a->unknown },
 	};
 	relmq__buf b = { 0 };
 	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++)

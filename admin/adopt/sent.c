@@ -54,10 +54,17 @@ static meaning commented(relmq__adoption *a, const char *comment, const char *va
 	return UNKNOWN;
 }
 
+static bool is_named_unsent(relmq__adoption *a, const char *value)
+{
+	const char *given = relmq__args_text(a->args, "--unsent");
+	return given != NULL &&
+	    strcasestr(relmq__adopt_text(a, ",%s,", given), relmq__adopt_text(a, ",%s,", value)) != NULL;
+}
+
 /* `retried`: every row with this value was retried. */
 static meaning guess(relmq__adoption *a, const relmq__old_column *c, const char *value, bool retried)
 {
-	if (strcmp(value, c->usual) == 0)
+	if (strcmp(value, c->usual) == 0 || is_named_unsent(a, value))
 		return UNSENT;
 	if (!is_digits(value))
 		return meaning_of(a, value);
@@ -105,23 +112,37 @@ static const char *literal(relmq__adoption *a, const relmq__old_column *c, const
 	return c->number ? value : relmq__adopt_literal(a, value);
 }
 
+/* Appends the values of an option to `list`, each with a comma, and returns the first. */
+static const char *list_option(relmq__adoption *a, const relmq__old_column *c, const char *option, relmq__buf *list)
+{
+	const char *first = NULL;
+	for (const char *at = relmq__args_text(a->args, option); at != NULL; at = strchr(at, ','), at += at != NULL) {
+		const char *value = relmq__adopt_text(a, "%.*s", (int) strcspn(at, ","), at);
+		relmq__buf_addf(list, "%s, ", literal(a, c, value));
+		first = first != NULL ? first : value;
+	}
+	return first;
+}
+
+/* --sent calls all other values unsent. But a command that is repeated may be older than one of them. */
+static meaning beside_sent(relmq__adoption *a, const relmq__old_column *c, const char *value)
+{
+	return !a->is_read || guess(a, c, value, false) == UNSENT ? UNSENT : UNKNOWN;
+}
+
 /* Appends the sent values to `list`, and returns the mark: the first of --sent, or else the most frequent. */
 static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, relmq__buf *list, bool *seen)
 {
 	const relmq__old_column *retries = a->roles[RELMQ__AS_RETRIES];
-	const char *given = relmq__args_text(a->args, "--sent"), *mark = NULL, *unknown = NULL, *words = "";
-	for (const char *at = given; at != NULL; at = strchr(at, ','), at += at != NULL) {
-		const char *value = relmq__adopt_text(a, "%.*s", (int) strcspn(at, ","), at);
-		relmq__buf_addf(list, "%s, ", literal(a, c, value));
-		mark = mark != NULL ? mark : value;
-	}
+	const char *given = relmq__args_text(a->args, "--sent"), *unknown = NULL, *words = "";
+	const char *mark = list_option(a, c, "--sent", list);
 	MYSQL_RES *res = relmq__adopt_ask(a,
 	    "SELECT %s%s, COUNT(*), MIN(COALESCE(%s, 0)) > 0, %s IN (%sNULL) FROM %s AS NEW WHERE %s IS NOT NULL"
 	    " GROUP BY %s ORDER BY 2 DESC, 1 LIMIT %d",
 	    c->sql, c->number ? " + 0" : "", retries != NULL ? retries->sql : "0", c->sql,
 	    given != NULL ? list->data : "", a->table, c->sql, c->sql, STATUSES_MAX);
 	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;) {
-		meaning m = row[3] != NULL ? SENT : UNSENT;
+		meaning m = row[3] != NULL ? SENT : beside_sent(a, c, row[0]);
 		if (given == NULL && (m = guess(a, c, row[0], row[2][0] == '1')) == SENT)
 			relmq__buf_addf(list, "%s, ", literal(a, c, row[0]));
 		if (m == UNKNOWN || (given == NULL && mysql_num_rows(res) == STATUSES_MAX))
@@ -138,7 +159,8 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 	if (unknown != NULL)
 		relmq__adopt_refuse(a, "cannot tell whether %s '%s' means sent: list the values that do in --sent%s",
 		    c->name, unknown,
-		    *words != '\0' && !c->number
+		    a->is_read ? relmq__adopt_text(a, "; if it does not, `--unsent %s`", relmq__adopt_word(a, unknown))
+		        : *words != '\0' && !c->number
 		        ? relmq__adopt_text(a, "; if it does not, `--sent %s`", relmq__adopt_word(a, words + 1))
 		        : "");
 	return mark != NULL ? mark : guess_mark(a, c);
@@ -184,18 +206,55 @@ static void ask_if_unseen(relmq__adoption *a, const relmq__old_column *c, const 
 		    a, "cannot tell whether %s '%s' means sent: list the values that do in --sent", c->name, value);
 }
 
-/* The reader would send a row again that gets such a status later. */
+/* Returns the member of an ENUM at or behind `*at`, and moves on. NULL at the end. */
+static const char *next_member(relmq__adoption *a, const char **at)
+{
+	const char *begin = strchr(*at, '\''), *end = begin != NULL ? strchr(begin + 1, '\'') : NULL;
+	*at = end != NULL ? end + 1 : "";
+	return end != NULL ? relmq__adopt_text(a, "%.*s", (int) (end - begin - 1), begin + 1) : NULL;
+}
+
+static const char *members_of(const relmq__old_column *c)
+{
+	return strncmp(c->type, "enum", 4) == 0 ? c->type : "";
+}
+
+/* A row may get such a status later. */
 static void check_declared(relmq__adoption *a, const relmq__old_column *c, const char *mark)
 {
 	for (int digit = 0; c->number && digit <= 9; digit++)
 		if (commented(a, c->comment, relmq__adopt_text(a, "%d", digit)) == SENT)
 			ask_if_unseen(a, c, relmq__adopt_text(a, "%d", digit), mark);
-	const char *at = strncmp(c->type, "enum", 4) == 0 ? strchr(c->type, '\'') : NULL;
-	for (const char *end; at != NULL && (end = strchr(at + 1, '\'')) != NULL; at = strchr(end + 1, '\'')) {
-		const char *member = relmq__adopt_text(a, "%.*s", (int) (end - at - 1), at + 1);
+	for (const char *at = members_of(c), *member; (member = next_member(a, &at)) != NULL;)
 		if (guess(a, c, member, false) != UNSENT)
 			ask_if_unseen(a, c, member, mark);
-	}
+}
+
+/* A row may go on from SENT to ARCHIVED. So the reader takes only the statuses that the user, the rows or the column's
+ * definition have named, and leaves the others to `relmq status`. The list may have sent statuses too. */
+static void leave_unknown_statuses(relmq__adoption *a, const relmq__old_column *c)
+{
+	relmq__buf list = { 0 };
+	(void) list_option(a, c, "--unsent", &list);
+	if (*c->usual != '\0' && (!c->number || is_digits(c->usual)))
+		relmq__buf_addf(&list, "%s, ", literal(a, c, c->usual));
+	for (int digit = 0; c->number && digit <= 9; digit++)
+		if (guess(a, c, relmq__adopt_text(a, "%d", digit), false) == UNSENT)
+			relmq__buf_addf(&list, "%d, ", digit);
+	for (const char *at = members_of(c), *member; (member = next_member(a, &at)) != NULL;)
+		relmq__buf_addf(&list, "%s, ", literal(a, c, member));
+	MYSQL_RES *res = relmq__adopt_ask(a, "SELECT DISTINCT %s%s FROM %s AS NEW WHERE %s LIMIT %d", c->sql,
+	    c->number ? " + 0" : "", a->table, a->says_unsent, STATUSES_MAX);
+	for (MYSQL_ROW row; (row = relmq__adopt_row(res)) != NULL;)
+		relmq__buf_addf(&list, "%s, ", row[0] != NULL ? literal(a, c, row[0]) : "NULL");
+	mysql_free_result(res);
+	if (list.len == 0)
+		relmq__adopt_refuse(
+		    a, "no row shows what %s says before it is sent: name those values in --unsent", c->name);
+	const char *known =
+	    relmq__adopt_text(a, "(%s IS NULL OR %s IN (%sNULL))", c->sql, c->sql, relmq__adopt_keep(a, &list));
+	a->unknown = relmq__adopt_text(a, "%s AND %s IS NOT TRUE", a->says_unsent, known);
+	a->unsent = relmq__adopt_text(a, "%s AND %s", a->unsent, known);
 }
 
 static void classify_column(relmq__adoption *a, const relmq__old_column *c)
@@ -270,6 +329,8 @@ void relmq__adopt_classify_statuses(relmq__adoption *a)
 		relmq__adopt_refuse(
 		    a, "--all-unsent: a column of %s says which rows are sent: leave the option out", a->name);
 	a->unsent = relmq__args_has(a->args, "--only-new") ? "FALSE" : a->says_unsent;
+	if (a->reads && status != NULL)
+		leave_unknown_statuses(a, status);
 	leave_waiting_rows(a);
 	a->marks_new = a->mark != NULL && !relmq__args_has(a->args, "--no-mark");
 }

@@ -99,7 +99,7 @@ static void read_columns(relmq__adoption *a)
 	MYSQL_ROW definition = relmq__adopt_row(created);
 	MYSQL_RES *res = relmq__adopt_ask(a,
 	    "SELECT COLUMN_NAME, COLUMN_TYPE, CHARACTER_SET_NAME, COLUMN_COMMENT,"
-	    " TRIM(BOTH '''' FROM TRIM(LEADING 'b''' FROM COLUMN_DEFAULT)), CHARACTER_MAXIMUM_LENGTH,"
+	    " TRIM(BOTH '''' FROM TRIM(LEADING 'b''' FROM NULLIF(COLUMN_DEFAULT, 'NULL'))), CHARACTER_MAXIMUM_LENGTH,"
 	    " IS_NULLABLE = 'YES', EXTRA LIKE '%%auto_increment%%',"
 	    " DATA_TYPE IN ('bit', 'tinyint', 'smallint', 'mediumint', 'int', 'bigint', 'decimal'),"
 	    " DATA_TYPE LIKE '%%binary' OR DATA_TYPE LIKE '%%blob', DATA_TYPE IN ('datetime', 'timestamp')"

@@ -10,7 +10,7 @@
 /** A row of relmq_adoption. `table` is quoted, with its database. */
 typedef struct relmq__adopted {
 	const char *id, *database, *name, *row_id, *row_index, *row_key, *row_order, *unsent, *payload, *message, *mark;
-	const char *table;
+	const char *unknown, *table;
 } relmq__adopted;
 
 /** The result of one pass over a table. */

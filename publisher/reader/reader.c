@@ -16,12 +16,12 @@ enum {
 	LOCK_WAIT_S = 1,
 	PAUSE_PER_COST = 10,
 	RECORD_MS = 1000, /* also the longest sleep, after which new mappings are seen */
-	SWAPPED_MS = 10000
+	SEARCH_MS = 10000 /* between two searches for rows that no pass lists */
 };
 
 typedef struct timers {
 	int64_t id; /* of the mapping */
-	int64_t pass_ms, record_ms, swapped_ms;
+	int64_t pass_ms, record_ms, search_ms;
 	bool failed; /* the last pass */
 } timers;
 
@@ -46,6 +46,22 @@ static relmq_code record(relmq__db *db, const char *id, const relmq__pass *pass,
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
 	return code;
+}
+
+/* A statement that fails here fails the pass too, which records it. */
+static relmq_code count_unknown(relmq__db *db, const relmq__adopted *t, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	int64_t rows = 0;
+	if (t->unknown == NULL)
+		return RELMQ_OK;
+	relmq__buf_addf(&sql, "SELECT COUNT(*) FROM %s AS NEW WHERE %s", t->table, t->unknown);
+	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, sql.data, 0, &rows, err);
+	relmq__buf_free(&sql);
+	if (code != RELMQ_OK)
+		return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+	return relmq__db_execf(
+	    db, NULL, err, "UPDATE relmq_adoption SET unknown_rows = %lld WHERE id = %s", (long long) rows, t->id);
 }
 
 static int64_t pause_after(const reading *r, const relmq__pass *pass)
@@ -83,9 +99,11 @@ static relmq_code read_table(reading *r, const relmq__adopted *t, timers *next, 
 	next->failed = failed;
 	next->record_ms = now_ms + RECORD_MS;
 	code = record(&r->db, t->id, &pass, pause_ms, err);
-	if (code == RELMQ_OK && now_ms >= next->swapped_ms) {
-		code = relmq__reader_find_swapped(&r->db, t, err);
-		next->swapped_ms = now_ms + RELMQ_FAIL_NUMBER("reader.swapped_ms", SWAPPED_MS) +
+	if (code == RELMQ_OK && now_ms >= next->search_ms) {
+		code = count_unknown(&r->db, t, err);
+		if (code == RELMQ_OK)
+			code = relmq__reader_find_swapped(&r->db, t, err);
+		next->search_ms = now_ms + RELMQ_FAIL_NUMBER("reader.search_ms", SEARCH_MS) +
 		    PAUSE_PER_COST * (relmq__now_ms() - now_ms);
 	}
 	return is_conflict(r, code) ? RELMQ_OK : code;
@@ -101,7 +119,7 @@ static relmq_code read_if_due(reading *r, MYSQL_ROW row, timers *next, relmq_err
 	relmq__buf table = { 0 };
 	relmq__sql_table(&table, row[1], row[2]);
 	const relmq__adopted t = { row[0], row[1], row[2], row[3], row[4], row[5], row[6], row[7], row[8], row[9],
-		row[10], table.data };
+		row[10], row[11], table.data };
 	relmq_code code = table.failed ? relmq__fail_nomem(err) : read_table(r, &t, next, err);
 	relmq__buf_free(&table);
 	return code;
@@ -109,9 +127,10 @@ static relmq_code read_if_due(reading *r, MYSQL_ROW row, timers *next, relmq_err
 
 static relmq_code read_tables(reading *r, int64_t *wake_ms, relmq_error *err)
 {
-	static const char sql[] = "SELECT id, " RELMQ__ADOPTED_DATABASE
-	                          ", name, row_id, row_index, row_key, row_order, unsent, payload, message, mark"
-	                          " FROM relmq_adoption WHERE NOT " RELMQ__ADOPTION_IS_COPY " ORDER BY id";
+	static const char sql[] =
+	    "SELECT id, " RELMQ__ADOPTED_DATABASE
+	    ", name, row_id, row_index, row_key, row_order, unsent, payload, message, mark, unknown_status"
+	    " FROM relmq_adoption WHERE NOT " RELMQ__ADOPTION_IS_COPY " ORDER BY id";
 	MYSQL_RES *res = NULL;
 	relmq__db_close_if_dropped(&r->db);
 	relmq_code code =

@@ -93,11 +93,28 @@ class Reading(Events):
             self.sql(f"INSERT INTO u{n} (payload, status) VALUES (0, '{sent}')")
             self.assertIn(f"whether status '{later}' means sent", self.adopt(f"u{n}", *Q, *READING, "--yes", status=1))
             options = *Q, *READING, "--sent", f"{sent},{later}"
-            self.assertIn("any other status is unsent", self.adopt(f"u{n}", *options))
+            self.assertIn("any other status stays", self.adopt(f"u{n}", *options))
             self.adopt(f"u{n}", *options, "--yes")
             self.sql(f"INSERT INTO u{n} (payload, status) VALUES (0, '{later}'), (1, '{new}')")
         self.relay()
         self.expect(1, 1)
+
+    def test_a_status_that_appears_later_is_neither_sent_nor_marked_but_named(self):
+        self.sql("ALTER TABLE t MODIFY status VARCHAR(9)")
+        options = *Q, *READING, "--sent", "SENT"
+        self.assertIn("name those values in --unsent", self.adopt("t", *options, "--yes", status=1))
+        self.read("--sent", "SENT", "--unsent", "OPEN", fail="reader.search_ms=1")
+        self.sql("INSERT INTO t (payload, status) VALUES (1, 'OPEN')")
+        self.expect(1)
+        self.sql("UPDATE t SET status = 'ARCHIVED'")
+        self.sql("INSERT INTO t (payload, status) VALUES (2, 'QUEUED'), (3, 'OPEN'), (4, NULL)")
+        self.expect(1, 3, 4)
+        self.stalled("2 row(s) have a status that is new")
+        self.assertIn("whether status 'ARCHIVED' means sent", self.adopt("t", *options, "--yes", status=1))
+        self.adopt("t", *Q, *READING, "--sent", "SENT,ARCHIVED", "--unsent", "OPEN,QUEUED", "--yes")
+        self.expect(1, 3, 4, 2)
+        self.assertEqual(self.sql("SELECT status FROM t ORDER BY id"), [("ARCHIVED",), *[("SENT",)] * 3])
+        self.assertEqual(self.problems(), {})
 
     def test_a_mark_that_does_not_last_sends_nothing(self):
         self.sql("CREATE TRIGGER keep BEFORE UPDATE ON t FOR EACH ROW SET NEW.status = 0")
@@ -122,7 +139,7 @@ class Reading(Events):
         self.write(2)
         self.sql("CREATE TABLE another (id SERIAL, payload TEXT, status INT, colour TEXT)")
         self.sql("INSERT INTO another (status) VALUES (0)")
-        self.relay("reader.swapped_ms=1")
+        self.relay("reader.search_ms=1")
         self.stalled("left in away")
         self.adopt("away", *Q, *READING, "--yes")
         self.expect(2, 1)
