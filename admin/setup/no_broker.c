@@ -10,20 +10,6 @@
 #include "db/literal.h"
 #include "program/program.h"
 
-/* The row gets no virtual host: the first one that uses the queue will own it. */
-static relmq_code write_row(relmq__db *db, const char *queue, const char *inbox, relmq_error *err)
-{
-	relmq__buf sql = { 0 };
-	relmq__buf_adds(&sql, "INSERT INTO relmq_layout (changed_at, queue, inbox) VALUES (NOW(6), ");
-	relmq__sql_bytes(&sql, queue, strlen(queue));
-	relmq__buf_adds(&sql, ", ");
-	relmq__sql_bytes(&sql, inbox, strlen(inbox));
-	relmq__buf_adds(&sql, ") ON DUPLICATE KEY UPDATE inbox = VALUES(inbox)");
-	relmq_code code = relmq__db_run(db, &sql, NULL, err);
-	relmq__buf_free(&sql);
-	return code;
-}
-
 /* NULL: only dlx.queues names the queue. */
 static const char *configured_inbox(const relmq__consumer_settings *c, const char *queue)
 {
@@ -63,7 +49,7 @@ static relmq_code set_up_queue(relmq__setup *u, const char *queue, const relmq__
 		    queue, row->inbox, inbox);
 	if (code != RELMQ_OK || used != 0)
 		return code;
-	code = u->dry_run ? RELMQ_OK : write_row(&u->db, queue, inbox, err);
+	code = u->dry_run ? RELMQ_OK : relmq__queue_row_add_named(&u->db, queue, inbox, true, err);
 	(void) snprintf(how, sizeof(how), "its name is now %s", inbox);
 	if (code == RELMQ_OK)
 		relmq__setup_say(u, true, "queue", queue, row == NULL ? "created" : how);

@@ -115,6 +115,20 @@ relmq_code relmq__queue_row_add(relmq__db *db, const char *vhost, const relmq__d
 	return code;
 }
 
+relmq_code relmq__queue_row_add_named(
+    relmq__db *db, const char *queue, const char *inbox, bool renames, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, "INSERT INTO relmq_layout (changed_at, queue, inbox) VALUES (NOW(6), ");
+	relmq__sql_bytes(&sql, queue, strlen(queue));
+	relmq__buf_adds(&sql, ", ");
+	relmq__sql_bytes(&sql, inbox, strlen(inbox));
+	relmq__buf_addf(&sql, ") ON DUPLICATE KEY UPDATE inbox = %s", renames ? "VALUES(inbox)" : "inbox");
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
 static void add_text(relmq__buf *sql, const char *before, const char *text)
 {
 	relmq__buf_adds(sql, before);

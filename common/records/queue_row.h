@@ -42,6 +42,10 @@ void relmq__queue_rows_free(relmq__queue_rows *rows);
 /** Makes the queue's row, or adds the ladder's tiers to the row that it has. The first virtual host stays. */
 RELMQ_CHECK relmq_code relmq__queue_row_add(
     relmq__db *db, const char *vhost, const relmq__dlx_queue *ladder, relmq_error *err);
+/** The same without a broker. The row gets no virtual host: the first one that uses the queue will own it. A row that
+ *  exists gets the name in the inbox only if `renames`. */
+RELMQ_CHECK relmq_code relmq__queue_row_add_named(
+    relmq__db *db, const char *queue, const char *inbox, bool renames, relmq_error *err);
 /** Pauses the queue by hand. `*changed` is false if it is paused already, or has no row. */
 RELMQ_CHECK relmq_code relmq__queue_row_pause(
     relmq__db *db, const char *queue, const char *who, const char *why, bool *changed, relmq_error *err);

@@ -8,12 +8,12 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/opts.h"
-#include "db/literal.h"
 #include "dlx/ladder/ladder.h"
 #include "outbox/indexes.h"
 #include "program/sigpipe.h"
 #include "records/bindings.h"
 #include "records/broker_row.h"
+#include "records/queue_row.h"
 #include "settings/uri.h"
 
 /* The caller frees `s`, also after a failure. */
@@ -91,19 +91,11 @@ static relmq_code declare_on_broker(
 /* A row that exists keeps its name in the inbox: only a consumer's start may change that. */
 static relmq_code add_queue_row(relmq__db *db, const relmq__consumer_settings *c, const char *queue, relmq_error *err)
 {
-	relmq__buf sql = { 0 };
 	const char *inbox = queue;
 	for (size_t i = 0; i < c->queue_count; i++)
 		if (strcmp(c->queues[i].queue, queue) == 0)
 			inbox = c->queues[i].name;
-	relmq__buf_adds(&sql, "INSERT INTO relmq_layout (changed_at, queue, inbox) VALUES (NOW(6), ");
-	relmq__sql_bytes(&sql, queue, strlen(queue));
-	relmq__buf_adds(&sql, ", ");
-	relmq__sql_bytes(&sql, inbox, strlen(inbox));
-	relmq__buf_adds(&sql, ") ON DUPLICATE KEY UPDATE queue = queue");
-	relmq_code code = relmq__db_run(db, &sql, NULL, err);
-	relmq__buf_free(&sql);
-	return code;
+	return relmq__queue_row_add_named(db, queue, inbox, false, err);
 }
 
 /* Without a broker, a queue is its row, and so is a binding. A relay with another configuration routes by them. */
