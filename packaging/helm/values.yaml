@@ -27,7 +27,7 @@ relay:
   replicas: 2
 
 # Only if the configuration has queues or sagas. One replica works on a queue and the others stand by, unless the queue
-# has `partitions`.
+# has `partitions`, or `config.broker` is "none".
 consumer:
   replicas: 2
 

@@ -268,6 +268,23 @@ class Chart(Case):
         self.assertFalse(before.items() & after.items())
         self.check_monitoring(self.start_pods())
 
+    def test_without_a_broker(self):
+        self.cluster = Cluster(self)
+        self.make_database("alone", "alone", "secret")
+        config = json.loads((SHOP / "container.json").read_text()) | {"broker": "none", "rabbitmq": {}}
+        secrets = {"RELMQ_MYSQL_URL": "mysql://alone:secret@mysql/alone", "RELMQ_SERVE_PASSWORD": "page"}
+        self.assertIn("ready, without a broker", self.release(
+            {"common": {"image": "relmq"}, "config": config, "secrets": secrets, "watch": {"replicas": 1}}))
+        pods = self.start_pods()
+        shop = {"HOST": "mysql", "USER": "alone", "DATABASE": "alone", "PASSWORD": "secret"}
+        self.succeeds(Container(self, image("shop"), ["shop", "200", "1000"],
+                                {f"RELMQ_MYSQL_{key}": value for key, value in shop.items()}, {}))
+        self.until(lambda: self.sql("SELECT COUNT(*), COUNT(DISTINCT order_id) FROM shipments") == ["200", "200"])
+        self.until(lambda: pods[0].execute("relmq", "status", "--problems").returncode == 0)
+        for pod in pods:
+            self.stops(pod)
+            self.assertNotRegex(pod.log(), "(?i)rabbitmq|amqp|5672")
+
     def test_mistakes_are_named_before_anything_is_installed(self):
         good = ["helm", "template", CHART, "--set", "common.image=relmq,common.existingSecret=mine"]
         for mistake, text in (("common.image=", "common.image"), ("common.existingSecret=", "RELMQ_SERVE_PASSWORD"),
