@@ -12,7 +12,6 @@
 enum {
 	SESSION_RETRY_MS = 100, /* between tries at a session, which another thread may have given up */
 	GATHER_MS = 20,         /* between two turns at the table, while workers still have held messages */
-	FOLLOWED_MS = 1000,     /* for which rows behind a series make each settling prompt */
 	STEP_US = 1000000       /* a clock that goes back by more may leave leases that end too late */
 };
 
@@ -84,18 +83,6 @@ static void follow_queues(relmq__scheduler *k)
 	}
 }
 
-/* Without a broker, a new message would wait while the one before is settled. So as long as single messages of
- * different keys come, they are settled together. */
-static int64_t settle_wait_ms(const relmq__scheduler *k)
-{
-	int64_t now = relmq__now_ms();
-	if (TAILQ_EMPTY(&k->ended))
-		return INT64_MAX;
-	bool prompt =
-	    !k->env->without_broker || now - k->followed_ms < FOLLOWED_MS || atomic_load(&k->env->control->draining);
-	return prompt || now - k->settled_ms >= GATHER_MS ? 0 : k->settled_ms + GATHER_MS - now;
-}
-
 /* Returns how long there is nothing to do. */
 static int64_t turn(relmq__scheduler *k)
 {
@@ -110,7 +97,7 @@ static int64_t turn(relmq__scheduler *k)
 	if (!may_work(k))
 		return k->slot.refused_ms != 0 ? relmq__earlier(wait_ms, SESSION_RETRY_MS) : wait_ms;
 	k->work_at_ms = relmq__now_ms() + (k->env->without_broker ? ARRIVAL_MIN_MS : GATHER_MS);
-	relmq_code code = settle_wait_ms(k) == 0 ? relmq__scheduler_settle(k, &err) : RELMQ_OK;
+	relmq_code code = relmq__scheduler_settle(k, &err);
 	if (code == RELMQ_OK)
 		code = relmq__scheduler_renew(k, &err);
 	if (code == RELMQ_OK && !atomic_load(&k->env->control->draining))
@@ -127,7 +114,6 @@ static int64_t turn(relmq__scheduler *k)
 	int64_t now = relmq__now_ms();
 	if (k->locked_at_ms > now && k->locked_at_ms - now < wait_ms)
 		wait_ms = k->locked_at_ms - now;
-	wait_ms = relmq__earlier(wait_ms, settle_wait_ms(k));
 	int64_t renew_ms = TAILQ_EMPTY(&k->in_flight) ? INT64_MAX : k->renew_at_ms - now;
 	return renew_ms < wait_ms ? renew_ms : wait_ms;
 }

@@ -56,8 +56,6 @@ typedef struct relmq__scheduler {
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
 	int64_t locked_at_ms;   /* when what could not be settled is tried again */
 	int64_t isolated_at_ms; /* the same for series that waited for a lock */
-	int64_t settled_ms;     /* when series were last settled */
-	int64_t followed_ms;    /* when a take last showed that rows may wait behind a series */
 	int64_t log_at_ms, work_at_ms, dead_at_ms;
 	int64_t opened_ms;      /* of the session that has taken its lock */
 	int64_t clock_ahead_us; /* of the database, at the last turn */

@@ -57,8 +57,6 @@ static relmq_code take_due(relmq__scheduler *k, unsigned queue_index, int64_t *d
 			relmq__series_free(s);
 	}
 	relmq__take_size_took(&k->sizes[queue_index], &bounds, rows, keys);
-	if (keys == 0 || rows > keys || k->sizes[queue_index].filled)
-		k->followed_ms = relmq__now_ms();
 	if (keys > 0)
 		k->found_ms = relmq__now_ms();
 	else /* another session has locked the rows */

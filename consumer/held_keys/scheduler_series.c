@@ -165,7 +165,6 @@ relmq_code relmq__scheduler_settle(relmq__scheduler *k, relmq_error *err)
 	relmq_code code = RELMQ_OK;
 	if (TAILQ_EMPTY(&k->ended))
 		return code;
-	k->settled_ms = relmq__now_ms();
 	relmq__record_series(&k->recorder, TAILQ_FIRST(&k->ended));
 	bool again = TAILQ_FIRST(&k->ended)->locked; /* an append keeps its locks only for a moment */
 	k->locked_ms = again || !k->env->without_broker ? relmq__earlier(2 * k->locked_ms, LOCKED_MS) : ARRIVAL_MIN_MS;
