@@ -1,4 +1,4 @@
-/* consumer/held_keys/lists.c - finds due keys, leases their first rows as series, and renews those leases. */
+/* consumer/held_keys/lists.c - says when keys are due, leases their first rows as series, and renews those leases. */
 #include "consumer/held_keys/lists.h"
 
 #include <stdio.h>
@@ -8,12 +8,9 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/hash.h"
-#include "base/idset.h"
 #include "mq/encode.h"
 
 enum {
-	TAKE_BYTES = 8 << 20, /* of payloads taken at once; one is always taken */
 	EXPIRATION_LEAST_MS = 200,
 	ATTEMPTS_MAX = 1000000 /* a person may have written anything */
 };
@@ -63,126 +60,12 @@ relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count,
 
 /* --- taking -------------------------------------------------------------------------------- */
 
-typedef struct choice {
-	uint64_t position;
-	bool first, may_crash; /* the first row of its key; a consumer died while it had the row */
-	amqp_bytes_t list;     /* in the result of read_fronts() */
-	relmq_delivery *d;
-} choice;
-
 typedef struct taking {
 	relmq__lists *h;
 	const char *consumer;
-	size_t room, keys, per_key, count, bytes;
-	choice *rows;
-	relmq__idset seen;
+	relmq__choice *rows;
+	size_t count;
 } taking;
-
-#define MAY_BE_TAKEN "next_attempt_at IS NULL OR next_attempt_at <= NOW(6)" /* said of a first row */
-
-enum { DUE_POSITION, DUE_KEY, DUE_ATTEMPTS };
-enum { FRONT_POSITION, FRONT_KEY, FRONT_STARTS, FRONT_LENGTH, FRONT_DUE, FRONT_ATTEMPTS };
-
-/* A session that has locked a due row is working on it, so the row is skipped. */
-static relmq_code find_due(taking *t, MYSQL_RES **due, relmq_error *err)
-{
-	relmq__lists_begin(t->h,
-	    "SELECT position, business_key, attempts FROM message_deferred FORCE INDEX (due)"
-	    " WHERE next_attempt_at <= NOW(6) AND consumer = ");
-	relmq__lists_add_consumer(t->h, t->consumer);
-	relmq__buf_addf(&t->h->sql, " ORDER BY next_attempt_at LIMIT %zu FOR UPDATE SKIP LOCKED",
-	    t->room < t->keys ? t->room : t->keys);
-	return relmq__lists_ask(t->h, due, err);
-}
-
-/* The first rows of each of these keys, as they are now that one of the key is locked. */
-static relmq_code read_fronts(taking *t, MYSQL_RES *due, MYSQL_RES **fronts, relmq_error *err)
-{
-	static const char columns[] = ", business_key, starts, OCTET_LENGTH(payload), " MAY_BE_TAKEN ", attempts";
-	relmq__lists_begin(t->h, "");
-	for (MYSQL_ROW row; (row = mysql_fetch_row(due)) != NULL;) {
-		amqp_bytes_t key = { mysql_fetch_lengths(due)[DUE_KEY], row[DUE_KEY] };
-		uint64_t hash = relmq__hash(key.bytes, key.len);
-		if (relmq__idset_has(&t->seen, hash))
-			continue;
-		if (!relmq__idset_add(&t->seen, hash))
-			return relmq__fail_nomem(err);
-		size_t share = strcmp(row[DUE_ATTEMPTS], "0") == 0 ? t->room / (size_t) mysql_num_rows(due) : 1;
-		relmq__lists_add_front(t->h, t->consumer, key, columns, share < t->per_key ? share : t->per_key);
-	}
-	return relmq__lists_ask(t->h, fronts, err);
-}
-
-static bool has_room(const taking *t, size_t bytes)
-{
-	return t->count < t->room && (t->count == 0 || t->bytes + bytes <= TAKE_BYTES);
-}
-
-/* A key is taken from its first row on, or not at all. A row that has failed before is taken by itself, because the
- * later ones would mostly be taken in vain. Leaves the first rows in `seen`. */
-static relmq_code choose(taking *t, MYSQL_RES *fronts, relmq_error *err)
-{
-	const char *key = NULL; /* rows stay where they are until the result is freed */
-	size_t key_len = 0;
-	bool goes = false;
-	relmq__idset_clear(&t->seen);
-	for (MYSQL_ROW row; (row = mysql_fetch_row(fronts)) != NULL;) {
-		const unsigned long *len = mysql_fetch_lengths(fronts);
-		choice c = { .position = strtoull(row[FRONT_POSITION], NULL, 10),
-			.first = key == NULL || len[FRONT_KEY] != key_len || memcmp(row[FRONT_KEY], key, key_len) != 0,
-			.may_crash = strtoul(row[FRONT_STARTS], NULL, 10) > 0,
-			.list = { len[FRONT_KEY], row[FRONT_KEY] } };
-		size_t bytes = strtoul(row[FRONT_LENGTH], NULL, 10);
-		if (c.first) {
-			key = row[FRONT_KEY];
-			key_len = len[FRONT_KEY];
-			goes = row[FRONT_DUE][0] == '1';
-			if (!relmq__idset_add(&t->seen, c.position))
-				return relmq__fail_nomem(err);
-		}
-		goes = goes && has_room(t, bytes);
-		if (!goes)
-			continue;
-		t->bytes += bytes;
-		t->rows[t->count++] = c;
-		goes = strcmp(row[FRONT_ATTEMPTS], "0") == 0;
-	}
-	return RELMQ_OK;
-}
-
-static bool is_of_key(MYSQL_RES *fronts, MYSQL_ROW front, amqp_bytes_t key)
-{
-	return mysql_fetch_lengths(fronts)[FRONT_KEY] == key.len && memcmp(front[FRONT_KEY], key.bytes, key.len) == 0;
-}
-
-/* A row can be due without being the first of its key: it was appended while the list was in flight, an operator
- * changed it, or two consumers began the list at once. Such a row waits for its turn. Its time is cleared only under
- * the lock of the first row, or a transaction that is just removing that row would leave the list without a time. */
-static relmq_code clear_misplaced_due_times(taking *t, MYSQL_RES *due, MYSQL_RES *fronts, relmq_error *err)
-{
-	MYSQL_RES *locked = NULL;
-	mysql_data_seek(due, 0);
-	for (MYSQL_ROW row, front; (row = mysql_fetch_row(due)) != NULL;) {
-		uint64_t position = strtoull(row[DUE_POSITION], NULL, 10);
-		amqp_bytes_t key = { mysql_fetch_lengths(due)[DUE_KEY], row[DUE_KEY] };
-		if (relmq__idset_has(&t->seen, position))
-			continue;
-		mysql_data_seek(fronts, 0);
-		while ((front = mysql_fetch_row(fronts)) != NULL && !is_of_key(fronts, front, key))
-			continue;
-		if (front != NULL)
-			relmq__lists_name(t->h, strtoull(front[FRONT_POSITION], NULL, 10), position);
-	}
-	if (t->h->named.len == 0 && !t->h->named.failed)
-		return RELMQ_OK;
-	relmq_code code = relmq__lists_lock(t->h, "SELECT j.n FROM", &locked, err);
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(locked)) != NULL;)
-		relmq__lists_name(t->h, strtoull(row[0], NULL, 10), 0);
-	relmq__lists_write(t->h, "UPDATE", " SET d.next_attempt_at = NULL");
-	return code;
-}
-
-/* --- reading ------------------------------------------------------------------------------- */
 
 enum { ROW_INDEX, ROW_KEY, ROW_ID, ROW_ATTEMPTS, ROW_COPIES, ROW_REASON, ROW_AGE, ROW_PROPS, ROW_HEADERS, ROW_BODY };
 enum { ROW_DUE = ROW_BODY + 1 };
@@ -214,7 +97,7 @@ static bool is_overdue(const relmq__msg *m, int64_t age_ms)
 	    age_ms > strtoll(relmq__bytes_text(m->props.expiration, digits, sizeof(digits)), NULL, 10);
 }
 
-static relmq_delivery *read_row(const taking *t, const choice *c, MYSQL_ROW row, const unsigned long *len)
+static relmq_delivery *read_row(const taking *t, const relmq__choice *c, MYSQL_ROW row, const unsigned long *len)
 {
 	relmq__msg *msg = relmq__msg_new();
 	relmq_delivery *d = msg != NULL ? relmq__delivery_new(msg) : NULL;
@@ -251,10 +134,10 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 	relmq_code code = relmq__lists_lock(t->h,
 	    "SELECT j.n, d.business_key, d.msg_id, d.attempts, d.copies, d.reason,"
 	    " TIMESTAMPDIFF(MICROSECOND, d.created_at, NOW(6)) DIV 1000, d.properties, d.headers, d.payload,"
-	    " " MAY_BE_TAKEN " FROM",
+	    " " RELMQ__MAY_BE_TAKEN " FROM",
 	    &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
-		choice *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
+		relmq__choice *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
 		if (c->first && row[ROW_DUE][0] != '1')
 			continue;
 		c->d = read_row(t, c, row, mysql_fetch_lengths(res));
@@ -263,14 +146,13 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 	return code;
 }
 
-/* The first row's time becomes the end of the lease. */
+/* The first row's time becomes the end of the lease. The later rows of a series are not written. */
 static void lease_sql(const relmq__lists *h, const char *also, char *how, size_t size)
 {
 	char lock[sizeof(h->lock) + 20] = "";
 	if (h->lock[0] != '\0')
 		(void) snprintf(lock, sizeof(lock), ", d.lease_lock = '%s'", h->lock);
-	(void) snprintf(how, size,
-	    " SET d.next_attempt_at = CASE j.n WHEN 1 THEN NOW(6) + INTERVAL %lld MICROSECOND END%s%s",
+	(void) snprintf(how, size, " SET d.next_attempt_at = NOW(6) + INTERVAL %lld MICROSECOND%s%s",
 	    (long long) h->lease_ms * 1000, lock, also);
 }
 
@@ -290,8 +172,8 @@ static relmq_code lease(taking *t, struct relmq__series_list *out, relmq_error *
 		s->taken_ms = relmq__now_ms();
 		s->list_len = t->rows[i].list.len < sizeof(s->list) ? t->rows[i].list.len : sizeof(s->list);
 		memcpy(s->list, t->rows[i].list.bytes, s->list_len);
-		for (choice *c = t->rows + i; c < t->rows + end && c->d != NULL; c++) {
-			relmq__lists_name(t->h, c->position, c->first);
+		relmq__lists_name(t->h, t->rows[i].position, 0);
+		for (relmq__choice *c = t->rows + i; c < t->rows + end && c->d != NULL; c++) {
 			c->d->row.series = s;
 			s->ds[s->count++] = c->d;
 			c->d = NULL;
@@ -302,48 +184,24 @@ static relmq_code lease(taking *t, struct relmq__series_list *out, relmq_error *
 	return RELMQ_OK;
 }
 
-static relmq_code take_locked(taking *t, struct relmq__series_list *out, relmq_error *err)
-{
-	MYSQL_RES *due = NULL, *fronts = NULL;
-	relmq_code code = find_due(t, &due, err);
-	if (code != RELMQ_OK || mysql_num_rows(due) == 0)
-		return code;
-	code = read_fronts(t, due, &fronts, err);
-	if (code == RELMQ_OK)
-		code = choose(t, fronts, err);
-	RELMQ_FAIL_POINT("consumer.chosen");
-	if (code == RELMQ_OK)
-		code = clear_misplaced_due_times(t, due, fronts, err);
-	if (code == RELMQ_OK)
-		code = lock_and_read(t, err);
-	return code == RELMQ_OK ? lease(t, out, err) : code;
-}
-
-static relmq_code take(taking *t, struct relmq__series_list *out, relmq_error *err)
-{
-	relmq__trip_begin(&t->h->trip);
-	relmq_code code = relmq__lists_commit(t->h, take_locked(t, out, err), err);
-	if (code == RELMQ_OK)
-		RELMQ_FAIL_POINT("consumer.taken");
-	return code;
-}
-
 relmq_code relmq__lists_take(
     relmq__lists *h, const char *consumer, const relmq__take *bounds, struct relmq__series_list *out, relmq_error *err)
 {
-	taking t = {
-		.h = h, .consumer = consumer, .room = bounds->rows, .keys = bounds->keys, .per_key = bounds->per_key
-	};
-	relmq_code code = RELMQ_ENOMEM;
-	t.rows = calloc(t.room, sizeof(*t.rows));
-	if (t.rows != NULL && relmq__idset_init(&t.seen, t.keys))
-		code = take(&t, out, err);
-	else
-		(void) relmq__fail_nomem(err);
+	taking t = { .h = h, .consumer = consumer, .rows = calloc(bounds->rows, sizeof(*t.rows)) };
+	if (t.rows == NULL)
+		return relmq__fail_nomem(err);
+	relmq__trip_begin(&h->trip);
+	relmq_code code = relmq__lists_choose(h, consumer, bounds, t.rows, &t.count, err);
+	if (code == RELMQ_OK)
+		code = lock_and_read(&t, err);
+	if (code == RELMQ_OK)
+		code = lease(&t, out, err);
+	code = relmq__lists_commit(h, code, err);
+	if (code == RELMQ_OK)
+		RELMQ_FAIL_POINT("consumer.taken");
 	for (size_t i = 0; i < t.count; i++)
 		relmq__delivery_free(t.rows[i].d);
 	free(t.rows);
-	relmq__idset_free(&t.seen);
 	return code;
 }
 
@@ -356,7 +214,7 @@ relmq_code relmq__lists_renew(
 	const relmq__series *s;
 	TAILQ_FOREACH(s, list, link)
 	if (s->ds[0]->queue_index == queue_index)
-		relmq__lists_name(h, s->ds[0]->row.position, 1);
+		relmq__lists_name(h, s->ds[0]->row.position, 0);
 	lease_sql(h, "", how, sizeof(how));
 	return relmq__lists_change(h, how, err);
 }

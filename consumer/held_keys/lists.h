@@ -50,7 +50,7 @@ RELMQ_CHECK relmq_code relmq__lists_take(
 /** Renews the leases of one queue's series. A locked row is skipped: no other consumer can take it either. */
 RELMQ_CHECK relmq_code relmq__lists_renew(
     relmq__lists *h, const struct relmq__series_list *list, unsigned queue_index, relmq_error *err);
-/** Records finished series: removes, postpones or releases their rows, and makes the key's next row due. Doing it twice
+/** Records finished series of one queue: removes, postpones or releases their rows, and makes the key's next row due. Doing it twice
  *  does no harm. A series with a row that another session has locked moves from `list` to the end of `locked`. */
 RELMQ_CHECK relmq_code relmq__lists_settle(
     relmq__lists *h, struct relmq__series_list *list, struct relmq__series_list *locked, relmq_error *err);
@@ -61,23 +61,36 @@ void relmq__series_free(relmq__series *s); /* with its deliveries */
 
 void relmq__lists_begin(relmq__lists *h, const char *text); /* a new statement in `sql` */
 void relmq__lists_add_consumer(relmq__lists *h, const char *consumer);
-/** Adds a branch of a UNION that selects position and `columns` (", a, b") of the key's first `count` rows. */
-void relmq__lists_add_front(relmq__lists *h, const char *consumer, amqp_bytes_t key, const char *columns, size_t count);
 
 /* A transaction, after relmq__trip_begin(). A statement is sent only when one after it needs an answer, so its failure
  * shows then. Rows are valid until relmq__lists_commit(). */
 
 /** Runs the statement in `sql`. */
 RELMQ_CHECK relmq_code relmq__lists_ask(relmq__lists *h, MYSQL_RES **rows, relmq_error *err);
-/** Names a row for the next of the three calls below. Their SQL has the row as `d`, and its number `n` as `j.n`. */
+/** Names a row for the next of the four calls below. Their SQL has the row as `d`, and its number `n` as `j.n`. */
 void relmq__lists_name(relmq__lists *h, uint64_t position, uint64_t n);
 /** Locks and reads the rows, except those that another session has locked. `select` ends with FROM. */
 RELMQ_CHECK relmq_code relmq__lists_lock(relmq__lists *h, const char *select, MYSQL_RES **rows, relmq_error *err);
+/** The same, with or without locks, but only adds the statement. Returns its place in `trip`. */
+size_t relmq__lists_select(relmq__lists *h, const char *select, bool locking);
 /** Changes rows that this session has locked, if any are named. `how` is " SET .." or " AND ..". */
 void relmq__lists_write(relmq__lists *h, const char *verb, const char *how);
 /** Locks and updates the rows in a transaction of their own. */
 RELMQ_CHECK relmq_code relmq__lists_change(relmq__lists *h, const char *how, relmq_error *err);
 /** Ends a transaction that has come to `code`. */
 RELMQ_CHECK relmq_code relmq__lists_commit(relmq__lists *h, relmq_code code, relmq_error *err);
+
+#define RELMQ__MAY_BE_TAKEN "next_attempt_at IS NULL OR next_attempt_at <= NOW(6)" /* said of a first row */
+
+typedef struct relmq__choice {
+	uint64_t position;
+	bool first, may_crash; /* the first row of its key; a consumer may have died while it had the row */
+	amqp_bytes_t list;     /* in a result of the transaction */
+	relmq_delivery *d;
+} relmq__choice;
+
+/** Locks due rows, and fills `rows` with the first rows of their lists, the longest due first. */
+RELMQ_CHECK relmq_code relmq__lists_choose(relmq__lists *h, const char *consumer, const relmq__take *bounds,
+    relmq__choice *rows, size_t *count, relmq_error *err);
 
 #endif

@@ -20,17 +20,6 @@ void relmq__lists_add_consumer(relmq__lists *h, const char *consumer)
 	relmq__sql_bytes(&h->sql, consumer, strlen(consumer));
 }
 
-void relmq__lists_add_front(relmq__lists *h, const char *consumer, amqp_bytes_t key, const char *columns, size_t count)
-{
-	bool first = h->sql.len == 0 || h->sql.data[h->sql.len - 1] != ')';
-	relmq__buf_addf(&h->sql, "%s(SELECT position%s FROM message_deferred FORCE INDEX (PRIMARY) WHERE consumer = ",
-	    first ? "" : " UNION ALL ", columns);
-	relmq__lists_add_consumer(h, consumer);
-	relmq__buf_adds(&h->sql, " AND business_key = ");
-	relmq__sql_bytes(&h->sql, key.bytes, key.len);
-	relmq__buf_addf(&h->sql, " ORDER BY position LIMIT %zu)", count);
-}
-
 void relmq__lists_name(relmq__lists *h, uint64_t position, uint64_t n)
 {
 	relmq__list_row(&h->named);
@@ -53,6 +42,12 @@ relmq_code relmq__lists_ask(relmq__lists *h, MYSQL_RES **rows, relmq_error *err)
 	relmq_code code = relmq__trip_run(h->db, &h->trip, err);
 	*rows = code == RELMQ_OK ? h->trip.results[at].rows : NULL;
 	return code;
+}
+
+size_t relmq__lists_select(relmq__lists *h, const char *select, bool locking)
+{
+	build(h, select, locking ? " FOR UPDATE SKIP LOCKED" : "");
+	return relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_ROWS);
 }
 
 relmq_code relmq__lists_lock(relmq__lists *h, const char *select, MYSQL_RES **rows, relmq_error *err)

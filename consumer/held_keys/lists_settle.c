@@ -21,11 +21,6 @@ static row_outcome outcome_of(const relmq_delivery *d)
 	return d->state == RELMQ__DELIVERY_DROPPED ? UNTOUCHED : d->state == RELMQ__DELIVERY_DEFERRED ? LATER : GONE;
 }
 
-static amqp_bytes_t list_of(const relmq__series *s)
-{
-	return (amqp_bytes_t){ s->list_len, (void *) (uintptr_t) s->list };
-}
-
 /* An older consumer leases a row without naming a lock. */
 static const char *set_unleased(const relmq__lists *h)
 {
@@ -43,7 +38,7 @@ static void name_rows(relmq__lists *h, const struct relmq__series_list *list, ro
 }
 
 /* A parked message may have been replayed by now, and its copy acked because this row stands for it. So a row that a
- * copy has joined stays, as a new message; if the inbox knows the id, the row goes next time. Its starts stay, too: the
+ * copy has joined stays, as a new message; if the inbox knows the id, the row goes next time. It counts as started: the
  * copy may have come because the message killed a process, which must not repeat for ever. */
 static void remove_gone(relmq__lists *h, const struct relmq__series_list *list, bool any_copies)
 {
@@ -53,7 +48,7 @@ static void remove_gone(relmq__lists *h, const struct relmq__series_list *list, 
 		return;
 	name_rows(h, list, GONE);
 	relmq__lists_write(h, "UPDATE",
-	    " SET d.attempts = 0, d.reason = NULL,"
+	    " SET d.attempts = 0, d.reason = NULL, d.starts = GREATEST(d.starts, 1),"
 	    " d.next_attempt_at = CASE WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END");
 }
 
@@ -102,71 +97,102 @@ static bool waits(const relmq__series *s)
 	return waits;
 }
 
+/* Builds a statement with the table `e`, which has a row for each series that does not wait, or for all. `e.a` is the
+ * series' first position, and `e.p` that of the first row of its list for which `condition` holds. */
+static bool begin_fronts(
+    relmq__lists *h, const struct relmq__series_list *list, const char *head, const char *condition, bool all)
+{
+	const relmq__series *s;
+	bool any = false;
+	relmq__lists_begin(h, head);
+	relmq__buf_adds(&h->sql,
+	    " (SELECT DISTINCT j.a, (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY) WHERE l.consumer = ");
+	relmq__lists_add_consumer(h, TAILQ_FIRST(list)->ds[0]->consumer);
+	relmq__buf_addf(&h->sql, " AND l.business_key = UNHEX(j.k)%s ORDER BY l.position LIMIT 1)", condition);
+	relmq__list_begin(&h->sql, " AS p FROM");
+	TAILQ_FOREACH(s, list, link)
+	{
+		if (!all && waits(s))
+			continue;
+		any = true;
+		relmq__list_row(&h->sql);
+		relmq__list_number(&h->sql, s->ds[0]->row.position);
+		relmq__list_number(&h->sql, s->ds[s->count - 1]->row.position);
+		relmq__list_bytes(&h->sql, s->list, s->list_len);
+	}
+	relmq__list_end(&h->sql, "a BIGINT UNSIGNED, z BIGINT UNSIGNED, k VARCHAR(510)", ") e");
+	return any;
+}
+
+#define FRONT_ROW " message_deferred d FORCE INDEX (position) ON d.position = e.p"
+
 /* If no row was postponed, the key's next row is due at once. It is found first and then updated by position: an UPDATE
  * with that ORDER BY and LIMIT reads the whole list on one of the two servers. */
 static void go_on(relmq__lists *h, const struct relmq__series_list *list)
 {
-	const relmq__series *s;
-	relmq__lists_begin(h, "UPDATE (");
-	size_t empty = h->sql.len;
-	TAILQ_FOREACH(s, list, link)
-	if (!waits(s))
-		relmq__lists_add_front(h, s->ds[0]->consumer, list_of(s), "", 1);
-	if (h->sql.len == empty && !h->sql.failed)
+	if (TAILQ_EMPTY(list) || !begin_fronts(h, list, "UPDATE", "", false))
 		return;
-	relmq__buf_adds(&h->sql,
-	    ") f STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = f.position"
-	    " SET d.next_attempt_at = NOW(6)");
+	relmq__buf_adds(&h->sql, " STRAIGHT_JOIN" FRONT_ROW " SET d.next_attempt_at = NOW(6)");
 	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
 }
 
 /* --- what is locked ---------------------------------------------------------------------------- */
 
-/* Reads all rows that may change: those of each series, and the next one of its key. The second column is the first
- * position of the series. */
-static relmq_code read_fronts(relmq__lists *h, const struct relmq__series_list *list, MYSQL_RES **out, relmq_error *err)
+/* Each row has the first position of a series, and whether that series is to move. */
+static void move(MYSQL_RES *rows, struct relmq__series_list *from, struct relmq__series_list *to)
 {
-	const relmq__series *s = NULL;
-	relmq__lists_begin(h, "");
-	TAILQ_FOREACH(s, list, link)
-	{
-		char first[32];
-		(void) snprintf(first, sizeof(first), ", %llu", (unsigned long long) s->ds[0]->row.position);
-		relmq__lists_add_front(h, s->ds[0]->consumer, list_of(s), first, s->count + 1);
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
+		relmq__series *s = row[1][0] == '1' ? TAILQ_FIRST(from) : NULL;
+		while (s != NULL && s->ds[0]->row.position != strtoull(row[0], NULL, 10))
+			s = TAILQ_NEXT(s, link);
+		if (s == NULL)
+			continue; /* or moved already, for another of its rows */
+		TAILQ_REMOVE(from, s, link);
+		TAILQ_INSERT_TAIL(to, s, link);
 	}
-	return relmq__lists_ask(h, out, err);
 }
 
-static void move(struct relmq__series_list *from, struct relmq__series_list *to, uint64_t first_position)
+/* Names each row that is not in `except`, with the first position of its series. Returns whether there is one. */
+static bool name_series(relmq__lists *h, const struct relmq__series_list *list, const relmq__idset *except)
 {
-	relmq__series *s = TAILQ_FIRST(from);
-	while (s != NULL && s->ds[0]->row.position != first_position)
-		s = TAILQ_NEXT(s, link);
-	if (s == NULL)
-		return; /* moved already, for another of its rows */
-	TAILQ_REMOVE(from, s, link);
-	TAILQ_INSERT_TAIL(to, s, link);
+	const relmq__series *s;
+	bool any = false;
+	TAILQ_FOREACH(s, list, link)
+	for (size_t i = 0; i < s->count; i++) {
+		if (relmq__idset_has(except, s->ds[i]->row.position))
+			continue;
+		relmq__lists_name(h, s->ds[i]->row.position, s->ds[0]->row.position);
+		any = true;
+	}
+	return any;
 }
 
+/* Locks all rows that may change: those of each series, and the next one of its key. A row that the lock has skipped
+ * may also have been removed, which a plain read tells. With "+ 0" the server plans no range for each series. */
 static relmq_code pass_by_locked(relmq__lists *h, struct relmq__series_list *list, struct relmq__series_list *locked,
     bool *any_copies, relmq_error *err)
 {
-	MYSQL_RES *fronts = NULL, *rows = NULL;
+	MYSQL_RES *next = NULL;
 	relmq__idset acquired;
-	relmq_code code = relmq__idset_init(&acquired, 0) ? read_fronts(h, list, &fronts, err) : relmq__fail_nomem(err);
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(fronts)) != NULL;)
-		relmq__lists_name(h, strtoull(row[0], NULL, 10), 0);
-	if (code == RELMQ_OK) {
-		mysql_data_seek(fronts, 0);
-		code = relmq__lists_lock(h, "SELECT d.position, d.copies > 0 FROM", &rows, err);
-	}
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+	if (!relmq__idset_init(&acquired, 0))
+		return relmq__fail_nomem(err);
+	(void) name_series(h, list, &acquired);
+	size_t at = relmq__lists_select(h, "SELECT d.position, d.copies > 0 FROM", true);
+	(void) begin_fronts(h, list, "SELECT e.a, e.p IS NOT NULL AND d.position IS NULL FROM",
+	    " AND l.position + 0 NOT BETWEEN j.a AND j.z", true);
+	relmq__buf_adds(&h->sql, " LEFT JOIN" FRONT_ROW " FOR UPDATE SKIP LOCKED");
+	relmq_code code = relmq__lists_ask(h, &next, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(h->trip.results[at].rows)) != NULL;) {
 		*any_copies = *any_copies || row[1][0] == '1';
 		code = relmq__idset_add(&acquired, strtoull(row[0], NULL, 10)) ? RELMQ_OK : relmq__fail_nomem(err);
 	}
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(fronts)) != NULL;)
-		if (!relmq__idset_has(&acquired, strtoull(row[0], NULL, 10)))
-			move(list, locked, strtoull(row[1], NULL, 10));
+	if (code == RELMQ_OK)
+		move(next, list, locked);
+	if (code == RELMQ_OK && name_series(h, list, &acquired)) {
+		at = relmq__lists_select(h, "SELECT j.n, TRUE FROM", false);
+		if ((code = relmq__trip_run(h->db, &h->trip, err)) == RELMQ_OK)
+			move(h->trip.results[at].rows, list, locked);
+	}
 	relmq__idset_free(&acquired);
 	return code;
 }

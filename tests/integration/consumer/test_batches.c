@@ -464,7 +464,7 @@ Test(batches, joining_lists_takes_seven_round_trips_also_beside_a_locked_list)
 	relmq__deferred_free(&t);
 }
 
-Test(batches, taking_lists_takes_four_round_trips_and_settling_them_three)
+Test(batches, taking_lists_takes_four_round_trips_and_settling_them_two)
 {
 	relmq__lists h = { .db = &db, .lease_ms = 60000 };
 	for (int n = 2; n <= 100; n *= 50) {
@@ -475,7 +475,7 @@ Test(batches, taking_lists_takes_four_round_trips_and_settling_them_three)
 		OK(relmq__lists_take(&h, "undo", &(relmq__take){ MOST, 100, MOST }, &taken, &err));
 		expect_trips(4);
 		OK(relmq__lists_settle(&h, &taken, &locked, &err));
-		expect_trips(3);
+		expect_trips(2);
 		cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_deferred"), 0);
 		for (relmq__series *s = TAILQ_FIRST(&taken), *next; s != NULL; s = next) {
 			next = TAILQ_NEXT(s, link);

@@ -10,6 +10,7 @@ relmq_integration_test(consumer_outage)
 relmq_integration_test(consumer_reports consumer/testapp)
 relmq_integration_test(setup consumer/testapp)
 relmq_integration_test(batches)
+relmq_integration_test(lists)
 set(only_mysql_environment RELMQ_BINARY_DIR=${PROJECT_BINARY_DIR} RELMQ_TEST_SLOWER=${relmq_slower}
     PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/integration/admin/serve)
 add_test(NAME integration.only_mysql

@@ -1,0 +1,201 @@
+/* consumer/held_keys/lists_choose.c - finds the due lists of a take, and chooses their rows. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/hash.h"
+#include "consumer/held_keys/lists.h"
+#include "db/literal.h"
+
+enum {
+	TAKE_BYTES = 8 << 20, /* of payloads taken at once; one is always taken */
+	SCAN_PER_ROOM = 2     /* rows that one range may read for each that can be taken */
+};
+
+#define FRONT_COLUMNS "SELECT position, business_key, starts, OCTET_LENGTH(payload), " RELMQ__MAY_BE_TAKEN ", attempts"
+#define FROM_LISTS    " FROM message_deferred FORCE INDEX (PRIMARY) WHERE consumer = "
+
+enum { DUE_POSITION, DUE_KEY, DUE_ATTEMPTS };
+enum { FRONT_POSITION, FRONT_KEY, FRONT_STARTS, FRONT_LENGTH, FRONT_DUE, FRONT_ATTEMPTS };
+
+typedef struct due_row {
+	uint64_t position, hash;
+	amqp_bytes_t key;
+	struct due_row *list; /* the earliest due row of its key; only that one has the members below */
+	size_t share;         /* the most rows to take */
+	size_t count;         /* of its rows in `fronts` */
+	MYSQL_ROW_OFFSET front;
+	uint64_t first_position;
+} due_row;
+
+typedef struct choosing {
+	relmq__lists *h;
+	const char *consumer;
+	const relmq__take *bounds;
+	due_row *due;
+	size_t due_count;
+	MYSQL_RES *fronts;
+	relmq__choice *rows;
+	size_t count, bytes;
+} choosing;
+
+static bool has_key(const due_row *d, amqp_bytes_t key)
+{
+	return d->key.len == key.len && memcmp(d->key.bytes, key.bytes, key.len) == 0;
+}
+
+static due_row *list_of(const choosing *c, amqp_bytes_t key)
+{
+	uint64_t hash = relmq__hash(key.bytes, key.len);
+	for (due_row *d = c->due; d < c->due + c->due_count; d++)
+		if (d->hash == hash && has_key(d, key))
+			return d;
+	return NULL;
+}
+
+/* A session that has locked a due row is working on it, so the row is skipped. A row that has failed before is taken by
+ * itself, because the later ones would mostly be taken in vain. */
+static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	relmq__lists_begin(c->h,
+	    "SELECT position, business_key, attempts FROM message_deferred FORCE INDEX (due)"
+	    " WHERE next_attempt_at <= NOW(6) AND consumer = ");
+	relmq__lists_add_consumer(c->h, c->consumer);
+	relmq__buf_addf(&c->h->sql, " ORDER BY next_attempt_at LIMIT %zu FOR UPDATE SKIP LOCKED", most);
+	relmq_code code = relmq__lists_ask(c->h, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && c->due_count < most && (row = mysql_fetch_row(res)) != NULL;) {
+		amqp_bytes_t key = { mysql_fetch_lengths(res)[DUE_KEY], row[DUE_KEY] };
+		size_t share = strcmp(row[DUE_ATTEMPTS], "0") == 0 ? c->bounds->rows / (size_t) mysql_num_rows(res) : 1;
+		due_row *d = &c->due[c->due_count++];
+		*d = (due_row){ .position = strtoull(row[DUE_POSITION], NULL, 10),
+			.hash = relmq__hash(key.bytes, key.len),
+			.key = key,
+			.share = share < c->bounds->per_key ? share : c->bounds->per_key };
+		d->list = list_of(c, key);
+	}
+	return code;
+}
+
+/* --- the first rows of these lists, as they are now that one row of each is locked ---------- */
+
+static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
+{
+	relmq__buf *sql = &c->h->sql;
+	relmq__lists_begin(c->h, FRONT_COLUMNS FROM_LISTS);
+	relmq__lists_add_consumer(c->h, c->consumer);
+	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
+		if (d->list != d)
+			continue;
+		relmq__buf_adds(sql, d == c->due ? " AND (business_key = " : " OR business_key = ");
+		relmq__sql_bytes(sql, d->key.bytes, d->key.len);
+		if (d->share == 1)
+			relmq__buf_addf(sql, " AND position <= %llu", (unsigned long long) d->position);
+	}
+	relmq__buf_addf(sql, ") ORDER BY business_key, position LIMIT %zu", most);
+	return relmq__lists_ask(c->h, &c->fronts, err);
+}
+
+static relmq_code read_each(choosing *c, relmq_error *err)
+{
+	relmq__buf *sql = &c->h->sql;
+	relmq__lists_begin(c->h, "");
+	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
+		if (d->list != d)
+			continue;
+		relmq__buf_addf(sql, "%s(" FRONT_COLUMNS FROM_LISTS, d == c->due ? "" : " UNION ALL ");
+		relmq__lists_add_consumer(c->h, c->consumer);
+		relmq__buf_adds(sql, " AND business_key = ");
+		relmq__sql_bytes(sql, d->key.bytes, d->key.len);
+		relmq__buf_addf(sql, " ORDER BY position LIMIT %zu)", d->share);
+	}
+	return relmq__lists_ask(c->h, &c->fronts, err);
+}
+
+/* A limit for each list needs a branch of a UNION, which costs the server as much as thirty rows. So short lists are
+ * read whole. */
+static relmq_code read_fronts(choosing *c, relmq_error *err)
+{
+	size_t most = SCAN_PER_ROOM * c->bounds->rows;
+	relmq_code code = c->due_count > 1 ? read_as_one(c, most, err) : RELMQ_OK;
+	if (code == RELMQ_OK && (c->fronts == NULL || mysql_num_rows(c->fronts) == most))
+		code = read_each(c, err);
+	due_row *d = NULL;
+	for (size_t left = code == RELMQ_OK ? mysql_num_rows(c->fronts) : 0; left > 0; left--) {
+		MYSQL_ROW_OFFSET at = mysql_row_tell(c->fronts);
+		MYSQL_ROW row = mysql_fetch_row(c->fronts);
+		amqp_bytes_t key = { mysql_fetch_lengths(c->fronts)[FRONT_KEY], row[FRONT_KEY] };
+		d = d != NULL && has_key(d, key) ? d : list_of(c, key);
+		if (d == NULL || d->count++ > 0)
+			continue;
+		d->front = at;
+		d->first_position = strtoull(row[FRONT_POSITION], NULL, 10);
+	}
+	return code;
+}
+
+/* --- choosing ------------------------------------------------------------------------------- */
+
+/* A list is taken from its first row on, or not at all. That row's start stands for the whole series. */
+static void choose(choosing *c, const due_row *d)
+{
+	bool may_crash = false;
+	(void) mysql_row_seek(c->fronts, d->front);
+	for (size_t i = 0; i < d->count && i < d->share && c->count < c->bounds->rows; i++) {
+		MYSQL_ROW row = mysql_fetch_row(c->fronts);
+		size_t bytes = strtoul(row[FRONT_LENGTH], NULL, 10);
+		if ((i == 0 && row[FRONT_DUE][0] != '1') || (c->count > 0 && c->bytes + bytes > TAKE_BYTES))
+			return;
+		may_crash = may_crash || strcmp(row[FRONT_STARTS], "0") != 0;
+		c->bytes += bytes;
+		c->rows[c->count++] = (relmq__choice){ .position = strtoull(row[FRONT_POSITION], NULL, 10),
+			.first = i == 0,
+			.may_crash = may_crash,
+			.list = d->key };
+		if (strcmp(row[FRONT_ATTEMPTS], "0") != 0)
+			return;
+	}
+}
+
+/* A row can be due without being the first of its key: it was appended while the list was in flight, an operator
+ * changed it, or two consumers began the list at once. Such a row waits for its turn. Its time is cleared only under
+ * the lock of the first row, or a transaction that is just removing that row would leave the list without a time. */
+static relmq_code clear_misplaced_due_times(choosing *c, relmq_error *err)
+{
+	MYSQL_RES *locked = NULL;
+	for (const due_row *d = c->due; d < c->due + c->due_count; d++)
+		if (d->list->count > 0 && d->list->first_position != d->position)
+			relmq__lists_name(c->h, d->list->first_position, d->position);
+	if (c->h->named.len == 0 && !c->h->named.failed)
+		return RELMQ_OK;
+	relmq_code code = relmq__lists_lock(c->h, "SELECT j.n FROM", &locked, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(locked)) != NULL;)
+		relmq__lists_name(c->h, strtoull(row[0], NULL, 10), 0);
+	relmq__lists_write(c->h, "UPDATE", " SET d.next_attempt_at = NULL");
+	return code;
+}
+
+static relmq_code choose_among_due(choosing *c, relmq_error *err)
+{
+	relmq_code code = read_fronts(c, err);
+	for (const due_row *d = c->due; code == RELMQ_OK && d < c->due + c->due_count; d++)
+		if (d->count > 0)
+			choose(c, d);
+	RELMQ_FAIL_POINT("consumer.chosen");
+	return code == RELMQ_OK ? clear_misplaced_due_times(c, err) : code;
+}
+
+relmq_code relmq__lists_choose(relmq__lists *h, const char *consumer, const relmq__take *bounds, relmq__choice *rows,
+    size_t *count, relmq_error *err)
+{
+	size_t keys = bounds->rows < bounds->keys ? bounds->rows : bounds->keys;
+	choosing c = { .h = h, .consumer = consumer, .bounds = bounds, .rows = rows };
+	c.due = calloc(keys, sizeof(*c.due));
+	relmq_code code = c.due != NULL ? find_due(&c, keys, err) : relmq__fail_nomem(err);
+	if (code == RELMQ_OK && c.due_count > 0)
+		code = choose_among_due(&c, err);
+	free(c.due);
+	*count = c.count;
+	return code;
+}

@@ -1,0 +1,148 @@
+/* test_lists.c - which rows of message_deferred the key scheduler takes, writes and reads. */
+#include <criterion/criterion.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "consumer/held_keys/lists.h"
+#include "support/env/testenv.h"
+
+#define OK(call) cr_assert_eq(call, RELMQ_OK, "%s", err.text)
+
+static env e;
+static relmq__db db;
+static relmq__lists lists = { .db = &db, .lease_ms = 60000 };
+static struct relmq__series_list taken = TAILQ_HEAD_INITIALIZER(taken), locked = TAILQ_HEAD_INITIALIZER(locked);
+static relmq_error err;
+
+static void begin(void)
+{
+	env_open(&e);
+	OK(relmq__db_open(&db, &e.settings.mysql, 1, &err));
+}
+
+static void forget(struct relmq__series_list *list)
+{
+	for (relmq__series *s; (s = TAILQ_FIRST(list)) != NULL;) {
+		TAILQ_REMOVE(list, s, link);
+		relmq__series_free(s);
+	}
+}
+
+static void end(void)
+{
+	forget(&taken);
+	forget(&locked);
+	relmq__lists_free(&lists);
+	relmq__db_close(&db);
+	env_close(&e);
+}
+
+TestSuite(lists, .init = begin, .fini = end, .timeout = 120);
+
+/* Of up to 10,000 rows, named KEY0 and so on. */
+static void add_list(const char *key, int rows, int due_since_s)
+{
+	env_sql(&e,
+	    "INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload, next_attempt_at)"
+	    " WITH RECURSIVE n AS (SELECT 0 AS i UNION ALL SELECT i + 1 FROM n WHERE i < 99)"
+	    " SELECT 'q', '%s', CONCAT('%s', i), '', '', '', IF(i = 0, NOW(6) - INTERVAL %d SECOND, NULL)"
+	    " FROM (SELECT 100 * a.i + b.i AS i FROM n a, n b) m WHERE i < %d ORDER BY i",
+	    key, key, due_since_s, rows);
+}
+
+/* A taken row is a small letter, or a capital if it may crash; a blank ends each series. */
+static void expect_take(size_t rows, size_t keys, const char *expected)
+{
+	const relmq__series *s;
+	relmq__buf seen = { 0 };
+	forget(&taken);
+	OK(relmq__lists_take(&lists, "q", &(relmq__take){ rows, keys, rows }, &taken, &err));
+	relmq__buf_adds(&seen, "");
+	TAILQ_FOREACH(s, &taken, link)
+	for (size_t i = 0; i < s->count; i++)
+		relmq__buf_addf(
+		    &seen, "%c%s", s->list[0] - (s->ds[i]->may_crash ? 'a' - 'A' : 0), i + 1 == s->count ? " " : "");
+	cr_expect_str_eq(seen.len > 0 ? seen.data : "", expected);
+	relmq__buf_free(&seen);
+}
+
+static void expect_rows(const char *condition, const char *expected)
+{
+	char *seen = env_text(
+	    &e, "SELECT COALESCE(GROUP_CONCAT(msg_id ORDER BY msg_id), '') FROM message_deferred WHERE %s", condition);
+	cr_expect_str_eq(seen, expected, "%s: %s", condition, seen);
+	free(seen);
+}
+
+static int64_t rows_read(void)
+{
+	static const char sql[] = "SHOW SESSION STATUS LIKE 'Handler_read%'";
+	MYSQL_RES *res;
+	int64_t sum = 0;
+	OK(relmq__db_query(&db, sql, strlen(sql), &res, &err));
+	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
+		sum += strtoll(row[1], NULL, 10);
+	mysql_free_result(res);
+	return sum;
+}
+
+Test(lists, the_longest_due_come_first_and_each_gets_its_share)
+{
+	for (int longest = 5; longest <= 500; longest *= 100) { /* read whole, and one by one */
+		env_sql(&e, "DELETE FROM message_deferred");
+		add_list("a", longest, 1);
+		add_list("b", 1, 3);
+		add_list("c", 4, 2);
+		add_list("d", 4, 4);
+		env_sql(&e, "UPDATE message_deferred SET attempts = 1 WHERE msg_id = 'd0'");
+		expect_take(12, 4, "d b ccc aaa ");
+		expect_take(12, 4, "");
+		expect_rows("starts > 0 AND next_attempt_at > NOW(6)", "a0,b0,c0,d0");
+	}
+}
+
+Test(lists, the_whole_series_of_a_dead_consumer_may_crash)
+{
+	add_list("a", 5, 1);
+	expect_take(3, 1, "aaa ");
+	expect_rows("starts > 0", "a0");
+	env_sql(&e, "UPDATE message_deferred SET next_attempt_at = NOW(6) WHERE msg_id = 'a0'");
+	expect_take(3, 1, "AAA ");
+	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	expect_take(3, 1, "aa ");
+}
+
+Test(lists, a_series_waits_for_a_locked_row_but_not_for_a_removed_one)
+{
+	const char *keys[] = { "a", "b", "c", "d" };
+	for (int i = 0; i < 4; i++)
+		add_list(keys[i], 4, 9 - i);
+	expect_take(8, 4, "aa bb cc dd ");
+	env_sql(&e, "DELETE FROM message_deferred WHERE msg_id = 'a1'");
+	env_sql(&e, "START TRANSACTION");
+	for (const char *const *id = (const char *[]){ "b1", "c2", "d3", NULL }; *id != NULL; id++)
+		env_sql(&e, "UPDATE message_deferred SET reason = 'mine' WHERE consumer = 'q' AND msg_id = '%s'", *id);
+	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	env_sql(&e, "ROLLBACK");
+	expect_rows("next_attempt_at <= NOW(6)", "a2,d2");
+	expect_rows("next_attempt_at > NOW(6)", "b0,c0");
+	TAILQ_CONCAT(&taken, &locked, link);
+	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	cr_expect(TAILQ_EMPTY(&locked));
+	expect_rows("next_attempt_at <= NOW(6)", "a2,b2,c2,d2");
+}
+
+Test(lists, a_long_list_is_not_read_to_its_end)
+{
+	add_list("a", 10000, 1);
+	add_list("b", 2, 3);
+	add_list("c", 2, 2);
+	add_list("d", 2, 0);
+	int64_t before = rows_read();
+	expect_take(4, 2, "bb cc ");
+	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	expect_take(4, 2, "aa dd ");
+	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	cr_expect_lt(rows_read() - before, 500);
+	expect_rows("next_attempt_at IS NOT NULL", "a2");
+}
