@@ -61,7 +61,7 @@ static bool is_isolated(const relmq_delivery *d)
 static bool fits(relmq__worker_queue *q, relmq_delivery **out, size_t n, const relmq_delivery *d, uint64_t id)
 {
 	return n == 0 ||
-	    (d->queue_index == out[0]->queue_index && !is_isolated(d) && d->may_crash == out[0]->may_crash &&
+	    (!is_isolated(d) && d->may_crash == out[0]->may_crash &&
 	        (d->worker.batch_limit == 0 || n < d->worker.batch_limit) && !relmq__idset_has(&q->ids, id));
 }
 
@@ -97,23 +97,19 @@ static bool is_blocked(const relmq__worker_queue *q, const relmq_delivery *d)
 	    (d->row.series == NULL && relmq__idset_has(&q->blocked_keys, ~d->key.order));
 }
 
-static void begin_pick(relmq__worker_queue *q, int64_t now_ms)
+static size_t pick_of(relmq__worker_queue *q, size_t queue_index, relmq_delivery **out, size_t max, int64_t now_ms)
 {
+	relmq__pick_limits *limits = &q->queues[queue_index];
+	size_t n = 0, bytes = 0, left = limits->count;
+	limits->wants_more = limits->drains = false;
+	if (left == 0 || limits->paused_until_ms > now_ms || limits->not_before_ms > now_ms)
+		return 0;
 	relmq__idset_clear(&q->blocked_keys);
 	relmq__idset_clear(&q->ids);
-	q->picked_ms = now_ms;
-	for (size_t i = 0; i < q->queue_count; i++)
-		q->queues[i].wants_more = q->queues[i].drains = false;
-}
-
-size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, size_t max, int64_t now_ms)
-{
-	size_t n = 0, bytes = 0;
-	begin_pick(q, now_ms);
-	for (relmq_delivery *d = TAILQ_FIRST(&q->all); d != NULL; d = TAILQ_NEXT(d, link)) {
-		const relmq__pick_limits *limits = &q->queues[d->queue_index];
-		if (limits->wants_more && limits->count == q->count)
-			break;
+	for (relmq_delivery *d = TAILQ_FIRST(&q->all); left > 0 && !limits->wants_more; d = TAILQ_NEXT(d, link)) {
+		if (d->queue_index != queue_index)
+			continue;
+		left--;
 		if (q->blocked_keys.count > 0 && is_blocked(q, d))
 			continue;
 		bool goes = may_start(q, d, now_ms);
@@ -134,7 +130,19 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 			break;
 	}
 	if (n > 0) /* a pick that takes all there is room for would most likely have found more */
-		q->queues[out[0]->queue_index].wants_more = n == q->queues[out[0]->queue_index].batch_size;
+		limits->wants_more = n == limits->batch_size;
+	return n;
+}
+
+/* The queues take turns. In the order of arrival, a message would wait for the whole prefetch of a slow queue. */
+size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, size_t max, int64_t now_ms)
+{
+	size_t n = 0;
+	q->picked_ms = now_ms;
+	for (size_t tried = 0; n == 0 && tried < q->queue_count; tried++) {
+		n = pick_of(q, q->next_queue, out, max, now_ms);
+		q->next_queue = (q->next_queue + 1) % q->queue_count;
+	}
 	return n;
 }
 

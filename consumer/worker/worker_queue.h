@@ -14,7 +14,7 @@ typedef struct relmq__pick_limits { /* one work queue */
 	size_t count;               /* its deliveries */
 	size_t batch_size;          /* of those in one pick; may be 0 */
 	bool busy;                  /* earlier picks have not finished */
-	/* Set by a pick. */
+	/* Set in the queue's turn. */
 	bool wants_more; /* a delivery could have run, but for `batch_size` */
 	bool drains;     /* a delivery that is isolated or in a small group waits for earlier picks */
 } relmq__pick_limits;
@@ -24,6 +24,7 @@ typedef struct relmq__worker_queue {
 	size_t count;
 	relmq__pick_limits *queues; /* the owner sets `batch_size` and `busy` before a pick */
 	size_t queue_count;
+	size_t next_queue; /* whose turn it is */
 	int64_t picked_ms; /* the time of the last pick */
 	/* while picking */
 	relmq__idset blocked_keys; /* keys of skipped deliveries: their later ones wait, too */
@@ -39,7 +40,8 @@ void relmq__worker_queue_remove(relmq__worker_queue *q, relmq_delivery *d);
 
 /** Picks at most `max` deliveries from the front that can run now and together: one queue, no id twice, each key in
  *  order, an isolated one by itself, and bodies of a few MiB in all (a single one may be larger). Returns how many.
- *  They stay in the worker queue. A delivery that is in a call is not picked, and keeps its key waiting. */
+ *  They stay in the worker queue. A delivery that is in a call is not picked, and keeps its key waiting. The work
+ *  queues take turns. */
 size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, size_t max, int64_t now_ms);
 /** No delivery of this queue is picked before `until_ms`, including those that arrive later. */
 void relmq__worker_queue_pause(relmq__worker_queue *q, unsigned queue_index, int64_t until_ms);

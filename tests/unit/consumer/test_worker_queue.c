@@ -27,7 +27,7 @@ static void end(void)
 
 TestSuite(worker_queue, .init = begin, .fini = end);
 
-static relmq_delivery *add(const char *id, uint64_t key)
+static relmq_delivery *add_to(unsigned queue_index, const char *id, uint64_t key)
 {
 	relmq__msg *msg = relmq__msg_new();
 	cr_assert_not_null(msg);
@@ -37,10 +37,16 @@ static relmq_delivery *add(const char *id, uint64_t key)
 	}
 	relmq_delivery *d = relmq__delivery_new(msg);
 	cr_assert_not_null(d);
+	d->queue_index = queue_index;
 	d->key.order = key;
 	relmq__worker_queue_add(&queue, d);
 	added[added_count++] = d;
 	return d;
+}
+
+static relmq_delivery *add(const char *id, uint64_t key)
+{
+	return add_to(0, id, key);
 }
 
 /* The ids of what is picked, with spaces between. */
@@ -115,11 +121,24 @@ Test(worker_queue, an_id_comes_once_in_a_batch)
 Test(worker_queue, one_queue_a_batch)
 {
 	(void) add("a", 1);
-	add("x", 2)->queue_index = 1;
+	(void) add_to(1, "x", 2);
 	(void) add("b", 3);
 	cr_assert_str_eq(pick(MAX, 0), "a b");
 	take_out(2);
 	cr_assert_str_eq(pick(MAX, 0), "x");
+}
+
+Test(worker_queue, a_message_does_not_wait_for_the_backlog_of_another_queue)
+{
+	(void) add("a", 1);
+	(void) add("b", 2);
+	(void) add("c", 3);
+	(void) add_to(1, "x", 4);
+	const char *turns[] = { "a", "x", "b", "c" };
+	for (size_t i = 0; i < 4; i++) {
+		cr_assert_str_eq(pick(1, 0), turns[i]);
+		take_out(1);
+	}
 }
 
 Test(worker_queue, a_waiting_delivery_delays_only_its_key)
@@ -161,7 +180,7 @@ Test(worker_queue, large_bodies_share_no_batch)
 Test(worker_queue, a_queue_waits_as_a_whole_and_the_others_go)
 {
 	(void) add("a", 1);
-	add("x", 2)->queue_index = 1;
+	(void) add_to(1, "x", 2);
 	relmq__worker_queue_pause(&queue, 0, 1000);
 	(void) add("later", 3);
 	cr_assert_str_eq(pick(MAX, 999), "x");
@@ -175,7 +194,7 @@ Test(worker_queue, a_queue_has_a_limit_of_its_own)
 	(void) add("a", 1);
 	(void) add("b", 2);
 	for (int i = 0; i < 3; i++)
-		add((const char *[]){ "x", "y", "z" }[i], 3 + (uint64_t) i)->queue_index = 1;
+		(void) add_to(1, (const char *[]){ "x", "y", "z" }[i], 3 + (uint64_t) i);
 	queue.queues[0].batch_size = 1;
 	cr_assert_str_eq(pick(MAX, 0), "a");
 	relmq__worker_queue_pause(&queue, 0, 1000);

@@ -47,6 +47,16 @@ def row_locked(it: Installation) -> None:
         it.expect_effects(it.traffic.write(300), OTHERS_S)
 
 
+def slow_backlog(it: Installation) -> None:
+    """Each worker has a quarter of a minute's work of one queue. Another queue must not wait for that."""
+    it.start(configs.shop(configs.queue(), prefetch=400))
+    slow = it.traffic.write(300, ms=100)
+    it.await_effects(slow, at_least=10)
+    it.expect_effects(it.traffic.write(20, "mails"), configs.THRESHOLD_S)
+    it.await_effects(slow)
+    it.all_is_well = False  # the slow queue's latency
+
+
 def start_with_backlog(it: Installation, handler: configs.Config, ms: int) -> range:
     """The consumer finds a backlog, so its batches are full. Status may go on warning of the procedure."""
     it.traffic.some_are_late = it.all_is_well = False
@@ -104,7 +114,7 @@ def number_meets_text_in_procedure(it: Installation) -> None:
     number_meets_text(it, "CALL redeem()")
 
 
-SCENES = {"key-hangs": key_hangs, "key-fails": key_fails, "row-locked": row_locked,
+SCENES = {"key-hangs": key_hangs, "key-fails": key_fails, "row-locked": row_locked, "slow-backlog": slow_backlog,
           "procedure-commits": lambda it: handler_commits(it, configs.call("with_own_transaction")),
           "plugin-commits": lambda it: handler_commits(it, configs.HANDLERS["plugin"] | {"argument": "commit"}),
           "procedure-begins-anew": procedure_begins_anew,
