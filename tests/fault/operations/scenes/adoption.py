@@ -45,6 +45,14 @@ def go_back(it: Installation, _: str) -> None:
     it.all_is_well = False  # status says that the database went back
 
 
+def new_status(it: Installation, _: str) -> None:
+    """The application begins to archive sent rows. They must not go again, and status must ask what they are."""
+    it.database.ask("UPDATE events SET status = 7 WHERE status = 1")
+    wait_until(lambda: any(p.name == "adoption-stalled" for p in it.observer.next().problems), 60, "status")
+    it.shop.tool("relmq", "adopt", f"{it.database.name}.events", "--by", "reading", "--sent", "1,7", "--yes")
+    it.report("doubled", ["an archived row was marked"] * (it.count("events WHERE status = 7") < 100))
+
+
 def scene(it: Installation, by: str, event: Callable[[Installation, str], None]) -> None:
     it.shop.has_doors = True
     it.start(configs.shop(configs.queue()))
@@ -62,3 +70,4 @@ def scene(it: Installation, by: str, event: Callable[[Installation, str], None])
 
 SCENES = {f"{by}-{name}": functools.partial(scene, by=by, event=event)
           for by in ("reading", "triggers") for name, event in (("kill", kill), ("swap", swap), ("restore", go_back))}
+SCENES["reading-new-status"] = functools.partial(scene, by="reading", event=new_status)
