@@ -98,7 +98,8 @@ static bool waits(const relmq__series *s)
 }
 
 /* Builds a statement with the table `e`, which has a row for each series that does not wait, or for all. `e.a` is the
- * series' first position, and `e.p` that of the first row of its list for which `condition` holds. */
+ * series' first position, and `e.p` that of the first row of its list for which `condition` holds. Ordered by
+ * position alone, MySQL would sort the whole list, and an UPDATE would wait for any locked row of it. */
 static bool begin_fronts(
     relmq__lists *h, const struct relmq__series_list *list, const char *head, const char *condition, bool all)
 {
@@ -108,7 +109,8 @@ static bool begin_fronts(
 	relmq__buf_adds(&h->sql,
 	    " (SELECT DISTINCT j.a, (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY) WHERE l.consumer = ");
 	relmq__lists_add_consumer(h, TAILQ_FIRST(list)->ds[0]->consumer);
-	relmq__buf_addf(&h->sql, " AND l.business_key = UNHEX(j.k)%s ORDER BY l.position LIMIT 1)", condition);
+	relmq__buf_addf(
+	    &h->sql, " AND l.business_key = UNHEX(j.k)%s ORDER BY l.business_key, l.position LIMIT 1)", condition);
 	relmq__list_begin(&h->sql, " AS p FROM");
 	TAILQ_FOREACH(s, list, link)
 	{
