@@ -1,7 +1,5 @@
 /* admin/migrate.c - `relmq migrate`: applies the schema, and drops or restores the outbox's optional indexes. */
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "admin/admin.h"
 #include "admin/setup/tables.h"
@@ -20,21 +18,6 @@ static int read_target(const char *text, int *target)
 	return RELMQ__EXIT_OK;
 }
 
-static relmq_code set_indexes(relmq__db *db, const relmq__settings *s, bool all, relmq_error *err)
-{
-	relmq__index_plan plan[RELMQ__INDEXES];
-	relmq_code code = relmq__indexes_set(db, s, all, plan, err);
-	for (relmq__index i = 0; i < RELMQ__INDEXES && code == RELMQ_OK; i++) {
-		const char *name = relmq__index_name(i);
-		if (plan[i].reason == NULL)
-			(void) printf("index %s: %s\n", name, plan[i].existed ? "dropped" : "dropped already");
-		else
-			(void) printf(
-			    "index %s: %s, because %s\n", name, plan[i].existed ? "kept" : "added", plan[i].reason);
-	}
-	return code;
-}
-
 int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a)
 {
 	relmq__db db;
@@ -49,6 +32,6 @@ int relmq__admin_migrate(const relmq__settings *s, const relmq__args *a)
 	if (code == RELMQ_OK)
 		code = relmq__tables_migrate(&db, target, &err);
 	if (code == RELMQ_OK && indexes != NULL)
-		code = set_indexes(&db, s, strcmp(indexes, "all") == 0, &err);
+		code = relmq__tables_set_indexes(&db, s, relmq__index_choice_of(indexes), &err);
 	return relmq__tables_close(&db, "migrate", &s->mysql, code, &err);
 }

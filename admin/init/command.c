@@ -124,6 +124,8 @@ static void tell_choices(const relmq__init *in)
 		    "  \"missing\": \"reject\"       a message that lacks a value is parked, and writes no NULL");
 	(void) puts("  \"on_retry\": \"hold_key\"    a key keeps its order while a message waits for a retry");
 	(void) puts("  \"keyed_priority\": \"drop\"  a key's order comes before a message's priority");
+	(void) puts(
+	    "  \"indexes\": \"needed\"       a new outbox is faster; set \"all\" if your SQL finds rows by msg_id");
 	(void) puts(in->doorbell
 	        ? "  \"doorbell\": true          the binary log wakes the relay"
 	        : "  \"doorbell\": false         the relay polls; true needs log_bin and the replication rights");
@@ -142,8 +144,7 @@ static void tell_next(const relmq__init *in)
 	relmq__shell_word(&queue, in->queue, strlen(in->queue));
 	if (!config.failed && !queue.failed)
 		(void) printf(
-		    "\nnext:\n  export RELMQ_CONFIG=%s\n  relmq setup\n  relmq run &\n  relmq send --wait %s %s\n"
-		    "\nfor a busy outbox, drop the indexes that nothing needs:\n  relmq migrate --to 7 --indexes needed\n",
+		    "\nnext:\n  export RELMQ_CONFIG=%s\n  relmq setup\n  relmq run &\n  relmq send --wait %s %s\n",
 		    config.data, queue.data, relmq__args_has(in->args, "--queue") ? "FILE" : "'{\"name\": \"Anna\"}'");
 	relmq__buf_free(&config);
 	relmq__buf_free(&queue);

@@ -116,6 +116,7 @@ static void add_config(relmq__buf *b, const relmq__init *in)
 		add_rabbitmq(b, in);
 	relmq__json_object(b, "publisher");
 	relmq__json_string(b, "keyed_priority", "drop");
+	relmq__json_string(b, "indexes", "needed");
 	relmq__json_bool(b, "doorbell", in->doorbell);
 	relmq__json_end_object(b);
 	relmq__json_object(b, "consumer");

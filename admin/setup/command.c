@@ -56,8 +56,7 @@ static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
 	relmq_code code = changes ? relmq__migrate_open(&db, &long_timeouts, &err)
 	                          : relmq__db_open_any(&db, &s->mysql, 10, false, &err);
 	if (code == RELMQ_OK)
-		code = changes ? relmq__tables_migrate(&db, RELMQ__SCHEMA_BASE, &err)
-		               : relmq__tables_preview(&db, as_sql, &err);
+		code = changes ? relmq__tables_set_up(&db, s, &err) : relmq__tables_preview(&db, s, as_sql, &err);
 	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
 }
 
@@ -66,8 +65,8 @@ static int print_sql(const relmq__settings *s, bool from_nothing)
 	relmq_error err = RELMQ_ERROR_INIT;
 	if (!from_nothing)
 		return set_up_tables(s, false, true);
-	return relmq__tables_preview(NULL, true, &err) == RELMQ_OK ? RELMQ__EXIT_OK
-	                                                           : relmq__program_fail("setup: %s", err.text);
+	return relmq__tables_preview(NULL, s, true, &err) == RELMQ_OK ? RELMQ__EXIT_OK
+	                                                              : relmq__program_fail("setup: %s", err.text);
 }
 
 static bool print_definitions(relmq__setup *u, const char *version)

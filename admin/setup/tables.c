@@ -10,6 +10,7 @@
 #include <relmq/version.h>
 
 #include "base/error.h"
+#include "outbox/indexes.h"
 #include "program/program.h"
 #include "schema/mend.h"
 
@@ -38,6 +39,43 @@ relmq_code relmq__tables_migrate(relmq__db *db, int target, relmq_error *err)
 	if (code == RELMQ_OK)
 		print_spans("", &done);
 	return code;
+}
+
+relmq_code relmq__tables_set_indexes(
+    relmq__db *db, const relmq__settings *s, relmq__index_choice choice, relmq_error *err)
+{
+	relmq__index_plan plan[RELMQ__INDEXES];
+	relmq_code code = relmq__indexes_set(db, s, choice, plan, err);
+	for (relmq__index i = 0; i < RELMQ__INDEXES && code == RELMQ_OK; i++) {
+		const char *name = relmq__index_name(i);
+		if (choice == RELMQ__INDEXES_AT_LEAST_NEEDED && plan[i].existed == (plan[i].reason != NULL))
+			continue;
+		if (plan[i].reason == NULL)
+			(void) printf("index %s: %s\n", name, plan[i].existed ? "dropped" : "dropped already");
+		else
+			(void) printf(
+			    "index %s: %s, because %s\n", name, plan[i].existed ? "kept" : "added", plan[i].reason);
+	}
+	return code;
+}
+
+static bool drops_indexes(const relmq__settings *s, const relmq__migrated *would)
+{
+	return s->publisher.indexes == RELMQ__INDEXES_NEEDED && would->versions.from == 0;
+}
+
+/* After a kill between the two steps the outbox keeps all indexes, which only costs speed. */
+relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq_error *err)
+{
+	relmq__migrated would;
+	if (s->publisher.indexes == RELMQ__INDEXES_ALL)
+		return relmq__tables_migrate(db, RELMQ__SCHEMA_BASE, err);
+	relmq_code code = relmq__migrate_preview(db, &would, err);
+	bool drops = drops_indexes(s, &would);
+	if (code == RELMQ_OK)
+		code = relmq__tables_migrate(db, drops ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE, err);
+	relmq__index_choice choice = drops ? RELMQ__INDEXES_NEEDED : RELMQ__INDEXES_AT_LEAST_NEEDED;
+	return code == RELMQ_OK ? relmq__tables_set_indexes(db, s, choice, err) : code;
 }
 
 /* --- the script ------------------------------------------------------------------------------- */
@@ -116,7 +154,7 @@ static relmq_code add_repairs(relmq__db *db, bool as_sql, relmq__buf *sql, relmq
 	return code;
 }
 
-relmq_code relmq__tables_preview(relmq__db *db, bool as_sql, relmq_error *err)
+relmq_code relmq__tables_preview(relmq__db *db, const relmq__settings *s, bool as_sql, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq_error left = RELMQ_ERROR_INIT;
@@ -124,6 +162,8 @@ relmq_code relmq__tables_preview(relmq__db *db, bool as_sql, relmq_error *err)
 	relmq_code code = db != NULL ? add_repairs(db, as_sql, &sql, &left, err) : RELMQ_OK;
 	if (code == RELMQ_OK && db != NULL)
 		code = relmq__migrate_preview(db, &would, err);
+	if (!as_sql && drops_indexes(s, &would))
+		would.versions.to = RELMQ__SCHEMA_ONE_INDEX;
 	if (code == RELMQ_OK)
 		code = add_series(db, &relmq__versions, would.versions, &sql, err);
 	if (code == RELMQ_OK)

@@ -2,6 +2,7 @@
 #include "outbox/indexes.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "outbox/status.h"
 #include "schema/migrate_lock.h"
@@ -69,12 +70,14 @@ static relmq_code find_reasons(relmq__db *db, const relmq__settings *s, relmq__i
 	return code;
 }
 
-static relmq_code alter(relmq__db *db, relmq__index_plan *plan, relmq_error *err)
+static relmq_code alter(relmq__db *db, bool drops, relmq__index_plan *plan, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
 	for (relmq__index i = 0; i < RELMQ__INDEXES && code == RELMQ_OK; i++) {
 		code = relmq__index_exists(db, i, &plan[i].existed, err);
+		if (plan[i].existed && plan[i].reason == NULL && !drops)
+			plan[i].reason = "none is to be dropped";
 		if (plan[i].existed == (plan[i].reason != NULL))
 			continue;
 		relmq__buf_adds(&sql, sql.len > 0 ? "," : "ALTER TABLE message_outbox");
@@ -89,10 +92,16 @@ static relmq_code alter(relmq__db *db, relmq__index_plan *plan, relmq_error *err
 	return code;
 }
 
-relmq_code relmq__indexes_set(
-    relmq__db *db, const relmq__settings *settings, bool all, relmq__index_plan plan[RELMQ__INDEXES], relmq_error *err)
+relmq__index_choice relmq__index_choice_of(const char *name)
+{
+	return strcmp(name, "all") == 0 ? RELMQ__INDEXES_ALL : RELMQ__INDEXES_NEEDED;
+}
+
+relmq_code relmq__indexes_set(relmq__db *db, const relmq__settings *settings, relmq__index_choice choice,
+    relmq__index_plan plan[RELMQ__INDEXES], relmq_error *err)
 {
 	relmq__migrate_lock lock;
+	bool all = choice == RELMQ__INDEXES_ALL;
 	for (relmq__index i = 0; i < RELMQ__INDEXES; i++)
 		plan[i] = (relmq__index_plan){ .reason = all ? "all are asked for" : NULL };
 	relmq_code code = relmq__migrate_lock_take(&lock, db, err);
@@ -101,7 +110,7 @@ relmq_code relmq__indexes_set(
 	if (!all)
 		code = find_reasons(db, settings, plan, err);
 	if (code == RELMQ_OK)
-		code = alter(db, plan, err);
+		code = alter(db, choice == RELMQ__INDEXES_NEEDED, plan, err);
 	relmq__migrate_lock_release(&lock);
 	return code;
 }

@@ -33,9 +33,11 @@ typedef struct relmq__index_plan {
 	bool existed;
 } relmq__index_plan;
 
-/** Adds and drops indexes in one statement, under the lock of migrations. The server does that online. `all`: every
- *  index is wanted; otherwise those that the settings, the rows or the schema's version call for. */
-RELMQ_CHECK relmq_code relmq__indexes_set(
-    relmq__db *db, const relmq__settings *settings, bool all, relmq__index_plan plan[RELMQ__INDEXES], relmq_error *err);
+/** Adds and drops indexes in one statement, under the lock of migrations. The server does that online. An index is
+ *  needed if the settings, the rows or the schema's version call for it. */
+RELMQ_CHECK relmq_code relmq__indexes_set(relmq__db *db, const relmq__settings *settings, relmq__index_choice choice,
+    relmq__index_plan plan[RELMQ__INDEXES], relmq_error *err);
+/** "all", or else "needed". */
+relmq__index_choice relmq__index_choice_of(const char *name);
 
 #endif

@@ -3,6 +3,7 @@
 
 static const char *const orderings[] = { "key", "none", "pipelined", NULL };
 static const char *const keyed_priorities[] = { "warn", "drop", "keep", NULL };
+static const char *const index_choices[] = { "all", "needed", NULL };
 
 static const relmq__config_key delay_item = { .type = RELMQ__CONFIG_DURATION, .min = 1, .max = 30 * DAY };
 
@@ -19,6 +20,9 @@ const relmq__config_key relmq__publisher_keys[] = {
 	    .help = "For a row with a business key and a priority, which RabbitMQ 4 delivers out of the key's order. "
 	            "drop: send it without its priority; keep: send it with its priority; warn: the same, and relmq "
 	            "status reports it" },
+	{ "indexes", CHOICE(publisher_settings, indexes), .fallback = "all", .choices = index_choices,
+	    .help = "The indexes that relmq setup gives a new outbox. needed: only those that this configuration "
+	            "needs, which is faster, but programs of 0.1.0 do not run; later setups add what becomes needed" },
 	{ "lease", DURATION(publisher_settings, lease_ms), .fallback = "10s", .min = SECOND, .max = 10 * MINUTE,
 	    .help = "Duration of a relay's lease on its rows. When a relay dies, a relay on another machine can "
 	            "take over after this time" },

@@ -58,12 +58,18 @@ typedef enum relmq__keyed_priority {
 	RELMQ__PRIORITY_DROP,
 	RELMQ__PRIORITY_KEEP
 } relmq__keyed_priority;
+typedef enum relmq__index_choice {
+	RELMQ__INDEXES_ALL = 0,
+	RELMQ__INDEXES_NEEDED,
+	RELMQ__INDEXES_AT_LEAST_NEEDED /* drops none; no value of a key */
+} relmq__index_choice;
 
 typedef struct relmq__publisher_settings {
 	int64_t window;       /* messages in flight on each connection */
 	int64_t window_bytes; /* payload bytes in flight on each connection */
 	int ordering;         /* relmq__ordering           */
 	int keyed_priority;   /* relmq__keyed_priority     */
+	int indexes;          /* relmq__index_choice       */
 	int64_t lease_ms, poll_max_ms, confirm_timeout_ms, shutdown_timeout_ms;
 	int64_t *retry_delays_ms;
 	size_t retry_delay_count;

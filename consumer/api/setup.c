@@ -50,7 +50,7 @@ static relmq_code migrate(const relmq__settings *s, const relmq_setup_opts *o, r
 	if (code == RELMQ_OK)
 		code = relmq__migrate_to(&db, &relmq__versions, (int) target, log_note, &done, err);
 	if (code == RELMQ_OK && o->indexes != NULL)
-		code = relmq__indexes_set(&db, s, strcmp(o->indexes, "all") == 0, plan, err);
+		code = relmq__indexes_set(&db, s, relmq__index_choice_of(o->indexes), plan, err);
 	relmq__db_close(&db);
 	relmq__sigpipe_release(&sigpipe);
 	return code;

@@ -43,6 +43,28 @@ class Init(FirstFile):
         self.assertIs(self.config["publisher"]["doorbell"], False)
         self.assertIn("queue hello: ready", self.relmq("setup"))
 
+    def indexes(self):
+        return set(self.sql("SELECT index_name FROM information_schema.statistics WHERE table_schema = DATABASE()"
+                            " AND table_name = 'message_outbox'")) - {"PRIMARY"}
+
+    def test_a_new_outbox_has_one_index_and_later_setups_only_add(self):
+        self.init(self.url())
+        self.assertIn("version 0 -> 7", self.relmq("setup", "--dry-run"))
+        self.assertIn("index msg_id: dropped", self.relmq("setup"))
+        self.assertEqual(self.indexes(), {"ready"})
+        self.assertNotIn("index", self.relmq("setup"))
+        self.configure(publisher={"indexes": "needed", "keep_sent": True})
+        self.assertIn("index msg_id: added, because sent rows are kept", self.relmq("setup"))
+        self.configure(publisher={"indexes": "needed", "keep_sent": False})
+        self.relmq("setup")
+        self.assertEqual(self.indexes(), {"ready", "msg_id"})
+
+    def test_an_outbox_that_exists_keeps_its_version_and_indexes(self):
+        self.init(self.url())
+        self.relmq("migrate")
+        self.assertIn("already at 6", self.relmq("setup"))
+        self.assertEqual(self.indexes(), {"ready", "msg_id", "due"})
+
     def test_a_mistake_writes_nothing_and_shows_no_secret(self):
         good, dead = self.url(), self.dead.getsockname()[1]
         for arguments, status in [
