@@ -73,6 +73,8 @@ usage: run.sh NAME [ARGS]
   direct [PART...]            relmq without a broker (backlog latency scaling neighbours memory)
     --of A,B                  who runs backlog and latency (none,rabbitmq,db-scheduler,namastack)
     --rounds N                turns of each of them (1); `direct --help` lists each part's size
+  scale [none]                200 queues, 64 partitions and ten million held messages, also without a broker
+    --queues N, --partitions N, --rows N   other sizes
 
 For relay, consumer, service, inbox, held, latency, saga and crowd:
   --against FOLDER            also the programs of another build, in turns with this build's
@@ -124,7 +126,7 @@ main() {
 	local name=${1:-} program up=up
 	case $name in
 	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
-	partitions | page | reconcile | peers | direct) ;;
+	partitions | page | reconcile | peers | direct | scale) ;;
 	-h | --help | help)
 		usage
 		return 0
@@ -142,8 +144,8 @@ main() {
 		program=$root/tests/bench/peers/peers.py
 		# Debezium reads the binary log, so the server writes one for every relay.
 		database_options log-bin=binlog binlog-format=ROW sync-binlog=1 server-id=1 default-time-zone=+00:00
-	elif [[ $name == direct ]]; then
-		program=$root/tests/bench/direct/direct.py up=up-db
+	elif [[ $name == direct || $name == scale ]]; then
+		program=$root/tests/bench/direct/$name.py up=up-db
 		export PYTHONPATH=$root/tests/bench/peers
 	elif [[ " $* " == *' --doorbell '* ]]; then
 		database_options log-bin=binlog server-id=1

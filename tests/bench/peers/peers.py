@@ -67,8 +67,6 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # leaving the `with` blocks kills the programs
     relays, options = read_options()
     version, = sql("SELECT VERSION()")
-    if "MariaDB" not in version:
-        sys.exit(f"bench: the peers are configured for MariaDB, but the server is {version}")
     install(relays)
     results = json.loads(SAVED.read_text())["results"] if options.append and SAVED.exists() else {}
     run, start = {"bench": "peers", "database": version, "results": results}, time.monotonic()

@@ -5,7 +5,7 @@ from collections import namedtuple
 from zipfile import ZipFile
 
 from messages import Failure
-from servers import BUILD, EXCHANGE, PROGRAMS, run, sql
+from servers import BUILD, EXCHANGE, PROGRAMS, is_mariadb, run, sql
 
 # The rows of each backlog: one to three seconds of a relay's work.
 Sizes = namedtuple("Sizes", "backlog one_key far_backlog far_one_key")
@@ -58,6 +58,7 @@ class RelmqTuned(Relmq):
     title, sizes = "relmq, tuned", Sizes(50_000, 15_000, 30_000, 10_000)
 
     def prepare(self):
+        """As `relmq init` and `relmq setup` leave a new installation whose account may read the binary log."""
         run(BUILD / "relmq", "migrate", "--to", "7", "--indexes", "needed")
         sql("GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO relmq")
 
@@ -75,7 +76,7 @@ class RelmqTuned(Relmq):
 
 class Debezium(Relay):
     title, folder, rounds, warm_ups, sizes = "Debezium engine", "debezium", 3, 3, Sizes(50_000, 50_000, 50_000, 50_000)
-    command = java(folder)
+    command = [*java(folder), "mariadb" if is_mariadb() else "mysql"]
     into, row = "outbox", f"'$id', '{EXCHANGE}', 'key-$key', '$payload'"
 
     def prepare(self):
@@ -108,7 +109,7 @@ class Watermill(Relay):
 def create_namastack_tables(folder):
     """The library orders a key by created_at, for which the whole seconds of its own table are too coarse."""
     with ZipFile(next((PROGRAMS / folder / "libraries").glob("namastack-outbox-jdbc-*"))) as archive:
-        tables = archive.read("schema/mariadb/outbox-tables.sql").decode()
+        tables = archive.read(f"schema/{'mariadb' if is_mariadb() else 'mysql'}/outbox-tables.sql").decode()
     sql(*filter(str.strip, tables.split(";")), "ALTER TABLE outbox_record MODIFY created_at TIMESTAMP(6) NOT NULL")
 
 

@@ -44,8 +44,12 @@ def sql(*statements):
         return cursor.fetchone()
 
 
-def status(name):
-    return int(sql(f"SHOW GLOBAL STATUS LIKE '{name}'")[1])
+def innodb_count(name: str) -> int:
+    return int(sql(f"SELECT count FROM information_schema.innodb_metrics WHERE name = '{name}'")[0])
+
+
+def is_mariadb() -> bool:
+    return "MariaDB" in sql("SELECT VERSION()")[0]
 
 
 def cpu_seconds(pid):
@@ -70,7 +74,7 @@ def server_pid(name):
 def await_purge():
     """Waits until InnoDB has removed the deleted rows, so that whoever deleted them pays for it."""
     deadline = time.monotonic() + STILL_S
-    while status("Innodb_history_list_length") > 2:
+    while innodb_count("trx_rseg_history_len") > 2:
         if time.monotonic() > deadline:
             raise Failure(f"not finished: InnoDB still purges after {STILL_S} s")
         time.sleep(0.05)

@@ -5,7 +5,7 @@ import time
 from collections import namedtuple
 
 from messages import KEYS, Failure
-from servers import BUILD, NEAR, PATIENCE_S, Process, compiler_seconds, cpu_seconds, server_pid, sql, status
+from servers import BUILD, NEAR, PATIENCE_S, Process, compiler_seconds, cpu_seconds, innodb_count, server_pid, sql
 from setting import EFFECTS, QUEUE, Setting, Writer, configure, observed
 
 SUSTAINED_S = 4
@@ -116,7 +116,7 @@ class Turn(Setting):
 
     def sustained(self, rows):
         """The writers go as fast as they can, but wait when the relay is too far behind."""
-        deadlocks, meter = status("Innodb_deadlocks"), cpu_meter(self.process)
+        deadlocks, meter = innodb_count("lock_deadlocks"), cpu_meter(self.process)
         with Writer(self.relay, self.take(1_000_000), clear=True, rows=rows, writers=WRITERS[rows],
                     seconds=SUSTAINED_S * self.scale, ahead=self.sizes.backlog * 2 // 5) as writer:
             writer.await_end()
@@ -124,7 +124,7 @@ class Turn(Setting):
             figures = self.checked(writer, *self.drain(writer, writer.start, meter))
         writer_us = writer.cpu_s * 1e6 / writer.count
         return {**figures, "behind": behind, "writer_us": writer_us, "total_us": figures["total_us"] + writer_us,
-                "deadlocks": status("Innodb_deadlocks") - deadlocks}
+                "deadlocks": innodb_count("lock_deadlocks") - deadlocks}
 
     def steady(self, seconds):
         numbers = self.take(max(100, round(RATE * (SETTLING_S + seconds) * self.scale)))

@@ -32,6 +32,11 @@ public class Relay {
     public static void main(String[] arguments) throws Exception {
         var settings = new Properties();
         settings.load(Relay.class.getResourceAsStream("/engine.properties"));
+        boolean isMariaDb = arguments[0].equals("mariadb");
+        settings.put("connector.class",
+                     "io.debezium.connector." + (isMariaDb ? "mariadb.MariaDbConnector" : "mysql.MySqlConnector"));
+        settings.put("database.ssl.mode", isMariaDb ? "disable" : "disabled");
+        settings.put("driver.allowPublicKeyRetrieval", "true");
         settings.put("database.port", System.getenv("RELMQ_MYSQL_PORT"));
         settings.put("database.user", System.getenv("RELMQ_MYSQL_ADMIN_USER"));
         settings.put("database.password", System.getenv("RELMQ_MYSQL_ADMIN_PASSWORD"));
