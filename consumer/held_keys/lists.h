@@ -50,8 +50,9 @@ RELMQ_CHECK relmq_code relmq__lists_take(
 /** Renews the leases of one queue's series. A locked row is skipped: no other consumer can take it either. */
 RELMQ_CHECK relmq_code relmq__lists_renew(
     relmq__lists *h, const struct relmq__series_list *list, unsigned queue_index, relmq_error *err);
-/** Records finished series of one queue: removes, postpones or releases their rows, and makes the key's next row due. Doing it twice
- *  does no harm. A series with a row that another session has locked moves from `list` to the end of `locked`. */
+/** Records finished series of one queue: removes, postpones or releases their rows, and makes the key's next row due.
+ *  Doing it twice does no harm. A series with a row that another session has locked moves from `list` to the end of
+ *  `locked`. */
 RELMQ_CHECK relmq_code relmq__lists_settle(
     relmq__lists *h, struct relmq__series_list *list, struct relmq__series_list *locked, relmq_error *err);
 
