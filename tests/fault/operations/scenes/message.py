@@ -49,7 +49,7 @@ def row_locked(it: Installation) -> None:
 
 def slow_backlog(it: Installation) -> None:
     """Each worker has a quarter of a minute's work of one queue. Another queue must not wait for that."""
-    it.start(configs.shop(configs.queue(), prefetch=400))
+    it.start(configs.shop(configs.queue("call"), prefetch=400))  # INSERTs would be merged into one long statement
     slow = it.traffic.write(300, ms=100)
     it.await_effects(slow, at_least=10)
     it.expect_effects(it.traffic.write(20, "mails"), configs.THRESHOLD_S)
