@@ -103,7 +103,6 @@ static bool waits(const relmq__series *s)
 static bool begin_fronts(
     relmq__lists *h, const struct relmq__series_list *list, const char *head, const char *condition, bool all)
 {
-	const relmq__series *s;
 	bool any = false;
 	relmq__lists_begin(h, head);
 	relmq__buf_adds(&h->sql,
@@ -112,8 +111,7 @@ static bool begin_fronts(
 	relmq__buf_addf(
 	    &h->sql, " AND l.business_key = UNHEX(j.k)%s ORDER BY l.business_key, l.position LIMIT 1)", condition);
 	relmq__list_begin(&h->sql, " AS p FROM");
-	TAILQ_FOREACH(s, list, link)
-	{
+	for (const relmq__series *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link)) {
 		if (!all && waits(s))
 			continue;
 		any = true;

@@ -297,8 +297,9 @@ void relmq__receiver_open_if_due(relmq__receiver *r)
 	}
 	r->main.opened_ms = relmq__now_ms();
 	relmq__contact_made(RELMQ__WITH_BROKER);
-	if (r->outage.down || r->main.renews)
+	if (r->has_begun)
 		return; /* a connection alone does not end an outage: see end_outage_if_stable() in loop.c */
+	r->has_begun = true;
 	LOG_INFO("receiver", "consuming %zu queue(s) on rabbitmq %s, prefetch %zu",
 	    r->env->queue_count - r->presence.count, r->main.conn.hosts.text,
 	    (size_t) relmq__settings_prefetch(&r->env->settings->consumer, 0));

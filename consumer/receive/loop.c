@@ -68,7 +68,6 @@ static void renew_if_silent(relmq__receiver *r)
 		return;
 	relmq__channel_close(&r->main);
 	relmq__hosts_leave(&r->main.conn.hosts);
-	r->main.renews = true;
 }
 
 /* A channel that breaks right after each opening must not be reopened at full speed. */

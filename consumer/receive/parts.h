@@ -81,7 +81,7 @@ typedef struct relmq__channel {
 	int64_t read_ms;     /* when its frames were last read */
 	relmq_error broken;  /* why the channel cannot be used any more */
 	bool is_broken;
-	bool renews; /* the receiver closed the connection itself: reopening is not logged */
+	bool renews; /* the receiver closed the connection itself: a partition then keeps its own host */
 	/* The rest is for a partition's channel: see subscriptions.c. */
 	unsigned queue_index, partition;
 	int64_t first_ms, last_delivery_ms; /* of the first delivery, or 0; of the last, or of the opening */
@@ -124,7 +124,7 @@ struct relmq__receiver {
 	relmq__last_delivery *last_deliveries; /* as many */
 	size_t in_flight;                      /* of all channels */
 	bool router_needs_wake;                /* the router got deliveries and was not woken */
-	bool has_begun;                        /* without a broker: the start is logged */
+	bool has_begun;                        /* the start is logged */
 	relmq__redelivered requeued;
 	relmq__presence presence;
 	relmq__rotation rotation;

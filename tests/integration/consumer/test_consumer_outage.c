@@ -176,6 +176,18 @@ static void open_behind_door(int64_t *port)
 	*port = door.server;
 }
 
+Test(consumer_outage, a_start_without_the_broker_is_logged_when_it_comes)
+{
+	open_behind_door(&e.settings.rabbitmq.port);
+	gate_set(&door, false);
+	consumer = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, proc_said(&consumer, "warn receiver: rabbitmq"));
+	cr_assert_not(proc_said(&consumer, "receiver: consuming "));
+	gate_set(&door, true);
+	consumer_consumes(&consumer);
+	consumer_stop(&consumer);
+}
+
 /* COMMIT succeeds, but its answer is lost. The transaction runs again, and its claim finds the id DONE. */
 Test(consumer_outage, a_commit_without_an_answer)
 {
