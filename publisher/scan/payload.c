@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "db/list.h"
 #include "outbox/status.h"
 #include "publisher/scan/state.h"
@@ -14,6 +15,7 @@
 
 enum {
 	PAGE_ROWS = 500,
+	NEW_IDS = 256,               /* the range of the new rows; a cluster gives ids in steps */
 	SPARE_PART = 4,              /* a range may have this part more ids than were chosen */
 	RANGE_ROWS = 100,            /* a shorter range is not worth a statement of its own */
 	SMALL_BYTES = 16384,         /* payloads up to this come in pages                */
@@ -73,7 +75,7 @@ static size_t page_length(const relmq__candidate *c, size_t n)
 	return n;
 }
 
-static void build(relmq__buf *sql, const relmq__candidate *c, size_t n, size_t largest)
+static void build_columns(relmq__buf *sql, size_t largest)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql,
@@ -83,6 +85,21 @@ static void build(relmq__buf *sql, const relmq__candidate *c, size_t n, size_t l
 	    " THEN CAST(UNIX_TIMESTAMP(o.next_retry_at) * 1000000 AS UNSIGNED) END, o.status");
 	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++)
 		add_column(sql, &relmq__message_columns[i], largest);
+}
+
+/* Scheduled rows may have the next ids, and each poll would carry them again. */
+void relmq__scan_build_new_rows(relmq__scan *s)
+{
+	build_columns(&s->sql, s->max_bytes < SMALL_BYTES ? s->max_bytes : SMALL_BYTES);
+	relmq__buf_addf(&s->sql,
+	    " FROM message_outbox o FORCE INDEX (PRIMARY) WHERE o.id > %llu AND o.id <= %llu"
+	    " AND o.status = " RELMQ__SQL_PENDING " ORDER BY o.id LIMIT %d",
+	    (unsigned long long) s->newest_id, (unsigned long long) s->newest_id + NEW_IDS, RELMQ__NEW_ROWS);
+}
+
+static void build(relmq__buf *sql, const relmq__candidate *c, size_t n, size_t largest)
+{
+	build_columns(sql, largest);
 	if (is_dense(c, n)) {
 		relmq__buf_addf(sql,
 		    " FROM message_outbox o FORCE INDEX (PRIMARY) WHERE o.id BETWEEN %llu AND %llu ORDER BY o.id",
@@ -197,6 +214,7 @@ static void take(page *p, MYSQL_ROW row, const unsigned long *len)
 static relmq_code read_page(relmq__db *db, relmq__buf *sql, page *p, size_t largest, relmq_error *err)
 {
 	MYSQL_RES *res;
+	RELMQ_FAIL_POINT("publisher.before_read");
 	build(sql, p->c, p->n, largest < p->limits->message ? largest : p->limits->message);
 	if (sql->failed)
 		return relmq__fail_nomem(err);
@@ -207,6 +225,25 @@ static relmq_code read_page(relmq__db *db, relmq__buf *sql, page *p, size_t larg
 		take(p, row, mysql_fetch_lengths(res));
 	code = relmq__db_end(db, res, err);
 	return code == RELMQ_OK && p->nomem ? relmq__fail_nomem(err) : code;
+}
+
+static bool has_all(MYSQL_RES *rows, const page *p)
+{
+	size_t i = 0;
+	mysql_data_seek(rows, 0);
+	for (MYSQL_ROW row; i < p->n && (row = mysql_fetch_row(rows)) != NULL;)
+		i += strtoull(row[COL_ID], NULL, 10) == p->c[i].id;
+	mysql_data_seek(rows, 0);
+	return i == p->n;
+}
+
+static relmq_code read_small(relmq__scan *s, relmq__db *db, page *p, relmq_error *err)
+{
+	if (s->new_rows == NULL || !has_all(s->new_rows, p))
+		return read_page(db, &s->sql, p, SMALL_BYTES, err);
+	for (MYSQL_ROW row; (row = mysql_fetch_row(s->new_rows)) != NULL;)
+		take(p, row, mysql_fetch_lengths(s->new_rows));
+	return p->nomem ? relmq__fail_nomem(err) : RELMQ_OK;
 }
 
 /* Reads the large payloads that the page left out, one by one while there is room. The first is always read, or a
@@ -232,7 +269,7 @@ static relmq_code read_large(relmq__db *db, relmq__buf *sql, page *p, relmq_erro
 	return code;
 }
 
-relmq_code relmq__scan_payloads(relmq__db *db, relmq__buf *sql, relmq__candidate *c, size_t n,
+relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq__candidate *c, size_t n,
     const relmq__payload_limits *limits, relmq__keep_fn keeps, relmq__take_fn fn, void *arg, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
@@ -242,9 +279,9 @@ relmq_code relmq__scan_payloads(relmq__db *db, relmq__buf *sql, relmq__candidate
 		p.c = c + at;
 		p.n = n - at < PAGE_ROWS ? n - at : PAGE_ROWS;
 		p.n = page_length(p.c, p.n < fit ? p.n : fit);
-		code = read_page(db, sql, &p, SMALL_BYTES, err);
+		code = read_small(s, db, &p, err);
 		if (code == RELMQ_OK)
-			code = read_large(db, sql, &p, err);
+			code = read_large(db, &s->sql, &p, err);
 	}
 	return code;
 }

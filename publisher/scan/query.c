@@ -18,6 +18,7 @@ enum {
 	NEED_LEAST = 8,    /* entries added to a shard's fair part */
 	NEED_MORE = 32,    /* entries added to twice a shard's recent yield */
 	SMALL_ROWS = 1000, /* a backlog under this is read in one range             */
+	FAR_US = 1500,     /* after a longer query, a round trip costs more than a statement */
 	/* The column `kind` of the result is a status, a status plus DUE, or LEASE. */
 	DUE = 8,
 	LEASE = 16
@@ -272,11 +273,12 @@ static bool may_overtake(const relmq__scan *s, const relmq__query_result *v, con
 
 /* A scan past millions of rows can use up the lease, and the wire thread sends nothing near the expiry. The tick stays
  * due, so that store.c still writes its report. */
-static relmq_code renew_if_due(relmq__lease *lease, relmq__db *db, relmq_error *err)
+static relmq_code renew_if_due(relmq__scan *s, relmq__lease *lease, relmq__db *db, relmq_error *err)
 {
 	RELMQ_FAIL_POINT("publisher.scanned");
 	if (relmq__now_ms() < lease->next_tick_ms)
 		return RELMQ_OK;
+	s->new_rows = NULL; /* they may have been read long ago */
 	relmq_code code = relmq__lease_tick(lease, db, err);
 	lease->next_tick_ms = relmq__now_ms();
 	return code;
@@ -312,6 +314,38 @@ static relmq_code read_found(relmq__scan *s, relmq__db *db, relmq__query_result 
 	return code == RELMQ_OK && !ok ? relmq__fail_nomem(err) : code;
 }
 
+/* A relay that keeps up chooses a few rows, which are nearly always the newest. So it reads those in the query's round
+ * trip. They are read after the query, like any chosen row. */
+static bool reads_new_rows(const relmq__scan *s, const relmq__db *db, const relmq__lease *lease)
+{
+	return s->query_us > RELMQ_FAIL_NUMBER("publisher.far_us", FAR_US) && s->newest_id != 0 &&
+	    s->moved <= RELMQ__NEW_ROWS / 2 && lease->held_count == RELMQ__SHARDS && !db->together.refused;
+}
+
+static relmq_code read_found_and_new(relmq__scan *s, relmq__db *db, relmq__query_result *v, relmq_error *err)
+{
+	relmq__trip_reset(&s->trip);
+	size_t found = relmq__trip_add(&s->trip, &s->sql, RELMQ__TRIP_ROWS);
+	relmq__scan_build_new_rows(s);
+	size_t newest = relmq__trip_add(&s->trip, &s->sql, RELMQ__TRIP_ROWS);
+	relmq_code code = relmq__trip_run(db, &s->trip, err);
+	s->found_count = 0;
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(s->trip.results[found].rows)) != NULL;)
+		code = note_row(s, v, row) ? RELMQ_OK : relmq__fail_nomem(err);
+	s->new_rows = code == RELMQ_OK ? s->trip.results[newest].rows : NULL;
+	return code;
+}
+
+/* It may fall, because ids begin again after TRUNCATE. */
+static void remember_newest(relmq__scan *s)
+{
+	uint64_t newest = 0;
+	for (size_t i = 0; i < s->found_count; i++)
+		if (s->found[i].status == RELMQ__PENDING && s->found[i].id > newest)
+			newest = s->found[i].id;
+	s->newest_id = newest != 0 ? newest : s->newest_id;
+}
+
 static bool is_cut(const relmq__query_result *v)
 {
 	bool cut = v->due_failed >= DUE_LIMIT || v->due_scheduled >= DUE_LIMIT;
@@ -325,9 +359,11 @@ relmq_code relmq__query(
     relmq__scan *s, relmq__db *db, relmq__lease *lease, size_t want, relmq__query_result *v, relmq_error *err)
 {
 	memset(v, 0, sizeof(*v));
+	s->new_rows = NULL;
 	if (!s->large) {
 		build_small(s, lease);
-		relmq_code code = read_found(s, db, v, err);
+		relmq_code code =
+		    reads_new_rows(s, db, lease) ? read_found_and_new(s, db, v, err) : read_found(s, db, v, err);
 		if (code != RELMQ_OK)
 			return code;
 		size_t due = v->due_failed + v->due_scheduled;
@@ -335,6 +371,7 @@ relmq_code relmq__query(
 	}
 	if (s->large) {
 		memset(v, 0, sizeof(*v));
+		s->new_rows = NULL;
 		build_large(s, lease, want, v);
 		relmq_code code = read_found(s, db, v, err);
 		if (code != RELMQ_OK)
@@ -343,9 +380,10 @@ relmq_code relmq__query(
 		if (s->asked == RELMQ__ALL_SHARDS)
 			s->large = s->found_count > SMALL_ROWS / 2 || is_cut(v) || leaves_out(s);
 	}
-	relmq_code code = renew_if_due(lease, db, err);
+	relmq_code code = renew_if_due(s, lease, db, err);
 	keep_owned(s, lease, v);
 	remember_failed(s);
+	remember_newest(s);
 	return code;
 }
 

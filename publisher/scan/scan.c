@@ -134,6 +134,7 @@ void relmq__scan_free(relmq__scan *s)
 	relmq__idset_free(&s->ids);
 	relmq__idset_free(&s->keys);
 	relmq__destinations_free(&s->destinations);
+	relmq__trip_free(&s->trip);
 	relmq__buf_free(&s->sql);
 	free(s->found);
 	memset(s, 0, sizeof(*s));
@@ -251,7 +252,7 @@ static relmq_code hand_out_chosen(
 		size_t chosen = 0;
 		before = h->held;
 		code = relmq__choose(c, want - h->handed, &chosen)
-		    ? relmq__scan_payloads(db, &s->sql, s->found, chosen, &limits, keeps, give, h, err)
+		    ? relmq__scan_payloads(s, db, s->found, chosen, &limits, keeps, give, h, err)
 		    : relmq__fail_nomem(err);
 		relmq__choice_take_back(c, chosen);
 		close_gaps(s, chosen);
@@ -289,7 +290,8 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 		code = hand_out_chosen(&h, db, &c, want, room, err);
 	relmq__choice_end(&c);
 	adapt(s, lease, &v);
-	*moved += h.handed + h.ahead + h.held;
+	s->moved = h.handed + h.ahead;
+	*moved += s->moved + h.held;
 	return code;
 }
 

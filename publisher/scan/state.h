@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/idset.h"
+#include "db/trip.h"
 #include "publisher/lease.h"
 #include "publisher/row.h"
 #include "publisher/scan/depth.h"
@@ -68,12 +69,16 @@ typedef struct relmq__scan {
 	size_t row_bytes; /* moving average of a row's size               */
 	relmq__candidate *found;
 	size_t found_count, found_room;
-	uint32_t asked;   /* shards, a bit each, that this scan is for */
-	uint32_t waiting; /* shards in which the last scan met rows of a key in flight */
-	uint32_t freed;   /* shards in which a key became free since the last scan */
-	bool large;       /* the backlog needs one range for each shard */
-	int64_t query_us; /* duration of the last scan's query */
-	uint32_t recalls; /* relmq__relay.recalls when outcomes were last collected */
+	uint32_t asked;      /* shards, a bit each, that this scan is for */
+	uint32_t waiting;    /* shards in which the last scan met rows of a key in flight */
+	uint32_t freed;      /* shards in which a key became free since the last scan */
+	bool large;          /* the backlog needs one range for each shard */
+	int64_t query_us;    /* duration of the last scan's query */
+	uint32_t recalls;    /* relmq__relay.recalls when outcomes were last collected */
+	uint64_t newest_id;  /* the highest that the last scan with rows has found */
+	size_t moved;        /* rows that the last scan handed out or read ahead */
+	MYSQL_RES *new_rows; /* of `trip`: the rows above `newest_id`, read with this scan's query; or NULL */
+	relmq__trip trip;
 	relmq__buf sql;
 } relmq__scan;
 
@@ -164,11 +169,17 @@ typedef struct relmq__payload_limits {
 	const char *default_content_type; /* see outbox/columns.h */
 } relmq__payload_limits;
 
+enum { RELMQ__NEW_ROWS = 32 };
+
+/** Builds the statement that reads the next pending RELMQ__NEW_ROWS above scan->newest_id. */
+void relmq__scan_build_new_rows(relmq__scan *s);
+
 /**
  * Read rows `c[0..n)` that are still in the state in which they were found and hand each
- * to `fn`, until the room is used; those that it takes are marked `handed`.
+ * to `fn`, until the room is used; those that it takes are marked `handed`. If scan->new_rows has them all, the
+ * server is not asked.
  */
-RELMQ_CHECK relmq_code relmq__scan_payloads(relmq__db *db, relmq__buf *sql, relmq__candidate *c, size_t n,
+RELMQ_CHECK relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq__candidate *c, size_t n,
     const relmq__payload_limits *limits, relmq__keep_fn keeps, relmq__take_fn fn, void *arg, relmq_error *err);
 
 #endif

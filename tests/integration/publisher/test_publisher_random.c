@@ -420,6 +420,12 @@ Test(random, nothing_is_lost_and_order_is_kept, .timeout = 3600)
 	(void) run_seeds(SEEDS, false);
 }
 
+Test(random, with_a_distant_database, .timeout = 3600)
+{
+	cr_assert_eq(setenv("RELMQ_FAIL", "publisher.far_us=0", 1), 0);
+	(void) run_seeds(PIPELINED_SEEDS, false);
+}
+
 /* A row may follow another at once, but only on its channel. Refusals are frequent, so the relay must not stay wary. */
 Test(random, with_pipelines, .timeout = 3600)
 {

@@ -49,6 +49,28 @@ Test(order, a_lower_id_that_is_committed_late_is_sent)
 	relmq__db_close(&stranger);
 }
 
+/* The relay dies at its tenth read that has a round trip of its own. The late row needs one, and stays ahead of the
+ * next row of its key. */
+Test(order, with_a_distant_database_new_rows_come_with_the_scan)
+{
+	enum { ROWS = 30 };
+	relmq__db stranger;
+	relay = relay_start(&e, "publisher.far_us=0,publisher.before_read=kill@10");
+	open_stranger(&stranger, "m-000000", "k-0");
+	for (int i = 1; i < ROWS; i++) {
+		outbox_fill(&e, e.queue, i, 1, ROWS);
+		EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == i);
+	}
+	run(&stranger, "COMMIT");
+	outbox_fill(&e, e.queue, ROWS, 1, ROWS);
+	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
+	expect_stopped(SOON_MS);
+	queue_take(&e, e.queue, &got);
+	arrived_check(&got, 0, ROWS + 1, 1, 1);
+	arrived_in_order(&got);
+	relmq__db_close(&stranger);
+}
+
 static int64_t in_state(int status)
 {
 	return env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = %d", status);
