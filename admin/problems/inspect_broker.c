@@ -99,13 +99,16 @@ static void each_ladder_queue(visit *v, relmq__snapshot *s, void (*ask)(visit *,
 static void check_policies(relmq__snapshot *s)
 {
 	int64_t deadline_ms = relmq__now_ms() + s->settings->rabbitmq.connect_timeout_ms;
+	json_t *all =
+	    s->broker.known ? relmq__policies_list(&s->settings->rabbitmq, s->queue_count, deadline_ms) : NULL;
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		if (q->ladder != NULL && s->broker.known)
-			relmq__policies_check(&s->settings->rabbitmq, q->ladder, deadline_ms, &q->policies);
+			relmq__policies_check(&s->settings->rabbitmq, q->ladder, all, deadline_ms, &q->policies);
 		else
 			(void) snprintf(q->policies.text, sizeof(q->policies.text), "%s",
 			    s->broker.known ? "dlx.queues does not name the queue" : s->broker.why);
 	}
+	json_decref(all);
 }
 
 /* A broker that is known to be down is not waited for again. */

@@ -17,6 +17,7 @@ enum {
 	STATEMENT_MS = 1000,
 	TABLE_MS = 1000, /* after this time a table is not asked about further queues */
 	DESTINATIONS_MAX = 20,
+	OLDEST_ROWS = 100,
 	STATUS_FAILED = 2,
 	STATUS_ABANDONED = 3
 };
@@ -98,15 +99,22 @@ static relmq__seen_messages *select_parked(relmq__buf *sql, relmq__seen_queue *q
 	return &q->parked;
 }
 
+/* No index has a queue's rows in the order of their age, and other queues may have millions of older ones. So unless
+ * the queue has one of the table's oldest rows, its part of `due` is read: of many rows, only the first of each key. */
 static relmq__seen_messages *select_held(relmq__buf *sql, relmq__seen_queue *q, const relmq__settings *settings)
 {
 	(void) settings;
-	relmq__buf_adds(sql,
-	    "SELECT 1, " RELMQ__EPOCH_US(
-	        "created_at") ", msg_id, business_key, COALESCE(reason, '')"
-	                      " FROM message_deferred FORCE INDEX (position) WHERE consumer = ");
+	relmq__buf_adds(sql, "SELECT 1, " RELMQ__EPOCH_US("created_at") ", msg_id, business_key, COALESCE(reason, '')");
+	relmq__buf_addf(sql,
+	    " FROM message_deferred FORCE INDEX (position) WHERE position = COALESCE((SELECT MIN(position) FROM"
+	    " (SELECT position, consumer FROM message_deferred FORCE INDEX (position) ORDER BY position LIMIT %d) oldest"
+	    " WHERE consumer = ",
+	    OLDEST_ROWS);
 	relmq__sql_bytes(sql, q->inbox, strlen(q->inbox));
-	relmq__buf_adds(sql, " ORDER BY position LIMIT 1");
+	relmq__buf_adds(sql, "), (SELECT MIN(position) FROM message_deferred FORCE INDEX (due) WHERE consumer = ");
+	relmq__sql_bytes(sql, q->inbox, strlen(q->inbox));
+	relmq__buf_adds(
+	    sql, q->progress.deferred.count < RELMQ__ROWS_SAMPLED ? "))" : " AND next_attempt_at IS NOT NULL))");
 	return &q->held;
 }
 

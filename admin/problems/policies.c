@@ -9,11 +9,13 @@
 #include "http/management.h"
 #include "records/ladder_names.h"
 
+enum { LADDERS_MANY = 20 };
+
 typedef struct client {
 	relmq__management api;
 	const char *work_queue;
 	bool partitioned;
-	json_t *listed; /* the queues of the ladder; NULL: not asked */
+	json_t *listed; /* the queues of the ladder, or all; NULL: not asked */
 	relmq__policy_check *out;
 } client;
 
@@ -55,6 +57,11 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *root = NULL;
 	bool counts = queue == c->work_queue; /* AMQP counts only the active consumer, and the ready messages */
+	const json_t *listed = counts ? NULL : relmq__management_find(c->listed, queue);
+	if (listed != NULL) {
+		evaluate(c, queue, kind, listed);
+		return c->out->state != RELMQ__POLICY_MISSING;
+	}
 	relmq__request r = { "queues", c->api.broker->vhost, queue,
 		.query =
 		    counts ? "columns=name,policy,consumer_details,messages_unacknowledged" : "columns=name,policy" };
@@ -94,8 +101,21 @@ static void check_ladder(client *c, const relmq__dlx_queue *ladder)
 	}
 }
 
-void relmq__policies_check(const relmq__rabbitmq_settings *broker, const relmq__dlx_queue *ladder, int64_t deadline_ms,
-    relmq__policy_check *out)
+json_t *relmq__policies_list(const relmq__rabbitmq_settings *broker, size_t ladders, int64_t deadline_ms)
+{
+	relmq__management api;
+	relmq_error ignored; /* the request about each queue says why */
+	json_t *all = NULL;
+	if (ladders < LADDERS_MANY || broker->management_url[0] == '\0')
+		return NULL;
+	relmq__management_open(&api, broker, deadline_ms);
+	relmq_code code = relmq__management_ladder(&api, NULL, &all, &ignored);
+	relmq__management_close(&api);
+	return code == RELMQ_OK ? all : NULL;
+}
+
+void relmq__policies_check(const relmq__rabbitmq_settings *broker, const relmq__dlx_queue *ladder, json_t *all,
+    int64_t deadline_ms, relmq__policy_check *out)
 {
 	client c = { .work_queue = ladder->queue, .partitioned = ladder->partitions > 1, .out = out };
 	*out = (relmq__policy_check){ .state = RELMQ__POLICY_APPLIED };
@@ -104,6 +124,7 @@ void relmq__policies_check(const relmq__rabbitmq_settings *broker, const relmq__
 		    "not checked: set rabbitmq.management_url, or run rabbit-policies/verify.sh --config FILE");
 		return;
 	}
+	c.listed = json_incref(all);
 	relmq__management_open(&c.api, broker, deadline_ms);
 	check_ladder(&c, ladder);
 	relmq__management_close(&c.api);

@@ -3,6 +3,8 @@
 #ifndef RELMQ_ADMIN_PROBLEMS_POLICIES_H
 #define RELMQ_ADMIN_PROBLEMS_POLICIES_H
 
+#include <jansson.h>
+
 #include "settings/values.h"
 
 typedef enum relmq__policy_state {
@@ -18,9 +20,13 @@ typedef struct relmq__policy_check {
 	char text[900];         /* which queue lacks which policy, or why that is not known */
 } relmq__policy_check;
 
+/** Lists all queues for a caller that checks so many `ladders` that this is cheaper than asking about each queue.
+ *  Otherwise, and after a failure, returns NULL. The caller owns the list. */
+json_t *relmq__policies_list(const relmq__rabbitmq_settings *broker, size_t ladders, int64_t deadline_ms);
 /** Checks the work queue, its ladder and its configured partitions at `management_url`, with the account and the TLS
- *  files of `broker`. Returns by `deadline_ms` (relmq__now_ms), which several calls may share. */
-void relmq__policies_check(const relmq__rabbitmq_settings *broker, const relmq__dlx_queue *ladder, int64_t deadline_ms,
-    relmq__policy_check *out);
+ *  files of `broker`. Returns by `deadline_ms` (relmq__now_ms), which several calls may share. Borrows `all`, which
+ *  is that list or NULL. */
+void relmq__policies_check(const relmq__rabbitmq_settings *broker, const relmq__dlx_queue *ladder, json_t *all,
+    int64_t deadline_ms, relmq__policy_check *out);
 
 #endif

@@ -198,10 +198,13 @@ static void add_pattern(relmq__buf *query, const char *name)
 relmq_code relmq__management_ladder(relmq__management *m, const char *work_queue, json_t **queues, relmq_error *err)
 {
 	relmq__buf query = { 0 };
-	relmq__buf_addf(&query, "disable_stats=true&sort=name&page_size=%d&use_regex=true&name=%%5E",
-	    (int) RELMQ_FAIL_NUMBER("management.page_size", 500));
-	add_pattern(&query, work_queue);
-	relmq__buf_adds(&query, "(.retry.%7C.parked%7C.p%5B0-9%5D%7C%24)");
+	relmq__buf_addf(
+	    &query, "disable_stats=true&sort=name&page_size=%d", (int) RELMQ_FAIL_NUMBER("management.page_size", 500));
+	if (work_queue != NULL) {
+		relmq__buf_adds(&query, "&use_regex=true&name=%5E");
+		add_pattern(&query, work_queue);
+		relmq__buf_adds(&query, "(.retry.%7C.parked%7C.p%5B0-9%5D%7C%24)");
+	}
 	relmq__request r = { "queues", m->broker->vhost, .query = query.data, .in_pages = true };
 	*queues = NULL;
 	relmq_code code = query.failed ? relmq__fail_nomem(err) : relmq__management_list(m, r, queues, err);

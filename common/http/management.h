@@ -42,7 +42,7 @@ RELMQ_CHECK relmq_code relmq__management_ask(relmq__management *m, relmq__reques
 /** The same for an array of objects that have a `name`, with all its pages. */
 RELMQ_CHECK relmq_code relmq__management_list(relmq__management *m, relmq__request r, json_t **list, relmq_error *err);
 /** Lists a work queue and its ladder, and perhaps some others, as an array. Without statistics, because only then
- *  does an entry always have its queue's policy. */
+ *  does an entry always have its queue's policy. NULL lists all queues of the virtual host. */
 RELMQ_CHECK relmq_code relmq__management_ladder(
     relmq__management *m, const char *work_queue, json_t **queues, relmq_error *err);
 /** Lists the bindings of a queue, as an array. A queue that is missing has none. */

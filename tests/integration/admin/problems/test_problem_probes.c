@@ -96,7 +96,18 @@ Test(problem_probes, a_shared_lock_has_a_holder_too)
 static bool policy_is(const relmq__rabbitmq_settings *broker, int64_t ms, relmq__policy_state state, const char *text)
 {
 	const relmq__dlx_queue ladder = { .queue = e.queue };
-	relmq__policies_check(broker, &ladder, relmq__now_ms() + ms, &check);
+	relmq__policies_check(broker, &ladder, NULL, relmq__now_ms() + ms, &check);
+	return check.state == state && strstr(check.text, text) != NULL;
+}
+
+/* As with hundreds of queues, which are looked up in one list. */
+static bool listed_policy_is(const relmq__rabbitmq_settings *broker, relmq__policy_state state, const char *text)
+{
+	const relmq__dlx_queue ladder = { .queue = e.queue };
+	json_t *all = relmq__policies_list(broker, 200, relmq__now_ms() + SOON_MS);
+	cr_assert_not_null(all);
+	relmq__policies_check(broker, &ladder, all, relmq__now_ms() + SOON_MS, &check);
+	json_decref(all);
 	return check.state == state && strstr(check.text, text) != NULL;
 }
 
@@ -155,11 +166,14 @@ Test(problem_probes, policies_are_known_without_the_metrics_collector, .fini = r
 	cr_expect(policy_is(&broker, SOON_MS, RELMQ__POLICY_MISSING, "lacks the policy relmq.work."), "%s", check.text);
 	static const char *const kinds[][2] = { { "work", "[^d]" }, { "parked", "d" } };
 	for (size_t i = 0; i < 2; i++) {
+		(void) snprintf(command, sizeof(command), "lacks the policy relmq.%s.", kinds[i][0]);
+		EVENTUALLY(SOON_MS, listed_policy_is(&broker, RELMQ__POLICY_MISSING, command));
 		(void) snprintf(command, sizeof(command), "set_policy 'relmq.%s.%s' '^%s.*%s$' '{\"max-length\":5}'",
 		    kinds[i][0], e.queue, e.name, kinds[i][1]);
 		cr_assert_eq(env_ctl(command), 0);
 	}
 	EVENTUALLY(SOON_MS, policy_is(&broker, SOON_MS, RELMQ__POLICY_APPLIED, ""));
+	cr_expect(listed_policy_is(&broker, RELMQ__POLICY_APPLIED, ""), "%s", check.text);
 	for (size_t i = 0; i < 2; i++) {
 		(void) snprintf(command, sizeof(command), "clear_policy 'relmq.%s.%s'", kinds[i][0], e.queue);
 		cr_expect_eq(env_ctl(command), 0);
