@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
-# readme.sh BUILD_DIR - run the steps of README.md as they are written: with step 1a and no broker, and then with
-# step 1b and the RabbitMQ of docs/install/INIT.md. Four things are replaced: ./dev (the test has its build and its
+# readme.sh BUILD_DIR - run the steps of docs/TUTORIAL.md as they are written: with step 1a and no broker, and then
+# with step 1b and the section "With RabbitMQ". Four things are replaced: ./dev (the test has its build and its
 # servers already), the lines that a reader adapts to the servers, the page's fixed port, and sleep.
 
 set -euo pipefail
@@ -56,7 +56,7 @@ make_clone() {
 
 init_with_broker() {
 	local adapted="export RABBITMQCTL='$stack ctl $servers' AMQP_PORT=$amqp_port MANAGEMENT_PORT=$management_port"
-	sed -n '/^## With RabbitMQ/,/^## /p' "$root/docs/install/INIT.md" | awk -v adapted="$adapted" '
+	sed -n '/^## With RabbitMQ/,/^## /p' "$root/docs/TUTORIAL.md" | awk -v adapted="$adapted" '
 		/^```/ { fenced = !fenced; next }
 		/^export RABBITMQCTL=/ { $0 = adapted }
 		fenced'
@@ -64,7 +64,7 @@ init_with_broker() {
 
 steps_without() { # STEP
 	local adapted="export MYSQL='$stack sql $servers' MYSQL_PORT=$mysql_port"
-	sed -n '/^## Five minutes/,/^## /p' "$root/README.md" |
+	sed -n '/^## Five minutes/,/^## /p' "$root/docs/TUTORIAL.md" |
 		awk -v without="$1." -v adapted="$adapted" -v servers="$servers" '
 		{ gsub(/[$]PWD\/\.stack\/dev/, servers) } # servers in a chroot know only their real path
 		/^### / { step = $2 }
@@ -89,7 +89,7 @@ use_any_port() {
 	echo "$config" >"$RELMQ_CONFIG"
 }
 
-# What the README promises after each of its sleeps.
+# What the tutorial promises after each of its sleeps.
 shipments() { admin_sql tryout -e 'SELECT order_id, customer FROM shipments ORDER BY order_id'; }
 result_1() { [[ $(shipments) == $'4711\tanna\n4712\tben' ]]; }
 result_2() { [[ $(shipments) == $'4711\tanna\n4712\tben\n4713\tcleo' ]]; }
