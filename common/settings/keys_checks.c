@@ -29,9 +29,9 @@ static const relmq__config_key repair_keys[] = {
 	    .help = "The longest time from a handler's start until `found` shows the effect, including any "
 	            "replication lag. A message that was handled more recently is not repaired" },
 	{ "repeatable", BOOL(check_repair, repeatable), .fallback = "false",
-	    .help = "Set to true only if the handler is idempotent: running it twice has the same result as "
-	            "running it once (SET total = 5, not SET total = total + 5). Then relmq also repairs "
-	            "different and extra keys, and missing keys without the id of the original message" },
+	    .help = "Set this only if the handler is idempotent (SET total = 5, not SET total = total + 5). "
+	            "Then relmq also repairs different and extra keys, and missing keys without the id of the "
+	            "original message" },
 	{ .key = NULL },
 };
 
@@ -52,8 +52,8 @@ static const relmq__config_key check_keys[] = {
 	{ "time_zone", TEXT(check_settings, time_zone), .fallback = "UTC", .min = 1, .max = 64,
 	    .help = "Time zone for NOW(), CURDATE() and TIMESTAMP columns, such as Asia/Shanghai or +08:00" },
 	{ "only", CHOICE(check_settings, only), .fallback = "all", .choices = only,
-	    .help = "Report only this kind of finding; all: every kind; expected: every kind, but ignore keys "
-	            "that are not in `expected`" },
+	    .help = "Report only this kind of difference; all: every kind; expected: every kind, but only for "
+	            "keys in `expected`" },
 	{ "numbers", CHOICE(check_settings, numbers), .fallback = "auto", .choices = numbers,
 	    .help = "Whether keys, values or both are compared as numbers rather than as text; auto: as numbers "
 	            "where a SELECT returns a numeric column" },
@@ -70,7 +70,7 @@ const relmq__config_key relmq__check_item = { .type = RELMQ__CONFIG_OBJECT, .sub
 
 static const relmq__config_key server_keys[] = {
 	{ "name", TEXT(check_server, name), .flags = RELMQ__CONFIG_REQUIRED, .min = 1, .max = 64,
-	    .help = "Name of this server, for the key server in a check" },
+	    .help = "Name by which checks refer to this server" },
 	{ "mysql", SECTION(check_server, mysql, relmq__mysql_settings), .flags = RELMQ__CONFIG_REQUIRED,
 	    .sub = relmq__server_mysql_keys,
 	    .help = "The connection. Its password comes only from its own password_file, never from the environment" },

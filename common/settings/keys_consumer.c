@@ -3,8 +3,8 @@
 #include "settings/keys_rows.h"
 
 #define HARMLESS       .deploy = "harmless"
-#define WHEN_SAFE(how) .deploy = "takes effect when that is safe: " how
-#define REFUSED(how)   .deploy = "refused at the start: " how
+#define WHEN_SAFE(how) .deploy = "takes effect " how
+#define REFUSED(how)   .deploy = "refused at start-up: " how
 
 static const char *const handler_kinds[] = { RELMQ__HANDLER_KIND_NAMES };
 
@@ -12,7 +12,7 @@ static const char *const changes[] = { "any", "required", NULL };
 
 static const relmq__config_key statement_keys[] = {
 	{ "sql", TEXT(statement, sql), .flags = RELMQ__CONFIG_REQUIRED | RELMQ__CONFIG_CODE, .min = 1, .max = 64 * KIB,
-	    .help = "The SQL statement. If you need no other key, write just the string in place of the object" },
+	    .help = "The SQL statement. A plain string may replace the whole object" },
 	{ "changes", CHOICE(statement, changes), .fallback = "any", .choices = changes,
 	    .help = "required: the message fails if the statement changes no row; any: the number of changed rows "
 	            "does not matter" },
@@ -71,8 +71,8 @@ static const relmq__config_key handler_keys[] = {
 	    .help = "http: send each message as a CloudEvent in binary mode, with this source, such as /shop/orders; "
 	            "empty: no CloudEvents" },
 	{ "http2", CHOICE(handler_settings, http2), .fallback = "auto", .choices = http2_uses,
-	    .help = "http: whether HTTP/2 is offered to an https:// URL. auto: with concurrency, if libcurl is 8.5 or "
-	            "newer or the service refuses HTTP/1.1" },
+	    .help = "http: whether to offer HTTP/2 to an https:// URL. auto: only if concurrency is set, and "
+	            "either libcurl is 8.5 or newer or the service refuses HTTP/1.1" },
 	{ "tls", SECTION(handler_settings, tls, relmq__tls_settings), .sub = relmq__tls_keys + 1,
 	    .help = "TLS for an http handler with an https:// URL" },
 	{ "command", LIST(handler_settings, command, char **, command_count), .max = 256, .sub = &relmq__word_item,
@@ -85,9 +85,10 @@ static const relmq__config_key handler_keys[] = {
 
 static const relmq__config_key binding_keys[] = {
 	{ "exchange", TEXT(binding, exchange), .flags = RELMQ__CONFIG_REQUIRED, .min = 1, .max = 255,
-	    .help = "Name of the exchange. One that exists keeps its type; a new one is a durable topic exchange" },
+	    .help = "Name of the exchange. An existing exchange keeps its type; a new one is a durable topic "
+	            "exchange" },
 	{ "routing_key", TEXT(binding, routing_key), .fallback = "#", .max = 255,
-	    .help = "The routing key, or a topic pattern: * stands for one word between dots, and # for any number" },
+	    .help = "Routing key or topic pattern: * matches one dot-separated word, and # any number of words" },
 	{ .key = NULL },
 };
 
@@ -98,55 +99,55 @@ static const char *const consumer_counts[] = { "one", "all", NULL };
 
 const relmq__config_key relmq__consumer_queue_keys[] = {
 	{ "queue", TEXT(consumer_queue, queue), .flags = RELMQ__CONFIG_REQUIRED, .min = 1, .max = 200,
-	    WHEN_SAFE("when `relmq setup` has declared the new queue; status watches the old one until you retire it"),
+	    WHEN_SAFE("after `relmq setup`; the old queue is monitored until you retire it"),
 	    .help = "Name of the work queue" },
 	{ "name", TEXT(consumer_queue, name), .fallback = "", .max = 255,
-	    REFUSED("let the queue and its held keys run empty, and stop all its consumers first"),
+	    REFUSED("first drain the queue and its held keys, and stop all its consumers"),
 	    .help = "Name of the consumer in message_inbox. Each queue needs a different name; empty: the name of "
 	            "the queue" },
 	{ "id_from", TEXT(consumer_queue, id_from), .fallback = "", .max = 1024,
 	    .deploy = "harmless, unless a publisher sends the same message before and after the change",
-	    .help = "Where to read the id when a message has no message_id: header.NAME, "
-	            "payload.path.to[0].field, correlation_id, or random. With random, a redelivered message is "
-	            "handled again. With cloudevent, an event's source and id also replace a message_id; empty: a "
-	            "message without an id is parked, unless it is a CloudEvent" },
+	    .help = "Where to read the id of a message without a message_id: header.NAME, "
+	            "payload.path.to[0].field or correlation_id. random: a new id for each delivery, so "
+	            "duplicates are not detected; cloudevent: the event's source and id, even if there is a "
+	            "message_id; empty: a message without an id is parked, unless it is a CloudEvent" },
 	{ "max_attempts", INT(consumer_queue, max_attempts), .fallback = "5", .min = 1, .max = 1000, HARMLESS,
 	    .help = "Number of failed attempts after which a message is parked" },
 	{ "handler_timeout", DURATION(consumer_queue, handler_timeout_ms), .fallback = "30s", .min = 100, .max = DAY,
 	    HARMLESS, .help = "exec, http: time-out for the handler's answer to one message" },
 	{ "outage_limit", DURATION(consumer_queue, outage_limit_ms), .fallback = "6h", .min = 0, .max = 365 * DAY,
 	    HARMLESS,
-	    .help = "exec, http, plugin: while the handler's service accepts no message, its failures cost no attempt "
-	            "for this long; 0s: every failure costs an attempt" },
+	    .help = "exec, http, plugin: how long the handler's service may fail for every message before the "
+	            "failures count as attempts; 0s: every failure counts" },
 	{ "concurrency", INT(consumer_queue, concurrency), .fallback = "0", .min = 0, .max = 10000,
-	    WHEN_SAFE("at once, and the default prefetch as told for that key"),
-	    .help = "exec, http: the most calls at once, each for another key; 0: each worker calls the handler for "
-	            "one batch at a time" },
+	    WHEN_SAFE("at once; see also prefetch"),
+	    .help = "exec, http: maximum number of concurrent calls, each for a different key; 0: each worker "
+	            "calls the handler for one batch at a time" },
 	{ "rate", DECIMAL(consumer_queue, rate), .fallback = "0", .min = 0, .max = 10000 * 1000,
-	    WHEN_SAFE("in each process that has it; the others' calls are not counted"),
-	    .help = "The most calls of the handler in a second, over all processes and with retries; 0.5 is one call "
+	    WHEN_SAFE("in each updated process; calls of the other processes are not counted"),
+	    .help = "Maximum handler calls per second across all processes, including retries; 0.5: one call "
 	            "in two seconds; 0: no limit" },
 	{ "on_retry", CHOICE(consumer_queue, on_retry), .fallback = "pass", .choices = retries,
-	    WHEN_SAFE("hold_key at once, and status names the retries that are still in a tier; pass when all "
+	    WHEN_SAFE("at once for hold_key, but earlier retries can still be overtaken; for pass, when all "
 	              "consumers have it"),
 	    .help = "What happens to later messages with the same business key while one message waits for a "
 	            "retry. pass: they are handled first; hold_key: they wait, so the key stays in order (the "
 	            "queue needs a single active consumer)" },
 	{ "consumers", CHOICE(consumer_queue, consumers), .fallback = "one", .choices = consumer_counts,
-	    REFUSED("`relmq setup` says how to declare the queue anew"),
+	    REFUSED("`relmq setup` explains how to declare the queue again"),
 	    .help = "How many processes receive the queue's messages at once. one: the others stand by, and each key "
 	            "stays in order; all: every process works, and there is no order" },
 	{ "partitions", INT(consumer_queue, partitions), .fallback = "1", .min = 1, .max = RELMQ__PARTITIONS_MAX,
 	    WHEN_SAFE("when all consumers have it"),
-	    .help = "Number of partitions, which the queue's consumers share while each key stays in order. A new "
-	            "number takes effect when all running consumers of the queue have it; 1: no partitions" },
+	    .help = "Number of partitions, which the queue's consumers share while each key stays in order. A "
+	            "new number applies once all consumers have it; 1: no partitions" },
 	{ "undoes", TEXT(consumer_queue, undoes), .fallback = "", .max = 200, HARMLESS,
-	    .help = "Set this on a queue that receives the undos (compensations) of a saga step. The value is the "
-	            "queue that receives the commands of that step, which must be in the same file" },
+	    .help = "For a queue that receives the undos (compensations) of a saga step: the queue that "
+	            "receives that step's commands. Both must be in the same file" },
 	{ "bindings", LIST(consumer_queue, bindings, relmq__binding *, binding_count), .max = 256, .sub = &binding_item,
-	    WHEN_SAFE("when `relmq setup` has run"),
-	    .help = "The events that the queue subscribes to. It also gets every message that has no exchange, and the "
-	            "queue's name as its routing key" },
+	    WHEN_SAFE("after `relmq setup`"),
+	    .help = "The events that the queue subscribes to. Messages sent directly to the queue need no "
+	            "binding" },
 	{ "handler", SECTION(consumer_queue, handler, relmq__handler_settings), .flags = RELMQ__CONFIG_REQUIRED,
 	    .sub = handler_keys, HARMLESS,
 	    .help = "The queue's handler; required. A key marked with a kind, such as sql, applies to that kind only" },
@@ -160,15 +161,14 @@ static const char *const id_forms[] = { "uuid", "derived", NULL };
 
 const relmq__config_key relmq__consumer_keys[] = {
 	{ "workers", INT(consumer_settings, workers), .fallback = "2", .min = 1, .max = 64,
-	    WHEN_SAFE("at once, and the default prefetch as told for that key"),
+	    WHEN_SAFE("at once; see also prefetch"),
 	    .help = "Number of worker threads. Each has its own database session" },
 	{ "batch_max", INT(consumer_settings, batch_max), .fallback = "100", .min = 1, .max = 1000,
-	    WHEN_SAFE("at once, and the default prefetch as told for that key"),
-	    .help = "Maximum number of messages in one transaction" },
+	    WHEN_SAFE("at once; see also prefetch"), .help = "Maximum number of messages in one transaction" },
 	{ "prefetch", INT(consumer_settings, prefetch), .fallback = "0", .min = 0, .max = 2000,
-	    WHEN_SAFE("a higher value at once; a lower one when all consumers have it and there is no backlog"),
-	    .help = "Maximum number of unacknowledged messages for each queue; 0: 2 * workers * batch_max, but at "
-	            "most 2000, or 4 * the queue's concurrency if that is more" },
+	    WHEN_SAFE("at once if raised; if lowered, when all consumers have it and there is no backlog"),
+	    .help = "Maximum number of unacknowledged messages for each queue; 0: the larger of 2 * workers * "
+	            "batch_max (at most 2000) and 4 * the queue's concurrency" },
 	{ "batch_time", DURATION(consumer_settings, batch_time_ms), .fallback = "100ms", .min = 1, .max = MINUTE,
 	    HARMLESS, .help = "A worker ends a batch early when its handlers have run for this long" },
 	{ "lease", DURATION(consumer_settings, lease_ms), .fallback = "10s", .min = SECOND, .max = 10 * MINUTE,
@@ -205,7 +205,7 @@ const relmq__config_key relmq__consumer_keys[] = {
 	            "UUID; derived: the id of the handled message plus a suffix (ID/1.TAG), so that `relmq trace` "
 	            "can link the two" },
 	{ "queues", LIST(consumer_settings, queues, relmq__consumer_queue *, queue_count), .max = RELMQ__QUEUES_MAX,
-	    .sub = &consumer_queue_item, WHEN_SAFE("as the key queue"),
+	    .sub = &consumer_queue_item, WHEN_SAFE("as described for queue below"),
 	    .help = "The queues to consume, each with its handler" },
 	{ .key = NULL },
 };
@@ -218,7 +218,7 @@ static const relmq__config_key saga_step_keys[] = {
 	{ "undo", TEXT(saga_step, undo), .fallback = "", .max = 200,
 	    .help = "Queue that receives the undo (the compensation). Required unless the step is optional" },
 	{ "within", DURATION(saga_step, within_ms), .fallback = "0s", .min = 0, .max = 365 * DAY,
-	    .help = "Time-out for the answer to this step's command, and to its undo; 0s: use within of the saga" },
+	    .help = "Time-out for the answer to this step's command or undo; 0s: the saga's time-out" },
 	{ "optional", BOOL(saga_step, optional), .fallback = "false",
 	    .help = "The saga continues when this step fails or times out" },
 	{ .key = NULL },
@@ -260,20 +260,20 @@ static const char *const retry_places[] = { "ladder", "native", NULL };
 
 const relmq__config_key relmq__dlx_queue_keys[] = {
 	{ "queue", TEXT(dlx_queue, queue), .flags = RELMQ__CONFIG_REQUIRED, .min = 1, .max = 200,
-	    WHEN_SAFE("when `relmq setup` has declared the new queue; status watches the old one until you retire it"),
+	    WHEN_SAFE("after `relmq setup`; the old queue is monitored until you retire it"),
 	    .help = "Name of the work queue" },
 	{ "tiers", LIST(dlx_queue, tiers, char **, tier_count), .fallback = "5s 30s 5m", .min = 1, .max = 10,
 	    .flags = RELMQ__CONFIG_UNIQUE, .sub = &tier_item,
-	    WHEN_SAFE("when `relmq setup` has declared the new tiers; the old ones still return their messages"),
+	    WHEN_SAFE("after `relmq setup`; the old tiers still return their messages"),
 	    .help = "Back-off: the delay before the first retry, before the second, and so on. The last delay "
 	            "repeats. The delays must all differ, and have no jitter. In a ladder, each delay is a queue: "
 	            "30s for the work queue orders gives orders.retry.30s" },
 	{ "retry", CHOICE(dlx_queue, retry), .fallback = "ladder", .choices = retry_places,
-	    REFUSED("`relmq setup` says how to declare the queue anew"),
+	    REFUSED("`relmq setup` explains how to declare the queue again"),
 	    .help = "Where a message waits for its retry. ladder: in a retry tier; native: in the work queue "
 	            "(needs RabbitMQ 4.3.3 or later, and exactly one entry in tiers)" },
 	{ "work_queue", CHOICE(dlx_queue, work_queue), .fallback = "own", .choices = work_queues, HARMLESS,
-	    .help = "own: relmq-dlx declares the work queue; foreign: another program declares it, with any "
+	    .help = "own: relmq declares the work queue; foreign: another program declares it, with any "
 	            "arguments" },
 	{ .key = NULL },
 };
@@ -282,7 +282,7 @@ static const relmq__config_key dlx_queue_item = { .type = RELMQ__CONFIG_OBJECT, 
 
 const relmq__config_key relmq__dlx_keys[] = {
 	{ "queues", LIST(dlx_settings, queues, relmq__dlx_queue *, queue_count), .max = RELMQ__QUEUES_MAX,
-	    .sub = &dlx_queue_item, WHEN_SAFE("as the key queue"),
+	    .sub = &dlx_queue_item, WHEN_SAFE("as described for queue below"),
 	    .help = "The ladder (retry tiers and parking queue) of each work queue. List every queue of "
 	            "consumer.queues; other queues are allowed too; empty: every queue of consumer.queues gets "
 	            "the default ladder" },

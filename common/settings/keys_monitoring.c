@@ -27,16 +27,15 @@ const relmq__config_key relmq__alerts_keys[] = {
 	    .help = "Instead of url: file whose first line is the URL. If both keys are empty, relmq uses the "
 	            "credential relmq.alerts-url" },
 	{ "format", CHOICE(alerts_settings, format), .fallback = "json", .choices = alert_formats,
-	    .help = "The service behind the URL, which decides the body, and which answer means that the alert is "
-	            "delivered. json: relmq's own body, and any status 2xx" },
+	    .help = "The service behind the URL. It determines the request body, and which response counts as "
+	            "delivered. json: relmq's own body, and any 2xx status" },
 	{ "secret_file", FILE_AT(alerts_settings, secret_file), .fallback = "",
-	    .help = "File whose first line is PagerDuty's integration key, or the secret with which a bot of DingTalk "
-	            "or Feishu checks signatures; empty: the variable RELMQ_ALERTS_SECRET, else the "
-	            "credential relmq.alerts-secret" },
+	    .help = "File whose first line is PagerDuty's integration key, or the signing secret of a DingTalk "
+	            "or Feishu bot; empty: the variable RELMQ_ALERTS_SECRET, else the credential "
+	            "relmq.alerts-secret" },
 	{ "secret", SECRET(alerts_settings, secret) },
 	{ "ca_file", FILE_AT(alerts_settings, ca_file), .fallback = "",
-	    .help = "PEM file with the trusted certificate authorities for the URL; empty: use those of the "
-	            "system" },
+	    .help = "PEM file of trusted certificate authorities for the URL; empty: the system's" },
 	{ "timeout", DURATION(alerts_settings, timeout_ms), .fallback = "10s", .min = 100, .max = 5 * MINUTE,
 	    .help = "Time-out for delivering one alert to the command or the URL" },
 	{ "retry_delay", DURATION(alerts_settings, retry_delay_ms), .fallback = "30s", .min = 50, .max = 60 * MINUTE,
@@ -47,37 +46,36 @@ const relmq__config_key relmq__alerts_keys[] = {
 	    .help = "rows-locked: how long a confirmed row may stay locked" },
 	{ "message_stuck", DURATION(alerts_settings, message_stuck_ms), .fallback = "5m", .min = 1, .max = 30 * DAY,
 	    .help = "message-stuck: how long a worker may spend on one message, and how long a retry may be "
-	            "overdue" },
+	            "overdue. standstill, stranded, queue-paused and other problems wait this long too" },
 	{ "keys_held", DURATION(alerts_settings, keys_held_ms), .fallback = "5m", .min = 0, .max = 30 * DAY,
 	    .help = "keys-held: how long a message may wait behind a held key" },
 	{ "ids_reused", DURATION(alerts_settings, ids_reused_ms), .fallback = "1d", .min = 0, .max = 30 * DAY,
 	    .help = "ids-reused: how long the problem is reported after a message was dropped because its id was "
 	            "reused; 0s: never report it" },
 	{ "parked_messages", INT(alerts_settings, parked_messages), .fallback = "1", .min = 1, .max = 1000000,
-	    .help = "parked: report the problem when a queue has at least this many parked messages" },
+	    .help = "parked: minimum number of parked messages of a queue" },
 	{ "window", DURATION(alerts_settings, window_ms), .fallback = "5m", .min = 100, .max = 60 * MINUTE,
-	    .help = "retrying, latency: the period of recent time over which messages are counted. Consumers read "
-	            "this key too" },
+	    .help = "retrying, latency: the period over which recent messages are counted. Consumers read this "
+	            "key too" },
 	{ "retrying_messages", INT(alerts_settings, retrying_messages), .fallback = "10", .min = 1, .max = 1000000000,
-	    .help = "retrying: report the problem only if at least this many messages were retried in the window" },
+	    .help = "retrying: minimum number of retries in the window" },
 	{ "retrying_percent", INT(alerts_settings, retrying_percent), .fallback = "10", .min = 0, .max = 100,
-	    .help = "retrying: report the problem only if more than this percentage of the messages were retried" },
+	    .help = "retrying: retries must exceed this percentage of all attempts" },
 	{ "latency", DURATION(alerts_settings, latency_ms), .fallback = "5s", .min = 1, .max = DAY,
 	    .help = "latency: a message counts as slow when it takes longer than this from the commit in the "
 	            "outbox to the handler's effect" },
 	{ "latency_messages", INT(alerts_settings, latency_messages), .fallback = "20", .min = 1, .max = 1000000000,
-	    .help = "latency: report the problem only if the window has at least this many messages" },
+	    .help = "latency: minimum number of messages in the window" },
 	{ "latency_percent", INT(alerts_settings, latency_percent), .fallback = "1", .min = 0, .max = 100,
-	    .help = "latency: report the problem only if more than this percentage of the messages were slow" },
+	    .help = "latency: slow messages must exceed this percentage of all messages" },
 	{ "growing_interval", DURATION(alerts_settings, growing_interval_ms), .fallback = "1m", .min = 50,
 	    .max = 60 * MINUTE,
 	    .help = "queue-growing: interval at which the ready messages of a queue are counted. Consumers read "
 	            "this key too" },
 	{ "growing_rises", INT(alerts_settings, growing_rises), .fallback = "5", .min = 1, .max = 9,
-	    .help = "queue-growing: report the problem only if the count has risen at least this many times in a "
-	            "row" },
+	    .help = "queue-growing: how many times in a row the count must have risen" },
 	{ "growing_messages", INT(alerts_settings, growing_messages), .fallback = "1000", .min = 0, .max = 1000000000,
-	    .help = "queue-growing: report the problem only if the queue has more than this many ready messages" },
+	    .help = "queue-growing: the number of ready messages must exceed this" },
 	{ .key = NULL },
 };
 
@@ -95,8 +93,8 @@ const relmq__config_key relmq__serve_keys[] = {
 	            "variable RELMQ_SERVE_PASSWORD, else the credential relmq.serve-password, else no password" },
 	{ "password", SECRET(serve_settings, password) },
 	{ "actions", BOOL(serve_settings, actions), .fallback = "false",
-	    .help =
-	        "Let the page show payloads, and replay, drop, retry and skip. Requires a password, on loopback too" },
+	    .help = "Let users of the web page see payloads, and replay, drop, retry or skip messages. "
+	            "Requires a password, even on loopback" },
 	{ "user_header", TEXT(serve_settings, user_header), .fallback = "", .max = 64,
 	    .help = "actions: the request header in which a proxy names the person who has logged in, such as "
 	            "X-Forwarded-User; empty: the user name of the HTTP Basic login" },
@@ -108,7 +106,7 @@ const relmq__config_key relmq__serve_keys[] = {
 	    .help = "How long the data for the charts on the web page is kept" },
 	{ "action_retention", DURATION(serve_settings, action_retention_ms), .fallback = "90d", .min = 0,
 	    .max = 3650 * DAY,
-	    .help = "How long rows of message_action are kept, with the bodies in them; 0s: forever" },
+	    .help = "How long rows of message_action are kept, including their payloads; 0s: forever" },
 	{ .key = NULL },
 };
 
@@ -127,8 +125,7 @@ const relmq__config_key relmq__log_keys[] = {
 	{ "level", CHOICE(log_settings, level), .fallback = "info", .choices = log_levels,
 	    .help = "Lowest severity that is logged. SIGHUP applies a change without a restart" },
 	{ "format", CHOICE(log_settings, format), .fallback = "text", .choices = log_formats,
-	    .help =
-	        "Form of a daemon's lines. text: for people; json: one object a line, without the words of handlers and "
-	        "servers that may quote a payload" },
+	    .help = "Format of a daemon's log. json: one object per line, without error texts of handlers and "
+	            "servers that could quote a payload" },
 	{ .key = NULL },
 };

@@ -14,20 +14,21 @@ const relmq__config_key relmq__publisher_keys[] = {
 	{ "window_bytes", INT(publisher_settings, window_bytes), .fallback = "8388608", .min = KIB, .max = 1024 * MIB,
 	    .help = "Maximum payload bytes in flight on each connection; a single larger message is still sent" },
 	{ "ordering", CHOICE(publisher_settings, ordering), .fallback = "key", .choices = orderings,
-	    .help = "key: messages with the same business key are sent in order; pipelined: the same, unless the "
-	            "broker refuses one, with up to 100 of a key in flight; none: messages are sent in any order" },
+	    .help = "key: messages with the same business key are sent in order; pipelined: up to 100 messages "
+	            "of a key are in flight, and stay in order unless the broker refuses one; none: any order" },
 	{ "keyed_priority", CHOICE(publisher_settings, keyed_priority), .fallback = "warn", .choices = keyed_priorities,
-	    .help = "For a row with a business key and a priority, which RabbitMQ 4 delivers out of the key's order. "
-	            "drop: send it without its priority; keep: send it with its priority; warn: the same, and relmq "
-	            "status reports it" },
+	    .help = "What to do with the priority of a row that has a business key, since RabbitMQ 4 lets "
+	            "priority override the key's order. drop: remove it; keep: send it; warn: send it, and "
+	            "report a problem" },
 	{ "indexes", CHOICE(publisher_settings, indexes), .fallback = "all", .choices = index_choices,
-	    .help = "The indexes that relmq setup gives a new outbox. needed: only those that this configuration "
-	            "needs, which is faster, but programs of 0.1.0 do not run; later setups add what becomes needed" },
+	    .help = "Which indexes relmq setup creates on a new outbox. needed: only those that this "
+	            "configuration needs, which is faster, but programs of 0.1.0 cannot run. A later setup "
+	            "adds indexes that have become necessary" },
 	{ "lease", DURATION(publisher_settings, lease_ms), .fallback = "10s", .min = SECOND, .max = 10 * MINUTE,
 	    .help = "Duration of a relay's lease on its rows. When a relay dies, a relay on another machine can "
 	            "take over after this time" },
 	{ "poll_max", DURATION(publisher_settings, poll_max_ms), .fallback = "20ms", .min = 1, .max = 5 * SECOND,
-	    .help = "Maximum polling interval for the outbox, while the relay has too few rows to send" },
+	    .help = "Maximum interval at which the relay polls the outbox when it has few rows to send" },
 	{ "doorbell", BOOL(publisher_settings, doorbell), .fallback = "false",
 	    .help = "Let the binary log wake the relay, which then polls only once a second. The account needs "
 	            "REPLICATION SLAVE and REPLICATION CLIENT" },
@@ -49,8 +50,8 @@ const relmq__config_key relmq__publisher_keys[] = {
 	    .help = "Maximum payload size. The relay abandons a larger row without trying to send it" },
 	{ "default_content_type", TEXT(publisher_settings, default_content_type),
 	    .fallback = "application/octet-stream", .max = 255,
-	    .help = "Content type that is sent in place of application/octet-stream, whether a row has that value "
-	            "explicitly or as the column's default; empty: send no content type for these rows" },
+	    .help = "Content type to send for rows that have application/octet-stream, explicitly or by "
+	            "default; empty: send none" },
 	{ "keep_sent", BOOL(publisher_settings, keep_sent), .fallback = "false",
 	    .help = "Keep confirmed rows as SENT instead of deleting them" },
 	{ "sent_retention", DURATION(publisher_settings, sent_retention_ms), .fallback = "7d", .min = 0,

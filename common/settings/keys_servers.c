@@ -8,19 +8,19 @@ static const char *const tls_versions[] = { "1.2", "1.3", NULL };
 const relmq__config_key relmq__tls_keys[] = {
 	/* `enabled` must stay first: an http handler skips this row, because its URL decides about TLS. */
 	{ "enabled", BOOL(tls_settings, enabled), .fallback = "false",
-	    .help = "Require TLS 1.2 or later; relmq never falls back to an unencrypted connection" },
+	    .help = "Require TLS, with no fallback to an unencrypted connection" },
 	{ "verify", BOOL(tls_settings, verify), .fallback = "true",
-	    .help = "Refuse a server whose certificate is not trusted, or not valid for its host name" },
+	    .help = "Verify the server's certificate and host name" },
 	{ "ca_file", FILE_AT(tls_settings, ca_file), .fallback = "",
-	    .help = "PEM file with the trusted certificate authorities; empty: use those of the system" },
+	    .help = "PEM file of trusted certificate authorities; empty: the system's" },
 	{ "cert_file", FILE_AT(tls_settings, cert_file), .fallback = "",
-	    .help = "PEM file with the client certificate and its chain, for a server that asks for one" },
+	    .help = "PEM file with the client certificate and its chain" },
 	{ "key_file", FILE_AT(tls_settings, key_file), .fallback = "",
-	    .help = "PEM file with the private key of cert_file, without a passphrase" },
+	    .help = "PEM file with the client's private key, without a passphrase" },
 	{ "any_name", BOOL(tls_settings, any_name), .fallback = "false",
-	    .help = "Accept a certificate of an authority in ca_file for any host name, as MySQL's VERIFY_CA does" },
+	    .help = "Accept any host name in a certificate signed by ca_file, like MySQL's VERIFY_CA" },
 	{ "min_version", CHOICE(tls_settings, min_version), .fallback = "1.2", .choices = tls_versions,
-	    .help = "Oldest version of TLS to accept" },
+	    .help = "Minimum TLS version" },
 	{ .key = NULL },
 };
 
@@ -92,12 +92,12 @@ const relmq__config_key relmq__rabbitmq_keys[] = {
 	{ "frame_max", INT(rabbitmq_settings, frame_max), .fallback = "131072", .min = 8 * KIB, .max = MIB,
 	    .help = "Maximum size of an AMQP frame, in bytes" },
 	{ "management_url", TEXT(rabbitmq_settings, management_url), .fallback = "", .max = 4 * KIB,
-	    .help = "URL of the management API, such as http://127.0.0.1:15672, for the policies of queues. "
-	            "To check them the account needs the tag monitoring, and for relmq setup policymaker; empty: "
+	    .help = "URL of the management API, such as http://127.0.0.1:15672. The account needs the tag "
+	            "monitoring to check policies, and policymaker to set them with relmq setup; empty: "
 	            "policies are neither set nor checked" },
 	{ "tls", SECTION(rabbitmq_settings, tls, relmq__tls_settings), .sub = relmq__tls_keys,
 	    .help = "TLS for the broker" },
 	{ "server_name", TEXT(rabbitmq_settings, server_name), .fallback = "", .max = 255,
-	    .help = "With TLS: the name to ask for (SNI) and to expect in the certificate; empty: the host's" },
+	    .help = "With TLS: the name to send (SNI) and to expect in the certificate; empty: the host name" },
 	{ .key = NULL },
 };
