@@ -10,7 +10,7 @@ cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.."
 
 usage() {
 	cat <<'USAGE'
-usage: ./dev compat [--fresh] [SYSTEM]...   build, tests, demo and fault run there, for docs/COMPATIBILITY.md
+usage: ./dev compat [--fresh] [SYSTEM]...   build, tests, demo and fault run there, for tests/compat/README.md
        ./dev compat [--fresh] --in SYSTEM COMMAND...
                                             one command in that system's copy of this tree, e.g. ./dev demo
 
@@ -22,7 +22,7 @@ USAGE
 }
 
 folder=$PWD/.stack/compat
-page=docs/COMPATIBILITY.md
+page=tests/compat/README.md
 systems=(bookworm trixie sid)
 declare -A title=([bookworm]="Debian 12" [trixie]="Debian 13" [sid]="Debian unstable")
 declare -A database=([sid]=mysql) # systems that test Oracle's server and client library
