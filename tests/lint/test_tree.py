@@ -18,7 +18,10 @@ CLEAN = {
     "rabbit-policies/lib/config.jq": 'IN("http")',
     "docs/README.md": "",
     "docs/0.md": "",
-    "docs/languages/GO.md": "```go\nlock()\n\nsend()\n```\n```sh\ngo run .\n```\n",
+    "examples/languages/go/README.md": "```go\nlock()\n\nsend()\n```\n```sh\ngo run .\n```\n",
+    "docs/guides/LANGUAGES.md": "```json\n{}\n```\n",
+    "examples/languages/shop.json": "{}\n",
+    "examples/languages/clients/README.md": "```sql\nSELECT 1\n```\n",
     "examples/languages/go/a.go": "{\n\tlock()\n\n\tsend()\n}\n",
 }
 MISTAKES = [
@@ -40,10 +43,11 @@ MISTAKES = [
     ("docs/0.md", "[a](../README.md#gone)", "no heading #gone"),
     ("docs/0.md", "See `consumer/gone/`.", "consumer/gone/ does not exist"),
     ("consumer/d.c", "/* See base/c.h. */", "base/c.h does not exist"),
-    ("examples/languages/go/a.go", "\tsend()\n\n\tlock()\n", "GO.md:1: no file of examples/languages/go/"),
-    ("examples/languages/go/a.go", "\tunlock()\n\n\tsend()\n", "GO.md:1: no file"),
-    ("examples/languages/go/a.go", "lock()\n\n\tsend()\n", "GO.md:1: no file"),
-    ("docs/languages/PHP.md", "\n```php\nlock()\n```\n", "PHP.md:2: no file"),
+    ("examples/languages/go/a.go", "\tsend()\n\n\tlock()\n", "README.md:1: no file of examples/languages/go/"),
+    ("examples/languages/go/a.go", "\tunlock()\n\n\tsend()\n", "README.md:1: no file"),
+    ("examples/languages/go/a.go", "lock()\n\n\tsend()\n", "README.md:1: no file"),
+    ("examples/languages/php/README.md", "\n```php\nlock()\n```\n", "php/README.md:2: no file"),
+    ("docs/guides/LANGUAGES.md", "```go\ngo run .\n```\n", "LANGUAGES.md:1: no file of examples/languages/ "),
     ("docs/0.md", "\nCREATE TABLE a (x INT);\nCREATE TABLE b (x INT, -- a; b\nPRIMARY KEY (x));", "2: the table a "),
     ("examples/a.sql", "create table if not exists a ( -- no PRIMARY KEY\nx INT)", "a has no primary key"),
 ]

@@ -208,12 +208,12 @@ def is_excerpt(block: str, text: str) -> bool:
 
 
 def check_excerpts(tree: Tree) -> Findings:
-    """Each block of code on a language's page stands in that language's example, which the tests run."""
+    """Each block of code in the guide to languages, or in a shop's README, stands in an example that the tests run."""
+    shop = re.compile(r"(examples/languages/(?!clients/)\w+/)README\.md")  # ./dev neighbours runs the clients' blocks
     for path, page in tree.items():
-        if dirname(path) == "docs/languages":
-            name = basename(path).removesuffix(".md").lower()
-            folder = "examples/languages/" + ("" if name == "readme" else f"{name}/")
-            sources = [text for source, text in tree.items() if source.startswith(folder)]
+        if (found := shop.fullmatch(path)) or path == "docs/guides/LANGUAGES.md":
+            folder = found[1] if found else "examples/languages/"
+            sources = [text for name, text in tree.items() if name.startswith(folder) and not name.endswith(".md")]
             for block in re.finditer(r"(?ms)^```(\w*)\n(.*?)^```", page):
                 if block[1] != "sh" and not any(is_excerpt(block[2], text) for text in sources):
                     number = page.count("\n", 0, block.start()) + 1

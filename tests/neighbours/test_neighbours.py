@@ -1,4 +1,4 @@
-"""Each client against the relay and the consumer. All configuration and all outbox rows come from docs/neighbours/."""
+"""Each client against the relay and the consumer. All configuration and all outbox rows come from the manual."""
 import json
 import re
 import signal
@@ -13,15 +13,22 @@ from tests.support.side_by_side import Staged, main
 HERE = ROOT / "tests/neighbours"
 BUILT = INSTALLED / "tests/neighbours"
 PYTHON = ["env", f"PYTHONPATH={BUILT}/python/libraries", "/usr/bin/python3", "-S"]
+GUIDE = ROOT / "docs/guides/AMQP_CLIENTS.md"
+FRAMEWORKS = ROOT / "examples/languages/clients/README.md"
+# A page is a file and the headings of some of its sections.
+COMMON = (GUIDE, "Let the neighbour declare the queue", "Give each message an id", "Send replies")
+PLAIN = (GUIDE, "Send to a neighbour", "Call a neighbour", "Receive from a neighbour", "Answer a neighbour's calls")
 
 
 def blocks(page, language):
-    return re.findall(rf"^```{language}\n(.*?)^```", (ROOT / "docs/neighbours" / page).read_text(), re.M | re.S)
+    file, *headings = page
+    sections = dict(section.split("\n", 1) for section in file.read_text().split("\n## "))
+    return re.findall(rf"^```{language}\n(.*?)^```", "\n".join(sections[name] for name in headings), re.M | re.S)
 
 
 def configuration(page):
-    config = json.loads(blocks("README.md", "json")[0])
-    entries = map(json.loads, blocks("README.md", "json") + blocks(page, "json"))
+    config = json.loads(blocks(COMMON, "json")[0])
+    entries = map(json.loads, blocks(COMMON, "json") + blocks(page, "json"))
     config["consumer"] = {"workers": 1, "queues": [entry for entry in entries if "handler" in entry]}
     config["publisher"] = {"keep_sent": True, "max_attempts": 1}  # a refusal stays visible
     return config
@@ -34,7 +41,7 @@ class Neighbour:
     def setUpClass(cls):
         cls.stage = stage = cls.enterClassContext(open_stage(f"neighbour-{cls.__name__}"))
         name = cls.__name__.lower()
-        (stage.folder / f"{name}.sql").write_text((HERE / "shop.sql").read_text() + blocks("README.md", "sql")[0])
+        (stage.folder / f"{name}.sql").write_text((HERE / "shop.sql").read_text() + blocks(COMMON, "sql")[0])
         (stage.folder / f"{name}.json").write_text(json.dumps(configuration(cls.page)))
         stage.start("neighbour", *cls.program, "serve", "warehouse")
         cls.shop = Service(stage, stage.folder, name)
@@ -140,7 +147,7 @@ class Direct(Neighbour):
 
 class Plain(Direct):
     """A client that sends the body as given, so the envelope is the application's."""
-    page = "PLAIN.md"
+    page = PLAIN
 
     def event(self, item, count):
         return {"id": str(uuid.uuid4()), "type": "order.placed", "data": {"item": item, "count": count}}
@@ -163,15 +170,15 @@ class Amqplib(Plain, Staged):
 
 
 class Nestjs(Direct, Staged):
-    folder, page, program = HERE / "node", "NESTJS.md", ["node", BUILT / "node/nest.js"]
+    folder, page, program = HERE / "node", (FRAMEWORKS, "NestJS"), ["node", BUILT / "node/nest.js"]
 
 
 class Celery(Neighbour, Staged):
-    folder, page, program = HERE / "python", "CELERY.md", [*PYTHON, HERE / "python/with_celery.py"]
+    folder, page, program = HERE / "python", (FRAMEWORKS, "Celery"), [*PYTHON, HERE / "python/with_celery.py"]
 
 
 class Spring(Direct, Staged):
-    folder, page = HERE / "spring", "SPRING.md"
+    folder, page = HERE / "spring", (FRAMEWORKS, "Spring AMQP")
     program = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dfile.encoding=UTF-8",
                "-Dstdout.encoding=UTF-8", "-cp", f"{BUILT}/spring:{BUILT}/spring/libraries/*", "shop.Neighbour"]
 
