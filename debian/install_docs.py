@@ -10,16 +10,24 @@ import sys
 from functools import partial
 from pathlib import Path
 
-LINK = re.compile(r"\[([^\[\]]*)\]\(([^):#\s]+)(#[^)\s]*)?\)")
+LINK = re.compile(r"\[((?:[^\[\]]|\[\w*\](?!\())*)\]\(([^):#\s]+)(#[^)\s]*)?\)")
+TOP_PAGES = ("README.md", "CHANGELOG.md")
 
 
 def copy_pages(manual: Path, data: Path) -> None:
     for folder in ("docs", "examples"):
         shutil.copytree(folder, manual / folder, ignore=shutil.ignore_patterns(".*", "__pycache__"), dirs_exist_ok=True)
-    for name in ("README.md", "CHANGELOG.md"):
+    for name in TOP_PAGES:
         shutil.copy(name, manual)
     for page in list(data.rglob("*.md")):
         os.renames(page, manual / page.relative_to(data))
+
+
+def without_link(text: str, target: str) -> str:
+    """Text that says where a file of the source is. The site uses it too."""
+    if target.startswith("include/"):
+        return f"{text} (in the package librelmq-dev)"
+    return f"{text} (in the source)" if text.strip("`/") == target else f"{text} (`{target}` in the source)"
 
 
 def relink(manual: Path, data: Path, page: Path, link: re.Match[str]) -> str:
@@ -29,9 +37,7 @@ def relink(manual: Path, data: Path, page: Path, link: re.Match[str]) -> str:
     for folder in (data, manual):
         if (folder / target).exists():
             return f"[{text}]({os.path.relpath(folder / target, page.parent)}{anchor})"
-    if target.startswith("include/"):
-        return f"{text} (in the package librelmq-dev)"
-    return f"{text} (`{target}` in the source)" if Path(target).exists() else link[0]
+    return without_link(text, target) if Path(target).exists() else link[0]
 
 
 def main(share: Path) -> None:

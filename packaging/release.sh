@@ -52,7 +52,7 @@ interface() { # COMMIT
 }
 
 check_step() {
-	local old old_commit major minor lost added rules='see docs/COMPATIBILITY.md#versions'
+	local old old_commit major minor lost added rules='see docs/guides/UPGRADING.md#versions'
 	read -r old old_commit < <(releases_in "$commit" | grep -vxF "$version $commit" | tail -n 1) ||
 		die "no release lies before $tag: tag a commit after $first_release"
 	dpkg --compare-versions "$version" gt "$old" || die "$tag has $old in its history: take a higher version"

@@ -25,6 +25,7 @@ count() { # NAME COMMAND...
 }
 
 count versions /usr/bin/python3 -B tests/packaging/test_versions.py
+count site /usr/bin/python3 -B tests/packaging/test_site.py
 count packages /usr/bin/python3 -B tests/packaging/test_packages.py
 count roots tests/packaging/roots/run.sh "$out/new" "$out/old"
 echo "$passed passed, $failed failed, $skipped skipped"

@@ -64,7 +64,7 @@ class Packages(unittest.TestCase):
         each = ("share/man/man1/%s.1.gz", "share/bash-completion/completions/%s")
         parts = {"relmq": ["share/man/man5/relmq.json.5.gz", "share/zsh/vendor-completions/_relmq",
                            "share/relmq/rabbit-policies/apply.sh", "share/relmq/monitoring/relmq.rules.yml",
-                           "**/systemd/system/relmq-consumer@.service", "share/doc/relmq/docs/install/SERVICES.md",
+                           "**/systemd/system/relmq-consumer@.service", "share/doc/relmq/docs/guides/INSTALLING.md",
                            "**/systemd/system/relmq-run.service", "share/relmq/relmq.schema.json",
                            *(path % name for path in each for name in PROGRAMS)],
                  "librelmq-dev": ["include/relmq/outbox.h", "lib/*/librelmq.a", "lib/*/pkgconfig/relmq.pc",
@@ -77,8 +77,16 @@ class Packages(unittest.TestCase):
         self.assertNotIn(" ./etc/", self.call("dpkg-deb", "--contents", self.debs["relmq"]))
 
     def test_every_link_of_the_manual_works(self):
-        self.assertIn("](docs/WRITING.md)", (self.usr / "share/doc/relmq/README.md").read_text())
+        self.assertIn("](docs/guides/WRITING.md)", (self.usr / "share/doc/relmq/README.md").read_text())
         self.call("tests/lint/tree.py", "--root", self.usr / "share", "links")
+
+    def test_the_site_is_shipped_as_dev_docs_builds_it(self):
+        site = self.usr / "share/doc/relmq/html"
+        self.assertIn('href="guides/WRITING.html"', (site / "index.html").read_text())
+        self.assertIn('"guides/WRITING.html#limits"', (site / "sections.js").read_text())
+        # Another folder and another time give the same bytes, and debhelper has compressed or renamed nothing.
+        self.call("./dev", "docs")
+        self.call("diff", "-r", site, self.clone.path / "build/docs")
 
     def test_the_first_release_can_be_packaged(self):
         self.call("./dev", "package", "--commit", "d681088", DEB_BUILD_OPTIONS="noopt")

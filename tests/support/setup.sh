@@ -18,8 +18,9 @@ declare -A group=(
 	# servers that do not wait for the disk; the releases, from the history; the time zones of checks; HTTP/2
 	[test]='libcriterion-dev libeatmydata1 git tzdata procps nghttp2-server'
 	[examples]='python3-pika python3-pip ca-certificates'
-	[package]='build-essential debhelper lintian git python3'
-	[lint]='clang-format clang-tidy cppcheck shellcheck pyflakes3 mypy git python3'
+	[package]='build-essential debhelper lintian git python3 mkdocs'
+	[docs]='mkdocs'
+	[lint]='clang-format clang-tidy cppcheck shellcheck pyflakes3 mypy git python3 mkdocs' # the last for its types
 	[fuzz]='clang libclang-rt-dev'
 	# writers in PHP, a private disk to fill, and backups
 	[fault]='php-cli php-mysql e2fsprogs mount libeatmydata1 mariadb-client|mysql-client-core'

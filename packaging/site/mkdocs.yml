@@ -1,0 +1,41 @@
+# The manual as a site: ./dev docs. README.md in this folder explains it.
+site_name: relmq
+docs_dir: ../../docs
+site_dir: ../../build/docs
+strict: true
+use_directory_urls: false # links must also work in the file system
+theme: {name: null, custom_dir: theme, locale: en, include_search_page: true, search_index_only: true}
+hooks: [hooks.py]
+markdown_extensions:
+  - sane_lists
+  - toc: {anchorlink: true}
+
+nav:
+  - Start:
+      - Overview: README.md
+      - TUTORIAL.md
+  - Concepts:
+      - CONCEPTS.md
+      - GUARANTEES.md
+  - Guides:
+      - guides/WRITING.md
+      - guides/HANDLERS.md
+      - guides/LANGUAGES.md
+      - guides/AMQP_CLIENTS.md
+      - guides/ORDER_AND_SCALE.md
+      - guides/FAILURES.md
+      - guides/SAGAS.md
+      - guides/CHECKS.md
+      - guides/ADOPTING.md
+      - guides/INSTALLING.md
+      - guides/PRODUCTION.md
+      - guides/MONITORING.md
+      - guides/BACKUPS.md
+      - guides/UPGRADING.md
+  - Reference:
+      - CONFIGURATION.md
+      - TROUBLESHOOTING.md
+      - SQL_VALUES.md
+      - C_LIBRARY.md
+      - PERFORMANCE.md
+      - CHANGELOG.md
