@@ -1,6 +1,6 @@
-"""install_docs.py SHARE - copies the manual and the examples to SHARE/doc/relmq, so that every link works there.
+"""install_docs.py SHARE - copies the manual, the pages that it links to, and the examples to SHARE/doc/relmq.
 
-Run it at the top of the source, after CMake has installed SHARE/relmq.
+Every link works there. Run it at the top of the source, after CMake has installed SHARE/relmq.
 """
 
 import os
@@ -14,11 +14,26 @@ LINK = re.compile(r"\[((?:[^\[\]]|\[\w*\](?!\())*)\]\(([^):#\s]+)(#[^)\s]*)?\)")
 TOP_PAGES = ("README.md", "CHANGELOG.md")
 
 
+def page_at(target: Path) -> Path:
+    """What a link shows: for a folder, its README."""
+    return target / "README.md" if target.is_dir() else target
+
+
+def linked_pages(root: Path) -> list[str]:
+    """The other pages outside tests/ that the manual links to. The package and the site carry them too."""
+    manual = {*root.glob("docs/**/*.md"), *(root / name for name in TOP_PAGES)}
+    targets = {page_at(page.parent / link[2]).resolve()
+               for page in manual for link in LINK.finditer(page.read_text("utf-8"))}
+    names = (os.path.relpath(path, root) for path in targets - manual if path.suffix == ".md" and path.is_file())
+    return sorted(name for name in names if not name.startswith(("tests/", "../")))
+
+
 def copy_pages(manual: Path, data: Path) -> None:
     for folder in ("docs", "examples"):
         shutil.copytree(folder, manual / folder, ignore=shutil.ignore_patterns(".*", "__pycache__"), dirs_exist_ok=True)
-    for name in TOP_PAGES:
-        shutil.copy(name, manual)
+    for name in (*TOP_PAGES, *linked_pages(Path.cwd())):
+        (manual / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(name, manual / name)
     for page in list(data.rglob("*.md")):
         os.renames(page, manual / page.relative_to(data))
 

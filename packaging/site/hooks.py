@@ -21,7 +21,7 @@ from mkdocs.structure.pages import Page
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "debian"))
-from install_docs import LINK, TOP_PAGES, without_link
+from install_docs import LINK, TOP_PAGES, linked_pages, page_at, without_link
 
 FENCE = r"^```.*\n((?s:.*?))^```$"
 FENCE_OR_ITEM = re.compile(FENCE + r"|^(?P<first>(?:[-*]|\d+\.) .*\n)(?P<rest>(?:\n*  .*\n)+)", re.M)
@@ -39,10 +39,17 @@ def github_anchor(heading: str, separator: str) -> str:
 
 def on_config(config: MkDocsConfig) -> None:
     config["mdx_configs"]["toc"]["slugify"] = github_anchor
+    if details := [{name.removesuffix("/README.md"): name} for name in linked_pages(ROOT)]:
+        config["nav"].append({"Details": details})
 
 
 def on_files(files: Files, config: MkDocsConfig) -> None:
-    for name in TOP_PAGES:
+    listed = [entry for part in config["nav"] for entries in part.values() for entry in entries]
+    released = re.findall(r"(?m)^docs/([^#\n]+)", (ROOT / "packaging/released_paths.txt").read_text("utf-8"))
+    for file in files.documentation_pages():
+        if file.src_uri in released and file.src_uri not in listed:
+            files.remove(file)  # it only says where its text has gone
+    for name in (*TOP_PAGES, *linked_pages(ROOT)):
         files.append(File(name, str(ROOT), config["site_dir"], use_directory_urls=False))
 
 
@@ -57,8 +64,9 @@ def relink(page: File, files: Files, link: re.Match[str]) -> str:
     """A link within the site. If the site lacks the file, text that says where the file is."""
     text, name, anchor = link.groups("")
     target = (Path(page.abs_src_path).parent / name).resolve()
+    shown = page_at(target)
     for file in files:
-        if Path(file.abs_src_path).resolve() == target:
+        if Path(file.abs_src_path).resolve() == shown:
             return f"[{text}]({os.path.relpath(file.src_uri, Path(page.src_uri).parent)}{anchor})"
     is_image = link.string.endswith("!", 0, link.start())
     return without_link(text, os.path.relpath(target, ROOT)) if target.exists() and not is_image else link[0]

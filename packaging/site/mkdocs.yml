@@ -10,6 +10,7 @@ markdown_extensions:
   - sane_lists
   - toc: {anchorlink: true}
 
+# hooks.py adds the part Details.
 nav:
   - Start:
       - Overview: README.md

@@ -59,6 +59,7 @@ INCLUDE_ROOTS = ["", "common", "include", "tests"]
 DATA = re.compile(r"^tests/fuzz/(corpus|found)/|/recorded/|/go\.sum$|(?<!languages/shop)\.(json|json\.in|png|svg)$")
 QUOTES_MISTAKES = "tests/lint/"
 NAMES_RELEASED_TREE = "tests/released/"
+RELEASED_PATHS = "packaging/released_paths.txt"
 
 
 def list_files(root: Path) -> list[str]:
@@ -184,6 +185,14 @@ def check_links(tree: Tree) -> Findings:
                 yield f"{path}:{number}: {target} has no heading #{anchor}"
 
 
+def check_released(tree: Tree) -> Findings:
+    """The pages that a release names must still exist."""
+    for path, number, line in lines({RELEASED_PATHS: tree.get(RELEASED_PATHS, "")}):
+        page, _, anchor = line.partition("#")
+        if page and (page not in tree or anchor and anchor not in anchors(tree[page])):
+            yield f"{path}:{number}: a release names {line}: keep a page there that links to the new one"
+
+
 def check_paths(tree: Tree) -> Findings:
     """Paths in docs and comments. A path may leave out its first folders, as an include does."""
     known = {path.split("/", depth)[-1] for path in with_folders(tree) for depth in range(path.count("/") + 1)}
@@ -234,6 +243,7 @@ def check_keys(tree: Tree) -> Findings:
 CHECKS: dict[str, Callable[[Tree], Findings]] = {
     "words": check_words, "headings": check_headings, "width": check_width, "kinds": check_kinds, "keys": check_keys,
     "includes": check_includes, "links": check_links, "paths": check_paths, "excerpts": check_excerpts,
+    "released": check_released,
 }
 
 

@@ -78,6 +78,8 @@ class Packages(unittest.TestCase):
 
     def test_every_link_of_the_manual_works(self):
         self.assertIn("](docs/guides/WRITING.md)", (self.usr / "share/doc/relmq/README.md").read_text())
+        for name in "admin/adopt/README.md", "monitoring/README.md", "docs/install/SERVICES.md":
+            self.assertTrue((self.usr / "share/doc/relmq" / name).is_file(), name)
         self.call("tests/lint/tree.py", "--root", self.usr / "share", "links")
 
     def test_the_site_is_shipped_as_dev_docs_builds_it(self):

@@ -29,13 +29,13 @@ MISTAKES = [
 class Site(unittest.TestCase):
     def build(self, pages):
         root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for folder in ("debian", "packaging/site"):
+        for folder in ("debian", "packaging"):
             shutil.copytree(ROOT / folder, root / folder)
         config = root / "packaging/site/mkdocs.yml"
-        (root / "docs/guides").mkdir(parents=True)
         empty = {f"docs/{name}": "" for name in re.findall(r"(?m)- (\S+\.md)$", config.read_text())
                  if name not in PAGES}
         for name, text in (empty | PAGES | pages).items():
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(text)
         self.site = root / "build/docs"
         return subprocess.run([sys.executable, "-B", "-m", "mkdocs", "build", "-f", config], text=True, timeout=120,
@@ -48,6 +48,16 @@ class Site(unittest.TestCase):
         self.assertIn('"guides/WRITING.html#twice-1"', (self.site / "sections.js").read_text())
         self.assertRegex((self.site / "CHANGELOG.html").read_text(),
                          r"<pre><code>- c\n  d\n</code></pre>\s*</li>\s*<li>\s*<p>e")
+
+    def test_linked_pages_are_carried_and_moved_pages_are_not(self):
+        run = self.build({"docs/CONCEPTS.md": "[a](../a/README.md#deep) [b](../b) [t](../tests/README.md)",
+                          "a/README.md": "# A\n\n## Deep\n\n[c](../c/README.md) [back](../docs/CONCEPTS.md)",
+                          "b/README.md": "# B", "c/README.md": "# C", "tests/README.md": "# T",
+                          "docs/HELD_KEYS.md": "# Moved"})
+        self.assertEqual(run.returncode, 0, run.stdout)
+        self.assertRegex((self.site / "index.html").read_text(), r'(?s)Details.*"a/index.html".*"b/index.html"')
+        self.assertIn('"a/index.html#deep"', (self.site / "sections.js").read_text())
+        self.assertEqual([name for name in ("c", "tests", "HELD_KEYS.html") if (self.site / name).exists()], [])
 
     def test_each_mistake_fails_the_build(self):
         for name, text, expected in MISTAKES:
