@@ -1,4 +1,4 @@
-# relmq: one library (shared and static), four programs, tests. docs/install/LINKING.md describes options and targets.
+# relmq: one library (shared and static), four programs, tests. docs/C_LIBRARY.md describes options and targets.
 cmake_minimum_required(VERSION 3.25)
 project(relmq LANGUAGES C DESCRIPTION "Reliable messages between MySQL and RabbitMQ")
 

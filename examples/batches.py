@@ -1,4 +1,6 @@
-"""batches.py - the loop of an exec handler that takes all waiting messages at once. See docs/HANDLERS.md."""
+"""batches.py - the loop of an exec handler that takes all waiting messages at once.
+
+See docs/guides/HANDLERS.md."""
 import json
 import os
 import sys

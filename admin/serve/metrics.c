@@ -1,4 +1,4 @@
-/* admin/serve/metrics.c - writes each family of metrics. A test compares the names with docs/monitoring/METRICS.md. */
+/* admin/serve/metrics.c - writes each family of metrics. A test compares the names with monitoring/README.md. */
 #include <stdio.h>
 #include <string.h>
 

@@ -23,7 +23,7 @@ typedef struct relmq__trace_event {
 /* Where a message is now. A message has one place for each consumer that knows it. */
 typedef struct relmq__trace_place {
 	const char *msg_id, *consumer;
-	const char *state; /* one word: see docs/monitoring/TRACE.md */
+	const char *state; /* one word: see monitoring/README.md#trace-states */
 	const char *text;
 	const char *command; /* quoted for a shell; "": nothing needs to be done */
 	const char *saga;    /* as in an event */

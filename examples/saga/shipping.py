@@ -4,7 +4,7 @@
     AMQP_URL=amqp://USER:PASSWORD@HOST/VHOST shipping.py FILE
 
 AMQP_URL may name several nodes, separated by spaces. Several instances may share FILE. The contract is in
-docs/sagas/PARTICIPANTS.md."""
+examples/saga/README.md."""
 import contextlib
 import itertools
 import json

@@ -11,7 +11,7 @@
  * until the failing message has a transaction of its own: see relmq_batch_fn.
  *
  * The worker answers the commands and undos of a saga. A command that is given up is answered instead of being parked:
- * see docs/sagas/PARTICIPANTS.md.
+ * see docs/guides/SAGAS.md.
  *
  * The order of calls: relmq_consumer_open, relmq_consumer_handle (once per queue), relmq_consumer_declare (unless the
  * queues exist), relmq_consumer_run, relmq_consumer_close. relmq/setup.h creates the tables.
@@ -35,7 +35,7 @@ typedef struct relmq_consumer relmq_consumer; /* opaque */
 typedef struct relmq_delivery relmq_delivery; /* opaque, callback-scoped */
 
 /* 0 is deliberately not a verdict: if a handler forgets to choose, the message is retried and the reason says so.
- * docs/HELD_KEYS.md describes what happens to later messages of the same key during a retry. */
+ * docs/guides/ORDER_AND_SCALE.md describes what happens to later messages of the same key during a retry. */
 typedef enum relmq_verdict {
 	RELMQ_DONE = 1,  /* commit, then ack */
 	RELMQ_RETRY = 2, /* roll back and try again after a delay; park once max_attempts is reached */
@@ -99,7 +99,7 @@ typedef struct relmq_consumer_opts {
 	 * keys. */
 	const char *config_file;
 	const char *config;
-	/* How several processes share each queue that has a handler: see docs/PARTITIONS.md. */
+	/* How several processes share each queue that has a handler: see docs/guides/ORDER_AND_SCALE.md. */
 	const char *consumers; /* NULL: "one", and the others stand by; "all": every process works, without order */
 	unsigned partitions;   /* 0: 1; with more, every process works, and each key stays in order */
 	unsigned reserved;     /* 0 */

@@ -1,4 +1,4 @@
-# docs/install/CONTAINERS.md explains the chart. Database and broker are not part of it.
+# docs/guides/INSTALLING.md explains the chart. Database and broker are not part of it.
 
 # relmq.json, with the keys of docs/CONFIGURATION.md.
 config: {}

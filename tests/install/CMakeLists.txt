@@ -1,4 +1,4 @@
-# What users get: exported names, and each way of docs/install/LINKING.md to link the library.
+# What users get: exported names, and each way of docs/C_LIBRARY.md to link the library.
 add_test(NAME install.exports
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_exports.sh $<TARGET_FILE:relmq_shared>)
 set_tests_properties(install.exports PROPERTIES LABELS install TIMEOUT 120)

@@ -1,4 +1,4 @@
-"""A user's folder and tools, and the lines that docs/install/LINKING.md tells the user to copy."""
+"""A user's folder and tools, and the lines that docs/C_LIBRARY.md tells the user to copy."""
 
 import json
 import os
@@ -20,7 +20,7 @@ PROGRAMS_NEED = ["libcurl", "libmicrohttpd"]
 
 def doc(heading):
     """The first block of code under a heading."""
-    section = (SOURCE / "docs/install/LINKING.md").read_text().split(f"# {heading}\n")[1]
+    section = (SOURCE / "docs/C_LIBRARY.md").read_text().split(f"# {heading}\n")[1]
     return re.search(r"```\w+\n(.*?)```", section, re.S)[1]
 
 

@@ -1,14 +1,14 @@
-"""Gives the output of `relmq setup --print sql` to each tool, as docs/install/SETUP.md says: for an empty database, and
+"""Gives the output of `relmq setup --print sql` to each tool, as admin/setup/README.md says: for an empty database, and
 for the schema of each release. With RELMQ_STACK_ROOT=$(tests/compat/newest-servers.sh) the server is MySQL."""
 import json
 import os
-import re
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 from examples.stage import BUILD, INSTALLED, ROOT, STACK, output_of
+from tests.support import manual
 from tests.support.side_by_side import main
 
 BUILT = INSTALLED / "tests/migrators"
@@ -17,7 +17,7 @@ SERIES = {"common/schema/": "relmq_schema", "common/schema/additions/": "relmq_s
 
 
 def block(language):
-    return re.search(rf"^```{language}\n(.*?)^```", (ROOT / "docs/install/SETUP.md").read_text(), re.M | re.S)[1]
+    return manual.blocks("admin/setup/README.md", "Flyway, Liquibase and knex", language)[0]
 
 
 def sql(script, *database):

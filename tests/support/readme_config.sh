@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 #
-# readme_config.sh STACK DIR [--no-broker] - write a configuration with the README's queue for a stack:
+# readme_config.sh STACK DIR [--no-broker] - write a configuration with the tutorial's queue for a stack:
 # DIR/relmq.json and its password files. An existing configuration keeps its edits; only the ports, the database and the
 # choice of the broker are written anew.
 

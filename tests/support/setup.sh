@@ -8,7 +8,7 @@ set -euo pipefail
 # Alternatives are written a|b. If none is installed, setup takes the first, or the one that RELMQ_SETUP_DATABASE names
 # (mariadb, mysql). The database comes as -core packages, which have programs but no service.
 declare -A group=(
-	# jq and openssl: the policy scripts, and the README's passwords
+	# jq and openssl: the policy scripts, and the tutorial's passwords
 	[build]='gcc libc6-dev cmake ninja-build pkgconf librabbitmq-dev libmariadb-dev|libmysqlclient-dev libssl-dev
 		libjansson-dev libcurl4-openssl-dev libmicrohttpd-dev zlib1g-dev jq openssl'
 	[servers]='rabbitmq-server mariadb-server-core|mysql-server-core mariadb-client-core|mysql-client-core

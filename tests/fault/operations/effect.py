@@ -1,4 +1,4 @@
-"""effect.py - the effect of an external handler, made exactly once by the claim of docs/INBOX.md.
+"""effect.py - the effect of an external handler, made exactly once by the claim of docs/guides/HANDLERS.md.
 
 As a program, this file is the exec handler. SCENE_DATABASE holds the arguments of its connection, as JSON."""
 import json

@@ -58,7 +58,7 @@ class Pair(Database):
         wait_until(has_all, CATCH_UP_S, "the replica has caught up")
 
     def switch_over(self) -> None:
-        """The steps of docs/DEPLOYMENT.md. No session is closed, so the programs must notice the change themselves."""
+        """The steps of docs/guides/PRODUCTION.md. No session is closed, so the programs must notice the change."""
         self.catch_up()
         try:
             self._set_read_only(self, True)

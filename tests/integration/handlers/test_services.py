@@ -9,7 +9,8 @@ import re
 import threading
 import zlib
 
-from rig import SOURCE, Case, literal, manage
+import manual
+from rig import Case, literal, manage
 
 EXEC = ("import json, sys\n"
         "for line in sys.stdin:\n"
@@ -17,7 +18,7 @@ EXEC = ("import json, sys\n"
         "    print(json.dumps({'id': json.loads(line)['id'], 'verdict': 'done'}), flush=True)\n")
 
 
-MANUAL = (SOURCE / "docs/INBOX.md").read_text()
+MANUAL = manual.section("docs/guides/HANDLERS.md", "Make an external effect happen once")
 LONG_NAME = "ä" * 127
 
 

@@ -1,11 +1,16 @@
-"""docs/DATABASES.md as it is written: relmq's tables in a database of their own, with the page's grants and no more."""
+"""The manual as it is written: relmq's tables in a database of their own, with the manual's grants and no more."""
 
 import json
 import re
 
-from rig import ENV, SOURCE, Case, literal
+import manual
+from rig import ENV, Case, literal
 
-PAGE = (SOURCE / "docs/DATABASES.md").read_text()
+OWN_DATABASE = "docs/guides/PRODUCTION.md", "Give relmq its own database"
+MANY_TENANTS = "docs/guides/PRODUCTION.md", "Serve many tenants"
+VIEWS = "common/db/README.md", "Views for code that cannot name the database"
+PROCEDURE = "common/db/README.md", "A procedure for many tenants"
+CLAIM = "docs/guides/HANDLERS.md", "Make an external effect happen once"
 ORDER = '{"order_id": %d, "at": "2026-03-01T12:00:00+02:00"}'
 TENANTS = ["acme", "bolt", "c`ory"]
 
@@ -13,12 +18,12 @@ TENANTS = ["acme", "bolt", "c`ory"]
 class Databases(Case):
     @classmethod
     def named(cls, text):
-        """The page's databases and accounts, under the names of this run."""
+        """The manual's databases and accounts, under the names of this run."""
         return re.sub(r"\b(relmq|shop)(?=[.']|;)", lambda name: cls.shop if name[1] == "shop" else cls.name, text)
 
     @classmethod
-    def blocks(cls, language):
-        return [cls.named(block) for block in re.findall(rf"(?s)```{language}\n(.*?)```", PAGE)]
+    def blocks(cls, language, *sections):
+        return [cls.named(block) for section in sections for block in manual.blocks(*section, language)]
 
     @classmethod
     def as_shop(cls, script):
@@ -36,18 +41,19 @@ class Databases(Case):
     def setUpClass(cls):
         cls.open_servers()
         cls.shop = cls.name + "_shop"
-        own, grants, cls.views, cls.write, procedure = cls.blocks("sql")
+        own, grants, cls.views, cls.write, procedure = cls.blocks("sql", OWN_DATABASE, VIEWS, MANY_TENANTS, PROCEDURE)
         for account in cls.name, cls.shop:
             cls.sql(f"CREATE USER {account} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}'")
             cls.addClassCleanup(cls.sql, f"DROP USER {account}")
         cls.create(cls.shop)
         cls.sql(f"GRANT ALL ON {cls.shop}.* TO {cls.shop};" + own.split(";", 1)[1])
+        queues = cls.blocks("json", OWN_DATABASE, PROCEDURE)
         stock = {"kind": "sql", "statements": [
             {"sql": cls.named("INSERT INTO shop.shipments SELECT id, :payload.at::datetime FROM shop.orders"
                               " WHERE id = :payload.order_id"), "changes": "required"}]}
         cls.config = {
             "mysql": {"user": cls.name}, "serve": {"port": 0},
-            "consumer": {"queues": [*(json.loads(block) | {"max_attempts": 1} for block in cls.blocks("json")),
+            "consumer": {"queues": [*(json.loads(block) | {"max_attempts": 1} for block in queues),
                                     {"queue": "stock", "handler": stock}]},
             "sagas": [{"name": "order", "queue": "order.saga",
                        "steps": [{"name": "stock", "command": "stock", "optional": True}]}],
@@ -90,7 +96,7 @@ class Databases(Case):
         self.call(self.config, "relmq", "reconcile")
 
     def test_a_handler_claims_by_name_and_through_a_view(self):
-        claim = re.search(r"(?m)^INSERT INTO message_inbox .*", (SOURCE / "docs/INBOX.md").read_text())[0]
+        claim = re.search(r"(?m)^INSERT INTO message_inbox .*", manual.section(*CLAIM))[0]
         claim = claim.replace("?, ?", "'web', 'm'") + "; SELECT ROW_COUNT()"
         self.assertEqual(self.as_shop(claim.replace("INTO ", f"INTO {self.name}.")), "1")
         self.sql(self.views)

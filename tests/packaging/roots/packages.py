@@ -45,12 +45,13 @@ def the_manual_leads_to_shipments(server):
     server.config = {**server.shop.adapt(server.example), "serve": {"port": 0}}
     server.follow("Configure", {"relmq.json": server.config, **PASSWORDS})
     # The broker's node is this machine, so the installed script runs outside.
-    policies = re.sub(r" /(?=usr|etc)", f" {server.folder}/", blocks("Start")[0]).replace("sudo ", "")
+    policies, = blocks("Set the broker's policies")
+    policies = re.sub(r" /(?=usr|etc)", f" {server.folder}/", policies).replace("sudo ", "")
     control = f"{TREE}/tests/support/stack.sh ctl {os.environ['RELMQ_STACK_DIR']}"
     run(["bash", "-ec", policies], env={**os.environ, "RABBITMQCTL": control})
-    server.follow("Start", block=1)
+    server.follow("Start")
     server.shop.expect_flow()
-    server.follow("Start", block=2)
+    server.follow("Start", block=1)
     server.shop.send("orders", "not JSON")
     server.shop.wait_for_count("message_parked", 1)
 

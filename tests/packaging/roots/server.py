@@ -1,8 +1,8 @@
-"""The container as its administrator sees it: a server on which to type the lines of docs/install/SERVICES.md."""
+"""The container as its administrator sees it: a server on which to type the lines of the manual."""
 import json
 import os
-import re
 
+import manual
 from container import HERE, Container
 
 TREE = HERE.parents[2]
@@ -10,13 +10,14 @@ CONFIG = "/etc/relmq/relmq.json"
 SOCKET = "/run/mysqld/mysqld.sock"
 DAEMONS = ["relmq-publisher", "relmq-consumer", "relmq-serve", "relmq-dlx-watch"]
 INSTANCE = "relmq-consumer@billing"
+PAGE_OF = {"Change the configuration": "docs/guides/UPGRADING.md",
+           "Encrypted credentials": "packaging/systemd/README.md",
+           "Replace units of your own": "packaging/systemd/README.md"}
 
 
 def blocks(heading, language="sh"):
     """The code blocks of one section of the manual."""
-    page = (TREE / "docs/install/SERVICES.md").read_text()
-    section = page.split(f"## {heading}\n")[1].split("\n##")[0]
-    return re.findall(rf"^```{language}\n(.*?)^```", section, re.M | re.S)
+    return manual.blocks(PAGE_OF.get(heading, "docs/guides/INSTALLING.md"), heading, language)
 
 
 def expect(found, wanted):

@@ -13,6 +13,8 @@ import jsonschema
 SOURCE = Path(__file__).resolve().parents[3]
 BUILD = Path(os.environ["RELMQ_BINARY_DIR"])
 PROGRAMS = "relmq", "relmq-publisher", "relmq-consumer", "relmq-dlx"
+FOLDERS = "admin", "common", "consumer", "dlx", "docs", "monitoring", "packaging", "publisher", "rabbit-policies"
+PAGES = "*.md", "examples/*/*.md", "examples/languages/*/*.md", *(f"{folder}/**/*.md" for folder in FOLDERS)
 OTHER_DOCUMENTS = {"emit", "level", "outcome", "body"}  # a member of an answer, a log line, a result and an export
 SELECT = {"sql": "SELECT 1"}
 CHECK = {"name": "c", "expected": SELECT, "found": SELECT}
@@ -39,7 +41,7 @@ def whole(part):
 
 
 def samples():
-    for page in [*SOURCE.glob("*.md"), *SOURCE.glob("docs/**/*.md"), *SOURCE.glob("examples/*/*.md")]:
+    for page in (page for pattern in PAGES for page in SOURCE.glob(pattern)):
         for text in re.findall(r"(?ms)^ *```json\n(.*?)^ *```", page.read_text()):
             part = json.loads("{%s}" % text if text.lstrip().startswith('"') else text)
             if not OTHER_DOCUMENTS & set(part):

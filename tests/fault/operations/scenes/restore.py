@@ -15,7 +15,7 @@ from world import database_options
 
 
 def commands_of_the_manual(heading: str) -> list[list[str]]:
-    page = (releases.ROOT / "docs/BACKUPS.md").read_text(encoding="utf-8")
+    page = (releases.ROOT / "docs/guides/BACKUPS.md").read_text(encoding="utf-8")
     section = page.split(f"\n## {heading}\n")[1].partition("\n## ")[0]
     return [shlex.split(line) for line in re.findall(r"(?m)^    (.*)", section)]
 

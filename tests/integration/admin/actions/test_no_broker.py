@@ -2,10 +2,10 @@
 
 import re
 
+import manual
 import test_parked
 import test_rows
 from actions_rig import CONFIG, Actions
-from rig import SOURCE
 from rows_rig import NoBroker
 
 
@@ -29,8 +29,8 @@ class Parked(test_parked.Cases, NoBroker, Actions):
         self.assertEqual((self.take(), self.parked()), ([], ["a"]))
 
     def test_the_rights_of_the_manual_are_enough(self):
-        manual = (SOURCE / "docs/monitoring/ACTIONS.md").read_text().replace("shop.", self.name + ".")
-        config = self.account(*re.findall("GRANT (.*) TO", manual))
+        grants = manual.section("docs/guides/MONITORING.md", "Grant the rights for actions")
+        config = self.account(*re.findall("GRANT (.*) TO", grants.replace("shop.", self.name + ".")))
         for _ in "the first replay", "and a copy of it":
             self.put("a")
             answer = self.answers(self.start(self.replay_all(), config=config))[0]

@@ -13,6 +13,7 @@ import pika
 from selenium.webdriver import ActionChains, Keys
 from selenium.webdriver.common.by import By
 
+import manual
 from browser import SCREENS
 from system import DEADLINE_S, STACK, eventually, rabbitmqctl, stop
 
@@ -50,17 +51,17 @@ class Shop:
     def create_accounts(self):
         """relmq serve gets only the rights that the manual names."""
         system, stack, user = self.system, os.environ["RELMQ_STACK_DIR"], "relmq_serve"
-        manual = (STACK.parents[2] / "docs/monitoring/ACTIONS.md").read_text()
+        grants = manual.section("docs/guides/MONITORING.md", "Grant the rights for actions")
 
         def as_root(script):
             subprocess.run([STACK, "sql", stack], input=script, text=True, check=True, timeout=DEADLINE_S)
 
         as_root(f"CREATE USER IF NOT EXISTS {user} IDENTIFIED BY '{os.environ['RELMQ_MYSQL_PASSWORD']}';" +
-                "".join(re.findall("GRANT .*;", manual)).replace("shop.", system.mysql["database"] + "."))
+                "".join(re.findall("GRANT .*;", grants)).replace("shop.", system.mysql["database"] + "."))
         system.cleanup.callback(as_root, f"DROP USER {user}")
         rabbitmqctl("add_user", user, os.environ["RELMQ_AMQP_PASSWORD"])
         system.cleanup.callback(rabbitmqctl, "delete_user", user)
-        rights = re.search("-p shop relmq_serve (.*)", manual)[1].replace("^orders", "^(order|mail|stock)")
+        rights = re.search("-p shop relmq_serve (.*)", grants)[1].replace("^orders", "^(order|mail|stock)")
         rabbitmqctl("set_permissions", "-p", system.rabbitmq["vhost"], user, *shlex.split(rights))
         return {"mysql": system.mysql | {"user": user}, "rabbitmq": system.rabbitmq | {"user": user}}
 

@@ -1,7 +1,7 @@
 """The operator's commands with "broker": "none". None of them connects to a broker, or speaks of one."""
 import re
 
-from rig import SOURCE
+import manual
 from shop import HANDLER, Shop
 
 EVENTS = [{"exchange": "shop"}]
@@ -107,8 +107,8 @@ class NoBroker(Shop):
     def account(self, role, usual):
         """Has `usual`, and what the manual adds for the role."""
         user = f"{role}_{self.name[-8:]}"
-        manual = (SOURCE / "docs/WITHOUT_BROKER.md").read_text()
-        rows = re.findall(r"(?m)^\| ([^|]*) \| (`[^|]*) \| ([A-Z, ]+) \|$", manual)
+        text = manual.section("docs/guides/PRODUCTION.md", "Grant by table without a broker")
+        rows = re.findall(r"(?m)^\| ([^|]*) \| (`[^|]*) \| ([A-Z, ]+) \|$", text)
         grants = [(rights, table) for who, tables, rights in rows if role in who
                   for table in re.findall("`(.*?)`", tables)]
         grants += [("SELECT, INSERT, UPDATE, DELETE", table) for table in usual] + [("SELECT", "relmq_schema")]

@@ -6,6 +6,7 @@ import subprocess
 import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
+import manual
 from rig import SOURCE, OnServers
 
 QUEUE = '订单 "a"'
@@ -114,8 +115,8 @@ class Metrics(OnServers):
                  for given, shown in [("0", 0), ("_", -1)]]  # Grafana shows an error for a timeline without a series
         (self.folder / "timeline.yml").write_text(json.dumps({"tests": cases}))
         self.promtool("test", "rules", self.folder / "timeline.yml")
-        manual = (SOURCE / "docs/monitoring/METRICS.md").read_text()
-        self.assertEqual(re.findall(r"(?m)^\| `(relmq_\w+)` \| (\w+)", manual), re.findall(r"# TYPE (\w+) (\w+)", text))
+        table = manual.section("monitoring/README.md", "Metrics")
+        self.assertEqual(re.findall(r"(?m)^\| `(relmq_\w+)` \| (\w+)", table), re.findall(r"# TYPE (\w+) (\w+)", text))
 
     def test_two_instances_write_one_row_a_minute_and_delete_old_rows(self):
         self.call("relmq", "migrate")

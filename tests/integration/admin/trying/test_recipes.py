@@ -1,21 +1,19 @@
-"""docs/RECIPES.md as it is written."""
+"""examples/recipes/README.md as it is written."""
 
 import json
 import os
 import random
-import re
 import runpy
 import subprocess
 import threading
 
+import manual
 from desk import CLIENT, Desk
-from rig import SOON_S, SOURCE
-
-PAGE = (SOURCE / "docs/RECIPES.md").read_text()
+from rig import SOON_S
 
 
 def blocks(heading):
-    return re.findall(r"(?s)```\w+\n(.*?)```", PAGE.split(f"\n## {heading}")[1].split("\n## ")[0])
+    return manual.blocks("examples/recipes/README.md", heading)
 
 
 class Recipes(Desk):
@@ -36,7 +34,7 @@ class Recipes(Desk):
         self.assertEqual(self.sql("SELECT * FROM reports ORDER BY 1"), ["2026-03-01 10:00:00", "2026-03-01 11:00:00"])
 
     def test_a_large_body_outlasts_a_retry_and_goes_with_the_effect(self):
-        table, write, queue = blocks("A body that is too large")
+        table, write, queue = blocks("A body that is too large for a message")
         self.sql(table + "CREATE TABLE documents (body LONGBLOB, n INT DEFAULT 1 UNIQUE);"
                  "INSERT INTO documents (body) VALUES ('in the way')")
         self.configure(publisher={"max_message_bytes": 65536})
@@ -82,7 +80,7 @@ class Recipes(Desk):
                 client.stdout.readline()
 
     def test_a_backfill_beside_writers_misses_and_reorders_nothing(self):
-        triggers, backfill, queue = blocks("A table's changes")
+        triggers, backfill, queue = blocks("A table's changes as messages")
         self.sql("CREATE TABLE customers (id INT PRIMARY KEY, name INT); CREATE TABLE customer_copies LIKE customers;"
                  "CREATE TABLE seen (n SERIAL, id INT, name INT); CREATE TRIGGER seen AFTER INSERT ON customer_copies"
                  " FOR EACH ROW INSERT INTO seen (id, name) VALUES (NEW.id, NEW.name);"

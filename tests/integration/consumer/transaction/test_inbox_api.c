@@ -254,7 +254,7 @@ static int64_t claim_as_handler(MYSQL *c, const char *id)
 	return mysql_query(c, sql) == 0 ? (int64_t) mysql_affected_rows(c) : -1;
 }
 
-/* The statement of docs/INBOX.md. A header that is missing must not look like a duplicate. */
+/* The statement of docs/guides/HANDLERS.md. A header that is missing must not look like a duplicate. */
 Test(inbox_api, the_handlers_statement_counts_alike_under_every_driver)
 {
 	for (int found_rows = 0; found_rows < 2; found_rows++) {

@@ -3,7 +3,6 @@ account has global rights."""
 
 import contextlib
 import json
-import re
 import secrets
 import shutil
 import signal
@@ -13,9 +12,10 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import manual
 import pymysql
 from galera import AS_ROOT, SMALL, reserve_port
-from rig import ENV, SOON_S, SOURCE
+from rig import ENV, SOON_S
 from shop import EFFECTS, Shop
 
 PASSWORD = secrets.token_hex(16)
@@ -138,8 +138,7 @@ class Failover(OwnServers):
         self.stop_all()
 
     def test_the_check_of_the_manual_finds_and_repairs_lost_effects(self):
-        page = (SOURCE / "docs/checks/REPAIR.md").read_text()
-        check = re.search(r'```json\n(\{ "name": "points-arrive".*?)```', page, re.S)[1]
+        check, = manual.blocks("admin/reconcile/repair/README.md", "Find lost messages", "json")
         check = json.loads(check.replace("'points'", "'orders'").replace("1 HOUR", "-1 HOUR"))
         self.configure(publisher={"keep_sent": True}, checks=[check | {"grace": "100ms"}])
         self.lag()

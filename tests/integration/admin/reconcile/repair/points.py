@@ -1,14 +1,16 @@
-"""Orders, and the points that a consumer books for them. The checks are those of docs/checks/REPAIR.md."""
+"""Orders, and the points that a consumer books for them. The checks are those of the manual."""
 
 import json
-import re
 import secrets
 
-from rig import SOURCE, Case, manage
+import manual
+from rig import Case, manage
 
-PAGE = (SOURCE / "docs/checks/REPAIR.md").read_text()
-POINTS, REPEATABLE, ITSELF = (json.loads(text) for text in re.findall(r"```json\n(.*?)```", PAGE, re.S))
-ALLOW_ANOTHER = re.search(r"```sql\n(.*?)```", PAGE, re.S)[1]
+GUIDE = "docs/guides/CHECKS.md"
+POINTS = json.loads(*manual.blocks(GUIDE, "Write a check", "json"))
+REPEATABLE = json.loads(*manual.blocks(GUIDE, "Write the statement", "json"))
+ITSELF = json.loads(*manual.blocks("admin/reconcile/repair/README.md", "Find lost messages", "json"))
+ALLOW_ANOTHER, = manual.blocks(GUIDE, "Act on the outcome", "sql")
 BOOK = "INSERT INTO booked VALUES (:payload.id, :payload.points) ON DUPLICATE KEY UPDATE points = "
 ADDS, SETS = BOOK + "points + VALUES(points)", BOOK + "VALUES(points)"
 YES = ("--repair", "--yes", "--accept-shrunk")

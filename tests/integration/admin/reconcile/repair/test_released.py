@@ -1,4 +1,4 @@
-"""What docs/checks/REPAIR.md says of a consumer of 0.1.0."""
+"""What docs/guides/UPGRADING.md says of a consumer of 0.1.0."""
 
 from pathlib import Path
 from unittest.mock import patch
