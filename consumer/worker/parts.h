@@ -112,6 +112,7 @@ typedef struct relmq__worker_context {
 	bool inbox_seen;
 	bool needs_two, lacks_second; /* a step was once refused its session; the worker waits for it now */
 	unsigned conflicts;
+	unsigned failures;         /* of messages that ran by themselves, in a row */
 	uint64_t passed;           /* transactions that succeeded */
 	relmq__worker_queue queue; /* all deliveries of this worker */
 	relmq_delivery **picked;   /* those that run now or next */

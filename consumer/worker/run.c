@@ -12,6 +12,7 @@
 
 enum {
 	CONFLICTS_FEW = 3,    /* deadlocks in a row before a batch is halved */
+	FAILURES_MANY = 3,    /* of single messages in a row; then a failed batch is not halved */
 	DOUBLINGS_MAX = 7,    /* of the pause of one message after conflicts */
 	DB_FAILURES_MAX = 10, /* of one message until it is charged */
 	STALL_MS = 1000,      /* the most that counts of the time of a first database failure */
@@ -177,6 +178,8 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 	relmq_code code = relmq__transaction_single(&w->transaction, d, &err);
 	if (d->state == RELMQ__DELIVERY_DUPLICATE)
 		relmq__pace_give_back(w);
+	bool failed = d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT;
+	w->failures = failed ? w->failures + 1 : 0;
 	if (code == RELMQ_EDB)
 		note_db_failure(w, d, relmq__now_ms() - began_ms, &err);
 	else if (code != RELMQ_OK)
@@ -218,10 +221,13 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 	bool paused = code == RELMQ_OK && pause_if_asked(w, ds, n);
 	for (size_t i = 0; i < ran; i++)
 		(void) pass_on(w, ds[i]);
+	w->failures = ran > 0 ? 0 : w->failures;
 	if (ran > 0)
 		relmq__worker_succeeded(w);
 	else if (code == RELMQ_EDB)
 		note_batch_db_failure(w, ds, n, &err);
+	else if (!paused && w->failures >= FAILURES_MANY) /* every half would fail, too */
+		isolate(w, ds, n, "");
 	else if (!paused)
 		relmq__worker_queue_halve(ds, n);
 }

@@ -174,6 +174,23 @@ Test(sql_workers, a_failing_statement_is_found_without_halving)
 	effects_in_order(&e);
 }
 
+/* Halving each batch to its end would add about 190 rollbacks. */
+Test(sql_workers, a_batch_is_not_halved_while_every_message_fails)
+{
+	consumer_open(&e,
+	    &(setup){ .consumer = "\"workers\":1,\"batch_time\":\"1m\"",
+	        .queue = "\"max_attempts\":1",
+	        .handler = "{\"kind\":\"sql\",\"statements\":[\"INSERT INTO seen VALUES (LEFT(:msg_id, 1))\"]}" });
+	env_sql(&e, "CREATE TABLE seen (id VARBINARY(99) PRIMARY KEY)");
+	env_sql(&e, "INSERT INTO seen VALUES ('m')");
+	put_numbered(&e, e.queue, 1, 300, 7, NULL);
+	int64_t before = server_count("Com_rollback");
+	proc p = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 300);
+	cr_expect_lt(server_count("Com_rollback") - before, 300 + 60);
+	consumer_stop(&p);
+}
+
 /* Batches of 100 would each run 4 messages, and take back over 3,000 claims in all. */
 Test(sql_workers, a_slow_handler_wastes_few_claims)
 {
