@@ -4,6 +4,7 @@
 
 #include "integration/admin/problems/rig.h"
 #include "support/consumer/testconsumer.h"
+#include "support/env/testreads.h"
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
@@ -333,34 +334,24 @@ static void hold_rows(const char *consumer_name, int rows, int rows_a_key)
 {
 	env_sql(&e,
 	    "INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload, next_attempt_at)"
-	    " WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 99)"
+	    " WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 199)"
 	    " SELECT '%s', 9999 - i DIV %d, CONCAT('m-', i), '', '', '', IF(i %% %d = 0, NOW(6) + INTERVAL 1 DAY, NULL)"
-	    " FROM (SELECT a.i * 100 + b.i AS i FROM n a, n b) numbers WHERE i < %d ORDER BY i",
+	    " FROM (SELECT a.i * 200 + b.i AS i FROM n a, n b) numbers WHERE i < %d ORDER BY i",
 	    consumer_name, rows_a_key, rows_a_key, rows);
-}
-
-static int64_t entries_read(void)
-{
-	char *line =
-	    env_text(&e, "SELECT VARIABLE_VALUE FROM %s.global_status WHERE VARIABLE_NAME = 'Handler_read_next'",
-	        e.db.is_mariadb ? "information_schema" : "performance_schema");
-	int64_t n = strtoll(line, NULL, 10);
-	free(line);
-	return n;
 }
 
 Test(problems, keys_held_behind_the_rows_of_another_queue)
 {
-	configure("\"on_retry\":\"hold_key\",\"name\":\"shop\",", "\"keys_held\":\"300ms\"");
-	hold_rows("other", 10000, 1);
+	start_consumer("\"on_retry\":\"hold_key\",\"name\":\"shop\",", "\"keys_held\":\"300ms\"");
+	hold_rows("other", 40000, 10);
 	for (int rows = 20; rows <= 2000; rows *= 100) { /* fewer and more than status samples */
 		env_sql(&e, "DELETE FROM message_deferred WHERE consumer = 'shop'");
 		hold_rows("shop", rows, 10);
 		problem_begins(&e, "keys-held", e.queue);
-		int64_t before = entries_read();
+		int64_t before = rows_read(&e);
 		problem_begins(&e, "keys-held", e.queue);
 		problem_says("key 9999 waits for message m-0 ");
-		cr_expect_lt(entries_read() - before, 10000, "status has read past the other queue's rows");
+		cr_expect_lt(rows_read(&e) - before, 40000, "status has read past the other queue's rows");
 	}
 }
 
