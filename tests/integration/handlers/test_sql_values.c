@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "support/handlers/testsql.h"
+#include "support/outbox/testoutbox.h"
 
 TestSuite(sql_values, .init = sql_open, .fini = sql_close, .timeout = 120);
 
@@ -262,8 +263,10 @@ Test(sql_values, a_number_that_other_code_may_match_with_text_is_told)
 	run_sql("CREATE PROCEDURE indirect () CALL by_code(0)");
 	run_sql("CREATE PROCEDURE by_id () IF @a IS NOT NULL AND @a > 0 THEN"
 	        " UPDATE coupons c SET code = @a WHERE @a = c.id OR `id` IN (@a); END IF");
-	run_sql("CREATE TRIGGER signs BEFORE INSERT ON notes FOR EACH ROW SET NEW.actor = @actor");
-	run_sql("CREATE TRIGGER redeems AFTER DELETE ON notes FOR EACH ROW DELETE FROM coupons WHERE @t <=> code");
+	env owner = { .settings.mysql = settings }; /* with a binary log, MySQL asks for SUPER */
+	admin_sql(&owner, "CREATE TRIGGER signs BEFORE INSERT ON notes FOR EACH ROW SET NEW.actor = @actor");
+	admin_sql(
+	    &owner, "CREATE TRIGGER redeems AFTER DELETE ON notes FOR EACH ROW DELETE FROM coupons WHERE @t <=> code");
 	for (size_t i = 0; i < COUNT(told); i++) {
 		expect_caveat(told[i], "{\"a\":42}", true);
 		expect_caveat(told[i], "{\"a\":\"42\"}", false);
