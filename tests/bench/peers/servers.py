@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 import threading
@@ -71,10 +72,20 @@ def server_pid(name):
     return int((STACK / "run" / f"{name}.pid").read_text())
 
 
+def purge_progress() -> tuple[int, int]:
+    """The next transaction's number, and the number below which all is purged, or 0 while InnoDB is at work."""
+    status = sql("SHOW ENGINE INNODB STATUS")[2]
+    found = re.search(r"Trx id counter (\d+)\nPurge done for trx's n:o < (\d+).*? state: (.*)", status)
+    if not found:
+        raise Failure("SHOW ENGINE INNODB STATUS does not say how far the purge is")
+    return int(found[1]), int(found[2]) if "idle" in found[3] else 0
+
+
 def await_purge():
     """Waits until InnoDB has removed the deleted rows, so that whoever deleted them pays for it."""
     deadline = time.monotonic() + STILL_S
-    while innodb_count("trx_rseg_history_len") > 2:
+    began = purge_progress()[0]  # MySQL shortens its history only after every 128th batch
+    while innodb_count("trx_rseg_history_len") > 2 and (is_mariadb() or purge_progress()[1] < began):
         if time.monotonic() > deadline:
             raise Failure(f"not finished: InnoDB still purges after {STILL_S} s")
         time.sleep(0.05)
