@@ -336,9 +336,9 @@ inline read_list(key)
 	od
 }
 
-/* consumer/held_keys/lists.c:take_locked: a list is taken from its first row or not at all. A message that has failed
- * before runs by itself (consumer/held_keys/lists.c:choose). Later rows have no due time
- * (consumer/held_keys/lists.c:clear_misplaced_due_times). */
+/* consumer/held_keys/lists.c:lease: a list is taken from its first row or not at all. A message that has failed
+ * before runs by itself (consumer/held_keys/lists_choose.c:choose). Later rows have no due time
+ * (consumer/held_keys/lists_choose.c:clear_misplaced_due_times). */
 inline take(c, key)
 {
 	read_list(key);
