@@ -53,6 +53,8 @@ class Calls(Case):
             self.addCleanup(listener.close)
         for table in "message_outbox", "message_deferred", "relmq_consumer", "relmq_layout":
             self.ask(f"DELETE FROM {table}")
+        # A test may end while a duplicate still waits, and under the next test's inbox name that is a new message.
+        manage("DELETE", f"queues/{self.name}/work/contents")
 
     def configure(self, concurrency, consumer=None, alerts=None, handler=None, **keys):
         queue = {"queue": "work", "name": self.inbox, "handler": self.service.handler() | (handler or {}),
