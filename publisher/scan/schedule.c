@@ -6,7 +6,8 @@
 
 enum {
 	SCAN_ROWS = 500, /* rows that a cheap scan hands out at most */
-	POLL_MIN_MS = 1, /* pause after a scan that found less than half of the wanted rows */
+	POLL_MIN_MS = 1, /* pause after a scan that found nothing */
+	GATHER_MS = 2,   /* the same after less than half of the wanted rows: each scan and confirm has a fixed cost */
 	IDLE_PART = 8,   /* the pause grows by this part of the time since a scan last found rows */
 	CHEAP_US = 1000, /* of a scan's time, which do not lengthen the pause */
 	/* the pause is at least this multiple of the scan's time, reduced by the share of wanted rows found */
@@ -91,7 +92,7 @@ void relmq__schedule_pause(
 		t->active_ms = t->scanned_ms;
 	if (moved > 0 && ring == moved * RELMQ__RING_INSERT) /* a row for each ring: more scans would find nothing */
 		sleep_ms = t->poll_max_ms;
-	t->insert_ms = t->scanned_ms + (moved < want / 2 ? longer(POLL_MIN_MS, cost_ms) : 0);
+	t->insert_ms = t->scanned_ms + (moved < want / 2 ? longer(moved > 0 ? GATHER_MS : POLL_MIN_MS, cost_ms) : 0);
 	t->maybe_ms = moved < want / 2 ? longer(t->insert_ms, t->scanned_ms + pause_ms) : t->insert_ms;
 	t->silent_ms = moved < want / 2 ? longer(t->maybe_ms, t->scanned_ms + sleep_ms) : t->insert_ms;
 }

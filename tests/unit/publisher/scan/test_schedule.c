@@ -28,10 +28,11 @@ static int64_t pause_after(int64_t now_ms, int64_t cost_us, size_t found)
 Test(schedule, the_pause_grows_with_the_lull_and_ends_with_it)
 {
 	cr_expect_eq(pause_after(1000, CHEAP_US, WANT / 2), 0);
-	cr_expect_eq(pause_after(1000, CHEAP_US, 1), 1);
+	cr_expect_eq(pause_after(1000, CHEAP_US, 1), 2);
+	cr_expect_eq(pause_after(1002, CHEAP_US, 0), 1);
 	cr_expect_eq(pause_after(1080, CHEAP_US, 0), 11);
 	cr_expect_eq(pause_after(9000, CHEAP_US, 0), POLL_MAX_MS);
-	cr_expect_eq(pause_after(9050, CHEAP_US, 1), 1);
+	cr_expect_eq(pause_after(9050, CHEAP_US, 1), 2);
 }
 
 Test(schedule, a_costly_scan_leaves_the_database_time_for_others)
@@ -66,9 +67,9 @@ Test(schedule, a_silent_doorbell_lengthens_the_pause_to_a_second)
 Test(schedule, only_a_row_for_each_ring_spares_the_quick_scans)
 {
 	cr_expect_eq(silence_after(1000, CHEAP_US, 2, 2 * RELMQ__RING_INSERT), POLL_MAX_MS);
-	cr_expect_eq(silence_after(1100, CHEAP_US, 1, 2 * RELMQ__RING_INSERT), 1);
-	cr_expect_eq(silence_after(1200, CHEAP_US, 3, 2 * RELMQ__RING_INSERT), 1);
-	cr_expect_eq(silence_after(1300, CHEAP_US, 1, RELMQ__RING_INSERT + RELMQ__RING_MAYBE), 1);
+	cr_expect_eq(silence_after(1100, CHEAP_US, 1, 2 * RELMQ__RING_INSERT), 2);
+	cr_expect_eq(silence_after(1200, CHEAP_US, 3, 2 * RELMQ__RING_INSERT), 2);
+	cr_expect_eq(silence_after(1300, CHEAP_US, 1, RELMQ__RING_INSERT + RELMQ__RING_MAYBE), 2);
 	cr_expect_eq(
 	    silence_after(1400, CHEAP_US, WANT, WANT * RELMQ__RING_INSERT), 0, "a full scan leaves rows behind");
 }
