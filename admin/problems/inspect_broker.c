@@ -4,9 +4,12 @@
  * slow. The time of the answer shows a slow leader. Only basic.get tells the first two apart, but a message that it
  * takes counts as delivered. So basic.get never goes to a work queue, where deliveries count towards parking, and goes
  * to a retry tier or parking queue only directly after a prompt count of 0. */
+#include <pthread.h>
+
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/loops.h"
 #include "mq/topology.h"
 
 enum { LEADER_WAIT_MS = 250 }; /* after this time RabbitMQ gives up on the leader and reports 0 */
@@ -96,19 +99,33 @@ static void each_ladder_queue(visit *v, relmq__snapshot *s, void (*ask)(visit *,
 	}
 }
 
-static void check_policies(relmq__snapshot *s)
+typedef struct policy_job {
+	relmq__snapshot *s;
+	relmq__known broker; /* a copy, because the counts may change the snapshot's */
+} policy_job;
+
+static void check_policies(const policy_job *job)
 {
+	relmq__snapshot *s = job->s;
+	bool is_up = job->broker.known;
 	int64_t deadline_ms = relmq__now_ms() + s->settings->rabbitmq.connect_timeout_ms;
-	json_t *all =
-	    s->broker.known ? relmq__policies_list(&s->settings->rabbitmq, s->queue_count, deadline_ms) : NULL;
+	json_t *all = is_up ? relmq__policies_list(&s->settings->rabbitmq, s->queue_count, deadline_ms) : NULL;
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
-		if (q->ladder != NULL && s->broker.known)
+		if (q->ladder != NULL && is_up)
 			relmq__policies_check(&s->settings->rabbitmq, q->ladder, all, deadline_ms, &q->policies);
 		else
 			(void) snprintf(q->policies.text, sizeof(q->policies.text), "%s",
-			    s->broker.known ? "dlx.queues does not name the queue" : s->broker.why);
+			    is_up ? "dlx.queues does not name the queue" : job->broker.why);
 	}
 	json_decref(all);
+}
+
+static void *run_policy_job(void *job)
+{
+	relmq__loop_begin("policy inspector");
+	check_policies(job);
+	relmq__loop_end();
+	return NULL;
 }
 
 /* A broker that is known to be down is not waited for again. */
@@ -142,11 +159,19 @@ void relmq__inspect_further_queues(relmq__snapshot *s)
 void relmq__inspect_broker(relmq__snapshot *s)
 {
 	visit v;
+	pthread_t thread;
 	begin(&v, s, true);
+	policy_job job = { s, s->broker };
+	bool started = pthread_create(&thread, NULL, run_policy_job, &job) == 0;
 	for (size_t i = 0; i < s->queue_count; i++)
 		count(&v, &s->queues[i].work);
 	each_ladder_queue(&v, s, count);
 	each_ladder_queue(&v, s, confirm_empty); /* last, because one queue without a leader can use up the time */
 	relmq__conn_close(&v.conn, true);
-	check_policies(s);
+	relmq__loop_unwatched(true);
+	if (started)
+		(void) pthread_join(thread, NULL);
+	else
+		check_policies(&job);
+	relmq__loop_unwatched(false);
 }

@@ -8,8 +8,10 @@
 #include "schema/migrate.h"
 
 enum {
-	ENTRIES_MAX = 100000, /* of the index `due`, for each count */
-	FIRST_ROWS_MAX = 2000,
+	ENTRIES_MAX = 100000,  /* of the index `due`, for each count */
+	FIRST_ROWS_MAX = 2000, /* of a queue; each costs a few lookups, so many queues share FIRST_ROWS_ALL */
+	FIRST_ROWS_LEAST = 100,
+	FIRST_ROWS_ALL = 30000,
 	HELD_MAX = 10000,
 	FULL_COUNTS_MS = 400, /* after this time the counts end at RELMQ__ROWS_SAMPLED */
 	ALL_MS = 2500         /* and after this time no further queue is counted */
@@ -31,6 +33,7 @@ typedef struct reading {
 	relmq__db *db;
 	const relmq__snapshot *s;
 	bool has_failures; /* message_failure can be read */
+	int first_rows;    /* looked at, of each queue */
 	relmq__buf name, sql;
 } reading;
 
@@ -75,24 +78,24 @@ static void write_counts(reading *r, int most)
 	relmq__buf_addf(&r->sql,
 	    ", (SELECT SUM(starts > 0) FROM (" ROWS_OF("starts") "next_attempt_at > NOW(6)"
 	                                                         " ORDER BY next_attempt_at LIMIT %d) AS sample)",
-	    name, FIRST_ROWS_MAX);
+	    name, r->first_rows);
 	relmq__buf_addf(&r->sql,
 	    ", " COUNT_OF("SELECT 1 FROM " FIRST_ROWS " STRAIGHT_JOIN message_deferred b FORCE INDEX (PRIMARY)"
 	                  " ON " BEHIND_IT " LIMIT %d"),
-	    name, FIRST_ROWS_MAX, most < HELD_MAX ? most : HELD_MAX);
+	    name, r->first_rows, most < HELD_MAX ? most : HELD_MAX);
 }
 
 /* While it is not known which of the rows behind a first one are held, none of them counts as waiting. */
-static void take_counts(relmq__seen_lists *out, const int64_t n[COUNTS], int most)
+static void take_counts(relmq__seen_lists *out, const int64_t n[COUNTS], int most, int first_rows)
 {
-	bool cut = n[HELD] >= (most < HELD_MAX ? most : HELD_MAX) ||
-	    (n[BEHIND] > n[HELD] && n[LATER] >= (most < FIRST_ROWS_MAX ? most : FIRST_ROWS_MAX));
+	int64_t seen = relmq__earlier(most, first_rows);
+	bool cut = n[HELD] >= (most < HELD_MAX ? most : HELD_MAX) || (n[BEHIND] > n[HELD] && n[LATER] >= seen);
 	int64_t next_in_line = cut || n[BEHIND] < n[HELD] ? 0 : n[BEHIND] - n[HELD];
 	out->waiting = (relmq__amount){ n[DUE] + next_in_line, cut || n[DUE] >= most || n[BEHIND] >= most };
-	out->running = (relmq__amount){ n[RUNNING], n[RUNNING] >= FIRST_ROWS_MAX };
+	out->running = (relmq__amount){ n[RUNNING], n[RUNNING] >= first_rows };
 	out->retrying = (relmq__amount){ n[LATER] > n[RUNNING] ? n[LATER] - n[RUNNING] : 0, n[LATER] >= most };
 	out->held = (relmq__amount){ n[HELD], cut };
-	out->all_first_rows = n[DUE] + n[LATER] < (most < FIRST_ROWS_MAX ? most : FIRST_ROWS_MAX);
+	out->all_first_rows = n[DUE] + n[LATER] < seen;
 }
 
 static relmq_code count(reading *r, relmq__seen_lists *out, int most, relmq_error *err)
@@ -105,7 +108,7 @@ static relmq_code count(reading *r, relmq__seen_lists *out, int most, relmq_erro
 	for (int i = 0; row != NULL && i < COUNTS; i++)
 		numbers[i] = relmq__field_number(row[i]);
 	mysql_free_result(res);
-	take_counts(out, numbers, most);
+	take_counts(out, numbers, most, r->first_rows);
 	return code;
 }
 
@@ -121,7 +124,7 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 	    " FROM " FIRST_ROWS " WHERE (%d AND f.business_key <> f.msg_id)"
 	    " OR (SELECT 1 FROM message_deferred b FORCE INDEX (PRIMARY) WHERE " BEHIND_IT " LIMIT 1)"
 	    " ORDER BY since LIMIT 1",
-	    r->has_failures ? FIRST_FAILURE : "NULL", r->name.data, FIRST_ROWS_MAX, holds_keys);
+	    r->has_failures ? FIRST_FAILURE : "NULL", r->name.data, r->first_rows, holds_keys);
 	return relmq__inspect_messages(r->db, &r->sql, &q->held, err);
 }
 
@@ -136,7 +139,7 @@ static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_erro
 	    " WHERE f.business_key IN (f.msg_id, CONCAT(f.msg_id, '/')) AND LOCATE('x-relmq-key', f.headers) > 0"
 	    " AND LOCATE(CONCAT('x-relmq-keyS', X'000000', CHAR(LENGTH(f.business_key)), f.business_key), f.headers) = 0"
 	    " LIMIT 1",
-	    r->name.data, FIRST_ROWS_MAX);
+	    r->name.data, r->first_rows);
 	return relmq__inspect_messages(r->db, &r->sql, &q->retrying, err);
 }
 
@@ -162,10 +165,20 @@ static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms,
 	return code == RELMQ_OK ? find_held_key(r, q, err) : code;
 }
 
+static int first_rows_of_each(const relmq__snapshot *s)
+{
+	const relmq__seen_queue *q;
+	int with_many = 0;
+	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++)
+		with_many += q->progress.deferred.count >= RELMQ__ROWS_SAMPLED;
+	int share = with_many > 0 ? FIRST_ROWS_ALL / with_many : FIRST_ROWS_MAX;
+	return share > FIRST_ROWS_MAX ? FIRST_ROWS_MAX : share > FIRST_ROWS_LEAST ? share : FIRST_ROWS_LEAST;
+}
+
 void relmq__inspect_lists(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	reading r = { .db = db, .s = s };
+	reading r = { .db = db, .s = s, .first_rows = first_rows_of_each(s) };
 	relmq__seen_queue *q;
 	int64_t began_ms = relmq__now_ms();
 	if (s->oldest_deferred_us != -1 &&
