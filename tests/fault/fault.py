@@ -154,6 +154,8 @@ def read_arguments():
     parser.add_argument("--pipelined", action="store_true", help="that ordering; a refusal may then change the order")
     parser.add_argument("--partitions", action="store_true",
                         help="consumers share the queues, come and go, and resize them (not with --saga)")
+    parser.add_argument("--with-operations", action="store_true",
+                        help="also rolling deploys, restart loops, pauses and outages of the service (not with --saga)")
     parser.add_argument("--doorbell", action="store_true", help="the binary log wakes the relays")
     parser.add_argument("--replica", action="store_true", help="a second database server, and planned switchovers")
     parser.add_argument("--rate", type=int, help="messages a second that are written (600; --saga: 100)")
@@ -178,6 +180,8 @@ def read_arguments():
         parser.error("sagas need all indexes: leave out --one-index")
     if args.saga and args.partitions:
         parser.error("the sagas' queues have no partitions: leave out --partitions")
+    if args.saga and args.with_operations:
+        parser.error("the sagas' run has no deploys: leave out --with-operations")
     if args.no_broker and (args.partitions or "nodes" in given):
         parser.error("--nodes and --partitions need a broker: leave out --no-broker")
     if args.fail_points and (args.saga or not (args.no_broker or args.operations)):

@@ -13,6 +13,7 @@ from check_status import Progress
 from faults import RELAY_POINTS, Fault
 from partitions import COUNTS, Partitions
 from rig.servers import Failed
+from with_operations import Operations
 from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, ladders
 
 WRITERS = ("writer-c", "writer-python", "writer-php", "writer-calls")
@@ -105,7 +106,11 @@ class MessageWorld(World):
         if args.one_index:
             self.tool("relmq", "migrate", "--to", "7", "--indexes", "needed")
         self._start_writers(args.rate)
-        self._start_daemons(args.partitions, ladders(self.QUEUES))
+        consumers = self._start_daemons(args.partitions, ladders(self.QUEUES))
+        if args.partitions:
+            self.partitions = Partitions(self, consumers)
+        if args.with_operations:
+            self.operations = Operations(self, consumers, args.seed)
 
     def _prepare(self, dlx):
         with open(os.path.join(HERE, "application/schema.sql"), encoding="utf-8") as file:
@@ -128,6 +133,7 @@ class MessageWorld(World):
             self._run(name, [*command, name, str(each)], RELMQ_MYSQL_PORT=self._writer_port(name))
 
     def _start_daemons(self, partitioned, dlx):
+        """Returns the names of each queue's consumers."""
         sink = [PYTHON, os.path.join(HERE, "application/sink.py"), self.path("sink.db"), self.path("mended")]
         documents = {"queue": "documents", "max_attempts": 8, "handler_timeout": "5s",
                      "handler": {"kind": "exec", "command": sink}}
@@ -141,9 +147,7 @@ class MessageWorld(World):
         shared = {"partitions": COUNTS[0]} if partitioned else {}
         for name, queue in queues.items():
             self._run_daemon(name, "relmq-consumer", consumer={"queues": [queue | shared]}, dlx=dlx)
-        if partitioned:
-            self.partitions = Partitions(self, {queue: sorted(name for name in queues if name.startswith(queue))
-                                                for queue in self.QUEUES})
+        return {queue: sorted(name for name in queues if name.startswith(queue)) for queue in self.QUEUES}
 
     def _start_service(self) -> str:
         """The driver stays bound to the port, so that nothing else can get it while the service is killed."""

@@ -57,7 +57,8 @@ class Partitions:
             self.await_resize()
         self.wanted = count
         for name in self.consumers:
-            self.world.reconfigure(name, partitions=count)
+            with self.world.configuration(name) as config:
+                config["consumer"]["queues"][0]["partitions"] = count
             self.world.programs[name].strike(signal.SIGTERM)
             self.world.sleep(seconds / len(self.consumers))
 

@@ -1,6 +1,7 @@
 """world.py - what every fault run has: servers, proxy, relmq's programs and an operator's tools.
 This module knows how relmq is configured, and nothing about faults and results."""
 import collections
+import contextlib
 import json
 import os
 import shutil
@@ -8,6 +9,7 @@ import signal
 import subprocess
 import threading
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import check_status
@@ -90,6 +92,7 @@ class World:
 
     CALLS = ()  # faults that need calls to be open
     partitions = None  # a partitions.Partitions
+    operations = None  # a with_operations.Operations
 
     def __init__(self, args):
         self.folder = folder = args.folder
@@ -101,6 +104,7 @@ class World:
         self.tries_at = collections.Counter()
         self.over = threading.Event()  # no new fault begins, and running faults end now
         self.hands = threading.Lock()  # held while an operator's action changes the queues
+        self.editing = threading.Lock()  # held while a configuration file changes
         self.said = open(os.path.join(folder, "servers.log"), "a", encoding="utf-8")
         self.disk = SmallDisk(os.path.join(folder, "stack", "mysql"))
         self.proxy = Proxy()
@@ -189,13 +193,13 @@ class World:
 
     # --- what a person does
 
-    def reconfigure(self, name: str, **keys: object) -> None:
-        """Sets keys of a consumer's queues, for its next start."""
-        with open(self.path(name + ".json"), encoding="utf-8") as file:
-            config = json.load(file)
-        for queue in config["consumer"]["queues"]:
-            queue.update(keys)
-        self._write_config(name, config)
+    @contextlib.contextmanager
+    def configuration(self, name: str) -> Iterator[dict]:
+        """A program's configuration, to be changed for its next start."""
+        with self.editing:
+            config = json.loads(Path(self.path(name + ".json")).read_text(encoding="utf-8"))
+            yield config
+            self._write_config(name, config)
 
     def path(self, name):
         return os.path.join(self.folder, name)
@@ -253,6 +257,7 @@ class World:
     def evidence(self) -> dict[str, int]:
         """How often the things happened that the run's options are about. A run proves nothing while one is 0."""
         seen = self.partitions.evidence() if self.partitions else {}
+        seen |= self.operations.evidence() if self.operations else {}
         if self.doorbell:
             relays = [name for name in self.programs if name.startswith("relay")]
             seen["times a relay began to follow the binary log"] = self.count_in_logs(relays, "the binary log wakes")

@@ -3,9 +3,11 @@
 
 A call has its effect just before its answer, also if the caller has gone by then. The effect is a line of
 calls.log, as check_calls.Call describes it. While the file `hold` exists, no call ends, and the file `held` has the
-number of open calls of each caller. When the file `mended` exists, the messages that always failed succeed."""
+number of open calls of each caller. When the file `mended` exists, the messages that always failed succeed. While
+the file `outage` exists, each call is answered at once with the status in it."""
 import asyncio
 import collections
+import contextlib
 import json
 import os
 import random
@@ -30,6 +32,9 @@ async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, log
     request, *lines = (await reader.readuntil(b"\r\n\r\n")).decode().split("\r\n")
     headers = {name.lower(): value for name, _, value in (line.partition(": ") for line in lines)}
     body = json.loads(await reader.readexactly(int(headers["content-length"])))
+    with contextlib.suppress(FileNotFoundError):
+        writer.write(f"HTTP/1.1 {Path('outage').read_text('ascii')} -\r\nContent-Length: 0\r\n\r\n".encode())
+        return
     caller, begun = request.split()[1][1:], time.monotonic()
     open_calls[caller] += 1
     await asyncio.sleep(random.uniform(*SECONDS))
