@@ -1,4 +1,5 @@
 /* configuration_page.c - prints docs/CONFIGURATION.md again: its introduction, then the tables of keys. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +10,15 @@
 
 static const char marker[] =
     "<!-- The rest is made from the table of keys by: cmake --build build/dev --target configuration-page -->\n";
+
+enum { PATH_BYTES = 4095 /* the introduction says this once for all paths */, MAX_SECTIONS = 64 };
+
+/* The sections that have been printed. */
+static struct section {
+	char path[256];
+	const relmq__config_key *table;
+} sections[MAX_SECTIONS];
+static size_t section_count;
 
 static const char *type_name(const relmq__config_key *k)
 {
@@ -96,6 +106,19 @@ static void print_range(const relmq__config_key *k)
 	}
 }
 
+/* The range of a duration or a choice shows its type. */
+static void print_values(const relmq__config_key *k)
+{
+	if (k->type == RELMQ__CONFIG_BOOL || (k->type == RELMQ__CONFIG_PATH && k->min == 0 && k->max == PATH_BYTES)) {
+		(void) printf("%s", type_name(k));
+		return;
+	}
+	if (k->type != RELMQ__CONFIG_CHOICE && k->type != RELMQ__CONFIG_DURATION &&
+	    k->type != RELMQ__CONFIG_DURATION_TEXT)
+		(void) printf("%s, ", type_name(k));
+	print_range(k);
+}
+
 static const char *help_of(const relmq__config_key *k)
 {
 	if (k->help == NULL || strchr(k->help, '|') != NULL) {
@@ -114,30 +137,105 @@ static const char *deploy_of(const relmq__config_key *k)
 	return k->deploy;
 }
 
-static void print_rows(const relmq__config_key *table, const char *parent)
+static bool has_row(const relmq__config_key *k, bool top)
 {
-	bool deploys = false, top = parent[0] == '\0';
+	return k->type != RELMQ__CONFIG_SECRET && k->type != RELMQ__CONFIG_OBJECT &&
+	    !(top && k->type == RELMQ__CONFIG_LIST);
+}
+
+static bool same_text(const char *a, const char *b)
+{
+	return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+/* Does the section `earlier`, which may be NULL, have a row that says the same as that of `k`? */
+static bool is_repeated(const relmq__config_key *k, const struct section *earlier)
+{
+	if (earlier == NULL || !has_row(k, false))
+		return false;
+	for (const relmq__config_key *e = earlier->table; e->key != NULL; e++)
+		if (same_text(e->key, k->key))
+			return e->type == k->type && e->min == k->min && e->max == k->max && e->flags == k->flags &&
+			    e->choices == k->choices && e->sub == k->sub && same_text(e->fallback, k->fallback) &&
+			    same_text(e->help, k->help) && same_text(e->deploy, k->deploy);
+	return false;
+}
+
+/* The first printed section that has most of the rows of `table`, or NULL. */
+static const struct section *find_original(const relmq__config_key *table)
+{
+	for (const struct section *s = sections; s < sections + section_count; s++) {
+		size_t rows = 0, repeated = 0;
+		for (const relmq__config_key *k = table; k->key != NULL; k++) {
+			rows += has_row(k, false) ? 1 : 0;
+			repeated += is_repeated(k, s) ? 1 : 0;
+		}
+		if (2 * repeated > rows)
+			return s;
+	}
+	return NULL;
+}
+
+static void print_name(const relmq__config_key *k, const char *parent)
+{
+	char path[320], variable[RELMQ__VARIABLE_SIZE];
+	(void) snprintf(path, sizeof(path), "%.255s%s%.50s", parent, parent[0] == '\0' ? "" : ".", k->key);
+	(void) printf("| `%s`", k->key);
+	if (relmq__config_variable(path, variable))
+		(void) printf("<br>`%s`", variable);
+	(void) printf(" |");
+}
+
+/* Prints the rows that `original` does not have, if there are any. */
+static void print_rows(const relmq__config_key *table, const char *parent, const struct section *original)
+{
+	bool deploys = false, begun = false, top = parent[0] == '\0';
 	for (const relmq__config_key *k = table; !top && k->key != NULL; k++)
 		deploys = deploys || k->deploy != NULL;
-	(void) printf("| Key | Type | Default | Range | Meaning |%s\n|---|---|---|---|---|%s\n",
-	    deploys ? " A change in a rolling deploy |" : "", deploys ? "---|" : "");
 	for (const relmq__config_key *k = table; k->key != NULL; k++) {
-		if (k->type == RELMQ__CONFIG_SECRET || k->type == RELMQ__CONFIG_OBJECT ||
-		    (top && k->type == RELMQ__CONFIG_LIST))
+		if (!has_row(k, top) || is_repeated(k, original))
 			continue;
-		char path[320], variable[RELMQ__VARIABLE_SIZE];
-		(void) snprintf(path, sizeof(path), "%.255s%s%.50s", parent, top ? "" : ".", k->key);
-		(void) printf("| `%s`", k->key);
-		if (relmq__config_variable(path, variable))
-			(void) printf("<br>`%s`", variable);
-		(void) printf(" | %s | ", type_name(k));
+		if (!begun)
+			(void) printf("\n| Key | Default | Values | Meaning |%s\n|---|---|---|---|%s\n",
+			    deploys ? " A change in a rolling deploy |" : "", deploys ? "---|" : "");
+		begun = true;
+		print_name(k, parent);
+		(void) printf(" ");
 		print_default(k);
 		(void) printf(" | ");
-		print_range(k);
+		print_values(k);
 		(void) printf(" | %s. |", help_of(k));
 		if (deploys)
 			(void) printf(" %s |", deploy_of(k));
 		(void) printf("\n");
+	}
+}
+
+/* Each name keeps a row, because packaging/release.sh reads the keys of a release from these tables. */
+static void print_repeated(const relmq__config_key *table, const char *parent, const struct section *original)
+{
+	(void) printf("\nThese keys are as in [`%s`](#", original->path);
+	for (const char *c = original->path; *c != '\0'; c++)
+		if (isalnum((unsigned char) *c) || *c == '_')
+			(void) putchar(*c);
+	(void) printf("):\n\n| Key |\n|---|\n");
+	for (const relmq__config_key *k = table; k->key != NULL; k++)
+		if (is_repeated(k, original)) {
+			print_name(k, parent);
+			(void) printf("\n");
+		}
+}
+
+static void print_keys(const relmq__config_key *table, const char *path)
+{
+	const struct section *original = find_original(table);
+	print_rows(table, path, original);
+	if (original != NULL) {
+		print_repeated(table, path, original);
+	} else if (section_count < MAX_SECTIONS) {
+		struct section *s = &sections[section_count++];
+		(void) snprintf(s->path, sizeof(s->path), "%s", path);
+		s->table = table;
 	}
 }
 
@@ -152,11 +250,12 @@ static void print_sections(const relmq__config_key *table, const char *parent)
 		char path[256];
 		(void) snprintf(
 		    path, sizeof(path), "%.200s%s%.50s%s", parent, top ? "" : ".", k->key, object != k ? "[]" : "");
-		(void) printf("\n%s `%s`\n\n%s.\n\n", top ? "##" : "###", path,
-		    object != k && !top ? "Each object of the list has these keys" : help_of(k));
+		(void) printf("\n%s `%s`\n", top ? "##" : "###", path);
+		if (object == k || top) /* any other list has its help in its row */
+			(void) printf("\n%s.\n", help_of(k));
 		if (object == k && k->deploy != NULL)
-			(void) printf("A change of any key below it in a rolling deploy: %s.\n\n", k->deploy);
-		print_rows(object->sub, path);
+			(void) printf("\nA change of any key below it in a rolling deploy: %s.\n", k->deploy);
+		print_keys(object->sub, path);
 		print_sections(object->sub, path);
 	}
 }
@@ -178,8 +277,8 @@ int main(int argc, char **argv)
 		(void) fprintf(stderr, "usage: print_configuration_page PAGE, which has the line %s", marker);
 		return EXIT_FAILURE;
 	}
-	(void) printf("\n## Outside the sections\n\n");
-	print_rows(relmq__settings_keys, "");
+	(void) printf("\n## Outside the sections\n");
+	print_rows(relmq__settings_keys, "", NULL);
 	print_sections(relmq__settings_keys, "");
 	return fflush(stdout) == 0 && !ferror(stdout) ? EXIT_SUCCESS : EXIT_FAILURE;
 }
