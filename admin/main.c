@@ -402,7 +402,7 @@ static const relmq__manual manual = {
 	    "into the table message_outbox within its own transaction, relmq-publisher sends it to the broker, and "
 	    "relmq-consumer gives it its effect.\n"
 	    "The program relmq is the operator's tool. It creates the tables, reports problems, follows messages, "
-	    "mends rows and sagas, and compares the data of two systems. relmq-dlx manages parked messages.\n"
+	    "fixes rows and sagas, and compares the data of two systems. relmq-dlx manages parked messages.\n"
 	    "For a small installation, \"relmq run\" does the work of relmq-publisher, relmq-consumer and \"relmq serve\" "
 	    "in one process.",
 	.examples = examples,

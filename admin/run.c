@@ -26,7 +26,7 @@ static part parts[] = {
 static size_t wanted, started;
 static const relmq__settings *settings;
 
-/* A part that ends has met an error that no waiting mends. The others end with it, so that a supervisor notices. */
+/* A part that ends has met an error that no waiting fixes. The others end with it, so that a supervisor notices. */
 static void *run_part(void *arg)
 {
 	part *p = arg;

@@ -77,7 +77,7 @@ compile() {
 check() {
 	echo "package: running lintian"
 	XDG_CACHE_HOME=$TMPDIR lintian --no-cfg --no-user-dirs --allow-root --fail-on error,warning "$out.work"/*.deb ||
-		die "lintian refuses the packages in $out.work: mend the cause, or give a reason in debian/*lintian-overrides"
+		die "lintian refuses the packages in $out.work: fix the cause, or give a reason in debian/*lintian-overrides"
 }
 
 commit='' out=build/package print_version=false

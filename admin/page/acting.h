@@ -37,7 +37,7 @@ typedef struct relmq__page_draft {
 	const char *user;
 	const relmq__opened *message;  /* of an edit */
 	const relmq__buf *typed;       /* the text in its box */
-	const relmq__preview *preview; /* NULL: the person has yet to fill in a form, or to mend `error` */
+	const relmq__preview *preview; /* NULL: the person has yet to fill in a form, or to fix `error` */
 	const char *plan, *token, *error;
 } relmq__page_draft;
 

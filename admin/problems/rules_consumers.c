@@ -53,7 +53,7 @@ void relmq__find_ids_reused(relmq__evaluation *j)
 	relmq__age_text(age_ms > 0 ? age_ms / 1000 : 0, age);
 	relmq__evaluation_trace(j, r->reuse.msg_id, strlen(r->reuse.msg_id));
 	relmq__evaluation_yes(j, 0,
-	    "%llu so far, the last %s ago with the id %s; mend the writer, and send them again with ids of their own",
+	    "%llu so far, the last %s ago with the id %s; fix the writer, and send them again with ids of their own",
 	    (unsigned long long) r->total.ids_reused, age, r->reuse.msg_id);
 }
 

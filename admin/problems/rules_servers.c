@@ -18,11 +18,11 @@ void relmq__find_schema_differs(relmq__evaluation *j)
 	if (!relmq__evaluation_knows(j, &s->schema))
 		return;
 	for (const relmq__difference *d = s->differences.items; d < s->differences.items + s->differences.count; d++) {
-		const char *mendable = d->mendable.len > 0 ? d->mendable.data : "";
+		const char *fixable = d->fixable.len > 0 ? d->fixable.data : "";
 		j->subject = d->table;
 		j->stands_still = s->tables_differ || stops_messages(d);
 		if (d->by_hand.len == 0) {
-			relmq__evaluation_yes(j, 0, "it %s", mendable);
+			relmq__evaluation_yes(j, 0, "it %s", fixable);
 			continue;
 		}
 		char show[sizeof(d->table) + 32];
@@ -36,7 +36,7 @@ void relmq__find_schema_differs(relmq__evaluation *j)
 			    d->by_hand.data);
 		else
 			relmq__evaluation_yes(j, 0, "it %s, which you must alter yourself%s%s", d->by_hand.data,
-			    d->mendable.len > 0 ? "; it also " : "", mendable);
+			    d->fixable.len > 0 ? "; it also " : "", fixable);
 	}
 }
 

@@ -20,7 +20,7 @@ void relmq__setup_statements(const relmq__settings *s)
 			code = relmq__consumer_prepare(q, &db, &err);
 		if (code == RELMQ_ECONFIG) {
 			(void) relmq__program_fail(
-			    "setup: warning: queue %s: %s; its consumer cannot start until that is mended", q->queue,
+			    "setup: warning: queue %s: %s; its consumer cannot start until that is fixed", q->queue,
 			    err.text);
 		} else if (code != RELMQ_OK) {
 			(void) relmq__program_fail("setup: warning: the statements were not all checked: %s", err.text);

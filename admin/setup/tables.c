@@ -12,13 +12,13 @@
 #include "base/error.h"
 #include "outbox/indexes.h"
 #include "program/program.h"
-#include "schema/mend.h"
+#include "schema/fix.h"
 
 /* A line can end with a statement, which must not be cut. */
-static void print_note(bool mended, const char *line)
+static void print_note(bool fixed, const char *line)
 {
 	(void) fflush(stdout);
-	(void) fprintf(mended ? stdout : stderr, "%s: %s\n", mended ? "schema" : "relmq: migrate", line);
+	(void) fprintf(fixed ? stdout : stderr, "%s: %s\n", fixed ? "schema" : "relmq: migrate", line);
 }
 
 static void print_spans(const char *before, const relmq__migrated *m)
@@ -131,19 +131,19 @@ static relmq_code add_series(
 	return code;
 }
 
-/* `left` gets a difference that only a person can mend. */
+/* `left` gets a difference that only a person can fix. */
 static relmq_code add_repairs(relmq__db *db, bool as_sql, relmq__buf *sql, relmq_error *left, relmq_error *err)
 {
 	relmq__differences all;
 	relmq_code code = relmq__schema_compare(db, &relmq__versions, &all, err);
 	if (code == RELMQ_OK)
-		code = relmq__mend_refuse_foreign(db, &all, print_note, err);
+		code = relmq__fix_refuse_foreign(db, &all, print_note, err);
 	for (size_t i = 0; i < all.count && code == RELMQ_OK; i++) {
 		const relmq__difference *d = &all.items[i];
 		if (d->script.len > 0 && as_sql)
-			relmq__buf_addf(sql, "\n-- %s %s\n%s", d->table, d->mendable.data, d->script.data);
+			relmq__buf_addf(sql, "\n-- %s %s\n%s", d->table, d->fixable.data, d->script.data);
 		else if (d->script.len > 0)
-			(void) printf("would change: schema: %s %s\n", d->table, d->mendable.data);
+			(void) printf("would change: schema: %s %s\n", d->table, d->fixable.data);
 		if (d->by_hand.len == 0)
 			continue;
 		(void) relmq__program_fail("setup: %s %s", d->table, d->by_hand.data);

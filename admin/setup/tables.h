@@ -13,7 +13,7 @@ RELMQ_CHECK relmq_code relmq__tables_set_indexes(
 RELMQ_CHECK relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq_error *err);
 /** Changes nothing. Prints what a migration would change, or with `as_sql` its statements. A NULL `db` stands for an
  *  empty database. The statements keep all indexes.
- *  @retval RELMQ_ESCHEMA a table is foreign, or differs in a way that no statement mends */
+ *  @retval RELMQ_ESCHEMA a table is foreign, or differs in a way that no statement fixes */
 RELMQ_CHECK relmq_code relmq__tables_preview(relmq__db *db, const relmq__settings *s, bool as_sql, relmq_error *err);
 /** Closes the session and returns the exit status. Reports a failure, and for a missing right the GRANT. */
 int relmq__tables_close(

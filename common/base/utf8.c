@@ -1,4 +1,4 @@
-/* base/utf8.c - decodes, cuts and mends UTF-8, and recognises byte order marks. */
+/* base/utf8.c - decodes, cuts and fixes UTF-8, and recognises byte order marks. */
 #include "base/utf8.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* mq/encoding.c - parses the list of codings, and unpacks gzip and deflate with zlib. */
+/* mq/encoding.c - parses the list of codings, and decompresses gzip and deflate with zlib. */
 #include "mq/encoding.h"
 
 #define ZLIB_CONST
@@ -15,7 +15,7 @@ enum {
 	RAW = -MAX_WBITS
 };
 
-static const char damaged[] = "is damaged or cut short", no_memory[] = "does not fit into memory when unpacked";
+static const char damaged[] = "is damaged or cut short", no_memory[] = "does not fit into memory when decompressed";
 
 amqp_bytes_t relmq__encoding_of(const relmq__msg *m)
 {
@@ -50,8 +50,8 @@ static const char *inflate_all(z_stream *z, int format, relmq__buf *out)
 		int result = inflate(z, Z_NO_FLUSH);
 		out->len += STEP - z->avail_out;
 		out->data[out->len] = '\0';
-		if (out->len > RELMQ__UNPACKED_MAX)
-			return "has more than 32 MiB when unpacked";
+		if (out->len > RELMQ__DECOMPRESSED_MAX)
+			return "has more than 32 MiB when decompressed";
 		if (result == Z_STREAM_END && z->avail_in == 0)
 			return NULL;
 		if (result == Z_STREAM_END && format == WRAPPED) /* gzip may have several members */
@@ -61,33 +61,33 @@ static const char *inflate_all(z_stream *z, int format, relmq__buf *out)
 	}
 }
 
-static const char *unpack(amqp_bytes_t packed, int format, relmq__buf *out)
+static const char *decompress(amqp_bytes_t compressed, int format, relmq__buf *out)
 {
-	z_stream z = { .next_in = packed.bytes, .avail_in = (uInt) packed.len };
+	z_stream z = { .next_in = compressed.bytes, .avail_in = (uInt) compressed.len };
 	relmq__buf_reset(out);
-	if (packed.len > UINT_MAX || inflateInit2(&z, format) != Z_OK)
+	if (compressed.len > UINT_MAX || inflateInit2(&z, format) != Z_OK)
 		return no_memory;
 	const char *wrong = inflate_all(&z, format, out);
 	(void) inflateEnd(&z);
 	return wrong;
 }
 
-const char *relmq__encoding_unpack(const relmq__msg *m, relmq__buf *room, amqp_bytes_t *body)
+const char *relmq__encoding_decompress(const relmq__msg *m, relmq__buf *room, amqp_bytes_t *body)
 {
 	amqp_bytes_t rest = relmq__encoding_of(m);
 	const char *name = relmq__encoding_next(&rest),
-	           *wrong = "cannot be unpacked: relmq knows gzip and deflate, once";
+	           *wrong = "cannot be decompressed: relmq knows gzip and deflate, once";
 	*body = m->body;
 	if (name == NULL)
 		return NULL;
 	bool deflate = strcmp(name, "deflate") == 0;
 	if ((deflate || strcmp(name, "gzip") == 0) && relmq__encoding_next(&rest) == NULL)
-		wrong = unpack(m->body, WRAPPED, room);
+		wrong = decompress(m->body, WRAPPED, room);
 	if (wrong == damaged && deflate) /* .NET and PHP write it without zlib's header */
-		wrong = unpack(m->body, RAW, room);
+		wrong = decompress(m->body, RAW, room);
 	if (wrong == NULL)
 		*body = (amqp_bytes_t){ room->len, room->data };
-	/* Text is not packed. Some services pass on what they have unpacked, with the properties that it came with. */
+	/* Text is not compressed: some services decompress a body, and pass it on with its old properties. */
 	bool is_text = wrong != NULL && m->body.len > 1 && relmq__utf8_ok(m->body.bytes, m->body.len);
 	return is_text ? NULL : wrong;
 }

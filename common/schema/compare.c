@@ -135,7 +135,7 @@ static void compare_column(visit *v, const step *s, const relmq__ddl_element *ne
 {
 	relmq__ddl_element found;
 	if (!relmq__ddl_find(v->found.body, needed, &found)) {
-		relmq__buf_addf(and_then(&v->out->mendable), "lacks the column %.*s", TEXT(needed->name));
+		relmq__buf_addf(and_then(&v->out->fixable), "lacks the column %.*s", TEXT(needed->name));
 		relmq__buf_addf(and_then(&v->clauses), "ADD COLUMN %.*s", TEXT(needed->text));
 		v->out->unusable = v->out->unusable || !s->addition;
 		return;
@@ -150,7 +150,7 @@ static void compare_column(visit *v, const step *s, const relmq__ddl_element *ne
 		    TEXT(charset));
 	} else if (lost != NULL) {
 		bool plain = relmq__ddl_is(needed->type, "JSON"); /* MariaDB shows that type as longtext */
-		relmq__buf_addf(and_then(&v->out->mendable), "has %.*s without %s", TEXT(needed->name), lost);
+		relmq__buf_addf(and_then(&v->out->fixable), "has %.*s without %s", TEXT(needed->name), lost);
 		relmq__buf_addf(and_then(&v->clauses), "MODIFY %.*s %.*s", TEXT(needed->name),
 		    TEXT(plain ? needed->type : found.type));
 		add_traits(v, needed);
@@ -188,7 +188,7 @@ static void compare_key(visit *v, const step *defining, const relmq__ddl_element
 		relmq__buf_addf(and_then(&v->clauses), "DROP KEY %.*s", TEXT(needed->name));
 	relmq__buf_addf(and_then(&v->clauses), "ADD %.*s", TEXT(needed->text));
 	relmq__buf_addf(
-	    and_then(&v->out->mendable), "%s index %.*s", there ? "has an old" : "lacks the", TEXT(needed->name));
+	    and_then(&v->out->fixable), "%s index %.*s", there ? "has an old" : "lacks the", TEXT(needed->name));
 }
 
 static int count_checks(relmq__ddl_text body)
@@ -206,7 +206,7 @@ static void compare_checks(visit *v)
 	int lost = count_checks(body) - count_checks(v->found.body);
 	if (lost <= 0)
 		return;
-	relmq__buf_addf(and_then(&v->out->mendable), "lacks %d CHECK constraint%s", lost, lost == 1 ? "" : "s");
+	relmq__buf_addf(and_then(&v->out->fixable), "lacks %d CHECK constraint%s", lost, lost == 1 ? "" : "s");
 	for (relmq__ddl_element needed, found; relmq__ddl_next_element(&body, &needed);)
 		if (needed.kind == RELMQ__DDL_CHECK && !relmq__ddl_find(v->found.body, &needed, &found))
 			relmq__buf_addf(and_then(&v->checks), "ADD %.*s", TEXT(needed.text));
@@ -216,12 +216,12 @@ static void compare_checks(visit *v)
 static void compare_engine(visit *v)
 {
 	relmq__ddl_text engine = relmq__ddl_after(v->found.options, "ENGINE");
-	bool mendable = relmq__ddl_is(engine, "MyISAM") || relmq__ddl_is(engine, "Aria");
+	bool fixable = relmq__ddl_is(engine, "MyISAM") || relmq__ddl_is(engine, "Aria");
 	if (relmq__ddl_is(engine, "InnoDB"))
 		return;
 	relmq__buf_addf(
-	    and_then(mendable ? &v->out->mendable : &v->out->by_hand), "uses %.*s and not InnoDB", TEXT(engine));
-	if (mendable)
+	    and_then(fixable ? &v->out->fixable : &v->out->by_hand), "uses %.*s and not InnoDB", TEXT(engine));
+	if (fixable)
 		relmq__buf_adds(and_then(&v->clauses), "ENGINE=InnoDB, ROW_FORMAT=DYNAMIC");
 }
 
@@ -262,7 +262,7 @@ static relmq_code compare_rows(relmq__db *db, visit *v, const step *insert, relm
 	relmq_code code = relmq__db_number(db, sql, 0, &found, err);
 	if (code != RELMQ_OK || found >= needed)
 		return code;
-	relmq__buf_addf(and_then(&v->out->mendable), "lacks %lld of its %lld rows", (long long) (needed - found),
+	relmq__buf_addf(and_then(&v->out->fixable), "lacks %lld of its %lld rows", (long long) (needed - found),
 	    (long long) needed);
 	relmq__buf_addf(&v->out->script, "%.*s;\n", TEXT(insert->is.text));
 	v->out->unusable = true;
@@ -309,7 +309,7 @@ static void check_placeholder(visit *v, const char *definition)
 {
 	if (v->out->foreign || strstr(definition, " from ") != NULL)
 		return;
-	relmq__buf_adds(&v->out->mendable, "is a dump's placeholder, which reads no table");
+	relmq__buf_adds(&v->out->fixable, "is a dump's placeholder, which reads no table");
 	relmq__buf_addf(&v->out->script, "%.*s;\n", TEXT(v->create->is.text));
 }
 
@@ -318,9 +318,9 @@ static void say_missing(visit *v)
 	if (!v->create->recorded)
 		return;
 	v->out->unusable = true;
-	relmq__buf_adds(&v->out->mendable, "is missing");
+	relmq__buf_adds(&v->out->fixable, "is missing");
 	if (v->create->is.kind == RELMQ__DDL_TABLE)
-		relmq__buf_adds(&v->out->mendable, " with all its rows, which only a backup has");
+		relmq__buf_adds(&v->out->fixable, " with all its rows, which only a backup has");
 	for (const step *s = v->create; s < v->end; s = step_after(v, s))
 		if (s->recorded)
 			relmq__buf_addf(&v->out->script, "%.*s;\n", TEXT(s->is.text));
@@ -362,8 +362,8 @@ static relmq_code add_difference(
 	visit v = { .plan = p, .create = create, .end = p->steps + p->count, .out = d };
 	(void) snprintf(d->table, sizeof(d->table), "%.*s", TEXT(create->is.table));
 	relmq_code code = compare_one(db, &v, err);
-	bool failed = d->mendable.failed || d->by_hand.failed || d->script.failed;
-	if (failed || d->mendable.len + d->by_hand.len > 0)
+	bool failed = d->fixable.failed || d->by_hand.failed || d->script.failed;
+	if (failed || d->fixable.len + d->by_hand.len > 0)
 		all->count++;
 	return failed ? relmq__fail_nomem(err) : code;
 }
@@ -407,7 +407,7 @@ relmq_code relmq__schema_compare(
 void relmq__differences_free(relmq__differences *all)
 {
 	for (size_t i = 0; i < all->count; i++) {
-		relmq__buf_free(&all->items[i].mendable);
+		relmq__buf_free(&all->items[i].fixable);
 		relmq__buf_free(&all->items[i].by_hand);
 		relmq__buf_free(&all->items[i].script);
 	}

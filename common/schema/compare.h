@@ -14,8 +14,8 @@ typedef struct relmq__difference {
 	char table[65];
 	bool foreign;  /* the table has relmq's name and is not relmq's, so relmq must not change it */
 	bool unusable; /* it is foreign or missing, or lacks a column or row that the programs need */
-	relmq__buf mendable, by_hand;
-	relmq__buf script; /* mends `mendable`; each statement ends with ";\n" */
+	relmq__buf fixable, by_hand;
+	relmq__buf script; /* fixes `fixable`; each statement ends with ";\n" */
 } relmq__difference;
 
 typedef struct relmq__differences {

@@ -1,7 +1,7 @@
 /* schema/default_id.c - reads the default of msg_id, and tries the ALTER TABLE a few times with a short wait. */
 #include <stdio.h>
 
-#include "schema/mend.h"
+#include "schema/fix.h"
 
 enum { TRIES = 5, REST_S = 2 }; /* together well within the lease of migrate_lock.h */
 
@@ -37,7 +37,7 @@ relmq_code relmq__default_id_is_old(relmq__db *db, bool *is_old, relmq_error *er
 	return code;
 }
 
-relmq_code relmq__default_id_replace(relmq__db *db, relmq__ddl_text alter, relmq__mend_note *note, relmq_error *err)
+relmq_code relmq__default_id_replace(relmq__db *db, relmq__ddl_text alter, relmq__fix_note *note, relmq_error *err)
 {
 	bool is_old = false;
 	relmq_code code = relmq__default_id_is_old(db, &is_old, err);

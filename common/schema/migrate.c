@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 #include "db/session.h"
-#include "schema/mend.h"
+#include "schema/fix.h"
 #include "schema/migrate_lock.h"
 
 enum {
@@ -112,7 +112,7 @@ static bool is_there_already(const relmq__db *db)
 	return number == ER_DUP_FIELDNAME || number == ER_DUP_KEYNAME;
 }
 
-static relmq_code run(relmq__db *db, relmq__ddl_statement s, relmq__mend_note *note, relmq_error *err)
+static relmq_code run(relmq__db *db, relmq__ddl_statement s, relmq__fix_note *note, relmq_error *err)
 {
 	if (s.kind == RELMQ__DDL_DEFAULT)
 		return relmq__default_id_replace(db, s.text, note, err);
@@ -121,7 +121,7 @@ static relmq_code run(relmq__db *db, relmq__ddl_statement s, relmq__mend_note *n
 }
 
 static relmq_code apply(const relmq__migrate_lock *lock, const char *table, const relmq__migration *m,
-    relmq__mend_note *note, relmq_error *err)
+    relmq__fix_note *note, relmq_error *err)
 {
 	relmq__db *db = lock->db;
 	relmq_code code = relmq__migrate_lock_renew(lock, err);
@@ -137,7 +137,7 @@ static relmq_code apply(const relmq__migrate_lock *lock, const char *table, cons
 }
 
 static relmq_code advance(const relmq__migrate_lock *lock, const relmq__migrations *series, int target,
-    relmq__mend_note *note, relmq__span *span, relmq_error *err)
+    relmq__fix_note *note, relmq__span *span, relmq_error *err)
 {
 	bool table_missing = false;
 	relmq_code code = read_version(lock->db, series, &span->from, &table_missing, err);
@@ -154,22 +154,22 @@ static relmq_code advance(const relmq__migrate_lock *lock, const relmq__migratio
 }
 
 /* `left` gets a difference that stays. Another migration may have run since the caller's comparison. */
-static relmq_code mend(const relmq__migrate_lock *lock, const relmq__migrations *versions, relmq__mend_note *note,
+static relmq_code fix(const relmq__migrate_lock *lock, const relmq__migrations *versions, relmq__fix_note *note,
     relmq_error *left, relmq_error *err)
 {
 	relmq__differences all;
 	relmq_code code = relmq__schema_compare(lock->db, versions, &all, err);
 	if (code == RELMQ_OK)
-		code = relmq__mend_refuse_foreign(lock->db, &all, note, err);
+		code = relmq__fix_refuse_foreign(lock->db, &all, note, err);
 	if (code == RELMQ_OK)
-		code = relmq__mend(lock, &all, note, left, err);
+		code = relmq__fix(lock, &all, note, left, err);
 	relmq__differences_free(&all);
 	return code;
 }
 
 /* Runs before the lock, because the lock of a cluster is a change already. */
 static relmq_code look_first(
-    relmq__db *db, const relmq__migrations *versions, relmq__mend_note *note, bool *differs, relmq_error *err)
+    relmq__db *db, const relmq__migrations *versions, relmq__fix_note *note, bool *differs, relmq_error *err)
 {
 	relmq__differences all = { 0 };
 	relmq_code code = check_server(db, err);
@@ -178,14 +178,14 @@ static relmq_code look_first(
 	code = relmq__schema_compare(db, versions, &all, err);
 	*differs = code != RELMQ_OK || all.count > 0;
 	if (code == RELMQ_OK)
-		code = relmq__mend_refuse_foreign(db, &all, note, err);
+		code = relmq__fix_refuse_foreign(db, &all, note, err);
 	else if (code == RELMQ_EDB && db->class == RELMQ__DB_RETRY_TX)
 		code = RELMQ_OK; /* another migration's DDL was in the way: the comparison under the lock decides */
 	relmq__differences_free(&all);
 	return code;
 }
 
-relmq_code relmq__migrate_to(relmq__db *db, const relmq__migrations *versions, int target, relmq__mend_note *note,
+relmq_code relmq__migrate_to(relmq__db *db, const relmq__migrations *versions, int target, relmq__fix_note *note,
     relmq__migrated *done, relmq_error *err)
 {
 	relmq__migrate_lock lock;
@@ -198,7 +198,7 @@ relmq_code relmq__migrate_to(relmq__db *db, const relmq__migrations *versions, i
 	if (code != RELMQ_OK)
 		return code;
 	if (differs)
-		code = mend(&lock, versions, note, &left, err);
+		code = fix(&lock, versions, note, &left, err);
 	if (code == RELMQ_OK)
 		code = advance(&lock, versions, target, note, &done->versions, err);
 	if (code == RELMQ_OK && done->versions.from > versions->count)

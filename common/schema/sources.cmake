@@ -3,7 +3,7 @@ list(APPEND relmq_library_sources
     common/schema/ddl.c
     common/schema/default_id.c
     common/schema/fit.c
-    common/schema/mend.c
+    common/schema/fix.c
     common/schema/migrate.c
     common/schema/migrate_lock.c)
 # common/schema/schema.h says which series a new migration belongs to.

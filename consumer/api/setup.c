@@ -27,9 +27,9 @@ static relmq_code configure(relmq__settings *s, relmq_setup_opts *o, const relmq
 
 /* --- tables ------------------------------------------------------------------------------- */
 
-static void log_note(bool mended, const char *line)
+static void log_note(bool fixed, const char *line)
 {
-	RELMQ_LOG(mended ? RELMQ_LOG_INFO : RELMQ_LOG_WARN, "migrate", "%s", line);
+	RELMQ_LOG(fixed ? RELMQ_LOG_INFO : RELMQ_LOG_WARN, "migrate", "%s", line);
 }
 
 static relmq_code migrate(const relmq__settings *s, const relmq_setup_opts *o, relmq_error *err)

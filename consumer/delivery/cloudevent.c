@@ -58,13 +58,13 @@ static bool read_body(relmq__cloudevent *e, const relmq__msg *m)
 {
 	char why[96];
 	amqp_bytes_t body;
-	relmq__buf unpacked = { 0 };
-	bool is_event = relmq__encoding_unpack(m, &unpacked, &body) == NULL &&
+	relmq__buf decompressed = { 0 };
+	bool is_event = relmq__encoding_decompress(m, &decompressed, &body) == NULL &&
 	    relmq__json_check(body.bytes, body.len, why, sizeof(why)) && read_member(NULL, body, "specversion");
 	if (is_event)
 		(void) (read_member(&e->id, body, "id") && read_member(&e->source, body, "source") &&
 		    read_member(&e->type, body, "type"));
-	relmq__buf_free(&unpacked);
+	relmq__buf_free(&decompressed);
 	return is_event;
 }
 

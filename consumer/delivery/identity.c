@@ -151,20 +151,20 @@ static bool give(const relmq__identity *id, relmq_delivery *d, property p)
 {
 	amqp_bytes_t body = amqp_empty_bytes;
 	char why[96] = "";
-	relmq__buf unpacked = { 0 };
+	relmq__buf decompressed = { 0 };
 	relmq__buf found = { .max = 4 * ID_MAX }; /* bounds the copy of a value that is too long */
 	bool in_body = id->source == RELMQ__SOURCE_PAYLOAD;
-	const char *packed = in_body ? relmq__encoding_unpack(d->msg, &unpacked, &body) : NULL;
+	const char *compressed = in_body ? relmq__encoding_decompress(d->msg, &decompressed, &body) : NULL;
 	const char *wrong =
-	    packed != NULL ? "cannot be read, the payload " : "cannot be read, the payload is not JSON: ";
-	if (!in_body || (packed == NULL && relmq__json_check(body.bytes, body.len, why, sizeof(why))))
+	    compressed != NULL ? "cannot be read, the payload " : "cannot be read, the payload is not JSON: ";
+	if (!in_body || (compressed == NULL && relmq__json_check(body.bytes, body.len, why, sizeof(why))))
 		wrong = find(id, d, body, &found);
 	if (wrong == NULL && !set_property(d, p, &found))
 		wrong = "does not fit into memory";
 	if (wrong != NULL)
-		relmq_delivery_reason(
-		    d, "the message has no %s, and %s %s%s", p.name, id->from, wrong, packed != NULL ? packed : why);
-	relmq__buf_free(&unpacked);
+		relmq_delivery_reason(d, "the message has no %s, and %s %s%s", p.name, id->from, wrong,
+		    compressed != NULL ? compressed : why);
+	relmq__buf_free(&decompressed);
 	relmq__buf_free(&found);
 	return wrong == NULL;
 }

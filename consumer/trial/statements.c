@@ -91,7 +91,7 @@ static void on_rendered(const relmq__sql_statement *s, size_t index, const relmq
 {
 	relmq__sql_source source = *rendered;
 	relmq__buf said = { 0 }, line = { 0 };
-	source.text = source.quoted = source.unpacked = (relmq__buf){ 0 };
+	source.text = source.quoted = source.decompressed = (relmq__buf){ 0 };
 	say_text(s->text.sql, index);
 	for (const relmq__sql_part *p = s->text.parts; p < s->text.parts + s->text.count; p++) {
 		if (p->kind == RELMQ__SQL_TEXT)

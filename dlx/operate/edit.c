@@ -62,7 +62,7 @@ static char first_of(amqp_bytes_t b)
 	return (char) (at < start + b.len ? *at : '\0');
 }
 
-static bool is_packed(const relmq__msg *m)
+static bool is_compressed(const relmq__msg *m)
 {
 	amqp_bytes_t rest = relmq__encoding_of(m);
 	return relmq__encoding_next(&rest) != NULL;
@@ -79,7 +79,7 @@ static void read_type(const relmq__msg *m, char type[256])
 	type[n] = '\0';
 }
 
-/* `old` is unpacked. A body is often parked because it is broken JSON, which still begins with a brace. */
+/* `old` is decompressed. A body is often parked because it is broken JSON, which still begins with a brace. */
 static format format_of(const relmq__msg *m, amqp_bytes_t old)
 {
 	char type[256], why[96];
@@ -104,7 +104,7 @@ static format format_of(const relmq__msg *m, amqp_bytes_t old)
 /* The file without what editors add to a text: a final line end and a byte order mark. Binary data stays whole. */
 static amqp_bytes_t body_trim(const relmq__msg *m, amqp_bytes_t file)
 {
-	format f = is_packed(m) ? BYTES : format_of(m, m->body);
+	format f = is_compressed(m) ? BYTES : format_of(m, m->body);
 	if (!is_plain(file) || (f == BYTES && !is_plain(m->body)))
 		return file;
 	if (ends_with(file, "\n") && !ends_with(m->body, "\n"))
@@ -135,24 +135,24 @@ static bool has_format(format f, amqp_bytes_t body, char why[RELMQ__BODY_WHY_SIZ
 	return true;
 }
 
-/* A compression that relmq cannot unpack is taken on trust, unless the file is plain text. */
-static bool packed_fits(const relmq__msg *m, amqp_bytes_t body, char why[RELMQ__BODY_WHY_SIZE])
+/* A compression that relmq cannot decompress is taken on trust, unless the file is plain text. */
+static bool compressed_fits(const relmq__msg *m, amqp_bytes_t body, char why[RELMQ__BODY_WHY_SIZE])
 {
 	relmq__buf old_room = { 0 }, new_room = { 0 };
 	relmq__msg edited = *m;
-	amqp_bytes_t rest = relmq__encoding_of(m), old = amqp_empty_bytes, unpacked = amqp_empty_bytes;
+	amqp_bytes_t rest = relmq__encoding_of(m), old = amqp_empty_bytes, decompressed = amqp_empty_bytes;
 	const char *name = relmq__encoding_next(&rest);
 	bool readable =
 	    (strcmp(name, "gzip") == 0 || strcmp(name, "deflate") == 0) && relmq__encoding_next(&rest) == NULL;
 	if (is_text(body) && !is_text(m->body))
-		return refuse(why, "is not packed, but the message's content encoding is ", name, ": pack it");
+		return refuse(why, "is not compressed, but the message's content encoding is ", name, ": compress it");
 	if (!readable)
 		return true;
 	edited.body = body;
-	const char *wrong = relmq__encoding_unpack(&edited, &new_room, &unpacked);
-	if (relmq__encoding_unpack(m, &old_room, &old) != NULL)
+	const char *wrong = relmq__encoding_decompress(&edited, &new_room, &decompressed);
+	if (relmq__encoding_decompress(m, &old_room, &old) != NULL)
 		old = amqp_empty_bytes;
-	bool fits = wrong != NULL ? refuse(why, wrong, " as ", name) : has_format(format_of(m, old), unpacked, why);
+	bool fits = wrong != NULL ? refuse(why, wrong, " as ", name) : has_format(format_of(m, old), decompressed, why);
 	relmq__buf_free(&old_room);
 	relmq__buf_free(&new_room);
 	return fits;
@@ -162,7 +162,8 @@ static bool packed_fits(const relmq__msg *m, amqp_bytes_t body, char why[RELMQ__
  * sentence that begins with the file's name. */
 static bool body_fits(const relmq__msg *m, amqp_bytes_t body, char why[RELMQ__BODY_WHY_SIZE])
 {
-	return body.len > 0 && is_packed(m) ? packed_fits(m, body, why) : has_format(format_of(m, m->body), body, why);
+	return body.len > 0 && is_compressed(m) ? compressed_fits(m, body, why)
+	                                        : has_format(format_of(m, m->body), body, why);
 }
 
 /* --- what is asked for ----------------------------------------------------------------------- */

@@ -1,4 +1,4 @@
-/* dlx/operate/operate.h - finds and mends parked messages wherever they lie: in a parking queue or in message_parked.
+/* dlx/operate/operate.h - finds and fixes parked messages wherever they lie: in a parking queue or in message_parked.
  *
  * A parking queue can only be read whole. So a catalog keeps a copy of each in a file without a name, and uses a copy
  * that was slow to make for some time. Any thread may call, each with its own session. The texts come from users:

@@ -220,7 +220,7 @@ RELMQ_API const char *relmq_delivery_queue(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_reply_to(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_correlation_id(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_content_type(const relmq_delivery *d);
-/** Such as "gzip". relmq_delivery_body() never unpacks the body. */
+/** Such as "gzip". relmq_delivery_body() never decompresses the body. */
 RELMQ_API const char *relmq_delivery_content_encoding(const relmq_delivery *d);
 /** Where the message was first published; a retry or a replay does not change that. "" is the default exchange. */
 RELMQ_API const char *relmq_delivery_exchange(const relmq_delivery *d);

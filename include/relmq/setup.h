@@ -55,7 +55,7 @@ typedef struct relmq_setup_opts {
  *
  * @retval RELMQ_OK        the database has every table that this library uses.
  * @retval RELMQ_ESCHEMA   the schema is newer than this library, the server is too old, or a table differs and cannot
- *     be mended (RELMQ_F_FATAL).
+ *     be fixed (RELMQ_F_FATAL).
  * @retval RELMQ_ETIMEDOUT another migration still runs.
  * @retval RELMQ_EDB       see err->native.
  * @retval RELMQ_EINVAL, RELMQ_ECONFIG the options or the configuration are wrong; nothing was sent.

@@ -15,7 +15,7 @@ usage: run.sh [TARGET...] [--seconds N] [--keep]
                is not needed for it any more
 
 An input that breaks something is left in build/fuzz/found, and the run fails. When the fault is
-mended, move the input into tests/fuzz/found/TARGET: the unit tests run the input from then on.
+fixed, move the input into tests/fuzz/found/TARGET: the unit tests run the input from then on.
 USAGE
 }
 

@@ -52,7 +52,7 @@ static void begin(relmq__http_answer *a, const char *line)
 {
 	const char *space = strchr(line, ' ');
 	a->status = space != NULL ? (int) strtol(space, NULL, 10) : 0;
-	a->typed = a->json = a->deflated = a->other_packing = false;
+	a->typed = a->json = a->deflated = a->other_compression = false;
 	a->delimited = strncmp(line, "HTTP/1", strlen("HTTP/1")) != 0;
 	a->retry_after_ms = 0;
 	a->location[0] = '\0';
@@ -65,7 +65,8 @@ static void take_header(relmq__http_answer *a, const char *name, const char *val
 		a->json = a->json || is_json(value);
 	} else if (strcasecmp(name, "Content-Encoding") == 0) {
 		a->deflated = a->deflated || strcasestr(value, "gzip") != NULL || strcasestr(value, "deflate") != NULL;
-		a->other_packing = a->other_packing || strcasecmp(value, "br") == 0 || strcasecmp(value, "zstd") == 0;
+		a->other_compression =
+		    a->other_compression || strcasecmp(value, "br") == 0 || strcasecmp(value, "zstd") == 0;
 	} else if (strcasecmp(name, "Content-Length") == 0 || strcasecmp(name, "Transfer-Encoding") == 0) {
 		a->delimited = true;
 	} else if (strcasecmp(name, "Retry-After") == 0) {
@@ -104,7 +105,7 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 	relmq__buf_add(&a->body, bytes, n < room ? n : room);
 	a->body_bytes += n;
 	if (is_good(a) && a->json)
-		a->enough = !relmq__http_members_read(&a->members, bytes, n, a->deflated && !a->unpacked);
+		a->enough = !relmq__http_members_read(&a->members, bytes, n, a->deflated && !a->decompressed);
 	else
 		a->enough = a->body_bytes > DRAIN_MAX;
 	return !a->enough;
@@ -180,11 +181,11 @@ static const char *parse_member(const relmq__http_member *m, json_t **value)
 static const char *why_unread(const relmq__http_answer *a)
 {
 	const relmq__http_members *m = &a->members;
-	if (a->other_packing && !a->unpacked && a->body_bytes > 0 && (m->first != '{' || m->depth > 0))
+	if (a->other_compression && !a->decompressed && a->body_bytes > 0 && (m->first != '{' || m->depth > 0))
 		return "is compressed, though the request did not allow that";
 	if (!a->enough || !relmq__http_members_may_follow(m))
 		return NULL;
-	return m->damaged ? "cannot be unpacked" : "is longer than 64 MiB";
+	return m->damaged ? "cannot be decompressed" : "is longer than 64 MiB";
 }
 
 static void read_json(relmq_delivery *d, const relmq__http_answer *a)

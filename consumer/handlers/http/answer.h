@@ -21,8 +21,8 @@ typedef struct relmq__http_answer {
 	bool in_body;           /* the headers are over */
 	bool delimited;         /* the body's end is marked by more than the end of the connection */
 	bool deflated;          /* by Content-Encoding: gzip or deflate ... */
-	bool other_packing;     /* ... or a compression that only libcurl knows */
-	bool unpacked;          /* set by the owner: libcurl unpacks the body */
+	bool other_compression; /* ... or a compression that only libcurl knows */
+	bool decompressed;      /* set by the owner: libcurl decompresses the body */
 	int64_t retry_after_ms; /* relative to now; 0: no Retry-After */
 	char location[RELMQ__HTTP_LOCATION_SIZE];
 	size_t header_bytes, body_bytes; /* received so far */

@@ -130,12 +130,12 @@ static void note_body(const http_worker *w, const relmq__http_request *r)
 	r->site->emits = r->site->emits || r->delivery->emit != NULL;
 	if (r->delivery->verdict != RELMQ_DONE || r->answer.typed || r->answer.in_body)
 		return;
-	r->delivery->caveat = "a malformed header hides any emit or reply in the service's answer; mend the header";
+	r->delivery->caveat = "a malformed header hides any emit or reply in the service's answer; fix the header";
 	if (r->site->logged_unread)
 		return;
 	r->site->logged_unread = true;
 	LOG_WARN("http",
-	    "%s: the answer to %s counts as done, but a malformed header hides any emit or reply in it; mend the header",
+	    "%s: the answer to %s counts as done, but a malformed header hides any emit or reply in it; fix the header",
 	    w->handler->server, relmq_delivery_id(r->delivery));
 }
 

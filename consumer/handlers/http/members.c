@@ -65,10 +65,10 @@ static bool take(relmq__http_members *m, const char *bytes, size_t n)
 	return m->bytes <= (relmq__http_members_may_follow(m) ? OBJECT_MAX : VALUE_MAX);
 }
 
-static bool unpack(relmq__http_members *m, const char *bytes, size_t n)
+static bool decompress(relmq__http_members *m, const char *bytes, size_t n)
 {
 	char plain[4096];
-	z_stream *z = m->packed;
+	z_stream *z = m->compressed;
 	z->next_in = (const Bytef *) bytes;
 	z->avail_in = (uInt) n;
 	do {
@@ -82,17 +82,17 @@ static bool unpack(relmq__http_members *m, const char *bytes, size_t n)
 	return z->avail_in == 0;
 }
 
-/* The first byte tells more than the label: proxies unpack a body and leave its label, or drop only the label. */
+/* The first byte tells more than the label: proxies decompress a body and leave its label, or drop only the label. */
 bool relmq__http_members_read(relmq__http_members *m, const char *bytes, size_t n, bool labelled)
 {
 	enum { GZIP = 0x1f, ZLIB = 0x78, EITHER_HEADER = 32 };
-	if (n > 0 && m->bytes == 0 && m->packed == NULL &&
+	if (n > 0 && m->bytes == 0 && m->compressed == NULL &&
 	    (bytes[0] == GZIP || (labelled && strchr("{[\" \r\n\t\xef", bytes[0]) == NULL))) {
 		int window = bytes[0] == GZIP || bytes[0] == ZLIB ? MAX_WBITS + EITHER_HEADER : -MAX_WBITS;
-		m->packed = calloc(1, sizeof(*m->packed));
-		m->damaged = m->packed == NULL || inflateInit2(m->packed, window) != Z_OK;
+		m->compressed = calloc(1, sizeof(*m->compressed));
+		m->damaged = m->compressed == NULL || inflateInit2(m->compressed, window) != Z_OK;
 	}
-	return !m->damaged && (m->packed != NULL ? unpack(m, bytes, n) : take(m, bytes, n));
+	return !m->damaged && (m->compressed != NULL ? decompress(m, bytes, n) : take(m, bytes, n));
 }
 
 bool relmq__http_members_may_follow(const relmq__http_members *m)
@@ -104,7 +104,7 @@ void relmq__http_members_free(relmq__http_members *m)
 {
 	for (int i = 0; i < RELMQ__MEMBERS; i++)
 		relmq__buf_free(&m->of[i].value);
-	if (m->packed != NULL)
-		(void) inflateEnd(m->packed);
-	free(m->packed);
+	if (m->compressed != NULL)
+		(void) inflateEnd(m->compressed);
+	free(m->compressed);
 }

@@ -17,7 +17,7 @@ typedef struct relmq__http_member {
 
 typedef struct relmq__http_members { /* zero: nothing is read yet */
 	relmq__http_member of[RELMQ__MEMBERS];
-	struct z_stream_s *packed;
+	struct z_stream_s *compressed;
 	size_t bytes, depth;
 	char first; /* of the JSON; 0: not seen yet */
 	bool in_string, escaped;

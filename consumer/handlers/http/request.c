@@ -26,7 +26,7 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
 static size_t on_body(char *bytes, size_t size, size_t n, void *arg)
 {
 	relmq__http_request *r = arg;
-	r->site->needs_unpacking = r->site->needs_unpacking || (r->answer.json && r->answer.other_packing);
+	r->site->needs_decompression = r->site->needs_decompression || (r->answer.json && r->answer.other_compression);
 	return relmq__http_answer_body(&r->answer, bytes, size * n) ? size * n : 0;
 }
 
@@ -226,11 +226,11 @@ bool relmq__http_request_start(relmq__http_request *r)
 	r->text[0] = '\0';
 	r->offset = 0;
 	r->sent = r->cert_refused = false;
-	r->answer.unpacked = r->site->needs_unpacking; /* libcurl would fail on a label that it does not know */
+	r->answer.decompressed = r->site->needs_decompression; /* libcurl would fail on a label that it does not know */
 	set_connecting(r, true);
 	set_version(r);
 	if (has_headers && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
-	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.unpacked) &&
+	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.decompressed) &&
 	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDSIZE_LARGE, (curl_off_t) len) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDS, body) && curl_multi_add_handle(r->multi, r->easy) == CURLM_OK)

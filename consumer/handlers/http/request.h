@@ -15,7 +15,7 @@ typedef struct relmq__http_site { /* what the requests of a worker share */
 	unsigned headers_version;         /* ... and how often they have changed */
 	size_t connecting;                /* requests that run, and have sent nothing yet */
 	bool speaks_http1, needs_http2;   /* what the service has shown */
-	bool needs_unpacking;             /* it has answered in a compression that only libcurl knows */
+	bool needs_decompression;         /* it has answered in a compression that only libcurl knows */
 	bool emits;                       /* so a body behind a malformed header may be needed */
 	bool logged_unread;
 	relmq__http_pool pool;

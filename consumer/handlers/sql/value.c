@@ -146,7 +146,8 @@ static const char *read_body(relmq__sql_source *s, const relmq__sql_part *param,
 	amqp_bytes_t body = s->body;
 	bool is_read = param->cast != RELMQ__CAST_NONE || s->uses[param - s->parts].parsed ||
 	    (type->family != RELMQ__FAMILY_UNKNOWN && !type->is_binary);
-	const char *wrong = is_read && !s->is_json ? relmq__encoding_unpack(s->d->msg, &s->unpacked, &body) : NULL;
+	const char *wrong =
+	    is_read && !s->is_json ? relmq__encoding_decompress(s->d->msg, &s->decompressed, &body) : NULL;
 	return wrong != NULL ? wrong : found(v, RELMQ__VALUE_BODY, body.bytes, body.len);
 }
 
@@ -192,7 +193,7 @@ bool relmq__sql_source_begin(relmq__sql_source *s, relmq_delivery *d, bool reads
 	s->is_json = reads_json;
 	if (!reads_json)
 		return true;
-	const char *wrong = relmq__encoding_unpack(d->msg, &s->unpacked, &s->body);
+	const char *wrong = relmq__encoding_decompress(d->msg, &s->decompressed, &s->body);
 	if (wrong != NULL)
 		relmq_delivery_reason(d, "payload with content_encoding %.40s %s",
 		    (const char *) relmq__encoding_of(d->msg).bytes, wrong);
@@ -207,7 +208,7 @@ void relmq__sql_source_free(relmq__sql_source *s)
 {
 	relmq__buf_free(&s->text);
 	relmq__buf_free(&s->quoted);
-	relmq__buf_free(&s->unpacked);
+	relmq__buf_free(&s->decompressed);
 }
 
 void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *source)

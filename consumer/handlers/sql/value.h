@@ -23,12 +23,12 @@ typedef struct relmq__sql_source {
 
 	/* Set by relmq__sql_source_begin(). */
 	relmq_delivery *d;
-	amqp_bytes_t body; /* unpacked if `is_json` */
+	amqp_bytes_t body; /* decompressed if `is_json` */
 	bool is_json;
 
 	const relmq__sql_part *fault; /* the first parameter that must not be used, or NULL */
 	const char *why;              /* "is missing" */
-	relmq__buf text, quoted, unpacked;
+	relmq__buf text, quoted, decompressed;
 } relmq__sql_source;
 
 /** Turns to the next message. False: its body is no JSON although paths need that; the delivery's reason says why. */

@@ -17,9 +17,9 @@
 
 static char noted[256];
 
-static void note(bool mended, const char *line)
+static void note(bool fixed, const char *line)
 {
-	cr_expect(mended, "%s", line);
+	cr_expect(fixed, "%s", line);
 	(void) snprintf(noted, sizeof(noted), "%s", line);
 }
 

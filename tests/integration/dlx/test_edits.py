@@ -39,9 +39,9 @@ class Edits(Parking):
                 (b'{"order_id": 6', {"content_type": "application/octet-stream"}, {BROKEN: "is no JSON"}),
                 (b"six", {}, {"seven".encode("utf-16"): "is UTF-16 text"}),
                 (b"\x08\x06", {}, {b"": "is empty"}),
-                (gzip.compress(OLD), GZIP, {NEW: "is not packed", PACKED[:-3]: "is damaged or cut short as gzip",
+                (gzip.compress(OLD), GZIP, {NEW: "is not compressed", PACKED[:-3]: "is damaged or cut short as gzip",
                                             gzip.compress(b""): "is empty", gzip.compress(BROKEN): "is no JSON"}),
-                (b"\x1b\x00", {"content_encoding": "br"}, {NEW: "is not packed"})]:
+                (b"\x1b\x00", {"content_encoding": "br"}, {NEW: "is not compressed"})]:
             with self.subTest(old=old, **properties):
                 self.park("order", old, **properties)
                 for file, why in files.items():

@@ -108,7 +108,7 @@ class Services(Case):
         packed = gzip.compress(b'{"n":7}')
         for msg_id, encoding, body, reason in [
                 ("cut", "gzip", packed[:-3], "gzip is damaged"), ("tail", "gzip", packed + b"x", "gzip is damaged"),
-                ("empty", "gzip", b"", "gzip is damaged"), ("br", "br", b"\x8b\x03\x80", "br cannot be unpacked"),
+                ("empty", "gzip", b"", "gzip is damaged"), ("br", "br", b"\x8b\x03\x80", "br cannot be decompressed"),
                 ("bomb", "gzip", gzip.compress(b" " * 2**20) * 1024, "more than 32 MiB")]:
             self.publish("docs", msg_id, encoding, body)
             self.until(lambda: reason in self.sql(f"SELECT reason FROM message_failure WHERE msg_id = '{msg_id}'"))

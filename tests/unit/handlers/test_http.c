@@ -452,7 +452,7 @@ Test(http, emit_is_found_in_a_long_or_packed_body)
 	expect_json("Content-Encoding: gzip\r\n", body.data, body.len, "");
 	expect_json("Content-Encoding: deflate\r\n", packed, len, "");
 	expect_json("Content-Encoding: br\r\n", packed, len, "is compressed");
-	expect_json("Content-Encoding: gzip\r\n", "\x1f no", 4, "cannot be unpacked");
+	expect_json("Content-Encoding: gzip\r\n", "\x1f no", 4, "cannot be decompressed");
 	relmq__buf_reset(&body);
 	relmq__buf_addf(&body, "{\"emit\":[%*s]}", MIB + 1, "");
 	expect_json("A: b\r\n", body.data, body.len, "more than 1 MiB");

@@ -39,8 +39,8 @@ static void check_body(const relmq__buf *encoding, const relmq__buf *packed)
 	relmq__msg m = { .body = { packed->len, packed->data } };
 	m.props._flags = AMQP_BASIC_CONTENT_ENCODING_FLAG;
 	m.props.content_encoding = (amqp_bytes_t){ encoding->len, encoding->data };
-	if (relmq__encoding_unpack(&m, &room, &body) == NULL)
-		FUZZ_CHECK(body.len <= RELMQ__UNPACKED_MAX, "%zu bytes", body.len);
+	if (relmq__encoding_decompress(&m, &room, &body) == NULL)
+		FUZZ_CHECK(body.len <= RELMQ__DECOMPRESSED_MAX, "%zu bytes", body.len);
 	relmq__buf_free(&room);
 }
 

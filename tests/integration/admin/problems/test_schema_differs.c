@@ -87,7 +87,7 @@ static void expect_definitions(char *before, const char *after_what)
 	free(before);
 }
 
-Test(schema_differs, what_a_copy_can_lose_is_named_and_mended)
+Test(schema_differs, what_a_copy_can_lose_is_named_and_fixed)
 {
 	static const struct {
 		const char *script, *table, *text;
@@ -119,14 +119,14 @@ Test(schema_differs, what_a_copy_can_lose_is_named_and_mended)
 		expect_differs(cases[i].table, cases[i].text);
 		problem_says("command=relmq migrate\n");
 		cr_expect_null(strstr(problem_output, "\"name\":\"database-down\",\"subject\":\"\",\"since\""));
-		migrate(0, "mended: ");
+		migrate(0, "fixed: ");
 		expect_definitions(whole, cases[i].script);
 	}
 	expect_fits();
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox_text WHERE msg_id = 'kept'"), 1);
 }
 
-Test(schema_differs, a_relay_sends_once_a_copy_of_the_structure_is_mended)
+Test(schema_differs, a_relay_sends_once_a_copy_of_the_structure_is_fixed)
 {
 	char *said = NULL;
 	env_declare(&e, e.queue, NULL);
@@ -142,7 +142,7 @@ Test(schema_differs, a_relay_sends_once_a_copy_of_the_structure_is_mended)
 	proc_kill(&relay);
 }
 
-Test(schema_differs, a_copy_without_keys_and_without_the_record_of_migrations_is_mended)
+Test(schema_differs, a_copy_without_keys_and_without_the_record_of_migrations_is_fixed)
 {
 	char *whole = definitions();
 	run_script(COPY_OF("message_inbox") "; " COPY_OF(
@@ -193,11 +193,11 @@ Test(schema_differs, a_foreign_table_is_named_although_the_migrations_are_record
 	migrate(1, "message_inbox is not relmq's");
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM outbox_lease"), 0);
 	run_script("RENAME TABLE message_inbox TO their_inbox");
-	migrate(0, "mended: message_inbox is missing");
+	migrate(0, "fixed: message_inbox is missing");
 	expect_fits();
 }
 
-Test(schema_differs, what_cannot_be_mended_is_named_and_left)
+Test(schema_differs, what_cannot_be_fixed_is_named_and_left)
 {
 	static const struct {
 		const char *script, *table, *text, *undo;

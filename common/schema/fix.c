@@ -1,5 +1,5 @@
-/* schema/mend.c - runs the statements that mend a table, and notes what is left for an operator. */
-#include "schema/mend.h"
+/* schema/fix.c - runs the statements that fix a table, and notes what is left for an operator. */
+#include "schema/fix.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,18 +9,18 @@
 
 enum { FEW_ROWS = 100000 }; /* a table of this size is copied within seconds */
 
-static void tell(relmq__mend_note *note, bool mended, relmq__buf *line)
+static void tell(relmq__fix_note *note, bool fixed, relmq__buf *line)
 {
 	for (size_t i = 0; i < line->len; i++)
 		if ((unsigned char) line->data[i] < ' ')
 			line->data[i] = ' ';
 	if (note != NULL && line->len > 0)
-		note(mended, line->data);
+		note(fixed, line->data);
 	relmq__buf_free(line);
 }
 
-relmq_code relmq__mend_refuse_foreign(
-    const relmq__db *db, const relmq__differences *all, relmq__mend_note *note, relmq_error *err)
+relmq_code relmq__fix_refuse_foreign(
+    const relmq__db *db, const relmq__differences *all, relmq__fix_note *note, relmq_error *err)
 {
 	const relmq__difference *first = relmq__differences_foreign(all);
 	for (size_t i = 0; i < all->count; i++) {
@@ -59,7 +59,7 @@ static relmq_code run_online(relmq__db *db, const char *table, const char *state
 
 /* Stops at the first statement that the server refuses, and notes what is left to do. */
 static relmq_code run_script(
-    const relmq__migrate_lock *lock, const relmq__difference *d, relmq__mend_note *note, bool *mended, relmq_error *err)
+    const relmq__migrate_lock *lock, const relmq__difference *d, relmq__fix_note *note, bool *fixed, relmq_error *err)
 {
 	relmq__buf line = { 0 };
 	relmq_error failure = RELMQ_ERROR_INIT;
@@ -72,35 +72,35 @@ static relmq_code run_script(
 		if (code != RELMQ_OK)
 			break;
 	}
-	*mended = code == RELMQ_OK;
-	if (*mended)
-		relmq__buf_addf(&line, "mended: %s %s", d->table, d->mendable.data);
+	*fixed = code == RELMQ_OK;
+	if (*fixed)
+		relmq__buf_addf(&line, "fixed: %s %s", d->table, d->fixable.data);
 	else
-		relmq__buf_addf(&line, "%s %s, and was not mended (%s)", d->table, d->mendable.data, failure.text);
+		relmq__buf_addf(&line, "%s %s, and was not fixed (%s)", d->table, d->fixable.data, failure.text);
 	if (is_alter(at))
 		relmq__buf_addf(&line, "; this is left to do: %s", at);
-	tell(note, *mended, &line);
-	if (*mended || (code == RELMQ_EDB && lock->db->class == RELMQ__DB_PERMANENT))
+	tell(note, *fixed, &line);
+	if (*fixed || (code == RELMQ_EDB && lock->db->class == RELMQ__DB_PERMANENT))
 		return RELMQ_OK;
 	if (err != NULL)
 		*err = failure;
 	return code;
 }
 
-relmq_code relmq__mend(const relmq__migrate_lock *lock, const relmq__differences *all, relmq__mend_note *note,
+relmq_code relmq__fix(const relmq__migrate_lock *lock, const relmq__differences *all, relmq__fix_note *note,
     relmq_error *left, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < all->count && code == RELMQ_OK; i++) {
 		const relmq__difference *d = &all->items[i];
 		relmq__buf line = { 0 };
-		bool mended = true;
+		bool fixed = true;
 		if (d->script.len > 0)
-			code = run_script(lock, d, note, &mended, err);
+			code = run_script(lock, d, note, &fixed, err);
 		if (d->by_hand.len > 0)
 			relmq__buf_addf(&line, "%s %s", d->table, d->by_hand.data);
 		tell(note, false, &line);
-		if (!mended || d->by_hand.len > 0)
+		if (!fixed || d->by_hand.len > 0)
 			(void) relmq__fail(left, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 			    "%s.%s differs from what relmq needs: alter that table, and run `relmq migrate` again",
 			    lock->db->settings->database, d->table);

@@ -1,21 +1,21 @@
-/* schema/mend.h - what a migration does about the differences that compare.h finds. */
-#ifndef RELMQ_SCHEMA_MEND_H
-#define RELMQ_SCHEMA_MEND_H
+/* schema/fix.h - what a migration does about the differences that compare.h finds. */
+#ifndef RELMQ_SCHEMA_FIX_H
+#define RELMQ_SCHEMA_FIX_H
 
 #include "schema/compare.h"
 #include "schema/ddl.h"
 #include "schema/migrate_lock.h"
 
-/** Gets one line about a table. `mended`: the line needs no action. May be NULL. */
-typedef void relmq__mend_note(bool mended, const char *line);
+/** Gets one line about a table. `fixed`: the line needs no action. May be NULL. */
+typedef void relmq__fix_note(bool fixed, const char *line);
 
 /** Notes each foreign table. @retval RELMQ_ESCHEMA there is one */
-RELMQ_CHECK relmq_code relmq__mend_refuse_foreign(
-    const relmq__db *db, const relmq__differences *all, relmq__mend_note *note, relmq_error *err);
-/** Mends what it can, and notes each difference. Never keeps writers out of a large table: such a statement is left to
+RELMQ_CHECK relmq_code relmq__fix_refuse_foreign(
+    const relmq__db *db, const relmq__differences *all, relmq__fix_note *note, relmq_error *err);
+/** Fixes what it can, and notes each difference. Never keeps writers out of a large table: such a statement is left to
  *  the operator. `*left` gets the RELMQ_ESCHEMA that names a table which still differs, and is else unchanged. */
-RELMQ_CHECK relmq_code relmq__mend(const relmq__migrate_lock *lock, const relmq__differences *all,
-    relmq__mend_note *note, relmq_error *left, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__fix(const relmq__migrate_lock *lock, const relmq__differences *all, relmq__fix_note *note,
+    relmq_error *left, relmq_error *err);
 
 /* --- default_id.c ---------------------------------------------------------------------------- */
 
@@ -27,6 +27,6 @@ RELMQ_CHECK relmq_code relmq__default_id_is_old(relmq__db *db, bool *is_old, rel
 /** Runs `alter` if the default is still UUID(), and otherwise notes that the default stays. Holds writers up for a
  *  second at a time. @retval RELMQ_EDB also: a transaction has kept the table for 13 s */
 RELMQ_CHECK relmq_code relmq__default_id_replace(
-    relmq__db *db, relmq__ddl_text alter, relmq__mend_note *note, relmq_error *err);
+    relmq__db *db, relmq__ddl_text alter, relmq__fix_note *note, relmq_error *err);
 
 #endif
