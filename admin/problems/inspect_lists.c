@@ -11,9 +11,9 @@ enum {
 	ENTRIES_MAX = 100000,  /* of the index `due`, for each count */
 	FIRST_ROWS_MAX = 2000, /* of a queue; each costs a few lookups, so many queues share FIRST_ROWS_ALL */
 	FIRST_ROWS_LEAST = 100,
-	FIRST_ROWS_ALL = 30000,
+	FIRST_ROWS_ALL = 20000,
 	HELD_MAX = 10000,
-	FULL_COUNTS_MS = 400, /* after this time the counts end at RELMQ__ROWS_SAMPLED */
+	FULL_COUNTS_MS = 250, /* after this time the counts end at RELMQ__ROWS_SAMPLED */
 	ALL_MS = 2500         /* and after this time no further queue is counted */
 };
 
