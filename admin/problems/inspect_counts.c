@@ -8,7 +8,7 @@
 #include "outbox/status.h"
 #include "records/inbox.h"
 
-enum { BUDGET_MS = 500, SAGAS_MS = 250 /* of that budget */ };
+enum { BUDGET_MS = 500, SAGAS_MS = 250 /* of that budget */, SAMPLED_MANY = 100 * RELMQ__ROWS_SAMPLED };
 
 #define OUTBOX_ROWS "SELECT COUNT(*) FROM message_outbox WHERE status = "
 
@@ -80,9 +80,12 @@ static void count_sagas(relmq__db *db, relmq__snapshot *s, relmq__saga_state sta
 static bool has_long_lists(const relmq__snapshot *s)
 {
 	const relmq__seen_queue *q;
-	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++)
-		if (q->lists.waiting.cut || q->lists.retrying.cut)
+	int64_t sampled = 0;
+	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
+		sampled += q->progress.deferred.count;
+		if (q->lists.waiting.cut || q->lists.retrying.cut || sampled >= SAMPLED_MANY)
 			return true;
+	}
 	return false;
 }
 
