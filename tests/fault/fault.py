@@ -28,9 +28,10 @@ JOBS = min(2 * len(os.sched_getaffinity(0)), 12)
 class Run:
     """Runs the faults, one thread for each track, and takes a sample every second."""
 
-    def __init__(self, world, seed, only):
+    def __init__(self, world, seed, only, pauses):
         self.world = world
         self.only = only
+        self.pauses = pauses
         world.observe()
         self.begun = time.monotonic()
         self.faults = []  # {"track", "name", "target", "text", "from", "to", "failed"}, in seconds since the beginning
@@ -51,7 +52,7 @@ class Run:
 
     def _strike(self, seed, track, pause, kinds):
         for before, fault, target, seconds in faults.plan(seed, track, kinds, self.world, pause):
-            if self.world.over.wait(before):
+            if self.world.over.wait(before * self.pauses):
                 return
             event = {"track": track, "name": fault.name, "target": target, "text": fault.text(target, seconds),
                      "from": self.now()}
@@ -159,6 +160,8 @@ def read_arguments():
     parser.add_argument("--doorbell", action="store_true", help="the binary log wakes the relays")
     parser.add_argument("--replica", action="store_true", help="a second database server, and planned switchovers")
     parser.add_argument("--rate", type=int, help="messages a second that are written (600; --saga: 100)")
+    parser.add_argument("--pauses", type=positive, default=1, metavar="N",
+                        help="make the pauses between faults N times as long (1)")
     parser.add_argument("--seed", type=int, default=random.randrange(10000), help="the schedule of the faults")
     parser.add_argument("--only", default="", metavar="TEXT",
                         help="only faults with this in their name, such as: cut off; with --operations, only the"
@@ -237,7 +240,7 @@ def main():
         print(f"fault: seed {args.seed}, {args.nodes or 'no'} node(s), {args.rate} {kind.UNIT}/s;"
               f" logs in {args.folder}", flush=True)
         world = kind(args)
-        run = Run(world, args.seed, args.only)
+        run = Run(world, args.seed, args.only, args.pauses)
         run.last(args.messages, args.seconds)
         run.end_faults()
         wrong, numbers = judge(run)
