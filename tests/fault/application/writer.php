@@ -23,10 +23,10 @@ function choose_word(): string
 }
 
 /* Writes some messages of one stream in one transaction. Returns their count. */
-function write(mysqli $db, string $name): int
+function write(mysqli $db, string $name, float $per_second): int
 {
     $stream = random_int(0, STREAMS - 1);
-    $count = random_int(1, MOST);
+    $count = random_int(1, max(MOST, (int) ($per_second / 15)));
     $queue = $stream < STREAMS / 2 ? 'orders' : 'documents';
     $db->begin_transaction();
     $first = (int) $db->query("SELECT next_seq FROM streams WHERE stream = $stream FOR UPDATE")->fetch_row()[0];
@@ -54,7 +54,7 @@ while (true) {
     try {
         $begun = microtime(true);
         $db ??= connect();
-        $count = write($db, $argv[1]);
+        $count = write($db, $argv[1], (float) $argv[2]);
         usleep((int) max(0, 1e6 * ($count / (float) $argv[2] - (microtime(true) - $begun))));
     } catch (mysqli_sql_exception $error) {
         /* The transaction may have committed or not: the checker learns that from the tables. */

@@ -35,18 +35,19 @@ def choose_word():
     return random.choices(["", "late", "parks"], [994, 5, 1])[0]
 
 
-def choose_streams(name: str) -> tuple[str, range, int]:
+def choose_streams(name: str, per_second: float) -> tuple[str, range, int]:
     """A queue, its streams, and the number of messages for each. Many calls at once need many streams."""
     if name == "writer-calls":
         first = next(CALLS_STREAMS)
         return "calls", range(first, first + 10), random.randint(1, 2)
     stream = random.randrange(STREAMS)
-    return "orders" if stream < STREAMS // 2 else "documents", range(stream, stream + 1), random.randint(1, MOST)
+    most = max(MOST, int(per_second / 15))  # faults leave a writer few transactions a second
+    return "orders" if stream < STREAMS // 2 else "documents", range(stream, stream + 1), random.randint(1, most)
 
 
-def write(db, name):
+def write(db, name, per_second):
     """Writes some messages in one transaction. Returns their count."""
-    queue, streams, count = choose_streams(name)
+    queue, streams, count = choose_streams(name, per_second)
     chosen = f"stream IN ({', '.join(map(str, streams))})"
     with db.cursor() as cursor:
         cursor.execute(f"SELECT stream, next_seq FROM streams WHERE {chosen} FOR UPDATE")
@@ -74,7 +75,7 @@ def main(name, per_second):
         try:
             begun = time.monotonic()
             db = db or connect()
-            count = write(db, name)
+            count = write(db, name, per_second)
             time.sleep(max(0, count / per_second - (time.monotonic() - begun)))
         except (pymysql.MySQLError, OSError) as error:
             # The transaction may have committed or not: the checker learns that from the tables.
