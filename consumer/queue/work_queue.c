@@ -76,6 +76,15 @@ void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes)
 	atomic_store(&q->partitioning.resizes, resizes);
 }
 
+/* During a resize, and while a partition refuses, the router could only hold the messages. Each restart would use up
+ * one of their deliveries, until the broker parks them. */
+bool relmq__work_queue_must_wait(const relmq__work_queue *q)
+{
+	const relmq__partitioning *p = &q->partitioning;
+	return atomic_load(&q->agreed.leaves) || atomic_load(&p->resizes) ||
+	    (atomic_load(&p->in_use) && atomic_load(&p->refusing) != 0);
+}
+
 static bool is_in_list_of_key(const relmq_delivery *d)
 {
 	const relmq__series *s = d->row.series;

@@ -71,6 +71,8 @@ void relmq__work_queue_tick_logs(relmq__work_queue *q);
 
 /** Notes whether a resize runs. A resize brings keys whose lists another process has begun. */
 void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes);
+/** Whether this process may not subscribe to the work queue now. */
+bool relmq__work_queue_must_wait(const relmq__work_queue *q);
 
 /** Assigns the delivery to the queue, and sets the members that follow from that. */
 void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d);

@@ -111,20 +111,11 @@ static void note_consumed(relmq__receiver *r, size_t index, bool consumed)
 		relmq__queue_wake(e->mailboxes->to_router);
 }
 
-/* During a resize, and while a partition refuses, the router could only hold the messages. Each restart would use up
- * one of their deliveries, until the broker parks them. */
-static bool must_wait(const relmq__work_queue *q)
-{
-	const relmq__partitioning *p = &q->partitioning;
-	return atomic_load(&q->agreed.leaves) || atomic_load(&p->resizes) ||
-	    (atomic_load(&p->in_use) && atomic_load(&p->refusing) != 0);
-}
-
 static relmq_code consume_queue(relmq__receiver *r, unsigned index, relmq_error *err)
 {
 	const relmq__work_queue *q = &r->env->queues[index];
 	relmq_code code = relmq__ladder_check(&r->main.conn, q->dlx, err);
-	r->by_queue[index].waits = must_wait(q);
+	r->by_queue[index].waits = relmq__work_queue_must_wait(q);
 	if (code == RELMQ_OK && !r->by_queue[index].waits)
 		code = consume(&r->main, index, q->settings->queue, r->by_queue[index].prefetch, err);
 	r->presence.last_delivery_ms[index] = relmq__now_ms();
@@ -215,7 +206,7 @@ relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_error *err)
 		if (!r->by_queue[index].waits || r->presence.absent[index])
 			continue;
 		r->presence.last_delivery_ms[index] = relmq__now_ms(); /* this silence needs no new connection */
-		if (!must_wait(&r->env->queues[index]))
+		if (!relmq__work_queue_must_wait(&r->env->queues[index]))
 			code = consume_queue(r, index, err);
 	}
 	return code;

@@ -28,6 +28,7 @@ enum {
 typedef struct queue_state {
 	relmq__report_wants wants;
 	unsigned steady_rounds; /* since a value last rose */
+	unsigned small_rounds;  /* in a row, in which all that waited was in hand, and fitted the lower prefetch */
 	uint64_t accepted;      /* the throttle's, at the last round */
 	int64_t peer_works_ms;  /* since when another process could work; 0: none can */
 	bool makes_way;
@@ -108,6 +109,29 @@ static relmq_code check_name(const step *s, relmq_error *err)
 
 /* --- values that rise at once, and fall when that is safe ------------------------------------ */
 
+/* Only a subscription shows how many returned messages wait in the broker: it takes them at once. */
+static bool all_is_subscribed(const step *s)
+{
+	const relmq__partitioning *p = &s->q->partitioning;
+	relmq__partition_set subscribed = atomic_load(&p->subscribed) | s->peers->subscribed;
+	unsigned count = atomic_load(&p->count);
+	for (unsigned i = 0; count > 1 && i < count; i++)
+		if ((subscribed & relmq__only(i)) == 0)
+			return false;
+	return atomic_load(&p->consumed) && !relmq__work_queue_must_wait(s->q);
+}
+
+/* One look proves nothing: during a handover, or after an outage, the messages are in nobody's hand. */
+static bool may_fall_to(step *s, int64_t wanted)
+{
+	queue_state *state = s->state;
+	bool fits = !s->peers->older && s->peers->in_hand <= wanted && state->wants.in_hand <= wanted;
+	bool has_looked = relmq__now_ms() - s->a->last_ms < STEADY_ROUNDS * s->a->round_ms;
+	state->small_rounds = fits && has_looked && all_is_subscribed(s) ? state->small_rounds + 1 : 0;
+	unsigned needed = s->peers->count > 0 ? STEADY_ROUNDS : 2;
+	return state->steady_rounds >= needed && state->small_rounds >= needed;
+}
+
 static void agree_on_prefetch(step *s)
 {
 	int64_t own = s->state->wants.prefetch, value = s->row->prefetch;
@@ -115,9 +139,9 @@ static void agree_on_prefetch(step *s)
 	int64_t was = s->a->round == 0 ? value : (int64_t) atomic_load(&s->q->agreed.prefetch);
 	if (value != was || !atomic_load(&s->q->partitioning.consumed) || atomic_load(&s->q->agreed.paused))
 		s->state->steady_rounds = 0;
-	bool fits = !s->peers->older && s->peers->in_hand <= wanted && s->state->wants.in_hand <= wanted;
-	bool steady = s->state->steady_rounds >= (s->peers->count > 0 ? STEADY_ROUNDS : 2);
-	if (wanted > value || (wanted < value && fits && steady)) {
+	if (wanted >= value)
+		s->state->small_rounds = 0;
+	if (wanted > value || (wanted < value && may_fall_to(s, wanted))) {
 		value = wanted;
 		relmq__buf_addf(&s->set, ", prefetch = IF(prefetch > %lld, GREATEST(prefetch, %lld), %lld)",
 		    (long long) s->row->prefetch, (long long) value, (long long) value);

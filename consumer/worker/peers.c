@@ -35,6 +35,7 @@ static void add(relmq__peers *p, const relmq__settings *s, const relmq__work_que
 	p->count++;
 	p->prefetch = prefetch > p->prefetch && prefetch <= UINT16_MAX ? prefetch : p->prefetch;
 	p->in_hand = w->in_hand > p->in_hand ? w->in_hand : p->in_hand;
+	p->subscribed |= r->partitions.subscribed;
 	p->holds_keys = p->holds_keys || w->holds_keys;
 	p->can_work =
 	    p->can_work || (!older && alike && subscribed && !w->failing); /* an older one charges for an outage */

@@ -6,11 +6,12 @@
 
 typedef struct relmq__peers { /* of one queue, in this virtual host */
 	size_t count;
-	int64_t prefetch, in_hand; /* the most that one wants, and has */
-	bool holds_keys;           /* one wants that */
-	bool can_work;             /* one is subscribed, and does not fail */
-	bool other_inbox;          /* one has another `name` */
-	bool older, older_works;   /* one is of 0.3.0 or earlier; it has finished messages lately */
+	int64_t prefetch, in_hand;       /* the most that one wants, and has */
+	relmq__partition_set subscribed; /* by any of them */
+	bool holds_keys;                 /* one wants that */
+	bool can_work;                   /* one is subscribed, and does not fail */
+	bool other_inbox;                /* one has another `name` */
+	bool older, older_works;         /* one is of 0.3.0 or earlier; it has finished messages lately */
 } relmq__peers;
 
 /** Fills out[0..count), also after a failure. `process` is the id of this process's reports. */

@@ -47,6 +47,24 @@ class Deploys(Calls):
         self.finish(messages + more)
         self.assertEqual(self.disorder(), "")
 
+    def test_a_lower_prefetch_waits_for_the_end_of_a_resize(self):
+        """Meanwhile no process subscribes to the work queue, so none can see what an earlier one has returned."""
+        self.start_with(30, partitions=2)
+        self.until(lambda: self.row("partitions"), [2])
+        self.put(messages := ids([0]))
+        self.until_open(1)
+        self.kill_and_forget()
+        self.ask("UPDATE relmq_layout SET wanted = 1")
+        self.configure(1, {"prefetch": 10, "report_interval": "500ms"})
+        self.start(ROUNDS)
+        self.until_said("its prefetch falls from 30 to 10")
+        times = set()
+        self.until(lambda: times.update(self.ask("SELECT reported_at FROM relmq_consumer")) or len(times) > 5)
+        self.assertEqual((self.row("partitions"), self.row("prefetch")), ([2], [30]))
+        self.service.follow(done)
+        self.until(lambda: self.row("prefetch"), [10])
+        self.finish(messages)
+
     def test_a_higher_prefetch_holds_for_all_at_once(self):
         old = self.start_with(10)
         self.start_with(30)
