@@ -113,6 +113,7 @@ end:
 	do
 	:: d_step { consumer != NOBODY && !IS_FILLED && len(returned) > 0 -> returned ? m; hand ! m }
 	:: d_step { consumer != NOBODY && !IS_FILLED && len(returned) == 0 -> hand ! fresh; fresh++ }
+	/* consumer/worker/agreement.c:may_fall_to */
 	:: d_step { IS_STEADY && row > WANTED && (len(hand) <= WANTED || mutation == FALLS_AT_ONCE) ->
 		row = WANTED;
 		printf("the row falls to %d\n", row) }
