@@ -121,15 +121,15 @@ static bool all_is_subscribed(const step *s)
 	return atomic_load(&p->consumed) && !relmq__work_queue_must_wait(s->q);
 }
 
-/* One look proves nothing: during a handover, or after an outage, the messages are in nobody's hand. */
+/* One look proves nothing: during a handover, or after an outage, the messages are in nobody's hand. Nor does a lack of
+ * peers: one that has lost the database keeps its messages for some seconds without a report. */
 static bool may_fall_to(step *s, int64_t wanted)
 {
 	queue_state *state = s->state;
 	bool fits = !s->peers->older && s->peers->in_hand <= wanted && state->wants.in_hand <= wanted;
 	bool has_looked = relmq__now_ms() - s->a->last_ms < STEADY_ROUNDS * s->a->round_ms;
 	state->small_rounds = fits && has_looked && all_is_subscribed(s) ? state->small_rounds + 1 : 0;
-	unsigned needed = s->peers->count > 0 ? STEADY_ROUNDS : 2;
-	return state->steady_rounds >= needed && state->small_rounds >= needed;
+	return state->steady_rounds >= STEADY_ROUNDS && state->small_rounds >= STEADY_ROUNDS;
 }
 
 static void agree_on_prefetch(step *s)
