@@ -360,8 +360,9 @@ Test(consumer_retry, missing_ladder_holds_the_failed_ones_only)
 	EVENTUALLY(15000, proc_said(&p, "refused message"));
 	cr_assert(proc_running(&p));
 	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
-	EVENTUALLY(30000, env_ready(&e, parked(&e)) == 10);
+	EVENTUALLY(30000, env_ready(&e, parked(&e)) >= 10);
 	consumer_stop(&p);
+	cr_assert_eq(env_ready(&e, parked(&e)), 10, "a message was parked twice");
 	effects_are(&e, 1, 100);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 }
