@@ -59,13 +59,14 @@ def write_broker_files(stack: str) -> None:
 
 def database_options(folder: str, server_id: int) -> dict[str, object]:
     """Server 0 has no binary log. The log is not on the small disk: if it were, the server would check only once a
-    minute whether that disk has room again. The loose options are MySQL's or MariaDB's only."""
+    minute whether that disk has room again. Nor may a transaction's part of the log spill to that disk: MySQL 8.4.2
+    then logs it as empty, and the replica never catches up. The loose options are MySQL's or MariaDB's only."""
     if server_id == 0:
         return {"skip-log-bin": ""}
     return {"log-bin": os.path.join(folder, "log", "binlog"), "binlog-format": "ROW", "server-id": server_id,
             "log-bin-trust-function-creators": 1, "relay-log": os.path.join(folder, "log", "relay"),
             "loose-log-slave-updates": 1, "loose-gtid-mode": "ON", "loose-enforce-gtid-consistency": "ON",
-            "loose-slave-parallel-threads": 2}
+            "loose-slave-parallel-threads": 2, "binlog-cache-size": "16M"}
 
 
 def describe_servers(database: Database, broker: Broker | NoBroker) -> str:
