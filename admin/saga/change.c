@@ -49,7 +49,8 @@ static void print_text(const relmq__seen_saga *saga, const relmq__saga_change *c
 	    relmq__saga_state_name(change->after), undo_of(passed ? change->passed : change->step, undo));
 	relmq__cell_print_whole(stdout, line, strlen(line));
 	if (passed)
-		(void) printf(" is skipped (%s); look at the participant's data, and undo by hand what is left\n",
+		(void) printf(" is skipped (%s); drop the step's queued and parked messages, then look at the"
+		              " participant's data, and undo by hand what is left\n",
 		    change->why_passed);
 	else
 		(void) printf(" %s%s\n", words[event].written, words[event].advice);
