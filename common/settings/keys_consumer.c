@@ -269,7 +269,7 @@ const relmq__config_key relmq__dlx_queue_keys[] = {
 	            "repeats. The delays must all differ, and have no jitter. In a ladder, each delay is a queue: "
 	            "30s for the work queue orders gives orders.retry.30s" },
 	{ "retry", CHOICE(dlx_queue, retry), .fallback = "ladder", .choices = retry_places,
-	    REFUSED("`relmq setup` explains how to declare the queue again"),
+	    WHEN_SAFE("after `relmq setup`, unless that reports arguments of the queue that cannot change"),
 	    .help = "Where a message waits for its retry. ladder: in a retry tier; native: in the work queue "
 	            "(needs RabbitMQ 4.3.3 or later, and exactly one entry in tiers)" },
 	{ "work_queue", CHOICE(dlx_queue, work_queue), .fallback = "own", .choices = work_queues, HARMLESS,
