@@ -58,6 +58,16 @@ void relmq__delivery_begin_run(relmq_delivery *d)
 	d->retry_after_ms = d->pause_ms = 0;
 }
 
+/* An unknown member is no error, because handlers for 0.3.0 may send one. */
+relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq_error *err)
+{
+	relmq_code code = list == NULL || json_is_null(list) ? RELMQ_OK : relmq__emit_parse(&d->emit, list, err);
+	if (relmq__emit_has_unknown(d->emit))
+		d->caveat = "its emit has an unknown member, which was ignored; write body, key and id, not payload,"
+		            " business_key and msg_id";
+	return code;
+}
+
 void relmq__delivery_move(relmq_delivery *d, relmq__delivery_state to)
 {
 	bool allowed = relmq__state_allows(d->state, to);

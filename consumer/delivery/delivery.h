@@ -3,6 +3,7 @@
 #ifndef RELMQ_CONSUMER_DELIVERY_DELIVERY_H
 #define RELMQ_CONSUMER_DELIVERY_DELIVERY_H
 
+#include <jansson.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -202,6 +203,8 @@ void relmq__delivery_move(relmq_delivery *d, relmq__delivery_state to);
 void relmq__delivery_drop(relmq_delivery *d);
 /** A handler gives its answer, once in a run. Only DONE can be changed afterwards, to RETRY. */
 void relmq__delivery_answer(relmq_delivery *d, relmq_verdict verdict);
+/** Keeps the `emit` of an external handler's answer; NULL and null mean none. Fails as relmq__emit_parse() does. */
+RELMQ_CHECK relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq_error *err);
 
 /** True if the channel of a delivery from the broker is gone, so that the delivery cannot be acked. */
 bool relmq__delivery_channel_gone(const relmq_delivery *d);

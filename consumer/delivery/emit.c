@@ -19,6 +19,7 @@ struct relmq__emit {
 	json_t *list;
 	emitted *all;
 	size_t count;
+	bool has_unknown;
 };
 
 static const struct {
@@ -40,6 +41,8 @@ static const struct {
 	{ "priority", offsetof(relmq_msg, priority) },
 };
 
+static const char *const others[] = { "mandatory", "headers", "body", "body_base64" };
+
 static relmq_code refuse(size_t index, const char *name, const char *why, relmq_error *err)
 {
 	return relmq__fail(err, RELMQ_EINVAL, 0, "emit[%zu]%s%s: %s", index, name[0] != '\0' ? "." : "", name, why);
@@ -57,6 +60,24 @@ static const char *text_of(const json_t *value)
 {
 	const char *text = json_string_value(value);
 	return text != NULL && strlen(text) == json_string_length(value) ? text : NULL;
+}
+
+static bool has_unknown_member(json_t *object)
+{
+	const char *name;
+	json_t *value;
+	size_t unknown = 0;
+	json_object_foreach(object, name, value)
+	{
+		unknown += !json_is_null(value);
+	}
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		unknown -= member(object, texts[i].name) != NULL;
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		unknown -= member(object, numbers[i].name) != NULL;
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		unknown -= member(object, others[i]) != NULL;
+	return unknown > 0;
 }
 
 static relmq_code read_members(emitted *m, json_t *object, size_t index, relmq_error *err)
@@ -160,9 +181,15 @@ relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq_error *err)
 			relmq__emit_free(e);
 			return code;
 		}
+		e->has_unknown = e->has_unknown || has_unknown_member(json_array_get(list, i));
 	}
 	*out = e;
 	return RELMQ_OK;
+}
+
+bool relmq__emit_has_unknown(const relmq__emit *e)
+{
+	return e != NULL && e->has_unknown;
 }
 
 relmq_code relmq__emit_gather(const relmq__emit *e, const char *parent_id, relmq_outbox *writer, relmq_error *err)

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/handlers/exec/protocol.h"
 
@@ -51,7 +50,7 @@ void relmq__answer_apply(relmq_delivery *d, const json_t *answer)
 		set_reason(d, json_object_get(answer, "reason"));
 		relmq__delivery_answer(d, verdict);
 	} else if (relmq__participant_take_reply(d, json_object_get(answer, "reply"), &err) != RELMQ_OK ||
-	    (emit != NULL && !json_is_null(emit) && relmq__emit_parse(&d->emit, emit, &err) != RELMQ_OK)) {
+	    relmq__delivery_take_emit(d, emit, &err) != RELMQ_OK) {
 		retry_invalid(d, err.text);
 	} else {
 		relmq__delivery_answer(d, RELMQ_DONE);

@@ -9,7 +9,6 @@
 #include <strings.h>
 
 #include "base/utf8.h"
-#include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
 #include "http/client.h"
 
@@ -200,7 +199,7 @@ static void read_json(relmq_delivery *d, const relmq__http_answer *a)
 	if (wrong != NULL)
 		retry_incomplete(d, a, wrong);
 	else if (relmq__participant_take_reply(d, reply, &err) != RELMQ_OK ||
-	    (list != NULL && !json_is_null(list) && relmq__emit_parse(&d->emit, list, &err) != RELMQ_OK))
+	    relmq__delivery_take_emit(d, list, &err) != RELMQ_OK)
 		retry_incomplete(d, a, err.text);
 	json_decref(list);
 	json_decref(reply);

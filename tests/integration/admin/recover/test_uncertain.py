@@ -1,4 +1,5 @@
 """A message that counts as done, but may have had a wrong or partial effect, is named with the cure."""
+import json
 import socketserver
 import threading
 
@@ -35,6 +36,17 @@ class Uncertain(Shop):
                  " VALUES ('orders', 'm1', 2, 1), ('orders/relmq-handler', 'm1', 1, 0)")
         self.assertRegex(self.handle(1), "m1: .*its answer was lost")
         self.assertEqual(self.count("effects"), 0)
+
+    def test_a_member_of_emit_that_is_ignored(self):
+        def emit(n, **members):
+            answer = json.dumps({"id": f"m{n}", "verdict": "done", "emit": [{"routing_key": "mail"} | members]})
+            command = ["sh", "-c", 'while read -r _; do printf "%s\\n" "$0"; done', answer]
+            self.use("orders", handler={"kind": "exec", "command": command})
+            return self.handle(n)
+
+        self.assertEqual(emit(1, body="hello", key="anna", mandatory=False, headers={}, note=None), "")
+        self.assertRegex(emit(2, payload="hello"), "m2: .*unknown member")
+        self.assertEqual(self.count("message_outbox WHERE routing_key = 'mail' AND payload = ''"), 1)
 
     def test_a_header_that_hides_the_body(self):
         web = self.enterContext(socketserver.TCPServer(("127.0.0.1", 0), Malformed))
