@@ -89,7 +89,8 @@ static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_m
 	relmq__buf_adds(sql, ")");
 }
 
-/* Some deliveries were copies of existing rows: reads the payload hashes of those rows. */
+/* Some deliveries were copies of existing rows: reads the payload hashes of those rows. Such a row has kept its
+ * message's place, whenever the copy arrives. */
 static relmq_code read_hashes(relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
@@ -107,8 +108,10 @@ static relmq_code read_hashes(relmq__deferred *t, relmq_delivery *const *ds, siz
 	relmq_code code = relmq__db_ask(t->db, &t->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		size_t i = strtoul(row[0], NULL, 10);
-		if (i < n)
-			ds[i]->inbox.known_hash = relmq__payload_hash_read(row[1]);
+		if (i >= n)
+			continue;
+		ds[i]->inbox.known_hash = relmq__payload_hash_read(row[1]);
+		ds[i]->broker.overtaken = false;
 	}
 	mysql_free_result(res);
 	return code;

@@ -71,7 +71,10 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 
 /* A message has been delivered at least as often as each later one of its queue. So a count that rises shows that the
  * broker has changed their order. Competing consumers and retries have no order to keep, and on RabbitMQ 4 a retry
- * keeps the count of a look into its tier. */
+ * keeps the count of a look into its tier.
+ *
+ * When the broker's nodes lose touch, a queue takes its messages back from a consumer without closing the channel, and
+ * may serve that consumer again later. Then the count rises too, but for copies, and for messages written later. */
 static void check_order(relmq__receiver *r, const relmq__work_queue *q, relmq_delivery *d)
 {
 	if (q->settings->consumers == RELMQ__CONSUMERS_ALL || q->dlx->retry == RELMQ__RETRY_NATIVE || d->attempt > 1 ||
@@ -79,10 +82,13 @@ static void check_order(relmq__receiver *r, const relmq__work_queue *q, relmq_de
 		return;
 	relmq__last_delivery *last = &r->last_deliveries[d->key.order % RELMQ__KEY_SLOTS];
 	int64_t count = d->broker.redelivered ? relmq__msg_header_int(d->msg, "x-delivery-count", 1) : 0;
-	d->broker.overtaken = count > last->redeliveries && last->order == d->key.order &&
+	int64_t created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
+	bool is_younger = last->created_us != 0 && created_us > last->created_us;
+	d->broker.overtaken = count > last->redeliveries && !is_younger && last->order == d->key.order &&
 	    last->channel == d->broker.channel && last->generation == d->broker.generation;
 	if (!d->broker.overtaken)
-		*last = (relmq__last_delivery){ d->key.order, d->broker.generation, d->broker.channel, count };
+		*last =
+		    (relmq__last_delivery){ d->key.order, d->broker.generation, d->broker.channel, count, created_us };
 }
 
 static void to_worker(relmq__receiver *r, relmq_delivery *d)

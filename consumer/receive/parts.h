@@ -59,6 +59,7 @@ typedef struct relmq__last_delivery { /* of a key; another key with a similar ha
 	uint64_t order, generation;
 	const relmq__channel_state *channel;
 	int64_t redeliveries;
+	int64_t created_us; /* 0: not known */
 } relmq__last_delivery;
 
 typedef struct relmq__receiver relmq__receiver;

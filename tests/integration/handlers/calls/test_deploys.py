@@ -75,13 +75,20 @@ class Deploys(Calls):
         self.finish(messages)
         self.stop(old)
 
-    def let_the_broker_reorder(self, headers=None):
-        self.put(messages := ids([0], range(30)), headers=headers)
+    def return_the_first_ten_last(self):
         for prefetch in 30, 10:
             self.start_with(prefetch)
             self.until(self.in_hand, [prefetch])
             self.kill_and_forget()
             self.ask("DELETE FROM relmq_layout")  # as an older consumer, which reads no row
+
+    def let_the_broker_reorder(self, headers=None, rest_written="DEFAULT"):
+        messages = ids([0], range(30))
+        self.put(messages[:10], headers=headers)
+        self.addCleanup(self.ask, "SET timestamp = DEFAULT")
+        self.ask(f"SET timestamp = {rest_written}")
+        self.put(messages[10:], headers=headers)
+        self.return_the_first_ten_last()
         self.service.follow(done)
         self.start_with(10)
         self.until(self.marked, messages)
@@ -91,6 +98,23 @@ class Deploys(Calls):
 
     def test_retries_have_no_order(self):
         self.let_the_broker_reorder({"x-relmq-attempt": 2})
+        self.assertEqual(self.disorder(), "")
+
+    def test_a_message_that_was_written_later_is_not_overtaken(self):
+        """A consumer sees such counts when a queue serves it again after a network partition."""
+        self.let_the_broker_reorder(rest_written="UNIX_TIMESTAMP() - 1")
+        self.assertEqual(self.disorder(), "")
+
+    def test_the_copy_of_a_held_message_is_not_overtaken(self):
+        self.put(messages := ids([0], range(30)))
+        self.return_the_first_ten_last()
+        for msg_id in messages:
+            self.ask("INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload,"
+                     " attempts, next_attempt_at) VALUES (%s, %s, %s, '', '', 'xx', 1, NOW() + INTERVAL 1 HOUR)",
+                     self.inbox, msg_id.split(".")[0], msg_id)
+        self.start_with(10, on_retry="hold_key")
+        self.until(lambda: self.ask("SELECT COUNT(*) FROM message_deferred WHERE copies > 0"), [30])
+        self.stop(self.process)
         self.assertEqual(self.disorder(), "")
 
     def test_status_sees_when_the_broker_has_changed_the_order(self):
