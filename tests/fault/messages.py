@@ -87,7 +87,7 @@ def kill_with_open_calls(world: World, _target: str, _seconds: float) -> str:
 
 class MessageWorld(World):
     UNIT = "messages"
-    VERDICTS = ("Nothing lost, doubled or out of order", "Something was lost")
+    VERDICTS = ("Nothing lost, doubled or out of order", "A promise was broken")
     CURVES = QUEUES = ("orders", "documents", "calls")
     TABLES = ("message_outbox", "message_inbox", "outbox_lease", "effects")
     HANDLERS = ("documents-1", "documents-2")
@@ -237,4 +237,6 @@ class MessageWorld(World):
 
     def judge(self, run):
         faults = [fault | {end: run.begun + fault[end] for end in ("from", "to")} for fault in run.faults]
+        faults += [{"track": "programs", "name": check_calls.SECOND_SIGNAL, "target": name, "from": at, "to": at}
+                   for name, program in self.programs.items() for at in program.cut_short]
         return check.judge(self.database, self.path("sink.db"), self.calls.read(), faults)

@@ -4,7 +4,7 @@ import json
 import tempfile
 import unittest
 
-from check_calls import CONCURRENCY, Call, Log, judge
+from check_calls import CONCURRENCY, SECOND_SIGNAL, Call, Log, judge
 
 AGAIN = "called again without a fault"
 
@@ -56,7 +56,7 @@ class Check(unittest.TestCase):
         self.calls.append(call(2, 250, caller="calls-2"))
         for cause in (fault(200.5), fault(200.5, "cut:", "calls-1 to database", "links"),
                       fault(200.5, target="service"), fault(195, "database killed", "", "database"),
-                      fault(250, "SIGSTOP", "calls-2")):
+                      fault(250, "SIGSTOP", "calls-2"), fault(200.5, SECOND_SIGNAL)):
             self.assertEqual(self.found(cause), {}, cause)
         for other in (fault(190), fault(220), fault(200.5, target="calls-2"), fault(200.5, "SIGTERM"),
                       fault(250, target="calls-2"), fault(200.5, "cut:", "calls-1 to broker", "links"),

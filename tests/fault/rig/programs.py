@@ -10,6 +10,7 @@ import time
 
 # No program outlives the driver, even if the driver is killed.
 DIE_WITH_ME = ["setpriv", "--pdeathsig", "KILL", "--"]
+EXIT_NOW = 3  # of relmq's programs
 
 
 class Program:
@@ -19,6 +20,7 @@ class Program:
         self.environment = {**os.environ, **environment}
         self.log = os.path.join(folder, name + ".log")
         self.surprises = []  # unexpected exits of the program
+        self.cut_short = []  # when a second signal has ended the program at once
         self.starts = 0
         self.clock = None
         if clock is not None:
@@ -39,6 +41,8 @@ class Program:
         while self.may_start.wait() and self.wanted:
             self._start()
             status = self.process.wait()
+            if status == EXIT_NOW:
+                self.cut_short.append(time.monotonic())
             if self.armed and status == -signal.SIGKILL and not self.struck:
                 self.fail_point = ""
             elif self.wanted and not self.struck:
