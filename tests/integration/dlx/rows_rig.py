@@ -19,7 +19,7 @@ class Rows:
         headers = json.dumps({"x-relmq-reason": reason, "x-relmq-key": key, "x-relmq-attempt": 3,
                               "x-relmq-exchange": "shop", "x-relmq-routing-key": "order.paid"})
         rows = ",".join(f"('{queue}', '{i}', '{reason}', '{{}}', '{headers}', '{body.replace('@', i)}',"
-                        " UNHEX(MD5(UUID())))" for i in ids)
+                        " UNHEX(REPLACE(UUID(), '-', '')))" for i in ids)
         self.sql(f"INSERT INTO message_parked (queue, msg_id, reason, properties, headers, payload, digest)"
                  f" VALUES {rows}")
 

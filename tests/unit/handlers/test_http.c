@@ -207,10 +207,12 @@ Test(http, a_gibibyte_is_not_read)
 
 static bool many_headers(web_caller *c, const web_request *r, const void *arg)
 {
+	/* Long enough to reach relmq's limit in bytes before the 5,000 headers that newer libcurls allow. */
+	static const char line[] = "X-Again: and again and again and again and again and again and again\r\n";
 	(void) r;
 	(void) arg;
 	(void) web_say(c, OK JSON, strlen(OK JSON));
-	while (web_say(c, "X-Again: and again\r\n", 20))
+	while (web_say(c, line, strlen(line)))
 		;
 	return false;
 }

@@ -46,6 +46,9 @@ class NoBroker(Shop):
         self.assertEqual(self.effects(), list(range(2, 123)))
 
     def test_a_table_is_adopted_either_way(self):
+        trust = "log_bin_trust_function_creators"
+        self.addCleanup(self.sql, f"SET GLOBAL {trust} = {self.sql(f'SELECT @@{trust}')[0]}")
+        self.sql(f"SET GLOBAL {trust} = 1")
         process = self.start("relmq", "run")
         for first, way in (1, "reading"), (3, "triggers"):
             insert = f"INSERT INTO by_{way} (payload) VALUES (JSON_OBJECT('n', %d))"

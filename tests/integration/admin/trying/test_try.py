@@ -110,8 +110,11 @@ class Sql(Trial):
                 self.configure(consumer={"queues": [sql_queue("orders", PLACE, statement)]})
                 self.assertRegex(self.attempt("orders", '{"id": 2}', status=1),
                                  r"note: statement 2 .*may change .*, a \w+ table.*\nno outcome: nothing has run")
-        self.assertIn("a table without transactions stay", self.relmq("try", "--call", "orders", '{"id": 2}'))
-        self.assertEqual(self.sql("SELECT COUNT(*) FROM log UNION ALL SELECT COUNT(*) FROM front"), ["1", "0"])
+        refuses = bool(self.sql("SHOW VARIABLES WHERE variable_name = 'enforce_gtid_consistency' AND value = 'ON'"))
+        self.assertIn("error 1785" if refuses else "a table without transactions stay",  # as MySQL 9.7 by default
+                      self.relmq("try", "--call", "orders", '{"id": 2}', status=4 if refuses else 0))
+        self.assertEqual(self.sql("SELECT COUNT(*) FROM log UNION ALL SELECT COUNT(*) FROM front"),
+                         ["0" if refuses else "1", "0"])
 
     def test_mistakes_are_named(self):
         self.handle(PLACE)
