@@ -6,7 +6,7 @@ import json
 from typing import Any, NamedTuple
 
 CONCURRENCY = 500
-MARK_S = 10  # from an answer to the commit of its mark: on a busy machine, one statement can use its whole time-out
+MARK_S = 5  # from an answer to the commit of its mark, on a busy machine
 AFTERMATH_S = 15  # from the end of a fault until a consumer has noticed it, and has a session again
 SLACK_S = 1  # the times of faults are rounded, and the service reads a call some time after it was sent
 SECOND_SIGNAL = "second SIGTERM"  # two faults that each ask for an orderly stop can end a program at once

@@ -237,6 +237,6 @@ class MessageWorld(World):
 
     def judge(self, run):
         faults = [fault | {end: run.begun + fault[end] for end in ("from", "to")} for fault in run.faults]
-        faults += [{"track": "programs", "name": check_calls.SECOND_SIGNAL, "target": name, "from": at, "to": at}
-                   for name, program in self.programs.items() for at in program.cut_short]
+        faults += [{"track": "programs", "name": check_calls.SECOND_SIGNAL, "target": name, "from": begun, "to": end}
+                   for name, program in self.programs.items() for begun, end in program.cut_short]
         return check.judge(self.database, self.path("sink.db"), self.calls.read(), faults)

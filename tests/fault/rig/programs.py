@@ -20,7 +20,8 @@ class Program:
         self.environment = {**os.environ, **environment}
         self.log = os.path.join(folder, name + ".log")
         self.surprises = []  # unexpected exits of the program
-        self.cut_short = []  # when a second signal has ended the program at once
+        self.cut_short = []  # the beginning and the end of each stop that a second signal has ended at once
+        self.struck_at = 0.0  # by the first signal
         self.starts = 0
         self.clock = None
         if clock is not None:
@@ -41,8 +42,8 @@ class Program:
         while self.may_start.wait() and self.wanted:
             self._start()
             status = self.process.wait()
-            if status == EXIT_NOW:
-                self.cut_short.append(time.monotonic())
+            if status == EXIT_NOW and self.struck:
+                self.cut_short.append((self.struck_at, time.monotonic()))
             if self.armed and status == -signal.SIGKILL and not self.struck:
                 self.fail_point = ""
             elif self.wanted and not self.struck:
@@ -73,6 +74,7 @@ class Program:
         """Ends the program with this signal. The program is then restarted."""
         with self.lock:
             if self.process.poll() is None:
+                self.struck_at = self.struck_at if self.struck else time.monotonic()
                 self.struck = True
                 self.process.send_signal(number)
 
