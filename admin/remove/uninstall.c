@@ -79,6 +79,16 @@ static relmq_code visit_queues(relmq__remover *r, bool removes, int *found)
 	return code;
 }
 
+/* Of the rights that uninstalling needs, only this one is beyond those that made the tables. */
+static relmq_code try_lock(relmq__remover *r)
+{
+	relmq_code code = relmq__remover_sql(r, "LOCK TABLES relmq_schema READ", NULL, NULL);
+	if (code == RELMQ_EDB && r->err.native == ER_DBACCESS_DENIED_ERROR)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "nothing was removed: grant the account LOCK TABLES on mysql.database, and try again");
+	return code == RELMQ_OK ? relmq__remover_sql(r, "UNLOCK TABLES", NULL, NULL) : code;
+}
+
 /* The lock keeps a writer from committing a row between the count and the DROP. A failure ends the session. */
 static relmq_code drop_outbox(relmq__remover *r)
 {
@@ -138,6 +148,8 @@ int relmq__admin_uninstall(const relmq__settings *s, const relmq__args *a)
 		code = check_tables(&r, &found);
 	if (code == RELMQ_OK)
 		code = visit_queues(&r, false, &found);
+	if (code == RELMQ_OK && r.changes)
+		code = try_lock(&r);
 	if (code == RELMQ_OK)
 		code = visit_queues(&r, true, &found);
 	if (code == RELMQ_OK)

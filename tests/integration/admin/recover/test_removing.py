@@ -1,5 +1,5 @@
 """A queue that has left the configuration is watched until it is retired, and relmq can be removed whole."""
-from rig import SOON_S, manage
+from rig import ENV, SOON_S, manage
 from shop import Shop, stack
 
 
@@ -95,3 +95,16 @@ class Removing(Shop):
         self.assertCountEqual(self.relmq("uninstall", "--yes").splitlines(), planned[:-1])
         self.assertEqual((self.sql("SHOW TABLES"), self.at_broker().strip()), (["effects"], b""))
         self.assertEqual(self.relmq("uninstall", "--yes"), "")
+
+    def test_uninstall_without_the_right_to_lock_removes_nothing(self):
+        user = f"'{self.name}'@'%'"
+        self.sql(f"CREATE USER {user} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}';"
+                 f"GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, DROP, CREATE VIEW ON {self.name}.* TO {user}")
+        self.addCleanup(self.sql, f"DROP USER {user}")
+        self.configure(mysql={"user": self.name})
+        before = self.sql("SHOW TABLES"), sorted(self.at_broker().split())
+        self.refused("grant the account LOCK TABLES", "uninstall", "--yes")
+        self.assertEqual((self.sql("SHOW TABLES"), sorted(self.at_broker().split())), before)
+        self.sql(f"GRANT LOCK TABLES ON {self.name}.* TO {user}")
+        self.relmq("uninstall", "--yes")
+        self.assertEqual(self.sql("SHOW TABLES"), ["effects"])
