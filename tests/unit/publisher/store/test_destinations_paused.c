@@ -282,6 +282,7 @@ Test(paused, many_destinations)
 {
 	char key[32];
 	open_up("down");
+	cr_expect_not(admit(to(6, "x", "down")), "a pause for which no row waits would end with time");
 	for (int i = 0; i < 5000; i++) {
 		(void) snprintf(key, sizeof(key), "k-%d", i);
 		cr_expect(refused((uint64_t) i + 100, key));
