@@ -4,6 +4,7 @@
 Exit status: 0 if every promise held; 1 if one did not; 2 if the rig failed, so that nothing is proved.
 Start a run with ./dev fault."""
 import argparse
+import fcntl
 import os
 import random
 import shutil
@@ -197,14 +198,17 @@ def read_arguments():
     return args
 
 
-def prepare_folder(folder):
-    """Removes the remains of an earlier run. A folder without the mark of a fault run is not touched."""
+def prepare_folder(folder: str) -> None:
+    """Locks the folder until this process ends, and removes the remains of an earlier run. A folder without the mark
+    of a fault run is not touched."""
     mark = os.path.join(folder, "of-a-fault-run")
     os.makedirs(folder, exist_ok=True)
     if os.listdir(folder) and not os.path.exists(mark):
         raise Failed(f"{folder} is neither empty nor of an earlier run: give another --folder")
-    with open(mark, "w", encoding="ascii"):
-        pass
+    try:
+        fcntl.flock(os.open(mark, os.O_WRONLY | os.O_CREAT, 0o666), fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        raise Failed(f"another fault run uses {folder}: wait for it, or give another --folder") from None
     wipe_servers(folder)
     for name in os.listdir(folder):
         path = os.path.join(folder, name)
