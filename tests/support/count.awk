@@ -54,7 +54,7 @@ BEGIN {
 	else if (!good && !tests_failed[test]) {
 		# The program died, timed out, leaked, or did not start.
 		failed++
-		said[test] = said[test] last_lines(test, 0)
+		said[test] = said[test] last_lines(test, 0) "    " $0 "\n"
 	}
 	if (!good && !skip)
 		printf "--- %s failed:\n%s", name, said[test]
