@@ -85,7 +85,8 @@ static relmq_code try_lock(relmq__remover *r)
 	relmq_code code = relmq__remover_sql(r, "LOCK TABLES relmq_schema READ", NULL, NULL);
 	if (code == RELMQ_EDB && r->err.native == ER_DBACCESS_DENIED_ERROR)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-		    "nothing was removed: grant the account LOCK TABLES on mysql.database, and try again");
+		    "nothing was removed: grant the account LOCK TABLES on %s.*, and try again",
+		    r->db.settings->database);
 	return code == RELMQ_OK ? relmq__remover_sql(r, "UNLOCK TABLES", NULL, NULL) : code;
 }
 

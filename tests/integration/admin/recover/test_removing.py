@@ -103,7 +103,7 @@ class Removing(Shop):
         self.addCleanup(self.sql, f"DROP USER {user}")
         self.configure(mysql={"user": self.name})
         before = self.sql("SHOW TABLES"), sorted(self.at_broker().split())
-        self.refused("grant the account LOCK TABLES", "uninstall", "--yes")
+        self.refused(f"grant the account LOCK TABLES on {self.name}.*", "uninstall", "--yes")
         self.assertEqual((self.sql("SHOW TABLES"), sorted(self.at_broker().split())), before)
         self.sql(f"GRANT LOCK TABLES ON {self.name}.* TO {user}")
         self.relmq("uninstall", "--yes")
