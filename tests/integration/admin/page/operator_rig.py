@@ -51,7 +51,7 @@ class Shop:
     def create_accounts(self):
         """relmq serve gets only the rights that the manual names."""
         system, stack, user = self.system, os.environ["RELMQ_STACK_DIR"], "relmq_serve"
-        grants = manual.section("docs/guides/MONITORING.md", "Grant the rights for actions")
+        grants = manual.section("docs/guides/PRODUCTION.md", "Grant the rights for actions")
 
         def as_root(script):
             subprocess.run([STACK, "sql", stack], input=script, text=True, check=True, timeout=DEADLINE_S)
