@@ -47,6 +47,7 @@ list(APPEND relmq_library_sources
     consumer/queue/throttle.c
     consumer/queue/turns.c
     consumer/queue/work_queue.c
+    consumer/receive/arrivals.c
     consumer/receive/channel.c
     consumer/receive/handover.c
     consumer/receive/leaving.c

@@ -233,6 +233,7 @@ void relmq__channel_free(relmq__channel *c)
 {
 	end_generation(c, false);
 	relmq__acks_free(&c->acks);
+	relmq__arrivals_free(&c->arrivals);
 }
 
 /* An operator may delete a partition that is out of use. */

@@ -69,26 +69,19 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 	relmq__control_fail(r->env->control, &err);
 }
 
-/* A message has been delivered at least as often as each later one of its queue. So a count that rises shows that the
- * broker has changed their order. Competing consumers and retries have no order to keep, and on RabbitMQ 4 a retry
- * keeps the count of a look into its tier.
- *
- * When the broker's nodes lose touch, a queue takes its messages back from a consumer without closing the channel, and
- * may serve that consumer again later. Then the count rises too, but for copies, and for messages written later. */
-static void check_order(relmq__receiver *r, const relmq__work_queue *q, relmq_delivery *d)
+/* Competing consumers, retries and replays have no order to keep. On RabbitMQ 4, a retry even keeps the count of a look
+ * into its tier. */
+static void check_order(relmq__channel *c, const relmq__work_queue *q, relmq_delivery *d)
 {
 	if (q->settings->consumers == RELMQ__CONSUMERS_ALL || q->dlx->retry == RELMQ__RETRY_NATIVE || d->attempt > 1 ||
-	    (q->dlx->work_queue == RELMQ__QUEUE_FOREIGN && !d->key.holds_on_retry))
+	    (q->dlx->work_queue == RELMQ__QUEUE_FOREIGN && !d->key.holds_on_retry) ||
+	    relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) != 0)
 		return;
-	relmq__last_delivery *last = &r->last_deliveries[d->key.order % RELMQ__KEY_SLOTS];
-	int64_t count = d->broker.redelivered ? relmq__msg_header_int(d->msg, "x-delivery-count", 1) : 0;
-	int64_t created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0);
-	bool is_younger = last->created_us != 0 && created_us > last->created_us;
-	d->broker.overtaken = count > last->redeliveries && !is_younger && last->order == d->key.order &&
-	    last->channel == d->broker.channel && last->generation == d->broker.generation;
-	if (!d->broker.overtaken)
-		*last =
-		    (relmq__last_delivery){ d->key.order, d->broker.generation, d->broker.channel, count, created_us };
+	relmq__queue_deliveries *in = &c->receiver->by_queue[d->queue_index];
+	relmq__last_arrival *last = &c->receiver->last_arrivals[d->key.order % RELMQ__KEY_SLOTS];
+	d->broker.overtaken = relmq__channel_is_main(c)
+	    ? relmq__arrivals_add(&in->arrivals, last, d, in->prefetch, c->read_ms)
+	    : relmq__arrivals_add(&c->arrivals, last, d, c->prefetch, c->read_ms);
 }
 
 static void to_worker(relmq__receiver *r, relmq_delivery *d)
@@ -155,7 +148,7 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	if (q->dlx->retry == RELMQ__RETRY_NATIVE)
 		check_requeue_delay(r, d);
 	relmq__bodies_store(&e->mailboxes->bodies, d);
-	check_order(r, q, d);
+	check_order(c, q, d);
 	q->in_hand++;
 	r->in_flight++;
 	if (c->in_flight++ > q->prefetch / BACKLOG_PART || d->broker.redelivered)

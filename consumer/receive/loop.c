@@ -187,14 +187,14 @@ static bool init(relmq__receiver *r, const relmq__receiver_env *e)
 	r->outage.where = r->main.conn.hosts.text;
 	r->partitions_outage = (relmq__outage) RELMQ__OUTAGE_INIT("receiver", "a partition");
 	r->main.room = e->mailboxes->capacity / RELMQ__IN_FLIGHT_FACTOR;
-	r->last_deliveries = calloc(RELMQ__KEY_SLOTS, sizeof(*r->last_deliveries));
+	r->last_arrivals = calloc(RELMQ__KEY_SLOTS, sizeof(*r->last_arrivals));
 	r->by_queue = calloc(e->queue_count, sizeof(*r->by_queue));
 	for (size_t i = 0; r->by_queue != NULL && i < e->queue_count; i++) {
 		TAILQ_INIT(&r->by_queue[i].recalled);
 		r->by_queue[i].to_router = e->queues[i].settings->partitions > 1;
 	}
 	return r->by_queue != NULL && relmq__presence_init(&r->presence, e->settings, e->queues, e->queue_count) &&
-	    r->last_deliveries != NULL && relmq__channel_add(r, &r->main, &e->mailboxes->main_channel);
+	    r->last_arrivals != NULL && relmq__channel_add(r, &r->main, &e->mailboxes->main_channel);
 }
 
 static void fini(relmq__receiver *r)
@@ -204,10 +204,12 @@ static void fini(relmq__receiver *r)
 		if (i > 0)
 			free(r->channels[i]);
 	}
+	for (size_t i = 0; r->by_queue != NULL && i < r->env->queue_count; i++)
+		relmq__arrivals_free(&r->by_queue[i].arrivals);
 	free(r->channels);
 	free(r->fds);
 	free(r->by_queue);
-	free(r->last_deliveries);
+	free(r->last_arrivals);
 	relmq__presence_free(&r->presence);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/outage.h"
 #include "consumer/queue/work_queue.h"
+#include "consumer/receive/arrivals.h"
 #include "consumer/receive/receiver.h"
 #include "consumer/receive/redelivered.h"
 #include "mq/acks.h"
@@ -55,13 +56,6 @@ typedef struct relmq__key_slot { /* shared by keys, by their hash */
 	size_t in_flight; /* deliveries */
 } relmq__key_slot;
 
-typedef struct relmq__last_delivery { /* of a key; another key with a similar hash replaces it */
-	uint64_t order, generation;
-	const relmq__channel_state *channel;
-	int64_t redeliveries;
-	int64_t created_us; /* 0: not known */
-} relmq__last_delivery;
-
 typedef struct relmq__receiver relmq__receiver;
 
 typedef struct relmq__channel {
@@ -91,6 +85,7 @@ typedef struct relmq__channel {
 	int64_t gone_until_ms; /* a deleted partition is not looked for until then, unless it comes into use */
 	uint64_t marker_tag;   /* of a marker that waits for the deliveries before it; 0: none */
 	int64_t marker_epoch;
+	relmq__arrivals arrivals;
 } relmq__channel;
 
 typedef struct relmq__queue_deliveries {                      /* of one work queue */
@@ -99,6 +94,7 @@ typedef struct relmq__queue_deliveries {                      /* of one work que
 	bool waits;                                           /* it is not subscribed for now: see must_wait() */
 	size_t prefetch;                                      /* in this generation of the main channel */
 	TAILQ_HEAD(relmq__recalled, relmq_delivery) recalled; /* those that wait to change sides, in order */
+	relmq__arrivals arrivals;                             /* on the main channel */
 	relmq__channel *partitions[RELMQ__PARTITIONS_MAX];    /* NULL: never subscribed */
 } relmq__queue_deliveries;
 
@@ -122,10 +118,10 @@ struct relmq__receiver {
 	int64_t had_session_ms; /* when a worker last had a database session */
 	int64_t cut_off_ms;     /* when a channel was last left for lack of the database */
 	relmq__key_slot key_slots[RELMQ__KEY_SLOTS];
-	relmq__last_delivery *last_deliveries; /* as many */
-	size_t in_flight;                      /* of all channels */
-	bool router_needs_wake;                /* the router got deliveries and was not woken */
-	bool has_begun;                        /* the start is logged */
+	relmq__last_arrival *last_arrivals; /* as many */
+	size_t in_flight;                   /* of all channels */
+	bool router_needs_wake;             /* the router got deliveries and was not woken */
+	bool has_begun;                     /* the start is logged */
 	relmq__redelivered requeued;
 	relmq__presence presence;
 	relmq__rotation rotation;

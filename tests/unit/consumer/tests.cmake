@@ -1,3 +1,4 @@
+relmq_unit_test(arrivals)
 relmq_unit_test(bodies)
 target_link_options(test_bodies PRIVATE LINKER:--wrap=open)
 relmq_unit_test(bottleneck)

@@ -100,6 +100,10 @@ class Deploys(Calls):
         self.let_the_broker_reorder({"x-relmq-attempt": 2})
         self.assertEqual(self.disorder(), "")
 
+    def test_replays_have_no_order(self):
+        self.let_the_broker_reorder({"x-relmq-replayed": 1})
+        self.assertEqual(self.disorder(), "")
+
     def test_a_message_that_was_written_later_is_not_overtaken(self):
         """A consumer sees such counts when a queue serves it again after a network partition."""
         self.let_the_broker_reorder(rest_written="UNIX_TIMESTAMP() - 1")

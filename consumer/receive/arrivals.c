@@ -1,0 +1,65 @@
+/* consumer/receive/arrivals.c - compares each delivery with the last one of its key. */
+#include "consumer/receive/arrivals.h"
+
+#include <stdlib.h>
+
+enum {
+	PREFETCHES = 2, /* in the ring of ids: what the queue takes back need not be the very latest */
+	GAP_MS = 1000   /* without a delivery, and another consumer may have had the queue meanwhile */
+};
+
+void relmq__arrivals_free(relmq__arrivals *a)
+{
+	free(a->ids);
+	*a = (relmq__arrivals){ 0 };
+}
+
+/* Without memory for the ring, no copy is recognised. */
+static void begin_generation(relmq__arrivals *a, uint64_t generation, size_t prefetch)
+{
+	relmq__arrivals_free(a);
+	a->generation = generation;
+	a->ids = calloc(PREFETCHES * prefetch, sizeof(*a->ids));
+	a->id_count = a->ids != NULL ? PREFETCHES * prefetch : 0;
+}
+
+static bool has_delivered(const relmq__arrivals *a, uint32_t id)
+{
+	for (size_t i = 0; i < a->id_count && i < a->count; i++)
+		if (a->ids[i] == id)
+			return true;
+	return false;
+}
+
+/* The rows of one INSERT have the same time, and other publishers send none. Then only the count tells the order, and
+ * only while the queue has served the subscription steadily. */
+static bool is_earlier(const relmq__arrivals *a, const relmq__last_arrival *last, int64_t due_us)
+{
+	if (due_us != 0 && last->due_us != 0 && due_us != last->due_us)
+		return due_us < last->due_us;
+	return last->number >= a->steady_from;
+}
+
+bool relmq__arrivals_add(
+    relmq__arrivals *a, relmq__last_arrival *last, const relmq_delivery *d, size_t prefetch, int64_t now_ms)
+{
+	if (a->generation != d->broker.generation)
+		begin_generation(a, d->broker.generation, prefetch);
+	uint32_t id = (uint32_t) relmq__delivery_id_hash(d);
+	int64_t redeliveries = d->broker.redelivered ? relmq__msg_header_int(d->msg, "x-delivery-count", 1) : 0;
+	int64_t due_us =
+	    relmq__msg_header_int(d->msg, "x-relmq-due-us", relmq__msg_header_int(d->msg, "x-relmq-created-us", 0));
+	bool rises = last->subscription == a && last->generation == a->generation && last->order == d->key.order &&
+	    redeliveries > last->redeliveries;
+	bool is_copy = rises && has_delivered(a, id);
+	if (is_copy || now_ms - a->last_ms >= GAP_MS)
+		a->steady_from = a->count;
+	bool overtaken = rises && !is_copy && is_earlier(a, last, due_us);
+	if (!overtaken)
+		*last = (relmq__last_arrival){ a, a->generation, d->key.order, a->count, redeliveries, due_us };
+	if (a->id_count > 0)
+		a->ids[a->count % a->id_count] = id;
+	a->count++;
+	a->last_ms = now_ms;
+	return overtaken;
+}

@@ -1,0 +1,36 @@
+/* consumer/receive/arrivals.h - remembers what a subscription has delivered, to tell when the broker has changed the
+ * order of a key. Knows no connection.
+ *
+ * A message has been delivered at least as often as each later one of its queue. So a count that rises within a key
+ * shows that the broker has changed their order. But when the broker's nodes lose touch, a queue takes its messages
+ * back without closing the channel, and serves the subscription again later. Then the count rises too: for copies of
+ * what the subscription has delivered, and for the messages that follow them. */
+#ifndef RELMQ_CONSUMER_RECEIVE_ARRIVALS_H
+#define RELMQ_CONSUMER_RECEIVE_ARRIVALS_H
+
+#include "consumer/delivery/delivery.h"
+
+typedef struct relmq__arrivals { /* of one subscription; zero: none */
+	uint64_t generation;     /* of its channel */
+	uint64_t count;
+	uint64_t steady_from; /* the first arrival after the last sign that the queue had stopped serving it */
+	int64_t last_ms;
+	uint32_t *ids; /* a ring with the hashes of the latest ones */
+	size_t id_count;
+} relmq__arrivals;
+
+typedef struct
+    relmq__last_arrival { /* of a key; zero: none. Keys may share one, which hides a change of their order. */
+	const relmq__arrivals *subscription;
+	uint64_t generation, order;
+	uint64_t number; /* among the arrivals of the subscription */
+	int64_t redeliveries;
+	int64_t due_us; /* when its row could first be sent; 0: not known */
+} relmq__last_arrival;
+
+/** Notes a new delivery. True: the subscription has delivered a later message of its key before it. */
+bool relmq__arrivals_add(
+    relmq__arrivals *a, relmq__last_arrival *last, const relmq_delivery *d, size_t prefetch, int64_t now_ms);
+void relmq__arrivals_free(relmq__arrivals *a);
+
+#endif
