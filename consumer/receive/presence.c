@@ -71,6 +71,21 @@ static void check_all_arguments(relmq__presence *p)
 
 /* --- the home ------------------------------------------------------------------------------- */
 
+/* All queues of one check share a session, and one try to open it: each costs Oracle's library a tenth of a second. */
+typedef struct session {
+	relmq__db db;
+	relmq_error refusal;
+} session;
+
+static relmq_code open_once(session *s, const relmq__mysql_settings *mysql, relmq_error *err)
+{
+	if (s->db.mysql == NULL && s->refusal.code == RELMQ_OK)
+		s->refusal.code = relmq__db_open_any(&s->db, mysql, LOCK_WAIT_S, true, &s->refusal);
+	if (s->refusal.code != RELMQ_OK)
+		*err = s->refusal;
+	return s->refusal.code;
+}
+
 /* Checks the queue's home, and records this database as the home unless it is refused. A refused database that has
  * never used the queue clears the virtual host in the queue's row, so that the right virtual host can have the row. */
 static relmq_code take_home(const relmq__settings *s, relmq__home *h, relmq__db *db, relmq__conn *c, relmq_error *err)
@@ -85,20 +100,20 @@ static relmq_code take_home(const relmq__settings *s, relmq__home *h, relmq__db 
 
 /* False: the queue is another database's, or may be, as `why` says. A check that fails refuses nothing, and is repeated
  * at the next connection. */
-static bool is_at_home(relmq__presence *p, relmq__conn *c, size_t i, relmq_error *why)
+static bool is_at_home(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq_error *why)
 {
-	relmq__db db;
 	relmq__home_check *check = &p->homes[i];
 	relmq__home *h = &check->home;
 	if (check->passed)
 		return true;
 	const relmq__home_state was = h->state;
 	h->queue = p->queues[i].settings->queue;
-	relmq_code code = relmq__db_open_any(&db, &p->settings->mysql, LOCK_WAIT_S, true, why);
+	relmq_code code = open_once(s, &p->settings->mysql, why);
 	if (code == RELMQ_OK)
-		code = take_home(p->settings, h, &db, c, why);
-	bool denied = code != RELMQ_OK && relmq__home_is_denied(&db, why);
-	relmq__db_close(&db);
+		code = take_home(p->settings, h, &s->db, c, why);
+	bool denied = code != RELMQ_OK && relmq__home_is_denied(&s->db, why);
+	if (code != RELMQ_OK)
+		relmq__db_close(&s->db);
 	if (relmq__home_refuses(h, why)) {
 		if (h->state != was)
 			RELMQ_LOG(
@@ -116,13 +131,13 @@ static bool is_at_home(relmq__presence *p, relmq__conn *c, size_t i, relmq_error
 /* --- presence -------------------------------------------------------------------------------- */
 
 /* A queue that is missing or down is logged once, and is no failure. */
-static relmq_code check_one(relmq__presence *p, relmq__conn *c, size_t i, relmq_error *err)
+static relmq_code check_one(relmq__presence *p, relmq__conn *c, session *s, size_t i, relmq_error *err)
 {
 	bool was_absent = p->absent[i];
 	relmq_code code = relmq__ladder_check(c, p->queues[i].dlx, err);
 	if (code != RELMQ_OK && !relmq__queue_is_away(err))
 		return code;
-	p->absent[i] = code != RELMQ_OK || !is_at_home(p, c, i, err);
+	p->absent[i] = code != RELMQ_OK || !is_at_home(p, c, s, i, err);
 	p->count += (size_t) p->absent[i] - (size_t) was_absent;
 	if (code != RELMQ_OK && !was_absent && p->queue_count > 1)
 		LOG_WARN(subject, "%s; the other queues are consumed meanwhile", err->text);
@@ -132,14 +147,17 @@ static relmq_code check_one(relmq__presence *p, relmq__conn *c, size_t i, relmq_
 relmq_code relmq__presence_check(relmq__presence *p, relmq__conn *c, relmq_error *err)
 {
 	relmq_error missing = RELMQ_ERROR_INIT;
-	for (size_t i = 0; i < p->queue_count; i++) {
-		relmq_code code = check_one(p, c, i, &missing);
+	relmq_code code = RELMQ_OK;
+	session s = { 0 };
+	for (size_t i = 0; i < p->queue_count && code == RELMQ_OK; i++) {
+		code = check_one(p, c, &s, i, &missing);
 		if (code == RELMQ_OK && p->homes[i].home.state == RELMQ__HOME_OTHER)
 			code = missing.code;
-		if (code != RELMQ_OK) {
-			*err = missing;
-			return code;
-		}
+	}
+	relmq__db_close(&s.db);
+	if (code != RELMQ_OK) {
+		*err = missing;
+		return code;
 	}
 	if (p->count == p->queue_count) {
 		*err = missing;
@@ -153,6 +171,7 @@ bool relmq__presence_found(relmq__presence *p, unsigned *index)
 {
 	relmq_error err;
 	relmq__conn conn = { 0 };
+	session s = { 0 };
 	bool found = false;
 	if (p->count == 0 || relmq__now_ms() < p->check_at_ms)
 		return false;
@@ -160,10 +179,11 @@ bool relmq__presence_found(relmq__presence *p, unsigned *index)
 	for (unsigned i = 0; i < p->queue_count && code == RELMQ_OK && !found; i++) {
 		if (!p->absent[i])
 			continue;
-		code = check_one(p, &conn, i, &err);
+		code = check_one(p, &conn, &s, i, &err);
 		found = code == RELMQ_OK && !p->absent[i];
 		*index = i;
 	}
+	relmq__db_close(&s.db);
 	relmq__conn_close(&conn, code == RELMQ_OK);
 	if (!found)
 		p->check_at_ms = relmq__now_ms() + relmq__jitter_ms(CHECK_MS);

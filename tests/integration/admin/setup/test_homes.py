@@ -71,6 +71,19 @@ class Homes(Services):
         self.assertIn(f"belongs to the database {self.name}@", self.problem("queue-stranger", self.staging))
         self.assertEqual(self.problem("queue-stranger"), "")
 
+    def test_the_homes_of_many_queues_are_checked_in_one_session(self):
+        def connections():
+            return int(self.sql("SHOW GLOBAL STATUS LIKE 'Connections'").split()[1])
+
+        self.configure(consumer={"queues": [self.service(f"q{n}")["consumer"]["queues"][0] for n in range(12)]})
+        self.call("relmq", "setup")
+        self.keep_session()
+        self.sql("UPDATE relmq_layout SET home_place = NULL")
+        before = connections()
+        self.until_logged(self.start("relmq-consumer"), "consuming 12 queues")
+        self.assertLess(connections() - before, 12)
+        self.assertEqual(self.number("SELECT COUNT(home_place) FROM relmq_layout WHERE queue LIKE 'q%'"), 12)
+
     def test_a_queue_moves_on_purpose(self):
         self.make_staging()
         old = self.consumer()
