@@ -42,14 +42,17 @@ void relmq__lists_free(relmq__lists *h);
 typedef struct relmq__next_due {
 	const char *consumer;       /* NULL: this entry is skipped, and stays as it is */
 	int64_t waits_before_us;    /* rows that are due before this time are waiting; 0: no waiting row is known */
-	int64_t new_us;             /* with waits_before_us: the due time of the next new row */
+	int64_t new_us;             /* the due time of the next new row; 0: there is none */
+	int64_t empty_before_us;    /* the last poll found no row with an earlier due time; 0: not known */
 	int64_t new_ms, waiting_ms; /* until such a row is due; 0: one is; INT64_MAX: there is none */
 	bool waiting_was_first;     /* at the last take */
 	int64_t quiet_until_ms;     /* only a new row or another process can make a row due before then */
 } relmq__next_due;
 
-/** Brings each entry up to date, by one statement at most. */
-RELMQ_CHECK relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count, relmq_error *err);
+/** Brings each entry up to date, by one statement at most. A `quick` poll reads only from empty_before_us to a second
+ *  ahead, and so misses a row that has got an earlier time since. */
+RELMQ_CHECK relmq_code relmq__lists_due(
+    relmq__lists *h, relmq__next_due *due, size_t count, bool quick, relmq_error *err);
 /** Calls `fn` for the consumers of the newest rows above *position, and raises *position to the last row. That is a
  *  hint: a row can be committed after one with a higher position. */
 RELMQ_CHECK relmq_code relmq__lists_newest(
@@ -92,6 +95,9 @@ RELMQ_CHECK relmq_code relmq__lists_settle(
 void relmq__series_free(relmq__series *s); /* also frees the series' deliveries */
 
 /* --- for the lists*.c files only ---------------------------------------------------------- */
+
+/* Among deleted entries of an index, MySQL notices the end of a range only without index condition pushdown. */
+#define RELMQ__ENDS_AT_RANGE "/*+ NO_ICP(message_deferred) */"
 
 void relmq__lists_begin(relmq__lists *h, const char *text); /* begins a new statement in `sql` */
 void relmq__lists_add_consumer(relmq__lists *h, const char *consumer);

@@ -56,14 +56,16 @@ static due_row *list_of(const choosing *c, amqp_bytes_t key)
 	return NULL;
 }
 
+/* An open snapshot keeps deleted entries in the index, and the server would lock each. So the scan begins at the row
+ * that the poll has found. */
 static void build_due(const choosing *c, size_t most)
 {
 	relmq__buf *sql = &c->h->sql;
 	relmq__take_kind kind = c->bounds->kind;
 	relmq__lists_begin(c->h, "");
 	relmq__sql_addf(sql,
-	    "SELECT position, business_key, attempts > 0%s FROM message_deferred FORCE INDEX (due)"
-	    " WHERE next_attempt_at <= NOW(6) AND consumer = %s:bytes",
+	    "SELECT " RELMQ__ENDS_AT_RANGE " position, business_key, attempts > 0%s"
+	    " FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6) AND consumer = %s:bytes",
 	    c->h->keeps_doubts ? " OR strikes IS NOT NULL OR failing_since IS NOT NULL, judged_at IS NOT NULL" : ", 0",
 	    c->consumer);
 	if (kind != RELMQ__TAKE_OLDEST && c->next->new_us != 0)

@@ -2,36 +2,53 @@
  *
  * The index `due` does not tell a new row from one that waits for the service, and a queue may have 100,000 of those.
  * A further index would slow every message down. So the key scheduler remembers a time before which all due rows wait,
- * and moves that time over the waiting rows once. */
+ * and moves that time over the waiting rows once.
+ *
+ * An open snapshot keeps a deleted entry in that index for each due time and each lease of the past. A quick poll
+ * reads only the entries around the present. */
 #include "base/clock.h"
 #include "consumer/held_keys/lists.h"
 
 enum {
 	PAGE_ROWS = 500,
+	AHEAD_MS = 1000,    /* how far a poll reads ahead, if it does not read all */
 	COMMIT_US = 1000000 /* a new row is expected to be committed this long after its due time at the latest */
 };
 enum { INDEX, NOW_US, FIRST_US, NEW_US, LAST_US, ROWS, COLUMNS };
 
 #define US(time)     RELMQ__EPOCH_US(time)
 #define OF_CONSUMER  " FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
-#define FIRST_DUE_US US("next_attempt_at")
+#define FIRST_DUE_US US("MIN(next_attempt_at)")
 
-static void add_select(relmq__buf *sql, size_t index, const relmq__next_due *due)
+/* `column` is not in the index. Otherwise MySQL would read the whole index of a table that seems to be empty. */
+static void add_page(relmq__buf *sql, const char *column, const char *consumer, int64_t from_us, int rows)
+{
+	relmq__buf_addf(sql, " FROM (SELECT " RELMQ__ENDS_AT_RANGE " next_attempt_at AS t, %s", column);
+	relmq__sql_addf(
+	    sql, OF_CONSUMER " AND next_attempt_at >= " RELMQ__TIME_AT("%lld"), consumer, (long long) from_us);
+	relmq__buf_addf(sql,
+	    " AND next_attempt_at <= NOW(6) + INTERVAL %d MICROSECOND ORDER BY next_attempt_at LIMIT %d) s)",
+	    AHEAD_MS * 1000, rows);
+}
+
+static bool reads_all(const relmq__next_due *due, bool quick)
+{
+	return !quick || due->empty_before_us == 0 || due->waits_before_us != 0;
+}
+
+static void add_select(relmq__buf *sql, size_t index, const relmq__next_due *due, bool quick)
 {
 	relmq__buf_addf(sql, "%s(SELECT %zu, " US("NOW(6)") ", ", sql->len > 0 ? " UNION ALL " : "", index);
-	if (due->waits_before_us == 0) {
-		relmq__sql_addf(sql,
-		    FIRST_DUE_US ", 0, 0, 0" OF_CONSUMER " AND next_attempt_at IS NOT NULL"
-		                 " ORDER BY next_attempt_at LIMIT 1)",
-		    due->consumer);
-		return;
+	if (due->waits_before_us != 0) {
+		relmq__sql_addf(sql, "(SELECT " FIRST_DUE_US OF_CONSUMER "), ", due->consumer);
+		relmq__buf_adds(sql, US("MIN(IF(judged_at IS NULL, t, NULL))") ", " US("MAX(t)") ", COUNT(*)");
+		add_page(sql, "judged_at", due->consumer, due->waits_before_us, PAGE_ROWS);
+	} else if (reads_all(due, quick)) {
+		relmq__sql_addf(sql, FIRST_DUE_US ", 0, 0, 0" OF_CONSUMER ")", due->consumer);
+	} else {
+		relmq__buf_adds(sql, US("MIN(t)") ", 0, 0, 0");
+		add_page(sql, "attempts", due->consumer, due->empty_before_us, 1);
 	}
-	relmq__sql_addf(sql, "(SELECT " US("MIN(next_attempt_at)") OF_CONSUMER "), ", due->consumer);
-	relmq__buf_adds(sql, US("MIN(IF(judged_at IS NULL, t, NULL))") ", " US("MAX(t)") ", COUNT(*)");
-	relmq__sql_addf(sql,
-	    " FROM (SELECT next_attempt_at AS t, judged_at" OF_CONSUMER " AND next_attempt_at >= " RELMQ__TIME_AT(
-	        "%lld") " AND next_attempt_at <= NOW(6) + INTERVAL 1 SECOND ORDER BY next_attempt_at LIMIT %d) s)",
-	    due->consumer, (long long) due->waits_before_us, PAGE_ROWS);
 }
 
 static int64_t wait_ms(int64_t at_us, int64_t now_us)
@@ -39,11 +56,14 @@ static int64_t wait_ms(int64_t at_us, int64_t now_us)
 	return at_us == 0 ? INT64_MAX : at_us > now_us ? (at_us - now_us) / 1000 + 1 : 0;
 }
 
-static void read_times(relmq__next_due *due, const int64_t n[COLUMNS])
+static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quick)
 {
+	int64_t latest_ms = reads_all(due, quick) ? INT64_MAX : AHEAD_MS;
+	due->empty_before_us = relmq__earlier(n[FIRST_US] != 0 ? n[FIRST_US] : INT64_MAX, n[NOW_US] - COMMIT_US);
 	if (due->waits_before_us == 0 || n[FIRST_US] == n[NEW_US]) { /* no waiting row is in front, or no row at all */
 		due->waits_before_us = 0;
-		due->new_ms = wait_ms(n[FIRST_US], n[NOW_US]);
+		due->new_us = n[FIRST_US];
+		due->new_ms = relmq__earlier(wait_ms(n[FIRST_US], n[NOW_US]), latest_ms);
 		return;
 	}
 	bool may_be_more = n[NEW_US] == 0 && n[ROWS] == PAGE_ROWS;
@@ -58,7 +78,7 @@ static void read_times(relmq__next_due *due, const int64_t n[COLUMNS])
 		due->waits_before_us = passed_us;
 }
 
-relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count, relmq_error *err)
+relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count, bool quick, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__lists_begin(h, "");
@@ -68,7 +88,7 @@ relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count,
 		due[i].new_ms = due[i].waiting_ms = INT64_MAX;
 		due[i].new_us = 0;
 		due[i].waits_before_us = h->keeps_doubts ? due[i].waits_before_us : 0;
-		add_select(&h->sql, i, &due[i]);
+		add_select(&h->sql, i, &due[i], quick);
 	}
 	relmq_code code = h->sql.len > 0 || h->sql.failed ? relmq__db_ask(h->db, &h->sql, &rows, err) : RELMQ_OK;
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
@@ -76,7 +96,7 @@ relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count,
 		for (int i = 0; i < COLUMNS; i++)
 			numbers[i] = relmq__field_number(row[i]);
 		if ((size_t) numbers[INDEX] < count)
-			read_times(&due[numbers[INDEX]], numbers);
+			read_times(&due[numbers[INDEX]], numbers, quick);
 	}
 	mysql_free_result(rows);
 	return code;

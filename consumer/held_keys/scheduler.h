@@ -52,8 +52,8 @@ typedef struct relmq__scheduler {
 	relmq__next_due *due;    /* by index of the queue */
 	relmq__take_size *sizes; /* by index of the queue */
 	relmq__listener listener;
-	int64_t found_ms, poll_cost_us; /* when a take last found rows; what the last poll cost */
-	int64_t poll_all_at_ms;         /* until then, polls leave out the quiet queues */
+	int64_t found_ms, poll_cost_us; /* when a take last found rows; what a quick poll costs */
+	int64_t poll_all_at_ms;         /* until then, polls are quick */
 	int64_t newest;                 /* the highest position that a poll has seen */
 	int64_t locked_ms;              /* the current pause before locked rows are tried again */
 	int64_t poll_ms, renew_at_ms, wake_at_ms;

@@ -205,9 +205,15 @@ static void end_quiet(void *arg, const char *consumer)
 			k->due[i].quiet_until_ms = 0;
 }
 
-/* A queue that can take no message now is not asked for, and counts as having a list that is due at the next poll. */
-static relmq_code ask_queues(relmq__scheduler *k, bool all, bool skips_quiet, relmq_error *err)
+static bool has_many_queues(const relmq__scheduler *k)
 {
+	return k->env->without_broker && k->env->queue_count >= MANY_QUEUES;
+}
+
+/* A queue that can take no message now is not asked for, and counts as having a list that is due at the next poll. */
+static relmq_code ask_queues(relmq__scheduler *k, bool all, bool quick, relmq_error *err)
+{
+	bool skips_quiet = quick && has_many_queues(k);
 	int64_t now_ms = relmq__now_ms();
 	for (unsigned i = 0; i < k->env->queue_count; i++) {
 		int64_t quiet_ms = skips_quiet ? k->due[i].quiet_until_ms - now_ms : 0;
@@ -219,27 +225,27 @@ static relmq_code ask_queues(relmq__scheduler *k, bool all, bool skips_quiet, re
 		if (quiet_ms <= 0)
 			k->due[i].quiet_until_ms = 0;
 	}
-	return relmq__lists_due(&k->lists, k->due, k->env->queue_count, err);
+	return relmq__lists_due(&k->lists, k->due, k->env->queue_count, quick, err);
 }
 
-/* Of many queues without a broker, most polls ask only those that have work or new rows. A poll of all queues takes a
- * tenth of the time, and finds the rest. The positions may have gone back, so they are forgotten once a minute. */
+/* Without a broker, most polls are quick: they read only around the present, and of many queues they ask only those
+ * that have work or new rows. Full polls take a tenth of the time, and find the rest. The positions may have gone back,
+ * so they are forgotten once a minute. */
 static relmq_code read_due_times(relmq__scheduler *k, bool all, relmq_error *err)
 {
 	int64_t began_us = relmq__now_us();
-	bool hints = k->env->without_broker && k->env->queue_count >= MANY_QUEUES;
-	bool skips_quiet = hints && !all && relmq__now_ms() < k->poll_all_at_ms;
+	bool quick = k->env->without_broker && !all && relmq__now_ms() < k->poll_all_at_ms;
 	k->newest = all ? 0 : k->newest;
-	relmq_code code = hints ? relmq__lists_newest(&k->lists, &k->newest, end_quiet, k, err) : RELMQ_OK;
+	relmq_code code = has_many_queues(k) ? relmq__lists_newest(&k->lists, &k->newest, end_quiet, k, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
-		code = ask_queues(k, all, skips_quiet, err);
+		code = ask_queues(k, all, quick, err);
 	int64_t cost_us = relmq__now_us() - began_us;
-	if (hints && !skips_quiet)
+	if (!quick)
 		k->poll_all_at_ms = relmq__now_ms() +
 		    RELMQ_FAIL_NUMBER(
 		        "consumer.poll_all_ms", relmq__earlier(REST_FACTOR * cost_us / 1000, POLL_MAX_MS));
-	else
-		k->poll_cost_us = cost_us;
+	/* After one slow quick poll, the pause may be so long that only full polls follow. */
+	k->poll_cost_us = quick ? cost_us : relmq__earlier(cost_us, k->poll_cost_us);
 	return code;
 }
 

@@ -158,6 +158,23 @@ class OnlyMysql(Lists):
         self.has("DUAL WHERE NOT EXISTS (SELECT 1 FROM message_deferred)")
         self.stop(process)
 
+    def test_quick_polls_find_a_distant_retry_and_full_ones_a_row_that_is_long_due(self):
+        self.use(queue("orders", True, on_retry="hold_key", max_attempts=1000))
+        self.configure(dlx={"queues": [{"queue": "orders", "tiers": ["2s"]}]})
+        process = self.start("relmq", "run", fail="consumer.poll_all_ms=3600000")
+        self.write([1, 2])
+        self.has("message_deferred WHERE attempts > 0")
+        self.sql("INSERT INTO allowed VALUES (1), (2), (3), (4)")
+        self.until(self.effects, [1, 2])
+        self.stop(process)
+        process = self.start("relmq", "run")
+        self.write([3])
+        self.drains()
+        self.sql("INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload,"
+                 " next_attempt_at) VALUES ('orders', 'k', 'late', '', '', '{\"n\": 4}', NOW() - INTERVAL 1 HOUR)")
+        self.drains()
+        self.stop(process)
+
     def test_a_batch_that_fails_for_its_size_is_not_tried_for_ever(self):
         self.use(queue("orders"))
         self.sql("CREATE TRIGGER at_most_20 BEFORE INSERT ON message_deferred FOR EACH ROW SET"  # in a statement
