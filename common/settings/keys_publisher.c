@@ -38,7 +38,7 @@ const relmq__config_key relmq__publisher_keys[] = {
 	{ "window_bytes", INT(publisher_settings, window_bytes), .fallback = "8388608", .min = KIB, .max = 1024 * MIB,
 	    .help = "Maximum payload bytes in flight on each connection; a single larger message is still sent" },
 	{ "ordering", CHOICE(publisher_settings, ordering), .fallback = "key", .choices = orderings,
-	    .help = "key: messages with the same business key are sent in order; pipelined: up to 100 messages "
+	    .help = "key: messages with the same business key are sent in order; pipelined: up to 500 messages "
 	            "of a key are in flight, and stay in order unless the broker refuses one; none: any order" },
 	{ "keyed_priority", CHOICE(publisher_settings, keyed_priority), UNSET(publisher_settings, keyed_priority),
 	    .fallback = "warn", .choices = keyed_priorities,

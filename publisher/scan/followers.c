@@ -2,8 +2,8 @@
 #include "publisher/scan/followers.h"
 
 enum {
-	OF_ONE_KEY = 16,       /* followers of one key; more would take the room of other keys */
-	EXTRA_PLACES_MAX = 484 /* with OF_ONE_KEY, five full pipelines, which last until the next scan */
+	OF_ONE_KEY = 16,        /* followers of one key; more would take the room of other keys */
+	EXTRA_PLACES_MAX = 1484 /* with OF_ONE_KEY, three full pipelines, which last until the next scan */
 };
 
 static relmq__followers_bucket *bucket_of(relmq__followers *f, uint32_t key_hash)

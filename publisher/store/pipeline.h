@@ -5,7 +5,7 @@
 
 #include "publisher/row.h"
 
-enum { RELMQ__PIPELINE_MAX = 100 };
+enum { RELMQ__PIPELINE_MAX = 500 };
 
 void relmq__pipeline_add(relmq__pipeline *p, relmq__row *row);
 /** Removes the first row if it is confirmed. Any other row is removed only when all rows are back, and the rest must

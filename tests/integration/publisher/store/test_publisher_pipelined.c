@@ -88,9 +88,9 @@ static void begin_pipeline(const fake_publish **p, const char *fail)
 }
 
 /* Each round counts the key's rows that come before a marker, and then confirms them all. */
-Test(scripted, a_hundred_rows_at_most)
+Test(scripted, a_pipeline_has_a_limit)
 {
-	enum { ROWS = 1000 };
+	enum { ROWS = 10 * RELMQ__PIPELINE_MAX };
 	int most = 0;
 	outbox_fill(&e, "q", 0, ROWS, 1);
 	relay = relay_start(&e, NULL);
@@ -346,7 +346,7 @@ static void bind_kind(const char *kind)
 /* A headers exchange returns one row from the middle of a destination's pipeline. */
 Test(real, a_row_whose_binding_is_missing_arrives_late_and_is_told)
 {
-	enum { ROWS = 300 };
+	enum { ROWS = RELMQ__PIPELINE_MAX + 200 };
 	env_declare(&e, e.queue, NULL);
 	outbox_fill(&e, e.queue, 0, ROWS, 1);
 	env_sql(&e,
