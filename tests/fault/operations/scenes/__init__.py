@@ -19,7 +19,7 @@ NEED_A_BROKER = ("broker/*", "*-broker-*", "*/broker", "*brokers-limit", "*parti
                  *(f"deploy/from-{version}" for version in releases.NEED_A_BROKER),
                  "key/rabbitmq.*", "key/*.queues.retry", "key/*.queues.work_queue", "queue/moved", "services/*",
                  "restore/running", "restore/stopped", "restore/replica", "restore/new-address", "restore/coordinator",
-                 "restore/chmod", "losses/*", "message/reordered")
+                 "restore/chmod", "losses/*", "message/reordered", "pace/hot-key")
 
 
 def all_scenes(build: str, with_broker: bool = True) -> dict[str, Scene]:

@@ -1,10 +1,12 @@
-"""pace.py - an operator holds a queue back: by a pause, or by a rate."""
+"""pace.py - an operator holds a queue back, by a pause or by a rate, or speeds a key up."""
 import bisect
 
 from operations import configs, keys
 from operations.installation import Installation
+from rig.servers import wait_until
 
 RATE = 20
+HOT_ROWS = 3000  # that wait in the outbox: seconds of work for a relay that waits for each confirm
 LATE = 0.25  # of a second's calls, which a busy machine may delay into the next
 
 
@@ -49,4 +51,18 @@ def rate(it: Installation) -> None:
         it.findings["wrong effects"] += fullest - RATE
 
 
-SCENES = {"pause": pause, "rate": rate}
+def hot_key(it: Installation) -> None:
+    """One key outruns the relay. Status names the key, and the operator follows its advice."""
+    def is_named() -> bool:
+        if it.count("message_outbox") < HOT_ROWS:
+            it.traffic.write(HOT_ROWS, key="hot")
+        status = it.shop.tool("relmq", "status", good=(0, 1))
+        return "the rows of key orders.hot have waited" in status and '"pipelined"' in status
+
+    it.start(config := configs.changed(configs.shop(configs.queue()), {"alerts.growing_interval": "2s"}))
+    wait_until(is_named, 120, "the hot key in relmq status")
+    it.deploy(configs.changed(config, {"publisher.ordering": "pipelined"}), lambda: it.traffic.write(500, key="hot"))
+    it.await_effects(it.traffic.write(HOT_ROWS, key="hot"))
+
+
+SCENES = {"pause": pause, "rate": rate, "hot-key": hot_key}
