@@ -152,15 +152,6 @@ static void run_pipelined(bench *b, bench_series *s, bench_side side)
 	run_relay(b, "relay, one hot key, pipelined", a->rows, true, &s->sides[side]);
 }
 
-/* The other build may not know this ordering. */
-static void run_hot_keys(bench *b, const asked *a, sums *s)
-{
-	bench_plan own = a->plan;
-	own.against = NULL;
-	bench_round(b, &a->plan, &s->hot);
-	bench_round(b, &own, &s->pipelined);
-}
-
 static void run_round(bench *b, const asked *a, sums *s)
 {
 	bool yardsticks = a->plan.delay_ms == 0 && !a->plan.spans;
@@ -177,8 +168,10 @@ static void run_round(bench *b, const asked *a, sums *s)
 		run_relay(b, "relay without order", a->rows, false, &s->none);
 		bench_configure(b, "", 0);
 	}
-	if (a->hot_key)
-		run_hot_keys(b, a, s);
+	if (a->hot_key) {
+		bench_round(b, &a->plan, &s->hot);
+		bench_round(b, &a->plan, &s->pipelined);
+	}
 	if (a->relays > 0) {
 		bench_round(b, &a->plan, &s->alone);
 		bench_round(b, &a->plan, &s->relays);

@@ -70,13 +70,15 @@ usage: run.sh NAME [ARGS]
     --steps A,B               only these steps of a turn; `peers --help` lists them
     --scale X                 of rows and seconds (1)
     --append                  add the turns to those of the run before
-  direct [PART...]            relmq without a broker (backlog latency scaling alternating neighbours memory)
+  direct [PART...]            relmq without a broker (backlog latency scaling alternating neighbours snapshot memory)
     --of A,B                  who runs backlog and latency (none,rabbitmq,db-scheduler,namastack)
     --rounds N                turns of each of them (1); `direct --help` lists each part's size
   scale [none]                200 queues, 64 partitions and ten million held messages, also without a broker
     --queues N, --partitions N, --rows N, --rate N   other sizes
   outage [none]               the drain of 100000 messages after an outage, and the binary log of 500 waiting jobs
   binlog [none]               the binary log's bytes for a message of 512 bytes, without and with defaults
+  bulk [none]                 how long another queue waits behind a million rows of one commit, plain and scheduled
+    --rows N                  another size
   audit [PART...]             what kept rows and the audit cost (cost purge memory)
     --messages N, --queues N, --rounds N, --rows N   other sizes than 100000, 1, 3 and ten million
 
@@ -130,7 +132,7 @@ main() {
 	local name=${1:-} program up=up
 	case $name in
 	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
-	partitions | page | reconcile | peers | direct | scale | outage | binlog | audit) ;;
+	partitions | page | reconcile | peers | direct | scale | outage | binlog | bulk | audit) ;;
 	-h | --help | help)
 		usage
 		return 0
@@ -148,7 +150,7 @@ main() {
 		program=$root/tests/bench/peers/peers.py
 		# Debezium reads the binary log, so the server writes one for every relay.
 		database_options log-bin=binlog binlog-format=ROW sync-binlog=1 server-id=1 default-time-zone=+00:00
-	elif [[ $name =~ ^(direct|scale|outage|binlog|audit)$ ]]; then
+	elif [[ $name =~ ^(direct|scale|outage|binlog|bulk|audit)$ ]]; then
 		[[ $name != outage && $name != binlog ]] || database_options log-bin=binlog binlog-format=ROW server-id=1
 		program=$root/tests/bench/direct/$name.py up=up-db
 		export PYTHONPATH=$root/tests/bench/peers

@@ -10,7 +10,7 @@ import sys
 import parts
 from messages import Failure
 from outage import log_bytes
-from servers import BUILD, WORK, is_mariadb, run, sql
+from servers import BUILD, WORK, row_image_right, run, sql
 from systems import SYSTEMS
 
 COMMIT_ROWS = 100
@@ -38,7 +38,7 @@ def main() -> None:
     parser.add_argument("broker", nargs="?", choices=("rabbitmq", "none"), default="rabbitmq")
     parser.add_argument("--commits", type=int, default=100, metavar="N", help="of the writer (100)")
     options = parser.parse_args()
-    sql(f"GRANT {'BINLOG ADMIN' if is_mariadb() else 'SESSION_VARIABLES_ADMIN'} ON *.* TO relmq")
+    sql(f"GRANT {row_image_right()} ON *.* TO relmq")
     try:
         figures = {name: measure(options.broker, max(options.commits, 1), keys)
                    for name, keys in (("plain_bytes", {}), ("defaults_bytes", {"defaults": "0.5"}))}

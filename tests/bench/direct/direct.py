@@ -15,7 +15,7 @@ from systems import SYSTEMS
 
 COMPARED = {"backlog": parts.backlog, "latency": parts.latency}
 ALONE = {"scaling": parts.scaling, "alternating": parts.alternating, "neighbours": parts.neighbours,
-         "memory": parts.memory}
+         "snapshot": parts.snapshot, "memory": parts.memory}
 
 
 def say(text):
@@ -32,9 +32,10 @@ def read_options():
                                 ("messages", 50_000, "backlog: its size; libraries get a fifth, alternating a tenth"),
                                 ("keys", 1000, "backlog: the keys of its messages"),
                                 ("rate", 200, "latency: messages a second"),
-                                ("seconds", 5, "latency, neighbours, memory: the length of each measurement"),
+                                ("seconds", 5, "the length of each measurement of latency, and in memory"),
                                 ("slow", 500, "scaling: messages for each process"),
                                 ("down", 100_000, "neighbours: messages for the service that is down"),
+                                ("passed", 100_000, "snapshot: messages that pass while it is open"),
                                 ("rows", 10_000_000, "memory: the large backlog; the small one has a hundredth")):
         parser.add_argument(f"--{name}", type=int, default=default, metavar="N", help=f"{what} ({default})")
     options = parser.parse_args()

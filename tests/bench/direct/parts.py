@@ -17,7 +17,7 @@ FAST_RATE = 50
 LIST_ROWS = 10
 
 
-def await_effects(system, numbers):
+def await_effects(system, numbers, patience_s=PATIENCE_S):
     """Returns the time of each effect, and the share of those that came after a later one of their key."""
     among = f"FROM effects WHERE n BETWEEN {numbers[0]} AND {numbers[-1]}"
     before, moved = 0, time.monotonic()
@@ -25,8 +25,8 @@ def await_effects(system, numbers):
         before, moved = now, moved if now == before else time.monotonic()
         for process in system.processes:
             process.fail_if_ended()
-        if time.monotonic() - moved > PATIENCE_S:
-            system.processes[0].fail(f"not finished: {now:,} of {len(numbers):,}, and none for {PATIENCE_S} s")
+        if time.monotonic() - moved > patience_s:
+            system.processes[0].fail(f"not finished: {now:,} of {len(numbers):,}, and none for {patience_s} s")
         time.sleep(LOOK_S)
     times, newest, late = {}, {}, 0
     with connect() as db, db.cursor() as cursor:
@@ -75,7 +75,7 @@ def backlog(system, options):
     return clear(system, size_of(system, options), options.keys)
 
 
-def flow(system, rate, seconds, keys=1000):
+def flow(system, rate, seconds, keys=1000, patience_s=PATIENCE_S):
     """Commits single messages. Returns the milliseconds from just before each COMMIT to its effect."""
     numbers, start = system.take(rate * seconds), time.monotonic() + 0.1
 
@@ -91,7 +91,7 @@ def flow(system, rate, seconds, keys=1000):
 
     with ThreadPoolExecutor(WRITERS) as pool:
         committed = {n: at for each in pool.map(write, range(WRITERS)) for n, at in each.items()}
-    times, _ = await_effects(system, numbers)
+    times, _ = await_effects(system, numbers, patience_s)
     return [(times[n] - committed[n]) * 1000 for n in numbers]
 
 
@@ -157,6 +157,22 @@ def neighbours(options):
             if sql("SELECT COUNT(*) FROM message_deferred WHERE consumer = 'down'")[0] != options.down:
                 raise Failure("the messages for the service that is down no longer wait")
             return figures
+
+
+def snapshot(options: argparse.Namespace) -> dict[str, float]:
+    """The latency before and after many messages, whose deleted rows an open snapshot keeps, as during a dump. Each of
+    those messages has a key of its own, so each leaves a due time and a lease in the index."""
+    with Relmq() as system, connect() as dump, dump.cursor() as cursor:
+        system.start()
+        figures = spread(flow(system, FAST_RATE, SETTLING_S + options.seconds)[FAST_RATE * SETTLING_S:], "before_")
+        cursor.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT")
+        numbers, start = system.write(options.passed, keys=1 << 31)
+        figures["passed_per_s"] = len(numbers) / (max(await_effects(system, numbers)[0].values()) - start)
+        system.processes[0].must_reach("finished rows are still in the tables", lambda: not system.rows_wait())
+        used, began = cpu_seconds(system.servers["database"]), time.monotonic()
+        figures |= spread(flow(system, FAST_RATE, SETTLING_S + options.seconds)[FAST_RATE * SETTLING_S:])
+        used = cpu_seconds(system.servers["database"]) - used
+        return figures | {"database_percent": 100 * used / (time.monotonic() - began)}
 
 
 def fill_lists(system, count):

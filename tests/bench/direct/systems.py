@@ -93,8 +93,15 @@ class Relmq(System):
         super().__init__()
         self.consumer = {"queues": queues or [queue()], **consumer}
 
-    def row(self, to="fast", payload=PAYLOAD):
-        return f"{ID}, k, '{to}', {payload}"
+    def row(self, to="fast", payload=PAYLOAD, more=""):
+        return f"{ID}, k, '{to}', {payload}{more}"
+
+    def consume_only(self, name: str) -> None:
+        """The other queues stay as `relmq setup` has made them."""
+        file = WORK / "relmq.json"
+        config = json.loads(file.read_text())
+        config["consumer"]["queues"] = [each for each in config["consumer"]["queues"] if each["queue"] == name]
+        file.write_text(json.dumps(config))
 
     def closed_port(self):
         """Refuses every connection, and stays ours."""

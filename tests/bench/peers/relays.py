@@ -5,7 +5,7 @@ from collections import namedtuple
 from zipfile import ZipFile
 
 from messages import Failure
-from servers import BUILD, EXCHANGE, PROGRAMS, is_mariadb, run, sql
+from servers import BUILD, EXCHANGE, PROGRAMS, is_mariadb, row_image_right, run, sql
 
 # The rows of each backlog: one to three seconds of a relay's work.
 Sizes = namedtuple("Sizes", "backlog one_key far_backlog far_one_key")
@@ -29,7 +29,7 @@ class Relay:
         """Every turn has relmq's tables, because the consumer needs them."""
 
     def settings(self, one_key):
-        """The section `publisher` of relmq's configuration. Other settings mean a new process."""
+        """Keys of relmq's configuration. Other settings mean a new process."""
         return {}
 
     def check(self):
@@ -55,15 +55,15 @@ class Relmq(Relay):
 
 
 class RelmqTuned(Relmq):
-    title, sizes = "relmq, tuned", Sizes(50_000, 15_000, 30_000, 10_000)
+    title, sizes = "relmq, tuned", Sizes(50_000, 50_000, 30_000, 30_000)
 
     def prepare(self):
         """As `relmq init` and `relmq setup` leave a new installation whose account may read the binary log."""
         run(BUILD / "relmq", "migrate", "--to", "7", "--indexes", "needed")
-        sql("GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO relmq")
+        sql(f"GRANT REPLICATION SLAVE, REPLICATION CLIENT, {row_image_right()} ON *.* TO relmq")
 
     def settings(self, one_key):
-        return {"doorbell": True, "ordering": "pipelined" if one_key else "key"}
+        return {"defaults": "0.5", "publisher": {"doorbell": True, "ordering": "pipelined" if one_key else "key"}}
 
     def check(self):
         """Without the log, the relay would poll and go on."""

@@ -53,6 +53,10 @@ def is_mariadb() -> bool:
     return "MariaDB" in sql("SELECT VERSION()")[0]
 
 
+def row_image_right() -> str:
+    return "BINLOG ADMIN" if is_mariadb() else "SESSION_VARIABLES_ADMIN"
+
+
 def cpu_seconds(pid):
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")

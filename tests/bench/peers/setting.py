@@ -13,13 +13,13 @@ QUEUE, EFFECTS = "observed", "effects"
 FAR_MS = 2
 
 
-def configure(ports, publisher):
+def configure(ports, settings):
     account = {"host": "127.0.0.1", "user": "relmq"}
     handler = {"kind": "sql", "statements": ["INSERT INTO effects (number) VALUES (:payload.number)"]}
     (WORK / "relmq.json").write_text(json.dumps({
         "mysql": {**account, "port": ports[0], "database": "relmq"},
         "rabbitmq": {**account, "port": ports[1]},
-        "publisher": publisher,
+        **settings,
         "dlx": {"queues": [{"queue": EFFECTS, "work_queue": "foreign"}]},
         "consumer": {"queues": [{"queue": EFFECTS, "id_from": "payload.id", "handler": handler}]}}))
 

@@ -11,3 +11,4 @@ relmq_python_test(integration.doorbell_logs test_doorbell.OnOwnServers SERVERS T
 relmq_python_test(integration.publisher_failed_statements test_failed_statements SERVERS)
 relmq_python_test(integration.unroutable test_unroutable SERVERS)
 relmq_python_test(integration.hot_key test_hot_key SERVERS)
+relmq_python_test(integration.bulk test_bulk SERVERS)
