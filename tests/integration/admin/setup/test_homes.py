@@ -80,7 +80,7 @@ class Homes(Services):
         self.keep_session()
         self.sql("UPDATE relmq_layout SET home_place = NULL")
         before = connections()
-        self.until_logged(self.start("relmq-consumer"), "consuming 12 queues")
+        self.until_logged(self.start("relmq-consumer"), "consuming 12 queue")
         self.assertLess(connections() - before, 12)
         self.assertEqual(self.number("SELECT COUNT(home_place) FROM relmq_layout WHERE queue LIKE 'q%'"), 12)
 
