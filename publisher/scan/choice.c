@@ -85,10 +85,22 @@ static bool has_enough(const relmq__scan *s)
 	return s->followers.expected >= s->followers.max && s->keys.count > s->window / 2 + s->slow + s->locked;
 }
 
+/* A backlog of due SCHEDULED rows has the lowest ids. It gets half of a choice while a PENDING row waits, which would
+ * otherwise wait until the backlog is sent. */
+static size_t share_of_scheduled(const relmq__choice *c, size_t want)
+{
+	const relmq__scan *s = c->scan;
+	for (size_t i = c->at; c->result->due_scheduled > 0 && i < s->found_count; i++)
+		if (s->found[i].status == RELMQ__PENDING && !relmq__idset_has(&s->ids, s->found[i].id))
+			return (want + 1) / 2;
+	return SIZE_MAX;
+}
+
 bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen)
 {
 	relmq__scan *s = c->scan;
 	size_t now = 0; /* chosen rows that are not followers */
+	size_t scheduled_left = share_of_scheduled(c, want);
 	bool ok = true;
 	*chosen = 0;
 	for (; ok && c->at < s->found_count && now < want && !has_enough(s); c->at++) {
@@ -97,9 +109,11 @@ bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen)
 		    row.waits || relmq__destinations_is_held(&s->destinations, relmq__held_mark(row.id, row.key_hash));
 		c->result->rank[row.shard] += row.status == RELMQ__PENDING;
 		bool open = row.due && !c->lease->shards[row.shard].draining && !relmq__idset_has(&s->ids, row.id);
+		open = open && (row.status != RELMQ__SCHEDULED || scheduled_left > 0);
 		if (open && !waits && (may_go(c, &row) || may_follow(c, &row))) {
 			ok = take(c, &row);
 			now += !row.follows;
+			scheduled_left -= row.status == RELMQ__SCHEDULED;
 			s->found[(*chosen)++] = row;
 		}
 		/* SCHEDULED rows hold no key, not even when they are due. */
