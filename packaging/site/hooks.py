@@ -23,7 +23,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "debian"))
 from install_docs import LINK, TOP_PAGES, linked_pages, page_at, without_link
 
-FENCE = r"^```.*\n((?s:.*?))^```$"
+FENCE = r"^```(.*)\n((?s:.*?))^```$"
 FENCE_OR_ITEM = re.compile(FENCE + r"|^(?P<first>(?:[-*]|\d+\.) .*\n)(?P<rest>(?:\n*  .*\n)+)", re.M)
 
 log = logging.getLogger("mkdocs.relmq")  # in strict mode, a warning fails the build
@@ -72,12 +72,15 @@ def relink(page: File, files: Files, link: re.Match[str]) -> str:
     return without_link(text, os.path.relpath(target, ROOT)) if target.exists() and not is_image else link[0]
 
 
+def indent_code(fence: re.Match[str]) -> str:
+    return "\n" + textwrap.indent(f":::{fence[1] or 'text'}\n{fence[2]}", "    ")
+
+
 def indent_item(found: re.Match[str]) -> str:
     """Within a list item MkDocs needs an indent of four spaces, and knows no fenced code."""
     if not found["first"]:
         return found[0]
-    rest = re.sub(FENCE, lambda code: "\n" + textwrap.indent(code[1], "    "), textwrap.dedent(found["rest"]),
-                  flags=re.M)
+    rest = re.sub(FENCE, indent_code, textwrap.dedent(found["rest"]), flags=re.M)
     return found["first"] + textwrap.indent(rest, "    ") + ("\n" if "\n\n" in f"\n{rest}" else "")
 
 

@@ -7,6 +7,7 @@ use_directory_urls: false # links must also work in the file system
 theme: {name: null, custom_dir: theme, locale: en, include_search_page: true, search_index_only: true}
 hooks: [hooks.py]
 markdown_extensions:
+  - codehilite: {guess_lang: false} # by Pygments, when the site is built
   - sane_lists
   - toc: {anchorlink: true}
 

@@ -46,8 +46,10 @@ class Site(unittest.TestCase):
         self.assertEqual(run.returncode, 0, run.stdout)
         self.assertIn("c (<code>debian</code> in the source)", (self.site / "index.html").read_text())
         self.assertIn('"guides/WRITING.html#twice-1"', (self.site / "sections.js").read_text())
-        self.assertRegex((self.site / "CHANGELOG.html").read_text(),
-                         r"<pre><code>- c\n  d\n</code></pre>\s*</li>\s*<li>\s*<p>e")
+        changes = (self.site / "CHANGELOG.html").read_text()
+        self.assertIn('<span class="p p-Indicator">-</span>', changes)  # highlighted as YAML
+        self.assertRegex(re.sub(r"</?span[^>]*>", "", changes),
+                         r"<pre><code>- c\n  d\n</code></pre></div>\s*</li>\s*<li>\s*<p>e")
 
     def test_linked_pages_are_carried_and_moved_pages_are_not(self):
         run = self.build({"docs/CONCEPTS.md": "[a](../a/README.md#deep) [b](../b) [t](../tests/README.md)",
