@@ -21,6 +21,7 @@ nav:
       - GUARANTEES.md
   - Guides:
       - guides/WRITING.md
+      - guides/EVENTS.md
       - guides/HANDLERS.md
       - guides/LANGUAGES.md
       - guides/AMQP_CLIENTS.md
@@ -31,8 +32,10 @@ nav:
       - guides/ADOPTING.md
       - guides/FRAMEWORKS.md
       - guides/INSTALLING.md
+      - guides/NO_BROKER.md
       - guides/PRODUCTION.md
       - guides/MONITORING.md
+      - guides/AUDIT.md
       - guides/BACKUPS.md
       - guides/UPGRADING.md
   - Reference:
