@@ -156,17 +156,20 @@ static unsigned bound_lock_wait(const relmq__mysql_settings *s, unsigned wanted_
 	return lock_s > 0 ? lock_s : 1;
 }
 
-/* SET NAMES repeats the option of the handshake: a server may be set to ignore the client's character set. */
+/* SET NAMES repeats the option of the handshake: a server may be set to ignore the client's character set.
+ * The hypergraph optimizer of MySQL 9 scans tables in spite of FORCE INDEX, and so waits for other sessions' rows. */
 const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTINGS_SIZE])
 {
+	bool has_hypergraph = !db->is_mariadb && mysql_get_server_version(db->mysql) >= 90000;
 	(void) snprintf(sql, RELMQ__DB_SETTINGS_SIZE,
 	    "SET NAMES utf8mb4, SESSION time_zone = '+00:00',"
 	    " SESSION sql_mode = "
 	    "'STRICT_TRANS_TABLES,STRICT_ALL_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,"
 	    "ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION',"
 	    " SESSION wait_timeout = %lld, SESSION innodb_lock_wait_timeout = %u,"
-	    " SESSION lock_wait_timeout = %u",
-	    (long long) relmq__db_idle_ms(db->settings) / 1000, db->lock_wait_s, db->lock_wait_s);
+	    " SESSION lock_wait_timeout = %u%s",
+	    (long long) relmq__db_idle_ms(db->settings) / 1000, db->lock_wait_s, db->lock_wait_s,
+	    has_hypergraph ? ", SESSION optimizer_switch = 'hypergraph_optimizer=off'" : "");
 	return sql;
 }
 

@@ -1,7 +1,10 @@
 """`relmq run` with "broker": "none": from the outbox through message_deferred to the effect."""
 
+import contextlib
 import json
 import signal
+
+import pymysql
 
 from tests.integration.interceptor import after, cut, intercept
 from tests.rig import ENV, SOON_S, Case
@@ -78,6 +81,20 @@ class GoingBack(Lists):
 
 
 class OnlyMysql(Lists):
+    def test_an_open_transaction_delays_no_other_row_under_the_hypergraph_optimizer(self):
+        self.use(queue("orders"))
+        self.addCleanup(self.sql, "SET GLOBAL optimizer_switch = %s", self.sql("SELECT @@global.optimizer_switch"))
+        with contextlib.suppress(pymysql.MySQLError):  # older servers and MariaDB do not have it
+            self.sql("SET GLOBAL optimizer_switch = 'hypergraph_optimizer=on'")
+        process = self.start("relmq", "run")
+        self.session(autocommit=False).sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('orders', '')")
+        for numbers in range(1), range(1, 6), range(6, 36):
+            self.write(numbers, key="'k{n}'")
+            self.drains()
+        self.stop(process)
+        self.assertEqual(sorted(self.effects()), list(range(36)))
+        self.assertNotIn("DELETE o FROM", process.log())
+
     def test_the_first_minutes_are_init_setup_run_and_send(self):
         self.file.unlink()
         url = f"mysql://{ENV['RELMQ_MYSQL_USER']}@127.0.0.1:{ENV['RELMQ_MYSQL_PORT']}/{self.name}"
