@@ -216,7 +216,8 @@ static void print_drops(relmq__adoption *a, const char *table_name)
 }
 
 /* Prints the script for a DBA. A script cannot loop over batches, so it does everything under one lock. It sets
- * sql_mode, because triggers keep the mode in which they were created. */
+ * sql_mode, because triggers keep the mode in which they were created. The hypergraph optimizer of MySQL 9 would
+ * copy the rows out of order. */
 void relmq__adopt_print_sql(relmq__adoption *a)
 {
 	if (a->renamed != NULL)
@@ -232,7 +233,8 @@ void relmq__adopt_print_sql(relmq__adoption *a)
 	(void) printf(
 	    "-- Stop the old relay first. Writers wait while the unsent rows are copied. If the lock times out, run the\n"
 	    "-- script again. The triggers run as the account that creates them.\n"
-	    "SET NAMES utf8mb4, SESSION sql_mode = 'STRICT_ALL_TABLES', lock_wait_timeout = 1, autocommit = 0;\n"
+	    "SET NAMES utf8mb4, SESSION sql_mode = 'STRICT_ALL_TABLES', lock_wait_timeout = 1, autocommit = 0\n"
+	    "  /*!90000 , optimizer_switch = 'hypergraph_optimizer=off' */;\n"
 	    "USE %s;\nLOCK TABLES %s WRITE, %s AS NEW WRITE, %s AS ids READ, %s WRITE;\n",
 	    a->schema, a->table, a->table, a->table, a->outbox);
 	(void) printf("INSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS ", status, last_error)\nSELECT\n  %s,\n"

@@ -177,6 +177,15 @@ class Steps(Adopting):
         self.assertEqual(self.problems(), {})
         self.assertNotIn("adoption-broken", self.doubts)
 
+    def test_the_printed_script_keeps_the_order_under_the_hypergraph_optimizer(self):
+        self.sql("CREATE TABLE u (id VARCHAR(60) PRIMARY KEY, payload TEXT, status INT NOT NULL DEFAULT 0,"
+                 " created_at DATETIME(6) NOT NULL)")
+        self.sql("INSERT INTO u VALUES "
+                 + ",".join(f"(SHA2({n}, 224), {n}, 0, '2026-01-01' + INTERVAL {n} SECOND)" for n in range(1, 201)))
+        switch_on = "/*!90700 SET optimizer_switch = 'hypergraph_optimizer=on' */;\n"
+        self.as_dba(switch_on + self.adopt("u", *Q, "--print", "sql"))
+        self.expect(range(1, 201))
+
     def test_the_printed_scripts_do_the_same(self):
         self.write()
         script = self.adopt("t", *Q, "--print", "sql")
