@@ -134,12 +134,14 @@ relmq_code relmq__deferred_table_clear(relmq__db *db, const char *consumer, uint
 	" FROM message_deferred d FORCE INDEX (PRIMARY) WHERE consumer = %s:bytes AND business_key = %.*s:bytes" \
 	" ORDER BY consumer, business_key, position LIMIT 1 FOR UPDATE"
 
+/* The reason of a doubtful failure goes with its strikes: a reason alone means a RETRY that holds the key. */
 relmq_code relmq__deferred_table_retry(relmq__db *db, uint64_t position, bool *changed, relmq_error *err)
 {
 	uint64_t rows = 0;
 	relmq_code code = relmq__db_runf(db, &rows, err,
-	    "UPDATE message_deferred d FORCE INDEX (position) SET next_attempt_at = NOW(6), judged_at = NULL,"
-	    " strikes = NULL WHERE position = %llu AND next_attempt_at IS NOT NULL AND NOT (%s)",
+	    "UPDATE message_deferred d FORCE INDEX (position) SET reason = IF(strikes IS NULL, reason, NULL),"
+	    " next_attempt_at = NOW(6), judged_at = NULL, strikes = NULL"
+	    " WHERE position = %llu AND next_attempt_at IS NOT NULL AND NOT (%s)",
 	    (unsigned long long) position, RELMQ__SQL_DEFERRED_LEASED("d"));
 	*changed = rows > 0;
 	return code;

@@ -133,6 +133,18 @@ class Commands:
         self.launch(QUICK)
         self.until(self.marked, [B0])
 
+    def test_a_retry_by_hand_does_not_make_a_key_held(self):
+        self.begin([A0], lambda _: 503)
+        self.until(lambda: self.column("SELECT msg_id FROM message_deferred WHERE strikes IS NOT NULL"), [A0])
+        self.stop(self.process)
+        self.assertIn("1 message(s) retried", self.waiting("retry", A0, "--yes"))
+        self.service.follow(lambda call: 500 if call.id == A0 else 200)
+        self.launch(QUICK)
+        self.until(self.states, {A0: "retrying"})
+        self.put([A1])
+        self.until(self.marked, [A1])
+        self.until(self.states, {A0: "retrying"})
+
     def test_retries_that_hold_no_key(self):
         """With a broker, they wait in a retry tier."""
         self.begin([A0, A1, B0], lambda _: 500)
