@@ -98,6 +98,13 @@ void relmq__find_transaction_ended(relmq__evaluation *j)
 void relmq__find_effect_uncertain(relmq__evaluation *j)
 {
 	enum { LASTS_MS = 60 * 60 * 1000 };
+	const relmq__queue_row *row = j->queue->row;
+	const char *other = row != NULL ? relmq__queue_rows_sharer(&j->snapshot->rows, row->queue, row->inbox) : NULL;
+	if (other != NULL) {
+		relmq__evaluation_advise(j, "relmq-consumer --show-config");
+		relmq__evaluation_yes(j, 0, RELMQ__SHARED_NAME, other, row->inbox);
+		return;
+	}
 	if (!relmq__evaluation_knows(j, &j->snapshot->reports) || j->queue->report == NULL)
 		return;
 	const relmq__report_failure *last = &j->queue->report->sum.uncertain;

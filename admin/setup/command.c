@@ -160,6 +160,17 @@ static bool set_up(relmq__setup *u, const relmq__args *a)
 	return true;
 }
 
+static void warn_of_shared_names(const relmq__setup *u)
+{
+	const relmq__consumer_settings *c = &u->settings->consumer;
+	for (const relmq__consumer_queue *q = c->queues; q < c->queues + c->queue_count; q++) {
+		const char *other = relmq__queue_rows_sharer(&u->rows, q->queue, q->name);
+		if (other != NULL)
+			(void) relmq__program_fail(
+			    "setup: warning: queue %s: " RELMQ__SHARED_NAME, q->queue, other, q->name);
+	}
+}
+
 static void recommend_defaults(const relmq__settings *s)
 {
 	relmq__buf keys = { 0 };
@@ -205,6 +216,7 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 	if (u.homes == NULL)
 		return relmq__program_fail("setup: out of memory");
 	bool ok = m == SET_UP ? set_up(&u, a) : print_definitions(&u, relmq__args_text(a, "--rabbitmq"));
+	warn_of_shared_names(&u);
 	relmq__setup_close(&u);
 	if (ok && m == SET_UP && !u.dry_run)
 		relmq__setup_statements(s);

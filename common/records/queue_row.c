@@ -78,6 +78,14 @@ const relmq__queue_row *relmq__queue_rows_find(const relmq__queue_rows *rows, co
 	return NULL;
 }
 
+const char *relmq__queue_rows_sharer(const relmq__queue_rows *rows, const char *queue, const char *inbox)
+{
+	for (size_t i = 0; inbox[0] != '\0' && i < rows->count; i++)
+		if (strcmp(rows->all[i].inbox, inbox) == 0 && strcmp(rows->all[i].queue, queue) != 0)
+			return rows->all[i].queue;
+	return NULL;
+}
+
 void relmq__queue_rows_free(relmq__queue_rows *rows)
 {
 	free(rows->all);

@@ -7,6 +7,10 @@
 #include "records/layout.h"
 
 #define RELMQ__SQL_PAUSED "(paused_at IS NOT NULL AND resumed_at IS NULL)"
+/* Takes the other queue and the name. */
+#define RELMQ__SHARED_NAME                                                                           \
+	"queue %s has the same \"name\", %s, so each handler can get the other's waiting messages: " \
+	"give each queue its own name, or retire the one that is no longer used"
 
 typedef struct relmq__hand_pause { /* times are since 1970, by the database's clock */
 	int64_t since_us;          /* 0: the queue is not paused by hand */
@@ -39,6 +43,8 @@ typedef struct relmq__queue_rows {
 RELMQ_CHECK relmq_code relmq__queue_rows_read(relmq__db *db, relmq__queue_rows *out, relmq_error *err);
 /** The queue's row, borrowed; NULL: the queue has no row. */
 const relmq__queue_row *relmq__queue_rows_find(const relmq__queue_rows *rows, const char *queue);
+/** The name of a queue other than `queue` whose name in the inbox is `inbox`, borrowed; NULL: there is none. */
+const char *relmq__queue_rows_sharer(const relmq__queue_rows *rows, const char *queue, const char *inbox);
 void relmq__queue_rows_free(relmq__queue_rows *rows);
 
 #endif

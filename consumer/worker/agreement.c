@@ -112,6 +112,13 @@ static relmq_code check_name(const step *s, relmq_error *err)
 	return RELMQ_OK;
 }
 
+static void note_shared_name(const step *s, const relmq__queue_rows *rows)
+{
+	const char *other = relmq__queue_rows_sharer(rows, s->q->settings->queue, s->q->consumer);
+	if (!atomic_exchange(&s->q->agreed.shares_name, other != NULL) && other != NULL)
+		LOG_WARN("worker", "queue %s: " RELMQ__SHARED_NAME, s->q->settings->queue, other, s->q->consumer);
+}
+
 /* --- values that rise at once, and fall when that is safe ------------------------------------ */
 
 /* Whether the queue and all partitions are subscribed. Otherwise returned messages may wait in the broker,
@@ -353,6 +360,7 @@ static relmq_code run_step(step *s, const relmq__queue_rows *rows, relmq_error *
 	s->health = relmq__throttle_health(&s->q->throttle);
 	if (s->a->round == 0 && check_name(s, err) != RELMQ_OK)
 		return err->code;
+	note_shared_name(s, rows);
 	s->state->wants.note[0] = '\0';
 	s->state->wants.in_hand = (int64_t) atomic_load(&s->q->in_hand);
 	s->state->steady_rounds++;

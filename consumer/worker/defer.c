@@ -90,10 +90,12 @@ static bool has_idle_worker(const relmq__mailboxes *m)
 	return false;
 }
 
-/* Whether every consumer keeps messages behind their key's list. One of 0.3.0 or earlier does only with "hold_key". */
-static bool all_follow_lists(const relmq__work_queue *q)
+/* Whether a queue may begin lists that its on_retry does not need. A consumer of 0.3.0 or earlier would overtake them,
+ * and another queue with the same name would run them. */
+static bool may_begin_lists(const relmq__work_queue *q)
 {
-	return !atomic_load(&q->agreed.beside_older) || atomic_load(&q->agreed.holds_keys);
+	return atomic_load(&q->agreed.holds_keys) ||
+	    (!atomic_load(&q->agreed.beside_older) && !atomic_load(&q->agreed.shares_name));
 }
 
 /* Whether the prefetch is full although a message of another key could start. */
@@ -103,7 +105,7 @@ static bool needs_room(const relmq__worker_context *w, const relmq__work_queue *
 		return has_idle_worker(w->env->mailboxes);
 	size_t prefetch = atomic_load(&q->agreed.prefetch);
 	prefetch = q->prefetch < prefetch ? q->prefetch : prefetch; /* a subscription may predate the agreement */
-	if (atomic_load(&q->in_hand) < prefetch - prefetch / 8 || !all_follow_lists(q))
+	if (atomic_load(&q->in_hand) < prefetch - prefetch / 8 || !may_begin_lists(q))
 		return false;
 	if (q->concurrency > 0)
 		return w->external.queues[q->index].calls.count < q->concurrency;
@@ -142,7 +144,7 @@ static bool choose_often_redelivered(move *m)
 static bool choose_overdue(move *m)
 {
 	int64_t before_ms = relmq__now_ms() - RELMQ_FAIL_NUMBER("defer.rate_ms", RATE_MS);
-	if (m->q->rate.burst == 0 || !all_follow_lists(m->q))
+	if (m->q->rate.burst == 0 || !may_begin_lists(m->q))
 		return false;
 	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
 		if (d->queue_index == m->q->index && d->worker.taken_ms < before_ms && d->row.series == NULL &&
@@ -201,7 +203,7 @@ static bool choose_waiting(move *m)
 		any = any || (d->doubt.waits && (d->row.series == NULL || !keeps_doubts));
 		if (d->doubt.waits && keeps_doubts && d->row.series != NULL)
 			return_to_row(m, d, gate);
-		else if (d->doubt.waits && keeps_doubts && all_follow_lists(m->q))
+		else if (d->doubt.waits && keeps_doubts && may_begin_lists(m->q))
 			(void) relmq__idset_add(&m->keys, d->key.order);
 	}
 	return any;

@@ -4,6 +4,8 @@ import json
 import socketserver
 import threading
 
+from tests.integration.handlers.calls.service import Service
+
 from .shop import Shop
 
 
@@ -55,3 +57,32 @@ class Uncertain(Shop):
         self.addCleanup(web.shutdown)
         self.use("orders", handler={"kind": "http", "url": f"http://127.0.0.1:{web.server_address[1]}/"})
         self.assertRegex(self.handle(1), "m1: .*malformed header")
+
+    def test_two_queues_with_one_name(self):
+        services, files, consumers = {}, {}, {}
+        for queue in "billing", "mail":
+            services[queue] = Service("http")
+            self.addCleanup(services[queue].close)
+            entry = {"queue": queue, "name": "app", "handler": services[queue].handler()}
+            files[queue] = {"consumer": {"queues": [entry]}}
+            said = self.call("relmq", "setup", config=files[queue])
+            self.assertEqual('queue billing has the same "name", app' in said, queue == "mail", said)
+            consumers[queue] = self.start("relmq-consumer", config=files[queue], fail="agreement.round_ms=200")
+            self.until_logged(consumers[queue], "consuming")
+        for queue, other in ("billing", "mail"), ("mail", "billing"):
+            self.until_logged(consumers[queue], f"queue {other} has the same")
+            status = json.loads(self.call("relmq", "status", "--json", config=files[queue]))
+            self.assertIn(f"queue {other} has the same",
+                          {each["name"]: each["sentence"] for each in status["problems"]}["effect-uncertain"])
+
+        billing = services["billing"]
+        billing.follow(lambda _: 503)
+        services["mail"].follow(lambda _: 200)
+        self.start("relmq-publisher", config=files["billing"])
+        self.sql("INSERT INTO message_outbox (msg_id, business_key, routing_key, payload)"
+                 " VALUES ('a.0', 'a', 'billing', ''), ('b.0', 'b', 'billing', '')")
+        self.until(lambda: len(billing.ids(503)) >= 3)
+        self.assertEqual(self.count("message_deferred"), 0)
+        billing.follow(lambda _: 200)
+        self.until(lambda: sorted(billing.ids(200)), ["a.0", "b.0"])
+        self.assertEqual(services["mail"].ids(), [])
