@@ -94,6 +94,63 @@ static relmq_code check_bindings(relmq__setup *u, relmq__remover *r, const char 
 	return code;
 }
 
+/* May one routing key match both patterns? Words after a "#" are not compared. */
+static bool may_overlap(const char *a, const char *b)
+{
+	for (;;) {
+		size_t a_len = strcspn(a, "."), b_len = strcspn(b, ".");
+		if ((a_len == 1 && *a == '#') || (b_len == 1 && *b == '#'))
+			return true;
+		bool any = (a_len == 1 && *a == '*') || (b_len == 1 && *b == '*');
+		if (!any && (a_len != b_len || memcmp(a, b, a_len) != 0))
+			return false;
+		a += a_len;
+		b += b_len;
+		if (*a == '\0' || *b == '\0')
+			return *a == *b || strncmp(*a == '\0' ? b : a, ".#", 2) == 0;
+		a++;
+		b++;
+	}
+}
+
+/* Refuses a subscriber outside this database that shares events with one inside. Without a broker such an event counts
+ * as sent, whereas an event that no queue of this database takes stays in the outbox. */
+static relmq_code check_subscriber(relmq__setup *u, relmq__remover *r, const json_t *listed)
+{
+	const char *exchange = relmq__member_text(listed, "source"), *key = relmq__member_text(listed, "routing_key");
+	const char *to = relmq__member_text(listed, "destination");
+	char type[RELMQ__EXCHANGE_TYPE_SIZE] = "";
+	bool own = relmq__queue_rows_find(&u->rows, to) != NULL;
+	for (size_t i = 0; i < u->settings->dlx.queue_count; i++)
+		own = own || strcmp(u->settings->dlx.queues[i].queue, to) == 0;
+	for (size_t i = 0; !own && i < u->bindings.count; i++) {
+		if (strcmp(u->bindings.all[i].exchange, exchange) != 0)
+			continue;
+		relmq_code code =
+		    type[0] == '\0' ? relmq__management_exchange_type(&r->api, exchange, type, &r->err) : RELMQ_OK;
+		if (code != RELMQ_OK)
+			return code;
+		if ((strcmp(type, "topic") != 0 && strcmp(type, "direct") != 0) ||
+		    may_overlap(key, u->bindings.all[i].routing_key))
+			return REFUSE(&r->err,
+			    "%.50s is no queue of this database, and would miss its events to exchange \"%.50s\":"
+			    " keep RabbitMQ, or give --force if it needs none",
+			    to, exchange);
+	}
+	return RELMQ_OK;
+}
+
+static relmq_code check_subscribers(relmq__setup *u, relmq__remover *r)
+{
+	json_t *listed = NULL;
+	relmq__request all = { .resource = "bindings", .vhost = u->settings->rabbitmq.vhost };
+	relmq_code code = relmq__management_ask(&r->api, all, &listed, &r->err);
+	for (size_t i = 0; code == RELMQ_OK && i < json_array_size(listed); i++)
+		code = check_subscriber(u, r, json_array_get(listed, i));
+	json_decref(listed);
+	return code;
+}
+
 /* A queue that was counted once, and cannot be counted now, may have had messages. Refuses, or with --force records the
  * loss. */
 static relmq_code give_up_queue(relmq__setup *u, const char *queue, relmq_error *err)
@@ -183,10 +240,13 @@ static relmq_code check_broker(relmq__setup *u, relmq_error *err)
 	}
 	if (code == RELMQ_OK)
 		code = check_queues(u, &r);
+	if (code == RELMQ_OK && r.api.broker != NULL && !u->force && u->bindings.count > 0)
+		code = check_subscribers(u, &r);
 	if (code == RELMQ_OK && r.conn.state != NULL && r.api.broker == NULL)
 		(void) relmq__program_fail(
 		    "setup: warning: without rabbitmq.management_url, bindings that were made by hand"
-		    " cannot be seen: name each in its queue's `bindings`, or the queue misses events");
+		    " cannot be seen: name each in its queue's `bindings`, or the queue misses events."
+		    " Queues of other databases get no more events from this one");
 	if (code != RELMQ_OK)
 		*err = r.err;
 	relmq__remover_free(&r);

@@ -52,6 +52,26 @@ class Brokers(Shop):
                                   " SELECT partitions, counted_at FROM relmq_layout").split(),
                          ["none", str(epochs + 16), "1", "NULL"])
 
+    def test_the_way_back_keeps_a_subscriber_of_another_database(self):
+        self.use("orders", bindings=[{"exchange": "shop", "routing_key": "anna.order.*"}])
+        self.relmq("setup")
+        self.sql("REPLACE INTO relmq_broker VALUES (1, 'rabbitmq', NOW())")
+
+        def subscribe(queue, key):
+            manage("PUT", f"queues/{self.name}/{queue}", {"durable": True})
+            manage("POST", f"bindings/{self.name}/e/shop/q/{queue}", {"routing_key": key})
+
+        for key in "bert.#", "anna.order", "anna.order.placed.late", "*.visit.*":
+            subscribe("unrelated", key)
+        for key in "*.order.placed", "#", "anna.order.placed.#":
+            subscribe("mail", key)
+            self.stays("mail is no queue of this database")
+            manage("DELETE", f"queues/{self.name}/mail")
+        self.configure(broker="none")
+        self.assertIn("RabbitMQ: left", self.relmq("setup", "--dry-run"))
+        subscribe("mail", "#")
+        self.assertIn("RabbitMQ: left", self.relmq("setup", "--force"))
+
     def test_the_way_back_says_that_it_cannot_see_bindings(self):
         self.sql("REPLACE INTO relmq_broker VALUES (1, 'rabbitmq', NOW())")
         self.configure(broker="none", rabbitmq={"management_url": ""})
