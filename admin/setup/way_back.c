@@ -242,6 +242,9 @@ static relmq_code check_broker(relmq__setup *u, relmq_error *err)
 		code = check_queues(u, &r);
 	if (code == RELMQ_OK && r.api.broker != NULL && !u->force && u->bindings.count > 0)
 		code = check_subscribers(u, &r);
+	if (code == RELMQ_OK && r.api.broker == NULL && !u->force && u->settings->service_count > 0)
+		code = REFUSE(
+		    &r.err, "the other `services` would miss this database's messages: keep RabbitMQ, or give --force");
 	if (code == RELMQ_OK && r.conn.state != NULL && r.api.broker == NULL)
 		(void) relmq__program_fail(
 		    "setup: warning: without rabbitmq.management_url, bindings that were made by hand"

@@ -52,6 +52,18 @@ class Brokers(Shop):
                                   " SELECT partitions, counted_at FROM relmq_layout").split(),
                          ["none", str(epochs + 16), "1", "NULL"])
 
+    def test_the_way_back_keeps_the_listed_services_if_it_cannot_see_their_bindings(self):
+        self.use("orders")
+        self.relmq("setup")
+        self.sql("REPLACE INTO relmq_broker VALUES (1, 'rabbitmq', NOW())")
+        secret = self.folder / "services.secret"
+        secret.write_text("0123456789abcdef0123456789abcdef")
+        self.configure(rabbitmq={"management_url": ""}, services=[
+            {"name": "mail", "url": f"http://127.0.0.1:{self.dead_port}", "secret_file": str(secret)}])
+        self.stays("the other `services` would miss")
+        self.configure(broker="none")
+        self.assertIn("RabbitMQ: left", self.relmq("setup", "--force"))
+
     def test_the_way_back_keeps_a_subscriber_of_another_database(self):
         self.use("orders", bindings=[{"exchange": "shop", "routing_key": "anna.order.*"}])
         self.relmq("setup")
