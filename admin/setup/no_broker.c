@@ -58,15 +58,21 @@ static relmq_code set_up_bindings(relmq__setup *u, relmq_error *err)
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && i < u->bindings.count; i++) {
 		relmq__queue_binding *b = &u->bindings.all[i];
-		bool adds = b->configured && !b->recorded, removes = relmq__setup_prunes(u, b);
+		bool adds = b->configured && !b->recorded;
 		if (adds && !u->dry_run)
 			code = relmq__binding_add(&u->db, b, !u->binds_now, err);
 		if (code == RELMQ_OK && adds && !u->dry_run && b->holder[0] == '\0')
 			code = relmq__queue_lacks_bindings(&u->db, b->queue, true, err);
+		if (code == RELMQ_OK && adds)
+			relmq__setup_say_binding(u, b, "created");
+	}
+	for (size_t i = 0; code == RELMQ_OK && i < u->bindings.count; i++) { /* now it is known which are postponed */
+		relmq__queue_binding *b = &u->bindings.all[i];
+		bool removes = relmq__setup_prunes(u, b);
 		if (removes && !u->dry_run)
 			code = relmq__binding_forget(&u->db, b, err);
-		if (code == RELMQ_OK && (adds || removes))
-			relmq__setup_say_binding(u, b, adds ? "created" : "removed");
+		if (code == RELMQ_OK && removes)
+			relmq__setup_say_binding(u, b, "removed");
 	}
 	return code;
 }

@@ -36,11 +36,27 @@ void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding 
 		relmq__no_route_warn(stdout, u->settings, &u->bindings, b->exchange, "#");
 }
 
+/* Whether a new binding of the same queue and exchange is postponed. It may be the one that takes `b`'s events over. */
+static bool awaits_successor(const relmq__setup *u, const relmq__queue_binding *b)
+{
+	for (const relmq__queue_binding *n = u->bindings.all; n < u->bindings.all + u->bindings.count; n++)
+		if (n->configured && !n->recorded && n->holder[0] != '\0' && strcmp(n->queue, b->queue) == 0 &&
+		    strcmp(n->exchange, b->exchange) == 0)
+			return b->recorded && !u->binds_now;
+	return false;
+}
+
 /* Only --prune removes a binding: in a rolling deploy an older configuration may be set up after a newer one, and a
  * removal would then lose events. */
 bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
+	if (b->dropped && u->prune && awaits_successor(u, b)) {
+		(void) relmq__program_fail("setup: warning: binding %s stays while a new one is postponed: restart the "
+		                           "consumers, and run `relmq setup --prune` again",
+		    relmq__binding_text(b, name));
+		return false;
+	}
 	if (b->dropped && u->prune)
 		relmq__no_route_warn(stdout, u->settings, &u->bindings, b->exchange, b->routing_key);
 	if (b->dropped && !u->prune)

@@ -92,6 +92,15 @@ class NewBindings(Services):
         self.assertIn("created", self.call("relmq", "setup", "--bind-now", config=NEW))
         self.assertTrue(self.events())
 
+    def test_prune_keeps_a_binding_while_its_replacement_is_postponed(self):
+        old, wider = self.begin(OLD), self.service("ship", "order.*")
+        self.assertIn("stays while a new one is postponed", self.call("relmq", "setup", "--prune", config=wider))
+        self.assertFalse(self.events())
+        self.stop(old)
+        self.until_logged(self.consumer(wider), '"order.*" -> ship is in force')
+        self.assertIn("removed", self.call("relmq", "setup", "--prune", config=wider))
+        self.assertEqual((self.sql(RECORDED), self.events()), ("order.*", True))
+
     def test_a_kill_while_the_binding_is_made(self):
         old = self.begin(OLD)
         self.call("relmq", "setup", config=NEW)
