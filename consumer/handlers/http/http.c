@@ -231,7 +231,7 @@ static void advance(void *own)
 	http_worker *w = own;
 	relmq__http_pool_advance(&w->site.pool, on_done, w);
 	for (const relmq_delivery *d; (d = relmq__calls_overdue(w->site.calls)) != NULL;) {
-		relmq__http_request_stop(d->call.with);
+		relmq__http_request_give_up(d->call.with);
 		end(w, d->call.with, CURLE_OPERATION_TIMEDOUT);
 	}
 }

@@ -157,16 +157,18 @@ static bool may_choose(const relmq__http_site *s)
 	    s->calls->throttle->concurrency > 0;
 }
 
-/* A libcurl without HTTP/2 refuses CURL_HTTP_VERSION_2TLS, and keeps to HTTP/1.1. */
+/* A libcurl without HTTP/2 refuses CURL_HTTP_VERSION_2TLS, and keeps to HTTP/1.1.
+ * With PIPEWAIT, calls wait until an opening connection shows whether it can carry them all. Newer versions of libcurl
+ * wait for its first response, so a service with HTTP/1.1 would get one call at a time. */
 static void set_version(relmq__http_request *r)
 {
 	const relmq__http_site *s = r->site;
 	bool wanted = s->tls != NULL && s->calls->queue->handler.http2 == RELMQ__HTTP2_OFFER;
-	r->offers_http2 = wanted || r->tries_http2 || s->needs_http2 || (may_choose(s) && relmq__http2_is_sound());
+	bool expects_http2 = wanted || r->tries_http2 || s->needs_http2;
+	r->offers_http2 = expects_http2 || (may_choose(s) && relmq__http2_is_sound());
 	if (RELMQ__HTTP_SET(
 	        r->easy, HTTP_VERSION, (long) (r->offers_http2 ? CURL_HTTP_VERSION_2TLS : CURL_HTTP_VERSION_1_1)))
-		(void) RELMQ__HTTP_SET(
-		    r->easy, PIPEWAIT, (long) r->offers_http2); /* one connection may carry all calls */
+		(void) RELMQ__HTTP_SET(r->easy, PIPEWAIT, (long) expects_http2);
 }
 
 /* A service without HTTP/1.1 fails the TLS handshake, hangs up, sends an HTTP/2 frame, or answers 426 or 505. */
@@ -246,6 +248,14 @@ void relmq__http_request_stop(relmq__http_request *r)
 	curl_slist_free_all(r->headers);
 	r->headers = NULL;
 	set_connecting(r, false);
+}
+
+/* libcurl keeps an HTTP/2 connection whose call was cut off, and would send all later calls into a dead one. */
+void relmq__http_request_give_up(relmq__http_request *r)
+{
+	(void) RELMQ__HTTP_SET(r->easy, FORBID_REUSE, 1L);
+	relmq__http_request_stop(r);
+	(void) RELMQ__HTTP_SET(r->easy, FORBID_REUSE, 0L);
 }
 
 bool relmq__http_request_is_answered(const relmq__http_request *r, CURLcode result)

@@ -51,6 +51,8 @@ void relmq__http_request_free(relmq__http_request *r);
 bool relmq__http_request_start(relmq__http_request *r);
 /** Takes the request out of the pool, ended or not. */
 void relmq__http_request_stop(relmq__http_request *r);
+/** Stops a request that has timed out, and closes its connection unless other requests still use it. */
+void relmq__http_request_give_up(relmq__http_request *r);
 /** Whether the answer gives the outcome, even if libcurl reports a failure. */
 bool relmq__http_request_is_answered(const relmq__http_request *r, CURLcode result);
 /** Call for each request that ends. True: the service may speak only HTTP/2, which the request's next start offers. */

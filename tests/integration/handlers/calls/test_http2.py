@@ -2,6 +2,7 @@
 
 import ctypes
 import re
+import signal
 import socket
 
 from tests.rig import ENV, SOON_S, free_port
@@ -47,6 +48,22 @@ class Http2(Calls):
         self.until(self.marked, sorted(first + large))
         self.stop(self.process)
         self.assertEqual(sum(map(int, self.seen(r"recv DATA frame <length=(\d+)"))), len(large) * 100_000)
+
+    def test_a_connection_is_given_up_when_its_only_call_times_out(self):
+        server = self.nghttpd()
+        self.addCleanup(server.send_signal, signal.SIGCONT)
+        self.put(["a.0"])
+        self.use(1, handler=self.handler | {"http2": "offer"}, handler_timeout="1s", max_attempts=1000)
+        self.launch()
+        self.until(self.marked, ["a.0"])
+        used = set(self.seen(r"\[id=(\d+)\]"))
+        server.send_signal(signal.SIGSTOP)
+        self.put(["b.0"])
+        self.until_sql("SELECT COUNT(*) FROM message_deferred WHERE judged_at IS NOT NULL", 1)
+        server.send_signal(signal.SIGCONT)
+        self.until(self.marked, ["a.0", "b.0"])
+        self.stop(self.process)
+        self.assertGreater(set(self.seen(r"\[id=(\d+)\]")), used)
 
     def test_an_old_libcurl_does_not_offer_http2_at_first(self):
         library = ctypes.CDLL("libcurl.so.4")
