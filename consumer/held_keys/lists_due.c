@@ -14,7 +14,7 @@ enum {
 	AHEAD_MS = 1000,    /* how far a poll reads ahead, if it does not read all */
 	COMMIT_US = 1000000 /* a new row is expected to be committed this long after its due time at the latest */
 };
-enum { INDEX, NOW_US, FIRST_US, NEW_US, LAST_US, ROWS, COLUMNS };
+enum { INDEX, NOW_US, FIRST_US, NEW_US, WAITING_US, LAST_US, ROWS, COLUMNS };
 
 #define US(time)     RELMQ__EPOCH_US(time)
 #define OF_CONSUMER  " FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes"
@@ -41,12 +41,13 @@ static void add_select(relmq__buf *sql, size_t index, const relmq__next_due *due
 	relmq__buf_addf(sql, "%s(SELECT %zu, " US("NOW(6)") ", ", sql->len > 0 ? " UNION ALL " : "", index);
 	if (due->waits_before_us != 0) {
 		relmq__sql_addf(sql, "(SELECT " FIRST_DUE_US OF_CONSUMER "), ", due->consumer);
-		relmq__buf_adds(sql, US("MIN(IF(judged_at IS NULL, t, NULL))") ", " US("MAX(t)") ", COUNT(*)");
+		relmq__buf_adds(sql, US("MIN(IF(judged_at IS NULL, t, NULL))") ", ");
+		relmq__buf_adds(sql, US("MIN(IF(judged_at IS NULL, NULL, t))") ", " US("MAX(t)") ", COUNT(*)");
 		add_page(sql, "judged_at", due->consumer, due->waits_before_us, PAGE_ROWS);
 	} else if (reads_all(due, quick)) {
-		relmq__sql_addf(sql, FIRST_DUE_US ", 0, 0, 0" OF_CONSUMER ")", due->consumer);
+		relmq__sql_addf(sql, FIRST_DUE_US ", 0, 0, 0, 0" OF_CONSUMER ")", due->consumer);
 	} else {
-		relmq__buf_adds(sql, US("MIN(t)") ", 0, 0, 0");
+		relmq__buf_adds(sql, US("MIN(t)") ", 0, 0, 0, 0");
 		add_page(sql, "attempts", due->consumer, due->empty_before_us, 1);
 	}
 }
@@ -60,7 +61,9 @@ static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quic
 {
 	int64_t latest_ms = reads_all(due, quick) ? INT64_MAX : AHEAD_MS;
 	due->empty_before_us = relmq__earlier(n[FIRST_US] != 0 ? n[FIRST_US] : INT64_MAX, n[NOW_US] - COMMIT_US);
-	if (due->waits_before_us == 0 || n[FIRST_US] == n[NEW_US]) { /* no waiting row is in front, or no row at all */
+	/* Waiting rows with the same due time as the first new row may fill a take of new rows. */
+	bool new_is_first = n[FIRST_US] == n[NEW_US] && (n[FIRST_US] == 0 || n[FIRST_US] != n[WAITING_US]);
+	if (due->waits_before_us == 0 || new_is_first) { /* no waiting row is in front, or no row at all */
 		due->waits_before_us = 0;
 		due->new_us = n[FIRST_US];
 		due->new_ms = relmq__earlier(wait_ms(n[FIRST_US], n[NOW_US]), latest_ms);

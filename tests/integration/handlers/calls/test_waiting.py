@@ -300,6 +300,16 @@ class WithoutBroker(Waiting, Calls):
         self.until_sql("SELECT COUNT(*) FROM message_parked", len(self.parked()))
         self.sql("DELETE FROM message_parked")
 
+    def test_waiting_and_new_rows_with_one_due_time_all_run(self):
+        self.use(2, {"prefetch": 20})
+        self.put(rows := ids(range(60)))
+        self.until_sql("SELECT COUNT(*) FROM message_deferred", len(rows))
+        self.sql("UPDATE message_deferred SET next_attempt_at = NOW(6)")
+        self.sql("UPDATE message_deferred SET judged_at = NOW(6), failing_since = NOW(6), strikes = 0"
+                 " ORDER BY business_key LIMIT 50")
+        self.launch(QUICK)
+        self.finish(rows)
+
     def test_a_new_message_passes_the_lists_that_an_outage_has_left(self):
         self.put(backlog := ids(range(60), range(3)))
         self.service.follow(lambda call: 404)
