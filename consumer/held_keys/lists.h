@@ -46,6 +46,7 @@ typedef struct relmq__next_due {
 	int64_t empty_before_us;    /* the last poll found no row with an earlier due time; 0: not known */
 	int64_t new_ms, waiting_ms; /* until such a row is due; 0: one is; INT64_MAX: there is none */
 	bool waiting_was_first;     /* at the last take */
+	int64_t uncalled_at_ms;     /* the next search for a waiting row that has never failed */
 	int64_t quiet_until_ms;     /* only a new row or another process can make a row due before then */
 } relmq__next_due;
 

@@ -10,7 +10,7 @@
 
 enum {
 	TAKE_BYTES = 8 << 20, /* of payloads in one take; the first row is taken whatever its size */
-	NEWEST_ROWS = 500,    /* rows that one statement has appended have the same due time */
+	PROBE_ROWS = 500,     /* searched for a probe; rows that one statement has appended have the same due time */
 	SCAN_PER_ROOM = 2     /* rows that read_as_one() may read for each row that can be taken */
 };
 
@@ -56,22 +56,28 @@ static due_row *list_of(const choosing *c, amqp_bytes_t key)
 	return NULL;
 }
 
+static bool takes_waiting(const choosing *c)
+{
+	return c->bounds->kind == RELMQ__TAKE_OLDEST || c->bounds->kind == RELMQ__TAKE_UNCALLED;
+}
+
 /* An open snapshot keeps deleted entries in the index, and the server would lock each. So the scan begins at the row
  * that the poll has found. */
 static void build_due(const choosing *c, size_t most)
 {
 	relmq__buf *sql = &c->h->sql;
 	relmq__take_kind kind = c->bounds->kind;
+	bool seeks_probe = kind == RELMQ__TAKE_NEWEST || kind == RELMQ__TAKE_UNCALLED;
 	relmq__lists_begin(c->h, "");
 	relmq__sql_addf(sql,
 	    "SELECT " RELMQ__ENDS_AT_RANGE " position, business_key, attempts > 0%s"
 	    " FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6) AND consumer = %s:bytes",
 	    c->h->keeps_doubts ? " OR strikes IS NOT NULL OR failing_since IS NOT NULL, judged_at IS NOT NULL" : ", 0",
 	    c->consumer);
-	if (kind != RELMQ__TAKE_OLDEST && c->next->new_us != 0)
+	if (!takes_waiting(c) && c->next->new_us != 0)
 		relmq__buf_addf(sql, " AND next_attempt_at >= " RELMQ__TIME_AT("%lld"), (long long) c->next->new_us);
 	relmq__buf_addf(sql, " ORDER BY next_attempt_at%s LIMIT %zu FOR UPDATE SKIP LOCKED",
-	    kind == RELMQ__TAKE_NEWEST ? " DESC" : "", kind == RELMQ__TAKE_NEWEST ? (size_t) NEWEST_ROWS : most);
+	    kind == RELMQ__TAKE_NEWEST ? " DESC" : "", seeks_probe ? (size_t) PROBE_ROWS : most);
 }
 
 /* Locks the due rows, and skips those that another session has locked and so works on. A row that has failed before is
@@ -86,10 +92,12 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 		amqp_bytes_t key = { mysql_fetch_lengths(res)[DUE_KEY], row[DUE_KEY] };
 		uint64_t position = strtoull(row[DUE_POSITION], NULL, 10);
 		size_t share = row[DUE_FAILED][0] == '0' ? c->bounds->rows / (size_t) mysql_num_rows(res) : 0;
-		if (row[DUE_WAITS][0] == '1' && c->bounds->kind != RELMQ__TAKE_OLDEST) {
+		if (row[DUE_WAITS][0] == '1' && !takes_waiting(c)) {
 			c->next->waits_before_us += c->next->waits_before_us == 0 ? RELMQ__BEFORE_ALL_ROWS_US : 0;
 			continue;
 		}
+		if (c->bounds->kind == RELMQ__TAKE_UNCALLED && (row[DUE_FAILED][0] != '0' || c->due_count == most))
+			continue;
 		if (c->due_count == most && position < c->due[most - 1].position) /* only the newest row is wanted */
 			continue;
 		c->due_count += c->due_count < most;

@@ -10,6 +10,7 @@ enum {
 	WAKE_PAGE_MS = 1000, /* between two pages of a scan for stalled lists */
 	DEAD_MS = 1000,      /* between two searches for the leases of dead processes */
 	SERIES_PART = 8,     /* one key of an external handler gets an eighth of the room: its call may hang */
+	UNCALLED_MS = 5000,  /* after a search for a waiting row that has never failed has found none */
 	GATE_MS = 200        /* between two checks whether the service lets more rows be taken */
 };
 
@@ -72,8 +73,13 @@ static int64_t pass_gate(const relmq__scheduler *k, unsigned queue_index, relmq_
 		*bounds = (relmq__take){ 1, 1, 1, RELMQ__TAKE_NEWEST };
 		return 0;
 	}
-	if (gate.waiting_room == 0 && gate.waiting_probe_at_us > now_us)
-		return relmq__earlier((gate.waiting_probe_at_us - now_us) / 1000 + 1, GATE_MS);
+	if (gate.waiting_room == 0 && gate.waiting_probe_at_us > now_us) {
+		if (gate.probe_at_us > now_us || k->due[queue_index].uncalled_at_ms > now_us / 1000 ||
+		    has_probe(k, queue_index, true))
+			return relmq__earlier((gate.waiting_probe_at_us - now_us) / 1000 + 1, GATE_MS);
+		*bounds = (relmq__take){ 1, 1, 1, RELMQ__TAKE_UNCALLED }; /* only failed messages rest so long */
+		return 0;
+	}
 	int64_t room = gate.waiting_room > 0 ? (int64_t) gate.waiting_room - (int64_t) q->waiting_in_flight
 	                                     : !has_probe(k, queue_index, true);
 	if (room <= 0)
@@ -116,6 +122,8 @@ static relmq_code take_due(
 	if (bounds.rows > 0 && (*due_ms = pass_gate(k, queue_index, &bounds)) != 0)
 		return RELMQ_OK;
 	relmq_code code = bounds.rows > 0 ? take(k, queue_index, &bounds, &keys, err) : RELMQ_OK;
+	if (keys == 0 && bounds.kind == RELMQ__TAKE_UNCALLED)
+		k->due[queue_index].uncalled_at_ms = relmq__now_ms() + UNCALLED_MS;
 	if (keys > 0)
 		k->found_ms = relmq__now_ms();
 	else /* the due rows are locked by another session, or the queue has no room */

@@ -10,9 +10,10 @@
 #include <stdint.h>
 
 typedef enum relmq__take_kind {
-	RELMQ__TAKE_NEW,    /* the longest due rows that do not wait for the service */
-	RELMQ__TAKE_NEWEST, /* the newest such row, as a probe */
-	RELMQ__TAKE_OLDEST  /* the longest due rows, also those that wait for the service */
+	RELMQ__TAKE_NEW,     /* the longest due rows that do not wait for the service */
+	RELMQ__TAKE_NEWEST,  /* the newest such row, as a probe */
+	RELMQ__TAKE_OLDEST,  /* the longest due rows, also those that wait for the service */
+	RELMQ__TAKE_UNCALLED /* the longest due row that has never failed, as a probe */
 } relmq__take_kind;
 
 typedef struct relmq__take { /* the bounds of one take from message_deferred */

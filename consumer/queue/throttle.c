@@ -83,7 +83,9 @@ bool relmq__gate_passes(const relmq__gate *g, const relmq__doubt *doubt)
 
 int64_t relmq__gate_opens_us(const relmq__gate *g, const relmq__doubt *doubt)
 {
-	return relmq__gate_passes(g, doubt) ? RELMQ__NEVER : doubt->waits ? g->waiting_probe_at_us : g->probe_at_us;
+	if (relmq__gate_passes(g, doubt))
+		return RELMQ__NEVER;
+	return doubt->waits && doubt->has_failed ? g->waiting_probe_at_us : g->probe_at_us;
 }
 
 /* The room for waiting messages grows with each answer, because those that were taken in vain cost two writes. */

@@ -58,7 +58,7 @@ typedef struct relmq__gate {
 	bool paused;                 /* also a new message can only be a probe */
 	int64_t answered_us;         /* the start of the last finished call, if that was answered; else RELMQ__NEVER */
 	int64_t probe_at_us;         /* the earliest start of the next probe; INT64_MAX while a probe is open */
-	int64_t waiting_probe_at_us; /* the same for a message that waits; never earlier */
+	int64_t waiting_probe_at_us; /* the same for a message that has failed; never earlier */
 	int64_t failed_probe_us;     /* the start of the last probe that failed, or RELMQ__NEVER */
 	int64_t passed_over_us;      /* while `paused`: the start of the last probe that passed over others */
 	size_t waiting_room;         /* how many waiting messages are worth taking from message_deferred */

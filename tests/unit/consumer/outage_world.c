@@ -8,7 +8,11 @@
 
 #include "consumer/queue/throttle.h"
 
-enum { PROCESSES = 3, FRONT = 4 /* waiting messages that a key scheduler has taken */ };
+enum {
+	PROCESSES = 3,
+	FRONT = 4,     /* waiting messages that a key scheduler has taken */
+	SEARCHED = 500 /* waiting messages among which it looks for one that was never called */
+};
 static const double hour = 3600, tiers[] = { 5, 30, 300 };
 
 typedef struct message {
@@ -126,7 +130,22 @@ static message *due_among_front(const relmq__gate *gate)
 	return NULL;
 }
 
-/* New and waiting messages take turns. The probe is the newest message, or else the one that has waited longest. */
+static message *uncalled_among_front(void)
+{
+	message *m = TAILQ_FIRST(&w.waiting);
+	for (int i = 0; m != NULL && i < SEARCHED; i++, m = TAILQ_NEXT(m, link))
+		if (!m->doubt.has_failed)
+			return m;
+	return NULL;
+}
+
+static bool may_be_probe(const relmq__gate *gate, const message *m)
+{
+	return m != NULL && relmq__gate_opens_us(gate, &m->doubt) <= us(w.now);
+}
+
+/* New and waiting messages take turns. The probe is the newest message, or else the one that has waited longest, or
+ * else one that was never called. */
 static bool call_next(process *p)
 {
 	const relmq__gate gate = relmq__throttle_gate(&p->throttle);
@@ -134,9 +153,10 @@ static bool call_next(process *p)
 	p->waiting_first = !p->waiting_first;
 	if (waiting != NULL && (new == NULL || p->waiting_first))
 		call(p, waiting, &w.waiting);
-	else if (new != NULL && relmq__gate_opens_us(&gate, &new->doubt) <= us(w.now))
+	else if (may_be_probe(&gate, new))
 		call(p, gate.paused ? TAILQ_LAST(&w.hand, messages) : new, &w.hand);
-	else if ((waiting = due_among_front(NULL)) != NULL && relmq__gate_opens_us(&gate, &waiting->doubt) <= us(w.now))
+	else if (may_be_probe(&gate, waiting = due_among_front(NULL)) ||
+	    may_be_probe(&gate, waiting = uncalled_among_front()))
 		call(p, waiting, &w.waiting);
 	else
 		return false;

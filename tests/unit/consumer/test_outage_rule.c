@@ -163,6 +163,12 @@ Test(outage_rule, good_messages_pass_a_burst_of_bad_ones)
 	}
 }
 
+Test(outage_rule, uncalled_messages_wait_about_one_time_out_for_each_bad_one)
+{
+	scenario s = { .flows = { { .count = 60, .gap = 3, .bad = TIME_OUT, .good_every = 4 } }, .concurrency = 20 };
+	expect("passed over", TIME_OUT, s, (bounds){ 0, 45 * MINUTE, 0, ANY, ANY });
+}
+
 Test(outage_rule, steady_good_messages_get_a_burst_of_bad_ones_parked)
 {
 	EACH(a, HTTP_404, HTTP_500, SLOW_503)

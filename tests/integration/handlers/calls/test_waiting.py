@@ -60,6 +60,18 @@ class Waiting:
     def test_good_messages_pass_503s_that_are_never_called(self):
         self.good_ones_pass(503, ids(range(60)), 2, 20)
 
+    def test_an_uncalled_message_is_probed_while_those_that_timed_out_rest(self):
+        bad, good, newest = ids(range(10)), ids([10]), ids([11])
+        self.put(bad + good + newest)
+        self.service.follow(lambda call: 200 if call.id in good else None)
+        self.use(10, handler_timeout="1s")
+        self.launch(QUICK)
+        self.until(lambda: good[0] in self.service.ids())
+        self.assertLess(self.service.ids().index(good[0]), len(bad) + 4)
+        self.service.follow(done)
+        self.until_all_in(self.marked, bad + good + newest)
+        self.stop(self.process)
+
     def test_two_consumers_park_a_message_that_always_gets_503(self):
         self.service.follow(lambda call: 503 if call.key == "bad" else 200)
         self.use(2, max_attempts=1)
