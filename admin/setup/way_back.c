@@ -113,31 +113,45 @@ static bool may_overlap(const char *a, const char *b)
 	}
 }
 
-/* Refuses a subscriber outside this database that shares events with one inside. Without a broker such an event counts
- * as sent, whereas an event that no queue of this database takes stays in the outbox. */
+/* Whether, without a broker, an event that matches this binding could count as sent: a queue of this database takes it,
+ * or publisher.unroutable drops it. Any other event stays in the outbox, where status names it. */
+static bool may_count_as_sent(const relmq__setup *u, const char *exchange, const char *key)
+{
+	const relmq__unroutable_settings *rules = &u->settings->publisher.unroutable;
+	bool drops = rules->otherwise == RELMQ__UNROUTABLE_DROP;
+	for (size_t i = 0; i < u->bindings.count; i++) {
+		const relmq__queue_binding *b = &u->bindings.all[i];
+		if (strcmp(b->exchange, exchange) == 0 && (drops || may_overlap(key, b->routing_key)))
+			return true;
+	}
+	for (size_t i = 0; i < rules->event_count; i++) {
+		const relmq__unroutable_event *e = &rules->events[i];
+		if (strcmp(e->exchange, exchange) == 0 &&
+		    (drops || (e->then == RELMQ__UNROUTABLE_DROP && may_overlap(key, e->routing_key))))
+			return true;
+	}
+	return false;
+}
+
+/* Refuses a subscriber outside this database that would miss events in silence. */
 static relmq_code check_subscriber(relmq__setup *u, relmq__remover *r, const json_t *listed)
 {
 	const char *exchange = relmq__member_text(listed, "source"), *key = relmq__member_text(listed, "routing_key");
 	const char *to = relmq__member_text(listed, "destination");
-	char type[RELMQ__EXCHANGE_TYPE_SIZE] = "";
+	char type[RELMQ__EXCHANGE_TYPE_SIZE];
 	bool own = relmq__queue_rows_find(&u->rows, to) != NULL;
 	for (size_t i = 0; i < u->settings->dlx.queue_count; i++)
 		own = own || strcmp(u->settings->dlx.queues[i].queue, to) == 0;
-	for (size_t i = 0; !own && i < u->bindings.count; i++) {
-		if (strcmp(u->bindings.all[i].exchange, exchange) != 0)
-			continue;
-		relmq_code code =
-		    type[0] == '\0' ? relmq__management_exchange_type(&r->api, exchange, type, &r->err) : RELMQ_OK;
-		if (code != RELMQ_OK)
-			return code;
-		if ((strcmp(type, "topic") != 0 && strcmp(type, "direct") != 0) ||
-		    may_overlap(key, u->bindings.all[i].routing_key))
-			return REFUSE(&r->err,
-			    "%.50s is no queue of this database, and would miss its events to exchange \"%.50s\":"
-			    " keep RabbitMQ, or give --force if it needs none",
-			    to, exchange);
-	}
-	return RELMQ_OK;
+	if (own || !may_count_as_sent(u, exchange, "#"))
+		return RELMQ_OK;
+	relmq_code code = relmq__management_exchange_type(&r->api, exchange, type, &r->err);
+	if (code != RELMQ_OK ||
+	    ((strcmp(type, "topic") == 0 || strcmp(type, "direct") == 0) && !may_count_as_sent(u, exchange, key)))
+		return code;
+	return REFUSE(&r->err,
+	    "%.50s is no queue of this database, and would miss its events to exchange \"%.50s\":"
+	    " keep RabbitMQ, or give --force if it needs none",
+	    to, exchange);
 }
 
 static relmq_code check_subscribers(relmq__setup *u, relmq__remover *r)
@@ -240,7 +254,8 @@ static relmq_code check_broker(relmq__setup *u, relmq_error *err)
 	}
 	if (code == RELMQ_OK)
 		code = check_queues(u, &r);
-	if (code == RELMQ_OK && r.api.broker != NULL && !u->force && u->bindings.count > 0)
+	if (code == RELMQ_OK && r.api.broker != NULL && !u->force &&
+	    u->bindings.count + u->settings->publisher.unroutable.event_count > 0)
 		code = check_subscribers(u, &r);
 	if (code == RELMQ_OK && r.api.broker == NULL && !u->force && u->settings->service_count > 0)
 		code = REFUSE(

@@ -84,6 +84,23 @@ class Brokers(Shop):
         subscribe("mail", "#")
         self.assertIn("RabbitMQ: left", self.relmq("setup", "--force"))
 
+    def test_the_way_back_keeps_a_subscriber_whose_events_would_be_dropped(self):
+        self.sql("REPLACE INTO relmq_broker VALUES (1, 'rabbitmq', NOW())")
+        manage("PUT", f"queues/{self.name}/mail", {"durable": True})
+        manage("POST", f"bindings/{self.name}/e/amq.topic/q/mail", {"routing_key": "order.*"})
+
+        def rules(default, key, then):
+            events = [{"exchange": "amq.topic", "routing_key": key, "then": then}]
+            self.configure(publisher={"unroutable": {"default": default, "events": events}})
+
+        for each in ("wait", "*.placed", "drop"), ("drop", "visit.#", "wait"):
+            rules(*each)
+            self.stays("mail is no queue of this database")
+        self.configure(broker="none")
+        for each in ("wait", "visit.#", "drop"), ("wait", "#", "set_aside"):
+            rules(*each)
+            self.assertIn("RabbitMQ: left", self.relmq("setup", "--dry-run"))
+
     def test_the_way_back_says_that_it_cannot_see_bindings(self):
         self.sql("REPLACE INTO relmq_broker VALUES (1, 'rabbitmq', NOW())")
         self.configure(broker="none", rabbitmq={"management_url": ""})
