@@ -26,13 +26,19 @@ static relmq_code refused(relmq__conn *c, const char *kind, const char *name, re
 	return code;
 }
 
+/* A new quorum queue may take longer than connect_timeout: after a memory alarm, the broker first writes out its log.
+ * So a declaration may take until send_timeout. */
 static relmq_code declare(
     relmq__conn *c, const char *queue, bool passive, amqp_table_t args, relmq__queue_info *info, relmq_error *err)
 {
+	struct timeval usual = *amqp_get_rpc_timeout(c->state);
+	struct timeval longer = { .tv_sec = c->settings->send_timeout_ms / 1000 };
+	(void) amqp_set_rpc_timeout(c->state, !passive && longer.tv_sec > usual.tv_sec ? &longer : &usual);
 	relmq__conn_begin(c);
 	amqp_queue_declare_ok_t *ok =
 	    amqp_queue_declare(c->state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), passive, 1, 0, 0, args);
 	relmq__conn_end(c);
+	(void) amqp_set_rpc_timeout(c->state, &usual);
 	if (ok != NULL) {
 		if (info != NULL) {
 			info->ready = ok->message_count;
