@@ -66,12 +66,17 @@ class Http(Parking):
         self.finish(messages)
 
     def one_refused_message_is_parked(self, concurrency, status):
-        messages, bad = ids(range(20)), ids([3])
-        self.put(messages)
-        self.service.follow(lambda call: status if call.id in bad else 200)
-        self.use(concurrency)
+        """The refusal is the message's fault only if a later call succeeds. Until then its second call stays open."""
+        bad, good = ids([0]), ids(range(1, 20))
+        self.put(bad)
+        self.service.follow(lambda call: status if len(self.service.calls) == 1 else None if call.id in bad else 200)
+        self.use(concurrency, {"workers": 4})
         self.launch("throttle.refusal_ms=2000")
-        self.finish_but(messages, bad)
+        self.until(lambda: len(self.service.calls), 2)
+        self.put(good)
+        self.until(self.marked)
+        self.service.follow(lambda call: status if call.id in bad else 200)
+        self.finish_but(bad + good, bad)
         self.assertEqual({call.attempt for call in self.service.calls}, {1})
 
     def test_one_403_among_successes_is_parked(self):
