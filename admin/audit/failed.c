@@ -1,6 +1,6 @@
 /* admin/audit/failed.c - finds what the counts of a queue's retry tiers and parking queue prove about its messages. */
 #include "admin/audit/parts.h"
-#include "records/action_table.h"
+#include "admin/lookup/where.h"
 #include "records/failure_table.h"
 
 #define MOMENT RELMQ__SQL_MOMENT
@@ -38,7 +38,7 @@ static relmq_code find_unrecorded(
 }
 
 /* A program may move or delete a row of message_parked without a word in message_failure. So an empty parking queue
- * proves nothing where that table is in use. Only a replay's command line tells that it had another destination. */
+ * proves nothing where that table is in use. */
 relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, int64_t mark_us,
     int64_t emptied_us, relmq__failed *f, relmq_error *err)
 {
@@ -52,9 +52,6 @@ relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const rel
 	if (code == RELMQ_OK && emptied_us < 0)
 		code = relmq__audit_note_parking(db, q->name, f->is_empty, mark_us, &f->emptied_us, err);
 	if (code == RELMQ_OK)
-		code = relmq__db_number(db, 0, &f->redirected_us, err,
-		    "SELECT %s FROM message_action FORCE INDEX (action_id) WHERE " RELMQ__SQL_IS_ACTION
-		    " AND kind IN ('replay', 'edit') AND LOCATE(' --to ', what) > 0",
-		    RELMQ__EPOCH_US("MAX(COALESCE(seen_at, created_at))"));
+		code = relmq__where_redirected(db, &f->redirected_us, err);
 	return code == RELMQ_OK && mark_us != 0 ? find_unrecorded(db, s, q, f, err) : code;
 }

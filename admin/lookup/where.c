@@ -209,6 +209,15 @@ relmq_code relmq__where_renamed(
 	return code;
 }
 
+/* Only a replay's command line tells that it had another destination. */
+relmq_code relmq__where_redirected(relmq__db *db, int64_t *until_us, relmq_error *err)
+{
+	return relmq__db_number(db, 0, until_us, err,
+	    "SELECT %s FROM message_action FORCE INDEX (action_id) WHERE " RELMQ__SQL_IS_ACTION
+	    " AND kind IN ('replay', 'edit') AND LOCATE(' --to ', what) > 0",
+	    RELMQ__EPOCH_US("MAX(COALESCE(seen_at, created_at))"));
+}
+
 bool relmq__destination_is_paused(relmq__db *db, const char *exchange, const char *routing_key)
 {
 	relmq_error ignored = RELMQ_ERROR_INIT;

@@ -65,6 +65,8 @@ RELMQ_CHECK relmq_code relmq__where_find(
  *  take effect again. */
 RELMQ_CHECK relmq_code relmq__where_renamed(
     relmq__finder *f, const relmq__where *all, size_t count, bool *renamed, relmq_error *err);
+/** What was replayed until *until_us may have gone to another queue; 0: nothing has. */
+RELMQ_CHECK relmq_code relmq__where_redirected(relmq__db *db, int64_t *until_us, relmq_error *err);
 
 /* SQL for the id of the row that the outbox's row `o` waits for, or NULL: its key's first FAILED row, or else its first
  * PENDING row, as in publisher/scan/choice.c. The search for the latter can read a shard's whole backlog, so it runs

@@ -85,9 +85,11 @@ static relmq_code find_arrivals(page *p, const json_t *summary, relmq_error *err
 	for (size_t i = 0, n = 0; code == RELMQ_OK && i < p->count; i++) {
 		if (!is_compared(p, i) && !gets_copy(p, summary, i))
 			continue;
-		if (is_compared(p, i) && relmq__has_arrived(&p->rows[i], p->asked[n].state, true))
-			p->rows[i].verdict = ARRIVED;
-		else if (p->renamed[n] && p->rows[i].verdict == MISSING)
+		if (p->asked[n].state == RELMQ__IS_REPLAYED && p->to.answer.json == NULL)
+			code = relmq__subscriber_ask(&p->to, p->db, err);
+		if (is_compared(p, i))
+			relmq__sent_row_judge(&p->rows[i], &p->asked[n], p->to.failed.redirected_us, true);
+		if (p->renamed[n] && p->rows[i].verdict == MISSING)
 			p->rows[i].verdict = RENAMED;
 		n++;
 	}

@@ -19,7 +19,7 @@
 #include "records/retention.h"
 
 enum { LOCK_WAIT_S = 10, PAGE_ROWS = RELMQ__ANSWER_IDS, IDS_SHOWN = 10 };
-enum { ID, MSG_ID, EXCHANGE, ROUTING_KEY, CHOSEN, CREATED_US, MISSED_BY };
+enum { ID, MSG_ID, EXCHANGE, ROUTING_KEY, CHOSEN, CREATED_US, MISSED_BY, HAS_EXPIRED };
 
 typedef struct receiver { /* a queue of this database */
 	const char *queue;
@@ -41,7 +41,7 @@ typedef struct search {
 	relmq__bindings bindings;
 	receiver *receivers;
 	size_t receiver_count;
-	int64_t now_us;
+	int64_t now_us, redirected_us;
 	const char *cause[VERDICTS]; /* the last queue that has caused TOO_OLD, or NOT_KNOWN; or NULL */
 	unsigned long long counts[VERDICTS];
 	relmq__sent_row rows[PAGE_ROWS];  /* the chosen rows of a page, except those that cannot be compared */
@@ -146,6 +146,27 @@ static verdict judge_age(search *s, MYSQL_ROW row)
 	return leaves_database && created_us < forgotten_by_own_file(s) ? TOO_OLD : MISSING;
 }
 
+/* Has the message arrived, so that no resend is needed? With RabbitMQ a RUNNING message has not: the external handler
+ * may still fail, and the broker, which must then deliver the message again, may have lost it. Only the audit
+ * knows that a PARKED message has left the parking queue. */
+static bool has_arrived(const relmq__sent_row *row, relmq__where_state state, bool with_broker)
+{
+	if (state == RELMQ__IS_PARKED)
+		return !row->is_missed;
+	return state == RELMQ__IS_RUNNING ? !with_broker : state >= RELMQ__IS_PARKED;
+}
+
+/* The broker parks an expired message without a word in any table. A message that has begun no longer expires. */
+void relmq__sent_row_judge(relmq__sent_row *row, const relmq__where *place, int64_t redirected_us, bool with_broker)
+{
+	if (has_arrived(row, place->state, with_broker))
+		row->verdict = ARRIVED;
+	else if (place->state == RELMQ__IS_UNKNOWN && row->has_expired)
+		row->verdict = EXPIRED;
+	else if (place->state == RELMQ__IS_REPLAYED && place->at_us <= redirected_us)
+		row->verdict = REDIRECTED;
+}
+
 /* With --exchange, the operator says that all chosen rows reach --queue. */
 static void take_row(search *s, MYSQL_ROW row, const unsigned long *lengths)
 {
@@ -158,7 +179,7 @@ static void take_row(search *s, MYSQL_ROW row, const unsigned long *lengths)
 	}
 	s->messages[s->count] = (relmq__where){ .id = row[MSG_ID], .id_len = lengths[MSG_ID], .queue = queue };
 	s->rows[s->count++] = (relmq__sent_row){ strtoll(row[ID], NULL, 10), judge_age(s, row),
-		strtoll(row[CREATED_US], NULL, 10), row[EXCHANGE], row[MISSED_BY] != NULL };
+		strtoll(row[CREATED_US], NULL, 10), row[EXCHANGE], row[MISSED_BY] != NULL, row[HAS_EXPIRED] != NULL };
 }
 
 /* Looks for the page's messages, and then again under each name of the inbox that no queue has now: a message that a
@@ -168,8 +189,8 @@ static relmq_code compare(search *s, relmq_error *err)
 	bool renamed[PAGE_ROWS];
 	relmq_code code = relmq__where_find(&s->finder, s->messages, s->count, false, err);
 	for (size_t i = 0; i < s->count; i++)
-		if (relmq__has_arrived(&s->rows[i], s->messages[i].state, s->settings->broker != RELMQ__BROKER_NONE))
-			s->rows[i].verdict = ARRIVED;
+		relmq__sent_row_judge(
+		    &s->rows[i], &s->messages[i], s->redirected_us, s->settings->broker != RELMQ__BROKER_NONE);
 	if (code == RELMQ_OK)
 		code = relmq__where_renamed(&s->finder, s->messages, s->count, renamed, err);
 	for (size_t i = 0; code == RELMQ_OK && i < s->count; i++)
@@ -211,8 +232,9 @@ static relmq_code search_page(search *s, int64_t *after, int64_t end, relmq_erro
 	MYSQL_RES *rows = NULL;
 	relmq__buf ids = { 0 };
 	relmq_code code = relmq__db_askf(&s->db, &rows, err,
-	    "SELECT id, msg_id, exchange, routing_key, %s, %s, %s FROM message_outbox o FORCE INDEX (PRIMARY)"
-	    " WHERE id > %lld AND id <= %lld ORDER BY id LIMIT %d",
+	    "SELECT id, msg_id, exchange, routing_key, %s, %s, %s, IF(TIMESTAMPDIFF(MICROSECOND, updated_at, NOW(6))"
+	    " > 1000 * JSON_UNQUOTE(JSON_EXTRACT(properties, '$.expiration')), 1, NULL)"
+	    " FROM message_outbox o FORCE INDEX (PRIMARY) WHERE id > %lld AND id <= %lld ORDER BY id LIMIT %d",
 	    relmq__buf_text(&s->chosen), RELMQ__TIMESTAMP_US("created_at"), relmq__buf_text(&s->missed),
 	    (long long) *after, (long long) end, PAGE_ROWS);
 	*after = end;
@@ -238,10 +260,20 @@ static relmq_code search_page(search *s, int64_t *after, int64_t end, relmq_erro
 	return code;
 }
 
+static const char *const left_alone[VERDICTS] = {
+	[UNANSWERED] = "they may reach a service that has not answered",
+	[RENAMED] = "the inbox has them under a name that no queue has now, so --all would repeat their effects",
+	[EXPIRED] = "their expiration has passed; `relmq parked list` shows those that the broker has parked",
+	[REDIRECTED] = "they may have been replayed to another queue; `relmq trace ID` shows where",
+};
+
 static relmq_code print_counts(const search *s, relmq_error *err)
 {
 	const unsigned long long *n = s->counts;
-	if (n[TOO_OLD] + n[NOT_KNOWN] + n[UNANSWERED] + n[RENAMED] + n[NOT_COMPARED] + n[ARRIVED] + n[MISSING] == 0)
+	unsigned long long rows = 0;
+	for (int v = 0; v < VERDICTS; v++)
+		rows += n[v];
+	if (rows == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "no sent row matches, so nothing is known: %s",
 		    s->settings->publisher.keep_sent ? "check the options, and publisher.sent_retention"
 		                                     : "the relay keeps such rows only with publisher.keep_sent");
@@ -265,11 +297,9 @@ static relmq_code print_counts(const search *s, relmq_error *err)
 		    "%llu were not compared%s: for an exchange give --exchange and --queue, and for a consumer with "
 		    "another database `services` or --all\n",
 		    n[NOT_COMPARED], s->settings->audit ? ", and the audit does not miss them" : "");
-	if (n[UNANSWERED] > 0)
-		(void) printf("%llu are left alone: they may reach a service that has not answered\n", n[UNANSWERED]);
-	if (n[RENAMED] > 0)
-		(void) printf(
-		    "%llu are left alone: the inbox has them under a name that no queue has now\n", n[RENAMED]);
+	for (int v = 0; v < VERDICTS; v++)
+		if (n[v] > 0 && left_alone[v] != NULL)
+			(void) printf("%llu are left alone: %s\n", n[v], left_alone[v]);
 	if (s->changes)
 		(void) printf("the relay sends %llu message(s) again\n", (unsigned long long) s->record->done);
 	else if (n[MISSING] > 0)
@@ -295,6 +325,8 @@ static relmq_code run(search *s, relmq_error *err)
 		relmq__elsewhere_open(&s->elsewhere, s->settings);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(&s->db, 0, &s->now_us, err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));
+	if (code == RELMQ_OK && !s->all && s->finder.has_actions)
+		code = relmq__where_redirected(&s->db, &s->redirected_us, err);
 	if (code == RELMQ_OK)
 		code = read_receivers(s, err);
 	if (code == RELMQ_OK)

@@ -4,25 +4,30 @@
 
 #include "admin/services/subscriber.h"
 
-typedef enum verdict { TOO_OLD, NOT_KNOWN, UNANSWERED, NOT_COMPARED, RENAMED, ARRIVED, MISSING, VERDICTS } verdict;
+typedef enum verdict {
+	TOO_OLD,
+	NOT_KNOWN,
+	UNANSWERED,
+	NOT_COMPARED,
+	RENAMED,
+	EXPIRED,
+	REDIRECTED,
+	ARRIVED,
+	MISSING,
+	VERDICTS
+} verdict;
 
 typedef struct relmq__sent_row {
 	int64_t id;
 	verdict verdict;
 	int64_t created_us;
 	const char *exchange;
-	bool is_missed; /* by the audit */
+	bool is_missed;   /* by the audit */
+	bool has_expired; /* its expiration has passed since it was sent */
 } relmq__sent_row;
 
-/* Has the message arrived, so that no resend is needed? With RabbitMQ a RUNNING message has not: the external handler
- * may still fail, and the broker, which must then deliver the message again, may have lost it. Only the audit
- * knows that a PARKED message has left the parking queue. */
-static inline bool relmq__has_arrived(const relmq__sent_row *row, relmq__where_state state, bool with_broker)
-{
-	if (state == RELMQ__IS_PARKED)
-		return !row->is_missed;
-	return state == RELMQ__IS_RUNNING ? !with_broker : state >= RELMQ__IS_PARKED;
-}
+/** Corrects the row's verdict by what the tables of its queue say. `redirected_us`: see relmq__where_redirected(). */
+void relmq__sent_row_judge(relmq__sent_row *row, const relmq__where *place, int64_t redirected_us, bool with_broker);
 
 typedef struct relmq__elsewhere {
 	relmq__service_answer services[RELMQ__SERVICES_MAX]; /* their summaries; `why` is set if one has failed */

@@ -290,6 +290,7 @@ class NoFalseAlarm(Audited):
         self.until(lambda: self.status_of("orders")["parked"], 1)
         self.relmq("parked", "replay", "--to", "queue:elsewhere", "--yes")
         self.until_count("message_sought", 0)
+        self.assertRegex(self.relmq("resend"), "0 of 0 .*\n1 are left alone: they may have been replayed to another")
 
     def test_what_cannot_be_judged_is_not_called_missing(self):
         self.watch_for_alarms()

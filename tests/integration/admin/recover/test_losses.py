@@ -184,6 +184,14 @@ class Losses(Shop):
         manage("DELETE", f"queues/{self.name}/old")
         self.assertIn("lost queue old", self.problem("queue-lost")["sentence"])
 
+    def test_resend_leaves_an_expired_message_alone(self):
+        self.write(range(4))
+        self.sql("UPDATE message_outbox SET status = 1, updated_at = NOW() - INTERVAL 1 HOUR, properties ="
+                 " ELT(id, '{\"expiration\": 60000}', '{\"expiration\": \"0\"}', '{\"expiration\": 7200000}')")
+        self.assertRegex(self.relmq("resend", "--yes"), "2 of 2 .*\n2 are left alone: their expiration has passed")
+        self.assertEqual(self.sql("SELECT msg_id FROM message_outbox WHERE status = 0 ORDER BY 1").split(),
+                         ["m2", "m3"])
+
     def test_what_resend_chooses(self):
         self.refused("no sent row", "resend")
         self.write(range(2500))

@@ -187,6 +187,17 @@ class Faults(Pair):
         self.answered("resend", "--yes")
         self.until_effects(1)
 
+    def test_resend_leaves_alone_what_the_other_service_has_replayed_to_another_queue(self):
+        self.stock.sql("INSERT INTO effects (n) VALUES (1)")
+        self.entry["max_attempts"] = 1
+        manage("PUT", f"queues/{self.name}/elsewhere", {"durable": True})
+        self.at_stock("relmq-consumer")
+        self.serve()
+        self.publish([1])
+        self.until(lambda: "0 waiting · 1 parked stock" in text_of(self.get("/").text, "flows"))
+        self.call("relmq", "parked", "replay", "--to", "queue:elsewhere", "--yes", config=self.its)
+        self.assertIn("1 are left alone: they may have been replayed to another queue", self.answered("resend"))
+
     def test_resend_leaves_alone_what_the_other_service_may_do_twice(self):
         consumer = self.at_stock("relmq-consumer")
         self.serve()
