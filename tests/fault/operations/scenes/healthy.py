@@ -43,8 +43,9 @@ def for_minutes(it: Installation, minutes: int) -> None:
 
 
 def start(it: Installation) -> None:
-    """`relmq run` starts, and keeps an inspection for as long as by default."""
-    it.shop.set_up(configs.changed(configs.shop(configs.queue()), {"serve.cache": "5s"}))
+    """`relmq run` starts, and keeps an inspection for as long as by default. Nothing else works during a restart,
+    which on a busy machine makes messages really late."""
+    it.shop.set_up(configs.changed(configs.shop(configs.queue()), {"serve.cache": "5s", "alerts.latency": "30s"}))
     process = it.shop.start("run")
     it.begin_traffic()
     for _ in range(3):
