@@ -44,7 +44,7 @@ typedef struct search {
 	int64_t now_us, redirected_us;
 	const char *cause[VERDICTS]; /* the last queue that has caused TOO_OLD, or NOT_KNOWN; or NULL */
 	unsigned long long counts[VERDICTS];
-	relmq__sent_row rows[PAGE_ROWS];  /* the chosen rows of a page, except those that cannot be compared */
+	relmq__sent_row rows[PAGE_ROWS];  /* the chosen rows of a page, except those without a queue */
 	relmq__where messages[PAGE_ROWS]; /* one for each of `rows` */
 	size_t count;
 } search;
@@ -167,19 +167,21 @@ void relmq__sent_row_judge(relmq__sent_row *row, const relmq__where *place, int6
 		row->verdict = REDIRECTED;
 }
 
-/* With --exchange, the operator says that all chosen rows reach --queue. */
+/* With --exchange, the operator says that all chosen rows reach --queue. A row for an unknown queue is never resent, but
+ * it is looked up: a retired queue may have done it, and then nobody must be told to use --all. */
 static void take_row(search *s, MYSQL_ROW row, const unsigned long *lengths)
 {
 	const char *queue = s->exchange != NULL ? s->queue : lengths[EXCHANGE] == 0 ? row[ROUTING_KEY] : row[MISSED_BY];
-	if (!s->all &&
-	    (queue == NULL ||
-	        (relmq__finder_inbox(&s->finder, queue) == NULL && !relmq__elsewhere_consumes(&s->elsewhere, queue)))) {
+	if (!s->all && queue == NULL) {
 		s->counts[NOT_COMPARED]++;
 		return;
 	}
+	bool is_known =
+	    s->all || relmq__finder_inbox(&s->finder, queue) != NULL || relmq__elsewhere_consumes(&s->elsewhere, queue);
 	s->messages[s->count] = (relmq__where){ .id = row[MSG_ID], .id_len = lengths[MSG_ID], .queue = queue };
-	s->rows[s->count++] = (relmq__sent_row){ strtoll(row[ID], NULL, 10), judge_age(s, row),
-		strtoll(row[CREATED_US], NULL, 10), row[EXCHANGE], row[MISSED_BY] != NULL, row[HAS_EXPIRED] != NULL };
+	s->rows[s->count++] = (relmq__sent_row){ strtoll(row[ID], NULL, 10),
+		is_known ? judge_age(s, row) : NOT_COMPARED, strtoll(row[CREATED_US], NULL, 10), row[EXCHANGE],
+		row[MISSED_BY] != NULL, row[HAS_EXPIRED] != NULL };
 }
 
 /* Looks for the page's messages, and then again under each name of the inbox that no queue has now: a message that a
@@ -194,7 +196,7 @@ static relmq_code compare(search *s, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__where_renamed(&s->finder, s->messages, s->count, renamed, err);
 	for (size_t i = 0; code == RELMQ_OK && i < s->count; i++)
-		if (s->rows[i].verdict == MISSING && renamed[i])
+		if ((s->rows[i].verdict == MISSING || s->rows[i].verdict == NOT_COMPARED) && renamed[i])
 			s->rows[i].verdict = RENAMED;
 	return code == RELMQ_OK ? relmq__elsewhere_compare(&s->elsewhere, &s->db, s->rows, s->messages, s->count, err)
 	                        : code;
@@ -293,10 +295,11 @@ static relmq_code print_counts(const search *s, relmq_error *err)
 		(void) printf(" keeps ids; run this with that queue's configuration\n");
 	}
 	if (n[NOT_COMPARED] > 0)
-		(void) printf(
-		    "%llu were not compared%s: for an exchange give --exchange and --queue, and for a consumer with "
-		    "another database `services` or --all\n",
-		    n[NOT_COMPARED], s->settings->audit ? ", and the audit does not miss them" : "");
+		(void) printf("%llu were not compared%s: for an exchange give --exchange and --queue%s\n",
+		    n[NOT_COMPARED], s->settings->audit ? ", and the audit does not miss them" : "",
+		    s->settings->broker == RELMQ__BROKER_NONE
+		        ? ""
+		        : ", and for a consumer with another database `services` or --all");
 	for (int v = 0; v < VERDICTS; v++)
 		if (n[v] > 0 && left_alone[v] != NULL)
 			(void) printf("%llu are left alone: %s\n", n[v], left_alone[v]);

@@ -192,6 +192,13 @@ class Losses(Shop):
         self.assertEqual(self.sql("SELECT msg_id FROM message_outbox WHERE status = 0 ORDER BY 1").split(),
                          ["m2", "m3"])
 
+    def test_resend_does_not_propose_all_for_what_a_retired_queue_has_done(self):
+        self.write(range(3))
+        self.sql("UPDATE message_outbox SET status = 1, routing_key = 'retired';"
+                 "INSERT INTO message_inbox (consumer, msg_id, state) VALUES ('retired', 'm0', 1), ('its', 'm1', 1)")
+        self.assertRegex(self.relmq("resend", "--yes"),
+                         "0 of 1 .*\n1 were not compared.*\n1 are left alone: the inbox has.*\nthe relay sends 0 ")
+
     def test_what_resend_chooses(self):
         self.refused("no sent row", "resend")
         self.write(range(2500))
