@@ -75,7 +75,10 @@ static relmq_code empty(relmq__remover *r, relmq__inventory *v, const char *to)
 	if (to == NULL)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "%lld message(s) of %s wait: let a consumer finish them, or move them with --to QUEUE%s",
-		    (long long) v->waiting, v->queue, v->waiting == v->deferred ? "; --discard deletes them" : "");
+		    (long long) v->waiting, v->queue,
+		    v->waiting == v->deferred ? "; --discard deletes them"
+		        : v->unsent > 0       ? "; delete scheduled rows of message_outbox that you no longer want"
+		                              : "");
 	relmq__ladder_parked_name(parking, to);
 	relmq_code code = check_target(r, v, to, parking);
 	if (code == RELMQ_OK)

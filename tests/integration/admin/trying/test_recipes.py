@@ -54,6 +54,14 @@ class Recipes(Desk):
         self.assertEqual(self.rows("SELECT UNIX_TIMESTAMP(next_retry_at), status FROM message_outbox ORDER BY id"),
                          [(at + 3600, 4) for at in times])
 
+    def test_only_a_message_that_is_not_nearly_due_is_cancelled(self):
+        cancel, = manual.blocks("docs/guides/WRITING.md", "Cancel a scheduled message")
+        self.call("relmq", "migrate")
+        for seconds, left in (3600, "0"), (30, "1"):
+            self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload, next_retry_at)"
+                     f" VALUES ('reminders', 'reminder-17', '', NOW(6) + INTERVAL {seconds} SECOND)")
+            self.assertEqual(self.sql(cancel + "SELECT COUNT(*) FROM message_outbox"), left)
+
     def test_a_large_body_outlasts_a_retry_and_goes_with_the_effect(self):
         table, write, queue = blocks("A body that is too large for a message")
         self.sql(table + "CREATE TABLE documents (body LONGBLOB, n INT DEFAULT 1 UNIQUE);"
