@@ -66,6 +66,12 @@ static relmq_code check_target(relmq__remover *r, const relmq__inventory *v, con
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "no relay sends to RabbitMQ yet: set \"broker\": \"none\" for this command");
 	relmq_code code = check_queue(r, to);
+	if (code == RELMQ_OK && v->parked > 0 && relmq__queue_rows_find(&r->rows, to) == NULL &&
+	    relmq__settings_dlx(r->settings, to) == NULL)
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+		    "%.50s is no queue of this database, so message_parked cannot move: run `relmq parked drop` with"
+		    " the earlier configuration, and `relmq parked import --queue` at its service",
+		    to);
 	return code == RELMQ_OK ? check_queue(r, parking) : code;
 }
 

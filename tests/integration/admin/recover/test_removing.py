@@ -61,6 +61,16 @@ class Removing(Shop):
                  " VALUES ('old', 'k', 'm', '', '', '')")
         self.assertEqual(self.problems()["stranded"]["subject"], "old")
 
+    def test_parked_rows_do_not_move_to_another_databases_queue(self):
+        self.sql("INSERT INTO message_parked (queue, msg_id, properties, headers, payload)"
+                 " VALUES ('orders', 'm1', '{}', '{}', '')")
+        self.use("sales")
+        for queue in "theirs", "theirs.parked":
+            manage("PUT", f"queues/{self.name}/{queue}", {"durable": True})
+        self.refused("message_parked cannot move", "queue", "retire", "orders", "--to", "theirs", "--yes")
+        self.relmq("queue", "retire", "orders", "--to", "sales", "--yes")
+        self.assertEqual(self.sql("SELECT queue FROM message_parked"), "sales")
+
     def test_a_message_in_the_last_moment_is_a_loss(self):
         self.use("sales")
         hold = self.folder / "hold"
