@@ -202,7 +202,8 @@ static void delay_probes(relmq__throttle *p, const relmq__ended_call *call, bool
 	relmq__gate *g = &p->gate;
 	int64_t pause_us = PROBE_PAUSE_US;
 	p->health.failures++;
-	for (unsigned i = 0; i < p->health.failures && pause_us < PROBE_PAUSE_MAX_US; i++)
+	unsigned in_a_row = call->end == RELMQ__CALL_LOST ? 1 : p->health.failures; /* one exit loses many calls */
+	for (unsigned i = 0; i < in_a_row && pause_us < PROBE_PAUSE_MAX_US; i++)
 		pause_us *= 2;
 	pause_us = relmq__earlier(pause_us, PROBE_PAUSE_MAX_US);
 	pause_us -= (int64_t) (relmq__hash(&now_us, sizeof(now_us)) % (uint64_t) (pause_us / 5));

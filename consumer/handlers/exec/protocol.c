@@ -100,8 +100,8 @@ static void end(relmq__protocol *t, relmq_delivery *d, relmq__call_end how)
 
 static bool take_answer(relmq__protocol *t, const char *line, size_t len)
 {
-	json_error_t ignored;
-	json_t *answer = json_loadb(line, len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &ignored);
+	json_error_t why;
+	json_t *answer = json_loadb(line, len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &why);
 	const json_t *id = json_object_get(answer, "id");
 	uint64_t hash = json_is_string(id) ? relmq__hash(json_string_value(id), json_string_length(id)) : 0;
 	relmq_delivery *d = find(t, id);
@@ -109,6 +109,10 @@ static bool take_answer(relmq__protocol *t, const char *line, size_t len)
 	t->heard_ms = t->calls->now_ms;
 	if (!json_is_object(answer)) {
 		ok = fault_quoting(t, "wrote what is no answer", line, len);
+		size_t used = strlen(t->fault);
+		if (answer == NULL && len > QUOTED) /* the quoted part may look right */
+			(void) snprintf(
+			    t->fault + used, sizeof(t->fault) - used, " (invalid JSON at byte %d)", why.position);
 	} else if (d != NULL) {
 		relmq__answer_apply(d, answer);
 		adapt_window(t, d);

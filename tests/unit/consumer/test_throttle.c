@@ -93,6 +93,12 @@ Test(throttle, a_round_of_failures_halves_once_and_costs_no_attempt)
 	cr_expect_eq(throttle.allowed, CALLS / 2);
 }
 
+Test(throttle, a_program_that_exits_with_many_messages_has_failed_once)
+{
+	cr_expect_eq(round_of(CALLS, RELMQ__CALL_LOST), 0);
+	cr_expect_leq(relmq__throttle_gate(&throttle).probe_at_us - now_us, SECOND / 5);
+}
+
 Test(throttle, an_outage_gets_single_probes_and_the_calls_grow_back)
 {
 	int rounds = 0;
