@@ -89,8 +89,8 @@ void relmq__find_transaction_ended(relmq__evaluation *j)
 	add_repeats(j, &repeats);
 	relmq__evaluation_trace(j, last->msg_id, strlen(last->msg_id));
 	relmq__evaluation_yes(j, 0,
-	    "last %s ago, in the batch of %s; remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, and restart the "
-	    "consumer%s",
+	    "last %s ago, in the batch of %s; remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, or what swallows "
+	    "its deadlocks, and restart the consumer%s",
 	    relmq__evaluation_ago(j, last->at_ms).text, last->msg_id, repeats.len > 0 ? repeats.data : "");
 	relmq__buf_free(&repeats);
 }
