@@ -133,8 +133,8 @@ static void explain_event(const relmq__no_route *n, relmq__buf *text, relmq__buf
 	if (!returned)
 		relmq__buf_adds(text, "the exchange does not exist, so publisher.unroutable does not apply");
 	else if (passes)
-		relmq__buf_adds(
-		    text, "or else retry them: a relay with this configuration applies publisher.unroutable");
+		relmq__buf_adds(text,
+		    "or else restart the relays with this configuration, so that publisher.unroutable applies, and retry");
 	else
 		add_line(text, n->exchange, key, found);
 	if (passes)

@@ -36,11 +36,12 @@ void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding 
 		relmq__no_route_warn(stdout, u->settings, &u->bindings, b->exchange, "#");
 }
 
-/* Whether a new binding of the same queue and exchange is postponed. It may be the one that takes `b`'s events over. */
+/* Whether a new binding to the same exchange is postponed. It may take `b`'s events over, also for another queue, whose
+ * file this set-up need not have. */
 static bool awaits_successor(const relmq__setup *u, const relmq__queue_binding *b)
 {
 	for (const relmq__queue_binding *n = u->bindings.all; n < u->bindings.all + u->bindings.count; n++)
-		if (n->configured && !n->recorded && n->holder[0] != '\0' && strcmp(n->queue, b->queue) == 0 &&
+		if ((n->configured ? n->holder[0] != '\0' : n->postponed && !n->dropped) && !n->recorded &&
 		    strcmp(n->exchange, b->exchange) == 0)
 			return b->recorded && !u->binds_now;
 	return false;
@@ -57,8 +58,11 @@ bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b)
 		    relmq__binding_text(b, name));
 		return false;
 	}
-	if (b->dropped && u->prune)
+	if (b->dropped && u->prune) {
 		relmq__no_route_warn(stdout, u->settings, &u->bindings, b->exchange, b->routing_key);
+		relmq__setup_say(u, false, "note: binding", relmq__binding_text(b, name),
+		    "restart the relays whose file has it, or they go on expecting it");
+	}
 	if (b->dropped && !u->prune)
 		(void) relmq__program_fail("setup: warning: binding %s stays%s, although the configuration lacks it%s: "
 		                           "`relmq setup --prune` removes it",

@@ -98,8 +98,18 @@ class NewBindings(Services):
         self.assertFalse(self.events())
         self.stop(old)
         self.until_logged(self.consumer(wider), '"order.*" -> ship is in force')
-        self.assertIn("removed", self.call("relmq", "setup", "--prune", config=wider))
+        said = self.call("relmq", "setup", "--prune", config=wider)
+        self.assertIn("removed", said)
+        self.assertIn("restart the relays whose file has it", said)
         self.assertEqual((self.sql(RECORDED), self.events()), ("order.*", True))
+
+    def test_prune_keeps_a_binding_that_moves_to_another_services_queue(self):
+        self.begin(OLD)
+        self.call("relmq", "setup", config=self.service("refund", "order.cancelled"))
+        self.assertIn("postponed", self.call("relmq", "setup", config=NEW))
+        without = self.service("refund", "order.returned")
+        self.assertIn("stays while a new one is postponed", self.call("relmq", "setup", "--prune", config=without))
+        self.assertIn("order.cancelled", self.sql("SELECT routing_key FROM relmq_binding WHERE queue = 'refund'"))
 
     def test_a_kill_while_the_binding_is_made(self):
         old = self.begin(OLD)
