@@ -11,9 +11,14 @@ static const json_t *own_definition(const relmq__in_force *f)
 	return json_object_get(f->as_if_set ? f->policy->wanted : f->policy->now, "definition");
 }
 
+/* Only the broker knows its choice among equal priorities, and can evaluate every pattern. But the name that it gives
+ * may be some seconds old, so the patterns count too. */
 static const json_t *operator_definition(const relmq__in_force *f)
 {
-	const json_t *best = NULL;
+	const json_t *best =
+	    relmq__management_find(f->cluster->operators, relmq__member_text(f->listed, "operator_policy"));
+	if (best != NULL && relmq__policy_fits(best, f->queue) == RELMQ__FITS_NOT)
+		best = NULL;
 	for (size_t i = 0; i < json_array_size(f->cluster->operators); i++) {
 		const json_t *policy = json_array_get(f->cluster->operators, i);
 		if ((best == NULL || relmq__policy_priority(policy) > relmq__policy_priority(best)) &&

@@ -10,6 +10,8 @@
 #include "http/management.h"
 #include "records/ladder_names.h"
 
+#define COLUMNS "columns=name,policy,operator_policy,arguments"
+
 enum { LADDERS_MANY = 20 };
 
 typedef struct client {
@@ -99,8 +101,7 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 		return c->out->state != RELMQ__POLICY_MISSING;
 	}
 	relmq__request r = { "queues", c->api.broker->vhost, queue,
-		.query = counts ? "columns=name,policy,arguments,consumer_details,messages_unacknowledged"
-		                : "columns=name,policy,arguments" };
+		.query = counts ? COLUMNS ",consumer_details,messages_unacknowledged" : COLUMNS };
 	relmq_code code = relmq__management_ask(&c->api, r, &root, &err);
 	if (counts) {
 		c->out->subscribers = json_array_size(json_object_get(root, "consumer_details"));

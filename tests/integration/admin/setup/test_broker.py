@@ -176,6 +176,13 @@ class Broker(Fresh):
         self.edit(overflow="drop-head")
         self.assertRegex(self.policy_problem(), 'overflow is "drop-head" and must be "reject-publish".*; relmq setup$')
 
+    def test_the_broker_says_which_operator_policy_applies(self):
+        self.setup()
+        self.policy(0, {"message-ttl": 500}, "operator-policies", pattern=f"^(?!amq){self.queue}.retry")
+        self.until(lambda: "message-ttl is 500" in self.policy_problem())
+        if manage("GET", "overview")["rabbitmq_version"] >= "4":  # the list of 3.10 has no operator policy
+            self.refused(f"{self.queue}.retry.1s: message-ttl is 500")
+
     def test_status_asks_for_setup_after_an_upgrade_of_the_broker(self):
         """RabbitMQ 3 needs the same policies as before, and RabbitMQ 4 needs others."""
         old = json.loads(self.setup("--print", "definitions", "--rabbitmq", "3.10"))
