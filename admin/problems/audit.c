@@ -149,7 +149,8 @@ static void find_missing(relmq__evaluation *j, const relmq__seen_queue *q)
 {
 	const char *service = q->audit.service;
 	if (q->audit.missing > 0)
-		relmq__evaluation_yes(j, 0, "%s%s%s%s; send them again, or give them up with `relmq acknowledge`",
+		relmq__evaluation_yes(j, 0,
+		    "%s%s%s%s; send them again, or give them up with `relmq acknowledge --queue QUEUE`",
 		    service[0] != '\0' ? "at service " : "", service, service[0] != '\0' ? ", " : "",
 		    relmq__audit_say(j->snapshot, q).text);
 	else

@@ -131,7 +131,8 @@ static void find_losses(relmq__evaluation *j, bool of_broker)
 		j->subject = l->queue;
 		if (relmq__loss_is_of_queue(l) == of_broker)
 			relmq__evaluation_yes(j, l->noticed_us,
-			    "%s; send again what is missing, and then run `relmq acknowledge`", l->text);
+			    "%s; send again what is missing, and then run `relmq acknowledge%s`", l->text,
+			    of_broker && l->queue[0] != '\0' ? " --queue QUEUE" : "");
 	}
 }
 

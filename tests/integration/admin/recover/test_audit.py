@@ -81,6 +81,7 @@ class Losses(Audited):
         problem = self.problem("messages-missing")
         self.assertRegex(problem["sentence"], "to orders .* 1200 missing, sent from .* such as m1000, m1001, m1002;")
         self.assertEqual(problem["command"], "relmq resend --queue orders")
+        self.assertIn("relmq acknowledge --queue", problem["sentence"])  # without it, all queues' losses are given up
         self.assertIn("orders: 1200 missing", self.relmq("status", status=(0, 1)))
         self.assertIn('relmq_audit_missing_messages{queue="orders"} 1200\n', self.page("/metrics"))
         self.assertIn("1200 missing", self.page("/"))
