@@ -154,7 +154,7 @@ static relmq_code read_mappings(relmq__db *db, relmq__seen_adoptions *out, relmq
 	    ", CONCAT('the adoption is a copy of that in ', home, '; end it with --undo'),"
 	    " COALESCE(CONCAT(last_error, COALESCE(CONCAT('; the oldest unsent row is ', oldest_row), '')),"
 	    " CONCAT('unsent rows were left in ', left_in, '; adopt that table too, or move them back'),"
-	    " CONCAT(NULLIF(unknown_rows, 0), ' row(s) have a status that is new; add it to --sent or --unsent')))"
+	    " CONCAT(NULLIF(unknown_rows, 0), ' row(s) have an unknown status; add it to --sent or --unsent')))"
 	    " AS failure,"
 	    " IF(expected_at < NOW(6) - INTERVAL 1 SECOND, 'no relay reads the table',"
 	    " CONCAT('the oldest unsent row, ', oldest_row, ', is locked by a transaction')) AS waits"

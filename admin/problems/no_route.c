@@ -82,6 +82,13 @@ static void give_up(const relmq__no_route *n, relmq__buf *command)
 	relmq__destination_filters(command, n->exchange, n->routing_key);
 }
 
+/* A redirection gives the messages to another handler, so only a likely typing error is proposed. The queue may be
+ * new, and lib.return is not lib.reserve, nor is tenant1 tenant2. */
+static bool is_typing_error(const char *name, const char *known)
+{
+	return known != NULL && relmq__distance(name, known) <= 1 && strpbrk(name, "0123456789") == NULL;
+}
+
 static void explain_queue(const relmq__no_route *n, const char *name, relmq__buf *text, relmq__buf *command)
 {
 	const relmq__settings *s = n->settings;
@@ -93,8 +100,10 @@ static void explain_queue(const relmq__no_route *n, const char *name, relmq__buf
 	if (relmq__settings_dlx(s, name) != NULL || relmq__queue_rows_find(n->rows, name) != NULL) {
 		relmq__buf_addf(text, "queue \"%s\" was not set up", name);
 		relmq__buf_addf(command, "relmq setup && %s", n->retry);
-	} else if (near.best != NULL) {
-		relmq__buf_addf(text, "relmq knows no queue \"%s\"; did you mean \"%s\"?", name, near.best);
+	} else if (is_typing_error(name, near.best)) {
+		relmq__buf_addf(text,
+		    "relmq knows no queue \"%s\": if it is new, add it to consumer.queues; or did you mean \"%s\"?",
+		    name, near.best);
 		relmq__buf_addf(command, "%s --to-queue ", n->retry);
 		relmq__shell_word(command, near.best, strlen(near.best));
 	} else {

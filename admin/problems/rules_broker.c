@@ -90,7 +90,7 @@ static void check_configuration(relmq__evaluation *j)
 	else
 		relmq__evaluation_yes(j, 0,
 		    "the outbox uses RabbitMQ, but this configuration has \"broker\": \"none\", and sees no message there;"
-		    " remove that key, or run `relmq setup` to leave RabbitMQ");
+		    " remove that key and restart `relmq serve`, or run `relmq setup` to leave RabbitMQ");
 }
 
 /* --- a queue's consumers ------------------------------------------------------------ */

@@ -170,6 +170,8 @@ RULE(rows_failed, "orders")
 	YES_IF((rows_for(&s->failed, "orders", "312 NO_ROUTE")),
 	    "312 NO_ROUTE ... not set up ... `relmq setup && relmq outbox retry --all --exchange '' --routing-key orders`");
 	YES_IF((rows_for(&s->failed, "oders", "312 NO_ROUTE")), "did you mean \"orders\"? ... --to-queue orders`");
+	YES_IF((rows_for(&s->failed, "offers", "312 NO_ROUTE")), "no queue \"offers\": add it ... outbox skip --all");
+	YES_IF((rows_for(&s->failed, "orders2", "312 NO_ROUTE")), "no queue \"orders2\": add it ... outbox skip --all");
 	YES_IF((rows_for(&s->failed, "invoices", "312 NO_ROUTE")),
 	    "no queue \"invoices\" ... `relmq outbox skip --all --exchange '' --routing-key invoices`");
 }

@@ -77,7 +77,7 @@ class Health(Events):
         self.relay("reader.search_ms=1")
         self.until(lambda: not self.rows("SELECT 1 FROM t WHERE status = 0"))
         self.sql("UPDATE t SET status = 7 WHERE id = 1")
-        self.answers(200, "adoption-stalled", "1 row(s) have a status that is new")
+        self.answers(200, "adoption-stalled", "1 row(s) have an unknown status")
         self.sql("INSERT INTO t (payload, status) VALUES (3, 8)")
         self.answers(503, "adoption-stalled", "the newest row")
 

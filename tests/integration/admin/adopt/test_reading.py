@@ -110,7 +110,7 @@ class Reading(Events):
         self.sql("UPDATE t SET status = 'ARCHIVED'")
         self.sql("INSERT INTO t (payload, status) VALUES (2, 'QUEUED'), (3, 'OPEN'), (4, NULL)")
         self.expect(1, 3, 4)
-        self.stalled("2 row(s) have a status that is new")
+        self.stalled("2 row(s) have an unknown status")
         self.assertIn("whether status 'ARCHIVED' means sent", self.adopt("t", *options, "--yes", status=1))
         self.adopt("t", *Q, *READING, "--sent", "SENT,ARCHIVED", "--unsent", "OPEN,QUEUED", "--yes")
         self.expect(1, 3, 4, 2)
