@@ -167,8 +167,8 @@ void relmq__sent_row_judge(relmq__sent_row *row, const relmq__where *place, int6
 		row->verdict = REDIRECTED;
 }
 
-/* With --exchange, the operator says that all chosen rows reach --queue. A row for an unknown queue is never resent, but
- * it is looked up: a retired queue may have done it, and then nobody must be told to use --all. */
+/* With --exchange, the operator says that all chosen rows reach --queue. A row for an unknown queue is never resent,
+ * but it is looked up: a retired queue may have done it, and then nobody must be told to use --all. */
 static void take_row(search *s, MYSQL_ROW row, const unsigned long *lengths)
 {
 	const char *queue = s->exchange != NULL ? s->queue : lengths[EXCHANGE] == 0 ? row[ROUTING_KEY] : row[MISSED_BY];
@@ -299,7 +299,7 @@ static relmq_code print_counts(const search *s, relmq_error *err)
 		    n[NOT_COMPARED], s->settings->audit ? ", and the audit does not miss them" : "",
 		    s->settings->broker == RELMQ__BROKER_NONE
 		        ? ""
-		        : ", and for a consumer with another database `services` or --all");
+		        : ", and for a consumer with another database `services` or --all; never --all for a retired queue");
 	for (int v = 0; v < VERDICTS; v++)
 		if (n[v] > 0 && left_alone[v] != NULL)
 			(void) printf("%llu are left alone: %s\n", n[v], left_alone[v]);

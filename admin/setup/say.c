@@ -36,15 +36,15 @@ void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding 
 		relmq__no_route_warn(stdout, u->settings, &u->bindings, b->exchange, "#");
 }
 
-/* Whether a new binding to the same exchange is postponed. It may take `b`'s events over, also for another queue, whose
- * file this set-up need not have. */
-static bool awaits_successor(const relmq__setup *u, const relmq__queue_binding *b)
+/* The queue of a postponed binding to the same exchange, or NULL. That binding may take `b`'s events over, also for
+ * another queue, whose file this set-up need not have. */
+static const char *awaited_queue(const relmq__setup *u, const relmq__queue_binding *b)
 {
 	for (const relmq__queue_binding *n = u->bindings.all; n < u->bindings.all + u->bindings.count; n++)
 		if ((n->configured ? n->holder[0] != '\0' : n->postponed && !n->dropped) && !n->recorded &&
 		    strcmp(n->exchange, b->exchange) == 0)
-			return b->recorded && !u->binds_now;
-	return false;
+			return b->recorded && !u->binds_now ? n->queue : NULL;
+	return NULL;
 }
 
 /* Only --prune removes a binding: in a rolling deploy an older configuration may be set up after a newer one, and a
@@ -52,10 +52,14 @@ static bool awaits_successor(const relmq__setup *u, const relmq__queue_binding *
 bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
-	if (b->dropped && u->prune && awaits_successor(u, b)) {
+	const char *awaited = b->dropped && u->prune ? awaited_queue(u, b) : NULL;
+	if (awaited != NULL) {
 		(void) relmq__program_fail("setup: warning: binding %s stays while a new one is postponed: restart the "
-		                           "consumers, and run `relmq setup --prune` again",
-		    relmq__binding_text(b, name));
+		                           "consumers of %s, and run `relmq setup --prune` again%s",
+		    relmq__binding_text(b, name), awaited,
+		    b->guarded && strcmp(awaited, b->queue) != 0
+		        ? "; until then, consumers with this file park its events"
+		        : "");
 		return false;
 	}
 	if (b->dropped && u->prune) {

@@ -191,8 +191,7 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    .help = "The events that the queue subscribes to. Messages sent directly to the queue need no "
 	            "binding" },
 	{ "handler", SECTION(consumer_queue, handler, relmq__handler_settings), .flags = RELMQ__CONFIG_REQUIRED,
-	    .sub = handler_keys,
-	    .deploy = "harmless, but update all consumers before anyone sends a new type: older ones park or ignore it",
+	    .sub = handler_keys, .deploy = "harmless, but older consumers park or ignore a new type of message",
 	    .help = "The queue's handler; required. A key marked with a kind, such as sql, applies to that kind only" },
 	{ .key = NULL },
 };

@@ -108,7 +108,8 @@ class NewBindings(Services):
         self.call("relmq", "setup", config=self.service("refund", "order.cancelled"))
         self.assertIn("postponed", self.call("relmq", "setup", config=NEW))
         without = self.service("refund", "order.returned")
-        self.assertIn("stays while a new one is postponed", self.call("relmq", "setup", "--prune", config=without))
+        self.assertRegex(self.call("relmq", "setup", "--prune", config=without),
+                         "stays while a new one is postponed: restart the consumers of ship, .* park its events")
         self.assertIn("order.cancelled", self.sql("SELECT routing_key FROM relmq_binding WHERE queue = 'refund'"))
 
     def test_a_kill_while_the_binding_is_made(self):
