@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/resource.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -19,6 +20,9 @@ __attribute__((constructor)) static void note_start(int argc, char **argv)
 {
 	const char *started = (const char *) getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr) */
 	const char *log = getenv("STARTED_LOG");
+	struct rlimit size; /* under a test's limit on files, a write to the long log would kill the program */
+	if (getrlimit(RLIMIT_FSIZE, &size) != 0 || size.rlim_cur != RLIM_INFINITY)
+		return;
 	int fd = log != NULL ? open(log, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
 	if (fd < 0)
 		return;
