@@ -253,8 +253,8 @@ Test(worker_queue, no_call_begins_while_an_isolated_one_waits_for_the_open_ones)
 Test(worker_queue, a_waiting_message_blocks_its_key_and_is_the_probe_only_without_a_new_one)
 {
 	queue.queues[0].gate = (relmq__gate){ .answered_us = RELMQ__NEVER, .waiting_probe_at_us = 4500 };
-	add("a", 1)->doubt.waits = true;
-	add("b", 2)->doubt.waits = true;
+	add("a", 1)->doubt = (relmq__doubt){ .waits = true, .has_failed = true };
+	add("b", 2)->doubt = (relmq__doubt){ .waits = true, .has_failed = true };
 	(void) add("a2", 1);
 	(void) add("c", 3);
 	cr_assert_str_eq(pick(MAX, 5), "c");
@@ -266,6 +266,14 @@ Test(worker_queue, a_waiting_message_blocks_its_key_and_is_the_probe_only_withou
 	cr_assert_str_eq(pick(MAX, 5), "b");
 	queue.queues[0].gate.answered_us = 1;
 	cr_assert_str_eq(pick(MAX, 0), "a b a2");
+}
+
+Test(worker_queue, an_uncalled_message_is_the_probe_while_failed_ones_rest)
+{
+	queue.queues[0].gate = (relmq__gate){ .answered_us = RELMQ__NEVER, .waiting_probe_at_us = 4500 };
+	add("a", 1)->doubt = (relmq__doubt){ .waits = true, .has_failed = true };
+	add("b", 2)->doubt.waits = true;
+	cr_assert_str_eq(pick(MAX, 4), "b");
 }
 
 Test(worker_queue, a_paused_queue_probes_the_newest_key_from_the_broker)
