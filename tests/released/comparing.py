@@ -15,6 +15,8 @@ CORRECTED = r"312 NO_ROUTE$|^relmq outbox retry "
 WITHDRAWN, SKIP = r"^relmq outbox retry .*|name another queue \(`.* QUEUE`\)$", "relmq outbox skip --all "
 # For a message that waits, they advise nothing or a trace. They have no `relmq waiting`, nor `relmq parked`.
 NO_REMEDY, WAITING = r"^$|^relmq trace ", "relmq waiting "
+# For one lost queue, they advise a command that ends the losses of all queues.
+ALL_LOSSES, ONE_LOSS = "`relmq acknowledge`", "`relmq acknowledge --queue QUEUE`"
 SLOW_LEADER = "did not answer within 250 ms"  # status on a busy machine: the queue's counts are not known
 
 
@@ -60,6 +62,8 @@ class Comparing:
                 if "relmq parked " in str(today):
                     then = re.sub("^mysql -e .* message_parked_text .*", lambda _: today, then)
                     then = then.replace("relmq-dlx ", "relmq parked ")
+                if ONE_LOSS in str(today):
+                    then = then.replace(ALL_LOSSES, ONE_LOSS)
                 if path[-1] == "command" and str(today).startswith(WAITING) and re.search(NO_REMEDY, then or ""):
                     continue
                 if SKIP in str(today) and (advice := re.search(WITHDRAWN, str(then))):
