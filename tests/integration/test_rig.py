@@ -5,7 +5,7 @@ import unittest
 
 import pymysql
 
-from tests.rig import Case, Database, literal, manage, stack, until
+from tests.rig import Case, Database, literal, stack, until
 
 
 class WithoutServers(Case):
@@ -55,4 +55,4 @@ class OnServers(Case):
         self.assertIn("BlockingIOError not raised", result.failures[0][1])
         self.assertEqual((case.process.poll(), case.folder.exists()), (-9, False))
         self.assertEqual(Database.of_stack().sql("SHOW DATABASES LIKE %s", case.name), "")
-        self.assertNotIn(case.name, [vhost["name"] for vhost in manage("GET", "vhosts")])
+        self.assertNotIn(case.name, stack("ctl", "-s", "list_vhosts").stdout)

@@ -130,9 +130,11 @@ static message *due_among_front(const relmq__gate *gate)
 	return NULL;
 }
 
-static message *uncalled_among_front(void)
+/* As the key scheduler, searches only while failed messages rest for longer than others. */
+static message *uncalled_among_front(const relmq__gate *gate)
 {
-	message *m = TAILQ_FIRST(&w.waiting);
+	bool only_failed_rest = gate->probe_at_us <= us(w.now) && gate->waiting_probe_at_us > us(w.now);
+	message *m = only_failed_rest ? TAILQ_FIRST(&w.waiting) : NULL;
 	for (int i = 0; m != NULL && i < SEARCHED; i++, m = TAILQ_NEXT(m, link))
 		if (!m->doubt.has_failed)
 			return m;
@@ -156,7 +158,7 @@ static bool call_next(process *p)
 	else if (may_be_probe(&gate, new))
 		call(p, gate.paused ? TAILQ_LAST(&w.hand, messages) : new, &w.hand);
 	else if (may_be_probe(&gate, waiting = due_among_front(NULL)) ||
-	    may_be_probe(&gate, waiting = uncalled_among_front()))
+	    may_be_probe(&gate, waiting = uncalled_among_front(&gate)))
 		call(p, waiting, &w.waiting);
 	else
 		return false;

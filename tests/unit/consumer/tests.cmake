@@ -12,6 +12,8 @@ relmq_unit_test(throttle)
 # The simulation has one thread, and these two tools would stretch its seconds to many minutes.
 if(NOT RELMQ_SANITIZE MATCHES thread AND NOT RELMQ_VALGRIND)
   relmq_unit_test(outage_rule ${CMAKE_CURRENT_LIST_DIR}/outage_world.c)
+  math(EXPR simulation_timeout "5 * ${timeout}")
+  set_tests_properties(unit.outage_rule PROPERTIES TIMEOUT ${simulation_timeout})
 endif()
 relmq_unit_test(worker_queue)
 relmq_unit_test(redelivered)
