@@ -235,7 +235,7 @@ static relmq_code search_page(search *s, int64_t *after, int64_t end, relmq_erro
 	relmq__buf ids = { 0 };
 	relmq_code code = relmq__db_askf(&s->db, &rows, err,
 	    "SELECT id, msg_id, exchange, routing_key, %s, %s, %s, IF(TIMESTAMPDIFF(MICROSECOND, updated_at, NOW(6))"
-	    " > 1000 * JSON_UNQUOTE(JSON_EXTRACT(properties, '$.expiration')), 1, NULL)"
+	    " > 1000 * NULLIF(JSON_UNQUOTE(JSON_EXTRACT(properties, '$.expiration')), 'null'), 1, NULL)"
 	    " FROM message_outbox o FORCE INDEX (PRIMARY) WHERE id > %lld AND id <= %lld ORDER BY id LIMIT %d",
 	    relmq__buf_text(&s->chosen), RELMQ__TIMESTAMP_US("created_at"), relmq__buf_text(&s->missed),
 	    (long long) *after, (long long) end, PAGE_ROWS);

@@ -185,12 +185,13 @@ class Losses(Shop):
         self.assertIn("lost queue old", self.problem("queue-lost")["sentence"])
 
     def test_resend_leaves_an_expired_message_alone(self):
-        self.write(range(4))
+        self.write(range(5))
         self.sql("UPDATE message_outbox SET status = 1, updated_at = NOW() - INTERVAL 1 HOUR, properties ="
-                 " ELT(id, '{\"expiration\": 60000}', '{\"expiration\": \"0\"}', '{\"expiration\": 7200000}')")
-        self.assertRegex(self.relmq("resend", "--yes"), "2 of 2 .*\n2 are left alone: their expiration has passed")
+                 " ELT(id, '{\"expiration\": 60000}', '{\"expiration\": \"0\"}', '{\"expiration\": 7200000}',"
+                 " '{\"expiration\": null}')")
+        self.assertRegex(self.relmq("resend", "--yes"), "3 of 3 .*\n2 are left alone: their expiration has passed")
         self.assertEqual(self.sql("SELECT msg_id FROM message_outbox WHERE status = 0 ORDER BY 1").split(),
-                         ["m2", "m3"])
+                         ["m2", "m3", "m4"])
 
     def test_resend_does_not_propose_all_for_what_a_retired_queue_has_done(self):
         self.write(range(3))
