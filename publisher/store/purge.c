@@ -102,7 +102,7 @@ static relmq_code step(relmq__purge *p, relmq__db *db, long long retention_us, b
 {
 	page seen = { 0 };
 	int64_t began_ms = relmq__now_ms();
-	size_t limit = p->finds_old ? PAGE_ROWS >> p->halvings : PROBE_ROWS;
+	size_t limit = p->finds_old ? (size_t) PAGE_ROWS >> p->halvings : PROBE_ROWS;
 	*goes_on = true;
 	relmq_code code = p->finds_old ? RELMQ_OK : skip_unsent(p, db, goes_on, err);
 	if (code == RELMQ_OK && *goes_on)
