@@ -19,10 +19,15 @@ static bool says(amqp_bytes_t bytes, const char *text)
 	return bytes.len == len && (len == 0 || memcmp(bytes.bytes, text, len) == 0);
 }
 
-/* The relay sets these two itself. */
+/* The relay sets or removes these headers. */
 static bool is_ours(const char *name)
 {
-	return strcmp(name, "x-relmq-key") == 0 || strcmp(name, "x-relmq-created-us") == 0;
+	static const char *const ours[] = { "x-relmq-key", "x-relmq-created-us", "x-relmq-due-us", "x-relmq-exchange",
+		"x-relmq-routing-key" };
+	for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
+		if (strcmp(name, ours[i]) == 0)
+			return true;
+	return false;
 }
 
 static void check_row(const relmq__row *row, const relmq_msg *m)
