@@ -97,6 +97,7 @@ def the_first_release_leaves_messages_waiting(server):
     server.apt("install /mnt/old/relmq_*.deb")
     shop = server.shop = Shop(f"{server.suite}_old")
     server.config = shop.adapt(server.example)
+    del server.config["defaults"]  # that release does not know the key
     server.config["consumer"]["queues"][0]["max_attempts"] = 1
     server.configure()
     for name, password in PASSWORDS.items():
