@@ -39,7 +39,8 @@ class Run:
         self.faults = []  # {"track", "name", "target", "text", "from", "to", "failed"}, in seconds since the beginning
         self.samples = []  # {"at", "written", "waiting", and the world's CURVES}
         self.done = threading.Event()
-        self.wreck = ""  # why the broker cannot be brought back
+        self.wreck = ""  # why the run cannot go on
+        threading.excepthook = self._thread_crashed
         self.tracks = [threading.Thread(target=self._strike, args=(seed, *track), daemon=True)
                        for track in faults.tracks(world, only)]
         self.sampler = threading.Thread(target=self._sample, daemon=True)
@@ -67,6 +68,10 @@ class Run:
                 if track == "broker":
                     self._recover_broker()
             event["to"] = self.now()
+
+    def _thread_crashed(self, crash: threading.ExceptHookArgs) -> None:
+        threading.__excepthook__(crash)
+        self.wreck = f"a thread of the rig crashed: {crash.exc_value!r}"
 
     def _recover_broker(self) -> None:
         try:

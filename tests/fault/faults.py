@@ -377,7 +377,7 @@ def delete_queue(world, target, seconds):
 def stays_empty(world, queue):
     """The broker counts the messages of a queue every second (see BROKER_FILES)."""
     for _ in range(5):
-        if world.broker.queues()[queue] != 0:
+        if world.broker.queues().get(queue) != 0:
             return False
         time.sleep(1)
     return True

@@ -10,7 +10,7 @@ from collections.abc import Callable
 import check_audit
 from check_calls import Message
 from faults import Fault
-from rig.servers import wait_until
+from rig.servers import Failed, wait_until
 from world import World
 
 PURGES = "purges of a queue with messages"
@@ -44,7 +44,9 @@ class Audit:
             link.refuse(True)
         try:
             world.sleep(seconds)
-            waiting = world.broker.queues()[queue]
+            waiting = world.broker.queues().get(queue)
+            if waiting is None:
+                raise Failed(f"the broker does not list {queue} just now")
             self.at_most[queue] += waiting + 5 * self.rate  # the count lags
             world.broker.api("DELETE", f"queues/%2F/{queue}/contents")
             self.purges += waiting > 0
