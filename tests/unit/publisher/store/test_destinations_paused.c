@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "publisher/store/destinations.h"
 
-enum { AFTER = 3, HOUR_MS = 3600000, PAUSE_MS = 200 };
+enum { AFTER = 3, HOUR_MS = 3600000 };
 
 static relmq__publisher_settings settings;
 static relmq__destinations b;
@@ -67,17 +67,15 @@ static void open_up(const char *routing_key)
 	cr_assert_eq(b.paused, 1);
 }
 
-/* Long enough for what a test does meanwhile, on any machine. */
 static void make_pauses_short(int64_t ms)
 {
 	settings.breaker_pause_ms = settings.breaker_pause_max_ms = ms;
 }
 
-static void wait_for_the_pause(void)
+static void make_probes_due(void)
 {
-	int64_t end = relmq__now_ms() + PAUSE_MS * 5 / 4; /* and its jitter */
-	while (relmq__now_ms() < end) {
-	}
+	for (relmq__destination *d = TAILQ_FIRST(&b.all); d != NULL; d = TAILQ_NEXT(d, link))
+		d->window.until_ms = relmq__now_ms();
 }
 
 Test(paused, refusals_in_a_row_open_it)
@@ -150,12 +148,11 @@ Test(paused, a_right_that_is_missing_opens_it_at_once)
 /* A probe has something to say of its exchange and of its routing key, each by itself. */
 Test(paused, an_exchange_that_is_back_frees_all_its_keys)
 {
-	make_pauses_short(PAUSE_MS);
 	for (uint64_t id = 1; id <= 3; id++)
 		cr_expect_not(forbidden(id, id == 1 ? "a" : id == 2 ? "b" : "c"));
 	cr_assert_eq(b.paused, 4);
 	cr_expect_not(admit(to(10, "x", "d")));
-	wait_for_the_pause();
+	make_probes_due();
 	cr_assert(admit_probe(1, "a"));
 	cr_expect_not(admit(to(2, "x", "b")), "one at a time");
 	cr_expect_not(ends(&probe, RELMQ__REFUSED)); /* the exchange took the row, and the queue did not */
@@ -207,12 +204,11 @@ Test(paused, what_was_in_flight_when_it_opened_is_charged_nothing)
 
 Test(paused, one_is_the_probe_and_its_confirm_frees_all)
 {
-	make_pauses_short(PAUSE_MS);
 	open_up("q");
 	for (uint64_t id = 10; id < 15; id++)
 		cr_expect_not(admit(to(id, "x", "q")));
 	relmq__destinations_tick(&b);
-	wait_for_the_pause();
+	make_probes_due();
 	relmq__destinations_tick(&b);
 	cr_assert_eq(b.held_paused.count, 4, "one may be found again");
 	uint64_t id = 10;
