@@ -2,9 +2,9 @@
 
 A fault is a function that breaks something, waits, and repairs the damage before returning. The seed fixes the order,
 targets and durations of the faults (see plan), but not how far the programs are by then."""
+import concurrent.futures
 import random
 import signal
-import threading
 import time
 from dataclasses import dataclass
 from typing import Callable
@@ -259,11 +259,11 @@ def kill_leader(world, target, seconds):
 
 
 def together(nodes, act):
-    threads = [threading.Thread(target=act, args=(node,)) for node in nodes]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
+    """Waits for all nodes, and then raises the first error."""
+    with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
+        results = [pool.submit(act, node) for node in nodes]
+    for result in results:
+        result.result()
 
 
 def kill_all_nodes(world, _target, _seconds):
