@@ -173,7 +173,7 @@ def read_arguments():
     parser.add_argument("--rate", type=int, help="messages a second that are written (600; --saga: 100)")
     parser.add_argument("--pauses", type=positive, default=1, metavar="N",
                         help="make the pauses between faults N times as long (1)")
-    parser.add_argument("--seed", type=int, default=random.randrange(10000), help="the schedule of the faults")
+    parser.add_argument("--seed", type=int, default=random.randrange(10000), help="of the faults and the messages")
     parser.add_argument("--only", default="", metavar="TEXT",
                         help="only faults with this in their name, such as: cut off; with --operations, only the"
                              " scenes that match one of these patterns, such as: outage/*,key/consumer.*")

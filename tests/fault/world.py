@@ -120,6 +120,7 @@ class World:
         self.environment = {
             **{k: v for k, v in self.database.stack.env.items() if "ADMIN" not in k},
             "RELMQ_RABBITMQ_PASSWORD": self.database.stack.env["RELMQ_AMQP_PASSWORD"],
+            "FAULT_SEED": str(args.seed),
         }
 
     # --- the beginning

@@ -7,10 +7,11 @@ set -euo pipefail
 
 usage() {
 	cat <<'USAGE'
-usage: run.sh [TARGET...] [--seconds N] [--keep]
+usage: run.sh [TARGET...] [--seconds N] [--seed N] [--keep]
 
   TARGET       a file below tests/fuzz/targets without folder and .c; all of them if none is named
   --seconds N  how long each runs (60)
+  --seed N     of the changes to the inputs (a new one)
   --keep       then take what reaches new code into tests/fuzz/corpus, and leave out there what
                is not needed for it any more
 
@@ -102,6 +103,11 @@ read_arguments() {
 		--seconds)
 			[[ ${2:-} =~ ^[1-9][0-9]*$ ]] || die "--seconds needs a whole number"
 			seconds=$2
+			shift
+			;;
+		--seed)
+			[[ ${2:-} =~ ^[1-9][0-9]*$ ]] || die "--seed needs a whole number above 0"
+			flags+=("-seed=$2")
 			shift
 			;;
 		--keep) keep=true ;;

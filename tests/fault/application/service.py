@@ -70,4 +70,5 @@ async def main() -> None:
 
 
 if __name__ == "__main__":
+    random.seed(os.environ["FAULT_SEED"])
     asyncio.run(main())

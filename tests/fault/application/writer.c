@@ -120,10 +120,11 @@ static int write_some(writer *w)
 int main(int argc, char **argv)
 {
 	writer w = { .name = argc == 3 ? argv[1] : NULL };
-	if (w.name == NULL)
+	const char *seed = getenv("FAULT_SEED");
+	if (w.name == NULL || seed == NULL)
 		return 2;
 	double per_ms = strtod(argv[2], NULL) / 1000;
-	srandom((unsigned) time(NULL));
+	srandom((unsigned) strtoul(seed, NULL, 10));
 	for (;;) {
 		double begun = now_ms();
 		int count = w.db != NULL || open_writer(&w) ? write_some(&w) : -1;

@@ -3,6 +3,7 @@
 const STREAMS = 1000, MOST = 20, ROLLED_BACK_ONE_IN = 20;
 
 mysqli_report(MYSQLI_REPORT_ERROR | MYSQLI_REPORT_STRICT);
+mt_srand((int) getenv('FAULT_SEED'));
 
 function connect(): mysqli
 {
@@ -18,15 +19,15 @@ function connect(): mysqli
 
 function choose_word(): string
 {
-    $n = random_int(0, 999);
+    $n = mt_rand(0, 999);
     return $n < 5 ? 'late' : ($n < 6 ? 'parks' : '');
 }
 
 /* Writes some messages of one stream in one transaction. Returns their count. */
 function write(mysqli $db, string $name, float $per_second): int
 {
-    $stream = random_int(0, STREAMS - 1);
-    $count = random_int(1, max(MOST, (int) ($per_second / 15)));
+    $stream = mt_rand(0, STREAMS - 1);
+    $count = mt_rand(1, max(MOST, (int) ($per_second / 15)));
     $queue = $stream < STREAMS / 2 ? 'orders' : 'documents';
     $db->begin_transaction();
     $first = (int) $db->query("SELECT next_seq FROM streams WHERE stream = $stream FOR UPDATE")->fetch_row()[0];
@@ -41,7 +42,7 @@ function write(mysqli $db, string $name, float $per_second): int
     $db->execute_query("INSERT INTO written (stream, seq, says, writer) VALUES $places", $rows);
     $db->execute_query("INSERT INTO message_outbox (routing_key, business_key, type, payload) VALUES $places",
         $messages);
-    if (random_int(1, ROLLED_BACK_ONE_IN) == 1) {
+    if (mt_rand(1, ROLLED_BACK_ONE_IN) == 1) {
         $db->rollback();
         return 0;
     }

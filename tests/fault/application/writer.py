@@ -87,4 +87,5 @@ def main(name, per_second):
 
 
 if __name__ == "__main__":
+    random.seed(os.environ["FAULT_SEED"])
     main(sys.argv[1], float(sys.argv[2]))

@@ -7,6 +7,7 @@ import struct
 import subprocess
 import threading
 import time
+import zlib
 
 # No program outlives the driver, even if the driver is killed.
 DIE_WITH_ME = ["setpriv", "--pdeathsig", "KILL", "--"]
@@ -55,10 +56,12 @@ class Program:
             self.struck = False
             self.starts += 1
             self.armed = {"RELMQ_FAIL": self.fail_point} if self.fail_point else {}
+            # The application's programs draw from this seed. Each start draws other values.
+            seed = zlib.crc32(f"{self.environment.get('FAULT_SEED')} {self.name} {self.starts}".encode())
             # The program gets its own session: a closing terminal sends SIGHUP to stopped processes.
             self.process = subprocess.Popen(
                 DIE_WITH_ME + self.command,
-                env=self.environment | self.armed,
+                env=self.environment | self.armed | {"FAULT_SEED": str(seed)},
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

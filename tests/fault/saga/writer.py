@@ -3,6 +3,7 @@
 
 The writer continues from the table, and runs until it is stopped. RELMQ_MYSQL_* names the database."""
 import json
+import os
 import random
 import sys
 import time
@@ -53,4 +54,5 @@ def main(per_second, last):
             time.sleep(0.2)
 
 
+random.seed(os.environ["FAULT_SEED"])
 main(float(sys.argv[1]), int(sys.argv[2]) or sys.maxsize)
