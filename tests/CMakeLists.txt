@@ -76,6 +76,7 @@ if(relmq_slower EQUAL 1) # these run no compiled code of relmq
   add_subdirectory(model)
   add_subdirectory(lint)
   add_subdirectory(started)
+  add_subdirectory(runner)
   relmq_python_test(lint.coverage_report tests.coverage.test_report TIMEOUT 60)
   relmq_python_test(unit.mutation tests.mutation.test_mutation TIMEOUT 120)
 endif()

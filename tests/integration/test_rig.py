@@ -26,6 +26,17 @@ class WithoutServers(Case):
         self.assertRaises(FileNotFoundError, self.call, "relmq-absent")
         self.assertRaisesRegex(AssertionError, "before the end", self.until_logged, self.start(*command), "ready")
 
+    def test_a_crash_or_a_report_fails_a_test_that_ignores_the_status(self):
+        class Careless(Case):
+            servers = ()
+
+            def runTest(self):
+                self.start("sh", "-c", script).wait()
+
+        for script, said in ("kill -SEGV $$", "CRASH!"), ("echo WARNING: ThreadSanitizer: race", "a sanitizer has"):
+            self.assertRaisesRegex(AssertionError, said, self.call, "sh", "-c", script, status=(0, -11))
+            self.assertIn(said, Careless().run(unittest.TestResult()).failures[0][1])
+
     def test_a_program_gets_the_changed_configuration_and_its_own_keys(self):
         show = "sh", "-c", 'jq -c "[.mysql.port, .mysql.user]" "$RELMQ_CONFIG"'
         self.assertEqual(self.call(*show, config={"mysql": {"user": "a"}}), f'[{self.dead_port},"a"]\n')

@@ -8,7 +8,7 @@ from pathlib import Path
 from tests.rig import BUILD, SOURCE, run
 from tests.support import manual
 
-FOLDERS = "unit", "integration", "install", "released", "lint"
+FOLDERS = "unit", "integration", "install", "released", "lint", "runner"
 RUN_BY_STORES_SH = {"tests.integration.examples.test_mongodb", "tests.integration.examples.test_rag"}
 
 

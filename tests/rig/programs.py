@@ -3,14 +3,25 @@
 import signal
 import subprocess
 
+from tests.runner.second_try import SANITIZER_REPORT
+
 from .paths import SOON_S
 
 KILLED = -signal.SIGKILL  # the status after kill -9, and after a fail point's `kill`
+CRASHES = signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE, signal.SIGABRT
 
 
 def text(output):
     """Bytes that are no UTF-8 survive, so the output of one program can be the input of another."""
     return (output or b"").decode("utf-8", "surrogateescape")
+
+
+def expect_no_crash(program: object, status: int, output: str) -> None:
+    """A test may ignore how a program ends. tests/runner gives these failures no second try."""
+    if report := SANITIZER_REPORT.search(output):
+        raise AssertionError(f"a sanitizer has reported on {program}:\n{output[report.start():][:6000]}")
+    if -status in CRASHES or status - 128 in CRASHES:  # the second is a shell's form
+        raise AssertionError(f"CRASH! {program} ended with {status}:\n{output[-4000:]}")
 
 
 def run(*command, status=0, input=None, timeout=SOON_S, **options):
@@ -23,6 +34,7 @@ def run(*command, status=0, input=None, timeout=SOON_S, **options):
         streams["input"] = input.encode("utf-8", "surrogateescape") if isinstance(input, str) else input
     done = subprocess.run(command, timeout=timeout, check=False, **streams | options)
     done.stdout, done.stderr = text(done.stdout), text(done.stderr)
+    expect_no_crash(command[0], done.returncode, done.stdout + done.stderr)
     if done.returncode not in (status if isinstance(status, tuple) else (status,)):
         raise AssertionError(f"{' '.join(map(str, command))} ended with {done.returncode}, not {status}:\n"
                              f"{done.stdout[-4000:]}{done.stderr[-4000:]}")
@@ -31,7 +43,7 @@ def run(*command, status=0, input=None, timeout=SOON_S, **options):
 
 class Process(subprocess.Popen):
     """A program in the background. Its stdout and stderr go to `log_file`, unless the options of Popen say otherwise.
-    The end of a `with` block kills it."""
+    The end of a `with` block kills it, and fails if it has crashed."""
 
     def __init__(self, command, log_file, **options):
         self.log_file = log_file
@@ -41,6 +53,7 @@ class Process(subprocess.Popen):
     def __exit__(self, *exception):
         self.kill()
         super().__exit__(*exception)
+        expect_no_crash(self.args[0], self.returncode or 0, self.log())
 
     def log(self):
         """All that the program has written so far."""

@@ -11,8 +11,10 @@ import random
 import signal
 import time
 import traceback
+from collections.abc import Iterator
 from typing import NamedTuple
 
+import check_status
 from operations import expected, keys
 from operations.installation import Installation
 from operations.scenes import ON_REQUEST, WITH_OWN_SERVERS, all_scenes
@@ -21,6 +23,9 @@ from world import database_options, describe_servers, write_broker_files
 
 DRAWN_KEYS = 12  # in a run that names no scenes
 SCENE_S = 900  # at most, with the build of a release
+BY_THE_CLOCK = {"delayed", check_status.SILENT, check_status.FALSE_ALARM}  # findings that a slow machine can cause
+UNSTABLE, UNSTABLE_MAX = "unstable", 3
+GOOD = expected.PASSED, expected.EXPECTED
 
 # The shared servers ("") and a scene's own. The processes of scenes inherit them.
 servers: dict[str, tuple[Stack, Broker | NoBroker]] = {}
@@ -96,11 +101,11 @@ def tell(result: Result, verdict: str) -> None:
           sep="\n    ", flush=True)
 
 
-def play_all(args: argparse.Namespace, names: list[str]) -> list[tuple[Result, str]]:
+def play_all(args: argparse.Namespace, names: list[str], first_number: int = 0) -> list[tuple[Result, str]]:
     faults, played = expected.read_faults(servers[""][1].version()), []
     limit_s = SCENE_S + 3600 * any(name in ON_REQUEST for name in names)
     with multiprocessing.get_context("fork").Pool(args.jobs, begin_session, maxtasksperchild=1) as pool:
-        results = pool.imap_unordered(play, [(args, number, name) for number, name in enumerate(names)])
+        results = pool.imap_unordered(play, [(args, number, name) for number, name in enumerate(names, first_number)])
         for _ in names:
             try:
                 result = results.next(limit_s)
@@ -113,6 +118,24 @@ def play_all(args: argparse.Namespace, names: list[str]) -> list[tuple[Result, s
     return played
 
 
+def with_second_tries(args: argparse.Namespace, played: list[tuple[Result, str]]) -> Iterator[tuple[Result, str]]:
+    """Only a scene that has come to its end has shown that nothing crashed, and no message was harmed."""
+    again = argparse.Namespace(**vars(args) | {"folder": os.path.join(args.folder, "second-tries")})
+    for number, (result, verdict) in enumerate(played, len(played)):
+        if verdict not in GOOD and not result.error and result.findings.keys() <= BY_THE_CLOCK:
+            print(f"second try, alone: {result.scene}", flush=True)
+            (_, second), = play_all(again, [result.scene], number)
+            if second in GOOD:
+                print(f"--- UNSTABLE {result.scene}; its first failure:", verdict, *result.notes, sep="\n    ")
+                verdict = UNSTABLE
+        yield result, verdict
+
+
+def failed_scenes(played: list[tuple[Result, str]]) -> list[Result]:
+    few_are_unstable = sum(verdict == UNSTABLE for _, verdict in played) <= UNSTABLE_MAX
+    return [result for result, verdict in played if not (verdict in GOOD or (verdict == UNSTABLE and few_are_unstable))]
+
+
 def run(args: argparse.Namespace) -> int:
     """Returns the exit status. The caller removes the servers."""
     for name in [name for name in os.environ if name.startswith("RELMQ_") and not name.startswith("RELMQ_STACK_")]:
@@ -123,11 +146,11 @@ def run(args: argparse.Namespace) -> int:
         servers[name] = start_servers(args.folder, WITH_OWN_SERVERS[name], not args.no_broker)
     versions = describe_servers(Database(stack), broker)
     print(f"fault: seed {args.seed}, {len(names)} scene(s), {versions}; logs in {args.folder}", flush=True)
-    played = play_all(args, names)
+    played = list(with_second_tries(args, play_all(args, names)))
     with open(os.path.join(args.folder, "run.json"), "w", encoding="utf-8") as file:
         json.dump({"seed": args.seed, "versions": versions,
                    "scenes": [result._asdict() | {"verdict": verdict} for result, verdict in played]}, file, indent=1)
-    failed = [result for result, verdict in played if verdict not in (expected.PASSED, expected.EXPECTED)]
+    failed = failed_scenes(played)
     for result in failed:
         print(f"  FAIL: ./dev fault --operations{' --no-broker' * args.no_broker} --seed {args.seed}"
               f" --only {result.scene}")

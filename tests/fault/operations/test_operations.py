@@ -1,15 +1,19 @@
 """test_operations.py BUILD - the checker of scenes, its deadline, the expected failures, and the keys' coverage."""
+import argparse
+import contextlib
 import fnmatch
+import io
 import itertools
 import os
 import random
 import re
 import unittest
+from unittest import mock
 
 from operations import expected, keys
 from operations.audit import Facts, Message, find_harms, half_done_sagas
 from operations.deadline import Deadline
-from operations.run import DRAWN_KEYS, choose
+from operations.run import DRAWN_KEYS, Result, choose, failed_scenes, with_second_tries
 from operations.scenes import ON_REQUEST, all_scenes
 from rig.servers import Failed
 
@@ -93,6 +97,26 @@ class Expected(unittest.TestCase):
             self.assertTrue(fault.get("always") and all(fault["always"].values()), fault["what"])
             for pattern in (*fault["always"], *fault.get("sometimes", ())):
                 self.assertTrue(fnmatch.filter(names, pattern), pattern)
+
+
+class SecondTries(unittest.TestCase):
+    def conclude(self, *findings, error="", second=expected.PASSED, scenes=1):
+        """Returns the numbers of second tries, of scenes that are named unstable, and of failed scenes."""
+        played = [(Result("a/1", 1, 1, dict.fromkeys(findings, 1), [], error), "FAILED")] * scenes
+        with (mock.patch("operations.run.play_all", return_value=[(None, second)]) as play,
+              contextlib.redirect_stdout(io.StringIO()) as said):
+            failed = failed_scenes(list(with_second_tries(argparse.Namespace(folder="f"), played)))
+        return play.call_count, said.getvalue().count("--- UNSTABLE a/1"), len(failed)
+
+    def test_a_late_scene_gets_one(self):
+        self.assertEqual(self.conclude("delayed", scenes=3), (3, 3, 0))
+        self.assertEqual(self.conclude("delayed", scenes=4), (4, 4, 4))
+        self.assertEqual(self.conclude("delayed", second="FAILED: delayed"), (1, 0, 1))
+
+    def test_a_harm_or_a_crash_gets_none(self):
+        for finding in "lost", "doubled", "out of order", "stranded", "unexpected exits":
+            self.assertEqual(self.conclude("delayed", finding), (0, 0, 1), finding)
+        self.assertEqual(self.conclude(error="no effects"), (0, 0, 1))
 
 
 class Choice(unittest.TestCase):

@@ -15,6 +15,11 @@
 
 enum { ARGS_MAX = 24, STACK_MS = 120000 };
 
+static struct {
+	proc *all;
+	size_t count;
+} started;
+
 static void child(env *e, const char *name, const char *fail, char *const *args, const char *log)
 {
 	char path[256];
@@ -33,23 +38,12 @@ static void child(env *e, const char *name, const char *fail, char *const *args,
 	_exit(127);
 }
 
-proc env_start(env *e, const char *name, const char *fail, char *const *args)
+/* A test may ignore how a program ends. ctest fails an entry that has printed this line. */
+static void report_crash(const proc *p, int signal)
 {
-	static int count;
-	proc p = { 0, "" };
-	(void) snprintf(p.log, sizeof(p.log), "%s/%s.%d.log", e->dir, e->name, count++);
-	(void) unlink(p.log);
-	p.pid = fork();
-	cr_assert_geq(p.pid, 0);
-	if (p.pid == 0)
-		child(e, name, fail, args, p.log);
-	return p;
-}
-
-void proc_signal(const proc *p, int signal)
-{
-	cr_assert_gt(p->pid, 0);
-	(void) kill(p->pid, signal);
+	if (signal == SIGSEGV || signal == SIGBUS || signal == SIGILL || signal == SIGFPE ||
+	    (signal == SIGABRT && !proc_said(p, "test_plugin: aborts as ordered")))
+		(void) fprintf(stderr, "[----] CRASH! A program ended by signal %d: see %s\n", signal, p->log);
 }
 
 static bool reap(proc *p, int *status)
@@ -58,9 +52,41 @@ static bool reap(proc *p, int *status)
 	pid_t got = waitpid(p->pid, &raw, WNOHANG);
 	if (got == 0 || (got < 0 && errno == EINTR))
 		return false;
+	if (got > 0 && WIFSIGNALED(raw))
+		report_crash(p, WTERMSIG(raw));
 	*status = got < 0 ? 127 : WIFSIGNALED(raw) ? 128 + WTERMSIG(raw) : WEXITSTATUS(raw);
 	p->pid = 0;
 	return true;
+}
+
+/* After a failed assertion, the test does not wait for its programs. */
+__attribute__((destructor)) static void reap_ended_programs(void)
+{
+	int status;
+	for (size_t i = 0; i < started.count; i++)
+		(void) reap(&started.all[i], &status);
+}
+
+proc env_start(env *e, const char *name, const char *fail, char *const *args)
+{
+	proc p = { 0, "" };
+	(void) snprintf(p.log, sizeof(p.log), "%s/%s.%zu.log", e->dir, e->name, started.count);
+	(void) unlink(p.log);
+	p.pid = fork();
+	cr_assert_geq(p.pid, 0);
+	if (p.pid == 0)
+		child(e, name, fail, args, p.log);
+	proc *all = realloc(started.all, (started.count + 1) * sizeof(proc));
+	cr_assert_not_null(all);
+	started.all = all;
+	started.all[started.count++] = p;
+	return p;
+}
+
+void proc_signal(const proc *p, int signal)
+{
+	cr_assert_gt(p->pid, 0);
+	(void) kill(p->pid, signal);
 }
 
 bool proc_running(proc *p)
@@ -106,7 +132,8 @@ static char *read_file(const char *path)
 	size_t len = 0;
 	FILE *out = open_memstream(&text, &len);
 	FILE *in = fopen(path, "r");
-	cr_assert_not_null(out);
+	if (out == NULL)
+		abort(); /* no assertion: this also runs after the test has ended */
 	for (size_t n; in != NULL && (n = fread(block, 1, sizeof(block), in)) > 0;)
 		(void) fwrite(block, 1, n, out);
 	if (in != NULL)

@@ -99,8 +99,10 @@ static relmq_verdict obey(const char *order, relmq_delivery *d, MYSQL *tx)
 	relmq_verdict no_verdict = (relmq_verdict) 0;
 	if (strcmp(order, "none") == 0)
 		return no_verdict;
-	if (strcmp(order, "abort") == 0)
+	if (strcmp(order, "abort") == 0) {
+		(void) fputs("test_plugin: aborts as ordered\n", stderr); /* any other abort fails the test */
 		abort();
+	}
 	if (strcmp(order, "commit") == 0)
 		return mysql_query(tx, "COMMIT") != 0 ? fail(d, tx) : RELMQ_DONE;
 	if (strcmp(order, "ddl") == 0)

@@ -1,6 +1,6 @@
 /* support/plain/criterion/criterion.h - the part of Criterion that the tests use, for builds in which Criterion does
  * not work: under the thread sanitizer Criterion finds no room for its arena. Each test is a process, and the summary
- * has Criterion's format, so that count.awk reads both. */
+ * has Criterion's format, so that tests/runner reads both. */
 #ifndef RELMQ_PLAIN_CRITERION_H
 #define RELMQ_PLAIN_CRITERION_H
 

@@ -1,0 +1,136 @@
+"""conclude.py BUILD STATUS - ends a run of ./dev test, whose ctest wrote BUILD/test.log and ended with STATUS.
+
+Failed cases get their second try, one at a time. The output names each unstable and each failed case, and ends with the
+line "N passed, N failed, N skipped". The exit status is that of the run."""
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from . import ctest_log, second_try
+
+UNSTABLE_MAX = 3  # .ci/run has the same limit for all its steps together
+SECOND_TRIES_MAX = 10  # more failures have a common cause, and each try may wait for a deadline
+LINES_SHOWN = 60
+CTEST_HAS_FAILURES = 8  # its exit status
+
+Definition = dict[str, Any]  # an entry's properties, and its "command"
+
+
+@dataclass
+class Failure:
+    entry: str
+    case: str  # "": the whole entry
+    output: list[str]
+    why_final: str | None  # None: the case gets, or has passed, its second try
+
+    @property
+    def name(self) -> str:
+        return f"{self.entry} {self.case}".rstrip()
+
+
+def read_definitions(build: Path) -> dict[str, Definition]:
+    shown = subprocess.run(["ctest", "--test-dir", build, "--show-only=json-v1"], capture_output=True, check=True)
+    return {test["name"]: {each["name"]: each["value"] for each in test["properties"]} | test
+            for test in json.loads(shown.stdout)["tests"]}
+
+
+def is_fixture(definition: Definition) -> bool:
+    return "FIXTURES_SETUP" in definition or "FIXTURES_CLEANUP" in definition
+
+
+def find_failures(entries: list[ctest_log.Entry], definitions: dict[str, Definition]) -> list[Failure]:
+    """A fixture serves many cases. One of them searches the logs of all programs for sanitizers' reports."""
+    failed = [entry for entry in entries if entry.failures]
+    of_all = next((f"{entry.name} has failed" for entry in failed if is_fixture(definitions[entry.name])), None)
+    if sum(len(entry.failures) for entry in failed) > SECOND_TRIES_MAX:
+        of_all = f"more than {SECOND_TRIES_MAX} cases have failed"
+    failures = []
+    for entry in failed:
+        why = second_try.objection(entry, Path(definitions[entry.name]["WORKING_DIRECTORY"])) or of_all
+        failures += [Failure(entry.name, case, output, why and f"no second try: {why}")
+                     for case, output in entry.failures.items()]
+    return failures
+
+
+def command_of_case(command: list[str], case: str) -> list[str]:
+    if not case:
+        return command
+    if "unittest" in command:
+        return [*command[:command.index("unittest") + 1], "-v", case]
+    return [*command, "--filter", case]
+
+
+def ctest_entry(name: str, definition: Definition, case: str = "") -> str:
+    def quoted(*words: object) -> str:
+        return " ".join(f"[====[{word}]====]" for word in words)
+
+    properties = {"WORKING_DIRECTORY": definition["WORKING_DIRECTORY"], "TIMEOUT": definition.get("TIMEOUT", 1500),
+                  "ENVIRONMENT": ";".join(each.replace(";", r"\;") for each in definition.get("ENVIRONMENT", [])),
+                  "FAIL_REGULAR_EXPRESSION": r"Tested: 0 ;Ran 0 tests in;OK \(skipped=;CRASH!"}
+    return (f"add_test({quoted(name, *command_of_case(definition['command'], case))})\n"
+            f"set_tests_properties({name} PROPERTIES {' '.join(quoted(*each) for each in properties.items())})\n")
+
+
+def try_again(failure: Failure, definitions: dict[str, Definition], folder: Path) -> None:
+    """ctest runs the case and then its entry's cleanup, as in the first try, and ends all of it at the time-out."""
+    definition = definitions[failure.entry]
+    cleanups = [ctest_entry(name, each) for name, each in definitions.items()
+                if set(each.get("FIXTURES_CLEANUP", [])) & set(definition.get("FIXTURES_REQUIRED", []))]
+    folder.mkdir(parents=True)
+    script = "".join([ctest_entry(failure.entry, definition, failure.case), *cleanups])
+    (folder / "CTestTestfile.cmake").write_text(script, encoding="utf-8")
+    print(f"second try, alone: {failure.name}", flush=True)
+    with (folder / "test.log").open("wb") as log:
+        ended = subprocess.run(["ctest", "--test-dir", folder, "--verbose", "-j", "1", "--no-tests=error"],
+                               stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
+    if ended.returncode != 0:
+        failure.why_final = f"the second try has failed too: see {log.name}"
+
+
+def excerpt(output: list[str]) -> list[str]:
+    """The beginning has the first failed check, and the end has the last."""
+    if len(output) <= LINES_SHOWN:
+        return output
+    return [*output[:LINES_SHOWN // 2], f"... {len(output) - LINES_SHOWN} lines more", *output[-LINES_SHOWN // 2:]]
+
+
+def conclude(build: Path, ctest_status: int) -> bool:
+    log = (build / "test.log").read_bytes().decode(errors="replace")
+    definitions, entries = read_definitions(build), ctest_log.read(log)
+    failures = find_failures(entries, definitions)
+    shutil.rmtree(build / "second-tries", ignore_errors=True)
+    for number, failure in enumerate(failures, 1):
+        if not failure.why_final:
+            try_again(failure, definitions, build / "second-tries" / str(number))
+
+    unstable, failed = [each for each in failures if not each.why_final], [each for each in failures if each.why_final]
+    for each in unstable:
+        print(f"--- UNSTABLE {each.name}; its first failure:", *excerpt(each.output), sep="\n    ")
+    for each in failed:
+        print(f"--- FAILED {each.name}; {each.why_final}", *excerpt(each.output), sep="\n    ")
+    if len(unstable) > UNSTABLE_MAX:
+        print(f"--- FAILED the run: {len(unstable)} cases are unstable, and at most {UNSTABLE_MAX} may be")
+        unstable, failed = [], failures
+    # ctest may have died before all entries had run. And no failure may go unread beside an unstable case.
+    is_whole = (ctest_status == (CTEST_HAS_FAILURES if failures else 0)
+                and f" {len({each.entry for each in failures})} tests failed out of " in log)
+    if not is_whole:
+        print(f"--- FAILED the run: ctest ended with status {ctest_status} after {len(entries)} entries")
+
+    passed = sum(entry.passed for entry in entries if not is_fixture(definitions[entry.name])) + len(unstable)
+    skipped = sum(entry.skipped for entry in entries)
+    print(f"the whole output is in {build / 'test.log'}\n{passed} passed, {len(failed)} failed, {skipped} skipped")
+    # In CI a skipped test fails the run, so that every test runs somewhere.
+    return is_whole and passed > 0 and not failed and not (skipped and os.environ.get("CI") == "true")
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    sys.exit(not conclude(Path(sys.argv[1]), int(sys.argv[2])))

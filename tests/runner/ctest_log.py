@@ -1,0 +1,97 @@
+"""Reads ctest's verbose output: which entries and cases passed, and where the others failed.
+
+An entry is one command of ctest. A case is one test of Criterion or unittest in it."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+LINE_OF_ENTRY = re.compile(r"(\d+): (.*)")
+CTESTS_OWN = re.compile(r"Test timeout computed to be: ")  # the last line before an entry's own output
+END_OF_ENTRY = re.compile(r" *\d+/\d+ Test +#(\d+): (\S+) \.*[ *]*(.*?) *[\d.]+ sec")
+
+# Criterion cuts a long message without its line end, so the next mark need not begin a line.
+C_MARK = re.compile(r"\[(RUN |PASS|FAIL|SKIP)\] (\w+)::(\w+)")
+C_ASSERTION = re.compile(r"\[----\] (.+?):(\d+): Assertion [Ff]ailed")
+C_FIXTURE_ENDED = re.compile(r"Warning! The test `(\w+)::(\w+)` crashed during its setup or teardown")
+C_SUM = re.compile(r"\[====\] Synthesis: Tested: (\d+) \| Passing: (\d+)")
+
+PYTHON_FAILURE = re.compile(r"^={70}\n((?:FAIL|ERROR): \S+ \(([\w.]+)\).*?)(?=^={70}$|^-{70}\nRan \d+ test)",
+                            re.MULTILINE | re.DOTALL)
+PYTHON_FRAME = re.compile(r'File "(.+)", line (\d+), in ')
+
+Place = tuple[str, int]  # a file and a line
+
+
+@dataclass
+class Entry:
+    name: str
+    outcome: str  # in ctest's words: Passed, Failed, Timeout, ...
+    output: list[str]
+    failures: dict[str, list[str]] = field(default_factory=dict)  # each failed case's output; "" is the whole entry
+    passed: int = 0
+    skipped: int = 0
+    crashed_fixture: bool = False  # the .init or .fini of a Criterion case
+
+
+def places(output: Iterable[str]) -> list[Place]:
+    """The failed assertions in C, and the frames of tracebacks in Python."""
+    return [(file, int(number)) for line in output
+            for file, number in C_ASSERTION.findall(line) + PYTHON_FRAME.findall(line)]
+
+
+def read_criterion(entry: Entry) -> None:
+    """A case's output ends with its mark. Unit tests run side by side, so an assertion before a PASS is another's."""
+    pending: list[str] = []
+    ended = set()
+    for line in entry.output:
+        pending.append(line)
+        if mark := C_MARK.search(line):
+            case = f"{mark[2]}/{mark[3]}"
+            entry.skipped += mark[1] == "SKIP"
+            if mark[1] == "RUN ":
+                ended.discard(case)
+                continue
+            ended.add(case)
+            if mark[1] == "FAIL":
+                entry.failures.setdefault(case, []).extend(pending)
+            if mark[1] == "FAIL" or not places(pending):
+                pending = []
+        elif mark := C_FIXTURE_ENDED.search(line):
+            # Criterion also says "crashed" for a failed assertion in .init.
+            case = f"{mark[1]}/{mark[2]}"
+            entry.crashed_fixture |= case in ended or not places(pending)
+            entry.failures.setdefault(case, []).extend(pending)
+            pending = []
+
+
+def read_entry(name: str, outcome: str, output: list[str]) -> Entry:
+    """A Criterion program counts as many tests as it has cases. Any other entry that passes counts as one."""
+    entry, text = Entry(name, outcome, output), "\n".join(output)
+    read_criterion(entry)
+    sums = C_SUM.findall(text)
+    entry.passed = sum(int(passed) for _, passed in sums) if sums else int(outcome == "Passed")
+    if outcome in ("Skipped", "Not Run (Disabled)"):
+        entry.skipped += 1
+    elif outcome != "Passed":
+        for report, case in PYTHON_FAILURE.findall(text):
+            entry.failures.setdefault(case, []).extend(report.rstrip().split("\n"))
+        if not entry.failures or not (sums or PYTHON_FAILURE.search(text)):
+            entry.failures[""] = [*output, f"ctest: {outcome}"]
+    return entry
+
+
+def read(log: str) -> list[Entry]:
+    """The entries that have ended. Entries run side by side, and each line begins with its entry's number."""
+    output: dict[str, list[str]] = defaultdict(list)
+    entries = []
+    # ctest quotes an entry's FAIL_REGULAR_EXPRESSION, with line ends, in the middle of the outcome.
+    for line in re.sub(r" Regex=\[.*?\](?= *[\d.]+ sec$)", "", log, flags=re.DOTALL | re.MULTILINE).split("\n"):
+        if own := LINE_OF_ENTRY.match(line):
+            output[own[1]].append(own[2])
+            if CTESTS_OWN.match(own[2]):
+                output[own[1]].clear()
+        elif end := END_OF_ENTRY.fullmatch(line):
+            entries.append(read_entry(end[2], end[3], output.pop(end[1], [])))
+    return entries
