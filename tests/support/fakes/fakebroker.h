@@ -14,6 +14,10 @@
 #include "base/buf.h"
 #include "mq/amqp.h"
 
+/* The fail point of a relay on this broker. After a late confirm the relay would open a second connection, and the
+ * broker would then close the first. */
+#define FAKE_NEVER_LATE "publisher.late_ms=3600000"
+
 /* The broker's automatic answers, in the order of the handshake. */
 typedef enum fake_answer {
 	FAKE_START,

@@ -93,7 +93,7 @@ Test(scripted, a_pipeline_has_a_limit)
 	enum { ROWS = 10 * RELMQ__PIPELINE_MAX };
 	int most = 0;
 	outbox_fill(&e, "q", 0, ROWS, 1);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	for (int sent = 0; sent < ROWS;) {
 		const fake_publish *p = next(sent);
 		int count = 0;
@@ -111,7 +111,7 @@ Test(scripted, another_destination_waits_for_all_confirms_and_goes_alone)
 {
 	outbox_fill(&e, "q", 0, 3, 1);
 	outbox_fill(&e, "other", 3, 3, 1);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	ack(next(0));
 	const fake_publish *first = next(1);
 	ack(next(2));
@@ -127,7 +127,7 @@ Test(scripted, another_destination_waits_for_all_confirms_and_goes_alone)
 Test(scripted, a_refusal_is_overtaken_charged_once_and_told)
 {
 	const fake_publish *p[1 + FEW];
-	begin_pipeline(p, NULL);
+	begin_pipeline(p, FAKE_NEVER_LATE);
 	for (int n = 1; n <= FEW; n++) /* 2 and 3 are overtaken by 4; nothing passes the rows after it */
 		cr_assert(fake_confirm(&f, p[n], false, n == 1 || n == 4));
 	const fake_publish *again = next(2);
@@ -155,7 +155,7 @@ Test(scripted, a_refusal_is_overtaken_charged_once_and_told)
 Test(scripted, a_destination_is_trusted_again_after_its_time)
 {
 	const fake_publish *p[1 + FEW];
-	begin_pipeline(p, "publisher.no_pipeline_ms=0");
+	begin_pipeline(p, FAKE_NEVER_LATE ",publisher.no_pipeline_ms=0");
 	cr_assert(fake_confirm(&f, p[FEW], true, false));
 	ack(next(1));
 	ack(next(2));
@@ -168,7 +168,7 @@ Test(scripted, a_destination_is_trusted_again_after_its_time)
 Test(scripted, a_lost_channel_or_connection_sends_the_rest_again_in_order)
 {
 	const fake_publish *p[1 + FEW];
-	begin_pipeline(p, NULL);
+	begin_pipeline(p, FAKE_NEVER_LATE);
 	for (int first = 1; first <= 3; first += 2) {
 		ack(p[first]);
 		if (first == 1)
@@ -188,7 +188,7 @@ Test(scripted, a_lost_channel_or_connection_sends_the_rest_again_in_order)
 Test(scripted, an_overtaking_that_a_lost_connection_hides_is_counted)
 {
 	const fake_publish *p[1 + FEW];
-	begin_pipeline(p, NULL);
+	begin_pipeline(p, FAKE_NEVER_LATE);
 	ack(p[2]);                                       /* the answer for 1 is lost */
 	cr_assert(fake_confirm(&f, p[3], false, false)); /* 4 may have arrived */
 	fake_hang_up(&f);
@@ -201,7 +201,7 @@ Test(scripted, rows_that_are_not_sent_yet_stay_behind_a_refusal)
 {
 	configure(",\"rate_limit\":2,\"breaker_after\":0");
 	outbox_fill(&e, "q", 0, FEW, 1);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	ack(next(0));
 	cr_assert(fake_confirm(&f, next(1), false, false));
 	const fake_publish *p;
@@ -216,7 +216,7 @@ Test(scripted, rows_that_cannot_join_keep_their_place)
 	outbox_fill(&e, "q", 0, 8, 1);
 	env_sql(&e, "UPDATE message_outbox SET properties = '{\"priority\":1000}' WHERE msg_id = 'm-000002'");
 	env_sql(&e, "UPDATE message_outbox SET payload = REPEAT('x', 50000) WHERE msg_id = 'm-000005'");
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	for (int n = 0; n < 8; n += n == 1 ? 2 : 1)
 		ack(next(n));
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 1);
@@ -225,7 +225,7 @@ Test(scripted, rows_that_cannot_join_keep_their_place)
 Test(scripted, a_stop_waits_for_the_pipeline)
 {
 	const fake_publish *p[1 + FEW];
-	begin_pipeline(p, NULL);
+	begin_pipeline(p, FAKE_NEVER_LATE);
 	outbox_fill(&e, "q", 1 + FEW, FEW, 1);
 	proc_signal(&relay, SIGTERM);
 	EVENTUALLY(SOON_MS, proc_said(&relay, "stopping:"));

@@ -11,9 +11,6 @@
 
 enum { SOON_MS = 15000, QUICK_MS = 5000 };
 
-/* After a late confirm the relay would open a second connection, and the fake broker serves only one. */
-#define NEVER_LATE "publisher.late_ms=3600000"
-
 static env e;
 static proc relay;
 static fake f;
@@ -112,7 +109,7 @@ Test(fake, a_swallowed_confirm_sends_its_row_again)
 	enum { ROWS = 50, SWALLOWED = 7 };
 	env_config(&e, "\"publisher\":{\"confirm_timeout\":\"2s\"}");
 	outbox_fill(&e, "q", 0, ROWS, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	for (int i = 0; i < ROWS; i++) {
 		const fake_publish *p = next();
 		if (i != SWALLOWED)
@@ -139,7 +136,7 @@ Test(fake, what_has_no_answer_yet_leaves_the_rest_of_the_window_to_others)
 	habit.mute = "mute";
 	set_acks(true);
 	outbox_fill(&e, "mute", 1000, 2 * MUTE, MUTE);
-	relay = relay_start(&e, NEVER_LATE);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	(void) await(MUTE);
 	outbox_fill(&e, "q", 0, OTHERS, 0);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 2 * MUTE);
@@ -156,7 +153,7 @@ Test(fake, large_rows_behind_those_without_an_answer_take_no_room_from_others)
 	outbox_fill(&e, "mute", 1000, MUTE, KEYS);
 	outbox_fill(&e, "q", 0, OTHERS, 0);
 	env_sql(&e, "UPDATE message_outbox SET payload = REPEAT('x', 4000)");
-	relay = relay_start(&e, NEVER_LATE);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == MUTE);
 }
 
@@ -169,7 +166,7 @@ Test(fake, a_wall_of_rows_behind_those_without_an_answer_hides_no_others)
 	set_acks(true);
 	outbox_fill(&e, "mute", 10000, WALL, KEYS);
 	outbox_fill(&e, "q", 0, OTHERS, 0);
-	relay = relay_start(&e, NEVER_LATE);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == WALL);
 }
 
@@ -200,7 +197,7 @@ Test(fake, a_row_that_was_returned_and_acked_is_kept)
 {
 	env_config(&e, "\"publisher\":{\"retry_delays\":[\"1h\"]}");
 	outbox_fill(&e, "q", 0, 3, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	const fake_publish *p = next();
 	const fake_publish *last = await(2);
 	(void) fake_return(&f, p, 312, "NO_ROUTE");
@@ -219,7 +216,7 @@ Test(fake, a_return_without_its_content_is_no_end)
 {
 	env_config(&e, "\"publisher\":{\"confirm_timeout\":\"1s\"}");
 	outbox_fill(&e, "q", 0, 2, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	(void) fake_return_bare(&f, await(2), 312, "NO_ROUTE");
 	set_acks(true);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
@@ -234,7 +231,7 @@ Test(fake, a_conversation_in_single_bytes)
 	outbox_fill(&e, "q", 0, ROWS, 0);
 	fake_split(&f, 1);
 	set_acks(true);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	cr_expect_eq(fake_published(&f), ROWS);
 	expect_stopped(" 40 confirmed, 0 refused");
@@ -251,7 +248,7 @@ Test(fake, a_handshake_may_stop_anywhere)
 	for (fake_answer last = FAKE_START; last <= FAKE_SELECT_OK; last++) {
 		int callers = fake_callers(&f);
 		fake_silent_from(&f, last);
-		relay = relay_start(&e, NULL);
+		relay = relay_start(&e, FAKE_NEVER_LATE);
 		EVENTUALLY(SOON_MS, fake_callers(&f) >= callers + 3);
 		int64_t begin_ms = now_ms();
 		cr_expect_eq(proc_stop(&relay, SOON_MS), 0);
@@ -260,7 +257,7 @@ Test(fake, a_handshake_may_stop_anywhere)
 	cr_expect_eq(untouched(), 1);
 	fake_silent_from(&f, FAKE_ALL);
 	set_acks(true);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 }
 
@@ -271,7 +268,7 @@ Test(fake, a_peer_that_is_half_gone_is_noticed_by_its_heartbeats)
 	e.settings.rabbitmq.heartbeat_ms = 1000;
 	env_config(&e, "\"publisher\":{}");
 	outbox_fill(&e, "q", 0, ROWS, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	(void) await(ROWS);
 	int64_t begin_ms = now_ms();
 	set_acks(true); /* of later publishes */
@@ -291,7 +288,7 @@ Test(fake, a_full_socket_is_noticed_by_send_timeout)
 	enum { ROWS = 100, BYTES = 400000 };
 	e.settings.rabbitmq.send_timeout_ms = 1000;
 	env_config(&e, "\"publisher\":{\"window_bytes\":100000000}");
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, fake_session(&f) == 1);
 	fake_stop_reading(&f);
 	set_acks(true);
@@ -311,7 +308,7 @@ Test(fake, a_full_socket_is_noticed_by_send_timeout)
 static void block_with_in_flight(int rows)
 {
 	outbox_fill(&e, "q", 0, rows, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	(void) await(rows);
 	(void) fake_blocked(&f, true);
 	EVENTUALLY(SOON_MS, proc_said(&relay, "blocks publishers"));
@@ -362,7 +359,7 @@ static void find_culprit(int code, bool whole, int becomes)
 	habit.whole = whole;
 	habit.acks = true;
 	outbox_fill(&e, "q", 0, ROWS, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, in_state(1) == ROWS - 1 && in_state(becomes) == 1);
 	(void) snprintf(want, sizeof(want), "m-000007 1 channel closed: %d because of you", code);
 	char *row = env_text(&e,
@@ -404,7 +401,7 @@ Test(fake, the_message_that_always_crashes_the_broker_is_abandoned)
 	habit.code = 541;
 	habit.acks = true;
 	outbox_fill(&e, "q", 0, 20, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 1);
 	for (int row = 20; in_state(RELMQ__ABANDONED) == 0; row++) {
 		outbox_fill(&e, "q", row, 1, 0);
@@ -423,7 +420,7 @@ Test(fake, an_outage_charges_no_row)
 	enum { ROWS = 10 };
 	env_config(&e, "\"publisher\":{}");
 	outbox_fill(&e, "q", 0, ROWS, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++) {
 		(void) await(ROWS);
 		(void) (outages[i].whole ? fake_close_connection(&f, outages[i].code, "sorry")
@@ -443,7 +440,7 @@ Test(fake, isolation_ends_when_the_culprit_does_not_come_back)
 	enum { ROWS = 10, WINDOW = 50 };
 	env_config(&e, "\"publisher\":{\"window\":%d}", WINDOW);
 	outbox_fill(&e, "q", 0, ROWS, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	(void) await(ROWS);
 	env_sql(&e, "UPDATE message_outbox SET status = 3 WHERE msg_id = 'm-000003'");
 	set_acks(true);
