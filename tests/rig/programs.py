@@ -1,11 +1,13 @@
 """Runs a program to its end, or in the background. Tests mostly do that through Case, which adds a configuration."""
 
+import os
 import signal
 import subprocess
 
 from tests.runner.second_try import SANITIZER_REPORT
 
 from .paths import SOON_S
+from .waiting import until
 
 KILLED = -signal.SIGKILL  # the status after kill -9, and after a fail point's `kill`
 CRASHES = signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE, signal.SIGABRT
@@ -54,6 +56,12 @@ class Process(subprocess.Popen):
         self.kill()
         super().__exit__(*exception)
         expect_no_crash(self.args[0], self.returncode or 0, self.log())
+
+    def send_signal(self, sig):
+        """With SIGSTOP, returns when all threads have stopped. They run on until one of them has taken the signal."""
+        super().send_signal(sig)
+        if sig == signal.SIGSTOP and self.returncode is None:
+            until(lambda: os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT))
 
     def log(self):
         """All that the program has written so far."""

@@ -11,7 +11,7 @@
 #include "support/env/testdb.h"
 
 enum { CALLERS = 4 };
-enum { REBUILDS_S = 240 }; /* for a test that builds the whole schema once for each statement */
+enum { REBUILDS_S = 600 }; /* for a test that builds the whole schema once for each statement */
 
 TestSuite(migrate, .init = create_database, .fini = drop_database, .timeout = 60);
 

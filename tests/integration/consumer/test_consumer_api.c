@@ -36,7 +36,7 @@ static void on_alarm(int sig)
 static void *raise_when_done(void *arg)
 {
 	app *a = arg;
-	for (int64_t until = now_ms() + 20000; a->calls < 10 && now_ms() < until;)
+	for (int64_t until = deadline_ms(20000); a->calls < 10 && now_ms() < until;)
 		pause_ms(5);
 	(void) kill(getpid(), SIGALRM);
 	return NULL;

@@ -211,7 +211,7 @@ Test(neighbours, two_that_end_their_session_each_time, .timeout = 120)
 	        { .id = "bad", .key = "k-1", .order = "kill" }, { .id = "worse", .key = "k-2", .order = "kill" } },
 	    2);
 	consumer = consumer_start(&e, NULL);
-	for (int64_t until = now_ms() + 4 * SOON_MS; env_ready(&e, parked(&e)) == 0 && now_ms() < until;) {
+	for (int64_t until = deadline_ms(4 * SOON_MS); env_ready(&e, parked(&e)) == 0 && now_ms() < until;) {
 		put_numbered(&e, e.queue, ++count, 1, 1, NULL);
 		EVENTUALLY(SOON_MS, effects(&e) == count);
 	}

@@ -148,7 +148,7 @@ Test(consumer_outage, a_table_that_is_full)
 	put_numbered(&e, e.queue, 1, COUNT, 50, NULL);
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, proc_said(&consumer, "error 1114"));
-	for (int64_t until = now_ms() + SOON_MS; now_ms() < until; pause_ms(10)) {
+	for (int64_t until = deadline_ms(SOON_MS); now_ms() < until; pause_ms(10)) {
 		if (env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1") == COUNT)
 			break;
 		env_sql(&e, "TRUNCATE TABLE small");

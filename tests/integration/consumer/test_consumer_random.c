@@ -200,7 +200,7 @@ static int64_t ended(const arrived *in_parking)
 /* Without further faults, all messages must finish. False: they do not. */
 static bool calm(fleet *f, arrived *in_parking)
 {
-	int64_t until = now_ms() + STALLED_MS;
+	int64_t until = deadline_ms(STALLED_MS);
 	tell("calm\n");
 	gate_set(&doors[0], true);
 	gate_set(&doors[1], true);

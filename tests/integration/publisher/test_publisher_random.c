@@ -326,9 +326,9 @@ static void take_leases(void)
 
 static void await_end(void)
 {
-	int64_t begin_ms = now_ms();
+	int64_t begin_ms = now_ms(), end_ms = deadline_ms(STALLED_MS);
 	bool ended = false;
-	while (!ended && m.wrong[0] == '\0' && now_ms() < begin_ms + STALLED_MS) {
+	while (!ended && m.wrong[0] == '\0' && now_ms() < end_ms) {
 		pause_ms(TICK_MS);
 		tick(now_ms() - begin_ms);
 		if (m.ticks % 30 == 0 && m.written < ROWS)

@@ -46,7 +46,7 @@ void consumer_open(env *e, const setup *s)
 	consumer_config(e, s);
 	if (!s->undeclared) {
 		char *output;
-		int64_t end_ms = now_ms() + 30000;
+		int64_t end_ms = deadline_ms(30000);
 		int status;
 		/* After a memory alarm, the broker writes out its log, and may answer a declaration too late. */
 		while ((status = dlx(e, &output, "declare", NULL)) != 0 && strstr(output, "timed out") != NULL &&

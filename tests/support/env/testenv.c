@@ -23,6 +23,11 @@ int64_t now_ms(void)
 	return relmq__now_ms();
 }
 
+int64_t deadline_ms(int64_t ms)
+{
+	return now_ms() + ms * RELMQ_TEST_SLOWER;
+}
+
 void pause_ms(int ms)
 {
 	(void) poll(NULL, 0, ms);

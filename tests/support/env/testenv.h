@@ -80,6 +80,7 @@ typedef struct proc {
 /** Start NAME from the build folder, e.g. "relmq-publisher", with --config of this env.
  *  `fail` is RELMQ_FAIL for it, or NULL. `args` (NULL-ended) may be NULL. */
 proc env_start(env *e, const char *name, const char *fail, char *const *args);
+/** With SIGSTOP, returns when all threads have stopped. They run on until one of them has taken the signal. */
 void proc_signal(const proc *p, int signal);
 /** Wait for the end, as long as EVENTUALLY does: exit status, or 128 + signal; fails the test on time-out. */
 int proc_wait(proc *p, int64_t ms);
@@ -120,15 +121,17 @@ void env_message_limit(int bytes);
 enum { MEMORY_IS_ITS_OWN = RELMQ_TEST_SLOWER == 1 };
 
 int64_t now_ms(void);
+/** The end of a wait of `ms` from now. A slow build gets several times as long (tests/CMakeLists.txt). */
+int64_t deadline_ms(int64_t ms);
 void pause_ms(int ms);
 /** A look at a condition may cost a query or a process, so the pause grows from 10 to 100 ms in a long wait. */
 void pause_in_wait(int64_t since_ms); /* only between two checks of a condition */
 
-/* Polls a condition until it holds, for at most `ms`. A slow build gets several times that (tests/CMakeLists.txt). */
+/* Polls a condition until it holds, at most until deadline_ms(ms). */
 #define EVENTUALLY(ms, condition)                                                 \
 	do {                                                                      \
 		int64_t since_ms_ = now_ms();                                     \
-		int64_t end_ms = since_ms_ + (int64_t) (ms) *RELMQ_TEST_SLOWER;   \
+		int64_t end_ms = deadline_ms(ms);                                 \
 		bool holds;                                                       \
 		while (!(holds = (condition)) && now_ms() < end_ms)               \
 			pause_in_wait(since_ms_);                                 \

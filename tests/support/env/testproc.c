@@ -13,7 +13,7 @@
 
 #include "support/env/testenv.h"
 
-enum { ARGS_MAX = 24, STACK_MS = 120000 };
+enum { ARGS_MAX = 24, STACK_MS = 120000, STOP_MS = 30000 };
 
 static struct {
 	proc *all;
@@ -83,10 +83,18 @@ proc env_start(env *e, const char *name, const char *fail, char *const *args)
 	return p;
 }
 
+static bool has_stopped_or_ended(const proc *p)
+{
+	siginfo_t info = { 0 };
+	return waitid(P_PID, (id_t) p->pid, &info, WSTOPPED | WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid != 0;
+}
+
 void proc_signal(const proc *p, int signal)
 {
 	cr_assert_gt(p->pid, 0);
 	(void) kill(p->pid, signal);
+	if (signal == SIGSTOP)
+		EVENTUALLY(STOP_MS, has_stopped_or_ended(p));
 }
 
 bool proc_running(proc *p)
@@ -98,7 +106,7 @@ bool proc_running(proc *p)
 int proc_wait(proc *p, int64_t ms)
 {
 	int status = 0;
-	int64_t end = now_ms() + ms * RELMQ_TEST_SLOWER;
+	int64_t end = deadline_ms(ms);
 	if (p->pid == 0)
 		return 0;
 	while (!reap(p, &status)) {
@@ -165,7 +173,7 @@ bool proc_said(const proc *p, const char *text)
 int env_run(env *e, char **output, const char *name, char *const *args)
 {
 	proc p = env_start(e, name, NULL, args);
-	int status = proc_wait(&p, 30000);
+	int status = proc_wait(&p, 90000); /* some commands move thousands of messages */
 	if (output != NULL)
 		*output = proc_log(&p);
 	return status;

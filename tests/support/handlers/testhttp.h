@@ -7,7 +7,7 @@
 #include "consumer/queue/handler.h"
 #include "support/fakes/fakeweb.h"
 
-enum { PATIENT_MS = 15000, MIB = 1 << 20 };
+enum { PATIENT_MS = 15000 * RELMQ_TEST_SLOWER, MIB = 1 << 20 };
 
 extern web server;
 extern relmq__consumer_queue queue;

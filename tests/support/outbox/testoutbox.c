@@ -140,7 +140,7 @@ void queue_sip(env *e, const char *queue, arrived *got)
 relmq__msg *queue_wait(env *e, const char *queue, int64_t ms)
 {
 	relmq__msg *msg = NULL;
-	for (int64_t end = now_ms() + ms * RELMQ_TEST_SLOWER; msg == NULL && now_ms() < end;) {
+	for (int64_t end = deadline_ms(ms); msg == NULL && now_ms() < end;) {
 		msg = env_get(e, queue);
 		if (msg == NULL)
 			pause_ms(10);

@@ -55,9 +55,11 @@ static inline answer problem_answer(env *on, const char *name, const char *subje
 
 static inline void problem_await(env *on, const char *name, const char *subject, answer wanted)
 {
-	int64_t end_ms = now_ms() + (int64_t) 30000 * RELMQ_TEST_SLOWER;
+	int64_t end_ms = deadline_ms(30000);
 	while (problem_answer(on, name, subject) != wanted) {
-		cr_assert(now_ms() < end_ms, "%s does not get the answer %d: %s", name, (int) wanted, problem_output);
+		/* The rule's own entry comes first, because Criterion cuts a long text. */
+		cr_assert(now_ms() < end_ms, "%s does not get the answer %d: %s%s", name, (int) wanted, problem_entry,
+		    problem_output);
 		pause_ms(100);
 	}
 }

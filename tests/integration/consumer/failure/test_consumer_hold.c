@@ -29,13 +29,13 @@ static int64_t waiting(void)
 	return env_number(&e, "SELECT COUNT(*) FROM message_deferred");
 }
 
-/* Names the row by its id, so that locks on other rows cause no wait. */
+/* Without the index a server may scan so small a table, and then waits for other rows or keeps them locked. */
+#define BY_ID "message_deferred FORCE INDEX (msg_id)"
+#define OF_ID " WHERE consumer = '%s' AND msg_id = '%s'"
+
 static void make_due(const char *id)
 {
-	env_sql(&e,
-	    "UPDATE message_deferred SET next_attempt_at = NOW(6) WHERE consumer = '%s'"
-	    " AND msg_id = '%s'",
-	    e.queue, id);
+	env_sql(&e, "UPDATE " BY_ID " SET next_attempt_at = NOW(6)" OF_ID, e.queue, id);
 }
 
 /* Messages 1, 2, ... of key "k", each with its instruction for the handler; "" is none. */
@@ -324,11 +324,10 @@ Test(consumer_hold, locked_rows_keep_no_other_list)
 	EVENTUALLY(15000, hold_reached(&refused));
 	env_session(&e, &person);
 	cr_assert_eq(relmq__db_runf(&person, NULL, &err, "START TRANSACTION"), RELMQ_OK);
-	cr_assert_eq(relmq__db_runf(&person, NULL, &err,
-	                 "DELETE FROM message_deferred WHERE consumer = '%s'"
-	                 " AND msg_id IN ('slow', 'm-000003')",
-	                 e.queue),
-	    RELMQ_OK, "%s", err.text);
+	for (int i = 0; i < 2; i++)
+		cr_assert_eq(relmq__db_runf(&person, NULL, &err, "DELETE message_deferred FROM " BY_ID OF_ID, e.queue,
+		                 i == 0 ? "slow" : "m-000003"),
+		    RELMQ_OK, "%s", err.text);
 	make_due("m-000001");
 	EVENTUALLY(7000, effects(&e) == 2);
 	for (int i = 1; i <= 5; i++) {

@@ -78,7 +78,7 @@ static relmq_verdict write_and_ignore(relmq_delivery *d, MYSQL *tx, void *arg)
 static void *stop_after_all(void *arg)
 {
 	relmq_consumer_stats now = RELMQ_CONSUMER_STATS_INIT;
-	for (int64_t until = now_ms() + 20000; now.effects < TOGETHER && now_ms() < until;) {
+	for (int64_t until = deadline_ms(20000); now.effects < TOGETHER && now_ms() < until;) {
 		pause_ms(5);
 		relmq_consumer_stats_get(consumer, &now);
 	}

@@ -11,7 +11,7 @@
 #include "support/consumer/testconsumer.h"
 #include "support/fakes/testgate.h"
 
-enum { MOST = 100, SOON_MS = 40000 };
+enum { MOST = 100, SOON_MS = 40000, HOUR_MS = 3600000 };
 
 #define ADD_EFFECT "INSERT INTO effects (id, `key`, attempt) VALUES (:msg_id, :business_key, :attempt)"
 
@@ -24,6 +24,7 @@ static atomic_bool draining;
 static relmq__consumer_queue queue_settings = { .queue = "orders" };
 static relmq__work_queue sql_queue = { .settings = &queue_settings }, c_queue = { .settings = &queue_settings };
 static relmq__transaction t = { .db = &db, .batch_time_ms = 60000, .draining = &draining, .handler_time = &times };
+static const relmq__handler_ops *sql_ops;
 static int numbered;
 
 static relmq_verdict try_two_statements(relmq_delivery *d, MYSQL *tx, void *arg)
@@ -33,6 +34,24 @@ static relmq_verdict try_two_statements(relmq_delivery *d, MYSQL *tx, void *arg)
 	cr_expect_neq(mysql_query(tx, "DO 1; DO 2"), 0);
 	cr_expect_eq(mysql_errno(tx), 1064);
 	return RELMQ_DONE;
+}
+
+/* A worker ends a round trip after 200 ms to check for a stop. The counts must not depend on the machine's speed. */
+static relmq_verdict run_without_time_limit(
+    relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *tx, relmq__buf *scratch, int64_t until_ms)
+{
+	return sql_ops->run_batch(h, ds, n, ran, tx, scratch, until_ms + HOUR_MS);
+}
+
+static void open_sql_handler(const relmq__handler_settings *s)
+{
+	static relmq__handler_ops ops;
+	relmq_error err;
+	cr_assert_eq(relmq__handler_sql_open(&sql_queue.handler, s, &err), RELMQ_OK, "%s", err.text);
+	sql_ops = sql_queue.handler->ops;
+	ops = *sql_ops;
+	ops.run_batch = run_without_time_limit;
+	sql_queue.handler->ops = &ops;
 }
 
 static void open_transaction(void)
@@ -47,7 +66,7 @@ static void open_transaction(void)
 	far = e.settings.mysql;
 	far.port = proxy.port;
 	cr_assert_eq(relmq__db_open(&db, &far, 5, &err), RELMQ_OK, "%s", err.text);
-	cr_assert_eq(relmq__handler_sql_open(&sql_queue.handler, &s, &err), RELMQ_OK, "%s", err.text);
+	open_sql_handler(&s);
 	cr_assert_eq(relmq__handler_callback_open(&c_queue.handler, try_two_statements, NULL, NULL, &err), RELMQ_OK);
 }
 
@@ -93,12 +112,15 @@ static int trips_once(relmq__work_queue *queue, size_t n)
 	return proxy.trips - before;
 }
 
-/* Types and read_only are asked for once a second, so a try may take more. */
+/* Types and read_only are asked for once a second, so a try may take more. A batch may itself take a second,
+ * so a single message goes first and asks what is due. */
 static void expect_trips(relmq__work_queue *queue, size_t n, int expected)
 {
 	int trips = trips_once(queue, n);
-	for (int i = 0; i < 20 && trips > expected; i++)
+	for (int i = 0; i < 20 && trips > expected; i++) {
+		(void) trips_once(queue, 1);
 		trips = trips_once(queue, n);
+	}
 	cr_expect_eq(trips, expected, "%zu messages take %d", n, trips);
 }
 
@@ -143,7 +165,7 @@ Test(transaction_trips, are_three_for_a_procedure_too)
 	const relmq__handler_settings s = { .statements = &call, .statement_count = 1 };
 	env_sql(&e, "CREATE PROCEDURE take (m VARBINARY(99)) INSERT INTO effects (id) VALUES (m)");
 	relmq__handler_close(sql_queue.handler);
-	cr_assert_eq(relmq__handler_sql_open(&sql_queue.handler, &s, NULL), RELMQ_OK);
+	open_sql_handler(&s);
 	expect_trips(&sql_queue, 1, 3);
 	expect_trips(&sql_queue, 10, 3);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1"), numbered);

@@ -59,7 +59,9 @@ class Shop(Case):
                  + ",".join(f"('orders', '{n}', 'k{n % keys}', '{body}')" for n in ids))
 
     def all_arrive(self):
-        """Each message takes effect once, and each key in order."""
+        """Each message takes effect once, and each key in order. The deadline is for progress, not for speed."""
+        for count in range(200, self.written, 200):
+            self.until_sql(f"SELECT LEAST(COUNT(*), {count}) FROM effects", str(count))
         self.until(lambda: self.number("SELECT COUNT(DISTINCT id) FROM effects"), self.written)
         self.assertEqual(self.number("SELECT COUNT(*) FROM effects"), self.written)
         self.assertEqual(self.number("SELECT COUNT(*) FROM (SELECT id + 0 < LAG(id + 0) OVER (PARTITION BY `key`"

@@ -101,7 +101,7 @@ Test(relays, other_sessions_hold_locks_for_longer_than_the_lock_wait)
 	outbox_fill(&e, e.queue, 50, 2450, 100);
 	bool waited = false;
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 2500);
-	for (int64_t end = now_ms() + SOON_MS; !waited && now_ms() < end; pause_ms(10))
+	for (int64_t end = deadline_ms(SOON_MS); !waited && now_ms() < end; pause_ms(10))
 		for (int i = 0; i < RELAYS; i++)
 			waited = waited || proc_said(&relays[i], "error 1205");
 	cr_expect(waited, "no relay met the lock");

@@ -159,7 +159,8 @@ static void end(void)
 	for (int i = 0; i < RELAYS; i++)
 		wake(&relays[i]);
 	bind_late(true);
-	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
+	for (int eighths = 7; eighths >= 0; eighths--) /* the deadline is for progress, not for the machine's speed */
+		EVENTUALLY(SOON_MS, outbox_rows(&e) <= ROWS / 8 * eighths);
 	for (int i = 0; i < RELAYS; i++) {
 		/* a relay that has only just been started may not listen to signals yet */
 		EVENTUALLY(SOON_MS, proc_said(&relays[i].p, "connected"));

@@ -218,7 +218,7 @@ Test(breaker, a_full_queue)
 	int64_t then = nacked();
 	EVENTUALLY(SOON_MS, nacked() > then + 10);
 	cr_expect_leq(attempts_charged(), charged + AFTER);
-	int64_t end = now_ms() + 60000;
+	int64_t end = deadline_ms(60000);
 	while (outbox_rows(&e) > 0 || env_ready(&e, down) > 0) {
 		cr_assert_lt(now_ms(), end, "%zu have arrived", got.count);
 		queue_sip(&e, down, &got);

@@ -292,7 +292,7 @@ Test(refused, what_is_too_large_for_the_broker_is_tried_once)
 	outbox_fill(&e, e.queue, 10, 10, 0);
 	env_message_limit(100000);
 	relay = relay_start(&e, NULL);
-	for (int64_t end = now_ms() + SOON_MS; outbox_rows(&e) > 1 && now_ms() < end;)
+	for (int64_t end = deadline_ms(SOON_MS); outbox_rows(&e) > 1 && now_ms() < end;)
 		pause_ms(10);
 	env_message_limit(0); /* before any assertion: later tests need the usual limit */
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 1 && in_state(3) == 1);
@@ -312,7 +312,7 @@ Test(refused, a_permission_that_is_missing_is_an_outage_and_charges_nothing)
 	cr_assert_eq(env_ctl("set_permissions relmq \".*\" \"^$\" \".*\""), 0);
 	outbox_fill(&e, e.queue, 0, 100, 10);
 	relay = relay_start(&e, NULL);
-	int64_t end = now_ms() + SOON_MS;
+	int64_t end = deadline_ms(SOON_MS);
 	while (!proc_said(&relay, refused) && now_ms() < end)
 		pause_ms(10);
 	end = now_ms() + 1000; /* several attempts, with backoff */
@@ -400,7 +400,7 @@ Test(refused, a_fan_out_of_which_one_queue_is_full)
 		    n, exchange, n);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, in_state(2) > 0);
-	for (int64_t end = now_ms() + 30000; outbox_rows(&e) > 0; pause_ms(10)) {
+	for (int64_t end = deadline_ms(30000); outbox_rows(&e) > 0; pause_ms(10)) {
 		cr_assert_lt(now_ms(), end);
 		queue_sip(&e, full_queue, &full);
 	}

@@ -4,7 +4,7 @@ import json
 import secrets
 
 from tests.integration.relayed import Relayed
-from tests.rig import manage
+from tests.rig import SOON_S, manage
 from tests.support import manual
 
 GUIDE = "docs/guides/CHECKS.md"
@@ -76,7 +76,8 @@ class Points(Relayed):
         return {"checks": [self.check | {"grace": "0s"}]}
 
     def reconcile(self, *flags, status=1, fail=""):
-        return self.call("relmq", "reconcile", *flags, config=self.checks(), status=status, fail=fail)
+        return self.call("relmq", "reconcile", *flags, config=self.checks(), status=status, fail=fail,
+                         timeout=3 * SOON_S)  # one test writes hundreds of repairs
 
     def repair(self, **expected):
         said = self.reconcile(*YES, "--json")
