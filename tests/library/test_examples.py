@@ -62,7 +62,7 @@ class Run(Case):
         stored = "SELECT COUNT(*) FROM orders; SELECT payload FROM message_outbox"
 
         self.assertEqual(self.call(*order), "")
-        self.assertEqual(self.sql(stored), '1\n{"item":"book"}')
+        self.assertEqual(self.sql(stored), '1\n{"item":"book"}')  # written once
 
         # This error ends only the add's own statement, so a COMMIT would store the order without its message.
         self.sql("CREATE TRIGGER refuses BEFORE INSERT ON message_outbox FOR EACH ROW"

@@ -118,7 +118,7 @@ class Commands(OldAndNew):
                  """ VALUES ('work', 'a', 'a', 'placed', '{"old": 1}', '"reject"')""")
         self.send("nowhere", "failed")
         aged = (OLD / "relmq-dlx", "export", "--older", "1ms")  # an age is whole seconds
-        self.until(lambda: len(self.output(*aged).splitlines()), 1)
+        self.until(lambda: len(self.output(*aged).splitlines()), 1)  # it is parked
         self.until_sql("SELECT GROUP_CONCAT(status) FROM message_outbox", 2)
         self.stop(*running)
         self.send("work", "pending")

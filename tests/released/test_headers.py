@@ -57,4 +57,4 @@ class Headers(OldAndNew):
         self.migrate(OLD)
         self.call(OLD / "relmq-dlx", "declare")
         self.send("work", "a")
-        self.assertEqual(self.output("./embedded"), "a placed\n1 1\n")
+        self.assertEqual(self.output("./embedded"), "a placed\n1 1\n")  # handled once

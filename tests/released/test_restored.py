@@ -18,9 +18,9 @@ class Restored(OldAndNew):
         for name, library in (("old", OLD), ("new", NEW)):
             self.env["LD_LIBRARY_PATH"] = str(library)
             self.send("work", f"{name}-retried")
-            self.assertEqual(self.output("./options", "100", "50ms,50ms", "1"), "1 0 0\n", name)
+            self.assertEqual(self.output("./options", "100", "50ms,50ms", "1"), "1 0 0\n", name)  # handled once
             self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES " + ",".join(["('work', '')"] * 2000))
-            self.assertEqual(self.output("./options", "1", "50ms", "2000"), "2000 0 1\n", name)
+            self.assertEqual(self.output("./options", "1", "50ms", "2000"), "2000 0 1\n", name)  # each once
 
     def test_no_retry_tiers(self):
         """The release could do without them only under an account that may declare nothing; otherwise it crashed."""
@@ -30,7 +30,7 @@ class Restored(OldAndNew):
             self.env["LD_LIBRARY_PATH"] = str(library)
             manage("PUT", f"permissions/{self.name}/{ENV['RELMQ_AMQP_USER']}", ALL_RIGHTS | {"configure": declarable})
             self.send("work", str(n))
-            self.assertEqual(self.output("./options", "1", "", "1"), "0 1 0\n", n)
+            self.assertEqual(self.output("./options", "1", "", "1"), "0 1 0\n", n)  # not lost
 
     def test_a_required_change_guards_a_table_without_transactions(self):
         self.sql("CREATE TABLE stock (n INT PRIMARY KEY); CREATE TABLE journal (id SERIAL PRIMARY KEY) ENGINE = MyISAM")

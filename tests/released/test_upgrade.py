@@ -29,7 +29,7 @@ class Stored(OldAndNew):
         self.until_sql("SELECT COUNT(*) FROM message_deferred", 2)
         self.send("work", "in-tier", '"retry"')
         peek = {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}
-        self.until(lambda: len(manage("POST", f"queues/{self.name}/work.retry.3s/get", peek)), 1)
+        self.until(lambda: len(manage("POST", f"queues/{self.name}/work.retry.3s/get", peek)), 1)  # not lost
         self.send("work", "begun", '"hang"')
         self.until_sql("SELECT state FROM message_inbox WHERE msg_id = 'begun'", 2)
         consumer.kill()

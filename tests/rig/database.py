@@ -27,18 +27,21 @@ class Session(pymysql.connections.Connection):
         if self.open:
             self.close()
 
-    def rows(self, script, *values):
+    def _results(self, script, values):
         with self.cursor() as cursor:
             cursor.execute(script, values or None)
-            rows = list(cursor.fetchall())
+            results = list(cursor.fetchall())
             while cursor.nextset():
-                rows += cursor.fetchall()
-        return rows
+                results += cursor.fetchall()
+        return results
+
+    def rows(self, script, *values):
+        return self._results(script, values)
 
     def sql(self, script, *values):
         with mock.patch.multiple(self, decoders={}, use_unicode=False):  # the server's own spelling of each value
-            rows = self.rows(script, *values)
-        lines = b"\n".join(b" ".join(b"NULL" if cell is None else cell for cell in row) for row in rows)
+            results = self._results(script, values)
+        lines = b"\n".join(b" ".join(b"NULL" if cell is None else cell for cell in row) for row in results)
         return lines.decode("utf-8", "backslashreplace").strip()
 
     def number(self, query, *values):

@@ -34,13 +34,13 @@ def run(*command, status=0, input=None, timeout=SOON_S, **options):
         streams["stdin"] = subprocess.DEVNULL
     else:
         streams["input"] = input.encode("utf-8", "surrogateescape") if isinstance(input, str) else input
-    done = subprocess.run(command, timeout=timeout, check=False, **streams | options)
-    done.stdout, done.stderr = text(done.stdout), text(done.stderr)
-    expect_no_crash(command[0], done.returncode, done.stdout + done.stderr)
-    if done.returncode not in (status if isinstance(status, tuple) else (status,)):
-        raise AssertionError(f"{' '.join(map(str, command))} ended with {done.returncode}, not {status}:\n"
-                             f"{done.stdout[-4000:]}{done.stderr[-4000:]}")
-    return done
+    ended = subprocess.run(command, timeout=timeout, check=False, **streams | options)
+    ended.stdout, ended.stderr = text(ended.stdout), text(ended.stderr)
+    expect_no_crash(command[0], ended.returncode, ended.stdout + ended.stderr)
+    if ended.returncode not in (status if isinstance(status, tuple) else (status,)):
+        raise AssertionError(f"{' '.join(map(str, command))} ended with {ended.returncode}, not {status}:\n"
+                             f"{ended.stdout[-4000:]}{ended.stderr[-4000:]}")
+    return ended
 
 
 class Process(subprocess.Popen):

@@ -332,7 +332,7 @@ Test(batches, an_undo_that_waits_or_is_refused_holds_back_only_its_key_and_claim
 	add("plain-behind", NULL)->key.order = old->key.order;
 	cr_expect(admit() == 1 && ds[0] == plain);
 	cr_expect(waits->state == RELMQ__DELIVERY_OPEN && waits->not_before_ms > 0);
-	cr_expect(old->state == RELMQ__DELIVERY_REJECT && behind->state == RELMQ__DELIVERY_OPEN);
+	cr_expect(old->state == RELMQ__DELIVERY_REJECT && behind->state == RELMQ__DELIVERY_OPEN); /* not overtaken */
 	expect_text("SELECT GROUP_CONCAT(msg_id, ' ', state) FROM message_inbox", "leased/order/stock 2");
 }
 

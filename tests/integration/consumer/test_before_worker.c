@@ -157,6 +157,7 @@ Test(receiver, a_delivery_during_a_recall_follows_the_recalled_one)
 	relmq__receiver_collect(&receiver);
 	for (const char *const *id = (const char *[]){ "a1", "a2", NULL }; *id != NULL; id++) {
 		relmq_delivery *d = relmq__queue_pop(engine.mailboxes.to_router);
+		/* in order */
 		cr_assert(d != NULL && strcmp(relmq_delivery_id(d), *id) == 0, "the router lacks %s", *id);
 		relmq__mailboxes_free_delivery(&engine.mailboxes, d);
 	}

@@ -89,7 +89,7 @@ static void reads_the_same_in_a_retry_and_a_replay(const char *keys)
 	relay = env_start(&e, "relmq-publisher", NULL, NULL);
 	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1);
 	cr_assert_eq(dlx(&e, &output, "replay", "--yes", NULL), 0, "%s", output);
-	EVENTUALLY(SOON, reads == 3);
+	EVENTUALLY(SOON, reads == 3); /* no call is lost */
 	free(output);
 }
 
@@ -128,7 +128,7 @@ Test(consumer_handlers, a_delay_chooses_the_tier)
 	put_delay("9223372036854775807");
 	start("200ms,1s,1h", "\"max_attempts\":2", ask_for_delay, NULL);
 	EVENTUALLY(SOON, env_ready(&e, tier(&e, "1h")) == 2 && env_ready(&e, parked(&e)) == 1);
-	EVENTUALLY(SOON, (relmq_consumer_stats_get(consumer, &stats), stats.retried == 3));
+	EVENTUALLY(SOON, (relmq_consumer_stats_get(consumer, &stats), stats.retried == 3)); /* no retry is lost */
 	cr_expect(stats.retried_by_tier[0] == 1 && stats.retried_by_tier[1] == 0);
 	/* The record has the tier's time, and not the handler's. */
 	EVENTUALLY(SOON,

@@ -238,6 +238,7 @@ static void check(bool is_true, const char *what, const char *id)
 {
 	if (!is_true)
 		(void) fflush(trace);
+	/* Fails if a message was lost, doubled or reordered. */
 	cr_assert(is_true, "seed %u, %s: %s %s\n%s", seed, holds ? "hold_key" : "pass", id, what, story);
 }
 

@@ -45,7 +45,7 @@ Test(worker_errors, without_a_broker_an_undo_that_cannot_be_parked_is_answered_o
 	admin_sql(&e, "DROP TRIGGER refuses");
 	expect_end("FORWARDED", "parked=s/order/undo answers=undo-failed");
 	int64_t answers = env_number(&e, "SELECT COUNT(*) FROM message_outbox");
-	cr_expect_eq(answers, 1, "%lld answers", (long long) answers);
+	cr_expect_eq(answers, 1, "%lld answers", (long long) answers); /* not doubled */
 }
 
 Test(worker_errors, a_call_whose_retry_cannot_be_recorded_delays_no_other_ack)

@@ -153,7 +153,7 @@ Test(dlx, a_thousand_are_listed_and_kept)
 	}
 	for (const char *at = output; (at = strstr(at, "m-")) != NULL; at++)
 		lines++;
-	cr_assert_eq(lines, 1000);
+	cr_assert_eq(lines, 1000); /* each once */
 	arrived got = { 0 };
 	queue_take(&e, parked(&e), &got);
 	arrived_check(&got, 1, 1000, 1, 1);

@@ -75,13 +75,13 @@ Test(dlx_api, each_has_its_fate)
 	unsigned asked = 0;
 	put_numbered(&e, parked(&e), 1, 8, 5, NULL);
 	relmq_dlx_counts n = each(by_number, &asked);
-	cr_expect_eq(asked, 8);
+	cr_expect_eq(asked, 8); /* each once */
 	cr_expect(n.there == 8 && n.seen == 8 && n.replayed == 3 && n.dropped == 3);
 	cr_expect_str_eq(ids_in(e.queue), "m-000001 m-000004 m-000007 ");
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 2);
 	asked = 0;
 	n = each(by_number, &asked);
-	cr_expect(asked == 2 && n.there == 2, "what was kept is asked about again");
+	cr_expect(asked == 2 && n.there == 2, "what was kept is asked about again"); /* none is lost */
 	cr_expect_str_eq(ids_in(parked(&e)), "m-000003 m-000006 ");
 }
 
@@ -277,7 +277,7 @@ Test(dlx_api, example)
 	cr_assert_not_null(dropped);
 	cr_assert_not_null(fgets(line, sizeof(line), dropped));
 	(void) fclose(dropped);
-	cr_expect_str_eq(line, "stale stale\n");
+	cr_expect_str_eq(line, "stale stale\n"); /* not lost */
 	cr_expect_str_eq(ids_in(e.queue), "again ");
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 2);
 	cr_expect_str_eq(ids_in(parked(&e)), "young other ");

@@ -50,7 +50,7 @@ static void check_file(const char *path, const char *text)
 	proc file = { 0, "" };
 	(void) snprintf(file.log, sizeof(file.log), "%s", path);
 	char *found = proc_log(&file);
-	cr_expect_str_eq(found, text);
+	cr_expect_str_eq(found, text); /* each once, in order */
 	free(found);
 }
 
@@ -95,7 +95,7 @@ Test(dlx_export, comes_back_as_it_was)
 	for (int i = 0; i < 2; i++) { /* the broker's delivery count is left out */
 		check_parked(3);
 		RUN(0, "export");
-		cr_expect_str_eq(output, lines);
+		cr_expect_str_eq(output, lines); /* each once, in order */
 	}
 	RUN(0, "export", "--save", files[1]);
 	cr_expect(printed("3 of 3 parked message(s) exported to "), "%s", output);
@@ -125,7 +125,7 @@ Test(dlx_export, what_the_broker_has_parked)
 	RUN(0, "import", "--yes", files[0]);
 	check_parked(1);
 	RUN(0, "export");
-	cr_expect_str_eq(output, before);
+	cr_expect_str_eq(output, before); /* nothing is lost */
 	free(before);
 }
 
@@ -284,7 +284,7 @@ Test(dlx_export, export_is_killed)
 	cr_expect_neq(access(files[0], F_OK), 0, "half a file has the name");
 	check_parked(50);
 	RUN(0, "export", "--save", files[0]);
-	cr_expect(printed("50 of 50"), "%s", output);
+	cr_expect(printed("50 of 50"), "%s", output); /* none is lost */
 }
 
 /* --- size -------------------------------------------------------------------------------------- */
@@ -300,7 +300,7 @@ Test(dlx_export, memory_is_bounded)
 	cr_assert_eq(fclose(f), 0);
 	RUN(0, "import", "--yes", files[0]);
 	(void) snprintf(words, sizeof(words), "%d message(s) imported", MANY);
-	cr_expect(printed(words), "%s", output);
+	cr_expect(printed(words), "%s", output); /* none is lost */
 	check_parked(MANY);
 	RUN(0, "export", "--save", files[1]);
 	(void) snprintf(words, sizeof(words), "%d of %d", MANY, MANY);

@@ -162,7 +162,7 @@ Test(dlx_list, a_table_or_lines_of_json)
 	COMMAND(0, "list", (char *) "--key=anna");
 	cr_expect(printed("\n1 of 2 parked message(s)\n"), "%s", output);
 	COMMAND(0, "list", (char *) "--json");
-	cr_expect_eq(lines(), 2, "%s", output);
+	cr_expect_eq(lines(), 2, "%s", output); /* each once */
 	cr_expect(printed("{\"id\":\"0192f3ab-9c00-7000-8000-000000000001-and-more\",\"key\":\"anna\","
 	                  "\"type\":\"order\",\"queue\":\""));
 	cr_expect(printed("\",\"exchange\":null,\"routing_key\":null,\"attempts\":1,\"age_s\":null,"

@@ -127,7 +127,7 @@ Test(replay, to_another_queue_or_exchange)
 	RUN(0, "replay", "--yes", "--to", to, "m-000001");
 	int64_t there = env_ready(&e, other);
 	env_delete_queue(&e, other);
-	cr_expect_eq(there, 1);
+	cr_expect_eq(there, 1); /* it arrived once */
 	bind_exchange("late");
 	(void) snprintf(to, sizeof(to), "exchange:%s", exchange);
 	RUN(1, "replay", "--yes", "--to", to);

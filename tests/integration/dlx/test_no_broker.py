@@ -36,7 +36,7 @@ class Commands(Rows, NoBroker):
         before = self.sql("CHECKSUM TABLE message_parked")
         self.assertRegex(self.dlx("list"), r"(?s)\na +k .*\nb +k .*\nc +other .*no stock\n3 parked message\(s\)\n$")
         self.assertEqual([json.loads(line)["id"] for line in self.dlx("list", "--json", config=TWO).splitlines()],
-                         list("abcm"))
+                         list("abcm"))  # in order
         self.assertIn("1 of 4 parked", self.dlx("list", "--limit", "1", config=TWO))
         self.assertRegex(self.dlx("list", "--by", "reason"), r"(?s)2 .*timeout.*1 .*no stock")
         self.assertRegex(self.dlx("show", "c"), r"parked in +row \d+ of message_parked\npublished to +exchange shop")
@@ -125,7 +125,7 @@ class Commands(Rows, NoBroker):
         self.assertIn("700 message(s) would be imported", self.dlx("import", saved))
         self.dlx("import", "--yes", self.new_file(exported[:exported.index("\n")]))
         self.assertIn("699 message(s) imported, 1 were parked already", self.dlx("import", "--yes", saved))
-        self.assertEqual(self.dlx("export").replace('"delivery_mode":2', ""), exported)
+        self.assertEqual(self.dlx("export").replace('"delivery_mode":2', ""), exported)  # nothing is lost
 
     def test_import_leaves_out_only_a_message_that_is_too_large(self):
         large = "x" * (self.number("SELECT @@max_allowed_packet") // 2)

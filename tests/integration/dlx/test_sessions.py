@@ -24,7 +24,7 @@ class Sessions(Parking):
         self.assertEqual(self.take(), [b"a", b"b", b"a", b"c", b"c", b"d"])
         self.dlx("drop", "--all", "--yes", "3", "--save", self.folder / "dropped", fail=SHORT)
         self.assertEqual([json.loads(line)["body"] for line in (self.folder / "dropped").read_text().splitlines()],
-                         ["b", "b", "c"])
+                         ["b", "b", "c"])  # none is lost
         self.assertEqual(self.take("orders.parked"), [])
 
     def test_sessions_that_the_broker_ends(self):

@@ -49,7 +49,7 @@ class Transfer(Case):
             self.still_queued("a")
         self.publish("without an id")
         self.retire()
-        self.assertEqual(self.get("sales"), ["a", "without an id"])
+        self.assertEqual(self.get("sales"), ["a", "without an id"])  # each once
 
     def test_a_message_stays_if_the_connection_ends_before_its_delivery(self):
         def accept_and_cut(link):
@@ -60,7 +60,7 @@ class Transfer(Case):
         self.broker.at("basic.consume", accept_and_cut)
         self.retire(status=1)
         self.still_queued("a")
-        self.assertEqual(self.get("sales"), [])
+        self.assertEqual(self.get("sales"), [])  # no copy
 
     def test_a_message_is_not_lost_whichever_connection_or_count_fails(self):
         self.publish("a")

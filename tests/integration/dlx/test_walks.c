@@ -170,7 +170,7 @@ static uint64_t fetch_last_block(void)
 	relmq__msg *m;
 	uint64_t tag;
 	cr_assert_eq(relmq__parking_next(&session, &m, &tag, &err), RELMQ_OK, "%s", err.text);
-	cr_assert_not_null(m);
+	cr_assert_not_null(m); /* not lost */
 	relmq__msg_free(m);
 	fetcher(&session)->blocks += 1000;
 	return tag;

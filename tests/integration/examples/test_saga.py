@@ -8,4 +8,4 @@ from tests.rig import SOURCE, run
 
 class Saga(unittest.TestCase):
     def test_the_example_passes(self):
-        run(sys.executable, "-B", "-m", "examples.saga.run", cwd=SOURCE, timeout=590)
+        run(sys.executable, "-B", "-m", "examples.saga.run", cwd=SOURCE, timeout=590)  # it checks the effects

@@ -95,7 +95,7 @@ Test(http_handler, each_message_once_and_in_the_order_of_its_key)
 		const web_request *r = web_request_at(&server, i);
 		int number;
 		cr_assert_eq(sscanf(web_header(r, "X-Relmq-Id"), "m-%d", &number), 1);
-		cr_expect_gt(number, last[number % KEYS], "%d after %d", number, last[number % KEYS]);
+		cr_expect_gt(number, last[number % KEYS], "%d after %d", number, last[number % KEYS]); /* in order */
 		last[number % KEYS] = number;
 	}
 }

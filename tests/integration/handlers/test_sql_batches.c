@@ -77,7 +77,7 @@ static void expect_batch_equals_singles(size_t count, size_t padding, size_t sta
 	create_batch_table();
 	cr_expect_eq(handle_batch(h, ds, count, &steps), RELMQ_DONE);
 	table_checksum(together, sizeof(together));
-	cr_expect_str_eq(together, singly);
+	cr_expect_str_eq(together, singly); /* the same effects */
 	cr_expect_eq(steps, statements);
 	for (size_t i = 0; i < count; i++)
 		relmq__delivery_free(ds[i]);

@@ -89,14 +89,14 @@ class Databases(Case):
         self.as_shop("INSERT INTO orders VALUES (901)")
         self.assertIn("1 missing", self.call("relmq", "reconcile", "--repair", "--yes", config=self.sections, status=1))
         self.until_shipped(901)
-        self.call("relmq", "reconcile", config=self.sections)
+        self.call("relmq", "reconcile", config=self.sections)  # nothing is lost
 
     def test_a_handler_claims_by_name_and_through_a_view(self):
         claim = re.search(r"(?m)^INSERT INTO message_inbox .*", manual.section(*CLAIM))[0]
         claim = claim.replace("?, ?", "'web', 'm'") + "; SELECT ROW_COUNT()"
         self.assertEqual(self.as_shop(claim.replace("INTO ", f"INTO {self.name}.")), "1")
         self.sql(self.views)
-        self.assertEqual([self.as_shop(claim), self.as_shop(claim.replace("'m'", "'n'"))], ["2", "1"])
+        self.assertEqual([self.as_shop(claim), self.as_shop(claim.replace("'m'", "'n'"))], ["2", "1"])  # only once
         self.order(4, table="message_outbox")
         self.until_shipped(4)
 

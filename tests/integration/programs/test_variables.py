@@ -36,9 +36,9 @@ class Variables(Relayed):
 
     def attempt(self, variables, *command, status=0):
         with self.only_urls():
-            done = self.capture(*command, env=variables, status=status)
-        self.assertNotIn("s3cr", done.stdout + done.stderr)
-        return done
+            ended = self.capture(*command, env=variables, status=status)
+        self.assertNotIn("s3cr", ended.stdout + ended.stderr)
+        return ended
 
     def daemon(self, variables, program):
         with self.only_urls():

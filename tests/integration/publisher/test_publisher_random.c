@@ -395,6 +395,7 @@ static void run_seed(unsigned seed, unsigned steps, bool pipelined)
 	(void) fclose(m.story);
 	if (getenv("RELMQ_STORY") != NULL)
 		(void) fprintf(stderr, "seed %u\n%s", seed, m.trace);
+	/* Fails if a message was lost, doubled or reordered. */
 	cr_assert(m.wrong[0] == '\0', "seed %u, %u publishes: %s\n%s", seed, m.published, m.wrong, m.trace);
 	free(m.trace);
 	cr_assert_eq(code, RELMQ_OK, "seed %u: %s", seed, relay_error.text);

@@ -102,7 +102,7 @@ Test(values, large_bodies_among_small_ones)
 	cr_expect_eq(received.count, 2 * PAIRS);
 	for (size_t i = 0; i < received.count; i++)
 		large += received.msgs[i]->body.len == LARGE;
-	cr_expect_eq(large, PAIRS);
+	cr_expect_eq(large, PAIRS); /* each once */
 	arrived_free(&received);
 }
 

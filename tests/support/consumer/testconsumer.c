@@ -93,7 +93,7 @@ void consumer_consumes(proc *p)
 	while (!proc_said(p, line) && now_ms() < since_ms + (int64_t) START_MS * RELMQ_TEST_SLOWER)
 		pause_in_wait(since_ms);
 	cr_assert(proc_said(p, line), "the consumer did not begin within %d ms, and %s; its log:\n%s", START_MS,
-	    proc_running(p) ? "runs" : "has ended", proc_log(p));
+	    proc_running(p) ? "is running" : "has ended", proc_log(p));
 }
 
 int64_t consumer_total(const proc *p, const char *what)

@@ -182,9 +182,9 @@ int env_run(env *e, char **output, const char *name, char *const *args)
 void env_expect_line(env *e, const char *name, char *const *args, int status, const char *what)
 {
 	char *said;
-	int got = env_run(e, &said, name, args);
+	int ended = env_run(e, &said, name, args);
 	const char *end = strchr(said, '\n');
-	cr_expect_eq(got, status, "%s: exit status %d, said: %s", name, got, said);
+	cr_expect_eq(ended, status, "%s: exit status %d, said: %s", name, ended, said);
 	cr_expect(end != NULL && end[1] == '\0', "%s: not one line: %s", name, said);
 	cr_expect_not_null(strstr(said, what), "%s: no '%s' in: %s", name, what, said);
 	free(said);

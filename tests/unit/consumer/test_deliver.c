@@ -132,7 +132,7 @@ Test(deliver, steps_are_taken_by_name)
 	shop s = { .shipping = RELMQ_DONE };
 	relmq_msg m = message();
 	cr_expect_eq(relmq_test_deliver(on_order, &s, &m, 1, NULL, reason), RELMQ_DONE);
-	cr_expect_str_eq(s.log, "pay pay ship ");
+	cr_expect_str_eq(s.log, "pay pay ship "); /* no step is lost */
 	s = (shop){ .shipping = RELMQ_REJECT };
 	cr_expect_eq(relmq_test_deliver(on_order, &s, &m, 1, NULL, reason), RELMQ_REJECT);
 	cr_expect_str_eq(s.log, "pay pay ship ", "nothing is remembered");

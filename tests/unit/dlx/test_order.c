@@ -126,7 +126,7 @@ Test(order, in_as_few_pieces_as_there_can_be)
 	cr_assert(relmq__order_is_lost(&o));
 	cr_assert_eq(o.count, 3);
 	cr_expect(o.pieces[0].count == 6 && o.pieces[1].count == 4 && o.pieces[2].count == 1);
-	cr_expect(o.pieces[1].place < o.pieces[0].place && o.pieces[0].place < o.pieces[2].place);
+	cr_expect(o.pieces[1].place < o.pieces[0].place && o.pieces[0].place < o.pieces[2].place); /* their order */
 	relmq__order_free(&o);
 	cr_expect_not(relmq__order_is_lost(&o), "nothing was seen");
 }

@@ -79,7 +79,7 @@ static void replay(const char *id, char tag)
 static void tick(int64_t end_ms)
 {
 	struct pollfd fd = { .fd = relmq__conn_fd(&resend.sender.conn), .events = POLLIN };
-	cr_assert_lt(relmq__now_ms(), end_ms);
+	cr_assert_lt(relmq__now_ms(), end_ms); /* or a message is lost */
 	(void) poll(&fd, 1, 20);
 	resend.tended_ms = 0; /* the tick is due */
 	cr_assert_eq(relmq__resend_tick(&resend, &err), RELMQ_OK, "%s", err.text);

@@ -109,7 +109,7 @@ static inline relmq_code pump(int wait_ms, relmq_error *err)
 static inline void pump_well(int64_t deadline_ms, const char *what)
 {
 	relmq_error err;
-	cr_assert_lt(relmq__now_ms(), deadline_ms, "not soon: %s", what);
+	cr_assert_lt(relmq__now_ms(), deadline_ms, "not soon: %s", what); /* an outcome may be lost */
 	cr_assert_eq(pump(20, &err), RELMQ_OK, "%s", err.text);
 }
 

@@ -233,7 +233,7 @@ Test(sender, a_burst_has_the_bytes_and_the_order_of_single_messages)
 	cr_assert_eq(relmq__sender_flush(&s, &err), RELMQ_OK, "%s", err.text);
 	for (int i = 0; i < COUNT; i++) {
 		const fake_publish *p = came[i] = fake_next(&f, SOON_MS);
-		cr_assert_not_null(p, "%s did not come", items[i].id);
+		cr_assert_not_null(p, "%s did not come", items[i].id); /* not lost */
 		cr_assert_str_eq(p->id, items[i].id);
 		cr_expect_str_eq(p->routing_key, "q");
 		cr_assert_eq(p->body.len, items[i].item.body.len);

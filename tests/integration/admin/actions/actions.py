@@ -60,8 +60,8 @@ class Actions(Parking):
 
     def cut_short(self):
         """The sentence of the problem, or ""."""
-        done = self.capture("relmq", "status", "--problems", "action-cut-short", config=CONFIG, status=(0, 1))
-        return done.stdout + done.stderr if done.returncode == 1 else ""
+        ended = self.capture("relmq", "status", "--problems", "action-cut-short", config=CONFIG, status=(0, 1))
+        return ended.stdout + ended.stderr if ended.returncode == 1 else ""
 
     def account(self, *grants):
         """A configuration whose account has these rights."""

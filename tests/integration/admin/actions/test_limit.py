@@ -47,7 +47,7 @@ class Limit(Actions):
             "routing_key": "orders.parked", "properties": {"message_id": "dead", "headers": death}, "payload": "",
             "payload_encoding": "string"})
         before, _ = self.listed()
-        self.assertEqual((len(before), before[-1]), (71, ("dead", "maxlen: its queue was full")))
+        self.assertEqual((len(before), before[-1]), (71, ("dead", "maxlen: its queue was full")))  # none is lost
         warnings = [self.listed("--limit", "1")[1] for _ in range(LOOKS)]
         self.assertEqual(self.listed(), (before, ""))
         self.assertEqual(sum("71 message(s) were parked again" in warning for warning in warnings), 2, warnings)

@@ -90,10 +90,10 @@ class Adopting(Case):
 
     def problems(self):
         """The command of each problem of the database, by name and subject."""
-        done = self.capture("relmq", "status", "--problems", "--json", status=(0, 1))
-        self.said = str(json.loads(done.stdout)["problems"])
-        self.doubts = [doubt["name"] for doubt in json.loads(done.stdout)["not_known"]]
-        return {(found["name"], found["subject"]): found["command"] for found in json.loads(done.stdout)["problems"]
+        ended = self.capture("relmq", "status", "--problems", "--json", status=(0, 1))
+        self.said = str(json.loads(ended.stdout)["problems"])
+        self.doubts = [doubt["name"] for doubt in json.loads(ended.stdout)["not_known"]]
+        return {(found["name"], found["subject"]): found["command"] for found in json.loads(ended.stdout)["problems"]
                 if found["name"] in ("adoption-unfinished", "adoption-broken", "adoption-stalled", "rows-abandoned")}
 
 

@@ -20,8 +20,8 @@ class Triggers(Events):
                 self.sql(f"TRUNCATE {table}; INSERT INTO {table} (payload) VALUES ({payload})")
             first, second, third = (each.decode() for each in self.outbox("msg_id")[-3:])
             self.assertRegex(first, r"^events/1-\d+$")
-            self.assertNotEqual(first, second)
-            self.assertEqual(first, third)
+            self.assertNotEqual(first, second)  # or the second would be lost
+            self.assertEqual(first, third)  # or it would take effect twice
 
     def test_an_upsert_is_sent_unless_it_changes_nothing(self):
         for payload in (2, 2, 3):

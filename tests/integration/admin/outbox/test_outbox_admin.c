@@ -272,7 +272,7 @@ Test(outbox_admin, an_abandoned_row_that_is_retried_takes_its_turn)
 	cr_assert_eq(got.count, ROWS);
 	while (!bytes_are(got.msgs[place]->body, "m-000000"))
 		place++;
-	cr_expect(place > 0 && place <= READ_AHEAD + 1, "place %zu", place);
+	cr_expect(place > 0 && place <= READ_AHEAD + 1, "place %zu in the order", place);
 	for (int i = 1; i < ROWS; i++) { /* the other rows keep their order */
 		(void) snprintf(id, sizeof(id), "m-%06d", i);
 		cr_expect(bytes_are(got.msgs[(size_t) i - ((size_t) i <= place)]->body, id));

@@ -131,7 +131,7 @@ class Losses(Shop):
         self.send([1, 2])
         self.send([3], body="bad")
         self.consume_until("(SELECT 1 FROM effects UNION ALL SELECT 1 FROM message_failure) AS both_kinds", 3)
-        self.assertIn("0 of 3", self.relmq("resend"))
+        self.assertIn("0 of 3", self.relmq("resend"))  # none is lost
         self.send(range(10, 60))
         server = self.serve_actions()
         self.until_count("relmq_layout WHERE ready = 50 AND in_ladder = 1", 1)

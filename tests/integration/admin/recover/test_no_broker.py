@@ -96,7 +96,7 @@ class NoBroker(Shop):
         self.assertIn("s1", self.relmq("saga", "list", "--state", "running"))
         self.assertIn("ship", self.relmq("saga", "show", "s1"))
         self.relmq("saga", "undo", "s1")
-        self.until(lambda: "s1" in self.relmq("saga", "list", "--state", "undone"))
+        self.until(lambda: "s1" in self.relmq("saga", "list", "--state", "undone"))  # no step is lost
         self.assertEqual(self.effects(), [])
         self.stop(process)
 

@@ -32,9 +32,9 @@ class Fresh(Case):
         return name
 
     def relmq(self, *arguments, status=0, **env):
-        done = self.capture("relmq", *arguments, status=status, env=env, timeout=4 * SOON_S)
-        self.stderr = done.stderr
-        return done.stdout
+        ended = self.capture("relmq", *arguments, status=status, env=env, timeout=4 * SOON_S)
+        self.stderr = ended.stderr
+        return ended.stdout
 
     def setup(self, *arguments, **options):
         return self.relmq("setup", *arguments, **options)

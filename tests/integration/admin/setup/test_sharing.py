@@ -22,8 +22,8 @@ class Shared(Fresh):
         self.config["consumer"] = {"report_interval": "100ms", "queues": [self.entry]}
 
     def dlx(self, *arguments, status=0):
-        done = self.capture("relmq-dlx", *arguments, status=status)
-        return done.stdout + done.stderr
+        ended = self.capture("relmq-dlx", *arguments, status=status)
+        return ended.stdout + ended.stderr
 
     def daemon(self, *command):
         """The program has read its configuration when this returns."""
@@ -194,7 +194,7 @@ class Running(Shared):
     def test_a_dead_letter_of_a_partition_is_replayed_to_the_work_queue(self):
         self.dlx("declare")  # no policy
         self.publish(f"{self.queue}.p1", message_id="late", expiration="0", delivery_mode=2)
-        self.until(lambda: "late" in self.dlx("list"))
+        self.until(lambda: "late" in self.dlx("list"))  # it is parked
         self.assertEqual(json.loads(self.dlx("list", "--json").splitlines()[0])["queue"], self.queue)
         self.dlx("replay", "--yes")
         self.assertRegex(self.relmq("trace", "none", status=1), rf"queue {self.queue} reports 1 ready")
@@ -211,7 +211,7 @@ class Running(Shared):
                                 if p["report"]["pid"] == consumer.pid], [True])
             consumer.kill()
             consumer = self.daemon("relmq-consumer")
-        self.until(lambda: "delivery_limit" in self.dlx("list"))
+        self.until(lambda: "delivery_limit" in self.dlx("list"))  # it is parked
         parked = json.loads(self.dlx("list", "--json").splitlines()[0])
         self.assertEqual([parked[name] for name in ("queue", "exchange", "routing_key")], [self.queue, "", self.queue])
         self.pace(0)

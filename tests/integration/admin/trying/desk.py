@@ -23,6 +23,6 @@ class Desk(Case):
 
     def relmq(self, *arguments, program="relmq", **options):
         """Returns stdout; stderr is in self.said."""
-        done = self.capture(program, *arguments, **options)
-        self.said = done.stderr
-        return done.stdout
+        ended = self.capture(program, *arguments, **options)
+        self.said = ended.stderr
+        return ended.stdout

@@ -79,7 +79,7 @@ class Rows(Following):
         self.pass_a_look()
         self.pass_a_look()
         self.assertEqual(self.ids(), ["waited", "late"])
-        self.assertEqual(len(self.lines()), 2 + self.marks)
+        self.assertEqual(len(self.lines()), 2 + self.marks)  # each once
 
     def test_a_flood_is_counted_and_hides_no_other_queue(self):
         self.follow()

@@ -24,7 +24,7 @@ class Trial(Desk):
         state = "CHECKSUM TABLE " + ", ".join(self.sql("SHOW TABLES").splitlines())
         before = self.sql(state).splitlines()
         out = self.relmq("try", *arguments, status=status)
-        self.assertEqual(self.sql(state).splitlines(), before, out)
+        self.assertEqual(self.sql(state).splitlines(), before, out)  # no effect
         return out
 
 

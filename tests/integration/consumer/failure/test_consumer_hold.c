@@ -239,7 +239,7 @@ Test(consumer_hold, external_handler_gets_one_of_a_key_at_a_time)
 		(void) snprintf(begun + strlen(begun), sizeof(begun) - strlen(begun), "%s%ld", i > 0 ? " " : "",
 		    strtol(r.runs[i].id + 2, NULL, 10));
 	record_free(&r);
-	cr_assert_str_eq(begun, "1 1 2 3 3 4 5");
+	cr_assert_str_eq(begun, "1 1 2 3 3 4 5"); /* the order of the calls */
 	expect_parked("m-000001", 2, "told to retry");
 	expect_parked("m-000003", 2, "told to retry");
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);

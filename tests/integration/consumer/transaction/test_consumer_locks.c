@@ -150,9 +150,9 @@ Test(locks, a_gap_in_the_way_of_one_key_stops_no_other_key)
 	EVENTUALLY(SOON_MS, proc_said(&consumer, "message bad failed (attempt 2)"));
 	put_numbered(&e, e.queue, 1, 10, 10, "until:2");
 	EVENTUALLY(BRIEF_MS, effects(&e) == 10);
-	cr_expect_eq(attempts_of("bad"), 1);
+	cr_expect_eq(attempts_of("bad"), 1); /* it ran once */
 	person_runs("ROLLBACK");
-	EVENTUALLY(SOON_MS, attempts_of("bad") == 2);
+	EVENTUALLY(SOON_MS, attempts_of("bad") == 2); /* the retry is not lost */
 	consumer_stop(&consumer);
 	cr_expect_eq(proc_said_times(&consumer, "holds a lock in message_deferred"), 1);
 }

@@ -323,7 +323,7 @@ static relmq_code second_waits_until(const char *end)
 
 Test(inbox_api, the_second_waits_for_the_first)
 {
-	cr_assert_eq(second_waits_until("ROLLBACK"), RELMQ_OK);
+	cr_assert_eq(second_waits_until("ROLLBACK"), RELMQ_OK); /* not lost */
 	cr_assert_eq(second_waits_until("COMMIT"), RELMQ_EDONE);
 }
 

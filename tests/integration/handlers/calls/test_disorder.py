@@ -39,7 +39,7 @@ class Disorder(Calls):
         self.put(msg_ids, queue="next", **how)
         return [self.take("next") for _ in msg_ids]
 
-    def consume(self, *messages: Message, **keys: object) -> str:
+    def disorder_of(self, *messages: Message, **keys: object) -> str:
         """A new consumer gets the messages, and then one that shows their end. Returns the problem's sentence."""
         self.use(1, **keys)
         self.until_logged(self.launch(), "consuming")
@@ -55,23 +55,23 @@ class Disorder(Calls):
 
     def test_a_first_delivery_is_named_although_no_count_has_risen(self) -> None:
         first, second, third = self.sent("a.0", "a.1", "a.2")
-        self.assertIn("the broker delivered a.1 after a later message", self.consume(first, third, second))
+        self.assertIn("the broker delivered a.1 after a later message", self.disorder_of(first, third, second))
 
     def test_keys_have_no_order_among_each_other(self) -> None:
-        self.assertEqual(self.consume(*self.sent("a.0", "b.0")[::-1]), "")
+        self.assertEqual(self.disorder_of(*self.sent("a.0", "b.0")[::-1]), "")
 
     def test_the_copy_of_a_finished_message_is_not_named(self) -> None:
         first, second = self.sent("a.0", "a.1")
-        self.assertEqual(self.consume(first, second, first), "")
-        self.assertEqual(self.consume(second, first), "")
+        self.assertEqual(self.disorder_of(first, second, first), "")
+        self.assertEqual(self.disorder_of(second, first), "")
 
     def test_the_copy_of_a_message_that_failed_in_its_place_is_not_named(self) -> None:
         first, second = self.sent("a.0", "a.1")
         self.service.follow(lambda call: 422 if call.id == "a.0" else 200)
-        self.assertEqual(self.consume(first), "")
+        self.assertEqual(self.disorder_of(first), "")
         self.assertNotIn(SEQUENCE, self.take("work.parked")["properties"]["headers"])
         self.service.follow(done)
-        self.assertEqual(self.consume(second, first), "")
+        self.assertEqual(self.disorder_of(second, first), "")
         self.assertIn("a.0", self.marked())
 
     def test_a_lost_connection_changes_no_order(self) -> None:
@@ -91,18 +91,18 @@ class Disorder(Calls):
         early = self.sent("a.1", properties={"priority": 9}) + self.sent("b.1", "c.1")
         late[1:] = with_header(late[1], "x-delay", -5), with_header(late[2], "x-death", [])
         del early[0]["properties"]["priority"]  # as a router does
-        self.assertEqual(self.consume(*early, *late), "")
+        self.assertEqual(self.disorder_of(*early, *late), "")
 
     def test_a_new_message_with_copied_headers_has_no_number(self) -> None:
         first, second = self.sent("a.0", "a.1")
         derived = copy.deepcopy(first)
         derived["properties"]["message_id"] = "a.derived"
-        self.assertEqual(self.consume(first, second, derived), "")
+        self.assertEqual(self.disorder_of(first, second, derived), "")
 
     def test_the_relay_replaces_a_copied_number(self) -> None:
         old, = self.sent("a.0")
         copied = {SEQUENCE: old["properties"]["headers"][SEQUENCE]}
-        self.assertIn("delivered a.1 after", self.consume(*self.sent("a.1", "a.2", headers=copied)[::-1]))
+        self.assertIn("delivered a.1 after", self.disorder_of(*self.sent("a.1", "a.2", headers=copied)[::-1]))
 
     def test_the_numbers_of_two_channels_are_not_compared(self) -> None:
         """A missing exchange closes the relay's channel."""
@@ -110,13 +110,13 @@ class Disorder(Calls):
         self.sql("INSERT INTO message_outbox (exchange, routing_key, payload) VALUES ('missing', 'x', '')")
         self.until_sql("SELECT COUNT(*) FROM message_outbox WHERE exchange = 'missing' AND retry_count > 0", 1)
         self.sql("DELETE FROM message_outbox")
-        self.assertEqual(self.consume(*self.sent("a.1"), *before), "")
+        self.assertEqual(self.disorder_of(*self.sent("a.1"), *before), "")
 
     def test_a_partition_names_disorder_of_the_work_queue_but_no_copy(self) -> None:
         first, second, third, fourth = self.sent("a.0", "a.1", "a.2", "a.3")
-        self.assertEqual(self.consume(first, partitions=2), "")
-        self.assertEqual(self.consume(second, first, partitions=2), "")
-        self.assertIn("delivered a.2 after", self.consume(fourth, third, partitions=2))
+        self.assertEqual(self.disorder_of(first, partitions=2), "")
+        self.assertEqual(self.disorder_of(second, first, partitions=2), "")
+        self.assertIn("delivered a.2 after", self.disorder_of(fourth, third, partitions=2))
 
     def test_a_handler_does_not_see_the_number(self) -> None:
         self.sql("CREATE TABLE seen (business_key TEXT, number TEXT)")

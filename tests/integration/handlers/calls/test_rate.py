@@ -63,7 +63,7 @@ class Rate(Rated):
         self.use(5, {"prefetch": 5}, rate=30, partitions=3, on_retry="hold_key")
         self.service.follow(self.timed(lambda call: 500 if call.attempt == 1 else 200))
         self.run_at(30, ids(range(20), range(2)), processes=3)
-        self.assertEqual(len(self.times), 80)
+        self.assertEqual(len(self.times), 80)  # two calls each
 
     def test_it_is_a_bottleneck_and_no_problem(self):
         self.use(0, alerts={"latency": "10ms", "latency_messages": 1, "message_stuck": "1s"}, rate=0.001)

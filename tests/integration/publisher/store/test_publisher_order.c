@@ -220,7 +220,7 @@ Test(order, a_key_keeps_its_order_through_refusals)
 	int64_t end = now_ms() + (int64_t) LOAD_MS * RELMQ_TEST_SLOWER;
 	while (
 	    env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status <> 1") > 0 || env_ready(&e, e.queue) > 0) {
-		cr_assert_lt(now_ms(), end);
+		cr_assert_lt(now_ms(), end); /* or a message is lost */
 		queue_sip(&e, e.queue, &got);
 	}
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 1"), 600);

@@ -100,7 +100,7 @@ Test(scripted, a_pipeline_has_a_limit)
 		outbox_row(&e, "marker", "elsewhere", "business_key", "''");
 		for (; p != NULL && strcmp(p->id, "marker") != 0; p = fake_next(&f, SOON_MS))
 			count++;
-		cr_assert(p != NULL && fake_confirm(&f, p, true, true));
+		cr_assert(p != NULL && fake_confirm(&f, p, true, true)); /* not lost */
 		most = count > most ? count : most;
 		sent += count;
 	}

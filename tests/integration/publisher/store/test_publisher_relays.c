@@ -64,7 +64,7 @@ Test(relays, four_share_the_work_and_send_each_row_once)
 		cr_expect_gt(confirmed, 0, "relay %d did nothing", i);
 		sum += confirmed;
 	}
-	cr_expect_eq(sum, 5000);
+	cr_expect_eq(sum, 5000); /* each once */
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 5000, 1, 1);
 	arrived_in_order(&got);

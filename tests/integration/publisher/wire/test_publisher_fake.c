@@ -66,7 +66,7 @@ static void set_acks(bool acks)
 static const fake_publish *next(void)
 {
 	const fake_publish *p = fake_next(&f, SOON_MS);
-	cr_assert_not_null(p, "no publish");
+	cr_assert_not_null(p, "no publish"); /* it may be lost */
 	return p;
 }
 

@@ -401,7 +401,7 @@ Test(refused, a_fan_out_of_which_one_queue_is_full)
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, in_state(2) > 0);
 	for (int64_t end = deadline_ms(30000); outbox_rows(&e) > 0; pause_ms(10)) {
-		cr_assert_lt(now_ms(), end);
+		cr_assert_lt(now_ms(), end); /* or a message is lost */
 		queue_sip(&e, full_queue, &full);
 	}
 	expect_stopped(SOON_MS);

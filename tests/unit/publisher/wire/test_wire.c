@@ -71,7 +71,7 @@ Test(wire, a_row_comes_back_unsent_if_its_pipeline_is_on_another_connection)
 	atomic_store(&relay.wire_quit, true);
 	relmq__queue_wake(relay.to_wire);
 	cr_assert_eq(pthread_join(wire, NULL), 0);
-	cr_assert_not_null(p);
+	cr_assert_not_null(p); /* not lost */
 	cr_expect_str_eq(p->id, "first");
 	cr_expect_eq(fake_published(&broker), 1);
 	cr_expect_eq(relmq__queue_pop(relay.to_store), &follower->news[RELMQ__NEWS_OUTCOME]);

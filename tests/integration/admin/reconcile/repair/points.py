@@ -84,7 +84,7 @@ class Points(Relayed):
         report, _ = json.JSONDecoder().raw_decode(said.split('"repair":', 1)[1])
         written = report.pop("written")
         self.assertEqual({name: n for name, n in report.items() if n and name != "examples"}, expected, said)
-        self.assertEqual(written, report["new"] + report["repeated"])
+        self.assertEqual(written, report["new"] + report["repeated"])  # each once
         self.until_sent()
 
     def count(self, table="message_outbox"):
