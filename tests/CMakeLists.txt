@@ -17,8 +17,9 @@ endif()
 set(relmq_test_definitions _GNU_SOURCE RELMQ_TEST_SLOWER=${relmq_slower}
     RELMQ_SOURCE_DIR="${PROJECT_SOURCE_DIR}" RELMQ_BINARY_DIR="${PROJECT_BINARY_DIR}")
 
-# Without /proc Criterion finds none of its tests, and calls that a success.
-set(relmq_tested_nothing "Tested: 0 ")
+# Output that fails a Criterion program, though Criterion calls it a success: no test was found, as without /proc; an
+# assertion failed in a .fini; a program that the test had started crashed.
+set(relmq_failing_output "Tested: 0 " ": Assertion [Ff]ailed" "CRASH!")
 
 # The optimizer would double the build of the tests. Without it, gcc misjudges the lengths of texts.
 set(relmq_unoptimized -O0 $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)

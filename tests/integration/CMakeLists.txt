@@ -31,7 +31,7 @@ function(relmq_integration_test name)
       COMMAND ${support}/with-stack.sh ${stack} $<TARGET_FILE:test_${name}> -j1)
   set_tests_properties(integration.${name} PROPERTIES
       LABELS integration FIXTURES_REQUIRED stack TIMEOUT 900
-      FAIL_REGULAR_EXPRESSION "${relmq_tested_nothing};CRASH!")
+      FAIL_REGULAR_EXPRESSION "${relmq_failing_output}")
 endfunction()
 
 foreach(part admin common consumer consumer/failure consumer/partitions consumer/transaction dlx examples

@@ -34,7 +34,11 @@ def run(*command, status=0, input=None, timeout=SOON_S, **options):
         streams["stdin"] = subprocess.DEVNULL
     else:
         streams["input"] = input.encode("utf-8", "surrogateescape") if isinstance(input, str) else input
-    ended = subprocess.run(command, timeout=timeout, check=False, **streams | options)
+    try:
+        ended = subprocess.run(command, timeout=timeout, check=False, **streams | options)
+    except subprocess.TimeoutExpired as late:
+        expect_no_crash(command[0], 0, text(late.stdout) + text(late.stderr))
+        raise
     ended.stdout, ended.stderr = text(ended.stdout), text(ended.stderr)
     expect_no_crash(command[0], ended.returncode, ended.stdout + ended.stderr)
     if ended.returncode not in (status if isinstance(status, tuple) else (status,)):

@@ -19,6 +19,7 @@ UNSTABLE_MAX = 3  # .ci/run has the same limit for all its steps together
 SECOND_TRIES_MAX = 10  # more failures have a common cause, and each try may wait for a deadline
 LINES_SHOWN = 60
 CTEST_HAS_FAILURES = 8  # its exit status
+NO_PROOF = r"Tested: 0 ;Ran 0 tests in;OK \(skipped=;: Assertion [Ff]ailed"  # in a second try, whatever its exit status
 
 Definition = dict[str, Any]  # an entry's properties, and its "command"
 
@@ -39,6 +40,10 @@ def read_definitions(build: Path) -> dict[str, Definition]:
     shown = subprocess.run(["ctest", "--test-dir", build, "--show-only=json-v1"], capture_output=True, check=True)
     return {test["name"]: {each["name"]: each["value"] for each in test["properties"]} | test
             for test in json.loads(shown.stdout)["tests"]}
+
+
+def read_log(folder: Path) -> str:
+    return (folder / "test.log").read_bytes().decode(errors="replace")
 
 
 def is_fixture(definition: Definition) -> bool:
@@ -73,7 +78,7 @@ def ctest_entry(name: str, definition: Definition, case: str = "") -> str:
 
     properties = {"WORKING_DIRECTORY": definition["WORKING_DIRECTORY"], "TIMEOUT": definition.get("TIMEOUT", 1500),
                   "ENVIRONMENT": ";".join(each.replace(";", r"\;") for each in definition.get("ENVIRONMENT", [])),
-                  "FAIL_REGULAR_EXPRESSION": r"Tested: 0 ;Ran 0 tests in;OK \(skipped=;CRASH!"}
+                  "FAIL_REGULAR_EXPRESSION": NO_PROOF}
     return (f"add_test({quoted(name, *command_of_case(definition['command'], case))})\n"
             f"set_tests_properties({name} PROPERTIES {' '.join(quoted(*each) for each in properties.items())})\n")
 
@@ -90,7 +95,7 @@ def try_again(failure: Failure, definitions: dict[str, Definition], folder: Path
     with (folder / "test.log").open("wb") as log:
         ended = subprocess.run(["ctest", "--test-dir", folder, "--verbose", "-j", "1", "--no-tests=error"],
                                stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
-    if ended.returncode != 0:
+    if ended.returncode != 0 or any(map(second_try.crash_or_report, ctest_log.read(read_log(folder)))):
         failure.why_final = f"the second try has failed too: see {log.name}"
 
 
@@ -102,7 +107,7 @@ def excerpt(output: list[str]) -> list[str]:
 
 
 def conclude(build: Path, ctest_status: int) -> bool:
-    log = (build / "test.log").read_bytes().decode(errors="replace")
+    log = read_log(build)
     definitions, entries = read_definitions(build), ctest_log.read(log)
     failures = find_failures(entries, definitions)
     shutil.rmtree(build / "second-tries", ignore_errors=True)
@@ -118,11 +123,13 @@ def conclude(build: Path, ctest_status: int) -> bool:
     if len(unstable) > UNSTABLE_MAX:
         print(f"--- FAILED the run: {len(unstable)} cases are unstable, and at most {UNSTABLE_MAX} may be")
         unstable, failed = [], failures
-    # ctest may have died before all entries had run. And no failure may go unread beside an unstable case.
-    is_whole = (ctest_status == (CTEST_HAS_FAILURES if failures else 0)
+    # ctest may have ended before all entries had run. And no failure may go unread beside an unstable case.
+    is_whole = (ctest_status == (CTEST_HAS_FAILURES if failures else 0) and bool(ctest_log.LAST_ENTRY.search(log))
                 and f" {len({each.entry for each in failures})} tests failed out of " in log)
-    if not is_whole:
-        print(f"--- FAILED the run: ctest ended with status {ctest_status} after {len(entries)} entries")
+    if not entries:
+        print("--- FAILED the run: no test has run; check the arguments")
+    elif not is_whole:
+        print(f"--- FAILED the run: ctest ended early, with status {ctest_status} after {len(entries)} entries")
 
     passed = sum(entry.passed for entry in entries if not is_fixture(definitions[entry.name])) + len(unstable)
     skipped = sum(entry.skipped for entry in entries)

@@ -3,13 +3,14 @@
 An entry is one command of ctest. A case is one test of Criterion or unittest in it."""
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 LINE_OF_ENTRY = re.compile(r"(\d+): (.*)")
 CTESTS_OWN = re.compile(r"Test timeout computed to be: ")  # the last line before an entry's own output
-END_OF_ENTRY = re.compile(r" *\d+/\d+ Test +#(\d+): (\S+) \.*[ *]*(.*?) *[\d.]+ sec")
+END_OF_ENTRY = re.compile(r" *(?:\d+/\d+)? Test +#(\d+): (\S+) \.*[ *]*(.*?) *[\d.]+ sec")
+LAST_ENTRY = re.compile(r"^ *(\d+)/\1 Test +#", re.MULTILINE)
 
 # Criterion cuts a long message without its line end, so the next mark need not begin a line.
 C_MARK = re.compile(r"\[(RUN |PASS|FAIL|SKIP)\] (\w+)::(\w+)")
@@ -42,28 +43,36 @@ def places(output: Iterable[str]) -> list[Place]:
 
 
 def read_criterion(entry: Entry) -> None:
-    """A case's output ends with its mark. Unit tests run side by side, so an assertion before a PASS is another's."""
+    """Unit tests run side by side, so an assertion before a PASS is another case's. A .fini runs after its case's
+    mark, and Criterion does not count what fails there."""
     pending: list[str] = []
-    ended = set()
+    running: Counter[str] = Counter()
+    last = ""
+
+    def fail(case: str) -> None:
+        entry.failures.setdefault(case, []).extend(pending)
+        pending.clear()
+
     for line in entry.output:
+        mark = C_MARK.search(line)
+        if (C_SUM.search(line) or mark and mark[1] == "RUN ") and not +running and last and places(pending):
+            entry.passed -= last not in entry.failures
+            fail(last)
         pending.append(line)
-        if mark := C_MARK.search(line):
+        if mark:
             case = f"{mark[2]}/{mark[3]}"
+            running[case] += 1 if mark[1] == "RUN " else -1
             entry.skipped += mark[1] == "SKIP"
-            if mark[1] == "RUN ":
-                ended.discard(case)
-                continue
-            ended.add(case)
+            last = case if mark[1] in ("PASS", "FAIL") else last
             if mark[1] == "FAIL":
-                entry.failures.setdefault(case, []).extend(pending)
-            if mark[1] == "FAIL" or not places(pending):
-                pending = []
+                fail(case)
+            elif not places(pending):
+                pending.clear()
         elif mark := C_FIXTURE_ENDED.search(line):
             # Criterion also says "crashed" for a failed assertion in .init.
             case = f"{mark[1]}/{mark[2]}"
-            entry.crashed_fixture |= case in ended or not places(pending)
-            entry.failures.setdefault(case, []).extend(pending)
-            pending = []
+            entry.crashed_fixture |= not (running.pop(case, 0) and places(pending))
+            fail(case)
 
 
 def read_entry(name: str, outcome: str, output: list[str]) -> Entry:
@@ -71,7 +80,7 @@ def read_entry(name: str, outcome: str, output: list[str]) -> Entry:
     entry, text = Entry(name, outcome, output), "\n".join(output)
     read_criterion(entry)
     sums = C_SUM.findall(text)
-    entry.passed = sum(int(passed) for _, passed in sums) if sums else int(outcome == "Passed")
+    entry.passed += sum(int(passed) for _, passed in sums) if sums else int(outcome == "Passed")
     if outcome in ("Skipped", "Not Run (Disabled)"):
         entry.skipped += 1
     elif outcome != "Passed":

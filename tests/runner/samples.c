@@ -44,6 +44,8 @@ Test(sample, slow)
 
 Test(sample, slow_start, .init = fail_at_first) {}
 
+Test(sample, slow_end, .fini = fail_at_first) {}
+
 Test(sample, loses)
 {
 	int effects = is_first_try() ? 0 : 1;

@@ -4,6 +4,8 @@ import os
 import signal
 import unittest
 
+from tests.rig import run, until
+
 
 def is_first_try(name):
     """Each try adds a byte to a file with that name."""
@@ -24,7 +26,19 @@ class Sample(unittest.TestCase):
             with self.subTest(part):
                 self.assertFalse(self.is_first, "too slow")
 
-    slow_2 = slow_3 = slow_4 = slow
+    def slow_wait(self):
+        until(lambda: self.is_first, False, within_s=0)
+
+    def slow_program(self):
+        if self.is_first:
+            run("tail", "-f", "/dev/null", timeout=0)
+
+    def other_status(self):
+        run("false" if self.is_first else "true")
+
+    def races_later(self):
+        self.assertFalse(self.is_first)
+        print("WARNING: ThreadSanitizer: data race")
 
     def wrong(self):
         self.fail("always")
@@ -37,6 +51,15 @@ class Sample(unittest.TestCase):
         effects = [] if self.is_first else [1]
         self.assertEqual([1],
                          effects)
+
+    def loses_in_a_branch(self):
+        effects = [] if self.is_first else [1]
+        if not effects:
+            self.fail()
+
+    def tells_of_a_loss(self):
+        finding = "3 messages were lost"
+        self.assertFalse(self.is_first, finding)
 
     def races(self):
         self.assertFalse(self.is_first, "WARNING: ThreadSanitizer: data race")

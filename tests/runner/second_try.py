@@ -7,6 +7,8 @@ one."""
 
 import ast
 import re
+import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 from .ctest_log import Entry, Place, places
@@ -16,6 +18,7 @@ SANITIZER_REPORT = re.compile(r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|: runtime 
 CRASH = re.compile(r"CRASH!|\] ended by signal (?!14\b)|Segmentation fault|Bus error|Illegal instruction"
                    r"|Floating point exception|^Aborted$| \d+ Aborted  |\(core dumped\)|Assertion `.*' failed",
                    re.MULTILINE)
+HARM = re.compile(r"\bmessages? (\S+ ){0,2}(lost|doubled|reordered|out of order)\b")
 NO_SERVERS = re.compile(r"^stack: starting the servers in .* ended with status", re.MULTILINE)
 CUT_OFF = re.compile(r"\[FAIL\] \S+ Timed out|\] ended by signal 14\b")
 
@@ -38,11 +41,22 @@ def c_check(lines: list[str], number: int) -> str:
 
 
 def python_check(lines: list[str], number: int) -> str:
-    """The innermost statement at that line."""
-    spans = [(node.lineno, node.end_lineno or node.lineno) for node in ast.walk(ast.parse("\n".join(lines)))
-             if isinstance(node, ast.stmt)]
-    first, last = max((span for span in spans if span[0] <= number <= span[1]), default=(number, number))
-    return "\n".join(lines[first - 1:last])
+    """The innermost statement at that line, without its block."""
+    first = last = number
+    for node in ast.walk(ast.parse("\n".join(lines))):  # from the outside in
+        if isinstance(node, ast.stmt) and node.end_lineno and node.lineno <= number <= node.end_lineno:
+            first, last = node.lineno, node.body[0].lineno - 1 if hasattr(node, "body") else node.end_lineno
+    return "\n".join(lines[first - 1:max(last, number)])
+
+
+def conditions(lines: list[str], number: int) -> Iterator[str]:
+    """The line of each `if` and `while` around that line. In both languages the indentation shows them."""
+    depth = sys.maxsize
+    for line in filter(str.strip, reversed(lines[:number])):
+        if (indent := len(line.expandtabs()) - len(line.lstrip().expandtabs())) < depth:
+            depth = indent
+            if re.match(r"\s*(} else )?(if|elif|while)\b", line):
+                yield line
 
 
 def objection_to_check(place: Place, folder: Path) -> str | None:
@@ -54,17 +68,26 @@ def objection_to_check(place: Place, folder: Path) -> str | None:
         check = (python_check if file.endswith(".py") else c_check)(lines, number)
     except (OSError, SyntaxError, ValueError, IndexError):
         return f"the check in {file}:{number} cannot be read"
-    word = MESSAGE_WORD.search(check)
+    word = MESSAGE_WORD.search("\n".join([check, *conditions(lines, number)]))
     return f"the check in {Path(file).name}:{number} is about messages ('{word[0]}')" if word else None
 
 
-def objection(entry: Entry, folder: Path) -> str | None:
-    """Why no case of this failed entry gets a second try, or None. `folder` is the entry's working folder."""
+def crash_or_report(entry: Entry) -> str | None:
     output = "\n".join(entry.output)
     if SANITIZER_REPORT.search(output):
         return "a sanitizer has reported"
     if CRASH.search(output) or entry.crashed_fixture or entry.outcome.startswith(("Exception", "Subprocess")):
         return "a program has crashed"
+    return None
+
+
+def objection(entry: Entry, folder: Path) -> str | None:
+    """Why no case of this failed entry gets a second try, or None. `folder` is the entry's working folder."""
+    output = "\n".join(entry.output)
+    if why := crash_or_report(entry):
+        return why
+    if harm := HARM.search(output):
+        return f"the output says '{harm[0]}'"
     if entry.outcome == "Timeout" or CUT_OFF.search(output):
         return "a case was cut off, and may have waited for a lost message"
     if list(entry.failures) == [""] and NO_SERVERS.search(output):

@@ -27,6 +27,9 @@ class Steps(Case):
         self.assertIn("=== why a failed\nthe cause\n", said)
         self.assertTrue(said.endswith("\n2 passed, 2 failed, 0 skipped\n"), said)
 
+    def test_a_skipped_test_fails_the_run(self):
+        self.ci("gate a 'echo 1 passed, 0 failed, 1 skipped'", status=1)
+
     def test_unstable_cases_add_up_over_the_steps(self):
         suites = f'gate a "{UNSTABLE}"; gate b "{UNSTABLE}"'
         said = self.ci(suites.format("p q", "r"))

@@ -6,7 +6,7 @@ function(relmq_unit_test name)
   relmq_test_program(test_${name} ${CMAKE_CURRENT_LIST_DIR}/test_${name}.c ${ARGN})
   add_test(NAME unit.${name} COMMAND ${relmq_under} $<TARGET_FILE:test_${name}>)
   set_tests_properties(unit.${name} PROPERTIES LABELS unit TIMEOUT ${timeout}
-      FAIL_REGULAR_EXPRESSION "${relmq_tested_nothing}")
+      FAIL_REGULAR_EXPRESSION "${relmq_failing_output}")
 endfunction()
 
 set(fakebroker ${PROJECT_SOURCE_DIR}/tests/support/fakes/fakebroker.c

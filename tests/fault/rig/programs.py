@@ -12,6 +12,7 @@ import zlib
 # No program outlives the driver, even if the driver is killed.
 DIE_WITH_ME = ["setpriv", "--pdeathsig", "KILL", "--"]
 EXIT_NOW = 3  # of relmq's programs
+CRASHES = signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE, signal.SIGABRT  # no fault sends these
 
 
 class Program:
@@ -47,7 +48,7 @@ class Program:
                 self.cut_short.append((self.struck_at, time.monotonic()))
             if self.armed and status == -signal.SIGKILL and not self.struck:
                 self.fail_point = ""
-            elif self.wanted and not self.struck:
+            elif (self.wanted and not self.struck) or -status in CRASHES:
                 self.surprises.append(f"{self.name} ended by itself, status {status}")
                 time.sleep(1)
 
