@@ -95,8 +95,11 @@ def try_again(failure: Failure, definitions: dict[str, Definition], folder: Path
     with (folder / "test.log").open("wb") as log:
         ended = subprocess.run(["ctest", "--test-dir", folder, "--verbose", "-j", "1", "--no-tests=error"],
                                stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
-    if ended.returncode != 0 or any(map(second_try.crash_or_report, ctest_log.read(read_log(folder)))):
-        failure.why_final = f"the second try has failed too: see {log.name}"
+    wrong = [entry for entry in ctest_log.read(read_log(folder)) if entry.failures or second_try.crash_or_report(entry)]
+    if ended.returncode != 0 or wrong:
+        failure.why_final = "the second try has failed too"
+        failure.output += ["the second try:", *(line for entry in wrong for line in entry.output
+                                                if not line.endswith(": Test is disabled"))]
 
 
 def excerpt(output: list[str]) -> list[str]:

@@ -61,6 +61,7 @@ class Runner(unittest.TestCase):
     def test_the_second_try_must_pass(self):
         said = self.conclude(in_python("wrong", "skips_later", "races_later"), 1)
         self.assertEqual(said.count("the second try has failed too"), 3)
+        self.assertRegex(said, "the second try:\n(    .*\n)*    .*data race")
         self.assertEqual(self.tries("wrong", "skips_later"), [2, 2])
 
     def test_a_fourth_unstable_case_fails_the_run(self):
