@@ -23,7 +23,8 @@ class Runner(unittest.TestCase):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="relmq test ")))
         (self.folder / "CTestTestfile.cmake").write_text(
             f'add_test(entry {command})\nset_tests_properties(entry PROPERTIES ENVIRONMENT "A=1;PYTHONPATH={SOURCE}"'
-            f' FIXTURES_REQUIRED stack FAIL_REGULAR_EXPRESSION "\\nRan 0 tests in;CRASH!;: Assertion [Ff]ailed")\n{more}')
+            f' FIXTURES_REQUIRED stack FAIL_REGULAR_EXPRESSION "\\nRan 0 tests in;CRASH!;: Assertion [Ff]ailed")\n'
+            + more)
         options = {"capture_output": True, "text": True, "timeout": 3 * SOON_S, "cwd": SOURCE,
                    "env": ENV | {"CRITERION_VERBOSITY_LEVEL": "1", "CI": ""}}
         first = subprocess.run(["ctest", "--test-dir", self.folder, "--verbose", *flags], **options)
