@@ -106,7 +106,7 @@ static int64_t count_subscribers(job *j)
 		return 0;
 	relmq_code code = j->conn.state != NULL
 	    ? RELMQ_OK
-	    : relmq__conn_open_any(&j->conn, &j->settings->rabbitmq, "relmq queue pause", &j->err);
+	    : relmq__conn_open_idle(&j->conn, &j->settings->rabbitmq, "relmq queue pause", &j->err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_inspect(&j->conn, j->queue, &info, &j->err);
 	if (code == RELMQ_OK)

@@ -50,7 +50,7 @@ static bool lacks_exchange(search *f, const char *exchange)
 	if (relmq__now_ms() > f->deadline_ms)
 		return false;
 	relmq_code code =
-	    f->conn.state != NULL ? RELMQ_OK : relmq__conn_open_any(&f->conn, &f->broker, "relmq inspection", &err);
+	    f->conn.state != NULL ? RELMQ_OK : relmq__conn_open_idle(&f->conn, &f->broker, "relmq inspection", &err);
 	if (code == RELMQ_OK)
 		code = relmq__exchange_inspect(&f->conn, exchange, &err);
 	if (code != RELMQ_OK && err.native != AMQP_NOT_FOUND && err.native != AMQP_ACCESS_REFUSED)

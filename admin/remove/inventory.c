@@ -203,7 +203,7 @@ relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v)
 		    row->vhost);
 	relmq_code code = count_rows(r, v);
 	if (code == RELMQ_OK && r->conn.state == NULL)
-		code = relmq__conn_open_any(&r->conn, &r->settings->rabbitmq, "relmq removal", &r->err);
+		code = relmq__conn_open_idle(&r->conn, &r->settings->rabbitmq, "relmq removal", &r->err);
 	if (code == RELMQ_OK)
 		code = check_home(r, v);
 	return code == RELMQ_OK && !v->only_rows ? relmq__inventory_of_broker(r, v) : code;

@@ -12,8 +12,8 @@
 
 enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
 
-/* Moves all waiting messages to `to`, the oldest of a key first. r->conn is closed first, because it would miss its
- * heartbeats meanwhile. */
+/* Moves all waiting messages to `to`, the oldest of a key first. r->conn is closed first, because the move needs two
+ * connections of its own, and the broker may limit their number. */
 static relmq_code move(relmq__remover *r, const relmq__inventory *v, const char *to, const char *parking)
 {
 	relmq__transfer t = {

@@ -99,7 +99,7 @@ bool relmq__setup_connect(relmq__setup *u)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	json_t *nodes = NULL;
-	if (relmq__conn_open_any(&u->conn, &u->settings->rabbitmq, "relmq setup", &err) != RELMQ_OK)
+	if (relmq__conn_open_idle(&u->conn, &u->settings->rabbitmq, "relmq setup", &err) != RELMQ_OK)
 		return relmq__setup_fail_amqp(u, false, &err);
 	u->cluster.version = relmq__conn_version(&u->conn);
 	if (!has_api(u))

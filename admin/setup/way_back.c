@@ -244,7 +244,7 @@ static relmq_code check_broker(relmq__setup *u, relmq_error *err)
 	bool named = check_section(&with_broker.rabbitmq, &why) == RELMQ_OK;
 	relmq_code code = relmq__remover_open(&r);
 	if (code == RELMQ_OK &&
-	    (!named || relmq__conn_open_any(&r.conn, &with_broker.rabbitmq, "relmq setup", &why) != RELMQ_OK)) {
+	    (!named || relmq__conn_open_idle(&r.conn, &with_broker.rabbitmq, "relmq setup", &why) != RELMQ_OK)) {
 		relmq__conn_close(&r.conn, false);
 		if (u->force)
 			(void) relmq__program_fail(

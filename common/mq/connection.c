@@ -169,8 +169,9 @@ static amqp_rpc_reply_t login(relmq__conn *c, const char *name, const char *pass
 		{ amqp_cstring_bytes("capabilities"), { AMQP_FIELD_KIND_TABLE, { .table = { 5, caps } } } },
 	};
 	amqp_table_t properties = { 4, entries };
-	return amqp_login_with_properties(c->state, s->vhost, 0, (int) s->frame_max, (int) (s->heartbeat_ms / 1000),
-	    &properties, AMQP_SASL_METHOD_PLAIN, s->user, password);
+	int heartbeat_s = c->may_idle ? 0 : (int) (s->heartbeat_ms / 1000);
+	return amqp_login_with_properties(c->state, s->vhost, 0, (int) s->frame_max, heartbeat_s, &properties,
+	    AMQP_SASL_METHOD_PLAIN, s->user, password);
 }
 
 relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *err)
@@ -297,6 +298,13 @@ relmq_code relmq__conn_open_any(
 	if (code != RELMQ_OK && err != NULL)
 		*err = last;
 	return code;
+}
+
+relmq_code relmq__conn_open_idle(
+    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err)
+{
+	c->may_idle = true;
+	return relmq__conn_open_any(c, settings, name, err);
 }
 
 /* Raises the frame size only inside rabbitmq-c, which would otherwise end the connection at each oversized header. */

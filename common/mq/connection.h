@@ -22,6 +22,7 @@ typedef struct relmq__conn {
 	relmq__hosts hosts; /* zero at first; kept from one opening to the next */
 	relmq__watch watch;
 	bool watched;
+	bool may_idle;       /* agrees on no heartbeats */
 	int tls_verdict;     /* OpenSSL's X509_V_ERR code for a refused certificate, or 0 */
 	uint64_t generation; /* raised at every opening of the channel */
 } relmq__conn;
@@ -35,6 +36,10 @@ RELMQ_CHECK relmq_code relmq__conn_open(
     relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
 /** Try every broker of the list in turn; for a tool that runs once. */
 RELMQ_CHECK relmq_code relmq__conn_open_any(
+    relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
+/** Like relmq__conn_open_any(), but without heartbeats; for a tool that waits for something else between its requests.
+ *  rabbitmq-c sends heartbeats only inside its calls, so the broker would close the connection meanwhile. */
+RELMQ_CHECK relmq_code relmq__conn_open_idle(
     relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err);
 /** Open channel 1 again after the broker closed it. */
 RELMQ_CHECK relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq_error *err);

@@ -189,7 +189,7 @@ relmq_code relmq__transfer_queue(relmq__transfer *t, const char *from, const cha
 	relmq__queue_info info = { 0 };
 	relmq_code code = open_resend(t, &r, parks, err);
 	if (code == RELMQ_OK)
-		code = relmq__conn_open_any(&c, t->broker, "relmq queue retire", err);
+		code = relmq__conn_open_idle(&c, t->broker, "relmq queue retire", err);
 	if (code == RELMQ_OK)
 		code = relmq__conn_take_long_headers(&c, err);
 	if (code == RELMQ_OK)
