@@ -41,6 +41,11 @@ void relmq__outage_over(relmq__outage *o)
 		    o->where != NULL ? o->where : "");
 	o->down = false;
 	o->told_count = 0;
+	relmq__outage_retry_now(o);
+}
+
+void relmq__outage_retry_now(relmq__outage *o)
+{
 	o->retry_at_ms = 0;
 	relmq__backoff_reset(&o->backoff);
 }

@@ -32,6 +32,8 @@ typedef struct relmq__outage {
 void relmq__outage_failed(relmq__outage *o, const relmq_error *err);
 /** Records a successful attempt, which ends the outage. */
 void relmq__outage_over(relmq__outage *o);
+/** Makes the next attempt due now, and the delays short again: the cause of the failures may have gone. */
+void relmq__outage_retry_now(relmq__outage *o);
 /** Milliseconds until the next attempt is due; 0: now. */
 int64_t relmq__outage_wait_ms(const relmq__outage *o);
 

@@ -199,6 +199,7 @@ void relmq__link_give_up(relmq__link *l)
 	relmq__sender_lost(&l->sender);
 	l->sender.lost_connections = 0;
 	relmq__link_use_for(l, RELMQ__LINK_CLOSED);
+	relmq__outage_retry_now(&l->pool->outage); /* a broker at its limit has room for a connection now */
 }
 
 /* Makes a link with nothing in flight a spare. Closes it if it was long unused, or is to be replaced. */

@@ -61,16 +61,30 @@ static relmq__link *spare_link(relmq__pool *p)
 	relmq__link *shared = relmq__pool_find(p, RELMQ__LINK_SHARED);
 	if (relmq__pool_find(p, RELMQ__LINK_OWN) != NULL)
 		make_room(p, 0);
-	else if (shared != NULL)
+	else if (shared != NULL && relmq__now_ms() - shared->since_ms >= TURN_MS)
 		relmq__link_use_for(shared, RELMQ__LINK_MIXED);
 	return NULL;
+}
+
+static void share(relmq__link *l)
+{
+	relmq__link_use_for(l, RELMQ__LINK_SHARED);
+	l->pool->shared_wanted_ms = 0;
+}
+
+/* Rows that wait for a link of their own are offered first, and would take each link that becomes free. */
+static bool is_shared_next(const relmq__pool *p)
+{
+	return p->shared_wanted_ms != 0 && relmq__now_ms() - p->shared_wanted_ms >= RELMQ__LATE_MS;
 }
 
 static relmq__route route_prompt(relmq__pool *p, const relmq__row *row, relmq__link **link)
 {
 	*link = relmq__pool_find(p, RELMQ__LINK_SHARED);
 	if (*link == NULL && (*link = spare_link(p)) != NULL)
-		relmq__link_use_for(*link, RELMQ__LINK_SHARED);
+		share(*link);
+	if (*link == NULL && p->shared_wanted_ms == 0)
+		p->shared_wanted_ms = relmq__now_ms();
 	return *link != NULL && takes(*link, row) ? RELMQ__ROUTE_GO : RELMQ__ROUTE_FULL;
 }
 
@@ -99,6 +113,10 @@ relmq__route relmq__route_row(relmq__pool *p, const relmq__row *row, relmq__link
 	*link = spare_link(p);
 	if (*link == NULL || !takes(*link, row))
 		return RELMQ__ROUTE_NO_LINK;
+	if (is_shared_next(p)) {
+		share(*link);
+		return RELMQ__ROUTE_NO_LINK;
+	}
 	dedicate(*link, row);
 	return RELMQ__ROUTE_GO;
 }

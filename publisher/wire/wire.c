@@ -172,18 +172,45 @@ static void wait_for_link(wire *w, relmq__row *row)
 	w->waiting_bytes += row->item.body.len;
 }
 
+/* One silent queue may stand behind all routing keys of an exchange, so these take one turn together. Those that have
+ * answered before take another. */
+static uint64_t turn_of(const relmq__row *row)
+{
+	return row->group != 0 ? row->group : ~relmq__exchange_hash(row->item.exchange);
+}
+
+static void move_to_back(wire *w, uint64_t served)
+{
+	relmq__row *last[WAITING_MAX];
+	size_t kept = 0, moved = 0;
+	for (size_t i = 0; i < w->waiting_count; i++) {
+		if (turn_of(w->waiting[i]) == served)
+			last[moved++] = w->waiting[i];
+		else
+			w->waiting[kept++] = w->waiting[i];
+	}
+	for (size_t i = 0; i < moved; i++)
+		w->waiting[kept + i] = last[i];
+}
+
 static void offer_waiting(wire *w)
 {
 	size_t kept = 0;
+	uint64_t served = 0;
 	w->waiting_bytes = 0;
 	for (size_t i = 0; i < w->waiting_count; i++) {
+		uint64_t its_turn = turn_of(w->waiting[i]); /* after the offer, the store thread may own the row */
 		relmq__route route = offer(w, w->waiting[i]);
+		if (route == RELMQ__ROUTE_GO && served == 0)
+			served = its_turn;
 		if (route != RELMQ__ROUTE_FULL && route != RELMQ__ROUTE_NO_LINK)
 			continue;
 		w->waiting_bytes += w->waiting[i]->item.body.len;
 		w->waiting[kept++] = w->waiting[i];
 	}
 	w->waiting_count = kept;
+	if (served != 0)
+		move_to_back(w, served);
 }
 
 /* True if more rows may be ready to go at once. */

@@ -132,12 +132,18 @@ Test(slow, a_silent_queue_with_a_backlog_shows_in_the_report)
 	expect_recovery(ROWS);
 }
 
-Test(slow, a_silent_queue_behind_a_thousand_routing_keys)
+static void bind_silent(void)
 {
 	char key[100];
 	(void) snprintf(key, sizeof(key), "%s.*", e.name);
 	cr_assert_not_null(amqp_queue_bind(e.mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(silent),
 	    amqp_cstring_bytes("amq.topic"), amqp_cstring_bytes(key), amqp_empty_table));
+}
+
+Test(slow, a_silent_queue_behind_a_thousand_routing_keys)
+{
+	char key[100];
+	bind_silent();
 	start_relay(false);
 	env_silence(silent, true);
 	for (int round = 0; round < 3; round++) {
@@ -175,6 +181,35 @@ Test(slow, destinations_take_turns_where_the_broker_allows_one_connection)
 	EVENTUALLY(NAMED_MS, proc_said(&relay, "gives no answer"));
 	expect_others_within(SOON_MS / 2);
 	expect_recovery(1);
+}
+
+/* A turn for each key would take five minutes. `caught`: the healthy rows are in flight behind the silent ones, and so
+ * wait for a connection of their own; otherwise they wait for the shared one. */
+static void beside_silent_keys_on_one_connection(bool caught)
+{
+	enum { KEYS = 100 };
+	char key[100];
+	(void) snprintf(key, sizeof(key), "CONCAT('%s.', i)", e.name);
+	bind_silent();
+	start_relay(false);
+	limited = true;
+	cr_assert_eq(env_ctl("set_vhost_limits '{\"max-connections\":2}'"), 0); /* one is the test's */
+	env_silence(silent, true);
+	write_rows("amq.topic", key, KEYS, 1);
+	if (!caught)
+		EVENTUALLY(SOON_MS, proc_said(&relay, "gives no answer"));
+	expect_others_within(SOON_MS);
+	expect_recovery(KEYS);
+}
+
+Test(slow, one_connection_is_shared_between_the_turns_of_silent_keys)
+{
+	beside_silent_keys_on_one_connection(false);
+}
+
+Test(slow, one_connection_goes_to_each_exchange_in_turn)
+{
+	beside_silent_keys_on_one_connection(true);
 }
 
 Test(slow, locked_rows_take_no_room)
