@@ -10,12 +10,27 @@ static int64_t waiting_in(const relmq__broker_queue *b)
 	return b->state == RELMQ__QUEUE_MISSING ? 0 : b->state == RELMQ__QUEUE_COUNTED ? b->ready : INT32_MAX;
 }
 
+/* Counts the messages that were parked in a span and should be in the parking queue, up to one more than it has. */
+static relmq_code count_recorded(
+    relmq__db *db, const relmq__seen_queue *q, int64_t from_us, int64_t until_us, int64_t *count, relmq_error *err)
+{
+	return relmq__db_number(db, 0, count, err,
+	    "SELECT COUNT(*) FROM (SELECT 1 FROM message_failure f FORCE INDEX (state) WHERE queue = %s:bytes"
+	    " AND state = %d AND state_at > " MOMENT " AND %s < %lld"
+	    " AND (SELECT 1 FROM message_parked p FORCE INDEX (msg_id)"
+	    " WHERE p.msg_id = f.msg_id AND p.queue = f.queue AND p.replayed_at IS NULL LIMIT 1) IS NULL"
+	    " AND NOT EXISTS (SELECT 1 FROM relmq_loss l WHERE l.queue = f.queue AND l.noticed_at > f.state_at)"
+	    " LIMIT %lld) few",
+	    q->name, RELMQ__FAILURE_PARKED, (long long) from_us, RELMQ__EPOCH_US("state_at"), (long long) until_us,
+	    (long long) waiting_in(&q->parking) + 1);
+}
+
 /* message_failure has no row for what the broker parks by itself, and may lack others. The tiers were counted a moment
  * ago, so a retry that has ended since then explains a message too. */
 static relmq_code find_unrecorded(
     relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, relmq__failed *f, relmq_error *err)
 {
-	int64_t in_tiers = 0, parked = waiting_in(&q->parking), retrying = 0, recorded = 0;
+	int64_t in_tiers = 0, parked = waiting_in(&q->parking), retrying = 0, recorded = 0, arrived = 0;
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; i < q->tier_count; i++)
 		in_tiers += waiting_in(&q->tiers[i]);
@@ -26,14 +41,13 @@ static relmq_code find_unrecorded(
 		    q->name, RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_DONE,
 		    (long long) (s->clock_us - RELMQ__AUDIT_LAG_US), (long long) in_tiers);
 	if (code == RELMQ_OK && parked > 0)
-		code = relmq__db_number(db, 0, &recorded, err,
-		    "SELECT COUNT(*) FROM (SELECT 1 FROM message_failure f FORCE INDEX (state) WHERE queue = %s:bytes"
-		    " AND state = %d AND state_at > " MOMENT " AND (SELECT 1 FROM message_parked p FORCE INDEX (msg_id)"
-		    " WHERE p.msg_id = f.msg_id AND p.queue = f.queue AND p.replayed_at IS NULL LIMIT 1) IS NULL"
-		    " AND NOT EXISTS (SELECT 1 FROM relmq_loss l WHERE l.queue = f.queue AND l.noticed_at > f.state_at)"
-		    " LIMIT %lld) few",
-		    q->name, RELMQ__FAILURE_PARKED, (long long) f->emptied_us, (long long) parked);
-	f->has_unrecorded = in_tiers > retrying || parked > recorded;
+		code = count_recorded(db, q, f->emptied_us, INT64_MAX, &recorded, err);
+	/* A row is written before its message reaches the parking queue, so only older rows show that one has left. */
+	if (code == RELMQ_OK && recorded > parked)
+		code = count_recorded(db, q, f->emptied_us, s->clock_us - RELMQ__AUDIT_LAG_US, &arrived, err);
+	f->unexplained = arrived > parked ? parked : 0;
+	f->has_reader = q->parking.consumers > 0;
+	f->has_unrecorded = in_tiers > retrying || parked > recorded || f->has_reader;
 	return code;
 }
 

@@ -30,6 +30,7 @@ typedef struct audit {
 	int64_t deadline_ms;
 	relmq__subscriber to;
 	relmq__cursor cursor;
+	bool may_be_parked; /* the parking queue or a retry tier may have all messages that are not found */
 
 	/* The page that is sought. */
 	relmq__sought messages[PAGE];
@@ -168,7 +169,7 @@ static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 	} else if (m->written_us < a->to.forgotten_us || (m->may_vanish && m->state == RELMQ__SOUGHT_ABSENT)) {
 		m->state = RELMQ__SOUGHT_NO_MORE;
 		return false;
-	} else if (a->to.failed.has_unrecorded || (m->has_priority && !a->to.mark.none_ready)) {
+	} else if (a->may_be_parked || (m->has_priority && !a->to.mark.none_ready)) {
 		m->state = RELMQ__SOUGHT_UNSURE;
 	} else {
 		m->state = m->state == RELMQ__SOUGHT_ABSENT ? RELMQ__SOUGHT_MISSING : RELMQ__SOUGHT_ABSENT;
@@ -324,6 +325,22 @@ static relmq_code seek_new(audit *a, int64_t until_us, relmq_error *err)
 	return code;
 }
 
+/* Once another program has taken parked messages, the tables do not tell which ones the parking queue has. But if more
+ * messages are not found than it has, some are lost for certain, and that must be named. */
+static relmq_code weigh_parking(audit *a, relmq_error *err)
+{
+	const relmq__failed *f = &a->to.failed;
+	int64_t not_found = 0;
+	a->may_be_parked = f->has_unrecorded;
+	if (f->has_unrecorded || f->unexplained <= 0)
+		return RELMQ_OK;
+	relmq_code code = relmq__db_number(&a->db, 0, &not_found, err,
+	    "SELECT COUNT(*) FROM message_sought FORCE INDEX (due) WHERE queue = %s:bytes AND state >= %d", a->q->name,
+	    RELMQ__SOUGHT_UNSURE);
+	a->may_be_parked = not_found <= f->unexplained;
+	return code;
+}
+
 static relmq_code seek_all(audit *a, relmq_error *err)
 {
 	int64_t until_us = a->to.mark.at_us - RELMQ__AUDIT_LAG_US;
@@ -331,6 +348,8 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 	relmq_code code = is_remote(a)
 	    ? relmq__audit_note_parking(&a->db, a->q->name, f->is_empty, a->to.mark.at_us, &f->emptied_us, err)
 	    : relmq__failed_read(&a->db, a->s, a->q, a->to.mark.at_us, -1, f, err);
+	if (code == RELMQ_OK)
+		code = weigh_parking(a, err);
 	for (int s = RELMQ__SOUGHT_ABSENT; code == RELMQ_OK && a->to.mark.at_us != 0 && s >= RELMQ__SOUGHT_PARKED; s--)
 		code = seek_again(a, (relmq__sought_state) s, a->to.mark.at_us, err);
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
@@ -348,6 +367,20 @@ static relmq_code explain(relmq_code code, relmq_error *err)
 		return relmq__fail(err, RELMQ_ESCHEMA, 0,
 		    "the audit lacks a table, an index or a right: run `relmq setup`, and check the account's rights");
 	return code;
+}
+
+static const char *why_unsure(const audit *a, bool has_priority)
+{
+	if (a->to.failed.has_reader)
+		return "messages are not found, but a reader of the parking queue may hold them: let it finish, or stop it";
+	if (a->to.failed.has_unrecorded)
+		return "messages are not found, but the parking queue or a retry tier has some that "
+		       "no table knows: see `relmq parked list`";
+	if (a->may_be_parked)
+		return "messages are not found, and may be parked in place of some that another program has taken: "
+		       "see `relmq parked list`";
+	return has_priority ? "messages with a priority are not found, and may still wait in the queue"
+	                    : "messages are not found, and are sought again";
 }
 
 /* A failure becomes the queue's obstacle, if that can still be stored. */
@@ -370,10 +403,7 @@ static relmq_code audit_queue(audit *a, relmq_error *err)
 		    a->q->name, RELMQ__SOUGHT_UNSURE);
 	const char *obstacle = explain(code, &failure) != RELMQ_OK ? failure.text
 	    : unsure == 0                                          ? a->to.mark.obstacle
-	    : unsure == 2 && !a->to.failed.has_unrecorded
-	    ? "messages with a priority are not found, and may still wait in the queue"
-	    : "messages are not found, but the parking queue or a retry tier has some that "
-	      "no table knows: see `relmq parked list`";
+	                                                           : why_unsure(a, unsure == 2);
 	if (a->db.mysql == NULL)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", obstacle);
 	return relmq__audit_sum_up(&a->db, a->q->name, obstacle, a->round->patience_ms, err);

@@ -16,6 +16,8 @@ typedef struct relmq__mark {
 
 typedef struct relmq__failed {
 	bool has_unrecorded;   /* the retry tiers or the parking queue may have messages that no table knows */
+	bool has_reader;       /* a consumer of the parking queue may hold messages; implies has_unrecorded */
+	int64_t unexplained;   /* the parking queue's count, if it lacks some messages that the tables have as parked */
 	bool is_empty;         /* the parking queue was empty at the last count */
 	int64_t emptied_us;    /* what was parked until this time has left the parking queue; 0: not known */
 	int64_t redirected_us; /* what was parked or replayed until this time may have gone to another queue */

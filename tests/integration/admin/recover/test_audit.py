@@ -54,6 +54,11 @@ class Audited(Shop):
     def audit(self, status):
         return self.relmq("audit", status=status, fail=QUICK)
 
+    def foreign_program(self):
+        broker = self.config["rabbitmq"]
+        login = pika.PlainCredentials(broker["user"], ENV["RELMQ_AMQP_PASSWORD"])
+        return pika.BlockingConnection(pika.ConnectionParameters(broker["host"], broker["port"], self.name, login))
+
     def watch_for_alarms(self):
         """Afterwards the table `alarms` has each message that was ever called missing."""
         self.sql("CREATE TABLE alarms (msg_id VARBINARY(255))")
@@ -103,9 +108,7 @@ class Losses(Audited):
 
     def test_the_command_finds_what_a_foreign_reader_took(self):
         self.send([1, 2, 3])
-        broker = self.config["rabbitmq"]
-        login = pika.PlainCredentials(broker["user"], ENV["RELMQ_AMQP_PASSWORD"])
-        with pika.BlockingConnection(pika.ConnectionParameters(broker["host"], broker["port"], self.name, login)) as it:
+        with self.foreign_program() as it:
             channel = it.channel()
             for delivery, _, _ in itertools.islice(channel.consume("orders", inactivity_timeout=SOON_S), 2):
                 channel.basic_ack(delivery.delivery_tag)
@@ -236,6 +239,49 @@ class Losses(Audited):
         self.sql("DELETE FROM message_deferred WHERE msg_id = 'm2'")
         self.assertIn("orders: 1 missing", self.audit(1))
         self.assertEqual(self.sql(MISSING), "m2")
+
+
+class BesideParked(Audited):
+    def let_the_broker_park(self, number, parked):
+        """No table knows the message. Afterwards the parking queue has `parked` messages."""
+        self.write([number])
+        self.sql("UPDATE message_outbox SET properties = JSON_OBJECT('expiration', 1) WHERE status <> 1")
+        relay = self.start("relmq-publisher")
+        self.until_sent()
+        self.stop(relay)
+        self.until(lambda: self.status_of("orders")["parked"], parked)
+        self.sql("UPDATE message_outbox SET properties = NULL")  # as if a policy had made it expire
+
+    def until_not_known(self, cause):
+        self.until(lambda: cause in self.audit(1) or self.sql(MISSING))
+        self.assertEqual(self.sql(MISSING), "")
+        self.assertRegex(self.relmq("status", status=(0, 1)), "not known: .*" + cause)
+
+    def test_a_reader_holds_what_the_broker_has_parked(self):
+        self.watch_for_alarms()
+        self.let_the_broker_park(1, parked=1)
+        with self.foreign_program() as it:
+            self.assertTrue(it.channel().basic_get("orders.parked")[0])
+            self.assertIn("orders: not known: no consumer reports", self.audit(1))
+            self.start("relmq-consumer")
+            self.until_not_known("a reader of the parking queue")
+            self.assertNotIn("parked list", self.sql("SELECT obstacle FROM relmq_audit"))
+        self.until_not_known("no table knows: see `relmq parked list`")
+
+    def test_another_program_has_taken_parked_messages(self):
+        """Their rows in message_failure do not explain a later message. A larger loss is still named."""
+        self.send([1, 2], body="no JSON")
+        self.consume_until("message_failure WHERE state = 2", 2)
+        self.until(lambda: self.status_of("orders")["parked"], 2)
+        self.purge("orders.parked")
+        self.let_the_broker_park(3, parked=1)
+        consumer = self.start("relmq-consumer")
+        self.until_not_known("another program has taken")
+        self.stop(consumer)
+        self.send([4, 5])
+        self.purge()
+        self.run_all()
+        self.until(lambda: {"m4", "m5"} <= set(self.sql(MISSING).split()))  # lost
 
 
 class NoFalseAlarm(Audited):

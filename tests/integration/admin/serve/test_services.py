@@ -187,6 +187,25 @@ class Faults(Pair):
         self.answered("resend", "--yes")
         self.until_effects(1)
 
+    def test_a_message_may_be_parked_in_place_of_those_that_another_program_took(self):
+        self.stock.sql("INSERT INTO effects (n) VALUES (1), (2)")
+        self.entry["max_attempts"] = 1
+        consumer = self.at_stock("relmq-consumer")
+        self.serve(fail=QUICK)
+        self.until_audited()
+        self.publish([1, 2])
+        self.until(lambda: "0 waiting · 2 parked stock" in text_of(self.get("/").text, "flows"))
+        self.stop(consumer)
+        manage("DELETE", f"queues/{self.name}/stock.parked/contents")
+        self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload, properties)"
+                 " VALUES ('stock', 'm3', '{}', JSON_OBJECT('expiration', 1))")
+        self.until(lambda: "0 waiting · 1 parked stock" in text_of(self.get("/").text, "flows"))
+        self.sql("UPDATE message_outbox SET properties = NULL")  # as if a policy had made it expire
+        self.at_stock("relmq-consumer")
+        self.until(lambda: "another program has taken" in self.relmq("audit", status=1, fail=QUICK)
+                   or self.sql(MISSING))
+        self.assertEqual(self.sql(MISSING), "")
+
     def test_resend_leaves_alone_what_the_other_service_has_replayed_to_another_queue(self):
         self.stock.sql("INSERT INTO effects (n) VALUES (1)")
         self.entry["max_attempts"] = 1
