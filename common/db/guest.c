@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/tls.h"
 
 /* Uses the status flags that the server sends with every answer. With autocommit off, a transaction is always open. */
 bool relmq__guest_in_transaction(const MYSQL *mysql)
@@ -28,6 +29,7 @@ relmq_code relmq__guest_fail(
  * transaction, and the next statement would commit by itself. */
 relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *err)
 {
+	relmq__db_clear_tls_errors();
 	unsigned last = mysql_errno(mysql);
 	if (last == ER_LOCK_DEADLOCK || last == ER_CHECKREAD || last == ER_XA_RBDEADLOCK ||
 	    last == ER_ERROR_DURING_COMMIT || last == RELMQ__ER_MYSQL_ROLLBACK_DURING_COMMIT)

@@ -104,6 +104,7 @@ void relmq__db_announce_wait(const relmq__db *db)
 	if (s != NULL)
 		relmq__loop_wait_for_server(s->connect_timeout_ms + s->write_timeout_ms + s->read_timeout_ms);
 	relmq__timeout_wait(db, true);
+	relmq__db_clear_tls_errors();
 }
 
 void relmq__db_end_wait(const relmq__db *db)

@@ -88,7 +88,7 @@ void relmq__db_close_if_dropped(relmq__db *db);
 int64_t relmq__db_idle_ms(const relmq__mysql_settings *settings);
 
 /** Call before using db->mysql directly, so that the wait for the server is not taken for a hang: see
- *  base/loops.h. */
+ *  base/loops.h. Also clears the thread's OpenSSL errors: see db/tls.h. */
 void relmq__db_announce_wait(const relmq__db *db);
 void relmq__db_end_wait(const relmq__db *db);
 

@@ -2,6 +2,7 @@
 #include "db/tls.h"
 
 #include <fcntl.h>
+#include <openssl/err.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -178,4 +179,9 @@ void relmq__db_set_tls(MYSQL *mysql, const relmq__tls_settings *t)
 bool relmq__db_tls_kept(MYSQL *mysql, const relmq__tls_settings *t)
 {
 	return !t->enabled || mysql_get_ssl_cipher(mysql) != NULL;
+}
+
+void relmq__db_clear_tls_errors(void)
+{
+	ERR_clear_error();
 }

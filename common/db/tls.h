@@ -18,5 +18,8 @@ bool relmq__db_connect(
     MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded);
 /** Call after connecting. False: the settings ask for TLS, and the connection is not encrypted. */
 bool relmq__db_tls_kept(MYSQL *mysql, const relmq__tls_settings *t);
+/** Clears this thread's OpenSSL errors; call before using a connection after other code has run. A client library
+ *  would take an error of a handler, libcurl or the application for its own, and end a healthy session. */
+void relmq__db_clear_tls_errors(void);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "db/tls.h"
 
 enum {
 	TEXT_BYTES = 1 << 20,   /* of SQL in one round trip; more is no faster */
@@ -241,6 +242,7 @@ static bool drop_unread(MYSQL *m)
 bool relmq__trip_take_back(relmq__db *db)
 {
 	MYSQL *m = db->mysql;
+	relmq__db_clear_tls_errors();
 	if (m == NULL || db->settings == NULL)
 		return true;
 	bool is_whole = drop_unread(m);

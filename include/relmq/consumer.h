@@ -59,6 +59,9 @@ typedef enum relmq_verdict {
  *
  * A change to the session, such as a SET or a temporary table, is undone after the message, and ends its batch.
  *
+ * After a failed call of OpenSSL, also through another library, call ERR_clear_error() before using `tx`. Otherwise the
+ * client library may end an encrypted session. relmq clears the thread's OpenSSL errors before its own statements.
+ *
  * The handler may run more than once for one message, with a rollback in between. Only what is written through `tx`
  * takes effect exactly once.
  */

@@ -1,11 +1,15 @@
 /* test_tls.c - TLS to both servers: which certificates are refused and why, no fall-back to plain text, and a bound on
  * every wait. The servers' certificate is valid only for the name localhost. */
 #include <criterion/criterion.h>
+#include <openssl/err.h>
+#include <openssl/x509.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "db/guest.h"
+#include "db/trip.h"
 #include "support/env/testenv.h"
 #include "support/fakes/testgate.h"
 
@@ -367,4 +371,50 @@ Test(tls, a_database_that_hangs_up_or_stands_still_ends_a_statement)
 		gate_misbehave(&g, GATE_FAIR);
 	}
 	gate_stop(&g);
+}
+
+/* --- errors that other code has left in OpenSSL -------------------------------------------- */
+
+/* The client library asks OpenSSL for an error only if an answer is not there at once. */
+#define LATE_ANSWER "DO SLEEP(0.05)"
+
+static void leave_an_error(void)
+{
+	const unsigned char *no_certificate = (const unsigned char *) "none";
+	cr_assert_null(d2i_X509(NULL, &no_certificate, 4));
+	cr_assert_neq(ERR_peek_error(), 0);
+}
+
+Test(tls, a_stale_error_does_not_end_a_session)
+{
+	relmq__db db = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	leave_an_error();
+	cr_assert_eq(relmq__db_open(&db, &e.settings.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
+	leave_an_error();
+	cr_expect_eq(relmq__db_runf(&db, NULL, &err, LATE_ANSWER), RELMQ_OK, "%s", err.text);
+	relmq__db_close(&db);
+}
+
+Test(tls, a_stale_error_of_a_handler_does_not_reach_the_next)
+{
+	relmq__db db = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	cr_assert_eq(relmq__db_open(&db, &e.settings.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
+	leave_an_error();
+	cr_expect(relmq__trip_take_back(&db));
+	cr_expect_eq(mysql_query(db.mysql, LATE_ANSWER), 0, "%s", mysql_error(db.mysql));
+	relmq__db_close(&db);
+}
+
+Test(tls, a_stale_error_does_not_end_the_applications_transaction)
+{
+	relmq__db db = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	cr_assert_eq(relmq__db_open(&db, &e.settings.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(mysql_query(db.mysql, "START TRANSACTION"), 0);
+	leave_an_error();
+	cr_expect_eq(relmq__guest_check(db.mysql, "outbox", &err), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(mysql_query(db.mysql, LATE_ANSWER), 0, "%s", mysql_error(db.mysql));
+	relmq__db_close(&db);
 }

@@ -291,6 +291,8 @@ static void try_tls(const tls_case *t)
 	EVENTUALLY(SOON_MS, proc_said(&consumer, "trying again with backoff"));
 	cr_expect(proc_said(&consumer, t->said), "%s", proc_log(&consumer));
 	consumer_stop(&consumer);
+	/* libmysqlclient encrypts by default, and would take libcurl's errors in OpenSSL for its own. */
+	cr_expect_not(proc_said(&consumer, "error 2013"), "%s", proc_log(&consumer));
 	cr_expect_eq(web_requests(&server), 0, "something was said to a stranger");
 	EVENTUALLY(SOON_MS, /* the message has lost no attempt */
 	    env_ready(&e, e.queue) + env_number(&e, "SELECT COUNT(*) FROM message_deferred WHERE attempts = 0") == 1);
