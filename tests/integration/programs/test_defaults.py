@@ -71,7 +71,9 @@ class RowImages(Case):
                        " (SELECT COUNT(*) FROM message_outbox) + (SELECT COUNT(*) FROM message_deferred)", "1 0")
         found, tables = {}, {}
         log = self.rows("SHOW BINARY LOGS")[-1][0]
-        for _, start, kind, _, end, text in self.rows(f"SHOW BINLOG EVENTS IN '{log}'"):
+        events = self.rows(f"SHOW BINLOG EVENTS IN '{log}'")
+        # MariaDB 11 gives no end position for a row event, but at least a commit follows each.
+        for (_, start, kind, _, _, text), (_, end, *_) in zip(events, events[1:]):
             if kind == "Table_map":
                 tables[text.split()[1]] = text.rstrip(")").rpartition(".")[2]
             elif kind.startswith(("Update_rows", "Delete_rows")) and end - start > BODY:

@@ -180,8 +180,11 @@ class Broker(Fresh):
         self.setup()
         self.policy(0, {"message-ttl": 500}, "operator-policies", pattern=f"^(?!amq){self.queue}.retry")
         self.until(lambda: "message-ttl is 500" in self.policy_problem())
-        if manage("GET", "overview")["rabbitmq_version"] >= "4":  # the list of 3.10 has no operator policy
+        if manage("GET", "overview")["rabbitmq_version"] >= "4.2":
             self.refused(f"{self.queue}.retry.1s: message-ttl is 500")
+        else:  # in 3.10 and 4.0, the list of queues has no operator policy
+            self.setup()
+            self.assertIn("not known whether the pattern of policy", self.stderr)
 
     def test_status_asks_for_setup_after_an_upgrade_of_the_broker(self):
         """RabbitMQ 3 needs the same policies as before, and RabbitMQ 4 needs others."""
