@@ -5,9 +5,9 @@
 #include <relmq/error.h>
 
 #define RELMQ_VERSION_MAJOR 0
-#define RELMQ_VERSION_MINOR 5
+#define RELMQ_VERSION_MINOR 6
 #define RELMQ_VERSION_PATCH 0
-#define RELMQ_VERSION       "0.5.0"
+#define RELMQ_VERSION       "0.6.0"
 
 #ifdef __cplusplus
 extern "C" {
