@@ -29,6 +29,8 @@ version_of_source() {
 		package_version "$commit" "$number"
 	elif [[ -e .git ]]; then
 		changes=$(git --no-optional-locks status --porcelain --untracked-files=normal)
+		git rev-parse -q --verify HEAD >/dev/null ||
+			die "this branch has no commit yet, and the packages' version names one: run git add -A and git commit"
 		echo "$(package_version HEAD "$number")${changes:++edited$now}"
 	elif [[ -e debian/changelog ]]; then
 		dpkg-parsechangelog -S Version

@@ -114,6 +114,18 @@ class Versions(unittest.TestCase):
         for lower, higher in pairwise([*versions, NEXT_PATCH]):
             self.clone.call("dpkg", "--compare-versions", lower, "lt", higher)
 
+    def test_a_repository_without_a_commit_is_told_to_make_one(self):
+        empty = {"GIT_DIR": self.clone.folder / "empty.git", "GIT_WORK_TREE": self.clone.path}
+        self.clone.call("git", "init", **empty)
+        for words in ((), ("--print-version",)):
+            self.assertRegex(self.clone.call("packaging/package.sh", *words, status=1, **empty),
+                             r"\Apackage: .* has no commit yet.*git commit\Z")
+        self.assertFalse((self.clone.path / "build").exists())
+        self.clone.call("git", "add", "-A", **empty)
+        self.clone.call("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-m1", **empty)
+        self.assertRegex(self.clone.call("packaging/package.sh", "--print-version", **empty),
+                         rf"\A{VERSION}~git1\.\w+\Z")
+
 
 if __name__ == "__main__":
     main()
