@@ -74,12 +74,21 @@ class Comparing:
 
     def expect_alike(self, read: Callable[[Any], list], versions: tuple, varying: str = "$^") -> list:
         """Today's answer has all of the release's. Only answers about one state are compared: the release is asked
-        before and after today's version, until it says the same twice. Returns today's answer."""
+        before and after today's version, until it says the same twice. A slow server leaves gaps in an answer, so an
+        answer of today's version that falls short must come twice, too. Returns today's answer."""
         answers = [read(versions[0])]
+
+        def is_settled(old: list, new: list) -> bool:
+            try:
+                self.expect_superset(old, new, varying)
+            except AssertionError:
+                return state(new, varying) == state(read(versions[1]), varying)
+            return True
 
         def changes() -> str:
             answers[:] = old, new, after = answers[-1], read(versions[1]), read(versions[0])
             still = state(old, varying) == state(after, varying) and SLOW_LEADER not in f"{old}{new}"
+            still = still and is_settled(old, new)
             return "" if still else f"the state does not stand still:\n{old}\n{new}\n{after}"
 
         until(changes, "")

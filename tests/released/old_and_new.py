@@ -96,13 +96,29 @@ class OldAndNew(Comparing, Case):
     def parked(self) -> int:
         return len(self.output(OLD / "relmq-dlx", "export").splitlines())
 
+    def status(self, programs: Path, *words: str, status: int = 0) -> str:
+        """The output of `relmq status`. It gives a slow server up, and may then end with the other exit status."""
+        answers = []
+
+        def exit_status() -> int:
+            answers.append(self.capture(programs / "relmq", "status", *words, status=(0, 1)))
+            return answers[-1].returncode
+
+        self.until(exit_status, status)
+        return answers[-1].stdout
+
+    def until_problem(self, name: str, programs: Path, *words: str) -> None:
+        self.until(lambda: name in self.problems(programs, *words))
+
     def problems(self, programs: Path, *words: str) -> set[str]:
-        status = json.loads(self.output(programs / "relmq", "status", "--json", *words))
+        status = json.loads(self.status(programs, "--json", *words))
         return {problem["name"] for problem in status["problems"]}
 
     def compare(self, program: str, *words: str, status: int = 0, varying: str = TIMES) -> list:
         """A command that changes nothing ends alike in both versions, and today's JSON has all of the release's."""
         def output(programs: Path) -> str:
+            if words[0] == "status":
+                return self.status(programs, *words[1:], status=status)
             return self.output(programs / program, *words, status=status)
 
         if {"--json", "export"} & set(words):

@@ -78,4 +78,4 @@ class Adopted(OldAndNew):
                          ["amq.direct r text/plain paid"] * 2)
         trigger = self.sql(f"SELECT trigger_name {TRIGGERS} AND event_manipulation = 'INSERT'")
         self.sql(f"DROP TRIGGER `{trigger}`")
-        self.assertIn("adoption-broken", self.problems(NEW, *ADMIN))
+        self.until_problem("adoption-broken", NEW, *ADMIN)

@@ -56,7 +56,7 @@ class Bindings(OldAndNew):
         self.set_up(NEW)
         new = self.start(NEW / "relmq-consumer")
         self.expect_routes(OLD, billing=["order.placed"], mail=[])
-        self.assertIn("binding-missing", self.problems(NEW))
+        self.until_problem("binding-missing", NEW)
         self.stop(old)
         self.until_logged(new, "is in force")
         self.expect_routes(OLD, billing=["order.placed", "order.paid"], mail=[])

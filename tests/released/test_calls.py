@@ -11,7 +11,7 @@ KEYS = ("anna", "ben", "zoë 100%")  # the last one is escaped in `inbox_id`
 
 class Calls(OldAndNew):
     def hand_over(self, first, second):
-        lease = "3s" if AWAITS_LEASE else "10m"
+        lease = "10s" if AWAITS_LEASE else "10m"
         self.configure(consumer={"lease": lease, "queues": [self.gated("work", concurrency=8)]})
         self.migrate(first)
         self.call(first / "relmq-dlx", "declare")

@@ -40,7 +40,7 @@ class Checks(OldAndNew):
         self.until_sql("SELECT * FROM booked ORDER BY 1", "1 10\n2 20\n3 30")
         self.sql("INSERT INTO orders VALUES (3, 30)")
         self.call(second / "relmq", "reconcile")
-        self.call(first / "relmq", "status", "check-differs")
+        self.status(first, "check-differs")
 
     def test_today_goes_on_from_the_release(self):
         self.hand_over(OLD, NEW)

@@ -97,7 +97,7 @@ def flags(text):
 class Commands(OldAndNew):
     def prepare(self):
         super().prepare()
-        self.configure(publisher={"retry_delays": ["1h"], "breaker_after": 2, "breaker_pause": "5m", "lease": "3s"},
+        self.configure(publisher={"retry_delays": ["1h"], "breaker_after": 2, "breaker_pause": "5m"},
                        consumer={"queues": [self.gated("work")]})
         self.migrate(NEW)
         self.call(OLD / "relmq-dlx", "declare")

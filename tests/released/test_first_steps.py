@@ -4,7 +4,7 @@ import json
 import re
 import shlex
 
-from tests.rig import ENV, manage
+from tests.rig import ENV, SOON_S, manage
 
 from .old_and_new import NEW, OLD, OldAndNew, blocks
 
@@ -37,7 +37,10 @@ class FirstSteps(OldAndNew):
         lines = re.findall(r"^(?:relmq (?:send|try|trace|status)|relmq-dlx)\b.*", script, re.M)
         self.assertEqual(len(lines), 6)
         for line in lines:
-            self.call(*shlex.split(line, comments=True), status=4 if "# parked:" in line else 0)
+            if line == "relmq status":
+                self.status(NEW)
+            else:
+                self.call(*shlex.split(line, comments=True), status=4 if "# parked:" in line else 0)
         self.until_sql("SELECT order_id, customer FROM shipments ORDER BY 1", "4711 anna\n4712 ben\n4713 cleo")
         self.stop(run)
 
@@ -61,8 +64,8 @@ class FirstSteps(OldAndNew):
         said = []
         for programs, msg_id in ((OLD, "old"), (NEW, "new")):
             said.append(json.loads(self.output(
-                programs / "relmq", "send", "--json", "--wait", "--timeout", "30s", "--delay", "1ms", "--id", msg_id,
-                "--exchange", "shop", "--text", '"done"', *MESSAGE, "event")))
+                programs / "relmq", "send", "--json", "--wait", "--timeout", f"{SOON_S}s", "--delay", "1ms",
+                "--id", msg_id, "--exchange", "shop", "--text", '"done"', *MESSAGE, "event")))
         self.expect_superset(*said, "msg_id|_ms$")
         self.expect_superset(*self.handled("done"), r"^(id|inbox_id|called_at)$|created|x-relmq-due")
         self.call(NEW / "relmq", "send", "--wait", "--text", '"reject"', "work", status=4)

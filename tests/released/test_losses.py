@@ -76,7 +76,8 @@ class Losses(Numbered):
         self.resend(NEW)
         (self.folder / "serve.password").write_text("sesame")
         self.serve(actions=True, password_file="serve.password")
-        fields = re.findall("type='hidden' name='(.*?)' value='(.*?)'", self.get("/loss?queue=work", **LOGIN).text)
+        fields = self.until(lambda: re.findall("type='hidden' name='(.*?)' value='(.*?)'",
+                                               self.get("/loss?queue=work", **LOGIN).text))
         form = urllib.parse.urlencode({name: html.unescape(value) for name, value in fields} | {"why": "sent again"})
         headers = LOGIN | {"Origin": f"http://127.0.0.1:{self.port}",
                            "Content-Type": "application/x-www-form-urlencoded"}
@@ -90,4 +91,4 @@ class Losses(Numbered):
         self.call(NEW / "relmq", "acknowledge", "--queue", "work")
         self.assertNotIn("queue-lost", self.problems(OLD))
         self.call(NEW / "relmq", "restored", "--broker")
-        self.assertIn("queue-lost", self.problems(OLD))
+        self.until_problem("queue-lost", OLD)

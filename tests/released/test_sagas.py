@@ -24,8 +24,7 @@ class Sagas(OldAndNew):
     def begin(self, programs):
         """The body of a start is the verdict of each participant, until the gate is open."""
         self.configure(
-            sagas=SAGAS, publisher={"lease": "2s"},
-            consumer={"lease": "3s", "queues": [self.gated(queue, **keys) for queue, keys in SERVED.items()]},
+            sagas=SAGAS, consumer={"queues": [self.gated(queue, **keys) for queue, keys in SERVED.items()]},
             dlx={"queues": [{"queue": queue, "tiers": ["500ms"]} for queue in (*SERVED, *OTHERS)]})
         self.migrate(programs)
         self.call(programs / "relmq-dlx", "declare")

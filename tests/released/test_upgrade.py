@@ -51,8 +51,8 @@ class Stored(OldAndNew):
 
     def store(self):
         self.configure(
-            publisher={"keep_sent": True, "lease": "2s", "retry_delays": ["1h"]},
-            consumer={"lease": "3s", "queues": [self.gated("work"), self.gated("held", on_retry="hold_key")]},
+            publisher={"keep_sent": True, "retry_delays": ["1h"]},
+            consumer={"queues": [self.gated("work"), self.gated("held", on_retry="hold_key")]},
             dlx={"queues": [{"queue": queue, "tiers": ["3s"]} for queue in ("work", "held")]})
         self.migrate(OLD)
         self.call(OLD / "relmq-dlx", "declare")
@@ -207,7 +207,7 @@ class DefaultIds(OldAndNew):
                  " VALUES ('work', '{}'), ('work', '{}')")
         running = self.daemons(OLD)
         self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE msg_id LIKE '________-____-7___-8___-____________'", 2)
-        self.call(OLD / "relmq", "status", *([] if FIRST else ["--problems"]))
+        self.status(OLD, *([] if FIRST else ["--problems"]))
         self.stop(*running)
 
     def test_rise_with_time_under_the_release(self):
