@@ -1,6 +1,6 @@
 """The bindings that one version has made route the events of the other, whose `relmq setup --prune` can remove them."""
 
-from .old_and_new import NEW, OLD, OldAndNew, WithoutBroker
+from .old_and_new import NEW, OLD, VERSION, OldAndNew, WithoutBroker
 
 BINDINGS = {"billing": ["order.placed"], "mail": ["order.*", "customer.#"]}
 EVENTS = ("order.placed", "order.paid", "order.paid.late", "customer.address.changed")
@@ -13,8 +13,9 @@ class Bindings(OldAndNew):
              "handler": {"kind": "sql", "statements": [f"INSERT INTO got (queue, id) VALUES ('{queue}', :msg_id)"]}}
             for queue, keys in bindings.items()]})
 
-    def expect_routes(self, programs, billing, mail):
-        """Sends all events. The relay's own file names no queue, so it knows only the stored bindings."""
+    def expect_routes(self, programs, billing, mail, parked=()):
+        """Sends all events. The relay's own file names no queue, so it knows only the stored bindings.
+        `parked` has the pairs of queue and event that arrive, but take no effect."""
         self.sql("DELETE FROM got; DELETE FROM message_inbox; DELETE FROM message_outbox")
         for event in EVENTS:
             self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, payload) VALUES ('shop', %s, %s, '')",
@@ -22,8 +23,11 @@ class Bindings(OldAndNew):
         relay = self.start(programs / "relmq-publisher", config={"consumer": {"queues": []}})
         self.until_sql("SELECT msg_id, status FROM message_outbox ORDER BY id",
                        "\n".join(f"{event} 2" for event in EVENTS if event not in billing + mail))
-        self.until(lambda: sorted(self.rows("SELECT queue, id FROM got")),
-                   sorted([("billing", event) for event in billing] + [("mail", event) for event in mail]))
+        routed = {("billing", event) for event in billing} | {("mail", event) for event in mail}
+        self.until(lambda: sorted(self.rows("SELECT queue, id FROM got")), sorted(routed - set(parked)))
+        for queue, event in parked:
+            export = (programs / "relmq-dlx", "export", "--queue", queue, event)
+            self.until(lambda export=export: len(self.output(*export, status=(0, 1)).splitlines()), 1)  # it is parked
         self.stop(relay)
 
     def hand_over(self, first, second):
@@ -35,7 +39,9 @@ class Bindings(OldAndNew):
         self.start(second / "relmq-consumer")
         self.set_up(second)
         orders = ["order.placed", "order.paid"]
-        self.expect_routes(second, billing=orders, mail=[*orders, "customer.address.changed"])
+        # Since 0.5.0, setup guards its bindings, and a consumer parks the events of those that its file lacks.
+        parked = [("billing", "order.placed"), ("mail", "customer.address.changed")] if VERSION >= (0, 5) else []
+        self.expect_routes(second, billing=orders, mail=[*orders, "customer.address.changed"], parked=parked)
         self.set_up(second, "--prune")
         self.expect_routes(first, billing=["order.paid"], mail=orders)
 

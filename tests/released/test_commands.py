@@ -88,6 +88,20 @@ if VERSION >= (0, 4):
 0 relmq-dlx list --json --from both
 0 relmq-dlx export --from queue"""
     ELSEWHERE += ["first_steps", "bindings", "reading", "losses"]
+if VERSION >= (0, 5):
+    LOOKING += """
+0 relmq parked list --json
+0 relmq parked show --json a
+0 relmq parked export
+0 relmq outbox skip --all --routing-key nowhere
+0 relmq purge sent --older-than 1h
+0 relmq queue retire work --partitions
+0 relmq queue retire --discard --help
+0 relmq setup --bind-now --take-queues --help
+0 relmq setup --share-queues --help
+0 relmq restored --copy --help
+0 relmq acknowledge --action 1 --alerts --tickets work --repairs c --help
+2 relmq audit"""
 
 
 def flags(text):
@@ -106,7 +120,8 @@ class Commands(OldAndNew):
         elsewhere = " ".join((HERE / f"test_{name}.py").read_text() for name in ELSEWHERE)
         tried = flags(f"{COMMON} {LOOKING} {CHANGING} {elsewhere}")
         for program in PROGRAMS:
-            self.assertLessEqual(flags(self.output(OLD / program, "--help")), tried)
+            whole_help = ("help", "all") if program == "relmq" and VERSION >= (0, 5) else ("--help",)
+            self.assertLessEqual(flags(self.output(OLD / program, *whole_help)), tried)
             for line in COMMON:
                 self.call(NEW / program, *line.split())
             self.call(NEW / program, "--unknown", status=2)

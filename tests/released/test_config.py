@@ -68,6 +68,18 @@ if VERSION >= (0, 4):
          "rabbitmq": SERVER | {"server_name": "mq.example"}, "alerts": {"installation": "staging"}},
         {"$schema": "relmq.schema.json", "rabbitmq": {"management_url": "http://127.0.0.1:1/api"}},
     ]
+if VERSION >= (0, 5):
+    QUEUES |= {"publisher": {"unroutable": {"events": [{"exchange": "a", "then": "drop"}]}},
+               "services": [{"name": "s", "url": "http://127.0.0.1:1", "secret_file": "owner.password"}]}
+    WHEN = [{"exchange": "a", "routing_key": "b.*", "statements": ["DO 2"]}]
+    WRITTEN += [
+        {"consumer": {"queues": [{"queue": "q", "tiers": ["7s"], "retry": "native", "bindings": [{"exchange": "a"}],
+                                  "handler": HANDLERS[0] | {"when": WHEN}},
+                                 {"queue": "f", "work_queue": "foreign", "handler": HANDLERS[0]}]},
+         "publisher": {"unroutable": {"events": [{"exchange": "a", "routing_key": "*.b", "then": "wait"}]}},
+         "services": [{"name": "s", "url": "https://127.0.0.1:1", "ca_file": TLS["ca_file"]}],
+         "serve": {"secret_file": "owner.password"}},
+    ]
 
 
 def edge_values(description):

@@ -75,7 +75,7 @@ class Examples(OldAndNew):
         else:
             pages = ("HELD_KEYS", "RETRIES", "monitoring/ALERTS", "checks/REPAIR")
             operating = [block for page in pages for block in blocks(f"docs/{page}.md", "sql")]
-        self.assertEqual(len(operating), 6 if FIRST else 4)
+        self.assertEqual(len(operating), 6 if FIRST else 4 if VERSION < (0, 5) else 0)  # 0.5.0 has commands instead
         for script in operating + [block for page in writing for block in blocks(f"docs/{page}.md", "sql")]:
             script = re.sub(r":(msg_id|business_key|payload)\b", r"'\1'", script)  # a handler's parameters
             self.sql(script.replace("(?, ?)", "('name', 'id')").replace("'service'@", f"'{self.name}'@"))

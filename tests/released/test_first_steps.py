@@ -34,7 +34,7 @@ class FirstSteps(OldAndNew):
         run = self.start(NEW / "relmq", "run", env={"RELMQ_SERVE_PORT": "0"})
         self.sql(re.search(r"<<'SQL'\n(.*?)^SQL", script, re.M | re.S)[1])
         (self.folder / "order.json").write_text(re.search(r"echo '(.*)' >order.json", script)[1])
-        lines = re.findall(r"^(?:relmq (?:send|try|trace|status)|relmq-dlx)\b.*", script, re.M)
+        lines = re.findall(r"^(?:relmq (?:send|try|trace|status|parked)|relmq-dlx)\b.*", script, re.M)
         self.assertEqual(len(lines), 6)
         for line in lines:
             if line == "relmq status":

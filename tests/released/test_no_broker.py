@@ -3,7 +3,7 @@
 import json
 
 from .numbered import Numbered
-from .old_and_new import NEW, OLD, OldAndNew, WithoutBroker
+from .old_and_new import NEW, OLD, VERSION, OldAndNew, WithoutBroker
 
 # A message with a value in each column that reaches a handler.
 FULL = ("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, content_type, payload, headers,"
@@ -69,7 +69,8 @@ class Stored(WithoutBroker, OldAndNew):
         self.assertEqual([msg_id for msg_id in order if msg_id in backlog], backlog)
         self.assertEqual((order[-2:], done["head"]["attempt"]), (["head", "follower"], 2))
         self.assertEqual((done["done"]["headers"]["list"], done["done"]["reply_to"]), ([True, None, "ü"], "answers"))
-        unknown = ("exchange", "routing_key") if programs == OLD else ()  # today's version has handled "done"
+        # If the release finishes, today's version has handled "done".
+        unknown = ("exchange", "routing_key") if programs == OLD and VERSION < (0, 5) else ()
         first = {name: value for name, value in done["done"].items() if name not in unknown}
         for msg_id in ("waiting", "parked"):
             self.expect_superset(first, done[msg_id], r"^(id|inbox_id|body|called_at)$|created|x-relmq-due")
