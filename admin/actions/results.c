@@ -55,8 +55,8 @@ static void read_page(const relmq__finder *f, relmq__seen_action *a, relmq__wher
 void relmq__actions_read_results(relmq__db *db, const relmq__settings *s, relmq__seen_action *actions, size_t count)
 {
 	relmq_error ignored;
-	int64_t deadline_ms = relmq__now_ms() + BUDGET_MS;
-	if (relmq__inspect_limit(db, BUDGET_MS, &ignored) != RELMQ_OK)
+	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BUDGET_MS);
+	if (relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(BUDGET_MS), &ignored) != RELMQ_OK)
 		return;
 	relmq__finder finder;
 	relmq__where *page = calloc(PAGE_ROWS, sizeof(*page));

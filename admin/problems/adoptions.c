@@ -3,6 +3,7 @@
 #include "admin/problems/parts.h"
 #include "admin/problems/rule.h"
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "db/literal.h"
 #include "db/lock.h"
 #include "outbox/status.h"
@@ -117,7 +118,7 @@ static relmq_code find_trigger(relmq__db *db, MYSQL_ROW row, relmq__seen_adoptio
  * time. */
 static relmq_code read_records(relmq__db *db, relmq__seen_adoptions *out, relmq_error *err)
 {
-	const int64_t end_ms = relmq__now_ms() + TRIGGERS_MS;
+	const int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TRIGGERS_MS);
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT " RELMQ__RECORD_FULL_NAME ", JSON_UNQUOTE(" RELMQ__RECORD_COMMAND "), 0, %d,"

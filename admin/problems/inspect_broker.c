@@ -56,7 +56,8 @@ static void count(visit *v, relmq__broker_queue *q)
 		q->exists = q->exists || q->down;
 		if (!relmq__queue_is_away(&err) && err.native != AMQP_ACCESS_REFUSED)
 			(void) reconnect(v);
-	} else if (info.ready == 0 && info.consumers == 0 && relmq__now_ms() - asked_ms >= LEADER_WAIT_MS) {
+	} else if (info.ready == 0 && info.consumers == 0 &&
+	    relmq__now_ms() - asked_ms >= RELMQ_FAIL_PATIENT(LEADER_WAIT_MS)) {
 		set_uncounted(q, RELMQ__QUEUE_UNKNOWN, "the queue's leader did not answer within 250 ms");
 		q->slow = q->exists = true;
 	} else {

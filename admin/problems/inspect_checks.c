@@ -4,6 +4,7 @@
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "db/literal.h"
 
 enum { TABLE_MS = 2000 /* after this time no further check is read */ };
@@ -91,7 +92,7 @@ static relmq_code read_check(relmq__db *db, relmq__seen_check *c, int64_t clock_
 
 void relmq__inspect_checks(relmq__db *db, relmq__snapshot *s)
 {
-	const int64_t end_ms = relmq__now_ms() + TABLE_MS;
+	const int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TABLE_MS);
 	for (size_t i = 0; i < s->check_count; i++) {
 		relmq_error err = RELMQ_ERROR_INIT;
 		relmq_code code = relmq__now_ms() < end_ms

@@ -1,6 +1,7 @@
 /* admin/problems/inspect_counts.c - counts whole tables, as far as half a second allows. */
 #include "admin/problems/parts.h"
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "db/literal.h"
 #include "outbox/status.h"
 #include "records/inbox.h"
@@ -112,8 +113,8 @@ void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s)
 		  ") FROM message_inbox",
 		    counts->inbox },
 	};
-	int64_t deadline_ms = relmq__now_ms() + BUDGET_MS;
-	int64_t sagas_deadline_ms = relmq__now_ms() + SAGAS_MS;
+	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BUDGET_MS);
+	int64_t sagas_deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(SAGAS_MS);
 	for (size_t i = 0; i < sizeof(saga_states) / sizeof(saga_states[0]) && s->sagas.part.known; i++)
 		count_sagas(db, s, saga_states[i], sagas_deadline_ms);
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)

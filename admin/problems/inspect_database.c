@@ -6,6 +6,7 @@
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "db/literal.h"
 #include "outbox/backlog.h"
 #include "outbox/indexes.h"
@@ -214,7 +215,7 @@ static relmq__seen_messages *select_retrying(relmq__buf *sql, relmq__seen_queue 
 
 static void read_for_each_queue(relmq__db *db, relmq__snapshot *s, const char *table, select_fn *write_select)
 {
-	int64_t deadline_ms = relmq__now_ms() + TABLE_MS;
+	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TABLE_MS);
 	size_t count = s->queue_count + (write_select == select_parked ? s->other_count : 0);
 	for (size_t i = 0; i < count; i++) {
 		relmq_error err = RELMQ_ERROR_INIT;
@@ -250,7 +251,7 @@ static relmq_code read_basics(relmq__db *db, relmq__snapshot *s, relmq_error *er
 		code = relmq__inspect_relays(db, s, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(db, -1, &s->oldest_deferred_us, err, "%s", deferred);
-	return code == RELMQ_OK ? relmq__inspect_limit(db, STATEMENT_MS, err) : code;
+	return code == RELMQ_OK ? relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(STATEMENT_MS), err) : code;
 }
 
 /* Compares the tables with the schema. `basics` is why read_basics() failed, if it did. Unless the schema may be the

@@ -4,6 +4,7 @@
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "db/literal.h"
 #include "records/deferred_row.h"
 #include "schema/migrate.h"
@@ -156,13 +157,14 @@ static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms,
 		q->lists.all_first_rows = true;
 		return RELMQ_OK;
 	}
-	if (spent_ms >= ALL_MS)
+	if (spent_ms >= RELMQ_FAIL_PATIENT(ALL_MS))
 		return relmq__fail(err, RELMQ_EDB, 0, "reading message_deferred took too long");
 	relmq__buf_reset(&r->name);
 	relmq__sql_bytes(&r->name, q->inbox, strlen(q->inbox));
 	if (r->name.failed)
 		return relmq__fail_nomem(err);
-	relmq_code code = count(r, &q->lists, spent_ms < FULL_COUNTS_MS ? ENTRIES_MAX : RELMQ__ROWS_SAMPLED, err);
+	relmq_code code =
+	    count(r, &q->lists, spent_ms < RELMQ_FAIL_PATIENT(FULL_COUNTS_MS) ? ENTRIES_MAX : RELMQ__ROWS_SAMPLED, err);
 	if (code != RELMQ_OK && relmq__db_took_too_long(err))
 		code = count(r, &q->lists, RELMQ__ROWS_SAMPLED, err);
 	if (code != RELMQ_OK || !r->s->uses_lists)

@@ -3,6 +3,7 @@
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "records/inbox.h"
 #include "records/loss.h"
 
@@ -139,7 +140,7 @@ relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_erro
 {
 	relmq__seen_queue *q;
 	relmq_code code = RELMQ_OK;
-	int64_t deadline_ms = relmq__now_ms() + INBOX_MS;
+	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(INBOX_MS);
 	read_clocks(db, s);
 	for (size_t i = 0; code == RELMQ_OK && (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		if (q->progress.has_orphans)

@@ -6,6 +6,7 @@
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "records/transitions.h"
 
 enum { TABLE_MS = 2000 /* after this time no further kind is read */, EXAMPLES = 3 };
@@ -30,7 +31,7 @@ static relmq_code read_kind(relmq__db *db, relmq__seen_kind *kind, relmq_error *
 
 static relmq_code read_kinds(relmq__db *db, const relmq__saga_kinds *kinds, relmq__seen_kinds *out, relmq_error *err)
 {
-	int64_t deadline_ms = relmq__now_ms() + TABLE_MS, overdue = 0;
+	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TABLE_MS), overdue = 0;
 	relmq_code code = RELMQ_OK;
 	out->items = calloc(kinds->count + 1, sizeof(*out->items));
 	if (out->items == NULL)

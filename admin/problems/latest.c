@@ -4,6 +4,7 @@
 #include "admin/problems/parts.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "outbox/indexes.h"
 #include "outbox/status.h"
 
@@ -47,10 +48,10 @@ relmq__latest *relmq__latest_new(relmq__db *db, const relmq__snapshot *snapshot)
 {
 	relmq__latest *all = calloc(snapshot->queue_count + 1, sizeof(*all));
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq_code code = relmq__inspect_limit(db, BUDGET_MS, &err);
+	relmq_code code = relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(BUDGET_MS), &err);
 	const bool keeps_rows = snapshot->settings->publisher.keep_sent &&
 	    strcmp(relmq__index_to_force(db, RELMQ__INDEX_MSG_ID), "msg_id") == 0;
-	int64_t deadline_ms = relmq__now_ms() + BUDGET_MS;
+	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BUDGET_MS);
 	for (size_t i = 0; all != NULL && i < snapshot->queue_count; i++) {
 		if (code == RELMQ_OK && relmq__now_ms() >= deadline_ms)
 			code = relmq__fail(&err, RELMQ_EDB, 0, "reading message_inbox took too long");

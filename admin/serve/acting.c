@@ -11,6 +11,7 @@
 #include "admin/page/body.h"
 #include "admin/serve/routes.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "base/hash.h"
 #include "base/utf8.h"
 #include "base/uuid.h"
@@ -267,7 +268,8 @@ relmq_code relmq__route_acknowledge(relmq__routes *routes, relmq__db *db, relmq_
 		                : relmq__loss_acknowledge(db, &loss, r->user, why, err);
 	if (code != RELMQ_OK)
 		return code;
-	relmq__inspection_release(relmq__inspector_get(routes->inspector, 0, INSPECTION_MS)); /* renews the overview */
+	/* This renews the overview. */
+	relmq__inspection_release(relmq__inspector_get(routes->inspector, 0, RELMQ_FAIL_PATIENT(INSPECTION_MS)));
 	r->status = MHD_HTTP_SEE_OTHER;
 	(void) snprintf(r->location, sizeof(r->location), "./");
 	return RELMQ_OK;

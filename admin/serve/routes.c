@@ -12,6 +12,7 @@
 #include "admin/serve/minutes.h"
 #include "admin/trace/trace.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "json/write.h"
 
 enum {
@@ -63,7 +64,7 @@ static relmq__inspection *get_inspection(relmq__routes *routes, relmq__request *
 {
 	relmq__inspector *inspector = routes->inspector;
 	int64_t cache_ms = inspector->settings->serve.cache_ms;
-	relmq__inspection *in = relmq__inspector_get(inspector, cache_ms, FRESH_WAIT_MS);
+	relmq__inspection *in = relmq__inspector_get(inspector, cache_ms, RELMQ_FAIL_PATIENT(FRESH_WAIT_MS));
 	if (in == NULL)
 		in = relmq__inspector_get(inspector, cache_ms + STALE_MS, LAST_WAIT_MS);
 	if (in == NULL)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/problems/parts.h"
+#include "base/failpoint.h"
 #include "outbox/status.h"
 #include "json/write.h"
 
@@ -92,7 +93,7 @@ static void add_sends(relmq__buf *out, relmq__db *db)
 	relmq_error ignored;
 	MYSQL_RES *rows = NULL;
 	int64_t unsent = 0;
-	bool is_read = db != NULL && relmq__inspect_limit(db, STATEMENT_MS, &ignored) == RELMQ_OK &&
+	bool is_read = db != NULL && relmq__inspect_limit(db, RELMQ_FAIL_PATIENT(STATEMENT_MS), &ignored) == RELMQ_OK &&
 	    relmq__db_askf(db, &rows, &ignored,
 	        "SELECT exchange, routing_key, SUM(unsent) FROM ((SELECT exchange, routing_key, 1 AS unsent"
 	        " FROM message_outbox FORCE INDEX (ready) WHERE status IN (%d, %d) LIMIT %d) UNION ALL"

@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 
-enum { MAX_POINTS = 16, HOLD_MAX_MS = 60000 };
+enum { MAX_POINTS = 16, HOLD_MAX_MS = 60000, PATIENT_MS = 10000 };
 
 typedef struct point {
 	char *name;
@@ -87,6 +87,11 @@ long long relmq__fail_number(const char *name, long long usual)
 	const char *at = env != NULL ? strstr(env, name) : NULL;
 	size_t len = strlen(name);
 	return at != NULL && at[len] == '=' ? strtoll(at + len + 1, NULL, 10) : usual;
+}
+
+int relmq__fail_patient(int usual_ms)
+{
+	return getenv("RELMQ_FAIL_PATIENT") != NULL ? PATIENT_MS : usual_ms;
 }
 
 #else

@@ -13,6 +13,9 @@
  *
  * RELMQ_FAIL_NUMBER("db.idle_ms", 60000) is 60000 unless RELMQ_FAIL says "db.idle_ms=2000". It lets a test shorten a
  * wait that no key sets.
+ *
+ * RELMQ_FAIL_PATIENT(500) marks a short time in ms after which relmq does without a slow server's answer. It is 10 s
+ * while the variable of that name is set, so that a test's result does not depend on the machine's speed.
  */
 #ifndef RELMQ_BASE_FAILPOINT_H
 #define RELMQ_BASE_FAILPOINT_H
@@ -20,11 +23,14 @@
 #ifdef RELMQ_FAIL_POINTS
 void relmq__fail_point(const char *name);
 long long relmq__fail_number(const char *name, long long usual);
+int relmq__fail_patient(int usual_ms);
 #define RELMQ_FAIL_POINT(name)         relmq__fail_point(name)
 #define RELMQ_FAIL_NUMBER(name, usual) relmq__fail_number(name, usual)
+#define RELMQ_FAIL_PATIENT(ms)         relmq__fail_patient(ms)
 #else
 #define RELMQ_FAIL_POINT(name)         ((void) 0)
 #define RELMQ_FAIL_NUMBER(name, usual) (usual)
+#define RELMQ_FAIL_PATIENT(ms)         (ms)
 #endif
 
 #endif

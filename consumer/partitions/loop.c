@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "base/loops.h"
 #include "consumer/partitions/route.h"
 #include "consumer/partitions/router.h"
@@ -229,7 +230,7 @@ static void turn(router *t)
 	relmq__route *r;
 	bool due = false;
 	if (t->stop_by_ms == 0 && atomic_load(&t->env->control->draining))
-		t->stop_by_ms = relmq__now_ms() + STOP_MS;
+		t->stop_by_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(STOP_MS);
 	take_new(t);
 	EACH_ROUTE(t, r)
 	{

@@ -330,7 +330,7 @@ static relmq_code finish_acks(relmq__channel *c, relmq_error *err)
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	const relmq__receiver *r = c->receiver;
 	relmq_code code = RELMQ_OK;
-	int64_t end_ms = relmq__now_ms() + FINISH_MS;
+	int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(FINISH_MS);
 	if (!relmq__acks_unsure(&c->acks, relmq__now_ms()))
 		return RELMQ_OK;
 	if (!relmq__channel_is_main(c)) {

@@ -139,7 +139,8 @@ void relmq__reporter_stop(relmq__reporter *r)
 
 void relmq__reporter_await(relmq__reporter *r)
 {
-	int64_t left = RELMQ_FAIL_NUMBER("reporter.stop_ms", RELMQ__REPORTER_STOP_MS), end_ms = relmq__now_ms() + left;
+	int64_t left = RELMQ_FAIL_NUMBER("reporter.stop_ms", RELMQ_FAIL_PATIENT(RELMQ__REPORTER_STOP_MS));
+	int64_t end_ms = relmq__now_ms() + left;
 	if (!r->started)
 		return;
 	for (; left > 0 && !atomic_load(&r->has_ended); left = end_ms - relmq__now_ms())

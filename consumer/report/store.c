@@ -1,5 +1,6 @@
 /* consumer/report/store.c - stores the reports of all queues, through the reporter's session or a lent one. */
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/report/reporter.h"
 #include "consumer/report/state.h"
@@ -135,7 +136,7 @@ void relmq__reporter_lend(relmq__reporter *r, relmq__db *db)
 static bool open_last_session(relmq__reporter *r)
 {
 	relmq_error ignored;
-	int64_t end_ms = relmq__now_ms() + RELMQ__REPORTER_STOP_MS;
+	int64_t end_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(RELMQ__REPORTER_STOP_MS);
 	while (open_session(r, &ignored) != RELMQ_OK) {
 		if (!relmq__db_too_many_sessions(&ignored) || relmq__now_ms() >= end_ms)
 			return false;

@@ -2,6 +2,7 @@
 #include "dlx/operate/mover.h"
 
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "dlx/table/parked_json.h"
 
 enum {
@@ -134,7 +135,7 @@ void relmq__mover_init(
 {
 	m->record = record;
 	m->mysql = s->mysql;
-	m->mysql.connect_timeout_ms = CONNECT_MS;
+	m->mysql.connect_timeout_ms = RELMQ_FAIL_PATIENT(CONNECT_MS);
 	m->mysql.read_timeout_ms = m->mysql.write_timeout_ms = STATEMENT_MS;
 	relmq__failure_marks_init(&m->marks, s, drops(m) ? RELMQ__FAILURE_DROPPED : RELMQ__FAILURE_REPLAYED);
 	m->walk.settings = &s->rabbitmq;

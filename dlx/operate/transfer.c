@@ -14,7 +14,7 @@
 #include "records/deferred_table.h"
 #include "records/inbox.h"
 
-enum { BATCH = 50, RECEIVE_S = 3 };
+enum { BATCH = 50, RECEIVE_MS = 3000 };
 
 static void on_arrival(void *transfer, uint64_t tag, const relmq__msg *msg)
 {
@@ -136,7 +136,7 @@ relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const ch
 static relmq_code receive(relmq__conn *c, const char *queue, relmq__msg *m, uint64_t *tag, relmq_error *err)
 {
 	amqp_envelope_t e;
-	struct timeval wait = { .tv_sec = RECEIVE_S };
+	struct timeval wait = { .tv_sec = RELMQ_FAIL_PATIENT(RECEIVE_MS) / 1000 };
 	amqp_maybe_release_buffers(c->state);
 	relmq__conn_begin(c);
 	amqp_rpc_reply_t reply = amqp_consume_message(c->state, &e, &wait, 0);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "dlx/parking/holder.h"
 
 enum {
@@ -117,7 +118,7 @@ static void restore_order(relmq__parking *p, const relmq__order *order)
 		ok = hold_piece(p, &order->pieces[i]);
 	if (ok)
 		sort_holders(p);
-	give_back(p, REQUEUE_MS);
+	give_back(p, RELMQ_FAIL_PATIENT(REQUEUE_MS));
 }
 
 void relmq__parking_close(relmq__parking *p)
@@ -130,7 +131,7 @@ void relmq__parking_close(relmq__parking *p)
 	p->order = (relmq__order){ 0 };
 	bool restores =
 	    p->acked == 0 && !p->lost && !p->failed && relmq__order_is_lost(&order) && order.count <= PIECES_MAX;
-	give_back(p, restores ? RESTORE_MS : REQUEUE_MS);
+	give_back(p, restores ? RESTORE_MS : RELMQ_FAIL_PATIENT(REQUEUE_MS));
 	if (restores)
 		restore_order(&again, &order);
 	relmq__order_free(&order);

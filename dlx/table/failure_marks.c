@@ -2,6 +2,7 @@
 #include "dlx/table/failure_marks.h"
 
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "program/program.h"
 #include "schema/migrate.h"
 
@@ -15,7 +16,8 @@ enum {
 void relmq__failure_marks_init(relmq__failure_marks *m, const relmq__settings *s, relmq__failure_state state)
 {
 	*m = (relmq__failure_marks){ .mysql = s->mysql, .state = state, .began_us = relmq__now_us() };
-	m->mysql.connect_timeout_ms = m->mysql.read_timeout_ms = m->mysql.write_timeout_ms = WAIT_MS;
+	m->mysql.connect_timeout_ms = m->mysql.read_timeout_ms = m->mysql.write_timeout_ms =
+	    RELMQ_FAIL_PATIENT(WAIT_MS);
 }
 
 void relmq__failure_marks_add(relmq__failure_marks *m, amqp_bytes_t queue, const relmq__msg *msg)

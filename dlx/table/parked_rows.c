@@ -31,7 +31,7 @@ relmq_code relmq__parked_rows_open(relmq__parked_rows *p, relmq_error *err)
 		return RELMQ_OK;
 	p->mysql = p->settings->mysql;
 	if (p->hurried) {
-		p->mysql.connect_timeout_ms = HURRIED_CONNECT_MS;
+		p->mysql.connect_timeout_ms = RELMQ_FAIL_PATIENT(HURRIED_CONNECT_MS);
 		p->mysql.read_timeout_ms = p->mysql.write_timeout_ms = HURRIED_STATEMENT_MS;
 	}
 	relmq_code code = relmq__db_open_any(&p->db, &p->mysql, LOCK_WAIT_S, p->changes, err);

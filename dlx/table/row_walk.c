@@ -168,7 +168,7 @@ static relmq_code run_portion(run *r, const relmq__row_name *names, size_t name_
 			decide(r, &r->rows[i]);
 		else
 			relmq__msg_free(r->rows[i].msg);
-		if (code != RELMQ_OK || relmq__now_ms() - settled_ms < SETTLE_MS)
+		if (code != RELMQ_OK || relmq__now_ms() - settled_ms < RELMQ_FAIL_PATIENT(SETTLE_MS))
 			continue;
 		code = settle(r, err);
 		settled_ms = relmq__now_ms();

@@ -152,7 +152,7 @@ static void watch_mixed(relmq__link *l)
 {
 	if (rows_for(l, oldest_row(l)->destination) == l->sender.window.count) {
 		dedicate(l, oldest_row(l));
-	} else if (relmq__sender_unconfirmed_ms(&l->sender) >= GIVE_UP_MS) {
+	} else if (relmq__sender_unconfirmed_ms(&l->sender) >= RELMQ_FAIL_PATIENT(GIVE_UP_MS)) {
 		LOG_WARN("wire",
 		    "rabbitmq %s: no confirm within %d ms for %zu rows of several destinations;"
 		    " they go again, each destination on a connection of its own",
