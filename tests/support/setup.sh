@@ -6,6 +6,9 @@
 # setup.sh --list NEED... - prints those packages, and installs nothing.
 
 set -euo pipefail
+root=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.." && pwd)
+# shellcheck source=progress.sh
+. "$root/tests/support/progress.sh"
 
 # Alternatives are written a|b. If none is installed, setup takes the first, or the one that RELMQ_SETUP_DATABASE names
 # (mariadb, mysql). The database comes as -core packages, which have programs but no service.
@@ -40,6 +43,7 @@ declare -A group=(
 	[manual]='man-db bash-completion zsh'
 	[model]='spin gcc libc6-dev python3'
 	[percona]='percona-toolkit'
+	[pika]='python3-pika'
 	[prometheus]='prometheus prometheus-alertmanager'
 	[schema]='python3-jsonschema'
 	[valgrind]='valgrind'
@@ -103,15 +107,23 @@ tell_size() { # PACKAGE...
 	[[ -z $size ]] || say "with their dependencies: ${size//$'\n'/, }"
 }
 
+update_lists() {
+	say "getting fresh package lists"
+	logged 'setup: apt-get update' "$log" apt_get update
+}
+
+# apt-get would remove a package that conflicts with a new one, such as the user's own database server.
 apt_install() { # PACKAGE...
+	local log=$root/build/setup.log removed
+	local install=(logged 'setup: installing' "$log" apt_get -y --no-remove -o APT::Status-Fd=1 install "$@")
+	mkdir -p -- "${log%/*}"
 	# A bare machine has no package lists at all, an old one has stale ones.
-	apt_get --simulate install "$@" >/dev/null 2>&1 || apt_get update
+	apt_get --simulate install "$@" >/dev/null 2>&1 || update_lists
+	removed=$({ apt_get --simulate install "$@" 2>/dev/null || true; } | sed -nE 's/^Remv ([^ ]+).*/\1/p')
+	[[ -z $removed ]] || die "nothing was installed, because apt-get would remove ${removed//$'\n'/ }:" \
+		"use a container, or with Oracle's MySQL set RELMQ_SETUP_DATABASE=mysql"
 	tell_size "$@"
-	if ! apt_get -y install "$@"; then
-		say "trying again with fresh package lists"
-		apt_get update
-		apt_get -y install "$@"
-	fi
+	"${install[@]}" 2>/dev/null || { update_lists && "${install[@]}"; }
 }
 
 # A package starts its service during installation unless this file forbids that. An existing file belongs to the
@@ -142,6 +154,7 @@ disable_new_services() {
 	local service now=()
 	[[ ! -d /run/systemd/system ]] || now=(--now) # the owner's policy file may have let the service start
 	for service in "${new_services[@]}"; do
+		dpkg-query -W "$service" >/dev/null 2>&1 || continue
 		say "disabling the system's new $service service"
 		if command -v systemctl >/dev/null; then
 			"${as_root[@]}" systemctl disable --quiet "${now[@]}" "$service"
@@ -185,7 +198,6 @@ main() {
 	trap - EXIT
 	mapfile -t missing < <(missing_packages)
 	((${#missing[@]} == 0)) || die "still missing after the installation: ${missing[*]}"
-	say "done"
 }
 
 if [[ ${1:-} == --list ]]; then
