@@ -21,6 +21,8 @@ add_library(relmq_flags INTERFACE)
 target_compile_options(relmq_flags INTERFACE
     -Wall -Wextra -Wpedantic -Wconversion -Wshadow
     $<$<BOOL:${RELMQ_WERROR}>:-Werror>)
+# Without the optimizer, gcc misjudges the lengths of texts.
+target_compile_options(relmq_flags INTERFACE $<$<AND:$<CONFIG:Debug>,$<C_COMPILER_ID:GNU>>:-Wno-format-truncation>)
 if(RELMQ_SANITIZE)
   # The code that sanitizers add hides the range of a number from the compiler.
   target_compile_options(relmq_flags INTERFACE

@@ -28,19 +28,36 @@ set(relmq_unoptimized -O0 $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
 include(CheckLinkerFlag)
 check_linker_flag(C -fuse-ld=gold relmq_has_gold)
 
+function(relmq_compile_as_test target)
+  target_include_directories(${target} PRIVATE
+      ${PROJECT_SOURCE_DIR}/include ${PROJECT_SOURCE_DIR}/common ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests)
+  target_compile_definitions(${target} PRIVATE ${relmq_test_definitions})
+  target_link_libraries(${target} PRIVATE relmq_flags ${relmq_links} relmq_criterion)
+endfunction()
+
+# Sets `out` to the objects of these files of support/, such as env/testdb. Each is compiled once for all programs.
+function(relmq_test_support out)
+  set(objects "")
+  foreach(file IN LISTS ARGN)
+    string(REGEX REPLACE ".*/" support_ target ${file})
+    if(NOT TARGET ${target})
+      add_library(${target} OBJECT ${PROJECT_SOURCE_DIR}/tests/support/${file}.c)
+      relmq_compile_as_test(${target})
+    endif()
+    list(APPEND objects $<TARGET_OBJECTS:${target}>)
+  endforeach()
+  set(${out} ${objects} PARENT_SCOPE)
+endfunction()
+
 # A Criterion program, linked with the library's objects so that tests can call hidden functions.
 function(relmq_test_program name)
   add_executable(${name} ${ARGN} $<TARGET_OBJECTS:relmq_objects>)
-  target_include_directories(${name} PRIVATE
-      ${PROJECT_SOURCE_DIR}/include ${PROJECT_SOURCE_DIR}/common ${PROJECT_SOURCE_DIR}
-      ${PROJECT_SOURCE_DIR}/tests)
-  target_compile_definitions(${name} PRIVATE ${relmq_test_definitions})
+  relmq_compile_as_test(${name})
   target_compile_options(${name} PRIVATE ${relmq_coverage}) # some tests compile files of the programs
-  target_link_libraries(${name} PRIVATE relmq_flags ${relmq_links} relmq_criterion)
   target_link_options(${name} PRIVATE $<$<BOOL:${relmq_has_gold}>:-fuse-ld=gold>)
 endfunction()
 
-# Labels those of the named tests that this build has. ./dev reads the labels "slow" and "needs:GROUP".
+# Labels those of the named tests that this build has. ./dev reads "needs:GROUP" and the names of the tiers.
 function(relmq_label label)
   foreach(name IN LISTS ARGN)
     if(TEST ${name})
@@ -78,6 +95,6 @@ if(relmq_slower EQUAL 1) # these run no compiled code of relmq
   add_subdirectory(lint)
   add_subdirectory(started)
   add_subdirectory(runner)
-  relmq_python_test(lint.coverage_report tests.coverage.test_report TIMEOUT 60)
-  relmq_python_test(unit.mutation tests.mutation.test_mutation TIMEOUT 120)
+  relmq_python_test(lint.coverage_report tests.coverage.test_report TIMEOUT 60 LABELS gate)
+  relmq_python_test(unit.mutation tests.mutation.test_mutation TIMEOUT 120 LABELS gate)
 endif()

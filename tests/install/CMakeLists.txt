@@ -1,7 +1,7 @@
 # What users get: exported names, and each way of docs/C_LIBRARY.md to link the library.
 add_test(NAME install.exports
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_exports.sh $<TARGET_FILE:relmq_shared>)
-set_tests_properties(install.exports PROPERTIES LABELS install TIMEOUT 120)
+set_tests_properties(install.exports PROPERTIES LABELS "install;quick" TIMEOUT 120)
 
 # Not with sanitizers: a foreign project's compiler knows nothing of them.
 if(RELMQ_INSTALL AND NOT RELMQ_SANITIZE)
@@ -10,4 +10,3 @@ if(RELMQ_INSTALL AND NOT RELMQ_SANITIZE)
   endforeach()
 endif()
 relmq_label(needs:install install.installed install.embedded)
-relmq_label(slow install.alone install.embedded) # they build whole projects

@@ -3,7 +3,7 @@
 import re
 import shlex
 
-from tests.rig import BUILD, ENV, SOURCE, Case, run
+from tests.rig import BUILD, ENV, SOURCE, Case, quick, run
 
 from .compiler import CLIENT_CFLAGS, CLIENT_LIBS, HERE, RELMQ_LIBS, cc
 
@@ -55,6 +55,7 @@ class StandIn(Clients):
             self.assert_refused(["outbox", "inbox", "step"], self.other)
         self.assert_codes({"deliver": "OK"})  # only the test's own handler uses that MYSQL
 
+    @quick
     def test_another_release_series_with_the_same_layout_is_refused(self):
         self.link(self.stand_in(50744, 0), *CLIENT_LIBS)
         self.assert_refused(["outbox", "inbox", "step"], "libmysqlclient 5.7.44")
@@ -82,11 +83,13 @@ class StandIn(Clients):
         self.link(*CLIENT_LIBS, self.stand_in(self.other_version, 2))
         self.assert_codes({"outbox": "OK", "inbox": "OK", "handle": "OK"})
 
+    @quick
     def test_own_sessions_are_refused_if_the_program_has_another_library_built_in(self):
         self.link(HERE / "stand_in.c", f"-DVERSION={self.other_version}", "-DSHIFT=2", "-rdynamic", *CLIENT_LIBS)
         self.configure(mysql={"user": "nobody", "database": "none"}, rabbitmq={"user": "nobody"})
         self.assert_refused(["outbox", "migrate", "relay", "consume"], self.other)
 
+    @quick
     def test_a_handler_of_another_library_gets_a_warning(self):
         warning = f"a C handler is linked with {self.other}, but its `tx` is from {OWN}{VERSION}"
         library = self.stand_in(self.other_version, 2)

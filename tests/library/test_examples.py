@@ -7,7 +7,7 @@ example is a complete source file, except that it need not include its own heade
 import re
 import textwrap
 
-from tests.rig import ENV, SOURCE, Case
+from tests.rig import ENV, SOURCE, Case, quick
 
 from .compiler import CLIENT_LIBS, HERE, RELMQ_LIBS, cc
 
@@ -38,6 +38,7 @@ class Compiled(Case):
         # gcc reports an ignored result only when it makes code, and an uninitialized value only when it optimizes.
         cc(self.folder, "-O2", "-c", *sorted(self.folder.glob("*.c")))
 
+    @quick
     def test_examples_of_the_headers(self):
         self.compile_all(HEADERS)
 

@@ -12,11 +12,15 @@ FAKES = {
     "sudo": '"$@"',
     "apt-get": """case $* in
         *--assume-no*) echo "1 upgraded, 7 newly installed"; echo "After this operation, 9 MB of additional"; exit 1 ;;
-        *" -y "*) test -x policy && echo "apt-get runs" && echo "$*" >>installed && exit "$APT_STATUS" ;;
+        *--simulate*) echo "$CONFLICT" ;;
+        *" -y --no-remove "*) test -x policy && seq -f "pmstatus:gcc:amd64:%g.0000:Unpacking" 99 && seq 500 &&
+            echo "$*" >>installed && exit "$APT_STATUS" ;;
         esac""",
     "dpkg-query": 'for name; do ! grep -qwF -- "$name" installed || echo "ii  $name"; done',
     "systemctl": 'if [ "$1" = disable ]; then echo "$*" >>disabled; else echo "$SERVICE"; fi',
-    "cmake": 'echo "$*" >>built',
+    "cmake": """echo "$*" >>built; [[ $1 == --build ]] || exit 0
+        seq -f "[%g/500] Building" 250; echo "$BUILD_ERROR"; seq -f "[%g/500] Building" 251 500
+        [[ -z $BUILD_ERROR ]]""",
     "tests/support/stack.sh": ":",
     "tests/support/readme_config.sh": ":",
     "examples/shop/demo.sh": ":",
@@ -26,12 +30,12 @@ FOR_TESTS_ONLY = {"libcriterion-dev", "chromium", "clang", "php-cli", "prometheu
 
 
 class Setup(unittest.TestCase):
-    def dev(self, command, service="", apt_status=0):
+    def dev(self, command, service="", apt_status=0, **failures):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         script = (SOURCE / "tests/support/setup.sh").read_text()
         self.assertIn("=/usr/sbin/policy-rc.d", script)
-        scripts = {"dev": (SOURCE / "dev").read_text(),
-                   "tests/support/setup.sh": script.replace("=/usr/sbin/policy-rc.d", "=policy")}
+        scripts = {name: (SOURCE / name).read_text() for name in ("dev", "tests/support/progress.sh")}
+        scripts["tests/support/setup.sh"] = script.replace("=/usr/sbin/policy-rc.d", "=policy")
         for name, text in (FAKES | scripts).items():
             (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
             (self.folder / name).write_text(f"#!/bin/bash\n{text}\n")
@@ -39,9 +43,10 @@ class Setup(unittest.TestCase):
         for name in ("disabled", "installed", "built"):
             (self.folder / name).touch()
         env = {"PATH": f"{self.folder}:{os.environ['PATH']}", "SERVICE": service, "APT_STATUS": str(apt_status)}
-        done = run(self.folder / "dev", *command.split(), env=env, status=apt_status, timeout=60, cwd=self.folder)
+        done = run(self.folder / "dev", *command.split(), env=env | failures, status=1 if failures else apt_status,
+                   cwd=self.folder)
         self.assertFalse((self.folder / "policy").exists())
-        return done.stdout
+        return done.stdout + done.stderr
 
     def words(self, file):
         return set((self.folder / file).read_text().split())
@@ -68,9 +73,26 @@ class Setup(unittest.TestCase):
 
     def test_the_demo_says_what_it_installs_and_builds_no_test(self):
         said = self.dev("demo")
-        self.assertRegex(said, "will now install: .* gcc .*\n.* 7 new packages, 1 upgraded, 9 MB on disk\napt-get runs")
+        self.assertRegex(said, "will now install: .* gcc .*\n.* 7 new packages, 1 upgraded, 9 MB on disk\n"
+                               "setup: installing: 10% .* 100% ")
         self.assertEqual((self.folder / "built").read_text().split("--target ")[1],
                          "relmq relmq-publisher relmq-consumer relmq-dlx shop\n")
+
+    def test_the_demo_shows_progress_in_a_few_lines_and_takes_no_warning_for_an_error(self):
+        said = self.dev("demo")
+        self.assertRegex(said, "dev: building build/release: 10% 20% .* 100% ")
+        self.assertLess(len(said.splitlines()), 10, said)
+        self.assertIn("[500/500]", (self.folder / "build/release.log").read_text())
+        self.assertIn("--preset release ", (self.folder / "built").read_text())
+
+    def test_a_failure_quotes_its_log(self):
+        self.assertRegex(self.dev("demo", apt_status=100), "\n499\n500\n.* failed; .* is in .*build/setup.log\n")
+        self.assertRegex(self.dev("demo", BUILD_ERROR="FAILED: a.o\nthe cause"),
+                         "(?s)FAILED: a.o\nthe cause\n.* failed; .* is in build/release.log\n")
+
+    def test_no_package_is_removed(self):
+        self.assertIn("would remove mysql-server: use", self.dev("demo", CONFLICT="Remv mysql-server [8.0]"))
+        self.assertEqual(self.words("installed") | self.words("built"), set())
 
     def test_a_new_service_is_disabled_also_after_a_failure(self):
         for status in (0, 100):

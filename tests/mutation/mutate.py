@@ -63,8 +63,10 @@ def run(workspace: Workspace, chosen: list[table.Candidate], count: int) -> Coun
         if not workspace.compiles(mutation):
             say("  does not compile, and does not count")
             continue
-        if test := first_to_notice(workspace, candidate.tests, mutation, lambda text: say(f"  {text}")):
-            result, detail = "killed", f"by {test}" + (", but listed as harmless" if mutation.id in harmless else "")
+        tests = sorted(candidate.tests, key=workspace.is_slow)
+        if test := first_to_notice(workspace, tests, mutation, lambda text: say(f"  {text}")):
+            result = "killed outside the gate" if workspace.is_slow(test) else "killed"
+            detail = f"by {test}" + (", but listed as harmless" if mutation.id in harmless else "")
         elif mutation.id in harmless:
             result, detail = "harmless", f"- {harmless[mutation.id]}"
         else:
@@ -95,8 +97,8 @@ def main() -> int:
             workspace.apply(None)
             if not args.keep_servers:
                 workspace.renew_servers()
-    say(f"{results.total()} mutations: {results['killed']} killed, {results['harmless']} harmless,"
-        f" {results['SURVIVED']} survived")
+    say(f"{results.total()} mutations: {results['killed']} killed in the gate and {results['killed outside the gate']}"
+        f" outside it, {results['harmless']} harmless, {results['SURVIVED']} survived")
     return int(results["SURVIVED"] > 0 or results.total() == 0)
 
 

@@ -1,7 +1,6 @@
 """A copy of the tree with its own build and servers, in which tests run with or without a mutation."""
 
 import contextlib
-import json
 import os
 import re
 import shutil
@@ -12,6 +11,7 @@ from pathlib import Path
 
 from tests.mutation.operators import Mutation
 from tests.mutation.table import Test
+from tests.runner import entries, tiers
 
 # Each mutation compiles one file and links a dozen programs, so the build has no optimizer and no debug information.
 # Warnings are no errors: a dropped call may leave a variable unused.
@@ -60,8 +60,16 @@ class Workspace:
             linker = GOLD if shutil.which("ld.gold") else []
             output_of("cmake", "-S", self.source, "-B", self.build, *OPTIONS, *linker)
         self.make("relmq_test_tools")
-        tests = json.loads(output_of("ctest", "--test-dir", self.build, "--show-only=json-v1"))["tests"]
-        self.entries = {test["name"]: test for test in tests}
+        self.entries = entries.read(self.build)
+
+    def entry_of(self, test: Test) -> entries.Definition:
+        return self.entries.get(f"integration.{test.program}") or self.entries[f"unit.{test.program}"]
+
+    def is_slow(self, test: Test) -> bool:
+        entry = self.entry_of(test)
+        marked = [tier for case, tier in tiers.marks(entry, self.source).items()
+                  if case.endswith((f"/{test.case}", f".test_{test.case}"))]
+        return "slow" in (marked or [tiers.tier_of(entry)])
 
     def make(self, target: str) -> None:
         if target not in self.built:
@@ -102,9 +110,8 @@ class Workspace:
 
     def prepare(self, test: Test) -> tuple[list[str], str, dict[str, str]]:
         """Builds what the test needs. Returns its command, folder and variables, as ctest has them."""
-        entry = self.entries.get(f"integration.{test.program}") or self.entries[f"unit.{test.program}"]
+        entry = self.entry_of(test)
         is_unit = entry["name"].startswith("unit.")
-        properties = {p["name"]: p["value"] for p in entry["properties"]}
         if "unittest" in entry.get("command", []):
             self.make("relmq_test_tools")
             # unittest would run a case that the command names, whatever -k says.
@@ -115,9 +122,9 @@ class Workspace:
             program = self.build / "tests" / ("unit" if is_unit else "integration") / f"test_{test.program}"
             command = [str(program), "-j1", "--verbose", "--fail-fast", "--filter", f"*/{test.case}"]
         variables = dict(os.environ if is_unit else self.server_variables())
-        for name, value in (pair.split("=", 1) for pair in properties.get("ENVIRONMENT", [])):
+        for name, value in (pair.split("=", 1) for pair in entry.get("ENVIRONMENT", [])):
             variables[name] = f"{value}:{variables[name]}" if name == "PYTHONPATH" and name in variables else value
-        return command, properties["WORKING_DIRECTORY"], variables
+        return command, entry["WORKING_DIRECTORY"], variables
 
     def passes(self, test: Test, mutation: Mutation | None) -> bool:
         self.apply(mutation)

@@ -8,14 +8,14 @@ function(relmq_release version commit)
   add_test(NAME released.${version}.build COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build.sh ${commit}
       ${PROJECT_BINARY_DIR}/released/${version} -DRELMQ_MYSQL=${RELMQ_MYSQL})
   set_tests_properties(released.${version}.build PROPERTIES
-      LABELS "released;slow" FIXTURES_SETUP ${version} TIMEOUT 900)
+      LABELS released FIXTURES_SETUP ${version} TIMEOUT 900)
 
   set(release FIXTURES ${version} ENVIRONMENT RELEASED_VERSION=${version} MYSQL_PACKAGE=${relmq_mysql_pc})
   foreach(name upgrade commands config examples headers procedures relays ${ARGN})
     if(NOT name STREQUAL chart)
-      relmq_python_test(released.${version}.${name} test_${name} SERVERS LABELS slow ${release})
+      relmq_python_test(released.${version}.${name} test_${name} SERVERS ${release})
     elseif(RELMQ_MICROMAMBA)
-      relmq_python_test(released.${version}.chart test_chart LABELS slow needs:chart ${release})
+      relmq_python_test(released.${version}.chart test_chart LABELS needs:chart ${release})
     endif()
   endforeach()
 endfunction()
@@ -30,9 +30,14 @@ relmq_release(0.3.0 79f4b5aa0c1aac05f06a6a50fe5f09bde5b6ef2a ${since_0_3})
 relmq_release(0.4.0 35913300698991d9e967dc2d820699af6bc9700e audit ${since_0_4})
 relmq_release(0.5.0 89ca5974c040f65af1eef9366bde880bd2798aad ${since_0_5})
 
+# The gate checks what the last release has stored, and what its users have compiled and configured.
+foreach(name upgrade no_broker headers examples procedures relays variables defaults missing set_aside outage)
+  relmq_label(gate released.0.5.0.${name})
+endforeach()
+
 # A test_released.py of tests/integration runs the release's programs with the fixture of the tests beside it.
 function(relmq_release_beside version name package)
-  relmq_python_test(released.${version}.${name} tests.integration.${package}.test_released SERVERS LABELS slow
+  relmq_python_test(released.${version}.${name} tests.integration.${package}.test_released SERVERS
       FIXTURES ${version} ENVIRONMENT RELEASED_DIR=${PROJECT_BINARY_DIR}/released/${version})
 endfunction()
 

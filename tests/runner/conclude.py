@@ -3,7 +3,6 @@
 Failed cases get their second try, one at a time. The output names each unstable and each failed case, and ends with the
 line "N passed, N failed, N skipped". The exit status is that of the run."""
 
-import json
 import os
 import shutil
 import signal
@@ -11,17 +10,15 @@ import subprocess
 import sys
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from . import ctest_log, second_try
+from .entries import Definition, fixtures, is_fixture, read as read_definitions, write as write_definitions
 
 UNSTABLE_MAX = 3  # .ci/run has the same limit for all its steps together
 SECOND_TRIES_MAX = 10  # more failures have a common cause, and each try may wait for a deadline
 LINES_SHOWN = 60
 CTEST_HAS_FAILURES = 8  # its exit status
 NO_PROOF = r"Tested: 0 ;Ran 0 tests in;OK \(skipped=;: Assertion [Ff]ailed"  # in a second try, whatever its exit status
-
-Definition = dict[str, Any]  # an entry's properties, and its "command"
 
 
 @dataclass
@@ -36,18 +33,8 @@ class Failure:
         return f"{self.entry} {self.case}".rstrip()
 
 
-def read_definitions(build: Path) -> dict[str, Definition]:
-    shown = subprocess.run(["ctest", "--test-dir", build, "--show-only=json-v1"], capture_output=True, check=True)
-    return {test["name"]: {each["name"]: each["value"] for each in test["properties"]} | test
-            for test in json.loads(shown.stdout)["tests"]}
-
-
 def read_log(folder: Path) -> str:
     return (folder / "test.log").read_bytes().decode(errors="replace")
-
-
-def is_fixture(definition: Definition) -> bool:
-    return "FIXTURES_SETUP" in definition or "FIXTURES_CLEANUP" in definition
 
 
 def find_failures(entries: list[ctest_log.Entry], definitions: dict[str, Definition]) -> list[Failure]:
@@ -69,28 +56,14 @@ def command_of_case(command: list[str], case: str) -> list[str]:
         return command
     if "unittest" in command:
         return [*command[:command.index("unittest") + 1], "-v", case]
-    return [*command, "--filter", case]
-
-
-def ctest_entry(name: str, definition: Definition, case: str = "") -> str:
-    def quoted(*words: object) -> str:
-        return " ".join(f"[====[{word}]====]" for word in words)
-
-    properties = {"WORKING_DIRECTORY": definition["WORKING_DIRECTORY"], "TIMEOUT": definition.get("TIMEOUT", 1500),
-                  "ENVIRONMENT": ";".join(each.replace(";", r"\;") for each in definition.get("ENVIRONMENT", [])),
-                  "FAIL_REGULAR_EXPRESSION": NO_PROOF}
-    return (f"add_test({quoted(name, *command_of_case(definition['command'], case))})\n"
-            f"set_tests_properties({name} PROPERTIES {' '.join(quoted(*each) for each in properties.items())})\n")
+    return [*(command[:-2] if "--filter" in command else command), "--filter", case]
 
 
 def try_again(failure: Failure, definitions: dict[str, Definition], folder: Path) -> None:
     """ctest runs the case and then its entry's cleanup, as in the first try, and ends all of it at the time-out."""
     definition = definitions[failure.entry]
-    cleanups = [ctest_entry(name, each) for name, each in definitions.items()
-                if set(each.get("FIXTURES_CLEANUP", [])) & set(definition.get("FIXTURES_REQUIRED", []))]
-    folder.mkdir(parents=True)
-    script = "".join([ctest_entry(failure.entry, definition, failure.case), *cleanups])
-    (folder / "CTestTestfile.cmake").write_text(script, encoding="utf-8")
+    alone = {"command": command_of_case(definition["command"], failure.case), "FAIL_REGULAR_EXPRESSION": NO_PROOF}
+    write_definitions(folder, [definition | alone, *fixtures("CLEANUP", [definition], definitions)])
     print(f"second try, alone: {failure.name}", flush=True)
     with (folder / "test.log").open("wb") as log:
         ended = subprocess.run(["ctest", "--test-dir", folder, "--verbose", "-j", "1", "--no-tests=error"],
@@ -98,8 +71,7 @@ def try_again(failure: Failure, definitions: dict[str, Definition], folder: Path
     wrong = [entry for entry in ctest_log.read(read_log(folder)) if entry.failures or second_try.crash_or_report(entry)]
     if ended.returncode != 0 or wrong:
         failure.why_final = "the second try has failed too"
-        failure.output += ["the second try:", *(line for entry in wrong for line in entry.output
-                                                if not line.endswith(": Test is disabled"))]
+        failure.output += ["the second try:", *(line for entry in wrong for line in entry.output)]
 
 
 def excerpt(output: list[str]) -> list[str]:

@@ -16,10 +16,12 @@ LAST_ENTRY = re.compile(r"^ *(\d+)/\1 Test +#", re.MULTILINE)
 C_MARK = re.compile(r"\[(RUN |PASS|FAIL|SKIP)\] (\w+)::(\w+)")
 C_ASSERTION = re.compile(r"\[----\] (.+?):(\d+): Assertion [Ff]ailed")
 C_FIXTURE_ENDED = re.compile(r"Warning! The test `(\w+)::(\w+)` crashed during its setup or teardown")
+C_FILTERED_OUT = re.compile(r"\[SKIP\] \w+::\w+: Test is disabled")
 C_SUM = re.compile(r"\[====\] Synthesis: Tested: (\d+) \| Passing: (\d+)")
 
 PYTHON_FAILURE = re.compile(r"^={70}\n((?:FAIL|ERROR): \S+ \(([\w.]+)\).*?)(?=^={70}$|^-{70}\nRan \d+ test)",
                             re.MULTILINE | re.DOTALL)
+PYTHON_SUM = re.compile(r"^Ran (\d+) tests? in .*\n\nOK(?: \(skipped=(\d+))?", re.MULTILINE)
 PYTHON_FRAME = re.compile(r'File "(.+)", line (\d+), in ')
 
 Place = tuple[str, int]  # a file and a line
@@ -76,11 +78,15 @@ def read_criterion(entry: Entry) -> None:
 
 
 def read_entry(name: str, outcome: str, output: list[str]) -> Entry:
-    """A Criterion program counts as many tests as it has cases. Any other entry that passes counts as one."""
+    """A script that passes counts as one case."""
+    output = [line for line in output if not C_FILTERED_OUT.fullmatch(line)]
     entry, text = Entry(name, outcome, output), "\n".join(output)
     read_criterion(entry)
     sums = C_SUM.findall(text)
-    entry.passed += sum(int(passed) for _, passed in sums) if sums else int(outcome == "Passed")
+    if sums:
+        entry.passed += sum(int(passed) for _, passed in sums)
+    elif outcome == "Passed":
+        entry.passed += int(ran[1]) - int(ran[2] or 0) if (ran := PYTHON_SUM.search(text)) else 1
     if outcome in ("Skipped", "Not Run (Disabled)"):
         entry.skipped += 1
     elif outcome != "Passed":

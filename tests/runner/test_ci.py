@@ -37,6 +37,31 @@ class Steps(Case):
         self.assertTrue(said.endswith("\n11 passed, 0 failed, 0 skipped\n"), said)
         self.assertIn("\n7 passed, 4 failed", self.ci(suites.format("p q", "r s"), status=1))
 
+    def test_all_goes_on_where_this_commit_has_not_passed(self):
+        def begun(*arguments, status=0):
+            return set(re.findall(r"=== (\w+) begins", self.ci(suites, *arguments, status=status))) - {"setup"}
+
+        def commit():
+            self.call("sh", "-c", "git init && git add . && git -c user.name=a -c user.email=a@b commit -m a")
+
+        suites = "gate a true; slow b true; slow c 'test -e build/mended'"
+        (self.folder / ".gitignore").write_text("build\n")
+        self.assertEqual(begun("b"), {"b"})
+        commit()
+        self.assertEqual(begun(), {"a"})
+        self.assertEqual(begun("all", status=1), {"b", "c"})
+        (self.folder / "build/mended").touch()
+        self.assertEqual(begun("all"), {"c"})
+        self.assertIn("\n4 passed, 0 failed", self.ci(suites, "all"))
+        self.assertEqual(begun(), {"a"}, "the gate always runs")
+        (self.folder / "new").touch()
+        self.assertEqual([begun("all"), begun("all")], [{"a", "b", "c"}] * 2, "a changed tree is no commit")
+        commit()
+        self.assertEqual([begun("all"), begun("all")], [{"a", "b", "c"}, set()])
+        (self.folder / "new").unlink()
+        commit()
+        self.assertEqual(begun("all"), {"a", "b", "c"})
+
     def test_each_step_that_draws_has_a_fixed_seed(self):
         steps = re.findall(r"\./dev .*\b(?:fault|fuzz|mutate)\b.*", (SOURCE / ".ci/suites").read_text())
         self.assertGreater(len(steps), 1)

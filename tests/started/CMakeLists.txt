@@ -6,5 +6,5 @@ set_target_properties(note_start PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY $
 add_dependencies(relmq_test_tools note_start)
 
 if(EXISTS /usr/bin/dpkg-query)
-  relmq_python_test(lint.started test_check TIMEOUT 120)
+  relmq_python_test(lint.started test_check TIMEOUT 120 LABELS gate)
 endif()

@@ -231,6 +231,7 @@ main() {
 	env | status) ;;
 	ctl | queues | sql | dump) find_programs "$command" ;;
 	*)
+		[[ ${RELMQ_STACK_SHARED:-} != yes ]] || die "$command would harm other tests: this case cannot be a quick one"
 		find_programs "$command"
 		umask 077
 		lock

@@ -4,6 +4,8 @@
 # stack in DIR or, if that is busy, in DIR.2, DIR.3 and so on. Tests stop and reconfigure servers, so no two share a
 # stack. ctest's -j limits the number of stacks.
 #
+# With RELMQ_STACK_SHARED=yes the command does neither, and shares its stack with others of that kind.
+#
 # with-stack.sh DIR - stops all these stacks.
 set -euo pipefail
 stack=$(dirname -- "${BASH_SOURCE[0]}")/stack.sh
@@ -31,13 +33,20 @@ export RELMQ_STACK_CTL=${RELMQ_STACK_CTL:-lasting}
 
 # Only this script holds the lock: a process that the command leaves behind does not inherit the lock.
 mkdir -p -- "$(dirname -- "$base")"
+use=--exclusive
+if [[ ${RELMQ_STACK_SHARED:-} == yes ]]; then
+	use=--shared
+	# The tests of `relmq adopt` would otherwise switch the second option on and off beside each other.
+	options=$'max-connections = 1000\nlog-bin-trust-function-creators = 1\n'
+	export RELMQ_STACK_DB_OPTIONS=$options${RELMQ_STACK_DB_OPTIONS:-}
+fi
 for ((n = 2; ; n++)); do
 	exec 8>"$dir.lock"
-	! flock -n 8 || break
+	! flock -n "$use" 8 || break
 	dir=$base.$n
 done
 # A command that failed may have left an alarm, a limit or a global variable set. A restart clears them.
-if [[ -e $dir/spoiled ]]; then
+if [[ $use == --exclusive && -e $dir/spoiled ]]; then
 	"$stack" kill-broker "$dir" 8>&-
 	"$stack" kill-db "$dir" 8>&-
 fi

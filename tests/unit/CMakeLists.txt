@@ -9,8 +9,7 @@ function(relmq_unit_test name)
       FAIL_REGULAR_EXPRESSION "${relmq_failing_output}")
 endfunction()
 
-set(fakebroker ${PROJECT_SOURCE_DIR}/tests/support/fakes/fakebroker.c
-    ${PROJECT_SOURCE_DIR}/tests/support/fakes/fakesay.c)
+relmq_test_support(fakebroker fakes/fakebroker fakes/fakesay)
 
 foreach(part base consumer db dlx handlers json manual mq
     policies problems program publisher reconcile records settings spans)
@@ -18,4 +17,6 @@ foreach(part base consumer db dlx handlers json manual mq
 endforeach()
 relmq_label(needs:manual unit.manual_completion unit.manual_pages)
 relmq_label(needs:schema unit.json_schema)
-relmq_label(slow unit.policy_versions) # starts jq for half a minute
+relmq_label(gate unit.manual_completion unit.json_schema) # they need further packages
+relmq_label(slow unit.manual_pages unit.policy_versions) # each starts programs for half a minute
+relmq_label(slow unit.progress) # measures time

@@ -53,7 +53,7 @@ static int64_t rows(const char *condition)
 }
 
 /* Without a rollback, the START TRANSACTION of the second try would commit the first INSERT. */
-Test(append, a_try_that_meets_a_copy_leaves_nothing_behind)
+Test(append, a_try_that_meets_a_copy_leaves_nothing_behind, QUICK)
 {
 	add("orders", "old", FILLS_AN_INSERT);
 	cr_assert_eq(append(), RELMQ_OK, "%s", err.text);
@@ -66,7 +66,7 @@ Test(append, a_try_that_meets_a_copy_leaves_nothing_behind)
 }
 
 /* An id that is twice in a batch makes the append compare each payload with that of the id's row. */
-Test(append, another_payload_counts_only_in_the_same_queue)
+Test(append, another_payload_counts_only_in_the_same_queue, QUICK)
 {
 	add("audit", "m", 1);
 	cr_assert_eq(append(), RELMQ_OK, "%s", err.text);
@@ -101,8 +101,9 @@ static int64_t selects_of_append(const char *id, relmq_code expected)
 
 /* Only the SELECT that locks the ends of the lists names this index. A trip that went on would send that SELECT again,
  * and after a deadlock it would then insert outside any transaction. */
-Test(append, a_failure_to_lock_the_lists_ends_the_transaction)
+Test(append, a_failure_to_lock_the_lists_ends_the_transaction, QUICK)
 {
+	e.db.writable.watched = false;               /* its SELECT comes once a second */
 	(void) selects_of_append("first", RELMQ_OK); /* also reads what a session reads once */
 	int64_t usual = selects_of_append("second", RELMQ_OK);
 	env_sql(&e, "ALTER TABLE message_deferred RENAME INDEX `position` TO away");

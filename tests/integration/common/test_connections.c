@@ -11,7 +11,7 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 15000, LONG_MS = 60000, LOCK_WAIT_S = 5 };
+enum { LONG_MS = 60000, LOCK_WAIT_S = 5 };
 
 #define PASSWORD "p@ss/w#rd%:$ 1"
 #define ENCODED  "p%40ss%2Fw%23rd%25%3A%24%201"

@@ -67,7 +67,7 @@ static void go_back(const char *fallback)
 	run_sql("DELETE FROM relmq_schema_addition WHERE version >= 9");
 }
 
-Test(default_ids, differ_in_each_row_of_a_statement)
+Test(default_ids, differ_in_each_row_of_a_statement, QUICK)
 {
 	run_sql(INSERT "WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n WHERE i < 50)"
 	               " SELECT 'q', '' FROM n a, n b");

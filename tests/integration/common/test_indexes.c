@@ -5,7 +5,7 @@
 
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 20000, USAGE = 2 };
+enum { USAGE = 2 };
 
 RELAY_SUITE(indexes, 120, SHORT_LEASE ",\"retry_delays\":[\"100ms\"],\"breaker_after\":0");
 

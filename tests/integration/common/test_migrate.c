@@ -43,7 +43,7 @@ static void expect_whole(void)
 	cr_expect_eq(number("SELECT COUNT(*) FROM message_parked_text"), 0);
 }
 
-Test(migrate, runs_once_and_then_has_nothing_to_do)
+Test(migrate, runs_once_and_then_has_nothing_to_do, QUICK)
 {
 	int from = -1;
 	int to = -1;
@@ -91,7 +91,7 @@ Test(migrate, callers_at_once_take_turns)
 	expect_whole();
 }
 
-Test(migrate, refuses_a_newer_schema_with_one_line)
+Test(migrate, refuses_a_newer_schema_with_one_line, QUICK)
 {
 	int from = 0;
 	int to = 0;

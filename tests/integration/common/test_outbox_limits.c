@@ -13,7 +13,7 @@ TestSuite(limits, .init = writer_open, .fini = writer_close, .timeout = 60);
 
 /* --- limits ------------------------------------------------------------------------ */
 
-Test(limits, short_strings_have_their_limits)
+Test(limits, short_strings_have_their_limits, QUICK)
 {
 	char longest[256];
 	char longer[257];
@@ -130,7 +130,7 @@ Test(limits, properties_arrive_in_their_column)
 	cr_expect_eq(number("SELECT JSON_EXTRACT(properties, '$.priority') FROM message_outbox"), 9);
 }
 
-Test(limits, properties_have_their_limits)
+Test(limits, properties_have_their_limits, QUICK)
 {
 	char longer[257];
 	memset(longer, 'a', sizeof(longer));

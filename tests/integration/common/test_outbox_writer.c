@@ -22,7 +22,7 @@ TestSuite(writer, .init = writer_open, .fini = writer_close, .timeout = 60);
 	"SELECT COUNT(*) FROM information_schema.columns WHERE table_schema = DATABASE()" \
 	" AND table_name = 'message_outbox'"
 
-Test(writer, the_list_of_columns_matches_the_table)
+Test(writer, the_list_of_columns_matches_the_table, QUICK)
 {
 	static const char *const types[] = {
 		[RELMQ__COLUMN_NUMBER] = "'tinyint', 'int', 'bigint'",
@@ -44,7 +44,7 @@ Test(writer, the_list_of_columns_matches_the_table)
 
 /* --- transactions ------------------------------------------------------------------ */
 
-Test(writer, a_committed_message_is_a_pending_row)
+Test(writer, a_committed_message_is_a_pending_row, QUICK)
 {
 	char id[RELMQ_ID_SIZE];
 	relmq_msg m = message("{}");
@@ -332,8 +332,8 @@ static void *take_row_1(void *arg)
 static bool runs_elsewhere(const char *statement)
 {
 	char sql[160];
-	(void) snprintf(
-	    sql, sizeof(sql), "SELECT COUNT(*) FROM information_schema.processlist WHERE info = '%s'", statement);
+	(void) snprintf(sql, sizeof(sql),
+	    "SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND info = '%s'", statement);
 	cr_assert_eq(mysql_query(app, sql), 0, "%s", mysql_error(app));
 	MYSQL_RES *res = mysql_store_result(app);
 	bool found = strcmp(mysql_fetch_row(res)[0], "0") != 0;
@@ -352,7 +352,7 @@ static void lose_a_deadlock(void)
 	app_run("START TRANSACTION");
 	app_run("UPDATE rows_ SET n = 2 WHERE id = 1");
 	cr_assert_eq(pthread_create(&other, NULL, take_row_1, NULL), 0);
-	EVENTUALLY(10000, runs_elsewhere("UPDATE rows_ SET n = 1 WHERE id = 1"));
+	EVENTUALLY(SOON_MS, runs_elsewhere("UPDATE rows_ SET n = 1 WHERE id = 1"));
 	cr_expect_neq(mysql_query(app, "UPDATE rows_ SET n = 2 WHERE id = 2"), 0);
 	cr_assert_eq(mysql_errno(app), 1213, "%s", mysql_error(app));
 	(void) pthread_join(other, &failed);
@@ -361,7 +361,7 @@ static void lose_a_deadlock(void)
 }
 
 /* The server has rolled back, and its error did not tell the client's state so. */
-Test(writer, after_a_deadlock_a_message_is_no_transaction_of_its_own)
+Test(writer, after_a_deadlock_a_message_is_no_transaction_of_its_own, QUICK)
 {
 	relmq_msg m = message("x");
 	lose_a_deadlock();
@@ -376,7 +376,7 @@ Test(writer, after_a_deadlock_a_message_is_no_transaction_of_its_own)
 	cr_expect_eq(rows(), 1);
 }
 
-Test(writer, a_harmless_error_before_it_does_not_matter)
+Test(writer, a_harmless_error_before_it_does_not_matter, QUICK)
 {
 	relmq_msg m = message("x");
 	app_run("START TRANSACTION");

@@ -119,7 +119,7 @@ static void expect_accepted(const char *what)
 	cr_expect_eq(try_db(&err), RELMQ_OK, "%s: %s", what, err.text);
 }
 
-Test(tls, only_the_right_name_passes)
+Test(tls, only_the_right_name_passes, QUICK)
 {
 	expect_accepted("localhost");
 	set(&e.settings.mysql.host, "127.0.0.1");
@@ -157,7 +157,7 @@ Test(tls, an_expired_certificate_is_refused, .fini = restore)
 	expect_accepted("renewed");
 }
 
-Test(tls, the_programs_own_certificate)
+Test(tls, the_programs_own_certificate, QUICK)
 {
 	relmq__tls_settings *both[] = { &e.settings.mysql.tls, &e.settings.rabbitmq.tls };
 	for (int i = 0; i < 2; i++) {
@@ -204,7 +204,7 @@ static void expect_nothing_said(gate *g)
 	cr_expect_not(gate_heard(g, e.settings.rabbitmq.password));
 }
 
-Test(tls, a_broker_without_tls_is_told_nothing)
+Test(tls, a_broker_without_tls_is_told_nothing, QUICK)
 {
 	gate g;
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -223,7 +223,7 @@ Test(tls, a_broker_without_tls_is_told_nothing)
 }
 
 /* The gate changes the greeting to say that the server has no TLS, as an attacker on the network would. */
-Test(tls, a_database_that_seems_to_have_no_tls_is_told_nothing)
+Test(tls, a_database_that_seems_to_have_no_tls_is_told_nothing, QUICK)
 {
 	gate g;
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -385,7 +385,7 @@ static void leave_an_error(void)
 	cr_assert_neq(ERR_peek_error(), 0);
 }
 
-Test(tls, a_stale_error_does_not_end_a_session)
+Test(tls, a_stale_error_does_not_end_a_session, QUICK)
 {
 	relmq__db db = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -396,7 +396,7 @@ Test(tls, a_stale_error_does_not_end_a_session)
 	relmq__db_close(&db);
 }
 
-Test(tls, a_stale_error_of_a_handler_does_not_reach_the_next)
+Test(tls, a_stale_error_of_a_handler_does_not_reach_the_next, QUICK)
 {
 	relmq__db db = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -407,7 +407,7 @@ Test(tls, a_stale_error_of_a_handler_does_not_reach_the_next)
 	relmq__db_close(&db);
 }
 
-Test(tls, a_stale_error_does_not_end_the_applications_transaction)
+Test(tls, a_stale_error_does_not_end_the_applications_transaction, QUICK)
 {
 	relmq__db db = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;

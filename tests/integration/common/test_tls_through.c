@@ -14,7 +14,7 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000, LONG_MS = 90000, MIB = 1 << 20 };
+enum { LONG_MS = 90000, MIB = 1 << 20 };
 
 static env e;
 static proc relay, consumer;

@@ -95,7 +95,7 @@ static int expect_results(relmq__db *session)
 	return trips;
 }
 
-Test(trip, each_statement_has_its_result)
+Test(trip, each_statement_has_its_result, QUICK)
 {
 	cr_expect_eq(expect_results(&far), 3, "switch on, try, run");
 	cr_expect_eq(expect_results(&far), 1);
@@ -167,7 +167,7 @@ Test(trip, a_swallowed_statement_is_a_failure)
 	cr_expect_eq(far_number("SELECT 7"), 7);
 }
 
-Test(trip, is_split_by_the_servers_packet)
+Test(trip, is_split_by_the_servers_packet, QUICK)
 {
 	relmq__buf sql = { 0 };
 	(void) run_nothing(2);
@@ -197,7 +197,7 @@ Test(trip, a_lost_connection_is_an_outage)
 	(void) run(&far, RELMQ_EDB);
 }
 
-Test(trip, a_connection_lost_amid_the_rows_is_an_outage)
+Test(trip, a_connection_lost_amid_the_rows_is_an_outage, QUICK)
 {
 	static const char *const asks[] = { "SELECT REPEAT('x', 12000)", "CALL long_rows()" };
 	static const relmq__trip_kind kinds[] = { RELMQ__TRIP_ROWS, RELMQ__TRIP_CALL };
@@ -216,7 +216,7 @@ Test(trip, a_connection_lost_amid_the_rows_is_an_outage)
 	}
 }
 
-Test(trip, an_exempt_account_asks_around_its_commit)
+Test(trip, an_exempt_account_asks_around_its_commit, QUICK)
 {
 	(void) run_nothing(2);
 	far.writable.exempt = true;

@@ -9,8 +9,6 @@
 #include "support/consumer/testworker.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 static pthread_t thread;
 static bool runs;
 
@@ -65,7 +63,7 @@ static void expect_it_dropped(const relmq_delivery *d)
 	expect_now("DROPPED", "");
 }
 
-Test(after_worker, a_lost_body_is_not_parked_and_not_acked)
+Test(after_worker, a_lost_body_is_not_parked_and_not_acked, QUICK)
 {
 	relmq_delivery *d = give("a1", large("reject"));
 	expect_end("FOR_PARKING", "");
@@ -75,7 +73,7 @@ Test(after_worker, a_lost_body_is_not_parked_and_not_acked)
 	cr_expect(atomic_load(&engine.mailboxes.main_channel.body_lost));
 }
 
-Test(after_worker, what_is_unsent_at_the_end_is_not_acked)
+Test(after_worker, what_is_unsent_at_the_end_is_not_acked, QUICK)
 {
 	relmq_delivery *d = give("a1", "retry");
 	expect_end("FOR_TIER", "");
@@ -154,7 +152,7 @@ Test(after_worker, a_refused_delete_is_tried_again_and_its_key_goes_on)
 	EVENTUALLY(SOON_MS, run_turns(1) && strcmp(tables(), "effects=a1,a2 done=a1,a2") == 0);
 }
 
-Test(after_worker, a_delete_that_deadlocks_until_the_end_leaves_its_row)
+Test(after_worker, a_delete_that_deadlocks_until_the_end_leaves_its_row, QUICK)
 {
 	enum { DEADLOCK = 1213 };
 	run_a1_and_refuse_its_delete(DEADLOCK);

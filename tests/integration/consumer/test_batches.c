@@ -144,7 +144,7 @@ static void coordinate_and_commit(relmq_delivery **batch, size_t n, int trips)
 	OK(relmq__db_finish(&db, RELMQ_OK, &err));
 }
 
-Test(batches, starts_and_answers_take_two_round_trips)
+Test(batches, starts_and_answers_take_two_round_trips, QUICK)
 {
 	EACH_SIZE(n)
 	{
@@ -267,7 +267,7 @@ static size_t admit(void)
 	return n;
 }
 
-Test(batches, undos_of_commands_that_were_done_take_one_round_trip)
+Test(batches, undos_of_commands_that_were_done_take_one_round_trip, QUICK)
 {
 	EACH_SIZE(n)
 	{
@@ -313,7 +313,7 @@ Test(batches, undos_of_every_kind_share_one_transaction)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE headers LIKE '%%\"undone\"%%'"), 244);
 }
 
-Test(batches, an_undo_runs_if_a_procedure_or_an_earlier_service_has_committed_its_command)
+Test(batches, an_undo_runs_if_a_procedure_or_an_earlier_service_has_committed_its_command, QUICK)
 {
 	env_sql(&e,
 	    "INSERT INTO message_inbox (consumer, msg_id, state, epoch, lease_owner) VALUES"
@@ -437,7 +437,7 @@ static void hold_keys(int n)
 	    n - 1);
 }
 
-Test(batches, joining_lists_takes_seven_round_trips_also_beside_a_locked_list)
+Test(batches, joining_lists_takes_seven_round_trips_also_beside_a_locked_list, GATE)
 {
 	relmq__deferred t = { .db = &db };
 	EACH_SIZE(n)
@@ -463,7 +463,7 @@ Test(batches, joining_lists_takes_seven_round_trips_also_beside_a_locked_list)
 	relmq__deferred_free(&t);
 }
 
-Test(batches, taking_lists_takes_four_round_trips_and_settling_them_two)
+Test(batches, taking_lists_takes_four_round_trips_and_settling_them_two, GATE)
 {
 	relmq__lists h = { .db = &db, .lease_ms = 60000 };
 	for (int n = 2; n <= 100; n *= 50) {

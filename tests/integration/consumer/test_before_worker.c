@@ -10,7 +10,7 @@
 #include "support/fakes/fakebroker.h"
 #include "support/fakes/testgate.h"
 
-enum { SOON_MS = 20000, PREFETCH = 8 };
+enum { PREFETCH = 8 };
 
 static relmq_error err;
 
@@ -101,7 +101,7 @@ static void receive_and_run_one(void)
 	run_worker();
 }
 
-Test(receiver, a_message_whose_ack_cannot_be_written_comes_again_as_a_duplicate)
+Test(receiver, a_message_whose_ack_cannot_be_written_comes_again_as_a_duplicate, QUICK)
 {
 	publish("a1", "");
 	receive_and_run_one();
@@ -118,7 +118,7 @@ Test(receiver, a_message_whose_ack_cannot_be_written_comes_again_as_a_duplicate)
 	expect_now("", "effects=a1 done=a1");
 }
 
-Test(receiver, a_message_whose_nack_cannot_be_written_is_not_acked)
+Test(receiver, a_message_whose_nack_cannot_be_written_is_not_acked, QUICK)
 {
 	worker_settings.dlx.queues[0].retry = RELMQ__RETRY_NATIVE;
 	publish("a1", "retry");
@@ -239,14 +239,14 @@ static bool send_marker(void)
 	return relmq__forward_send(&route, &m->item);
 }
 
-Test(router, a_message_whose_connection_ends_before_its_confirm_is_sent_again)
+Test(router, a_message_whose_connection_ends_before_its_confirm_is_sent_again, QUICK)
 {
 	(void) expect_publish("a1", "kept kept");
 	fake_hang_up(&broker);
 	expect_both_routed_in_order();
 }
 
-Test(router, nothing_is_acked_while_the_broker_cannot_be_reached)
+Test(router, nothing_is_acked_while_the_broker_cannot_be_reached, QUICK)
 {
 	gate_set(&before_broker, false);
 	cr_expect_str_eq(states_after_turn(), "kept kept");
@@ -256,7 +256,7 @@ Test(router, nothing_is_acked_while_the_broker_cannot_be_reached)
 	expect_both_routed_in_order();
 }
 
-Test(router, a_marker_that_cannot_be_written_puts_the_message_before_it_in_doubt)
+Test(router, a_marker_that_cannot_be_written_puts_the_message_before_it_in_doubt, QUICK)
 {
 	(void) expect_publish("a1", "kept kept");
 	fail_writes(&route.sender.conn);
@@ -266,7 +266,7 @@ Test(router, a_marker_that_cannot_be_written_puts_the_message_before_it_in_doubt
 	expect_both_routed_in_order();
 }
 
-Test(router, what_is_unconfirmed_at_the_end_is_not_acked)
+Test(router, what_is_unconfirmed_at_the_end_is_not_acked, QUICK)
 {
 	(void) expect_publish("a1", "kept kept");
 	relmq__forward_free(&route);

@@ -38,12 +38,12 @@ static void declare_plain(void)
 }
 
 /* A global prefetch would make a quorum queue refuse its consumer. */
-Test(consumer, quorum_queue)
+Test(consumer, quorum_queue, QUICK)
 {
 	consumer_open(&e, &(setup){ 0 });
 	put_numbered(&e, e.queue, 1, 300, 10, NULL);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(20000, effects(&e) == 300);
+	EVENTUALLY(SOON_MS, effects(&e) == 300);
 	consumer_stop(&p);
 	effects_are(&e, 1, 300);
 	effects_in_order(&e);
@@ -53,7 +53,7 @@ Test(consumer, quorum_queue)
 }
 
 /* On a classic queue, RabbitMQ 4.3 refuses the consumer argument that "hold_key" uses. */
-Test(consumer, classic_queue)
+Test(consumer, classic_queue, QUICK)
 {
 	consumer_open(&e, &(setup){ .undeclared = true, .queue = "\"on_retry\":\"hold_key\"" });
 	declare_classic(e.queue);
@@ -61,7 +61,7 @@ Test(consumer, classic_queue)
 	env_declare(&e, tier(&e, "200ms"), NULL);
 	put_numbered(&e, e.queue, 1, 300, 10, NULL);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(20000, effects(&e) == 300);
+	EVENTUALLY(SOON_MS, effects(&e) == 300);
 	consumer_stop(&p);
 	effects_are(&e, 1, 300);
 	effects_in_order(&e);
@@ -94,16 +94,16 @@ Test(consumer, same_id_twice_at_once)
 }
 
 /* Only the inbox recognises a copy: no flag of the broker, and no error text. */
-Test(consumer, copies_are_absorbed_whatever_the_broker_says)
+Test(consumer, copies_are_absorbed_whatever_the_broker_says, GATE)
 {
 	consumer_open(&e, &(setup){ 0 });
 	put_numbered(&e, e.queue, 1, 20, 5, NULL);
 	put_numbered(&e, e.queue, 1, 20, 5, NULL); /* copies in the same batch: not redelivered */
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(10000, env_ready(&e, e.queue) == 0 && effects(&e) == 20);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0 && effects(&e) == 20);
 	put_numbered(&e, e.queue, 1, 20, 5, NULL); /* long after */
 	put_numbered(&e, e.queue, 21, 5, 5, NULL); /* one of each key, behind the copies */
-	EVENTUALLY(10000, effects(&e) == 25);
+	EVENTUALLY(SOON_MS, effects(&e) == 25);
 	consumer_stop(&p);
 	effects_are(&e, 1, 25);
 	cr_assert_eq(consumer_total(&p, "received"), 65);
@@ -125,8 +125,8 @@ Test(consumer, connection_lost_between_commit_and_ack)
 	cr_assert_eq(env_ctl("close_all_connections test"), 0);
 	hold_end(&ack);
 	env_reopen_mq(&e);
-	EVENTUALLY(15000, proc_said(&p, "is back after"));
-	EVENTUALLY(15000, env_ready(&e, e.queue) == 0);
+	EVENTUALLY(SOON_MS, proc_said(&p, "is back after"));
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0);
 	put_numbered(&e, e.queue, 11, 3, 3, NULL); /* one of each key, behind the copies */
 	EVENTUALLY(10000, effects(&e) == 13);
 	consumer_stop(&p);
@@ -239,7 +239,7 @@ Test(consumer, queue_is_declared_later)
 	free(log);
 	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);
-	EVENTUALLY(15000, effects(&e) == 10);
+	EVENTUALLY(SOON_MS, effects(&e) == 10);
 	cr_assert_eq(lines_with(&p, "does not exist"), 1, "once, and not at each try");
 	consumer_stop(&p);
 	effects_are(&e, 1, 10);
@@ -258,7 +258,7 @@ Test(consumer, queue_is_deleted_and_comes_back)
 	cr_assert(proc_running(&p));
 	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
 	put_numbered(&e, e.queue, 11, 10, 3, NULL);
-	EVENTUALLY(15000, effects(&e) == 20);
+	EVENTUALLY(SOON_MS, effects(&e) == 20);
 	consumer_stop(&p);
 	effects_are(&e, 1, 20);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
@@ -266,17 +266,17 @@ Test(consumer, queue_is_deleted_and_comes_back)
 
 /* RabbitMQ 3.10 then silently attaches the old consumers to the new queue, and counts messages as delivered that never
  * reach them. */
-Test(consumer, queue_is_deleted_and_declared_at_once)
+Test(consumer, queue_is_deleted_and_declared_at_once, GATE)
 {
 	consumer_open(&e, &(setup){ .consumer = "\"renew_after\":\"2s\"" });
 	proc p = consumer_start(&e, NULL);
 	consumer_consumes(&p);
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);
-	EVENTUALLY(10000, effects(&e) == 10 && env_ready(&e, e.queue) == 0);
+	EVENTUALLY(SOON_MS, effects(&e) == 10 && env_ready(&e, e.queue) == 0);
 	env_delete_queue(&e, e.queue);
 	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
 	put_numbered(&e, e.queue, 11, 10, 3, NULL);
-	EVENTUALLY(20000, effects(&e) == 20);
+	EVENTUALLY(SOON_MS, effects(&e) == 20);
 	consumer_stop(&p);
 	effects_are(&e, 1, 20);
 }
@@ -285,7 +285,7 @@ static void ends_with_one_line(const char *what, const char *remedy)
 {
 	put_numbered(&e, e.queue, 1, 5, 1, NULL);
 	proc p = consumer_start(&e, NULL);
-	cr_assert_eq(proc_wait(&p, 15000), 1);
+	cr_assert_eq(proc_wait(&p, SOON_MS), 1);
 	char *log = proc_log(&p);
 	cr_assert_eq(lines_with(&p, " error ") + lines_with(&p, " warn "), 1, "%s", log);
 	cr_assert(strstr(log, what) != NULL && strstr(log, remedy) != NULL, "%s", log);
@@ -316,19 +316,19 @@ static int64_t newest_session(void)
 }
 
 /* The table is dropped under a running consumer. That is an outage: no message is charged or parked. */
-Test(consumer, inbox_goes_and_comes_back)
+Test(consumer, inbox_goes_and_comes_back, QUICK)
 {
 	consumer_open(&e, &(setup){ .queue = "\"max_attempts\":1" });
 	proc p = consumer_start(&e, NULL);
 	consumer_consumes(&p);
 	env_sql(&e, "RENAME TABLE message_inbox TO elsewhere");
 	put_numbered(&e, e.queue, 1, 20, 3, NULL);
-	EVENTUALLY(10000, proc_said(&p, "message_inbox"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "message_inbox"));
 	int64_t session = newest_session();
-	EVENTUALLY(20000, newest_session() >= session + 6); /* three more tries of each worker */
+	EVENTUALLY(SOON_MS, newest_session() >= session + 6); /* three more tries of each worker */
 	cr_assert_eq(effects(&e), 0);
 	env_sql(&e, "RENAME TABLE elsewhere TO message_inbox");
-	EVENTUALLY(20000, effects(&e) == 20);
+	EVENTUALLY(SOON_MS, effects(&e) == 20);
 	consumer_stop(&p);
 	/* two workers, and the key scheduler if it scanned meanwhile */
 	cr_assert_leq(lines_with(&p, "trying again"), 3, "a line for each thread, not each try");

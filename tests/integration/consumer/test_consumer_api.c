@@ -16,7 +16,7 @@ TestSuite(consumer_api, .init = open_env, .fini = close_env, .timeout = 60);
 
 /* --- running ------------------------------------------------------------------------------- */
 
-Test(consumer_api, runs_until_a_handler_stops_it)
+Test(consumer_api, runs_until_a_handler_stops_it, QUICK)
 {
 	app a = { .stop_after = 20 };
 	put_numbered(&e, e.queue, 1, 20, 4, NULL);
@@ -36,7 +36,7 @@ static void on_alarm(int sig)
 static void *raise_when_done(void *arg)
 {
 	app *a = arg;
-	for (int64_t until = deadline_ms(20000); a->calls < 10 && now_ms() < until;)
+	for (int64_t until = deadline_ms(SOON_MS); a->calls < 10 && now_ms() < until;)
 		pause_ms(5);
 	(void) kill(getpid(), SIGALRM);
 	return NULL;
@@ -218,7 +218,7 @@ Test(consumer_api, opened_with_a_configuration_file)
 
 /* --- refusals -------------------------------------------------------------------------------- */
 
-Test(consumer_api, options_are_checked)
+Test(consumer_api, options_are_checked, QUICK)
 {
 	relmq_error err;
 	relmq_consumer_opts o = options();
@@ -297,7 +297,7 @@ static void count_refusals(relmq_log_level level, const char *subject, const cha
 }
 
 /* A refused login is an outage: the consumer keeps trying, and can be stopped meanwhile. */
-Test(consumer_api, broker_refuses_the_password)
+Test(consumer_api, broker_refuses_the_password, QUICK)
 {
 	app a = { 0 };
 	char uri[256];

@@ -55,7 +55,7 @@ ParameterizedTest(blow *b, consumer_crash, killed_around_commit)
 		EVENTUALLY(10000, effects_begun(&e) == 1);
 		put_numbered(&e, e.queue, 2, 50, 1, NULL);
 	}
-	cr_assert_eq(proc_wait(&p, 15000), KILLED);
+	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
 	int64_t committed = effects(&e);
 	if (b->durable)
 		cr_assert_gt(committed, b->batch); /* all that had come by then */
@@ -68,7 +68,7 @@ ParameterizedTest(blow *b, consumer_crash, killed_around_commit)
 	consumer_consumes(&p);
 	EVENTUALLY(10000, env_ready(&e, e.queue) == 0);
 	put_numbered(&e, e.queue, total + 1, 1, 1, NULL); /* behind them */
-	EVENTUALLY(15000, effects(&e) == total + 1);
+	EVENTUALLY(SOON_MS, effects(&e) == total + 1);
 	consumer_stop(&p);
 	effects_are(&e, 1, total + 1);
 	cr_assert_eq(consumer_total(&p, "duplicates"), returned - (total - committed));
@@ -77,7 +77,7 @@ ParameterizedTest(blow *b, consumer_crash, killed_around_commit)
 }
 
 /* One by one they would be so slow that the next restart finds them again, until the broker parks them. */
-Test(consumer_crash, messages_that_only_waited_at_a_crash_run_in_batches)
+Test(consumer_crash, messages_that_only_waited_at_a_crash_run_in_batches, GATE)
 {
 	consumer_open(
 	    &e, &(setup){ .consumer = "\"workers\":1,\"batch_max\":10,\"prefetch\":100", .keeps_order = true });
@@ -85,7 +85,7 @@ Test(consumer_crash, messages_that_only_waited_at_a_crash_run_in_batches)
 	proc p;
 	for (int i = 0; i < 4; i++) {
 		p = consumer_start(&e, "consumer.before_commit=kill");
-		cr_assert_eq(proc_wait(&p, 15000), KILLED);
+		cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
 	}
 	p = consumer_start(&e, NULL);
 	EVENTUALLY(30000, effects(&e) == 100);
@@ -97,21 +97,21 @@ Test(consumer_crash, messages_that_only_waited_at_a_crash_run_in_batches)
 }
 
 /* A recorded start is no effect: the message still runs. */
-Test(consumer_crash, killed_after_a_recorded_start)
+Test(consumer_crash, killed_after_a_recorded_start, QUICK)
 {
 	consumer_open(&e, &(setup){ .consumer = "\"workers\":1" });
 	put_numbered(&e, e.queue, 1, 3, 1, NULL);
 	proc p;
 	for (int i = 0; i < 2; i++) {
 		p = consumer_start(&e, "consumer.before_commit=kill");
-		cr_assert_eq(proc_wait(&p, 15000), KILLED);
+		cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
 	}
 	p = consumer_start(&e, "consumer.start_recorded=kill"); /* now they count as possible causes of a crash */
-	cr_assert_eq(proc_wait(&p, 15000), KILLED);
+	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
 	cr_assert_eq(effects(&e), 0);
 	cr_assert_eq(env_number(&e, "SELECT state FROM message_inbox"), 2);
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 3);
+	EVENTUALLY(SOON_MS, effects(&e) == 3);
 	consumer_stop(&p);
 	effects_are(&e, 1, 3);
 	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1"), 3);
@@ -129,7 +129,7 @@ Test(consumer_crash, killed_inside_the_handler)
 	EVENTUALLY(10000, effects_begun(&e) == 0);
 	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1"), 0);
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 1);
 	consumer_stop(&p);
 	cr_assert_eq(effects_of(&e, "long"), 1);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
@@ -156,31 +156,31 @@ static void killed_on_the_ladder(const char *fail, const char *order, const char
 {
 	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = order }, 1);
 	proc p = consumer_start(&e, fail);
-	cr_assert_eq(proc_wait(&p, 15000), KILLED);
-	EVENTUALLY(10000, env_ready(&e, e.queue) == 1);
+	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
 	cr_assert_eq(env_ready(&e, to), (int64_t) copies_then);
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_ready(&e, to) == (int64_t) copies_then + 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, to) == (int64_t) copies_then + 1);
 	consumer_stop(&p);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 	cr_assert_eq(effects(&e), 0);
 }
 
-Test(consumer_crash, killed_before_the_ladder)
+Test(consumer_crash, killed_before_the_ladder, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
 	killed_on_the_ladder("consumer.refused=kill", "retry", tier(&e, "1h"), 0);
 	expect_copies(tier(&e, "1h"), 1, 2, "told to retry");
 }
 
-Test(consumer_crash, killed_between_the_ladder_and_the_ack)
+Test(consumer_crash, killed_between_the_ladder_and_the_ack, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
 	killed_on_the_ladder("consumer.forwarded=kill", "retry", tier(&e, "1h"), 1);
 	expect_copies(tier(&e, "1h"), 2, 2, "told to retry");
 }
 
-Test(consumer_crash, killed_between_parking_and_the_ack)
+Test(consumer_crash, killed_between_parking_and_the_ack, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
 	killed_on_the_ladder("consumer.forwarded=kill", "reject", parked(&e), 1);
@@ -188,18 +188,18 @@ Test(consumer_crash, killed_between_parking_and_the_ack)
 }
 
 /* Two copies of one id come back from the ladder: one effect. */
-Test(consumer_crash, both_copies_come_back_to_one_effect)
+Test(consumer_crash, both_copies_come_back_to_one_effect, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"1s\"", .consumer = "\"workers\":1" });
 	put(&e, e.queue, &(note){ .id = "bad", .order = "until:2" }, 1);
 	proc p = consumer_start(&e, "consumer.forwarded=kill");
-	cr_assert_eq(proc_wait(&p, 15000), KILLED);
-	EVENTUALLY(10000, env_ready(&e, tier(&e, "1s")) == 0); /* the copy is back, too */
-	EVENTUALLY(10000, env_ready(&e, e.queue) == 2);
+	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
+	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1s")) == 0); /* the copy is back, too */
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 2);
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 1);
 	put(&e, e.queue, &(note){ .id = "last" }, 1);
-	EVENTUALLY(15000, effects_of(&e, "last") == 1 && env_ready(&e, tier(&e, "1s")) == 0);
+	EVENTUALLY(SOON_MS, effects_of(&e, "last") == 1 && env_ready(&e, tier(&e, "1s")) == 0);
 	consumer_stop(&p);
 	cr_assert_eq(effects_of(&e, "bad"), 1);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
@@ -239,7 +239,7 @@ static void kills_its_process(int in_batches)
 
 static const setup mortal = { .consumer = "\"workers\":1", .queue = "\"max_attempts\":3" };
 
-Test(consumer_crash, message_that_kills_its_process)
+Test(consumer_crash, message_that_kills_its_process, QUICK)
 {
 	consumer_open(&e, &mortal);
 	kills_its_process(3);
@@ -272,11 +272,11 @@ Test(consumer_crash, stop_finishes_what_runs_and_returns_the_rest)
 	put_numbered(&e, e.queue, 1, 60, 7, "sleep:120");
 	env_sql(&e, "LOCK TABLES effects READ"); /* the handlers wait until the consumer has seen the signal */
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_ready(&e, e.queue) == 10 && a_handler_waits());
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 10 && a_handler_waits());
 	proc_signal(&p, SIGTERM);
-	EVENTUALLY(15000, proc_said(&p, "stopping"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "stopping"));
 	env_sql(&e, "UNLOCK TABLES");
-	cr_assert_eq(proc_wait(&p, 15000), 0);
+	cr_assert_eq(proc_wait(&p, SOON_MS), 0);
 	int64_t done = effects(&e);
 	cr_assert(done >= 1 && done < 20, "%lld done: it must not work through what was prefetched", (long long) done);
 	cr_assert_eq(effects_begun(&e), done, "what ran is finished");

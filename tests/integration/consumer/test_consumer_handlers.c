@@ -8,7 +8,7 @@
 
 #include "support/consumer/testapp.h"
 
-enum { SOON = 20000, PAUSE_MS = 300 };
+enum { PAUSE_MS = 300 };
 
 static pthread_t thread;
 static proc relay;
@@ -87,13 +87,13 @@ static void reads_the_same_in_a_retry_and_a_replay(const char *keys)
 	    e.name);
 	start("200ms", keys, read_all, NULL);
 	relay = env_start(&e, "relmq-publisher", NULL, NULL);
-	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	cr_assert_eq(dlx(&e, &output, "replay", "--yes", NULL), 0, "%s", output);
-	EVENTUALLY(SOON, reads == 3); /* no call is lost */
+	EVENTUALLY(SOON_MS, reads == 3); /* no call is lost */
 	free(output);
 }
 
-Test(consumer_handlers, reads_through_a_retry_tier)
+Test(consumer_handlers, reads_through_a_retry_tier, QUICK)
 {
 	reads_the_same_in_a_retry_and_a_replay(NULL);
 }
@@ -127,22 +127,22 @@ Test(consumer_handlers, a_delay_chooses_the_tier)
 	put_delay("1001");
 	put_delay("9223372036854775807");
 	start("200ms,1s,1h", "\"max_attempts\":2", ask_for_delay, NULL);
-	EVENTUALLY(SOON, env_ready(&e, tier(&e, "1h")) == 2 && env_ready(&e, parked(&e)) == 1);
-	EVENTUALLY(SOON, (relmq_consumer_stats_get(consumer, &stats), stats.retried == 3)); /* no retry is lost */
+	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "1h")) == 2 && env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, (relmq_consumer_stats_get(consumer, &stats), stats.retried == 3)); /* no retry is lost */
 	cr_expect(stats.retried_by_tier[0] == 1 && stats.retried_by_tier[1] == 0);
 	/* The record has the tier's time, and not the handler's. */
-	EVENTUALLY(SOON,
+	EVENTUALLY(SOON_MS,
 	    env_number(&e,
 	        "SELECT COUNT(*) FROM message_failure WHERE TIMESTAMPDIFF(MINUTE, NOW(6), state_at) BETWEEN 55 AND 60") ==
 	        2);
 }
 
-Test(consumer_handlers, a_held_key_waits_for_the_delay_itself)
+Test(consumer_handlers, a_held_key_waits_for_the_delay_itself, QUICK)
 {
 	put_delay("7200000");
 	put_delay("9223372036854775807");
 	start("200ms", "\"on_retry\":\"hold_key\"", ask_for_delay, NULL);
-	EVENTUALLY(SOON, env_number(&e, "SELECT COUNT(*) FROM message_deferred") == 2);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_deferred") == 2);
 	char *hours = env_text(&e,
 	    "SELECT GROUP_CONCAT(ROUND(TIMESTAMPDIFF(MINUTE, NOW(6), next_attempt_at) / 60) ORDER BY next_attempt_at)"
 	    " FROM message_deferred");
@@ -181,17 +181,17 @@ static void pauses(int count, const char *keys, relmq_batch_fn batch)
 	int64_t from_ms = now_ms();
 	put_numbered(&e, e.queue, 1, count, 4, NULL);
 	start("200ms", keys, call_service, batch);
-	EVENTUALLY(SOON, refusals >= 5);
+	EVENTUALLY(SOON_MS, refusals >= 5);
 	int seen = refusals;
 	cr_expect_leq(seen, 2 * ((now_ms() - from_ms) / PAUSE_MS + 1));
 	cr_expect_eq(effects(&e), 0);
 	is_down = false;
-	EVENTUALLY(SOON, effects(&e) == count);
+	EVENTUALLY(SOON_MS, effects(&e) == count);
 	effects_are(&e, 1, count);
 	effects_in_order(&e);
 	cr_expect_eq(env_number(&e, "SELECT MAX(attempt) FROM effects"), 1);
 	put(&e, e.queue, &(note){ .id = "bad", .type = amqp_cstring_bytes("bad") }, 1);
-	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 }
 
 Test(consumer_handlers, a_pause_costs_no_attempt)
@@ -229,24 +229,24 @@ Test(consumer_handlers, a_message_that_pauses_while_others_succeed_is_parked)
 	start_with(o, "200ms", "\"max_attempts\":1", pause_for_bad, NULL);
 	for (int n = 1; n <= 3; n++) {
 		int before = refusals;
-		EVENTUALLY(SOON, refusals > before + 1);
+		EVENTUALLY(SOON_MS, refusals > before + 1);
 		cr_assert_eq(env_ready(&e, parked(&e)), 0);
 		put_numbered(&e, e.queue, n, 1, 1, NULL);
-		EVENTUALLY(SOON, effects(&e) == n);
+		EVENTUALLY(SOON_MS, effects(&e) == n);
 	}
-	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 }
 
 /* Each stop redelivers the message, and from the second time on its starts are recorded. With room in
  * message_deferred, the message would wait there. */
-Test(consumer_handlers, a_paused_start_is_no_crash)
+Test(consumer_handlers, a_paused_start_is_no_crash, GATE)
 {
 	cr_assert_eq(setenv("RELMQ_FAIL", "defer.rows_max=0", 1), 0);
 	put_numbered(&e, e.queue, 1, 1, 1, NULL);
 	for (int i = 0; i < 4; i++) {
 		int before = refusals;
 		start("200ms", "\"max_attempts\":1", call_service, NULL);
-		EVENTUALLY(SOON, refusals > before);
+		EVENTUALLY(SOON_MS, refusals > before);
 		relmq_consumer_stop(consumer);
 		(void) pthread_join(thread, NULL);
 		relmq_consumer_close(consumer);
@@ -254,5 +254,5 @@ Test(consumer_handlers, a_paused_start_is_no_crash)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE attempts = 0"), 1);
 	is_down = false;
 	start("200ms", "\"max_attempts\":1", call_service, NULL);
-	EVENTUALLY(SOON, effects(&e) == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 1);
 }

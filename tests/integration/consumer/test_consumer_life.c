@@ -26,7 +26,7 @@ Test(life, a_handler_longer_than_the_heartbeat_runs_once)
 	consumer_config(&e, &(setup){ 0 });
 	put(&e, e.queue, (note[]){ { .id = "long", .order = "sleep:5000" } }, 1);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 1);
 	consumer_stop(&p);
 	cr_expect_eq(consumer_total(&p, "received"), 1);
 	cr_expect_eq(env_ready(&e, e.queue), 0);
@@ -42,9 +42,9 @@ Test(life, a_handler_longer_than_the_consumer_timeout, .fini = env_default_timeo
 	consumer_consumes(&p);
 	env_consumer_timeout("1800000", "300"); /* only the first channel keeps the short time-out */
 	put(&e, e.queue, (note[]){ { .id = "late", .order = "sleep:4000" } }, 1);
-	EVENTUALLY(15000, effects(&e) == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 1);
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);
-	EVENTUALLY(20000, effects(&e) == 11 && env_ready(&e, e.queue) == 0);
+	EVENTUALLY(SOON_MS, effects(&e) == 11 && env_ready(&e, e.queue) == 0);
 	consumer_stop(&p);
 	cr_expect(proc_said(&p, "closed the channel") || proc_said(&p, "consumer_timeout ran out"));
 	cr_expect_eq(consumer_total(&p, "effects"), 11);
@@ -70,9 +70,9 @@ Test(life, the_consumer_timeout_keeps_the_order, .fini = env_default_timeout)
 	put_numbered(&e, e.queue, 1, 1, 1, "sleep:2000");
 	put_numbered(&e, e.queue, 2, 1, 1, "sleep:3000");
 	put_numbered(&e, e.queue, 3, COUNT - 2, 1, NULL);
-	EVENTUALLY(15000, effects_of(&e, "m-000002") == 1);
+	EVENTUALLY(SOON_MS, effects_of(&e, "m-000002") == 1);
 	hold_end(&ack);
-	EVENTUALLY(15000, effects(&e) == COUNT && env_ready(&e, e.queue) == 0);
+	EVENTUALLY(SOON_MS, effects(&e) == COUNT && env_ready(&e, e.queue) == 0);
 	consumer_stop(&first);
 	consumer_stop(&second);
 	effects_are(&e, 1, COUNT);
@@ -80,24 +80,24 @@ Test(life, the_consumer_timeout_keeps_the_order, .fini = env_default_timeout)
 }
 
 /* The key scheduler takes a held message just when the workers end. The message goes back unchanged. */
-Test(life, a_stop_when_a_held_message_is_due)
+Test(life, a_stop_when_a_held_message_is_due, QUICK)
 {
 	consumer_open(&e, &(setup){ .queue = "\"on_retry\":\"hold_key\"", .consumer = "\"lease\":\"10m\"" });
 	hold taken = hold_at(&e, "consumer.taken", 1);
 	put(&e, e.queue, &(note){ .id = "held", .key = "k", .order = "until:2" }, 1);
 	proc p = consumer_start(&e, taken.fail);
-	EVENTUALLY(15000, hold_reached(&taken));
+	EVENTUALLY(SOON_MS, hold_reached(&taken));
 	proc_signal(&p, SIGTERM);
-	EVENTUALLY(15000,
+	EVENTUALLY(SOON_MS,
 	    env_number(&e,
 	        "SELECT COUNT(*) FROM information_schema.processlist"
 	        " WHERE db = '%s' AND id <> CONNECTION_ID()",
 	        e.name) == 1);
 	hold_end(&taken);
-	cr_assert_eq(proc_wait(&p, 15000), 0);
+	cr_assert_eq(proc_wait(&p, SOON_MS), 0);
 	cr_expect_eq(env_number(&e, "SELECT starts FROM message_deferred"), 0);
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 1);
 	consumer_stop(&p);
 }
 
@@ -105,16 +105,16 @@ Test(life, a_stop_when_a_held_message_is_due)
  * channel closes. RabbitMQ forgets those that it has not passed on to the queue. */
 Test(life, a_stop_gives_back_only_what_has_had_no_effect)
 {
-	enum { SLOW = 300, COUNT = 12000, ROUNDS = 4 };
+	enum { SLEEPERS = 300, COUNT = 12000, ROUNDS = 4 };
 	consumer_open(&e, &(setup){ .consumer = "\"workers\":4,\"prefetch\":2000" });
-	put_numbered(&e, e.queue, 1, SLOW, 1, "sleep:30");
-	put_numbered(&e, e.queue, SLOW + 1, COUNT - SLOW, 500, NULL);
+	put_numbered(&e, e.queue, 1, SLEEPERS, 1, "sleep:30");
+	put_numbered(&e, e.queue, SLEEPERS + 1, COUNT - SLEEPERS, 500, NULL);
 	for (int round = 1; round <= ROUNDS; round++) {
 		int64_t before = effects(&e);
 		proc p = consumer_start(&e, NULL);
-		EVENTUALLY(15000, effects(&e) > before + 200);
+		EVENTUALLY(SOON_MS, effects(&e) > before + 200);
 		consumer_stop(&p);
-		EVENTUALLY(15000, env_ready(&e, e.queue) >= COUNT - effects(&e));
+		EVENTUALLY(SOON_MS, env_ready(&e, e.queue) >= COUNT - effects(&e));
 		cr_expect_eq(env_ready(&e, e.queue), COUNT - effects(&e));
 		cr_expect_eq(consumer_total(&p, "duplicates"), 0);
 	}

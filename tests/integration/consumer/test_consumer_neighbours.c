@@ -6,8 +6,6 @@
 
 #include "support/consumer/testconsumer.h"
 
-enum { SOON_MS = 20000 };
-
 static env e;
 static proc consumer;
 static char other[128]; /* a second work queue */
@@ -63,7 +61,7 @@ Test(neighbours, a_queue_that_stands_still)
 }
 
 /* The queue is missing at the start, and is deleted again later. */
-Test(neighbours, a_queue_that_is_missing)
+Test(neighbours, a_queue_that_is_missing, QUICK)
 {
 	open_two(PLUGIN, "");
 	env_delete_queue(&e, e.queue);

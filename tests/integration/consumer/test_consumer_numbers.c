@@ -57,7 +57,7 @@ static void count_lines(relmq_log_level level, const char *subject, const char *
 	good_lines += strstr(text, "{\"received\":27,") == text && strstr(text, ",\"retried_by_tier\":[1],") != NULL;
 }
 
-Test(consumer_api, numbers_before_while_and_after_it_runs)
+Test(consumer_api, numbers_before_while_and_after_it_runs, QUICK)
 {
 	app a = { 0 };
 	relmq_consumer_opts o = options();
@@ -66,15 +66,15 @@ Test(consumer_api, numbers_before_while_and_after_it_runs)
 	cr_expect_eq(stats().received + stats().workers_up + stats().broker_up, 0);
 	relmq_log_set(count_lines, RELMQ_LOG_INFO, NULL);
 	begin();
-	EVENTUALLY(10000, stats().broker_up == 1 && stats().ladder_up == 1 && stats().workers_up == 2);
+	EVENTUALLY(SOON_MS, stats().broker_up == 1 && stats().ladder_up == 1 && stats().workers_up == 2);
 	put_numbered(&e, e.queue, 1, 20, 4, NULL);
 	put(&e, e.queue, &(note){ .id = "bad", .type = amqp_cstring_bytes("bad") }, 1);
 	put(&e, e.queue, &(note){ .id = "again", .type = amqp_cstring_bytes("again") }, 1);
 	put_aged("aged");
-	EVENTUALLY(10000, stats().effects == 22 && stats().parked == 1);
+	EVENTUALLY(SOON_MS, stats().effects == 22 && stats().parked == 1);
 	put_numbered(&e, e.queue, 1, 3, 4, NULL);
-	EVENTUALLY(10000, stats().duplicates == 3 && stats().in_flight == 0);
-	EVENTUALLY(10000, good_lines > 1);
+	EVENTUALLY(SOON_MS, stats().duplicates == 3 && stats().in_flight == 0);
+	EVENTUALLY(SOON_MS, good_lines > 1);
 	end();
 	relmq_log_set(NULL, RELMQ_LOG_ERROR, NULL);
 	relmq_consumer_stats s = stats();
@@ -105,26 +105,26 @@ Test(consumer_api, an_alarm_keeps_the_failed_ones_waiting)
 	env_alarm(true);
 	open_consumer(options(), &a);
 	begin();
-	EVENTUALLY(20000, stats().ladder_blocked == 1 && stats().effects == 90);
-	EVENTUALLY(20000, stats().in_flight == 5);
+	EVENTUALLY(SOON_MS, stats().ladder_blocked == 1 && stats().effects == 90);
+	EVENTUALLY(SOON_MS, stats().in_flight == 5);
 	cr_expect_eq(stats().parked, 0);
 	env_alarm(false);
-	EVENTUALLY(20000, stats().parked == 5 && stats().ladder_blocked == 0);
+	EVENTUALLY(SOON_MS, stats().parked == 5 && stats().ladder_blocked == 0);
 	end();
 	cr_expect_eq(env_ready(&e, parked(&e)), 5);
 	cr_expect_eq(env_ready(&e, e.queue), 0);
 }
 
-Test(consumer_api, a_parking_queue_that_is_gone)
+Test(consumer_api, a_parking_queue_that_is_gone, GATE)
 {
 	app a = { 0 };
 	open_consumer(options(), &a);
 	begin();
-	EVENTUALLY(10000, stats().broker_up == 1);
+	EVENTUALLY(SOON_MS, stats().broker_up == 1);
 	env_delete_queue(&e, parked(&e));
 	put(&e, e.queue, &(note){ .id = "bad", .type = amqp_cstring_bytes("bad") }, 1);
-	EVENTUALLY(10000, stats().ladder_refusing == 1);
+	EVENTUALLY(SOON_MS, stats().ladder_refusing == 1);
 	env_declare(&e, parked(&e), NULL);
-	EVENTUALLY(10000, stats().parked == 1 && stats().ladder_refusing == 0);
+	EVENTUALLY(SOON_MS, stats().parked == 1 && stats().ladder_refusing == 0);
 	end();
 }

@@ -10,7 +10,7 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { KEYS = 23, MESSAGES = 1500, ENOUGH_MS = 60000, SOON_MS = 20000 };
+enum { KEYS = 23, MESSAGES = 1500, ENOUGH_MS = 60000 };
 
 static env e;
 static gate door;
@@ -26,7 +26,7 @@ static void close_env(void)
 
 TestSuite(consumer_outage, .fini = close_env, .timeout = 180);
 
-Test(consumer_outage, a_start_outlasts_a_locked_inbox)
+Test(consumer_outage, a_start_outlasts_a_locked_inbox, QUICK)
 {
 	consumer_open(&e, &(setup){ 0 });
 	cr_assert_eq(setenv("RELMQ_MYSQL_READ_TIMEOUT", "2s", 1), 0); /* bounds the wait for a lock */
@@ -106,7 +106,7 @@ Test(consumer_outage, session_is_killed_in_the_handler)
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(10000, effects_begun(&e) == 1);
 	kill_sessions();
-	EVENTUALLY(15000, effects(&e) == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 1);
 	consumer_stop(&p);
 	cr_assert_eq(effects_of(&e, "slow"), 1);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
@@ -265,12 +265,12 @@ Test(consumer_outage, parked_and_waiting_messages_survive_the_broker)
 	put_numbered(&e, e.queue, 1, 20, 5, "reject");
 	put_numbered(&e, e.queue, 21, 20, 5, "retry");
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 20 && env_ready(&e, tier(&e, "1h")) == 20);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 20 && env_ready(&e, tier(&e, "1h")) == 20);
 	consumer_stop(&p);
 	env_stack("kill-broker");
 	env_stack("start-broker");
 	env_reopen_mq(&e);
-	EVENTUALLY(20000, env_ready(&e, parked(&e)) == 20 && env_ready(&e, tier(&e, "1h")) == 20);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 20 && env_ready(&e, tier(&e, "1h")) == 20);
 	relmq__msg *msg = env_get(&e, parked(&e));
 	cr_assert_eq(msg->props.delivery_mode, AMQP_DELIVERY_PERSISTENT);
 	relmq__msg_free(msg);

@@ -9,8 +9,6 @@
 #include "support/consumer/testhold.h"
 #include "support/fakes/testgate.h"
 
-enum { SOON_MS = 20000 };
-
 static proc first, second;
 static gate door;
 static relmq__queue_report seen;
@@ -94,7 +92,7 @@ static void count_outcomes(const char *on_retry)
 	cr_expect_lt(llabs(sum->failure.at_ms / 1000 - env_number(&e, "SELECT UNIX_TIMESTAMP()")), 120);
 }
 
-Test(reports, each_outcome_is_counted)
+Test(reports, each_outcome_is_counted, QUICK)
 {
 	count_outcomes("");
 }
@@ -180,7 +178,7 @@ Test(reports, a_process_that_sleeps_past_its_expiry_counts_once)
 	cr_expect_eq(report()->sum.total.done, 7);
 }
 
-Test(reports, only_the_sums_of_unused_queues_are_deleted)
+Test(reports, only_the_sums_of_unused_queues_are_deleted, QUICK)
 {
 	env_sql(&e,
 	    "INSERT INTO relmq_consumer_sum VALUES ('gone', '{}', NOW() - INTERVAL 91 DAY),"
@@ -191,7 +189,7 @@ Test(reports, only_the_sums_of_unused_queues_are_deleted)
 	cr_expect_eq(report()->sum.total.done, 4);
 }
 
-Test(reports, a_missing_table_costs_one_line_and_no_count)
+Test(reports, a_missing_table_costs_one_line_and_no_count, QUICK)
 {
 	relmq_error err;
 	relmq__reports all;

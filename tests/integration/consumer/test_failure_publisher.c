@@ -10,8 +10,6 @@
 #include "support/fakes/fakebroker.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 static fake broker;
 static pthread_t thread;
 static bool runs, has_account;
@@ -105,7 +103,7 @@ static void expect_ack_after_confirm(const relmq_delivery *d)
 	expect_ack(d);
 }
 
-Test(failure_publisher, a_confirm_after_a_refusal_acks_only_its_own_message)
+Test(failure_publisher, a_confirm_after_a_refusal_acks_only_its_own_message, QUICK)
 {
 	relmq_delivery *ds[] = { give("a1", "reject"), give("b1", "reject") };
 	start_with(ds, 2);
@@ -117,7 +115,7 @@ Test(failure_publisher, a_confirm_after_a_refusal_acks_only_its_own_message)
 	expect_ack_after_confirm(ds[0]);
 }
 
-Test(failure_publisher, a_message_that_cannot_be_written_is_sent_again)
+Test(failure_publisher, a_message_that_cannot_be_written_is_sent_again, QUICK)
 {
 	relmq_delivery *d = give("a1", "reject");
 	atomic_store(&next_write_fails, true);
@@ -142,7 +140,7 @@ Test(failure_publisher, a_message_that_has_ended_connections_is_sent_alone)
 
 /* --- message_parked ------------------------------------------------------------------------- */
 
-Test(failure_publisher, a_retry_that_fits_no_frame_without_its_headers_is_parked_in_the_table)
+Test(failure_publisher, a_retry_that_fits_no_frame_without_its_headers_is_parked_in_the_table, QUICK)
 {
 	static char value[1 << 17]; /* the scripted broker's frame */
 	memset(value, 'x', sizeof(value) - 1);
@@ -173,7 +171,7 @@ Test(failure_publisher, an_unsendable_retry_stays_a_retry_while_the_table_is_not
 	expect_now("FORWARDED", "parked=a1");
 }
 
-Test(failure_publisher, at_the_limit_of_sessions_an_unsendable_message_waits_and_asks_for_one)
+Test(failure_publisher, at_the_limit_of_sessions_an_unsendable_message_waits_and_asks_for_one, QUICK)
 {
 	char sql[160];
 	relmq_error err;

@@ -4,7 +4,7 @@ import os
 import signal
 from pathlib import Path
 
-from tests.rig import ENV, Case
+from tests.rig import ENV, Case, quick
 
 SESSIONS = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE db = DATABASE()"
 RUNNING = SESSIONS + " AND info LIKE 'DO %'"
@@ -44,6 +44,7 @@ class HandlerSession(Case):
         self.stop(process)
         return self.sql("SELECT n FROM effects ORDER BY id").split()
 
+    @quick
     def test_parking_is_committed_after_a_procedure_has_switched_autocommit_off(self):
         self.use("SET autocommit = 0, timestamp = 1000; INSERT INTO effects (n) VALUES (n);"
                  "IF n > 2 THEN SIGNAL SQLSTATE '45000'; END IF", max_attempts=1)

@@ -88,7 +88,7 @@ static int64_t rows_read(void)
 	return sum;
 }
 
-Test(lists, the_longest_due_come_first_and_each_gets_its_share)
+Test(lists, the_longest_due_come_first_and_each_gets_its_share, QUICK)
 {
 	for (int longest = 5; longest <= 500; longest *= 100) { /* read whole, and one by one */
 		env_sql(&e, "DELETE FROM message_deferred");
@@ -103,7 +103,7 @@ Test(lists, the_longest_due_come_first_and_each_gets_its_share)
 	}
 }
 
-Test(lists, the_whole_series_of_a_dead_consumer_may_crash)
+Test(lists, the_whole_series_of_a_dead_consumer_may_crash, GATE)
 {
 	add_list("a", 5, 1);
 	expect_take(3, 1, "aaa ");
@@ -114,7 +114,7 @@ Test(lists, the_whole_series_of_a_dead_consumer_may_crash)
 	expect_take(3, 1, "aa ");
 }
 
-Test(lists, a_series_waits_for_a_locked_row_but_not_for_a_removed_one)
+Test(lists, a_series_waits_for_a_locked_row_but_not_for_a_removed_one, GATE)
 {
 	const char *keys[] = { "a", "b", "c", "d" };
 	for (int i = 0; i < 4; i++)
@@ -135,7 +135,7 @@ Test(lists, a_series_waits_for_a_locked_row_but_not_for_a_removed_one)
 }
 
 /* Of the old series, one is done, one has failed, and one was not begun. */
-Test(lists, a_series_changes_no_row_that_has_got_its_position_since)
+Test(lists, a_series_changes_no_row_that_has_got_its_position_since, QUICK)
 {
 	const char *keys[] = { "a", "b", "c" };
 	for (int i = 0; i < 3; i++)
@@ -153,7 +153,7 @@ Test(lists, a_series_changes_no_row_that_has_got_its_position_since)
 	expect_rows("attempts = 0 AND starts = 1", "a0,b0,c0");
 }
 
-Test(lists, a_long_list_is_not_read_to_its_end)
+Test(lists, a_long_list_is_not_read_to_its_end, GATE)
 {
 	add_list("a", 10000, 1);
 	add_list("b", 2, 3);

@@ -7,7 +7,7 @@ import signal
 import pymysql
 
 from tests.integration.interceptor import after, cut, intercept
-from tests.rig import ENV, SOON_S, Case
+from tests.rig import ENV, SOON_S, Case, gate, quick
 
 INSERT = "INSERT INTO effects (queue, k, n) VALUES ('{}', :business_key, :payload.n)"
 ALLOWED = "INSERT INTO uses (n) VALUES (:payload.n)"
@@ -28,7 +28,6 @@ class Lists(Case):
         self.sql("CREATE TABLE effects (id SERIAL PRIMARY KEY, queue VARCHAR(20), k VARCHAR(20), n INT);"
                  "CREATE TABLE allowed (n INT PRIMARY KEY);"
                  "CREATE TABLE uses (id SERIAL PRIMARY KEY, n INT, FOREIGN KEY (n) REFERENCES allowed (n))")
-        self.configure(publisher={"lease": "2s"})
 
     def use(self, *queues):
         self.configure(consumer={"queues": queues},
@@ -125,6 +124,7 @@ class OnlyMysql(Lists):
         for process in processes:
             self.stop(process)
 
+    @gate
     def test_copies_join_their_rows_and_each_list_keeps_one_due_time(self):
         self.use(queue("orders"))
         self.write([1])
@@ -192,6 +192,7 @@ class OnlyMysql(Lists):
         self.drains()
         self.stop(process)
 
+    @gate
     def test_a_batch_that_fails_for_its_size_is_not_tried_for_ever(self):
         self.use(queue("orders"))
         self.sql("CREATE TRIGGER at_most_20 BEFORE INSERT ON message_deferred FOR EACH ROW SET"  # in a statement
@@ -204,6 +205,7 @@ class OnlyMysql(Lists):
         self.assertIn("cannot be null", process.log())
         self.stop(process)
 
+    @gate
     def test_a_key_is_not_taken_once_another_process_has_leased_it(self):
         self.use(queue("orders"))
         self.write([1, 2])
@@ -228,6 +230,7 @@ class OnlyMysql(Lists):
         self.stop(relay)
         self.stop(consumer)
 
+    @quick
     def test_one_event_reaches_each_queue_once_and_each_keeps_its_own_order(self):
         bound = {"bindings": [{"exchange": "shop", "routing_key": "order.*"}], "max_attempts": 1000}
         self.use(queue("plain", **bound), queue("holds", True, on_retry="hold_key", **bound),
@@ -264,6 +267,7 @@ class OnlyMysql(Lists):
         self.until(lambda: not named())
         self.stop(process)
 
+    @quick
     def test_a_parked_message_survives_a_kill_and_is_replayed(self):
         self.use(queue("orders", True, max_attempts=2))
         self.write([1])
@@ -279,6 +283,7 @@ class OnlyMysql(Lists):
         self.assertEqual(self.effects(), [1])
         self.stop(process)
 
+    @gate
     def test_a_message_that_has_expired_is_parked(self):
         self.use(queue("orders"))
         self.write([1], properties="'{\"expiration\": 60000}'")
@@ -293,6 +298,7 @@ class OnlyMysql(Lists):
         self.stop(relay)
         self.stop(consumer)
 
+    @gate
     def test_a_message_without_a_queue_or_too_large_stays_in_the_outbox_with_the_reason(self):
         self.use(queue("orders"))
         self.configure(publisher={"max_message_bytes": 64 << 20})  # else that limit comes first on MySQL
@@ -308,6 +314,7 @@ class OnlyMysql(Lists):
         self.assertEqual(self.sql("SELECT msg_id FROM message_outbox ORDER BY id").split(), ["m1", "m2", "large"])
         self.stop(process)
 
+    @gate
     def test_a_relay_ends_once_the_outbox_uses_rabbitmq(self):
         self.use(queue("orders"))
         relay = self.start("relmq-publisher")

@@ -7,6 +7,8 @@ import re
 import time
 import urllib.parse
 
+from tests.rig import quick
+
 from .test_only_mysql import Lists, queue
 
 
@@ -27,7 +29,8 @@ class Pace(Lists):
         answer = self.get("/act", "POST", urllib.parse.urlencode(form | {"why": "<new> prices"}), **headers)
         record = "/" + answer.getheader("Location")
         self.until(lambda: ">done<" in self.get(record, **login).text)
-        return self.get(page, **login).text
+        # The server may answer with an inspection that began before the action.
+        return self.until(lambda: f">{label}…" not in (text := self.get(page, **login).text) and text)
 
     def test_pace_a_pause_outlasts_a_kill_and_costs_no_attempt(self):
         self.use(queue("orders", True, on_retry="hold_key", max_attempts=1000), queue("mails"))
@@ -64,6 +67,7 @@ class Pace(Lists):
         self.assertEqual(sorted(self.effects(), key=lambda n: n % 2), sorted(range(20), key=lambda n: n % 2))
         self.stop(second)
 
+    @quick
     def test_pace_the_page_pauses_and_resumes(self):
         self.use(queue("orders"))
         (self.folder / "password").write_text("sesame")

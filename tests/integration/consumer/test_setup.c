@@ -53,11 +53,12 @@ static relmq_verdict stop_at_the_retry(relmq_delivery *d, MYSQL *tx, void *arg)
 	return write_effect(d, tx, arg);
 }
 
-Test(setup, from_nothing_to_an_effect)
+Test(setup, from_nothing_to_an_effect, QUICK)
 {
 	app a = { 0 };
-	const relmq_consumer_opts embedded = options();
+	relmq_consumer_opts embedded = options();
 	pthread_t other;
+	embedded.workers = 1; /* so that "bad" has run before "again" stops the consumer */
 	cr_assert_eq(pthread_create(&other, NULL, migrate, NULL), 0);
 	(void) migrate(NULL);
 	(void) pthread_join(other, NULL);
@@ -152,7 +153,7 @@ Test(setup, versions_and_indexes)
 	cr_expect_eq(relmq_migrate(&o, NULL), RELMQ_ESCHEMA);
 }
 
-Test(setup, declares_what_the_program_declares_or_nothing)
+Test(setup, declares_what_the_program_declares_or_nothing, QUICK)
 {
 	o = (relmq_setup_opts){ .struct_size = sizeof(o), .config_file = e.config };
 	env_declare(&e, e.queue, NULL); /* lacks single active consumer */
@@ -166,7 +167,7 @@ Test(setup, declares_what_the_program_declares_or_nothing)
 	env_expect_line(&e, "relmq-dlx", (char *[]){ "declare", NULL }, 0, "are declared");
 }
 
-Test(setup, refuses_wrong_options)
+Test(setup, refuses_wrong_options, QUICK)
 {
 	relmq_consumer_opts without_handler = options();
 	cr_expect_eq(relmq_migrate(NULL, &err), RELMQ_EINVAL);

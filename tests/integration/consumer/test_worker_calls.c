@@ -30,7 +30,7 @@ static void finish_a1_elsewhere(void)
 	env_sql(&e, "UPDATE message_inbox SET state = 1 WHERE msg_id = 'a1'");
 }
 
-Test(worker_calls, a_rejected_message_that_another_worker_has_finished_is_not_parked)
+Test(worker_calls, a_rejected_message_that_another_worker_has_finished_is_not_parked, QUICK)
 {
 	worker_open(EXTERNAL_HANDLER, "");
 	during_call = finish_a1_elsewhere;
@@ -80,7 +80,7 @@ static void wait_for_locked_claim(void (*lock)(void))
 	expect_end("done done", "effects=a1,b1 done=a1,b1");
 }
 
-Test(worker_calls, a_claim_that_is_locked_at_its_mark_delays_only_its_ack)
+Test(worker_calls, a_claim_that_is_locked_at_its_mark_delays_only_its_ack, QUICK)
 {
 	wait_for_locked_claim(lock_a1);
 }
@@ -117,7 +117,7 @@ static void do_nothing(void *arg)
 	(void) arg;
 }
 
-Test(worker_calls, a_copy_waits_while_its_message_is_in_a_call)
+Test(worker_calls, a_copy_waits_while_its_message_is_in_a_call, QUICK)
 {
 	relmq_error err;
 	worker_open(EXTERNAL_HANDLER, "");
@@ -148,7 +148,7 @@ static void lose_body_in_call(void)
 	lose_body(in_call);
 }
 
-Test(worker_calls, a_body_that_is_lost_during_its_call_gets_no_row)
+Test(worker_calls, a_body_that_is_lost_during_its_call_gets_no_row, QUICK)
 {
 	relmq_error err;
 	worker_open(EXTERNAL_HANDLER, HOLD_KEY);

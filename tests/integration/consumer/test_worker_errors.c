@@ -12,8 +12,6 @@
 
 #define REFUSE "FOR EACH ROW SIGNAL SQLSTATE '45000'"
 
-enum { SOON_MS = 20000 };
-
 TestSuite(worker_errors, .fini = worker_close, .timeout = 120);
 
 static relmq_delivery *in_call;
@@ -34,7 +32,7 @@ static void meet_deadlock(void)
 
 /* --- passing on ----------------------------------------------------------------------------- */
 
-Test(worker_errors, without_a_broker_an_undo_that_cannot_be_parked_is_answered_once)
+Test(worker_errors, without_a_broker_an_undo_that_cannot_be_parked_is_answered_once, QUICK)
 {
 	worker_open(C_HANDLER, "");
 	queue.without_broker = true;
@@ -48,7 +46,7 @@ Test(worker_errors, without_a_broker_an_undo_that_cannot_be_parked_is_answered_o
 	cr_expect_eq(answers, 1, "%lld answers", (long long) answers); /* not doubled */
 }
 
-Test(worker_errors, a_call_whose_retry_cannot_be_recorded_delays_no_other_ack)
+Test(worker_errors, a_call_whose_retry_cannot_be_recorded_delays_no_other_ack, QUICK)
 {
 	worker_open(EXTERNAL_HANDLER, HOLD_KEY);
 	create_trigger("refuses BEFORE INSERT ON message_deferred " REFUSE);
@@ -74,7 +72,7 @@ Test(worker_errors, a_command_too_large_for_its_list_is_acked_only_with_its_answ
 	expect_end("ANSWERED DEFERRED", "waiting=s1,s2 answers=failed");
 }
 
-Test(worker_errors, what_a_worker_has_at_its_end_is_not_acked)
+Test(worker_errors, what_a_worker_has_at_its_end_is_not_acked, QUICK)
 {
 	pthread_t thread;
 	worker_open(C_HANDLER, "");
@@ -88,7 +86,7 @@ Test(worker_errors, what_a_worker_has_at_its_end_is_not_acked)
 
 /* --- in the transaction --------------------------------------------------------------------- */
 
-Test(worker_errors, a_message_that_an_external_handler_has_claimed_waits_for_the_lease)
+Test(worker_errors, a_message_that_an_external_handler_has_claimed_waits_for_the_lease, QUICK)
 {
 	worker_open(C_HANDLER, "");
 	add_to_inbox("a1", "state = 2, epoch = 1, processed_at = NOW(6), lease_until = NOW(6) + INTERVAL 1 HOUR");
@@ -139,7 +137,7 @@ static void commit_in_a_service(void)
 	env_sql(&e, "INSERT INTO message_inbox (consumer, msg_id) VALUES ('q/relmq-handler', 'a1')");
 }
 
-Test(worker_errors, a_handler_that_begins_anew_commits_unless_a_service_has)
+Test(worker_errors, a_handler_that_begins_anew_commits_unless_a_service_has, QUICK)
 {
 	worker_open(C_HANDLER, "");
 	during_call = record_start_elsewhere;
@@ -264,7 +262,7 @@ static void end_session_after_a_lock(void)
 	end_session();
 }
 
-Test(worker_errors, a_session_that_is_lost_at_the_check_of_a_locked_claim_repeats_no_call)
+Test(worker_errors, a_session_that_is_lost_at_the_check_of_a_locked_claim_repeats_no_call, QUICK)
 {
 	worker_open(EXTERNAL_HANDLER, "");
 	during_call = end_session_after_a_lock;
@@ -319,7 +317,7 @@ Test(worker_errors, without_a_broker_a_stuck_worker_gives_keys_back_only_if_anot
 	expect_end("DROPPED", "");
 }
 
-Test(worker_errors, a_message_without_an_id_or_a_channel_gets_no_row)
+Test(worker_errors, a_message_without_an_id_or_a_channel_gets_no_row, QUICK)
 {
 	worker_open(C_HANDLER, "");
 	give("", "")->broker.often_redelivered = true;

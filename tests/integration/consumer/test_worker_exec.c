@@ -9,7 +9,7 @@
 #include "consumer/handlers/factory.h"
 #include "support/consumer/testworker.h"
 
-enum { SOON_MS = 20000, TIMEOUT_MS = 600000, CONCURRENCY = 2 };
+enum { TIMEOUT_MS = 600000, CONCURRENCY = 2 };
 
 static relmq__calls *calls;
 static char directory[160];
@@ -53,7 +53,7 @@ static void expect_end_after_pause(const char *expected_states, const char *expe
 	expect_end(expected_states, expected_tables);
 }
 
-Test(worker_exec, a_program_that_cannot_start_costs_no_attempt)
+Test(worker_exec, a_program_that_cannot_start_costs_no_attempt, QUICK)
 {
 	cr_assert_eq(rmdir(directory), 0);
 	(void) give("a1", "");
@@ -126,13 +126,13 @@ static const relmq_delivery *time_out(const char *id, int64_t answer_ms)
 	return hangs;
 }
 
-Test(worker_exec, an_overdue_call_ends_a_program_that_has_long_been_silent)
+Test(worker_exec, an_overdue_call_ends_a_program_that_has_long_been_silent, QUICK)
 {
 	expect_reason(time_out("a1", TIMEOUT_MS / 4), "gave no answer within");
 	cr_expect(calls->outage.down);
 }
 
-Test(worker_exec, a_program_that_answers_others_is_ended_after_too_many_overdue_calls)
+Test(worker_exec, a_program_that_answers_others_is_ended_after_too_many_overdue_calls, QUICK)
 {
 	expect_reason(time_out("a1", TIMEOUT_MS * 3 / 4), "gave no answer within");
 	expect_reason(time_out("b1", TIMEOUT_MS * 3 / 4), "gave no answer within");

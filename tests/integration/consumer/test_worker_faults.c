@@ -52,7 +52,7 @@ static int fail_query(MYSQL *mysql, const char *sql, unsigned long len)
 	(void) signal(SIGPIPE, SIG_IGN);
 	cr_assert_eq(shutdown(mysql->net.fd, SHUT_RDWR), 0);
 	EVENTUALLY(
-	    10000, env_number(&e, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = %lu", id) == 0);
+	    SOON_MS, env_number(&e, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = %lu", id) == 0);
 	return say(mysql, "DO 0");
 }
 
@@ -100,7 +100,7 @@ static void run_batch_with_known_id(handler_kind kind)
 	}
 }
 
-Test(worker_faults, a_batch_of_a_c_handler)
+Test(worker_faults, a_batch_of_a_c_handler, QUICK)
 {
 	run_batch_with_known_id(C_HANDLER);
 }
@@ -124,7 +124,7 @@ Test(worker_faults, messages_with_recorded_starts)
 	}
 }
 
-Test(worker_faults, a_command_that_an_earlier_service_has_committed)
+Test(worker_faults, a_command_that_an_earlier_service_has_committed, QUICK)
 {
 	worker_open(SQL_HANDLER, "");
 	while (next_round()) {
@@ -145,7 +145,7 @@ Test(worker_faults, a_handler_that_commits)
 	}
 }
 
-Test(worker_faults, a_handler_that_commits_and_fails)
+Test(worker_faults, a_handler_that_commits_and_fails, QUICK)
 {
 	worker_open(C_HANDLER, "");
 	while (next_round()) {
@@ -336,7 +336,7 @@ Test(worker_faults, calls_with_each_verdict)
 	}
 }
 
-Test(worker_faults, a_call_whose_retry_holds_its_key)
+Test(worker_faults, a_call_whose_retry_holds_its_key, QUICK)
 {
 	worker_open(EXTERNAL_HANDLER, HOLD_KEY);
 	while (next_round()) {

@@ -16,7 +16,7 @@ static void end_channel(void)
 	atomic_store(&engine.mailboxes.main_channel.generation, 2);
 }
 
-Test(worker_outcomes, a_retry_whose_channel_is_gone_begins_no_list)
+Test(worker_outcomes, a_retry_whose_channel_is_gone_begins_no_list, QUICK)
 {
 	worker_open(C_HANDLER, HOLD_KEY);
 	during_call = end_channel;
@@ -51,7 +51,7 @@ Test(worker_outcomes, a_lost_body_is_not_acked_and_not_overtaken)
 
 /* --- lists ---------------------------------------------------------------------------------- */
 
-Test(worker_outcomes, a_retry_that_another_consumer_has_finished_begins_no_list)
+Test(worker_outcomes, a_retry_that_another_consumer_has_finished_begins_no_list, QUICK)
 {
 	worker_open(C_HANDLER, HOLD_KEY);
 	add_to_inbox("a1", "state = 1");
@@ -254,7 +254,7 @@ Test(worker_outcomes, a_skipped_undo_waits_for_the_call_of_its_copy)
 	expect_end("done", "done=s/order/undo answers=undone");
 }
 
-Test(worker_outcomes, a_repair_without_a_valid_original_is_parked)
+Test(worker_outcomes, a_repair_without_a_valid_original_is_parked, QUICK)
 {
 	char too_long[RELMQ__REPAIR_ORIGINAL_MAX + 2] = "";
 	memset(too_long, 'x', sizeof(too_long) - 1);
@@ -264,7 +264,7 @@ Test(worker_outcomes, a_repair_without_a_valid_original_is_parked)
 	expect_end("FOR_PARKING FOR_PARKING FOR_PARKING", "");
 }
 
-Test(worker_outcomes, a_repair_whose_original_came_first_claims_no_earlier_repair)
+Test(worker_outcomes, a_repair_whose_original_came_first_claims_no_earlier_repair, QUICK)
 {
 	worker_open(C_HANDLER, "");
 	add_to_inbox("r1", "state = 1");

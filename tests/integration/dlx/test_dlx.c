@@ -41,7 +41,7 @@ static void take_work(size_t count)
 
 /* --- declare ------------------------------------------------------------------------------- */
 
-Test(dlx, declare_twice)
+Test(dlx, declare_twice, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1s\"", .undeclared = true });
 	RUN(0, "declare");
@@ -56,12 +56,12 @@ Test(dlx, declare_twice)
 }
 
 /* Each tier has its own delay, and leads back to the work queue. */
-Test(dlx, tiers_return_after_their_delay)
+Test(dlx, tiers_return_after_their_delay, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"1h\"" });
 	put(&e, tier(&e, "1h"), &(note){ .id = "late" }, 1);
 	put(&e, tier(&e, "200ms"), &(note){ .id = "soon" }, 1);
-	EVENTUALLY(10000, env_ready(&e, e.queue) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
 	take_work(1);
 	cr_assert_str_eq(text_of(work.msgs[0]->props.message_id), "soon");
 	cr_assert_eq(env_ready(&e, tier(&e, "1h")), 1);
@@ -76,7 +76,7 @@ static void declare_refuses(const char *what)
 	cr_assert_eq(strchr(output, '\n'), output + strlen(output) - 1, "one line: %s", output);
 }
 
-Test(dlx, declare_against_another_work_queue)
+Test(dlx, declare_against_another_work_queue, QUICK)
 {
 	consumer_open(&e, &(setup){ .undeclared = true });
 	env_declare(&e, e.queue, NULL); /* without single active consumer */
@@ -194,17 +194,17 @@ Test(dlx, hostile_bytes_are_not_printed)
 
 /* --- replay ---------------------------------------------------------------------------------- */
 
-Test(dlx, replay_takes_the_chosen_ones)
+Test(dlx, replay_takes_the_chosen_ones, GATE)
 {
 	consumer_open(&e, &(setup){ 0 });
 	park_numbered(5);
 	RUN(0, "replay", "m-000002", "m-000004");
 	cr_assert(printed("2 of 5 parked message(s) would be replayed"), "%s", output);
-	EVENTUALLY(5000, env_ready(&e, parked(&e)) == 5);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 5);
 	cr_assert_eq(env_ready(&e, e.queue), 0, "a dry run changes nothing");
 	RUN(0, "replay", "--yes", "m-000002", "m-000004");
 	cr_assert(printed("2 of 5 parked message(s) replayed"), "%s", output);
-	EVENTUALLY(5000, env_ready(&e, parked(&e)) == 3);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 3);
 	take_work(2);
 	cr_assert_str_eq(text_of(work.msgs[0]->props.message_id), "m-000002");
 	cr_assert_str_eq(text_of(work.msgs[1]->props.message_id), "m-000004");
@@ -255,15 +255,15 @@ Test(dlx, replay_resets_the_counters)
 }
 
 /* The handler still fails during the replay. Only the messages that were parked at the start are replayed. */
-Test(dlx, replay_ends_though_they_come_back)
+Test(dlx, replay_ends_though_they_come_back, GATE)
 {
 	consumer_open(&e, &(setup){ 0 });
 	put_numbered(&e, e.queue, 1, 20, 5, "reject");
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(10000, env_ready(&e, parked(&e)) == 20);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 20);
 	RUN(0, "replay", "--yes");
 	cr_assert(printed("20 of 20 parked message(s) replayed"), "%s", output);
-	EVENTUALLY(10000, env_ready(&e, parked(&e)) == 20);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 20);
 	consumer_stop(&p);
 	cr_assert_eq(consumer_total(&p, "parked"), 40);
 	arrived got = { 0 };
@@ -273,7 +273,7 @@ Test(dlx, replay_ends_though_they_come_back)
 }
 
 /* A message without a destination stays parked. */
-Test(dlx, replay_to_a_missing_queue)
+Test(dlx, replay_to_a_missing_queue, GATE)
 {
 	consumer_open(&e, &(setup){ 0 });
 	park_numbered(3);
@@ -281,10 +281,10 @@ Test(dlx, replay_to_a_missing_queue)
 	RUN(1, "replay", "--yes");
 	cr_assert(printed("NO_ROUTE") && printed("stays parked"), "%s", output);
 	cr_assert(printed("0 of 3 parked message(s) replayed"), "%s", output);
-	EVENTUALLY(5000, env_ready(&e, parked(&e)) == 3);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 3);
 }
 
-Test(dlx, replay_to_a_full_queue)
+Test(dlx, replay_to_a_full_queue, GATE)
 {
 	enum { COUNT = 5000 }; /* a quorum queue takes some hundred more before it refuses */
 	consumer_open(&e, &(setup){ .undeclared = true });
@@ -295,7 +295,7 @@ Test(dlx, replay_to_a_full_queue)
 	cr_assert(printed("did not take it back: nack"), "%s", output);
 	int64_t taken = env_ready(&e, e.queue);
 	cr_assert(taken >= 1 && taken < COUNT);
-	EVENTUALLY(5000, env_ready(&e, parked(&e)) == COUNT - taken);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == COUNT - taken);
 	arrived got = { 0 };
 	queue_take(&e, e.queue, &got);
 	queue_take(&e, parked(&e), &got);
@@ -310,7 +310,7 @@ Test(dlx, replay_is_killed)
 	consumer_open(&e, &(setup){ 0 });
 	park_numbered(5);
 	proc r = env_start(&e, "relmq-dlx", "dlx.replayed=kill@3", args);
-	cr_assert_eq(proc_wait(&r, 15000), 128 + SIGKILL);
+	cr_assert_eq(proc_wait(&r, SOON_MS), 128 + SIGKILL);
 	int64_t sent = env_ready(&e, e.queue);
 	cr_assert(sent >= 3);
 	EVENTUALLY(10000, env_ready(&e, parked(&e)) >= 3);
@@ -337,7 +337,7 @@ Test(dlx, walks_keep_the_order)
 	RUN(0, "show", "m-002000");
 	RUN(0, "replay"); /* dry */
 	proc l = env_start(&e, "relmq-dlx", "dlx.decided=kill@4000", args);
-	cr_assert_eq(proc_wait(&l, 15000), 128 + SIGKILL);
+	cr_assert_eq(proc_wait(&l, SOON_MS), 128 + SIGKILL);
 	EVENTUALLY(10000, env_ready(&e, parked(&e)) == COUNT);
 	RUN(0, "list");
 	cr_assert(printed("5000 parked message(s)"));

@@ -11,8 +11,6 @@
 #include "support/consumer/testconsumer.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 10000 };
-
 static env e;
 static arrived got;
 static relmq_dlx *parking;
@@ -70,7 +68,7 @@ static relmq_fate by_number(const relmq_parked *m, void *arg)
 	return fates[strtoul(relmq_parked_id(m) + 2, NULL, 10) % 3];
 }
 
-Test(dlx_api, each_has_its_fate)
+Test(dlx_api, each_has_its_fate, QUICK)
 {
 	unsigned asked = 0;
 	put_numbered(&e, parked(&e), 1, 8, 5, NULL);
@@ -109,7 +107,7 @@ static relmq_fate check_message(const relmq_parked *m, void *arg)
 	return RELMQ_KEEP;
 }
 
-Test(dlx_api, a_message_tells_its_story)
+Test(dlx_api, a_message_tells_its_story, QUICK)
 {
 	unsigned seen = 0;
 	const note n = { .id = "a",
@@ -176,7 +174,7 @@ Test(dlx_api, stopped_by_another_thread)
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 8);
 }
 
-Test(dlx_api, enough_and_stop)
+Test(dlx_api, enough_and_stop, QUICK)
 {
 	unsigned asked = 0;
 	struct sigaction action = { .sa_handler = on_signal };
@@ -203,7 +201,7 @@ static relmq_fate all_again(const relmq_parked *m, void *arg)
 	return RELMQ_REPLAY;
 }
 
-Test(dlx_api, what_is_refused_stays)
+Test(dlx_api, what_is_refused_stays, QUICK)
 {
 	relmq_error err;
 	relmq_dlx_counts n = RELMQ_DLX_COUNTS_INIT;
@@ -228,7 +226,7 @@ static relmq_code open_code(relmq_dlx_opts o, const char *says)
 	return code;
 }
 
-Test(dlx_api, bad_options)
+Test(dlx_api, bad_options, QUICK)
 {
 	relmq_error err;
 	relmq_dlx_opts o = RELMQ_DLX_OPTS_INIT;

@@ -16,8 +16,6 @@
 #include "support/env/testchance.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 static env e;
 static arrived got;
 static char file[300]; /* holds the dropped messages */
@@ -86,7 +84,7 @@ static int saved(int count)
 
 /* --- what is asked -------------------------------------------------------------------------------- */
 
-Test(drop, only_with_their_number)
+Test(drop, only_with_their_number, QUICK)
 {
 	struct stat about;
 	open_queues();
@@ -134,7 +132,7 @@ static proc start_at_terminal(int *terminal)
 }
 
 /* Only the counted messages are dropped, even if more arrive during the question. */
-Test(drop, asks_at_the_terminal)
+Test(drop, asks_at_the_terminal, GATE)
 {
 	int terminal;
 	open_queues();
@@ -163,7 +161,7 @@ Test(drop, asks_at_the_terminal)
 /* --- what can go wrong ----------------------------------------------------------------------------- */
 
 /* A message that could not be written stays parked. */
-Test(drop, a_disk_without_room)
+Test(drop, a_disk_without_room, GATE)
 {
 	enum { COUNT = 3000 };
 	struct rlimit old, little = { 100000, 100000 };
@@ -192,7 +190,7 @@ static void nothing_is_lost(const int *times, int count)
 	}
 }
 
-Test(drop, killed_at_any_line)
+Test(drop, killed_at_any_line, GATE)
 {
 	enum { COUNT = 1500 }; /* 1000 are saved at a time */
 	static const struct {

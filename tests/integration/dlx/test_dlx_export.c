@@ -56,7 +56,7 @@ static void check_file(const char *path, const char *text)
 
 static void check_parked(int64_t count)
 {
-	EVENTUALLY(10000, env_ready(&e, parked(&e)) == count);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == count);
 }
 
 /* Every kind of property and header, as the broker delivers it. */
@@ -82,7 +82,7 @@ static char *rich_lines(void)
 	return text;
 }
 
-Test(dlx_export, comes_back_as_it_was)
+Test(dlx_export, comes_back_as_it_was, QUICK)
 {
 	struct stat st;
 	char *lines = rich_lines();
@@ -145,7 +145,7 @@ Test(dlx_export, the_chosen_ones)
 }
 
 /* One bad line stops the whole import, so the repaired file can be imported whole. */
-Test(dlx_export, spoilt_files)
+Test(dlx_export, spoilt_files, QUICK)
 {
 	static const char good[] = "{\"id\":\"a\",\"body\":\"b\"}\n";
 	char text[400];
@@ -216,7 +216,7 @@ Test(dlx_export, mistakes_are_named_with_their_line)
 	check_parked(0);
 }
 
-Test(dlx_export, a_wrong_queue_brings_the_known_ones)
+Test(dlx_export, a_wrong_queue_brings_the_known_ones, QUICK)
 {
 	write_file(files[0], "{\"queue\":\"elsewhere\",\"body\":\"\"}");
 	RUN(1, "import", files[0]);
@@ -245,7 +245,7 @@ Test(dlx_export, sighup_ends_the_wait_for_a_pipe)
 static void killed(const char *at, char *const *args)
 {
 	proc p = env_start(&e, "relmq-dlx", at, args);
-	int status = proc_wait(&p, 20000);
+	int status = proc_wait(&p, SOON_MS);
 	char *log = proc_log(&p);
 	cr_assert_eq(status, 128 + SIGKILL, "%s: %d: %s", at, status, log);
 	free(log);

@@ -124,7 +124,7 @@ static const struct {
 	{ { (char *) "--by", (char *) "size" }, "--by takes reason, type, queue or key, not size" },
 };
 
-Test(dlx_list, filters)
+Test(dlx_list, filters, QUICK)
 {
 	consumer_open(&e, &(setup){ 0 });
 	park_different_ones();
@@ -134,7 +134,7 @@ Test(dlx_list, filters)
 			args[a + 1] = filters[i].args[a];
 		cr_assert_eq(run_command("list", args), 0, "%s", output);
 		cr_expect_str_eq(ids(), filters[i].ids, "case %zu: %s", i, output);
-		EVENTUALLY(5000, env_ready(&e, parked(&e)) == 7);
+		EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 7);
 	}
 	for (size_t i = 0; i < sizeof(mistakes) / sizeof(mistakes[0]); i++) {
 		cr_expect_eq(run_command("list", mistakes[i].args), 2, "%s", output);
@@ -193,7 +193,7 @@ Test(dlx_list, several_queues)
 }
 
 /* Reasons that differ in an order number form one group. Reasons that differ in a code do not. */
-Test(dlx_list, how_many_of_each)
+Test(dlx_list, how_many_of_each, QUICK)
 {
 	enum { COUNT = 5 };
 	static const char *const reasons[COUNT] = { "no order 4200017", "HTTP 503", "no order 4200018", "HTTP 404",
@@ -228,7 +228,7 @@ static void expect(const char *start, const char *middle, const char *end)
 	cr_expect(printed(line), "no \"%s\" in:\n%s", line, output);
 }
 
-Test(dlx_list, groups_without_room_are_told)
+Test(dlx_list, groups_without_room_are_told, QUICK)
 {
 	consumer_open(&e, &(setup){ 0 });
 	put_numbered(&e, parked(&e), 1, 5, 5, NULL);

@@ -12,7 +12,7 @@
 #include "support/env/testchance.h"
 #include "support/outbox/testoutbox.h"
 
-enum { COUNT = 3000, WALKS = 100, SOON_MS = 10000 }; /* a list of so many fills a pipe four times */
+enum { COUNT = 3000, WALKS = 100 }; /* a list of so many fills a pipe four times */
 
 static env e;
 static arrived got;
@@ -70,7 +70,7 @@ static void run_line(const char *command, const char *says)
 }
 
 /* A reader that leaves early, like `| head`, causes no error and no message. */
-Test(dlx_readers, a_reader_that_leaves)
+Test(dlx_readers, a_reader_that_leaves, QUICK)
 {
 	open_with_parked();
 	run_line("DLX list --json 2>&1 | head -c 20; echo \" ${PIPESTATUS[0]}\"", "{\"id\":\"m-000001\",\"ke 0\n");

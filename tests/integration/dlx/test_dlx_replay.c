@@ -10,8 +10,6 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 /* Names may have any character in them. */
 #define EXCHANGE "shop: \"new\" / orders"
 
@@ -92,7 +90,7 @@ static void reject_one(void)
 }
 
 /* After two failures with a replay between them, the message still knows its first destination. */
-Test(replay, to_its_origin)
+Test(replay, to_its_origin, QUICK)
 {
 	consumer_open(&e, &(setup){ 0 });
 	bind_exchange("order.*");
@@ -168,7 +166,7 @@ Test(replay, a_binding_that_is_gone)
 
 /* --- refusals ----------------------------------------------------------------------------------- */
 
-Test(replay, one_that_is_too_large_does_not_stop_the_others)
+Test(replay, one_that_is_too_large_does_not_stop_the_others, GATE)
 {
 	enum { SMALL = 100, LARGE = 12, BYTES = 20000 }; /* more than may be refused in a row */
 	static char body[BYTES];
@@ -190,7 +188,7 @@ Test(replay, one_that_is_too_large_does_not_stop_the_others)
 }
 
 /* Each message gets its own ack, and the broker must have handled all acks before the channel closes. */
-Test(replay, every_fifth)
+Test(replay, every_fifth, GATE)
 {
 	enum { COUNT = 5000 };
 	consumer_open(&e, &(setup){ 0 });
@@ -201,7 +199,7 @@ Test(replay, every_fifth)
 	arrived_check(&got, 1, COUNT, 1, 1);
 }
 
-Test(replay, a_missing_target_stops_it_soon)
+Test(replay, a_missing_target_stops_it_soon, QUICK)
 {
 	enum { COUNT = 10000 };
 	consumer_open(&e, &(setup){ 0 });
@@ -218,7 +216,7 @@ Test(replay, a_missing_target_stops_it_soon)
 
 /* --- long work -------------------------------------------------------------------------------- */
 
-Test(replay, no_faster_than_asked_for)
+Test(replay, no_faster_than_asked_for, QUICK)
 {
 	consumer_open(&e, &(setup){ 0 });
 	park_numbered(1, 30);
@@ -257,21 +255,21 @@ Test(replay, longer_than_the_consumer_timeout, .fini = env_default_timeout)
 	cr_expect_eq(stayed, 3, "in their order");
 }
 
-static proc start_slow(void)
+static proc start_slow(char *rate)
 {
-	char *args[] = { "replay", "--yes", "--rate", "50", NULL };
+	char *args[] = { "replay", "--yes", "--rate", rate, NULL };
 	proc r = env_start(&e, "relmq-dlx", NULL, args);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) >= 5);
 	return r;
 }
 
-Test(replay, a_signal_ends_it_well)
+Test(replay, a_signal_ends_it_well, QUICK)
 {
 	enum { COUNT = 2000 };
 	char said[64];
 	consumer_open(&e, &(setup){ 0 });
 	park_numbered(1, COUNT);
-	proc r = start_slow();
+	proc r = start_slow("50");
 	proc_signal(&r, SIGINT);
 	cr_expect_eq(proc_wait(&r, SOON_MS), 3);
 	int64_t sent = env_ready(&e, e.queue);
@@ -283,7 +281,7 @@ Test(replay, a_signal_ends_it_well)
 }
 
 /* The same command continues the replay. */
-Test(replay, the_broker_hangs_up_in_the_middle)
+Test(replay, the_broker_hangs_up_in_the_middle, GATE)
 {
 	enum { COUNT = 500 };
 	static gate door;
@@ -295,7 +293,7 @@ Test(replay, the_broker_hangs_up_in_the_middle)
 	consumer_config(&e, &(setup){ 0 });
 	e.settings.rabbitmq.port = port;
 	gate_set(&door, true);
-	proc r = start_slow();
+	proc r = start_slow("3"); /* all that is sent during a stall of the broker may come twice */
 	gate_set(&door, false);
 	cr_expect_eq(proc_wait(&r, SOON_MS), 1);
 	cr_expect(proc_said(&r, "the rest stays parked: run it again"));
@@ -352,7 +350,7 @@ static void expect_edit(const char *text, const char *part)
 	cr_expect_not_null(strstr(text, part), "no '%s' in: %s", part, text);
 }
 
-Test(replay, corrected)
+Test(replay, corrected, QUICK)
 {
 	const amqp_table_entry_t shop = number_header("shop", 7);
 	char *body = (char *) "{\"amount\":1000,\"to\":\"anna\"}";
@@ -384,7 +382,7 @@ Test(replay, corrected)
 	expect_edit(said, "why: \"ticket 17\"");
 }
 
-Test(replay, corrections_that_cannot_be)
+Test(replay, corrections_that_cannot_be, QUICK)
 {
 	const amqp_table_entry_t shop = number_header("shop", 7);
 	consumer_open(&e, &(setup){ 0 });

@@ -8,7 +8,7 @@
 
 #include "support/consumer/testdlx.h"
 
-enum { COUNT = 7, SOON_MS = 20000 };
+enum { COUNT = 7 };
 
 static env e;
 static proc other;
@@ -81,7 +81,7 @@ static relmq_fate list_meanwhile(const relmq_parked *m, void *arg)
 	return RELMQ_KEEP;
 }
 
-Test(dlx_unknown, another_reader_holds_the_messages)
+Test(dlx_unknown, another_reader_holds_the_messages, QUICK)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	cr_assert_eq(walk_by_library(list_meanwhile, &err), RELMQ_OK, "%s", err.text);

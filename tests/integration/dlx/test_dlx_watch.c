@@ -11,8 +11,6 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 15000, STOP_MS = 5000 };
-
 static env e;
 static gate door;
 static proc watch;
@@ -42,7 +40,7 @@ static void start_watch(const char *fail)
 
 static void stop_watch(void)
 {
-	int status = proc_stop(&watch, STOP_MS);
+	int status = proc_stop(&watch, SOON_MS);
 	char *log = proc_log(&watch);
 	cr_assert_eq(status, 0, "exit status %d; its log:\n%s", status, log);
 	free(log);
@@ -88,7 +86,7 @@ static int64_t replayed(void)
 
 /* --- into the table ------------------------------------------------------------------------------ */
 
-Test(dlx_watch, moves_what_is_parked)
+Test(dlx_watch, moves_what_is_parked, QUICK)
 {
 	static const amqp_bytes_t bytes = BYTES("\xff\0\x01");
 	const note strange[] = { { .id = "bytes", .body = bytes }, { .hollow = true }, { .hollow = true } };
@@ -122,7 +120,7 @@ Test(dlx_watch, moves_what_is_parked)
 }
 
 /* The columns accept any content of a message, so no message blocks the queue. */
-Test(dlx_watch, moves_hostile_messages)
+Test(dlx_watch, moves_hostile_messages, QUICK)
 {
 	char key[3000];
 	amqp_table_entry_t reason = { .key = amqp_cstring_bytes("x-relmq-reason") };
@@ -154,7 +152,7 @@ Test(dlx_watch, moves_hostile_messages)
 }
 
 /* Watch is killed before the INSERT, and between the COMMIT and the ack. */
-Test(dlx_watch, killed_while_it_moves)
+Test(dlx_watch, killed_while_it_moves, GATE)
 {
 	static const char *const points[] = { "dlx.decided=kill@30", "dlx.saved=kill" };
 	consumer_open(&e, &(setup){ 0 });
@@ -216,7 +214,7 @@ static void default_packets(void)
 	admin_sql(&e, "SET GLOBAL max_allowed_packet = DEFAULT");
 }
 
-Test(dlx_watch, what_no_statement_can_hold_stays, .fini = default_packets)
+Test(dlx_watch, what_no_statement_can_hold_stays, GATE, .fini = default_packets)
 {
 	enum { HUGE = 3 << 20 };
 	amqp_bytes_t body = { HUGE, calloc(1, HUGE) };
@@ -243,7 +241,7 @@ Test(dlx_watch, a_schema_that_is_too_old)
 
 /* --- and back -------------------------------------------------------------------------------------- */
 
-Test(dlx_watch, replays_what_a_person_has_marked)
+Test(dlx_watch, replays_what_a_person_has_marked, GATE)
 {
 	consumer_open(&e, &(setup){ 0 });
 	put_numbered(&e, e.queue, 1, 5, 5, "reject");
@@ -275,7 +273,7 @@ Test(dlx_watch, replays_what_a_person_has_marked)
 }
 
 /* The handler still fails, so the message is parked again and has a second row. */
-Test(dlx_watch, fails_again)
+Test(dlx_watch, fails_again, GATE)
 {
 	consumer_open(&e, &(setup){ 0 });
 	put_numbered(&e, e.queue, 1, 20, 5, "reject");
@@ -295,7 +293,7 @@ Test(dlx_watch, fails_again)
 
 /* Watch is killed after the lease, after the publish, and after the confirm. The row is due again when its lease
  * ends or a person marks it again. */
-Test(dlx_watch, killed_while_it_replays)
+Test(dlx_watch, killed_while_it_replays, GATE)
 {
 	enum { POINTS = 3 };
 	static const char *const points[POINTS] = { "watch.taken=kill", "dlx.sent=kill@3", "dlx.replayed=kill@3" };
@@ -323,7 +321,7 @@ Test(dlx_watch, killed_while_it_replays)
 }
 
 /* Two instances share the work, and repeat none of it. */
-Test(dlx_watch, two_side_by_side)
+Test(dlx_watch, two_side_by_side, GATE)
 {
 	enum { COUNT = 3000 };
 	consumer_open(&e, &(setup){ 0 });
@@ -342,7 +340,7 @@ Test(dlx_watch, two_side_by_side)
 }
 
 /* The row of a missing queue waits, and the other rows go on. */
-Test(dlx_watch, a_queue_that_is_missing)
+Test(dlx_watch, a_queue_that_is_missing, GATE)
 {
 	consumer_open(&e, &(setup){ 0 });
 	put_numbered(&e, parked(&e), 1, 2, 5, NULL);

@@ -3,6 +3,8 @@
 import gzip
 import zlib
 
+from tests.rig import quick
+
 from .parking import Parking
 
 OLD, NEW, BROKEN = b'{"order_id": 6}', '{"order_id": 7, "to": "é"}'.encode(), b'{"order_id": 7,}'
@@ -17,6 +19,7 @@ class Edits(Parking):
         (self.folder / "body").write_bytes(file)
         return self.dlx("replay", "--yes", "--edit", self.folder / "body", *words, "order", status=status)
 
+    @quick
     def test_input_past_a_limit_is_refused_with_the_limit(self):
         huge = self.folder / "huge"
         for start, reason in ((b"", "NUL byte"), (b'{"body": "', "768 MiB"), (b"x" * 2**21, "more than 1 MiB"),

@@ -6,7 +6,7 @@ import signal
 
 from tests.integration.admin.actions.actions import Actions
 from tests.integration.interceptor import alarm, cut, error, intercept, nack, twice
-from tests.rig import manage
+from tests.rig import manage, quick
 
 from .parking import CONFIG
 from .rows import Rows
@@ -78,6 +78,7 @@ class Failures(Rows, Actions):
             self.assertRegex(self.dlx("list", fail=AS_4), f"(?s)parking it again failed: [^\n]*{why}.*1 parked message")
         self.holds("orders.parked", [b"a"])
 
+    @quick
     def test_an_often_redelivered_message_behind_the_first_block_is_renewed(self):
         """While one reader holds the first block, the last message is redelivered often. It returns last."""
         def reader(name):
@@ -96,7 +97,7 @@ class Failures(Rows, Actions):
             hold.unlink()
             self.ends(process, 3)
         self.assertIn("65 message(s) were parked again", self.dlx("list", fail=AS_4))
-        self.assertCountEqual(self.take("orders.parked"), [i.encode() for i in ids])
+        self.holds("orders.parked", [i.encode() for i in ids])
 
     def test_nothing_is_acked_after_more_deliveries_than_were_asked_for(self):
         def no_prefetch(link):
@@ -109,6 +110,7 @@ class Failures(Rows, Actions):
         self.assertEqual(self.take(), [])
         self.holds("orders.parked", [i.encode() for i in ids])
 
+    @quick
     def test_watch_acks_nothing_after_a_failed_insert(self):
         """Each of the messages fills an INSERT, so the first INSERT fails while the others are still to be read."""
         for msg_id in "abc":

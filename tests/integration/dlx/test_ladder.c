@@ -13,7 +13,7 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 15000, NATIVE_SINCE = 40301 };
+enum { NATIVE_SINCE = 40301 };
 
 static env e;
 static proc consumer;
@@ -110,7 +110,7 @@ static void publish_laden(void)
 }
 
 /* The copy neither expires nor fans out, whichever account published it. The original values stay readable. */
-Test(ladder, what_a_copy_carries)
+Test(ladder, what_a_copy_carries, QUICK)
 {
 	static const amqp_flags_t gone = AMQP_BASIC_EXPIRATION_FLAG | AMQP_BASIC_USER_ID_FLAG;
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
@@ -141,7 +141,7 @@ Test(ladder, what_a_copy_carries)
 /* --- delays --------------------------------------------------------------------------------- */
 
 /* The broker may have given such messages no delay, and then they would never leave. An hour stands for that here. */
-Test(ladder, messages_that_enter_a_tier_during_its_declaration_go_to_the_work_queue)
+Test(ladder, messages_that_enter_a_tier_during_its_declaration_go_to_the_work_queue, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"" });
 	env_delete_queue(&e, tier(&e, "1h"));
@@ -351,7 +351,7 @@ Test(ladder, the_broker_parks_what_kills_every_consumer)
 }
 
 /* The broker's size limit was lowered after the publish. No copy can be sent, and the message is parked whole. */
-Test(ladder, what_became_too_large_is_parked)
+Test(ladder, what_became_too_large_is_parked, GATE)
 {
 	enum { SIZE = 200000 };
 	char *body = calloc(1, SIZE);
@@ -460,7 +460,7 @@ Test(ladder, native_retry)
 
 /* The queue was declared without native retry. The first failed message shows that, without a storm of redeliveries.
  * A policy repairs the queue. */
-Test(ladder, native_retry_that_the_queue_does_not_know)
+Test(ladder, native_retry_that_the_queue_does_not_know, QUICK)
 {
 	consumer_open(&e, &native);
 	env_declare(&e, e.queue, &(queue_args){ .single_active = true });

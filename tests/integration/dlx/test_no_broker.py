@@ -4,7 +4,7 @@ import json
 import secrets
 import signal
 
-from tests.rig import BUILD, KILLED, SOON_S
+from tests.rig import BUILD, KILLED, SOON_S, gate, quick
 
 from .parking import CONFIG
 from .rows import NoBroker, Rows
@@ -28,6 +28,7 @@ class Commands(Rows, NoBroker):
             path.write_text(text)
         return path
 
+    @quick
     def test_reading_changes_nothing(self):
         self.put("a", "b", "gone")
         self.put("c", reason="no stock", key="other")
@@ -49,6 +50,7 @@ class Commands(Rows, NoBroker):
         self.assertEqual(self.dlx("list", "--from", "both"), self.dlx("list"))
         self.assertEqual((self.sql("CHECKSUM TABLE message_parked"), self.take()), (before, []))
 
+    @gate
     def test_a_replay_goes_in_order_and_in_batches_to_its_own_queue_alone(self):
         ids = [f"m{n}" for n in range(1200)]
         self.put(*ids, queue="mail")
@@ -61,6 +63,7 @@ class Commands(Rows, NoBroker):
         self.assertEqual((self.take("mailer"), self.take(), self.waiting()), (bodies(ids), [], ["kept"]))
         self.assertEqual(self.sql("SELECT COUNT(*), MAX(why), MAX(done) FROM message_action"), "1201 mended 1200")
 
+    @quick
     def test_other_destinations_and_an_edit(self):
         self.put(*"abcd")
         self.dlx("replay", "--yes", "--to", "origin", "a", config=TWO)
@@ -70,6 +73,7 @@ class Commands(Rows, NoBroker):
         self.dlx("replay", "--yes", "--edit", self.new_file("new"), "--header", "x=1", "d")
         self.assertEqual((self.take(), self.take("mailer"), self.waiting()), ([b"a", b"new"], bodies("ab"), ["c"]))
 
+    @quick
     def test_bad_rows_stay_and_the_others_go(self):
         self.put("a", "damaged", "x" * 256, "large", "z")
         self.sql("UPDATE message_parked SET headers = '{' WHERE msg_id = 'damaged';"
@@ -80,12 +84,14 @@ class Commands(Rows, NoBroker):
         self.assertIn("larger max_allowed_packet", self.dlx("replay", "--yes", "large", status=1))
         self.assertEqual((self.take(), self.waiting()), (bodies("az"), ["damaged", "x" * 256, "large"]))
 
+    @quick
     def test_a_row_that_watch_has_is_left_to_it(self):
         self.put(*"abc")
         self.sql(LEASED)
         self.assertIn("1 message(s) were not seen", self.dlx("replay", "--yes", status=1))
         self.assertEqual((self.take(), self.waiting()), (bodies("ac"), ["b"]))
 
+    @gate
     def test_a_kill_leaves_each_message_parked_and_a_second_replay_joins_its_copy(self):
         for point, appended in ("append.locked", 0), ("append.committed", 3), ("dlx.replayed", 3):
             with self.subTest(point):
@@ -96,6 +102,7 @@ class Commands(Rows, NoBroker):
                 self.dlx("replay", "--yes")
                 self.assertEqual((self.take(), self.waiting()), (bodies("abc"), []))
 
+    @gate
     def test_a_message_that_is_parked_again_before_the_mark_gets_a_row_of_its_own(self):
         saved = self.new_file(json.dumps({"id": "a", "queue": "orders", "body": "a"}))
         self.dlx("import", "--yes", saved)
@@ -114,6 +121,7 @@ class Commands(Rows, NoBroker):
         self.assertEqual(slow.wait(SOON_S), 3, slow.log())
         self.assertEqual(self.take() + bodies(self.waiting()), bodies(ids))
 
+    @gate
     def test_drop_export_and_import(self):
         ids = [f"m{n}" for n in range(700)]
         self.put(*ids)
@@ -134,6 +142,7 @@ class Commands(Rows, NoBroker):
                          "line 2 is not imported: .*packet")
         self.assertEqual(self.waiting(), ["a", "z"])
 
+    @quick
     def test_watch_replays_what_is_due_and_ends_when_the_outbox_goes_to_rabbitmq(self):
         self.put(*"abc")
         watch = self.start("relmq-dlx", "watch", config=CONFIG)
@@ -163,6 +172,7 @@ class Commands(Rows, NoBroker):
         self.addCleanup(self.sql, "RENAME TABLE away TO message_parked")
         self.assertRegex(self.dlx("list", status=1), "^[^\n]*run `relmq setup`\n$")
 
+    @quick
     def test_a_program_decides(self):
         self.put("a", reason="503")
         self.put("kept", "price")

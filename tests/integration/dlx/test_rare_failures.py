@@ -6,7 +6,7 @@ import struct
 
 from tests.integration.admin.actions.actions import Actions
 from tests.integration.interceptor import alarm, cut, error, intercept, method_frame
-from tests.rig import manage
+from tests.rig import manage, quick
 
 from .parking import CONFIG
 from .rows import NoBroker, Rows
@@ -51,6 +51,7 @@ class Proxied(Rows, Actions):
         self.broker.at("basic.consume", lambda link: readers.append(link) or True)
         self.broker.at("basic.publish", close_reader)
 
+    @quick
     def test_a_time_out_after_the_last_decision_replays_nothing_twice(self):
         for bodies, options in ([b"a"], []), ([b"a", b"b", b"c"], ["--limit", "1"]):
             for body in bodies:
@@ -138,6 +139,7 @@ class Proxied(Rows, Actions):
         self.assertEqual(self.waiting(), ["row"])
         self.still_parked(b"queued")
 
+    @quick
     def test_the_page_drops_what_its_preview_showed_although_the_queue_cannot_be_read(self):
         self.in_queue("queued", body="@")
         self.in_table("chosen", body="@")
@@ -158,6 +160,7 @@ class Proxied(Rows, Actions):
         self.drop_fails(request, r"^SELECT COALESCE\(msg_id", ["row"])
         self.drop_fails(request, r"^SELECT id FROM message_action FORCE INDEX \(subject", ["row"])
 
+    @quick
     def test_the_page_drops_no_large_message_that_its_record_lacks(self):
         """Two bodies of the first size need an INSERT each. The second size may exceed max_allowed_packet."""
         self.in_table("a", "b")

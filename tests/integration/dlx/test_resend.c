@@ -52,7 +52,7 @@ static void replay(int count)
 }
 
 /* The queue exists only while it has a binding. */
-Test(resend, a_message_that_arrives_ends_a_run_of_refusals)
+Test(resend, a_message_that_arrives_ends_a_run_of_refusals, QUICK)
 {
 	replay(9);
 	env_sql(&e, "INSERT INTO relmq_binding VALUES ('orders', 'shop', '#')");

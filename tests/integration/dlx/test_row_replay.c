@@ -51,7 +51,7 @@ static void park_due(int count)
 }
 
 /* A row that is leased and not sent would wait a minute for the next process. */
-Test(row_replay, a_stop_sends_the_leased_rows_and_leases_no_more)
+Test(row_replay, a_stop_sends_the_leased_rows_and_leases_no_more, QUICK)
 {
 	park_due(RELMQ__TAKE_MAX + 1);
 	stopped = 1;
@@ -61,13 +61,13 @@ Test(row_replay, a_stop_sends_the_leased_rows_and_leases_no_more)
 	    env_number(&e, "SELECT COUNT(*) FROM message_parked WHERE replayed_at IS NULL AND replay_at < NOW(6)"), 1);
 }
 
-Test(row_replay, a_table_that_cannot_be_read_is_a_failure)
+Test(row_replay, a_table_that_cannot_be_read_is_a_failure, GATE)
 {
 	env_sql(&e, "RENAME TABLE message_parked TO away");
 	cr_expect_eq(relmq__row_replay_run(&replay, &err), RELMQ_EDB);
 }
 
-Test(row_replay, rows_that_cannot_be_leased_are_not_sent)
+Test(row_replay, rows_that_cannot_be_leased_are_not_sent, QUICK)
 {
 	park_due(1);
 	env_sql(&e, "SET SESSION TRANSACTION READ ONLY");

@@ -3,7 +3,7 @@
 import json
 import signal
 
-from tests.rig import manage
+from tests.rig import manage, quick
 
 from .parking import CONFIG, Parking
 from .rows import Rows
@@ -88,6 +88,7 @@ class Beside(Rows, Parking):
             self.assertNotIn("warning", self.call("relmq-dlx", "replay", config=config))
             self.call("relmq-dlx", "list", "--from", "both", config=config, status=1)
 
+    @quick
     def test_messages_are_replayed_after_a_change_of_the_broker_in_either_direction(self):
         self.choose("none")
         self.assertIn("warning: this database's messages go through no broker", self.dlx("list"))

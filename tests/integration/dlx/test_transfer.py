@@ -4,7 +4,7 @@ import itertools
 import struct
 
 from tests.integration.interceptor import after, cut, error, intercept, method_frame, nack
-from tests.rig import Case, manage
+from tests.rig import Case, manage, quick
 
 QUORUM = {"durable": True, "arguments": {"x-queue-type": "quorum"}}
 
@@ -39,6 +39,7 @@ class Transfer(Case):
     def deferred(self):
         return self.sql("SELECT payload FROM message_deferred ORDER BY position").split()
 
+    @quick
     def test_a_message_stays_in_its_queue(self):
         self.publish("a", message_id="a")
         for proxy, pattern, action in ((self.broker, "basic.publish", nack), (self.broker, "basic.publish", cut),
@@ -102,6 +103,7 @@ class Transfer(Case):
         self.retire()
         self.assertEqual((self.deferred(), self.get("sales")), ([], ["a"]))
 
+    @quick
     def test_a_row_that_has_got_the_position_of_a_moved_one_is_moved_too(self):
         self.defer("a")
         self.statements.at("^START TRANSACTION",

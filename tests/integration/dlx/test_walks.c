@@ -84,7 +84,7 @@ static void expect_rows(int64_t waiting, int64_t arrived)
 }
 
 /* The session is revived before the read, before the claim, and before the mark. */
-Test(walks, a_row_stays_if_its_session_cannot_be_revived)
+Test(walks, a_row_stays_if_its_session_cannot_be_revived, QUICK)
 {
 	put_rows(1, "{}");
 	for (int revivals = 0; revivals < 3; revivals++) {
@@ -94,7 +94,7 @@ Test(walks, a_row_stays_if_its_session_cannot_be_revived)
 }
 
 /* The first portion gives up one origin. The second has a row of that origin, one of none, and one of a good one. */
-Test(walks, a_row_passes_those_whose_origin_refuses_or_is_not_known)
+Test(walks, a_row_passes_those_whose_origin_refuses_or_is_not_known, QUICK)
 {
 	put_rows(RELMQ__TAKE_MAX + 3, "{\"x-relmq-exchange\": \"gone\", \"x-relmq-routing-key\": \"k\"}");
 	env_sql(&e, "UPDATE message_parked SET headers = '{}' WHERE id = %d", RELMQ__TAKE_MAX + 2);
@@ -122,7 +122,7 @@ static void park(const char *letters)
 static void expect_queue(const char *queue, const char *letters)
 {
 	char got[32] = "";
-	EVENTUALLY(10000, env_ready(&e, queue) >= (int64_t) strlen(letters));
+	EVENTUALLY(SOON_MS, env_ready(&e, queue) >= (int64_t) strlen(letters));
 	relmq__msg *m;
 	for (size_t i = 0; i < sizeof(got) - 1 && (m = env_get(&e, queue)) != NULL; i++) {
 		got[i] = *(char *) m->body.bytes;
@@ -182,7 +182,7 @@ static void ack(uint64_t tag)
 	cr_assert_eq(relmq__parking_flush(&session, true, &err), RELMQ_OK, "%s", err.text);
 }
 
-Test(walks, only_a_connection_whose_messages_are_all_acked_is_closed_early)
+Test(walks, only_a_connection_whose_messages_are_all_acked_is_closed_early, QUICK)
 {
 	open_session("abcd");
 	ack(fetch_last_block());

@@ -3,7 +3,7 @@
 import http.server
 import json
 
-from tests.rig import Case
+from tests.rig import Case, quick
 
 BINDINGS = [{"exchange": "shop", "routing_key": "order.#"}]
 # Retries until the file `open` exists, and then passes the message on with its headers.
@@ -96,6 +96,7 @@ class Destinations(Case):
         self.call("relmq-dlx", "replay", "--queue", "mail", "--yes")
         self.until_sql("SELECT HEX(routing_key) FROM got", routing_key.encode().hex().upper())
 
+    @quick
     def test_when_takes_the_first_entry_that_fits(self):
         when = [{"type": "gift", "routing_key": "order.placed", "statements": insert("gift")},
                 {"exchange": "market", "statements": insert("market")},

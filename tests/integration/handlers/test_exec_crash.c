@@ -48,7 +48,7 @@ ParameterizedTest(crash *b, exec_crash, killed_between_two_lines)
 	exec_open(&e, "\"workers\":1,\"lease\":\"1s\"", "\"max_attempts\":1", "");
 	put_numbered(&e, e.queue, 1, COUNT, 3, NULL);
 	proc p = consumer_start(&e, b->fail);
-	cr_assert_eq(proc_wait(&p, 15000), KILLED);
+	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
 	for (int i = 0; i < COUNT; i++) {
 		(void) snprintf(id, sizeof(id), "m-%06d", i + 1);
 		int64_t runs = runs_of(&e, id);
@@ -61,9 +61,9 @@ ParameterizedTest(crash *b, exec_crash, killed_between_two_lines)
 	cr_assert_eq(ran > 0, b->ran);
 	cr_assert_eq(done > 0, b->done);
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, inbox_done(&e) == COUNT && env_ready(&e, e.queue) == 0);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == COUNT && env_ready(&e, e.queue) == 0);
 	put(&e, e.queue, &(note){ .id = "last" }, 1); /* queued after the redelivered DONE messages */
-	EVENTUALLY(15000, inbox_done(&e) == COUNT + 1);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == COUNT + 1);
 	consumer_stop(&p);
 	for (int i = 0; i < COUNT; i++) {
 		(void) snprintf(id, sizeof(id), "m-%06d", i + 1);
@@ -86,7 +86,7 @@ static void two_copies(proc *first, proc *second, const char *order, int signal)
 	env_declare(&e, e.queue, NULL);
 	put(&e, e.queue, &copy, 1);
 	*first = consumer_start(&e, keeps_copy);
-	EVENTUALLY(15000, runs_of(&e, "one") == 1);
+	EVENTUALLY(SOON_MS, runs_of(&e, "one") == 1);
 	proc_signal(first, signal);
 	put(&e, e.queue, &copy, 1);
 	*second = consumer_start(&e, keeps_copy);
@@ -96,7 +96,7 @@ static void two_copies(proc *first, proc *second, const char *order, int signal)
 static void expect_duplicate(proc *p)
 {
 	put(&e, e.queue, &(note){ .id = "next" }, 1);
-	EVENTUALLY(15000, inbox_done(&e) == 2);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 2);
 	consumer_stop(p);
 	cr_assert_eq(consumer_total(p, "effects"), 1);
 	cr_assert_eq(consumer_total(p, "duplicates"), 1);
@@ -118,14 +118,14 @@ Test(exec_crash, a_claim_outlives_its_session)
 	consumer_config(&e, &s);
 	put(&e, e.queue, &(note){ .id = "one", .order = "sleep:8000" }, 1);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, runs_of(&e, "one") == 1);
+	EVENTUALLY(SOON_MS, runs_of(&e, "one") == 1);
 	gate_set(&door, false);
 	EVENTUALLY(5000, atomic_load(&door.inside) == 0);
 	gate_set(&door, true);
 	env_sql(&e, "CREATE TABLE cut SELECT NOW(6) AS at");
 	EVENTUALLY(6000,
 	    env_number(&e, "SELECT COUNT(*) FROM message_inbox, cut WHERE lease_until > at + INTERVAL 2 SECOND") == 1);
-	EVENTUALLY(15000, inbox_done(&e) == 1);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 1);
 	consumer_stop(&p);
 	gate_stop(&door);
 	cr_expect_eq(runs_of(&e, "one"), 1);
@@ -136,9 +136,9 @@ Test(exec_crash, a_live_claim_is_waited_for)
 {
 	proc first, second;
 	two_copies(&first, &second, "sleep:9000", 0);
-	EVENTUALLY(15000, env_ready(&e, e.queue) == 0); /* the second has the other copy */
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0); /* the second has the other copy */
 	cr_assert_eq(inbox_done(&e), 0);
-	EVENTUALLY(15000, inbox_done(&e) == 1);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 1);
 	consumer_stop(&first);
 	cr_assert_eq(consumer_total(&first, "effects"), 1);
 	expect_duplicate(&second);
@@ -150,9 +150,9 @@ Test(exec_crash, a_sleeper_ends_nothing_that_was_taken_over)
 {
 	proc first, second;
 	two_copies(&first, &second, "sleep:3000", SIGSTOP);
-	EVENTUALLY(15000, runs_of(&e, "one") == 2);
+	EVENTUALLY(SOON_MS, runs_of(&e, "one") == 2);
 	proc_signal(&first, SIGCONT);
-	EVENTUALLY(15000, inbox_done(&e) == 1);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 1);
 	consumer_stop(&second);
 	cr_assert_eq(consumer_total(&second, "effects"), 1);
 	expect_duplicate(&first);
@@ -174,15 +174,15 @@ Test(exec_crash, an_answer_outlives_the_database)
 	note notes[] = { { .id = "slow", .order = "sleep:1500" }, { .id = "others" }, { .id = "more" } };
 	put(&e, e.queue, notes, 3);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, runs_of(&e, "slow") == 1);
+	EVENTUALLY(SOON_MS, runs_of(&e, "slow") == 1);
 	env_stack("kill-db");
 	cr_assert_eq(env_ctl("close_all_connections test"), 0);
-	EVENTUALLY(15000, proc_said(&p, "warn worker: ")); /* the worker has the answer */
+	EVENTUALLY(SOON_MS, proc_said(&p, "warn worker: ")); /* the worker has the answer */
 	env_stack("start-db");
 	env_reopen_db(&e);
 	env_reopen_mq(&e);
 	EVENTUALLY(30000, inbox_done(&e) == 3);
-	EVENTUALLY(15000, env_ready(&e, e.queue) == 0);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0);
 	consumer_stop(&p);
 	cr_assert_eq(runs_of(&e, "slow"), 1);
 	cr_assert_eq(runs_of(&e, "more"), 1);

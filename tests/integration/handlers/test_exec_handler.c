@@ -93,7 +93,7 @@ Test(exec_handler, a_line_without_end_is_not_waited_for)
 	exec_open(&e, "\"workers\":1", "\"max_attempts\":1", "");
 	put(&e, e.queue, &(note){ .id = "endless", .order = "endless" }, 1);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&p);
 	relmq__msg *msg = env_get(&e, parked(&e));
 	cr_assert_str_eq(header_of(msg, "x-relmq-reason"), "the handler wrote a line of more than 32 MiB");
@@ -113,13 +113,13 @@ Test(exec_handler, a_child_that_exits_before_reading_costs_no_attempt)
 	consumer_config(&e, &(setup){ .queue = "\"max_attempts\":1", .handler = handler });
 	put_numbered(&e, e.queue, 1, 20, 5, NULL);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, proc_said(&p, "the handler ended with exit status 4; no message is charged"));
-	EVENTUALLY(15000, proc_said(&p, "] closed"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "the handler ended with exit status 4; no message is charged"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "] closed"));
 	cr_assert_eq(inbox_done(&e), 0);
 	FILE *f = fopen(gate, "w");
 	cr_assert_not_null(f);
 	(void) fclose(f);
-	EVENTUALLY(15000, inbox_done(&e) == 20);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 20);
 	consumer_stop(&p);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
@@ -127,12 +127,12 @@ Test(exec_handler, a_child_that_exits_before_reading_costs_no_attempt)
 
 /* --- what goes through the pipes -------------------------------------------------------------- */
 
-Test(exec_handler, answers_in_any_order)
+Test(exec_handler, answers_in_any_order, QUICK)
 {
 	exec_open(&e, "\"workers\":2", NULL, ",\"reverse\"");
 	put_numbered(&e, e.queue, 1, 500, 50, NULL);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, inbox_done(&e) == 500);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 500);
 	consumer_stop(&p);
 	cr_assert_not(proc_said(&p, "warn"));
 	record r = record_read(&e);
@@ -200,7 +200,7 @@ Test(exec_handler, a_flood_on_stderr_does_not_block)
 	exec_open(&e, "\"workers\":1", NULL, "");
 	put(&e, e.queue, &(note){ .id = "loud", .order = "stderr" }, 1);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, inbox_done(&e) == 1);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 1);
 	EVENTUALLY(5000, proc_said(&p, "] and so on"));
 	cr_assert(proc_said(&p, "info handler: ["));
 	cr_assert(proc_said(&p, "xxx..."));
@@ -209,13 +209,13 @@ Test(exec_handler, a_flood_on_stderr_does_not_block)
 
 /* --- messages to be sent ---------------------------------------------------------------------- */
 
-Test(exec_handler, emitted_messages_are_written_with_the_mark)
+Test(exec_handler, emitted_messages_are_written_with_the_mark, QUICK)
 {
 	exec_open(&e, "\"workers\":1", "\"max_attempts\":1", "");
 	note notes[] = { { .id = "a", .order = "emit" }, { .id = "b" }, { .id = "c", .order = "emit" } };
 	put(&e, e.queue, notes, 3);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, inbox_done(&e) == 3);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 3);
 	char *ids = env_text(&e,
 	    "SELECT GROUP_CONCAT(CONCAT(msg_id, ' ', business_key, ' ', routing_key, ' ', payload)"
 	    " ORDER BY id) FROM message_outbox");
@@ -224,7 +224,7 @@ Test(exec_handler, emitted_messages_are_written_with_the_mark)
 	/* If the emitted message cannot be written, the DONE mark is rolled back too. */
 	env_sql(&e, "RENAME TABLE message_outbox TO elsewhere");
 	put(&e, e.queue, (note[]){ { .id = "d", .order = "emit" }, { .id = "f" } }, 2);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 1 && inbox_done(&e) == 4);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1 && inbox_done(&e) == 4);
 	relmq__msg *msg = env_get(&e, parked(&e));
 	cr_assert_str_eq(text_of(msg->props.message_id), "d");
 	cr_assert_not_null(strstr(header_of(msg, "x-relmq-reason"), "its outgoing messages cannot be written: "), "%s",
@@ -289,7 +289,7 @@ Test(exec_handler, a_child_inherits_no_password_or_connection)
 	exec_open(&e, "\"workers\":2", NULL, "");
 	put_numbered(&e, e.queue, 1, 20, 20, NULL);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, inbox_done(&e) == 20);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 20);
 	record r = record_read(&e);
 	char *environment = proc_file(r.last, "environ"), *status = proc_file(r.last, "status");
 	cr_expect_not_null(strstr(environment, "PATH="));
@@ -317,7 +317,7 @@ Test(exec_handler, no_child_outlives_its_consumer)
 	for (int killed = 0; killed < 2; killed++) {
 		put_numbered(&e, e.queue, 1 + killed, 1, 1, NULL);
 		proc p = consumer_start(&e, NULL);
-		EVENTUALLY(15000, inbox_done(&e) == 1 + killed);
+		EVENTUALLY(SOON_MS, inbox_done(&e) == 1 + killed);
 		record r = record_read(&e);
 		cr_assert_gt(r.last, 0);
 		cr_assert_not(is_gone(r.last));
@@ -381,7 +381,7 @@ Test(exec_handler, example_keeps_each_document_once)
 	free(output);
 	put_numbered(&e, e.queue, 1, COUNT, 100, NULL);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, inbox_done(&e) == COUNT);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == COUNT);
 	consumer_stop(&p);
 	cr_expect_eq(documents(folder), COUNT);
 	cr_expect_eq(env_ready(&e, e.queue), 0);

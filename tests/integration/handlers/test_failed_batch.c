@@ -10,7 +10,7 @@
 
 TestSuite(failed_batch, .init = open_env, .fini = close_env, .timeout = 90);
 
-enum { BAD = 7, SOON_MS = 20000 };
+enum { BAD = 7 };
 
 static pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER; /* stops the worker until a whole batch is waiting */
 static relmq__buf calls; /* "[2-5]" for a call of the batch function, "6" for a call of the single function */
@@ -99,12 +99,12 @@ static void expect_calls(int size, const char *expected)
 	relmq__buf_free(&calls);
 }
 
-Test(failed_batch, is_halved_and_given_to_the_batch_function_again)
+Test(failed_batch, is_halved_and_given_to_the_batch_function_again, QUICK)
 {
 	expect_calls(16, " 1 [2-17] [2-9] [2-5] [6-9] [6-7] 6 7 [8-9] [10-17] 18");
 }
 
-Test(failed_batch, of_three_goes_to_the_single_function)
+Test(failed_batch, of_three_goes_to_the_single_function, GATE)
 {
 	expect_calls(6, " 1 [2-7] [2-4] [5-7] 5 6 7 8");
 }

@@ -9,8 +9,6 @@
 
 #define FOREIGN "\"work_queue\":\"foreign\""
 
-enum { SOON_MS = 30000 };
-
 static env e;
 static proc consumer, relay;
 
@@ -23,7 +21,7 @@ static void close_env(void)
 
 TestSuite(foreign, .fini = close_env, .timeout = 120);
 
-Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id)
+Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id, QUICK)
 {
 	relmq_error err;
 	char twice[80];

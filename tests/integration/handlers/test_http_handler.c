@@ -13,8 +13,6 @@
 #include "support/handlers/testexec.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 15000 };
-
 static env e;
 static web server;
 static proc consumer;
@@ -78,7 +76,7 @@ static void expect_nothing_left(void)
 
 /* --- no failures ------------------------------------------------------------------------------ */
 
-Test(http_handler, each_message_once_and_in_the_order_of_its_key)
+Test(http_handler, each_message_once_and_in_the_order_of_its_key, QUICK)
 {
 	enum { COUNT = 500, KEYS = 7 };
 	int last[KEYS] = { 0 };
@@ -132,7 +130,7 @@ static bool be_busy_twice(web_caller *c, const web_request *r, const void *arg)
 }
 
 /* The first tier would be over too early. */
-Test(http_handler, not_before_the_time_of_retry_after)
+Test(http_handler, not_before_the_time_of_retry_after, QUICK)
 {
 	start_server(be_busy_twice);
 	open_with(&(setup){ .tiers = "\"200ms\",\"1s\"", .queue = "\"outage_limit\":\"0s\"" }, "http", "127.0.0.1", "");
@@ -200,7 +198,7 @@ static bool say_emit(web_caller *c, const web_request *r, const void *arg)
 	return web_answer(c, 200, "Content-Type: application/json\r\n", body);
 }
 
-Test(http_handler, a_crash_behind_the_answer_repeats_it_and_sends_once)
+Test(http_handler, a_crash_behind_the_answer_repeats_it_and_sends_once, GATE)
 {
 	start_server(say_emit);
 	open_with(&(setup){ .consumer = "\"lease\":\"1s\"" }, "http", "127.0.0.1", "");

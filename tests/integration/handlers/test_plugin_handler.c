@@ -47,7 +47,7 @@ static relmq_verdict handle(relmq__handler *h, const char *headers, const char *
 	return verdict;
 }
 
-Test(plugin_handler, example_counts_messages_by_key)
+Test(plugin_handler, example_counts_messages_by_key, QUICK)
 {
 	static const char *const keys[] = { "{\"x-relmq-key\":\"a'b\"}", "{\"x-relmq-key\":\"c\"}",
 		"{\"x-relmq-key\":\"a'b\"}", "{}" };

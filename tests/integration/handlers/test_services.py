@@ -9,7 +9,7 @@ import re
 import zlib
 
 from tests.integration.relayed import Relayed
-from tests.rig import literal, manage, stack
+from tests.rig import literal, manage, quick, stack
 from tests.support import manual
 
 EXEC = ("import json, sys\n"
@@ -91,6 +91,7 @@ class Services(Relayed):
     def until_done(self, queue, msg_id):
         self.until_sql(f"SELECT state FROM message_inbox WHERE consumer = '{queue}' AND msg_id = '{msg_id}'", 1)
 
+    @quick
     def test_sql_reads_packed_json(self):
         body = b'{"n":7}'
         forms = [("gzip", gzip.compress(body)), ("X-GZIP", gzip.compress(body[:3]) + gzip.compress(body[3:])),

@@ -84,7 +84,7 @@ static void expect_batch_equals_singles(size_t count, size_t padding, size_t sta
 	relmq__handler_close(h);
 }
 
-Test(sql_handler, batch_writes_what_singles_write)
+Test(sql_handler, batch_writes_what_singles_write, QUICK)
 {
 	expect_batch_equals_singles(1, 10, 1);
 	expect_batch_equals_singles(100, 300, 1);
@@ -198,7 +198,7 @@ static const struct {
 	{ "INSERT INTO t (n) VALUES (?)", "statement 1: '?' stands for nothing here" },
 };
 
-Test(sql_handler, statements_are_checked_and_nothing_runs)
+Test(sql_handler, statements_are_checked_and_nothing_runs, QUICK)
 {
 	run_sql("CREATE PROCEDURE p (n INT) INSERT INTO t (n) VALUES (n)");
 	for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {

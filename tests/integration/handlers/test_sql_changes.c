@@ -31,7 +31,7 @@ static void expect_verdict(const char *sql, relmq_verdict verdict, const char *r
 	relmq__handler_close(h);
 }
 
-Test(sql_changes, what_counts_as_a_change)
+Test(sql_changes, what_counts_as_a_change, QUICK)
 {
 	run_sql("CREATE TABLE audit (n INT)");
 	admin_sql(&(env){ .settings.mysql = settings }, /* with a binary log, MySQL asks for SUPER */
@@ -86,7 +86,7 @@ Test(sql_changes, without_batches_a_message_stops_before_what_no_rollback_undoes
 	relmq__handler_close(h);
 }
 
-Test(sql_changes, statements_without_a_count_are_refused)
+Test(sql_changes, statements_without_a_count_are_refused, QUICK)
 {
 	static const struct {
 		const char *sql;

@@ -49,7 +49,7 @@ ParameterizedTest(wrong *w, sql_consumer, wrong_statement_ends_the_consumer)
 	consumer_open(&e, &(setup){ .handler = handler, .consumer = "\"workers\":4" });
 	put_numbered(&e, e.queue, 1, 5, 1, NULL);
 	proc p = consumer_start(&e, NULL);
-	cr_assert_eq(proc_wait(&p, 15000), 2);
+	cr_assert_eq(proc_wait(&p, SOON_MS), 2);
 	char *log = proc_log(&p);
 	(void) snprintf(what, sizeof(what), "queue %s: %s", e.queue, w->what);
 	char *line = strstr(log, what);
@@ -142,7 +142,7 @@ Test(sql_consumer, hostile_payloads, .fini = default_packets)
 	put(&e, e.queue, good + 2, 1);
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(60000, env_ready(&e, parked(&e)) == BAD);
-	EVENTUALLY(20000, env_number(&e, "SELECT COUNT(*) FROM s") == 3);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM s") == 3);
 	consumer_stop(&p);
 	cr_expect_eq(consumer_total(&p, "retried"), 0);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(DISTINCT id, n) FROM s"), 3);
@@ -160,7 +160,7 @@ Test(sql_consumer, hostile_payloads, .fini = default_packets)
 /* --- required changes ------------------------------------------------------------------------- */
 
 /* The stock runs out in the middle of a batch. The first statement of each refused message is rolled back. */
-Test(sql_consumer, orders_beyond_the_stock_are_parked_at_once)
+Test(sql_consumer, orders_beyond_the_stock_are_parked_at_once, QUICK)
 {
 	consumer_open(&e,
 	    &(setup){ .handler = "{\"kind\":\"sql\",\"statements\":[\"INSERT INTO sold VALUES (:msg_id)\","
@@ -249,13 +249,14 @@ Test(sql_example, runs_as_it_stands)
 	proc publisher = relay_start(&e, NULL);
 	proc consumer = consumer_start(&e, NULL);
 	run_example("message.sql");
-	EVENTUALLY(20000, env_number(&e, "SELECT COUNT(*) FROM invoices WHERE order_id = 4711 AND total = 19.90") == 1);
+	EVENTUALLY(
+	    SOON_MS, env_number(&e, "SELECT COUNT(*) FROM invoices WHERE order_id = 4711 AND total = 19.90") == 1);
 	cr_assert_eq(env_number(&e,
 	                 "SELECT COUNT(*) FROM reservations WHERE order_id = 4711 AND total = 19.90"
 	                 " AND customer = 'Zo\xc3\xab'"),
 	    1);
 	EVENTUALLY(10000, outbox_rows(&e) == 0);
 	consumer_stop(&consumer);
-	cr_assert_eq(proc_stop(&publisher, 15000), 0);
+	cr_assert_eq(proc_stop(&publisher, SOON_MS), 0);
 	cr_assert_eq(consumer_total(&consumer, "effects"), 2);
 }

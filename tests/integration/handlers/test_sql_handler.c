@@ -24,7 +24,7 @@ static relmq_verdict handle(const char *sql, const void *body, size_t len, char 
 	return verdict;
 }
 
-Test(sql_handler, keeps_types_and_digits)
+Test(sql_handler, keeps_types_and_digits, QUICK)
 {
 	static const char body[] =
 	    "{\"price\":19.99,\"big\":18446744073709551615,\"neg\":-7,\"e\":1.5e3,\"digits\":0.10,"
@@ -219,7 +219,7 @@ static const struct {
 	{ "INT NOT NULL", ":payload.b", "1", NULL },
 };
 
-Test(sql_handler, values_suit_every_column_or_are_refused)
+Test(sql_handler, values_suit_every_column_or_are_refused, QUICK)
 {
 	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
 		char sql[200], body[300], reason[RELMQ__REASON_MAX + 1];

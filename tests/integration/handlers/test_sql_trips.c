@@ -131,7 +131,7 @@ static void expect_every_effect(void)
 	expect_rows("SELECT (SELECT n FROM stock), SUM(v), COUNT(DISTINCT b) FROM t", rows);
 }
 
-Test(sql_trips, a_batch_takes_one_whatever_its_statements)
+Test(sql_trips, a_batch_takes_one_whatever_its_statements, QUICK)
 {
 	static const size_t sizes[] = { 1, 2, 30, MOST };
 	use_every_kind();
@@ -230,7 +230,7 @@ static void use_procedure_that_ends(const char *how)
 	use("!INSERT IGNORE INTO t (n) VALUES (:payload.n)", "CALL ends(:payload.x)", NULL);
 }
 
-Test(sql_trips, no_message_runs_after_a_procedure_has_rolled_back)
+Test(sql_trips, no_message_runs_after_a_procedure_has_rolled_back, QUICK)
 {
 	use_procedure_that_ends("ROLLBACK");
 	like_messages(9, "0");
@@ -241,7 +241,7 @@ Test(sql_trips, no_message_runs_after_a_procedure_has_rolled_back)
 	cr_expect_eq(number("SELECT COUNT(*) FROM t"), 0);
 }
 
-Test(sql_trips, a_procedure_that_has_committed_ends_the_batch_and_is_not_trusted_again)
+Test(sql_trips, a_procedure_that_has_committed_ends_the_batch_and_is_not_trusted_again, GATE)
 {
 	use_procedure_that_ends("COMMIT");
 	like_messages(9, "0");
@@ -257,7 +257,7 @@ Test(sql_trips, a_procedure_that_has_committed_ends_the_batch_and_is_not_trusted
 	cr_expect_eq(ran, 1);
 }
 
-Test(sql_trips, a_procedure_commits_nothing_after_a_failed_check)
+Test(sql_trips, a_procedure_commits_nothing_after_a_failed_check, GATE)
 {
 	run_sql("CREATE PROCEDURE commits () COMMIT");
 	use("INSERT INTO t (n) VALUES (:payload.n)", "!DELETE FROM stock WHERE item = 2", "CALL commits()", NULL);

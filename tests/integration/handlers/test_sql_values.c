@@ -79,7 +79,7 @@ static void create_carts(void)
 
 #define GONE "SELECT 6 - COUNT(*), 15 - IFNULL(SUM(id), 0) FROM carts" /* how many, and the sum of their ids */
 
-Test(sql_values, only_that_text_matches)
+Test(sql_values, only_that_text_matches, QUICK)
 {
 	static const char *const cases[][2] = { { "0", "0|0" }, { "-0", "0|0" }, { "false", "!is a boolean" },
 		{ "true", "!is a boolean" }, { "42", "1|1" }, { "42.0", "1|3" }, { "4.2e1", "1|5" },
@@ -91,7 +91,7 @@ Test(sql_values, only_that_text_matches)
 		    (example){ "DELETE FROM carts WHERE customer = :payload.a", cases[i][0], cases[i][1] }, GONE);
 }
 
-Test(sql_values, in_every_form_of_comparison)
+Test(sql_values, in_every_form_of_comparison, QUICK)
 {
 	static const char *const statements[] = {
 		"DELETE FROM carts WHERE customer=:header.a",
@@ -145,7 +145,7 @@ static void create_numeric_carts(void)
 	run_sql("CREATE TABLE carts2 AS SELECT *, 42 AS own FROM carts");
 }
 
-Test(sql_values, through_variables_derived_tables_and_functions)
+Test(sql_values, through_variables_derived_tables_and_functions, QUICK)
 {
 	static const char *const statements[] = {
 		"SET @a = :payload.a;" WHERE "customer = @a",
@@ -237,7 +237,7 @@ static void expect_caveat(const char *sql, const char *body, bool expected)
 	relmq__handler_close(h);
 }
 
-Test(sql_values, a_number_that_other_code_may_match_with_text_is_told)
+Test(sql_values, a_number_that_other_code_may_match_with_text_is_told, QUICK)
 {
 	static const char *const told[] = {
 		"SET @a = :payload.a; CALL by_code(0)",
@@ -376,7 +376,7 @@ static const example stored[] = {
 };
 
 /* What was stored is found by the same value. */
-Test(sql_values, each_column_stores_and_finds_exactly)
+Test(sql_values, each_column_stores_and_finds_exactly, QUICK)
 {
 	char sql[100];
 	for (size_t i = 0; i < COUNT(stored); i++) {
@@ -414,7 +414,7 @@ Test(sql_values, a_long_number_finds_no_neighbour)
 	expect_examples(examples, COUNT(examples), "SELECT n FROM p ORDER BY n");
 }
 
-Test(sql_values, a_json_column_gets_the_same_json)
+Test(sql_values, a_json_column_gets_the_same_json, QUICK)
 {
 	static const char *const values[] = { "true", "12", "\"12\"", "\"true\"", "\"a\\\"b\"", "\"\"", "[1]" };
 	run_sql("CREATE TABLE p (j JSON)");
@@ -454,7 +454,7 @@ Test(sql_values, in_every_form_of_storing)
 	}
 }
 
-Test(sql_values, arithmetic_and_named_types)
+Test(sql_values, arithmetic_and_named_types, QUICK)
 {
 	static const example examples[] = {
 		{ "UPDATE p SET v = d + :payload.a", "\"0.01\"", "12345678901234567890.11" },
@@ -497,7 +497,7 @@ Test(sql_values, arithmetic_and_named_types)
 
 /* --- times ------------------------------------------------------------------------------------ */
 
-Test(sql_values, times_as_programs_write_them)
+Test(sql_values, times_as_programs_write_them, QUICK)
 {
 	static const char *const same[] = { "2026-05-06T07:08:09.000Z", "2026-05-06T07:08:09+00:00",
 		"2026-05-06T15:08:09+08:00", "2026-05-05T21:38:09-09:30", "2026-05-06T07:08:09.000+0000",
@@ -552,7 +552,7 @@ Test(sql_values, follows_an_alter_table)
 	relmq__handler_close(h);
 }
 
-Test(sql_values, needs_no_right_to_read)
+Test(sql_values, needs_no_right_to_read, QUICK)
 {
 	char sql[300], password[] = "Only-w1rites";
 	static relmq__mysql_settings admin, writer; /* the session outlives this function */

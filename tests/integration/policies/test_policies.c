@@ -58,7 +58,7 @@ static void open_with_plain_work_queue(void)
 
 /* Only one policy applies to a queue, so another policy with a higher priority hides relmq's. Its keys delete queues
  * with their messages, and send dead letters round until the broker drops them. */
-Test(policies, another_policy_hides_relmqs)
+Test(policies, another_policy_hides_relmqs, QUICK)
 {
 	open_with_plain_work_queue();
 	script_does("apply.sh", "--nodes 1 %s", e.queue);
@@ -162,7 +162,7 @@ static void wait_for_the_work_queue(void)
 	put(&e, tier(&e, "200ms"), &(note){ .id = "late" }, 1);
 	EVENTUALLY(10000, env_ready(&e, tier(&e, "200ms")) == 0);
 	env_declare(&e, e.queue, NULL);
-	relmq__msg *msg = queue_wait(&e, e.queue, 20000);
+	relmq__msg *msg = queue_wait(&e, e.queue, SOON_MS);
 	cr_assert(bytes_are(msg->props.message_id, "late"));
 	relmq__msg_free(msg);
 }
@@ -202,12 +202,12 @@ static void refuses_when_full(void)
 		put_numbered(&e, e.queue, n, 1, 1, NULL);
 	outbox_fill(&e, e.queue, STUFFED, ROWS - STUFFED, ROWS);
 	proc relay = relay_start(&e, NULL);
-	EVENTUALLY(15000, proc_said(&relay, "its rows wait and are charged nothing"));
+	EVENTUALLY(SOON_MS, proc_said(&relay, "its rows wait and are charged nothing"));
 	cr_assert_gt(outbox_rows(&e), 0);
 	for (int64_t end = now_ms() + (int64_t) 30000 * RELMQ_TEST_SLOWER; got.count < ROWS && now_ms() < end;
 	     pause_ms(10))
 		queue_sip(&e, e.queue, &got);
-	cr_assert_eq(proc_stop(&relay, 15000), 0);
+	cr_assert_eq(proc_stop(&relay, SOON_MS), 0);
 	arrived_check(&got, 0, ROWS, 1, 1);
 	arrived_free(&got);
 }

@@ -9,8 +9,6 @@
 #include "support/env/testscript.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 static env e;
 static const setup one_tier = { .tiers = "\"200ms\"", .queue = "\"max_attempts\":2", .logs_each = true };
 static char passwords[300]; /* a folder */

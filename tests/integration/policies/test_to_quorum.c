@@ -13,7 +13,7 @@
 #include "support/env/testscript.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 30000, KEYS = 20, RUNS_MAX = 12, KILLED = 128 + 9 };
+enum { KEYS = 20, RUNS_MAX = 12, KILLED = 128 + 9 };
 
 static env e;
 static char through[700];

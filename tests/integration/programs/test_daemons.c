@@ -5,7 +5,7 @@
 #include "support/consumer/testconsumer.h"
 #include "support/outbox/testoutbox.h"
 
-enum { DAEMONS = 3, SOON_MS = 20000 };
+enum { DAEMONS = 3 };
 
 static env e;
 static proc daemons[DAEMONS];
@@ -40,7 +40,7 @@ static void all_answer_sighup(const char *text)
 	}
 }
 
-Test(daemons, sighup_ends_none_of_them)
+Test(daemons, sighup_ends_none_of_them, QUICK)
 {
 	daemons[0] = relay_start(&e, NULL);
 	daemons[1] = consumer_start(&e, NULL);

@@ -3,7 +3,7 @@
 import json
 import re
 
-from tests.rig import ENV, Case, literal, stack
+from tests.rig import ENV, Case, literal, quick, stack
 from tests.support import manual
 
 OWN_DATABASE = "docs/guides/PRODUCTION.md", "Give relmq its own database"
@@ -73,6 +73,7 @@ class Databases(Case):
     def until_shipped(self, number):
         self.until_sql(f"SELECT placed_at FROM {self.shop}.shipments WHERE order_id = {number}", "2026-03-01 10:00:00")
 
+    @quick
     def test_one_transaction_spans_both_databases(self):
         self.order(1, end="ROLLBACK")
         self.order(2)

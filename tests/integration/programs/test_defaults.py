@@ -5,7 +5,7 @@ import unittest
 from pathlib import Path
 
 from tests.integration.publisher import test_doorbell as doorbell
-from tests.rig import ENV, Case
+from tests.rig import ENV, Case, quick
 
 HANDLER = {"kind": "sql", "statements": ["INSERT INTO effects (n) VALUES (:payload.n)"]}
 QUEUES = {"queues": [{"queue": "orders", "tiers": ["100ms"], "max_attempts": 1000, "handler": HANDLER}]}
@@ -26,6 +26,7 @@ class Messages(Case):
         for release in "0.4", "0.5":
             self.assertNotIn("defaults", self.call("relmq", "setup", config={"defaults": release}))
 
+    @quick
     def test_a_queue_without_further_keys_writes_no_null_and_keeps_its_order(self):
         self.sql("CREATE TABLE allowed (n INT PRIMARY KEY); INSERT INTO allowed VALUES (2), (3);"
                  "CREATE TABLE effects (id SERIAL PRIMARY KEY, n INT, FOREIGN KEY (n) REFERENCES allowed (n))")

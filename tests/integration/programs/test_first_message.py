@@ -1,11 +1,12 @@
 """A row of the outbox becomes an effect. CONTRIBUTING.md shows this file as its example."""
 
-from tests.rig import Case
+from tests.rig import Case, quick
 
 HANDLER = {"kind": "sql", "statements": ["INSERT INTO effects (n) VALUES (:payload.n)"]}
 
 
 class FirstMessage(Case):
+    @quick
     def test_a_row_takes_effect_despite_a_kill(self):
         self.sql("CREATE TABLE effects (id SERIAL PRIMARY KEY, n INT)")
         self.configure(consumer={"queues": [{"queue": "orders", "handler": HANDLER}]})

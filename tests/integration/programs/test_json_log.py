@@ -7,7 +7,7 @@ import socket
 from unittest.mock import patch
 
 from tests.integration.relayed import Relayed
-from tests.rig import ENV, SOON_S
+from tests.rig import ENV, SOON_S, quick
 
 TRACE = "0af7651916cd43dd8448eb211c80319c"
 PARENT = {"traceparent": f"00-{TRACE}-b7ad6b7169203331-01"}
@@ -77,6 +77,7 @@ class JsonLog(Relayed):
         self.assertTrue(any(line["message"].endswith(r'] a"\\xff\x1b?z') for line in lines), lines)
         self.assertIn("PLANTED", self.call("relmq", "trace", 'm"sql', config=config))
 
+    @quick
     def test_a_daemon_that_cannot_start_says_so_in_json(self):
         lines = self.lines(self.call("relmq-publisher", config=LOG | {"publisher": {"window": 0}}, status=2))
         self.assertRegex(lines[-1]["message"], "publisher.window: must be")

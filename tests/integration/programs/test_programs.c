@@ -8,7 +8,7 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000, FAILED = 1, NOWHERE = 1 /* a closed port */ };
+enum { FAILED = 1, NOWHERE = 1 /* a closed port */ };
 
 #define SECRET "not-the-password-7f3a"
 
@@ -66,7 +66,7 @@ static int times_in(const char *text, const char *what)
 
 /* --- servers that are not there --------------------------------------------------------------- */
 
-Test(programs, a_command_without_its_server_fails)
+Test(programs, a_command_without_its_server_fails, QUICK)
 {
 	char where[64];
 	e.settings.mysql.port = e.settings.rabbitmq.port = NOWHERE;

@@ -43,7 +43,7 @@ static void write_config(const char *text)
 
 /* --- options ------------------------------------------------------------------------------ */
 
-Test(options, version_help_and_check_config)
+Test(options, version_help_and_check_config, QUICK)
 {
 	char *version[] = { (char *) "--version", NULL };
 	char *help[] = { (char *) "--help", NULL };

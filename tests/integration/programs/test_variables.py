@@ -8,7 +8,7 @@ from unittest import mock
 from urllib.parse import quote
 
 from tests.integration.relayed import Relayed
-from tests.rig import ALL_RIGHTS, BUILD, ENV, SOON_S, manage
+from tests.rig import ALL_RIGHTS, BUILD, ENV, SOON_S, manage, quick
 
 PASSWORD = "s3cr@t/%&#?: +é"
 HANDLER = """while read -r line; do env >"$0"; echo "$line" | jq -c '{id, verdict: "done"}'; done"""
@@ -46,6 +46,7 @@ class Variables(Relayed):
         self.addCleanup(self.stop, process)
         return process
 
+    @quick
     def test_a_message_travels_and_its_handler_inherits_no_secret(self):
         seen = self.folder / "environment"
         queues = [{"queue": "orders", "handler": {"kind": "exec", "command": ["sh", "-c", HANDLER, str(seen)]}}]

@@ -14,5 +14,5 @@ relmq_python_test(integration.databases test_databases SERVERS)
 relmq_python_test(integration.variables test_variables test_json_log SERVERS)
 find_program(RELMQ_MICROMAMBA micromamba)
 if(RELMQ_MICROMAMBA) # it gets the MySQL that has Group Replication
-  relmq_python_test(integration.group test_group SERVERS TIMEOUT 900 LABELS slow)
+  relmq_python_test(integration.group test_group SERVERS TIMEOUT 900)
 endif()

@@ -12,7 +12,7 @@ from pathlib import Path
 import pymysql
 
 from tests.integration.programs.stalls.shop import Shop
-from tests.rig import BUILD, ENV, SLOWER, SOON_S, SOURCE, Database, run
+from tests.rig import BUILD, ENV, SLOWER, SOON_S, SOURCE, Database, quick, run
 
 STACK = SOURCE / "tests/support/stack.sh"
 INSERT = "INSERT INTO message_outbox (routing_key, payload) VALUES ('orders', 'x')"
@@ -65,11 +65,12 @@ class OnTheStack(Relays):
 
     def setUp(self):
         super().setUp()
-        self.configure(publisher={"doorbell": True})
+        self.configure(publisher={"doorbell": True, "lease": "10s"})  # half a lease is its database time-out
 
     def test_without_the_rights_the_relay_polls(self):
         self.stop(self.polls_and_says(lack_of_library() or "GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.*"))
 
+    @quick
     def test_with_the_rights_the_log_decides(self):
         self.sql(RIGHTS.format(self.account()))
         reason = lack_of_library() or (None if self.number("SELECT @@log_bin") else "with log_bin")

@@ -2,7 +2,7 @@
 messages arrive in message_deferred."""
 
 from tests.integration.interceptor import after, cut, error, intercept
-from tests.rig import Case, manage
+from tests.rig import Case, manage, quick
 
 QUEUES = {"queues": [{"queue": "orders", "handler": {"kind": "sql", "statements": ["DO 1"]}}]}
 ABCD = list("abcd")
@@ -135,6 +135,7 @@ class Relay(Case):
         self.drain(self.relay())
         self.assertEqual(self.arrived(), ["a"])
 
+    @quick
     def test_a_relay_that_cannot_read_the_choice_of_the_broker_sends_nothing(self):
         self.write()
         self.proxy.at("FROM relmq_broker", error(1142, "42000"), times=1000)
@@ -190,6 +191,7 @@ class Relay(Case):
         self.drain(relay)
         self.assertEqual(self.arrived(), ["a"])
 
+    @quick
     def test_a_batch_marks_no_adopted_row_of_a_locked_key(self):
         self.adopt("('k', 'a'), ('other', 'b'), ('k', 'c')")
         application = self.session(autocommit=False)
@@ -204,6 +206,7 @@ class Relay(Case):
 
 
 class ChangeOver(Case):
+    @quick
     def test_a_relay_takes_no_shard_before_it_has_reached_rabbitmq_and_recorded_that(self):
         state = "SELECT broker FROM relmq_broker; SELECT COUNT(*) FROM outbox_lease WHERE owner <> ''"
         self.call("relmq", "setup", config={"broker": "none", "consumer": QUEUES})

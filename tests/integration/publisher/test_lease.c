@@ -31,7 +31,7 @@ static int64_t registered(const char *owner)
 	return env_number(&e, "SELECT COUNT(*) FROM outbox_relay WHERE owner = '%s'", owner);
 }
 
-Test(lease, a_claim_forgets_only_the_relays_that_are_long_gone)
+Test(lease, a_claim_forgets_only_the_relays_that_are_long_gone, QUICK)
 {
 	env_sql(&e,
 	    "INSERT INTO outbox_relay (owner, expires_at) VALUES ('live', NOW(6) + INTERVAL 1 MINUTE),"
@@ -44,7 +44,7 @@ Test(lease, a_claim_forgets_only_the_relays_that_are_long_gone)
 	cr_expect_eq(registered("long gone"), 0);
 }
 
-Test(lease, a_release_leaves_the_other_relays_alone)
+Test(lease, a_release_leaves_the_other_relays_alone, GATE)
 {
 	env_sql(&e, "INSERT INTO outbox_relay (owner, expires_at) VALUES ('live', NOW(6) + INTERVAL 1 MINUTE)");
 	env_sql(&e, "UPDATE outbox_lease SET owner = 'live', expires_at = NOW(6) + INTERVAL 1 MINUTE WHERE shard < 8");
@@ -74,7 +74,7 @@ static bool refusal_counts(void)
 	return settled == 1;
 }
 
-Test(lease, a_refusal_is_fenced_by_owner_and_by_epoch)
+Test(lease, a_refusal_is_fenced_by_owner_and_by_epoch, GATE)
 {
 	outbox_fill(&e, e.queue, 0, 1, 0);
 	tick();

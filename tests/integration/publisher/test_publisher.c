@@ -6,8 +6,6 @@
 
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 10000 };
-
 RELAY_SUITE(publisher, 60, STEADY_LEASE ",\"retry_delays\":[\"200ms\"]");
 
 static void expect_text(amqp_bytes_t bytes, const char *text)
@@ -15,7 +13,7 @@ static void expect_text(amqp_bytes_t bytes, const char *text)
 	cr_expect(bytes_are(bytes, text), "%.*s, not %s", (int) bytes.len, (char *) bytes.bytes, text);
 }
 
-Test(publisher, publishes_each_row_once_and_deletes_it)
+Test(publisher, publishes_each_row_once_and_deletes_it, QUICK)
 {
 	outbox_fill(&e, e.queue, 0, 500, 50);
 	relay = relay_start(&e, NULL);
@@ -95,7 +93,7 @@ Test(publisher, publishes_to_an_exchange)
 	relmq__msg_free(msg);
 }
 
-Test(publisher, keep_sent_marks_rows_and_never_sends_them_again)
+Test(publisher, keep_sent_marks_rows_and_never_sends_them_again, GATE)
 {
 	env_config(&e, "\"publisher\":{" STEADY_LEASE ",\"keep_sent\":true}");
 	outbox_fill(&e, e.queue, 0, 300, 30);
@@ -203,7 +201,7 @@ static int64_t kill_sessions_of_relay(void)
 	return killed;
 }
 
-Test(publisher, a_session_that_was_killed_while_idle_costs_nothing)
+Test(publisher, a_session_that_was_killed_while_idle_costs_nothing, QUICK)
 {
 	relay = relay_start(&e, NULL);
 	pass_by("first");

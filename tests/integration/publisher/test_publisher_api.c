@@ -8,9 +8,8 @@
 
 #include <relmq/publisher.h>
 
+#include "support/fakes/fakebroker.h"
 #include "support/outbox/testoutbox.h"
-
-enum { SOON_MS = 20000 };
 
 static env e;
 static arrived got;
@@ -74,8 +73,9 @@ static relmq_publisher_stats stats(void)
 	return s;
 }
 
-Test(publisher_api, run_stats_and_stop_from_another_thread)
+Test(publisher_api, run_stats_and_stop_from_another_thread, QUICK)
 {
+	cr_assert_eq(setenv("RELMQ_FAIL", FAKE_NEVER_LATE, 1), 0);
 	open_with("{\"publisher\":{" STEADY_LEASE ",\"retry_delays\":[\"1h\"]}}");
 	cr_expect_eq(stats().oldest_ready_age_us, -1, "before it runs");
 	outbox_fill(&e, e.queue, 0, 1000, 10);
@@ -189,7 +189,7 @@ static relmq_code open_code(relmq_publisher_opts o, relmq_error *err)
 	return code;
 }
 
-Test(publisher_api, bad_options)
+Test(publisher_api, bad_options, QUICK)
 {
 	relmq_error err;
 	relmq_publisher_opts o = RELMQ_PUBLISHER_OPTS_INIT;
@@ -216,7 +216,7 @@ Test(publisher_api, bad_options)
 }
 
 /* A schema that is not there ends run() at once. */
-Test(publisher_api, a_missing_schema_is_fatal)
+Test(publisher_api, a_missing_schema_is_fatal, QUICK)
 {
 	open_with(NULL);
 	env_sql(&e, "DROP TABLE relmq_schema");

@@ -9,7 +9,7 @@
 #include "support/consumer/testhold.h"
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 15000, LOAD_MS = 40000, KILLED = 128 + SIGKILL, SECOND_SIGNAL = 3 };
+enum { LOAD_MS = 40000, KILLED = 128 + SIGKILL, SECOND_SIGNAL = 3 };
 
 RELAY_SUITE(crash, 120, "\"lease\":\"1s\",\"retry_delays\":[\"100ms\"]");
 
@@ -30,8 +30,9 @@ static void run_to_the_end(void)
 
 /* --- kill -9 between two lines -------------------------------------------------------------- */
 
-Test(crash, between_ack_and_delete_the_row_goes_again_under_its_id)
+Test(crash, between_ack_and_delete_the_row_goes_again_under_its_id, QUICK)
 {
+	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	outbox_fill(&e, e.queue, 0, 1, 1);
 	die_at("publisher.acked=kill");
 	cr_assert_eq(outbox_rows(&e), 1);
@@ -41,8 +42,9 @@ Test(crash, between_ack_and_delete_the_row_goes_again_under_its_id)
 	arrived_check(&got, 0, 1, 2, 2);
 }
 
-Test(crash, after_the_delete_nothing_goes_again)
+Test(crash, after_the_delete_nothing_goes_again, QUICK)
 {
+	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	outbox_fill(&e, e.queue, 0, 1, 1);
 	die_at("publisher.settled=kill");
 	cr_assert_eq(outbox_rows(&e), 0);
@@ -73,9 +75,10 @@ static const char *const fail_points[] = {
 	"publisher.settled=kill@3",
 };
 
-Test(crash, wherever_it_dies_nothing_is_lost_and_keys_keep_their_order)
+Test(crash, wherever_it_dies_nothing_is_lost_and_keys_keep_their_order, QUICK)
 {
 	const int points = (int) (sizeof(fail_points) / sizeof(fail_points[0]));
+	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	for (int i = 0; i < points; i++) {
 		outbox_fill(&e, e.queue, i * 400, 400, 200);
 		die_at(fail_points[i]);

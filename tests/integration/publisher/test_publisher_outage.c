@@ -10,7 +10,7 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testrelay.h"
 
-enum { LOAD_MS = 60000, SOON_MS = 15000, SURVIVORS = 100 };
+enum { LOAD_MS = 60000, SURVIVORS = 100 };
 
 RELAY_SUITE(outage, 300, "\"lease\":\"2s\"");
 
@@ -167,7 +167,7 @@ Test(outage, the_database_is_restarted_and_killed)
 }
 
 /* Confirmed rows that cannot be deleted: an outage too, and no reason to send them again. */
-Test(outage, a_right_that_is_missing_stops_the_relay_and_repeats_nothing)
+Test(outage, a_right_that_is_missing_stops_the_relay_and_repeats_nothing, GATE)
 {
 	char sql[512];
 	char user[128];
@@ -201,7 +201,7 @@ Test(outage, a_right_that_is_missing_stops_the_relay_and_repeats_nothing)
 }
 
 /* The server runs a DELETE or renews a lease, but its answer is lost. The relay sends nothing again. */
-Test(outage, answers_of_the_database_that_are_lost)
+Test(outage, answers_of_the_database_that_are_lost, GATE)
 {
 	enum { ROWS = 6000, CUTS = 12 };
 	gate door;

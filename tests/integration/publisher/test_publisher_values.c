@@ -13,7 +13,7 @@
 #define EMOJI "\xf0\x9f\x98\x80"
 #define GREEK "\xce\xb1\xce\xb2"
 
-enum { SOON_MS = 15000, FRAME_BODY = 131064 }; /* bytes of a body in one frame of 128 KiB */
+enum { FRAME_BODY = 131064 }; /* bytes of a body in one frame of 128 KiB */
 
 static relmq_error err;
 
@@ -65,11 +65,12 @@ static char *random_bytes(size_t n)
 	return bytes;
 }
 
-Test(values, bodies_of_any_bytes_and_any_length)
+Test(values, bodies_of_any_bytes_and_any_length, QUICK)
 {
 	static const size_t lengths[] = { 0, 1, 16384, 16385, FRAME_BODY - 1, FRAME_BODY, FRAME_BODY + 1,
 		2 * FRAME_BODY, 2 * FRAME_BODY + 1, 1 << 20 };
 	static const char nuls[] = "\0\1\0\xff\0";
+	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	relay = relay_start(&e, NULL);
 	write_body("nuls", nuls, sizeof(nuls));
 	expect_body("nuls", nuls, sizeof(nuls));

@@ -5,7 +5,7 @@ import re
 import shlex
 
 from tests.integration.admin.serve.test_http import login
-from tests.rig import Case, manage
+from tests.rig import Case, manage, quick
 
 HANDLER = {"kind": "sql", "statements": ["INSERT INTO paid (n) VALUES (:payload.n)"]}
 BILLING = {"queue": "billing", "bindings": [{"exchange": "shop", "routing_key": "order.paid"}], "handler": HANDLER}
@@ -145,6 +145,7 @@ class WithRabbitMQ(Case):
         self.start("relmq-publisher")
         self.until_sql(STATES, "invoices 2 1\norder.paid 2 1")
 
+    @quick
     def test_a_redirection_says_that_its_rows_would_be_dropped(self):
         self.unroutable("drop")
         self.write("order.paid", exchange="shpo", customers=1)
@@ -237,6 +238,7 @@ class WithoutBroker(WithRabbitMQ):
         self.without_broker()
         super().prepare()
 
+    @quick
     def test_an_exchange_without_bindings_exists_if_the_key_names_it(self):
         self.configure(publisher={"unroutable": {"events": [{"exchange": "audit", "then": "drop"}]}})
         self.write("seen", exchange="audit")

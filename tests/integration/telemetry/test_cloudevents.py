@@ -3,7 +3,7 @@
 import base64
 import json
 
-from tests.rig import manage
+from tests.rig import manage, quick
 
 from .watching import Watched
 
@@ -35,11 +35,13 @@ class CloudEvents(Events):
         self.assertEqual(len(dict(pairs[-1])), len(pairs[-1]))
         return dict(pairs[-1])
 
+    @quick
     def test_without_the_key_no_attribute_is_sent(self):
         self.consume(source="")
         self.send("a", {"ce-type": "t"}, self.saga)
         self.assertEqual(self.attributes(1), {})
 
+    @quick
     def test_a_message_becomes_an_event(self):
         self.consume()
         self.sql("SET time_zone = '+00:00'; INSERT INTO message_outbox (msg_id, business_key, routing_key, payload,"

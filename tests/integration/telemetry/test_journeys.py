@@ -4,7 +4,7 @@ import json
 import time
 
 from tests.integration.saga.coordinator.sagas import step
-from tests.rig import SOURCE, literal
+from tests.rig import SOURCE, literal, quick
 
 from .watching import ROOT, Watched
 
@@ -90,6 +90,7 @@ class Journeys(Watched):
         self.assertLess(undo.start, undo.end)
         self.assertEqual({span.resource["service.name"] for span in spans}, {"shop"})
 
+    @quick
     def test_a_step_ends_by_its_time_out_with_another_coordinator(self):
         steps = [step("nobody", undo="", optional=True)]
         config = self.declare(sagas=[{"name": "slow", "queue": "slow.saga", "steps": steps}])
@@ -141,6 +142,7 @@ class Journeys(Watched):
         self.assertEqual({span.attributes["messaging.destination.name"] for span in spans if span.kind == 5},
                          {"shared"})
 
+    @quick
     def test_a_refused_publish_is_an_error(self):
         self.daemon({"publisher": {"max_message_bytes": 1024}}, "relmq-publisher")
         self.send_many("nowhere", [""])

@@ -2,4 +2,3 @@
 foreach(name journeys exporter cloudevents)
   relmq_python_test(integration.telemetry_${name} test_${name} SERVERS TIMEOUT 900)
 endforeach()
-relmq_label(slow integration.telemetry_exporter) # starts some twenty relays

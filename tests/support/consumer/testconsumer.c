@@ -10,7 +10,7 @@
 
 #include "mq/sender.h"
 
-enum { START_MS = 15000, STOP_MS = 15000, CONFIRM_MS = 20000, DLX_ARGS = 16 };
+enum { DLX_ARGS = 16 };
 
 static const char *given(const char *text, const char *otherwise)
 {
@@ -90,9 +90,9 @@ void consumer_consumes(proc *p)
 {
 	static const char line[] = "receiver: consuming ";
 	int64_t since_ms = now_ms();
-	while (!proc_said(p, line) && now_ms() < since_ms + (int64_t) START_MS * RELMQ_TEST_SLOWER)
+	while (!proc_said(p, line) && now_ms() < since_ms + (int64_t) SOON_MS * RELMQ_TEST_SLOWER)
 		pause_in_wait(since_ms);
-	cr_assert(proc_said(p, line), "the consumer did not begin within %d ms, and %s; its log:\n%s", START_MS,
+	cr_assert(proc_said(p, line), "the consumer did not begin within %d ms, and %s; its log:\n%s", SOON_MS,
 	    proc_running(p) ? "is running" : "has ended", proc_log(p));
 }
 
@@ -115,7 +115,7 @@ int64_t consumer_total(const proc *p, const char *what)
 
 void consumer_stop(proc *p)
 {
-	int status = proc_stop(p, STOP_MS);
+	int status = proc_stop(p, SOON_MS);
 	char *log = proc_log(p);
 	cr_assert_eq(status, 0, "exit status %d; its log:\n%s", status, log);
 	free(log);
@@ -125,7 +125,7 @@ void only_copies_are_left(env *e, const char *delay)
 {
 	proc p = consumer_start(e, NULL);
 	consumer_consumes(&p);
-	EVENTUALLY(CONFIRM_MS, env_ready(e, tier(e, delay)) == 0 && env_ready(e, e->queue) == 0);
+	EVENTUALLY(SOON_MS, env_ready(e, tier(e, delay)) == 0 && env_ready(e, e->queue) == 0);
 	consumer_stop(&p);
 	cr_expect_eq(consumer_total(&p, "parked"), 0);
 	cr_expect_eq(consumer_total(&p, "retried"), 0);
@@ -203,7 +203,7 @@ static void send_all(env *e, letter *letters, size_t count)
 	post p = { 0 };
 	p.sender.max_count = 500;
 	p.sender.max_bytes = 8 << 20;
-	p.sender.confirm_timeout_ms = CONFIRM_MS;
+	p.sender.confirm_timeout_ms = SOON_MS;
 	p.sender.outcome = on_outcome;
 	p.sender.arg = &p;
 	p.sender.subject = "test";
@@ -256,7 +256,7 @@ void put_expiring(env *e, const char *id)
 	cr_assert_eq(amqp_basic_publish(e->mq.state, RELMQ__CHANNEL, amqp_empty_bytes, amqp_cstring_bytes(e->queue), 0,
 	                 0, &props, amqp_cstring_bytes(id)),
 	    AMQP_STATUS_OK);
-	EVENTUALLY(START_MS, env_ready(e, parked(e)) > before);
+	EVENTUALLY(SOON_MS, env_ready(e, parked(e)) > before);
 }
 
 static char *name_space(void)

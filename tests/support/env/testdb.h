@@ -4,6 +4,7 @@
 #define RELMQ_TEST_DB_H
 
 #include "db/session.h"
+#include "support/tiers.h"
 
 enum { LOCK_WAIT_S = 5 };
 

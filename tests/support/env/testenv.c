@@ -16,7 +16,7 @@
 #include "mq/topology.h"
 #include "schema/migrate.h"
 
-enum { LOCK_WAIT_S = 10, CONFIRM_MS = 10000, ANSWER_MS = 15000, LEADER_WAIT_MS = 250 };
+enum { LOCK_WAIT_S = 10, LEADER_WAIT_MS = 250 };
 
 int64_t now_ms(void)
 {
@@ -275,7 +275,7 @@ void env_reopen_mq(env *e)
 	int64_t heartbeat_ms = r->heartbeat_ms, connect_timeout_ms = r->connect_timeout_ms;
 	relmq__conn_close(&e->mq, false);
 	r->heartbeat_ms = 0;
-	r->connect_timeout_ms = ANSWER_MS;
+	r->connect_timeout_ms = SOON_MS;
 	cr_assert_eq(relmq__conn_open(&e->mq, r, "test", &err), RELMQ_OK, "%s", err.text);
 	r->heartbeat_ms = heartbeat_ms;
 	r->connect_timeout_ms = connect_timeout_ms;
@@ -329,7 +329,7 @@ static bool leader_counts(relmq__conn *mq, const char *queue, int64_t *ready)
 int64_t queue_ready(relmq__conn *mq, const char *queue)
 {
 	int64_t ready;
-	EVENTUALLY(ANSWER_MS, leader_counts(mq, queue, &ready));
+	EVENTUALLY(SOON_MS, leader_counts(mq, queue, &ready));
 	return ready;
 }
 
@@ -365,7 +365,7 @@ void env_publish(env *e, const char *queue, const char *id, const char *key, con
 	amqp_table_entry_t header = { amqp_cstring_bytes("x-relmq-key"), text_value(key != NULL ? key : "") };
 	relmq__sender sender = { .max_count = 1,
 		.max_bytes = 1,
-		.confirm_timeout_ms = CONFIRM_MS,
+		.confirm_timeout_ms = SOON_MS,
 		.outcome = on_outcome,
 		.arg = &one,
 		.subject = "test" };
@@ -382,7 +382,7 @@ void env_publish(env *e, const char *queue, const char *id, const char *key, con
 	cr_assert(relmq__sender_init(&sender));
 	cr_assert_eq(relmq__sender_open(&sender, &e->settings.rabbitmq, "test", &err), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(relmq__sender_publish(&sender, &one.item, &err), RELMQ_OK, "%s", err.text);
-	EVENTUALLY(CONFIRM_MS, one.settled || relmq__sender_pump(&sender, &err) != RELMQ_OK || one.settled);
+	EVENTUALLY(SOON_MS, one.settled || relmq__sender_pump(&sender, &err) != RELMQ_OK || one.settled);
 	cr_assert_eq(one.outcome, RELMQ__CONFIRMED, "publish to %s: %s", queue, one.item.reason);
 	relmq__sender_close(&sender);
 	relmq__sender_free(&sender);
@@ -393,7 +393,7 @@ static amqp_frame_t await_frame(env *e, uint8_t type)
 {
 	amqp_frame_t frame;
 	do {
-		struct timeval wait = { .tv_sec = ANSWER_MS / 1000 };
+		struct timeval wait = { .tv_sec = SOON_MS / 1000 };
 		cr_assert_eq(amqp_simple_wait_frame_noblock(e->mq.state, &frame, &wait), AMQP_STATUS_OK);
 	} while (frame.frame_type != type);
 	return frame;

@@ -16,6 +16,7 @@
 #include "mq/connection.h"
 #include "mq/message.h"
 #include "settings/settings.h"
+#include "support/tiers.h"
 
 typedef struct env {
 	char name[64];            /* unique: the database, and the prefix of queues */

@@ -13,7 +13,7 @@
 
 #include "support/env/testenv.h"
 
-enum { ARGS_MAX = 24, STACK_MS = 120000, STOP_MS = 30000 };
+enum { ARGS_MAX = 24, STACK_MS = 120000 };
 
 static struct {
 	proc *all;
@@ -94,7 +94,7 @@ void proc_signal(const proc *p, int signal)
 	cr_assert_gt(p->pid, 0);
 	(void) kill(p->pid, signal);
 	if (signal == SIGSTOP)
-		EVENTUALLY(STOP_MS, has_stopped_or_ended(p));
+		EVENTUALLY(SOON_MS, has_stopped_or_ended(p));
 }
 
 bool proc_running(proc *p)
@@ -124,7 +124,7 @@ void proc_kill(proc *p)
 {
 	if (p->pid != 0)
 		(void) kill(p->pid, SIGKILL);
-	(void) proc_wait(p, 10000);
+	(void) proc_wait(p, SOON_MS);
 }
 
 int proc_stop(proc *p, int64_t ms)

@@ -6,6 +6,7 @@
 #include "consumer/delivery/delivery.h"
 #include "consumer/queue/handler.h"
 #include "support/fakes/fakeweb.h"
+#include "support/tiers.h"
 
 enum { PATIENT_MS = 15000 * RELMQ_TEST_SLOWER, MIB = 1 << 20 };
 

@@ -107,6 +107,7 @@ stop() { # NAME [SECONDS]
 	recover_pid "$name" || true
 	if pid=$(pid_of "$name"); then
 		kill -TERM "$pid" 2>/dev/null || true
+		kill -CONT "$pid" 2>/dev/null || true # a killed test may have left the server frozen
 		poll "$grace" gone "$name" || say "$name (pid $pid) ignored SIGTERM for $grace s: killing it"
 	fi
 	destroy "$name"

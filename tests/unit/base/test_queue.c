@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "base/queue.h"
+#include "support/tiers.h"
 
 static bool readable(relmq__queue *q)
 {
@@ -103,7 +104,7 @@ Test(queue, two_threads_lose_nothing_and_never_oversleep, .timeout = 50)
 	cr_assert_eq(pthread_create(&writer, NULL, push_numbers, q), 0);
 	while (next <= MANY) {
 		struct pollfd p = { .fd = relmq__queue_fd(q), .events = POLLIN };
-		cr_assert_eq(poll(&p, 1, 10000), 1, "no wake-up for item %zu", (size_t) next);
+		cr_assert_eq(poll(&p, 1, SOON_MS), 1, "no wake-up for item %zu", (size_t) next);
 		relmq__queue_clear_wake(q);
 		size_t n = relmq__queue_pop_many(q, out, next % 7 + 1);
 		for (size_t i = 0; i < n; i++, next++)

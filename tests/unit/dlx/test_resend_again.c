@@ -8,8 +8,7 @@
 #include "base/clock.h"
 #include "dlx/parking/resend.h"
 #include "support/fakes/fakebroker.h"
-
-enum { SOON_MS = 10000 * RELMQ_TEST_SLOWER };
+#include "support/tiers.h"
 
 static fake broker;
 static relmq__rabbitmq_settings settings;

@@ -97,7 +97,7 @@ static bool say_answer(web_caller *c, const web_request *r, const void *arg)
 	return false;
 }
 
-Test(http, the_status_is_the_verdict)
+Test(http, the_status_is_the_verdict, SLOW)
 {
 	start(say_answer, NULL);
 	for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++) {
@@ -280,7 +280,7 @@ Test(http, retry_after_as_services_write_it)
 	cr_expect_eq(relmq__http_retry_after_ms(text) / 100000, 1);
 }
 
-Test(http, the_queue_is_paused_until_the_time_of_retry_after)
+Test(http, the_queue_is_paused_until_the_time_of_retry_after, SLOW)
 {
 	static char header[] = "Retry-After: 2\r\n";
 	relmq_delivery *ds[3];

@@ -70,7 +70,7 @@ Test(http, a_server_that_was_started_anew_meanwhile)
 	cr_expect_eq(paused_until_ms, 0);
 }
 
-Test(http, a_server_that_is_away_costs_no_attempt)
+Test(http, a_server_that_is_away_costs_no_attempt, SLOW)
 {
 	relmq_delivery *ds[3];
 	start(be_fine, NULL);
@@ -130,7 +130,7 @@ static bool be_slow(web_caller *c, const web_request *r, const void *arg)
 	return web_answer(c, 200, "", "");
 }
 
-Test(http, leases_are_kept_during_a_request)
+Test(http, leases_are_kept_during_a_request, SLOW)
 {
 	start(be_slow, NULL);
 	expect_all_done(1);

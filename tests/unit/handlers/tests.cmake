@@ -1,9 +1,9 @@
 relmq_unit_test(answer)
 relmq_unit_test(delivery_json)
 relmq_unit_test(handlers)
+relmq_test_support(fakeweb handlers/testhttp fakes/fakeweb)
 foreach(name http http_requests)
-  relmq_unit_test(${name} ${PROJECT_SOURCE_DIR}/tests/support/handlers/testhttp.c
-      ${PROJECT_SOURCE_DIR}/tests/support/fakes/fakeweb.c ${relmq_http_handler})
+  relmq_unit_test(${name} ${fakeweb} ${relmq_http_handler})
   target_link_libraries(test_${name} PRIVATE PkgConfig::relmq_curl)
 endforeach()
 relmq_unit_test(sql_template)

@@ -11,8 +11,9 @@
 #include "base/clock.h"
 #include "mq/sender.h"
 #include "support/fakes/fakebroker.h"
+#include "support/tiers.h"
 
-enum { ITEMS = 256, SOON_MS = 10000 * RELMQ_TEST_SLOWER, CHANNEL = 1 };
+enum { ITEMS = 256, CHANNEL = 1 };
 
 typedef struct sent {
 	relmq__item item; /* first: the callback gets it back */
@@ -46,13 +47,13 @@ static inline void start(void)
 		.user = (char *) "u",
 		.password = (char *) "p",
 		.port = f.port,
-		.connect_timeout_ms = 2000 * RELMQ_TEST_SLOWER,
-		.send_timeout_ms = 1000 * RELMQ_TEST_SLOWER,
+		.connect_timeout_ms = SOON_MS,
+		.send_timeout_ms = 2 * SOON_MS,
 		.heartbeat_ms = 10000,
 		.frame_max = 131072 };
 	s = (relmq__sender){ .max_count = ITEMS,
 		.max_bytes = SIZE_MAX,
-		.confirm_timeout_ms = SOON_MS,
+		.confirm_timeout_ms = 2 * SOON_MS,
 		.outcome = on_outcome,
 		.subject = "test" };
 	cr_assert(relmq__sender_init(&s));
@@ -66,6 +67,13 @@ static inline void start(void)
 		one->item.body = amqp_cstring_bytes(one->body);
 		one->item.props = &one->props;
 	}
+}
+
+/* For a slow case, which waits for a time-out. */
+static inline void shorten_timeouts(void)
+{
+	settings.connect_timeout_ms = 2000 * RELMQ_TEST_SLOWER;
+	settings.send_timeout_ms = 1000 * RELMQ_TEST_SLOWER;
 }
 
 static inline void stop(void)

@@ -113,8 +113,9 @@ Test(sender, a_new_channel_counts_from_one)
 }
 
 /* One missing confirm ends the connection, but the later items are confirmed before that. */
-Test(sender, a_swallowed_confirm_is_overdue)
+Test(sender, a_swallowed_confirm_is_overdue, SLOW)
 {
+	shorten_timeouts();
 	s.confirm_timeout_ms = 2000 * RELMQ_TEST_SLOWER;
 	open_sender();
 	(void) publish(0, 1);
@@ -202,8 +203,9 @@ static void broken_return(const fake_publish *p, int parts, instead what)
 
 /* Above all: an ack behind the piece of a return confirms nothing, whichever message the
  * return was for. */
-Test(sender, a_return_without_its_content_loses_the_connection)
+Test(sender, a_return_without_its_content_loses_the_connection, SLOW)
 {
+	shorten_timeouts();
 	s.confirm_timeout_ms = 1000;
 	for (int parts = 0; parts <= 2; parts++) {
 		for (instead what = STALL; what <= CONNECTION_CLOSE; what++) {
@@ -368,8 +370,9 @@ Test(sender, internal_errors_without_end_are_laid_to_the_isolated_message)
 }
 
 /* Two closes in one packet: the second answers the opening of the next channel. */
-Test(sender, a_connection_closes_while_a_channel_is_opened)
+Test(sender, a_connection_closes_while_a_channel_is_opened, SLOW)
 {
+	shorten_timeouts();
 	open_sender();
 	(void) publish(0, 1);
 	fake_silent_from(&f, FAKE_CHANNEL_OPEN_OK);

@@ -85,8 +85,9 @@ static const nonsense nonsenses[] = {
 };
 
 /* The connection ends at once or when the confirm is overdue, and no item is confirmed. */
-Test(sender, nonsense_loses_the_connection_and_settles_nothing)
+Test(sender, nonsense_loses_the_connection_and_settles_nothing, SLOW)
 {
+	shorten_timeouts();
 	s.confirm_timeout_ms = 1000;
 	for (size_t i = 0; i < sizeof(nonsenses) / sizeof(nonsenses[0]); i++) {
 		open_sender();
@@ -112,8 +113,9 @@ Test(sender, content_that_was_not_announced_is_ignored)
 	expect(0, 2, RELMQ__CONFIRMED);
 }
 
-Test(sender, more_body_than_announced_loses_the_connection)
+Test(sender, more_body_than_announced_loses_the_connection, SLOW)
 {
+	shorten_timeouts();
 	open_sender();
 	const fake_publish *p = publish(0, 1);
 	(void) fake_return_bare(&f, p, 312, "NO_ROUTE");
@@ -124,8 +126,9 @@ Test(sender, more_body_than_announced_loses_the_connection)
 }
 
 /* The class "connection" has no properties, so the sender must not read them as a message's. */
-Test(sender, properties_of_another_class_lose_the_connection)
+Test(sender, properties_of_another_class_lose_the_connection, SLOW)
 {
+	shorten_timeouts();
 	static const char header[] = "\0\12\0\0\0\0\0\0\0\0\0\0\0\0";
 	open_sender();
 	const fake_publish *p = publish(0, 1);
@@ -181,8 +184,9 @@ Test(sender, frames_are_never_smaller_than_the_least)
 }
 
 /* A body that ends with its frame is sent at once, and not by the kernel's timer. */
-Test(sender, a_body_of_whole_frames_is_not_held_back)
+Test(sender, a_body_of_whole_frames_is_not_held_back, SLOW)
 {
+	shorten_timeouts();
 	size_t part = 8192 - 8; /* a packet or less: acknowledgements of others push the rest */
 	char *body = calloc(1, part);
 	int64_t best_ms = INT64_MAX;

@@ -8,8 +8,9 @@ TestSuite(sender, .init = start, .fini = stop, .timeout = 60);
 
 /* --- waits ------------------------------------------------------------------------------------ */
 
-Test(sender, a_handshake_may_stop_anywhere)
+Test(sender, a_handshake_may_stop_anywhere, SLOW)
 {
+	shorten_timeouts();
 	relmq_error err;
 	const int64_t usual_ms = settings.connect_timeout_ms;
 	settings.connect_timeout_ms = 300 * RELMQ_TEST_SLOWER;
@@ -28,8 +29,9 @@ Test(sender, a_handshake_may_stop_anywhere)
 }
 
 /* Heartbeats do not make the wait longer. */
-Test(sender, a_broker_that_only_beats_is_no_broker)
+Test(sender, a_broker_that_only_beats_is_no_broker, SLOW)
 {
+	shorten_timeouts();
 	relmq_error err;
 	settings.connect_timeout_ms = 1500;
 	settings.send_timeout_ms = 60000;
@@ -41,8 +43,9 @@ Test(sender, a_broker_that_only_beats_is_no_broker)
 	}
 }
 
-Test(sender, a_close_without_answer_is_bounded)
+Test(sender, a_close_without_answer_is_bounded, SLOW)
 {
+	shorten_timeouts();
 	open_sender();
 	fake_silent_from(&f, FAKE_CLOSE_OK);
 	int64_t begin_ms = relmq__now_ms();
@@ -62,8 +65,9 @@ static void publish_large(int item)
 }
 
 /* The broker is alive, as its heartbeats say, and reads nothing. */
-Test(sender, a_full_socket_is_bounded_by_send_timeout)
+Test(sender, a_full_socket_is_bounded_by_send_timeout, SLOW)
 {
+	shorten_timeouts();
 	s.has_breakers = true;
 	open_sender();
 	fake_stop_reading(&f);
@@ -126,8 +130,9 @@ Test(sender, a_message_that_breaks_each_connection_is_charged)
 }
 
 /* Nothing is in flight, so only the missing heartbeats show that the peer is dead. */
-Test(sender, a_peer_without_heartbeats_is_dead)
+Test(sender, a_peer_without_heartbeats_is_dead, SLOW)
 {
+	shorten_timeouts();
 	settings.heartbeat_ms = 1000;
 	open_sender();
 	(void) publish(0, 1);
@@ -139,8 +144,9 @@ Test(sender, a_peer_without_heartbeats_is_dead)
 }
 
 /* The sender sends heartbeats when idle and during an alarm. */
-Test(sender, heartbeats_are_sent)
+Test(sender, heartbeats_are_sent, SLOW)
 {
+	shorten_timeouts();
 	settings.heartbeat_ms = 1000;
 	open_sender();
 	PUMP_UNTIL(fake_heartbeats(&f) >= 2);
@@ -153,8 +159,9 @@ Test(sender, heartbeats_are_sent)
 }
 
 /* The owner learns which items were in flight, and gives the next item for their destinations little time. */
-Test(sender, an_item_isolated_after_a_silence_has_little_time)
+Test(sender, an_item_isolated_after_a_silence_has_little_time, SLOW)
 {
+	shorten_timeouts();
 	s.has_breakers = true;
 	s.confirm_timeout_ms = 300;
 	open_sender();
@@ -166,13 +173,14 @@ Test(sender, an_item_isolated_after_a_silence_has_little_time)
 	items[2].item.timeout_ms = 300;
 	(void) publish(2, 1);
 	cr_expect_not(relmq__sender_ready(&s));
-	cr_expect_leq(pump_until_lost(), SOON_MS / 2);
+	cr_expect_leq(pump_until_lost(), 5000 * RELMQ_TEST_SLOWER);
 	cr_expect(items[2].item.overdue && items[2].item.silent);
 }
 
 /* An alarm stops the confirm clock, and the publishing. */
-Test(sender, nothing_is_overdue_while_blocked)
+Test(sender, nothing_is_overdue_while_blocked, SLOW)
 {
+	shorten_timeouts();
 	s.confirm_timeout_ms = 1000;
 	open_sender();
 	(void) publish(0, 2);

@@ -7,8 +7,7 @@
 
 #include "base/clock.h"
 #include "mq/watchdog.h"
-
-enum { SOON_S = 20 };
+#include "support/tiers.h"
 
 #ifdef __SANITIZE_THREAD__
 __attribute__((visibility("default"))) const char *__tsan_default_options(void);
@@ -32,7 +31,7 @@ static int count_threads(void)
 static void watch_socket(relmq__watch *w)
 {
 	int ends[2];
-	struct timeval soon = { SOON_S, 0 };
+	struct timeval soon = { SOON_MS / 1000, 0 };
 	cr_assert_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
 	cr_assert_eq(setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &soon, sizeof(soon)), 0);
 	cr_assert(relmq__watch_add(w, ends[0]));
@@ -56,7 +55,7 @@ Test(watchdog, the_thread_ends_with_the_last_watch_and_comes_back)
 		relmq__watch_remove(&a);
 		cr_expect(bounds_a_call(&b));
 		relmq__watch_remove(&b);
-		int64_t end_ms = relmq__now_ms() + SOON_S * 1000; /* /proc lists a joined thread a little longer */
+		int64_t end_ms = relmq__now_ms() + SOON_MS; /* /proc lists a joined thread a little longer */
 		while (count_threads() >= with_thread && relmq__now_ms() < end_ms) {
 		}
 		cr_assert_lt(count_threads(), with_thread);

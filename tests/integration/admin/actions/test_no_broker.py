@@ -4,6 +4,7 @@ import re
 
 from tests.integration.dlx.parking import CONFIG
 from tests.integration.dlx.rows import NoBroker
+from tests.rig import quick
 from tests.support import manual
 
 from . import test_parked, test_rows
@@ -13,6 +14,7 @@ from .actions import Actions
 class Parked(test_parked.Cases, NoBroker, Actions):
     put = Actions.in_table
 
+    @quick
     def test_refused_messages_stay_parked(self):
         self.put("large", "small", body="@")
         self.sql("UPDATE message_parked SET payload = REPEAT('x', @@max_allowed_packet / 2) WHERE msg_id = 'large'")

@@ -3,7 +3,7 @@
 import socket
 
 from tests.integration.dlx.parking import CONFIG
-from tests.rig import KILLED
+from tests.rig import KILLED, quick
 
 from .actions import Actions
 
@@ -15,6 +15,7 @@ class Record(Actions):
     def drop(self, *words, **options):
         return self.dlx("drop", "--save", self.folder / f"{self.unique}-{len(words)}", *words, **options)
 
+    @quick
     def test_a_replay_is_in_the_record_and_in_the_trace_and_a_dry_run_is_not(self):
         self.in_queue("a", "b")
         self.dlx("replay", "a")

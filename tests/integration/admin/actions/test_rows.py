@@ -2,7 +2,7 @@
 
 from tests.integration.saga.coordinator import sagas
 from tests.integration.saga.coordinator.sagas import step
-from tests.rig import KILLED
+from tests.rig import KILLED, quick
 
 from .actions import Actions
 
@@ -15,6 +15,7 @@ class Rows(Actions):
                            f" VALUES ('{msg_id}', 'old', '', {status}, IF({status} = 2, NOW(), NULL));"
                            "SELECT LAST_INSERT_ID()")
 
+    @quick
     def test_a_retry_takes_only_the_rows_of_its_preview_and_only_once(self):
         self.write("a", 3)
         self.write("pending", 0)

@@ -6,7 +6,7 @@ import re
 import secrets
 import shlex
 
-from tests.rig import ENV
+from tests.rig import ENV, quick
 
 from .adopting import Q, Adopting
 
@@ -184,6 +184,7 @@ class Mapping(Adopting):
                 self.assertRegex(message["last_error"], f"^(?=the ).*{why}")
         self.assertIn(("rows-abandoned", "relmq.nowhere"), self.problems())
 
+    @quick
     def test_binary_ids_become_uuids_and_bytes_stay_bytes(self):
         self.sql("CREATE TABLE t (id BINARY(16) PRIMARY KEY, aggregateid BINARY(16), type VARCHAR(9), payload BLOB,"
                  " created_at DATETIME)")

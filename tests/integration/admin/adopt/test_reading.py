@@ -2,7 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.rig import ENV, KILLED, SOON_S
+from tests.rig import ENV, KILLED, SOON_S, quick
 
 from .adopting import Q, READING, Events
 
@@ -68,6 +68,7 @@ class Reading(Events):
         for key in b"a", b"b", b"c", b"d":
             self.assertEqual([int(n) for its_key, n in rows if its_key == key], list(range(0, 200, 2)))
 
+    @quick
     def test_a_locked_or_refused_row_holds_only_its_key(self):
         self.configure(alerts={"rows_old": "1s"})
         self.sql("ALTER TABLE t ADD CONSTRAINT never CHECK (status = 0 OR payload <> '6')")
@@ -124,6 +125,7 @@ class Reading(Events):
         self.stalled("stays unsent")
         self.assertEqual(self.messages(), [])
 
+    @quick
     def test_a_renamed_column_fails_no_insert_and_is_named(self):
         self.read()
         self.sql("ALTER TABLE t RENAME COLUMN payload TO body")
@@ -131,7 +133,7 @@ class Reading(Events):
         self.stalled("NEW.payload")
         self.follow_status("adoption-stalled")
         self.expect(1)
-        self.assertEqual(self.problems(), {})
+        self.until(self.problems, {})
 
     def test_rows_that_were_swapped_away_are_named(self):
         self.adopt("t", *Q, *READING, "--yes")

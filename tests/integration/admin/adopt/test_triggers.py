@@ -1,5 +1,7 @@
 """An adoption by triggers, when the application does more than INSERT, and when a migration renames things."""
 
+from tests.rig import quick
+
 from .adopting import Q, Events
 
 
@@ -71,6 +73,7 @@ class Triggers(Events):
         self.write(2)
         self.assertEqual(self.outbox("msg_id")[1], f"{self.app}.t/2/1".encode())
 
+    @quick
     def test_a_renamed_column_is_a_problem(self):
         self.sql("ALTER TABLE t RENAME COLUMN payload TO body")
         self.sql(f"DELETE FROM {self.name}.message_outbox")

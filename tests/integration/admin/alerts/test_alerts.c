@@ -14,8 +14,6 @@
 #define PATIENT       ",\"timeout\":\"5m\"" /* an alert that waits for longer opens a ticket of alert-undelivered */
 #define SHELL(script) ",\"command\":[\"sh\",\"-c\",\"" script "\"]"
 
-enum { WAIT_MS = 15000 };
-
 static env e;
 static web hook;
 static const char *origin = "http://127.0.0.1";
@@ -63,7 +61,7 @@ static proc serve(const char *fail)
 
 static void stop(proc *p)
 {
-	cr_expect_eq(proc_stop(p, WAIT_MS), 0);
+	cr_expect_eq(proc_stop(p, SOON_MS), 0);
 	cr_expect_not(proc_said(p, "s3cret"));
 }
 
@@ -88,7 +86,7 @@ static void let_inspect(int instances)
 {
 	for (int i = 0; i < 3; i++) {
 		env_sql(&e, "SET @before = NOW(3)");
-		EVENTUALLY(WAIT_MS,
+		EVENTUALLY(SOON_MS,
 		    env_number(&e, "SELECT COUNT(*) FROM relmq_watch WHERE id <> 'lock' AND last_at > @before") ==
 		        instances);
 	}
@@ -127,10 +125,10 @@ static const char *heard(const char *name)
 	return events;
 }
 
-#define AWAIT_ALERTS(name, events)            EVENTUALLY(WAIT_MS, strcmp(heard(name), events) == 0)
-#define AWAIT_TICKETS(count, name, condition) EVENTUALLY(WAIT_MS, tickets(name, condition) == (count))
+#define AWAIT_ALERTS(name, events)            EVENTUALLY(SOON_MS, strcmp(heard(name), events) == 0)
+#define AWAIT_TICKETS(count, name, condition) EVENTUALLY(SOON_MS, tickets(name, condition) == (count))
 
-Test(alerts, a_ticket_opens_and_closes_only_after_alerts_after)
+Test(alerts, a_ticket_opens_and_closes_only_after_alerts_after, QUICK)
 {
 	configure("\"after\":\"1h\"" SHELL("cat >&2; head -c 1000000 /dev/zero"));
 	proc p = serve(NULL);
@@ -177,7 +175,7 @@ Test(alerts, two_instances_send_each_alert_once)
 static void die_at(const char *fail)
 {
 	proc p = serve(fail);
-	cr_assert_eq(proc_wait(&p, WAIT_MS), 128 + 9, "%s", fail);
+	cr_assert_eq(proc_wait(&p, SOON_MS), 128 + 9, "%s", fail);
 }
 
 /* Kills an instance before the commit, before sending and after sending. A fourth instance respects the lease. */
@@ -230,13 +228,13 @@ Test(alerts, a_recipient_that_was_down_for_an_hour_gets_all_in_order)
 	stop(&p);
 }
 
-Test(alerts, a_refused_alert_is_sent_again)
+Test(alerts, a_refused_alert_is_sent_again, QUICK)
 {
 	web_tell(&hook, "302");
 	configure(AT_ONCE ",\"retry_delay\":\"200ms\"" SHELL("rm refused.$PPID || { touch refused.$PPID; exit 3; }"));
 	begin_problem();
 	proc p = serve(NULL);
-	EVENTUALLY(WAIT_MS, proc_said(&p, "HTTP status 302") && proc_said(&p, "exit status 3"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "HTTP status 302") && proc_said(&p, "exit status 3"));
 	cr_expect_eq(tickets(ABANDONED, "url_told = 0"), 1);
 	web_tell(&hook, "202");
 	AWAIT_TICKETS(1, ABANDONED, "url_told = 1 AND command_told = 1");
@@ -262,7 +260,7 @@ Test(alerts, a_rewritten_url_file_needs_no_restart)
 	    e.dir);
 	begin_problem();
 	proc p = serve(NULL);
-	EVENTUALLY(WAIT_MS, proc_said(&p, "did not accept"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "did not accept"));
 	write_url_file(hook.port);
 	AWAIT_ALERTS(ABANDONED, "o");
 	stop(&p);
@@ -284,7 +282,7 @@ Test(alerts, hanging_recipients_stop_neither_watching_nor_shutdown)
 
 	configure(AT_ONCE ",\"timeout\":\"100ms\"" SHELL("sleep 300"));
 	p = serve(NULL);
-	EVENTUALLY(WAIT_MS, proc_said_times(&p, "no answer within alerts.timeout") == 2);
+	EVENTUALLY(SOON_MS, proc_said_times(&p, "no answer within alerts.timeout") == 2);
 	stop(&p);
 }
 
@@ -353,7 +351,7 @@ static size_t spool_files(void)
 }
 
 /* The second instance never sees the database, and the third has another address for it. */
-Test(alerts, a_ticket_that_opened_without_the_database_is_closed_after_restarts)
+Test(alerts, a_ticket_that_opened_without_the_database_is_closed_after_restarts, QUICK)
 {
 	gate door = { 0 };
 	gate_start(&door, e.settings.mysql.port);
@@ -363,7 +361,7 @@ Test(alerts, a_ticket_that_opened_without_the_database_is_closed_after_restarts)
 	AWAIT_ALERTS("database-down", "o");
 	stop(&p);
 	p = serve(NULL);
-	EVENTUALLY(WAIT_MS, proc_said(&p, "took over 1 ticket"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "took over 1 ticket"));
 	proc_kill(&p);
 
 	e.settings.mysql.port = door.server;
@@ -421,7 +419,7 @@ Test(alerts, an_instance_that_hangs_with_the_lock_silences_no_other)
 	configure(AT_ONCE);
 	hold h = hold_at(&e, "alerts.written", 1);
 	proc a = serve(h.fail);
-	EVENTUALLY(WAIT_MS, hold_reached(&h));
+	EVENTUALLY(SOON_MS, hold_reached(&h));
 	begin_problem();
 	proc b = serve(NULL);
 	AWAIT_ALERTS(ABANDONED, "o");
@@ -446,7 +444,7 @@ Test(alerts, https_needs_a_trusted_certificate)
 	configure(AT_ONCE);
 	begin_problem();
 	proc p = serve(NULL);
-	EVENTUALLY(WAIT_MS, proc_said(&p, "certificate"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "certificate"));
 	stop(&p);
 	pass_an_hour("url_after");
 	configure(keys);

@@ -51,7 +51,7 @@ static void watched(int from, int until)
 	    from, until);
 }
 
-Test(history, a_night_with_problems_and_a_gap)
+Test(history, a_night_with_problems_and_a_gap, QUICK)
 {
 	ticket("old", 40, "30");
 	ticket("订单", 20, "17");
@@ -99,12 +99,12 @@ Test(history, serve_deletes_old_rows_and_ends_its_span_when_it_stops)
 	ticket("open", 40, "NULL");
 	watched(40, 25);
 	proc p = env_start(&e, "relmq", NULL, (char *[]){ (char *) "serve", NULL });
-	EVENTUALLY(15000, env_number(&e, "SELECT COUNT(*) FROM relmq_problem WHERE subject = 'old'") == 0);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM relmq_problem WHERE subject = 'old'") == 0);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM relmq_watch WHERE id <> 'lock'"), 1);
 	cr_expect_eq(ask("7d", NULL), 0);
 	expect_said("2 problems, 1 still open.");
 	cr_expect_null(strstr(said, "  now  "), "%s", said);
-	cr_expect_eq(proc_stop(&p, 15000), 0);
+	cr_expect_eq(proc_stop(&p, SOON_MS), 0);
 	cr_expect_eq(ask("7d", NULL), 0);
 	expect_said("  now  ");
 }

@@ -4,6 +4,7 @@
 
 #include "admin/alerts/formats.h"
 #include "admin/problems/rule.h"
+#include "support/tiers.h"
 
 #define AT(step) (INT64_C(1800000000000) + (step) *INT64_C(10000))
 
@@ -44,7 +45,7 @@ static const char *inspect(relmq__tickets *all, int step, const char *answers)
 	return alerts;
 }
 
-Test(tickets, answers_and_their_alerts)
+Test(tickets, answers_and_their_alerts, QUICK)
 {
 	static const char *const cases[][2] = {
 		{ "YYYYYNNNNN", "...o....c." },
@@ -64,7 +65,7 @@ Test(tickets, answers_and_their_alerts)
 	}
 }
 
-Test(tickets, after_a_merge_the_last_alert_is_true)
+Test(tickets, after_a_merge_the_last_alert_is_true, QUICK)
 {
 	static const struct {
 		const char *shared, *table, *alone, *then, *alerts;
@@ -110,7 +111,7 @@ Test(tickets, the_oldest_closed_ticket_makes_room)
 
 const relmq__rule relmq__rules[] = { { .name = NULL } };
 
-Test(tickets, a_bot_gets_its_format_without_being_named)
+Test(tickets, a_bot_gets_its_format_without_being_named, QUICK)
 {
 	const relmq__alert_service *dingtalk = relmq__alert_service_of(RELMQ__ALERT_DINGTALK, "");
 	const relmq__alert_service *feishu = relmq__alert_service_of(RELMQ__ALERT_FEISHU, "");
@@ -119,7 +120,7 @@ Test(tickets, a_bot_gets_its_format_without_being_named)
 	cr_assert_null(relmq__alert_service_of(RELMQ__ALERT_JSON, "https://oapi.dingtalk.com.example:443")->accepted);
 }
 
-Test(tickets, a_standstill_is_told_first)
+Test(tickets, a_standstill_is_told_first, QUICK)
 {
 	char none[] = "";
 	relmq__finding f = { .name = "parked", .subject = none };

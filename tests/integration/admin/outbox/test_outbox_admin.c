@@ -10,8 +10,6 @@
 #include "support/outbox/testadmin.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 static proc relay;
 static arrived got;
 static hold held;
@@ -38,7 +36,7 @@ static int64_t state(const char *id)
 
 /* --- retry and skip, no relay ------------------------------------------------------------------ */
 
-Test(outbox_admin, each_state_is_changed_or_refused)
+Test(outbox_admin, each_state_is_changed_or_refused, QUICK)
 {
 	row("pending", "", 0, 0);
 	row("sent", "", 1, 0);

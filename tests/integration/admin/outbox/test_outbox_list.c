@@ -16,7 +16,7 @@ TestSuite(outbox_admin, .init = admin_open, .fini = stop, .timeout = 120);
 
 /* --- list ----------------------------------------------------------------------------------- */
 
-Test(outbox_admin, list_shows_what_needs_a_person_oldest_first)
+Test(outbox_admin, list_shows_what_needs_a_person_oldest_first, QUICK)
 {
 	row("pending", "k", 0, 0);
 	row("sent", "k", 1, 0);
@@ -156,7 +156,7 @@ Test(outbox_admin, an_operand_of_digits_is_a_row_id)
 	expect_said("no such option here: -7", USAGE, "show -7");
 }
 
-Test(outbox_admin, a_payload_is_shown_in_part_and_written_whole)
+Test(outbox_admin, a_payload_is_shown_in_part_and_written_whole, QUICK)
 {
 	row("big", "", 3, 1);
 	/* A character of two bytes lies across the cut. */

@@ -5,8 +5,6 @@
 #include "support/outbox/testadmin.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 static proc relay;
 static arrived got;
 
@@ -24,7 +22,7 @@ static int64_t rows_where(const char *condition)
 	return env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE %s", condition);
 }
 
-Test(outbox_redirect, every_unsent_state_after_a_dry_run)
+Test(outbox_redirect, every_unsent_state_after_a_dry_run, QUICK)
 {
 	const char *const states[] = { "pending", "sent", "failed", "abandoned", "scheduled" };
 	for (int i = 0; i < 5; i++)
@@ -86,7 +84,7 @@ static int64_t held_rows(void)
 }
 
 /* The redirection commits after a scan's query, in which the first row was still ABANDONED. */
-Test(outbox_redirect, during_a_scan_keeps_the_order)
+Test(outbox_redirect, during_a_scan_keeps_the_order, GATE)
 {
 	enum { RECHECK_MS = 1500 }; /* after which the relay reads the destinations of held rows again */
 	env_config(&e, "\"publisher\":{\"lease\":\"8s\",\"retry_delays\":[\"1h\"],\"breaker_pause\":\"5m\"}");
@@ -109,8 +107,9 @@ Test(outbox_redirect, during_a_scan_keeps_the_order)
 	arrived_in_order(&got);
 }
 
-Test(outbox_redirect, a_refusal_by_the_old_destination_is_not_charged)
+Test(outbox_redirect, a_refusal_by_the_old_destination_is_not_charged, GATE)
 {
+	env_config(&e, "\"publisher\":{" STEADY_LEASE ",\"retry_delays\":[\"1h\"]}");
 	hold held = hold_at(&e, "publisher.refused", 1);
 	outbox_fill(&e, "typo", 0, 3, 1);
 	relay = relay_start(&e, held.fail);
@@ -123,7 +122,7 @@ Test(outbox_redirect, a_refusal_by_the_old_destination_is_not_charged)
 	arrived_in_order(&got);
 }
 
-Test(outbox_redirect, a_scheduled_row_carries_its_time)
+Test(outbox_redirect, a_scheduled_row_carries_its_time, GATE)
 {
 	outbox_row(&e, "a", "typo", "created_at, next_retry_at", "'2020-01-01', FROM_UNIXTIME(1700000000.25)");
 	expect_said("1 row(s) redirected", OK, "retry a --to-queue %s --yes", e.queue);
@@ -133,7 +132,7 @@ Test(outbox_redirect, a_scheduled_row_carries_its_time)
 	relmq__msg_free(msg);
 }
 
-Test(outbox_redirect, two_hundred_refused_rows_take_four_log_lines)
+Test(outbox_redirect, two_hundred_refused_rows_take_four_log_lines, GATE)
 {
 	env_config(&e, "\"publisher\":{\"retry_delays\":[\"100ms\"],\"max_attempts\":3,\"breaker_after\":0}");
 	outbox_fill(&e, "typo", 0, 200, 0);

@@ -4,7 +4,7 @@ import json
 import math
 import time
 
-from tests.rig import until
+from tests.rig import gate, until
 
 from .browser import ACTIVE, SCREENS
 from .system import System
@@ -14,12 +14,13 @@ LONG = "warehouse" * 22
 SCRIPT = "<script>window.ran=1</script><img src=x onerror='window.ran=1'> &amp; %s"
 ODD_ID = "a&b=c #1+%41 '\"><u>订"
 PAYLOAD = "the-private-payload"
+REPORT_INTERVAL = "2s"  # a report expires after four of them, and the page then shows other problems
 # Each message tells the handler what to answer.
 HANDLER = {"kind": "exec", "command": ["jq", "-c", "--unbuffered", "{id} + (.body | fromjson | .answer)"]}
 
 
 def queues(*names):
-    return {"report_interval": "200ms", "queues": [{"queue": name, "handler": HANDLER} for name in names]}
+    return {"report_interval": REPORT_INTERVAL, "queues": [{"queue": name, "handler": HANDLER} for name in names]}
 
 
 def send(system, queue, msg_id, key="", **answer):
@@ -32,7 +33,7 @@ def write_history(system, *names):
     now, rows = int(time.time()) // 60, []
     for n, queue in enumerate(names):
         done = 0
-        for ago in range(179, 0, -1):
+        for ago in range(179, -1, -1):  # also this minute, which may end before the server starts
             done += int(900 + 400 * math.sin(ago / (17 + 5 * n) + n) + ago * 37 % 90) // (1 + n * n)
             ready = max(0, 1200 - 80 * abs(ago - 40))
             if not 100 < ago <= 115:
@@ -80,7 +81,7 @@ def one_problem(system, browser):
     running = dict(consumer=queues("orders", CHINESE),
                    publisher={"keep_sent": True, "max_attempts": 1})
     system.shell(dict(consumer=queues("orders", CHINESE, LONG)), "relmq-dlx declare")
-    system.start("relmq-publisher", config=running)
+    system.start("relmq-publisher", config=running, fail="publisher.late_ms=3600000")
     system.start("relmq-consumer", config=running)
     write_history(system, "orders", "")
     send(system, "orders", "order-1", "anna", verdict="done")
@@ -92,6 +93,7 @@ def one_problem(system, browser):
     assert len(browser.texts("#relays li")) == 1
     browser.follow(".problem h3 a")
     reload_until(browser, browser.driver.current_url, ".reasons b", ["3", "1"])
+    until(lambda: browser.open(browser.driver.current_url) or "took" in "".join(browser.texts("#successes small")))
     browser.check("queue")
     assert browser.texts(".problem .tone") == ["parked"]
     assert browser.texts("#successes a") == ["order-1"]
@@ -115,7 +117,7 @@ def one_problem(system, browser):
 def eight_queues(system, browser):
     others = ["invoices.create", "mail.send", "payments.capture", "refunds.pay", "search.update", "shipping.label",
               "stock.count"]
-    consumer = {"report_interval": "200ms", "workers": 1,
+    consumer = {"report_interval": REPORT_INTERVAL, "workers": 1,
                 "queues": [{"queue": name, "handler": {"kind": "sql", "statements": ["DO 1"]}} for name in others]}
     config = dict(consumer=consumer)
     system.shell(config, "relmq-dlx declare")
@@ -126,7 +128,8 @@ def eight_queues(system, browser):
     url = system.page(dict(consumer=queues("orders", *others)))
     reload_until(browser, url, "#queues th small", ["1 consumer"] * 8)
     until(lambda: system.rows("SELECT COUNT(*) > 7 FROM message_inbox WHERE state = 1")[0][0])
-    browser.open(url)
+    until(lambda: browser.open(url) or len(browser.texts("#successes li")), 5)
+    reload_until(browser, url, ".problem .tone", ["parked"])
     browser.check("eight-queues")
     assert "Retrying or held" in " ".join(browser.find("#queues thead").text.split()), "also on a phone"
     browser.show_on(*SCREENS[0])
@@ -270,6 +273,7 @@ def servers_down(system, browser):
 
 
 class Page(System):
+    @gate
     def test_each_state_of_an_installation(self):
         """Each step builds on the one before."""
         browser = self.open_browser("page")

@@ -2,8 +2,6 @@
 #include "integration/admin/problems/rig.h"
 #include "support/consumer/testconsumer.h"
 
-enum { SOON_MS = 20000 };
-
 static env e;
 static proc consumer;
 

@@ -10,8 +10,6 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 30000 };
-
 static env e;
 static relmq__db reader;
 static relmq__mysql_settings reader_settings;
@@ -53,7 +51,7 @@ static bool holder_is(const char *text)
 	return strstr(holder.text, text) != NULL;
 }
 
-Test(problem_probes, an_account_that_only_reads_names_the_holder)
+Test(problem_probes, an_account_that_only_reads_names_the_holder, QUICK)
 {
 	outbox_row(&e, "a", e.queue, "", "");
 	env_sql(&e, "START TRANSACTION");
@@ -74,7 +72,11 @@ Test(problem_probes, an_account_that_only_reads_names_the_holder)
 	cr_expect_eq(holder.connection, (uint64_t) connection);
 	int64_t listed = 0;
 	relmq_error err = RELMQ_ERROR_INIT;
-	cr_expect_eq(relmq__db_number(&reader, 0, &listed, &err, "%s", advice.statement), RELMQ_OK, "%s", err.text);
+	relmq_code code = relmq__db_number(&reader, 0, &listed, &err,
+	    "SELECT MIN(p.id) FROM (%s) t JOIN information_schema.PROCESSLIST p"
+	    " ON p.id = t.trx_mysql_thread_id WHERE p.db = DATABASE()",
+	    advice.statement);
+	cr_expect_eq(code, RELMQ_OK, "%s", err.text);
 	cr_expect_eq(listed, connection);
 
 	char kill[40];

@@ -8,8 +8,6 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 static env e;
 static proc consumer, relay;
 static gate database_gate, broker_gate;
@@ -182,7 +180,17 @@ Test(problems, missing_reports_are_no_problem)
 
 /* --- queues ------------------------------------------------------------------------- */
 
-Test(problems, queue_missing_and_no_consumer)
+/* A stall lets the consumer's report expire for a moment. */
+static bool status_shows_a_subscriber(void)
+{
+	char *said = NULL;
+	cr_expect_eq(env_run(&e, &said, "relmq", (char *[]){ "status", "--json", NULL }), 0, "%s", said);
+	bool shows = strstr(said, "\"subscribed\":true") != NULL;
+	free(said);
+	return shows;
+}
+
+Test(problems, queue_missing_and_no_consumer, QUICK)
 {
 	env_delete_queue(&e, tier(&e, "1h"));
 	problem_begins(&e, "queue-missing", e.queue);
@@ -197,7 +205,7 @@ Test(problems, queue_missing_and_no_consumer)
 
 	start_consumer("", "");
 	problem_ends(&e, "no-consumer", e.queue);
-	expect_status("--json", 0, "\"subscribed\":true");
+	EVENTUALLY(SOON_MS, status_shows_a_subscriber());
 	proc_kill(&consumer);
 	problem_begins(&e, "no-consumer", e.queue);
 	problem_says("since=20");

@@ -4,8 +4,6 @@
 #include "support/consumer/testconsumer.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 static env e;
 static proc consumer, second, relay;
 static bool has_account;

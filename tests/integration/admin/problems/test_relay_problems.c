@@ -7,8 +7,6 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000 };
-
 static env e;
 static proc relay;
 
@@ -59,8 +57,9 @@ static void expect_rows_old_hidden(const char *by)
 	problem_says(by);
 }
 
-Test(relay_problems, no_relay_was_started)
+Test(relay_problems, no_relay_was_started, QUICK)
 {
+	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	env_declare(&e, e.queue, NULL);
 	expect_no("no-relay");
 	write_old_row();

@@ -5,8 +5,6 @@
 #define PROBLEM        "schema-differs"
 #define COPY_OF(table) "CREATE TABLE copy AS SELECT * FROM " table "; DROP TABLE " table "; RENAME TABLE copy TO " table
 
-enum { SOON_MS = 20000 };
-
 static env e;
 static char migrated[1 << 14]; /* the output of the last migration */
 
@@ -127,7 +125,7 @@ Test(schema_differs, what_a_copy_can_lose_is_named_and_fixed)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox_text WHERE msg_id = 'kept'"), 1);
 }
 
-Test(schema_differs, a_relay_sends_once_a_copy_of_the_structure_is_fixed)
+Test(schema_differs, a_relay_sends_once_a_copy_of_the_structure_is_fixed, QUICK)
 {
 	char *said = NULL;
 	env_declare(&e, e.queue, NULL);

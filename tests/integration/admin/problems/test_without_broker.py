@@ -4,7 +4,7 @@ hand, so that each state lasts."""
 import json
 import re
 
-from tests.rig import BUILD, Case
+from tests.rig import BUILD, Case, quick
 
 HANDLER = {"kind": "sql", "statements": ["DO 1"]}
 NOW, LONG_AGO = "NOW(6)", "NOW(6) - INTERVAL 1 HOUR"
@@ -59,6 +59,7 @@ class WithoutBroker(Tools):
         self.choose("none", LONG_AGO)
         self.report()
 
+    @quick
     def test_a_healthy_installation_has_an_answer_to_every_rule(self):
         status = self.status()
         self.assertEqual((status["problems"], status["not_known"]), ([], []))
@@ -69,6 +70,7 @@ class WithoutBroker(Tools):
         self.assertIn("No problems", self.get("/").text)
         self.assertNotIn("broker_up", self.metrics())
 
+    @quick
     def test_each_row_counts_once_and_trace_says_the_same(self):
         self.row("a", "a1", NOW)
         self.row("a", "a2")

@@ -4,7 +4,7 @@ import json
 import sys
 import time
 
-from tests.rig import SOON_S, Case
+from tests.rig import SOON_S, Case, quick
 
 YES, NO, NOT_KNOWN = "yes", "no", "not known"
 CHECK = {"name": "points", "grace": "0s", "time_zone": "+08:00",
@@ -72,6 +72,7 @@ class Results(Case):
         self.fail_once()
         self.expect(NOT_KNOWN, NO)
 
+    @quick
     def test_a_difference_dates_from_the_first_run_after_the_last_equal_one(self):
         for change, status in (LOSE, 1), (MEND, 0), (LOSE, 1), (LOSE, 1), (LOSE, 1):
             self.sql(change)

@@ -4,7 +4,7 @@ import json
 import resource
 from pathlib import Path
 
-from tests.rig import ENV, SOON_S
+from tests.rig import ENV, SOON_S, quick
 
 from .checks import Checks, shell
 
@@ -142,6 +142,7 @@ class Failures(Checks):
         self.assertFalse(is_running(command))
         self.assertEqual(self.runs("name, error"), [("other", ""), ("points", "a signal stopped the run")])
 
+    @quick
     def test_a_run_that_lost_its_lock_fails(self):
         process, _ = self.start_waiting_run()
         self.sql(f"KILL {max(self.sessions('TRUE'))[0]}")

@@ -3,6 +3,8 @@
 import json
 import time
 
+from tests.rig import quick
+
 from .checks import Checks, shell
 
 EXPECTED = [[5, 50, "m5"], [1, 10, "m1"], [2, 20, "m2"], [3, 30, "m3"]]
@@ -10,6 +12,7 @@ FOUND = [[5, 50], [4, 40], [3, 31], [5, 50], [1, 10]]
 
 
 class Findings(Checks):
+    @quick
     def test_each_kind_is_printed_and_recorded(self):
         self.check(EXPECTED, FOUND)
         self.assertEqual(self.reconcile(status=1).splitlines(), [

@@ -4,7 +4,7 @@ import json
 import os
 import select
 
-from tests.rig import SOON_S
+from tests.rig import SOON_S, quick
 
 from .checks import Checks
 
@@ -26,6 +26,7 @@ class Runs(Checks):
             self.assertTrue(select.select([self.keyboard], [], [], SOON_S)[0], screen)
             screen += os.read(self.keyboard, 4096)
 
+    @quick
     def test_bad_usage(self):
         self.reconcile(status=2)
         self.reconcile("--due", status=0)
@@ -74,6 +75,7 @@ class Runs(Checks):
         self.reconcile(status=1)
         self.assertIn("run relmq migrate", self.stderr)
 
+    @quick
     def test_retention_keeps_the_last_complete_run(self):
         for name, outcome, days in [("other", 1, 99), ("points", 1, 99), ("points", 2, 98), ("points", 3, 91),
                                     ("points", 3, 89)]:
@@ -115,6 +117,7 @@ class Runs(Checks):
             self.reconcile("--repair", "--yes", status=1)
             self.assertIn("nothing was repaired", self.stderr)
 
+    @quick
     def test_progress_on_a_terminal(self):
         self.check(ROWS, [], grace="1m")
         process = self.begin("reconcile", **self.terminal())

@@ -2,7 +2,7 @@
 
 import json
 
-from tests.rig import ENV, stack
+from tests.rig import ENV, quick, stack
 
 from .checks import Checks, shell
 
@@ -29,6 +29,7 @@ class Cuts(Checks):
                     self.check(f"{self.warnings(count)} UNION ALL SELECT 1, {cut} FROM a", [])
                     self.fails("expected: .*(cut the result|Recursive query aborted)")
 
+    @quick
     def test_a_recursion_that_warns_on_its_way(self):
         self.check("WITH RECURSIVE t AS (SELECT 1 n UNION ALL SELECT n + 1 FROM t WHERE CONCAT(n, 'x') < 1500)"
                    " SELECT n FROM t", [[n] for n in range(1, 1501)])
@@ -83,6 +84,7 @@ class Precision(Checks):
         self.compare("SELECT 1, '[1.0]'", "SELECT 1, '[1]'", {"different": 1})
         self.compare("SELECT 1, '10:00:00.0'", "SELECT 1, '10:00:00'", {"different": 1})
 
+    @quick
     def test_a_repair_gets_a_joined_key_as_the_server_spells_it(self):
         self.tables("DECIMAL(12,2)", "DECIMAL(14,4)", ("1.5", "1.5"), ("2.5", "2.5"))
         self.check("SELECT JSON_ARRAY(n, v) FROM a", "SELECT JSON_ARRAY(n, v) FROM b WHERE n = 0", repair={

@@ -6,7 +6,7 @@ import sys
 
 import pika
 
-from tests.rig import ENV, SOON_S, manage
+from tests.rig import ENV, SOON_S, manage, quick
 
 from .shop import HANDLER, Shop
 
@@ -68,7 +68,9 @@ class Audited(Shop):
 
 
 class Losses(Audited):
+    @quick
     def test_a_purge_is_named_until_its_messages_are_sent_again(self):
+        self.configure(publisher={"lease": "10s"})  # a lost lease could send copies after the purge
         self.run_all()
         self.write([1])
         self.until_count("effects", 1)

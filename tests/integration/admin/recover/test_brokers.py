@@ -1,6 +1,6 @@
 """The way from RabbitMQ to no broker and back, and what removes a queue in either state."""
 
-from tests.rig import KILLED, SOON_S, manage, stack
+from tests.rig import KILLED, SOON_S, manage, quick, stack
 
 from .shop import Shop
 
@@ -105,6 +105,18 @@ class Brokers(Shop):
         self.sql("REPLACE INTO relmq_broker VALUES (1, 'rabbitmq', NOW())")
         self.configure(broker="none", rabbitmq={"management_url": ""})
         self.assertIn("bindings that were made by hand cannot be seen", self.relmq("setup", "--dry-run"))
+
+    @quick
+    def test_resend_sends_only_what_a_lost_queue_had(self):
+        self.send([1])
+        self.consume_until("effects", 1)
+        self.send([2, 3])
+        manage("DELETE", f"queues/{self.name}/orders")
+        self.relmq("setup")
+        self.assertIn("queue orders", self.relmq("restored", "--broker"))
+        self.assertIn("2 of 3", self.relmq("resend", "--yes"))
+        self.start("relmq-publisher")
+        self.consume_until("effects", 3)
 
     def test_a_broker_that_is_gone_is_a_loss(self):
         self.send([1])

@@ -6,7 +6,7 @@ import signal
 
 import pymysql
 
-from tests.rig import ENV, manage, stack
+from tests.rig import ENV, gate, manage, stack
 
 from .shop import HANDLER, Shop
 
@@ -40,6 +40,7 @@ class Losses(Shop):
         self.assertRegex(self.problem("database-went-back")["sentence"], r"between 2\S+ \S+ and 2\S+ \S+ UTC")
         self.until_logged(consumer, "may have gone back")
 
+    @gate
     def test_a_loss_between_two_ended_sessions_and_two_heartbeats(self):
         """The first message is in the backup, and the third comes after the restore. A lock delays the heartbeat."""
         consumer = self.start("relmq-consumer", config={"consumer": {"workers": 1}})

@@ -1,6 +1,6 @@
 """A queue that has left the configuration is watched until it is retired, and relmq can be removed whole."""
 
-from tests.rig import ENV, KILLED, SOON_S, manage, stack
+from tests.rig import ENV, KILLED, SOON_S, manage, quick, stack
 
 from .shop import Shop
 
@@ -46,6 +46,7 @@ class Removing(Shop):
         self.call("relmq-dlx", "replay", "--yes")
         self.until_count("message_failure WHERE queue = 'sales' AND msg_id = 'm101'", 1)
 
+    @quick
     def test_another_services_queue_and_a_forgotten_name(self):
         consumer = self.start("relmq-consumer")
         self.send([1], body="bad")

@@ -2,7 +2,7 @@
 
 import json
 
-from tests.rig import KILLED, manage
+from tests.rig import KILLED, manage, quick
 
 from .shop import Shop
 
@@ -28,6 +28,7 @@ class Purge(Shop):
         self.assertNotIn("action-cut-short", self.problems())
         self.assertEqual(self.sql("SELECT state, why FROM message_action ORDER BY id"), "1 old\n2 old")
 
+    @quick
     def test_sent_rows_and_ids(self):
         self.send(range(2100))
         self.consume_until("effects", 2100)

@@ -4,8 +4,7 @@
 #include "integration/admin/saga/rig.h"
 #include "records/transitions.h"
 #include "support/consumer/testconsumer.h"
-
-enum { SOON_MS = 30000 };
+#include "support/fakes/fakebroker.h"
 
 static proc consumer, relay;
 
@@ -83,9 +82,9 @@ static void replay_both_parked_undos(void)
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_saga WHERE history LIKE '%%ignored%%'") == 2);
 }
 
-Test(saga_changes, a_failed_undo_is_a_problem_until_retry_or_skip)
+Test(saga_changes, a_failed_undo_is_a_problem_until_retry_or_skip, QUICK)
 {
-	relay = env_start(&e, "relmq-publisher", NULL, NULL);
+	relay = env_start(&e, "relmq-publisher", FAKE_NEVER_LATE, NULL);
 	consumer = consumer_start(&e, NULL);
 	consumer_consumes(&consumer);
 	problem_ends(&e, "saga-stuck", NULL);

@@ -25,7 +25,7 @@ static void write_saga(const char *id, const char *name, relmq__saga_state state
 	    (int) state, age_minutes);
 }
 
-Test(saga_reads, a_list_begins_with_what_needs_a_person)
+Test(saga_reads, a_list_begins_with_what_needs_a_person, QUICK)
 {
 	RELMQ(0, "saga", "list");
 	SHOWS("no saga found\n");

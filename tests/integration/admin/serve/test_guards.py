@@ -6,7 +6,7 @@ import socket
 import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.rig import SOON_S, Case
+from tests.rig import SOON_S, Case, quick
 
 from .test_http import login
 
@@ -35,6 +35,7 @@ class Guards(WithActions):
 
     servers = ()
 
+    @quick
     def test_a_password_alone_turns_nothing_on(self):
         (self.folder / "password").write_text("sesame\n")
         self.serve(password_file="password")
@@ -43,6 +44,7 @@ class Guards(WithActions):
         self.assertEqual({self.get("/", Authorization=login("a:b")).status for _ in range(15)}, {401})
         self.assertIsNone(self.get("/", Authorization=ANNA).getheader("Set-Cookie"))
 
+    @quick
     def test_actions_need_a_password_on_loopback_too(self):
         for host in "127.0.0.1", "localhost":
             self.configure(serve={"actions": True, "host": host})

@@ -9,7 +9,7 @@ import threading
 from pathlib import Path
 
 from tests.integration.admin.recover.shop import HANDLER, LOGIN, Shop
-from tests.rig import SOON_S, manage
+from tests.rig import SOON_S, manage, quick
 from tests.rig.ports import reserve_port
 
 SECRET = "s3cret-of-services"
@@ -300,6 +300,7 @@ class Secret(Asking):
         self.assertEqual(self.get("/act", "POST", "", **BEARER).status, 401)
         self.assertNotIn(SECRET, self.page("/") + self.relmq("--show-config"))
 
+    @quick
     def test_wrong_secrets_are_throttled_and_lock_no_person_out(self):
         server = self.serve_actions()
         self.until(lambda: self.get("/v1/status", Authorization="Bearer wrong").status == 429

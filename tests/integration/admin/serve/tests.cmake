@@ -1,4 +1,5 @@
-relmq_python_test(integration.serve_http test_http test_guards.Guards)
+relmq_python_test(integration.serve_http test_http)
+relmq_python_test(integration.serve_guards test_guards.Guards)
 relmq_python_test(integration.serve_metrics test_metrics test_guards.OnTheStack SERVERS)
 relmq_python_test(integration.serve_services test_services.TwoServices test_services.Secret SERVERS)
 relmq_python_test(integration.serve_services_faults test_services.Faults test_services.BadAnswers SERVERS)

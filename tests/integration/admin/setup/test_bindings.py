@@ -5,7 +5,7 @@ import re
 import shlex
 import signal
 
-from tests.rig import ALL_RIGHTS, ENV, manage
+from tests.rig import ALL_RIGHTS, ENV, manage, quick
 
 from .fresh import Fresh
 from .test_no_broker import entry, missing_bindings
@@ -28,6 +28,7 @@ class Bindings(Fresh):
     def bind(self, queue, key):
         manage("POST", f"bindings/{self.vhost}/e/{self.exchange}/q/{queue}", {"routing_key": key})
 
+    @quick
     def test_one_event_reaches_two_queues_and_status_names_a_binding_that_is_gone(self):
         def send(number):
             self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, payload)"
@@ -139,6 +140,7 @@ class Bindings(Fresh):
         self.put("exchanges", self.exchange, {"type": "direct", "durable": True})
         self.assertIn("knows no patterns", declare(1).stderr)
 
+    @quick
     def test_the_definitions_make_the_same(self):
         self.put("exchanges", self.exchange, {"type": "fanout", "durable": True})
         self.use("a", "b")
@@ -149,6 +151,7 @@ class Bindings(Fresh):
         self.assertNotIn("created", self.setup())
         self.assertEqual(self.sql("SELECT COUNT(*) FROM relmq_binding"), "4")
 
+    @quick
     def test_the_named_rights_are_enough(self):
         user = self.config["rabbitmq"]["user"] = self.queue
         manage("PUT", f"users/{user}", {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": "policymaker"})

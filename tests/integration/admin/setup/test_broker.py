@@ -7,7 +7,7 @@ import re
 import shlex
 import signal
 
-from tests.rig import ALL_RIGHTS, ENV, manage
+from tests.rig import ALL_RIGHTS, ENV, manage, quick
 
 from .fresh import Fresh
 
@@ -89,6 +89,7 @@ class Broker(Fresh):
         self.config["rabbitmq"]["management_url"] = self.http_server(Empty).url
         self.refused("the broker was not changed", "does not list it")
 
+    @quick
     def test_a_limit_is_not_taken_for_other_arguments_or_rights(self):
         for limit in "max-queues", "max-connections":
             self.put("vhost-limits", limit, {"value": 0})

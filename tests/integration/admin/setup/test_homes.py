@@ -2,7 +2,7 @@
 
 import secrets
 
-from tests.rig import ENV, manage
+from tests.rig import ENV, manage, quick
 
 from .services import Services
 
@@ -58,6 +58,7 @@ class Homes(Services):
     def queues(self):
         return [queue["name"] for queue in manage("GET", f"queues/{self.name}?disable_stats=true")]
 
+    @quick
     def test_staging_is_refused_while_no_program_runs(self):
         self.configure(rabbitmq={"management_url": ""})
         self.make_staging()
@@ -69,7 +70,7 @@ class Homes(Services):
         self.consumer()
         self.expect_effects(100, self.database)
         self.assertIn(f"belongs to the database {self.name}@", self.problem("queue-stranger", self.staging))
-        self.assertEqual(self.problem("queue-stranger"), "")
+        self.until(lambda: self.problem("queue-stranger"), "")  # the report may have expired for a moment
 
     def test_the_homes_of_many_queues_are_checked_in_one_session(self):
         def connections():
@@ -207,6 +208,7 @@ class Homes(Services):
         self.call("relmq", "uninstall", "--yes")
         self.assertEqual((self.queues(), self.exchanges()), ([], []))
 
+    @quick
     def test_uninstall_keeps_the_foreign_queue_of_another_service(self):
         manage("PUT", f"queues/{self.name}/theirs", {"durable": True, "arguments": {"x-queue-type": "quorum"}})
         foreign = {"dlx": {"queues": [{"queue": "theirs", "work_queue": "foreign"}]}}
@@ -214,3 +216,4 @@ class Homes(Services):
         self.call("relmq", "setup", config=self.service("mails", consumers="all"))
         self.call("relmq", "uninstall", "--yes")
         self.assertEqual(self.queues(), ["theirs"])
+        self.assertEqual(self.sql("SHOW TABLES"), "effects")

@@ -3,6 +3,8 @@
 import json
 import signal
 
+from tests.rig import quick
+
 from .fresh import Fresh
 
 HANDLER = {"kind": "sql", "statements": ["DO 1"]}
@@ -31,6 +33,7 @@ class NoBroker(Fresh):
         return self.sql("SELECT broker FROM relmq_broker; SELECT queue, inbox FROM relmq_layout;"
                         " SELECT * FROM relmq_binding").splitlines()
 
+    @quick
     def test_it_says_what_it_changes(self):
         self.use(entry("billing", ("shop", "order.*"), ("shop", ""), ("shop", ""), name="bills"), entry("mail"))
         plan = self.setup("--dry-run")

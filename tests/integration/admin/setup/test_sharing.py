@@ -4,7 +4,7 @@ import json
 import re
 import shlex
 
-from tests.rig import ALL_RIGHTS, ENV, forget_homes, manage
+from tests.rig import ALL_RIGHTS, ENV, forget_homes, manage, quick
 
 from .fresh import Fresh
 
@@ -69,6 +69,7 @@ class Shared(Fresh):
 
 
 class Declared(Shared):
+    @quick
     def test_setup_makes_partitions_and_keeps_them_covered(self):
         self.entry["partitions"] = 1
         self.setup()

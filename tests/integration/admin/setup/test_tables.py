@@ -2,7 +2,7 @@
 
 import re
 
-from tests.rig import ENV
+from tests.rig import ENV, quick
 
 from .fresh import Fresh
 
@@ -23,6 +23,7 @@ class Tables(Fresh):
         self.assertEqual(self.relmq("migrate"), "schema: already at 6\n")
         self.assertIn("-- Nothing is missing.", self.setup("--print", "sql"))
 
+    @quick
     def test_a_foreign_table_is_named_before_anything_changes(self):
         self.config["dlx"] = {"queues": [{"queue": self.queue}]}
         self.sql("CREATE TABLE message_outbox (id INT PRIMARY KEY, payload TEXT)")

@@ -120,7 +120,7 @@ static const struct {
 	    "relmq resend\n" },
 };
 
-Test(trace, every_state_has_its_last_lines)
+Test(trace, every_state_has_its_last_lines, QUICK)
 {
 	static const char *const tables[] = { "outbox", "inbox", "failure", "deferred", "parked" };
 	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
@@ -153,7 +153,7 @@ Test(trace, an_unknown_id_shows_the_queues_and_takes_nothing)
 	EXPECT("now: k is the key of no waiting or failed message");
 }
 
-Test(trace, ids_prefixes_and_keys_choose_their_messages)
+Test(trace, ids_prefixes_and_keys_choose_their_messages, QUICK)
 {
 	env_sql(&e, INBOX("c", "a_", ""));
 	env_sql(&e, INBOX("c", "a_0", ""));

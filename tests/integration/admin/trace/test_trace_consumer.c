@@ -19,8 +19,6 @@ static void close_env(void)
 
 TestSuite(trace_consumer, .fini = close_env, .timeout = 120);
 
-enum { SOON_MS = 20000 };
-
 static bool says(const char *id, const char *text)
 {
 	char *said;
@@ -42,7 +40,7 @@ static int64_t failures(const char *where)
 		free(said);                                                     \
 	} while (0)
 
-Test(trace_consumer, a_message_is_found_in_its_tier_and_done_counts_more)
+Test(trace_consumer, a_message_is_found_in_its_tier_and_done_counts_more, QUICK)
 {
 	const note notes[] = { { .id = "fine" }, { .id = "second", .order = "until:2" },
 		{ .id = "never", .key = "k", .order = "retry" } };
@@ -62,7 +60,7 @@ Test(trace_consumer, a_message_is_found_in_its_tier_and_done_counts_more)
 	consumer_stop(&p);
 }
 
-Test(trace_consumer, a_held_key_names_its_first_message)
+Test(trace_consumer, a_held_key_names_its_first_message, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = "\"on_retry\":\"hold_key\"" });
 	put(&e, e.queue, (note[]){ { .id = "a", .key = "k", .order = "retry" }, { .id = "b", .key = "k" } }, 2);
@@ -74,7 +72,7 @@ Test(trace_consumer, a_held_key_names_its_first_message)
 	cr_expect_eq(failures("state = 6"), 1);
 }
 
-Test(trace_consumer, drop_import_and_replay_are_followed)
+Test(trace_consumer, drop_import_and_replay_are_followed, GATE)
 {
 	char file[256];
 	consumer_open(&e, &(setup){ 0 });
@@ -96,7 +94,7 @@ Test(trace_consumer, drop_import_and_replay_are_followed)
 	cr_expect(says("m", ") was replayed "));
 }
 
-Test(trace_consumer, a_locked_row_stops_neither_worker_nor_replay)
+Test(trace_consumer, a_locked_row_stops_neither_worker_nor_replay, QUICK)
 {
 	char *said;
 	consumer_open(&e, &(setup){ 0 });
@@ -115,7 +113,7 @@ Test(trace_consumer, a_locked_row_stops_neither_worker_nor_replay)
 	env_sql(&e, "ROLLBACK");
 }
 
-Test(trace_consumer, two_hundred_messages_fail_in_few_lines_and_without_the_table)
+Test(trace_consumer, two_hundred_messages_fail_in_few_lines_and_without_the_table, GATE)
 {
 	consumer_open(&e, &(setup){ .queue = "\"max_attempts\":2" });
 	env_sql(&e, "DROP TABLE message_failure");
@@ -151,7 +149,7 @@ static relmq_verdict write_two(relmq_delivery *d, MYSQL *tx, void *writer)
 }
 
 /* An external handler and a C handler get the same message. Equal ids would lose a message in the next inbox. */
-Test(trace_consumer, written_messages_carry_the_id_of_their_parent_and_differ)
+Test(trace_consumer, written_messages_carry_the_id_of_their_parent_and_differ, QUICK)
 {
 	char long_id[251] = "";
 	relmq_outbox *writer;

@@ -4,7 +4,7 @@ import json
 import secrets
 from urllib.parse import quote
 
-from tests.rig import ENV
+from tests.rig import ENV, quick
 
 from .desk import Desk, sql_queue
 
@@ -31,6 +31,7 @@ class FirstFile(Desk):
 
 
 class Init(FirstFile):
+    @quick
     def test_an_odd_password_goes_into_its_file_and_nowhere_else(self):
         user = "i" + secrets.token_hex(4)
         literal = ODD.replace("é", "e").replace("\\", "\\\\").replace("'", "''")
@@ -67,6 +68,7 @@ class Init(FirstFile):
         self.assertIn("already at 6", self.relmq("setup"))
         self.assertEqual(self.indexes(), {"ready", "msg_id", "due"})
 
+    @quick
     def test_a_mistake_writes_nothing_and_shows_no_secret(self):
         good, dead = self.url(), self.dead_port
         for arguments, status in [
@@ -87,6 +89,7 @@ class Init(FirstFile):
                 self.assertNotIn("s3cret", self.said)
                 self.assertEqual(self.files(), {})
 
+    @quick
     def test_only_force_replaces_a_file(self):
         self.init("--offline", "mysql://u:one@h/d")
         first = self.files()

@@ -9,7 +9,7 @@ import threading
 
 import pymysql
 
-from tests.rig import SOON_S, stack
+from tests.rig import SOON_S, quick, stack
 from tests.support import manual
 
 from .desk import Desk
@@ -25,6 +25,7 @@ class Recipes(Desk):
         self.set_up(json.loads(entry))
         self.start("relmq", "run")
 
+    @quick
     def test_each_slot_takes_effect_once(self):
         write, queue = blocks("A recurring message")
         self.sql("CREATE TABLE reports (slot DATETIME)")

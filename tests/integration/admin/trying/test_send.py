@@ -3,7 +3,7 @@
 import json
 import secrets
 
-from tests.rig import ENV, SOON_S
+from tests.rig import ENV, SOON_S, quick
 
 from .desk import Desk, sql_queue
 
@@ -18,6 +18,7 @@ class Writing(Desk):
         self.sql("CREATE TABLE effects (queue VARCHAR(20), n INT)")
         self.set_up(ORDERS | {"bindings": [{"exchange": "shop", "routing_key": "order.*"}]})
 
+    @quick
     def test_each_option_reaches_its_column(self):
         out = self.relmq("send", "order.new", '{"n": 1}', "--exchange", "shop", "--id", "m1", "--key", "k",
                          "--type", "t", "--header", "a=b=c", "--header", "d=", "--reply-to", "r",
@@ -72,6 +73,7 @@ class Writing(Desk):
         self.configure(consumer={"queues": []}, dlx={"queues": []})
         self.relmq("send", "orders", "{}")
 
+    @quick
     def test_an_account_that_may_only_insert_sends_and_is_told_that_it_cannot_follow(self):
         user = "w" + secrets.token_hex(4)
         self.sql(f"CREATE USER {user} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}'")

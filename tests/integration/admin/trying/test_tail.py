@@ -3,6 +3,8 @@
 import json
 import subprocess
 
+from tests.rig import quick
+
 from .desk import Desk, sql_queue
 
 DONE = "INSERT INTO message_inbox (consumer, msg_id) VALUES ('orders', '%s')"
@@ -113,6 +115,7 @@ class Rows(Following):
         self.pass_a_look()
         self.assertEqual(self.ids(), ["meanwhile"])
 
+    @quick
     def test_it_ends_with_its_reader_and_names_a_mistyped_queue(self):
         tail = self.start("relmq", "tail", stdout=subprocess.PIPE)
         tail.stdout.close()

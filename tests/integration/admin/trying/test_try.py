@@ -3,7 +3,7 @@
 import http.server
 import json
 
-from tests.rig import BUILD, SOURCE
+from tests.rig import BUILD, SOURCE, quick
 
 from .desk import Desk, sql_queue
 
@@ -29,6 +29,7 @@ class Trial(Desk):
 
 
 class Sql(Trial):
+    @quick
     def test_it_shows_values_changes_and_emits(self):
         update = "UPDATE orders SET note = :header.by WHERE id <= :payload.id AND :payload.id > 0"
         self.handle(PLACE, update, "SELECT 1", EMIT)
@@ -98,6 +99,7 @@ class Sql(Trial):
                 self.assertIn("the server has refused a COMMIT" if status else "outcome: done", out)
         self.assertNotIn("made", self.sql("SHOW TABLES").splitlines())
 
+    @quick
     def test_a_table_without_transactions_is_changed_only_when_asked(self):
         self.sql("CREATE TABLE log (n INT) ENGINE=MyISAM; CREATE TABLE front (n INT);"
                  "CREATE VIEW seen AS SELECT n FROM log; CREATE PROCEDURE write_down () INSERT INTO seen VALUES (1);"
@@ -172,6 +174,7 @@ class OtherKinds(Trial):
         self.assertIn("never had the message", self.attempt("--call", "orders", "{}", status=1))
         self.assertIn("connect", self.said)
 
+    @quick
     def test_exec_gets_the_line_that_is_shown(self):
         script = """head -n 1 > got; echo '{"id": "m", "verdict": "reject", "reason": "no stock"}'; cat"""
         self.set_up({"queue": "orders", "handler": {"kind": "exec", "command": ["sh", "-c", script]}})
@@ -180,6 +183,7 @@ class OtherKinds(Trial):
         out = self.attempt("--call", "orders", "[1]", "--id", "m", status=4)
         self.assertIn("    " + (self.folder / "got").read_text() + "outcome: parked: no stock\n", out)
 
+    @quick
     def test_a_plugin_runs_only_when_asked_and_cannot_commit(self):
         self.sql("CREATE TABLE effects (id BLOB, `key` BLOB, body BLOB, attempt INT)")
         self.set_up({"queue": "orders", "handler": {"kind": "plugin", "path": str(BUILD / "tests/test_plugin.so")}})
@@ -242,6 +246,7 @@ class Parked(Trial):
             self.assertEqual(self.relmq(*arguments, status=2), "")
             self.assertIn(text, self.said)
 
+    @quick
     def test_a_corrected_body_is_tried_as_its_replay_sends_it(self):
         class Mailer(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
@@ -260,6 +265,7 @@ class Parked(Trial):
         self.set_up({"queue": "mails", "handler": {"kind": "http", "url": service.url}})
         run = self.start("relmq", "run")
         self.relmq("send", "--wait", "--id", "m", "mails", '{"to": "anna"}', status=4)
+        self.until(lambda: self.relmq("parked", "export"))  # --wait may end at the record, before the parking
         trial = "try", "--call", "mails", "--parked", "m"
         self.relmq(*trial, '{"to": "anna@a"', status=2)
         self.assertIn("JSON", self.said)

@@ -1,4 +1,3 @@
 foreach(name init recipes send tail try trying_with_broker)
   relmq_python_test(integration.admin_${name} test_${name} SERVERS TIMEOUT 900)
 endforeach()
-relmq_label(slow integration.admin_trying_with_broker)

@@ -3,7 +3,7 @@
 import json
 
 from tests.integration.handlers.calls.calls import QUICK, Calls, done, ids
-from tests.rig import manage
+from tests.rig import manage, quick
 
 A0, A1, A2, B0, B1 = *ids([1], range(3)), *ids([2], range(2))
 
@@ -184,6 +184,7 @@ class WithBroker(Commands, Calls):
         self.until(self.marked, [A0, B0])
         self.assertEqual(self.parked(), [A1])
 
+    @quick
     def test_a_kill_loses_no_message_of_a_tier(self):
         self.begin([A0, B0], lambda _: 500)
         self.until_in_tier(2)
@@ -270,6 +271,7 @@ class WithoutBroker(Commands, Calls):
         self.sql("UPDATE message_deferred SET judged_at = NOW(6) WHERE msg_id = %s", A0)
         self.assertEqual(sorted(self.states("--state", "retrying")), [A0, B0])
 
+    @quick
     def test_no_message_is_parked_before_an_earlier_one_whose_call_is_open(self):
         """A row that has moved into the table during its call has no lease of its own."""
         self.hold()

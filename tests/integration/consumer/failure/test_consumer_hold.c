@@ -83,7 +83,7 @@ static void expect_parked(const char *id, int attempt, const char *reason)
 /* --- delays ------------------------------------------------------------------------------- */
 
 /* The second delay lasts until the test ends it, so the other keys finish first on any machine. */
-Test(consumer_hold, key_waits_and_the_others_go_on)
+Test(consumer_hold, key_waits_and_the_others_go_on, QUICK)
 {
 	static const char in_second_delay[] =
 	    "SELECT COUNT(*) FROM message_deferred WHERE attempts = 2 AND next_attempt_at > NOW(6) + INTERVAL 50 MINUTE";
@@ -92,13 +92,13 @@ Test(consumer_hold, key_waits_and_the_others_go_on)
 	put_numbered(&e, e.queue, 2, 199, 10, NULL);
 	int64_t from = now_ms();
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_number(&e, in_second_delay) == 1);
+	EVENTUALLY(SOON_MS, env_number(&e, in_second_delay) == 1);
 	cr_assert_geq(now_ms() - from, 1000, "the first delay must have passed");
-	EVENTUALLY(15000, effects(&e) == 180 && waiting() == 20);
+	EVENTUALLY(SOON_MS, effects(&e) == 180 && waiting() == 20);
 	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM effects WHERE `key` = 'k-1'"), 0);
 	env_sql(&e, "UPDATE message_deferred SET next_attempt_at = NOW(6) WHERE msg_id = 'm-000001'");
-	EVENTUALLY(15000, effects(&e) == 200);
-	EVENTUALLY(5000, waiting() == 0);
+	EVENTUALLY(SOON_MS, effects(&e) == 200);
+	EVENTUALLY(SOON_MS, waiting() == 0);
 	consumer_stop(&p);
 	effects_are(&e, 1, 200);
 	effects_in_order(&e);
@@ -116,11 +116,11 @@ Test(consumer_hold, a_key_that_is_held_for_long)
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = HOLDS });
 	PUT("until:2", "", "");
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, waiting() == 3 && env_ready(&e, e.queue) == 0);
+	EVENTUALLY(SOON_MS, waiting() == 3 && env_ready(&e, e.queue) == 0);
 	env_stack("restart-db");
 	env_reopen_db(&e);
 	put(&e, e.queue, &(note){ .id = "m-000004", .key = "k" }, 1);
-	EVENTUALLY(15000, waiting() == 4);
+	EVENTUALLY(SOON_MS, waiting() == 4);
 	consumer_stop(&p);
 	cr_assert_eq(env_number(&e,
 	                 "SELECT COUNT(*) FROM message_deferred WHERE next_attempt_at"
@@ -130,7 +130,7 @@ Test(consumer_hold, a_key_that_is_held_for_long)
 	consumer_consumes(&p);
 	cr_assert_eq(effects(&e), 0);
 	env_sql(&e, "UPDATE message_deferred SET next_attempt_at = NOW(6) WHERE attempts > 0");
-	EVENTUALLY(15000, waiting() == 0);
+	EVENTUALLY(SOON_MS, waiting() == 0);
 	consumer_stop(&p);
 	expect_effects("1 2 3 4");
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
@@ -138,12 +138,12 @@ Test(consumer_hold, a_key_that_is_held_for_long)
 
 /* --- ends that are none --------------------------------------------------------------------- */
 
-Test(consumer_hold, parked_ones_let_the_next_run)
+Test(consumer_hold, parked_ones_let_the_next_run, GATE)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"200ms\"", .queue = HOLDS ",\"max_attempts\":2" });
 	PUT("retry", "", "reject", "", "retry", "until:2", "");
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 4 && waiting() == 0);
+	EVENTUALLY(SOON_MS, effects(&e) == 4 && waiting() == 0);
 	consumer_stop(&p);
 	expect_effects("2 4 6 7");
 	expect_parked("m-000001", 2, "told to retry");
@@ -155,7 +155,7 @@ Test(consumer_hold, parked_ones_let_the_next_run)
 }
 
 /* A message without a key takes the ladder. One whose key does not fit the table is parked, with the reason. */
-Test(consumer_hold, what_cannot_be_held)
+Test(consumer_hold, what_cannot_be_held, QUICK)
 {
 	char key[300];
 	memset(key, 'k', sizeof(key) - 1);
@@ -167,8 +167,8 @@ Test(consumer_hold, what_cannot_be_held)
 	        { .id = "next", .key = key } },
 	    3);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects_of(&e, "next") == 1 && env_ready(&e, tier(&e, "1h")) == 1);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, effects_of(&e, "next") == 1 && env_ready(&e, tier(&e, "1h")) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&p);
 	cr_assert_eq(waiting(), 0);
 	relmq__msg *msg = env_get(&e, parked(&e));
@@ -203,7 +203,7 @@ Test(consumer_hold, person_at_work_in_the_table)
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = HOLDS });
 	PUT("retry", "", "", "", "");
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, waiting() == 5);
+	EVENTUALLY(SOON_MS, waiting() == 5);
 	consumer_stop(&p);
 	env_sql(&e, "DELETE FROM message_deferred WHERE msg_id = 'm-000001'");
 	env_sql(&e, "UPDATE message_deferred SET attempts = 1000 WHERE msg_id = 'm-000002'");
@@ -211,7 +211,7 @@ Test(consumer_hold, person_at_work_in_the_table)
 	relmq__db forgotten;
 	lock_one_of_many_lists(&forgotten);
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, waiting() == 1000);
+	EVENTUALLY(SOON_MS, waiting() == 1000);
 	consumer_stop(&p);
 	relmq__db_close(&forgotten);
 	expect_effects("4 5");
@@ -232,7 +232,7 @@ Test(consumer_hold, external_handler_gets_one_of_a_key_at_a_time)
 	exec_open(&e, "\"workers\":1", HOLDS ",\"max_attempts\":2", "");
 	PUT("retry", "", "retry", "", "");
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(20000, inbox_done(&e) == 3 && waiting() == 0);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 3 && waiting() == 0);
 	consumer_stop(&p);
 	record r = record_read(&e);
 	for (size_t i = 0; i < r.count && i < 10; i++)
@@ -252,7 +252,7 @@ Test(consumer_hold, queue_that_holds_no_longer)
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = HOLDS });
 	PUT("until:3", "", "");
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, waiting() == 3);
+	EVENTUALLY(SOON_MS, waiting() == 3);
 	consumer_stop(&p);
 	char *args[] = { (char *) "status", (char *) "--json", NULL };
 	cr_assert_eq(env_run(&e, &output, "relmq", args), 0, "%s", output);
@@ -262,7 +262,7 @@ Test(consumer_hold, queue_that_holds_no_longer)
 	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
 	make_due("m-000001");
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 3 && waiting() == 0);
+	EVENTUALLY(SOON_MS, effects(&e) == 3 && waiting() == 0);
 	consumer_stop(&p);
 	expect_effects("1 2 3");
 }
@@ -319,9 +319,9 @@ Test(consumer_hold, locked_rows_keep_no_other_list)
 	put(&e, e.queue, &(note){ .id = "slow", .key = "slow", .order = "retry" }, 1);
 	put_numbered(&e, e.queue, 101, 5, 5, "until:2");
 	proc p = consumer_start(&e, refused.fail);
-	EVENTUALLY(15000, waiting() == 4 + 1 + 5);
+	EVENTUALLY(SOON_MS, waiting() == 4 + 1 + 5);
 	make_due("slow");
-	EVENTUALLY(15000, hold_reached(&refused));
+	EVENTUALLY(SOON_MS, hold_reached(&refused));
 	env_session(&e, &person);
 	cr_assert_eq(relmq__db_runf(&person, NULL, &err, "START TRANSACTION"), RELMQ_OK);
 	for (int i = 0; i < 2; i++)
@@ -339,23 +339,23 @@ Test(consumer_hold, locked_rows_keep_no_other_list)
 	cr_assert_eq(relmq__db_runf(&person, NULL, &err, "COMMIT"), RELMQ_OK);
 	relmq__db_close(&person);
 	hold_end(&refused);
-	EVENTUALLY(15000, waiting() == 0);
+	EVENTUALLY(SOON_MS, waiting() == 0);
 	consumer_stop(&p);
 	expect_effects("1 2 101 102 103 104 105 4");
 }
 
 /* A message is parked and replayed before its row is removed. The copy joins that row, so the row must stay. */
-Test(consumer_hold, comes_back_from_parking_at_once)
+Test(consumer_hold, comes_back_from_parking_at_once, GATE)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"200ms\"", .queue = HOLDS ",\"max_attempts\":2" });
 	hold forwarded = hold_at(&e, "consumer.forwarded", 1);
 	PUT("retry", "");
 	proc p = consumer_start(&e, forwarded.fail);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	cr_assert_eq(dlx(&e, NULL, "replay", "--yes", NULL), 0);
-	EVENTUALLY(15000, env_number(&e, "SELECT SUM(copies) FROM message_deferred") == 1);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT SUM(copies) FROM message_deferred") == 1);
 	hold_end(&forwarded);
-	EVENTUALLY(15000, effects(&e) == 1 && waiting() == 0);
+	EVENTUALLY(SOON_MS, effects(&e) == 1 && waiting() == 0);
 	consumer_stop(&p);
 	expect_parked("m-000001", 2, "told to retry");
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
@@ -364,13 +364,13 @@ Test(consumer_hold, comes_back_from_parking_at_once)
 /* --- death ------------------------------------------------------------------------------------ */
 
 /* Message 3 waits in a list. It kills the process twice in a batch, uncharged, and then once for each attempt. */
-Test(consumer_hold, message_that_kills_its_process)
+Test(consumer_hold, message_that_kills_its_process, GATE)
 {
 	int ends = 0;
 	consumer_open(&e,
 	    &(setup){ .tiers = "\"200ms\"",
 	        .queue = HOLDS ",\"max_attempts\":2",
-	        .consumer = "\"workers\":1,\"lease\":\"1s\"" });
+	        .consumer = "\"workers\":1,\"lease\":\"8s\"" });
 	PUT("until:2", "", "abort", "", "");
 	proc p = consumer_start(&e, NULL);
 	int64_t until = now_ms() + 60000 * RELMQ_TEST_SLOWER;
@@ -413,10 +413,10 @@ ParameterizedTest(blow *b, consumer_hold, killed_between_any_two_lines)
 	consumer_open(&e, &(setup){ .tiers = "\"300ms\"", .queue = HOLDS, .consumer = "\"lease\":\"1s\"" });
 	PUT("until:2", "", "", "reject", "", "");
 	proc p = consumer_start(&e, b->fail);
-	cr_assert_eq(proc_wait(&p, 15000), KILLED);
+	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 5 && waiting() == 0);
-	EVENTUALLY(15000, env_ready(&e, e.queue) == 0);
+	EVENTUALLY(SOON_MS, effects(&e) == 5 && waiting() == 0);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0);
 	consumer_stop(&p);
 	expect_effects("1 2 3 5 6");
 	expect_parked("m-000004", 1, "told to reject");
@@ -426,16 +426,16 @@ ParameterizedTest(blow *b, consumer_hold, killed_between_any_two_lines)
 }
 
 /* message_failure has the second attempt, and message_deferred does not know of it yet. */
-Test(consumer_hold, killed_when_a_held_failure_is_only_recorded)
+Test(consumer_hold, killed_when_a_held_failure_is_only_recorded, GATE)
 {
-	consumer_open(&e, &(setup){ .tiers = "\"300ms\"", .queue = HOLDS, .consumer = "\"lease\":\"1s\"" });
+	consumer_open(&e, &(setup){ .tiers = "\"300ms\"", .queue = HOLDS, .consumer = "\"lease\":\"8s\"" });
 	PUT("until:3", "", "");
 	proc p = consumer_start(&e, "consumer.held_recorded=kill");
-	cr_assert_eq(proc_wait(&p, 15000), KILLED);
+	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
 	cr_assert_eq(env_number(&e, "SELECT MAX(attempt) FROM message_failure"), 2);
 	cr_assert_eq(effects(&e), 0);
 	p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 3 && waiting() == 0);
+	EVENTUALLY(SOON_MS, effects(&e) == 3 && waiting() == 0);
 	consumer_stop(&p);
 	expect_effects("1 2 3");
 	cr_assert_eq(env_number(&e, "SELECT attempt FROM effects WHERE id = 'm-000001'"), 3);

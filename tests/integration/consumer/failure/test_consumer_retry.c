@@ -44,7 +44,7 @@ static void expect_parked(const char *id, int attempts, const char *reason)
 
 /* Three calls with delays between them, then parking with the reason. A replay sends one copy, and counts attempts
  * anew. */
-Test(consumer_retry, parked_after_its_attempts_and_replayed)
+Test(consumer_retry, parked_after_its_attempts_and_replayed, QUICK)
 {
 	char *output;
 	consumer_open(
@@ -52,10 +52,10 @@ Test(consumer_retry, parked_after_its_attempts_and_replayed)
 	put(&e, e.queue, &(note){ .id = "early", .key = "k" }, 1);
 	int64_t from = now_ms();
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	cr_assert_geq(now_ms() - from, 500, "both delays must have passed");
 	proc_signal(&p, SIGTERM);
-	cr_assert_eq(proc_wait(&p, 10000), 0);
+	cr_assert_eq(proc_wait(&p, SOON_MS), 0);
 	cr_assert_eq(consumer_total(&p, "received"), 3);
 	cr_assert_eq(consumer_total(&p, "retried"), 2);
 	cr_assert_eq(consumer_total(&p, "parked"), 1);
@@ -66,23 +66,23 @@ Test(consumer_retry, parked_after_its_attempts_and_replayed)
 	cr_assert_not_null(strstr(output, "1 of 1 parked message(s) would be replayed"));
 	cr_assert_not_null(strstr(output, "early"));
 	free(output);
-	EVENTUALLY(5000, env_ready(&e, parked(&e)) == 1); /* a dry run gives back what it saw */
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1); /* a dry run gives back what it saw */
 	cr_assert_eq(dlx(&e, &output, "replay", "--yes", NULL), 0, "%s", output);
 	cr_assert_not_null(strstr(output, "1 of 1 parked message(s) replayed"));
 	free(output);
-	EVENTUALLY(10000, env_number(&e, "SELECT COUNT(*) FROM late") == 1);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM late") == 1);
 	consumer_stop(&p);
 	cr_assert_eq(env_number(&e, "SELECT attempt FROM late WHERE id = 'early'"), 1);
 	cr_assert_eq(env_ready(&e, parked(&e)), 0);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 }
 
-Test(consumer_retry, third_attempt_succeeds)
+Test(consumer_retry, third_attempt_succeeds, QUICK)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"200ms\",\"300ms\"", .queue = "\"max_attempts\":3" });
 	put(&e, e.queue, &(note){ .id = "slow starter", .order = "until:3" }, 1);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 1);
 	consumer_stop(&p);
 	cr_assert_eq(env_number(&e, "SELECT attempt FROM effects"), 3);
 	cr_assert_eq(consumer_total(&p, "retried"), 2);
@@ -99,8 +99,8 @@ Test(consumer_retry, one_that_always_fails_is_called_with_delay)
 	put_numbered(&e, e.queue, 1, 99, 10, NULL);
 	int64_t from = now_ms();
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 99);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 99);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	int64_t took = now_ms() - from;
 	consumer_stop(&p);
 	expect_parked("bad", 3, "told to retry");
@@ -130,7 +130,7 @@ ParameterizedTest(refusal *r, consumer_retry, verdicts_park)
 	consumer_open(&e, &(setup){ .queue = "\"max_attempts\":2" });
 	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = r->order }, 1);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&p);
 	cr_assert_eq(consumer_total(&p, "retried"), r->retried);
 	cr_assert_eq(consumer_total(&p, "parked"), 1);
@@ -151,10 +151,10 @@ Test(consumer_retry, wrong_statement_parks_with_the_databases_words)
 	consumer_consumes(&p);
 	env_sql(&e, "ALTER TABLE effects DROP COLUMN attempt");
 	put(&e, e.queue, &(note){ .id = "a" }, 1);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&p);
 	expect_parked("a", 2, "statement 1: error 1054: ");
-	EVENTUALLY(15000, proc_said(&p, "message a failed (attempt 1), tries again in "));
+	EVENTUALLY(SOON_MS, proc_said(&p, "message a failed (attempt 1), tries again in "));
 	cr_assert_eq(effects(&e), 0);
 }
 
@@ -173,7 +173,7 @@ Test(consumer_retry, handler_that_lets_its_transaction_idle)
 
 /* --- neighbours ----------------------------------------------------------------------------- */
 
-Test(consumer_retry, bad_ones_in_a_batch_cost_the_others_nothing)
+Test(consumer_retry, bad_ones_in_a_batch_cost_the_others_nothing, GATE)
 {
 	consumer_open(&e, &(setup){ .tiers = "\"200ms\"", .consumer = "\"workers\":1", .queue = "\"max_attempts\":2" });
 	put_numbered(&e, e.queue, 1, 20, 5, NULL);
@@ -183,7 +183,7 @@ Test(consumer_retry, bad_ones_in_a_batch_cost_the_others_nothing)
 	put(&e, e.queue, &(note){ .id = "second time", .order = "until:2" }, 1);
 	put_numbered(&e, e.queue, 41, 20, 5, NULL);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 61 && env_ready(&e, parked(&e)) == 2);
+	EVENTUALLY(SOON_MS, effects(&e) == 61 && env_ready(&e, parked(&e)) == 2);
 	consumer_stop(&p);
 	cr_assert_eq(effects_of(&e, "second time"), 1);
 	env_sql(&e, "DELETE FROM effects WHERE id = 'second time'");
@@ -210,8 +210,8 @@ Test(consumer_retry, handler_that_commits_is_found_out)
 	put(&e, e.queue, &(note){ .id = "commits", .order = "commit" }, 1);
 	put_numbered(&e, e.queue, 11, 10, 5, NULL);
 	put(&e, e.queue, &(note){ .id = "last" }, 1);
-	EVENTUALLY(15000, effects_of(&e, "last") == 1);
-	EVENTUALLY(15000, effects(&e) == 23);
+	EVENTUALLY(SOON_MS, effects_of(&e, "last") == 1);
+	EVENTUALLY(SOON_MS, effects(&e) == 23);
 	consumer_stop(&p);
 	cr_assert(proc_said(&p, "the handler ended the transaction it was given (message commits)"));
 	cr_assert_eq(effects_of(&e, "commits"), 1);
@@ -241,8 +241,8 @@ Test(consumer_retry, strange_bytes_are_parked_as_they_came)
 	const note good = { .id = "good", .body = BYTES("42") };
 	put(&e, e.queue, (note[]){ bad, good }, 2);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 1);
-	EVENTUALLY(15000, env_number(&e, "SELECT COUNT(*) FROM numbers WHERE n = 42") == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM numbers WHERE n = 42") == 1);
 	consumer_stop(&p);
 	relmq__msg *msg = env_get(&e, parked(&e));
 	amqp_bytes_t kept = relmq__msg_header_bytes(msg, "x-strange");
@@ -279,7 +279,7 @@ Test(consumer_retry, headers_are_forwarded_as_they_are)
 	};
 	put(&e, e.queue, notes, 2);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_ready(&e, parked(&e)) == 2);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 2);
 	consumer_stop(&p);
 	int both = relmq__conn_version(&e.mq) < 40000 ? 2 : 1;
 	for (int i = 0; i < 2; i++) {
@@ -325,10 +325,10 @@ ParameterizedTest(way *w, consumer_retry, bodies_arrive_as_they_were_sent)
 	consumer_consumes(&p);
 	env_sql(&e, "RENAME TABLE late TO elsewhere");
 	put(&e, e.queue, notes, 3);
-	EVENTUALLY(20000, env_ready(&e, parked(&e)) == 3);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 3);
 	env_sql(&e, "RENAME TABLE elsewhere TO late");
 	cr_assert_eq(dlx(&e, NULL, "replay", "--yes", NULL), 0);
-	EVENTUALLY(20000, env_number(&e, "SELECT COUNT(*) FROM late") == 3);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM late") == 3);
 	consumer_stop(&p);
 	for (size_t i = 0; i < 3; i++) {
 		relmq__buf sql = { 0 };
@@ -356,8 +356,8 @@ Test(consumer_retry, missing_ladder_holds_the_failed_ones_only)
 	put_numbered(&e, e.queue, 1001, 5, 5, "retry");
 	put_numbered(&e, e.queue, 2001, 5, 5, "reject");
 	put_numbered(&e, e.queue, 1, 100, 10, NULL);
-	EVENTUALLY(15000, effects(&e) == 100);
-	EVENTUALLY(15000, proc_said(&p, "refused message"));
+	EVENTUALLY(SOON_MS, effects(&e) == 100);
+	EVENTUALLY(SOON_MS, proc_said(&p, "refused message"));
 	cr_assert(proc_running(&p));
 	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
 	EVENTUALLY(30000, env_ready(&e, parked(&e)) >= 10);
@@ -391,8 +391,8 @@ Test(consumer_retry, full_ladder_holds_the_failed_ones_only)
 	put_numbered(&e, e.queue, 1001, 30, 5, "retry");
 	put_numbered(&e, e.queue, 1, 100, 10, NULL);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, effects(&e) == 100);
-	EVENTUALLY(15000, proc_said(&p, "refused message"));
+	EVENTUALLY(SOON_MS, effects(&e) == 100);
+	EVENTUALLY(SOON_MS, proc_said(&p, "refused message"));
 	int64_t in_tier = env_ready(&e, tier(&e, "200ms")) - STUFFED;
 	cr_assert(in_tier >= 0 && in_tier < 30, "%lld in the tier", (long long) in_tier);
 	int64_t from = now_ms();

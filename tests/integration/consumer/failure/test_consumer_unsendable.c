@@ -6,7 +6,7 @@
 #include "consumer/delivery/crashes.h"
 #include "support/consumer/testconsumer.h"
 
-enum { SOON_MS = 20000, SIZE = 200000 };
+enum { SIZE = 200000 };
 
 static env e;
 static proc consumer;
@@ -58,14 +58,14 @@ static void expect_it_whole_in_the_table(void)
 	cr_expect_eq(env_ready(&e, e.queue), 0);
 }
 
-Test(too_large, a_held_key_goes_on)
+Test(too_large, a_held_key_goes_on, GATE)
 {
 	consumer_open(&e, &(setup){ .queue = "\"on_retry\":\"hold_key\",\"max_attempts\":2" });
 	start_with_a_large_message();
 	expect_it_whole_in_the_table();
 }
 
-Test(too_large, a_plain_queue_keeps_the_message_until_the_table_has_it)
+Test(too_large, a_plain_queue_keeps_the_message_until_the_table_has_it, GATE)
 {
 	consumer_open(&e, &(setup){ 0 });
 	make_queue_plain();

@@ -4,7 +4,7 @@ import json
 
 from tests.integration.admin.trying.desk import Desk, sql_queue
 from tests.integration.handlers.calls.service import Service
-from tests.rig import manage
+from tests.rig import gate, manage, quick
 
 STATEMENTS = ("INSERT INTO runs () VALUES ()", "INSERT INTO gate VALUES (1)")
 
@@ -68,6 +68,7 @@ class Copies(Desk):
 
 
 class WithoutBroker(Copies):
+    @gate
     def test_sql(self):
         self.use()
         self.fail_copies()
@@ -96,6 +97,7 @@ class WithoutBroker(Copies):
     def test_http_with_concurrency(self):
         self.calls_twice("http", concurrency=4)
 
+    @gate
     def test_the_failed_copy_outlasts_a_kill_before_its_parking(self):
         self.use(max_attempts=1)
         self.write()
@@ -127,6 +129,7 @@ class MisleadingRow(Copies):
         self.write()
         self.until_sql("SELECT id FROM runs", "2")
 
+    @gate
     def test_a_replay_that_joins_the_row_of_a_copy_runs(self):
         """Also if the replay has not changed message_failure."""
         self.use()
@@ -155,6 +158,7 @@ class WithBroker(WithoutBroker):
         self.sql("UPDATE message_failure SET state_at = state_at - INTERVAL 1 MINUTE; DELETE FROM gate")
         self.drops(self.write)
 
+    @gate
     def test_a_copy_runs_after_a_purge_of_the_parking_queue(self):
         self.park_some_time_ago()
         manage("DELETE", f"queues/{self.name}/job.parked/contents")
@@ -162,6 +166,7 @@ class WithBroker(WithoutBroker):
         self.write()
         self.until_sql("SELECT id FROM runs", "2")
 
+    @quick
     def test_a_copy_runs_after_the_parked_row_was_deleted(self):
         self.park_some_time_ago()
         self.start("relmq-dlx", "watch")
@@ -172,6 +177,7 @@ class WithBroker(WithoutBroker):
         self.write()
         self.until_sql("SELECT id FROM runs", "2")
 
+    @gate
     def test_a_shovelled_message_of_another_publisher_outlasts_a_kill_before_its_parking(self):
         """A shovel publishes the message anew, so nothing shows that it is the one that has failed."""
         def publish():

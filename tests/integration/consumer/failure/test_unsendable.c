@@ -30,7 +30,7 @@ static void count_warning(relmq_log_level level, const char *subject, const char
 	warnings += strstr(text, "message big waits") != NULL;
 }
 
-Test(unsendable, waits_with_one_warning_and_without_a_session)
+Test(unsendable, waits_with_one_warning_and_without_a_session, QUICK)
 {
 	static relmq__mailboxes mailboxes;
 	static relmq__work_queue queue;

@@ -6,8 +6,6 @@
 
 #include "support/consumer/testapp.h"
 
-enum { SOON_MS = 20000 };
-
 /* What start() adds to; a test sets it first. `consumer` and `queue` end with a comma. */
 extern setup base;
 

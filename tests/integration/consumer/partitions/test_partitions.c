@@ -25,7 +25,7 @@ Test(partitions, a_second_process_gets_its_share_and_takes_over_after_a_kill)
 }
 
 /* The small prefetch leaves the backlog in the broker, where only the markers keep later messages behind it. */
-Test(partitions, without_the_key_a_process_drains_the_partitions_and_goes_back)
+Test(partitions, without_the_key_a_process_drains_the_partitions_and_goes_back, QUICK)
 {
 	base.consumer = "\"prefetch\":4,";
 	proc p = start_with_all(3, NULL);
@@ -80,7 +80,7 @@ static void *run_consumer(void *arg)
 	return NULL;
 }
 
-Test(partitions, an_application_asks_for_them_and_failures_take_the_ladder_of_the_queue)
+Test(partitions, an_application_asks_for_them_and_failures_take_the_ladder_of_the_queue, GATE)
 {
 	app a = { 0 };
 	pthread_t thread;
@@ -109,7 +109,7 @@ Test(partitions, an_application_asks_for_them_and_failures_take_the_ladder_of_th
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE consumer = '%s'", e.queue), 2);
 }
 
-Test(partitions, a_queue_works_as_before_while_it_cannot_have_them)
+Test(partitions, a_queue_works_as_before_while_it_cannot_have_them, QUICK)
 {
 	env_sql(&e, "RENAME TABLE relmq_layout TO not_yet");
 	env_declare(&e, partition(1), NULL);

@@ -73,7 +73,7 @@ Test(faults, a_kill_during_a_yield_loses_nothing)
 }
 
 /* The copy may be behind the marker, so the router must send the message again by the new layout. */
-Test(faults, a_confirm_that_a_resize_overtakes_counts_for_nothing)
+Test(faults, a_confirm_that_a_resize_overtakes_counts_for_nothing, QUICK)
 {
 	hold h = hold_at(&e, "router.confirmed", 1);
 	proc p = start_with_all(2, h.fail);
@@ -88,7 +88,7 @@ Test(faults, a_confirm_that_a_resize_overtakes_counts_for_nothing)
 	cr_expect_eq(consumer_total(&p, "duplicates"), 1);
 }
 
-Test(faults, a_resize_that_is_called_off_ends_its_epoch)
+Test(faults, a_resize_that_is_called_off_ends_its_epoch, GATE)
 {
 	base.consumer = "\"prefetch\":4,";
 	proc p = start_with_all(2, NULL);
@@ -147,7 +147,7 @@ Test(faults, a_process_that_knows_no_partitions_brings_the_queue_back_to_one)
 	consumer_stop(&p);
 }
 
-Test(faults, a_full_partition_makes_messages_wait_and_parks_none)
+Test(faults, a_full_partition_makes_messages_wait_and_parks_none, GATE)
 {
 	char policy[300];
 	base.consumer = "\"prefetch\":20,";
@@ -186,7 +186,7 @@ Test(faults, the_router_asks_a_full_partition_over_a_new_connection)
 	consumer_stop(&p);
 }
 
-Test(faults, a_deleted_partition_is_declared_again)
+Test(faults, a_deleted_partition_is_declared_again, QUICK)
 {
 	proc p = start_with_all(2, NULL);
 	env_delete_queue(&e, partition(1));
@@ -197,7 +197,7 @@ Test(faults, a_deleted_partition_is_declared_again)
 	consumer_stop(&p);
 }
 
-Test(faults, a_message_that_is_too_large_for_the_broker_now_is_parked)
+Test(faults, a_message_that_is_too_large_for_the_broker_now_is_parked, GATE)
 {
 	static char body[8192];
 	proc p = start_with_all(2, NULL);

@@ -41,7 +41,7 @@ static void lose_two_bodies(proc *p, const hold *h)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM effects WHERE OCTET_LENGTH(body) = %d", BODY_BYTES), 2);
 }
 
-Test(losses, a_body_that_a_worker_cannot_read_is_delivered_again)
+Test(losses, a_body_that_a_worker_cannot_read_is_delivered_again, QUICK)
 {
 	base.consumer = "\"memory\":0,\"workers\":1,";
 	hold h = hold_at(&e, "consumer.committed", 1);

@@ -69,7 +69,7 @@ static relmq_verdict write_and_ignore(relmq_delivery *d, MYSQL *tx, void *arg)
 	    sql, sizeof(sql), "INSERT INTO effects (id, attempt) VALUES ('%s', %u)", id, relmq_delivery_attempt(d));
 	cr_assert_eq(mysql_query(tx, sql), 0, "%s", mysql_error(tx));
 	if (strcmp(id, "m-000001") == 0)
-		EVENTUALLY(5000, (relmq_consumer_stats_get(consumer, &now), now.received == TOGETHER));
+		EVENTUALLY(SOON_MS, (relmq_consumer_stats_get(consumer, &now), now.received == TOGETHER));
 	if (strcmp(id, "m-000020") == 0 && !atomic_exchange(&is_knotted, true))
 		run_into_it(tx);
 	return RELMQ_DONE;
@@ -78,7 +78,7 @@ static relmq_verdict write_and_ignore(relmq_delivery *d, MYSQL *tx, void *arg)
 static void *stop_after_all(void *arg)
 {
 	relmq_consumer_stats now = RELMQ_CONSUMER_STATS_INIT;
-	for (int64_t until = deadline_ms(20000); now.effects < TOGETHER && now_ms() < until;) {
+	for (int64_t until = deadline_ms(SOON_MS); now.effects < TOGETHER && now_ms() < until;) {
 		pause_ms(5);
 		relmq_consumer_stats_get(consumer, &now);
 	}
@@ -86,7 +86,7 @@ static void *stop_after_all(void *arg)
 	return arg;
 }
 
-Test(deadlock, nothing_is_acked_without_its_effect)
+Test(deadlock, nothing_is_acked_without_its_effect, GATE)
 {
 	relmq_error err;
 	pthread_t other;

@@ -5,7 +5,6 @@
 #include "support/handlers/testexec.h"
 
 enum {
-	SOON_MS = 20000,
 	BRIEF_MS = 8000 /* less than a worker waits for a row */
 };
 

@@ -7,7 +7,7 @@
 #include "support/consumer/testconsumer.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 20000, LOAD_MS = 90000 };
+enum { LOAD_MS = 90000 };
 
 #define KEPT(time) "\"inbox_retention\":\"" time "\",\"parking_age\":\"0s\""
 
@@ -69,7 +69,7 @@ static void begin_some(void)
 	    e.queue, e.queue);
 }
 
-Test(consumer_purge, old_ids_go_and_nothing_else_does)
+Test(consumer_purge, old_ids_go_and_nothing_else_does, QUICK)
 {
 	char handler[256];
 	consumer_open(&e, &(setup){ .consumer = KEPT("1h") });
@@ -86,6 +86,7 @@ Test(consumer_purge, old_ids_go_and_nothing_else_does)
 	EVENTUALLY(LOAD_MS, old_ones() == 1 && effects(&e) == 2000);
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_step") == 2);
 	EVENTUALLY(SOON_MS, rows_of(handler) == 1000);
+	EVENTUALLY(SOON_MS, rows_of(e.queue) <= 3000 + 2000 + 3);
 	consumer_stop(&consumer);
 	consumer_stop(&second);
 	effects_are(&e, 1, 2000);

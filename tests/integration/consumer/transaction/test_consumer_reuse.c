@@ -4,8 +4,6 @@
 
 #include "support/handlers/testexec.h"
 
-enum { SOON_MS = 20000 };
-
 #define REUSED "was used before for another payload"
 
 static env e;
@@ -75,25 +73,25 @@ static void reuse_an_id(void)
 	cr_expect_eq(consumer_total(&consumer, "duplicates"), 4);
 }
 
-Test(reuse, in_batches)
+Test(reuse, in_batches, QUICK)
 {
 	consumer_open(&e, &(setup){ .consumer = ONE_WORKER });
 	reuse_an_id();
 }
 
-Test(reuse, one_by_one)
+Test(reuse, one_by_one, GATE)
 {
 	consumer_open(&e, &(setup){ .consumer = ONE_WORKER ",\"batch_max\":1" });
 	reuse_an_id();
 }
 
-Test(reuse, with_an_external_handler)
+Test(reuse, with_an_external_handler, GATE)
 {
 	exec_open(&e, ONE_WORKER, NULL, "");
 	reuse_an_id();
 }
 
-Test(reuse, after_a_recorded_start)
+Test(reuse, after_a_recorded_start, GATE)
 {
 	consumer_open(&e, &(setup){ .consumer = ONE_WORKER });
 	env_sql(&e, "INSERT INTO message_inbox (consumer, msg_id, state) VALUES ('%s', 'a', 2)", e.queue);
@@ -101,7 +99,7 @@ Test(reuse, after_a_recorded_start)
 }
 
 /* The payload that had the effect counts, not one that was parked and then corrected. */
-Test(reuse, a_corrected_payload_is_none)
+Test(reuse, a_corrected_payload_is_none, GATE)
 {
 	exec_open(&e, ONE_WORKER, NULL, "");
 	consume(&(note){ .id = "a", .order = "reject" }, 1, 0);
@@ -110,7 +108,7 @@ Test(reuse, a_corrected_payload_is_none)
 	reuse_an_id();
 }
 
-Test(reuse, behind_a_held_key)
+Test(reuse, behind_a_held_key, GATE)
 {
 	const note notes[] = { { .id = "head", .key = "k", .order = "retry" }, with_body("a", "first"),
 		with_body("a", "first"), with_body("a", "second"), with_body("a", "second") };

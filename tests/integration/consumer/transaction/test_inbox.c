@@ -53,7 +53,7 @@ static void take_back(relmq__db *db, size_t n)
 }
 
 /* In a small table the server finds a scan cheaper than many ids. */
-Test(inbox, claims_are_taken_back_without_waiting_for_strangers)
+Test(inbox, claims_are_taken_back_without_waiting_for_strangers, QUICK)
 {
 	static const size_t counts[] = { 2, 100, 400, 999, MOST };
 	relmq__db stranger, db = { 0 };

@@ -59,7 +59,7 @@ static int64_t claims(void)
 /* --- a claim ------------------------------------------------------------------------- */
 
 /* An `http` handler of the same name calls the service. The consumer must still find its claim, to write `emit`. */
-Test(inbox_api, leaves_the_claim_of_the_calling_consumer_alone)
+Test(inbox_api, leaves_the_claim_of_the_calling_consumer_alone, QUICK)
 {
 	app_run("INSERT INTO message_inbox (consumer, msg_id, state, epoch, lease_owner, lease_until)"
 	        " VALUES ('pay', 'm', 2, 1, 'worker', NOW() + INTERVAL 1 HOUR)");
@@ -72,7 +72,7 @@ Test(inbox_api, leaves_the_claim_of_the_calling_consumer_alone)
 	cr_expect_eq(effects(), 1);
 }
 
-Test(inbox_api, an_id_is_claimed_once_by_each_name)
+Test(inbox_api, an_id_is_claimed_once_by_each_name, QUICK)
 {
 	relmq_inbox *other = NULL;
 	cr_assert_eq(claim_and_commit("id-1"), RELMQ_OK, "%s", err.text);
@@ -102,7 +102,7 @@ Test(inbox_api, a_rolled_back_claim_is_none)
 }
 
 /* A message that a consumer has started and not finished is no duplicate. */
-Test(inbox_api, only_done_is_done)
+Test(inbox_api, only_done_is_done, GATE)
 {
 	app_run("INSERT INTO message_inbox (consumer, msg_id, state, attempts)"
 	        " VALUES ('pay', 'begun', 2, 1)");
@@ -162,7 +162,7 @@ static void make_long_ids(char one[256], char other[256])
 	one[255] = other[255] = '\0';
 }
 
-Test(inbox_api, long_ids_are_told_apart_and_longer_ones_refused)
+Test(inbox_api, long_ids_are_told_apart_and_longer_ones_refused, QUICK)
 {
 	char one[256], other[256], longer[257] = "";
 	make_long_ids(one, other);
@@ -177,7 +177,7 @@ Test(inbox_api, long_ids_are_told_apart_and_longer_ones_refused)
 }
 
 /* The column was shortened, and the session allows cut values. Still no id is mistaken for another. */
-Test(inbox_api, a_table_that_cuts_ids_is_noticed)
+Test(inbox_api, a_table_that_cuts_ids_is_noticed, QUICK)
 {
 	char one[256], other[256];
 	make_long_ids(one, other);
@@ -314,14 +314,14 @@ static relmq_code second_waits_until(const char *end)
 	app_run("START TRANSACTION");
 	cr_assert_eq(claim("id-1"), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(pthread_create(&r.thread, NULL, compete, &r), 0);
-	EVENTUALLY(10000, waits());
+	EVENTUALLY(SOON_MS, waits());
 	app_run(end);
 	(void) pthread_join(r.thread, NULL);
 	rival_close(&r);
 	return r.code;
 }
 
-Test(inbox_api, the_second_waits_for_the_first)
+Test(inbox_api, the_second_waits_for_the_first, GATE)
 {
 	cr_assert_eq(second_waits_until("ROLLBACK"), RELMQ_OK); /* not lost */
 	cr_assert_eq(second_waits_until("COMMIT"), RELMQ_EDONE);
@@ -344,7 +344,7 @@ Test(inbox_api, the_wait_has_the_session_s_bound)
 }
 
 /* Several sessions claim an id that is DONE, and none waits for another. */
-Test(inbox_api, duplicates_do_not_wait_for_each_other)
+Test(inbox_api, duplicates_do_not_wait_for_each_other, GATE)
 {
 	rival r = { 0 };
 	cr_assert_eq(claim_and_commit("id-1"), RELMQ_OK);

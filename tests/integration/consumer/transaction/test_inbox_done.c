@@ -55,20 +55,20 @@ static void expect_only_the_unfinished_row_to_go(void)
 	cr_expect_eq(rows("unfinished", "TRUE"), 0);
 }
 
-Test(inbox_done, outlasts_the_removal_of_stamped_claims)
+Test(inbox_done, outlasts_the_removal_of_stamped_claims, QUICK)
 {
 	relmq__inbox_drop_stamped(&sql, ds, ROWS, 7);
 	expect_only_the_unfinished_row_to_go();
 }
 
-Test(inbox_done, outlasts_the_removal_of_notes)
+Test(inbox_done, outlasts_the_removal_of_notes, GATE)
 {
 	relmq__inbox_drop_notes(&sql, ds, ROWS);
 	expect_only_the_unfinished_row_to_go();
 }
 
 /* The purge goes by processed_at. */
-Test(inbox_done, records_no_start)
+Test(inbox_done, records_no_start, GATE)
 {
 	relmq__inbox_state states[ROWS];
 	unsigned starts;
@@ -80,7 +80,7 @@ Test(inbox_done, records_no_start)
 	cr_expect_eq(rows("unfinished", "attempts = 1 AND processed_at > " LONG_AGO), 1);
 }
 
-Test(inbox_done, keeps_its_count_of_starts)
+Test(inbox_done, keeps_its_count_of_starts, GATE)
 {
 	env_sql(&e, "UPDATE message_inbox SET attempts = 3");
 	for (size_t i = 0; i < ROWS; i++)

@@ -4,6 +4,7 @@
 #include <relmq/log.h>
 #include <relmq/step.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "consumer/handlers/callback.h"
@@ -28,7 +29,9 @@ enum {
 	" @@collation_connection, DATABASE(), @@sql_select_limit, @@sql_safe_updates, @@completion_type,"           \
 	" @@innodb_lock_wait_timeout, @@foreign_key_checks, @@auto_increment_increment, @@div_precision_increment," \
 	" @left, CURRENT_ROLE()))"
-#define PROCESS "0123456789abcdef"
+/* A worker ends the session that holds its lock, and a lock's name holds for the whole server. So the test's database
+ * gives the process's id, and no test beside this one has the same. */
+#define HAS_WORKERS_LOCK "IS_USED_LOCK(CONCAT('relmq.', LPAD(CRC32(DATABASE()), 12, '0'), '.0')) = CONNECTION_ID()"
 
 static const struct {
 	const char *sql;
@@ -89,7 +92,9 @@ static void open_session(void)
 {
 	relmq__db_close(&db);
 	cr_assert_eq(relmq__db_open(&db, &settings, 5, &err), RELMQ_OK, "%s", err.text);
-	cr_assert(relmq__liveness_take(&db, PROCESS, 0));
+	char *process = env_text(&e, "SELECT LPAD(CRC32(DATABASE()), 16, '0')");
+	cr_assert(relmq__liveness_take(&db, process, 0));
+	free(process);
 }
 
 static void start(void)
@@ -226,9 +231,7 @@ static void expect_untouched(kind k, int64_t session)
 	    (long long) env_number(&e, "SELECT COUNT(*) FROM message_inbox"),
 	    (long long) env_number(&e, "SELECT COUNT(*) FROM %s",
 	        k == C_STEP ? "message_step WHERE step = 'a'" : "message_inbox WHERE state = 1"),
-	    (long long) on_session(SESSION),
-	    (long long) on_session(
-	        "IS_FREE_LOCK(DATABASE()) AND IS_USED_LOCK('relmq.456789abcdef.0') = CONNECTION_ID()"));
+	    (long long) on_session(SESSION), (long long) on_session("IS_FREE_LOCK(DATABASE()) AND " HAS_WORKERS_LOCK));
 	cr_expect_str_eq(got, wanted, "kind %d, fails %d, %s: %s; %s", k, fails, script[0], got, ds[2]->reason);
 	cr_expect_eq(errors_logged, 0, "kind %d, fails %d, %s", k, fails, script[0]);
 	errors_logged = 0;
@@ -255,7 +258,7 @@ Test(isolation, no_change_reaches_another_message_or_relmq)
 	admin_sql(&e, "SET GLOBAL log_bin_trust_function_creators = DEFAULT");
 }
 
-Test(isolation, batches_stay_whole_if_nothing_lasts)
+Test(isolation, batches_stay_whole_if_nothing_lasts, QUICK)
 {
 	use_sql(STATEMENT, "SET @left = CRC32(:msg_id)");
 	(void) run_all(); /* the first run of DO goes by itself */
@@ -298,7 +301,7 @@ Test(isolation, locked_tables_are_freed)
 	expect_untouched(C_FUNCTION, session);
 }
 
-Test(isolation, an_open_xa_transaction_costs_an_attempt)
+Test(isolation, an_open_xa_transaction_costs_an_attempt, QUICK)
 {
 	script[0] = "ROLLBACK";
 	script[1] = "XA START 'left'";
@@ -342,7 +345,7 @@ Test(isolation, a_handler_keeps_its_prepared_statements_or_gets_a_new_connection
 	use_code(work_prepared);
 	(void) run_all();
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM seen WHERE id = '+08:00'"), COUNT);
-	cr_expect_eq(on_session("IS_USED_LOCK('relmq.456789abcdef.0') = CONNECTION_ID()"), 1);
+	cr_expect_eq(on_session(HAS_WORKERS_LOCK), 1);
 	(void) mysql_stmt_close(kept);
 }
 
@@ -366,7 +369,7 @@ static void expect_cut(relmq_handler_fn fn)
 	(void) run_all();
 	cr_expect_eq(ds[2]->state, RELMQ__DELIVERY_RETRY);
 	cr_expect_not_null(strstr(ds[2]->reason, "handler_timeout"), "%s", ds[2]->reason);
-	EVENTUALLY(20000, env_number(&e, RUNNING) == 0);
+	EVENTUALLY(SOON_MS, env_number(&e, RUNNING) == 0);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM seen"), COUNT - 1);
 }
 
@@ -389,6 +392,6 @@ Test(isolation, relmqs_own_statement_is_cut_at_the_read_time_out_and_ended)
 		open_session();
 		cr_expect_eq(relmq__db_runf(&db, NULL, &err, ENDLESS), RELMQ_EDB);
 		relmq__db_close(&db);
-		EVENTUALLY(20000, env_number(&e, RUNNING) == 0);
+		EVENTUALLY(SOON_MS, env_number(&e, RUNNING) == 0);
 	}
 }

@@ -69,7 +69,7 @@ static void write_two(const char *table)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 4"), 1);
 }
 
-Test(own_database, the_writer_needs_only_insert)
+Test(own_database, the_writer_needs_only_insert, QUICK)
 {
 	char table[128];
 	(void) snprintf(table, sizeof(table), "%s.message_outbox", e.name);

@@ -74,7 +74,7 @@ static int64_t marks(void)
 	return env_number(&e, "SELECT COUNT(*) FROM message_step");
 }
 
-Test(step_on, each_step_of_each_entity_once)
+Test(step_on, each_step_of_each_entity_once, QUICK)
 {
 	order o = { .first = WORK, .verdict = RELMQ_DONE };
 	for (int i = 0; i < 2; i++) {
@@ -105,7 +105,7 @@ Test(step_on, what_is_refused_is_rolled_back_and_may_come_again)
 	cr_expect_eq(worked(), 1);
 }
 
-Test(step_on, refuses_what_it_cannot_do)
+Test(step_on, refuses_what_it_cannot_do, QUICK)
 {
 	char longer[257];
 	order o = { .verdict = RELMQ_DONE };
@@ -308,7 +308,7 @@ static relmq_verdict on_message_with_dying_sessions(relmq_delivery *d, MYSQL *tx
 	return relmq_step(d, NULL, "work", obey, &step_work);
 }
 
-Test(steps, sessions_that_die)
+Test(steps, sessions_that_die, QUICK)
 {
 	put_numbered(&e, e.queue, 1, 2, 1, NULL);
 	consume(on_message_with_dying_sessions, NULL);
@@ -427,7 +427,7 @@ static void open_example(int pieces)
 
 static void expect_each_step_once(int pieces_left)
 {
-	EVENTUALLY(15000, env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1") == 1);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1") == 1);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM orders"), 1);
 	cr_expect_eq(env_number(&e, "SELECT pieces FROM stock"), pieces_left);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM coupons WHERE customer = 'anna'"), 1);
@@ -437,7 +437,7 @@ static void killed_at(const char *fail)
 {
 	open_example(10);
 	proc p = consumer_start(&e, fail);
-	cr_assert_eq(proc_wait(&p, 15000), KILLED);
+	cr_assert_eq(proc_wait(&p, SOON_MS), KILLED);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM orders"), 1, "the first is done");
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1"), 0);
 	p = consumer_start(&e, NULL);
@@ -464,7 +464,7 @@ Test(steps_example, goes_on_with_the_step_that_was_refused)
 {
 	open_example(0);
 	proc p = consumer_start(&e, NULL);
-	EVENTUALLY(15000, env_ready(&e, tier(&e, "200ms")) == 1); /* sold out */
+	EVENTUALLY(SOON_MS, env_ready(&e, tier(&e, "200ms")) == 1); /* sold out */
 	env_sql(&e, "UPDATE stock SET pieces = 5");
 	expect_each_step_once(4);
 	consumer_stop(&p);

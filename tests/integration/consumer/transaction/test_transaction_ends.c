@@ -6,7 +6,7 @@
 
 #include "support/consumer/testconsumer.h"
 
-enum { MESSAGES = 60, SOON_MS = 40000 };
+enum { MESSAGES = 60 };
 
 #define BAD   "m-000040"
 #define FAILS "SIGNAL SQLSTATE '45000'"
@@ -65,7 +65,7 @@ static proc start_procedure(const char *for_the_bad)
 	return consumer_start(&e, NULL);
 }
 
-Test(transaction_ends, a_kill_after_a_commit_repeats_one_message_and_status_names_it)
+Test(transaction_ends, a_kill_after_a_commit_repeats_one_message_and_status_names_it, GATE)
 {
 	set_up_procedure("COMMIT");
 	proc p = consumer_start(&e, "consumer.handler_ended=kill@1");
@@ -77,25 +77,25 @@ Test(transaction_ends, a_kill_after_a_commit_repeats_one_message_and_status_name
 	cr_expect(status_says("these may have run twice: " BAD " (") && !status_says("ago), "));
 }
 
-Test(transaction_ends, a_procedure_commits_and_fails)
+Test(transaction_ends, a_procedure_commits_and_fails, GATE)
 {
 	proc p = start_procedure("COMMIT; " FAILS);
 	expect_none_lost(&p, 1, "the handler committed and then failed");
 }
 
-Test(transaction_ends, a_procedure_fails_in_a_transaction_of_its_own)
+Test(transaction_ends, a_procedure_fails_in_a_transaction_of_its_own, GATE)
 {
 	proc p = start_procedure("START TRANSACTION; " FAILS);
 	expect_none_lost(&p, 1, "the handler committed and then failed");
 }
 
-Test(transaction_ends, a_procedure_rolls_back_and_begins_anew)
+Test(transaction_ends, a_procedure_rolls_back_and_begins_anew, GATE)
 {
 	proc p = start_procedure("ROLLBACK; START TRANSACTION");
 	expect_none_lost(&p, 0, "the handler rolled back");
 }
 
-Test(transaction_ends, a_plain_commit_is_a_problem_until_an_hour_after_the_consumer)
+Test(transaction_ends, a_plain_commit_is_a_problem_until_an_hour_after_the_consumer, GATE)
 {
 	proc p = start_procedure("COMMIT");
 	expect_none_lost(&p, 0, "the handler ended the transaction");
@@ -109,7 +109,7 @@ Test(transaction_ends, a_plain_commit_is_a_problem_until_an_hour_after_the_consu
 }
 
 /* DDL commits even when it fails. */
-Test(transaction_ends, a_plugin_fails_in_ddl)
+Test(transaction_ends, a_plugin_fails_in_ddl, GATE)
 {
 	consumer_open(&e, &(setup){ .consumer = "\"workers\":1", .queue = "\"max_attempts\":2" });
 	put_numbered(&e, e.queue, 1, 39, 7, NULL);

@@ -11,7 +11,7 @@
 #include "support/consumer/testconsumer.h"
 #include "support/fakes/testgate.h"
 
-enum { MOST = 100, SOON_MS = 40000, HOUR_MS = 3600000 };
+enum { MOST = 100, HOUR_MS = 3600000 };
 
 #define ADD_EFFECT "INSERT INTO effects (id, `key`, attempt) VALUES (:msg_id, :business_key, :attempt)"
 
@@ -124,7 +124,7 @@ static void expect_trips(relmq__work_queue *queue, size_t n, int expected)
 	cr_expect_eq(trips, expected, "%zu messages take %d", n, trips);
 }
 
-Test(transaction_trips, are_three_for_any_batch)
+Test(transaction_trips, are_three_for_any_batch, QUICK)
 {
 	expect_trips(&sql_queue, 1, 3);
 	expect_trips(&sql_queue, 10, 3);
@@ -133,7 +133,7 @@ Test(transaction_trips, are_three_for_any_batch)
 }
 
 /* A claim that stayed would make its message a duplicate, or look like a crash. */
-Test(transaction_trips, a_batch_that_ends_early_keeps_only_the_claims_that_ran)
+Test(transaction_trips, a_batch_that_ends_early_keeps_only_the_claims_that_ran, GATE)
 {
 	relmq_delivery *ds[] = { next_delivery(), next_delivery(), next_delivery() };
 	relmq_error err;
@@ -159,7 +159,7 @@ Test(transaction_trips, a_c_handler_finds_multi_statements_off)
 	expect_trips(&c_queue, 2, 3 + 2 * 3 + 2 + 1);
 }
 
-Test(transaction_trips, are_three_for_a_procedure_too)
+Test(transaction_trips, are_three_for_a_procedure_too, GATE)
 {
 	relmq__statement call = { "CALL take(:msg_id)", 0 };
 	const relmq__handler_settings s = { .statements = &call, .statement_count = 1 };

@@ -4,6 +4,8 @@ import json
 import signal
 import time
 
+from tests.rig import gate, quick
+
 from .calls import Calls, done, ids
 
 
@@ -67,6 +69,7 @@ class Http(Calls):
         self.service.overlaps.clear()  # the service may see the retry before the end of the old connection
         self.finish(["hangs.0", *others])
 
+    @quick
     def test_a_held_key_keeps_its_order(self):
         messages = ids(range(20), range(5))
         self.put(messages)
@@ -79,6 +82,7 @@ class Http(Calls):
         self.finish(messages)
         self.assertEqual(self.column("SELECT COUNT(*) FROM message_deferred"), [0])
 
+    @gate
     def test_each_answer_emits_its_own_messages(self):
         messages = ids(range(20))
         self.put(messages)
@@ -92,6 +96,7 @@ class Http(Calls):
                                      " WHERE routing_key = 'next' ORDER BY 1"),
                          [f"{msg_id}/next {msg_id}" for msg_id in messages])
 
+    @gate
     def test_a_participant_answers_each_command_and_an_undo_waits_for_its_call(self):
         def send(saga, undo=False):
             now = str(time.time_ns() // 1000)
@@ -107,7 +112,6 @@ class Http(Calls):
         self.use(10)
         queues = self.sections["consumer"]["queues"]
         queues.append(queues[0] | {"queue": "work.undo", "name": f"{self.inbox}.undo", "undoes": "work"})
-        self.sections["consumer"]["lease"] = "2s"
         self.launch()
         for saga in "abc":
             send(saga)
@@ -128,6 +132,7 @@ class Http(Calls):
         self.stop(self.process)
         self.assertNotIn("d/s/work", self.service.ids())
 
+    @gate
     def test_a_repair_and_its_original_have_one_effect(self):
         def repair(key, original):
             msg_id = f"{key}.".ljust(36, "0")  # as long as a UUID
@@ -233,6 +238,7 @@ class Http(Calls):
         self.assertEqual(self.column("SELECT msg_id FROM message_inbox WHERE consumer = %s AND attempts > 4 ORDER BY 1",
                                      self.inbox), sorted(group))
 
+    @gate
     def test_without_concurrency_only_the_claimed_messages_run_alone_after_kills(self):
         messages = ids(range(7), range(20))
         self.put(messages)
@@ -249,6 +255,7 @@ class Http(Calls):
         marks, = self.column("SELECT COUNT(DISTINCT processed_at) FROM message_inbox WHERE consumer = %s", self.inbox)
         self.assertLess(marks, len(messages) / 2)
 
+    @gate
     def test_without_concurrency_a_key_waits_for_the_claim_of_a_dead_consumer(self):
         messages = ids([0], range(3))
         self.sql("INSERT INTO message_inbox (consumer, msg_id, state, attempts, epoch, lease_owner, lease_until)"
@@ -261,6 +268,7 @@ class Http(Calls):
         self.stop(self.process)
         self.assertEqual([msg_id for msg_id in self.service.ids(200) if msg_id != "z.0"], messages)
 
+    @gate
     def test_leases_are_renewed(self):
         messages = ids(range(200))
         self.put(messages)
@@ -287,10 +295,11 @@ class Http(Calls):
         self.database_gate.shut = False
         self.finish(messages)
 
+    @gate
     def test_open_calls_outlast_their_channel(self):
         messages = ids(range(100), range(2))
         self.put(messages)
-        self.use(150, {"lease": "2s"}, max_attempts=1)
+        self.use(150, max_attempts=1)
         self.launch()
         self.until_open(100)
         self.broker_gate.cut()

@@ -5,7 +5,7 @@ The relay sends to the queue `next`. A test takes the messages from there, and p
 import copy
 from typing import Any
 
-from tests.rig import manage
+from tests.rig import manage, quick
 
 from .calls import Calls, done
 
@@ -53,6 +53,7 @@ class Disorder(Calls):
         self.stop(self.process)
         return self.disorder()
 
+    @quick
     def test_a_first_delivery_is_named_although_no_count_has_risen(self) -> None:
         first, second, third = self.sent("a.0", "a.1", "a.2")
         self.assertIn("the broker delivered a.1 after a later message", self.disorder_of(first, third, second))

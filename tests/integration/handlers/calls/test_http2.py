@@ -5,7 +5,7 @@ import re
 import signal
 import socket
 
-from tests.rig import ENV, SOON_S, free_port
+from tests.rig import ENV, SOON_S, free_port, quick
 
 from .calls import Calls, ids
 
@@ -65,6 +65,7 @@ class Http2(Calls):
         self.stop(self.process)
         self.assertGreater(set(self.seen(r"\[id=(\d+)\]")), used)
 
+    @quick
     def test_an_old_libcurl_does_not_offer_http2_at_first(self):
         library = ctypes.CDLL("libcurl.so.4")
         library.curl_version.restype = ctypes.c_char_p

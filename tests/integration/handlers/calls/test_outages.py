@@ -3,7 +3,7 @@
 import signal
 
 from tests.integration.interceptor import Statements, error
-from tests.rig import manage
+from tests.rig import gate, manage, quick
 
 from .calls import QUICK, Calls, done, ids
 from .service import Service
@@ -20,6 +20,7 @@ class Outage(Calls):
         self.until(self.bottleneck, "pause")
         self.finish(messages)
 
+    @quick
     def test_503(self):
         self.costs_nothing(lambda _: 503, None)
 
@@ -105,12 +106,13 @@ class MakingWay(Calls):
         self.stop(first)
         self.finish(messages)
 
+    @quick
     def test_the_next_consumer_ends_the_transaction_of_one_whose_database_is_silent(self):
         hold = self.folder / self.inbox
         hold.touch()
         self.use(None)
         self.sections["consumer"]["queues"][0]["handler"] = {"kind": "sql", "statements": ["DO 1"]}
-        self.launch(f"consumer.before_commit=hold:{hold},receiver.leave_ms=3800")
+        self.launch(f"consumer.before_commit=hold:{hold}")
         self.until(self.subscribed, [True])
         standby = self.consumer(self.sections)
         self.put(["a.0"])
@@ -121,6 +123,7 @@ class MakingWay(Calls):
         self.until_logged(standby, "whose consumer has stopped reporting")
         self.kill_process()
 
+    @gate
     def test_the_calls_and_held_keys_of_a_killed_consumer_are_free_at_once(self):
         messages = ids(range(4), range(2))
         self.put(messages)
@@ -176,6 +179,7 @@ class Blocked(Calls):
         self.finish(self.slow + self.others + last)
         self.assertEqual(self.deferred(), 0)
 
+    @quick
     def test_a_hanging_key_leaves_the_prefetch(self):
         self.hang(4, size=5000, memory=0)
         self.until(self.marked, sorted(self.others))
@@ -208,6 +212,7 @@ class Blocked(Calls):
         self.assertEqual((self.deferred() <= 16, self.marked()), (True, []))
         self.finish(self.slow + self.others)
 
+    @gate
     def test_a_locked_claim_delays_only_its_key(self):
         self.put(["mark.0", "mark.1"])
         self.use(4, {"lease": "1s"})
@@ -227,11 +232,12 @@ class Blocked(Calls):
             self.assertEqual(self.lock_timeouts(), waits)
         self.finish(["mark.0", "mark.1", "new.0", "new.1", *self.slow, *self.others])
 
+    @gate
     def test_a_batch_in_a_transaction_waits_for_a_locked_claim_only_once(self):
         self.put(messages := ids(range(50)))
         self.use(None, {"workers": 1})
         self.sections["consumer"]["queues"][0]["handler"] = {"kind": "sql", "statements": ["DO 1"]}
-        self.sections["mysql"] = {"read_timeout": "5s"}
+        self.sections["mysql"] = {"read_timeout": "10s"}  # the wait for a lock takes half of it
         with self.session() as locker:
             locker.begin()
             locker.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, %s)", self.inbox, messages[25])

@@ -4,7 +4,7 @@ import json
 import signal
 import subprocess
 
-from tests.rig import forget_homes, manage
+from tests.rig import forget_homes, manage, quick
 
 from .calls import Calls, done, ids
 
@@ -79,6 +79,7 @@ class Pause(Paused):
         self.assertEqual(self.column("SELECT CONCAT_WS(' ', kind, subject, state, done, why) FROM message_action"
                                      " ORDER BY id"), ["pause work 2 1 new\x1bprices", "resume work 2 1 "])
 
+    @quick
     def test_another_queue_of_the_process_goes_on(self):
         self.use(0)
         self.sections["consumer"]["queues"].append({"queue": "next",

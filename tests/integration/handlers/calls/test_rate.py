@@ -4,6 +4,8 @@ the tests demand a least time for all calls, and only print the fullest second."
 import bisect
 import time
 
+from tests.rig import quick
+
 from .calls import Calls, done, ids
 
 ROUNDS = "agreement.round_ms=200"
@@ -79,6 +81,7 @@ class Rate(Rated):
         self.launch()
         self.finish(messages)
 
+    @quick
     def test_a_duplicate_is_no_call(self):
         self.use(0, rate=0.001)
         self.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, 'a.0'), (%s, 'a.1')", self.inbox, self.inbox)

@@ -3,7 +3,7 @@ tests/unit/consumer/test_outage_rule.c simulates the rule over hours."""
 
 import signal
 
-from tests.rig import manage
+from tests.rig import manage, quick
 
 from .calls import QUICK, Calls, done, ids
 
@@ -285,6 +285,15 @@ class Waiting:
 
 
 class WithBroker(Waiting, Calls):
+    @quick
+    def test_messages_wait_in_the_table_until_the_service_is_back(self):
+        self.put(messages := ids([0], range(3)))
+        self.service.follow(lambda _: 503)
+        self.use(2, max_attempts=1)
+        self.launch(QUICK)
+        self.until(self.waiting, messages[:1])
+        self.finish(messages)
+
     def test_a_kill_during_the_move_loses_nothing_and_keeps_the_order(self):
         self.put(messages := ids(range(5), range(4)))
         self.service.follow(lambda _: 503)

@@ -13,9 +13,9 @@ relmq_python_test(integration.deploys test_deploys SERVERS TIMEOUT 900)
 relmq_python_test(integration.disorder test_disorder SERVERS TIMEOUT 900)
 relmq_python_test(integration.pause test_pause.Pause SERVERS TIMEOUT 900)
 relmq_python_test(integration.rate test_rate.Rate SERVERS TIMEOUT 900)
-relmq_python_test(integration.pause_slow test_pause.Slow test_rate.Figures SERVERS TIMEOUT 900 LABELS slow)
-relmq_python_test(integration.calls_exec test_calls.Exec SERVERS TIMEOUT 900 LABELS slow)
+relmq_python_test(integration.pause_slow test_pause.Slow test_rate.Figures SERVERS TIMEOUT 900)
+relmq_python_test(integration.calls_exec test_calls.Exec SERVERS TIMEOUT 900)
 if(NOT RELMQ_SANITIZE) # a sanitizer's own memory would count
-  relmq_python_test(integration.calls_large test_large SERVERS TIMEOUT 900 LABELS slow)
+  relmq_python_test(integration.calls_large test_large SERVERS TIMEOUT 900)
   set_tests_properties(integration.calls_large PROPERTIES RUN_SERIAL TRUE) # Python must read 200 MB within one deadline
 endif()

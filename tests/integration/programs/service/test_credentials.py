@@ -3,7 +3,7 @@
 import base64
 import socket
 
-from tests.rig import SOON_S, Case
+from tests.rig import SOON_S, Case, quick
 
 
 class WithCredentials(Case):
@@ -34,6 +34,7 @@ class Serve(WithCredentials):
         with recipient, recipient.accept()[0] as alert:
             self.assertIn(b"POST /token ", alert.recv(4096))
 
+    @quick
     def test_an_empty_one_is_absent(self):
         self.give("relmq.serve-password", "\n")
         self.give("relmq.alerts-url", "")
@@ -68,6 +69,7 @@ class Logins(WithCredentials):
             self.configure(**{section: {"password_file": "empty"}})
             self.call(*command, status=1)
 
+    @quick
     def test_a_path_names_a_credential(self):
         self.call("relmq", "migrate")
         self.give("relmq.mysql-password", self.env["RELMQ_MYSQL_PASSWORD"])

@@ -5,7 +5,7 @@ import http.client
 import socket
 from unittest import mock
 
-from tests.rig import SOON_S, manage
+from tests.rig import SOON_S, manage, quick
 
 from .manager import CONSUMER, DAEMONS, RELAY, RUN, SERVE, WATCH
 from .test_watchdog import Installed
@@ -72,6 +72,7 @@ class Answers(Probed):
         daemon.terminate()
         self.all_become([daemon], STARTING)
 
+    @quick
     def test_odd_clients_and_a_port_in_use(self):
         daemon = self.probed(WATCH)
         for _ in range(100):

@@ -4,7 +4,7 @@ import json
 import re
 import signal
 
-from tests.rig import BUILD, SOON_S
+from tests.rig import BUILD, SOON_S, quick
 
 from .manager import CONNECTED, RUN, Managed
 
@@ -14,6 +14,7 @@ SHIP = {"kind": "sql", "statements": ["INSERT INTO shipments (k, n) VALUES (:bus
 class BeforeTheStart(Managed):
     servers = ()
 
+    @quick
     def test_a_port_in_use_starts_nothing(self):
         self.dead.listen()
         self.configure(serve={"port": self.dead_port})
@@ -116,6 +117,7 @@ class Running(Managed):
         daemon.terminate()
         return daemon
 
+    @quick
     def test_a_handler_that_outlasts_the_stop_fails_the_whole(self):
         daemon = self.stuck_in_a_handler("100ms")
         self.assertEqual(daemon.wait(SOON_S), 1)

@@ -4,7 +4,7 @@ import re
 import signal
 import time
 
-from tests.rig import SOON_S
+from tests.rig import SOON_S, quick
 
 from .manager import CONNECTED, CONSUMER, DAEMONS, FED, RELAY, RUN, SERVE, WATCH, Managed
 
@@ -31,6 +31,7 @@ class ServersDown(Managed):
         daemon.hang_up()
         self.assertRegex("\n".join(daemon.lines), f"^STATUS=.*{text}.*; correct this, then restart the service$")
 
+    @quick
     def test_a_bad_configuration_is_the_only_news(self):
         self.configure(consumer={"queues": []})
         self.refuses(CONSUMER, "consumer.queues is empty")
@@ -62,6 +63,7 @@ class ServersDown(Managed):
             daemon.send_signal(number)
             self.assertEqual(daemon.wait(SOON_S), -number)
 
+    @quick
     def test_a_bad_socket_costs_one_warning(self):
         for name in str(self.folder / "gone"), str(self.folder / ("x" * 200)):
             daemon = self.supervise(RELAY, NOTIFY_SOCKET=name)

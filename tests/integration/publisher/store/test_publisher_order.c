@@ -9,7 +9,7 @@
 #include "base/backoff.h"
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 15000, LOAD_MS = 40000 };
+enum { LOAD_MS = 40000 };
 
 RELAY_SUITE(order, 90, SHORT_LEASE ",\"retry_delays\":[\"100ms\"]");
 
@@ -32,9 +32,10 @@ static void open_stranger(relmq__db *db, const char *id, const char *key)
 	    RELMQ_OK, "%s", err.text);
 }
 
-Test(order, a_lower_id_that_is_committed_late_is_sent)
+Test(order, a_lower_id_that_is_committed_late_is_sent, QUICK)
 {
 	relmq__db stranger;
+	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	relay = relay_start(&e, NULL);
 	open_stranger(&stranger, "m-000000", "k-0");
 	outbox_fill(&e, e.queue, 1, 3000, 100);

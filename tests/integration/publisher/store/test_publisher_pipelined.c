@@ -9,7 +9,7 @@
 #include "support/fakes/testgate.h"
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 20000, FEW = 10 };
+enum { FEW = 10 };
 
 static fake f;
 static int64_t real_port;
@@ -88,7 +88,7 @@ static void begin_pipeline(const fake_publish **p, const char *fail)
 }
 
 /* Each round counts the key's rows that come before a marker, and then confirms them all. */
-Test(scripted, a_pipeline_has_a_limit)
+Test(scripted, a_pipeline_has_a_limit, QUICK)
 {
 	enum { ROWS = 10 * RELMQ__PIPELINE_MAX };
 	int most = 0;
@@ -107,7 +107,7 @@ Test(scripted, a_pipeline_has_a_limit)
 	cr_expect_eq(most, RELMQ__PIPELINE_MAX, "%d in flight", most);
 }
 
-Test(scripted, another_destination_waits_for_all_confirms_and_goes_alone)
+Test(scripted, another_destination_waits_for_all_confirms_and_goes_alone, QUICK)
 {
 	outbox_fill(&e, "q", 0, 3, 1);
 	outbox_fill(&e, "other", 3, 3, 1);
@@ -185,7 +185,7 @@ Test(scripted, a_lost_channel_or_connection_sends_the_rest_again_in_order)
 	cr_expect_not(proc_said(&relay, " overtaken by "));
 }
 
-Test(scripted, an_overtaking_that_a_lost_connection_hides_is_counted)
+Test(scripted, an_overtaking_that_a_lost_connection_hides_is_counted, QUICK)
 {
 	const fake_publish *p[1 + FEW];
 	begin_pipeline(p, FAKE_NEVER_LATE);

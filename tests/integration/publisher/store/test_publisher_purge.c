@@ -7,7 +7,7 @@
 
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 20000, LOAD_MS = 90000 };
+enum { LOAD_MS = 90000 };
 
 RELAY_SUITE(purge, 180, NULL);
 
@@ -74,9 +74,9 @@ Test(purge, old_sent_rows_go_and_nothing_else_does)
 	arrived_check(&got, 0, ROWS, 1, 1);
 }
 
-Test(purge, a_row_stays_for_as_long_as_is_configured)
+Test(purge, a_row_stays_for_as_long_as_is_configured, QUICK)
 {
-	configure("\"keep_sent\":true,\"sent_retention\":\"3s\"");
+	env_config(&e, "\"publisher\":{" STEADY_LEASE ",\"keep_sent\":true,\"sent_retention\":\"3s\"}");
 	outbox_fill(&e, e.queue, 0, 300, 30);
 	relay = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 300);
@@ -179,7 +179,7 @@ Test(purge, waits_for_no_lock)
 }
 
 /* An account that is used with keep_sent may lack the DELETE privilege. */
-Test(purge, an_account_that_may_not_delete_still_sends)
+Test(purge, an_account_that_may_not_delete_still_sends, QUICK)
 {
 	char name[80];
 	char sql[256];
@@ -192,7 +192,7 @@ Test(purge, an_account_that_may_not_delete_still_sends)
 	(void) snprintf(sql, sizeof(sql), "GRANT DELETE ON `%s`.outbox_relay TO '%s'@'%%'", e.name, name);
 	admin_sql(&e, sql);
 	e.settings.mysql.user = name;
-	configure("\"keep_sent\":true,\"sent_retention\":\"2s\"");
+	env_config(&e, "\"publisher\":{" STEADY_LEASE ",\"keep_sent\":true,\"sent_retention\":\"2s\"}");
 	e.settings.mysql.user = own;
 	sent_rows(1000, "2 HOUR");
 	relay = relay_start(&e, NULL);

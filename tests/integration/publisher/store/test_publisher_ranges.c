@@ -10,7 +10,7 @@
 #include "support/consumer/testhold.h"
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 15000, ROWS = 1000 };
+enum { ROWS = 1000 };
 
 static relmq__db stranger;
 static hold held;
@@ -108,7 +108,7 @@ static int64_t settle(bool keep_sent)
 
 /* Rows that are not committed yet lie before, between and behind two runs. The batch is the whole table, so a server is
  * tempted to read all of it. */
-Test(statement, waits_for_no_open_insert)
+Test(statement, waits_for_no_open_insert, QUICK)
 {
 	static const int runs[] = { 1, 15, 16, 250 };
 	for (size_t i = 0; i < 2 * sizeof(runs) / sizeof(runs[0]); i++) {
@@ -130,7 +130,7 @@ Test(statement, waits_for_no_open_insert)
 	}
 }
 
-Test(statement, ids_in_steps_of_three_go_by_id)
+Test(statement, ids_in_steps_of_three_go_by_id, GATE)
 {
 	env_sql(&e, "SET SESSION auto_increment_increment = 3");
 	outbox_fill(&e, e.queue, 0, RELMQ__SETTLE_MAX, 0);
@@ -141,7 +141,7 @@ Test(statement, ids_in_steps_of_three_go_by_id)
 }
 
 /* Each row is compared with its own message id, so two rows that have changed places both stay. */
-Test(statement, changes_only_the_rows_that_were_confirmed)
+Test(statement, changes_only_the_rows_that_were_confirmed, GATE)
 {
 	for (int keep_sent = 0; keep_sent < 2; keep_sent++) {
 		env_sql(&e, "TRUNCATE message_outbox");
@@ -161,7 +161,7 @@ Test(statement, changes_only_the_rows_that_were_confirmed)
 
 /* A range crosses all shards. Shard 1 has another owner, 2 a later epoch, the rows of 3 were read before another relay
  * had it, and those of 4 before a break in which no other relay had it. */
-Test(statement, is_fenced_shard_by_shard)
+Test(statement, is_fenced_shard_by_shard, QUICK)
 {
 	for (int keep_sent = 0; keep_sent < 2; keep_sent++) {
 		env_sql(&e, "TRUNCATE message_outbox");
@@ -180,7 +180,7 @@ Test(statement, is_fenced_shard_by_shard)
 }
 
 /* Until the settlement commits, no other relay can take its shard. It locks no other lease. */
-Test(statement, locks_the_leases_of_its_rows)
+Test(statement, locks_the_leases_of_its_rows, GATE)
 {
 	for (int keep_sent = 0; keep_sent < 2; keep_sent++) {
 		int64_t unlocked = 0;
@@ -196,7 +196,7 @@ Test(statement, locks_the_leases_of_its_rows)
 	}
 }
 
-Test(statement, a_run_at_the_highest_ids)
+Test(statement, a_run_at_the_highest_ids, GATE)
 {
 	outbox_fill(&e, e.queue, 0, 100, 0);
 	env_sql(&e, "UPDATE message_outbox SET id = id + 18446744073709551515");
@@ -234,12 +234,12 @@ static void truncate_in_flight(const char *publisher)
 	expect_each_once(ROWS);
 }
 
-Test(range, deletes_no_row_of_a_table_that_was_truncated)
+Test(range, deletes_no_row_of_a_table_that_was_truncated, GATE)
 {
 	truncate_in_flight("\"lease\":\"60s\"");
 }
 
-Test(range, marks_no_row_of_a_table_that_was_truncated)
+Test(range, marks_no_row_of_a_table_that_was_truncated, GATE)
 {
 	truncate_in_flight("\"lease\":\"60s\",\"keep_sent\":true");
 }
@@ -259,9 +259,9 @@ Test(range, deletes_no_row_that_got_its_id_after_a_failover)
 
 /* An operator has deleted the end of the run, so the server may run on into an open transaction. Then the relay
  * settles by id, and does not wait for that transaction's end. */
-Test(range, that_has_lost_its_last_row_stops_no_other_row)
+Test(range, that_has_lost_its_last_row_stops_no_other_row, QUICK)
 {
-	hold_first_range(SHORT_LEASE);
+	hold_first_range(STEADY_LEASE);
 	env_sql(&e, "DELETE FROM message_outbox");
 	insert_uncommitted(ROWS, ROWS);
 	outbox_fill(&e, e.queue, ROWS / 2, ROWS / 2, 0);
@@ -272,7 +272,7 @@ Test(range, that_has_lost_its_last_row_stops_no_other_row)
 }
 
 /* Gaps of rollbacks, and rows that commit after their neighbours were cleared. */
-Test(range, leaves_rows_that_commit_late)
+Test(range, leaves_rows_that_commit_late, GATE)
 {
 	enum { RUN = 99, RUNS = 5 };
 	env_config(&e, "\"publisher\":{\"lease\":\"60s\"}");

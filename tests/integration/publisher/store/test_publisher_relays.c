@@ -10,7 +10,7 @@
 #include "support/consumer/testhold.h"
 #include "support/outbox/testoutbox.h"
 
-enum { RELAYS = 4, MOST = 6, SHARDS = 16, SOON_MS = 15000, LEASE_MS = 2000, MARGIN_MS = 500 };
+enum { RELAYS = 4, MOST = 6, SHARDS = 16, LEASE_MS = 2000, MARGIN_MS = 500 };
 
 static env e;
 static proc relays[MOST];
@@ -71,7 +71,7 @@ Test(relays, four_share_the_work_and_send_each_row_once)
 }
 
 /* Sixteen is no multiple of six, yet every relay gets shards. */
-Test(relays, each_has_its_part)
+Test(relays, each_has_its_part, GATE)
 {
 	start_relays(MOST);
 	for (int i = 0; i < MOST; i++)
@@ -80,12 +80,15 @@ Test(relays, each_has_its_part)
 
 /* Another session locks sent rows for longer than the lock wait time. The relay keeps running, tries to settle them
  * again and sends nothing twice. Other rows are settled and purged meanwhile. */
-Test(relays, other_sessions_hold_locks_for_longer_than_the_lock_wait)
+Test(relays, other_sessions_hold_locks_for_longer_than_the_lock_wait, GATE)
 {
 	relmq__db stranger;
 	relmq_error err;
-	env_config(&e, "\"publisher\":{" STEADY_LEASE ",\"keep_sent\":true}"); /* outlasts a lock wait of 2 s */
+	env_config(
+	    &e, "\"publisher\":{\"lease\":\"11s\",\"keep_sent\":true}"); /* outlasts a lock wait of 2 s and a stall */
 	start_relays(RELAYS);
+	for (int i = 0; i < RELAYS; i++) /* so that no row is sent before it is locked */
+		proc_signal(&relays[i], SIGSTOP);
 	for (int n = 0; n < 50; n++) {
 		char id[16];
 		char values[64];
@@ -98,6 +101,8 @@ Test(relays, other_sessions_hold_locks_for_longer_than_the_lock_wait)
 	cr_assert_eq(
 	    relmq__db_runf(&stranger, NULL, &err, "UPDATE message_outbox SET last_error = 'mine' WHERE status = 4"),
 	    RELMQ_OK, "%s", err.text);
+	for (int i = 0; i < RELAYS; i++)
+		proc_signal(&relays[i], SIGCONT);
 	outbox_fill(&e, e.queue, 50, 2450, 100);
 	bool waited = false;
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 2500);
@@ -152,7 +157,7 @@ Test(relays, a_lock_that_lasts_is_waited_for_once)
 }
 
 /* More relays start while the first relay works, so the first relay must release shards. */
-Test(relays, four_that_come_one_by_one_send_each_row_once)
+Test(relays, four_that_come_one_by_one_send_each_row_once, GATE)
 {
 	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	outbox_fill(&e, e.queue, 0, 4000, 400);
@@ -220,7 +225,7 @@ Test(relays, a_successor_that_is_killed_in_the_takeover_delays_no_other)
 	cr_expect_eq(proc_said_times(&relays[2], "of this machine has died"), 2);
 }
 
-Test(relays, a_clean_stop_hands_over_at_once)
+Test(relays, a_clean_stop_hands_over_at_once, GATE)
 {
 	env_config(&e, "\"publisher\":{\"lease\":\"10m\"}");
 	start_relays(1);
@@ -229,7 +234,7 @@ Test(relays, a_clean_stop_hands_over_at_once)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM outbox_relay"), 0);
 	relays[1] = relay_start(&e, NULL);
 	outbox_fill(&e, e.queue, 0, 100, 100);
-	EVENTUALLY(5000, outbox_rows(&e) == 0);
+	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 }
 
 /* A slow relay keeps its rows while its lease lasts, whatever the clock of a new relay says. */
@@ -276,7 +281,7 @@ static proc relay_ahead(void)
 	return relay;
 }
 
-Test(relays, a_live_claim_is_not_taken)
+Test(relays, a_live_claim_is_not_taken, GATE)
 {
 	expect_left_alone(any_relay);
 }
@@ -300,18 +305,21 @@ Test(relays, a_scan_may_take_as_long_as_the_lease)
 static hold held;
 
 /* The relay waits between the confirm and the DELETE for as long as a file exists. */
-static void start_holding(void)
+static void start_holding(const char *more_points)
 {
+	char fail[2 * sizeof(held.fail)];
 	held = hold_at(&e, "publisher.acked", 1);
-	relays[0] = relay_start(&e, held.fail);
+	(void) snprintf(fail, sizeof(fail), "%s,%s", held.fail, more_points);
+	relays[0] = relay_start(&e, fail);
 	EVENTUALLY(SOON_MS, outbox_owned(&e) == SHARDS);
 }
 
-Test(relays, one_that_wakes_up_after_its_lease_does_no_harm)
+Test(relays, one_that_wakes_up_after_its_lease_does_no_harm, GATE)
 {
-	start_holding();
+	start_holding("");
 	outbox_fill(&e, e.queue, 0, 200, 100);
-	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) > 0);
+	EVENTUALLY(SOON_MS, hold_reached(&held) && env_ready(&e, e.queue) > 0);
+	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	relays[1] = relay_start(&e, NULL);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	hold_end(&held);
@@ -328,33 +336,38 @@ Test(relays, one_that_wakes_up_after_its_lease_does_no_harm)
 /* The rows now belong to another relay, or to the same relay under a later epoch after another owner. */
 static void expect_fenced(const char *taken_over)
 {
-	start_holding();
+	/* Without this hold, the relay would soon own the rows again, and rightly settle them. */
+	hold settled = hold_at(&e, "publisher.settled", 1);
+	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
+	start_holding(settled.fail);
 	outbox_fill(&e, e.queue, 0, 100, 0);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 100);
 	env_sql(&e, "UPDATE outbox_lease SET %s, expires_at = NOW(6) + INTERVAL 5 MINUTE", taken_over);
 	hold_end(&held);
-	EVENTUALLY(SOON_MS, proc_said(&relays[0], "already gone"));
+	EVENTUALLY(SOON_MS, hold_reached(&settled));
 	cr_expect_eq(outbox_rows(&e), 100, "it settled what was not its own any more");
 	env_sql(&e, "UPDATE outbox_lease SET owner = 'other', expires_at = NOW(6)");
+	hold_end(&settled);
+	EVENTUALLY(SOON_MS, proc_said(&relays[0], "already gone"));
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	(void) stop_relay(&relays[0]);
 	queue_take(&e, e.queue, &got);
 	arrived_check(&got, 0, 100, 1, 2);
 }
 
-Test(relays, what_it_settles_is_fenced_by_owner)
+Test(relays, what_it_settles_is_fenced_by_owner, GATE)
 {
 	expect_fenced("owner = 'other'");
 }
 
-Test(relays, and_by_epoch)
+Test(relays, and_by_epoch, GATE)
 {
 	expect_fenced("epoch = epoch + 2");
 }
 
 /* Leases are judged by the database's clock alone: rows and shards of a relay that has
  * never been heard of are taken when they expire, and its claim may be from any time. */
-Test(relays, an_expired_claim_of_an_unknown_relay_is_won_by_one)
+Test(relays, an_expired_claim_of_an_unknown_relay_is_won_by_one, GATE)
 {
 	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	env_sql(&e, "UPDATE outbox_lease SET owner = 'gone', epoch = 7, expires_at = NOW(6)");

@@ -7,9 +7,8 @@
 #include <string.h>
 
 #include "support/consumer/testhold.h"
+#include "support/fakes/fakebroker.h"
 #include "support/outbox/testrelay.h"
-
-enum { SOON_MS = 15000 };
 
 static hold held;
 
@@ -26,7 +25,7 @@ static void start_holding(const char *point)
 
 /* A table that was emptied, restored, or is that of a replica which had not heard of the last rows gives their ids
  * again. What was confirmed under such an id says nothing of the row that has it now. */
-Test(table, an_id_that_is_given_again_is_another_row)
+Test(table, an_id_that_is_given_again_is_another_row, QUICK)
 {
 	outbox_fill(&e, e.queue, 0, 10, 0);
 	start_holding("publisher.acked");
@@ -54,7 +53,7 @@ static int rows_gone(void)
 
 /* Another session deletes or edits rows in flight. A sent message stays sent and is counted once. A row that is no
  * longer the sent message is sent in its new form. */
-Test(table, rows_that_are_deleted_and_edited_in_flight)
+Test(table, rows_that_are_deleted_and_edited_in_flight, GATE)
 {
 	outbox_fill(&e, e.queue, 0, 10, 0);
 	start_holding("publisher.acked");
@@ -223,13 +222,13 @@ Test(table, the_past_and_the_future_are_not_read)
 }
 
 /* Where many large payloads wait, each is read when there is room for it, and not before. */
-Test(table, payloads_are_read_once)
+Test(table, payloads_are_read_once, GATE)
 {
 	enum { ROWS = 300, BYTES = 60000 };
 	env_config(&e, "\"publisher\":{\"window_bytes\":500000}"); /* 16 fit, and a part of one */
 	insert_many(ROWS, "payload", "REPEAT('x', 60000)");
 	int64_t before = counted("'Bytes_sent'");
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	cr_expect_lt(counted("'Bytes_sent'") - before, 3 * ROWS * BYTES / 2);
 	expect_stopped(SOON_MS);

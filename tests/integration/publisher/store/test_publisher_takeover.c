@@ -23,7 +23,6 @@ enum {
 	LEASE_MS = 1000 * RELMQ_TEST_SLOWER, /* long enough that a slow relay keeps its lease */
 	GENTLE_LEASE_MS = 5000,              /* of a seed without faults, in which one lost lease would fail the test */
 	TICK_MS = 25,
-	SOON_MS = 30000
 };
 
 typedef struct sleeper {

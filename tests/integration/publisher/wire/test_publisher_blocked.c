@@ -6,7 +6,7 @@
 
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 20000, ROWS = 20000, MORE_ROWS = 100 };
+enum { ROWS = 20000, MORE_ROWS = 100 };
 
 static int rows;
 

@@ -6,9 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "support/fakes/fakebroker.h"
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 20000, AFTER = 5 };
+enum { AFTER = 5 };
 
 static char down[128]; /* a queue that is not there, yet */
 
@@ -17,7 +18,7 @@ static void start(void)
 	relay_setup(NULL);
 	(void) snprintf(down, sizeof(down), "%s.down", e.name);
 	env_config(&e,
-	    "\"publisher\":{" SHORT_LEASE ",\"retry_delays\":[\"50ms\"],\"max_attempts\":3,"
+	    "\"publisher\":{" STEADY_LEASE ",\"retry_delays\":[\"50ms\"],\"max_attempts\":3,"
 	    "\"breaker_after\":%d,\"breaker_pause\":\"100ms\",\"breaker_pause_max\":\"200ms\"}",
 	    AFTER);
 }
@@ -64,10 +65,10 @@ static void expect_status(void)
 }
 
 /* Many probes later the rows have no more attempts than opened the breaker. */
-Test(breaker, an_outage_of_a_destination_uses_up_no_attempts)
+Test(breaker, an_outage_of_a_destination_uses_up_no_attempts, QUICK)
 {
 	outbox_fill(&e, down, 0, 2000, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, returned() > AFTER + 15 && attempts_charged() >= AFTER);
 	cr_expect_eq(attempts_charged(), AFTER);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE status = 3"), 0);

@@ -9,7 +9,7 @@
 #include "support/fakes/fakebroker.h"
 #include "support/outbox/testoutbox.h"
 
-enum { SOON_MS = 15000, QUICK_MS = 5000 };
+enum { QUICK_MS = 5000 };
 
 static env e;
 static proc relay;
@@ -193,7 +193,7 @@ Test(fake, a_destination_without_an_answer_does_not_fill_the_window_for_all)
 	fake_unlock(&f);
 }
 
-Test(fake, a_row_that_was_returned_and_acked_is_kept)
+Test(fake, a_row_that_was_returned_and_acked_is_kept, GATE)
 {
 	env_config(&e, "\"publisher\":{\"retry_delays\":[\"1h\"]}");
 	outbox_fill(&e, "q", 0, 3, 0);

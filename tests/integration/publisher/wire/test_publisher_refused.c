@@ -6,11 +6,10 @@
 #include <string.h>
 
 #include "support/consumer/testhold.h"
+#include "support/fakes/fakebroker.h"
 #include "support/outbox/testrelay.h"
 
-enum { SOON_MS = 15000 };
-
-RELAY_SUITE(refused, 90, SHORT_LEASE ",\"retry_delays\":[\"200ms\"],\"max_attempts\":1000");
+RELAY_SUITE(refused, 90, STEADY_LEASE ",\"retry_delays\":[\"200ms\"],\"max_attempts\":1000");
 
 static int64_t in_state(int status)
 {
@@ -48,12 +47,12 @@ static char *queue_called(const char *suffix)
 
 /* --- returned ---------------------------------------------------------------------------- */
 
-Test(refused, an_unroutable_row_is_acked_by_the_broker_and_kept_all_the_same)
+Test(refused, an_unroutable_row_is_acked_by_the_broker_and_kept_all_the_same, QUICK)
 {
 	outbox_fill(&e, e.queue, 0, 50, 0);
 	row_to("lost", "nowhere", "k");
 	outbox_fill(&e, e.queue, 50, 50, 0);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, attempts("lost") >= 2 && outbox_rows(&e) == 1);
 	expect_error("lost", "312");
 	cr_expect_eq(in_state(2), 1);
@@ -68,7 +67,7 @@ Test(refused, an_unroutable_row_is_acked_by_the_broker_and_kept_all_the_same)
 }
 
 /* The first two rows share id and destination, by which a return finds its row. */
-Test(refused, only_a_row_that_is_not_mandatory_may_find_no_queue)
+Test(refused, only_a_row_that_is_not_mandatory_may_find_no_queue, QUICK)
 {
 	static const char fields[] = "business_key, properties", reply[] = "'k', '{\"mandatory\":false}'";
 	outbox_row(&e, "twin", queue_called("gone"), fields, reply);
@@ -77,16 +76,16 @@ Test(refused, only_a_row_that_is_not_mandatory_may_find_no_queue)
 	env_sql(&e, "UPDATE message_outbox SET payload = REPEAT('x', 500000) WHERE msg_id = 'large'");
 	outbox_row(&e, "direct", "amq.rabbitmq.reply-to.gone", fields, reply);
 	outbox_row(&e, "routed", e.queue, fields, reply);
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 1 && in_state(2) == 1);
 	cr_expect_eq(env_number(&e, "SELECT LENGTH(business_key) FROM message_outbox"), 0);
 	expect_error("twin", "312");
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
 }
 
-Test(refused, a_key_goes_on_behind_an_abandoned_row)
+Test(refused, a_key_goes_on_behind_an_abandoned_row, GATE)
 {
-	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"retry_delays\":[\"50ms\"],\"max_attempts\":3}");
+	env_config(&e, "\"publisher\":{" STEADY_LEASE ",\"retry_delays\":[\"50ms\"],\"max_attempts\":3}");
 	row_to("first", "nowhere", "k");
 	row_to("second", "q", "k");
 	relay = relay_start(&e, NULL);
@@ -102,7 +101,7 @@ Test(refused, a_key_goes_on_behind_an_abandoned_row)
 }
 
 /* The wait between two attempts is the configured one, whatever else is going on. */
-Test(refused, attempts_keep_their_distance)
+Test(refused, attempts_keep_their_distance, GATE)
 {
 	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"retry_delays\":[\"50ms\",\"1h\"]}");
 	row_to("first", "nowhere", "k");
@@ -120,7 +119,7 @@ Test(refused, attempts_keep_their_distance)
 /* --- nack -------------------------------------------------------------------------------- */
 
 /* A reject-publish queue takes a little more than its limit; how much more is not defined. */
-Test(refused, a_full_queue_holds_its_keys_and_nothing_else)
+Test(refused, a_full_queue_holds_its_keys_and_nothing_else, QUICK)
 {
 	char id[16];
 	const queue_args full = { .max_length = 1 };
@@ -133,7 +132,7 @@ Test(refused, a_full_queue_holds_its_keys_and_nothing_else)
 		(void) snprintf(id, sizeof(id), "b-%02d", i);
 		row_to(id, "q", "b");
 	}
-	relay = relay_start(&e, NULL);
+	relay = relay_start(&e, FAKE_NEVER_LATE);
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COALESCE(MAX(retry_count), 0) FROM message_outbox") >= 2);
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == ROWS);
 	cr_expect_eq(in_state(2), 1, "only the head of the key is FAILED");
@@ -256,9 +255,9 @@ Test(refused, a_poison_row_that_is_tried_again_doubles_no_other)
 
 /* --- rows that AMQP cannot carry ------------------------------------------------------------- */
 
-Test(refused, what_amqp_cannot_carry_is_abandoned_at_once)
+Test(refused, what_amqp_cannot_carry_is_abandoned_at_once, GATE)
 {
-	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"max_message_bytes\":100000}");
+	env_config(&e, "\"publisher\":{" STEADY_LEASE ",\"max_message_bytes\":100000}");
 	outbox_fill(&e, e.queue, 0, 10, 0);
 	outbox_row(&e, "expiration", e.queue, "properties", "'{\"expiration\":\"later\"}'");
 	outbox_row(&e, "cc", e.queue, "headers", "'{\"CC\":\"x\"}'");

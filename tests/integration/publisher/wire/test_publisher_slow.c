@@ -8,7 +8,7 @@
 #include "support/outbox/testrelay.h"
 
 enum {
-	SOON_MS = 30000,
+	TURNS_MS = 30000, /* for the others, if they must take turns at a connection */
 	OTHERS_MS = 5000, /* the other destinations have their rows within this time, ... */
 	NAMED_MS = 15000, /* ... and the silent one is named within this */
 	OTHERS = 50
@@ -72,7 +72,7 @@ static void start_relay(bool knows_the_queue)
 	relay = relay_start(&e, NULL);
 	if (knows_the_queue)
 		write_silent(1, 1);
-	expect_others_within(SOON_MS);
+	expect_others_within(TURNS_MS);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 }
 
@@ -179,7 +179,7 @@ Test(slow, destinations_take_turns_where_the_broker_allows_one_connection)
 	env_silence(silent, true);
 	write_silent(1, 1);
 	EVENTUALLY(NAMED_MS, proc_said(&relay, "gives no answer"));
-	expect_others_within(SOON_MS / 2);
+	expect_others_within(TURNS_MS / 2);
 	expect_recovery(1);
 }
 
@@ -198,7 +198,7 @@ static void beside_silent_keys_on_one_connection(bool caught)
 	write_rows("amq.topic", key, KEYS, 1);
 	if (!caught)
 		EVENTUALLY(SOON_MS, proc_said(&relay, "gives no answer"));
-	expect_others_within(SOON_MS);
+	expect_others_within(TURNS_MS);
 	expect_recovery(KEYS);
 }
 
@@ -221,7 +221,7 @@ Test(slow, locked_rows_take_no_room)
 	cr_assert_eq(relmq__db_runf(&forgotten, NULL, &err, "START TRANSACTION"), RELMQ_OK);
 	cr_assert_eq(relmq__db_runf(&forgotten, NULL, &err, "UPDATE message_outbox SET type = 'x'"), RELMQ_OK);
 	relay = relay_start(&e, NULL);
-	expect_others_within(SOON_MS);
+	expect_others_within(TURNS_MS);
 	EVENTUALLY(SOON_MS, env_ready(&e, silent) == ROWS);
 	expect_others_within(OTHERS_MS);
 	relmq__db_close(&forgotten);

@@ -1,6 +1,6 @@
 """A change of a saga is refused while open sagas need the old queues."""
 
-from tests.rig import Case
+from tests.rig import Case, quick
 
 from .sagas import STATE, step
 
@@ -79,6 +79,7 @@ class Changed(Case):
         self.until_states("UNDONE ")
         self.call("relmq", "setup", config=shop(others, []))
 
+    @quick
     def test_what_only_warns(self):
         config = shop([step("ship"), step("bill")], [])
         self.stop(self.old)

@@ -3,7 +3,7 @@
 import json
 import signal
 
-from tests.rig import ENV, SOURCE, manage
+from tests.rig import ENV, SOURCE, manage, quick
 
 from .sagas import Sagas, step
 
@@ -33,6 +33,7 @@ class Coordinator(Sagas):
     def operate(self, command, **options):
         self.call("relmq", "saga", command, self.saga, **options)
 
+    @quick
     def test_commands_carry_the_start_and_the_replies(self):
         self.consumer(config())
         self.send(self.saga, {"traceparent": "t", "x-delay": "5"}, payload="X'00ff27'")
@@ -55,6 +56,7 @@ class Coordinator(Sagas):
             common | {"saga-reply-ship": "parcel"}])
         self.assertEqual((self.row("due_at"), self.timeouts()), ("NULL", 0))
 
+    @quick
     def test_without_the_index_msg_id_old_timeouts_arrive_and_change_nothing(self):
         self.sql("ALTER TABLE message_outbox DROP KEY msg_id")
         self.addCleanup(self.call, "relmq", "migrate", "--indexes", "all")
@@ -188,6 +190,7 @@ class Coordinator(Sagas):
                        "new brief\nold1 brief\nold2 brief\nold3 brief\nold4 other")
         self.until_handled("kept")
 
+    @quick
     def test_a_missing_table_or_right_ends_the_start(self):
         self.sql("RENAME TABLE message_saga TO hidden")
         try:

@@ -1,6 +1,6 @@
 """A saga ends whole although its row has gone back unnoticed, and a recorded loss changes nothing."""
 
-from tests.rig import manage
+from tests.rig import manage, quick
 
 from .sagas import Sagas, step
 
@@ -33,6 +33,7 @@ class Restored(Sagas):
         self.until_state("UNDONE")
         self.assertEqual(self.written(), commands + undos)
 
+    @quick
     def test_a_time_out_undoes_all_steps(self):
         self.begin("check")
         self.expire()
@@ -68,6 +69,7 @@ class Restored(Sagas):
         written = f"SELECT FLOOR(UNIX_TIMESTAMP(created_at) * 1000000) FROM message_outbox WHERE msg_id = '{self.saga}'"
         self.assertEqual(self.row("JSON_EXTRACT(progress, '$.written_us')"), self.sql(written))
 
+    @quick
     def test_an_overdue_answer_counts_whatever_was_reported(self):
         self.begin("check")
         self.sql("UPDATE message_saga SET plan = JSON_SET(plan, '$.steps[1].within_ms', 0), due_at = NOW(6)"

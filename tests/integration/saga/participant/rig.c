@@ -1,6 +1,7 @@
 /* rig.c - see rig.h. */
 #include "integration/saga/participant/rig.h"
 
+#include "support/fakes/fakebroker.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,7 +57,7 @@ void rig_open(kind k, setup s)
 	cr_assert_eq(dlx(&e, &output, "declare", NULL), 0, "%s", output);
 	free(output);
 	env_declare(&e, saga_queue, NULL);
-	relay = env_start(&e, "relmq-publisher", NULL, NULL);
+	relay = env_start(&e, "relmq-publisher", FAKE_NEVER_LATE, NULL);
 }
 
 void rig_close(void)
@@ -116,7 +117,7 @@ static bool has_answers(const char *saga, const char *expected)
 
 void answers_are(const char *saga, const char *expected)
 {
-	EVENTUALLY(SOON, has_answers(saga, expected));
+	EVENTUALLY(SOON_MS, has_answers(saga, expected));
 }
 
 void last_answer_has(const char *saga, const char *header, const char *pattern)

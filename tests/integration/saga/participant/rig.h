@@ -8,7 +8,6 @@
 #include "support/consumer/testhold.h"
 #include "support/handlers/testexec.h"
 
-enum { SOON = 30000 };
 typedef enum kind { SQL, EXEC, OTHER } kind; /* OTHER: setup.handler, or the test plugin */
 
 extern env e;

@@ -11,14 +11,14 @@
 
 TestSuite(answers, .fini = rig_close);
 
-Test(answers, exec_reply_reaches_the_queue_of_the_saga)
+Test(answers, exec_reply_reaches_the_queue_of_the_saga, QUICK)
 {
 	relmq__msg *m = NULL;
 	char verdict[1100];
 	rig_open(EXEC, (setup){ 0 });
 	start(NULL);
 	command("köln/7", (how){ .verdict = "reply:\"it''s 📦\"" });
-	EVENTUALLY(SOON, (m = env_get(&e, saga_queue)) != NULL);
+	EVENTUALLY(SOON_MS, (m = env_get(&e, saga_queue)) != NULL);
 	cr_expect_str_eq(header_of(m, "saga-id"), "köln/7");
 	cr_expect_str_eq(header_of(m, "saga-name"), "order");
 	cr_expect_str_eq(header_of(m, "saga-step"), "stock");
@@ -38,7 +38,7 @@ Test(answers, exec_reply_reaches_the_queue_of_the_saga)
 	last_answer_has("number", "saga-reason", "%reply: must be text%");
 }
 
-Test(answers, messages_with_saga_headers_of_their_own_stay_ordinary)
+Test(answers, messages_with_saga_headers_of_their_own_stay_ordinary, GATE)
 {
 	rig_open(EXEC, (setup){ 0 });
 	env_sql(&e, "START TRANSACTION");
@@ -50,7 +50,7 @@ Test(answers, messages_with_saga_headers_of_their_own_stay_ordinary)
 	send_message("a", "/order/stock/undo/1", "stock", (how){ .skip = true });
 	send_message("a", "/order", "stock", (how){ .verdict = "reject" });
 	start(NULL);
-	EVENTUALLY(SOON, inbox_done(&e) == 4 && env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 4 && env_ready(&e, parked(&e)) == 1);
 	cr_expect_eq(runs_of(&e, "a/order/stock/undo/1"), 1);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox"), 5);
 }
@@ -72,7 +72,7 @@ static void only_the_last_attempt_is_answered(kind k, setup s)
 	answers_are("stuck", "undo-failed");
 	last_answer_has("never", "saga-reason", "told to retry");
 	EVENTUALLY(
-	    SOON, env_ready(&e, undo_parked) == 1 && env_number(&e, "SELECT COUNT(*) FROM message_deferred") == 0);
+	    SOON_MS, env_ready(&e, undo_parked) == 1 && env_number(&e, "SELECT COUNT(*) FROM message_deferred") == 0);
 	consumer_stop(&participant);
 	cr_expect_eq(consumer_total(&participant, "parked"), 1);
 	cr_expect(env_ready(&e, parked(&e)) == 0 && env_ready(&e, e.queue) == 0);
@@ -80,24 +80,24 @@ static void only_the_last_attempt_is_answered(kind k, setup s)
 	    env_number(&e, "SELECT COUNT(*) FROM message_failure WHERE state = %d", RELMQ__FAILURE_ANSWERED), 3);
 }
 
-Test(answers, with_a_ladder)
+Test(answers, with_a_ladder, GATE)
 {
 	only_the_last_attempt_is_answered(OTHER, (setup){ 0 });
 }
 
-Test(answers, with_native_retry_where_the_broker_has_it)
+Test(answers, with_native_retry_where_the_broker_has_it, GATE)
 {
 	only_the_last_attempt_is_answered(EXEC, (setup){ .ladder = "\"retry\":\"native\"" });
 }
 
 static const setup holding = { .queue = "\"max_attempts\":2,\"on_retry\":\"hold_key\"" };
 
-Test(answers, plugin_with_a_held_key)
+Test(answers, plugin_with_a_held_key, GATE)
 {
 	only_the_last_attempt_is_answered(OTHER, holding);
 }
 
-Test(answers, exec_with_a_held_key)
+Test(answers, exec_with_a_held_key, GATE)
 {
 	only_the_last_attempt_is_answered(EXEC, holding);
 }
@@ -108,14 +108,14 @@ SQL_AND_EXEC(answers, a_command_waits_while_its_answer_cannot_be_written)
 	env_sql(&e, "ALTER TABLE message_outbox ADD CONSTRAINT no_answers CHECK (business_key = 'anna')");
 	start(NULL);
 	command("a", (how){ 0 });
-	EVENTUALLY(SOON, proc_said(&participant, "no_answers"));
+	EVENTUALLY(SOON_MS, proc_said(&participant, "no_answers"));
 	cr_assert_eq(inbox_done(&e), 0);
 	env_sql(&e, "ALTER TABLE message_outbox DROP CONSTRAINT no_answers");
 	answers_are("a", "done");
 	runs_are("a", 1, 0);
 }
 
-Test(answers, a_plugin_that_commits_by_itself_is_still_answered_for)
+Test(answers, a_plugin_that_commits_by_itself_is_still_answered_for, GATE)
 {
 	rig_open(OTHER, (setup){ 0 });
 	start(NULL);
@@ -132,7 +132,7 @@ static bool serve(web_caller *c, const web_request *r, const void *arg)
 	return web_answer(c, 200, "Content-Type: application/json\r\n", "{\"reply\":\"parcel 7\"}");
 }
 
-Test(answers, http)
+Test(answers, http, GATE)
 {
 	static web w = { .script = serve };
 	char handler[128];
@@ -176,7 +176,7 @@ static void *consume(void *consumer)
 	return relmq_consumer_run(consumer, &(relmq_error) RELMQ_ERROR_INIT) == RELMQ_OK ? consumer : NULL;
 }
 
-Test(answers, a_callback_with_batches_answers_each_command_once)
+Test(answers, a_callback_with_batches_answers_each_command_once, GATE)
 {
 	enum { SAGAS = 80 };
 	char sagas[SAGAS][16];
@@ -191,7 +191,7 @@ Test(answers, a_callback_with_batches_answers_each_command_once)
 		(void) snprintf(sagas[i], sizeof(sagas[i]), "s%d", i);
 		command(sagas[i], (how){ .command_days = i == 60 ? 31 : 0 });
 	}
-	EVENTUALLY(SOON, env_ready(&e, e.queue) == SAGAS);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == SAGAS);
 	o.config_file = e.config;
 	cr_assert_eq(relmq_consumer_open(&c, &o, &err), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(relmq_consumer_handle_batch(c, e.queue, on_one, on_batch, (void *) &batches, &err), RELMQ_OK);
@@ -220,7 +220,7 @@ static relmq_verdict reply(relmq_delivery *d, MYSQL *tx, void *arg)
 	return RELMQ_RETRY;
 }
 
-Test(answers, a_callback_gives_replies)
+Test(answers, a_callback_gives_replies, QUICK)
 {
 	char longest[1025], too_long[1026];
 	relmq_consumer *c = NULL;

@@ -13,7 +13,7 @@ static void die_at(const char *point)
 	char fail[64];
 	(void) snprintf(fail, sizeof(fail), "%s=kill", point);
 	start(fail);
-	cr_assert_eq(proc_wait(&participant, SOON), 128 + SIGKILL, "%s", point);
+	cr_assert_eq(proc_wait(&participant, SOON_MS), 128 + SIGKILL, "%s", point);
 }
 
 SQL_AND_EXEC(crash, an_answer_is_committed_with_its_effect)
@@ -49,7 +49,7 @@ SQL_AND_EXEC(crash, the_claim_of_a_dead_undo_is_not_taken_for_an_effect)
 	runs_are("a", 0, k == EXEC);
 }
 
-Test(crash, giving_up_answers_before_the_ack_and_before_parking)
+Test(crash, giving_up_answers_before_the_ack_and_before_parking, QUICK)
 {
 	rig_open(OTHER, patient);
 	command("a", (how){ .verdict = "reject" });
@@ -64,7 +64,7 @@ Test(crash, giving_up_answers_before_the_ack_and_before_parking)
 	cr_assert_eq(env_ready(&e, undo_parked), 0);
 	start(NULL);
 	answers_are("b", "undo-failed undo-failed");
-	EVENTUALLY(SOON, env_ready(&e, undo_parked) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, undo_parked) == 1);
 }
 
 /* The recorded starts leave a row in the inbox, which must not count as an effect. */
@@ -88,7 +88,7 @@ Test(crash, an_undo_takes_over_the_lease_of_a_stalled_command)
 	hold h = hold_at(&e, "consumer.external_ran", 1);
 	start(h.fail);
 	command("a", (how){ 0 });
-	EVENTUALLY(SOON, hold_reached(&h));
+	EVENTUALLY(SOON_MS, hold_reached(&h));
 	undo("a", (how){ 0 });
 	answers_are("a", "undone");
 	hold_end(&h);

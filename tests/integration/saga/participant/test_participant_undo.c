@@ -52,7 +52,7 @@ SQL_AND_EXEC(undo, undo_without_do_and_before_do)
 	undo_comes_first(k);
 }
 
-Test(undo, plugin_is_called_also_without_do)
+Test(undo, plugin_is_called_also_without_do, QUICK)
 {
 	undo_comes_first(OTHER);
 }
@@ -84,9 +84,9 @@ SQL_AND_EXEC(undo, undo_waits_uncharged_while_the_handler_has_the_command)
 	hold h = hold_at(&e, k == SQL ? "consumer.claimed" : "consumer.leased", 1);
 	start(h.fail);
 	command("a", (how){ 0 });
-	EVENTUALLY(SOON, hold_reached(&h));
+	EVENTUALLY(SOON_MS, hold_reached(&h));
 	undo("a", (how){ 0 });
-	EVENTUALLY(SOON, proc_said(&participant, "a/order/stock/undo waits"));
+	EVENTUALLY(SOON_MS, proc_said(&participant, "a/order/stock/undo waits"));
 	runs_are("a", 0, 0);
 	answers_are("a", "");
 	hold_end(&h);
@@ -101,7 +101,7 @@ SQL_AND_EXEC(undo, parked_command_is_replayed_a_week_after_its_undo)
 	command("a", (how){ .command_days = 7 });
 	env_sql(&e, "UPDATE message_outbox SET properties = JSON_SET(properties, '$.expiration', 1)");
 	env_sql(&e, "COMMIT");
-	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1); /* by the broker, which gives no answer */
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1); /* by the broker, which gives no answer */
 	start(NULL);
 	undo("a", (how){ .command_days = 7, .undo_days = 7 });
 	answers_are("a", "undone");
@@ -119,7 +119,7 @@ SQL_AND_EXEC(undo, nothing_is_guessed_beyond_the_retention)
 	rig_open(k, (setup){ .consumer = "\"inbox_retention\":\"6d\",\"parking_age\":\"1d\"" });
 	start(NULL);
 	command("late", (how){ .command_days = 7, .queue = parked(&e) });
-	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	replay("late/order/stock");
 	undo("known", (how){ .command_days = 7, .done = true });
 	undo("unknown", (how){ .command_days = 7 });
@@ -129,7 +129,7 @@ SQL_AND_EXEC(undo, nothing_is_guessed_beyond_the_retention)
 	answers_are("unknown", "undo-failed");
 	answers_are("old-undo", "undo-failed");
 	last_answer_has("unknown", "saga-reason", "%inbox_retention%relmq saga skip%");
-	EVENTUALLY(SOON, env_ready(&e, undo_parked) == 2);
+	EVENTUALLY(SOON_MS, env_ready(&e, undo_parked) == 2);
 	replay("unknown/order/stock/undo"); /* the first try has left no claim that could mislead the second */
 	answers_are("unknown", "undo-failed undo-failed");
 	undo("unknown", (how){ .command_days = 7, .undo_days = 7, .skip = true });
@@ -146,7 +146,7 @@ SQL_AND_EXEC(undo, failed_undo_is_parked_and_skip_claims_both_ids)
 	command("a", (how){ 0 });
 	answers_are("a", "done");
 	undo("a", (how){ .verdict = "reject" });
-	EVENTUALLY(SOON, env_ready(&e, undo_parked) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, undo_parked) == 1);
 	undo("a", (how){ .skip = true });
 	undo("never-done", (how){ .skip = true });
 	answers_are("a", "done undo-failed undone");
@@ -173,7 +173,7 @@ Test(undo, only_the_undo_of_the_saga_itself_needs_no_undoes)
 	answers_are("skipped", "undone");
 	last_answer_has("step", "saga-reason", "%`undoes`%");
 	last_answer_has("own", "saga-step", "undo");
-	EVENTUALLY(SOON, env_ready(&e, parked(&e)) == 1);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	cr_expect(effects(&e) == 1 && effects_of(&e, "own/order/undo") == 1);
 }
 
@@ -192,7 +192,7 @@ Test(undo, commands_race_their_undos_in_batches)
 	}
 	env_sql(&e, "COMMIT");
 	commands_are_through();
-	EVENTUALLY(SOON,
+	EVENTUALLY(SOON_MS,
 	    env_number(&e,
 	        "SELECT COUNT(DISTINCT business_key) FROM message_outbox"
 	        " WHERE headers LIKE '%%undone%%'") == SAGAS);

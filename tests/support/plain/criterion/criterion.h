@@ -23,6 +23,7 @@ struct cr__options {
 	void (*init)(void);
 	void (*fini)(void);
 	double timeout; /* s */
+	bool disabled;  /* only ever false */
 };
 
 struct criterion_test_params {
@@ -204,7 +205,7 @@ CR__WEAK bool cr__chosen(const struct cr__case *c, int argc, char **argv)
 	(void) snprintf(name, sizeof(name), "%s/%s", c->suite, c->name);
 	for (int i = 1; i + 1 < argc; i++)
 		if (strcmp(argv[i], "--filter") == 0)
-			return fnmatch(argv[i + 1], name, 0) == 0;
+			return fnmatch(argv[i + 1], name, FNM_EXTMATCH) == 0;
 	return true;
 }
 

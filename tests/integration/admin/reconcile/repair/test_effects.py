@@ -3,7 +3,7 @@
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.rig import KILLED, SOON_S, forget_homes
+from tests.rig import KILLED, SOON_S, forget_homes, quick
 
 from .points import ALLOW_ANOTHER, ITSELF, POINTS, REPEATABLE, SETS, YES, Points, announce, service
 
@@ -27,6 +27,7 @@ class Effects(Points):
             self.sql(f"BEGIN; INSERT INTO orders VALUES ({n}, 7); {announce(f'id = {n}')} COMMIT; BEGIN;"
                      f"UPDATE orders SET points = {n} WHERE id = 100; {announce('id = 100', 'UUID()')} COMMIT")
 
+    @quick
     def test_rows_deleted_changed_and_added_by_hand_are_repaired_under_traffic(self):
         self.with_repair(**REPEATABLE)
         self.consumer(service(SETS))
@@ -84,6 +85,7 @@ class Effects(Points):
         self.reconcile(status=0)
         self.assertEqual(self.count("message_repair"), 0)
 
+    @quick
     def test_a_check_that_cannot_see_the_effect_does_not_book_it_every_night(self):
         self.check = POINTS | {"found": {"sql": "SELECT * FROM booked WHERE FALSE"}}
         self.consumer(service())

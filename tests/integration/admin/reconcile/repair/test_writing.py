@@ -3,7 +3,7 @@
 import json
 import os
 
-from tests.rig import literal
+from tests.rig import literal, quick
 
 from .points import POINTS, REPEATABLE, YES, Points
 
@@ -11,6 +11,7 @@ INSERT = "INSERT INTO message_outbox (msg_id, routing_key, payload) "
 
 
 class Writing(Points):
+    @quick
     def test_without_yes_the_message_is_shown_and_nothing_is_written(self):
         self.orders(1)
         said = self.reconcile("--repair")
