@@ -25,7 +25,7 @@ show_progress() { # TITLE
 logged() { # TITLE LOG COMMAND...
 	local status=0
 	"${@:3}" 2>&1 | tee -- "$2" | show_progress "$1" || status=$?
-	((status != 0)) || return 0
+	((status != 0 && status != 130)) || return "$status"
 	{
 		grep -a -m 1 -A 40 '^FAILED: ' -- "$2" || grep -avE '^(dl|pm)status:' -- "$2" | tail -n 30 || true
 		printf '%s failed; the whole output is in %s\n' "$1" "$2"

@@ -109,21 +109,26 @@ tell_size() { # PACKAGE...
 
 update_lists() {
 	say "getting fresh package lists"
-	logged 'setup: apt-get update' "$log" apt_get update
+	logged 'setup: apt-get update' "$root/build/setup-lists.log" apt_get update
 }
 
 # apt-get would remove a package that conflicts with a new one, such as the user's own database server.
 apt_install() { # PACKAGE...
 	local log=$root/build/setup.log removed
 	local install=(logged 'setup: installing' "$log" apt_get -y --no-remove -o APT::Status-Fd=1 install "$@")
-	mkdir -p -- "${log%/*}"
+	# After `sudo ./dev setup`, the tree's owner must still be able to build and to write these logs.
+	! mkdir -- "$root/build" 2>/dev/null || chown --quiet --reference="$root" -- "$root/build" || true
+	rm -f -- "$root"/build/setup{,-lists}.log
 	# A bare machine has no package lists at all, an old one has stale ones.
 	apt_get --simulate install "$@" >/dev/null 2>&1 || update_lists
 	removed=$({ apt_get --simulate install "$@" 2>/dev/null || true; } | sed -nE 's/^Remv ([^ ]+).*/\1/p')
 	[[ -z $removed ]] || die "nothing was installed, because apt-get would remove ${removed//$'\n'/ }:" \
 		"use a container, or with Oracle's MySQL set RELMQ_SETUP_DATABASE=mysql"
 	tell_size "$@"
-	"${install[@]}" 2>/dev/null || { update_lists && "${install[@]}"; }
+	if ! "${install[@]}" 2>/dev/null; then
+		update_lists || true # the second installation tells of its own failure
+		"${install[@]}"
+	fi
 }
 
 # A package starts its service during installation unless this file forbids that. An existing file belongs to the
@@ -132,6 +137,7 @@ policy_rc=/usr/sbin/policy-rc.d
 policy_mark="# left by ./dev setup: remove me"
 hold_services() {
 	trap release_services EXIT
+	trap 'exit 130' INT # apt-get catches the signal, and only fails
 	if [[ -e $policy_rc ]] && ! grep -qxF "$policy_mark" "$policy_rc"; then
 		return 0
 	fi
