@@ -124,7 +124,7 @@ Test(failure_publisher, a_message_that_cannot_be_written_is_sent_again, QUICK)
 	cr_expect_eq(fake_callers(&broker), 2);
 }
 
-Test(failure_publisher, a_message_that_has_ended_connections_is_sent_alone)
+Test(failure_publisher, a_message_that_has_ended_connections_is_sent_alone, GATE)
 {
 	relmq_delivery *ds[] = { give("a1", "reject"), give("b1", "reject"), give("c1", "reject") };
 	while (!relmq__crashes_isolate(&ds[1]->failure.crashes))

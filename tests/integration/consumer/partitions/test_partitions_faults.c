@@ -165,7 +165,7 @@ Test(faults, a_full_partition_makes_messages_wait_and_parks_none, GATE)
 	cr_expect_eq(env_ready(&e, parked(&e)), 0);
 }
 
-Test(faults, the_router_asks_a_full_partition_over_a_new_connection)
+Test(faults, the_router_asks_a_full_partition_over_a_new_connection, GATE)
 {
 	char policy[300], fail[500];
 	hold h = hold_at(&e, "router.replacing", 1);
