@@ -30,7 +30,7 @@ relmq_release(0.3.0 79f4b5aa0c1aac05f06a6a50fe5f09bde5b6ef2a ${since_0_3})
 relmq_release(0.4.0 35913300698991d9e967dc2d820699af6bc9700e audit ${since_0_4})
 relmq_release(0.5.0 89ca5974c040f65af1eef9366bde880bd2798aad ${since_0_5})
 
-# The gate checks what the last release has stored, and what its users have compiled and configured.
+# The gate checks what the last release has stored, the programs made for it, and its variables and defaults.
 foreach(name upgrade no_broker headers examples procedures relays variables defaults missing set_aside outage)
   relmq_label(gate released.0.5.0.${name})
 endforeach()

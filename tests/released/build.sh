@@ -17,7 +17,7 @@ fi
 
 if ! git -C "$repository" cat-file -e "$commit^{commit}"; then
 	echo "released: git finds no commit $commit in $repository: use a full clone (git fetch --unshallow)," \
-		"or leave these tests out (./dev test -LE released)" >&2
+		"or leave these tests out (./dev test --all -LE released)" >&2
 	exit 1
 fi
 rm -rf -- "$dir/built" "$dir/source" "$dir/build"

@@ -19,7 +19,8 @@ VICTIMS = ["mysqld"], ["broker"], ["mysqld", "broker"]
 
 def running(stack: Path, names: list[str]) -> Iterator[int]:
     for env in stack.parent.glob(f"{stack.name}*/env"):
-        status = subprocess.run([STACK_SH, "status", env.parent], capture_output=True, text=True, check=False).stdout
+        folder = env.parent.resolve()
+        status = subprocess.run([STACK_SH, "status", folder], capture_output=True, text=True, check=False).stdout
         yield from (int(pid) for name, pid in re.findall(r"(\w+) running, pid (\d+)", status) if name in names)
 
 

@@ -83,6 +83,10 @@ class ThisTree(unittest.TestCase):
         self.assertGreater(len(written), 100)
         self.assertEqual({each for each in written if each[1] not in read}, set())
 
+    def test_no_case_is_disabled(self):
+        """Criterion would report it like a case of another tier, which does not count as skipped."""
+        self.assertEqual(self.found(r"\.disabled\b", ".c"), set())
+
     def test_no_case_of_the_first_two_tiers_has_a_shorter_deadline(self):
         in_c = self.found(r"\w+,\s+(?:QUICK|GATE)\b[^{]*\{.*?^\}", ".c")
         in_python = self.found(r"^    @(?:quick|gate)\n.*?(?=\n\n {0,4}\S|\Z)", ".py")
