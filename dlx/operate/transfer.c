@@ -62,7 +62,7 @@ static relmq_code send_on(relmq__transfer *t, relmq__resend *r, relmq__msg *m, c
 		return relmq__resend_one(r, m, 0, &(relmq__address){ amqp_empty_bytes, amqp_cstring_bytes(to) }, err);
 	t->done += (uint64_t) done;
 	relmq__msg_free(m);
-	return code;
+	return code == RELMQ_OK ? relmq__resend_tick(r, err) : code;
 }
 
 static relmq_code confirm(relmq__resend *r, relmq_error *err)

@@ -78,3 +78,13 @@ class Idle(Shop):
         hold.unlink()
         self.assertEqual(retire.wait(SOON_S), 0, retire.log())
         self.consume_until("effects", 1)
+
+    def test_retiring_a_queue_with_a_long_run_of_done_messages(self):
+        """Nothing is sent between the first message and the last, for 30 batches of 200 ms."""
+        self.send(range(1501))
+        self.sql("INSERT INTO message_inbox (consumer, msg_id, state)"
+                 " SELECT 'orders', msg_id, 1 FROM message_outbox WHERE msg_id NOT IN ('m0', 'm1500')")
+        self.use("sales")
+        said = self.relmq("queue", "retire", "orders", "--to", "sales", "--yes", fail="transfer.confirmed=delay:200")
+        self.assertIn("moved 2 message(s) to sales; 1499 more", said)
+        self.consume_until("effects", 2)
