@@ -12,6 +12,7 @@ from .parking import CONFIG
 from .rows import NoBroker, Rows
 
 AS_4 = "dlx.limited_since=0"
+CHANNEL_CLOSE = struct.pack(">HH", 20, 40)
 
 
 def time_out(link):
@@ -45,8 +46,10 @@ class Proxied(Rows, Actions):
         readers = []
 
         def close_reader(_):
-            readers[0].answer(method_frame(1, struct.pack(">HHHBHH", 20, 40, 406, 0, 0, 0)))
-            return time_out(readers[0])
+            answer, methods = readers[0].answer, []
+            readers[0].answer = lambda frame: answer(frame) or methods.append(frame[7:11])
+            time_out(readers[0])
+            return self.until(lambda: CHANNEL_CLOSE in methods)
 
         self.broker.at("basic.consume", lambda link: readers.append(link) or True)
         self.broker.at("basic.publish", close_reader)
