@@ -58,7 +58,7 @@ static void open_with_plain_work_queue(void)
 
 /* Only one policy applies to a queue, so another policy with a higher priority hides relmq's. Its keys delete queues
  * with their messages, and send dead letters round until the broker drops them. */
-Test(policies, another_policy_hides_relmqs, QUICK)
+Test(policies, another_policy_hides_relmqs, GATE)
 {
 	open_with_plain_work_queue();
 	script_does("apply.sh", "--nodes 1 %s", e.queue);
