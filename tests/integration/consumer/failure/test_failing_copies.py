@@ -101,9 +101,10 @@ class WithoutBroker(Copies):
     def test_the_failed_copy_outlasts_a_kill_before_its_parking(self):
         self.use(max_attempts=1)
         self.write()
-        self.relmq("run", fail="consumer.failure_recorded=kill", status=-9)
+        self.start("relmq-publisher")  # a relay that is killed with the consumer might send the row again
+        self.relmq(program="relmq-consumer", fail="consumer.failure_recorded=kill", status=-9)
         self.assertEqual(self.sql("SELECT state FROM message_failure"), "2")
-        self.start("relmq", "run")
+        self.start("relmq-consumer")
         self.until_parked()
 
     def test_another_payload_runs_and_so_does_a_copy_after_a_drop(self):
@@ -157,6 +158,16 @@ class WithBroker(WithoutBroker):
         self.until_parked()
         self.sql("UPDATE message_failure SET state_at = state_at - INTERVAL 1 MINUTE; DELETE FROM gate")
         self.drops(self.write)
+
+    def test_a_row_that_a_killed_relay_sends_again_is_parked_twice_and_takes_effect_once(self):
+        self.use(max_attempts=1)
+        self.write()
+        self.relmq(program="relmq-publisher", fail="publisher.acked=kill", status=-9)
+        self.start("relmq", "run")
+        self.until_parked(2)
+        self.sql("DELETE FROM gate")
+        self.drops(lambda: self.relmq("replay", "--yes", program="relmq-dlx"))
+        self.until_sql("SELECT COUNT(*) FROM runs", "1")
 
     @gate
     def test_a_copy_runs_after_a_purge_of_the_parking_queue(self):
