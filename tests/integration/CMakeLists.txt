@@ -33,7 +33,8 @@ foreach(part admin common consumer consumer/failure consumer/partitions consumer
 endforeach()
 
 relmq_python_test(integration.rig test_rig SERVERS)
-relmq_python_test(integration.stack_ports test_stack SERVERS)
+relmq_python_test(integration.stack_ports test_stack.Ports SERVERS)
+relmq_python_test(integration.stack_dead_letters test_stack.DeadLetters SERVERS)
 
 relmq_label(needs:browser integration.page integration.page_actions integration.page_services)
 relmq_label(needs:examples integration.example_saga integration.example_shipping)

@@ -1,10 +1,10 @@
-"""The ports of the private servers: two stacks never share one, and a stack recovers when a stranger has one."""
+"""The private servers: each stack has its own ports, and a deleted queue does not break the broker."""
 
 import socket
 import ssl
 from pathlib import Path
 
-from tests.rig import Case, stack
+from tests.rig import Case, gate, stack
 from tests.rig.paths import SOURCE
 
 
@@ -32,3 +32,17 @@ class Ports(Case):
         self.assertNotEqual(after["RELMQ_EPMD_PORT"], before["RELMQ_EPMD_PORT"])
         self.assertEqual(stack("ctl", "eval", "rabbit:await_startup().").stdout, "ok\n")
         self.assertIn("CERTIFICATE", ssl.get_server_certificate(("127.0.0.1", after["RELMQ_AMQP_TLS_PORT"])))
+
+
+class DeadLetters(Case):
+    @gate
+    def test_tiers_are_declared_after_the_worker_of_a_deleted_queue_has_crashed(self):
+        crash = """
+            [begin
+                {ok, Worker} = supervisor:start_child(Supervisor, [rabbit_misc:r(<<"/">>, queue, <<"deleted">>)]),
+                Monitor = monitor(process, Worker),
+                receive {'DOWN', Monitor, _, _, _} -> ok end
+            end || Supervisor <- [whereis(rabbit_fifo_dlx_sup)], is_pid(Supervisor)]."""
+        stack("ctl", "eval", crash)
+        self.configure(dlx={"queues": [{"queue": "orders", "tiers": ["1s"]}]})
+        self.call("relmq-dlx", "declare")

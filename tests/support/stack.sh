@@ -50,6 +50,7 @@ Environment:
   RELMQ_STACK_SYNC     "no": the servers do not wait for the disk (with libeatmydata). What they
                        wrote survives kill -9, but not a crash of the machine.
   RELMQ_STACK_CTL      "lasting": calls of ctl whose standard input is /dev/null share one VM
+  RELMQ_STACK_DLX_RESTART  "no": the broker restarts no dead-letter worker; see stack/dlx_restart.erl
   RELMQ_STACK_TIMEOUT  seconds to wait for a server (default 120)
 USAGE
 }

@@ -30,6 +30,7 @@ tell_of_dead_servers() {
 
 export RELMQ_STACK_SYNC=${RELMQ_STACK_SYNC:-no} # tests kill processes, never the machine
 export RELMQ_STACK_CTL=${RELMQ_STACK_CTL:-lasting}
+export RELMQ_STACK_DLX_RESTART=${RELMQ_STACK_DLX_RESTART:-no} # tests delete queues that are milliseconds old
 
 # Only this script holds the lock: a process that the command leaves behind does not inherit the lock.
 mkdir -p -- "$(dirname -- "$base")"

@@ -63,18 +63,13 @@ void consumer_close(env *e)
 {
 	char name[128];
 	static const char *const delays[] = { "200ms", "300ms", "1s", "1h" };
-	/* If a queue is deleted just after it got its leader at a start, RabbitMQ 3.10 loses the process that sends
-	 * dead letters, and can declare no ladder any more. So these queues stay until the stack is wiped. */
-	bool may_delete = !env_broker_restarted();
-	if (may_delete) {
-		env_delete_queue(e, e->queue);
-		env_delete_queue(e, parked(e));
-	}
-	for (size_t i = 0; i < sizeof(delays) / sizeof(delays[0]) && may_delete; i++) {
+	env_delete_queue(e, e->queue);
+	env_delete_queue(e, parked(e));
+	for (size_t i = 0; i < sizeof(delays) / sizeof(delays[0]); i++) {
 		(void) snprintf(name, sizeof(name), "%s.retry.%s", e->queue, delays[i]);
 		env_delete_queue(e, name);
 	}
-	for (int place = 0; place < 2 && may_delete; place++) { /* an example's queue has the same name in each run */
+	for (int place = 0; place < 2; place++) { /* an example's queue has the same name in each run */
 		(void) snprintf(name, sizeof(name), "%.100s.relmq-home%s", e->queue, place ? ".place" : "");
 		(void) amqp_exchange_delete(e->mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(name), 0);
 	}

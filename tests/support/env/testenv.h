@@ -102,8 +102,6 @@ int env_run(env *e, char **output, const char *name, char *const *args);
 void env_expect_line(env *e, const char *name, char *const *args, int status, const char *what);
 /** tests/support/stack.sh COMMAND on the test's stack, e.g. "restart-broker". */
 void env_stack(const char *command);
-/** Has this test stopped or killed the broker? */
-bool env_broker_restarted(void);
 /** Runs rabbitmqctl on the test's stack. Returns the exit status. */
 int env_ctl(const char *arguments);
 

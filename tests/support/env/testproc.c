@@ -202,17 +202,9 @@ static int stack(const char *command, const char *arguments)
 	return WIFEXITED(raw) ? WEXITSTATUS(raw) : 128;
 }
 
-static bool broker_restarted;
-
-bool env_broker_restarted(void)
-{
-	return broker_restarted;
-}
-
 void env_stack(const char *command)
 {
 	int status = stack(command, "");
-	broker_restarted = broker_restarted || strstr(command, "broker") != NULL;
 	cr_assert_eq(status, 0, "stack.sh %s: exit status %d", command, status);
 }
 

@@ -90,8 +90,12 @@ spawn_epmd() {
 }
 
 spawn_broker() {
-	local settings
+	local settings start_args=-noinput
 	mapfile -t settings < <(broker_env)
+	if [[ ${RELMQ_STACK_DLX_RESTART:-yes} == no ]]; then
+		cp -- "$here/stack/dlx_restart.erl" "$broker"
+		start_args+=" -run file eval $broker/dlx_restart.erl"
+	fi
 	spawn_epmd
 	: >"$log/broker.out"
 	# ALLOW_INPUT makes the start script exec the VM, so that the recorded pid is the VM's; -noinput then turns the
@@ -105,7 +109,7 @@ spawn_broker() {
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}" \
 		"RABBITMQ_SCHEDULER_BIND_TYPE=u" \
 		"RABBITMQ_ALLOW_INPUT=1" \
-		"RABBITMQ_SERVER_START_ARGS=-noinput" \
+		"RABBITMQ_SERVER_START_ARGS=$start_args" \
 		"$rabbit_bin/rabbitmq-server"
 }
 

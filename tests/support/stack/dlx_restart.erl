@@ -1,0 +1,12 @@
+% dlx_restart.erl - keeps a node from restarting a crashed dead-letter worker. The node runs this file after its start.
+%
+% Each queue that dead-letters at least once has such a worker. If the queue is deleted within milliseconds of getting
+% its leader, the worker may crash, and so does each restart. The workers' supervisor then ends for good, and the node
+% answers each declaration of a retry tier with error 541. On a node without that supervisor this file does nothing.
+
+Children = 4, % the place of the field in OTP's record of a supervisor
+RestartType = 5, % the place of the field in OTP's record of a child
+sys:replace_state(rabbit_fifo_dlx_sup, fun(State) ->
+    {[Id], Specs} = element(Children, State),
+    setelement(Children, State, {[Id], Specs#{Id := setelement(RestartType, map_get(Id, Specs), temporary)}})
+end, infinity).
