@@ -190,10 +190,22 @@ Test(faults, a_deleted_partition_is_declared_again, QUICK)
 {
 	proc p = start_with_all(2, NULL);
 	env_delete_queue(&e, partition(1));
+	EVENTUALLY(SOON_MS, reports(&p, "subscribed") == 1);
 	put_numbered(&e, e.queue, 0, 100, 20, NULL);
 	all_done(100);
 	EVENTUALLY(
 	    SOON_MS, env_number(&e, "SELECT COUNT(*) FROM relmq_consumer WHERE report LIKE '%%they are lost%%'"));
+	consumer_stop(&p);
+}
+
+/* RabbitMQ 3.10 may then attach the old consumer to the new queue, and count messages as delivered that never come. */
+Test(faults, a_partition_is_declared_again_before_its_consumer_is_cancelled)
+{
+	base.consumer = "\"renew_after\":\"2s\",";
+	proc p = start_with_all(2, NULL);
+	env_delete_queue(&e, partition(1));
+	put_numbered(&e, e.queue, 0, 100, 20, NULL);
+	all_done(100);
 	consumer_stop(&p);
 }
 
