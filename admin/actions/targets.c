@@ -141,7 +141,7 @@ static void offer_waiter(void *arg, const relmq__waiter *w)
 		    "Message %.100s %s%.100s.", w->id, refusal, w->holder);
 	if (!chosen || refusal != NULL)
 		return;
-	(void) snprintf(line, sizeof(line), "%s%s%.255s%s%.300s", relmq__wait_names[w->state],
+	(void) snprintf(line, sizeof(line), "%s%s%.255s%s%.300s", relmq__deferred_state_names[w->state],
 	    w->key_len > 0 ? ", key " : "", w->key, w->reason[0] != '\0' ? ": " : "", w->reason);
 	(void) relmq__seal_offer(c->seal, w->name, w->id, line);
 }

@@ -48,22 +48,21 @@ static void write_amount(relmq__buf *out, const char *lead, relmq__amount a, con
 
 static void write_messages(relmq__buf *out, const relmq__snapshot *s, const relmq__seen_queue *queue)
 {
-	const relmq__seen_lists *l = &queue->lists;
+	const relmq__deferred_counts *l = &queue->deferred;
 	const int64_t retrying = relmq__figures_delayed(s, queue);
 	if (!relmq__without_broker(s)) {
 		RELMQ__HTML(out, "<dt>Messages</dt><dd>%s ready", relmq__label_count(queue->ready).text);
 		if (retrying >= 0)
-			RELMQ__HTML(
-			    out, " · %s waiting for a retry or behind a held key", relmq__label_count(retrying).text);
+			RELMQ__HTML(out, " · %s waiting for a retry, for the service, or behind a held key",
+			    relmq__label_count(retrying).text);
 		RELMQ__HTML(out, "</dd>");
 	}
 	if (!l->part.known || (!relmq__without_broker(s) && queue->progress.deferred.count == 0))
 		return;
 	RELMQ__HTML(out, "<dt>%s</dt><dd>", relmq__without_broker(s) ? "Messages" : "In the database");
-	write_amount(out, "", l->waiting, "waiting");
-	write_amount(out, " · ", l->running, "running");
-	write_amount(out, " · ", l->retrying, "retrying");
-	write_amount(out, " · ", l->held, "held");
+	for (int i = 0; i < RELMQ__DEFERRED_STATES; i++)
+		if (i != RELMQ__DEFERRED_SERVICE || l->of[i].count > 0) /* most handlers have no service */
+			write_amount(out, i > 0 ? " · " : "", l->of[i], relmq__deferred_state_words[i]);
 	RELMQ__HTML(out, "</dd>");
 }
 

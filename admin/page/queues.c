@@ -54,6 +54,15 @@ static void write_count(relmq__buf *out, const char *class, int64_t count, bool 
 	    cut ? "+" : "");
 }
 
+static void write_deferred(
+    relmq__buf *out, const relmq__seen_queue *queue, relmq__deferred_state state, const char *end)
+{
+	const relmq__amount a = queue->deferred.of[state];
+	if (queue->deferred.part.known && a.count > 0)
+		RELMQ__HTML(out, " · %s%s %s%s", relmq__at_least(a), relmq__label_count(a.count).text,
+		    relmq__deferred_state_words[state], end);
+}
+
 static void write_row(relmq__buf *out, const relmq__view *view, const relmq__seen_queue *queue)
 {
 	static const relmq__chart done = { "", offsetof(relmq__minute, done), relmq__label_count };
@@ -65,18 +74,16 @@ static void write_row(relmq__buf *out, const relmq__view *view, const relmq__see
 	relmq__page_queue_link(out, queue->name);
 	RELMQ__HTML(out, " <small>");
 	relmq__page_queue_state(out, queue);
-	if (!relmq__without_broker(s) && queue->lists.waiting.count > 0)
-		RELMQ__HTML(out, " · %s%s waiting in the database", relmq__at_least(queue->lists.waiting),
-		    relmq__label_count(queue->lists.waiting.count).text);
-	if (queue->lists.held.count > 0)
-		RELMQ__HTML(out, " · %s%s behind held keys", relmq__at_least(queue->lists.held),
-		    relmq__label_count(queue->lists.held.count).text);
+	if (!relmq__without_broker(s))
+		write_deferred(out, queue, RELMQ__DEFERRED_WAITING, " in the database");
+	write_deferred(out, queue, RELMQ__DEFERRED_SERVICE, "");
+	write_deferred(out, queue, RELMQ__DEFERRED_HELD, "");
 	write_trouble(out, view, queue);
 	if (relmq__is_audited(s, queue))
 		RELMQ__HTML(out, "<br>%s", relmq__audit_say(s, queue).text);
 	RELMQ__HTML(out, "</small></th>");
-	write_count(out, "", now.ready, relmq__without_broker(s) && queue->lists.waiting.cut);
-	write_count(out, "", relmq__figures_delayed(s, queue), queue->lists.retrying.cut || queue->lists.held.cut);
+	write_count(out, "", now.ready, relmq__without_broker(s) && queue->deferred.of[RELMQ__DEFERRED_WAITING].cut);
+	write_count(out, "", relmq__figures_delayed(s, queue), relmq__seen_delayed(queue).cut);
 	write_count(out, now.parked > 0 ? "tone warn" : "", now.parked, relmq__seen_parked(queue).cut);
 	RELMQ__HTML(out, "<td class='wide%s'>%s</td>", now.latency_ms < 0 ? " zero" : "",
 	    relmq__label_span(now.latency_ms).text);

@@ -15,7 +15,7 @@ static const char *tone_of(const char *word)
 	} tones[] = { { "done", "good" }, { "failed", "warn" }, { "refused", "warn" }, { "retrying", "warn" },
 		{ "held", "warn" }, { "holding", "warn" }, { "behind", "warn" }, { "paused", "warn" },
 		{ "parked", "warn" }, { "abandoned", "warn" }, { "lost", "warn" }, { "undoing", "warn" },
-		{ "stuck", "warn" } };
+		{ "stuck", "warn" }, { "service", "warn" } };
 	for (size_t i = 0; i < sizeof(tones) / sizeof(tones[0]); i++)
 		if (strcmp(tones[i].word, word) == 0)
 			return tones[i].tone;

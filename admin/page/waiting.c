@@ -36,9 +36,9 @@ static void begin_list(const relmq__page_waiting *p)
 static void write_facts(const relmq__page_waiting *p, const relmq__waiter *w)
 {
 	const relmq__label span = relmq__label_span(llabs(w->in_ms) / 1000 * 1000);
-	const bool runs = w->state == RELMQ__WAIT_RUNNING;
+	const bool runs = w->state == RELMQ__DEFERRED_RUNNING;
 	RELMQ__HTML(p->out, "<small><span class='tone %s'>%s</span>",
-	    runs || w->state == RELMQ__WAIT_TURN ? "" : "warn", relmq__wait_names[w->state]);
+	    runs || w->state == RELMQ__DEFERRED_WAITING ? "" : "warn", relmq__deferred_state_names[w->state]);
 	if (w->key_len > 0) {
 		RELMQ__HTML(p->out, " · key <a href='waiting?");
 		relmq__html_parameter(p->out, "queue", p->queue.queue);
@@ -48,7 +48,7 @@ static void write_facts(const relmq__page_waiting *p, const relmq__waiter *w)
 	if (w->attempts > 0)
 		RELMQ__HTML(
 		    p->out, " · %s attempt%s", relmq__label_count(w->attempts).text, w->attempts == 1 ? "" : "s");
-	if (!runs && w->state != RELMQ__WAIT_RETRYING)
+	if (!runs && w->state != RELMQ__DEFERRED_RETRYING)
 		RELMQ__HTML(p->out, " · waits for %s%s", relmq__waiter_awaits(&p->queue, w), w->holder);
 	if (w->at_us != 0)
 		RELMQ__HTML(p->out, " · %s %s",

@@ -81,7 +81,10 @@ static bool has_long_lists(const relmq__snapshot *s)
 	int64_t sampled = 0;
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		sampled += q->progress.deferred.count;
-		if ((s->uses_lists && (q->lists.waiting.cut || q->lists.retrying.cut)) || sampled >= SAMPLED_MANY)
+		if ((s->uses_lists &&
+		        (q->deferred.of[RELMQ__DEFERRED_WAITING].cut || q->deferred.of[RELMQ__DEFERRED_RETRYING].cut ||
+		            q->deferred.of[RELMQ__DEFERRED_SERVICE].cut)) ||
+		    sampled >= SAMPLED_MANY)
 			return true;
 	}
 	return false;

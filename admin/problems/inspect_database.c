@@ -286,7 +286,7 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 	relmq__inspect_choice(db, s);
 	read_refused_rows(db, s);
 	read_for_each_queue(db, s, "message_parked", select_parked);
-	relmq__inspect_lists(db, s);
+	relmq__inspect_deferred(db, s);
 	if (!s->uses_lists)
 		read_for_each_queue(db, s, "message_deferred", select_held);
 	if (!relmq__without_broker(s)) {
@@ -331,7 +331,7 @@ void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
 		s->cut_short.part = s->unfinished.part = s->broken.part = s->stalled.part = s->layouts = s->tables;
 		for (size_t i = 0; i < s->queue_count; i++)
 			s->queues[i].parked.part = s->queues[i].held.part = s->queues[i].late.part =
-			    s->queues[i].lists.part = s->tables;
+			    s->queues[i].deferred.part = s->tables;
 		for (size_t i = 0; i < s->check_count; i++)
 			s->checks[i].part = s->tables;
 	}

@@ -20,7 +20,7 @@ RELMQ_CHECK relmq_code relmq__inspect_messages(
 /** Reads relmq_broker. Call after relmq__inspect_relays(), because a relay changes that row before it takes a shard. */
 void relmq__inspect_choice(relmq__db *db, relmq__snapshot *s);
 /** Call after relmq__inspect_progress(). */
-void relmq__inspect_lists(relmq__db *db, relmq__snapshot *s);
+void relmq__inspect_deferred(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_homes(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_layouts(relmq__db *db, relmq__snapshot *s);
 /** Call after each queue has its report. Without `db`, each queue's audit is as unknown as the tables. */

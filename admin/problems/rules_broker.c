@@ -123,8 +123,8 @@ static void check_left_in_lists(relmq__evaluation *j)
 {
 	const relmq__seen_queue *q = j->queue;
 	int64_t due_us = q->progress.deferred.due_us;
-	if (!j->snapshot->uses_lists || !relmq__evaluation_knows(j, &q->lists.part) || q->lists.running.count > 0 ||
-	    due_us == 0 || is_recent(j, due_us))
+	if (!j->snapshot->uses_lists || !relmq__evaluation_knows(j, &q->deferred.part) ||
+	    q->deferred.of[RELMQ__DEFERRED_RUNNING].count > 0 || due_us == 0 || is_recent(j, due_us))
 		return;
 	for (const relmq__process_report *p = NULL; (p = relmq__next_consumer(j, p)) != NULL;)
 		if (p->report.wants.prefetch > 0)

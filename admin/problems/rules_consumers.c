@@ -200,7 +200,7 @@ void relmq__find_queue_growing(relmq__evaluation *j)
 		relmq__evaluation_yes(j, j->snapshot->clock_us - rises * j->limits->growing_interval_ms * 1000,
 		    "the ready messages rose from %lld to %lld%s", (long long) r->ready[first],
 		    (long long) r->ready[last], relmq__bottleneck_say(j->snapshot, j->queue->report, "; ").text);
-	else if (relmq__without_broker(j->snapshot) && q->lists.waiting.cut)
+	else if (relmq__without_broker(j->snapshot) && q->deferred.of[RELMQ__DEFERRED_WAITING].cut)
 		relmq__evaluation_not_known(j, "more messages wait than are counted");
 	else if (first == 0 || r->ready[first] < 0 || r->ready[first - 1] < 0)
 		relmq__evaluation_not_known(j, "the consumer has not counted the queue often enough yet");

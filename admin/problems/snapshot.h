@@ -14,6 +14,7 @@
 #include "records/action_table.h"
 #include "records/bindings.h"
 #include "records/broker_row.h"
+#include "records/deferred_state.h"
 #include "records/home.h"
 #include "records/loss.h"
 #include "records/queue_row.h"
@@ -111,14 +112,11 @@ typedef struct relmq__amount {
 } relmq__amount;
 
 /** A queue's messages in message_deferred. */
-typedef struct relmq__seen_lists {
+typedef struct relmq__deferred_counts {
 	relmq__known part;
-	relmq__amount waiting;  /* due, or behind a row that is due or running */
-	relmq__amount running;  /* first rows that a consumer has leased */
-	relmq__amount retrying; /* first rows whose next attempt is not due */
-	relmq__amount held;     /* behind a first row that has failed */
-	bool all_first_rows;    /* the first rows of all lists were searched for a failed one */
-} relmq__seen_lists;
+	relmq__amount of[RELMQ__DEFERRED_STATES];
+	bool all_first_rows; /* the first rows of all lists were searched for a failed one */
+} relmq__deferred_counts;
 
 typedef struct relmq__seen_progress {
 	int64_t finished_us, waiting_us; /* the clock in the queue's row; 0: not set */
@@ -158,7 +156,7 @@ typedef struct relmq__seen_queue {
 	const char *name, *inbox;
 	const relmq__queue_row *row; /* NULL: none, or that of another virtual host */
 	relmq__seen_progress progress;
-	relmq__seen_lists lists;
+	relmq__deferred_counts deferred;
 	const relmq__consumer_queue *consumer; /* NULL: only in dlx.queues */
 	const relmq__dlx_queue *ladder;        /* NULL: only in consumer.queues */
 	relmq__broker_queue work, parking, *tiers;
@@ -318,6 +316,15 @@ static inline bool relmq__without_broker(const relmq__snapshot *s)
 static inline const char *relmq__at_least(relmq__amount a)
 {
 	return a.cut ? "at least " : "";
+}
+
+/** How many rows of message_deferred wait because of a failure: their own, their key's, or the service's. */
+static inline relmq__amount relmq__seen_delayed(const relmq__seen_queue *q)
+{
+	const relmq__amount *of = q->deferred.of, *a = &of[RELMQ__DEFERRED_RETRYING], *b = &of[RELMQ__DEFERRED_SERVICE],
+	                    *c = &of[RELMQ__DEFERRED_HELD];
+	return (relmq__amount){ q->deferred.part.known ? a->count + b->count + c->count : RELMQ__UNCOUNTED,
+		a->cut || b->cut || c->cut };
 }
 
 /** How many rows of message_parked wait for the queue. */

@@ -10,8 +10,9 @@ list(APPEND relmq_admin_sources
     admin/problems/inspect_checks.c
     admin/problems/inspect_counts.c
     admin/problems/inspect_database.c
+    admin/problems/inspect_deferred.c
     admin/problems/inspect_homes.c
-    admin/problems/inspect_lists.c
+    admin/problems/inspect_no_broker.c
     admin/problems/inspect_partitions.c
     admin/problems/inspect_progress.c
     admin/problems/inspect_relays.c

@@ -111,7 +111,7 @@ static int64_t of_held_keys(const relmq__snapshot *s)
 	const relmq__seen_queue *q;
 	int64_t sum = s->tables.known ? 0 : -1;
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++)
-		sum = relmq__figures_add(sum, q->lists.part.known ? q->lists.retrying.count + q->lists.held.count : -1);
+		sum = relmq__figures_add(sum, relmq__seen_delayed(q).count);
 	return sum;
 }
 
@@ -172,7 +172,7 @@ static void add_queues(writer *w, const relmq__snapshot *s)
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), relmq__figures_retrying(s, &q[i]));
 	family(w, "queue_delayed_messages", "gauge",
-	    "Messages that wait for a retry, in any place, or behind a held key.");
+	    "Messages that wait for a retry, in any place, for their service, or behind a held key.");
 	for (size_t i = 0; i < s->queue_count; i++)
 		sample(w, LABELS("queue", q[i].name), relmq__figures_delayed(s, &q[i]));
 	family(w, "queue_parked_messages", "gauge", "Messages in the parking queue, and up to 1000 in message_parked.");
@@ -180,18 +180,22 @@ static void add_queues(writer *w, const relmq__snapshot *s)
 		sample(w, LABELS("queue", q[i].name), relmq__figures_of_queue(s, &q[i]).parked);
 }
 
-static void add_lists(writer *w, const relmq__snapshot *s)
+static void add_states(const writer *w, const relmq__snapshot *s)
 {
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		for (int i = 0; q->deferred.part.known && i < RELMQ__DEFERRED_STATES; i++)
+			sample(w, LABELS("queue", q->name, "state", relmq__deferred_state_names[i]),
+			    q->deferred.of[i].count);
+}
+
+static void add_deferred(writer *w, const relmq__snapshot *s)
+{
+	family(w, "queue_deferred_messages", "gauge", "Messages in message_deferred.");
+	add_states(w, s);
 	family(w, "queue_list_messages", "gauge",
 	    "Messages in message_deferred without a broker, or left from that time.");
-	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
-		if (!s->uses_lists || !q->lists.part.known)
-			continue;
-		sample(w, LABELS("queue", q->name, "state", "waiting"), q->lists.waiting.count);
-		sample(w, LABELS("queue", q->name, "state", "running"), q->lists.running.count);
-		sample(w, LABELS("queue", q->name, "state", "retrying"), q->lists.retrying.count);
-		sample(w, LABELS("queue", q->name, "state", "held"), q->lists.held.count);
-	}
+	if (s->uses_lists)
+		add_states(w, s);
 }
 
 static void add_partitions(writer *w, const relmq__snapshot *s)
@@ -338,7 +342,7 @@ void relmq__metrics_render(const relmq__view *view, relmq__buf *out)
 	add_tables(&w, view->snapshot);
 	add_relays(&w, &view->snapshot->relays);
 	add_queues(&w, view->snapshot);
-	add_lists(&w, view->snapshot);
+	add_deferred(&w, view->snapshot);
 	add_partitions(&w, view->snapshot);
 	add_consumers(&w, view->snapshot);
 	add_audit(&w, view->snapshot);

@@ -136,18 +136,13 @@ static void add_partitions(relmq__buf *b, const relmq__snapshot *s, const relmq_
 
 /* Adds the member "lists", if the queues use message_deferred: without a broker, or for messages left from that
  * time. Otherwise the member is "deferred". */
-static void add_lists(relmq__buf *b, const relmq__snapshot *s, const relmq__seen_lists *l)
+static void add_deferred(relmq__buf *b, const relmq__snapshot *s, const relmq__deferred_counts *l)
 {
-	const struct {
-		const char *name;
-		relmq__amount amount;
-	} all[] = { { "waiting", l->waiting }, { "running", l->running }, { "retrying", l->retrying },
-		{ "held", l->held } };
 	bool cut = false;
 	relmq__json_object(b, s->uses_lists ? "lists" : "deferred");
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-		relmq__json_count(b, all[i].name, l->part.known ? all[i].amount.count : RELMQ__UNCOUNTED);
-		cut = cut || all[i].amount.cut;
+	for (int i = 0; i < RELMQ__DEFERRED_STATES; i++) {
+		relmq__json_count(b, relmq__deferred_state_names[i], l->part.known ? l->of[i].count : RELMQ__UNCOUNTED);
+		cut = cut || l->of[i].cut;
 	}
 	relmq__json_bool(b, "at_least", cut);
 	relmq__json_end_object(b);
@@ -194,7 +189,7 @@ static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 		relmq__json_end_array(b);
 		add_partitions(b, s, q);
 		add_pause(b, relmq__seen_pause(q));
-		add_lists(b, s, &q->lists);
+		add_deferred(b, s, &q->deferred);
 		if (relmq__is_audited(s, q))
 			add_audit(b, &q->audit);
 		relmq__json_end_object(b);

@@ -257,22 +257,22 @@ static void print_amount(relmq__amount a, const char *what)
 		(void) printf(", %s%lld %s", relmq__at_least(a), (long long) a.count, what);
 }
 
-static void begin_lists(const char *name, const relmq__seen_lists *l)
+static void begin_deferred(const char *name, const relmq__deferred_counts *l)
 {
+	const relmq__amount waiting = l->of[RELMQ__DEFERRED_WAITING];
 	char number[40];
-	(void) snprintf(number, sizeof(number), "%s%lld", relmq__at_least(l->waiting), (long long) l->waiting.count);
+	(void) snprintf(number, sizeof(number), "%s%lld", relmq__at_least(waiting), (long long) waiting.count);
 	begin_line(name, -1, l->part.known ? number : "not known");
 	if (!l->part.known)
 		return;
 	(void) printf(" waiting");
-	print_amount(l->running, "running");
-	print_amount(l->retrying, "retrying");
-	print_amount(l->held, "held");
+	for (int i = RELMQ__DEFERRED_WAITING + 1; i < RELMQ__DEFERRED_STATES; i++)
+		print_amount(l->of[i], relmq__deferred_state_words[i]);
 }
 
 static void print_without_broker(const relmq__seen_queue *q)
 {
-	begin_lists(q->name, &q->lists);
+	begin_deferred(q->name, &q->deferred);
 	print_amount(relmq__seen_parked(q), "parked");
 	if (q->consumers > 0)
 		(void) printf(", %lld consumer%s", (long long) q->consumers, q->consumers == 1 ? "" : "s");
@@ -308,7 +308,7 @@ static void print_queues(const relmq__snapshot *s)
 			print_broker_queue(&q->tiers[i], 0);
 		print_broker_queue(&q->parking, 0);
 		if (q->progress.deferred.count > 0) {
-			begin_lists("  in message_deferred", &q->lists);
+			begin_deferred("  in message_deferred", &q->deferred);
 			(void) printf("\n");
 		}
 	}

@@ -404,88 +404,64 @@ static void read_parked(message *m)
 
 /* --- message_deferred --------------------------------------------------------------------- */
 
-enum { D_KEY = 2, D_REASON, D_CREATED, D_NEXT, D_APPENDED, D_FIRST, D_FIRST_FAILED, D_FIRST_LEASED };
+enum { D_KEY = 2, D_REASON, D_CREATED, D_NEXT, D_APPENDED, D_FIRST, D_STATE, D_HOLDS, D_OWN_LIST };
 
-static const char *trace_first(const message *m)
+/* Offers the place of a row that is the first of its key. "holding" is the released name, in a trace, for a row that is
+ * retrying or due again while it holds a key. */
+static void offer_first_row(message *m, relmq__deferred_state state)
 {
-	return TEXT("relmq trace %s", operand(m, m->row[D_FIRST], m->lengths[D_FIRST]));
-}
-
-static void offer_leased(message *m)
-{
-	offer(m, RELMQ__IS_DEFERRED, "running", TEXT("is taken by a consumer; the lease ends %s", when(m, D_NEXT)), "");
-}
-
-static void offer_held(message *m, bool is_first)
-{
-	const char *key = text(m, D_KEY);
-	const char *does = strcmp(key, m->id) != 0 ? TEXT("holds its key %s", key) : "waits in message_deferred";
-	if (!is_first)
-		offer(m, RELMQ__IS_DEFERRED, "held", TEXT("is held behind message %s of key %s", text(m, D_FIRST), key),
-		    waiting(m, "list", TEXT("--key %s", word(m, D_KEY))));
-	else if (number(m, D_FIRST_LEASED) != 0)
-		offer_leased(m);
+	const char *name = relmq__deferred_state_names[state];
+	const char *command = state == RELMQ__DEFERRED_RETRYING ? waiting(m, "retry", m->operand) : ask_status;
+	if (state == RELMQ__DEFERRED_SERVICE)
+		offer(m, RELMQ__IS_DEFERRED, name,
+		    TEXT("waits for the handler's service%s%s", m->lengths[D_REASON] > 0 ? ", which failed: " : "",
+		        text(m, D_REASON)),
+		    command);
+	else if (number(m, D_HOLDS) != 0 && number(m, D_OWN_LIST) == 0)
+		offer(m, RELMQ__IS_DEFERRED, "holding",
+		    TEXT("holds its key %s; the next attempt %s", text(m, D_KEY), due(m, D_NEXT)), command);
+	else if (state == RELMQ__DEFERRED_RETRYING)
+		offer(m, RELMQ__IS_DEFERRED, name, TEXT("waits for a retry; the next attempt %s", due(m, D_NEXT)),
+		    command);
 	else
-		offer(m, RELMQ__IS_DEFERRED, "holding", TEXT("%s; the next attempt %s", does, due(m, D_NEXT)),
-		    is_future(m, D_NEXT) ? waiting(m, "retry", m->operand) : ask_status);
-}
-
-/* For a row that was appended without a broker. There every message waits in message_deferred, so a key is held only
- * after a failure. A message without a key has a list of its own, under its id. */
-static void read_queued_row(message *m, bool is_first)
-{
-	const char *key = text(m, D_KEY);
-	const bool has_key = strcmp(key, m->id) != 0, failed = number(m, D_FIRST_FAILED) != 0;
-	event(m, D_CREATED, "queued", has_key ? TEXT("in message_deferred, with key %s", key) : "in message_deferred");
-	if (is_first && number(m, D_FIRST_LEASED) != 0)
-		offer_leased(m);
-	else if (failed && (has_key || !is_first))
-		offer_held(m, is_first);
-	else if (!is_first)
-		offer(m, RELMQ__IS_DEFERRED, "waiting",
-		    TEXT("waits for its turn, after message %s of key %s", text(m, D_FIRST), key), trace_first(m));
-	else if (!failed && m->lengths[D_REASON] > 0) /* a failure that has cost no attempt */
-		offer(m, RELMQ__IS_DEFERRED, "waiting",
-		    TEXT("waits for the handler's service, which failed: %s", text(m, D_REASON)), ask_status);
-	else if (is_future(m, D_NEXT))
-		offer(m, RELMQ__IS_DEFERRED, "retrying", TEXT("waits for a retry; the next attempt %s", due(m, D_NEXT)),
-		    waiting(m, "retry", m->operand));
-	else
-		offer(m, RELMQ__IS_DEFERRED, "waiting", TEXT("waits for a consumer; queued %s", when(m, D_CREATED)),
-		    ask_status);
+		offer(
+		    m, RELMQ__IS_DEFERRED, name, TEXT("waits for a consumer; queued %s", when(m, D_CREATED)), command);
 }
 
 static void read_deferred_row(message *m)
 {
-	const bool is_first = strcmp(text(m, D_FIRST), m->id) == 0;
-	if (without_broker(m) || number(m, D_APPENDED) != 0) {
-		read_queued_row(m, is_first);
-		return;
-	}
-	event(m, D_CREATED, "held",
-	    TEXT("with key %s%s%s", text(m, D_KEY), m->lengths[D_REASON] > 0 ? ": " : "", text(m, D_REASON)));
-	offer_held(m, is_first);
+	const relmq__deferred_state state = (relmq__deferred_state) number(m, D_STATE);
+	const char *name = relmq__deferred_state_names[state], *key = text(m, D_KEY), *first = text(m, D_FIRST);
+	if (without_broker(m) || number(m, D_APPENDED) != 0)
+		event(m, D_CREATED, "queued",
+		    strcmp(key, m->id) != 0 ? TEXT("in message_deferred, with key %s", key) : "in message_deferred");
+	else
+		event(m, D_CREATED, "held",
+		    TEXT("with key %s%s%s", key, m->lengths[D_REASON] > 0 ? ": " : "", text(m, D_REASON)));
+	if (state == RELMQ__DEFERRED_RUNNING)
+		offer(m, RELMQ__IS_DEFERRED, name, TEXT("is taken by a consumer; the lease ends %s", when(m, D_NEXT)),
+		    "");
+	else if (strcmp(first, m->id) == 0)
+		offer_first_row(m, state);
+	else if (state == RELMQ__DEFERRED_HELD)
+		offer(m, RELMQ__IS_DEFERRED, name, TEXT("is held behind message %s of key %s", first, key),
+		    waiting(m, "list", TEXT("--key %s", word(m, D_KEY))));
+	else
+		offer(m, RELMQ__IS_DEFERRED, name, TEXT("waits for its turn, after message %s of key %s", first, key),
+		    TEXT("relmq trace %s", operand(m, m->row[D_FIRST], m->lengths[D_FIRST])));
 }
 
-#define FRONT_HAS_EXCHANGE RELMQ__SQL_DEFERRED_HAS_EXCHANGE("f.headers")
-#define FRONT_IS_LEASED    RELMQ__SQL_DEFERRED_LEASED("f")
-
-/* Reads the message's row, and the first row of its key's list. If that first row has x-relmq-exchange and has not
- * failed, the list is left from a time without a broker. */
+/* If the first row of the key has x-relmq-exchange and has not failed, the rows are left from a time without a broker. */
 static void read_deferred(message *m)
 {
+	const relmq__deferred_sql *sql = &m->search->deferred;
 	read_rows(m, read_deferred_row,
-	    TEXT("SELECT d.consumer, '', d.business_key, d.reason, %s, %s,"
-	         " f.attempts = 0 AND " FRONT_HAS_EXCHANGE ","
-	         " f.msg_id, f.attempts > 0, " FRONT_IS_LEASED " FROM"
-	         " (SELECT consumer, business_key, reason, created_at, next_attempt_at,"
-	         " (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY)"
-	         " WHERE l.consumer = o.consumer AND l.business_key = o.business_key"
-	         " ORDER BY l.consumer, l.business_key, l.position LIMIT 1) AS front"
-	         " FROM message_deferred o FORCE INDEX (msg_id) WHERE consumer IN (%s) AND msg_id = %s LIMIT %d) d"
-	         " STRAIGHT_JOIN message_deferred f FORCE INDEX (position) ON f.position = d.front",
-	        US("d.created_at"), US("COALESCE(d.next_attempt_at, NOW(6))"), m->search->consumers, m->literal,
-	        CONSUMERS_MAX + 1));
+	    TEXT("SELECT d.consumer, '', d.business_key, d.reason, %s, %s, f.attempts = 0 AND %s, f.msg_id, %s, %s, %s"
+	         " FROM message_deferred d FORCE INDEX (msg_id)" RELMQ__SQL_JOIN_FIRST_ROW RELMQ__SQL_JOIN_INBOX
+	         " WHERE d.consumer IN (%s) AND d.msg_id = %s LIMIT %d",
+	        US("d.created_at"), US("COALESCE(d.next_attempt_at, NOW(6))"),
+	        RELMQ__SQL_DEFERRED_HAS_EXCHANGE("f.headers"), sql->state, sql->holds_key, RELMQ__SQL_IN_OWN_LIST,
+	        m->search->consumers, m->literal, CONSUMERS_MAX + 1));
 }
 
 /* --- message_inbox ------------------------------------------------------------------------ */

@@ -6,6 +6,7 @@
 #include "admin/lookup/sagas.h"
 #include "admin/lookup/where.h"
 #include "admin/trace/timeline.h"
+#include "records/deferred_state.h"
 
 enum { RELMQ__TRACE_ID_MAX = 255, RELMQ__TRACE_CONSUMERS_MAX = 200, RELMQ__TRACE_SAGAS_MAX = 20 };
 
@@ -21,6 +22,7 @@ typedef struct relmq__trace_search {
 	relmq_code code; /* the first failure, after which no statement is sent */
 	relmq_error *err;
 	relmq__finder finder;
+	relmq__deferred_sql deferred;
 	const char *msg_id_index; /* the index of message_outbox to force for msg_id; see outbox/indexes.h */
 	int64_t now_us;
 	const char *consumers; /* the consumers' names in the inbox, as a list for SQL's IN */

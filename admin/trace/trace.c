@@ -19,6 +19,8 @@ static relmq_code begin(relmq__trace_search *s)
 	s->msg_id_index = relmq__index_to_force(s->db, RELMQ__INDEX_MSG_ID);
 	relmq_code code = relmq__finder_open(&s->finder, s->db, s->settings, s->err);
 	if (code == RELMQ_OK)
+		code = relmq__deferred_sql_make(s->db, &s->deferred, s->err);
+	if (code == RELMQ_OK)
 		code = relmq__db_number(s->db, 0, &s->now_us, s->err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));
 	return code == RELMQ_OK ? relmq__db_begin_snapshot(s->db, true, s->err) : code;
 }

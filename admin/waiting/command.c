@@ -34,12 +34,12 @@ typedef struct job {
 
 static void print_json(job *j, const relmq__waiter *w)
 {
-	const bool runs = w->state == RELMQ__WAIT_RUNNING;
+	const bool runs = w->state == RELMQ__DEFERRED_RUNNING;
 	relmq__buf b = { 0 };
 	relmq__json_object(&b, NULL);
 	relmq__json_id(&b, "queue", j->queue.queue);
 	relmq__json_idn(&b, "id", w->id, w->id_len);
-	relmq__json_string(&b, "state", relmq__wait_names[w->state]);
+	relmq__json_string(&b, "state", relmq__deferred_state_names[w->state]);
 	relmq__json_int(&b, "attempts", w->attempts);
 	relmq__json_time(&b, "due_at", runs ? 0 : w->at_us, 3);
 	relmq__json_time(&b, "started_at", runs ? w->at_us : 0, 3);
@@ -67,8 +67,8 @@ static void print_text(job *j, const relmq__waiter *w)
 		(void) snprintf(due, sizeof(due), w->in_ms > 0 ? "in %s" : "%s ago", span);
 	(void) snprintf(attempts, sizeof(attempts), "%lld", (long long) w->attempts);
 	(void) snprintf(awaits, sizeof(awaits), "%s%s", relmq__waiter_awaits(&j->queue, w), w->holder);
-	const char *cells[] = { j->queue.queue, w->id, relmq__wait_names[w->state], attempts, due, w->key, awaits,
-		w->reason };
+	const char *cells[] = { j->queue.queue, w->id, relmq__deferred_state_names[w->state], attempts, due, w->key,
+		awaits, w->reason };
 	for (size_t i = 0; i < sizeof(cells) / sizeof(cells[0]); i++) {
 		size_t len = cells[i] == w->id ? w->id_len : cells[i] == w->key ? w->key_len : strlen(cells[i]);
 		if (j->shows)

@@ -7,7 +7,6 @@
 #include "db/list.h"
 #include "records/deferred_row.h"
 #include "records/failure_table.h"
-#include "records/inbox.h"
 #include "schema/migrate.h"
 
 enum { INBOX_ROWS = 20000 }; /* the newest rows of the inbox, among which open calls are sought */
@@ -17,11 +16,9 @@ typedef enum place { CALLS, FIRST_ROWS, TIERS, LATER_ROWS, PLACES } place;
 #define US RELMQ__EPOCH_US
 #define JOIN(table, a, b) \
 	" LEFT JOIN message_" table " " a " ON " a ".consumer = " b ".consumer AND " a ".msg_id = " b ".msg_id"
-#define IS_OPEN         "i.lease_until > NOW(6)"
-#define HAS_FAILED(row) "(" row ".attempts > 0 OR " row ".judged_at IS NOT NULL)"
-#define IS_LEASED       RELMQ__SQL_DEFERRED_LEASED("d")
-
-const char *const relmq__wait_names[RELMQ__WAIT_STATES] = { "running", "retrying", "service", "held", "waiting" };
+#define IS_OPEN    RELMQ__SQL_CALL_IS_OPEN
+#define IS_LEASED  RELMQ__SQL_DEFERRED_LEASED("d")
+#define HAS_FAILED "(d.attempts > 0 OR d.judged_at IS NOT NULL)"
 
 bool relmq__waiting_queue_of(const relmq__finder *f, const char *name, size_t index, relmq__waiting_queue *q)
 {
@@ -62,7 +59,7 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 	    " m.attempt, " US("i.processed_at") ", 0, 0, 0, 0, " US(
 	        "NOW(6)") " FROM (SELECT consumer, msg_id"
 	                  " FROM message_inbox%s WHERE consumer = %s:bytes",
-	    RELMQ__WAIT_RUNNING, f->id_count > 0 ? "" : " IGNORE INDEX (PRIMARY)", inbox);
+	    RELMQ__DEFERRED_RUNNING, f->id_count > 0 ? "" : " IGNORE INDEX (PRIMARY)", inbox);
 	add_ids(sql, "msg_id", f);
 	relmq__sql_addf(sql,
 	    " AND processed_at IS NOT NULL ORDER BY processed_at DESC LIMIT %d) n STRAIGHT_JOIN message_inbox i"
@@ -78,25 +75,19 @@ static const char *select_tiers(relmq__buf *sql, const char *queue, const relmq_
 	relmq__sql_addf(sql,
 	    "SELECT %d AS st, m.msg_id AS id, m.business_key AS k, m.reason AS why, '', m.attempt, %s, 1, 0, 0, 0, %s"
 	    " FROM message_failure m%s WHERE m.queue = %s:bytes AND m.state = " RELMQ__SQL_FAILURE_RETRYING
-	    " AND m.state_at > NOW(6) AND d.position IS NULL AND NOT i.state <=> " RELMQ__SQL_INBOX_DONE,
-	    RELMQ__WAIT_RETRYING, US("m.state_at"), US("NOW(6)"), JOIN("inbox", "i", "m") JOIN("deferred", "d", "m"),
-	    queue);
+	    " AND m.state_at > NOW(6) AND d.position IS NULL AND " RELMQ__SQL_IS_NOT_DONE,
+	    RELMQ__DEFERRED_RETRYING, US("m.state_at"), US("NOW(6)"),
+	    JOIN("inbox", "i", "m") JOIN("deferred", "d", "m"), queue);
 	add_ids(sql, "m.msg_id", f);
 	return " ORDER BY m.failed_at, m.msg_id";
 }
 
-/* `f` is the first row of the list of `d`. A row in a list of its own has its key only in message_failure. */
-static const char *select_rows(relmq__buf *sql, const char *inbox, const relmq__waiting_filter *f, bool first)
+/* A row in a list of its own has its key only in message_failure. */
+static const char *select_rows(
+    relmq__buf *sql, const char *state, const char *inbox, const relmq__waiting_filter *f, bool first)
 {
 	const char *index = first ? "due" : "PRIMARY";
-	relmq__sql_addf(sql,
-	    "SELECT CASE WHEN " IS_OPEN " THEN %d WHEN f.position <> d.position THEN IF(" HAS_FAILED(
-	        "f") ", %d, %d)"
-	             " WHEN " IS_LEASED
-	             " THEN %d WHEN d.judged_at IS NOT NULL AND (d.attempts = 0 OR d.next_attempt_at <= NOW(6)) THEN %d"
-	             " WHEN d.next_attempt_at > NOW(6) THEN %d ELSE %d END AS st, d.msg_id AS id,",
-	    RELMQ__WAIT_RUNNING, RELMQ__WAIT_HELD, RELMQ__WAIT_TURN, RELMQ__WAIT_RUNNING, RELMQ__WAIT_SERVICE,
-	    RELMQ__WAIT_RETRYING, RELMQ__WAIT_TURN);
+	relmq__sql_addf(sql, "SELECT %s AS st, d.msg_id AS id,", state);
 	relmq__sql_addf(sql,
 	    " IF(d.business_key IN (d.msg_id, CONCAT(d.msg_id, '" RELMQ__DEFERRED_OWN_LIST "')),"
 	    " COALESCE(m.business_key, IF(LOCATE('x-relmq-key', d.headers), d.business_key, '')), d.business_key) AS k,"
@@ -104,26 +95,23 @@ static const char *select_rows(relmq__buf *sql, const char *inbox, const relmq__
 	    " IF(f.position = d.position, '', f.msg_id), d.attempts, %s, %s, d.position, %s, f.position, %s",
 	    US("CASE WHEN " IS_OPEN " THEN i.processed_at WHEN f.position = d.position AND NOT (" IS_LEASED ")"
 	       " THEN d.next_attempt_at END"),
-	    HAS_FAILED("d"), RELMQ__BORN_US("d.created_at"), US("NOW(6)"));
+	    HAS_FAILED, RELMQ__BORN_US("d.created_at"), US("NOW(6)"));
 	relmq__sql_addf(sql,
-	    " FROM message_deferred d FORCE INDEX (%s) STRAIGHT_JOIN message_deferred f FORCE INDEX (position)"
-	    " ON f.position = (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY)"
-	    " WHERE l.consumer = d.consumer AND l.business_key = d.business_key"
-	    " ORDER BY l.consumer, l.business_key, l.position LIMIT 1)%s"
-	    " WHERE d.consumer = %s:bytes AND d.next_attempt_at IS %s AND NOT i.state <=> " RELMQ__SQL_INBOX_DONE,
-	    f->id_count > 0 ? "msg_id" : index, JOIN("inbox", "i", "d") JOIN("failure", "m", "d"), inbox,
-	    first ? "NOT NULL" : "NULL");
+	    " FROM message_deferred d FORCE INDEX (%s)" RELMQ__SQL_JOIN_FIRST_ROW RELMQ__SQL_JOIN_INBOX
+	    "%s WHERE d.consumer = %s:bytes AND d.next_attempt_at IS %s AND " RELMQ__SQL_IS_NOT_DONE,
+	    f->id_count > 0 ? "msg_id" : index, JOIN("failure", "m", "d"), inbox, first ? "NOT NULL" : "NULL");
 	add_ids(sql, "d.msg_id", f);
 	if (f->key != NULL)
-		relmq__sql_addf(sql, " AND (d.business_key = %s:bytes%s)", f->key, first ? " OR " HAS_FAILED("d") : "");
+		relmq__sql_addf(sql, " AND (d.business_key = %s:bytes%s)", f->key, first ? " OR " HAS_FAILED : "");
 	return first ? " ORDER BY d.next_attempt_at DESC" : " ORDER BY d.consumer, d.business_key, d.position";
 }
 
-static void build(relmq__buf *sql, const relmq__waiting_queue *q, const relmq__waiting_filter *f, place p)
+static void build(
+    relmq__buf *sql, const char *state, const relmq__waiting_queue *q, const relmq__waiting_filter *f, place p)
 {
 	const char *order = p == CALLS ? select_calls(sql, q->inbox, f)
 	    : p == TIERS               ? select_tiers(sql, q->queue, f)
-	                               : select_rows(sql, q->inbox, f, p == FIRST_ROWS);
+	                               : select_rows(sql, state, q->inbox, f, p == FIRST_ROWS);
 	relmq__sql_addf(sql, " HAVING (1 << st) & %u", f->states != 0 ? f->states : ~0U);
 	if (f->key != NULL)
 		relmq__sql_addf(sql, " AND k = %s:bytes", f->key);
@@ -145,18 +133,18 @@ static relmq__waiter read_waiter(const relmq__waiting_queue *q, place p, MYSQL_R
 	relmq__chosen name = { (uint64_t) n[POSITION], (uint64_t) n[FIRST], (uint64_t) n[BORN] };
 	if (p == TIERS && !q->native)
 		name = (relmq__chosen){ relmq__waiting_handle(row[ID], len[ID]), .size = UINT64_MAX };
-	return (relmq__waiter){ (relmq__wait_state) n[STATE], name, row[ID], row[KEY], row[REASON], row[HOLDER],
+	return (relmq__waiter){ (relmq__deferred_state) n[STATE], name, row[ID], row[KEY], row[REASON], row[HOLDER],
 		len[ID], len[KEY], n[ATTEMPTS], n[AT], (n[AT] - n[NOW]) / 1000, n[FAILED] != 0 };
 }
 
 static bool may_have(place p, const relmq__waiting_queue *q, const relmq__waiting_filter *f)
 {
 	const unsigned states = f->states != 0 ? f->states : ~0U;
-	const unsigned only_first = 1U << RELMQ__WAIT_RETRYING | 1U << RELMQ__WAIT_SERVICE;
+	const unsigned only_first = 1U << RELMQ__DEFERRED_RETRYING | 1U << RELMQ__DEFERRED_SERVICE;
 	if (p == TIERS)
-		return (states & 1U << RELMQ__WAIT_RETRYING) != 0 && q->settings->broker != RELMQ__BROKER_NONE;
+		return (states & 1U << RELMQ__DEFERRED_RETRYING) != 0 && q->settings->broker != RELMQ__BROKER_NONE;
 	if (p == CALLS)
-		return (states & 1U << RELMQ__WAIT_RUNNING) != 0;
+		return (states & 1U << RELMQ__DEFERRED_RUNNING) != 0;
 	return p == FIRST_ROWS || (!f->only_first && (states & ~only_first) != 0);
 }
 
@@ -164,11 +152,14 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
     void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
+	relmq__deferred_sql deferred;
 	bool migrated = false;
 	relmq_code code = relmq__schema_has(q->db, "message_deferred", "strikes", &migrated, err);
 	if (code == RELMQ_OK && !migrated)
 		return relmq__fail(err, RELMQ_ESCHEMA, 0,
 		    "message_deferred cannot be read: run `relmq migrate`, and check the account's rights");
+	if (code == RELMQ_OK)
+		code = relmq__deferred_sql_make(q->db, &deferred, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_begin_snapshot(q->db, true, err);
 	for (place p = CALLS; p < PLACES && code == RELMQ_OK; p++) {
@@ -176,7 +167,7 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 		if (!may_have(p, q, filter))
 			continue;
 		relmq__buf_reset(&sql);
-		build(&sql, q, filter, p);
+		build(&sql, deferred.state, q, filter, p);
 		if ((code = relmq__db_stream(q->db, &sql, &res, err)) != RELMQ_OK)
 			break;
 		for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
@@ -191,26 +182,26 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 
 const char *relmq__waiter_awaits(const relmq__waiting_queue *q, const relmq__waiter *w)
 {
-	if (w->state == RELMQ__WAIT_RUNNING)
+	if (w->state == RELMQ__DEFERRED_RUNNING)
 		return "its handler";
 	if (w->holder[0] != '\0')
 		return "message ";
-	if (w->state == RELMQ__WAIT_RETRYING)
+	if (w->state == RELMQ__DEFERRED_RETRYING)
 		return "its delay";
-	return q->paused ? "the end of the pause" : w->state == RELMQ__WAIT_SERVICE ? "the service" : "a consumer";
+	return q->paused ? "the end of the pause" : w->state == RELMQ__DEFERRED_SERVICE ? "the service" : "a consumer";
 }
 
 /* A leased row is chosen all the same, and checked when it is changed. Otherwise each probe of a failing service would
  * make a preview invalid. */
 const char *relmq__waiter_refusal(const relmq__waiter *w, relmq__action_kind kind)
 {
-	if (w->name.handle == 0 && w->state == RELMQ__WAIT_RETRYING)
+	if (w->name.handle == 0 && w->state == RELMQ__DEFERRED_RETRYING)
 		return "waits in its work queue (retry \"native\"), where no command can reach it";
-	if (w->state == RELMQ__WAIT_RUNNING && (w->name.handle == 0 || (kind != RELMQ__ACT_PARK && !w->failed)))
+	if (w->state == RELMQ__DEFERRED_RUNNING && (w->name.handle == 0 || (kind != RELMQ__ACT_PARK && !w->failed)))
 		return "is being handled";
 	if (kind == RELMQ__ACT_PARK)
 		return NULL;
 	if (w->holder[0] != '\0')
 		return "cannot pass the first message of its key: retry or park that one, ";
-	return w->state == RELMQ__WAIT_TURN ? "is due already" : NULL;
+	return w->state == RELMQ__DEFERRED_WAITING ? "is due already" : NULL;
 }

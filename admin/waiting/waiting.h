@@ -5,21 +5,14 @@
 
 #include "admin/lookup/where.h"
 #include "dlx/operate/operate.h"
+#include "records/deferred_state.h"
 
-typedef enum relmq__wait_state {
-	RELMQ__WAIT_RUNNING,  /* an open call, or a row that a consumer has leased */
-	RELMQ__WAIT_RETRYING, /* for the end of its delay */
-	RELMQ__WAIT_SERVICE,  /* for the handler's service */
-	RELMQ__WAIT_HELD,     /* behind a failed message of its key */
-	RELMQ__WAIT_TURN,     /* for a consumer, or behind a message that has not failed */
-	RELMQ__WAIT_STATES
-} relmq__wait_state;
-
-#define RELMQ__WAIT_CHOICES "running retrying service held waiting"
-extern const char *const relmq__wait_names[RELMQ__WAIT_STATES];
+/* The names of the states, for --state. An open call without a row is running too, and a message in a tier retrying. */
+#define RELMQ__WAIT_CHOICE(constant, name, words) " " name
+#define RELMQ__WAIT_CHOICES                       (&RELMQ__DEFERRED_STATE_LIST(RELMQ__WAIT_CHOICE)[1])
 
 typedef struct relmq__waiter { /* the texts last until the function that got them returns */
-	relmq__wait_state state;
+	relmq__deferred_state state;
 	relmq__chosen name; /* as for relmq__waiting_change(); handle 0: no command can reach the message */
 	const char *id, *key, *reason, *holder; /* or ""; `holder` is the id of its list's first message */
 	size_t id_len, key_len;
@@ -33,7 +26,7 @@ typedef struct relmq__waiting_filter { /* zero and NULL mean any */
 	size_t id_count;
 	const char *key, *reason; /* the whole key; a part of the reason */
 	const char *search;       /* an id, a key, or a part of the reason */
-	unsigned states;          /* a bit for each relmq__wait_state */
+	unsigned states;          /* a bit for each relmq__deferred_state */
 	bool only_first;          /* leave out the messages that are behind another */
 	int64_t limit;            /* for each of the places that are searched */
 } relmq__waiting_filter;

@@ -22,6 +22,11 @@
 /* A row that leaves its key's list gets its message's id as business_key. This suffix follows if that id is also the
  * name of the old list. */
 #define RELMQ__DEFERRED_OWN_LIST "/"
+/* The SQL condition that the list of the row `f` is named after its message, and not after a key. A key may equal the
+ * id, so the header x-relmq-key is looked for, as AMQP encodes it. */
+#define RELMQ__SQL_IN_OWN_LIST                                                                           \
+	"(f.business_key IN (f.msg_id, CONCAT(LEFT(f.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "')) AND" \
+	" LOCATE(CONCAT('x-relmq-keyS', X'000000', CHAR(LENGTH(f.business_key)), f.business_key), f.headers) = 0)"
 /* The format of the suffix of msg_id, if the id has a row with another payload. Takes this payload's CRC-32. */
 #define RELMQ__DEFERRED_OTHER_PAYLOAD "#%08lx"
 

@@ -4,6 +4,7 @@ list(APPEND relmq_library_sources
     common/records/arrivals.c
     common/records/bindings.c
     common/records/broker_row.c
+    common/records/deferred_state.c
     common/records/deferred_table.c
     common/records/envelope.c
     common/records/failure_table.c

@@ -240,8 +240,8 @@ void resumed(int64_t ms_ago)
 void without_broker(void)
 {
 	the.settings.broker = s->choice.row.broker = RELMQ__BROKER_NONE;
-	s->uses_lists = r->wants.without_broker = q->lists.all_first_rows = true;
-	q->lists.part = known;
+	s->uses_lists = r->wants.without_broker = q->deferred.all_first_rows = true;
+	q->deferred.part = known;
 	q->tier_count = 0;
 	relay_reports("{'without_broker':true}");
 }

@@ -80,7 +80,7 @@ static void left_in_broker_cases(void)
 /* The lists are left from the time without a broker, and the consumer is of 0.3.0. */
 static void left_in_lists_cases(void)
 {
-	GIVEN(the.subject = "orders", s->uses_lists = q->lists.part.known = true, r->wants.prefetch = 0,
+	GIVEN(the.subject = "orders", s->uses_lists = q->deferred.part.known = true, r->wants.prefetch = 0,
 	    q->progress.deferred = (relmq__seen_deferred){ 3, AGO_US(5 * MINUTE) });
 	YES("wait in message_deferred ... too old ... upgrade", .since_ms = 5 * MINUTE, .flow = STANDS_STILL);
 	YES_IF((second_consumer(), second->live = false), "too old");
@@ -88,10 +88,10 @@ static void left_in_lists_cases(void)
 	NO_IF(second_consumer());
 	NO_IF(q->progress.deferred.due_us++);
 	NO_IF(q->progress.deferred = (relmq__seen_deferred){ 0 });
-	NO_IF(q->lists.running.count = 1);
+	NO_IF(q->deferred.of[RELMQ__DEFERRED_RUNNING].count = 1);
 	NO_IF(q->work.consumers = 0);
-	NO_IF(s->uses_lists = q->lists.part.known = false);
-	NOT_KNOWN_IF(UNREADABLE, MISSING(q->lists.part));
+	NO_IF(s->uses_lists = q->deferred.part.known = false);
+	NOT_KNOWN_IF(UNREADABLE, MISSING(q->deferred.part));
 	NOT_KNOWN_IF(BROKER_IS_DOWN, broker_down());
 }
 

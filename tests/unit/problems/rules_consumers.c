@@ -188,8 +188,8 @@ RULE(queue_growing, "orders")
 	NOT_KNOWN_IF("often enough", COUNTED(600, 700, 800, 900, 1001));
 	NOT_KNOWN_IF("often enough", COUNTED(-1, 600, 700, 800, 900, 1001));
 	NOT_KNOWN_IF("often enough", COUNTED(2000, -1));
-	NOT_KNOWN_IF(
-	    "more messages wait than are counted", without_broker(), COUNTED(2000, 2000), q->lists.waiting.cut = true);
+	NOT_KNOWN_IF("more messages wait than are counted", without_broker(), COUNTED(2000, 2000),
+	    q->deferred.of[RELMQ__DEFERRED_WAITING].cut = true);
 	NO_IF(without_broker(), COUNTED(2000, 2000));
 	not_known_without_a_report();
 

@@ -93,8 +93,9 @@ RULE(no_consumer, "orders")
 	YES_IF((q->work.ready = 0), "0 messages");
 	YES_IF((partitioned(), the.partitions[1].queue.ready = 2), "7 messages");
 	YES_IF((partitioned(), UNCOUNTED(the.partitions[1].queue)), "5 messages");
-	YES_IF((s->uses_lists = true, q->lists.waiting.count = 2), "7 messages");
-	YES_IF((without_broker(), q->lists.waiting = (relmq__amount){ 5, true }), "at least 5 messages");
+	YES_IF((s->uses_lists = true, q->deferred.of[RELMQ__DEFERRED_WAITING].count = 2), "7 messages");
+	YES_IF((without_broker(), q->deferred.of[RELMQ__DEFERRED_WAITING] = (relmq__amount){ 5, true }),
+	    "at least 5 messages");
 	YES_IF((p->live = true, r->subscribed = false), "5 ready ... has not subscribed ... its log");
 	YES_IF((q->layout.wanted = 4), "5 messages");
 	NO_IF(q->work.consumers = 1);
@@ -171,8 +172,8 @@ RULE(keys_held, "orders")
 	GIVEN(s->oldest_deferred_us = US(5 * MINUTE));
 	NO_IF(0);
 	NO_IF(without_broker());
-	NOT_KNOWN_IF("too many keys", without_broker(), q->lists.all_first_rows = false);
-	NO_IF(without_broker(), q->lists.all_first_rows = false, s->oldest_deferred_us--);
+	NOT_KNOWN_IF("too many keys", without_broker(), q->deferred.all_first_rows = false);
+	NO_IF(without_broker(), q->deferred.all_first_rows = false, s->oldest_deferred_us--);
 	NOT_KNOWN_IF("consumer.queues does not name", q->consumer = NULL);
 	NO_IF(q->consumer = NULL, s->oldest_deferred_us--);
 }

@@ -84,7 +84,7 @@ class WithoutBroker(Tools):
                  " VALUES ('orders', 'p', 'no', '{}', '{}', '')")
         queue = self.status()["queues"][0]
         self.assertEqual(queue, {"queue": "orders", "ready": 3, "consumers": 1, "parked": 1, "tiers": [], "lists": {
-            "waiting": 3, "running": 1, "retrying": 2, "held": 3, "at_least": False}})
+            "waiting": 3, "running": 1, "retrying": 2, "service": 0, "held": 3, "at_least": False}})
         text = self.relmq("status")
         self.assertRegex(text, r"orders +3 waiting, 1 running, 2 retrying, 3 held, 1 parked, 1 consumer\n")
         self.assertNotRegex(text, OF_RABBITMQ)
@@ -225,5 +225,5 @@ class WithRabbitMQ(Tools):
         self.stop(relay)
 
         self.sql("DELETE FROM relmq_consumer; UPDATE message_deferred SET headers = ''")
-        self.assertEqual(self.now("a2")["state"], "held", "a consumer with RabbitMQ wrote these rows")
-        self.assertNotIn("lists", self.status()["queues"][0])
+        self.assertEqual(self.now("a2")["state"], "waiting")
+        self.assertNotIn("lists", self.status()["queues"][0], "a consumer with RabbitMQ wrote these rows")

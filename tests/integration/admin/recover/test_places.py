@@ -27,7 +27,7 @@ def action(kind, state=2):
 
 
 DEFERRED = ("INSERT INTO message_deferred SET consumer = 'shop', business_key = 'k', msg_id = @id, properties = '',"
-            " headers = '', payload = '';")
+            " headers = '', payload = '', attempts = 1;")
 
 # The rows of one message, its state in a trace, and whether resend misses it.
 PLACES = [

@@ -96,7 +96,7 @@ static const struct {
 	    "now: m (c) holds its key k; the next attempt is due in 5h" THEN "relmq waiting retry m\n" },
 	{ { DEFERRED("m", LATER ", starts = 1") }, "now: m (c) is taken by a consumer; the lease ends in 5h\n" },
 	{ { DEFERRED("m", LATER), "UPDATE message_deferred SET business_key = msg_id" },
-	    "now: m (c) waits in message_deferred; the next attempt is due in 5h" THEN "relmq waiting retry m\n" },
+	    "now: m (c) waits for a retry; the next attempt is due in 5h" THEN "relmq waiting retry m\n" },
 	{ { DEFERRED("z", LATER), DEFERRED("m", "NULL") },
 	    "now: m (c) is held behind message z of key k" THEN "relmq waiting list --key k\n" },
 	{ { FAILURE("m", 2, BEFORE), PARKED("m", "") },

@@ -1,1 +1,2 @@
 relmq_python_test(integration.admin_waiting test_command.WithBroker test_command.WithoutBroker SERVERS TIMEOUT 900)
+relmq_python_test(integration.deferred_states test_states.WithBroker test_states.WithoutBroker SERVERS)

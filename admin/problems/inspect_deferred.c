@@ -1,0 +1,249 @@
+/* admin/problems/inspect_deferred.c - counts a queue's rows of message_deferred by their state, and finds the key that
+ * is held longest. The table may have millions of rows, so each statement reads a bounded range of an index. */
+#include "admin/problems/parts.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "db/literal.h"
+#include "records/deferred_row.h"
+#include "schema/migrate.h"
+
+enum {
+	ENTRIES_MAX = 100000,  /* entries of the index `due` that one count reads */
+	FIRST_ROWS_MAX = 2000, /* first rows of lists that are read for one queue; all queues share FIRST_ROWS_ALL */
+	FIRST_ROWS_LEAST = 100,
+	FIRST_ROWS_ALL = 20000,
+	FEW_ROWS = 100, /* a queue with fewer rows is counted row by row, however late it is */
+	HELD_MAX = 10000,
+	FULL_COUNTS_MS = 250, /* after this time the counts end at RELMQ__ROWS_SAMPLED */
+	ALL_MS = 2500         /* after this time no further queue is counted */
+};
+
+#define ROWS_OF(columns) "SELECT " columns " FROM message_deferred FORCE INDEX (due) WHERE consumer = %s AND "
+#define COUNT_OF(rows)   "(SELECT COUNT(*) FROM (" rows ") AS sample)"
+#define IS_DUE           "next_attempt_at <= NOW(6)"
+#define IS_LATER         "next_attempt_at > NOW(6)"
+#define AS_FIRST_ROWS    " s STRAIGHT_JOIN message_deferred f FORCE INDEX (position) ON f.position = s.position"
+#define POSITIONS        ROWS_OF("position")
+/* Those of a queue's first rows that hold their keys, as `f`. The rows that are due last are read first. */
+#define HOLDERS \
+	"(" POSITIONS "next_attempt_at IS NOT NULL ORDER BY next_attempt_at DESC LIMIT %d)" AS_FIRST_ROWS " AND %s"
+#define ROWS_OF_KEY   " message_deferred d FORCE INDEX (PRIMARY) "
+#define HAS_ITS_KEY   "d.consumer = f.consumer AND d.business_key = f.business_key"
+#define BEHIND_IT     HAS_ITS_KEY " AND d.position > f.position"
+#define FIRST_FAILURE "(SELECT first_failed_at FROM message_failure WHERE consumer = f.consumer AND msg_id = f.msg_id)"
+#define HELD_SINCE    RELMQ__EPOCH_US("GREATEST(f.created_at, COALESCE(%s, f.created_at))")
+
+typedef struct reading {
+	relmq__db *db;
+	const relmq__snapshot *s;
+	bool is_prepared;  /* the next two members are set */
+	bool has_failures; /* message_failure can be read */
+	relmq__deferred_sql deferred;
+	int first_rows_share, first_rows; /* how many first rows are read for a long queue, and for this one */
+	relmq__buf name, sql;
+} reading;
+
+/* --- the counts --------------------------------------------------------------------- */
+
+/* Runs r->sql, which selects a state and its count. */
+static relmq_code read_states(reading *r, int64_t n[RELMQ__DEFERRED_STATES], relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	memset(n, 0, RELMQ__DEFERRED_STATES * sizeof(*n));
+	relmq_code code = relmq__db_ask(r->db, &r->sql, &res, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
+		n[(uint64_t) relmq__field_number(row[0]) % RELMQ__DEFERRED_STATES] = relmq__field_number(row[1]);
+	mysql_free_result(res);
+	return code;
+}
+
+static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq_error *err)
+{
+	int64_t n[RELMQ__DEFERRED_STATES];
+	relmq__buf_reset(&r->sql);
+	relmq__buf_addf(&r->sql,
+	    "SELECT %s, COUNT(*) FROM (SELECT MIN(position) AS position FROM message_deferred FORCE INDEX (due)"
+	    " WHERE consumer = %s GROUP BY business_key)" AS_FIRST_ROWS " STRAIGHT_JOIN" ROWS_OF_KEY "ON " HAS_ITS_KEY
+	    "%s WHERE " RELMQ__SQL_IS_NOT_DONE " GROUP BY 1",
+	    r->deferred.state, r->name.data, RELMQ__SQL_JOIN_INBOX);
+	relmq_code code = read_states(r, n, err);
+	for (int state = 0; state < RELMQ__DEFERRED_STATES; state++)
+		out->of[state] = (relmq__amount){ .count = n[state] };
+	return code;
+}
+
+enum { DUE, LATER, BEHIND, HELD, RANGES };
+
+/* Counts the three ranges of the index `due`, and the held rows. Only a list's first row has a time. */
+static relmq_code count_ranges(reading *r, int most, int64_t n[RANGES], relmq_error *err)
+{
+	MYSQL_RES *res = NULL;
+	const char *name = r->name.data;
+	relmq__buf_reset(&r->sql);
+	relmq__buf_addf(&r->sql, "SELECT " COUNT_OF(POSITIONS IS_DUE " LIMIT %d"), name, most);
+	relmq__buf_addf(&r->sql, ", " COUNT_OF(POSITIONS IS_LATER " LIMIT %d"), name, most);
+	relmq__buf_addf(&r->sql, ", " COUNT_OF(POSITIONS "next_attempt_at IS NULL LIMIT %d"), name, most);
+	relmq__buf_addf(&r->sql,
+	    ", " COUNT_OF("SELECT 1 FROM " HOLDERS " STRAIGHT_JOIN" ROWS_OF_KEY "ON " BEHIND_IT " LIMIT %d"), name,
+	    r->first_rows, r->deferred.holds_key, most < HELD_MAX ? most : HELD_MAX);
+	relmq_code code = relmq__db_ask(r->db, &r->sql, &res, err);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	for (int i = 0; i < RANGES; i++)
+		n[i] = row != NULL ? relmq__field_number(row[i]) : 0;
+	mysql_free_result(res);
+	return code;
+}
+
+static relmq_code read_first_rows(
+    reading *r, const char *range, int64_t limit, int64_t n[RELMQ__DEFERRED_STATES], relmq_error *err)
+{
+	relmq__buf_reset(&r->sql);
+	relmq__buf_addf(&r->sql,
+	    "SELECT %s, COUNT(*) FROM (" POSITIONS "%s ORDER BY next_attempt_at LIMIT %lld)" AS_FIRST_ROWS
+	    " GROUP BY 1",
+	    r->deferred.first_state, r->name.data, range, (long long) limit);
+	return read_states(r, n, err);
+}
+
+/* Adds the `rows` of a range of first rows to the counts. Rows that run or wait for the service come early in their
+ * range. So if the first ones are mostly in the range's `usual` state, the others count as that too, unread. */
+static relmq_code count_first_rows(reading *r, const char *range, relmq__amount rows, relmq__deferred_state usual,
+    relmq__deferred_counts *out, relmq_error *err)
+{
+	int64_t n[RELMQ__DEFERRED_STATES], unread = rows.count > r->first_rows ? rows.count - r->first_rows : 0;
+	relmq_code code = read_first_rows(r, range, rows.count - unread, n, err);
+	if (code == RELMQ_OK && unread > 0 && 2 * n[usual] < r->first_rows) {
+		code = read_first_rows(r, range, rows.count, n, err);
+		unread = 0;
+	}
+	n[usual] += unread;
+	for (relmq__deferred_state state = 0; state < RELMQ__DEFERRED_STATES; state++) {
+		out->of[state].count += n[state];
+		out->of[state].cut |= rows.cut && (state == usual || (unread == 0 && n[state] > 0));
+	}
+	return code;
+}
+
+/* For a long queue. Reads no row of message_inbox, so one row counts as running for each key that a consumer has taken.
+ * If too few first rows were read to tell which rows are held, no row behind any first row counts as waiting. */
+static relmq_code count_by_index(reading *r, relmq__deferred_counts *out, int most, relmq_error *err)
+{
+	int64_t n[RANGES], seen = relmq__earlier(most, r->first_rows);
+	memset(out->of, 0, sizeof(out->of));
+	relmq_code code = count_ranges(r, most, n, err);
+	const relmq__amount due = { n[DUE], n[DUE] >= most }, later = { n[LATER], n[LATER] >= most };
+	if (code == RELMQ_OK)
+		code = count_first_rows(r, IS_DUE, due, RELMQ__DEFERRED_WAITING, out, err);
+	if (code == RELMQ_OK)
+		code = count_first_rows(r, IS_LATER, later, RELMQ__DEFERRED_RETRYING, out, err);
+	out->all_first_rows = n[DUE] + n[LATER] < seen;
+	bool missed_holders = n[LATER] >= seen || (!out->all_first_rows && out->of[RELMQ__DEFERRED_SERVICE].count > 0);
+	bool cut = n[HELD] >= (most < HELD_MAX ? most : HELD_MAX) || (n[BEHIND] > n[HELD] && missed_holders);
+	out->of[RELMQ__DEFERRED_HELD] = (relmq__amount){ n[HELD], cut };
+	out->of[RELMQ__DEFERRED_WAITING].count += cut || n[BEHIND] < n[HELD] ? 0 : n[BEHIND] - n[HELD];
+	out->of[RELMQ__DEFERRED_WAITING].cut |= cut || n[BEHIND] >= most;
+	return code;
+}
+
+static relmq_code count(reading *r, relmq__seen_queue *q, bool has_time, relmq_error *err)
+{
+	const bool is_short = q->progress.deferred.count < (has_time ? RELMQ__ROWS_SAMPLED : FEW_ROWS);
+	r->first_rows = is_short ? RELMQ__ROWS_SAMPLED : r->first_rows_share;
+	q->deferred.all_first_rows = true;
+	relmq_code code = is_short ? count_each_row(r, &q->deferred, err)
+	                           : count_by_index(r, &q->deferred, has_time ? ENTRIES_MAX : RELMQ__ROWS_SAMPLED, err);
+	if (code != RELMQ_OK && relmq__db_took_too_long(err))
+		code = count_by_index(r, &q->deferred, RELMQ__ROWS_SAMPLED, err);
+	return code;
+}
+
+/* --- single messages ---------------------------------------------------------------- */
+
+/* A key is held from the first failure of its first row, which may have waited long before that. A failed message in a
+ * list of its own holds no key. */
+static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *err)
+{
+	bool holds_keys =
+	    q->consumer != NULL ? q->consumer->on_retry == RELMQ__RETRY_HOLD_KEY : q->row != NULL && q->row->holds_keys;
+	relmq__buf_reset(&r->sql);
+	relmq__buf_addf(&r->sql,
+	    "SELECT 1, " HELD_SINCE " AS since, f.msg_id, f.business_key, COALESCE(f.reason, 'not tried yet')"
+	    " FROM " HOLDERS " WHERE (%d AND NOT " RELMQ__SQL_IN_OWN_LIST ")"
+	    " OR (SELECT 1 FROM" ROWS_OF_KEY "WHERE " BEHIND_IT " LIMIT 1)"
+	    " ORDER BY since LIMIT 1",
+	    r->has_failures ? FIRST_FAILURE : "NULL", r->name.data, r->first_rows, r->deferred.holds_key, holds_keys);
+	return relmq__inspect_messages(r->db, &r->sql, &q->held, err);
+}
+
+/* Finds a message that failed before "hold_key" was set, and so has left its key's list. */
+static relmq_code find_passed_retry(reading *r, relmq__seen_queue *q, relmq_error *err)
+{
+	if (r->s->settings->broker != RELMQ__BROKER_NONE || q->row == NULL || !q->row->holds_keys)
+		return RELMQ_OK;
+	relmq__buf_reset(&r->sql);
+	relmq__buf_addf(&r->sql,
+	    "SELECT 1, 0, f.msg_id, f.business_key, '' FROM " HOLDERS " WHERE " RELMQ__SQL_IN_OWN_LIST
+	    " AND LOCATE('x-relmq-key', f.headers) > 0 LIMIT 1",
+	    r->name.data, r->first_rows, r->deferred.holds_key);
+	return relmq__inspect_messages(r->db, &r->sql, &q->retrying, err);
+}
+
+/* --- all queues --------------------------------------------------------------------- */
+
+static relmq_code prepare(reading *r, relmq_error *err)
+{
+	relmq_code code = relmq__deferred_sql_make(r->db, &r->deferred, err);
+	if (code == RELMQ_OK && r->s->uses_lists)
+		code = relmq__schema_has(r->db, "message_failure", "state", &r->has_failures, err);
+	r->is_prepared = code == RELMQ_OK;
+	return code;
+}
+
+static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms, relmq_error *err)
+{
+	if (!r->s->progress.known)
+		return relmq__fail(err, RELMQ_EDB, 0, "%s", r->s->progress.why);
+	if (q->progress.deferred.count == 0) {
+		q->deferred.all_first_rows = true;
+		return RELMQ_OK;
+	}
+	if (spent_ms >= RELMQ_FAIL_PATIENT(ALL_MS))
+		return relmq__fail(err, RELMQ_EDB, 0, "reading message_deferred took too long");
+	relmq__buf_reset(&r->name);
+	relmq__sql_bytes(&r->name, q->inbox, strlen(q->inbox));
+	if (r->name.failed)
+		return relmq__fail_nomem(err);
+	relmq_code code = r->is_prepared ? RELMQ_OK : prepare(r, err);
+	if (code == RELMQ_OK)
+		code = count(r, q, spent_ms < RELMQ_FAIL_PATIENT(FULL_COUNTS_MS), err);
+	if (code != RELMQ_OK || !r->s->uses_lists)
+		return code;
+	code = find_passed_retry(r, q, err);
+	return code == RELMQ_OK ? find_held_key(r, q, err) : code;
+}
+
+static int first_rows_of_each(const relmq__snapshot *s)
+{
+	const relmq__seen_queue *q;
+	int with_many = 0;
+	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++)
+		with_many += q->progress.deferred.count >= RELMQ__ROWS_SAMPLED;
+	int share = with_many > 0 ? FIRST_ROWS_ALL / with_many : FIRST_ROWS_MAX;
+	return share > FIRST_ROWS_MAX ? FIRST_ROWS_MAX : share > FIRST_ROWS_LEAST ? share : FIRST_ROWS_LEAST;
+}
+
+void relmq__inspect_deferred(relmq__db *db, relmq__snapshot *s)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	reading r = { .db = db, .s = s, .first_rows_share = first_rows_of_each(s) };
+	relmq__seen_queue *q;
+	int64_t began_ms = relmq__now_ms();
+	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
+		(void) relmq__known_set(&q->deferred.part, read_queue(&r, q, relmq__now_ms() - began_ms, &err), &err);
+		if (s->uses_lists)
+			q->held.part = q->deferred.part;
+	}
+	relmq__buf_free(&r.name);
+	relmq__buf_free(&r.sql);
+}
