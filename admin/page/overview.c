@@ -1,11 +1,9 @@
 /* admin/page/overview.c - the page "/": its headline and the order of its sections. */
-#include <stdio.h>
-
 #include "admin/page/parts.h"
 
 void relmq__page_overview(const relmq__view *view, const relmq__period *p, relmq__buf *out)
 {
-	size_t problems = 0, failing = relmq__page_failing(view);
+	int64_t problems = 0, failing = (int64_t) relmq__failing_count(view->snapshot, view->findings);
 	bool stands_still = false, all_known = true;
 	for (size_t i = 0; i < view->findings->count; i++) {
 		const relmq__finding *finding = &view->findings->items[i];
@@ -15,19 +13,12 @@ void relmq__page_overview(const relmq__view *view, const relmq__period *p, relmq
 			stands_still = stands_still || finding->stands_still;
 		}
 	}
-	char counted[80];
+	const relmq__headline counted = relmq__page_headline(problems, stands_still, failing);
 	const char *headline = all_known ? "No problems" : "No known problems";
 	const char *tone = all_known ? "good" : "";
-	if (problems > 0) {
-		(void) snprintf(counted, sizeof(counted), "%zu problem%s%s", problems, problems == 1 ? "" : "s",
-		    stands_still ? ", messages stand still" : "");
-		headline = counted;
+	if (counted.text[0] != '\0') {
+		headline = counted.text;
 		tone = stands_still ? "stop" : "warn";
-	} else if (failing > 0) {
-		(void) snprintf(
-		    counted, sizeof(counted), "%zu %s failing", failing, failing == 1 ? "queue is" : "queues are");
-		headline = counted;
-		tone = "warn";
 	}
 	relmq__page_begin_live(out, headline, view, p);
 	RELMQ__HTML(out, "<h1 class='%s'>%s</h1>", tone, headline);

@@ -44,8 +44,13 @@ void relmq__page_timeline(relmq__buf *out, const relmq__page_search *search, con
 
 /* problems.c */
 /** Writes the problems, first those that stop messages. With a `queue`, only the problems that concern that queue. */
-/** How many queues' calls fail, although that is no problem yet. */
-size_t relmq__page_failing(const relmq__view *view);
+
+typedef struct relmq__headline {
+	char text[100];
+} relmq__headline;
+
+/** Such as "1 problem, messages stand still, 2 queues are failing"; "" without problems and failing queues. */
+relmq__headline relmq__page_headline(int64_t problems, bool stands_still, int64_t failing);
 void relmq__page_problems(relmq__buf *out, const relmq__view *view, const char *queue);
 void relmq__page_unanswered(relmq__buf *out, const relmq__findings *findings);
 

@@ -163,27 +163,30 @@ static void write_problems(relmq__buf *out, const relmq__view *view, const char 
 	}
 }
 
-size_t relmq__page_failing(const relmq__view *view)
-{
-	const relmq__seen_queue *q;
-	size_t count = 0;
-	for (size_t i = 0; (q = relmq__snapshot_queue(view->snapshot, i)) != NULL; i++)
-		count += relmq__failing_say(view->snapshot, view->findings, q).text[0] != '\0';
-	return count;
-}
-
 static void write_failing(relmq__buf *out, const relmq__view *view, const char *queue)
 {
-	const relmq__seen_queue *q;
-	for (size_t i = 0; (q = relmq__snapshot_queue(view->snapshot, i)) != NULL; i++) {
-		const relmq__bottleneck_text failing = relmq__failing_say(view->snapshot, view->findings, q);
-		if (failing.text[0] == '\0' || (queue != NULL && strcmp(queue, q->name) != 0))
+	relmq__failing failing;
+	for (size_t at = 0; relmq__failing_next(view->snapshot, view->findings, &at, &failing);) {
+		if (queue != NULL && strcmp(queue, failing.queue) != 0)
 			continue;
 		RELMQ__HTML(out,
 		    "<article class='card problem warn'><div class='head'><h3><span class='tone'>failing</span> %s</h3>"
 		    "<small>no ticket yet</small></div><div class='one'><p>Queue %s is %s</p></div></article>\n",
-		    q->name, q->name, failing.text);
+		    failing.queue, failing.queue, relmq__failing_say(&failing).text);
 	}
+}
+
+relmq__headline relmq__page_headline(int64_t problems, bool stands_still, int64_t failing)
+{
+	relmq__headline h = { "" };
+	if (problems > 0)
+		(void) snprintf(h.text, sizeof(h.text), "%lld problem%s%s", (long long) problems,
+		    problems == 1 ? "" : "s", stands_still ? ", messages stand still" : "");
+	size_t n = strlen(h.text);
+	if (failing > 0)
+		(void) snprintf(h.text + n, sizeof(h.text) - n, "%s%lld %s failing", n > 0 ? ", " : "",
+		    (long long) failing, failing == 1 ? "queue is" : "queues are");
+	return h;
 }
 
 void relmq__page_problems(relmq__buf *out, const relmq__view *view, const char *queue)

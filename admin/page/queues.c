@@ -40,7 +40,7 @@ static void write_trouble(relmq__buf *out, const relmq__view *view, const relmq_
 		RELMQ__HTML(out, " · <span class='tone %s'>%s</span>", f->stands_still ? "stop" : "warn", f->name);
 		return;
 	}
-	if (relmq__failing_say(view->snapshot, all, queue).text[0] != '\0')
+	if (relmq__failing_of(view->snapshot, all, queue, &(relmq__failing){ 0 }))
 		RELMQ__HTML(out, " · <span class='tone warn'>failing</span>");
 	else if (view->snapshot->reports.known && queue->report != NULL &&
 	    queue->report->sum.bottleneck.cause != RELMQ__CAUSE_NONE)

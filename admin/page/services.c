@@ -36,10 +36,9 @@ static void write_state(relmq__buf *out, const json_t *summary)
 	bool stands_still = false;
 	for (size_t i = 0; (problem = ITEM(summary, "problems", i)) != NULL; i++)
 		stands_still = stands_still || relmq__answer_is(problem, "stands_still");
-	if (count > 0)
-		RELMQ__HTML(out, "<small class='tone %s'>%s problem%s%s</small>", stands_still ? "stop" : "warn",
-		    relmq__label_count(count).text, count == 1 ? "" : "s",
-		    stands_still ? ", messages stand still" : "");
+	const relmq__headline counted = relmq__page_headline(count, stands_still, NUMBER(summary, "failing_count"));
+	if (counted.text[0] != '\0')
+		RELMQ__HTML(out, "<small class='tone %s'>%s</small>", stands_still ? "stop" : "warn", counted.text);
 	else if (summary != NULL)
 		RELMQ__HTML(
 		    out, "<small>no %sproblems</small>", relmq__answer_is(summary, "all_known") ? "" : "known ");

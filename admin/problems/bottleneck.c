@@ -1,7 +1,6 @@
 /* admin/problems/bottleneck.c - one sentence for each cause of a bottleneck. */
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "admin/problems/rule.h"
 #include "base/cell.h"
@@ -99,27 +98,4 @@ relmq__bottleneck_text relmq__ordering_say(const relmq__snapshot *s, const relmq
 		        ? "set publisher.ordering to \"pipelined\": no queue of this configuration has a length limit"
 		        : "if no queue has a length limit, set publisher.ordering to \"pipelined\"");
 	return t;
-}
-
-relmq__bottleneck_text relmq__failing_say(
-    const relmq__snapshot *s, const relmq__findings *findings, const relmq__seen_queue *q)
-{
-	relmq__bottleneck_text t = { "" };
-	struct tm utc = { 0 };
-	if (!s->reports.known || q->report == NULL || q->report->sum.bottleneck.cause < RELMQ__CAUSE_PAUSE ||
-	    relmq__seen_at_rest(q) || relmq__findings_answer(findings, "queue-paused", q->name) == RELMQ__YES)
-		return t;
-	const relmq__report_bottleneck *b = &q->report->sum.bottleneck;
-	time_t since = (time_t) ((q->report->reported_at_ms - relmq__seen_failing_ms(q)) / 1000);
-	(void) gmtime_r(&since, &utc);
-	(void) snprintf(t.text, sizeof(t.text), "failing since %02d:%02d UTC: %s", utc.tm_hour, utc.tm_min,
-	    b->reason[0] != '\0' ? b->reason : "no reason given");
-	return t;
-}
-
-/* failing_ms in the queue's row goes on when the queue moves to another process. */
-int64_t relmq__seen_failing_ms(const relmq__seen_queue *q)
-{
-	int64_t for_ms = q->report->sum.bottleneck.for_ms;
-	return q->row != NULL && q->row->failing_ms > for_ms ? q->row->failing_ms : for_ms;
 }

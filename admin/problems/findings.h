@@ -56,9 +56,26 @@ typedef struct relmq__bottleneck_text {
 relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const relmq__queue_report *q, const char *lead);
 /** A line about the relay's ordering: a key that outruns it, or a queue for which "pipelined" is unsafe; or "". */
 relmq__bottleneck_text relmq__ordering_say(const relmq__snapshot *s, const relmq__seen_relay *relay);
-/** "failing since 14:02 UTC: " and the reason, if the queue's calls fail and no message is done. Otherwise "", and also
- *  when `findings` has that as the problem queue-paused, which waits for a threshold. */
-relmq__bottleneck_text relmq__failing_say(
-    const relmq__snapshot *s, const relmq__findings *findings, const relmq__seen_queue *q);
+
+/* --- failing.c ------------------------------------------------------------------------------- */
+
+/** A queue whose calls fail while no message is done. Whatever shows the problems shows these queues too, but they open
+ *  no ticket and change no exit status. Borrows from the snapshot. */
+typedef struct relmq__failing {
+	const char *queue;
+	int64_t since_us;
+	const char *reason; /* may quote a handler: escape it before showing it */
+} relmq__failing;
+
+/** False: the queue is not failing, or `findings` has that as the problem queue-paused. */
+bool relmq__failing_of(
+    const relmq__snapshot *s, const relmq__findings *findings, const relmq__seen_queue *q, relmq__failing *out);
+/** The next failing queue; `*at` starts as 0. False after the last. */
+bool relmq__failing_next(const relmq__snapshot *s, const relmq__findings *findings, size_t *at, relmq__failing *out);
+size_t relmq__failing_count(const relmq__snapshot *s, const relmq__findings *findings);
+/** "failing since 14:02 UTC: " and the reason. */
+relmq__bottleneck_text relmq__failing_say(const relmq__failing *failing);
+/** Appends a member of a JSON object: "failing":[{queue, since, reason}]. */
+void relmq__failing_json(const relmq__snapshot *s, const relmq__findings *findings, relmq__buf *out);
 
 #endif

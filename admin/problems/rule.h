@@ -110,7 +110,7 @@ relmq__rule_fn relmq__find_connections_lacking, relmq__find_effect_uncertain;
 relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find_transaction_ended,
     relmq__find_queue_paused, relmq__find_message_stuck, relmq__find_retrying, relmq__find_queue_growing,
     relmq__find_latency;
-/* bottleneck.c: for how long the calls of a queue have failed, whose report names a pause. */
+/* failing.c: for how long the calls of a queue have failed, whose report names a pause. */
 int64_t relmq__seen_failing_ms(const relmq__seen_queue *q);
 /* rules_order.c */
 relmq__rule_fn relmq__find_out_of_order;

@@ -53,6 +53,7 @@ static void answer_health(relmq__routes *routes, const relmq__view *view, relmq_
 	relmq__json_object(&r->body, NULL);
 	relmq__json_raw(&r->body, "stands_still", json[standstill]);
 	relmq__findings_json(view->findings, &r->body);
+	relmq__failing_json(view->snapshot, view->findings, &r->body);
 	add_paused_queues(view->snapshot, &r->body);
 	relmq__json_end_object(&r->body);
 	relmq__buf_adds(&r->body, "\n");

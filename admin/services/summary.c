@@ -24,7 +24,7 @@ static void add_name(relmq__buf *out, const char *member, const char *bytes)
 	relmq__json_string(out, member, name);
 }
 
-static void add_problems(relmq__buf *out, const relmq__findings *findings)
+static void add_problems(relmq__buf *out, const relmq__snapshot *s, const relmq__findings *findings)
 {
 	size_t count = 0;
 	bool all_known = true;
@@ -41,6 +41,7 @@ static void add_problems(relmq__buf *out, const relmq__findings *findings)
 	}
 	relmq__json_end_array(out);
 	relmq__json_uint(out, "problem_count", count);
+	relmq__json_uint(out, "failing_count", relmq__failing_count(s, findings)); /* 0.5.0 lacks this member */
 	relmq__json_bool(out, "all_known", all_known);
 }
 
@@ -126,7 +127,7 @@ void relmq__summary_write(relmq__buf *out, relmq__db *db, const relmq__snapshot 
 	add_name(out, "database", s->settings->mysql.database);
 	add_name(out, "place", home.here);
 	add_name(out, "vhost", vhost_of(s->settings));
-	add_problems(out, findings);
+	add_problems(out, s, findings);
 	add_queues(out, s);
 	add_bindings(out, &s->bindings);
 	add_sends(out, db != NULL && db->mysql != NULL ? db : NULL);

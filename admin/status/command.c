@@ -10,6 +10,7 @@
 
 typedef struct options {
 	bool json, only_problems;
+	bool with_failing;  /* no problem is named, or the one that a failing queue becomes */
 	int64_t max_age_ms; /* --max-age; -1: not given */
 	int64_t history_ms; /* --history; 0: not given */
 } options;
@@ -27,13 +28,16 @@ static int read_options(options *o, const relmq__args *a)
 	*o = (options){
 		.json = relmq__args_has(a, "--json"),
 		.only_problems = relmq__args_has(a, "--problems") || a->operand_count > 0,
+		.with_failing = a->operand_count == 0,
 		.max_age_ms = relmq__args_number(a, "--max-age", -1),
 		.history_ms = relmq__args_number(a, "--history", 0),
 	};
-	for (size_t i = 0; i < a->operand_count; i++)
+	for (size_t i = 0; i < a->operand_count; i++) {
 		if (!is_problem(a->operands[i]))
 			return relmq__program_misuse(
 			    "no problem is named %s; `man relmq` lists the names", a->operands[i]);
+		o->with_failing = o->with_failing || strcmp(a->operands[i], "queue-paused") == 0;
+	}
 	if (o->history_ms > 0 && (o->only_problems || o->max_age_ms >= 0))
 		return relmq__program_misuse(
 		    "--history cannot be combined with --problems or --max-age, nor with a name");
@@ -71,8 +75,8 @@ static bool print(const options *o, const relmq__snapshot *s, const relmq__findi
 	if (s->wrong_schema && !s->tables_differ && !o->only_problems)
 		return true; /* exit_status() prints the error, which says enough */
 	if (o->json)
-		return relmq__status_print_json(findings, o->only_problems ? NULL : s);
-	relmq__status_print_problems(findings, s, !o->only_problems);
+		return relmq__status_print_json(findings, s, o->with_failing, !o->only_problems);
+	relmq__status_print_problems(findings, s, o->with_failing);
 	relmq__status_print_not_known(findings);
 	if (!o->only_problems)
 		relmq__status_print_state(s);

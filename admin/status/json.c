@@ -231,11 +231,12 @@ static void add_consumers(relmq__buf *b, const relmq__snapshot *s)
 	relmq__json_end_array(b);
 }
 
-bool relmq__status_print_json(const relmq__findings *findings, const relmq__snapshot *s)
+bool relmq__status_print_json(
+    const relmq__findings *findings, const relmq__snapshot *s, bool with_failing, bool with_state)
 {
 	relmq__buf b = { 0 };
 	relmq__json_object(&b, NULL);
-	if (s != NULL) {
+	if (with_state) {
 		if (s->tables.known)
 			add_tables(&b, s);
 		add_queues(&b, s);
@@ -243,6 +244,8 @@ bool relmq__status_print_json(const relmq__findings *findings, const relmq__snap
 		add_consumers(&b, s);
 	}
 	relmq__findings_json(findings, relmq__json_name(&b, NULL));
+	if (with_failing)
+		relmq__failing_json(s, findings, &b);
 	relmq__json_end_object(&b);
 	return relmq__json_put(&b, stdout);
 }

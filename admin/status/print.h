@@ -8,7 +8,8 @@ void relmq__status_print_problems(const relmq__findings *findings, const relmq__
 /** Prints the rules whose answer is not known, grouped by the reason. Leaves out those that a problem explains. */
 void relmq__status_print_not_known(const relmq__findings *findings);
 void relmq__status_print_state(const relmq__snapshot *s);
-/** One JSON object; with a NULL snapshot it has only the findings. False: out of memory, and nothing was printed. */
-bool relmq__status_print_json(const relmq__findings *findings, const relmq__snapshot *s);
+/** One JSON object. False: out of memory, and nothing was printed. */
+bool relmq__status_print_json(
+    const relmq__findings *findings, const relmq__snapshot *s, bool with_failing, bool with_state);
 
 #endif

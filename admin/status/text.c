@@ -25,7 +25,7 @@ static void print_since(int64_t since_us, int64_t clock_us)
 
 void relmq__status_print_problems(const relmq__findings *findings, const relmq__snapshot *s, bool with_failing)
 {
-	const relmq__seen_queue *q;
+	relmq__failing failing;
 	bool any = false;
 	for (size_t i = 0; i < findings->count; i++) {
 		const relmq__finding *f = &findings->items[i];
@@ -37,12 +37,9 @@ void relmq__status_print_problems(const relmq__findings *findings, const relmq__
 		(void) printf("\n    %s\n    $ %s\n", f->sentence, f->command);
 		any = true;
 	}
-	for (size_t i = 0; with_failing && (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
-		const relmq__bottleneck_text failing = relmq__failing_say(s, findings, q);
-		if (failing.text[0] == '\0')
-			continue;
-		relmq__cell_put(stdout, "queue ", q->name, " is ");
-		relmq__cell_put(stdout, "", failing.text, "\n");
+	for (size_t at = 0; with_failing && relmq__failing_next(s, findings, &at, &failing);) {
+		relmq__cell_put(stdout, "queue ", failing.queue, " is ");
+		relmq__cell_put(stdout, "", relmq__failing_say(&failing).text, "\n");
 		any = true;
 	}
 	if (!any)

@@ -104,6 +104,30 @@ class WithoutBroker(Tools):
         self.assertIn("3 waiting · 1 running · 2 retrying · 3 held", page)
         self.assertNotRegex(self.get("/").text + page, OF_RABBITMQ)
 
+    @quick
+    def test_a_failing_queue_shows_wherever_problems_do(self):
+        self.report(bottleneck={"cause": "pause", "for_ms": 1, "reason": "HTTP 503"})
+        self.configure(alerts={"message_stuck": "1h"})
+        for words in (), ("--problems",), ("queue-paused",):
+            self.assertRegex(self.relmq("status", *words), r"^queue orders is failing since \S+ UTC: HTTP 503\n(?!no )")
+            failing = json.loads(self.relmq("status", "--json", *words))["failing"]
+            self.assertEqual([(each["queue"], each["reason"]) for each in failing], [("orders", "HTTP 503")])
+        self.assertEqual(self.relmq("status", "parked"), "no problems found\n")
+        self.sql("INSERT INTO message_parked (queue, msg_id, reason, properties, headers, payload)"
+                 " VALUES ('orders', 'p', 'no', '{}', '{}', '')")
+        self.serve()
+        self.assertEqual(json.loads(self.get("/health").text)["failing"], failing)
+        self.assertIn(">1 problem, 1 queue is failing</h1>", page := self.get("/").text)
+        self.assertEqual(page.count("class='card problem"), 2)
+
+    def test_a_queue_is_still_failing_when_a_new_consumer_has_made_no_call(self):
+        self.sql("INSERT INTO relmq_layout (queue, changed_at, failing_since)"
+                 " VALUES ('orders', NOW(), NOW() - INTERVAL 1 SECOND)")
+        self.row("a", "a1", NOW)
+        self.assertEqual(self.status()["failing"], [])
+        self.sql(f"UPDATE message_deferred SET judged_at = {NOW}")
+        self.assertIn("messages wait for the handler's service", self.relmq("status", "--problems"))
+
     def test_only_a_failure_holds_a_key(self):
         self.row("a", "a1", LEASED, starts=1, created=LONG_AGO)
         self.row("a", "a2", created=LONG_AGO)

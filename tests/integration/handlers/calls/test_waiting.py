@@ -154,7 +154,7 @@ class Waiting:
         self.until(self.bottleneck, "pause")
         self.assertNotIn("no problems found", said := self.call("relmq", "status", config=self.sections))
         self.assertRegex(said, r"queue work is failing since .*onnect")
-        self.assertEqual(self.status()["problems"], [])
+        self.assertEqual((self.status()["problems"], self.status()["failing"][0]["queue"]), ([], "work"))
         self.configure(**self.sections)
         self.serve()
         self.until(lambda: "<h1 class='warn'>1 queue is failing</h1>" in self.get("/").text)
