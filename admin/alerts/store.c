@@ -3,10 +3,15 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+
+#include <relmq/version.h>
 
 #include "base/error.h"
+#include "base/host.h"
 #include "db/literal.h"
 #include "db/purger.h"
+#include "schema/schema.h"
 #include "json/write.h"
 
 #define MS_OF(time) "TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', " time ") DIV 1000"
@@ -208,11 +213,24 @@ relmq_code relmq__pause_save(relmq__db *db, relmq__pause pause, relmq_error *err
 	    time_literal(pause.from).sql, time_literal(pause.until).sql);
 }
 
+/* A missing column is no failure, or the alert about the missing addition could not be stored. */
+static relmq_code save_report(relmq__db *db, const relmq__watched *span, relmq_error *err)
+{
+	char host[256];
+	relmq__host_name(host, sizeof(host));
+	relmq_code rc = relmq__db_runf(db, NULL, err,
+	    "UPDATE relmq_watch SET report = JSON_OBJECT('host', %s:text, 'pid', %d, 'version', %s:text, 'additions', %d)"
+	    " WHERE id = %s:text",
+	    host, (int) getpid(), RELMQ_VERSION, relmq__additions.count, span->id);
+	return rc == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : rc;
+}
+
 relmq_code relmq__watched_save(relmq__db *db, const relmq__watched *span, relmq_error *err)
 {
-	return relmq__db_runf(db, NULL, err,
+	relmq_code rc = relmq__db_runf(db, NULL, err,
 	    "REPLACE INTO relmq_watch (id, started_at, last_at, overdue_at) VALUES (%s:text, %s, %s, %s)", span->id,
 	    time_literal(span->started).sql, time_literal(span->last).sql, time_literal(span->overdue).sql);
+	return rc == RELMQ_OK ? save_report(db, span, err) : rc;
 }
 
 relmq_code relmq__tickets_give_up(relmq__db *db, const char *subject, uint64_t *changed, relmq_error *err)

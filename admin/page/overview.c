@@ -32,6 +32,7 @@ void relmq__page_overview(const relmq__view *view, const relmq__period *p, relmq
 	relmq__page_sagas(out, view);
 	relmq__page_relays(out, view, p);
 	relmq__page_checks(out, view);
+	relmq__page_versions(out, view->snapshot);
 	relmq__page_unanswered(out, view->findings);
 	relmq__page_end(out);
 }

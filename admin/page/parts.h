@@ -60,7 +60,8 @@ void relmq__page_queue_link(relmq__buf *out, const char *name);
 void relmq__page_queue_state(relmq__buf *out, const relmq__seen_queue *queue);
 
 /* The sections of the overview. */
-void relmq__page_sagas(relmq__buf *out, const relmq__view *view);    /* writes nothing if sagas are not used */
+void relmq__page_sagas(relmq__buf *out, const relmq__view *view); /* writes nothing if sagas are not used */
+void relmq__page_versions(relmq__buf *out, const relmq__snapshot *s);
 void relmq__page_checks(relmq__buf *out, const relmq__view *view);   /* writes nothing if no check is configured */
 void relmq__page_services(relmq__buf *out, const relmq__view *view); /* writes nothing without other services */
 void relmq__page_queues(relmq__buf *out, const relmq__view *view);

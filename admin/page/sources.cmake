@@ -36,5 +36,6 @@ list(APPEND relmq_admin_sources
     admin/page/services.c
     admin/page/successes.c
     admin/page/timeline.c
+    admin/page/versions.c
     admin/page/view.c
     admin/page/waiting.c)

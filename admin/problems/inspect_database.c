@@ -300,6 +300,7 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 	relmq__inspect_adoptions(db, s);
 	relmq__inspect_actions(db, s);
 	relmq__inspect_alerts(db, s);
+	relmq__inspect_processes(db, s);
 	relmq__inspect_checks(db, s);
 	if (may_hold_rows(s))
 		relmq__inspect_holders(db, s);
@@ -326,7 +327,7 @@ void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
 	} else {
 		s->relays.part = s->reports = s->failed.part = s->abandoned.part = s->sagas.part = s->tables;
 		s->all_queues = s->progress = s->all_losses = s->all_bindings = s->choice.part = s->tables;
-		s->undelivered.part = s->tables;
+		s->undelivered.part = s->processes.part = s->tables;
 		relmq__inspect_audit(NULL, s);
 		s->cut_short.part = s->unfinished.part = s->broken.part = s->stalled.part = s->layouts = s->tables;
 		for (size_t i = 0; i < s->queue_count; i++)

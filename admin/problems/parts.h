@@ -32,6 +32,8 @@ void relmq__inspect_adoptions(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_checks(relmq__db *db, relmq__snapshot *s);
 RELMQ_CHECK relmq_code relmq__inspect_sagas(relmq__db *db, relmq__snapshot *s, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq_error *err);
+/** Call after the relays and the consumers' reports are read. */
+void relmq__inspect_processes(relmq__db *db, relmq__snapshot *s);
 /** Fills `holders`, which stay empty after a failure: they only add to the descriptions of problems. */
 void relmq__inspect_holders(relmq__db *db, relmq__snapshot *s);
 /** The age in microseconds of the oldest ready row that no failed row, locked row or paused destination holds. Reads

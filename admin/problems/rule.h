@@ -83,6 +83,8 @@ relmq__age relmq__evaluation_ago(const relmq__evaluation *j, int64_t at_ms);
 /* rules_servers.c */
 relmq__rule_fn relmq__find_schema_differs, relmq__find_database_down, relmq__find_database_read_only,
     relmq__find_broker_down;
+/* versions.c */
+relmq__rule_fn relmq__find_schema_behind;
 /* rules_broker.c */
 relmq__rule_fn relmq__find_broker_differs;
 /** A live consumer of the queue whose configuration has, or has not, "broker": "none"; or NULL. */

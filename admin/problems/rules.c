@@ -127,6 +127,8 @@ const relmq__rule relmq__rules[] = {
 	    { "database-read-only" } },
 	{ "policy-missing", RELMQ__OF_QUEUE, relmq__find_policy_missing, MOVES, "A policy of @ is missing or wrong",
 	    "relmq setup", { "queue-missing" } },
+	{ "schema-behind", RELMQ__OF_WHOLE, relmq__find_schema_behind, MOVES, "The schema is behind the programs",
+	    "relmq migrate", { "database-read-only" } },
 	{ "alert-undelivered", RELMQ__OF_WHOLE, relmq__find_alert_undelivered, MOVES, "Alerts do not arrive",
 	    "relmq test-alert", { "database-read-only" } },
 	{ .name = NULL },

@@ -144,6 +144,7 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 		relmq__sagas_free(&snapshot->sagas.items[i].examples);
 	free(snapshot->sagas.items);
 	free(snapshot->checks);
+	free(snapshot->processes.items);
 	free(snapshot->relays.items);
 	free(snapshot->failed.items);
 	free(snapshot->holders.items);
@@ -152,6 +153,23 @@ void relmq__snapshot_free(relmq__snapshot *snapshot)
 	relmq__differences_free(&snapshot->differences);
 	relmq__reports_free(&snapshot->consumers);
 	free(snapshot);
+}
+
+/* --- processes ---------------------------------------------------------------------- */
+
+const char *relmq__seen_version(const relmq__seen_process *p)
+{
+	return p->version[0] != '\0' ? p->version : p->has_report ? "before 0.6.0" : "not known";
+}
+
+size_t relmq__seen_alike(const relmq__snapshot *s, size_t first)
+{
+	const relmq__seen_process *all = s->processes.items;
+	size_t end = first;
+	while (end < s->processes.count && strcmp(all[end].role, all[first].role) == 0 &&
+	    strcmp(relmq__seen_version(&all[end]), relmq__seen_version(&all[first])) == 0)
+		end++;
+	return end - first;
 }
 
 /* --- partitions --------------------------------------------------------------------- */

@@ -53,6 +53,14 @@ typedef struct relmq__seen_relays {
 	int64_t expired_us;       /* when the row of the last relay expired, or will; 0: that relay stopped cleanly */
 } relmq__seen_relays;
 
+/** A live process in one role. `relmq run` has all three. */
+typedef struct relmq__seen_process {
+	const char *role; /* "consumer", "relay" or "serve" */
+	bool has_report;
+	char host[RELMQ__REPORT_NAME_SIZE], version[RELMQ__VERSION_SIZE]; /* "": not reported */
+	int64_t pid, additions;                                           /* 0: not reported */
+} relmq__seen_process;
+
 /** The failed, or the abandoned, rows of one destination; or the rows of the keys whose first row goes there. */
 typedef struct relmq__seen_destination {
 	relmq__name exchange, routing_key;
@@ -274,6 +282,11 @@ typedef struct relmq__snapshot {
 	bool layouts_unreadable;  /* the table is missing, or this account may not read it */
 	relmq__known reports;     /* of consumers; not known while the database is read-only */
 	relmq__reports consumers; /* of all queues. The totals are there also while the database is read-only */
+	struct {
+		relmq__known part;
+		relmq__seen_process *items; /* sorted by role and version */
+		size_t count;
+	} processes;
 
 	struct { /* which broker the outbox uses */
 		relmq__known part;
@@ -363,6 +376,11 @@ typedef struct relmq__layout_text {
 
 /** Such as "8 partitions" or "resizing from 8 to 4 partitions". */
 relmq__layout_text relmq__seen_layout(const relmq__seen_queue *q);
+
+/** The process's version, or a few words in its place. */
+const char *relmq__seen_version(const relmq__seen_process *p);
+/** How many processes from this index on have the same role and version; 0 after the last process. */
+size_t relmq__seen_alike(const relmq__snapshot *s, size_t first);
 
 /** A number in a relay's report, such as ("stats", "confirmed"); -1 when the report lacks it. */
 static inline int64_t relmq__seen_relay_number(const relmq__seen_relay *relay, const char *group, const char *name)

@@ -41,4 +41,5 @@ list(APPEND relmq_admin_sources
     admin/problems/rules_sagas.c
     admin/problems/rules_servers.c
     admin/problems/snapshot.c
-    admin/problems/undelivered.c)
+    admin/problems/undelivered.c
+    admin/problems/versions.c)

@@ -90,6 +90,14 @@ static void add_inspection(writer *w, const relmq__view *view)
 	sample_answer(w, NULL, relmq__figures_standstill(view));
 }
 
+static void add_processes(writer *w, const relmq__snapshot *s)
+{
+	const relmq__seen_process *p = s->processes.items;
+	family(w, "processes", "gauge", "Live relays, consumers and instances of relmq serve, by their version.");
+	for (size_t i = 0, count; (count = relmq__seen_alike(s, i)) > 0; i += count)
+		sample(w, LABELS("role", p[i].role, "version", relmq__seen_version(&p[i])), (int64_t) count);
+}
+
 static void add_problems(writer *w, const relmq__findings *findings)
 {
 	family(w, "problem", "gauge", "1 if the problem exists, 0 if not.");
@@ -338,6 +346,7 @@ void relmq__metrics_render(const relmq__view *view, relmq__buf *out)
 {
 	writer w = { .out = out };
 	add_inspection(&w, view);
+	add_processes(&w, view->snapshot);
 	add_problems(&w, view->findings);
 	add_tables(&w, view->snapshot);
 	add_relays(&w, &view->snapshot->relays);

@@ -1,8 +1,11 @@
 /* admin/status/json.c - the status for scripts: one JSON object, in which null means "not known". */
 #include <stdlib.h>
 
+#include <relmq/version.h>
+
 #include "admin/outbox/outbox.h"
 #include "admin/status/print.h"
+#include "schema/schema.h"
 #include "json/write.h"
 
 enum { US_DECIMALS = 6 }; /* ages are printed in seconds */
@@ -74,6 +77,29 @@ static void add_checks(relmq__buf *b, const relmq__snapshot *s)
 	relmq__json_end_array(b);
 }
 
+static void add_versions(relmq__buf *b, const relmq__snapshot *s)
+{
+	relmq__json_string(b, "version", RELMQ_VERSION);
+	relmq__json_object(b, "additions");
+	relmq__json_count(b, "applied", s->schema.known ? s->differences.additions : RELMQ__UNCOUNTED);
+	relmq__json_count(b, "known", relmq__additions.count);
+	relmq__json_end_object(b);
+	if (!s->processes.part.known) {
+		relmq__json_null(b, "processes");
+		return;
+	}
+	relmq__json_array(b, "processes");
+	for (size_t i = 0; i < s->processes.count; i++) {
+		const relmq__seen_process *p = &s->processes.items[i];
+		begin_item(b, "role", p->role);
+		relmq__json_string(b, "version", p->version[0] != '\0' ? p->version : NULL);
+		relmq__json_string(b, "host", p->host[0] != '\0' ? p->host : NULL);
+		relmq__json_count(b, "pid", p->pid > 0 ? p->pid : RELMQ__UNCOUNTED);
+		relmq__json_end_object(b);
+	}
+	relmq__json_end_array(b);
+}
+
 static void add_tables(relmq__buf *b, const relmq__snapshot *s)
 {
 	const relmq__counts *c = &s->counts;
@@ -99,6 +125,7 @@ static void add_tables(relmq__buf *b, const relmq__snapshot *s)
 	relmq__json_end_object(b);
 	add_sagas(b, &s->sagas);
 	add_checks(b, s);
+	add_versions(b, s);
 }
 
 static void add_process(relmq__buf *b, const char *name, const relmq__process_report *p)

@@ -3,12 +3,15 @@
 #include <string.h>
 #include <time.h>
 
+#include <relmq/version.h>
+
 #include "admin/outbox/outbox.h"
 #include "admin/problems/findings.h"
 #include "admin/status/print.h"
 #include "base/cell.h"
 #include "base/histogram.h"
 #include "program/table.h"
+#include "schema/schema.h"
 
 /* --- findings ----------------------------------------------------------------------- */
 
@@ -417,6 +420,28 @@ static void print_check(const relmq__seen_check *c)
 		line("repairs written", c->repaired);
 }
 
+static void print_versions(const relmq__snapshot *s)
+{
+	(void) printf("versions\n");
+	begin_line("this program", -1, RELMQ_VERSION);
+	(void) printf("\n");
+	if (!s->processes.part.known)
+		relmq__cell_put(stdout, "  others not known: ", s->processes.part.why, "\n");
+	for (size_t i = 0; i < s->processes.count; i++) {
+		const relmq__seen_process *p = &s->processes.items[i];
+		begin_line(p->role, -1, relmq__seen_version(p));
+		if (p->pid > 0) {
+			(void) printf(", process %lld", (long long) p->pid);
+			relmq__cell_put(stdout, " on ", p->host, "");
+		}
+		(void) printf("\n");
+	}
+	if (s->schema.known && s->differences.additions >= 0 && s->differences.additions < relmq__additions.count) {
+		(void) printf("schema (relmq migrate applies the additions)\n");
+		line("additions missing", relmq__additions.count - s->differences.additions);
+	}
+}
+
 void relmq__status_print_state(const relmq__snapshot *s)
 {
 	if (!s->tables.known) {
@@ -442,8 +467,5 @@ void relmq__status_print_state(const relmq__snapshot *s)
 	print_sagas(&s->sagas);
 	for (size_t i = 0; i < s->check_count; i++)
 		print_check(&s->checks[i]);
-	if (s->differences.additions_missing > 0) {
-		(void) printf("schema (relmq migrate applies the additions)\n");
-		line("additions missing", s->differences.additions_missing);
-	}
+	print_versions(s);
 }

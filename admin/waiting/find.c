@@ -153,11 +153,7 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 {
 	relmq__buf sql = { 0 };
 	relmq__deferred_sql deferred;
-	bool migrated = false;
-	relmq_code code = relmq__schema_has(q->db, "message_deferred", "strikes", &migrated, err);
-	if (code == RELMQ_OK && !migrated)
-		return relmq__fail(err, RELMQ_ESCHEMA, 0,
-		    "message_deferred cannot be read: run `relmq migrate`, and check the account's rights");
+	relmq_code code = relmq__schema_require(q->db, "message_deferred", "strikes", err);
 	if (code == RELMQ_OK)
 		code = relmq__deferred_sql_make(q->db, &deferred, err);
 	if (code == RELMQ_OK)

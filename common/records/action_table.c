@@ -32,12 +32,7 @@ static void add_text(relmq__buf *sql, const char *before, const char *text, size
 
 static relmq_code check_table(relmq__db *db, relmq_error *err)
 {
-	bool has = false;
-	relmq_code code = relmq__schema_has(db, "message_action", "run_lock", &has, err);
-	if (code != RELMQ_OK || has)
-		return code;
-	return relmq__fail(err, RELMQ_ESCHEMA, 0,
-	    "message_action cannot be read: run `relmq migrate`, and check the account's rights");
+	return relmq__schema_require(db, "message_action", "run_lock", err);
 }
 
 /* --- locks ---------------------------------------------------------------------------------- */

@@ -169,6 +169,8 @@ char *relmq__report_to_json(const relmq__report *r)
 	    "refusal", r->sessions.refusal, "bottleneck", bottleneck_json(&r->bottleneck), "partitions",
 	    partitions_json(&r->partitions));
 	bool whole = json_object_set_new(all, "wants", wants_json(&r->wants)) == 0 &&
+	    json_object_set_new(all, "version", json_string(r->version)) == 0 &&
+	    json_object_set_new(all, "additions", json_integer(r->additions)) == 0 &&
 	    json_object_set_new(all, "hand", hand_json(&r->hand)) == 0 &&
 	    json_object_set_new(all, "timeout_ms", json_integer(r->timeout_ms)) == 0 &&
 	    json_object_set_new(all, "backlog_until_ms", json_integer(r->backlog_until_ms)) == 0 &&
@@ -281,6 +283,8 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 		return errno != ENOMEM;
 	const json_t *ready = json_object_get(all, "ready"), *bindings = json_object_get(all, "bindings");
 	read_text(r->host, sizeof(r->host), all, "host");
+	read_text(r->version, sizeof(r->version), all, "version");
+	r->additions = number(all, "additions");
 	r->pid = number(all, "pid");
 	r->started_at_ms = number(all, "started_at_ms");
 	r->subscribed = json_is_true(json_object_get(all, "subscribed"));

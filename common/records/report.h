@@ -9,7 +9,7 @@
 
 #include "records/layout.h"
 
-enum { RELMQ__READY_SAMPLES = 10, RELMQ__REPORT_NAME_SIZE = 256, RELMQ__BINDINGS_MAX = 256 };
+enum { RELMQ__READY_SAMPLES = 10, RELMQ__REPORT_NAME_SIZE = 256, RELMQ__VERSION_SIZE = 32, RELMQ__BINDINGS_MAX = 256 };
 
 #define RELMQ__REPORT_COUNTERS(X) X(done) X(retried) X(parked) X(duplicates) X(ids_reused)
 
@@ -98,6 +98,8 @@ typedef struct relmq__report_hand { /* the process's unacknowledged deliveries, 
 typedef struct relmq__report {
 	char host[RELMQ__REPORT_NAME_SIZE];
 	int64_t pid, started_at_ms;
+	char version[RELMQ__VERSION_SIZE]; /* "" before 0.6.0; report_write.c sets this member and the next */
+	int64_t additions;                 /* how many additions of the schema that version has */
 	bool subscribed;
 	relmq__report_counts total;
 	relmq__report_counts recent; /* within alerts.window */

@@ -2,9 +2,13 @@
 #include "records/report_write.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+#include <relmq/version.h>
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "schema/schema.h"
 
 enum { ID, QUEUE, REPORT, REPORTED_AT };
 
@@ -14,6 +18,8 @@ static relmq_code update_row(relmq__db *db, relmq__report_row *row, const relmq_
     uint64_t *found, relmq_error *err)
 {
 	relmq__report rest = *report;
+	memcpy(rest.version, RELMQ_VERSION, sizeof(RELMQ_VERSION));
+	rest.additions = relmq__additions.count;
 	relmq__report_counts_subtract(&rest.total, &row->summed);
 	char *json = relmq__report_to_json(&rest);
 	relmq_code code = relmq__db_runf(db, found, err,

@@ -18,7 +18,6 @@ typedef struct plan {
 	step *steps;
 	size_t count;
 	int64_t version;
-	int additions_missing;
 } plan;
 
 /** The comparison of one table. */
@@ -40,8 +39,8 @@ static bool is_hidden(const relmq_error *err)
 static relmq_code add_series(relmq__db *db, const relmq__migrations *series, plan *p, int64_t *last, relmq_error *err)
 {
 	relmq_code code = relmq__db_number(db, 0, last, err, "SELECT MAX(version) FROM %s", series->table);
-	if (series == &relmq__additions && *last < series->count && (code == RELMQ_OK || !is_hidden(err)))
-		p->additions_missing = series->count - (int) *last;
+	if (series == &relmq__additions && code != RELMQ_OK && is_hidden(err))
+		*last = -1;
 	if (code != RELMQ_OK && err->native != ER_NO_SUCH_TABLE && err->native != ER_BAD_FIELD_ERROR && !is_hidden(err))
 		return code;
 	for (const relmq__migration *m = series->items; m < series->items + series->count; m++) {
@@ -395,7 +394,7 @@ relmq_code relmq__schema_compare(
 	free(p.steps);
 	if (code == RELMQ_OK) {
 		db->class = RELMQ__DB_OK;
-		out->additions_missing = p.additions_missing;
+		out->additions = (int) additions;
 		return code;
 	}
 	relmq__differences_free(out);

@@ -23,7 +23,7 @@ typedef struct relmq__difference {
 typedef struct relmq__differences {
 	relmq__difference *items; /* in the order of the migrations */
 	size_t count;
-	int additions_missing; /* additions not applied yet, which is no difference; 0 if not readable */
+	int additions; /* how many are applied; a missing one is no difference. -1: the account may not read that */
 } relmq__differences;
 
 /** One round trip for each table. A database that is newer than `versions` has no differences. `out` is empty after a

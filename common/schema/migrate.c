@@ -277,3 +277,13 @@ relmq_code relmq__schema_has(relmq__db *db, const char *table, const char *colum
 		*err = failure;
 	return code;
 }
+
+relmq_code relmq__schema_require(relmq__db *db, const char *table, const char *column, relmq_error *err)
+{
+	bool has = false;
+	relmq_code code = relmq__schema_has(db, table, column, &has, err);
+	if (code != RELMQ_OK || has)
+		return code;
+	return relmq__fail(
+	    err, RELMQ_ESCHEMA, 0, "%s cannot be read: run `relmq migrate`, and check the account's rights", table);
+}

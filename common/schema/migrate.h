@@ -50,5 +50,8 @@ RELMQ_CHECK relmq_code relmq__schema_check(relmq__db *db, relmq_error *err);
  */
 RELMQ_CHECK relmq_code relmq__schema_has(
     relmq__db *db, const char *table, const char *column, bool *has, relmq_error *err);
+/** For a feature that cannot do without its addition. Asks as relmq__schema_has() does.
+ *  @retval RELMQ_ESCHEMA the column cannot be read; the text says what to do */
+RELMQ_CHECK relmq_code relmq__schema_require(relmq__db *db, const char *table, const char *column, relmq_error *err);
 
 #endif

@@ -5,7 +5,7 @@
  *
  * ADDITIONS (common/schema/additions, counted in relmq_schema_addition). Older programs keep running beside them: an
  * addition is a new table or view, a nullable, invisible column, or a new default. Every `relmq migrate` applies them.
- * No program needs an addition to start: code that uses one asks relmq__schema_has() first.
+ * What a release did without an addition keeps working without it. A new feature calls relmq__schema_require().
  *
  * Every statement must be harmless when it runs again, also after later statements have run. */
 #ifndef RELMQ_SCHEMA_SCHEMA_H

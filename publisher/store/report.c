@@ -3,12 +3,15 @@
 
 #include <stdlib.h>
 
+#include <relmq/version.h>
+
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "db/literal.h"
 #include "outbox/backlog.h"
 #include "records/adoption.h"
+#include "schema/schema.h"
 #include "json/write.h"
 
 enum {
@@ -102,6 +105,8 @@ static void write_text(relmq__report *r, relmq__buf *text, const relmq__relay *r
 	relmq__json_int(text, "overtaken_at_us", r->overtaken_us);
 	relmq__json_int(text, "at_us", clock_us);
 	relmq__json_int(text, "lease_ms", relay->lease.lease_ms);
+	relmq__json_string(text, "version", RELMQ_VERSION);
+	relmq__json_int(text, "additions", relmq__additions.count);
 	relmq__json_int(text, "keep_sent", relay->settings->publisher.keep_sent);
 	relmq__json_bool(text, RELMQ__READS_TABLES, true);
 	if (relay->settings->audit)

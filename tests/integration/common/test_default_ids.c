@@ -186,7 +186,7 @@ static int additions_missing(void)
 	relmq__differences all;
 	cr_assert_eq(relmq__schema_compare(&db, &relmq__versions, &all, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(all.count, 0);
-	int missing = all.additions_missing;
+	int missing = relmq__additions.count - all.additions;
 	relmq__differences_free(&all);
 	return missing;
 }

@@ -41,6 +41,24 @@ RULE(schema_differs, "")
 	YES_IF((d->foreign = true), "another program's ... rename it");
 }
 
+RULE(schema_behind, "")
+{
+	static relmq__seen_process newer = { "relay", true, "web-1", "9.0.0", 7, 900 };
+	NO_IF(s->differences.additions++);
+	NOT_KNOWN_IF(UNREADABLE, MISSING(s->processes.part));
+	NOT_KNOWN_IF("grant this account", s->differences.additions = -1);
+
+	GIVEN(s->differences.additions = 16);
+	YES("lacks additions 17 to ... are off", .command = "relmq migrate", .flow = MOVES);
+	YES_IF((MISSING(s->processes.part)), "additions 17 to");
+	NOT_KNOWN_IF(UNREADABLE, MISSING(s->schema));
+	HIDDEN_IF("database-read-only", read_only());
+
+	GIVEN(s->differences.additions = 899, s->processes.items = &newer, s->processes.count = 1);
+	YES("lacks addition 900, ... 9.0.0 ... relay, process 7 on web-1 ... with that version");
+	NO_IF(s->differences.additions = 900);
+}
+
 RULE(database_down, "")
 {
 	rule_is_always_known();

@@ -13,3 +13,4 @@ target_sources(test_problem_probes PRIVATE ${relmq_http_client} ${PROJECT_SOURCE
 target_link_libraries(test_problem_probes PRIVATE PkgConfig::relmq_curl)
 relmq_integration_test(relay_problems env/testscript)
 relmq_python_test(integration.status_without_broker test_without_broker SERVERS)
+relmq_python_test(integration.status_versions test_versions SERVERS)

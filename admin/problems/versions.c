@@ -1,0 +1,151 @@
+/* admin/problems/versions.c - lists the running processes with their versions, and finds a schema that is behind them.
+ * The reports of relays, consumers and `relmq serve` all have the members "version" and "additions". */
+#include <relmq/version.h>
+
+#include "admin/alerts/store.h"
+#include "admin/problems/parts.h"
+#include "admin/problems/rule.h"
+#include "base/error.h"
+#include "schema/migrate.h"
+
+/* --- the inspection ----------------------------------------------------------------- */
+
+static void copy_member(char *to, size_t size, const json_t *report, const char *name)
+{
+	const char *text = json_string_value(json_object_get(report, name));
+	relmq__report_copy_text(to, size, text != NULL ? text : "");
+}
+
+static relmq__seen_process from_json(const char *role, const json_t *report)
+{
+	relmq__seen_process p = { role, .has_report = report != NULL,
+		.pid = json_integer_value(json_object_get(report, "pid")),
+		.additions = json_integer_value(json_object_get(report, "additions")) };
+	copy_member(p.host, sizeof(p.host), report, "host");
+	copy_member(p.version, sizeof(p.version), report, "version");
+	return p;
+}
+
+/* A relay's name is HOST:PID:DIGITS. */
+static relmq__seen_process from_relay(const relmq__seen_relay *relay)
+{
+	relmq__seen_process p = from_json("relay", relay->report);
+	relmq__report_copy_text(p.host, sizeof(p.host), relay->owner.text);
+	char *colon = strchr(p.host, ':');
+	if (colon != NULL) {
+		*colon = '\0';
+		p.pid = strtoll(colon + 1, NULL, 10);
+	}
+	return p;
+}
+
+static relmq__seen_process from_consumer(const relmq__report *r)
+{
+	relmq__seen_process p = { "consumer", .has_report = true, .pid = r->pid, .additions = r->additions };
+	memcpy(p.host, r->host, sizeof(p.host));
+	memcpy(p.version, r->version, sizeof(p.version));
+	return p;
+}
+
+static int in_order(const void *left, const void *right)
+{
+	const relmq__seen_process *a = left, *b = right;
+	int order = strcmp(a->role, b->role);
+	order = order != 0 ? order : strcmp(relmq__seen_version(a), relmq__seen_version(b));
+	order = order != 0 ? order : strcmp(a->host, b->host);
+	return order != 0 ? order : (a->pid > b->pid) - (a->pid < b->pid);
+}
+
+/* Returns the new count. A consumer has a report for each of its queues. */
+static size_t sort_and_merge(relmq__seen_process *all, size_t count)
+{
+	size_t kept = 0;
+	qsort(all, count, sizeof(*all), in_order);
+	for (size_t i = 0; i < count; i++)
+		if (kept == 0 || all[i].pid == 0 || in_order(&all[kept - 1], &all[i]) != 0)
+			all[kept++] = all[i];
+	return kept;
+}
+
+/* *out stays NULL without the table or the right to read it: no instance of serve is then listed. */
+static relmq_code select_serve(relmq__db *db, MYSQL_RES **out, relmq_error *err)
+{
+	bool has_reports = false, has_table = true;
+	relmq_code code = relmq__schema_has(db, "relmq_watch", "report", &has_reports, err);
+	if (code == RELMQ_OK && !has_reports)
+		code = relmq__schema_has(db, "relmq_watch", "id", &has_table, err);
+	if (code != RELMQ_OK || !has_table)
+		return code;
+	return relmq__db_askf(db, out, err,
+	    "SELECT %s FROM relmq_watch WHERE id <> " RELMQ__WATCH_LOCK
+	    " AND overdue_at > NOW(3) AND overdue_at > last_at AND last_at < NOW(3) + INTERVAL 2 SECOND",
+	    has_reports ? "report" : "NULL");
+}
+
+static relmq_code list_processes(relmq__snapshot *s, MYSQL_RES *serve, relmq_error *err)
+{
+	size_t n = 0, most = s->relays.count + s->consumers.process_count + (serve != NULL ? mysql_num_rows(serve) : 0);
+	relmq__seen_process *all = s->processes.items = calloc(most + 1, sizeof(*all));
+	if (all == NULL)
+		return relmq__fail_nomem(err);
+	for (size_t i = 0; i < s->relays.count; i++)
+		all[n++] = from_relay(&s->relays.items[i]);
+	for (size_t i = 0; i < s->consumers.process_count; i++)
+		if (s->consumers.processes[i].live)
+			all[n++] = from_consumer(&s->consumers.processes[i].report);
+	for (MYSQL_ROW row; serve != NULL && (row = mysql_fetch_row(serve)) != NULL;) {
+		json_t *report = row[0] != NULL ? json_loads(row[0], 0, NULL) : NULL;
+		all[n++] = from_json("serve", report);
+		json_decref(report);
+	}
+	s->processes.count = sort_and_merge(all, n);
+	return RELMQ_OK;
+}
+
+void relmq__inspect_processes(relmq__db *db, relmq__snapshot *s)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	MYSQL_RES *serve = NULL;
+	s->processes.part = s->reports;
+	if (!s->reports.known)
+		return;
+	relmq_code code = select_serve(db, &serve, &err);
+	(void) relmq__known_set(&s->processes.part, code == RELMQ_OK ? list_processes(s, serve, &err) : code, &err);
+	mysql_free_result(serve);
+}
+
+/* --- the rule ----------------------------------------------------------------------- */
+
+void relmq__find_schema_behind(relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	const relmq__seen_process own = { .version = RELMQ_VERSION, .additions = relmq__additions.count },
+	                          *newest = &own;
+	const long long applied = s->differences.additions;
+	char missing[80];
+	if (!relmq__evaluation_knows(j, &s->tables) || !relmq__evaluation_knows(j, &s->schema))
+		return;
+	if (applied < 0) {
+		relmq__evaluation_not_known(
+		    j, "relmq_schema_addition cannot be read: grant this account SELECT on that table");
+		return;
+	}
+	for (size_t i = 0; i < s->processes.count; i++)
+		if (s->processes.items[i].additions > newest->additions)
+			newest = &s->processes.items[i];
+	if (applied >= newest->additions) {
+		(void) relmq__evaluation_knows(j, &s->processes.part);
+		return;
+	}
+	if (applied + 1 == newest->additions)
+		(void) snprintf(missing, sizeof(missing), "addition %lld", applied + 1);
+	else
+		(void) snprintf(
+		    missing, sizeof(missing), "additions %lld to %lld", applied + 1, (long long) newest->additions);
+	if (newest == &own)
+		relmq__evaluation_yes(j, 0, "it lacks %s, so features of relmq %s are off", missing, own.version);
+	else
+		relmq__evaluation_yes(j, 0,
+		    "it lacks %s, so features of relmq %s are off (%s, process %lld on %s); migrate with that version",
+		    missing, newest->version, newest->role, (long long) newest->pid, newest->host);
+}
