@@ -1,0 +1,93 @@
+/* admin/trace/rows_outbox.c - a message's rows in message_outbox, and what keeps them there. */
+#include <string.h>
+
+#include "admin/problems/no_route.h"
+#include "admin/trace/rows.h"
+
+enum { O_ROW = 2, O_STATUS, O_EXCHANGE, O_ROUTING, O_KEY, O_REFUSALS, O_ERROR, O_CREATED, O_UPDATED, O_NEXT, O_HOLDER };
+
+static void place_behind(const relmq__traced *m)
+{
+	MYSQL_RES *res = relmq__trace_ask(m->search,
+	    TEXT("SELECT IF(status = %d, 'failed', 'pending'), msg_id FROM message_outbox WHERE id = %s", RELMQ__FAILED,
+	        text(m, O_HOLDER)));
+	MYSQL_ROW holder = res != NULL ? mysql_fetch_row(res) : NULL;
+	if (holder != NULL)
+		place(m, "behind",
+		    TEXT("waits in the outbox behind the %s row %s of its key", holder[0], text(m, O_HOLDER)),
+		    TEXT("relmq trace %s", operand(m, holder[1], mysql_fetch_lengths(res)[1])));
+	mysql_free_result(res);
+}
+
+/* Suggests a retry for a refused row. For an abandoned one that is a dry run: a person may have skipped the row on
+ * purpose. If the destination does not exist, a retry would be refused again, so the cause is explained instead. */
+static void place_refused_row(const relmq__traced *m, const char *state, const char *what)
+{
+	relmq__trace_search *s = m->search;
+	bool abandoned = number(m, O_STATUS) == RELMQ__ABANDONED;
+	const char *retry = !abandoned
+	    ? TEXT("relmq outbox retry %s", text(m, O_ROW))
+	    : TEXT("relmq outbox retry --all --status abandoned --key %s --exchange %s --routing-key %s",
+	          word(m, O_KEY), word(m, O_EXCHANGE), word(m, O_ROUTING));
+	if (m->row[O_ERROR] == NULL || !relmq__is_no_route(m->row[O_ERROR]) || s->code != RELMQ_OK) {
+		place(m, state, what, retry);
+		return;
+	}
+	relmq__buf why = { 0 }, command = { 0 };
+	relmq__bindings bindings;
+	const relmq__no_route n = { s->settings, &s->finder.queues, &bindings, m->row[O_EXCHANGE], m->row[O_ROUTING],
+		m->row[O_ERROR], retry, abandoned };
+	s->code = relmq__bindings_read(s->db, s->settings, &bindings, s->err);
+	relmq__no_route_explain(&n, &why, &command);
+	relmq__bindings_free(&bindings);
+	const char *cause = relmq__trace_take(m->trace, &why);
+	place(m, state, TEXT("%s; %s", what, relmq__trace_printable(m->trace, cause, strlen(cause))),
+	    relmq__trace_take(m->trace, &command));
+}
+
+static void read_outbox_row(relmq__traced *m)
+{
+	const char *to = m->lengths[O_EXCHANGE] > 0 ? TEXT("exchange %s, routing key", text(m, O_EXCHANGE)) : "queue";
+	event(m, O_CREATED, "written",
+	    TEXT("outbox row %s for %s %s%s%s", text(m, O_ROW), to, text(m, O_ROUTING),
+	        m->lengths[O_KEY] > 0 ? ", key " : "", text(m, O_KEY)));
+	int64_t status = number(m, O_STATUS);
+	if (status == RELMQ__FAILED)
+		event(m, O_UPDATED, "refused", TEXT("%s time(s): %s", text(m, O_REFUSALS), text(m, O_ERROR)));
+	if (m->row[O_HOLDER] != NULL && m->search->settings->publisher.ordering != RELMQ__ORDER_NONE) {
+		place_behind(m);
+	} else if (status == RELMQ__SENT && strcmp(text(m, O_ERROR), RELMQ__DROPPED_ERROR) == 0) {
+		place(m, "dropped", "had no subscriber, and was dropped as publisher.unroutable says", "");
+	} else if (status == RELMQ__SENT) {
+		event(m, O_UPDATED, "sent",
+		    without_broker(m) ? "the relay passed the message on" : "the broker confirmed the message");
+		m->sent = true;
+	} else if (status == RELMQ__FAILED) {
+		place_refused_row(
+		    m, "refused", TEXT("waits in the outbox after a refusal; the next attempt %s", due(m, O_NEXT)));
+	} else if (status == RELMQ__ABANDONED) {
+		event(m, O_UPDATED, "abandoned", text(m, O_ERROR));
+		place_refused_row(m, "abandoned", "is abandoned in the outbox; no relay will send it");
+	} else if (status == RELMQ__SCHEDULED) {
+		place(m, "scheduled", TEXT("is scheduled in the outbox, and %s", due(m, O_NEXT)),
+		    is_future(m, O_NEXT) ? "" : RELMQ__TRACE_ASK_STATUS);
+	} else if (relmq__destination_is_paused(m->search->db, m->row[O_EXCHANGE], m->row[O_ROUTING])) {
+		place(m, "paused", "waits in the outbox, because the relay has paused its destination",
+		    RELMQ__TRACE_ASK_STATUS);
+	} else {
+		place(m, "pending", TEXT("waits in the outbox for a relay; written %s", when(m, O_CREATED)),
+		    RELMQ__TRACE_ASK_STATUS);
+	}
+}
+
+/* A prefix may match a hundred keys, so only a trace of few keys seeks PENDING holders. */
+void relmq__trace_outbox(relmq__traced *m)
+{
+	relmq__trace_rows(m, read_outbox_row,
+	    TEXT(
+	        "SELECT '', '', id, status, exchange, routing_key, business_key, retry_count, last_error, %s, %s, %s, %s"
+	        " FROM message_outbox o FORCE INDEX (%s) WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
+	        US("created_at"), US("updated_at"), US("next_retry_at"),
+	        m->search->few_keys ? RELMQ__HOLDER("TRUE") : RELMQ__HOLDER("FALSE"), m->search->msg_id_index,
+	        m->literal, ROWS_MAX));
+}
