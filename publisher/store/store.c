@@ -28,6 +28,9 @@ enum {
 	LOCK_WAIT_PARTS = 4 /* a lock wait lasts at most 1/4 of a lease */
 };
 
+/* Pauses after conflicts, such as deadlocks. They stay short, because no lease is renewed during a pause. */
+enum { CONFLICT_FIRST_MS = 2, CONFLICT_MAX_MS = 50 };
+
 typedef struct store {
 	relmq__relay *relay;
 	const relmq__publisher_settings *settings;
@@ -38,6 +41,8 @@ typedef struct store {
 	relmq__report report;
 	relmq__purge purge;
 	relmq__outage outage;
+	relmq__backoff conflicts; /* counts the failures in a row that have kept the session */
+	int64_t retry_at_ms;      /* the end of the pause after a failure; no statement runs before it */
 	relmq__settler settler;
 	relmq__unrouted unrouted;
 	size_t outstanding; /* rows handed out and not yet settled */
@@ -385,17 +390,15 @@ static relmq_code work(store *s, relmq_error *err)
 static void wait_for_work(store *s)
 {
 	int64_t now = relmq__now_ms();
-	int64_t wake = s->db.mysql != NULL ? next_scan_ms(s) : now + relmq__outage_wait_ms(&s->outage);
+	int64_t wake = s->db.mysql != NULL ? next_scan_ms(s) : now;
 	if (wake == INT64_MAX)
 		wake = now + s->settings->poll_max_ms;
-	if (s->db.mysql != NULL)
-		wake = relmq__earlier(wake, relmq__settler_due_ms(&s->settler));
-	/* Wake for the next renewal of the leases, except in an outage: a failed renewal stays due, and would be
-	 * repeated without a pause. */
-	if (s->db.mysql != NULL && !s->outage.down)
-		wake = relmq__earlier(wake, s->relay->lease.next_tick_ms);
+	wake = relmq__earlier(wake, relmq__settler_due_ms(&s->settler));
+	wake = relmq__earlier(wake, s->relay->lease.next_tick_ms);
 	if (s->purge.purger.next_ms > now)
 		wake = relmq__earlier(wake, s->purge.purger.next_ms);
+	if (wake < s->retry_at_ms) /* work that has failed is still due */
+		wake = s->retry_at_ms;
 	if (s->stop_by_ms != 0)
 		wake = relmq__earlier(wake, s->stop_by_ms);
 	if (wake > now)
@@ -410,11 +413,21 @@ static void recover(store *s, const relmq_error *err)
 	if (err->native == RELMQ__ER_NO_SUCH_INDEX && relmq__due_index_gone(&s->scan.due_index, &s->db))
 		return;
 	relmq__outage_failed(&s->outage, err);
-	if (s->db.class == RELMQ__DB_RETRY_TX && s->db.mysql != NULL)
+	if (s->db.class == RELMQ__DB_RETRY_TX && s->db.mysql != NULL) {
+		s->retry_at_ms = relmq__now_ms() + relmq__backoff_next_ms(&s->conflicts);
 		return;
+	}
+	s->retry_at_ms = s->outage.retry_at_ms;
 	s->lost = s->lost || relmq__db_is_outage(s->db.class);
 	relmq__contact_lost(RELMQ__WITH_DATABASE, err->text);
 	relmq__db_close(&s->db);
+}
+
+static void note_success(store *s)
+{
+	relmq__backoff_reset(&s->conflicts);
+	if (s->outage.down)
+		relmq__outage_over(&s->outage);
 }
 
 static bool init(store *s)
@@ -422,6 +435,7 @@ static bool init(store *s)
 	s->mysql = relmq__lease_bound_session(s->relay->settings, lock_wait_s(s->settings));
 	s->outage = (relmq__outage) RELMQ__OUTAGE_INIT("store", "the database");
 	s->outage.where = s->db.hosts.text;
+	s->conflicts = (relmq__backoff){ .first_ms = CONFLICT_FIRST_MS, .cap_ms = CONFLICT_MAX_MS };
 	s->report = (relmq__report){ .logged_ms = relmq__now_ms(), .unrouted = &s->unrouted };
 	s->unrouted.settings = s->relay->settings;
 	relmq__repeats_init(&s->unrouted.log, RELMQ_LOG_INFO, "store");
@@ -457,14 +471,14 @@ static relmq_code loop(store *s, relmq_error *err)
 		relmq__loop_turn();
 		collect(s);
 		show(s);
-		if (s->db.mysql != NULL || relmq__outage_wait_ms(&s->outage) == 0) {
+		if (relmq__now_ms() >= s->retry_at_ms) {
 			relmq_code code = work(s, err);
 			if ((code == RELMQ_ESCHEMA || code == RELMQ_ECONFIG) && (err->flags & RELMQ_F_FATAL) != 0)
 				return code;
 			if (code != RELMQ_OK)
 				recover(s, err);
-			else if (s->outage.down)
-				relmq__outage_over(&s->outage);
+			else
+				note_success(s);
 		}
 		wait_for_work(s);
 	}

@@ -1,6 +1,8 @@
 """The relay deletes or marks a row only when its message has arrived, whichever statement fails. Without a broker, the
 messages arrive in message_deferred."""
 
+import time
+
 from tests.integration.interceptor import after, cut, error, intercept
 from tests.rig import Case, manage, quick
 
@@ -77,6 +79,24 @@ class Relay(Case):
         self.proxy.at("^ROLLBACK", cut)
         self.drain(self.relay())
         self.assertEqual(self.arrived(), ["a"])
+
+    @quick
+    def test_the_relay_pauses_between_deadlocks(self):
+        """From the sixth deadlock in a row, each pause is at least 25 ms."""
+        tries = []
+
+        def deadlock(link):
+            tries.append(time.monotonic())
+            return DEADLOCK(link)
+
+        for pattern in DELETE, "^INSERT INTO outbox_relay":
+            with self.subTest(pattern):
+                tries.clear()
+                self.write("a")
+                self.proxy.at(pattern, deadlock, times=20)
+                self.drain(self.relay())
+                self.assertEqual(self.arrived(), ["a"])
+                self.assertGreater(tries[-1] - tries[0], 0.3)
 
     def test_no_lease_is_released_after_the_last_settling_has_failed(self):
         """A deadlock keeps the session open."""
