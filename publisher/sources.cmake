@@ -18,9 +18,11 @@ list(APPEND relmq_library_sources
     publisher/stats.c
     publisher/store/destinations.c
     publisher/store/destinations_resize.c
+    publisher/store/flight.c
     publisher/store/pipeline.c
     publisher/store/purge.c
     publisher/store/report.c
+    publisher/store/session.c
     publisher/store/settle.c
     publisher/store/settler.c
     publisher/store/store.c

@@ -173,7 +173,7 @@ inline free_key(r, key)
 /* publisher/lease.c:relmq__lease_epoch */
 #define EPOCH(r, i) (bridged[r] != 0 && bridged[r] == under[OF(r, i)] -> our_epoch[r] : under[OF(r, i)])
 
-/* publisher/scan/scan.c:relmq__scan_next_of_key, publisher/store/store.c:conclude */
+/* publisher/scan/scan.c:relmq__scan_next_of_key, publisher/store/flight.c:conclude */
 inline go_on(r, key)
 {
 	n = 1;
@@ -446,7 +446,7 @@ end:
 		:: else
 		fi;
 		i = 0 }
-	/* common/mq/sender.c:on_settled, publisher/wire/wire.c:tell, publisher/store/store.c:sort_outcome */
+	/* common/mq/sender.c:on_settled, publisher/wire/wire.c:tell, publisher/store/flight.c:sort_outcome */
 	:: d_step { !SCANNING(r) && nempty(answer[r]) ->
 		answer[r]?i,ack;
 		place[OF(r, i)] = (ack -> TO_DELETE : TO_FAIL);
@@ -462,7 +462,7 @@ end:
 		i = 0;
 		ack = 0 }
 	/* common/mq/sender.c:relmq__sender_lost, publisher/wire/wire.c:give_back,
-	 * publisher/store/store.c:conclude: unknown. The table tells what is next. */
+	 * publisher/store/flight.c:conclude: unknown. The table tells what is next. */
 	:: d_step { MAY(CUT) && !SCANNING(r) && ANY(r, SENT) ->
 		faults--;
 		printf("relay %d: loses its connection\n", r);
@@ -479,7 +479,7 @@ end:
 		hang_up(r);
 		i = 0 }
 
-	/* publisher/store/settler.c:settle_batch, publisher/store/store.c:on_settled */
+	/* publisher/store/settler.c:settle_batch, publisher/store/flight.c:relmq__store_on_settled */
 	:: d_step { !SCANNING(r) && ANY(r, TO_DELETE) ->
 		do
 		:: ANY(r, TO_DELETE) ->
