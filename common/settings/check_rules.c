@@ -48,7 +48,7 @@ static const char *side_fault(const relmq__settings *s, const relmq__check_side 
 	return NULL;
 }
 
-relmq_code relmq__settings_check_checks(const relmq__settings *s, const char *file, relmq_error *err)
+static relmq_code check_keys(const relmq__settings *s, const char *file, relmq_error *err)
 {
 	for (size_t i = 0; i < s->reconcile.server_count; i++) {
 		const relmq__check_server *server = &s->reconcile.servers[i];
@@ -70,4 +70,17 @@ relmq_code relmq__settings_check_checks(const relmq__settings *s, const char *fi
 			return relmq__config_refuse(err, file, "checks[%zu].found%s", i, found);
 	}
 	return RELMQ_OK;
+}
+
+relmq_code relmq__settings_complete_checks(relmq__settings *s, const char *file, relmq_error *err)
+{
+	relmq_code rc = check_keys(s, file, err);
+	for (size_t i = 0; rc == RELMQ_OK && i < s->check_count; i++) {
+		relmq__check_side *expected = &s->checks[i].expected, *found = &s->checks[i].found;
+		if (expected->command_count > 0)
+			rc = relmq__config_place_command(expected->command, &expected->directory, file, err);
+		if (rc == RELMQ_OK && found->command_count > 0)
+			rc = relmq__config_place_command(found->command, &found->directory, file, err);
+	}
+	return rc;
 }

@@ -2,7 +2,6 @@
 #include "settings/config.h"
 
 #include <jansson.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -382,14 +381,6 @@ relmq_code relmq__config_default(const relmq__config_key *table, void *out, relm
 	if (rc != RELMQ_OK)
 		relmq__config_free(table, out);
 	return rc;
-}
-
-char *relmq__config_folder(const char *file)
-{
-	char *copy = strdup(file);
-	char *folder = copy != NULL ? realpath(dirname(copy), NULL) : NULL;
-	free(copy);
-	return folder;
 }
 
 /* Parses the text and reads its keys. Frees `folder`. */

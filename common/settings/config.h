@@ -52,6 +52,10 @@ void relmq__config_notes_free(relmq__config_notes *notes);
 /** Returns the absolute folder in which `file` was named, where relative paths start. The caller frees the result.
  *  NULL: out of memory, or the folder is gone. */
 char *relmq__config_folder(const char *file);
+/** Makes a program's relative path start at the folder of the configuration file. A command also runs in that folder
+ *  by default, so that paths in its arguments start there too. */
+RELMQ_CHECK relmq_code relmq__config_place_command(
+    char **command, char **directory, const char *file, relmq_error *err);
 /** Frees what the reader allocated and sets the pointers to NULL. A zeroed struct is allowed. */
 void relmq__config_free(const relmq__config_key *table, void *out);
 

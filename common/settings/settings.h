@@ -48,9 +48,28 @@ void relmq__settings_free(relmq__settings *s);
 /** The default AMQP port. */
 int64_t relmq__settings_amqp_port(bool tls);
 
+/* --- servers.c -------------------------------------------------------------------------------- */
+
+/** Checks hosts and TLS of `mysql` and `rabbitmq`, and the addresses of reconcile.servers. RELMQ_ECONFIG begins with
+ *  `file`. */
+RELMQ_CHECK relmq_code relmq__settings_check_servers(const relmq__settings *s, const char *file, relmq_error *err);
+/** Checks the key `host` of a section. */
+RELMQ_CHECK relmq_code relmq__settings_check_host(
+    const char *host, int64_t port, const char *section, const char *file, relmq_error *err);
+
+/* --- queues.c --------------------------------------------------------------------------------- */
+
+/** Gives each consumer queue its name, and checks it and its handler. RELMQ_ECONFIG begins with `file`. */
+RELMQ_CHECK relmq_code relmq__settings_complete_queues(relmq__consumer_settings *c, const char *file, relmq_error *err);
+
 enum { RELMQ__PREFETCH_MAX = 2000 }; /* `concurrency` can raise the prefetch above this */
 /** The prefetch of a queue with this `concurrency`, which may be 0. */
 int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t concurrency);
+
+/* --- ladders.c -------------------------------------------------------------------------------- */
+
+/** Checks dlx.queues, and adds a ladder for each consumer queue that has none. RELMQ_ECONFIG begins with `file`. */
+RELMQ_CHECK relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file, relmq_error *err);
 /** The entry of a work queue in `dlx.queues`, or NULL. */
 const relmq__dlx_queue *relmq__settings_dlx(const relmq__settings *s, const char *queue);
 /** Appends the ladder that the queue's own entry describes. NULL: out of memory. */
@@ -60,15 +79,18 @@ relmq__dlx_queue *relmq__settings_add_dlx(relmq__dlx_settings *x, const relmq__c
  *  Loading includes this check. The text of RELMQ_ECONFIG begins with `file`. */
 RELMQ_CHECK relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq_error *err);
 
+/* --- monitoring.c ----------------------------------------------------------------------------- */
+
+/** Completes and checks rabbitmq.management_url, `audit`, `alerts`, `serve` and `probes`. RELMQ_ECONFIG begins with
+ *  `file`. */
+RELMQ_CHECK relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *file, relmq_error *err);
+/** The same for `services`. */
+RELMQ_CHECK relmq_code relmq__settings_complete_services(relmq__settings *s, const char *file, relmq_error *err);
+
 /* --- defaults.c ------------------------------------------------------------------------------ */
 
 /* The key `defaults`, which gives the recommended value to each key that is left out. */
 
-/** Does the configuration ask for the values of 0.5? Code that has a key of its own reads that key instead. */
-static inline bool relmq__settings_has_defaults(const relmq__settings *s)
-{
-	return s->defaults >= RELMQ__DEFAULTS_0_5;
-}
 /** Sets the keys that are left to `defaults`. relmq__settings_share() includes this step, and may repeat it. */
 void relmq__settings_apply_defaults(relmq__settings *s);
 /** Finds the next key that "defaults": "0.5" sets, or would set, in this configuration. `*at` starts as 0. The texts
@@ -103,8 +125,9 @@ int64_t relmq__partition_number(const char *name, const char *queue);
 
 /* The rules between the keys of `checks` and `reconcile`, and look-ups by name. */
 
-/** Checks the keys of `checks` and `reconcile.servers` against each other. RELMQ_ECONFIG begins with `file`. */
-RELMQ_CHECK relmq_code relmq__settings_check_checks(const relmq__settings *s, const char *file, relmq_error *err);
+/** Checks the keys of `checks` and `reconcile.servers` against each other, and completes the paths of the checks'
+ *  commands. RELMQ_ECONFIG begins with `file`. */
+RELMQ_CHECK relmq_code relmq__settings_complete_checks(relmq__settings *s, const char *file, relmq_error *err);
 /** The entry of that name, or NULL. */
 const relmq__check_settings *relmq__settings_check_named(const relmq__settings *s, const char *name);
 const relmq__check_server *relmq__settings_server(const relmq__settings *s, const char *name);

@@ -2,6 +2,7 @@ list(APPEND relmq_library_sources
     common/settings/check_rules.c
     common/settings/config.c
     common/settings/config_file.c
+    common/settings/config_paths.c
     common/settings/config_show.c
     common/settings/config_text.c
     common/settings/copy.c
@@ -15,9 +16,13 @@ list(APPEND relmq_library_sources
     common/settings/keys_monitoring.c
     common/settings/keys_publisher.c
     common/settings/keys_servers.c
+    common/settings/ladders.c
     common/settings/login.c
+    common/settings/monitoring.c
+    common/settings/queues.c
     common/settings/sagas.c
     common/settings/secrets.c
+    common/settings/servers.c
     common/settings/settings.c
     common/settings/sharing.c
     common/settings/tls.c

@@ -381,4 +381,10 @@ typedef struct relmq__settings {
 	relmq__log_settings log;
 } relmq__settings;
 
+/** Does the configuration ask for the values of 0.5? Code that has a key of its own reads that key instead. */
+static inline bool relmq__settings_has_defaults(const relmq__settings *s)
+{
+	return s->defaults >= RELMQ__DEFAULTS_0_5;
+}
+
 #endif

@@ -1,0 +1,121 @@
+/* settings/queues.c - completes and checks the entries of consumer.queues: names, handlers and concurrency. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "settings/config.h"
+#include "settings/hosts.h"
+#include "settings/settings.h"
+
+static bool is_there(const char *text)
+{
+	return text[0] != '\0';
+}
+
+/* Each key belongs to one kind of handler, and some keys are required for their kind. */
+static relmq_code check_handler(const relmq__handler_settings *h, size_t i, const char *file, relmq_error *err)
+{
+	static const char *const kinds[] = { RELMQ__HANDLER_KIND_NAMES };
+	const relmq__tls_settings *t = &h->tls;
+	bool tls = !t->verify || t->any_name || t->min_version != RELMQ__TLS_1_2 || is_there(t->ca_file) ||
+	    is_there(t->cert_file) || is_there(t->key_file);
+	const struct {
+		const char *key;
+		int kind;
+		bool there;
+		const char *needs; /* NULL: the key is optional */
+	} keys[] = {
+		{ "statements", RELMQ__HANDLER_SQL, h->statement_count > 0,
+		    h->when_count == 0 ? "at least one" : NULL },
+		{ "when", RELMQ__HANDLER_SQL, h->when_count > 0, NULL },
+		{ "type_from", RELMQ__HANDLER_SQL, is_there(h->type_from), NULL },
+		{ "missing", RELMQ__HANDLER_SQL, h->missing != RELMQ__MISSING_NULL, NULL },
+		{ "path", RELMQ__HANDLER_PLUGIN, is_there(h->path), "its shared object" },
+		{ "argument", RELMQ__HANDLER_PLUGIN, is_there(h->argument), NULL },
+		{ "url", RELMQ__HANDLER_HTTP, is_there(h->url), "an address" },
+		{ "headers_file", RELMQ__HANDLER_HTTP, is_there(h->headers_file), NULL },
+		{ "cloudevents_source", RELMQ__HANDLER_HTTP, is_there(h->cloudevents_source), NULL },
+		{ "http2", RELMQ__HANDLER_HTTP, h->http2 != RELMQ__HTTP2_AUTO, NULL },
+		{ "tls", RELMQ__HANDLER_HTTP, tls, NULL },
+		{ "command", RELMQ__HANDLER_EXEC, h->command_count > 0 && is_there(h->command[0]), "a program" },
+		{ "directory", RELMQ__HANDLER_EXEC, is_there(h->directory), NULL },
+	};
+	for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++) {
+		const char *kind = kinds[keys[k].kind];
+		if (keys[k].kind == h->kind && !keys[k].there && keys[k].needs != NULL)
+			return relmq__config_refuse(err, file, "consumer.queues[%zu].handler.%s: kind \"%s\" needs %s",
+			    i, keys[k].key, kind, keys[k].needs);
+		if (keys[k].kind != h->kind && keys[k].there)
+			return relmq__config_refuse(
+			    err, file, "consumer.queues[%zu].handler.%s: only for kind \"%s\"", i, keys[k].key, kind);
+	}
+	const char *wrong = is_there(h->url) ? relmq__uri_http_wrong(h->url, tls) : NULL;
+	if (wrong == NULL)
+		return RELMQ_OK;
+	return relmq__config_refuse(err, file, "consumer.queues[%zu].handler.url: %s", i, wrong);
+}
+
+static relmq_code name_consumers(relmq__consumer_settings *c, relmq_error *err)
+{
+	for (size_t i = 0; i < c->queue_count; i++) {
+		relmq__consumer_queue *q = &c->queues[i];
+		if (q->name[0] != '\0')
+			continue;
+		char *name = strdup(q->queue);
+		if (name == NULL)
+			return relmq__fail_nomem(err);
+		free(q->name);
+		q->name = name;
+	}
+	return RELMQ_OK;
+}
+
+int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t concurrency)
+{
+	enum { PER_CALL = 4 }; /* a call's message, later ones of its key, and done ones whose ack waits */
+	if (c->prefetch != 0)
+		return c->prefetch;
+	int64_t for_batches = relmq__earlier(2 * c->workers * c->batch_max, RELMQ__PREFETCH_MAX);
+	return for_batches > PER_CALL * concurrency ? for_batches : PER_CALL * concurrency;
+}
+
+static relmq_code check_concurrency(const relmq__consumer_settings *c, size_t i, const char *file, relmq_error *err)
+{
+	const relmq__consumer_queue *q = &c->queues[i];
+	if (q->concurrency > 0 && !relmq__handler_kind_is_external(q->handler.kind))
+		return relmq__config_refuse(err, file,
+		    "consumer.queues[%zu].concurrency: only for handlers of kind \"http\" or \"exec\"; for others, raise "
+		    "consumer.workers",
+		    i);
+	if (c->prefetch != 0 && c->prefetch < q->concurrency)
+		return relmq__config_refuse(err, file,
+		    "consumer.queues[%zu].concurrency: %lld calls need more messages than consumer.prefetch %lld allows: "
+		    "remove prefetch, or raise it",
+		    i, (long long) q->concurrency, (long long) c->prefetch);
+	return RELMQ_OK;
+}
+
+relmq_code relmq__settings_complete_queues(relmq__consumer_settings *c, const char *file, relmq_error *err)
+{
+	relmq_code rc = name_consumers(c, err);
+	for (size_t i = 0; rc == RELMQ_OK && i < c->queue_count; i++) {
+		c->queues[i].handler.unbatched = c->batch_max == 1;
+		rc = check_handler(&c->queues[i].handler, i, file, err);
+		if (rc == RELMQ_OK && c->queues[i].handler.kind == RELMQ__HANDLER_EXEC)
+			rc = relmq__config_place_command(
+			    c->queues[i].handler.command, &c->queues[i].handler.directory, file, err);
+		if (rc == RELMQ_OK)
+			rc = check_concurrency(c, i, file, err);
+		for (size_t j = 0; rc == RELMQ_OK && j < i; j++) {
+			if (strcmp(c->queues[i].queue, c->queues[j].queue) == 0)
+				rc = relmq__config_refuse(err, file,
+				    "consumer.queues[%zu].queue: \"%.100s\" is there twice", i, c->queues[i].queue);
+			else if (strcmp(c->queues[i].name, c->queues[j].name) == 0)
+				rc = relmq__config_refuse(err, file,
+				    "consumer.queues[%zu].name: \"%.100s\" is also the name of "
+				    "consumer.queues[%zu]",
+				    i, c->queues[i].name, j);
+		}
+	}
+	return rc;
+}
