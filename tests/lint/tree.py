@@ -55,7 +55,7 @@ LAYERS = ["include", "common/base", "common/json", "common/settings", "common/ht
           "admin/outbox", "admin/waiting", "admin/pause", "admin/reconcile", "admin/problems", "admin/services",
           "admin/audit", "admin/trace", "admin/saga", "admin/actions", "admin/alerts", "admin/status", "admin/page",
           "admin/serve", "admin/trying", "admin/recover", "admin/adopt", "admin/remove", "admin/setup", "admin/init",
-          "admin", "examples", "tests"]
+          "admin/usage", "admin", "examples", "tests"]
 # A program's parts are its own. These are the only headers of a program that another program may include.
 PROGRAMS = ("publisher/", "dlx/", "consumer/", "admin/")
 DOORS = {

@@ -31,7 +31,8 @@ def commands(*words):
 def options_in(*patterns):
     """The options that the code in these files asks for."""
     tables = "main.c", "help.c", "commands.c"
-    files = [file for pattern in patterns for file in SOURCE.glob(pattern) if file.name not in tables]
+    files = [file for pattern in patterns for file in SOURCE.glob(pattern)
+             if file.name not in tables and file.parent.name != "usage"]
     return {option for file in files for option in re.findall(r'"(--[a-z][a-z-]*)"', file.read_text())}
 
 

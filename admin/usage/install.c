@@ -1,0 +1,90 @@
+/* admin/usage/install.c - the options of the commands that install and remove relmq. */
+#include "admin/usage/usage.h"
+#include "program/action.h"
+
+const relmq__option relmq__usage_init_options[] = {
+	{ "--queue", "Q", .help = "the first queue, with --sql or --url; default: hello, an example without an effect",
+	    .min = 1, .max = 200 },
+	{ "--sql", "STATEMENT", .help = "handle its messages by this statement; may be repeated" },
+	{ "--url", "URL", .help = "handle its messages by a POST to this address" },
+	{ "--management-url", "URL", .help = "the broker's management API, such as http://HOST:15672" },
+	{ "--offline", .help = "do not try the logins" },
+	{ "--force", .help = "replace files that exist" },
+	{ 0 },
+};
+
+const relmq__option relmq__usage_setup_options[] = {
+	{ "--dry-run", .help = "say what would change, and change nothing" },
+	{ "--force",
+	    .help = "set relmq's policies even where they replace settings of yours; with broker \"none\": leave a "
+	            "RabbitMQ that is gone" },
+	{ "--prune", .help = "remove the bindings that relmq has made, and that their queue no longer names" },
+	{ "--bind-now", .help = "make new bindings at once: the handlers of running consumers know their events" },
+	{ "--take-queues", .help = "move the queues to this database, although another one has consumed them" },
+	{ "--share-queues", .help = "let any database consume the queues" },
+	{ "--print", "WHAT",
+	    .help =
+	        "change nothing; sql: print the statements that the database lacks; definitions: print policies and "
+	        "queues for RabbitMQ's import",
+	    .offer = RELMQ__OFFER_CHOICE, .choices = "sql definitions", .takes = RELMQ__TAKES_CHOICE },
+	{ "--from-nothing", .help = "with --print sql: for an empty database; asks no server" },
+	{ "--rabbitmq", "VERSION", .help = "with --print definitions: for a new broker, such as 4.1; asks no server" },
+	{ "--nodes", "N", .help = "the broker's number of nodes; default: ask the broker", .takes = RELMQ__TAKES_NUMBER,
+	    .min = 1, .max = 99 },
+	{ 0 },
+};
+
+const relmq__option relmq__usage_migrate_options[] = {
+	{ "--to", "VERSION", .help = "also apply schema versions that older programs do not accept" },
+	{ "--back", .help = "restore all indexes, and go back from schema version 7 to 6, which 0.1.0 accepts" },
+	{ "--indexes", "WHICH", .help = "needed: drop the outbox's indexes that nothing needs; all: restore them",
+	    .offer = RELMQ__OFFER_CHOICE, .choices = "needed all", .takes = RELMQ__TAKES_CHOICE },
+	{ 0 },
+};
+
+const relmq__option relmq__usage_adopt_options[] = {
+	{ "--by", "HOW", .help = "reading: relays read committed rows; default: triggers", .offer = RELMQ__OFFER_CHOICE,
+	    .choices = "reading triggers", .takes = RELMQ__TAKES_CHOICE },
+	{ "--queue", "Q", .help = "send all messages to this queue", .offer = RELMQ__OFFER_QUEUE, .min = 1,
+	    .max = RELMQ__NAME_ARG_MAX },
+	{ "--exchange", "X", .help = "send to this exchange, by default with the type as routing key", .min = 1,
+	    .max = RELMQ__NAME_ARG_MAX },
+	{ "--routing-key", "R", .help = "send with this routing key", .min = 1, .max = RELMQ__NAME_ARG_MAX },
+	{ "--content-type", "T", .help = "default: application/json for a JSON column", .max = RELMQ__NAME_ARG_MAX },
+	{ "--map", "ROLE=COLUMN", .help = "give a role a column or a SQL expression; may be repeated" },
+	{ "--set", "COLUMN=SQL", .help = "also set this column when a row is marked; may be repeated" },
+	{ "--sent", "VALUE,...", .help = "the statuses of sent rows; the first is the mark", .min = 1, .max = 1024 },
+	{ "--unsent", "VALUE,...", .help = "statuses of unsent rows that no row has now", .min = 1, .max = 1024 },
+	{ "--ignore", "COLUMN", .help = "this column says nothing about sending; may be repeated" },
+	{ "--all-unsent", .help = "the table has no mark: send and delete every row" },
+	{ "--time-zone", "ZONE", .help = "of the application's DATETIME columns, such as +00:00", .min = 1, .max = 64 },
+	{ "--no-mark", .help = "do not mark new rows as sent" },
+	{ "--only-new", .help = "leave the existing rows alone" },
+	{ "--wait", "DURATION", .help = "go on when the other relay has sent nothing for so long; default: 10s",
+	    .takes = RELMQ__TAKES_DURATION },
+	{ "--undo", .help = "end the adoption" },
+	{ "--print", "sql", .help = "print a script for a DBA", .offer = RELMQ__OFFER_CHOICE, .choices = "sql",
+	    .takes = RELMQ__TAKES_CHOICE },
+	RELMQ__YES_OPTION,
+	{ 0 },
+};
+
+const relmq__option relmq__usage_uninstall_options[] = {
+	RELMQ__YES_OPTION,
+	{ 0 },
+};
+
+const relmq__option relmq__usage_purge_options[] = {
+	{ "--older-than", "DURATION", .help = "only rows of this age; required", .takes = RELMQ__TAKES_DURATION },
+	RELMQ__YES_OPTION,
+	RELMQ__WHY_OPTION,
+	{ 0 },
+};
+
+const relmq__command relmq__usage_purge_commands[] = {
+	{ "sent", NULL, "the sent rows of the outbox, after publisher.keep_sent was turned off", .no_operands = true },
+	{ "unparked", NULL, "the rows of message_parked that were replayed", .no_operands = true },
+	{ "ids", "NAME", .help = "the inbox's ids of a retired queue, or of a program that claims ids itself" },
+	{ "sagas", "NAME", .help = "the ended sagas of a kind that the configuration no longer has" },
+	{ 0 },
+};
