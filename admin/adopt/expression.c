@@ -1,8 +1,11 @@
 /* admin/adopt/expression.c - makes the SQL of --map and --set usable wherever a column is: in triggers, in the takeover
  * and in a relay's statements. */
+#include "admin/adopt/expression.h"
+
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/session.h"
+#include "admin/adopt/table.h"
 #include "sql/lexer.h"
 
 enum { BINARY_CHARSET = 63, COMMAND_MAX = 2000 /* bytes of a command that status and alerts show whole */ };

@@ -1,9 +1,13 @@
 /* admin/adopt/mapping.c - chooses a column for each role, and writes the expressions that make a message of a row. No
  * value of a column may make them fail or warn, because a trigger would then fail the application's INSERT. */
+#include "admin/adopt/mapping.h"
+
 #include <ctype.h>
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/expression.h"
+#include "admin/adopt/session.h"
+#include "admin/adopt/table.h"
 
 static const struct {
 	const char *name;

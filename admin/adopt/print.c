@@ -1,24 +1,21 @@
 /* admin/adopt/print.c - the dry run, and the script for a DBA. */
+#include "admin/adopt/print.h"
+
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/mapping.h"
+#include "admin/adopt/reading.h"
+#include "admin/adopt/record.h"
+#include "admin/adopt/sent.h"
+#include "admin/adopt/session.h"
+#include "admin/adopt/table.h"
+#include "admin/adopt/triggers.h"
 #include "admin/problems/no_route.h"
 #include "base/cell.h"
 #include "outbox/columns.h"
 
 #define SAY relmq__adopt_say
-
-void relmq__adopt_say(relmq__adoption *a, const char *fmt, ...)
-{
-	relmq__buf line = { 0 };
-	RELMQ__SQL_ADD_ARGUMENTS(&line, fmt);
-	const char *text = relmq__adopt_keep(a, &line);
-	if (!relmq__adopt_ok(a))
-		return;
-	relmq__cell_put(stdout, "", text, "\n");
-	(void) fflush(stdout);
-}
 
 static void print_role(relmq__adoption *a, const char *role, const char *value)
 {

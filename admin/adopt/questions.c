@@ -1,9 +1,14 @@
 /* admin/adopt/questions.c - stops the command while the table may say something about its rows that the mapping does
  * not use. A column's name and type only choose the options that are proposed: the user decides. */
+#include "admin/adopt/questions.h"
+
 #include <ctype.h>
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/mapping.h"
+#include "admin/adopt/sent.h"
+#include "admin/adopt/session.h"
+#include "admin/adopt/table.h"
 
 #define STATE_WORDS "status state phase stage"
 #define SENT_WORDS                                                                \

@@ -1,7 +1,11 @@
 /* admin/adopt/reading.c - an adoption by reading is one row of relmq_adoption. The relays do the rest. */
+#include "admin/adopt/reading.h"
+
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/mapping.h"
+#include "admin/adopt/session.h"
+#include "admin/adopt/triggers.h"
 #include "base/clock.h"
 
 #define LIVE_RELAYS "FROM outbox_relay WHERE expires_at > NOW(6)"

@@ -1,5 +1,7 @@
 /* admin/adopt/record.c - the rows in message_check that record an adoption, and each restart of its table's row ids. */
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/record.h"
+
+#include "admin/adopt/session.h"
 
 const char *relmq__adopt_delete_record_sql(relmq__adoption *a)
 {

@@ -1,8 +1,13 @@
 /* admin/adopt/renamed.c - what RENAME TABLE does to an adoption by triggers: they follow the table to its new name, and
  * a table that takes the old name may use the same row ids again. */
+#include "admin/adopt/renamed.h"
+
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/record.h"
+#include "admin/adopt/session.h"
+#include "admin/adopt/table.h"
+#include "admin/adopt/triggers.h"
 
 /* Finds another table of the database that has this table's triggers after a RENAME TABLE. Each trigger that sends has
  * the table's original name in its message ids, and no trigger can leave its database. */

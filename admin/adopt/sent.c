@@ -1,11 +1,15 @@
 /* admin/adopt/sent.c - decides which old rows are unsent, and how a row is marked as sent. Where the table gives no
  * evidence, the user must say. */
+#include "admin/adopt/sent.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/mapping.h"
+#include "admin/adopt/session.h"
+#include "admin/adopt/table.h"
 
 #define DIGITS "0123456789"
 

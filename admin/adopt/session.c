@@ -1,10 +1,13 @@
-/* admin/adopt/session.c - texts that need no freeing, and statements that stop at the first failure. */
+/* admin/adopt/session.c - texts that need no freeing, and statements and output that stop at the first failure. */
+#include "admin/adopt/session.h"
+
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
 #include "admin/shell.h"
+#include "base/cell.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/hash.h"
@@ -77,6 +80,24 @@ const char *relmq__adopt_word(relmq__adoption *a, const char *text)
 
 /* No literal in the SQL holds a backtick, so each backtick opens or closes a quoted name, inside which nothing is
  * replaced. */
+const char *relmq__adopt_command(relmq__adoption *a)
+{
+	relmq__buf b = { 0 };
+	relmq__buf_adds(&b, "relmq adopt ");
+	relmq__shell_word(&b, a->args->operands[0], strlen(a->args->operands[0]));
+	for (const relmq__option *known = a->args->command->options; known->name != NULL; known++) {
+		for (const relmq__arg *o = a->args->options; o < a->args->options + a->args->option_count; o++) {
+			if (strcmp(o->name, known->name) != 0 || strcmp(o->name, "--yes") == 0 ||
+			    strcmp(o->name, "--print") == 0)
+				continue;
+			relmq__buf_addf(&b, " %s%s", o->name, known->value != NULL ? " " : "");
+			if (known->value != NULL)
+				relmq__shell_word(&b, o->text, strlen(o->text));
+		}
+	}
+	return relmq__adopt_keep(a, &b);
+}
+
 const char *relmq__adopt_alias(relmq__adoption *a, const char *sql, const char *alias)
 {
 	relmq__buf b = { 0 };
@@ -97,6 +118,17 @@ const char *relmq__adopt_digest(relmq__adoption *a, const char *text)
 	relmq__buf b = { .failed = !relmq__digest(digest, &(relmq__part){ text, strlen(text) }, 1) };
 	relmq__buf_add_hex(&b, digest, 8);
 	return relmq__adopt_keep(a, &b);
+}
+
+void relmq__adopt_say(relmq__adoption *a, const char *fmt, ...)
+{
+	relmq__buf line = { 0 };
+	RELMQ__SQL_ADD_ARGUMENTS(&line, fmt);
+	const char *text = relmq__adopt_keep(a, &line);
+	if (!relmq__adopt_ok(a))
+		return;
+	relmq__cell_put(stdout, "", text, "\n");
+	(void) fflush(stdout);
 }
 
 void relmq__adopt_run(relmq__adoption *a, const char *fmt, ...)

@@ -1,8 +1,10 @@
 /* admin/adopt/table.c - reads the old table's columns, keys and triggers. */
+#include "admin/adopt/table.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/session.h"
 #include "base/error.h"
 
 /* Reads a name up to a dot. As in SQL, a name in backticks may hold anything. */

@@ -1,10 +1,16 @@
 /* admin/adopt/takeover.c - the steps of an adoption and of its undo. Each step can be told from the triggers and the
  * marker, so a repeat goes on where a killed command stopped. README.md has the reasons. */
+#include "admin/adopt/takeover.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
-#include "admin/shell.h"
+#include "admin/adopt/mapping.h"
+#include "admin/adopt/record.h"
+#include "admin/adopt/sent.h"
+#include "admin/adopt/session.h"
+#include "admin/adopt/table.h"
+#include "admin/adopt/triggers.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "db/list.h"
@@ -48,24 +54,6 @@ static void remove_marker(relmq__adoption *a)
 {
 	int64_t id = relmq__adopt_number(a, "SELECT id FROM %s", its_marker(a));
 	relmq__adopt_run(a, "DELETE FROM message_outbox WHERE id = %lld AND " RELMQ__IS_MARKER, (long long) id);
-}
-
-const char *relmq__adopt_command(relmq__adoption *a)
-{
-	relmq__buf b = { 0 };
-	relmq__buf_adds(&b, "relmq adopt ");
-	relmq__shell_word(&b, a->args->operands[0], strlen(a->args->operands[0]));
-	for (const relmq__option *known = a->args->command->options; known->name != NULL; known++) {
-		for (const relmq__arg *o = a->args->options; o < a->args->options + a->args->option_count; o++) {
-			if (strcmp(o->name, known->name) != 0 || strcmp(o->name, "--yes") == 0 ||
-			    strcmp(o->name, "--print") == 0)
-				continue;
-			relmq__buf_addf(&b, " %s%s", o->name, known->value != NULL ? " " : "");
-			if (known->value != NULL)
-				relmq__shell_word(&b, o->text, strlen(o->text));
-		}
-	}
-	return relmq__adopt_keep(a, &b);
 }
 
 /* Inserts the marker so far ahead that `ids` ids below it stay free for the old rows. Its retry_count says how many of

@@ -1,9 +1,14 @@
 /* admin/adopt/triggers.c - the text of the triggers, and the rights and the lock that a change of them needs.
  * Each body is one statement, so that no tool needs another delimiter. */
+#include "admin/adopt/triggers.h"
+
 #include <poll.h>
 #include <string.h>
 
-#include "admin/adopt/adopt.h"
+#include "admin/adopt/mapping.h"
+#include "admin/adopt/record.h"
+#include "admin/adopt/sent.h"
+#include "admin/adopt/session.h"
 #include "base/failpoint.h"
 #include "outbox/status.h"
 

@@ -54,8 +54,11 @@ LAYERS = ["include", "common/base", "common/json", "common/settings", "common/ht
           "admin/admin", "admin/shell", "admin/lookup", "admin/policy",
           "admin/outbox", "admin/waiting", "admin/pause", "admin/reconcile", "admin/problems", "admin/services",
           "admin/audit", "admin/trace", "admin/saga", "admin/actions", "admin/alerts", "admin/status", "admin/page",
-          "admin/serve", "admin/trying", "admin/recover", "admin/adopt", "admin/remove", "admin/setup", "admin/init",
-          "admin/usage", "admin", "examples", "tests"]
+          "admin/serve", "admin/trying", "admin/recover",
+          *(f"admin/adopt/{part}" for part in ("adopt", "session", "table", "expression", "mapping", "sent",
+                                               "questions", "record", "triggers", "renamed", "takeover", "reading",
+                                               "print")),
+          "admin/adopt", "admin/remove", "admin/setup", "admin/init", "admin/usage", "admin", "examples", "tests"]
 # A program's parts are its own. These are the only headers of a program that another program may include.
 PROGRAMS = ("publisher/", "dlx/", "consumer/", "admin/")
 DOORS = {
