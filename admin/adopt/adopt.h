@@ -41,7 +41,7 @@ typedef struct relmq__old_column {
 	const char *sql, *text;  /* SQL for the column's value; for that value as UTF-8 or bytes */
 	const char *constraints; /* the CHECKs, unique and foreign keys that name the column */
 	const char *index;       /* a unique index of this column alone; or NULL */
-	const char *mark;        /* SQL for the value that the column gets in a sent row; or NULL */
+	const char *sent_value;  /* SQL for the value that the column gets in a sent row; or NULL */
 	long length;
 	bool nullable, counts_up, number, binary, time, json, flag;
 	bool leads_index;
@@ -83,7 +83,7 @@ typedef struct relmq__adoption {
 	const char *says_unsent; /* the SQL condition that a row is unsent */
 	const char *unsent;      /* `says_unsent`, narrowed to the rows that relmq is to take now */
 	const char *unknown;     /* by reading: the condition that a row's status is not known; or NULL */
-	const char *mark;        /* the assignments that make a row sent; NULL: sent rows are deleted */
+	const char *set_sent;    /* the assignments that make a row sent; NULL: sent rows are deleted */
 	const char *statuses;    /* for people: the values of the status column, and what each means */
 	bool marks_new;
 	/* Set by renamed.c: */

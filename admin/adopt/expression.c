@@ -84,7 +84,11 @@ void relmq__adopt_try_expressions(relmq__adoption *a)
 {
 	/* The trigger `mark` runs before the row has its AUTO_INCREMENT value, and before `send` reads the row. */
 	for (const relmq__old_column *c = a->columns; a->marks_new && c < a->columns + a->column_count; c++)
-		if (!a->reads && strstr(c->counts_up ? a->sets : c->mark != NULL ? a->values : "", c->sql) != NULL)
+		if (!a->reads &&
+		    strstr(c->counts_up             ? a->sets
+		            : c->sent_value != NULL ? a->values
+		                                    : "",
+		        c->sql) != NULL)
 			relmq__adopt_refuse(a, "a trigger would read a wrong %s: use `--by reading`", c->name);
 	if (strlen(relmq__adopt_command(a)) > COMMAND_MAX)
 		relmq__adopt_refuse(a, "the options are too long: move an expression into a generated column");

@@ -106,11 +106,11 @@ static void map_by_hand(relmq__adoption *a, const char *pair)
 		relmq__adopt_refuse(a, "--map %s: this role needs %s", pair, roles[role].needs);
 }
 
-void relmq__adopt_add_mark(relmq__adoption *a, const relmq__old_column *c, const char *value)
+void relmq__adopt_add_sent_value(relmq__adoption *a, const relmq__old_column *c, const char *value)
 {
-	a->columns[c - a->columns].mark = value;
-	a->mark = relmq__adopt_text(
-	    a, "%s%s%s = %s", a->mark != NULL ? a->mark : "", a->mark != NULL ? ", " : "", c->sql, value);
+	a->columns[c - a->columns].sent_value = value;
+	a->set_sent = relmq__adopt_text(
+	    a, "%s%s%s = %s", a->set_sent != NULL ? a->set_sent : "", a->set_sent != NULL ? ", " : "", c->sql, value);
 }
 
 /* `pair` is COLUMN=EXPRESSION. */
@@ -126,8 +126,8 @@ static void set_by_hand(relmq__adoption *a, const char *pair)
 	if (r[RELMQ__AS_STATUS] == NULL && r[RELMQ__AS_SENT_AT] == NULL)
 		relmq__adopt_refuse(a, "--set: %s has no status and no sent_at, so its rows get no mark", a->name);
 	relmq__adopt_expression(a, name, text + 1, &value);
-	relmq__adopt_add_mark(a, c, value.sql);
-	a->sets = a->mark;
+	relmq__adopt_add_sent_value(a, c, value.sql);
+	a->sets = a->set_sent;
 }
 
 static void ignore(relmq__adoption *a, const char *name)
@@ -286,7 +286,7 @@ bool relmq__adopt_uses(const relmq__adoption *a, const relmq__old_column *c, rel
 	for (relmq__role r = 0; r < RELMQ__ROLES; r++)
 		if (a->roles[r] == c || (r >= first && a->roles[r] != NULL && strstr(a->roles[r]->sql, c->sql) != NULL))
 			return true;
-	return c == a->row_id || c->mark != NULL;
+	return c == a->row_id || c->sent_value != NULL;
 }
 
 const char *relmq__adopt_state(relmq__adoption *a, const char *fault)

@@ -6,8 +6,8 @@
 
 const char *relmq__role_name(relmq__role role);
 void relmq__adopt_map(relmq__adoption *a);
-void relmq__adopt_add_mark(relmq__adoption *a, const relmq__old_column *c, const char *value);
-/** Has the column a role or a mark, or does the expression of a role from `first` on read it? */
+void relmq__adopt_add_sent_value(relmq__adoption *a, const relmq__old_column *c, const char *value);
+/** Has the column a role or a `sent_value`, or does the expression of a role from `first` on read it? */
 bool relmq__adopt_uses(const relmq__adoption *a, const relmq__old_column *c, relmq__role first);
 /** False: the table's only id is the number of the row. */
 bool relmq__adopt_has_id(const relmq__adoption *a);

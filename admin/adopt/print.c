@@ -116,7 +116,7 @@ static void print_risks(relmq__adoption *a)
 
 static void print_reading(relmq__adoption *a)
 {
-	const relmq__old_column *mark =
+	const relmq__old_column *sent_column =
 	    a->roles[a->roles[RELMQ__AS_STATUS] != NULL ? RELMQ__AS_STATUS : RELMQ__AS_SENT_AT];
 	SAY(a, "- Stop the old job first. A row that its writer deletes, or writes as sent, is never sent.");
 	SAY(a, "- %s",
@@ -125,11 +125,11 @@ static void print_reading(relmq__adoption *a)
 	        : "A row that is set back to unsent goes again with its id, which an inbox takes for a duplicate.");
 	if (a->roles[RELMQ__AS_STATUS] != NULL)
 		SAY(a, "- A row that gets any other status stays, and `relmq status` asks for --sent or --unsent.");
-	SAY(a, "- The relay's account needs SELECT and %s on the table.", mark != NULL ? "UPDATE" : "DELETE");
-	if (mark != NULL && !mark->leads_index)
+	SAY(a, "- The relay's account needs SELECT and %s on the table.", sent_column != NULL ? "UPDATE" : "DELETE");
+	if (sent_column != NULL && !sent_column->leads_index)
 		SAY(a,
 		    "- Each poll reads the whole table, so the relay polls less often: ALTER TABLE %s ADD INDEX (%s:name)",
-		    a->table, mark->name);
+		    a->table, sent_column->name);
 	if (!a->db.is_mariadb)
 		SAY(a, "- A transaction that locks unsent rows through a secondary index can get a deadlock error.");
 }
@@ -186,9 +186,9 @@ void relmq__adopt_print_plan(relmq__adoption *a)
 		print_messages(a, counts[0][0] != '0');
 		(void) printf("\n- Each new row becomes a message%s.\n", a->marks_new ? ", and is marked as sent" : "");
 		SAY(a, "- %s old rows are unsent. They are taken over, and %s.", counts[0],
-		    a->mark != NULL ? "marked as sent"
-		        : a->reads  ? "DELETED from the table, as new rows are"
-		                    : "DELETED from the table; --only-new leaves them alone");
+		    a->set_sent != NULL ? "marked as sent"
+		        : a->reads      ? "DELETED from the table, as new rows are"
+		                        : "DELETED from the table; --only-new leaves them alone");
 		if (counts[1][0] != '0')
 			SAY(a, "- %s of them cannot be sent, and wait in relmq's outbox as ABANDONED.", counts[1]);
 		print_risks(a);
@@ -237,7 +237,7 @@ void relmq__adopt_print_sql(relmq__adoption *a)
 	(void) printf("INSERT INTO %s\n  (" RELMQ__MESSAGE_COLUMNS ", status, last_error)\nSELECT\n  %s,\n"
 	              "  %s\nFROM %s;\n%s WHERE %s;\nCOMMIT;\n%s;\n",
 	    a->outbox, a->values, relmq__adopt_state(a, a->fault), in_order(a, a->unsent, a->order, INT64_MAX),
-	    relmq__adopt_mark_sql(a, ""), a->unsent, relmq__trigger_create_sql(a, RELMQ__SEND));
+	    relmq__adopt_settle_sql(a, ""), a->unsent, relmq__trigger_create_sql(a, RELMQ__SEND));
 	if (a->marks_new)
 		(void) printf("%s;\n%s;\n", relmq__trigger_create_sql(a, RELMQ__CHANGE),
 		    relmq__trigger_create_sql(a, RELMQ__MARK));

@@ -89,7 +89,7 @@ static void propose(relmq__adoption *a, questions *q, const relmq__old_column *c
 
 /* Refuses a table without a column for "sent", unless an option says what to do. Triggers need no option for an empty
  * table, or for Debezium's, whose writers are known to delete their rows. */
-static void ask_without_mark(relmq__adoption *a)
+static void ask_without_sent_column(relmq__adoption *a)
 {
 	if (a->roles[RELMQ__AS_STATUS] != NULL || a->roles[RELMQ__AS_SENT_AT] != NULL || a->by_hand[RELMQ__AS_STATUS] ||
 	    relmq__args_has(a->args, "--all-unsent") || relmq__args_has(a->args, "--only-new"))
@@ -150,5 +150,5 @@ void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a)
 		    "%s may say in %s that a row is sent, failed or not yet due%s%s; see what the old job does with "
 		    "each, and docs/guides/ADOPTING.md#check-the-mapping",
 		    a->name, columns, options, unknown);
-	ask_without_mark(a);
+	ask_without_sent_column(a);
 }

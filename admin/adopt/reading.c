@@ -100,7 +100,7 @@ static const char *assignments(relmq__adoption *a)
 		{ "unsent", a->unsent },
 		{ "payload", a->roles[RELMQ__AS_PAYLOAD]->sql },
 		{ "message", relmq__adopt_text(a, "%s,\n  %s", a->values, relmq__adopt_state(a, a->fault)) },
-		{ "mark", a->mark },
+		{ "mark", a->set_sent },
 		{ "unknown_status", a->unknown },
 	};
 	relmq__buf b = { 0 };

@@ -46,9 +46,9 @@ bool relmq__adopt_lost_triggers(const relmq__adoption *a)
 	return (a->has_record || a->renamed != NULL) && !relmq__adopt_has_triggers(a);
 }
 
-/* Decides whether message ids get a new prefix, after the table has lost its triggers. With a mark, relmq has sent no
- * unsent row, so new ids repeat no effect. Without a mark, only equal ids keep a row that is taken over again from
- * taking effect twice, so the prefix changes only if the table's ids are below those of the renamed table. */
+/* Decides whether message ids get a new prefix, after the table has lost its triggers. If new rows are marked, relmq
+ * has sent no unsent row, so new ids repeat no effect. Otherwise only equal ids keep a row that is taken over again
+ * from taking effect twice, so the prefix changes only if the table's ids are below those of the renamed table. */
 void relmq__adopt_choose_generation(relmq__adoption *a)
 {
 	bool lost = relmq__adopt_lost_triggers(a);

@@ -81,7 +81,7 @@ static meaning guess(relmq__adoption *a, const relmq__old_column *c, const char 
 }
 
 /* Guesses the status of a sent row from the column's definition, for a table that has no sent row yet. */
-static const char *guess_mark(relmq__adoption *a, const relmq__old_column *c)
+static const char *guess_sent_status(relmq__adoption *a, const relmq__old_column *c)
 {
 	const relmq__old_column *at = a->roles[RELMQ__AS_SENT_AT];
 	if (c->number) {
@@ -97,7 +97,7 @@ static const char *guess_mark(relmq__adoption *a, const relmq__old_column *c)
 	return at != NULL && strncasecmp(at->name, "publish", 7) == 0 ? "PUBLISHED" : "SENT";
 }
 
-/* Can the column take `value`? A mark that the column refuses would fail every INSERT of the application. */
+/* Can the column take `value`? A sent status that the column refuses would fail every INSERT of the application. */
 static bool can_hold(relmq__adoption *a, const relmq__old_column *c, const char *value)
 {
 	const char *quoted = relmq__adopt_text(a, "'%s'", value); /* not SQL */
@@ -135,12 +135,12 @@ static meaning beside_sent(relmq__adoption *a, const relmq__old_column *c, const
 	return !a->is_read || guess(a, c, value, false) == UNSENT ? UNSENT : UNKNOWN;
 }
 
-/* Appends the sent values to `list`, and returns the mark: the first of --sent, or else the most frequent. */
+/* Appends the sent values to `list`, and returns the one to write: the first of --sent, or else the most frequent. */
 static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, relmq__buf *list, bool *seen)
 {
 	const relmq__old_column *retries = a->roles[RELMQ__AS_RETRIES];
 	const char *given = relmq__args_text(a->args, "--sent"), *unknown = NULL, *words = "";
-	const char *mark = list_option(a, c, "--sent", list);
+	const char *sent_status = list_option(a, c, "--sent", list);
 	MYSQL_RES *res = relmq__adopt_ask(a,
 	    "SELECT %s%s, COUNT(*), MIN(COALESCE(%s, 0)) > 0, %s IN (%sNULL) FROM %s AS NEW WHERE %s IS NOT NULL"
 	    " GROUP BY %s ORDER BY 2 DESC, 1 LIMIT %d",
@@ -154,9 +154,9 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 			unknown = unknown != NULL ? unknown : relmq__adopt_text(a, "%s", row[0]);
 		if (m == SENT)
 			words = relmq__adopt_text(a, "%s,%s", words, row[0]);
-		if (m == SENT && mark == NULL)
-			mark = relmq__adopt_text(a, "%s", row[0]);
-		*seen = *seen || (m == SENT && strcmp(mark, row[0]) == 0);
+		if (m == SENT && sent_status == NULL)
+			sent_status = relmq__adopt_text(a, "%s", row[0]);
+		*seen = *seen || (m == SENT && strcmp(sent_status, row[0]) == 0);
 		a->statuses = relmq__adopt_text(
 		    a, "%s; %s is %s (%s rows)", a->statuses, row[0], m == SENT ? "sent" : "unsent", row[1]);
 	}
@@ -168,7 +168,7 @@ static const char *list_sent(relmq__adoption *a, const relmq__old_column *c, rel
 		        : *words != '\0' && !c->number
 		        ? relmq__adopt_text(a, "; if it does not, `--sent %s`", relmq__adopt_word(a, words + 1))
 		        : "");
-	return mark != NULL ? mark : guess_mark(a, c);
+	return sent_status != NULL ? sent_status : guess_sent_status(a, c);
 }
 
 const char *relmq__adopt_options_for_sent_at(relmq__adoption *a, const relmq__old_column *at)
@@ -183,7 +183,7 @@ const char *relmq__adopt_options_for_sent_at(relmq__adoption *a, const relmq__ol
 
 /* Refuses a guessed status for "sent" that the table contradicts or does not support. Names can mislead: PUBLISHED may
  * be a row's first state, and so may 1. */
-static void check_guess(relmq__adoption *a, const relmq__old_column *c, const char *mark, bool seen)
+static void check_guess(relmq__adoption *a, const relmq__old_column *c, const char *sent_status, bool seen)
 {
 	const relmq__old_column *at = a->roles[RELMQ__AS_SENT_AT];
 	if (at != NULL &&
@@ -194,20 +194,20 @@ static void check_guess(relmq__adoption *a, const relmq__old_column *c, const ch
 		    "%s and %s disagree on which rows are sent: if %s is right, add `%s`; otherwise "
 		    "list the sent statuses in --sent",
 		    c->name, at->name, at->name, relmq__adopt_options_for_sent_at(a, at));
-	if (strcmp(mark, "1") == 0 && (seen ? at == NULL : a->reads) && !c->flag && strcmp(c->usual, "0") != 0 &&
+	if (strcmp(sent_status, "1") == 0 && (seen ? at == NULL : a->reads) && !c->flag && strcmp(c->usual, "0") != 0 &&
 	    commented(a, c->comment, "1") != SENT && !relmq__adopt_has_row(a, relmq__adopt_text(a, "%s = 0", c->sql)))
 		relmq__adopt_refuse(
 		    a, "cannot tell whether %s '1' means sent: list the values that do in --sent", c->name);
-	/* A guessed word is no safe mark: the application may read the status into an enum that lacks it, or use a word
-	 * for "sent" that no row shows yet. */
+	/* A guessed word is no safe sent status: the application may read the status into an enum that lacks it, or
+	 * use a word for "sent" that no row shows yet. */
 	if (a->reads && !seen && !c->number &&
-	    strcasestr(relmq__adopt_text(a, "%s%s%s", c->type, c->constraints, c->comment), mark) == NULL)
+	    strcasestr(relmq__adopt_text(a, "%s%s%s", c->type, c->constraints, c->comment), sent_status) == NULL)
 		relmq__adopt_refuse(a, "no row shows what %s says when it is sent: name that value in --sent", c->name);
 }
 
-static void ask_if_unseen(relmq__adoption *a, const relmq__old_column *c, const char *value, const char *mark)
+static void ask_if_unseen(relmq__adoption *a, const relmq__old_column *c, const char *value, const char *sent_status)
 {
-	if (strcasecmp(value, mark) != 0 && strstr(a->statuses, relmq__adopt_text(a, "; %s is ", value)) == NULL)
+	if (strcasecmp(value, sent_status) != 0 && strstr(a->statuses, relmq__adopt_text(a, "; %s is ", value)) == NULL)
 		relmq__adopt_refuse(
 		    a, "cannot tell whether %s '%s' means sent: list the values that do in --sent", c->name, value);
 }
@@ -227,14 +227,14 @@ static const char *members_of(const relmq__old_column *c)
 
 /* Asks about each status that no row has, but that the column's ENUM or comment declares and that may mean sent. A row
  * may get it later. */
-static void check_declared(relmq__adoption *a, const relmq__old_column *c, const char *mark)
+static void check_declared(relmq__adoption *a, const relmq__old_column *c, const char *sent_status)
 {
 	for (int digit = 0; c->number && digit <= 9; digit++)
 		if (commented(a, c->comment, relmq__adopt_text(a, "%d", digit)) == SENT)
-			ask_if_unseen(a, c, relmq__adopt_text(a, "%d", digit), mark);
+			ask_if_unseen(a, c, relmq__adopt_text(a, "%d", digit), sent_status);
 	for (const char *at = members_of(c), *member; (member = next_member(a, &at)) != NULL;)
 		if (guess(a, c, member, false) != UNSENT)
-			ask_if_unseen(a, c, member, mark);
+			ask_if_unseen(a, c, member, sent_status);
 }
 
 /* Limits the reader to the statuses that the user, the rows or the column's definition have named: a row may go on from
@@ -270,19 +270,20 @@ static void classify_column(relmq__adoption *a, const relmq__old_column *c)
 	const relmq__old_column *at = a->roles[RELMQ__AS_SENT_AT];
 	relmq__buf list = { 0 };
 	bool seen = false;
-	const char *mark = list_sent(a, c, &list, &seen);
-	if (!seen && !can_hold(a, c, mark))
+	const char *sent_status = list_sent(a, c, &list, &seen);
+	if (!seen && !can_hold(a, c, sent_status))
 		relmq__adopt_refuse(a,
-		    "the column %s may not take '%s' as the mark of a sent row: name a value in --sent", c->name, mark);
-	a->statuses = relmq__adopt_text(a, "%s; the mark is %s", a->statuses, mark);
-	relmq__adopt_add_mark(a, c, literal(a, c, mark));
+		    "the column %s may not take '%s' as the mark of a sent row: name a value in --sent", c->name,
+		    sent_status);
+	a->statuses = relmq__adopt_text(a, "%s; the mark is %s", a->statuses, sent_status);
+	relmq__adopt_add_sent_value(a, c, literal(a, c, sent_status));
 	a->says_unsent = relmq__adopt_text(a, "(%s IS NULL%s OR %s IS NOT NULL AND %s NOT IN (%s%s))", c->sql,
 	    at != NULL ? relmq__adopt_text(a, " AND %s IS NULL", at->sql) : "", c->sql, c->sql,
-	    relmq__adopt_keep(a, &list), c->mark);
+	    relmq__adopt_keep(a, &list), c->sent_value);
 	if (!relmq__args_has(a->args, "--sent") && !relmq__adopt_has_triggers(a))
-		check_guess(a, c, mark, seen);
+		check_guess(a, c, sent_status, seen);
 	if (!relmq__args_has(a->args, "--sent") && a->reads)
-		check_declared(a, c, mark);
+		check_declared(a, c, sent_status);
 }
 
 const char *relmq__adopt_now(relmq__adoption *a, const relmq__old_column *c)
@@ -329,15 +330,15 @@ void relmq__adopt_classify_statuses(relmq__adoption *a)
 		relmq__adopt_refuse(
 		    a, "--sent: %s has no column that looks like a status: add --map status=COLUMN", a->name);
 	if (at != NULL)
-		relmq__adopt_add_mark(a, at, a->reads || at->number ? relmq__adopt_now(a, at) : "NOW()");
-	if (a->mark != NULL && relmq__args_has(a->args, "--all-unsent"))
+		relmq__adopt_add_sent_value(a, at, a->reads || at->number ? relmq__adopt_now(a, at) : "NOW()");
+	if (a->set_sent != NULL && relmq__args_has(a->args, "--all-unsent"))
 		relmq__adopt_refuse(
 		    a, "--all-unsent: a column of %s says which rows are sent: leave the option out", a->name);
 	a->unsent = relmq__args_has(a->args, "--only-new") ? "FALSE" : a->says_unsent;
 	if (a->reads && status != NULL)
 		leave_unknown_statuses(a, status);
 	leave_waiting_rows(a);
-	a->marks_new = a->mark != NULL && !relmq__args_has(a->args, "--no-mark");
+	a->marks_new = a->set_sent != NULL && !relmq__args_has(a->args, "--no-mark");
 	/* With a BEFORE INSERT trigger, MySQL computes a DEFAULT before the columns that it reads have their values. */
 	for (size_t i = 0; a->marks_new && !a->reads && !a->db.is_mariadb && i < a->column_count; i++)
 		if (strchr(a->columns[i].usual, '`') != NULL)
@@ -346,8 +347,8 @@ void relmq__adopt_classify_statuses(relmq__adoption *a)
 			    a->columns[i].name);
 }
 
-const char *relmq__adopt_mark_sql(relmq__adoption *a, const char *hint)
+const char *relmq__adopt_settle_sql(relmq__adoption *a, const char *hint)
 {
-	return a->mark != NULL ? relmq__adopt_text(a, "UPDATE %s AS NEW%s SET %s", a->table, hint, a->mark)
-	                       : relmq__adopt_text(a, "DELETE NEW FROM %s AS NEW%s", a->table, hint);
+	return a->set_sent != NULL ? relmq__adopt_text(a, "UPDATE %s AS NEW%s SET %s", a->table, hint, a->set_sent)
+	                           : relmq__adopt_text(a, "DELETE NEW FROM %s AS NEW%s", a->table, hint);
 }

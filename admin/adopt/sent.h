@@ -10,6 +10,6 @@ const char *relmq__adopt_now(relmq__adoption *a, const relmq__old_column *c);
 /** The options to propose so that exactly the rows with a time in the column `at` count as sent. */
 const char *relmq__adopt_options_for_sent_at(relmq__adoption *a, const relmq__old_column *at);
 /** The statement that marks or deletes rows, without its WHERE. `hint` follows the table. */
-const char *relmq__adopt_mark_sql(relmq__adoption *a, const char *hint);
+const char *relmq__adopt_settle_sql(relmq__adoption *a, const char *hint);
 
 #endif

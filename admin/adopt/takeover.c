@@ -206,8 +206,8 @@ static bool move_listed(relmq__adoption *a, batch *b, MYSQL_RES *res, long long 
 	return true;
 }
 
-/* Marks the rows that have a staged message but no mark, which a kill between creating the triggers `stage` and `mark`
- * leaves behind. */
+/* Marks the rows that have a staged message but say unsent, which a kill between creating the triggers `stage` and
+ * `mark` leaves behind. */
 static void mark_staged(relmq__adoption *a, batch *b, const char *unsent_rows)
 {
 	MYSQL_RES *res =
@@ -224,7 +224,7 @@ static void move_old_rows(relmq__adoption *a)
 	batch b = { .marker = relmq__adopt_number(a, "SELECT id FROM %s", its_marker(a)),
 		.left = relmq__adopt_number(a, "SELECT " RELMQ__MARKER_IDS_LEFT " FROM %s", its_marker(a)),
 		.hint = relmq__adopt_text(a, " FORCE INDEX (%s)", a->row_id->index) };
-	b.settle = relmq__adopt_mark_sql(a, b.hint);
+	b.settle = relmq__adopt_settle_sql(a, b.hint);
 	const char *unsent_rows = relmq__adopt_text(a,
 	    "%s AS NEW LEFT JOIN (SELECT DISTINCT CAST(SUBSTRING(" RELMQ__STAGED_ORIGIN ", %zu,"
 	    " " RELMQ__SQL_STAGED_DIGITS ") AS BINARY(" RELMQ__SQL_STAGED_DIGITS ")) AS old_row FROM %s)"
@@ -266,7 +266,7 @@ static void create(relmq__adoption *a, relmq__trigger t)
 	RELMQ_FAIL_POINT(t == RELMQ__CHANGE ? "adopt.watching" : "adopt.created");
 }
 
-static void create_mark(relmq__adoption *a)
+static void create_marking_triggers(relmq__adoption *a)
 {
 	if (a->triggers[RELMQ__CHANGE] == NULL)
 		create(a, RELMQ__CHANGE);
@@ -283,11 +283,11 @@ static void drop(relmq__adoption *a, relmq__trigger t)
 	RELMQ_FAIL_POINT("adopt.dropped");
 }
 
-/* Marks one row and rolls back. A CHECK that refuses the mark would refuse every INSERT once the trigger exists. */
-static void try_mark(relmq__adoption *a)
+/* Marks one row and rolls back. A CHECK that refuses a sent row would refuse every INSERT once the trigger exists. */
+static void try_marking(relmq__adoption *a)
 {
 	relmq__adopt_run(a, "START TRANSACTION");
-	relmq__adopt_run(a, "%s LIMIT 1", relmq__adopt_mark_sql(a, ""));
+	relmq__adopt_run(a, "%s LIMIT 1", relmq__adopt_settle_sql(a, ""));
 	(void) relmq__db_give_up(&a->db, RELMQ_OK);
 }
 
@@ -296,7 +296,7 @@ static void try_mark(relmq__adoption *a)
 static void begin(relmq__adoption *a)
 {
 	if (a->marks_new)
-		try_mark(a);
+		try_marking(a);
 	release_staged(a); /* left by an earlier table of this name, whose row ids mean nothing here */
 	set_marker(a, relmq__adopt_count(a, a->unsent) + 10LL * SPARE_IDS);
 	relmq__adopt_lock(a, a->table, NULL);
@@ -314,16 +314,16 @@ static void begin(relmq__adoption *a)
  * lasts until the trigger `mark` exists. */
 static void stage_and_switch(relmq__adoption *a)
 {
-	bool lacks_mark = a->marks_new && a->triggers[RELMQ__MARK] == NULL;
+	bool lacks_marking_trigger = a->marks_new && a->triggers[RELMQ__MARK] == NULL;
 	if (a->triggers[RELMQ__STAGE] == NULL)
 		begin(a);
 	else if (!relmq__adopt_can_finish(a)) /* somebody has deleted the marker, and with it the skipped ids */
 		relmq__adopt_refuse(
 		    a, "the marker of %s is gone from the outbox: add --undo, and then adopt again", a->name);
-	else if (lacks_mark)
+	else if (lacks_marking_trigger)
 		relmq__adopt_lock(a, a->table, NULL);
-	if (lacks_mark)
-		create_mark(a);
+	if (lacks_marking_trigger)
+		create_marking_triggers(a);
 	relmq__adopt_unlock(a);
 	move_old_rows(a);
 	relmq__adopt_lock(a, a->table, release_staged);
@@ -352,7 +352,7 @@ void relmq__adopt_take_over(relmq__adoption *a)
 	drop_copies(a);
 	if (a->marks_new && a->triggers[RELMQ__MARK] == NULL) {
 		relmq__adopt_lock(a, a->table, NULL);
-		create_mark(a);
+		create_marking_triggers(a);
 		relmq__adopt_unlock(a);
 	}
 	relmq__adopt_run(a, "START TRANSACTION");

@@ -59,9 +59,9 @@ static const char *mark_body(relmq__adoption *a)
 {
 	const char *body = "SET " INSERTED_AT " = CONCAT(NOW(6))";
 	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++)
-		if (c->mark != NULL)
+		if (c->sent_value != NULL)
 			body = relmq__adopt_text(a, "%s,\n  %s = IF(%s, %s, %s%s)", body, c->sql, is_original(a),
-			    c->mark, c->sql, c->number ? " + 0" : "");
+			    c->sent_value, c->sql, c->number ? " + 0" : "");
 	return body;
 }
 
@@ -174,8 +174,8 @@ void relmq__adopt_check_writes(relmq__adoption *a)
 	relmq__adopt_run(a, "INSERT INTO message_outbox (routing_key, payload) SELECT '', '' FROM DUAL WHERE FALSE");
 	explain(a, "INSERT", a->outbox);
 	if (a->marks_new || !relmq__args_has(a->args, "--only-new"))
-		relmq__adopt_run(a, "%s WHERE FALSE", relmq__adopt_mark_sql(a, ""));
-	explain(a, a->mark != NULL ? "UPDATE" : "DELETE", a->table);
+		relmq__adopt_run(a, "%s WHERE FALSE", relmq__adopt_settle_sql(a, ""));
+	explain(a, a->set_sent != NULL ? "UPDATE" : "DELETE", a->table);
 }
 
 /* Tries to lock the table. A LOCK TABLES that waits stops all later writers. If one of them has read the table before,
