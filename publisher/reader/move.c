@@ -128,10 +128,10 @@ static relmq_code copy_and_mark(mover *m, const listed *rows, size_t count, relm
 	 * might roll back the application's transaction. */
 	relmq__buf_addf(statement(m), "%s%s",
 	    m->db->is_mariadb ? "SET STATEMENT innodb_lock_wait_timeout = 0 FOR " : "",
-	    m->t->mark != NULL ? "UPDATE" : "DELETE NEW FROM");
+	    m->t->set_sent != NULL ? "UPDATE" : "DELETE NEW FROM");
 	join(m, rows, count, false);
-	if (m->t->mark != NULL)
-		relmq__buf_addf(&m->sql, " SET %s", m->t->mark);
+	if (m->t->set_sent != NULL)
+		relmq__buf_addf(&m->sql, " SET %s", m->t->set_sent);
 	if ((code = relmq__db_run(m->db, &m->sql, NULL, err)) != RELMQ_OK)
 		return code;
 	RELMQ_FAIL_POINT("reader.marked");

@@ -9,7 +9,8 @@
 
 /** A row of relmq_adoption. `table` is quoted, with its database. */
 typedef struct relmq__adopted {
-	const char *id, *database, *name, *row_id, *row_index, *row_key, *row_order, *unsent, *payload, *message, *mark;
+	const char *id, *database, *name, *row_id, *row_index, *row_key, *row_order, *unsent, *payload, *message;
+	const char *set_sent; /* the column `mark`: the assignments that make a row sent; NULL: sent rows are deleted */
 	const char *unknown, *table;
 } relmq__adopted;
 

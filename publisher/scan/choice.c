@@ -13,9 +13,10 @@ static int by_id(const void *a, const void *b)
 	return (int) y->due - (int) x->due;
 }
 
-bool relmq__choice_begin(relmq__choice *c, relmq__scan *scan, const relmq__lease *lease, relmq__query_result *result)
+bool relmq__row_choice_begin(
+    relmq__row_choice *c, relmq__scan *scan, const relmq__lease *lease, relmq__query_result *result)
 {
-	*c = (relmq__choice){ .scan = scan, .lease = lease, .result = result };
+	*c = (relmq__row_choice){ .scan = scan, .lease = lease, .result = result };
 	bool ok = relmq__idset_init(&c->held, 64);
 	ok = relmq__idset_init(&c->behind_failed, 64) && ok;
 	if (scan->found_count > 1)
@@ -26,13 +27,13 @@ bool relmq__choice_begin(relmq__choice *c, relmq__scan *scan, const relmq__lease
 	return ok;
 }
 
-void relmq__choice_end(relmq__choice *c)
+void relmq__row_choice_end(relmq__row_choice *c)
 {
 	relmq__idset_free(&c->held);
 	relmq__idset_free(&c->behind_failed);
 }
 
-static bool may_go(const relmq__choice *c, const relmq__candidate *row)
+static bool may_go(const relmq__row_choice *c, const relmq__candidate *row)
 {
 	relmq__scan *s = c->scan;
 	if (!s->by_key || relmq__idset_has(&s->keys, row->key_hash))
@@ -44,7 +45,7 @@ static bool may_go(const relmq__choice *c, const relmq__candidate *row)
 
 /* A row may be read ahead if an earlier row of its key is in flight and all rows between the two have been read.
  * Otherwise the row waits, and so do the later rows of its key: a key that is never free sends only followers. */
-static bool may_follow(relmq__choice *c, relmq__candidate *row)
+static bool may_follow(relmq__row_choice *c, relmq__candidate *row)
 {
 	relmq__scan *s = c->scan;
 	if (!relmq__idset_has(&s->keys, row->key_hash))
@@ -62,7 +63,7 @@ static bool may_follow(relmq__choice *c, relmq__candidate *row)
 	return false;
 }
 
-static bool take(relmq__choice *c, const relmq__candidate *row)
+static bool take(relmq__row_choice *c, const relmq__candidate *row)
 {
 	relmq__scan *s = c->scan;
 	c->result->chosen[row->shard]++;
@@ -72,7 +73,7 @@ static bool take(relmq__choice *c, const relmq__candidate *row)
 }
 
 /* Makes the later rows of the key wait, whatever their state. */
-static bool hold_key(relmq__choice *c, uint32_t key_hash)
+static bool hold_key(relmq__row_choice *c, uint32_t key_hash)
 {
 	return relmq__idset_add(&c->behind_failed, key_hash) && relmq__idset_add(&c->held, key_hash);
 }
@@ -87,7 +88,7 @@ static bool has_enough(const relmq__scan *s)
 
 /* A backlog of due SCHEDULED rows has the lowest ids. It gets half of a choice while a PENDING row waits, which would
  * otherwise wait until the backlog is sent. */
-static size_t share_of_scheduled(const relmq__choice *c, size_t want)
+static size_t share_of_scheduled(const relmq__row_choice *c, size_t want)
 {
 	const relmq__scan *s = c->scan;
 	for (size_t i = c->at; c->result->due_scheduled > 0 && i < s->found_count; i++)
@@ -96,7 +97,7 @@ static size_t share_of_scheduled(const relmq__choice *c, size_t want)
 	return SIZE_MAX;
 }
 
-bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen)
+bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen)
 {
 	relmq__scan *s = c->scan;
 	size_t now = 0; /* chosen rows that are not followers */
@@ -106,7 +107,7 @@ bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen)
 	for (; ok && c->at < s->found_count && now < want && !has_enough(s); c->at++) {
 		relmq__candidate row = s->found[c->at];
 		bool waits =
-		    row.waits || relmq__destinations_is_held(&s->destinations, relmq__held_mark(row.id, row.key_hash));
+		    row.waits || relmq__destinations_is_held(&s->destinations, relmq__held_id(row.id, row.key_hash));
 		c->result->rank[row.shard] += row.status == RELMQ__PENDING;
 		bool open = row.due && !c->lease->shards[row.shard].draining && !relmq__idset_has(&s->ids, row.id);
 		open = open && (row.status != RELMQ__SCHEDULED || scheduled_left > 0);
@@ -123,7 +124,7 @@ bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen)
 	return ok;
 }
 
-void relmq__choice_take_back(relmq__choice *c, size_t chosen)
+void relmq__row_choice_take_back(relmq__row_choice *c, size_t chosen)
 {
 	relmq__scan *s = c->scan;
 	for (size_t i = 0; i < chosen; i++) {

@@ -13,7 +13,7 @@
 #include "publisher/scan/state.h"
 
 enum {
-	HOLDING_MS = 50,   /* time that a scan may spend on marking rows of paused destinations */
+	HOLDING_MS = 50,   /* time that a scan may spend on holding rows of paused destinations */
 	AHEAD_WINDOWS = 2, /* followers may fill this many windows */
 	AHEAD_PART = 2,    /* followers may take 1/2 of window_bytes */
 	/* The pause between two scans that leave out busy keys is this multiple of the query's time. */
@@ -28,7 +28,7 @@ enum {
 /* Notices that a held row has been given another destination.
  *
  * A scan passes the rows of a paused destination by, without reading them. So their destinations are read again, a page
- * at a time, and a row whose destination is not paused loses its mark. The choice still keeps the order of its key. */
+ * at a time, and a row whose destination is not paused is released. The choice still keeps the order of its key. */
 
 enum {
 	PAGE_ROWS = 2000,
@@ -48,7 +48,7 @@ static size_t build_page(relmq__scan *s)
 	for (size_t i = 0; i < s->found_count && count < PAGE_ROWS; i++) {
 		relmq__candidate *c = &s->found[i];
 		if (c->id <= s->rechecked_id ||
-		    !relmq__idset_has(&s->destinations.held_paused, relmq__held_mark(c->id, c->key_hash)))
+		    !relmq__idset_has(&s->destinations.held_paused, relmq__held_id(c->id, c->key_hash)))
 			continue;
 		relmq__list_number(&s->sql, c->id);
 		c->waits = true;
@@ -61,7 +61,7 @@ static size_t build_page(relmq__scan *s)
 
 static relmq_code release_redirected(relmq__scan *s, relmq__db *db, size_t *count, relmq_error *err)
 {
-	uint64_t marks[PAGE_ROWS];
+	uint64_t held_ids[PAGE_ROWS];
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_ask(db, &s->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && *count < PAGE_ROWS && (row = mysql_fetch_row(res)) != NULL;) {
@@ -71,11 +71,11 @@ static relmq_code release_redirected(relmq__scan *s, relmq__db *db, size_t *coun
 		bare.item.routing_key = (amqp_bytes_t){ len[COL_ROUTING_KEY], row[COL_ROUTING_KEY] };
 		bare.destination = relmq__destination_hash(bare.item.exchange, bare.item.routing_key);
 		if (!relmq__destinations_is_paused(&s->destinations, &bare))
-			marks[(*count)++] = relmq__held_mark(bare.id, (uint32_t) strtoul(row[COL_KEY_HASH], NULL, 10));
+			held_ids[(*count)++] = relmq__held_id(bare.id, (uint32_t) strtoul(row[COL_KEY_HASH], NULL, 10));
 	}
 	mysql_free_result(res);
 	if (*count > 0)
-		relmq__destinations_release(&s->destinations, marks, *count);
+		relmq__destinations_release(&s->destinations, held_ids, *count);
 	return code;
 }
 
@@ -235,13 +235,13 @@ static void close_gaps(relmq__scan *s, size_t chosen)
 			forget_followers(s, s->found[i].key_hash, s->found[i].id);
 }
 
-/* A paused destination may have thousands of rows, and each must be read once to be marked. One query serves for as
+/* A paused destination may have thousands of rows, and each must be read once to be held. One query serves for as
  * many of them as time allows. */
 static relmq_code hand_out_chosen(
-    hand_out *h, relmq__db *db, relmq__choice *c, size_t want, size_t room, relmq_error *err)
+    hand_out *h, relmq__db *db, relmq__row_choice *c, size_t want, size_t room, relmq_error *err)
 {
 	relmq__scan *s = h->scan;
-	int64_t query_ms = s->query_us / 1000; /* after a long query, marking may take equally long */
+	int64_t query_ms = s->query_us / 1000; /* after a long query, holding may take equally long */
 	int64_t end_ms = relmq__now_ms() + (query_ms > HOLDING_MS ? query_ms : HOLDING_MS);
 	relmq_code code = RELMQ_OK;
 	size_t full = s->bytes + room;
@@ -254,7 +254,7 @@ static relmq_code hand_out_chosen(
 		code = relmq__choose(c, want - h->handed, &chosen)
 		    ? relmq__scan_payloads(s, db, s->found, chosen, &limits, keeps, give, h, err)
 		    : relmq__fail_nomem(err);
-		relmq__choice_take_back(c, chosen);
+		relmq__row_choice_take_back(c, chosen);
 		close_gaps(s, chosen);
 	} while (
 	    code == RELMQ_OK && h->held > before && h->handed < want && s->bytes < full && relmq__now_ms() < end_ms);
@@ -273,7 +273,7 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
     size_t room, relmq__hand_out_fn fn, void *arg, size_t *moved, relmq_error *err)
 {
 	relmq__query_result v;
-	relmq__choice c;
+	relmq__row_choice c;
 	hand_out h = { .scan = s, .lease = lease, .fn = fn, .arg = arg };
 	*moved = 0;
 	if (!relmq__query_begin(s, lease, shards))
@@ -285,10 +285,10 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 	s->query_us = relmq__now_us() - began_us;
 	if (code != RELMQ_OK)
 		return code;
-	code = relmq__choice_begin(&c, s, lease, &v) ? recheck_held(s, db, moved, err) : relmq__fail_nomem(err);
+	code = relmq__row_choice_begin(&c, s, lease, &v) ? recheck_held(s, db, moved, err) : relmq__fail_nomem(err);
 	if (code == RELMQ_OK)
 		code = hand_out_chosen(&h, db, &c, want, room, err);
-	relmq__choice_end(&c);
+	relmq__row_choice_end(&c);
 	adapt(s, lease, &v);
 	s->moved = h.handed + h.ahead;
 	*moved += s->moved + h.held;

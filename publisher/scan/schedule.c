@@ -28,7 +28,7 @@ static int64_t longer(int64_t a, int64_t b)
 
 /* A scan reads past all rows in flight, so few large scans are cheaper than many small scans. Half a window keeps the
  * broker as busy as a full window, and the wire thread should still have that much when the scan ends. While rows wait
- * for their keys, the mark is half of what was in flight or read ahead after the last scan. */
+ * for their keys, the threshold is half of what was in flight or read ahead after the last scan. */
 static bool runs_low(const relmq__schedule *t, const relmq__scan *scan, size_t with_wire)
 {
 	size_t full = scan->window;

@@ -132,25 +132,26 @@ RELMQ_CHECK relmq_code relmq__query_probe(relmq__db *db, int64_t ahead_ms, bool 
 /* Decides which of the rows that a scan found may be sent now, by the order of keys, paused and slow destinations, and
  * the rows in flight. No I/O. */
 
-typedef struct relmq__choice {
+typedef struct relmq__row_choice {
 	relmq__scan *scan;
 	const relmq__lease *lease;
 	relmq__query_result *result;
 	size_t at;                  /* index of the next candidate */
 	relmq__idset held;          /* keys with a FAILED row, or with a row that must wait */
 	relmq__idset behind_failed; /* keys of `held` whose FAILED or waiting row comes before `at` */
-} relmq__choice;
+} relmq__row_choice;
 
-/** Sorts scan->found by id. False: out of memory; relmq__choice_end() is still needed. */
-bool relmq__choice_begin(relmq__choice *c, relmq__scan *scan, const relmq__lease *lease, relmq__query_result *result);
-void relmq__choice_end(relmq__choice *c);
+/** Sorts scan->found by id. False: out of memory; relmq__row_choice_end() is still needed. */
+bool relmq__row_choice_begin(
+    relmq__row_choice *c, relmq__scan *scan, const relmq__lease *lease, relmq__query_result *result);
+void relmq__row_choice_end(relmq__row_choice *c);
 
 /** Chooses the next `want` candidates that may be sent, and any followers. Reserves their ids and keys, and moves them
  * to the front of scan->found. False: out of memory. */
-bool relmq__choose(relmq__choice *c, size_t want, size_t *chosen);
+bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen);
 /** Releases the chosen rows that were not handed out (deleted meanwhile, no room, paused destination, an error). Later
  * rows of their keys wait for the next scan. */
-void relmq__choice_take_back(relmq__choice *c, size_t chosen);
+void relmq__row_choice_take_back(relmq__row_choice *c, size_t chosen);
 
 /* --- payload.c ------------------------------------------------------------------------------- */
 

@@ -33,7 +33,7 @@ static void forget(relmq__destinations *t, relmq__destination *d)
 	LIST_REMOVE(d, place);
 	TAILQ_REMOVE(&t->all, d, link);
 	t->count--;
-	free(d->marks);
+	free(d->held_ids);
 	free(d->text);
 	free(d);
 }
@@ -106,27 +106,27 @@ void relmq__destination_seen(relmq__destinations *t, relmq__destination *d)
 static bool grow(relmq__destination *d)
 {
 	size_t count = d->end - d->first, room = 2 * count + 8;
-	uint64_t *marks = malloc(room * sizeof(*marks));
-	if (marks == NULL)
+	uint64_t *held_ids = malloc(room * sizeof(*held_ids));
+	if (held_ids == NULL)
 		return false;
 	if (count > 0)
-		memcpy(marks, d->marks + d->first, count * sizeof(*marks));
-	free(d->marks);
-	d->marks = marks;
+		memcpy(held_ids, d->held_ids + d->first, count * sizeof(*held_ids));
+	free(d->held_ids);
+	d->held_ids = held_ids;
 	d->first = 0;
 	d->end = count;
 	d->room = room;
 	return true;
 }
 
-/* A row that gets no mark, for lack of room or memory, is read again by the next scan. */
+/* A row that is not held, for lack of room or memory, is read again by the next scan. */
 void relmq__destination_hold(relmq__destinations *t, relmq__destination *d, const relmq__row *row)
 {
-	uint64_t mark = relmq__held_mark(row->id, row->key_hash);
-	if (relmq__destinations_is_held(t, mark) || (!d->window.paused && t->held_narrow.count >= HELD_NARROW_MAX) ||
-	    (d->end == d->room && !grow(d)) || !relmq__idset_add(held_by(t, d), mark))
+	uint64_t held_id = relmq__held_id(row->id, row->key_hash);
+	if (relmq__destinations_is_held(t, held_id) || (!d->window.paused && t->held_narrow.count >= HELD_NARROW_MAX) ||
+	    (d->end == d->room && !grow(d)) || !relmq__idset_add(held_by(t, d), held_id))
 		return;
-	d->marks[d->end++] = mark;
+	d->held_ids[d->end++] = held_id;
 	t->total_paused += d->window.paused;
 }
 
@@ -134,8 +134,8 @@ void relmq__destination_pause_changed(relmq__destinations *t, relmq__destination
 {
 	bool paused = d->window.paused;
 	for (size_t i = d->first; i < d->end; i++) {
-		relmq__idset_remove(paused ? &t->held_narrow : &t->held_paused, d->marks[i]);
-		t->total_paused += relmq__idset_add(held_by(t, d), d->marks[i]) && paused;
+		relmq__idset_remove(paused ? &t->held_narrow : &t->held_paused, d->held_ids[i]);
+		t->total_paused += relmq__idset_add(held_by(t, d), d->held_ids[i]) && paused;
 	}
 	t->paused = paused ? t->paused + 1 : t->paused - !d->vacant;
 	d->vacant = false;
@@ -147,21 +147,21 @@ static void release(relmq__destinations *t, relmq__destination *d, size_t n)
 {
 	for (; n > 0 && d->first < d->end; n--, d->first++) {
 		size_t at = d->first + (d->window.paused ? (size_t) relmq__random_below(d->end - d->first) : 0);
-		relmq__idset_remove(held_by(t, d), d->marks[at]);
-		d->marks[at] = d->marks[d->first];
+		relmq__idset_remove(held_by(t, d), d->held_ids[at]);
+		d->held_ids[at] = d->held_ids[d->first];
 	}
 }
 
-void relmq__destinations_release(relmq__destinations *t, const uint64_t *marks, size_t count)
+void relmq__destinations_release(relmq__destinations *t, const uint64_t *held_ids, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
-		relmq__idset_remove(&t->held_paused, marks[i]);
+		relmq__idset_remove(&t->held_paused, held_ids[i]);
 	for (relmq__destination *d = TAILQ_FIRST(&t->all); d != NULL; d = TAILQ_NEXT(d, link)) {
 		size_t end = d->end;
 		d->end = d->first;
 		for (size_t i = d->first; i < end; i++)
-			if (relmq__idset_has(held_by(t, d), d->marks[i]))
-				d->marks[d->end++] = d->marks[i];
+			if (relmq__idset_has(held_by(t, d), d->held_ids[i]))
+				d->held_ids[d->end++] = d->held_ids[i];
 	}
 }
 

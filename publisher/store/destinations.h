@@ -2,7 +2,7 @@
  * wait for room in it.
  *
  * A row goes to the wire thread only if its destination's window and its exchange's window have room. Otherwise the row
- * is held: it stays unchanged in the table, and scans know its mark and pass it by. A healthy destination has no
+ * is held: it stays unchanged in the table, and scans know its held id and pass it by. A healthy destination has no
  * record. destinations.c admits, holds and releases rows; destinations_resize.c sizes the windows. Store's thread. */
 #ifndef RELMQ_PUBLISHER_STORE_DESTINATIONS_H
 #define RELMQ_PUBLISHER_STORE_DESTINATIONS_H
@@ -30,8 +30,8 @@ typedef struct relmq__destination {
 	uint64_t hash;
 	relmq__extent extent;
 	relmq__window window;
-	/* the held rows: marks[first] to marks[end - 1], the longest wait first */
-	uint64_t *marks;
+	/* the held rows: held_ids[first] to held_ids[end - 1], the longest wait first */
+	uint64_t *held_ids;
 	size_t first, end, room;
 	size_t release;     /* held rows to release at least; doubles while no released row is seen again */
 	int64_t release_ms; /* no held row is released before this time */
@@ -61,13 +61,14 @@ typedef struct relmq__destinations {
 	int64_t no_pipeline_until_ms
 	    [RELMQ__DESTINATION_PLACES]; /* no pipeline until then; destinations may share a place */
 	size_t count, paused;
-	relmq__idset held_paused, held_narrow; /* marks of the rows held for a paused, or a narrow, window */
+	relmq__idset held_paused, held_narrow; /* the rows held for a paused, or a narrow, window */
 	uint64_t total_paused;                 /* rows that a pause has held since the relay's start */
 	int64_t late_ms;                       /* the last late confirm of any destination */
 } relmq__destinations;
 
-/* The mark by which scans know a held row. The id alone is not enough: ids are reused after TRUNCATE or a failover. */
-static inline uint64_t relmq__held_mark(uint64_t id, uint32_t key_hash)
+/* The number by which scans know a held row. The row id alone is not enough: ids are reused after TRUNCATE or a
+ * failover. */
+static inline uint64_t relmq__held_id(uint64_t id, uint32_t key_hash)
 {
 	return id ^ (uint64_t) key_hash << 32;
 }
@@ -78,10 +79,10 @@ static inline size_t relmq__destinations_held(const relmq__destinations *t)
 }
 
 /** Is this row held? Later rows of its key must wait, too. */
-static inline bool relmq__destinations_is_held(const relmq__destinations *t, uint64_t mark)
+static inline bool relmq__destinations_is_held(const relmq__destinations *t, uint64_t held_id)
 {
 	return relmq__destinations_held(t) > 0 &&
-	    (relmq__idset_has(&t->held_paused, mark) || relmq__idset_has(&t->held_narrow, mark));
+	    (relmq__idset_has(&t->held_paused, held_id) || relmq__idset_has(&t->held_narrow, held_id));
 }
 
 bool relmq__destinations_init(relmq__destinations *t, const relmq__publisher_settings *settings);
@@ -105,7 +106,7 @@ void relmq__destinations_tick(relmq__destinations *t);
 /** Is the destination of this row paused? Changes nothing. */
 bool relmq__destinations_is_paused(const relmq__destinations *t, const relmq__row *row);
 /** Releases these rows of paused destinations. */
-void relmq__destinations_release(relmq__destinations *t, const uint64_t *marks, size_t count);
+void relmq__destinations_release(relmq__destinations *t, const uint64_t *held_ids, size_t count);
 /** The paused destinations as a JSON array, at most `max` of them. */
 void relmq__destinations_json(const relmq__destinations *t, relmq__buf *out, size_t max);
 
@@ -116,7 +117,7 @@ relmq__destination *relmq__destination_find(const relmq__destinations *t, const 
 relmq__destination *relmq__destination_watch(relmq__destinations *t, const relmq__row *row, relmq__extent extent);
 void relmq__destination_seen(relmq__destinations *t, relmq__destination *d);
 void relmq__destination_hold(relmq__destinations *t, relmq__destination *d, const relmq__row *row);
-/** Call when d->window.paused has changed: moves the held rows' marks to the other set, and counts the pause. */
+/** Call when d->window.paused has changed: moves the held ids to the other set, and counts the pause. */
 void relmq__destination_pause_changed(relmq__destinations *t, relmq__destination *d);
 
 #endif

@@ -87,16 +87,16 @@ relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, rel
     size_t n, const relmq__settings *settings, bool by_ranges, uint64_t *settled, relmq_error *err)
 {
 	bool keep_sent = settings->publisher.keep_sent;
-	relmq__buf mark = { 0 };
+	relmq__buf set_sent = { 0 };
 	/* A dropped event keeps a last_error, which tells `relmq trace` that no queue has it. */
-	relmq__buf_addf(&mark,
+	relmq__buf_addf(&set_sent,
 	    " SET o.status = " RELMQ__SQL_SENT ", o.next_retry_at = %s, o.last_error = IF(o.id IN (0",
 	    settings->audit ? "NOW(6)" : "NULL");
 	for (size_t i = 0; i < n; i++)
 		if (rows[i]->unroutable == RELMQ__UNROUTABLE_DROP)
-			relmq__buf_addf(&mark, ",%llu", (unsigned long long) rows[i]->id);
-	relmq__buf_adds(&mark, "), '" RELMQ__DROPPED_ERROR "', NULL)");
-	const char *set = keep_sent && !mark.failed ? mark.data : "";
+			relmq__buf_addf(&set_sent, ",%llu", (unsigned long long) rows[i]->id);
+	relmq__buf_adds(&set_sent, "), '" RELMQ__DROPPED_ERROR "', NULL)");
+	const char *set = keep_sent && !set_sent.failed ? set_sent.data : "";
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, keep_sent ? "UPDATE" : "DELETE o FROM");
 	if (by_ranges) {
@@ -115,8 +115,8 @@ relmq_code relmq__settle_confirmed(relmq__db *db, const relmq__lease *lease, rel
 		relmq__list_end(sql, ROW_COLUMNS, JOIN_ROW JOIN_LEASE);
 		relmq__sql_addf(sql, "%s WHERE l.owner = %s:text", set, lease->owner);
 	}
-	sql->failed = sql->failed || mark.failed;
-	relmq__buf_free(&mark);
+	sql->failed = sql->failed || set_sent.failed;
+	relmq__buf_free(&set_sent);
 	return relmq__db_run(db, sql, settled, err);
 }
 
@@ -170,18 +170,18 @@ relmq_code relmq__settle_refused(relmq__db *db, const relmq__lease *lease, relmq
 
 /* --- what others have locked --------------------------------------------------------- */
 
-/* Runs the query, and sets marked[i] for each row whose id it returns. */
-static relmq_code mark(
-    relmq__db *db, const relmq__buf *sql, relmq__row *const *rows, size_t n, bool *marked, relmq_error *err)
+/* Runs the query, and sets returned[i] for each row whose id it returns. */
+static relmq_code find_returned(
+    relmq__db *db, const relmq__buf *sql, relmq__row *const *rows, size_t n, bool *returned, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
-	memset(marked, 0, n * sizeof(*marked));
+	memset(returned, 0, n * sizeof(*returned));
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		uint64_t id = strtoull(row[0], NULL, 10);
 		for (size_t i = 0; i < n; i++)
 			if (rows[i]->id == id)
-				marked[i] = true;
+				returned[i] = true;
 	}
 	mysql_free_result(res);
 	return code;
@@ -203,11 +203,11 @@ relmq_code relmq__settle_find_locked(
 	bool acquired[RELMQ__SETTLE_MAX];
 	assert(n <= RELMQ__SETTLE_MAX);
 	build_select(sql, rows, n, " FOR UPDATE SKIP LOCKED");
-	relmq_code code = mark(db, sql, rows, n, acquired, err);
+	relmq_code code = find_returned(db, sql, rows, n, acquired, err);
 	if (code != RELMQ_OK)
 		return code;
 	build_select(sql, rows, n, ""); /* a plain read does not wait for locks either */
-	code = mark(db, sql, rows, n, locked, err);
+	code = find_returned(db, sql, rows, n, locked, err);
 	for (size_t i = 0; code == RELMQ_OK && i < n; i++)
 		locked[i] = locked[i] && !acquired[i];
 	return code;

@@ -78,7 +78,7 @@ static bool is_shared_next(const relmq__pool *p)
 	return p->shared_wanted_ms != 0 && relmq__now_ms() - p->shared_wanted_ms >= RELMQ__LATE_MS;
 }
 
-static relmq__route route_prompt(relmq__pool *p, const relmq__row *row, relmq__link **link)
+static relmq__link_verdict route_prompt(relmq__pool *p, const relmq__row *row, relmq__link **link)
 {
 	*link = relmq__pool_find(p, RELMQ__LINK_SHARED);
 	if (*link == NULL && (*link = spare_link(p)) != NULL)
@@ -94,7 +94,7 @@ static bool is_below_share(const relmq__sender *s)
 	    relmq__sender_stalled_ms(s) < RELMQ__LATE_MS;
 }
 
-relmq__route relmq__route_row(relmq__pool *p, const relmq__row *row, relmq__link **link)
+relmq__link_verdict relmq__route_row(relmq__pool *p, const relmq__row *row, relmq__link **link)
 {
 	if (!row->own_connection)
 		return route_prompt(p, row, link);

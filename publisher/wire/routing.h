@@ -11,14 +11,14 @@
 
 #include "publisher/wire/pool.h"
 
-typedef enum relmq__route {
+typedef enum relmq__link_verdict {
 	RELMQ__ROUTE_GO,      /* publish the row on the link */
 	RELMQ__ROUTE_FULL,    /* the shared connection has no room: all rows wait */
 	RELMQ__ROUTE_NO_LINK, /* this row waits for a connection of its own */
 	RELMQ__ROUTE_UNSENT   /* the row's destination has its share in flight */
-} relmq__route;
+} relmq__link_verdict;
 
-relmq__route relmq__route_row(relmq__pool *p, const relmq__row *row, relmq__link **link);
+relmq__link_verdict relmq__route_row(relmq__pool *p, const relmq__row *row, relmq__link **link);
 /** After each pump of the pool: acts on confirms that are late, and tells store of them. */
 void relmq__routing_watch(relmq__pool *p);
 

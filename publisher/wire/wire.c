@@ -127,7 +127,7 @@ static void apply_keyed_priority(const relmq__publisher_settings *s, relmq__row 
 
 /* Publishes the row or gives it back to the store thread. After ROUTE_FULL or ROUTE_NO_LINK the row is still the
  * caller's. */
-static relmq__route offer(wire *w, relmq__row *row)
+static relmq__link_verdict offer(wire *w, relmq__row *row)
 {
 	relmq__link *link = NULL;
 	if (!w->pool.up || relmq__row_is_stale(w->relay, row)) {
@@ -139,17 +139,17 @@ static relmq__route offer(wire *w, relmq__row *row)
 		w->limited_ms = wait_us / 1000 + 1;
 		return RELMQ__ROUTE_FULL;
 	}
-	relmq__route route = relmq__route_row(&w->pool, row, &link);
-	if (route == RELMQ__ROUTE_UNSENT || (route == RELMQ__ROUTE_GO && !keeps_order(row->pipeline, link))) {
-		give_back(w, row, route == RELMQ__ROUTE_UNSENT);
-	} else if (route == RELMQ__ROUTE_GO) {
+	relmq__link_verdict verdict = relmq__route_row(&w->pool, row, &link);
+	if (verdict == RELMQ__ROUTE_UNSENT || (verdict == RELMQ__ROUTE_GO && !keeps_order(row->pipeline, link))) {
+		give_back(w, row, verdict == RELMQ__ROUTE_UNSENT);
+	} else if (verdict == RELMQ__ROUTE_GO) {
 		(void) relmq__rate_take(&w->rate, relmq__now_us());
 		relmq__span_open(&row->span, row->msg);
 		apply_keyed_priority(&w->relay->settings->publisher, row, link);
 		relmq__link_publish(link, row);
 		RELMQ_FAIL_POINT("publisher.sent");
 	}
-	return route;
+	return verdict;
 }
 
 static void wait_for_link(wire *w, relmq__row *row)
@@ -200,10 +200,10 @@ static void offer_waiting(wire *w)
 	w->waiting_bytes = 0;
 	for (size_t i = 0; i < w->waiting_count; i++) {
 		uint64_t its_turn = turn_of(w->waiting[i]); /* after the offer, the store thread may own the row */
-		relmq__route route = offer(w, w->waiting[i]);
-		if (route == RELMQ__ROUTE_GO && served == 0)
+		relmq__link_verdict verdict = offer(w, w->waiting[i]);
+		if (verdict == RELMQ__ROUTE_GO && served == 0)
 			served = its_turn;
-		if (route != RELMQ__ROUTE_FULL && route != RELMQ__ROUTE_NO_LINK)
+		if (verdict != RELMQ__ROUTE_FULL && verdict != RELMQ__ROUTE_NO_LINK)
 			continue;
 		w->waiting_bytes += w->waiting[i]->item.body.len;
 		w->waiting[kept++] = w->waiting[i];
@@ -221,10 +221,10 @@ static bool offer_burst(wire *w)
 		w->pending_count = relmq__queue_pop_many(w->relay->to_wire, (void **) w->pending, BURST);
 	}
 	for (; w->pending_at < w->pending_count; w->pending_at++) {
-		relmq__route route = offer(w, w->pending[w->pending_at]);
-		if (route == RELMQ__ROUTE_FULL)
+		relmq__link_verdict verdict = offer(w, w->pending[w->pending_at]);
+		if (verdict == RELMQ__ROUTE_FULL)
 			return false;
-		if (route == RELMQ__ROUTE_NO_LINK)
+		if (verdict == RELMQ__ROUTE_NO_LINK)
 			wait_for_link(w, w->pending[w->pending_at]);
 	}
 	return relmq__queue_count(w->relay->to_wire) > 0;

@@ -207,7 +207,7 @@ inline choose(r, i, behind)
 	printf("relay %d: finds row %d, %d of its key before it\n", r, i, behind)
 }
 
-/* publisher/scan/choice.c:relmq__choice_begin: keys of FAILED rows */
+/* publisher/scan/choice.c:relmq__row_choice_begin: keys of FAILED rows */
 inline find_failed(keys_of_failed)
 {
 	keys_of_failed = 0;
@@ -257,7 +257,7 @@ inline scan(r)
 }
 
 /* publisher/scan/payload.c:take, publisher/scan/scan.c:give,
- * publisher/scan/choice.c:relmq__choice_take_back, publisher/scan/scan.c:close_gaps. A row is not read if
+ * publisher/scan/choice.c:relmq__row_choice_take_back, publisher/scan/scan.c:close_gaps. A row is not read if
  * the row has changed since the scan, or if there is no room. */
 inline read_found(r, no_room)
 {

@@ -75,13 +75,13 @@ static void stop(void)
 	fake_stop(&broker);
 }
 
-static relmq__route offer(relmq__row *row)
+static relmq__link_verdict offer(relmq__row *row)
 {
 	relmq__link *link = NULL;
-	relmq__route route = relmq__route_row(&pool, row, &link);
-	if (route == RELMQ__ROUTE_GO)
+	relmq__link_verdict verdict = relmq__route_row(&pool, row, &link);
+	if (verdict == RELMQ__ROUTE_GO)
 		relmq__link_publish(link, row);
-	return route;
+	return verdict;
 }
 
 TestSuite(routing, .init = start, .fini = stop, .timeout = 60);
