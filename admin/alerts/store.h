@@ -4,12 +4,7 @@
 
 #include "admin/alerts/tickets.h"
 #include "db/session.h"
-
-/* The id of the one row of relmq_watch that is no span. Each round locks that row, and two of its columns hold the
- * pause of alerts.url. */
-#define RELMQ__WATCH_LOCK        "'lock'"
-#define RELMQ__WATCH_PAUSE_FROM  "started_at"
-#define RELMQ__WATCH_PAUSE_UNTIL "overdue_at"
+#include "records/watch_row.h"
 
 /** A span of time in which one instance inspected without a break. */
 typedef struct relmq__watched {

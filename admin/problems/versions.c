@@ -2,10 +2,10 @@
  * The reports of relays, consumers and `relmq serve` all have the members "version" and "additions". */
 #include <relmq/version.h>
 
-#include "admin/alerts/store.h"
 #include "admin/problems/parts.h"
 #include "admin/problems/rule.h"
 #include "base/error.h"
+#include "records/watch_row.h"
 #include "schema/migrate.h"
 
 /* --- the inspection ----------------------------------------------------------------- */

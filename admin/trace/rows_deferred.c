@@ -53,7 +53,7 @@ static void read_deferred_row(relmq__traced *m)
 		    TEXT("relmq trace %s", operand(m, m->row[D_FIRST], m->lengths[D_FIRST])));
 }
 
-/* If the first row of the key has x-relmq-exchange and has not failed, the rows are left from a time without a broker. */
+/* If the first row of the key has x-relmq-exchange and has not failed, the rows are from a time without a broker. */
 void relmq__trace_deferred(relmq__traced *m)
 {
 	const relmq__deferred_sql *sql = &m->search->deferred;
