@@ -4,7 +4,7 @@ list(APPEND relmq_library_sources
     dlx/ladder/parked.c
     dlx/parking/fetch.c
     dlx/parking/give_back.c
-    dlx/parking/known.c
+    dlx/parking/decided.c
     dlx/parking/limit.c
     dlx/parking/order.c
     dlx/parking/resend.c

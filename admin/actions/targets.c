@@ -21,18 +21,18 @@ static void warn(const relmq__seal *seal, const char *text)
 
 /* --- rows of the outbox ----------------------------------------------------------------------- */
 
-typedef struct choice {
+typedef struct target_search {
 	relmq__seal *seal;
 	relmq__db *db;
 	const relmq__settings *settings;
 	const relmq__action *action;
 	relmq__bindings bindings; /* read only for a redirection */
 	bool there_already;       /* a row already has the redirection's new destination */
-} choice;
+} target_search;
 
 static bool offer_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 {
-	choice *c = arg;
+	target_search *c = arg;
 	const relmq__action *a = c->action;
 	char line[700];
 	relmq__outbox_effect effect = a->item_count > 0 ? relmq__outbox_effect_on_named(c->db, a->kind, row)
@@ -57,7 +57,7 @@ static bool offer_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 
 /* Offers the named rows to the seal, lowest id first: of two rows of one key, the earlier must be changed first, or the
  * later could overtake it. */
-static relmq_code offer_named(relmq__db *db, const relmq__action *a, choice *c, relmq_error *err)
+static relmq_code offer_named(relmq__db *db, const relmq__action *a, target_search *c, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -96,7 +96,7 @@ relmq_code relmq__choose_rows(
     relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__seal *seal, relmq_error *err)
 {
 	const relmq__outbox_filter filter = { .exchange = a->exchange, .routing_key = a->routing_key };
-	choice c = { seal, db, relmq__catalog_settings(catalog), .action = a };
+	target_search c = { seal, db, relmq__catalog_settings(catalog), .action = a };
 	if (mistake_in(a) != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", mistake_in(a));
 	relmq_code code =
@@ -130,7 +130,7 @@ relmq_code relmq__act_on_rows(relmq__catalog *c, relmq__record *r, const relmq__
 
 static void offer_waiter(void *arg, const relmq__waiter *w)
 {
-	const choice *c = arg;
+	const target_search *c = arg;
 	char line[700];
 	bool chosen = c->action->item_count == 0;
 	for (size_t i = 0; i < c->action->item_count; i++)
@@ -166,7 +166,7 @@ relmq_code relmq__choose_waiting(
 		.only_first = a->kind == RELMQ__ACT_RETRY_NOW && a->item_count == 0 };
 	relmq_code code = find_queue(catalog, db, a, &finder, &q, err);
 	if (code == RELMQ_OK)
-		code = relmq__waiting_each(&q, &filter, offer_waiter, &(choice){ seal, db, .action = a }, err);
+		code = relmq__waiting_each(&q, &filter, offer_waiter, &(target_search){ seal, db, .action = a }, err);
 	relmq__finder_free(&finder);
 	return code;
 }

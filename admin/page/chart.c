@@ -6,7 +6,7 @@
 
 enum { DAY_MINUTES = 1440, MINUTE_US = 60000000, HEIGHT = 100, LAST = RELMQ__CHART_MINUTES - 1 };
 
-const relmq__series *relmq__chart_series(const relmq__view *view, const char *queue)
+const relmq__time_series *relmq__chart_series(const relmq__view *view, const char *queue)
 {
 	for (size_t i = 0; i < view->series_count; i++)
 		if (strcmp(view->series[i].queue, queue) == 0)
@@ -14,7 +14,7 @@ const relmq__series *relmq__chart_series(const relmq__view *view, const char *qu
 	return NULL;
 }
 
-static int64_t value_at(const relmq__chart *chart, const relmq__series *series, int minute)
+static int64_t value_at(const relmq__chart *chart, const relmq__time_series *series, int minute)
 {
 	int64_t value = -1;
 	if (series != NULL)
@@ -22,7 +22,7 @@ static int64_t value_at(const relmq__chart *chart, const relmq__series *series, 
 	return value;
 }
 
-int64_t relmq__chart_newest(const relmq__chart *chart, const relmq__series *series)
+int64_t relmq__chart_newest(const relmq__chart *chart, const relmq__time_series *series)
 {
 	int64_t value = value_at(chart, series, LAST);
 	return value >= 0 ? value : value_at(chart, series, LAST - 1);
@@ -50,7 +50,7 @@ static int64_t higher(int64_t a, int64_t b)
 
 /* The highest value before the present minute. If each point covers several minutes, the last point includes past
  * minutes too, and so counts. */
-static int64_t earlier_peak(const relmq__chart *chart, const relmq__series *series)
+static int64_t earlier_peak(const relmq__chart *chart, const relmq__time_series *series)
 {
 	int64_t peak = series != NULL && series->step > 1 ? value_at(chart, series, LAST) : -1;
 	for (int point = 0; point < LAST; point++)
@@ -58,7 +58,7 @@ static int64_t earlier_peak(const relmq__chart *chart, const relmq__series *seri
 	return peak;
 }
 
-int64_t relmq__chart_draw(relmq__buf *out, const relmq__chart *chart, const relmq__series *series, int64_t now)
+int64_t relmq__chart_draw(relmq__buf *out, const relmq__chart *chart, const relmq__time_series *series, int64_t now)
 {
 	int64_t values[RELMQ__CHART_MINUTES], peak = earlier_peak(chart, series);
 	if (series == NULL || peak < 0)
@@ -75,7 +75,7 @@ int64_t relmq__chart_draw(relmq__buf *out, const relmq__chart *chart, const relm
 }
 
 /* Names the beginning and the middle of the range: by the time of day, or for several days by the date. */
-static void write_axis(relmq__buf *out, const relmq__series *series)
+static void write_axis(relmq__buf *out, const relmq__time_series *series)
 {
 	const int64_t minutes = (int64_t) (LAST - series->first) * series->step;
 	const int from = minutes > DAY_MINUTES ? (int) strlen("2025-") : (int) strlen("2025-03-01 ");
@@ -84,7 +84,7 @@ static void write_axis(relmq__buf *out, const relmq__series *series)
 	    relmq__label_time((series->last_minute - minutes / 2) * MINUTE_US).text + from);
 }
 
-void relmq__chart_write(relmq__buf *out, const relmq__chart *chart, const relmq__series *series, int64_t now)
+void relmq__chart_write(relmq__buf *out, const relmq__chart *chart, const relmq__time_series *series, int64_t now)
 {
 	RELMQ__HTML(out, "<figure><figcaption>%s</figcaption><b>%s</b>", chart->title, chart->label(now).text);
 	const int64_t peak = relmq__chart_draw(out, chart, series, now);

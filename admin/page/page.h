@@ -18,8 +18,8 @@ typedef struct relmq__page_search {
 /** What the charts of a page cover. */
 typedef struct relmq__period {
 	const relmq__range *range;
-	const relmq__series *series; /* NULL: the view's own series, which covers relmq__range_of_view */
-	const char *error;           /* why `range` cannot be shown; or NULL */
+	const relmq__time_series *series; /* NULL: the view's own series, which covers relmq__range_of_view */
+	const char *error;                /* why `range` cannot be shown; or NULL */
 } relmq__period;
 
 struct relmq__trace;

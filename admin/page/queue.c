@@ -16,8 +16,8 @@ static void write_charts(
 	static const relmq__chart latency = { "Latency, p99", offsetof(relmq__minute, latency_ms), relmq__label_span };
 	static const relmq__chart retried = { "Retried / min", offsetof(relmq__minute, retried), relmq__label_count };
 	static const relmq__chart parked = { "Parked", offsetof(relmq__minute, parked), relmq__label_count };
-	const relmq__series *recent = relmq__chart_series(view, queue->name);
-	const relmq__series *series = p->series != NULL ? p->series : recent;
+	const relmq__time_series *recent = relmq__chart_series(view, queue->name);
+	const relmq__time_series *series = p->series != NULL ? p->series : recent;
 	const relmq__minute now = relmq__figures_of_queue(view->snapshot, queue);
 	RELMQ__HTML(out, "<section id='charts'>");
 	relmq__page_ranges(out, view, "Charts", queue->name, p);

@@ -67,7 +67,7 @@ static void write_row(relmq__buf *out, const relmq__view *view, const relmq__see
 {
 	static const relmq__chart done = { "", offsetof(relmq__minute, done), relmq__label_count };
 	const relmq__snapshot *s = view->snapshot;
-	const relmq__series *series = relmq__chart_series(view, queue->name);
+	const relmq__time_series *series = relmq__chart_series(view, queue->name);
 	const relmq__minute now = relmq__figures_of_queue(s, queue);
 	const int64_t rate = relmq__chart_newest(&done, series);
 	RELMQ__HTML(out, "<tr><th scope='row'>");

@@ -9,8 +9,8 @@ static void write_outbox(relmq__buf *out, const relmq__view *view, const relmq__
 	static const relmq__chart sent = { "Sent / min", offsetof(relmq__minute, done), relmq__label_count };
 	static const relmq__chart oldest = { "Longest wait", offsetof(relmq__minute, latency_ms), relmq__label_span };
 	static const relmq__chart failed = { "Failed", offsetof(relmq__minute, parked), relmq__label_count };
-	const relmq__series *recent = relmq__chart_series(view, "");
-	const relmq__series *series = p->series != NULL ? p->series : recent;
+	const relmq__time_series *recent = relmq__chart_series(view, "");
+	const relmq__time_series *series = p->series != NULL ? p->series : recent;
 	const relmq__minute now = relmq__figures_of_outbox(view->snapshot);
 	RELMQ__HTML(out, "<div class='card charts four'>\n");
 	relmq__chart_write(out, &ready, series, now.ready);

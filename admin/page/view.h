@@ -28,19 +28,19 @@ typedef struct relmq__range {
 extern const relmq__range relmq__ranges[]; /* the shortest first; a NULL name ends the table */
 extern const relmq__range *const relmq__range_of_view;
 
-typedef struct relmq__series {
+typedef struct relmq__time_series {
 	char queue[256];                             /* "": the outbox */
 	relmq__minute minutes[RELMQ__CHART_MINUTES]; /* the points, oldest first; the last has the current minute */
 	int first; /* index of the first point in the range; earlier points are not known */
 	int step;
 	int64_t last_minute; /* the current minute, since 1970 */
-} relmq__series;
+} relmq__time_series;
 
 typedef struct relmq__view {
 	const relmq__settings *settings;
 	const relmq__snapshot *snapshot;
 	const relmq__findings *findings;
-	const relmq__series *series; /* none when relmq_minute cannot be read */
+	const relmq__time_series *series; /* none when relmq_minute cannot be read */
 	size_t series_count;
 	const struct relmq__reasons *reasons;  /* one for each queue of the snapshot; NULL: not known */
 	const struct relmq__latest *latest;    /* one for each queue of the snapshot; NULL: not known */

@@ -82,7 +82,7 @@ static json_t *list_consumers(const relmq__snapshot *s)
 	if (broker->management_url[0] == '\0' || s->consumers.process_count == 0)
 		return NULL;
 	relmq__management_open(&api, broker, relmq__now_ms() + broker->connect_timeout_ms);
-	relmq__request r = { .resource = "consumers", .vhost = broker->vhost };
+	relmq__management_request r = { .resource = "consumers", .vhost = broker->vhost };
 	(void) !relmq__management_ask(&api, r, &listed, &ignored);
 	relmq__management_close(&api);
 	return listed;

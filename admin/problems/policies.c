@@ -100,7 +100,7 @@ static bool check_queue(client *c, const char *queue, const char *kind)
 		evaluate(c, queue, kind, listed);
 		return c->out->state != RELMQ__POLICY_MISSING;
 	}
-	relmq__request r = { "queues", c->api.broker->vhost, queue,
+	relmq__management_request r = { "queues", c->api.broker->vhost, queue,
 		.query = counts ? COLUMNS ",consumer_details,messages_unacknowledged" : COLUMNS };
 	relmq_code code = relmq__management_ask(&c->api, r, &root, &err);
 	if (counts) {
@@ -149,8 +149,8 @@ void relmq__policies_begin(
 	if (ladders == 0 || s->rabbitmq.management_url[0] == '\0')
 		return;
 	relmq__management_open(&api, &s->rabbitmq, deadline_ms);
-	const relmq__request own = { "policies", .vhost = s->rabbitmq.vhost };
-	const relmq__request operators = { "operator-policies", .vhost = s->rabbitmq.vhost };
+	const relmq__management_request own = { "policies", .vhost = s->rabbitmq.vhost };
+	const relmq__management_request operators = { "operator-policies", .vhost = s->rabbitmq.vhost };
 	if (relmq__management_list(&api, own, &v->cluster.policies, &err) != RELMQ_OK ||
 	    relmq__management_list(&api, operators, &v->cluster.operators, &err) != RELMQ_OK)
 		(void) snprintf(v->why, sizeof(v->why), "%s", err.text);

@@ -51,14 +51,14 @@ static relmq__check_kind phase_kind(uint64_t expected_rows, uint64_t found_rows)
 
 /* Is the difference the same in both looks? A key that stays missing, extra or doubled is, however its value
  * changes. */
-static bool is_unchanged(const relmq__form *form, const relmq__check_finding *a, const relmq__check_finding *b)
+static bool is_unchanged(const relmq__normal_form *form, const relmq__check_finding *a, const relmq__check_finding *b)
 {
 	relmq__check_kind kind = phase_kind(a->expected_rows, a->found_rows);
 	if (kind != phase_kind(b->expected_rows, b->found_rows))
 		return false;
 	return kind != RELMQ__CHECK_DIFFERENT ||
-	    (relmq__form_equal(form, &a->expected, &b->expected) && relmq__form_equal(form, &a->found, &b->found) &&
-	        relmq__check_same(&a->msg_id, &b->msg_id));
+	    (relmq__normal_form_equal(form, &a->expected, &b->expected) &&
+	        relmq__normal_form_equal(form, &a->found, &b->found) && relmq__check_same(&a->msg_id, &b->msg_id));
 }
 
 static void enter(relmq__check_finding *f, relmq__check_phase phase, bool watched)
@@ -71,7 +71,7 @@ static void enter(relmq__check_finding *f, relmq__check_phase phase, bool watche
 
 /* The key differs in the look with this number. `before` is NULL for a key that has not differed yet. */
 static void phase_differs(
-    relmq__check_finding *now, const relmq__check_finding *before, const relmq__form *form, int look)
+    relmq__check_finding *now, const relmq__check_finding *before, const relmq__normal_form *form, int look)
 {
 	if (before != NULL && before->phase != RELMQ__CHECK_OVER && is_unchanged(form, before, now))
 		enter(now, RELMQ__CHECK_STILL, true);
@@ -198,7 +198,8 @@ static relmq_code compare_key(merge *m, relmq_error *err)
 	if (rc != RELMQ_OK)
 		return rc;
 	bool known = m->ahead != NULL && relmq__check_same(&m->ahead->sort_key, &row->key);
-	if (e->count == 1 && f->count == 1 && relmq__form_equal(&m->look.value_form, &e->first.value, &f->first.value))
+	if (e->count == 1 && f->count == 1 &&
+	    relmq__normal_form_equal(&m->look.value_form, &e->first.value, &f->first.value))
 		return known ? note_agreement(m, err) : RELMQ_OK;
 	return is_wanted(m->run->check->only, e->count, f->count) ? note_difference(m, row, known, err) : RELMQ_OK;
 }
@@ -280,7 +281,7 @@ relmq_code relmq__check_compare(
 		if (rc == RELMQ_OK)
 			rc = take_look(s, run, supervision, err);
 	}
-	relmq__progress_clear(&supervision->progress);
+	relmq__progress_line_clear(&supervision->progress);
 	if (rc != RELMQ_OK)
 		return rc;
 	note_loss(run, expected, withdrawn, run->expected_rows, &run->usual_expected);

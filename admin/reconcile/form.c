@@ -119,7 +119,7 @@ static bool take_offset(cursor *c, int *offset_s)
 }
 
 /* Returns the length, or 0 if the text is no time. */
-static size_t spell_time(const relmq__form *form, cursor c, char *out)
+static size_t spell_time(const relmq__normal_form *form, cursor c, char *out)
 {
 	char fraction[10] = "";
 	struct tm t;
@@ -141,7 +141,8 @@ static size_t spell_time(const relmq__form *form, cursor c, char *out)
 	    t.tm_mon + 1, t.tm_mday, t.tm_hour, t.tm_min, t.tm_sec, digits > 0 ? "." : "", fraction);
 }
 
-relmq__check_value relmq__form_apply(const relmq__form *form, relmq__check_value v, char room[RELMQ__FORM_SIZE])
+relmq__check_value relmq__normal_form_apply(
+    const relmq__normal_form *form, relmq__check_value v, char room[RELMQ__FORM_SIZE])
 {
 	if (v.bytes == NULL)
 		return v;
@@ -152,14 +153,14 @@ relmq__check_value relmq__form_apply(const relmq__form *form, relmq__check_value
 	return len > 0 ? (relmq__check_value){ room, len, v.is_number } : v;
 }
 
-bool relmq__form_equal(const relmq__form *form, const relmq__check_value *a, const relmq__check_value *b)
+bool relmq__normal_form_equal(const relmq__normal_form *form, const relmq__check_value *a, const relmq__check_value *b)
 {
 	char a_room[RELMQ__FORM_SIZE], b_room[RELMQ__FORM_SIZE];
 	if (relmq__check_same(a, b))
 		return true;
 	relmq__buf a_items = { 0 }, b_items = { 0 };
-	relmq__check_value a_form = relmq__precision_drop(form, relmq__form_apply(form, *a, a_room), &a_items);
-	relmq__check_value b_form = relmq__precision_drop(form, relmq__form_apply(form, *b, b_room), &b_items);
+	relmq__check_value a_form = relmq__precision_drop(form, relmq__normal_form_apply(form, *a, a_room), &a_items);
+	relmq__check_value b_form = relmq__precision_drop(form, relmq__normal_form_apply(form, *b, b_room), &b_items);
 	bool equal = relmq__check_same(&a_form, &b_form);
 	relmq__buf_free(&a_items);
 	relmq__buf_free(&b_items);
@@ -201,9 +202,9 @@ static relmq__check_value trim_fraction(relmq__check_value v)
 
 /* The add functions read checked JSON inside an array or object, and return the end of the item. JSON has no type for
  * times, so a string counts as a time when it is spelled like one. A string never counts as a number. */
-static const char *add_string(const relmq__form *column, const char *start, relmq__buf *out)
+static const char *add_string(const relmq__normal_form *column, const char *start, relmq__buf *out)
 {
-	const relmq__form form = {
+	const relmq__normal_form form = {
 		.times = true, .dates = true, .has_offset = column->has_offset, .offset_s = column->offset_s
 	};
 	char room[RELMQ__FORM_SIZE];
@@ -216,7 +217,7 @@ static const char *add_string(const relmq__form *column, const char *start, relm
 		relmq__json_unescape(&decoded, v.bytes, v.len);
 		v = (relmq__check_value){ decoded.failed ? "" : decoded.data, decoded.failed ? 0 : decoded.len, false };
 	}
-	v = trim_fraction(relmq__form_apply(&form, v, room));
+	v = trim_fraction(relmq__normal_form_apply(&form, v, room));
 	if (is_like(v, DATE " 00:00:00")) /* a date stays short, so the key does not grow */
 		v.len -= strlen(" 00:00:00");
 	relmq__buf_add_json(out, v.bytes, v.len);
@@ -234,7 +235,7 @@ static const char *add_word(const char *start, relmq__buf *out)
 	relmq__check_value v = { start, (size_t) (end - start), true };
 	if (*start == 't' || *start == 'f')
 		v = (relmq__check_value){ *start == 't' ? "1" : "0", 1, true };
-	v = relmq__form_apply(&(relmq__form){ 0 }, v, room);
+	v = relmq__normal_form_apply(&(relmq__normal_form){ 0 }, v, room);
 	relmq__buf_add(out, v.bytes, v.len);
 	return end;
 }
@@ -245,7 +246,7 @@ static bool has_items(relmq__check_value v)
 	return (v.bytes[0] == '[' || v.bytes[0] == '{') && relmq__json_check(v.bytes, v.len, why, sizeof(why));
 }
 
-relmq__check_value relmq__precision_drop(const relmq__form *form, relmq__check_value v, relmq__buf *room)
+relmq__check_value relmq__precision_drop(const relmq__normal_form *form, relmq__check_value v, relmq__buf *room)
 {
 	if (v.bytes == NULL || v.len == 0)
 		return v;

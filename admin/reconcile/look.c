@@ -18,7 +18,7 @@ typedef struct side {
 	const relmq__check_side *settings;
 	const relmq__check_result *run;
 	int look;
-	relmq__select select;
+	relmq__sql_side select;
 	relmq__sink sink;
 	pthread_t thread;
 	atomic_bool ended; /* set after `code` and `error` */
@@ -34,13 +34,13 @@ relmq_code relmq__supervision_tick(relmq__supervision *p, relmq_error *err, cons
 	if (p->db->mysql == NULL)
 		return relmq__fail(
 		    err, RELMQ_EDB, 0, "the connection that held the check's lock was lost; run the check again");
-	if (relmq__progress_is_due(&p->progress) && p->progress.terminal) {
+	if (relmq__progress_line_is_due(&p->progress) && p->progress.terminal) {
 		char text[128];
 		va_list args;
 		va_start(args, fmt);
 		(void) vsnprintf(text, sizeof(text), fmt, args);
 		va_end(args);
-		relmq__progress_say(&p->progress, "%.20s: %s", p->name, text);
+		relmq__progress_line_say(&p->progress, "%.20s: %s", p->name, text);
 	}
 	return RELMQ_OK;
 }
@@ -54,7 +54,7 @@ static relmq_code open_side(side *d, const relmq__settings *s, relmq_error *err)
 {
 	d->code = relmq__sorter_new(&d->sink.sorter, s->reconcile.spill_directory, SORT_BYTES, &d->error);
 	if (d->code == RELMQ_OK && d->settings->sql[0] != '\0')
-		d->code = relmq__select_open(&d->select, s, d->settings, d->run, &d->error);
+		d->code = relmq__sql_side_open(&d->select, s, d->settings, d->run, &d->error);
 	return d->code == RELMQ_OK ? RELMQ_OK : name_failed_side(d, err);
 }
 
@@ -73,7 +73,7 @@ static relmq_code use_offset(side sides[SIDES], int64_t at_s, relmq_error *err)
 		    check->name, check->time_zone, offset);
 	for (side *d = sides; d < sides + SIDES; d++) {
 		if (d->select.sql != NULL)
-			d->code = relmq__select_set_zone(&d->select, offset, &d->error);
+			d->code = relmq__sql_side_set_zone(&d->select, offset, &d->error);
 		if (d->code != RELMQ_OK)
 			return name_failed_side(d, err);
 	}
@@ -82,16 +82,17 @@ static relmq_code use_offset(side sides[SIDES], int64_t at_s, relmq_error *err)
 
 /* Chooses one form for the keys and one for the values: the type of a column on either side decides how both sides are
  * read. */
-static relmq_code agree(side sides[SIDES], relmq__form *values, relmq_error *err)
+static relmq_code agree(side sides[SIDES], relmq__normal_form *values, relmq_error *err)
 {
 	bool by_offset = sides[EXPECTED].select.lacks_zone || sides[FOUND].select.lacks_zone;
 	int64_t at_s = sides->run->started_us / 1000000;
 	int numbers = sides->run->check->numbers;
-	relmq__form keys = { .numbers = (numbers & RELMQ__NUMBER_KEYS) != 0, .offset_s = relmq__zone_offset_s(at_s) };
-	*values = (relmq__form){ .numbers = (numbers & RELMQ__NUMBER_VALUES) != 0, .offset_s = keys.offset_s };
+	relmq__normal_form keys = { .numbers = (numbers & RELMQ__NUMBER_KEYS) != 0,
+		.offset_s = relmq__zone_offset_s(at_s) };
+	*values = (relmq__normal_form){ .numbers = (numbers & RELMQ__NUMBER_VALUES) != 0, .offset_s = keys.offset_s };
 	for (const side *d = sides; d < sides + SIDES; d++) {
-		relmq__select_form(&d->select, 0, by_offset, &keys);
-		relmq__select_form(&d->select, 1, by_offset, values);
+		relmq__sql_side_form(&d->select, 0, by_offset, &keys);
+		relmq__sql_side_form(&d->select, 1, by_offset, values);
 	}
 	sides[EXPECTED].sink.key_form = sides[FOUND].sink.key_form = keys;
 	return by_offset ? use_offset(sides, at_s, err) : RELMQ_OK;
@@ -100,7 +101,7 @@ static relmq_code agree(side sides[SIDES], relmq__form *values, relmq_error *err
 static void *read_side(void *arg)
 {
 	side *d = arg;
-	d->code = d->select.sql != NULL ? relmq__select_read(&d->select, &d->sink, &d->error)
+	d->code = d->select.sql != NULL ? relmq__sql_side_read(&d->select, &d->sink, &d->error)
 	                                : relmq__output_read(d->settings, d->run, d->look, &d->sink, &d->error);
 	for (bool ready = false; d->code == RELMQ_OK && !ready && !atomic_load(&d->sink.cancelled);)
 		d->code = relmq__sorter_finish(d->sink.sorter, &ready, &d->error);
@@ -159,7 +160,7 @@ static relmq_code read_both(side sides[SIDES], relmq__supervision *supervision, 
 	for (int i = 0; rc != RELMQ_OK && i < started; i++) {
 		atomic_store(&sides[i].sink.cancelled, true);
 		if (!atomic_load(&sides[i].ended))
-			relmq__select_cancel(&sides[i].select);
+			relmq__sql_side_cancel(&sides[i].select);
 	}
 	for (int i = 0; i < started; i++)
 		(void) pthread_join(sides[i].thread, NULL);
@@ -184,7 +185,7 @@ relmq_code relmq__look_read(relmq__look *look, const relmq__settings *s, relmq__
 		rc = relmq__fail(err, RELMQ_ECONFIG, 0,
 		    "found: a third column would not be compared; join all values into the second");
 	for (side *d = sides; d < sides + SIDES; d++) {
-		relmq__select_close(&d->select);
+		relmq__sql_side_close(&d->select);
 		relmq__buf_free(&d->sink.key_room);
 		if (d->sink.columns == 1)
 			look->keys_only = d->name;

@@ -19,7 +19,7 @@
 
 typedef struct relmq__sink {
 	relmq__sorter *sorter;
-	relmq__form key_form;
+	relmq__normal_form key_form;
 	relmq__buf key_room; /* a buffer for keys, which the sink's owner frees */
 	unsigned columns;
 	_Atomic uint64_t rows; /* another thread may read this */
@@ -34,7 +34,7 @@ RELMQ_CHECK relmq_code relmq__sink_add(
 
 /* A side that is a SELECT: a read-only session of its own, in which NOW() is fixed at the run's start. */
 
-typedef struct relmq__select {
+typedef struct relmq__sql_side {
 	const char *sql;    /* NULL: not opened */
 	relmq__buf stopped; /* holds `sql` if NOW() and the like had to be replaced in its text */
 	relmq__mysql_settings settings;
@@ -45,21 +45,21 @@ typedef struct relmq__select {
 	enum enum_field_types types[RELMQ__CHECK_COLUMNS];
 	bool has_json[RELMQ__CHECK_COLUMNS];
 	bool lacks_zone; /* the server does not know the name of the check's zone */
-} relmq__select;
+} relmq__sql_side;
 
 /** Connects and learns the columns, without reading a row. Close `q` after a failure too. */
-RELMQ_CHECK relmq_code relmq__select_open(relmq__select *q, const relmq__settings *s, const relmq__check_side *side,
+RELMQ_CHECK relmq_code relmq__sql_side_open(relmq__sql_side *q, const relmq__settings *s, const relmq__check_side *side,
     const relmq__check_result *run, relmq_error *err);
 /** Also accepts a zeroed struct. */
-void relmq__select_close(relmq__select *q);
+void relmq__sql_side_close(relmq__sql_side *q);
 /** `zone` is an offset, or has passed relmq__zone_enter(). */
-RELMQ_CHECK relmq_code relmq__select_set_zone(relmq__select *q, const char *zone, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__sql_side_set_zone(relmq__sql_side *q, const char *zone, relmq_error *err);
 /** Adds to `form` what the type of a column says. `by_offset`: the session has an offset in place of the zone. */
-void relmq__select_form(const relmq__select *q, unsigned column, bool by_offset, relmq__form *form);
+void relmq__sql_side_form(const relmq__sql_side *q, unsigned column, bool by_offset, relmq__normal_form *form);
 /** Runs the SELECT into `sink`. Calls mysql_thread_end(), so the calling thread must end afterwards. */
-RELMQ_CHECK relmq_code relmq__select_read(relmq__select *q, relmq__sink *sink, relmq_error *err);
-/** Makes relmq__select_read() fail at once. Any thread may call this. */
-void relmq__select_cancel(const relmq__select *q);
+RELMQ_CHECK relmq_code relmq__sql_side_read(relmq__sql_side *q, relmq__sink *sink, relmq_error *err);
+/** Makes relmq__sql_side_read() fail at once. Any thread may call this. */
+void relmq__sql_side_cancel(const relmq__sql_side *q);
 
 /* --- side_command.c -------------------------------------------------------------------------- */
 
@@ -76,7 +76,7 @@ typedef struct relmq__supervision {
 	const char *name; /* of the check */
 	const volatile sig_atomic_t *stop;
 	relmq__db *db;
-	relmq__progress progress;
+	relmq__progress_line progress;
 } relmq__supervision;
 
 /** Checks for a stop signal and for the session with the lock, and fails if the run must end. The text is the progress
@@ -87,7 +87,7 @@ RELMQ_CHECK relmq_code relmq__supervision_tick(relmq__supervision *p, relmq_erro
 typedef struct relmq__look {
 	int number; /* from 1, set by the caller */
 	relmq__sorter *expected, *found;
-	relmq__form value_form;
+	relmq__normal_form value_form;
 	const char *keys_only; /* the name of a side without values, or NULL */
 } relmq__look;
 

@@ -180,7 +180,7 @@ static relmq_code check_warnings(relmq__db *db, relmq_error *err)
 
 /* --- the session ----------------------------------------------------------------------------- */
 
-static relmq_code copy_socket(relmq__select *q, relmq_error *err)
+static relmq_code copy_socket(relmq__sql_side *q, relmq_error *err)
 {
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
 	int fd = mysql_get_socket(q->db.mysql);
@@ -191,14 +191,14 @@ static relmq_code copy_socket(relmq__select *q, relmq_error *err)
 	return q->socket >= 0 ? RELMQ_OK : relmq__fail(err, RELMQ_ENOMEM, 0, "cannot connect: %s", strerror(errno));
 }
 
-relmq_code relmq__select_set_zone(relmq__select *q, const char *zone, relmq_error *err)
+relmq_code relmq__sql_side_set_zone(relmq__sql_side *q, const char *zone, relmq_error *err)
 {
 	return relmq__db_runf(&q->db, NULL, err, "SET time_zone = %s:text", zone);
 }
 
 /* Fixes NOW() at `at_s`. SET timestamp also reaches views and stored functions, so the SELECT's text is changed only if
  * secure_timestamp forbids that statement. */
-static relmq_code stop_clock(relmq__select *q, int64_t at_s, relmq_error *err)
+static relmq_code stop_clock(relmq__sql_side *q, int64_t at_s, relmq_error *err)
 {
 	relmq_code rc = relmq__db_runf(&q->db, NULL, err, "SET timestamp = %" PRId64, at_s);
 	if (rc != RELMQ_EDB ||
@@ -213,7 +213,7 @@ static relmq_code stop_clock(relmq__select *q, int64_t at_s, relmq_error *err)
 
 /* The server gets the time limit too, so that the SELECT of a killed run ends. The server's own sql_select_limit and
  * group_concat_max_len would cut the list or its values without an error. */
-static relmq_code set_session(relmq__select *q, const relmq__check_result *run, relmq_error *err)
+static relmq_code set_session(relmq__sql_side *q, const relmq__check_result *run, relmq_error *err)
 {
 	int64_t limit_ms = q->settings.read_timeout_ms;
 	relmq_code rc = relmq__db_runf(&q->db, NULL, err,
@@ -227,7 +227,7 @@ static relmq_code set_session(relmq__select *q, const relmq__check_result *run, 
 	if (rc == RELMQ_OK)
 		rc = relmq__db_runf(&q->db, NULL, err, "SET SESSION TRANSACTION READ ONLY");
 	if (rc == RELMQ_OK)
-		rc = relmq__select_set_zone(q, run->check->time_zone, err);
+		rc = relmq__sql_side_set_zone(q, run->check->time_zone, err);
 	q->lacks_zone = rc == RELMQ_EDB && err->native == ER_UNKNOWN_TIME_ZONE;
 	return q->lacks_zone ? RELMQ_OK : rc;
 }
@@ -244,7 +244,7 @@ static bool builds_json(const char *sql)
 
 /* MariaDB sends JSON as text. Its mark on a JSON column reaches only libmariadb, and is lost in a UNION, so the
  * SELECT's text is searched too. */
-static bool may_be_json(const relmq__select *q, const MYSQL_FIELD *field)
+static bool may_be_json(const relmq__sql_side *q, const MYSQL_FIELD *field)
 {
 #ifdef LIBMARIADB
 	MARIADB_CONST_STRING format = { 0 };
@@ -255,7 +255,7 @@ static bool may_be_json(const relmq__select *q, const MYSQL_FIELD *field)
 	return field->type == MYSQL_TYPE_JSON || builds_json(q->sql);
 }
 
-static relmq_code take_columns(relmq__select *q, MYSQL_RES *res, relmq_error *err)
+static relmq_code take_columns(relmq__sql_side *q, MYSQL_RES *res, relmq_error *err)
 {
 	unsigned count = res != NULL ? mysql_num_fields(res) : 0;
 	if (count == 0 || count > RELMQ__CHECK_COLUMNS)
@@ -276,7 +276,7 @@ static relmq_code take_columns(relmq__select *q, MYSQL_RES *res, relmq_error *er
 	return RELMQ_OK;
 }
 
-static relmq_code describe_columns(relmq__select *q, relmq_error *err)
+static relmq_code describe_columns(relmq__sql_side *q, relmq_error *err)
 {
 	relmq_code rc;
 	MYSQL_STMT *statement = mysql_stmt_init(q->db.mysql);
@@ -293,12 +293,12 @@ static relmq_code describe_columns(relmq__select *q, relmq_error *err)
 	return rc;
 }
 
-relmq_code relmq__select_open(relmq__select *q, const relmq__settings *s, const relmq__check_side *side,
+relmq_code relmq__sql_side_open(relmq__sql_side *q, const relmq__settings *s, const relmq__check_side *side,
     const relmq__check_result *run, relmq_error *err)
 {
 	const relmq__check_server *other = relmq__settings_server(s, side->server);
 	relmq_code rc = relmq__select_check(side->sql, err);
-	*q = (relmq__select){ .sql = side->sql, .settings = other != NULL ? other->mysql : s->mysql, .socket = -1 };
+	*q = (relmq__sql_side){ .sql = side->sql, .settings = other != NULL ? other->mysql : s->mysql, .socket = -1 };
 	q->settings.read_timeout_ms = run->check->timeout_ms + MARGIN_MS; /* the first row may be long in coming */
 	if (rc == RELMQ_OK && other != NULL) {
 		rc = relmq__settings_server_password(other, &q->password, err);
@@ -313,7 +313,7 @@ relmq_code relmq__select_open(relmq__select *q, const relmq__settings *s, const 
 	return rc == RELMQ_OK ? describe_columns(q, err) : rc;
 }
 
-void relmq__select_close(relmq__select *q)
+void relmq__sql_side_close(relmq__sql_side *q)
 {
 	relmq__db_close(&q->db);
 	if (q->sql != NULL && q->socket >= 0)
@@ -322,7 +322,7 @@ void relmq__select_close(relmq__select *q)
 		explicit_bzero(q->password, strlen(q->password));
 	free(q->password);
 	relmq__buf_free(&q->stopped);
-	*q = (relmq__select){ 0 };
+	*q = (relmq__sql_side){ 0 };
 }
 
 static bool is_numeric(enum enum_field_types type)
@@ -330,7 +330,7 @@ static bool is_numeric(enum enum_field_types type)
 	return IS_NUM(type) && type != MYSQL_TYPE_NULL && type != MYSQL_TYPE_TIMESTAMP;
 }
 
-void relmq__select_form(const relmq__select *q, unsigned column, bool by_offset, relmq__form *form)
+void relmq__sql_side_form(const relmq__sql_side *q, unsigned column, bool by_offset, relmq__normal_form *form)
 {
 	if (column >= q->columns)
 		return;
@@ -343,13 +343,13 @@ void relmq__select_form(const relmq__select *q, unsigned column, bool by_offset,
 	form->has_offset |= type == MYSQL_TYPE_TIMESTAMP && by_offset;
 }
 
-void relmq__select_cancel(const relmq__select *q)
+void relmq__sql_side_cancel(const relmq__sql_side *q)
 {
 	if (q->sql != NULL)
 		(void) shutdown(q->socket, SHUT_RDWR);
 }
 
-static relmq_code take_rows(relmq__select *q, MYSQL_RES *res, relmq__sink *sink, relmq_error *err)
+static relmq_code take_rows(relmq__sql_side *q, MYSQL_RES *res, relmq__sink *sink, relmq_error *err)
 {
 	relmq__check_value items[RELMQ__CHECK_COLUMNS] = { 0 };
 	relmq_code rc = take_columns(q, res, err);
@@ -363,12 +363,12 @@ static relmq_code take_rows(relmq__select *q, MYSQL_RES *res, relmq__sink *sink,
 	}
 	if (rc == RELMQ_OK)
 		return relmq__db_end(&q->db, res, err);
-	relmq__select_cancel(q); /* freeing would otherwise read all remaining rows */
+	relmq__sql_side_cancel(q); /* freeing would otherwise read all remaining rows */
 	mysql_free_result(res);
 	return rc;
 }
 
-relmq_code relmq__select_read(relmq__select *q, relmq__sink *sink, relmq_error *err)
+relmq_code relmq__sql_side_read(relmq__sql_side *q, relmq__sink *sink, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
 	(void) mysql_thread_init();

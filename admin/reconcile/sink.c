@@ -26,7 +26,7 @@ relmq_code relmq__sink_add(relmq__sink *sink, const relmq__check_value items[REL
 	static const char hash[] = "compare a hash such as SHA2(x, 256) instead";
 	char room[RELMQ__FORM_SIZE];
 	relmq__check_row row = {
-		.key = relmq__form_apply(&sink->key_form, items[0], room), .value = items[1], .msg_id = items[2]
+		.key = relmq__normal_form_apply(&sink->key_form, items[0], room), .value = items[1], .msg_id = items[2]
 	};
 	uint64_t number = atomic_load_explicit(&sink->rows, memory_order_relaxed) + 1;
 	if (row.key.bytes == NULL)

@@ -109,7 +109,7 @@ static relmq_code remove_policy(relmq__remover *r, const json_t *policies, const
 	(void) snprintf(name, sizeof(name), "relmq.%s.%s", kind, queue);
 	if (relmq__management_find(policies, name) == NULL)
 		return RELMQ_OK;
-	relmq__request request = { "policies", r->settings->rabbitmq.vhost, name, .deletes = true };
+	relmq__management_request request = { "policies", r->settings->rabbitmq.vhost, name, .deletes = true };
 	relmq_code code = r->changes ? relmq__management_ask(&r->api, request, NULL, &r->err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		relmq__remover_say(r, "policy", name);
@@ -127,7 +127,7 @@ static relmq_code remove_policies(relmq__remover *r, const char *queue)
 		    queue);
 		return RELMQ_OK;
 	}
-	relmq__request request = { .resource = "policies", .vhost = r->settings->rabbitmq.vhost };
+	relmq__management_request request = { .resource = "policies", .vhost = r->settings->rabbitmq.vhost };
 	relmq_code code = relmq__management_list(&r->api, request, &policies, &r->err);
 	for (size_t i = 0; code == RELMQ_OK && i < sizeof(kinds) / sizeof(kinds[0]); i++)
 		code = remove_policy(r, policies, kinds[i], queue);

@@ -29,7 +29,7 @@ typedef struct draft {
 } draft;
 
 /* Loads the message to be edited. The action has no body until the person has submitted the editor's text. */
-static relmq_code read_edit(relmq__routes *routes, relmq__db *db, draft *d, relmq_error *err)
+static relmq_code read_edit(relmq__web_routes *routes, relmq__db *db, draft *d, relmq_error *err)
 {
 	relmq__action *a = &d->plan.action;
 	const relmq__buf *old = &d->message.body;
@@ -53,7 +53,7 @@ static relmq_code read_edit(relmq__routes *routes, relmq__db *db, draft *d, relm
 	return d->typed.failed || d->body.failed ? relmq__fail_nomem(err) : RELMQ_OK;
 }
 
-static relmq_code make_preview(relmq__routes *routes, relmq__db *db, draft *d, relmq_error *err)
+static relmq_code make_preview(relmq__web_routes *routes, relmq__db *db, draft *d, relmq_error *err)
 {
 	relmq__action a = d->plan.action;
 	char uuid[RELMQ__UUID_SIZE];
@@ -69,7 +69,8 @@ static relmq_code make_preview(relmq__routes *routes, relmq__db *db, draft *d, r
 	return d->signed_text.failed ? relmq__fail_nomem(err) : code;
 }
 
-static relmq_code answer_draft(relmq__routes *routes, relmq__db *db, relmq__request *r, draft *d, relmq_error *err)
+static relmq_code answer_draft(
+    relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, draft *d, relmq_error *err)
 {
 	relmq__action *a = &d->plan.action;
 	relmq__page_draft page = { a, .user = r->user, .message = &d->message, .typed = &d->typed };
@@ -90,13 +91,13 @@ static relmq_code answer_draft(relmq__routes *routes, relmq__db *db, relmq__requ
 		if (!edits && !redirects)
 			return code;
 		page.error = err->text; /* shown above the form, so that nothing typed is lost */
-		r->status = relmq__routes_status(code);
+		r->status = relmq__web_routes_status(code);
 	}
 	relmq__page_preview(&r->body, &page);
 	return RELMQ_OK;
 }
 
-relmq_code relmq__route_preview(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+relmq_code relmq__route_preview(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
 {
 	draft *d = calloc(1, sizeof(*d));
 	if (d == NULL)
@@ -116,25 +117,25 @@ relmq_code relmq__route_preview(relmq__routes *routes, relmq__db *db, relmq__req
 /* --- /act and /stop -------------------------------------------------------------------------- */
 
 /* The field `name`, if the field "token" is its signature for this person. */
-static const char *signed_field(const relmq__routes *routes, relmq__request *r, const char *name)
+static const char *signed_field(const relmq__web_routes *routes, relmq__web_request *r, const char *name)
 {
 	const char *text = relmq__form_text(&r->form, name);
 	if (text != NULL &&
 	    relmq__access_signed(routes->jobs.settings, r->user, text, relmq__form_text(&r->form, "token")))
 		return text;
-	relmq__request_refuse(r, MHD_HTTP_FORBIDDEN,
+	relmq__web_request_refuse(r, MHD_HTTP_FORBIDDEN,
 	    "the form's token is wrong, or is another person's: go back, and load the page again");
 	return NULL;
 }
 
 /* Redirects to the action's page, so that reloading the answer does not repeat the POST. */
-static void lead_to_record(relmq__request *r, uint64_t id)
+static void lead_to_record(relmq__web_request *r, uint64_t id)
 {
 	r->status = MHD_HTTP_SEE_OTHER;
 	(void) snprintf(r->location, sizeof(r->location), "action?id=%llu", (unsigned long long) id);
 }
 
-static relmq_code read_job(relmq__job *job, const char *plan, const relmq__request *r, relmq_error *err)
+static relmq_code read_job(relmq__job *job, const char *plan, const relmq__web_request *r, relmq_error *err)
 {
 	relmq__action *a = &job->plan.action;
 	const char *why = relmq__form_text(&r->form, "why");
@@ -160,7 +161,7 @@ static relmq_code read_job(relmq__job *job, const char *plan, const relmq__reque
 	return RELMQ_OK;
 }
 
-relmq_code relmq__route_act(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+relmq_code relmq__route_act(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
 {
 	(void) db;
 	const char *plan = signed_field(routes, r, "plan");
@@ -178,7 +179,7 @@ relmq_code relmq__route_act(relmq__routes *routes, relmq__db *db, relmq__request
 	return code;
 }
 
-relmq_code relmq__route_stop(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+relmq_code relmq__route_stop(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
 {
 	if (signed_field(routes, r, "id") == NULL)
 		return RELMQ_OK;
@@ -218,7 +219,7 @@ static relmq_code find_loss(relmq__db *db, const char *text, bool by_queue, relm
 /* Like find_loss(), for the messages that the audit misses at a queue. They have no row of relmq_loss, so their count,
  * with a minus, stands for its id. */
 static relmq_code find_missing(
-    relmq__routes *routes, const char *text, bool by_queue, relmq__loss *out, relmq_error *err)
+    relmq__web_routes *routes, const char *text, bool by_queue, relmq__loss *out, relmq_error *err)
 {
 	relmq__inspection *in = relmq__inspector_get(routes->inspector, 0, AUDIT_INSPECTION_MS);
 	const relmq__seen_queue *q = NULL;
@@ -238,7 +239,7 @@ static relmq_code find_missing(
 	    : relmq__fail(err, RELMQ_EINVAL, 0, "the missing messages have changed: load the overview again");
 }
 
-relmq_code relmq__route_loss(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+relmq_code relmq__route_loss(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
 {
 	relmq__loss loss;
 	const char *queue = relmq__form_text(&r->form, "queue"), *audited = relmq__form_text(&r->form, "audit");
@@ -251,7 +252,7 @@ relmq_code relmq__route_loss(relmq__routes *routes, relmq__db *db, relmq__reques
 	return code;
 }
 
-relmq_code relmq__route_acknowledge(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+relmq_code relmq__route_acknowledge(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
 {
 	relmq__loss loss;
 	const char *name = signed_field(routes, r, "loss"), *why = relmq__form_text(&r->form, "why");
@@ -277,7 +278,7 @@ relmq_code relmq__route_acknowledge(relmq__routes *routes, relmq__db *db, relmq_
 
 /* --- the record ------------------------------------------------------------------------------ */
 
-relmq_code relmq__route_action(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+relmq_code relmq__route_action(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
 {
 	const uint64_t id = relmq__form_number(&r->form, "id");
 	relmq__seen_action action;
@@ -298,7 +299,7 @@ relmq_code relmq__route_action(relmq__routes *routes, relmq__db *db, relmq__requ
 	return code;
 }
 
-relmq_code relmq__route_actions(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+relmq_code relmq__route_actions(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
 {
 	const uint64_t last = relmq__form_number(&r->form, "last");
 	relmq__seen_action *actions = calloc(RELMQ__PAGE_ROWS + 1, sizeof(*actions));

@@ -16,7 +16,7 @@ typedef struct relmq__inspection {
 	relmq__settings settings; /* a shallow copy, whose thresholds no reload changes */
 	relmq__snapshot *snapshot;
 	relmq__findings findings;
-	relmq__series *series;
+	relmq__time_series *series;
 	relmq__buf summary;        /* the answer to RELMQ__ASK_STATUS */
 	relmq__service_answer own; /* the same, as another service reads it */
 	struct relmq__reasons *reasons;

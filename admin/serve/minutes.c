@@ -81,7 +81,7 @@ static relmq__minute with_rates(const stored *before, const stored *now)
 	return m;
 }
 
-static void begin_series(relmq__series *series, const char *queue, const relmq__range *range)
+static void begin_series(relmq__time_series *series, const char *queue, const relmq__range *range)
 {
 	(void) snprintf(series->queue, sizeof(series->queue), "%s", queue);
 	series->step = range->step;
@@ -90,7 +90,7 @@ static void begin_series(relmq__series *series, const char *queue, const relmq__
 		series->minutes[m] = (relmq__minute){ -1, -1, -1, -1, -1 };
 }
 
-static relmq__series *series_named(relmq__series *all, size_t count, const char *queue)
+static relmq__time_series *series_named(relmq__time_series *all, size_t count, const char *queue)
 {
 	for (size_t i = 0; i < count; i++)
 		if (strcmp(all[i].queue, queue) == 0)
@@ -104,7 +104,7 @@ static int64_t higher(int64_t a, int64_t b)
 }
 
 /* The points begin at multiples of the step, so a chart keeps its shape as time goes by. */
-static void add_minute(relmq__series *series, int64_t ago_points, relmq__minute m)
+static void add_minute(relmq__time_series *series, int64_t ago_points, relmq__minute m)
 {
 	int64_t point = RELMQ__CHART_MINUTES - 1 - ago_points;
 	if (point < series->first || point >= RELMQ__CHART_MINUTES)
@@ -114,9 +114,9 @@ static void add_minute(relmq__series *series, int64_t ago_points, relmq__minute 
 		higher(p->retried, m.retried), higher(p->latency_ms, m.latency_ms) };
 }
 
-static void fill(relmq__series *all, size_t count, int64_t last, MYSQL_RES *rows)
+static void fill(relmq__time_series *all, size_t count, int64_t last, MYSQL_RES *rows)
 {
-	relmq__series *series = NULL;
+	relmq__time_series *series = NULL;
 	stored before = { 0 };
 	for (size_t i = 0; i < count; i++)
 		all[i].last_minute = last;
@@ -151,7 +151,7 @@ static relmq_code read_rows(relmq__db *db, const relmq__snapshot *s, const relmq
 }
 
 relmq_code relmq__minutes_read(
-    relmq__db *db, const relmq__snapshot *s, relmq__series **series, size_t *count, relmq_error *err)
+    relmq__db *db, const relmq__snapshot *s, relmq__time_series **series, size_t *count, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = read_rows(db, s, relmq__range_of_view, NULL, &rows, err);
@@ -170,7 +170,7 @@ relmq_code relmq__minutes_read(
 }
 
 relmq_code relmq__minutes_read_range(relmq__db *db, const relmq__snapshot *s, const char *queue,
-    const relmq__range *range, relmq__series *series, relmq_error *err)
+    const relmq__range *range, relmq__time_series *series, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = read_rows(db, s, range, queue, &rows, err);

@@ -27,7 +27,7 @@ enum {
 
 static const char html[] = "text/html; charset=utf-8";
 
-static void answer_metrics(relmq__routes *routes, const relmq__view *view, relmq__request *r)
+static void answer_metrics(relmq__web_routes *routes, const relmq__view *view, relmq__web_request *r)
 {
 	(void) routes;
 	r->type = "text/plain; version=0.0.4; charset=utf-8";
@@ -43,7 +43,7 @@ static void add_paused_queues(const relmq__snapshot *s, relmq__buf *out)
 	relmq__json_end_array(out);
 }
 
-static void answer_health(relmq__routes *routes, const relmq__view *view, relmq__request *r)
+static void answer_health(relmq__web_routes *routes, const relmq__view *view, relmq__web_request *r)
 {
 	static const char *const json[] = { [RELMQ__NOT_KNOWN] = "null", [RELMQ__NO] = "false", [RELMQ__YES] = "true" };
 	(void) routes;
@@ -61,7 +61,7 @@ static void answer_health(relmq__routes *routes, const relmq__view *view, relmq_
 
 /* Answers from a fresh inspection. If a silent server makes that slow, the previous inspection answers, which already
  * names that server. */
-static relmq__inspection *get_inspection(relmq__routes *routes, relmq__request *r)
+static relmq__inspection *get_inspection(relmq__web_routes *routes, relmq__web_request *r)
 {
 	relmq__inspector *inspector = routes->inspector;
 	int64_t cache_ms = inspector->settings->serve.cache_ms;
@@ -69,13 +69,13 @@ static relmq__inspection *get_inspection(relmq__routes *routes, relmq__request *
 	if (in == NULL)
 		in = relmq__inspector_get(inspector, cache_ms + STALE_MS, LAST_WAIT_MS);
 	if (in == NULL)
-		relmq__request_refuse(
+		relmq__web_request_refuse(
 		    r, MHD_HTTP_SERVICE_UNAVAILABLE, "the database or the broker has not answered yet: try again");
 	return in;
 }
 
-static void with_view(
-    relmq__routes *routes, relmq__request *r, void (*answer)(relmq__routes *, const relmq__view *, relmq__request *))
+static void with_view(relmq__web_routes *routes, relmq__web_request *r,
+    void (*answer)(relmq__web_routes *, const relmq__view *, relmq__web_request *))
 {
 	relmq__inspection *in = get_inspection(routes, r);
 	if (in != NULL)
@@ -83,12 +83,12 @@ static void with_view(
 	relmq__inspection_release(in);
 }
 
-unsigned relmq__routes_status(relmq_code code)
+unsigned relmq__web_routes_status(relmq_code code)
 {
 	return code == RELMQ_EINVAL ? MHD_HTTP_BAD_REQUEST : MHD_HTTP_SERVICE_UNAVAILABLE;
 }
 
-static void end_session(relmq__routes *routes, relmq__db *db)
+static void end_session(relmq__web_routes *routes, relmq__db *db)
 {
 	relmq__db_close(db);
 	mysql_thread_end();
@@ -106,7 +106,7 @@ static relmq_code await_slot(sem_t *slots, relmq_error *err)
 }
 
 /* Waits for a free slot, and opens a database session. After a success, the caller calls end_session(). */
-static relmq_code begin_session(relmq__routes *routes, relmq__db *db, bool to_write, relmq_error *err)
+static relmq_code begin_session(relmq__web_routes *routes, relmq__db *db, bool to_write, relmq_error *err)
 {
 	relmq_code code = await_slot(&routes->sessions, err);
 	if (code != RELMQ_OK)
@@ -117,7 +117,8 @@ static relmq_code begin_session(relmq__routes *routes, relmq__db *db, bool to_wr
 	return code;
 }
 
-static relmq_code with_session(relmq__routes *routes, relmq__request *r, relmq__route *route, relmq_error *err)
+static relmq_code with_session(
+    relmq__web_routes *routes, relmq__web_request *r, relmq__web_route *route, relmq_error *err)
 {
 	relmq__db db;
 	relmq_code code = begin_session(routes, &db, r->post && !r->of_service, err);
@@ -129,7 +130,7 @@ static relmq_code with_session(relmq__routes *routes, relmq__request *r, relmq__
 }
 
 /* The charts' time range that the request asks for; the default if it names none that exists. */
-static const relmq__range *range_of(const relmq__request *r)
+static const relmq__range *range_of(const relmq__web_request *r)
 {
 	const char *name = relmq__form_text(&r->form, "range");
 	for (const relmq__range *range = relmq__ranges; name != NULL && range->name != NULL; range++)
@@ -140,10 +141,10 @@ static const relmq__range *range_of(const relmq__request *r)
 
 /* `queue` NULL: the overview, whose charts are those of the outbox. */
 static void answer_live(
-    relmq__routes *routes, const relmq__view *view, const relmq__seen_queue *queue, relmq__request *r)
+    relmq__web_routes *routes, const relmq__view *view, const relmq__seen_queue *queue, relmq__web_request *r)
 {
 	relmq__db db;
-	relmq__series series;
+	relmq__time_series series;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__period period = { .range = range_of(r) };
 	if (period.range != relmq__range_of_view && view->series_count > 0) {
@@ -164,7 +165,7 @@ static void answer_live(
 		relmq__page_overview(view, &period, &r->body);
 }
 
-static void answer_page(relmq__routes *routes, const relmq__view *view, relmq__request *r)
+static void answer_page(relmq__web_routes *routes, const relmq__view *view, relmq__web_request *r)
 {
 	relmq__service_answer services[RELMQ__SERVICES_MAX];
 	relmq__view whole = *view;
@@ -175,18 +176,18 @@ static void answer_page(relmq__routes *routes, const relmq__view *view, relmq__r
 		json_decref(services[i].json);
 }
 
-static void answer_queue(relmq__routes *routes, const relmq__view *view, relmq__request *r)
+static void answer_queue(relmq__web_routes *routes, const relmq__view *view, relmq__web_request *r)
 {
 	const char *name = relmq__form_text(&r->form, "name");
 	const relmq__seen_queue *queue = name != NULL ? relmq__figures_queue(view->snapshot, name) : NULL;
 	if (queue != NULL)
 		answer_live(routes, view, queue, r);
 	else
-		relmq__request_refuse(
+		relmq__web_request_refuse(
 		    r, MHD_HTTP_NOT_FOUND, "the configuration names no such queue; / lists the queues");
 }
 
-static relmq__page_search search_of(const relmq__request *r)
+static relmq__page_search search_of(const relmq__web_request *r)
 {
 	const char *key = relmq__form_text(&r->form, "key");
 	const char *text = key != NULL ? key : relmq__form_text(&r->form, "id");
@@ -195,7 +196,7 @@ static relmq__page_search search_of(const relmq__request *r)
 }
 
 /* Holds no session while it waits for other services, which may be asking this one at the same moment. */
-static relmq_code read_trace(relmq__routes *routes, relmq__request *r, relmq_error *err)
+static relmq_code read_trace(relmq__web_routes *routes, relmq__web_request *r, relmq_error *err)
 {
 	const relmq__settings *s = routes->inspector->settings;
 	const relmq__page_search search = search_of(r);
@@ -218,7 +219,7 @@ static relmq_code read_trace(relmq__routes *routes, relmq__request *r, relmq_err
 	return code;
 }
 
-static void answer_trace(relmq__routes *routes, relmq__request *r)
+static void answer_trace(relmq__web_routes *routes, relmq__web_request *r)
 {
 	const relmq__page_search search = search_of(r);
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -227,18 +228,18 @@ static void answer_trace(relmq__routes *routes, relmq__request *r)
 	if (search.len == 0) {
 		relmq__page_trace(&search, NULL, NULL, &r->body);
 	} else if ((code = read_trace(routes, r, &err)) != RELMQ_OK) {
-		r->status = relmq__routes_status(code);
+		r->status = relmq__web_routes_status(code);
 		relmq__page_trace(&search, NULL, err.text, &r->body);
 	}
 }
 
 /* Answers /waiting, and the pages that exist only with serve.actions. False: the path is none of them. Only a POST
  * changes anything. */
-static bool answer_for_actions(relmq__routes *routes, relmq__request *r)
+static bool answer_for_actions(relmq__web_routes *routes, relmq__web_request *r)
 {
 	static const struct {
 		const char *path;
-		relmq__route *route;
+		relmq__web_route *route;
 		bool changes;
 	} table[] = {
 		{ "/parked", relmq__route_parked, false },
@@ -264,7 +265,7 @@ static bool answer_for_actions(relmq__routes *routes, relmq__request *r)
 		    ? relmq__fail(&err, RELMQ_EINVAL, 0, "an action begins only with the button of its preview")
 		    : with_session(routes, r, table[i].route, &err);
 		if (code != RELMQ_OK) {
-			r->status = relmq__routes_status(code);
+			r->status = relmq__web_routes_status(code);
 			relmq__buf_reset(&r->body);
 			relmq__page_error(&r->body, err.text);
 		}
@@ -273,7 +274,7 @@ static bool answer_for_actions(relmq__routes *routes, relmq__request *r)
 	return false;
 }
 
-static relmq_code tell_ids(relmq__routes *routes, relmq__db *db, relmq__request *r, relmq_error *err)
+static relmq_code tell_ids(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq_error *err)
 {
 	relmq__finder finder;
 	relmq_code code = relmq__finder_open(&finder, db, routes->inspector->settings, err);
@@ -285,7 +286,8 @@ static relmq_code tell_ids(relmq__routes *routes, relmq__db *db, relmq__request 
 	return code;
 }
 
-static relmq_code tell_queue(relmq__routes *routes, const relmq__snapshot *s, relmq__request *r, relmq_error *err)
+static relmq_code tell_queue(
+    relmq__web_routes *routes, const relmq__snapshot *s, relmq__web_request *r, relmq_error *err)
 {
 	const relmq__seen_queue *q = relmq__consumed_queue(s, relmq__form_text(&r->form, "name"));
 	if (!s->tables.known)
@@ -302,7 +304,7 @@ static relmq_code tell_queue(relmq__routes *routes, const relmq__snapshot *s, re
 }
 
 /* The routes for other services. They only read, and ask no other service. */
-static void answer_service(relmq__routes *routes, relmq__request *r)
+static void answer_service(relmq__web_routes *routes, relmq__web_request *r)
 {
 	const char *route = r->path + strlen(RELMQ__SERVICE_ROUTES);
 	const bool of_queue = strcmp(route, "queue") == 0;
@@ -313,7 +315,7 @@ static void answer_service(relmq__routes *routes, relmq__request *r)
 	if (strcmp(route, "trace") == 0)
 		code = read_trace(routes, r, &err);
 	else if (!of_queue && strcmp(route, "status") != 0)
-		relmq__request_refuse(r, MHD_HTTP_NOT_FOUND, "no such route; there are status, trace and queue");
+		relmq__web_request_refuse(r, MHD_HTTP_NOT_FOUND, "no such route; there are status, trace and queue");
 	else if (of_queue && relmq__form_text(&r->form, "name") == NULL)
 		code = relmq__fail(&err, RELMQ_EINVAL, 0, "the field `name` must name a queue");
 	else if (of_queue && relmq__form_text(&r->form, "ids") != NULL)
@@ -324,19 +326,19 @@ static void answer_service(relmq__routes *routes, relmq__request *r)
 		relmq__buf_add(&r->body, in->summary.data, in->summary.len);
 	relmq__inspection_release(in);
 	if (code != RELMQ_OK)
-		relmq__request_refuse(r, relmq__routes_status(code), err.text);
+		relmq__web_request_refuse(r, relmq__web_routes_status(code), err.text);
 }
 
-static void answer_file(relmq__request *r, const char *type, const char *text)
+static void answer_file(relmq__web_request *r, const char *type, const char *text)
 {
 	r->type = type;
 	relmq__buf_adds(&r->body, text);
 }
 
-relmq_code relmq__routes_init(relmq__routes *routes, relmq__inspector *inspector, relmq_error *err)
+relmq_code relmq__web_routes_init(relmq__web_routes *routes, relmq__inspector *inspector, relmq_error *err)
 {
 	const relmq__settings *s = inspector->settings;
-	*routes = (relmq__routes){ inspector, .jobs = { s, .lock = PTHREAD_MUTEX_INITIALIZER } };
+	*routes = (relmq__web_routes){ inspector, .jobs = { s, .lock = PTHREAD_MUTEX_INITIALIZER } };
 	(void) sem_init(&routes->sessions, 0, s->serve.actions ? SESSIONS_WITH_ACTIONS : SESSIONS);
 	(void) sem_init(&routes->traces, 0, s->serve.actions ? SESSIONS_WITH_ACTIONS : SESSIONS);
 	if (!s->serve.actions)
@@ -346,23 +348,23 @@ relmq_code relmq__routes_init(relmq__routes *routes, relmq__inspector *inspector
 	return routes->jobs.catalog != NULL ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-void relmq__routes_stop(relmq__routes *routes)
+void relmq__web_routes_stop(relmq__web_routes *routes)
 {
 	relmq__services_stop();
 	if (routes->jobs.catalog != NULL)
 		relmq__catalog_stop(routes->jobs.catalog);
 }
 
-void relmq__routes_end(relmq__routes *routes)
+void relmq__web_routes_end(relmq__web_routes *routes)
 {
-	relmq__routes_stop(routes);
+	relmq__web_routes_stop(routes);
 	relmq__askers_end(&routes->askers);
 	relmq__jobs_end(&routes->jobs);
 	if (routes->jobs.catalog != NULL)
 		relmq__catalog_free(routes->jobs.catalog);
 }
 
-void relmq__routes_answer(void *routes, relmq__request *request)
+void relmq__web_routes_answer(void *routes, relmq__web_request *request)
 {
 	if (request->of_service)
 		answer_service(routes, request);
@@ -381,6 +383,6 @@ void relmq__routes_answer(void *routes, relmq__request *request)
 	else if (strcmp(request->path, "/live.js") == 0)
 		answer_file(request, "text/javascript; charset=utf-8", relmq__page_script);
 	else if (!answer_for_actions(routes, request))
-		relmq__request_refuse(
+		relmq__web_request_refuse(
 		    request, MHD_HTTP_NOT_FOUND, "no such page; there are /, /trace, /metrics and /health");
 }

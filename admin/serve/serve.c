@@ -148,7 +148,7 @@ static int run_until_stop(relmq__inspector *inspector, relmq__alerts *alerts, re
 	relmq__loop_end();
 	LOG_INFO("serve", "stopping");
 	relmq__inspector_stop(inspector);
-	relmq__routes_stop(web->arg);
+	relmq__web_routes_stop(web->arg);
 	relmq__web_stop(web);
 	(void) pthread_join(thread, NULL);
 	return RELMQ__EXIT_OK;
@@ -156,11 +156,11 @@ static int run_until_stop(relmq__inspector *inspector, relmq__alerts *alerts, re
 
 static int serve(relmq__inspector *inspector, int (*start_others)(void), const sigset_t *signals)
 {
-	relmq__routes routes;
-	relmq__web web = { .settings = inspector->settings, .route = relmq__routes_answer, .arg = &routes };
+	relmq__web_routes routes;
+	relmq__web web = { .settings = inspector->settings, .route = relmq__web_routes_answer, .arg = &routes };
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__alerts *alerts = NULL;
-	relmq_code code = relmq__routes_init(&routes, inspector, &err);
+	relmq_code code = relmq__web_routes_init(&routes, inspector, &err);
 	if (code == RELMQ_OK)
 		code = relmq__alerts_start(inspector->settings, &alerts, &err);
 	if (code == RELMQ_OK)
@@ -173,7 +173,7 @@ static int serve(relmq__inspector *inspector, int (*start_others)(void), const s
 	                              : run_until_stop(inspector, alerts, &web, signals);
 	relmq__web_stop(&web);
 	relmq__inspector_stop(inspector);
-	relmq__routes_end(&routes);
+	relmq__web_routes_end(&routes);
 	relmq__alerts_stop(alerts);
 	return code == RELMQ_ECONFIG ? RELMQ__EXIT_USAGE : status;
 }

@@ -25,12 +25,12 @@ static const char plain_text[] = "text/plain; charset=utf-8";
 typedef struct visit {
 	relmq__web *web;
 	struct MHD_Connection *connection;
-	relmq__request request;
+	relmq__web_request request;
 	relmq__buf posted;
 	char cookie[128]; /* the value of Set-Cookie; "": none */
 } visit;
 
-void relmq__request_refuse(relmq__request *request, unsigned status, const char *line)
+void relmq__web_request_refuse(relmq__web_request *request, unsigned status, const char *line)
 {
 	request->status = status;
 	request->type = plain_text;
@@ -64,7 +64,7 @@ static const char *header(const visit *v, const char *name)
 
 static bool refuse(visit *v, unsigned status, const char *line)
 {
-	relmq__request_refuse(&v->request, status, line);
+	relmq__web_request_refuse(&v->request, status, line);
 	return false;
 }
 
@@ -174,22 +174,23 @@ static enum MHD_Result add_field(
 
 static void build_answer(visit *v)
 {
-	relmq__request *r = &v->request;
+	relmq__web_request *r = &v->request;
 	if (r->post)
 		relmq__form_parse(&r->form, v->posted.data);
 	else
 		(void) MHD_get_connection_values_n(v->connection, MHD_GET_ARGUMENT_KIND, add_field, &r->form);
 	if (r->form.too_many)
-		relmq__request_refuse(r, MHD_HTTP_CONTENT_TOO_LARGE, "the form has too many fields: choose fewer");
+		relmq__web_request_refuse(r, MHD_HTTP_CONTENT_TOO_LARGE, "the form has too many fields: choose fewer");
 	else
 		v->web->route(v->web->arg, r);
 	if (r->body.failed)
-		relmq__request_refuse(r, MHD_HTTP_INTERNAL_SERVER_ERROR, "the answer is too large: use relmq status");
+		relmq__web_request_refuse(
+		    r, MHD_HTTP_INTERNAL_SERVER_ERROR, "the answer is too large: use relmq status");
 }
 
 static enum MHD_Result add_headers(const visit *v, struct MHD_Response *response)
 {
-	const relmq__request *r = &v->request;
+	const relmq__web_request *r = &v->request;
 	const bool actions = v->web->settings->serve.actions;
 	const struct {
 		bool wanted;
@@ -220,7 +221,7 @@ static enum MHD_Result add_headers(const visit *v, struct MHD_Response *response
 
 static enum MHD_Result answer(visit *v, bool accepted)
 {
-	relmq__request *r = &v->request;
+	relmq__web_request *r = &v->request;
 	relmq__client *client =
 	    MHD_get_connection_info(v->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
 	relmq__clients_move(&v->web->clients, client, RELMQ__CLIENT_WAITING);

@@ -8,7 +8,7 @@
 #include "admin/serve/clients.h"
 #include "base/buf.h"
 
-typedef struct relmq__request {
+typedef struct relmq__web_request {
 	const char *path;
 	bool post;
 	relmq__form form;            /* the query; of a POST, the body */
@@ -21,12 +21,12 @@ typedef struct relmq__request {
 	bool of_service;   /* the path is below RELMQ__SERVICE_ROUTES, where only the secret of services is accepted */
 	bool live;         /* the page may run live.js, which fetches the page again */
 	bool refresh;      /* the browser shall ask again in two seconds */
-} relmq__request;
+} relmq__web_request;
 
 typedef struct relmq__web {
 	/* Set by the caller. Many threads call `route` at once, and only for accepted requests. */
 	const relmq__settings *settings;
-	void (*route)(void *arg, relmq__request *request);
+	void (*route)(void *arg, relmq__web_request *request);
 	void *arg;
 
 	char where[RELMQ__ADDRESS_SIZE];
@@ -42,6 +42,6 @@ void relmq__web_tick(relmq__web *web);
 void relmq__web_stop(relmq__web *web);
 
 /** Replaces the answer by a status and one line of plain text. */
-void relmq__request_refuse(relmq__request *request, unsigned status, const char *line);
+void relmq__web_request_refuse(relmq__web_request *request, unsigned status, const char *line);
 
 #endif

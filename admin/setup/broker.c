@@ -26,7 +26,7 @@ static bool read_list(relmq__setup *u, const char *resource, json_t **list)
 {
 	relmq_error err;
 	json_decref(*list);
-	relmq__request r = { .resource = resource, .vhost = u->settings->rabbitmq.vhost };
+	relmq__management_request r = { .resource = resource, .vhost = u->settings->rabbitmq.vhost };
 	return relmq__management_list(&u->api, r, list, &err) == RELMQ_OK || relmq__setup_fail_api(u, &err);
 }
 
@@ -77,7 +77,7 @@ static void follow_oldest_node(relmq__setup *u)
 	relmq_error ignored;
 	json_t *nodes = NULL;
 	unsigned own = u->cluster.version;
-	relmq__request r = { .resource = "nodes", .query = "columns=name,applications" };
+	relmq__management_request r = { .resource = "nodes", .query = "columns=name,applications" };
 	if (relmq__management_list(&u->api, r, &nodes, &ignored) != RELMQ_OK)
 		return;
 	for (size_t i = 0; i < json_array_size(nodes); i++) {
@@ -111,7 +111,7 @@ bool relmq__setup_connect(relmq__setup *u)
 	for (size_t i = 0; i < u->settings->dlx.queue_count; i++)
 		if (u->ladders[i].work_queue == RELMQ__QUEUE_OWN && !find_partitions(u, &u->ladders[i]))
 			return false;
-	relmq__request r = { .resource = "nodes", .query = "columns=name&disable_stats=true" };
+	relmq__management_request r = { .resource = "nodes", .query = "columns=name&disable_stats=true" };
 	if (u->cluster.nodes == 0 && relmq__management_list(&u->api, r, &nodes, &err) == RELMQ_OK)
 		u->cluster.nodes = json_array_size(nodes);
 	json_decref(nodes);
@@ -270,7 +270,7 @@ static bool set_policy(relmq__setup *u, const relmq__policy *p, void *unused)
 {
 	relmq_error err;
 	relmq__buf changes = { 0 };
-	relmq__request r = { "policies", u->settings->rabbitmq.vhost, p->name, .put = p->wanted };
+	relmq__management_request r = { "policies", u->settings->rabbitmq.vhost, p->name, .put = p->wanted };
 	(void) unused;
 	(void) relmq__policy_changes(p, &changes);
 	bool differs = changes.len > 0 || changes.failed;

@@ -120,7 +120,8 @@ bool relmq__setup_fail_api(relmq__setup *u, const relmq_error *err)
 	    "or ask for: rabbitmqctl set_user_tags",
 	    u->cluster.version / 10000, u->cluster.version / 100 % 100);
 	add_word(&remedy, u->settings->rabbitmq.user);
-	if (relmq__management_ask(&u->api, (relmq__request){ .resource = "whoami" }, &me, &ignored) == RELMQ_OK)
+	if (relmq__management_ask(&u->api, (relmq__management_request){ .resource = "whoami" }, &me, &ignored) ==
+	    RELMQ_OK)
 		for (size_t i = 0; json_is_string(json_array_get(json_object_get(me, "tags"), i)); i++)
 			add_word(&remedy, json_string_value(json_array_get(json_object_get(me, "tags"), i)));
 	add_word(&remedy, "policymaker");

@@ -157,7 +157,7 @@ static relmq_code check_subscriber(relmq__setup *u, relmq__remover *r, const jso
 static relmq_code check_subscribers(relmq__setup *u, relmq__remover *r)
 {
 	json_t *listed = NULL;
-	relmq__request all = { .resource = "bindings", .vhost = u->settings->rabbitmq.vhost };
+	relmq__management_request all = { .resource = "bindings", .vhost = u->settings->rabbitmq.vhost };
 	relmq_code code = relmq__management_ask(&r->api, all, &listed, &r->err);
 	for (size_t i = 0; code == RELMQ_OK && i < json_array_size(listed); i++)
 		code = check_subscriber(u, r, json_array_get(listed, i));

@@ -11,19 +11,19 @@
 
 enum { LOCK_WAIT_S = 5 };
 
-typedef struct request {
+typedef struct trace_options {
 	const char *what;
 	bool by_key, json;
-} request;
+} trace_options;
 
 /* Returns an exit status. */
-static int read_request(request *r, const relmq__args *a)
+static int read_request(trace_options *r, const relmq__args *a)
 {
 	const char *key = relmq__args_text(a, "--key");
 	size_t count = a->operand_count;
 	for (size_t i = 0; i < a->option_count; i++)
 		count += strcmp(a->options[i].name, "--key") == 0;
-	*r = (request){ key != NULL ? key : a->operands[0], key != NULL, relmq__args_has(a, "--json") };
+	*r = (trace_options){ key != NULL ? key : a->operands[0], key != NULL, relmq__args_has(a, "--json") };
 	if (count != 1)
 		return relmq__program_misuse("trace takes one ID, one PREFIX/ or --key KEY");
 	if (r->what[0] == '\0' || strlen(r->what) > RELMQ__TRACE_ID_MAX)
@@ -66,7 +66,7 @@ static void print_text(const relmq__trace *t)
 
 int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 {
-	request r;
+	trace_options r;
 	relmq__db db;
 	relmq__trace t = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;

@@ -16,13 +16,13 @@
 
 enum { LOCK_WAIT_S = 5 };
 
-typedef struct request {
+typedef struct try_job {
 	const relmq__settings *settings;
 	const char *queue, *parked_id;
 	bool calls;
 	relmq__trial *trial;
 	size_t ends[RELMQ__TRIAL_UNKNOWN + 1]; /* messages counted by how their trial ended */
-} request;
+} try_job;
 
 static int fail(const relmq_error *err)
 {
@@ -32,7 +32,7 @@ static int fail(const relmq_error *err)
 
 /* Returns an exit status, which is 0 for any outcome of the handler; so do try_parked() and try_export(). */
 
-static int try_typed(request *r, relmq__typed_message *m, const relmq__args *a)
+static int try_typed(try_job *r, relmq__typed_message *m, const relmq__args *a)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__trial_end end = RELMQ__TRIAL_UNKNOWN;
@@ -45,7 +45,7 @@ static int try_typed(request *r, relmq__typed_message *m, const relmq__args *a)
 
 /* --- a parked message ------------------------------------------------------------------------ */
 
-static relmq_code read_parked(const request *r, relmq__buf *record, relmq_error *err)
+static relmq_code read_parked(const try_job *r, relmq__buf *record, relmq_error *err)
 {
 	relmq__db db;
 	relmq__opened o = { 0 };
@@ -72,7 +72,7 @@ static relmq_code read_parked(const request *r, relmq__buf *record, relmq_error 
 }
 
 /* `body` has a corrected body, unless it is zeroed. */
-static int try_parked(request *r, const relmq__typed_message *body)
+static int try_parked(try_job *r, const relmq__typed_message *body)
 {
 	char who[128];
 	relmq__action edit = { .who = who, .body = body->payload.data, .body_len = body->payload.len };
@@ -100,12 +100,12 @@ static bool member_is(const relmq__export_record *e, const char *name, const cha
 	return v.kind == RELMQ__JSON_STRING && relmq__json_string_equals(v.text, v.len, text, strlen(text));
 }
 
-static bool is_chosen(const request *r, const relmq__export_record *e)
+static bool is_chosen(const try_job *r, const relmq__export_record *e)
 {
 	return member_is(e, "queue", r->queue) && (r->parked_id == NULL || member_is(e, "id", r->parked_id));
 }
 
-static int check_export(const request *r, const relmq__typed_message *m)
+static int check_export(const try_job *r, const relmq__typed_message *m)
 {
 	relmq__export_record e = { 0 };
 	size_t chosen = 0;
@@ -121,7 +121,7 @@ static int check_export(const request *r, const relmq__typed_message *m)
 	return RELMQ__EXIT_OK;
 }
 
-static int try_export(request *r, const relmq__typed_message *m)
+static int try_export(try_job *r, const relmq__typed_message *m)
 {
 	relmq__export_record e = { 0 };
 	size_t tried = 0;
@@ -148,7 +148,7 @@ static int try_export(request *r, const relmq__typed_message *m)
 
 /* --- the command ----------------------------------------------------------------------------- */
 
-static int try_messages(request *r, const relmq__args *a)
+static int try_messages(try_job *r, const relmq__args *a)
 {
 	relmq__typed_message m = { 0 };
 	bool as_it_is = r->parked_id != NULL && a->operand_count == 1;
@@ -171,7 +171,7 @@ static int try_messages(request *r, const relmq__args *a)
 
 int relmq__admin_try(const relmq__settings *s, const relmq__args *a)
 {
-	request r = { s, a->operands[0], relmq__args_text(a, "--parked"), .calls = relmq__args_has(a, "--call") };
+	try_job r = { s, a->operands[0], relmq__args_text(a, "--parked"), .calls = relmq__args_has(a, "--call") };
 	relmq_error err = RELMQ_ERROR_INIT;
 	if (r.queue == NULL)
 		return relmq__program_misuse("try takes a QUEUE, and a payload or --parked ID");

@@ -69,7 +69,8 @@ static relmq_code fail_unexpected(relmq_error *err)
 	return relmq__fail(err, RELMQ_EBROKER, 0, "rabbitmq.management_url does not answer like the management API");
 }
 
-static relmq_code check_response(relmq__request r, CURLcode code, int status, const json_t *answer, relmq_error *err)
+static relmq_code check_response(
+    relmq__management_request r, CURLcode code, int status, const json_t *answer, relmq_error *err)
 {
 	const char *reason = json_string_value(json_object_get(answer, "reason"));
 	if (code == CURLE_WRITE_ERROR)
@@ -108,7 +109,7 @@ static size_t find_base(relmq__management *m)
 	return is_prefix ? len : shorter;
 }
 
-relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t **answer, relmq_error *err)
+relmq_code relmq__management_ask(relmq__management *m, relmq__management_request r, json_t **answer, relmq_error *err)
 {
 	long status = 0;
 	relmq__buf url = { 0 }, body = { .max = ANSWER_MAX_BYTES };
@@ -137,7 +138,8 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t 
 	return code;
 }
 
-static relmq_code read_page(relmq__management *m, relmq__request r, json_t **list, json_int_t *pages, relmq_error *err)
+static relmq_code read_page(
+    relmq__management *m, relmq__management_request r, json_t **list, json_int_t *pages, relmq_error *err)
 {
 	json_t *answer = NULL;
 	relmq_code code = relmq__management_ask(m, r, &answer, err);
@@ -154,7 +156,7 @@ static relmq_code read_page(relmq__management *m, relmq__request r, json_t **lis
 }
 
 /* Fails if any page fails: a caller would take a part of the list for the whole. */
-relmq_code relmq__management_list(relmq__management *m, relmq__request r, json_t **list, relmq_error *err)
+relmq_code relmq__management_list(relmq__management *m, relmq__management_request r, json_t **list, relmq_error *err)
 {
 	json_int_t pages = 0;
 	relmq__buf query = { 0 };
@@ -206,7 +208,7 @@ relmq_code relmq__management_ladder(relmq__management *m, const char *work_queue
 		add_pattern(&query, work_queue);
 		relmq__buf_adds(&query, "(.retry.%7C.parked%7C.p%5B0-9%5D%7C%24)");
 	}
-	relmq__request r = { "queues", m->broker->vhost, .query = query.data, .in_pages = true };
+	relmq__management_request r = { "queues", m->broker->vhost, .query = query.data, .in_pages = true };
 	*queues = NULL;
 	relmq_code code = query.failed ? relmq__fail_nomem(err) : relmq__management_list(m, r, queues, err);
 	relmq__buf_free(&query);
@@ -215,7 +217,7 @@ relmq_code relmq__management_ladder(relmq__management *m, const char *work_queue
 
 relmq_code relmq__management_bindings(relmq__management *m, const char *queue, json_t **bindings, relmq_error *err)
 {
-	relmq__request r = { "queues", m->broker->vhost, queue, .below = "bindings" };
+	relmq__management_request r = { "queues", m->broker->vhost, queue, .below = "bindings" };
 	relmq_code code = relmq__management_ask(m, r, bindings, err);
 	if (code != RELMQ_OK || json_is_array(*bindings))
 		return code;
@@ -245,7 +247,7 @@ relmq_code relmq__management_exchange_type(
     relmq__management *m, const char *exchange, char type[RELMQ__EXCHANGE_TYPE_SIZE], relmq_error *err)
 {
 	json_t *answer = NULL;
-	relmq__request r = { "exchanges", m->broker->vhost, exchange, .query = "disable_stats=true" };
+	relmq__management_request r = { "exchanges", m->broker->vhost, exchange, .query = "disable_stats=true" };
 	relmq_code code = relmq__management_ask(m, r, &answer, err);
 	const char *text = json_string_value(json_object_get(answer, "type"));
 	(void) snprintf(type, RELMQ__EXCHANGE_TYPE_SIZE, "%s", text != NULL ? text : "");

@@ -22,7 +22,7 @@ typedef struct relmq__management {
 	relmq__login login;
 } relmq__management;
 
-typedef struct relmq__request {
+typedef struct relmq__management_request {
 	const char *resource;     /* such as "policies" */
 	const char *vhost, *name; /* the further parts of the path, or NULL */
 	const char *query;        /* encoded already, or NULL */
@@ -30,7 +30,7 @@ typedef struct relmq__request {
 	bool deletes;
 	bool in_pages;     /* the answer is a list, and `query` has a page_size */
 	const char *below; /* a last part of the path, or NULL */
-} relmq__request;
+} relmq__management_request;
 
 /** Prepares the client. Sends nothing, and cannot fail. */
 void relmq__management_open(relmq__management *m, const relmq__rabbitmq_settings *broker, int64_t deadline_ms);
@@ -39,9 +39,11 @@ void relmq__management_close(relmq__management *m);
 /** Sends one request. The caller frees `*answer`, which is NULL after a failure. Pass NULL as `answer` for a PUT or
  *  DELETE. `err` is required.
  *  @retval RELMQ_EBROKER `native` is the HTTP status, or 0 without an answer */
-RELMQ_CHECK relmq_code relmq__management_ask(relmq__management *m, relmq__request r, json_t **answer, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__management_ask(
+    relmq__management *m, relmq__management_request r, json_t **answer, relmq_error *err);
 /** Like relmq__management_ask(), for an array of objects that have a `name`. Fetches all pages. */
-RELMQ_CHECK relmq_code relmq__management_list(relmq__management *m, relmq__request r, json_t **list, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__management_list(
+    relmq__management *m, relmq__management_request r, json_t **list, relmq_error *err);
 /** Lists a work queue and its ladder, and perhaps other queues, as an array. Asks without statistics, because only then
  *  does an entry always have its queue's policy. With `work_queue` NULL, lists all queues of the virtual host. */
 RELMQ_CHECK relmq_code relmq__management_ladder(

@@ -10,7 +10,7 @@
 
 enum { FIRST_MS = 1000, AGAIN_MS = 250, LINE_MS = 10000 };
 
-bool relmq__progress_is_due(relmq__progress *p)
+bool relmq__progress_line_is_due(relmq__progress_line *p)
 {
 	int64_t now = relmq__now_ms();
 	if (p->next_ms == 0) {
@@ -20,7 +20,7 @@ bool relmq__progress_is_due(relmq__progress *p)
 	return now >= p->next_ms;
 }
 
-void relmq__progress_say(relmq__progress *p, const char *fmt, ...)
+void relmq__progress_line_say(relmq__progress_line *p, const char *fmt, ...)
 {
 	char text[200];
 	va_list args;
@@ -35,7 +35,7 @@ void relmq__progress_say(relmq__progress *p, const char *fmt, ...)
 	p->shown = p->terminal;
 }
 
-void relmq__progress_clear(relmq__progress *p)
+void relmq__progress_line_clear(relmq__progress_line *p)
 {
 	if (p->shown)
 		(void) fputs("\r\x1b[K", stderr);

@@ -6,15 +6,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-typedef struct relmq__progress { /* zero at first */
+typedef struct relmq__progress_line { /* zero at first */
 	int64_t next_ms;
 	bool terminal, shown;
-} relmq__progress;
+} relmq__progress_line;
 
 /** True when the next progress line is due. Cheap enough to call for every item. */
-bool relmq__progress_is_due(relmq__progress *p);
-void relmq__progress_say(relmq__progress *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+bool relmq__progress_line_is_due(relmq__progress_line *p);
+void relmq__progress_line_say(relmq__progress_line *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /** Removes the progress line. Call before printing anything else, and at the end. */
-void relmq__progress_clear(relmq__progress *p);
+void relmq__progress_line_clear(relmq__progress_line *p);
 
 #endif

@@ -27,7 +27,7 @@ int relmq__dlx_declare(const relmq__settings *s, const relmq__args *a)
 	const char *only = relmq__args_text(a, "--queue");
 	relmq_error err;
 	relmq__conn conn = { 0 };
-	int status = relmq__select_check_queue(s, only);
+	int status = relmq__selector_check_queue(s, only);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	if (s->broker == RELMQ__BROKER_NONE) {

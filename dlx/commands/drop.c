@@ -17,7 +17,7 @@
 #include "dlx/commands/safe_file.h"
 #include "dlx/commands/select.h"
 #include "dlx/operate/mover.h"
-#include "dlx/parking/known.h"
+#include "dlx/parking/decided.h"
 #include "dlx/table/parked_json.h"
 #include "program/action.h"
 #include "program/table.h"
@@ -25,7 +25,7 @@
 enum { SAY_ROWS = 100, LINE_KEPT = 1 << 20, POLL_MS = 250 };
 
 typedef struct dropping {
-	relmq__select selected;
+	relmq__selector selected;
 	relmq__command_action command;
 	relmq__mover mover; /* the first walk, which only counts, uses mover.walk too */
 	bool verbose;
@@ -38,7 +38,7 @@ typedef struct dropping {
 	relmq__buf line;
 	relmq__idset counted; /* hashes of the counted messages */
 	uint64_t count;
-	relmq__progress progress;
+	relmq__progress_line progress;
 } dropping;
 
 /* --- counting ---------------------------------------------------------------------------------- */
@@ -47,7 +47,7 @@ static void report(void *arg)
 {
 	dropping *d = arg;
 	if (!d->verbose)
-		relmq__select_report(&d->mover.walk, &d->progress);
+		relmq__selector_report(&d->mover.walk, &d->progress);
 }
 
 static void print_row(dropping *d, const relmq__parked *m)
@@ -59,7 +59,7 @@ static void print_row(dropping *d, const relmq__parked *m)
 		(void) printf("...\n");
 	if (d->count > SAY_ROWS && !d->verbose)
 		return;
-	relmq__progress_clear(&d->progress);
+	relmq__progress_line_clear(&d->progress);
 	relmq__table_text(&t, "would drop");
 	relmq__table_text(&t, m->id);
 	relmq__table_text(&t, m->reason);
@@ -68,9 +68,9 @@ static void print_row(dropping *d, const relmq__parked *m)
 static relmq__decision count_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	dropping *d = arg;
-	if (relmq__select_is_over(&d->selected))
+	if (relmq__selector_is_over(&d->selected))
 		return RELMQ__ENOUGH;
-	if (!relmq__select_takes(&d->selected, m) || !relmq__idset_add(&d->counted, relmq__known_hash(msg, m)))
+	if (!relmq__selector_takes(&d->selected, m) || !relmq__idset_add(&d->counted, relmq__decided_hash(msg, m)))
 		return RELMQ__KEEP;
 	d->count++;
 	print_row(d, m);
@@ -79,8 +79,8 @@ static relmq__decision count_one(void *arg, relmq__msg *msg, const relmq__parked
 
 static relmq_code walk(dropping *d, relmq_error *err)
 {
-	relmq_code code = relmq__select_walk(&d->selected, &d->mover.walk, err);
-	relmq__progress_clear(&d->progress);
+	relmq_code code = relmq__selector_walk(&d->selected, &d->mover.walk, err);
+	relmq__progress_line_clear(&d->progress);
 	return code;
 }
 
@@ -164,7 +164,7 @@ static relmq__decision drop_one(void *arg, relmq__msg *msg, const relmq__parked 
 	dropping *d = arg;
 	if (d->count == 0 || d->line.failed)
 		return RELMQ__ENOUGH;
-	if (!relmq__select_takes(&d->selected, m) || !relmq__idset_has(&d->counted, relmq__known_hash(msg, m)))
+	if (!relmq__selector_takes(&d->selected, m) || !relmq__idset_has(&d->counted, relmq__decided_hash(msg, m)))
 		return RELMQ__KEEP;
 	relmq__buf_trim(&d->line, LINE_KEPT);
 	relmq__parked_to_json(&d->line, msg, d->mover.walk.queue);
@@ -232,7 +232,7 @@ static int ask_and_drop(dropping *d, const relmq__settings *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	char count[24], answer[64];
-	int missing = relmq__select_tell_missing(&d->selected, &d->mover.walk);
+	int missing = relmq__selector_tell_missing(&d->selected, &d->mover.walk);
 	if (missing != RELMQ__EXIT_OK && d->count == 0)
 		return missing;
 	const char *typed = ask(d, answer);
@@ -256,10 +256,10 @@ int relmq__dlx_drop(const relmq__settings *s, const relmq__args *a)
 {
 	static dropping d;
 	relmq_error err;
-	int status = relmq__select_init(&d.selected, s, a, RELMQ__TO_DROP);
+	int status = relmq__selector_init(&d.selected, s, a, RELMQ__TO_DROP);
 	if (status != RELMQ__EXIT_OK)
 		return status;
-	if (relmq__select_is_empty(&d.selected) && !relmq__args_has(a, "--all"))
+	if (relmq__selector_is_empty(&d.selected) && !relmq__args_has(a, "--all"))
 		return relmq__program_misuse("drop which? Ids, a filter, or --all");
 	d.verbose = relmq__args_has(a, "--verbose");
 	d.yes = relmq__args_text(a, "--yes");

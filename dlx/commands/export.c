@@ -16,7 +16,7 @@
 enum { LINE_KEPT = 1 << 20 };
 
 typedef struct exporting {
-	relmq__select selected;
+	relmq__selector selected;
 	relmq__walk walk;
 	const char *path; /* NULL: standard output */
 	relmq__safe_file file;
@@ -25,14 +25,14 @@ typedef struct exporting {
 	relmq__buf line;
 	bool nomem;
 	int error; /* errno of a write that failed; 0: none */
-	relmq__progress progress;
+	relmq__progress_line progress;
 } exporting;
 
 /* The walk ends when no more can be written. */
 static bool is_over(const exporting *e)
 {
 	return e->nomem || e->error != 0 || (e->path == NULL && relmq__printout_is_over(&e->spool)) ||
-	    relmq__select_is_over(&e->selected);
+	    relmq__selector_is_over(&e->selected);
 }
 
 static relmq__decision write_one(void *arg, relmq__msg *msg, const relmq__parked *m)
@@ -40,7 +40,7 @@ static relmq__decision write_one(void *arg, relmq__msg *msg, const relmq__parked
 	exporting *e = arg;
 	if (is_over(e))
 		return RELMQ__ENOUGH;
-	if (!relmq__select_takes(&e->selected, m))
+	if (!relmq__selector_takes(&e->selected, m))
 		return RELMQ__KEEP;
 	relmq__buf_trim(&e->line, LINE_KEPT);
 	relmq__parked_to_json(&e->line, msg, e->walk.queue);
@@ -53,7 +53,7 @@ static relmq__decision write_one(void *arg, relmq__msg *msg, const relmq__parked
 static void report(void *arg)
 {
 	exporting *e = arg;
-	relmq__select_report(&e->walk, &e->progress);
+	relmq__selector_report(&e->walk, &e->progress);
 }
 
 /* RELMQ_ECLOSED: a signal has stopped the export. */
@@ -61,8 +61,8 @@ static relmq_code run(exporting *e, relmq_error *err)
 {
 	e->walk =
 	    (relmq__walk){ .decide = write_one, .meanwhile = report, .arg = e, .stop = relmq__program_catch_stop() };
-	relmq_code code = relmq__select_walk(&e->selected, &e->walk, err);
-	relmq__progress_clear(&e->progress);
+	relmq_code code = relmq__selector_walk(&e->selected, &e->walk, err);
+	relmq__progress_line_clear(&e->progress);
 	if (code == RELMQ_OK && *e->walk.stop)
 		code = relmq__fail(err, RELMQ_ECLOSED, 0, "stopped before all was written");
 	if (code == RELMQ_OK && e->nomem)
@@ -90,7 +90,7 @@ static int to_output(exporting *e)
 	int status = relmq__printout_close(&e->spool);
 	if (code != RELMQ_OK && code != RELMQ_ECLOSED)
 		return fail(&err, "");
-	return status != RELMQ__EXIT_OK ? status : relmq__select_tell_missing(&e->selected, &e->walk);
+	return status != RELMQ__EXIT_OK ? status : relmq__selector_tell_missing(&e->selected, &e->walk);
 }
 
 static int to_file(exporting *e)
@@ -101,7 +101,7 @@ static int to_file(exporting *e)
 		return relmq__program_fail("%s", err.text);
 	e->out = e->file.out;
 	code = run(e, &err);
-	int missing = code == RELMQ_OK ? relmq__select_tell_missing(&e->selected, &e->walk) : RELMQ__EXIT_OK;
+	int missing = code == RELMQ_OK ? relmq__selector_tell_missing(&e->selected, &e->walk) : RELMQ__EXIT_OK;
 	bool is_wanted = missing == RELMQ__EXIT_OK || e->selected.taken > 0;
 	if (code == RELMQ_OK && is_wanted)
 		code = relmq__safe_file_keep(&e->file, &err);
@@ -118,7 +118,7 @@ static int to_file(exporting *e)
 int relmq__dlx_export(const relmq__settings *s, const relmq__args *a)
 {
 	static exporting e;
-	int status = relmq__select_init(&e.selected, s, a, RELMQ__FOR_PROGRAMS);
+	int status = relmq__selector_init(&e.selected, s, a, RELMQ__FOR_PROGRAMS);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	e.path = relmq__args_text(a, "--save");

@@ -35,12 +35,12 @@ typedef struct importing {
 	const char *path, *to;
 	bool yes;
 	place *places;
-	relmq__select selected; /* finds what is parked already; without a broker, its session also inserts */
+	relmq__selector selected; /* finds what is parked already; without a broker, its session also inserts */
 	relmq__resend out;
 	relmq__parked_table table;
 	uint64_t unwritten;  /* messages added to `table` and not yet committed */
 	relmq_error refusal; /* why the first refused message was not imported; RELMQ_OK: none */
-	relmq__progress progress;
+	relmq__progress_line progress;
 	relmq__failure_marks marks;
 	const volatile sig_atomic_t *stop;
 	relmq__input input;
@@ -59,7 +59,7 @@ static place *place_of(const importing *in, const char *queue, char why[RELMQ__S
 	if (to[0] == '\0')
 		(void) snprintf(why, RELMQ__SELECT_WHY_SIZE, "it names no queue: add --queue");
 	else
-		relmq__select_wrong_queue(in->settings, to, why);
+		relmq__selector_wrong_queue(in->settings, to, why);
 	return NULL;
 }
 
@@ -83,7 +83,7 @@ static uint64_t explain(const relmq__input *r, char why[RELMQ__SELECT_WHY_SIZE])
 
 static relmq_code note_bad(importing *in, uint64_t line, const char *why)
 {
-	relmq__progress_clear(&in->progress);
+	relmq__progress_line_clear(&in->progress);
 	if (in->bad++ < BAD_SHOWN)
 		(void) relmq__program_fail("line %llu: %s%s", (unsigned long long) line, why,
 		    in->input.cut ? " (the file ends in the middle of it)" : "");
@@ -110,8 +110,8 @@ static void report(void *arg)
 	importing *in = arg;
 	if (in->unwritten == 0)
 		relmq__failure_marks_tick(&in->marks);
-	if (relmq__progress_is_due(&in->progress))
-		relmq__progress_say(&in->progress, "%llu line(s) read, %llu message(s) imported",
+	if (relmq__progress_line_is_due(&in->progress))
+		relmq__progress_line_say(&in->progress, "%llu line(s) read, %llu message(s) imported",
 		    (unsigned long long) in->input.line, (unsigned long long) in->arrived);
 }
 
@@ -164,7 +164,7 @@ static relmq_code check_input(importing *in, relmq_error *err)
 		relmq__walk w = { .decide = note_parked, .arg = p, .stop = in->stop };
 		in->selected.queue = p->queue;
 		if (p->wanted > 0)
-			code = relmq__select_walk(&in->selected, &w, err);
+			code = relmq__selector_walk(&in->selected, &w, err);
 		if (code == RELMQ_OK && p->nomem)
 			code = relmq__fail_nomem(err);
 		if (code == RELMQ_OK && !w.enough && (w.shared || w.seen < w.there))
@@ -292,10 +292,10 @@ static int run(importing *in)
 		code = check_input(in, &err);
 	if (code == RELMQ_OK) {
 		code = send_all(in, &err);
-		relmq__progress_clear(&in->progress);
+		relmq__progress_line_clear(&in->progress);
 		print_sum(in);
 	}
-	relmq__progress_clear(&in->progress);
+	relmq__progress_line_clear(&in->progress);
 	if (code == RELMQ_OK)
 		return RELMQ__EXIT_OK;
 	(void) relmq__program_fail("%s%s", err.text,
@@ -307,13 +307,13 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 {
 	static importing in;
 	in.to = relmq__args_text(a, "--queue");
-	int status = relmq__select_check_queue(s, in.to);
+	int status = relmq__selector_check_queue(s, in.to);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	if (a->operand_count != 1)
 		return relmq__program_misuse("import takes one file (- is standard input), --queue and --yes");
 	in.settings = s;
-	relmq__select_all(&in.selected, s, a, RELMQ__TO_SEND);
+	relmq__selector_all(&in.selected, s, a, RELMQ__TO_SEND);
 	in.stop = relmq__program_catch_stop();
 	in.path = a->operands[0];
 	in.yes = relmq__args_has(a, "--yes");

@@ -11,7 +11,7 @@
 enum { QUEUE_COLUMN = 3, MANY = 100 };
 
 typedef struct listing {
-	relmq__select selected;
+	relmq__selector selected;
 	relmq__printout spool;
 	relmq__table table;
 	relmq__summary groups;
@@ -61,9 +61,9 @@ static void print_json(listing *l, const relmq__msg *msg, const relmq__parked *m
 static relmq__decision list_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	listing *l = arg;
-	if (l->nomem || relmq__select_is_over(&l->selected) || relmq__printout_is_over(&l->spool))
+	if (l->nomem || relmq__selector_is_over(&l->selected) || relmq__printout_is_over(&l->spool))
 		return RELMQ__ENOUGH;
-	if (!relmq__select_takes(&l->selected, m))
+	if (!relmq__selector_takes(&l->selected, m))
 		return RELMQ__KEEP;
 	if (l->by != NULL) {
 		l->nomem = !relmq__summary_add(&l->groups, m);
@@ -88,7 +88,7 @@ static void print_end(listing *l)
 	if (l->json)
 		return;
 	(void) fprintf(out, "%llu ", (unsigned long long) l->count);
-	if (!relmq__select_is_empty(&l->selected))
+	if (!relmq__selector_is_empty(&l->selected))
 		(void) fprintf(out, "of %llu ", (unsigned long long) w->there);
 	(void) fputs("parked message(s)", out);
 	if (l->rows > 0 && l->selected.from_queue)
@@ -108,7 +108,7 @@ static int list_all(listing *l, const relmq__settings *s)
 	if (!relmq__printout_open(&l->spool))
 		return relmq__program_fail("list: out of memory");
 	l->table = (relmq__table){ l->spool.out, .columns = columns };
-	relmq_code code = relmq__select_walk(&l->selected, &l->walk, &err);
+	relmq_code code = relmq__selector_walk(&l->selected, &l->walk, &err);
 	if (code == RELMQ_OK || (relmq__queue_is_away(&err) && l->walk.there > 0))
 		print_end(l);
 	int status = relmq__printout_close(&l->spool);
@@ -119,14 +119,14 @@ static int list_all(listing *l, const relmq__settings *s)
 	if (l->groups.others > 0)
 		return relmq__program_fail("list: too many groups, so %llu message(s) are in none: add a filter",
 		    (unsigned long long) l->groups.others);
-	return status != RELMQ__EXIT_OK ? status : relmq__select_tell_missing(&l->selected, &l->walk);
+	return status != RELMQ__EXIT_OK ? status : relmq__selector_tell_missing(&l->selected, &l->walk);
 }
 
 int relmq__dlx_list(const relmq__settings *s, const relmq__args *a)
 {
 	static listing l;
 	l.json = relmq__args_has(a, "--json");
-	int status = relmq__select_init(&l.selected, s, a, l.json ? RELMQ__FOR_PROGRAMS : RELMQ__FOR_PEOPLE);
+	int status = relmq__selector_init(&l.selected, s, a, l.json ? RELMQ__FOR_PROGRAMS : RELMQ__FOR_PEOPLE);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	l.by = relmq__args_text(a, "--by");

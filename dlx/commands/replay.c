@@ -15,8 +15,8 @@
 
 enum { SAY_ROWS = 100 };
 
-typedef struct choice {
-	relmq__select selected;
+typedef struct replay_job {
+	relmq__selector selected;
 	relmq__command_action command;
 	relmq__mover mover;
 	relmq__edit edit;
@@ -27,12 +27,12 @@ typedef struct choice {
 	int64_t exceeded_ms; /* the retention that the last message counted in `forgotten` has exceeded */
 	uint64_t chosen;
 	uint64_t forgotten, nowhere; /* messages older than inbox_retention; those whose first destination is unknown */
-	relmq__progress progress;
-} choice;
+	relmq__progress_line progress;
+} replay_job;
 
 /* --- options --------------------------------------------------------------------------------- */
 
-static int read_body(choice *c, const char *path)
+static int read_body(replay_job *c, const char *path)
 {
 	enum { BODY_MAX = (512 << 20) - 1 };
 	char part[BUFSIZ];
@@ -56,7 +56,7 @@ static int read_body(choice *c, const char *path)
 	return status;
 }
 
-static int take_edit(choice *c, const relmq__args *a)
+static int take_edit(replay_job *c, const relmq__args *a)
 {
 	relmq_error err;
 	relmq__action *action = &c->command.action;
@@ -86,7 +86,7 @@ static int take_edit(choice *c, const relmq__args *a)
 	return e->source != NULL ? read_body(c, e->source) : RELMQ__EXIT_OK;
 }
 
-static int take_options(choice *c, const relmq__args *a)
+static int take_options(replay_job *c, const relmq__args *a)
 {
 	relmq__target *target = &c->mover.walk.to;
 	const char *to = relmq__args_text(a, "--to"), *routing_key = relmq__args_text(a, "--routing-key");
@@ -104,7 +104,7 @@ static int take_options(choice *c, const relmq__args *a)
 
 /* --- choosing -------------------------------------------------------------------------------- */
 
-static void print_row(choice *c, const relmq__parked *m, const relmq__address *to, bool forgotten)
+static void print_row(replay_job *c, const relmq__parked *m, const relmq__address *to, bool forgotten)
 {
 	static const relmq__table_column columns[] = { { "", .width = 12 }, { "", .width = 36 }, { "", .open = true },
 		{ 0 } };
@@ -114,7 +114,7 @@ static void print_row(choice *c, const relmq__parked *m, const relmq__address *t
 			(void) printf("...\n");
 		return;
 	}
-	relmq__progress_clear(&c->progress);
+	relmq__progress_line_clear(&c->progress);
 	relmq__table_text(&t, c->yes ? "replay" : "would replay");
 	relmq__table_text(&t, m->id);
 	(void) printf("to ");
@@ -130,7 +130,7 @@ static void print_edit(const relmq__buf *what)
 }
 
 /* Whether the message is older than its queue's retention; without the database, than the configured retention. */
-static bool is_forgotten(choice *c, const relmq__parked *m)
+static bool is_forgotten(replay_job *c, const relmq__parked *m)
 {
 	relmq__parked_rows *rows = &c->selected.rows;
 	relmq_error ignored;
@@ -148,12 +148,12 @@ static bool is_forgotten(choice *c, const relmq__parked *m)
 
 static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
-	choice *c = arg;
+	replay_job *c = arg;
 	relmq__address to;
 	(void) msg;
-	if (relmq__select_is_over(&c->selected))
+	if (relmq__selector_is_over(&c->selected))
 		return RELMQ__ENOUGH;
-	if (!relmq__select_takes(&c->selected, m))
+	if (!relmq__selector_takes(&c->selected, m))
 		return RELMQ__KEEP;
 	if (!relmq__target_address(&c->mover.walk.to, m, c->mover.walk.queue, &to)) {
 		c->nowhere++;
@@ -170,14 +170,14 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 
 static void report(void *arg)
 {
-	choice *c = arg;
+	replay_job *c = arg;
 	if (!c->verbose)
-		relmq__select_report(&c->mover.walk, &c->progress);
+		relmq__selector_report(&c->mover.walk, &c->progress);
 }
 
 /* A parked message may already have taken effect through another copy. Once the inbox has purged the id, a replay
  * repeats that effect. */
-static void warn_of_forgotten(const choice *c)
+static void warn_of_forgotten(const replay_job *c)
 {
 	char kept[RELMQ__DURATION_SIZE];
 	if (c->forgotten == 0)
@@ -189,7 +189,7 @@ static void warn_of_forgotten(const choice *c)
 	    (unsigned long long) c->forgotten, kept);
 }
 
-static void print_sum(const choice *c)
+static void print_sum(const replay_job *c)
 {
 	const relmq__walk *w = &c->mover.walk;
 	(void) printf("%llu of %llu parked message(s) %s", (unsigned long long) (c->yes ? w->replayed : c->chosen),
@@ -207,7 +207,7 @@ static void print_sum(const choice *c)
 		    (unsigned long long) c->nowhere);
 }
 
-static int finish(choice *c, relmq_code code, const relmq_error *err)
+static int finish(replay_job *c, relmq_code code, const relmq_error *err)
 {
 	const relmq__walk *w = &c->mover.walk;
 	if (c->mover.failed.code == RELMQ_EINVAL)
@@ -222,17 +222,17 @@ static int finish(choice *c, relmq_code code, const relmq_error *err)
 		(void) relmq__program_fail("stopped; the rest stays parked");
 		return RELMQ__EXIT_STOPPED;
 	}
-	int missing = relmq__select_tell_missing(&c->selected, w);
+	int missing = relmq__selector_tell_missing(&c->selected, w);
 	return c->nowhere > 0 ? RELMQ__EXIT_FAILED : missing;
 }
 
 int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 {
-	static choice c;
+	static replay_job c;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__command_action_init(&c.command, RELMQ__ACT_REPLAY, relmq__args_text(a, "--why"), a);
 	c.mover = (relmq__mover){ .choose = choose, .edited = print_edit, .meanwhile = report, .arg = &c };
-	int status = relmq__select_init(&c.selected, s, a, RELMQ__TO_SEND);
+	int status = relmq__selector_init(&c.selected, s, a, RELMQ__TO_SEND);
 	if (status == RELMQ__EXIT_OK)
 		status = take_options(&c, a);
 	if (status != RELMQ__EXIT_OK)
@@ -240,8 +240,8 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 	c.mover.dry = !c.yes;
 	c.selected.rows.changes = c.yes;
 	relmq__mover_init(&c.mover, s, &c.command.record, relmq__program_catch_stop());
-	relmq_code code = relmq__mover_end(&c.mover, relmq__select_walk(&c.selected, &c.mover.walk, &err), &err);
-	relmq__progress_clear(&c.progress);
+	relmq_code code = relmq__mover_end(&c.mover, relmq__selector_walk(&c.selected, &c.mover.walk, &err), &err);
+	relmq__progress_line_clear(&c.progress);
 	relmq__failure_marks_warn(&c.mover.marks);
 	status = relmq__command_action_end(&c.command, finish(&c, code, &err), &err);
 	relmq__mover_free(&c.mover);

@@ -9,7 +9,7 @@
 #include "program/program.h"
 #include "records/ladder_names.h"
 
-void relmq__select_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE])
+void relmq__selector_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE])
 {
 	const relmq__dlx_settings *d = &settings->dlx;
 	const size_t size = RELMQ__SELECT_WHY_SIZE, tail = sizeof(",  and 256 more");
@@ -21,7 +21,7 @@ void relmq__select_wrong_queue(const relmq__settings *settings, const char *queu
 		(void) snprintf(why + n, size - n, " and %zu more", d->queue_count - i);
 }
 
-int relmq__select_check_queue(const relmq__settings *settings, const char *queue)
+int relmq__selector_check_queue(const relmq__settings *settings, const char *queue)
 {
 	if (settings->dlx.queue_count == 0)
 		return relmq__program_fail(
@@ -29,7 +29,7 @@ int relmq__select_check_queue(const relmq__settings *settings, const char *queue
 	if (queue == NULL || relmq__settings_dlx(settings, queue) != NULL)
 		return RELMQ__EXIT_OK;
 	char why[RELMQ__SELECT_WHY_SIZE];
-	relmq__select_wrong_queue(settings, queue, why);
+	relmq__selector_wrong_queue(settings, queue, why);
 	return relmq__program_fail("%s", why);
 }
 
@@ -41,11 +41,12 @@ static bool names_database(const relmq__mysql_settings *m)
 	    strcmp(m->database, "relmq") != 0;
 }
 
-void relmq__select_all(relmq__select *s, const relmq__settings *settings, const relmq__args *a, relmq__select_use use)
+void relmq__selector_all(
+    relmq__selector *s, const relmq__settings *settings, const relmq__args *a, relmq__selector_use use)
 {
 	bool broker = settings->broker != RELMQ__BROKER_NONE, is_relmq_dlx = a->subcommand == NULL;
 	bool rows_optional = broker && (is_relmq_dlx || use == RELMQ__FOR_PEOPLE);
-	*s = (relmq__select){ .rows = { settings, .hurried = rows_optional },
+	*s = (relmq__selector){ .rows = { settings, .hurried = rows_optional },
 		.use = use,
 		.from_queue = broker,
 		.from_table = !rows_optional || use == RELMQ__FOR_PEOPLE,
@@ -53,7 +54,7 @@ void relmq__select_all(relmq__select *s, const relmq__settings *settings, const 
 		.no_database = broker && is_relmq_dlx && !names_database(&settings->mysql) };
 }
 
-static int take_from(relmq__select *s, const char *from)
+static int take_from(relmq__selector *s, const char *from)
 {
 	s->offers_from = from == NULL && s->from_queue;
 	if (from == NULL)
@@ -68,11 +69,12 @@ static int take_from(relmq__select *s, const char *from)
 	return RELMQ__EXIT_OK;
 }
 
-int relmq__select_init(relmq__select *s, const relmq__settings *settings, const relmq__args *a, relmq__select_use use)
+int relmq__selector_init(
+    relmq__selector *s, const relmq__settings *settings, const relmq__args *a, relmq__selector_use use)
 {
 	if (a->operand_count > RELMQ__SELECT_IDS_MAX)
 		return relmq__program_misuse("more than %d ids", RELMQ__SELECT_IDS_MAX);
-	relmq__select_all(s, settings, a, use);
+	relmq__selector_all(s, settings, a, use);
 	s->queue = relmq__args_text(a, "--queue");
 	s->key = relmq__args_text(a, "--key");
 	s->type = relmq__args_text(a, "--type");
@@ -85,18 +87,18 @@ int relmq__select_init(relmq__select *s, const relmq__settings *settings, const 
 	s->id_count = (int) a->operand_count;
 	s->rows.id_count = a->operand_count;
 	int status = take_from(s, relmq__args_text(a, "--from"));
-	return status == RELMQ__EXIT_OK ? relmq__select_check_queue(settings, s->queue) : status;
+	return status == RELMQ__EXIT_OK ? relmq__selector_check_queue(settings, s->queue) : status;
 }
 
 /* --- messages ------------------------------------------------------------------------------- */
 
-bool relmq__select_is_empty(const relmq__select *s)
+bool relmq__selector_is_empty(const relmq__selector *s)
 {
 	return s->key == NULL && s->type == NULL && s->reason == NULL && s->older_ms == 0 && s->newer_ms == 0 &&
 	    s->attempts == 0 && s->limit == 0 && s->id_count == 0;
 }
 
-static bool is_named(relmq__select *s, const char *id)
+static bool is_named(relmq__selector *s, const char *id)
 {
 	bool named = s->id_count == 0;
 	for (int i = 0; i < s->id_count; i++)
@@ -106,20 +108,20 @@ static bool is_named(relmq__select *s, const char *id)
 }
 
 /* A message of unknown age matches neither --older nor --newer. */
-static bool fits_age(const relmq__select *s, int64_t age_s)
+static bool fits_age(const relmq__selector *s, int64_t age_s)
 {
 	return (s->older_ms == 0 || age_s * 1000 > s->older_ms) &&
 	    (s->newer_ms == 0 || (age_s >= 0 && age_s * 1000 < s->newer_ms));
 }
 
-bool relmq__select_is_over(const relmq__select *s)
+bool relmq__selector_is_over(const relmq__selector *s)
 {
 	return s->limit > 0 && s->taken == s->limit;
 }
 
-bool relmq__select_takes(relmq__select *s, const relmq__parked *m)
+bool relmq__selector_takes(relmq__selector *s, const relmq__parked *m)
 {
-	if (relmq__select_is_over(s) || !is_named(s, m->id) || !fits_age(s, m->age_s) || m->attempts < s->attempts ||
+	if (relmq__selector_is_over(s) || !is_named(s, m->id) || !fits_age(s, m->age_s) || m->attempts < s->attempts ||
 	    (s->key != NULL && strcmp(s->key, m->key) != 0) || (s->type != NULL && strcmp(s->type, m->type) != 0) ||
 	    (s->reason != NULL && strstr(m->reason, s->reason) == NULL))
 		return false;
@@ -144,7 +146,7 @@ static relmq_code count_parked(relmq__walk *w, relmq_error *err)
 }
 
 /* Returns the database's error, or RELMQ_OK if the command can go on without the database. */
-static relmq_code database_failed(relmq__select *s, relmq_error *err)
+static relmq_code database_failed(relmq__selector *s, relmq_error *err)
 {
 	size_t len = strlen(err->text);
 	if (!s->rows.hurried && s->offers_from && s->taken == 0)
@@ -160,7 +162,7 @@ static relmq_code database_failed(relmq__select *s, relmq_error *err)
 /* Checks that the configuration and the outbox use the same broker; `differs` gets the mismatch. With RabbitMQ in the
  * configuration, a mismatch stops only a command that sends: other commands can still save a parking queue's
  * messages. */
-static relmq_code check_broker(relmq__select *s, relmq_error *differs, relmq_error *err)
+static relmq_code check_broker(relmq__selector *s, relmq_error *differs, relmq_error *err)
 {
 	const relmq__settings *settings = s->rows.settings;
 	if (s->no_database || (!s->from_table && s->use != RELMQ__TO_SEND))
@@ -174,7 +176,7 @@ static relmq_code check_broker(relmq__select *s, relmq_error *differs, relmq_err
 	return settings->broker == RELMQ__BROKER_NONE || s->use == RELMQ__TO_SEND ? code : RELMQ_OK;
 }
 
-static relmq_code walk_rows(relmq__select *s, relmq__walk *w, relmq_error *err)
+static relmq_code walk_rows(relmq__selector *s, relmq__walk *w, relmq_error *err)
 {
 	uint64_t unseen = w->there - w->seen;
 	if (!s->from_table || s->no_database || *w->stop)
@@ -186,21 +188,21 @@ static relmq_code walk_rows(relmq__select *s, relmq__walk *w, relmq_error *err)
 	return database_failed(s, err);
 }
 
-static relmq_code walk_queue(relmq__select *s, relmq__walk *w, relmq_error *err)
+static relmq_code walk_queue(relmq__selector *s, relmq__walk *w, relmq_error *err)
 {
 	if (!s->from_queue)
 		return RELMQ_OK;
 	return w->enough ? count_parked(w, err) : relmq__walk_run(w, err);
 }
 
-static bool is_selected(const relmq__select *s, const char *queue)
+static bool is_selected(const relmq__selector *s, const char *queue)
 {
 	return s->queue == NULL || strcmp(s->queue, queue) == 0;
 }
 
 /* Walks each queue's rows in message_parked, which are older, and then its parking queue. The other queues are still
  * walked when one is missing, cannot be counted, or refuses replays. */
-static relmq_code walk_all(relmq__select *s, relmq__walk *w, relmq_error *err)
+static relmq_code walk_all(relmq__selector *s, relmq__walk *w, relmq_error *err)
 {
 	const relmq__dlx_settings *dlx = &s->rows.settings->dlx;
 	relmq_code first = RELMQ_OK;
@@ -228,7 +230,7 @@ static relmq_code walk_all(relmq__select *s, relmq__walk *w, relmq_error *err)
 	return first;
 }
 
-relmq_code relmq__select_walk(relmq__select *s, relmq__walk *w, relmq_error *err)
+relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq_error *err)
 {
 	relmq_error differs = RELMQ_ERROR_INIT, now;
 	w->settings = &s->rows.settings->rabbitmq;
@@ -254,20 +256,20 @@ relmq_code relmq__select_walk(relmq__select *s, relmq__walk *w, relmq_error *err
 
 /* --- reports -------------------------------------------------------------------------------- */
 
-void relmq__select_report(const relmq__walk *w, relmq__progress *p)
+void relmq__selector_report(const relmq__walk *w, relmq__progress_line *p)
 {
 	char done[64] = "";
 	uint64_t gone = w->replayed + w->dropped;
-	if (!relmq__progress_is_due(p))
+	if (!relmq__progress_line_is_due(p))
 		return;
 	if (gone > 0)
 		(void) snprintf(done, sizeof(done), ", %llu %s", (unsigned long long) gone,
 		    w->replayed > 0 ? "replayed" : "dropped");
-	relmq__progress_say(p, "%llu of %llu parked message(s) seen%s", (unsigned long long) w->seen,
+	relmq__progress_line_say(p, "%llu of %llu parked message(s) seen%s", (unsigned long long) w->seen,
 	    (unsigned long long) w->there, done);
 }
 
-static void tell_of_rows(relmq__select *s)
+static void tell_of_rows(relmq__selector *s)
 {
 	const relmq__dlx_settings *dlx = &s->rows.settings->dlx;
 	relmq_error unread;
@@ -284,7 +286,7 @@ static void tell_of_rows(relmq__select *s)
 }
 
 /* An id counts as missing only if the walk has seen all messages. */
-int relmq__select_tell_missing(relmq__select *s, const relmq__walk *w)
+int relmq__selector_tell_missing(relmq__selector *s, const relmq__walk *w)
 {
 	int status = RELMQ__EXIT_OK;
 	if (w->seen < w->there && !w->enough)

@@ -14,14 +14,14 @@
 
 enum { RELMQ__SELECT_IDS_MAX = 1000, RELMQ__SELECT_WHY_SIZE = 800 };
 
-typedef enum relmq__select_use {
+typedef enum relmq__selector_use {
 	RELMQ__FOR_PEOPLE,
 	RELMQ__FOR_PROGRAMS,
 	RELMQ__TO_DROP,
 	RELMQ__TO_SEND /* the command is refused if the outbox uses another broker than the configuration */
-} relmq__select_use;
+} relmq__selector_use;
 
-typedef struct relmq__select {
+typedef struct relmq__selector {
 	const char *queue;          /* a work queue; NULL: all of dlx.queues */
 	const char *key, *type;     /* must match exactly; NULL: any */
 	const char *reason;         /* a part of the reason; NULL: any */
@@ -33,37 +33,39 @@ typedef struct relmq__select {
 	int id_count;                      /* 0: messages with any id */
 	uint64_t taken;
 	relmq__parked_rows rows; /* the command sets `changes` for a walk that replays or drops */
-	relmq__select_use use;
+	relmq__selector_use use;
 	bool from_queue, from_table;
 	bool by_default;      /* there is a broker and no --from, and the command can do without the rows */
 	bool no_database;     /* with `by_default`: no database is configured, or it has failed */
 	bool offers_from;     /* there is a broker, and the command could have been given --from */
 	relmq_error left_out; /* why message_parked could not be read, until that is printed */
-} relmq__select;
+} relmq__selector;
 
 /** Takes the filters and ids from the command line. Returns the exit status, and prints the reason unless it is 0. */
-int relmq__select_init(relmq__select *s, const relmq__settings *settings, const relmq__args *a, relmq__select_use use);
+int relmq__selector_init(
+    relmq__selector *s, const relmq__settings *settings, const relmq__args *a, relmq__selector_use use);
 /** Checks --queue for a command without other filters; `queue` may be NULL. Returns the exit status, and prints the
  *  reason unless it is 0. */
-int relmq__select_check_queue(const relmq__settings *settings, const char *queue);
+int relmq__selector_check_queue(const relmq__settings *settings, const char *queue);
 /** Selects every message, as a command without options would. */
-void relmq__select_all(relmq__select *s, const relmq__settings *settings, const relmq__args *a, relmq__select_use use);
+void relmq__selector_all(
+    relmq__selector *s, const relmq__settings *settings, const relmq__args *a, relmq__selector_use use);
 /** Says that `queue` is not configured, and which queues are. */
-void relmq__select_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE]);
+void relmq__selector_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE]);
 
-bool relmq__select_is_empty(const relmq__select *s); /* no id, and no filter except --queue */
+bool relmq__selector_is_empty(const relmq__selector *s); /* no id, and no filter except --queue */
 /** Does the message match? Counts the matches for `limit`. */
-bool relmq__select_takes(relmq__select *s, const relmq__parked *m);
+bool relmq__selector_takes(relmq__selector *s, const relmq__parked *m);
 /** True when `limit` is reached. */
-bool relmq__select_is_over(const relmq__select *s);
+bool relmq__selector_is_over(const relmq__selector *s);
 
 /** Walks the rows and then the parking queue of each selected queue, and sets w->queue. The counts add up: `there`
  *  covers all these queues, even if the walk ends early. Refusals make the call fail at the end. */
-RELMQ_CHECK relmq_code relmq__select_walk(relmq__select *s, relmq__walk *w, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq_error *err);
 /** For the walk's meanwhile(): prints the progress when a report is due. */
-void relmq__select_report(const relmq__walk *w, relmq__progress *p);
+void relmq__selector_report(const relmq__walk *w, relmq__progress_line *p);
 /** After the walk: reports unseen messages, each id that no message had, and rows that were left out. Returns the
  *  exit status. */
-int relmq__select_tell_missing(relmq__select *s, const relmq__walk *w);
+int relmq__selector_tell_missing(relmq__selector *s, const relmq__walk *w);
 
 #endif

@@ -14,14 +14,14 @@
 
 enum { PREVIEW_BYTES = 64 << 10, WHY_SIZE = 128 };
 
-typedef enum form { TEXT, JSON, HEX, RAW, FITTING } form; /* the choices of --body, then the default */
+typedef enum body_format { TEXT, JSON, HEX, RAW, FITTING } body_format; /* the choices of --body, then the default */
 static const char *const forms[] = { "text", "json", "hex" };
 
 typedef struct showing {
-	relmq__select selected;
+	relmq__selector selected;
 	relmq__walk walk;
 	relmq__printout spool;
-	form form;
+	body_format form;
 	bool json, nomem;
 	uint64_t count;
 	relmq__buf text; /* a line of JSON, or the one body that `raw` writes */
@@ -59,7 +59,7 @@ static void print_hex(FILE *out, const char *bytes, size_t len)
 
 /* The form in which to print the body: `wanted` if the body allows it, else the first of JSON, text and hex that
  * fits. */
-static form fit(amqp_bytes_t body, form wanted, char why[WHY_SIZE])
+static body_format fit(amqp_bytes_t body, body_format wanted, char why[WHY_SIZE])
 {
 	why[0] = '\0';
 	if (wanted == TEXT || wanted == HEX)
@@ -79,7 +79,7 @@ static void print_body(const showing *s, amqp_bytes_t body)
 	size_t whole = body.len;
 	if (s->form == FITTING && whole > PREVIEW_BYTES)
 		body.len = relmq__utf8_cut(bytes, whole, PREVIEW_BYTES);
-	form f = fit(body, s->form, why);
+	body_format f = fit(body, s->form, why);
 	(void) fprintf(label(out, "body"), "%zu bytes%s", whole, f == HEX ? ", in hex" : "");
 	if (why[0] != '\0')
 		(void) fprintf(out, ", and no JSON: %s", why);
@@ -183,9 +183,9 @@ static void print_json(showing *s, const relmq__msg *msg)
 static relmq__decision show_one(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	showing *s = arg;
-	if (s->nomem || relmq__select_is_over(&s->selected) || relmq__printout_is_over(&s->spool))
+	if (s->nomem || relmq__selector_is_over(&s->selected) || relmq__printout_is_over(&s->spool))
 		return RELMQ__ENOUGH;
-	if (!relmq__select_takes(&s->selected, m))
+	if (!relmq__selector_takes(&s->selected, m))
 		return RELMQ__KEEP;
 	s->count++;
 	if (s->json) {
@@ -203,7 +203,7 @@ static int check_options(const showing *s)
 {
 	if (s->json && s->form != FITTING)
 		return relmq__program_misuse("--json has the whole body: not with --body");
-	if (relmq__select_is_empty(&s->selected))
+	if (relmq__selector_is_empty(&s->selected))
 		return relmq__program_misuse("show takes an id, or what else names it: see `list`");
 	return RELMQ__EXIT_OK;
 }
@@ -212,7 +212,7 @@ static int tell_count(showing *s)
 {
 	if (s->nomem)
 		return relmq__program_fail("show: out of memory");
-	int missing = relmq__select_tell_missing(&s->selected, &s->walk);
+	int missing = relmq__selector_tell_missing(&s->selected, &s->walk);
 	if (s->count == 0 && missing == RELMQ__EXIT_OK)
 		return relmq__program_fail("there is no such parked message");
 	if (s->count > 1 && s->form == RAW)
@@ -228,7 +228,7 @@ static int show_all(showing *s)
 	s->walk = (relmq__walk){ .decide = show_one, .arg = s, .stop = relmq__program_catch_stop() };
 	if (!relmq__printout_open(&s->spool))
 		return relmq__program_fail("show: out of memory");
-	relmq_code code = relmq__select_walk(&s->selected, &s->walk, &err);
+	relmq_code code = relmq__selector_walk(&s->selected, &s->walk, &err);
 	if (s->form == RAW && s->count == 1 && !s->nomem && code == RELMQ_OK)
 		(void) fwrite(s->text.data, 1, s->text.len, s->spool.out);
 	else if (s->count > 1 && !s->json && s->form != RAW)
@@ -243,8 +243,8 @@ int relmq__dlx_show(const relmq__settings *settings, const relmq__args *a)
 {
 	static showing s;
 	s.json = relmq__args_has(a, "--json");
-	s.form = (form) relmq__args_number(a, "--body", FITTING);
-	int status = relmq__select_init(
+	s.form = (body_format) relmq__args_number(a, "--body", FITTING);
+	int status = relmq__selector_init(
 	    &s.selected, settings, a, s.json || s.form == RAW ? RELMQ__FOR_PROGRAMS : RELMQ__FOR_PEOPLE);
 	if (status == RELMQ__EXIT_OK)
 		status = check_options(&s);

@@ -299,7 +299,7 @@ int relmq__dlx_watch(const relmq__settings *s, const relmq__args *a)
 {
 	static watch w;
 	const char *only = relmq__args_text(a, "--queue");
-	int status = relmq__select_check_queue(s, only);
+	int status = relmq__selector_check_queue(s, only);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 	w.stop = relmq__program_catch_stop();

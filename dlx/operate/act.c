@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "dlx/operate/catalog.h"
 #include "dlx/operate/mover.h"
-#include "dlx/parking/known.h"
+#include "dlx/parking/decided.h"
 #include "dlx/parking/resend.h"
 #include "dlx/table/parked_json.h"
 #include "dlx/table/row_walk.h"
@@ -21,16 +21,16 @@ static relmq__edit edit_of(const relmq__action *a)
 
 /* --- choosing --------------------------------------------------------------------------------- */
 
-typedef struct choice {
+typedef struct parked_search {
 	relmq__seal *seal;
 	const relmq__action *action;
 	int64_t forgotten_before_s; /* the inbox may have purged the ids of messages written earlier */
 	uint64_t forgotten;
 	relmq_error edit; /* why the edit cannot be made */
-} choice;
+} parked_search;
 
 /* Tries the edit on a copy of the message, so that a preview refuses what the run would refuse. */
-static void try_edit(choice *c, const relmq__found *m)
+static void try_edit(parked_search *c, const relmq__found *m)
 {
 	char why[200];
 	const relmq__part *body = &m->parts[RELMQ__FOUND_BODY], *props = &m->parts[RELMQ__FOUND_PROPERTIES];
@@ -51,7 +51,7 @@ static void try_edit(choice *c, const relmq__found *m)
 
 static void choose_one(void *arg, const char *queue, const relmq__found *m)
 {
-	choice *c = arg;
+	parked_search *c = arg;
 	(void) queue;
 	if (!relmq__seal_offer(c->seal, (relmq__chosen){ m->handle, m->size, m->born_us },
 	        m->parts[RELMQ__FOUND_ID].bytes, m->parts[RELMQ__FOUND_REASON].bytes))
@@ -80,7 +80,7 @@ relmq_code relmq__catalog_choose(
 		(void) !relmq__retention_read(
 		    db, relmq__catalog_settings(catalog), a->queue, &kept, &(relmq_error){ 0 });
 	bool edits = a->kind == RELMQ__ACT_EDIT;
-	choice c = { seal, a, .forgotten_before_s = kept.ms > 0 ? time(NULL) - kept.ms / 1000 : 0 };
+	parked_search c = { seal, a, .forgotten_before_s = kept.ms > 0 ? time(NULL) - kept.ms / 1000 : 0 };
 	relmq__search s = { a->queue, .handles = a->items, .handle_count = a->item_count, .whole = edits,
 		.found = choose_one, .arg = &c };
 	if (a->queue == NULL || (edits && (a->item_count != 1 || a->body == NULL)))
@@ -128,7 +128,7 @@ static relmq__decision take_one(void *arg, relmq__msg *msg, const relmq__parked 
 		return a->decision;
 	if (a->left == 0)
 		return RELMQ__ENOUGH;
-	if (!relmq__idset_has(&a->handles, relmq__known_hash(msg, what) | RELMQ__NO_ROW))
+	if (!relmq__idset_has(&a->handles, relmq__decided_hash(msg, what) | RELMQ__NO_ROW))
 		return RELMQ__KEEP;
 	a->left--;
 	return a->decision;

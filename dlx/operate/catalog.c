@@ -208,7 +208,7 @@ static bool is_listed_unlimited(const relmq__rabbitmq_settings *broker, const ch
 	if (broker->management_url[0] == '\0')
 		return false;
 	relmq__ladder_parked_name(name, queue);
-	const relmq__request request = { "queues", broker->vhost, .name = name };
+	const relmq__management_request request = { "queues", broker->vhost, .name = name };
 	relmq__management_open(&api, broker, relmq__now_ms() + broker->connect_timeout_ms);
 	(void) !relmq__management_ask(&api, request, &entry, &unread);
 	relmq__management_close(&api);

@@ -11,7 +11,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/temp_file.h"
-#include "dlx/parking/known.h"
+#include "dlx/parking/decided.h"
 #include "dlx/table/parked_json.h"
 #include "records/reason.h"
 #include "records/seal.h"
@@ -60,7 +60,7 @@ static relmq__decision copy_one(void *arg, relmq__msg *msg, const relmq__parked 
 	relmq__queue_copy *c = arg;
 	const char *texts[] = { what->id, what->key, what->type, what->reason };
 	size_t body_max = c->bytes < c->bytes_max / 2 ? RELMQ__FOUND_BODY_MAX : SHORT_BODY;
-	relmq__found m = { relmq__known_hash(msg, what) | RELMQ__NO_ROW, relmq__found_group(what->reason),
+	relmq__found m = { relmq__decided_hash(msg, what) | RELMQ__NO_ROW, relmq__found_group(what->reason),
 		msg->body.len, what->attempts, .written_s = what->age_s >= 0 ? (int64_t) time(NULL) - what->age_s : -1,
 		.offset = c->bytes };
 	c->full = c->count == RELMQ__FOUND_MAX || c->bytes >= c->bytes_max;

@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "dlx/parking/known.h"
+#include "dlx/parking/decided.h"
 #include "dlx/parking/resend.h"
 
 enum {
@@ -24,7 +24,7 @@ typedef struct run {
 	uint64_t drops[SAVE_EVERY]; /* delivery tags of dropped messages that are not saved yet */
 	size_t drop_count;
 	uint64_t there, decided;
-	relmq__known known;
+	relmq__decided known;
 	bool more; /* undecided messages may remain */
 	/* sessions with the parking queue */
 	bool first, at_end;
@@ -41,7 +41,7 @@ static bool stopped(const run *r)
 static void let_go(run *r, uint64_t tag)
 {
 	relmq__parking_done(&r->parking, tag);
-	relmq__known_leaves(&r->known, tag);
+	relmq__decided_leaves(&r->known, tag);
 }
 
 static void on_arrived(void *arg, uint64_t tag, const relmq__msg *msg)
@@ -104,7 +104,7 @@ static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq_error *err
 	relmq__parked what;
 	relmq_code code = RELMQ_OK;
 	relmq__parked_read(msg, w->queue, &what);
-	if (relmq__known_pass(&r->known, msg, &what, tag)) {
+	if (relmq__decided_pass(&r->known, msg, &what, tag)) {
 		relmq__msg_free(msg);
 		return RELMQ_OK;
 	}
@@ -189,10 +189,10 @@ static void prepare_next_session(run *r, bool acks_arrived)
 	uint64_t twins = r->at_end && r->decided < r->there ? r->known.doubts : 0;
 	if (!r->more && twins == 0)
 		return;
-	relmq__known_end(&r->known, acks_arrived);
+	relmq__decided_end(&r->known, acks_arrived);
 	if (twins == 0)
 		return;
-	relmq__known_end_doubts(&r->known);
+	relmq__decided_end_doubts(&r->known);
 	r->there = r->decided + twins;
 	r->more = true;
 }
@@ -244,7 +244,7 @@ static bool init(run *r, relmq__walk *w)
 	r->resend.arrived = on_arrived;
 	r->resend.meanwhile = on_meanwhile;
 	r->resend.arg = r;
-	return relmq__resend_init(&r->resend) && relmq__known_init(&r->known);
+	return relmq__resend_init(&r->resend) && relmq__decided_init(&r->known);
 }
 
 relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err)
@@ -263,7 +263,7 @@ relmq_code relmq__walk_run(relmq__walk *w, relmq_error *err)
 		code = err->code;
 	}
 	relmq__resend_free(&r->resend);
-	relmq__known_free(&r->known);
+	relmq__decided_free(&r->known);
 	free(r);
 	return code;
 }

@@ -11,10 +11,10 @@
 
 enum { PORTION_BYTES = 8 << 20, SETTLE_MS = 1000 /* the longest time for which decisions are collected */ };
 
-typedef struct choice {
+typedef struct row_decision {
 	relmq__msg *msg; /* the message to replay; NULL: the row is dropped */
 	relmq__address to;
-} choice;
+} row_decision;
 
 typedef struct run {
 	relmq__walk *walk;
@@ -24,7 +24,7 @@ typedef struct run {
 	volatile sig_atomic_t give_up; /* ends the resend's waits */
 	bool dead;                     /* the walk's only destination was given up after refusals */
 	relmq__parked_row rows[RELMQ__TAKE_MAX];
-	choice chosen[RELMQ__TAKE_MAX];
+	row_decision chosen[RELMQ__TAKE_MAX];
 	relmq__row_name chosen_names[RELMQ__TAKE_MAX], arrived[RELMQ__TAKE_MAX], drops[RELMQ__TAKE_MAX];
 	size_t chosen_count, arrived_count, drop_count;
 } run;
@@ -73,7 +73,7 @@ static relmq_code claim_and_send(run *r, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__parked_table_claim(&r->table, r->chosen_names, r->chosen_count, claimed, err);
 	for (size_t i = 0; i < r->chosen_count; i++) {
-		const choice *c = &r->chosen[i];
+		const row_decision *c = &r->chosen[i];
 		if (code != RELMQ_OK || !claimed[i]) {
 			r->walk->seen -= code == RELMQ_OK;
 			relmq__msg_free(c->msg);
@@ -124,7 +124,7 @@ static void decide(run *r, const relmq__parked_row *row)
 {
 	relmq__walk *w = r->walk;
 	relmq__parked what;
-	choice c = { 0 };
+	row_decision c = { 0 };
 	relmq__parked_read(row->msg, w->queue, &what);
 	w->seen++;
 	w->row = row->name.id;

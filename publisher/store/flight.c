@@ -125,7 +125,7 @@ static void conclude(relmq__store *s, relmq__row *row)
 {
 	relmq__row *next = row->outcome == RELMQ__CONFIRMED ? next_of_key(s, row, false) : NULL;
 	if (next != NULL && lacks_pipeline(s, row, next))
-		relmq__report_key_waited(&s->report, s->relay, next);
+		relmq__relay_report_key_waited(&s->report, s->relay, next);
 	if (next != NULL)
 		relmq__store_hand_out(s, next);
 	else if (row->outcome != RELMQ__REFUSED)
@@ -147,7 +147,7 @@ static void end_pipeline(relmq__store *s, const relmq__row *first)
 static void sort_outcome(relmq__store *s, relmq__row *row)
 {
 	if (row->reordered && row->outcome == RELMQ__CONFIRMED)
-		relmq__report_priority(&s->report, row);
+		relmq__relay_report_priority(&s->report, row);
 	relmq__unrouted_judge(&s->unrouted, row);
 	count_outcome(&s->relay->stats, row);
 	if (!relmq__destinations_outcome(&s->scan.destinations, row))

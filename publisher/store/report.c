@@ -19,7 +19,7 @@ enum {
 	HOT_MS = 1000     /* a hot key's rows are at least this old, and their confirms at most this far apart */
 };
 
-void relmq__report_priority(relmq__report *r, const relmq__row *row)
+void relmq__relay_report_priority(relmq__relay_reporter *r, const relmq__row *row)
 {
 	enum { LOG_MS = 60000 };
 	r->priority.at_ms = relmq__now_ms();
@@ -35,7 +35,7 @@ void relmq__report_priority(relmq__report *r, const relmq__row *row)
 	    (unsigned long long) r->priority.rows);
 }
 
-static void write_priority(const relmq__report *r, relmq__buf *text, int64_t clock_us)
+static void write_priority(const relmq__relay_reporter *r, relmq__buf *text, int64_t clock_us)
 {
 	relmq__json_object(text, "priority");
 	relmq__json_uint(text, "rows", r->priority.rows);
@@ -45,7 +45,7 @@ static void write_priority(const relmq__report *r, relmq__buf *text, int64_t clo
 	relmq__json_end_object(text);
 }
 
-void relmq__report_key_waited(relmq__report *r, const relmq__relay *relay, const relmq__row *row)
+void relmq__relay_report_key_waited(relmq__relay_reporter *r, const relmq__relay *relay, const relmq__row *row)
 {
 	int64_t now_us = relmq__now_us(), now_ms = relmq__now_ms();
 	int64_t age_us = now_us + atomic_load(&relay->stats.clock_ahead_us) - (int64_t) row->created_us;
@@ -61,7 +61,7 @@ void relmq__report_key_waited(relmq__report *r, const relmq__relay *relay, const
 		r->hot.last_ms = now_ms;
 }
 
-static void write_hot_key(const relmq__report *r, relmq__buf *text)
+static void write_hot_key(const relmq__relay_reporter *r, relmq__buf *text)
 {
 	relmq__json_object(text, "hot_key");
 	relmq__json_string(text, "key", r->hot.key);
@@ -69,7 +69,7 @@ static void write_hot_key(const relmq__report *r, relmq__buf *text)
 	relmq__json_end_object(text);
 }
 
-void relmq__report_log(relmq__report *r, const relmq__relay *relay)
+void relmq__relay_report_log(relmq__relay_reporter *r, const relmq__relay *relay)
 {
 	int64_t every_ms = relay->settings->publisher.stats_interval_ms;
 	if (every_ms == 0 || relmq__now_ms() - r->logged_ms < every_ms)
@@ -85,14 +85,14 @@ void relmq__report_log(relmq__report *r, const relmq__relay *relay)
 	r->logged_ms = relmq__now_ms();
 }
 
-bool relmq__report_outdated(const relmq__report *r, const relmq__relay *relay)
+bool relmq__relay_report_outdated(const relmq__relay_reporter *r, const relmq__relay *relay)
 {
 	return atomic_load(&relay->stats.broker_up) != r->told.broker_up ||
 	    atomic_load(&relay->stats.blocked) != r->told.blocked ||
 	    atomic_load(&relay->stats.overtaken) != r->told.overtaken;
 }
 
-static void write_text(relmq__report *r, relmq__buf *text, const relmq__relay *relay,
+static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__relay *relay,
     const relmq__destinations *destinations, const relmq__settler *settler, int64_t clock_us)
 {
 	relmq_publisher_stats before = r->told;
@@ -132,7 +132,7 @@ static void write_text(relmq__report *r, relmq__buf *text, const relmq__relay *r
 	relmq__json_end_object(text);
 }
 
-relmq_code relmq__report_save(relmq__report *r, relmq__relay *relay, relmq__db *db,
+relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *relay, relmq__db *db,
     const relmq__destinations *destinations, const relmq__settler *settler, relmq_error *err)
 {
 	int64_t oldest_us = -1;
@@ -157,7 +157,7 @@ relmq_code relmq__report_save(relmq__report *r, relmq__relay *relay, relmq__db *
 	return code == RELMQ_OK ? relmq__reader_look(&relay->reader, db, err) : code;
 }
 
-relmq_code relmq__report_beat(relmq__report *r, relmq__db *db, int64_t interval_ms, relmq_error *err)
+relmq_code relmq__relay_report_beat(relmq__relay_reporter *r, relmq__db *db, int64_t interval_ms, relmq_error *err)
 {
 	relmq_code code = relmq__heartbeat_write(&r->heartbeat, db, interval_ms, false, err);
 	if (r->heartbeat.went_back)

@@ -9,7 +9,7 @@
 #include "publisher/store/unroutable.h"
 #include "records/heartbeat.h"
 
-typedef struct relmq__report {
+typedef struct relmq__relay_reporter {
 	relmq_publisher_stats logged; /* the statistics at the last log line */
 	relmq_publisher_stats told;   /* the statistics at the last report in outbox_relay */
 	int64_t logged_ms;            /* the time of the last log line, or of the start */
@@ -26,21 +26,22 @@ typedef struct relmq__report {
 	} hot;
 	relmq__heartbeat heartbeat;
 	const relmq__unrouted *unrouted;
-} relmq__report;
+} relmq__relay_reporter;
 
 /** Counts a confirmed row whose priority may have broken its key's order, and warns at most once a minute. */
-void relmq__report_priority(relmq__report *r, const relmq__row *row);
+void relmq__relay_report_priority(relmq__relay_reporter *r, const relmq__row *row);
 /** Call when `row` could be sent only because its key's previous row has been confirmed, and few keys are in flight. */
-void relmq__report_key_waited(relmq__report *r, const relmq__relay *relay, const relmq__row *row);
+void relmq__relay_report_key_waited(relmq__relay_reporter *r, const relmq__relay *relay, const relmq__row *row);
 /** Logs the statistics if stats_interval has passed. */
-void relmq__report_log(relmq__report *r, const relmq__relay *relay);
+void relmq__relay_report_log(relmq__relay_reporter *r, const relmq__relay *relay);
 /** True if the broker has connected, disconnected, blocked or unblocked since the last report, or a row was overtaken.
  * Without a new report, `relmq status` would say that a relay that has just started has no broker. */
-bool relmq__report_outdated(const relmq__report *r, const relmq__relay *relay);
+bool relmq__relay_report_outdated(const relmq__relay_reporter *r, const relmq__relay *relay);
 /** Reads the backlog's age and the database's clock, and writes the report to outbox_relay. */
-RELMQ_CHECK relmq_code relmq__report_save(relmq__report *r, relmq__relay *relay, relmq__db *db,
+RELMQ_CHECK relmq_code relmq__relay_report_save(relmq__relay_reporter *r, relmq__relay *relay, relmq__db *db,
     const relmq__destinations *destinations, const relmq__settler *settler, relmq_error *err);
 /** Writes the heartbeat. `interval_ms` 0: the relay stops. */
-RELMQ_CHECK relmq_code relmq__report_beat(relmq__report *r, relmq__db *db, int64_t interval_ms, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__relay_report_beat(
+    relmq__relay_reporter *r, relmq__db *db, int64_t interval_ms, relmq_error *err);
 
 #endif

@@ -17,7 +17,7 @@ typedef struct relmq__store {
 	relmq__db db;
 	relmq__scan scan;
 	relmq__schedule schedule;
-	relmq__report report;
+	relmq__relay_reporter report;
 	relmq__purge purge;
 	relmq__outage outage;
 	relmq__backoff conflicts; /* counts the failures in a row that have kept the session */

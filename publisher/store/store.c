@@ -78,11 +78,11 @@ static relmq_code tick(relmq__store *s, relmq_error *err)
 	if (due)
 		code = relmq__lease_tick(&s->relay->lease, &s->db, err);
 	if (code == RELMQ_OK && due)
-		code = relmq__report_beat(&s->report, &s->db, s->settings->lease_ms / 3, err);
+		code = relmq__relay_report_beat(&s->report, &s->db, s->settings->lease_ms / 3, err);
 	if (code == RELMQ_OK && due)
 		code = relmq__due_index_check(&s->scan.due_index, &s->db, err);
-	if (code == RELMQ_OK && (due || relmq__report_outdated(&s->report, s->relay)))
-		code = relmq__report_save(&s->report, s->relay, &s->db, &s->scan.destinations, &s->settler, err);
+	if (code == RELMQ_OK && (due || relmq__relay_report_outdated(&s->report, s->relay)))
+		code = relmq__relay_report_save(&s->report, s->relay, &s->db, &s->scan.destinations, &s->settler, err);
 	return code;
 }
 
@@ -129,7 +129,7 @@ static void wait_for_work(relmq__store *s)
 static bool init(relmq__store *s)
 {
 	relmq__store_init_session(s);
-	s->report = (relmq__report){ .logged_ms = relmq__now_ms(), .unrouted = &s->unrouted };
+	s->report = (relmq__relay_reporter){ .logged_ms = relmq__now_ms(), .unrouted = &s->unrouted };
 	s->unrouted.settings = s->relay->settings;
 	relmq__repeats_init(&s->unrouted.log, RELMQ_LOG_INFO, "store");
 	s->schedule = (relmq__schedule){ .poll_max_ms = s->settings->poll_max_ms, .found_ms = relmq__now_ms() };
@@ -153,7 +153,7 @@ static void show(relmq__store *s)
 	atomic_store(&s->relay->stats.held, s->scan.destinations.total_paused);
 	atomic_store(&s->relay->stats.purged, s->purge.purged);
 	atomic_store(&s->relay->stats.database_up, s->db.mysql != NULL);
-	relmq__report_log(&s->report, s->relay);
+	relmq__relay_report_log(&s->report, s->relay);
 	relmq__settler_log(&s->settler);
 	relmq__repeats_tick(&s->unrouted.log);
 }
@@ -188,7 +188,7 @@ static relmq_code settle_and_release(relmq__store *s, relmq_error *err)
 	if (s->db.mysql != NULL && code == RELMQ_OK)
 		code = relmq__lease_release_all(&s->relay->lease, &s->db, err);
 	if (s->db.mysql != NULL && code == RELMQ_OK)
-		code = relmq__report_beat(&s->report, &s->db, 0, err);
+		code = relmq__relay_report_beat(&s->report, &s->db, 0, err);
 	if (s->outstanding > 0)
 		return relmq__fail(err, RELMQ_ETIMEDOUT, 0,
 		    "%zu rows were not settled within shutdown_timeout; they go again under the "

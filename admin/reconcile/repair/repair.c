@@ -35,7 +35,7 @@ static relmq_code repair_one(
 
 static relmq_code repair_each(relmq__repairer *r, relmq__repair_report *out, relmq_error *err)
 {
-	relmq__progress progress = { 0 };
+	relmq__progress_line progress = { 0 };
 	uint64_t seen = 0;
 	unsigned failures = 0;
 	relmq_code code = relmq__check_findings_rewind(r->result->findings, err);
@@ -52,10 +52,11 @@ static relmq_code repair_each(relmq__repairer *r, relmq__repair_report *out, rel
 			relmq__repair_count(out, outcome, f->key, &r->detail);
 		failures = outcome == RELMQ__REPAIR_FAILED ? failures + 1 : 0;
 		seen++;
-		if (relmq__progress_is_due(&progress))
-			relmq__progress_say(&progress, "%s: repair of finding %" PRIu64, r->result->check->name, seen);
+		if (relmq__progress_line_is_due(&progress))
+			relmq__progress_line_say(
+			    &progress, "%s: repair of finding %" PRIu64, r->result->check->name, seen);
 	}
-	relmq__progress_clear(&progress);
+	relmq__progress_line_clear(&progress);
 	if (code != RELMQ_OK || out->counts[RELMQ__REPAIR_FAILED] == 0)
 		return code;
 	const relmq__repair_text *first = &out->examples[RELMQ__REPAIR_FAILED][0].detail;

@@ -17,10 +17,10 @@ static double number_of(relmq__check_value v)
 
 static void check_spelling(relmq__check_value item)
 {
-	const relmq__form form = { .numbers = true, .times = true, .has_offset = true, .offset_s = 3600 };
+	const relmq__normal_form form = { .numbers = true, .times = true, .has_offset = true, .offset_s = 3600 };
 	char room[RELMQ__FORM_SIZE];
-	relmq__check_value spelled = relmq__form_apply(&form, item, room);
-	FUZZ_CHECK(relmq__form_equal(&form, &item, &spelled), "an item differs from its own spelling");
+	relmq__check_value spelled = relmq__normal_form_apply(&form, item, room);
+	FUZZ_CHECK(relmq__normal_form_equal(&form, &item, &spelled), "an item differs from its own spelling");
 	if (item.is_number && item.bytes != NULL) {
 		double before = number_of(item), after = number_of(spelled);
 		FUZZ_CHECK(before <= after && before >= after, "%g became %g", before, after);

@@ -16,10 +16,10 @@ static void show_on(int fd)
 	cr_assert_eq(dup2(fd, STDERR_FILENO), STDERR_FILENO);
 }
 
-static int64_t due_after(relmq__progress *p, int64_t at_most_ms)
+static int64_t due_after(relmq__progress_line *p, int64_t at_most_ms)
 {
 	int64_t began = relmq__now_ms();
-	while (!relmq__progress_is_due(p) && relmq__now_ms() < began + at_most_ms)
+	while (!relmq__progress_line_is_due(p) && relmq__now_ms() < began + at_most_ms)
 		(void) poll(NULL, 0, 5);
 	return relmq__now_ms() - began;
 }
@@ -27,17 +27,17 @@ static int64_t due_after(relmq__progress *p, int64_t at_most_ms)
 Test(progress, on_a_terminal, .timeout = 20)
 {
 	char shown[200] = "";
-	relmq__progress p = { 0 };
+	relmq__progress_line p = { 0 };
 	int terminal = posix_openpt(O_RDWR | O_NOCTTY);
 	cr_assert(terminal >= 0 && grantpt(terminal) == 0 && unlockpt(terminal) == 0);
 	show_on(open(ptsname(terminal), O_RDWR | O_NOCTTY));
-	relmq__progress_clear(&p); /* nothing is there */
+	relmq__progress_line_clear(&p); /* nothing is there */
 	int64_t waited = due_after(&p, 10000);
 	cr_expect(waited >= 900 && waited < 10000, "%lld ms", (long long) waited);
-	relmq__progress_say(&p, "%d of %d", 5, 7);
-	cr_expect_not(relmq__progress_is_due(&p));
-	relmq__progress_clear(&p);
-	relmq__progress_clear(&p);
+	relmq__progress_line_say(&p, "%d of %d", 5, 7);
+	cr_expect_not(relmq__progress_line_is_due(&p));
+	relmq__progress_line_clear(&p);
+	relmq__progress_line_clear(&p);
 	static const char expected[] = "\r5 of 7\x1b[K\r\x1b[K";
 	for (size_t n = 0; n < sizeof(expected) - 1;) {
 		ssize_t more = read(terminal, shown + n, sizeof(expected) - 1 - n);
@@ -49,7 +49,7 @@ Test(progress, on_a_terminal, .timeout = 20)
 
 Test(progress, into_a_file, .timeout = 20)
 {
-	relmq__progress p = { 0 };
+	relmq__progress_line p = { 0 };
 	show_on(open("/dev/null", O_WRONLY));
 	cr_expect_geq(due_after(&p, 1200), 1200, "there are no lines for what is done soon");
 }

@@ -7,9 +7,9 @@
 
 static void becomes(const char *text, const char *wanted)
 {
-	const relmq__form form = { .numbers = true, .times = true };
+	const relmq__normal_form form = { .numbers = true, .times = true };
 	char room[RELMQ__FORM_SIZE];
-	relmq__check_value v = relmq__form_apply(&form, (relmq__check_value){ text, strlen(text), false }, room);
+	relmq__check_value v = relmq__normal_form_apply(&form, (relmq__check_value){ text, strlen(text), false }, room);
 	cr_assert(v.len == strlen(wanted) && memcmp(v.bytes, wanted, v.len) == 0, "%s became %.*s", text, (int) v.len,
 	    v.bytes);
 }

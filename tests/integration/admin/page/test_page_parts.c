@@ -48,7 +48,7 @@ Test(page_parts, a_chart_has_gaps_and_no_stale_value)
 {
 	const relmq__chart chart = { "Done", offsetof(relmq__minute, done), relmq__label_count };
 	const int64_t values[] = { 0, 0, 0, INT64_MAX, -1, INT64_MAX / 2 };
-	relmq__series series = { 0 };
+	relmq__time_series series = { 0 };
 	for (size_t i = 0; i < RELMQ__CHART_MINUTES; i++)
 		series.minutes[i].done = i < sizeof(values) / sizeof(values[0]) ? values[i] : -1;
 	relmq__buf out = { 0 };

@@ -1,35 +1,35 @@
-/* dlx/parking/known.h - the messages that a walk has decided and that are still parked, so that its next session can
+/* dlx/parking/decided.h - the messages that a walk has decided and that are still parked, so that its next session can
  * pass them. An id does not identify a message, and two messages may even be equal in every byte. But a queue gives
  * back what was read before what was not. So if N equal messages have stayed, a session passes the first N. Knows no
  * connection. */
-#ifndef RELMQ_DLX_PARKING_KNOWN_H
-#define RELMQ_DLX_PARKING_KNOWN_H
+#ifndef RELMQ_DLX_PARKING_DECIDED_H
+#define RELMQ_DLX_PARKING_DECIDED_H
 
 #include "base/idset.h"
 #include "dlx/ladder/parked.h"
 
-typedef struct relmq__known {
-	struct relmq__known_entry *all; /* 24 bytes for each message */
-	size_t earlier, count, room;    /* the first `earlier` entries are of earlier sessions, and sorted */
-	relmq__idset leaving;           /* delivery tags that this session acks */
+typedef struct relmq__decided {
+	struct relmq__decided_entry *all; /* 24 bytes for each message */
+	size_t earlier, count, room;      /* the first `earlier` entries are of earlier sessions, and sorted */
+	relmq__idset leaving;             /* delivery tags that this session acks */
 	uint64_t doubts; /* messages that this session has skipped only because they equal an acked one */
-} relmq__known;
+} relmq__decided;
 
 /** A hash of id, key, type, reason and body. Other headers do not count, because a broker rewrites some at each
  *  delivery. */
-uint64_t relmq__known_hash(const relmq__msg *msg, const relmq__parked *what);
+uint64_t relmq__decided_hash(const relmq__msg *msg, const relmq__parked *what);
 
 /** False: out of memory. Free `k` in any case. */
-bool relmq__known_init(relmq__known *k);
-void relmq__known_free(relmq__known *k);
+bool relmq__decided_init(relmq__decided *k);
+void relmq__decided_free(relmq__decided *k);
 /** Did an earlier session decide this message? If not, it counts as decided from now on, provided there is memory. */
-bool relmq__known_pass(relmq__known *k, const relmq__msg *msg, const relmq__parked *what, uint64_t tag);
+bool relmq__decided_pass(relmq__decided *k, const relmq__msg *msg, const relmq__parked *what, uint64_t tag);
 /** Notes that the message with this delivery tag is going to be acked, and so leaves the queue. */
-void relmq__known_leaves(relmq__known *k, uint64_t tag);
+void relmq__decided_leaves(relmq__decided *k, uint64_t tag);
 /** Ends a session. If its acks may be lost, the acked messages may come again, so the next session skips one equal
  *  message for each. */
-void relmq__known_end(relmq__known *k, bool acks_arrived);
+void relmq__decided_end(relmq__decided *k, bool acks_arrived);
 /** Call between two sessions: the messages whose acks may have been lost count as gone, and are no longer skipped. */
-void relmq__known_end_doubts(relmq__known *k);
+void relmq__decided_end_doubts(relmq__decided *k);
 
 #endif

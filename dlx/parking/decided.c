@@ -1,5 +1,5 @@
-/* dlx/parking/known.c - a sorted array of hashes of the messages' contents. */
-#include "dlx/parking/known.h"
+/* dlx/parking/decided.c - a sorted array of hashes of the messages' contents. */
+#include "dlx/parking/decided.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,24 +7,24 @@
 #include "base/array.h"
 #include "base/hash.h"
 
-typedef struct relmq__known_entry {
+typedef struct relmq__decided_entry {
 	uint64_t name, tag;
 	bool in_doubt, passed;
 } entry;
 
-bool relmq__known_init(relmq__known *k)
+bool relmq__decided_init(relmq__decided *k)
 {
-	*k = (relmq__known){ 0 };
+	*k = (relmq__decided){ 0 };
 	return relmq__idset_init(&k->leaving, 0);
 }
 
-void relmq__known_free(relmq__known *k)
+void relmq__decided_free(relmq__decided *k)
 {
 	relmq__idset_free(&k->leaving);
 	free(k->all);
 }
 
-uint64_t relmq__known_hash(const relmq__msg *msg, const relmq__parked *what)
+uint64_t relmq__decided_hash(const relmq__msg *msg, const relmq__parked *what)
 {
 	const uint64_t parts[] = { relmq__hash(msg->props.message_id.bytes, msg->props.message_id.len),
 		relmq__hash(what->key, strlen(what->key)), relmq__hash(what->type, strlen(what->type)),
@@ -34,7 +34,7 @@ uint64_t relmq__known_hash(const relmq__msg *msg, const relmq__parked *what)
 
 /* The first entry of an earlier session that has this hash and is not yet `passed`, or NULL. Among equal hashes, the
  * passed entries come first. */
-static entry *next_of(const relmq__known *k, uint64_t name)
+static entry *next_of(const relmq__decided *k, uint64_t name)
 {
 	size_t low = 0, high = k->earlier;
 	while (low < high) {
@@ -48,9 +48,9 @@ static entry *next_of(const relmq__known *k, uint64_t name)
 	return low < k->earlier && k->all[low].name == name ? &k->all[low] : NULL;
 }
 
-bool relmq__known_pass(relmq__known *k, const relmq__msg *msg, const relmq__parked *what, uint64_t tag)
+bool relmq__decided_pass(relmq__decided *k, const relmq__msg *msg, const relmq__parked *what, uint64_t tag)
 {
-	uint64_t name = relmq__known_hash(msg, what);
+	uint64_t name = relmq__decided_hash(msg, what);
 	entry *e = next_of(k, name);
 	if (e == NULL) {
 		if (relmq__array_make_room(&k->all, k->count, &k->room, sizeof(*k->all)))
@@ -62,7 +62,7 @@ bool relmq__known_pass(relmq__known *k, const relmq__msg *msg, const relmq__park
 	return true;
 }
 
-void relmq__known_leaves(relmq__known *k, uint64_t tag)
+void relmq__decided_leaves(relmq__decided *k, uint64_t tag)
 {
 	(void) relmq__idset_add(&k->leaving, tag); /* if this fails, a later equal message is skipped as not seen */
 }
@@ -73,7 +73,7 @@ static int by_name(const void *a, const void *b)
 	return x->name != y->name ? (x->name > y->name) - (x->name < y->name) : x->in_doubt - y->in_doubt;
 }
 
-void relmq__known_end(relmq__known *k, bool acks_arrived)
+void relmq__decided_end(relmq__decided *k, bool acks_arrived)
 {
 	size_t kept = 0;
 	for (size_t i = 0; i < k->count; i++) {
@@ -88,7 +88,7 @@ void relmq__known_end(relmq__known *k, bool acks_arrived)
 		qsort(k->all, kept, sizeof(*k->all), by_name);
 }
 
-void relmq__known_end_doubts(relmq__known *k)
+void relmq__decided_end_doubts(relmq__decided *k)
 {
 	size_t kept = 0;
 	for (size_t i = 0; i < k->count; i++)
