@@ -36,13 +36,13 @@ static void name_folders(relmq__spool *spool)
 	(void) snprintf(spool->folders[2], sizeof(spool->folders[2]), "/var/tmp/relmq-%u", (unsigned) geteuid());
 }
 
-static bool make_mark(char mark[RELMQ__SPOOL_MARK_SIZE], relmq__buf *text, char *const *list, size_t count)
+static bool make_hash(char hash[RELMQ__SPOOL_HASH_SIZE], relmq__buf *text, char *const *list, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
 		relmq__buf_addf(text, "\n%s", list[i]);
 	bool ok = !text->failed;
 	(void) snprintf(
-	    mark, RELMQ__SPOOL_MARK_SIZE, "%016llx", (unsigned long long) relmq__hash(text->data, text->len));
+	    hash, RELMQ__SPOOL_HASH_SIZE, "%016llx", (unsigned long long) relmq__hash(text->data, text->len));
 	relmq__buf_free(text);
 	return ok;
 }
@@ -54,13 +54,13 @@ bool relmq__spool_init(relmq__spool *spool, const relmq__settings *s)
 	*spool = (relmq__spool){ .fd = -1 };
 	name_folders(spool);
 	relmq__buf_addf(&text, "%s\n%s\n%s\n%lld", m->database, m->host, m->socket, (long long) m->port);
-	bool ok = make_mark(spool->servers, &text, m->hosts, m->host_count);
+	bool ok = make_hash(spool->servers, &text, m->hosts, m->host_count);
 	bool tells = relmq__recipient_is_set(&s->alerts, RELMQ__TO_COMMAND) ||
 	    relmq__recipient_is_set(&s->alerts, RELMQ__TO_URL);
 	relmq__buf_addf(&text, "%s\n%s", m->database, tells ? s->alerts.url : spool->servers);
 	if (s->alerts.installation[0] != '\0')
 		relmq__buf_addf(&text, "\n%s", s->alerts.installation);
-	ok = make_mark(spool->recipients, &text, s->alerts.command, s->alerts.command_count) && ok;
+	ok = make_hash(spool->recipients, &text, s->alerts.command, s->alerts.command_count) && ok;
 	return ok && relmq__uuid7(spool->id) == 0;
 }
 

@@ -5,13 +5,13 @@
 
 #include "admin/alerts/tickets.h"
 
-enum { RELMQ__SPOOL_FOLDERS = 3, RELMQ__SPOOL_PATH_SIZE = 1024, RELMQ__SPOOL_MARK_SIZE = 20 };
+enum { RELMQ__SPOOL_FOLDERS = 3, RELMQ__SPOOL_PATH_SIZE = 1024, RELMQ__SPOOL_HASH_SIZE = 20 };
 
 typedef struct relmq__spool {
 	char folders[RELMQ__SPOOL_FOLDERS][RELMQ__SPOOL_PATH_SIZE]; /* in order of preference; "": none */
 	/* Hashes of the database's address and of the recipients. A file's name has both, and one must match: an outage
 	 * can lead to new servers, or to new recipients. */
-	char servers[RELMQ__SPOOL_MARK_SIZE], recipients[RELMQ__SPOOL_MARK_SIZE];
+	char servers[RELMQ__SPOOL_HASH_SIZE], recipients[RELMQ__SPOOL_HASH_SIZE];
 	char id[RELMQ__UUID_SIZE];
 	char path[RELMQ__SPOOL_PATH_SIZE + 128]; /* of this instance's file */
 	int fd;                                  /* holds the lock of this instance's file; -1: there is no file */

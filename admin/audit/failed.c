@@ -53,7 +53,7 @@ static relmq_code find_unrecorded(
 
 /* A program may move or delete a row of message_parked without a word in message_failure. So an empty parking queue
  * proves nothing where that table is in use. */
-relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, int64_t mark_us,
+relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, int64_t watermark_us,
     int64_t emptied_us, relmq__failed *f, relmq_error *err)
 {
 	int64_t in_table = 0;
@@ -64,8 +64,8 @@ relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const rel
 	f->is_empty = q->parking.state == RELMQ__QUEUE_COUNTED && q->parking.ready == 0 && q->parking.consumers == 0 &&
 	    in_table == 0;
 	if (code == RELMQ_OK && emptied_us < 0)
-		code = relmq__audit_note_parking(db, q->name, f->is_empty, mark_us, &f->emptied_us, err);
+		code = relmq__audit_note_parking(db, q->name, f->is_empty, watermark_us, &f->emptied_us, err);
 	if (code == RELMQ_OK)
 		code = relmq__where_redirected(db, &f->redirected_us, err);
-	return code == RELMQ_OK && mark_us != 0 ? find_unrecorded(db, s, q, f, err) : code;
+	return code == RELMQ_OK && watermark_us != 0 ? find_unrecorded(db, s, q, f, err) : code;
 }

@@ -6,10 +6,10 @@
 #include "admin/audit/audit.h"
 #include "base/failpoint.h"
 
-/* The cursor stays so far behind the mark, because a row's time of sending is taken before its commit. */
+/* The cursor stays so far behind the watermark, because a row's time of sending is taken before its commit. */
 #define RELMQ__AUDIT_LAG_US (RELMQ_FAIL_NUMBER("audit.lag_ms", 5000) * 1000)
-/* A message that was not found is sought again when the mark is so far past that search. The broker may have written it
- * to a dead connection, which the consumer notices only after two heartbeats. */
+/* A message that was not found is sought again when the watermark is so far past that search. The broker may have
+ * written it to a dead connection, which the consumer notices only after two heartbeats. */
 #define RELMQ__AUDIT_GRACE_US(s) \
 	(2000 *                  \
 	    RELMQ_FAIL_NUMBER("audit.lag_ms", (s)->rabbitmq.heartbeat_ms > 5000 ? (s)->rabbitmq.heartbeat_ms : 5000))
@@ -19,17 +19,17 @@
 /* SQL about a row of the outbox. */
 #define RELMQ__HAS_PROPERTY(name) "JSON_EXTRACT(properties, '$." name "') IS NOT NULL"
 
-/* --- mark.c ---------------------------------------------------------------------------------- */
+/* --- watermark.c ---------------------------------------------------------------------------------- */
 
 /** Does no I/O. */
-relmq__mark relmq__mark_of(const relmq__snapshot *s, const relmq__seen_queue *q);
+relmq__watermark relmq__watermark_of(const relmq__snapshot *s, const relmq__seen_queue *q);
 
 /* --- failed.c -------------------------------------------------------------------------------- */
 
-/** `mark_us` is the queue's mark, or 0. With an `emptied_us` of -1, also notes in relmq_audit whether the
+/** `watermark_us` is the queue's watermark, or 0. With an `emptied_us` of -1, also notes in relmq_audit whether the
  *  parking queue is empty, and takes that time from there. */
 RELMQ_CHECK relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q,
-    int64_t mark_us, int64_t emptied_us, relmq__failed *f, relmq_error *err);
+    int64_t watermark_us, int64_t emptied_us, relmq__failed *f, relmq_error *err);
 
 /* --- store.c --------------------------------------------------------------------------------- */
 
@@ -60,7 +60,7 @@ RELMQ_CHECK relmq_code relmq__sought_add_failed(
     relmq__db *db, const char *queue, int64_t from_us, int64_t until_us, relmq_error *err);
 /** Notes this round's count of the parking queue, and reads relmq__failed.emptied_us. */
 RELMQ_CHECK relmq_code relmq__audit_note_parking(
-    relmq__db *db, const char *queue, bool is_empty, int64_t mark_us, int64_t *emptied_us, relmq_error *err);
+    relmq__db *db, const char *queue, bool is_empty, int64_t watermark_us, int64_t *emptied_us, relmq_error *err);
 /** Sums the queue's rows of message_sought up in relmq_audit. */
 RELMQ_CHECK relmq_code relmq__audit_sum_up(
     relmq__db *db, const char *queue, const char *obstacle, int64_t patience_ms, relmq_error *err);

@@ -1,5 +1,5 @@
 /* admin/audit/round.c - one round of the audit. For each queue, seeks the messages again that were not found before,
- * and then those that were sent between the cursor and the mark. */
+ * and then those that were sent between the cursor and the watermark. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -103,17 +103,18 @@ static relmq_code read_limits(audit *a, relmq_error *err)
 	code = relmq__db_number(&a->db, 0, &is_shared, err,
 	    "SELECT home = '" RELMQ__HOME_SHARED "' FROM relmq_layout WHERE queue = %s:bytes", a->q->name);
 	if (is_shared != 0)
-		a->to.mark = (relmq__mark){ .begins_anew = true, .obstacle = "other databases consume the queue too" };
+		a->to.watermark =
+		    (relmq__watermark){ .begins_anew = true, .obstacle = "other databases consume the queue too" };
 	return code;
 }
 
 /* This database's relays must keep their rows, whoever consumes the queue. */
 static relmq_code read_subscriber(audit *a, relmq_error *err)
 {
-	const relmq__mark own = relmq__mark_of(a->s, a->q);
+	const relmq__watermark own = relmq__watermark_of(a->s, a->q);
 	a->to.queue = a->q->name;
 	a->to.inbox = a->q->inbox;
-	a->to.mark = own;
+	a->to.watermark = own;
 	if (!is_remote(a))
 		return read_limits(a, err);
 	relmq_code code = relmq__db_number(&a->db, 0, &a->to.failed.emptied_us, err,
@@ -121,7 +122,7 @@ static relmq_code read_subscriber(audit *a, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__subscriber_ask(&a->to, &a->db, err);
 	if (code != RELMQ_OK || own.begins_anew)
-		a->to.mark = (relmq__mark){ .begins_anew = own.begins_anew, .obstacle = own.obstacle };
+		a->to.watermark = (relmq__watermark){ .begins_anew = own.begins_anew, .obstacle = own.obstacle };
 	return code;
 }
 
@@ -136,7 +137,7 @@ static relmq__sought_state state_at(const audit *a, const relmq__where *place, i
 	case RELMQ__IS_RUNNING:
 		return RELMQ__SOUGHT_RETRYING;
 	case RELMQ__IS_RETRYING:
-		return overdue_us > a->to.mark.at_us ? RELMQ__SOUGHT_RETRYING : RELMQ__SOUGHT_ABSENT;
+		return overdue_us > a->to.watermark.at_us ? RELMQ__SOUGHT_RETRYING : RELMQ__SOUGHT_ABSENT;
 	case RELMQ__IS_REPLAYED:
 		return may_be_redirected ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_ABSENT;
 	case RELMQ__IS_PARKED:
@@ -169,7 +170,7 @@ static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 	} else if (m->written_us < a->to.forgotten_us || (m->may_vanish && m->state == RELMQ__SOUGHT_ABSENT)) {
 		m->state = RELMQ__SOUGHT_NO_MORE;
 		return false;
-	} else if (a->may_be_parked || (m->has_priority && !a->to.mark.none_ready)) {
+	} else if (a->may_be_parked || (m->has_priority && !a->to.watermark.none_ready)) {
 		m->state = RELMQ__SOUGHT_UNSURE;
 	} else {
 		m->state = m->state == RELMQ__SOUGHT_ABSENT ? RELMQ__SOUGHT_MISSING : RELMQ__SOUGHT_ABSENT;
@@ -343,15 +344,16 @@ static relmq_code weigh_parking(audit *a, relmq_error *err)
 
 static relmq_code seek_all(audit *a, relmq_error *err)
 {
-	int64_t until_us = a->to.mark.at_us - RELMQ__AUDIT_LAG_US;
+	int64_t until_us = a->to.watermark.at_us - RELMQ__AUDIT_LAG_US;
 	relmq__failed *f = &a->to.failed;
 	relmq_code code = is_remote(a)
-	    ? relmq__audit_note_parking(&a->db, a->q->name, f->is_empty, a->to.mark.at_us, &f->emptied_us, err)
-	    : relmq__failed_read(&a->db, a->s, a->q, a->to.mark.at_us, -1, f, err);
+	    ? relmq__audit_note_parking(&a->db, a->q->name, f->is_empty, a->to.watermark.at_us, &f->emptied_us, err)
+	    : relmq__failed_read(&a->db, a->s, a->q, a->to.watermark.at_us, -1, f, err);
 	if (code == RELMQ_OK)
 		code = weigh_parking(a, err);
-	for (int s = RELMQ__SOUGHT_ABSENT; code == RELMQ_OK && a->to.mark.at_us != 0 && s >= RELMQ__SOUGHT_PARKED; s--)
-		code = seek_again(a, (relmq__sought_state) s, a->to.mark.at_us, err);
+	for (int s = RELMQ__SOUGHT_ABSENT; code == RELMQ_OK && a->to.watermark.at_us != 0 && s >= RELMQ__SOUGHT_PARKED;
+	     s--)
+		code = seek_again(a, (relmq__sought_state) s, a->to.watermark.at_us, err);
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
 		code = seek_new(a, until_us, err);
 	return code == RELMQ_OK ? seek_again(a, RELMQ__SOUGHT_MISSING, a->s->clock_us, err) : code;
@@ -396,13 +398,13 @@ static relmq_code audit_queue(audit *a, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = seek_all(a, &failure);
 	int64_t unsure = 0;
-	if (code == RELMQ_OK && a->to.mark.at_us != 0)
+	if (code == RELMQ_OK && a->to.watermark.at_us != 0)
 		code = relmq__db_number(&a->db, 0, &unsure, &failure,
 		    "SELECT 1 + has_priority FROM message_sought FORCE INDEX (due)"
 		    " WHERE queue = %s:bytes AND state = %d LIMIT 1",
 		    a->q->name, RELMQ__SOUGHT_UNSURE);
 	const char *obstacle = explain(code, &failure) != RELMQ_OK ? failure.text
-	    : unsure == 0                                          ? a->to.mark.obstacle
+	    : unsure == 0                                          ? a->to.watermark.obstacle
 	                                                           : why_unsure(a, unsure == 2);
 	if (a->db.mysql == NULL)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", obstacle);
@@ -464,7 +466,7 @@ relmq_code relmq__audit_round(const relmq__snapshot *s, relmq__round *round, rel
 	return explain(code, err);
 }
 
-/* Whether this database's relays keep their rows is nothing to the sender, so the mark is taken without them. */
+/* Whether this database's relays keep their rows is nothing to the sender, so the watermark is taken without them. */
 relmq_code relmq__audit_tell(
     const relmq__snapshot *s, const relmq__seen_queue *q, int64_t emptied_ago_us, relmq__buf *out, relmq_error *err)
 {
@@ -483,7 +485,7 @@ relmq_code relmq__audit_tell(
 	int64_t now_us = s->clock_us + (relmq__now_ms() - s->began_ms) * 1000;
 	int64_t emptied_us = emptied_ago_us > 0 && emptied_ago_us < now_us ? now_us - emptied_ago_us : 0;
 	if (code == RELMQ_OK)
-		code = relmq__failed_read(&a->db, s, q, a->to.mark.at_us, emptied_us, &a->to.failed, err);
+		code = relmq__failed_read(&a->db, s, q, a->to.watermark.at_us, emptied_us, &a->to.failed, err);
 	if (code == RELMQ_OK)
 		code = relmq__subscriber_write(out, &a->db, &a->to, err);
 	relmq__db_close(&a->db);

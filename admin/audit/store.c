@@ -41,7 +41,7 @@ static relmq_code begin_anew(relmq__db *db, const relmq__subscriber *to, relmq_e
 	relmq_code code = relmq__db_runf(db, &changed, err,
 	    "UPDATE relmq_audit SET began_at = NOW(6), cursor_at = NOW(6), cursor_id = 0, inbox = %s:bytes,"
 	    " service = %s:bytes" OF_QUEUE " AND (%d OR inbox <> %s:bytes OR service <> %s:bytes)",
-	    to->inbox, service, to->queue, to->mark.begins_anew, to->inbox, service);
+	    to->inbox, service, to->queue, to->watermark.begins_anew, to->inbox, service);
 	if (code != RELMQ_OK || changed == 0)
 		return code;
 	return relmq__db_runf(
@@ -166,11 +166,12 @@ relmq_code relmq__sought_add_failed(
 }
 
 /* A program that reads the parked messages hides them for a moment. So the queue must be empty in each round of a
- * longer time, and the mark must have passed that time: a message is recorded as parked while it is still in hand. */
+ * longer time, and the watermark must have passed that time: a message is recorded as parked while it is still in
+ * hand. */
 relmq_code relmq__audit_note_parking(
-    relmq__db *db, const char *queue, bool is_empty, int64_t mark_us, int64_t *emptied_us, relmq_error *err)
+    relmq__db *db, const char *queue, bool is_empty, int64_t watermark_us, int64_t *emptied_us, relmq_error *err)
 {
-	long long before_us = mark_us != 0 ? mark_us - EMPTY_LAGS * RELMQ__AUDIT_LAG_US : 0;
+	long long before_us = watermark_us != 0 ? watermark_us - EMPTY_LAGS * RELMQ__AUDIT_LAG_US : 0;
 	relmq_code code = relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_audit SET empty_since = IF(%d, COALESCE(IF(looked_at > NOW(6) - INTERVAL %d SECOND,"
 	    " empty_since, NULL), NOW(6)), NULL), emptied_at = IF(empty_since < " MOMENT ", " MOMENT

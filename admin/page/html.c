@@ -28,19 +28,19 @@ void relmq__html_format(relmq__buf *out, const char *markup, ...)
 {
 	va_list args;
 	va_start(args, markup);
-	for (const char *mark; !out->failed && (mark = strchr(markup, '%')) != NULL;) {
-		relmq__buf_add(out, markup, (size_t) (mark - markup));
-		if (mark[1] == 's') {
+	for (const char *placeholder; !out->failed && (placeholder = strchr(markup, '%')) != NULL;) {
+		relmq__buf_add(out, markup, (size_t) (placeholder - markup));
+		if (placeholder[1] == 's') {
 			const char *text = va_arg(args, const char *);
 			add_text(out, text, text != NULL ? strlen(text) : 0);
-			markup = mark + 2;
-		} else if (mark[1] == 'd') {
+			markup = placeholder + 2;
+		} else if (placeholder[1] == 'd') {
 			relmq__buf_addf(out, "%d", va_arg(args, int));
-			markup = mark + 2;
-		} else if (strncmp(mark, "%.*s", 4) == 0) {
+			markup = placeholder + 2;
+		} else if (strncmp(placeholder, "%.*s", 4) == 0) {
 			int len = va_arg(args, int);
 			add_text(out, va_arg(args, const char *), len > 0 ? (size_t) len : 0);
-			markup = mark + 4;
+			markup = placeholder + 4;
 		} else {
 			out->failed = true;
 		}

@@ -87,9 +87,10 @@ static json_t *load_file(const char *kind, const char *queue)
 	const char *at = kind[0] == 'w' ? relmq__policy_work
 	    : kind[0] == 't'            ? relmq__policy_tier
 	                                : relmq__policy_parked;
-	for (const char *mark; (mark = strstr(at, "@QUEUE")) != NULL; at = strchr(mark + 1, '@') + 1) {
-		relmq__buf_add(&text, at, (size_t) (mark - at));
-		add_name(&text, queue, mark[strlen("@QUEUE")] != '@');
+	for (const char *placeholder; (placeholder = strstr(at, "@QUEUE")) != NULL;
+	     at = strchr(placeholder + 1, '@') + 1) {
+		relmq__buf_add(&text, at, (size_t) (placeholder - at));
+		add_name(&text, queue, placeholder[strlen("@QUEUE")] != '@');
 	}
 	relmq__buf_adds(&text, at);
 	json_t *file = text.failed ? NULL : json_loadb(text.data, text.len, 0, NULL);

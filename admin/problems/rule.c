@@ -174,10 +174,11 @@ void relmq__evaluation_yes(relmq__evaluation *j, int64_t since_us, const char *d
 {
 	char sentence[2048];
 	const char *lead = j->rule->sentence;
-	const char *mark = strchr(lead, '@');
-	int len = mark == NULL
+	const char *placeholder = strchr(lead, '@');
+	int len = placeholder == NULL
 	    ? snprintf(sentence, sizeof(sentence), "%s: ", lead)
-	    : snprintf(sentence, sizeof(sentence), "%.*s%.512s%s: ", (int) (mark - lead), lead, j->subject, mark + 1);
+	    : snprintf(sentence, sizeof(sentence), "%.*s%.512s%s: ", (int) (placeholder - lead), lead, j->subject,
+	          placeholder + 1);
 	va_list args;
 	va_start(args, details);
 	(void) vsnprintf(sentence + len, sizeof(sentence) - (size_t) len, details, args);

@@ -108,7 +108,7 @@ static relmq_code check_memory(page *p, const json_t *summary, relmq_error *err)
 			return code;
 		if (row->created_us < p->to.forgotten_us)
 			row->verdict = TOO_OLD;
-		else if (p->to.mark.begins_anew && is_compared(p, i))
+		else if (p->to.watermark.begins_anew && is_compared(p, i))
 			row->verdict =
 			    NOT_COMPARED; /* another database, or another name in the inbox, may have done it */
 	}

@@ -47,17 +47,17 @@ static relmq_code ask(relmq__service_answer *a, relmq__question question, relmq_
 	return RELMQ_ETIMEDOUT;
 }
 
-/* The mark is a time of the service's clock, or the time at which a message was written, which may be of ours. So the
- * earlier of the two readings counts. */
+/* The watermark is a time of the service's clock, or the time at which a message was written, which may be of ours. So
+ * the earlier of the two readings counts. */
 static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_us)
 {
 	const json_t *json = to->answer.json, *b;
-	int64_t now_us = relmq__answer_number(json, "now_us"), mark_us = relmq__answer_number(json, "mark_us");
+	int64_t now_us = relmq__answer_number(json, "now_us"), watermark_us = relmq__answer_number(json, "mark_us");
 	int64_t forgotten_us = relmq__answer_number(json, "forgotten_us");
-	mark_us = relmq__earlier(mark_us, before_us + relmq__earlier(mark_us - now_us, 0));
+	watermark_us = relmq__earlier(watermark_us, before_us + relmq__earlier(watermark_us - now_us, 0));
 	to->ahead_us = after_us - now_us;
 	to->inbox = relmq__answer_text(json, "inbox");
-	to->mark = (relmq__mark){ mark_us > 0 ? mark_us : 0, relmq__answer_is(json, "none_ready"),
+	to->watermark = (relmq__watermark){ watermark_us > 0 ? watermark_us : 0, relmq__answer_is(json, "none_ready"),
 		relmq__answer_is(json, "begins_anew"), relmq__answer_text(json, "obstacle") };
 	to->forgotten_us = forgotten_us > 0 ? forgotten_us + to->ahead_us : 0;
 	to->restored_us = relmq__answer_number(json, "restored_us");
@@ -140,10 +140,10 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 	relmq__answer_begin(out);
 	relmq__json_int(out, "now_us", now_us);
 	relmq__json_string(out, "inbox", own->inbox);
-	relmq__json_int(out, "mark_us", own->mark.at_us);
-	relmq__json_bool(out, "none_ready", own->mark.none_ready);
-	relmq__json_bool(out, "begins_anew", own->mark.begins_anew);
-	relmq__json_string(out, "obstacle", own->mark.obstacle);
+	relmq__json_int(out, "mark_us", own->watermark.at_us);
+	relmq__json_bool(out, "none_ready", own->watermark.none_ready);
+	relmq__json_bool(out, "begins_anew", own->watermark.begins_anew);
+	relmq__json_string(out, "obstacle", own->watermark.obstacle);
 	relmq__json_int(out, "forgotten_us", own->forgotten_us);
 	relmq__json_int(out, "restored_us", restored_us);
 	relmq__json_bool(out, "has_unrecorded", own->failed.has_unrecorded);

@@ -7,12 +7,12 @@
 #include "admin/services/answer.h"
 #include "records/report.h"
 
-typedef struct relmq__mark {
+typedef struct relmq__watermark {
 	int64_t at_us;        /* what the queue got before this time is neither ready nor in hand; 0: not known */
 	bool none_ready;      /* the same holds for messages with a priority */
 	bool begins_anew;     /* what was sent until now cannot be audited */
 	const char *obstacle; /* why at_us is 0, or why the audit begins anew; else "". Borrowed. */
-} relmq__mark;
+} relmq__watermark;
 
 typedef struct relmq__failed {
 	bool has_unrecorded;   /* the retry tiers or the parking queue may have messages that no table knows */
@@ -31,7 +31,7 @@ typedef struct relmq__expected {
 
 typedef struct relmq__subscriber { /* borrows its texts from a snapshot, or from `answer` */
 	const char *queue, *inbox;
-	relmq__mark mark;
+	relmq__watermark watermark;
 	int64_t forgotten_us; /* a message that was written earlier may be done, although the inbox lacks its id */
 	relmq__failed failed;
 	relmq__expected bindings[RELMQ__BINDINGS_MAX];

@@ -96,7 +96,7 @@ static bool subscribes(const relmq__bindings *bindings, const char *queue)
 	return false;
 }
 
-/* While the outbox has no broker: marks queues as lacking their bindings before they are declared, and clears the mark
+/* While the outbox has no broker: marks queues as lacking their bindings before they are declared, and clears that flag
  * once the bindings are `made`. A service that only declares another service's queue does not make its bindings. */
 static relmq_code note_bindings(relmq__setup *u, bool made, relmq_error *err)
 {

@@ -134,17 +134,17 @@ static int find_content_type(relmq__typed_message *m, const char *command)
 {
 	char why[96];
 	const char *text = m->msg.body, *other = relmq__utf8_other_encoding(text, m->msg.body_len);
-	size_t mark = relmq__utf8_bom(text, m->msg.body_len), len = m->msg.body_len - mark;
-	bool has_wide_mark = len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
-	if (other != NULL && (m->claims_json || has_wide_mark))
+	size_t bom = relmq__utf8_bom(text, m->msg.body_len), len = m->msg.body_len - bom;
+	bool has_wide_bom = len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
+	if (other != NULL && (m->claims_json || has_wide_bom))
 		return relmq__program_misuse(
 		    "%s: %s is %s text: save it as UTF-8; --content-type takes it as it is", command, m->source, other);
-	if (!m->claims_json && !begins_like_json(text + mark, len))
+	if (!m->claims_json && !begins_like_json(text + bom, len))
 		return RELMQ__EXIT_OK;
-	m->msg.body = text + mark;
+	m->msg.body = text + bom;
 	m->msg.body_len = len;
 	m->msg.content_type = "application/json";
-	return relmq__json_check(text + mark, len, why, sizeof(why)) ? RELMQ__EXIT_OK : refuse_json(m, command, why);
+	return relmq__json_check(text + bom, len, why, sizeof(why)) ? RELMQ__EXIT_OK : refuse_json(m, command, why);
 }
 
 /* Warns of a payload that is taken as it is, although it looks like JSON with a mistake: it begins with a brace, has

@@ -50,10 +50,10 @@ static bool quotes_no_value(long error)
  * NUMBER: " before such a text. Nothing marks its end, so the rest of the line is cut off too. */
 static size_t length_without_values(const char *text)
 {
-	static const char mark[] = ": error ";
-	for (const char *at = text; (at = strstr(at, mark)) != NULL; at++) {
+	static const char prefix[] = ": error ";
+	for (const char *at = text; (at = strstr(at, prefix)) != NULL; at++) {
 		char *end = NULL;
-		long error = strtol(at + strlen(mark), &end, 10);
+		long error = strtol(at + strlen(prefix), &end, 10);
 		if (error >= 1000 && *end == ':' && !quotes_no_value(error))
 			return (size_t) (end - text);
 	}

@@ -15,14 +15,14 @@
 
 #define FROM_TOUCHED " FROM message_action FORCE INDEX (subject) WHERE " RELMQ__SQL_IS_TOUCHED " AND subject = %s:bytes"
 
-relmq_code relmq__seal_mark(relmq__db *db, const char *subject, uint64_t *mark, relmq_error *err)
+relmq_code relmq__selection_last_touch(relmq__db *db, const char *subject, uint64_t *last_touch, relmq_error *err)
 {
 	int64_t id = 0;
 	bool has = false;
 	relmq_code code = relmq__schema_has(db, "message_action", "id", &has, err);
 	if (has)
 		code = relmq__db_number(db, 0, &id, err, "SELECT id" FROM_TOUCHED " ORDER BY id DESC LIMIT 1", subject);
-	*mark = (uint64_t) id;
+	*last_touch = (uint64_t) id;
 	return code;
 }
 
@@ -30,7 +30,8 @@ static relmq_code read_touched(relmq__seal *f, relmq__db *db, const char *subjec
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
-	relmq__sql_addf(&sql, "SELECT COALESCE(msg_id, '')" FROM_TOUCHED " AND id > %" PRIu64, subject, f->shown.mark);
+	relmq__sql_addf(
+	    &sql, "SELECT COALESCE(msg_id, '')" FROM_TOUCHED " AND id > %" PRIu64, subject, f->shown.last_touch);
 	bool room = relmq__idset_init(&f->touched, 0);
 	relmq_code code = room ? relmq__db_stream(db, &sql, &res, err) : relmq__fail_nomem(err);
 	relmq__buf_free(&sql);
@@ -48,9 +49,9 @@ relmq_code relmq__seal_open(
 	*f = (relmq__seal){ .preview = preview };
 	if (preview != NULL) {
 		*preview = (relmq__preview){ 0 };
-		return relmq__seal_mark(db, subject, &f->found.mark, err);
+		return relmq__selection_last_touch(db, subject, &f->found.last_touch, err);
 	}
-	uint64_t *const parts[] = { &f->shown.count, &f->shown.sum, &f->shown.last_row, &f->shown.mark };
+	uint64_t *const parts[] = { &f->shown.count, &f->shown.sum, &f->shown.last_row, &f->shown.last_touch };
 	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]) && text != NULL; i++) {
 		char *end;
 		*parts[i] = strtoull(text, &end, 10);
@@ -103,7 +104,7 @@ relmq_code relmq__seal_close(relmq__seal *f, relmq_error *err)
 		return RELMQ_OK;
 	p->count = f->found.count;
 	(void) snprintf(p->seal, sizeof(p->seal), "%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".", p->count,
-	    f->found.sum, f->found.last_row, f->found.mark);
+	    f->found.sum, f->found.last_row, f->found.last_touch);
 	if (p->count > 0)
 		return RELMQ_OK;
 	return relmq__fail(

@@ -25,14 +25,15 @@ typedef struct relmq__chosen {
 typedef struct relmq__seal {
 	relmq__preview *preview; /* the preview that the search fills; NULL while the action itself runs */
 	struct {
-		uint64_t count, sum, last_row, mark;
+		uint64_t count, sum, last_row, last_touch;
 	} found, shown;
 	relmq__idset touched; /* hashes of the ids that other actions have touched since the preview */
 	relmq__buf chosen;    /* of a run: `found.count` times relmq__chosen */
 } relmq__seal;
 
 /** The id of the newest row of message_action that lists a message of `subject`; 0: none, or the table is missing. */
-RELMQ_CHECK relmq_code relmq__seal_mark(relmq__db *db, const char *subject, uint64_t *mark, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__selection_last_touch(
+    relmq__db *db, const char *subject, uint64_t *last_touch, relmq_error *err);
 
 /** Call before the search: with `preview` for a preview, or for a run with the preview's seal as `text`. Free `f` also
  *  after a failure. */

@@ -192,7 +192,7 @@ static relmq_code drop(dropping *d, const relmq__settings *s, relmq_error *err)
 	relmq_code code = open_file(d, err);
 	if (code == RELMQ_OK)
 		code = relmq__mover_end(&d->mover, walk(d, err), err);
-	relmq__failure_marks_warn(&d->mover.marks);
+	relmq__failure_updates_warn(&d->mover.failures);
 	if (code == RELMQ_OK)
 		code = d->line.failed ? relmq__fail_nomem(err) : check_file(d, true, err);
 	if (d->file >= 0 && d->bytes == 0)

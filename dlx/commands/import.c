@@ -14,7 +14,7 @@
 #include "dlx/commands/select.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/parking/resend.h"
-#include "dlx/table/failure_marks.h"
+#include "dlx/table/failure_updates.h"
 #include "dlx/table/parked_json.h"
 #include "dlx/table/parked_table.h"
 #include "program/progress.h"
@@ -41,7 +41,7 @@ typedef struct importing {
 	uint64_t unwritten;  /* messages added to `table` and not yet committed */
 	relmq_error refusal; /* why the first refused message was not imported; RELMQ_OK: none */
 	relmq__progress_line progress;
-	relmq__failure_marks marks;
+	relmq__failure_updates failures;
 	const volatile sig_atomic_t *stop;
 	relmq__input input;
 	uint64_t bad, known, chosen, arrived; /* counts: bad records, already parked, to be imported, imported */
@@ -109,7 +109,7 @@ static void report(void *arg)
 {
 	importing *in = arg;
 	if (in->unwritten == 0)
-		relmq__failure_marks_tick(&in->marks);
+		relmq__failure_updates_tick(&in->failures);
 	if (relmq__progress_line_is_due(&in->progress))
 		relmq__progress_line_say(&in->progress, "%llu line(s) read, %llu message(s) imported",
 		    (unsigned long long) in->input.line, (unsigned long long) in->arrived);
@@ -183,7 +183,7 @@ static void on_arrived(void *arg, uint64_t tag, const relmq__msg *msg)
 	importing *in = arg;
 	amqp_bytes_t queue = { msg->routing_key.len - strlen(".parked"), msg->routing_key.bytes };
 	(void) tag;
-	relmq__failure_marks_add(&in->marks, queue, msg);
+	relmq__failure_updates_add(&in->failures, queue, msg);
 	in->arrived++;
 }
 
@@ -208,7 +208,7 @@ static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq_
 	if (code == RELMQ_OK)
 		code = relmq__parked_table_add(&in->table, msg, p->queue, err);
 	if (code == RELMQ_OK)
-		relmq__failure_marks_add(&in->marks, amqp_cstring_bytes(p->queue), msg);
+		relmq__failure_updates_add(&in->failures, amqp_cstring_bytes(p->queue), msg);
 	relmq__msg_free(msg);
 	if (code == RELMQ_ETOOBIG && in->refusal.code == RELMQ_OK)
 		(void) relmq__fail(&in->refusal, code, 0, "line %llu is not imported: %.150s",
@@ -240,7 +240,7 @@ static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq_erro
 static relmq_code send_all(importing *in, relmq_error *err)
 {
 	relmq_error later;
-	relmq__failure_marks_init(&in->marks, in->settings, RELMQ__FAILURE_PARKED);
+	relmq__failure_updates_init(&in->failures, in->settings, RELMQ__FAILURE_PARKED);
 	in->out = (relmq__resend){ .settings = &in->settings->rabbitmq,
 		.parks = true,
 		.arrived = on_arrived,
@@ -266,8 +266,8 @@ static relmq_code send_all(importing *in, relmq_error *err)
 	}
 	relmq__resend_free(&in->out);
 	if (in->unwritten == 0)
-		relmq__failure_marks_write(&in->marks);
-	relmq__failure_marks_warn(&in->marks);
+		relmq__failure_updates_write(&in->failures);
+	relmq__failure_updates_warn(&in->failures);
 	return code;
 }
 
@@ -328,7 +328,7 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 	relmq__input_close(&in.input);
 	relmq__parked_table_free(&in.table);
 	relmq__parked_rows_close(&in.selected.rows);
-	relmq__failure_list_free(&in.marks.list);
+	relmq__failure_list_free(&in.failures.list);
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		relmq__copies_free(&in.places[i].copies);
 	free(in.places);

@@ -242,7 +242,7 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 	relmq__mover_init(&c.mover, s, &c.command.record, relmq__program_catch_stop());
 	relmq_code code = relmq__mover_end(&c.mover, relmq__selector_walk(&c.selected, &c.mover.walk, &err), &err);
 	relmq__progress_line_clear(&c.progress);
-	relmq__failure_marks_warn(&c.mover.marks);
+	relmq__failure_updates_warn(&c.mover.failures);
 	status = relmq__command_action_end(&c.command, finish(&c, code, &err), &err);
 	relmq__mover_free(&c.mover);
 	relmq__buf_free(&c.body);

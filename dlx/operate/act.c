@@ -97,8 +97,8 @@ relmq_code relmq__catalog_choose(
 	relmq__preview *p = seal->preview;
 	if (code == RELMQ_OK && p == NULL && s.note[0] != '\0' && seal->found.count < seal->shown.count)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing was done; %.210s", s.note);
-	if (s.mark < seal->found.mark)
-		seal->found.mark = s.mark;
+	if (s.last_touch < seal->found.last_touch)
+		seal->found.last_touch = s.last_touch;
 	if (p != NULL && s.note[0] != '\0')
 		(void) snprintf(p->warning, sizeof(p->warning), "%.319s", s.note);
 	else if (p != NULL && c.forgotten > 0)
@@ -170,15 +170,16 @@ relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__
 	if (action->kind == RELMQ__ACT_EDIT)
 		a.mover.edit = &edit;
 	relmq__mover_init(&a.mover, relmq__catalog_settings(c), r, &a.stop);
-	uint64_t mark;
-	relmq_code code = relmq__seal_mark(r->db, action->queue, &mark, err);
+	uint64_t last_touch;
+	relmq_code code = relmq__selection_last_touch(r->db, action->queue, &last_touch, err);
 	if (code == RELMQ_OK)
 		code = move(&a, r->db, (const void *) seal->chosen.data, seal->found.count, err);
 	code = relmq__mover_end(&a.mover, code, err);
 	if (code == RELMQ_OK && r->done == seal->found.count)
-		relmq__catalog_removed(c, r->db, action->queue, mark, &a.handles, a.count);
-	if (a.mover.marks.failure.code != RELMQ_OK)
-		LOG_WARN("serve", "relmq trace will not know that messages have moved: %s", a.mover.marks.failure.text);
+		relmq__catalog_removed(c, r->db, action->queue, last_touch, &a.handles, a.count);
+	if (a.mover.failures.failure.code != RELMQ_OK)
+		LOG_WARN(
+		    "serve", "relmq trace will not know that messages have moved: %s", a.mover.failures.failure.text);
 	relmq__mover_free(&a.mover);
 	relmq__idset_free(&a.handles);
 	return code;

@@ -25,8 +25,8 @@ enum {
 typedef struct cached_queue {  /* the copy of one parking queue */
 	pthread_mutex_t mutex; /* held while the copy is made, so that other searches wait for the new copy */
 	relmq__queue_copy copy;
-	/* relmq__seal_mark() of the copy; another process's action changes it, which outdates the copy */
-	uint64_t mark;
+	/* relmq__selection_last_touch() of the copy; another process's action changes it, which outdates the copy */
+	uint64_t last_touch;
 	int64_t made_ms, good_until_ms;
 } cached_queue;
 
@@ -249,10 +249,10 @@ static void copy_queue(run *r, cached_queue *s)
  * action would hide messages from the action. */
 static relmq_code renew(run *r, cached_queue *s, relmq_error *err)
 {
-	uint64_t mark;
+	uint64_t last_touch;
 	bool mine = false;
-	relmq_code code = relmq__seal_mark(r->db, r->queue, &mark, err);
-	if (code != RELMQ_OK || (mark == s->mark && relmq__now_ms() < s->good_until_ms))
+	relmq_code code = relmq__selection_last_touch(r->db, r->queue, &last_touch, err);
+	if (code != RELMQ_OK || (last_touch == s->last_touch && relmq__now_ms() < s->good_until_ms))
 		return code;
 	code = relmq__subject_lock(r->db, r->queue, LOCK_WAIT_S, &mine, err);
 	if (code == RELMQ_OK && !mine)
@@ -260,7 +260,7 @@ static relmq_code renew(run *r, cached_queue *s, relmq_error *err)
 		    r, "an action or another reader works on the parking queue, so this list may be out of date", "");
 	if (!mine)
 		return code;
-	code = relmq__seal_mark(r->db, r->queue, &s->mark, err);
+	code = relmq__selection_last_touch(r->db, r->queue, &s->last_touch, err);
 	if (code == RELMQ_OK)
 		copy_queue(r, s);
 	relmq__subject_unlock(r->db, r->queue);
@@ -275,22 +275,22 @@ static relmq_code search_queue(run *r, cached_queue *s, relmq_error *err)
 		r->search->age_ms = relmq__now_ms() - s->made_ms;
 	if (s->copy.full)
 		add_note(r, "only the first messages of the parking queue were read", "");
-	if (s->copy.count > 0 && s->mark < r->search->mark)
-		r->search->mark = s->mark;
+	if (s->copy.count > 0 && s->last_touch < r->search->last_touch)
+		r->search->last_touch = s->last_touch;
 	if (code == RELMQ_OK)
 		code = relmq__copy_each(&s->copy, offer_copied, r, err);
 	(void) pthread_mutex_unlock(&s->mutex);
 	return code;
 }
 
-void relmq__catalog_removed(
-    relmq__catalog *c, relmq__db *db, const char *queue, uint64_t mark, const relmq__idset *handles, uint64_t count)
+void relmq__catalog_removed(relmq__catalog *c, relmq__db *db, const char *queue, uint64_t last_touch,
+    const relmq__idset *handles, uint64_t count)
 {
 	relmq_error unread;
 	cached_queue *s = &c->cached[relmq__settings_dlx(c->settings, queue) - c->settings->dlx.queues];
 	(void) pthread_mutex_lock(&s->mutex);
-	if (s->mark != mark || s->copy.full || !relmq__copy_remove(&s->copy, handles, count) ||
-	    relmq__seal_mark(db, queue, &s->mark, &unread) != RELMQ_OK)
+	if (s->last_touch != last_touch || s->copy.full || !relmq__copy_remove(&s->copy, handles, count) ||
+	    relmq__selection_last_touch(db, queue, &s->last_touch, &unread) != RELMQ_OK)
 		s->good_until_ms = 0;
 	(void) pthread_mutex_unlock(&s->mutex);
 }
@@ -299,7 +299,7 @@ relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search
 {
 	const relmq__dlx_settings *dlx = &c->settings->dlx;
 	run r = { c, db, .search = s, .no_broker = c->settings->broker == RELMQ__BROKER_NONE };
-	s->mark = UINT64_MAX;
+	s->last_touch = UINT64_MAX;
 	s->text = s->text != NULL && s->text[0] != '\0' ? s->text : NULL;
 	if (s->queue != NULL && relmq__settings_dlx(c->settings, s->queue) == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "queue %.100s is not configured", s->queue);

@@ -17,17 +17,17 @@ typedef struct relmq__search {
 	void (*found)(void *arg, const char *queue, const relmq__found *m);
 	void *arg;
 	/* results */
-	char note[400]; /* the first reason why messages may be missing; or "" */
-	int64_t age_ms; /* of the oldest copy of a parking queue that was searched */
-	uint64_t mark;  /* the lowest relmq__seal_mark() at which a copy was made */
+	char note[400];      /* the first reason why messages may be missing; or "" */
+	int64_t age_ms;      /* of the oldest copy of a parking queue that was searched */
+	uint64_t last_touch; /* the lowest relmq__selection_last_touch() at which a copy was made */
 } relmq__search;
 
 /** First the rows, then queue by queue.
  *  @retval RELMQ_EINVAL the queue is not configured */
 RELMQ_CHECK relmq_code relmq__catalog_search(relmq__catalog *c, relmq__db *db, relmq__search *s, relmq_error *err);
 /** Keeps a queue's copy in use after an action that has removed exactly these messages (relmq__copy_remove()). Call
- *  under the queue's lock. `mark` is the relmq__seal_mark() from before the action. */
-void relmq__catalog_removed(
-    relmq__catalog *c, relmq__db *db, const char *queue, uint64_t mark, const relmq__idset *handles, uint64_t count);
+ *  under the queue's lock. `last_touch` is the relmq__selection_last_touch() from before the action. */
+void relmq__catalog_removed(relmq__catalog *c, relmq__db *db, const char *queue, uint64_t last_touch,
+    const relmq__idset *handles, uint64_t count);
 
 #endif

@@ -1,4 +1,4 @@
-/* dlx/operate/mover.c - stands between a walk and its owner, and adds the edit, the record and the marks. */
+/* dlx/operate/mover.c - stands between a walk and its owner, and adds the edit, the record and message_failure. */
 #include "dlx/operate/mover.h"
 
 #include "base/error.h"
@@ -37,7 +37,7 @@ static void enter_queue(relmq__mover *m)
 	if (r->db == NULL) {
 		r->db = &m->db;
 		r->failure.code = relmq__db_open_any(r->db, &m->mysql, LOCK_WAIT_S, true, &r->failure);
-		m->marks.given_up = r->failure.code != RELMQ_OK;
+		m->failures.given_up = r->failure.code != RELMQ_OK;
 	}
 	if (r->failure.code == RELMQ_OK)
 		(void) !relmq__subject_lock(r->db, r->subject, 0, &mine, &unread);
@@ -95,7 +95,7 @@ static relmq__decision decide(void *arg, relmq__msg *msg, const relmq__parked *w
 	if (whole && !check_record(m, record_whole(m, msg)))
 		return RELMQ__ENOUGH;
 	if (drops(m))
-		relmq__failure_marks_add(&m->marks, amqp_cstring_bytes(m->walk.queue), msg);
+		relmq__failure_updates_add(&m->failures, amqp_cstring_bytes(m->walk.queue), msg);
 	return decision;
 }
 
@@ -106,7 +106,7 @@ static relmq_code save(void *arg, relmq_error *err)
 	if (code == RELMQ_OK && !relmq__record_write(m->record))
 		code = relmq__record_check(m->record, err);
 	if (code == RELMQ_OK)
-		relmq__failure_marks_write(&m->marks);
+		relmq__failure_updates_write(&m->failures);
 	return code;
 }
 
@@ -116,7 +116,7 @@ static void on_arrived(void *arg, const relmq__msg *msg)
 	const relmq__touched t = touched(msg);
 	if (m->edit == NULL)
 		(void) relmq__record_add(m->record, &t); /* after a failure, the next decide() ends the walk */
-	relmq__failure_marks_add(&m->marks, amqp_cstring_bytes(m->walk.queue), msg);
+	relmq__failure_updates_add(&m->failures, amqp_cstring_bytes(m->walk.queue), msg);
 }
 
 static void on_meanwhile(void *arg)
@@ -125,7 +125,7 @@ static void on_meanwhile(void *arg)
 	m->record->done = m->walk.replayed + m->walk.dropped;
 	relmq__record_tick(m->record);
 	if (!drops(m))
-		relmq__failure_marks_tick(&m->marks);
+		relmq__failure_updates_tick(&m->failures);
 	if (m->meanwhile != NULL)
 		m->meanwhile(m->arg);
 }
@@ -137,7 +137,7 @@ void relmq__mover_init(
 	m->mysql = s->mysql;
 	m->mysql.connect_timeout_ms = RELMQ_FAIL_PATIENT(CONNECT_MS);
 	m->mysql.read_timeout_ms = m->mysql.write_timeout_ms = STATEMENT_MS;
-	relmq__failure_marks_init(&m->marks, s, drops(m) ? RELMQ__FAILURE_DROPPED : RELMQ__FAILURE_REPLAYED);
+	relmq__failure_updates_init(&m->failures, s, drops(m) ? RELMQ__FAILURE_DROPPED : RELMQ__FAILURE_REPLAYED);
 	m->walk.settings = &s->rabbitmq;
 	m->walk.decide = decide;
 	m->walk.save = save;
@@ -151,7 +151,7 @@ relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq_error *err)
 {
 	m->record->done = m->walk.replayed + m->walk.dropped;
 	if (!drops(m))
-		relmq__failure_marks_write(&m->marks);
+		relmq__failure_updates_write(&m->failures);
 	(void) check_record(m, relmq__record_write(m->record));
 	if (m->failed.code == RELMQ_OK)
 		return code;
@@ -162,7 +162,7 @@ relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq_error *err)
 void relmq__mover_free(relmq__mover *m)
 {
 	relmq__db_close(&m->db);
-	relmq__failure_list_free(&m->marks.list);
+	relmq__failure_list_free(&m->failures.list);
 	relmq__buf_free(&m->line);
 	relmq__buf_free(&m->change);
 }

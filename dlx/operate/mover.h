@@ -8,7 +8,7 @@
 
 #include "dlx/operate/edit.h"
 #include "dlx/parking/walk.h"
-#include "dlx/table/failure_marks.h"
+#include "dlx/table/failure_updates.h"
 #include "records/action_table.h"
 
 typedef struct relmq__mover {
@@ -23,7 +23,7 @@ typedef struct relmq__mover {
 	relmq__walk walk;        /* the owner sets its `to` and `rate` */
 	/* results */
 	relmq_error failed; /* an edit that could not be made, or what relmq__record_check() says */
-	relmq__failure_marks marks;
+	relmq__failure_updates failures;
 	/* private */
 	relmq__record *record;
 	relmq__mysql_settings mysql;

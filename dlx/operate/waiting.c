@@ -54,13 +54,13 @@ static void record(moving *m, bool happened)
 	relmq__buf_reset(&m->table.sql);
 }
 
-/* Forgets the recorded messages, and with `marks` first tells message_failure where they are. The list reads the tiers
- * from there, so a tier's message is marked only after its ack. A retried message may have failed again already, so its
- * row changes only if it is older than the action. */
-static void end_noted(moving *m, bool marks)
+/* Forgets the recorded messages, and with `updates_failures` first tells message_failure where they are. The list reads
+ * the tiers from there, so a tier's message is marked only after its ack. A retried message may have failed again
+ * already, so its row changes only if it is older than the action. */
+static void end_noted(moving *m, bool updates_failures)
 {
 	relmq_error ignored; /* the messages have moved all the same */
-	for (size_t at = 0; marks && at < m->recorded;) {
+	for (size_t at = 0; updates_failures && at < m->recorded;) {
 		relmq__failure_list ids = { 0 };
 		for (size_t n = 0; n < BATCH && at < m->recorded; n++, at += strlen(m->ids.data + at) + 1)
 			relmq__failure_list_add(

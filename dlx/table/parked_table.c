@@ -1,4 +1,4 @@
-/* dlx/table/parked_table.c - the statements: a long INSERT, and the lease, read and mark of due rows. */
+/* dlx/table/parked_table.c - the statements: a long INSERT, and those that lease, read and finish due rows. */
 #include "dlx/table/parked_table.h"
 
 #include <stdlib.h>

@@ -31,7 +31,7 @@ static void on_meanwhile(void *arg)
 
 /* Marks the confirmed rows as replayed. Runs before new rows are leased: a row that is sent but not marked is sent
  * again when its lease ends. */
-static relmq_code mark(relmq__row_replay *r, relmq_error *err)
+static relmq_code mark_replayed(relmq__row_replay *r, relmq_error *err)
 {
 	relmq_code code = relmq__parked_table_replayed(r->table, r->arrived, r->arrived_count, err);
 	if (code != RELMQ_OK)
@@ -107,7 +107,7 @@ static relmq_code send_all(relmq__row_replay *r, relmq__parked_row *rows, size_t
 		warn_of_forgotten(r, rows, count);
 		goes_on = send_rows(r, rows, count, &why) == RELMQ_OK;
 		count = 0;
-		code = mark(r, err);
+		code = mark_replayed(r, err);
 		if (code == RELMQ_OK && goes_on && !*r->stop)
 			code = relmq__parked_table_take(r->table, rows, &count, err);
 	}
@@ -125,7 +125,7 @@ relmq_code relmq__row_replay_run(relmq__row_replay *r, relmq_error *err)
 {
 	relmq__parked_row rows[RELMQ__TAKE_MAX];
 	size_t count = 0;
-	relmq_code code = mark(r, err);
+	relmq_code code = mark_replayed(r, err);
 	if (code != RELMQ_OK || relmq__outage_wait_ms(&r->outage) > 0)
 		return code;
 	code = relmq__parked_table_take(r->table, rows, &count, err);

@@ -88,7 +88,7 @@ static relmq_code claim_and_send(run *r, relmq_error *err)
 }
 
 /* Marks the confirmed rows, also after a failure. */
-static relmq_code mark(run *r, relmq_code code, relmq_error *err)
+static relmq_code mark_replayed(run *r, relmq_code code, relmq_error *err)
 {
 	relmq_error later;
 	relmq_code settled = relmq__resend_settle(&r->resend, code == RELMQ_OK ? err : &later);
@@ -106,7 +106,7 @@ static relmq_code settle(run *r, relmq_error *err)
 	if (r->chosen_count == 0)
 		return RELMQ_OK;
 	r->arrived_count = r->drop_count = 0;
-	relmq_code code = mark(r, claim_and_send(r, err), err);
+	relmq_code code = mark_replayed(r, claim_and_send(r, err), err);
 	if (code != RELMQ_OK || r->drop_count == 0)
 		return code;
 	code = w->save != NULL ? w->save(w->arg, err) : RELMQ_OK;

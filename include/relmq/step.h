@@ -1,7 +1,7 @@
 /* relmq/step.h - work in several steps, each of which takes effect once.
  *
  * Suppose a handler creates an order, takes stock and issues a coupon. In one transaction, a failure at the end would
- * repeat all the work. A step is instead committed separately, together with its mark in table message_step, and the
+ * repeat all the work. A step is instead committed separately, together with its row in table message_step, and the
  * next attempt skips the marked steps:
  *
  *     relmq_verdict create_order(MYSQL *tx, void *arg);
@@ -28,7 +28,7 @@
  * refused, undo them in further steps.
  *
  * THREADS    A step runs on the calling thread, before the call returns.
- * RETENTION  A mark must outlive every copy of its message, like the rows of message_inbox.
+ * RETENTION  A step's row must outlive every copy of its message, like the rows of message_inbox.
  */
 #ifndef RELMQ_STEP_H
 #define RELMQ_STEP_H

@@ -29,7 +29,7 @@ static void check_accepted(const json_t *answer, relmq__question question)
 		check_list(answer, "now", RELMQ__ANSWER_LINES, "state", NULL);
 	} else if (question == RELMQ__ASK_QUEUE) {
 		check_list(answer, "bindings", RELMQ__BINDINGS_MAX, "pattern", "since_us");
-		FUZZ_CHECK(relmq__answer_number(answer, "mark_us") >= 0, "there is no mark");
+		FUZZ_CHECK(relmq__answer_number(answer, "mark_us") >= 0, "there is no watermark");
 	} else {
 		check_list(answer, "ids", RELMQ__ANSWER_IDS, "state", "at_us");
 	}

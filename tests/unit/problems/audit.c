@@ -1,4 +1,4 @@
-/* problems/audit.c - the cases of the audit's rule, and of the mark that the audit follows. */
+/* problems/audit.c - the cases of the audit's rule, and of the watermark that the audit follows. */
 #include <string.h>
 
 #include "admin/audit/parts.h"
@@ -36,48 +36,51 @@ static void backlog(void)
 	r->hand.in_order = true;
 }
 
-static void expect_mark(int line, int64_t at_us, const char *obstacle)
+static void expect_watermark(int line, int64_t at_us, const char *obstacle)
 {
 	relmq__findings derived = apply_rules();
 	relmq__findings_free(&derived);
 	s->relays.count = 0;
-	relmq__mark mark = relmq__mark_of(s, q);
-	cr_expect_eq(mark.at_us, at_us, "line %d: %s", line, mark.obstacle);
-	cr_expect(strstr(mark.obstacle, obstacle) != NULL, "line %d: %s", line, mark.obstacle);
+	relmq__watermark watermark = relmq__watermark_of(s, q);
+	cr_expect_eq(watermark.at_us, at_us, "line %d: %s", line, watermark.obstacle);
+	cr_expect(strstr(watermark.obstacle, obstacle) != NULL, "line %d: %s", line, watermark.obstacle);
 }
 
-#define MARK_IF(ms_ago, ...)      ((void) (__VA_ARGS__), expect_mark(__LINE__, AGO_US(ms_ago), ""))
-#define NO_MARK_IF(obstacle, ...) ((void) (__VA_ARGS__), expect_mark(__LINE__, 0, obstacle))
+#define WATERMARK_IF(ms_ago, ...)      ((void) (__VA_ARGS__), expect_watermark(__LINE__, AGO_US(ms_ago), ""))
+#define NO_WATERMARK_IF(obstacle, ...) ((void) (__VA_ARGS__), expect_watermark(__LINE__, 0, obstacle))
 
-Test(audit, the_mark_is_the_oldest_message_in_hand_or_the_oldest_report)
+Test(audit, the_watermark_is_the_oldest_message_in_hand_or_the_oldest_report)
 {
-	MARK_IF(SECOND, idle());
-	MARK_IF(MINUTE, backlog());
-	MARK_IF(HOUR, backlog(), second_consumer(), second->report.wants = r->wants, second->report.hand = r->hand,
+	WATERMARK_IF(SECOND, idle());
+	WATERMARK_IF(MINUTE, backlog());
+	WATERMARK_IF(HOUR, backlog(), second_consumer(), second->report.wants = r->wants, second->report.hand = r->hand,
 	    second->report.hand.at_ms = AGO_MS(HOUR), second->report.hand.oldest_us = 0);
-	NO_MARK_IF("messages wait", backlog(), r->hand.in_order = false);
-	NO_MARK_IF("future", backlog(), r->hand.oldest_us = AGO_US(-MINUTE));
-	NO_MARK_IF("given messages back", idle(), r->hand.steady_ms = SECOND);
-	MARK_IF(MINUTE, backlog(), partitioned(), the.partitions[2].queue.ready = 1, r->hand.partitions_in_order = 4);
-	NO_MARK_IF("messages wait", backlog(), partitioned(), the.partitions[2].queue.ready = 1,
+	NO_WATERMARK_IF("messages wait", backlog(), r->hand.in_order = false);
+	NO_WATERMARK_IF("future", backlog(), r->hand.oldest_us = AGO_US(-MINUTE));
+	NO_WATERMARK_IF("given messages back", idle(), r->hand.steady_ms = SECOND);
+	WATERMARK_IF(
+	    MINUTE, backlog(), partitioned(), the.partitions[2].queue.ready = 1, r->hand.partitions_in_order = 4);
+	NO_WATERMARK_IF("messages wait", backlog(), partitioned(), the.partitions[2].queue.ready = 1,
 	    r->hand.partitions_in_order = 11);
 }
 
-Test(audit, there_is_no_mark_while_somebody_else_may_have_messages)
+Test(audit, there_is_no_watermark_while_somebody_else_may_have_messages)
 {
-	NO_MARK_IF("no consumer reports", idle(), consumer_ended(MINUTE));
-	NO_MARK_IF("has no consumer", idle(), q->work.consumers = 0);
-	NO_MARK_IF("does not report", idle(), q->policies.subscribers = 2);
-	NO_MARK_IF("unacknowledged", idle(), q->policies.unacknowledged = 1);
-	NO_MARK_IF("stopped reporting", idle(), second_consumer(), second->live = false, q->policies.subscribers = 0);
-	MARK_IF(SECOND, idle(), second_consumer(), second->live = false, q->work.consumers = 1,
+	NO_WATERMARK_IF("no consumer reports", idle(), consumer_ended(MINUTE));
+	NO_WATERMARK_IF("has no consumer", idle(), q->work.consumers = 0);
+	NO_WATERMARK_IF("does not report", idle(), q->policies.subscribers = 2);
+	NO_WATERMARK_IF("unacknowledged", idle(), q->policies.unacknowledged = 1);
+	NO_WATERMARK_IF(
+	    "stopped reporting", idle(), second_consumer(), second->live = false, q->policies.subscribers = 0);
+	WATERMARK_IF(SECOND, idle(), second_consumer(), second->live = false, q->work.consumers = 1,
 	    q->policies.subscribers = 1);
-	NO_MARK_IF(BROKER_IS_DOWN, idle(), broker_down());
+	NO_WATERMARK_IF(BROKER_IS_DOWN, idle(), broker_down());
 }
 
-Test(audit, an_older_consumer_gives_a_mark_only_while_it_is_idle)
+Test(audit, an_older_consumer_gives_a_watermark_only_while_it_is_idle)
 {
-	MARK_IF(SECOND, idle(), r->hand.at_ms = 0, p->reported_at_ms = AGO_MS(SECOND), r->started_at_ms = AGO_MS(DAY));
-	NO_MARK_IF("older than 0.5.0", idle(), r->hand.at_ms = 0, r->wants.in_hand = 1);
-	NO_MARK_IF("0.3.0", idle(), r->wants.prefetch = 0);
+	WATERMARK_IF(
+	    SECOND, idle(), r->hand.at_ms = 0, p->reported_at_ms = AGO_MS(SECOND), r->started_at_ms = AGO_MS(DAY));
+	NO_WATERMARK_IF("older than 0.5.0", idle(), r->hand.at_ms = 0, r->wants.in_hand = 1);
+	NO_WATERMARK_IF("0.3.0", idle(), r->wants.prefetch = 0);
 }

@@ -1,5 +1,5 @@
-/* dlx/table/failure_marks.c - collects ids, and writes each list through a short database session of its own. */
-#include "dlx/table/failure_marks.h"
+/* dlx/table/failure_updates.c - collects ids, and writes each list through a short database session of its own. */
+#include "dlx/table/failure_updates.h"
 
 #include "base/clock.h"
 #include "base/failpoint.h"
@@ -13,14 +13,14 @@ enum {
 	LIST_MS = 5000
 };
 
-void relmq__failure_marks_init(relmq__failure_marks *m, const relmq__settings *s, relmq__failure_state state)
+void relmq__failure_updates_init(relmq__failure_updates *m, const relmq__settings *s, relmq__failure_state state)
 {
-	*m = (relmq__failure_marks){ .mysql = s->mysql, .state = state, .began_us = relmq__now_us() };
+	*m = (relmq__failure_updates){ .mysql = s->mysql, .state = state, .began_us = relmq__now_us() };
 	m->mysql.connect_timeout_ms = m->mysql.read_timeout_ms = m->mysql.write_timeout_ms =
 	    RELMQ_FAIL_PATIENT(WAIT_MS);
 }
 
-void relmq__failure_marks_add(relmq__failure_marks *m, amqp_bytes_t queue, const relmq__msg *msg)
+void relmq__failure_updates_add(relmq__failure_updates *m, amqp_bytes_t queue, const relmq__msg *msg)
 {
 	if (m->given_up || (msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) == 0)
 		return;
@@ -31,7 +31,7 @@ void relmq__failure_marks_add(relmq__failure_marks *m, amqp_bytes_t queue, const
 
 /* Marks the listed messages, except those that failed again after the command's start. That start is converted to the
  * database's clock, and comes out early, never late, so no new failure is overwritten. */
-static relmq_code move(const relmq__failure_marks *m, relmq__db *db, relmq_error *err)
+static relmq_code move(const relmq__failure_updates *m, relmq__db *db, relmq_error *err)
 {
 	char began[64];
 	int64_t clock_us = 0;
@@ -42,7 +42,7 @@ static relmq_code move(const relmq__failure_marks *m, relmq__db *db, relmq_error
 	return code == RELMQ_OK ? relmq__failure_move(db, &m->list, m->state, began, err) : code;
 }
 
-void relmq__failure_marks_write(relmq__failure_marks *m)
+void relmq__failure_updates_write(relmq__failure_updates *m)
 {
 	relmq__db db;
 	relmq_error err;
@@ -61,15 +61,15 @@ void relmq__failure_marks_write(relmq__failure_marks *m)
 		m->failure = err;
 }
 
-void relmq__failure_marks_warn(const relmq__failure_marks *m)
+void relmq__failure_updates_warn(const relmq__failure_updates *m)
 {
 	if (m->failure.code != RELMQ_OK)
 		(void) relmq__program_fail(
 		    "warning: relmq trace will not know that the messages have moved: %s", m->failure.text);
 }
 
-void relmq__failure_marks_tick(relmq__failure_marks *m)
+void relmq__failure_updates_tick(relmq__failure_updates *m)
 {
 	if (m->list.count >= LIST_MAX || relmq__now_ms() - m->listed_ms >= LIST_MS)
-		relmq__failure_marks_write(m);
+		relmq__failure_updates_write(m);
 }

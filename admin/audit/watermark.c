@@ -1,4 +1,5 @@
-/* admin/audit/mark.c - finds the time up to which a queue's messages have left the broker and the consumers' hands.
+/* admin/audit/watermark.c - finds the time up to which a queue's messages have left the broker and the consumers'
+ * hands.
  *
  * A queue delivers in the order of arrival, and no message arrives before it is written. So if a consumer has a message
  * that was written at some time, all that was sent before that time has been delivered. */
@@ -8,13 +9,13 @@
 #include "base/clock.h"
 
 typedef struct hands { /* of all live consumers of a queue */
-	int64_t mark_us;
+	int64_t watermark_us;
 	size_t count;
 	bool any_busy, in_order;
 	relmq__partition_set partitions_in_order;
 } hands;
 
-/* Each function that returns a text returns the obstacle to a mark, or NULL. */
+/* Each function that returns a text returns the obstacle to a watermark, or NULL. */
 
 static const char *add_hand(hands *all, const relmq__process_report *p)
 {
@@ -34,9 +35,9 @@ static const char *add_hand(hands *all, const relmq__process_report *p)
 	all->any_busy = all->any_busy || is_busy;
 	all->in_order = all->in_order || r->hand.in_order;
 	all->partitions_in_order |= r->hand.partitions_in_order;
-	all->mark_us = relmq__earlier(all->mark_us, at_us);
+	all->watermark_us = relmq__earlier(all->watermark_us, at_us);
 	if (r->hand.oldest_us != 0)
-		all->mark_us = relmq__earlier(all->mark_us, r->hand.oldest_us);
+		all->watermark_us = relmq__earlier(all->watermark_us, r->hand.oldest_us);
 	return NULL;
 }
 
@@ -75,9 +76,9 @@ static const char *check_backlog(const relmq__broker_queue *b, bool in_order)
 	return NULL;
 }
 
-static const char *find_in_broker(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__mark *mark)
+static const char *find_in_broker(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__watermark *watermark)
 {
-	hands all = { .mark_us = s->clock_us };
+	hands all = { .watermark_us = s->clock_us };
 	if (!s->broker.known || !s->layouts.known)
 		return s->broker.known ? s->layouts.why : s->broker.why;
 	const char *obstacle = read_hands(s, q, &all);
@@ -86,8 +87,8 @@ static const char *find_in_broker(const relmq__snapshot *s, const relmq__seen_qu
 	for (unsigned i = 0; obstacle == NULL && i < q->partition_count; i++)
 		if (q->partitions[i].queue.state != RELMQ__QUEUE_MISSING || relmq__seen_partition_in_use(q, i))
 			obstacle = check_backlog(&q->partitions[i].queue, all.partitions_in_order >> i & 1);
-	mark->at_us = obstacle == NULL ? all.mark_us : 0;
-	mark->none_ready = q->ready == 0;
+	watermark->at_us = obstacle == NULL ? all.watermark_us : 0;
+	watermark->none_ready = q->ready == 0;
 	return obstacle;
 }
 
@@ -106,23 +107,23 @@ static const char *find_gap(const relmq__snapshot *s, const relmq__seen_queue *q
 	return NULL;
 }
 
-/* Without a broker, a message is in message_deferred before its row is SENT, so the mark is the present. */
-relmq__mark relmq__mark_of(const relmq__snapshot *s, const relmq__seen_queue *q)
+/* Without a broker, a message is in message_deferred before its row is SENT, so the watermark is the present. */
+relmq__watermark relmq__watermark_of(const relmq__snapshot *s, const relmq__seen_queue *q)
 {
-	relmq__mark mark = { .obstacle = find_gap(s, q) };
-	mark.begins_anew = mark.obstacle != NULL;
-	if (mark.begins_anew)
-		return mark;
+	relmq__watermark watermark = { .obstacle = find_gap(s, q) };
+	watermark.begins_anew = watermark.obstacle != NULL;
+	if (watermark.begins_anew)
+		return watermark;
 	if (!s->reports.known)
-		mark.obstacle = s->reports.why;
+		watermark.obstacle = s->reports.why;
 	else if (q->row == NULL)
-		mark.obstacle = "relmq_layout has no row for the queue in this virtual host: run `relmq setup`";
+		watermark.obstacle = "relmq_layout has no row for the queue in this virtual host: run `relmq setup`";
 	else if (!relmq__without_broker(s))
-		mark.obstacle = find_in_broker(s, q, &mark);
+		watermark.obstacle = find_in_broker(s, q, &watermark);
 	else if (!s->choice.part.known || s->choice.row.broker != RELMQ__BROKER_NONE)
-		mark.obstacle = "the configuration has no broker, but the outbox may use RabbitMQ";
+		watermark.obstacle = "the configuration has no broker, but the outbox may use RabbitMQ";
 	else
-		mark = (relmq__mark){ .at_us = s->clock_us, .none_ready = true };
-	mark.obstacle = mark.obstacle != NULL ? mark.obstacle : "";
-	return mark;
+		watermark = (relmq__watermark){ .at_us = s->clock_us, .none_ready = true };
+	watermark.obstacle = watermark.obstacle != NULL ? watermark.obstacle : "";
+	return watermark;
 }

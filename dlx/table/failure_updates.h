@@ -1,12 +1,12 @@
-/* dlx/table/failure_marks.h - notes in message_failure which messages a command has replayed, dropped or imported.
+/* dlx/table/failure_updates.h - notes in message_failure which messages a command has replayed, dropped or imported.
  * The command must work without a database, so the first failure ends the marking. */
-#ifndef RELMQ_DLX_TABLE_FAILURE_MARKS_H
-#define RELMQ_DLX_TABLE_FAILURE_MARKS_H
+#ifndef RELMQ_DLX_TABLE_FAILURE_UPDATES_H
+#define RELMQ_DLX_TABLE_FAILURE_UPDATES_H
 
 #include "mq/message.h"
 #include "records/failure_table.h"
 
-typedef struct relmq__failure_marks {
+typedef struct relmq__failure_updates {
 	relmq__mysql_settings mysql; /* borrows its texts */
 	relmq__failure_state state;
 	int64_t began_us;  /* the command's start; a row with a later failure is not marked: its message failed again */
@@ -14,17 +14,17 @@ typedef struct relmq__failure_marks {
 	relmq__failure_list list;
 	bool given_up;
 	relmq_error failure; /* why marking was given up; RELMQ_OK if only the table is missing */
-} relmq__failure_marks;
+} relmq__failure_updates;
 
 /** Call before the first message moves. No I/O. */
-void relmq__failure_marks_init(relmq__failure_marks *m, const relmq__settings *s, relmq__failure_state state);
+void relmq__failure_updates_init(relmq__failure_updates *m, const relmq__settings *s, relmq__failure_state state);
 /** Adds the message's id to the list to be marked. No I/O. `queue` is the work queue. */
-void relmq__failure_marks_add(relmq__failure_marks *m, amqp_bytes_t queue, const relmq__msg *msg);
+void relmq__failure_updates_add(relmq__failure_updates *m, amqp_bytes_t queue, const relmq__msg *msg);
 /** Writes and frees the list. Each wait for the database lasts at most 2 s. */
-void relmq__failure_marks_write(relmq__failure_marks *m);
-/** Calls relmq__failure_marks_write() if the list is long or old enough. */
-void relmq__failure_marks_tick(relmq__failure_marks *m);
+void relmq__failure_updates_write(relmq__failure_updates *m);
+/** Calls relmq__failure_updates_write() if the list is long or old enough. */
+void relmq__failure_updates_tick(relmq__failure_updates *m);
 /** For a command: prints the failure, if there was one. */
-void relmq__failure_marks_warn(const relmq__failure_marks *m);
+void relmq__failure_updates_warn(const relmq__failure_updates *m);
 
 #endif
