@@ -1,4 +1,4 @@
-/* admin/actions/actions.c - what all actions share: the record, the subject's lock, the seal, the outcome. */
+/* admin/actions/actions.c - what all actions share: the record, the subject's lock, the selection, the outcome. */
 #include "admin/actions/actions.h"
 
 #include <stdio.h>
@@ -38,23 +38,23 @@ static target target_of(const relmq__action *a)
 	return (target){ a->saga != NULL ? a->saga : "", relmq__choose_saga, relmq__act_on_saga };
 }
 
-/* Finds the action's messages and gives them to `seal`, which the caller frees also after a failure. */
+/* Finds the action's messages and gives them to `selection`, which the caller frees also after a failure. */
 static relmq_code choose(relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__preview *preview,
-    relmq__seal *seal, relmq_error *err)
+    relmq__selection *selection, relmq_error *err)
 {
 	target t = target_of(a);
-	relmq_code code = relmq__seal_open(seal, db, t.subject, preview, a->seal, err);
+	relmq_code code = relmq__selection_open(selection, db, t.subject, preview, a->seal, err);
 	if (code == RELMQ_OK)
-		code = t.choose(c, db, a, seal, err);
-	return code == RELMQ_OK ? relmq__seal_close(seal, err) : code;
+		code = t.choose(c, db, a, selection, err);
+	return code == RELMQ_OK ? relmq__selection_close(selection, err) : code;
 }
 
 relmq_code relmq__action_preview(
     relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__preview *out, relmq_error *err)
 {
-	relmq__seal seal;
-	relmq_code code = choose(c, db, a, out, &seal, err);
-	relmq__seal_free(&seal);
+	relmq__selection selection;
+	relmq_code code = choose(c, db, a, out, &selection, err);
+	relmq__selection_free(&selection);
 	return code;
 }
 
@@ -159,14 +159,14 @@ static void end_record(relmq__action_run *run, relmq_code code, const relmq_erro
 void relmq__action_finish(relmq__action_run *run)
 {
 	relmq__record *r = &run->record;
-	relmq__seal seal = { 0 };
+	relmq__selection selection = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = wait_for_turn(run, &err);
 	if (code == RELMQ_OK)
-		code = choose(run->catalog, &run->db, r->action, NULL, &seal, &err);
+		code = choose(run->catalog, &run->db, r->action, NULL, &selection, &err);
 	if (code == RELMQ_OK)
-		code = target_of(r->action).act(run->catalog, r, &seal, &err);
+		code = target_of(r->action).act(run->catalog, r, &selection, &err);
 	end_record(run, code, &err);
-	relmq__seal_free(&seal);
+	relmq__selection_free(&selection);
 	free_run(run);
 }

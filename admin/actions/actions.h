@@ -1,6 +1,6 @@
 /* admin/actions/actions.h - any action in three steps: preview, begin, run. Prints nothing. For any thread.
  *
- * A run has exactly the messages of its preview, or is refused: see records/seal.h.
+ * A run has exactly the messages of its preview, or is refused: see records/selection.h.
  * Actions on one queue, on the outbox, or on one kind of saga run one after the other, also across processes. Only
  * a pause and its end do not wait.
  *

@@ -13,16 +13,16 @@
 
 enum { NAME_BYTES_MAX = 255 };
 
-static void warn(const relmq__seal *seal, const char *text)
+static void warn(const relmq__selection *selection, const char *text)
 {
-	if (seal->preview != NULL && seal->found.count > 0)
-		(void) snprintf(seal->preview->warning, sizeof(seal->preview->warning), "%s", text);
+	if (selection->preview != NULL && selection->found.count > 0)
+		(void) snprintf(selection->preview->warning, sizeof(selection->preview->warning), "%s", text);
 }
 
 /* --- rows of the outbox ----------------------------------------------------------------------- */
 
 typedef struct target_search {
-	relmq__seal *seal;
+	relmq__selection *selection;
 	relmq__db *db;
 	const relmq__settings *settings;
 	const relmq__action *action;
@@ -46,17 +46,17 @@ static bool offer_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 	    (a->to_routing_key == NULL || strcmp(a->to_routing_key, row[RELMQ__CHANGE_ROUTING_KEY]) == 0);
 	c->there_already = c->there_already || stays;
 	if (effect.changes && !stays)
-		(void) relmq__seal_offer(c->seal,
+		(void) relmq__selection_offer(c->selection,
 		    (relmq__chosen){ .handle = strtoull(row[RELMQ__CHANGE_ID], NULL, 10) }, row[RELMQ__CHANGE_MSG_ID],
 		    line);
 	const char *warning = relmq__outbox_drop_warning(c->settings, &c->bindings, a, row);
 	if (warning != NULL)
-		warn(c->seal, warning);
-	return c->seal->found.count < RELMQ__SEAL_MAX;
+		warn(c->selection, warning);
+	return c->selection->found.count < RELMQ__SELECTION_MAX;
 }
 
-/* Offers the named rows to the seal, lowest id first: of two rows of one key, the earlier must be changed first, or the
- * later could overtake it. */
+/* Offers the named rows to the selection, lowest id first: of two rows of one key, the earlier must be changed first,
+ * or the later could overtake it. */
 static relmq_code offer_named(relmq__db *db, const relmq__action *a, target_search *c, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
@@ -93,10 +93,10 @@ static const char *mistake_in(const relmq__action *a)
 }
 
 relmq_code relmq__choose_rows(
-    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__seal *seal, relmq_error *err)
+    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
 {
 	const relmq__outbox_filter filter = { .exchange = a->exchange, .routing_key = a->routing_key };
-	target_search c = { seal, db, relmq__catalog_settings(catalog), .action = a };
+	target_search c = { selection, db, relmq__catalog_settings(catalog), .action = a };
 	if (mistake_in(a) != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", mistake_in(a));
 	relmq_code code =
@@ -105,21 +105,21 @@ relmq_code relmq__choose_rows(
 		code = a->item_count > 0 ? offer_named(db, a, &c, err)
 		                         : relmq__outbox_each_to_change(db, a->kind, filter, offer_row, &c, err);
 	relmq__bindings_free(&c.bindings);
-	if (code == RELMQ_OK && c.there_already && seal->found.count == 0)
+	if (code == RELMQ_OK && c.there_already && selection->found.count == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the rows have that destination already: name another one");
 	if (a->kind == RELMQ__ACT_SKIP)
-		warn(seal, "A skipped row is not sent, and the later rows of its key go on without it.");
+		warn(selection, "A skipped row is not sent, and the later rows of its key go on without it.");
 	return code;
 }
 
-relmq_code relmq__act_on_rows(relmq__catalog *c, relmq__record *r, const relmq__seal *seal, relmq_error *err)
+relmq_code relmq__act_on_rows(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
 {
-	const relmq__chosen *rows = (const void *) seal->chosen.data;
+	const relmq__chosen *rows = (const void *) selection->chosen.data;
 	relmq_code code = RELMQ_OK;
-	for (size_t at = 0; at < seal->found.count && code == RELMQ_OK && !relmq__catalog_is_stopped(c);) {
+	for (size_t at = 0; at < selection->found.count && code == RELMQ_OK && !relmq__catalog_is_stopped(c);) {
 		uint64_t ids[RELMQ__CHANGE_ROWS];
 		size_t n = 0;
-		while (n < RELMQ__CHANGE_ROWS && at < seal->found.count)
+		while (n < RELMQ__CHANGE_ROWS && at < selection->found.count)
 			ids[n++] = rows[at++].handle;
 		code = relmq__outbox_change(r, ids, n, err);
 	}
@@ -136,14 +136,15 @@ static void offer_waiter(void *arg, const relmq__waiter *w)
 	for (size_t i = 0; i < c->action->item_count; i++)
 		chosen = chosen || c->action->items[i] == w->name.handle;
 	const char *refusal = relmq__waiter_refusal(w, c->action->kind);
-	if (chosen && refusal != NULL && c->seal->preview != NULL && (c->action->item_count > 0 || w->name.handle == 0))
-		(void) snprintf(c->seal->preview->warning, sizeof(c->seal->preview->warning),
+	if (chosen && refusal != NULL && c->selection->preview != NULL &&
+	    (c->action->item_count > 0 || w->name.handle == 0))
+		(void) snprintf(c->selection->preview->warning, sizeof(c->selection->preview->warning),
 		    "Message %.100s %s%.100s.", w->id, refusal, w->holder);
 	if (!chosen || refusal != NULL)
 		return;
 	(void) snprintf(line, sizeof(line), "%s%s%.255s%s%.300s", relmq__deferred_state_names[w->state],
 	    w->key_len > 0 ? ", key " : "", w->key, w->reason[0] != '\0' ? ": " : "", w->reason);
-	(void) relmq__seal_offer(c->seal, w->name, w->id, line);
+	(void) relmq__selection_offer(c->selection, w->name, w->id, line);
 }
 
 /* Free `f` also after a failure. */
@@ -158,7 +159,7 @@ static relmq_code find_queue(relmq__catalog *c, relmq__db *db, const relmq__acti
 }
 
 relmq_code relmq__choose_waiting(
-    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__seal *seal, relmq_error *err)
+    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
 {
 	relmq__finder finder;
 	relmq__waiting_queue q;
@@ -166,18 +167,20 @@ relmq_code relmq__choose_waiting(
 		.only_first = a->kind == RELMQ__ACT_RETRY_NOW && a->item_count == 0 };
 	relmq_code code = find_queue(catalog, db, a, &finder, &q, err);
 	if (code == RELMQ_OK)
-		code = relmq__waiting_each(&q, &filter, offer_waiter, &(target_search){ seal, db, .action = a }, err);
+		code =
+		    relmq__waiting_each(&q, &filter, offer_waiter, &(target_search){ selection, db, .action = a }, err);
 	relmq__finder_free(&finder);
 	return code;
 }
 
-relmq_code relmq__act_on_waiting(relmq__catalog *c, relmq__record *r, const relmq__seal *seal, relmq_error *err)
+relmq_code relmq__act_on_waiting(
+    relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
 {
 	relmq__finder finder;
 	relmq__waiting_queue q;
 	relmq_code code = find_queue(c, r->db, r->action, &finder, &q, err);
 	if (code == RELMQ_OK)
-		code = relmq__waiting_change(&q, r, (void *) seal->chosen.data, seal->found.count, err);
+		code = relmq__waiting_change(&q, r, (void *) selection->chosen.data, selection->found.count, err);
 	relmq__finder_free(&finder);
 	return code;
 }
@@ -208,7 +211,7 @@ static relmq_code read_saga(relmq__db *db, const relmq__action *a, relmq__sagas 
 }
 
 relmq_code relmq__choose_saga(
-    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__seal *seal, relmq_error *err)
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
 {
 	char line[512];
 	relmq__sagas found = { 0 };
@@ -218,18 +221,18 @@ relmq_code relmq__choose_saga(
 		const relmq__seen_saga *s = &found.items[0];
 		(void) snprintf(line, sizeof(line), "%s at step %s%s%.300s", relmq__sagas_state_word(s->state), s->step,
 		    s->reason[0] != '\0' ? ": " : "", s->reason);
-		(void) relmq__seal_offer(seal, (relmq__chosen){ .handle = handle_of(s) }, s->id, line);
+		(void) relmq__selection_offer(selection, (relmq__chosen){ .handle = handle_of(s) }, s->id, line);
 	}
 	if (a->kind == RELMQ__ACT_SAGA_SKIP)
-		warn(seal,
+		warn(selection,
 		    "The step is not undone. Wait until the saga has moved on, and then undo by hand what is left.");
 	relmq__sagas_free(&found);
 	return code;
 }
 
-relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__seal *seal, relmq_error *err)
+relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
 {
-	const relmq__chosen *chosen = (const void *) seal->chosen.data;
+	const relmq__chosen *chosen = (const void *) selection->chosen.data;
 	relmq__sagas found = { 0 };
 	relmq__saga_change change = { 0 };
 	(void) c;
@@ -244,20 +247,20 @@ relmq_code relmq__act_on_saga(relmq__catalog *c, relmq__record *r, const relmq__
 
 /* --- a queue ---------------------------------------------------------------------------------- */
 
-static void warn_of_released(relmq__db *db, const relmq__queue_row *row, const relmq__seal *seal)
+static void warn_of_released(relmq__db *db, const relmq__queue_row *row, const relmq__selection *selection)
 {
 	relmq__reports reports;
 	relmq_error ignored;
 	if (relmq__reports_read(db, &reports, &ignored) == RELMQ_OK &&
 	    relmq__pause_progress_of(&reports, row).released != NULL)
-		warn(seal, "A consumer of 0.3.0 or earlier runs. It cannot be paused, and will go on.");
+		warn(selection, "A consumer of 0.3.0 or earlier runs. It cannot be paused, and will go on.");
 	relmq__reports_free(&reports);
 }
 
-/* Offers the queue to the seal. Its handle changes with each pause and resume, so an old preview cannot end a later
- * pause. */
+/* Offers the queue to the selection. Its handle changes with each pause and resume, so an old preview cannot end a
+ * later pause. */
 relmq_code relmq__choose_queue(
-    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__seal *seal, relmq_error *err)
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
 {
 	char line[600] = "is not paused by hand";
 	relmq__queue_row row;
@@ -272,15 +275,15 @@ relmq_code relmq__choose_queue(
 	if ((p->since_us != 0) == (a->kind == RELMQ__ACT_PAUSE))
 		return relmq__fail(err, RELMQ_EINVAL, 0, "there is nothing to do: the queue %.200s", line);
 	uint64_t handle = (uint64_t) (p->since_us != 0 ? p->since_us : p->resumed_us) | RELMQ__NO_ROW;
-	(void) relmq__seal_offer(seal, (relmq__chosen){ .handle = handle }, row.queue, line);
+	(void) relmq__selection_offer(selection, (relmq__chosen){ .handle = handle }, row.queue, line);
 	if (a->kind == RELMQ__ACT_PAUSE)
-		warn_of_released(db, &row, seal);
+		warn_of_released(db, &row, selection);
 	return RELMQ_OK;
 }
 
-relmq_code relmq__act_on_queue(relmq__catalog *c, relmq__record *r, const relmq__seal *seal, relmq_error *err)
+relmq_code relmq__act_on_queue(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
 {
 	(void) c;
-	(void) seal;
+	(void) selection;
 	return relmq__pause_switch(r, err);
 }

@@ -120,7 +120,7 @@ static void build(
 	if (f->search != NULL)
 		relmq__sql_addf(
 		    sql, " AND (%s:bytes IN (id, k) OR LOCATE(%s:bytes, CAST(why AS BINARY)))", f->search, f->search);
-	relmq__sql_addf(sql, "%s LIMIT %lld", order, (long long) (f->limit > 0 ? f->limit : RELMQ__SEAL_MAX));
+	relmq__sql_addf(sql, "%s LIMIT %lld", order, (long long) (f->limit > 0 ? f->limit : RELMQ__SELECTION_MAX));
 }
 
 /* --- the rows -------------------------------------------------------------------------------- */

@@ -45,7 +45,7 @@ typedef struct relmq__action {
 	relmq__action_kind kind;
 	const char *who, *why;
 	const char *token; /* up to 64 bytes; a second action with the same token never begins */
-	const char *seal;  /* from the preview of the same action */
+	const char *seal;  /* the preview's selection as text; named like the page's form field */
 
 	/* These members choose the messages. With `items` the filters are ignored. An edit needs one item, a skip at
 	 * least one. */

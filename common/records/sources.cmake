@@ -22,7 +22,7 @@ list(APPEND relmq_library_sources
     common/records/routes.c
     common/records/retention.c
     common/records/saga_needs.c
-    common/records/seal.c
+    common/records/selection.c
     common/records/sequence.c
     common/records/successes.c
     common/records/transitions.c)

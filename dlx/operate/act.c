@@ -1,5 +1,5 @@
-/* dlx/operate/act.c - an action on parked messages by way of a seal: chooses them by a search, and gives a mover first
- * the rows and then the queue. */
+/* dlx/operate/act.c - an action on parked messages by way of a selection: chooses them by a search, and gives a mover
+ * first the rows and then the queue. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -22,7 +22,7 @@ static relmq__edit edit_of(const relmq__action *a)
 /* --- choosing --------------------------------------------------------------------------------- */
 
 typedef struct parked_search {
-	relmq__seal *seal;
+	relmq__selection *selection;
 	const relmq__action *action;
 	int64_t forgotten_before_s; /* the inbox may have purged the ids of messages written earlier */
 	uint64_t forgotten;
@@ -53,11 +53,11 @@ static void choose_one(void *arg, const char *queue, const relmq__found *m)
 {
 	parked_search *c = arg;
 	(void) queue;
-	if (!relmq__seal_offer(c->seal, (relmq__chosen){ m->handle, m->size, m->born_us },
+	if (!relmq__selection_offer(c->selection, (relmq__chosen){ m->handle, m->size, m->born_us },
 	        m->parts[RELMQ__FOUND_ID].bytes, m->parts[RELMQ__FOUND_REASON].bytes))
 		return;
 	c->forgotten += m->written_s >= 0 && m->written_s < c->forgotten_before_s;
-	if (c->action->kind == RELMQ__ACT_EDIT && c->seal->found.count == 1)
+	if (c->action->kind == RELMQ__ACT_EDIT && c->selection->found.count == 1)
 		try_edit(c, m);
 }
 
@@ -73,14 +73,14 @@ static relmq_code check_broker(const relmq__catalog *catalog, relmq__db *db, rel
 }
 
 relmq_code relmq__catalog_choose(
-    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__seal *seal, relmq_error *err)
+    relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err)
 {
 	relmq__retention kept = { 0 };
 	if (a->queue != NULL && a->kind != RELMQ__ACT_DROP)
 		(void) !relmq__retention_read(
 		    db, relmq__catalog_settings(catalog), a->queue, &kept, &(relmq_error){ 0 });
 	bool edits = a->kind == RELMQ__ACT_EDIT;
-	parked_search c = { seal, a, .forgotten_before_s = kept.ms > 0 ? time(NULL) - kept.ms / 1000 : 0 };
+	parked_search c = { selection, a, .forgotten_before_s = kept.ms > 0 ? time(NULL) - kept.ms / 1000 : 0 };
 	relmq__search s = { a->queue, .handles = a->items, .handle_count = a->item_count, .whole = edits,
 		.found = choose_one, .arg = &c };
 	if (a->queue == NULL || (edits && (a->item_count != 1 || a->body == NULL)))
@@ -94,11 +94,11 @@ relmq_code relmq__catalog_choose(
 		code = relmq__catalog_search(catalog, db, &s, err);
 	if (code == RELMQ_OK && c.edit.code != RELMQ_OK)
 		return relmq__fail(err, c.edit.code, 0, "%s", c.edit.text);
-	relmq__preview *p = seal->preview;
-	if (code == RELMQ_OK && p == NULL && s.note[0] != '\0' && seal->found.count < seal->shown.count)
+	relmq__preview *p = selection->preview;
+	if (code == RELMQ_OK && p == NULL && s.note[0] != '\0' && selection->found.count < selection->shown.count)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing was done; %.210s", s.note);
-	if (s.last_touch < seal->found.last_touch)
-		seal->found.last_touch = s.last_touch;
+	if (s.last_touch < selection->found.last_touch)
+		selection->found.last_touch = s.last_touch;
 	if (p != NULL && s.note[0] != '\0')
 		(void) snprintf(p->warning, sizeof(p->warning), "%.319s", s.note);
 	else if (p != NULL && c.forgotten > 0)
@@ -156,7 +156,7 @@ static relmq_code move(acting *a, relmq__db *db, const relmq__chosen *chosen, si
 	return code == RELMQ_OK && a->left > 0 && !w->enough ? relmq__walk_run(w, err) : code;
 }
 
-relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__seal *seal, relmq_error *err)
+relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err)
 {
 	const relmq__action *action = r->action;
 	const relmq__edit edit = edit_of(action);
@@ -173,9 +173,9 @@ relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__
 	uint64_t last_touch;
 	relmq_code code = relmq__selection_last_touch(r->db, action->queue, &last_touch, err);
 	if (code == RELMQ_OK)
-		code = move(&a, r->db, (const void *) seal->chosen.data, seal->found.count, err);
+		code = move(&a, r->db, (const void *) selection->chosen.data, selection->found.count, err);
 	code = relmq__mover_end(&a.mover, code, err);
-	if (code == RELMQ_OK && r->done == seal->found.count)
+	if (code == RELMQ_OK && r->done == selection->found.count)
 		relmq__catalog_removed(c, r->db, action->queue, last_touch, &a.handles, a.count);
 	if (a.mover.failures.failure.code != RELMQ_OK)
 		LOG_WARN(

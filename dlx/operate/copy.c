@@ -14,7 +14,7 @@
 #include "dlx/parking/decided.h"
 #include "dlx/table/parked_json.h"
 #include "records/reason.h"
-#include "records/seal.h"
+#include "records/selection.h"
 
 /* Once half of FILE_BYTES or MEMORY_BYTES is used, each further body is cut to SHORT_BODY bytes. */
 enum { FILE_BYTES = 1 << 30, MEMORY_BYTES = 64 << 20, SHORT_BODY = 256, ITEM_KEPT = 64 << 10 };

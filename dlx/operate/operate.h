@@ -10,7 +10,7 @@
 
 #include "base/hash.h"
 #include "records/action_table.h"
-#include "records/seal.h"
+#include "records/selection.h"
 
 enum { RELMQ__BROWSE_GROUPS = 50, RELMQ__BROWSE_ENTRIES = 50 };
 
@@ -81,12 +81,12 @@ RELMQ_CHECK relmq_code relmq__edit_line(relmq__buf *line, const relmq__action *a
 RELMQ_CHECK relmq_code relmq__touched_each(relmq__db *db, uint64_t action_id, size_t limit,
     void (*fn)(void *arg, const relmq__touched *t), void *arg, relmq_error *err);
 
-/** Finds the messages of a replay, an edit or a drop, and gives them to `seal`. */
+/** Finds the messages of a replay, an edit or a drop, and gives them to `selection`. */
 RELMQ_CHECK relmq_code relmq__catalog_choose(
-    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__seal *seal, relmq_error *err);
-/** Runs the record's action on the messages that `seal` has chosen. Counts them in r->done. */
+    relmq__catalog *c, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq_error *err);
+/** Runs the record's action on the messages that `selection` has chosen. Counts them in r->done. */
 RELMQ_CHECK relmq_code relmq__catalog_act(
-    relmq__catalog *c, relmq__record *r, const relmq__seal *seal, relmq_error *err);
+    relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq_error *err);
 
 typedef struct relmq__waiting_queue { /* where the messages of a work queue wait */
 	const relmq__settings *settings;

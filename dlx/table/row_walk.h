@@ -4,7 +4,7 @@
 #define RELMQ_DLX_TABLE_ROW_WALK_H
 
 #include "dlx/parking/walk.h"
-#include "records/seal.h"
+#include "records/selection.h"
 
 typedef struct relmq__row_source {
 	const relmq__settings *settings;

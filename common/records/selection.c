@@ -1,5 +1,5 @@
-/* records/seal.c - sums up the chosen messages, and reads which ones other actions have touched. */
-#include "records/seal.h"
+/* records/selection.c - sums up the chosen messages, and reads which ones other actions have touched. */
+#include "records/selection.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -26,7 +26,7 @@ relmq_code relmq__selection_last_touch(relmq__db *db, const char *subject, uint6
 	return code;
 }
 
-static relmq_code read_touched(relmq__seal *f, relmq__db *db, const char *subject, relmq_error *err)
+static relmq_code read_touched(relmq__selection *f, relmq__db *db, const char *subject, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
@@ -43,10 +43,10 @@ static relmq_code read_touched(relmq__seal *f, relmq__db *db, const char *subjec
 	return code == RELMQ_OK && !room ? relmq__fail_nomem(err) : code;
 }
 
-relmq_code relmq__seal_open(
-    relmq__seal *f, relmq__db *db, const char *subject, relmq__preview *preview, const char *text, relmq_error *err)
+relmq_code relmq__selection_open(relmq__selection *f, relmq__db *db, const char *subject, relmq__preview *preview,
+    const char *text, relmq_error *err)
 {
-	*f = (relmq__seal){ .preview = preview };
+	*f = (relmq__selection){ .preview = preview };
 	if (preview != NULL) {
 		*preview = (relmq__preview){ 0 };
 		return relmq__selection_last_touch(db, subject, &f->found.last_touch, err);
@@ -67,12 +67,12 @@ static void copy_text(char out[256], const char *text)
 	(void) snprintf(out, 256, "%.*s", (int) relmq__utf8_cut(text, strlen(text), 255), text);
 }
 
-bool relmq__seal_offer(relmq__seal *f, relmq__chosen c, const char *msg_id, const char *line)
+bool relmq__selection_offer(relmq__selection *f, relmq__chosen c, const char *msg_id, const char *line)
 {
 	relmq__preview *p = f->preview;
 	uint64_t row = (c.handle & RELMQ__NO_ROW) == 0 ? c.handle : 0;
 	uint64_t id_hash = relmq__hash(msg_id, strlen(msg_id));
-	if (f->found.count == RELMQ__SEAL_MAX)
+	if (f->found.count == RELMQ__SELECTION_MAX)
 		return false;
 	if (p == NULL &&
 	    (f->found.count == f->shown.count || row > f->shown.last_row || relmq__idset_has(&f->touched, id_hash)))
@@ -92,7 +92,7 @@ bool relmq__seal_offer(relmq__seal *f, relmq__chosen c, const char *msg_id, cons
 	return true;
 }
 
-relmq_code relmq__seal_close(relmq__seal *f, relmq_error *err)
+relmq_code relmq__selection_close(relmq__selection *f, relmq_error *err)
 {
 	relmq__preview *p = f->preview;
 	if (f->chosen.failed)
@@ -111,7 +111,7 @@ relmq_code relmq__seal_close(relmq__seal *f, relmq_error *err)
 	    err, RELMQ_EINVAL, 0, "%s", p->warning[0] != '\0' ? p->warning : "no message matches any more");
 }
 
-void relmq__seal_free(relmq__seal *f)
+void relmq__selection_free(relmq__selection *f)
 {
 	relmq__idset_free(&f->touched);
 	relmq__buf_free(&f->chosen);
