@@ -18,12 +18,12 @@ typedef struct relmq__participant {
 	int64_t clock_ahead_us; /* the database's clock minus the monotonic clock; 0: not known yet */
 } relmq__participant;
 
-/** Call outside a transaction, before each run of ds[0..*n) (all OPEN, one queue, no id twice). Keeps in `ds`, in
+/** Call outside a transaction, before each run of ds[0..*n) (all QUEUED, one queue, no id twice). Keeps in `ds`, in
  *  their order, the deliveries that may go to the handler. Commands cost no round trip, and all undos together one
  *  read and at most one transaction.
  *
  * Each of the others is COMMITTED or DUPLICATE and answered, which sets *finished; or REJECT with a reason; or still
- *  OPEN, and waits until not_before_ms or behind an earlier delivery of its key.
+ *  QUEUED, and waits until not_before_ms or behind an earlier delivery of its key.
  *
  * After an error `ds` and its deliveries are unchanged. RELMQ_EDB: an outage or a conflict. */
 RELMQ_CHECK relmq_code relmq__participant_admit(const relmq__participant *p, relmq__db *db, relmq__buf *sql,
@@ -37,7 +37,7 @@ RELMQ_CHECK relmq_code relmq__participant_admit(const relmq__participant *p, rel
 /** Is the message a repair that stands in for other messages? */
 bool relmq__is_repair(const relmq_delivery *d);
 
-/** Call outside a transaction, before each run of an OPEN repair. The repair stays OPEN if it may run. Otherwise it is
+/** Call outside a transaction, before each run of a QUEUED repair. The repair stays QUEUED if it may run. Otherwise it is
  *  DUPLICATE, or REJECT with a reason, and has claimed nothing. RELMQ_EDB: an outage or a conflict. */
 RELMQ_CHECK relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
 
@@ -46,7 +46,7 @@ RELMQ_CHECK relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq
 /* Lets the copies of a failing message share one series of attempts and one parking. README.md has the rules. Both
  * functions are called outside a transaction. If message_failure cannot be read, they drop nothing. */
 
-/** Call before OPEN deliveries of one queue run. True: some have become DUPLICATE. Usually needs no round trip. */
+/** Call before QUEUED deliveries of one queue run. True: some have become DUPLICATE. Usually needs no round trip. */
 bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *const *ds, size_t n);
 /** Call after RETRY or REJECT, before the failure is recorded. True: the delivery is DUPLICATE now. */
 bool relmq__copies_drop_failed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *d, bool stays_in_list);

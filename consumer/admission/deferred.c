@@ -256,7 +256,7 @@ static relmq_code find_rows(relmq__deferred *t, relmq_delivery **sorted, size_t 
 /* Begins the transaction, and locks one row of each list, so that the list cannot end before COMMIT: the last free row,
  * because the key scheduler wants the first ones. Locks in the order of the keys, as all workers do.
  *
- * A delivery whose list has ended is OPEN again. If all rows are locked, another session is removing them or was left
+ * A delivery whose list has ended is QUEUED again. If all rows are locked, another session is removing them or was left
  * open. Then the delivery tries again later, and other keys go on. */
 static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, size_t n, relmq_error *err)
 {
@@ -272,7 +272,7 @@ static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, s
 	if (code == RELMQ_OK)
 		code = find_rows(t, sorted, &ended, "", err);
 	for (size_t i = 0; i < unlocked && code == RELMQ_OK; i++) {
-		relmq__delivery_move(sorted[i], RELMQ__DELIVERY_OPEN);
+		relmq__delivery_move(sorted[i], RELMQ__DELIVERY_QUEUED);
 		if (i < ended)
 			continue;
 		sorted[i]->not_before_ms = locked;
@@ -296,7 +296,7 @@ static relmq_code prepare_first(relmq__deferred *t, relmq_delivery **ds, size_t 
 	for (size_t i = 0; i < n && !holds; i++) {
 		if (ds[i]->state != RELMQ__DELIVERY_JOINING || by_key(&ds[0], &ds[i]) != 0)
 			continue;
-		relmq__delivery_move(ds[i], RELMQ__DELIVERY_OPEN);
+		relmq__delivery_move(ds[i], RELMQ__DELIVERY_QUEUED);
 		ds[i]->not_before_ms = locked;
 		ds[i]->worker.awaits_list = true;
 	}
@@ -343,7 +343,7 @@ static relmq_code leave_out_known(relmq__deferred *t, relmq_delivery **found, si
 
 static bool is_settled(const relmq_delivery *d)
 {
-	return d->state != RELMQ__DELIVERY_OPEN;
+	return d->state != RELMQ__DELIVERY_QUEUED;
 }
 
 /* Clears the reasons that an aborted run has left. True: some delivery could belong to a held key. */
@@ -423,7 +423,7 @@ relmq_code relmq__deferred_follow(
 	back_off(t, ds, n, conflict);
 	for (size_t i = 0; i < n && code != RELMQ_OK; i++)
 		if (ds[i]->state == RELMQ__DELIVERY_JOINING || ds[i]->state == RELMQ__DELIVERY_REJECT)
-			relmq__delivery_move(ds[i], RELMQ__DELIVERY_OPEN);
+			relmq__delivery_move(ds[i], RELMQ__DELIVERY_QUEUED);
 	return conflict ? RELMQ_OK : code;
 }
 

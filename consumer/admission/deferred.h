@@ -23,7 +23,7 @@ typedef struct relmq__deferred {
 
 void relmq__deferred_free(relmq__deferred *t);
 
-/** Appends those of ds[0..n) whose key has a list, in order and in one transaction (all OPEN, one consumer, no id
+/** Appends those of ds[0..n) whose key has a list, in order and in one transaction (all QUEUED, one consumer, no id
  *  twice). Sorts `ds` into three groups.
  *
  * The first `settled` are DEFERRED, DUPLICATE, or REJECT with a reason if the table cannot take them. The next `unheld`

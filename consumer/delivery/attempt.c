@@ -49,9 +49,9 @@ static void record(const relmq_delivery *d, relmq__delivery_state to)
 /* An outcome for which no handler ran, such as that of a duplicate, gets a span of zero length. */
 void relmq__attempt_move(relmq_delivery *d, relmq__delivery_state to)
 {
-	if (!relmq__spans_on() || to == RELMQ__DELIVERY_OPEN || to == RELMQ__DELIVERY_DONE)
+	if (!relmq__spans_on() || relmq__state_is_pending(to) || to == RELMQ__DELIVERY_DONE)
 		return;
-	if (d->state == RELMQ__DELIVERY_OPEN && outcomes[to] != NULL)
+	if (relmq__state_is_pending(d->state) && outcomes[to] != NULL)
 		relmq__span_open(&d->traced.span, d->msg);
 	if (d->traced.span.traceparent != NULL) {
 		record(d, to);

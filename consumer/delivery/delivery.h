@@ -57,8 +57,6 @@ typedef enum relmq__saga_role {
 	RELMQ__ROLE_SAGA_UNDO /* the saga's own undo, which has no command */
 } relmq__saga_role;
 
-typedef enum relmq__route_step { RELMQ__ROUTE_WAITING, RELMQ__ROUTE_SENT, RELMQ__ROUTE_CONFIRMED } relmq__route_step;
-
 /* The thread that has the delivery may read all members. Each group of members names the code that writes it. */
 struct relmq_delivery {
 	/* Owner: the thread that has the delivery. */
@@ -115,7 +113,6 @@ struct relmq_delivery {
 
 	/* Owner: partitions/. */
 	struct {
-		relmq__route_step step;
 		unsigned partition; /* the partition that `item` is addressed to */
 		int64_t epoch;      /* the layout's epoch at the last publish */
 	} route;
@@ -222,6 +219,12 @@ RELMQ_CHECK relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list
 
 /** The doubt about the message, as its row in message_deferred stores it. */
 relmq__deferred_doubt relmq__delivery_stored_doubt(const relmq_delivery *d);
+
+/** True from the claim for an external handler until the call's outcome is recorded, whatever the verdict. */
+static inline bool relmq__delivery_is_leased(const relmq_delivery *d)
+{
+	return d->inbox.epoch != 0;
+}
 
 /** True if the channel of a delivery from the broker is gone, so that the delivery cannot be acked. */
 bool relmq__delivery_channel_gone(const relmq_delivery *d);

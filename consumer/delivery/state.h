@@ -1,38 +1,48 @@
 /* consumer/delivery/state.h - the states of a delivery, and the transitions that are allowed between them.
- * relmq__delivery_move() in delivery.h makes the transitions. */
+ * relmq__delivery_move() in delivery.h makes the transitions, and ARCHITECTURE.md draws them. */
 #ifndef RELMQ_CONSUMER_DELIVERY_STATE_H
 #define RELMQ_CONSUMER_DELIVERY_STATE_H
 
 #include <relmq/consumer.h>
 #include <stdbool.h>
 
-/* X(state, its verdict, the states that may follow). The verdict SAME is that of the state before. */
+/* X(state, its verdict, the states that may follow). The verdict SAME is that of the state before. A new delivery
+ * has the first state. The pending states come before JOINING. */
 /* clang-format off */
 #define RELMQ__DELIVERY_STATES(X) \
-	/* With a worker or the router. No outcome yet: the handler runs, or is still to run. */ \
-	X(OPEN,          NONE,   TO(JOINING) TO(DONE) TO(RETRY) TO(REJECT) TO(COMMITTED) TO(DUPLICATE) TO(ROUTED) \
-	                         TO(DROPPED)) \
+	/* On its way to a worker, or in the worker's queue. Admission may end it without running the handler. */ \
+	X(QUEUED,         NONE,   TO(IN_TRANSACTION) TO(CLAIMED) TO(FOR_PARTITION) TO(JOINING) TO(RETRY) TO(REJECT) \
+	                          TO(COMMITTED) TO(DUPLICATE) TO(DROPPED)) \
+	/* An open transaction has claimed the id for the handler. Only a trial, which never commits, goes to DONE. */ \
+	X(IN_TRANSACTION, NONE,   TO(QUEUED) TO(COMMITTED) TO(DONE) TO(RETRY) TO(REJECT)) \
+	/* The id is leased for an external handler. The call has not begun, or has left no verdict that counts. */ \
+	X(CLAIMED,        NONE,   TO(QUEUED) TO(IN_CALL) TO(RETRY) TO(DUPLICATE) TO(DROPPED)) \
+	X(IN_CALL,        NONE,   TO(CLAIMED) TO(DONE) TO(RETRY) TO(REJECT) TO(DROPPED)) \
+	/* With the router. CONFIRMED: the partition has a copy, which counts only if no resize has begun. */ \
+	X(FOR_PARTITION,  NONE,   TO(QUEUED) TO(PUBLISHED) TO(REJECT) TO(DROPPED)) \
+	X(PUBLISHED,      NONE,   TO(FOR_PARTITION) TO(CONFIRMED) TO(DROPPED)) \
+	X(CONFIRMED,      NONE,   TO(QUEUED) TO(FOR_PARTITION) TO(ROUTED) TO(DROPPED)) \
 	/* The worker is about to append the message to its key's list in message_deferred. */ \
-	X(JOINING,       NONE,   TO(OPEN) TO(REJECT) TO(DEFERRED) TO(DUPLICATE)) \
-	/* An outcome that is not recorded yet. It is void (OPEN) if, for example, the claim was taken over. */ \
-	X(DONE,          DONE,   TO(OPEN) TO(RETRY) TO(COMMITTED) TO(DUPLICATE) TO(DROPPED)) \
-	X(RETRY,         RETRY,  TO(OPEN) TO(REJECT) TO(FOR_TIER) TO(FOR_PARKING) TO(DEFERRED) TO(REQUEUED) \
-	                         TO(ANSWERED) TO(DUPLICATE) TO(DROPPED)) \
-	X(REJECT,        REJECT, TO(OPEN) TO(FOR_PARKING) TO(ANSWERED) TO(DUPLICATE) TO(DROPPED)) \
+	X(JOINING,        NONE,   TO(QUEUED) TO(REJECT) TO(DEFERRED) TO(DUPLICATE)) \
+	/* A verdict that is not recorded yet. It is void if the service is at fault, or the claim was taken over. */ \
+	X(DONE,           DONE,   TO(CLAIMED) TO(RETRY) TO(COMMITTED) TO(DUPLICATE) TO(DROPPED)) \
+	X(RETRY,          RETRY,  TO(QUEUED) TO(CLAIMED) TO(REJECT) TO(FOR_TIER) TO(FOR_PARKING) TO(DEFERRED) \
+	                          TO(REQUEUED) TO(ANSWERED) TO(DUPLICATE) TO(DROPPED)) \
+	X(REJECT,         REJECT, TO(QUEUED) TO(CLAIMED) TO(FOR_PARKING) TO(ANSWERED) TO(DUPLICATE) TO(DROPPED)) \
 	/* With the failure publisher. UNSENDABLE: the broker will not take the message. */ \
-	X(FOR_TIER,      RETRY,  TO(FOR_PARKING) TO(UNSENDABLE) TO(FORWARDED) TO(DROPPED)) \
-	X(FOR_PARKING,   REJECT, TO(UNSENDABLE) TO(FORWARDED) TO(DROPPED)) \
-	X(UNSENDABLE,    SAME,   TO(FOR_TIER) TO(FOR_PARKING) TO(DEAD_LETTERED) TO(DROPPED)) \
+	X(FOR_TIER,       RETRY,  TO(FOR_PARKING) TO(UNSENDABLE) TO(FORWARDED) TO(DROPPED)) \
+	X(FOR_PARKING,    REJECT, TO(UNSENDABLE) TO(FORWARDED) TO(DROPPED)) \
+	X(UNSENDABLE,     SAME,   TO(FOR_TIER) TO(FOR_PARKING) TO(DEAD_LETTERED) TO(DROPPED)) \
 	/* Final states, and what the receiver tells the broker. */ \
-	X(COMMITTED,     DONE,   FINAL) /* ack: the inbox has the effect on record */ \
-	X(DUPLICATE,     NONE,   FINAL) /* ack: another delivery had the effect, or goes on failing */ \
-	X(DEFERRED,      SAME,   FINAL) /* ack: the message waits in message_deferred */ \
-	X(FORWARDED,     SAME,   FINAL) /* ack: a retry tier, the parking queue or message_parked has it */ \
-	X(ROUTED,        NONE,   FINAL) /* ack: its partition has it */ \
-	X(ANSWERED,      REJECT, FINAL) /* ack: a saga's command is given up, and the outbox has `failed` */ \
-	X(REQUEUED,      RETRY,  FINAL) /* nack: the work queue delays the message (retry "native") */ \
-	X(DEAD_LETTERED, REJECT, FINAL) /* nack: the work queue parks the message */ \
-	X(DROPPED,       NONE,   FINAL) /* nothing: the message is redelivered */
+	X(COMMITTED,      DONE,   FINAL) /* ack: the inbox has the effect on record */ \
+	X(DUPLICATE,      NONE,   FINAL) /* ack: another delivery had the effect, or goes on failing */ \
+	X(DEFERRED,       SAME,   FINAL) /* ack: the message waits in message_deferred */ \
+	X(FORWARDED,      SAME,   FINAL) /* ack: a retry tier, the parking queue or message_parked has it */ \
+	X(ROUTED,         NONE,   FINAL) /* ack: its partition has it */ \
+	X(ANSWERED,       REJECT, FINAL) /* ack: a saga's command is given up, and the outbox has `failed` */ \
+	X(REQUEUED,       RETRY,  FINAL) /* nack: the work queue delays the message (retry "native") */ \
+	X(DEAD_LETTERED,  REJECT, FINAL) /* nack: the work queue parks the message */ \
+	X(DROPPED,        NONE,   FINAL) /* nothing: the message is redelivered */
 /* clang-format on */
 
 typedef enum relmq__delivery_state {
@@ -41,6 +51,12 @@ typedef enum relmq__delivery_state {
 #undef X
 	    RELMQ__DELIVERY_STATE_COUNT
 } relmq__delivery_state;
+
+/** True while the message still needs its handler or the router, and has no verdict. */
+static inline bool relmq__state_is_pending(relmq__delivery_state state)
+{
+	return state < RELMQ__DELIVERY_JOINING;
+}
 
 const char *relmq__state_name(relmq__delivery_state state);
 bool relmq__state_allows(relmq__delivery_state from, relmq__delivery_state to);

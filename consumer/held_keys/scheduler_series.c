@@ -59,12 +59,12 @@ void relmq__scheduler_free_series(relmq__scheduler *k, struct relmq__series_list
 static void give_up_if_over(const relmq__scheduler *k, relmq_delivery *d)
 {
 	int64_t max = k->env->queues[d->queue_index].settings->max_attempts;
-	if (d->state == RELMQ__DELIVERY_OPEN && (int64_t) d->attempt > max) {
+	if (d->state == RELMQ__DELIVERY_QUEUED && (int64_t) d->attempt > max) {
 		d->attempt--;
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 		if (d->reason[0] == '\0')
 			relmq_delivery_reason(d, "given up before its first attempt");
-	} else if (d->state == RELMQ__DELIVERY_OPEN && d->row.overdue && k->env->without_broker) {
+	} else if (d->state == RELMQ__DELIVERY_QUEUED && d->row.overdue && k->env->without_broker) {
 		relmq_delivery_reason(d, "expired: it was not consumed within the time that it had");
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 	}

@@ -24,7 +24,8 @@ static const relmq__pause_rules pause_rules = { .after = 1, .first_ms = 20, .max
 static void hand_back(relmq__route *r, relmq_delivery *d)
 {
 	TAILQ_REMOVE(&r->deliveries, d, link);
-	d->route.step = RELMQ__ROUTE_WAITING;
+	if (relmq__state_is_pending(d->state))
+		relmq__delivery_move(d, RELMQ__DELIVERY_QUEUED);
 	d->item = (relmq__item){ 0 };
 	relmq__mailboxes_return(r->env->mailboxes, d);
 }
@@ -101,7 +102,8 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	relmq_delivery *d = (relmq_delivery *) item;
 	relmq__window *w = &r->windows[d->route.partition];
 	w->in_flight--;
-	d->route.step = outcome == RELMQ__CONFIRMED ? RELMQ__ROUTE_CONFIRMED : RELMQ__ROUTE_WAITING;
+	relmq__delivery_move(
+	    d, outcome == RELMQ__CONFIRMED ? RELMQ__DELIVERY_CONFIRMED : RELMQ__DELIVERY_FOR_PARTITION);
 	if (outcome == RELMQ__CONFIRMED) {
 		RELMQ_FAIL_POINT("router.confirmed");
 		if (relmq__window_wait_ms(w) == 0) /* paused: this message was sent together with a refused one */
@@ -201,7 +203,7 @@ static bool try_to_send(relmq__route *r, relmq_delivery *d, relmq_error *err)
 		return false;
 	}
 	d->item.body = d->msg->body;
-	d->route.step = RELMQ__ROUTE_SENT;
+	relmq__delivery_move(d, RELMQ__DELIVERY_PUBLISHED);
 	d->route.epoch = r->layout.epoch;
 	w->in_flight++;
 	return relmq__sender_publish(&r->sender, &d->item, err) == RELMQ_OK;
@@ -219,7 +221,7 @@ static void send_all(relmq__route *r)
 		if (relmq__idset_has(&r->busy_keys, d->key.hash))
 			continue;
 		more = relmq__idset_add(&r->busy_keys, d->key.hash) &&
-		    (d->route.step != RELMQ__ROUTE_WAITING || try_to_send(r, d, &err));
+		    (d->state != RELMQ__DELIVERY_FOR_PARTITION || try_to_send(r, d, &err));
 	}
 	if (err.code != RELMQ_OK || relmq__sender_flush(&r->sender, &err) != RELMQ_OK)
 		lose(r, &err);
@@ -233,9 +235,10 @@ static void send_all(relmq__route *r)
  * every marker, and the delivery is acked. Otherwise the message is sent again when the resize has ended. */
 static void fence(relmq__route *r, relmq_delivery *d)
 {
-	d->route.step = RELMQ__ROUTE_WAITING;
-	if (d->route.epoch != r->layout.epoch || relmq__layout_resizes(&r->layout))
+	if (d->route.epoch != r->layout.epoch || relmq__layout_resizes(&r->layout)) {
+		relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARTITION);
 		return;
+	}
 	RELMQ_FAIL_POINT("router.fenced");
 	relmq__delivery_move(d, RELMQ__DELIVERY_ROUTED);
 }
@@ -249,9 +252,9 @@ void relmq__forward_pass(relmq__route *r, bool fresh)
 	bool gives_back = atomic_load(recalled);
 	for (relmq_delivery *d = TAILQ_FIRST(&r->deliveries), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
-		if (d->route.step == RELMQ__ROUTE_SENT)
+		if (d->state == RELMQ__DELIVERY_PUBLISHED)
 			continue;
-		if (d->route.step == RELMQ__ROUTE_CONFIRMED && fresh)
+		if (d->state == RELMQ__DELIVERY_CONFIRMED && fresh)
 			fence(r, d);
 		if (d->state != RELMQ__DELIVERY_ROUTED && relmq__delivery_stale(d, &r->env->control->draining))
 			drop(r, d);

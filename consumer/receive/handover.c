@@ -116,6 +116,7 @@ static void to_router_or_worker(relmq__receiver *r, relmq_delivery *d)
 		to_worker(r, d);
 		return;
 	}
+	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARTITION);
 	d->broker.with_router = r->router_needs_wake = true;
 	if (!relmq__queue_put(r->env->mailboxes->to_router, d)) /* has room for the main channel's deliveries */
 		abort();
@@ -280,7 +281,7 @@ static void take_back(relmq__receiver *r, relmq_delivery *d)
 		return;
 	}
 	in->out -= !d->broker.from_partition;
-	if (d->state == RELMQ__DELIVERY_OPEN)
+	if (d->state == RELMQ__DELIVERY_QUEUED)
 		keep_recalled(in, d);
 	else
 		finish(d->broker.from_partition ? in->partitions[d->broker.partition] : &r->main, d);

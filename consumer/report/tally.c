@@ -237,7 +237,7 @@ void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery 
 		oldest *o = &w->by_queue[d->queue_index];
 		if (o->turn != w->turn)
 			note_oldest(o, d, w->turn);
-		if (o->taken_ms != 0 || d->inbox.epoch != 0)
+		if (o->taken_ms != 0 || relmq__delivery_is_leased(d))
 			continue;
 		o->taken_ms = d->worker.taken_ms;
 		found++;

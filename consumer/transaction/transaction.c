@@ -39,6 +39,7 @@ static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, si
 	t->steps.lost.code = RELMQ_OK;
 	t->db->state.changed = false; /* MySQL reports START TRANSACTION as a change of the session */
 	for (size_t i = 0; i < n; i++) {
+		relmq__delivery_move(ds[i], RELMQ__DELIVERY_IN_TRANSACTION);
 		ds[i]->steps = &t->steps;
 		ds[i]->marks = &t->marks;
 	}
@@ -263,8 +264,11 @@ relmq_code relmq__transaction_batch(relmq__transaction *t, relmq_delivery **ds, 
 	relmq_code code = batch(t, ds, n, fresh, ran, err);
 	give_turn_back(t, code, err);
 	for (size_t i = 0; i < *ran; i++)
-		if (ds[i]->state == RELMQ__DELIVERY_OPEN) /* not claimed, because its id is DONE */
+		if (ds[i]->state == RELMQ__DELIVERY_QUEUED) /* not claimed, because its id is DONE */
 			relmq__delivery_move(ds[i], RELMQ__DELIVERY_DUPLICATE);
+	for (size_t i = *ran; i < n; i++)
+		if (ds[i]->state == RELMQ__DELIVERY_IN_TRANSACTION) /* rolled back, or not reached in time */
+			relmq__delivery_move(ds[i], RELMQ__DELIVERY_QUEUED);
 	free(fresh);
 	return code;
 }
@@ -379,6 +383,8 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery **ds, relmq_e
 		relmq__delivery_move(d, RELMQ__DELIVERY_COMMITTED);
 	else if (code == RELMQ_OK && d->pause_ms == 0)
 		relmq__delivery_answer(d, verdict);
+	else
+		relmq__delivery_move(d, RELMQ__DELIVERY_QUEUED);
 	return code;
 }
 
@@ -386,7 +392,7 @@ relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, r
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	relmq_code code = before_start(t, d, err);
-	if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_OPEN)
+	if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_QUEUED)
 		return code;
 	t->single = d;
 	code = prepare(t, &t->single, err);

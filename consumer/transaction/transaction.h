@@ -29,18 +29,18 @@ typedef struct relmq__transaction {
 	unsigned read_first_batches; /* batches that still ask which ids are known before they claim */
 } relmq__transaction;
 
-/** Runs as many of `ds[0..n)` as fit into one transaction (all OPEN, one queue, distinct ids, all with may_crash
- *  or none). The first `*ran` become COMMITTED or DUPLICATE; the others stay OPEN.
+/** Runs as many of `ds[0..n)` as fit into one transaction (all QUEUED, one queue, distinct ids, all with may_crash
+ *  or none). The first `*ran` become COMMITTED or DUPLICATE; the others stay QUEUED.
  *
  * *ran == 0: something failed and all was rolled back; try smaller batches. RELMQ_EDB: an outage or a conflict. */
 RELMQ_CHECK relmq_code relmq__transaction_batch(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq_error *err);
 
-/** Runs one OPEN delivery in a transaction of its own. It becomes COMMITTED or DUPLICATE; or RETRY or REJECT, with a
- *  rollback and a reason. If the handler asks for a pause (pause_ms), it stays OPEN after the rollback. Under an
- *  external handler's lease it stays OPEN, too, and waits for not_before_ms.
+/** Runs one QUEUED delivery in a transaction of its own. It becomes COMMITTED or DUPLICATE; or RETRY or REJECT, with a
+ *  rollback and a reason. If the handler asks for a pause (pause_ms), it stays QUEUED after the rollback. Under an
+ *  external handler's lease it stays QUEUED, too, and waits for not_before_ms.
  *
- * After an error it stays OPEN. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
+ * After an error it stays QUEUED. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
 RELMQ_CHECK relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
 
 /** False for a number of messages after the queue's handler has ended a transaction by itself. */

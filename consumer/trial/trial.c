@@ -122,6 +122,7 @@ static relmq_verdict run_handler(relmq__trial *t, relmq_delivery *d)
 
 static relmq_code run_and_judge(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
 {
+	relmq__delivery_move(d, RELMQ__DELIVERY_IN_TRANSACTION);
 	relmq__delivery_answer(d, run_handler(t, d));
 	unsigned number = t->db.mysql != NULL ? mysql_errno(t->db.mysql) : CR_SERVER_LOST;
 	relmq__db_class class = relmq__db_classify(number);

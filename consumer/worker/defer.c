@@ -72,7 +72,7 @@ static int64_t blocked_ms(void)
 
 bool relmq__worker_call_hangs(const relmq_delivery *d)
 {
-	return d->inbox.epoch != 0 && d->call.begun_us != 0 &&
+	return relmq__delivery_is_leased(d) && d->call.begun_us != 0 &&
 	    relmq__now_us() - d->call.begun_us >= blocked_ms() * 1000;
 }
 
@@ -123,7 +123,7 @@ static bool choose_blocked(move *m, bool stuck)
 		if (stuck || is_blocked(d, now_ms))
 			(void) relmq__idset_add(&m->begun, d->key.order);
 		bool has_row = d->worker.has_row || (d->row.series != NULL && !m->q->without_broker);
-		if (has_row || (d->inbox.epoch != 0 && d->call.begun_us != 0))
+		if (has_row || (relmq__delivery_is_leased(d) && d->call.begun_us != 0))
 			continue;
 		waiting++;
 		blocked += relmq__idset_has(&m->begun, d->key.order) && relmq__idset_add(&m->keys, d->key.order);
@@ -148,7 +148,7 @@ static bool choose_overdue(move *m)
 		return false;
 	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
 		if (d->queue_index == m->q->index && d->worker.taken_ms < before_ms && d->row.series == NULL &&
-		    d->inbox.epoch == 0)
+		    !relmq__delivery_is_leased(d))
 			(void) relmq__idset_add(&m->keys, d->key.order);
 	return m->keys.count > 0;
 }
@@ -194,7 +194,7 @@ static bool choose_waiting(move *m)
 	bool keeps_doubts = atomic_load(&m->w->env->sessions->keeps_doubts), any = false;
 	for (relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
-		if (d->queue_index != m->q->index || d->state != RELMQ__DELIVERY_OPEN || d->inbox.epoch != 0)
+		if (d->queue_index != m->q->index || d->state != RELMQ__DELIVERY_QUEUED)
 			continue;
 		if (!d->doubt.waits && d->worker.taken_ms * 1000 <= gate->passed_over_us && !expires_in_broker(d)) {
 			d->doubt.waits = true;
@@ -215,8 +215,8 @@ static bool can_move(const move *m, relmq_delivery *d)
 {
 	if (relmq__delivery_id_bytes(d).len == 0 || relmq__delivery_stale(d, &m->w->env->control->draining))
 		return false;
-	return d->inbox.epoch != 0 ||
-	    (d->state == RELMQ__DELIVERY_OPEN && relmq__mailboxes_load_body(m->w->env->mailboxes, d));
+	return relmq__delivery_is_leased(d) ||
+	    (d->state == RELMQ__DELIVERY_QUEUED && relmq__mailboxes_load_body(m->w->env->mailboxes, d));
 }
 
 /* Lists in m->ds the deliveries of m->keys. A delivery that cannot move keeps the later ones of its key in the
@@ -236,7 +236,7 @@ static relmq_code gather(move *m, relmq_error *err)
 			relmq__idset_remove(&m->keys, d->key.order);
 			continue;
 		}
-		if (d->inbox.epoch == 0)
+		if (!relmq__delivery_is_leased(d))
 			relmq__payload_hash_set(&m->w->db, d);
 		d->worker.leads = !relmq__idset_has(&m->begun, d->key.order);
 		(void) relmq__idset_add(&m->begun, d->key.order);
@@ -250,8 +250,8 @@ void relmq__worker_leave_to_row(relmq_delivery *d)
 {
 	if (relmq__state_is_final(d->state))
 		return;
-	if (d->state != RELMQ__DELIVERY_OPEN)
-		relmq__delivery_move(d, RELMQ__DELIVERY_OPEN);
+	if (d->state != RELMQ__DELIVERY_QUEUED)
+		relmq__delivery_move(d, RELMQ__DELIVERY_QUEUED);
 	relmq__delivery_move(d, RELMQ__DELIVERY_JOINING);
 	relmq__delivery_move(d, RELMQ__DELIVERY_DEFERRED);
 }
@@ -279,7 +279,7 @@ static relmq_code move_keys(move *m, relmq_error *err)
 	w->lists[m->q->index].rows += (int64_t) m->count;
 	for (size_t i = 0; i < m->count; i++) {
 		m->ds[i]->worker.has_row = true;
-		if (m->ds[i]->inbox.epoch != 0)
+		if (relmq__delivery_is_leased(m->ds[i]))
 			continue;
 		relmq__worker_leave_to_row(m->ds[i]);
 		(void) !relmq__outcomes_pass(&w->outcomes, m->ds[i], err); /* a final state needs no database */
@@ -295,7 +295,7 @@ static void give_keys_back(move *m)
 {
 	for (relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
-		if (d->queue_index != m->q->index || d->inbox.epoch != 0 || d->state != RELMQ__DELIVERY_OPEN ||
+		if (d->queue_index != m->q->index || d->state != RELMQ__DELIVERY_QUEUED ||
 		    !relmq__idset_has(&m->keys, d->key.order))
 			continue;
 		relmq__outcomes_drop(&m->w->outcomes, d);

@@ -4,7 +4,7 @@
 
 static bool is_direct(const relmq_delivery *d)
 {
-	return d->row.series == NULL && !d->broker.from_partition && d->state == RELMQ__DELIVERY_OPEN;
+	return d->row.series == NULL && !d->broker.from_partition && relmq__state_is_pending(d->state);
 }
 
 /* If `picked` is not NULL, this worker has deliveries of that queue. They are recalled if the queue has partitions. */

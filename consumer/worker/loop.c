@@ -25,9 +25,9 @@ static void drop_stale(relmq__worker_context *w)
 	relmq_delivery *d = TAILQ_FIRST(&w->queue.all);
 	while (d != NULL) {
 		relmq_delivery *next = TAILQ_NEXT(d, link);
-		if (is_stale(w, d) && d->inbox.epoch == 0)
+		if (is_stale(w, d) && !relmq__delivery_is_leased(d))
 			relmq__outcomes_drop(&w->outcomes, d);
-		else if (relmq__worker_must_return(w->env, d) && d->inbox.epoch == 0)
+		else if (relmq__worker_must_return(w->env, d) && !relmq__delivery_is_leased(d))
 			relmq__outcomes_recall(&w->outcomes, d);
 		d = next;
 	}

@@ -77,7 +77,7 @@ typedef struct relmq__outcomes {
 RELMQ_CHECK relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_error *err);
 /** Passes on a stale delivery. Unless its state is final already, the message is delivered again. */
 void relmq__outcomes_drop(relmq__outcomes *o, relmq_delivery *d);
-/** Gives an OPEN delivery back to the receiver, for the router. */
+/** Gives a QUEUED delivery back to the receiver, for the router. */
 void relmq__outcomes_recall(relmq__outcomes *o, relmq_delivery *d);
 /** Call after each turn: wakes the receiver once for all deliveries of the turn. */
 void relmq__outcomes_flush(relmq__outcomes *o);

@@ -168,7 +168,7 @@ static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t
 		int64_t until_ms = relmq__work_queue_pause(w->transaction.queue, d);
 		relmq__tally_pause(w->transaction.tally, d->queue_index, until_ms, d->reason);
 		bool counts =
-		    d->state == RELMQ__DELIVERY_OPEN && judge(w, d, RELMQ__CALL_FAILED, 1) != RELMQ__COSTS_NOTHING;
+		    d->state == RELMQ__DELIVERY_QUEUED && judge(w, d, RELMQ__CALL_FAILED, 1) != RELMQ__COSTS_NOTHING;
 		if (counts && n == 1)
 			relmq__delivery_answer(d, RELMQ_RETRY);
 		d->isolated = d->isolated || counts;
@@ -196,7 +196,7 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 		refuse(w, d, err.text);
 	else if (w->db.mysql == NULL && failed) /* a later turn passes it on, with a new session */
 		return;
-	else if (!pause_if_asked(w, &d, 1) && d->state != RELMQ__DELIVERY_OPEN && pass_on(w, d))
+	else if (!pause_if_asked(w, &d, 1) && d->state != RELMQ__DELIVERY_QUEUED && pass_on(w, d))
 		relmq__worker_succeeded(w);
 }
 
@@ -273,7 +273,7 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 		relmq_delivery *d = o->settled[i];
 		if (d->worker.has_row)
 			relmq__worker_leave_to_row(d);
-		if (d->state != RELMQ__DELIVERY_OPEN)
+		if (d->state != RELMQ__DELIVERY_QUEUED)
 			all = pass_on_call(w, d) && all;
 		else if (d->doubt.waits)
 			relmq__worker_note_waiting(w, d->queue_index);
@@ -302,7 +302,7 @@ static void run_claimed(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 	unsigned queue_index = ds[0]->queue_index;
 	bool has_calls = false;
 	for (size_t i = 0; i < n; i++) {
-		has_calls = has_calls || ds[i]->inbox.epoch != 0;
+		has_calls = has_calls || relmq__delivery_is_leased(ds[i]);
 		if (ds[i]->state == RELMQ__DELIVERY_DUPLICATE)
 			(void) pass_on(w, ds[i]);
 	}
@@ -427,7 +427,7 @@ static size_t admit_repair(relmq__worker_context *w)
 	}
 	if (relmq__state_is_final(d->state))
 		relmq__worker_succeeded(w);
-	return d->state == RELMQ__DELIVERY_OPEN ? 1 : 0;
+	return d->state == RELMQ__DELIVERY_QUEUED ? 1 : 0;
 }
 
 /* Cuts the picked deliveries before an event whose binding this process's file lacks, and rejects such an event if it
@@ -494,7 +494,7 @@ void relmq__worker_run(relmq__worker_context *w)
 	for (size_t i = 0; i < w->picked_count; i++)
 		if (w->picked[i]->worker.picked_ms == 0)
 			w->picked[i]->worker.picked_ms = now_ms;
-	if (first->state != RELMQ__DELIVERY_OPEN)
+	if (first->state != RELMQ__DELIVERY_QUEUED)
 		(void) pass_on(w, first);
 	else if (paused_until_ms > now_ms)
 		relmq__worker_queue_pause(&w->queue, first->queue_index, paused_until_ms);

@@ -46,7 +46,7 @@ void relmq__worker_queue_pause(relmq__worker_queue *q, unsigned queue_index, int
 
 static bool is_for_handler(const relmq_delivery *d)
 {
-	return d->state == RELMQ__DELIVERY_OPEN && relmq__delivery_id_bytes(d).len > 0;
+	return relmq__state_is_pending(d->state) && relmq__delivery_id_bytes(d).len > 0;
 }
 
 static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
@@ -85,10 +85,10 @@ static size_t pick_limit(const relmq__worker_queue *q, const relmq_delivery *fir
 static bool may_start(relmq__worker_queue *q, const relmq_delivery *d, int64_t now_ms)
 {
 	relmq__pick_limits *limits = &q->queues[d->queue_index];
-	if (d->inbox.epoch != 0 || due_ms(q, d) > now_ms)
+	if (relmq__delivery_is_leased(d) || due_ms(q, d) > now_ms)
 		return false;
 	limits->wants_more = limits->batch_size == 0;
-	if (limits->busy && (d->isolated || d->worker.in_small_group) && d->state == RELMQ__DELIVERY_OPEN)
+	if (limits->busy && (d->isolated || d->worker.in_small_group) && d->state == RELMQ__DELIVERY_QUEUED)
 		limits->drains = true;
 	return !limits->wants_more && !limits->drains;
 }

@@ -26,7 +26,7 @@ OTHER_CONSTANT = {
     **{f"RELMQ__DELIVERY_{state}": "RELMQ__DELIVERY_DROPPED"  # no ack where one is due
        for state in ("COMMITTED", "DUPLICATE", "DEFERRED", "FORWARDED", "ROUTED", "ANSWERED", "DEAD_LETTERED")},
     **{f"RELMQ__DELIVERY_{state}": "RELMQ__DELIVERY_DUPLICATE"  # an ack where none is due
-       for state in ("OPEN", "DROPPED", "RETRY", "REJECT", "REQUEUED")},
+       for state in ("QUEUED", "CLAIMED", "FOR_PARTITION", "DROPPED", "RETRY", "REJECT", "REQUEUED")},
 }
 OTHER_COMPARISON = {"==": "!=", "!=": "==", "<": "<=", "<=": "<", ">": ">=", ">=": ">"}
 

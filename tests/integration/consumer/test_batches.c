@@ -302,7 +302,7 @@ Test(batches, undos_of_every_kind_share_one_transaction)
 		for (int i = 0; i < n; i++) {
 			cr_expect(first[3 * i]->state == RELMQ__DELIVERY_COMMITTED);
 			cr_expect(first[3 * i + 1]->state == RELMQ__DELIVERY_COMMITTED);
-			cr_expect(ds[i] == first[3 * i + 2] && ds[i]->state == RELMQ__DELIVERY_OPEN);
+			cr_expect(ds[i] == first[3 * i + 2] && ds[i]->state == RELMQ__DELIVERY_QUEUED);
 		}
 	}
 	expect_text(
@@ -331,8 +331,8 @@ Test(batches, an_undo_that_waits_or_is_refused_holds_back_only_its_key_and_claim
 	behind->key.order = waits->key.order;
 	add("plain-behind", NULL)->key.order = old->key.order;
 	cr_expect(admit() == 1 && ds[0] == plain);
-	cr_expect(waits->state == RELMQ__DELIVERY_OPEN && waits->not_before_ms > 0);
-	cr_expect(old->state == RELMQ__DELIVERY_REJECT && behind->state == RELMQ__DELIVERY_OPEN); /* not overtaken */
+	cr_expect(waits->state == RELMQ__DELIVERY_QUEUED && waits->not_before_ms > 0);
+	cr_expect(old->state == RELMQ__DELIVERY_REJECT && behind->state == RELMQ__DELIVERY_QUEUED); /* not overtaken */
 	expect_text("SELECT GROUP_CONCAT(msg_id, ' ', state) FROM message_inbox", "leased/order/stock 2");
 }
 

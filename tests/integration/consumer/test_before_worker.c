@@ -191,8 +191,10 @@ static void open_router(void)
 	cr_assert(relmq__forward_init(&route));
 	(void) give("a1", "");
 	(void) give("a2", "");
-	for (relmq_delivery *d; (d = relmq__queue_pop(worker.self->in)) != NULL;)
+	for (relmq_delivery *d; (d = relmq__queue_pop(worker.self->in)) != NULL;) {
+		relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARTITION);
 		TAILQ_INSERT_TAIL(&route.deliveries, d, link);
+	}
 }
 
 static void close_router(void)

@@ -122,7 +122,7 @@ static const relmq_delivery *time_out(const char *id, int64_t answer_ms)
 	calls->now_ms += TIMEOUT_MS - answer_ms;
 	relmq__calls_step(calls);
 	cr_assert_eq(calls->open_count, 0);
-	cr_expect(hangs->state == RELMQ__DELIVERY_OPEN && hangs->call.failed, "%s is not simply tried again", id);
+	cr_expect(hangs->state == RELMQ__DELIVERY_CLAIMED && hangs->call.failed, "%s is not simply tried again", id);
 	return hangs;
 }
 

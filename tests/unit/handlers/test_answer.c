@@ -16,6 +16,8 @@ static relmq_delivery *apply(const char *text)
 	json_t *answer = json_loads(text, JSON_ALLOW_NUL, &where);
 	cr_assert_not_null(d);
 	cr_assert_not_null(answer, "%s: %s", text, where.text);
+	relmq__delivery_move(d, RELMQ__DELIVERY_CLAIMED);
+	relmq__delivery_move(d, RELMQ__DELIVERY_IN_CALL);
 	relmq__answer_apply(d, answer);
 	json_decref(answer);
 	return d;

@@ -437,6 +437,8 @@ static void expect_json(const char *header, const void *body, size_t len, const 
 	for (size_t i = 0; i < 4; i++)
 		cr_assert(relmq__http_answer_header(&a, lines[i], strlen(lines[i])));
 	(void) (relmq__http_answer_body(&a, body, 1) && relmq__http_answer_body(&a, (const char *) body + 1, len - 1));
+	relmq__delivery_move(d, RELMQ__DELIVERY_CLAIMED);
+	relmq__delivery_move(d, RELMQ__DELIVERY_IN_CALL);
 	relmq__http_answer_apply(&a, d);
 	cr_expect_eq(d->emit != NULL, reason[0] == '\0', "%s", d->reason);
 	cr_expect_not_null(strstr(d->reason, reason), "%s", d->reason);

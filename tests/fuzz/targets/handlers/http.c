@@ -35,6 +35,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (read_lines(&a, &headers) && read_body(&a, &body))
 		(void) read_lines(&a, &trailers);
 	if (!a.too_much) {
+		relmq__delivery_move(d, RELMQ__DELIVERY_CLAIMED);
+		relmq__delivery_move(d, RELMQ__DELIVERY_IN_CALL);
 		relmq__http_answer_apply(&a, d);
 		fuzz_check_verdict(d);
 	}

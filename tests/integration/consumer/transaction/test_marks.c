@@ -213,7 +213,7 @@ Test(marks, batches_resume_when_the_handler_behaves, GATE)
 	int runs = 0;
 	for (; runs < 1000 && !relmq__transaction_may_batch(&t); runs++) {
 		env_sql(&e, "DELETE FROM message_inbox");
-		ds[0]->state = RELMQ__DELIVERY_OPEN;
+		ds[0]->state = RELMQ__DELIVERY_QUEUED;
 		run_single(0);
 	}
 	cr_expect_eq(runs, 100);
@@ -248,7 +248,7 @@ Test(marks, a_message_waits_for_the_lease_and_a_late_call_is_a_duplicate, GATE)
 	for (kind k = 0; k < KINDS; k++) {
 		begin_after_call(k, "NOW() + INTERVAL 1 HOUR");
 		run_single(0);
-		cr_assert(ds[0]->state == RELMQ__DELIVERY_OPEN && ds[0]->not_before_ms > 0 && effects(&e) == 0);
+		cr_assert(ds[0]->state == RELMQ__DELIVERY_QUEUED && ds[0]->not_before_ms > 0 && effects(&e) == 0);
 		env_sql(&e, "UPDATE message_inbox SET lease_until = processed_at");
 		run_single(0);
 		cr_expect(ds[0]->state == RELMQ__DELIVERY_COMMITTED && effects(&e) == 1);
@@ -276,7 +276,7 @@ Test(marks, a_procedure_that_commits_leaves_no_claim_of_the_service, GATE)
 	cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_RETRY);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1"), 0);
 	env_sql(&e, "%s", SERVICE_CLAIMS("m%200"));
-	ds[0]->state = RELMQ__DELIVERY_OPEN;
+	ds[0]->state = RELMQ__DELIVERY_QUEUED;
 	run_single(0);
 	cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_DUPLICATE);
 }
