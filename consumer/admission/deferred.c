@@ -287,7 +287,7 @@ static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, s
  * in the worker until its key's list has ended, and so do the later messages of its key. */
 static relmq_code prepare_first(relmq__deferred *t, relmq_delivery **ds, size_t n, relmq_error *err)
 {
-	bool holds = ds[0]->key.holds_on_retry;
+	bool holds = ds[0]->key.on_retry == RELMQ__WAITS_WITH_KEY;
 	relmq_code code = t->full && !holds ? RELMQ_ETOOBIG : relmq__deferred_prepare(t, ds[0], err);
 	if (code != RELMQ_ETOOBIG)
 		return code;

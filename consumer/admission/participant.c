@@ -235,11 +235,10 @@ static relmq_code decide_and_commit(admission *a, relmq_error *err)
 
 static void wait_for_lease(relmq_delivery *d)
 {
-	if (!d->saga.wait_logged)
+	if (relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_LEASE))
 		LOG_ABOUT(d->msg, d->queue,
 		    LOG_INFO("worker", "queue %s: undo %s waits until the running handler of its step has ended",
 		        d->queue, relmq_delivery_id(d)));
-	d->saga.wait_logged = true;
 	d->not_before_ms = relmq__now_ms() + relmq__jitter_ms(RECHECK_MS);
 }
 

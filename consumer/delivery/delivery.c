@@ -107,6 +107,13 @@ relmq__deferred_doubt relmq__delivery_stored_doubt(const relmq_delivery *d)
 		.failures = doubt->has_failed ? doubt->strikes + 1 : 0 };
 }
 
+bool relmq__delivery_first_wait(relmq_delivery *d, relmq__delivery_wait wait)
+{
+	bool is_first = (d->logged_waits & 1U << wait) == 0;
+	d->logged_waits |= 1U << wait;
+	return is_first;
+}
+
 bool relmq__delivery_channel_gone(const relmq_delivery *d)
 {
 	return d->broker.generation != atomic_load(&d->broker.channel->generation);

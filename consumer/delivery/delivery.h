@@ -57,12 +57,38 @@ typedef enum relmq__saga_role {
 	RELMQ__ROLE_SAGA_UNDO /* the saga's own undo, which has no command */
 } relmq__saga_role;
 
+typedef enum relmq__retry_place { /* where a message waits after RETRY */
+	RELMQ__WAITS_IN_BROKER,   /* in a retry tier, or in its work queue */
+	RELMQ__WAITS_WITH_KEY,    /* in message_deferred, and the later messages of its key wait behind it */
+	RELMQ__WAITS_IN_OWN_LIST, /* in its row of message_deferred, which is not in its key's list */
+	RELMQ__WAITS_IN_NEW_LIST  /* its row moves to a list of its own, so that its key goes on */
+} relmq__retry_place;
+
+typedef enum relmq__delivery_path { /* where the receiver got a delivery, and whom it gave it to */
+	RELMQ__QUEUE_TO_WORKER,
+	RELMQ__QUEUE_TO_ROUTER,
+	RELMQ__PARTITION_TO_WORKER
+} relmq__delivery_path;
+
+typedef enum relmq__delivered {
+	RELMQ__DELIVERED_ONCE,
+	RELMQ__DELIVERED_AGAIN,
+	RELMQ__DELIVERED_OFTEN /* the delivery limit would soon park the message: see worker/defer.c */
+} relmq__delivered;
+
+typedef enum relmq__delivery_wait { /* the waits that are logged once for a delivery */
+	RELMQ__WAIT_FOR_LOCK,
+	RELMQ__WAIT_FOR_LEASE,  /* an undo waits for the running handler of its step */
+	RELMQ__WAIT_FOR_PARKING /* neither the broker nor message_parked takes the message */
+} relmq__delivery_wait;
+
 /* The thread that has the delivery may read all members. Each group of members names the code that writes it. */
 struct relmq_delivery {
 	/* Owner: the thread that has the delivery. */
 	relmq__item item;                 /* what the failure publisher or the router sends; must be the first member */
 	TAILQ_ENTRY(relmq_delivery) link; /* in the list of the thread that has the delivery */
 	int64_t not_before_ms;            /* the delivery is not run or sent until then; 0: no wait */
+	unsigned logged_waits;            /* see relmq__delivery_first_wait() */
 
 	/* Owner: relmq__delivery_move(). */
 	relmq__delivery_state state;
@@ -76,10 +102,10 @@ struct relmq_delivery {
 	unsigned attempt; /* from the header x-relmq-attempt; 1 when absent */
 	bool may_crash;   /* the message may have killed a consumer: see receive/redelivered.h */
 	struct {
-		uint64_t hash;       /* of the business key, else of the id */
-		uint64_t order;      /* equal for deliveries of one key and queue, which keep their order */
-		bool holds_on_retry; /* RETRY makes the later messages of the key wait */
-		bool one_per_batch;  /* a batch has only one message of the key */
+		uint64_t hash;  /* of the business key, else of the id */
+		uint64_t order; /* equal for deliveries of one key and queue, which keep their order */
+		relmq__retry_place on_retry;
+		bool one_per_batch; /* a batch has only one message of the key */
 	} key;
 
 	/* Owner: the handler while it runs, and then the thread that deals with its verdict. */
@@ -100,12 +126,10 @@ struct relmq_delivery {
 		relmq__channel_state *channel; /* the channel that delivered the message */
 		uint64_t generation;           /* of `channel` at the delivery */
 		uint64_t tag;
-		bool from_partition; /* false: the message came from the work queue itself */
-		unsigned partition;
-		bool redelivered;
-		bool often_redelivered; /* the delivery limit would soon park the message: see worker/defer.c */
-		bool overtaken;         /* a later message of the key was delivered first */
-		bool with_router;       /* handed to the router, and not to a worker */
+		relmq__delivery_path path;
+		unsigned partition; /* with RELMQ__PARTITION_TO_WORKER */
+		relmq__delivered delivered;
+		bool overtaken; /* a later message of the key was delivered first */
 		bool has_priority;
 		int64_t due_us;                     /* when a relay's message was written or due; else 0 */
 		LIST_ENTRY(relmq_delivery) in_hand; /* only the receiver may touch this, at any time */
@@ -125,9 +149,7 @@ struct relmq_delivery {
 		uint64_t copies;  /* copies of the message that the row had counted when it was taken */
 		int64_t due_us;   /* the row's due time before it was taken, since 1970 by the database's clock */
 		bool keeps_turn;  /* the row is given back with due_us, and not behind all other due rows */
-		bool retries;     /* after RETRY the row stays, although the message may not hold its key */
 		bool overdue;     /* the message has outlasted its expiration, and was never started */
-		bool leaves;      /* after RETRY the row moves to a list of its own, so that its key goes on */
 	} row;
 
 	/* Owner: the worker, through inbox/, admission/, transaction/ and external/. The row in message_inbox. */
@@ -140,14 +162,15 @@ struct relmq_delivery {
 		uint64_t known_hash;   /* the payload hash of the earlier message with this id */
 	} inbox;
 
-	/* Owner: external/, and the external handler while the call is open. */
+	/* Owner: external/, and the external handler while the call is open. From `start` on, the worker also
+	 * sets the members for a handler in a transaction. */
 	struct {
 		TAILQ_ENTRY(relmq_delivery) link; /* in one of the lists of relmq__calls */
 		void *with;                       /* the handler's request or program */
 		uint64_t begun_at; /* for `exec`: the offset of the message's line in the program's input */
 		int64_t begun_ms;  /* by relmq__calls.now_ms */
-		int64_t begun_us, took_us;
-		relmq__call_start start; /* also set for a handler in a transaction, like the members below */
+		int64_t took_us;
+		relmq__call_start start; /* began_us is 0 from the claim until the call begins */
 		bool failed;             /* the call has failed at no cost, and the message waits for the service */
 		bool passed_over;        /* the call was a probe, and its failure makes all earlier messages wait */
 		bool exceeded_limit;     /* the message has failed for longer than outage_limit */
@@ -170,22 +193,19 @@ struct relmq_delivery {
 		bool in_small_group;  /* after crashes: called in a small group, while no other call is open */
 		unsigned db_failures; /* runs that the database ended */
 		unsigned conflicts;   /* runs that a lock or a deadlock ended */
-		bool lock_logged;     /* the wait for a lock has been logged */
 	} worker;
 
 	/* Owner: admission/. The role is set on arrival, and the reply by the handler. */
 	struct {
 		relmq__saga_role role;
-		bool wait_logged; /* the wait for a lease has been logged */
-		char *reply;      /* owned: the text that goes with the answer `done`; or NULL */
+		char *reply; /* owned: the text that goes with the answer `done`; or NULL */
 	} saga;
 
 	/* Owner: failure/. */
 	struct {
 		size_t tier; /* the retry tier that has confirmed the message */
 		relmq__crashes crashes;
-		bool has_other_copy;    /* set by admission/: DUPLICATE, although the message has had no effect */
-		bool unsendable_logged; /* the failure to park the message has been logged */
+		bool has_other_copy; /* set by admission/: DUPLICATE, although the message has had no effect */
 	} failure;
 
 	/* Owner: attempt.c. A handler adds the status or the step. */
@@ -219,6 +239,9 @@ RELMQ_CHECK relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list
 
 /** The doubt about the message, as its row in message_deferred stores it. */
 relmq__deferred_doubt relmq__delivery_stored_doubt(const relmq_delivery *d);
+
+/** True the first time that it is asked about this kind of wait. The caller then logs the wait. */
+bool relmq__delivery_first_wait(relmq_delivery *d, relmq__delivery_wait wait);
 
 /** True from the claim for an external handler until the call's outcome is recorded, whatever the verdict. */
 static inline bool relmq__delivery_is_leased(const relmq_delivery *d)

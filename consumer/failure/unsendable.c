@@ -39,13 +39,12 @@ static bool park_in_table(relmq__unsendable *u, relmq_delivery *d)
 	if (relmq__db_too_many_sessions(&err))
 		relmq__session_pool_request(u->sessions, relmq__now_ms());
 	u->retry_at_ms = relmq__now_ms() + relmq__rest_ms(relmq__now_ms() - began_ms, REST_FACTOR);
-	if (!d->failure.unsendable_logged)
+	if (relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_PARKING))
 		LOG_ABOUT(d->msg, d->queue,
 		    LOG_WARN("failure publisher",
 		        "queue %s: message %s waits: neither the broker (%.120s) nor the table message_parked"
 		        " (%s) takes it; both are tried again",
 		        d->queue, relmq_delivery_id(d), d->item.reason, err.text));
-	d->failure.unsendable_logged = true;
 	return false;
 }
 

@@ -23,6 +23,12 @@ typedef struct findings { /* what settling learns about the rows of message_defe
 	bool went_back;   /* the database may have lost what the workers committed */
 } findings;
 
+/* Whether a postponed row moves to a list of its own. After a failure that cost no attempt, it keeps its place. */
+static bool leaves_key(const relmq_delivery *d)
+{
+	return d->key.on_retry == RELMQ__WAITS_IN_NEW_LIST && d->verdict == RELMQ_RETRY;
+}
+
 static row_outcome outcome_of(const relmq__lists *h, const relmq_delivery *d)
 {
 	if (d->state == RELMQ__DELIVERY_DROPPED || d->state == RELMQ__DELIVERY_DEFERRED)
@@ -104,12 +110,12 @@ static void postpone_rows(relmq__lists *h, const struct relmq__series_list *list
 		const relmq__deferred_doubt doubt = relmq__delivery_stored_doubt(d);
 		relmq__list_number(&rows, d->verdict != 0 ? d->attempt : d->attempt - 1);
 		relmq__list_number(&rows, (uint64_t) d->delay_ms * 1000);
-		relmq__list_number(&rows, d->row.leaves);
+		relmq__list_number(&rows, leaves_key(d));
 		relmq__list_number(&rows, doubt.judged_ago_us);
 		relmq__list_number(&rows, doubt.failing_ago_us);
 		relmq__list_number(&rows, doubt.failures);
 		relmq__list_text(&rows, d->reason);
-		any_leaves = any_leaves || d->row.leaves;
+		any_leaves = any_leaves || leaves_key(d);
 	}
 	if (rows.len == 0 && !rows.failed)
 		return;
@@ -157,7 +163,7 @@ static bool has_due_time(const relmq__lists *h, const relmq__series *s)
 		row_outcome outcome = outcome_of(h, s->ds[i]);
 		if (outcome == UNTOUCHED)
 			return i == 0 && s->ds[0]->row.keeps_turn && s->ds[0]->row.due_us != 0;
-		if (outcome == LATER && !s->ds[i]->row.leaves)
+		if (outcome == LATER && !leaves_key(s->ds[i]))
 			return true;
 	}
 	return false;

@@ -79,7 +79,7 @@ static void add_end_of_dead_leases(relmq__claimer *c, relmq_delivery *const *ds,
 	char prefix[RELMQ__LOCK_NAME_SIZE];
 	bool redelivered = false;
 	for (size_t i = 0; i < n; i++)
-		redelivered = redelivered || ds[i]->broker.redelivered || ds[i]->may_crash;
+		redelivered = redelivered || ds[i]->broker.delivered != RELMQ__DELIVERED_ONCE || ds[i]->may_crash;
 	relmq__liveness_prefix(prefix, c->process);
 	if (c->has_lock && redelivered && !c->in_grace)
 		relmq__sql_addf(&c->sql,

@@ -283,7 +283,7 @@ relmq__partition_set relmq__forward_near_limit(const relmq__route *r)
 {
 	relmq__partition_set set = 0;
 	const relmq_delivery *d = TAILQ_FIRST(&r->deliveries);
-	for (; d != NULL && d->broker.often_redelivered; d = TAILQ_NEXT(d, link)) {
+	for (; d != NULL && d->broker.delivered == RELMQ__DELIVERED_OFTEN; d = TAILQ_NEXT(d, link)) {
 		unsigned partition = partition_of(d, r->layout.count);
 		set |= r->sender.blocked || r->windows[partition].paused ? relmq__partition_bit(partition) : 0;
 	}

@@ -97,21 +97,24 @@ static bool is_in_list_of_key(const relmq_delivery *d)
 	    memcmp(s->list, list.bytes, list.len) == 0;
 }
 
-/* Whether RETRY leaves the message in its key's list. A message that has used an attempt in the list stays there, and
- * so does one that has no retry tier to go to. */
-static bool holds_on_retry(const relmq__work_queue *q, const relmq_delivery *d)
+/* A message that has used an attempt in its key's list stays there, and so does one that has no retry tier to go to.
+ * Without a broker, a list for one message takes the place of a retry tier. It does so too for a message with a clock
+ * for outage_limit, which a tier would lose. */
+static relmq__retry_place retry_place(const relmq__work_queue *q, const relmq_delivery *d)
 {
+	bool keeps_row = d->row.series != NULL && (q->without_broker || d->doubt.failing_us != 0);
 	bool was_retried_in_list = d->reason[0] != '\0' && !d->doubt.has_failed;
-	if (d->row.retries && !is_in_list_of_key(d))
-		return false;
+	if (keeps_row && !is_in_list_of_key(d))
+		return RELMQ__WAITS_IN_OWN_LIST;
 	if (d->row.series != NULL && (was_retried_in_list || q->dlx->retry == RELMQ__RETRY_NATIVE))
-		return true;
-	return relmq__delivery_key_bytes(d).len > 0 && atomic_load(&q->agreed.holds_keys);
+		return RELMQ__WAITS_WITH_KEY;
+	if (relmq__delivery_key_bytes(d).len > 0 && atomic_load(&q->agreed.holds_keys))
+		return RELMQ__WAITS_WITH_KEY;
+	return keeps_row ? RELMQ__WAITS_IN_NEW_LIST : RELMQ__WAITS_IN_BROKER;
 }
 
 /* Sets one_per_batch where a failure must stop the key: an external handler cannot undo the call of the next
- * message. Without a broker, a list for one message takes the place of a retry tier. It does so too for a message with
- * a clock for outage_limit, which a tier would lose. */
+ * message. */
 void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 {
 	d->queue_index = q->index;
@@ -120,11 +123,10 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 	d->saga.role = relmq__participant_role(d);
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;
-	d->row.retries = d->row.series != NULL && (q->without_broker || d->doubt.failing_us != 0);
 	d->isolated = d->isolated || (d->doubt.strikes > 0 && !relmq__handler_is_external(q->handler));
-	d->key.holds_on_retry = holds_on_retry(q, d);
-	d->row.leaves = d->row.retries && !d->key.holds_on_retry && is_in_list_of_key(d);
-	d->key.one_per_batch = q->concurrency > 0 || (d->key.holds_on_retry && relmq__handler_is_external(q->handler));
+	d->key.on_retry = retry_place(q, d);
+	d->key.one_per_batch =
+	    q->concurrency > 0 || (d->key.on_retry == RELMQ__WAITS_WITH_KEY && relmq__handler_is_external(q->handler));
 }
 
 int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_delivery *d)
@@ -133,7 +135,7 @@ int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_deliv
 		return 0;
 	/* A retry tier has a fixed delay, but a row in message_deferred can wait for any time that the handler asks
 	 * for. */
-	bool held = d->key.holds_on_retry || d->row.retries;
+	bool held = d->key.on_retry != RELMQ__WAITS_IN_BROKER;
 	size_t tier = relmq__ladder_tier_after(q->dlx, d->attempt, held ? 0 : d->retry_after_ms);
 	int64_t delay_ms = relmq__duration_ms(q->dlx->tiers[tier]);
 	return held && delay_ms < d->retry_after_ms ? d->retry_after_ms : delay_ms;

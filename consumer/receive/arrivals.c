@@ -49,7 +49,8 @@ bool relmq__arrivals_add(
 	if (a->generation != d->broker.generation)
 		begin_generation(a, d->broker.generation, prefetch);
 	uint32_t id = (uint32_t) relmq__delivery_id_hash(d);
-	int64_t redeliveries = d->broker.redelivered ? relmq__msg_header_int(d->msg, "x-delivery-count", 1) : 0;
+	int64_t redeliveries =
+	    d->broker.delivered != RELMQ__DELIVERED_ONCE ? relmq__msg_header_int(d->msg, "x-delivery-count", 1) : 0;
 	relmq__last_arrival now = { a, a->generation, d->key.order, a->count, relmq__sequence_of(d->msg), redeliveries,
 		d->broker.due_us };
 	bool is_behind = last->subscription == a && last->generation == a->generation && last->order == now.order &&

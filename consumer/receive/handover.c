@@ -76,7 +76,8 @@ static void check_requeue_delay(relmq__receiver *r, relmq_delivery *d)
 static bool has_order(const relmq__work_queue *q, const relmq_delivery *d)
 {
 	return q->settings->consumers != RELMQ__CONSUMERS_ALL && q->dlx->retry != RELMQ__RETRY_NATIVE &&
-	    d->attempt <= 1 && (q->dlx->work_queue != RELMQ__QUEUE_FOREIGN || d->key.holds_on_retry) &&
+	    d->attempt <= 1 &&
+	    (q->dlx->work_queue != RELMQ__QUEUE_FOREIGN || d->key.on_retry == RELMQ__WAITS_WITH_KEY) &&
 	    relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) == 0 && relmq__msg_header(d->msg, "x-death") == NULL &&
 	    relmq__msg_header(d->msg, "x-delay") == NULL;
 }
@@ -90,7 +91,7 @@ static void check_order(relmq__channel *c, const relmq__work_queue *q, relmq_del
 		relmq__sequence_remove(d->msg);
 		return;
 	}
-	if (in->to_router && !d->broker.from_partition && relmq__sequence_of(d->msg) != 0)
+	if (in->to_router && d->broker.path != RELMQ__PARTITION_TO_WORKER && relmq__sequence_of(d->msg) != 0)
 		return;
 	relmq__last_arrival *last = &c->receiver->last_arrivals[d->key.order % RELMQ__KEY_SLOTS];
 	d->broker.overtaken = relmq__channel_is_main(c)
@@ -103,7 +104,8 @@ static void to_worker(relmq__receiver *r, relmq_delivery *d)
 	relmq__worker *w = choose_worker(r, d);
 	r->env->stats->received++;      /* counted here, so that a routed message counts once */
 	relmq__sequence_remove(d->msg); /* the number differs between copies, and means nothing to a handler */
-	d->broker.with_router = false;
+	if (d->broker.path == RELMQ__QUEUE_TO_ROUTER)
+		d->broker.path = RELMQ__QUEUE_TO_WORKER;
 	w->needs_wake = true;
 	relmq__worker_put(w, d);
 }
@@ -117,7 +119,8 @@ static void to_router_or_worker(relmq__receiver *r, relmq_delivery *d)
 		return;
 	}
 	relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARTITION);
-	d->broker.with_router = r->router_needs_wake = true;
+	d->broker.path = RELMQ__QUEUE_TO_ROUTER;
+	r->router_needs_wake = true;
 	if (!relmq__queue_put(r->env->mailboxes->to_router, d)) /* has room for the main channel's deliveries */
 		abort();
 }
@@ -171,10 +174,10 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	check_order(c, q, d);
 	q->in_hand++;
 	r->in_flight++;
-	if (c->in_flight++ > q->prefetch / BACKLOG_PART || d->broker.redelivered)
+	if (c->in_flight++ > q->prefetch / BACKLOG_PART || d->broker.delivered != RELMQ__DELIVERED_ONCE)
 		c->backlog_ms = c->read_ms;
-	c->often_redelivered += d->broker.often_redelivered;
-	if (d->broker.from_partition) {
+	c->often_redelivered += d->broker.delivered == RELMQ__DELIVERED_OFTEN;
+	if (d->broker.path == RELMQ__PARTITION_TO_WORKER) {
 		to_worker(r, d);
 		return;
 	}
@@ -202,6 +205,14 @@ void relmq__receiver_wake_workers(relmq__receiver *r)
 	r->router_needs_wake = false;
 }
 
+static relmq__delivered how_often(const relmq__msg *msg, bool redelivered)
+{
+	if (!redelivered)
+		return RELMQ__DELIVERED_ONCE;
+	bool often = relmq__msg_header_int(msg, "x-delivery-count", 0) >= MANY_REDELIVERIES;
+	return often ? RELMQ__DELIVERED_OFTEN : RELMQ__DELIVERED_AGAIN;
+}
+
 static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, uint64_t tag, bool redelivered)
 {
 	relmq__channel *c = arg;
@@ -216,10 +227,9 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	d->broker.channel = c->state;
 	d->broker.generation = c->generation;
 	d->broker.tag = tag;
-	d->broker.redelivered = c->gets_returned = redelivered;
+	c->gets_returned = redelivered;
 	d->may_crash = relmq__redelivered_may_crash(msg, redelivered);
-	d->broker.often_redelivered =
-	    redelivered && relmq__msg_header_int(msg, "x-delivery-count", 0) >= MANY_REDELIVERIES;
+	d->broker.delivered = how_often(msg, redelivered);
 	/* An unwanted message gets no ack, so the broker takes it back when the channel closes. */
 	bool unwanted =
 	    atomic_load(&c->receiver->env->control->draining) || atomic_load(&c->state->leaving) || c->is_broken;
@@ -262,7 +272,7 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 	c->receiver->in_flight--;
 	if (--c->in_flight > e->queues[d->queue_index].prefetch / BACKLOG_PART)
 		c->backlog_ms = c->read_ms;
-	c->often_redelivered -= d->broker.often_redelivered;
+	c->often_redelivered -= d->broker.delivered == RELMQ__DELIVERED_OFTEN;
 	if (current && (d->state == RELMQ__DELIVERY_REQUEUED || d->state == RELMQ__DELIVERY_DEAD_LETTERED))
 		nack(c, d);
 	else if (current && d->state != RELMQ__DELIVERY_DROPPED)
@@ -273,18 +283,19 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 static void take_back(relmq__receiver *r, relmq_delivery *d)
 {
 	relmq__queue_deliveries *in = &r->by_queue[d->queue_index];
-	relmq__key_slot *slot = d->broker.with_router ? NULL : slot_of(r, d);
+	relmq__key_slot *slot = d->broker.path == RELMQ__QUEUE_TO_ROUTER ? NULL : slot_of(r, d);
 	if (slot != NULL)
 		slot->in_flight--;
 	if (d->state == RELMQ__DELIVERY_REJECT) { /* the router rejected the message; a worker records and parks it */
 		to_worker(r, d);
 		return;
 	}
-	in->out -= !d->broker.from_partition;
+	in->out -= d->broker.path != RELMQ__PARTITION_TO_WORKER;
 	if (d->state == RELMQ__DELIVERY_QUEUED)
 		keep_recalled(in, d);
 	else
-		finish(d->broker.from_partition ? in->partitions[d->broker.partition] : &r->main, d);
+		finish(
+		    d->broker.path == RELMQ__PARTITION_TO_WORKER ? in->partitions[d->broker.partition] : &r->main, d);
 	change_sides_if_due(r, (size_t) (in - r->by_queue));
 }
 
@@ -320,7 +331,7 @@ static relmq__report_hand look_at_hand(const relmq__receiver *r, const relmq__qu
 			continue;
 		if (hand.oldest_us == 0 || d->broker.due_us < hand.oldest_us)
 			hand.oldest_us = d->broker.due_us;
-		if (!d->broker.has_priority && d->broker.from_partition)
+		if (!d->broker.has_priority && d->broker.path == RELMQ__PARTITION_TO_WORKER)
 			hand.partitions_in_order |= UINT64_C(1) << d->broker.partition;
 		else if (!d->broker.has_priority)
 			hand.in_order = true;

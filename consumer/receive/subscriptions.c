@@ -55,7 +55,7 @@ bool relmq__subscription_delivered(relmq__channel *c, relmq_delivery *d)
 		take_marker(c, d->broker.tag, epoch);
 		return true;
 	}
-	d->broker.from_partition = true;
+	d->broker.path = RELMQ__PARTITION_TO_WORKER;
 	d->broker.partition = c->partition;
 	return false;
 }

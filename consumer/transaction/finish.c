@@ -171,7 +171,7 @@ static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *cl
 	*claimed = (state == RELMQ__INBOX_NONE || state == RELMQ__INBOX_PROCESSING) && !t->past.served;
 	/* An earlier run of this message will have rolled back too, and no row tells whether it committed
 	 * afterwards. */
-	if (code == RELMQ_OK && *claimed && (d->broker.redelivered || d->may_crash))
+	if (code == RELMQ_OK && *claimed && (d->broker.delivered != RELMQ__DELIVERED_ONCE || d->may_crash))
 		relmq__transaction_name_repeat(t, d, "rolls back, and may have committed in a run that was cut off");
 	return code;
 }

@@ -72,8 +72,8 @@ static int64_t blocked_ms(void)
 
 bool relmq__worker_call_hangs(const relmq_delivery *d)
 {
-	return relmq__delivery_is_leased(d) && d->call.begun_us != 0 &&
-	    relmq__now_us() - d->call.begun_us >= blocked_ms() * 1000;
+	return relmq__delivery_is_leased(d) && d->call.start.began_us != 0 &&
+	    relmq__now_us() - d->call.start.began_us >= blocked_ms() * 1000;
 }
 
 static bool is_blocked(const relmq_delivery *d, int64_t now_ms)
@@ -123,7 +123,7 @@ static bool choose_blocked(move *m, bool stuck)
 		if (stuck || is_blocked(d, now_ms))
 			(void) relmq__idset_add(&m->begun, d->key.order);
 		bool has_row = d->worker.has_row || (d->row.series != NULL && !m->q->without_broker);
-		if (has_row || (relmq__delivery_is_leased(d) && d->call.begun_us != 0))
+		if (has_row || (relmq__delivery_is_leased(d) && d->call.start.began_us != 0))
 			continue;
 		waiting++;
 		blocked += relmq__idset_has(&m->begun, d->key.order) && relmq__idset_add(&m->keys, d->key.order);
@@ -135,7 +135,8 @@ static bool choose_blocked(move *m, bool stuck)
 static bool choose_often_redelivered(move *m)
 {
 	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
-		if (d->queue_index == m->q->index && d->broker.often_redelivered && !d->worker.has_row)
+		if (d->queue_index == m->q->index && d->broker.delivered == RELMQ__DELIVERED_OFTEN &&
+		    !d->worker.has_row)
 			(void) relmq__idset_add(&m->keys, d->key.order);
 	return m->keys.count > 0;
 }
@@ -167,7 +168,6 @@ static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 	relmq_error ignored; /* a final state needs no database */
 	if (d->call.failed) {
 		d->row.series->broken = true;
-		d->row.leaves = false;
 		d->delay_ms = d->not_before_ms > relmq__now_ms() ? d->not_before_ms - relmq__now_ms() : 0;
 		relmq__worker_leave_to_row(d);
 		(void) !relmq__outcomes_pass(&m->w->outcomes, d, &ignored);

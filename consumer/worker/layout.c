@@ -4,7 +4,8 @@
 
 static bool is_direct(const relmq_delivery *d)
 {
-	return d->row.series == NULL && !d->broker.from_partition && relmq__state_is_pending(d->state);
+	return d->row.series == NULL && d->broker.path != RELMQ__PARTITION_TO_WORKER &&
+	    relmq__state_is_pending(d->state);
 }
 
 /* If `picked` is not NULL, this worker has deliveries of that queue. They are recalled if the queue has partitions. */

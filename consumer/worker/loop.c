@@ -106,7 +106,7 @@ static bool fetch_bodies(relmq__worker_context *w)
  * id. */
 static void end_silent_sessions(relmq__worker_context *w)
 {
-	if (!w->picked[0]->broker.redelivered || relmq__now_ms() < w->end_silent_at_ms)
+	if (w->picked[0]->broker.delivered == RELMQ__DELIVERED_ONCE || relmq__now_ms() < w->end_silent_at_ms)
 		return;
 	relmq__liveness_end_silent(&w->db, w->external.process, w->env->settings->consumer.lease_ms);
 	w->end_silent_at_ms = relmq__now_ms() + END_SILENT_MS;

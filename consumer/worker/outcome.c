@@ -139,13 +139,13 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 	RELMQ_FAIL_POINT("consumer.refused");
 	d->delay_ms = relmq__work_queue_delay_ms(&o->queues[d->queue_index], d);
 	bool has_tiers = !o->queues[d->queue_index].without_broker;
-	bool waits = (d->key.holds_on_retry || d->row.retries) && d->delay_ms > 0;
+	bool waits = d->key.on_retry != RELMQ__WAITS_IN_BROKER && d->delay_ms > 0;
 	if (relmq__copies_drop_failed(&o->recorder, &o->queues[d->queue_index], d, waits))
 		return RELMQ_OK;
 	if (d->row.series != NULL && !waits)
 		recount_copies(o, d);
 	if (d->row.series != NULL) { /* the key scheduler records the outcome */
-		d->row.series->broken = d->row.series->broken || !d->row.leaves;
+		d->row.series->broken = d->row.series->broken || d->key.on_retry != RELMQ__WAITS_IN_NEW_LIST;
 		if (waits)
 			relmq__delivery_move(d, RELMQ__DELIVERY_DEFERRED);
 	} else if (waits && relmq__delivery_channel_gone(d)) {

@@ -88,9 +88,8 @@ static bool may_be_caused_by_message(const relmq__worker_context *w, const relmq
 static void note_lock(relmq__worker_context *w, relmq_delivery *d, const relmq_error *err)
 {
 	relmq_error ignored; /* the next redelivery resets the starts again */
-	if (d->worker.lock_logged)
+	if (!relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_LOCK))
 		return;
-	d->worker.lock_logged = true;
 	d->worker.db_failures += d->worker.db_failures == 0;
 	LOG_ABOUT(d->msg, d->queue,
 	    LOG_WARN("worker",

@@ -91,7 +91,8 @@ static size_t address_retry(size_t length, relmq_delivery **d)
 	memset(value, 'x', length);
 	value[length] = '\0';
 	*d = give_with("a1", "retry", (const char *[]){ "long", value, NULL });
-	(*d)->broker.redelivered = true; /* or it is a second copy of a message that awaits its retry */
+	/* A first delivery would be a second copy of a message that awaits its retry. */
+	(*d)->broker.delivered = RELMQ__DELIVERED_AGAIN;
 	run_to_end();
 	relmq_delivery_reason(*d, "%0400d", 0);
 	cr_assert(relmq__failed_address(*d, queue.dlx, &sender));

@@ -423,7 +423,7 @@ Test(batches, large_emits_are_split_and_a_refused_one_fails_them_all)
 static relmq_delivery *add_keyed(const char *id, const char *key)
 {
 	relmq_delivery *d = add(id, (const char *[]){ "x-relmq-key", key, NULL });
-	d->key.holds_on_retry = true;
+	d->key.on_retry = RELMQ__WAITS_WITH_KEY;
 	return d;
 }
 

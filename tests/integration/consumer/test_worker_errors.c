@@ -320,9 +320,9 @@ Test(worker_errors, without_a_broker_a_stuck_worker_gives_keys_back_only_if_anot
 Test(worker_errors, a_message_without_an_id_or_a_channel_gets_no_row, QUICK)
 {
 	worker_open(C_HANDLER, "");
-	give("", "")->broker.often_redelivered = true;
+	give("", "")->broker.delivered = RELMQ__DELIVERED_OFTEN;
 	expect_end("FOR_PARKING", "");
-	give("a1", "")->broker.often_redelivered = true;
+	give("a1", "")->broker.delivered = RELMQ__DELIVERED_OFTEN;
 	atomic_store(&engine.mailboxes.main_channel.generation, 2);
 	cr_expect_not(defer(false));
 	expect_end("FOR_PARKING DROPPED", "");
@@ -336,7 +336,7 @@ Test(worker_errors, a_session_that_is_lost_before_a_move_acks_nothing)
 	worker_open(C_HANDLER, "");
 	for (int knows_column = 0; knows_column <= 1; knows_column++) {
 		worker_reset();
-		give("a1", body)->broker.often_redelivered = true;
+		give("a1", body)->broker.delivered = RELMQ__DELIVERED_OFTEN;
 		worker.db.has_payload_hash = knows_column;
 		worker.db.ask_schema_at_ms = 0;
 		worker.db.together.max_packet = 0;

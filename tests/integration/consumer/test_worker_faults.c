@@ -214,7 +214,7 @@ Test(worker_faults, messages_that_move_to_a_list)
 {
 	worker_open(SQL_HANDLER, "");
 	while (next_round()) {
-		give("a1", "")->broker.often_redelivered = true;
+		give("a1", "")->broker.delivered = RELMQ__DELIVERED_OFTEN;
 		(void) give("a2", "");
 		EXPECT(ends_as("DEFERRED DEFERRED", "waiting=a1,a2") ||
 		    (plan.seen >= plan.target && ends_as("done done", "effects=a1,a2 done=a1,a2")));

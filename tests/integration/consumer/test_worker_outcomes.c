@@ -41,7 +41,7 @@ Test(worker_outcomes, a_lost_body_is_not_acked_and_not_overtaken)
 		worker_reset();
 		atomic_store(&engine.mailboxes.main_channel.generation, 1);
 		relmq_delivery *d = give("a1", large(""));
-		d->broker.often_redelivered = moves;
+		d->broker.delivered = moves ? RELMQ__DELIVERED_OFTEN : RELMQ__DELIVERED_ONCE;
 		lose_body(d);
 		(void) give("a2", "");
 		expect_end("DROPPED DROPPED", "");
@@ -92,9 +92,9 @@ Test(worker_outcomes, a_message_too_large_to_move_keeps_its_key_in_the_prefetch)
 {
 	worker_open(C_HANDLER, "");
 	worker.db.together.max_packet = LARGE_BYTES;
-	give("a1", large(""))->broker.often_redelivered = true;
-	give("a2", "")->broker.often_redelivered = true;
-	give("b1", "")->broker.often_redelivered = true;
+	give("a1", large(""))->broker.delivered = RELMQ__DELIVERED_OFTEN;
+	give("a2", "")->broker.delivered = RELMQ__DELIVERED_OFTEN;
+	give("b1", "")->broker.delivered = RELMQ__DELIVERED_OFTEN;
 	(void) give("c1", "");
 	expect_end("done done DEFERRED done", "effects=a1,a2,c1 done=a1,a2,c1 waiting=b1");
 }
@@ -103,7 +103,7 @@ Test(worker_outcomes, a_failed_message_does_not_move_and_is_not_overtaken)
 {
 	worker_open(C_HANDLER, "");
 	relmq_delivery *d = give("a1", "");
-	d->broker.often_redelivered = true;
+	d->broker.delivered = RELMQ__DELIVERED_OFTEN;
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 	(void) give("a2", "");
 	expect_end("FOR_PARKING done", "effects=a2 done=a2");

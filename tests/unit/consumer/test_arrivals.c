@@ -45,7 +45,7 @@ static bool deliver_one(int number, int64_t redeliveries)
 	cr_assert_not_null(d);
 	d->broker.generation = generation;
 	d->broker.due_us = rows_of_an_insert > 0 ? 1 + number / rows_of_an_insert : 0;
-	d->broker.redelivered = redeliveries > 0;
+	d->broker.delivered = redeliveries > 0 ? RELMQ__DELIVERED_AGAIN : RELMQ__DELIVERED_ONCE;
 	bool overtaken = relmq__arrivals_add(&subscription, &last, d, PREFETCH, now_ms);
 	relmq__delivery_free(d);
 	return overtaken;

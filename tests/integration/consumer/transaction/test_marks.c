@@ -191,7 +191,7 @@ Test(marks, a_redelivery_whose_handler_rolls_back_is_named, QUICK)
 	for (int redelivered = 0; redelivered < 2; redelivered++) {
 		begin_case(CALL);
 		env_sql(&e, "REPLACE INTO plans VALUES ('m 0', 'RSECS')");
-		ds[0]->broker.redelivered = redelivered;
+		ds[0]->broker.delivered = redelivered ? RELMQ__DELIVERED_AGAIN : RELMQ__DELIVERED_ONCE;
 		run_single(0);
 		cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_COMMITTED);
 		cr_expect_eq(named[0], redelivered);
