@@ -46,7 +46,7 @@ static void add_where(relmq__buf *sql, const relmq_delivery *d)
 static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_ms, bool with_doubt)
 {
 	bool tried = delay_ms > 0; /* false: the message has used no attempt, and only waits */
-	bool leads = delay_ms == if_leading && d->worker.leads;
+	bool leads = delay_ms == if_leading && d->deferral.leads;
 	int64_t pause_ms = d->call.failed ? d->not_before_ms - relmq__now_ms() : 0;
 	const relmq__deferred_doubt none = { 0 }, doubt = relmq__delivery_stored_doubt(d);
 	bool in_file = d->body.place == RELMQ__BODY_IN_FILE;
@@ -140,10 +140,10 @@ relmq_code relmq__deferred_prepare(relmq__deferred *t, relmq_delivery *d, relmq_
 {
 	size_t size = 2 * (d->msg->body.len + relmq__props_size(&d->msg->props) + RELMQ__REASON_MAX) + ROW_BYTES;
 	relmq_code code = relmq__db_check_size(t->db, size, err);
-	if (code != RELMQ_OK || d->worker.prepared)
+	if (code != RELMQ_OK || d->deferral.prepared)
 		return code;
-	d->worker.prepared = relmq__ladder_note_origin(d->msg, d->queue);
-	return d->worker.prepared ? code : relmq__fail_nomem(err);
+	d->deferral.prepared = relmq__ladder_note_origin(d->msg, d->queue);
+	return d->deferral.prepared ? code : relmq__fail_nomem(err);
 }
 
 relmq_code relmq__deferred_write(relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_error *err)
@@ -298,7 +298,7 @@ static relmq_code prepare_first(relmq__deferred *t, relmq_delivery **ds, size_t 
 			continue;
 		relmq__delivery_move(ds[i], RELMQ__DELIVERY_QUEUED);
 		ds[i]->not_before_ms = locked;
-		ds[i]->worker.awaits_list = true;
+		ds[i]->deferral.awaits_list = true;
 	}
 	return RELMQ_OK;
 }

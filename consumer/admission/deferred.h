@@ -44,7 +44,7 @@ RELMQ_CHECK relmq_code relmq__deferred_count(
 /** Adds the headers that a message needs in message_deferred. RELMQ_ETOOBIG: the table cannot take the message. */
 RELMQ_CHECK relmq_code relmq__deferred_prepare(relmq__deferred *t, relmq_delivery *d, relmq_error *err);
 /** Writes prepared deliveries to the ends of their lists, in one transaction, and changes no state. The row of a
- *  delivery with `worker.leads` is due at once, unless its key has a list already. */
+ *  delivery with `deferral.leads` is due at once, unless its key has a list already. */
 RELMQ_CHECK relmq_code relmq__deferred_write(relmq__deferred *t, relmq_delivery *const *ds, size_t n, relmq_error *err);
 
 #endif

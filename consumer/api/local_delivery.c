@@ -77,7 +77,7 @@ relmq_verdict relmq_test_deliver(
 	if (d != NULL) {
 		d->queue = d->consumer = msg->routing_key;
 		d->attempt = attempt;
-		d->steps = &steps;
+		d->txn.steps = &steps;
 		verdict = relmq__callback_run(&handler.base, d, &steps.db, NULL);
 	}
 	if (reason != NULL)

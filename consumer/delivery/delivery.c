@@ -49,23 +49,25 @@ void relmq__delivery_free(relmq_delivery *d)
 
 void relmq__delivery_begin_run(relmq_delivery *d)
 {
-	relmq__emit_free(d->emit);
+	relmq__emit_free(d->handler.emit);
 	free(d->saga.reply);
-	relmq__buf_free(&d->headers_json);
-	d->emit = NULL;
+	relmq__buf_free(&d->handler.headers_json);
+	d->handler.emit = NULL;
 	d->saga.reply = NULL;
-	d->caveat = NULL;
+	d->handler.caveat = NULL;
 	d->reason[0] = '\0';
-	d->retry_after_ms = d->pause_ms = 0;
+	d->handler.retry_after_ms = d->handler.pause_ms = 0;
 }
 
 /* An unknown member of `emit` is no error, because handlers that were written for 0.3.0 may send one. */
 relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq_error *err)
 {
-	relmq_code code = list == NULL || json_is_null(list) ? RELMQ_OK : relmq__emit_parse(&d->emit, list, err);
-	if (relmq__emit_has_unknown(d->emit))
-		d->caveat = "its emit has an unknown member, which was ignored; write body, key and id, not payload,"
-		            " business_key and msg_id";
+	relmq_code code =
+	    list == NULL || json_is_null(list) ? RELMQ_OK : relmq__emit_parse(&d->handler.emit, list, err);
+	if (relmq__emit_has_unknown(d->handler.emit))
+		d->handler.caveat =
+		    "its emit has an unknown member, which was ignored; write body, key and id, not payload,"
+		    " business_key and msg_id";
 	return code;
 }
 

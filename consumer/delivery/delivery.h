@@ -82,19 +82,20 @@ typedef enum relmq__delivery_wait { /* the waits that are logged once for a deli
 	RELMQ__WAIT_FOR_PARKING /* neither the broker nor message_parked takes the message */
 } relmq__delivery_wait;
 
-/* The thread that has the delivery may read all members. Each group of members names the code that writes it. */
+/* The thread that has the delivery may read all members. Each group of members names who writes it. */
 struct relmq_delivery {
 	/* Owner: the thread that has the delivery. */
-	relmq__item item;                 /* what the failure publisher or the router sends; must be the first member */
-	TAILQ_ENTRY(relmq_delivery) link; /* in the list of the thread that has the delivery */
-	int64_t not_before_ms;            /* the delivery is not run or sent until then; 0: no wait */
-	unsigned logged_waits;            /* see relmq__delivery_first_wait() */
+	relmq__item item; /* what the failure publisher or the router sends; must be the first member */
+	char reason[RELMQ__REASON_MAX + 1]; /* of the last failure */
+	unsigned logged_waits;              /* see relmq__delivery_first_wait() */
+	TAILQ_ENTRY(relmq_delivery) link;   /* in the list of the thread that has the delivery */
+	int64_t not_before_ms;              /* the delivery is not run or sent until then; 0: no wait */
 
 	/* Owner: relmq__delivery_move(). */
 	relmq__delivery_state state;
 	relmq_verdict verdict; /* 0: no verdict yet */
 
-	/* Owner: the receiver or the key scheduler, on arrival. */
+	/* Owner: the receiver or the key scheduler, on arrival; also of `key`. */
 	relmq__msg *msg;      /* owned */
 	const char *queue;    /* borrowed from the queue's settings */
 	const char *consumer; /* borrowed: the name in message_inbox */
@@ -108,20 +109,23 @@ struct relmq_delivery {
 		bool one_per_batch; /* a batch has only one message of the key */
 	} key;
 
-	/* Owner: the handler while it runs, and then the thread that deals with its verdict. */
-	char reason[RELMQ__REASON_MAX + 1];
-	bool is_ignored;            /* with DONE: the handler has no statements for the message's type */
-	bool isolated;              /* a batch with this delivery failed: it shares no batch any more */
-	int64_t retry_after_ms;     /* with RETRY: the least delay that the handler asks for */
-	int64_t pause_ms;           /* with RETRY: a C handler asks to pause the queue, and no attempt counts */
-	relmq__buf headers_json;    /* owned: made when a C handler asks for it */
-	int64_t delay_ms;           /* with RETRY: the delay that the worker chose; 0: the message is parked */
-	struct relmq__emit *emit;   /* owned: messages to be written with DONE, or NULL */
-	const char *caveat;         /* static text: why the effect may be wrong despite DONE; or NULL */
-	struct relmq__steps *steps; /* borrowed from the worker: see transaction/step.h */
-	struct relmq__marks *marks; /* borrowed from the worker: see transaction/marks.h */
+	/* Owner: the handler while it runs, and then its worker. */
+	struct {
+		struct relmq__emit *emit; /* owned: messages to be written with DONE, or NULL */
+		const char *caveat;       /* static text: why the effect may be wrong despite DONE; or NULL */
+		bool is_ignored;          /* with DONE: the handler has no statements for the message's type */
+		int64_t retry_after_ms;   /* with RETRY: the least delay that the handler asks for */
+		int64_t pause_ms;         /* with RETRY: a C handler asks to pause the queue, and no attempt counts */
+		relmq__buf headers_json;  /* owned: made when a C handler asks for it */
+	} handler;
 
-	/* Owner: receive/. Zero for a message from message_deferred. */
+	/* Owner: the worker, in transaction/. Lent to the handler while the delivery is IN_TRANSACTION. */
+	struct {
+		struct relmq__steps *steps; /* see transaction/step.h */
+		struct relmq__marks *marks; /* see transaction/marks.h */
+	} txn;
+
+	/* Owner: the receiver, in receive/. Zero for a message from message_deferred. */
 	struct {
 		relmq__channel_state *channel; /* the channel that delivered the message */
 		uint64_t generation;           /* of `channel` at the delivery */
@@ -135,13 +139,14 @@ struct relmq_delivery {
 		LIST_ENTRY(relmq_delivery) in_hand; /* only the receiver may touch this, at any time */
 	} broker;
 
-	/* Owner: partitions/. */
+	/* Owner: the router, in partitions/. */
 	struct {
 		unsigned partition; /* the partition that `item` is addressed to */
 		int64_t epoch;      /* the layout's epoch at the last publish */
 	} route;
 
-	/* Owner: held_keys/. The row in message_deferred. */
+	/* Owner: the key scheduler, in held_keys/. The row in message_deferred. The worker sets `keeps_turn`, and
+	 * reads `copies` from the table again. */
 	struct {
 		relmq__series *series; /* NULL: the delivery came from the broker */
 		uint64_t position;
@@ -162,8 +167,8 @@ struct relmq_delivery {
 		uint64_t known_hash;   /* the payload hash of the earlier message with this id */
 	} inbox;
 
-	/* Owner: external/, and the external handler while the call is open. From `start` on, the worker also
-	 * sets the members for a handler in a transaction. */
+	/* Owner: the worker, in external/ and the external handler. The members from `start` on are also set
+	 * for a handler in a transaction. */
 	struct {
 		TAILQ_ENTRY(relmq_delivery) link; /* in one of the lists of relmq__calls */
 		void *with;                       /* the handler's request or program */
@@ -177,31 +182,37 @@ struct relmq_delivery {
 		unsigned losses;         /* calls that were lost together with others */
 	} call;
 
-	/* Owner: queue/throttle.c; held_keys/ reads it from the message's row. */
+	/* Owner: the worker, in queue/throttle.c. The key scheduler reads it from the message's row. */
 	relmq__doubt doubt;
 
-	/* Owner: worker/. After crashes, external/ lowers the batch size. */
+	/* Owner: the worker, mostly in worker/. The key scheduler may set `isolated` on arrival. */
 	struct {
 		size_t batch_limit;   /* the largest batch that may hold the delivery; 0: any */
 		uint64_t passed;      /* the worker's count of successes at this delivery's last database failure */
 		int64_t taken_ms;     /* when the worker took the delivery from its mailbox */
 		int64_t picked_ms;    /* when the worker first picked the delivery to run */
-		bool prepared;        /* the message has the headers that a row in message_deferred needs */
-		bool awaits_list;     /* the message could not join its key's list, and waits for the list's end */
-		bool leads;           /* the first of its key among the deliveries that move to message_deferred */
-		bool has_row;         /* the message was copied to message_deferred during its call */
+		int64_t delay_ms;     /* with RETRY: the delay until the next run; 0: the message is parked */
+		bool isolated;        /* the delivery may have caused a failure, and shares no batch any more */
 		bool in_small_group;  /* after crashes: called in a small group, while no other call is open */
 		unsigned db_failures; /* runs that the database ended */
 		unsigned conflicts;   /* runs that a lock or a deadlock ended */
 	} worker;
 
-	/* Owner: admission/. The role is set on arrival, and the reply by the handler. */
+	/* Owner: the worker, in worker/defer.c and admission/deferred.c. The way into message_deferred. */
+	struct {
+		bool prepared;    /* the message has the headers that a row in message_deferred needs */
+		bool awaits_list; /* the message could not join its key's list, and waits for the list's end */
+		bool leads;       /* the first of its key among the deliveries that move to message_deferred */
+		bool has_row;     /* the message was copied to message_deferred during its call */
+	} deferral;
+
+	/* Owner: the worker. The role is set on arrival, and the reply by the handler. */
 	struct {
 		relmq__saga_role role;
 		char *reply; /* owned: the text that goes with the answer `done`; or NULL */
 	} saga;
 
-	/* Owner: failure/. */
+	/* Owner: the failure publisher, in failure/. */
 	struct {
 		size_t tier; /* the retry tier that has confirmed the message */
 		relmq__crashes crashes;

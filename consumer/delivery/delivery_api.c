@@ -122,9 +122,9 @@ const char *relmq_delivery_header_name(const relmq_delivery *d, size_t index)
 
 const char *relmq_delivery_headers_json(relmq_delivery *d)
 {
-	if (d->headers_json.len == 0)
-		relmq__table_to_json(&d->headers_json, &d->msg->props.headers);
-	return d->headers_json.failed ? NULL : d->headers_json.data;
+	if (d->handler.headers_json.len == 0)
+		relmq__table_to_json(&d->handler.headers_json, &d->msg->props.headers);
+	return d->handler.headers_json.failed ? NULL : d->handler.headers_json.data;
 }
 
 unsigned relmq_delivery_attempt(const relmq_delivery *d)
@@ -170,10 +170,10 @@ static int64_t within(int64_t ms, int64_t least, int64_t most)
 
 void relmq_delivery_retry_after(relmq_delivery *d, int64_t delay_ms)
 {
-	d->retry_after_ms = within(delay_ms, 0, delay_max_ms);
+	d->handler.retry_after_ms = within(delay_ms, 0, delay_max_ms);
 }
 
 void relmq_delivery_pause_queue(relmq_delivery *d, int64_t pause_ms)
 {
-	d->pause_ms = pause_ms > 0 ? within(pause_ms, pause_min_ms, pause_max_ms) : 0;
+	d->handler.pause_ms = pause_ms > 0 ? within(pause_ms, pause_min_ms, pause_max_ms) : 0;
 }

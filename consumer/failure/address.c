@@ -29,7 +29,7 @@ static bool readdress(relmq_delivery *d, const relmq__dlx_queue *ladder, const r
 		d->msg->props._flags &= ~(amqp_flags_t) AMQP_BASIC_PRIORITY_FLAG;
 	bool ok = relmq__goes_to_parking(d)
 	    ? relmq__ladder_to_parking(d->msg, d->queue, d->attempt, d->reason)
-	    : relmq__ladder_to_tier(d->msg, ladder, d->attempt, d->retry_after_ms, d->reason);
+	    : relmq__ladder_to_tier(d->msg, ladder, d->attempt, d->handler.retry_after_ms, d->reason);
 	if (!ok)
 		return false;
 	d->item.exchange = d->msg->exchange;

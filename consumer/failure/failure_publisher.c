@@ -92,7 +92,7 @@ static relmq_delivery *take(failure_publisher *p)
 
 static size_t tier_of(const failure_publisher *p, const relmq_delivery *d)
 {
-	return relmq__ladder_tier_after(p->env->queues[d->queue_index].dlx, d->attempt, d->retry_after_ms);
+	return relmq__ladder_tier_after(p->env->queues[d->queue_index].dlx, d->attempt, d->handler.retry_after_ms);
 }
 
 static destination *destination_of(const failure_publisher *p, const relmq_delivery *d)

@@ -37,10 +37,10 @@ static relmq__failure failure_of(const relmq_delivery *d)
 		.created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0),
 		.payload_hash = d->inbox.payload_hash,
 		.state = d->state == RELMQ__DELIVERY_ANSWERED ? RELMQ__FAILURE_ANSWERED : RELMQ__FAILURE_PARKED };
-	if (d->verdict == RELMQ_RETRY && d->delay_ms > 0) {
+	if (d->verdict == RELMQ_RETRY && d->worker.delay_ms > 0) {
 		bool holds = d->state == RELMQ__DELIVERY_DEFERRED && d->key.on_retry == RELMQ__WAITS_WITH_KEY;
 		f.state = holds ? RELMQ__FAILURE_HELD : RELMQ__FAILURE_RETRYING;
-		f.delay_ms = d->delay_ms;
+		f.delay_ms = d->worker.delay_ms;
 	}
 	return f;
 }

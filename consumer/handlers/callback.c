@@ -19,7 +19,7 @@ relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__d
 	relmq_verdict verdict = c->fn(d, db->mysql, c->arg);
 	relmq__outbox_set_parent(NULL);
 	if (verdict != RELMQ_RETRY)
-		d->retry_after_ms = d->pause_ms = 0;
+		d->handler.retry_after_ms = d->handler.pause_ms = 0;
 	switch (verdict) {
 	case RELMQ_DONE:
 	case RELMQ_RETRY:
@@ -41,7 +41,7 @@ relmq_verdict relmq__callback_run_batch(
 		relmq__delivery_begin_run(ds[i]);
 	relmq_verdict verdict = c->batch(ds, n, db->mysql, c->arg);
 	for (size_t i = 0; i < n && verdict != RELMQ_RETRY; i++)
-		ds[i]->pause_ms = 0;
+		ds[i]->handler.pause_ms = 0;
 	return verdict;
 }
 

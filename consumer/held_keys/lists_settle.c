@@ -109,7 +109,7 @@ static void postpone_rows(relmq__lists *h, const struct relmq__series_list *list
 		relmq__list_name(&rows, (relmq__row_name){ d->row.position, d->row.born_us });
 		const relmq__deferred_doubt doubt = relmq__delivery_stored_doubt(d);
 		relmq__list_number(&rows, d->verdict != 0 ? d->attempt : d->attempt - 1);
-		relmq__list_number(&rows, (uint64_t) d->delay_ms * 1000);
+		relmq__list_number(&rows, (uint64_t) d->worker.delay_ms * 1000);
 		relmq__list_number(&rows, leaves_key(d));
 		relmq__list_number(&rows, doubt.judged_ago_us);
 		relmq__list_number(&rows, doubt.failing_ago_us);

@@ -123,7 +123,7 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 	d->saga.role = relmq__participant_role(d);
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;
-	d->isolated = d->isolated || (d->doubt.strikes > 0 && !relmq__handler_is_external(q->handler));
+	d->worker.isolated = d->worker.isolated || (d->doubt.strikes > 0 && !relmq__handler_is_external(q->handler));
 	d->key.on_retry = retry_place(q, d);
 	d->key.one_per_batch =
 	    q->concurrency > 0 || (d->key.on_retry == RELMQ__WAITS_WITH_KEY && relmq__handler_is_external(q->handler));
@@ -136,18 +136,18 @@ int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_deliv
 	/* A retry tier has a fixed delay, but a row in message_deferred can wait for any time that the handler asks
 	 * for. */
 	bool held = d->key.on_retry != RELMQ__WAITS_IN_BROKER;
-	size_t tier = relmq__ladder_tier_after(q->dlx, d->attempt, held ? 0 : d->retry_after_ms);
+	size_t tier = relmq__ladder_tier_after(q->dlx, d->attempt, held ? 0 : d->handler.retry_after_ms);
 	int64_t delay_ms = relmq__duration_ms(q->dlx->tiers[tier]);
-	return held && delay_ms < d->retry_after_ms ? d->retry_after_ms : delay_ms;
+	return held && delay_ms < d->handler.retry_after_ms ? d->handler.retry_after_ms : delay_ms;
 }
 
 int64_t relmq__work_queue_pause(relmq__work_queue *q, const relmq_delivery *d)
 {
 	char pause[RELMQ__DURATION_SIZE];
-	int64_t until_ms = relmq__now_ms() + d->pause_ms, known_ms = atomic_load(&q->paused_until_ms);
+	int64_t until_ms = relmq__now_ms() + d->handler.pause_ms, known_ms = atomic_load(&q->paused_until_ms);
 	while (known_ms < until_ms && !atomic_compare_exchange_weak(&q->paused_until_ms, &known_ms, until_ms))
 		continue;
-	relmq__duration_text(d->pause_ms, pause);
+	relmq__duration_text(d->handler.pause_ms, pause);
 	LOG_ABOUT(d->msg, d->queue,
 	    relmq__repeats_log(&q->pause_log, "queue %s: the handler of message %s pauses the queue for %s%s%s",
 	        d->queue, relmq_delivery_id(d), pause, d->reason[0] != '\0' ? ": " : "",

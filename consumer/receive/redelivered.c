@@ -29,5 +29,5 @@ void relmq__redelivered_note(relmq__redelivered *r, const relmq_delivery *d)
 {
 	int64_t now_ms = relmq__now_ms();
 	if (now_ms >= r->until_ms)
-		*r = (relmq__redelivered){ relmq__delivery_id_hash(d), d->attempt, now_ms + d->delay_ms / 2 };
+		*r = (relmq__redelivered){ relmq__delivery_id_hash(d), d->attempt, now_ms + d->worker.delay_ms / 2 };
 }

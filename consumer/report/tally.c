@@ -191,8 +191,9 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 		count_reuse(t, q, d);
 	if (d->broker.overtaken && d->state != RELMQ__DELIVERY_DUPLICATE && d->state != RELMQ__DELIVERY_DROPPED)
 		note_incident(t, &q->overtaken, d);
-	if (d->caveat != NULL && (d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE))
-		note_reason(t, &q->uncertain, d, d->caveat);
+	if (d->handler.caveat != NULL &&
+	    (d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE))
+		note_reason(t, &q->uncertain, d, d->handler.caveat);
 	if (d->state == RELMQ__DELIVERY_COMMITTED) {
 		q->done++;
 		t->stats->effects++;

@@ -52,7 +52,7 @@ void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery 
 static void name_committed_failures(relmq_delivery **ds, size_t done)
 {
 	for (size_t i = 0; i < done; i++)
-		if (ds[i]->isolated)
+		if (ds[i]->worker.isolated)
 			LOG_ABOUT(ds[i]->msg, ds[i]->queue,
 			    LOG_ERROR("worker",
 			        "queue %s: message %s failed, but the handler has committed its effect: %s",

@@ -342,9 +342,9 @@ static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
 
 relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name, relmq_step_fn fn, void *arg)
 {
-	relmq__steps *s = d->steps;
+	relmq__steps *s = d->txn.steps;
 	relmq_error err = RELMQ_ERROR_INIT;
-	assert(s != NULL); /* the worker sets d->steps while a handler runs */
+	assert(s != NULL); /* the worker sets d->txn.steps while a handler runs */
 	const step what = { d->consumer, entity != NULL ? amqp_cstring_bytes(entity) : relmq__delivery_id_bytes(d),
 		name, fn, arg, &s->faults, s };
 	if (s->lost.code != RELMQ_OK) /* the handler ignored a step that the database broke off, and will run again */

@@ -40,8 +40,8 @@ static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, si
 	t->db->state.changed = false; /* MySQL reports START TRANSACTION as a change of the session */
 	for (size_t i = 0; i < n; i++) {
 		relmq__delivery_move(ds[i], RELMQ__DELIVERY_IN_TRANSACTION);
-		ds[i]->steps = &t->steps;
-		ds[i]->marks = &t->marks;
+		ds[i]->txn.steps = &t->steps;
+		ds[i]->txn.marks = &t->marks;
 	}
 	return t->queue->handler->ops->runs_user_code ? relmq__db_runf(t->db, NULL, err, RELMQ__SAVEPOINT_SET)
 	                                              : RELMQ_OK;
@@ -100,7 +100,7 @@ static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
 	enter_handler(t);
 	relmq_verdict verdict = leave_handler(t, d, h->ops->run(h, d, t->db, &t->scratch));
 	relmq__histogram_add(t->handler_time, relmq__now_us() - began_us, 1);
-	d->isolated = d->isolated || t->steps.exceeded;
+	d->worker.isolated = d->worker.isolated || t->steps.exceeded;
 	if (verdict != RELMQ_DONE && d->reason[0] == '\0')
 		relmq_delivery_reason(
 		    d, "handler said %s without a reason", verdict == RELMQ_REJECT ? "REJECT" : "RETRY");
@@ -134,7 +134,7 @@ static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t
 	*fresh_count = 0;
 	for (size_t i = 0, all = *n; code == RELMQ_OK && i < all; i++) {
 		if (states[i] == RELMQ__INBOX_PROCESSING && !ds[i]->inbox.noted) {
-			ds[i]->isolated = true;
+			ds[i]->worker.isolated = true;
 			*n = i < *n ? i : *n;
 		}
 		if (i < *n && states[i] != RELMQ__INBOX_DONE)
@@ -330,8 +330,9 @@ static relmq_code finish_served(relmq__transaction *t, relmq_delivery *d, relmq_
 	    LOG_INFO("worker",
 	        "queue %s: message %s is a duplicate: the service of an earlier handler has committed it", d->queue,
 	        relmq_delivery_id(d)));
-	d->caveat = "the service of an earlier handler has committed it, but its answer was lost; if that service uses"
-	            " emit or reply, send those yourself";
+	d->handler.caveat =
+	    "the service of an earlier handler has committed it, but its answer was lost; if that service uses"
+	    " emit or reply, send those yourself";
 	relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 	return RELMQ_OK;
 }
@@ -375,13 +376,13 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery **ds, relmq_e
 		verdict = RELMQ_RETRY;
 	}
 	if (code == RELMQ_EDB && blame_handler(t, d, err)) {
-		d->pause_ms = 0;
+		d->handler.pause_ms = 0;
 		relmq__delivery_answer(d, RELMQ_RETRY);
 		return RELMQ_OK;
 	}
 	if (code == RELMQ_OK && verdict == RELMQ_DONE)
 		relmq__delivery_move(d, RELMQ__DELIVERY_COMMITTED);
-	else if (code == RELMQ_OK && d->pause_ms == 0)
+	else if (code == RELMQ_OK && d->handler.pause_ms == 0)
 		relmq__delivery_answer(d, verdict);
 	else
 		relmq__delivery_move(d, RELMQ__DELIVERY_QUEUED);

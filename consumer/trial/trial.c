@@ -41,11 +41,11 @@ static relmq__trial_end say_outcome(const relmq__trial *t, relmq_delivery *d)
 		relmq__trial_say("outcome: done");
 		return RELMQ__TRIAL_DONE;
 	}
-	int64_t delay_ms = d->pause_ms > 0 ? d->pause_ms : relmq__work_queue_delay_ms(&t->queue, d);
+	int64_t delay_ms = d->handler.pause_ms > 0 ? d->handler.pause_ms : relmq__work_queue_delay_ms(&t->queue, d);
 	relmq__duration_text(delay_ms, delay);
 	if (delay_ms > 0)
 		relmq__trial_say(
-		    "outcome: %s %s: %s", d->pause_ms > 0 ? "pause the queue for" : "retry in", delay, reason);
+		    "outcome: %s %s: %s", d->handler.pause_ms > 0 ? "pause the queue for" : "retry in", delay, reason);
 	else
 		relmq__trial_say("outcome: %s: %s", d->saga.role == RELMQ__ROLE_COMMAND ? "failed" : "parked", reason);
 	return RELMQ__TRIAL_FAILED;
@@ -56,9 +56,9 @@ static relmq_code write_emits(relmq__trial *t, relmq_delivery *d, relmq_error *e
 {
 	relmq_outbox *writer = NULL;
 	relmq__buf sql = { 0 };
-	relmq_code code = d->emit != NULL ? relmq_outbox_open(&writer, t->db.mysql, NULL, err) : RELMQ_OK;
+	relmq_code code = d->handler.emit != NULL ? relmq_outbox_open(&writer, t->db.mysql, NULL, err) : RELMQ_OK;
 	if (writer != NULL)
-		code = relmq__emit_gather(d->emit, relmq_delivery_id(d), writer, err);
+		code = relmq__emit_gather(d->handler.emit, relmq_delivery_id(d), writer, err);
 	if (writer != NULL && code == RELMQ_OK)
 		code = relmq__outbox_flush(writer, err);
 	relmq_outbox_close(writer);
@@ -84,7 +84,7 @@ static relmq_code run_external(relmq__trial *t, relmq_delivery *d, relmq__trial_
 		return RELMQ_OK;
 	}
 	*end = say_outcome(t, d);
-	if (d->verdict != RELMQ_DONE || (d->emit == NULL && d->saga.role == RELMQ__ROLE_NONE))
+	if (d->verdict != RELMQ_DONE || (d->handler.emit == NULL && d->saga.role == RELMQ__ROLE_NONE))
 		return RELMQ_OK;
 	relmq__db_close(&t->db); /* the server may have dropped the session during the call */
 	code = relmq__db_open_any(&t->db, &t->settings->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
@@ -102,11 +102,11 @@ static relmq_verdict run_handler(relmq__trial *t, relmq_delivery *d)
 	relmq__handler *h = t->queue.handler;
 	relmq__buf scratch = { 0 };
 	relmq__steps steps = { .db = { .mysql = t->db.mysql }, .is_test = true, .skips_marked = true };
-	d->steps = &steps;
+	d->txn.steps = &steps;
 	relmq__timeout_begin(&t->db, relmq__isolation_limit(&t->queue, &t->mysql));
 	relmq_verdict verdict = kind_of(t) == RELMQ__HANDLER_SQL ? relmq__trial_run_statements(t, d, &scratch)
 	                                                         : h->ops->run(h, d, &t->db, &scratch);
-	d->steps = NULL;
+	d->txn.steps = NULL;
 	if (!relmq__trip_take_back(&t->db) && verdict == RELMQ_DONE) {
 		relmq_delivery_reason(d, "a result that the handler did not read: %s", mysql_error(t->db.mysql));
 		verdict = RELMQ_RETRY;

@@ -122,7 +122,7 @@ static bool choose_blocked(move *m, bool stuck)
 			continue;
 		if (stuck || is_blocked(d, now_ms))
 			(void) relmq__idset_add(&m->begun, d->key.order);
-		bool has_row = d->worker.has_row || (d->row.series != NULL && !m->q->without_broker);
+		bool has_row = d->deferral.has_row || (d->row.series != NULL && !m->q->without_broker);
 		if (has_row || (relmq__delivery_is_leased(d) && d->call.start.began_us != 0))
 			continue;
 		waiting++;
@@ -136,7 +136,7 @@ static bool choose_often_redelivered(move *m)
 {
 	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
 		if (d->queue_index == m->q->index && d->broker.delivered == RELMQ__DELIVERED_OFTEN &&
-		    !d->worker.has_row)
+		    !d->deferral.has_row)
 			(void) relmq__idset_add(&m->keys, d->key.order);
 	return m->keys.count > 0;
 }
@@ -168,7 +168,7 @@ static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 	relmq_error ignored; /* a final state needs no database */
 	if (d->call.failed) {
 		d->row.series->broken = true;
-		d->delay_ms = d->not_before_ms > relmq__now_ms() ? d->not_before_ms - relmq__now_ms() : 0;
+		d->worker.delay_ms = d->not_before_ms > relmq__now_ms() ? d->not_before_ms - relmq__now_ms() : 0;
 		relmq__worker_leave_to_row(d);
 		(void) !relmq__outcomes_pass(&m->w->outcomes, d, &ignored);
 	} else if (d->worker.taken_ms * 1000 <= gate->failed_probe_us && !relmq__gate_passes(gate, &d->doubt)) {
@@ -226,7 +226,7 @@ static relmq_code gather(move *m, relmq_error *err)
 	size_t bytes = 0;
 	relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all);
 	for (; d != NULL && m->count < MOVE_MAX && bytes < MOVE_BYTES; d = TAILQ_NEXT(d, link)) {
-		if (d->queue_index != m->q->index || d->row.series != NULL || d->worker.has_row ||
+		if (d->queue_index != m->q->index || d->row.series != NULL || d->deferral.has_row ||
 		    !relmq__idset_has(&m->keys, d->key.order))
 			continue;
 		relmq_code code = relmq__deferred_prepare(&m->w->outcomes.deferred, d, err);
@@ -238,7 +238,7 @@ static relmq_code gather(move *m, relmq_error *err)
 		}
 		if (!relmq__delivery_is_leased(d))
 			relmq__payload_hash_set(&m->w->db, d);
-		d->worker.leads = !relmq__idset_has(&m->begun, d->key.order);
+		d->deferral.leads = !relmq__idset_has(&m->begun, d->key.order);
 		(void) relmq__idset_add(&m->begun, d->key.order);
 		bytes += d->msg->body.len;
 		m->ds[m->count++] = d;
@@ -278,7 +278,7 @@ static relmq_code move_keys(move *m, relmq_error *err)
 	RELMQ_FAIL_POINT("consumer.moved");
 	w->lists[m->q->index].rows += (int64_t) m->count;
 	for (size_t i = 0; i < m->count; i++) {
-		m->ds[i]->worker.has_row = true;
+		m->ds[i]->deferral.has_row = true;
 		if (relmq__delivery_is_leased(m->ds[i]))
 			continue;
 		relmq__worker_leave_to_row(m->ds[i]);

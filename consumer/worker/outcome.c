@@ -53,9 +53,9 @@ void relmq__outcomes_flush(relmq__outcomes *o)
 static void log_retry(const relmq__outcomes *o, const relmq_delivery *d)
 {
 	char delay[RELMQ__DURATION_SIZE];
-	if (d->delay_ms == 0 || d->verdict != RELMQ_RETRY)
+	if (d->worker.delay_ms == 0 || d->verdict != RELMQ_RETRY)
 		return; /* the failure publisher logs parked messages */
-	relmq__duration_text(d->delay_ms, delay);
+	relmq__duration_text(d->worker.delay_ms, delay);
 	LOG_ABOUT(d->msg, d->queue,
 	    relmq__repeats_log(&o->queues[d->queue_index].retry_log,
 	        "queue %s: message %s failed (attempt %u), tries again in %s: %s", d->queue, relmq_delivery_id(d),
@@ -80,7 +80,7 @@ static relmq_code requeue(relmq__outcomes *o, relmq_delivery *d, relmq_error *er
 
 static bool is_given_up(const relmq_delivery *d)
 {
-	return d->state == RELMQ__DELIVERY_REJECT || (d->state == RELMQ__DELIVERY_RETRY && d->delay_ms == 0);
+	return d->state == RELMQ__DELIVERY_REJECT || (d->state == RELMQ__DELIVERY_RETRY && d->worker.delay_ms == 0);
 }
 
 /* Answers a saga that its command or undo has failed. A command ends there. An undo needs a person, and is also
@@ -137,9 +137,9 @@ static void recount_copies(relmq__outcomes *o, relmq_delivery *d)
 static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_error *err)
 {
 	RELMQ_FAIL_POINT("consumer.refused");
-	d->delay_ms = relmq__work_queue_delay_ms(&o->queues[d->queue_index], d);
+	d->worker.delay_ms = relmq__work_queue_delay_ms(&o->queues[d->queue_index], d);
 	bool has_tiers = !o->queues[d->queue_index].without_broker;
-	bool waits = d->key.on_retry != RELMQ__WAITS_IN_BROKER && d->delay_ms > 0;
+	bool waits = d->key.on_retry != RELMQ__WAITS_IN_BROKER && d->worker.delay_ms > 0;
 	if (relmq__copies_drop_failed(&o->recorder, &o->queues[d->queue_index], d, waits))
 		return RELMQ_OK;
 	if (d->row.series != NULL && !waits)
@@ -151,12 +151,12 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 	} else if (waits && relmq__delivery_channel_gone(d)) {
 		relmq__delivery_move(d, RELMQ__DELIVERY_DROPPED); /* another consumer may have the message already */
 	} else if (waits) {
-		relmq_code code = relmq__deferred_begin(&o->deferred, d, d->delay_ms, err);
+		relmq_code code = relmq__deferred_begin(&o->deferred, d, d->worker.delay_ms, err);
 		if (code != RELMQ_OK)
 			return code;
 		o->queues[d->queue_index].lists_version++;
 		RELMQ_FAIL_POINT("consumer.deferred");
-	} else if (d->delay_ms > 0 && is_native(o, d)) {
+	} else if (d->worker.delay_ms > 0 && is_native(o, d)) {
 		relmq_code code = requeue(o, d, err);
 		if (code != RELMQ_OK)
 			return code;
@@ -200,7 +200,7 @@ relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_err
 		give_back(o, d);
 		return RELMQ_OK;
 	}
-	bool retries = d->state == RELMQ__DELIVERY_RETRY && d->delay_ms > 0;
+	bool retries = d->state == RELMQ__DELIVERY_RETRY && d->worker.delay_ms > 0;
 	relmq__delivery_move(d, retries ? RELMQ__DELIVERY_FOR_TIER : RELMQ__DELIVERY_FOR_PARKING);
 	relmq__bodies_store(&o->mailboxes->bodies, d); /* it may wait long, if its retry tier is full or unreachable */
 	if (!relmq__queue_push(o->mailboxes->to_failure_publisher, d)) /* has room for all in flight */

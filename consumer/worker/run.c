@@ -72,7 +72,7 @@ static void refuse(relmq__worker_context *w, relmq_delivery *d, const char *why)
 static void isolate(relmq__worker_context *w, relmq_delivery **ds, size_t n, const char *why)
 {
 	for (size_t i = 0; i < n; i++)
-		ds[i]->isolated = true;
+		ds[i]->worker.isolated = true;
 	if (n == 1)
 		refuse(w, ds[0], why);
 }
@@ -146,7 +146,7 @@ static void reset_starts(relmq__worker_context *w, relmq_delivery *d)
 static void note_accepted(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (ds[i]->state != RELMQ__DELIVERY_COMMITTED || ds[i]->is_ignored)
+		if (ds[i]->state != RELMQ__DELIVERY_COMMITTED || ds[i]->handler.is_ignored)
 			continue;
 		(void) judge(w, ds[i], RELMQ__CALL_ANSWERED, n);
 		return;
@@ -161,7 +161,7 @@ static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t
 	note_accepted(w, ds, n);
 	for (size_t i = 0; i < n; i++) {
 		relmq_delivery *d = ds[i];
-		if (d->pause_ms == 0)
+		if (d->handler.pause_ms == 0)
 			continue;
 		asked = true;
 		int64_t until_ms = relmq__work_queue_pause(w->transaction.queue, d);
@@ -170,8 +170,8 @@ static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t
 		    d->state == RELMQ__DELIVERY_QUEUED && judge(w, d, RELMQ__CALL_FAILED, 1) != RELMQ__COSTS_NOTHING;
 		if (counts && n == 1)
 			relmq__delivery_answer(d, RELMQ_RETRY);
-		d->isolated = d->isolated || counts;
-		d->pause_ms = 0;
+		d->worker.isolated = d->worker.isolated || counts;
+		d->handler.pause_ms = 0;
 		reset_starts(w, d);
 	}
 	return asked;
@@ -186,7 +186,7 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 		relmq__pace_give_back(w);
 	bool failed = d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT;
 	w->failures = failed ? w->failures + 1 : 0;
-	if (code == RELMQ_OK && failed && d->pause_ms == 0 &&
+	if (code == RELMQ_OK && failed && d->handler.pause_ms == 0 &&
 	    judge(w, d, RELMQ__CALL_ANSWERED, 1) == RELMQ__COSTS_NOTHING && w->db.mysql != NULL)
 		reset_starts(w, d);
 	if (code == RELMQ_EDB)
@@ -270,7 +270,7 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 	}
 	for (size_t i = 0; i < o->settled_count; i++) {
 		relmq_delivery *d = o->settled[i];
-		if (d->worker.has_row)
+		if (d->deferral.has_row)
 			relmq__worker_leave_to_row(d);
 		if (d->state != RELMQ__DELIVERY_QUEUED)
 			all = pass_on_call(w, d) && all;

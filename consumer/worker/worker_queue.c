@@ -62,7 +62,7 @@ static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
 
 static bool is_isolated(const relmq_delivery *d)
 {
-	return d->isolated || !is_for_handler(d);
+	return d->worker.isolated || !is_for_handler(d);
 }
 
 /* Can the delivery join the `n` that are picked already? */
@@ -88,7 +88,7 @@ static bool may_start(relmq__worker_queue *q, const relmq_delivery *d, int64_t n
 	if (relmq__delivery_is_leased(d) || due_ms(q, d) > now_ms)
 		return false;
 	limits->wants_more = limits->batch_size == 0;
-	if (limits->busy && (d->isolated || d->worker.in_small_group) && d->state == RELMQ__DELIVERY_QUEUED)
+	if (limits->busy && (d->worker.isolated || d->worker.in_small_group) && d->state == RELMQ__DELIVERY_QUEUED)
 		limits->drains = true;
 	return !limits->wants_more && !limits->drains;
 }
@@ -96,7 +96,7 @@ static bool may_start(relmq__worker_queue *q, const relmq_delivery *d, int64_t n
 /* A delivery that waits for the end of its key's list blocks the inverted key, so that the list's own messages pass. */
 static uint64_t blocked_by(const relmq_delivery *d)
 {
-	return d->worker.awaits_list ? ~d->key.order : d->key.order;
+	return d->deferral.awaits_list ? ~d->key.order : d->key.order;
 }
 
 static bool is_blocked(const relmq__worker_queue *q, const relmq_delivery *d)
@@ -179,11 +179,12 @@ size_t relmq__worker_queue_pick(relmq__worker_queue *q, relmq_delivery **out, si
 void relmq__worker_queue_halve(relmq_delivery **ds, size_t n)
 {
 	size_t good = 0;
-	while (good < n && !ds[good]->isolated)
+	while (good < n && !ds[good]->worker.isolated)
 		good++;
 	for (size_t i = 0; i < n; i++) {
 		ds[i]->worker.batch_limit = i < good && good < n ? good : n / 2;
-		ds[i]->isolated = ds[i]->isolated || n < 4 || (ds[i]->row.series != NULL && ds[i]->attempt > 1);
+		ds[i]->worker.isolated =
+		    ds[i]->worker.isolated || n < 4 || (ds[i]->row.series != NULL && ds[i]->attempt > 1);
 	}
 }
 

@@ -23,9 +23,9 @@ static inline void fuzz_check_verdict(const relmq_delivery *d)
 	FUZZ_CHECK(d->verdict == RELMQ_DONE || d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT, "verdict %d",
 	    (int) d->verdict);
 	FUZZ_CHECK(len < sizeof(d->reason) && relmq__utf8_ok(d->reason, len), "%.*s", (int) len, d->reason);
-	FUZZ_CHECK(d->emit == NULL || d->verdict == RELMQ_DONE, "messages are sent without DONE");
-	FUZZ_CHECK(d->retry_after_ms >= 0 && d->retry_after_ms <= INT64_C(30) * 86400000, "after %lld ms",
-	    (long long) d->retry_after_ms);
+	FUZZ_CHECK(d->handler.emit == NULL || d->verdict == RELMQ_DONE, "messages are sent without DONE");
+	FUZZ_CHECK(d->handler.retry_after_ms >= 0 && d->handler.retry_after_ms <= INT64_C(30) * 86400000,
+	    "after %lld ms", (long long) d->handler.retry_after_ms);
 }
 
 #endif

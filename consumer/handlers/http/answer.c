@@ -225,6 +225,6 @@ void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d)
 		say(d, RELMQ_REJECT, a);
 	} else {
 		say(d, RELMQ_RETRY, a);
-		d->retry_after_ms = a->retry_after_ms;
+		d->handler.retry_after_ms = a->retry_after_ms;
 	}
 }

@@ -128,10 +128,11 @@ static void obey_retry_after(const http_worker *w, const relmq__http_request *r)
  * that. */
 static void note_body(const http_worker *w, const relmq__http_request *r)
 {
-	r->site->emits = r->site->emits || r->delivery->emit != NULL;
+	r->site->emits = r->site->emits || r->delivery->handler.emit != NULL;
 	if (r->delivery->verdict != RELMQ_DONE || r->answer.typed || r->answer.in_body)
 		return;
-	r->delivery->caveat = "a malformed header hides any emit or reply in the service's answer; fix the header";
+	r->delivery->handler.caveat =
+	    "a malformed header hides any emit or reply in the service's answer; fix the header";
 	if (r->site->logged_unread)
 		return;
 	r->site->logged_unread = true;
@@ -220,7 +221,7 @@ static void begin(void *own, relmq_delivery *d)
 		relmq__bodies_store(c->bodies, d);
 	d->call.with = r;
 	r->delivery = d;
-	r->fresh = d->isolated;
+	r->fresh = d->worker.isolated;
 	r->repeated = r->sent_before = r->tries_http2 = false;
 	if (!relmq__http_request_start(r))
 		end(w, r, CURLE_OUT_OF_MEMORY);

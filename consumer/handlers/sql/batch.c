@@ -104,7 +104,7 @@ static void fail(batch *b, size_t message, relmq_verdict verdict, bool is_messag
 		b->failed_at = message;
 	}
 	b->closed = true;
-	b->ds[message]->isolated = b->ds[message]->isolated || is_message_fault;
+	b->ds[message]->worker.isolated = b->ds[message]->worker.isolated || is_message_fault;
 }
 
 /* Drops the quoted start of the statement from the error. The statement's number already identifies it, and a one-line
@@ -217,8 +217,8 @@ static bool flush(batch *b)
 	bool whole = b->steps.len == 0 || relmq__trip_run(b->db, &b->trip, &err) == RELMQ_OK;
 	size_t done = b->trip.done;
 	for (size_t i = 0; i < done; i++)
-		if (step_at(b, i)->role == SAVEPOINT && b->ds[0]->marks != NULL)
-			b->ds[0]->marks->unmarked = b->ds + step_at(b, i)->message;
+		if (step_at(b, i)->role == SAVEPOINT && b->ds[0]->txn.marks != NULL)
+			b->ds[0]->txn.marks->unmarked = b->ds + step_at(b, i)->message;
 		else if (step_at(b, i)->role == EFFECT && step_at(b, i)->message != failed && !check_result(b, i))
 			failed = step_at(b, i)->message;
 	if (!whole)
@@ -379,13 +379,13 @@ static void add_clock_guard(batch *b, step s)
 static bool must_go_stepwise(const batch *b, const relmq__sql_set *set)
 {
 	return b->db->together.refused || set->stepwise || b->observer != NULL ||
-	    (set->may_end && (set->trust != RELMQ__SQL_KEEPS || b->ds[b->added]->isolated));
+	    (set->may_end && (set->trust != RELMQ__SQL_KEEPS || b->ds[b->added]->worker.isolated));
 }
 
 /* This message's statements may commit the effects of earlier messages, so those messages get their marks first. */
 static void add_marks_and_savepoint(batch *b, step s)
 {
-	const relmq__marks *m = b->ds[0]->marks;
+	const relmq__marks *m = b->ds[0]->txn.marks;
 	relmq_delivery **next = b->ds + s.message;
 	if (m != NULL) {
 		relmq_delivery **from = b->unmarked != NULL ? b->unmarked : m->unmarked;
@@ -443,8 +443,8 @@ relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran)
 {
 	if (b->failure == 0)
 		(void) flush(b);
-	if (b->ended && b->ds[0]->marks != NULL)
-		b->ds[0]->marks->ended = true;
+	if (b->ended && b->ds[0]->txn.marks != NULL)
+		b->ds[0]->txn.marks->ended = true;
 	if (b->ended && b->failure != 0) { /* the handler has ended the transaction, so no rollback undoes these */
 		if (b->failed_at < b->added)
 			LOG_ABOUT(b->ds[b->failed_at]->msg, b->ds[0]->queue,

@@ -127,7 +127,7 @@ static statements *find(const sql_handler *h, relmq_delivery *d)
 	    s < h->sets + h->count && s->when != NULL && !fits(s->when, type, relmq_delivery_exchange(d), routing_key))
 		s++;
 	if (s < h->sets + h->count) {
-		d->is_ignored = s->count == 0;
+		d->handler.is_ignored = s->count == 0;
 		return s;
 	}
 	bool is_event = relmq_delivery_exchange(d)[0] != '\0';
@@ -167,7 +167,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
 {
 	size_t ran;
-	return run_batch(base, d->marks != NULL ? d->marks->unmarked : &d, 1, &ran, db, scratch, 0);
+	return run_batch(base, d->txn.marks != NULL ? d->txn.marks->unmarked : &d, 1, &ran, db, scratch, 0);
 }
 
 const relmq__sql_set *relmq__handler_sql_choose(const relmq__handler *h, relmq_delivery *d)

@@ -231,8 +231,9 @@ void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *sourc
 		add_literal(out, s->escaping, &v);
 		if (v.kind == RELMQ__VALUE_NUMBER && param->kind != RELMQ__SQL_ATTEMPT &&
 		    s->uses[param - s->parts].is_hidden)
-			s->d->caveat = "a number went to a routine, a trigger or EXECUTE, where 42 can match '0042';"
-			               " write ::text or ::number behind the parameter in SET or USING";
+			s->d->handler.caveat =
+			    "a number went to a routine, a trigger or EXECUTE, where 42 can match '0042';"
+			    " write ::text or ::number behind the parameter in SET or USING";
 	} else if (s->fault == NULL) {
 		s->fault = param;
 		s->why = wrong;

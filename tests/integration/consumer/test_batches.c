@@ -363,7 +363,7 @@ static void add_emitter(const char *id, const char *body, json_int_t delay_ms)
 {
 	json_t *list = json_pack("[{ss ss ss} {ss ss sI s{ss}}]", "routing_key", "now", "key", id, "body", body,
 	    "routing_key", "later", "key", id, "delay_ms", delay_ms, "headers", "from", id);
-	OK(relmq__emit_parse(&add(id, NULL)->emit, list, &err));
+	OK(relmq__emit_parse(&add(id, NULL)->handler.emit, list, &err));
 	json_decref(list);
 }
 
@@ -375,7 +375,7 @@ static relmq_code emit(void)
 	OK(relmq__db_begin(&db, &err));
 	atomic_store(&proxy.trips, 0);
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
-		code = relmq__emit_gather(ds[i]->emit, relmq_delivery_id(ds[i]), writer, &err);
+		code = relmq__emit_gather(ds[i]->handler.emit, relmq_delivery_id(ds[i]), writer, &err);
 	if (code == RELMQ_OK)
 		code = relmq__outbox_flush(writer, &err);
 	relmq_outbox_close(writer);

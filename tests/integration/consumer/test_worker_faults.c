@@ -189,7 +189,7 @@ Test(worker_faults, a_retry_that_holds_its_key)
 {
 	worker_open(C_HANDLER, HOLD_KEY);
 	while (next_round()) {
-		give("a1", "retry")->isolated = true;
+		give("a1", "retry")->worker.isolated = true;
 		(void) give("a2", "");
 		EXPECT(ends_as("DEFERRED DEFERRED", "waiting=a1,a2"));
 	}
@@ -254,7 +254,7 @@ static void run_list(relmq__lists *lists)
 	EXPECT(s != NULL);
 	for (size_t i = 0; i < s->count; i++) {
 		relmq__work_queue_assign(&queue, s->ds[i]);
-		s->ds[i]->isolated = true;
+		s->ds[i]->worker.isolated = true;
 		relmq__worker_put(worker.self, s->ds[i]);
 	}
 	run_to_end();
@@ -304,7 +304,7 @@ Test(worker_faults, a_command_and_an_undo_that_are_given_up)
 {
 	worker_open(C_HANDLER, "");
 	while (next_round()) {
-		give("s/order/pay", "reject")->isolated = true;
+		give("s/order/pay", "reject")->worker.isolated = true;
 		(void) give("t/order/pay/undo", "reject");
 		EXPECT(ends_as("ANSWERED FOR_PARKING", "done=t/order/pay answers=failed,undo-failed"));
 	}

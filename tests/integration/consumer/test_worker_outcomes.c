@@ -198,7 +198,7 @@ Test(worker_outcomes, a_message_whose_claim_the_inbox_ignores_is_not_acked)
 Test(worker_outcomes, a_step_that_commits_is_marked_only_if_it_succeeds)
 {
 	worker_open(C_HANDLER, "");
-	give("a1", "step commits")->isolated = true;
+	give("a1", "step commits")->worker.isolated = true;
 	(void) give("b1", "step commits, retry");
 	expect_end("done FOR_TIER", "effects=a1,step,step done=a1");
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_step WHERE entity = 'a1'"), 1);

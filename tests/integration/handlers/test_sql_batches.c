@@ -106,7 +106,7 @@ Test(sql_handler, batch_fails_as_a_whole)
 	cr_expect_eq(mysql_errno(db.mysql), 1062);
 	run_sql("ROLLBACK");
 	cr_expect_eq(handle_batch(h, ds + 1, 2, &steps), RELMQ_REJECT);
-	cr_expect(!ds[1]->isolated && ds[2]->isolated);
+	cr_expect(!ds[1]->worker.isolated && ds[2]->worker.isolated);
 	expect_rows("SELECT COUNT(*) FROM t", "0");
 	for (size_t i = 0; i < 3; i++)
 		relmq__delivery_free(ds[i]);

@@ -62,7 +62,7 @@ Test(sql_changes, each_message_of_a_batch_has_its_own_count)
 	cr_assert_eq(
 	    open_required(&h, "INSERT INTO t (n, v) VALUES (1, :payload) ON DUPLICATE KEY UPDATE v = 'b'"), RELMQ_OK);
 	cr_expect_eq(run_together(h, ds, 2, &ran), RELMQ_REJECT);
-	cr_expect(!ds[0]->isolated && ds[1]->isolated);
+	cr_expect(!ds[0]->worker.isolated && ds[1]->worker.isolated);
 	relmq__delivery_free(ds[0]);
 	relmq__delivery_free(ds[1]);
 	relmq__handler_close(h);

@@ -110,7 +110,7 @@ static void expect_blame(size_t at, relmq_verdict verdict, const char *reason)
 {
 	cr_expect_eq(run_anew(), verdict, "%s", reason);
 	for (size_t i = 0; i < count; i++)
-		cr_expect_eq(ds[i]->isolated, i == at, "%s: message %zu", reason, i);
+		cr_expect_eq(ds[i]->worker.isolated, i == at, "%s: message %zu", reason, i);
 	cr_expect_eq(strncmp(ds[at]->reason, reason, strlen(reason)), 0, "%s", ds[at]->reason);
 	cr_expect_eq(number("SELECT 7"), 7, "the session is in step");
 }

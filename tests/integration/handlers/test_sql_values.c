@@ -232,7 +232,7 @@ static void expect_caveat(const char *sql, const char *body, bool expected)
 	relmq_delivery *d = deliver("7", "{}", body, strlen(body));
 	cr_expect_eq(h->ops->check(h, &db, &err), RELMQ_OK, "%s: %s", sql, err.text);
 	cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_DONE, "%s: %s", sql, d->reason);
-	cr_expect_eq(d->caveat != NULL, expected, "%s with %s", sql, body);
+	cr_expect_eq(d->handler.caveat != NULL, expected, "%s with %s", sql, body);
 	relmq__delivery_free(d);
 	relmq__handler_close(h);
 }

@@ -341,7 +341,7 @@ void add_to_list(const char *id, const char *body, bool leads)
 {
 	relmq__deferred table = { .db = &e.db };
 	relmq_delivery *d = new_delivery(id, body, NULL);
-	d->worker.leads = leads;
+	d->deferral.leads = leads;
 	OK(relmq__deferred_prepare(&table, d, &err));
 	OK(relmq__deferred_write(&table, &d, 1, &err));
 	relmq__delivery_free(d);

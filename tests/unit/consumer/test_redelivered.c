@@ -56,7 +56,7 @@ Test(redelivered, an_early_message_was_not_delayed)
 	relmq__redelivered r = { 0 };
 	deliver(0, 0);
 	cr_expect(relmq__redelivered_read(&r, d));
-	d->delay_ms = 3600000;
+	d->worker.delay_ms = 3600000;
 	relmq__redelivered_note(&r, d);
 	deliver(1, 1);
 	cr_expect(relmq__redelivered_read(&r, d), "the same attempt: its consumer was lost");

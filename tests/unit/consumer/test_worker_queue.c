@@ -83,7 +83,7 @@ Test(worker_queue, in_order_and_at_most_so_many)
 Test(worker_queue, an_isolated_delivery_runs_by_itself_and_delays_its_key)
 {
 	(void) add("a", 1);
-	add("b", 2)->isolated = true;
+	add("b", 2)->worker.isolated = true;
 	(void) add("b2", 2);
 	(void) add("c", 3);
 	cr_assert_str_eq(pick(MAX, 0), "a c", "b2 must not pass b");
@@ -242,7 +242,7 @@ Test(worker_queue, redelivered_messages_share_a_pick_with_their_like)
 
 Test(worker_queue, no_call_begins_while_an_isolated_one_waits_for_the_open_ones)
 {
-	add_call("a", 1)->isolated = true;
+	add_call("a", 1)->worker.isolated = true;
 	(void) add_call("b", 2);
 	queue.queues[0].busy = true;
 	cr_assert_str_eq(pick(MAX, 0), "");

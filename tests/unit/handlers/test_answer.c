@@ -66,7 +66,7 @@ Test(answer, gives_outcome_and_reason)
 		relmq_delivery *d = apply(answers[i].answer);
 		cr_expect_eq(d->verdict, answers[i].verdict, "%s", answers[i].answer);
 		cr_expect_str_eq(d->reason, answers[i].reason);
-		cr_expect_null(d->emit, "%s", answers[i].answer);
+		cr_expect_null(d->handler.emit, "%s", answers[i].answer);
 		relmq__delivery_free(d);
 	}
 }
@@ -79,7 +79,7 @@ Test(answer, whole_messages_to_be_sent)
 	                               "\"priority\":7,\"headers\":{\"h\":\"v\"},\"body\":\"a\\u0000b\"},"
 	                               "{\"routing_key\":\"r\",\"key\":null,\"body\":null,\"body_base64\":\"AP8=\"}"));
 	cr_expect_eq(d->verdict, RELMQ_DONE, "%s", d->reason);
-	cr_expect_not_null(d->emit);
+	cr_expect_not_null(d->handler.emit);
 	relmq__delivery_free(d);
 }
 

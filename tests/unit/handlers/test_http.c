@@ -243,7 +243,7 @@ static int64_t retry_after(const char *value)
 	web_tell(&server, header);
 	run(&d, 1);
 	cr_expect_eq(d->verdict, RELMQ_RETRY, "%s", d->reason);
-	int64_t ms = d->retry_after_ms;
+	int64_t ms = d->handler.retry_after_ms;
 	relmq__delivery_free(d);
 	return ms;
 }
@@ -290,7 +290,7 @@ Test(http, the_queue_is_paused_until_the_time_of_retry_after, SLOW)
 	int64_t began = relmq__now_ms();
 	run(ds, 3);
 	cr_expect_eq(ds[0]->verdict, RELMQ_RETRY);
-	cr_expect_eq(ds[0]->retry_after_ms, 2000);
+	cr_expect_eq(ds[0]->handler.retry_after_ms, 2000);
 	cr_expect_eq(ds[1]->verdict, 0);
 	cr_expect(paused_until_ms >= began + 2000 && paused_until_ms <= relmq__now_ms() + 2000);
 	run(ds + 1, 2);
@@ -327,7 +327,7 @@ Test(http, a_conflict_delays_its_message_and_not_the_queue)
 	cr_expect_eq(paused_until_ms, 0);
 	for (int i = 0; i < 3; i++) {
 		cr_expect_eq(ds[i]->verdict, RELMQ_RETRY);
-		cr_expect_eq(ds[i]->retry_after_ms, 7000);
+		cr_expect_eq(ds[i]->handler.retry_after_ms, 7000);
 		relmq__delivery_free(ds[i]);
 	}
 }
@@ -402,7 +402,7 @@ Test(http, messages_to_be_sent)
 		web_tell(&server, &emits[i]);
 		run(&d, 1);
 		cr_expect_eq(d->verdict, emits[i].verdict, "%s: %s", emits[i].body, d->reason);
-		cr_expect_eq(d->emit != NULL, emits[i].emits, "%s", emits[i].body);
+		cr_expect_eq(d->handler.emit != NULL, emits[i].emits, "%s", emits[i].body);
 		cr_expect_not_null(strstr(d->reason, emits[i].reason), "%s", d->reason);
 		relmq__delivery_free(d);
 	}
@@ -424,7 +424,7 @@ Test(http, another_compression_is_read_from_the_second_answer_on)
 		relmq_delivery *d = message("id", "x", 1);
 		run(&d, 1);
 		cr_expect_eq(d->verdict, i == 0 ? RELMQ_RETRY : RELMQ_DONE, "%s", d->reason);
-		cr_expect_eq(d->emit != NULL, i == 1);
+		cr_expect_eq(d->handler.emit != NULL, i == 1);
 		relmq__delivery_free(d);
 	}
 }
@@ -440,7 +440,7 @@ static void expect_json(const char *header, const void *body, size_t len, const 
 	relmq__delivery_move(d, RELMQ__DELIVERY_CLAIMED);
 	relmq__delivery_move(d, RELMQ__DELIVERY_IN_CALL);
 	relmq__http_answer_apply(&a, d);
-	cr_expect_eq(d->emit != NULL, reason[0] == '\0', "%s", d->reason);
+	cr_expect_eq(d->handler.emit != NULL, reason[0] == '\0', "%s", d->reason);
 	cr_expect_not_null(strstr(d->reason, reason), "%s", d->reason);
 	relmq__http_answer_free(&a);
 	relmq__delivery_free(d);

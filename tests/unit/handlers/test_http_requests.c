@@ -113,7 +113,7 @@ Test(http, a_message_that_ends_the_server_is_charged)
 	relmq_delivery *d = message("poison", "x", 1);
 	run(&d, 1);
 	cr_expect_eq(d->verdict, 0, "%d %s", d->verdict, d->reason);
-	cr_expect(d->isolated);
+	cr_expect(d->worker.isolated);
 	cr_expect_gt(paused_until_ms, 0);
 	web_stop(&server);
 	web_start(&server);

@@ -229,7 +229,8 @@ static void begin_after_call(kind k, const char *lease_until)
 	    "INSERT INTO message_inbox (consumer, msg_id, state, processed_at, epoch, lease_owner, lease_until)"
 	    " VALUES ('q', 'm 0', 2, NOW(6), 1, 'host:1:2:3', %s)",
 	    lease_until);
-	cr_assert(relmq__transaction_batch(&t, ds, COUNT, &ran, &err) == RELMQ_OK && ran == 0 && ds[0]->isolated);
+	cr_assert(
+	    relmq__transaction_batch(&t, ds, COUNT, &ran, &err) == RELMQ_OK && ran == 0 && ds[0]->worker.isolated);
 }
 
 Test(marks, a_message_that_the_service_has_committed_is_a_duplicate, GATE)
