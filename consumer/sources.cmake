@@ -80,14 +80,19 @@ list(APPEND relmq_library_sources
     consumer/transaction/step.c
     consumer/transaction/transaction.c
     consumer/worker/agreement.c
+    consumer/worker/agreement_outage.c
+    consumer/worker/agreement_values.c
     consumer/worker/bindings.c
     consumer/worker/context.c
     consumer/worker/defer.c
+    consumer/worker/failed_run.c
     consumer/worker/layout.c
     consumer/worker/loop.c
     consumer/worker/outcome.c
     consumer/worker/pace.c
     consumer/worker/peers.c
     consumer/worker/run.c
+    consumer/worker/run_external.c
+    consumer/worker/run_transaction.c
     consumer/worker/upkeep.c
     consumer/worker/worker_queue.c)

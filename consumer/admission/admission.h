@@ -37,7 +37,7 @@ RELMQ_CHECK relmq_code relmq__participant_admit(const relmq__participant *p, rel
 /** Is the message a repair that stands in for other messages? */
 bool relmq__is_repair(const relmq_delivery *d);
 
-/** Call outside a transaction, before each run of a QUEUED repair. The repair stays QUEUED if it may run. Otherwise it is
+/** Call outside a transaction, before each run of a QUEUED repair. It stays QUEUED if it may run. Otherwise it is
  *  DUPLICATE, or REJECT with a reason, and has claimed nothing. RELMQ_EDB: an outage or a conflict. */
 RELMQ_CHECK relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
 

@@ -26,7 +26,7 @@ typedef struct relmq__work_queue {
 	size_t concurrency;  /* 0: the ordinary workers serve the queue */
 	size_t caller;       /* with `concurrency`: the index of the worker that gets all deliveries */
 
-	/* Written by worker/agreement.c. */
+	/* Written by worker/agreement*.c. */
 	struct {
 		_Atomic size_t prefetch;
 		_Atomic int64_t prefetch_changed_ms; /* 0: no change since this process began */

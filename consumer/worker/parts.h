@@ -166,15 +166,37 @@ void relmq__pace_give_back(relmq__worker_context *w);
 /** Adapts the size of the next pick. Call after the run, with the number of deliveries that have left the worker. */
 void relmq__pace_adapt(relmq__worker_context *w, size_t permitted, size_t finished);
 
-/* --- run.c ----------------------------------------------------------------------------------- */
+/* --- failed_run.c ----------------------------------------------------------------------------- */
 
-/* Runs the deliveries that a worker has picked, and decides what a failure costs them: a smaller batch, a pause, or an
- * attempt. */
+/** Passes on a delivery with an outcome. False: the outcome cannot be recorded now. The delivery keeps its state and
+ *  pauses, and other deliveries go on. */
+bool relmq__worker_pass_on(relmq__worker_context *w, relmq_delivery *d);
+/** Gives the delivery the verdict RETRY, and passes it on. */
+void relmq__worker_charge_attempt(relmq__worker_context *w, relmq_delivery *d, const char *why);
+/** After a failure that one of these deliveries caused: from now on each runs by itself, so that the good ones lose
+ *  only time. A delivery that ran by itself already is charged an attempt. */
+void relmq__worker_isolate(relmq__worker_context *w, relmq_delivery **ds, size_t n, const char *why);
+/** For a run of one delivery that the database ended: delays the delivery, so that others pass. */
+void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_t took_ms, const relmq_error *err);
+/** For a batch that the database ended: it runs again, whole, in halves, or without its locked claims. */
+void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds, size_t n, const relmq_error *err);
+
+/* --- run_transaction.c ------------------------------------------------------------------------ */
+
+/** Runs the first `n` of w->picked in one transaction, if the queue's throttle lets them. A probe runs alone. */
+void relmq__worker_run_transaction(relmq__worker_context *w, size_t n);
+
+/* --- run_external.c --------------------------------------------------------------------------- */
+
+/** Claims the deliveries for their calls. A worker that is no caller also waits for the calls. */
+void relmq__worker_run_external(relmq__worker_context *w, relmq_delivery **ds, size_t n);
+/** Records the outcomes of calls that have ended, and passes their deliveries on. False: the database failed. */
+bool relmq__worker_settle_external(relmq__worker_context *w);
+
+/* --- run.c ----------------------------------------------------------------------------------- */
 
 /** Runs w->picked, whose bodies are in memory. Deliveries without a recorded outcome stay in the worker queue. */
 void relmq__worker_run(relmq__worker_context *w);
-/** Records the outcomes of calls that have ended, and passes their deliveries on. False: the database failed. */
-bool relmq__worker_settle_external(relmq__worker_context *w);
 
 /* --- loop.c ---------------------------------------------------------------------------------- */
 

@@ -77,7 +77,7 @@ inline append()
 	fi
 }
 
-/* consumer/worker/agreement.c:agree_on_prefetch raises the row before the process subscribes. */
+/* consumer/worker/agreement_values.c:agree_on_prefetch raises the row before the process subscribes. */
 inline subscribe_again(p)
 {
 	do
@@ -113,7 +113,7 @@ end:
 	do
 	:: d_step { consumer != NOBODY && !IS_FILLED && len(returned) > 0 -> returned ? m; hand ! m }
 	:: d_step { consumer != NOBODY && !IS_FILLED && len(returned) == 0 -> hand ! fresh; fresh++ }
-	/* consumer/worker/agreement.c:may_fall_to */
+	/* consumer/worker/agreement_values.c:may_fall_to */
 	:: d_step { IS_STEADY && row > WANTED && (len(hand) <= WANTED || mutation == FALLS_AT_ONCE) ->
 		row = WANTED;
 		printf("the row falls to %d\n", row) }

@@ -1,0 +1,129 @@
+/* consumer/worker/agreement_values.c - what a queue's consumers must share: name, prefetch and on_retry. */
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "consumer/worker/agreement_parts.h"
+#include "db/literal.h"
+
+enum { STEADY_ROUNDS = 5 }; /* rounds before an agreed value falls: whoever raised it may not have reported yet */
+
+/* --- the inbox's name ------------------------------------------------------------------------ */
+
+/* 1 if the table has a row of this consumer, 0 if not, -1 after a failure. */
+static int64_t has_rows(relmq__db *db, const char *table, const char *consumer)
+{
+	relmq_error ignored;
+	relmq__buf sql = { 0 };
+	int64_t found = 0;
+	relmq__sql_addf(&sql, "SELECT 1 FROM %s WHERE consumer = %s:bytes LIMIT 1", table, consumer);
+	if (sql.failed || relmq__db_number(db, 0, &found, &ignored, "%s", sql.data) != RELMQ_OK)
+		found = -1;
+	relmq__buf_free(&sql);
+	return found;
+}
+
+/* Refuses an unsafe change of the queue's `name`. An older process does not report its name. But if it finishes
+ * messages and message_inbox has no row of this process's name, it uses another. */
+relmq_code relmq__agreement_check_name(const relmq__agreement_step *s, relmq_error *err)
+{
+	const char *queue = s->q->settings->queue, *was = s->row->inbox;
+	bool renamed = was[0] != '\0' && strcmp(was, s->q->consumer) != 0;
+	if (s->peers->other_inbox || (s->peers->older_works && has_rows(s->db, "message_inbox", s->q->consumer) == 0))
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "queue %.60s: its running consumers have another \"name\", so a message could take effect twice: keep"
+		    " the name, or let the queue run empty and stop them all first",
+		    queue);
+	if (renamed && has_rows(s->db, "message_deferred", was) == 1)
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "queue %.60s: messages wait in message_deferred under the name %.60s: keep that \"name\" until they"
+		    " are done, then stop all consumers and change it",
+		    queue, was);
+	if (renamed)
+		LOG_WARN("worker",
+		    "queue %s: its name changes from %s to %s, so copies of earlier messages would run again", queue,
+		    was, s->q->consumer);
+	return RELMQ_OK;
+}
+
+void relmq__agreement_find_shared_name(const relmq__agreement_step *s, const relmq__queue_rows *rows)
+{
+	const char *other = relmq__queue_rows_sharer(rows, s->q->settings->queue, s->q->consumer);
+	if (!atomic_exchange(&s->q->agreed.shares_name, other != NULL) && other != NULL)
+		LOG_WARN("worker", "queue %s: " RELMQ__SHARED_NAME, s->q->settings->queue, other, s->q->consumer);
+}
+
+/* --- values that rise at once, and fall when that is safe ------------------------------------ */
+
+/* Whether the queue and all partitions are subscribed. Otherwise returned messages may wait in the broker,
+ * uncounted. */
+static bool all_is_subscribed(const relmq__agreement_step *s)
+{
+	const relmq__partitioning *p = &s->q->partitioning;
+	relmq__partition_set subscribed = atomic_load(&p->subscribed) | s->peers->subscribed;
+	unsigned count = atomic_load(&p->count);
+	for (unsigned i = 0; count > 1 && i < count; i++)
+		if ((subscribed & relmq__partition_bit(i)) == 0)
+			return false;
+	return atomic_load(&p->consumed) && !relmq__work_queue_must_wait(s->q);
+}
+
+/* Lowers the prefetch only after several rounds in a row. After a hand-over or an outage, returned messages are in the
+ * broker and no consumer counts them. And a peer without its database keeps its messages for seconds without a
+ * report. */
+static bool may_fall_to(relmq__agreement_step *s, int64_t wanted)
+{
+	relmq__agreed_queue *state = s->state;
+	bool fits = !s->peers->older && s->peers->in_hand <= wanted && state->wants.in_hand <= wanted;
+	bool has_looked = relmq__now_ms() - s->a->last_ms < STEADY_ROUNDS * s->a->round_ms;
+	state->small_rounds = fits && has_looked && all_is_subscribed(s) ? state->small_rounds + 1 : 0;
+	return state->steady_rounds >= STEADY_ROUNDS && state->small_rounds >= STEADY_ROUNDS;
+}
+
+static void agree_on_prefetch(relmq__agreement_step *s)
+{
+	int64_t own = s->state->wants.prefetch, value = s->row->prefetch;
+	int64_t wanted = s->peers->prefetch > own ? s->peers->prefetch : own;
+	int64_t was = s->a->round == 0 ? value : (int64_t) atomic_load(&s->q->agreed.prefetch);
+	if (value != was || !atomic_load(&s->q->partitioning.consumed) || atomic_load(&s->q->agreed.paused))
+		s->state->steady_rounds = 0;
+	if (wanted >= value)
+		s->state->small_rounds = 0;
+	if (wanted > value || (wanted < value && may_fall_to(s, wanted))) {
+		value = wanted;
+		s->change.prefetch = value;
+		s->change.prefetch_was = s->row->prefetch;
+	}
+	if (value != was && s->peers->count > 0)
+		atomic_store(&s->q->agreed.prefetch_changed_ms, relmq__now_ms());
+	atomic_store(&s->q->agreed.prefetch, (size_t) value);
+	if (value > own)
+		RELMQ__EXPLAIN(s, "its prefetch falls from %lld to %lld when %s", (long long) value, (long long) own,
+		    wanted > own || s->peers->older ? "all consumers want that" : "the queue has no backlog");
+}
+
+/* The change back to "pass" is safe: messages join their key's list under any on_retry, so a held key stays in
+ * order. */
+static void agree_on_held_keys(relmq__agreement_step *s)
+{
+	bool wanted = s->state->wants.holds_keys || s->peers->holds_keys, value = s->row->holds_keys;
+	if (value != atomic_load(&s->q->agreed.holds_keys))
+		s->state->steady_rounds = 0;
+	if (wanted != value && (wanted || s->a->round == 0 || s->state->steady_rounds >= STEADY_ROUNDS)) {
+		value = wanted;
+		s->change.holds_keys = value ? RELMQ__TURN_ON : RELMQ__TURN_OFF;
+	}
+	atomic_store(&s->q->agreed.holds_keys, value);
+	if (value && !s->state->wants.holds_keys)
+		RELMQ__EXPLAIN(s, "its on_retry becomes \"pass\" when all consumers want that");
+}
+
+/* With "consumers": "all" there is no order to keep, and so no common prefetch. */
+void relmq__agree_on_values(relmq__agreement_step *s)
+{
+	s->state->steady_rounds++;
+	if (s->q->settings->consumers != RELMQ__CONSUMERS_ALL && !s->q->without_broker)
+		agree_on_prefetch(s);
+	agree_on_held_keys(s);
+}

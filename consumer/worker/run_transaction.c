@@ -1,0 +1,130 @@
+/* consumer/worker/run_transaction.c - runs admitted deliveries in a transaction, and acts on its result. */
+#include "base/clock.h"
+#include "consumer/inbox/inbox.h"
+#include "consumer/worker/parts.h"
+
+enum { FAILURES_MANY = 3 }; /* single messages that fail in a row; then a failed batch runs one by one */
+
+static relmq__cost judge(relmq__worker_context *w, relmq_delivery *d, relmq__call_end end, size_t messages)
+{
+	relmq__cost cost = relmq__calls_judge(&w->external.queues[d->queue_index].calls, d, end, messages);
+	if (d->call.failed)
+		relmq__worker_note_waiting(w, d->queue_index);
+	return cost;
+}
+
+/* For a run without an outcome: it was no crash, and an outage may bring many redeliveries. */
+static void reset_starts(relmq__worker_context *w, relmq_delivery *d)
+{
+	relmq_error ignored; /* the next such run resets the starts again */
+	if (d->inbox.starts > 0 && relmq__inbox_reset_starts(&w->db, &w->transaction.sql, d, &ignored) == RELMQ_OK)
+		d->inbox.starts = 0;
+}
+
+/* A duplicate, or a message whose type the handler ignores, says nothing about the handler's service. */
+static void note_accepted(relmq__worker_context *w, relmq_delivery **ds, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (ds[i]->state != RELMQ__DELIVERY_COMMITTED || ds[i]->handler.is_ignored)
+			continue;
+		(void) judge(w, ds[i], RELMQ__CALL_ANSWERED, n);
+		return;
+	}
+}
+
+/* Call before the deliveries are passed on. True: a C handler has asked for a pause, and all workers obey it. The
+ * pause is judged like a failed call, because the service may be at fault. In a batch, any message may be the cause. */
+static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t n)
+{
+	bool asked = false;
+	note_accepted(w, ds, n);
+	for (size_t i = 0; i < n; i++) {
+		relmq_delivery *d = ds[i];
+		if (d->handler.pause_ms == 0)
+			continue;
+		asked = true;
+		int64_t until_ms = relmq__work_queue_pause(w->transaction.queue, d);
+		relmq__tally_pause(w->transaction.tally, d->queue_index, until_ms, d->reason);
+		bool counts =
+		    d->state == RELMQ__DELIVERY_QUEUED && judge(w, d, RELMQ__CALL_FAILED, 1) != RELMQ__COSTS_NOTHING;
+		if (counts && n == 1)
+			relmq__delivery_answer(d, RELMQ_RETRY);
+		d->worker.isolated = d->worker.isolated || counts;
+		d->handler.pause_ms = 0;
+		reset_starts(w, d);
+	}
+	return asked;
+}
+
+static void run_single(relmq__worker_context *w, relmq_delivery *d)
+{
+	relmq_error err;
+	int64_t began_ms = relmq__now_ms();
+	relmq_code code = relmq__transaction_single(&w->transaction, d, &err);
+	if (d->state == RELMQ__DELIVERY_DUPLICATE)
+		relmq__pace_give_back(w);
+	bool failed = d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT;
+	w->failures = failed ? w->failures + 1 : 0;
+	if (code == RELMQ_OK && failed && d->handler.pause_ms == 0 &&
+	    judge(w, d, RELMQ__CALL_ANSWERED, 1) == RELMQ__COSTS_NOTHING && w->db.mysql != NULL)
+		reset_starts(w, d);
+	if (code == RELMQ_EDB)
+		relmq__worker_db_failed(w, d, relmq__now_ms() - began_ms, &err);
+	else if (code != RELMQ_OK)
+		relmq__worker_charge_attempt(w, d, err.text);
+	else if (w->db.mysql == NULL && failed) /* a later turn passes it on, with a new session */
+		return;
+	else if (!pause_if_asked(w, &d, 1) && d->state != RELMQ__DELIVERY_QUEUED && relmq__worker_pass_on(w, d))
+		relmq__worker_succeeded(w);
+}
+
+/* The claims that batch_time leaves unused are inserted and deleted for nothing. So the next pick has twice as many
+ * deliveries as ran in that time, and the picks double again while they run to their end. */
+static void adapt_batch_size(relmq__worker_context *w, unsigned queue_index, size_t ran, size_t picked)
+{
+	size_t *batch_size = &w->queue.queues[queue_index].batch_size;
+	*batch_size = 2 * (ran < picked ? ran : *batch_size);
+	if (*batch_size > w->batch_max)
+		*batch_size = w->batch_max;
+}
+
+static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
+{
+	relmq_error err;
+	size_t ran = 0;
+	int64_t end_ms = relmq__now_ms() + w->transaction.batch_time_ms;
+	relmq_code code = relmq__transaction_batch(&w->transaction, ds, n, &ran, &err);
+	if (ran == n || (ran > 0 && relmq__now_ms() >= end_ms))
+		adapt_batch_size(w, ds[0]->queue_index, ran, n);
+	bool paused = code == RELMQ_OK && pause_if_asked(w, ds, n);
+	for (size_t i = 0; i < ran; i++)
+		(void) relmq__worker_pass_on(w, ds[i]);
+	w->failures = ran > 0 ? 0 : w->failures;
+	if (ran > 0)
+		relmq__worker_succeeded(w);
+	else if (code == RELMQ_EDB)
+		relmq__worker_batch_db_failed(w, ds, n, &err);
+	else if (!paused && w->failures >= FAILURES_MANY) /* each half would probably fail too */
+		relmq__worker_isolate(w, ds, n, "");
+	else if (!paused)
+		relmq__worker_queue_halve(ds, n);
+}
+
+void relmq__worker_run_transaction(relmq__worker_context *w, size_t n)
+{
+	relmq__call_start start;
+	relmq__throttle *throttle = &w->transaction.queue->throttle;
+	if (!relmq__throttle_begin(throttle, &w->picked[0]->doubt, relmq__now_us(), &start)) {
+		relmq__pace_give_back(w);
+		return;
+	}
+	for (size_t i = 0; i < n; i++) {
+		w->picked[i]->call.start = start;
+		w->picked[i]->call.failed = false;
+	}
+	if (n > 1 && !start.is_probe)
+		run_batch(w, w->picked, n);
+	else
+		run_single(w, w->picked[0]);
+	relmq__throttle_release(throttle, &start);
+}
