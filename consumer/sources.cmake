@@ -50,7 +50,7 @@ list(APPEND relmq_library_sources
     consumer/partitions/members.c
     consumer/partitions/resize.c
     consumer/queue/rate.c
-    consumer/queue/throttle.c
+    consumer/queue/breaker.c
     consumer/queue/turns.c
     consumer/queue/work_queue.c
     consumer/receive/arrivals.c

@@ -43,21 +43,21 @@ static void add_where(relmq__buf *sql, const relmq_delivery *d)
 
 /* Adds the delivery to the INSERT. Reads a body from its file into a copy, because the body of an open call must stay
  * where it is. */
-static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_ms, bool with_doubt)
+static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_ms, bool with_history)
 {
 	bool tried = delay_ms > 0; /* false: the message has used no attempt, and only waits */
 	bool leads = delay_ms == if_leading && d->deferral.leads;
 	int64_t pause_ms = d->call.failed ? d->not_before_ms - relmq__now_ms() : 0;
-	const relmq__deferred_doubt none = { 0 }, doubt = relmq__delivery_stored_doubt(d);
+	const relmq__deferred_doubt none = { 0 }, history = relmq__delivery_stored_history(d);
 	bool in_file = d->body.place == RELMQ__BODY_IN_FILE;
 	size_t len = d->msg->body.len;
 	char *copy = in_file ? malloc(len) : NULL;
 	const relmq__deferred_tries tries = { .attempts = tried ? d->attempt : d->attempt - 1,
 		.starts = delay_ms == if_leading && d->may_crash && !d->call.failed,
-		.reason = tried || (with_doubt && d->doubt.has_failed) ? d->reason : NULL,
-		.doubt = !with_doubt               ? NULL
-		    : leads || d->doubt.has_failed ? &doubt
-		                                   : &none };
+		.reason = tried || (with_history && d->history.has_failed) ? d->reason : NULL,
+		.doubt = !with_history               ? NULL
+		    : leads || d->history.has_failed ? &history
+		                                     : &none };
 	const relmq__deferred_row row = { .consumer = d->consumer,
 		.key = relmq__delivery_list_key(d),
 		.id = relmq__delivery_id_bytes(d),
@@ -108,15 +108,15 @@ static relmq_code insert(relmq__deferred *t, relmq_delivery *const *ds, size_t n
 {
 	relmq__buf *sql = &t->table.sql;
 	relmq_code code = RELMQ_OK;
-	bool with_doubt = false;
-	for (size_t i = 0; i < n && !with_doubt; i++)
-		with_doubt = ds[i]->doubt.waits && atomic_load(t->keeps_doubts);
+	bool with_history = false;
+	for (size_t i = 0; i < n && !with_history; i++)
+		with_history = ds[i]->history.waits && atomic_load(t->keeps_history);
 	for (size_t i = 0; i < n && code == RELMQ_OK;) {
 		size_t from = i;
 		uint64_t affected = 0; /* the upsert counts a copy of an existing row as two */
 		relmq__buf_reset(sql);
 		for (; i < n && (i == from || sql->len + 2 * ds[i]->msg->body.len < STATEMENT_BYTES); i++)
-			add_row(t, ds[i], delay_ms, with_doubt);
+			add_row(t, ds[i], delay_ms, with_history);
 		relmq__deferred_table_or_join(&t->table);
 		code = relmq__db_run_short_wait(t->db, sql, &affected, err);
 		if (code == RELMQ_OK && affected > i - from && t->db->has_payload_hash)

@@ -79,7 +79,7 @@ static relmq_code find_horizon(admission *a, relmq_error *err)
 
 /* Whether the inbox may have purged the id of a message written at the time in `header`, or else at d's own
  * creation. */
-static bool may_be_forgotten(const admission *a, const relmq_delivery *d, const char *header)
+static bool may_be_purged(const admission *a, const relmq_delivery *d, const char *header)
 {
 	const char *text = relmq_delivery_header(d, header);
 	int64_t written_us =
@@ -136,7 +136,7 @@ static decision decide_by_command(const admission *a, const candidate *c, decisi
 		return WAIT;
 	if (so_far != RUN || c->command.found == RELMQ__ID_DONE || c->command.has_effect)
 		return so_far;
-	if (c->command.found == RELMQ__ID_UNKNOWN && may_be_forgotten(a, c->d, RELMQ__SAGA_H_COMMAND_US))
+	if (c->command.found == RELMQ__ID_UNKNOWN && may_be_purged(a, c->d, RELMQ__SAGA_H_COMMAND_US))
 		return refuse(c->d,
 		    "the command is too old for inbox_retention, and may or may not have been done:"
 		    " run relmq saga skip, then undo any effect by hand");
@@ -150,7 +150,7 @@ static decision decide_undo(const admission *a, const candidate *c)
 	decision result = says(c->d, RELMQ__SAGA_H_SKIP) ? FINISH : RUN;
 	if (c->own.found == RELMQ__ID_DONE || c->own.found == RELMQ__ID_PREEMPTED)
 		return ANSWER_AGAIN;
-	if (result == RUN && c->own.found == RELMQ__ID_UNKNOWN && may_be_forgotten(a, c->d, RELMQ__SAGA_H_UNDO_US))
+	if (result == RUN && c->own.found == RELMQ__ID_UNKNOWN && may_be_purged(a, c->d, RELMQ__SAGA_H_UNDO_US))
 		return refuse(c->d,
 		    "the undo is too old for inbox_retention, and may or may not have been done:"
 		    " run relmq saga skip, then undo any effect by hand");
@@ -165,7 +165,7 @@ static decision decide(const admission *a, const candidate *c)
 {
 	if (c->own.key.consumer != NULL)
 		return decide_undo(a, c);
-	if (c->d->saga.role == RELMQ__ROLE_COMMAND && may_be_forgotten(a, c->d, RELMQ__SAGA_H_COMMAND_US))
+	if (c->d->saga.role == RELMQ__ROLE_COMMAND && may_be_purged(a, c->d, RELMQ__SAGA_H_COMMAND_US))
 		return refuse(
 		    c->d, "the command is too old for inbox_retention, and may have been done or undone before");
 	return RUN;

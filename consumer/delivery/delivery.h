@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 #include "consumer/delivery/crashes.h"
-#include "consumer/delivery/doubt.h"
+#include "consumer/delivery/failure_history.h"
 #include "consumer/delivery/state.h"
 #include "mq/message.h"
 #include "mq/sender.h"
@@ -136,7 +136,7 @@ struct relmq_delivery {
 		bool overtaken; /* a later message of the key was delivered first */
 		bool has_priority;
 		int64_t due_us;                     /* when a relay's message was written or due; else 0 */
-		LIST_ENTRY(relmq_delivery) in_hand; /* only the receiver may touch this, at any time */
+		LIST_ENTRY(relmq_delivery) unacked; /* only the receiver may touch this, at any time */
 	} broker;
 
 	/* Owner: the router, in partitions/. */
@@ -177,13 +177,13 @@ struct relmq_delivery {
 		int64_t took_us;
 		relmq__call_start start; /* began_us is 0 from the claim until the call begins */
 		bool failed;             /* the call has failed at no cost, and the message waits for the service */
-		bool passed_over;        /* the call was a probe, and its failure makes all earlier messages wait */
+		bool defers_earlier;     /* the call was a probe, and its failure makes all earlier messages wait */
 		bool exceeded_limit;     /* the message has failed for longer than outage_limit */
 		unsigned losses;         /* calls that were lost together with others */
 	} call;
 
-	/* Owner: the worker, in queue/throttle.c. The key scheduler reads it from the message's row. */
-	relmq__doubt doubt;
+	/* Owner: the worker, in queue/breaker.c. The key scheduler reads it from the message's row. */
+	relmq__failure_history history;
 
 	/* Owner: the worker, mostly in worker/. The key scheduler may set `isolated` on arrival. */
 	struct {
@@ -248,8 +248,8 @@ void relmq__delivery_answer(relmq_delivery *d, relmq_verdict verdict);
 /** Keeps the `emit` of an external handler's answer; NULL and null mean none. Fails as relmq__emit_parse() does. */
 RELMQ_CHECK relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq_error *err);
 
-/** The doubt about the message, as its row in message_deferred stores it. */
-relmq__deferred_doubt relmq__delivery_stored_doubt(const relmq_delivery *d);
+/** The failure history of the message, as its row in message_deferred stores it. */
+relmq__deferred_doubt relmq__delivery_stored_history(const relmq_delivery *d);
 
 /** True the first time that it is asked about this kind of wait. The caller then logs the wait. */
 bool relmq__delivery_first_wait(relmq_delivery *d, relmq__delivery_wait wait);

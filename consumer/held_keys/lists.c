@@ -48,7 +48,7 @@ enum { ROW_BORN = ROW_BODY + 1, ROW_DUE, ROW_DUE_US, ROW_JUDGED_AGO, ROW_FAILING
 	"SELECT j.n, d.business_key, d.msg_id, d.attempts, d.copies, d.reason,"                           \
 	" TIMESTAMPDIFF(MICROSECOND, d.created_at, NOW(6)) DIV 1000, d.properties, d.headers, d.payload," \
 	" " RELMQ__BORN_US("d.created_at") ", " RELMQ__MAY_BE_TAKEN ", " RELMQ__EPOCH_US("d.next_attempt_at")
-#define DOUBT_COLUMNS ", " AGO("d.judged_at") ", " AGO("d.failing_since") ", d.strikes"
+#define HISTORY_COLUMNS ", " AGO("d.judged_at") ", " AGO("d.failing_since") ", d.strikes"
 
 static amqp_bytes_t column(MYSQL_ROW row, const unsigned long *len, int i)
 {
@@ -77,19 +77,21 @@ static bool is_overdue(const relmq__msg *m, int64_t age_ms)
 	    age_ms > strtoll(relmq__bytes_text(m->props.expiration, digits, sizeof(digits)), NULL, 10);
 }
 
-/* A row without a doubt waits too if a failed probe has passed over it: see waits_before_us. Any answer lets it run. */
-static relmq__doubt read_doubt(const taking *t, MYSQL_ROW row, int64_t due_us)
+/* A row without a failure history waits too if a failed probe has deferred it: see waits_before_us. Any answer lets it
+ * run. */
+static relmq__failure_history read_history(const taking *t, MYSQL_ROW row, int64_t due_us)
 {
-	relmq__doubt doubt = { .waits = due_us != 0 && due_us < t->due->waits_before_us, .judged_us = RELMQ__NEVER };
+	relmq__failure_history history = { .waits = due_us != 0 && due_us < t->due->waits_before_us,
+		.judged_us = RELMQ__NEVER };
 	if (row[ROW_JUDGED_AGO] != NULL) {
-		doubt.waits = true;
-		doubt.judged_us = t->asked_us - relmq__field_number(row[ROW_JUDGED_AGO]);
-		doubt.has_failed = row[ROW_STRIKES] != NULL;
-		doubt.strikes = (unsigned) relmq__earlier(relmq__field_number(row[ROW_STRIKES]), STRIKES_MAX);
+		history.waits = true;
+		history.judged_us = t->asked_us - relmq__field_number(row[ROW_JUDGED_AGO]);
+		history.has_failed = row[ROW_STRIKES] != NULL;
+		history.strikes = (unsigned) relmq__earlier(relmq__field_number(row[ROW_STRIKES]), STRIKES_MAX);
 	}
 	if (row[ROW_FAILING_AGO] != NULL)
-		doubt.failing_us = (t->asked_us - relmq__field_number(row[ROW_FAILING_AGO])) | 1; /* never 0 */
-	return doubt;
+		history.failing_us = (t->asked_us - relmq__field_number(row[ROW_FAILING_AGO])) | 1; /* never 0 */
+	return history;
 }
 
 static relmq_delivery *read_row(const taking *t, const relmq__choice *c, MYSQL_ROW row, const unsigned long *len)
@@ -102,8 +104,8 @@ static relmq_delivery *read_row(const taking *t, const relmq__choice *c, MYSQL_R
 	amqp_bytes_t body = column(row, len, ROW_BODY);
 	d->consumer = t->due->consumer;
 	d->row.due_us = relmq__field_number(row[ROW_DUE_US]);
-	if (t->h->keeps_doubts)
-		d->doubt = read_doubt(t, row, d->row.due_us);
+	if (t->h->keeps_history)
+		d->history = read_history(t, row, d->row.due_us);
 	d->row.position = c->position;
 	d->row.born_us = strtoull(row[ROW_BORN], NULL, 10);
 	d->may_crash = c->may_crash;
@@ -114,7 +116,7 @@ static relmq_delivery *read_row(const taking *t, const relmq__choice *c, MYSQL_R
 	if (relmq__msg_set_body(msg, body.bytes, body.len) &&
 	    (relmq__props_decode(msg, column(row, len, ROW_PROPS), column(row, len, ROW_HEADERS)) ||
 	        reject_damaged(d, column(row, len, ROW_ID), column(row, len, ROW_KEY)))) {
-		d->row.overdue = attempts == 0 && !c->may_crash && d->doubt.failing_us == 0 &&
+		d->row.overdue = attempts == 0 && !c->may_crash && d->history.failing_us == 0 &&
 		    is_overdue(msg, strtoll(row[ROW_AGE], NULL, 10));
 		return d;
 	}
@@ -133,7 +135,7 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 		relmq__lists_name(t->h, t->rows[i].position, i);
 	t->asked_us = relmq__now_us();
 	relmq_code code = relmq__lists_lock(
-	    t->h, t->h->keeps_doubts ? ROW_COLUMNS DOUBT_COLUMNS " FROM" : ROW_COLUMNS " FROM", &res, err);
+	    t->h, t->h->keeps_history ? ROW_COLUMNS HISTORY_COLUMNS " FROM" : ROW_COLUMNS " FROM", &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__choice *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
 		if (c->first && row[ROW_DUE][0] != '1')
@@ -162,7 +164,7 @@ static relmq_code lease(taking *t, struct relmq__series_list *out, relmq_error *
 		TAILQ_INSERT_TAIL(out, s, link);
 		s->taken_ms = now_ms;
 		s->leased_until_ms = until_ms;
-		s->waits = t->rows[i].d->doubt.waits;
+		s->waits = t->rows[i].d->history.waits;
 		s->list_len = t->rows[i].list.len < sizeof(s->list) ? t->rows[i].list.len : sizeof(s->list);
 		memcpy(s->list, t->rows[i].list.bytes, s->list_len);
 		relmq__lists_name(t->h, t->rows[i].position, 0);

@@ -24,9 +24,9 @@ typedef struct relmq__lists {
 	int64_t lease_ms;
 	int64_t opened_ms; /* when the session was opened */
 	bool without_broker;
-	bool keeps_doubts; /* the table has the columns of addition 20 */
-	char owner[48];    /* this process's name in lease_lock and relmq_lease; "": the table has no lease_lock */
-	bool has_lock;     /* the session holds the named lock `owner`, and free locks show dead sessions */
+	bool keeps_history; /* the table has the columns of addition 20 */
+	char owner[48];     /* this process's name in lease_lock and relmq_lease; "": the table has no lease_lock */
+	bool has_lock;      /* the session holds the named lock `owner`, and free locks show dead sessions */
 	int64_t trusts_locks_at_ms; /* after a lost session, live processes may lack their locks until then */
 	bool may_lease, has_lease;  /* relmq_lease has not been refused; it has this process's row */
 	bool in_grace;              /* the database was away, so no process counts as dead */
@@ -78,8 +78,8 @@ RELMQ_CHECK relmq_code relmq__lists_end_dead_leases(
     relmq__lists *h, const char *consumer, const relmq__idset *in_flight, bool *any, relmq_error *err);
 
 /** Takes due messages within the bounds. Appends one series for each key to `out`. A delivery has its message,
- *  consumer, position, coming attempt, doubt and last reason, and may_crash if a consumer died with it. A damaged row
- *  gives the state REJECT. Begins to use due->waits_before_us if a waiting row is in the way.
+ *  consumer, position, coming attempt, failure history and last reason, and may_crash if a consumer died with it. A
+ *  damaged row gives the state REJECT. Begins to use due->waits_before_us if a waiting row is in the way.
  *
  * After a failure the caller frees the series in `out`, and calls relmq__lists_end_dead_leases() later. */
 RELMQ_CHECK relmq_code relmq__lists_take(

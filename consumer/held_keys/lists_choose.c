@@ -72,7 +72,7 @@ static void build_due(const choosing *c, size_t most)
 	relmq__sql_addf(sql,
 	    "SELECT " RELMQ__ENDS_AT_RANGE " position, business_key, attempts > 0%s"
 	    " FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6) AND consumer = %s:bytes",
-	    c->h->keeps_doubts ? " OR strikes IS NOT NULL OR failing_since IS NOT NULL, judged_at IS NOT NULL" : ", 0",
+	    c->h->keeps_history ? " OR strikes IS NOT NULL OR failing_since IS NOT NULL, judged_at IS NOT NULL" : ", 0",
 	    c->consumer);
 	if (!takes_waiting(c) && c->next->new_us != 0)
 		relmq__buf_addf(sql, " AND next_attempt_at >= " RELMQ__TIME_AT("%lld"), (long long) c->next->new_us);

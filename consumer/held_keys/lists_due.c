@@ -90,7 +90,7 @@ relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count,
 			continue;
 		due[i].new_ms = due[i].waiting_ms = INT64_MAX;
 		due[i].new_us = 0;
-		due[i].waits_before_us = h->keeps_doubts ? due[i].waits_before_us : 0;
+		due[i].waits_before_us = h->keeps_history ? due[i].waits_before_us : 0;
 		add_select(&h->sql, i, &due[i], quick);
 	}
 	relmq_code code = h->sql.len > 0 || h->sql.failed ? relmq__db_ask(h->db, &h->sql, &rows, err) : RELMQ_OK;

@@ -107,13 +107,13 @@ static void postpone_rows(relmq__lists *h, const struct relmq__series_list *list
 		if (outcome_of(h, d) != LATER)
 			continue;
 		relmq__list_name(&rows, (relmq__row_name){ d->row.position, d->row.born_us });
-		const relmq__deferred_doubt doubt = relmq__delivery_stored_doubt(d);
+		const relmq__deferred_doubt history = relmq__delivery_stored_history(d);
 		relmq__list_number(&rows, d->verdict != 0 ? d->attempt : d->attempt - 1);
 		relmq__list_number(&rows, (uint64_t) d->worker.delay_ms * 1000);
 		relmq__list_number(&rows, leaves_key(d));
-		relmq__list_number(&rows, doubt.judged_ago_us);
-		relmq__list_number(&rows, doubt.failing_ago_us);
-		relmq__list_number(&rows, doubt.failures);
+		relmq__list_number(&rows, history.judged_ago_us);
+		relmq__list_number(&rows, history.failing_ago_us);
+		relmq__list_number(&rows, history.failures);
 		relmq__list_text(&rows, d->reason);
 		any_leaves = any_leaves || leaves_key(d);
 	}
@@ -127,7 +127,7 @@ static void postpone_rows(relmq__lists *h, const struct relmq__series_list *list
 	relmq__buf_addf(&h->sql,
 	    "%s, d.attempts = j.tries, d.next_attempt_at = NOW(6) + INTERVAL j.us MICROSECOND, d.reason = j.why",
 	    set_unleased(h));
-	if (h->keeps_doubts)
+	if (h->keeps_history)
 		relmq__buf_adds(&h->sql,
 		    ", d.judged_at = " RELMQ__SQL_AGO("j.judged") ", d.failing_since = " RELMQ__SQL_AGO(
 		        "j.failing") ", d.strikes = NULLIF(j.failures, 0) - 1");
@@ -174,7 +174,7 @@ static bool has_due_time(const relmq__lists *h, const relmq__series *s)
 static uint64_t inherited_clock_us(const relmq__series *s)
 {
 	const relmq_delivery *d = s->ds[0];
-	return d->call.exceeded_limit ? relmq__delivery_stored_doubt(d).failing_ago_us : 0;
+	return d->call.exceeded_limit ? relmq__delivery_stored_history(d).failing_ago_us : 0;
 }
 
 /* The messages behind one that has waited for the service are part of the outage's backlog. They keep its due time, and
@@ -224,7 +224,7 @@ static void make_next_rows_due(relmq__lists *h, const struct relmq__series_list 
 		return;
 	relmq__buf_adds(&h->sql,
 	    " STRAIGHT_JOIN" FRONT_ROW " SET d.next_attempt_at = IF(e.t > 0, " RELMQ__TIME_AT("e.t") ", NOW(6))");
-	if (h->keeps_doubts)
+	if (h->keeps_history)
 		relmq__buf_adds(&h->sql, ", d.failing_since = COALESCE(" RELMQ__SQL_AGO("e.f") ", d.failing_since)");
 	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
 }

@@ -62,12 +62,12 @@ static relmq_code find_additions(relmq__scheduler *k, relmq_error *err)
 {
 	if (relmq__now_ms() < k->additions_at_ms)
 		return RELMQ_OK;
-	relmq_code code = relmq__schema_has(&k->db, "message_deferred", "strikes", &k->lists.keeps_doubts, err);
+	relmq_code code = relmq__schema_has(&k->db, "message_deferred", "strikes", &k->lists.keeps_history, err);
 	if (code == RELMQ_OK)
 		code = relmq__lists_tidy_leases(&k->lists, err);
 	if (code != RELMQ_OK)
 		return code;
-	atomic_store(&k->env->sessions->keeps_doubts, k->lists.keeps_doubts);
+	atomic_store(&k->env->sessions->keeps_history, k->lists.keeps_history);
 	k->additions_at_ms = relmq__now_ms() + ADDITIONS_MS;
 	k->dead_checksum = UNCHECKED;
 	return RELMQ_OK;

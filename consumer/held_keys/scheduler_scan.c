@@ -42,7 +42,7 @@ static relmq__take bounds_of(relmq__scheduler *k, unsigned queue_index)
 			.keys = relmq__take_size_next(&k->sizes[queue_index], q->held_in_flight, true).keys,
 			.per_key = relmq__handler_is_external(q->handler) ? 1 + room / SERIES_PART : room };
 	/* Without addition 20, failed messages stay in flight, and others need room beside them. */
-	int64_t failed_ms = k->lists.keeps_doubts ? 0 : relmq__throttle_health(&q->throttle).failed_us / 1000;
+	int64_t failed_ms = k->lists.keeps_history ? 0 : relmq__breaker_health(&q->breaker).failed_us / 1000;
 	bool fails = failed_ms != 0 && relmq__now_ms() - failed_ms < FAILS_MS;
 	return relmq__take_size_next(&k->sizes[queue_index], q->held_in_flight, fails);
 }
@@ -51,7 +51,7 @@ static relmq__take bounds_of(relmq__scheduler *k, unsigned queue_index)
  * failure does not count: it may be in a long call, and the queue would stand still until that ends. */
 static bool has_probe(const relmq__scheduler *k, unsigned queue_index, bool waits)
 {
-	int64_t failed_ms = relmq__throttle_health(&k->env->queues[queue_index].throttle).failed_us / 1000;
+	int64_t failed_ms = relmq__breaker_health(&k->env->queues[queue_index].breaker).failed_us / 1000;
 	for (const relmq__series *s = TAILQ_FIRST(&k->in_flight); s != NULL; s = TAILQ_NEXT(s, link))
 		if (s->ds[0]->queue_index == queue_index && s->waits == waits && s->taken_ms >= failed_ms)
 			return true;
@@ -63,9 +63,9 @@ static bool has_probe(const relmq__scheduler *k, unsigned queue_index, bool wait
 static int64_t pass_gate(const relmq__scheduler *k, unsigned queue_index, relmq__take *bounds)
 {
 	relmq__work_queue *q = &k->env->queues[queue_index];
-	const relmq__gate gate = relmq__throttle_gate(&q->throttle);
+	const relmq__gate gate = relmq__breaker_gate(&q->breaker);
 	int64_t now_us = relmq__now_us();
-	if (!k->lists.keeps_doubts || (bounds->kind == RELMQ__TAKE_NEW && !gate.paused))
+	if (!k->lists.keeps_history || (bounds->kind == RELMQ__TAKE_NEW && !gate.paused))
 		return 0;
 	if (gate.paused && has_probe(k, queue_index, false)) /* a new message goes first */
 		return GATE_MS;
@@ -100,7 +100,7 @@ static relmq_code take(
 	for (relmq__series *s; (s = TAILQ_FIRST(&taken)) != NULL; ++*keys) {
 		TAILQ_REMOVE(&taken, s, link);
 		rows += s->count;
-		failed += s->ds[0]->doubt.has_failed;
+		failed += s->ds[0]->history.has_failed;
 		if (code == RELMQ_OK)
 			relmq__scheduler_hand_over(k, s, queue_index);
 		else
@@ -137,7 +137,7 @@ static relmq_code take_both(relmq__scheduler *k, unsigned queue_index, relmq_err
 	relmq__next_due *due = &k->due[queue_index];
 	relmq_code code = RELMQ_OK;
 	bool waiting_first = due->waiting_ms == 0 && !due->waiting_was_first &&
-	    relmq__throttle_gate(&k->env->queues[queue_index].throttle).waiting_room > 0;
+	    relmq__breaker_gate(&k->env->queues[queue_index].breaker).waiting_room > 0;
 	due->waiting_was_first = due->consumer != NULL ? waiting_first : due->waiting_was_first;
 	if (!waiting_first)
 		code = take_due(k, queue_index, RELMQ__TAKE_NEW, &due->new_ms, err);
@@ -268,7 +268,7 @@ relmq_code relmq__scheduler_scan(relmq__scheduler *k, int64_t *wait_ms, relmq_er
 	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++) {
 		code = take_both(k, i, err);
 		int64_t due_ms = relmq__earlier(k->due[i].new_ms, k->due[i].waiting_ms);
-		if (k->due[i].consumer != NULL && due_ms == INT64_MAX && atomic_load(&k->env->queues[i].in_hand) == 0)
+		if (k->due[i].consumer != NULL && due_ms == INT64_MAX && atomic_load(&k->env->queues[i].unacked) == 0)
 			relmq__tally_nothing_waits(relmq__reporter_tally(k->env->sessions->reporter), i);
 		if (k->due[i].consumer != NULL && k->env->queues[i].held_in_flight == 0)
 			k->due[i].quiet_until_ms = relmq__now_ms() + relmq__earlier(due_ms, WAKE_MS);

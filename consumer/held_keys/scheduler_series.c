@@ -18,12 +18,12 @@ void relmq__scheduler_take_back(relmq__scheduler *k)
 	for (relmq_delivery *d; (d = relmq__queue_pop(e->mailboxes->to_scheduler)) != NULL;) {
 		relmq__series *s = d->row.series;
 		int64_t *waits_before_us = &k->due[d->queue_index].waits_before_us;
-		if (d->call.passed_over && d->row.due_us >= *waits_before_us)
+		if (d->call.defers_earlier && d->row.due_us >= *waits_before_us)
 			*waits_before_us = d->row.due_us + 1;
 		if (++s->back == s->count)
 			relmq__take_size_ran(&k->sizes[d->queue_index], s->count, relmq__now_ms() - s->taken_ms);
 		if (e->without_broker) {
-			e->queues[d->queue_index].in_hand--;
+			e->queues[d->queue_index].unacked--;
 			e->stats->received += d->state != RELMQ__DELIVERY_DROPPED && !d->call.failed;
 		}
 		atomic_fetch_sub(&e->mailboxes->held_in_flight, 1);
@@ -82,7 +82,7 @@ void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__series *s, unsigned 
 	TAILQ_INSERT_TAIL(&k->in_flight, s, link);
 	e->queues[queue_index].held_in_flight += s->count;
 	e->queues[queue_index].waiting_in_flight += s->waits ? s->count : 0;
-	e->queues[queue_index].in_hand += e->without_broker ? s->count : 0;
+	e->queues[queue_index].unacked += e->without_broker ? s->count : 0;
 	atomic_fetch_add(&e->mailboxes->held_in_flight, s->count);
 	for (size_t i = 0; i < s->count; i++) {
 		relmq_delivery *d = s->ds[i];

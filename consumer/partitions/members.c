@@ -62,7 +62,7 @@ static bool add_row(members *m, const relmq__route *r, MYSQL_ROW row, int64_t as
 		m->other = p->wanted;
 		(void) snprintf(m->wanted_by, sizeof(m->wanted_by), "%lld on %s", (long long) report.pid, report.host);
 	}
-	if (report.wants.prefetch == 0) /* an older consumer; the receiver must know before it yields */
+	if (report.wants.prefetch == 0) /* an older consumer, beside which only idle partitions move */
 		atomic_store(&r->queue->agreed.beside_older, true);
 	int64_t age_ms = strtoll(row[AGE_MS], NULL, 10);
 	if (p->wanted > 0 && age_ms < MEMBER_MS && (report.subscribed || p->subscribed != 0))

@@ -42,7 +42,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 	atomic_store(&q->agreed.prefetch, q->prefetch);
 	atomic_store(&q->agreed.holds_keys, q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);
 	atomic_store(&q->partitioning.in_use, q->settings->partitions > 1);
-	relmq__throttle_init(&q->throttle, q->concurrency, q->settings->outage_limit_ms);
+	relmq__breaker_init(&q->breaker, q->concurrency, q->settings->outage_limit_ms);
 	(void) pthread_mutex_init(&q->foreign.lock, NULL);
 	relmq__call_rate_init(&q->rate, q->settings->rate);
 	relmq__repeats_init(&q->retry_log, RELMQ_LOG_INFO, "worker");
@@ -54,7 +54,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 
 void relmq__work_queue_end(relmq__work_queue *q)
 {
-	relmq__throttle_free(&q->throttle);
+	relmq__breaker_free(&q->breaker);
 	(void) pthread_mutex_destroy(&q->foreign.lock);
 	relmq__buf_free(&q->foreign.names);
 	relmq__repeats_end(&q->retry_log);
@@ -102,8 +102,8 @@ static bool is_in_list_of_key(const relmq_delivery *d)
  * for outage_limit, which a tier would lose. */
 static relmq__retry_place retry_place(const relmq__work_queue *q, const relmq_delivery *d)
 {
-	bool keeps_row = d->row.series != NULL && (q->without_broker || d->doubt.failing_us != 0);
-	bool was_retried_in_list = d->reason[0] != '\0' && !d->doubt.has_failed;
+	bool keeps_row = d->row.series != NULL && (q->without_broker || d->history.failing_us != 0);
+	bool was_retried_in_list = d->reason[0] != '\0' && !d->history.has_failed;
 	if (keeps_row && !is_in_list_of_key(d))
 		return RELMQ__WAITS_IN_OWN_LIST;
 	if (d->row.series != NULL && (was_retried_in_list || q->dlx->retry == RELMQ__RETRY_NATIVE))
@@ -123,7 +123,7 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 	d->saga.role = relmq__participant_role(d);
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;
-	d->worker.isolated = d->worker.isolated || (d->doubt.strikes > 0 && !relmq__handler_is_external(q->handler));
+	d->worker.isolated = d->worker.isolated || (d->history.strikes > 0 && !relmq__handler_is_external(q->handler));
 	d->key.on_retry = retry_place(q, d);
 	d->key.one_per_batch =
 	    q->concurrency > 0 || (d->key.on_retry == RELMQ__WAITS_WITH_KEY && relmq__handler_is_external(q->handler));

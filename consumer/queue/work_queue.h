@@ -5,10 +5,10 @@
 
 #include "base/repeats.h"
 #include "consumer/delivery/identity.h"
+#include "consumer/queue/breaker.h"
 #include "consumer/queue/handler.h"
 #include "consumer/queue/partitioning.h"
 #include "consumer/queue/rate.h"
-#include "consumer/queue/throttle.h"
 #include "consumer/queue/turns.h"
 
 enum { RELMQ__FAILED_ID_SLOTS = 1024 };
@@ -33,7 +33,7 @@ typedef struct relmq__work_queue {
 		atomic_bool holds_keys;
 		atomic_bool gets_appends;  /* relmq_broker says "none", so a list may begin at any moment */
 		atomic_bool paused;        /* an operator has paused the queue */
-		atomic_bool leaves;        /* the queue is paused, or this process makes way for another */
+		atomic_bool leaves;        /* the queue is paused, or this process steps down for another */
 		_Atomic int64_t paused_ms; /* the length of the last pause by hand, which is added to the retention */
 		atomic_bool beside_older;  /* a consumer of 0.3.0 or earlier runs, which ignores these values */
 		atomic_bool shares_name;   /* another queue has this name in the inbox, and would run these rows */
@@ -49,7 +49,7 @@ typedef struct relmq__work_queue {
 	} foreign;
 
 	/* Written by the receiver. */
-	_Atomic size_t in_hand; /* unfinished deliveries from the broker, or from the key scheduler without one */
+	_Atomic size_t unacked; /* unfinished deliveries from the broker, or from the key scheduler without one */
 	bool refuses_timeout;   /* the queue refused x-consumer-timeout */
 	bool parks;             /* the broker's queue parks rejected messages itself; set before a delivery */
 
@@ -62,7 +62,7 @@ typedef struct relmq__work_queue {
 	_Atomic int64_t paused_until_ms; /* the end of a pause that a C handler has asked for; 0: never */
 	atomic_int single_runs;          /* messages still to run without batches: see transaction/finish.c */
 	relmq__turns turns;
-	relmq__throttle throttle;
+	relmq__breaker breaker;
 	relmq__call_rate rate;
 	_Atomic uint64_t
 	    failed_ids[RELMQ__FAILED_ID_SLOTS]; /* hashes of ids that have failed: see admission/copies.c */

@@ -8,7 +8,7 @@
 #include "records/sequence.h"
 
 enum {
-	HANDS_MS = 250,
+	TELL_UNACKED_MS = 250,
 	MANY_REDELIVERIES = 15, /* near the limit: a close adds one, and RabbitMQ 4 parks a message at 20 by default */
 	BACKLOG_PART = 8        /* a channel with an eighth of its prefetch in flight counts as having a backlog */
 };
@@ -170,9 +170,9 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	d->broker.has_priority = (d->msg->props._flags & AMQP_BASIC_PRIORITY_FLAG) != 0;
 	d->broker.due_us =
 	    relmq__msg_header_int(d->msg, "x-relmq-due-us", relmq__msg_header_int(d->msg, "x-relmq-created-us", 0));
-	LIST_INSERT_HEAD(&r->by_queue[queue_index].in_hand, d, broker.in_hand);
+	LIST_INSERT_HEAD(&r->by_queue[queue_index].unacked, d, broker.unacked);
 	check_order(c, q, d);
-	q->in_hand++;
+	q->unacked++;
 	r->in_flight++;
 	if (c->in_flight++ > q->prefetch / BACKLOG_PART || d->broker.delivered != RELMQ__DELIVERED_ONCE)
 		c->backlog_ms = c->read_ms;
@@ -265,10 +265,10 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 {
 	const relmq__receiver_env *e = c->receiver->env;
 	bool current = !relmq__delivery_channel_gone(d);
-	LIST_REMOVE(d, broker.in_hand);
+	LIST_REMOVE(d, broker.unacked);
 	if (!current || d->state == RELMQ__DELIVERY_DROPPED)
 		c->receiver->by_queue[d->queue_index].unsteady_ms = relmq__now_ms();
-	e->queues[d->queue_index].in_hand--;
+	e->queues[d->queue_index].unacked--;
 	c->receiver->in_flight--;
 	if (--c->in_flight > e->queues[d->queue_index].prefetch / BACKLOG_PART)
 		c->backlog_ms = c->read_ms;
@@ -309,42 +309,42 @@ void relmq__receiver_collect(relmq__receiver *r)
 	relmq__receiver_wake_workers(r);
 }
 
-/* --- what is in hand ------------------------------------------------------------------------ */
+/* --- what is unacked ------------------------------------------------------------------------ */
 
-/* When the channel last had messages that were neither ready in the broker nor in the list `in_hand`, or may have. */
+/* When the channel last had messages that were neither ready in the broker nor in the list `unacked`, or may have. */
 static int64_t unsteady_ms(const relmq__channel *c, int64_t now_ms)
 {
 	bool ends = atomic_load(&c->state->leaving) || atomic_load(&c->receiver->env->control->draining);
 	return c->conn.state != NULL && ends ? now_ms : c->steady_ms;
 }
 
-static relmq__report_hand look_at_hand(const relmq__receiver *r, const relmq__queue_deliveries *in, int64_t now_ms)
+static relmq__report_hand describe_unacked(const relmq__receiver *r, const relmq__queue_deliveries *in, int64_t now_ms)
 {
-	relmq__report_hand hand = { .at_ms = now_ms };
-	hand.steady_ms = relmq__earlier(now_ms - in->unsteady_ms, now_ms - unsteady_ms(&r->main, now_ms));
+	relmq__report_hand unacked = { .at_ms = now_ms };
+	unacked.steady_ms = relmq__earlier(now_ms - in->unsteady_ms, now_ms - unsteady_ms(&r->main, now_ms));
 	for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
 		if (in->partitions[i] != NULL)
-			hand.steady_ms =
-			    relmq__earlier(hand.steady_ms, now_ms - unsteady_ms(in->partitions[i], now_ms));
-	for (const relmq_delivery *d = LIST_FIRST(&in->in_hand); d != NULL; d = LIST_NEXT(d, broker.in_hand)) {
+			unacked.steady_ms =
+			    relmq__earlier(unacked.steady_ms, now_ms - unsteady_ms(in->partitions[i], now_ms));
+	for (const relmq_delivery *d = LIST_FIRST(&in->unacked); d != NULL; d = LIST_NEXT(d, broker.unacked)) {
 		if (d->broker.due_us <= 0)
 			continue;
-		if (hand.oldest_us == 0 || d->broker.due_us < hand.oldest_us)
-			hand.oldest_us = d->broker.due_us;
+		if (unacked.oldest_us == 0 || d->broker.due_us < unacked.oldest_us)
+			unacked.oldest_us = d->broker.due_us;
 		if (!d->broker.has_priority && d->broker.path == RELMQ__PARTITION_TO_WORKER)
-			hand.partitions_in_order |= UINT64_C(1) << d->broker.partition;
+			unacked.partitions_in_order |= UINT64_C(1) << d->broker.partition;
 		else if (!d->broker.has_priority)
-			hand.in_order = true;
+			unacked.in_order = true;
 	}
-	return hand;
+	return unacked;
 }
 
-void relmq__receiver_tell_hands(relmq__receiver *r)
+void relmq__receiver_tell_unacked(relmq__receiver *r)
 {
 	int64_t now_ms = relmq__now_ms();
-	if (now_ms < r->hands_at_ms)
+	if (now_ms < r->tell_unacked_at_ms)
 		return;
-	r->hands_at_ms = now_ms + HANDS_MS;
+	r->tell_unacked_at_ms = now_ms + TELL_UNACKED_MS;
 	for (size_t i = 0; i < r->env->queue_count; i++)
-		relmq__reporter_hand(r->env->reporter, i, look_at_hand(r, &r->by_queue[i], now_ms));
+		relmq__reporter_unacked(r->env->reporter, i, describe_unacked(r, &r->by_queue[i], now_ms));
 }

@@ -7,10 +7,10 @@
 #include "consumer/receive/parts.h"
 
 enum {
-	CUT_OFF_MS = 5000,  /* without the database until a channel closes; twice as long with deliveries */
-	MAKE_WAY_MS = 1000, /* for running handlers to finish before their channel closes */
-	IDLE_MS = 1000,     /* without a backlog until a channel counts as idle */
-	RENEWED_MS = 5000   /* after a change of the prefetch, until the standbys have subscribed anew */
+	CUT_OFF_MS = 5000,   /* without the database until a channel closes; twice as long with deliveries */
+	STEP_DOWN_MS = 1000, /* for running handlers to finish before their channel closes */
+	IDLE_MS = 1000,      /* without a backlog until a channel counts as idle */
+	RENEWED_MS = 5000    /* after a change of the prefetch, until the standbys have subscribed anew */
 };
 
 void relmq__channel_leave(relmq__channel *c, int64_t within_ms)
@@ -28,7 +28,7 @@ static bool is_idle(const relmq__channel *c)
 	return c->in_flight == 0 && relmq__now_ms() - c->backlog_ms >= IDLE_MS;
 }
 
-bool relmq__channel_may_yield(const relmq__channel *c)
+bool relmq__channel_may_release(const relmq__channel *c)
 {
 	const relmq__work_queue *q = &c->receiver->env->queues[c->queue_index];
 	size_t agreed = atomic_load(&q->agreed.prefetch);
@@ -62,7 +62,7 @@ static void follow_agreement(relmq__channel *c)
 			LOG_INFO("receiver", "queue %s: this process subscribes anew with prefetch %zu",
 			    q->settings->queue, agreed);
 		c->renews = true;
-		relmq__channel_leave(c, MAKE_WAY_MS);
+		relmq__channel_leave(c, STEP_DOWN_MS);
 		return;
 	}
 }

@@ -119,7 +119,7 @@ static bool serve(relmq__receiver *r)
 	}
 	serve_channels(r);
 	relmq__leaving_tick(r);
-	relmq__receiver_tell_hands(r);
+	relmq__receiver_tell_unacked(r);
 	return relmq__subscriptions_tick(r);
 }
 

@@ -55,8 +55,8 @@ bool relmq__presence_silent(const relmq__presence *p);
 /* The private data of the receiver, and its AMQP channels: opening, consuming, acking, closing. The main channel
  * consumes all work queues. Each partition has a channel, and so a connection, of its own.
  *
- * To stop, pause or yield, the receiver closes the channel. It never cancels its consumer, because after a cancel the
- * next consumer gets later messages first. */
+ * To stop, pause or release a partition, the receiver closes the channel. It never cancels its consumer, because after
+ * a cancel the next consumer gets later messages first. */
 
 enum { RELMQ__KEY_SLOTS = 4096 }; /* slots that remember the worker of each key in flight */
 
@@ -107,7 +107,7 @@ typedef struct relmq__queue_deliveries { /* the receiver's state for one work qu
 	TAILQ_HEAD(relmq__recalled, relmq_delivery) recalled; /* on their way between workers and router */
 	relmq__arrivals arrivals;                             /* of the work queue's subscription on the main channel */
 	relmq__channel *partitions[RELMQ__PARTITIONS_MAX];    /* NULL: never subscribed */
-	LIST_HEAD(relmq__in_hand, relmq_delivery) in_hand;    /* all unfinished deliveries, also of partitions */
+	LIST_HEAD(relmq__unacked, relmq_delivery) unacked;    /* all unfinished deliveries, also of partitions */
 	int64_t unsteady_ms;                                  /* when the queue last had to take deliveries back */
 } relmq__queue_deliveries;
 
@@ -139,7 +139,7 @@ struct relmq__receiver {
 	relmq__presence presence;
 	relmq__rotation rotation;
 	relmq_consumer_stats logged; /* the counters in the last stats line */
-	int64_t hands_at_ms;         /* when the reporter is next told what is in hand */
+	int64_t tell_unacked_at_ms;  /* when the reporter is next told what is unacked */
 	int64_t log_at_ms;           /* when the next stats line is due; 0: not planned yet */
 };
 
@@ -179,7 +179,7 @@ void relmq__leaving_tick(relmq__receiver *r);
 /** Begins to close the channel. Workers drop its waiting deliveries, and get `within_ms` to finish the running ones. */
 void relmq__channel_leave(relmq__channel *c, int64_t within_ms);
 /** Whether the broker would keep the order of a partition's messages if its channel closed now. */
-bool relmq__channel_may_yield(const relmq__channel *c);
+bool relmq__channel_may_release(const relmq__channel *c);
 
 /* --- rotation.c ------------------------------------------------------------------------------ */
 
@@ -190,7 +190,7 @@ bool relmq__rotation_allow(const relmq__channel *c);
 /* --- subscriptions.c ------------------------------------------------------------------------- */
 
 /* The receiver's subscriptions to partitions: it subscribes to those that the router has assigned to this process,
- * yields the others, and tells the router of markers. */
+ * releases the others, and tells the router of markers. */
 
 /** Call in each turn. Opens at most one channel, because that blocks; true if it did. */
 bool relmq__subscriptions_tick(relmq__receiver *r);
@@ -213,6 +213,6 @@ void relmq__receiver_wake_workers(relmq__receiver *r);
 /** Frees the finished deliveries. By its final state, each gets an ack (sent later), a nack, or nothing. */
 void relmq__receiver_collect(relmq__receiver *r);
 /** Call in each turn. A few times a second, tells the reporter about each queue's unfinished deliveries. */
-void relmq__receiver_tell_hands(relmq__receiver *r);
+void relmq__receiver_tell_unacked(relmq__receiver *r);
 
 #endif

@@ -1,5 +1,5 @@
 /* consumer/receive/rotation.c - when the broker allows too few connections, the partitions take turns with the
- * connections that the other threads leave. A turn ends as a yield does, so each key stays in order. */
+ * connections that the other threads leave. A turn ends like the release of a partition, so each key stays in order. */
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -45,7 +45,7 @@ static census count(const relmq__receiver *r)
 		all.open++;
 		if (atomic_load(&c->state->leaving))
 			all.leaving++;
-		else if (relmq__channel_may_yield(c) &&
+		else if (relmq__channel_may_release(c) &&
 		    (all.first == NULL || turn_ends_ms(c) < turn_ends_ms(all.first)))
 			all.first = c;
 	}

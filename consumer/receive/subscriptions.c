@@ -99,16 +99,17 @@ static bool open_if_due(relmq__channel *c)
 	return true;
 }
 
-/* Yields only after the owner has reported since the first delivery: a backup gets a partition when its owner dies, so
- * an earlier report may be a dead owner's. A backup without deliveries stays, as it may be only standing by. */
-static bool should_yield(const relmq__channel *c)
+/* Releases a partition only after the owner has reported since the first delivery: a backup gets a partition when its
+ * owner dies, so an earlier report may be a dead owner's. A backup without deliveries stays, as it may be only standing
+ * by. */
+static bool should_release(const relmq__channel *c)
 {
 	const relmq__partitioning *p = &queue_of(c)->partitioning;
 	relmq__partition_set it = relmq__partition_bit(c->partition);
 	if ((atomic_load(&p->owned) & it) != 0 || (c->first_ms == 0 && (atomic_load(&p->backed) & it) != 0))
 		return false;
 	int64_t since_ms = c->first_ms != 0 ? c->first_ms : c->opened_ms;
-	return relmq__channel_may_yield(c) && atomic_load(&p->all[c->partition].owner_seen_ms) > since_ms;
+	return relmq__channel_may_release(c) && atomic_load(&p->all[c->partition].owner_seen_ms) > since_ms;
 }
 
 static void begin_to_leave(relmq__channel *c)
@@ -118,17 +119,18 @@ static void begin_to_leave(relmq__channel *c)
 		LOG_INFO(
 		    "receiver", "queue %s: partition %u goes to its owner", queue_of(c)->settings->queue, c->partition);
 	relmq__channel_leave(c, e->settings->consumer.shutdown_timeout_ms);
-	RELMQ_FAIL_POINT("partition.yielding");
+	RELMQ_FAIL_POINT("partition.releasing");
 }
 
-/* A handler that outlasts a yield goes on as after a lost connection: its claim makes the next consumer wait. */
+/* A handler that outlasts its partition's release goes on as after a lost connection: its claim makes the next consumer
+ * wait. */
 static void tick_open(relmq__channel *c)
 {
 	int64_t renew_after_ms = c->receiver->env->settings->consumer.renew_after_ms;
 	pass_marker(c);
 	if (atomic_load(&c->state->leaving))
 		return;
-	if (should_yield(c)) {
+	if (should_release(c)) {
 		begin_to_leave(c);
 	} else if (c->in_flight == 0 && renew_after_ms > 0 && relmq__now_ms() - c->last_delivery_ms >= renew_after_ms) {
 		c->was_silent = true;

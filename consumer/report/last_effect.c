@@ -22,23 +22,23 @@ void relmq__last_effect_note(relmq__last_effect *l, const relmq_delivery *d)
 
 /* Sessions end one after the other, and any of them may be the one that ended with the loss. An earlier message may be
  * in the backup, and a later one was committed after the restore. A full list replaces its last entry. */
-void relmq__last_effect_doubt(relmq__last_effect *l)
+void relmq__last_effect_session_ended(relmq__last_effect *l)
 {
 	(void) pthread_mutex_lock(&l->lock);
 	if (l->newest.at_ms != 0) {
-		l->doubts.count += l->doubts.count < RELMQ__DOUBTS_MAX;
-		l->doubts.items[l->doubts.count - 1] = l->newest;
+		l->unverified.count += l->unverified.count < RELMQ__UNVERIFIED_MAX;
+		l->unverified.items[l->unverified.count - 1] = l->newest;
 		l->newest.at_ms = 0;
 	}
 	(void) pthread_mutex_unlock(&l->lock);
 }
 
-bool relmq__last_effect_is_in_doubt(relmq__last_effect *l)
+bool relmq__last_effect_is_unverified(relmq__last_effect *l)
 {
 	(void) pthread_mutex_lock(&l->lock);
-	bool doubts = l->doubts.count > 0;
+	bool unverified = l->unverified.count > 0;
 	(void) pthread_mutex_unlock(&l->lock);
-	return doubts;
+	return unverified;
 }
 
 /* Whether message_inbox lacks the message. False after a failure: the heartbeat then decides alone, or fails too. */
@@ -57,7 +57,7 @@ relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, r
 {
 	int64_t began_ms = relmq__now_ms(), last_beat_us = h->beat_us;
 	(void) pthread_mutex_lock(&l->lock);
-	relmq__doubts asked = l->doubts;
+	relmq__unverified_effects asked = l->unverified;
 	(void) pthread_mutex_unlock(&l->lock);
 	bool lacks = false;
 	for (const relmq__effect *e = asked.items; h->beats > 0 && !lacks && e < asked.items + asked.count; e++)
@@ -66,8 +66,8 @@ relmq_code relmq__last_effect_beat(relmq__last_effect *l, relmq__heartbeat *h, r
 	if (code != RELMQ_OK || h->beat_us == last_beat_us)
 		return code;
 	(void) pthread_mutex_lock(&l->lock);
-	l->doubts.count -= asked.count;
-	memmove(l->doubts.items, l->doubts.items + asked.count, l->doubts.count * sizeof(relmq__effect));
+	l->unverified.count -= asked.count;
+	memmove(l->unverified.items, l->unverified.items + asked.count, l->unverified.count * sizeof(relmq__effect));
 	if (l->newest.at_ms < began_ms)
 		l->newest.at_ms = 0;
 	(void) pthread_mutex_unlock(&l->lock);

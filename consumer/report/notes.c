@@ -8,13 +8,13 @@
 void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 {
 	if (!up)
-		relmq__last_effect_doubt(relmq__tally_last_effect(r->tally));
+		relmq__last_effect_session_ended(relmq__tally_last_effect(r->tally));
 	(void) pthread_mutex_lock(&r->notes_lock);
 	r->workers_down += up ? -1 : 1;
 	if (r->workers_down == 0)
 		r->refusal[0] = '\0';
 	(void) pthread_mutex_unlock(&r->notes_lock);
-	if (up && relmq__last_effect_is_in_doubt(relmq__tally_last_effect(r->tally)))
+	if (up && relmq__last_effect_is_unverified(relmq__tally_last_effect(r->tally)))
 		relmq__queue_wake(r->wake);
 }
 
@@ -71,10 +71,10 @@ void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report
 		relmq__queue_wake(r->wake);
 }
 
-void relmq__reporter_hand(relmq__reporter *r, size_t queue, relmq__report_hand now)
+void relmq__reporter_unacked(relmq__reporter *r, size_t queue, relmq__report_hand now)
 {
 	(void) pthread_mutex_lock(&r->notes_lock);
-	r->queues[queue].hand = now;
+	r->queues[queue].unacked = now;
 	(void) pthread_mutex_unlock(&r->notes_lock);
 }
 
@@ -104,7 +104,7 @@ void relmq__reporter_gather(relmq__reporter *r)
 		(void) pthread_mutex_lock(&r->notes_lock);
 		q->report.partitions = q->partitions;
 		q->report.wants = q->wants;
-		q->report.hand = q->hand;
+		q->report.hand = q->unacked;
 		(void) pthread_mutex_unlock(&r->notes_lock);
 		bool router_waits = q->report.partitions.trouble[0] != '\0' && q->report.wants.in_hand > 0;
 		q->progress.has_work = q->report.longest_ms > 0 || router_waits;

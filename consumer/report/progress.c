@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "records/queue_write.h"
 
-enum { IN_HAND_MS = 3000 }; /* the greatest age of a report's `in_hand` */
+enum { UNACKED_AGE_MS = 3000 }; /* the greatest age of a report's `in_hand` */
 
 static int64_t last_ready(const relmq__report *r)
 {
@@ -16,7 +16,8 @@ static int64_t last_ready(const relmq__report *r)
 static bool sees_work(const relmq__progress *p, const relmq__report *r)
 {
 	return p->has_work || r->total.retried != p->retried || (p->counted && last_ready(r) > 0) ||
-	    r->partitions.refusing != 0 || (r->wants.in_hand > 0 && relmq__now_ms() - p->finished_ms > IN_HAND_MS) ||
+	    r->partitions.refusing != 0 ||
+	    (r->wants.in_hand > 0 && relmq__now_ms() - p->finished_ms > UNACKED_AGE_MS) ||
 	    (r->subscribed && r->bottleneck.cause >= RELMQ__CAUSE_PAUSE);
 }
 

@@ -20,7 +20,7 @@ static relmq_code open_session(relmq__reporter *r, relmq_error *err)
 	relmq__db_close_if_dropped(&r->db);
 	if (r->db.mysql != NULL)
 		return RELMQ_OK;
-	relmq__last_effect_doubt(relmq__tally_last_effect(r->tally));
+	relmq__last_effect_session_ended(relmq__tally_last_effect(r->tally));
 	return relmq__db_open(&r->db, &r->servers.mysql, LOCK_WAIT_S, err);
 }
 
@@ -108,7 +108,7 @@ int64_t relmq__reporter_store(relmq__reporter *r)
 	if (code == RELMQ_OK) {
 		r->logged = false;
 		bool asks =
-		    r->heartbeat.beats > 0 && relmq__last_effect_is_in_doubt(relmq__tally_last_effect(r->tally));
+		    r->heartbeat.beats > 0 && relmq__last_effect_is_unverified(relmq__tally_last_effect(r->tally));
 		return asks || r->heartbeat.doubts ? soon_ms : r->interval_ms;
 	}
 	relmq__db_close(&r->db);

@@ -31,7 +31,7 @@ typedef struct relmq__session_pool { /* any thread may use it */
 	atomic_bool checking, checked; /* a worker is checking the handlers; that check has succeeded */
 
 	/* Written by the key scheduler and the workers. */
-	atomic_bool keeps_doubts;       /* message_deferred has the columns of addition 20 */
+	atomic_bool keeps_history;      /* message_deferred has the columns of addition 20 */
 	_Atomic int64_t grace_until_ms; /* until then no other's lease counts as ended; 0: no session was opened yet */
 
 	/* For the time when the server allows no more sessions. A time of 0 means never. */

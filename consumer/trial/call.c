@@ -62,16 +62,16 @@ relmq_code relmq__trial_say_request(const relmq__trial *t, relmq_delivery *d, re
 	return h->kind == RELMQ__HANDLER_HTTP ? say_http(h, d, err) : say_exec(h, d, err);
 }
 
-/* The throttle gets an outage_limit of 0, so that each failure that the service has seen keeps its verdict and
+/* The breaker gets an outage_limit of 0, so that each failure that the service has seen keeps its verdict and
  * reason. */
 relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq_error *err)
 {
-	relmq__throttle throttle = { 0 };
+	relmq__breaker breaker = { 0 };
 	relmq__calls calls = {
-		.handler = t->queue.handler, .queue = t->queue.settings, .throttle = &throttle, .programs = 1
+		.handler = t->queue.handler, .queue = t->queue.settings, .breaker = &breaker, .programs = 1
 	};
 	(void) signal(SIGCHLD, SIG_DFL);
-	relmq__throttle_init(&throttle, 1, 0);
+	relmq__breaker_init(&breaker, 1, 0);
 	relmq__calls_init(&calls);
 	relmq_code code = relmq__calls_attach(&calls, err);
 	if (code == RELMQ_OK)
@@ -86,6 +86,6 @@ relmq_code relmq__trial_call(relmq__trial *t, relmq_delivery *d, relmq_error *er
 	if (d->traced.http_status != 0)
 		relmq__trial_say("answer: HTTP %d", d->traced.http_status);
 	relmq__calls_free(&calls);
-	relmq__throttle_free(&throttle);
+	relmq__breaker_free(&breaker);
 	return code;
 }

@@ -36,12 +36,12 @@ static void follow_pause(relmq__agreement_step *s)
 	else if (was_paused && !paused)
 		LOG_INFO("worker", "queue %s is resumed", q->settings->queue);
 	if (paused || was_paused || (p->resumed_us != 0 && s->a->round == 0))
-		relmq__throttle_resume(&q->throttle, relmq__now_us() - (paused || was_paused ? 0 : p->ended_ms * 1000));
+		relmq__breaker_resume(&q->breaker, relmq__now_us() - (paused || was_paused ? 0 : p->ended_ms * 1000));
 	bool has_stopped = s->state->wants.stopped_for_us == p->since_us ||
-	    atomic_load(&q->in_hand) + atomic_load(&q->held_in_flight) == 0;
+	    atomic_load(&q->unacked) + atomic_load(&q->held_in_flight) == 0;
 	s->state->wants.stopped_for_us = has_stopped ? p->since_us : 0;
-	bool is_forgotten = p->ended_ms > s->a->settings->consumer.inbox_retention_ms;
-	atomic_store(&q->agreed.paused_ms, is_forgotten ? 0 : p->lasted_ms);
+	bool is_past_retention = p->ended_ms > s->a->settings->consumer.inbox_retention_ms;
+	atomic_store(&q->agreed.paused_ms, is_past_retention ? 0 : p->lasted_ms);
 	relmq__tally_resumed(relmq__reporter_tally(s->a->sessions->reporter), q->index, p->resumed_us);
 }
 
@@ -121,12 +121,12 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 	s->row = is_own && row != NULL ? row : &none;
 	if (!rows->unreadable) /* a pause must not end because the row became unreadable */
 		follow_pause(s);
-	s->health = relmq__throttle_health(&s->q->throttle);
+	s->health = relmq__breaker_health(&s->q->breaker);
 	if (s->a->round == 0 && relmq__agreement_check_name(s, err) != RELMQ_OK)
 		return err->code;
 	relmq__agreement_find_shared_name(s, rows);
 	s->state->wants.note[0] = '\0';
-	s->state->wants.in_hand = (int64_t) atomic_load(&s->q->in_hand);
+	s->state->wants.in_hand = (int64_t) atomic_load(&s->q->unacked);
 	relmq__agree_on_values(s);
 	share_rate(s);
 	relmq__agree_on_outage(s, is_own);

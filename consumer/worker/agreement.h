@@ -1,5 +1,5 @@
 /* consumer/worker/agreement.h - keeps this process in line with each queue's row and with the queue's other processes:
- * the inbox's name, the prefetch, on_retry, the clock of an outage, who makes way, a pause by hand, and new bindings.
+ * the inbox's name, the prefetch, on_retry, the clock of an outage, who steps down, a pause by hand, and new bindings.
  * It writes `agreed` of each work queue. Any worker that has a session and is between two turns does this;
  * ../queue/README.md has the rules. */
 #ifndef RELMQ_CONSUMER_WORKER_AGREEMENT_H

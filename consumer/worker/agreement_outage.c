@@ -4,7 +4,7 @@
 #include "consumer/worker/agreement_parts.h"
 
 enum {
-	FAILING_ROUNDS = 5,  /* rounds of failing calls until a process makes way */
+	FAILING_ROUNDS = 5,  /* rounds of failing calls until a process steps down */
 	FORGET_ROUNDS = 30,  /* rounds without a call, after which a failing process offers to work again */
 	FORGET_DOUBLINGS = 4 /* of FORGET_ROUNDS, one each time, so that a long outage moves the queue seldom */
 };
@@ -19,15 +19,15 @@ static bool fails(const relmq__service_health *h)
  * has stopped that clock, the service works, and this process has only probed a bad message. */
 static void keep_outage_clock(relmq__agreement_step *s)
 {
-	bool accepted = s->health.accepted != s->state->accepted, runs = s->row->failing_ms > 0;
+	bool succeeded = s->health.successes != s->state->successes, runs = s->row->failing_ms > 0;
 	if (s->row->failing_ms < s->state->failing_ms && !fails(&s->health))
 		relmq__tally_failure_over(relmq__reporter_tally(s->a->sessions->reporter), s->q->index);
-	if (accepted && runs)
+	if (succeeded && runs)
 		s->change.failing = RELMQ__TURN_OFF;
-	else if (!accepted && !runs && s->health.reached_us / 1000 >= s->a->last_ms && s->health.reached_us != 0)
+	else if (!succeeded && !runs && s->health.reached_us / 1000 >= s->a->last_ms && s->health.reached_us != 0)
 		s->change.failing = RELMQ__TURN_ON;
 	bool starts = s->change.failing == RELMQ__TURN_ON && s->a->round >= s->a->write_from;
-	s->state->failing_ms = accepted ? 0 : starts ? 1 : s->row->failing_ms;
+	s->state->failing_ms = succeeded ? 0 : starts ? 1 : s->row->failing_ms;
 }
 
 /* Counts the refused messages of all processes in the queue's row. Otherwise each restart in an outage could park two
@@ -40,28 +40,30 @@ relmq_code relmq__agreement_share_refusals(relmq__agreement_step *s, relmq_error
 		return RELMQ_OK;
 	relmq_code code = relmq__queue_add_refusals(s->db, s->q->settings->queue, s->health.new_refusals, &total, err);
 	if (code == RELMQ_OK)
-		relmq__throttle_share_refusals(
-		    &s->q->throttle, &s->health, (unsigned) relmq__earlier(total, RELMQ__SEVERAL));
+		relmq__breaker_share_refusals(
+		    &s->q->breaker, &s->health, (unsigned) relmq__earlier(total, RELMQ__SEVERAL));
 	return relmq__only_lost_session(s->db, code);
 }
 
-/* Forgets old failures: a process that has made way gets no messages, and so cannot learn that its service is back. */
+/* Forgets old failures: a process that has stepped down gets no messages, and so cannot learn that its service is
+ * back. */
 static void forget_old_failures(relmq__agreement_step *s)
 {
 	int64_t after_ms = (FORGET_ROUNDS * s->a->round_ms) << s->state->forgotten;
-	if (s->health.accepted != s->state->accepted)
+	if (s->health.successes != s->state->successes)
 		s->state->forgotten = 0;
 	if (s->health.failures < 2 || s->state->wants.in_hand > 0 ||
 	    relmq__now_ms() - s->health.failed_us / 1000 < after_ms)
 		return;
-	relmq__throttle_forget(&s->q->throttle);
+	relmq__breaker_forget(&s->q->breaker);
 	s->health.failures = s->health.first_failures = 0;
 	s->state->forgotten += s->state->forgotten < FORGET_DOUBLINGS;
 }
 
-/* Makes way only after a failure at a time when another process could work: at the end of an outage, one process always
- * notices first. Does not make way if the service has asked for a long pause, which is meant for all processes. */
-static void decide_to_make_way(relmq__agreement_step *s)
+/* Steps down only after a failure at a time when another process could work: at the end of an outage, one process
+ * always notices first. Does not step down if the service has asked for a long pause, which is meant for all
+ * processes. */
+static void decide_to_step_down(relmq__agreement_step *s)
 {
 	const relmq__service_health *h = &s->health;
 	int64_t now_ms = relmq__now_ms(), after_ms = FAILING_ROUNDS * s->a->round_ms;
@@ -69,13 +71,14 @@ static void decide_to_make_way(relmq__agreement_step *s)
 	if (!s->peers->can_work || s->state->peer_works_ms == 0)
 		s->state->peer_works_ms = s->peers->can_work ? now_ms : 0;
 	bool goes = fails(h) && s->peers->can_work && failed_ms > s->state->peer_works_ms &&
-	    now_ms - since_ms >= after_ms && atomic_load(&s->q->throttle.retry_after_until_ms) < failed_ms + after_ms;
+	    now_ms - since_ms >= after_ms && atomic_load(&s->q->breaker.retry_after_until_ms) < failed_ms + after_ms;
 	if (goes)
 		RELMQ__EXPLAIN(s, "its handler fails, so it has left the queue to the other consumers");
-	if (goes && !s->state->makes_way)
-		LOG_WARN("worker", "queue %s: the handler has failed for %lld s, so this process makes way for another",
+	if (goes && !s->state->steps_down)
+		LOG_WARN("worker",
+		    "queue %s: the handler has failed for %lld s, so this process steps down for another",
 		    s->q->settings->queue, (long long) (now_ms - since_ms) / 1000);
-	s->state->makes_way = goes;
+	s->state->steps_down = goes;
 	s->state->wants.failing = h->failures > 1;
 	atomic_store(&s->q->agreed.leaves, goes || atomic_load(&s->q->agreed.paused));
 }
@@ -85,6 +88,6 @@ void relmq__agree_on_outage(relmq__agreement_step *s, bool is_own)
 	if (is_own && !atomic_load(&s->q->agreed.paused))
 		keep_outage_clock(s);
 	forget_old_failures(s);
-	decide_to_make_way(s);
-	s->state->accepted = s->health.accepted;
+	decide_to_step_down(s);
+	s->state->successes = s->health.successes;
 }

@@ -13,13 +13,13 @@ typedef struct relmq__agreed_queue {
 	relmq__report_wants wants;
 	unsigned steady_rounds; /* rounds since an agreed value last changed */
 	unsigned small_rounds;  /* rounds in a row in which all waiting messages fitted the lower prefetch */
-	uint64_t accepted;      /* the throttle's count of accepted calls, at the last round */
+	uint64_t successes;     /* the breaker's count of successful calls, at the last round */
 	int64_t failing_ms;     /* that of the queue's row, after the last round */
 	int64_t peer_works_ms;  /* since when another process has been able to work; 0: none is */
 	int64_t record_at_ms;   /* when the retention is recorded next */
 	uint64_t bind_from;     /* the next round that may make a postponed binding */
-	bool makes_way;
-	unsigned forgotten; /* how often the failures were forgotten since a call was last accepted */
+	bool steps_down;
+	unsigned forgotten; /* how often the failures were forgotten since the last success */
 } relmq__agreed_queue;
 
 struct relmq__agreement {

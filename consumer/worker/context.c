@@ -71,9 +71,9 @@ int64_t relmq__worker_open_wait_ms(const relmq__worker_context *w)
 
 static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 {
-	bool keeps_doubts = false; /* the key scheduler checks that too, but may start later */
-	relmq_code code = relmq__schema_has(&w->db, "message_deferred", "strikes", &keeps_doubts, err);
-	atomic_store(&w->env->sessions->keeps_doubts, keeps_doubts);
+	bool keeps_history = false; /* the key scheduler checks that too, but may start later */
+	relmq_code code = relmq__schema_has(&w->db, "message_deferred", "strikes", &keeps_history, err);
+	atomic_store(&w->env->sessions->keeps_history, keeps_history);
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
 		code = relmq__work_queue_check(&w->env->queues[i], &w->db, err);
 	if (code == RELMQ_OK)
@@ -217,7 +217,7 @@ void relmq__worker_recover(relmq__worker_context *w, const relmq_error *err)
 	}
 	relmq__outage_failed(&w->work_outage, err);
 	if (w->db.class == RELMQ__DB_PERMANENT && w->transaction.queue != NULL) /* another account may have the right */
-		relmq__throttle_unable(&w->transaction.queue->throttle, relmq__now_us());
+		relmq__breaker_unable(&w->transaction.queue->breaker, relmq__now_us());
 	if (relmq__db_too_many_sessions(err) && w->db.mysql != NULL && mysql_errno(w->db.mysql) == 0) {
 		w->needs_two = true; /* the server refused the session for a step, not the worker's own */
 		return;

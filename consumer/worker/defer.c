@@ -78,7 +78,7 @@ bool relmq__worker_call_hangs(const relmq_delivery *d)
 
 static bool is_blocked(const relmq_delivery *d, int64_t now_ms)
 {
-	bool waits = d->doubt.waits || d->not_before_ms > now_ms;
+	bool waits = d->history.waits || d->not_before_ms > now_ms;
 	return (waits && now_ms - d->worker.picked_ms >= blocked_ms()) || relmq__worker_call_hangs(d);
 }
 
@@ -105,7 +105,7 @@ static bool needs_room(const relmq__worker_context *w, const relmq__work_queue *
 		return has_idle_worker(w->env->mailboxes);
 	size_t prefetch = atomic_load(&q->agreed.prefetch);
 	prefetch = q->prefetch < prefetch ? q->prefetch : prefetch; /* a subscription may predate the agreement */
-	if (atomic_load(&q->in_hand) < prefetch - prefetch / 8 || !may_begin_lists(q))
+	if (atomic_load(&q->unacked) < prefetch - prefetch / 8 || !may_begin_lists(q))
 		return false;
 	if (q->concurrency > 0)
 		return w->external.queues[q->index].calls.count < q->concurrency;
@@ -171,7 +171,7 @@ static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 		d->worker.delay_ms = d->not_before_ms > relmq__now_ms() ? d->not_before_ms - relmq__now_ms() : 0;
 		relmq__worker_leave_to_row(d);
 		(void) !relmq__outcomes_pass(&m->w->outcomes, d, &ignored);
-	} else if (d->worker.taken_ms * 1000 <= gate->failed_probe_us && !relmq__gate_passes(gate, &d->doubt)) {
+	} else if (d->worker.taken_ms * 1000 <= gate->failed_probe_us && !relmq__gate_passes(gate, &d->history)) {
 		d->row.keeps_turn = true;
 		relmq__outcomes_drop(&m->w->outcomes, d);
 	} else {
@@ -186,24 +186,24 @@ static bool expires_in_broker(const relmq_delivery *d)
 	return d->row.series == NULL && (d->msg->props._flags & AMQP_BASIC_EXPIRATION_FLAG) != 0;
 }
 
-/* Makes the deliveries wait that a failed probe has passed over, and chooses the keys of all that wait for the service.
+/* Makes all deliveries before a failed probe wait, and chooses the keys of all that wait for the service.
  * If the table cannot store what is known against them, they stay in the worker. True: some are left to move. */
 static bool choose_waiting(move *m)
 {
 	const relmq__gate *gate = &m->w->queue.queues[m->q->index].gate;
-	bool keeps_doubts = atomic_load(&m->w->env->sessions->keeps_doubts), any = false;
+	bool keeps_history = atomic_load(&m->w->env->sessions->keeps_history), any = false;
 	for (relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
 		if (d->queue_index != m->q->index || d->state != RELMQ__DELIVERY_QUEUED)
 			continue;
-		if (!d->doubt.waits && d->worker.taken_ms * 1000 <= gate->passed_over_us && !expires_in_broker(d)) {
-			d->doubt.waits = true;
-			d->doubt.judged_us = gate->passed_over_us;
+		if (!d->history.waits && d->worker.taken_ms * 1000 <= gate->defer_before_us && !expires_in_broker(d)) {
+			d->history.waits = true;
+			d->history.judged_us = gate->defer_before_us;
 		}
-		any = any || (d->doubt.waits && (d->row.series == NULL || !keeps_doubts));
-		if (d->doubt.waits && keeps_doubts && d->row.series != NULL)
+		any = any || (d->history.waits && (d->row.series == NULL || !keeps_history));
+		if (d->history.waits && keeps_history && d->row.series != NULL)
 			return_to_row(m, d, gate);
-		else if (d->doubt.waits && keeps_doubts && may_begin_lists(m->q))
+		else if (d->history.waits && keeps_history && may_begin_lists(m->q))
 			(void) relmq__idset_add(&m->keys, d->key.order);
 	}
 	return any;

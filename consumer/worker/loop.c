@@ -52,9 +52,9 @@ static void follow_calls(relmq__worker_context *w, unsigned queue_index)
 static void report_calls(relmq__worker_context *w, unsigned queue_index)
 {
 	const relmq__calls *c = &w->external.queues[queue_index].calls;
-	size_t allowed = atomic_load(&c->throttle->allowed);
+	size_t allowed = atomic_load(&c->breaker->allowed);
 	bool waiting = w->queue.queues[queue_index].wants_more && c->count >= allowed;
-	relmq__tally_calls(c->tally, queue_index, c->throttle->concurrency, allowed, waiting);
+	relmq__tally_calls(c->tally, queue_index, c->breaker->concurrency, allowed, waiting);
 	size_t prefetch = atomic_load(&w->env->queues[queue_index].agreed.prefetch);
 	bool nearly_full = w->queue.queues[queue_index].count >= prefetch - prefetch / 8; /* others are in transit */
 	relmq__tally_prefetch(c->tally, queue_index, prefetch, nearly_full && c->count < allowed);
@@ -67,7 +67,7 @@ static void read_gates(relmq__worker_context *w)
 		int64_t failed_probe_us = limits->gate.failed_probe_us;
 		if (limits->count == 0)
 			continue;
-		limits->gate = relmq__throttle_gate(&w->env->queues[i].throttle);
+		limits->gate = relmq__breaker_gate(&w->env->queues[i].breaker);
 		if (limits->gate.failed_probe_us != failed_probe_us)
 			relmq__worker_note_waiting(w, (unsigned) i);
 	}
@@ -183,7 +183,7 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 		.queue = &w->queue };
 	w->transaction.db = w->outcomes.deferred.db = w->outcomes.recorder.db = &w->db;
 	w->outcomes.recorder.rabbitmq = &e->settings->rabbitmq;
-	w->outcomes.deferred.keeps_doubts = &e->sessions->keeps_doubts;
+	w->outcomes.deferred.keeps_history = &e->sessions->keeps_history;
 	w->outcomes.deferred.bodies = &e->mailboxes->bodies;
 	w->transaction.steps.beside = &w->db;
 	w->transaction.batch_time_ms = s->batch_time_ms;

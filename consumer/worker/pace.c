@@ -36,7 +36,7 @@ bool relmq__pace_permits(relmq__worker_context *w, size_t calls)
 		return false;
 	}
 	int64_t wait_ms = w->permit.wait_ms;
-	bool has_backlog = atomic_load(&q->in_hand) + atomic_load(&q->held_in_flight) > calls;
+	bool has_backlog = atomic_load(&q->unacked) + atomic_load(&q->held_in_flight) > calls;
 	relmq__tally_rate(w->transaction.tally, w->self->index, q->index, wait_ms, has_backlog);
 	limits->not_before_ms = relmq__now_ms() + wait_ms;
 	return wait_ms == 0;

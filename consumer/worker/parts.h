@@ -183,7 +183,7 @@ void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds
 
 /* --- run_transaction.c ------------------------------------------------------------------------ */
 
-/** Runs the first `n` of w->picked in one transaction, if the queue's throttle lets them. A probe runs alone. */
+/** Runs the first `n` of w->picked in one transaction, if the queue's breaker lets them. A probe runs alone. */
 void relmq__worker_run_transaction(relmq__worker_context *w, size_t n);
 
 /* --- run_external.c --------------------------------------------------------------------------- */

@@ -6,7 +6,7 @@
 
 typedef struct relmq__peers { /* the other processes of one queue, in this virtual host */
 	size_t count;
-	int64_t prefetch, in_hand;       /* the highest prefetch that a peer wants; the most deliveries that one has */
+	int64_t prefetch, unacked;       /* the highest prefetch that a peer wants; the most deliveries that one has */
 	relmq__partition_set subscribed; /* the partitions that any peer subscribes to */
 	bool holds_keys;                 /* a peer wants on_retry "hold_key" */
 	bool can_work;                   /* a peer is subscribed, and its handler does not fail */

@@ -31,7 +31,7 @@ bool relmq__worker_settle_external(relmq__worker_context *w)
 			relmq__worker_leave_to_row(d);
 		if (d->state != RELMQ__DELIVERY_QUEUED)
 			all = pass_on_call(w, d) && all;
-		else if (d->doubt.waits)
+		else if (d->history.waits)
 			relmq__worker_note_waiting(w, d->queue_index);
 	}
 	if (all)

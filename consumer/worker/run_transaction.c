@@ -22,7 +22,7 @@ static void reset_starts(relmq__worker_context *w, relmq_delivery *d)
 }
 
 /* A duplicate, or a message whose type the handler ignores, says nothing about the handler's service. */
-static void note_accepted(relmq__worker_context *w, relmq_delivery **ds, size_t n)
+static void note_success(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (ds[i]->state != RELMQ__DELIVERY_COMMITTED || ds[i]->handler.is_ignored)
@@ -37,7 +37,7 @@ static void note_accepted(relmq__worker_context *w, relmq_delivery **ds, size_t 
 static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 {
 	bool asked = false;
-	note_accepted(w, ds, n);
+	note_success(w, ds, n);
 	for (size_t i = 0; i < n; i++) {
 		relmq_delivery *d = ds[i];
 		if (d->handler.pause_ms == 0)
@@ -113,8 +113,8 @@ static void run_batch(relmq__worker_context *w, relmq_delivery **ds, size_t n)
 void relmq__worker_run_transaction(relmq__worker_context *w, size_t n)
 {
 	relmq__call_start start;
-	relmq__throttle *throttle = &w->transaction.queue->throttle;
-	if (!relmq__throttle_begin(throttle, &w->picked[0]->doubt, relmq__now_us(), &start)) {
+	relmq__breaker *breaker = &w->transaction.queue->breaker;
+	if (!relmq__breaker_begin(breaker, &w->picked[0]->history, relmq__now_us(), &start)) {
 		relmq__pace_give_back(w);
 		return;
 	}
@@ -126,5 +126,5 @@ void relmq__worker_run_transaction(relmq__worker_context *w, size_t n)
 		run_batch(w, w->picked, n);
 	else
 		run_single(w, w->picked[0]);
-	relmq__throttle_release(throttle, &start);
+	relmq__breaker_release(breaker, &start);
 }

@@ -54,7 +54,7 @@ static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
 	const relmq__pick_limits *limits = &q->queues[d->queue_index];
 	int64_t paused =
 	    limits->paused_until_ms > limits->not_before_ms ? limits->paused_until_ms : limits->not_before_ms;
-	int64_t opens_us = relmq__gate_opens_us(&limits->gate, &d->doubt);
+	int64_t opens_us = relmq__gate_opens_us(&limits->gate, &d->history);
 	if (opens_us != RELMQ__NEVER && is_for_handler(d) && opens_us / 1000 >= paused)
 		paused = opens_us / 1000 + 1;
 	return paused > d->not_before_ms ? paused : d->not_before_ms;
@@ -110,9 +110,9 @@ static bool is_blocked(const relmq__worker_queue *q, const relmq_delivery *d)
  * take turns. */
 static bool is_better_probe(const relmq_delivery *d, const relmq_delivery *best)
 {
-	if (best == NULL || d->doubt.waits != best->doubt.waits)
-		return best == NULL || !d->doubt.waits;
-	if (d->doubt.waits)
+	if (best == NULL || d->history.waits != best->history.waits)
+		return best == NULL || !d->history.waits;
+	if (d->history.waits)
 		return d->call.start.number < best->call.start.number;
 	return d->row.series == NULL || best->row.series != NULL;
 }
@@ -134,7 +134,7 @@ static size_t pick_of(relmq__worker_queue *q, size_t queue_index, relmq_delivery
 		if (q->blocked_keys.count > 0 && is_blocked(q, d))
 			continue;
 		bool goes = may_start(q, d, now_ms);
-		if (goes && !relmq__gate_passes(&limits->gate, &d->doubt) && is_for_handler(d)) {
+		if (goes && !relmq__gate_passes(&limits->gate, &d->history) && is_for_handler(d)) {
 			probe = is_better_probe(d, probe) ? d : probe;
 			goes = false;
 		}

@@ -6,7 +6,7 @@
 
 #include "base/idset.h"
 #include "consumer/delivery/delivery.h"
-#include "consumer/queue/throttle.h"
+#include "consumer/queue/breaker.h"
 
 typedef struct relmq__pick_limits { /* what limits the picks of one work queue */
 	int64_t paused_until_ms;    /* the handler has paused the queue until then */

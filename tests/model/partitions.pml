@@ -150,9 +150,9 @@ end:
 	:: d_step { former[p] && mutation != CANCEL -> former[p] = 0 }
 	:: d_step { mutation == MARKER_OUTLIVES && former[p] && HEAD(former[p]) < MARKER -> former[p] = former[p] >> 4 }
 
-	/* consumer/receive/subscriptions.c:should_yield, consumer/receive/subscriptions.c:tick_open. A close gives back
-	 * what is not acked, and uses up one of its deliveries. After a cancel the consumer keeps that, and the next one
-	 * gets what follows. */
+	/* consumer/receive/subscriptions.c:should_release, consumer/receive/subscriptions.c:tick_open. A close gives
+	 * back what is not acked, and uses up one of its deliveries. After a cancel the consumer keeps that, and the
+	 * next one gets what follows. */
 	:: d_step { MAY(YIELD) && queue[p] && !former[p] &&
 		(deliveries[p] < YIELD_BELOW || mutation == YIELDS_FOR_EVER) ->
 		faults--;
@@ -243,8 +243,8 @@ end:
 		next++;
 		R.state[m] = (acked[m] -> NONE : (mutation == READ_FIRST -> READY : RECEIVED)) }
 
-	/* consumer/worker/layout.c:relmq__worker_check_layout: with a count of 1 the router is an ordinary consumer, which
-	 * needs no read after the delivery. */
+	/* consumer/worker/layout.c:relmq__worker_check_layout: with a count of 1 the router is an ordinary consumer,
+	 * which needs no read after the delivery. */
 	:: d_step { (WAITS(m) || R.state[m] == RECEIVED) && MAY_WORK && ALL_BEFORE(m, LETS_WORK) -> R.state[m] = WORKING }
 	:: d_step { R.state[m] == WORKING && ALL_BEFORE(m, IS_NOT_WORKING) -> R.state[m] = DONE_WITH; run_handler(m, 1) }
 

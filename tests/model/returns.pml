@@ -55,7 +55,7 @@ hidden byte m, i;
 #define AGREED(p) (mutation == OWN_PREFETCH -> wants[p] : row)
 #define IS_RENEWED(p) (p == consumer || has[p] == AGREED(p) || mutation == NOT_RENEWED)
 /* The broker fills a consumer at once. Standbys renew within seconds, and so long no consumer leaves:
- * consumer/receive/leaving.c:relmq__channel_may_yield waits, and a kill in that time is not modelled. */
+ * consumer/receive/leaving.c:relmq__channel_may_release waits, and a kill in that time is not modelled. */
 #define IS_FILLED (consumer != NOBODY && (len(hand) >= has[consumer] || len(returned) == 0 && fresh == N))
 #define IS_STEADY (IS_FILLED && IS_RENEWED(0) && IS_RENEWED(1) && IS_RENEWED(2))
 

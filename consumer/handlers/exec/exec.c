@@ -136,7 +136,7 @@ static void advance(void *own)
 	for (program *p = w->programs; p < w->programs + w->calls->programs; p++)
 		if (p->protocol.open > 0 && !relmq__protocol_advance(&p->protocol))
 			charge_failure(p);
-	for (relmq_delivery *d; w->calls->throttle->concurrency > 0 && (d = relmq__calls_overdue(w->calls)) != NULL;)
+	for (relmq_delivery *d; w->calls->breaker->concurrency > 0 && (d = relmq__calls_overdue(w->calls)) != NULL;)
 		if (!relmq__protocol_abandon(d->call.with, d))
 			charge_failure(d->call.with);
 }

@@ -25,7 +25,7 @@ void relmq__protocol_init(relmq__protocol *t, relmq__calls *calls)
 {
 	memset(t, 0, sizeof(*t));
 	t->calls = calls;
-	t->window = calls->throttle->concurrency > 0 ? calls->throttle->concurrency : 1;
+	t->window = calls->breaker->concurrency > 0 ? calls->breaker->concurrency : 1;
 	t->in.max = LINE_MAX_BYTES;
 }
 
@@ -82,7 +82,7 @@ static relmq_delivery *find(const relmq__protocol *t, const json_t *id)
  * and is halved once for all the answers that were late together. */
 static void adapt_window(relmq__protocol *t, const relmq_delivery *d)
 {
-	if (t->calls->throttle->concurrency > 0)
+	if (t->calls->breaker->concurrency > 0)
 		return;
 	if (t->heard_ms - d->call.begun_ms < SLOW_MS) {
 		t->window += t->window < t->calls->count;

@@ -257,7 +257,7 @@ static void detach(void *own)
 static relmq_code attach(relmq__handler *base, relmq__calls *calls, void **own, relmq_error *err)
 {
 	const http_handler *h = (const http_handler *) base;
-	size_t most = calls->throttle->concurrency > 0 ? calls->throttle->concurrency : 1;
+	size_t most = calls->breaker->concurrency > 0 ? calls->breaker->concurrency : 1;
 	http_worker *w = calloc(1, sizeof(*w) + most * sizeof(relmq__http_request *));
 	if (w == NULL)
 		return relmq__fail_nomem(err);

@@ -135,7 +135,7 @@ relmq__http_request *relmq__http_request_new(relmq__http_site *site, size_t slot
 		relmq__http_request_free(r);
 		return NULL;
 	}
-	if (site->calls->throttle->concurrency > 0)
+	if (site->calls->breaker->concurrency > 0)
 		set_up_for_many(r);
 	return r;
 }
@@ -154,7 +154,7 @@ void relmq__http_request_free(relmq__http_request *r)
 static bool may_choose(const relmq__http_site *s)
 {
 	return s->tls != NULL && s->calls->queue->handler.http2 == RELMQ__HTTP2_AUTO &&
-	    s->calls->throttle->concurrency > 0;
+	    s->calls->breaker->concurrency > 0;
 }
 
 /* A libcurl without HTTP/2 refuses CURL_HTTP_VERSION_2TLS, and keeps to HTTP/1.1.

@@ -28,7 +28,7 @@ static void begin(void)
 	};
 	relmq_error err;
 	worker_open(EXTERNAL_HANDLER, "");
-	atomic_store(&engine.sessions.keeps_doubts, false); /* a message that waits stays in the worker */
+	atomic_store(&engine.sessions.keeps_history, false); /* a message that waits stays in the worker */
 	worker_settings.consumer.queues[0].handler_timeout_ms = TIMEOUT_MS;
 	(void) snprintf(directory, sizeof(directory), "%s/program", e.dir);
 	cr_assert_eq(mkdir(directory, 0700), 0);
@@ -104,8 +104,8 @@ static relmq_delivery *call(const char *id, const char *body)
 {
 	relmq_error err;
 	relmq_delivery *d = give(id, body);
-	queue.throttle.concurrency = CONCURRENCY;
-	atomic_store(&queue.throttle.allowed, CONCURRENCY);
+	queue.breaker.concurrency = CONCURRENCY;
+	atomic_store(&queue.breaker.allowed, CONCURRENCY);
 	cr_assert_eq(relmq__calls_attach(calls, &err), RELMQ_OK, "%s", err.text);
 	relmq__calls_add(calls, d, true);
 	relmq__calls_step(calls);

@@ -113,7 +113,7 @@ Test(worker_outcomes, without_a_broker_blocked_keys_go_back_to_their_lists)
 {
 	worker_open(C_HANDLER, "");
 	queue.without_broker = true;
-	atomic_store(&queue.in_hand, queue.prefetch);
+	atomic_store(&queue.unacked, queue.prefetch);
 	relmq_delivery *blocked = give("a1", "");
 	blocked->not_before_ms = INT64_MAX;
 	blocked->worker.picked_ms = now_ms() - 60000;
@@ -219,7 +219,7 @@ Test(worker_outcomes, a_refusal_of_the_inbox_costs_no_attempt)
 
 /* --- sagas and repairs ---------------------------------------------------------------------- */
 
-Test(worker_outcomes, a_saga_message_that_the_inbox_may_have_forgotten_does_not_run)
+Test(worker_outcomes, a_saga_message_that_the_inbox_may_have_purged_does_not_run)
 {
 	static const char *const old[] = { RELMQ__SAGA_H_COMMAND_US, "1", RELMQ__SAGA_H_UNDO_US, "1", NULL };
 	worker_open(C_HANDLER, "");

@@ -17,7 +17,7 @@ relmq__handler *handler;
 int64_t paused_until_ms;
 int ticks;
 
-static relmq__throttle throttle;
+static relmq__breaker breaker;
 static relmq__calls calls;
 static char url[128];
 
@@ -25,9 +25,9 @@ void run(relmq_delivery **ds, size_t n)
 {
 	struct pollfd fds[RELMQ__WATCHED_MAX];
 	calls.paused_until_ms = 0; /* as if every pause were over */
-	relmq__throttle_resume(&throttle, relmq__now_us());
+	relmq__breaker_resume(&breaker, relmq__now_us());
 	for (size_t i = 0; i < n; i++) {
-		ds[i]->doubt.waits = false;
+		ds[i]->history.waits = false;
 		relmq__calls_add(&calls, ds[i], true);
 	}
 	for (relmq__calls_step(&calls); relmq__calls_busy(&calls); relmq__calls_step(&calls)) {
@@ -39,8 +39,8 @@ void run(relmq_delivery **ds, size_t n)
 	for (size_t i = 0; i < n; i++)
 		relmq__calls_remove(&calls, ds[i]);
 	paused_until_ms = relmq__calls_paused_until_ms(&calls);
-	if (paused_until_ms == 0 && throttle.gate.paused)
-		paused_until_ms = throttle.gate.probe_at_us / 1000;
+	if (paused_until_ms == 0 && breaker.gate.paused)
+		paused_until_ms = breaker.gate.probe_at_us / 1000;
 }
 
 relmq_delivery *message(const char *id, const void *body, size_t len)
@@ -63,8 +63,8 @@ static void open_to(const char *path, int64_t port)
 	queue.handler.url = url;
 	queue.handler_timeout_ms = PATIENT_MS;
 	cr_assert_eq(relmq__handler_http_open(&handler, &queue, &err), RELMQ_OK, "%s", err.text);
-	relmq__throttle_init(&throttle, (size_t) queue.concurrency, queue.outage_limit_ms);
-	calls = (relmq__calls){ .handler = handler, .queue = &queue, .throttle = &throttle };
+	relmq__breaker_init(&breaker, (size_t) queue.concurrency, queue.outage_limit_ms);
+	calls = (relmq__calls){ .handler = handler, .queue = &queue, .breaker = &breaker };
 	relmq__calls_init(&calls);
 	cr_assert_eq(relmq__calls_attach(&calls, &err), RELMQ_OK, "%s", err.text);
 }

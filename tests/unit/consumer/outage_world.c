@@ -1,4 +1,4 @@
-/* outage_world.c - the events of the simulation, and what workers and key schedulers do with the throttle's answers. */
+/* outage_world.c - the events of the simulation, and what workers and key schedulers do with the breaker's answers. */
 #include "outage_world.h"
 
 #include <criterion/criterion.h>
@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
-#include "consumer/queue/throttle.h"
+#include "consumer/queue/breaker.h"
 
 enum {
 	PROCESSES = 3,
@@ -23,14 +23,14 @@ typedef struct message {
 	size_t calls;
 	unsigned attempts;
 	bool exists, parked, done;
-	relmq__doubt doubt;
+	relmq__failure_history history;
 	relmq__call_start start;
 	struct process *caller;
 } message;
 TAILQ_HEAD(messages, message);
 
 typedef struct process {
-	relmq__throttle throttle;
+	relmq__breaker breaker;
 	size_t open;
 	unsigned forgotten;
 	bool waiting_first;
@@ -47,9 +47,9 @@ static struct world {
 	unsigned short random[3];
 	double now;
 	event *heap;
-	size_t events, heap_size, count, left, in_hand, dead_calls, active;
+	size_t events, heap_size, count, left, unacked, dead_calls, active;
 	message *all;
-	struct messages broker, hand, waiting;
+	struct messages broker, prefetched, waiting;
 	process *processes[PROCESSES];
 	unsigned refusals; /* in the queue's row */
 } w;
@@ -108,11 +108,11 @@ static bool meets_fault(const process *p)
 static void call(process *p, message *m, struct messages *from)
 {
 	static const double seconds[] = { [OK] = 0.05, [TIME_OUT] = 30, [SLOW_503] = 2 };
-	if (!relmq__throttle_begin(&p->throttle, &m->doubt, us(w.now), &m->start))
-		cr_assert_fail("the throttle refuses a message that its gate lets through");
+	if (!relmq__breaker_begin(&p->breaker, &m->history, us(w.now), &m->start))
+		cr_assert_fail("the breaker refuses a message that its gate lets through");
 	bool is_dead = meets_fault(p);
 	TAILQ_REMOVE(from, m, link);
-	w.in_hand -= from == &w.hand;
+	w.unacked -= from == &w.prefetched;
 	w.dead_calls += is_dead;
 	m->answer = is_dead ? w.s.fault.answer : m->bad;
 	m->caller = p;
@@ -125,7 +125,7 @@ static message *due_among_front(const relmq__gate *gate)
 {
 	message *m = TAILQ_FIRST(&w.waiting);
 	for (int i = 0; m != NULL && i < FRONT; i++, m = TAILQ_NEXT(m, link))
-		if (m->due <= w.now && (gate == NULL || relmq__gate_passes(gate, &m->doubt)))
+		if (m->due <= w.now && (gate == NULL || relmq__gate_passes(gate, &m->history)))
 			return m;
 	return NULL;
 }
@@ -136,27 +136,28 @@ static message *uncalled_among_front(const relmq__gate *gate)
 	bool only_failed_rest = gate->probe_at_us <= us(w.now) && gate->waiting_probe_at_us > us(w.now);
 	message *m = only_failed_rest ? TAILQ_FIRST(&w.waiting) : NULL;
 	for (int i = 0; m != NULL && i < SEARCHED; i++, m = TAILQ_NEXT(m, link))
-		if (!m->doubt.has_failed)
+		if (!m->history.has_failed)
 			return m;
 	return NULL;
 }
 
 static bool may_be_probe(const relmq__gate *gate, const message *m)
 {
-	return m != NULL && relmq__gate_opens_us(gate, &m->doubt) <= us(w.now);
+	return m != NULL && relmq__gate_opens_us(gate, &m->history) <= us(w.now);
 }
 
 /* New and waiting messages take turns. The probe is the newest message, or else the one that has waited longest, or
  * else one that was never called. */
 static bool call_next(process *p)
 {
-	const relmq__gate gate = relmq__throttle_gate(&p->throttle);
-	message *new = p == w.processes[w.active] ? TAILQ_FIRST(&w.hand) : NULL, *waiting = due_among_front(&gate);
+	const relmq__gate gate = relmq__breaker_gate(&p->breaker);
+	message *new = p == w.processes[w.active] ? TAILQ_FIRST(&w.prefetched) : NULL,
+	        *waiting = due_among_front(&gate);
 	p->waiting_first = !p->waiting_first;
 	if (waiting != NULL && (new == NULL || p->waiting_first))
 		call(p, waiting, &w.waiting);
 	else if (may_be_probe(&gate, new))
-		call(p, gate.paused ? TAILQ_LAST(&w.hand, messages) : new, &w.hand);
+		call(p, gate.paused ? TAILQ_LAST(&w.prefetched, messages) : new, &w.prefetched);
 	else if (may_be_probe(&gate, waiting = due_among_front(NULL)) ||
 	    may_be_probe(&gate, waiting = uncalled_among_front(&gate)))
 		call(p, waiting, &w.waiting);
@@ -174,31 +175,31 @@ static void finish(message *m, bool parked, bool leaves_clock)
 	m->ended = w.now;
 	w.left--;
 	if (m->next != NULL && leaves_clock)
-		m->next->doubt.failing_us = m->doubt.failing_us;
+		m->next->history.failing_us = m->history.failing_us;
 	if (m->next != NULL && m->next->exists)
 		TAILQ_INSERT_TAIL(&w.broker, m->next, link);
 }
 
-static void pass_over(int64_t before_us)
+static void defer_earlier(int64_t before_us)
 {
-	for (message *m; (m = TAILQ_FIRST(&w.hand)) != NULL && us(m->arrived) <= before_us; w.in_hand--) {
-		TAILQ_REMOVE(&w.hand, m, link);
+	for (message *m; (m = TAILQ_FIRST(&w.prefetched)) != NULL && us(m->arrived) <= before_us; w.unacked--) {
+		TAILQ_REMOVE(&w.prefetched, m, link);
 		TAILQ_INSERT_TAIL(&w.waiting, m, link);
-		m->doubt.waits = true;
-		m->doubt.judged_us = before_us;
+		m->history.waits = true;
+		m->history.judged_us = before_us;
 	}
 }
 
 static void share_refusals(process *p)
 {
-	const relmq__service_health health = relmq__throttle_health(&p->throttle);
+	const relmq__service_health health = relmq__breaker_health(&p->breaker);
 	w.refusals += health.new_refusals;
-	relmq__throttle_share_refusals(&p->throttle, &health, w.refusals);
+	relmq__breaker_share_refusals(&p->breaker, &health, w.refusals);
 }
 
 static void end_call(message *m)
 {
-	static const relmq__call_end ends[] = { [OK] = RELMQ__CALL_ACCEPTED,
+	static const relmq__call_end ends[] = { [OK] = RELMQ__CALL_SUCCEEDED,
 		[REFUSED] = RELMQ__CALL_UNSENT,
 		[TIME_OUT] = RELMQ__CALL_TIMED_OUT,
 		[HTTP_401] = RELMQ__CALL_UNAUTHORIZED,
@@ -208,7 +209,7 @@ static void end_call(message *m)
 		[SLOW_503] = RELMQ__CALL_FAILED };
 	process *p = m->caller;
 	const relmq__ended_call ended = { m->start, ends[m->answer], (uint64_t) (m - w.all), 1, --p->open, 0 };
-	const relmq__judgement j = relmq__throttle_end(&p->throttle, &ended, &m->doubt, us(w.now));
+	const relmq__judgement j = relmq__breaker_end(&p->breaker, &ended, &m->history, us(w.now));
 	bool rejects = j.cost == RELMQ__COSTS_VERDICT && (m->answer == HTTP_401 || m->answer == HTTP_404);
 	if (m->answer == OK) {
 		w.refusals = p->forgotten = 0;
@@ -216,10 +217,10 @@ static void end_call(message *m)
 		return;
 	}
 	share_refusals(p);
-	wake_at(p->throttle.gate.probe_at_us);
+	wake_at(p->breaker.gate.probe_at_us);
 	wake_at(j.probe_at_us);
-	if (j.passes_over && p == w.processes[w.active])
-		pass_over(m->start.began_us);
+	if (j.defers_earlier && p == w.processes[w.active])
+		defer_earlier(m->start.began_us);
 	if (j.cost == RELMQ__COSTS_NOTHING) {
 		m->due = w.now + (double) j.pause_ms / 1000;
 		TAILQ_INSERT_TAIL(&w.waiting, m, link);
@@ -236,7 +237,7 @@ static void end_call(message *m)
 static process *start_process(void)
 {
 	process *p = calloc(1, sizeof(*p));
-	relmq__throttle_init(&p->throttle, w.s.concurrency, (int64_t) (w.s.limit * 1000));
+	relmq__breaker_init(&p->breaker, w.s.concurrency, (int64_t) (w.s.limit * 1000));
 	return p;
 }
 
@@ -245,7 +246,7 @@ static void free_if_ended(process *p)
 	for (size_t i = 0; i < w.s.consumers; i++)
 		if (w.processes[i] == p || p->open > 0)
 			return;
-	relmq__throttle_free(&p->throttle);
+	relmq__breaker_free(&p->breaker);
 	free(p);
 }
 
@@ -259,14 +260,14 @@ static void restart(void)
 }
 
 /* As consumer/worker/agreement.c does. */
-static void make_way(void)
+static void step_down(void)
 {
-	const relmq__service_health *active = &w.processes[w.active]->throttle.health;
+	const relmq__service_health *active = &w.processes[w.active]->breaker.health;
 	for (size_t i = 0; i < w.s.consumers; i++) {
 		process *p = w.processes[i];
-		const relmq__service_health *h = &p->throttle.health;
+		const relmq__service_health *h = &p->breaker.health;
 		if (i != w.active && h->failures > 1 && us(w.now) - h->failed_us > us(60) << p->forgotten) {
-			relmq__throttle_forget(&p->throttle);
+			relmq__breaker_forget(&p->breaker);
 			p->forgotten += p->forgotten < 4;
 		}
 		if (h->failures < 2 && active->first_failures > 1 && us(w.now) - active->since_us >= us(10)) {
@@ -297,15 +298,15 @@ static void happen(event e)
 static void work(void)
 {
 	size_t prefetch = w.s.concurrency > 100 ? 4 * w.s.concurrency : 400, first = (size_t) between(0, PROCESSES);
-	make_way();
-	for (message *m; w.in_hand < prefetch && (m = TAILQ_FIRST(&w.broker)) != NULL; w.in_hand++) {
+	step_down();
+	for (message *m; w.unacked < prefetch && (m = TAILQ_FIRST(&w.broker)) != NULL; w.unacked++) {
 		TAILQ_REMOVE(&w.broker, m, link);
-		TAILQ_INSERT_TAIL(&w.hand, m, link);
+		TAILQ_INSERT_TAIL(&w.prefetched, m, link);
 		m->arrived = w.now;
 	}
 	for (size_t i = 0; i < w.s.consumers; i++) {
 		process *p = w.processes[(first + i) % w.s.consumers];
-		while (p->open < p->throttle.allowed && call_next(p))
+		while (p->open < p->breaker.allowed && call_next(p))
 			continue;
 	}
 }
@@ -358,7 +359,7 @@ result simulate(const scenario *s, unsigned seed)
 	w.left = s->flows[0].count + s->flows[1].count;
 	w.all = calloc(w.left, sizeof(message));
 	TAILQ_INIT(&w.broker);
-	TAILQ_INIT(&w.hand);
+	TAILQ_INIT(&w.prefetched);
 	TAILQ_INIT(&w.waiting);
 	add_flow(&s->flows[0]);
 	add_flow(&s->flows[1]);
@@ -377,7 +378,7 @@ result simulate(const scenario *s, unsigned seed)
 			happen(e);
 	}
 	for (size_t i = 0; i < w.s.consumers; i++) {
-		relmq__throttle_free(&w.processes[i]->throttle);
+		relmq__breaker_free(&w.processes[i]->breaker);
 		free(w.processes[i]);
 	}
 	free(w.heap);

@@ -138,7 +138,7 @@ Test(outage_rule, a_service_that_flaps_or_sheds_load_parks_nothing)
 	}
 }
 
-Test(outage_rule, a_consumer_whose_own_service_is_dead_makes_way)
+Test(outage_rule, a_consumer_whose_own_service_is_dead_steps_down)
 {
 	EACH(a, HTTP_503, HTTP_404, TIME_OUT, REFUSED)
 	{
@@ -166,7 +166,7 @@ Test(outage_rule, good_messages_pass_a_burst_of_bad_ones)
 Test(outage_rule, uncalled_messages_wait_about_one_time_out_for_each_bad_one)
 {
 	scenario s = { .flows = { { .count = 60, .gap = 3, .bad = TIME_OUT, .good_every = 4 } }, .concurrency = 20 };
-	expect("passed over", TIME_OUT, s, (bounds){ 0, 45 * MINUTE, 0, ANY, ANY });
+	expect("deferred by a probe", TIME_OUT, s, (bounds){ 0, 45 * MINUTE, 0, ANY, ANY });
 }
 
 Test(outage_rule, steady_good_messages_get_a_burst_of_bad_ones_parked)

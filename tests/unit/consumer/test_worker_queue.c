@@ -253,8 +253,8 @@ Test(worker_queue, no_call_begins_while_an_isolated_one_waits_for_the_open_ones)
 Test(worker_queue, a_waiting_message_blocks_its_key_and_is_the_probe_only_without_a_new_one)
 {
 	queue.queues[0].gate = (relmq__gate){ .answered_us = RELMQ__NEVER, .waiting_probe_at_us = 4500 };
-	add("a", 1)->doubt = (relmq__doubt){ .waits = true, .has_failed = true };
-	add("b", 2)->doubt = (relmq__doubt){ .waits = true, .has_failed = true };
+	add("a", 1)->history = (relmq__failure_history){ .waits = true, .has_failed = true };
+	add("b", 2)->history = (relmq__failure_history){ .waits = true, .has_failed = true };
 	(void) add("a2", 1);
 	(void) add("c", 3);
 	cr_assert_str_eq(pick(MAX, 5), "c");
@@ -271,8 +271,8 @@ Test(worker_queue, a_waiting_message_blocks_its_key_and_is_the_probe_only_withou
 Test(worker_queue, an_uncalled_message_is_the_probe_while_failed_ones_rest)
 {
 	queue.queues[0].gate = (relmq__gate){ .answered_us = RELMQ__NEVER, .waiting_probe_at_us = 4500 };
-	add("a", 1)->doubt = (relmq__doubt){ .waits = true, .has_failed = true };
-	add("b", 2)->doubt.waits = true;
+	add("a", 1)->history = (relmq__failure_history){ .waits = true, .has_failed = true };
+	add("b", 2)->history.waits = true;
 	cr_assert_str_eq(pick(MAX, 4), "b");
 }
 
@@ -283,7 +283,7 @@ Test(worker_queue, a_paused_queue_probes_the_newest_key_from_the_broker)
 	(void) add("a", 1);
 	(void) add("b", 2);
 	(void) add("a2", 1);
-	add("waits", 3)->doubt.waits = true;
+	add("waits", 3)->history.waits = true;
 	add("row", 4)->row.series = &series;
 	cr_assert_str_eq(pick(MAX, 1), "b");
 }

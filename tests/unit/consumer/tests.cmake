@@ -8,7 +8,7 @@ relmq_unit_test(identity)
 relmq_unit_test(options)
 relmq_unit_test(call_rate)
 relmq_unit_test(take_size)
-relmq_unit_test(throttle)
+relmq_unit_test(breaker)
 # The simulation has one thread, and these two tools would stretch its seconds to many minutes.
 if(NOT RELMQ_SANITIZE MATCHES thread AND NOT RELMQ_VALGRIND)
   relmq_unit_test(outage_rule ${CMAKE_CURRENT_LIST_DIR}/outage_world.c)

@@ -32,14 +32,14 @@ static bool run(relmq__protocol *t, relmq_delivery **ds, const uint8_t *data, si
 	};
 	static const relmq__consumer_queue queue = { .handler_timeout_ms = TIMEOUT_MS };
 	static relmq__handler handler = { .ops = &ops.base };
-	static relmq__throttle throttle;
+	static relmq__breaker breaker;
 	static relmq__calls calls;
 	int to[2], from[2];
 	FUZZ_CHECK(pipe2(to, O_NONBLOCK) == 0 && pipe2(from, O_NONBLOCK) == 0, "no pipes");
 	FUZZ_CHECK(write(from[1], data, size) == (ssize_t) size, "the pipe is too small");
 	(void) close(from[1]);
-	relmq__throttle_init(&throttle, 0, 0);
-	calls = (relmq__calls){ .handler = &handler, .queue = &queue, .throttle = &throttle, .own = t };
+	relmq__breaker_init(&breaker, 0, 0);
+	calls = (relmq__calls){ .handler = &handler, .queue = &queue, .breaker = &breaker, .own = t };
 	relmq__calls_init(&calls);
 	relmq__protocol_init(t, &calls);
 	relmq__protocol_open(t, to[1], from[0]);
@@ -49,7 +49,7 @@ static bool run(relmq__protocol *t, relmq_delivery **ds, const uint8_t *data, si
 	bool ok = true;
 	while (ok && t->open > 0)
 		ok = relmq__protocol_advance(t);
-	relmq__throttle_free(&throttle);
+	relmq__breaker_free(&breaker);
 	(void) close(to[0]);
 	(void) close(to[1]);
 	(void) close(from[0]);

@@ -30,7 +30,7 @@ class Limits(Fresh):
 
     def test_connections(self):
         limit = f"vhost-limits/{self.vhost}/max-connections"
-        self.works_with(limit, 8, turn_ms=100)  # a turn ends with messages in hand
+        self.works_with(limit, 8, turn_ms=100)  # a turn ends with unacked messages
         manage("PUT", limit, {"value": 100})
         self.until(lambda: "lacks broker connections" in self.status(), False)
         self.assertNotIn("have no consumer", self.status())

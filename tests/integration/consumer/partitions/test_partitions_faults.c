@@ -62,9 +62,9 @@ Test(faults, another_process_ends_a_resize_after_a_kill_at_any_step)
 	consumer_stop(&p);
 }
 
-Test(faults, a_kill_during_a_yield_loses_nothing)
+Test(faults, a_kill_while_a_partition_is_released_loses_nothing)
 {
-	proc first = start_with_all(2, "partition.yielding=kill");
+	proc first = start_with_all(2, "partition.releasing=kill");
 	put_numbered(&e, e.queue, 0, 400, 20, "sleep:5");
 	proc second = start(2, NULL);
 	cr_assert_eq(proc_wait(&first, SOON_MS), 128 + SIGKILL);

@@ -106,7 +106,7 @@ Test(consumer_purge, an_id_stays_for_as_long_as_is_configured)
 	EVENTUALLY(SOON_MS, effects(&e) == 100);
 	int64_t end = now_ms() + SOON_MS * RELMQ_TEST_SLOWER;
 	for (int64_t n = 100; n == 100; n = effects(&e)) {
-		cr_assert_lt(now_ms(), end, "they were never forgotten");
+		cr_assert_lt(now_ms(), end, "they were never purged");
 		put_numbered(&e, e.queue, 1, 100, 10, NULL);
 		EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 0);
 	}

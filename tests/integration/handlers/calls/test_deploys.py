@@ -11,7 +11,7 @@ class Deploys(Calls):
     def row(self, column):
         return self.column(f"SELECT {column} FROM relmq_layout WHERE queue = 'work'")
 
-    def in_hand(self):
+    def unacked(self):
         return sorted(each["wants"]["in_hand"] for each in self.reports())
 
     def start_with(self, prefetch=10, **keys):
@@ -32,7 +32,7 @@ class Deploys(Calls):
         self.put(messages := ids([0], range(40)))
         for prefetch in 30, 10:
             self.start_with(prefetch)
-            self.until(self.in_hand, [30])
+            self.until(self.unacked, [30])
             self.kill_and_forget()
         self.start_with(10)
         self.until_said("its prefetch falls from 30 to 10 when the queue has no backlog")
@@ -41,7 +41,7 @@ class Deploys(Calls):
         self.until_logged(self.process, "subscribes anew with prefetch 10")
         self.service.follow(lambda _: None)
         self.put(more := ids([1], range(40)))
-        self.until(self.in_hand, [10])
+        self.until(self.unacked, [10])
         self.finish(messages + more)
         self.assertEqual(self.disorder(), "")
 
@@ -69,14 +69,14 @@ class Deploys(Calls):
         self.until_logged(old, "subscribes anew with prefetch 30")
         self.until_said("its prefetch falls from 30 to 10 when all consumers want that")
         self.put(messages := ids([0], range(40)))
-        self.until(self.in_hand, [0, 30])
+        self.until(self.unacked, [0, 30])
         self.finish(messages)
         self.stop(old)
 
     def return_the_first_ten_last(self):
         for prefetch in 30, 10:
             self.start_with(prefetch)
-            self.until(self.in_hand, [prefetch])
+            self.until(self.unacked, [prefetch])
             self.kill_and_forget()
             self.sql("DELETE FROM relmq_layout")  # as an older consumer, which reads no row
 
@@ -186,6 +186,6 @@ class Deploys(Calls):
                  " VALUES ('work', NOW(), 'staging', 'other', 30)")
         self.put(messages := ids([0], range(40)))
         self.start_with(10)
-        self.until(self.in_hand, [10])
+        self.until(self.unacked, [10])
         self.finish(messages)
         self.assertEqual(self.row("CONCAT(inbox, prefetch)"), ["other30"])

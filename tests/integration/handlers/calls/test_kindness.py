@@ -1,5 +1,5 @@
 """Who pays when calls fail: a service in trouble costs its messages nothing, and a bad message is still parked.
-tests/unit/consumer/test_throttle.c has the rules one by one."""
+tests/unit/consumer/test_breaker.c has the rules one by one."""
 
 import asyncio
 from unittest import mock
@@ -71,7 +71,7 @@ class Http(Parking):
         self.put(bad)
         self.service.follow(lambda call: status if len(self.service.calls) == 1 else None if call.id in bad else 200)
         self.use(concurrency, {"workers": 4})
-        self.launch("throttle.refusal_ms=2000")
+        self.launch("breaker.refusal_ms=2000")
         self.until(lambda: len(self.service.calls), 2)
         self.put(good)
         self.until(self.marked)

@@ -43,7 +43,7 @@ class Outage(Calls):
         self.put(["a.0", "a.1"])
         self.service.follow(lambda call: 404 if call.id == "a.0" else 200)
         self.use(None)
-        self.launch("throttle.refusal_ms=500")
+        self.launch("breaker.refusal_ms=500")
         self.until_parked(1)
         self.finish(["a.1"])
         self.assertEqual({call.attempt for call in self.service.calls}, {1})
@@ -72,7 +72,7 @@ class Outage(Calls):
         self.finish([*bad, "good.0"])
 
 
-class MakingWay(Calls):
+class SteppingDown(Calls):
     def start_two(self, answer):
         """The active consumer has a service of its own."""
         self.broken = Service("http")
@@ -86,10 +86,10 @@ class MakingWay(Calls):
         self.until(self.subscribed, [True, True])
         return first
 
-    def test_a_consumer_whose_service_fails_makes_way(self):
+    def test_a_consumer_whose_service_fails_steps_down(self):
         first = self.start_two(lambda _: 503)
         self.put(messages := ids(range(5), range(3)))
-        self.until_logged(first, "makes way")
+        self.until_logged(first, "steps down")
         self.finish(messages)
         self.broken.follow(done)
         self.put(["z.0"])

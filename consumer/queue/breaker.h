@@ -1,18 +1,18 @@
-/* consumer/queue/throttle.h - decides whether a failed call is the fault of its message or of the service, which
+/* consumer/queue/breaker.h - decides whether a failed call is the fault of its message or of the service, which
  * messages may be called, and how many at once. One for each queue; any thread. Knows no handler, no database and no
  * clock, so tests/unit/consumer/test_outage_rule.c can drive it through simulated days. README.md has the rule. */
-#ifndef RELMQ_CONSUMER_QUEUE_THROTTLE_H
-#define RELMQ_CONSUMER_QUEUE_THROTTLE_H
+#ifndef RELMQ_CONSUMER_QUEUE_BREAKER_H
+#define RELMQ_CONSUMER_QUEUE_BREAKER_H
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stddef.h>
 
-#include "consumer/delivery/doubt.h"
+#include "consumer/delivery/failure_history.h"
 
 typedef enum relmq__call_end {
 	/* After these three ends of a call, the handler's verdict counts as it is. */
-	RELMQ__CALL_ACCEPTED,    /* the service has done the message */
+	RELMQ__CALL_SUCCEEDED,   /* the service has done the message */
 	RELMQ__CALL_ANSWERED,    /* the service works, but has not done the message */
 	RELMQ__CALL_BAD_MESSAGE, /* the message cannot be sent */
 	/* After these, the service may be at fault. */
@@ -49,39 +49,39 @@ typedef struct relmq__judgement {
 	int64_t probe_at_us; /* after a failure: when a waiting message may be the next probe */
 	bool exceeds_limit;  /* the message has failed for longer than outage_limit */
 	bool fails_again;    /* the last finished call had failed too */
-	bool passes_over;    /* the messages that arrived before this probe wait for the service too, uncalled */
+	bool defers_earlier; /* the messages that arrived before this probe wait for the service too, uncalled */
 	bool refuses_client; /* the service or its proxy seems to refuse this client, whatever the message */
 } relmq__judgement;
 
-/* Which messages may be called. A copy of the throttle's, so that a worker can ask for many messages without a lock. */
+/* Which messages may be called. A copy of the breaker's, so that a worker can ask for many messages without a lock. */
 typedef struct relmq__gate {
 	bool paused;                 /* also a new message can only be a probe */
 	int64_t answered_us;         /* the start of the last finished call, if that was answered; else RELMQ__NEVER */
 	int64_t probe_at_us;         /* the earliest start of the next probe; INT64_MAX while a probe is open */
 	int64_t waiting_probe_at_us; /* the same for a message that has failed; never earlier */
 	int64_t failed_probe_us;     /* the start of the last probe that failed, or RELMQ__NEVER */
-	int64_t passed_over_us;      /* while `paused`: the start of the last probe that passed over others */
+	int64_t defer_before_us;     /* while `paused`: the start of the last probe that deferred others */
 	size_t waiting_room;         /* how many waiting messages are worth taking from message_deferred */
 } relmq__gate;
 
 /** True if the message may be called at once. Any other message can only be the probe. */
-bool relmq__gate_passes(const relmq__gate *g, const relmq__doubt *doubt);
+bool relmq__gate_passes(const relmq__gate *g, const relmq__failure_history *history);
 /** When the message may be called, as the probe if need be; RELMQ__NEVER: at once. */
-int64_t relmq__gate_opens_us(const relmq__gate *g, const relmq__doubt *doubt);
+int64_t relmq__gate_opens_us(const relmq__gate *g, const relmq__failure_history *history);
 
 enum { RELMQ__SEVERAL = 3 }; /* if so many different messages are refused, the service is the likely cause */
 
 typedef struct relmq__service_health { /* of a service, as this process sees it; a time of 0 means never */
-	uint64_t accepted;             /* counts the accepted calls */
+	uint64_t successes;            /* counts the successful calls */
 	unsigned failures;             /* since the last answer */
 	unsigned first_failures;       /* those of them that were the first of their message */
 	int64_t since_us, failed_us;   /* the earliest of those; the last failure of any kind */
-	int64_t reached_us;            /* the last failure that reached the service, since the last acceptance */
-	unsigned refused;              /* different messages that were refused since the last acceptance, at most 3 */
-	unsigned new_refusals;         /* first refusals since the last acceptance, which the queue's row lacks */
+	int64_t reached_us;            /* the last failure that reached the service, since the last success */
+	unsigned refused;              /* different messages that were refused since the last success, at most 3 */
+	unsigned new_refusals;         /* first refusals since the last success, which the queue's row lacks */
 } relmq__service_health;
 
-typedef struct relmq__throttle {
+typedef struct relmq__breaker {
 	size_t concurrency; /* 0: not configured, and `window` is not used */
 	int64_t outage_limit_us;
 	_Atomic size_t allowed;               /* with `concurrency`: how many calls may be open now */
@@ -92,7 +92,7 @@ typedef struct relmq__throttle {
 	bool recovers;            /* a call has succeeded since the window last shrank */
 	uint64_t shrunk_at;       /* the number of the last call begun before the window shrank */
 	relmq__gate gate;         /* as it would be without the open probe */
-	int64_t accepted_us;      /* for relmq__call_start */
+	int64_t succeeded_us;     /* for relmq__call_start */
 	int64_t failed_again_us;  /* the start of the newest call that failed again, and was no probe */
 	unsigned recovering;      /* so many further successes are no evidence against a message */
 	unsigned probes_needed;   /* answered probes that end the next pause; 0: one, and no pause was ended in vain */
@@ -101,30 +101,31 @@ typedef struct relmq__throttle {
 	relmq__service_health health;
 	uint64_t refused_ids[RELMQ__SEVERAL];
 	int64_t refused_us;       /* when health.refused last grew */
-	unsigned shared_refusals; /* first refusals since the last acceptance, as the queue's row has them */
+	unsigned shared_refusals; /* first refusals since the last success, as the queue's row has them */
 	int64_t resumed_us;       /* the end of a pause by hand, before which no failure counts for outage_limit */
-} relmq__throttle;
+} relmq__breaker;
 
-void relmq__throttle_init(relmq__throttle *p, size_t concurrency, int64_t outage_limit_ms);
-void relmq__throttle_free(relmq__throttle *p);
+void relmq__breaker_init(relmq__breaker *p, size_t concurrency, int64_t outage_limit_ms);
+void relmq__breaker_free(relmq__breaker *p);
 
-relmq__gate relmq__throttle_gate(relmq__throttle *p);
+relmq__gate relmq__breaker_gate(relmq__breaker *p);
 /** Call before the handler gets a message. A batch in a transaction is one call. False: the gate is closed for it. */
-bool relmq__throttle_begin(relmq__throttle *p, const relmq__doubt *doubt, int64_t now_us, relmq__call_start *start);
-/** Judges an ended call, and updates the doubt about its message. */
-relmq__judgement relmq__throttle_end(
-    relmq__throttle *p, const relmq__ended_call *call, relmq__doubt *doubt, int64_t now_us);
+bool relmq__breaker_begin(
+    relmq__breaker *p, const relmq__failure_history *history, int64_t now_us, relmq__call_start *start);
+/** Judges an ended call, and updates the failure history of its message. */
+relmq__judgement relmq__breaker_end(
+    relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us);
 /** For a call that has begun, and may have ended without a judgement, as for a duplicate: allows the next probe. */
-void relmq__throttle_release(relmq__throttle *p, const relmq__call_start *start);
+void relmq__breaker_release(relmq__breaker *p, const relmq__call_start *start);
 /** Notes that this process could not even begin a call, because the database refuses its statements. */
-void relmq__throttle_unable(relmq__throttle *p, int64_t now_us);
+void relmq__breaker_unable(relmq__breaker *p, int64_t now_us);
 
-relmq__service_health relmq__throttle_health(relmq__throttle *p);
+relmq__service_health relmq__breaker_health(relmq__breaker *p);
 /** Call when the queue's row has taken in the new refusals of `seen`, and so counts `total` in all processes. */
-void relmq__throttle_share_refusals(relmq__throttle *p, const relmq__service_health *seen, unsigned total);
+void relmq__breaker_share_refusals(relmq__breaker *p, const relmq__service_health *seen, unsigned total);
 /** Forgets the failures in a row, which are too old to say anything about the service. */
-void relmq__throttle_forget(relmq__throttle *p);
+void relmq__breaker_forget(relmq__breaker *p);
 /** For a pause by hand that lasts or has ended at `at_us`: forgets what happened before. */
-void relmq__throttle_resume(relmq__throttle *p, int64_t at_us);
+void relmq__breaker_resume(relmq__breaker *p, int64_t at_us);
 
 #endif

@@ -1,5 +1,5 @@
-/* consumer/queue/throttle.c - keeps the gate and the window of calls, and counts the strikes of each message. */
-#include "consumer/queue/throttle.h"
+/* consumer/queue/breaker.c - keeps the gate and the window of calls, and counts the strikes of each message. */
+#include "consumer/queue/breaker.h"
 
 #include <string.h>
 
@@ -43,53 +43,53 @@ static int64_t later(int64_t a, int64_t b)
 	return a > b ? a : b;
 }
 
-static void forget_failures(relmq__throttle *p)
+static void forget_failures(relmq__breaker *p)
 {
 	p->health.failures = p->health.first_failures = 0;
 	p->gate.paused = false;
-	p->gate.probe_at_us = p->gate.passed_over_us = RELMQ__NEVER;
+	p->gate.probe_at_us = p->gate.defer_before_us = RELMQ__NEVER;
 }
 
-static void forget_refusals(relmq__throttle *p)
+static void forget_refusals(relmq__breaker *p)
 {
 	p->health.refused = p->health.new_refusals = p->shared_refusals = 0;
 	p->health.reached_us = 0;
 }
 
-void relmq__throttle_init(relmq__throttle *p, size_t concurrency, int64_t outage_limit_ms)
+void relmq__breaker_init(relmq__breaker *p, size_t concurrency, int64_t outage_limit_ms)
 {
 	memset(p, 0, sizeof(*p));
 	p->allowed = p->concurrency = concurrency;
 	p->window = (double) concurrency;
 	p->outage_limit_us = outage_limit_ms * 1000;
 	p->recovers = true;
-	p->accepted_us = p->failed_again_us = p->resumed_us = RELMQ__NEVER;
+	p->succeeded_us = p->failed_again_us = p->resumed_us = RELMQ__NEVER;
 	p->gate.answered_us = p->gate.waiting_probe_at_us = p->gate.failed_probe_us = RELMQ__NEVER;
 	forget_failures(p);
 	(void) pthread_mutex_init(&p->lock, NULL);
 }
 
-void relmq__throttle_free(relmq__throttle *p)
+void relmq__breaker_free(relmq__breaker *p)
 {
 	(void) pthread_mutex_destroy(&p->lock);
 }
 
 /* --- the gate ----------------------------------------------------------------------------- */
 
-bool relmq__gate_passes(const relmq__gate *g, const relmq__doubt *doubt)
+bool relmq__gate_passes(const relmq__gate *g, const relmq__failure_history *history)
 {
-	return !g->paused && (!doubt->waits || g->answered_us > doubt->judged_us);
+	return !g->paused && (!history->waits || g->answered_us > history->judged_us);
 }
 
-int64_t relmq__gate_opens_us(const relmq__gate *g, const relmq__doubt *doubt)
+int64_t relmq__gate_opens_us(const relmq__gate *g, const relmq__failure_history *history)
 {
-	if (relmq__gate_passes(g, doubt))
+	if (relmq__gate_passes(g, history))
 		return RELMQ__NEVER;
-	return doubt->waits && doubt->has_failed ? g->waiting_probe_at_us : g->probe_at_us;
+	return history->waits && history->has_failed ? g->waiting_probe_at_us : g->probe_at_us;
 }
 
 /* The room for waiting messages grows with each answer, because those that were taken in vain cost two writes. */
-static relmq__gate gate_of(const relmq__throttle *p)
+static relmq__gate gate_of(const relmq__breaker *p)
 {
 	relmq__gate g = p->gate;
 	if (p->probe != 0)
@@ -98,7 +98,7 @@ static relmq__gate gate_of(const relmq__throttle *p)
 	return g;
 }
 
-relmq__gate relmq__throttle_gate(relmq__throttle *p)
+relmq__gate relmq__breaker_gate(relmq__breaker *p)
 {
 	(void) pthread_mutex_lock(&p->lock);
 	relmq__gate g = gate_of(p);
@@ -106,20 +106,21 @@ relmq__gate relmq__throttle_gate(relmq__throttle *p)
 	return g;
 }
 
-bool relmq__throttle_begin(relmq__throttle *p, const relmq__doubt *doubt, int64_t now_us, relmq__call_start *start)
+bool relmq__breaker_begin(
+    relmq__breaker *p, const relmq__failure_history *history, int64_t now_us, relmq__call_start *start)
 {
 	(void) pthread_mutex_lock(&p->lock);
 	relmq__gate g = gate_of(p);
-	bool begins = relmq__gate_opens_us(&g, doubt) <= now_us;
+	bool begins = relmq__gate_opens_us(&g, history) <= now_us;
 	if (begins)
-		*start = (relmq__call_start){ ++p->begun, now_us, p->accepted_us, !relmq__gate_passes(&g, doubt) };
+		*start = (relmq__call_start){ ++p->begun, now_us, p->succeeded_us, !relmq__gate_passes(&g, history) };
 	if (begins && start->is_probe)
 		p->probe = start->number;
 	(void) pthread_mutex_unlock(&p->lock);
 	return begins;
 }
 
-void relmq__throttle_release(relmq__throttle *p, const relmq__call_start *start)
+void relmq__breaker_release(relmq__breaker *p, const relmq__call_start *start)
 {
 	if (!start->is_probe)
 		return;
@@ -131,7 +132,7 @@ void relmq__throttle_release(relmq__throttle *p, const relmq__call_start *start)
 /* --- the window --------------------------------------------------------------------------- */
 
 /* Halves the window, once in a round: calls that began before it last shrank say nothing about its new size. */
-static void shrink(relmq__throttle *p, const relmq__ended_call *call)
+static void shrink(relmq__breaker *p, const relmq__ended_call *call)
 {
 	if (p->concurrency == 0 || call->start.number <= p->shrunk_at)
 		return;
@@ -144,7 +145,7 @@ static void shrink(relmq__throttle *p, const relmq__ended_call *call)
 	p->shrunk_at = p->begun;
 }
 
-static void grow(relmq__throttle *p, const relmq__ended_call *call)
+static void grow(relmq__breaker *p, const relmq__ended_call *call)
 {
 	if (p->concurrency == 0 || call->start.number <= p->shrunk_at)
 		return;
@@ -159,31 +160,31 @@ static void grow(relmq__throttle *p, const relmq__ended_call *call)
 /* Notes the last finished call, by which waiting messages may run and get strikes. Failures are mostly quicker than
  * successes, so an answer does not count if a waiting message has failed in a later call. The success of a message
  * that had failed before shows that the service may flap, so the next few successes give no strike either. */
-static void note_last_call(relmq__throttle *p, const relmq__ended_call *call, bool had_failed)
+static void note_last_call(relmq__breaker *p, const relmq__ended_call *call, bool had_failed)
 {
 	int64_t began_us = call->start.began_us;
-	bool accepts = call->end == RELMQ__CALL_ACCEPTED;
+	bool accepts = call->end == RELMQ__CALL_SUCCEEDED;
 	if (accepts)
 		p->recovering = had_failed ? RECOVERING : p->recovering - (p->recovering > 0);
 	if (began_us < p->failed_again_us)
 		return;
 	p->gate.waiting_probe_at_us = RELMQ__NEVER;
 	p->gate.answered_us = later(p->gate.answered_us, began_us);
-	if (began_us >= p->accepted_us)
-		p->accepted_us = accepts && p->recovering == 0 ? began_us : RELMQ__NEVER;
+	if (began_us >= p->succeeded_us)
+		p->succeeded_us = accepts && p->recovering == 0 ? began_us : RELMQ__NEVER;
 }
 
 /* The end of a pause lets the oldest messages run. If they only pause the queue again, they are bad, and the next pause
  * lasts for twice as many good probes. Otherwise each good message behind them would wait for a failed call. */
-static void note_answer(relmq__throttle *p, const relmq__ended_call *call)
+static void note_answer(relmq__breaker *p, const relmq__ended_call *call)
 {
 	bool stays_paused = p->gate.paused && call->start.is_probe && ++p->probes_answered < p->probes_needed;
 	forget_failures(p);
 	p->gate.paused = stays_paused;
 	p->probes_needed = call->start.is_probe ? p->probes_needed : 0;
 	p->answers += call->messages;
-	if (call->end == RELMQ__CALL_ACCEPTED) {
-		p->health.accepted++;
+	if (call->end == RELMQ__CALL_SUCCEEDED) {
+		p->health.successes++;
 		forget_refusals(p);
 	}
 	grow(p, call);
@@ -197,7 +198,7 @@ static void count_first_failure(relmq__service_health *h, int64_t now_us)
 
 /* Sets the time of the next probe. The pause varies by a fifth, or the probes could keep missing a service that is up
  * at regular times. Without its longer pause, a job that always times out would keep its service busy. */
-static void delay_probes(relmq__throttle *p, const relmq__ended_call *call, bool is_first, int64_t now_us)
+static void delay_probes(relmq__breaker *p, const relmq__ended_call *call, bool is_first, int64_t now_us)
 {
 	relmq__gate *g = &p->gate;
 	int64_t pause_us = PROBE_PAUSE_US;
@@ -216,11 +217,11 @@ static void delay_probes(relmq__throttle *p, const relmq__ended_call *call, bool
 }
 
 /* Only a message's first failure says much about the service, so that one bad message cannot pause the queue. */
-static void note_failure(relmq__throttle *p, const relmq__ended_call *call, bool is_first, int64_t now_us)
+static void note_failure(relmq__breaker *p, const relmq__ended_call *call, bool is_first, int64_t now_us)
 {
 	const struct kind *kind = &kinds[call->end];
-	if (call->start.began_us >= p->accepted_us)
-		p->accepted_us = RELMQ__NEVER;
+	if (call->start.began_us >= p->succeeded_us)
+		p->succeeded_us = RELMQ__NEVER;
 	if (call->start.began_us >= p->gate.answered_us)
 		p->gate.answered_us = RELMQ__NEVER;
 	if (call->start.is_probe)
@@ -245,7 +246,7 @@ static void note_failure(relmq__throttle *p, const relmq__ended_call *call, bool
 }
 
 /* True: the service has refused for some seconds, but too few different messages to be at fault itself. */
-static bool note_refusal(relmq__throttle *p, uint64_t id_hash, bool is_first, int64_t now_us)
+static bool note_refusal(relmq__breaker *p, uint64_t id_hash, bool is_first, int64_t now_us)
 {
 	relmq__service_health *h = &p->health;
 	unsigned at = 0;
@@ -256,78 +257,80 @@ static bool note_refusal(relmq__throttle *p, uint64_t id_hash, bool is_first, in
 		p->refused_us = now_us;
 		h->new_refusals += is_first;
 	}
-	int64_t limit_us = RELMQ_FAIL_NUMBER("throttle.refusal_ms", REFUSAL_LIMIT_MS) * INT64_C(1000);
+	int64_t limit_us = RELMQ_FAIL_NUMBER("breaker.refusal_ms", REFUSAL_LIMIT_MS) * INT64_C(1000);
 	return h->refused < RELMQ__SEVERAL && p->shared_refusals + h->new_refusals < RELMQ__SEVERAL &&
 	    now_us - p->refused_us >= relmq__earlier(limit_us, p->outage_limit_us);
 }
 
 /* --- what a failure costs its message ----------------------------------------------------- */
 
-static bool exceeds_limit(const relmq__throttle *p, const relmq__doubt *doubt, int64_t now_us)
+static bool exceeds_limit(const relmq__breaker *p, const relmq__failure_history *history, int64_t now_us)
 {
-	return doubt->failing_us != 0 && now_us - later(doubt->failing_us, p->resumed_us) >= p->outage_limit_us;
+	return history->failing_us != 0 && now_us - later(history->failing_us, p->resumed_us) >= p->outage_limit_us;
 }
 
-static relmq__cost blame(relmq__throttle *p, const relmq__ended_call *call, relmq__doubt *doubt, int64_t now_us)
+static relmq__cost blame(
+    relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
 {
 	const struct kind *kind = &kinds[call->end];
-	bool is_first = !doubt->has_failed;
-	bool is_strike = kind->reaches && !is_first && call->start.accepted_us > doubt->judged_us;
-	bool is_lone = kind->refuses && note_refusal(p, call->id_hash, doubt->failing_us == 0, now_us);
-	doubt->waits = doubt->has_failed = true;
-	doubt->strikes += is_strike;
-	doubt->judged_us = is_first || is_strike ? now_us : doubt->judged_us;
+	bool is_first = !history->has_failed;
+	bool is_strike = kind->reaches && !is_first && call->start.succeeded_us > history->judged_us;
+	bool is_lone = kind->refuses && note_refusal(p, call->id_hash, history->failing_us == 0, now_us);
+	history->waits = history->has_failed = true;
+	history->strikes += is_strike;
+	history->judged_us = is_first || is_strike ? now_us : history->judged_us;
 	if (!kind->reaches)
 		return RELMQ__COSTS_NOTHING;
-	doubt->failing_us = doubt->failing_us != 0 ? doubt->failing_us : now_us;
-	if (doubt->strikes >= STRIKES)
+	history->failing_us = history->failing_us != 0 ? history->failing_us : now_us;
+	if (history->strikes >= STRIKES)
 		return RELMQ__COSTS_VERDICT;
 	if (is_lone) /* without a strike, the client's token may have expired */
-		return kind->denies && doubt->strikes == 0 ? RELMQ__COSTS_ATTEMPT : RELMQ__COSTS_VERDICT;
-	return exceeds_limit(p, doubt, now_us) ? RELMQ__COSTS_ATTEMPT : RELMQ__COSTS_NOTHING;
+		return kind->denies && history->strikes == 0 ? RELMQ__COSTS_ATTEMPT : RELMQ__COSTS_VERDICT;
+	return exceeds_limit(p, history, now_us) ? RELMQ__COSTS_ATTEMPT : RELMQ__COSTS_NOTHING;
 }
 
 static relmq__judgement judge_failure(
-    relmq__throttle *p, const relmq__ended_call *call, relmq__doubt *doubt, int64_t now_us)
+    relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
 {
 	relmq__judgement j = { .cost = RELMQ__COSTS_NOTHING };
-	bool was_new = !doubt->waits;
-	note_failure(p, call, !doubt->has_failed, now_us);
+	bool was_new = !history->waits;
+	note_failure(p, call, !history->has_failed, now_us);
 	if (call->end != RELMQ__CALL_LOST)
-		j.cost = blame(p, call, doubt, now_us);
-	j.exceeds_limit = exceeds_limit(p, doubt, now_us);
+		j.cost = blame(p, call, history, now_us);
+	j.exceeds_limit = exceeds_limit(p, history, now_us);
 	j.probe_at_us = p->gate.waiting_probe_at_us;
 	j.fails_again = p->health.failures > 1;
-	j.passes_over = was_new && call->start.is_probe && p->gate.paused;
+	j.defers_earlier = was_new && call->start.is_probe && p->gate.paused;
 	j.refuses_client =
 	    kinds[call->end].denies && (!kinds[call->end].reaches || p->health.refused == RELMQ__SEVERAL);
-	if (j.passes_over) {
-		p->gate.passed_over_us = call->start.began_us;
+	if (j.defers_earlier) {
+		p->gate.defer_before_us = call->start.began_us;
 		p->probes_needed = 1;
 	}
 	if (j.cost == RELMQ__COSTS_NOTHING)
-		j.pause_ms = call->pause_us > 0 ? call->pause_us / 1000 : (int64_t) MESSAGE_PAUSE_MS << doubt->strikes;
+		j.pause_ms =
+		    call->pause_us > 0 ? call->pause_us / 1000 : (int64_t) MESSAGE_PAUSE_MS << history->strikes;
 	else if (p->outage_limit_us == 0) /* every failure counts, so the retry is an ordinary one */
-		*doubt = (relmq__doubt){ 0 };
+		*history = (relmq__failure_history){ 0 };
 	else
-		doubt->strikes = 0;
+		history->strikes = 0;
 	return j;
 }
 
-relmq__judgement relmq__throttle_end(
-    relmq__throttle *p, const relmq__ended_call *call, relmq__doubt *doubt, int64_t now_us)
+relmq__judgement relmq__breaker_end(
+    relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
 {
 	relmq__judgement j = { .cost = RELMQ__COSTS_VERDICT };
 	(void) pthread_mutex_lock(&p->lock);
 	p->probe = p->probe == call->start.number ? 0 : p->probe;
 	if (call->end < RELMQ__CALL_BAD_MESSAGE) {
-		note_last_call(p, call, doubt->has_failed);
+		note_last_call(p, call, history->has_failed);
 		note_answer(p, call);
 	}
 	if (call->end > RELMQ__CALL_BAD_MESSAGE)
-		j = judge_failure(p, call, doubt, now_us);
+		j = judge_failure(p, call, history, now_us);
 	else
-		*doubt = (relmq__doubt){ 0 };
+		*history = (relmq__failure_history){ 0 };
 	atomic_store(&p->allowed, (size_t) p->window);
 	(void) pthread_mutex_unlock(&p->lock);
 	return j;
@@ -335,7 +338,7 @@ relmq__judgement relmq__throttle_end(
 
 /* --- the service's health ------------------------------------------------------------------ */
 
-void relmq__throttle_unable(relmq__throttle *p, int64_t now_us)
+void relmq__breaker_unable(relmq__breaker *p, int64_t now_us)
 {
 	(void) pthread_mutex_lock(&p->lock);
 	count_first_failure(&p->health, now_us);
@@ -344,7 +347,7 @@ void relmq__throttle_unable(relmq__throttle *p, int64_t now_us)
 	(void) pthread_mutex_unlock(&p->lock);
 }
 
-relmq__service_health relmq__throttle_health(relmq__throttle *p)
+relmq__service_health relmq__breaker_health(relmq__breaker *p)
 {
 	(void) pthread_mutex_lock(&p->lock);
 	relmq__service_health health = p->health;
@@ -352,24 +355,24 @@ relmq__service_health relmq__throttle_health(relmq__throttle *p)
 	return health;
 }
 
-void relmq__throttle_share_refusals(relmq__throttle *p, const relmq__service_health *seen, unsigned total)
+void relmq__breaker_share_refusals(relmq__breaker *p, const relmq__service_health *seen, unsigned total)
 {
 	(void) pthread_mutex_lock(&p->lock);
-	if (p->health.accepted == seen->accepted && p->health.new_refusals >= seen->new_refusals) {
+	if (p->health.successes == seen->successes && p->health.new_refusals >= seen->new_refusals) {
 		p->health.new_refusals -= seen->new_refusals;
 		p->shared_refusals = total;
 	}
 	(void) pthread_mutex_unlock(&p->lock);
 }
 
-void relmq__throttle_forget(relmq__throttle *p)
+void relmq__breaker_forget(relmq__breaker *p)
 {
 	(void) pthread_mutex_lock(&p->lock);
 	forget_failures(p);
 	(void) pthread_mutex_unlock(&p->lock);
 }
 
-void relmq__throttle_resume(relmq__throttle *p, int64_t at_us)
+void relmq__breaker_resume(relmq__breaker *p, int64_t at_us)
 {
 	(void) pthread_mutex_lock(&p->lock);
 	p->resumed_us = at_us;
