@@ -26,16 +26,16 @@ list(APPEND relmq_library_sources
     consumer/failure/parking.c
     consumer/failure/recorder.c
     consumer/failure/unsendable.c
-    consumer/held_keys/lists.c
-    consumer/held_keys/lists_choose.c
-    consumer/held_keys/lists_due.c
-    consumer/held_keys/lists_lease.c
-    consumer/held_keys/lists_rows.c
-    consumer/held_keys/lists_settle.c
-    consumer/held_keys/lists_wake.c
+    consumer/held_keys/deferred_keys.c
+    consumer/held_keys/deferred_keys_choose.c
+    consumer/held_keys/deferred_keys_due.c
+    consumer/held_keys/deferred_keys_lease.c
+    consumer/held_keys/deferred_keys_rows.c
+    consumer/held_keys/deferred_keys_settle.c
+    consumer/held_keys/deferred_keys_wake.c
     consumer/held_keys/scheduler.c
     consumer/held_keys/scheduler_scan.c
-    consumer/held_keys/scheduler_series.c
+    consumer/held_keys/scheduler_batches.c
     consumer/held_keys/take_size.c
     consumer/inbox/inbox.c
     consumer/inbox/keys.c

@@ -103,7 +103,7 @@ static relmq_code read_hashes(relmq__deferred *t, relmq_delivery *const *ds, siz
 	return code;
 }
 
-/* Inserts the rows. A copy of an existing row only raises `copies`: see held_keys/lists_settle.c. */
+/* Inserts the rows. A copy of an existing row only raises `copies`: see held_keys/deferred_keys_settle.c. */
 static relmq_code insert(relmq__deferred *t, relmq_delivery *const *ds, size_t n, int64_t delay_ms, relmq_error *err)
 {
 	relmq__buf *sql = &t->table.sql;
@@ -159,7 +159,7 @@ relmq_code relmq__deferred_write(relmq__deferred *t, relmq_delivery *const *ds, 
 /* A delivery that comes from a list is never appended to one. */
 static bool may_follow(const relmq_delivery *d)
 {
-	return d->row.series == NULL && relmq__delivery_key_bytes(d).len > 0;
+	return d->row.key_batch == NULL && relmq__delivery_key_bytes(d).len > 0;
 }
 
 relmq_code relmq__deferred_count(relmq__deferred *t, const char *consumer, int64_t max, int64_t *rows, relmq_error *err)

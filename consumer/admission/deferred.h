@@ -1,6 +1,6 @@
 /* consumer/admission/deferred.h - how a worker writes message_deferred. A message with RETRY begins the list of its
- * key, and later messages of the key are appended. held_keys/lists.h takes them from there. Knows no AMQP and no
- * thread.
+ * key, and later messages of the key are appended. held_keys/deferred_keys.h takes them from there. Knows no AMQP and
+ * no thread.
  *
  * A worker that appends keeps a row of the list locked, and the key scheduler needs that lock to remove the row. So a
  * list cannot end between being found and being appended to. */

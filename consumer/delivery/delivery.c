@@ -126,8 +126,8 @@ bool relmq__delivery_stale(const relmq_delivery *d, const atomic_bool *draining)
 {
 	if (atomic_load(draining))
 		return true;
-	if (d->row.series != NULL)
-		return d->row.series->broken;
+	if (d->row.key_batch != NULL)
+		return d->row.key_batch->broken;
 	return atomic_load(&d->broker.channel->leaving) || relmq__delivery_channel_gone(d);
 }
 

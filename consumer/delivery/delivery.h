@@ -23,20 +23,20 @@
 enum { RELMQ__REASON_MAX = RELMQ_REASON_SIZE - 1 };
 
 /* Messages of one key that were taken from message_deferred together, in order. If one of them does not succeed, the
- * later ones are not started. */
-typedef struct relmq__series {
-	TAILQ_ENTRY(relmq__series) link;
-	size_t count, back; /* for the key scheduler: all deliveries in `ds`, and the finished ones */
-	bool locked;        /* for the key scheduler: unsettled, as another session has locked a row */
-	bool isolated;      /* for the key scheduler: waited for a lock, and is settled by itself */
-	bool recorded;      /* for the key scheduler: the series' failure is in message_failure */
-	bool waits;         /* for the key scheduler: the first message waits for the service */
+ * later ones are not started. The key scheduler writes all members but `broken`. */
+typedef struct relmq__key_batch {
+	TAILQ_ENTRY(relmq__key_batch) link;
+	size_t count, back; /* all deliveries in `ds`, and the finished ones */
+	bool locked;        /* unsettled, as another session has locked a row */
+	bool isolated;      /* waited for a lock, and is settled by itself */
+	bool recorded;      /* its failure is in message_failure */
+	bool waits;         /* the first message waits for the service */
 	bool broken;        /* set by the worker: a delivery failed or was dropped */
 	int64_t taken_ms, leased_until_ms;
 	size_t list_len;
-	char list[UINT8_MAX]; /* the name of the series' list; mostly relmq__delivery_list_key() */
+	char list[UINT8_MAX]; /* the name of its list; mostly relmq__delivery_list_key() */
 	relmq_delivery *ds[];
-} relmq__series;
+} relmq__key_batch;
 
 typedef struct relmq__channel_state { /* one channel of the receiver, as other threads see it */
 	_Atomic uint64_t generation;  /* counts the channel's openings; 0: it is closed */
@@ -148,7 +148,7 @@ struct relmq_delivery {
 	/* Owner: the key scheduler, in held_keys/. The row in message_deferred. The worker sets `keeps_turn`, and
 	 * reads `copies` from the table again. */
 	struct {
-		relmq__series *series; /* NULL: the delivery came from the broker */
+		relmq__key_batch *key_batch; /* NULL: the delivery came from the broker */
 		uint64_t position;
 		uint64_t born_us; /* the row's created_at, because another row may get the position: see db/list.h */
 		uint64_t copies;  /* copies of the message that the row had counted when it was taken */
@@ -263,7 +263,7 @@ static inline bool relmq__delivery_is_leased(const relmq_delivery *d)
 /** True if the channel of a delivery from the broker is gone, so that the delivery cannot be acked. */
 bool relmq__delivery_channel_gone(const relmq_delivery *d);
 /** True if the delivery must not be started: its channel is gone or is being left, the consumer is `draining`, or an
- *  earlier message of its series did not succeed. */
+ *  earlier message of its key batch did not succeed. */
 bool relmq__delivery_stale(const relmq_delivery *d, const atomic_bool *draining);
 
 /** Call before handlers run: begins the span of each attempt (attempt.c). */

@@ -262,7 +262,7 @@ static void drop_stale(failure_publisher *p)
 	for (relmq_delivery *d = TAILQ_FIRST(&p->waiting), *next; d != NULL; d = next) {
 		next = TAILQ_NEXT(d, link);
 		if (!all && !(stopping && wait_ms(p, d) > 0) &&
-		    (d->row.series != NULL || !relmq__delivery_channel_gone(d)))
+		    (d->row.key_batch != NULL || !relmq__delivery_channel_gone(d)))
 			continue;
 		take_out(p, d);
 		drop(p, d);

@@ -59,11 +59,11 @@ void relmq__record_failure(relmq__recorder *r, const relmq_delivery *d)
 	record(r, &f, f.id.len > 0 ? 1 : 0);
 }
 
-void relmq__record_series(relmq__recorder *r, relmq__series *first)
+void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)
 {
 	relmq__failure failures[ROWS_MAX];
 	size_t count = 0;
-	for (relmq__series *s = first; s != NULL; s = TAILQ_NEXT(s, link)) {
+	for (relmq__key_batch *s = first; s != NULL; s = TAILQ_NEXT(s, link)) {
 		for (size_t i = 0; i < s->count && !s->recorded; i++) {
 			if (s->ds[i]->state == RELMQ__DELIVERY_DEFERRED && s->ds[i]->verdict != 0)
 				failures[count++] = failure_of(s->ds[i]);

@@ -16,9 +16,9 @@ typedef struct relmq__recorder {
 
 /** Writes the row of a delivery whose verdict is RETRY or REJECT. */
 void relmq__record_failure(relmq__recorder *r, const relmq_delivery *d);
-/** Records the messages that failed and stay in message_deferred, for `first` and all series linked behind it. Each
- *  series is recorded once. */
-void relmq__record_series(relmq__recorder *r, relmq__series *first);
+/** Records the messages that failed and stay in message_deferred, for `first` and all key batches linked behind it.
+ *  Each key batch is recorded once. */
+void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first);
 /** Marks messages as done after a failure, and empties the list. */
 void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list);
 /** Like relmq__failure_read_waiting(). NULL: not known. */

@@ -50,7 +50,7 @@ static bool park_in_table(relmq__unsendable *u, relmq_delivery *d)
 
 bool relmq__unsendable_park(relmq__unsendable *u, const relmq__work_queue *q, relmq_delivery *d)
 {
-	bool by_queue = d->row.series == NULL && q->parks;
+	bool by_queue = d->row.key_batch == NULL && q->parks;
 	if (!by_queue && !park_in_table(u, d)) {
 		if (d->state == RELMQ__DELIVERY_UNSENDABLE) /* try a publish again next time */
 			relmq__delivery_move(

@@ -1,4 +1,4 @@
-/* consumer/held_keys/scheduler.c - the loop that settles series, renews their leases, and takes due keys. */
+/* consumer/held_keys/scheduler.c - the loop that settles key batches, renews their leases, and takes due keys. */
 #include "consumer/held_keys/scheduler.h"
 
 #include <stdlib.h>
@@ -37,7 +37,7 @@ static bool is_needed(const relmq__scheduler *k)
 static void take_lock(relmq__scheduler *k)
 {
 	relmq_error ignored; /* a lost session fails the next statement too */
-	relmq__lists *h = &k->lists;
+	relmq__deferred_keys *h = &k->keys;
 	char prefix[RELMQ__LOCK_NAME_SIZE];
 	const char *process = relmq__reporter_id(k->env->sessions->reporter);
 	bool has_column = false, had_lock = h->has_lock;
@@ -51,7 +51,7 @@ static void take_lock(relmq__scheduler *k)
 	    has_column)
 		(void) snprintf(
 		    h->owner, sizeof(h->owner), "%s%s.%d", h->has_lock ? "" : "none.", prefix, RELMQ__AS_SCHEDULER);
-	for (relmq__series *s = TAILQ_FIRST(&k->in_flight); s != NULL && h->has_lock != had_lock;
+	for (relmq__key_batch *s = TAILQ_FIRST(&k->in_flight); s != NULL && h->has_lock != had_lock;
 	     s = TAILQ_NEXT(s, link))
 		s->leased_until_ms = 0;
 	k->renew_at_ms = k->additions_at_ms = k->dead_at_ms = 0;
@@ -62,12 +62,12 @@ static relmq_code find_additions(relmq__scheduler *k, relmq_error *err)
 {
 	if (relmq__now_ms() < k->additions_at_ms)
 		return RELMQ_OK;
-	relmq_code code = relmq__schema_has(&k->db, "message_deferred", "strikes", &k->lists.keeps_history, err);
+	relmq_code code = relmq__schema_has(&k->db, "message_deferred", "strikes", &k->keys.keeps_history, err);
 	if (code == RELMQ_OK)
-		code = relmq__lists_tidy_leases(&k->lists, err);
+		code = relmq__deferred_keys_tidy_leases(&k->keys, err);
 	if (code != RELMQ_OK)
 		return code;
-	atomic_store(&k->env->sessions->keeps_history, k->lists.keeps_history);
+	atomic_store(&k->env->sessions->keeps_history, k->keys.keeps_history);
 	k->additions_at_ms = relmq__now_ms() + ADDITIONS_MS;
 	k->dead_checksum = UNCHECKED;
 	return RELMQ_OK;
@@ -100,11 +100,11 @@ static void follow_clock(relmq__scheduler *k)
 
 static void follow_queues(relmq__scheduler *k)
 {
-	k->holds = k->lists.beside_older = false;
+	k->holds = k->keys.beside_older = false;
 	for (size_t i = 0; i < k->env->queue_count; i++) {
-		k->holds = k->holds || has_lists(k, i);
-		k->lists.beside_older = k->lists.beside_older || atomic_load(&k->env->queues[i].agreed.renews_rows);
-		k->leftovers = atomic_exchange(&k->env->queues[i].has_lists, false) || k->leftovers;
+		k->holds = k->holds || has_deferred_keys(k, i);
+		k->keys.beside_older = k->keys.beside_older || atomic_load(&k->env->queues[i].agreed.renews_rows);
+		k->leftovers = atomic_exchange(&k->env->queues[i].has_deferred_keys, false) || k->leftovers;
 	}
 }
 
@@ -130,7 +130,7 @@ static int64_t turn(relmq__scheduler *k)
 	if (code == RELMQ_OK && !atomic_load(&k->env->control->draining))
 		code = relmq__scheduler_scan(k, &wait_ms, &err);
 	if (code == RELMQ_OK && !is_needed(k))
-		code = relmq__lists_end_lease(&k->lists, &err);
+		code = relmq__deferred_keys_end_lease(&k->keys, &err);
 	if (code != RELMQ_OK) {
 		recover(k, &err);
 		return 0;
@@ -143,7 +143,7 @@ static int64_t turn(relmq__scheduler *k)
 	int64_t now = relmq__now_ms();
 	if (k->locked_at_ms > now && k->locked_at_ms - now < wait_ms)
 		wait_ms = k->locked_at_ms - now;
-	int64_t renew_ms = TAILQ_EMPTY(&k->in_flight) && !k->lists.has_lease ? INT64_MAX : k->renew_at_ms - now;
+	int64_t renew_ms = TAILQ_EMPTY(&k->in_flight) && !k->keys.has_lease ? INT64_MAX : k->renew_at_ms - now;
 	return renew_ms < wait_ms ? renew_ms : wait_ms;
 }
 
@@ -155,7 +155,7 @@ static int64_t poll_interval(const relmq__scheduler *k)
 	for (size_t i = 0; i < e->queue_count; i++) {
 		const relmq__dlx_queue *q = e->queues[i].dlx;
 		int64_t half = q->tier_count > 0 ? relmq__duration_ms(q->tiers[0]) / 2 : poll_ms;
-		if (has_lists(k, i) && half < poll_ms)
+		if (has_deferred_keys(k, i) && half < poll_ms)
 			poll_ms = half;
 	}
 	return poll_ms < POLL_MIN_MS ? POLL_MIN_MS : poll_ms;
@@ -165,11 +165,11 @@ static bool init(relmq__scheduler *k, const relmq__scheduler_env *e)
 {
 	memset(k, 0, sizeof(*k));
 	k->env = e;
-	k->lists.db = &k->db;
+	k->keys.db = &k->db;
 	k->recorder = e->recorder;
 	k->recorder.db = &k->db;
-	k->lists.lease_ms = e->lease_ms;
-	k->lists.without_broker = e->without_broker;
+	k->keys.lease_ms = e->lease_ms;
+	k->keys.without_broker = e->without_broker;
 	k->outage = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "the database");
 	k->work_outage = (relmq__outage) RELMQ__OUTAGE_INIT("key scheduler", "message_deferred");
 	k->outage.where = k->work_outage.where = k->db.hosts.text;
@@ -194,9 +194,9 @@ static bool init(relmq__scheduler *k, const relmq__scheduler_env *e)
 static void fini(relmq__scheduler *k)
 {
 	relmq_error err;
-	k->locked_at_ms = k->isolated_at_ms = 0; /* the last chance to settle locked series */
+	k->locked_at_ms = k->isolated_at_ms = 0; /* the last chance to settle locked key batches */
 	relmq__scheduler_take_back(k);
-	relmq__series *s;
+	relmq__key_batch *s;
 	TAILQ_FOREACH(s, &k->in_flight, link) /* handed over after the workers had ended */
 	for (size_t i = 0; i < s->count; i++)
 		relmq__delivery_drop(s->ds[i]);
@@ -204,11 +204,11 @@ static void fini(relmq__scheduler *k)
 	if (k->db.mysql != NULL && relmq__scheduler_settle(k, &err) != RELMQ_OK)
 		LOG_WARN("key scheduler", "%s; what waits is free when its lease is over", err.text);
 	TAILQ_CONCAT(&k->ended, &k->in_flight, link);
-	relmq__scheduler_free_series(k, &k->ended);
+	relmq__scheduler_free_batches(k, &k->ended);
 	relmq__arrivals_leave(&k->listener);
 	free(k->due);
 	free(k->sizes);
-	relmq__lists_free(&k->lists);
+	relmq__deferred_keys_free(&k->keys);
 	relmq__db_close(&k->db);
 	mysql_thread_end(); /* frees what the client library keeps for a thread */
 }

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/outage.h"
 #include "consumer/failure/recorder.h"
-#include "consumer/held_keys/lists.h"
+#include "consumer/held_keys/deferred_keys.h"
 #include "consumer/threads/control.h"
 #include "consumer/threads/session_pool.h"
 #include "records/arrivals.h"
@@ -43,12 +43,12 @@ enum {
 typedef struct relmq__scheduler {
 	const relmq__scheduler_env *env;
 	relmq__db db;
-	relmq__lists lists;
+	relmq__deferred_keys keys;
 	relmq__recorder recorder;
 	relmq__outage outage;      /* no database session can be opened */
 	relmq__outage work_outage; /* a session opens, but its statements fail */
 	relmq__session_slot slot;
-	struct relmq__series_list in_flight, ended;
+	struct relmq__key_batch_list in_flight, ended;
 	relmq__next_due *due;    /* by index of the queue */
 	relmq__take_size *sizes; /* by index of the queue */
 	relmq__listener listener;
@@ -57,8 +57,8 @@ typedef struct relmq__scheduler {
 	int64_t newest;                 /* the highest position that a poll has seen */
 	int64_t locked_ms;              /* the current pause before locked rows are tried again */
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
-	int64_t locked_at_ms;   /* when series with locked rows are tried again */
-	int64_t isolated_at_ms; /* when series that waited for a lock are tried again */
+	int64_t locked_at_ms;   /* when key batches with locked rows are tried again */
+	int64_t isolated_at_ms; /* when key batches that waited for a lock are tried again */
 	int64_t log_at_ms, work_at_ms, dead_at_ms, additions_at_ms;
 	int64_t took_ms;        /* the last try to take rows */
 	int64_t dead_checksum;  /* of the dead processes whose rows are all free; or UNCHECKED */
@@ -66,12 +66,12 @@ typedef struct relmq__scheduler {
 	int64_t clock_ahead_us; /* the database's clock minus the monotonic clock, at the last turn */
 	unsigned wake_queue;    /* the queue that is searched next for stalled lists */
 	bool waiting;           /* the thread waits for a database session */
-	bool holds;             /* has_lists() is true for some queue */
-	bool leftovers;         /* a queue for which has_lists() is false has rows all the same */
+	bool holds;             /* has_deferred_keys() is true for some queue */
+	bool leftovers;         /* a queue for which has_deferred_keys() is false has rows all the same */
 } relmq__scheduler;
 
 /* Whether the queue routinely has lists in message_deferred, so that the key scheduler polls for them. */
-static inline bool has_lists(const relmq__scheduler *k, size_t queue_index)
+static inline bool has_deferred_keys(const relmq__scheduler *k, size_t queue_index)
 {
 	const relmq__work_queue *q = &k->env->queues[queue_index];
 	return q->without_broker || atomic_load(&q->agreed.holds_keys) || atomic_load(&q->agreed.gets_appends);
@@ -82,16 +82,16 @@ static inline bool is_locked_out(const relmq__scheduler *k, unsigned queue_index
 	return relmq__now_ms() < k->env->queues[queue_index].locked_until_ms;
 }
 
-/** Gives a series that was just taken to a worker. */
-void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__series *s, unsigned queue_index);
-/** Moves the series whose deliveries have all come back from `in_flight` to `ended`. */
+/** Gives a key batch that was just taken to a worker. */
+void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__key_batch *s, unsigned queue_index);
+/** Moves the key batches whose deliveries have all come back from `in_flight` to `ended`. */
 void relmq__scheduler_take_back(relmq__scheduler *k);
-/** Writes the outcomes of the series in `ended` to message_deferred, and frees those series. */
+/** Writes the outcomes of the key batches in `ended` to message_deferred, and frees those key batches. */
 RELMQ_CHECK relmq_code relmq__scheduler_settle(relmq__scheduler *k, relmq_error *err);
 /** Renews the process's lease, and those of rows that need it. Ends the lease if it is no longer needed. */
 RELMQ_CHECK relmq_code relmq__scheduler_renew(relmq__scheduler *k, relmq_error *err);
-/** Frees the series without writing their outcomes. */
-void relmq__scheduler_free_series(relmq__scheduler *k, struct relmq__series_list *list);
+/** Frees the key batches without writing their outcomes. */
+void relmq__scheduler_free_batches(relmq__scheduler *k, struct relmq__key_batch_list *list);
 /** Returns `code`, except after a wait for a lock: then the queue is left alone for a time, and the result is
  *  RELMQ_OK. */
 relmq_code relmq__scheduler_pause_if_locked(

@@ -9,7 +9,7 @@ enum {
 	WAKE_MS = 60000,     /* between scans for stalled lists */
 	WAKE_PAGE_MS = 1000, /* between two pages of a scan for stalled lists */
 	DEAD_MS = 1000,      /* between two searches for the leases of dead processes */
-	SERIES_PART = 8,     /* one key of an external handler gets an eighth of the room: its call may hang */
+	KEY_BATCH_PART = 8,  /* one key of an external handler gets an eighth of the room: its call may hang */
 	UNCALLED_MS = 5000,  /* after a search for a waiting row that has never failed has found none */
 	GATE_MS = 200        /* between two checks whether the service lets more rows be taken */
 };
@@ -40,19 +40,19 @@ static relmq__take bounds_of(relmq__scheduler *k, unsigned queue_index)
 	if (!q->without_broker)
 		return (relmq__take){ .rows = room,
 			.keys = relmq__take_size_next(&k->sizes[queue_index], q->held_in_flight, true).keys,
-			.per_key = relmq__handler_is_external(q->handler) ? 1 + room / SERIES_PART : room };
+			.per_key = relmq__handler_is_external(q->handler) ? 1 + room / KEY_BATCH_PART : room };
 	/* Without addition 20, failed messages stay in flight, and others need room beside them. */
-	int64_t failed_ms = k->lists.keeps_history ? 0 : relmq__breaker_health(&q->breaker).failed_us / 1000;
+	int64_t failed_ms = k->keys.keeps_history ? 0 : relmq__breaker_health(&q->breaker).failed_us / 1000;
 	bool fails = failed_ms != 0 && relmq__now_ms() - failed_ms < FAILS_MS;
 	return relmq__take_size_next(&k->sizes[queue_index], q->held_in_flight, fails);
 }
 
-/* Whether a series of that kind is in flight that can be the next probe. A series that was taken before the last
+/* Whether a key batch of that kind is in flight that can be the next probe. A key batch that was taken before the last
  * failure does not count: it may be in a long call, and the queue would stand still until that ends. */
 static bool has_probe(const relmq__scheduler *k, unsigned queue_index, bool waits)
 {
 	int64_t failed_ms = relmq__breaker_health(&k->env->queues[queue_index].breaker).failed_us / 1000;
-	for (const relmq__series *s = TAILQ_FIRST(&k->in_flight); s != NULL; s = TAILQ_NEXT(s, link))
+	for (const relmq__key_batch *s = TAILQ_FIRST(&k->in_flight); s != NULL; s = TAILQ_NEXT(s, link))
 		if (s->ds[0]->queue_index == queue_index && s->waits == waits && s->taken_ms >= failed_ms)
 			return true;
 	return false;
@@ -65,7 +65,7 @@ static int64_t pass_gate(const relmq__scheduler *k, unsigned queue_index, relmq_
 	relmq__work_queue *q = &k->env->queues[queue_index];
 	const relmq__gate gate = relmq__breaker_gate(&q->breaker);
 	int64_t now_us = relmq__now_us();
-	if (!k->lists.keeps_history || (bounds->kind == RELMQ__TAKE_NEW && !gate.paused))
+	if (!k->keys.keeps_history || (bounds->kind == RELMQ__TAKE_NEW && !gate.paused))
 		return 0;
 	if (gate.paused && has_probe(k, queue_index, false)) /* a new message goes first */
 		return GATE_MS;
@@ -91,20 +91,20 @@ static int64_t pass_gate(const relmq__scheduler *k, unsigned queue_index, relmq_
 static relmq_code take(
     relmq__scheduler *k, unsigned queue_index, const relmq__take *bounds, size_t *keys, relmq_error *err)
 {
-	struct relmq__series_list taken = TAILQ_HEAD_INITIALIZER(taken);
+	struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken);
 	size_t rows = 0, failed = 0;
 	k->took_ms = relmq__now_ms();
-	relmq_code code = k->lists.has_lease ? RELMQ_OK : relmq__lists_hold_lease(&k->lists, err);
+	relmq_code code = k->keys.has_lease ? RELMQ_OK : relmq__deferred_keys_hold_lease(&k->keys, err);
 	if (code == RELMQ_OK)
-		code = relmq__lists_take(&k->lists, &k->due[queue_index], bounds, &taken, err);
-	for (relmq__series *s; (s = TAILQ_FIRST(&taken)) != NULL; ++*keys) {
+		code = relmq__deferred_keys_take(&k->keys, &k->due[queue_index], bounds, &taken, err);
+	for (relmq__key_batch *s; (s = TAILQ_FIRST(&taken)) != NULL; ++*keys) {
 		TAILQ_REMOVE(&taken, s, link);
 		rows += s->count;
 		failed += s->ds[0]->history.has_failed;
 		if (code == RELMQ_OK)
 			relmq__scheduler_hand_over(k, s, queue_index);
 		else
-			relmq__series_free(s);
+			relmq__key_batch_free(s);
 	}
 	relmq__take_size_took(&k->sizes[queue_index], bounds, rows, *keys, failed);
 	return code;
@@ -151,7 +151,7 @@ static relmq_code take_both(relmq__scheduler *k, unsigned queue_index, relmq_err
 static bool list_positions(const relmq__scheduler *k, relmq__idset *positions)
 {
 	bool ok = relmq__idset_init(positions, 0);
-	for (const relmq__series *s = TAILQ_FIRST(&k->in_flight); ok && s != NULL; s = TAILQ_NEXT(s, link))
+	for (const relmq__key_batch *s = TAILQ_FIRST(&k->in_flight); ok && s != NULL; s = TAILQ_NEXT(s, link))
 		ok = relmq__idset_add(positions, s->ds[0]->row.position);
 	return ok;
 }
@@ -163,22 +163,23 @@ static relmq_code end_dead_leases(relmq__scheduler *k, relmq_error *err)
 	relmq__idset in_flight;
 	int64_t checksum = 0, asked_ms = relmq__now_ms();
 	bool any = false;
-	if (asked_ms < k->dead_at_ms || !k->lists.may_lease)
+	if (asked_ms < k->dead_at_ms || !k->keys.may_lease)
 		return RELMQ_OK;
-	relmq_code code = relmq__lists_find_dead(&k->lists, &checksum, err);
+	relmq_code code = relmq__deferred_keys_find_dead(&k->keys, &checksum, err);
 	if (code == RELMQ_OK)
 		relmq__session_pool_note_stall(sessions, asked_ms);
 	k->dead_at_ms = relmq__now_ms() + DEAD_MS;
-	k->lists.in_grace = relmq__now_ms() < atomic_load(&sessions->grace_until_ms);
-	if (code != RELMQ_OK || checksum == k->dead_checksum || !k->lists.may_lease)
+	k->keys.in_grace = relmq__now_ms() < atomic_load(&sessions->grace_until_ms);
+	if (code != RELMQ_OK || checksum == k->dead_checksum || !k->keys.may_lease)
 		return code;
-	any = k->lists.in_grace; /* the search must be repeated afterwards */
+	any = k->keys.in_grace; /* the search must be repeated afterwards */
 	code = list_positions(k, &in_flight) ? RELMQ_OK : relmq__fail_nomem(err);
 	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++) {
 		any = any || is_locked_out(k, i);
 		if (!is_locked_out(k, i))
 			code = relmq__scheduler_pause_if_locked(k, i,
-			    relmq__lists_end_dead_leases(&k->lists, k->env->queues[i].consumer, &in_flight, &any, err),
+			    relmq__deferred_keys_end_dead_leases(
+			        &k->keys, k->env->queues[i].consumer, &in_flight, &any, err),
 			    err);
 	}
 	k->dead_checksum = code == RELMQ_OK && !any ? checksum : UNCHECKED;
@@ -192,7 +193,7 @@ static relmq_code wake(relmq__scheduler *k, relmq_error *err)
 	relmq_code code = RELMQ_OK;
 	while (code == RELMQ_OK && !more && k->wake_queue < k->env->queue_count) {
 		const char *consumer = k->env->queues[k->wake_queue].consumer;
-		code = relmq__lists_wake(&k->lists, consumer, &more, err);
+		code = relmq__deferred_keys_wake(&k->keys, consumer, &more, err);
 		code = relmq__scheduler_pause_if_locked(k, k->wake_queue, code, err);
 		if (code == RELMQ_OK && !more)
 			k->wake_queue++;
@@ -225,7 +226,7 @@ static relmq_code ask_queues(relmq__scheduler *k, bool all, bool quick, relmq_er
 	int64_t now_ms = relmq__now_ms();
 	for (unsigned i = 0; i < k->env->queue_count; i++) {
 		int64_t quiet_ms = skips_quiet ? k->due[i].quiet_until_ms - now_ms : 0;
-		bool wanted = all || has_lists(k, i) || k->leftovers;
+		bool wanted = all || has_deferred_keys(k, i) || k->leftovers;
 		bool asks = wanted && quiet_ms <= 0 && bounds_of(k, i).rows > 0;
 		k->due[i].consumer = asks ? k->env->queues[i].consumer : NULL;
 		k->due[i].new_ms = quiet_ms > 0 ? quiet_ms : wanted ? k->poll_ms : INT64_MAX;
@@ -233,7 +234,7 @@ static relmq_code ask_queues(relmq__scheduler *k, bool all, bool quick, relmq_er
 		if (quiet_ms <= 0)
 			k->due[i].quiet_until_ms = 0;
 	}
-	return relmq__lists_due(&k->lists, k->due, k->env->queue_count, quick, err);
+	return relmq__deferred_keys_due(&k->keys, k->due, k->env->queue_count, quick, err);
 }
 
 /* Without a broker, most polls are quick: they read only around the present, and of many queues they ask only those
@@ -244,7 +245,8 @@ static relmq_code read_due_times(relmq__scheduler *k, bool all, relmq_error *err
 	int64_t began_us = relmq__now_us();
 	bool quick = k->env->without_broker && !all && relmq__now_ms() < k->poll_all_at_ms;
 	k->newest = all ? 0 : k->newest;
-	relmq_code code = has_many_queues(k) ? relmq__lists_newest(&k->lists, &k->newest, end_quiet, k, err) : RELMQ_OK;
+	relmq_code code =
+	    has_many_queues(k) ? relmq__deferred_keys_newest(&k->keys, &k->newest, end_quiet, k, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		code = ask_queues(k, all, quick, err);
 	int64_t cost_us = relmq__now_us() - began_us;
@@ -273,7 +275,7 @@ relmq_code relmq__scheduler_scan(relmq__scheduler *k, int64_t *wait_ms, relmq_er
 		if (k->due[i].consumer != NULL && k->env->queues[i].held_in_flight == 0)
 			k->due[i].quiet_until_ms = relmq__now_ms() + relmq__earlier(due_ms, WAKE_MS);
 		*wait_ms = due_ms < *wait_ms ? due_ms : *wait_ms;
-		leftovers = leftovers || (!has_lists(k, i) && due_ms != INT64_MAX);
+		leftovers = leftovers || (!has_deferred_keys(k, i) && due_ms != INT64_MAX);
 	}
 	if (code == RELMQ_OK)
 		k->leftovers = leftovers;

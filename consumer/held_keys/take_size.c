@@ -4,7 +4,7 @@
 enum {
 	QUICK_MS = 400,
 	SLOW_MS = 1000,
-	SERIES_PER_SLOT = 2, /* for each worker or call: one series runs, and one waits */
+	BATCHES_PER_SLOT = 2, /* for each worker or call: one key batch runs, and one waits */
 	KEYS_MAX = 500
 };
 
@@ -15,12 +15,12 @@ static size_t clamp(size_t n, size_t least, size_t most)
 
 void relmq__take_size_init(relmq__take_size *t, size_t at_once, size_t prefetch)
 {
-	size_t least = clamp(SERIES_PER_SLOT * at_once, 1, prefetch);
+	size_t least = clamp(BATCHES_PER_SLOT * at_once, 1, prefetch);
 	*t = (relmq__take_size){ .least = least, .most = prefetch, .limit = least, .depth = 1 };
 }
 
-/* Prefers long series of few keys, which cost the database least and leave keys to the other processes. But each worker
- * or call needs a key of its own. */
+/* Prefers long key batches of few keys, which cost the database least and leave keys to the other processes. But each
+ * worker or call needs a key of its own. */
 relmq__take relmq__take_size_next(const relmq__take_size *t, size_t in_flight, bool fails)
 {
 	size_t limit = fails ? t->most : t->limit;

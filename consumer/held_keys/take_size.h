@@ -37,7 +37,7 @@ relmq__take relmq__take_size_next(const relmq__take_size *t, size_t in_flight, b
 /** Notes that a take within `bounds` has got `rows` rows of `keys` keys. Of those rows, `failed` had failed before,
  *  and so came without the later rows of their keys. */
 void relmq__take_size_took(relmq__take_size *t, const relmq__take *bounds, size_t rows, size_t keys, size_t failed);
-/** Adapts the limit: a series of `rows` rows has come back, `took_ms` after it was taken. */
+/** Adapts the limit: a key batch of `rows` rows has come back, `took_ms` after it was taken. */
 void relmq__take_size_ran(relmq__take_size *t, size_t rows, int64_t took_ms);
 
 #endif

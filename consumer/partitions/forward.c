@@ -21,7 +21,7 @@ enum {
 static const relmq__pause_rules pause_rules = { .after = 1, .first_ms = 20, .max_ms = 200, .shorter_percent = 50 };
 
 /* Returns the delivery to the receiver, which acks a finished one and passes any other on to a worker. */
-static void hand_back(relmq__route *r, relmq_delivery *d)
+static void hand_back(relmq__queue_router *r, relmq_delivery *d)
 {
 	TAILQ_REMOVE(&r->deliveries, d, link);
 	if (relmq__state_is_pending(d->state))
@@ -30,14 +30,14 @@ static void hand_back(relmq__route *r, relmq_delivery *d)
 	relmq__mailboxes_return(r->env->mailboxes, d);
 }
 
-static void drop(relmq__route *r, relmq_delivery *d)
+static void drop(relmq__queue_router *r, relmq_delivery *d)
 {
 	relmq__delivery_drop(d);
 	hand_back(r, d);
 }
 
 /* Sends the delivery to a worker, which records the failure and parks the message like any other. */
-static void reject(relmq__route *r, relmq_delivery *d)
+static void reject(relmq__queue_router *r, relmq_delivery *d)
 {
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 	hand_back(r, d);
@@ -45,7 +45,7 @@ static void reject(relmq__route *r, relmq_delivery *d)
 
 /* --- the broker's answers -------------------------------------------------------------------- */
 
-static void note_refusal(relmq__route *r, const relmq_delivery *d)
+static void note_refusal(relmq__queue_router *r, const relmq_delivery *d)
 {
 	relmq__window *w = &r->windows[d->route.partition];
 	bool full = d->item.refusal == RELMQ__REFUSED_NACK;
@@ -57,7 +57,7 @@ static void note_refusal(relmq__route *r, const relmq_delivery *d)
 	relmq__repeats_log(&r->log, "%s; they wait in the work queue", r->send_error.text);
 }
 
-static void note_nack(relmq__route *r)
+static void note_nack(relmq__queue_router *r)
 {
 	int64_t now_ms = relmq__now_ms();
 	if (now_ms - r->nacks_to_ms > NACK_GAP_MS)
@@ -67,7 +67,7 @@ static void note_nack(relmq__route *r)
 
 /* Replaces the connection after a long run of nacks. A channel remembers that a queue is full until the queue tells it
  * otherwise, once. If that notice is lost, as when the leader dies, the channel refuses messages for ever. */
-static void replace_if_refusing(relmq__route *r)
+static void replace_if_refusing(relmq__queue_router *r)
 {
 	if (r->nacks_to_ms - r->nacks_from_ms < RELMQ_FAIL_NUMBER("router.nacks_ms", NACKS_MS) ||
 	    r->sender.window.count > 0)
@@ -78,7 +78,7 @@ static void replace_if_refusing(relmq__route *r)
 	r->nacks_from_ms = r->nacks_to_ms = 0;
 }
 
-static bool note_marker_outcome(relmq__route *r, relmq__item *item, relmq__outcome outcome)
+static bool note_marker_outcome(relmq__queue_router *r, relmq__item *item, relmq__outcome outcome)
 {
 	if ((uintptr_t) item - (uintptr_t) r->markers >= sizeof(r->markers))
 		return false;
@@ -93,7 +93,7 @@ static bool note_marker_outcome(relmq__route *r, relmq__item *item, relmq__outco
 
 static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 {
-	relmq__route *r = arg;
+	relmq__queue_router *r = arg;
 	r->missing = r->missing || (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_RETURNED);
 	if (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_NACK)
 		note_nack(r);
@@ -118,7 +118,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 	}
 }
 
-static void lose(relmq__route *r, const relmq_error *err)
+static void lose(relmq__queue_router *r, const relmq_error *err)
 {
 	r->send_error = *err;
 	relmq__reporter_broker_failed(r->env->reporter, err);
@@ -126,7 +126,7 @@ static void lose(relmq__route *r, const relmq_error *err)
 	relmq__outage_failed(&r->broker, err);
 }
 
-void relmq__forward_read_confirms(relmq__route *r)
+void relmq__forward_read_confirms(relmq__queue_router *r)
 {
 	relmq_error err;
 	if (relmq__sender_is_open(&r->sender) && relmq__sender_pump(&r->sender, &err) != RELMQ_OK)
@@ -139,7 +139,7 @@ void relmq__forward_read_confirms(relmq__route *r)
 
 /* --- sending --------------------------------------------------------------------------------- */
 
-static bool is_ready(relmq__route *r)
+static bool is_ready(relmq__queue_router *r)
 {
 	relmq_error err;
 	if (!relmq__sender_is_open(&r->sender) && relmq__outage_wait_ms(&r->broker) == 0 &&
@@ -148,7 +148,7 @@ static bool is_ready(relmq__route *r)
 	return relmq__sender_ready(&r->sender);
 }
 
-bool relmq__forward_send(relmq__route *r, relmq__item *item)
+bool relmq__forward_send(relmq__queue_router *r, relmq__item *item)
 {
 	relmq_error err;
 	if (!is_ready(r) || !relmq__sender_takes(&r->sender, item))
@@ -170,7 +170,7 @@ static unsigned partition_of(const relmq_delivery *d, unsigned count)
 /* Addresses the message to its partition. The attempt becomes a header, because the copy loses the broker's counts, in
  * which retry "native" keeps it. From RabbitMQ 4.0 to 4.2 the priority is removed: one message in three overtakes those
  * with a high priority, and that one could be a marker. */
-static bool address(relmq__route *r, relmq_delivery *d, unsigned partition)
+static bool address(relmq__queue_router *r, relmq_delivery *d, unsigned partition)
 {
 	static const char *const own[] = { RELMQ__H_MARKER, "x-relmq-attempt" };
 	relmq__msg *m = d->msg;
@@ -188,7 +188,7 @@ static bool address(relmq__route *r, relmq_delivery *d, unsigned partition)
 }
 
 /* False: send no later delivery in this pass, or an isolated message would never find the sender empty. */
-static bool try_to_send(relmq__route *r, relmq_delivery *d, relmq_error *err)
+static bool try_to_send(relmq__queue_router *r, relmq_delivery *d, relmq_error *err)
 {
 	unsigned partition = partition_of(d, r->layout.count);
 	relmq__window *w = &r->windows[partition];
@@ -209,7 +209,7 @@ static bool try_to_send(relmq__route *r, relmq_delivery *d, relmq_error *err)
 	return relmq__sender_publish(&r->sender, &d->item, err) == RELMQ_OK;
 }
 
-static void send_all(relmq__route *r)
+static void send_all(relmq__queue_router *r)
 {
 	relmq__burst burst;
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -233,7 +233,7 @@ static void send_all(relmq__route *r)
 
 /* The fence: the layout was read after the confirm. If no resize had begun by then, the published copy is ahead of
  * every marker, and the delivery is acked. Otherwise the message is sent again when the resize has ended. */
-static void fence(relmq__route *r, relmq_delivery *d)
+static void fence(relmq__queue_router *r, relmq_delivery *d)
 {
 	if (d->route.epoch != r->layout.epoch || relmq__layout_resizes(&r->layout)) {
 		relmq__delivery_move(d, RELMQ__DELIVERY_FOR_PARTITION);
@@ -243,7 +243,7 @@ static void fence(relmq__route *r, relmq_delivery *d)
 	relmq__delivery_move(d, RELMQ__DELIVERY_ROUTED);
 }
 
-void relmq__forward_pass(relmq__route *r, bool fresh)
+void relmq__forward_pass(relmq__queue_router *r, bool fresh)
 {
 	atomic_bool *recalled = &r->queue->partitioning.recalled;
 	bool steady = fresh && !relmq__layout_resizes(&r->layout);
@@ -270,7 +270,7 @@ void relmq__forward_pass(relmq__route *r, bool fresh)
 		send_all(r);
 }
 
-relmq__partition_set relmq__forward_refusing(const relmq__route *r)
+relmq__partition_set relmq__forward_refusing(const relmq__queue_router *r)
 {
 	relmq__partition_set set = 0;
 	for (unsigned i = 0; i < r->layout.count; i++)
@@ -279,7 +279,7 @@ relmq__partition_set relmq__forward_refusing(const relmq__route *r)
 }
 
 /* Looks only at the front of the list, because the oldest deliveries have been delivered most often. */
-relmq__partition_set relmq__forward_near_limit(const relmq__route *r)
+relmq__partition_set relmq__forward_near_limit(const relmq__queue_router *r)
 {
 	relmq__partition_set set = 0;
 	const relmq_delivery *d = TAILQ_FIRST(&r->deliveries);
@@ -290,7 +290,7 @@ relmq__partition_set relmq__forward_near_limit(const relmq__route *r)
 	return set;
 }
 
-bool relmq__forward_init(relmq__route *r)
+bool relmq__forward_init(relmq__queue_router *r)
 {
 	TAILQ_INIT(&r->deliveries);
 	r->broker = (relmq__outage) RELMQ__OUTAGE_INIT("router", "rabbitmq");
@@ -304,7 +304,7 @@ bool relmq__forward_init(relmq__route *r)
 	return relmq__sender_init(&r->sender) && relmq__idset_init(&r->busy_keys, WINDOW);
 }
 
-void relmq__forward_free(relmq__route *r)
+void relmq__forward_free(relmq__queue_router *r)
 {
 	if (r->sender.window.count == 0)
 		relmq__sender_close(&r->sender);

@@ -27,7 +27,7 @@ typedef struct router {
 	relmq__outage trouble; /* a session opens, but its statements fail */
 	bool waiting;          /* the thread waits for a database session */
 	relmq__layouts layouts;
-	relmq__route **routes; /* by index of the queue; NULL: its partitioning is not in use */
+	relmq__queue_router **routes; /* by index of the queue; NULL: its partitioning is not in use */
 	struct pollfd *fds;
 	int64_t report_at_ms, stop_by_ms;
 } router;
@@ -38,16 +38,16 @@ typedef struct router {
 
 /* --- routes ---------------------------------------------------------------------------------- */
 
-static void free_route(relmq__route *r)
+static void free_route(relmq__queue_router *r)
 {
 	relmq__forward_free(r);
 	relmq__repeats_end(&r->log);
 	free(r);
 }
 
-static relmq__route *new_route(const relmq__router_env *e, relmq__work_queue *q)
+static relmq__queue_router *new_route(const relmq__router_env *e, relmq__work_queue *q)
 {
-	relmq__route *r = calloc(1, sizeof(*r));
+	relmq__queue_router *r = calloc(1, sizeof(*r));
 	if (r == NULL)
 		return NULL;
 	r->env = e;
@@ -95,7 +95,7 @@ static void take_new(router *t)
 /* If relmq_layout cannot be read, a queue without partitions goes on. For a queue with partitions that is an error. */
 static relmq_code read_layouts(router *t, relmq_error *err)
 {
-	relmq__route *r;
+	relmq__queue_router *r;
 	relmq_error why;
 	relmq_code code = relmq__layouts_read(&t->db, &t->layouts, err);
 	if (code != RELMQ_OK)
@@ -117,7 +117,7 @@ static relmq_code read_layouts(router *t, relmq_error *err)
 }
 
 /* A refused write blocks only the resize: an account that may only read relmq_layout still routes by it. */
-static relmq_code advance_layout(router *t, relmq__route *r, bool *changed, relmq_error *err)
+static relmq_code advance_layout(router *t, relmq__queue_router *r, bool *changed, relmq_error *err)
 {
 	relmq_code code = relmq__members_refresh(r, &t->db, err);
 	if (code == RELMQ_OK)
@@ -133,7 +133,7 @@ static relmq_code advance_layout(router *t, relmq__route *r, bool *changed, relm
 static bool refresh_layouts(router *t)
 {
 	relmq_error err;
-	relmq__route *r;
+	relmq__queue_router *r;
 	const relmq__router_env *e = t->env;
 	bool changed = false;
 	if (t->db.mysql == NULL &&
@@ -161,7 +161,7 @@ static bool refresh_layouts(router *t)
 
 /* --- the report ------------------------------------------------------------------------------ */
 
-static const char *trouble_of(const router *t, const relmq__route *r, bool refused)
+static const char *trouble_of(const router *t, const relmq__queue_router *r, bool refused)
 {
 	bool has_work = !TAILQ_EMPTY(&r->deliveries) || relmq__layout_resizes(&r->layout);
 	if (r->resize_error.code != RELMQ_OK)
@@ -175,7 +175,7 @@ static const char *trouble_of(const router *t, const relmq__route *r, bool refus
 	return refused || (has_work && r->broker.down) ? r->send_error.text : "";
 }
 
-static void describe(const router *t, relmq__route *r, relmq__report_partitions *out)
+static void describe(const router *t, relmq__queue_router *r, relmq__report_partitions *out)
 {
 	const relmq__partitioning *p = &r->queue->partitioning;
 	out->routes = atomic_load(&p->routes);
@@ -209,14 +209,14 @@ static void report(router *t)
 
 /* --- the thread ------------------------------------------------------------------------------ */
 
-static bool is_busy(const relmq__route *r)
+static bool is_busy(const relmq__queue_router *r)
 {
 	return !TAILQ_EMPTY(&r->deliveries) ||
 	    (relmq__layout_resizes(&r->layout) && !atomic_load(&r->queue->agreed.paused));
 }
 
 /* After subscribing, reads the members at once: the first deliveries must wait for that, as it may begin a resize. */
-static bool needs_layout(relmq__route *r)
+static bool needs_layout(relmq__queue_router *r)
 {
 	bool consumed = atomic_load(&r->queue->partitioning.consumed);
 	if (consumed && !r->was_consumed)
@@ -227,7 +227,7 @@ static bool needs_layout(relmq__route *r)
 
 static void turn(router *t)
 {
-	relmq__route *r;
+	relmq__queue_router *r;
 	bool due = false;
 	if (t->stop_by_ms == 0 && atomic_load(&t->env->control->draining))
 		t->stop_by_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(STOP_MS);
@@ -252,7 +252,7 @@ static void turn(router *t)
 
 static void wait_for_work(router *t)
 {
-	relmq__route *r;
+	relmq__queue_router *r;
 	nfds_t n = 0;
 	int64_t wait_ms = IDLE_MS;
 	t->fds[n++] = (struct pollfd){ .fd = relmq__queue_fd(t->env->mailboxes->to_router), .events = POLLIN };
@@ -268,7 +268,7 @@ static void wait_for_work(router *t)
 
 static void run(router *t)
 {
-	relmq__route *r;
+	relmq__queue_router *r;
 	relmq__loop_begin("router");
 	while (!atomic_load(&t->env->control->quit)) {
 		relmq__loop_turn();
@@ -294,7 +294,7 @@ void *relmq__router_main(void *arg)
 	t.outage = (relmq__outage) RELMQ__OUTAGE_INIT("router", "the database");
 	t.trouble = (relmq__outage) RELMQ__OUTAGE_INIT("router", "relmq_layout");
 	t.outage.where = t.trouble.where = t.db.hosts.text;
-	t.routes = calloc(t.env->queue_count, sizeof(relmq__route *));
+	t.routes = calloc(t.env->queue_count, sizeof(relmq__queue_router *));
 	t.fds = calloc(t.env->queue_count + 1, sizeof(*t.fds));
 	if (t.routes != NULL && t.fds != NULL) {
 		run(&t);

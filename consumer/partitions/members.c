@@ -47,7 +47,7 @@ static void add_self(members *m)
 	add(m, 0, 0);
 }
 
-static bool add_row(members *m, const relmq__route *r, MYSQL_ROW row, int64_t asked_ms)
+static bool add_row(members *m, const relmq__queue_router *r, MYSQL_ROW row, int64_t asked_ms)
 {
 	relmq__report report;
 	const relmq__report_partitions *p = &report.partitions;
@@ -70,7 +70,7 @@ static bool add_row(members *m, const relmq__route *r, MYSQL_ROW row, int64_t as
 	return true;
 }
 
-static relmq_code read_members(members *m, const relmq__route *r, relmq__db *db, relmq_error *err)
+static relmq_code read_members(members *m, const relmq__queue_router *r, relmq__db *db, relmq_error *err)
 {
 	MYSQL_RES *rows;
 	char queue[RELMQ__REPORT_NAME_SIZE];
@@ -89,7 +89,7 @@ static relmq_code read_members(members *m, const relmq__route *r, relmq__db *db,
 }
 
 /* Partition i belongs to member i mod n, and the next member stands by. */
-static void assign(relmq__route *r, const members *m)
+static void assign(relmq__queue_router *r, const members *m)
 {
 	relmq__partitioning *p = &r->queue->partitioning;
 	relmq__partition_set owned = 0, backed = 0;
@@ -108,7 +108,7 @@ static void assign(relmq__route *r, const members *m)
 
 /* Sets the number of partitions that all processes want. That is 1 while a process ignores the layout, because it would
  * run a key's later messages while earlier ones wait in a partition. */
-static void agree(relmq__route *r, const members *m)
+static void agree(relmq__queue_router *r, const members *m)
 {
 	char line[RELMQ_REASON_SIZE] = "";
 	int64_t own = r->queue->settings->partitions;
@@ -131,7 +131,7 @@ static void agree(relmq__route *r, const members *m)
 	r->logged_hash = hash;
 }
 
-relmq_code relmq__members_refresh(relmq__route *r, relmq__db *db, relmq_error *err)
+relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq_error *err)
 {
 	members m = { .self = SIZE_MAX, .other = -1 };
 	if (relmq__now_ms() < r->refresh_at_ms)

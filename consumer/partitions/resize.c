@@ -16,14 +16,14 @@ enum { DECLARE_AGAIN_MS = 2000, NOTE_AGAIN_MS = 60000 };
 
 static const char subject[] = "router";
 
-void relmq__resize_blocked(relmq__route *r, const relmq_error *why)
+void relmq__resize_blocked(relmq__queue_router *r, const relmq_error *why)
 {
 	if (r->resize_error.code == RELMQ_OK || strcmp(r->resize_error.text, why->text) != 0)
 		LOG_WARN(subject, "queue %s: %s", r->name, why->text);
 	r->resize_error = *why;
 }
 
-void relmq__resize_follow(relmq__route *r, const relmq__layout *now)
+void relmq__resize_follow(relmq__queue_router *r, const relmq__layout *now)
 {
 	const relmq__layout *was = &r->layout;
 	if (now->epoch != was->epoch || now->wanted != was->wanted || now->count != was->count) {
@@ -46,7 +46,7 @@ void relmq__resize_follow(relmq__route *r, const relmq__layout *now)
 /* --- the partitions -------------------------------------------------------------------------- */
 
 /* Checks that the partitions exist: an account that may not declare queues uses those that `relmq setup` has made. */
-static relmq_code find_all(relmq__conn *c, const relmq__route *r, unsigned count, relmq_error *err)
+static relmq_code find_all(relmq__conn *c, const relmq__queue_router *r, unsigned count, relmq_error *err)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	relmq_code code = RELMQ_OK;
@@ -59,7 +59,7 @@ static relmq_code find_all(relmq__conn *c, const relmq__route *r, unsigned count
 
 /* Declares the partitions, but first checks the work queue: without a single active consumer it would have several
  * routers, and no order. */
-static bool declare(relmq__route *r, unsigned count)
+static bool declare(relmq__queue_router *r, unsigned count)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq__conn conn = { .hosts = r->sender.conn.hosts };
@@ -83,7 +83,7 @@ static bool declare(relmq__route *r, unsigned count)
 	return false;
 }
 
-static void replace_missing(relmq__route *r)
+static void replace_missing(relmq__queue_router *r)
 {
 	if (r->layout.count > 1 && !declare(r, r->layout.count))
 		return;
@@ -99,7 +99,7 @@ static void replace_missing(relmq__route *r)
 /* --- markers --------------------------------------------------------------------------------- */
 
 /* Priority 0, because on RabbitMQ 4.3 a message without a priority overtakes those with a low one. */
-static void send_marker(relmq__route *r, unsigned partition, int64_t epoch)
+static void send_marker(relmq__queue_router *r, unsigned partition, int64_t epoch)
 {
 	relmq__marker *m = &r->markers[partition];
 	if (m->item.props != NULL || relmq__now_ms() < m->due_ms)
@@ -120,7 +120,7 @@ static void send_marker(relmq__route *r, unsigned partition, int64_t epoch)
 /* Notes in the queue's row which partitions refuse messages near the delivery limit. That keeps new routers from
  * subscribing, until the partition has taken a marker. The messages cannot wait in message_deferred instead, because
  * earlier ones of their keys are in the partition. */
-static void follow_refusals(relmq__route *r, relmq__db *db)
+static void follow_refusals(relmq__queue_router *r, relmq__db *db)
 {
 	relmq_error ignored; /* relmq_layout may lack the column `refusing` */
 	relmq__partition_set in_use = r->layout.count > 1 ? relmq__partitions_below(r->layout.count) : 0;
@@ -138,7 +138,7 @@ static void follow_refusals(relmq__route *r, relmq__db *db)
 
 /* --- the row --------------------------------------------------------------------------------- */
 
-static relmq_code begin(relmq__route *r, relmq__db *db, relmq_error *err)
+static relmq_code begin(relmq__queue_router *r, relmq__db *db, relmq_error *err)
 {
 	relmq_code code = relmq__layout_begin_resize(db, r->name, &r->layout, r->agreed, err);
 	if (code == RELMQ_OK)
@@ -147,7 +147,7 @@ static relmq_code begin(relmq__route *r, relmq__db *db, relmq_error *err)
 }
 
 /* Notes in `drained` the partitions whose marker was reached. A marker of a newer epoch than was read waits a turn. */
-static relmq_code answer(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err)
+static relmq_code answer(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err)
 {
 	int64_t current = r->layout.epoch + 1;
 	relmq__partition_set reached = 0;
@@ -163,7 +163,7 @@ static relmq_code answer(relmq__route *r, relmq__db *db, bool *changed, relmq_er
 	return code;
 }
 
-static relmq_code continue_resize(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err)
+static relmq_code continue_resize(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err)
 {
 	relmq__partition_set undrained = relmq__layout_undrained(&r->layout);
 	for (unsigned i = 0; i < r->layout.count; i++)
@@ -176,7 +176,7 @@ static relmq_code continue_resize(relmq__route *r, relmq__db *db, bool *changed,
 	return relmq__layout_end_resize(db, &r->layout, err);
 }
 
-relmq_code relmq__resize_advance(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err)
+relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err)
 {
 	const relmq__layout *l = &r->layout;
 	if (atomic_load(&r->queue->agreed.paused)) /* nobody would take the markers out of the partitions */

@@ -14,7 +14,7 @@ typedef struct relmq__marker {
 	int64_t due_ms;
 } relmq__marker;
 
-typedef struct relmq__route {
+typedef struct relmq__queue_router {
 	const relmq__router_env *env;
 	relmq__work_queue *queue;
 	const char *name;     /* the name of the work queue */
@@ -44,36 +44,36 @@ typedef struct relmq__route {
 	relmq_error resize_error; /* why the layout cannot be changed; RELMQ_OK: no obstacle */
 	/* Written by loop.c. */
 	int64_t trouble_since_ms;
-} relmq__route;
+} relmq__queue_router;
 
 /* --- forward.c: the messages --- */
 
-bool relmq__forward_init(relmq__route *r);
-void relmq__forward_free(relmq__route *r); /* also drops the router's deliveries */
+bool relmq__forward_init(relmq__queue_router *r);
+void relmq__forward_free(relmq__queue_router *r); /* also drops the router's deliveries */
 /** Reads the broker's confirms. Call before the layout is read, and not again before relmq__forward_pass(). */
-void relmq__forward_read_confirms(relmq__route *r);
+void relmq__forward_read_confirms(relmq__queue_router *r);
 /** Finishes, sends, gives back or drops each delivery. `fresh`: r->layout was read after the last delivery and the last
  *  confirm came. Without that, nothing is sent and no confirmed delivery is finished. */
-void relmq__forward_pass(relmq__route *r, bool fresh);
+void relmq__forward_pass(relmq__queue_router *r, bool fresh);
 /** Opens the connection if need be. True: the item is handed to the sender, and its outcome follows. */
-bool relmq__forward_send(relmq__route *r, relmq__item *item);
+bool relmq__forward_send(relmq__queue_router *r, relmq__item *item);
 /** The partitions that refuse messages. */
-relmq__partition_set relmq__forward_refusing(const relmq__route *r);
+relmq__partition_set relmq__forward_refusing(const relmq__queue_router *r);
 /** The refusing partitions for which a message waits that is near the broker's delivery limit. */
-relmq__partition_set relmq__forward_near_limit(const relmq__route *r);
+relmq__partition_set relmq__forward_near_limit(const relmq__queue_router *r);
 
 /* --- members.c: the processes --- */
 
 /** Reads the reports, if that is due. Sets `agreed`, and this process's share of the partitions. */
-RELMQ_CHECK relmq_code relmq__members_refresh(relmq__route *r, relmq__db *db, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__members_refresh(relmq__queue_router *r, relmq__db *db, relmq_error *err);
 
 /* --- resize.c: the layout --- */
 
 /** Adopts a layout that was just read from relmq_layout. */
-void relmq__resize_follow(relmq__route *r, const relmq__layout *now);
+void relmq__resize_follow(relmq__queue_router *r, const relmq__layout *now);
 /** Answers markers, and begins, continues or ends a resize. Sets `changed` if it wrote to the row. */
-RELMQ_CHECK relmq_code relmq__resize_advance(relmq__route *r, relmq__db *db, bool *changed, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__resize_advance(relmq__queue_router *r, relmq__db *db, bool *changed, relmq_error *err);
 /** Notes why the layout cannot be changed, and logs a new reason. */
-void relmq__resize_blocked(relmq__route *r, const relmq_error *why);
+void relmq__resize_blocked(relmq__queue_router *r, const relmq_error *why);
 
 #endif

@@ -76,7 +76,7 @@ void relmq__work_queue_tick_logs(relmq__work_queue *q)
 void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes)
 {
 	if (atomic_load(&q->partitioning.resizes))
-		q->lists_version++;
+		q->deferred_version++;
 	atomic_store(&q->partitioning.resizes, resizes);
 }
 
@@ -91,7 +91,7 @@ bool relmq__work_queue_must_wait(const relmq__work_queue *q)
 
 static bool is_in_list_of_key(const relmq_delivery *d)
 {
-	const relmq__series *s = d->row.series;
+	const relmq__key_batch *s = d->row.key_batch;
 	amqp_bytes_t list = relmq__delivery_list_key(d);
 	return s != NULL && relmq__delivery_key_bytes(d).len > 0 && s->list_len == list.len &&
 	    memcmp(s->list, list.bytes, list.len) == 0;
@@ -102,11 +102,11 @@ static bool is_in_list_of_key(const relmq_delivery *d)
  * for outage_limit, which a tier would lose. */
 static relmq__retry_place retry_place(const relmq__work_queue *q, const relmq_delivery *d)
 {
-	bool keeps_row = d->row.series != NULL && (q->without_broker || d->history.failing_us != 0);
+	bool keeps_row = d->row.key_batch != NULL && (q->without_broker || d->history.failing_us != 0);
 	bool was_retried_in_list = d->reason[0] != '\0' && !d->history.has_failed;
 	if (keeps_row && !is_in_list_of_key(d))
 		return RELMQ__WAITS_IN_OWN_LIST;
-	if (d->row.series != NULL && (was_retried_in_list || q->dlx->retry == RELMQ__RETRY_NATIVE))
+	if (d->row.key_batch != NULL && (was_retried_in_list || q->dlx->retry == RELMQ__RETRY_NATIVE))
 		return RELMQ__WAITS_WITH_KEY;
 	if (relmq__delivery_key_bytes(d).len > 0 && atomic_load(&q->agreed.holds_keys))
 		return RELMQ__WAITS_WITH_KEY;

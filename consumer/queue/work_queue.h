@@ -55,7 +55,7 @@ typedef struct relmq__work_queue {
 
 	/* Written by the key scheduler. */
 	_Atomic size_t held_in_flight; /* this queue's deliveries from message_deferred that are not settled */
-	size_t waiting_in_flight;      /* those of them whose series waits for the service */
+	size_t waiting_in_flight;      /* those of them whose key batch waits for the service */
 	int64_t locked_until_ms;       /* after a wait for a lock, no held message is taken until then */
 
 	/* Written by the workers. */
@@ -69,8 +69,8 @@ typedef struct relmq__work_queue {
 	_Atomic int64_t ask_failures_at_ms;     /* when to look up all ids of a batch in message_failure */
 
 	/* Written by several threads. */
-	_Atomic unsigned lists_version; /* rises when a list may have begun that a worker does not know of */
-	atomic_bool has_lists;          /* a worker has seen rows in message_deferred; the key scheduler clears this */
+	_Atomic unsigned deferred_version; /* rises when a list may have begun that a worker does not know of */
+	atomic_bool has_deferred_keys; /* a worker has seen rows in message_deferred; the key scheduler clears this */
 	relmq__partitioning partitioning;
 	relmq__repeats retry_log, parking_log, answer_log, pause_log, defer_log;
 } relmq__work_queue;

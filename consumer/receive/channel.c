@@ -85,7 +85,7 @@ static relmq_code consume(relmq__channel *c, unsigned index, const char *name, s
 	char tag[RELMQ__QUEUE_NAME_SIZE + 16];
 	amqp_table_entry_t timeout;
 	relmq__work_queue *q = &c->receiver->env->queues[index];
-	q->lists_version++;
+	q->deferred_version++;
 	relmq_code code = set_prefetch(&c->conn, prefetch, err);
 	if (code != RELMQ_OK)
 		return code;

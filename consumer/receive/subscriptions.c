@@ -48,7 +48,7 @@ bool relmq__subscription_delivered(relmq__channel *c, relmq_delivery *d)
 	c->last_delivery_ms = relmq__now_ms();
 	if (c->first_ms == 0) {
 		c->first_ms = c->last_delivery_ms;
-		queue_of(c)->lists_version++;
+		queue_of(c)->deferred_version++;
 		atomic_fetch_or(&queue_of(c)->partitioning.active, relmq__partition_bit(c->partition));
 	}
 	if (epoch >= 0 && epoch < INT64_MAX) {

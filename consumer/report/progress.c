@@ -13,7 +13,7 @@ static int64_t last_ready(const relmq__report *r)
 
 /* Whether work waits. A retry counts, as it finishes nothing. `in_hand` covers the router and the failure publisher
  * too. */
-static bool sees_work(const relmq__progress *p, const relmq__report *r)
+static bool sees_work(const relmq__progress_clock *p, const relmq__report *r)
 {
 	return p->has_work || r->total.retried != p->retried || (p->counted && last_ready(r) > 0) ||
 	    r->partitions.refusing != 0 ||
@@ -21,8 +21,8 @@ static bool sees_work(const relmq__progress *p, const relmq__report *r)
 	    (r->subscribed && r->bottleneck.cause >= RELMQ__CAUSE_PAUSE);
 }
 
-static relmq_code write_clock(
-    relmq__progress *p, relmq__db *db, const char *queue, const relmq__report *r, int64_t lifetime_ms, relmq_error *err)
+static relmq_code write_clock(relmq__progress_clock *p, relmq__db *db, const char *queue, const relmq__report *r,
+    int64_t lifetime_ms, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	uint64_t finished = r->total.done + r->total.parked + r->total.duplicates;
@@ -45,8 +45,8 @@ static relmq_code write_clock(
 	return code;
 }
 
-relmq_code relmq__progress_write(
-    relmq__progress *p, relmq__db *db, const char *queue, const relmq__report *r, int64_t lifetime_ms, relmq_error *err)
+relmq_code relmq__progress_clock_write(relmq__progress_clock *p, relmq__db *db, const char *queue,
+    const relmq__report *r, int64_t lifetime_ms, relmq_error *err)
 {
 	relmq_code code = write_clock(p, db, queue, r, lifetime_ms, err);
 	if (code == RELMQ_OK && p->counted && last_ready(r) >= 0 && !r->wants.without_broker)

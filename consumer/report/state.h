@@ -29,7 +29,7 @@ typedef struct relmq__reported_queue {
 	relmq__report_wants wants;           /* from the workers, under notes_lock */
 	relmq__report_hand unacked;          /* from the receiver, under notes_lock */
 	_Atomic unsigned highest;
-	relmq__progress progress;
+	relmq__progress_clock progress;
 	char inbox[UINT8_MAX + 1];
 } relmq__reported_queue;
 

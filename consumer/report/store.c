@@ -83,7 +83,7 @@ static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, 
 	(void) pthread_mutex_unlock(&r->log_lock);
 	r->heartbeat.went_back = false;
 	for (relmq__reported_queue *q = r->queues; code == RELMQ_OK && q < r->queues + r->queue_count; q++)
-		code = relmq__progress_write(&q->progress, db, q->row.queue, &q->report, lifetime_of(r), err);
+		code = relmq__progress_clock_write(&q->progress, db, q->row.queue, &q->report, lifetime_of(r), err);
 	return code;
 }
 

@@ -205,7 +205,7 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 	} else if (d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) {
 		count_failure(t, q, d);
 	}
-	if (d->state == RELMQ__DELIVERY_DEFERRED && d->row.series == NULL)
+	if (d->state == RELMQ__DELIVERY_DEFERRED && d->row.key_batch == NULL)
 		t->stats->deferred++;
 }
 

@@ -124,7 +124,7 @@ void relmq__mailboxes_finish(relmq__mailboxes *m, relmq_delivery *d)
 	assert(relmq__state_is_final(d->state));
 	relmq__tally_count(m->tally, d);
 	/* Both mailboxes have room for all deliveries that can be in flight. */
-	if (!(d->row.series != NULL ? relmq__queue_push(m->to_scheduler, d) : relmq__queue_put(m->to_receiver, d)))
+	if (!(d->row.key_batch != NULL ? relmq__queue_push(m->to_scheduler, d) : relmq__queue_put(m->to_receiver, d)))
 		abort();
 }
 
@@ -161,7 +161,7 @@ bool relmq__mailboxes_load_body(relmq__mailboxes *m, relmq_delivery *d)
 	if (relmq__bodies_fetch(&m->bodies, d, &err) == RELMQ_OK)
 		return true;
 	LOG_ERROR("consumer", "%s; it is asked for again", err.text);
-	relmq__channel_state *c = d->row.series == NULL ? d->broker.channel : &m->main_channel;
+	relmq__channel_state *c = d->row.key_batch == NULL ? d->broker.channel : &m->main_channel;
 	atomic_store(&c->generation, 0); /* drops the channel's later messages, which would overtake */
 	atomic_store(&c->body_lost, true);
 	return false;

@@ -162,7 +162,7 @@ static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq_error *er
 }
 
 /* Tells the key scheduler of lists that another process has left behind. It does not poll while it knows of none. */
-static relmq_code find_lists(relmq__agreement *a, relmq__db *db, relmq_error *err)
+static relmq_code find_deferred_keys(relmq__agreement *a, relmq__db *db, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
@@ -176,7 +176,7 @@ static relmq_code find_lists(relmq__agreement *a, relmq__db *db, relmq_error *er
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t i = strtoul(row[0], NULL, 10);
 		if (i < a->count)
-			atomic_store(&a->queues[i].has_lists, true);
+			atomic_store(&a->queues[i].has_deferred_keys, true);
 	}
 	mysql_free_result(rows);
 	relmq__buf_free(&sql);
@@ -192,7 +192,7 @@ static relmq_code follow_broker(relmq__agreement *a, relmq__db *db, relmq_error 
 	bool appends = row.broker == RELMQ__BROKER_NONE;
 	for (relmq__work_queue *q = a->queues; code == RELMQ_OK && q < a->queues + a->count; q++) {
 		if (atomic_load(&q->agreed.gets_appends))
-			q->lists_version++;
+			q->deferred_version++;
 		atomic_store(&q->agreed.gets_appends, appends);
 	}
 	if (code == RELMQ_OK && row.chosen && !appends && a->settings->broker == RELMQ__BROKER_NONE &&
@@ -224,7 +224,7 @@ static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err
 	relmq__queue_rows_free(&rows);
 	relmq__bindings_free(&bindings);
 	if (code == RELMQ_OK && a->round > 0)
-		code = find_lists(a, db, err);
+		code = find_deferred_keys(a, db, err);
 	if (code != RELMQ_OK) {
 		a->peers_at = 0;
 		return code;

@@ -18,7 +18,7 @@ void relmq__worker_take_new(relmq__worker_context *w)
 			relmq_delivery *d = items[i];
 			d->worker.taken_ms = now_ms;
 			relmq__worker_queue_add(&w->queue, d);
-			w->lists[d->queue_index].often_redelivered |= d->broker.delivered == RELMQ__DELIVERED_OFTEN;
+			w->deferrals[d->queue_index].often_redelivered |= d->broker.delivered == RELMQ__DELIVERED_OFTEN;
 		}
 	}
 }

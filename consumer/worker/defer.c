@@ -39,10 +39,10 @@ typedef struct move {
  * right. */
 static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, relmq_error *err)
 {
-	relmq__known_lists *known = &w->lists[q->index];
+	relmq__deferral_state *known = &w->deferrals[q->index];
 	int64_t now_ms = relmq__now_ms(), max = RELMQ_FAIL_NUMBER("defer.rows_max", ROWS_MAX);
 	bool resizes = atomic_load(&q->partitioning.resizes);
-	unsigned version = atomic_load(&q->lists_version);
+	unsigned version = atomic_load(&q->deferred_version);
 	if (now_ms >= known->until_ms || (known->rows == 0 && (resizes || version != known->version))) {
 		relmq_code code = relmq__deferred_count(&w->outcomes.deferred, q->consumer, max + 1, &known->rows, err);
 		if (code != RELMQ_OK && (code != RELMQ_EDB || w->db.class != RELMQ__DB_PERMANENT))
@@ -54,12 +54,12 @@ static relmq_code count_rows(relmq__worker_context *w, relmq__work_queue *q, rel
 	return RELMQ_OK;
 }
 
-relmq_code relmq__worker_has_lists(relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err)
+relmq_code relmq__worker_has_deferred_keys(relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err)
 {
 	bool always = atomic_load(&q->agreed.holds_keys) || atomic_load(&q->agreed.gets_appends) || q->without_broker;
 	w->outcomes.deferred.full = false;
 	relmq_code code = always ? RELMQ_OK : count_rows(w, q, err);
-	*any = always || w->lists[q->index].rows > 0;
+	*any = always || w->deferrals[q->index].rows > 0;
 	return code;
 }
 
@@ -122,7 +122,7 @@ static bool choose_blocked(move *m, bool stuck)
 			continue;
 		if (stuck || is_blocked(d, now_ms))
 			(void) relmq__idset_add(&m->begun, d->key.order);
-		bool has_row = d->deferral.has_row || (d->row.series != NULL && !m->q->without_broker);
+		bool has_row = d->deferral.has_row || (d->row.key_batch != NULL && !m->q->without_broker);
 		if (has_row || (relmq__delivery_is_leased(d) && d->call.start.began_us != 0))
 			continue;
 		waiting++;
@@ -148,7 +148,7 @@ static bool choose_overdue(move *m)
 	if (m->q->rate.burst == 0 || !may_begin_lists(m->q))
 		return false;
 	for (const relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all); d != NULL; d = TAILQ_NEXT(d, link))
-		if (d->queue_index == m->q->index && d->worker.taken_ms < before_ms && d->row.series == NULL &&
+		if (d->queue_index == m->q->index && d->worker.taken_ms < before_ms && d->row.key_batch == NULL &&
 		    !relmq__delivery_is_leased(d))
 			(void) relmq__idset_add(&m->keys, d->key.order);
 	return m->keys.count > 0;
@@ -156,7 +156,7 @@ static bool choose_overdue(move *m)
 
 void relmq__worker_note_waiting(relmq__worker_context *w, unsigned queue_index)
 {
-	relmq__known_lists *known = &w->lists[queue_index];
+	relmq__deferral_state *known = &w->deferrals[queue_index];
 	known->defer_at_ms = known->has_waiting ? known->defer_at_ms : 0;
 	known->has_waiting = true;
 }
@@ -167,7 +167,7 @@ static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 {
 	relmq_error ignored; /* a final state needs no database */
 	if (d->call.failed) {
-		d->row.series->broken = true;
+		d->row.key_batch->broken = true;
 		d->worker.delay_ms = d->not_before_ms > relmq__now_ms() ? d->not_before_ms - relmq__now_ms() : 0;
 		relmq__worker_leave_to_row(d);
 		(void) !relmq__outcomes_pass(&m->w->outcomes, d, &ignored);
@@ -183,7 +183,7 @@ static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 /* Such a message stays in the prefetch, so that those behind it stay in the broker, which alone lets them expire. */
 static bool expires_in_broker(const relmq_delivery *d)
 {
-	return d->row.series == NULL && (d->msg->props._flags & AMQP_BASIC_EXPIRATION_FLAG) != 0;
+	return d->row.key_batch == NULL && (d->msg->props._flags & AMQP_BASIC_EXPIRATION_FLAG) != 0;
 }
 
 /* Makes all deliveries before a failed probe wait, and chooses the keys of all that wait for the service.
@@ -200,8 +200,8 @@ static bool choose_waiting(move *m)
 			d->history.waits = true;
 			d->history.judged_us = gate->defer_before_us;
 		}
-		any = any || (d->history.waits && (d->row.series == NULL || !keeps_history));
-		if (d->history.waits && keeps_history && d->row.series != NULL)
+		any = any || (d->history.waits && (d->row.key_batch == NULL || !keeps_history));
+		if (d->history.waits && keeps_history && d->row.key_batch != NULL)
 			return_to_row(m, d, gate);
 		else if (d->history.waits && keeps_history && may_begin_lists(m->q))
 			(void) relmq__idset_add(&m->keys, d->key.order);
@@ -226,7 +226,7 @@ static relmq_code gather(move *m, relmq_error *err)
 	size_t bytes = 0;
 	relmq_delivery *d = TAILQ_FIRST(&m->w->queue.all);
 	for (; d != NULL && m->count < MOVE_MAX && bytes < MOVE_BYTES; d = TAILQ_NEXT(d, link)) {
-		if (d->queue_index != m->q->index || d->row.series != NULL || d->deferral.has_row ||
+		if (d->queue_index != m->q->index || d->row.key_batch != NULL || d->deferral.has_row ||
 		    !relmq__idset_has(&m->keys, d->key.order))
 			continue;
 		relmq_code code = relmq__deferred_prepare(&m->w->outcomes.deferred, d, err);
@@ -269,14 +269,14 @@ static relmq_code move_keys(move *m, relmq_error *err)
 		code = relmq__worker_check_layout(w->env, &w->db, m->ds, m->count, &may_run, err);
 	if (may_run) {
 		code = relmq__deferred_write(&w->outcomes.deferred, m->ds, m->count, err);
-		m->q->lists_version++;
+		m->q->deferred_version++;
 	}
 	if (code != RELMQ_OK || !may_run) {
 		m->count = 0;
 		return code;
 	}
 	RELMQ_FAIL_POINT("consumer.moved");
-	w->lists[m->q->index].rows += (int64_t) m->count;
+	w->deferrals[m->q->index].rows += (int64_t) m->count;
 	for (size_t i = 0; i < m->count; i++) {
 		m->ds[i]->deferral.has_row = true;
 		if (relmq__delivery_is_leased(m->ds[i]))
@@ -284,7 +284,7 @@ static relmq_code move_keys(move *m, relmq_error *err)
 		relmq__worker_leave_to_row(m->ds[i]);
 		(void) !relmq__outcomes_pass(&w->outcomes, m->ds[i], err); /* a final state needs no database */
 	}
-	atomic_store(&m->q->has_lists, true);
+	atomic_store(&m->q->has_deferred_keys, true);
 	relmq__queue_wake(w->env->mailboxes->to_scheduler);
 	return RELMQ_OK;
 }
@@ -312,7 +312,7 @@ static relmq_code move_unless_full(move *m, relmq_error *err)
 /* Moves the queue's deliveries that cannot start, and sets the time of the next search for them. */
 static relmq_code defer_queue(move *m, bool stuck, relmq_error *err)
 {
-	relmq__known_lists *known = &m->w->lists[m->q->index];
+	relmq__deferral_state *known = &m->w->deferrals[m->q->index];
 	relmq_code code = RELMQ_OK;
 	known->often_redelivered = known->often_redelivered && choose_often_redelivered(m);
 	bool must_move = known->often_redelivered || choose_overdue(m);
@@ -342,7 +342,7 @@ static size_t try_queue(relmq__worker_context *w, relmq__work_queue *q, bool stu
 	move m = { .w = w, .q = q };
 	bool has_memory = relmq__idset_init(&m.keys, 0) && relmq__idset_init(&m.begun, 0);
 	if ((has_memory ? defer_queue(&m, stuck, &err) : relmq__fail_nomem(&err)) != RELMQ_OK) {
-		w->lists[q->index].defer_at_ms = relmq__now_ms() + BLOCKED_MS;
+		w->deferrals[q->index].defer_at_ms = relmq__now_ms() + BLOCKED_MS;
 		relmq__repeats_log(&q->defer_log, "queue %s: messages that cannot start stay in the prefetch: %s",
 		    q->settings->queue, err.text);
 	} else if (m.count > 0) {
@@ -360,9 +360,9 @@ bool relmq__worker_defer(relmq__worker_context *w, bool stuck)
 	size_t moved = 0;
 	int64_t now_ms = relmq__now_ms();
 	for (size_t i = 0; i < w->env->queue_count && w->db.mysql != NULL; i++)
-		if (w->queue.queues[i].count > 0 && now_ms >= w->lists[i].defer_at_ms &&
-		    (w->lists[i].has_waiting || w->lists[i].often_redelivered || w->env->queues[i].rate.burst > 0 ||
-		        needs_room(w, &w->env->queues[i], stuck)))
+		if (w->queue.queues[i].count > 0 && now_ms >= w->deferrals[i].defer_at_ms &&
+		    (w->deferrals[i].has_waiting || w->deferrals[i].often_redelivered ||
+		        w->env->queues[i].rate.burst > 0 || needs_room(w, &w->env->queues[i], stuck)))
 			moved += try_queue(w, &w->env->queues[i], stuck);
 	return moved > 0;
 }

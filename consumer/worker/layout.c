@@ -4,7 +4,7 @@
 
 static bool is_direct(const relmq_delivery *d)
 {
-	return d->row.series == NULL && d->broker.path != RELMQ__PARTITION_TO_WORKER &&
+	return d->row.key_batch == NULL && d->broker.path != RELMQ__PARTITION_TO_WORKER &&
 	    relmq__state_is_pending(d->state);
 }
 

@@ -15,7 +15,7 @@ enum { IDLE_MS = 200, END_SILENT_MS = 1000 };
 static bool is_stale(const relmq__worker_context *w, const relmq_delivery *d)
 {
 	return relmq__delivery_stale(d, &w->env->control->draining) ||
-	    (d->row.series != NULL && atomic_load(&w->env->queues[d->queue_index].agreed.leaves));
+	    (d->row.key_batch != NULL && atomic_load(&w->env->queues[d->queue_index].agreed.leaves));
 }
 
 /* Drops stale deliveries, which will be delivered again, and returns recalled ones to the receiver. A delivery that an
@@ -144,7 +144,7 @@ bool relmq__worker_run_next(relmq__worker_context *w)
 		return true;
 	if (settles) { /* ack now, so that the broker sends more while the next calls are claimed */
 		relmq__outcomes_flush(&w->outcomes);
-		drop_stale(w); /* drops the rest of a series whose message has just failed */
+		drop_stale(w); /* drops the rest of a key batch whose message has just failed */
 	}
 	if (!run_upkeep(w))
 		return false;
@@ -202,8 +202,8 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 	w->passed = 1; /* differs from the 0 of a delivery that never met a database failure */
 	w->batch_max = self->is_caller ? RELMQ__CLAIMS_MAX : (size_t) s->batch_max;
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
-	w->lists = calloc(e->queue_count, sizeof(*w->lists));
-	bool ok = w->lists != NULL && relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
+	w->deferrals = calloc(e->queue_count, sizeof(*w->deferrals));
+	bool ok = w->deferrals != NULL && relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
 	for (size_t i = 0; ok && i < e->queue_count; i++)
 		w->queue.queues[i].most = e->queues[i].rate.burst;
 	return relmq__external_init(&w->external, e->queues, e->queue_count) && ok && w->picked != NULL;
@@ -213,7 +213,7 @@ void relmq__worker_free(relmq__worker_context *w)
 {
 	relmq__worker_set_up(w, false);
 	free(w->picked);
-	free(w->lists);
+	free(w->deferrals);
 	relmq__worker_queue_free(&w->queue);
 	relmq__external_free(&w->external);
 	relmq__upkeep_free(&w->upkeep);

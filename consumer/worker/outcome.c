@@ -26,7 +26,7 @@ static void give_back(relmq__outcomes *o, relmq_delivery *d)
 	    (d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE))
 		relmq__failure_list_add(&o->recovered, amqp_cstring_bytes(d->queue), relmq__delivery_id_bytes(d));
 	if (d->state == RELMQ__DELIVERY_DROPPED &&
-	    d->row.series == NULL) /* a held message only goes back to its list */
+	    d->row.key_batch == NULL) /* a held message only goes back to its list */
 		o->stats->dropped++;
 	o->effects = o->effects || d->state == RELMQ__DELIVERY_COMMITTED;
 	relmq__mailboxes_finish(o->mailboxes, d);
@@ -142,10 +142,10 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 	bool waits = d->key.on_retry != RELMQ__WAITS_IN_BROKER && d->worker.delay_ms > 0;
 	if (relmq__copies_drop_failed(&o->recorder, &o->queues[d->queue_index], d, waits))
 		return RELMQ_OK;
-	if (d->row.series != NULL && !waits)
+	if (d->row.key_batch != NULL && !waits)
 		recount_copies(o, d);
-	if (d->row.series != NULL) { /* the key scheduler records the outcome */
-		d->row.series->broken = d->row.series->broken || d->key.on_retry != RELMQ__WAITS_IN_NEW_LIST;
+	if (d->row.key_batch != NULL) { /* the key scheduler records the outcome */
+		d->row.key_batch->broken = d->row.key_batch->broken || d->key.on_retry != RELMQ__WAITS_IN_NEW_LIST;
 		if (waits)
 			relmq__delivery_move(d, RELMQ__DELIVERY_DEFERRED);
 	} else if (waits && relmq__delivery_channel_gone(d)) {
@@ -154,7 +154,7 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 		relmq_code code = relmq__deferred_begin(&o->deferred, d, d->worker.delay_ms, err);
 		if (code != RELMQ_OK)
 			return code;
-		o->queues[d->queue_index].lists_version++;
+		o->queues[d->queue_index].deferred_version++;
 		RELMQ_FAIL_POINT("consumer.deferred");
 	} else if (d->worker.delay_ms > 0 && is_native(o, d)) {
 		relmq_code code = requeue(o, d, err);
@@ -166,7 +166,7 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 		if (code != RELMQ_OK)
 			return code;
 	}
-	bool stays_in_list = d->row.series != NULL && waits;
+	bool stays_in_list = d->row.key_batch != NULL && waits;
 	if ((d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) && !stays_in_list)
 		relmq__record_failure(&o->recorder, d);
 	RELMQ_FAIL_POINT("consumer.failure_recorded");
@@ -220,7 +220,7 @@ void relmq__outcomes_drop(relmq__outcomes *o, relmq_delivery *d)
 {
 	relmq_error ignored; /* a delivery in a final state needs no database */
 	relmq__delivery_drop(d);
-	if (d->row.series != NULL)
-		d->row.series->broken = true;
+	if (d->row.key_batch != NULL)
+		d->row.key_batch->broken = true;
 	(void) !relmq__outcomes_pass(o, d, &ignored);
 }

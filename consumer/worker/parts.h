@@ -87,13 +87,13 @@ void relmq__outcomes_flush(relmq__outcomes *o);
 /* The private data of a worker thread, and its database session: opening the session, and recovering after a
  * failure. */
 
-typedef struct relmq__known_lists { /* what a worker knows of one queue's lists: see defer.c */
-	int64_t rows, until_ms;     /* the queue's rows in message_deferred; until when that count is trusted */
-	unsigned version;           /* the queue's lists_version before the count */
-	int64_t defer_at_ms;        /* the next search for deliveries that cannot start */
-	bool has_waiting;           /* the worker queue may hold a delivery that waits for the service */
-	bool often_redelivered;     /* the worker queue may hold a delivery near the delivery limit */
-} relmq__known_lists;
+typedef struct relmq__deferral_state { /* what a worker knows of one queue's lists: see defer.c */
+	int64_t rows, until_ms;        /* the queue's rows in message_deferred; until when that count is trusted */
+	unsigned version;              /* the queue's deferred_version before the count */
+	int64_t defer_at_ms;           /* the next search for deliveries that cannot start */
+	bool has_waiting;              /* the worker queue may hold a delivery that waits for the service */
+	bool often_redelivered;        /* the worker queue may hold a delivery near the delivery limit */
+} relmq__deferral_state;
 
 typedef struct relmq__worker_context {
 	const relmq__worker_env *env;
@@ -116,9 +116,9 @@ typedef struct relmq__worker_context {
 	relmq__worker_queue queue; /* all deliveries of this worker */
 	relmq_delivery **picked;   /* the deliveries that run now or next */
 	size_t picked_count, batch_max;
-	relmq__known_lists *lists; /* by index of the queue */
-	int64_t end_silent_at_ms;  /* the next search for the sessions of silent processes */
-	relmq__permit permit;      /* the last permit that a queue's rate gave */
+	relmq__deferral_state *deferrals; /* by index of the queue */
+	int64_t end_silent_at_ms;         /* the next search for the sessions of silent processes */
+	relmq__permit permit;             /* the last permit that a queue's rate gave */
 	relmq__upkeep upkeep;
 } relmq__worker_context;
 
@@ -141,7 +141,7 @@ void relmq__worker_succeeded(relmq__worker_context *w);
 /* Moves deliveries that cannot start soon to message_deferred, whatever the queue's on_retry. */
 
 /** Sets *any if a key of the queue may have a list in message_deferred, which its messages must join. */
-RELMQ_CHECK relmq_code relmq__worker_has_lists(
+RELMQ_CHECK relmq_code relmq__worker_has_deferred_keys(
     relmq__worker_context *w, relmq__work_queue *q, bool *any, relmq_error *err);
 /** Call between transactions, with a session. `stuck`: the worker has long been waiting for a call, and so can start
  *  nothing. True: deliveries were moved. */

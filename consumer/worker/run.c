@@ -15,7 +15,7 @@ static size_t join_lists(relmq__worker_context *w)
 	relmq_error err;
 	size_t settled = 0, unheld = 0;
 	bool all = true, any = false;
-	relmq_code code = relmq__worker_has_lists(w, w->transaction.queue, &any, &err);
+	relmq_code code = relmq__worker_has_deferred_keys(w, w->transaction.queue, &any, &err);
 	if (code == RELMQ_OK && !any)
 		return w->picked_count;
 	if (code == RELMQ_OK)

@@ -102,7 +102,7 @@ static uint64_t blocked_by(const relmq_delivery *d)
 static bool is_blocked(const relmq__worker_queue *q, const relmq_delivery *d)
 {
 	return relmq__idset_has(&q->blocked_keys, d->key.order) ||
-	    (d->row.series == NULL && relmq__idset_has(&q->blocked_keys, ~d->key.order));
+	    (d->row.key_batch == NULL && relmq__idset_has(&q->blocked_keys, ~d->key.order));
 }
 
 /* Whether `d`, which arrived after `best`, makes a better probe. The newest message is the least likely to be as bad as
@@ -114,7 +114,7 @@ static bool is_better_probe(const relmq_delivery *d, const relmq_delivery *best)
 		return best == NULL || !d->history.waits;
 	if (d->history.waits)
 		return d->call.start.number < best->call.start.number;
-	return d->row.series == NULL || best->row.series != NULL;
+	return d->row.key_batch == NULL || best->row.key_batch != NULL;
 }
 
 static size_t pick_of(relmq__worker_queue *q, size_t queue_index, relmq_delivery **out, size_t max, int64_t now_ms)
@@ -184,7 +184,7 @@ void relmq__worker_queue_halve(relmq_delivery **ds, size_t n)
 	for (size_t i = 0; i < n; i++) {
 		ds[i]->worker.batch_limit = i < good && good < n ? good : n / 2;
 		ds[i]->worker.isolated =
-		    ds[i]->worker.isolated || n < 4 || (ds[i]->row.series != NULL && ds[i]->attempt > 1);
+		    ds[i]->worker.isolated || n < 4 || (ds[i]->row.key_batch != NULL && ds[i]->attempt > 1);
 	}
 }
 

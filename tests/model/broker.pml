@@ -154,7 +154,7 @@ inline read_row()
 	saw_rabbitmq = row == NEW || mutation == ALWAYS_TRUSTED || mutation == ROW_REMEMBERED && saw_rabbitmq
 }
 
-/* consumer/worker/defer.c:relmq__worker_has_lists */
+/* consumer/worker/defer.c:relmq__worker_has_deferred_keys */
 inline look()
 {
 	d_step { may_trust = 1; read_row() };
@@ -193,7 +193,7 @@ end:
 	od
 }
 
-/* consumer/held_keys/scheduler_scan.c:take_due and consumer/held_keys/scheduler_series.c:settle_group */
+/* consumer/held_keys/scheduler_scan.c:take_due and consumer/held_keys/scheduler_batches.c:settle_group */
 proctype scheduler()
 {
 end:

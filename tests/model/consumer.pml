@@ -336,9 +336,9 @@ inline read_list(key)
 	od
 }
 
-/* consumer/held_keys/lists.c:lease: a list is taken from its first row or not at all. A message that has failed
- * before runs by itself (consumer/held_keys/lists_choose.c:choose). Later rows have no due time
- * (consumer/held_keys/lists_choose.c:clear_misplaced_due_times). */
+/* consumer/held_keys/deferred_keys.c:lease: a list is taken from its first row or not at all. A message that has failed
+ * before runs by itself (consumer/held_keys/deferred_keys_choose.c:choose). Later rows have no due time
+ * (consumer/held_keys/deferred_keys_choose.c:clear_misplaced_due_times). */
 inline take(c, key)
 {
 	read_list(key);
@@ -377,7 +377,7 @@ inline goes_on(c, how)
 	fi
 }
 
-/* consumer/held_keys/lists_settle.c:name_rows */
+/* consumer/held_keys/deferred_keys_settle.c:name_rows */
 inline remove(i)
 {
 	list[KEY(i)]??eval(i);
@@ -396,10 +396,11 @@ inline remove(i)
 	printf("scheduler: message %d leaves the list\n", i)
 }
 
-/* consumer/held_keys/lists_settle.c:relmq__lists_settle, one transaction. A finished message leaves the list, unless a
- * new copy came and was acked because this row exists (consumer/held_keys/lists_settle.c:remove_gone). A message with
- * RETRY is postponed (consumer/held_keys/lists_settle.c:postpone_rows). If none is postponed, the next message is due
- * (consumer/held_keys/lists_settle.c:make_next_rows_due). */
+/* consumer/held_keys/deferred_keys_settle.c:relmq__deferred_keys_settle, one transaction. A finished message leaves the
+ * list, unless a new copy came and was acked because this row exists
+ * (consumer/held_keys/deferred_keys_settle.c:remove_gone). A message with RETRY is postponed
+ * (consumer/held_keys/deferred_keys_settle.c:postpone_rows). If none is postponed, the next message is due
+ * (consumer/held_keys/deferred_keys_settle.c:make_next_rows_due). */
 inline settle(c)
 {
 	p = KEY(series[IN(c, 0)]);
@@ -619,9 +620,9 @@ end:
 	/* consumer/failure/failure_publisher.c:publish */
 	:: d_step { scheduler[c] == PARK -> forward(CURRENT(c), 0, 1); goes_on(c, OVER) }
 	:: d_step { MAY(NO_CONFIRM) && scheduler[c] == PARK -> faults--; forward(CURRENT(c), 0, 1) }
-	/* consumer/held_keys/scheduler_series.c:settle_group */
+	/* consumer/held_keys/scheduler_batches.c:settle_group */
 	:: d_step { scheduler[c] == SETTLE -> settle(c) }
-	/* consumer/held_keys/scheduler_series.c:relmq__scheduler_renew ran too late */
+	/* consumer/held_keys/scheduler_batches.c:relmq__scheduler_renew ran too late */
 	:: d_step { MAY(SLEEP) && scheduler[c] != IDLE && there[IN(c, 0)] && time[series[IN(c, 0)]] == LEASED ->
 		faults--;
 		time[series[IN(c, 0)]] = DUE;

@@ -11,7 +11,7 @@
 #include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/handlers/saga/coordinator.h"
-#include "consumer/held_keys/lists.h"
+#include "consumer/held_keys/deferred_keys.h"
 #include "consumer/inbox/preempt.h"
 #include "support/env/testenv.h"
 #include "support/fakes/testgate.h"
@@ -465,22 +465,22 @@ Test(batches, joining_lists_takes_seven_round_trips_also_beside_a_locked_list, G
 
 Test(batches, taking_lists_takes_four_round_trips_and_settling_them_two, GATE)
 {
-	relmq__lists h = { .db = &db, .lease_ms = 60000 };
+	relmq__deferred_keys h = { .db = &db, .lease_ms = 60000 };
 	for (int n = 2; n <= 100; n *= 50) {
-		struct relmq__series_list taken = TAILQ_HEAD_INITIALIZER(taken),
-		                          locked = TAILQ_HEAD_INITIALIZER(locked);
+		struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken),
+		                             locked = TAILQ_HEAD_INITIALIZER(locked);
 		hold_keys(n);
 		new_batch();
-		OK(relmq__lists_take(&h, &(relmq__next_due){ .consumer = "undo" },
+		OK(relmq__deferred_keys_take(&h, &(relmq__next_due){ .consumer = "undo" },
 		    &(relmq__take){ MOST, 100, MOST, RELMQ__TAKE_NEW }, &taken, &err));
 		expect_trips(4);
-		OK(relmq__lists_settle(&h, &taken, &locked, &err));
+		OK(relmq__deferred_keys_settle(&h, &taken, &locked, &err));
 		expect_trips(2);
 		cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_deferred"), 0);
-		for (relmq__series *s = TAILQ_FIRST(&taken), *next; s != NULL; s = next) {
+		for (relmq__key_batch *s = TAILQ_FIRST(&taken), *next; s != NULL; s = next) {
 			next = TAILQ_NEXT(s, link);
-			relmq__series_free(s);
+			relmq__key_batch_free(s);
 		}
 	}
-	relmq__lists_free(&h);
+	relmq__deferred_keys_free(&h);
 }

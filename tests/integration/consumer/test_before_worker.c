@@ -170,7 +170,7 @@ Test(receiver, a_delivery_during_a_recall_follows_the_recalled_one)
 
 static fake broker;
 static gate before_broker;
-static relmq__route route;
+static relmq__queue_router route;
 
 /* The router gets a1 and a2. */
 static void open_router(void)
@@ -187,7 +187,8 @@ static void open_router(void)
 	settings.rabbitmq.port = before_broker.port;
 	settings.rabbitmq.tls.enabled = false;
 	parts.reporter = engine.sessions.reporter;
-	route = (relmq__route){ .env = &parts, .queue = &queue, .name = "q", .layout = { .count = 2, .wanted = 2 } };
+	route =
+	    (relmq__queue_router){ .env = &parts, .queue = &queue, .name = "q", .layout = { .count = 2, .wanted = 2 } };
 	cr_assert(relmq__forward_init(&route));
 	(void) give("a1", "");
 	(void) give("a2", "");

@@ -299,9 +299,9 @@ Test(worker_errors, a_caller_renews_its_leases_as_soon_as_it_has_a_session_again
 static bool defer(bool stuck)
 {
 	relmq__worker_take_new(&worker);
-	worker.lists[0].defer_at_ms = 0;
+	worker.deferrals[0].defer_at_ms = 0;
 	bool moved = relmq__worker_defer(&worker, stuck);
-	worker.lists[0].defer_at_ms = 0;
+	worker.deferrals[0].defer_at_ms = 0;
 	return moved;
 }
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "consumer/held_keys/lists.h"
+#include "consumer/held_keys/deferred_keys.h"
 #include "support/consumer/testworker.h"
 
 TestSuite(worker_faults, .fini = worker_close, .timeout = 300);
@@ -221,13 +221,13 @@ Test(worker_faults, messages_that_move_to_a_list)
 	}
 }
 
-static void forget_series(struct relmq__series_list *list)
+static void forget_batches(struct relmq__key_batch_list *list)
 {
-	for (relmq__series *s; (s = TAILQ_FIRST(list)) != NULL;) {
+	for (relmq__key_batch *s; (s = TAILQ_FIRST(list)) != NULL;) {
 		TAILQ_REMOVE(list, s, link);
 		for (size_t i = 0; i < s->count; i++)
 			relmq__bodies_forget(&engine.mailboxes.bodies, s->ds[i]);
-		relmq__series_free(s);
+		relmq__key_batch_free(s);
 	}
 }
 
@@ -239,18 +239,19 @@ static void reopen(relmq__db *db)
 }
 
 /* Plays the key scheduler. Its leases end at once, so a take can follow one whose answer was lost. */
-static void run_list(relmq__lists *lists)
+static void run_list(relmq__deferred_keys *lists)
 {
 	static const relmq__take bounds = { 3, 1, 3, RELMQ__TAKE_NEW };
-	struct relmq__series_list taken = TAILQ_HEAD_INITIALIZER(taken), locked = TAILQ_HEAD_INITIALIZER(locked);
+	struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken), locked = TAILQ_HEAD_INITIALIZER(locked);
 	relmq_error err;
-	if (relmq__lists_take(lists, &(relmq__next_due){ .consumer = "q" }, &bounds, &taken, &err) != RELMQ_OK) {
-		forget_series(&taken);
+	if (relmq__deferred_keys_take(lists, &(relmq__next_due){ .consumer = "q" }, &bounds, &taken, &err) !=
+	    RELMQ_OK) {
+		forget_batches(&taken);
 		reopen(lists->db);
-		EXPECT(
-		    relmq__lists_take(lists, &(relmq__next_due){ .consumer = "q" }, &bounds, &taken, &err) == RELMQ_OK);
+		EXPECT(relmq__deferred_keys_take(lists, &(relmq__next_due){ .consumer = "q" }, &bounds, &taken, &err) ==
+		    RELMQ_OK);
 	}
-	const relmq__series *s = TAILQ_FIRST(&taken);
+	const relmq__key_batch *s = TAILQ_FIRST(&taken);
 	EXPECT(s != NULL);
 	for (size_t i = 0; i < s->count; i++) {
 		relmq__work_queue_assign(&queue, s->ds[i]);
@@ -260,18 +261,18 @@ static void run_list(relmq__lists *lists)
 	run_to_end();
 	for (size_t i = 0; i < s->count; i++)
 		EXPECT(relmq__queue_pop(engine.mailboxes.to_scheduler) == s->ds[i]);
-	if (relmq__lists_settle(lists, &taken, &locked, &err) != RELMQ_OK) {
+	if (relmq__deferred_keys_settle(lists, &taken, &locked, &err) != RELMQ_OK) {
 		reopen(lists->db);
-		EXPECT(relmq__lists_settle(lists, &taken, &locked, &err) == RELMQ_OK);
+		EXPECT(relmq__deferred_keys_settle(lists, &taken, &locked, &err) == RELMQ_OK);
 	}
 	EXPECT(TAILQ_EMPTY(&locked));
-	forget_series(&taken);
+	forget_batches(&taken);
 }
 
 Test(worker_faults, a_list_without_a_broker)
 {
 	relmq__db db = { 0 };
-	relmq__lists lists = { .db = &db };
+	relmq__deferred_keys keys = { .db = &db };
 	worker_open(C_HANDLER, "");
 	queue.without_broker = true;
 	reopen(&db);
@@ -279,11 +280,11 @@ Test(worker_faults, a_list_without_a_broker)
 		add_to_list("a1", "reject", true);
 		add_to_list("a2", "", false);
 		add_to_list("a3", "retry", false);
-		run_list(&lists);
+		run_list(&keys);
 		EXPECT(ends_as("", "effects=a2 done=a2 waiting=a3 parked=a1") &&
 		    env_number(&e, "SELECT attempts FROM message_deferred WHERE next_attempt_at IS NOT NULL") == 1);
 	}
-	relmq__lists_free(&lists);
+	relmq__deferred_keys_free(&keys);
 	relmq__db_close(&db);
 }
 

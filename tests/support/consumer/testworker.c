@@ -243,7 +243,7 @@ void worker_reset(void)
 		env_sql(&e, "DELETE FROM %s", names[i]);
 	calls = 0;
 	worker.failures = worker.transaction.read_first_batches = worker.external.claimer.upsert_batches = 0;
-	worker.lists[0] = (relmq__known_lists){ 0 };
+	worker.deferrals[0] = (relmq__deferral_state){ 0 };
 	worker.queue.queues[0].batch_size = worker.external.queues[0].batch_size = MOST;
 	atomic_store(&queue.single_runs, 0);
 	atomic_store(&queue.partitioning.direct_until_ms, 0);

@@ -36,7 +36,7 @@ Test(take_size, single_messages_do_not_raise_it)
 	cr_expect_lt(relmq__take_size_next(&t, 0, false).rows, 17);
 }
 
-Test(take_size, failed_rows_do_not_shorten_the_series_of_other_keys)
+Test(take_size, failed_rows_do_not_shorten_the_batches_of_other_keys)
 {
 	relmq__take_size t;
 	relmq__take_size_init(&t, 4, 200);
@@ -50,7 +50,7 @@ Test(take_size, failed_rows_do_not_shorten_the_series_of_other_keys)
 	cr_expect_eq(relmq__take_size_next(&t, 0, true).keys, 200);
 }
 
-Test(take_size, long_lists_get_long_series_whatever_the_room)
+Test(take_size, long_lists_get_long_batches_whatever_the_room)
 {
 	relmq__take_size t;
 	relmq__take_size_init(&t, 4, 400);

@@ -278,12 +278,12 @@ Test(worker_queue, an_uncalled_message_is_the_probe_while_failed_ones_rest)
 
 Test(worker_queue, a_paused_queue_probes_the_newest_key_from_the_broker)
 {
-	relmq__series series = { 0 };
+	relmq__key_batch key_batch = { 0 };
 	queue.queues[0].gate = (relmq__gate){ .paused = true };
 	(void) add("a", 1);
 	(void) add("b", 2);
 	(void) add("a2", 1);
 	add("waits", 3)->history.waits = true;
-	add("row", 4)->row.series = &series;
+	add("row", 4)->row.key_batch = &key_batch;
 	cr_assert_str_eq(pick(MAX, 1), "b");
 }

@@ -308,7 +308,7 @@ Test(consumer_hold, locked_lists_keep_no_other_key)
 }
 
 /* An open transaction locks a row in the middle of one list, and the first row of another that is in flight. The key
- * scheduler meets the one when it takes and settles a series, and the other at each renewal. */
+ * scheduler meets the one when it takes and settles a key batch, and the other at each renewal. */
 Test(consumer_hold, locked_rows_keep_no_other_list)
 {
 	relmq__db person;

@@ -1,11 +1,11 @@
-/* consumer/held_keys/lists_choose.c - finds the due lists of a take, and chooses their rows. */
+/* consumer/held_keys/deferred_keys_choose.c - finds the due lists of a take, and chooses their rows. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
-#include "consumer/held_keys/lists.h"
+#include "consumer/held_keys/deferred_keys.h"
 #include "db/literal.h"
 
 enum {
@@ -31,14 +31,14 @@ typedef struct due_row {
 } due_row;
 
 typedef struct choosing {
-	relmq__lists *h;
+	relmq__deferred_keys *h;
 	const char *consumer;
 	relmq__next_due *next;
 	const relmq__take *bounds;
 	due_row *due;
 	size_t due_count;
 	MYSQL_RES *fronts;
-	relmq__choice *rows;
+	relmq__chosen_row *rows;
 	size_t count, bytes;
 } choosing;
 
@@ -68,7 +68,7 @@ static void build_due(const choosing *c, size_t most)
 	relmq__buf *sql = &c->h->sql;
 	relmq__take_kind kind = c->bounds->kind;
 	bool seeks_probe = kind == RELMQ__TAKE_NEWEST || kind == RELMQ__TAKE_UNCALLED;
-	relmq__lists_begin(c->h, "");
+	relmq__deferred_keys_begin(c->h, "");
 	relmq__sql_addf(sql,
 	    "SELECT " RELMQ__ENDS_AT_RANGE " position, business_key, attempts > 0%s"
 	    " FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6) AND consumer = %s:bytes",
@@ -87,7 +87,7 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
 	build_due(c, most);
-	relmq_code code = relmq__lists_ask(c->h, &res, err);
+	relmq_code code = relmq__deferred_keys_ask(c->h, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		amqp_bytes_t key = { mysql_fetch_lengths(res)[DUE_KEY], row[DUE_KEY] };
 		uint64_t position = strtoull(row[DUE_POSITION], NULL, 10);
@@ -118,8 +118,8 @@ static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
 {
 	relmq__buf *sql = &c->h->sql;
-	relmq__lists_begin(c->h, FRONT_COLUMNS FROM_LISTS);
-	relmq__lists_add_consumer(c->h, c->consumer);
+	relmq__deferred_keys_begin(c->h, FRONT_COLUMNS FROM_LISTS);
+	relmq__deferred_keys_add_consumer(c->h, c->consumer);
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
 		if (d->list != d)
 			continue;
@@ -129,23 +129,23 @@ static relmq_code read_as_one(choosing *c, size_t most, relmq_error *err)
 			relmq__buf_addf(sql, " AND position <= %llu", (unsigned long long) d->position);
 	}
 	relmq__buf_addf(sql, ") ORDER BY business_key, position LIMIT %zu", most);
-	return relmq__lists_ask(c->h, &c->fronts, err);
+	return relmq__deferred_keys_ask(c->h, &c->fronts, err);
 }
 
 static relmq_code read_each(choosing *c, relmq_error *err)
 {
 	relmq__buf *sql = &c->h->sql;
-	relmq__lists_begin(c->h, "");
+	relmq__deferred_keys_begin(c->h, "");
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++) {
 		if (d->list != d)
 			continue;
 		relmq__buf_addf(sql, "%s(" FRONT_COLUMNS FROM_LISTS, d == c->due ? "" : " UNION ALL ");
-		relmq__lists_add_consumer(c->h, c->consumer);
+		relmq__deferred_keys_add_consumer(c->h, c->consumer);
 		relmq__buf_adds(sql, " AND business_key = ");
 		relmq__sql_bytes(sql, d->key.bytes, d->key.len);
 		relmq__buf_addf(sql, " ORDER BY position LIMIT %zu)", d->share);
 	}
-	return relmq__lists_ask(c->h, &c->fronts, err);
+	return relmq__deferred_keys_ask(c->h, &c->fronts, err);
 }
 
 /* Reads the first rows of each due list. A LIMIT for each list needs a branch of a UNION, which costs the server as
@@ -173,7 +173,7 @@ static relmq_code read_fronts(choosing *c, relmq_error *err)
 /* --- choosing ------------------------------------------------------------------------------- */
 
 /* Takes a list from its first row on, or not at all. A recorded start of that row gives may_crash to the whole
- * series. */
+ * key batch. */
 static void choose(choosing *c, const due_row *d)
 {
 	bool may_crash = false;
@@ -185,7 +185,7 @@ static void choose(choosing *c, const due_row *d)
 			return;
 		may_crash = may_crash || strcmp(row[FRONT_STARTS], "0") != 0;
 		c->bytes += bytes;
-		c->rows[c->count++] = (relmq__choice){ .position = strtoull(row[FRONT_POSITION], NULL, 10),
+		c->rows[c->count++] = (relmq__chosen_row){ .position = strtoull(row[FRONT_POSITION], NULL, 10),
 			.first = i == 0,
 			.may_crash = may_crash,
 			.list = d->key };
@@ -202,13 +202,13 @@ static relmq_code clear_misplaced_due_times(choosing *c, relmq_error *err)
 	MYSQL_RES *locked = NULL;
 	for (const due_row *d = c->due; d < c->due + c->due_count; d++)
 		if (d->list->count > 0 && d->list->first_position != d->position)
-			relmq__lists_name(c->h, d->list->first_position, d->position);
+			relmq__deferred_keys_name(c->h, d->list->first_position, d->position);
 	if (c->h->named.len == 0 && !c->h->named.failed)
 		return RELMQ_OK;
-	relmq_code code = relmq__lists_lock(c->h, "SELECT j.n FROM", &locked, err);
+	relmq_code code = relmq__deferred_keys_lock(c->h, "SELECT j.n FROM", &locked, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(locked)) != NULL;)
-		relmq__lists_name(c->h, strtoull(row[0], NULL, 10), 0);
-	relmq__lists_write(c->h, "UPDATE", " SET d.next_attempt_at = NULL");
+		relmq__deferred_keys_name(c->h, strtoull(row[0], NULL, 10), 0);
+	relmq__deferred_keys_write(c->h, "UPDATE", " SET d.next_attempt_at = NULL");
 	return code;
 }
 
@@ -222,8 +222,8 @@ static relmq_code choose_among_due(choosing *c, relmq_error *err)
 	return code == RELMQ_OK ? clear_misplaced_due_times(c, err) : code;
 }
 
-relmq_code relmq__lists_choose(relmq__lists *h, relmq__next_due *due, const relmq__take *bounds, relmq__choice *rows,
-    size_t *count, relmq_error *err)
+relmq_code relmq__deferred_keys_choose(relmq__deferred_keys *h, relmq__next_due *due, const relmq__take *bounds,
+    relmq__chosen_row *rows, size_t *count, relmq_error *err)
 {
 	size_t keys = bounds->rows < bounds->keys ? bounds->rows : bounds->keys;
 	choosing c = { .h = h, .consumer = due->consumer, .next = due, .bounds = bounds, .rows = rows };

@@ -1,17 +1,17 @@
-/* test_lists.c - which rows of message_deferred the key scheduler takes, writes and reads. */
+/* test_deferred_keys.c - which rows of message_deferred the key scheduler takes, writes and reads. */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "consumer/held_keys/lists.h"
+#include "consumer/held_keys/deferred_keys.h"
 #include "support/env/testenv.h"
 
 #define OK(call) cr_assert_eq(call, RELMQ_OK, "%s", err.text)
 
 static env e;
 static relmq__db db;
-static relmq__lists lists = { .db = &db, .lease_ms = 60000 };
-static struct relmq__series_list taken = TAILQ_HEAD_INITIALIZER(taken), locked = TAILQ_HEAD_INITIALIZER(locked);
+static relmq__deferred_keys deferred = { .db = &db, .lease_ms = 60000 };
+static struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken), locked = TAILQ_HEAD_INITIALIZER(locked);
 static relmq__next_due due = { .consumer = "q" };
 static relmq__take_kind kind;
 static relmq_error err;
@@ -22,11 +22,11 @@ static void begin(void)
 	OK(relmq__db_open(&db, &e.settings.mysql, 1, &err));
 }
 
-static void forget(struct relmq__series_list *list)
+static void forget(struct relmq__key_batch_list *list)
 {
-	for (relmq__series *s; (s = TAILQ_FIRST(list)) != NULL;) {
+	for (relmq__key_batch *s; (s = TAILQ_FIRST(list)) != NULL;) {
 		TAILQ_REMOVE(list, s, link);
-		relmq__series_free(s);
+		relmq__key_batch_free(s);
 	}
 }
 
@@ -34,12 +34,12 @@ static void end(void)
 {
 	forget(&taken);
 	forget(&locked);
-	relmq__lists_free(&lists);
+	relmq__deferred_keys_free(&deferred);
 	relmq__db_close(&db);
 	env_close(&e);
 }
 
-TestSuite(lists, .init = begin, .fini = end, .timeout = 120);
+TestSuite(deferred_keys, .init = begin, .fini = end, .timeout = 120);
 
 /* Adds up to 10,000 rows, named KEY0 and so on. Lists are due hours apart, so a slow INSERT changes no order. */
 static void add_list(const char *key, int rows, int due_since_h)
@@ -52,13 +52,13 @@ static void add_list(const char *key, int rows, int due_since_h)
 	    key, key, due_since_h, rows);
 }
 
-/* A taken row is a small letter, or a capital if it may crash; a blank ends each series. */
+/* A taken row is a small letter, or a capital if it may crash; a blank ends each key batch. */
 static void expect_take(size_t rows, size_t keys, const char *expected)
 {
-	const relmq__series *s;
+	const relmq__key_batch *s;
 	relmq__buf seen = { 0 };
 	forget(&taken);
-	OK(relmq__lists_take(&lists, &due, &(relmq__take){ rows, keys, rows, kind }, &taken, &err));
+	OK(relmq__deferred_keys_take(&deferred, &due, &(relmq__take){ rows, keys, rows, kind }, &taken, &err));
 	relmq__buf_adds(&seen, "");
 	TAILQ_FOREACH(s, &taken, link)
 	for (size_t i = 0; i < s->count; i++)
@@ -88,7 +88,7 @@ static int64_t rows_read(void)
 	return sum;
 }
 
-Test(lists, the_longest_due_come_first_and_each_gets_its_share, QUICK)
+Test(deferred_keys, the_longest_due_come_first_and_each_gets_its_share, QUICK)
 {
 	for (int longest = 5; longest <= 500; longest *= 100) { /* read whole, and one by one */
 		env_sql(&e, "DELETE FROM message_deferred");
@@ -103,18 +103,18 @@ Test(lists, the_longest_due_come_first_and_each_gets_its_share, QUICK)
 	}
 }
 
-Test(lists, the_whole_series_of_a_dead_consumer_may_crash, GATE)
+Test(deferred_keys, the_whole_key_batch_of_a_dead_consumer_may_crash, GATE)
 {
 	add_list("a", 5, 1);
 	expect_take(3, 1, "aaa ");
 	expect_rows("starts > 0", "a0");
 	env_sql(&e, "UPDATE message_deferred SET next_attempt_at = NOW(6) WHERE msg_id = 'a0'");
 	expect_take(3, 1, "AAA ");
-	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	OK(relmq__deferred_keys_settle(&deferred, &taken, &locked, &err));
 	expect_take(3, 1, "aa ");
 }
 
-Test(lists, a_series_waits_for_a_locked_row_but_not_for_a_removed_one, GATE)
+Test(deferred_keys, a_key_batch_waits_for_a_locked_row_but_not_for_a_removed_one, GATE)
 {
 	const char *keys[] = { "a", "b", "c", "d" };
 	for (int i = 0; i < 4; i++)
@@ -124,36 +124,36 @@ Test(lists, a_series_waits_for_a_locked_row_but_not_for_a_removed_one, GATE)
 	env_sql(&e, "START TRANSACTION");
 	for (const char *const *id = (const char *[]){ "b1", "c2", "d3", NULL }; *id != NULL; id++)
 		env_sql(&e, "UPDATE message_deferred SET reason = 'mine' WHERE consumer = 'q' AND msg_id = '%s'", *id);
-	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	OK(relmq__deferred_keys_settle(&deferred, &taken, &locked, &err));
 	env_sql(&e, "ROLLBACK");
 	expect_rows("next_attempt_at <= NOW(6)", "a2,d2");
 	expect_rows("next_attempt_at > NOW(6)", "b0,c0");
 	TAILQ_CONCAT(&taken, &locked, link);
-	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	OK(relmq__deferred_keys_settle(&deferred, &taken, &locked, &err));
 	cr_expect(TAILQ_EMPTY(&locked));
 	expect_rows("next_attempt_at <= NOW(6)", "a2,b2,c2,d2");
 }
 
-/* Of the old series, one is done, one has failed, and one was not begun. */
-Test(lists, a_series_changes_no_row_that_has_got_its_position_since, QUICK)
+/* Of the old key batches, one is done, one has failed, and one was not begun. */
+Test(deferred_keys, a_key_batch_changes_no_row_that_has_got_its_position_since, QUICK)
 {
 	const char *keys[] = { "a", "b", "c" };
 	for (int i = 0; i < 3; i++)
 		add_list(keys[i], 1, 9 - i);
 	expect_take(3, 3, "a b c ");
 	TAILQ_NEXT(TAILQ_FIRST(&taken), link)->ds[0]->state = RELMQ__DELIVERY_DEFERRED;
-	TAILQ_LAST(&taken, relmq__series_list)->ds[0]->state = RELMQ__DELIVERY_DROPPED;
+	TAILQ_LAST(&taken, relmq__key_batch_list)->ds[0]->state = RELMQ__DELIVERY_DROPPED;
 	env_sql(&e, "TRUNCATE message_deferred");
 	for (int i = 0; i < 3; i++)
 		add_list(keys[i], 1, 9 - i);
 	env_sql(&e, "UPDATE message_deferred SET starts = 1");
-	OK(relmq__lists_renew(&lists, &taken, 0, &err));
+	OK(relmq__deferred_keys_renew(&deferred, &taken, 0, &err));
 	expect_rows("next_attempt_at < NOW(6)", "a0,b0,c0");
-	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	OK(relmq__deferred_keys_settle(&deferred, &taken, &locked, &err));
 	expect_rows("attempts = 0 AND starts = 1", "a0,b0,c0");
 }
 
-Test(lists, a_long_list_is_not_read_to_its_end, GATE)
+Test(deferred_keys, a_long_list_is_not_read_to_its_end, GATE)
 {
 	add_list("a", 10000, 1);
 	add_list("b", 2, 3);
@@ -161,9 +161,9 @@ Test(lists, a_long_list_is_not_read_to_its_end, GATE)
 	add_list("d", 2, 0);
 	int64_t before = rows_read();
 	expect_take(4, 2, "bb cc ");
-	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	OK(relmq__deferred_keys_settle(&deferred, &taken, &locked, &err));
 	expect_take(4, 2, "aa dd ");
-	OK(relmq__lists_settle(&lists, &taken, &locked, &err));
+	OK(relmq__deferred_keys_settle(&deferred, &taken, &locked, &err));
 	cr_expect_lt(rows_read() - before, 500);
 	expect_rows("next_attempt_at IS NOT NULL", "a2");
 }

@@ -1,11 +1,11 @@
-/* consumer/held_keys/scheduler_series.c - hands series to the workers, renews their leases, and settles them. */
+/* consumer/held_keys/scheduler_batches.c - hands key batches to the workers, renews their leases, and settles them. */
 #include "base/log.h"
 #include "consumer/held_keys/scheduler.h"
 
 enum {
 	LOCK_BACKOFF_MS = 2000, /* after a wait for a lock, the locked work rests this long */
 	LOG_MS = 60000,         /* between two log lines about locks */
-	RENEW_MAX_MS = 3500,    /* between renewals: another consumer may cut a lease to 10 s (lists_wake.c) */
+	RENEW_MAX_MS = 3500,    /* between renewals: another consumer may cut a lease to 10 s (deferred_keys_wake.c) */
 	IDLE_MS = 60000,        /* without a take, until the process's lease is ended */
 	RENEWALS = 3            /* of a lease within its time */
 };
@@ -16,7 +16,7 @@ void relmq__scheduler_take_back(relmq__scheduler *k)
 {
 	const relmq__scheduler_env *e = k->env;
 	for (relmq_delivery *d; (d = relmq__queue_pop(e->mailboxes->to_scheduler)) != NULL;) {
-		relmq__series *s = d->row.series;
+		relmq__key_batch *s = d->row.key_batch;
 		int64_t *waits_before_us = &k->due[d->queue_index].waits_before_us;
 		if (d->call.defers_earlier && d->row.due_us >= *waits_before_us)
 			*waits_before_us = d->row.due_us + 1;
@@ -29,7 +29,7 @@ void relmq__scheduler_take_back(relmq__scheduler *k)
 		atomic_fetch_sub(&e->mailboxes->held_in_flight, 1);
 	}
 	bool try_locked = relmq__now_ms() >= k->locked_at_ms;
-	for (relmq__series *s = TAILQ_FIRST(&k->in_flight), *next; s != NULL; s = next) {
+	for (relmq__key_batch *s = TAILQ_FIRST(&k->in_flight), *next; s != NULL; s = next) {
 		next = TAILQ_NEXT(s, link);
 		if (s->back < s->count || (s->locked && !try_locked))
 			continue;
@@ -40,17 +40,17 @@ void relmq__scheduler_take_back(relmq__scheduler *k)
 		relmq__mailboxes_wake_receiver(e->mailboxes); /* at a stop, it waits for the last delivery */
 }
 
-void relmq__scheduler_free_series(relmq__scheduler *k, struct relmq__series_list *list)
+void relmq__scheduler_free_batches(relmq__scheduler *k, struct relmq__key_batch_list *list)
 {
 	const relmq__scheduler_env *e = k->env;
-	for (relmq__series *s = TAILQ_FIRST(list), *next; s != NULL; s = next) {
+	for (relmq__key_batch *s = TAILQ_FIRST(list), *next; s != NULL; s = next) {
 		next = TAILQ_NEXT(s, link);
 		TAILQ_REMOVE(list, s, link);
 		e->queues[s->ds[0]->queue_index].held_in_flight -= s->count;
 		e->queues[s->ds[0]->queue_index].waiting_in_flight -= s->waits ? s->count : 0;
 		for (size_t i = 0; i < s->count; i++)
 			relmq__bodies_forget(&e->mailboxes->bodies, s->ds[i]);
-		relmq__series_free(s);
+		relmq__key_batch_free(s);
 	}
 }
 
@@ -70,7 +70,7 @@ static void give_up_if_over(const relmq__scheduler *k, relmq_delivery *d)
 	}
 }
 
-void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__series *s, unsigned queue_index)
+void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__key_batch *s, unsigned queue_index)
 {
 	const relmq__scheduler_env *e = k->env;
 	for (size_t i = 0; i < s->count; i++) {
@@ -78,7 +78,7 @@ void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__series *s, unsigned 
 		relmq__work_queue_assign(&e->queues[queue_index], s->ds[i]);
 	}
 	relmq__worker *w = relmq__mailboxes_least_busy(
-	    e->mailboxes, &e->queues[queue_index], s->ds[0]); /* one worker for the whole series */
+	    e->mailboxes, &e->queues[queue_index], s->ds[0]); /* one worker for the whole key batch */
 	TAILQ_INSERT_TAIL(&k->in_flight, s, link);
 	e->queues[queue_index].held_in_flight += s->count;
 	e->queues[queue_index].waiting_in_flight += s->waits ? s->count : 0;
@@ -95,9 +95,9 @@ void relmq__scheduler_hand_over(relmq__scheduler *k, relmq__series *s, unsigned 
 
 /* --- the table ------------------------------------------------------------------------------ */
 
-static void keep_locked(relmq__scheduler *k, struct relmq__series_list *locked)
+static void keep_locked(relmq__scheduler *k, struct relmq__key_batch_list *locked)
 {
-	relmq__series *s = NULL;
+	relmq__key_batch *s = NULL;
 	TAILQ_FOREACH(s, locked, link)
 	{
 		s->locked = true;
@@ -133,11 +133,11 @@ relmq_code relmq__scheduler_pause_if_locked(
 	return RELMQ_OK;
 }
 
-/* Moves the first series of `ended` to `group`, with the series of its queue that can share its transaction. */
-static void next_group(relmq__scheduler *k, struct relmq__series_list *group)
+/* Moves the first key batch of `ended` to `group`, with the key batches of its queue that can share its transaction. */
+static void next_group(relmq__scheduler *k, struct relmq__key_batch_list *group)
 {
-	relmq__series *first = TAILQ_FIRST(&k->ended);
-	for (relmq__series *s = first, *next; s != NULL; s = next) {
+	relmq__key_batch *first = TAILQ_FIRST(&k->ended);
+	for (relmq__key_batch *s = first, *next; s != NULL; s = next) {
 		next = first->isolated ? NULL : TAILQ_NEXT(s, link);
 		if (s != first && (s->isolated || s->ds[0]->queue_index != first->ds[0]->queue_index))
 			continue;
@@ -147,13 +147,13 @@ static void next_group(relmq__scheduler *k, struct relmq__series_list *group)
 }
 
 static relmq_code settle_group(
-    relmq__scheduler *k, struct relmq__series_list *group, struct relmq__series_list *locked, relmq_error *err)
+    relmq__scheduler *k, struct relmq__key_batch_list *group, struct relmq__key_batch_list *locked, relmq_error *err)
 {
-	relmq__series *s = TAILQ_FIRST(group);
+	relmq__key_batch *s = TAILQ_FIRST(group);
 	unsigned queue_index = s->ds[0]->queue_index;
-	relmq_code code = relmq__lists_settle(&k->lists, group, locked, err);
+	relmq_code code = relmq__deferred_keys_settle(&k->keys, group, locked, err);
 	if (code == RELMQ_OK)
-		relmq__scheduler_free_series(k, group);
+		relmq__scheduler_free_batches(k, group);
 	if (!met_lock(k, queue_index, code, err))
 		return code;
 	for (s = TAILQ_FIRST(group); s != NULL; s = TAILQ_NEXT(s, link))
@@ -163,19 +163,19 @@ static relmq_code settle_group(
 	return RELMQ_OK;
 }
 
-/* A series with a locked row stays in flight, and keeps its lease and its share of the prefetch. It goes behind the
- * series that were not tried, so that each is tried in turn. */
+/* A key batch with a locked row stays in flight, and keeps its lease and its share of the prefetch. It goes behind the
+ * key batches that were not tried, so that each is tried in turn. */
 relmq_code relmq__scheduler_settle(relmq__scheduler *k, relmq_error *err)
 {
-	struct relmq__series_list locked = TAILQ_HEAD_INITIALIZER(locked);
+	struct relmq__key_batch_list locked = TAILQ_HEAD_INITIALIZER(locked);
 	relmq_code code = RELMQ_OK;
 	if (TAILQ_EMPTY(&k->ended))
 		return code;
-	relmq__record_series(&k->recorder, TAILQ_FIRST(&k->ended));
+	relmq__record_key_batches(&k->recorder, TAILQ_FIRST(&k->ended));
 	bool again = TAILQ_FIRST(&k->ended)->locked; /* a first retry may be quick: an append locks only briefly */
 	k->locked_ms = again || !k->env->without_broker ? relmq__earlier(2 * k->locked_ms, LOCKED_MS) : ARRIVAL_MIN_MS;
 	while (code == RELMQ_OK && !TAILQ_EMPTY(&k->ended)) {
-		struct relmq__series_list group = TAILQ_HEAD_INITIALIZER(group);
+		struct relmq__key_batch_list group = TAILQ_HEAD_INITIALIZER(group);
 		bool rests = TAILQ_FIRST(&k->ended)->isolated && relmq__now_ms() < k->isolated_at_ms;
 		next_group(k, &group);
 		if (rests)
@@ -192,14 +192,14 @@ relmq_code relmq__scheduler_renew(relmq__scheduler *k, relmq_error *err)
 {
 	int64_t now = relmq__now_ms();
 	if (TAILQ_EMPTY(&k->in_flight) && TAILQ_EMPTY(&k->ended) && (k->took_ms == 0 || now - k->took_ms > IDLE_MS))
-		return relmq__lists_end_lease(&k->lists, err);
+		return relmq__deferred_keys_end_lease(&k->keys, err);
 	if (now < k->renew_at_ms)
 		return RELMQ_OK;
-	k->renew_at_ms = now + relmq__earlier(k->lists.lease_ms / RENEWALS, RENEW_MAX_MS);
-	relmq_code code = relmq__lists_hold_lease(&k->lists, err);
+	k->renew_at_ms = now + relmq__earlier(k->keys.lease_ms / RENEWALS, RENEW_MAX_MS);
+	relmq_code code = relmq__deferred_keys_hold_lease(&k->keys, err);
 	for (unsigned i = 0; i < k->env->queue_count && code == RELMQ_OK; i++)
 		if (!is_locked_out(k, i))
 			code = relmq__scheduler_pause_if_locked(
-			    k, i, relmq__lists_renew(&k->lists, &k->in_flight, i, err), err);
+			    k, i, relmq__deferred_keys_renew(&k->keys, &k->in_flight, i, err), err);
 	return code;
 }

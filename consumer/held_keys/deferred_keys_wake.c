@@ -1,10 +1,10 @@
-/* consumer/held_keys/lists_wake.c - restarts stalled lists. Other sessions work in the lists, and there
+/* consumer/held_keys/deferred_keys_wake.c - restarts stalled lists. Other sessions work in the lists, and there
  * may be one for each key. So they are read without a lock, a page at a time, and locked rows are skipped. A single
  * UPDATE would lock all lists: an UPDATE of several tables also locks what it only reads, even in READ COMMITTED. */
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "consumer/held_keys/lists.h"
+#include "consumer/held_keys/deferred_keys.h"
 #include "db/literal.h"
 #include "records/inbox.h"
 
@@ -16,19 +16,19 @@ enum { LIST_POSITION, LIST_KEY, LIST_STATE };
 
 /* Selects the next page of lists in the order of their keys, and the state of each. A row that has never failed is due
  * at once. So if it was created in the future, the clock has gone back, and the list counts as stalled. */
-static void build_page(relmq__lists *h, const char *consumer)
+static void build_page(relmq__deferred_keys *h, const char *consumer)
 {
-	relmq__lists_begin(h, "");
+	relmq__deferred_keys_begin(h, "");
 	relmq__buf_addf(&h->sql,
 	    "SELECT f.position, f.business_key, CASE WHEN d.next_attempt_at IS NULL OR (d.starts = 0 AND"
 	    " (d.attempts = 0 AND d.created_at > NOW(6) OR"
 	    " (SELECT i.state FROM message_inbox i WHERE i.consumer = d.consumer AND i.msg_id = d.msg_id)"
 	    " = " RELMQ__SQL_INBOX_DONE ")) THEN %d"
 	    " WHEN " LEASED " + INTERVAL %lld MICROSECOND",
-	    STALLED, relmq__lists_longest_lease_us(h));
+	    STALLED, relmq__deferred_keys_longest_lease_us(h));
 	if (h->may_lease) { /* a live process has leased its rows for a long time */
 		relmq__buf_adds(&h->sql, " AND (SELECT 1 FROM relmq_lease WHERE owner = d.lease_lock AND NOT (");
-		relmq__lists_add_is_dead(h, &h->sql);
+		relmq__deferred_keys_add_is_dead(h, &h->sql);
 		relmq__buf_adds(&h->sql, ")) IS NULL");
 	}
 	relmq__buf_addf(&h->sql,
@@ -36,7 +36,7 @@ static void build_page(relmq__lists *h, const char *consumer)
 	    " FROM (SELECT business_key, MIN(position) AS position FROM message_deferred"
 	    " WHERE consumer = ",
 	    LEASED_TOO_FAR, HEALTHY);
-	relmq__lists_add_consumer(h, consumer);
+	relmq__deferred_keys_add_consumer(h, consumer);
 	relmq__buf_adds(&h->sql, " AND business_key > ");
 	relmq__sql_bytes(&h->sql, h->woken.data, h->woken.len);
 	relmq__buf_addf(&h->sql,
@@ -45,7 +45,7 @@ static void build_page(relmq__lists *h, const char *consumer)
 	    PAGE_LISTS);
 }
 
-static relmq_code find_stalled(relmq__lists *h, const char *consumer, bool *more, relmq_error *err)
+static relmq_code find_stalled(relmq__deferred_keys *h, const char *consumer, bool *more, relmq_error *err)
 {
 	MYSQL_RES *lists;
 	build_page(h, consumer);
@@ -59,7 +59,7 @@ static relmq_code find_stalled(relmq__lists *h, const char *consumer, bool *more
 	for (MYSQL_ROW row; (row = mysql_fetch_row(lists)) != NULL;) {
 		uint64_t state = strtoull(row[LIST_STATE], NULL, 10);
 		if (state != HEALTHY)
-			relmq__lists_name(h, strtoull(row[LIST_POSITION], NULL, 10), state);
+			relmq__deferred_keys_name(h, strtoull(row[LIST_POSITION], NULL, 10), state);
 		relmq__buf_reset(&h->woken);
 		if (*more)
 			relmq__buf_add(&h->woken, row[LIST_KEY], mysql_fetch_lengths(lists)[LIST_KEY]);
@@ -68,7 +68,7 @@ static relmq_code find_stalled(relmq__lists *h, const char *consumer, bool *more
 	return RELMQ_OK;
 }
 
-relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, bool *more, relmq_error *err)
+relmq_code relmq__deferred_keys_wake(relmq__deferred_keys *h, const char *consumer, bool *more, relmq_error *err)
 {
 	relmq_code code = find_stalled(h, consumer, more, err);
 	if (code != RELMQ_OK)
@@ -77,6 +77,6 @@ relmq_code relmq__lists_wake(relmq__lists *h, const char *consumer, bool *more, 
 	(void) snprintf(how, sizeof(how),
 	    " AND IF(j.n = %d, d.next_attempt_at IS NULL OR d.starts = 0, " LEASED ")"
 	    " SET d.next_attempt_at = NOW(6) + INTERVAL IF(j.n = %d, 0, %lld) MICROSECOND",
-	    STALLED, STALLED, relmq__lists_longest_lease_us(h));
-	return relmq__lists_change(h, how, err);
+	    STALLED, STALLED, relmq__deferred_keys_longest_lease_us(h));
+	return relmq__deferred_keys_change(h, how, err);
 }

@@ -1,4 +1,4 @@
-/* consumer/held_keys/lists_settle.c - records the outcomes of series in one transaction. */
+/* consumer/held_keys/deferred_keys_settle.c - records the outcomes of key batches in one transaction. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/idset.h"
-#include "consumer/held_keys/lists.h"
+#include "consumer/held_keys/deferred_keys.h"
 #include "db/list.h"
 #include "db/literal.h"
 #include "records/inbox.h"
@@ -29,7 +29,7 @@ static bool leaves_key(const relmq_delivery *d)
 	return d->key.on_retry == RELMQ__WAITS_IN_NEW_LIST && d->verdict == RELMQ_RETRY;
 }
 
-static row_outcome outcome_of(const relmq__lists *h, const relmq_delivery *d)
+static row_outcome outcome_of(const relmq__deferred_keys *h, const relmq_delivery *d)
 {
 	if (d->state == RELMQ__DELIVERY_DROPPED || d->state == RELMQ__DELIVERY_DEFERRED)
 		return d->state == RELMQ__DELIVERY_DROPPED ? UNTOUCHED : LATER;
@@ -38,25 +38,25 @@ static row_outcome outcome_of(const relmq__lists *h, const relmq_delivery *d)
 
 /* The SET clause that ends a lease. It clears lease_lock, because an older consumer leases a row without writing
  * that. */
-static const char *set_unleased(const relmq__lists *h)
+static const char *set_unleased(const relmq__deferred_keys *h)
 {
 	return h->owner[0] != '\0' ? " SET d.starts = 0, d.lease_lock = NULL" : " SET d.starts = 0";
 }
 
 /* Names the rows that have one of the `outcomes`, each with its count of copies. */
-static void name_rows(relmq__lists *h, const struct relmq__series_list *list, unsigned outcomes)
+static void name_rows(relmq__deferred_keys *h, const struct relmq__key_batch_list *list, unsigned outcomes)
 {
-	const relmq__series *s;
+	const relmq__key_batch *s;
 	TAILQ_FOREACH(s, list, link)
 	for (size_t i = 0; i < s->count; i++)
 		if ((outcome_of(h, s->ds[i]) & outcomes) != 0)
-			relmq__lists_name_taken(h, s->ds[i], s->ds[i]->row.copies);
+			relmq__deferred_keys_name_taken(h, s->ds[i], s->ds[i]->row.copies);
 }
 
 #define NO_NEW_COPY " AND d.copies = j.n"
 
 /* Deletes those RECORDED rows whose messages the inbox or message_parked really has. */
-static void remove_if_recorded(relmq__lists *h, const struct relmq__series_list *list)
+static void remove_if_recorded(relmq__deferred_keys *h, const struct relmq__key_batch_list *list)
 {
 	relmq__buf how = { 0 };
 	relmq__buf_adds(&how,
@@ -69,7 +69,7 @@ static void remove_if_recorded(relmq__lists *h, const struct relmq__series_list 
 		    TAILQ_FIRST(list)->ds[0]->queue);
 	relmq__buf_adds(&how, ")");
 	name_rows(h, list, RECORDED);
-	relmq__lists_write(h, "DELETE d FROM", relmq__buf_text(&how));
+	relmq__deferred_keys_write(h, "DELETE d FROM", relmq__buf_text(&how));
 	relmq__buf_free(&how);
 }
 
@@ -80,25 +80,25 @@ static void remove_if_recorded(relmq__lists *h, const struct relmq__series_list 
  *
  * If the inbox knows the id, the next run deletes the row. A row that stays counts as started: its message may have
  * killed a process, which must not repeat for ever. */
-static void remove_gone(relmq__lists *h, const struct relmq__series_list *list, findings found)
+static void remove_gone(relmq__deferred_keys *h, const struct relmq__key_batch_list *list, findings found)
 {
 	name_rows(h, list, found.went_back ? SENT_ON : SENT_ON | RECORDED);
-	relmq__lists_write(h, "DELETE d FROM", NO_NEW_COPY);
+	relmq__deferred_keys_write(h, "DELETE d FROM", NO_NEW_COPY);
 	if (found.went_back && !TAILQ_EMPTY(list))
 		remove_if_recorded(h, list);
 	if (!found.copies && !found.went_back)
 		return;
 	name_rows(h, list, SENT_ON | RECORDED);
-	relmq__lists_write(h, "UPDATE",
+	relmq__deferred_keys_write(h, "UPDATE",
 	    " SET d.attempts = 0, d.reason = NULL, d.starts = GREATEST(d.starts, 1),"
 	    " d.next_attempt_at = CASE WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END");
 }
 
 /* Postpones the rows of failed messages. `attempts` is set and not raised, so the statement may be repeated. A row that
  * leaves its list gets its message's id as the key, with a '/' if that is the name of the old list. */
-static void postpone_rows(relmq__lists *h, const struct relmq__series_list *list)
+static void postpone_rows(relmq__deferred_keys *h, const struct relmq__key_batch_list *list)
 {
-	const relmq__series *s;
+	const relmq__key_batch *s;
 	relmq__buf rows = { 0 };
 	bool any_leaves = false;
 	TAILQ_FOREACH(s, list, link)
@@ -119,7 +119,7 @@ static void postpone_rows(relmq__lists *h, const struct relmq__series_list *list
 	}
 	if (rows.len == 0 && !rows.failed)
 		return;
-	relmq__lists_begin(h, "");
+	relmq__deferred_keys_begin(h, "");
 	relmq__list_join(&h->sql, "UPDATE", &rows,
 	    RELMQ__LIST_NAMES ", tries INT UNSIGNED, us BIGINT, goes INT, judged BIGINT, failing BIGINT, failures INT,"
 	                      " why VARCHAR(1024) CHARACTER SET utf8mb4",
@@ -139,25 +139,27 @@ static void postpone_rows(relmq__lists *h, const struct relmq__series_list *list
 	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
 }
 
-/* Releases the series whose first message was not begun. That row is due at once, or keeps its earlier due time. */
-static void release_rows(relmq__lists *h, const struct relmq__series_list *list)
+/* Releases the key batches whose first message was not begun. That row is due at once, or keeps its earlier due
+ * time. */
+static void release_rows(relmq__deferred_keys *h, const struct relmq__key_batch_list *list)
 {
 	relmq__buf how = { 0 };
-	for (const relmq__series *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link))
+	for (const relmq__key_batch *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link))
 		for (size_t i = 0; i < s->count; i++)
 			if (outcome_of(h, s->ds[i]) == UNTOUCHED && (i == 0 || s->ds[i]->may_crash))
-				relmq__lists_name_taken(
+				relmq__deferred_keys_name_taken(
 				    h, s->ds[i], s->ds[i]->row.keeps_turn ? (uint64_t) s->ds[i]->row.due_us : 0);
 	relmq__buf_addf(&how,
 	    "%s, d.next_attempt_at = CASE WHEN j.n > 0 THEN " RELMQ__TIME_AT(
 	        "j.n") " WHEN d.next_attempt_at IS NOT NULL THEN NOW(6) END",
 	    set_unleased(h));
-	relmq__lists_write(h, "UPDATE", relmq__buf_text(&how));
+	relmq__deferred_keys_write(h, "UPDATE", relmq__buf_text(&how));
 	relmq__buf_free(&how);
 }
 
-/* Whether the row that is now the first of the series' list has got its due time, by a postponement or a release. */
-static bool has_due_time(const relmq__lists *h, const relmq__series *s)
+/* Whether the row that is now the first of the key batch's list has got its due time, by a postponement or a
+ * release. */
+static bool has_due_time(const relmq__deferred_keys *h, const relmq__key_batch *s)
 {
 	for (size_t i = 0; i < s->count; i++) {
 		row_outcome outcome = outcome_of(h, s->ds[i]);
@@ -171,7 +173,7 @@ static bool has_due_time(const relmq__lists *h, const relmq__series *s)
 
 /* A message that has failed for longer than outage_limit leaves its clock to the next of its key. Otherwise each
  * message of the key would wait as long. Returns the age of that clock, or 0. */
-static uint64_t inherited_clock_us(const relmq__series *s)
+static uint64_t inherited_clock_us(const relmq__key_batch *s)
 {
 	const relmq_delivery *d = s->ds[0];
 	return d->call.exceeded_limit ? relmq__delivery_stored_history(d).failing_ago_us : 0;
@@ -179,27 +181,27 @@ static uint64_t inherited_clock_us(const relmq__series *s)
 
 /* The messages behind one that has waited for the service are part of the outage's backlog. They keep its due time, and
  * so take turns with new rows. If they were due now, a new message would wait for all lists. 0: no such time. */
-static uint64_t inherited_due_us(const relmq__series *s)
+static uint64_t inherited_due_us(const relmq__key_batch *s)
 {
 	return s->waits && s->ds[0]->state == RELMQ__DELIVERY_COMMITTED ? (uint64_t) s->ds[0]->row.due_us : 0;
 }
 
-/* Begins a statement with a derived table `e`: one row for each series without has_due_time(), or for `all`. `e.a`
- * is the series' first position, and `e.p` that of the first row of its list for which `condition` holds. Ordered by
- * position alone, MySQL would sort the whole list, and an UPDATE would wait for any locked row of it. */
-static bool begin_fronts(
-    relmq__lists *h, const struct relmq__series_list *list, const char *head, const char *condition, bool all)
+/* Begins a statement with a derived table `e`: one row for each key batch without has_due_time(), or for `all`. `e.a`
+ * is the key batch's first position, and `e.p` that of the first row of its list for which `condition` holds. Ordered
+ * by position alone, MySQL would sort the whole list, and an UPDATE would wait for any locked row of it. */
+static bool begin_fronts(relmq__deferred_keys *h, const struct relmq__key_batch_list *list, const char *head,
+    const char *condition, bool all)
 {
 	bool any = false;
-	relmq__lists_begin(h, head);
+	relmq__deferred_keys_begin(h, head);
 	relmq__buf_adds(&h->sql,
 	    " (SELECT DISTINCT j.a, j.f, j.t, (SELECT l.position FROM message_deferred l FORCE INDEX (PRIMARY)"
 	    " WHERE l.consumer = ");
-	relmq__lists_add_consumer(h, TAILQ_FIRST(list)->ds[0]->consumer);
+	relmq__deferred_keys_add_consumer(h, TAILQ_FIRST(list)->ds[0]->consumer);
 	relmq__buf_addf(
 	    &h->sql, " AND l.business_key = UNHEX(j.k)%s ORDER BY l.business_key, l.position LIMIT 1)", condition);
 	relmq__list_begin(&h->sql, " AS p FROM");
-	for (const relmq__series *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link)) {
+	for (const relmq__key_batch *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link)) {
 		if (!all && has_due_time(h, s))
 			continue;
 		any = true;
@@ -218,7 +220,7 @@ static bool begin_fronts(
 
 /* Makes each key's next row due at once, unless a row was postponed. That row is found first and then updated by
  * position: an UPDATE with ORDER BY and LIMIT reads the whole list on one of the two servers. */
-static void make_next_rows_due(relmq__lists *h, const struct relmq__series_list *list)
+static void make_next_rows_due(relmq__deferred_keys *h, const struct relmq__key_batch_list *list)
 {
 	if (TAILQ_EMPTY(list) || !begin_fronts(h, list, "UPDATE", "", false))
 		return;
@@ -229,13 +231,14 @@ static void make_next_rows_due(relmq__lists *h, const struct relmq__series_list 
 	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
 }
 
-/* --- series with locked rows ------------------------------------------------------------------- */
+/* --- key batches with locked rows ------------------------------------------------------------- */
 
-/* Moves series from `from` to `to`. Each result row has a series' first position, and 1 if that series is to move. */
-static void move(MYSQL_RES *rows, struct relmq__series_list *from, struct relmq__series_list *to)
+/* Moves key batches from `from` to `to`. Each result row has a key batch's first position, and 1 if that key batch is
+ * to move. */
+static void move(MYSQL_RES *rows, struct relmq__key_batch_list *from, struct relmq__key_batch_list *to)
 {
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
-		relmq__series *s = row[1][0] == '1' ? TAILQ_FIRST(from) : NULL;
+		relmq__key_batch *s = row[1][0] == '1' ? TAILQ_FIRST(from) : NULL;
 		while (s != NULL && s->ds[0]->row.position != strtoull(row[0], NULL, 10))
 			s = TAILQ_NEXT(s, link);
 		if (s == NULL)
@@ -245,46 +248,48 @@ static void move(MYSQL_RES *rows, struct relmq__series_list *from, struct relmq_
 	}
 }
 
-/* Names each row not in `except`, with its series' first position. False: there is none. */
-static bool name_series(relmq__lists *h, const struct relmq__series_list *list, const relmq__idset *except)
+/* Names each row not in `except`, with its key batch's first position. False: there is none. */
+static bool name_key_batch(
+    relmq__deferred_keys *h, const struct relmq__key_batch_list *list, const relmq__idset *except)
 {
-	const relmq__series *s;
+	const relmq__key_batch *s;
 	bool any = false;
 	TAILQ_FOREACH(s, list, link)
 	for (size_t i = 0; i < s->count; i++) {
 		if (relmq__idset_has(except, s->ds[i]->row.position))
 			continue;
-		relmq__lists_name_taken(h, s->ds[i], s->ds[0]->row.position);
+		relmq__deferred_keys_name_taken(h, s->ds[i], s->ds[0]->row.position);
 		any = true;
 	}
 	return any;
 }
 
-/* Locks the rows of each series and the next row of its key, and moves a series with a row that another session has
- * locked to `locked`. A plain read tells a skipped row from a deleted one. "+ 0" spares the server a range for each
- * series. */
-static relmq_code lock_or_set_aside(relmq__lists *h, struct relmq__series_list *list, struct relmq__series_list *locked,
-    findings *found, relmq_error *err)
+/* Locks the rows of each key batch and the next row of its key, and moves a key batch with a row that another session
+ * has locked to `locked`. A plain read tells a skipped row from a deleted one. "+ 0" spares the server a range for each
+ * key batch. */
+static relmq_code lock_or_set_aside(relmq__deferred_keys *h, struct relmq__key_batch_list *list,
+    struct relmq__key_batch_list *locked, findings *found, relmq_error *err)
 {
 	MYSQL_RES *next = NULL;
 	relmq__idset acquired;
 	if (!relmq__idset_init(&acquired, 0))
 		return relmq__fail_nomem(err);
-	(void) name_series(h, list, &acquired);
-	size_t at = relmq__lists_select(h, "SELECT d.position, d.copies > 0, j.id = j.n AND d.starts = 0 FROM", true);
+	(void) name_key_batch(h, list, &acquired);
+	size_t at =
+	    relmq__deferred_keys_select(h, "SELECT d.position, d.copies > 0, j.id = j.n AND d.starts = 0 FROM", true);
 	(void) begin_fronts(h, list, "SELECT e.a, e.p IS NOT NULL AND d.position IS NULL FROM",
 	    " AND l.position + 0 NOT BETWEEN j.a AND j.z", true);
 	relmq__buf_adds(&h->sql, " LEFT JOIN" FRONT_ROW " FOR UPDATE SKIP LOCKED");
-	relmq_code code = relmq__lists_ask(h, &next, err);
+	relmq_code code = relmq__deferred_keys_ask(h, &next, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(h->trip.results[at].rows)) != NULL;) {
 		found->copies = found->copies || row[1][0] == '1';
-		found->went_back = found->went_back || row[2][0] == '1'; /* a series' first row lacks its lease */
+		found->went_back = found->went_back || row[2][0] == '1'; /* a key batch's first row lacks its lease */
 		code = relmq__idset_add(&acquired, strtoull(row[0], NULL, 10)) ? RELMQ_OK : relmq__fail_nomem(err);
 	}
 	if (code == RELMQ_OK)
 		move(next, list, locked);
-	if (code == RELMQ_OK && name_series(h, list, &acquired)) {
-		at = relmq__lists_select(h, "SELECT j.n, TRUE FROM", false);
+	if (code == RELMQ_OK && name_key_batch(h, list, &acquired)) {
+		at = relmq__deferred_keys_select(h, "SELECT j.n, TRUE FROM", false);
 		if ((code = relmq__trip_run(h->db, &h->trip, err)) == RELMQ_OK)
 			move(h->trip.results[at].rows, list, locked);
 	}
@@ -294,11 +299,11 @@ static relmq_code lock_or_set_aside(relmq__lists *h, struct relmq__series_list *
 
 /* --- the transaction ---------------------------------------------------------------------- */
 
-relmq_code relmq__lists_settle(
-    relmq__lists *h, struct relmq__series_list *list, struct relmq__series_list *locked, relmq_error *err)
+relmq_code relmq__deferred_keys_settle(
+    relmq__deferred_keys *h, struct relmq__key_batch_list *list, struct relmq__key_batch_list *locked, relmq_error *err)
 {
 	findings found = { 0 };
-	for (const relmq__series *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link))
+	for (const relmq__key_batch *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link))
 		found.went_back = found.went_back || s->taken_ms < h->opened_ms; /* a new session may mean a failover */
 	relmq__trip_begin(&h->trip);
 	relmq_code code = lock_or_set_aside(h, list, locked, &found, err);
@@ -308,7 +313,7 @@ relmq_code relmq__lists_settle(
 		release_rows(h, list);
 		make_next_rows_due(h, list);
 	}
-	code = relmq__lists_commit(h, code, err);
+	code = relmq__deferred_keys_commit(h, code, err);
 	if (code == RELMQ_OK)
 		RELMQ_FAIL_POINT("consumer.settled");
 	return code;

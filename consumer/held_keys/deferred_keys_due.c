@@ -1,4 +1,4 @@
-/* consumer/held_keys/lists_due.c - says when each queue's next new row, and its next waiting row, is due.
+/* consumer/held_keys/deferred_keys_due.c - says when each queue's next new row, and its next waiting row, is due.
  *
  * The index `due` does not tell a new row from one that waits for the service, and a queue may have 100,000 of those.
  * A further index would slow every message down. So the key scheduler remembers a time before which all due rows wait,
@@ -7,7 +7,7 @@
  * An open snapshot keeps a deleted entry in that index for each due time and each lease of the past. A quick poll
  * reads only the entries around the present. */
 #include "base/clock.h"
-#include "consumer/held_keys/lists.h"
+#include "consumer/held_keys/deferred_keys.h"
 
 enum {
 	PAGE_ROWS = 500,
@@ -81,10 +81,11 @@ static void read_times(relmq__next_due *due, const int64_t n[COLUMNS], bool quic
 		due->waits_before_us = passed_us;
 }
 
-relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count, bool quick, relmq_error *err)
+relmq_code relmq__deferred_keys_due(
+    relmq__deferred_keys *h, relmq__next_due *due, size_t count, bool quick, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
-	relmq__lists_begin(h, "");
+	relmq__deferred_keys_begin(h, "");
 	for (size_t i = 0; i < count; i++) {
 		if (due[i].consumer == NULL)
 			continue;
@@ -105,8 +106,8 @@ relmq_code relmq__lists_due(relmq__lists *h, relmq__next_due *due, size_t count,
 	return code;
 }
 
-relmq_code relmq__lists_newest(
-    relmq__lists *h, int64_t *position, void (*fn)(void *arg, const char *consumer), void *arg, relmq_error *err)
+relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *h, int64_t *position,
+    void (*fn)(void *arg, const char *consumer), void *arg, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(h->db, &rows, err,

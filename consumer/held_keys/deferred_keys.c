@@ -1,5 +1,5 @@
-/* consumer/held_keys/lists.c - takes the first rows of due keys, and leases them as series. */
-#include "consumer/held_keys/lists.h"
+/* consumer/held_keys/deferred_keys.c - takes the first rows of due keys, and leases them as key batches. */
+#include "consumer/held_keys/deferred_keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@ enum {
 	ATTEMPTS_MAX = 1000000 /* bounds `attempts`, which an operator may have set to anything */
 };
 
-void relmq__lists_free(relmq__lists *h)
+void relmq__deferred_keys_free(relmq__deferred_keys *h)
 {
 	relmq__buf_free(&h->sql);
 	relmq__trip_free(&h->trip);
@@ -25,7 +25,7 @@ void relmq__lists_free(relmq__lists *h)
 	relmq__buf_free(&h->woken);
 }
 
-void relmq__series_free(relmq__series *s)
+void relmq__key_batch_free(relmq__key_batch *s)
 {
 	for (size_t i = 0; i < s->count; i++)
 		relmq__delivery_free(s->ds[i]);
@@ -33,10 +33,10 @@ void relmq__series_free(relmq__series *s)
 }
 
 typedef struct taking {
-	relmq__lists *h;
+	relmq__deferred_keys *h;
 	const relmq__next_due *due;
 	int64_t asked_us; /* just before the rows were read */
-	relmq__choice *rows;
+	relmq__chosen_row *rows;
 	size_t count;
 } taking;
 
@@ -94,7 +94,7 @@ static relmq__failure_history read_history(const taking *t, MYSQL_ROW row, int64
 	return history;
 }
 
-static relmq_delivery *read_row(const taking *t, const relmq__choice *c, MYSQL_ROW row, const unsigned long *len)
+static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYSQL_ROW row, const unsigned long *len)
 {
 	relmq__msg *msg = relmq__msg_new();
 	relmq_delivery *d = msg != NULL ? relmq__delivery_new(msg) : NULL;
@@ -132,12 +132,12 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 	if (t->count == 0)
 		return RELMQ_OK;
 	for (size_t i = 0; i < t->count; i++)
-		relmq__lists_name(t->h, t->rows[i].position, i);
+		relmq__deferred_keys_name(t->h, t->rows[i].position, i);
 	t->asked_us = relmq__now_us();
-	relmq_code code = relmq__lists_lock(
+	relmq_code code = relmq__deferred_keys_lock(
 	    t->h, t->h->keeps_history ? ROW_COLUMNS HISTORY_COLUMNS " FROM" : ROW_COLUMNS " FROM", &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
-		relmq__choice *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
+		relmq__chosen_row *c = &t->rows[strtoul(row[ROW_INDEX], NULL, 10) % t->count];
 		if (c->first && row[ROW_DUE][0] != '1')
 			continue;
 		c->d = read_row(t, c, row, mysql_fetch_lengths(res));
@@ -146,17 +146,17 @@ static relmq_code lock_and_read(taking *t, relmq_error *err)
 	return code;
 }
 
-/* Makes a series of each key's rows, up to the first row that could not be read, and leases each series. */
-static relmq_code lease(taking *t, struct relmq__series_list *out, relmq_error *err)
+/* Makes a key batch of each key's rows, up to the first row that could not be read, and leases each key batch. */
+static relmq_code lease(taking *t, struct relmq__key_batch_list *out, relmq_error *err)
 {
 	relmq__buf how = { 0 };
-	int64_t now_ms = relmq__now_ms(), until_ms = relmq__lists_set_lease(t->h, now_ms, &how);
+	int64_t now_ms = relmq__now_ms(), until_ms = relmq__deferred_keys_set_lease(t->h, now_ms, &how);
 	for (size_t i = 0, end; i < t->count; i = end) {
 		for (end = i + 1; end < t->count && !t->rows[end].first;)
 			end++;
 		if (t->rows[i].d == NULL)
 			continue;
-		relmq__series *s = calloc(1, sizeof(*s) + (end - i) * sizeof(relmq_delivery *));
+		relmq__key_batch *s = calloc(1, sizeof(*s) + (end - i) * sizeof(relmq_delivery *));
 		if (s == NULL) {
 			relmq__buf_free(&how);
 			return relmq__fail_nomem(err);
@@ -167,32 +167,32 @@ static relmq_code lease(taking *t, struct relmq__series_list *out, relmq_error *
 		s->waits = t->rows[i].d->history.waits;
 		s->list_len = t->rows[i].list.len < sizeof(s->list) ? t->rows[i].list.len : sizeof(s->list);
 		memcpy(s->list, t->rows[i].list.bytes, s->list_len);
-		relmq__lists_name(t->h, t->rows[i].position, 0);
-		for (relmq__choice *c = t->rows + i; c < t->rows + end && c->d != NULL; c++) {
-			c->d->row.series = s;
+		relmq__deferred_keys_name(t->h, t->rows[i].position, 0);
+		for (relmq__chosen_row *c = t->rows + i; c < t->rows + end && c->d != NULL; c++) {
+			c->d->row.key_batch = s;
 			s->ds[s->count++] = c->d;
 			c->d = NULL;
 		}
 	}
 	relmq__buf_adds(&how, ", d.starts = d.starts + 1");
-	relmq__lists_write(t->h, "UPDATE", relmq__buf_text(&how));
+	relmq__deferred_keys_write(t->h, "UPDATE", relmq__buf_text(&how));
 	relmq__buf_free(&how);
 	return RELMQ_OK;
 }
 
-relmq_code relmq__lists_take(
-    relmq__lists *h, relmq__next_due *due, const relmq__take *bounds, struct relmq__series_list *out, relmq_error *err)
+relmq_code relmq__deferred_keys_take(relmq__deferred_keys *h, relmq__next_due *due, const relmq__take *bounds,
+    struct relmq__key_batch_list *out, relmq_error *err)
 {
 	taking t = { .h = h, .due = due, .rows = calloc(bounds->rows, sizeof(*t.rows)) };
 	if (t.rows == NULL)
 		return relmq__fail_nomem(err);
 	relmq__trip_begin(&h->trip);
-	relmq_code code = relmq__lists_choose(h, due, bounds, t.rows, &t.count, err);
+	relmq_code code = relmq__deferred_keys_choose(h, due, bounds, t.rows, &t.count, err);
 	if (code == RELMQ_OK)
 		code = lock_and_read(&t, err);
 	if (code == RELMQ_OK)
 		code = lease(&t, out, err);
-	code = relmq__lists_commit(h, code, err);
+	code = relmq__deferred_keys_commit(h, code, err);
 	if (code == RELMQ_OK)
 		RELMQ_FAIL_POINT("consumer.taken");
 	for (size_t i = 0; i < t.count; i++)

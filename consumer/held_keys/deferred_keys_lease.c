@@ -1,4 +1,5 @@
-/* consumer/held_keys/lists_lease.c - keeps the process's lease in relmq_lease, and frees the rows of dead processes.
+/* consumer/held_keys/deferred_keys_lease.c - keeps the process's lease in relmq_lease, and frees the rows of dead
+ * processes.
  *
  * Each UPDATE of a row in message_deferred writes its payload to the binary log twice. So a row is leased once, for a
  * long time, and names its owner. The owner renews only its own small row. */
@@ -6,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
-#include "consumer/held_keys/lists.h"
+#include "consumer/held_keys/deferred_keys.h"
 #include "consumer/threads/liveness.h"
 #include "db/literal.h"
 
@@ -17,7 +18,7 @@ enum {
 
 #define IN_MICROSECONDS "NOW(6) + INTERVAL %lld MICROSECOND"
 
-long long relmq__lists_longest_lease_us(const relmq__lists *h)
+long long relmq__deferred_keys_longest_lease_us(const relmq__deferred_keys *h)
 {
 	int64_t least_ms = RELMQ_FAIL_NUMBER("consumer.least_lease_ms", LEASE_LEAST_MS);
 	return (h->lease_ms > least_ms ? h->lease_ms : least_ms) * 1000LL;
@@ -26,7 +27,7 @@ long long relmq__lists_longest_lease_us(const relmq__lists *h)
 /* --- the process's lease ------------------------------------------------------------------ */
 
 /* A refusal is no error: without the table, or the right to write it, each row is renewed by itself. */
-static relmq_code unless_refused(relmq__lists *h, relmq_code code)
+static relmq_code unless_refused(relmq__deferred_keys *h, relmq_code code)
 {
 	if (code != RELMQ_EDB || h->db->class != RELMQ__DB_PERMANENT)
 		return code;
@@ -34,7 +35,7 @@ static relmq_code unless_refused(relmq__lists *h, relmq_code code)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__lists_hold_lease(relmq__lists *h, relmq_error *err)
+relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *h, relmq_error *err)
 {
 	if (!h->may_lease)
 		return RELMQ_OK;
@@ -46,7 +47,7 @@ relmq_code relmq__lists_hold_lease(relmq__lists *h, relmq_error *err)
 	return unless_refused(h, code);
 }
 
-relmq_code relmq__lists_end_lease(relmq__lists *h, relmq_error *err)
+relmq_code relmq__deferred_keys_end_lease(relmq__deferred_keys *h, relmq_error *err)
 {
 	bool had_lease = h->has_lease;
 	h->has_lease = false;
@@ -56,9 +57,9 @@ relmq_code relmq__lists_end_lease(relmq__lists *h, relmq_error *err)
 }
 
 /* A live owner renews its lease before the cut one ends. */
-relmq_code relmq__lists_tidy_leases(relmq__lists *h, relmq_error *err)
+relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *h, relmq_error *err)
 {
-	long long longest_us = relmq__lists_longest_lease_us(h);
+	long long longest_us = relmq__deferred_keys_longest_lease_us(h);
 	int64_t any = 0;
 	h->may_lease = h->owner[0] != '\0';
 	relmq_code code = relmq__db_number(h->db, 0, &any, err, "SELECT 1 FROM relmq_lease LIMIT 1");
@@ -74,13 +75,13 @@ relmq_code relmq__lists_tidy_leases(relmq__lists *h, relmq_error *err)
 
 /* --- the leases of rows ------------------------------------------------------------------- */
 
-static bool is_long(const relmq__lists *h)
+static bool is_long(const relmq__deferred_keys *h)
 {
 	return h->has_lease && !h->beside_older;
 }
 
 /* The lease grows with the time in flight, so that even a call of a day needs only a few renewals. */
-int64_t relmq__lists_set_lease(const relmq__lists *h, int64_t taken_ms, relmq__buf *how)
+int64_t relmq__deferred_keys_set_lease(const relmq__deferred_keys *h, int64_t taken_ms, relmq__buf *how)
 {
 	int64_t now_ms = relmq__now_ms(), ms = is_long(h) ? ROW_LEASE_MS + 3 * (now_ms - taken_ms) : h->lease_ms;
 	relmq__sql_addf(how, " SET d.next_attempt_at = " IN_MICROSECONDS, (long long) ms * 1000);
@@ -89,24 +90,26 @@ int64_t relmq__lists_set_lease(const relmq__lists *h, int64_t taken_ms, relmq__b
 	return now_ms + ms;
 }
 
-static bool needs_renewal(const relmq__lists *h, const relmq__series *s, unsigned queue_index, int64_t now_ms)
+static bool needs_renewal(
+    const relmq__deferred_keys *h, const relmq__key_batch *s, unsigned queue_index, int64_t now_ms)
 {
 	return s->ds[0]->queue_index == queue_index && (!is_long(h) || s->leased_until_ms - now_ms < ROW_LEASE_MS / 3);
 }
 
-relmq_code relmq__lists_renew(relmq__lists *h, struct relmq__series_list *list, unsigned queue_index, relmq_error *err)
+relmq_code relmq__deferred_keys_renew(
+    relmq__deferred_keys *h, struct relmq__key_batch_list *list, unsigned queue_index, relmq_error *err)
 {
 	relmq__buf how = { 0 };
 	int64_t now_ms = relmq__now_ms(), taken_ms = now_ms;
-	for (const relmq__series *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link)) {
+	for (const relmq__key_batch *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link)) {
 		if (!needs_renewal(h, s, queue_index, now_ms))
 			continue;
-		relmq__lists_name_taken(h, s->ds[0], 0);
+		relmq__deferred_keys_name_taken(h, s->ds[0], 0);
 		taken_ms = relmq__earlier(taken_ms, s->taken_ms);
 	}
-	int64_t until_ms = relmq__lists_set_lease(h, taken_ms, &how);
-	relmq_code code = relmq__lists_change(h, relmq__buf_text(&how), err);
-	for (relmq__series *s = TAILQ_FIRST(list); code == RELMQ_OK && s != NULL; s = TAILQ_NEXT(s, link))
+	int64_t until_ms = relmq__deferred_keys_set_lease(h, taken_ms, &how);
+	relmq_code code = relmq__deferred_keys_change(h, relmq__buf_text(&how), err);
+	for (relmq__key_batch *s = TAILQ_FIRST(list); code == RELMQ_OK && s != NULL; s = TAILQ_NEXT(s, link))
 		if (needs_renewal(h, s, queue_index, now_ms))
 			s->leased_until_ms = until_ms;
 	relmq__buf_free(&how);
@@ -115,7 +118,7 @@ relmq_code relmq__lists_renew(relmq__lists *h, struct relmq__series_list *list, 
 
 /* --- dead processes ----------------------------------------------------------------------- */
 
-void relmq__lists_add_is_dead(const relmq__lists *h, relmq__buf *sql)
+void relmq__deferred_keys_add_is_dead(const relmq__deferred_keys *h, relmq__buf *sql)
 {
 	relmq__sql_addf(sql,
 	    "%d AND owner <> %s:bytes AND (expires_at <= NOW(6) OR %d AND owner LIKE '" RELMQ__LOCK_PREFIX "%%'"
@@ -123,41 +126,41 @@ void relmq__lists_add_is_dead(const relmq__lists *h, relmq__buf *sql)
 	    !h->in_grace, h->owner, h->has_lock && relmq__now_ms() >= h->trusts_locks_at_ms);
 }
 
-relmq_code relmq__lists_find_dead(relmq__lists *h, int64_t *checksum, relmq_error *err)
+relmq_code relmq__deferred_keys_find_dead(relmq__deferred_keys *h, int64_t *checksum, relmq_error *err)
 {
 	*checksum = 0;
 	if (!h->may_lease)
 		return RELMQ_OK;
-	relmq__lists_begin(h, "SELECT SUM(1 + CRC32(CONCAT(owner, expires_at))) FROM relmq_lease WHERE ");
-	relmq__lists_add_is_dead(h, &h->sql);
+	relmq__deferred_keys_begin(h, "SELECT SUM(1 + CRC32(CONCAT(owner, expires_at))) FROM relmq_lease WHERE ");
+	relmq__deferred_keys_add_is_dead(h, &h->sql);
 	return unless_refused(h, relmq__db_number(h->db, 0, checksum, err, "%s", relmq__buf_text(&h->sql)));
 }
 
 /* A row is leased by this process but not in flight after a take whose COMMIT got no answer, or after the database has
  * gone back. The UPDATE checks each row's owner again: another process may have freed and taken the row meanwhile. */
-relmq_code relmq__lists_end_dead_leases(
-    relmq__lists *h, const char *consumer, const relmq__idset *in_flight, bool *any, relmq_error *err)
+relmq_code relmq__deferred_keys_end_dead_leases(
+    relmq__deferred_keys *h, const char *consumer, const relmq__idset *in_flight, bool *any, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
-	relmq__lists_begin(h, "");
+	relmq__deferred_keys_begin(h, "");
 	relmq__sql_addf(&h->sql,
 	    "SELECT position, CRC32(lease_lock), lease_lock = %s:bytes FROM message_deferred FORCE INDEX (due)"
 	    " WHERE next_attempt_at > NOW(6) AND starts > 0 AND consumer = %s:bytes"
 	    " AND (lease_lock = %s:bytes OR lease_lock IN (SELECT owner FROM relmq_lease WHERE ",
 	    h->owner, consumer, h->owner);
-	relmq__lists_add_is_dead(h, &h->sql);
+	relmq__deferred_keys_add_is_dead(h, &h->sql);
 	relmq__buf_adds(&h->sql, "))");
 	relmq_code code = relmq__db_ask(h->db, &h->sql, &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		uint64_t position = strtoull(row[0], NULL, 10);
 		if (row[2][0] == '1' && relmq__idset_has(in_flight, position))
 			continue;
-		relmq__lists_name(h, position, strtoull(row[1], NULL, 10));
+		relmq__deferred_keys_name(h, position, strtoull(row[1], NULL, 10));
 		*any = true;
 	}
 	mysql_free_result(rows);
 	if (code != RELMQ_OK)
 		return code;
-	return relmq__lists_change(
+	return relmq__deferred_keys_change(
 	    h, " AND d.starts > 0 AND CRC32(d.lease_lock) = j.n SET d.next_attempt_at = NOW(6)", err);
 }
