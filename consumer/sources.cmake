@@ -34,13 +34,13 @@ list(APPEND relmq_library_sources
     consumer/held_keys/deferred_keys_settle.c
     consumer/held_keys/deferred_keys_wake.c
     consumer/held_keys/scheduler.c
-    consumer/held_keys/scheduler_scan.c
     consumer/held_keys/scheduler_batches.c
+    consumer/held_keys/scheduler_scan.c
     consumer/held_keys/take_size.c
+    consumer/inbox/done.c
     consumer/inbox/inbox.c
     consumer/inbox/keys.c
     consumer/inbox/lease.c
-    consumer/inbox/marks.c
     consumer/inbox/payload_hash.c
     consumer/inbox/preempt.c
     consumer/inbox/purge.c
@@ -49,8 +49,8 @@ list(APPEND relmq_library_sources
     consumer/partitions/loop.c
     consumer/partitions/members.c
     consumer/partitions/resize.c
-    consumer/queue/rate.c
     consumer/queue/breaker.c
+    consumer/queue/rate.c
     consumer/queue/turns.c
     consumer/queue/work_queue.c
     consumer/receive/arrivals.c
@@ -74,9 +74,9 @@ list(APPEND relmq_library_sources
     consumer/threads/liveness.c
     consumer/threads/mailboxes.c
     consumer/threads/session_pool.c
+    consumer/transaction/done_cursor.c
     consumer/transaction/finish.c
     consumer/transaction/isolation.c
-    consumer/transaction/marks.c
     consumer/transaction/step.c
     consumer/transaction/transaction.c
     consumer/worker/agreement.c

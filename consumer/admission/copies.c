@@ -32,7 +32,7 @@ static bool may_be_dropped(const relmq__work_queue *q, const relmq_delivery *d)
 
 /* Is `d` certainly not the copy recorded in message_failure? The failed copy must not be dropped: it comes again if its
  * consumer dies before the retry or the parking is confirmed, or from `relmq resend`. Copies differ in the header
- * x-relmq-created-us. Nothing else tells them apart: even the broker's mark of a redelivery is lost in a shovel. */
+ * x-relmq-created-us. Nothing else tells them apart: even the broker's redelivered flag is lost in a shovel. */
 static bool is_other_copy(const relmq_delivery *d, int64_t failed_created_us)
 {
 	return relmq__msg_header_int(d->msg, "x-relmq-created-us", 0) != failed_created_us;
@@ -94,7 +94,8 @@ static bool drop_copies(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 		bool has_failed = ds[i]->attempt == 1 && atomic_load(slot_of(q, hash)) == hash;
 		if (!(ask_for_all || has_failed) || !may_be_dropped(q, ds[i]))
 			continue;
-		/* The failed copy itself, as a retry or a replay, may have joined this delivery's row in message_deferred. */
+		/* The failed copy itself, as a retry or a replay, may have joined this delivery's row in
+		 * message_deferred. */
 		bool in_table = q->without_broker || ds[i]->row.copies > 0;
 		list_id(&ids, i, ds[i], in_table);
 		any_in_table = any_in_table || in_table;

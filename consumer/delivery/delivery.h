@@ -121,8 +121,8 @@ struct relmq_delivery {
 
 	/* Owner: the worker, in transaction/. Lent to the handler while the delivery is IN_TRANSACTION. */
 	struct {
-		struct relmq__steps *steps; /* see transaction/step.h */
-		struct relmq__marks *marks; /* see transaction/marks.h */
+		struct relmq__steps *steps;        /* see transaction/step.h */
+		struct relmq__done_cursor *cursor; /* see transaction/done_cursor.h */
 	} txn;
 
 	/* Owner: the receiver, in receive/. Zero for a message from message_deferred. */
@@ -160,7 +160,7 @@ struct relmq_delivery {
 	/* Owner: the worker, through inbox/, admission/, transaction/ and external/. The row in message_inbox. */
 	struct {
 		unsigned starts;       /* earlier starts of the message that the row has recorded */
-		bool noted;            /* this worker has written a note that the message starts in a batch */
+		bool has_batch_start;  /* this worker has recorded that the message starts in a batch */
 		bool locked;           /* another session had locked the row at the last check */
 		uint64_t epoch;        /* the claim's epoch while an external handler has the message; else 0 */
 		uint64_t payload_hash; /* see inbox/payload_hash.h; 0: not known */

@@ -74,26 +74,26 @@ static relmq_delivery **begin_sorted(relmq__buf *sql, relmq_delivery *const *ds,
 }
 
 void relmq__inbox_claims(
-    const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp, bool together)
+    const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token, bool together)
 {
 	relmq_delivery **sorted = begin_sorted(sql, ds, n);
 	/* The columns' defaults make a row DONE as of now, which spares the server parsing two values of five. */
 	relmq__buf_addf(sql, "INSERT INTO message_inbox (consumer, msg_id%s%s) VALUES ", relmq__payload_hash_column(db),
-	    stamp != 0 ? ", state, processed_at, lease_owner" : "");
+	    txn_token != 0 ? ", state, processed_at, lease_owner" : "");
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
 		relmq__payload_hash_add_value(db, sql, sorted[i]->inbox.payload_hash);
-		if (stamp != 0) {
+		if (txn_token != 0) {
 			relmq__buf_adds(sql, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),");
-			relmq__inbox_add_stamp(sql, together || sorted[i] == ds[0] ? stamp : 0);
+			relmq__inbox_add_txn_token(sql, together || sorted[i] == ds[0] ? txn_token : 0);
 		}
 		relmq__buf_add(sql, ")", 1);
 	}
 	free(sorted);
 }
 
-relmq_code relmq__inbox_find_stamp(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp,
-    size_t *first, size_t *count, relmq_error *err)
+relmq_code relmq__inbox_find_txn_token(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n,
+    uint64_t txn_token, size_t *first, size_t *count, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
 	*first = n;
@@ -102,7 +102,7 @@ relmq_code relmq__inbox_find_stamp(relmq__db *db, relmq__buf *sql, relmq_deliver
 	relmq__buf_adds(sql, "SELECT msg_id FROM message_inbox FORCE INDEX (PRIMARY)");
 	relmq__inbox_add_where_in(sql, ds, n);
 	relmq__buf_adds(sql, " AND state = " RELMQ__SQL_INBOX_PROCESSING " AND lease_owner = ");
-	relmq__inbox_add_stamp(sql, stamp);
+	relmq__inbox_add_txn_token(sql, txn_token);
 	relmq__buf_adds(sql, relmq__guest_in_transaction(db->mysql) ? " FOR UPDATE" : "");
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL; ++*count)
@@ -126,17 +126,17 @@ void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 	relmq__sql_bytes(sql, ds[0]->consumer, strlen(ds[0]->consumer));
 }
 
-void relmq__inbox_drop_stamped(relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp)
+void relmq__inbox_drop_token_claims(relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token)
 {
 	relmq__inbox_unclaims(sql, ds, n);
 	relmq__buf_adds(sql,
 	    " WHERE i.state = " RELMQ__SQL_INBOX_PROCESSING " AND i." RELMQ__SQL_INBOX_NEVER_EXTERNAL
 	    " AND i.lease_owner IN ('',");
-	relmq__inbox_add_stamp(sql, stamp);
+	relmq__inbox_add_txn_token(sql, txn_token);
 	relmq__buf_adds(sql, ")");
 }
 
-relmq_code relmq__inbox_note_starts(
+relmq_code relmq__inbox_add_batch_starts(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
 	relmq_delivery **sorted = begin_sorted(sql, ds, n);
@@ -144,14 +144,14 @@ relmq_code relmq__inbox_note_starts(
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
 		relmq__buf_addf(sql, ",%d,0)", RELMQ__INBOX_PROCESSING);
-		sorted[i]->inbox.noted = true; /* set before the INSERT, whose outcome may stay unknown */
+		sorted[i]->inbox.has_batch_start = true; /* set before the INSERT, whose outcome may stay unknown */
 	}
 	free(sorted);
 	relmq__buf_adds(sql, " ON DUPLICATE KEY UPDATE state = state");
 	return relmq__db_run(db, sql, NULL, err);
 }
 
-void relmq__inbox_drop_notes(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+void relmq__inbox_drop_batch_starts(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 {
 	relmq__inbox_unclaims(sql, ds, n);
 	relmq__buf_addf(sql,
@@ -165,7 +165,7 @@ void relmq__inbox_drop_notes(relmq__buf *sql, relmq_delivery *const *ds, size_t 
 static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, const char *lock,
     relmq__inbox_state *state, unsigned *starts, relmq_error *err)
 {
-	enum { STATE, ATTEMPTS, HASH, EXTERNAL, LEASED, STAMPED };
+	enum { STATE, ATTEMPTS, HASH, EXTERNAL, LEASED, HAS_TOKEN };
 	MYSQL_RES *res;
 	*state = RELMQ__INBOX_NONE;
 	*starts = 0;
@@ -191,8 +191,8 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 		if ((key.skips_external && *row[EXTERNAL] == '1') || (key.past != NULL && *row[LEASED] == '1'))
 			*state = RELMQ__INBOX_EXTERNAL;
 		if (key.past != NULL)
-			*key.past =
-			    (relmq__inbox_past){ .stamped = *row[STAMPED] == '1', .external = *row[EXTERNAL] == '1' };
+			*key.past = (relmq__inbox_past){ .has_token = *row[HAS_TOKEN] == '1',
+				.external = *row[EXTERNAL] == '1' };
 	}
 	mysql_free_result(res);
 	return RELMQ_OK;
@@ -200,7 +200,7 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 
 static relmq__inbox_state claimed_state(relmq__inbox_key key)
 {
-	return key.stamp != 0 ? RELMQ__INBOX_PROCESSING : RELMQ__INBOX_DONE;
+	return key.txn_token != 0 ? RELMQ__INBOX_PROCESSING : RELMQ__INBOX_DONE;
 }
 
 /* Claims an existing row. Raises a nonzero epoch, which tells a stalled worker of an external handler that it has
@@ -212,7 +212,7 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 	    "UPDATE message_inbox SET state = %d, processed_at = NOW(6),"
 	    " epoch = epoch + (" RELMQ__SQL_INBOX_WAS_EXTERNAL "), lease_until = NULL, lease_owner = ",
 	    claimed_state(key));
-	relmq__inbox_add_stamp(sql, key.stamp);
+	relmq__inbox_add_txn_token(sql, key.txn_token);
 	if (db->has_payload_hash && key.payload_hash != 0)
 		relmq__buf_addf(sql, ", payload_hash = %llu", (unsigned long long) key.payload_hash);
 	relmq__inbox_add_where(sql, key);
@@ -223,12 +223,12 @@ static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 {
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql, "INSERT IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at%s) VALUES ",
-	    relmq__payload_hash_column(db), key.stamp != 0 ? ", lease_owner" : "");
+	    relmq__payload_hash_column(db), key.txn_token != 0 ? ", lease_owner" : "");
 	relmq__inbox_add_row(sql, 0, key);
 	relmq__payload_hash_add_value(db, sql, key.payload_hash);
-	relmq__buf_addf(sql, ",%d,NOW(6)%s", claimed_state(key), key.stamp != 0 ? "," : "");
-	if (key.stamp != 0)
-		relmq__inbox_add_stamp(sql, key.stamp);
+	relmq__buf_addf(sql, ",%d,NOW(6)%s", claimed_state(key), key.txn_token != 0 ? "," : "");
+	if (key.txn_token != 0)
+		relmq__inbox_add_txn_token(sql, key.txn_token);
 	relmq__buf_adds(sql, ")");
 }
 
@@ -245,7 +245,7 @@ static relmq_code claim_known(
 		return relmq__fail(err, RELMQ_EINTERNAL, 0, "the inbox refused the message id");
 	if (key.past != NULL && key.past->external) {
 		code = relmq__service_lock(db, sql, key, &key.past->served, err);
-		key.stamp = key.past->served ? 0 : key.stamp;
+		key.txn_token = key.past->served ? 0 : key.txn_token;
 	}
 	return code == RELMQ_OK ? take_over(db, sql, key, err) : code;
 }

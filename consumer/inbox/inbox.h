@@ -1,12 +1,12 @@
 /* consumer/inbox/inbox.h - message_inbox: claims ids and records starts, on the worker's own session. Knows no
  * AMQP.
  *
- * Only DONE makes a duplicate. PROCESSING says that a start was recorded. With 0 attempts it is only a **note**: the
- * message has started in a batch, where a crash proves nothing about it.
+ * Only DONE makes a duplicate. PROCESSING says that a start was recorded. With 0 attempts it is only a **batch start**:
+ * the message has started in a batch, where a crash proves nothing about it.
  *
- * A **stamp** is a transaction's random number, in the `lease_owner` of the message that is running. Only handlers that
- * can end their transaction have one (transaction/marks.h). If the stamp outlasts a rollback or a crash, the handler
- * has committed; if it is gone before the COMMIT, the handler has rolled back. 0 is no stamp.
+ * A transaction's **token** is a random number in the `lease_owner` of the message that is running. Only handlers that
+ * can end their transaction have one (transaction/done_cursor.h). If the token outlasts a rollback or a crash, the
+ * handler has committed; if it is gone before the COMMIT, the handler has rolled back. 0 is no token.
  *
  * Statements by id name the primary key. The index for retention also begins with the consumer, and a server that
  * chooses that index reads and locks all rows of the consumer. */
@@ -27,26 +27,27 @@ RELMQ_CHECK relmq_code relmq__inbox_known(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq__inbox_state *states, relmq_error *err);
 
 /** Builds the claim of `n` new ids: one INSERT, sorted by id so that two workers cannot deadlock. The INSERT fails with
- *  ER_DUP_ENTRY if an id has a row already. Without a stamp the rows are DONE. With a stamp they are PROCESSING, and
- *  the row of ds[0] has the stamp, or all rows have if the messages run `together`. */
+ *  ER_DUP_ENTRY if an id has a row already. Without a token the rows are DONE. With a token they are PROCESSING, and
+ *  the row of ds[0] has the token, or all rows have if the messages run `together`. */
 void relmq__inbox_claims(
-    const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp, bool together);
-/** Counts the PROCESSING rows with this stamp, and finds the first such delivery. In a transaction, locks those
+    const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token, bool together);
+/** Counts the PROCESSING rows with this token, and finds the first such delivery. In a transaction, locks those
  *  rows. */
-RELMQ_CHECK relmq_code relmq__inbox_find_stamp(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n,
-    uint64_t stamp, size_t *first, size_t *count, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__inbox_find_txn_token(relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n,
+    uint64_t txn_token, size_t *first, size_t *count, relmq_error *err);
 /** Builds the statement that takes back the claims of deliveries that did not run. */
 void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 /** Like relmq__inbox_unclaims(), but spares claims that another worker has taken since the handler committed. Also
  *  spares a row that an external handler has had, because its service may still commit. */
-void relmq__inbox_drop_stamped(relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t stamp);
+void relmq__inbox_drop_token_claims(relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token);
 
-/** Notes that messages which may crash the consumer start in a batch. The notes are committed by themselves, so they
+/** Records that messages which may crash the consumer start in a batch. The rows are committed by themselves, so they
  *  survive the crash. A row that is there stays as it is. */
-RELMQ_CHECK relmq_code relmq__inbox_note_starts(
+RELMQ_CHECK relmq_code relmq__inbox_add_batch_starts(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
-/** Builds the DELETE of the rows of relmq__inbox_note_starts(), so that the same transaction can insert the claims. */
-void relmq__inbox_drop_notes(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
+/** Builds the DELETE of the rows of relmq__inbox_add_batch_starts(), so that the same transaction can insert the
+ *  claims. */
+void relmq__inbox_drop_batch_starts(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 
 /** Claims one id, and waits for any transaction that has it. State DONE: the message is a duplicate. EXTERNAL:
  *  nothing was claimed. Otherwise the claim is part of the caller's transaction. */
@@ -64,14 +65,15 @@ RELMQ_CHECK relmq_code relmq__inbox_record_start(
 /** Sets the message's recorded starts to 0, as for a fresh copy from a retry tier or a replay. */
 RELMQ_CHECK relmq_code relmq__inbox_reset_starts(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
 
-/* --- marks.c ---------------------------------------------------------------------------------- */
+/* --- done.c ----------------------------------------------------------------------------------- */
 
-/** Builds the statement that makes stamped claims DONE, and moves the stamp to `next`, which may be NULL. */
-void relmq__inbox_marks(relmq__buf *sql, uint64_t stamp, relmq_delivery *const *ds, size_t n, relmq_delivery *next);
-/** Makes `done` DONE if its row still has the stamp, and moves the stamp to `next` unless another worker has taken that
+/** Builds the statement that makes PROCESSING claims DONE, and moves the token to `next`, which may be NULL. */
+void relmq__inbox_build_done(
+    relmq__buf *sql, uint64_t txn_token, relmq_delivery *const *ds, size_t n, relmq_delivery *next);
+/** Makes `done` DONE if its row still has the token, and moves the token to `next` unless another worker has taken that
  *  claim. *moved: both rows have changed. */
-RELMQ_CHECK relmq_code relmq__inbox_move_stamp(relmq__db *db, relmq__buf *sql, uint64_t stamp, relmq_delivery *done,
-    relmq_delivery *next, bool *moved, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__inbox_move_txn_token(relmq__db *db, relmq__buf *sql, uint64_t txn_token,
+    relmq_delivery *done, relmq_delivery *next, bool *moved, relmq_error *err);
 
 /* --- service.c -------------------------------------------------------------------------------- */
 
@@ -83,8 +85,8 @@ RELMQ_CHECK relmq_code relmq__inbox_move_stamp(relmq__db *db, relmq__buf *sql, u
 RELMQ_CHECK relmq_code relmq__service_is_done(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq_error *err);
 /** Inside a transaction: waits for a service that has the message, and blocks a late service until the transaction
- *  ends. Writes the service's claim, unless `key` has a stamp: then relmq__service_claim() must follow with the
- *  mark. */
+ *  ends. Writes the service's claim, unless `key` has a token: then relmq__service_claim() must follow when the id
+ *  is marked DONE. */
 RELMQ_CHECK relmq_code relmq__service_lock(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, bool *done, relmq_error *err);
 /** Builds the service's claim, after which a late call is a duplicate. */

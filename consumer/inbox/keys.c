@@ -1,4 +1,4 @@
-/* consumer/inbox/keys.c - writes consumers' names, message ids and stamps as SQL literals. */
+/* consumer/inbox/keys.c - writes consumers' names, message ids and tokens as SQL literals. */
 #include "consumer/inbox/keys.h"
 
 #include <string.h>
@@ -41,10 +41,10 @@ void relmq__inbox_add_where_in(relmq__buf *sql, relmq_delivery *const *ds, size_
 	relmq__buf_adds(sql, ")");
 }
 
-void relmq__inbox_add_stamp(relmq__buf *sql, uint64_t stamp)
+void relmq__inbox_add_txn_token(relmq__buf *sql, uint64_t txn_token)
 {
-	if (stamp != 0)
-		relmq__buf_addf(sql, "'" RELMQ__INBOX_STAMP "%llu'", (unsigned long long) stamp);
+	if (txn_token != 0)
+		relmq__buf_addf(sql, "'" RELMQ__INBOX_STAMP "%llu'", (unsigned long long) txn_token);
 	else
 		relmq__buf_adds(sql, "''");
 }

@@ -5,7 +5,7 @@
 #include "consumer/delivery/delivery.h"
 
 typedef struct relmq__inbox_past { /* what earlier runs have left of a message that is not DONE */
-	bool stamped;              /* a handler has committed, and was cut off before its mark */
+	bool has_token;            /* a handler has committed, and was cut off before the id was DONE */
 	bool external;             /* an external handler has had the message */
 	bool served;               /* that handler's service has committed, so no handler may run again */
 } relmq__inbox_past;
@@ -17,7 +17,7 @@ typedef struct relmq__inbox_key {
 	uint64_t payload_hash;   /* to be stored with DONE */
 	uint64_t *known_hash;    /* gets the payload hash of an existing row; may be NULL */
 	bool skips_external;     /* relmq__inbox_claim_one() leaves an external handler's claim as it is */
-	uint64_t stamp;          /* if not 0, the claim is PROCESSING and has this stamp */
+	uint64_t txn_token;      /* if not 0, the claim is PROCESSING and has this token */
 	relmq__inbox_past *past; /* if set, gets the row's past; the claim then respects a lease and a service */
 } relmq__inbox_key;
 
@@ -31,7 +31,7 @@ void relmq__inbox_add_row(relmq__buf *sql, size_t row, relmq__inbox_key key);
 void relmq__inbox_add_where(relmq__buf *sql, relmq__inbox_key key);
 /** Appends the WHERE clause that selects the rows of `n` deliveries of one consumer. */
 void relmq__inbox_add_where_in(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
-/** Appends the lease_owner of a row with this stamp. */
-void relmq__inbox_add_stamp(relmq__buf *sql, uint64_t stamp);
+/** Appends the lease_owner of a row with this token. */
+void relmq__inbox_add_txn_token(relmq__buf *sql, uint64_t txn_token);
 
 #endif

@@ -56,7 +56,7 @@ relmq_code relmq__service_lock(relmq__db *db, relmq__buf *sql, relmq__inbox_key 
 	uint64_t inserted = 0, rows = build_claim(sql, key);
 	relmq_code code = relmq__db_run(db, sql, &inserted, err);
 	*done = code == RELMQ_OK && inserted < rows;
-	if (code != RELMQ_OK || *done || key.stamp == 0)
+	if (code != RELMQ_OK || *done || key.txn_token == 0)
 		return code;
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "DELETE i FROM message_inbox i FORCE INDEX (PRIMARY) WHERE ");

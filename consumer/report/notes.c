@@ -97,8 +97,8 @@ void relmq__reporter_gather(relmq__reporter *r)
 	relmq__report_sessions sessions = relmq__reporter_sessions(r);
 	for (size_t i = 0; i < r->queue_count; i++) {
 		relmq__reported_queue *q = &r->queues[i];
-		for (int64_t s = step; s > r->step && s > step - RELMQ__REPORT_MARKS; s--)
-			q->marks[s % RELMQ__REPORT_MARKS] = q->report.total;
+		for (int64_t s = step; s > r->step && s > step - RELMQ__REPORT_STEPS; s--)
+			q->totals_at[s % RELMQ__REPORT_STEPS] = q->report.total;
 		relmq__tally_read(r->tally, i, &q->report);
 		q->report.sessions = sessions;
 		(void) pthread_mutex_lock(&r->notes_lock);
@@ -109,7 +109,7 @@ void relmq__reporter_gather(relmq__reporter *r)
 		bool router_waits = q->report.partitions.trouble[0] != '\0' && q->report.wants.in_hand > 0;
 		q->progress.has_work = q->report.longest_ms > 0 || router_waits;
 		q->report.recent = q->report.total;
-		relmq__report_counts_subtract(&q->report.recent, &q->marks[(step + 1) % RELMQ__REPORT_MARKS]);
+		relmq__report_counts_subtract(&q->report.recent, &q->totals_at[(step + 1) % RELMQ__REPORT_STEPS]);
 	}
 	r->step = step;
 }

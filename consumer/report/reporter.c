@@ -65,7 +65,7 @@ relmq__reporter *relmq__reporter_new(
 	r->without_broker = settings->broker == RELMQ__BROKER_NONE;
 	r->interval_ms = settings->consumer.report_interval_ms;
 	r->retention_ms = settings->consumer.inbox_retention_ms;
-	r->step_ms = settings->alerts.window_ms / RELMQ__REPORT_MARKS;
+	r->step_ms = settings->alerts.window_ms / RELMQ__REPORT_STEPS;
 	r->ready_every_ms = settings->alerts.growing_interval_ms;
 	r->tally = relmq__tally_new(stats, queues, workers, settings->alerts.growing_interval_ms);
 	r->wake = relmq__queue_new(1);

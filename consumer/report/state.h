@@ -13,7 +13,7 @@
 #include "settings/settings.h"
 
 enum {
-	RELMQ__REPORT_MARKS = 30, /* steps of the window for `recent`, which is exact to one step and one interval */
+	RELMQ__REPORT_STEPS = 30, /* steps of the window for `recent`, which is exact to one step and one interval */
 	/* The longest wait for a broker's answer, and for asking all queues: a silent broker must not let reports
 	 * expire. */
 	RELMQ__REPORTER_BROKER_MS = 2000,
@@ -24,7 +24,7 @@ typedef struct relmq__reported_queue {
 	relmq__report_row row;
 	relmq__report report; /* its times are by the monotonic clock */
 	relmq__report_counts
-	    marks[RELMQ__REPORT_MARKS];      /* a ring: the totals at the start of each step of the window */
+	    totals_at[RELMQ__REPORT_STEPS];  /* a ring: the totals at the start of each step of the window */
 	relmq__report_partitions partitions; /* from the router, under notes_lock */
 	relmq__report_wants wants;           /* from the workers, under notes_lock */
 	relmq__report_hand unacked;          /* from the receiver, under notes_lock */
@@ -57,7 +57,7 @@ typedef struct relmq__reporter {
 	char id[RELMQ__UUID_SIZE];
 	relmq__db db;
 	relmq__conn conn;
-	int64_t step;        /* the step of the window that the newest entry of `marks` is for */
+	int64_t step;        /* the step of the window that the newest entry of `totals_at` is for */
 	int64_t ready_at_ms; /* when the ready messages are counted next */
 	bool logged, has_rows, without_broker;
 	size_t queue_count;

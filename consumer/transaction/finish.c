@@ -1,4 +1,4 @@
-/* consumer/transaction/finish.c - COMMIT and ROLLBACK. After a handler has ended the transaction itself, the stamp
+/* consumer/transaction/finish.c - COMMIT and ROLLBACK. After a handler has ended the transaction itself, the token
  * tells what is left of it. */
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -85,39 +85,40 @@ static relmq_code restore_session(relmq__transaction *t, bool succeeded, relmq_e
 
 /* --- rollback ------------------------------------------------------------------------------ */
 
-/* If the running message's stamp is gone, the handler has rolled back. Logs that the message may take effect twice,
+/* If the running message's token is gone, the handler has rolled back. Logs that the message may take effect twice,
  * because no row tells whether the handler has committed something since. */
 static void name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n)
 {
 	relmq_error ignored = RELMQ_ERROR_INIT;
-	relmq_delivery **running = t->marks.unmarked;
+	relmq_delivery **running = t->cursor.unmarked;
 	size_t count = is_batch_function(t) ? (size_t) (ds + n - running) : 1;
-	size_t first = 0, stamped = 0;
-	/* The marks that a `sql` handler sent after a change of its session may have gone into a temporary table. */
+	size_t first = 0, with_token = 0;
+	/* After a change of its session, a `sql` handler may have written DONE into a temporary table. */
 	bool anywhere = t->db->state.changed && !t->queue->handler->ops->runs_user_code;
-	if (relmq__inbox_find_stamp(t->db, &t->sql, anywhere ? ds : running, anywhere ? n : 1, t->marks.stamp, &first,
-	        &stamped, &ignored) != RELMQ_OK ||
-	    stamped > 0)
+	if (relmq__inbox_find_txn_token(t->db, &t->sql, anywhere ? ds : running, anywhere ? n : 1, t->cursor.txn_token,
+	        &first, &with_token, &ignored) != RELMQ_OK ||
+	    with_token > 0)
 		return;
 	note_end(t, *running, "rolled back");
 	for (size_t i = 0; i < count; i++)
 		relmq__transaction_name_repeat(t, running[i], "rolled back, and may have committed afterwards");
 }
 
-/* Keeps the messages that the handler has committed by itself: a stamp that outlasts the ROLLBACK shows how far it
+/* Keeps the messages that the handler has committed by itself: a token that outlasts the ROLLBACK shows how far it
  * got. */
 static relmq_code keep_committed(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
 {
-	size_t first = 0, stamped = 0;
-	relmq_code code = relmq__inbox_find_stamp(t->db, &t->sql, ds, n, t->marks.stamp, &first, &stamped, err);
-	if (code != RELMQ_OK || stamped == 0)
+	size_t first = 0, with_token = 0;
+	relmq_code code =
+	    relmq__inbox_find_txn_token(t->db, &t->sql, ds, n, t->cursor.txn_token, &first, &with_token, err);
+	if (code != RELMQ_OK || with_token == 0)
 		return code;
 	note_end(t, ds[first], "ended");
 	name_committed_failures(ds, first);
-	for (size_t i = first; i < first + stamped; i++)
+	for (size_t i = first; i < first + with_token; i++)
 		relmq__transaction_name_repeat(t, ds[i], "committed and then failed");
 	*done = first;
-	relmq__inbox_drop_stamped(&t->sql, ds + first, n - first, t->marks.stamp);
+	relmq__inbox_drop_token_claims(&t->sql, ds + first, n - first, t->cursor.txn_token);
 	return relmq__db_run(t->db, &t->sql, NULL, err);
 }
 
@@ -128,7 +129,7 @@ relmq_code relmq__transaction_roll_back(
 	relmq__db_class class = t->db->class;
 	*done = 0;
 	bool is_usable = restore_session(t, false, &why) == RELMQ_OK;
-	if (is_usable && code == RELMQ_OK && t->marks.stamp != 0)
+	if (is_usable && code == RELMQ_OK && t->cursor.txn_token != 0)
 		name_rolled_back(t, ds, n);
 	/* An error reply does not say whether the session has changed, and the SET that clears a `sql` handler's
 	 * variables may not have run. So assume a change. */
@@ -136,7 +137,7 @@ relmq_code relmq__transaction_roll_back(
 	(void) relmq__db_give_up(t->db, code);
 	relmq__isolation_end(t->db, false);
 	t->db->class = class;
-	if (t->marks.stamp == 0 || t->db->mysql == NULL) /* the next claim finds any stamp that is left */
+	if (t->cursor.txn_token == 0 || t->db->mysql == NULL) /* the next claim finds any token that is left */
 		return code;
 	relmq_code kept = keep_committed(t, ds, n, done, &why);
 	if (kept != RELMQ_OK && code == RELMQ_OK) {
@@ -152,11 +153,11 @@ relmq_code relmq__transaction_roll_back(
 /* Finds out whether a C handler has ended the transaction. A `sql` handler checks savepoints of its own. */
 static relmq_code check_savepoint(relmq__transaction *t, relmq_error *err)
 {
-	if (!t->queue->handler->ops->runs_user_code || t->marks.ended)
+	if (!t->queue->handler->ops->runs_user_code || t->cursor.ended)
 		return RELMQ_OK;
 	relmq_code code = relmq__db_runf(t->db, NULL, err, RELMQ__SAVEPOINT_RELEASE);
-	t->marks.ended = code == RELMQ_EDB && err->native == ER_SP_DOES_NOT_EXIST;
-	return t->marks.ended ? RELMQ_OK : code;
+	t->cursor.ended = code == RELMQ_EDB && err->native == ER_SP_DOES_NOT_EXIST;
+	return t->cursor.ended ? RELMQ_OK : code;
 }
 
 /* Claims the id again: the handler has rolled back, which removed the claim, and had its effect in a new
@@ -165,7 +166,7 @@ static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *cl
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	relmq__inbox_key key = relmq__inbox_key_of(d);
-	key.stamp = t->marks.stamp;
+	key.txn_token = t->cursor.txn_token;
 	key.past = &t->past;
 	relmq_code code = relmq__inbox_claim_one(t->db, &t->sql, key, &state, err);
 	*claimed = (state == RELMQ__INBOX_NONE || state == RELMQ__INBOX_PROCESSING) && !t->past.served;
@@ -177,19 +178,20 @@ static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *cl
 }
 
 /* Goes on after the handler has ended the transaction. *intact: each effect is committed or in the open transaction,
- * and the rows that still need a mark are locked. */
+ * and the rows that are not DONE yet are locked. */
 static relmq_code resume(relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq_error *err)
 {
-	size_t first = 0, stamped = 0;
-	relmq_delivery **ds = t->marks.unmarked;
+	size_t first = 0, with_token = 0;
+	relmq_delivery **ds = t->cursor.unmarked;
 	bool was_open = relmq__transaction_is_open(t);
 	RELMQ_FAIL_POINT("consumer.handler_ended");
 	relmq_code code = was_open ? RELMQ_OK : relmq__db_begin(t->db, err);
 	if (code == RELMQ_OK)
-		code = relmq__inbox_find_stamp(t->db, &t->sql, ds, unmarked, t->marks.stamp, &first, &stamped, err);
+		code = relmq__inbox_find_txn_token(
+		    t->db, &t->sql, ds, unmarked, t->cursor.txn_token, &first, &with_token, err);
 	if (code != RELMQ_OK)
 		return code;
-	*intact = stamped == unmarked;
+	*intact = with_token == unmarked;
 	note_end(t, ds[0], *intact ? "ended" : "rolled back");
 	return !*intact && was_open && n == 1 ? claim_again(t, ds[0], intact, err) : RELMQ_OK;
 }
@@ -197,15 +199,15 @@ static relmq_code resume(relmq__transaction *t, size_t n, size_t unmarked, bool 
 /* The deliveries from `done` on were not run, so they must not stay claimed. */
 static void build_commit(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done)
 {
-	const relmq__marks *m = &t->marks;
+	const relmq__done_cursor *m = &t->cursor;
 	relmq__trip_reset(&t->trip);
-	relmq__marks_add(m, &t->trip, &t->sql, m->unmarked, (size_t) (ds + done - m->unmarked), NULL);
-	if (m->stamp != 0 && t->past.external) {
+	relmq__done_cursor_add(m, &t->trip, &t->sql, m->unmarked, (size_t) (ds + done - m->unmarked), NULL);
+	if (m->txn_token != 0 && t->past.external) {
 		relmq__service_claim(&t->sql, relmq__inbox_key_of(ds[0]));
 		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
 	}
-	if (done < n && m->stamp != 0)
-		relmq__inbox_drop_stamped(&t->sql, ds + done, n - done, m->stamp);
+	if (done < n && m->txn_token != 0)
+		relmq__inbox_drop_token_claims(&t->sql, ds + done, n - done, m->txn_token);
 	else if (done < n)
 		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
 	if (done < n)
@@ -221,10 +223,10 @@ relmq_code relmq__transaction_commit(
 	relmq_code code = restore_session(t, true, err);
 	if (code == RELMQ_OK)
 		code = check_savepoint(t, err);
-	if (t->db->state.changed && *done > 1 && !is_batch_function(t) && !t->marks.ended)
+	if (t->db->state.changed && *done > 1 && !is_batch_function(t) && !t->cursor.ended)
 		intact = false; /* a message may have run in a session that an earlier message had changed */
-	if (code == RELMQ_OK && t->marks.ended)
-		code = resume(t, n, (size_t) (ds + *done - t->marks.unmarked), &intact, err);
+	if (code == RELMQ_OK && t->cursor.ended)
+		code = resume(t, n, (size_t) (ds + *done - t->cursor.unmarked), &intact, err);
 	if (code == RELMQ_OK && intact) {
 		build_commit(t, ds, n, *done);
 		RELMQ_FAIL_POINT("consumer.before_commit");

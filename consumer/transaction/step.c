@@ -1,7 +1,7 @@
-/* consumer/transaction/step.c - runs each step of relmq/step.h in a transaction of its own: mark, function, COMMIT.
+/* consumer/transaction/step.c - runs each step of relmq/step.h in a transaction of its own: INSERT, function, COMMIT.
  *
- * A function that commits would make its mark durable before its work. So while the function runs, the mark has a
- * random name, like the stamp of inbox/inbox.h. The lock on the true name lasts, and keeps rivals waiting. */
+ * A function that commits would make its row durable before its work. So while the function runs, the row has a
+ * random name, like the token of inbox/inbox.h. The lock on the true name lasts, and keeps rivals waiting. */
 #include "consumer/transaction/step.h"
 
 #include <relmq/step.h>
@@ -54,7 +54,7 @@ static relmq_code check(const step *s, relmq_error *err)
 	return RELMQ_OK;
 }
 
-/* --- the mark ------------------------------------------------------------------------------ */
+/* --- the step's row ------------------------------------------------------------------------ */
 
 static void add_key(relmq__buf *sql, const step *s, const char *const separators[4])
 {
@@ -78,9 +78,9 @@ static relmq_code is_marked(relmq__db *db, relmq__buf *sql, const step *s, bool 
 	return code;
 }
 
-/* Inserts the step's mark, and waits for any transaction that has marked the same step. Not *ours: the mark was
+/* Inserts the step's row, and waits for any transaction that has marked the same step. Not *ours: the row was
  * there. */
-static relmq_code mark(relmq__db *db, relmq__buf *sql, const step *s, bool *ours, relmq_error *err)
+static relmq_code insert_row(relmq__db *db, relmq__buf *sql, const step *s, bool *ours, relmq_error *err)
 {
 	bool there = false;
 	uint64_t affected = 0;
@@ -99,7 +99,7 @@ static relmq_code mark(relmq__db *db, relmq__buf *sql, const step *s, bool *ours
 	return code;
 }
 
-static relmq_code unmark(relmq__db *db, relmq__buf *sql, const step *s, uint64_t *deleted, relmq_error *err)
+static relmq_code delete_row(relmq__db *db, relmq__buf *sql, const step *s, uint64_t *deleted, relmq_error *err)
 {
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "DELETE FROM message_step");
@@ -107,8 +107,8 @@ static relmq_code unmark(relmq__db *db, relmq__buf *sql, const step *s, uint64_t
 	return relmq__db_run(db, sql, deleted, err);
 }
 
-/* Sets *found if the mark existed. Uses no index hint, because message_step may be a view. */
-static relmq_code rename_mark(
+/* Sets *found if the row existed. Uses no index hint, because message_step may be a view. */
+static relmq_code rename_row(
     relmq__db *db, relmq__buf *sql, const step *from, const step *to, bool *found, relmq_error *err)
 {
 	uint64_t changed = 0;
@@ -179,7 +179,7 @@ static void note_end(const step *s, bool may_repeat)
 	    s->consumer, s->name);
 }
 
-/* Rolls back, and deletes a mark that the step's function has committed. A mark that has the step's true name may be
+/* Rolls back, and deletes a row that the step's function has committed. A row that has the step's true name may be
  * another session's, and is deleted only if the function has ended the transaction. */
 static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const step *running, relmq_code code)
 {
@@ -187,14 +187,14 @@ static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const s
 	uint64_t deleted = 0;
 	bool may_be_ours = running->name != s->name || !in_transaction(db);
 	(void) give_up(db, code);
-	if (may_be_ours && unmark(db, sql, running, &deleted, &ignored) == RELMQ_OK && deleted > 0)
+	if (may_be_ours && delete_row(db, sql, running, &deleted, &ignored) == RELMQ_OK && deleted > 0)
 		note_end(s, true);
 	if (in_transaction(db)) /* the step's function may have switched autocommit off */
 		(void) !relmq__db_runf(db, NULL, &ignored, deleted > 0 ? "COMMIT" : "ROLLBACK");
 	return code;
 }
 
-/* Gives the mark the step's true name. If the mark is gone, the step's function has rolled back. Not *ours: another
+/* Gives the row the step's true name. If the row is gone, the step's function has rolled back. Not *ours: another
  * session has taken the step since that function ended the transaction. */
 static relmq_code mark_done(
     relmq__db *db, relmq__buf *sql, const step *s, const step *running, bool *ours, relmq_error *err)
@@ -202,7 +202,7 @@ static relmq_code mark_done(
 	bool was_open = in_transaction(db), found = true;
 	relmq_code code = RELMQ_OK;
 	if (running->name != s->name)
-		code = rename_mark(db, sql, running, s, &found, err);
+		code = rename_row(db, sql, running, s, &found, err);
 	else if (!was_open)
 		code = is_marked(db, sql, s, &found, err);
 	*ours = code == RELMQ_OK;
@@ -211,20 +211,20 @@ static relmq_code mark_done(
 	if (!was_open || !found)
 		note_end(s, !was_open && !found);
 	if (found || was_open)
-		return found ? RELMQ_OK : mark(db, sql, s, ours, err);
+		return found ? RELMQ_OK : insert_row(db, sql, s, ours, err);
 	return relmq__fail(
 	    err, RELMQ_EREFUSED, RELMQ_F_RETRY, "step %.60s: it ended the transaction it was given", s->name);
 }
 
-/* Inserts the step's mark, and renames it to running->name. Without the right to UPDATE, the mark keeps its true
+/* Inserts the step's row, and renames it to running->name. Without the right to UPDATE, the row keeps its true
  * name. */
 static relmq_code mark_running(
     relmq__db *db, relmq__buf *sql, const step *s, step *running, bool *ours, relmq_error *err)
 {
 	bool found = false;
 	relmq_error why = RELMQ_ERROR_INIT;
-	relmq_code code = mark(db, sql, s, ours, err);
-	if (code != RELMQ_OK || !*ours || rename_mark(db, sql, s, running, &found, &why) == RELMQ_OK)
+	relmq_code code = insert_row(db, sql, s, ours, err);
+	if (code != RELMQ_OK || !*ours || rename_row(db, sql, s, running, &found, &why) == RELMQ_OK)
 		return code;
 	running->name = s->name;
 	if (why.native == ER_TABLEACCESS_DENIED_ERROR || why.native == ER_COLUMNACCESS_DENIED_ERROR)
@@ -255,11 +255,11 @@ static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
 static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error *err)
 {
 	bool ours = false;
-	char stamp[40];
+	char random_name[40];
 	step running = *s;
-	(void) snprintf(
-	    stamp, sizeof(stamp), RELMQ__STEP_RUNNING "%llu", (unsigned long long) relmq__random_below(INT64_MAX));
-	running.name = stamp;
+	(void) snprintf(random_name, sizeof(random_name), RELMQ__STEP_RUNNING "%llu",
+	    (unsigned long long) relmq__random_below(INT64_MAX));
+	running.name = random_name;
 	relmq_code code = mark_running(db, sql, s, &running, &ours, err);
 	if (code != RELMQ_OK || !ours)
 		return give_up(db, code);
@@ -271,7 +271,7 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
 	RELMQ_FAIL_POINT("step.before_commit");
 	code = relmq__db_runf(db, NULL, err, "COMMIT");
 	if (code != RELMQ_OK)
-		return give_up(db, code); /* if the outcome is unknown, the next run's mark finds out */
+		return give_up(db, code); /* if the outcome is unknown, the next run's INSERT finds out */
 	RELMQ_FAIL_POINT("step.committed");
 	return RELMQ_OK;
 }
@@ -293,7 +293,7 @@ static relmq_code begin(relmq__steps *s, relmq_error *err)
 	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
 }
 
-/* Runs a step without a mark and a COMMIT. Skips a step that this delivery has taken before, so that a test also shows
+/* Runs a step without a row and a COMMIT. Skips a step that this delivery has taken before, so that a test also shows
  * a name that is used for two steps. */
 static relmq_code run_in_test(relmq__steps *s, const step *what, relmq_error *err)
 {

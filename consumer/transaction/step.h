@@ -12,7 +12,7 @@
 
 typedef struct relmq__step_faults {
 	bool ended;      /* a step's function has ended its transaction */
-	bool may_repeat; /* with `ended`: the step's effect may be committed without its mark */
+	bool may_repeat; /* with `ended`: the step's effect may be committed without its row */
 } relmq__step_faults;
 
 typedef struct relmq__steps {

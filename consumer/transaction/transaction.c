@@ -20,13 +20,14 @@ enum {
 	COMMIT_MS = 400       /* what a worker's turn (queue/turns.h) may take beyond batch_time */
 };
 
-/* Chooses the stamp, and prepares the session for the handler. Call before the transaction begins, whose first trip is
+/* Chooses the token, and prepares the session for the handler. Call before the transaction begins, whose first trip is
  * too short to switch multi-statements on again. */
 static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, relmq_error *err)
 {
 	const relmq__handler *h = t->queue->handler;
 	bool may_end = h->ops->runs_user_code || h->calls_procedures;
-	t->marks = (relmq__marks){ .stamp = may_end ? 1 + relmq__random_below(INT64_MAX) : 0, .unmarked = ds };
+	t->cursor =
+	    (relmq__done_cursor){ .txn_token = may_end ? 1 + relmq__random_below(INT64_MAX) : 0, .unmarked = ds };
 	t->past = (relmq__inbox_past){ 0 };
 	t->steps.limit = relmq__isolation_limit(t->queue, t->db->settings);
 	t->steps.exceeded = false;
@@ -41,7 +42,7 @@ static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, si
 	for (size_t i = 0; i < n; i++) {
 		relmq__delivery_move(ds[i], RELMQ__DELIVERY_IN_TRANSACTION);
 		ds[i]->txn.steps = &t->steps;
-		ds[i]->txn.marks = &t->marks;
+		ds[i]->txn.cursor = &t->cursor;
 	}
 	return t->queue->handler->ops->runs_user_code ? relmq__db_runf(t->db, NULL, err, RELMQ__SAVEPOINT_SET)
 	                                              : RELMQ_OK;
@@ -52,16 +53,16 @@ static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, si
 static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, relmq_error *err)
 {
 	if (t->steps.faults.may_repeat)
-		relmq__transaction_name_repeat(t, *t->marks.unmarked, "committed in a step that did not finish");
+		relmq__transaction_name_repeat(t, *t->cursor.unmarked, "committed in a step that did not finish");
 	else if (t->steps.faults.ended)
-		relmq__tally_ended(t->tally, *t->marks.unmarked, false);
+		relmq__tally_ended(t->tally, *t->cursor.unmarked, false);
 	t->steps.faults = (relmq__step_faults){ 0 };
 	if (relmq__transaction_lost(t, err))
 		return RELMQ_EDB;
 	bool is_unsure =
 	    t->queue->handler->ops->runs_user_code && verdict == RELMQ_DONE && mysql_errno(t->db->mysql) != 0;
 	relmq_code code = is_unsure ? relmq__db_runf(t->db, NULL, err, "DO 0") : RELMQ_OK;
-	t->marks.ended = t->marks.ended || (code == RELMQ_OK && !relmq__transaction_is_open(t));
+	t->cursor.ended = t->cursor.ended || (code == RELMQ_OK && !relmq__transaction_is_open(t));
 	return code;
 }
 
@@ -133,7 +134,7 @@ static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t
 	relmq_code code = relmq__inbox_known(t->db, &t->sql, ds, *n, states, err);
 	*fresh_count = 0;
 	for (size_t i = 0, all = *n; code == RELMQ_OK && i < all; i++) {
-		if (states[i] == RELMQ__INBOX_PROCESSING && !ds[i]->inbox.noted) {
+		if (states[i] == RELMQ__INBOX_PROCESSING && !ds[i]->inbox.has_batch_start) {
 			ds[i]->worker.isolated = true;
 			*n = i < *n ? i : *n;
 		}
@@ -162,23 +163,23 @@ static relmq_verdict run_some(relmq__transaction *t, relmq_delivery **ds, size_t
 }
 
 /* Runs until a verdict is not DONE, the transaction has ended, batch_time is over, or the consumer stops. Then ends the
- * transaction; *done deliveries are committed. A `sql` handler sends the marks between its messages itself. */
+ * transaction; *done deliveries are committed. A `sql` handler marks its messages DONE itself. */
 static relmq_code run_claimed(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err)
 {
 	relmq_code code = before_handlers(t, ds, n, err);
 	int64_t end_ms = relmq__now_ms() + t->batch_time_ms;
-	while (code == RELMQ_OK && !t->marks.ended) {
+	while (code == RELMQ_OK && !t->cursor.ended) {
 		size_t ran = 0;
 		relmq_verdict verdict = run_some(t, ds + *done, n - *done, &ran, end_ms);
 		code = after_handler(t, verdict, err);
 		if (code != RELMQ_OK || verdict != RELMQ_DONE)
 			break;
 		*done += ran;
-		if (*done == n || t->marks.ended || t->db->state.changed || relmq__now_ms() >= end_ms ||
+		if (*done == n || t->cursor.ended || t->db->state.changed || relmq__now_ms() >= end_ms ||
 		    atomic_load(t->draining))
 			return relmq__transaction_commit(t, ds, n, done, err);
 		if (t->queue->handler->ops->runs_user_code)
-			code = relmq__marks_advance(&t->marks, t->db, &t->sql, err);
+			code = relmq__done_cursor_advance(&t->cursor, t->db, &t->sql, err);
 	}
 	return relmq__transaction_roll_back(t, ds, n, done, code, err);
 }
@@ -197,14 +198,15 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 	relmq_code code = RELMQ_OK;
 	relmq__trip_begin(&t->trip);
 	if (fresh[0]->may_crash) {
-		code = relmq__inbox_note_starts(t->db, &t->sql, fresh, n, err);
+		code = relmq__inbox_add_batch_starts(t->db, &t->sql, fresh, n, err);
 		RELMQ_FAIL_POINT("consumer.start_recorded");
-		relmq__inbox_drop_notes(&t->sql, fresh, n);
+		relmq__inbox_drop_batch_starts(&t->sql, fresh, n);
 		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
 	}
 	if (code == RELMQ_OK)
 		code = prepare(t, fresh, err);
-	relmq__inbox_claims(t->db, &t->sql, fresh, n, t->marks.stamp, ops->runs_user_code && ops->run_batch != NULL);
+	relmq__inbox_claims(
+	    t->db, &t->sql, fresh, n, t->cursor.txn_token, ops->runs_user_code && ops->run_batch != NULL);
 	(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
 	return code == RELMQ_OK ? relmq__trip_run(t->db, &t->trip, err) : code;
 }
@@ -301,7 +303,7 @@ static relmq_code before_start(relmq__transaction *t, relmq_delivery *d, relmq_e
 static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relmq__inbox_state *state, relmq_error *err)
 {
 	relmq__inbox_key key = relmq__inbox_key_of(d);
-	key.stamp = t->marks.stamp;
+	key.txn_token = t->cursor.txn_token;
 	key.past = &t->past;
 	return relmq__inbox_begin_with(t->db, &t->trip, &t->sql, key, state, err);
 }
@@ -359,7 +361,7 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery **ds, relmq_e
 {
 	relmq_delivery *d = ds[0];
 	size_t done = 1;
-	if (t->past.stamped)
+	if (t->past.has_token)
 		relmq__transaction_name_repeat(t, d, "committed and was cut off");
 	if (!relmq__transaction_may_batch(t))
 		atomic_fetch_sub(&t->queue->single_runs, 1);

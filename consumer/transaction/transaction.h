@@ -6,8 +6,8 @@
 #include "consumer/inbox/inbox.h"
 #include "consumer/queue/work_queue.h"
 #include "consumer/report/tally.h"
+#include "consumer/transaction/done_cursor.h"
 #include "consumer/transaction/isolation.h"
-#include "consumer/transaction/marks.h"
 #include "consumer/transaction/step.h"
 #include "db/trip.h"
 
@@ -19,7 +19,7 @@ typedef struct relmq__transaction {
 	relmq__trip trip;
 	relmq__work_queue *queue;
 	uint64_t turn; /* the turn that this transaction holds, or 0: see queue/turns.h */
-	relmq__marks marks;
+	relmq__done_cursor cursor;
 	relmq_delivery *single; /* the delivery that runs by itself, as a batch of one */
 	relmq__inbox_past past; /* what earlier runs of `single` have left in message_inbox */
 	int64_t batch_time_ms;
@@ -62,11 +62,11 @@ RELMQ_CHECK relmq_code relmq__transaction_commit(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_error *err);
 
 /** Rolls back. Returns `code`, or a database error if `code` is RELMQ_OK. Sets *done to the number of deliveries that
- *  the handler had committed by itself, with their marks. */
+ *  the handler had committed by itself, and whose ids are DONE. */
 RELMQ_CHECK relmq_code relmq__transaction_roll_back(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq_error *err);
 
-/** Tells the log and the report that an effect of the delivery may be committed without its mark. */
+/** Tells the log and the report that an effect of the delivery may be committed although its id is not DONE. */
 void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened);
 
 static inline bool relmq__transaction_is_open(const relmq__transaction *t)

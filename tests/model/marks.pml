@@ -125,7 +125,8 @@ end:
 	:: d_step { step == AFTER -> step = RETURNED }
 	:: d_step { (step == EFFECT || step == RETURNED) && MAY(FAILS) -> faults--; step = FAILED }
 
-	/* consumer/handlers/sql/batch.c:add_marks_and_savepoint, consumer/transaction/marks.c:relmq__marks_advance */
+	/* consumer/handlers/sql/batch.c:add_done_and_savepoint,
+	 * consumer/transaction/done_cursor.c:relmq__done_cursor_advance */
 	:: d_step { step == RETURNED && at < last && open && (in_c || !GONE) ->
 		if
 		:: in_c && !HAS_STAMP -> step = FAILED

@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "consumer/handlers/sql/unseen.h"
-#include "consumer/transaction/marks.h"
+#include "consumer/transaction/done_cursor.h"
 #include "db/guest.h"
 #include "db/session.h"
 #include "records/reason.h"
@@ -111,9 +111,9 @@ static void fail(batch *b, size_t message, relmq_verdict verdict, bool is_messag
  * listing needs the room for the server's words. */
 static const char *without_statement(const relmq_error *err)
 {
-	char mark[32];
-	(void) snprintf(mark, sizeof(mark), "error %d: ", err->native);
-	const char *words = strstr(err->text, mark);
+	char prefix[32];
+	(void) snprintf(prefix, sizeof(prefix), "error %d: ", err->native);
+	const char *words = strstr(err->text, prefix);
 	return words != NULL ? words : err->text;
 }
 
@@ -217,8 +217,8 @@ static bool flush(batch *b)
 	bool whole = b->steps.len == 0 || relmq__trip_run(b->db, &b->trip, &err) == RELMQ_OK;
 	size_t done = b->trip.done;
 	for (size_t i = 0; i < done; i++)
-		if (step_at(b, i)->role == SAVEPOINT && b->ds[0]->txn.marks != NULL)
-			b->ds[0]->txn.marks->unmarked = b->ds + step_at(b, i)->message;
+		if (step_at(b, i)->role == SAVEPOINT && b->ds[0]->txn.cursor != NULL)
+			b->ds[0]->txn.cursor->unmarked = b->ds + step_at(b, i)->message;
 		else if (step_at(b, i)->role == EFFECT && step_at(b, i)->message != failed && !check_result(b, i))
 			failed = step_at(b, i)->message;
 	if (!whole)
@@ -382,15 +382,15 @@ static bool must_go_stepwise(const batch *b, const relmq__sql_set *set)
 	    (set->may_end && (set->trust != RELMQ__SQL_KEEPS || b->ds[b->added]->worker.isolated));
 }
 
-/* This message's statements may commit the effects of earlier messages, so those messages get their marks first. */
-static void add_marks_and_savepoint(batch *b, step s)
+/* This message's statements may commit the effects of earlier messages, so those messages are marked DONE first. */
+static void add_done_and_savepoint(batch *b, step s)
 {
-	const relmq__marks *m = b->ds[0]->txn.marks;
+	const relmq__done_cursor *m = b->ds[0]->txn.cursor;
 	relmq_delivery **next = b->ds + s.message;
 	if (m != NULL) {
 		relmq_delivery **from = b->unmarked != NULL ? b->unmarked : m->unmarked;
 		size_t statements = b->trip.count;
-		relmq__marks_add(m, &b->trip, b->sql, from, (size_t) (next - from), *next);
+		relmq__done_cursor_add(m, &b->trip, b->sql, from, (size_t) (next - from), *next);
 		for (s.role = OWN; statements < b->trip.count; statements++)
 			relmq__buf_add(&b->steps, &s, sizeof(s));
 		b->unmarked = next;
@@ -409,7 +409,7 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 	if (same < b->n && !stepwise) /* one INSERT for the whole batch needs no guard */
 		add_clock_guard(b, s);
 	if (guarded)
-		add_marks_and_savepoint(b, s);
+		add_done_and_savepoint(b, s);
 	if (set->reads_id) /* no server flags it as a change of the session */
 		add_own(b, s, OWN, "DO LAST_INSERT_ID(0)");
 	for (; s.index < set->count; s.index++)
@@ -443,8 +443,8 @@ relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran)
 {
 	if (b->failure == 0)
 		(void) flush(b);
-	if (b->ended && b->ds[0]->txn.marks != NULL)
-		b->ds[0]->txn.marks->ended = true;
+	if (b->ended && b->ds[0]->txn.cursor != NULL)
+		b->ds[0]->txn.cursor->ended = true;
 	if (b->ended && b->failure != 0) { /* the handler has ended the transaction, so no rollback undoes these */
 		if (b->failed_at < b->added)
 			LOG_ABOUT(b->ds[b->failed_at]->msg, b->ds[0]->queue,

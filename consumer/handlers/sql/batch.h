@@ -24,7 +24,7 @@ typedef struct relmq__sql_set {
 	bool reads_json; /* some statement reads the payload as JSON */
 	bool shared;     /* a single INSERT that can serve many messages */
 	bool may_end;    /* some statement may end the transaction */
-	bool may_use;    /* some statement may select another database, where no mark could follow it */
+	bool may_use;    /* some statement may select another database, which lacks the inbox */
 	bool reads_id;   /* some statement, routine or trigger may call LAST_INSERT_ID() */
 	bool stepwise;   /* one by one: no statement may run after a required change that is missing */
 	_Atomic relmq__sql_trust trust;
@@ -51,7 +51,7 @@ typedef struct relmq__sql_batch {
 	const relmq__sql_observer *observer; /* may be NULL */
 
 	size_t added;              /* messages that are in the batch so far */
-	relmq_delivery **unmarked; /* the first delivery whose mark is not in a trip yet; NULL: no marks so far */
+	relmq_delivery **unmarked; /* the first delivery that no trip marks DONE yet; NULL: none is marked */
 	bool closed;               /* the batch takes no more messages */
 	bool ended;                /* the last message has ended the transaction */
 	bool timed;                /* `until_ms` has been sent to the server */

@@ -203,7 +203,7 @@ static bool is_hidden(search *s, const relmq__sql_variable *v)
 	return found == MATCHED || (found == ABSENT && !v->is_read && !v->is_executed);
 }
 
-static void mark(relmq__sql_statement *all, size_t count, const relmq__sql_part *source)
+static void set_hidden(relmq__sql_statement *all, size_t count, const relmq__sql_part *source)
 {
 	for (relmq__sql_statement *st = all; st < all + count; st++)
 		for (size_t i = 0; i < st->text.count; i++)
@@ -241,7 +241,7 @@ relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq_erro
 	set->reads_id |= set->may_end; /* the account may be unable to read a procedure */
 	for (size_t k = 0; k < set->variables.len / sizeof(*vs) && s.code == RELMQ_OK; k++)
 		if (is_hidden(&s, &vs[k]) && s.code == RELMQ_OK)
-			mark(set->all, set->count, vs[k].source);
+			set_hidden(set->all, set->count, vs[k].source);
 	free(s.units);
 	mysql_free_result(code);
 	return s.code;

@@ -14,7 +14,7 @@
 #include "consumer/handlers/sql/batch.h"
 #include "consumer/handlers/sql/hidden.h"
 #include "consumer/handlers/sql/template.h"
-#include "consumer/transaction/marks.h"
+#include "consumer/transaction/done_cursor.h"
 #include "db/session.h"
 #include "mq/fields.h"
 #include "records/routes.h"
@@ -167,7 +167,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
 {
 	size_t ran;
-	return run_batch(base, d->txn.marks != NULL ? d->txn.marks->unmarked : &d, 1, &ran, db, scratch, 0);
+	return run_batch(base, d->txn.cursor != NULL ? d->txn.cursor->unmarked : &d, 1, &ran, db, scratch, 0);
 }
 
 const relmq__sql_set *relmq__handler_sql_choose(const relmq__handler *h, relmq_delivery *d)

@@ -214,7 +214,7 @@ static void passed(search *s, int position)
 		s->use->schema = keep(s, relmq__sql_unquoted(s->tokens, name.first));
 }
 
-/* --- neighbours: each function returns whether the search goes on --------------------------------- */
+/* --- neighbours: each function returns whether the search goes on ----------------------------- */
 
 static bool widen(search *s, int first, int open)
 {
@@ -290,10 +290,10 @@ static bool in_brackets(search *s, int open, int position)
 
 static bool in_list(search *s)
 {
-	static const char marks[] = ", SELECT FROM BY";
-	int position = 0, start = seek(s, s->value.first - 1, -1, marks), open = at(s, s->value.first).parent;
+	static const char separators[] = ", SELECT FROM BY";
+	int position = 0, start = seek(s, s->value.first - 1, -1, separators), open = at(s, s->value.first).parent;
 	for (; is(s, start, ",") && !is(s, start - 1, "*"); position++)
-		start = seek(s, start - 1, -1, marks);
+		start = seek(s, start - 1, -1, separators);
 	if (is(s, start, "("))
 		return in_brackets(s, start, position);
 	if (!is(s, start, "SELECT"))
@@ -305,7 +305,7 @@ static bool in_list(search *s)
 		s->position = position;
 		return false;
 	}
-	bool is_row = position > 0 || is(s, seek(s, s->value.last + 1, 1, marks), ",");
+	bool is_row = position > 0 || is(s, seek(s, s->value.last + 1, 1, separators), ",");
 	s->element = is_row ? position : s->element;
 	return in_brackets(s, open, position);
 }

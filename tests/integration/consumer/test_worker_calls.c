@@ -80,7 +80,7 @@ static void wait_for_locked_claim(void (*lock)(void))
 	expect_end("done done", "effects=a1,b1 done=a1,b1");
 }
 
-Test(worker_calls, a_claim_that_is_locked_at_its_mark_delays_only_its_ack, QUICK)
+Test(worker_calls, a_claim_that_is_locked_after_its_call_delays_only_its_ack, QUICK)
 {
 	wait_for_locked_claim(lock_a1);
 }

@@ -114,7 +114,7 @@ Test(worker_errors, a_duplicate_is_acked_although_its_last_run_asked_for_a_pause
 	expect_end("done", "done=a1");
 }
 
-Test(worker_errors, a_stamp_that_cannot_be_deleted_after_a_deadlock_acks_nothing)
+Test(worker_errors, a_token_that_cannot_be_deleted_after_a_deadlock_acks_nothing)
 {
 	worker_open(C_HANDLER, "");
 	create_trigger("refuses BEFORE DELETE ON message_inbox " REFUSE);
@@ -175,14 +175,14 @@ Test(worker_errors, a_coordinator_that_cannot_read_its_saga_does_not_ack_an_answ
 
 /* --- steps ---------------------------------------------------------------------------------- */
 
-static void expect_one_mark(const char *entity)
+static void expect_one_step_row(const char *entity)
 {
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_step"), 1);
 	cr_expect_eq(
 	    env_number(&e, "SELECT COUNT(*) FROM message_step WHERE entity = '%s' AND step = 'only'", entity), 1);
 }
 
-Test(worker_errors, a_step_whose_mark_is_ignored_does_not_count_as_taken)
+Test(worker_errors, a_step_whose_row_is_ignored_does_not_count_as_taken)
 {
 	worker_open(C_HANDLER, "");
 	env_sql(&e, "INSERT INTO message_step (consumer, entity, step) VALUES ('q', 'z1', 'only')");
@@ -199,10 +199,10 @@ Test(worker_errors, a_step_that_commits_is_done_without_the_right_to_update)
 	    ER_TABLEACCESS_DENIED_ERROR);
 	(void) give("a1", "step commits");
 	expect_end("done", "effects=a1,step done=a1");
-	expect_one_mark("a1");
+	expect_one_step_row("a1");
 }
 
-/* The trigger's row stands for a rival's mark, which has come since the step's COMMIT. */
+/* The trigger's row stands for a rival's row, which has come since the step's COMMIT. */
 Test(worker_errors, a_step_that_commits_is_done_if_a_rival_has_marked_it_since)
 {
 	worker_open(C_HANDLER, "");
@@ -210,7 +210,7 @@ Test(worker_errors, a_step_that_commits_is_done_if_a_rival_has_marked_it_since)
 	               " INSERT INTO message_step (consumer, entity, step) VALUES ('q', 'a1', 'only'); END IF");
 	(void) give("a1", "step commits");
 	expect_end("done", "effects=a1,step done=a1");
-	expect_one_mark("a1");
+	expect_one_step_row("a1");
 }
 
 /* --- claims --------------------------------------------------------------------------------- */

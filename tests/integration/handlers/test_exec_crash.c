@@ -1,5 +1,5 @@
 /* tests/integration/handlers/test_exec_crash.c - crashes around an external handler: at the claim with its lease, the
- * call, the mark and the ack. The handler may run again under the same id but is never skipped, and a consumer never
+ * call, DONE and the ack. The handler may run again under the same id but is never skipped, and a consumer never
  * settles another consumer's claim. */
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>

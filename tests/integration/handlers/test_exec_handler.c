@@ -209,7 +209,7 @@ Test(exec_handler, a_flood_on_stderr_does_not_block)
 
 /* --- messages to be sent ---------------------------------------------------------------------- */
 
-Test(exec_handler, emitted_messages_are_written_with_the_mark, QUICK)
+Test(exec_handler, emitted_messages_are_committed_with_done, QUICK)
 {
 	exec_open(&e, "\"workers\":1", "\"max_attempts\":1", "");
 	note notes[] = { { .id = "a", .order = "emit" }, { .id = "b" }, { .id = "c", .order = "emit" } };
@@ -221,7 +221,7 @@ Test(exec_handler, emitted_messages_are_written_with_the_mark, QUICK)
 	    " ORDER BY id) FROM message_outbox");
 	cr_assert_str_eq(ids, "of-a k next from a,of-c k next from c");
 	free(ids);
-	/* If the emitted message cannot be written, the DONE mark is rolled back too. */
+	/* If the emitted message cannot be written, DONE is rolled back too. */
 	env_sql(&e, "RENAME TABLE message_outbox TO elsewhere");
 	put(&e, e.queue, (note[]){ { .id = "d", .order = "emit" }, { .id = "f" } }, 2);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1 && inbox_done(&e) == 4);

@@ -55,15 +55,15 @@ static void expect_only_the_unfinished_row_to_go(void)
 	cr_expect_eq(rows("unfinished", "TRUE"), 0);
 }
 
-Test(inbox_done, outlasts_the_removal_of_stamped_claims, QUICK)
+Test(inbox_done, outlasts_the_removal_of_claims_with_a_token, QUICK)
 {
-	relmq__inbox_drop_stamped(&sql, ds, ROWS, 7);
+	relmq__inbox_drop_token_claims(&sql, ds, ROWS, 7);
 	expect_only_the_unfinished_row_to_go();
 }
 
-Test(inbox_done, outlasts_the_removal_of_notes, GATE)
+Test(inbox_done, outlasts_the_removal_of_batch_starts, GATE)
 {
-	relmq__inbox_drop_notes(&sql, ds, ROWS);
+	relmq__inbox_drop_batch_starts(&sql, ds, ROWS);
 	expect_only_the_unfinished_row_to_go();
 }
 

@@ -69,7 +69,7 @@ static int64_t worked(void)
 	return env_number(&e, "SELECT COUNT(*) FROM work");
 }
 
-static int64_t marks(void)
+static int64_t step_rows(void)
 {
 	return env_number(&e, "SELECT COUNT(*) FROM message_step");
 }
@@ -84,7 +84,7 @@ Test(step_on, each_step_of_each_entity_once, QUICK)
 	}
 	cr_expect_eq(o.calls, 3);
 	cr_expect_eq(worked(), 3);
-	cr_expect_eq(marks(), 3);
+	cr_expect_eq(step_rows(), 3);
 }
 
 Test(step_on, what_is_refused_is_rolled_back_and_may_come_again)
@@ -99,7 +99,7 @@ Test(step_on, what_is_refused_is_rolled_back_and_may_come_again)
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED);
 	cr_expect_eq(err.native, 1146);
 	cr_expect_eq(strncmp(err.text, "step pay: error 1146: ", 22), 0, "%s", err.text);
-	cr_expect_eq(worked() + marks(), 0);
+	cr_expect_eq(worked() + step_rows(), 0);
 	o = (order){ .first = WORK, .verdict = RELMQ_DONE };
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK);
 	cr_expect_eq(worked(), 1);
@@ -132,13 +132,13 @@ Test(step_on, a_function_that_ends_its_transaction)
 		env_sql(&e, "DELETE FROM message_step");
 		cr_assert_eq(relmq__db_runf(&service, NULL, &err, "%s", sessions[i]), RELMQ_OK);
 		cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED);
-		cr_expect_eq(marks(), 0, "it is to run again");
+		cr_expect_eq(step_rows(), 0, "it is to run again");
 		o.verdict = RELMQ_DONE;
 		cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", err.text);
-		cr_expect_eq(marks(), 1);
+		cr_expect_eq(step_rows(), 1);
 		o.then = "ROLLBACK";
 		cr_expect_eq(take("order-1", "ship", &o), RELMQ_EREFUSED, "it did nothing");
-		cr_expect_eq(marks(), 1);
+		cr_expect_eq(step_rows(), 1);
 	}
 }
 
@@ -146,7 +146,7 @@ Test(step_on, a_function_that_fails_in_a_transaction_of_its_own_runs_again)
 {
 	order o = { .first = "START TRANSACTION", .then = WORK, .verdict = RELMQ_RETRY };
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED);
-	cr_expect_eq(marks(), 0);
+	cr_expect_eq(step_rows(), 0);
 	o.then = "KILL CONNECTION_ID()";
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EDB);
 	relmq__db_close(&service);

@@ -155,7 +155,7 @@ Test(transaction_trips, a_c_handler_finds_multi_statements_off)
 		(void) trips_once(&c_queue, n);
 	}
 	/* Nothing is switched for a queue of C handlers alone. Each message has its statement, a question after the
-	 * ignored error, and its mark. The batch has one question about changes to the session. */
+	 * ignored error, and its DONE. The batch has one question about changes to the session. */
 	expect_trips(&c_queue, 2, 3 + 2 * 3 + 2 + 1);
 }
 
@@ -171,7 +171,7 @@ Test(transaction_trips, are_three_for_a_procedure_too, GATE)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1"), numbered);
 }
 
-/* --- a consumer --------------------------------------------------------------------------------- */
+/* --- a consumer ------------------------------------------------------------------------------- */
 
 static void close_consumer(void)
 {

@@ -252,8 +252,8 @@ class Http(Calls):
         self.until(self.marked, sorted(messages))
         self.stop(self.process)
         self.assertEqual(sorted(self.service.ids(200), key=lambda msg_id: msg_id.split(".")[0]), sorted(messages))
-        marks, = self.column("SELECT COUNT(DISTINCT processed_at) FROM message_inbox WHERE consumer = %s", self.inbox)
-        self.assertLess(marks, len(messages) / 2)
+        writes, = self.column("SELECT COUNT(DISTINCT processed_at) FROM message_inbox WHERE consumer = %s", self.inbox)
+        self.assertLess(writes, len(messages) / 2)
 
     @gate
     def test_without_concurrency_a_key_waits_for_the_claim_of_a_dead_consumer(self):

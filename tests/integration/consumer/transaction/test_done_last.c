@@ -1,5 +1,5 @@
-/* test_marks.c - DONE is written last. One procedure misbehaves in every pair of ways within a batch, called by a `sql`
- * handler and by C handlers. Then the rows that an external handler has left to a handler of another kind. */
+/* test_done_last.c - DONE is written last. One procedure misbehaves in every pair of ways within a batch, called by a
+ * `sql` handler and by C handlers. Then the rows that an external handler has left to a handler of another kind. */
 #include <criterion/criterion.h>
 #include <relmq/log.h>
 #include <stdio.h>
@@ -98,7 +98,7 @@ static void stop(void)
 	consumer_close(&e);
 }
 
-TestSuite(marks, .init = start, .fini = stop, .timeout = 240);
+TestSuite(done_last, .init = start, .fini = stop, .timeout = 240);
 
 /* The ids are "m 0" to "m 4", which a service gets escaped. */
 static void begin_case(kind k)
@@ -164,18 +164,18 @@ static void play_all_pairs(kind k)
 	cr_expect_eq(play(k, "E", "RE"), 1);
 }
 
-Test(marks, a_procedure_loses_nothing_and_each_double_is_named, GATE)
+Test(done_last, a_procedure_loses_nothing_and_each_double_is_named, GATE)
 {
 	play_all_pairs(CALL);
 }
 
-Test(marks, a_c_function_loses_nothing_and_each_double_is_named, GATE)
+Test(done_last, a_c_function_loses_nothing_and_each_double_is_named, GATE)
 {
 	play_all_pairs(C_FUNCTION);
 }
 
-/* The rollback takes the stamp away, so no row tells of the commit behind it. */
-Test(marks, a_commit_behind_a_rollback_is_named, GATE)
+/* The rollback takes the token away, so no row tells of the commit behind it. */
+Test(done_last, a_commit_behind_a_rollback_is_named, GATE)
 {
 	static const char *const plans[] = { "REF", "RSECF", "RSECSF", "RECS" };
 	for (kind k = CALL; k < KINDS; k++)
@@ -186,7 +186,7 @@ Test(marks, a_commit_behind_a_rollback_is_named, GATE)
 }
 
 /* The rollback has removed the claim, so the run that was cut off has left no row. */
-Test(marks, a_redelivery_whose_handler_rolls_back_is_named, QUICK)
+Test(done_last, a_redelivery_whose_handler_rolls_back_is_named, QUICK)
 {
 	for (int redelivered = 0; redelivered < 2; redelivered++) {
 		begin_case(CALL);
@@ -198,7 +198,7 @@ Test(marks, a_redelivery_whose_handler_rolls_back_is_named, QUICK)
 	}
 }
 
-Test(marks, a_batch_function_repeats_its_batch_at_most, GATE)
+Test(done_last, a_batch_function_repeats_its_batch_at_most, GATE)
 {
 	cr_expect_eq(play(C_BATCH, "SEC", "SEC"), 0);
 	cr_expect_not(relmq__transaction_may_batch(&t));
@@ -207,7 +207,7 @@ Test(marks, a_batch_function_repeats_its_batch_at_most, GATE)
 	cr_expect_eq(play(C_BATCH, "ECS", "EF"), 2);
 }
 
-Test(marks, batches_resume_when_the_handler_behaves, GATE)
+Test(done_last, batches_resume_when_the_handler_behaves, GATE)
 {
 	cr_expect_eq(play(C_FUNCTION, "ECS", "E"), 0);
 	int runs = 0;
@@ -233,7 +233,7 @@ static void begin_after_call(kind k, const char *lease_until)
 	    relmq__transaction_batch(&t, ds, COUNT, &ran, &err) == RELMQ_OK && ran == 0 && ds[0]->worker.isolated);
 }
 
-Test(marks, a_message_that_the_service_has_committed_is_a_duplicate, GATE)
+Test(done_last, a_message_that_the_service_has_committed_is_a_duplicate, GATE)
 {
 	for (kind k = 0; k < KINDS; k++) {
 		begin_after_call(k, "NULL");
@@ -244,7 +244,7 @@ Test(marks, a_message_that_the_service_has_committed_is_a_duplicate, GATE)
 	}
 }
 
-Test(marks, a_message_waits_for_the_lease_and_a_late_call_is_a_duplicate, GATE)
+Test(done_last, a_message_waits_for_the_lease_and_a_late_call_is_a_duplicate, GATE)
 {
 	for (kind k = 0; k < KINDS; k++) {
 		begin_after_call(k, "NOW() + INTERVAL 1 HOUR");
@@ -258,7 +258,7 @@ Test(marks, a_message_waits_for_the_lease_and_a_late_call_is_a_duplicate, GATE)
 	}
 }
 
-Test(marks, a_message_waits_for_the_transaction_of_the_service, GATE)
+Test(done_last, a_message_waits_for_the_transaction_of_the_service, GATE)
 {
 	begin_after_call(PLAIN, "NULL");
 	env_sql(&e, "START TRANSACTION");
@@ -269,7 +269,7 @@ Test(marks, a_message_waits_for_the_transaction_of_the_service, GATE)
 	cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_DUPLICATE);
 }
 
-Test(marks, a_procedure_that_commits_leaves_no_claim_of_the_service, GATE)
+Test(done_last, a_procedure_that_commits_leaves_no_claim_of_the_service, GATE)
 {
 	begin_after_call(CALL, "NULL");
 	env_sql(&e, "INSERT INTO plans VALUES ('m 0', 'SEF')");
