@@ -8,46 +8,46 @@
 #include "admin/audit/parts.h"
 #include "base/clock.h"
 
-typedef struct hands { /* of all live consumers of a queue */
+typedef struct all_unacked { /* of all live consumers of a queue */
 	int64_t watermark_us;
 	size_t count;
 	bool any_busy, in_order;
 	relmq__partition_set partitions_in_order;
-} hands;
+} all_unacked;
 
 /* Each function that returns a text returns the obstacle to a watermark, or NULL. */
 
-static const char *add_hand(hands *all, const relmq__process_report *p)
+static const char *add_unacked(all_unacked *all, const relmq__process_report *p)
 {
 	const relmq__report *r = &p->report;
-	int64_t at_us = (r->hand.at_ms != 0 ? r->hand.at_ms : p->reported_at_ms) * 1000;
-	int64_t steady_ms = r->hand.at_ms != 0 ? r->hand.steady_ms : p->reported_at_ms - r->started_at_ms;
-	bool is_busy = r->wants.in_hand > 0 || r->longest_ms > 0 || r->hand.oldest_us != 0;
+	int64_t at_us = (r->unacked.at_ms != 0 ? r->unacked.at_ms : p->reported_at_ms) * 1000;
+	int64_t steady_ms = r->unacked.at_ms != 0 ? r->unacked.steady_ms : p->reported_at_ms - r->started_at_ms;
+	bool is_busy = r->wants.unacked_count > 0 || r->longest_ms > 0 || r->unacked.oldest_us != 0;
 	if (r->wants.prefetch == 0)
 		return "a consumer is of 0.3.0 or earlier, or has only just started";
-	if (r->hand.at_ms == 0 && is_busy)
+	if (r->unacked.at_ms == 0 && is_busy)
 		return "a consumer is older than 0.5.0, so the queue is audited only while it is idle";
 	if (steady_ms * 1000 < RELMQ__AUDIT_LAG_US)
 		return "a consumer has just subscribed, or given messages back";
-	if (r->hand.oldest_us > at_us + RELMQ__AUDIT_LAG_US)
+	if (r->unacked.oldest_us > at_us + RELMQ__AUDIT_LAG_US)
 		return "a consumer has messages that were written in the future: check the clocks";
 	all->count++;
 	all->any_busy = all->any_busy || is_busy;
-	all->in_order = all->in_order || r->hand.in_order;
-	all->partitions_in_order |= r->hand.partitions_in_order;
+	all->in_order = all->in_order || r->unacked.in_order;
+	all->partitions_in_order |= r->unacked.partitions_in_order;
 	all->watermark_us = relmq__earlier(all->watermark_us, at_us);
-	if (r->hand.oldest_us != 0)
-		all->watermark_us = relmq__earlier(all->watermark_us, r->hand.oldest_us);
+	if (r->unacked.oldest_us != 0)
+		all->watermark_us = relmq__earlier(all->watermark_us, r->unacked.oldest_us);
 	return NULL;
 }
 
-static const char *read_hands(const relmq__snapshot *s, const relmq__seen_queue *q, hands *all)
+static const char *read_unacked(const relmq__snapshot *s, const relmq__seen_queue *q, all_unacked *all)
 {
 	const char *obstacle = NULL;
 	for (size_t i = 0; obstacle == NULL && i < s->consumers.process_count; i++) {
 		const relmq__process_report *p = &s->consumers.processes[i];
 		if (p->live && strcmp(p->queue, q->name) == 0)
-			obstacle = add_hand(all, p);
+			obstacle = add_unacked(all, p);
 	}
 	if (obstacle != NULL)
 		return obstacle;
@@ -78,10 +78,10 @@ static const char *check_backlog(const relmq__broker_queue *b, bool in_order)
 
 static const char *find_in_broker(const relmq__snapshot *s, const relmq__seen_queue *q, relmq__watermark *watermark)
 {
-	hands all = { .watermark_us = s->clock_us };
+	all_unacked all = { .watermark_us = s->clock_us };
 	if (!s->broker.known || !s->layouts.known)
 		return s->broker.known ? s->layouts.why : s->broker.why;
-	const char *obstacle = read_hands(s, q, &all);
+	const char *obstacle = read_unacked(s, q, &all);
 	if (obstacle == NULL)
 		obstacle = check_backlog(&q->work, all.in_order);
 	for (unsigned i = 0; obstacle == NULL && i < q->partition_count; i++)

@@ -8,9 +8,9 @@
 #include "records/report.h"
 
 typedef struct relmq__watermark {
-	int64_t at_us;        /* what the queue got before this time is neither ready nor in hand; 0: not known */
-	bool none_ready;      /* the same holds for messages with a priority */
-	bool begins_anew;     /* what was sent until now cannot be audited */
+	int64_t at_us;    /* what the queue got before this time is neither ready nor unacknowledged; 0: not known */
+	bool none_ready;  /* the same holds for messages with a priority */
+	bool begins_anew; /* what was sent until now cannot be audited */
 	const char *obstacle; /* why at_us is 0, or why the audit begins anew; else "". Borrowed. */
 } relmq__watermark;
 

@@ -7,9 +7,10 @@
 #include "base/error.h"
 #include "base/nearest.h"
 
-/* Runs the trip's statements, but puts one without rows in the place of each that the server refuses, as for a missing
- * right. */
-static relmq_code run_what_may_run(relmq__trip *out, relmq__db *db, const relmq__trip *wanted, relmq_error *err)
+/* Runs the multi-query's statements, but puts one without rows in the place of each that the server refuses, as for a
+ * missing right. */
+static relmq_code run_what_may_run(
+    relmq__multi_query *out, relmq__db *db, const relmq__multi_query *wanted, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
@@ -25,24 +26,24 @@ static relmq_code run_what_may_run(relmq__trip *out, relmq__db *db, const relmq_
 			relmq__buf_adds(&sql, "SELECT 1 LIMIT 0");
 			code = RELMQ_OK;
 		}
-		(void) relmq__trip_add(out, &sql, RELMQ__TRIP_ROWS);
+		(void) relmq__multi_query_add(out, &sql, RELMQ__MULTI_ROWS);
 	}
 	relmq__buf_free(&sql);
-	return code == RELMQ_OK ? relmq__trip_run(db, out, err) : code;
+	return code == RELMQ_OK ? relmq__multi_query_run(db, out, err) : code;
 }
 
 relmq_code relmq__known_queues_read(relmq__known_queues *k, relmq__db *db, const relmq__settings *s, relmq_error *err)
 {
 	*k = (relmq__known_queues){ 0 };
-	size_t at = relmq__routes_ask(&k->trip);
-	relmq_code code = relmq__trip_run(db, &k->trip, err);
+	size_t at = relmq__routes_ask(&k->multi);
+	relmq_code code = relmq__multi_query_run(db, &k->multi, err);
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT) {
-		relmq__trip wanted = k->trip;
-		k->trip = (relmq__trip){ 0 };
-		code = run_what_may_run(&k->trip, db, &wanted, err);
-		relmq__trip_free(&wanted);
+		relmq__multi_query wanted = k->multi;
+		k->multi = (relmq__multi_query){ 0 };
+		code = run_what_may_run(&k->multi, db, &wanted, err);
+		relmq__multi_query_free(&wanted);
 	}
-	if (code == RELMQ_OK && !relmq__routes_read(&k->routes, s, &k->trip, at))
+	if (code == RELMQ_OK && !relmq__routes_read(&k->routes, s, &k->multi, at))
 		return relmq__fail_nomem(err);
 	return code;
 }
@@ -50,7 +51,7 @@ relmq_code relmq__known_queues_read(relmq__known_queues *k, relmq__db *db, const
 void relmq__known_queues_free(relmq__known_queues *k)
 {
 	relmq__routes_free(&k->routes);
-	relmq__trip_free(&k->trip);
+	relmq__multi_query_free(&k->multi);
 }
 
 const char *relmq__known_queues_hint(const relmq__known_queues *k, const char *typed)

@@ -7,7 +7,7 @@
 
 typedef struct relmq__known_queues {
 	relmq__routes routes;
-	relmq__trip trip; /* holds the results that `routes` borrows */
+	relmq__multi_query multi; /* holds the results that `routes` borrows */
 } relmq__known_queues;
 
 /** Leaves out a table that is missing, or that the account may not read. Free `k` in any case. */

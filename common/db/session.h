@@ -33,7 +33,7 @@ typedef struct relmq__db {
 	relmq__writable writable;
 	struct relmq__renewer *leases; /* of the locks that this session holds in a cluster (db/lock.h); or NULL */
 	void (*end_leases)(struct relmq__renewer *leases); /* called when the session is closed */
-	struct {                                           /* multi-statements: see db/trip.h */
+	struct {                                           /* multi-statements: see db/multi_query.h */
 		bool on, refused;
 		bool lent;         /* an application's code has had the connection */
 		size_t max_packet; /* 0: not asked yet */
@@ -125,7 +125,7 @@ RELMQ_CHECK relmq_code relmq__db_stream(relmq__db *db, const relmq__buf *sql, MY
 RELMQ_CHECK relmq_code relmq__db_end(relmq__db *db, MYSQL_RES *res, relmq_error *err);
 
 /** Like relmq__db_run(), but waits only a second for a row or gap lock: for a thread that has other work. The
- *  statement goes in a trip (db/trip.h). */
+ *  statement goes in a multi-query (db/multi_query.h). */
 RELMQ_CHECK relmq_code relmq__db_run_short_wait(
     relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err);
 
@@ -138,7 +138,7 @@ RELMQ_CHECK relmq_code relmq__db_inserted(
  *  like an outage. RELMQ_ETOOBIG names the limit. */
 RELMQ_CHECK relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_error *err);
 
-/* For db/trip.c. */
+/* For db/multi_query.c. */
 
 /** Reads the result that has arrived; *rows is NULL if the statement returns none. False: its rows did not all come. */
 RELMQ_CHECK bool relmq__db_store(MYSQL *mysql, MYSQL_RES **rows);

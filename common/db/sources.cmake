@@ -14,5 +14,5 @@ list(APPEND relmq_library_sources
     common/db/statements.c
     common/db/timeout.c
     common/db/tls.c
-    common/db/trip.c
+    common/db/multi_query.c
     common/db/writable.c)

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 
 /* Returns the first words of a statement, without values, which may be secret. */
 static const char *summary(const char *sql, size_t len, char *out, size_t size)
@@ -111,17 +111,17 @@ relmq_code relmq__db_runf(relmq__db *db, uint64_t *affected, relmq_error *err, c
 relmq_code relmq__db_run_short_wait(relmq__db *db, const relmq__buf *sql, uint64_t *affected, relmq_error *err)
 {
 	char restore[64];
-	relmq__trip trip = { .commits = db->mysql != NULL &&
+	relmq__multi_query multi = { .commits = db->mysql != NULL &&
 		    relmq__writable_guards(&db->writable, db->mysql, sql->data, sql->len) };
 	(void) snprintf(restore, sizeof(restore), "SET SESSION innodb_lock_wait_timeout = %u", db->lock_wait_s);
-	(void) relmq__trip_say(&trip, "SET SESSION innodb_lock_wait_timeout = 1");
-	size_t at = relmq__trip_add(&trip, sql, RELMQ__TRIP_PLAIN);
-	(void) relmq__trip_say(&trip, restore);
-	relmq_code code = relmq__trip_run(db, &trip, err);
+	(void) relmq__multi_query_say(&multi, "SET SESSION innodb_lock_wait_timeout = 1");
+	size_t at = relmq__multi_query_add(&multi, sql, RELMQ__MULTI_PLAIN);
+	(void) relmq__multi_query_say(&multi, restore);
+	relmq_code code = relmq__multi_query_run(db, &multi, err);
 	if (code == RELMQ_OK && affected != NULL)
-		*affected = trip.results[at].affected;
-	bool has_short_wait = trip.done > 0 && trip.done < trip.count;
-	relmq__trip_free(&trip);
+		*affected = multi.results[at].affected;
+	bool has_short_wait = multi.done > 0 && multi.done < multi.count;
+	relmq__multi_query_free(&multi);
 	if (!has_short_wait || (code == RELMQ_EDB && db->class == RELMQ__DB_RECONNECT))
 		return code;
 	relmq_code restored = execute(db, restore, strlen(restore), NULL, err);

@@ -51,7 +51,7 @@ typedef struct batch {
 
 void relmq__appender_free(relmq__appender *a)
 {
-	relmq__trip_free(&a->trip);
+	relmq__multi_query_free(&a->multi);
 	relmq__deferred_table_free(&a->table);
 }
 
@@ -175,9 +175,9 @@ static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq_error *err)
 	}
 	relmq__list_end(&a->table.sql, "i INT, c VARCHAR(510), m VARCHAR(510)",
 	    ") e STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = e.p FOR UPDATE");
-	size_t at = relmq__trip_add(&a->trip, &a->table.sql, RELMQ__TRIP_ROWS);
-	relmq_code code = relmq__trip_run(a->db, &a->trip, err);
-	*found = code == RELMQ_OK ? a->trip.results[at].rows : NULL;
+	size_t at = relmq__multi_query_add(&a->multi, &a->table.sql, RELMQ__MULTI_ROWS);
+	relmq_code code = relmq__multi_query_run(a->db, &a->multi, err);
+	*found = code == RELMQ_OK ? a->multi.results[at].rows : NULL;
 	return code;
 }
 
@@ -196,7 +196,7 @@ static relmq_code join_copies(batch *b, relmq_error *err)
 		if (r->joined)
 			relmq__list_number(&positions, strtoull(same[1], NULL, 10));
 	}
-	relmq__deferred_table_join(&b->a->table, &b->a->trip, &positions);
+	relmq__deferred_table_join(&b->a->table, &b->a->multi, &positions);
 	relmq__buf_free(&positions);
 	for (const row *r = b->rows; r < b->rows + b->count; r++)
 		if (!r->joined)
@@ -246,9 +246,9 @@ static relmq_code lock_ends(batch *b, relmq_error *err)
 	relmq__list_end(&a->table.sql, "i INT, c VARCHAR(510), k VARCHAR(510)",
 	    ") e STRAIGHT_JOIN message_deferred d FORCE INDEX (position) ON d.position = e.p"
 	    " WHERE d.starts = 0 AND d.business_key = UNHEX(e.k) FOR UPDATE SKIP LOCKED");
-	size_t at = relmq__trip_add(&a->trip, &a->table.sql, RELMQ__TRIP_ROWS);
-	relmq_code code = relmq__trip_run(a->db, &a->trip, err);
-	for (MYSQL_ROW found; code == RELMQ_OK && (found = mysql_fetch_row(a->trip.results[at].rows)) != NULL;)
+	size_t at = relmq__multi_query_add(&a->multi, &a->table.sql, RELMQ__MULTI_ROWS);
+	relmq_code code = relmq__multi_query_run(a->db, &a->multi, err);
+	for (MYSQL_ROW found; code == RELMQ_OK && (found = mysql_fetch_row(a->multi.results[at].rows)) != NULL;)
 		b->rows[strtoul(found[0], NULL, 10) % b->count].due = false;
 	return code;
 }
@@ -269,9 +269,9 @@ static void add_row(batch *b, const row *r)
 		.due_in_ms = r->due || b->way == ONE_BY_ONE ? 0 : -1 };
 	init_amqp_pool(&noted.pool, 1024);
 	if (!note_destination(&noted))
-		b->a->trip.sql.failed = true;
+		b->a->multi.sql.failed = true;
 	else if (b->way == ONE_BY_ONE)
-		relmq__deferred_table_add_or_join(t, &b->a->trip, &values);
+		relmq__deferred_table_add_or_join(t, &b->a->multi, &values);
 	else
 		relmq__deferred_table_add(t, &values);
 	empty_amqp_pool(&noted.pool);
@@ -286,7 +286,7 @@ static void insert_new(batch *b)
 		for (const row *first = r; r < end && (r == first || sql->len + 2 * r->msg->body.len < INSERT_BYTES);
 		     r++)
 			add_row(b, r);
-		(void) relmq__trip_add(&b->a->trip, sql, RELMQ__TRIP_PLAIN);
+		(void) relmq__multi_query_add(&b->a->multi, sql, RELMQ__MULTI_PLAIN);
 	}
 }
 
@@ -303,8 +303,8 @@ static relmq_code insert_and_commit(batch *b, relmq_error *err)
 	if (b->way != ONE_BY_ONE)
 		insert_new(b);
 	RELMQ_FAIL_POINT("append.locked");
-	relmq__trip_commit(&a->trip);
-	return relmq__trip_run(a->db, &a->trip, err);
+	relmq__multi_query_commit(&a->multi);
+	return relmq__multi_query_run(a->db, &a->multi, err);
 }
 
 /* --- the transaction ------------------------------------------------------------------------- */
@@ -312,18 +312,18 @@ static relmq_code insert_and_commit(batch *b, relmq_error *err)
 static relmq_code append_once(batch *b, relmq__routes *routes, relmq_error *err)
 {
 	relmq__appender *a = b->a;
-	relmq__trip_begin(&a->trip);
+	relmq__multi_query_begin(&a->multi);
 	relmq__buf_reset(&a->table.sql);
 	relmq__buf_adds(&a->table.sql, RELMQ__BROKER_ROW_SHARED);
-	size_t broker_at = relmq__trip_add(&a->trip, &a->table.sql, RELMQ__TRIP_ROWS);
-	size_t routes_at = relmq__routes_ask(&a->trip);
-	relmq_code code = relmq__trip_run(a->db, &a->trip, err);
+	size_t broker_at = relmq__multi_query_add(&a->multi, &a->table.sql, RELMQ__MULTI_ROWS);
+	size_t routes_at = relmq__routes_ask(&a->multi);
+	relmq_code code = relmq__multi_query_run(a->db, &a->multi, err);
 	if (code != RELMQ_OK)
 		return code;
-	MYSQL_ROW is_none = mysql_fetch_row(a->trip.results[broker_at].rows);
+	MYSQL_ROW is_none = mysql_fetch_row(a->multi.results[broker_at].rows);
 	if (is_none == NULL || is_none[0][0] != '1')
 		return relmq__broker_row_differs(err);
-	if (!relmq__routes_read(routes, a->settings, &a->trip, routes_at))
+	if (!relmq__routes_read(routes, a->settings, &a->multi, routes_at))
 		return relmq__fail_nomem(err);
 	b->count = 0;
 	code = relmq__routes_withhold(routes, a->db, a->settings, err);
@@ -351,7 +351,7 @@ relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t c
 		relmq__routes routes = { 0 };
 		code = append_once(&b, &routes, err);
 		relmq__routes_free(&routes);
-		relmq__trip_reset(&a->trip);
+		relmq__multi_query_reset(&a->multi);
 		if (code != RELMQ_OK)
 			(void) relmq__db_give_up(a->db, code);
 	} while (met_copy(&b, code, err) || relmq__db_again(a->db, code, &tries, CONFLICT_TRIES));

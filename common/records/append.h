@@ -29,7 +29,7 @@ typedef struct relmq__appender { /* set `db` and `settings`, and zero the rest *
 	relmq__db *db;
 	const relmq__settings *settings;
 	bool checked; /* relmq_broker has been checked to say "none" */
-	relmq__trip trip;
+	relmq__multi_query multi;
 	relmq__deferred_table table;
 } relmq__appender;
 

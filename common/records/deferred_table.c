@@ -20,12 +20,12 @@ void relmq__deferred_table_free(relmq__deferred_table *t)
 static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *row)
 {
 	relmq__buf *sql = &t->sql;
-	const relmq__deferred_doubt *doubt = row->tries != NULL ? row->tries->doubt : NULL;
+	const relmq__deferred_history *history = row->tries != NULL ? row->tries->history : NULL;
 	if (sql->len == 0)
 		relmq__buf_addf(sql,
 		    "INSERT INTO message_deferred (consumer, business_key, properties, headers, payload, next_attempt_at,"
 		    "%s%s msg_id) VALUES (",
-		    doubt != NULL ? " judged_at, failing_since, strikes," : "",
+		    history != NULL ? " judged_at, failing_since, strikes," : "",
 		    row->tries != NULL ? " attempts, starts, reason," : "");
 	else
 		relmq__buf_adds(sql, ",(");
@@ -45,10 +45,10 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 		relmq__buf_adds(sql, row->due_in_ms == 0 ? "NOW(6)," : "NULL,");
 	if (row->tries == NULL)
 		return;
-	if (doubt != NULL)
+	if (history != NULL)
 		relmq__buf_addf(sql, RELMQ__SQL_AGO("%llu") "," RELMQ__SQL_AGO("%llu") ",NULLIF(%llu, 0) - 1,",
-		    (unsigned long long) doubt->judged_ago_us, (unsigned long long) doubt->failing_ago_us,
-		    (unsigned long long) doubt->failures);
+		    (unsigned long long) history->judged_ago_us, (unsigned long long) history->failing_ago_us,
+		    (unsigned long long) history->failures);
 	relmq__buf_addf(sql, "%u,%u,", row->tries->attempts, row->tries->starts);
 	if (row->tries->reason != NULL)
 		relmq__sql_any_text(sql, row->tries->reason, strlen(row->tries->reason));
@@ -67,7 +67,8 @@ void relmq__deferred_table_or_join(relmq__deferred_table *t)
 	relmq__buf_adds(&t->sql, " ON DUPLICATE KEY UPDATE copies = copies + 1");
 }
 
-void relmq__deferred_table_add_or_join(relmq__deferred_table *t, relmq__trip *trip, const relmq__deferred_row *row)
+void relmq__deferred_table_add_or_join(
+    relmq__deferred_table *t, relmq__multi_query *multi, const relmq__deferred_row *row)
 {
 	relmq__buf *sql = &t->sql;
 	const char *id = row->id.bytes;
@@ -80,21 +81,21 @@ void relmq__deferred_table_add_or_join(relmq__deferred_table *t, relmq__trip *tr
 	    "SET @relmq_other = (SELECT CRC32(payload) <> %lu FROM message_deferred WHERE consumer = %s:bytes"
 	    " AND msg_id = %.*s:bytes)",
 	    crc, row->consumer, (int) row->id.len, id);
-	(void) relmq__trip_add(trip, sql, RELMQ__TRIP_PLAIN);
+	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 	relmq__buf_reset(sql);
 	begin_values(t, row);
 	relmq__sql_addf(sql, "IF(@relmq_other, CONCAT(%.*s:bytes, %s:bytes), %.*s:bytes))",
 	    (int) (row->id.len < kept ? row->id.len : kept), id, suffix, (int) row->id.len, id);
 	relmq__deferred_table_or_join(t);
-	(void) relmq__trip_add(trip, sql, RELMQ__TRIP_PLAIN);
+	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 }
 
-void relmq__deferred_table_join(relmq__deferred_table *t, relmq__trip *trip, const relmq__buf *positions)
+void relmq__deferred_table_join(relmq__deferred_table *t, relmq__multi_query *multi, const relmq__buf *positions)
 {
 	relmq__buf_reset(&t->sql);
 	relmq__list_join(
 	    &t->sql, "UPDATE", positions, RELMQ__LIST_ID, RELMQ__JOIN_BY_POSITION " SET d.copies = d.copies + 1");
-	(void) relmq__trip_add(trip, &t->sql, RELMQ__TRIP_PLAIN);
+	(void) relmq__multi_query_add(multi, &t->sql, RELMQ__MULTI_PLAIN);
 }
 
 relmq_code relmq__deferred_table_remove(
@@ -134,7 +135,8 @@ relmq_code relmq__deferred_table_clear(relmq__db *db, const char *consumer, uint
 	" FROM message_deferred d FORCE INDEX (PRIMARY) WHERE consumer = %s:bytes AND business_key = %.*s:bytes" \
 	" ORDER BY consumer, business_key, position LIMIT 1 FOR UPDATE"
 
-/* The reason of a doubtful failure goes with its strikes: a reason alone means a RETRY that holds the key. */
+/* The reason of a failure that the service may have caused goes with its strikes: a reason alone means a RETRY that
+ * holds the key. */
 relmq_code relmq__deferred_table_retry(relmq__db *db, uint64_t position, bool *changed, relmq_error *err)
 {
 	uint64_t rows = 0;

@@ -4,20 +4,20 @@
 #define RELMQ_RECORDS_DEFERRED_TABLE_H
 
 #include "db/list.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "mq/message.h"
 
 enum { RELMQ__DEFERRED_NAME_BYTES = 255 }; /* of a business key, and of a message id */
 
-typedef struct relmq__deferred_doubt { /* the columns of addition 20; each is NULL if its member is 0 */
+typedef struct relmq__deferred_history { /* the columns of addition 20; each is NULL if its member is 0 */
 	uint64_t judged_ago_us, failing_ago_us;
 	uint64_t failures; /* 1 more than `strikes` */
-} relmq__deferred_doubt;
+} relmq__deferred_history;
 
 typedef struct relmq__deferred_tries { /* what a consumer has done with the message so far */
 	unsigned attempts, starts;
-	const char *reason;                 /* of the last failure, or NULL */
-	const relmq__deferred_doubt *doubt; /* may be NULL. In one INSERT, all rows have this or none. */
+	const char *reason;                     /* of the last failure, or NULL */
+	const relmq__deferred_history *history; /* may be NULL. In one INSERT, all rows have this or none. */
 } relmq__deferred_tries;
 
 typedef struct relmq__deferred_row { /* borrows all that it points to */
@@ -41,12 +41,13 @@ void relmq__deferred_table_add(relmq__deferred_table *t, const relmq__deferred_r
 /** Ends the INSERT in t->sql so that a message whose id has a row only raises `copies` of that row. The server counts
  *  such a message as two affected rows. */
 void relmq__deferred_table_or_join(relmq__deferred_table *t);
-/** Adds statements to `trip` that insert the row, or raise `copies` of the row with the same id and payload. Another
+/** Adds statements to `multi` that insert the row, or raise `copies` of the row with the same id and payload. Another
  *  payload under the same id gets a row of its own, with a suffix to the id. */
-void relmq__deferred_table_add_or_join(relmq__deferred_table *t, relmq__trip *trip, const relmq__deferred_row *row);
-/** Adds a statement to `trip` that raises `copies` of the rows at the `positions` (db/list.h). The transaction must
+void relmq__deferred_table_add_or_join(
+    relmq__deferred_table *t, relmq__multi_query *multi, const relmq__deferred_row *row);
+/** Adds a statement to `multi` that raises `copies` of the rows at the `positions` (db/list.h). The transaction must
  *  have locked those rows. */
-void relmq__deferred_table_join(relmq__deferred_table *t, relmq__trip *trip, const relmq__buf *positions);
+void relmq__deferred_table_join(relmq__deferred_table *t, relmq__multi_query *multi, const relmq__buf *positions);
 
 /** Deletes the consumer's `rows`, in one transaction; their positions ascend. The next row of each key's list becomes
  *  due. */

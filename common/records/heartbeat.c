@@ -76,8 +76,8 @@ static relmq_code begin(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us,
 		evidence = "the tables were loaded from a backup of running programs";
 		code = relmq__db_number(db, 0, &had_us, err, SELECT_UNCLEAN TABLE_IS_NEWER);
 	}
-	h->doubts = had_us < 0;
-	if (h->doubts)
+	h->undecided = had_us < 0;
+	if (h->undecided)
 		return code;
 	if (code == RELMQ_OK && had_us > 0)
 		code = record_loss(h, db, had_us, evidence, err);
@@ -111,17 +111,17 @@ static relmq_code beat(relmq__heartbeat *h, relmq__db *db, int64_t lifetime_us, 
 	if (code != RELMQ_OK)
 		return code;
 	bool misses = h->beats > 0 && found == 0;
-	if (misses && !h->doubts && lifetime_us > 0) {
-		h->doubts = true;
+	if (misses && !h->undecided && lifetime_us > 0) {
+		h->undecided = true;
 		return RELMQ_OK;
 	}
 	if (misses)
 		code = record_loss(h, db, h->beat_us, "a running process misses what it had committed", err);
 	if (code == RELMQ_OK && h->beats == 0)
 		code = begin(h, db, lifetime_us, err);
-	if (code != RELMQ_OK || (h->beats == 0 && h->doubts))
+	if (code != RELMQ_OK || (h->beats == 0 && h->undecided))
 		return code;
-	h->doubts = false;
+	h->undecided = false;
 	h->beats++;
 	int64_t now_us = 0;
 	code =

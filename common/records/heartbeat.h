@@ -19,7 +19,7 @@ typedef struct relmq__heartbeat { /* zero at first */
 	int64_t beats;   /* heartbeats that are known to be committed */
 	int64_t beat_us; /* time of the last heartbeat, by the database's clock */
 	int64_t next_ms;
-	bool doubts;    /* the last check for a loss could not decide; the next one will */
+	bool undecided; /* the last check for a loss could not decide; the next one will */
 	bool went_back; /* a loss was recorded; the owner logs RELMQ__WENT_BACK, and clears this */
 } relmq__heartbeat;
 

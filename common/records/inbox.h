@@ -22,13 +22,14 @@ typedef enum relmq__inbox_state { /* contract v1; 0: no row */
 /* The lease_owner of a DONE row whose message a repair has replaced. The repair's id follows. */
 #define RELMQ__INBOX_REPLACED "repair "
 /* The lease_owner of a PROCESSING row whose handler has committed by itself. A number follows. */
-#define RELMQ__INBOX_STAMP "running "
+#define RELMQ__INBOX_TXN_TOKEN "running "
 
 /* Only an external handler's claim raises `epoch` from 0, so the column also tells whether such a handler has had the
  * message. Its service may then have committed. */
 #define RELMQ__SQL_INBOX_WAS_EXTERNAL   "epoch > 0"
 #define RELMQ__SQL_INBOX_NEVER_EXTERNAL "epoch = 0"
-/* A PROCESSING row that counts no start is only a note: a crash in its batch proves nothing about its message. */
+/* A PROCESSING row that counts no start only records a batch start: a crash in its batch proves nothing about its
+ * message. */
 #define RELMQ__SQL_INBOX_NO_STARTS "attempts = 0"
 
 /* An external handler may claim a message in its own transaction, in a row beside the consumer's. These functions give

@@ -136,12 +136,12 @@ static json_t *partitions_json(const relmq__report_partitions *p)
 static json_t *wants_json(const relmq__report_wants *w)
 {
 	return json_pack("{ss ss sI sb sI sb ss sb sb sI}", "vhost", w->vhost, "inbox", w->inbox, "prefetch",
-	    (json_int_t) w->prefetch, "holds_keys", w->holds_keys, "in_hand", (json_int_t) w->in_hand, "failing",
+	    (json_int_t) w->prefetch, "holds_keys", w->holds_keys, "in_hand", (json_int_t) w->unacked_count, "failing",
 	    w->failing, "note", w->note, "without_broker", w->without_broker, "records_retention", w->records_retention,
 	    "stopped_for_us", (json_int_t) w->stopped_for_us);
 }
 
-static json_t *hand_json(const relmq__report_hand *h)
+static json_t *unacked_json(const relmq__report_unacked *h)
 {
 	return json_pack("{sI sI sI sb so}", "at_ms", (json_int_t) h->at_ms, "steady_ms", (json_int_t) h->steady_ms,
 	    "oldest_us", (json_int_t) h->oldest_us, "in_order", h->in_order, "partitions_in_order",
@@ -171,7 +171,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	bool whole = json_object_set_new(all, "wants", wants_json(&r->wants)) == 0 &&
 	    json_object_set_new(all, "version", json_string(r->version)) == 0 &&
 	    json_object_set_new(all, "additions", json_integer(r->additions)) == 0 &&
-	    json_object_set_new(all, "hand", hand_json(&r->hand)) == 0 &&
+	    json_object_set_new(all, "hand", unacked_json(&r->unacked)) == 0 &&
 	    json_object_set_new(all, "timeout_ms", json_integer(r->timeout_ms)) == 0 &&
 	    json_object_set_new(all, "backlog_until_ms", json_integer(r->backlog_until_ms)) == 0 &&
 	    json_object_set_new(all, "rate_thousandths", json_integer(r->rate)) == 0 &&
@@ -269,7 +269,7 @@ static void read_wants(relmq__report_wants *w, const json_t *object)
 	w->without_broker = json_is_true(json_object_get(object, "without_broker"));
 	w->records_retention = json_is_true(json_object_get(object, "records_retention"));
 	w->stopped_for_us = number(object, "stopped_for_us");
-	w->in_hand = number(object, "in_hand");
+	w->unacked_count = number(object, "in_hand");
 	w->failing = json_is_true(json_object_get(object, "failing"));
 	read_text(w->note, sizeof(w->note), object, "note");
 }
@@ -315,9 +315,10 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	read_text(r->sessions.refusal, sizeof(r->sessions.refusal), sessions, "refusal");
 	read_text(r->sessions.broker_limit, sizeof(r->sessions.broker_limit), all, "broker_limit");
 	read_wants(&r->wants, json_object_get(all, "wants"));
-	const json_t *hand = json_object_get(all, "hand");
-	r->hand = (relmq__report_hand){ number(hand, "at_ms"), number(hand, "steady_ms"), number(hand, "oldest_us"),
-		json_is_true(json_object_get(hand, "in_order")), read_set(hand, "partitions_in_order") };
+	const json_t *unacked = json_object_get(all, "hand");
+	r->unacked = (relmq__report_unacked){ number(unacked, "at_ms"), number(unacked, "steady_ms"),
+		number(unacked, "oldest_us"), json_is_true(json_object_get(unacked, "in_order")),
+		read_set(unacked, "partitions_in_order") };
 	read_incident(&r->overtaken, json_object_get(all, "overtaken"));
 	read_bottleneck(&r->bottleneck, json_object_get(all, "bottleneck"));
 	read_partitions(&r->partitions, json_object_get(all, "partitions"));

@@ -79,21 +79,21 @@ typedef struct relmq__report_wants { /* what the process needs the queue's other
 	bool holds_keys;
 	bool without_broker;          /* the process's configuration has "broker": "none" */
 	bool records_retention;       /* false: the process is before 0.5.0, or cannot write: see retention.h */
-	int64_t in_hand;              /* unacknowledged deliveries */
-	bool failing;                 /* the process's last calls have failed, so no other makes way for it */
+	int64_t unacked_count;        /* unacknowledged deliveries */
+	bool failing;                 /* the process's last calls have failed, so no other steps down for it */
 	int64_t stopped_for_us;       /* since_us of the pause by hand for which the process has stopped; or 0 */
 	char note[RELMQ_REASON_SIZE]; /* why the process does not do what its configuration says; "": it does */
 } relmq__report_wants;
 
-typedef struct relmq__report_hand { /* the process's unacknowledged deliveries, for the audit */
-	int64_t at_ms;              /* when the receiver looked at them; 0: the process is before 0.5.0 */
-	int64_t steady_ms;          /* how long it had then neither subscribed nor given a delivery back */
-	int64_t oldest_us;          /* the earliest time at which one was written or due; 0: none is from a relay */
+typedef struct relmq__report_unacked { /* the process's unacknowledged deliveries, for the audit */
+	int64_t at_ms;                 /* when the receiver looked at them; 0: the process is before 0.5.0 */
+	int64_t steady_ms;             /* how long it had then neither subscribed nor given a delivery back */
+	int64_t oldest_us;             /* the earliest time at which one was written or due; 0: none is from a relay */
 	/* One that is from a relay and has no priority came from the work queue, or from these partitions. So the broker
 	 * has delivered all that this queue got before oldest_us. */
 	bool in_order;
 	relmq__partition_set partitions_in_order;
-} relmq__report_hand;
+} relmq__report_unacked;
 
 typedef struct relmq__report {
 	char host[RELMQ__REPORT_NAME_SIZE];
@@ -112,7 +112,7 @@ typedef struct relmq__report {
 	relmq__report_bottleneck bottleneck;
 	relmq__report_partitions partitions;
 	relmq__report_wants wants;
-	relmq__report_hand hand;
+	relmq__report_unacked unacked;
 	relmq__report_incident overtaken;    /* a message that the broker delivered after a later one of its key */
 	int64_t ready[RELMQ__READY_SAMPLES]; /* counts at each alerts.growing_interval, oldest first; -1: not known */
 	size_t ready_count;

@@ -55,10 +55,10 @@ bool relmq__topic_matches(amqp_bytes_t pattern, amqp_bytes_t routing_key)
 
 /* --- reading --------------------------------------------------------------------------------- */
 
-size_t relmq__routes_ask(relmq__trip *trip)
+size_t relmq__routes_ask(relmq__multi_query *multi)
 {
-	size_t at = relmq__trip_ask(trip, "SELECT queue, NULLIF(inbox, '') FROM relmq_layout");
-	(void) relmq__trip_ask(trip, "SELECT queue, exchange, routing_key FROM relmq_binding");
+	size_t at = relmq__multi_query_ask(multi, "SELECT queue, NULLIF(inbox, '') FROM relmq_layout");
+	(void) relmq__multi_query_ask(multi, "SELECT queue, exchange, routing_key FROM relmq_binding");
 	return at;
 }
 
@@ -99,9 +99,9 @@ static void add_configured(relmq__routes *r, const relmq__settings *s)
 }
 
 /* A queue's name in the inbox comes from its row in relmq_layout, if that has one, and not from the configuration. */
-bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq__trip *trip, size_t at)
+bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq__multi_query *multi, size_t at)
 {
-	MYSQL_RES *queues = trip->results[at].rows, *bindings = trip->results[at + 1].rows;
+	MYSQL_RES *queues = multi->results[at].rows, *bindings = multi->results[at + 1].rows;
 	size_t binding_max = (size_t) mysql_num_rows(bindings);
 	size_t queue_max = (size_t) mysql_num_rows(queues) + binding_max + s->dlx.queue_count + s->consumer.queue_count;
 	for (size_t i = 0; i < s->consumer.queue_count; i++)

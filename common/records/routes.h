@@ -4,7 +4,7 @@
 #ifndef RELMQ_RECORDS_ROUTES_H
 #define RELMQ_RECORDS_ROUTES_H
 
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "mq/message.h"
 #include "records/bindings.h"
 
@@ -14,17 +14,18 @@ typedef struct relmq__route_queue {
 	bool chosen;          /* by the last relmq__routes_choose() */
 } relmq__route_queue;
 
-typedef struct relmq__routes { /* borrows from the settings and from the trip */
+typedef struct relmq__routes { /* borrows from the settings and from the multi-query */
 	relmq__route_queue *queues;
 	size_t queue_count;
 	struct relmq__route_binding *bindings;
 	size_t binding_count, configured_count; /* the configured bindings come first */
 } relmq__routes;
 
-/** Adds the SELECTs of queues and bindings to a trip, and returns the position of the first. */
-size_t relmq__routes_ask(relmq__trip *trip);
-/** Reads the results of relmq__routes_ask() after the trip has run. False: out of memory; free `r` all the same. */
-bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq__trip *trip, size_t at);
+/** Adds the SELECTs of queues and bindings to a multi-query, and returns the position of the first. */
+size_t relmq__routes_ask(relmq__multi_query *multi);
+/** Reads the results of relmq__routes_ask() after the multi-query has run. False: out of memory; free `r` all the
+ *  same. */
+bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq__multi_query *multi, size_t at);
 /** Leaves out each configured binding without a row that is postponed, or that a live consumer lacks. */
 RELMQ_CHECK relmq_code relmq__routes_withhold(
     relmq__routes *r, relmq__db *db, const relmq__settings *s, relmq_error *err);

@@ -29,7 +29,7 @@ void relmq__deferred_free(relmq__deferred *t)
 {
 	relmq__buf_free(&t->sql);
 	relmq__deferred_table_free(&t->table);
-	relmq__trip_free(&t->trip);
+	relmq__multi_query_free(&t->multi);
 }
 
 static void add_where(relmq__buf *sql, const relmq_delivery *d)
@@ -48,14 +48,14 @@ static void add_row(relmq__deferred *t, const relmq_delivery *d, int64_t delay_m
 	bool tried = delay_ms > 0; /* false: the message has used no attempt, and only waits */
 	bool leads = delay_ms == if_leading && d->deferral.leads;
 	int64_t pause_ms = d->call.failed ? d->not_before_ms - relmq__now_ms() : 0;
-	const relmq__deferred_doubt none = { 0 }, history = relmq__delivery_stored_history(d);
+	const relmq__deferred_history none = { 0 }, history = relmq__delivery_stored_history(d);
 	bool in_file = d->body.place == RELMQ__BODY_IN_FILE;
 	size_t len = d->msg->body.len;
 	char *copy = in_file ? malloc(len) : NULL;
 	const relmq__deferred_tries tries = { .attempts = tried ? d->attempt : d->attempt - 1,
 		.starts = delay_ms == if_leading && d->may_crash && !d->call.failed,
 		.reason = tried || (with_history && d->history.has_failed) ? d->reason : NULL,
-		.doubt = !with_history               ? NULL
+		.history = !with_history             ? NULL
 		    : leads || d->history.has_failed ? &history
 		                                     : &none };
 	const relmq__deferred_row row = { .consumer = d->consumer,
@@ -224,7 +224,7 @@ static int by_key(const void *a, const void *b)
  * "". Moves the deliveries for which no row is found to the front, and counts them in *n. */
 static relmq_code find_rows(relmq__deferred *t, relmq_delivery **sorted, size_t *n, const char *how, relmq_error *err)
 {
-	size_t next = t->trip.count, missing = 0;
+	size_t next = t->multi.count, missing = 0;
 	for (size_t i = 0; i < *n; i++) {
 		amqp_bytes_t key = relmq__delivery_list_key(sorted[i]);
 		if (i > 0 && by_key(&sorted[i - 1], &sorted[i]) == 0)
@@ -234,15 +234,15 @@ static relmq_code find_rows(relmq__deferred *t, relmq_delivery **sorted, size_t 
 		add_where(&t->sql, sorted[i]);
 		relmq__sql_bytes(&t->sql, key.bytes, key.len);
 		relmq__buf_addf(&t->sql, " ORDER BY position DESC LIMIT 1%s", how);
-		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_ROWS);
+		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_ROWS);
 	}
-	relmq_code code = relmq__trip_run(t->db, &t->trip, err);
+	relmq_code code = relmq__multi_query_run(t->db, &t->multi, err);
 	bool there = false;
 	relmq_delivery *before = NULL;
 	for (size_t i = 0; i < *n && code == RELMQ_OK; i++) {
 		relmq_delivery *d = sorted[i];
 		if (before == NULL || by_key(&before, &d) != 0)
-			there = mysql_num_rows(t->trip.results[next++].rows) > 0;
+			there = mysql_num_rows(t->multi.results[next++].rows) > 0;
 		before = d;
 		if (there)
 			continue;
@@ -265,7 +265,7 @@ static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, s
 		return relmq__fail_nomem(err);
 	memcpy(sorted, found, n * sizeof(*sorted));
 	qsort(sorted, n, sizeof(*sorted), by_key);
-	relmq__trip_begin(&t->trip);
+	relmq__multi_query_begin(&t->multi);
 	size_t unlocked = n;
 	relmq_code code = find_rows(t, sorted, &unlocked, " FOR UPDATE SKIP LOCKED", err);
 	size_t ended = unlocked;
@@ -278,7 +278,7 @@ static relmq_code hold_lists(relmq__deferred *t, relmq_delivery *const *found, s
 		sorted[i]->not_before_ms = locked;
 		RELMQ_FAIL_POINT("consumer.list_locked");
 	}
-	relmq__trip_reset(&t->trip);
+	relmq__multi_query_reset(&t->multi);
 	free(sorted);
 	return code;
 }

@@ -17,7 +17,7 @@ typedef struct relmq__deferred {
 	bool full;                        /* set by the worker: the table is full, so only a held key may add rows */
 	relmq__buf sql;
 	relmq__deferred_table table;
-	relmq__trip trip;
+	relmq__multi_query multi;
 	int64_t cost_ms; /* time spent on locked lists; halved whenever other deliveries go on */
 } relmq__deferred;
 

@@ -200,7 +200,7 @@ static size_t decide_all(admission *a)
 /* Commits the claims and answers, if there are any. Usually an undo's command is DONE, and nothing is written. */
 static relmq_code commit(admission *a, size_t answered, relmq_error *err)
 {
-	relmq__trip trip = { 0 };
+	relmq__multi_query multi = { 0 };
 	bool writes = answered > 0;
 	for (size_t i = 0; i < a->id_count; i++)
 		writes = writes || relmq__preempt_claims(a->ids[i]);
@@ -211,11 +211,11 @@ static relmq_code commit(admission *a, size_t answered, relmq_error *err)
 		code = relmq__preempt_write(a->db, a->sql, a->ids, a->id_count, err);
 	if (code == RELMQ_OK) {
 		RELMQ_FAIL_POINT("participant.claiming");
-		relmq__participant_add_answers(&trip, a->sql, a->answered, answered);
-		relmq__trip_commit(&trip);
-		code = relmq__trip_run(a->db, &trip, err);
+		relmq__participant_add_answers(&multi, a->sql, a->answered, answered);
+		relmq__multi_query_commit(&multi);
+		code = relmq__multi_query_run(a->db, &multi, err);
 	}
-	relmq__trip_free(&trip);
+	relmq__multi_query_free(&multi);
 	return code == RELMQ_OK ? code : relmq__db_give_up(a->db, code);
 }
 

@@ -100,11 +100,12 @@ void relmq__delivery_drop(relmq_delivery *d)
 		relmq__delivery_move(d, RELMQ__DELIVERY_DROPPED);
 }
 
-relmq__deferred_doubt relmq__delivery_stored_history(const relmq_delivery *d)
+relmq__deferred_history relmq__delivery_stored_history(const relmq_delivery *d)
 {
 	const relmq__failure_history *history = &d->history;
 	int64_t now_us = relmq__now_us() + 1; /* an age of 0 would mean NULL */
-	return (relmq__deferred_doubt){ .judged_ago_us = history->waits ? (uint64_t) (now_us - history->judged_us) : 0,
+	return (
+	    relmq__deferred_history){ .judged_ago_us = history->waits ? (uint64_t) (now_us - history->judged_us) : 0,
 		.failing_ago_us = history->failing_us != 0 ? (uint64_t) (now_us - history->failing_us) : 0,
 		.failures = history->has_failed ? history->strikes + 1 : 0 };
 }

@@ -249,7 +249,7 @@ void relmq__delivery_answer(relmq_delivery *d, relmq_verdict verdict);
 RELMQ_CHECK relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq_error *err);
 
 /** The failure history of the message, as its row in message_deferred stores it. */
-relmq__deferred_doubt relmq__delivery_stored_history(const relmq_delivery *d);
+relmq__deferred_history relmq__delivery_stored_history(const relmq_delivery *d);
 
 /** True the first time that it is asked about this kind of wait. The caller then logs the wait. */
 bool relmq__delivery_first_wait(relmq_delivery *d, relmq__delivery_wait wait);

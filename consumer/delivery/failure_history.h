@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define RELMQ__NEVER INT64_MIN /* as a time: before any other */
+#define RELMQ__NEVER INT64_MIN /* the time of an event that has not happened; lies before any other */
 
 typedef struct relmq__failure_history { /* zero for a new message; times are monotonic, and may be negative */
 	bool waits;                     /* the message waits for the service, and new messages go first */

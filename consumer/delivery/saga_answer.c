@@ -124,11 +124,11 @@ static relmq_code write_answers(
 	return code;
 }
 
-void relmq__participant_add_answers(relmq__trip *trip, relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+void relmq__participant_add_answers(relmq__multi_query *multi, relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 {
 	for (size_t next = 0; next < n;)
 		if (build(sql, ds, n, true, &next))
-			(void) relmq__trip_add(trip, sql, RELMQ__TRIP_PLAIN);
+			(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 }
 
 relmq_code relmq__participant_succeeded(

@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "consumer/delivery/delivery.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 
 /** Applications may have `saga-` headers of their own. So a message has a role only if it has reply_to, and its id is
  *  the one that a coordinator makes of those headers. */
@@ -23,8 +23,8 @@ RELMQ_CHECK relmq_code relmq__participant_take_reply(relmq_delivery *d, const js
 /** Writes the answer `done` or `undone` for each command or undo among `ds`. */
 RELMQ_CHECK relmq_code relmq__participant_succeeded(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
-/** Adds the statements of relmq__participant_succeeded() to a trip. */
-void relmq__participant_add_answers(relmq__trip *trip, relmq__buf *sql, relmq_delivery *const *ds, size_t n);
+/** Adds the statements of relmq__participant_succeeded() to a multi-query. */
+void relmq__participant_add_answers(relmq__multi_query *multi, relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 /** Answers `failed` or `undo-failed`, with the delivery's reason. */
 RELMQ_CHECK relmq_code relmq__participant_failed(relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq_error *err);
 

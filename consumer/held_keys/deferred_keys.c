@@ -20,7 +20,7 @@ enum {
 void relmq__deferred_keys_free(relmq__deferred_keys *h)
 {
 	relmq__buf_free(&h->sql);
-	relmq__trip_free(&h->trip);
+	relmq__multi_query_free(&h->multi);
 	relmq__buf_free(&h->named);
 	relmq__buf_free(&h->woken);
 }
@@ -186,7 +186,7 @@ relmq_code relmq__deferred_keys_take(relmq__deferred_keys *h, relmq__next_due *d
 	taking t = { .h = h, .due = due, .rows = calloc(bounds->rows, sizeof(*t.rows)) };
 	if (t.rows == NULL)
 		return relmq__fail_nomem(err);
-	relmq__trip_begin(&h->trip);
+	relmq__multi_query_begin(&h->multi);
 	relmq_code code = relmq__deferred_keys_choose(h, due, bounds, t.rows, &t.count, err);
 	if (code == RELMQ_OK)
 		code = lock_and_read(&t, err);

@@ -10,7 +10,7 @@
 #include "base/idset.h"
 #include "consumer/delivery/delivery.h"
 #include "consumer/held_keys/take_size.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "records/deferred_row.h"
 
 TAILQ_HEAD(relmq__key_batch_list, relmq__key_batch);
@@ -18,9 +18,9 @@ TAILQ_HEAD(relmq__key_batch_list, relmq__key_batch);
 typedef struct relmq__deferred_keys {
 	relmq__db *db;
 	relmq__buf sql;
-	relmq__trip trip; /* the statements of the open transaction, and their rows */
-	relmq__buf named; /* the rows for the next statement: see relmq__deferred_keys_name() */
-	relmq__buf woken; /* the key up to which relmq__deferred_keys_wake() has got; empty: none yet */
+	relmq__multi_query multi; /* the statements of the open transaction, and their rows */
+	relmq__buf named;         /* the rows for the next statement: see relmq__deferred_keys_name() */
+	relmq__buf woken;         /* the key up to which relmq__deferred_keys_wake() has got; empty: none yet */
 	int64_t lease_ms;
 	int64_t opened_ms; /* when the session was opened */
 	bool without_broker;
@@ -112,10 +112,10 @@ void relmq__deferred_keys_add_is_dead(const relmq__deferred_keys *h, relmq__buf 
 /** The longest time until any live consumer renews a lease, with a margin. */
 long long relmq__deferred_keys_longest_lease_us(const relmq__deferred_keys *h);
 
-/* The functions below work in a transaction that relmq__trip_begin() has begun. A statement is sent only when a later
- * one needs an answer, so its failure shows then. Result rows are valid until relmq__deferred_keys_commit(). */
+/* The functions below work in a transaction that relmq__multi_query_begin() has begun. A statement is sent only when a
+ * later one needs an answer, so its failure shows then. Result rows are valid until relmq__deferred_keys_commit(). */
 
-/** Runs the SELECT in h->sql, after the statements that wait in h->trip. */
+/** Runs the SELECT in h->sql, after the statements that wait in h->multi. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_ask(relmq__deferred_keys *h, MYSQL_RES **rows, relmq_error *err);
 /** Adds a row to those that the next relmq__deferred_keys_lock(), _select(), _write() or _change() works on. Their SQL
  *  has the row as `d`, and the number `n` as `j.n`. */
@@ -126,7 +126,7 @@ void relmq__deferred_keys_name_taken(relmq__deferred_keys *h, const relmq_delive
 /** Locks and reads the named rows, except those that another session has locked. `select` ends with FROM. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_lock(
     relmq__deferred_keys *h, const char *select, MYSQL_RES **rows, relmq_error *err);
-/** Adds a SELECT of the named rows to h->trip, with or without locks. Returns its place in the trip. */
+/** Adds a SELECT of the named rows to h->multi, with or without locks. Returns its place in the multi-query. */
 size_t relmq__deferred_keys_select(relmq__deferred_keys *h, const char *select, bool locking);
 /** Changes the named rows, if any, which this session must have locked. `how` is " SET .." or " AND ..", or
  *  NULL after a lack of memory. */

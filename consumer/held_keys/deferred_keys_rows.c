@@ -43,16 +43,16 @@ static void build(relmq__deferred_keys *h, const char *before, const char *behin
 
 relmq_code relmq__deferred_keys_ask(relmq__deferred_keys *h, MYSQL_RES **rows, relmq_error *err)
 {
-	size_t at = relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_ROWS);
-	relmq_code code = relmq__trip_run(h->db, &h->trip, err);
-	*rows = code == RELMQ_OK ? h->trip.results[at].rows : NULL;
+	size_t at = relmq__multi_query_add(&h->multi, &h->sql, RELMQ__MULTI_ROWS);
+	relmq_code code = relmq__multi_query_run(h->db, &h->multi, err);
+	*rows = code == RELMQ_OK ? h->multi.results[at].rows : NULL;
 	return code;
 }
 
 size_t relmq__deferred_keys_select(relmq__deferred_keys *h, const char *select, bool locking)
 {
 	build(h, select, locking ? " FOR UPDATE SKIP LOCKED" : "");
-	return relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_ROWS);
+	return relmq__multi_query_add(&h->multi, &h->sql, RELMQ__MULTI_ROWS);
 }
 
 relmq_code relmq__deferred_keys_lock(relmq__deferred_keys *h, const char *select, MYSQL_RES **rows, relmq_error *err)
@@ -66,16 +66,16 @@ void relmq__deferred_keys_write(relmq__deferred_keys *h, const char *verb, const
 	if (h->named.len == 0 && !h->named.failed)
 		return;
 	build(h, verb, how);
-	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
+	(void) relmq__multi_query_add(&h->multi, &h->sql, RELMQ__MULTI_PLAIN);
 }
 
 relmq_code relmq__deferred_keys_commit(relmq__deferred_keys *h, relmq_code code, relmq_error *err)
 {
 	relmq__buf_reset(&h->named);
-	relmq__trip_commit(&h->trip);
+	relmq__multi_query_commit(&h->multi);
 	if (code == RELMQ_OK)
-		code = relmq__trip_run(h->db, &h->trip, err);
-	relmq__trip_reset(&h->trip);
+		code = relmq__multi_query_run(h->db, &h->multi, err);
+	relmq__multi_query_reset(&h->multi);
 	return code == RELMQ_OK ? code : relmq__db_give_up(h->db, code);
 }
 
@@ -84,7 +84,7 @@ relmq_code relmq__deferred_keys_change(relmq__deferred_keys *h, const char *how,
 	MYSQL_RES *rows = NULL;
 	if (h->named.len == 0 && !h->named.failed)
 		return RELMQ_OK;
-	relmq__trip_begin(&h->trip);
+	relmq__multi_query_begin(&h->multi);
 	relmq_code code = relmq__deferred_keys_lock(h, "SELECT j.id, j.n FROM", &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
 		relmq__deferred_keys_name(h, strtoull(row[0], NULL, 10), strtoull(row[1], NULL, 10));

@@ -107,7 +107,7 @@ static void postpone_rows(relmq__deferred_keys *h, const struct relmq__key_batch
 		if (outcome_of(h, d) != LATER)
 			continue;
 		relmq__list_name(&rows, (relmq__row_name){ d->row.position, d->row.born_us });
-		const relmq__deferred_doubt history = relmq__delivery_stored_history(d);
+		const relmq__deferred_history history = relmq__delivery_stored_history(d);
 		relmq__list_number(&rows, d->verdict != 0 ? d->attempt : d->attempt - 1);
 		relmq__list_number(&rows, (uint64_t) d->worker.delay_ms * 1000);
 		relmq__list_number(&rows, leaves_key(d));
@@ -136,7 +136,7 @@ static void postpone_rows(relmq__deferred_keys *h, const struct relmq__key_batch
 		    ", d.business_key = CASE WHEN j.goes = 0 THEN d.business_key WHEN d.business_key <> d.msg_id"
 		    " THEN d.msg_id ELSE CONCAT(LEFT(d.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "') END");
 	relmq__buf_free(&rows);
-	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
+	(void) relmq__multi_query_add(&h->multi, &h->sql, RELMQ__MULTI_PLAIN);
 }
 
 /* Releases the key batches whose first message was not begun. That row is due at once, or keeps its earlier due
@@ -228,7 +228,7 @@ static void make_next_rows_due(relmq__deferred_keys *h, const struct relmq__key_
 	    " STRAIGHT_JOIN" FRONT_ROW " SET d.next_attempt_at = IF(e.t > 0, " RELMQ__TIME_AT("e.t") ", NOW(6))");
 	if (h->keeps_history)
 		relmq__buf_adds(&h->sql, ", d.failing_since = COALESCE(" RELMQ__SQL_AGO("e.f") ", d.failing_since)");
-	(void) relmq__trip_add(&h->trip, &h->sql, RELMQ__TRIP_PLAIN);
+	(void) relmq__multi_query_add(&h->multi, &h->sql, RELMQ__MULTI_PLAIN);
 }
 
 /* --- key batches with locked rows ------------------------------------------------------------- */
@@ -281,7 +281,7 @@ static relmq_code lock_or_set_aside(relmq__deferred_keys *h, struct relmq__key_b
 	    " AND l.position + 0 NOT BETWEEN j.a AND j.z", true);
 	relmq__buf_adds(&h->sql, " LEFT JOIN" FRONT_ROW " FOR UPDATE SKIP LOCKED");
 	relmq_code code = relmq__deferred_keys_ask(h, &next, err);
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(h->trip.results[at].rows)) != NULL;) {
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(h->multi.results[at].rows)) != NULL;) {
 		found->copies = found->copies || row[1][0] == '1';
 		found->went_back = found->went_back || row[2][0] == '1'; /* a key batch's first row lacks its lease */
 		code = relmq__idset_add(&acquired, strtoull(row[0], NULL, 10)) ? RELMQ_OK : relmq__fail_nomem(err);
@@ -290,8 +290,8 @@ static relmq_code lock_or_set_aside(relmq__deferred_keys *h, struct relmq__key_b
 		move(next, list, locked);
 	if (code == RELMQ_OK && name_key_batch(h, list, &acquired)) {
 		at = relmq__deferred_keys_select(h, "SELECT j.n, TRUE FROM", false);
-		if ((code = relmq__trip_run(h->db, &h->trip, err)) == RELMQ_OK)
-			move(h->trip.results[at].rows, list, locked);
+		if ((code = relmq__multi_query_run(h->db, &h->multi, err)) == RELMQ_OK)
+			move(h->multi.results[at].rows, list, locked);
 	}
 	relmq__idset_free(&acquired);
 	return code;
@@ -305,7 +305,7 @@ relmq_code relmq__deferred_keys_settle(
 	findings found = { 0 };
 	for (const relmq__key_batch *s = TAILQ_FIRST(list); s != NULL; s = TAILQ_NEXT(s, link))
 		found.went_back = found.went_back || s->taken_ms < h->opened_ms; /* a new session may mean a failover */
-	relmq__trip_begin(&h->trip);
+	relmq__multi_query_begin(&h->multi);
 	relmq_code code = lock_or_set_aside(h, list, locked, &found, err);
 	if (code == RELMQ_OK) {
 		remove_gone(h, list, found);

@@ -1,7 +1,7 @@
 /* consumer/held_keys/take_size.h - how many messages of one queue the key scheduler has in flight when there is no
- * broker: about a second of the handler's work. More would starve the other processes, and fewer would make the trips
- * to the table the bottleneck. With a broker, only the number of keys in a take is decided here. Knows no clock and no
- * database. */
+ * broker: about a second of the handler's work. More would starve the other processes, and fewer would make the round
+ * trips to the table the bottleneck. With a broker, only the number of keys in a take is decided here. Knows no clock
+ * and no database. */
 #ifndef RELMQ_CONSUMER_HELD_KEYS_TAKE_SIZE_H
 #define RELMQ_CONSUMER_HELD_KEYS_TAKE_SIZE_H
 

@@ -173,7 +173,7 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	relmq__buf_addf(sql,
 	    "SELECT state, attempts%s, " RELMQ__SQL_INBOX_WAS_EXTERNAL
 	    ", (NOW(6) BETWEEN processed_at AND lease_until) IS TRUE,"
-	    " lease_owner LIKE '" RELMQ__INBOX_STAMP "%%' FROM message_inbox",
+	    " lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%%' FROM message_inbox",
 	    relmq__payload_hash_selected(db));
 	relmq__inbox_add_where(sql, key);
 	relmq__buf_adds(sql, lock);
@@ -263,17 +263,17 @@ relmq_code relmq__inbox_claim_one(
 	return code != RELMQ_OK || inserted ? code : claim_known(db, sql, key, state, err);
 }
 
-relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__trip *trip, relmq__buf *sql, relmq__inbox_key key,
+relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, relmq__buf *sql, relmq__inbox_key key,
     relmq__inbox_state *state, relmq_error *err)
 {
 	bool inserted = false;
 	*state = RELMQ__INBOX_NONE;
 	build_claim(db, sql, key);
-	relmq__trip_begin(trip);
-	size_t claim = relmq__trip_add(trip, sql, RELMQ__TRIP_PLAIN);
-	relmq_code code = relmq__trip_run(db, trip, err);
+	relmq__multi_query_begin(multi);
+	size_t claim = relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
+	relmq_code code = relmq__multi_query_run(db, multi, err);
 	if (code == RELMQ_OK)
-		code = relmq__db_inserted(db, sql, trip->results[claim].affected, &inserted, err);
+		code = relmq__db_inserted(db, sql, multi->results[claim].affected, &inserted, err);
 	return code != RELMQ_OK || inserted ? code : claim_known(db, sql, key, state, err);
 }
 

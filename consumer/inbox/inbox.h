@@ -15,7 +15,7 @@
 
 #include "consumer/delivery/delivery.h"
 #include "consumer/inbox/keys.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "records/inbox.h"
 
 /** Checks that message_inbox exists and can be read. RELMQ_ESCHEMA with RELMQ_F_FATAL: it cannot. */
@@ -55,8 +55,8 @@ RELMQ_CHECK relmq_code relmq__inbox_claim_one(
     relmq__db *db, relmq__buf *sql, relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
 
 /** Begins a transaction, and claims one id in the same round trip. */
-RELMQ_CHECK relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__trip *trip, relmq__buf *sql, relmq__inbox_key key,
-    relmq__inbox_state *state, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__inbox_begin_with(relmq__db *db, relmq__multi_query *multi, relmq__buf *sql,
+    relmq__inbox_key key, relmq__inbox_state *state, relmq_error *err);
 
 /** Records the start of a message that may crash the consumer. The row is committed by itself, so it survives the
  *  crash. Returns the state and the number of recorded starts. */

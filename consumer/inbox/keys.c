@@ -44,7 +44,7 @@ void relmq__inbox_add_where_in(relmq__buf *sql, relmq_delivery *const *ds, size_
 void relmq__inbox_add_txn_token(relmq__buf *sql, uint64_t txn_token)
 {
 	if (txn_token != 0)
-		relmq__buf_addf(sql, "'" RELMQ__INBOX_STAMP "%llu'", (unsigned long long) txn_token);
+		relmq__buf_addf(sql, "'" RELMQ__INBOX_TXN_TOKEN "%llu'", (unsigned long long) txn_token);
 	else
 		relmq__buf_adds(sql, "''");
 }

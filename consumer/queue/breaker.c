@@ -47,7 +47,8 @@ static void forget_failures(relmq__breaker *p)
 {
 	p->health.failures = p->health.first_failures = 0;
 	p->gate.paused = false;
-	p->gate.probe_at_us = p->gate.defer_before_us = RELMQ__NEVER;
+	p->gate.probe_at_us = RELMQ__AT_ONCE;
+	p->gate.defer_before_us = RELMQ__NEVER;
 }
 
 static void forget_refusals(relmq__breaker *p)
@@ -64,7 +65,8 @@ void relmq__breaker_init(relmq__breaker *p, size_t concurrency, int64_t outage_l
 	p->outage_limit_us = outage_limit_ms * 1000;
 	p->recovers = true;
 	p->succeeded_us = p->failed_again_us = p->resumed_us = RELMQ__NEVER;
-	p->gate.answered_us = p->gate.waiting_probe_at_us = p->gate.failed_probe_us = RELMQ__NEVER;
+	p->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
+	p->gate.answered_us = p->gate.failed_probe_us = RELMQ__NEVER;
 	forget_failures(p);
 	(void) pthread_mutex_init(&p->lock, NULL);
 }
@@ -84,7 +86,7 @@ bool relmq__gate_passes(const relmq__gate *g, const relmq__failure_history *hist
 int64_t relmq__gate_opens_us(const relmq__gate *g, const relmq__failure_history *history)
 {
 	if (relmq__gate_passes(g, history))
-		return RELMQ__NEVER;
+		return RELMQ__AT_ONCE;
 	return history->waits && history->has_failed ? g->waiting_probe_at_us : g->probe_at_us;
 }
 
@@ -168,7 +170,7 @@ static void note_last_call(relmq__breaker *p, const relmq__ended_call *call, boo
 		p->recovering = had_failed ? RECOVERING : p->recovering - (p->recovering > 0);
 	if (began_us < p->failed_again_us)
 		return;
-	p->gate.waiting_probe_at_us = RELMQ__NEVER;
+	p->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
 	p->gate.answered_us = later(p->gate.answered_us, began_us);
 	if (began_us >= p->succeeded_us)
 		p->succeeded_us = accepts && p->recovering == 0 ? began_us : RELMQ__NEVER;
@@ -379,7 +381,7 @@ void relmq__breaker_resume(relmq__breaker *p, int64_t at_us)
 	if (p->health.failed_us <= at_us) {
 		forget_failures(p);
 		forget_refusals(p);
-		p->gate.waiting_probe_at_us = RELMQ__NEVER;
+		p->gate.waiting_probe_at_us = RELMQ__AT_ONCE;
 	}
 	(void) pthread_mutex_unlock(&p->lock);
 }

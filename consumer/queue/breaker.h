@@ -53,6 +53,8 @@ typedef struct relmq__judgement {
 	bool refuses_client; /* the service or its proxy seems to refuse this client, whatever the message */
 } relmq__judgement;
 
+#define RELMQ__AT_ONCE INT64_MIN /* as the earliest time of a call: there is no wait */
+
 /* Which messages may be called. A copy of the breaker's, so that a worker can ask for many messages without a lock. */
 typedef struct relmq__gate {
 	bool paused;                 /* also a new message can only be a probe */
@@ -66,7 +68,7 @@ typedef struct relmq__gate {
 
 /** True if the message may be called at once. Any other message can only be the probe. */
 bool relmq__gate_passes(const relmq__gate *g, const relmq__failure_history *history);
-/** When the message may be called, as the probe if need be; RELMQ__NEVER: at once. */
+/** When the message may be called, as the probe if need be; or RELMQ__AT_ONCE. */
 int64_t relmq__gate_opens_us(const relmq__gate *g, const relmq__failure_history *history);
 
 enum { RELMQ__SEVERAL = 3 }; /* if so many different messages are refused, the service is the likely cause */

@@ -318,9 +318,10 @@ static int64_t unsteady_ms(const relmq__channel *c, int64_t now_ms)
 	return c->conn.state != NULL && ends ? now_ms : c->steady_ms;
 }
 
-static relmq__report_hand describe_unacked(const relmq__receiver *r, const relmq__queue_deliveries *in, int64_t now_ms)
+static relmq__report_unacked describe_unacked(
+    const relmq__receiver *r, const relmq__queue_deliveries *in, int64_t now_ms)
 {
-	relmq__report_hand unacked = { .at_ms = now_ms };
+	relmq__report_unacked unacked = { .at_ms = now_ms };
 	unacked.steady_ms = relmq__earlier(now_ms - in->unsteady_ms, now_ms - unsteady_ms(&r->main, now_ms));
 	for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
 		if (in->partitions[i] != NULL)

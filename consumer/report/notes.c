@@ -71,7 +71,7 @@ void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report
 		relmq__queue_wake(r->wake);
 }
 
-void relmq__reporter_unacked(relmq__reporter *r, size_t queue, relmq__report_hand now)
+void relmq__reporter_unacked(relmq__reporter *r, size_t queue, relmq__report_unacked now)
 {
 	(void) pthread_mutex_lock(&r->notes_lock);
 	r->queues[queue].unacked = now;
@@ -104,9 +104,9 @@ void relmq__reporter_gather(relmq__reporter *r)
 		(void) pthread_mutex_lock(&r->notes_lock);
 		q->report.partitions = q->partitions;
 		q->report.wants = q->wants;
-		q->report.hand = q->unacked;
+		q->report.unacked = q->unacked;
 		(void) pthread_mutex_unlock(&r->notes_lock);
-		bool router_waits = q->report.partitions.trouble[0] != '\0' && q->report.wants.in_hand > 0;
+		bool router_waits = q->report.partitions.trouble[0] != '\0' && q->report.wants.unacked_count > 0;
 		q->progress.has_work = q->report.longest_ms > 0 || router_waits;
 		q->report.recent = q->report.total;
 		relmq__report_counts_subtract(&q->report.recent, &q->totals_at[(step + 1) % RELMQ__REPORT_STEPS]);

@@ -4,20 +4,20 @@
 #include "base/clock.h"
 #include "records/queue_write.h"
 
-enum { UNACKED_AGE_MS = 3000 }; /* the greatest age of a report's `in_hand` */
+enum { UNACKED_AGE_MS = 3000 }; /* the greatest age of a report's `unacked_count` */
 
 static int64_t last_ready(const relmq__report *r)
 {
 	return r->ready_count > 0 ? r->ready[r->ready_count - 1] : -1;
 }
 
-/* Whether work waits. A retry counts, as it finishes nothing. `in_hand` covers the router and the failure publisher
- * too. */
+/* Whether work waits. A retry counts, as it finishes nothing. `unacked_count` covers the router and the failure
+ * publisher too. */
 static bool sees_work(const relmq__progress_clock *p, const relmq__report *r)
 {
 	return p->has_work || r->total.retried != p->retried || (p->counted && last_ready(r) > 0) ||
 	    r->partitions.refusing != 0 ||
-	    (r->wants.in_hand > 0 && relmq__now_ms() - p->finished_ms > UNACKED_AGE_MS) ||
+	    (r->wants.unacked_count > 0 && relmq__now_ms() - p->finished_ms > UNACKED_AGE_MS) ||
 	    (r->subscribed && r->bottleneck.cause >= RELMQ__CAUSE_PAUSE);
 }
 

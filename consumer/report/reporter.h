@@ -45,7 +45,7 @@ void relmq__reporter_partitions(
 /** Notes what this process wants for the queue. A change of `failing` or `stopped_for_us` is reported at once. */
 void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report_wants *now);
 /** Notes the queue's unacknowledged deliveries; `at_ms` is by the monotonic clock. */
-void relmq__reporter_unacked(relmq__reporter *r, size_t queue, relmq__report_hand now);
+void relmq__reporter_unacked(relmq__reporter *r, size_t queue, relmq__report_unacked now);
 /** For how long the reporter has now been waiting for the database. Its statements are short, unlike a handler's. */
 int64_t relmq__reporter_waits_ms(const relmq__reporter *r);
 

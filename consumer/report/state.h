@@ -27,7 +27,7 @@ typedef struct relmq__reported_queue {
 	    totals_at[RELMQ__REPORT_STEPS];  /* a ring: the totals at the start of each step of the window */
 	relmq__report_partitions partitions; /* from the router, under notes_lock */
 	relmq__report_wants wants;           /* from the workers, under notes_lock */
-	relmq__report_hand unacked;          /* from the receiver, under notes_lock */
+	relmq__report_unacked unacked;       /* from the receiver, under notes_lock */
 	_Atomic unsigned highest;
 	relmq__progress_clock progress;
 	char inbox[UINT8_MAX + 1];

@@ -35,8 +35,8 @@ static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime
 		dated.started_at_ms += ahead_ms;
 		if (dated.backlog_until_ms != 0)
 			dated.backlog_until_ms += ahead_ms + LIFETIME_INTERVALS * r->interval_ms + HANDOVER_MS;
-		if (dated.hand.at_ms != 0)
-			dated.hand.at_ms += ahead_ms;
+		if (dated.unacked.at_ms != 0)
+			dated.unacked.at_ms += ahead_ms;
 		if (dated.overtaken.at_ms != 0)
 			dated.overtaken.at_ms += ahead_ms;
 		if (dated.failure.at_ms != 0)
@@ -109,7 +109,7 @@ int64_t relmq__reporter_store(relmq__reporter *r)
 		r->logged = false;
 		bool asks =
 		    r->heartbeat.beats > 0 && relmq__last_effect_is_unverified(relmq__tally_last_effect(r->tally));
-		return asks || r->heartbeat.doubts ? soon_ms : r->interval_ms;
+		return asks || r->heartbeat.undecided ? soon_ms : r->interval_ms;
 	}
 	relmq__db_close(&r->db);
 	if (r->db.class == RELMQ__DB_RECONNECT || r->db.class == RELMQ__DB_FAIL_OVER)

@@ -4,14 +4,14 @@
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/inbox/inbox.h"
 
-void relmq__done_cursor_add(const relmq__done_cursor *m, relmq__trip *trip, relmq__buf *sql, relmq_delivery *const *ds,
-    size_t n, relmq_delivery *next)
+void relmq__done_cursor_add(const relmq__done_cursor *m, relmq__multi_query *multi, relmq__buf *sql,
+    relmq_delivery *const *ds, size_t n, relmq_delivery *next)
 {
 	if (m->txn_token != 0 && n > 0) {
 		relmq__inbox_build_done(sql, m->txn_token, ds, n, next);
-		(void) relmq__trip_add(trip, sql, RELMQ__TRIP_PLAIN);
+		(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 	}
-	relmq__participant_add_answers(trip, sql, ds, n);
+	relmq__participant_add_answers(multi, sql, ds, n);
 }
 
 relmq_code relmq__done_cursor_advance(relmq__done_cursor *m, relmq__db *db, relmq__buf *sql, relmq_error *err)

@@ -10,7 +10,7 @@
 #define RELMQ_CONSUMER_TRANSACTION_DONE_CURSOR_H
 
 #include "consumer/delivery/delivery.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 
 /* RELEASE fails with ER_SP_DOES_NOT_EXIST if the transaction has ended since SAVEPOINT. */
 #define RELMQ__SAVEPOINT_SET     "SAVEPOINT relmq_open"
@@ -22,10 +22,10 @@ typedef struct relmq__done_cursor {
 	bool ended;                /* the handler has ended the transaction, and may have begun another */
 } relmq__done_cursor;
 
-/** Adds to the trip what must be committed with the effects of ds[0..n): DONE for their ids, and a saga's answers. The
- *  token moves to `next`, which may be NULL. */
-void relmq__done_cursor_add(const relmq__done_cursor *m, relmq__trip *trip, relmq__buf *sql, relmq_delivery *const *ds,
-    size_t n, relmq_delivery *next);
+/** Adds to the multi-query what must be committed with the effects of ds[0..n): DONE for their ids, and a saga's
+ *  answers. The token moves to `next`, which may be NULL. */
+void relmq__done_cursor_add(const relmq__done_cursor *m, relmq__multi_query *multi, relmq__buf *sql,
+    relmq_delivery *const *ds, size_t n, relmq_delivery *next);
 
 /** Marks one delivery DONE and moves the token to the next, in a round trip of its own. If the token is gone, sets
  *  m->ended instead: the handler has undone earlier effects, and the caller must roll back. */

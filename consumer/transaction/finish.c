@@ -200,20 +200,20 @@ static relmq_code resume(relmq__transaction *t, size_t n, size_t unmarked, bool 
 static void build_commit(relmq__transaction *t, relmq_delivery **ds, size_t n, size_t done)
 {
 	const relmq__done_cursor *m = &t->cursor;
-	relmq__trip_reset(&t->trip);
-	relmq__done_cursor_add(m, &t->trip, &t->sql, m->unmarked, (size_t) (ds + done - m->unmarked), NULL);
+	relmq__multi_query_reset(&t->multi);
+	relmq__done_cursor_add(m, &t->multi, &t->sql, m->unmarked, (size_t) (ds + done - m->unmarked), NULL);
 	if (m->txn_token != 0 && t->past.external) {
 		relmq__service_claim(&t->sql, relmq__inbox_key_of(ds[0]));
-		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
+		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
 	}
 	if (done < n && m->txn_token != 0)
 		relmq__inbox_drop_token_claims(&t->sql, ds + done, n - done, m->txn_token);
 	else if (done < n)
 		relmq__inbox_unclaims(&t->sql, ds + done, n - done);
 	if (done < n)
-		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
-	relmq__trip_commit(&t->trip);
-	relmq__isolation_add_locks(t->db, &t->trip);
+		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
+	relmq__multi_query_commit(&t->multi);
+	relmq__isolation_add_locks(t->db, &t->multi);
 }
 
 relmq_code relmq__transaction_commit(
@@ -231,7 +231,7 @@ relmq_code relmq__transaction_commit(
 		build_commit(t, ds, n, *done);
 		RELMQ_FAIL_POINT("consumer.before_commit");
 		bool changed = t->db->state.changed;
-		code = relmq__trip_run(t->db, &t->trip, err);
+		code = relmq__multi_query_run(t->db, &t->multi, err);
 		t->db->state.changed = changed; /* MySQL reports COMMIT as a change of the session */
 	}
 	if (code != RELMQ_OK || !intact) /* after a COMMIT with an unknown outcome, the next claim finds out */

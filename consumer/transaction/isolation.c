@@ -38,14 +38,14 @@ static relmq_code unless_refused(const relmq__db *db, relmq_code code)
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 }
 
-/* Runs and frees the trip. Passes over refused statements. */
-static relmq_code run_what_works(relmq__db *db, relmq__trip *trip, relmq_error *err)
+/* Runs and frees the multi-query. Passes over refused statements. */
+static relmq_code run_what_works(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
 {
 	relmq_code code;
-	while ((code = relmq__trip_run(db, trip, err)) == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT &&
-	    trip->done < trip->count)
-		trip->done++;
-	relmq__trip_free(trip);
+	while ((code = relmq__multi_query_run(db, multi, err)) == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT &&
+	    multi->done < multi->count)
+		multi->done++;
+	relmq__multi_query_free(multi);
 	return code;
 }
 
@@ -114,35 +114,35 @@ relmq_code relmq__isolation_begin(relmq__db *db, bool is_code, relmq__time_limit
 	if (code == RELMQ_OK && db->is_mariadb && db->watch != NULL && limit.ms > 0)
 		code = limit_statements(db, limit.ms, err);
 	if (code == RELMQ_OK && is_code)
-		code = relmq__trip_lend(db, err);
+		code = relmq__multi_query_lend(db, err);
 	if (code == RELMQ_OK && is_code && (db->state.count == 0 || db->writable.group_ms > 0))
 		code = count_changes(db, &db->state.count, err); /* the test of a replication group uses SET */
 	db->state.changed = false;
 	return code;
 }
 
-/* The first statement goes by itself: a trip may have to ask the server something first. */
-static relmq_code restore(relmq__db *db, relmq__trip *trip, relmq_error *err)
+/* The first statement goes by itself: a multi-query may have to ask the server something first. */
+static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
 {
 	char settings[RELMQ__DB_SETTINGS_SIZE];
 	db->state.limit_ms = 0;
 	relmq_code code = relmq__db_runf(db, NULL, err, "%s" DEFAULTS(AS_ASSIGNMENT) ", %s = DEFAULT",
 	    relmq__db_settings_sql(db, settings), db->is_mariadb ? "max_statement_time" : "max_execution_time");
 	if (code == RELMQ_OK && (db->mysql->server_status & SERVER_STATUS_IN_TRANS) == 0)
-		(void) relmq__trip_say(trip, "SET autocommit = 1"); /* inside a transaction that would commit */
-	(void) relmq__trip_say(trip, db->state.set_role);
-	(void) relmq__trip_say(trip, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE");
+		(void) relmq__multi_query_say(multi, "SET autocommit = 1"); /* inside a transaction that would commit */
+	(void) relmq__multi_query_say(multi, db->state.set_role);
+	(void) relmq__multi_query_say(multi, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE");
 	if (code == RELMQ_OK)
-		code = run_what_works(db, trip, err);
-	relmq__trip_free(trip);
+		code = run_what_works(db, multi, err);
+	relmq__multi_query_free(multi);
 	if (code == RELMQ_OK)
-		(void) relmq__trip_take_back(db);
+		(void) relmq__multi_query_take_back(db);
 	return code;
 }
 
 relmq_code relmq__isolation_restore(relmq__db *db, bool is_code, bool succeeded, relmq_error *err)
 {
-	relmq__trip trip = { 0 };
+	relmq__multi_query multi = { 0 };
 	int64_t before = db->state.count, count = before;
 	if (db->settings == NULL || db->mysql == NULL)
 		return RELMQ_OK;
@@ -151,61 +151,62 @@ relmq_code relmq__isolation_restore(relmq__db *db, bool is_code, bool succeeded,
 	if (code != RELMQ_OK || !db->state.changed)
 		return code;
 	if (succeeded)
-		(void) relmq__trip_say(&trip, "UNLOCK TABLES");
-	(void) relmq__trip_say(&trip, "SET timestamp = DEFAULT");
-	code = restore(db, &trip, err);
+		(void) relmq__multi_query_say(&multi, "UNLOCK TABLES");
+	(void) relmq__multi_query_say(&multi, "SET timestamp = DEFAULT");
+	code = restore(db, &multi, err);
 	if (code != RELMQ_OK)
 		return code;
-	(void) relmq__trip_say(&trip, "DROP TEMPORARY TABLE IF EXISTS message_inbox, message_outbox, message_step");
-	return run_what_works(db, &trip, err);
+	(void) relmq__multi_query_say(
+	    &multi, "DROP TEMPORARY TABLE IF EXISTS message_inbox, message_outbox, message_step");
+	return run_what_works(db, &multi, err);
 }
 
-void relmq__isolation_add_locks(const relmq__db *db, relmq__trip *trip)
+void relmq__isolation_add_locks(const relmq__db *db, relmq__multi_query *multi)
 {
 	if (db->state.renew_locks[0] != '\0')
-		(void) relmq__trip_say(trip, db->state.renew_locks);
+		(void) relmq__multi_query_say(multi, db->state.renew_locks);
 }
 
-static relmq_code reconnect(relmq__db *db, relmq__trip *trip, relmq_error *err)
+static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
 {
 	const relmq__db old = *db;
 	relmq__db_close(db);
 	relmq_code code = relmq__db_open(db, old.settings, old.lock_wait_s, err);
 	memcpy(db->state.renew_locks, old.state.renew_locks, sizeof(old.state.renew_locks));
-	relmq__isolation_add_locks(db, trip);
-	return code == RELMQ_OK ? run_what_works(db, trip, err) : code;
+	relmq__isolation_add_locks(db, multi);
+	return code == RELMQ_OK ? run_what_works(db, multi, err) : code;
 }
 
 /* A reset would close a C handler's prepared statements behind its back, and it undoes the server's init_connect. In
  * both cases the handler gets a new connection, which it must be ready for anyway. */
-static relmq_code reset(relmq__db *db, relmq__trip *trip, relmq_error *err)
+static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
 {
 	int64_t has_init = 0;
 	if (db->mysql->stmts != NULL)
-		return reconnect(db, trip, err);
+		return reconnect(db, multi, err);
 	relmq__db_announce_wait(db);
 	bool failed = mysql_reset_connection(db->mysql) != 0;
 	relmq__db_end_wait(db);
 	relmq_code code =
 	    failed ? RELMQ_EDB : unless_refused(db, relmq__db_number(db, 0, &has_init, err, "%s", ASK_FOR_INIT));
 	if (code != RELMQ_OK || has_init)
-		return code == RELMQ_OK ? reconnect(db, trip, err) : code;
-	relmq__isolation_add_locks(db, trip);
-	return track(db, err) != RELMQ_OK ? RELMQ_EDB : restore(db, trip, err);
+		return code == RELMQ_OK ? reconnect(db, multi, err) : code;
+	relmq__isolation_add_locks(db, multi);
+	return track(db, err) != RELMQ_OK ? RELMQ_EDB : restore(db, multi, err);
 }
 
 void relmq__isolation_end(relmq__db *db, bool has_locks)
 {
 	relmq_error ignored;
-	relmq__trip trip = { 0 };
+	relmq__multi_query multi = { 0 };
 	relmq__db_class class = db->class;
 	if (db->settings == NULL || db->mysql == NULL)
 		return;
 	if (!db->state.changed && !has_locks)
-		relmq__isolation_add_locks(db, &trip);
-	if ((db->state.changed ? reset(db, &trip, &ignored) : run_what_works(db, &trip, &ignored)) != RELMQ_OK)
+		relmq__isolation_add_locks(db, &multi);
+	if ((db->state.changed ? reset(db, &multi, &ignored) : run_what_works(db, &multi, &ignored)) != RELMQ_OK)
 		relmq__db_close(db);
-	relmq__trip_free(&trip);
+	relmq__multi_query_free(&multi);
 	db->state.changed = false;
 	db->class = class;
 }

@@ -11,18 +11,19 @@
 #define RELMQ_CONSUMER_TRANSACTION_ISOLATION_H
 
 #include "consumer/queue/work_queue.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 
 /** The time-out of a queue's handler; 0 ms unless that is a `sql` or C handler. */
 relmq__time_limit relmq__isolation_limit(const relmq__work_queue *q, const relmq__mysql_settings *s);
 
-/** From now on, db->state.changed tells whether the session was changed. Lends the session to code (db/trip.h). */
+/** From now on, db->state.changed tells whether the session was changed. Lends the session to code
+ *  (db/multi_query.h). */
 RELMQ_CHECK relmq_code relmq__isolation_begin(relmq__db *db, bool is_code, relmq__time_limit limit, relmq_error *err);
 /** If the session was changed, restores what relmq's own statements depend on. Leaves the transaction open, except
  *  that `succeeded` frees locked tables, which commits. */
 RELMQ_CHECK relmq_code relmq__isolation_restore(relmq__db *db, bool is_code, bool succeeded, relmq_error *err);
 /** Appends the statement that frees the handler's named locks, and takes relmq's own again. It follows the COMMIT. */
-void relmq__isolation_add_locks(const relmq__db *db, relmq__trip *trip);
+void relmq__isolation_add_locks(const relmq__db *db, relmq__multi_query *multi);
 /** Call after the transaction. Resets a changed session, or closes it if that fails. Keeps db->class. `has_locks`: the
  *  statement of relmq__isolation_add_locks() has run. */
 void relmq__isolation_end(relmq__db *db, bool has_locks);

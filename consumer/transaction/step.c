@@ -18,7 +18,7 @@
 #include "db/client.h"
 #include "db/guest.h"
 #include "db/literal.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 
 enum {
 	PART_MAX = 255,  /* bytes of each part of the key of message_step */
@@ -240,7 +240,7 @@ static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
 	if (s->steps != NULL)
 		relmq__timeout_begin(db, s->steps->limit);
 	relmq_verdict verdict = s->fn(db->mysql, s->arg);
-	if (!relmq__trip_take_back(db))
+	if (!relmq__multi_query_take_back(db))
 		verdict = RELMQ_RETRY;
 	if (s->steps != NULL && relmq__timeout_end(db))
 		s->steps->exceeded = true;

@@ -20,8 +20,8 @@ enum {
 	COMMIT_MS = 400       /* what a worker's turn (queue/turns.h) may take beyond batch_time */
 };
 
-/* Chooses the token, and prepares the session for the handler. Call before the transaction begins, whose first trip is
- * too short to switch multi-statements on again. */
+/* Chooses the token, and prepares the session for the handler. Call before the transaction begins, whose first
+ * multi-query is too short to switch multi-statements on again. */
 static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, relmq_error *err)
 {
 	const relmq__handler *h = t->queue->handler;
@@ -82,7 +82,7 @@ static void enter_handler(relmq__transaction *t)
 /* A CALL can fail after its first result, so a handler that has left results unread may not know of the failure. */
 static relmq_verdict leave_handler(relmq__transaction *t, relmq_delivery *d, relmq_verdict verdict)
 {
-	if (!relmq__trip_take_back(t->db) && verdict == RELMQ_DONE) {
+	if (!relmq__multi_query_take_back(t->db) && verdict == RELMQ_DONE) {
 		relmq_delivery_reason(d, "a result that the handler did not read: %s", mysql_error(t->db->mysql));
 		verdict = RELMQ_RETRY;
 	}
@@ -117,7 +117,7 @@ void relmq__transaction_free(relmq__transaction *t)
 {
 	relmq__buf_free(&t->sql);
 	relmq__buf_free(&t->scratch);
-	relmq__trip_free(&t->trip);
+	relmq__multi_query_free(&t->multi);
 	relmq__steps_free(&t->steps);
 }
 
@@ -196,19 +196,19 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 {
 	const relmq__handler_ops *ops = t->queue->handler->ops;
 	relmq_code code = RELMQ_OK;
-	relmq__trip_begin(&t->trip);
+	relmq__multi_query_begin(&t->multi);
 	if (fresh[0]->may_crash) {
 		code = relmq__inbox_add_batch_starts(t->db, &t->sql, fresh, n, err);
 		RELMQ_FAIL_POINT("consumer.start_recorded");
 		relmq__inbox_drop_batch_starts(&t->sql, fresh, n);
-		(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
+		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
 	}
 	if (code == RELMQ_OK)
 		code = prepare(t, fresh, err);
 	relmq__inbox_claims(
 	    t->db, &t->sql, fresh, n, t->cursor.txn_token, ops->runs_user_code && ops->run_batch != NULL);
-	(void) relmq__trip_add(&t->trip, &t->sql, RELMQ__TRIP_PLAIN);
-	return code == RELMQ_OK ? relmq__trip_run(t->db, &t->trip, err) : code;
+	(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
+	return code == RELMQ_OK ? relmq__multi_query_run(t->db, &t->multi, err) : code;
 }
 
 /* Lists in `fresh` the deliveries to claim. Known ids are rare, and come in bursts after a publisher's restart. Reading
@@ -305,7 +305,7 @@ static relmq_code begin_and_claim(relmq__transaction *t, relmq_delivery *d, relm
 	relmq__inbox_key key = relmq__inbox_key_of(d);
 	key.txn_token = t->cursor.txn_token;
 	key.past = &t->past;
-	return relmq__inbox_begin_with(t->db, &t->trip, &t->sql, key, state, err);
+	return relmq__inbox_begin_with(t->db, &t->multi, &t->sql, key, state, err);
 }
 
 /* Claims the id. For a fresh copy of a message, resets the recorded starts, and commits that before the handler can

@@ -9,14 +9,14 @@
 #include "consumer/transaction/done_cursor.h"
 #include "consumer/transaction/isolation.h"
 #include "consumer/transaction/step.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 
 typedef struct relmq__transaction {
 	relmq__db *db;
 	relmq__buf sql;     /* buffer for the statements on message_inbox */
 	relmq__buf scratch; /* buffer for the handler */
 	relmq__steps steps; /* `steps.beside` is `db` */
-	relmq__trip trip;
+	relmq__multi_query multi;
 	relmq__work_queue *queue;
 	uint64_t turn; /* the turn that this transaction holds, or 0: see queue/turns.h */
 	relmq__done_cursor cursor;

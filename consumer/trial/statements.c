@@ -108,7 +108,7 @@ static void on_rendered(const relmq__sql_statement *s, size_t index, const relmq
 	relmq__sql_source_free(&source);
 }
 
-static void on_result(const relmq__sql_statement *s, const relmq__trip_result *result)
+static void on_result(const relmq__sql_statement *s, const relmq__multi_query_result *result)
 {
 	if (s->counts_changes)
 		relmq__trial_say(

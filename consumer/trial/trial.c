@@ -13,7 +13,7 @@
 #include "consumer/transaction/isolation.h"
 #include "consumer/transaction/step.h"
 #include "consumer/trial/parts.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/ladder/parked.h"
 #include "dlx/table/parked_json.h"
@@ -107,7 +107,7 @@ static relmq_verdict run_handler(relmq__trial *t, relmq_delivery *d)
 	relmq_verdict verdict = kind_of(t) == RELMQ__HANDLER_SQL ? relmq__trial_run_statements(t, d, &scratch)
 	                                                         : h->ops->run(h, d, &t->db, &scratch);
 	d->txn.steps = NULL;
-	if (!relmq__trip_take_back(&t->db) && verdict == RELMQ_DONE) {
+	if (!relmq__multi_query_take_back(&t->db) && verdict == RELMQ_DONE) {
 		relmq_delivery_reason(d, "a result that the handler did not read: %s", mysql_error(t->db.mysql));
 		verdict = RELMQ_RETRY;
 	}

@@ -126,7 +126,7 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 		return err->code;
 	relmq__agreement_find_shared_name(s, rows);
 	s->state->wants.note[0] = '\0';
-	s->state->wants.in_hand = (int64_t) atomic_load(&s->q->unacked);
+	s->state->wants.unacked_count = (int64_t) atomic_load(&s->q->unacked);
 	relmq__agree_on_values(s);
 	share_rate(s);
 	relmq__agree_on_outage(s, is_own);

@@ -52,7 +52,7 @@ static void forget_old_failures(relmq__agreement_step *s)
 	int64_t after_ms = (FORGET_ROUNDS * s->a->round_ms) << s->state->forgotten;
 	if (s->health.successes != s->state->successes)
 		s->state->forgotten = 0;
-	if (s->health.failures < 2 || s->state->wants.in_hand > 0 ||
+	if (s->health.failures < 2 || s->state->wants.unacked_count > 0 ||
 	    relmq__now_ms() - s->health.failed_us / 1000 < after_ms)
 		return;
 	relmq__breaker_forget(&s->q->breaker);

@@ -75,7 +75,7 @@ static bool all_is_subscribed(const relmq__agreement_step *s)
 static bool may_fall_to(relmq__agreement_step *s, int64_t wanted)
 {
 	relmq__agreed_queue *state = s->state;
-	bool fits = !s->peers->older && s->peers->unacked <= wanted && state->wants.in_hand <= wanted;
+	bool fits = !s->peers->older && s->peers->unacked <= wanted && state->wants.unacked_count <= wanted;
 	bool has_looked = relmq__now_ms() - s->a->last_ms < STEADY_ROUNDS * s->a->round_ms;
 	state->small_rounds = fits && has_looked && all_is_subscribed(s) ? state->small_rounds + 1 : 0;
 	return state->steady_rounds >= STEADY_ROUNDS && state->small_rounds >= STEADY_ROUNDS;

@@ -35,7 +35,7 @@ static void add(relmq__peers *p, const relmq__settings *s, const relmq__work_que
 	bool subscribed = r->subscribed || r->partitions.subscribed != 0;
 	p->count++;
 	p->prefetch = prefetch > p->prefetch && prefetch <= UINT16_MAX ? prefetch : p->prefetch;
-	p->unacked = w->in_hand > p->unacked ? w->in_hand : p->unacked;
+	p->unacked = w->unacked_count > p->unacked ? w->unacked_count : p->unacked;
 	p->subscribed |= r->partitions.subscribed;
 	p->holds_keys = p->holds_keys || w->holds_keys;
 	p->can_work =

@@ -55,7 +55,7 @@ static int64_t due_ms(const relmq__worker_queue *q, const relmq_delivery *d)
 	int64_t paused =
 	    limits->paused_until_ms > limits->not_before_ms ? limits->paused_until_ms : limits->not_before_ms;
 	int64_t opens_us = relmq__gate_opens_us(&limits->gate, &d->history);
-	if (opens_us != RELMQ__NEVER && is_for_handler(d) && opens_us / 1000 >= paused)
+	if (opens_us != RELMQ__AT_ONCE && is_for_handler(d) && opens_us / 1000 >= paused)
 		paused = opens_us / 1000 + 1;
 	return paused > d->not_before_ms ? paused : d->not_before_ms;
 }

@@ -317,7 +317,7 @@ static relmq_code read_found(relmq__scan *s, relmq__db *db, relmq__query_result 
 }
 
 /* Should the newest rows be read in the query's round trip? A relay that keeps up chooses a few rows, nearly always the
- * newest, so with a distant server that saves a trip. They are read after the query, like any chosen row. */
+ * newest, so with a distant server that saves a round trip. They are read after the query, like any chosen row. */
 static bool reads_new_rows(const relmq__scan *s, const relmq__db *db, const relmq__lease *lease)
 {
 	return s->query_us > RELMQ_FAIL_NUMBER("publisher.far_us", FAR_US) && s->newest_id != 0 &&
@@ -326,15 +326,15 @@ static bool reads_new_rows(const relmq__scan *s, const relmq__db *db, const relm
 
 static relmq_code read_found_and_new(relmq__scan *s, relmq__db *db, relmq__query_result *v, relmq_error *err)
 {
-	relmq__trip_reset(&s->trip);
-	size_t found = relmq__trip_add(&s->trip, &s->sql, RELMQ__TRIP_ROWS);
+	relmq__multi_query_reset(&s->multi);
+	size_t found = relmq__multi_query_add(&s->multi, &s->sql, RELMQ__MULTI_ROWS);
 	relmq__scan_build_new_rows(s);
-	size_t newest = relmq__trip_add(&s->trip, &s->sql, RELMQ__TRIP_ROWS);
-	relmq_code code = relmq__trip_run(db, &s->trip, err);
+	size_t newest = relmq__multi_query_add(&s->multi, &s->sql, RELMQ__MULTI_ROWS);
+	relmq_code code = relmq__multi_query_run(db, &s->multi, err);
 	s->found_count = 0;
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(s->trip.results[found].rows)) != NULL;)
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(s->multi.results[found].rows)) != NULL;)
 		code = note_row(s, v, row) ? RELMQ_OK : relmq__fail_nomem(err);
-	s->new_rows = code == RELMQ_OK ? s->trip.results[newest].rows : NULL;
+	s->new_rows = code == RELMQ_OK ? s->multi.results[newest].rows : NULL;
 	return code;
 }
 

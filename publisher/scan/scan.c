@@ -134,7 +134,7 @@ void relmq__scan_free(relmq__scan *s)
 	relmq__idset_free(&s->ids);
 	relmq__idset_free(&s->keys);
 	relmq__destinations_free(&s->destinations);
-	relmq__trip_free(&s->trip);
+	relmq__multi_query_free(&s->multi);
 	relmq__buf_free(&s->sql);
 	free(s->found);
 	memset(s, 0, sizeof(*s));

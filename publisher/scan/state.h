@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "base/idset.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "publisher/lease.h"
 #include "publisher/row.h"
 #include "publisher/scan/depth.h"
@@ -78,8 +78,8 @@ typedef struct relmq__scan {
 	uint32_t recalls;    /* relmq__relay.recalls when outcomes were last collected */
 	uint64_t newest_id;  /* highest PENDING id of the last scan that found any */
 	size_t moved;        /* rows that the last scan handed out or read ahead */
-	MYSQL_RES *new_rows; /* the rows above `newest_id`, if the query's `trip` has read them; or NULL */
-	relmq__trip trip;
+	MYSQL_RES *new_rows; /* the rows above `newest_id`, if the query's `multi` has read them; or NULL */
+	relmq__multi_query multi;
 	relmq__buf sql;
 } relmq__scan;
 

@@ -11,7 +11,7 @@ SOURCES = ("admin/", "common/", "consumer/", "dlx/", "publisher/")
 EXEMPT = ("admin/page/", "common/db/literal.", "common/db/list.")  # HTML; the code that writes the quotes
 
 QUOTING = re.compile(r"relmq__(sql_addf|db_(runf|askf|number|in_pages)|adopt_(run|ask|number|value))")
-NOT_QUOTING = re.compile(r"\w*printf|relmq__buf_add[sf]|relmq__(trip_say|list_\w+)")
+NOT_QUOTING = re.compile(r"\w*printf|relmq__buf_add[sf]|relmq__(multi_query_say|list_\w+)")
 FOR_PEOPLE = re.compile(r"f?printf|LOG_\w+|SAY|\w*(fail|refuse|misuse|say|evaluation_yes)\w*")
 KEYWORD = re.compile(r"\b(SELECT|INSERT|UPDATE|DELETE|FROM|WHERE|VALUES|JOIN|SET|AND|LIKE|CONCAT|IN|USE|DROP|SHOW)\b")
 QUOTED_ARGUMENT = re.compile(r"%(\.\*)?s:(text|bytes|name)")

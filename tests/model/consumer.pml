@@ -96,12 +96,12 @@ mtype worker[2];
 byte at[2], attempt[2];                            /* the worker's message */
 bit again[2], gone[2];                             /* isolated; channel gone */
 
-/* The key scheduler and its worker, which run a series of one or two messages of a key. */
+/* The key scheduler and its worker, which run a batch of one or two messages of a key. */
 #define IN(c, j) ((c) * 2 + (j))
 mtype = { UNTOUCHED, OVER, LATER };
 mtype scheduler[2];
-bit now[2];                                        /* the running message of the series */
-byte series[4];
+bit now[2];                                        /* the running message of the batch */
+byte batch_of[4];
 bit there[4];                                      /* the message's row still exists */
 bit isolated[4];                                    /* a process died with the message */
 byte had_copies[4];                                /* copies when the message was taken */
@@ -209,7 +209,7 @@ inline die(c)
 	attempt[c] = 0;
 	again[c] = 0;
 	if
-	:: there[IN(c, 0)] && time[series[IN(c, 0)]] == LEASED -> time[series[IN(c, 0)]] = DUE
+	:: there[IN(c, 0)] && time[batch_of[IN(c, 0)]] == LEASED -> time[batch_of[IN(c, 0)]] = DUE
 	:: else
 	fi;
 	forget_series(c)
@@ -298,7 +298,7 @@ inline forget_series(c)
 	m = 0;
 	do
 	:: m < 2 ->
-		series[IN(c, m)] = 0;
+		batch_of[IN(c, m)] = 0;
 		there[IN(c, m)] = 0;
 		isolated[IN(c, m)] = 0;
 		had_copies[IN(c, m)] = 0;
@@ -311,7 +311,7 @@ inline forget_series(c)
 
 inline put_into_series(c, j, i)
 {
-	series[IN(c, j)] = i;
+	batch_of[IN(c, j)] = i;
 	there[IN(c, j)] = 1;
 	isolated[IN(c, j)] = taken[i] > 0;
 	had_copies[IN(c, j)] = copies[i];
@@ -365,14 +365,14 @@ inline take(c, key)
 	y = 0
 }
 
-#define CURRENT(c) series[IN(c, now[c])]
+#define CURRENT(c) batch_of[IN(c, now[c])]
 
-/* consumer/delivery/delivery.c:relmq__delivery_stale: after a failed message, no later message of the series begins */
+/* consumer/delivery/delivery.c:relmq__delivery_stale: after a failed message, no later message of the batch begins */
 inline goes_on(c, how)
 {
 	outcome[IN(c, now[c])] = how;
 	if
-	:: how == OVER && scheduler[c] != PARK && now[c] == 0 && series[IN(c, 1)] != 0 -> now[c] = 1; scheduler[c] = START
+	:: how == OVER && scheduler[c] != PARK && now[c] == 0 && batch_of[IN(c, 1)] != 0 -> now[c] = 1; scheduler[c] = START
 	:: else -> scheduler[c] = SETTLE
 	fi
 }
@@ -388,7 +388,7 @@ inline remove(i)
 	m = 0;
 	do
 	:: m < 4 ->
-		there[m] = there[m] && series[m] != i;
+		there[m] = there[m] && batch_of[m] != i;
 		m++
 	:: else -> break
 	od;
@@ -403,12 +403,12 @@ inline remove(i)
  * (consumer/held_keys/deferred_keys_settle.c:make_next_rows_due). */
 inline settle(c)
 {
-	p = KEY(series[IN(c, 0)]);
+	p = KEY(batch_of[IN(c, 0)]);
 	q = 0;
 	n = 0;
 	do
 	:: n < 2 ->
-		x = series[IN(c, n)];
+		x = batch_of[IN(c, n)];
 		if
 		:: x != 0 && outcome[IN(c, n)] == LATER -> q = 1
 		:: else
@@ -623,9 +623,9 @@ end:
 	/* consumer/held_keys/scheduler_batches.c:settle_group */
 	:: d_step { scheduler[c] == SETTLE -> settle(c) }
 	/* consumer/held_keys/scheduler_batches.c:relmq__scheduler_renew ran too late */
-	:: d_step { MAY(SLEEP) && scheduler[c] != IDLE && there[IN(c, 0)] && time[series[IN(c, 0)]] == LEASED ->
+	:: d_step { MAY(SLEEP) && scheduler[c] != IDLE && there[IN(c, 0)] && time[batch_of[IN(c, 0)]] == LEASED ->
 		faults--;
-		time[series[IN(c, 0)]] = DUE;
+		time[batch_of[IN(c, 0)]] = DUE;
 		printf("scheduler %d: sleeps, and its lease runs out\n", c) }
 
 	:: d_step { MAY(CRASH) && (worker[c] != IDLE || scheduler[c] != IDLE || len(unacked[c]) > 0) ->

@@ -15,7 +15,7 @@ static int given(const char *name)
 /* --- what is given --------------------------------------------------------------------------- */
 
 #define N 3
-hidden byte in_c;         /* a C handler: one savepoint for the batch, and each mark checks the stamp */
+hidden byte in_c;         /* a C handler: one savepoint for the batch, and each mark checks the token */
 hidden byte was_external;
 hidden short hazards;
 hidden byte mutation;
@@ -37,15 +37,15 @@ hidden byte lost, doubled, unnamed, repeated;
 #define DONE_FIRST 1      /* the claims are DONE */
 #define MARK_AT_END 2     /* a batch is marked as a whole */
 #define NO_SAVEPOINT 3    /* only the server's flag shows the end of a transaction */
-#define STAMP_UNCHECKED 4 /* a mark does not ask whether the stamp is still there */
-#define STAMP_IGNORED 5   /* a claim does not look for an earlier stamp */
+#define TOKEN_UNCHECKED 4 /* a mark does not ask whether the token is still there */
+#define TOKEN_IGNORED 5   /* a claim does not look for an earlier token */
 #define SERVICE_UNREAD 6  /* the service's claim is not looked up */
 #define SERVICE_UNFENCED 7    /* it is only read */
 #define SERVICE_FIRST 8   /* it is written with the claim */
 
 /* --- the database ---------------------------------------------------------------------------- */
 
-mtype = { NONE, CLAIMED, STAMPED, OLD_STAMP, DONE };
+mtype = { NONE, CLAIMED, TOKENED, OLD_STAMP, DONE };
 mtype row[N], seen[N];    /* committed, and as the worker's session sees it */
 byte effects[N], pending[N];
 bool served, fenced;      /* the service's claim: committed, and written by the open transaction */
@@ -77,7 +77,7 @@ byte first, last, at;     /* the batch, and its running message; all before `fir
 bool named[N], ended_by[N];
 
 #define GONE (!savepoint && mutation != NO_SAVEPOINT)
-#define HAS_STAMP (seen[at] == STAMPED || mutation == STAMP_UNCHECKED || mutation == DONE_FIRST || \
+#define HAS_STAMP (seen[at] == TOKENED || mutation == TOKEN_UNCHECKED || mutation == DONE_FIRST || \
 	mutation == MARK_AT_END)
 #define ASKS (was_external && first == 0 && mutation != SERVICE_UNREAD)
 
@@ -85,10 +85,10 @@ bool named[N], ended_by[N];
 inline claim(until)
 {
 	last = until; at = first; open = 1; savepoint = 1; step = BEFORE;
-	named[at] = named[at] || row[at] == OLD_STAMP && mutation != STAMP_IGNORED;
+	named[at] = named[at] || row[at] == OLD_STAMP && mutation != TOKEN_IGNORED;
 	locked = ASKS && mutation != SERVICE_UNFENCED;
 	fenced = ASKS && mutation == SERVICE_FIRST;
-	for (i : first .. last) { seen[i] = (mutation == DONE_FIRST -> DONE : (i == at -> STAMPED : CLAIMED)) };
+	for (i : first .. last) { seen[i] = (mutation == DONE_FIRST -> DONE : (i == at -> TOKENED : CLAIMED)) };
 	printf("worker: claims %d to %d\n", first, last)
 }
 
@@ -133,7 +133,7 @@ end:
 		:: else ->
 			if
 			:: mutation == MARK_AT_END || mutation == DONE_FIRST
-			:: else -> seen[at] = DONE; seen[at + 1] = STAMPED
+			:: else -> seen[at] = DONE; seen[at + 1] = TOKENED
 			fi;
 			at++; savepoint = savepoint || !in_c; step = BEFORE
 		fi }
@@ -156,7 +156,7 @@ end:
 	:: d_step { step == FAILED ->
 		roll_back();
 		at = N;
-		for (i : first .. last) { at = (row[i] == STAMPED -> i : at) };
+		for (i : first .. last) { at = (row[i] == TOKENED -> i : at) };
 		if
 		:: at < N -> named[at] = 1; first = at; for (i : at .. last) { WRITE(i, NONE) }
 		:: else
@@ -166,7 +166,7 @@ end:
 
 	:: d_step { step != IDLE && MAY(CRASH) ->
 		faults--;
-		EACH { row[i] = (row[i] == STAMPED -> OLD_STAMP : row[i]) };
+		EACH { row[i] = (row[i] == TOKENED -> OLD_STAMP : row[i]) };
 		roll_back();
 		printf("worker: is killed\n");
 		step = IDLE }

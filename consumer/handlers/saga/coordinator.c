@@ -21,7 +21,7 @@ typedef struct coordinator {
 	const relmq__saga_settings *kind;
 } coordinator;
 
-/* The messages whose sagas are locked by one statement, and written by one trip. */
+/* The messages whose sagas are locked by one statement, and written by one multi-query. */
 typedef struct group {
 	relmq__saga_input *inputs;
 	size_t count;

@@ -9,7 +9,7 @@
 
 #include "base/buf.h"
 #include "consumer/delivery/delivery.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "mq/amqp.h"
 #include "records/transitions.h"
 #include "settings/values.h"
@@ -119,7 +119,7 @@ typedef struct relmq__saga_store {
 	MYSQL_RES *rows;
 	relmq__buf sql;
 	relmq__buf messages; /* the INSERT into the outbox, with rows in the order of the transitions */
-	relmq__trip trip;
+	relmq__multi_query multi;
 } relmq__saga_store;
 
 /** Locks and reads the row of each saga, by id and name. RELMQ_EINVAL: a row is damaged. */

@@ -162,11 +162,11 @@ static void add_timeout(relmq__buf *sql, const relmq__saga *s)
 	        .key = amqp_cstring_bytes(key), .type = amqp_cstring_bytes(RELMQ__SAGA_TIMEOUT_TYPE) });
 }
 
-/* Adds the statement in store->sql to the trip, unless it is empty. */
+/* Adds the statement in store->sql to the multi-query, unless it is empty. */
 static void add_statement(relmq__saga_store *store)
 {
 	if (store->sql.len > 0 || store->sql.failed)
-		(void) relmq__trip_add(&store->trip, &store->sql, RELMQ__TRIP_PLAIN);
+		(void) relmq__multi_query_add(&store->multi, &store->sql, RELMQ__MULTI_PLAIN);
 }
 
 static void add_sagas(relmq__saga_store *store, bool known)
@@ -217,10 +217,10 @@ relmq_code relmq__saga_store_write(relmq__saga_store *store, relmq_error *err)
 	add_sagas(store, false);
 	add_sagas(store, true);
 	add_messages(store);
-	size_t needed = store->trip.count;
+	size_t needed = store->multi.count;
 	add_delete(store);
-	relmq_code code = relmq__trip_run(store->db, &store->trip, err);
-	bool only_delete = code == RELMQ_EDB && store->trip.done == needed;
+	relmq_code code = relmq__multi_query_run(store->db, &store->multi, err);
+	bool only_delete = code == RELMQ_EDB && store->multi.done == needed;
 	return only_delete && err->native == RELMQ__ER_NO_SUCH_INDEX ? RELMQ_OK : code;
 }
 
@@ -231,7 +231,7 @@ void relmq__saga_store_free(relmq__saga_store *store)
 	mysql_free_result(store->rows);
 	relmq__buf_free(&store->sql);
 	relmq__buf_free(&store->messages);
-	relmq__trip_free(&store->trip);
+	relmq__multi_query_free(&store->multi);
 }
 
 relmq_code relmq__saga_store_check(relmq__db *db, relmq_error *err)

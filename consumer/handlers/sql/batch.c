@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/batch.c - builds a trip from messages, and attributes each failure to its message and
+/* consumer/handlers/sql/batch.c - builds a multi-query from messages, and attributes each failure to its message and
  * statement. */
 #include "consumer/handlers/sql/batch.h"
 
@@ -78,10 +78,10 @@ static const step *step_at(const batch *b, size_t i)
 	return (const step *) (const void *) b->steps.data + i;
 }
 
-static void add_step(batch *b, step s, relmq__trip_kind kind)
+static void add_step(batch *b, step s, relmq__multi_query_kind kind)
 {
 	relmq__buf_add(&b->steps, &s, sizeof(s));
-	(void) relmq__trip_add(&b->trip, b->sql, kind);
+	(void) relmq__multi_query_add(&b->multi, b->sql, kind);
 }
 
 static void add_own(batch *b, step s, role r, const char *sql)
@@ -90,9 +90,9 @@ static void add_own(batch *b, step s, role r, const char *sql)
 	relmq__buf_reset(b->sql);
 	relmq__buf_adds(b->sql, sql);
 	add_step(b, s,
-	    r == WARNINGS                      ? RELMQ__TRIP_ROWS
-	        : r == OWN || r == CLOCK_GUARD ? RELMQ__TRIP_VARIABLES
-	                                       : RELMQ__TRIP_PLAIN);
+	    r == WARNINGS                      ? RELMQ__MULTI_ROWS
+	        : r == OWN || r == CLOCK_GUARD ? RELMQ__MULTI_VARIABLES
+	                                       : RELMQ__MULTI_PLAIN);
 }
 
 /* --- failures -------------------------------------------------------------------------------- */
@@ -160,16 +160,16 @@ static bool check_warnings(batch *b, size_t i)
 	const step s = *step_at(b, i);
 	atomic_store(&s.set->all[s.index].warns_until_ms, relmq__now_ms() + WARNS_MS);
 	relmq_code code = RELMQ_OK;
-	if (i + 1 == b->trip.count) {
+	if (i + 1 == b->multi.count) {
 		add_own(b, s, WARNINGS, "SHOW WARNINGS");
-		code = b->steps.failed ? relmq__fail_nomem(&err) : relmq__trip_run(b->db, &b->trip, &err);
+		code = b->steps.failed ? relmq__fail_nomem(&err) : relmq__multi_query_run(b->db, &b->multi, &err);
 	}
-	bool shown = code == RELMQ_OK && i + 1 < b->trip.done && step_at(b, i + 1)->role == WARNINGS;
-	MYSQL_RES *rows = shown ? b->trip.results[i + 1].rows : NULL;
+	bool shown = code == RELMQ_OK && i + 1 < b->multi.done && step_at(b, i + 1)->role == WARNINGS;
+	MYSQL_RES *rows = shown ? b->multi.results[i + 1].rows : NULL;
 	if (rows != NULL)
 		code = read_warnings(rows, &err);
 	if (code == RELMQ_OK &&
-	    (rows == NULL || (s.messages > 1 && mysql_num_rows(rows) < b->trip.results[i].warnings)))
+	    (rows == NULL || (s.messages > 1 && mysql_num_rows(rows) < b->multi.results[i].warnings)))
 		code = relmq__fail(&err, RELMQ_EINTERNAL, 0, "the server has not shown all warnings");
 	if (code != RELMQ_OK)
 		fail_with(b, &s, &err);
@@ -179,13 +179,13 @@ static bool check_warnings(batch *b, size_t i)
 static bool check_result(batch *b, size_t i)
 {
 	if (b->observer != NULL)
-		b->observer->ran(&step_at(b, i)->set->all[step_at(b, i)->index], &b->trip.results[i]);
-	if (b->trip.results[i].warnings > 0 && has_warnings_checked(step_at(b, i)) && !check_warnings(b, i))
+		b->observer->ran(&step_at(b, i)->set->all[step_at(b, i)->index], &b->multi.results[i]);
+	if (b->multi.results[i].warnings > 0 && has_warnings_checked(step_at(b, i)) && !check_warnings(b, i))
 		return false;
 	const step *s = step_at(b, i);
 	if (s->set->all[s->index].may_end && strcasestr(s->set->all[s->index].text.sql, "SET ROLE") != NULL)
 		b->db->state.changed = true; /* MySQL does not flag it, and allows it in no routine */
-	if (!s->set->all[s->index].must_change || b->trip.results[i].affected > 0)
+	if (!s->set->all[s->index].must_change || b->multi.results[i].affected > 0)
 		return true;
 	fail_unchanged(b, s);
 	return false;
@@ -214,8 +214,8 @@ static bool flush(batch *b)
 		fail(b, 0, RELMQ_RETRY, false);
 		return false;
 	}
-	bool whole = b->steps.len == 0 || relmq__trip_run(b->db, &b->trip, &err) == RELMQ_OK;
-	size_t done = b->trip.done;
+	bool whole = b->steps.len == 0 || relmq__multi_query_run(b->db, &b->multi, &err) == RELMQ_OK;
+	size_t done = b->multi.done;
 	for (size_t i = 0; i < done; i++)
 		if (step_at(b, i)->role == SAVEPOINT && b->ds[0]->txn.cursor != NULL)
 			b->ds[0]->txn.cursor->unmarked = b->ds + step_at(b, i)->message;
@@ -223,7 +223,7 @@ static bool flush(batch *b)
 			failed = step_at(b, i)->message;
 	if (!whole)
 		check_stop(b, step_at(b, done), step_at(b, done)->message == failed, &err);
-	relmq__trip_reset(&b->trip);
+	relmq__multi_query_reset(&b->multi);
 	relmq__buf_reset(&b->steps);
 	return whole && b->failure == 0;
 }
@@ -300,11 +300,11 @@ static bool render_large(batch *b, const step *s)
 static bool render_or_refuse(batch *b, const step *s)
 {
 	statement *st = &s->set->all[s->index];
-	size_t room = relmq__trip_room(b->db);
+	size_t room = relmq__multi_query_room(b->db);
 	if (!render(b, st, room)) {
 		if (!refresh_types(b, s, true))
 			return false;
-		if (!render(b, st, room) || (st->reads_a_count && b->trip.count == 0))
+		if (!render(b, st, room) || (st->reads_a_count && b->multi.count == 0))
 			return refuse(b, s);
 	}
 	return !b->sql->failed || render_large(b, s);
@@ -316,7 +316,7 @@ static void share(batch *b, step *s, size_t same)
 {
 	statement *st = s->set->all;
 	const relmq__sql_template *t = &st->text;
-	size_t tail = 0, room = relmq__trip_room(b->db);
+	size_t tail = 0, room = relmq__multi_query_room(b->db);
 	for (size_t i = t->tuple_to; i < t->count; i++)
 		tail += t->parts[i].len;
 	if (b->sql->failed || b->sql->len >= room)
@@ -389,9 +389,9 @@ static void add_done_and_savepoint(batch *b, step s)
 	relmq_delivery **next = b->ds + s.message;
 	if (m != NULL) {
 		relmq_delivery **from = b->unmarked != NULL ? b->unmarked : m->unmarked;
-		size_t statements = b->trip.count;
-		relmq__done_cursor_add(m, &b->trip, b->sql, from, (size_t) (next - from), *next);
-		for (s.role = OWN; statements < b->trip.count; statements++)
+		size_t statements = b->multi.count;
+		relmq__done_cursor_add(m, &b->multi, b->sql, from, (size_t) (next - from), *next);
+		for (s.role = OWN; statements < b->multi.count; statements++)
 			relmq__buf_add(&b->steps, &s, sizeof(s));
 		b->unmarked = next;
 	}
@@ -419,12 +419,12 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 		add_own(b, s, FLAG, "DO 0"); /* MySQL may flag a change by a SELECT only in the next result */
 	if (set->clear.len > 0 || set->clear.failed) {
 		add_own(b, s, OWN, set->clear.failed ? "" : set->clear.data);
-		b->trip.sql.failed |= set->clear.failed;
+		b->multi.sql.failed |= set->clear.failed;
 	}
 	if (guarded)
 		add_own(b, s, END_GUARD, RELMQ__SAVEPOINT_RELEASE);
 	b->added += s.messages;
-	b->closed = b->closed || stepwise || set->may_use || b->trip.sql.len >= relmq__trip_room(b->db) / 2;
+	b->closed = b->closed || stepwise || set->may_use || b->multi.sql.len >= relmq__multi_query_room(b->db) / 2;
 	if (stepwise && guarded && flush(b) && set->trust == RELMQ__SQL_UNTRIED)
 		set->trust = RELMQ__SQL_KEEPS;
 }
@@ -455,9 +455,9 @@ relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran)
 		b->failure = 0;
 	}
 	*ran = b->added;
-	relmq__trip_free(&b->trip);
+	relmq__multi_query_free(&b->multi);
 	relmq__buf_free(&b->steps);
 	relmq__sql_source_free(&b->source);
-	relmq__buf_trim(b->sql, 2 * relmq__trip_room(b->db)); /* frees the memory of a rare large message */
+	relmq__buf_trim(b->sql, 2 * relmq__multi_query_room(b->db)); /* frees the memory of a rare large message */
 	return b->failure != 0 ? b->failure : RELMQ_DONE;
 }

@@ -8,7 +8,7 @@
 #define RELMQ_CONSUMER_HANDLERS_SQL_BATCH_H
 
 #include "consumer/handlers/sql/statement.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 
 typedef enum relmq__sql_trust {
 	RELMQ__SQL_UNTRIED = 0,
@@ -36,7 +36,7 @@ typedef struct relmq__sql_set {
 typedef struct relmq__sql_observer {
 	/** Called when `source` has given the statement its values, or has refused one. */
 	void (*rendered)(const relmq__sql_statement *s, size_t index, const relmq__sql_source *source);
-	void (*ran)(const relmq__sql_statement *s, const relmq__trip_result *result);
+	void (*ran)(const relmq__sql_statement *s, const relmq__multi_query_result *result);
 } relmq__sql_observer;
 
 typedef struct relmq__sql_batch {
@@ -51,15 +51,15 @@ typedef struct relmq__sql_batch {
 	const relmq__sql_observer *observer; /* may be NULL */
 
 	size_t added;              /* messages that are in the batch so far */
-	relmq_delivery **unmarked; /* the first delivery that no trip marks DONE yet; NULL: none is marked */
+	relmq_delivery **unmarked; /* the first delivery that no multi-query marks DONE yet; NULL: none is marked */
 	bool closed;               /* the batch takes no more messages */
 	bool ended;                /* the last message has ended the transaction */
 	bool timed;                /* `until_ms` has been sent to the server */
 	size_t since_clock_check;  /* messages since the last check of the clock */
 	size_t failed_at;
 	relmq_verdict failure; /* the verdict of the first failed message, ds[failed_at]; 0: none */
-	relmq__trip trip;
-	relmq__buf steps; /* what each statement of the trip is for */
+	relmq__multi_query multi;
+	relmq__buf steps; /* what each statement of the multi-query is for */
 } relmq__sql_batch;
 
 /** Adds ds[added]. If the set is shared, up to `same` messages from there on, as many as fit, become one INSERT. `set`

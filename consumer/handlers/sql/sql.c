@@ -255,7 +255,7 @@ static relmq_code add_set(
 		relmq__sql_add_assigned(&s->clear, s->all[s->count].text.sql);
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
 		s->may_end = s->may_end || s->all[s->count].may_end;
-		s->may_use = s->may_use || s->all[s->count].results == RELMQ__TRIP_ANY;
+		s->may_use = s->may_use || s->all[s->count].results == RELMQ__MULTI_ANY;
 		s->stepwise = s->stepwise || (h->unbatched && s->all[s->count].must_change && s->count + 1 < count);
 	}
 	if (s->count < count)

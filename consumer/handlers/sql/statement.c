@@ -103,11 +103,11 @@ static void note_verb(relmq__sql_statement *s)
 	s->counts_changes = writes(verb);
 	s->may_end = !writes(verb) && !relmq__sql_is_word(verb, "SELECT") && !sets_its_own;
 	if (relmq__sql_is_word(verb, "CALL"))
-		s->results = RELMQ__TRIP_CALL;
+		s->results = RELMQ__MULTI_CALL;
 	else if (sets_its_own && sets_only_user_variables(verb, end))
-		s->results = RELMQ__TRIP_VARIABLES;
+		s->results = RELMQ__MULTI_VARIABLES;
 	else if (s->may_end && !sets && !relmq__sql_is_word(verb, "DO"))
-		s->results = RELMQ__TRIP_ANY;
+		s->results = RELMQ__MULTI_ANY;
 }
 
 /* The server lists a routine's strings without some of their escapes, so text in a string can look like a variable.

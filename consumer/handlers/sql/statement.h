@@ -10,8 +10,8 @@
 
 #include "consumer/handlers/sql/convert.h"
 #include "consumer/handlers/sql/value.h"
+#include "db/multi_query.h"
 #include "db/session.h"
-#include "db/trip.h"
 
 typedef struct relmq__sql_statement {
 	relmq__sql_template text;
@@ -22,7 +22,7 @@ typedef struct relmq__sql_statement {
 	bool takes_values;   /* uses parameters or variables */
 	bool reads_a_count;  /* uses ROW_COUNT() or FOUND_ROWS(), so nothing may run right before it */
 	bool may_end;        /* the statement may end the transaction, as a CALL may */
-	relmq__trip_kind results;
+	relmq__multi_query_kind results;
 	_Atomic int64_t warns_until_ms; /* SHOW WARNINGS follows the statement until then */
 	atomic_uint *lacks;             /* for each part of the text: messages that lacked its path; see unseen.h */
 	pthread_rwlock_t lock;

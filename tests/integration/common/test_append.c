@@ -99,8 +99,8 @@ static int64_t selects_of_append(const char *id, relmq_code expected)
 	return selects_so_far() - before;
 }
 
-/* Only the SELECT that locks the ends of the lists names this index. A trip that went on would send that SELECT again,
- * and after a deadlock it would then insert outside any transaction. */
+/* Only the SELECT that locks the ends of the lists names this index. A multi-query that went on would send that SELECT
+ * again, and after a deadlock it would then insert outside any transaction. */
 Test(append, a_failure_to_lock_the_lists_ends_the_transaction, QUICK)
 {
 	e.db.writable.watched = false;               /* its SELECT comes once a second */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "db/guest.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "support/env/testenv.h"
 #include "support/fakes/testgate.h"
 
@@ -402,7 +402,7 @@ Test(tls, a_stale_error_of_a_handler_does_not_reach_the_next, QUICK)
 	relmq_error err = RELMQ_ERROR_INIT;
 	cr_assert_eq(relmq__db_open(&db, &e.settings.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
 	leave_an_error();
-	cr_expect(relmq__trip_take_back(&db));
+	cr_expect(relmq__multi_query_take_back(&db));
 	cr_expect_eq(mysql_query(db.mysql, LATE_ANSWER), 0, "%s", mysql_error(db.mysql));
 	relmq__db_close(&db);
 }

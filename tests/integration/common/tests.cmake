@@ -14,4 +14,4 @@ if(NOT RELMQ_SANITIZE) # the release's binaries cannot load a library that was b
 endif()
 relmq_integration_test(outbox_limits outbox/testwriter env/testdb)
 relmq_integration_test(outbox_writer outbox/testwriter env/testdb)
-relmq_integration_test(trip env/testdb)
+relmq_integration_test(multi_query env/testdb)

@@ -32,7 +32,7 @@ static size_t made_count, count;
 
 static void begin(void)
 {
-	relmq__trip first = { 0 };
+	relmq__multi_query first = { 0 };
 	env_open(&e);
 	gate_start(&proxy, e.settings.mysql.port);
 	gate_set(&proxy, true);
@@ -40,10 +40,10 @@ static void begin(void)
 	far.port = proxy.port;
 	OK(relmq__db_open(&db, &far, 1, &err));
 	db.writable.watched = false; /* its question comes once a second */
-	(void) relmq__trip_say(&first, "DO 0");
-	(void) relmq__trip_say(&first, "DO 0");
-	OK(relmq__trip_run(&db, &first, &err)); /* switches multi-statements on */
-	relmq__trip_free(&first);
+	(void) relmq__multi_query_say(&first, "DO 0");
+	(void) relmq__multi_query_say(&first, "DO 0");
+	OK(relmq__multi_query_run(&db, &first, &err)); /* switches multi-statements on */
+	relmq__multi_query_free(&first);
 }
 
 static void end(void)

@@ -254,7 +254,7 @@ bool run_turns(int most)
 	relmq__worker_take_new(&worker);
 	for (int turn = 0; turn < most && worker.queue.count > 0; turn++) {
 		worker.outage.retry_at_ms = worker.work_outage.retry_at_ms = 0;
-		queue.breaker.gate.probe_at_us = queue.breaker.gate.waiting_probe_at_us = RELMQ__NEVER;
+		queue.breaker.gate.probe_at_us = queue.breaker.gate.waiting_probe_at_us = RELMQ__AT_ONCE;
 		for (relmq_delivery *d = TAILQ_FIRST(&worker.queue.all); d != NULL; d = TAILQ_NEXT(d, link))
 			d->not_before_ms = 0;
 		(void) relmq__worker_run_next(&worker);

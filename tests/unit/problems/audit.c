@@ -25,15 +25,15 @@ static void idle(void)
 	healthy();
 	relay_reports("{'audit': true}");
 	r->wants.prefetch = 100;
-	r->hand = (relmq__report_hand){ .at_ms = AGO_MS(SECOND), .steady_ms = HOUR };
+	r->unacked = (relmq__report_unacked){ .at_ms = AGO_MS(SECOND), .steady_ms = HOUR };
 }
 
 static void backlog(void)
 {
 	idle();
 	q->work.ready = 7;
-	r->hand.oldest_us = AGO_US(MINUTE);
-	r->hand.in_order = true;
+	r->unacked.oldest_us = AGO_US(MINUTE);
+	r->unacked.in_order = true;
 }
 
 static void expect_watermark(int line, int64_t at_us, const char *obstacle)
@@ -53,15 +53,16 @@ Test(audit, the_watermark_is_the_oldest_message_in_hand_or_the_oldest_report)
 {
 	WATERMARK_IF(SECOND, idle());
 	WATERMARK_IF(MINUTE, backlog());
-	WATERMARK_IF(HOUR, backlog(), second_consumer(), second->report.wants = r->wants, second->report.hand = r->hand,
-	    second->report.hand.at_ms = AGO_MS(HOUR), second->report.hand.oldest_us = 0);
-	NO_WATERMARK_IF("messages wait", backlog(), r->hand.in_order = false);
-	NO_WATERMARK_IF("future", backlog(), r->hand.oldest_us = AGO_US(-MINUTE));
-	NO_WATERMARK_IF("given messages back", idle(), r->hand.steady_ms = SECOND);
+	WATERMARK_IF(HOUR, backlog(), second_consumer(), second->report.wants = r->wants,
+	    second->report.unacked = r->unacked, second->report.unacked.at_ms = AGO_MS(HOUR),
+	    second->report.unacked.oldest_us = 0);
+	NO_WATERMARK_IF("messages wait", backlog(), r->unacked.in_order = false);
+	NO_WATERMARK_IF("future", backlog(), r->unacked.oldest_us = AGO_US(-MINUTE));
+	NO_WATERMARK_IF("given messages back", idle(), r->unacked.steady_ms = SECOND);
 	WATERMARK_IF(
-	    MINUTE, backlog(), partitioned(), the.partitions[2].queue.ready = 1, r->hand.partitions_in_order = 4);
+	    MINUTE, backlog(), partitioned(), the.partitions[2].queue.ready = 1, r->unacked.partitions_in_order = 4);
 	NO_WATERMARK_IF("messages wait", backlog(), partitioned(), the.partitions[2].queue.ready = 1,
-	    r->hand.partitions_in_order = 11);
+	    r->unacked.partitions_in_order = 11);
 }
 
 Test(audit, there_is_no_watermark_while_somebody_else_may_have_messages)
@@ -80,7 +81,7 @@ Test(audit, there_is_no_watermark_while_somebody_else_may_have_messages)
 Test(audit, an_older_consumer_gives_a_watermark_only_while_it_is_idle)
 {
 	WATERMARK_IF(
-	    SECOND, idle(), r->hand.at_ms = 0, p->reported_at_ms = AGO_MS(SECOND), r->started_at_ms = AGO_MS(DAY));
-	NO_WATERMARK_IF("older than 0.5.0", idle(), r->hand.at_ms = 0, r->wants.in_hand = 1);
+	    SECOND, idle(), r->unacked.at_ms = 0, p->reported_at_ms = AGO_MS(SECOND), r->started_at_ms = AGO_MS(DAY));
+	NO_WATERMARK_IF("older than 0.5.0", idle(), r->unacked.at_ms = 0, r->wants.unacked_count = 1);
 	NO_WATERMARK_IF("0.3.0", idle(), r->wants.prefetch = 0);
 }

@@ -1,11 +1,11 @@
 /* sql.c - no message can inject SQL into a statement with parameters. Each value is one literal, outside the
- * statement's own quotes and comments. In a trip, the statement neither swallows the next one nor
+ * statement's own quotes and comments. In a multi-query, the statement neither swallows the next one nor
  * becomes two. Parts: statement, payload, message id, type, business key, the header "h".
  * The types that the parameters meet follow from the length of the input. */
 #include "consumer/delivery/delivery.h"
 #include "consumer/handlers/sql/carry.h"
 #include "consumer/handlers/sql/value.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "fuzz/fuzz.h"
 #include "json/text.h"
 
@@ -99,22 +99,22 @@ static size_t behind_token(const relmq__buf *sql, size_t at)
 	return strchr("'\"`", sql->data[at]) != NULL ? behind_quote(sql, at) : at + 1;
 }
 
-/* The only ";" that the server sees are those that the trip has put behind its statements. */
+/* The only ";" that the server sees are those that the multi-query has put behind its statements. */
 static void check_ends(const relmq__buf *sql)
 {
-	relmq__trip trip = { 0 };
+	relmq__multi_query multi = { 0 };
 	size_t ends = 0;
-	(void) relmq__trip_add(&trip, sql, RELMQ__TRIP_PLAIN);
-	(void) relmq__trip_add(&trip, sql, RELMQ__TRIP_PLAIN);
-	FUZZ_CHECK(!trip.sql.failed && strlen(trip.sql.data) == trip.sql.len, "a NUL: %.*s", FUZZ_TEXT(sql));
-	for (size_t at = 0; at < trip.sql.len; at = behind_token(&trip.sql, at)) {
-		if (trip.sql.data[at] != ';')
+	(void) relmq__multi_query_add(&multi, sql, RELMQ__MULTI_PLAIN);
+	(void) relmq__multi_query_add(&multi, sql, RELMQ__MULTI_PLAIN);
+	FUZZ_CHECK(!multi.sql.failed && strlen(multi.sql.data) == multi.sql.len, "a NUL: %.*s", FUZZ_TEXT(sql));
+	for (size_t at = 0; at < multi.sql.len; at = behind_token(&multi.sql, at)) {
+		if (multi.sql.data[at] != ';')
 			continue;
-		FUZZ_CHECK(ends < trip.count && at == trip.results[ends].to + 1, "a stray end: %.*s", FUZZ_TEXT(sql));
+		FUZZ_CHECK(ends < multi.count && at == multi.results[ends].to + 1, "a stray end: %.*s", FUZZ_TEXT(sql));
 		ends++;
 	}
-	FUZZ_CHECK(ends == trip.count, "a statement is swallowed: %.*s", FUZZ_TEXT(sql));
-	relmq__trip_free(&trip);
+	FUZZ_CHECK(ends == multi.count, "a statement is swallowed: %.*s", FUZZ_TEXT(sql));
+	relmq__multi_query_free(&multi);
 }
 
 /* Each value begins at a token boundary and does not merge with a neighbouring token. */

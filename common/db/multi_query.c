@@ -1,5 +1,5 @@
-/* db/trip.c - joins statements into texts that the server accepts, and assigns each result to its statement. */
-#include "db/trip.h"
+/* db/multi_query.c - joins statements into texts that the server accepts, and assigns each result to its statement. */
+#include "db/multi_query.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -26,82 +26,82 @@ static const char separator[] = "\n;"; /* the newline ends a "--" comment that a
 
 /* --- building --------------------------------------------------------------------------------- */
 
-static size_t add(relmq__trip *trip, const char *sql, size_t len, relmq__trip_kind kind)
+static size_t add(relmq__multi_query *multi, const char *sql, size_t len, relmq__multi_query_kind kind)
 {
-	if (!relmq__array_make_room(&trip->results, trip->count, &trip->capacity, sizeof(*trip->results))) {
-		trip->sql.failed = true;
-		return trip->count;
+	if (!relmq__array_make_room(&multi->results, multi->count, &multi->capacity, sizeof(*multi->results))) {
+		multi->sql.failed = true;
+		return multi->count;
 	}
-	trip->results[trip->count] =
-	    (relmq__trip_result){ .kind = kind, .from = trip->sql.len, .to = trip->sql.len + len };
-	relmq__buf_add(&trip->sql, sql, len);
-	relmq__buf_add(&trip->sql, separator, sizeof(separator) - 1);
-	return trip->count++;
+	multi->results[multi->count] =
+	    (relmq__multi_query_result){ .kind = kind, .from = multi->sql.len, .to = multi->sql.len + len };
+	relmq__buf_add(&multi->sql, sql, len);
+	relmq__buf_add(&multi->sql, separator, sizeof(separator) - 1);
+	return multi->count++;
 }
 
-size_t relmq__trip_add(relmq__trip *trip, const relmq__buf *sql, relmq__trip_kind kind)
+size_t relmq__multi_query_add(relmq__multi_query *multi, const relmq__buf *sql, relmq__multi_query_kind kind)
 {
-	trip->sql.failed = trip->sql.failed || sql->failed;
-	return add(trip, sql->data, sql->len, kind);
+	multi->sql.failed = multi->sql.failed || sql->failed;
+	return add(multi, sql->data, sql->len, kind);
 }
 
-size_t relmq__trip_say(relmq__trip *trip, const char *sql)
+size_t relmq__multi_query_say(relmq__multi_query *multi, const char *sql)
 {
-	return add(trip, sql, strlen(sql), RELMQ__TRIP_PLAIN);
+	return add(multi, sql, strlen(sql), RELMQ__MULTI_PLAIN);
 }
 
-size_t relmq__trip_ask(relmq__trip *trip, const char *sql)
+size_t relmq__multi_query_ask(relmq__multi_query *multi, const char *sql)
 {
-	return add(trip, sql, strlen(sql), RELMQ__TRIP_ROWS);
+	return add(multi, sql, strlen(sql), RELMQ__MULTI_ROWS);
 }
 
-void relmq__trip_begin(relmq__trip *trip)
+void relmq__multi_query_begin(relmq__multi_query *multi)
 {
-	relmq__trip_reset(trip);
-	(void) relmq__trip_say(trip, "START TRANSACTION");
+	relmq__multi_query_reset(multi);
+	(void) relmq__multi_query_say(multi, "START TRANSACTION");
 }
 
-void relmq__trip_commit(relmq__trip *trip)
+void relmq__multi_query_commit(relmq__multi_query *multi)
 {
-	(void) relmq__trip_say(trip, "COMMIT");
-	trip->commits = true;
+	(void) relmq__multi_query_say(multi, "COMMIT");
+	multi->commits = true;
 }
 
-void relmq__trip_reset(relmq__trip *trip)
+void relmq__multi_query_reset(relmq__multi_query *multi)
 {
-	for (size_t i = 0; trip->results != NULL && i < trip->count; i++)
-		if (trip->results[i].rows != NULL)
-			mysql_free_result(trip->results[i].rows);
-	relmq__buf_trim(&trip->sql, 2 * TEXT_BYTES);
-	trip->count = trip->done = 0;
-	trip->commits = false;
+	for (size_t i = 0; multi->results != NULL && i < multi->count; i++)
+		if (multi->results[i].rows != NULL)
+			mysql_free_result(multi->results[i].rows);
+	relmq__buf_trim(&multi->sql, 2 * TEXT_BYTES);
+	multi->count = multi->done = 0;
+	multi->commits = false;
 }
 
-void relmq__trip_free(relmq__trip *trip)
+void relmq__multi_query_free(relmq__multi_query *multi)
 {
-	relmq__trip_reset(trip);
-	relmq__buf_free(&trip->sql);
-	free(trip->results);
-	*trip = (relmq__trip){ 0 };
+	relmq__multi_query_reset(multi);
+	relmq__buf_free(&multi->sql);
+	free(multi->results);
+	*multi = (relmq__multi_query){ 0 };
 }
 
 /* --- one round trip --------------------------------------------------------------------------- */
 
 /* Sets db->state.changed if the server reports that the last statement has changed the session. */
-static void note_change(relmq__db *db, relmq__trip_kind kind, const char *sql)
+static void note_change(relmq__db *db, relmq__multi_query_kind kind, const char *sql)
 {
 	const char *name;
 	size_t len;
-	if (kind == RELMQ__TRIP_VARIABLES || strncmp(sql, "SET ", 4) == 0)
+	if (kind == RELMQ__MULTI_VARIABLES || strncmp(sql, "SET ", 4) == 0)
 		db->state.count = 0;
 	if ((db->mysql->server_status & SERVER_SESSION_STATE_CHANGED) == 0)
 		return;
-	db->state.changed |= kind != RELMQ__TRIP_VARIABLES ||
+	db->state.changed |= kind != RELMQ__MULTI_VARIABLES ||
 	    mysql_session_track_get_first(db->mysql, SESSION_TRACK_SYSTEM_VARIABLES, &name, &len) == 0;
 }
 
 /* Reads the result that has arrived. False: the connection has an error. */
-static bool read_result(MYSQL *mysql, relmq__trip_result *r, bool *has_rows)
+static bool read_result(MYSQL *mysql, relmq__multi_query_result *r, bool *has_rows)
 {
 	MYSQL_RES *rows;
 	if (!relmq__db_store(mysql, &rows))
@@ -109,17 +109,17 @@ static bool read_result(MYSQL *mysql, relmq__trip_result *r, bool *has_rows)
 	*has_rows = rows != NULL;
 	r->affected = rows == NULL ? (uint64_t) mysql_affected_rows(mysql) : 0;
 	r->warnings = mysql_warning_count(mysql);
-	if (r->kind == RELMQ__TRIP_ROWS && r->rows == NULL)
+	if (r->kind == RELMQ__MULTI_ROWS && r->rows == NULL)
 		r->rows = rows;
 	else if (rows != NULL)
 		mysql_free_result(rows);
 	return true;
 }
 
-static relmq_code fail_next(relmq__db *db, const relmq__trip *trip, relmq_error *err)
+static relmq_code fail_next(relmq__db *db, const relmq__multi_query *multi, relmq_error *err)
 {
-	const relmq__trip_result *r = &trip->results[trip->done];
-	return relmq__db_fail_statement(db, trip->sql.data + r->from, r->to - r->from, err);
+	const relmq__multi_query_result *r = &multi->results[multi->done];
+	return relmq__db_fail_statement(db, multi->sql.data + r->from, r->to - r->from, err);
 }
 
 /* The server sends each result by itself, and waking the client for each result costs both sides a good part of a quick
@@ -132,33 +132,33 @@ static void let_results_gather(size_t left, int64_t *since_us)
 	*since_us = relmq__now_us();
 }
 
-/* Sends the statements from trip->done to `last` in one round trip. All surplus results count as those of `last`. */
-static relmq_code run_text(relmq__db *db, relmq__trip *trip, size_t last, relmq_error *err)
+/* Sends the statements from multi->done to `last` in one round trip. All surplus results count as those of `last`. */
+static relmq_code run_text(relmq__db *db, relmq__multi_query *multi, size_t last, relmq_error *err)
 {
-	size_t from = trip->results[trip->done].from;
-	relmq_code code = relmq__db_send(db, trip->sql.data + from, trip->results[last].to - from, err);
+	size_t from = multi->results[multi->done].from;
+	relmq_code code = relmq__db_send(db, multi->sql.data + from, multi->results[last].to - from, err);
 	int64_t since_us = relmq__now_us();
 	for (int more = 0, results = 1; code == RELMQ_OK && more == 0; results++) {
-		relmq__trip_result *r = &trip->results[trip->done];
+		relmq__multi_query_result *r = &multi->results[multi->done];
 		bool has_rows;
 		if (!read_result(db->mysql, r, &has_rows))
-			return fail_next(db, trip, err);
-		note_change(db, r->kind, trip->sql.data + r->from);
-		trip->done += trip->done < last && !(has_rows && r->kind == RELMQ__TRIP_CALL);
-		bool is_short = trip->results + last != r && !mysql_more_results(db->mysql);
+			return fail_next(db, multi, err);
+		note_change(db, r->kind, multi->sql.data + r->from);
+		multi->done += multi->done < last && !(has_rows && r->kind == RELMQ__MULTI_CALL);
+		bool is_short = multi->results + last != r && !mysql_more_results(db->mysql);
 		if (results % PACE_RESULTS == 0)
-			let_results_gather(last - trip->done, &since_us);
+			let_results_gather(last - multi->done, &since_us);
 		relmq__db_announce_wait(db);
 		more = mysql_next_result(db->mysql);
 		if (more > 0)
-			return fail_next(db, trip, err);
+			return fail_next(db, multi, err);
 		if (is_short) { /* too few results: under another sql_mode, a quote may end elsewhere */
 			db->class = RELMQ__DB_PERMANENT;
 			code = relmq__fail(err, RELMQ_EDB, 0, "the server took several statements for one");
 		}
 	}
 	relmq__db_end_wait(db);
-	trip->done += code == RELMQ_OK;
+	multi->done += code == RELMQ_OK;
 	return code;
 }
 
@@ -177,16 +177,16 @@ static relmq_code set_option(relmq__db *db, enum enum_mysql_set_option option, r
  * statement reads max_allowed_packet. */
 static relmq_code try_two(relmq__db *db, relmq_error *err)
 {
-	relmq__trip trip = { 0 };
-	(void) relmq__trip_say(&trip, "DO 0");
-	size_t last = relmq__trip_ask(&trip, "SELECT @@max_allowed_packet");
-	bool is_built = !trip.sql.failed && trip.results != NULL;
-	relmq_code code = is_built ? run_text(db, &trip, last, err) : relmq__fail_nomem(err);
-	MYSQL_RES *rows = is_built && code == RELMQ_OK ? trip.results[last].rows : NULL;
+	relmq__multi_query multi = { 0 };
+	(void) relmq__multi_query_say(&multi, "DO 0");
+	size_t last = relmq__multi_query_ask(&multi, "SELECT @@max_allowed_packet");
+	bool is_built = !multi.sql.failed && multi.results != NULL;
+	relmq_code code = is_built ? run_text(db, &multi, last, err) : relmq__fail_nomem(err);
+	MYSQL_RES *rows = is_built && code == RELMQ_OK ? multi.results[last].rows : NULL;
 	MYSQL_ROW row = rows != NULL ? mysql_fetch_row(rows) : NULL;
 	if (row != NULL && row[0] != NULL)
 		db->together.max_packet = strtoull(row[0], NULL, 10);
-	relmq__trip_free(&trip);
+	relmq__multi_query_free(&multi);
 	return code;
 }
 
@@ -214,7 +214,7 @@ static relmq_code switch_on(relmq__db *db, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq__trip_lend(relmq__db *db, relmq_error *err)
+relmq_code relmq__multi_query_lend(relmq__db *db, relmq_error *err)
 {
 	relmq_code code = db->together.on ? set_option(db, MYSQL_OPTION_MULTI_STATEMENTS_OFF, err) : RELMQ_OK;
 	db->together.lent = true;
@@ -239,7 +239,7 @@ static bool drop_unread(MYSQL *m)
 }
 
 /* Compares without case: the client has the database's name from the server, which may have put it in lower case. */
-bool relmq__trip_take_back(relmq__db *db)
+bool relmq__multi_query_take_back(relmq__db *db)
 {
 	MYSQL *m = db->mysql;
 	relmq__db_clear_tls_errors();
@@ -257,43 +257,44 @@ bool relmq__trip_take_back(relmq__db *db)
 	return is_whole;
 }
 
-/* --- running a trip --------------------------------------------------------------------------- */
+/* --- running a multi-query --------------------------------------------------------------------------- */
 
-size_t relmq__trip_room(const relmq__db *db)
+size_t relmq__multi_query_room(const relmq__db *db)
 {
 	size_t max = db->together.max_packet;
 	return (max > HEAD_ROOM && max < TEXT_BYTES ? max : TEXT_BYTES) - HEAD_ROOM;
 }
 
-/* The position of the last statement that can go in the same round trip as the statement trip->done. */
-static size_t last_of_text(const relmq__db *db, const relmq__trip *trip)
+/* The position of the last statement that can go in the same round trip as the statement multi->done. */
+static size_t last_of_text(const relmq__db *db, const relmq__multi_query *multi)
 {
-	const relmq__trip_result *r = trip->results;
-	size_t last = trip->done, room = relmq__trip_room(db);
-	while (db->together.on && !db->together.refused && last + 1 < trip->count && r[last].kind != RELMQ__TRIP_ANY &&
-	    last + 1 - trip->done < TEXT_STATEMENTS && r[last + 1].to - r[trip->done].from <= room)
+	const relmq__multi_query_result *r = multi->results;
+	size_t last = multi->done, room = relmq__multi_query_room(db);
+	while (db->together.on && !db->together.refused && last + 1 < multi->count &&
+	    r[last].kind != RELMQ__MULTI_ANY && last + 1 - multi->done < TEXT_STATEMENTS &&
+	    r[last + 1].to - r[multi->done].from <= room)
 		last++;
 	return last;
 }
 
-static bool is_worth_switching(const relmq__db *db, const relmq__trip *trip)
+static bool is_worth_switching(const relmq__db *db, const relmq__multi_query *multi)
 {
 	return db->settings != NULL && !db->together.on && !db->together.refused &&
-	    trip->count - trip->done >= (db->together.lent ? WORTH_SWITCHING : 2);
+	    multi->count - multi->done >= (db->together.lent ? WORTH_SWITCHING : 2);
 }
 
-relmq_code relmq__trip_run(relmq__db *db, relmq__trip *trip, relmq_error *err)
+relmq_code relmq__multi_query_run(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
 {
-	bool guarded = trip->commits && db->mysql != NULL && db->writable.exempt;
-	relmq_code code = trip->sql.failed ? relmq__fail_nomem(err) : RELMQ_OK;
-	if (code == RELMQ_OK && is_worth_switching(db, trip))
+	bool guarded = multi->commits && db->mysql != NULL && db->writable.exempt;
+	relmq_code code = multi->sql.failed ? relmq__fail_nomem(err) : RELMQ_OK;
+	if (code == RELMQ_OK && is_worth_switching(db, multi))
 		code = switch_on(db, err);
 	if (code == RELMQ_OK && guarded)
 		code = relmq__db_confirm_writable(db, "COMMIT", strlen("COMMIT"), err);
-	while (code == RELMQ_OK && trip->done < trip->count) {
-		code = relmq__db_check_size(db, trip->results[trip->done].to - trip->results[trip->done].from, err);
+	while (code == RELMQ_OK && multi->done < multi->count) {
+		code = relmq__db_check_size(db, multi->results[multi->done].to - multi->results[multi->done].from, err);
 		if (code == RELMQ_OK)
-			code = run_text(db, trip, last_of_text(db, trip), err);
+			code = run_text(db, multi, last_of_text(db, multi), err);
 	}
 	if (code == RELMQ_OK && guarded && !db->writable.may_lose)
 		code = relmq__db_confirm_writable(db, "COMMIT", strlen("COMMIT"), err);

@@ -1,10 +1,10 @@
-/* test_trip.c - several statements in one round trip, on a real server behind a proxy that counts. */
+/* test_multi_query.c - several statements in one round trip, on a real server behind a proxy that counts. */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "db/guest.h"
-#include "db/trip.h"
+#include "db/multi_query.h"
 #include "support/env/testdb.h"
 #include "support/fakes/testgate.h"
 
@@ -13,7 +13,7 @@ enum { SYNTAX = 1064 };
 static gate proxy;
 static relmq__mysql_settings far_settings;
 static relmq__db far;
-static relmq__trip trip;
+static relmq__multi_query multi;
 
 static void open_far(gate_fault fault)
 {
@@ -37,19 +37,19 @@ static void start(void)
 
 static void stop(void)
 {
-	relmq__trip_free(&trip);
+	relmq__multi_query_free(&multi);
 	relmq__db_close(&far);
 	gate_stop(&proxy);
 	drop_database();
 }
 
-TestSuite(trip, .init = start, .fini = stop, .timeout = 60);
+TestSuite(multi_query, .init = start, .fini = stop, .timeout = 60);
 
-static size_t add(const char *sql, relmq__trip_kind kind)
+static size_t add(const char *sql, relmq__multi_query_kind kind)
 {
 	relmq__buf text = { 0 };
 	relmq__buf_adds(&text, sql);
-	size_t at = relmq__trip_add(&trip, &text, kind);
+	size_t at = relmq__multi_query_add(&multi, &text, kind);
 	relmq__buf_free(&text);
 	return at;
 }
@@ -58,15 +58,15 @@ static size_t add(const char *sql, relmq__trip_kind kind)
 static int run(relmq__db *session, relmq_code expected)
 {
 	int before = proxy.trips;
-	cr_assert_eq(relmq__trip_run(session, &trip, &err), expected, "%s", err.text);
+	cr_assert_eq(relmq__multi_query_run(session, &multi, &err), expected, "%s", err.text);
 	return proxy.trips - before;
 }
 
 static int run_nothing(size_t statements)
 {
-	relmq__trip_reset(&trip);
+	relmq__multi_query_reset(&multi);
 	for (size_t i = 0; i < statements; i++)
-		(void) relmq__trip_say(&trip, "DO 0");
+		(void) relmq__multi_query_say(&multi, "DO 0");
 	return run(&far, RELMQ_OK);
 }
 
@@ -79,29 +79,29 @@ static int64_t far_number(const char *sql)
 
 static int expect_results(relmq__db *session)
 {
-	relmq__trip_reset(&trip);
-	size_t two = add("INSERT INTO t (n) VALUES (1), (2) -- a comment without its line end", RELMQ__TRIP_PLAIN);
-	(void) add("SELECT 1 UNION SELECT 2 # another", RELMQ__TRIP_PLAIN);
-	(void) add("CALL p(3)", RELMQ__TRIP_CALL);
-	size_t ignored = add("INSERT IGNORE INTO t (n) VALUES (3)", RELMQ__TRIP_PLAIN);
-	size_t sum = add("SELECT SUM(n) FROM t", RELMQ__TRIP_ROWS);
-	size_t three = add("DELETE FROM t", RELMQ__TRIP_PLAIN);
+	relmq__multi_query_reset(&multi);
+	size_t two = add("INSERT INTO t (n) VALUES (1), (2) -- a comment without its line end", RELMQ__MULTI_PLAIN);
+	(void) add("SELECT 1 UNION SELECT 2 # another", RELMQ__MULTI_PLAIN);
+	(void) add("CALL p(3)", RELMQ__MULTI_CALL);
+	size_t ignored = add("INSERT IGNORE INTO t (n) VALUES (3)", RELMQ__MULTI_PLAIN);
+	size_t sum = add("SELECT SUM(n) FROM t", RELMQ__MULTI_ROWS);
+	size_t three = add("DELETE FROM t", RELMQ__MULTI_PLAIN);
 	int trips = run(session, RELMQ_OK);
-	cr_expect_eq(trip.done, trip.count);
-	cr_expect(trip.results[two].affected == 2 && trip.results[two].warnings == 0);
-	cr_expect(trip.results[ignored].affected == 0 && trip.results[ignored].warnings == 1);
-	cr_expect_str_eq(mysql_fetch_row(trip.results[sum].rows)[0], "6");
-	cr_expect_eq(trip.results[three].affected, 3);
+	cr_expect_eq(multi.done, multi.count);
+	cr_expect(multi.results[two].affected == 2 && multi.results[two].warnings == 0);
+	cr_expect(multi.results[ignored].affected == 0 && multi.results[ignored].warnings == 1);
+	cr_expect_str_eq(mysql_fetch_row(multi.results[sum].rows)[0], "6");
+	cr_expect_eq(multi.results[three].affected, 3);
 	return trips;
 }
 
-Test(trip, each_statement_has_its_result, QUICK)
+Test(multi_query, each_statement_has_its_result, QUICK)
 {
 	cr_expect_eq(expect_results(&far), 3, "switch on, try, run");
 	cr_expect_eq(expect_results(&far), 1);
 }
 
-Test(trip, goes_one_by_one_where_it_must)
+Test(multi_query, goes_one_by_one_where_it_must)
 {
 	for (gate_fault fault = GATE_NO_OPTION; fault <= GATE_ONE_BY_ONE; fault++) {
 		open_far(fault);
@@ -115,23 +115,23 @@ Test(trip, goes_one_by_one_where_it_must)
 	cr_expect_eq(expect_results(&guest), 6);
 }
 
-Test(trip, stops_at_the_failure_and_stays_in_step)
+Test(multi_query, stops_at_the_failure_and_stays_in_step)
 {
 	static const char *const failing[] = { "INSERT INTO t (n) VALUES (1)", "CALL p(1)", "no sql",
 		"SELECT (SELECT n FROM t WHERE n <= o.n) FROM t o ORDER BY o.n" /* after its first row */ };
 	for (size_t i = 0; i < 3 * sizeof(failing) / sizeof(failing[0]); i++) {
 		size_t before = i % 2, after = i % 3; /* the first, the last, or between */
 		cr_assert_eq(relmq__db_runf(&far, NULL, &err, "REPLACE INTO t (n) VALUES (1), (2)"), RELMQ_OK);
-		relmq__trip_reset(&trip);
+		relmq__multi_query_reset(&multi);
 		if (before > 0)
-			(void) add("SELECT 5", RELMQ__TRIP_ROWS);
-		(void) add(failing[i / 3], i / 3 == 1 ? RELMQ__TRIP_CALL : RELMQ__TRIP_PLAIN);
+			(void) add("SELECT 5", RELMQ__MULTI_ROWS);
+		(void) add(failing[i / 3], i / 3 == 1 ? RELMQ__MULTI_CALL : RELMQ__MULTI_PLAIN);
 		if (after > 0)
-			(void) relmq__trip_say(&trip, "DELETE FROM t");
+			(void) relmq__multi_query_say(&multi, "DELETE FROM t");
 		if (after > 1)
-			relmq__trip_commit(&trip);
+			relmq__multi_query_commit(&multi);
 		(void) run(&far, RELMQ_EDB);
-		cr_expect_eq(trip.done, before, "%s", err.text);
+		cr_expect_eq(multi.done, before, "%s", err.text);
 		cr_expect_eq(strncmp(err.text, failing[i / 3], 4), 0, "%s", err.text);
 		cr_expect_eq(far_number("SELECT COUNT(*) FROM t"), 2);
 		cr_expect_eq(number("SELECT COUNT(*) FROM t"), 0);
@@ -139,7 +139,7 @@ Test(trip, stops_at_the_failure_and_stays_in_step)
 }
 
 /* Otherwise the caller would commit and ack a message whose procedure has failed. */
-Test(trip, a_single_call_that_fails_behind_its_first_results_is_a_failure)
+Test(multi_query, a_single_call_that_fails_behind_its_first_results_is_a_failure)
 {
 	enum { DUPLICATE = 1062 };
 	cr_assert_eq(relmq__db_runf(&far, NULL, &err, "CALL p(1)"), RELMQ_OK, "%s", err.text);
@@ -148,48 +148,48 @@ Test(trip, a_single_call_that_fails_behind_its_first_results_is_a_failure)
 	cr_expect_eq(far_number("SELECT COUNT(*) FROM t"), 1);
 }
 
-Test(trip, unknown_results_end_a_text)
+Test(multi_query, unknown_results_end_a_text)
 {
 	(void) run_nothing(2);
-	relmq__trip_reset(&trip);
-	(void) relmq__trip_say(&trip, "PREPARE s FROM 'CALL p(1)'");
-	(void) add("EXECUTE s", RELMQ__TRIP_ANY);
-	size_t seven = add("SELECT 7", RELMQ__TRIP_ROWS);
+	relmq__multi_query_reset(&multi);
+	(void) relmq__multi_query_say(&multi, "PREPARE s FROM 'CALL p(1)'");
+	(void) add("EXECUTE s", RELMQ__MULTI_ANY);
+	size_t seven = add("SELECT 7", RELMQ__MULTI_ROWS);
 	cr_expect_eq(run(&far, RELMQ_OK), 2);
-	cr_expect_str_eq(mysql_fetch_row(trip.results[seven].rows)[0], "7");
+	cr_expect_str_eq(mysql_fetch_row(multi.results[seven].rows)[0], "7");
 }
 
-Test(trip, a_swallowed_statement_is_a_failure)
+Test(multi_query, a_swallowed_statement_is_a_failure)
 {
-	(void) relmq__trip_say(&trip, "DO '");
-	(void) relmq__trip_say(&trip, "'");
+	(void) relmq__multi_query_say(&multi, "DO '");
+	(void) relmq__multi_query_say(&multi, "'");
 	(void) run(&far, RELMQ_EDB);
 	cr_expect_eq(far_number("SELECT 7"), 7);
 }
 
-Test(trip, is_split_by_the_servers_packet, QUICK)
+Test(multi_query, is_split_by_the_servers_packet, QUICK)
 {
 	relmq__buf sql = { 0 };
 	(void) run_nothing(2);
 	cr_expect_eq((int64_t) far.together.max_packet, far_number("SELECT @@max_allowed_packet"));
 	far.together.max_packet = 1024;
-	relmq__trip_reset(&trip);
+	relmq__multi_query_reset(&multi);
 	for (int i = 0; i <= 10; i++) {
 		relmq__buf_reset(&sql);
 		relmq__buf_addf(&sql, "INSERT INTO t VALUES (%d, '%*s')", i, i < 10 ? 400 : 1024, "");
-		(void) relmq__trip_add(&trip, &sql, RELMQ__TRIP_PLAIN);
+		(void) relmq__multi_query_add(&multi, &sql, RELMQ__MULTI_PLAIN);
 	}
 	cr_expect_eq(run(&far, RELMQ_ETOOBIG), 5);
-	cr_expect_eq(trip.done, 10);
+	cr_expect_eq(multi.done, 10);
 	cr_expect_eq(far_number("SELECT COUNT(*) FROM t"), 10);
 	relmq__buf_free(&sql);
 }
 
-Test(trip, a_lost_connection_is_an_outage)
+Test(multi_query, a_lost_connection_is_an_outage)
 {
 	(void) run_nothing(2);
-	(void) relmq__trip_say(&trip, "DO 1");
-	relmq__trip_commit(&trip);
+	(void) relmq__multi_query_say(&multi, "DO 1");
+	relmq__multi_query_commit(&multi);
 	gate_misbehave(&proxy, GATE_CUT);
 	(void) run(&far, RELMQ_EDB);
 	cr_expect_eq(far.class, RELMQ__DB_RECONNECT);
@@ -197,18 +197,18 @@ Test(trip, a_lost_connection_is_an_outage)
 	(void) run(&far, RELMQ_EDB);
 }
 
-Test(trip, a_connection_lost_amid_the_rows_is_an_outage, QUICK)
+Test(multi_query, a_connection_lost_amid_the_rows_is_an_outage, QUICK)
 {
 	static const char *const asks[] = { "SELECT REPEAT('x', 12000)", "CALL long_rows()" };
-	static const relmq__trip_kind kinds[] = { RELMQ__TRIP_ROWS, RELMQ__TRIP_CALL };
+	static const relmq__multi_query_kind kinds[] = { RELMQ__MULTI_ROWS, RELMQ__MULTI_CALL };
 	run_sql("CREATE PROCEDURE long_rows () SELECT REPEAT('x', 12000)");
 	for (size_t i = 0; i < 2; i++) {
 		open_far(GATE_HALF);
-		relmq__trip_reset(&trip);
+		relmq__multi_query_reset(&multi);
 		(void) add(asks[i], kinds[i]);
-		cr_expect_eq(relmq__trip_run(&far, &trip, &err), RELMQ_EDB, "trip: %s", asks[i]);
+		cr_expect_eq(relmq__multi_query_run(&far, &multi, &err), RELMQ_EDB, "multi-query: %s", asks[i]);
 		cr_expect_eq(far.class, RELMQ__DB_RECONNECT);
-		cr_expect_eq(trip.done, 0);
+		cr_expect_eq(multi.done, 0);
 
 		open_far(GATE_HALF);
 		cr_expect_eq(relmq__db_runf(&far, NULL, &err, "%s", asks[i]), RELMQ_EDB, "alone: %s", asks[i]);
@@ -216,12 +216,12 @@ Test(trip, a_connection_lost_amid_the_rows_is_an_outage, QUICK)
 	}
 }
 
-Test(trip, an_exempt_account_asks_around_its_commit, QUICK)
+Test(multi_query, an_exempt_account_asks_around_its_commit, QUICK)
 {
 	(void) run_nothing(2);
 	far.writable.exempt = true;
-	(void) relmq__trip_say(&trip, "INSERT INTO t (n) VALUES (1)");
-	relmq__trip_commit(&trip);
+	(void) relmq__multi_query_say(&multi, "INSERT INTO t (n) VALUES (1)");
+	relmq__multi_query_commit(&multi);
 	cr_expect_eq(run(&far, RELMQ_OK), 3);
 	cr_expect_eq(number("SELECT COUNT(*) FROM t"), 1);
 }
@@ -231,13 +231,13 @@ static bool takes_two(void)
 	return relmq__db_runf(&far, NULL, &err, "DO 1; DO 2") == RELMQ_OK;
 }
 
-Test(trip, multi_statements_are_on_only_where_needed)
+Test(multi_query, multi_statements_are_on_only_where_needed)
 {
 	(void) run_nothing(1);
 	cr_expect(!takes_two() && err.native == SYNTAX);
 	(void) run_nothing(2);
 	cr_expect(takes_two());
-	cr_assert_eq(relmq__trip_lend(&far, &err), RELMQ_OK);
+	cr_assert_eq(relmq__multi_query_lend(&far, &err), RELMQ_OK);
 	cr_expect(!takes_two());
 	cr_expect_eq(run_nothing(3), 3);
 	cr_expect(!takes_two());
