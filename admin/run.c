@@ -7,8 +7,8 @@
 
 #include "admin/admin.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "consumer/daemon.h"
-#include "program/daemon.h"
 #include "publisher/daemon.h"
 #include "spans/exporter.h"
 
@@ -31,7 +31,7 @@ static const relmq__settings *settings;
 static void *run_part(void *arg)
 {
 	part *p = arg;
-	relmq__daemon_name_part(p->name);
+	relmq__thread_set_part(p->name);
 	p->status = p->run(settings);
 	relmq__admin_stop();
 	mysql_thread_end();
@@ -41,7 +41,7 @@ static void *run_part(void *arg)
 static int start_parts(void)
 {
 	for (; started < wanted; started++) {
-		int error = pthread_create(&parts[started].thread, NULL, run_part, &parts[started]);
+		int error = relmq__thread_start(&parts[started].thread, parts[started].name, run_part, &parts[started]);
 		if (error != 0)
 			return error;
 	}

@@ -2,25 +2,14 @@
 #include "publisher/relay.h"
 
 #include <relmq/publisher.h>
-#include <signal.h>
 #include <stdlib.h>
 
 #include "base/error.h"
 #include "base/log.h"
 #include "base/opts.h"
+#include "base/thread.h"
 #include "program/sigpipe.h"
 #include "settings/uri.h"
-
-/* Starts a thread with all signals blocked: signals belong to the thread that runs the relay. */
-static int start(pthread_t *thread, void *(*run)(void *), void *arg)
-{
-	sigset_t all, old;
-	(void) sigfillset(&all);
-	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
-	int rc = pthread_create(thread, NULL, run, arg);
-	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
-	return rc;
-}
 
 static void log_totals(relmq__relay *r)
 {
@@ -39,7 +28,8 @@ static relmq_code run_wire_and_store(relmq__relay *r, bool without_broker, relmq
 	r->lease.without_broker = without_broker;
 	r->lease.vhost = r->settings->broker != RELMQ__BROKER_NONE ? r->settings->rabbitmq.vhost : NULL;
 	atomic_store(&r->wire_quit, false);
-	if (start(&wire, r->lease.without_broker ? relmq__table_wire_main : relmq__wire_main, r) != 0)
+	if (relmq__thread_start_masked(
+	        &wire, "wire", r->lease.without_broker ? relmq__table_wire_main : relmq__wire_main, r) != 0)
 		return relmq__fail_nomem(err);
 	relmq__sigpipe sigpipe;
 	relmq__sigpipe_hold(&sigpipe); /* for the calling thread, which is the store thread */
@@ -52,7 +42,8 @@ static relmq_code run_with_reader(relmq__relay *r, relmq_error *err)
 {
 	pthread_t reader;
 	r->reader = (relmq__reader){ .settings = r->settings, .stop = &r->stop, .wake = relmq__queue_new(0) };
-	if (r->reader.wake == NULL || start(&reader, relmq__reader_main, &r->reader) != 0)
+	if (r->reader.wake == NULL ||
+	    relmq__thread_start_masked(&reader, "reader", relmq__reader_main, &r->reader) != 0)
 		return relmq__fail_nomem(err);
 	relmq_code code = run_wire_and_store(r, r->settings->broker == RELMQ__BROKER_NONE, err);
 	while (r->lease.turns)
@@ -79,7 +70,8 @@ relmq_code relmq__relay_run(relmq__relay *r, const relmq__settings *settings, re
 	if (!settings->publisher.doorbell)
 		return run_with_reader(r, err);
 	r->doorbell.wake = relmq__queue_new(0);
-	if (r->doorbell.wake == NULL || start(&doorbell, relmq__doorbell_main, &r->doorbell) != 0)
+	if (r->doorbell.wake == NULL ||
+	    relmq__thread_start_masked(&doorbell, "doorbell", relmq__doorbell_main, &r->doorbell) != 0)
 		return relmq__fail_nomem(err);
 	relmq_code code = run_with_reader(r, err);
 	relmq__doorbell_move(&r->doorbell, SIZE_MAX);

@@ -17,6 +17,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/thread.h"
 #include "program/reload.h"
 
 enum {
@@ -120,7 +121,7 @@ static void start_sending(sender *s, const leases *taken)
 	s->start_by_ms = taken->at_ms + START_MS;
 	s->accepted = s->finished = false;
 	s->why = (relmq_error) RELMQ_ERROR_INIT;
-	if (pthread_create(&s->thread, NULL, send_alert, s) == 0)
+	if (relmq__thread_start(&s->thread, "notifier", send_alert, s) == 0)
 		s->state = SENDING;
 	else
 		LOG_ERROR("alerts", "cannot start a thread for %s; trying again", relmq__recipient_key(s->to));
@@ -471,7 +472,7 @@ relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, re
 	(void) pthread_cond_init(&a->wake, NULL);
 	relmq_code rc =
 	    relmq__spool_init(&a->spool, s) ? relmq__notifier_init(&a->notifier, s, err) : relmq__fail_nomem(err);
-	if (rc == RELMQ_OK && pthread_create(&a->thread, NULL, keep_tickets, a) != 0)
+	if (rc == RELMQ_OK && relmq__thread_start(&a->thread, "alerts", keep_tickets, a) != 0)
 		rc = relmq__fail_nomem(err);
 	if (rc == RELMQ_OK)
 		*out = a;

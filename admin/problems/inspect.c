@@ -4,6 +4,7 @@
 #include "admin/problems/parts.h"
 #include "admin/problems/snapshot.h"
 #include "base/loops.h"
+#include "base/thread.h"
 
 /* The broker counts only the active one of a queue's consumers. The reports know those that stand by. */
 static void count_consumers(relmq__snapshot *s)
@@ -30,7 +31,7 @@ static bool inspect_servers(relmq__snapshot *s, bool with_counts)
 		return true;
 	}
 	pthread_t thread;
-	bool started = pthread_create(&thread, NULL, run_broker_step, s) == 0;
+	bool started = relmq__thread_start(&thread, "broker", run_broker_step, s) == 0;
 	relmq__inspect_database(s, with_counts);
 	relmq__loop_unwatched(true);
 	if (started)

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/loops.h"
+#include "base/thread.h"
 #include "mq/topology.h"
 
 enum { LEADER_WAIT_MS = 250 }; /* after this time RabbitMQ gives up on the leader and reports 0 */
@@ -169,7 +170,7 @@ void relmq__inspect_broker(relmq__snapshot *s)
 	pthread_t thread;
 	begin(&v, s, true);
 	policy_job job = { s, s->broker, s->broker.known ? relmq__conn_version(&v.conn) : 0 };
-	bool started = pthread_create(&thread, NULL, run_policy_job, &job) == 0;
+	bool started = relmq__thread_start(&thread, "policies", run_policy_job, &job) == 0;
 	for (size_t i = 0; i < s->queue_count; i++)
 		count(&v, &s->queues[i].work);
 	each_ladder_queue(&v, s, count);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/thread.h"
 
 enum { EXPECTED, FOUND, SIDES };
 enum { SORT_BYTES = 7 << 20, POLL_MS = 5, RECENT_DAYS = 35 };
@@ -143,13 +144,10 @@ static relmq_code await(side sides[SIDES], relmq__supervision *supervision, relm
 /* Returns how many threads run. Signals stay with the main thread. */
 static int start_threads(side sides[SIDES])
 {
-	sigset_t all, old;
 	int started = 0;
-	(void) sigfillset(&all);
-	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
-	while (started < SIDES && pthread_create(&sides[started].thread, NULL, read_side, &sides[started]) == 0)
+	while (started < SIDES &&
+	    relmq__thread_start_masked(&sides[started].thread, "check", read_side, &sides[started]) == 0)
 		started++;
-	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
 	return started;
 }
 

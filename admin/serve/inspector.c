@@ -14,6 +14,7 @@
 #include "base/contact.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/thread.h"
 #include "db/session.h"
 #include "program/reload.h"
 
@@ -189,7 +190,7 @@ int relmq__inspector_start(relmq__inspector *in, const relmq__settings *s, bool 
 	(void) pthread_cond_init(&in->changed, &attr);
 	(void) pthread_condattr_destroy(&attr);
 	(void) pthread_mutex_init(&in->lock, NULL);
-	return pthread_create(&in->thread, NULL, inspect_on_demand, in);
+	return relmq__thread_start(&in->thread, "inspector", inspect_on_demand, in);
 }
 
 /* Waits for the inspector's condition variable. False: `until_ms` has come, or the inspector is stopping. */

@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/thread.h"
 
 void relmq__job_free(relmq__job *job)
 {
@@ -46,7 +47,7 @@ static int take_slot(relmq__jobs *all)
  * outcome instead of a progress bar. */
 static bool runs_on(relmq__job *job)
 {
-	if (pthread_create(&job->thread, NULL, work, job) != 0) {
+	if (relmq__thread_start(&job->thread, "action", work, job) != 0) {
 		relmq__action_finish(job->run);
 		return false;
 	}

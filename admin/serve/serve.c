@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/thread.h"
 #include "program/args.h"
 #include "program/program.h"
 #include "records/queue_write.h"
@@ -134,7 +135,7 @@ static int run_until_stop(relmq__inspector *inspector, relmq__alerts *alerts, re
 {
 	watcher w = { .inspector = inspector, .alerts = alerts };
 	pthread_t thread;
-	int error = pthread_create(&thread, NULL, watch, &w);
+	int error = relmq__thread_start(&thread, "watcher", watch, &w);
 	if (error != 0)
 		return no_thread(error);
 	(void) pthread_sigmask(SIG_UNBLOCK, signals, NULL);

@@ -4,6 +4,7 @@
 #include "admin/audit/audit.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 
 enum { ROUND_MS = 10000, PATIENCE_MS = 60000, INSPECTION_WAIT_MS = 60000 };
 
@@ -58,7 +59,7 @@ int relmq__askers_start(relmq__askers *askers, relmq__inspector *inspector)
 		relmq__asker *a = &askers->all[askers->count];
 		*a = (relmq__asker){ inspector, .lock = PTHREAD_MUTEX_INITIALIZER,
 			.newest = { &inspector->settings->services[askers->count], .why = "has not answered yet" } };
-		int error = pthread_create(&a->thread, NULL, ask, a);
+		int error = relmq__thread_start(&a->thread, "services", ask, a);
 		if (error != 0)
 			return error;
 	}

@@ -21,5 +21,6 @@ list(APPEND relmq_library_sources
     common/base/queue.c
     common/base/repeats.c
     common/base/temp_file.c
+    common/base/thread.c
     common/base/utf8.c
     common/base/uuid.c)

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/thread.h"
 
 enum {
 	PIPE_BYTES = 1 << 18, /* room for many messages at once, if the kernel allows it */
@@ -133,7 +134,7 @@ relmq_code relmq__child_start(relmq__child *c, const relmq__child_command *comma
 	(void) close(ends[FROM][1]);
 	(void) close(ends[LOG][1]);
 	(void) close(ends[REFUSAL][1]);
-	if (pthread_create(&c->logger, NULL, log_lines, c) == 0)
+	if (relmq__thread_start(&c->logger, "child-log", log_lines, c) == 0)
 		return RELMQ_OK;
 	(void) kill(-pid, SIGKILL);
 	(void) waitpid(pid, NULL, 0);

@@ -2,12 +2,12 @@
 #include "db/renewer.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/failpoint.h"
 #include "base/queue.h"
+#include "base/thread.h"
 #include "base/uuid.h"
 #include "db/session.h"
 
@@ -55,16 +55,12 @@ static void *renew(void *arg)
 
 relmq__renewer *relmq__renewer_start(const relmq__mysql_settings *settings, const char *table, const char *at_stop)
 {
-	sigset_t all, old;
 	relmq__renewer *r = malloc(sizeof(*r));
 	if (r == NULL)
 		return NULL;
 	*r = (relmq__renewer){ .settings = settings, .table = table, .at_stop = at_stop, .wake = relmq__queue_new(1) };
-	(void) sigfillset(&all);
-	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
-	bool started =
-	    r->wake != NULL && relmq__uuid7(r->owner) == 0 && pthread_create(&r->thread, NULL, renew, r) == 0;
-	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
+	bool started = r->wake != NULL && relmq__uuid7(r->owner) == 0 &&
+	    relmq__thread_start_masked(&r->thread, "db-locks", renew, r) == 0;
 	if (started)
 		return r;
 	relmq__queue_free(r->wake);

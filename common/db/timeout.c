@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "db/session.h"
 
 enum { TICK_MS = 100, KILL_MS = 1000 };
@@ -192,7 +193,7 @@ relmq_code relmq__timeout_open(relmq__db *db, relmq_error *err)
 		*w = (struct relmq__timeout){ .db = db, .lock = PTHREAD_MUTEX_INITIALIZER };
 		w->stop = eventfd(0, EFD_CLOEXEC);
 		w->socket = fcntl(db->mysql->net.fd, F_DUPFD_CLOEXEC, 0);
-		if (w->stop >= 0 && w->socket >= 0 && pthread_create(&w->thread, NULL, watch_main, w) == 0)
+		if (w->stop >= 0 && w->socket >= 0 && relmq__thread_start(&w->thread, "db-timer", watch_main, w) == 0)
 			db->watch = w;
 		else
 			free_watch(w);

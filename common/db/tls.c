@@ -5,11 +5,11 @@
 #include <openssl/err.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/thread.h"
 #include "settings/tls.h"
 
 static const char *or_null(const char *path)
@@ -128,13 +128,9 @@ static void *bound_main(void *arg)
 
 static bool start_bound(bound *b, pthread_t *thread)
 {
-	sigset_t all, old;
 	if (pipe2(b->ends, O_CLOEXEC) != 0)
 		return false;
-	(void) sigfillset(&all);
-	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
-	bool started = pthread_create(thread, NULL, bound_main, b) == 0;
-	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
+	bool started = relmq__thread_start_masked(thread, "tls-timer", bound_main, b) == 0;
 	if (!started) {
 		(void) close(b->ends[0]);
 		(void) close(b->ends[1]);

@@ -3,12 +3,12 @@
 
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/thread.h"
 
 /* The time between two checks: while a deadline is set, and while none is. */
 enum { CHECK_EVERY_MS = 50, IDLE_MS = 200 };
@@ -55,12 +55,8 @@ static void close_end_fd(void)
 /* The thread blocks all signals: they belong to the threads of the application. */
 static bool start_thread(void)
 {
-	sigset_t all, old;
 	end_fd = eventfd(0, EFD_CLOEXEC);
-	(void) sigfillset(&all);
-	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
-	bool started = end_fd >= 0 && pthread_create(&thread, NULL, watch_main, NULL) == 0;
-	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
+	bool started = end_fd >= 0 && relmq__thread_start_masked(&thread, "mq-timer", watch_main, NULL) == 0;
 	if (!started)
 		close_end_fd();
 	return started;

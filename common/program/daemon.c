@@ -3,18 +3,14 @@
 
 #include <signal.h>
 #include <string.h>
-#include <sys/prctl.h>
 
 #include "base/contact.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "program/reload.h"
 #include "program/service.h"
 #include "program/signals.h"
 #include "settings/settings.h"
-
-#define PART "relmq/" /* begins the name of a part's threads */
-
-enum { THREAD_NAME_SIZE = 16 };
 
 static const relmq__program *program; /* NULL: the process is no daemon */
 static relmq__reload reload;
@@ -29,22 +25,13 @@ static void stop(void)
 		program->stop();
 }
 
-/* The part is kept in the thread's name, because a new thread inherits the name of the thread that starts it. */
-void relmq__daemon_name_part(const char *name)
-{
-	char thread[THREAD_NAME_SIZE];
-	(void) snprintf(thread, sizeof(thread), PART "%s", name);
-	(void) prctl(PR_SET_NAME, thread);
-}
-
 static void log_line(relmq_log_level level, const char *subject, const char *text, void *arg)
 {
-	char thread[THREAD_NAME_SIZE] = "", both[64];
-	const char *part = thread + strlen(PART);
+	char both[64];
+	const char *part = relmq__thread_part();
 	if (level == RELMQ_LOG_ERROR)
 		relmq__daemon_note_error(text);
-	(void) prctl(PR_GET_NAME, thread);
-	if (strncmp(thread, PART, strlen(PART)) == 0 && strcmp(part, subject) != 0) {
+	if (part != NULL && strcmp(part, subject) != 0) {
 		(void) snprintf(both, sizeof(both), "%s/%s", part, subject);
 		subject = both;
 	}

@@ -9,9 +9,6 @@
 void relmq__daemon_prepare(const relmq__program *p);
 /** Before the daemon's work. `file` may be NULL; `s` is borrowed until relmq__daemon_end(). Returns an exit status. */
 int relmq__daemon_start(const char *file, const relmq__settings *s);
-/** In a daemon of several parts: the log names this part for the calling thread, and for all threads that descend from
- *  it. `name` has at most 9 bytes. */
-void relmq__daemon_name_part(const char *name);
 /** Keeps the text for the last status line, which tells why the daemon ended. For any thread, at any time. */
 void relmq__daemon_note_error(const char *text);
 /** Call after the daemon's work: ends the reload thread. Blocks at most two seconds. */

@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "program/service.h"
 #include "settings/config.h"
 #include "settings/keys.h"
@@ -163,7 +164,7 @@ void relmq__reload_block_signal(void)
 
 int relmq__reload_start(relmq__reload *r)
 {
-	return pthread_create(&r->thread, NULL, answer_signals, r);
+	return relmq__thread_start(&r->thread, "reload", answer_signals, r);
 }
 
 void relmq__reload_end(relmq__reload *r)

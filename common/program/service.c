@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/queue.h"
+#include "base/thread.h"
 
 enum {
 	TICK_MS = 200,
@@ -238,7 +239,7 @@ int relmq__service_start(bool has_probes)
 		return 0;
 	relmq__loops_enable();
 	wake = relmq__queue_new(1);
-	int error = wake != NULL ? pthread_create(&thread, NULL, inform, NULL) : ENOMEM;
+	int error = wake != NULL ? relmq__thread_start(&thread, "health", inform, NULL) : ENOMEM;
 	has_thread = error == 0;
 	return error;
 }

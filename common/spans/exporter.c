@@ -13,6 +13,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/outage.h"
+#include "base/thread.h"
 #include "spans/otel.h"
 #include "spans/protobuf.h"
 #include "spans/span.h"
@@ -228,7 +229,7 @@ void relmq__exporter_start(const relmq__settings *s)
 		return;
 	(void) sigfillset(&all);
 	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
-	bool started = open_handles() && pthread_create(&x.thread, NULL, run, NULL) == 0;
+	bool started = open_handles() && relmq__thread_start(&x.thread, "spans", run, NULL) == 0;
 	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
 	if (!started) {
 		LOG_WARN("spans", "out of memory, descriptors or threads: no spans are sent");

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "consumer/failure/failure_publisher.h"
 #include "consumer/held_keys/scheduler.h"
 #include "consumer/partitions/router.h"
@@ -77,9 +78,9 @@ static void close_parts(relmq__engine *e)
 
 /* --- the threads ----------------------------------------------------------------------------- */
 
-static bool start(thread *t, void *(*run)(void *), void *env)
+static bool start(thread *t, const char *name, void *(*run)(void *), void *env)
 {
-	t->started = pthread_create(&t->id, NULL, run, env) == 0;
+	t->started = relmq__thread_start(&t->id, name, run, env) == 0;
 	return t->started;
 }
 
@@ -104,7 +105,7 @@ static bool start_failure_publisher(relmq__engine *e, threads *t)
 		.sessions = &e->sessions,
 		.reporter = t->reporter,
 		.stats = &e->stats };
-	return start(&t->failure_publisher, relmq__failure_publisher_main, &t->failure_publisher_env);
+	return start(&t->failure_publisher, "failures", relmq__failure_publisher_main, &t->failure_publisher_env);
 }
 
 static bool start_router(relmq__engine *e, threads *t)
@@ -117,7 +118,7 @@ static bool start_router(relmq__engine *e, threads *t)
 		.sessions = &e->sessions,
 		.reporter = t->reporter,
 		.layouts_unreadable = &e->layouts_unreadable };
-	return start(&t->router, relmq__router_main, &t->router_env);
+	return start(&t->router, "router", relmq__router_main, &t->router_env);
 }
 
 static bool start_scheduler(relmq__engine *e, threads *t)
@@ -131,7 +132,7 @@ static bool start_scheduler(relmq__engine *e, threads *t)
 		.mailboxes = &e->mailboxes,
 		.sessions = &e->sessions,
 		.recorder = recorder_of(e) };
-	return start(&t->scheduler, relmq__scheduler_main, &t->scheduler_env);
+	return start(&t->scheduler, "scheduler", relmq__scheduler_main, &t->scheduler_env);
 }
 
 static bool start_worker(relmq__engine *e, threads *t, size_t i)
@@ -148,7 +149,7 @@ static bool start_worker(relmq__engine *e, threads *t, size_t i)
 		.agreement = t->agreement,
 		.recorder = recorder_of(e),
 		.layouts_unreadable = &e->layouts_unreadable };
-	return start(&t->workers[i].thread, relmq__worker_main, &t->workers[i].env);
+	return start(&t->workers[i].thread, "worker", relmq__worker_main, &t->workers[i].env);
 }
 
 static relmq_code run_receiver(relmq__engine *e, threads *t, relmq_error *err)

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/thread.h"
 #include "consumer/report/state.h"
 #include "records/bindings.h"
 
@@ -119,7 +120,7 @@ relmq__tally *relmq__reporter_tally(relmq__reporter *r)
 bool relmq__reporter_start(relmq__reporter *r)
 {
 	r->owners++;
-	r->started = pthread_create(&r->thread, NULL, reporter_main, r) == 0;
+	r->started = relmq__thread_start(&r->thread, "reporter", reporter_main, r) == 0;
 	if (!r->started)
 		r->owners--;
 	return r->started;

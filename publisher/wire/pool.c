@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/thread.h"
 #include "records/sequence.h"
 
 enum {
@@ -128,7 +129,7 @@ static void begin_opening(relmq__pool *p, relmq__link *l)
 		l->sender.conn.hosts = p->hosts;
 		p->opening.link = l;
 		atomic_store(&p->opening.done, false);
-		if (pthread_create(&p->opening.thread, NULL, open_main, p) == 0)
+		if (relmq__thread_start(&p->opening.thread, "connector", open_main, p) == 0)
 			return;
 	}
 	p->opening.link = NULL;

@@ -18,7 +18,7 @@ CLEAN = {
     "consumer/c.h": '#include "base/b.h"',
     "consumer/worker/w.h": '#include "consumer/queue/q.h"',
     "consumer/queue/q.h": "",
-    "admin/serve/s.h": "",
+    "admin/serve/s.h": "typedef struct relmq__route {",
     "admin/adopt/print.h": "",
     "common/settings/handler_kinds.h": "X(SQL, sql, false) X(HTTP, http, true)",
     "rabbit-policies/lib/config.jq": 'IN("http")',
@@ -51,6 +51,9 @@ CLEAN = {
     "admin/page/p.c": 'html(out, "<a href=\'%s\'>");',
 }
 MISTAKES = [
+    ("consumer/d.h", "typedef enum relmq__route {", "admin/serve/s.h has a type of this name"),
+    ("consumer/d.h", "typedef int relmq__route(void);", "admin/serve/s.h has a type of this name"),
+    ("consumer/d.c", "pthread_create(&t, NULL, run, NULL);", "gets no name"),
     ("consumer/d.c", "int relmq__lane_of;", '"lane" is retired'),
     ("consumer/d.py", "class KeyKeeper:", '"keeper" is retired'),
     ("consumer/d.c", "UNDER_WAY", '"under way" is retired'),

@@ -113,6 +113,17 @@ def check_words(tree: Tree) -> Findings:
             yield f"{path}:{number}: {found[0]} is a case id: describe the case instead"
 
 
+def check_names(tree: Tree) -> Findings:
+    """A type that files share has a name of its own, and so has each thread."""
+    defined: dict[str, str] = {}
+    for path, number, line in lines(tree, "tests/", "examples/", "docs/", "include/", "common/base/thread."):
+        found = re.match(r"typedef (?:(?:struct|enum|union) (relmq__\w+) \{|[\w *]+?\b(relmq__\w+)\()", line)
+        if found and (other := defined.setdefault(found[1] or found[2], path)) != path:
+            yield f"{path}:{number}: {other} has a type of this name too: rename one"
+        if path.endswith(".c") and "pthread_create(" in line:
+            yield f"{path}:{number}: this thread gets no name: call relmq__thread_start()"
+
+
 def check_headings(tree: Tree) -> Findings:
     for path, text in tree.items():
         if path.startswith((*PROGRAMS, "common/")) and re.match(r"/\* \S+ - see \S+\.h\b", text):
@@ -277,6 +288,7 @@ CHECKS: dict[str, Callable[[Tree], Findings]] = {
     "words": check_words, "headings": check_headings, "width": check_width, "kinds": check_kinds, "keys": check_keys,
     "includes": check_includes, "links": check_links, "paths": check_paths, "excerpts": check_excerpts,
     "released": check_released, "tables": check_tables, "owners": check_owners, "quoting": check_quoting,
+    "names": check_names,
 }
 
 

@@ -3,6 +3,8 @@
 import json
 import re
 import signal
+from contextlib import suppress
+from pathlib import Path
 
 from tests.rig import BUILD, SOON_S, quick
 
@@ -74,6 +76,17 @@ class Running(Managed):
         speakers = set(re.findall(r"(?m)^\S+ \w+ ([^:]*):", daemon.log()))
         self.assertLessEqual({"relay", "relay/lease", "consumer", "consumer/receiver", "serve"}, speakers)
         self.assertEqual({name.split("/")[0] for name in speakers} - {"alerts"}, {"relay", "consumer", "serve"})
+
+    def test_each_thread_but_the_first_has_a_name_of_its_own(self):
+        def names():
+            with suppress(FileNotFoundError, ProcessLookupError):  # a thread has just ended
+                return [path.read_text().strip() for path in Path(f"/proc/{daemon.pid}/task").glob("*/comm")]
+            return []
+
+        daemon = self.run_connected()
+        jobs = "relay wire consumer worker failures scheduler reporter inspector watcher alerts reload health"
+        self.until(lambda: {f"relmq/{job}" for job in jobs.split()} - set(names()), set())
+        self.until(lambda: [name for name in names() if not name.startswith(("relmq/", "MHD-"))], ["relmq"])
 
     def test_a_plugin_finds_the_library_in_this_program_too(self):
         self.sql("CREATE TABLE effects (id VARCHAR(64), `key` VARCHAR(64), body BLOB, attempt INT)")

@@ -1,0 +1,59 @@
+/* base/thread.c - a new thread names itself, because naming another thread needs /proc. */
+#include "base/thread.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+
+typedef struct thread_plan {
+	char name[16]; /* the kernel's limit */
+	const char *part;
+	void *(*run)(void *);
+	void *arg;
+} thread_plan;
+
+static _Thread_local const char *own_part;
+
+static void *begin(void *taken)
+{
+	const thread_plan plan = *(thread_plan *) taken;
+	free(taken);
+	(void) prctl(PR_SET_NAME, plan.name);
+	own_part = plan.part;
+	return plan.run(plan.arg);
+}
+
+int relmq__thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *arg)
+{
+	thread_plan *plan = malloc(sizeof(*plan));
+	if (plan == NULL)
+		return ENOMEM;
+	*plan = (thread_plan){ .part = own_part, .run = run, .arg = arg };
+	(void) snprintf(plan->name, sizeof(plan->name), "relmq/%s", name);
+	int error = pthread_create(thread, NULL, begin, plan);
+	if (error != 0)
+		free(plan);
+	return error;
+}
+
+int relmq__thread_start_masked(pthread_t *thread, const char *name, void *(*run)(void *), void *arg)
+{
+	sigset_t all, old;
+	(void) sigfillset(&all);
+	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
+	int error = relmq__thread_start(thread, name, run, arg);
+	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
+	return error;
+}
+
+void relmq__thread_set_part(const char *part)
+{
+	own_part = part;
+}
+
+const char *relmq__thread_part(void)
+{
+	return own_part;
+}
