@@ -6,7 +6,7 @@
 #include <pthread.h>
 
 /** Like pthread_create(): returns 0 or an error number, and the thread has the caller's signal mask. Its name is
- *  "relmq/" and `name`, a literal of at most 9 bytes. */
+ *  "relmq/" and `name`, a literal of at most 9 bytes. Waits until the thread has begun. */
 int relmq__thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *arg);
 /** The same for a thread that blocks all signals, so that they reach a thread that expects them. */
 int relmq__thread_start_masked(pthread_t *thread, const char *name, void *(*run)(void *), void *arg);

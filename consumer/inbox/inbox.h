@@ -28,7 +28,7 @@ RELMQ_CHECK relmq_code relmq__inbox_known(
 
 /** Builds the claim of `n` new ids: one INSERT, sorted by id so that two workers cannot deadlock. The INSERT fails with
  *  ER_DUP_ENTRY if an id has a row already. Without a token the rows are DONE. With a token they are PROCESSING, and
- *  the row of ds[0] has the token, or all rows have if the messages run `together`. */
+ *  the row of ds[0] has the token, or all rows have it if the messages run `together`. */
 void relmq__inbox_claims(
     const relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token, bool together);
 /** Counts the PROCESSING rows with this token, and finds the first such delivery. In a transaction, locks those

@@ -37,10 +37,10 @@ RELMQ_CHECK relmq_code relmq__transaction_batch(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq_error *err);
 
 /** Runs one QUEUED delivery in a transaction of its own. It becomes COMMITTED or DUPLICATE; or RETRY or REJECT, with a
- *  rollback and a reason. If the handler asks for a pause (pause_ms), it stays QUEUED after the rollback. Under an
- *  external handler's lease it stays QUEUED, too, and waits for not_before_ms.
+ *  rollback and a reason. If the handler asks for a pause (pause_ms), it is QUEUED again after the rollback. Under an
+ *  external handler's lease it stays QUEUED, and waits for not_before_ms.
  *
- * After an error it stays QUEUED. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
+ * After an error it is QUEUED. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
 RELMQ_CHECK relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
 
 /** False for a number of messages after the queue's handler has ended a transaction by itself. */

@@ -7,7 +7,7 @@ from rig.servers import wait_until
 
 BEHAVIOURS = (service.REFUSES, service.HANGS, "401", "404", "429", "503")
 BAD_MESSAGES = 60
-TAKE_OVER_S = 22  # a process makes way after 10 s; the rest is for a time-out, the backlog and a busy machine
+TAKE_OVER_S = 22  # a process steps down after 10 s; the rest is for a time-out, the backlog and a busy machine
 
 
 def draw_queue(it: Installation, **more: object) -> configs.Config:
