@@ -35,8 +35,10 @@ relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
 		code = relmq__db_runf(&s->db, NULL, err, "SET SESSION check_constraint_checks = 0");
 	if (code == RELMQ_OK)
 		code = relmq__schema_check(&s->db, err);
-	if (code != RELMQ_OK)
+	if (code != RELMQ_OK) {
+		relmq__db_close(&s->db); /* a conflict would otherwise keep a session that was never checked */
 		return code;
+	}
 	relmq__db_log_less(&s->db);
 	s->db.writable.may_lose = true; /* if the server loses a settlement, the row is only sent again */
 	/* An outage ends when statements succeed again, not when the server accepts a connection. */

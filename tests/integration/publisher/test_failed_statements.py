@@ -56,6 +56,14 @@ class Relay(Case):
                 self.drain(self.relay())
                 self.assertEqual(self.arrived(), ABCD)
 
+    def test_a_conflict_does_not_skip_the_check_of_the_schema(self):
+        self.sql("INSERT INTO relmq_schema (version) VALUES (99)")
+        self.addCleanup(self.sql, "DELETE FROM relmq_schema WHERE version = 99")
+        self.write()
+        self.proxy.at("FROM relmq_schema", error(1205, "HY000"))
+        self.assertRegex(self.call("relmq-publisher", status=1), r"(?s)1205.*version 99")
+        self.assertEqual(self.arrived(), [])
+
     def test_a_failed_append_settles_nothing(self):
         self.write()
         self.proxy.at("SELECT e.i FROM", error())
