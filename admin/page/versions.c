@@ -8,6 +8,8 @@ static void write_group(relmq__buf *out, const relmq__seen_process *first, size_
 	for (const relmq__seen_process *p = first; p < first + count; p++)
 		if (p->pid > 0)
 			RELMQ__HTML(out, "%sprocess %d on %s", p > first ? " · " : "", (int) p->pid, p->host);
+		else
+			RELMQ__HTML(out, "%sa process", p > first ? " · " : "");
 	RELMQ__HTML(out, "</p></li>\n");
 }
 

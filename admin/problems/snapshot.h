@@ -283,7 +283,7 @@ typedef struct relmq__snapshot {
 	relmq__known reports;     /* of consumers; not known while the database is read-only */
 	relmq__reports consumers; /* of all queues. The totals are there also while the database is read-only */
 	struct {
-		relmq__known part;
+		relmq__known part;          /* not known: there may be more */
 		relmq__seen_process *items; /* sorted by role and version */
 		size_t count;
 	} processes;

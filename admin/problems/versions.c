@@ -56,13 +56,14 @@ static int in_order(const void *left, const void *right)
 	return order != 0 ? order : (a->pid > b->pid) - (a->pid < b->pid);
 }
 
-/* Returns the new count. A consumer has a report for each of its queues. */
+/* Returns the new count. A consumer has a report for each of its queues. Two relays can look alike, because the host in
+ * a relay's name is cut short. */
 static size_t sort_and_merge(relmq__seen_process *all, size_t count)
 {
 	size_t kept = 0;
 	qsort(all, count, sizeof(*all), in_order);
 	for (size_t i = 0; i < count; i++)
-		if (kept == 0 || all[i].pid == 0 || in_order(&all[kept - 1], &all[i]) != 0)
+		if (kept == 0 || strcmp(all[i].role, "consumer") != 0 || in_order(&all[kept - 1], &all[i]) != 0)
 			all[kept++] = all[i];
 	return kept;
 }
@@ -107,10 +108,13 @@ void relmq__inspect_processes(relmq__db *db, relmq__snapshot *s)
 	relmq_error err = RELMQ_ERROR_INIT;
 	MYSQL_RES *serve = NULL;
 	s->processes.part = s->reports;
-	if (!s->reports.known)
+	if (s->read_only)
 		return;
 	relmq_code code = select_serve(db, &serve, &err);
-	(void) relmq__known_set(&s->processes.part, code == RELMQ_OK ? list_processes(s, serve, &err) : code, &err);
+	if (code == RELMQ_OK)
+		code = list_processes(s, serve, &err);
+	if (code != RELMQ_OK)
+		(void) relmq__known_set(&s->processes.part, code, &err);
 	mysql_free_result(serve);
 }
 

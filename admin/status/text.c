@@ -426,7 +426,7 @@ static void print_versions(const relmq__snapshot *s)
 	begin_line("this program", -1, RELMQ_VERSION);
 	(void) printf("\n");
 	if (!s->processes.part.known)
-		relmq__cell_put(stdout, "  others not known: ", s->processes.part.why, "\n");
+		relmq__cell_put(stdout, "  there may be more: ", s->processes.part.why, "\n");
 	for (size_t i = 0; i < s->processes.count; i++) {
 		const relmq__seen_process *p = &s->processes.items[i];
 		begin_line(p->role, -1, relmq__seen_version(p));

@@ -41,6 +41,12 @@ class Versions(Case):
         self.stop(*running.values())
         self.assertEqual(self.processes(), [])
 
+    def test_relays_of_pods_that_look_alike_are_listed_apart_also_on_the_first_schema(self):
+        self.sql("INSERT INTO outbox_relay (owner, expires_at, report) VALUES"
+                 " ('pod:1:a', NOW() + INTERVAL 1 HOUR, '{}'), ('pod:1:b', NOW() + INTERVAL 1 HOUR, '{}');"
+                 "DROP TABLE relmq_consumer, relmq_watch, relmq_schema_addition")
+        self.assertEqual(self.call("relmq", "status").count("before 0.6.0, process 1 on pod"), 2)
+
     def test_the_page_and_the_metrics_group_by_version(self):
         self.report(1)
         self.report(2, version='<"7">')
