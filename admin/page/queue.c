@@ -63,7 +63,7 @@ static void write_messages(relmq__buf *out, const relmq__snapshot *s, const relm
 	for (int i = 0; i < RELMQ__DEFERRED_STATES; i++)
 		if (i != RELMQ__DEFERRED_SERVICE || l->of[i].count > 0) /* most handlers have no service */
 			write_amount(out, i > 0 ? " · " : "", l->of[i], relmq__deferred_state_words[i]);
-	RELMQ__HTML(out, "</dd>");
+	RELMQ__HTML(out, "%s</dd>", l->estimated ? " (states estimated)" : "");
 }
 
 static void write_consumers(relmq__buf *out, const relmq__snapshot *s, const relmq__seen_queue *queue)

@@ -23,7 +23,7 @@ bool relmq__failing_of(
 	if (b->cause >= RELMQ__CAUSE_PAUSE)
 		*out = (relmq__failing){ q->name, (q->report->reported_at_ms - relmq__seen_failing_ms(q)) * 1000,
 			b->reason[0] != '\0' ? b->reason : "no reason given" };
-	else if (q->row != NULL && q->row->failing_ms > 0 && q->deferred.of[RELMQ__DEFERRED_SERVICE].count > 0)
+	else if (q->row != NULL && q->row->failing_ms > 0 && q->deferred.in_outage)
 		*out = (relmq__failing){ q->name, s->clock_us - q->row->failing_ms * 1000,
 			"messages wait for the handler's service; `relmq waiting list` says why" };
 	else

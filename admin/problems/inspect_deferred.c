@@ -32,7 +32,7 @@ enum {
 #define HAS_ITS_KEY   "d.consumer = f.consumer AND d.business_key = f.business_key"
 #define BEHIND_IT     HAS_ITS_KEY " AND d.position > f.position"
 #define FIRST_FAILURE "(SELECT first_failed_at FROM message_failure WHERE consumer = f.consumer AND msg_id = f.msg_id)"
-#define HELD_SINCE    RELMQ__EPOCH_US("GREATEST(f.created_at, COALESCE(%s, f.created_at))")
+#define HELD_SINCE    RELMQ__EPOCH_US("GREATEST(f.created_at, COALESCE(%s, %s, f.created_at))")
 
 typedef struct reading {
 	relmq__db *db;
@@ -46,28 +46,31 @@ typedef struct reading {
 
 /* --- the counts --------------------------------------------------------------------- */
 
-/* Runs r->sql, which selects a state and its count. */
-static relmq_code read_states(reading *r, int64_t n[RELMQ__DEFERRED_STATES], relmq_error *err)
+/* Runs r->sql, which selects a state, its count, and how many of those rows are in an outage. Adds the counts to
+ * `n`. */
+static relmq_code read_states(reading *r, int64_t n[RELMQ__DEFERRED_STATES], bool *in_outage, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
-	memset(n, 0, RELMQ__DEFERRED_STATES * sizeof(*n));
 	relmq_code code = relmq__db_ask(r->db, &r->sql, &res, err);
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;)
-		n[(uint64_t) relmq__field_number(row[0]) % RELMQ__DEFERRED_STATES] = relmq__field_number(row[1]);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		n[(uint64_t) relmq__field_number(row[0]) % RELMQ__DEFERRED_STATES] += relmq__field_number(row[1]);
+		*in_outage = *in_outage || relmq__field_number(row[2]) > 0;
+	}
 	mysql_free_result(res);
 	return code;
 }
 
 static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq_error *err)
 {
-	int64_t n[RELMQ__DEFERRED_STATES];
+	int64_t n[RELMQ__DEFERRED_STATES] = { 0 };
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
-	    "SELECT %s, COUNT(*) FROM (SELECT MIN(position) AS position FROM message_deferred FORCE INDEX (due)"
+	    "SELECT %s, COUNT(*), COUNT(%s)"
+	    " FROM (SELECT MIN(position) AS position FROM message_deferred FORCE INDEX (due)"
 	    " WHERE consumer = %s GROUP BY business_key)" AS_FIRST_ROWS " STRAIGHT_JOIN" ROWS_OF_KEY "ON " HAS_ITS_KEY
 	    "%s WHERE " RELMQ__SQL_IS_NOT_DONE " GROUP BY 1",
-	    r->deferred.state, r->name.data, RELMQ__SQL_JOIN_INBOX);
-	relmq_code code = read_states(r, n, err);
+	    r->deferred.state, r->deferred.outage_since, r->name.data, RELMQ__SQL_JOIN_INBOX);
+	relmq_code code = read_states(r, n, &out->in_outage, err);
 	for (int state = 0; state < RELMQ__DEFERRED_STATES; state++)
 		out->of[state] = (relmq__amount){ .count = n[state] };
 	return code;
@@ -95,33 +98,34 @@ static relmq_code count_ranges(reading *r, int most, int64_t n[RANGES], relmq_er
 	return code;
 }
 
-static relmq_code read_first_rows(
-    reading *r, const char *range, int64_t limit, int64_t n[RELMQ__DEFERRED_STATES], relmq_error *err)
+static void select_first_rows(reading *r, const char *range, const char *direction, int64_t limit)
 {
-	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
-	    "SELECT %s, COUNT(*) FROM (" POSITIONS "%s ORDER BY next_attempt_at LIMIT %lld)" AS_FIRST_ROWS
-	    " GROUP BY 1",
-	    r->deferred.first_state, r->name.data, range, (long long) limit);
-	return read_states(r, n, err);
+	    "SELECT %s, COUNT(*), COUNT(%s)"
+	    " FROM (" POSITIONS "%s ORDER BY next_attempt_at %s LIMIT %lld)" AS_FIRST_ROWS " GROUP BY 1",
+	    r->deferred.first_state, r->deferred.outage_since, r->name.data, range, direction, (long long) limit);
 }
 
-/* Adds the `rows` of a range of first rows to the counts. Rows that run or wait for the service come early in their
- * range. So if the first ones are mostly in the range's `usual` state, the others count as that too, unread. */
-static relmq_code count_first_rows(reading *r, const char *range, relmq__amount rows, relmq__deferred_state usual,
-    relmq__deferred_counts *out, relmq_error *err)
+/* Adds the `rows` of a range of first rows to the counts. Of a long range only the two ends are read, where consumers
+ * take rows and put them back. The rows between count as the state that most of those have. */
+static relmq_code count_first_rows(
+    reading *r, const char *range, relmq__amount rows, relmq__deferred_counts *out, relmq_error *err)
 {
-	int64_t n[RELMQ__DEFERRED_STATES], unread = rows.count > r->first_rows ? rows.count - r->first_rows : 0;
-	relmq_code code = read_first_rows(r, range, rows.count - unread, n, err);
-	if (code == RELMQ_OK && unread > 0 && 2 * n[usual] < r->first_rows) {
-		code = read_first_rows(r, range, rows.count, n, err);
-		unread = 0;
-	}
-	n[usual] += unread;
-	for (relmq__deferred_state state = 0; state < RELMQ__DEFERRED_STATES; state++) {
+	int64_t n[RELMQ__DEFERRED_STATES] = { 0 }, read = relmq__earlier(rows.count, r->first_rows);
+	int commonest = RELMQ__DEFERRED_WAITING;
+	if (rows.count == 0)
+		return RELMQ_OK;
+	relmq__buf_reset(&r->sql);
+	select_first_rows(r, range, "ASC", read - read / 2);
+	relmq__buf_adds(&r->sql, " UNION ALL ");
+	select_first_rows(r, range, "DESC", read / 2);
+	relmq_code code = read_states(r, n, &out->in_outage, err);
+	for (int state = 0; state < RELMQ__DEFERRED_STATES; state++) {
 		out->of[state].count += n[state];
-		out->of[state].cut |= rows.cut && (state == usual || (unread == 0 && n[state] > 0));
+		commonest = n[state] > n[commonest] ? state : commonest;
 	}
+	out->of[commonest].count += rows.count - read;
+	out->of[commonest].cut |= rows.cut;
 	return code;
 }
 
@@ -134,11 +138,11 @@ static relmq_code count_by_index(reading *r, relmq__deferred_counts *out, int mo
 	relmq_code code = count_ranges(r, most, n, err);
 	const relmq__amount due = { n[DUE], n[DUE] >= most }, later = { n[LATER], n[LATER] >= most };
 	if (code == RELMQ_OK)
-		code = count_first_rows(r, IS_DUE, due, RELMQ__DEFERRED_WAITING, out, err);
+		code = count_first_rows(r, IS_DUE, due, out, err);
 	if (code == RELMQ_OK)
-		code = count_first_rows(r, IS_LATER, later, RELMQ__DEFERRED_RETRYING, out, err);
-	out->all_first_rows = n[DUE] + n[LATER] < seen;
-	bool missed_holders = n[LATER] >= seen || (!out->all_first_rows && out->of[RELMQ__DEFERRED_SERVICE].count > 0);
+		code = count_first_rows(r, IS_LATER, later, out, err);
+	out->estimated = n[DUE] + n[LATER] >= seen;
+	bool missed_holders = n[LATER] >= seen || out->of[RELMQ__DEFERRED_SERVICE].count >= seen;
 	bool cut = n[HELD] >= (most < HELD_MAX ? most : HELD_MAX) || (n[BEHIND] > n[HELD] && missed_holders);
 	out->of[RELMQ__DEFERRED_HELD] = (relmq__amount){ n[HELD], cut };
 	out->of[RELMQ__DEFERRED_WAITING].count += cut || n[BEHIND] < n[HELD] ? 0 : n[BEHIND] - n[HELD];
@@ -150,10 +154,9 @@ static relmq_code count(reading *r, relmq__seen_queue *q, bool has_time, relmq_e
 {
 	const bool is_short = q->progress.deferred.count < (has_time ? RELMQ__ROWS_SAMPLED : FEW_ROWS);
 	r->first_rows = is_short ? RELMQ__ROWS_SAMPLED : r->first_rows_share;
-	q->deferred.all_first_rows = true;
 	relmq_code code = is_short ? count_each_row(r, &q->deferred, err)
 	                           : count_by_index(r, &q->deferred, has_time ? ENTRIES_MAX : RELMQ__ROWS_SAMPLED, err);
-	if (code != RELMQ_OK && relmq__db_took_too_long(err))
+	if (code != RELMQ_OK && (relmq__db_took_too_long(err) || err->native == ER_TABLEACCESS_DENIED_ERROR))
 		code = count_by_index(r, &q->deferred, RELMQ__ROWS_SAMPLED, err);
 	return code;
 }
@@ -169,10 +172,12 @@ static relmq_code find_held_key(reading *r, relmq__seen_queue *q, relmq_error *e
 	relmq__buf_reset(&r->sql);
 	relmq__buf_addf(&r->sql,
 	    "SELECT 1, " HELD_SINCE " AS since, f.msg_id, f.business_key, COALESCE(f.reason, 'not tried yet')"
-	    " FROM " HOLDERS " WHERE (%d AND NOT " RELMQ__SQL_IN_OWN_LIST ")"
+	    " FROM " HOLDERS " AND (f.attempts > 0 OR %s IS NOT NULL)"
+	    " WHERE (%d AND NOT " RELMQ__SQL_IN_OWN_LIST ")"
 	    " OR (SELECT 1 FROM" ROWS_OF_KEY "WHERE " BEHIND_IT " LIMIT 1)"
 	    " ORDER BY since LIMIT 1",
-	    r->has_failures ? FIRST_FAILURE : "NULL", r->name.data, r->first_rows, r->deferred.holds_key, holds_keys);
+	    r->has_failures ? FIRST_FAILURE : "NULL", r->deferred.outage_since, r->name.data, r->first_rows,
+	    r->deferred.holds_key, r->deferred.outage_since, holds_keys);
 	return relmq__inspect_messages(r->db, &r->sql, &q->held, err);
 }
 
@@ -204,10 +209,8 @@ static relmq_code read_queue(reading *r, relmq__seen_queue *q, int64_t spent_ms,
 {
 	if (!r->s->progress.known)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", r->s->progress.why);
-	if (q->progress.deferred.count == 0) {
-		q->deferred.all_first_rows = true;
+	if (q->progress.deferred.count == 0)
 		return RELMQ_OK;
-	}
 	if (spent_ms >= RELMQ_FAIL_PATIENT(ALL_MS))
 		return relmq__fail(err, RELMQ_EDB, 0, "reading message_deferred took too long");
 	relmq__buf_reset(&r->name);

@@ -92,6 +92,7 @@ void relmq__find_no_consumer(relmq__evaluation *j)
 	const relmq__amount waiting = j->queue->deferred.of[RELMQ__DEFERRED_WAITING];
 	long long ready = j->queue->ready >= 0 ? j->queue->ready : q->ready;
 	ready += relmq__without_broker(j->snapshot) || !j->snapshot->uses_lists ? 0 : waiting.count;
+	ready += j->snapshot->uses_lists ? j->queue->deferred.of[RELMQ__DEFERRED_SERVICE].count : 0;
 	if (q->consumers > 0 || (report != NULL && report->live > 0 && relmq__layout_resizes(&j->queue->layout)))
 		return; /* a process that starts during a resize subscribes afterwards; see resize-stuck */
 	if (report != NULL && relmq__consumer_with(j, true) != NULL)
@@ -146,8 +147,7 @@ void relmq__find_keys_held(relmq__evaluation *j)
 		relmq__evaluation_yes(j, held->since_us, "key %s waits for message %s (%s)", held->key.text,
 		    held->msg_id.text, held->reason[0] != '\0' ? held->reason : "not tried yet");
 	} else if (j->snapshot->uses_lists) {
-		if (!j->queue->deferred.all_first_rows &&
-		    j->snapshot->oldest_deferred_us >= j->limits->keys_held_ms * 1000)
+		if (j->queue->deferred.estimated && j->snapshot->oldest_deferred_us >= j->limits->keys_held_ms * 1000)
 			relmq__evaluation_not_known(j, "the backlog has too many keys to look at each");
 	} else if (j->queue->consumer == NULL && j->snapshot->oldest_deferred_us >= j->limits->keys_held_ms * 1000) {
 		relmq__evaluation_not_known(

@@ -123,7 +123,8 @@ typedef struct relmq__amount {
 typedef struct relmq__deferred_counts {
 	relmq__known part;
 	relmq__amount of[RELMQ__DEFERRED_STATES];
-	bool all_first_rows; /* the first rows of all lists were searched for a failed one */
+	bool in_outage; /* a message waits for the service, or probes it */
+	bool estimated; /* not all first rows were read, so some rows may be in another state */
 } relmq__deferred_counts;
 
 typedef struct relmq__seen_progress {

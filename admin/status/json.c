@@ -172,6 +172,7 @@ static void add_deferred(relmq__buf *b, const relmq__snapshot *s, const relmq__d
 		cut = cut || l->of[i].cut;
 	}
 	relmq__json_bool(b, "at_least", cut);
+	relmq__json_bool(b, "estimated", l->estimated);
 	relmq__json_end_object(b);
 }
 

@@ -268,6 +268,7 @@ static void begin_deferred(const char *name, const relmq__deferred_counts *l)
 	(void) printf(" waiting");
 	for (int i = RELMQ__DEFERRED_WAITING + 1; i < RELMQ__DEFERRED_STATES; i++)
 		print_amount(l->of[i], relmq__deferred_state_words[i]);
+	(void) fputs(l->estimated ? " (states estimated)" : "", stdout);
 }
 
 static void print_without_broker(const relmq__seen_queue *q)

@@ -20,6 +20,8 @@ relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, rel
 	bool has_column = false; /* before addition 20, no row waits for its service */
 	relmq_code code = relmq__schema_has(db, "message_deferred", "judged_at", &has_column, err);
 	const char *awaits_service = has_column ? "f.judged_at IS NOT NULL" : "FALSE";
+	out->outage_since =
+	    has_column ? "IF(f.judged_at IS NULL, NULL, COALESCE(f.failing_since, f.judged_at))" : "NULL";
 	(void) snprintf(
 	    out->holds_key, sizeof(out->holds_key), "(f.attempts > 0 OR %s OR " IS_DELAYED ")", awaits_service);
 	/* A failure that has cost an attempt is followed by a retry's delay, also during an outage. */

@@ -41,6 +41,7 @@ typedef struct relmq__deferred_sql { /* expressions that suit one database's sch
 	char state[768];             /* the state of `d`; needs `f` and `i` */
 	char first_state[320];       /* the state of `f`, as far as that row alone tells */
 	char holds_key[160];         /* whether `f` has failed, waits for its service, or waits for a delay */
+	const char *outage_since;    /* since when `f` waits for its service, also while it is the probe; else NULL */
 } relmq__deferred_sql;
 
 /** One round trip that reads no row. */

@@ -241,7 +241,7 @@ void resumed(int64_t ms_ago)
 void without_broker(void)
 {
 	the.settings.broker = s->choice.row.broker = RELMQ__BROKER_NONE;
-	s->uses_lists = r->wants.without_broker = q->deferred.all_first_rows = true;
+	s->uses_lists = r->wants.without_broker = true;
 	q->deferred.part = known;
 	q->tier_count = 0;
 	relay_reports("{'without_broker':true}");

@@ -172,8 +172,8 @@ RULE(keys_held, "orders")
 	GIVEN(s->oldest_deferred_us = US(5 * MINUTE));
 	NO_IF(0);
 	NO_IF(without_broker());
-	NOT_KNOWN_IF("too many keys", without_broker(), q->deferred.all_first_rows = false);
-	NO_IF(without_broker(), q->deferred.all_first_rows = false, s->oldest_deferred_us--);
+	NOT_KNOWN_IF("too many keys", without_broker(), q->deferred.estimated = true);
+	NO_IF(without_broker(), q->deferred.estimated = true, s->oldest_deferred_us--);
 	NOT_KNOWN_IF("consumer.queues does not name", q->consumer = NULL);
 	NO_IF(q->consumer = NULL, s->oldest_deferred_us--);
 }

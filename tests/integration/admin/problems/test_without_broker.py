@@ -84,7 +84,7 @@ class WithoutBroker(Tools):
                  " VALUES ('orders', 'p', 'no', '{}', '{}', '')")
         queue = self.status()["queues"][0]
         self.assertEqual(queue, {"queue": "orders", "ready": 3, "consumers": 1, "parked": 1, "tiers": [], "lists": {
-            "waiting": 3, "running": 1, "retrying": 2, "service": 0, "held": 3, "at_least": False}})
+            "waiting": 3, "running": 1, "retrying": 2, "service": 0, "held": 3, "at_least": False, "estimated": False}})
         text = self.relmq("status")
         self.assertRegex(text, r"orders +3 waiting, 1 running, 2 retrying, 3 held, 1 parked, 1 consumer\n")
         self.assertNotRegex(text, OF_RABBITMQ)
@@ -127,6 +127,8 @@ class WithoutBroker(Tools):
         self.assertEqual(self.status()["failing"], [])
         self.sql(f"UPDATE message_deferred SET judged_at = {NOW}")
         self.assertIn("messages wait for the handler's service", self.relmq("status", "--problems"))
+        self.sql(f"UPDATE message_deferred SET starts = 1, next_attempt_at = {LEASED}")
+        self.assertEqual(len(self.status()["failing"]), 1, "its first probe has not ended")
 
     def test_only_a_failure_holds_a_key(self):
         self.row("a", "a1", LEASED, starts=1, created=LONG_AGO)

@@ -44,7 +44,7 @@ def counts_in(text):
 class States(Case):
     def write(self, cases):
         """Returns the state of each message."""
-        self.keep_session()
+        self.keep_session(init_command="SET time_zone = '+00:00'")
         self.configure(consumer={"queues": [{"queue": name, "on_retry": "hold_key",
                                              "handler": {"kind": "sql", "statements": ["DO 1"]}} for name in cases]},
                        dlx={"queues": [{"queue": name, "tiers": ["1h"]} for name in cases]})
@@ -123,17 +123,27 @@ class WithoutBroker(States):
             self.add_rows(name, 1000, "'other'", due="NULL")
         self.until(self.counted, expected)
 
-    def test_an_outage_of_many_keys_is_told_from_the_backlog_behind_it(self):
+    def test_a_few_failures_are_found_at_both_ends_of_a_backlog(self):
+        self.write({"work": CASES["new"]})
+        self.add_rows("work", 3, "CONCAT('early', n)", judged="NOW(6)")
+        self.add_rows("work", 3000, "n")
+        self.add_rows("work", 3000, "n", due="NULL")
+        self.add_rows("work", 5, "CONCAT('late', n)", judged="NOW(6)")
+        self.until(self.counted, {"work": Counter(service=8, waiting=6002, estimated=True)})
+
+    def test_an_outage_of_many_keys_is_counted_without_reading_each(self):
         self.write({"work": CASES["failed"]})
         self.add_rows("work", 5000, "n", judged="NOW(6)")
-        self.add_rows("work", 3000, "CONCAT('new', n)")
-        self.until(self.counted, {"work": Counter(service=5000, waiting=3000, retrying=1, held=1)})
-        self.add_rows("work", 1, "'7'", due="NULL")
-        self.assertTrue(self.counted()["work"]["at_least"], "the first row of that key is not among those read")
+        self.add_rows("work", 300, "CONCAT('new', n)")
+        self.until(self.counted, {"work": Counter(service=5000, waiting=300, retrying=1, held=1, estimated=True)})
+        self.add_rows("work", 1, "'0'", due="NULL")
+        self.assertIn("at least 1 held (states estimated)", self.call("relmq", "status"))
 
-    def test_a_key_that_waits_for_the_service_is_held_too_long_like_any_other(self):
-        self.write({"work": CASES["paused"]})
+    def test_a_key_is_held_from_the_start_of_the_outage_however_old_its_rows_are(self):
+        self.write({"work": CASES["paused"], "later": CASES["postponed"]})
         self.sql("UPDATE message_deferred SET created_at = NOW(6) - INTERVAL 1 HOUR")
+        self.assertNotIn("waits for message", self.call("relmq", "status", "--json"))
+        self.sql("UPDATE message_deferred SET failing_since = judged_at - INTERVAL 1 HOUR")
         self.assertIn("key k waits for message work.0 (HTTP 503)", self.call("relmq", "status", "--json"))
 
     def test_status_and_trace_need_no_addition_20(self):
