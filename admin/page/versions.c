@@ -1,4 +1,6 @@
-/* admin/page/versions.c - the running processes, a row for each role and version. */
+/* admin/page/versions.c - one line about the running versions, which unfolds to a row for each role and version. */
+#include <string.h>
+
 #include "admin/page/parts.h"
 
 static void write_group(relmq__buf *out, const relmq__seen_process *first, size_t count)
@@ -17,8 +19,12 @@ void relmq__page_versions(relmq__buf *out, const relmq__snapshot *s)
 {
 	if (s->processes.count == 0)
 		return;
-	RELMQ__HTML(out, "<section id='versions'><h2>Versions</h2><ul class='card rows'>\n");
+	const char *version = relmq__seen_version(&s->processes.items[0]);
+	for (size_t i = 1; i < s->processes.count; i++)
+		if (strcmp(version, relmq__seen_version(&s->processes.items[i])) != 0)
+			version = "mixed";
+	RELMQ__HTML(out, "<details id='versions'><summary>Versions: %s</summary><ul class='card rows'>\n", version);
 	for (size_t i = 0, count; (count = relmq__seen_alike(s, i)) > 0; i += count)
 		write_group(out, &s->processes.items[i], count);
-	RELMQ__HTML(out, "</ul></section>\n");
+	RELMQ__HTML(out, "</ul></details>\n");
 }

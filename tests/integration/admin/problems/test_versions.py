@@ -56,7 +56,7 @@ class Versions(Case):
         self.assertEqual({name: count for name, count in self.metrics().items() if 'role="consumer"' in name},
                          {'processes{role="consumer",version="before 0.6.0"}': 2,
                           r'processes{role="consumer",version="<\"7\">"}': 1})
-        self.assertRegex(self.get("/").text, r"(?s)<small>&#60;.*before 0.6.0.*process 1 on h · process 3 on h<")
+        self.assertRegex(self.get("/").text, r"(?s): mixed<.*&#60;.*before 0.6.0.*process 1 on h · process 3 on h<")
 
     @quick
     def test_missing_additions_are_a_problem_until_its_command_has_run(self):
