@@ -68,7 +68,7 @@ static relmq_code count_each_row(reading *r, relmq__deferred_counts *out, relmq_
 	    "SELECT %s, COUNT(*), COUNT(%s)"
 	    " FROM (SELECT MIN(position) AS position FROM message_deferred FORCE INDEX (due)"
 	    " WHERE consumer = %s GROUP BY business_key)" AS_FIRST_ROWS " STRAIGHT_JOIN" ROWS_OF_KEY "ON " HAS_ITS_KEY
-	    "%s WHERE " RELMQ__SQL_IS_NOT_DONE " GROUP BY 1",
+	    "%s WHERE " RELMQ__SQL_IS_COUNTED " GROUP BY 1",
 	    r->deferred.state, r->deferred.outage_since, r->name.data, RELMQ__SQL_JOIN_INBOX);
 	relmq_code code = read_states(r, n, &out->in_outage, err);
 	for (int state = 0; state < RELMQ__DEFERRED_STATES; state++)

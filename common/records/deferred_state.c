@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "records/deferred_row.h"
 #include "schema/migrate.h"
 
 #define NAME(constant, name, words)  name,

@@ -4,6 +4,7 @@
 #define RELMQ_RECORDS_DEFERRED_STATE_H
 
 #include "db/session.h"
+#include "records/deferred_row.h"
 #include "records/inbox.h"
 
 /* Each state's constant, its name in options, JSON and metrics, and its words after a count. */
@@ -34,8 +35,10 @@ extern const char *const relmq__deferred_state_words[RELMQ__DEFERRED_STATES];
 #define RELMQ__SQL_JOIN_INBOX \
 	" LEFT JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.consumer = d.consumer AND i.msg_id = d.msg_id"
 #define RELMQ__SQL_CALL_IS_OPEN "i.lease_until > NOW(6)"
-/* A message that is done has no state here, although its row stays until the key scheduler deletes it. */
+/* A message that is done is not listed, and no command changes it, although its row stays for a while. */
 #define RELMQ__SQL_IS_NOT_DONE "NOT i.state <=> " RELMQ__SQL_INBOX_DONE
+/* A duplicate counts until a consumer takes its key, as it would in a broker. */
+#define RELMQ__SQL_IS_COUNTED "(" RELMQ__SQL_IS_NOT_DONE " OR (" RELMQ__SQL_DEFERRED_LEASED("f") ") IS NOT TRUE)"
 
 typedef struct relmq__deferred_sql { /* expressions that suit one database's schema */
 	char state[768];             /* the state of `d`; needs `f` and `i` */

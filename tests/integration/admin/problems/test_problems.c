@@ -165,7 +165,7 @@ Test(problems, a_read_only_database_does_not_look_like_dead_relays)
 }
 
 /* An older consumer writes no reports either. */
-Test(problems, missing_reports_are_no_problem)
+Test(problems, without_reports_the_only_problem_is_the_schema)
 {
 	env_sql(&e, "DROP TABLE relmq_consumer, message_failure");
 	env_sql(&e, "DELETE FROM relmq_schema_addition WHERE version > 1");
@@ -173,7 +173,8 @@ Test(problems, missing_reports_are_no_problem)
 	problem_ends(&e, "no-consumer", e.queue);
 	expect_answer("retrying", NOT_KNOWN);
 	problem_says("relmq migrate");
-	expect_status("--problems", 0, "no problems found\n");
+	expect_status("--problems", 1, "problems\n  schema-behind\n");
+	expect_status("--problems", 1, "are off\n    $ relmq migrate\nnot known\n");
 	expect_status("--json", 0, "\"consumers\":null");
 	expect_status("--history", 2, "needs a duration");
 }

@@ -114,6 +114,10 @@ class WithoutBroker(States):
                  f" headers, payload) SELECT '{queue}', {key}, UUID(), {due}, {judged}, '', '', '' FROM {NUMBERS}"
                  f" LIMIT {count}")
 
+    def test_a_duplicate_counts_as_backlog_but_is_not_listed(self):
+        self.write({"work": (DUE, "done waiting", DONE)})
+        self.assertEqual((self.counted(), self.listed()), ({"work": Counter(waiting=2)}, {"work.1": "waiting"}))
+
     def test_a_long_queue_is_counted_alike(self):
         cases = {name: case for name, case in CASES.items() if len(case) == 2}
         self.write(cases)
