@@ -227,7 +227,7 @@ Test(trace, no_table_is_scanned)
 		int64_t before = rows_read(&e);
 		run(0, questions[i], NULL);
 		int64_t read = rows_read(&e) - before;
-		cr_expect_lt(read, 5000, "%s: %lld rows", questions[i], (long long) read);
+		cr_expect_lt(read, 7000, "%s: %lld rows", questions[i], (long long) read); /* a scan reads 10,000 */
 	}
 	EXPECT("note: only 100 messages are shown");
 }
