@@ -141,6 +141,8 @@ void relmq__find_schema_behind(relmq__evaluation *j)
 		(void) relmq__evaluation_knows(j, &s->processes.part);
 		return;
 	}
+	if (s->differences.count > 0) /* `relmq migrate` would also create a lost table anew, without its rows */
+		relmq__evaluation_advise(j, "relmq status schema-differs");
 	if (applied + 1 == newest->additions)
 		(void) snprintf(missing, sizeof(missing), "addition %lld", applied + 1);
 	else
