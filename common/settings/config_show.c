@@ -78,9 +78,12 @@ static bool has_short_form(const relmq__config_key *object, const char *base)
 {
 	if ((object->flags & RELMQ__CONFIG_OR_TEXT) == 0)
 		return false;
-	for (const relmq__config_key *k = object->sub + 1; k->key != NULL; k++)
-		if (strcmp(k->choices[*(const int *) (const void *) (base + k->offset)], k->fallback) != 0)
+	for (const relmq__config_key *k = object->sub + 1; k->key != NULL; k++) {
+		const void *at = base + k->offset;
+		const char *value = k->choices != NULL ? k->choices[*(const int *) at] : *(char *const *) at;
+		if (value != NULL && strcmp(value, k->fallback) != 0)
 			return false;
+	}
 	return true;
 }
 

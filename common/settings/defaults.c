@@ -6,6 +6,7 @@ typedef struct recommendation {
 	int value;       /* the index of `name`; without `defaults`, each of these keys has its first choice */
 	size_t at, open; /* offsets of the key's value, and of the bool that says that nobody has set the key */
 	bool (*suits)(const relmq__settings *s, const relmq__consumer_queue *q); /* NULL: a key outside the queues */
+	int since; /* relmq__defaults: the first list that has this value */
 } recommendation;
 
 static bool has_sql(const relmq__settings *s, const relmq__consumer_queue *q)
@@ -32,13 +33,19 @@ static bool is_any(const relmq__settings *s, const relmq__consumer_queue *q)
 #define AT(S, member) offsetof(relmq__##S, member), offsetof(relmq__##S, member##_unset)
 static const recommendation list[] = {
 	{ "consumer.queues[].handler.missing", "reject", RELMQ__MISSING_REJECT, AT(consumer_queue, handler.missing),
-	    has_sql },
-	{ "consumer.queues[].on_retry", "hold_key", RELMQ__RETRY_HOLD_KEY, AT(consumer_queue, on_retry), keeps_order },
-	{ "consumer.queues[].on_error", "outage", RELMQ__ERROR_OUTAGE, AT(consumer_queue, on_error), is_any },
-	{ "publisher.keyed_priority", "drop", RELMQ__PRIORITY_DROP, AT(settings, publisher.keyed_priority), NULL },
-	{ "publisher.indexes", "needed", RELMQ__INDEXES_NEEDED, AT(settings, publisher.indexes), NULL },
+	    has_sql, RELMQ__DEFAULTS_0_5 },
+	{ "consumer.queues[].on_retry", "hold_key", RELMQ__RETRY_HOLD_KEY, AT(consumer_queue, on_retry), keeps_order,
+	    RELMQ__DEFAULTS_0_5 },
+	{ "consumer.queues[].on_error", "outage", RELMQ__ERROR_OUTAGE, AT(consumer_queue, on_error), is_any,
+	    RELMQ__DEFAULTS_0_5 },
+	{ "consumer.queues[].isolation", "server", RELMQ__LEVEL_SERVER, AT(consumer_queue, isolation), is_any,
+	    RELMQ__DEFAULTS_0_6 },
+	{ "publisher.keyed_priority", "drop", RELMQ__PRIORITY_DROP, AT(settings, publisher.keyed_priority), NULL,
+	    RELMQ__DEFAULTS_0_5 },
+	{ "publisher.indexes", "needed", RELMQ__INDEXES_NEEDED, AT(settings, publisher.indexes), NULL,
+	    RELMQ__DEFAULTS_0_5 },
 	{ "publisher.unroutable.default", "set_aside", RELMQ__UNROUTABLE_SET_ASIDE,
-	    AT(settings, publisher.unroutable.otherwise), NULL },
+	    AT(settings, publisher.unroutable.otherwise), NULL, RELMQ__DEFAULTS_0_5 },
 };
 enum { COUNT = sizeof(list) / sizeof(list[0]) };
 
@@ -58,7 +65,11 @@ void relmq__settings_apply_defaults(relmq__settings *s)
 	if (!relmq__settings_has_defaults(s))
 		return;
 	s->mysql.minimal_row_images = true;
+	for (size_t i = 0; i < s->consumer.queue_count; i++)
+		s->consumer.queues[i].defaults = s->defaults;
 	for (const recommendation *r = list; r < list + COUNT; r++) {
+		if (r->since > s->defaults)
+			continue;
 		if (r->suits == NULL)
 			choose(r, s, true);
 		for (size_t i = 0; r->suits != NULL && i < s->consumer.queue_count; i++)

@@ -13,6 +13,9 @@ static const char *const changes[] = { "any", "required", NULL };
 static const relmq__config_key statement_keys[] = {
 	{ "sql", TEXT(statement, sql), .flags = RELMQ__CONFIG_REQUIRED | RELMQ__CONFIG_CODE, .min = 1, .max = 64 * KIB,
 	    .help = "The SQL statement. A plain string may replace the whole object" },
+	{ "for_each", TEXT(statement, for_each), .fallback = "", .max = 1024,
+	    .help = "An array in the body, such as payload.lines. The statement runs for each element, with the "
+	            "parameters :item and :index; empty: it runs once" },
 	{ "changes", CHOICE(statement, changes), .fallback = "any", .choices = changes,
 	    .help = "required: the message fails if the statement changes no row; any: the number of changed rows "
 	            "does not matter" },
@@ -101,6 +104,7 @@ static const relmq__config_key binding_item = { .type = RELMQ__CONFIG_OBJECT, .s
 
 static const char *const retries[] = { "pass", "hold_key", NULL };
 static const char *const error_costs[] = { "attempt", "outage", NULL };
+static const char *const isolation_levels[] = { "read committed", "server", "repeatable read", "serializable", NULL };
 static const char *const consumer_counts[] = { "one", "all", NULL };
 
 static const relmq__config_key tier_item = { .type = RELMQ__CONFIG_DURATION_TEXT, .min = 1, .max = 30 * DAY };
@@ -133,6 +137,9 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	            "payload.path.to[0].field or correlation_id. random: a new id for each delivery, so "
 	            "duplicates are not detected; cloudevent: the event's source and id, even if there is a "
 	            "message_id; empty: a message without an id is parked, unless it is a CloudEvent" },
+	{ "key_from", TEXT(consumer_queue, key_from), .fallback = "", .max = 1024,
+	    WHEN_SAFE("for new messages, which can overtake earlier ones that still wait"),
+	    .help = "Where to read the business key of a message without one, as in id_from" },
 	{ "max_attempts", INT(consumer_queue, max_attempts), .fallback = "5", .min = 1, .max = 1000, HARMLESS,
 	    .help = "Number of failed attempts after which a message is parked" },
 	{ TIERS(consumer_queue), .flags = RELMQ__CONFIG_UNIQUE | RELMQ__CONFIG_LATE,
@@ -158,6 +165,15 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    .help = "What an ordinary RETRY costs, such as HTTP 500 or a SQL error. attempt: one of max_attempts; "
 	            "outage: nothing while other messages fail too, and the message keeps its key's order. "
 	            "With defaults 0.5: outage" },
+	{ "isolation", CHOICE(consumer_queue, isolation), UNSET(consumer_queue, isolation),
+	    .fallback = "read committed", .choices = isolation_levels, WHEN_SAFE("in each updated process"),
+	    .help = "sql, plugin: the isolation level of the handler's transaction. server: the level that a new "
+	            "session gets. With defaults 0.6: server" },
+	{ "batch_max", INT(consumer_queue, batch_max), .fallback = "0", .min = 0, .max = 1000,
+	    WHEN_SAFE("in each updated process; see also prefetch"),
+	    .help =
+	        "Maximum number of this queue's messages in one transaction; 0: consumer.batch_max. With "
+	        "defaults 0.6, 0 means 1 for a sql or C handler, unless it has only plain INSERTs or a batch function" },
 	{ "concurrency", INT(consumer_queue, concurrency), .fallback = "0", .min = 0, .max = 10000,
 	    WHEN_SAFE("at once; see also prefetch"),
 	    .help = "exec, http: maximum number of concurrent calls in one process, each for a different key; 0: "

@@ -116,7 +116,8 @@ typedef enum relmq__changes { RELMQ__CHANGES_ANY = 0, RELMQ__CHANGES_REQUIRED } 
 
 typedef struct relmq__statement {
 	char *sql;
-	int changes; /* relmq__changes */
+	char *for_each; /* the path of an array; NULL or "": the statement runs once */
+	int changes;    /* relmq__changes */
 } relmq__statement;
 
 typedef struct relmq__handler_case { /* sql: an entry of `when` */
@@ -176,10 +177,21 @@ typedef struct relmq__binding {
 	char *routing_key; /* a topic pattern */
 } relmq__binding;
 
+typedef enum relmq__defaults { RELMQ__DEFAULTS_0_4 = 0, RELMQ__DEFAULTS_0_5, RELMQ__DEFAULTS_0_6 } relmq__defaults;
+
+typedef enum relmq__isolation_level {
+	RELMQ__LEVEL_READ_COMMITTED = 0,
+	RELMQ__LEVEL_SERVER,
+	RELMQ__LEVEL_REPEATABLE_READ,
+	RELMQ__LEVEL_SERIALIZABLE
+} relmq__isolation_level;
+
 typedef struct relmq__consumer_queue {
+	int defaults; /* relmq__defaults: the configuration's, for the rules that have no key of their own */
 	char *queue;
-	char *name;    /* in message_inbox; never "" after loading */
-	char *id_from; /* see consumer/delivery/identity.h; "": nowhere */
+	char *name;     /* in message_inbox; never "" after loading */
+	char *id_from;  /* see consumer/delivery/identity.h; "": nowhere */
+	char *key_from; /* see consumer/delivery/identity.h; NULL or "": nowhere */
 	int64_t max_attempts;
 	int64_t handler_timeout_ms; /* for the answer to one message, or to one SQL statement */
 	int64_t outage_limit_ms;
@@ -187,7 +199,9 @@ typedef struct relmq__consumer_queue {
 	int64_t rate;        /* calls in 1000 s at most, over all processes; 0: no limit */
 	int on_retry;        /* relmq__on_retry */
 	int on_error;        /* relmq__on_error */
-	bool on_retry_unset, on_error_unset;
+	int isolation;       /* relmq__isolation_level */
+	bool on_retry_unset, on_error_unset, isolation_unset;
+	int64_t batch_max;  /* 0: not set */
 	int consumers;      /* relmq__consumers */
 	int64_t partitions; /* 1: none */
 	char *undoes;       /* the `queue` of another entry; "": none */
@@ -355,8 +369,6 @@ typedef struct relmq__log_settings {
 } relmq__log_settings;
 
 typedef enum relmq__broker { RELMQ__BROKER_RABBITMQ = 0, RELMQ__BROKER_NONE } relmq__broker;
-
-typedef enum relmq__defaults { RELMQ__DEFAULTS_0_4 = 0, RELMQ__DEFAULTS_0_5 } relmq__defaults;
 
 typedef struct relmq__settings {
 	int defaults; /* relmq__defaults */

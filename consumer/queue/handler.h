@@ -39,6 +39,7 @@ typedef struct relmq__handler_ops {
 struct relmq__handler {
 	const relmq__handler_ops *ops;
 	bool calls_procedures;       /* has a CALL or another statement that may end the transaction */
+	bool only_inserts;           /* sql: every statement is a plain INSERT .. VALUES */
 	atomic_bool changes_session; /* the handler has changed its session, and that was logged once */
 };
 

@@ -33,11 +33,26 @@ static size_t prefetch_for(const relmq__work_queue *q, const relmq__consumer_set
 	return (size_t) (entry->rate > 0 ? relmq__earlier(prefetch, 2 + soon / entry->partitions) : prefetch);
 }
 
+/* A batch locks the rows of all its messages in the order of their arrival, so it can deadlock with an application
+ * that locks in a fixed order. InnoDB then ends the smaller transaction, which is the application's. */
+static bool runs_singly(const relmq__work_queue *q)
+{
+	const relmq__handler *h = q->handler;
+	if (q->settings->defaults < RELMQ__DEFAULTS_0_6 || q->settings->batch_max != 0)
+		return false;
+	if (h->ops->runs_user_code)
+		return h->ops->run_batch == NULL;
+	return q->settings->handler.kind == RELMQ__HANDLER_SQL && !h->only_inserts;
+}
+
 void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__consumer_settings *s)
 {
 	q->index = index;
 	/* A C callback has no `concurrency`, even if the configuration gives the queue an external handler. */
 	q->concurrency = relmq__handler_is_external(q->handler) ? (size_t) q->settings->concurrency : 0;
+	q->could_batch = s->batch_max > 1 && runs_singly(q);
+	q->batch_max =
+	    q->could_batch ? 1 : (size_t) (q->settings->batch_max > 0 ? q->settings->batch_max : s->batch_max);
 	q->prefetch = prefetch_for(q, s);
 	atomic_store(&q->agreed.prefetch, q->prefetch);
 	atomic_store(&q->agreed.holds_keys, q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);

@@ -23,6 +23,8 @@ typedef struct relmq__work_queue {
 	bool without_broker; /* all messages come from message_deferred */
 	unsigned index;      /* the queue's index among the consumer's queues */
 	size_t prefetch;     /* what this process wants; `agreed.prefetch` is in force */
+	size_t batch_max;    /* the most messages in one transaction */
+	bool could_batch;    /* only defaults 0.6 make batch_max 1 */
 	size_t concurrency;  /* 0: the ordinary workers serve the queue */
 	size_t caller;       /* with `concurrency`: the index of the worker that gets all deliveries */
 

@@ -17,7 +17,7 @@ def prefetch: if (.prefetch // 0) > 0 then .prefetch
 	else [([2 * (.workers // 2) * (.batch_max // 100), 2000] | min), 4 * (.queues[].concurrency // 0)] | max end;
 
 (.publisher.ordering != "none") as $ordered
-| (.defaults == "0.5") as $recommended
+| ((.defaults // "0.4") != "0.4") as $recommended
 | (.consumer.queues // []) as $listed
 | ($listed + ([(.sagas // [])[].queue] - [$listed[].queue] | map({queue: .}))) as $consumed
 | [$consumed[] | select(.handler.kind | IN("http", "exec")) | .handler_timeout // "30s" | milliseconds] as $handlers

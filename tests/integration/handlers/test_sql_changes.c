@@ -10,7 +10,7 @@ TestSuite(sql_changes, .init = sql_open, .fini = sql_close, .timeout = 60);
 
 static relmq_code open_required(relmq__handler **h, const char *sql)
 {
-	relmq__statement statement = { (char *) (uintptr_t) sql, RELMQ__CHANGES_REQUIRED };
+	relmq__statement statement = { .sql = (char *) (uintptr_t) sql, .changes = RELMQ__CHANGES_REQUIRED };
 	const relmq__handler_settings s = { .statements = &statement, .statement_count = 1 };
 	return relmq__handler_sql_open(h, &s, &err);
 }
@@ -71,7 +71,7 @@ Test(sql_changes, each_message_of_a_batch_has_its_own_count)
 Test(sql_changes, without_batches_a_message_stops_before_what_no_rollback_undoes)
 {
 	char check[] = "UPDATE t SET v = :payload", effect[] = "INSERT INTO journal VALUES (ROW_COUNT())";
-	relmq__statement statements[] = { { check, RELMQ__CHANGES_REQUIRED }, { effect, RELMQ__CHANGES_ANY } };
+	relmq__statement statements[] = { { .sql = check, .changes = RELMQ__CHANGES_REQUIRED }, { .sql = effect } };
 	const relmq__handler_settings s = { .statements = statements, .statement_count = 2, .unbatched = true };
 	relmq__handler *h = NULL;
 	relmq_delivery *d = deliver("m", "{}", BYTES("b"));

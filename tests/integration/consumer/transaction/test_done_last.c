@@ -81,7 +81,7 @@ static void start(void)
 	    " WHEN 'C' THEN COMMIT; WHEN 'R' THEN ROLLBACK; WHEN 'F' THEN SIGNAL SQLSTATE '45000';"
 	    " ELSE KILL CONNECTION_ID(); END CASE; SET p = SUBSTRING(p, 2); END WHILE; END");
 	open_session();
-	open_sql(PLAIN, (relmq__statement){ "INSERT INTO effects (id) VALUES (:msg_id)", 0 });
+	open_sql(PLAIN, (relmq__statement){ .sql = "INSERT INTO effects (id) VALUES (:msg_id)" });
 	cr_assert_eq(relmq__handler_callback_open(&handlers[C_FUNCTION], call_one, NULL, NULL, &err), RELMQ_OK);
 	cr_assert_eq(relmq__handler_callback_open(&handlers[C_BATCH], call_one, call_all, NULL, &err), RELMQ_OK);
 	relmq_log_set(note_named, RELMQ_LOG_ERROR, NULL);
@@ -103,7 +103,7 @@ TestSuite(done_last, .init = start, .fini = stop, .timeout = 240);
 /* The ids are "m 0" to "m 4", which a service gets escaped. */
 static void begin_case(kind k)
 {
-	open_sql(CALL, (relmq__statement){ "CALL take(:msg_id)", 0 });
+	open_sql(CALL, (relmq__statement){ .sql = "CALL take(:msg_id)" });
 	queue.handler = handlers[k];
 	queue.single_runs = 0;
 	env_sql(&e, "DELETE FROM effects");

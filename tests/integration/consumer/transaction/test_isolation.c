@@ -156,7 +156,7 @@ static void use_sql(kind k, const char *change)
 {
 	static const char *const reach[] = { "CALL misbehave(:msg_id)", "INSERT INTO poked VALUES (:msg_id)",
 		"SELECT misbehaves(:msg_id)", "DO 0" };
-	static relmq__statement usual[2] = { { "INSERT INTO seen VALUES (:msg_id, " SESSION ")", 0 } }, bad[3];
+	static relmq__statement usual[2] = { { .sql = "INSERT INTO seen VALUES (:msg_id, " SESSION ")" } }, bad[3];
 	static relmq__handler_case when = { "bad", "", "", bad, 3 };
 	const relmq__handler_settings s = {
 		.statements = usual, .statement_count = 2, .when = &when, .when_count = k == STATEMENT

@@ -56,8 +56,8 @@ static void open_sql_handler(const relmq__handler_settings *s)
 
 static void open_transaction(void)
 {
-	static relmq__statement statements[] = { { "UPDATE effects SET attempt = 1 WHERE seq = :attempt", 0 },
-		{ ADD_EFFECT, RELMQ__CHANGES_REQUIRED }, { "SELECT :msg_id", 0 } };
+	static relmq__statement statements[] = { { .sql = "UPDATE effects SET attempt = 1 WHERE seq = :attempt" },
+		{ .sql = ADD_EFFECT, .changes = RELMQ__CHANGES_REQUIRED }, { .sql = "SELECT :msg_id" } };
 	const relmq__handler_settings s = { .statements = statements, .statement_count = 3 };
 	relmq_error err;
 	consumer_open(&e, &(setup){ .undeclared = true });
@@ -161,7 +161,7 @@ Test(transaction_trips, a_c_handler_finds_multi_statements_off)
 
 Test(transaction_trips, are_three_for_a_procedure_too, GATE)
 {
-	relmq__statement call = { "CALL take(:msg_id)", 0 };
+	relmq__statement call = { .sql = "CALL take(:msg_id)" };
 	const relmq__handler_settings s = { .statements = &call, .statement_count = 1 };
 	env_sql(&e, "CREATE PROCEDURE take (m VARBINARY(99)) INSERT INTO effects (id) VALUES (m)");
 	relmq__handler_close(sql_queue.handler);
