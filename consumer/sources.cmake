@@ -76,7 +76,7 @@ list(APPEND relmq_library_sources
     consumer/threads/session_pool.c
     consumer/transaction/done_cursor.c
     consumer/transaction/finish.c
-    consumer/transaction/isolation.c
+    consumer/transaction/handler_session.c
     consumer/transaction/step.c
     consumer/transaction/transaction.c
     consumer/worker/agreement.c

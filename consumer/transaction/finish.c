@@ -71,7 +71,7 @@ static bool is_batch_function(const relmq__transaction *t)
 static relmq_code restore_session(relmq__transaction *t, bool succeeded, relmq_error *err)
 {
 	relmq__handler *h = t->queue->handler;
-	relmq_code code = relmq__isolation_restore(t->db, h->ops->runs_user_code, succeeded, err);
+	relmq_code code = relmq__handler_session_restore(t->db, h->ops->runs_user_code, succeeded, err);
 	if (code != RELMQ_OK || !t->db->state.changed || is_batch_function(t))
 		return code;
 	atomic_store(&t->queue->single_runs, SINGLE_RUNS);
@@ -135,7 +135,7 @@ relmq_code relmq__transaction_roll_back(
 	 * variables may not have run. So assume a change. */
 	t->db->state.changed |= !t->queue->handler->ops->runs_user_code;
 	(void) relmq__db_give_up(t->db, code);
-	relmq__isolation_end(t->db, false);
+	relmq__handler_session_end(t->db, false);
 	t->db->class = class;
 	if (t->cursor.txn_token == 0 || t->db->mysql == NULL) /* the next claim finds any token that is left */
 		return code;
@@ -213,7 +213,7 @@ static void build_commit(relmq__transaction *t, relmq_delivery **ds, size_t n, s
 	if (done < n)
 		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
 	relmq__multi_query_commit(&t->multi);
-	relmq__isolation_add_locks(t->db, &t->multi);
+	relmq__handler_session_add_locks(t->db, &t->multi);
 }
 
 relmq_code relmq__transaction_commit(
@@ -238,6 +238,6 @@ relmq_code relmq__transaction_commit(
 		return relmq__transaction_roll_back(t, ds, n, done, code, err);
 	RELMQ_FAIL_POINT("consumer.committed");
 	t->db->state.changed |= !t->db->state.tracked && t->queue->handler->calls_procedures;
-	relmq__isolation_end(t->db, true);
+	relmq__handler_session_end(t->db, true);
 	return RELMQ_OK;
 }

@@ -14,7 +14,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "consumer/transaction/isolation.h"
+#include "consumer/transaction/handler_session.h"
 #include "db/client.h"
 #include "db/guest.h"
 #include "db/literal.h"
@@ -247,7 +247,8 @@ static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
 	relmq_code code = was_lost(db, s, err) ? RELMQ_EDB
 	    : verdict == RELMQ_DONE            ? RELMQ_OK
 	                                       : refuse(db, s, verdict, err);
-	relmq_code restored = relmq__isolation_restore(db, true, code == RELMQ_OK, code == RELMQ_OK ? err : &ignored);
+	relmq_code restored =
+	    relmq__handler_session_restore(db, true, code == RELMQ_OK, code == RELMQ_OK ? err : &ignored);
 	return code == RELMQ_OK ? restored : code;
 }
 
@@ -283,13 +284,14 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
 static relmq_code begin(relmq__steps *s, relmq_error *err)
 {
 	if (s->db.mysql != NULL && !in_transaction(&s->db) &&
-	    relmq__isolation_begin(&s->db, true, s->limit, err) == RELMQ_OK && relmq__db_begin(&s->db, err) == RELMQ_OK)
+	    relmq__handler_session_begin(&s->db, true, s->limit, err) == RELMQ_OK &&
+	    relmq__db_begin(&s->db, err) == RELMQ_OK)
 		return RELMQ_OK;
 	relmq__db_close(&s->db);
 	s->db.hosts = s->beside->hosts;
 	relmq_code code = relmq__db_open(&s->db, s->beside->settings, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
-		code = relmq__isolation_begin(&s->db, true, s->limit, err);
+		code = relmq__handler_session_begin(&s->db, true, s->limit, err);
 	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
 }
 
@@ -332,7 +334,7 @@ static relmq_code take(relmq__steps *s, const step *what, relmq_error *err)
 		if (s->beside->state.renew_locks[0] != '\0') /* the server has named locks */
 			(void) snprintf(
 			    s->db.state.renew_locks, sizeof(s->db.state.renew_locks), "DO RELEASE_ALL_LOCKS()");
-		relmq__isolation_end(&s->db, false);
+		relmq__handler_session_end(&s->db, false);
 		if (s->db.timed_out)
 			relmq__db_close(&s->db);
 	}

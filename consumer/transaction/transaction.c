@@ -29,9 +29,9 @@ static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, relmq_erro
 	t->cursor =
 	    (relmq__done_cursor){ .txn_token = may_end ? 1 + relmq__random_below(INT64_MAX) : 0, .unmarked = ds };
 	t->past = (relmq__inbox_past){ 0 };
-	t->steps.limit = relmq__isolation_limit(t->queue, t->db->settings);
+	t->steps.limit = relmq__handler_session_limit(t->queue, t->db->settings);
 	t->steps.exceeded = false;
-	return relmq__isolation_begin(t->db, h->ops->runs_user_code, t->steps.limit, err);
+	return relmq__handler_session_begin(t->db, h->ops->runs_user_code, t->steps.limit, err);
 }
 
 static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_error *err)

@@ -7,7 +7,7 @@
 #include "consumer/queue/work_queue.h"
 #include "consumer/report/tally.h"
 #include "consumer/transaction/done_cursor.h"
-#include "consumer/transaction/isolation.h"
+#include "consumer/transaction/handler_session.h"
 #include "consumer/transaction/step.h"
 #include "db/multi_query.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "consumer/transaction/isolation.h"
+#include "consumer/transaction/handler_session.h"
 #include "consumer/trial/parts.h"
 
 enum { EMITS_SHOWN = 20, EMIT_BYTES = 4000 };
@@ -52,7 +52,7 @@ relmq_code relmq__trial_restore(relmq__trial *t, relmq_error *err)
 	t->lasts = has_lasting_changes(&t->db);
 	t->is_restored = true;
 	t->db.state.changed = true;
-	relmq_code code = relmq__isolation_restore(&t->db, false, false, err);
+	relmq_code code = relmq__handler_session_restore(&t->db, false, false, err);
 	return code == RELMQ_OK && t->last_row >= 0 ? relmq__db_runf(&t->db, NULL, err, FREEZE) : code;
 }
 

@@ -10,7 +10,7 @@
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/handlers/factory.h"
 #include "consumer/inbox/inbox.h"
-#include "consumer/transaction/isolation.h"
+#include "consumer/transaction/handler_session.h"
 #include "consumer/transaction/step.h"
 #include "consumer/trial/parts.h"
 #include "db/multi_query.h"
@@ -103,7 +103,7 @@ static relmq_verdict run_handler(relmq__trial *t, relmq_delivery *d)
 	relmq__buf scratch = { 0 };
 	relmq__steps steps = { .db = { .mysql = t->db.mysql }, .is_test = true, .skips_marked = true };
 	d->txn.steps = &steps;
-	relmq__timeout_begin(&t->db, relmq__isolation_limit(&t->queue, &t->mysql));
+	relmq__timeout_begin(&t->db, relmq__handler_session_limit(&t->queue, &t->mysql));
 	relmq_verdict verdict = kind_of(t) == RELMQ__HANDLER_SQL ? relmq__trial_run_statements(t, d, &scratch)
 	                                                         : h->ops->run(h, d, &t->db, &scratch);
 	d->txn.steps = NULL;
@@ -153,8 +153,8 @@ static relmq_code run_in_transaction(relmq__trial *t, relmq_delivery *d, relmq__
 	if (code == RELMQ_OK && kind_of(t) == RELMQ__HANDLER_SQL)
 		code = relmq__trial_check_statements(t, d, &lasts, err);
 	if (code == RELMQ_OK)
-		code = relmq__isolation_begin(
-		    &t->db, h->ops->runs_user_code, relmq__isolation_limit(&t->queue, &t->mysql), err);
+		code = relmq__handler_session_begin(
+		    &t->db, h->ops->runs_user_code, relmq__handler_session_limit(&t->queue, &t->mysql), err);
 	if (code != RELMQ_OK)
 		return code;
 	if (lasts && !t->may_act) {
@@ -211,7 +211,7 @@ static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__t
 {
 	bool is_done = false;
 	t->mysql = t->settings->mysql;
-	t->mysql.handler_timeout_ms = relmq__isolation_limit(&t->queue, &t->mysql).ms;
+	t->mysql.handler_timeout_ms = relmq__handler_session_limit(&t->queue, &t->mysql).ms;
 	relmq_code code = relmq__db_open_any(&t->db, &t->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK && !t->has_compared)
 		compare_with_consumers(t);

@@ -103,7 +103,7 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 	unsigned lock_wait_s = w->self->is_caller ? CALLER_LOCK_WAIT_S : RELMQ__LOCK_WAIT_S;
 	w->mysql = w->env->settings->mysql;
 	for (size_t i = 0; i < w->env->queue_count && !w->self->is_caller; i++) {
-		int64_t limit_ms = relmq__isolation_limit(&w->env->queues[i], &w->mysql).ms;
+		int64_t limit_ms = relmq__handler_session_limit(&w->env->queues[i], &w->mysql).ms;
 		if (limit_ms > w->mysql.handler_timeout_ms)
 			w->mysql.handler_timeout_ms = limit_ms;
 	}

@@ -1,4 +1,4 @@
-"""A `sql` handler changes its session, or is slow. transaction/test_isolation.c has each kind of change."""
+"""A `sql` handler changes its session, or is slow. transaction/test_session_changes.c has each kind of change."""
 
 import os
 import signal

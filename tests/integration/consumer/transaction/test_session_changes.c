@@ -1,4 +1,4 @@
-/* test_isolation.c - one message of five changes its session, in each way and from each kind of handler. No other
+/* test_session_changes.c - one message of five changes its session, in each way and from each kind of handler. No other
  * message and none of relmq's statements may notice. Then the time-outs of C handlers. */
 #include <criterion/criterion.h>
 #include <relmq/log.h>
@@ -118,7 +118,7 @@ static void stop(void)
 	consumer_close(&e);
 }
 
-TestSuite(isolation, .init = start, .fini = stop, .timeout = 240);
+TestSuite(session_changes, .init = start, .fini = stop, .timeout = 240);
 
 static relmq_verdict work(MYSQL *tx, void *delivery)
 {
@@ -237,7 +237,7 @@ static void expect_untouched(kind k, int64_t session)
 	errors_logged = 0;
 }
 
-Test(isolation, no_change_reaches_another_message_or_relmq)
+Test(session_changes, no_change_reaches_another_message_or_relmq)
 {
 	int64_t session = on_session(SESSION);
 	admin_sql(&e, "SET GLOBAL log_bin_trust_function_creators = 1");
@@ -258,7 +258,7 @@ Test(isolation, no_change_reaches_another_message_or_relmq)
 	admin_sql(&e, "SET GLOBAL log_bin_trust_function_creators = DEFAULT");
 }
 
-Test(isolation, batches_stay_whole_if_nothing_lasts, QUICK)
+Test(session_changes, batches_stay_whole_if_nothing_lasts, QUICK)
 {
 	use_sql(STATEMENT, "SET @left = CRC32(:msg_id)");
 	(void) run_all(); /* the first run of DO goes by itself */
@@ -271,7 +271,7 @@ Test(isolation, batches_stay_whole_if_nothing_lasts, QUICK)
 	cr_expect_eq(run_all(), COUNT);
 }
 
-Test(isolation, a_role_and_a_statement_limit_do_not_last)
+Test(session_changes, a_role_and_a_statement_limit_do_not_last)
 {
 	char sql[200];
 	(void) snprintf(sql, sizeof(sql), "CREATE ROLE %s", e.name);
@@ -290,7 +290,7 @@ Test(isolation, a_role_and_a_statement_limit_do_not_last)
 }
 
 /* LOCK TABLES commits, which the log reports. */
-Test(isolation, locked_tables_are_freed)
+Test(session_changes, locked_tables_are_freed)
 {
 	int64_t session = on_session(SESSION);
 	script[0] = "SET autocommit = 0";
@@ -301,7 +301,7 @@ Test(isolation, locked_tables_are_freed)
 	expect_untouched(C_FUNCTION, session);
 }
 
-Test(isolation, an_open_xa_transaction_costs_an_attempt, QUICK)
+Test(session_changes, an_open_xa_transaction_costs_an_attempt, QUICK)
 {
 	script[0] = "ROLLBACK";
 	script[1] = "XA START 'left'";
@@ -311,7 +311,7 @@ Test(isolation, an_open_xa_transaction_costs_an_attempt, QUICK)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM seen"), COUNT - 1);
 }
 
-Test(isolation, an_error_in_an_unread_result_fails_the_message)
+Test(session_changes, an_error_in_an_unread_result_fails_the_message)
 {
 	env_sql(&e, "CREATE PROCEDURE fails_late () BEGIN SELECT 1; SIGNAL SQLSTATE '45000'; END");
 	script[0] = "CALL fails_late()";
@@ -340,7 +340,7 @@ static relmq_verdict work_prepared(relmq_delivery *d, MYSQL *tx, void *arg)
 	return mysql_stmt_execute(kept) == 0 ? RELMQ_DONE : RELMQ_RETRY;
 }
 
-Test(isolation, a_handler_keeps_its_prepared_statements_or_gets_a_new_connection)
+Test(session_changes, a_handler_keeps_its_prepared_statements_or_gets_a_new_connection)
 {
 	use_code(work_prepared);
 	(void) run_all();
@@ -373,18 +373,18 @@ static void expect_cut(relmq_handler_fn fn)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM seen"), COUNT - 1);
 }
 
-Test(isolation, a_slow_c_handler_costs_an_attempt)
+Test(session_changes, a_slow_c_handler_costs_an_attempt)
 {
 	expect_cut(work_directly);
 }
 
-Test(isolation, a_slow_step_costs_an_attempt)
+Test(session_changes, a_slow_step_costs_an_attempt)
 {
 	expect_cut(work_in_step);
 }
 
 /* With and without a longer time-out for handlers. */
-Test(isolation, relmqs_own_statement_is_cut_at_the_read_time_out_and_ended)
+Test(session_changes, relmqs_own_statement_is_cut_at_the_read_time_out_and_ended)
 {
 	create_endless();
 	settings.read_timeout_ms = 2000;

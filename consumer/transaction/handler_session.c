@@ -1,5 +1,5 @@
-/* consumer/transaction/isolation.c - notices that a handler has changed its session, and undoes the change. */
-#include "consumer/transaction/isolation.h"
+/* consumer/transaction/handler_session.c - notices that a handler has changed its session, and undoes the change. */
+#include "consumer/transaction/handler_session.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +19,7 @@
 #define ASK_FOR_INIT "SELECT @@init_connect NOT REGEXP '^ *(SET +NAMES [^,;]*;? *)?$'"
 
 /* Before 0.5.0 only the read time-out bounded a statement, and nothing a function. So the default shortens neither. */
-relmq__time_limit relmq__isolation_limit(const relmq__work_queue *q, const relmq__mysql_settings *s)
+relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s)
 {
 	enum { DEFAULT_MS = 30000 };
 	bool is_code = q->handler != NULL && q->handler->ops->runs_user_code;
@@ -106,7 +106,7 @@ static relmq_code limit_statements(relmq__db *db, int64_t ms, relmq_error *err)
 	return unless_refused(db, code);
 }
 
-relmq_code relmq__isolation_begin(relmq__db *db, bool is_code, relmq__time_limit limit, relmq_error *err)
+relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time_limit limit, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	if (db->state.set_role[0] == '\0' && (code = track(db, err)) == RELMQ_OK)
@@ -140,7 +140,7 @@ static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq_error 
 	return code;
 }
 
-relmq_code relmq__isolation_restore(relmq__db *db, bool is_code, bool succeeded, relmq_error *err)
+relmq_code relmq__handler_session_restore(relmq__db *db, bool is_code, bool succeeded, relmq_error *err)
 {
 	relmq__multi_query multi = { 0 };
 	int64_t before = db->state.count, count = before;
@@ -161,7 +161,7 @@ relmq_code relmq__isolation_restore(relmq__db *db, bool is_code, bool succeeded,
 	return run_what_works(db, &multi, err);
 }
 
-void relmq__isolation_add_locks(const relmq__db *db, relmq__multi_query *multi)
+void relmq__handler_session_add_locks(const relmq__db *db, relmq__multi_query *multi)
 {
 	if (db->state.renew_locks[0] != '\0')
 		(void) relmq__multi_query_say(multi, db->state.renew_locks);
@@ -173,7 +173,7 @@ static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq_erro
 	relmq__db_close(db);
 	relmq_code code = relmq__db_open(db, old.settings, old.lock_wait_s, err);
 	memcpy(db->state.renew_locks, old.state.renew_locks, sizeof(old.state.renew_locks));
-	relmq__isolation_add_locks(db, multi);
+	relmq__handler_session_add_locks(db, multi);
 	return code == RELMQ_OK ? run_what_works(db, multi, err) : code;
 }
 
@@ -191,11 +191,11 @@ static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq_error *e
 	    failed ? RELMQ_EDB : unless_refused(db, relmq__db_number(db, 0, &has_init, err, "%s", ASK_FOR_INIT));
 	if (code != RELMQ_OK || has_init)
 		return code == RELMQ_OK ? reconnect(db, multi, err) : code;
-	relmq__isolation_add_locks(db, multi);
+	relmq__handler_session_add_locks(db, multi);
 	return track(db, err) != RELMQ_OK ? RELMQ_EDB : restore(db, multi, err);
 }
 
-void relmq__isolation_end(relmq__db *db, bool has_locks)
+void relmq__handler_session_end(relmq__db *db, bool has_locks)
 {
 	relmq_error ignored;
 	relmq__multi_query multi = { 0 };
@@ -203,7 +203,7 @@ void relmq__isolation_end(relmq__db *db, bool has_locks)
 	if (db->settings == NULL || db->mysql == NULL)
 		return;
 	if (!db->state.changed && !has_locks)
-		relmq__isolation_add_locks(db, &multi);
+		relmq__handler_session_add_locks(db, &multi);
 	if ((db->state.changed ? reset(db, &multi, &ignored) : run_what_works(db, &multi, &ignored)) != RELMQ_OK)
 		relmq__db_close(db);
 	relmq__multi_query_free(&multi);

@@ -1,0 +1,32 @@
+/* consumer/transaction/handler_session.h - keeps what a handler does to its session from relmq's own statements and
+ * from other messages. README.md has the rules. Knows no message.
+ *
+ *     relmq__handler_session_begin()     START TRANSACTION, handler
+ *     relmq__handler_session_restore()   relmq's own statements, COMMIT or ROLLBACK
+ *     relmq__handler_session_end()
+ *
+ * `is_code`: the handler is an application's function, whose results relmq does not see. The functions do nothing on an
+ * application's own connection. */
+#ifndef RELMQ_CONSUMER_TRANSACTION_HANDLER_SESSION_H
+#define RELMQ_CONSUMER_TRANSACTION_HANDLER_SESSION_H
+
+#include "consumer/queue/work_queue.h"
+#include "db/multi_query.h"
+
+/** The time-out of a queue's handler; 0 ms unless that is a `sql` or C handler. */
+relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s);
+
+/** From now on, db->state.changed tells whether the session was changed. Lends the session to code
+ *  (db/multi_query.h). */
+RELMQ_CHECK relmq_code relmq__handler_session_begin(
+    relmq__db *db, bool is_code, relmq__time_limit limit, relmq_error *err);
+/** If the session was changed, restores what relmq's own statements depend on. Leaves the transaction open, except
+ *  that `succeeded` frees locked tables, which commits. */
+RELMQ_CHECK relmq_code relmq__handler_session_restore(relmq__db *db, bool is_code, bool succeeded, relmq_error *err);
+/** Appends the statement that frees the handler's named locks, and takes relmq's own again. It follows the COMMIT. */
+void relmq__handler_session_add_locks(const relmq__db *db, relmq__multi_query *multi);
+/** Call after the transaction. Resets a changed session, or closes it if that fails. Keeps db->class. `has_locks`: the
+ *  statement of relmq__handler_session_add_locks() has run. */
+void relmq__handler_session_end(relmq__db *db, bool has_locks);
+
+#endif
