@@ -1,21 +1,29 @@
 /* admin/setup/statements.c - prepares each queue's statements in a session of its own. Runs none of them. */
 #include "admin/setup/tables.h"
 #include "consumer/review.h"
+#include "db/server_defaults.h"
 #include "program/program.h"
 
 enum { LOCK_WAIT_S = 2 };
 
+static void warn(const char *line)
+{
+	(void) relmq__program_fail("setup: warning: %s", line);
+}
+
 void relmq__setup_statements(const relmq__settings *s)
 {
+	relmq__mysql_settings mysql = s->mysql;
+	mysql.handler_timeout_ms = mysql.read_timeout_ms; /* gives the session a handler's sql_mode */
 	relmq__db db = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
 	for (const relmq__consumer_queue *q = s->consumer.queues; q < s->consumer.queues + s->consumer.queue_count;
 	     q++) {
-		if (q->handler.kind != RELMQ__HANDLER_SQL)
+		if (q->handler.kind != RELMQ__HANDLER_SQL && q->handler.kind != RELMQ__HANDLER_PLUGIN)
 			continue;
 		relmq_code code =
-		    db.mysql != NULL ? RELMQ_OK : relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);
-		if (code == RELMQ_OK)
+		    db.mysql != NULL ? RELMQ_OK : relmq__db_open_any(&db, &mysql, LOCK_WAIT_S, false, &err);
+		if (code == RELMQ_OK && q->handler.kind == RELMQ__HANDLER_SQL)
 			code = relmq__consumer_prepare(q, &db, &err);
 		if (code == RELMQ_ECONFIG) {
 			(void) relmq__program_fail(
@@ -26,5 +34,7 @@ void relmq__setup_statements(const relmq__settings *s)
 			break;
 		}
 	}
+	if (db.mysql != NULL)
+		relmq__server_defaults_compare(&db, warn);
 	relmq__db_close(&db);
 }

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "db/client.h"
+#include "db/server_defaults.h"
 #include "db/tls.h"
 #include "settings/login.h"
 
@@ -157,6 +158,11 @@ static unsigned bound_lock_wait(const relmq__mysql_settings *s, unsigned wanted_
 	return lock_s > 0 ? lock_s : 1;
 }
 
+static bool is_for_handlers(const relmq__db *db)
+{
+	return db->settings->handler_timeout_ms > 0;
+}
+
 /* SET NAMES repeats the option of the handshake: a server may be set to ignore the client's character set.
  * The hypergraph optimizer of MySQL 9 scans tables in spite of FORCE INDEX, and so waits for other sessions' rows. */
 const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTINGS_SIZE])
@@ -165,10 +171,12 @@ const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTI
 	(void) snprintf(sql, RELMQ__DB_SETTINGS_SIZE,
 	    "SET NAMES utf8mb4, SESSION time_zone = '+00:00',"
 	    " SESSION sql_mode = "
-	    "'STRICT_TRANS_TABLES,STRICT_ALL_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,"
+	    "'STRICT_TRANS_TABLES,STRICT_ALL_TABLES%s,"
 	    "ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION',"
 	    " SESSION wait_timeout = %lld, SESSION innodb_lock_wait_timeout = %u,"
 	    " SESSION lock_wait_timeout = %u%s",
+	    is_for_handlers(db) && db->settings->follows_sql_mode ? db->server_defaults.modes
+	                                                          : RELMQ__DB_ZERO_DATE_MODES,
 	    (long long) relmq__db_idle_ms(db->settings) / 1000, db->lock_wait_s, db->lock_wait_s,
 	    has_hypergraph ? ", SESSION optimizer_switch = 'hypergraph_optimizer=off'" : "");
 	return sql;
@@ -178,9 +186,10 @@ static relmq_code set_session(relmq__db *db, unsigned lock_wait_s, const char *d
 {
 	/* The isolation level gets a statement of its own, because its variable's name differs between servers. */
 	static const char isolation[] = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED";
-	char settings[RELMQ__DB_SETTINGS_SIZE], sql[512];
+	char settings[RELMQ__DB_SETTINGS_SIZE], sql[RELMQ__DB_SETTINGS_SIZE + 32];
 	db->lock_wait_s = bound_lock_wait(db->settings, lock_wait_s);
 	(void) snprintf(sql, sizeof(sql), "%s, SESSION autocommit = 1", relmq__db_settings_sql(db, settings));
+	relmq__db_announce_wait(db);
 	if (mysql_real_query(db->mysql, sql, (unsigned long) strlen(sql)) != 0 ||
 	    mysql_real_query(db->mysql, isolation, sizeof(isolation) - 1) != 0)
 		return fail_last(db, doing, err);
@@ -295,6 +304,8 @@ static relmq_code open_next(
 	pick_server(db, s);
 	(void) describe(db, "", doing, sizeof(doing));
 	relmq_code code = log_in_with_any(db, err);
+	if (code == RELMQ_OK && is_for_handlers(db))
+		code = relmq__server_defaults_read(db, err);
 	if (code == RELMQ_OK)
 		code = set_session(db, lock_wait_s, doing, err);
 	if (code == RELMQ_OK && to_write)

@@ -51,6 +51,14 @@ typedef struct relmq__db {
 		int64_t limit_ms, own_limit_ms; /* MariaDB's max_statement_time: as relmq set it; the account's own */
 		char set_role[256], renew_locks[256]; /* SQL that restores the role; the named locks; or "" */
 	} state;
+	struct { /* what the session had when it was new; read only for handlers: see db/server_defaults.h */
+		relmq__isolation_level level;
+		char modes[200]; /* the parts of sql_mode that a handler follows, each with a comma before it */
+	} server_defaults;
+	struct {
+		relmq__isolation_level level; /* in force; never RELMQ__LEVEL_SERVER */
+		bool is_held;                 /* for a handler's transaction */
+	} isolation;
 	/* Set by the session's owner. Zero after each opening, because the next server may have another schema. */
 	bool has_payload_hash;
 	int64_t ask_schema_at_ms;
@@ -92,7 +100,8 @@ int64_t relmq__db_idle_ms(const relmq__mysql_settings *settings);
 void relmq__db_announce_wait(const relmq__db *db);
 void relmq__db_end_wait(const relmq__db *db);
 
-enum { RELMQ__DB_SETTINGS_SIZE = 400 };
+#define RELMQ__DB_ZERO_DATE_MODES ",NO_ZERO_IN_DATE,NO_ZERO_DATE"
+enum { RELMQ__DB_SETTINGS_SIZE = 600 };
 /** Writes and returns the SET that gives a session relmq's settings, except autocommit and the isolation level. */
 const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTINGS_SIZE]);
 

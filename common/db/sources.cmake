@@ -10,6 +10,7 @@ list(APPEND relmq_library_sources
     common/db/lock.c
     common/db/purger.c
     common/db/renewer.c
+    common/db/server_defaults.c
     common/db/session.c
     common/db/statements.c
     common/db/timeout.c

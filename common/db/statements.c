@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "db/multi_query.h"
+#include "db/server_defaults.h"
 
 /* Returns the first words of a statement, without values, which may be secret. */
 static const char *summary(const char *sql, size_t len, char *out, size_t size)
@@ -45,11 +46,11 @@ relmq_code relmq__db_confirm_writable(relmq__db *db, const char *sql, size_t len
 
 relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err)
 {
-	if (db->mysql != NULL && relmq__writable_due(&db->writable, db->mysql)) {
-		relmq_code code = relmq__db_confirm_writable(db, sql, len, err);
-		if (code != RELMQ_OK)
-			return code;
-	}
+	relmq_code code = relmq__db_restore_level(db, sql, len, err);
+	if (code == RELMQ_OK && db->mysql != NULL && relmq__writable_due(&db->writable, db->mysql))
+		code = relmq__db_confirm_writable(db, sql, len, err);
+	if (code != RELMQ_OK)
+		return code;
 	db->used_ms = relmq__now_ms();
 	if (len > 4 && memcmp(sql, "SET ", 4) == 0)
 		db->state.count = 0;

@@ -36,6 +36,7 @@ typedef struct relmq__mysql_settings {
 	int64_t
 	    handler_timeout_ms; /* no key: the longest time-out of the handlers that use the session; see db/timeout.c */
 	bool minimal_row_images; /* no key: follows `defaults`; see relmq__db_log_less() */
+	bool follows_sql_mode;   /* no key: with defaults 0.6; see db/server_defaults.h */
 	relmq__tls_settings tls;
 } relmq__mysql_settings;
 
@@ -183,7 +184,8 @@ typedef enum relmq__isolation_level {
 	RELMQ__LEVEL_READ_COMMITTED = 0,
 	RELMQ__LEVEL_SERVER,
 	RELMQ__LEVEL_REPEATABLE_READ,
-	RELMQ__LEVEL_SERIALIZABLE
+	RELMQ__LEVEL_SERIALIZABLE,
+	RELMQ__LEVEL_READ_UNCOMMITTED /* no choice of the key, but a server may have it */
 } relmq__isolation_level;
 
 typedef struct relmq__consumer_queue {

@@ -74,7 +74,7 @@ void relmq__turns_give_back(relmq__turns *t, uint64_t turn, bool deadlock, const
 	(void) pthread_mutex_unlock(&lock);
 	if (tell)
 		LOG_INFO("worker",
-		    "queue %s: its batches deadlock again and again, so the workers take turns; to run them side by side,"
+		    "queue %s: its transactions deadlock again and again, so the workers take turns; to run them side by side,"
 		    " give messages that change the same rows the same key",
 		    queue);
 }

@@ -18,12 +18,30 @@
 /* Whether the server prepares each new session. SET NAMES does not count, because relmq overrides it. */
 #define ASK_FOR_INIT "SELECT @@init_connect NOT REGEXP '^ *(SET +NAMES [^,;]*;? *)?$'"
 
+static bool runs_users_sql(const relmq__work_queue *q)
+{
+	return (q->handler != NULL && q->handler->ops->runs_user_code) ||
+	    q->settings->handler.kind == RELMQ__HANDLER_SQL;
+}
+
+relmq__isolation_level relmq__handler_session_level(const relmq__work_queue *q)
+{
+	return runs_users_sql(q) ? (relmq__isolation_level) q->settings->isolation : RELMQ__LEVEL_READ_COMMITTED;
+}
+
+bool relmq__handler_session_compare(const relmq__work_queue *q, relmq__db *db, void (*warn)(const char *line))
+{
+	if (runs_users_sql(q))
+		relmq__server_defaults_compare(db, warn);
+	return runs_users_sql(q);
+}
+
 /* Before 0.5.0 only the read time-out bounded a statement, and nothing a function. So the default shortens neither. */
 relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s)
 {
 	enum { DEFAULT_MS = 30000 };
 	bool is_code = q->handler != NULL && q->handler->ops->runs_user_code;
-	if (!is_code && q->settings->handler.kind != RELMQ__HANDLER_SQL)
+	if (!runs_users_sql(q))
 		return (relmq__time_limit){ 0 };
 	if (q->settings->handler_timeout_ms != DEFAULT_MS)
 		return (relmq__time_limit){ q->settings->handler_timeout_ms,
@@ -106,10 +124,11 @@ static relmq_code limit_statements(relmq__db *db, int64_t ms, relmq_error *err)
 	return unless_refused(db, code);
 }
 
-relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time_limit limit, relmq_error *err)
+relmq_code relmq__handler_session_begin(
+    relmq__db *db, bool is_code, relmq__time_limit limit, relmq__isolation_level level, relmq_error *err)
 {
-	relmq_code code = RELMQ_OK;
-	if (db->state.set_role[0] == '\0' && (code = track(db, err)) == RELMQ_OK)
+	relmq_code code = relmq__db_hold_level(db, level, err);
+	if (code == RELMQ_OK && db->state.set_role[0] == '\0' && (code = track(db, err)) == RELMQ_OK)
 		code = note_roles(db, err);
 	if (code == RELMQ_OK && db->is_mariadb && db->watch != NULL && limit.ms > 0)
 		code = limit_statements(db, limit.ms, err);
@@ -132,6 +151,7 @@ static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq_error 
 		(void) relmq__multi_query_say(multi, "SET autocommit = 1"); /* inside a transaction that would commit */
 	(void) relmq__multi_query_say(multi, db->state.set_role);
 	(void) relmq__multi_query_say(multi, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE");
+	db->isolation.level = RELMQ__LEVEL_READ_COMMITTED;
 	if (code == RELMQ_OK)
 		code = run_what_works(db, multi, err);
 	relmq__multi_query_free(multi);

@@ -284,14 +284,14 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq_error
 static relmq_code begin(relmq__steps *s, relmq_error *err)
 {
 	if (s->db.mysql != NULL && !in_transaction(&s->db) &&
-	    relmq__handler_session_begin(&s->db, true, s->limit, err) == RELMQ_OK &&
+	    relmq__handler_session_begin(&s->db, true, s->limit, s->level, err) == RELMQ_OK &&
 	    relmq__db_begin(&s->db, err) == RELMQ_OK)
 		return RELMQ_OK;
 	relmq__db_close(&s->db);
 	s->db.hosts = s->beside->hosts;
 	relmq_code code = relmq__db_open(&s->db, s->beside->settings, LOCK_WAIT_S, err);
 	if (code == RELMQ_OK)
-		code = relmq__handler_session_begin(&s->db, true, s->limit, err);
+		code = relmq__handler_session_begin(&s->db, true, s->limit, s->level, err);
 	return code == RELMQ_OK ? relmq__db_begin(&s->db, err) : code;
 }
 

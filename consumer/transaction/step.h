@@ -20,10 +20,11 @@ typedef struct relmq__steps {
 	relmq__db db;            /* closed until the first step */
 	relmq__buf sql;
 	bool running;
-	relmq__time_limit limit;   /* of the current handler, and of each of its steps */
-	bool exceeded;             /* the handler or a step has exceeded `limit` */
-	relmq__step_faults faults; /* since the worker last read and cleared them */
-	relmq_error lost;          /* RELMQ_EDB: the database broke off a step, so the current handler must run again */
+	relmq__time_limit limit;      /* of the current handler, and of each of its steps */
+	relmq__isolation_level level; /* of the current handler, and of each of its steps */
+	bool exceeded;                /* the handler or a step has exceeded `limit` */
+	relmq__step_faults faults;    /* since the worker last read and cleared them */
+	relmq_error lost;  /* RELMQ_EDB: the database broke off a step, so the current handler must run again */
 	bool is_test;      /* for relmq_test_deliver(): `db` is the test's or none; `sql` lists the steps taken */
 	bool skips_marked; /* with `is_test`, for `relmq try`: skip the steps that message_step has */
 } relmq__steps;

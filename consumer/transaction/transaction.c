@@ -20,6 +20,12 @@ enum {
 	COMMIT_MS = 400       /* what a worker's turn (queue/turns.h) may take beyond batch_time */
 };
 
+static void take_turn(relmq__transaction *t)
+{
+	if (t->turn == 0)
+		t->turn = relmq__turns_take(&t->queue->turns, t->batch_time_ms + COMMIT_MS, t->draining);
+}
+
 /* Chooses the token, and prepares the session for the handler. Call before the transaction begins, whose first
  * multi-query is too short to switch multi-statements on again. */
 static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, relmq_error *err)
@@ -30,13 +36,18 @@ static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, relmq_erro
 	    (relmq__done_cursor){ .txn_token = may_end ? 1 + relmq__random_below(INT64_MAX) : 0, .unmarked = ds };
 	t->past = (relmq__inbox_past){ 0 };
 	t->steps.limit = relmq__handler_session_limit(t->queue, t->db->settings);
+	t->steps.level = relmq__handler_session_level(t->queue);
 	t->steps.exceeded = false;
-	return relmq__handler_session_begin(t->db, h->ops->runs_user_code, t->steps.limit, err);
+	if (t->steps.level !=
+	    RELMQ__LEVEL_READ_COMMITTED) /* the claim may fix the snapshot, so no wait must follow it */
+		take_turn(t);
+	return relmq__handler_session_begin(t->db, h->ops->runs_user_code, t->steps.limit, t->steps.level, err);
 }
 
 static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_error *err)
 {
-	t->turn = relmq__turns_take(&t->queue->turns, t->batch_time_ms + COMMIT_MS, t->draining);
+	if (t->steps.level == RELMQ__LEVEL_READ_COMMITTED)
+		take_turn(t);
 	t->steps.lost.code = RELMQ_OK;
 	t->db->state.changed = false; /* MySQL reports START TRANSACTION as a change of the session */
 	for (size_t i = 0; i < n; i++) {
@@ -66,10 +77,12 @@ static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, re
 	return code;
 }
 
-static void give_turn_back(relmq__transaction *t, relmq_code code, const relmq_error *err)
+/* Gives back what prepare() has taken. MariaDB's snapshot conflict wastes a transaction as a deadlock does. */
+static void release(relmq__transaction *t, relmq_code code, const relmq_error *err)
 {
-	relmq__turns_give_back(
-	    &t->queue->turns, t->turn, code == RELMQ_EDB && err->native == ER_LOCK_DEADLOCK, t->queue->settings->queue);
+	bool conflict = code == RELMQ_EDB && (err->native == ER_LOCK_DEADLOCK || err->native == ER_CHECKREAD);
+	relmq__db_release_level(t->db);
+	relmq__turns_give_back(&t->queue->turns, t->turn, conflict, t->queue->settings->queue);
 	t->turn = 0;
 }
 
@@ -264,7 +277,7 @@ relmq_code relmq__transaction_batch(relmq__transaction *t, relmq_delivery **ds, 
 	if (fresh == NULL)
 		return relmq__fail_nomem(err);
 	relmq_code code = batch(t, ds, n, fresh, ran, err);
-	give_turn_back(t, code, err);
+	release(t, code, err);
 	for (size_t i = 0; i < *ran; i++)
 		if (ds[i]->state == RELMQ__DELIVERY_QUEUED) /* not claimed, because its id is DONE */
 			relmq__delivery_move(ds[i], RELMQ__DELIVERY_DUPLICATE);
@@ -372,7 +385,6 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery **ds, relmq_e
 		code = after_handler(t, verdict, err);
 	code = code == RELMQ_OK && verdict == RELMQ_DONE ? relmq__transaction_commit(t, ds, 1, &done, err)
 	                                                 : relmq__transaction_roll_back(t, ds, 1, &done, code, err);
-	give_turn_back(t, code, err);
 	if (verdict == RELMQ_DONE && done == 0 && code == RELMQ_OK) {
 		relmq_delivery_reason(d, "handler ended the transaction it was given");
 		verdict = RELMQ_RETRY;
@@ -391,14 +403,11 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery **ds, relmq_e
 	return code;
 }
 
-relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
-	relmq_code code = before_start(t, d, err);
-	if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_QUEUED)
-		return code;
 	t->single = d;
-	code = prepare(t, &t->single, err);
+	relmq_code code = prepare(t, &t->single, err);
 	if (code == RELMQ_OK)
 		code = claim_single(t, d, &state, err);
 	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)
@@ -408,4 +417,14 @@ relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, r
 	else if (code == RELMQ_OK)
 		return t->past.served ? finish_served(t, d, err) : run_single(t, &t->single, err);
 	return relmq__db_give_up(t->db, code);
+}
+
+relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+{
+	relmq_code code = before_start(t, d, err);
+	if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_QUEUED)
+		return code;
+	code = claim_and_run(t, d, err);
+	release(t, code, err);
+	return code;
 }

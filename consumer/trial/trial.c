@@ -153,8 +153,8 @@ static relmq_code run_in_transaction(relmq__trial *t, relmq_delivery *d, relmq__
 	if (code == RELMQ_OK && kind_of(t) == RELMQ__HANDLER_SQL)
 		code = relmq__trial_check_statements(t, d, &lasts, err);
 	if (code == RELMQ_OK)
-		code = relmq__handler_session_begin(
-		    &t->db, h->ops->runs_user_code, relmq__handler_session_limit(&t->queue, &t->mysql), err);
+		code = relmq__handler_session_begin(&t->db, h->ops->runs_user_code,
+		    relmq__handler_session_limit(&t->queue, &t->mysql), relmq__handler_session_level(&t->queue), err);
 	if (code != RELMQ_OK)
 		return code;
 	if (lasts && !t->may_act) {
@@ -207,14 +207,21 @@ static void compare_with_consumers(relmq__trial *t)
 	relmq__reports_free(&all);
 }
 
+static void say_note(const char *line)
+{
+	relmq__trial_say("note: %s", line);
+}
+
 static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
 {
 	bool is_done = false;
 	t->mysql = t->settings->mysql;
 	t->mysql.handler_timeout_ms = relmq__handler_session_limit(&t->queue, &t->mysql).ms;
 	relmq_code code = relmq__db_open_any(&t->db, &t->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
-	if (code == RELMQ_OK && !t->has_compared)
+	if (code == RELMQ_OK && !t->has_compared) {
 		compare_with_consumers(t);
+		(void) relmq__handler_session_compare(&t->queue, &t->db, say_note);
+	}
 	if (code == RELMQ_OK)
 		code = ask_inbox(t, d, &is_done, err);
 	if (is_done)

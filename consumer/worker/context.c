@@ -1,6 +1,7 @@
 /* consumer/worker/context.c - opens a worker's session, checks the schema, and backs off after failures. */
 #include "base/clock.h"
 #include "base/contact.h"
+#include "base/log.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/worker/parts.h"
 #include "records/saga_needs.h"
@@ -69,6 +70,11 @@ int64_t relmq__worker_open_wait_ms(const relmq__worker_context *w)
 	return wait_ms > 0 || may_be_over ? wait_ms : relmq__outage_wait_ms(&w->outage);
 }
 
+static void log_warning(const char *line)
+{
+	LOG_WARN("worker", "%s", line);
+}
+
 static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 {
 	bool keeps_history = false; /* the key scheduler checks that too, but may start later */
@@ -76,6 +82,9 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 	atomic_store(&w->env->sessions->keeps_history, keeps_history);
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
 		code = relmq__work_queue_check(&w->env->queues[i], &w->db, err);
+	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
+		if (relmq__handler_session_compare(&w->env->queues[i], &w->db, log_warning))
+			break;
 	if (code == RELMQ_OK)
 		code = relmq__sagas_fit(&w->db, w->env->settings, true, err);
 	if (code == RELMQ_OK)

@@ -1,0 +1,122 @@
+/* db/server_defaults.c - reads a new session's variables, switches the isolation level, and names what differs. */
+#include "db/server_defaults.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static const struct {
+	const char *shown, *sql;
+} levels[] = {
+	[RELMQ__LEVEL_READ_COMMITTED] = { "READ-COMMITTED", "READ COMMITTED" },
+	[RELMQ__LEVEL_SERVER] = { "", NULL },
+	[RELMQ__LEVEL_REPEATABLE_READ] = { "REPEATABLE-READ", "REPEATABLE READ" },
+	[RELMQ__LEVEL_SERIALIZABLE] = { "SERIALIZABLE", "SERIALIZABLE" },
+	[RELMQ__LEVEL_READ_UNCOMMITTED] = { "READ-UNCOMMITTED", "READ UNCOMMITTED" },
+};
+
+/* The parts of sql_mode that can change a statement's result. relmq's own statements share the session, and its lexer
+ * must end a quote where the server does, so a handler cannot follow them all. */
+#define FOLLOWED_MODES                                                                            \
+	"PIPES_AS_CONCAT,NO_AUTO_VALUE_ON_ZERO,NO_UNSIGNED_SUBTRACTION,TIME_TRUNCATE_FRACTIONAL," \
+	"TIME_ROUND_FRACTIONAL,IGNORE_SPACE,REAL_AS_FLOAT,ALLOW_INVALID_DATES"
+#define UNFOLLOWED_MODES                                                                              \
+	"ANSI_QUOTES,NO_BACKSLASH_ESCAPES,ORACLE,MSSQL,EMPTY_STRING_IS_NULL,SIMULTANEOUS_ASSIGNMENT," \
+	"HIGH_NOT_PRECEDENCE,PAD_CHAR_TO_FULL_LENGTH"
+
+/* Writes each of the `wanted` modes that `sql_mode` has, with a comma before it. No wanted name is part of another
+ * mode's name. `out` has room for all of them. */
+static void select_modes(char *out, const char *sql_mode, const char *wanted)
+{
+	for (size_t len; *wanted != '\0'; wanted += len + (wanted[len] == ',')) {
+		len = strcspn(wanted, ",");
+		if (memmem(sql_mode, strlen(sql_mode), wanted, len) == NULL)
+			continue;
+		*out++ = ',';
+		out = mempcpy(out, wanted, len);
+	}
+	*out = '\0';
+}
+
+/* SHOW passes over the name of the level that this server does not know. */
+relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err)
+{
+	static const char followed[] = FOLLOWED_MODES RELMQ__DB_ZERO_DATE_MODES;
+	_Static_assert(sizeof(followed) < sizeof(db->server_defaults.modes), "room for each mode and its comma");
+	MYSQL_RES *rows = NULL;
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SHOW SESSION VARIABLES WHERE Variable_name IN ('sql_mode', 'transaction_isolation', 'tx_isolation')");
+	db->server_defaults.level = RELMQ__LEVEL_REPEATABLE_READ;
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		if (row[1] == NULL || row[1][0] == '\0')
+			continue;
+		if (strcmp(row[0], "sql_mode") == 0)
+			select_modes(db->server_defaults.modes, row[1], followed);
+		for (size_t i = 0; i < sizeof(levels) / sizeof(levels[0]); i++)
+			if (strcmp(row[1], levels[i].shown) == 0)
+				db->server_defaults.level = (relmq__isolation_level) i;
+	}
+	mysql_free_result(rows);
+	return code;
+}
+
+/* --- the isolation level ---------------------------------------------------------------------- */
+
+relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq_error *err)
+{
+	level = level == RELMQ__LEVEL_SERVER ? db->server_defaults.level : level;
+	db->isolation.is_held = true;
+	if (level == db->isolation.level)
+		return RELMQ_OK;
+	relmq_code code =
+	    relmq__db_runf(db, NULL, err, "SET SESSION TRANSACTION ISOLATION LEVEL %s", levels[level].sql);
+	if (code == RELMQ_OK)
+		db->isolation.level = level;
+	return code;
+}
+
+/* Outside a transaction, a single SELECT reads the same rows at every level from READ COMMITTED up. */
+relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq_error *err)
+{
+	if (db->isolation.level == RELMQ__LEVEL_READ_COMMITTED || db->isolation.is_held || db->mysql == NULL)
+		return RELMQ_OK;
+	bool is_select = len > 7 && memcmp(sql, "SELECT ", 7) == 0 && memchr(sql, ';', len) == NULL;
+	if (is_select && db->isolation.level != RELMQ__LEVEL_READ_UNCOMMITTED)
+		return RELMQ_OK;
+	relmq_code code = relmq__db_hold_level(db, RELMQ__LEVEL_READ_COMMITTED, err);
+	relmq__db_release_level(db);
+	return code;
+}
+
+/* --- warnings --------------------------------------------------------------------------------- */
+
+/* A zone is compared at two times of the year, because London has UTC only in winter. */
+void relmq__server_defaults_compare(relmq__db *db, void (*warn)(const char *line))
+{
+	enum { ZONE, IS_OFFSET, SETS_ZONE, MODE };
+	static const char all[] = UNFOLLOWED_MODES "," FOLLOWED_MODES;
+	char modes[sizeof(all) + 1], line[sizeof(modes) + 200];
+	MYSQL_RES *rows = NULL;
+	relmq_error ignored; /* a lost session fails the caller's next statement too */
+	if (relmq__db_askf(db, &rows, &ignored,
+	        "SELECT IF(@@global.time_zone = 'SYSTEM', @@system_time_zone, @@global.time_zone),"
+	        " MAX(CONVERT_TZ(t, '+00:00', @@global.time_zone) <> t),"
+	        " @@init_connect REGEXP 'time_zone *= *.([+-]0?[1-9]|[a-z]+/)', @@global.sql_mode"
+	        " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times") != RELMQ_OK)
+		return;
+	MYSQL_ROW row = mysql_fetch_row(rows);
+	if (row != NULL && (relmq__field_number(row[IS_OFFSET]) != 0 || relmq__field_number(row[SETS_ZONE]) != 0)) {
+		(void) snprintf(line, sizeof(line),
+		    "handlers run in UTC, but other sessions in the time zone %.64s, so NOW(), CURDATE() and the defaults of"
+		    " DATETIME columns differ; if a handler needs local time, begin it with SET time_zone",
+		    relmq__field_number(row[SETS_ZONE]) != 0 ? "of init_connect" : row[ZONE]);
+		warn(line);
+	}
+	select_modes(modes, row != NULL ? row[MODE] : "", db->settings->follows_sql_mode ? UNFOLLOWED_MODES : all);
+	if (modes[0] != '\0') {
+		(void) snprintf(line, sizeof(line),
+		    "handlers run without the server's sql_mode %s; put a statement that relies on it into a procedure",
+		    modes + 1);
+		warn(line);
+	}
+	mysql_free_result(rows);
+}
