@@ -28,7 +28,7 @@ typedef enum relmq__inbox_state { /* contract v1; 0: no row */
  * message. Its service may then have committed. */
 #define RELMQ__SQL_INBOX_WAS_EXTERNAL   "epoch > 0"
 #define RELMQ__SQL_INBOX_NEVER_EXTERNAL "epoch = 0"
-/* A PROCESSING row that counts no start only records a batch start: a crash in its batch proves nothing about its
+/* A PROCESSING row that counts no start only records a shared start: a crash in its batch proves nothing about its
  * message. */
 #define RELMQ__SQL_INBOX_NO_STARTS "attempts = 0"
 

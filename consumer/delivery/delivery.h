@@ -160,7 +160,7 @@ struct relmq_delivery {
 	/* Owner: the worker, through inbox/, admission/, transaction/ and external/. The row in message_inbox. */
 	struct {
 		unsigned starts;       /* earlier starts of the message that the row has recorded */
-		bool has_batch_start;  /* this worker has recorded that the message starts in a batch */
+		bool has_shared_start; /* this worker has recorded that the message starts beside others */
 		bool locked;           /* another session had locked the row at the last check */
 		uint64_t epoch;        /* the claim's epoch while an external handler has the message; else 0 */
 		uint64_t payload_hash; /* see inbox/payload_hash.h; 0: not known */

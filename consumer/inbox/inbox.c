@@ -136,7 +136,7 @@ void relmq__inbox_drop_token_claims(relmq__buf *sql, relmq_delivery *const *ds, 
 	relmq__buf_adds(sql, ")");
 }
 
-relmq_code relmq__inbox_add_batch_starts(
+relmq_code relmq__inbox_add_shared_starts(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err)
 {
 	relmq_delivery **sorted = begin_sorted(sql, ds, n);
@@ -144,14 +144,14 @@ relmq_code relmq__inbox_add_batch_starts(
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
 		relmq__buf_addf(sql, ",%d,0)", RELMQ__INBOX_PROCESSING);
-		sorted[i]->inbox.has_batch_start = true; /* set before the INSERT, whose outcome may stay unknown */
+		sorted[i]->inbox.has_shared_start = true; /* set before the INSERT, whose outcome may stay unknown */
 	}
 	free(sorted);
 	relmq__buf_adds(sql, " ON DUPLICATE KEY UPDATE state = state");
 	return relmq__db_run(db, sql, NULL, err);
 }
 
-void relmq__inbox_drop_batch_starts(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
+void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 {
 	relmq__inbox_unclaims(sql, ds, n);
 	relmq__buf_addf(sql,

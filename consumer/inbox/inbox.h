@@ -1,8 +1,8 @@
 /* consumer/inbox/inbox.h - message_inbox: claims ids and records starts, on the worker's own session. Knows no
  * AMQP.
  *
- * Only DONE makes a duplicate. PROCESSING says that a start was recorded. With 0 attempts it is only a **batch start**:
- * the message has started in a batch, where a crash proves nothing about it.
+ * Only DONE makes a duplicate. PROCESSING says that a start was recorded. With 0 attempts it is only a **shared
+ * start**: the message has started beside others, where a crash proves nothing about it.
  *
  * A transaction's **token** is a random number in the `lease_owner` of the message that is running. Only handlers that
  * can end their transaction have one (transaction/done_cursor.h). If the token outlasts a rollback or a crash, the
@@ -41,13 +41,13 @@ void relmq__inbox_unclaims(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
  *  spares a row that an external handler has had, because its service may still commit. */
 void relmq__inbox_drop_token_claims(relmq__buf *sql, relmq_delivery *const *ds, size_t n, uint64_t txn_token);
 
-/** Records that messages which may crash the consumer start in a batch. The rows are committed by themselves, so they
- *  survive the crash. A row that is there stays as it is. */
-RELMQ_CHECK relmq_code relmq__inbox_add_batch_starts(
+/** Records that messages which may crash the consumer start beside others. The rows are committed by themselves, so
+ *  they survive the crash. A row that is there stays as it is. */
+RELMQ_CHECK relmq_code relmq__inbox_add_shared_starts(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
-/** Builds the DELETE of the rows of relmq__inbox_add_batch_starts(), so that the same transaction can insert the
+/** Builds the DELETE of the rows of relmq__inbox_add_shared_starts(), so that the same transaction can insert the
  *  claims. */
-void relmq__inbox_drop_batch_starts(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
+void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds, size_t n);
 
 /** Claims one id, and waits for any transaction that has it. State DONE: the message is a duplicate. EXTERNAL:
  *  nothing was claimed. Otherwise the claim is part of the caller's transaction. */

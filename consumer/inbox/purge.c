@@ -9,7 +9,7 @@
 
 static const relmq__expiring ids = { "message_inbox", "processed_at", "processed_at", "t.consumer = ", "msg_id", NULL,
 	NO_LEASE };
-/* A batch start (inbox.h) has no processed_at, so that column's index finds those few rows among all ids. */
+/* A shared start (inbox.h) has no processed_at, so that column's index finds those few rows among all ids. */
 static const relmq__expiring notes = { "message_inbox", "processed_at", "created_at", "t.consumer = ", "msg_id", NULL,
 	" AND processed_at IS NULL" NO_LEASE };
 
@@ -18,7 +18,7 @@ relmq_code relmq__inbox_purge_ids(relmq__db *db, relmq__purger *p, relmq__expiry
 	return relmq__expiry_delete(db, p, &ids, page, err);
 }
 
-relmq_code relmq__inbox_purge_batch_starts(relmq__db *db, relmq__purger *p, relmq__expiry_page *page, relmq_error *err)
+relmq_code relmq__inbox_purge_shared_starts(relmq__db *db, relmq__purger *p, relmq__expiry_page *page, relmq_error *err)
 {
 	return relmq__expiry_delete(db, p, &notes, page, err);
 }

@@ -8,9 +8,9 @@
 /** Deletes the consumer's ids that were finished, or last started, before the retention. */
 RELMQ_CHECK relmq_code relmq__inbox_purge_ids(
     relmq__db *db, relmq__purger *p, relmq__expiry_page *page, relmq_error *err);
-/** Deletes the consumer's batch starts (inbox.h) that were written before the retention: their messages never ran
+/** Deletes the consumer's shared starts (inbox.h) that were written before the retention: their messages never ran
  *  again. */
-RELMQ_CHECK relmq_code relmq__inbox_purge_batch_starts(
+RELMQ_CHECK relmq_code relmq__inbox_purge_shared_starts(
     relmq__db *db, relmq__purger *p, relmq__expiry_page *page, relmq_error *err);
 /** Deletes the expired claims of the service that the consumer's external handler calls, or called earlier. */
 RELMQ_CHECK relmq_code relmq__inbox_purge_service(

@@ -14,12 +14,13 @@ enum { RELMQ__IN_FLIGHT_FACTOR = 2 };
 
 typedef struct relmq__worker { /* a worker thread, as other threads see it */
 	unsigned index;
-	bool is_caller;            /* serves only queues with `concurrency`, so no handler ever blocks it */
-	bool needs_wake;           /* for the receiver: the worker got deliveries and was not woken */
-	relmq__queue *in;          /* from the receiver and the key scheduler */
-	_Atomic size_t load;       /* deliveries that the worker has not passed on yet */
-	_Atomic int64_t turn_ms;   /* when the worker's turn began; 0: the worker is idle */
-	atomic_bool lacks_session; /* the worker got no session at its last try, or has released its session */
+	bool is_caller;               /* serves only queues with `concurrency`, so no handler ever blocks it */
+	bool needs_wake;              /* for the receiver: the worker got deliveries and was not woken */
+	relmq__queue *in;             /* from the receiver and the key scheduler */
+	_Atomic size_t load;          /* deliveries that the worker has not passed on yet */
+	_Atomic int64_t turn_ms;      /* when the worker's turn began; 0: the worker is idle */
+	_Atomic int64_t run_began_ms; /* when the worker last began a handler; 0: none runs */
+	atomic_bool lacks_session;    /* the worker got no session at its last try, or has released its session */
 } relmq__worker;
 
 typedef struct relmq__mailboxes { /* zero at first; each relmq__queue holds relmq_delivery * */
@@ -33,6 +34,8 @@ typedef struct relmq__mailboxes { /* zero at first; each relmq__queue holds relm
 	size_t capacity;               /* deliveries of the receiver that can be in flight; grows with its partitions */
 	size_t held_capacity;          /* deliveries of the key scheduler that can be in flight */
 	_Atomic size_t held_in_flight; /* deliveries of the key scheduler that are not finished */
+	_Atomic int64_t alone_until_ms; /* others wait until then for a message that runs alone; 0: none does */
+	_Atomic int64_t alone_from_ms;  /* the earliest time for the next such message: see worker/alone.c */
 	relmq__channel_state main_channel;
 	relmq__bodies bodies;
 	relmq__tally *tally; /* counts the finished deliveries; set by the engine */

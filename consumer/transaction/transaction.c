@@ -147,7 +147,7 @@ static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t
 	relmq_code code = relmq__inbox_known(t->db, &t->sql, ds, *n, states, err);
 	*fresh_count = 0;
 	for (size_t i = 0, all = *n; code == RELMQ_OK && i < all; i++) {
-		if (states[i] == RELMQ__INBOX_PROCESSING && !ds[i]->inbox.has_batch_start) {
+		if (states[i] == RELMQ__INBOX_PROCESSING && !ds[i]->inbox.has_shared_start) {
 			ds[i]->worker.isolated = true;
 			*n = i < *n ? i : *n;
 		}
@@ -211,9 +211,9 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 	relmq_code code = RELMQ_OK;
 	relmq__multi_query_begin(&t->multi);
 	if (fresh[0]->may_crash) {
-		code = relmq__inbox_add_batch_starts(t->db, &t->sql, fresh, n, err);
+		code = relmq__inbox_add_shared_starts(t->db, &t->sql, fresh, n, err);
 		RELMQ_FAIL_POINT("consumer.start_recorded");
-		relmq__inbox_drop_batch_starts(&t->sql, fresh, n);
+		relmq__inbox_drop_shared_starts(&t->sql, fresh, n);
 		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
 	}
 	if (code == RELMQ_OK)
@@ -290,13 +290,10 @@ relmq_code relmq__transaction_batch(relmq__transaction *t, relmq_delivery **ds, 
 
 /* --- single ------------------------------------------------------------------------------ */
 
-/* A start that may end in a crash is recorded before the handler runs. May move the delivery to DUPLICATE or REJECT. */
-static relmq_code before_start(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+relmq_code relmq__transaction_count_start(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	unsigned starts = 0;
-	if (!d->may_crash || d->inbox.starts > 0) /* starts > 0: recorded already, before an outage */
-		return RELMQ_OK;
 	relmq_code code = relmq__inbox_record_start(t->db, &t->sql, d, &state, &starts, err);
 	if (code != RELMQ_OK)
 		return code;
@@ -421,10 +418,7 @@ static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_
 
 relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
-	relmq_code code = before_start(t, d, err);
-	if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_QUEUED)
-		return code;
-	code = claim_and_run(t, d, err);
+	relmq_code code = claim_and_run(t, d, err);
 	release(t, code, err);
 	return code;
 }

@@ -36,6 +36,10 @@ typedef struct relmq__transaction {
 RELMQ_CHECK relmq_code relmq__transaction_batch(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *ran, relmq_error *err);
 
+/** Records a start that counts as a crash if it stays unfinished. Call before the delivery runs alone in the process.
+ *  May move the delivery to DUPLICATE, or to REJECT after too many such starts. */
+RELMQ_CHECK relmq_code relmq__transaction_count_start(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
+
 /** Runs one QUEUED delivery in a transaction of its own. It becomes COMMITTED or DUPLICATE; or RETRY or REJECT, with a
  *  rollback and a reason. If the handler asks for a pause (pause_ms), it is QUEUED again after the rollback. Under an
  *  external handler's lease it stays QUEUED, and waits for not_before_ms.

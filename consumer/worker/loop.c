@@ -265,6 +265,7 @@ void *relmq__worker_main(void *arg)
 		relmq__tally_oldest(tally, w.self->index, TAILQ_FIRST(&w.queue.all));
 		atomic_store(&w.self->turn_ms, relmq__now_ms());
 		bool ran = relmq__worker_run_next(&w);
+		relmq__alone_note_turn_end(&w);
 		atomic_store(&w.self->turn_ms, 0);
 		if (!w.self->is_caller)
 			relmq__tally_behind(tally, w.self->index, ran && w.queue.count > 0);

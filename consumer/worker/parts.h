@@ -166,6 +166,22 @@ void relmq__pace_give_back(relmq__worker_context *w);
 /** Adapts the size of the next pick. Call after the run, with the number of deliveries that have left the worker. */
 void relmq__pace_adapt(relmq__worker_context *w, size_t permitted, size_t finished);
 
+/* --- alone.c --------------------------------------------------------------------------------- */
+
+/* A crash ends the handlers of all workers. So only a start that a message makes alone in the process counts towards
+ * parking it. */
+
+/** Call before any handler runs. False: another worker runs a message alone, and the picked deliveries must wait. */
+bool relmq__alone_permits(relmq__worker_context *w);
+/** Call after each turn: the worker's run is over, unless calls are open or not yet settled. */
+void relmq__alone_note_turn_end(relmq__worker_context *w);
+/** Decides whether the delivery must run alone. If not, records its start beside others where that is needed. */
+RELMQ_CHECK relmq_code relmq__alone_is_needed(
+    relmq__worker_context *w, relmq_delivery *d, bool *needed, relmq_error *err);
+/** Stops new runs, and waits up to 5 s for those of other workers. False: the delivery must wait for its turn. */
+bool relmq__alone_begin(relmq__worker_context *w, relmq_delivery *d);
+void relmq__alone_end(relmq__worker_context *w);
+
 /* --- failed_run.c ----------------------------------------------------------------------------- */
 
 /** Passes on a delivery with an outcome. False: the outcome cannot be recorded now. The delivery keeps its state and

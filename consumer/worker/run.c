@@ -161,6 +161,6 @@ void relmq__worker_run(relmq__worker_context *w)
 		relmq__worker_queue_pause(&w->queue, first->queue_index, paused_until_ms);
 	else if (relmq__delivery_id_bytes(first).len == 0)
 		reject_without_id(w, first);
-	else if (!relmq__pace_is_paused(w))
+	else if (!relmq__pace_is_paused(w) && relmq__alone_permits(w))
 		run_picked(w);
 }

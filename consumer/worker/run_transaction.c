@@ -56,11 +56,30 @@ static bool pause_if_asked(relmq__worker_context *w, relmq_delivery **ds, size_t
 	return asked;
 }
 
+static relmq_code run_alone(relmq__worker_context *w, relmq_delivery *d, relmq_error *err)
+{
+	relmq_code code = relmq__transaction_count_start(&w->transaction, d, err);
+	if (code == RELMQ_OK && d->state == RELMQ__DELIVERY_QUEUED)
+		code = relmq__transaction_single(&w->transaction, d, err);
+	/* The process has survived the run. If the message must wait, as for a lock, its next runs stop nobody. */
+	d->inbox.has_shared_start = d->inbox.starts > 0 || (code != RELMQ_OK && relmq__db_met_lock(err));
+	d->worker.isolated = true;
+	relmq__alone_end(w);
+	return code;
+}
+
 static void run_single(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq_error err;
+	bool alone = false;
 	int64_t began_ms = relmq__now_ms();
-	relmq_code code = relmq__transaction_single(&w->transaction, d, &err);
+	relmq_code code = relmq__alone_is_needed(w, d, &alone, &err);
+	if (alone && !relmq__alone_begin(w, d)) {
+		relmq__pace_give_back(w);
+		return;
+	}
+	if (code == RELMQ_OK)
+		code = alone ? run_alone(w, d, &err) : relmq__transaction_single(&w->transaction, d, &err);
 	if (d->state == RELMQ__DELIVERY_DUPLICATE)
 		relmq__pace_give_back(w);
 	bool failed = d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT;

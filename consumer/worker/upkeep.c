@@ -35,7 +35,7 @@ static const struct table {
 	/* message_failure comes first, so that a failure does not outlast the DONE row that ended it. */
 	{ &failures, .optional = true },
 	{ .in_inbox = relmq__inbox_purge_ids },
-	{ .in_inbox = relmq__inbox_purge_batch_starts },
+	{ .in_inbox = relmq__inbox_purge_shared_starts },
 	{ .in_inbox = relmq__inbox_purge_service },
 	{ .rows = &steps },
 	{ &done_sagas, .sagas = true },

@@ -61,9 +61,9 @@ Test(inbox_done, outlasts_the_removal_of_claims_with_a_token, QUICK)
 	expect_only_the_unfinished_row_to_go();
 }
 
-Test(inbox_done, outlasts_the_removal_of_batch_starts, GATE)
+Test(inbox_done, outlasts_the_removal_of_shared_starts, GATE)
 {
-	relmq__inbox_drop_batch_starts(&sql, ds, ROWS);
+	relmq__inbox_drop_shared_starts(&sql, ds, ROWS);
 	expect_only_the_unfinished_row_to_go();
 }
 

@@ -1,0 +1,100 @@
+/* consumer/worker/alone.c - runs a message that may have crashed the process while no other handler runs. */
+#include <time.h>
+
+#include "base/clock.h"
+#include "base/failpoint.h"
+#include "base/loops.h"
+#include "consumer/inbox/inbox.h"
+#include "consumer/worker/parts.h"
+
+enum {
+	WAIT_MS = 5000, /* nobody waits for a run that is older, except another message that must run alone */
+	POLL_MS = 10,
+	REST_SHARE = 10 /* after a run alone, other messages may begin for a tenth of its time */
+};
+
+/* A worker announces its run before it looks for the other side's, and so does the worker that runs alone. So at least
+ * one of the two sees the other. */
+bool relmq__alone_permits(relmq__worker_context *w)
+{
+	int64_t now_ms = relmq__now_ms(), before_ms = atomic_exchange(&w->self->run_began_ms, now_ms);
+	if (now_ms >= atomic_load(&w->env->mailboxes->alone_until_ms))
+		return true;
+	atomic_store(&w->self->run_began_ms, before_ms);
+	w->queue.queues[w->transaction.queue->index].not_before_ms = now_ms + POLL_MS;
+	return false;
+}
+
+void relmq__alone_note_turn_end(relmq__worker_context *w)
+{
+	if (!relmq__external_busy(&w->external) && !relmq__external_unsettled(&w->external))
+		atomic_store(&w->self->run_began_ms, 0);
+}
+
+static bool others_have_messages(const relmq__worker_context *w)
+{
+	const relmq__mailboxes *m = w->env->mailboxes;
+	for (size_t i = 0; i < m->worker_count; i++)
+		if (&m->workers[i] != w->self && atomic_load(&m->workers[i].load) > 0)
+			return true;
+	return false;
+}
+
+/* After two restarts a whole prefetch has may_crash, which would take long one by one. So a message first gets a start
+ * beside others, and runs alone only if an earlier process has left such a start unfinished. */
+relmq_code relmq__alone_is_needed(relmq__worker_context *w, relmq_delivery *d, bool *needed, relmq_error *err)
+{
+	relmq__inbox_state state = RELMQ__INBOX_NONE;
+	*needed = d->may_crash && d->inbox.starts == 0;
+	if (!*needed || !others_have_messages(w))
+		return RELMQ_OK;
+	*needed = false;
+	if (d->inbox.has_shared_start)
+		return RELMQ_OK;
+	relmq_code code = relmq__inbox_known(&w->db, &w->transaction.sql, &d, 1, &state, err);
+	*needed = state == RELMQ__INBOX_PROCESSING;
+	if (code != RELMQ_OK || state != RELMQ__INBOX_NONE)
+		return code;
+	code = relmq__inbox_add_shared_starts(&w->db, &w->transaction.sql, &d, 1, err);
+	RELMQ_FAIL_POINT("consumer.start_recorded");
+	return code;
+}
+
+static bool others_run(const relmq__worker_context *w)
+{
+	const relmq__mailboxes *m = w->env->mailboxes;
+	for (size_t i = 0; i < m->worker_count; i++) {
+		int64_t began_ms = atomic_load(&m->workers[i].run_began_ms);
+		if (&m->workers[i] != w->self && began_ms != 0 && relmq__now_ms() < began_ms + WAIT_MS)
+			return true;
+	}
+	return false;
+}
+
+bool relmq__alone_begin(relmq__worker_context *w, relmq_delivery *d)
+{
+	relmq__mailboxes *m = w->env->mailboxes;
+	int64_t none = 0, now_ms = relmq__now_ms(), rest_ms = atomic_load(&m->alone_from_ms) - now_ms;
+	if (rest_ms > 0 && others_have_messages(w)) {
+		d->not_before_ms = now_ms + rest_ms;
+		return false;
+	}
+	if (!atomic_compare_exchange_strong(&m->alone_until_ms, &none, INT64_MAX)) {
+		d->not_before_ms = now_ms + (none > now_ms ? POLL_MS : WAIT_MS); /* each try reads the inbox */
+		return false;
+	}
+	relmq__loop_wait(WAIT_MS + POLL_MS);
+	while (others_run(w) && relmq__now_ms() < now_ms + WAIT_MS && !atomic_load(&w->env->control->draining))
+		(void) nanosleep(&(struct timespec){ 0, 1000000 }, NULL);
+	relmq__loop_resume();
+	atomic_store(&m->alone_until_ms, relmq__now_ms() + WAIT_MS);
+	return true;
+}
+
+void relmq__alone_end(relmq__worker_context *w)
+{
+	relmq__mailboxes *m = w->env->mailboxes;
+	int64_t now_ms = relmq__now_ms(), took_ms = now_ms - (atomic_load(&m->alone_until_ms) - WAIT_MS);
+	atomic_store(&m->alone_from_ms, now_ms + relmq__earlier(took_ms, WAIT_MS) / REST_SHARE);
+	atomic_store(&m->alone_until_ms, 0);
+}
