@@ -99,7 +99,8 @@ relmq_code relmq__settings_complete_queues(relmq__consumer_settings *c, const ch
 {
 	relmq_code rc = name_consumers(c, err);
 	for (size_t i = 0; rc == RELMQ_OK && i < c->queue_count; i++) {
-		c->queues[i].handler.unbatched = c->batch_max == 1;
+		c->queues[i].handler.unbatched =
+		    (c->queues[i].batch_max > 0 ? c->queues[i].batch_max : c->batch_max) == 1;
 		rc = check_handler(&c->queues[i].handler, i, file, err);
 		if (rc == RELMQ_OK && c->queues[i].handler.kind == RELMQ__HANDLER_EXEC)
 			rc = relmq__config_place_command(

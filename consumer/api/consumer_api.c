@@ -21,6 +21,7 @@ struct relmq_consumer {
 	relmq__settings settings;
 	char *tiers, *id_from; /* NULL: the option is not given */
 	int64_t max_attempts;  /* 0: the option is not given */
+	int64_t batch_max;     /* 0: the option is not given */
 	int64_t partitions;    /* 0: the option is not given */
 	int consumers;         /* a relmq__consumers; -1: the option is not given */
 	size_t *entries;       /* for each queue of the engine, its index in consumer.queues */
@@ -90,6 +91,7 @@ static void apply_numbers(relmq_consumer *c, const relmq_consumer_opts *o)
 	if (o->shutdown_timeout_ms != 0)
 		s->shutdown_timeout_ms = clamp_option("shutdown_timeout_ms", o->shutdown_timeout_ms, shutdown_max_ms);
 	c->max_attempts = o->max_attempts;
+	c->batch_max = o->batch_max;
 }
 
 relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *opts, relmq_error *err)
@@ -190,6 +192,8 @@ static relmq_code apply_to_queue(
 {
 	if (c->max_attempts != 0)
 		q->max_attempts = c->max_attempts;
+	if (c->batch_max != 0)
+		q->batch_max = c->batch_max;
 	if (c->partitions != 0)
 		q->partitions = c->partitions;
 	if (c->consumers >= 0)

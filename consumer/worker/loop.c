@@ -75,9 +75,13 @@ static void read_gates(relmq__worker_context *w)
 
 static size_t pick(relmq__worker_context *w)
 {
-	for (unsigned i = 0; i < w->env->queue_count; i++)
+	for (unsigned i = 0; i < w->env->queue_count; i++) {
+		size_t batch_max = w->env->queues[i].batch_max;
 		if (has_calls_for(w, i))
 			follow_calls(w, i);
+		else if (w->queue.queues[i].batch_size > batch_max)
+			w->queue.queues[i].batch_size = batch_max;
+	}
 	w->picked_count = relmq__worker_queue_pick(&w->queue, w->picked, w->batch_max, relmq__now_ms());
 	return w->picked_count;
 }
@@ -201,6 +205,9 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 	relmq__upkeep_init(&w->upkeep, w->env);
 	w->passed = 1; /* differs from the 0 of a delivery that never met a database failure */
 	w->batch_max = self->is_caller ? RELMQ__CLAIMS_MAX : (size_t) s->batch_max;
+	for (size_t i = 0; i < e->queue_count && !self->is_caller; i++)
+		if (e->queues[i].batch_max > w->batch_max)
+			w->batch_max = e->queues[i].batch_max;
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
 	w->deferrals = calloc(e->queue_count, sizeof(*w->deferrals));
 	bool ok = w->deferrals != NULL && relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);

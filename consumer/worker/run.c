@@ -127,8 +127,6 @@ static void run_picked(relmq__worker_context *w)
 	bool is_external = relmq__handler_is_external(w->transaction.queue->handler);
 	if (!is_external && !relmq__transaction_may_batch(&w->transaction))
 		n = 1;
-	if (n > w->transaction.queue->batch_max && w->transaction.queue->concurrency == 0)
-		n = w->transaction.queue->batch_max;
 	if (!relmq__pace_permits(w, n))
 		return;
 	size_t had = w->queue.count;
