@@ -69,4 +69,37 @@ void relmq__sql_batch_add(relmq__sql_batch *b, relmq__sql_set *set, size_t same)
  *  other verdict, the messages that are known to have failed are isolated and have a reason. */
 relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran);
 
+/* --- steps.c --------------------------------------------------------------------------------- */
+
+/* The statements that a batch has yet to send, and what each is for. Only batch.c uses these. */
+
+typedef enum relmq__sql_step_role {
+	RELMQ__STEP_OWN,
+	RELMQ__STEP_EFFECT,
+	RELMQ__STEP_WARNINGS,
+	RELMQ__STEP_CLOCK_GUARD,
+	RELMQ__STEP_SAVEPOINT,
+	RELMQ__STEP_END_GUARD,
+	RELMQ__STEP_FLAG
+} relmq__sql_step_role;
+
+typedef struct relmq__sql_step {
+	relmq__sql_step_role role;
+	size_t message, messages; /* the index of the first message, and how many share the statement */
+	relmq__sql_set *set;
+	size_t index; /* of the statement in `set` */
+} relmq__sql_step;
+
+/** Appends the statement in b->sql. */
+void relmq__sql_step_add(relmq__sql_batch *b, relmq__sql_step s, relmq__multi_query_kind kind);
+/** Appends a statement of relmq's own. */
+void relmq__sql_step_add_own(relmq__sql_batch *b, relmq__sql_step s, relmq__sql_step_role r, const char *sql);
+bool relmq__sql_step_checks_warnings(const relmq__sql_step *s);
+/** Fails the batch, and isolates the message if it is at fault, slow, or waits for a lock. A deadlock or an outage
+ *  isolates none. */
+void relmq__sql_step_fail_with(relmq__sql_batch *b, const relmq__sql_step *s, const relmq_error *err);
+void relmq__sql_batch_fail(relmq__sql_batch *b, size_t message, relmq_verdict verdict, bool is_message_fault);
+/** Sends the waiting statements, and checks their results. False: the batch has failed, or was cut short. */
+bool relmq__sql_batch_flush(relmq__sql_batch *b);
+
 #endif

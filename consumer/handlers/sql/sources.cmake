@@ -7,6 +7,7 @@ list(APPEND relmq_library_sources
     consumer/handlers/sql/instant.c
     consumer/handlers/sql/sql.c
     consumer/handlers/sql/statement.c
+    consumer/handlers/sql/steps.c
     consumer/handlers/sql/template.c
     consumer/handlers/sql/tokens.c
     consumer/handlers/sql/types.c

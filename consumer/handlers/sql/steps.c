@@ -1,0 +1,213 @@
+/* consumer/handlers/sql/steps.c - runs a batch's multi-query, and attributes each failure to its message and
+ * statement. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "consumer/handlers/sql/batch.h"
+#include "consumer/transaction/done_cursor.h"
+
+enum {
+	WARNS_MS = 60000 /* a statement that has caused a warning is expected to do so for this long */
+};
+
+typedef relmq__sql_batch batch;
+typedef relmq__sql_statement statement;
+typedef relmq__sql_step step;
+
+/* --- warnings -------------------------------------------------------------------------------- */
+
+/* Whether a warning says that the server changed a value. Strict mode does not prevent that in a SELECT, with IGNORE,
+ * or in MariaDB's DELETE: the server only warns. */
+
+static bool changes_a_value(long number)
+{
+	static const long numbers[] = {
+		ER_BAD_NULL_ERROR, /* NULL became 0 or '' */
+		ER_WARN_NULL_TO_NOTNULL,
+		ER_WARN_DATA_OUT_OF_RANGE,
+		WARN_DATA_TRUNCATED,
+		ER_TRUNCATED_WRONG_VALUE,
+		ER_TRUNCATED_WRONG_VALUE_FOR_FIELD,
+		ER_ILLEGAL_VALUE_FOR_TYPE,
+		ER_DATA_TOO_LONG,
+		ER_DATETIME_FUNCTION_OVERFLOW,
+		ER_WRONG_VALUE,
+		RELMQ__ER_MARIADB_DATA_OVERFLOW,
+		RELMQ__ER_MARIADB_BAD_DATA,
+	};
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		if (numbers[i] == number)
+			return true;
+	return false;
+}
+
+/* Reads the result of SHOW WARNINGS. RELMQ_EINVAL, with the server's words: a value was cut, clipped or misread.
+ * Ignores the level Note, which tells of a computed result that its column rounded, as the statement intends. */
+static relmq_code read_warnings(MYSQL_RES *rows, relmq_error *err)
+{
+	enum { LEVEL, NUMBER, TEXT };
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
+		if (strcmp(row[LEVEL], "Note") != 0 && changes_a_value(strtol(row[NUMBER], NULL, 10)))
+			return relmq__fail(
+			    err, RELMQ_EINVAL, 0, "the server changed a value, warning %s: %s", row[NUMBER], row[TEXT]);
+	return RELMQ_OK;
+}
+
+/* --- the steps ------------------------------------------------------------------------------- */
+
+static const step *step_at(const batch *b, size_t i)
+{
+	return (const step *) (const void *) b->steps.data + i;
+}
+
+void relmq__sql_step_add(batch *b, step s, relmq__multi_query_kind kind)
+{
+	relmq__buf_add(&b->steps, &s, sizeof(s));
+	(void) relmq__multi_query_add(&b->multi, b->sql, kind);
+}
+
+void relmq__sql_step_add_own(batch *b, step s, relmq__sql_step_role r, const char *sql)
+{
+	s.role = r;
+	relmq__buf_reset(b->sql);
+	relmq__buf_adds(b->sql, sql);
+	relmq__sql_step_add(b, s,
+	    r == RELMQ__STEP_WARNINGS                                  ? RELMQ__MULTI_ROWS
+	        : r == RELMQ__STEP_OWN || r == RELMQ__STEP_CLOCK_GUARD ? RELMQ__MULTI_VARIABLES
+	                                                               : RELMQ__MULTI_PLAIN);
+}
+
+/* --- failures -------------------------------------------------------------------------------- */
+
+void relmq__sql_batch_fail(batch *b, size_t message, relmq_verdict verdict, bool is_message_fault)
+{
+	if (b->failure == 0 || message < b->failed_at) {
+		b->failure = verdict;
+		b->failed_at = message;
+	}
+	b->closed = true;
+	b->ds[message]->worker.isolated = b->ds[message]->worker.isolated || is_message_fault;
+}
+
+/* Drops the quoted start of the statement from the error. The statement's number already identifies it, and a one-line
+ * listing needs the room for the server's words. */
+static const char *without_statement(const relmq_error *err)
+{
+	char prefix[32];
+	(void) snprintf(prefix, sizeof(prefix), "error %d: ", err->native);
+	const char *words = strstr(err->text, prefix);
+	return words != NULL ? words : err->text;
+}
+
+void relmq__sql_step_fail_with(batch *b, const step *s, const relmq_error *err)
+{
+	bool refused = err->code == RELMQ_ETOOBIG || err->code == RELMQ_EINVAL;
+	bool is_cut = relmq__timeout_exceeded(b->db);
+	bool its_own = refused || relmq__db_met_lock(err) || relmq__db_took_too_long(err) || is_cut ||
+	    (err->code == RELMQ_EDB && err->flags == 0);
+	relmq_delivery_reason(b->ds[s->message], "statement %zu: %s", s->index + 1, without_statement(err));
+	relmq__sql_batch_fail(b, s->message, refused ? RELMQ_REJECT : RELMQ_RETRY,
+	    its_own && s->role == RELMQ__STEP_EFFECT && s->messages == 1);
+}
+
+/* A required change is missing. That is a REJECT: "no stock left" is an answer, for which a saga should not wait
+ * through the retry tiers. The reason goes to other services, so it quotes the SQL only up to its first string, which
+ * may be secret. */
+static void fail_unchanged(batch *b, const step *s)
+{
+	enum { EXCERPT_MAX = 120 };
+	const char *sql = s->set->all[s->index].text.sql;
+	int n = 0;
+	while (n < EXCERPT_MAX && sql[n] >= ' ' && sql[n] <= '~' && sql[n] != '\'' && sql[n] != '"')
+		n++;
+	relmq_delivery_reason(b->ds[s->message], "statement %zu changed no row: %.*s%s", s->index + 1, n, sql,
+	    sql[n] != '\0' ? "..." : "");
+	relmq__sql_batch_fail(b, s->message, RELMQ_REJECT, true);
+}
+
+/* --- results --------------------------------------------------------------------------------- */
+
+bool relmq__sql_step_checks_warnings(const step *s)
+{
+	const statement *st = &s->set->all[s->index];
+	return st->takes_values && (s->index + 1 == s->set->count || !st[1].reads_a_count);
+}
+
+/* Each statement wipes the warnings of the one before. So if no SHOW WARNINGS followed in time, the batch must run
+ * again. */
+static bool check_warnings(batch *b, size_t i)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	const step s = *step_at(b, i);
+	atomic_store(&s.set->all[s.index].warns_until_ms, relmq__now_ms() + WARNS_MS);
+	relmq_code code = RELMQ_OK;
+	if (i + 1 == b->multi.count) {
+		relmq__sql_step_add_own(b, s, RELMQ__STEP_WARNINGS, "SHOW WARNINGS");
+		code = b->steps.failed ? relmq__fail_nomem(&err) : relmq__multi_query_run(b->db, &b->multi, &err);
+	}
+	bool shown = code == RELMQ_OK && i + 1 < b->multi.done && step_at(b, i + 1)->role == RELMQ__STEP_WARNINGS;
+	MYSQL_RES *rows = shown ? b->multi.results[i + 1].rows : NULL;
+	if (rows != NULL)
+		code = read_warnings(rows, &err);
+	if (code == RELMQ_OK &&
+	    (rows == NULL || (s.messages > 1 && mysql_num_rows(rows) < b->multi.results[i].warnings)))
+		code = relmq__fail(&err, RELMQ_EINTERNAL, 0, "the server has not shown all warnings");
+	if (code != RELMQ_OK)
+		relmq__sql_step_fail_with(b, &s, &err);
+	return code == RELMQ_OK;
+}
+
+static bool check_result(batch *b, size_t i)
+{
+	if (b->observer != NULL)
+		b->observer->ran(&step_at(b, i)->set->all[step_at(b, i)->index], &b->multi.results[i]);
+	if (b->multi.results[i].warnings > 0 && relmq__sql_step_checks_warnings(step_at(b, i)) && !check_warnings(b, i))
+		return false;
+	const step *s = step_at(b, i);
+	if (s->set->all[s->index].may_end && strcasestr(s->set->all[s->index].text.sql, "SET ROLE") != NULL)
+		b->db->state.changed = true; /* MySQL does not flag it, and allows it in no routine */
+	if (!s->set->all[s->index].must_change || b->multi.results[i].affected > 0)
+		return true;
+	fail_unchanged(b, s);
+	return false;
+}
+
+static void check_stop(batch *b, const step *s, bool has_failed, const relmq_error *err)
+{
+	b->closed = true;
+	b->added = s->message;
+	if (s->role == RELMQ__STEP_END_GUARD && err->native == ER_SP_DOES_NOT_EXIST) {
+		b->added += s->messages;
+		b->ended = true;
+		s->set->trust = RELMQ__SQL_ENDS;
+	} else if (!has_failed && (s->role != RELMQ__STEP_CLOCK_GUARD || err->native != ER_DATA_OUT_OF_RANGE)) {
+		relmq__sql_step_fail_with(b, s, err);
+	}
+}
+
+bool relmq__sql_batch_flush(batch *b)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	size_t failed = SIZE_MAX; /* the message that failed last; only its first failure gives its reason */
+	if (b->steps.failed) {
+		relmq_delivery_reason(b->ds[0], "out of memory");
+		relmq__sql_batch_fail(b, 0, RELMQ_RETRY, false);
+		return false;
+	}
+	bool whole = b->steps.len == 0 || relmq__multi_query_run(b->db, &b->multi, &err) == RELMQ_OK;
+	size_t done = b->multi.done;
+	for (size_t i = 0; i < done; i++)
+		if (step_at(b, i)->role == RELMQ__STEP_SAVEPOINT && b->ds[0]->txn.cursor != NULL)
+			b->ds[0]->txn.cursor->unmarked = b->ds + step_at(b, i)->message;
+		else if (step_at(b, i)->role == RELMQ__STEP_EFFECT && step_at(b, i)->message != failed &&
+		    !check_result(b, i))
+			failed = step_at(b, i)->message;
+	if (!whole)
+		check_stop(b, step_at(b, done), step_at(b, done)->message == failed, &err);
+	relmq__multi_query_reset(&b->multi);
+	relmq__buf_reset(&b->steps);
+	return whole && b->failure == 0;
+}
