@@ -41,6 +41,8 @@ struct relmq__handler {
 	bool calls_procedures;       /* has a CALL or another statement that may end the transaction */
 	bool only_inserts;           /* sql: every statement is a plain INSERT .. VALUES */
 	atomic_bool changes_session; /* the handler has changed its session, and that was logged once */
+	/* Set by `check` if `only_inserts`: a trigger, a view or a foreign key may make them lock existing rows. */
+	atomic_bool inserts_lock_rows;
 };
 
 static inline bool relmq__handler_is_external(const relmq__handler *h)

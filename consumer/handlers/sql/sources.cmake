@@ -4,6 +4,7 @@ list(APPEND relmq_library_sources
     consumer/handlers/sql/convert.c
     consumer/handlers/sql/decimal.c
     consumer/handlers/sql/hidden.c
+    consumer/handlers/sql/inserts.c
     consumer/handlers/sql/instant.c
     consumer/handlers/sql/sql.c
     consumer/handlers/sql/statement.c

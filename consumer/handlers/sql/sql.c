@@ -222,6 +222,8 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
 	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
 		code = relmq__sql_hidden_find(db, s, err);
 		s->shared = s->shared && s->clear.len == 0;
+		if (code == RELMQ_OK && base->only_inserts)
+			code = relmq__sql_inserts_find_locks(db, s->all, s->count, &base->inserts_lock_rows, err);
 	}
 	return code;
 }
@@ -254,6 +256,7 @@ static relmq_code add_set(
 			break;
 		relmq__sql_add_assigned(&s->clear, s->all[s->count].text.sql);
 		s->reads_json = s->reads_json || s->all[s->count].text.reads_json;
+		h->base.only_inserts = h->base.only_inserts && relmq__sql_is_plain_insert(&s->all[s->count].text);
 		s->may_end = s->may_end || s->all[s->count].may_end;
 		s->may_use = s->may_use || s->all[s->count].results == RELMQ__MULTI_ANY;
 		s->stepwise = s->stepwise || (h->unbatched && s->all[s->count].must_change && s->count + 1 < count);
@@ -293,6 +296,7 @@ relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_se
 		return relmq__fail_nomem(err);
 	h->strict = settings->missing == RELMQ__MISSING_REJECT;
 	h->unbatched = settings->unbatched;
+	h->base.only_inserts = true;
 	if (settings->type_from != NULL)
 		code = relmq__identity_parse_type(&h->type_from, settings->type_from, err);
 	for (size_t i = 0; i < settings->when_count && code == RELMQ_OK; i++) {

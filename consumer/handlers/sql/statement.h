@@ -57,4 +57,19 @@ RELMQ_CHECK relmq_code relmq__sql_types_ask(
     relmq__db *db, const relmq__sql_use *uses, size_t count, relmq__sql_type **out, bool *lasting, relmq_error *err);
 void relmq__sql_types_free(relmq__sql_type *types, size_t count);
 
+/* --- inserts.c ------------------------------------------------------------------------------- */
+
+/* Tells whether statements only add rows. A batch of such statements locks no row that the application may be
+ * changing, so the two cannot deadlock. This file knows no message. */
+
+/** Whether the statement is an INSERT .. VALUES without IGNORE, ON DUPLICATE KEY, a subquery, or a function that may be
+ *  a stored one. */
+bool relmq__sql_is_plain_insert(const relmq__sql_template *t);
+
+/** For the plain INSERTs of one message: sets *locks if a target is a view, has an INSERT trigger, or has a foreign key
+ *  to a table that no earlier statement inserts into. Finds only what the account may see. Fails after an outage or a
+ *  conflict. */
+RELMQ_CHECK relmq_code relmq__sql_inserts_find_locks(
+    relmq__db *db, const relmq__sql_statement *all, size_t count, atomic_bool *locks, relmq_error *err);
+
 #endif
