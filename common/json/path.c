@@ -136,7 +136,24 @@ static relmq__json_value step_into(relmq__json_value in, const relmq__json_step 
 relmq__json_value relmq__json_find(const char *text, size_t len, const relmq__json_step *steps, size_t count)
 {
 	reader r = { text, text + len };
+	return relmq__json_find_in(next_value(&r), steps, count);
+}
+
+/* rest->text is at the "[" or "," before the next element, or at the "]". */
+relmq__json_value relmq__json_take_element(relmq__json_value *rest)
+{
+	reader r = { rest->text + (*rest->text != ']'), rest->text + rest->len };
+	skip_blanks(&r);
+	if (*r.at == ']')
+		return (relmq__json_value){ RELMQ__JSON_MISSING, "", 0 };
 	relmq__json_value v = next_value(&r);
+	rest->text = r.at;
+	rest->len = (size_t) (r.end - r.at);
+	return v;
+}
+
+relmq__json_value relmq__json_find_in(relmq__json_value v, const relmq__json_step *steps, size_t count)
+{
 	for (size_t i = 0; i < count && v.kind != RELMQ__JSON_TWICE; i++)
 		v = step_into(v, &steps[i]);
 	return v;

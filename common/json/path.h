@@ -38,6 +38,11 @@ typedef struct relmq__json_step {
 /** Finds the value at `steps`. `text` must have passed relmq__json_check(). */
 relmq__json_value relmq__json_find(const char *text, size_t len, const relmq__json_step *steps, size_t count);
 
+/** Takes the first element off `rest`, which begins as an array from relmq__json_find(). MISSING: none is left. */
+relmq__json_value relmq__json_take_element(relmq__json_value *rest);
+/** Like relmq__json_find(), inside a value that was found before. */
+relmq__json_value relmq__json_find_in(relmq__json_value v, const relmq__json_step *steps, size_t count);
+
 /** Parses as many steps as `text` has: `.name`, `."any name"`, `[0]`. A bare name consists of letters, digits, `_` and
  *  bytes above 127; a quoted name ends at the next quote. Names point into `text`. Returns the number of bytes parsed.
  *  *count is SIZE_MAX when the next step is malformed or exceeds RELMQ__JSON_STEPS_MAX. */

@@ -9,7 +9,7 @@
 #include "consumer/handlers/sql/sql.h"
 #include "consumer/trial/parts.h"
 
-enum { VALUE_SHOWN = 200 };
+enum { VALUE_SHOWN = 200, ELEMENTS_SHOWN = 10 };
 
 /* --- values ---------------------------------------------------------------------------------- */
 
@@ -37,14 +37,14 @@ static void add_readable(relmq__buf *out, const relmq__buf *literal)
 	relmq__buf_addf(out, n < size ? "'... (%zu bytes)" : "'", size);
 }
 
-static void add_missing_path(relmq__buf *out, const relmq__sql_part *p, amqp_bytes_t body)
+static void add_missing_path(relmq__buf *out, const relmq__sql_part *p, const relmq__sql_source *source)
 {
 	char nearest[RELMQ__JSON_PATH_SIZE];
-	if (relmq__json_find(body.bytes, body.len, p->steps, p->step_count).kind != RELMQ__JSON_MISSING)
+	if (relmq__sql_source_find(source, p).kind != RELMQ__JSON_MISSING)
 		return;
-	relmq__buf_adds(out, "  <- the payload has no such path");
-	if (relmq__json_nearest(body.bytes, body.len, p->steps, p->step_count, nearest))
-		relmq__buf_addf(out, "; the nearest is :payload%s", nearest);
+	relmq__buf_addf(out, "  <- the %s has no such path", p->in_item ? "element" : "payload");
+	if (relmq__sql_source_nearest(source, p, nearest))
+		relmq__buf_addf(out, "; the nearest is %s%s", relmq__sql_path_root(p), nearest);
 }
 
 static void add_missing_header(relmq__buf *out, const char *name, const relmq__msg *m)
@@ -69,7 +69,7 @@ static void add_value(relmq__buf *out, const relmq__sql_part *p, relmq__sql_sour
 	if (literal.len > 0 && !literal.failed)
 		add_readable(out, &literal);
 	if (p->kind == RELMQ__SQL_PAYLOAD_PATH)
-		add_missing_path(out, p, source->body);
+		add_missing_path(out, p, source);
 	else if (p->kind == RELMQ__SQL_HEADER)
 		add_missing_header(out, p->header, source->d->msg);
 	relmq__buf_free(&literal);
@@ -86,13 +86,30 @@ static void say_text(const char *sql, size_t index)
 	relmq__buf_free(&line);
 }
 
+/* Names the element of for_each. False: its values are left out. */
+static bool say_element(const relmq__sql_array *a, const relmq__sql_source *source)
+{
+	bool has_item = relmq__sql_source_has_item(source);
+	bool is_shown = has_item && (source->index < ELEMENTS_SHOWN || source->fault != NULL);
+	if (is_shown)
+		relmq__trial_say("  for %.*s[%zu]:", a->len, a->name, source->index);
+	else if (!has_item)
+		relmq__trial_say("    not run: %.*s has no elements", a->len, a->name);
+	else if (source->index == ELEMENTS_SHOWN)
+		relmq__trial_say("  further elements run too, but are not shown");
+	return is_shown;
+}
+
 /* Prints the statement and each distinct value. A parameter that is used twice may get two values, for two types. */
 static void on_rendered(const relmq__sql_statement *s, size_t index, const relmq__sql_source *rendered)
 {
 	relmq__sql_source source = *rendered;
 	relmq__buf said = { 0 }, line = { 0 };
-	source.text = source.quoted = source.decompressed = (relmq__buf){ 0 };
-	say_text(s->text.sql, index);
+	source.text = source.quoted = source.decompressed = source.paths = (relmq__buf){ 0 };
+	if (!s->text.repeats || source.index == 0)
+		say_text(s->text.sql, index);
+	if (s->text.repeats && !say_element(&s->array, &source))
+		return;
 	for (const relmq__sql_part *p = s->text.parts; p < s->text.parts + s->text.count; p++) {
 		if (p->kind == RELMQ__SQL_TEXT)
 			continue;
@@ -108,8 +125,10 @@ static void on_rendered(const relmq__sql_statement *s, size_t index, const relmq
 	relmq__sql_source_free(&source);
 }
 
-static void on_result(const relmq__sql_statement *s, const relmq__multi_query_result *result)
+static void on_result(const relmq__sql_statement *s, size_t element, const relmq__multi_query_result *result)
 {
+	if (element >= ELEMENTS_SHOWN)
+		return;
 	if (s->counts_changes)
 		relmq__trial_say(
 		    "    changed %llu row%s", (unsigned long long) result->affected, result->affected == 1 ? "" : "s");

@@ -13,6 +13,11 @@
 #include "records/reason.h"
 #include "spans/context.h"
 
+enum {
+	ELEMENTS_MERGED = 1000,  /* in one INSERT, which must end within handler_timeout */
+	STATEMENTS_UNSENT = 1000 /* for_each sends its statements once so many wait, which bounds the memory */
+};
+
 typedef relmq__sql_batch batch;
 typedef relmq__sql_statement statement;
 typedef relmq__sql_step step;
@@ -49,18 +54,25 @@ static bool render(batch *b, statement *st, size_t max)
 
 /* Fails the message for a refused value. If it runs by itself, its earlier statements run first, as they may fail
  * first. */
+static bool refuse_value(batch *b, const step *s, const char *value, int len, const char *why)
+{
+	char name[RELMQ__STEP_NAME_SIZE];
+	if (b->n == 1 && !relmq__sql_batch_flush(b))
+		return false;
+	if (value != NULL)
+		relmq_delivery_reason(b->source.d, "%s: %.*s %s%s", relmq__sql_step_name(s, name), len, value, why,
+		    why == relmq__sql_missing ? "; if it is optional, write ? behind it" : "");
+	else
+		relmq_delivery_reason(b->source.d, "statement %zu: a column's type has just changed", s->index + 1);
+	relmq__sql_batch_fail(b, s->message, value != NULL ? RELMQ_REJECT : RELMQ_RETRY, true);
+	return false;
+}
+
 static bool refuse(batch *b, const step *s)
 {
 	const relmq__sql_part *fault = b->source.fault;
-	if (b->n == 1 && !relmq__sql_batch_flush(b))
-		return false;
-	if (fault != NULL)
-		relmq_delivery_reason(
-		    b->source.d, "statement %zu: %.*s %s", s->index + 1, (int) fault->len, fault->text, b->source.why);
-	else
-		relmq_delivery_reason(b->source.d, "statement %zu: a column's type has just changed", s->index + 1);
-	relmq__sql_batch_fail(b, s->message, fault != NULL ? RELMQ_REJECT : RELMQ_RETRY, true);
-	return false;
+	return fault != NULL ? refuse_value(b, s, fault->text, (int) fault->len, b->source.why)
+	                     : refuse_value(b, s, NULL, 0, NULL);
 }
 
 /* Renders a large statement with escapes, as hex digits may not fit into a packet. Escapes are safe only while sql_mode
@@ -99,11 +111,11 @@ static bool render_or_refuse(batch *b, const step *s)
 	return !b->sql->failed || render_large(b, s);
 }
 
-/* Adds the tuples of further messages to the rendered INSERT. An invalid or too large tuple is left to the next
- * INSERT. */
+/* Adds the tuples of further messages or elements to the rendered INSERT, up to `same` in all. An invalid or too large
+ * tuple is left to the next INSERT. */
 static void share(batch *b, step *s, size_t same)
 {
-	statement *st = s->set->all;
+	statement *st = &s->set->all[s->index];
 	const relmq__sql_template *t = &st->text;
 	size_t tail = 0, room = relmq__multi_query_room(b->db);
 	for (size_t i = t->tuple_to; i < t->count; i++)
@@ -112,9 +124,11 @@ static void share(batch *b, step *s, size_t same)
 		return;
 	b->sql->len -= tail;
 	b->sql->max = room - tail;
-	for (; s->messages < same; s->messages++) {
+	for (size_t *tuples = t->repeats ? &s->elements : &s->messages; *tuples < same; ++*tuples) {
 		size_t len = b->sql->len;
-		if (!relmq__sql_source_begin(&b->source, b->ds[s->message + s->messages], s->set->reads_json))
+		if (t->repeats
+		        ? !relmq__sql_source_has_item(&b->source)
+		        : !relmq__sql_source_begin(&b->source, b->ds[s->message + s->messages], s->set->reads_json))
 			break;
 		relmq__buf_add(b->sql, ",", 1);
 		render_parts(b, st, t->tuple_from, t->tuple_to);
@@ -123,6 +137,8 @@ static void share(batch *b, step *s, size_t same)
 			b->sql->failed = false;
 			break;
 		}
+		if (t->repeats)
+			relmq__sql_array_next(&b->source);
 	}
 	b->sql->max = 0;
 	relmq__sql_statement_render(st, t->tuple_to, t->count, &b->source, b->sql);
@@ -136,6 +152,8 @@ static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 		b->observer->rendered(st, s->index, &b->source);
 	if (!is_valid)
 		return false;
+	if (st->text.repeats)
+		relmq__sql_array_next(&b->source);
 	if (same > 1)
 		share(b, s, same);
 	relmq__sql_step_add(b, *s, st->results);
@@ -143,6 +161,42 @@ static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 		return relmq__sql_batch_flush(b);
 	if (relmq__sql_step_checks_warnings(s) && (b->n == 1 || relmq__now_ms() < atomic_load(&st->warns_until_ms)))
 		relmq__sql_step_add_own(b, *s, RELMQ__STEP_WARNINGS, "SHOW WARNINGS");
+	return true;
+}
+
+static bool is_full(const batch *b)
+{
+	return b->multi.sql.len >= relmq__multi_query_room(b->db) / 2;
+}
+
+/* Adds a statement with for_each. LAST_INSERT_ID() is restored after each element, or an order's second line would get
+ * the id of its first line. A retry merges no elements, so that an error of the server names exactly one. */
+static bool add_elements(batch *b, step s, bool stepwise)
+{
+	const statement *st = &s.set->all[s.index];
+	bool merges = st->merges_elements && b->observer == NULL && relmq_delivery_attempt(b->source.d) <= 1;
+	const char *wrong = relmq__sql_array_begin(&b->source, &st->array, &st->text);
+	if (!relmq__sql_source_has_item(&b->source)) {
+		if (b->observer != NULL)
+			b->observer->rendered(st, s.index, &b->source);
+		b->skipped = b->skipped || st->may_end;
+		return wrong == NULL || refuse_value(b, &s, st->array.name, st->array.len, wrong);
+	}
+	if (s.set->reads_id)
+		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, "SET @relmq_insert_id = LAST_INSERT_ID()");
+	while (relmq__sql_source_has_item(&b->source)) {
+		s.element = b->source.index;
+		s.elements = 1;
+		if (!add_statement(b, &s, merges ? ELEMENTS_MERGED : 1, stepwise))
+			return false;
+		if (s.set->reads_id)
+			relmq__sql_step_add_own(b, s, RELMQ__STEP_FLAG, "DO LAST_INSERT_ID(@relmq_insert_id)");
+		if (is_full(b) || b->multi.count >= STATEMENTS_UNSENT) {
+			b->closed = true;
+			if (!relmq__sql_batch_flush(b))
+				return false;
+		}
+	}
 	return true;
 }
 
@@ -203,7 +257,8 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 	if (set->reads_id) /* no server flags it as a change of the session */
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, "DO LAST_INSERT_ID(0)");
 	for (; s.index < set->count; s.index++)
-		if (!add_statement(b, &s, same, stepwise))
+		if (set->all[s.index].text.repeats ? !add_elements(b, s, stepwise)
+		                                   : !add_statement(b, &s, same, stepwise))
 			return;
 	if (!b->db->is_mariadb && set->count > 0 && !set->all[set->count - 1].counts_changes)
 		relmq__sql_step_add_own(
@@ -215,8 +270,8 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 	if (guarded)
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_END_GUARD, RELMQ__SAVEPOINT_RELEASE);
 	b->added += s.messages;
-	b->closed = b->closed || stepwise || set->may_use || b->multi.sql.len >= relmq__multi_query_room(b->db) / 2;
-	if (stepwise && guarded && relmq__sql_batch_flush(b) && set->trust == RELMQ__SQL_UNTRIED)
+	b->closed = b->closed || stepwise || set->may_use || is_full(b);
+	if (stepwise && guarded && relmq__sql_batch_flush(b) && set->trust == RELMQ__SQL_UNTRIED && !b->skipped)
 		set->trust = RELMQ__SQL_KEEPS;
 }
 

@@ -34,9 +34,10 @@ typedef struct relmq__sql_set {
 
 /* For `relmq try`. The statements of an observed batch go one by one. */
 typedef struct relmq__sql_observer {
-	/** Called when `source` has given the statement its values, or has refused one. */
+	/** Called when `source` has given the statement its values, or has refused one. With for_each: for each
+	 *  element, or once if there is none. */
 	void (*rendered)(const relmq__sql_statement *s, size_t index, const relmq__sql_source *source);
-	void (*ran)(const relmq__sql_statement *s, const relmq__multi_query_result *result);
+	void (*ran)(const relmq__sql_statement *s, size_t element, const relmq__multi_query_result *result);
 } relmq__sql_observer;
 
 typedef struct relmq__sql_batch {
@@ -54,6 +55,7 @@ typedef struct relmq__sql_batch {
 	relmq_delivery **unmarked; /* the first delivery that no multi-query marks DONE yet; NULL: none is marked */
 	bool closed;               /* the batch takes no more messages */
 	bool ended;                /* the last message has ended the transaction */
+	bool skipped;              /* a statement that may end the transaction had no element to run for */
 	bool timed;                /* `until_ms` has been sent to the server */
 	size_t since_clock_check;  /* messages since the last check of the clock */
 	size_t failed_at;
@@ -87,9 +89,14 @@ typedef struct relmq__sql_step {
 	relmq__sql_step_role role;
 	size_t message, messages; /* the index of the first message, and how many share the statement */
 	relmq__sql_set *set;
-	size_t index; /* of the statement in `set` */
+	size_t index;             /* of the statement in `set` */
+	size_t element, elements; /* with for_each: the index of the first element, and how many share the statement */
 } relmq__sql_step;
 
+enum { RELMQ__STEP_NAME_SIZE = 200 };
+
+/** Writes and returns "statement 2", or "statement 2 for payload.lines[7]". */
+const char *relmq__sql_step_name(const relmq__sql_step *s, char out[RELMQ__STEP_NAME_SIZE]);
 /** Appends the statement in b->sql. */
 void relmq__sql_step_add(relmq__sql_batch *b, relmq__sql_step s, relmq__multi_query_kind kind);
 /** Appends a statement of relmq's own. */

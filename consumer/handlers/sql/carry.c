@@ -87,7 +87,7 @@ static bool meet_parameter(flow *f, const relmq__sql_part *part)
 {
 	relmq__sql_variable executed = { .source = part, .is_executed = true };
 	bool may_be_number = part->kind == RELMQ__SQL_PAYLOAD_PATH || part->kind == RELMQ__SQL_HEADER ||
-	    part->kind == RELMQ__SQL_ATTEMPT;
+	    part->kind == RELMQ__SQL_ATTEMPT || part->kind == RELMQ__SQL_INDEX;
 	if (!may_be_number || part->cast != RELMQ__CAST_NONE)
 		return false;
 	f->source = part;

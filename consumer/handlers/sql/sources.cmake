@@ -1,4 +1,5 @@
 list(APPEND relmq_library_sources
+    consumer/handlers/sql/array.c
     consumer/handlers/sql/batch.c
     consumer/handlers/sql/carry.c
     consumer/handlers/sql/convert.c

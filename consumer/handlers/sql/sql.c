@@ -242,6 +242,20 @@ static void close_sql(relmq__handler *base)
 	free(h);
 }
 
+/* The count after for_each would be that of the last few elements, or of a statement of relmq's own. */
+static relmq_code check_counts(const sql_handler *h, const statements *s, relmq_error *err)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	for (size_t i = 0; i < s->count; i++)
+		if (s->all[i].reads_a_count && (s->all[i].text.repeats || (i > 0 && s->all[i - 1].text.repeats))) {
+			(void) relmq__fail(&why, RELMQ_ECONFIG, RELMQ_F_FATAL,
+			    "ROW_COUNT() and FOUND_ROWS() have no meaning in or right after for_each;"
+			    " use \"changes\": \"required\", or a variable");
+			return fail_statement(h, s, i, &why, err);
+		}
+	return RELMQ_OK;
+}
+
 static relmq_code add_set(
     sql_handler *h, const relmq__handler_case *when, const relmq__statement *given, size_t count, relmq_error *err)
 {
@@ -259,7 +273,9 @@ static relmq_code add_set(
 		h->base.only_inserts = h->base.only_inserts && relmq__sql_is_plain_insert(&s->all[s->count].text);
 		s->may_end = s->may_end || s->all[s->count].may_end;
 		s->may_use = s->may_use || s->all[s->count].results == RELMQ__MULTI_ANY;
-		s->stepwise = s->stepwise || (h->unbatched && s->all[s->count].must_change && s->count + 1 < count);
+		s->stepwise = s->stepwise ||
+		    (h->unbatched && s->all[s->count].must_change &&
+		        (s->count + 1 < count || s->all[s->count].text.repeats));
 	}
 	if (s->count < count)
 		return fail_statement(h, s, s->count, &why, err);
@@ -267,8 +283,8 @@ static relmq_code add_set(
 	/* An INSERT with a required change is not shared: in its one count, an updated row (two) would hide an
 	 * unchanged one. */
 	s->shared = count == 1 && s->clear.len == 0 && s->all[0].text.tuple_to > 0 && !s->all[0].must_change &&
-	    s->all[0].use_count == s->all[0].text.count;
-	return RELMQ_OK;
+	    !s->all[0].text.repeats && s->all[0].use_count == s->all[0].text.count;
+	return check_counts(h, s, err);
 }
 
 static sql_handler *new_handler(size_t sets)

@@ -161,13 +161,21 @@ void relmq__sql_add_assigned(relmq__buf *clear, const char *sql)
 	}
 }
 
+static relmq_code parse(relmq__sql_statement *s, const relmq__statement *given, relmq_error *err)
+{
+	if (given->for_each == NULL || given->for_each[0] == '\0')
+		return relmq__sql_template_parse(&s->text, given->sql, err);
+	relmq_code code = relmq__sql_array_parse(&s->array, given->for_each, err);
+	return code == RELMQ_OK ? relmq__sql_template_parse_repeated(&s->text, given->sql, err) : code;
+}
+
 relmq_code relmq__sql_statement_open(
     relmq__sql_statement *s, const relmq__statement *given, relmq__buf *variables, relmq_error *err)
 {
 	*s = (relmq__sql_statement){ .must_change = given->changes == RELMQ__CHANGES_REQUIRED };
 	relmq_code code = s->must_change ? check_counts_changes(given->sql, err) : RELMQ_OK;
 	if (code == RELMQ_OK)
-		code = relmq__sql_template_parse(&s->text, given->sql, err);
+		code = parse(s, given, err);
 	if (code != RELMQ_OK)
 		return code;
 	s->uses = relmq__sql_uses_find(&s->text);
@@ -182,6 +190,8 @@ relmq_code relmq__sql_statement_open(
 	}
 	note_words(s);
 	note_verb(s);
+	s->merges_elements = s->text.repeats && s->text.tuple_to > 0 && s->use_count == s->text.count &&
+	    relmq__sql_is_plain_insert(&s->text);
 	(void) pthread_rwlock_init(&s->lock, NULL);
 	return RELMQ_OK;
 }

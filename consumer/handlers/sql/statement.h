@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "consumer/handlers/sql/array.h"
 #include "consumer/handlers/sql/convert.h"
 #include "consumer/handlers/sql/value.h"
 #include "db/multi_query.h"
@@ -17,11 +18,13 @@ typedef struct relmq__sql_statement {
 	relmq__sql_template text;
 	relmq__sql_use *uses; /* one for each part of `text`, then one for each carrier (carry.h) */
 	size_t use_count;
+	relmq__sql_array array; /* if text.repeats */
 	bool must_change;
-	bool counts_changes; /* an INSERT, UPDATE, DELETE or REPLACE */
-	bool takes_values;   /* uses parameters or variables */
-	bool reads_a_count;  /* uses ROW_COUNT() or FOUND_ROWS(), so nothing may run right before it */
-	bool may_end;        /* the statement may end the transaction, as a CALL may */
+	bool merges_elements; /* one INSERT can store many elements of the array */
+	bool counts_changes;  /* an INSERT, UPDATE, DELETE or REPLACE */
+	bool takes_values;    /* uses parameters or variables */
+	bool reads_a_count;   /* uses ROW_COUNT() or FOUND_ROWS(), so nothing may run right before it */
+	bool may_end;         /* the statement may end the transaction, as a CALL may */
 	relmq__multi_query_kind results;
 	_Atomic int64_t warns_until_ms; /* SHOW WARNINGS follows the statement until then */
 	atomic_uint *lacks;             /* for each part of the text: messages that lacked its path; see unseen.h */

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/utf8.h"
 #include "consumer/handlers/sql/batch.h"
 #include "consumer/transaction/done_cursor.h"
 
@@ -82,6 +83,22 @@ void relmq__sql_step_add_own(batch *b, step s, relmq__sql_step_role r, const cha
 
 /* --- failures -------------------------------------------------------------------------------- */
 
+const char *relmq__sql_step_name(const step *s, char out[RELMQ__STEP_NAME_SIZE])
+{
+	enum { PATH_SHOWN = 100 };
+	char last[32] = "";
+	if (s->elements == 0) {
+		(void) snprintf(out, RELMQ__STEP_NAME_SIZE, "statement %zu", s->index + 1);
+		return out;
+	}
+	const relmq__sql_array *a = &s->set->all[s->index].array;
+	if (s->elements > 1)
+		(void) snprintf(last, sizeof(last), " to %zu", s->element + s->elements - 1);
+	(void) snprintf(out, RELMQ__STEP_NAME_SIZE, "statement %zu for %.*s[%zu%s]", s->index + 1,
+	    (int) relmq__utf8_cut(a->name, (size_t) a->len, PATH_SHOWN), a->name, s->element, last);
+	return out;
+}
+
 void relmq__sql_batch_fail(batch *b, size_t message, relmq_verdict verdict, bool is_message_fault)
 {
 	if (b->failure == 0 || message < b->failed_at) {
@@ -104,11 +121,12 @@ static const char *without_statement(const relmq_error *err)
 
 void relmq__sql_step_fail_with(batch *b, const step *s, const relmq_error *err)
 {
+	char name[RELMQ__STEP_NAME_SIZE];
 	bool refused = err->code == RELMQ_ETOOBIG || err->code == RELMQ_EINVAL;
 	bool is_cut = relmq__timeout_exceeded(b->db);
 	bool its_own = refused || relmq__db_met_lock(err) || relmq__db_took_too_long(err) || is_cut ||
 	    (err->code == RELMQ_EDB && err->flags == 0);
-	relmq_delivery_reason(b->ds[s->message], "statement %zu: %s", s->index + 1, without_statement(err));
+	relmq_delivery_reason(b->ds[s->message], "%s: %s", relmq__sql_step_name(s, name), without_statement(err));
 	relmq__sql_batch_fail(b, s->message, refused ? RELMQ_REJECT : RELMQ_RETRY,
 	    its_own && s->role == RELMQ__STEP_EFFECT && s->messages == 1);
 }
@@ -120,10 +138,11 @@ static void fail_unchanged(batch *b, const step *s)
 {
 	enum { EXCERPT_MAX = 120 };
 	const char *sql = s->set->all[s->index].text.sql;
+	char name[RELMQ__STEP_NAME_SIZE];
 	int n = 0;
 	while (n < EXCERPT_MAX && sql[n] >= ' ' && sql[n] <= '~' && sql[n] != '\'' && sql[n] != '"')
 		n++;
-	relmq_delivery_reason(b->ds[s->message], "statement %zu changed no row: %.*s%s", s->index + 1, n, sql,
+	relmq_delivery_reason(b->ds[s->message], "%s changed no row: %.*s%s", relmq__sql_step_name(s, name), n, sql,
 	    sql[n] != '\0' ? "..." : "");
 	relmq__sql_batch_fail(b, s->message, RELMQ_REJECT, true);
 }
@@ -163,7 +182,8 @@ static bool check_warnings(batch *b, size_t i)
 static bool check_result(batch *b, size_t i)
 {
 	if (b->observer != NULL)
-		b->observer->ran(&step_at(b, i)->set->all[step_at(b, i)->index], &b->multi.results[i]);
+		b->observer->ran(
+		    &step_at(b, i)->set->all[step_at(b, i)->index], step_at(b, i)->element, &b->multi.results[i]);
 	if (b->multi.results[i].warnings > 0 && relmq__sql_step_checks_warnings(step_at(b, i)) && !check_warnings(b, i))
 		return false;
 	const step *s = step_at(b, i);

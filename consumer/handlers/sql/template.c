@@ -30,10 +30,18 @@ static const struct {
 	{ ":content_encoding", RELMQ__SQL_CONTENT_ENCODING },
 	{ ":header", RELMQ__SQL_HEADER },
 	{ ":payload", RELMQ__SQL_PAYLOAD },
+	{ ":item", RELMQ__SQL_PAYLOAD_PATH },
+	{ ":index", RELMQ__SQL_INDEX },
 };
 
+static bool may_have(const relmq__sql_template *t, size_t param)
+{
+	return t->repeats || (params[param].kind != RELMQ__SQL_PAYLOAD_PATH && params[param].kind != RELMQ__SQL_INDEX);
+}
+
 static const char allowed[] = ":msg_id :business_key :type :attempt :queue :exchange :routing_key :header.NAME"
-                              " :payload :payload.path.to[0].field :reply_to :correlation_id :content_encoding";
+                              " :payload :payload.path.to[0].field :reply_to :correlation_id :content_encoding"
+                              " :item :index";
 
 static const char *const casts[] = { [RELMQ__CAST_TEXT] = "text",
 	[RELMQ__CAST_NUMBER] = "number",
@@ -64,6 +72,7 @@ typedef struct cursor {
 	relmq__sql_token t; /* the current token; never a blank */
 	const char *behind; /* the end of the last token before t */
 	const char *end;
+	bool keeps_id; /* LAST_INSERT_ID() is the same for all tuples, as with for_each */
 } cursor;
 
 static void step(cursor *c)
@@ -83,10 +92,11 @@ static bool take_word(cursor *c, const char *word)
 }
 
 /* Whether the token gives the same result in one merged statement as in separate statements. */
-static bool is_local(relmq__sql_token t)
+static bool is_local(const cursor *c)
 {
+	relmq__sql_token t = c->t;
 	return t.kind != RELMQ__SQL_OPEN && !relmq__sql_is_word(t, "SELECT") &&
-	    !relmq__sql_is_word(t, "LAST_INSERT_ID");
+	    (!relmq__sql_is_word(t, "LAST_INSERT_ID") || (c->keeps_id && strncmp(t.at + t.len, "()", 2) == 0));
 }
 
 /* Skips a table's name: table, `table` or db.table. */
@@ -109,7 +119,7 @@ static bool take_group(cursor *c, bool may_have_params)
 	if (!relmq__sql_is(c->t, '('))
 		return false;
 	do {
-		if (c->t.kind == RELMQ__SQL_END || !is_local(c->t))
+		if (c->t.kind == RELMQ__SQL_END || !is_local(c))
 			return false;
 		if (c->t.kind == RELMQ__SQL_PARAM && !may_have_params)
 			return false;
@@ -127,16 +137,16 @@ static bool take_tail(cursor *c)
 	if (c->t.kind != RELMQ__SQL_END && !relmq__sql_is_word(c->t, "AS") && !relmq__sql_is_word(c->t, "ON"))
 		return false;
 	for (; c->t.kind != RELMQ__SQL_END; step(c))
-		if (c->t.kind == RELMQ__SQL_PARAM || !is_local(c->t))
+		if (c->t.kind == RELMQ__SQL_PARAM || !is_local(c))
 			return false;
 	return true;
 }
 
 /* Finds the VALUES tuple with its parentheses. False unless the statement is an INSERT of one tuple that many messages
  * can share, with all parameters inside the tuple. */
-static bool find_tuple(const char *sql, const char *end, const char **from, const char **to)
+static bool find_tuple(const relmq__sql_template *t, const char *end, const char **from, const char **to)
 {
-	cursor c = { { RELMQ__SQL_BLANK, sql, 0 }, sql, end };
+	cursor c = { { RELMQ__SQL_BLANK, t->sql, 0 }, t->sql, end, t->repeats };
 	step(&c);
 	if (!take_word(&c, "INSERT"))
 		return false;
@@ -258,7 +268,7 @@ static relmq_code add_header(relmq__sql_part *part, relmq__sql_token *name, cons
 	return part->header != NULL ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-/* Parses the path after ":payload", if any. */
+/* Parses the path after ":payload" or ":item", if any. */
 static relmq_code add_path(
     relmq__sql_template *t, relmq__sql_part *part, relmq__sql_token *name, const char *end, relmq_error *err)
 {
@@ -297,6 +307,15 @@ static relmq_code add_cast(relmq__sql_part *part, relmq__sql_token *name, const 
 	    (int) (name->len < 60 ? name->len : 60), name->at);
 }
 
+/* Parses "?", if any. */
+static void add_optional(relmq__sql_part *part, relmq__sql_token *name)
+{
+	if (!part->is_optional && name->at[name->len] == '?') {
+		part->is_optional = true;
+		name->len++;
+	}
+}
+
 /* Whether a quote or comment that SQL sees in the parameter goes on behind it, as in :payload."a\" or :header.a--. Then
  * find_end(), which reads the parameter as SQL, has checked another text than the server would get. */
 static bool ends_inside_token(relmq__sql_token name, const char *end)
@@ -316,16 +335,27 @@ static relmq_code add_param(relmq__sql_template *t, relmq__sql_token *name, cons
 		i++;
 	if (i == known)
 		return fail_unknown(*name, err);
+	if (!may_have(t, i))
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "%s needs an array; write the statement as {\"for_each\": \"payload.NAME\", \"sql\": \"...\"}",
+		    params[i].name);
 	relmq__sql_part *part = add_part(t, params[i].kind);
 	if (part == NULL)
 		return relmq__fail_nomem(err);
 	relmq_code code = RELMQ_OK;
-	if (part->kind == RELMQ__SQL_PAYLOAD)
+	part->in_item = part->kind == RELMQ__SQL_PAYLOAD_PATH;
+	if (part->kind == RELMQ__SQL_PAYLOAD || part->in_item)
 		code = add_path(t, part, name, end, err);
 	else if (part->kind == RELMQ__SQL_HEADER)
 		code = add_header(part, name, end, err);
+	add_optional(part, name);
 	if (code == RELMQ_OK)
 		code = add_cast(part, name, end, err);
+	add_optional(part, name);
+	if (code == RELMQ_OK && part->is_optional && part->kind != RELMQ__SQL_PAYLOAD_PATH &&
+	    part->kind != RELMQ__SQL_HEADER)
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "%s is never missing; only a path or a header takes a ?", params[i].name);
 	const char *behind = name->at + name->len;
 	part->text = name->at;
 	part->len = name->len;
@@ -359,7 +389,7 @@ static relmq_code add_spaced_param(relmq__sql_template *t, relmq__sql_token *nam
 static relmq_code cut(relmq__sql_template *t, const char *end, relmq_error *err)
 {
 	const char *tuple_from = NULL, *tuple_to = NULL, *text = t->sql;
-	bool has_tuple = find_tuple(t->sql, end, &tuple_from, &tuple_to);
+	bool has_tuple = find_tuple(t, end, &tuple_from, &tuple_to);
 	for (const char *at = t->sql;;) {
 		relmq__sql_token token = relmq__sql_next(at, end);
 		bool edge = has_tuple && (at == tuple_from || at == tuple_to);
@@ -380,16 +410,26 @@ static relmq_code cut(relmq__sql_template *t, const char *end, relmq_error *err)
 	}
 }
 
-relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq_error *err)
+static relmq_code parse(relmq__sql_template *t, const char *sql, bool repeats, relmq_error *err)
 {
 	const char *end = NULL;
-	*t = (relmq__sql_template){ .sql = strdup(sql) };
+	*t = (relmq__sql_template){ .sql = strdup(sql), .repeats = repeats, .reads_json = repeats };
 	relmq_code code = t->sql != NULL ? find_end(t->sql, &end, err) : relmq__fail_nomem(err);
 	if (code == RELMQ_OK)
 		code = cut(t, end, err);
 	if (code != RELMQ_OK)
 		relmq__sql_template_free(t);
 	return code;
+}
+
+relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq_error *err)
+{
+	return parse(t, sql, false, err);
+}
+
+relmq_code relmq__sql_template_parse_repeated(relmq__sql_template *t, const char *sql, relmq_error *err)
+{
+	return parse(t, sql, true, err);
 }
 
 void relmq__sql_template_free(relmq__sql_template *t)
@@ -404,11 +444,11 @@ void relmq__sql_template_free(relmq__sql_template *t)
 }
 
 /* A colon behind a word, as in 'urn:type', begins no parameter. */
-static bool names_parameter(const char *at, relmq__sql_token name)
+static bool names_parameter(const relmq__sql_template *t, const char *at, relmq__sql_token name)
 {
 	for (size_t i = 0; !isalnum((unsigned char) at[-1]) && i < sizeof(params) / sizeof(params[0]); i++)
 		if (name.len == strlen(params[i].name) && memcmp(at, params[i].name, name.len) == 0)
-			return true;
+			return may_have(t, i);
 	return false;
 }
 
@@ -418,7 +458,7 @@ relmq__sql_token relmq__sql_template_quoted(const relmq__sql_template *t)
 	relmq__sql_token token = relmq__sql_next(t->sql, end);
 	for (; token.kind != RELMQ__SQL_END; token = relmq__sql_next(token.at + token.len, end))
 		for (const char *at = token.at; token.kind == RELMQ__SQL_QUOTED && at < token.at + token.len; at++)
-			if (*at == ':' && names_parameter(at, relmq__sql_next(at, end)))
+			if (*at == ':' && names_parameter(t, at, relmq__sql_next(at, end)))
 				return relmq__sql_next(at, end);
 	return token;
 }

@@ -6,8 +6,10 @@
  *   :header.NAME                     NAME of letters, digits, "_" and "-"
  *   :payload                         the whole body
  *   :payload.path.to[0].field        see path.h; also :payload[0] and :payload."a b"
+ *   :item  :item.path  :index        with for_each: the element, a value in it, and its position from 0
  *
- * Each may name a type behind it, as in :payload.at::datetime.
+ * Each may name a type behind it, as in :payload.at::datetime. A "?" behind a path or a header, or behind its type,
+ * makes it optional.
  */
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_TEMPLATE_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_TEMPLATE_H
@@ -35,7 +37,8 @@ typedef enum relmq__sql_part_kind {
 	RELMQ__SQL_CORRELATION_ID,
 	RELMQ__SQL_CONTENT_ENCODING,
 	RELMQ__SQL_EXCHANGE,
-	RELMQ__SQL_ROUTING_KEY
+	RELMQ__SQL_ROUTING_KEY,
+	RELMQ__SQL_INDEX
 } relmq__sql_part_kind;
 
 typedef enum relmq__sql_cast_kind {
@@ -59,13 +62,22 @@ typedef struct relmq__sql_part {
 	relmq__json_step *steps; /* for PAYLOAD_PATH: the path, of step_count steps */
 	size_t step_count;
 	relmq__sql_cast_kind cast;
+	bool in_item; /* for PAYLOAD_PATH: the path starts at the element of for_each, and may have no steps */
+	bool is_optional;
 } relmq__sql_part;
+
+/** What the steps of a PAYLOAD_PATH follow in its text. */
+static inline const char *relmq__sql_path_root(const relmq__sql_part *p)
+{
+	return p->in_item ? ":item" : ":payload";
+}
 
 typedef struct relmq__sql_template {
 	char *sql;
 	relmq__sql_part *parts;
 	size_t count, capacity;
-	bool reads_json; /* some parameter is a PAYLOAD_PATH */
+	bool repeats;    /* the statement has for_each */
+	bool reads_json; /* the statement repeats, or some parameter is a PAYLOAD_PATH */
 	/* The range of parts that forms the tuple of an INSERT that many messages can share (template.c). The parts
 	 * before and after the range are rendered once. Both are 0 for any other statement. */
 	size_t tuple_from, tuple_to;
@@ -74,6 +86,8 @@ typedef struct relmq__sql_template {
 /** RELMQ_ECONFIG: an unknown parameter, an unclosed quote, several statements in one text, or a statement that would
  *  end the transaction. On failure nothing is left to free. */
 RELMQ_CHECK relmq_code relmq__sql_template_parse(relmq__sql_template *t, const char *sql, relmq_error *err);
+/** The same for a statement with for_each. Its tuple is shared by elements, and not by messages. */
+RELMQ_CHECK relmq_code relmq__sql_template_parse_repeated(relmq__sql_template *t, const char *sql, relmq_error *err);
 void relmq__sql_template_free(relmq__sql_template *t);
 
 /** The first name of a parameter that stands inside quotes, and so is plain text. An END token: there is none. */

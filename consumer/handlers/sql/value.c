@@ -17,6 +17,8 @@ enum { HEX_MAX = 64 * 1024 };
 
 typedef relmq__sql_datum datum;
 
+const char relmq__sql_missing[] = "is missing";
+
 /* --- writing ---------------------------------------------------------------------------------- */
 
 static void add_escaped(relmq__buf *out, MYSQL *mysql, const char *bytes, size_t len)
@@ -85,16 +87,16 @@ static const char *found_boolean(datum *v, bool value)
 	return found(v, RELMQ__VALUE_BOOLEAN, value ? "true" : "false", value ? 4 : 5);
 }
 
-static const char *missing(const relmq__sql_source *s)
+static const char *missing(const relmq__sql_source *s, const relmq__sql_part *param)
 {
-	return s->strict ? "is missing" : NULL;
+	return s->strict && !param->is_optional ? relmq__sql_missing : NULL;
 }
 
-static const char *read_header(relmq__sql_source *s, const char *name, datum *v)
+static const char *read_header(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
 {
-	const amqp_field_value_t *h = relmq__msg_header(s->d->msg, name);
+	const amqp_field_value_t *h = relmq__msg_header(s->d->msg, param->header);
 	if (h == NULL)
-		return missing(s);
+		return missing(s, param);
 	if (h->kind == AMQP_FIELD_KIND_VOID)
 		return NULL;
 	if (h->kind == AMQP_FIELD_KIND_UTF8 || h->kind == AMQP_FIELD_KIND_BYTES)
@@ -114,10 +116,10 @@ static const char *read_header(relmq__sql_source *s, const char *name, datum *v)
 
 static const char *read_path(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
 {
-	relmq__json_value j = relmq__json_find(s->body.bytes, s->body.len, param->steps, param->step_count);
+	relmq__json_value j = relmq__sql_source_find(s, param);
 	switch (j.kind) {
 	case RELMQ__JSON_MISSING:
-		return missing(s);
+		return missing(s, param);
 	case RELMQ__JSON_TWICE:
 		return "is there twice";
 	case RELMQ__JSON_NULL:
@@ -165,6 +167,9 @@ static const char *read_value(relmq__sql_source *s, const relmq__sql_part *param
 	case RELMQ__SQL_ATTEMPT:
 		relmq__buf_addu(&s->text, relmq_delivery_attempt(s->d));
 		return found(v, RELMQ__VALUE_NUMBER, s->text.data, s->text.len);
+	case RELMQ__SQL_INDEX:
+		relmq__buf_addu(&s->text, s->index);
+		return found(v, RELMQ__VALUE_NUMBER, s->text.data, s->text.len);
 	case RELMQ__SQL_QUEUE:
 		return found_text(v, amqp_cstring_bytes(relmq_delivery_queue(s->d)));
 	case RELMQ__SQL_EXCHANGE:
@@ -178,7 +183,7 @@ static const char *read_value(relmq__sql_source *s, const relmq__sql_part *param
 	case RELMQ__SQL_CONTENT_ENCODING:
 		return found_text(v, relmq__encoding_of(s->d->msg));
 	case RELMQ__SQL_HEADER:
-		return read_header(s, param->header, v);
+		return read_header(s, param, v);
 	case RELMQ__SQL_PAYLOAD:
 		return read_body(s, param, v);
 	case RELMQ__SQL_PAYLOAD_PATH:
@@ -195,6 +200,7 @@ bool relmq__sql_source_begin(relmq__sql_source *s, relmq_delivery *d, bool reads
 	s->d = d;
 	s->body = d->msg->body;
 	s->is_json = reads_json;
+	s->item = (relmq__json_value){ 0 };
 	if (!reads_json)
 		return true;
 	const char *wrong = relmq__encoding_decompress(d->msg, &s->decompressed, &s->body);
@@ -213,6 +219,25 @@ void relmq__sql_source_free(relmq__sql_source *s)
 	relmq__buf_free(&s->text);
 	relmq__buf_free(&s->quoted);
 	relmq__buf_free(&s->decompressed);
+	relmq__buf_free(&s->paths);
+}
+
+relmq__json_value relmq__sql_source_find(const relmq__sql_source *s, const relmq__sql_part *param)
+{
+	if (param->in_item)
+		return relmq__json_find_in(s->item, param->steps, param->step_count);
+	if (relmq__sql_source_has_item(s) && s->paths.len > 0 && !s->paths.failed)
+		return ((const relmq__json_value *) (const void *) s->paths.data)[param - s->parts];
+	return relmq__json_find(s->body.bytes, s->body.len, param->steps, param->step_count);
+}
+
+bool relmq__sql_source_nearest(
+    const relmq__sql_source *s, const relmq__sql_part *param, char out[RELMQ__JSON_PATH_SIZE])
+{
+	if (!param->in_item)
+		return relmq__json_nearest(s->body.bytes, s->body.len, param->steps, param->step_count, out);
+	return s->item.kind != RELMQ__JSON_STRING &&
+	    relmq__json_nearest(s->item.text, s->item.len, param->steps, param->step_count, out);
 }
 
 void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *source)
@@ -230,7 +255,7 @@ void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *sourc
 	} else if (wrong == NULL) {
 		add_literal(out, s->escaping, &v);
 		if (v.kind == RELMQ__VALUE_NUMBER && param->kind != RELMQ__SQL_ATTEMPT &&
-		    s->uses[param - s->parts].is_hidden)
+		    param->kind != RELMQ__SQL_INDEX && s->uses[param - s->parts].is_hidden)
 			s->d->handler.caveat =
 			    "a number went to a routine, a trigger or EXECUTE, where 42 can match '0042';"
 			    " write ::text or ::number behind the parameter in SET or USING";

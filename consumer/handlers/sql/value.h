@@ -26,14 +26,31 @@ typedef struct relmq__sql_source {
 	amqp_bytes_t body; /* the payload; decompressed if `is_json` */
 	bool is_json;
 
+	/* Set by array.h, while a statement with for_each is rendered. */
+	relmq__json_value item, rest; /* the element, which is MISSING at all other times; the elements behind it */
+	size_t index;
+	relmq__buf paths; /* a relmq__json_value for each part, so that no element searches the whole body */
+
 	const relmq__sql_part *fault; /* the first parameter whose value was refused, or NULL */
 	const char *why;              /* why `fault` was refused, such as "is missing" */
 	relmq__buf text, quoted, decompressed;
 } relmq__sql_source;
 
+extern const char relmq__sql_missing[]; /* the `why` of a value that "?" would have let through */
+
+static inline bool relmq__sql_source_has_item(const relmq__sql_source *s)
+{
+	return s->item.kind != RELMQ__JSON_MISSING;
+}
+
 /** Turns to the next message. False: its body is no JSON although paths need that; the delivery's reason says why. */
 bool relmq__sql_source_begin(relmq__sql_source *s, relmq_delivery *d, bool reads_json);
 void relmq__sql_source_free(relmq__sql_source *s);
+/** The JSON value of a PAYLOAD_PATH. */
+relmq__json_value relmq__sql_source_find(const relmq__sql_source *s, const relmq__sql_part *param);
+/** For a PAYLOAD_PATH that is missing: relmq__json_nearest() in the body or the element. */
+bool relmq__sql_source_nearest(
+    const relmq__sql_source *s, const relmq__sql_part *param, char out[RELMQ__JSON_PATH_SIZE]);
 
 /** A relmq__sql_value_fn; `source` is a relmq__sql_source. If out->failed or source->fault is set afterwards, the
  *  caller must not run the statement. */

@@ -18,5 +18,6 @@ relmq_integration_test(failed_batch consumer/testapp)
 
 relmq_python_test(integration.destinations test_destinations SERVERS)
 relmq_python_test(integration.services test_services SERVERS TIMEOUT 900)
+relmq_python_test(integration.sql_arrays test_sql_arrays SERVERS)
 
 include(${CMAKE_CURRENT_LIST_DIR}/calls/tests.cmake)

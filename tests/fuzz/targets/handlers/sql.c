@@ -1,15 +1,17 @@
 /* sql.c - no message can inject SQL into a statement with parameters. Each value is one literal, outside the
  * statement's own quotes and comments. In a multi-query, the statement neither swallows the next one nor
- * becomes two. Parts: statement, payload, message id, type, business key, the header "h".
+ * becomes two. Parts: statement, payload, message id, type, business key, the header "h", for_each.
  * The types that the parameters meet follow from the length of the input. */
 #include "consumer/delivery/delivery.h"
+#include "consumer/handlers/sql/array.h"
 #include "consumer/handlers/sql/carry.h"
+#include "consumer/handlers/sql/statement.h"
 #include "consumer/handlers/sql/value.h"
 #include "db/multi_query.h"
 #include "fuzz/fuzz.h"
 #include "json/text.h"
 
-enum { PARTS = 6, VALUES_MAX = 256 };
+enum { PARTS = 7, VALUES_MAX = 256 };
 
 typedef struct rendered {
 	relmq__sql_source source;
@@ -154,8 +156,25 @@ static relmq_delivery *message(const relmq__buf *parts)
 	return relmq__delivery_new(m);
 }
 
+/* The walk gives the same elements as a search by index. Leaves the source at the element `wanted`, or at the last. */
+static void walk(relmq__sql_source *s, const relmq__sql_array *a, const relmq__sql_template *t, size_t wanted)
+{
+	relmq__json_value all = relmq__json_find(s->body.bytes, s->body.len, a->steps, a->step_count);
+	const char *wrong = relmq__sql_array_begin(s, a, t);
+	FUZZ_CHECK(all.kind == RELMQ__JSON_ARRAY ? wrong == NULL : wrong != NULL || a->is_optional, "the array");
+	for (relmq__sql_source at = *s; all.kind == RELMQ__JSON_ARRAY; relmq__sql_array_next(&at)) {
+		relmq__json_value v = relmq__json_find_in(all, &(relmq__json_step){ .index = at.index }, 1);
+		FUZZ_CHECK(v.kind == at.item.kind && v.len == at.item.len && memcmp(v.text, at.item.text, v.len) == 0,
+		    "element %zu", at.index);
+		if (!relmq__sql_source_has_item(&at) || at.index > wanted)
+			break;
+		*s = at;
+	}
+}
+
 /* `tuples` is the number of messages in the statement. Only an INSERT takes more than one. */
-static void render(const relmq__sql_template *t, relmq_delivery *d, size_t tuples, size_t seed)
+static void render(
+    const relmq__sql_template *t, const relmq__sql_array *a, relmq_delivery *d, size_t tuples, size_t seed)
 {
 	relmq__buf sql = { 0 };
 	relmq__sql_use *uses = relmq__sql_uses_find(t);
@@ -165,6 +184,8 @@ static void render(const relmq__sql_template *t, relmq_delivery *d, size_t tuple
 	for (size_t i = 0; i < t->count; i++)
 		types[i] = (relmq__sql_type){ .family = (relmq__sql_family) (seed % (RELMQ__FAMILY_TIME + 1)),
 			.places = (int) ((seed + i) % 7) - 1 };
+	if (t->repeats)
+		walk(&r.source, a, t, seed % VALUES_MAX);
 	relmq__sql_template_render(t, 0, t->tuple_to, &sql, note_value, &r);
 	for (size_t i = 1; i < tuples; i++) {
 		relmq__buf_add(&sql, ",", 1);
@@ -197,14 +218,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_input in = fuzz_begin(data, size);
 	for (size_t i = 0; i < PARTS; i++)
 		parts[i] = fuzz_next(&in);
-	if (relmq__sql_template_parse(&t, parts[0].data, &err) == RELMQ_OK) {
+	relmq__sql_array a = { 0 };
+	bool repeats = parts[6].len > 0 && relmq__sql_array_parse(&a, parts[6].data, &err) == RELMQ_OK;
+	if ((repeats ? relmq__sql_template_parse_repeated : relmq__sql_template_parse)(&t, parts[0].data, &err) ==
+	    RELMQ_OK) {
 		char why[96];
 		relmq_delivery *d = message(parts);
+		(void) relmq__sql_is_plain_insert(&t);
 		if (!t.reads_json || relmq__json_check(d->msg->body.bytes, d->msg->body.len, why, sizeof(why))) {
-			render(&t, d, 1, 0);
-			render(&t, d, 1, size);
+			render(&t, &a, d, 1, 0);
+			render(&t, &a, d, 1, size);
 			if (t.tuple_to > 0)
-				render(&t, d, 3, size);
+				render(&t, &a, d, 3, size);
 		}
 		relmq__delivery_free(d);
 		relmq__sql_template_free(&t);
