@@ -2,14 +2,16 @@
 #include "consumer/review.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "consumer/delivery/identity.h"
 #include "consumer/handlers/sql/sql.h"
 #include "consumer/handlers/sql/statement.h"
+#include "program/program.h"
 #include "sql/checks.h"
 
 typedef struct review {
-	relmq__config_notes *notes;
+	relmq__config_notes *notes; /* NULL: `relmq setup` prints the warnings */
 	const relmq__consumer_queue *queue;
 	size_t index; /* of `queue` in consumer.queues */
 } review;
@@ -19,7 +21,27 @@ static void remark(const review *r, relmq_log_level level, const char *key, cons
 	char path[RELMQ__CONFIG_PATH_SIZE], text[1024];
 	(void) snprintf(path, sizeof(path), "consumer.queues[%zu].%.100s", r->index, key);
 	(void) snprintf(text, sizeof(text), "queue %.80s: %s%s", r->queue->queue, where, what);
-	relmq__config_remark_at(r->notes, level, path, text);
+	if (r->notes != NULL)
+		relmq__config_remark_at(r->notes, level, path, text);
+	else if (level == RELMQ_LOG_WARN)
+		(void) relmq__program_fail("setup: warning: %s", text);
+}
+
+/* Whether a JSON_TABLE reads a parameter. One in a subquery may only choose the row that holds the document. */
+static bool has_json_table_on_parameter(const relmq__sql_template *t)
+{
+	relmq__sql_tokens s;
+	bool found = false;
+	(void) relmq__sql_tokens_read(&s, t); /* without memory there are no tokens, and no warning */
+	for (int i = 1, document_end = 0; i <= s.count && !found; i++) {
+		if (relmq__sql_among(&s, i, "JSON_TABLE") && relmq__sql_among(&s, i + 1, "("))
+			document_end = relmq__sql_item(&s, i + 1, 0).last;
+		else if (relmq__sql_among(&s, i, "FROM"))
+			document_end = 0;
+		found = i <= document_end && s.nodes[i].token.kind == RELMQ__SQL_PARAM;
+	}
+	free(s.nodes);
+	return found;
 }
 
 static void review_statement(const review *r, const relmq__statement *given, const char *key, const char *where)
@@ -41,6 +63,10 @@ static void review_statement(const review *r, const relmq__statement *given, con
 		    (int) quoted.len, quoted.at);
 		remark(r, RELMQ_LOG_WARN, key, where, text);
 	}
+	if (has_json_table_on_parameter(&s.text))
+		remark(r, RELMQ_LOG_WARN, key, where,
+		    "JSON_TABLE on a parameter rounds a value that does not fit, or makes it NULL;"
+		    " use \"for_each\", which refuses the message");
 	relmq__sql_statement_close(&s);
 }
 
@@ -107,6 +133,7 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 relmq_code relmq__consumer_prepare(const relmq__consumer_queue *q, relmq__db *db, relmq_error *err)
 {
 	relmq__handler *h = NULL;
+	review_handler(&(review){ .queue = q }, &q->handler);
 	relmq_code code = relmq__handler_sql_open(&h, &q->handler, err);
 	if (code == RELMQ_OK)
 		code = h->ops->check(h, db, err);

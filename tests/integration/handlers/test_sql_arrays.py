@@ -160,6 +160,15 @@ class WithoutBroker(Orders):
         self.assertEqual(said.count("changed 1 row"), 10)
         self.assertIn(":item.qty is missing  <- the element has no such path; the nearest is :item.qti", said)
 
+    def test_setup_and_the_consumer_warn_of_json_table(self):
+        table = "INSERT INTO effects (o) SELECT n FROM JSON_TABLE({}, '$[*]' COLUMNS (n INT PATH '$')) j WHERE :attempt"
+        said = self.set_up(table.format("'[1]'"), table.format("COALESCE(NULL, :payload)"), "DO ':item'")
+        self.consume([2])
+        for text in said, self.daemon.log():
+            self.assertEqual(re.findall(r"statement (\d): JSON_TABLE on a parameter.*for_each", text), ["2"])
+            self.assertNotIn("inside quotes", text)
+        self.assertNotIn("JSON_TABLE", self.call("relmq", "parked", "list"))
+
 
 class Mistakes(Case):
     servers = ()
