@@ -28,9 +28,9 @@ static void take_turn(relmq__transaction *t)
 
 /* Chooses the token, and prepares the session for the handler. Call before the transaction begins, whose first
  * multi-query is too short to switch multi-statements on again. */
-static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, relmq_error *err)
+static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_error *err)
 {
-	const relmq__handler *h = t->queue->handler;
+	relmq__handler *h = t->queue->handler;
 	bool may_end = h->ops->runs_user_code || h->calls_procedures;
 	t->cursor =
 	    (relmq__done_cursor){ .txn_token = may_end ? 1 + relmq__random_below(INT64_MAX) : 0, .unmarked = ds };
@@ -38,15 +38,20 @@ static relmq_code prepare(relmq__transaction *t, relmq_delivery **ds, relmq_erro
 	t->steps.limit = relmq__handler_session_limit(t->queue, t->db->settings);
 	t->steps.level = relmq__handler_session_level(t->queue);
 	t->steps.exceeded = false;
-	if (t->steps.level !=
-	    RELMQ__LEVEL_READ_COMMITTED) /* the claim may fix the snapshot, so no wait must follow it */
-		take_turn(t);
-	return relmq__handler_session_begin(t->db, h->ops->runs_user_code, t->steps.limit, t->steps.level, err);
+	relmq_code code =
+	    relmq__handler_session_begin(t->db, h->ops->runs_user_code, t->steps.limit, t->steps.level, err);
+	if (code != RELMQ_OK || t->db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
+		return code;
+	if (h->ops->read_ahead != NULL)
+		code = h->ops->read_ahead(h, ds, n, t->db, err);
+	if (code == RELMQ_OK)
+		take_turn(t); /* the claim may fix the snapshot, so this wait comes first */
+	return code;
 }
 
 static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq_error *err)
 {
-	if (t->steps.level == RELMQ__LEVEL_READ_COMMITTED)
+	if (t->db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
 		take_turn(t);
 	t->steps.lost.code = RELMQ_OK;
 	t->db->state.changed = false; /* MySQL reports START TRANSACTION as a change of the session */
@@ -217,7 +222,7 @@ static relmq_code begin_and_claim_all(relmq__transaction *t, relmq_delivery **fr
 		(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
 	}
 	if (code == RELMQ_OK)
-		code = prepare(t, fresh, err);
+		code = prepare(t, fresh, n, err);
 	relmq__inbox_claims(
 	    t->db, &t->sql, fresh, n, t->cursor.txn_token, ops->runs_user_code && ops->run_batch != NULL);
 	(void) relmq__multi_query_add(&t->multi, &t->sql, RELMQ__MULTI_PLAIN);
@@ -404,7 +409,7 @@ static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
 	t->single = d;
-	relmq_code code = prepare(t, &t->single, err);
+	relmq_code code = prepare(t, &t->single, 1, err);
 	if (code == RELMQ_OK)
 		code = claim_single(t, d, &state, err);
 	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)

@@ -155,6 +155,8 @@ static relmq_code run_in_transaction(relmq__trial *t, relmq_delivery *d, relmq__
 	if (code == RELMQ_OK)
 		code = relmq__handler_session_begin(&t->db, h->ops->runs_user_code,
 		    relmq__handler_session_limit(&t->queue, &t->mysql), relmq__handler_session_level(&t->queue), err);
+	if (code == RELMQ_OK && h->ops->read_ahead != NULL)
+		code = h->ops->read_ahead(t->queue.handler, &d, 1, &t->db, err);
 	if (code != RELMQ_OK)
 		return code;
 	if (lasts && !t->may_act) {

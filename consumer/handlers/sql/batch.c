@@ -27,7 +27,10 @@ typedef relmq__sql_step step;
 static bool refresh_types(batch *b, const step *s, bool at_once)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
-	if (relmq__sql_statement_refresh_types(&s->set->all[s->index], b->db, at_once, &err) == RELMQ_OK)
+	statement *st = &s->set->all[s->index];
+	bool was_read_ahead =
+	    b->db->isolation.level != RELMQ__LEVEL_READ_COMMITTED && atomic_load(&st->types_until_ms) != 0;
+	if ((was_read_ahead && !at_once) || relmq__sql_statement_refresh_types(st, b->db, at_once, &err) == RELMQ_OK)
 		return true;
 	relmq__sql_step_fail_with(b, s, &err);
 	return false;

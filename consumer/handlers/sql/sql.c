@@ -138,6 +138,20 @@ static statements *find(const sql_handler *h, relmq_delivery *d)
 
 /* --- messages -------------------------------------------------------------------------------- */
 
+/* MariaDB reads rows for some of the queries that ask for a type, in spite of their LIMIT 0. */
+static relmq_code read_ahead(relmq__handler *base, relmq_delivery **ds, size_t n, relmq__db *db, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	const statements *last = NULL;
+	for (size_t i = 0; i < n; i++) {
+		statements *s = find((sql_handler *) base, ds[i]);
+		for (size_t j = 0; code == RELMQ_OK && s != NULL && s != last && j < s->count; j++)
+			code = relmq__sql_statement_refresh_types(&s->all[j], db, false, err);
+		last = s;
+	}
+	return code;
+}
+
 static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
     relmq__buf *scratch, int64_t until_ms)
 {
@@ -290,7 +304,7 @@ static relmq_code add_set(
 static sql_handler *new_handler(size_t sets)
 {
 	static const relmq__handler_ops ops = {
-		.run = run, .run_batch = run_batch, .check = check, .close = close_sql
+		.run = run, .run_batch = run_batch, .check = check, .read_ahead = read_ahead, .close = close_sql
 	};
 	sql_handler *h = calloc(1, sizeof(*h));
 	if (h != NULL)
