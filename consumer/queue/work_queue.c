@@ -42,7 +42,15 @@ static bool runs_singly(const relmq__work_queue *q)
 		return false;
 	if (h->ops->runs_user_code)
 		return h->ops->run_batch == NULL;
-	return q->settings->handler.kind == RELMQ__HANDLER_SQL && !h->only_inserts;
+	return q->settings->handler.kind == RELMQ__HANDLER_SQL &&
+	    (!h->only_inserts || atomic_load(&h->inserts_lock_rows));
+}
+
+void relmq__work_queue_size_batches(relmq__work_queue *q, const relmq__consumer_settings *s)
+{
+	int64_t configured = q->settings->batch_max > 0 ? q->settings->batch_max : s->batch_max;
+	atomic_store(&q->could_batch, configured > 1 && runs_singly(q));
+	atomic_store(&q->batch_max, runs_singly(q) ? 1 : (size_t) configured);
 }
 
 void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__consumer_settings *s)
@@ -50,9 +58,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 	q->index = index;
 	/* A C callback has no `concurrency`, even if the configuration gives the queue an external handler. */
 	q->concurrency = relmq__handler_is_external(q->handler) ? (size_t) q->settings->concurrency : 0;
-	q->could_batch = s->batch_max > 1 && runs_singly(q);
-	q->batch_max =
-	    q->could_batch ? 1 : (size_t) (q->settings->batch_max > 0 ? q->settings->batch_max : s->batch_max);
+	relmq__work_queue_size_batches(q, s);
 	q->prefetch = prefetch_for(q, s);
 	atomic_store(&q->agreed.prefetch, q->prefetch);
 	atomic_store(&q->agreed.holds_keys, q->settings->on_retry == RELMQ__RETRY_HOLD_KEY);

@@ -23,8 +23,6 @@ typedef struct relmq__work_queue {
 	bool without_broker; /* all messages come from message_deferred */
 	unsigned index;      /* the queue's index among the consumer's queues */
 	size_t prefetch;     /* what this process wants; `agreed.prefetch` is in force */
-	size_t batch_max;    /* the most messages in one transaction */
-	bool could_batch;    /* only defaults 0.6 make batch_max 1 */
 	size_t concurrency;  /* 0: the ordinary workers serve the queue */
 	size_t caller;       /* with `concurrency`: the index of the worker that gets all deliveries */
 
@@ -63,6 +61,8 @@ typedef struct relmq__work_queue {
 	/* Written by the workers. */
 	_Atomic int64_t paused_until_ms; /* the end of a pause that a C handler has asked for; 0: never */
 	atomic_int single_runs;          /* messages still to run without batches: see transaction/finish.c */
+	_Atomic size_t batch_max;        /* the most messages in one transaction */
+	atomic_bool could_batch;         /* only defaults 0.6 make batch_max 1 */
 	relmq__turns turns;
 	relmq__breaker breaker;
 	relmq__call_rate rate;
@@ -82,6 +82,8 @@ RELMQ_CHECK relmq_code relmq__work_queue_configure(
     relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err);
 /** Call for a configured queue with a handler, before the threads start. */
 void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__consumer_settings *s);
+/** Sets batch_max and could_batch. Call again after the handler's check, which may lower batch_max. */
+void relmq__work_queue_size_batches(relmq__work_queue *q, const relmq__consumer_settings *s);
 void relmq__work_queue_end(relmq__work_queue *q);
 /** Call now and then: logs how often each suppressed line was repeated, when that is due. */
 void relmq__work_queue_tick_logs(relmq__work_queue *q);

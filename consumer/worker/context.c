@@ -80,8 +80,10 @@ static relmq_code check_once(relmq__worker_context *w, relmq_error *err)
 	bool keeps_history = false; /* the key scheduler checks that too, but may start later */
 	relmq_code code = relmq__schema_has(&w->db, "message_deferred", "strikes", &keeps_history, err);
 	atomic_store(&w->env->sessions->keeps_history, keeps_history);
-	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
+	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++) {
 		code = relmq__work_queue_check(&w->env->queues[i], &w->db, err);
+		relmq__work_queue_size_batches(&w->env->queues[i], &w->env->settings->consumer);
+	}
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
 		if (relmq__handler_session_compare(&w->env->queues[i], &w->db, log_warning))
 			break;

@@ -125,7 +125,8 @@ static void run_picked(relmq__worker_context *w)
 	if (n == 0 || relmq__external_find_locked(&w->external, w->picked, n, false))
 		return;
 	bool is_external = relmq__handler_is_external(w->transaction.queue->handler);
-	if (!is_external && !relmq__transaction_may_batch(&w->transaction))
+	if (!is_external &&
+	    (atomic_load(&w->transaction.queue->could_batch) || !relmq__transaction_may_batch(&w->transaction)))
 		n = 1;
 	if (!relmq__pace_permits(w, n))
 		return;
