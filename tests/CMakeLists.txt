@@ -82,7 +82,7 @@ add_dependencies(relmq_unit_tests ${unit_targets} ${relmq_programs})
 
 # What any test may start or load. ./dev test builds this, and the programs of the tests that it runs.
 add_custom_target(relmq_test_tools)
-add_dependencies(relmq_test_tools relmq_product test_plugin print_configuration_page)
+add_dependencies(relmq_test_tools relmq_product test_plugin sql_plugin print_configuration_page)
 
 add_subdirectory(fuzz)
 if(NOT RELMQ_VALGRIND) # valgrind is too slow for these

@@ -15,7 +15,8 @@ static const relmq__config_key statement_keys[] = {
 	    .help = "The SQL statement. A plain string may replace the whole object" },
 	{ "for_each", TEXT(statement, for_each), .fallback = "", .max = 1024,
 	    .help = "An array in the body, such as payload.lines. The statement runs for each element, with the "
-	            "parameters :item and :index; empty: it runs once" },
+	            "parameters :item and :index. With ? behind it, the array may be missing or null; "
+	            "empty: it runs once" },
 	{ "changes", CHOICE(statement, changes), .fallback = "any", .choices = changes,
 	    .help = "required: the message fails if the statement changes no row; any: the number of changed rows "
 	            "does not matter" },
@@ -66,7 +67,7 @@ static const relmq__config_key handler_keys[] = {
 	{ "missing", CHOICE(handler_settings, missing), UNSET(handler_settings, missing), .fallback = "null",
 	    .choices = missings,
 	    .help = "sql: what happens when a header or payload path is missing. null: the value is NULL; reject: "
-	            "the message is parked. With defaults 0.5: reject" },
+	            "the message is parked, unless the parameter ends in ?. With defaults 0.5: reject" },
 	{ "path", FILE_AT(handler_settings, path), .fallback = "",
 	    .help = "plugin, required: the shared object to load" },
 	{ "argument", TEXT(handler_settings, argument), .fallback = "", .max = 4 * KIB, .flags = RELMQ__CONFIG_CODE,
@@ -222,7 +223,9 @@ const relmq__config_key relmq__consumer_keys[] = {
 	    WHEN_SAFE("at once; see also prefetch"),
 	    .help = "Number of worker threads. Each has its own database session" },
 	{ "batch_max", INT(consumer_settings, batch_max), .fallback = "100", .min = 1, .max = 1000,
-	    WHEN_SAFE("at once; see also prefetch"), .help = "Maximum number of messages in one transaction" },
+	    WHEN_SAFE("at once; see also prefetch"),
+	    .help = "Maximum number of messages in one transaction, for a queue that has batches and no batch_max "
+	            "of its own" },
 	{ "prefetch", INT(consumer_settings, prefetch), .fallback = "0", .min = 0, .max = 2000,
 	    WHEN_SAFE("at once if raised; if lowered, when all consumers have it and there is no backlog"),
 	    .help = "Maximum number of unacknowledged messages for each queue; 0: the larger of 2 * workers * "

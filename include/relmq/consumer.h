@@ -8,7 +8,9 @@
  * the worker skips the message.
  *
  * A worker runs waiting deliveries in batches, one transaction per batch. A failed batch is rolled back and halved
- * until the failing message has a transaction of its own: see relmq_batch_fn.
+ * until the failing message has a transaction of its own: see relmq_batch_fn. With "defaults": "0.6" in the
+ * configuration, which we recommend, only a queue with a batch function or a batch_max has batches, because they can
+ * deadlock with the application's transactions.
  *
  * The worker answers the commands and undos of a saga. A command that is given up is answered instead of being parked:
  * see docs/guides/SAGAS.md.
@@ -57,6 +59,18 @@ typedef enum relmq_verdict {
  * Another thread keeps the broker connection alive meanwhile, but nothing keeps `tx` alive. The server closes `tx`
  * after a minute of silence (or two read time-outs, if that is longer), which counts as a failed attempt.
  *
+ * With "defaults": "0.6", `tx` has the isolation level of a new session; otherwise READ COMMITTED. The queue's key
+ * `isolation` chooses another. In these points `tx`, and a step's connection, differ from a new session:
+ * - time_zone is UTC, also for NOW(): relmq cannot see which zone the application's driver chooses.
+ * - sql_mode is strict, and lacks modes such as ANSI_QUOTES, because relmq's own statements share the session.
+ * - Text is UTF-8, as after SET NAMES utf8mb4: character_set_client, character_set_connection, character_set_results
+ *   and collation_connection.
+ * - innodb_lock_wait_timeout and lock_wait_timeout are at most 10 s, so that one lock does not stop other keys.
+ * - wait_timeout, and MariaDB's max_statement_time, bound how long a dead or stuck handler keeps its locks.
+ * - autocommit is on, session_track_* report changes of the session, and optimizer_switch lacks the hypergraph.
+ * - mysql_affected_rows() counts changed rows, not found ones, because relmq's claims depend on that.
+ * docs/guides/HANDLERS.md has the details.
+ *
  * A change to the session, such as a SET or a temporary table, is undone after the message, and ends its batch.
  *
  * After a failed call of OpenSSL, also through another library, call ERR_clear_error() before using `tx`. Otherwise the
@@ -91,7 +105,7 @@ typedef struct relmq_consumer_opts {
 	                              * with TLS: mysql://...db?tls=on&cacertfile=/ca.pem   */
 	unsigned workers;            /* 0: 2                                                */
 	uint16_t prefetch;           /* 0: 2 * workers * batch_max, at most 2000            */
-	unsigned batch_max;          /* 0: 100; choose 1 if the handler acts outside `tx`   */
+	unsigned batch_max;          /* 0: 100, or see above; 1 if effects lie outside `tx` */
 	unsigned max_attempts;       /* 0: 5                                                */
 	const char *retry_tiers;     /* NULL: "5s,30s,5m"; copied. relmq_consumer_declare() makes these queues */
 	int64_t shutdown_timeout_ms; /* 0: 30000                                            */

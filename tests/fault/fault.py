@@ -160,6 +160,7 @@ def read_arguments():
     parser.add_argument("--no-broker", action="store_true", help='"broker": "none"; no RabbitMQ is started')
     parser.add_argument("--fail-points", action="store_true",
                         help="with --no-broker or --operations: a development build, which also dies at fail points")
+    parser.add_argument("--defaults", help="that key of all programs, such as 0.6 (not with --restores)")
     parser.add_argument("--one-index", action="store_true", help="drop the outbox's other indexes (not with --saga)")
     parser.add_argument("--pipelined", action="store_true", help="that ordering; a refusal may then change the order")
     parser.add_argument("--partitions", action="store_true",
@@ -249,6 +250,8 @@ def main():
         SETTINGS["publisher"]["ordering"] = "pipelined"
     if args.audit:
         SETTINGS["audit"] = True
+    if args.defaults:
+        SETTINGS["defaults"] = args.defaults
     if args.doorbell:
         SETTINGS["publisher"]["doorbell"] = True
     kind = RestoredWorld if args.restores else SagaWorld if args.saga else MessageWorld

@@ -28,11 +28,12 @@ LEFT_OUT = {
     r"sagas(\[\]\.(name|queue|undo|done|steps(\[\]\.(command|undo))?))?|.*\.undoes": "would make another saga",
     r"broker|.*\.bindings(\[\]\..*)?": "changes where messages go, which the scenes broker/* and queue/* do",
     r"publisher\.unroutable\..*": "needs events without a subscriber, which the scenes message/events-* write",
+    r".*\.for_each": "needs an array, which the messages lack",
     r".*\.when\[\]\..*": "changes with handler.when",
 }
 # The values that a type does not give, or where most values would break the application itself.
 VALUES: dict[str, list[Any]] = {
-    "defaults": ["0.4", "0.5"],
+    "defaults": ["0.4", "0.5", "0.6"],
     "rabbitmq.server_name": ["localhost"],
     **{f"{server}.tls.min_version": ["1.3"] for server in SERVERS},
     "rabbitmq.heartbeat": ["2s", "12s"],
@@ -45,6 +46,9 @@ VALUES: dict[str, list[Any]] = {
     "consumer.spill_directory": ["@FOLDER@"],
     QUEUE + "name": ["orders.renamed"],
     QUEUE + "id_from": ["payload.n", "random", "cloudevent"],
+    QUEUE + "key_from": ["payload.n", "routing_key"],
+    QUEUE + "isolation": ["read committed", "server", "repeatable read", "serializable"],
+    QUEUE + "batch_max": [0, 1, 20, 500],
     QUEUE + "max_attempts": [4, 20],
     QUEUE + "concurrency": [0, 5, 50, 400],
     QUEUE + "rate": [0, 300],

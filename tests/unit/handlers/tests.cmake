@@ -7,16 +7,17 @@ foreach(name http http_requests)
   target_link_libraries(test_${name} PRIVATE PkgConfig::relmq_curl)
 endforeach()
 relmq_unit_test(sql_template)
-# The plugin that tests load, and a copy for another ABI. A plugin is not linked with the library but finds
+# The plugins that tests load, and one for another ABI. A plugin is not linked with the library but finds
 # the functions in the program.
-foreach(name test_plugin test_plugin_old)
-  add_library(${name} MODULE ${PROJECT_SOURCE_DIR}/tests/support/handlers/test_plugin.c)
+foreach(name test_plugin test_plugin_old sql_plugin)
+  string(REPLACE _old "" source ${name})
+  add_library(${name} MODULE ${PROJECT_SOURCE_DIR}/tests/support/handlers/${source}.c)
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/include ${relmq_mysql_INCLUDE_DIRS})
   target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
   target_link_libraries(${name} PRIVATE relmq_flags)
 endforeach()
 target_compile_definitions(test_plugin_old PRIVATE TEST_PLUGIN_ABI=99)
-set_target_properties(test_plugin PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+set_target_properties(test_plugin sql_plugin PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 set_target_properties(test_handlers PROPERTIES ENABLE_EXPORTS ON)
 target_compile_definitions(test_handlers PRIVATE
     TEST_PLUGIN="$<TARGET_FILE:test_plugin>" TEST_PLUGIN_OLD="$<TARGET_FILE:test_plugin_old>")

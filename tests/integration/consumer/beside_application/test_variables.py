@@ -1,0 +1,62 @@
+"""Compares a handler's session with a new session, variable by variable."""
+
+from tests.rig import SOURCE
+
+from .shop import KINDS, Shop
+
+# These differ between any two sessions, or between two statements.
+CHANGING = {"timestamp", "pseudo_thread_id", "rand_seed1", "rand_seed2", "statement_id", "in_transaction", "last_gtid",
+            "warning_count", "original_commit_timestamp", "original_server_version", "immediate_server_version"}
+
+
+class Variables(Shop):
+    servers = ("mysql",)
+
+    def prepare(self):
+        super().prepare()
+        self.sql("CREATE TABLE seen (name VARCHAR(64), value TEXT)")
+
+    def run_one(self):
+        """Returns the consumer's log."""
+        self.sql("DELETE FROM seen; DELETE FROM message_inbox")
+        self.write(1)
+        process = self.start("relmq", "run")
+        self.until_done(1)
+        self.stop(process)
+        return process.log()
+
+    def test_the_guide_and_the_header_name_each_difference(self):
+        names = {name for name, _ in self.rows("SHOW SESSION VARIABLES")} - CHANGING
+        select = " UNION ALL ".join(f"SELECT '{name}', HEX(@@{name})" for name in sorted(names))
+        self.sql(f"CREATE TABLE new_session LIKE seen; INSERT INTO new_session {select}")
+        for kind in KINDS:
+            self.use(f"INSERT INTO seen {select}", kind=kind)
+            self.run_one()
+            different = self.sql("SELECT name FROM seen a JOIN new_session b USING (name)"
+                                 " WHERE NOT a.value <=> b.value").split()
+            self.assertIn("wait_timeout", different)
+            for file in "docs/guides/HANDLERS.md", "include/relmq/consumer.h":
+                text = (SOURCE / file).read_text()
+                self.assertEqual([name for name in different if name not in text and
+                                  not (name.startswith("session_track_") and "session_track_*" in text)], [], file)
+
+    def test_a_handler_follows_the_sql_mode_and_stays_strict(self):
+        self.set_global("sql_mode", "PIPES_AS_CONCAT,ANSI_QUOTES")
+        for defaults, joined, named in ("0.6", "21", "ANSI_QUOTES;"), ("0.5", "1", "ANSI_QUOTES,PIPES_AS_CONCAT;"):
+            self.configure(defaults=defaults)
+            for kind in KINDS:
+                self.assertIn(named, self.use("INSERT INTO seen VALUES (2 || :payload.n, @@sql_mode)", kind=kind))
+                self.assertIn(named, self.run_one())
+                self.assertRegex(self.sql("SELECT * FROM seen"), f"^{joined} .*STRICT_ALL_TABLES")
+
+    def test_another_time_zone_is_named_and_a_handler_can_take_it(self):
+        insert = "INSERT INTO seen (value) VALUES (TIMEDIFF(NOW(), UTC_TIMESTAMP()))"
+        self.set_global("time_zone", "+00:00")
+        self.assertNotIn("time zone", self.use(insert))
+        self.set_global("time_zone", "+08:00")
+        for said in self.use(insert), self.call("relmq", "try", "q", "{}"), self.run_one():
+            self.assertEqual(said.count("other sessions in the time zone +08:00"), 1, said)
+        self.assertEqual(self.sql("SELECT value FROM seen"), "00:00:00")
+        self.use("SET time_zone = DEFAULT", insert)
+        self.run_one()
+        self.assertEqual(self.sql("SELECT value FROM seen"), "08:00:00")

@@ -1,0 +1,45 @@
+/* sql_plugin.c - a plugin that runs each line of the body as a statement. With the argument "step" it does so in one
+ * step of relmq/step.h. The line "crash" kills the process: the tests take an abort for a fault of relmq. */
+#include <relmq/plugin.h>
+#include <relmq/step.h>
+
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+static int open_plugin(const char *argument, void **state, relmq_error *err)
+{
+	(void) err;
+	*state = strdup(argument);
+	return *state == NULL;
+}
+
+static relmq_verdict run_lines(MYSQL *tx, void *delivery)
+{
+	size_t size;
+	const char *body = relmq_delivery_body(delivery, &size);
+	for (size_t at = 0, len; at < size; at += len + 1) {
+		const char *end = memchr(body + at, '\n', size - at);
+		len = end != NULL ? (size_t) (end - body) - at : size - at;
+		if (len == strlen("crash") && memcmp(body + at, "crash", len) == 0)
+			(void) raise(SIGKILL);
+		if (mysql_real_query(tx, body + at, len) != 0) {
+			relmq_delivery_reason(delivery, "%s", mysql_error(tx));
+			return RELMQ_RETRY;
+		}
+	}
+	return RELMQ_DONE;
+}
+
+static relmq_verdict on_message(relmq_delivery *d, MYSQL *tx, void *argument)
+{
+	return strcmp(argument, "step") == 0 ? relmq_step(d, NULL, "lines", run_lines, d) : run_lines(tx, d);
+}
+
+RELMQ_API const relmq_plugin *relmq_plugin_entry(void)
+{
+	static const relmq_plugin plugin = {
+		.abi = RELMQ_PLUGIN_ABI, .open = open_plugin, .handle = on_message, .close = free
+	};
+	return &plugin;
+}
