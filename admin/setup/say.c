@@ -27,7 +27,7 @@ void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding 
 	if (b->configured && b->has_other_reader && !waits && !u->binds_now)
 		(void) relmq__program_fail(
 		    "setup: warning: binding %s: a running consumer has no bindings in its file, and "
-		    "gets these events at once; with \"defaults\": \"0.5\" they wait for its restart",
+		    "gets these events at once; with \"defaults\": \"0.6\" they wait for its restart",
 		    name);
 	const relmq__queue_binding *first = u->bindings.all;
 	while (first < b && strcmp(first->exchange, b->exchange) != 0)

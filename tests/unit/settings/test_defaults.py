@@ -49,10 +49,17 @@ class Defaults(Case):
         self.assertEqual(self.changes(defaults="0.4"), {})
         self.assertNotIn("from defaults", self.origins)
 
+    def test_the_list_of_0_6_includes_that_of_0_5(self):
+        added = {"defaults": ("0.4", "0.6"), "consumer.queues[].isolation": ("read committed", "server")}
+        self.assertEqual(self.changes(defaults="0.6"), LIST | added)
+        self.assertIn('isolation: "server" from defaults 0.6\n', self.origins)
+        self.shown(defaults="0.5")
+        self.assertNotIn("isolation", self.origins)
+
     def test_each_key_names_its_value_in_its_help(self):
         lines = self.call("relmq", "--help-config").splitlines()
         told = {key.split()[0]: text.partition("With defaults 0.5: ")[2].replace(",", ";").split(";")[0]
-                for key, text in zip(lines, lines[1:]) if "With defaults" in text}
+                for key, text in zip(lines, lines[1:]) if "With defaults 0.5" in text}
         self.assertEqual(told, {path: value for path, (_, value) in LIST.items()})
 
     def test_a_key_or_a_variable_wins(self):
@@ -63,7 +70,7 @@ class Defaults(Case):
         self.assertNotIn("from defaults", self.origins)
 
     def test_keys_are_held_where_the_queue_allows_it_and_the_scripts_agree(self):
-        self.configure(defaults="0.5", sagas=[SAGA], consumer={"queues": KINDS},
+        self.configure(defaults="0.6", sagas=[SAGA], consumer={"queues": KINDS},
                        dlx={"queues": [{"queue": "listed", "work_queue": "foreign"}, {"queue": "unconsumed"}]})
         for ordering, expected in ("key", ["native", "parts", "plain", "saga"]), ("none", []):
             self.configure(publisher={"ordering": ordering})
@@ -77,7 +84,7 @@ class Defaults(Case):
         self.assertEqual(self.shown(), shown)
 
     def test_another_release_is_refused(self):
-        for value in 0.5, "0.6", "0.5.0", True:
+        for value in 0.5, "0.7", "0.5.0", True:
             self.assertRegex(self.call("relmq", "--check-config", config={"defaults": value}, status=2),
                              'defaults: must be .*"0.5"')
 
@@ -86,4 +93,4 @@ class Defaults(Case):
         self.assertEqual(set(leaves(json.loads(self.file.read_text()))) & set(LIST), set())
         for file in self.file, *SOURCE.glob("examples/*/*.json*"), SOURCE / "packaging/systemd/relmq.example.json":
             if '"consumer"' in (text := file.read_text()):
-                self.assertIn('"defaults": "0.5"', text, file)
+                self.assertIn('"defaults": "0.6"', text, file)
