@@ -17,6 +17,8 @@
 #include "records/broker_row.h"
 #include "records/deferred_row.h"
 #include "records/routes.h"
+#include "records/source.h"
+#include "schema/migrate.h"
 
 enum {
 	INSERT_BYTES = 512 << 10, /* a longer INSERT is no faster */
@@ -29,8 +31,9 @@ typedef struct row { /* one message for one queue */
 	const relmq__msg *msg;
 	const char *consumer;
 	amqp_bytes_t id, key;
-	bool due;    /* the row may be the first of its key's list, so it gets a due time */
-	bool joined; /* the message is a copy of an existing row, which counts it */
+	bool adds_key; /* key_from has found `key`, which becomes a header */
+	bool due;      /* the row may be the first of its key's list, so it gets a due time */
+	bool joined;   /* the message is a copy of an existing row, which counts it */
 } row;
 
 /* How a batch is inserted. An id that has a row already fails the transaction, which is then tried in the next way. */
@@ -87,6 +90,24 @@ static bool name_row(row *r, relmq__msg *m)
 	return r->id.bytes != NULL;
 }
 
+/* A message in which key_from finds no key stays in a list of its own, and its consumer parks it. */
+static row with_key_from(row r, relmq__msg *m, const char *key_from)
+{
+	char why[RELMQ__SOURCE_WHY_SIZE];
+	relmq_error ignored; /* no consumer of this version starts with such a value */
+	relmq__source from;
+	if (relmq__source_parse_key(&from, key_from, &ignored) != RELMQ_OK || from.source == RELMQ__SOURCE_NONE)
+		return r;
+	if (from.source == RELMQ__SOURCE_QUEUE) {
+		r.key = amqp_cstring_bytes(RELMQ__WHOLE_QUEUE);
+	} else if (relmq__msg_header_bytes(m, "x-relmq-key").len == 0) {
+		amqp_bytes_t key = relmq__source_read(&from, m, why);
+		r.adds_key = key.len > 0;
+		r.key = r.adds_key ? key : r.key;
+	}
+	return r;
+}
+
 static bool add_rows(batch *b, const relmq__routes *routes, relmq__msg *m, size_t queues)
 {
 	row named = { 0 };
@@ -103,7 +124,7 @@ static bool add_rows(batch *b, const relmq__routes *routes, relmq__msg *m, size_
 	for (size_t i = 0; i < routes->queue_count; i++) {
 		named.consumer = routes->queues[i].consumer;
 		if (routes->queues[i].chosen)
-			b->rows[b->count++] = named;
+			b->rows[b->count++] = with_key_from(named, m, routes->queues[i].key_from);
 	}
 	return true;
 }
@@ -268,7 +289,7 @@ static void add_row(batch *b, const row *r)
 		.props = &noted.props,
 		.due_in_ms = r->due || b->way == ONE_BY_ONE ? 0 : -1 };
 	init_amqp_pool(&noted.pool, 1024);
-	if (!note_destination(&noted))
+	if (!note_destination(&noted) || (r->adds_key && !relmq__source_set_key(&noted, r->key)))
 		b->a->multi.sql.failed = true;
 	else if (b->way == ONE_BY_ONE)
 		relmq__deferred_table_add_or_join(t, &b->a->multi, &values);
@@ -316,7 +337,7 @@ static relmq_code append_once(batch *b, relmq__routes *routes, relmq_error *err)
 	relmq__buf_reset(&a->table.sql);
 	relmq__buf_adds(&a->table.sql, RELMQ__BROKER_ROW_SHARED);
 	size_t broker_at = relmq__multi_query_add(&a->multi, &a->table.sql, RELMQ__MULTI_ROWS);
-	size_t routes_at = relmq__routes_ask(&a->multi);
+	size_t routes_at = relmq__routes_ask(&a->multi, a->has_key_from);
 	relmq_code code = relmq__multi_query_run(a->db, &a->multi, err);
 	if (code != RELMQ_OK)
 		return code;
@@ -344,6 +365,8 @@ relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t c
 	batch b = { .a = a, .items = items, .item_count = count };
 	unsigned tries = 0;
 	relmq_code code = a->checked ? RELMQ_OK : relmq__broker_row_require_none(a->db, err);
+	if (code == RELMQ_OK && !a->has_key_from)
+		code = relmq__schema_has(a->db, "relmq_layout", "key_from", &a->has_key_from, err);
 	if (code != RELMQ_OK)
 		return code;
 	a->checked = true;
@@ -352,6 +375,7 @@ relmq_code relmq__append(relmq__appender *a, relmq__append_item *items, size_t c
 		code = append_once(&b, &routes, err);
 		relmq__routes_free(&routes);
 		relmq__multi_query_reset(&a->multi);
+		a->has_key_from = a->has_key_from && !(code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR);
 		if (code != RELMQ_OK)
 			(void) relmq__db_give_up(a->db, code);
 	} while (met_copy(&b, code, err) || relmq__db_again(a->db, code, &tries, CONFLICT_TRIES));

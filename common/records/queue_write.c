@@ -59,6 +59,13 @@ relmq_code relmq__queue_row_add_named(
 	    queue, inbox, renames ? "VALUES(inbox)" : "inbox");
 }
 
+relmq_code relmq__queue_row_set_key_from(relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err)
+{
+	relmq_code code = relmq__db_runf(db, NULL, err, UPDATE "key_from = NULLIF(%s:bytes, '')" OF_QUEUE,
+	    entry->key_from != NULL ? entry->key_from : "", entry->queue);
+	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code;
+}
+
 relmq_code relmq__queue_row_set_vhost(relmq__db *db, const char *queue, const char *vhost, relmq_error *err)
 {
 	return run_short(db, NULL, err, UPDATE "vhost = %s:bytes" OF_QUEUE, vhost, queue);

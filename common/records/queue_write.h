@@ -15,6 +15,9 @@ RELMQ_CHECK relmq_code relmq__queue_row_add(
  *  queue will own it. An existing row gets `inbox` as its name only if `renames`. */
 RELMQ_CHECK relmq_code relmq__queue_row_add_named(
     relmq__db *db, const char *queue, const char *inbox, bool renames, relmq_error *err);
+/** Stores the entry's key_from for relays without a broker. Does nothing while the table lacks that column. */
+RELMQ_CHECK relmq_code relmq__queue_row_set_key_from(
+    relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__queue_row_set_vhost(
     relmq__db *db, const char *queue, const char *vhost, relmq_error *err);
 /** Clears the virtual host, the counts and the partitions of all queues, so that a later broker does not seem to have

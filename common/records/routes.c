@@ -55,9 +55,11 @@ bool relmq__topic_matches(amqp_bytes_t pattern, amqp_bytes_t routing_key)
 
 /* --- reading --------------------------------------------------------------------------------- */
 
-size_t relmq__routes_ask(relmq__multi_query *multi)
+size_t relmq__routes_ask(relmq__multi_query *multi, bool has_key_from)
 {
-	size_t at = relmq__multi_query_ask(multi, "SELECT queue, NULLIF(inbox, '') FROM relmq_layout");
+	size_t at = relmq__multi_query_ask(multi,
+	    has_key_from ? "SELECT queue, NULLIF(inbox, ''), key_from FROM relmq_layout"
+	                 : "SELECT queue, NULLIF(inbox, ''), NULL FROM relmq_layout");
 	(void) relmq__multi_query_ask(multi, "SELECT queue, exchange, routing_key FROM relmq_binding");
 	return at;
 }
@@ -92,13 +94,14 @@ static void add_configured(relmq__routes *r, const relmq__settings *s)
 		const relmq__consumer_queue *entry = &s->consumer.queues[i];
 		relmq__route_queue *q = add_queue(r, entry->queue);
 		q->consumer = entry->name;
+		q->key_from = entry->key_from;
 		for (size_t j = 0; j < entry->binding_count; j++)
 			add_binding(r, q, entry->bindings[j].exchange, entry->bindings[j].routing_key);
 	}
 	r->configured_count = r->binding_count;
 }
 
-/* A queue's name in the inbox comes from its row in relmq_layout, if that has one, and not from the configuration. */
+/* A queue's name in the inbox and its key_from come from its row in relmq_layout, if that has them. */
 bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq__multi_query *multi, size_t at)
 {
 	MYSQL_RES *queues = multi->results[at].rows, *bindings = multi->results[at + 1].rows;
@@ -114,6 +117,7 @@ bool relmq__routes_read(relmq__routes *r, const relmq__settings *s, const relmq_
 	for (MYSQL_ROW row; (row = mysql_fetch_row(queues)) != NULL;) {
 		relmq__route_queue *q = add_queue(r, row[0]);
 		q->consumer = row[1] != NULL ? row[1] : q->consumer;
+		q->key_from = row[2] != NULL ? row[2] : q->key_from;
 	}
 	for (MYSQL_ROW row; (row = mysql_fetch_row(bindings)) != NULL;)
 		add_binding(r, add_queue(r, row[0]), row[1], row[2]);

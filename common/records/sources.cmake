@@ -24,5 +24,6 @@ list(APPEND relmq_library_sources
     common/records/saga_needs.c
     common/records/selection.c
     common/records/sequence.c
+    common/records/source.c
     common/records/successes.c
     common/records/transitions.c)

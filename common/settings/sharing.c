@@ -24,6 +24,8 @@ static const char *conflict(const relmq__consumer_queue *q, const relmq__dlx_que
 		return "consumers: \"all\" keeps no order, which on_retry \"hold_key\" needs: set \"partitions\" instead";
 	if (q->consumers == RELMQ__CONSUMERS_ALL && q->partitions > 1)
 		return "consumers: \"all\" keeps no order, which \"partitions\" is for: remove one of the two keys";
+	if (q->consumers == RELMQ__CONSUMERS_ALL && q->key_from != NULL && q->key_from[0] != '\0')
+		return "consumers: \"all\" keeps no order, which \"key_from\" is for: set \"partitions\" instead";
 	if (q->partitions > 1 && ladder->work_queue == RELMQ__QUEUE_FOREIGN)
 		return "partitions: a foreign queue might lack a single active consumer, which the order needs: "
 		       "remove the key, or let relmq declare the queue";

@@ -159,7 +159,7 @@ relmq_code relmq__deferred_write(relmq__deferred *t, relmq_delivery *const *ds, 
 /* A delivery that comes from a list is never appended to one. */
 static bool may_follow(const relmq_delivery *d)
 {
-	return d->row.key_batch == NULL && relmq__delivery_key_bytes(d).len > 0;
+	return d->row.key_batch == NULL && relmq__delivery_order_key(d).len > 0;
 }
 
 relmq_code relmq__deferred_count(relmq__deferred *t, const char *consumer, int64_t max, int64_t *rows, relmq_error *err)
@@ -434,7 +434,7 @@ relmq_code relmq__deferred_follow(
 relmq_code relmq__deferred_begin(relmq__deferred *t, relmq_delivery *d, int64_t delay_ms, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
-	relmq_code code = relmq__delivery_key_bytes(d).len > RELMQ__DEFERRED_NAME_BYTES
+	relmq_code code = relmq__delivery_order_key(d).len > RELMQ__DEFERRED_NAME_BYTES
 	    ? relmq__fail(err, RELMQ_ETOOBIG, 0, "it is longer than 255 bytes")
 	    : relmq__deferred_prepare(t, d, err);
 	if (code == RELMQ_ETOOBIG)

@@ -11,6 +11,7 @@
 #include "consumer/delivery/emit.h"
 #include "mq/encoding.h"
 #include "records/saga.h"
+#include "records/source.h"
 #include "spans/context.h"
 
 /* Restores content_encoding from a header. A saga repeats the body of its start, and the outbox lacks that property. */
@@ -132,9 +133,14 @@ bool relmq__delivery_stale(const relmq_delivery *d, const atomic_bool *draining)
 	return atomic_load(&d->broker.channel->leaving) || relmq__delivery_channel_gone(d);
 }
 
+amqp_bytes_t relmq__delivery_order_key(const relmq_delivery *d)
+{
+	return d->key.whole_queue ? amqp_cstring_bytes(RELMQ__WHOLE_QUEUE) : relmq__delivery_key_bytes(d);
+}
+
 amqp_bytes_t relmq__delivery_list_key(const relmq_delivery *d)
 {
-	amqp_bytes_t key = relmq__delivery_key_bytes(d);
+	amqp_bytes_t key = relmq__delivery_order_key(d);
 	if (key.len > UINT8_MAX)
 		key.len = UINT8_MAX;
 	return key.len > 0 ? key : relmq__delivery_id_bytes(d);
@@ -148,7 +154,7 @@ uint64_t relmq__delivery_id_hash(const relmq_delivery *d)
 
 uint64_t relmq__delivery_hash(const relmq_delivery *d)
 {
-	amqp_bytes_t key = relmq__delivery_key_bytes(d);
+	amqp_bytes_t key = relmq__delivery_order_key(d);
 	if (key.len == 0)
 		key = relmq__delivery_id_bytes(d);
 	return relmq__hash(key.bytes, key.len);

@@ -103,10 +103,12 @@ struct relmq_delivery {
 	unsigned attempt; /* from the header x-relmq-attempt; 1 when absent */
 	bool may_crash;   /* the message may have killed a consumer: see receive/redelivered.h */
 	struct {
-		uint64_t hash;  /* of the business key, else of the id */
+		uint64_t hash;  /* of the order key, else of the id */
 		uint64_t order; /* equal for deliveries of one key and queue, which keep their order */
 		relmq__retry_place on_retry;
 		bool one_per_batch; /* a batch has only one message of the key */
+		bool whole_queue;   /* the message keeps its order with all others, whatever its business key */
+		bool unordered;     /* the message has no key, or had none when its row was written */
 	} key;
 
 	/* Owner: the handler while it runs, and then its worker. */
@@ -277,10 +279,12 @@ amqp_bytes_t relmq__delivery_type_bytes(const relmq_delivery *d);
 amqp_bytes_t relmq__delivery_routing_key_bytes(const relmq_delivery *d);
 /** The business key, or empty when the message has none. */
 amqp_bytes_t relmq__delivery_key_bytes(const relmq_delivery *d);
-/** The name of the message's list in message_deferred: the key's first 255 bytes, or else the id. */
+/** The key within which the message keeps its order: RELMQ__WHOLE_QUEUE, or the business key. */
+amqp_bytes_t relmq__delivery_order_key(const relmq_delivery *d);
+/** The name of the message's list in message_deferred: the order key's first 255 bytes, or else the id. */
 amqp_bytes_t relmq__delivery_list_key(const relmq_delivery *d);
 uint64_t relmq__delivery_id_hash(const relmq_delivery *d);
-/** The hash of the business key, else of the id. */
+/** The hash of the order key, else of the id. */
 uint64_t relmq__delivery_hash(const relmq_delivery *d);
 /** qsort order of relmq_delivery *: by the bytes of the id. Sessions that lock in this order cannot deadlock. */
 int relmq__delivery_by_id(const void *a, const void *b);

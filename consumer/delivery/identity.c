@@ -1,34 +1,15 @@
-/* consumer/delivery/identity.c - reads a header, a property, a JSON path or a CloudEvent into a missing id or type. */
+/* consumer/delivery/identity.c - fills in a missing id, type or key, from its source or from a CloudEvent. */
 #include "consumer/delivery/identity.h"
 
 #include <string.h>
 
 #include "base/error.h"
-#include "base/uuid.h"
 #include "consumer/delivery/cloudevent.h"
-#include "mq/encoding.h"
-#include "json/text.h"
-
-enum { ID_MAX = 255 }; /* bytes: what message_id and message_inbox hold */
-
-static const char header[] = "header.", payload[] = "payload";
-
-/* False: `from` is not empty, and names neither a header nor a path. */
-static bool parse_place(relmq__identity *id, const char *from)
-{
-	size_t len = strlen(from), path = sizeof(payload) - 1;
-	*id = (relmq__identity){ .from = from };
-	if (strncmp(from, header, sizeof(header) - 1) == 0 && len > sizeof(header) - 1)
-		id->source = RELMQ__SOURCE_HEADER;
-	else if (strncmp(from, payload, path) == 0 && len > path &&
-	    relmq__json_steps(from + path, len - path, id->steps, &id->count) == len - path)
-		id->source = RELMQ__SOURCE_PAYLOAD;
-	return len == 0 || id->source != RELMQ__SOURCE_NONE;
-}
+#include "mq/fields.h"
 
 relmq_code relmq__identity_parse(relmq__identity *id, const char *from, relmq_error *err)
 {
-	if (parse_place(id, from))
+	if (relmq__source_parse(id, from))
 		return RELMQ_OK;
 	if (strcmp(from, "correlation_id") == 0)
 		id->source = RELMQ__SOURCE_CORRELATION_ID;
@@ -46,79 +27,10 @@ relmq_code relmq__identity_parse(relmq__identity *id, const char *from, relmq_er
 
 relmq_code relmq__identity_parse_type(relmq__identity *type, const char *from, relmq_error *err)
 {
-	if (parse_place(type, from))
+	if (relmq__source_parse(type, from))
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "type_from must be header.NAME or payload.path.to[0].field, is \"%.100s\"", from);
-}
-
-/* The read functions below append the id or type to `out` and return NULL, or else return what is wrong. */
-
-static const char *read_header(const char *name, relmq_delivery *d, relmq__buf *out)
-{
-	int64_t number;
-	const amqp_field_value_t *v = relmq__msg_header(d->msg, name);
-	if (v == NULL)
-		return "is missing";
-	if (v->kind == AMQP_FIELD_KIND_UTF8 || v->kind == AMQP_FIELD_KIND_BYTES)
-		relmq__buf_add(out, v->value.bytes.bytes, v->value.bytes.len);
-	else if (relmq__field_int(v, &number))
-		relmq__buf_addf(out, "%lld", (long long) number);
-	else
-		return "is neither text nor a whole number";
-	return NULL;
-}
-
-static const char *read_payload(const relmq__identity *id, amqp_bytes_t body, relmq__buf *out)
-{
-	relmq__json_value v = relmq__json_find(body.bytes, body.len, id->steps, id->count);
-	if (v.kind == RELMQ__JSON_MISSING)
-		return "is missing";
-	if (v.kind == RELMQ__JSON_TWICE)
-		return "is there twice";
-	if (v.kind == RELMQ__JSON_STRING)
-		relmq__json_unescape(out, v.text, v.len);
-	else if (v.kind == RELMQ__JSON_NUMBER)
-		relmq__buf_add(out, v.text, v.len); /* with the digits as written */
-	else
-		return "is neither text nor a number";
-	return NULL;
-}
-
-static const char *read_source(const relmq__identity *id, relmq_delivery *d, amqp_bytes_t body, relmq__buf *out)
-{
-	const amqp_bytes_t correlation_id = d->msg->props.correlation_id;
-	char uuid[RELMQ__UUID_SIZE];
-	switch (id->source) {
-	case RELMQ__SOURCE_HEADER:
-		return read_header(id->from + sizeof(header) - 1, d, out);
-	case RELMQ__SOURCE_PAYLOAD:
-		return read_payload(id, body, out);
-	case RELMQ__SOURCE_CORRELATION_ID:
-		if (correlation_id.len == 0)
-			break;
-		relmq__buf_add(out, correlation_id.bytes, correlation_id.len);
-		return NULL;
-	case RELMQ__SOURCE_RANDOM:
-		if (relmq__uuid7(uuid) != 0)
-			return "gets no bytes from the kernel";
-		relmq__buf_adds(out, uuid);
-		return NULL;
-	case RELMQ__SOURCE_NONE:
-	case RELMQ__SOURCE_CLOUDEVENT:
-		break;
-	}
-	return "is missing";
-}
-
-static const char *find(const relmq__identity *id, relmq_delivery *d, amqp_bytes_t body, relmq__buf *out)
-{
-	const char *wrong = read_source(id, d, body, out);
-	if (wrong != NULL)
-		return wrong;
-	if (out->failed || out->len > ID_MAX)
-		return "has more than 255 bytes";
-	return out->len == 0 ? "is empty" : NULL;
 }
 
 typedef struct property {
@@ -149,24 +61,15 @@ static bool set_property(relmq_delivery *d, property p, const relmq__buf *found)
 
 static bool give(const relmq__identity *id, relmq_delivery *d, property p)
 {
-	amqp_bytes_t body = amqp_empty_bytes;
-	char why[96] = "";
-	relmq__buf decompressed = { 0 };
-	relmq__buf found = { .max = 4 * ID_MAX }; /* bounds the copy of a value that is too long */
-	bool in_body = id->source == RELMQ__SOURCE_PAYLOAD;
-	const char *compressed = in_body ? relmq__encoding_decompress(d->msg, &decompressed, &body) : NULL;
-	const char *wrong =
-	    compressed != NULL ? "cannot be read, the payload " : "cannot be read, the payload is not JSON: ";
-	if (!in_body || (compressed == NULL && relmq__json_check(body.bytes, body.len, why, sizeof(why))))
-		wrong = find(id, d, body, &found);
-	if (wrong == NULL && !set_property(d, p, &found))
-		wrong = "does not fit into memory";
-	if (wrong != NULL)
-		relmq_delivery_reason(d, "the message has no %s, and %s %s%s", p.name, id->from, wrong,
-		    compressed != NULL ? compressed : why);
-	relmq__buf_free(&decompressed);
-	relmq__buf_free(&found);
-	return wrong == NULL;
+	char why[RELMQ__SOURCE_WHY_SIZE];
+	amqp_bytes_t value = relmq__source_read(id, d->msg, why);
+	if (value.len == 0) {
+		relmq_delivery_reason(d, "the message has no %s, and %s %s", p.name, id->from, why);
+		return false;
+	}
+	*p.value = value;
+	d->msg->props._flags |= p.flag;
+	return true;
 }
 
 /* A message that relmq has sent keeps its id: a repair or a saga's command repeats a CloudEvent, but is a new
@@ -187,7 +90,8 @@ static const char *take_event(relmq_delivery *d, const relmq__cloudevent *e, boo
 		return "is a CloudEvent that lacks id, source or type as text";
 	relmq__cloudevent_identity(e, &id);
 	bool ok = !id.failed && !e->id.failed && !e->source.failed && !e->type.failed &&
-	    (relmq__delivery_type_bytes(d).len > 0 || e->type.len > ID_MAX || set_property(d, type_of(d), &e->type)) &&
+	    (relmq__delivery_type_bytes(d).len > 0 || e->type.len > RELMQ__SOURCE_MAX ||
+	        set_property(d, type_of(d), &e->type)) &&
 	    (keeps_id || set_property(d, id_of(d), &id));
 	relmq__buf_free(&id);
 	return ok ? NULL : "does not fit into memory";
@@ -214,4 +118,28 @@ void relmq__identity_give(const relmq__identity *id, relmq_delivery *d)
 bool relmq__identity_give_type(const relmq__identity *type, relmq_delivery *d)
 {
 	return type->source == RELMQ__SOURCE_NONE || relmq__delivery_type_bytes(d).len > 0 || give(type, d, type_of(d));
+}
+
+/* A row's order is that of the list which it is in, even if key_from has changed since the row was written. */
+void relmq__identity_give_key(const relmq__identity *key, relmq_delivery *d)
+{
+	char why[RELMQ__SOURCE_WHY_SIZE] = "does not fit into memory";
+	relmq__key_batch *batch = d->row.key_batch;
+	d->key.whole_queue = batch != NULL
+	    ? relmq__bytes_are((amqp_bytes_t){ batch->list_len, batch->list }, RELMQ__WHOLE_QUEUE)
+	    : key->source == RELMQ__SOURCE_QUEUE;
+	d->key.unordered = relmq__delivery_order_key(d).len == 0;
+	if (key->source == RELMQ__SOURCE_QUEUE && d->attempt == 1)
+		d->key.unordered = !d->key.whole_queue;
+	if (key->source == RELMQ__SOURCE_NONE || key->source == RELMQ__SOURCE_QUEUE ||
+	    relmq__delivery_key_bytes(d).len > 0 || relmq__delivery_id_bytes(d).len == 0 ||
+	    d->state != RELMQ__DELIVERY_QUEUED)
+		return;
+	amqp_bytes_t value = relmq__source_read(key, d->msg, why);
+	if (value.len > 0 && relmq__source_set_key(d->msg, value)) {
+		d->key.unordered = d->key.unordered && batch != NULL;
+		return;
+	}
+	relmq_delivery_reason(d, "the message has no key, and key_from %s %s", key->from, why);
+	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }

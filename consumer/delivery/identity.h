@@ -1,27 +1,13 @@
-/* consumer/delivery/identity.h - finds the id and the type of a message that lacks these properties, as `id_from` and
- * `type_from` say. Each delivery of a message finds the same id, unless the id is "random". In retry tiers and in
- * parking both values travel as properties. Knows no database and no connection. */
+/* consumer/delivery/identity.h - finds the id, the type and the key of a message that lacks them, as `id_from`,
+ * `type_from` and `key_from` say. Each delivery of a message finds the same id, unless the id is "random". In retry
+ * tiers and in parking the values travel with the message. Knows no database and no connection. */
 #ifndef RELMQ_CONSUMER_DELIVERY_IDENTITY_H
 #define RELMQ_CONSUMER_DELIVERY_IDENTITY_H
 
 #include "consumer/delivery/delivery.h"
-#include "json/path.h"
+#include "records/source.h"
 
-typedef enum relmq__identity_source {
-	RELMQ__SOURCE_NONE,
-	RELMQ__SOURCE_HEADER,
-	RELMQ__SOURCE_PAYLOAD,
-	RELMQ__SOURCE_CORRELATION_ID,
-	RELMQ__SOURCE_RANDOM,
-	RELMQ__SOURCE_CLOUDEVENT
-} relmq__identity_source;
-
-typedef struct relmq__identity { /* all zero: a message without message_id has no id, unless it is a CloudEvent */
-	const char *from;        /* `id_from` or `type_from`, as configured */
-	relmq__identity_source source;
-	relmq__json_step steps[RELMQ__JSON_STEPS_MAX];
-	size_t count;
-} relmq__identity;
+typedef relmq__source relmq__identity; /* all zero: a message without message_id has no id, unless it is a CloudEvent */
 
 /** Parses `id_from`. `from` is borrowed as long as `id` is used; "" means message_id only. RELMQ_ECONFIG. */
 RELMQ_CHECK relmq_code relmq__identity_parse(relmq__identity *id, const char *from, relmq_error *err);
@@ -35,5 +21,8 @@ RELMQ_CHECK relmq_code relmq__identity_parse_type(relmq__identity *type, const c
 
 /** Sets the type of a delivery that has none. False: the place that `type` names holds no type; d->reason says why. */
 bool relmq__identity_give_type(const relmq__identity *type, relmq_delivery *d);
+
+/** Sets the key of a delivery that has an id and no key. If none is found, the delivery moves to REJECT. */
+void relmq__identity_give_key(const relmq__identity *key, relmq_delivery *d);
 
 #endif

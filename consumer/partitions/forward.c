@@ -161,7 +161,7 @@ bool relmq__forward_send(relmq__queue_router *r, relmq__item *item)
 /* Every process, also of a later version, must choose the same partition. */
 static unsigned partition_of(const relmq_delivery *d, unsigned count)
 {
-	amqp_bytes_t key = relmq__delivery_key_bytes(d);
+	amqp_bytes_t key = relmq__delivery_order_key(d);
 	if (key.len == 0)
 		key = relmq__delivery_id_bytes(d);
 	return (unsigned) (crc32(0, key.bytes, (uInt) key.len) % count);

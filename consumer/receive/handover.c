@@ -114,7 +114,7 @@ static void to_router_or_worker(relmq__receiver *r, relmq_delivery *d)
 {
 	relmq__queue_deliveries *in = &r->by_queue[d->queue_index];
 	in->out++;
-	if (!in->to_router) {
+	if (!in->to_router || d->state == RELMQ__DELIVERY_REJECT) { /* a worker parks a message that lacks its key */
 		to_worker(r, d);
 		return;
 	}
