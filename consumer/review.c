@@ -122,6 +122,8 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 		relmq__identity identity = { 0 };
 		if (relmq__identity_parse(&identity, q->id_from, &err) != RELMQ_OK)
 			remark(&r, RELMQ_LOG_ERROR, "id_from", "", err.text);
+		if (relmq__source_parse_key(&identity, q->key_from, &err) != RELMQ_OK)
+			remark(&r, RELMQ_LOG_ERROR, "key_from", "", err.text);
 		if (q->handler.kind != RELMQ__HANDLER_SQL)
 			continue;
 		if (relmq__identity_parse_type(&identity, q->handler.type_from, &err) != RELMQ_OK)

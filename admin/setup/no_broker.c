@@ -50,6 +50,8 @@ static relmq_code set_up_queues(relmq__setup *u, relmq_error *err)
 	for (size_t i = 0; code == RELMQ_OK && i < dlx->queue_count; i++)
 		code =
 		    set_up_queue(u, dlx->queues[i].queue, relmq__queue_rows_find(&u->rows, dlx->queues[i].queue), err);
+	for (size_t i = 0; code == RELMQ_OK && !u->dry_run && i < u->settings->consumer.queue_count; i++)
+		code = relmq__queue_row_set_key_from(&u->db, &u->settings->consumer.queues[i], err);
 	return code;
 }
 

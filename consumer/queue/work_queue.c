@@ -17,7 +17,8 @@ relmq_code relmq__work_queue_configure(
 	q->dlx = relmq__settings_dlx(s, entry->queue);
 	q->consumer = entry->name;
 	q->without_broker = s->broker == RELMQ__BROKER_NONE;
-	return relmq__identity_parse(&q->identity, entry->id_from, err);
+	relmq_code code = relmq__source_parse_key(&q->key_from, entry->key_from, err);
+	return code == RELMQ_OK ? relmq__identity_parse(&q->identity, entry->id_from, err) : code;
 }
 
 enum { RATE_PREFETCH_MS = 30000 };
@@ -114,7 +115,7 @@ static bool is_in_list_of_key(const relmq_delivery *d)
 {
 	const relmq__key_batch *s = d->row.key_batch;
 	amqp_bytes_t list = relmq__delivery_list_key(d);
-	return s != NULL && relmq__delivery_key_bytes(d).len > 0 && s->list_len == list.len &&
+	return s != NULL && relmq__delivery_order_key(d).len > 0 && s->list_len == list.len &&
 	    memcmp(s->list, list.bytes, list.len) == 0;
 }
 
@@ -129,7 +130,7 @@ static relmq__retry_place retry_place(const relmq__work_queue *q, const relmq_de
 		return RELMQ__WAITS_IN_OWN_LIST;
 	if (d->row.key_batch != NULL && (was_retried_in_list || q->dlx->retry == RELMQ__RETRY_NATIVE))
 		return RELMQ__WAITS_WITH_KEY;
-	if (relmq__delivery_key_bytes(d).len > 0 && atomic_load(&q->agreed.holds_keys))
+	if (relmq__delivery_order_key(d).len > 0 && atomic_load(&q->agreed.holds_keys))
 		return RELMQ__WAITS_WITH_KEY;
 	return keeps_row ? RELMQ__WAITS_IN_NEW_LIST : RELMQ__WAITS_IN_BROKER;
 }
@@ -142,6 +143,7 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 	d->queue = q->settings->queue;
 	d->consumer = q->consumer;
 	d->saga.role = relmq__participant_role(d);
+	relmq__identity_give_key(&q->key_from, d);
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;
 	d->worker.isolated = d->worker.isolated || (d->history.strikes > 0 && !relmq__handler_is_external(q->handler));

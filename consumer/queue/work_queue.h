@@ -19,7 +19,7 @@ typedef struct relmq__work_queue {
 	const relmq__consumer_queue *settings;
 	const relmq__dlx_queue *dlx;
 	const char *consumer; /* name in message_inbox */
-	relmq__identity identity;
+	relmq__identity identity, key_from;
 	bool without_broker; /* all messages come from message_deferred */
 	unsigned index;      /* the queue's index among the consumer's queues */
 	size_t prefetch;     /* what this process wants; `agreed.prefetch` is in force */
@@ -93,7 +93,8 @@ void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes);
 /** True while this process must not subscribe to the work queue. */
 bool relmq__work_queue_must_wait(const relmq__work_queue *q);
 
-/** Sets the delivery's queue, its name in message_inbox, its role in a saga, and the rules for its key. */
+/** Sets the delivery's queue, its name in message_inbox, its role in a saga, its key and the rules for that.
+ *  Moves a delivery to REJECT if key_from finds no key in it. */
 void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d);
 /** The delay between RETRY and the next attempt; 0: there is no next attempt, and the message is parked. */
 int64_t relmq__work_queue_delay_ms(const relmq__work_queue *q, const relmq_delivery *d);

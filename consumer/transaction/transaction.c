@@ -118,7 +118,8 @@ static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
 	int64_t began_us = relmq__now_us();
 	enter_handler(t);
 	relmq_verdict verdict = leave_handler(t, d, h->ops->run(h, d, t->db, &t->scratch));
-	relmq__histogram_add(t->handler_time, relmq__now_us() - began_us, 1);
+	t->handler_us = relmq__now_us() - began_us;
+	relmq__histogram_add(t->handler_time, t->handler_us, 1);
 	d->worker.isolated = d->worker.isolated || t->steps.exceeded;
 	if (verdict != RELMQ_DONE && d->reason[0] == '\0')
 		relmq_delivery_reason(

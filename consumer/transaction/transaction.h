@@ -27,6 +27,7 @@ typedef struct relmq__transaction {
 	relmq__histogram *handler_time;
 	relmq__tally *tally;
 	unsigned read_first_batches; /* batches that still ask which ids are known before they claim */
+	int64_t handler_us;          /* how long the handler's last run for one message took */
 } relmq__transaction;
 
 /** Runs as many of `ds[0..n)` as fit into one transaction (all QUEUED, one queue, distinct ids, all with may_crash

@@ -242,8 +242,9 @@ static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__t
 static relmq_code run(relmq__trial *t, relmq_delivery *d, relmq__trial_end *end, relmq_error *err)
 {
 	bool is_external = relmq__handler_kind_is_external(kind_of(t));
-	if (relmq__delivery_id_bytes(d).len == 0) {
+	if (relmq__delivery_id_bytes(d).len == 0)
 		relmq__delivery_answer(d, RELMQ_REJECT);
+	if (d->state == RELMQ__DELIVERY_REJECT) {
 		*end = say_outcome(t, d);
 		return RELMQ_OK;
 	}
@@ -267,6 +268,8 @@ static relmq_code deliver(
 	relmq__work_queue_assign(&t->queue, d);
 	relmq__trial_say("message %s, for the %s handler of queue %s",
 	    relmq__delivery_id_bytes(d).len > 0 ? relmq_delivery_id(d) : "without an id", kinds[kind_of(t)], d->queue);
+	if (t->queue.key_from.source != RELMQ__SOURCE_NONE && relmq__delivery_order_key(d).len > 0)
+		relmq__trial_say("key: %s", (const char *) relmq__delivery_order_key(d).bytes);
 	if (failure[0] != '\0')
 		relmq__trial_say("was parked for: %s", failure);
 	relmq_code code = run(t, d, end, err);

@@ -64,6 +64,8 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 	if (a->round == 0 || s->row->inbox[0] == '\0') {
 		code = relmq__queue_row_add(
 		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->dlx, err);
+		if (code == RELMQ_OK && s->q->without_broker)
+			code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 		s->change.inbox = s->q->consumer;
 	}
 	if (code == RELMQ_OK)
