@@ -97,6 +97,13 @@ static size_t share_of_scheduled(const relmq__row_choice *c, size_t want)
 	return SIZE_MAX;
 }
 
+/* Whether the row is the last that was read of a shard with more rows. Later candidates could overtake those. */
+static bool ends_range(const relmq__query_result *v, const relmq__candidate *row)
+{
+	unsigned shard = row->shard;
+	return v->limit[shard] > 0 && v->read[shard] >= v->limit[shard] && row->id == v->reached[shard];
+}
+
 bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen)
 {
 	relmq__scan *s = c->scan;
@@ -116,6 +123,8 @@ bool relmq__choose(relmq__row_choice *c, size_t want, size_t *chosen)
 			now += !row.follows;
 			scheduled_left -= row.status == RELMQ__SCHEDULED;
 			s->found[(*chosen)++] = row;
+			if (s->by_id && !row.follows && ends_range(c->result, &row))
+				now = want;
 		}
 		/* SCHEDULED rows hold no key, not even when they are due. */
 		if (row.status == RELMQ__FAILED || (waits && row.status == RELMQ__PENDING))

@@ -27,8 +27,11 @@ typedef struct page {
 	size_t n;
 	size_t used;
 	const relmq__payload_limits *limits;
-	bool large; /* a large payload was handed out */
-	bool full;  /* a row found no room, and is left for the next scan */
+	bool large;      /* a large payload was handed out */
+	bool full;       /* a row found no room, and is left for the next scan */
+	bool by_id;      /* see relmq__scan */
+	bool left_large; /* a large payload of this page is still to be read */
+	size_t cut; /* with `by_id`: the page ends before this row, which would overtake a large one; 0: no such row */
 	relmq__keep_fn keeps;
 	relmq__take_fn fn;
 	void *arg;
@@ -189,6 +192,8 @@ static void take(page *p, MYSQL_ROW row, const unsigned long *len)
 	relmq__candidate *c = bsearch(&id, p->c, p->n, sizeof(*c), compare_id);
 	if (c == NULL || c->status != strtoul(row[COL_STATUS], NULL, 10))
 		return;
+	if (p->by_id && (p->full || p->cut > 0 || c->handed))
+		return;
 	relmq__row bare = { .id = id, .key_hash = c->key_hash };
 	bare.item.exchange = (amqp_bytes_t){ len[COL_EXCHANGE], row[COL_EXCHANGE] };
 	bare.item.routing_key = (amqp_bytes_t){ len[COL_RKEY], row[COL_RKEY] };
@@ -196,7 +201,10 @@ static void take(page *p, MYSQL_ROW row, const unsigned long *len)
 	if (!c->follows && p->keeps(p->arg, &bare))
 		return;
 	c->large = left_out(p, row);
-	if (c->large > 0 || !has_room(p, len[COL_PAYLOAD]))
+	p->left_large = p->left_large || (c->large > 0 && !c->follows);
+	if (p->by_id && p->left_large && c->large == 0)
+		p->cut = (size_t) (c - p->c);
+	if (c->large > 0 || p->cut > 0 || !has_room(p, len[COL_PAYLOAD]))
 		return;
 	relmq__row *r = make_row(p, c, row, len);
 	if (r == NULL) {
@@ -272,13 +280,19 @@ relmq_code relmq__scan_payloads(relmq__scan *s, relmq__db *db, relmq__candidate 
     const relmq__payload_limits *limits, relmq__keep_fn keeps, relmq__take_fn fn, void *arg, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
-	page p = { .limits = limits, .keeps = keeps, .fn = fn, .arg = arg };
+	page p = { .limits = limits, .by_id = s->by_id, .keeps = keeps, .fn = fn, .arg = arg };
+	size_t most = PAGE_ROWS; /* less after a cut, because the rest of a page is read again */
 	for (size_t at = 0; at < n && code == RELMQ_OK && !p.full && (at == 0 || p.used < limits->room); at += p.n) {
 		size_t fit = (limits->room - p.used) / limits->row + 1;
 		p.c = c + at;
-		p.n = n - at < PAGE_ROWS ? n - at : PAGE_ROWS;
+		p.n = n - at < most ? n - at : most;
 		p.n = page_length(p.c, p.n < fit ? p.n : fit);
 		code = read_small(s, db, &p, err);
+		p.n = p.cut > 0 ? p.cut : p.n;
+		most = 2 * (p.cut > 0 ? p.cut : most);
+		most = most < PAGE_ROWS ? most : PAGE_ROWS;
+		p.cut = 0;
+		p.left_large = false;
 		if (code == RELMQ_OK)
 			code = read_large(db, &s->sql, &p, err);
 	}

@@ -47,6 +47,7 @@ typedef struct relmq__due_place {
 
 typedef struct relmq__scan {
 	bool by_key; /* each key's order is kept: publisher.ordering is not "none" */
+	bool by_id;  /* a queue has key_from, so rows without a key should leave in the order of their ids */
 	relmq__due_index due_index;
 	relmq__destinations destinations;
 	size_t locked;                           /* rows of `ids` that are sent, but locked by another session */

@@ -69,6 +69,20 @@ static relmq_code scan(relmq__store *s, relmq_error *err)
 	return code;
 }
 
+/* Finds out whether any queue has key_from: in this file or, without a broker, in relmq_layout. */
+static relmq_code follow_key_from(relmq__store *s, relmq_error *err)
+{
+	const relmq__consumer_settings *c = &s->relay->settings->consumer;
+	int64_t any = 0;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < c->queue_count; i++)
+		any += c->queues[i].key_from != NULL && c->queues[i].key_from[0] != '\0';
+	if (any == 0 && s->relay->lease.without_broker)
+		code = relmq__db_number(&s->db, 0, &any, err, "SELECT COUNT(key_from) FROM relmq_layout");
+	s->scan.by_id = s->scan.by_key && any > 0;
+	return code == RELMQ_EDB && s->db.class == RELMQ__DB_PERMANENT ? RELMQ_OK : code; /* it may lack addition 26 */
+}
+
 static relmq_code tick(relmq__store *s, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
@@ -81,6 +95,8 @@ static relmq_code tick(relmq__store *s, relmq_error *err)
 		code = relmq__relay_report_beat(&s->report, &s->db, s->settings->lease_ms / 3, err);
 	if (code == RELMQ_OK && due)
 		code = relmq__due_index_check(&s->scan.due_index, &s->db, err);
+	if (code == RELMQ_OK && due)
+		code = follow_key_from(s, err);
 	if (code == RELMQ_OK && (due || relmq__relay_report_outdated(&s->report, s->relay)))
 		code = relmq__relay_report_save(&s->report, s->relay, &s->db, &s->scan.destinations, &s->settler, err);
 	return code;
