@@ -143,9 +143,14 @@ static void write_last_failure(relmq__buf *out, const relmq__report_failure *fai
 	RELMQ__HTML(out, " · %s</dd>", failure->reason);
 }
 
+static void write_hint(relmq__buf *out, const char *title, relmq__bottleneck_text hint)
+{
+	if (hint.text[0] != '\0')
+		RELMQ__HTML(out, "<dt>%s</dt><dd>%s</dd>", title, hint.text);
+}
+
 static void write_now(relmq__buf *out, const relmq__snapshot *s, const relmq__seen_queue *queue)
 {
-	const relmq__bottleneck_text bottleneck = relmq__bottleneck_say(s, queue->report, "");
 	RELMQ__HTML(out, "<section id='now'><dl class='card'>");
 	write_consumers(out, s, queue);
 	if (relmq__seen_pause(queue) != NULL)
@@ -155,8 +160,9 @@ static void write_now(relmq__buf *out, const relmq__snapshot *s, const relmq__se
 		write_partitions(out, queue);
 	if (relmq__is_audited(s, queue))
 		RELMQ__HTML(out, "<dt>Audit</dt><dd>%s</dd>", relmq__audit_say(s, queue).text);
-	if (bottleneck.text[0] != '\0')
-		RELMQ__HTML(out, "<dt>Bottleneck</dt><dd>%s</dd>", bottleneck.text);
+	write_hint(out, "Bottleneck", relmq__bottleneck_say(s, queue->report, ""));
+	write_hint(out, "Batches", relmq__batches_say(queue->report));
+	write_hint(out, "Order", relmq__keyless_say(s, queue->report));
 	if (queue->report != NULL && queue->report->sum.failure.at_ms > 0)
 		write_last_failure(out, &queue->report->sum.failure, s->clock_us);
 	RELMQ__HTML(out, "</dl>");

@@ -1,4 +1,4 @@
-/* admin/problems/bottleneck.c - one sentence for each cause of a bottleneck. */
+/* admin/problems/bottleneck.c - one sentence for each cause of a bottleneck, and the hints on batches and order. */
 #include <stdio.h>
 #include <string.h>
 
@@ -64,6 +64,36 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 		break;
 	}
 #undef SAY
+	return t;
+}
+
+relmq__bottleneck_text relmq__batches_say(const relmq__queue_report *q)
+{
+	relmq__bottleneck_text t = { "" };
+	if (q != NULL && q->sum.batch_gain_percent > 0)
+		(void) snprintf(t.text, sizeof(t.text),
+		    "the queue is behind with one message a transaction, and its \"batch_max\": 100 would make it"
+		    " roughly %.0f times as fast; that is safe if no other transaction locks several of the rows that"
+		    " the handler locks, or else a deadlock with a batch can end the application's transaction",
+		    1 + (double) q->sum.batch_gain_percent / 100);
+	return t;
+}
+
+/* An idle queue is judged by its totals, unless it has key_from: the totals may be older than that. */
+relmq__bottleneck_text relmq__keyless_say(const relmq__snapshot *s, const relmq__queue_report *q)
+{
+	relmq__bottleneck_text t = { "" };
+	const relmq__consumer_queue *entry = q != NULL ? relmq__settings_consumed(s->settings, q->queue) : NULL;
+	if (q == NULL || (entry != NULL && entry->consumers == RELMQ__CONSUMERS_ALL))
+		return t;
+	bool is_set = entry != NULL && entry->key_from != NULL && entry->key_from[0] != '\0';
+	const relmq__report_counts *c = is_set || q->sum.recent.done > 0 ? &q->sum.recent : &q->sum.total;
+	if (c->keyless > 0)
+		(void) snprintf(t.text, sizeof(t.text),
+		    "%llu of %llu messages came without a key, and ran in any order; %s",
+		    (unsigned long long) c->keyless, (unsigned long long) c->done,
+		    is_set ? "they are older than key_from, or a relay or consumer does not have it yet"
+		           : "if order matters, send a business_key or set the queue's key_from");
 	return t;
 }
 

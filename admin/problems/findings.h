@@ -54,6 +54,10 @@ typedef struct relmq__bottleneck_text {
 
 /** `lead`, then what holds the queue back, for how long, and what to do. "" if nothing does, or `q` is NULL. */
 relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const relmq__queue_report *q, const char *lead);
+/** What batches would gain for a queue that is behind, and when they are safe; or "". `q` may be NULL. */
+relmq__bottleneck_text relmq__batches_say(const relmq__queue_report *q);
+/** How many of the queue's messages came without a key, and what gives them one; or "". `q` may be NULL. */
+relmq__bottleneck_text relmq__keyless_say(const relmq__snapshot *s, const relmq__queue_report *q);
 /** A line about the relay's ordering: a key that outruns it, or a queue for which "pipelined" is unsafe; or "". */
 relmq__bottleneck_text relmq__ordering_say(const relmq__snapshot *s, const relmq__seen_relay *relay);
 

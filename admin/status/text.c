@@ -341,6 +341,12 @@ static void print_outcomes(const relmq__report_counts *c)
 	(void) printf("\n");
 }
 
+static void print_hint(const char *lead, relmq__bottleneck_text hint)
+{
+	if (hint.text[0] != '\0')
+		relmq__cell_put(stdout, lead, hint.text, "\n");
+}
+
 static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_report *q)
 {
 	char window[RELMQ__DURATION_SIZE];
@@ -357,8 +363,8 @@ static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_repo
 		if (p->report.wants.note[0] != '\0')
 			relmq__cell_put(stdout, "      ", p->report.wants.note, "\n");
 	}
-	if (q->sum.bottleneck.cause != RELMQ__CAUSE_NONE)
-		relmq__cell_put(stdout, "    bottleneck: ", relmq__bottleneck_say(s, q, "").text, "\n");
+	print_hint("    bottleneck: ", relmq__bottleneck_say(s, q, ""));
+	print_hint("    batches: ", relmq__batches_say(q));
 	if (q->live > 0) {
 		relmq__duration_text(s->settings->alerts.window_ms, window);
 		(void) printf("    last %s: ", window);
@@ -372,6 +378,7 @@ static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_repo
 		relmq__cell_put(stdout, ": ", q->sum.failure.msg_id, "");
 		relmq__cell_put(stdout, " (", q->sum.failure.reason, ")\n");
 	}
+	print_hint("    order: ", relmq__keyless_say(s, q));
 }
 
 static void print_consumers(const relmq__snapshot *s)

@@ -87,9 +87,10 @@ static json_t *counts_json(const relmq__report_counts *c)
 	json_t *buckets = json_array();
 	for (size_t i = 0; i < RELMQ_LATENCY_BUCKETS; i++)
 		buckets = append(buckets, json_integer((json_int_t) c->latency.buckets[i]));
-	return json_pack("{sI sI sI sI sI sI so}", "done", (json_int_t) c->done, "retried", (json_int_t) c->retried,
+	return json_pack("{sI sI sI sI sI sI sI so}", "done", (json_int_t) c->done, "retried", (json_int_t) c->retried,
 	    "parked", (json_int_t) c->parked, "duplicates", (json_int_t) c->duplicates, "ids_reused",
-	    (json_int_t) c->ids_reused, "latency_sum_us", (json_int_t) c->latency.sum_us, "latency_buckets", buckets);
+	    (json_int_t) c->ids_reused, "keyless", (json_int_t) c->keyless, "latency_sum_us",
+	    (json_int_t) c->latency.sum_us, "latency_buckets", buckets);
 }
 
 static json_t *bottleneck_json(const relmq__report_bottleneck *b)
@@ -175,6 +176,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "timeout_ms", json_integer(r->timeout_ms)) == 0 &&
 	    json_object_set_new(all, "backlog_until_ms", json_integer(r->backlog_until_ms)) == 0 &&
 	    json_object_set_new(all, "rate_thousandths", json_integer(r->rate)) == 0 &&
+	    json_object_set_new(all, "batch_gain_percent", json_integer(r->batch_gain_percent)) == 0 &&
 	    json_object_set_new(all, "config", json_string(r->config)) == 0 &&
 	    json_object_set_new(all, "broker_limit", json_string(r->sessions.broker_limit)) == 0 &&
 	    json_object_set_new(all, "uncertain", failure_json(&r->uncertain)) == 0 &&
@@ -300,6 +302,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	for (size_t i = 0; i < RELMQ__BINDINGS_MAX && i < json_array_size(bindings); i++)
 		r->bindings[r->binding_count++] = (uint32_t) json_integer_value(json_array_get(bindings, i));
 	r->timeout_ms = number(all, "timeout_ms");
+	r->batch_gain_percent = number(all, "batch_gain_percent");
 	r->rate = number(all, "rate_thousandths");
 	read_text(r->config, sizeof(r->config), all, "config");
 	r->backlog_until_ms = number(all, "backlog_until_ms");

@@ -11,10 +11,11 @@
 
 enum { RELMQ__READY_SAMPLES = 10, RELMQ__REPORT_NAME_SIZE = 256, RELMQ__VERSION_SIZE = 32, RELMQ__BINDINGS_MAX = 256 };
 
-#define RELMQ__REPORT_COUNTERS(X) X(done) X(retried) X(parked) X(duplicates) X(ids_reused)
+#define RELMQ__REPORT_COUNTERS(X) X(done) X(retried) X(parked) X(duplicates) X(ids_reused) X(keyless)
 
 typedef struct relmq__report_counts {
 	uint64_t done, retried, parked, duplicates, ids_reused;
+	uint64_t keyless;        /* those of `done` that no key has kept in order */
 	relmq_histogram latency; /* from commit, or from the due time, to the effect; first attempts only */
 } relmq__report_counts;
 
@@ -110,6 +111,7 @@ typedef struct relmq__report {
 	relmq__report_failure uncertain; /* the last message that is done, but may have had a wrong or partial effect */
 	relmq__report_sessions sessions;
 	relmq__report_bottleneck bottleneck;
+	int64_t batch_gain_percent; /* how much faster batches would make a queue that is behind without them; or 0 */
 	relmq__report_partitions partitions;
 	relmq__report_wants wants;
 	relmq__report_unacked unacked;

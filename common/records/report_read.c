@@ -38,6 +38,8 @@ static void add_live(relmq__queue_report *q, const relmq__report *r)
 		sum->rate = r->rate;
 	if (r->bottleneck.cause > sum->bottleneck.cause)
 		sum->bottleneck = r->bottleneck;
+	if (r->batch_gain_percent > sum->batch_gain_percent)
+		sum->batch_gain_percent = r->batch_gain_percent;
 	if (r->longest_ms > sum->longest_ms) {
 		sum->longest_ms = r->longest_ms;
 		sum->timeout_ms = r->timeout_ms;

@@ -1,10 +1,13 @@
-/* consumer/report/bottleneck.c - how long a limit or a pause has held a queue back. */
+/* consumer/report/bottleneck.c - how long a limit or a pause has held a queue back, and what batches would gain. */
 #include "consumer/report/bottleneck.h"
 
 #include "base/clock.h"
 
 enum {
 	CREDIT_MAX_MS = 2000,
+	RECENT_US = 10000000, /* of runs, after which the earlier ones count half */
+	UNSHARED_PERCENT = 5, /* of the time outside the handler: what each message still costs in a batch */
+	GAIN_MIN_PERCENT = 50,
 	PROBE_MS = 10000 /* pauses less far apart count as one; longer than a try to connect */
 };
 
@@ -41,4 +44,20 @@ void relmq__pauses_add(relmq__pauses *p, int64_t until_ms, uint64_t done, int64_
 	}
 	if (until_ms > p->until_ms)
 		p->until_ms = until_ms;
+}
+
+void relmq__single_runs_add(relmq__single_runs *r, int64_t run_us, int64_t handler_us)
+{
+	if (r->run_us > RECENT_US)
+		*r = (relmq__single_runs){ r->run_us / 2, r->handler_us / 2 };
+	r->run_us += run_us;
+	r->handler_us += handler_us;
+}
+
+/* A batch shares the claim and the commit, but runs the handler for each message. */
+int64_t relmq__single_runs_gain_percent(const relmq__single_runs *r)
+{
+	int64_t batched_us = r->handler_us + (r->run_us - r->handler_us) * UNSHARED_PERCENT / 100;
+	int64_t percent = batched_us > 0 ? 100 * r->run_us / batched_us - 100 : 0;
+	return percent >= GAIN_MIN_PERCENT ? percent : 0;
 }

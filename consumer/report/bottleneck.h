@@ -1,5 +1,5 @@
 /* consumer/report/bottleneck.h - tells a limit that holds a queue back from a burst, and one long pause from several
- * short ones. Takes no lock and reads no clock. All structs start as zero. */
+ * short ones; estimates the gain of batches. Takes no lock and reads no clock. All structs start as zero. */
 #ifndef RELMQ_CONSUMER_REPORT_BOTTLENECK_H
 #define RELMQ_CONSUMER_REPORT_BOTTLENECK_H
 
@@ -28,5 +28,14 @@ typedef struct relmq__pauses {
 /** Notes a pause that lasts until `until_ms`. The caller then sets p->refused and p->reason. */
 void relmq__pauses_add(relmq__pauses *p, int64_t until_ms, uint64_t done, int64_t now_ms);
 bool relmq__pauses_last(const relmq__pauses *p, uint64_t done, int64_t now_ms);
+
+/** The time of recent transactions with one message each, and the handler's part of it. */
+typedef struct relmq__single_runs {
+	int64_t run_us, handler_us;
+} relmq__single_runs;
+
+void relmq__single_runs_add(relmq__single_runs *r, int64_t run_us, int64_t handler_us);
+/** Estimates how many percent more messages full batches would do in the same time. 0: too few to advise batches. */
+int64_t relmq__single_runs_gain_percent(const relmq__single_runs *r);
 
 #endif

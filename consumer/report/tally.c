@@ -17,13 +17,14 @@ enum {
 };
 
 typedef struct queue_tally {
-	_Atomic uint64_t done, retried, parked, duplicates, ids_reused;
+	_Atomic uint64_t done, retried, parked, duplicates, ids_reused, keyless;
 	relmq__histogram latency;
 	atomic_bool subscribed;
 	_Atomic int64_t resumed_us, backlog_at_ms;
 	relmq__report_failure failure, uncertain; /* these and all later members are under queues_lock */
 	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
 	relmq__pauses pauses;
+	relmq__single_runs single_runs;
 	relmq__pressure waiting; /* messages wait because no more calls are allowed */
 	relmq__pressure too_few_keys, for_rate;
 	bool rate_refused; /* the rate's last answer was to wait */
@@ -196,6 +197,7 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 		note_reason(t, &q->uncertain, d, d->handler.caveat);
 	if (d->state == RELMQ__DELIVERY_COMMITTED) {
 		q->done++;
+		q->keyless += d->key.unordered;
 		t->stats->effects++;
 		count_latency(t, q, d);
 		relmq__last_effect_note(&t->last_effect, d);
@@ -253,6 +255,13 @@ void relmq__tally_behind(relmq__tally *t, unsigned worker, bool behind)
 	w->ordinary = true;
 	relmq__pressure_set(&w->behind, behind, relmq__now_ms());
 	(void) pthread_mutex_unlock(&w->lock);
+}
+
+void relmq__tally_single_run(relmq__tally *t, size_t queue, int64_t run_us, int64_t handler_us)
+{
+	(void) pthread_mutex_lock(&t->queues_lock);
+	relmq__single_runs_add(&t->queues[queue].single_runs, run_us, handler_us);
+	(void) pthread_mutex_unlock(&t->queues_lock);
 }
 
 void relmq__tally_calls(relmq__tally *t, size_t queue, size_t concurrency, size_t allowed, bool waiting)
@@ -340,8 +349,9 @@ bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed)
 /* --- reading --------------------------------------------------------------------------------- */
 
 /* Sets the oldest delivery, and names the workers as the bottleneck if most are behind: one busy key keeps only one
- * behind, and more workers would not help it. True: a worker or a caller has a delivery of the queue. */
-static bool read_workers(relmq__tally *t, size_t queue, relmq__report *out)
+ * behind, and more workers would not help it. True: a worker or a caller has a delivery of the queue.
+ * Sets *lags if any worker with such a delivery is behind, because batches help one busy key too. */
+static bool read_workers(relmq__tally *t, size_t queue, relmq__report *out, bool *lags)
 {
 	int64_t workers = 0, behind = 0, least_ms = INT64_MAX;
 	bool has_deliveries = false, any = false;
@@ -353,6 +363,7 @@ static bool read_workers(relmq__tally *t, size_t queue, relmq__report *out)
 		int64_t now_ms = relmq__now_ms(), behind_ms = relmq__pressure_ms(&w->behind, now_ms);
 		workers += w->ordinary;
 		has_deliveries = has_deliveries || (w->ordinary && o->turn == w->turn);
+		*lags = *lags || (o->turn == w->turn && behind_ms >= t->burst_ms);
 		any = any || o->turn == w->turn;
 		if (o->turn == w->turn && now_ms - o->since_ms > out->longest_ms) {
 			out->longest_ms = now_ms - o->since_ms;
@@ -416,7 +427,7 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	RELMQ__REPORT_COUNTERS(X)
 #undef X
 	relmq__histogram_read(&q->latency, &out->total.latency);
-	bool has_deliveries = read_workers(t, queue, out);
+	bool lags = false, has_deliveries = read_workers(t, queue, out, &lags);
 	out->backlog_until_ms = atomic_load(&q->backlog_at_ms); /* store.c adds the time that a report is valid */
 	(void) pthread_mutex_lock(&t->queues_lock);
 	if (!has_deliveries)
@@ -428,5 +439,7 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	out->ended = q->ended;
 	memcpy(out->repeats, q->repeats, sizeof(out->repeats));
 	read_pause_and_calls(t, q, &out->bottleneck);
+	lags = lags && out->bottleneck.cause <= RELMQ__CAUSE_WORKERS;
+	out->batch_gain_percent = lags ? relmq__single_runs_gain_percent(&q->single_runs) : 0;
 	(void) pthread_mutex_unlock(&t->queues_lock);
 }

@@ -24,6 +24,8 @@ void relmq__tally_oldest(relmq__tally *t, unsigned worker, const relmq_delivery 
 /** Call after each turn of a worker, except of one that serves queues with `concurrency`. `behind`: the turn did some
  *  work, and left deliveries that wait for the worker. */
 void relmq__tally_behind(relmq__tally *t, unsigned worker, bool behind);
+/** Notes a transaction of a queue with `could_batch`, and how much of its time the handler took. */
+void relmq__tally_single_run(relmq__tally *t, size_t queue, int64_t run_us, int64_t handler_us);
 /** Notes the calls of a queue. `concurrency` is the configured value, or 0; `allowed` is less while the service is
  *  overloaded. `waiting`: a message could start, but for `allowed`. */
 void relmq__tally_calls(relmq__tally *t, size_t queue, size_t concurrency, size_t allowed, bool waiting);

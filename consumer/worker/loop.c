@@ -137,6 +137,16 @@ static bool run_upkeep(relmq__worker_context *w)
 	return false;
 }
 
+/* Runs what is picked, and notes the times from which the report estimates the gain of batches. */
+static void run_timed(relmq__worker_context *w, int64_t began_us)
+{
+	relmq__transaction *t = &w->transaction;
+	t->handler_us = 0;
+	relmq__worker_run(w);
+	if (t->queue->could_batch && t->handler_us > 0)
+		relmq__tally_single_run(t->tally, t->queue->index, relmq__now_us() - began_us, t->handler_us);
+}
+
 bool relmq__worker_run_next(relmq__worker_context *w)
 {
 	drop_stale(w);
@@ -155,11 +165,12 @@ bool relmq__worker_run_next(relmq__worker_context *w)
 	read_gates(w);
 	if (relmq__worker_defer(w, false))
 		return true;
+	int64_t began_us = relmq__now_us();
 	bool picked = pick(w) > 0;
 	if (picked)
 		end_silent_sessions(w);
 	if (picked && layout_admits(w) && fetch_bodies(w))
-		relmq__worker_run(w);
+		run_timed(w, began_us);
 	for (unsigned i = 0; w->self->is_caller && i < w->env->queue_count; i++)
 		if (has_calls_for(w, i))
 			report_calls(w, i);
