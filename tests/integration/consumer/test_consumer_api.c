@@ -197,6 +197,20 @@ Test(consumer_api, id_of_a_message_without_one)
 	cr_assert_eq(effects_of(&e, "event-7"), 1);
 }
 
+Test(consumer_api, key_of_a_message_without_one)
+{
+	app a = { .stop_after = 1 };
+	relmq_consumer_opts o = RELMQ_CONSUMER_OPTS_INIT;
+	consumer_config(&e, &(setup){ .queue = "\"key_from\":\"payload.row\",\"max_attempts\":1" });
+	o.config_file = e.config;
+	put(&e, e.queue,
+	    &(note){ .id = "again", .type = amqp_cstring_bytes("again"), .body = amqp_cstring_bytes("{\"row\":7}") },
+	    1);
+	open_consumer(o, &a);
+	run_well();
+	cr_assert_eq(env_number(&e, "SELECT business_key FROM message_failure"), 7);
+}
+
 /* The programs' configuration file gives the servers and the queue's settings, except the handler. */
 Test(consumer_api, opened_with_a_configuration_file)
 {
