@@ -119,7 +119,7 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 		const relmq__consumer_queue *q = &s->consumer.queues[i];
 		const review r = { notes, q, i };
 		relmq_error err = RELMQ_ERROR_INIT;
-		relmq__identity identity = { 0 };
+		relmq__source identity = { 0 };
 		if (relmq__identity_parse(&identity, q->id_from, &err) != RELMQ_OK)
 			remark(&r, RELMQ_LOG_ERROR, "id_from", "", err.text);
 		if (relmq__source_parse_key(&identity, q->key_from, &err) != RELMQ_OK)

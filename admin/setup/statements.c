@@ -1,7 +1,6 @@
 /* admin/setup/statements.c - prepares each queue's statements in a session of its own. Runs none of them. */
 #include "admin/setup/tables.h"
 #include "consumer/review.h"
-#include "db/server_defaults.h"
 #include "program/program.h"
 
 enum { LOCK_WAIT_S = 2 };

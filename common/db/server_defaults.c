@@ -1,14 +1,14 @@
 /* db/server_defaults.c - reads a new session's variables, switches the isolation level, and names what differs. */
-#include "db/server_defaults.h"
-
 #include <stdio.h>
 #include <string.h>
+
+#include "db/session.h"
 
 static const struct {
 	const char *shown, *sql;
 } levels[] = {
 	[RELMQ__LEVEL_READ_COMMITTED] = { "READ-COMMITTED", "READ COMMITTED" },
-	[RELMQ__LEVEL_SERVER] = { "", NULL },
+	[RELMQ__LEVEL_SERVER] = { "no server shows this", NULL },
 	[RELMQ__LEVEL_REPEATABLE_READ] = { "REPEATABLE-READ", "REPEATABLE READ" },
 	[RELMQ__LEVEL_SERIALIZABLE] = { "SERIALIZABLE", "SERIALIZABLE" },
 	[RELMQ__LEVEL_READ_UNCOMMITTED] = { "READ-UNCOMMITTED", "READ UNCOMMITTED" },
@@ -37,21 +37,27 @@ static void select_modes(char *out, const char *sql_mode, const char *wanted)
 	*out = '\0';
 }
 
+static void follow_modes(relmq__db *db, const char *sql_mode)
+{
+	static const char strict[] = "'" RELMQ__DB_STRICT_MODES, followed[] = FOLLOWED_MODES RELMQ__DB_ZERO_DATE_MODES;
+	char *literal = db->server_defaults.sql_mode;
+	_Static_assert(sizeof(strict) + sizeof(followed) < sizeof(db->server_defaults.sql_mode), "room for all modes");
+	select_modes(mempcpy(literal, strict, strlen(strict)), sql_mode, followed);
+	memcpy(literal + strlen(literal), "'", sizeof("'"));
+}
+
 /* SHOW passes over the name of the level that this server does not know. */
 relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err)
 {
-	static const char followed[] = FOLLOWED_MODES RELMQ__DB_ZERO_DATE_MODES;
-	_Static_assert(sizeof(followed) < sizeof(db->server_defaults.modes), "room for each mode and its comma");
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SHOW SESSION VARIABLES WHERE Variable_name IN ('sql_mode', 'transaction_isolation', 'tx_isolation')");
 	db->server_defaults.level = RELMQ__LEVEL_REPEATABLE_READ;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
-		if (row[1] == NULL || row[1][0] == '\0')
-			continue;
-		if (strcmp(row[0], "sql_mode") == 0)
-			select_modes(db->server_defaults.modes, row[1], followed);
-		for (size_t i = 0; i < sizeof(levels) / sizeof(levels[0]); i++)
+		const bool is_mode = strcmp(row[0], "sql_mode") == 0;
+		if (is_mode && db->settings->follows_sql_mode)
+			follow_modes(db, row[1] != NULL ? row[1] : "");
+		for (size_t i = 0; !is_mode && row[1] != NULL && i < sizeof(levels) / sizeof(levels[0]); i++)
 			if (strcmp(row[1], levels[i].shown) == 0)
 				db->server_defaults.level = (relmq__isolation_level) i;
 	}

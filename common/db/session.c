@@ -12,7 +12,6 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "db/client.h"
-#include "db/server_defaults.h"
 #include "db/tls.h"
 #include "settings/login.h"
 
@@ -158,25 +157,18 @@ static unsigned bound_lock_wait(const relmq__mysql_settings *s, unsigned wanted_
 	return lock_s > 0 ? lock_s : 1;
 }
 
-static bool is_for_handlers(const relmq__db *db)
-{
-	return db->settings->handler_timeout_ms > 0;
-}
-
 /* SET NAMES repeats the option of the handshake: a server may be set to ignore the client's character set.
  * The hypergraph optimizer of MySQL 9 scans tables in spite of FORCE INDEX, and so waits for other sessions' rows. */
 const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTINGS_SIZE])
 {
+	static const char own_mode[] = "'" RELMQ__DB_STRICT_MODES RELMQ__DB_ZERO_DATE_MODES "'";
 	bool has_hypergraph = !db->is_mariadb && mysql_get_server_version(db->mysql) >= 90000;
 	(void) snprintf(sql, RELMQ__DB_SETTINGS_SIZE,
 	    "SET NAMES utf8mb4, SESSION time_zone = '+00:00',"
-	    " SESSION sql_mode = "
-	    "'STRICT_TRANS_TABLES,STRICT_ALL_TABLES%s,"
-	    "ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION',"
+	    " SESSION sql_mode = %s,"
 	    " SESSION wait_timeout = %lld, SESSION innodb_lock_wait_timeout = %u,"
 	    " SESSION lock_wait_timeout = %u%s",
-	    is_for_handlers(db) && db->settings->follows_sql_mode ? db->server_defaults.modes
-	                                                          : RELMQ__DB_ZERO_DATE_MODES,
+	    db->server_defaults.sql_mode[0] != '\0' ? db->server_defaults.sql_mode : own_mode,
 	    (long long) relmq__db_idle_ms(db->settings) / 1000, db->lock_wait_s, db->lock_wait_s,
 	    has_hypergraph ? ", SESSION optimizer_switch = 'hypergraph_optimizer=off'" : "");
 	return sql;
@@ -304,7 +296,7 @@ static relmq_code open_next(
 	pick_server(db, s);
 	(void) describe(db, "", doing, sizeof(doing));
 	relmq_code code = log_in_with_any(db, err);
-	if (code == RELMQ_OK && is_for_handlers(db))
+	if (code == RELMQ_OK && s->handler_timeout_ms > 0) /* the session is for handlers */
 		code = relmq__server_defaults_read(db, err);
 	if (code == RELMQ_OK)
 		code = set_session(db, lock_wait_s, doing, err);

@@ -51,9 +51,9 @@ typedef struct relmq__db {
 		int64_t limit_ms, own_limit_ms; /* MariaDB's max_statement_time: as relmq set it; the account's own */
 		char set_role[256], renew_locks[256]; /* SQL that restores the role; the named locks; or "" */
 	} state;
-	struct { /* what the session had when it was new; read only for handlers: see db/server_defaults.h */
+	struct { /* what the session had when it was new; read only for handlers: see db/server_defaults.c */
 		relmq__isolation_level level;
-		char modes[200]; /* the parts of sql_mode that a handler follows, each with a comma before it */
+		char sql_mode[300]; /* a literal with the strict modes and those that a handler follows; or "" */
 	} server_defaults;
 	struct {
 		relmq__isolation_level level; /* in force; never RELMQ__LEVEL_SERVER */
@@ -100,6 +100,7 @@ int64_t relmq__db_idle_ms(const relmq__mysql_settings *settings);
 void relmq__db_announce_wait(const relmq__db *db);
 void relmq__db_end_wait(const relmq__db *db);
 
+#define RELMQ__DB_STRICT_MODES    "STRICT_TRANS_TABLES,STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION"
 #define RELMQ__DB_ZERO_DATE_MODES ",NO_ZERO_IN_DATE,NO_ZERO_DATE"
 enum { RELMQ__DB_SETTINGS_SIZE = 600 };
 /** Writes and returns the SET that gives a session relmq's settings, except autocommit and the isolation level. */
@@ -188,6 +189,30 @@ relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err);
 relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 /** Fails with RELMQ__DB_FAIL_OVER as if the server had refused a write: for a server that was found to be read-only. */
 relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_error *err);
+
+/* --- server_defaults.c ----------------------------------------------------------------------- */
+
+/* What a new session of the application gets from the server: the isolation level, sql_mode and the time zone. A
+ * handler's session follows the first two. docs/guides/HANDLERS.md lists what stays different. */
+
+/** Fills db->server_defaults. Call before the first SET of a new session, so that init_connect counts too. */
+RELMQ_CHECK relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err);
+
+/** Gives the session a handler's isolation level, until relmq__db_release_level(). Call outside a transaction. The
+ *  level is the session's, so it also holds for a transaction that a procedure begins by itself. */
+RELMQ_CHECK relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq_error *err);
+/** Sends nothing: the session returns to READ COMMITTED only before a statement that needs it. So a worker that runs
+ *  one message after another sets the level once. */
+static inline void relmq__db_release_level(relmq__db *db)
+{
+	db->isolation.is_held = false;
+}
+/** For relmq__db_send(): returns to READ COMMITTED if `sql` needs that. */
+RELMQ_CHECK relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq_error *err);
+
+/** Calls `warn` with one line for each setting of this server under which a statement means something else in a
+ *  handler than in the application. */
+void relmq__server_defaults_compare(relmq__db *db, void (*warn)(const char *line));
 
 /* --- timeout.c ------------------------------------------------------------------------------- */
 

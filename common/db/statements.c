@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "db/multi_query.h"
-#include "db/server_defaults.h"
 
 /* Returns the first words of a statement, without values, which may be secret. */
 static const char *summary(const char *sql, size_t len, char *out, size_t size)

@@ -36,7 +36,7 @@ typedef struct relmq__mysql_settings {
 	int64_t
 	    handler_timeout_ms; /* no key: the longest time-out of the handlers that use the session; see db/timeout.c */
 	bool minimal_row_images; /* no key: follows `defaults`; see relmq__db_log_less() */
-	bool follows_sql_mode;   /* no key: with defaults 0.6; see db/server_defaults.h */
+	bool follows_sql_mode;   /* no key: with defaults 0.6; see db/server_defaults.c */
 	relmq__tls_settings tls;
 } relmq__mysql_settings;
 

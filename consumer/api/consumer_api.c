@@ -39,7 +39,7 @@ static relmq_code read_opts(relmq_consumer_opts *to, const relmq_consumer_opts *
 
 static relmq_code copy_texts(relmq_consumer *c, const relmq_consumer_opts *o, relmq_error *err)
 {
-	relmq__identity ignored;
+	relmq__source ignored;
 	if (o->retry_tiers != NULL && (c->tiers = strdup(o->retry_tiers)) == NULL)
 		return relmq__fail_nomem(err);
 	if (o->id_from == NULL)

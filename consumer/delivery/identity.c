@@ -7,7 +7,7 @@
 #include "consumer/delivery/cloudevent.h"
 #include "mq/fields.h"
 
-relmq_code relmq__identity_parse(relmq__identity *id, const char *from, relmq_error *err)
+relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_error *err)
 {
 	if (relmq__source_parse(id, from))
 		return RELMQ_OK;
@@ -25,7 +25,7 @@ relmq_code relmq__identity_parse(relmq__identity *id, const char *from, relmq_er
 	return RELMQ_OK;
 }
 
-relmq_code relmq__identity_parse_type(relmq__identity *type, const char *from, relmq_error *err)
+relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, relmq_error *err)
 {
 	if (relmq__source_parse(type, from))
 		return RELMQ_OK;
@@ -59,7 +59,7 @@ static bool set_property(relmq_delivery *d, property p, const relmq__buf *found)
 	return true;
 }
 
-static bool give(const relmq__identity *id, relmq_delivery *d, property p)
+static bool give(const relmq__source *id, relmq_delivery *d, property p)
 {
 	char why[RELMQ__SOURCE_WHY_SIZE];
 	amqp_bytes_t value = relmq__source_read(id, d->msg, why);
@@ -97,7 +97,7 @@ static const char *take_event(relmq_delivery *d, const relmq__cloudevent *e, boo
 	return ok ? NULL : "does not fit into memory";
 }
 
-void relmq__identity_give(const relmq__identity *id, relmq_delivery *d)
+void relmq__identity_give(const relmq__source *id, relmq_delivery *d)
 {
 	relmq__cloudevent e = { 0 };
 	bool has_id = relmq__delivery_id_bytes(d).len > 0, asked = id->source == RELMQ__SOURCE_CLOUDEVENT;
@@ -115,13 +115,13 @@ void relmq__identity_give(const relmq__identity *id, relmq_delivery *d)
 	relmq__cloudevent_free(&e);
 }
 
-bool relmq__identity_give_type(const relmq__identity *type, relmq_delivery *d)
+bool relmq__identity_give_type(const relmq__source *type, relmq_delivery *d)
 {
 	return type->source == RELMQ__SOURCE_NONE || relmq__delivery_type_bytes(d).len > 0 || give(type, d, type_of(d));
 }
 
 /* A row's order is that of the list which it is in, even if key_from has changed since the row was written. */
-void relmq__identity_give_key(const relmq__identity *key, relmq_delivery *d)
+void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d)
 {
 	char why[RELMQ__SOURCE_WHY_SIZE] = "does not fit into memory";
 	relmq__key_batch *batch = d->row.key_batch;

@@ -7,22 +7,20 @@
 #include "consumer/delivery/delivery.h"
 #include "records/source.h"
 
-typedef relmq__source relmq__identity; /* all zero: a message without message_id has no id, unless it is a CloudEvent */
-
 /** Parses `id_from`. `from` is borrowed as long as `id` is used; "" means message_id only. RELMQ_ECONFIG. */
-RELMQ_CHECK relmq_code relmq__identity_parse(relmq__identity *id, const char *from, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq_error *err);
 
 /** Sets the id of a delivery that has none. If no id is found, the delivery's reason says why. An id is never cut.
  *  A CloudEvent that gets its id here gets its type too. Takes time linear in the payload at most. */
-void relmq__identity_give(const relmq__identity *id, relmq_delivery *d);
+void relmq__identity_give(const relmq__source *id, relmq_delivery *d);
 
 /** As relmq__identity_parse(), for `type_from`: only a header or a path. */
-RELMQ_CHECK relmq_code relmq__identity_parse_type(relmq__identity *type, const char *from, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, relmq_error *err);
 
 /** Sets the type of a delivery that has none. False: the place that `type` names holds no type; d->reason says why. */
-bool relmq__identity_give_type(const relmq__identity *type, relmq_delivery *d);
+bool relmq__identity_give_type(const relmq__source *type, relmq_delivery *d);
 
 /** Sets the key of a delivery that has an id and no key. If none is found, the delivery moves to REJECT. */
-void relmq__identity_give_key(const relmq__identity *key, relmq_delivery *d);
+void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d);
 
 #endif

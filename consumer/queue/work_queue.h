@@ -19,7 +19,7 @@ typedef struct relmq__work_queue {
 	const relmq__consumer_queue *settings;
 	const relmq__dlx_queue *dlx;
 	const char *consumer; /* name in message_inbox */
-	relmq__identity identity, key_from;
+	relmq__source identity, key_from;
 	bool without_broker; /* all messages come from message_deferred */
 	unsigned index;      /* the queue's index among the consumer's queues */
 	size_t prefetch;     /* what this process wants; `agreed.prefetch` is in force */

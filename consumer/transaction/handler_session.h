@@ -12,7 +12,6 @@
 
 #include "consumer/queue/work_queue.h"
 #include "db/multi_query.h"
-#include "db/server_defaults.h"
 
 /** The time-out of a queue's handler; 0 ms unless that is a `sql` or C handler. */
 relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s);
@@ -22,7 +21,7 @@ relmq__isolation_level relmq__handler_session_level(const relmq__work_queue *q);
 bool relmq__handler_session_compare(const relmq__work_queue *q, relmq__db *db, void (*warn)(const char *line));
 
 /** From now on, db->state.changed tells whether the session was changed. Lends the session to code
- *  (db/multi_query.h), and holds the level (db/server_defaults.h). */
+ *  (db/multi_query.h), and holds the level (db/server_defaults.c). */
 RELMQ_CHECK relmq_code relmq__handler_session_begin(
     relmq__db *db, bool is_code, relmq__time_limit limit, relmq__isolation_level level, relmq_error *err);
 /** If the session was changed, restores what relmq's own statements depend on. Leaves the transaction open, except

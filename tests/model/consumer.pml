@@ -492,7 +492,8 @@ end:
 		:: len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED -> hold(at[c], NEVER, attempt[c] - 1); finish(c)
 		:: !(len(list[KEY(at[c])]) > 0 || mutation == LIST_UNLOCKED) -> worker[c] = START
 		fi }
-	/* consumer/transaction/transaction.c:relmq__transaction_count_start, consumer/transaction/transaction.c:claim_single */
+	/* consumer/transaction/transaction.c:relmq__transaction_count_start,
+	 * consumer/transaction/transaction.c:claim_single */
 	:: d_step { worker[c] == START ->
 		if
 		:: !again[c] -> starts[at[c]] = 0; worker[c] = RUN
@@ -584,7 +585,8 @@ end:
 	/* consumer/held_keys/scheduler_scan.c:take_due */
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(0) -> take(c, 0) }
 	:: d_step { scheduler[c] == IDLE && ANY_DUE(1) -> take(c, 1) }
-	/* consumer/transaction/transaction.c:relmq__transaction_count_start, consumer/transaction/transaction.c:claim_single */
+	/* consumer/transaction/transaction.c:relmq__transaction_count_start,
+	 * consumer/transaction/transaction.c:claim_single */
 	:: d_step { scheduler[c] == START ->
 		if
 		:: !isolated[IN(c, now[c])] -> starts[CURRENT(c)] = 0; scheduler[c] = RUN

@@ -30,7 +30,7 @@ typedef struct sql_handler {
 	size_t count;
 	bool strict, unbatched;
 	atomic_bool quick; /* the last batch took less than QUICK_US for each message */
-	relmq__identity type_from;
+	relmq__source type_from;
 	const relmq__sql_observer *observer;
 } sql_handler;
 

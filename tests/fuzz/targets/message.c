@@ -143,7 +143,7 @@ static void check_summary(const relmq__msg *m)
 /* An accepted id fits into message_inbox. */
 static void check_identity(relmq_delivery *d, const char *from)
 {
-	relmq__identity id;
+	relmq__source id;
 	relmq_error err = RELMQ_ERROR_INIT;
 	FUZZ_CHECK(relmq__identity_parse(&id, from, &err) == RELMQ_OK, "%s", err.text);
 	d->msg->props._flags &= ~(amqp_flags_t) AMQP_BASIC_MESSAGE_ID_FLAG;

@@ -79,7 +79,7 @@ static const struct {
 Test(identity, gives_an_id_or_says_why_not)
 {
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		relmq__identity identity;
+		relmq__source identity;
 		cr_assert_eq(relmq__identity_parse(&identity, cases[i].from, &err), RELMQ_OK);
 		relmq_delivery *d = deliver(cases[i].headers, cases[i].body, cases[i].len);
 		relmq__identity_give(&identity, d);
@@ -98,7 +98,7 @@ Test(identity, gives_an_id_or_says_why_not)
 
 Test(identity, leaves_a_message_id_alone)
 {
-	relmq__identity identity;
+	relmq__source identity;
 	relmq_delivery *d = deliver("{\"x-id\":\"other\"}", BYTES("x"));
 	d->msg->props._flags |= AMQP_BASIC_MESSAGE_ID_FLAG;
 	d->msg->props.message_id = amqp_cstring_bytes("own");
@@ -117,7 +117,7 @@ Test(identity, an_event_loses_its_message_id_only_on_request_and_never_one_of_re
 	static const char *const rows[][4] = { { "", "{}", "own", "" }, { "header.x", "{}", "own", "" },
 		{ "cloudevent", "{}", "/a#1", "t" }, { "cloudevent", "{\"x-relmq-created-us\":1}", "own", "t" } };
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		relmq__identity identity;
+		relmq__source identity;
 		relmq_delivery *d = deliver(rows[i][1], BYTES(EVENT("/a", "1")));
 		d->msg->props._flags |= AMQP_BASIC_MESSAGE_ID_FLAG;
 		d->msg->props.message_id = amqp_cstring_bytes("own");
@@ -134,7 +134,7 @@ Test(identity, refuses_what_names_nothing)
 	static const char *const wrong[] = { "x-id", "header", "header.", "payload", "payload.", "payload.a.",
 		"payload.a b", "payload.a[x]", "payloads.a", "Header.x", ":payload.a" };
 	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-		relmq__identity identity;
+		relmq__source identity;
 		cr_expect_eq(relmq__identity_parse(&identity, wrong[i], &err), RELMQ_ECONFIG, "%s", wrong[i]);
 		cr_expect_not_null(strstr(err.text, wrong[i]), "%s", err.text);
 	}
@@ -142,7 +142,7 @@ Test(identity, refuses_what_names_nothing)
 
 Test(identity, takes_the_correlation_id)
 {
-	relmq__identity identity;
+	relmq__source identity;
 	relmq_delivery *d = deliver("{}", BYTES("no JSON"));
 	d->msg->props._flags |= AMQP_BASIC_CORRELATION_ID_FLAG;
 	d->msg->props.correlation_id = amqp_cstring_bytes("call-1");
@@ -154,7 +154,7 @@ Test(identity, takes_the_correlation_id)
 
 Test(identity, equal_messages_get_different_random_ids)
 {
-	relmq__identity identity;
+	relmq__source identity;
 	relmq_delivery *a = deliver("{}", BYTES("x")), *b = deliver("{}", BYTES("x"));
 	cr_assert_eq(relmq__identity_parse(&identity, "random", &err), RELMQ_OK);
 	relmq__identity_give(&identity, a);
@@ -167,7 +167,7 @@ Test(identity, equal_messages_get_different_random_ids)
 
 Test(identity, gives_a_type_only_to_a_message_without_one)
 {
-	relmq__identity type;
+	relmq__source type;
 	relmq_delivery *d = deliver("{\"task\":\"first\"}", BYTES("{\"pattern\":\"second\"}"));
 	cr_expect_eq(relmq__identity_parse_type(&type, "random", &err), RELMQ_ECONFIG);
 	cr_assert_eq(relmq__identity_parse_type(&type, "header.other", &err), RELMQ_OK);
