@@ -79,7 +79,8 @@ relmq__bottleneck_text relmq__batches_say(const relmq__queue_report *q)
 	return t;
 }
 
-/* An idle queue is judged by its totals, unless it has key_from: the totals may be older than that. */
+/* An idle queue is judged by its totals, unless it has key_from: the totals may be older than that. Without a
+ * broker or with partitions, a message has its key before a consumer counts it. */
 relmq__bottleneck_text relmq__keyless_say(const relmq__snapshot *s, const relmq__queue_report *q)
 {
 	relmq__bottleneck_text t = { "" };
@@ -88,12 +89,20 @@ relmq__bottleneck_text relmq__keyless_say(const relmq__snapshot *s, const relmq_
 		return t;
 	bool is_set = entry != NULL && entry->key_from != NULL && entry->key_from[0] != '\0';
 	const relmq__report_counts *c = is_set || q->sum.recent.done > 0 ? &q->sum.recent : &q->sum.total;
+	const char *advice = !is_set
+	    ? "if order matters, send a business_key or set the queue's key_from"
+	    : "they are older than key_from, or come from an outbox, which keeps an order only by business_key";
 	if (c->keyless > 0)
 		(void) snprintf(t.text, sizeof(t.text),
-		    "%llu of %llu messages came without a key, and ran in any order; %s",
-		    (unsigned long long) c->keyless, (unsigned long long) c->done,
-		    is_set ? "they are older than key_from, or a relay or consumer does not have it yet"
-		           : "if order matters, send a business_key or set the queue's key_from");
+		    "%llu of %llu messages came without a key, and may have changed places; %s",
+		    (unsigned long long) c->keyless, (unsigned long long) c->done, advice);
+	else if (is_set && s->relays.count > 1 && (s->settings->broker == RELMQ__BROKER_NONE || entry->partitions > 1))
+		(void) snprintf(t.text, sizeof(t.text),
+		    "%zu relays run, so outbox rows can change places before key_from applies; give them a business_key",
+		    s->relays.count);
+	else if (is_set && entry->on_retry != RELMQ__RETRY_HOLD_KEY)
+		(void) snprintf(t.text, sizeof(t.text),
+		    "in spite of key_from, later messages overtake one that waits for a retry; set \"on_retry\": \"hold_key\"");
 	return t;
 }
 

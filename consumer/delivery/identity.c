@@ -129,15 +129,17 @@ void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d)
 	    ? relmq__bytes_are((amqp_bytes_t){ batch->list_len, batch->list }, RELMQ__WHOLE_QUEUE)
 	    : key->source == RELMQ__SOURCE_QUEUE;
 	d->key.unordered = relmq__delivery_order_key(d).len == 0;
+	/* A relay promises an order only within a business key, so key_from may come too late for its messages. */
+	bool is_relayed = batch == NULL && relmq__msg_header(d->msg, "x-relmq-created-us") != NULL;
 	if (key->source == RELMQ__SOURCE_QUEUE && d->attempt == 1)
-		d->key.unordered = !d->key.whole_queue;
+		d->key.unordered = !d->key.whole_queue || (is_relayed && relmq__delivery_key_bytes(d).len == 0);
 	if (key->source == RELMQ__SOURCE_NONE || key->source == RELMQ__SOURCE_QUEUE ||
 	    relmq__delivery_key_bytes(d).len > 0 || relmq__delivery_id_bytes(d).len == 0 ||
 	    d->state != RELMQ__DELIVERY_QUEUED)
 		return;
 	amqp_bytes_t value = relmq__source_read(key, d->msg, why);
 	if (value.len > 0 && relmq__source_set_key(d->msg, value)) {
-		d->key.unordered = d->key.unordered && batch != NULL;
+		d->key.unordered = d->key.unordered && (batch != NULL || is_relayed);
 		return;
 	}
 	relmq_delivery_reason(d, "the message has no key, and key_from %s %s", key->from, why);

@@ -54,7 +54,7 @@ class Stream:
         self.assertEqual(self.older_effects(changes(300)), 0)
         self.assertEqual(self.number("SELECT COUNT(*) FROM effects WHERE own_key = CONCAT(k, '')"), 600)
         self.until(lambda: self.reported(lambda report: report["total"]["done"]), 600)
-        self.assertNotIn("without a key", self.status())
+        self.assertEqual("come from an outbox" in self.status(), "rabbitmq" in self.servers)
 
     def test_without_key_from_rows_do_and_status_says_why(self):
         self.use("")
@@ -215,6 +215,13 @@ class WithoutBroker(Stream, Case):
         self.start("relmq-consumer")
         self.effects(4000)
         self.assertEqual(self.number(OLDER), 0)  # effects
+
+    def test_status_names_what_defeats_key_from(self):
+        self.use("payload.k", on_retry="pass")
+        self.start("relmq", "run")
+        self.until(lambda: "order: in spite of key_from" in self.status())
+        self.start("relmq-publisher")
+        self.until(lambda: "order: 2 relays run" in self.status())
 
     def test_a_relay_with_the_entry_needs_no_addition(self):
         self.use("payload.k")
