@@ -181,7 +181,8 @@ void relmq__variables_show(const relmq__settings *s, const relmq__sources *from,
 	}
 	const char *path, *value;
 	for (size_t at = 0; relmq__settings_has_defaults(s) && relmq__settings_next_default(s, &at, &path, &value);)
-		(void) fprintf(out, "%s: \"%s\" from defaults 0.5\n", path, value);
+		(void) fprintf(out, "%s: \"%s\" from defaults %s\n", path, value,
+		    s->defaults == RELMQ__DEFAULTS_0_5 ? "0.5" : "0.6");
 	if (lines > 0)
 		(void) fputs("all other keys: default\n", out);
 }
