@@ -228,7 +228,9 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	d->broker.generation = c->generation;
 	d->broker.tag = tag;
 	c->gets_returned = redelivered;
-	d->may_crash = relmq__redelivered_may_crash(msg, redelivered);
+	/* A foreign queue may be classic. There a count is a header from an earlier queue, and never rises. */
+	d->may_crash = relmq__redelivered_may_crash(msg, redelivered) ||
+	    (redelivered && c->receiver->env->queues[index].dlx->work_queue == RELMQ__QUEUE_FOREIGN);
 	d->broker.delivered = how_often(msg, redelivered);
 	/* An unwanted message gets no ack, so the broker takes it back when the channel closes. */
 	bool unwanted =

@@ -12,6 +12,7 @@
  *   until:N          retry while the attempt is below N, then done
  *   sleep:MS         write the row, wait, done
  *   abort            write the row, die
+ *   exit             write the row, end the process with status 9
  *   commit           write the row and commit, which no handler may
  *   ddl              a DROP TABLE that fails, and commits all the same
  *   kill             end the session it was given
@@ -103,6 +104,8 @@ static relmq_verdict obey(const char *order, relmq_delivery *d, MYSQL *tx)
 		(void) fputs("test_plugin: aborts as ordered\n", stderr); /* any other abort fails the test */
 		abort();
 	}
+	if (strcmp(order, "exit") == 0)
+		_Exit(9);
 	if (strcmp(order, "commit") == 0)
 		return mysql_query(tx, "COMMIT") != 0 ? fail(d, tx) : RELMQ_DONE;
 	if (strcmp(order, "ddl") == 0)
