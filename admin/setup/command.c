@@ -171,6 +171,25 @@ static void warn_of_shared_names(const relmq__setup *u)
 	}
 }
 
+/* A user who allows one attempt expects one call. An explicit "on_error": "outage" asks for more. */
+static void tell_of_repeats(const relmq__setup *u, const relmq__consumer_queue *q)
+{
+	bool waits = q->outage_limit_ms > 0, errors_wait = q->on_error == RELMQ__ERROR_OUTAGE;
+	bool is_external = relmq__handler_kind_is_external(q->handler.kind);
+	if (q->max_attempts != 1 || q->defaults < RELMQ__DEFAULTS_0_5 || (errors_wait && !q->on_error_unset))
+		return;
+	if (errors_wait && waits)
+		(void) relmq__program_fail(
+		    "setup: warning: queue %s: max_attempts is 1, but the handler runs again after an error, which "
+		    "may be an outage: set \"on_error\": \"attempt\", or \"defaults\": \"0.6\"",
+		    q->queue);
+	if (is_external && (waits || q->defaults < RELMQ__DEFAULTS_0_6))
+		relmq__setup_say(u, false, "note: queue", q->queue,
+		    waits ? "even one attempt repeats its call after a time-out, a crash of the service, or HTTP "
+		            "401, 403, 404, 429 or 502 to 504; \"outage_limit\": \"0s\" with defaults 0.6 stops that"
+		          : "a call can be repeated after a crash of the service; \"defaults\": \"0.6\" stops that");
+}
+
 static void recommend_defaults(const relmq__settings *s)
 {
 	relmq__buf keys = { 0 };
@@ -178,8 +197,9 @@ static void recommend_defaults(const relmq__settings *s)
 	for (size_t at = 0; relmq__settings_next_default(s, &at, &path, &value);)
 		relmq__buf_addf(&keys, "%s \"%s\", ", strchr(path, '.') + 1, value);
 	(void) relmq__program_fail(
-	    "setup: we recommend \"defaults\": \"0.5\", which would set %sminimal row images for "
-	    "relmq's tables; \"0.4\" changes nothing, and ends this hint",
+	    "setup: we recommend \"defaults\": \"0.6\", which would set %sminimal row images for "
+	    "relmq's tables, a transaction for each message unless its handler only inserts, and retries after HTTP "
+	    "401, 403 and 404; \"0.4\" changes nothing, and ends this hint",
 	    keys.len > 0 && !keys.failed ? keys.data : "");
 	relmq__buf_free(&keys);
 }
@@ -217,6 +237,8 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		return relmq__program_fail("setup: out of memory");
 	bool ok = m == SET_UP ? set_up(&u, a) : print_definitions(&u, relmq__args_text(a, "--rabbitmq"));
 	warn_of_shared_names(&u);
+	for (size_t i = 0; ok && m == SET_UP && i < s->consumer.queue_count; i++)
+		tell_of_repeats(&u, &s->consumer.queues[i]);
 	relmq__setup_close(&u);
 	if (ok && m == SET_UP && !u.dry_run)
 		relmq__setup_statements(s);

@@ -30,13 +30,19 @@ static bool is_any(const relmq__settings *s, const relmq__consumer_queue *q)
 	return true;
 }
 
+/* From 0.6 on, a queue with one attempt does not take errors for an outage, in which the handler would run again. */
+static bool may_repeat(const relmq__settings *s, const relmq__consumer_queue *q)
+{
+	return q->max_attempts > 1 || s->defaults == RELMQ__DEFAULTS_0_5;
+}
+
 #define AT(S, member) offsetof(relmq__##S, member), offsetof(relmq__##S, member##_unset)
 static const recommendation list[] = {
 	{ "consumer.queues[].handler.missing", "reject", RELMQ__MISSING_REJECT, AT(consumer_queue, handler.missing),
 	    has_sql, RELMQ__DEFAULTS_0_5 },
 	{ "consumer.queues[].on_retry", "hold_key", RELMQ__RETRY_HOLD_KEY, AT(consumer_queue, on_retry), keeps_order,
 	    RELMQ__DEFAULTS_0_5 },
-	{ "consumer.queues[].on_error", "outage", RELMQ__ERROR_OUTAGE, AT(consumer_queue, on_error), is_any,
+	{ "consumer.queues[].on_error", "outage", RELMQ__ERROR_OUTAGE, AT(consumer_queue, on_error), may_repeat,
 	    RELMQ__DEFAULTS_0_5 },
 	{ "consumer.queues[].isolation", "server", RELMQ__LEVEL_SERVER, AT(consumer_queue, isolation), is_any,
 	    RELMQ__DEFAULTS_0_6 },
@@ -83,6 +89,8 @@ bool relmq__settings_next_default(const relmq__settings *s, size_t *at, const ch
 	bool found = false;
 	while (!found && *at < COUNT) {
 		const recommendation *r = &list[(*at)++];
+		if (relmq__settings_has_defaults(s) && r->since > s->defaults)
+			continue;
 		found = r->suits == NULL && is_open(r, s);
 		for (size_t i = 0; r->suits != NULL && i < s->consumer.queue_count; i++)
 			found |= is_open(r, &s->consumer.queues[i]) && r->suits(s, &s->consumer.queues[i]);

@@ -319,6 +319,11 @@ static relmq__judgement judge_failure(
 	return j;
 }
 
+void relmq__breaker_keep_strikes(relmq__failure_history *history)
+{
+	history->strikes = history->has_failed ? STRIKES - 1 : 0;
+}
+
 relmq__judgement relmq__breaker_end(
     relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us)
 {

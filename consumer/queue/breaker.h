@@ -117,6 +117,9 @@ bool relmq__breaker_begin(
 /** Judges an ended call, and updates the failure history of its message. */
 relmq__judgement relmq__breaker_end(
     relmq__breaker *p, const relmq__ended_call *call, relmq__failure_history *history, int64_t now_us);
+/** For a message that is retried although its REJECT has counted: one strike will do for its next attempt. Each strike
+ *  needs another message's success, so thousands of refused messages would otherwise hold their keys for long. */
+void relmq__breaker_keep_strikes(relmq__failure_history *history);
 /** For a call that has begun, and may have ended without a judgement, as for a duplicate: allows the next probe. */
 void relmq__breaker_release(relmq__breaker *p, const relmq__call_start *start);
 /** Notes that this process could not even begin a call, because the database refuses its statements. */

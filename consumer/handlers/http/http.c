@@ -176,7 +176,7 @@ static void on_done(void *arg, void *request, CURLcode result)
 	bool stale = turned || (!r->fresh && relmq__http_request_was_stale(r, result));
 	relmq__http_request_stop(r);
 	bool renewed = !stale && !r->repeated && has_newer_headers(w, r);
-	if (!stale && !renewed) {
+	if ((!stale && !renewed) || (r->sent && relmq__calls_never_repeat(w->site.calls))) {
 		end(w, r, result);
 		return;
 	}
@@ -206,7 +206,7 @@ static relmq__http_request *take_idle(http_worker *w)
 }
 
 /* An isolated message may have crashed the server. It gets a new connection, so that no stale one can explain a
- * failure. */
+ * failure. So does a call that must not be repeated: libcurl sends a request again when a kept connection breaks. */
 static void begin(void *own, relmq_delivery *d)
 {
 	http_worker *w = own;
@@ -221,7 +221,7 @@ static void begin(void *own, relmq_delivery *d)
 		relmq__bodies_store(c->bodies, d);
 	d->call.with = r;
 	r->delivery = d;
-	r->fresh = d->worker.isolated;
+	r->fresh = d->worker.isolated || relmq__calls_never_repeat(c);
 	r->repeated = r->sent_before = r->tries_http2 = false;
 	if (!relmq__http_request_start(r))
 		end(w, r, CURLE_OUT_OF_MEMORY);

@@ -234,6 +234,7 @@ bool relmq__http_request_start(relmq__http_request *r)
 	if (has_headers && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
 	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.decompressed) &&
 	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
+	    RELMQ__HTTP_SET(r->easy, FORBID_REUSE, (long) relmq__calls_never_repeat(r->site->calls)) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDSIZE_LARGE, (curl_off_t) len) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDS, body) && curl_multi_add_handle(r->multi, r->easy) == CURLM_OK)
 		return true;
@@ -255,7 +256,6 @@ void relmq__http_request_give_up(relmq__http_request *r)
 {
 	(void) RELMQ__HTTP_SET(r->easy, FORBID_REUSE, 1L);
 	relmq__http_request_stop(r);
-	(void) RELMQ__HTTP_SET(r->easy, FORBID_REUSE, 0L);
 }
 
 bool relmq__http_request_is_answered(const relmq__http_request *r, CURLcode result)
