@@ -41,6 +41,10 @@ bool relmq__policy_key_exists(const json_t *key, unsigned version);
 int64_t relmq__policy_handler_ms(const relmq__settings *s);
 bool relmq__policy_holds_keys(const relmq__settings *s, const char *queue);
 
+/** Whether `listed`, a queue of the management API or NULL, is q's work queue, foreign and classic. Such a queue keeps
+ *  its owner's policy: the broker applies no policy with a delivery-limit to it, even before RabbitMQ 3.12. */
+bool relmq__policy_is_foreign_classic(const relmq__dlx_queue *q, const json_t *listed);
+
 typedef enum relmq__fit { RELMQ__FITS_NOT, RELMQ__FITS_PERHAPS, RELMQ__FITS } relmq__fit;
 
 /** Does the policy apply to a quorum queue of this name? FITS_PERHAPS: the pattern uses syntax that only the broker can

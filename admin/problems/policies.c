@@ -10,7 +10,7 @@
 #include "http/management.h"
 #include "records/ladder_names.h"
 
-#define COLUMNS "columns=name,policy,operator_policy,arguments"
+#define COLUMNS "columns=name,type,policy,operator_policy,arguments"
 
 enum { LADDERS_MANY = 20 };
 
@@ -70,6 +70,8 @@ static void compare_settings(client *c, const char *queue, const char *kind, con
 static void evaluate(client *c, const char *queue, const char *kind, const json_t *root)
 {
 	char wanted[RELMQ__QUEUE_NAME_SIZE + 16];
+	if (relmq__policy_is_foreign_classic(c->ladder, root))
+		return;
 	(void) snprintf(wanted, sizeof(wanted), "relmq.%s.%s", kind, c->work_queue);
 	bool named = json_object_get(root, "name") != NULL;
 	const json_t *entry = named && json_object_get(root, "policy") == NULL ? find_listed(c, queue) : root;

@@ -215,6 +215,8 @@ static void guard_other(relmq__setup *u, const relmq__place *at, const json_t *o
 
 static bool guard_listed(relmq__setup *u, const relmq__place *at)
 {
+	if (relmq__policy_is_foreign_classic(at->ladder, at->listed))
+		return true;
 	bool other_type = at->listed != NULL && strcmp(relmq__member_text(at->listed, "type"), "quorum") != 0;
 	/* the policy would end a classic queue's mirroring */
 	if (other_type && u->cluster.version < RELMQ__RABBITMQ_3_12) {
@@ -292,6 +294,8 @@ static relmq_code declare(relmq__setup *u, const relmq__dlx_queue *q, relmq_erro
 	relmq__queue_info info;
 	for (size_t i = 0; relmq__ladder_part_at(q, u->cluster.version, i, &part); i++) {
 		relmq_code code = relmq__queue_inspect(&u->conn, part.name, &info, err);
+		if (code == RELMQ_OK && part.foreign && !has_api(u))
+			relmq__setup_say_classic(u, q, NULL);
 		if (code == RELMQ_OK)
 			continue;
 		if (err->native != AMQP_NOT_FOUND)

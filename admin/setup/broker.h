@@ -104,6 +104,8 @@ bool relmq__setup_fail_api(relmq__setup *u, const relmq_error *err);
 void relmq__setup_say(const relmq__setup *u, bool change, const char *what, const char *name, const char *how);
 /** Says that a configured binding is postponed instead, if it has a holder. */
 void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding *b, const char *how);
+/** Says what a foreign classic queue lacks. `listed` is NULL without the management API: AMQP shows no type. */
+void relmq__setup_say_classic(const relmq__setup *u, const relmq__dlx_queue *q, const json_t *listed);
 /** Is the binding to be removed? Warns of one that only --prune would remove. */
 bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b);
 

@@ -15,6 +15,23 @@ void relmq__setup_say(const relmq__setup *u, bool change, const char *what, cons
 	(void) fflush(stdout);
 }
 
+void relmq__setup_say_classic(const relmq__setup *u, const relmq__dlx_queue *q, const json_t *listed)
+{
+	char text[512];
+	const json_t *single = json_object_get(json_object_get(listed, "arguments"), "x-single-active-consumer");
+	(void) snprintf(text, sizeof(text),
+	    "%s a classic queue, it keeps its own policy and arguments, and lacks a quorum queue's replication, delivery "
+	    "limit and safe dead-lettering; relmq retries and parks, but not what the broker expires or drops%s%s",
+	    listed != NULL ? "as" : "if it is",
+	    json_is_false(json_object_get(listed, "durable"))
+	        ? "; it is not durable, so a restart of the broker loses its messages"
+	        : "",
+	    json_is_true(single) || q->consumers == RELMQ__CONSUMERS_ALL
+	        ? ""
+	        : "; without x-single-active-consumer, several consumers lose the order of a key");
+	relmq__setup_say(u, false, "note: queue", q->queue, text);
+}
+
 void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding *b, const char *how)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE], why[sizeof(b->holder) + 140];

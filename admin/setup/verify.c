@@ -128,6 +128,8 @@ bool relmq__setup_verify(relmq__setup *u, const relmq__place *at)
 	const char *type = relmq__member_text(at->listed, "type");
 	if (at->listed == NULL && !u->dry_run && !at->part.foreign) {
 		fault(&l, "the management API does not list it: check that rabbitmq.management_url is this broker's");
+	} else if (relmq__policy_is_foreign_classic(at->ladder, at->listed)) {
+		relmq__setup_say_classic(u, at->ladder, at->listed);
 	} else if (at->listed != NULL && strstr(type, "quorum") == NULL) {
 		fault(&l, "it is a %s queue: rabbit-policies/migrate-to-quorum.sh converts it", type);
 	} else if (check_other_policies(&l)) {

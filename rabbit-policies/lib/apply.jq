@@ -14,6 +14,7 @@ first("refused\u001f" + strangers($ladders[].queue)) // ($ladders[]
 	{"delayed-retry-type": (if .native then "returned" else null end),
 		"delayed-retry-min": .native, "delayed-retry-max": .native}
 	end) as $native
-| wanted_policies(.queue; consumer_timeout + $limits + $native; null)
+# A foreign classic queue keeps its own policy, because the broker applies none with a delivery-limit to it.
+| wanted_policies(.queue; consumer_timeout + $limits + $native; if .foreign then .queue else null end)
 | [.state, .classic // "", (.policy | .name, .pattern, ."apply-to", .priority, (.definition | tojson))]
 | map(tostring) | join("\u001f"))

@@ -3,6 +3,7 @@
 #   queue, tiers
 #   order        messages are to keep their order
 #   all          every consumer is to work
+#   foreign      another program declares the work queue
 #   partitions   their configured number; 1: none
 #   native       milliseconds for which the queue itself keeps a failed message, or null
 #   handler_ms   the longest handler_timeout of the external handlers, or null. Queues share their workers, so the
@@ -41,6 +42,7 @@ def prefetch: if (.prefetch // 0) > 0 then .prefetch
 			tiers: (if $native then [] else $tiers end),
 			order: (($ordered or $holds or $entry.partitions > 1) and $entry.consumers != "all"),
 			all: ($entry.consumers == "all"),
+			foreign: (.work_queue == "foreign"),
 			partitions: ($entry.partitions // 1),
 			native: (if $native then $tiers[0] | milliseconds else null end),
 			handler_ms: ($handlers | max),

@@ -149,7 +149,8 @@ def queue_differs($ladder): $ladder.queue as $queue
 		| .[] | "\(.): queue: missing (relmq-dlx declares it)"),
 	strangers($queue),
 	($queues[]
-		| if .name == $queue then differs(policy("work"; $queue); $ladder), (cycle | "\($queue): \(.)")
+		| if .name == $queue and $ladder.foreign and .type == "classic" then empty # its owner chooses its settings
+			elif .name == $queue then differs(policy("work"; $queue); $ladder), (cycle | "\($queue): \(.)")
 			elif .name == $queue + ".parked" then differs(policy("parked"; $queue); $ladder)
 			elif .name | is_tier_of($queue) then differs(policy("tier"; $queue); $ladder)
 			elif is_partition_of($queue) then differs(policy("work"; $queue); $ladder + {order: true})

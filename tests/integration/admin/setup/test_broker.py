@@ -226,7 +226,7 @@ class Broker(Fresh):
         self.refused("exists with other arguments")
         self.assertEqual(self.state(), ({}, {self.queue}))
         self.config["dlx"]["queues"][0]["work_queue"] = "foreign"
-        self.refused("migrate-to-quorum.sh")
+        self.assertIn("as a classic queue", self.setup())
 
     def test_an_address_that_is_not_the_api(self):
         api = self.api
