@@ -146,7 +146,8 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	        "queue: all messages run in one order, whatever their keys; empty: messages without a key run in "
 	        "any order" },
 	{ "max_attempts", INT(consumer_queue, max_attempts), .fallback = "5", .min = 1, .max = 1000, HARMLESS,
-	    .help = "Number of failed attempts after which a message is parked" },
+	    .help = "Number of failed attempts after which a message is parked. For only one call, also set "
+	            "outage_limit to 0s" },
 	{ TIERS(consumer_queue), .flags = RELMQ__CONFIG_UNIQUE | RELMQ__CONFIG_LATE,
 	    .help = "Back-off: the delay before the first retry, before the second, and so on. The last delay "
 	            "repeats. The delays must all differ, and have no jitter. In a ladder, each delay is a queue: "
@@ -169,7 +170,7 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    .choices = error_costs, HARMLESS,
 	    .help = "What an ordinary RETRY costs, such as HTTP 500 or a SQL error. attempt: one of max_attempts; "
 	            "outage: nothing while other messages fail too, and the message keeps its key's order. "
-	            "With defaults 0.5: outage" },
+	            "With defaults 0.5: outage; with 0.6 only if max_attempts is above 1" },
 	{ "isolation", CHOICE(consumer_queue, isolation), UNSET(consumer_queue, isolation),
 	    .fallback = "read committed", .choices = isolation_levels, WHEN_SAFE("in each updated process"),
 	    .help = "sql, plugin: the isolation level of the handler's transaction. server: the level that a new "

@@ -6,7 +6,8 @@ from .shop import KINDS, Shop
 
 # These differ between any two sessions, or between two statements.
 CHANGING = {"timestamp", "pseudo_thread_id", "rand_seed1", "rand_seed2", "statement_id", "in_transaction", "last_gtid",
-            "warning_count", "original_commit_timestamp", "original_server_version", "immediate_server_version"}
+            "warning_count", "original_commit_timestamp", "original_server_version", "immediate_server_version",
+            "gtid_executed"}
 
 
 class Variables(Shop):
