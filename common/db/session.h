@@ -100,7 +100,9 @@ int64_t relmq__db_idle_ms(const relmq__mysql_settings *settings);
 void relmq__db_announce_wait(const relmq__db *db);
 void relmq__db_end_wait(const relmq__db *db);
 
-#define RELMQ__DB_STRICT_MODES    "STRICT_TRANS_TABLES,STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION"
+#define RELMQ__DB_STRICT_MODES                   \
+	"STRICT_TRANS_TABLES,STRICT_ALL_TABLES," \
+	"ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION"
 #define RELMQ__DB_ZERO_DATE_MODES ",NO_ZERO_IN_DATE,NO_ZERO_DATE"
 enum { RELMQ__DB_SETTINGS_SIZE = 600 };
 /** Writes and returns the SET that gives a session relmq's settings, except autocommit and the isolation level. */
