@@ -251,9 +251,7 @@ bool relmq__multi_query_take_back(relmq__db *db)
 	const NET last = m->net;
 	if (mysql_select_db(m, db->settings->database) != 0)
 		return is_whole;
-	m->net.last_errno = last.last_errno;
-	memcpy(m->net.last_error, last.last_error, sizeof(last.last_error));
-	memcpy(m->net.sqlstate, last.sqlstate, sizeof(last.sqlstate));
+	relmq__db_put_error_back(m, &last);
 	return is_whole;
 }
 

@@ -69,6 +69,29 @@ relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err)
 	return fail_last(db, at, err);
 }
 
+/* Only a deadlock ends the transaction, which the next reply shows. */
+bool relmq__db_lost_auto_increment(relmq__db *db, relmq_error *err)
+{
+	MYSQL *m = db->mysql;
+	if (m == NULL || mysql_errno(m) != ER_AUTOINC_READ_FAILED || db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
+		return false;
+	const NET last = m->net;
+	if (relmq__db_runf(db, NULL, err, "DO 0") != RELMQ_OK)
+		return true;
+	if ((m->server_status & SERVER_STATUS_IN_TRANS) == 0)
+		return fail_as(db, ER_LOCK_DEADLOCK, "40001", "handler", "deadlock over an AUTO-INC lock", err) !=
+		    RELMQ_OK;
+	relmq__db_put_error_back(m, &last);
+	return false;
+}
+
+void relmq__db_put_error_back(MYSQL *mysql, const NET *last)
+{
+	mysql->net.last_errno = last->last_errno;
+	memcpy(mysql->net.last_error, last->last_error, sizeof(last->last_error));
+	memcpy(mysql->net.sqlstate, last->sqlstate, sizeof(last->sqlstate));
+}
+
 relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq_error *err)
 {
 	return fail_as(db, ER_READ_ONLY_MODE, "HY000", doing, "the server is read-only", err);

@@ -152,6 +152,8 @@ RELMQ_CHECK relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_err
 
 /* For db/multi_query.c. */
 
+/** Gives the connection the error that it had in `last`, a copy of mysql->net. */
+void relmq__db_put_error_back(MYSQL *mysql, const NET *last);
 /** Reads the result that has arrived; *rows is NULL if the statement returns none. False: its rows did not all come. */
 RELMQ_CHECK bool relmq__db_store(MYSQL *mysql, MYSQL_RES **rows);
 /** Sends one or more statements, and waits for the first result. */
@@ -187,6 +189,9 @@ bool relmq__db_again(const relmq__db *db, relmq_code code, unsigned *tries, unsi
 /** Translate the connection's last error: fills `err` (RELMQ_EDB, native, sqlstate, one line of
  *  text; RELMQ_F_RETRY and RELMQ_F_TX_LOST unless permanent) and db->class. */
 relmq_code relmq__db_fail(relmq__db *db, const char *doing, relmq_error *err);
+/** For a handler's transaction: did the last statement end in a deadlock over an AUTO-INC lock? The servers give that
+ *  the error of an exhausted counter. If so, fills `err` as for a deadlock; if not, the session keeps its error. */
+bool relmq__db_lost_auto_increment(relmq__db *db, relmq_error *err);
 /** Like relmq__db_fail(), with the first words of the statement as `doing`. */
 relmq_code relmq__db_fail_statement(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 /** Fails with RELMQ__DB_FAIL_OVER as if the server had refused a write: for a server that was found to be read-only. */

@@ -20,7 +20,7 @@ bool relmq__transaction_lost(relmq__transaction *t, relmq_error *err)
 	unsigned number = mysql_errno(t->db->mysql);
 	relmq__db_class class = relmq__db_classify(number);
 	if (number == 0 || (class != RELMQ__DB_RETRY_TX && !relmq__db_is_outage(class)))
-		return false;
+		return relmq__db_lost_auto_increment(t->db, err);
 	(void) relmq__db_fail(t->db, "handler", err);
 	return true;
 }

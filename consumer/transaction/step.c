@@ -147,7 +147,7 @@ static bool was_lost(relmq__db *db, const step *s, relmq_error *err)
 	char doing[80];
 	relmq__db_class class = relmq__db_classify(mysql_errno(db->mysql));
 	if (class != RELMQ__DB_RETRY_TX && !relmq__db_is_outage(class))
-		return false;
+		return relmq__db_lost_auto_increment(db, err);
 	(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);
 	size_t len = strlen(err->text);
 	if (err->native == ER_LOCK_WAIT_TIMEOUT)

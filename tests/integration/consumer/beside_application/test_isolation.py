@@ -1,5 +1,7 @@
 """The isolation level of a handler's transaction, and that of relmq's own statements beside it."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 from tests.rig import gate
 
 from .shop import KINDS, STOP, Shop
@@ -71,6 +73,33 @@ class Levels(Rooms):
         self.configure(defaults="0.5")
         self.use(BOOK, STOP)
         self.assertEqual(self.bookings_of_two_guests("UPDATE stops"), 2)
+
+    def test_a_deadlock_over_the_auto_increment_lock_costs_no_attempt(self):
+        """MariaDB keeps that lock through an INSERT .. SELECT, and reports its deadlock as error 1467."""
+        self.sql("CREATE TABLE offers (id INT PRIMARY KEY, n INT); INSERT INTO offers VALUES "
+                 + ",".join(f"({n}, 0)" for n in range(100)))
+        pool = self.enterContext(ThreadPoolExecutor())
+        for done, kind in enumerate(KINDS, 1):
+            self.use("UPDATE offers SET n = n + 1 WHERE id = 99", STOP, "INSERT INTO bookings (room) SELECT 7",
+                     kind=kind, max_attempts=1)
+            application = self.holding(STOP)
+            self.write(7)
+            process = self.start("relmq", "run")
+            self.until_running("UPDATE stops", 1)
+            copying = pool.submit(self.sql, "INSERT INTO bookings (room) SELECT n FROM offers")
+            self.until_sql("SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED; SELECT COUNT(*) FROM bookings",
+                           101 * done - 2)
+            application.commit()
+            copying.result()
+            self.until_done(done)
+            self.stop(process)
+
+    def test_an_exhausted_counter_is_no_deadlock(self):
+        self.sql("CREATE TABLE used (id SERIAL) AUTO_INCREMENT = 18446744073709551615")
+        self.use("INSERT INTO used VALUES (NULL)", max_attempts=1)
+        self.write(1)
+        self.start("relmq", "run")
+        self.until_sql("SELECT reason LIKE '%error 1467%' FROM message_parked", 1)
 
     def test_try_has_the_level(self):
         fails_otherwise = f"UPDATE stops SET passed = 1 / (@@{self.level_variable()} = 'REPEATABLE-READ')"
