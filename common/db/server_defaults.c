@@ -42,6 +42,12 @@ static void follow_modes(relmq__db *db, const char *sql_mode)
 	static const char strict[] = "'" RELMQ__DB_STRICT_MODES, followed[] = FOLLOWED_MODES RELMQ__DB_ZERO_DATE_MODES;
 	char *literal = db->server_defaults.sql_mode;
 	_Static_assert(sizeof(strict) + sizeof(followed) < sizeof(db->server_defaults.sql_mode), "room for all modes");
+	static const char all[] = UNFOLLOWED_MODES "," FOLLOWED_MODES;
+	_Static_assert(sizeof(all) < sizeof(db->server_defaults.lacking_modes), "room for all modes");
+	select_modes(
+	    db->server_defaults.lacking_modes, sql_mode, db->settings->follows_sql_mode ? UNFOLLOWED_MODES : all);
+	if (!db->settings->follows_sql_mode)
+		return;
 	select_modes(mempcpy(literal, strict, strlen(strict)), sql_mode, followed);
 	memcpy(literal + strlen(literal), "'", sizeof("'"));
 }
@@ -51,14 +57,18 @@ relmq_code relmq__server_defaults_read(relmq__db *db, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SHOW SESSION VARIABLES WHERE Variable_name IN ('sql_mode', 'transaction_isolation', 'tx_isolation')");
+	    "SHOW SESSION VARIABLES WHERE Variable_name IN"
+	    " ('sql_mode', 'time_zone', 'transaction_isolation', 'tx_isolation')");
 	db->server_defaults.level = RELMQ__LEVEL_REPEATABLE_READ;
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
-		const bool is_mode = strcmp(row[0], "sql_mode") == 0;
-		if (is_mode && db->settings->follows_sql_mode)
-			follow_modes(db, row[1] != NULL ? row[1] : "");
-		for (size_t i = 0; !is_mode && row[1] != NULL && i < sizeof(levels) / sizeof(levels[0]); i++)
-			if (strcmp(row[1], levels[i].shown) == 0)
+		const char *value = row[1] != NULL ? row[1] : "";
+		if (strcmp(row[0], "sql_mode") == 0)
+			follow_modes(db, value);
+		if (strcmp(row[0], "time_zone") == 0)
+			(void) snprintf(
+			    db->server_defaults.time_zone, sizeof(db->server_defaults.time_zone), "%s", value);
+		for (size_t i = 0; i < sizeof(levels) / sizeof(levels[0]); i++)
+			if (strcmp(value, levels[i].shown) == 0)
 				db->server_defaults.level = (relmq__isolation_level) i;
 	}
 	mysql_free_result(rows);
@@ -98,31 +108,25 @@ relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, r
 /* A zone is compared at two times of the year, because London has UTC only in winter. */
 void relmq__server_defaults_compare(relmq__db *db, void (*warn)(const char *line))
 {
-	enum { ZONE, IS_OFFSET, SETS_ZONE, MODE };
-	static const char all[] = UNFOLLOWED_MODES "," FOLLOWED_MODES;
-	char modes[sizeof(all) + 1], line[sizeof(modes) + 200];
-	MYSQL_RES *rows = NULL;
+	const char *zone = db->server_defaults.time_zone, *modes = db->server_defaults.lacking_modes;
+	char line[sizeof(db->server_defaults) + 200];
+	int64_t differs = 0;
 	relmq_error ignored; /* a lost session fails the caller's next statement too */
-	if (relmq__db_askf(db, &rows, &ignored,
-	        "SELECT IF(@@global.time_zone = 'SYSTEM', @@system_time_zone, @@global.time_zone),"
-	        " MAX(CONVERT_TZ(t, '+00:00', @@global.time_zone) <> t),"
-	        " @@init_connect REGEXP 'time_zone *= *.([+-]0?[1-9]|[a-z]+/)', @@global.sql_mode"
-	        " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times") != RELMQ_OK)
-		return;
-	MYSQL_ROW row = mysql_fetch_row(rows);
-	if (row != NULL && (relmq__field_number(row[IS_OFFSET]) != 0 || relmq__field_number(row[SETS_ZONE]) != 0)) {
+	if (relmq__db_number(db, 0, &differs, &ignored,
+	        "SELECT MAX(CONVERT_TZ(t, '+00:00', %s:text) <> t)"
+	        " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times",
+	        zone) == RELMQ_OK &&
+	    differs != 0) {
 		(void) snprintf(line, sizeof(line),
-		    "handlers run in UTC, but other sessions in the time zone %.64s, so NOW(), CURDATE() and the defaults of"
+		    "handlers run in UTC, but other sessions in the time zone %s, so NOW(), CURDATE() and the defaults of"
 		    " DATETIME columns differ; if a handler needs local time, begin it with SET time_zone",
-		    relmq__field_number(row[SETS_ZONE]) != 0 ? "of init_connect" : row[ZONE]);
+		    zone);
 		warn(line);
 	}
-	select_modes(modes, row != NULL ? row[MODE] : "", db->settings->follows_sql_mode ? UNFOLLOWED_MODES : all);
 	if (modes[0] != '\0') {
 		(void) snprintf(line, sizeof(line),
 		    "handlers run without the server's sql_mode %s; put a statement that relies on it into a procedure",
 		    modes + 1);
 		warn(line);
 	}
-	mysql_free_result(rows);
 }

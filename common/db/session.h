@@ -53,7 +53,9 @@ typedef struct relmq__db {
 	} state;
 	struct { /* what the session had when it was new; read only for handlers: see db/server_defaults.c */
 		relmq__isolation_level level;
-		char sql_mode[300]; /* a literal with the strict modes and those that a handler follows; or "" */
+		char sql_mode[300];      /* a literal with the strict modes and those that a handler follows; or "" */
+		char lacking_modes[300]; /* those that a handler does not follow, each with a comma before it */
+		char time_zone[65];
 	} server_defaults;
 	struct {
 		relmq__isolation_level level; /* in force; never RELMQ__LEVEL_SERVER */
@@ -217,8 +219,8 @@ static inline void relmq__db_release_level(relmq__db *db)
 /** For relmq__db_send(): returns to READ COMMITTED if `sql` needs that. */
 RELMQ_CHECK relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 
-/** Calls `warn` with one line for each setting of this server under which a statement means something else in a
- *  handler than in the application. */
+/** For a handler's session: calls `warn` with one line for each setting under which a statement means something else in
+ *  a handler than in the application. */
 void relmq__server_defaults_compare(relmq__db *db, void (*warn)(const char *line));
 
 /* --- timeout.c ------------------------------------------------------------------------------- */
