@@ -151,6 +151,21 @@ relmq_code relmq__inbox_add_shared_starts(
 	return relmq__db_run(db, sql, NULL, err);
 }
 
+relmq_code relmq__inbox_add_single_start(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *is_first, relmq_error *err)
+{
+	uint64_t changed = 0;
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "INSERT INTO message_inbox (consumer, msg_id, state, processed_at) VALUES ");
+	relmq__inbox_add_row(sql, 0, relmq__inbox_key_of(d));
+	relmq__buf_adds(sql,
+	    "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6))"
+	    " ON DUPLICATE KEY UPDATE processed_at = IFNULL(processed_at, NOW(6))");
+	relmq_code code = relmq__db_run(db, sql, &changed, err);
+	d->inbox.has_shared_start = *is_first = changed > 0;
+	return code;
+}
+
 void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds, size_t n)
 {
 	relmq__inbox_unclaims(sql, ds, n);

@@ -45,6 +45,10 @@ void relmq__inbox_drop_token_claims(relmq__buf *sql, relmq_delivery *const *ds, 
  *  they survive the crash. A row that is there stays as it is. */
 RELMQ_CHECK relmq_code relmq__inbox_add_shared_starts(
     relmq__db *db, relmq__buf *sql, relmq_delivery *const *ds, size_t n, relmq_error *err);
+/** Records a shared start of one message that runs without a batch; such a row has a processed_at. Not *is_first: the
+ *  row had one already, and stays as it is. */
+RELMQ_CHECK relmq_code relmq__inbox_add_single_start(
+    relmq__db *db, relmq__buf *sql, relmq_delivery *d, bool *is_first, relmq_error *err);
 /** Builds the DELETE of the rows of relmq__inbox_add_shared_starts(), so that the same transaction can insert the
  *  claims. */
 void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds, size_t n);

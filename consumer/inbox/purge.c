@@ -9,7 +9,7 @@
 
 static const relmq__expiring ids = { "message_inbox", "processed_at", "processed_at", "t.consumer = ", "msg_id", NULL,
 	NO_LEASE };
-/* A shared start (inbox.h) has no processed_at, so that column's index finds those few rows among all ids. */
+/* A batch's start (inbox.h) has no processed_at, so that column's index finds those few rows among all ids. */
 static const relmq__expiring notes = { "message_inbox", "processed_at", "created_at", "t.consumer = ", "msg_id", NULL,
 	" AND processed_at IS NULL" NO_LEASE };
 

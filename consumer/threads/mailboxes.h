@@ -34,8 +34,9 @@ typedef struct relmq__mailboxes { /* zero at first; each relmq__queue holds relm
 	size_t capacity;               /* deliveries of the receiver that can be in flight; grows with its partitions */
 	size_t held_capacity;          /* deliveries of the key scheduler that can be in flight */
 	_Atomic size_t held_in_flight; /* deliveries of the key scheduler that are not finished */
-	_Atomic int64_t alone_until_ms; /* others wait until then for a message that runs alone; 0: none does */
-	_Atomic int64_t alone_from_ms;  /* the earliest time for the next such message: see worker/alone.c */
+	_Atomic int64_t alone_until_ms;   /* others wait until then for a message that runs alone; 0: none does */
+	_Atomic int64_t alone_timeout_ms; /* that message's handler_timeout, by which C handlers wait longer */
+	_Atomic int64_t alone_from_ms;    /* the earliest time for the next such message: see worker/alone.c */
 	relmq__channel_state main_channel;
 	relmq__bodies bodies;
 	relmq__tally *tally; /* counts the finished deliveries; set by the engine */

@@ -8,7 +8,8 @@
 #include "consumer/worker/parts.h"
 
 enum {
-	WAIT_MS = 5000, /* nobody waits for a run that is older, except another message that must run alone */
+	WAIT_MS =
+	    5000, /* nobody waits for a run that is older, except C handlers and other messages that must run alone */
 	POLL_MS = 10,
 	REST_SHARE = 10 /* after a run alone, other messages may begin for a tenth of its time */
 };
@@ -18,7 +19,9 @@ enum {
 bool relmq__alone_permits(relmq__worker_context *w)
 {
 	int64_t now_ms = relmq__now_ms(), before_ms = atomic_exchange(&w->self->run_began_ms, now_ms);
-	if (now_ms >= atomic_load(&w->env->mailboxes->alone_until_ms))
+	int64_t until_ms = atomic_load(&w->env->mailboxes->alone_until_ms);
+	bool is_code = w->transaction.queue->handler->ops->runs_user_code; /* which could crash beside that message */
+	if (until_ms == 0 || now_ms - (is_code ? atomic_load(&w->env->mailboxes->alone_timeout_ms) : 0) >= until_ms)
 		return true;
 	atomic_store(&w->self->run_began_ms, before_ms);
 	w->queue.queues[w->transaction.queue->index].not_before_ms = now_ms + POLL_MS;
@@ -41,7 +44,8 @@ static bool others_have_messages(const relmq__worker_context *w)
 }
 
 /* After two restarts a whole prefetch has may_crash, which would take long one by one. So a message first gets a start
- * beside others, and runs alone only if an earlier process has left such a start unfinished. */
+ * beside others, and runs alone only if an earlier process has left such a start unfinished. A start in a batch does
+ * not count, so each crash leaves at most one message of each worker to run alone. */
 relmq_code relmq__alone_is_needed(relmq__worker_context *w, relmq_delivery *d, bool *needed, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
@@ -52,10 +56,11 @@ relmq_code relmq__alone_is_needed(relmq__worker_context *w, relmq_delivery *d, b
 	if (d->inbox.has_shared_start)
 		return RELMQ_OK;
 	relmq_code code = relmq__inbox_known(&w->db, &w->transaction.sql, &d, 1, &state, err);
-	*needed = state == RELMQ__INBOX_PROCESSING;
-	if (code != RELMQ_OK || state != RELMQ__INBOX_NONE)
+	if (code != RELMQ_OK || state == RELMQ__INBOX_DONE)
 		return code;
-	code = relmq__inbox_add_shared_starts(&w->db, &w->transaction.sql, &d, 1, err);
+	bool is_first = false;
+	code = relmq__inbox_add_single_start(&w->db, &w->transaction.sql, d, &is_first, err);
+	*needed = code == RELMQ_OK && !is_first;
 	RELMQ_FAIL_POINT("consumer.start_recorded");
 	return code;
 }
@@ -83,6 +88,7 @@ bool relmq__alone_begin(relmq__worker_context *w, relmq_delivery *d)
 		d->not_before_ms = now_ms + (none > now_ms ? POLL_MS : WAIT_MS); /* each try reads the inbox */
 		return false;
 	}
+	atomic_store(&m->alone_timeout_ms, w->transaction.queue->settings->handler_timeout_ms);
 	relmq__loop_wait(WAIT_MS + POLL_MS);
 	while (others_run(w) && relmq__now_ms() < now_ms + WAIT_MS && !atomic_load(&w->env->control->draining))
 		(void) nanosleep(&(struct timespec){ 0, 1000000 }, NULL);

@@ -2,11 +2,11 @@
 
 import signal
 
-from .shop import Shop
+from .shop import STOP, Shop
 
 
 class Crashes(Shop):
-    def only_the_bad_message_is_parked(self, max_attempts):
+    def only_the_bad_message_is_parked(self, max_attempts, uncounted=3):
         self.use("DO SLEEP(0.2)", kind="plugin", workers=8, max_attempts=max_attempts)
         self.write(*range(3))
         self.sql("INSERT INTO message_outbox (msg_id, routing_key, business_key, payload)"
@@ -22,7 +22,7 @@ class Crashes(Shop):
                     self.sql("SELECT msg_id FROM message_failure"))
 
         self.until(outcome, (39, "bad"))
-        self.assertLessEqual(len(consumers) - 1, 3 + max_attempts)
+        self.assertLessEqual(len(consumers) - 1, uncounted + max_attempts)
 
     def test_one_attempt(self):
         self.only_the_bad_message_is_parked(1)
@@ -32,8 +32,18 @@ class Crashes(Shop):
 
     def test_batches(self):
         self.configure(defaults="0.5")
-        self.only_the_bad_message_is_parked(2)
+        self.only_the_bad_message_is_parked(2, uncounted=4)
 
 
 class CrashesWithoutBroker(Crashes):
     servers = ("mysql",)
+
+    def test_the_messages_of_a_crashed_batch_still_run_side_by_side(self):
+        self.use(STOP, workers=4)
+        self.write(*range(40))
+        self.relay()
+        self.sql("UPDATE message_deferred SET starts = 1; INSERT INTO message_inbox (consumer, msg_id, state)"
+                 " SELECT consumer, msg_id, 2 FROM message_deferred")
+        self.start("relmq-consumer")
+        self.until_done(40)
+        self.assertLess(self.number("SELECT SUM(attempts) FROM message_inbox"), 40)  # only a run alone is counted
