@@ -89,6 +89,19 @@ static void add_search(relmq__buf *sql, const relmq__sql_statement *all, size_t 
 	}
 }
 
+/* MySQL hides a table's triggers from an account without the right TRIGGER, so such a table may have one. */
+static void add_hidden_triggers(relmq__buf *sql, const relmq__sql_statement *insert)
+{
+	relmq__buf_adds(sql,
+	    " UNION SELECT 1 FROM information_schema.TABLES t WHERE TABLE_NAME <> 'message_outbox' AND NOT EXISTS ("
+	    "SELECT 1 FROM (SELECT GRANTEE, PRIVILEGE_TYPE, '%' AS s, '%' AS n FROM information_schema.USER_PRIVILEGES"
+	    " UNION SELECT GRANTEE, PRIVILEGE_TYPE, TABLE_SCHEMA, '%' FROM information_schema.SCHEMA_PRIVILEGES"
+	    " UNION SELECT GRANTEE, PRIVILEGE_TYPE, TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLE_PRIVILEGES"
+	    ") p WHERE PRIVILEGE_TYPE = 'TRIGGER' AND REPLACE(GRANTEE, '''', '') = CURRENT_USER()"
+	    " AND t.TABLE_SCHEMA LIKE CAST(s AS BINARY) AND t.TABLE_NAME LIKE CAST(n AS BINARY)) AND ");
+	add_is_target(sql, "TABLE_SCHEMA", "TABLE_NAME", insert);
+}
+
 relmq_code relmq__sql_inserts_find_locks(
     relmq__db *db, const relmq__sql_statement *all, size_t count, atomic_bool *locks, relmq_error *err)
 {
@@ -96,6 +109,8 @@ relmq_code relmq__sql_inserts_find_locks(
 		relmq__buf sql = { 0 };
 		MYSQL_RES *rows = NULL;
 		add_search(&sql, all, i);
+		if (!db->is_mariadb)
+			add_hidden_triggers(&sql, &all[i]);
 		relmq_code code = relmq__db_ask(db, &sql, &rows, err);
 		relmq__buf_free(&sql);
 		if (code != RELMQ_OK && (code != RELMQ_EDB || db->class != RELMQ__DB_PERMANENT))

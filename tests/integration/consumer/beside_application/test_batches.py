@@ -2,7 +2,7 @@
 
 import random
 
-from tests.rig import gate
+from tests.rig import ENV, gate
 
 from .shop import Shop
 
@@ -46,11 +46,11 @@ class CheckoutsWithoutBroker(Checkouts):
 class Sizes(Stock):
     servers = ("mysql",)
 
-    def largest_batch(self, *statements, **keys):
+    def largest_batch(self, *statements, user=ENV.get("RELMQ_MYSQL_USER"), **keys):
         self.use(*statements, workers=1, **keys)
         self.write(*range(60))
         self.relay()
-        self.start("relmq-consumer")
+        self.start("relmq-consumer", env={"RELMQ_MYSQL_USER": user}, config={"mysql": {"user": user}})
         self.until_done(60)
         return self.number(LARGEST)
 
@@ -67,6 +67,13 @@ class Sizes(Stock):
     def test_an_insert_with_a_trigger_is_not_plain(self):
         self.sql("CREATE TRIGGER counts AFTER INSERT ON stock FOR EACH ROW UPDATE stops SET passed = passed + 1")
         self.assertEqual(self.largest_batch(INSERT), 1)
+
+    def test_a_trigger_that_the_account_cannot_see_counts_too(self):
+        self.sql("CREATE TRIGGER counts AFTER INSERT ON stock FOR EACH ROW UPDATE stops SET passed = passed + 1")
+        self.sql(f"CREATE USER {self.name}@'127.0.0.1' IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
+        self.addCleanup(self.sql, f"DROP USER {self.name}@'127.0.0.1'")
+        self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON * TO {self.name}@'127.0.0.1'")
+        self.assertEqual(self.largest_batch(INSERT, user=self.name), 1)
 
     def test_the_queues_key_wins_over_the_consumers(self):
         self.configure(consumer={"batch_max": 2, "prefetch": 100})
