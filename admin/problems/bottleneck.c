@@ -73,19 +73,35 @@ relmq__bottleneck_text relmq__batches_say(const relmq__queue_report *q)
 	if (q != NULL && q->sum.batch_gain_percent > 0)
 		(void) snprintf(t.text, sizeof(t.text),
 		    "the queue is behind with one message a transaction, and its \"batch_max\": 100 would make it"
-		    " roughly %.0f times as fast; that is safe if no other transaction locks several of the rows that"
+		    " roughly %.0f times as fast, or more; that is safe if no other transaction locks several of the rows that"
 		    " the handler locks, or else a deadlock with a batch can end the application's transaction",
 		    1 + (double) q->sum.batch_gain_percent / 100);
 	return t;
 }
 
-/* An idle queue is judged by its totals, unless it has key_from: the totals may be older than that. Without a
- * broker or with partitions, a message has its key before a consumer counts it. */
+/* Without a broker, with partitions and for the whole queue, a message can have a key before a consumer counts it. */
+static const char *what_defeats_key_from(
+    const relmq__snapshot *s, const relmq__queue_report *q, const relmq__consumer_queue *entry)
+{
+	const relmq__dlx_queue *ladder = relmq__settings_dlx(s->settings, q->queue);
+	bool has_broker = s->settings->broker != RELMQ__BROKER_NONE;
+	bool any_relay_can = entry->partitions > 1 || strcmp(entry->key_from, "queue") == 0;
+	if (entry->on_retry != RELMQ__RETRY_HOLD_KEY)
+		return "in spite of key_from, later messages overtake a retry; set \"on_retry\": \"hold_key\"";
+	if (has_broker && q->subscribed > 1 && ladder != NULL && ladder->work_queue == RELMQ__QUEUE_FOREIGN)
+		return "several consumers keep the order of key_from only if the queue has x-single-active-consumer";
+	if (any_relay_can ? s->relays.count > 0 : !has_broker && s->relays.count > 1)
+		return "outbox rows can change places before key_from applies; only one business_key keeps their order";
+	return "";
+}
+
+/* An idle queue is judged by its totals, unless it has key_from: the totals may be older than that. */
 relmq__bottleneck_text relmq__keyless_say(const relmq__snapshot *s, const relmq__queue_report *q)
 {
 	relmq__bottleneck_text t = { "" };
 	const relmq__consumer_queue *entry = q != NULL ? relmq__settings_consumed(s->settings, q->queue) : NULL;
-	if (q == NULL || (entry != NULL && entry->consumers == RELMQ__CONSUMERS_ALL))
+	if (q == NULL ||
+	    (entry != NULL && (entry->consumers == RELMQ__CONSUMERS_ALL || entry->handler.kind == RELMQ__HANDLER_SAGA)))
 		return t;
 	bool is_set = entry != NULL && entry->key_from != NULL && entry->key_from[0] != '\0';
 	const relmq__report_counts *c = is_set || q->sum.recent.done > 0 ? &q->sum.recent : &q->sum.total;
@@ -96,13 +112,8 @@ relmq__bottleneck_text relmq__keyless_say(const relmq__snapshot *s, const relmq_
 		(void) snprintf(t.text, sizeof(t.text),
 		    "%llu of %llu messages came without a key, and may have changed places; %s",
 		    (unsigned long long) c->keyless, (unsigned long long) c->done, advice);
-	else if (is_set && s->relays.count > 1 && (s->settings->broker == RELMQ__BROKER_NONE || entry->partitions > 1))
-		(void) snprintf(t.text, sizeof(t.text),
-		    "%zu relays run, so outbox rows can change places before key_from applies; give them a business_key",
-		    s->relays.count);
-	else if (is_set && entry->on_retry != RELMQ__RETRY_HOLD_KEY)
-		(void) snprintf(t.text, sizeof(t.text),
-		    "in spite of key_from, later messages overtake one that waits for a retry; set \"on_retry\": \"hold_key\"");
+	else if (is_set)
+		(void) snprintf(t.text, sizeof(t.text), "%s", what_defeats_key_from(s, q, entry));
 	return t;
 }
 

@@ -61,7 +61,7 @@ relmq_code relmq__queue_row_add_named(
 
 relmq_code relmq__queue_row_set_key_from(relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err)
 {
-	relmq_code code = relmq__db_runf(db, NULL, err, UPDATE "key_from = NULLIF(%s:bytes, '')" OF_QUEUE,
+	relmq_code code = run_short(db, NULL, err, UPDATE "key_from = NULLIF(%s:bytes, '')" OF_QUEUE,
 	    entry->key_from != NULL ? entry->key_from : "", entry->queue);
 	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code;
 }

@@ -24,10 +24,28 @@ bool relmq__source_parse(relmq__source *id, const char *from)
 	return len == 0 || id->source != RELMQ__SOURCE_NONE;
 }
 
+/* Parses the first of several paths, as in "payload.after.id, payload.before.id", and checks the others. */
+static bool parse_paths(relmq__source *key, const char *from)
+{
+	relmq__source rest;
+	size_t path = sizeof(payload) - 1;
+	*key = (relmq__source){ .from = from };
+	size_t len = strncmp(from, payload, path) == 0
+	    ? relmq__json_steps(from + path, strlen(from + path), key->steps, &key->count)
+	    : 0;
+	if (len == 0)
+		return false;
+	const char *end = from + path + len;
+	key->next = *end == ',' ? end + 1 + strspn(end + 1, " ") : NULL;
+	if (key->next != NULL ? parse_paths(&rest, key->next) : *end == '\0')
+		key->source = RELMQ__SOURCE_PAYLOAD;
+	return key->source == RELMQ__SOURCE_PAYLOAD;
+}
+
 relmq_code relmq__source_parse_key(relmq__source *key, const char *from, relmq_error *err)
 {
 	from = from != NULL ? from : "";
-	if (relmq__source_parse(key, from))
+	if (parse_paths(key, from) || relmq__source_parse(key, from))
 		return RELMQ_OK;
 	if (strcmp(from, "correlation_id") == 0)
 		key->source = RELMQ__SOURCE_CORRELATION_ID;
@@ -63,6 +81,10 @@ static const char *read_header(const char *name, const relmq__msg *m, relmq__buf
 static const char *read_payload(const relmq__source *id, amqp_bytes_t body, relmq__buf *out)
 {
 	relmq__json_value v = relmq__json_find(body.bytes, body.len, id->steps, id->count);
+	relmq__source next;
+	if ((v.kind == RELMQ__JSON_MISSING || v.kind == RELMQ__JSON_NULL) && id->next != NULL &&
+	    parse_paths(&next, id->next))
+		return read_payload(&next, body, out);
 	if (v.kind == RELMQ__JSON_MISSING)
 		return "is missing";
 	if (v.kind == RELMQ__JSON_TWICE)

@@ -30,6 +30,7 @@ typedef struct relmq__source {
 	relmq__source_kind source;
 	relmq__json_step steps[RELMQ__JSON_STEPS_MAX];
 	size_t count;
+	const char *next; /* key_from: the paths behind a comma, for a message that lacks this one; or NULL */
 } relmq__source;
 
 /** False: `from` is not empty, and names neither a header nor a path. */

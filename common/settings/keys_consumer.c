@@ -140,11 +140,11 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	            "message_id; empty: a message without an id is parked, unless it is a CloudEvent" },
 	{ "key_from", TEXT(consumer_queue, key_from), .fallback = "", .max = 1024,
 	    WHEN_SAFE("for new messages, which can overtake earlier ones that still wait"),
-	    .help =
-	        "Where to read the business key of a message without one: header.NAME, "
-	        "payload.path.to[0].field, correlation_id or routing_key. A message that lacks the value is parked. "
-	        "queue: all messages run in one order, whatever their keys; empty: messages without a key run in "
-	        "any order" },
+	    .help = "Where to read the business key of a message without one: header.NAME, "
+	            "payload.path.to[0].field or several such paths with commas between, "
+	            "correlation_id or routing_key. A message that lacks the value is parked. "
+	            "queue: all messages run in one order, whatever their keys; empty: messages without a key run in "
+	            "any order" },
 	{ "max_attempts", INT(consumer_queue, max_attempts), .fallback = "5", .min = 1, .max = 1000, HARMLESS,
 	    .help = "Number of failed attempts after which a message is parked. For only one call, also set "
 	            "outage_limit to 0s" },

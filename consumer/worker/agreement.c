@@ -64,10 +64,11 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 	if (a->round == 0 || s->row->inbox[0] == '\0') {
 		code = relmq__queue_row_add(
 		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->dlx, err);
-		if (code == RELMQ_OK && s->q->without_broker)
-			code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 		s->change.inbox = s->q->consumer;
 	}
+	/* Each round writes key_from again: a consumer with an older file may have cleared it, or the column is new. */
+	if (code == RELMQ_OK && s->q->without_broker && (a->round == 0 || s->q->key_from.source != RELMQ__SOURCE_NONE))
+		code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_row_agree(s->db, s->q->settings->queue, &s->change, err);
 	if (code != RELMQ_EDB || s->db->class != RELMQ__DB_PERMANENT)

@@ -156,7 +156,7 @@ class Stream:
     def test_status_says_what_batches_would_gain(self):
         self.fall_behind("UPDATE effects SET v = 2 WHERE id = :payload.k")
         text = self.until(lambda: "batches: " in (text := self.status()) and text)
-        self.assertRegex(text, r'"batch_max": 100 would make it roughly \d+ times as fast; that is safe if')
+        self.assertRegex(text, r'"batch_max": 100 would make it roughly \d+ times as fast, or more; that is safe')
 
     def test_a_slow_handler_is_not_told_to_batch(self):
         self.fall_behind("DO SLEEP(0.1)")
@@ -220,8 +220,28 @@ class WithoutBroker(Stream, Case):
         self.use("payload.k", on_retry="pass")
         self.start("relmq", "run")
         self.until(lambda: "order: in spite of key_from" in self.status())
+        self.use("queue")
+        self.until(lambda: "order: outbox rows can change places" in self.status())
+        self.use("payload.k")
+        self.assertNotIn("order:", self.status())
         self.start("relmq-publisher")
-        self.until(lambda: "order: 2 relays run" in self.status())
+        self.until(lambda: "order: outbox rows can change places" in self.status())
+
+    def test_a_consumer_records_key_from_again(self):
+        self.use("payload.k")
+        self.until_logged(self.start("relmq-consumer"), "consuming")
+        self.sql("UPDATE relmq_layout SET key_from = NULL")
+        self.until_sql("SELECT key_from FROM relmq_layout", "payload.k")
+
+    def test_the_first_path_with_a_value_gives_the_key(self):
+        self.use("payload.after.id, payload.before.id")
+        self.write([{"k": 1, "v": 1, "before": {"id": 6}, "after": {"id": 7}},
+                    {"k": 1, "v": 2, "before": {"id": 7}, "after": None}])
+        self.start("relmq", "run")
+        self.until_sql("SELECT v, own_key FROM effects ORDER BY id", "1 7\n2 7")
+        for wrong in "payload.a,", "payload.a, queue", "payload,payload.a":
+            self.config["consumer"]["queues"][0]["key_from"] = wrong
+            self.call("relmq-consumer", "--check-config", status=2)
 
     def test_a_relay_with_the_entry_needs_no_addition(self):
         self.use("payload.k")
