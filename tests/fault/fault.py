@@ -126,6 +126,8 @@ def judge(run):
     wait_until(lambda: world.database.ask("SELECT 1"), 60, "the database")
     world.broker.await_all()
     evidence, missing = world.evidence(), run.missing()
+    if "defaults" in SETTINGS:
+        world.count_errors_as_attempts()
     seen = world.finish(run.tell)
     run.done.set()
     run.sampler.join()

@@ -113,6 +113,7 @@ class World:
         self.proxy = Proxy()
         self.links = {}
         self.programs = {}
+        self.consumer_names = []
         self.servers = []  # the `relmq serve` of each database, which no fault hits
         self.alarms = []  # what status said at the end, though all was well
         self.person = None  # the configuration file of the tools
@@ -145,8 +146,18 @@ class World:
 
     def _run_daemon(self, name, program, build="", **sections):
         config = self._configure(name, **sections)
+        self.consumer_names += [name] if program == "relmq-consumer" else []
         clock = os.path.join(self.build, "tests/fault/moved_clock.so")
         self._run(name, [os.path.join(build or self.build, program)], clock, RELMQ_CONFIG=config)
+
+    def count_errors_as_attempts(self) -> None:
+        """Some messages fail until their third attempt. With `defaults`, an error costs an attempt only while other
+        messages succeed, so the last of them would wait for outage_limit once the writers have stopped."""
+        for name in self.consumer_names:
+            with self.configuration(name) as config:
+                for queue in config["consumer"]["queues"]:
+                    queue["on_error"] = "attempt"
+            self.programs[name].strike(signal.SIGTERM)
 
     def _serve(self) -> None:
         """Starts `relmq serve` with the present configuration of the tools."""
