@@ -215,12 +215,12 @@ bool relmq__worker_init(relmq__worker_context *w, const relmq__worker_env *e)
 		.handler_time = &e->stats->handler };
 	relmq__upkeep_init(&w->upkeep, w->env);
 	w->passed = 1; /* differs from the 0 of a delivery that never met a database failure */
+	w->deferrals = calloc(e->queue_count, sizeof(*w->deferrals));
 	w->batch_max = self->is_caller ? RELMQ__CLAIMS_MAX : (size_t) s->batch_max;
 	for (size_t i = 0; i < e->queue_count && !self->is_caller; i++)
 		if (e->queues[i].batch_max > w->batch_max)
 			w->batch_max = e->queues[i].batch_max;
 	w->picked = calloc(w->batch_max, sizeof(relmq_delivery *));
-	w->deferrals = calloc(e->queue_count, sizeof(*w->deferrals));
 	bool ok = w->deferrals != NULL && relmq__worker_queue_init(&w->queue, w->batch_max, w->env->queue_count);
 	for (size_t i = 0; ok && i < e->queue_count; i++)
 		w->queue.queues[i].most = e->queues[i].rate.burst;
