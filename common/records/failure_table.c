@@ -145,6 +145,19 @@ relmq_code relmq__failure_move(
 	return code;
 }
 
+/* A parked message that was lost with its queue is left out, or it would seem to be parked at `heir`. */
+relmq_code relmq__failures_hand_over(
+    relmq__db *db, const char *queue, const char *heir, const char *inbox, relmq_error *err)
+{
+	return relmq__db_runf(db, NULL, err,
+	    "UPDATE IGNORE message_failure f SET queue = %s:bytes, consumer = %s:bytes,"
+	    " state_at = IF(state = " RELMQ__SQL_FAILURE_RETRYING ", NOW(6), state_at),"
+	    " state = IF(state = " RELMQ__SQL_FAILURE_RETRYING ", %d, state) WHERE queue = %s:bytes"
+	    " AND IF(state = " RELMQ__SQL_FAILURE_PARKED ", NOT EXISTS (SELECT 1 FROM relmq_loss l"
+	    " WHERE l.queue = f.queue AND l.noticed_at > f.state_at), consumer = %s:bytes)",
+	    heir, inbox, RELMQ__FAILURE_REPLAYED, queue, inbox);
+}
+
 relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq_error *err)
 {
 	return relmq__db_runf(db, NULL, err, "DELETE FROM message_failure WHERE queue = %s:bytes", queue);

@@ -50,6 +50,10 @@ RELMQ_CHECK relmq_code relmq__failure_write(
  *  have failed again since `at`. The list must not be empty. */
 RELMQ_CHECK relmq_code relmq__failure_move(
     relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq_error *err);
+/** Gives rows of a queue that is removed to `heir`, whose name in the inbox is `inbox`: those of its parked messages,
+ *  and all others if both queues have that name. A message that awaited its retry counts as replayed. */
+RELMQ_CHECK relmq_code relmq__failures_hand_over(
+    relmq__db *db, const char *queue, const char *heir, const char *inbox, relmq_error *err);
 /** Deletes the rows of a queue that is removed. */
 RELMQ_CHECK relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq_error *err);
 
