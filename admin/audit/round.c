@@ -5,6 +5,7 @@
 
 #include "admin/audit/parts.h"
 #include "admin/lookup/where.h"
+#include "admin/problems/obstacles.h"
 #include "admin/services/summary.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -103,8 +104,7 @@ static relmq_code read_limits(audit *a, relmq_error *err)
 	code = relmq__db_number(&a->db, 0, &is_shared, err,
 	    "SELECT home = '" RELMQ__HOME_SHARED "' FROM relmq_layout WHERE queue = %s:bytes", a->q->name);
 	if (is_shared != 0)
-		a->to.watermark =
-		    (relmq__watermark){ .begins_anew = true, .obstacle = "other databases consume the queue too" };
+		a->to.watermark = (relmq__watermark){ .begins_anew = true, .obstacle = RELMQ__OBSTACLE_SHARED };
 	return code;
 }
 
@@ -381,8 +381,7 @@ static const char *why_unsure(const audit *a, bool has_priority)
 	if (a->may_be_parked)
 		return "messages are not found, and may be parked in place of some that another program has taken: "
 		       "see `relmq parked list`";
-	return has_priority ? "messages with a priority are not found, and may still wait in the queue"
-	                    : "messages are not found, and are sought again";
+	return has_priority ? RELMQ__OBSTACLE_PRIORITY : "messages are not found, and are sought again";
 }
 
 /* A failure becomes the queue's obstacle, if that can still be stored. */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "admin/audit/parts.h"
+#include "admin/problems/obstacles.h"
 #include "base/error.h"
 #include "db/list.h"
 #include "db/literal.h"
@@ -183,10 +184,26 @@ relmq_code relmq__audit_note_parking(
 	    db, 0, emptied_us, err, "SELECT " RELMQ__EPOCH_US("emptied_at") " FROM relmq_audit" OF_QUEUE, queue);
 }
 
+/* Call before looked_at moves. A harmless obstacle stops the time and does not reset it, because on a busy queue it may
+ * alternate with a lasting one. A database that was not migrated lacks the column. */
+static relmq_code note_stall(relmq__db *db, const char *queue, const char *obstacle, relmq_error *err)
+{
+	const char *since = obstacle[0] == '\0' ? "NULL"
+	    : relmq__obstacle_is_harmless(obstacle)
+	    ? "stalled_at + INTERVAL TIMESTAMPDIFF(MICROSECOND, looked_at, NOW(6)) MICROSECOND"
+	    : "LEAST(COALESCE(stalled_at, NOW(6)), NOW(6))";
+	relmq_code code =
+	    relmq__db_runf(db, NULL, err, "UPDATE relmq_audit SET stalled_at = %s" OF_QUEUE, since, queue);
+	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code;
+}
+
 relmq_code relmq__audit_sum_up(
     relmq__db *db, const char *queue, const char *obstacle, int64_t patience_ms, relmq_error *err)
 {
-	relmq_code code = relmq__db_runf(db, NULL, err,
+	relmq_code code = note_stall(db, queue, obstacle, err);
+	if (code != RELMQ_OK)
+		return code;
+	code = relmq__db_runf(db, NULL, err,
 	    "UPDATE relmq_audit, (SELECT COUNT(*) AS n, MIN(sent_at) AS first, MAX(sent_at) AS last"
 	    " FROM message_sought FORCE INDEX (due)" OF_QUEUE
 	    " AND state = %d) m, (SELECT GROUP_CONCAT(msg_id ORDER BY msg_id SEPARATOR"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin/audit/parts.h"
+#include "admin/problems/obstacles.h"
 #include "base/clock.h"
 
 typedef struct all_unacked { /* of all live consumers of a queue */
@@ -28,7 +29,7 @@ static const char *add_unacked(all_unacked *all, const relmq__process_report *p)
 	if (r->unacked.at_ms == 0 && is_busy)
 		return "a consumer is older than 0.5.0, so the queue is audited only while it is idle";
 	if (steady_ms * 1000 < RELMQ__AUDIT_LAG_US)
-		return "a consumer has just subscribed, or given messages back";
+		return RELMQ__OBSTACLE_SUBSCRIBED;
 	if (r->unacked.oldest_us > at_us + RELMQ__AUDIT_LAG_US)
 		return "a consumer has messages that were written in the future: check the clocks";
 	all->count++;
@@ -52,10 +53,10 @@ static const char *read_unacked(const relmq__snapshot *s, const relmq__seen_queu
 	if (obstacle != NULL)
 		return obstacle;
 	if (all->count == 0 || q->report->subscribed == 0)
-		return relmq__seen_pause(q) != NULL ? "the queue is paused by hand" : "no consumer reports";
+		return relmq__seen_pause(q) != NULL ? RELMQ__OBSTACLE_PAUSED : "no consumer reports";
 	/* Only the management API tells a consumer that was killed from one that hangs with its messages. */
 	if (relmq__silent_consumer(s, q, q->policies.subscribers == 0) != NULL)
-		return "a consumer has stopped reporting, and may still have messages";
+		return RELMQ__OBSTACLE_SILENT;
 	if (q->home.strangers > 0 || q->work.consumers > (int64_t) all->count || q->policies.subscribers > all->count)
 		return "the queue has a consumer that does not report to this database";
 	if (q->policies.unacknowledged > 0 && !all->any_busy)
@@ -72,7 +73,7 @@ static const char *check_backlog(const relmq__broker_queue *b, bool in_order)
 	if (b->consumers == 0)
 		return "the queue, or one of its partitions, has no consumer";
 	if (b->ready > 0 && !in_order)
-		return "messages wait, and no consumer has one that shows how far the queue has come";
+		return RELMQ__OBSTACLE_BACKLOG;
 	return NULL;
 }
 

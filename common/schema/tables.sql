@@ -592,6 +592,8 @@ CREATE TABLE IF NOT EXISTS relmq_audit (
 	acknowledged_at DATETIME(6) NULL COMMENT 'the last time that a person gave up on missing messages',
 	who VARCHAR(255) NULL,
 	why VARCHAR(1024) NULL,
+	-- Since when each round has met an obstacle. A harmless one, such as a pause, moves this time on with looked_at.
+	stalled_at DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
