@@ -100,7 +100,8 @@ static void read_failure_row(relmq__traced *m)
 	if (number(m, F_FAILURES) > 1)
 		event(m, F_FIRST_FAILED, "failed",
 		    TEXT("first of %s failures: %s", text(m, F_FAILURES), text(m, F_FIRST_REASON)));
-	event(m, F_FAILED, "failed", TEXT("attempt %s: %s", text(m, F_ATTEMPT), text(m, F_REASON)));
+	if (number(m, F_FAILURES) > 0) /* 0: a command has parked the message */
+		event(m, F_FAILED, "failed", TEXT("attempt %s: %s", text(m, F_ATTEMPT), text(m, F_REASON)));
 	switch (number(m, F_STATE)) {
 	case RELMQ__FAILURE_PARKED:
 		if (!in_table)
