@@ -12,10 +12,12 @@ import signal
 import sys
 import threading
 import time
+from pathlib import Path
 
 import faults
 import operations.run
 import report
+import sequences.run
 from messages import MessageWorld
 from operations.scenes import all_scenes
 from rig.servers import ERRORS, Failed, wait_until
@@ -25,6 +27,10 @@ from world import PATIENCE_S, SETTINGS, wipe_servers
 
 OVERTIME_S = 300
 JOBS = min(2 * len(os.sched_getaffinity(0)), 12)
+# The kinds of run that take an option; "" is the run with faults, which alone takes all others.
+MODES = {**dict.fromkeys(("operations", "scenes", "list"), ("--operations",)),
+         **dict.fromkeys(("sequences", "steps", "replay", "release", "shorten"), ("--sequences",)),
+         **dict.fromkeys(("fail_points", "only"), ("", "--operations")), "jobs": ("--operations", "--sequences")}
 
 
 class Run:
@@ -190,13 +196,24 @@ def read_arguments():
     scenes = parser.add_argument_group("deploys, long outages and restores, in place of the faults")
     scenes.add_argument("--operations", action="store_true", help="play the scenes, with deploys of some drawn keys")
     scenes.add_argument("--scenes", type=positive, metavar="N", help="only the first N, in the order of the seed")
-    scenes.add_argument("--jobs", type=positive, default=JOBS, metavar="N", help=f"scenes at once ({JOBS})")
+    scenes.add_argument("--jobs", type=positive, default=JOBS, metavar="N",
+                        help=f"scenes or sequences at once ({JOBS})")
     scenes.add_argument("--list", action="store_true", help="print the names of all scenes")
+    drawn = parser.add_argument_group("sequences of accidents, repairs and deploys, in place of the faults")
+    drawn.add_argument("--sequences", action="store_true", help="play the sequence of --seed, and of the next seeds")
+    drawn.add_argument("--steps", type=positive, default=300, metavar="N", help="until about so many are taken (300)")
+    drawn.add_argument("--replay", nargs="+", type=Path, default=[], metavar="PATH",
+                       help="play the sequences of these files or folders instead")
+    drawn.add_argument("--release", default="", choices=["0.5.0"], help="run the programs of this release")
+    drawn.add_argument("--shorten", type=int, default=300, metavar="SECONDS",
+                       help="how long each kind of failure is shortened (300)")
     args = parser.parse_args()
     given = [name for name, value in vars(args).items() if value != parser.get_default(name)]
-    for name in set(given) - {"operations", "no_broker", "fail_points", "seed", "only", "keep", "folder", "build"}:
-        if (name in ("scenes", "jobs", "list")) != args.operations:
-            parser.error(f"--{name.replace('_', '-')} {'is not for' if args.operations else 'needs'} --operations")
+    mode = "--operations" if args.operations else "--sequences" if args.sequences else ""
+    for name in set(given) - {"no_broker", "seed", "keep", "folder", "build"}:
+        if mode not in (modes := MODES.get(name, ("",))):
+            why = f"is not for {mode}" if mode else f"needs {' or '.join(modes)}"
+            parser.error(f"--{name.replace('_', '-')} {why}")
     if args.saga and args.one_index:
         parser.error("sagas need all indexes: leave out --one-index")
     if args.saga and args.partitions:
@@ -263,8 +280,8 @@ def main():
     kind = RestoredWorld if args.restores else SagaWorld if args.saga else MessageWorld
     world, status = None, 2
     try:
-        if args.operations:
-            status = operations.run.run(args)
+        if args.operations or args.sequences:
+            status = (operations if args.operations else sequences).run.run(args)
             return status
         print(f"fault: seed {args.seed}, {args.nodes or 'no'} node(s), {args.rate} {kind.UNIT}/s;"
               f" logs in {args.folder}", flush=True)

@@ -11,10 +11,11 @@ COMMITS = dict(re.findall(r"^relmq_release\((\S+) (\w+)", (ROOT / "tests/release
 NEED_A_BROKER = ("0.1.0", "0.2.0", "0.3.0")
 
 
-def build(version: str) -> str:
+def build(version: str, has_fail_points: bool = False) -> str:
     """Returns the folder of the programs."""
-    folder = ROOT / "build/dev/released" / version
-    done = subprocess.run([ROOT / "tests/released/build.sh", COMMITS[version], folder, "-DRELMQ_MYSQL=auto"],
+    folder = ROOT / "build/dev/released" / (version + "-fail-points" * has_fail_points)
+    options = ["-DRELMQ_MYSQL=auto", *["-DRELMQ_FAIL_POINTS=ON"] * has_fail_points]
+    done = subprocess.run([ROOT / "tests/released/build.sh", COMMITS[version], folder, *options],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode != 0:
         raise Failed(f"{version} cannot be built: {done.stdout[-500:]}")

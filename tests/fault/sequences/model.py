@@ -1,0 +1,239 @@
+"""model.py - the fate of each message in each queue, as the manual promises it. This module does no I/O.
+
+The model is told what people do, and where messages are seen. A queue stays the same one here when it is renamed."""
+import collections
+import enum
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from sequences.steps import EVENTS, OWNERS, PLAIN
+
+Pair = tuple[str, str]  # a queue and a message's id
+
+ONCE = "each message takes effect once, or was given up on purpose"
+GIVEN_UP = "nothing takes effect that was given up, or never subscribed to"
+NAMED = "no loss stays unnamed"
+RUNS = "each command runs as it stands"
+
+PLAIN_EVENTS = frozenset(EVENTS[::2])
+
+
+class Broken(Exception):
+    """relmq has broken a promise. `how` is the same for all cases of one kind, and `detail` names this one."""
+
+    def __init__(self, promise: str, how: str, detail: str | Iterable[Pair]) -> None:
+        self.promise, self.how = promise, how
+        self.detail = detail if isinstance(detail, str) else ", ".join(f"{id_} in {q}" for q, id_ in sorted(detail))
+        super().__init__(f"{how}: {self.detail}")
+
+
+class Fate(enum.Enum):
+    OWED = "is on its way"
+    PARKED = "was parked, and not replayed"
+    LOST = "is lost"
+    DONE = "has taken effect"
+    DROPPED = "was dropped"
+    ACKNOWLEDGED = "was acknowledged as lost"
+    ERASED = "was erased"
+
+
+OPEN = Fate.OWED, Fate.PARKED, Fate.LOST
+
+
+class Message(NamedTuple):
+    writer: str
+    target: str  # a queue, or the routing key of an event
+    key: str
+    expires: bool = False
+
+
+class Entry(NamedTuple):
+    """A queue in a service's file."""
+    name: str  # on the broker
+    bindings: frozenset[str]
+    handles: frozenset[str]  # the events that the handler knows
+
+
+class Sight(NamedTuple):
+    effects: collections.Counter[Pair]
+    parked: set[Pair] = set()
+    waiting: set[Pair] = set()  # for a retry, behind a key, or to be sent
+    backlogs: set[str] = set()  # queues with messages that no consumer takes now; their ids are not read
+
+
+def queue_of(name: str) -> str:
+    """A rename appends a number."""
+    return name.partition(".")[0].rstrip("0123456789")
+
+
+class Model:
+    def __init__(self, has_broker: bool) -> None:
+        self.has_broker = has_broker
+        self.entries: dict[str, Entry] = {}  # of the deployed files, by queue
+        self.bound: dict[str, frozenset[str]] = {}  # the events of each name that exists
+        self.messages: dict[str, Message] = {}
+        self.fates: dict[Pair, Fate] = {}
+        self.effects: collections.Counter[Pair] = collections.Counter()
+        self.for_plain: collections.Counter[Pair] = collections.Counter()  # without an inbox, each writing counts
+        self.blows: dict[Pair, str] = {}  # what may have destroyed the message since it was last seen
+        self.optional: set[Pair] = set()  # the manual promises neither an effect nor that a loss is named
+        self.copies: set[Pair] = set()  # were written again, and the copy may still wait in a backlog
+        self.twins: set[Pair] = set()  # events that went to both names of a renamed queue; each copy has its attempts
+        self.last = Sight(collections.Counter())
+
+    def pairs(self, *fates: Fate, queue: str = "") -> list[Pair]:
+        return [pair for pair, fate in self.fates.items() if fate in fates and queue in ("", pair[0])]
+
+    def names(self, queue: str) -> list[str]:
+        return [name for name in self.bound if queue_of(name) == queue]
+
+    def former_names(self, queue: str) -> list[str]:
+        return [name for name in self.names(queue) if queue not in self.entries or name != self.entries[queue].name]
+
+    # --- deploys
+
+    def deploy(self, service: str, entries: dict[str, Entry], prunes: bool) -> None:
+        """Only a prune removes a binding, and only a retirement removes a queue."""
+        self.entries = {q: entry for q, entry in self.entries.items() if OWNERS[q] != service} | entries
+        for entry in entries.values():
+            self.bound[entry.name] = entry.bindings.union(() if prunes else self.bound.get(entry.name, ()))
+
+    def retired(self, name: str) -> None:
+        del self.bound[name]
+
+    # --- writers
+
+    def _receivers(self, message: Message) -> Iterator[str]:
+        if message.target not in EVENTS:
+            yield message.target
+            return
+        for name, events in (self.bound | {PLAIN: PLAIN_EVENTS}).items():
+            if message.target in events and (self.has_broker or OWNERS.get(queue_of(name)) == message.writer):
+                yield queue_of(name)
+
+    def write(self, id_: str, message: Message) -> None:
+        """An id that is written again is a duplicate, unless its message was dropped or is lost."""
+        self.messages[id_] = message
+        for queue, names in collections.Counter(self._receivers(message)).items():
+            pair = queue, id_
+            if queue == PLAIN:
+                self.for_plain[pair] += 1
+                continue
+            if pair in self.fates:
+                self.copies.add(pair)
+            if names > 1:
+                self.twins.add(pair)
+            if self.fates.get(pair) in (None, Fate.LOST, Fate.DROPPED, Fate.ACKNOWLEDGED):
+                self.fates[pair] = Fate.OWED
+                self.blows.pop(pair, None)
+            if message.expires:
+                self.optional.add(pair)
+
+    # --- accidents and operators
+
+    def strike(self, queue: str, blow: str) -> None:
+        """The next sight shows which messages have survived."""
+        for pair in self.pairs(*OPEN, queue=queue):
+            self.blows.setdefault(pair, blow)
+
+    def replay(self, queue: str) -> None:
+        self.fates |= dict.fromkeys(self.pairs(Fate.PARKED, queue=queue), Fate.OWED)
+
+    def drop(self, pairs: Iterable[Pair]) -> None:
+        for pair in pairs:
+            if pair in self.copies:
+                self.optional.add(pair)
+            if self.fates[pair] in OPEN:
+                self.fates[pair] = Fate.OWED if pair in self.copies else Fate.DROPPED
+
+    def acknowledge(self, named: Iterable[Pair], doubtful: Iterable[Pair] = ()) -> None:
+        """`doubtful` are lost messages of which the manual does not say whether the problem stands for them."""
+        self.fates |= {pair: Fate.ACKNOWLEDGED for pair in named if self.fates.get(pair) == Fate.LOST}
+        self.optional.update(doubtful)
+
+    def erase(self, key: str) -> None:
+        """A message in a work queue is still handled, but cannot be sent again. Nor can one that is lost."""
+        for pair in self.pairs(*OPEN):
+            if self.messages[pair[1]].key != key:
+                continue
+            if pair in self.last.parked | self.last.waiting:
+                self.fates[pair] = Fate.ERASED
+                continue
+            self.optional.add(pair)
+            if pair[0] not in self.last.backlogs:
+                self.fates[pair] = Fate.ACKNOWLEDGED
+
+    # --- the checks
+
+    def _expect_allowed(self, pair: Pair, times: int) -> None:
+        queue, id_ = pair
+        fate, target = self.fates.get(pair), self.messages[id_].target
+        if fate is None and pair not in self.for_plain:
+            raise Broken(GIVEN_UP, "a message took effect in a queue that it was not for", [pair])
+        if times > self.for_plain.get(pair, 1):
+            where = "at the client without an inbox" if queue == PLAIN else "in a queue with an inbox"
+            raise Broken(ONCE, f"a message took effect twice {where}", [pair])
+        if queue == PLAIN:
+            return
+        is_other_copy = fate == Fate.PARKED and pair in self.twins
+        if fate not in (Fate.OWED, Fate.LOST) and not is_other_copy:
+            raise Broken(GIVEN_UP, f"a message took effect that {fate.value}", [pair])
+        if target in EVENTS and target not in self.entries[queue].handles:
+            raise Broken(GIVEN_UP, "an event took effect in a release that does not know it", [pair])
+
+    def unseen(self, sight: Sight) -> list[Pair]:
+        """The messages that are nowhere, although nothing has destroyed them."""
+        explained = sight.parked.union(sight.waiting, sight.effects, self.blows, self.optional)
+        return [*(pair for pair in self.pairs(Fate.OWED, Fate.PARKED)
+                  if pair not in explained and pair[0] not in sight.backlogs), *(self.for_plain - sight.effects)]
+
+    def see(self, sight: Sight) -> None:
+        """Takes in a world that has come to rest."""
+        for pair in sight.effects - self.effects:
+            self._expect_allowed(pair, sight.effects[pair])
+        if unseen := self.unseen(sight):
+            raise Broken(ONCE, "a message has vanished", unseen)
+        for pair in self.pairs(*OPEN):
+            if pair in sight.effects:
+                self.fates[pair] = Fate.DONE
+            elif pair in sight.parked or pair in sight.waiting:
+                self.fates[pair] = Fate.PARKED if pair in sight.parked else Fate.OWED
+                self.blows.pop(pair, None)
+            elif pair[0] not in sight.backlogs:
+                self.fates[pair] = Fate.LOST
+            elif self.fates[pair] == Fate.PARKED:
+                self.fates[pair] = Fate.OWED
+        self.optional.update(pair for pair in self.pairs(Fate.LOST) if not self._is_wanted(pair))
+        self.copies = {pair for pair in self.copies if pair[0] in sight.backlogs}
+        self.effects, self.last = sight.effects, sight
+
+    def _is_wanted(self, pair: Pair) -> bool:
+        """Whoever removes a binding or a queue wants no more of its messages."""
+        target, names = self.messages[pair[1]].target, self.names(pair[0])
+        return any(target not in EVENTS or target in self.bound[name] for name in names)
+
+    def lost(self, queue: str = "") -> list[Pair]:
+        """The losses that relmq must be able to repair. Behind a backlog, nobody can tell what is lost."""
+        return [pair for pair in self.pairs(Fate.LOST, queue=queue)
+                if pair not in self.optional and pair[0] not in self.last.backlogs]
+
+    def unnamed(self, missing: set[Pair], lost_queues: set[str], unaudited: set[str], has_audit: bool) -> list[Pair]:
+        """`missing` is what the audit names. `unaudited` are the queues for which a problem says that it cannot go on.
+        Without the audit, the manual promises only that a deleted queue is noticed."""
+        return [pair for pair in self.lost() if pair not in missing and pair[0] not in unaudited
+                and (pair[0] not in lost_queues if self.blows.get(pair) == "deletion" else has_audit)]
+
+    def expect_named(self, missing: set[Pair], lost_queues: set[str], unaudited: set[str], has_audit: bool) -> None:
+        if unnamed := self.unnamed(missing, lost_queues, unaudited, has_audit):
+            raise Broken(NAMED, f"status does not name what a {self.blows.get(unnamed[0], 'purge')} destroyed", unnamed)
+
+    def expect_repaired(self, pairs: Iterable[Pair]) -> None:
+        if left := set(pairs) & set(self.lost()):
+            raise Broken(ONCE, "a resend left lost messages out, and exited with 0", left)
+
+    def unfinished(self) -> list[Pair]:
+        return [pair for pair in self.pairs(*OPEN) if pair not in self.optional]
+
+    def expect_finished(self) -> None:
+        if left := self.unfinished():
+            raise Broken(ONCE, f"after all repairs, a message still {self.fates[left[0]].value}", left)

@@ -1,0 +1,168 @@
+"""test_sequences.py - the model notices each kind of fault and no other thing; drawing, saving and shortening."""
+import collections
+import unittest
+from pathlib import Path
+
+from sequences import steps
+from sequences.model import GIVEN_UP, NAMED, ONCE, Broken, Entry, Message, Model, Sight
+from sequences.play import Play
+from sequences.shorten import shorten
+
+PLACED, PAID = frozenset({"order.placed"}), frozenset({"order.placed", "order.paid"})
+M, IN_SHIP, AT_PLAIN = ("orders", "m"), ("ship", "m"), ("plain", "m")
+DIRECT, EVENT = Message("shop", "orders", "anna"), Message("shop", "order.placed", "anna")
+
+
+class Fates(unittest.TestCase):
+    def setUp(self):
+        self.model = Model(has_broker=True)
+        self.deploy(PLACED)
+        self.model.deploy("stock", {"ship": Entry("ship", PLACED, PLACED)}, prunes=False)
+
+    def deploy(self, events, name="orders", prunes=False):
+        self.model.deploy("shop", {"orders": Entry(name, events, events)}, prunes)
+
+    def see(self, *effects, **places):
+        self.model.see(Sight(collections.Counter(effects), **{place: set(each) for place, each in places.items()}))
+
+    def breaks(self, promise, words, check, *args):
+        with self.assertRaisesRegex(Broken, words) as caught:
+            check(*args)
+        self.assertEqual(caught.exception.promise, promise)
+
+    def lose(self, blow="purge", message=DIRECT):
+        self.model.write("m", message)
+        self.see(backlogs=["orders"])
+        self.model.strike("orders", blow)
+        self.see()
+
+    def park(self):
+        self.model.write("m", DIRECT)
+        self.see(parked=[M])
+
+    def test_an_event_takes_effect_once_at_each_subscriber(self):
+        self.model.write("m", EVENT)
+        self.breaks(ONCE, "vanished: m in ship", self.see, M, AT_PLAIN)
+        self.see(M, IN_SHIP, AT_PLAIN)
+        self.model.expect_finished()
+        self.breaks(ONCE, "twice in a queue", self.see, M, M, IN_SHIP, AT_PLAIN)
+
+    def test_without_an_inbox_each_writing_takes_effect_and_nothing_else(self):
+        self.model.write("m", EVENT)
+        self.model.write("m", EVENT)
+        self.breaks(ONCE, "vanished: m in plain", self.see, M, IN_SHIP, AT_PLAIN)
+        self.see(M, IN_SHIP, AT_PLAIN, AT_PLAIN)
+        self.breaks(ONCE, "without an inbox", self.see, M, IN_SHIP, *[AT_PLAIN] * 3)
+
+    def test_without_a_broker_an_event_stays_in_its_database(self):
+        self.model.has_broker = False
+        self.model.write("m", EVENT)
+        self.see(M)
+        self.breaks(GIVEN_UP, "not for: m in ship", self.see, M, IN_SHIP)
+
+    def test_a_later_subscriber_does_not_get_the_event(self):
+        self.model.write("m", EVENT._replace(target="order.paid"))
+        self.deploy(PAID)
+        self.breaks(GIVEN_UP, "not for", self.see, M)
+
+    def test_a_rollback_must_not_handle_the_new_events(self):
+        self.deploy(PAID)
+        self.model.write("m", EVENT._replace(target="order.paid"))
+        self.deploy(PLACED, prunes=True)
+        self.breaks(GIVEN_UP, "does not know it", self.see, M)
+        self.deploy(PAID)
+        self.see(M)
+
+    def test_both_names_of_a_queue_share_one_effect(self):
+        self.deploy(PLACED, "orders2")
+        self.model.write("m", EVENT)
+        self.see(M, IN_SHIP, AT_PLAIN, backlogs=["orders"])
+        self.assertEqual(self.model.former_names("orders"), ["orders"])
+        self.breaks(ONCE, "twice", self.see, M, M, IN_SHIP, AT_PLAIN)
+
+    def test_a_parked_message_needs_a_replay(self):
+        self.park()
+        self.model.write("m", DIRECT)
+        self.breaks(GIVEN_UP, "parked, and not replayed", self.see, M)
+        self.breaks(ONCE, "after all repairs", self.model.expect_finished)
+        self.model.replay("orders")
+        self.see(M)
+
+    def test_a_dropped_message_needs_a_new_writing(self):
+        self.park()
+        self.model.drop([M])
+        self.see()
+        self.model.expect_finished()
+        self.breaks(GIVEN_UP, "dropped", self.see, M)
+        self.model.write("m", DIRECT)
+        self.see(M)
+
+    def test_an_erased_message_never_takes_effect(self):
+        self.park()
+        self.model.erase("ben")
+        self.breaks(ONCE, "vanished", self.see)
+        self.model.erase("anna")
+        self.model.write("m", DIRECT)
+        self.breaks(GIVEN_UP, "erased", self.see, M)
+
+    def test_an_acknowledged_loss_stays_lost(self):
+        self.lose()
+        self.model.acknowledge([M])
+        self.model.expect_finished()
+        self.breaks(GIVEN_UP, "acknowledged", self.see, M)
+
+    def test_a_loss_must_be_repaired(self):
+        self.lose()
+        self.breaks(ONCE, "exited with 0", self.model.expect_repaired, [M])
+        self.breaks(ONCE, "still is lost", self.model.expect_finished)
+        self.see(M)
+        self.model.expect_repaired([M])
+
+    def test_the_audit_names_a_purge_or_says_that_it_cannot(self):
+        self.lose()
+        self.breaks(NAMED, "m in orders", self.model.expect_named, {IN_SHIP}, {"orders"}, {"ship"}, True)
+        self.model.expect_named({M}, set(), set(), True)
+        self.model.expect_named(set(), set(), {"orders"}, True)
+        self.model.expect_named(set(), set(), set(), False)
+
+    def test_a_deletion_is_named_also_without_the_audit(self):
+        self.lose("deletion")
+        self.breaks(NAMED, "deletion", self.model.expect_named, set(), {"ship"}, set(), False)
+        self.model.expect_named(set(), {"orders"}, set(), False)
+
+    def test_a_message_that_may_expire_is_not_missed(self):
+        self.lose(message=DIRECT._replace(expires=True))
+        self.model.expect_named(set(), set(), set(), True)
+        self.model.expect_finished()
+
+
+class Sequences(unittest.TestCase):
+    DRAWN = [steps.draw(seed, 30) for seed in range(100)]
+
+    def test_a_seed_and_a_text_give_the_sequence_again(self):
+        self.assertEqual(steps.draw(7, 30), self.DRAWN[7])
+        self.assertEqual([steps.parse(each.text()) for each in self.DRAWN], self.DRAWN)
+
+    def test_each_verb_is_drawn_and_can_be_taken(self):
+        self.assertEqual({step[0] for each in self.DRAWN for step in each.steps}, steps.OPERANDS.keys())
+        self.assertEqual([verb for verb in steps.OPERANDS if not hasattr(Play, Play.method_of(verb))], [])
+
+    def test_a_wrong_text_is_refused(self):
+        for text in "", "world moon", "world\nfinish", "world\npurge", "world\npurge shop", "world\nagain m'1":
+            self.assertRaises(ValueError, steps.parse, text)
+
+    def test_the_saved_sequences_can_be_read(self):
+        self.assertTrue([steps.parse(file.read_text()) for file in Path(__file__).with_name("found").glob("*.txt")])
+
+    def test_shortening_keeps_only_what_is_needed(self):
+        needed = steps.parse("world\nstop shop\nwrite m0 shop orders anna 3\nnew-broker").steps
+        others = tuple(step for step in self.DRAWN[1].steps if step not in needed)
+        long = steps.Sequence(frozenset(), others[:4] + needed[:1] + others[4:9] + needed[1:] + others[9:])
+
+        def first_failing(sequences):
+            return next((each for each in sequences
+                         if {step[:2] for step in needed} <= {step[:2] for step in each.steps}), None)
+
+        for at_once in 1, 4:
+            self.assertEqual(shorten(long, first_failing, at_once).text(),
+                             "world\nstop shop\nwrite m0 shop orders anna 1\nnew-broker\n")
