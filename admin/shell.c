@@ -1,31 +1,59 @@
-/* admin/shell.c - chooses the simplest quoting that keeps every byte. */
+/* admin/shell.c - uses only options that the clients of MySQL and of MariaDB both have. */
 #include "admin/shell.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
-
-void relmq__shell_word(relmq__buf *out, const char *word, size_t len)
+static bool is_set(const char *value)
 {
-	static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:";
-	bool bare = len > 0, printable = true;
-	for (size_t at = 0, width; at < len && printable; at += width) {
-		width = relmq__utf8_width(word + at, len - at);
-		printable = relmq__utf8_plain(word + at, width);
-		bare = bare && printable && strchr(safe, word[at]) != NULL;
-	}
-	if (bare) {
-		relmq__buf_add(out, word, len);
+	return value != NULL && value[0] != '\0';
+}
+
+static void add(relmq__buf *out, const char *lead, const char *value)
+{
+	if (!is_set(value))
 		return;
+	relmq__buf_adds(out, lead);
+	relmq__shell_word(out, value, strlen(value));
+}
+
+/* --no-defaults: an option file would replace the password, and could choose another way to another server. */
+static void add_program(relmq__buf *out, const relmq__mysql_settings *s)
+{
+	const char *variable = getenv("RELMQ_MYSQL_PASSWORD");
+	if (is_set(s->password_file)) {
+		add(out, "MYSQL_PWD=\"$(head -n 1 ", s->password_file);
+		relmq__buf_adds(out, ")\" mysql --no-defaults");
+	} else if (!is_set(s->password)) {
+		relmq__buf_adds(out, "mysql --no-defaults");
+	} else if (variable != NULL && strcmp(variable, s->password) == 0) {
+		relmq__buf_adds(out, "MYSQL_PWD=\"$RELMQ_MYSQL_PASSWORD\" mysql --no-defaults");
+	} else {
+		relmq__buf_adds(out, "mysql --no-defaults --password");
 	}
-	relmq__buf_adds(out, printable ? "'" : "$'");
-	for (size_t i = 0; i < len; i++) {
-		if (!printable && (word[i] < ' ' || word[i] > '~' || word[i] == '\'' || word[i] == '\\'))
-			relmq__buf_addf(out, "\\x%02x", (unsigned char) word[i]);
-		else if (word[i] == '\'')
-			relmq__buf_adds(out, "'\\''");
-		else
-			relmq__buf_add(out, &word[i], 1);
+}
+
+void relmq__shell_mysql(
+    relmq__buf *out, const relmq__mysql_settings *s, const relmq__hosts *at, const char *options, const char *sql)
+{
+	relmq__hosts server = *at;
+	add_program(out, s);
+	if (is_set(s->socket)) {
+		add(out, " --host=localhost --socket=", s->socket);
+	} else {
+		if (server.name[0] == '\0')
+			relmq__hosts_pick(
+			    &server, &(relmq__servers){ s->hosts, s->host_count, s->host, s->port }, false);
+		add(out, strcmp(server.name, "localhost") == 0 ? " --protocol=TCP --host=" : " --host=", server.name);
+		relmq__buf_addf(out, " --port=%lld", (long long) server.port);
 	}
-	relmq__buf_adds(out, "'");
+	if (s->tls.enabled) {
+		add(out, " --ssl-ca=", s->tls.ca_file);
+		add(out, " --ssl-cert=", s->tls.cert_file);
+		add(out, " --ssl-key=", s->tls.key_file);
+	}
+	add(out, " --user=", s->user);
+	add(out, " --database=", s->database);
+	relmq__buf_adds(out, options);
+	add(out, " -e ", sql);
 }

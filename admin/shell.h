@@ -1,10 +1,14 @@
-/* admin/shell.h - quotes names for the commands that relmq suggests. */
+/* admin/shell.h - the command line of the database's own client, for what no command of relmq shows. */
 #ifndef RELMQ_ADMIN_SHELL_H
 #define RELMQ_ADMIN_SHELL_H
 
-#include "base/buf.h"
+#include "program/proposal.h"
+#include "settings/hosts.h"
+#include "settings/values.h"
 
-/** Appends any bytes as one printable word of a shell: bare, as '...', or as $'...' if a byte is not printable. */
-void relmq__shell_word(relmq__buf *out, const char *word, size_t len);
+/** Appends a command that runs `sql` on the configured database, as the configured user. It says where the password is,
+ *  or asks for it. `at` is the server that a session has reached; if it is zeroed, the first configured one counts. */
+void relmq__shell_mysql(
+    relmq__buf *out, const relmq__mysql_settings *s, const relmq__hosts *at, const char *options, const char *sql);
 
 #endif

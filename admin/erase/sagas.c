@@ -6,6 +6,7 @@
 #include "admin/erase/erasure.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "program/proposal.h"
 #include "records/transitions.h"
 
 enum { ID, NAME, IS_OVER, KEY };
@@ -25,8 +26,8 @@ relmq_code relmq__erase_find_sagas(relmq__erasure *e, relmq_error *err)
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(e->sagas)) != NULL;) {
 		if (relmq__field_number(row[IS_OVER]) == 0)
 			return relmq__fail(err, RELMQ_EINVAL, 0,
-			    "saga %s (%s) of this key is open: let it end, or see `relmq saga show`", row[ID],
-			    row[NAME]);
+			    "saga %s (%s) of this key is open: let it end, or see `relmq saga show%s`", row[ID],
+			    row[NAME], relmq__shell_last(row[ID]).text);
 		(void) relmq__erasure_note(e, &e->saga_keys, relmq__hash(row[KEY], strlen(row[KEY])));
 		(void) relmq__erasure_note(e, &e->ids, relmq__hash(row[ID], strlen(row[ID])));
 	}

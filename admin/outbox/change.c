@@ -72,6 +72,9 @@ const char *relmq__outbox_drop_warning(
 	    amqp_cstring_bytes(a->to_exchange != NULL ? a->to_exchange : row[RELMQ__CHANGE_EXCHANGE]);
 	amqp_bytes_t key =
 	    amqp_cstring_bytes(a->to_routing_key != NULL ? a->to_routing_key : row[RELMQ__CHANGE_ROUTING_KEY]);
+	if (a->kind == RELMQ__ACT_SKIP && row[RELMQ__CHANGE_OF_SAGA] != NULL && row[RELMQ__CHANGE_OF_SAGA][0] == '1')
+		return "A saga waits for this message, and without it can undo a step that was done, or get stuck."
+		       " Set up the message's queue instead.";
 	if (a->kind != RELMQ__ACT_REDIRECT || exchange.len == 0 ||
 	    relmq__subscription_of(s, bindings, false, exchange, key).then != RELMQ__UNROUTABLE_DROP)
 		return NULL;

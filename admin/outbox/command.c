@@ -100,6 +100,8 @@ static int read_request(relmq__outbox_request *r, const relmq__args *a)
 			status = take_states(r, a->options[i].text);
 		else if (strcmp(a->options[i].name, "--msg-id") == 0)
 			status = take_msg_id(r, a->options[i].text);
+	if (r->all && r->ref_count == 1) /* with --all, --msg-id is a filter */
+		r->filter.msg_id = r->refs[--r->ref_count].msg_id;
 	for (size_t i = 0; i < a->operand_count && status == RELMQ__EXIT_OK; i++)
 		status = take_operand(r, a->operands[i]);
 	return status;

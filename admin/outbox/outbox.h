@@ -6,6 +6,7 @@
 #include "outbox/edit.h"
 #include "program/action.h"
 #include "records/bindings.h"
+#include "records/saga.h"
 
 enum { RELMQ__OUTBOX_IDS_MAX = 1000 };
 
@@ -17,6 +18,7 @@ const char *relmq__outbox_state_of(const char *status);
 typedef struct relmq__outbox_filter {
 	unsigned states;                          /* a bit for each value of the column `status` */
 	const char *key, *exchange, *routing_key; /* NULL: any                           */
+	const char *msg_id;                       /* NULL: any                           */
 	uint64_t up_to;                           /* no row with a higher id; 0: no end  */
 } relmq__outbox_filter;
 
@@ -63,13 +65,15 @@ void relmq__outbox_name(const relmq__outbox_ref *ref, char *out, size_t size);
 
 /* --- changing rows -------------------------------------------------------------------- */
 
-#define RELMQ__CHANGE_COLUMNS "o.id, o.msg_id, o.status, o.exchange, o.routing_key"
+#define RELMQ__CHANGE_COLUMNS \
+	"o.id, o.msg_id, o.status, o.exchange, o.routing_key, INSTR(o.headers, '\"" RELMQ__SAGA_H_ID "\"') > 0"
 enum {
 	RELMQ__CHANGE_ID,
 	RELMQ__CHANGE_MSG_ID,
 	RELMQ__CHANGE_STATUS,
 	RELMQ__CHANGE_EXCHANGE,
-	RELMQ__CHANGE_ROUTING_KEY
+	RELMQ__CHANGE_ROUTING_KEY,
+	RELMQ__CHANGE_OF_SAGA /* "1": a saga's command, undo, reply or time-out; may be NULL */
 };
 enum { RELMQ__CHANGE_ROWS = 500 };
 
@@ -83,7 +87,8 @@ relmq__outbox_effect relmq__outbox_effect_on(relmq__action_kind kind, const char
 /** The same for a row of RELMQ__CHANGE_COLUMNS that a person has named by itself. If it is pending, it is skipped only
  *  while its destination is paused: any other is about to be sent. */
 relmq__outbox_effect relmq__outbox_effect_on_named(relmq__db *db, relmq__action_kind kind, MYSQL_ROW row);
-/** A warning if the action redirects the row to an event that publisher.unroutable drops; otherwise NULL. */
+/** A warning if the action skips a saga's message, or redirects the row to an event that publisher.unroutable drops;
+ *  otherwise NULL. */
 const char *relmq__outbox_drop_warning(
     const relmq__settings *s, const relmq__bindings *bindings, const relmq__action *a, MYSQL_ROW row);
 /** Calls `fn` with RELMQ__CHANGE_COLUMNS of the rows that pass the filter and exist at the start. A filter without

@@ -60,13 +60,18 @@ static void say_row(const job *j, MYSQL_ROW row, const unsigned long *lengths)
 	(void) printf("\n");
 }
 
+static void warn_once(job *j, MYSQL_ROW row)
+{
+	const char *warning = relmq__outbox_drop_warning(j->request->settings, &j->bindings, j->record->action, row);
+	if (warning != NULL && !j->warned)
+		(void) relmq__program_fail("outbox %s: warning: row %s: %s", j->verb, row[RELMQ__CHANGE_ID], warning);
+	j->warned = j->warned || warning != NULL;
+}
+
 static bool take_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 {
 	job *j = arg;
-	const char *warning = relmq__outbox_drop_warning(j->request->settings, &j->bindings, j->record->action, row);
-	if (warning != NULL && !j->warned)
-		(void) relmq__program_fail("outbox retry: warning: row %s: %s", row[RELMQ__CHANGE_ID], warning);
-	j->warned = j->warned || warning != NULL;
+	warn_once(j, row);
 	if (j->request->yes)
 		j->chunk[j->chunk_count++] = strtoull(row[RELMQ__CHANGE_ID], NULL, 10);
 	else if (j->found < SAY_ROWS)
@@ -148,6 +153,8 @@ static int change_row(job *j, uint64_t id)
 		MYSQL_ROW row = read_row(j, id, &res, &err);
 		const char *text =
 		    row != NULL ? relmq__outbox_effect_on(j->kind, row[RELMQ__CHANGE_STATUS]).text : NULL;
+		if (row != NULL)
+			warn_once(j, row);
 		mysql_free_result(res);
 		if (text == NULL)
 			return err.code == RELMQ_OK ? RELMQ__EXIT_FAILED

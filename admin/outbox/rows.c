@@ -132,6 +132,7 @@ static void build_rows(const walk *w, size_t from, size_t n)
 	relmq__list_end(w->sql, RELMQ__LIST_ID, RELMQ__JOIN_BY_ID("message_outbox", "o"));
 	relmq__outbox_add_states(w->sql, w->filter->states);
 	add_equal(w->sql, "business_key", w->filter->key);
+	add_equal(w->sql, "msg_id", w->filter->msg_id);
 	add_equal(w->sql, "exchange", w->filter->exchange);
 	add_equal(w->sql, "routing_key", w->filter->routing_key);
 	relmq__buf_adds(w->sql, " ORDER BY o.id");

@@ -8,7 +8,7 @@ enum { RELMQ__BODY_SHOWN = 256 << 10, RELMQ__BODY_EXCERPT = 4 << 10 /* bytes of 
 
 #define RELMQ__BODY_NOT_EDITABLE                                                             \
 	"a browser can edit only plain text of up to 256 KiB with one kind of line end: use" \
-	" `relmq parked replay --edit`"
+	" the option `--edit` of relmq parked replay"
 
 /** Shows a body: JSON indented, text as it is, other bytes in hex. `bytes` is the beginning of a body of `size`
  *  bytes. */

@@ -44,7 +44,7 @@ static void write_check(relmq__buf *out, const relmq__seen_check *c)
 	if (c->failed) {
 		RELMQ__HTML(
 		    out, "<p><span class='tone warn'>The last run failed.</span> This command shows the error:</p>");
-		relmq__page_command(out, "relmq status");
+		relmq__page_propose(out, "relmq status", NULL);
 	}
 	RELMQ__HTML(out, "</article>\n");
 }

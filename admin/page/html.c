@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/utf8.h"
+#include "program/proposal.h"
 
 static void add_text(relmq__buf *out, const char *text, size_t len)
 {
@@ -49,20 +50,12 @@ void relmq__html_format(relmq__buf *out, const char *markup, ...)
 	relmq__buf_adds(out, markup);
 }
 
-/* A backtick opens only at the beginning of a word, so that a single one in an id or a reason stays as it is. */
 void relmq__html_prose(relmq__buf *out, const char *text)
 {
-	const char *rest = text;
-	for (const char *open = text, *close;
-	     (open = strchr(open, '`')) != NULL && (close = strchr(open + 1, '`')) != NULL; open++) {
-		if (open > text && open[-1] != ' ' && open[-1] != '(')
-			continue;
+	for (const char *open, *close; (open = relmq__code_span(text, &close)) != NULL; text = close + 1)
 		RELMQ__HTML(
-		    out, "%.*s<code>%.*s</code>", (int) (open - rest), rest, (int) (close - open - 1), open + 1);
-		open = close;
-		rest = close + 1;
-	}
-	RELMQ__HTML(out, "%s", rest);
+		    out, "%.*s<code>%.*s</code>", (int) (open - text), text, (int) (close - open - 1), open + 1);
+	RELMQ__HTML(out, "%s", text);
 }
 
 void relmq__html_url_value(relmq__buf *out, const char *bytes, size_t len)

@@ -1,4 +1,6 @@
 /* admin/page/layout.c - the frame and the small elements that the pages share. */
+#include <string.h>
+
 #include "admin/page/parts.h"
 #include "base/utf8.h"
 
@@ -93,6 +95,21 @@ void relmq__page_command(relmq__buf *out, const char *command)
 {
 	if (command != NULL && command[0] != '\0')
 		RELMQ__HTML(out, "<code class='command' translate='no'>%s</code>\n", command);
+}
+
+void relmq__page_propose(relmq__buf *out, const char *lead, const char *value)
+{
+	relmq__buf command = { 0 }, whole = { 0 };
+	const char *last = strrchr(lead, ' ');
+	relmq__buf_adds(&command, lead);
+	if (value != NULL && last[1] == '-')
+		relmq__buf_addf(&command, " %s", relmq__shell_quoted(value).text);
+	else if (value != NULL)
+		relmq__shell_operand(&command, value, strlen(value));
+	relmq__proposal_command(&whole, command.failed ? "" : command.data);
+	relmq__page_command(out, relmq__buf_text(&whole));
+	relmq__buf_free(&command);
+	relmq__buf_free(&whole);
 }
 
 void relmq__page_prose(relmq__buf *out, const char *classes, const char *text)

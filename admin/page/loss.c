@@ -24,7 +24,10 @@ void relmq__page_loss(relmq__buf *out, const relmq__loss *loss, const char *name
 	    "<h1>Acknowledge a loss</h1><article class='card warn'><h3>%s%s</h3><p class='sentence'>%s</p>"
 	    "<p>Acknowledging ends the problem, and brings nothing back. This command finds the missing messages:</p>",
 	    title, loss->queue, loss->text);
-	relmq__page_command(out, "relmq resend");
+	if (relmq__loss_is_of_queue(loss))
+		relmq__page_propose(out, "relmq resend --queue", loss->queue);
+	else
+		relmq__page_propose(out, "relmq resend", NULL);
 	end_with_form(out, "loss", name, token, "What was done about it?");
 }
 

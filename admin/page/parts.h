@@ -6,6 +6,7 @@
 #include "admin/page/html.h"
 #include "admin/page/page.h"
 #include "admin/problems/findings.h"
+#include "program/proposal.h"
 
 enum { RELMQ__PAGE_ROWS = 50 };
 
@@ -25,6 +26,8 @@ void relmq__page_ranges(
     relmq__buf *out, const relmq__view *view, const char *heading, const char *queue, const relmq__period *p);
 /** Shows a shell command for the user to copy; nothing for NULL or "". */
 void relmq__page_command(relmq__buf *out, const char *command);
+/** Shows a command for this installation. `value`, unless it is NULL, is quoted and follows `lead`. */
+void relmq__page_propose(relmq__buf *out, const char *lead, const char *value);
 /** A paragraph of these classes, with relmq__html_prose(). */
 void relmq__page_prose(relmq__buf *out, const char *classes, const char *text);
 void relmq__page_not_known(relmq__buf *out, const char *why);

@@ -31,10 +31,10 @@ static bool write_remedy(relmq__buf *out, const relmq__finding *problem, const r
 		{ "parked", "parked", "Replay or drop", .parameter = "queue" },
 		{ "keys-held", "waiting", "Retry or park", .parameter = "queue" },
 		{ "retrying", "waiting", "Retry or park", .parameter = "queue" },
-		{ "rows-failed", "outbox", "Retry, redirect or skip", .rows = &s->failed },
-		{ "rows-abandoned", "outbox", "Retry or redirect", .rows = &s->abandoned },
-		{ "destination-paused", "outbox", "Retry, redirect or skip", .rows = &s->holders },
-		{ "saga-stuck", "sagas", "Retry, skip or undo", .parameter = "saga" },
+		{ "rows-failed", "outbox", "Repair the rows", .rows = &s->failed },
+		{ "rows-abandoned", "outbox", "Repair the rows", .rows = &s->abandoned },
+		{ "destination-paused", "outbox", "Repair the rows", .rows = &s->holders },
+		{ "saga-stuck", "sagas", "Repair the sagas", .parameter = "saga" },
 		{ "database-went-back", "loss", "Acknowledge", .parameter = "queue" },
 		{ "queue-lost", "loss", "Acknowledge", .parameter = "queue" },
 		{ "messages-missing", "loss", "Acknowledge", .parameter = "audit" },
@@ -193,8 +193,11 @@ relmq__headline relmq__page_headline(int64_t problems, bool stands_still, int64_
 void relmq__page_problems(relmq__buf *out, const relmq__view *view, const char *queue)
 {
 	RELMQ__HTML(out, "<section id='problems'>\n");
+	const size_t begun = out->len;
 	write_problems(out, view, queue, true);
 	write_problems(out, view, queue, false);
+	if (out->len > begun && relmq__proposal_note()[0] != '\0')
+		RELMQ__HTML(out, "<p class='quiet'>Note: %s.</p>", relmq__proposal_note());
 	write_failing(out, view, queue);
 	RELMQ__HTML(out, "</section>\n");
 }

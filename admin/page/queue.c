@@ -4,7 +4,6 @@
 #include "admin/page/acting.h"
 #include "admin/page/chart.h"
 #include "admin/problems/reasons.h"
-#include "admin/shell.h"
 
 /* --- charts ---------------------------------------------------------------------------------- */
 
@@ -31,15 +30,6 @@ static void write_charts(
 }
 
 /* --- now ------------------------------------------------------------------------------------- */
-
-static void write_command(relmq__buf *out, const char *lead, const relmq__seen_queue *queue)
-{
-	relmq__buf command = { 0 };
-	relmq__buf_adds(&command, lead);
-	relmq__shell_word(&command, queue->name, strlen(queue->name));
-	relmq__page_command(out, command.failed ? NULL : command.data);
-	relmq__buf_free(&command);
-}
 
 static void write_amount(relmq__buf *out, const char *lead, relmq__amount a, const char *what)
 {
@@ -103,7 +93,7 @@ static void write_buttons(relmq__buf *out, const relmq__seen_queue *queue)
 	if (!acts && paused) {
 		RELMQ__HTML(out,
 		    "<p class='quiet'>Messages run again after this command, so ask whoever paused the queue:</p>");
-		write_command(out, "relmq queue resume ", queue);
+		relmq__page_propose(out, "relmq queue resume", queue->name);
 	}
 }
 
@@ -214,7 +204,7 @@ static void write_parked(relmq__buf *out, const relmq__view *view, const relmq__
 		relmq__html_parameter(out, "queue", queue->name);
 		RELMQ__HTML(out, "'>Browse</a></div>");
 	} else {
-		write_command(out, "relmq parked list --by reason --queue ", queue);
+		relmq__page_propose(out, "relmq parked list --by reason --queue", queue->name);
 	}
 	RELMQ__HTML(out, "</article></section>\n");
 }

@@ -58,7 +58,7 @@ static void write_kind(relmq__buf *out, const relmq__seen_kind *kind)
 		RELMQ__HTML(out, "</ul>\n");
 	}
 	if (kind->stuck + kind->overdue > (int64_t) kind->examples.count)
-		relmq__page_command(out, "relmq saga list --stuck");
+		relmq__page_propose(out, "relmq saga list --stuck --saga", kind->name);
 	RELMQ__HTML(out, "</article>\n");
 }
 

@@ -46,9 +46,26 @@ static void write_state(relmq__buf *out, const json_t *summary)
 		RELMQ__HTML(out, "<small class='tone warn'>not known</small>");
 }
 
-static void write_row(relmq__buf *out, const relmq__view *view, const relmq__service_answer *a)
+static void write_problems(relmq__buf *out, const relmq__service_answer *a)
 {
 	const json_t *problem;
+	for (size_t i = 0; (problem = ITEM(a->json, "problems", i)) != NULL; i++) {
+		relmq__buf sentence = { 0 };
+		relmq__proposal_omit(&sentence, TEXT(problem, "sentence"));
+		RELMQ__HTML(out, "<p class='failure'><b class='tone %s'>%s</b> %s</p>",
+		    relmq__answer_is(problem, "stands_still") ? "stop" : "warn", TEXT(problem, "name"),
+		    sentence.failed ? "" : relmq__buf_text(&sentence));
+		relmq__buf_free(&sentence);
+	}
+	if (ITEM(a->json, "problems", 0) == NULL)
+		return;
+	RELMQ__HTML(out, "<p class='quiet'>For the commands, run this on a machine of %s, with its configuration:</p>",
+	    a->service->name);
+	relmq__page_command(out, "relmq status --problems");
+}
+
+static void write_row(relmq__buf *out, const relmq__view *view, const relmq__service_answer *a)
+{
 	const relmq__snapshot *s = view->snapshot;
 	RELMQ__HTML(out, "<li><div class='head'><h3><a href='%s/'>%s</a></h3>", a->service->url, a->service->name);
 	write_state(out, a->json);
@@ -57,10 +74,7 @@ static void write_row(relmq__buf *out, const relmq__view *view, const relmq__ser
 		RELMQ__HTML(out, "<p class='failure'>The service %s</p>", a->why);
 	else if (s->settings->audit && !relmq__summary_shares_broker(a->json, s->settings))
 		RELMQ__HTML(out, "<p class='quiet'>Not audited: the two services share no virtual host.</p>");
-	for (size_t i = 0; (problem = ITEM(a->json, "problems", i)) != NULL; i++)
-		RELMQ__HTML(out, "<p class='failure'><b class='tone %s'>%s</b> %s</p>",
-		    relmq__answer_is(problem, "stands_still") ? "stop" : "warn", TEXT(problem, "name"),
-		    TEXT(problem, "sentence"));
+	write_problems(out, a);
 	for (const relmq__seen_queue *q = s->remote.items; q < s->remote.items + s->remote.count; q++)
 		if (strcmp(q->audit.service, a->service->name) == 0)
 			RELMQ__HTML(out, "<p class='quiet'>Sent to %s: %s</p>", q->name, relmq__audit_say(s, q).text);

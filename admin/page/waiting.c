@@ -80,9 +80,10 @@ void relmq__page_waiting_queue_end(relmq__page_waiting *p)
 	if (p->count == 0)
 		return;
 	RELMQ__HTML(p->out, "</ul>");
-	if (p->count > RELMQ__PAGE_ROWS)
-		RELMQ__HTML(
-		    p->out, "<p class='quiet'>There are more: search, or use <code>relmq waiting list</code>.</p>");
+	if (p->count > RELMQ__PAGE_ROWS) {
+		RELMQ__HTML(p->out, "<p class='quiet'>There are more: search, or use this command.</p>");
+		relmq__page_propose(p->out, "relmq waiting list --limit 1000000 --queue", p->queue.queue);
+	}
 	if (relmq__page_acts)
 		RELMQ__HTML(p->out,
 		    "<input type='hidden' name='queue' value='%s'><div class='buttons chosen'><small>Ticked:</small>"

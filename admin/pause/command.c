@@ -4,7 +4,6 @@
 
 #include "admin/admin.h"
 #include "admin/pause/pause.h"
-#include "admin/shell.h"
 #include "base/cell.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -12,6 +11,7 @@
 #include "mq/topology.h"
 #include "program/action.h"
 #include "program/program.h"
+#include "program/proposal.h"
 #include "records/queue_write.h"
 
 enum {
@@ -33,10 +33,13 @@ typedef struct job {
 
 static void print_command(const char *before, const char *verb, const char *queue)
 {
-	relmq__buf word = { 0 };
-	relmq__shell_word(&word, queue, strlen(queue));
-	(void) printf("%s: relmq queue %s %s\n", before, verb, word.failed ? "QUEUE" : word.data);
-	relmq__buf_free(&word);
+	char command[sizeof(relmq__quoted) + 32];
+	relmq__buf whole = { 0 };
+	(void) snprintf(command, sizeof(command), "relmq queue %s%s", verb, relmq__shell_last(queue).text);
+	relmq__proposal_command(&whole, command);
+	if (!whole.failed)
+		(void) printf("%s: %s\n", before, whole.data);
+	relmq__buf_free(&whole);
 }
 
 /* Reads the queue's row. With `adds`, a configured queue without a row gets one, so it can be paused before its first

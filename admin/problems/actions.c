@@ -52,15 +52,14 @@ void relmq__find_action_cut_short(relmq__evaluation *j)
 	char total[32] = "", more[40] = "";
 	if (!relmq__evaluation_knows(j, &j->snapshot->cut_short.part) || count == 0)
 		return;
-	relmq__buf_reset(&j->command);
-	if (a->kind <= RELMQ__ACT_DROP)
-		relmq__evaluation_command(j, "relmq parked list --by reason --queue ", a->subject, strlen(a->subject));
-	else if (relmq__action_is_on_waiting(a->kind))
-		relmq__evaluation_command(j, "relmq waiting list --queue ", a->subject, strlen(a->subject));
-	else if (a->kind == RELMQ__ACT_UNKNOWN)
-		relmq__buf_adds(&j->command, "relmq status");
-	else
-		relmq__buf_adds(&j->command, a->kind <= RELMQ__ACT_SKIP ? "relmq outbox list" : "relmq saga list");
+	bool is_of_queue = a->kind <= RELMQ__ACT_DROP || relmq__action_is_on_waiting(a->kind);
+	if (is_of_queue)
+		relmq__evaluation_advise(
+		    j, a->kind <= RELMQ__ACT_DROP ? "relmq parked list --by reason" : "relmq waiting list");
+	else if (a->kind != RELMQ__ACT_UNKNOWN)
+		relmq__evaluation_advise(j, a->kind <= RELMQ__ACT_SKIP ? "relmq outbox list" : "relmq saga list");
+	if (is_of_queue && a->subject[0] != '\0')
+		relmq__evaluation_command(j, " --queue ", a->subject, strlen(a->subject));
 	if (a->total > 0)
 		(void) snprintf(total, sizeof(total), " of %llu", (unsigned long long) a->total);
 	if (count > 1)
@@ -69,5 +68,5 @@ void relmq__find_action_cut_short(relmq__evaluation *j)
 	relmq__evaluation_yes(j, a->seen_us, "action %llu (%s, %s) had done at least %llu%s message(s)%s%s",
 	    (unsigned long long) a->id, a->kind == RELMQ__ACT_UNKNOWN ? a->kind_name : relmq__action_names[a->kind],
 	    a->subject[0] != '\0' ? a->subject : "outbox", (unsigned long long) a->done, total,
-	    erases ? "; run `relmq erase` again for its key" : "", more);
+	    erases ? "; erase its key again" : "", more);
 }

@@ -25,7 +25,7 @@ bool relmq__failing_of(
 			b->reason[0] != '\0' ? b->reason : "no reason given" };
 	else if (q->row != NULL && q->row->failing_ms > 0 && q->deferred.in_outage)
 		*out = (relmq__failing){ q->name, s->clock_us - q->row->failing_ms * 1000,
-			"messages wait for the handler's service; `relmq waiting list` says why" };
+			"messages wait for the handler's service; the list of waiting messages says why" };
 	else
 		return false;
 	return true;

@@ -318,6 +318,7 @@ void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, false, &err);
+	s->database_at = db.hosts;
 	s->read_only = db.read_only;
 	s->no_session = code != RELMQ_OK && relmq__db_too_many_sessions(&err);
 	if (relmq__known_set(&s->database, code, &err))

@@ -3,13 +3,14 @@
 
 #include <string.h>
 
-#include "admin/shell.h"
 #include "base/cell.h"
 #include "base/nearest.h"
+#include "program/proposal.h"
 #include "records/routes.h"
 #include "json/write.h"
 
-#define NO_ROUTE "312 NO_ROUTE"
+#define NO_ROUTE       "312 NO_ROUTE"
+#define NEEDS_OWN_FILE ", which needs that queue's own configuration"
 
 bool relmq__is_no_route(const char *last_error)
 {
@@ -72,47 +73,48 @@ void relmq__no_route_warn(
 	relmq__buf_free(&text);
 }
 
-/* For a destination that relmq cannot make. Rows that hold up their keys can be skipped. */
-static void give_up(const relmq__no_route *n, relmq__buf *command)
+static void add_retry(const relmq__no_route *n, bool sets_up, relmq__buf *command)
 {
-	relmq__buf_adds(command, n->abandoned ? n->retry : "relmq outbox skip --all");
-	if (n->abandoned)
-		return;
-	relmq__buf_adds(command, n->routing_key == NULL ? " --status pending,failed" : "");
-	relmq__destination_filters(command, n->exchange, n->routing_key);
+	relmq__buf_addf(command, "%srelmq outbox retry --all --status %s%s", sets_up ? "relmq setup && " : "",
+	    n->abandoned ? "abandoned" : "failed", n->filters);
 }
 
-/* A redirection gives the messages to another handler, so only a likely typing error is proposed. The queue may be
- * new, and lib.return is not lib.reserve, nor is tenant1 tenant2. */
-static bool is_typing_error(const char *name, const char *known)
+/* For events that nobody gets. Those that hold up their keys can be skipped. */
+static void give_up(const relmq__no_route *n, relmq__buf *command)
+{
+	if (n->abandoned)
+		add_retry(n, false, command);
+	else
+		relmq__buf_addf(command, "relmq outbox skip --all%s%s",
+		    n->routing_key == NULL ? " --status pending,failed" : "", n->filters);
+}
+
+/* lib.return is not lib.reserve, nor is tenant1 tenant2. */
+static bool looks_mistyped(const char *name, const char *known)
 {
 	return known != NULL && relmq__distance(name, known) <= 1 && strpbrk(name, "0123456789") == NULL;
 }
 
+/* A queue that relmq does not know gets no command. It may be new or another service's, whatever its name resembles,
+ * and somebody waits for a message that names its queue: all commands, undos, replies and time-outs of sagas do. */
 static void explain_queue(const relmq__no_route *n, const char *name, relmq__buf *text, relmq__buf *command)
 {
 	const relmq__settings *s = n->settings;
 	relmq__nearest near = { .word = name };
+	bool configured = relmq__settings_dlx(s, name) != NULL;
+	if (configured || relmq__queue_rows_find(n->rows, name) != NULL) {
+		relmq__buf_addf(text, "queue \"%s\" was not set up%s", name, configured ? "" : NEEDS_OWN_FILE);
+		add_retry(n, configured, command);
+		return;
+	}
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		relmq__nearest_offer(&near, s->dlx.queues[i].queue);
 	for (size_t i = 0; i < n->rows->count; i++)
 		relmq__nearest_offer(&near, n->rows->all[i].queue);
-	if (relmq__settings_dlx(s, name) != NULL || relmq__queue_rows_find(n->rows, name) != NULL) {
-		relmq__buf_addf(text, "queue \"%s\" was not set up", name);
-		relmq__buf_addf(command, "relmq setup && %s", n->retry);
-	} else if (is_typing_error(name, near.best)) {
-		relmq__buf_addf(text,
-		    "relmq knows no queue \"%s\": if it is new, add it to consumer.queues; or did you mean \"%s\"?",
-		    name, near.best);
-		relmq__buf_addf(command, "%s --to-queue ", n->retry);
-		relmq__shell_word(command, near.best, strlen(near.best));
-	} else {
-		relmq__buf_addf(text,
-		    "relmq knows no queue \"%s\": add it to consumer.queues and run `relmq setup`%s, or redirect or"
-		    " skip the rows",
-		    name, s->broker == RELMQ__BROKER_NONE ? "" : ", start the program that declares it");
-		give_up(n, command);
-	}
+	relmq__buf_addf(text, "relmq knows no queue \"%s\": add it to consumer.queues and run `relmq setup`%s", name,
+	    s->broker == RELMQ__BROKER_NONE ? "" : ", or set up the service that consumes it");
+	if (looks_mistyped(name, near.best))
+		relmq__buf_addf(text, "; or did you mean \"%s\"?", near.best);
 }
 
 /* No similar name is proposed: order.viewed is near order.paid, and its handler would take one for the other. */
@@ -129,8 +131,8 @@ static void explain_event(const relmq__no_route *n, relmq__buf *text, relmq__buf
 		    n->exchange,
 		    found.binding->holder[0] != '\0' ? "is postponed until all its consumers run with this file"
 		                                     : "was not set up",
-		    found.binding->configured ? "" : ", which needs that queue's own configuration");
-		relmq__buf_addf(command, "relmq setup && %s", n->retry);
+		    found.binding->configured ? "" : NEEDS_OWN_FILE);
+		add_retry(n, found.binding->configured, command);
 		return;
 	}
 	relmq__buf_addf(text,
@@ -147,7 +149,7 @@ static void explain_event(const relmq__no_route *n, relmq__buf *text, relmq__buf
 	else
 		add_line(text, n->exchange, key, found);
 	if (passes)
-		relmq__buf_adds(command, n->retry);
+		add_retry(n, false, command);
 	else
 		give_up(n, command);
 }

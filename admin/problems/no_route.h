@@ -15,7 +15,7 @@ typedef struct relmq__no_route {
 	const relmq__bindings *bindings;
 	const char *exchange, *routing_key; /* routing_key NULL: the whole exchange */
 	const char *error;                  /* the rows' last_error, or the reason of their pause */
-	const char *retry;                  /* `relmq outbox retry` with the arguments that select the rows */
+	const char *filters;                /* of `relmq outbox`, which select the rows; each after a blank */
 	bool abandoned;
 } relmq__no_route;
 
@@ -23,8 +23,8 @@ typedef struct relmq__no_route {
 bool relmq__is_no_route(const char *last_error);
 /** How many bytes of a last_error are worth showing before the explanation, which would repeat the rest. */
 int relmq__no_route_lead(const char *last_error);
-/** Appends what is wrong with the destination, in any bytes, and the command that helps. A command that would change
- *  where a row goes, or give it up, is a dry run. */
+/** Appends what is wrong with the destination, in any bytes, and the command that helps, if one does. A command that
+ *  would change a row is a dry run. */
 void relmq__no_route_explain(const relmq__no_route *n, relmq__buf *text, relmq__buf *command);
 /** Appends the filters of `relmq outbox` for a destination. */
 void relmq__destination_filters(relmq__buf *out, const char *exchange, const char *routing_key);

@@ -23,6 +23,16 @@ static char *printable_copy(const char *text)
 	return copy;
 }
 
+/* A printable copy of a sentence or a command, in which `complete` has named the configuration. */
+static char *proposal_copy(void (*complete)(relmq__buf *, const char *), const char *text)
+{
+	relmq__buf whole = { 0 };
+	complete(&whole, text);
+	char *copy = whole.failed ? NULL : printable_copy(relmq__buf_text(&whole));
+	relmq__buf_free(&whole);
+	return copy;
+}
+
 void relmq__evaluation_command(relmq__evaluation *j, const char *text, const char *word, size_t len)
 {
 	relmq__buf_adds(&j->command, text);
@@ -31,21 +41,36 @@ void relmq__evaluation_command(relmq__evaluation *j, const char *text, const cha
 
 void relmq__evaluation_trace(relmq__evaluation *j, const char *id, size_t len)
 {
-	relmq__evaluation_command(j, id[0] == '-' ? " -- " : " ", id, len);
+	if (len > 0)
+		relmq__shell_operand(&j->command, id, len);
+	else
+		relmq__evaluation_advise(j, "relmq status");
+}
+
+void relmq__evaluation_advise_sql(relmq__evaluation *j, const char *sql)
+{
+	relmq__buf_reset(&j->command);
+	relmq__shell_mysql(&j->command, &j->snapshot->settings->mysql, &j->snapshot->database_at, "", sql);
 }
 
 void relmq__evaluation_advise(relmq__evaluation *j, const char *command)
 {
-	const relmq__settings *s = j->snapshot->settings;
+	bool follows_option = false;
+	if (strncmp(command, RELMQ__MYSQL, strlen(RELMQ__MYSQL)) == 0) {
+		relmq__evaluation_advise_sql(j, command + strlen(RELMQ__MYSQL));
+		return;
+	}
 	relmq__buf_reset(&j->command);
-	for (const char *c = command; *c != '\0'; c++) {
-		const char *name = *c == '^' ? s->rabbitmq.vhost : *c == '~' ? s->mysql.database : j->subject;
-		if (strncmp(c, "@@", 2) == 0) /* a variable of the database */
-			relmq__buf_add(&j->command, c++, 2);
-		else if (strchr("@^~", *c) != NULL)
-			relmq__evaluation_command(j, "", name, strlen(name));
+	for (size_t len; *command != '\0'; command += len) {
+		const char *name = command[1] == '^' ? j->snapshot->settings->rabbitmq.vhost : j->subject;
+		len = 1 + strcspn(command + 1, " ");
+		if (command[1] != '^' && command[1] != '@')
+			relmq__buf_add(&j->command, command, len);
+		else if (follows_option)
+			relmq__evaluation_command(j, " ", name, strlen(name));
 		else
-			relmq__buf_add(&j->command, c, 1);
+			relmq__shell_operand(&j->command, name, strlen(name));
+		follows_option = command[1] == '-';
 	}
 }
 
@@ -150,8 +175,10 @@ static void record(relmq__evaluation *j, relmq__rule_answer answer, int64_t sinc
 		.answer = answer,
 		.stands_still = answer == RELMQ__YES && j->stands_still,
 		.since_us = since_us,
-		.sentence = printable_copy(sentence),
-		.command = j->command.failed ? NULL : printable_copy(answer == RELMQ__YES ? j->command.data : ""),
+		.sentence = proposal_copy(relmq__proposal_sentence, sentence),
+		.command = j->command.failed
+		    ? NULL
+		    : proposal_copy(relmq__proposal_command, answer == RELMQ__YES ? j->command.data : ""),
 	};
 	begin_answer(j);
 	if (f.subject == NULL || f.sentence == NULL || f.command == NULL) {
@@ -172,18 +199,21 @@ static void record(relmq__evaluation *j, relmq__rule_answer answer, int64_t sinc
 
 void relmq__evaluation_yes(relmq__evaluation *j, int64_t since_us, const char *details, ...)
 {
-	char sentence[2048];
-	const char *lead = j->rule->sentence;
-	const char *placeholder = strchr(lead, '@');
-	int len = placeholder == NULL
-	    ? snprintf(sentence, sizeof(sentence), "%s: ", lead)
-	    : snprintf(sentence, sizeof(sentence), "%.*s%.512s%s: ", (int) (placeholder - lead), lead, j->subject,
-	          placeholder + 1);
+	const char *lead = j->rule->sentence, *placeholder = lead + strcspn(lead, "@");
+	char *rest = NULL;
+	relmq__buf sentence = { 0 };
 	va_list args;
 	va_start(args, details);
-	(void) vsnprintf(sentence + len, sizeof(sentence) - (size_t) len, details, args);
+	bool written = vasprintf(&rest, details, args) >= 0;
 	va_end(args);
-	record(j, RELMQ__YES, since_us, sentence);
+	relmq__buf_add(&sentence, lead, (size_t) (placeholder - lead));
+	if (*placeholder == '@')
+		relmq__buf_addf(&sentence, "%.512s%s", j->subject, placeholder + 1);
+	relmq__buf_addf(&sentence, ": %s", written ? rest : "");
+	j->failed = j->failed || !written || sentence.failed;
+	record(j, RELMQ__YES, since_us, sentence.failed ? "" : sentence.data);
+	relmq__buf_free(&sentence);
+	free(written ? rest : NULL);
 }
 
 void relmq__evaluation_not_known(relmq__evaluation *j, const char *why)

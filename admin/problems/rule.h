@@ -4,6 +4,9 @@
 
 #include "admin/problems/findings.h"
 #include "base/cell.h"
+#include "program/proposal.h"
+
+#define RELMQ__MYSQL "mysql "
 
 typedef enum relmq__scope {
 	RELMQ__OF_WHOLE,
@@ -27,8 +30,8 @@ typedef struct relmq__rule {
 	relmq__rule_fn *find; /* NULL: the answer is no */
 	bool stands_still;
 	const char *sentence; /* the subject replaces '@'; the details of a yes follow after a colon */
-	/* Must do no harm if it is run unread. The subject replaces a single '@', the virtual host '^' and the database
-	 * '~', each quoted. A rule can append operands. */
+	/* Must do no harm if it is run unread. The subject replaces '@' and the virtual host '^', each quoted.
+	 * A rule can append operands. After RELMQ__MYSQL stands a statement for the database's own client. */
 	const char *command;
 	/* Earlier rules whose yes hides this rule. Within one scope the subjects must be equal. NULL ends the list. */
 	const char *causes[24];
@@ -71,14 +74,16 @@ bool relmq__evaluation_knows_queue(relmq__evaluation *j, const relmq__broker_que
 bool relmq__evaluation_knows_queue_rows(relmq__evaluation *j);
 /** Replaces the command of the next yes by one that is written as in the table of rules. */
 void relmq__evaluation_advise(relmq__evaluation *j, const char *command);
+/** Replaces it by a command that runs this statement, which must change nothing. */
+void relmq__evaluation_advise_sql(relmq__evaluation *j, const char *sql);
 /** Appends `text`, and then `word` as one word of a shell, to the command. */
 void relmq__evaluation_command(relmq__evaluation *j, const char *text, const char *word, size_t len);
-/** Appends an id as the operand of `relmq trace`. */
+/** Appends an id as the operand of `relmq trace`. Without an id there is nothing to trace, and status is proposed. */
 void relmq__evaluation_trace(relmq__evaluation *j, const char *id, size_t len);
 /** The age of a time on the snapshot's clock; "0s" for a later time. */
 relmq__age relmq__evaluation_ago(const relmq__evaluation *j, int64_t at_ms);
 
-#define RELMQ__SHOW_SESSIONS "mysql -e 'SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST'"
+#define RELMQ__SHOW_SESSIONS RELMQ__MYSQL "SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST"
 #define RELMQ__MORE_SESSIONS "raise the limit, or lower consumer.workers"
 
 /* rules_servers.c */

@@ -103,7 +103,7 @@ static void say_destination(
 {
 	const relmq__snapshot *s = j->snapshot;
 	char subject[DESTINATION_SIZE];
-	relmq__buf text = { 0 }, retry = { 0 }, command = { 0 };
+	relmq__buf text = { 0 }, filters = { 0 }, command = { 0 };
 	relmq__no_route n = { s->settings, &s->rows, &s->bindings, exchange, routing_key, details,
 		.abandoned = j->rule->find == relmq__find_rows_abandoned };
 	(void) snprintf(subject, sizeof(subject), "%s%s%s", exchange, exchange[0] != '\0' ? "/" : "",
@@ -113,19 +113,19 @@ static void say_destination(
 	if (!n.abandoned)
 		add_held_up(j, &n, &text);
 	if (relmq__is_no_route(details)) {
-		relmq__buf_addf(&retry, "relmq outbox retry --all%s", n.abandoned ? " --status abandoned" : "");
-		relmq__destination_filters(&retry, exchange, routing_key);
-		n.retry = retry.failed ? "" : retry.data;
+		relmq__destination_filters(&filters, exchange, routing_key);
+		n.filters = filters.failed ? "" : filters.data;
 		relmq__buf_adds(&text, "; ");
 		relmq__no_route_explain(&n, &text, &command);
-		relmq__buf_addf(&text, " (`%s`)", command.failed ? "" : command.data);
 	}
-	j->failed = j->failed || text.failed || retry.failed || command.failed;
+	if (command.len > 0)
+		relmq__buf_addf(&text, " (`%s`)", command.data);
+	j->failed = j->failed || text.failed || filters.failed || command.failed;
 	j->subject = subject;
 	relmq__evaluation_yes(j, since_us, "%s", text.failed ? "" : text.data);
 	j->subject = "";
 	relmq__buf_free(&text);
-	relmq__buf_free(&retry);
+	relmq__buf_free(&filters);
 	relmq__buf_free(&command);
 }
 
@@ -229,7 +229,7 @@ void relmq__find_rows_locked(relmq__evaluation *j)
 		if (rows < 0) {
 			relmq__evaluation_not_known(j, no_report);
 		} else if (s->locked_id > 0 && relmq__seen_relay_number(relay, "locked", "id") == s->locked_id) {
-			relmq__evaluation_command(j, " ", s->lock_holder.statement, strlen(s->lock_holder.statement));
+			relmq__evaluation_advise_sql(j, s->lock_holder.statement);
 			relmq__evaluation_yes(j,
 			    s->clock_us - relmq__seen_relay_number(relay, "locked", "oldest_ms") * 1000,
 			    "%lld at relay %s, such as row %lld; %s", (long long) rows, relay->owner.text,

@@ -122,26 +122,41 @@ void relmq__find_stranded(relmq__evaluation *j)
 	check_orphans(j);
 }
 
-static void find_losses(relmq__evaluation *j, bool of_broker)
+/* Whether a plain `relmq acknowledge` would also give up the messages of a queue. */
+static bool has_loss_of_queue(const relmq__snapshot *s)
+{
+	const relmq__seen_queue *q;
+	for (size_t i = 0; (q = relmq__own_or_remote_queue(s, i)) != NULL; i++)
+		if (q->audit.missing > 0)
+			return true;
+	return s->losses.count > 1;
+}
+
+void relmq__find_database_went_back(relmq__evaluation *j)
+{
+	const relmq__losses *all = &j->snapshot->losses;
+	if (!relmq__evaluation_knows(j, &j->snapshot->all_losses))
+		return;
+	for (const relmq__loss *l = all->items; l < all->items + all->count; l++)
+		if (!relmq__loss_is_of_queue(l))
+			relmq__evaluation_yes(j, l->noticed_us, "%s; send again what is missing, and %s", l->text,
+			    has_loss_of_queue(j->snapshot)
+			        ? "end the losses of the queues before you acknowledge this one"
+			        : "then run `relmq acknowledge`");
+}
+
+void relmq__find_queue_lost(relmq__evaluation *j)
 {
 	const relmq__losses *all = &j->snapshot->losses;
 	if (!relmq__evaluation_knows(j, &j->snapshot->all_losses))
 		return;
 	for (const relmq__loss *l = all->items; l < all->items + all->count; l++) {
+		if (!relmq__loss_is_of_queue(l))
+			continue;
 		j->subject = l->queue;
-		if (relmq__loss_is_of_queue(l) == of_broker)
-			relmq__evaluation_yes(j, l->noticed_us,
-			    "%s; send again what is missing, and then run `relmq acknowledge%s`", l->text,
-			    of_broker && l->queue[0] != '\0' ? " --queue QUEUE" : "");
+		relmq__evaluation_advise(j, j->rule->command);
+		relmq__evaluation_yes(j, l->noticed_us,
+		    "%s; send again what is missing, and then run `relmq acknowledge --queue %s`", l->text,
+		    relmq__shell_quoted(l->queue).text);
 	}
-}
-
-void relmq__find_database_went_back(relmq__evaluation *j)
-{
-	find_losses(j, false);
-}
-
-void relmq__find_queue_lost(relmq__evaluation *j)
-{
-	find_losses(j, true);
 }

@@ -59,7 +59,7 @@ static bool subscriber_cannot_count(const relmq__evaluation *j)
 
 static void say_no_leader(relmq__evaluation *j, const relmq__broker_queue *q, const char *sign)
 {
-	relmq__evaluation_command(j, " ", q->name, strlen(q->name));
+	relmq__shell_operand(&j->command, q->name, strlen(q->name));
 	relmq__evaluation_yes(j, 0, "%s %s", q->name, sign);
 }
 

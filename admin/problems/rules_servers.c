@@ -26,8 +26,10 @@ void relmq__find_schema_differs(relmq__evaluation *j)
 			relmq__evaluation_yes(j, 0, "it %s", fixable);
 			continue;
 		}
-		/* The name is that of one of relmq's own tables, so it needs no quotes. */
-		relmq__evaluation_advise(j, lost ? "mysql -e 'SHOW TABLES' ~" : "mysql -e 'SHOW CREATE TABLE @' ~");
+		char show[sizeof(d->table) +
+		    32]; /* the name is that of one of relmq's own tables, so it needs no quotes */
+		(void) snprintf(show, sizeof(show), "SHOW CREATE TABLE %s", d->table);
+		relmq__evaluation_advise_sql(j, lost ? "SHOW TABLES" : show);
 		if (lost)
 			relmq__evaluation_yes(
 			    j, 0, "it %s; restore it, or else `relmq migrate` creates it empty", fixable);

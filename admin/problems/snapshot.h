@@ -21,6 +21,7 @@
 #include "records/queue_row.h"
 #include "records/report_read.h"
 #include "schema/compare.h"
+#include "settings/hosts.h"
 #include "settings/settings.h"
 
 enum {
@@ -253,7 +254,8 @@ typedef struct relmq__snapshot {
 	const relmq__settings *settings;
 	int64_t clock_us; /* since 1970, by the database's clock; without a database by this machine's */
 
-	relmq__known database; /* known: a session was opened */
+	relmq__known database;    /* known: a session was opened */
+	relmq__hosts database_at; /* the server of that session, or the last that was tried */
 	bool read_only;
 	bool no_session; /* the server or the account has reached its limit of sessions */
 	struct {

@@ -5,6 +5,7 @@
 #include "admin/saga/command.h"
 #include "base/cell.h"
 #include "program/program.h"
+#include "program/proposal.h"
 #include "json/write.h"
 
 enum { UNDO_SIZE = 96 };
@@ -86,8 +87,8 @@ static int change_saga(
 {
 	relmq__saga_change change;
 	if (relmq__sagas_act(record, saga, false, &change, err) != RELMQ_OK)
-		return relmq__program_fail(
-		    "saga %s: %s; look at `relmq saga show` before you repeat the command", r->verb, err->text);
+		return relmq__program_fail("saga %s: %s; look at `relmq saga show%s` before you repeat the command",
+		    r->verb, err->text, relmq__shell_last(saga->id).text);
 	if (!change.changed)
 		return relmq__program_fail("saga %s: %s is %s, and %s needs a saga that is %s; nothing was changed",
 		    r->verb, r->id, change.found ? relmq__saga_state_name(change.before) : "deleted", r->verb,

@@ -7,6 +7,7 @@
 #include "admin/admin.h"
 #include "base/error.h"
 #include "program/program.h"
+#include "program/proposal.h"
 #include "schema/migrate.h"
 
 enum { LOCK_WAIT_S = 5, LIMIT_DEFAULT = 50 };
@@ -88,8 +89,9 @@ static int run_on_id(relmq__db *db, const relmq__sagas_request *r)
 		status = relmq__program_fail("saga %s: %s", r->verb, err.text);
 	else if (found.count == 0)
 		status = relmq__program_fail("saga %s: database %s has no saga %swith the id %s; "
-		                             "`relmq trace` finds a start that waits or is parked",
-		    r->verb, db->settings->database, r->name != NULL ? "of that kind " : "", r->id);
+		                             "`relmq trace%s` finds a start that waits or is parked",
+		    r->verb, db->settings->database, r->name != NULL ? "of that kind " : "", r->id,
+		    relmq__shell_last(r->id).text);
 	else
 		status = is_change(r) ? relmq__sagas_change(db, &found, r) : relmq__sagas_show(&found, r);
 	relmq__sagas_free(&found);

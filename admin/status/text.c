@@ -10,6 +10,7 @@
 #include "admin/status/print.h"
 #include "base/cell.h"
 #include "base/histogram.h"
+#include "program/proposal.h"
 #include "program/table.h"
 #include "schema/schema.h"
 
@@ -40,6 +41,8 @@ void relmq__status_print_problems(const relmq__findings *findings, const relmq__
 		(void) printf("\n    %s\n    $ %s\n", f->sentence, f->command);
 		any = true;
 	}
+	if (any && relmq__proposal_note()[0] != '\0')
+		(void) printf("note: %s\n", relmq__proposal_note());
 	for (size_t at = 0; with_failing && relmq__failing_next(s, findings, &at, &failing);) {
 		relmq__cell_put(stdout, "queue ", failing.queue, " is ");
 		relmq__cell_put(stdout, "", relmq__failing_say(&failing).text, "\n");

@@ -6,6 +6,7 @@
 #include "admin/trace/trace.h"
 #include "base/error.h"
 #include "program/program.h"
+#include "program/proposal.h"
 #include "schema/migrate.h"
 #include "json/write.h"
 
@@ -44,6 +45,7 @@ static void print_subject(const char *msg_id, const char *consumer, const char *
 
 static void print_text(const relmq__trace *t)
 {
+	bool proposes = false;
 	for (size_t i = 0; i < t->event_count; i++) {
 		const relmq__trace_event *e = &t->events[i];
 		relmq__trace_begin_line(e, 9);
@@ -61,7 +63,10 @@ static void print_text(const relmq__trace *t)
 		(void) printf(" %s\n", p->text);
 		if (p->command[0] != '\0')
 			(void) printf("     %s\n", p->command);
+		proposes = proposes || (p->command[0] != '\0' && p->service == NULL);
 	}
+	if (proposes && relmq__proposal_note()[0] != '\0')
+		(void) printf("note: %s\n", relmq__proposal_note());
 }
 
 int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)

@@ -24,14 +24,18 @@ static void add_event(relmq__buf *b, const relmq__trace_event *e, bool for_servi
 	relmq__json_end_object(b);
 }
 
-static void add_place(relmq__buf *b, const relmq__trace_place *p)
+/* 0.5.0 shows a service's `command`, and compares it with RELMQ__TRACE_ASK_STATUS. Later versions use `queue`. */
+static void add_place(relmq__buf *b, const relmq__trace_place *p, bool for_service)
 {
 	relmq__json_object(b, NULL);
 	relmq__json_string(b, "state", p->state);
 	relmq__json_string(b, "msg_id", p->msg_id);
 	relmq__json_string(b, "consumer", or_null(p->consumer));
 	relmq__json_string(b, "text", p->text);
-	relmq__json_string(b, "command", or_null(p->command));
+	relmq__json_string(b, "command",
+	    for_service && relmq__trace_asks_status(p->command) ? RELMQ__TRACE_ASK_STATUS : or_null(p->command));
+	if (for_service)
+		relmq__json_string(b, "queue", p->queue);
 	relmq__json_string(b, "saga", or_null(p->saga));
 	if (p->service != NULL)
 		relmq__json_string(b, "service", p->service);
@@ -57,7 +61,7 @@ void relmq__trace_json(const relmq__trace *t, bool for_service, relmq__buf *b)
 	relmq__json_end_array(b);
 	relmq__json_array(b, "now");
 	for (size_t i = 0; i < t->place_count && i < max; i++)
-		add_place(b, &t->places[i]);
+		add_place(b, &t->places[i], for_service);
 	relmq__json_end_array(b);
 	relmq__json_end_object(b);
 }

@@ -22,7 +22,7 @@ static void choose_places(relmq__traced *m, const relmq__trace_id *id)
 		if (o == end)
 			continue;
 		relmq__trace_add_place(m->trace, &o->place);
-		m->trace->in_broker = m->trace->in_broker || strcmp(o->place.command, RELMQ__TRACE_ASK_STATUS) == 0;
+		m->trace->in_broker = m->trace->in_broker || relmq__trace_asks_status(o->place.command);
 		m->sent = false;
 	}
 }
@@ -34,7 +34,7 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 	relmq__traced m = { .search = s, .trace = t };
 	m.id = relmq__trace_printable(t, id->bytes, id->len);
 	m.literal = relmq__trace_literal(t, id->bytes, id->len);
-	m.operand = operand(&m, id->bytes, id->len);
+	m.operand = relmq__trace_operand(t, id->bytes, id->len);
 	if (s->finder.has_actions)
 		relmq__trace_actions(&m);
 	relmq__trace_outbox(&m);

@@ -2,18 +2,30 @@
 #include <string.h>
 
 #include "admin/trace/rows.h"
+#include "program/proposal.h"
 
-/* A row of message_deferred names only its consumer. */
-const char *relmq__trace_waiting(const relmq__traced *m, const char *words, const char *last)
+/* The current row's queue, or "". A row of message_deferred names only its consumer. */
+static const char *queue_of(const relmq__traced *m)
 {
 	const relmq__queue_rows *rows = &m->search->finder.queues;
-	const char *queue = m->queue;
-	for (size_t i = 0; i < rows->count && queue[0] == '\0'; i++)
+	const relmq__consumer_settings *configured = &m->search->settings->consumer;
+	if (m->queue[0] != '\0')
+		return m->queue;
+	for (size_t i = 0; i < configured->queue_count; i++)
+		if (strcmp(configured->queues[i].name, m->inbox) == 0)
+			return configured->queues[i].queue;
+	for (size_t i = 0; i < rows->count; i++)
 		if (strcmp(rows->all[i].inbox, m->inbox) == 0)
-			queue = rows->all[i].queue;
-	return TEXT("relmq waiting %s %s%s%s%s", words, queue[0] != '\0' ? "--queue " : "",
-	    queue[0] != '\0' ? relmq__trace_word(m->trace, queue, strlen(queue)) : "", queue[0] != '\0' ? " " : "",
-	    last);
+			return rows->all[i].queue;
+	return "";
+}
+
+/* Without a queue, the command would take the messages of other queues that have the same id or key. */
+const char *relmq__trace_waiting(const relmq__traced *m, const char *verb, const char *last)
+{
+	const char *queue = queue_of(m);
+	return queue[0] != '\0' ? TEXT("relmq waiting %s --queue %s%s", verb, relmq__shell_quoted(queue).text, last)
+	                        : RELMQ__TRACE_ASK_STATUS;
 }
 
 static bool is_about(const relmq__where *w, const char *inbox, const char *queue)
@@ -32,7 +44,9 @@ void relmq__trace_offer(
 		return;
 	if (i == m->question_count)
 		m->questions[m->question_count++] = (relmq__where){ .queue = m->queue, .inbox = m->inbox };
-	m->offers[m->offer_count++] = (struct offer){ { m->id, m->consumer, state, what, command, "", NULL }, is, i };
+	const char *queue = relmq__trace_printable(m->trace, queue_of(m), strlen(queue_of(m)));
+	m->offers[m->offer_count++] =
+	    (struct offer){ { m->id, m->consumer, state, what, command, "", NULL, queue }, is, i };
 }
 
 void relmq__trace_rows(relmq__traced *m, void (*read_row)(relmq__traced *m), const char *sql)

@@ -25,9 +25,12 @@ typedef struct relmq__traced {
 	const unsigned long *lengths;
 	const char *consumer, *inbox, *queue; /* of `row`: the consumer as shown, its name in the inbox, its queue */
 	bool sent;                            /* the outbox has a SENT row, and no consumer has a place yet */
-	const char *dropped_as; /* id of the newest row of message_action that keeps the dropped message; or NULL */
-	bool is_erased;         /* `relmq erase` has recorded the message */
-	const char *acted_on;   /* the queue of the newest action; or NULL */
+	struct {
+		const char *queue, *row;
+	} drops[ROWS_MAX]; /* the rows of message_action that keep the dropped message, oldest first */
+	size_t drop_count;
+	bool is_erased;       /* `relmq erase` has recorded the message */
+	const char *acted_on; /* the queue of the newest action; or NULL */
 	relmq__where questions[CONSUMERS_MAX];
 	struct offer {
 		relmq__trace_place place;
@@ -54,9 +57,9 @@ static inline const char *word(const relmq__traced *m, int column)
 	return relmq__trace_word(m->trace, m->row[column], m->lengths[column]);
 }
 
-static inline const char *operand(const relmq__traced *m, const char *bytes, size_t len)
+static inline const char *trace_command(const relmq__traced *m, const char *id, size_t len)
 {
-	return TEXT("%s%s", len > 0 && bytes[0] == '-' ? "-- " : "", relmq__trace_word(m->trace, bytes, len));
+	return TEXT("relmq trace%s", relmq__trace_operand(m->trace, id, len));
 }
 
 static inline bool without_broker(const relmq__traced *m)
@@ -90,7 +93,7 @@ static inline void event(const relmq__traced *m, int column, const char *name, c
 
 static inline void place(const relmq__traced *m, const char *state, const char *what, const char *command)
 {
-	relmq__trace_add_place(m->trace, &(relmq__trace_place){ m->id, "", state, what, command, "", NULL });
+	relmq__trace_add_place(m->trace, &(relmq__trace_place){ m->id, "", state, what, command, .saga = "" });
 }
 
 /* --- rows.c ---------------------------------------------------------------------------------- */
@@ -100,8 +103,8 @@ void relmq__trace_rows(relmq__traced *m, void (*read_row)(relmq__traced *m), con
 /** Notes the place to show for the current row's consumer, if relmq__where_find() later gives the state `is`. */
 void relmq__trace_offer(
     relmq__traced *m, relmq__where_state is, const char *state, const char *what, const char *command);
-/** The command `relmq waiting WORDS` for the current row's queue. */
-const char *relmq__trace_waiting(const relmq__traced *m, const char *words, const char *last);
+/** The command `relmq waiting VERB` for the current row's queue. `last` begins with a blank. */
+const char *relmq__trace_waiting(const relmq__traced *m, const char *verb, const char *last);
 
 /* --- the readers, in rows_*.c ---------------------------------------------------------------- */
 

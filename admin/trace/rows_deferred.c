@@ -46,11 +46,11 @@ static void read_deferred_row(relmq__traced *m)
 		offer_first_row(m, state);
 	else if (state == RELMQ__DEFERRED_HELD)
 		relmq__trace_offer(m, RELMQ__IS_DEFERRED, name, TEXT("is held behind message %s of key %s", first, key),
-		    relmq__trace_waiting(m, "list", TEXT("--key %s", word(m, D_KEY))));
+		    relmq__trace_waiting(m, "list", TEXT(" --key %s", word(m, D_KEY))));
 	else
 		relmq__trace_offer(m, RELMQ__IS_DEFERRED, name,
 		    TEXT("waits for its turn, after message %s of key %s", first, key),
-		    TEXT("relmq trace %s", operand(m, m->row[D_FIRST], m->lengths[D_FIRST])));
+		    trace_command(m, m->row[D_FIRST], m->lengths[D_FIRST]));
 }
 
 /* If the first row of the key has x-relmq-exchange and has not failed, the rows are from a time without a broker. */

@@ -1,6 +1,7 @@
 /* admin/trace/rows_failed.c - a message's failures, its parking, and what operators have done with it. */
 #include <string.h>
 
+#include "admin/shell.h"
 #include "admin/trace/rows.h"
 #include "db/lock.h"
 #include "records/action_table.h"
@@ -21,8 +22,10 @@ static void read_action_row(relmq__traced *m)
 	        strcmp(kind, relmq__action_names[RELMQ__ACT_REDIRECT]) == 0 ? TEXT(" (%s)", text(m, A_WHAT)) : "",
 	        m->lengths[A_WHY] > 0 ? ": " : "", text(m, A_WHY)));
 	m->acted_on = m->lengths[A_QUEUE] > 0 ? TEXT("%s", m->row[A_QUEUE]) : m->acted_on;
-	if (strcmp(kind, relmq__action_names[RELMQ__ACT_DROP]) == 0)
-		m->dropped_as = text(m, A_ROW);
+	if (strcmp(kind, relmq__action_names[RELMQ__ACT_DROP]) == 0 && m->drop_count < ROWS_MAX) {
+		m->drops[m->drop_count].queue = TEXT("%s", m->row[A_QUEUE]);
+		m->drops[m->drop_count++].row = text(m, A_ROW);
+	}
 	m->is_erased = m->is_erased || strcmp(kind, RELMQ__ERASE_KIND) == 0;
 }
 
@@ -38,19 +41,31 @@ void relmq__trace_actions(relmq__traced *m)
 	        m->literal, ROWS_MAX));
 }
 
+/* A dry run that parks the message again; "" if the record has no copy from the current row's queue. */
+static const char *import_command(const relmq__traced *m)
+{
+	relmq__buf command = { 0 };
+	size_t i = m->drop_count;
+	while (i > 0 && strcmp(m->drops[i - 1].queue, m->queue) != 0)
+		i--;
+	if (i == 0)
+		return "";
+	relmq__shell_mysql(&command, &m->search->settings->mysql, &m->search->db->hosts,
+	    " --default-character-set=utf8mb4 -BNr",
+	    TEXT("SELECT message FROM message_action WHERE id = %s", m->drops[i - 1].row));
+	relmq__buf_adds(&command, " | relmq parked import -");
+	return relmq__trace_take(m->trace, &command);
+}
+
 static void offer_dropped(relmq__traced *m)
 {
-	const char *database = m->search->settings->mysql.database;
-	if (m->is_erased)
-		relmq__trace_offer(m, RELMQ__IS_DROPPED, "dropped", "was erased, and no copy is kept", "");
-	else if (m->dropped_as == NULL)
-		relmq__trace_offer(m, RELMQ__IS_DROPPED, "dropped",
-		    "was dropped; only the file that relmq parked drop saved has it", "relmq parked import FILE");
-	else
-		relmq__trace_offer(m, RELMQ__IS_DROPPED, "dropped", "was dropped; the record of actions has it",
-		    TEXT("mysql %s --default-character-set=utf8mb4"
-		         " -BNre 'SELECT message FROM message_action WHERE id = %s' | relmq parked import -",
-		        relmq__trace_word(m->trace, database, strlen(database)), m->dropped_as));
+	const char *command = m->is_erased ? "" : import_command(m);
+	relmq__trace_offer(m, RELMQ__IS_DROPPED, "dropped",
+	    m->is_erased ? "was erased, and no copy is kept"
+	        : command[0] != '\0'
+	        ? "was dropped; the record of actions has it"
+	        : "was dropped; only the file that relmq parked drop saved has it, and relmq parked import takes that file",
+	    command);
 }
 
 void relmq__trace_offer_recorded(relmq__traced *m)
@@ -107,11 +122,11 @@ static void read_failure_row(relmq__traced *m)
 		if (!in_table)
 			event(m, F_STATE_AT, "parked", TEXT("in %s", parking));
 		relmq__trace_offer(m, RELMQ__IS_PARKED, "parked", TEXT("is parked in %s", parking),
-		    TEXT("relmq parked replay --queue %s %s", word(m, F_QUEUE), m->operand));
+		    TEXT("relmq parked replay --queue %s%s", word(m, F_QUEUE), m->operand));
 		relmq__trace_offer(m, RELMQ__IS_LOST, "lost",
 		    TEXT("was parked in %s.parked, which the broker may have lost with the work queue",
 		        text(m, F_QUEUE)),
-		    "relmq resend");
+		    TEXT("relmq resend --queue %s", word(m, F_QUEUE)));
 		break;
 	case RELMQ__FAILURE_DONE:
 		relmq__trace_offer(m, RELMQ__IS_DONE, "done", TEXT("was done %s", when(m, F_STATE_AT)), "");
@@ -162,10 +177,10 @@ static void read_parked_row(relmq__traced *m)
 	} else if (m->row[P_REPLAY] != NULL) {
 		relmq__trace_offer(m, RELMQ__IS_TO_BE_REPLAYED, "parked",
 		    TEXT("is parked in %s; its replay %s", row, due(m, P_REPLAY)),
-		    is_future(m, P_REPLAY) ? "" : "relmq parked watch");
+		    is_future(m, P_REPLAY) ? "" : TEXT("relmq parked watch --queue %s", word(m, P_QUEUE)));
 	} else {
 		relmq__trace_offer(m, RELMQ__IS_PARKED_IN_TABLE, "parked", TEXT("is parked in %s", row),
-		    TEXT("relmq parked replay %s--queue %s %s", without_broker(m) ? "" : "--from table ",
+		    TEXT("relmq parked replay %s--queue %s%s", without_broker(m) ? "" : "--from table ",
 		        word(m, P_QUEUE), m->operand));
 	}
 }

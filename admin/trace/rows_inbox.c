@@ -22,7 +22,7 @@ static void read_replaced_row(relmq__traced *m)
 	event(m, I_PROCESSED, "replaced", TEXT("%s claimed the id", text(m, I_OWNER)));
 	relmq__trace_offer(m, RELMQ__IS_REPLACED, "replaced",
 	    TEXT("will not run: %s stands in for it", text(m, I_OWNER)),
-	    TEXT("relmq trace %s", operand(m, m->row[I_OWNER] + prefix, m->lengths[I_OWNER] - prefix)));
+	    trace_command(m, m->row[I_OWNER] + prefix, m->lengths[I_OWNER] - prefix));
 }
 
 /* True for the row by which a handler has claimed the id itself. That gives only an event: the handler's answer may

@@ -4,7 +4,20 @@
 #include "admin/problems/no_route.h"
 #include "admin/trace/rows.h"
 
-enum { O_ROW = 2, O_STATUS, O_EXCHANGE, O_ROUTING, O_KEY, O_REFUSALS, O_ERROR, O_CREATED, O_UPDATED, O_NEXT, O_HOLDER };
+enum {
+	O_ROW = 2,
+	O_ID,
+	O_STATUS,
+	O_EXCHANGE,
+	O_ROUTING,
+	O_KEY,
+	O_REFUSALS,
+	O_ERROR,
+	O_CREATED,
+	O_UPDATED,
+	O_NEXT,
+	O_HOLDER
+};
 
 static void place_behind(const relmq__traced *m)
 {
@@ -15,34 +28,34 @@ static void place_behind(const relmq__traced *m)
 	if (holder != NULL)
 		place(m, "behind",
 		    TEXT("waits in the outbox behind the %s row %s of its key", holder[0], text(m, O_HOLDER)),
-		    TEXT("relmq trace %s", operand(m, holder[1], mysql_fetch_lengths(res)[1])));
+		    trace_command(m, holder[1], mysql_fetch_lengths(res)[1]));
 	mysql_free_result(res);
 }
 
-/* Suggests a retry for a refused row. For an abandoned one that is a dry run: a person may have skipped the row on
+/* Proposes a retry for a refused row. For an abandoned one that is a dry run: a person may have skipped the row on
  * purpose. If the destination does not exist, a retry would be refused again, so the cause is explained instead. */
 static void place_refused_row(const relmq__traced *m, const char *state, const char *what)
 {
 	relmq__trace_search *s = m->search;
 	bool abandoned = number(m, O_STATUS) == RELMQ__ABANDONED;
-	const char *retry = !abandoned
-	    ? TEXT("relmq outbox retry %s", text(m, O_ROW))
-	    : TEXT("relmq outbox retry --all --status abandoned --key %s --exchange %s --routing-key %s",
-	          word(m, O_KEY), word(m, O_EXCHANGE), word(m, O_ROUTING));
+	const char *filters = TEXT(" --key %s --exchange %s --routing-key %s --msg-id %s", word(m, O_KEY),
+	    word(m, O_EXCHANGE), word(m, O_ROUTING), word(m, O_ID));
 	if (m->row[O_ERROR] == NULL || !relmq__is_no_route(m->row[O_ERROR]) || s->code != RELMQ_OK) {
-		place(m, state, what, retry);
+		place(m, state, what,
+		    abandoned ? TEXT("relmq outbox retry --all --status abandoned%s", filters)
+		              : TEXT("relmq outbox retry %s", text(m, O_ROW)));
 		return;
 	}
 	relmq__buf why = { 0 }, command = { 0 };
 	relmq__bindings bindings;
 	const relmq__no_route n = { s->settings, &s->finder.queues, &bindings, m->row[O_EXCHANGE], m->row[O_ROUTING],
-		m->row[O_ERROR], retry, abandoned };
+		m->row[O_ERROR], filters, abandoned };
 	s->code = relmq__bindings_read(s->db, s->settings, &bindings, s->err);
 	relmq__no_route_explain(&n, &why, &command);
 	relmq__bindings_free(&bindings);
 	const char *cause = relmq__trace_take(m->trace, &why);
 	place(m, state, TEXT("%s; %s", what, relmq__trace_printable(m->trace, cause, strlen(cause))),
-	    relmq__trace_take(m->trace, &command));
+	    command.len > 0 ? relmq__trace_take(m->trace, &command) : TEXT("relmq outbox show %s", text(m, O_ROW)));
 }
 
 static void read_outbox_row(relmq__traced *m)
@@ -85,7 +98,7 @@ void relmq__trace_outbox(relmq__traced *m)
 {
 	relmq__trace_rows(m, read_outbox_row,
 	    TEXT(
-	        "SELECT '', '', id, status, exchange, routing_key, business_key, retry_count, last_error, %s, %s, %s, %s"
+	        "SELECT '', '', id, msg_id, status, exchange, routing_key, business_key, retry_count, last_error, %s, %s, %s, %s"
 	        " FROM message_outbox o FORCE INDEX (%s) WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
 	        US("created_at"), US("updated_at"), US("next_retry_at"),
 	        m->search->few_keys ? RELMQ__HOLDER("TRUE") : RELMQ__HOLDER("FALSE"), m->search->msg_id_index,

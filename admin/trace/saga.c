@@ -114,7 +114,7 @@ static const char *where_it_stands(relmq__trace *t, const relmq__seen_saga *saga
 		    age, undo_of(t, step));
 	if (saga->state == RELMQ__SAGA_STUCK && undo_timed_out(t, saga))
 		return TEXT("has been STUCK for %s, and goes on when %s is answered; if the participant runs, retry;"
-		            " if its queue does not exist, skip",
+		            " if its queue does not exist, set that up",
 		    age, undo_of(t, step));
 	if (saga->state == RELMQ__SAGA_STUCK)
 		return TEXT("has been STUCK for %s; remove the cause, then retry %s", age, undo_of(t, step));
@@ -131,7 +131,7 @@ static const char *what_helps(relmq__trace *t, const relmq__seen_saga *saga)
 {
 	relmq__buf command = { 0 };
 	if (saga->state != RELMQ__SAGA_STUCK)
-		return saga->overdue ? "relmq status --problems" : "";
+		return saga->overdue ? RELMQ__TRACE_ASK_STATUS : "";
 	relmq__sagas_command(&command, skip_was_tried(t, saga) ? "skip" : "retry", saga);
 	return relmq__trace_take(t, &command);
 }
@@ -151,6 +151,6 @@ void relmq__trace_saga(relmq__trace *t, const relmq__seen_saga *saga)
 	}
 	relmq__trace_add_place(t,
 	    &(relmq__trace_place){ id, "", relmq__sagas_state_word(saga->state), where_it_stands(t, saga),
-	        what_helps(t, saga), name, NULL });
+	        what_helps(t, saga), .saga = name });
 	t->saga_count++;
 }

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "admin/shell.h"
 #include "base/utf8.h"
+#include "program/proposal.h"
 #include "program/table.h"
 
 struct relmq__trace_text {
@@ -65,6 +65,32 @@ const char *relmq__trace_word(relmq__trace *t, const char *bytes, size_t len)
 	return relmq__trace_take(t, &out);
 }
 
+const char *relmq__trace_operand(relmq__trace *t, const char *bytes, size_t len)
+{
+	relmq__buf out = { 0 };
+	relmq__shell_operand(&out, bytes, len);
+	return relmq__trace_take(t, &out);
+}
+
+const char *relmq__trace_command(relmq__trace *t, const char *command)
+{
+	relmq__buf out = { 0 };
+	relmq__proposal_command(&out, command);
+	return relmq__trace_take(t, &out);
+}
+
+bool relmq__trace_asks_status(const char *command)
+{
+	return strncmp(command, RELMQ__TRACE_ASK_STATUS, strlen(RELMQ__TRACE_ASK_STATUS)) == 0;
+}
+
+static const char *sentence(relmq__trace *t, const char *text)
+{
+	relmq__buf out = { 0 };
+	relmq__proposal_sentence(&out, text);
+	return relmq__trace_take(t, &out);
+}
+
 void relmq__trace_time(int64_t at_us, char out[RELMQ__TRACE_TIME_SIZE])
 {
 	time_t seconds = (time_t) (at_us / 1000000);
@@ -107,8 +133,13 @@ void relmq__trace_add_place(relmq__trace *t, const relmq__trace_place *place)
 	relmq__trace_place *places = grow(t, t->places, t->place_count, sizeof(*places));
 	if (places == NULL)
 		return;
-	places[t->place_count++] = *place;
+	relmq__trace_place *added = &places[t->place_count++];
+	*added = *place;
 	t->places = places;
+	if (place->service == NULL) {
+		added->text = sentence(t, place->text);
+		added->command = relmq__trace_command(t, place->command);
+	}
 }
 
 void relmq__trace_add_note(relmq__trace *t, const char *note)
@@ -116,7 +147,7 @@ void relmq__trace_add_note(relmq__trace *t, const char *note)
 	const char **notes = grow(t, t->notes, t->note_count, sizeof(*notes));
 	if (notes == NULL)
 		return;
-	notes[t->note_count++] = note;
+	notes[t->note_count++] = sentence(t, note);
 	t->notes = notes;
 }
 

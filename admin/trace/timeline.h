@@ -28,9 +28,10 @@ typedef struct relmq__trace_place {
 	const char *msg_id, *consumer;
 	const char *state; /* one word: see monitoring/README.md#trace-states */
 	const char *text;
-	const char *command; /* quoted for a shell; "": nothing needs to be done */
+	const char *command; /* for a shell; "": no command helps */
 	const char *saga;    /* the kind of saga whose id is `msg_id`; "": this is a message's place */
 	const char *service; /* that knows the place, and where `command` is to be run; NULL: this database */
+	const char *queue;   /* in which the message is parked or waits; NULL or "": not known */
 } relmq__trace_place;
 
 typedef struct relmq__trace {
@@ -58,6 +59,12 @@ const char *relmq__trace_take(relmq__trace *t, relmq__buf *buf);
 const char *relmq__trace_printable(relmq__trace *t, const char *bytes, size_t len);
 /** Any bytes as one word of a shell command. */
 const char *relmq__trace_word(relmq__trace *t, const char *bytes, size_t len);
+/** The same as a command's last operand, with the blank before it. */
+const char *relmq__trace_operand(relmq__trace *t, const char *bytes, size_t len);
+/** The command with this process's configuration. */
+const char *relmq__trace_command(relmq__trace *t, const char *command);
+/** Is the command RELMQ__TRACE_ASK_STATUS, for any configuration? */
+bool relmq__trace_asks_status(const char *command);
 /** Writes a time such as "2026-03-01 09:30:00.123", in UTC. */
 void relmq__trace_time(int64_t at_us, char out[RELMQ__TRACE_TIME_SIZE]);
 /** Prints the event's time, and its name in a column of `width`. The caller continues the line. */
@@ -65,6 +72,7 @@ void relmq__trace_begin_line(const relmq__trace_event *e, int width);
 
 /** Keeps the events in the order of their times. */
 void relmq__trace_add_event(relmq__trace *t, const relmq__trace_event *event);
+/** Names this process's configuration in the commands of a place of this database. */
 void relmq__trace_add_place(relmq__trace *t, const relmq__trace_place *place);
 void relmq__trace_add_note(relmq__trace *t, const char *note);
 

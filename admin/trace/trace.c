@@ -45,7 +45,7 @@ static void add_unknown(relmq__trace *t, relmq__db *db, const relmq__settings *s
 	(void) !relmq__retention_read(db, s, "", &shortest, &ignored);
 	char kept[RELMQ__DURATION_SIZE];
 	relmq__trace_place place = { relmq__trace_printable(t, what, strlen(what)), "", "unknown",
-		"is the key of no waiting or failed message", RELMQ__TRACE_ASK_STATUS, "", NULL };
+		"is the key of no waiting or failed message", RELMQ__TRACE_ASK_STATUS, .saga = "" };
 	relmq__duration_text(shortest.ms, kept);
 	if (!by_key)
 		place.text = relmq__trace_format(t, "is in no table: it was never committed%s%s",
@@ -63,7 +63,7 @@ static void add_notes(const relmq__trace_search *s, bool by_key)
 	relmq__trace *t = s->trace;
 	if (!s->finder.has_failures)
 		relmq__trace_add_note(
-		    t, "failures are not known, because message_failure cannot be read: run relmq migrate");
+		    t, "failures are not known, because message_failure cannot be read: run `relmq migrate`");
 	if (by_key && !s->settings->publisher.keep_sent)
 		relmq__trace_add_note(t, "without publisher.keep_sent, a key finds only messages that wait or failed");
 	if (t->more)

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/idset.h"
 #include "program/program.h"
+#include "program/proposal.h"
 #include "records/queue_row.h"
 #include "records/report_read.h"
 #include "json/write.h"
@@ -95,7 +96,7 @@ static bool find_in_outbox(look *l, leg *out)
 	if (why != NULL)
 		out->text = TEXT("%s: %s", p->text, why->text);
 	if (out->outcome == WAITING && l->relays == 0)
-		*out = (leg){ "", WAITING, "no relay runs", "relmq run", "no relay" };
+		*out = (leg){ "", WAITING, "no relay runs", relmq__trace_command(&l->trace, "relmq run"), "no relay" };
 	return true;
 }
 
@@ -106,10 +107,12 @@ static void explain_queue(look *l, leg *out)
 	const relmq__queue_row *row = relmq__queue_rows_find(&l->rows, out->queue);
 	if (row != NULL && row->pause.since_us != 0)
 		*out = (leg){ out->queue, WAITING, TEXT("%s has paused the queue", printable(l, row->pause.who)),
-			TEXT("relmq queue resume %s", relmq__trace_word(&l->trace, row->queue, strlen(row->queue))),
+			relmq__trace_command(
+			    &l->trace, TEXT("relmq queue resume%s", relmq__shell_last(row->queue).text)),
 			"by hand" };
 	else if (l->has_reports && (r == NULL || r->live == 0))
-		*out = (leg){ out->queue, WAITING, "no consumer runs", "relmq run", "no consumer" };
+		*out = (leg){ out->queue, WAITING, "no consumer runs", relmq__trace_command(&l->trace, "relmq run"),
+			"no consumer" };
 	else if (r != NULL && r->sum.bottleneck.cause >= RELMQ__CAUSE_PAUSE)
 		*out = (leg){ out->queue, WAITING,
 			TEXT("the handler has paused the queue: %s", printable(l, r->sum.bottleneck.reason)), "",
@@ -209,7 +212,7 @@ static bool take_look(look *l, const relmq__wait *w)
 static void print_leg(FILE *out, const char *lead, const leg *g)
 {
 	(void) fprintf(out, "%s%s: %s\n", lead, g->queue[0] != '\0' ? g->queue : "the message", g->text);
-	if (g->command[0] != '\0' && (g->outcome == FAILED || !is(g->command, "relmq status --problems")))
+	if (g->command[0] != '\0' && (g->outcome == FAILED || !relmq__trace_asks_status(g->command)))
 		(void) fprintf(out, "    %s\n", g->command);
 	(void) fflush(out);
 }
@@ -260,8 +263,8 @@ static int conclude(look *l)
 	if (whole != WAITING)
 		return whole == DONE ? RELMQ__EXIT_OK : RELMQ__EXIT_MESSAGE_FAILED;
 	(void) relmq__program_fail(
-	    "send: the message is written, and has no outcome yet; follow it with relmq trace %s%s",
-	    l->wait->id[0] == '-' ? "-- " : "", relmq__trace_word(&l->trace, l->wait->id, strlen(l->wait->id)));
+	    "send: the message is written, and has no outcome yet; follow it with `relmq trace%s`",
+	    relmq__shell_last(l->wait->id).text);
 	return RELMQ__EXIT_STOPPED;
 }
 

@@ -21,7 +21,7 @@ static const relmq__option filter_options[] = {
 static const relmq__filters filters = { "A FILTER chooses rows of the outbox. A row must match every filter.",
 	filter_options };
 
-static const char msg_id_help[] = "name a row by its msg_id, even one of digits only";
+static const char msg_id_help[] = "name a row by its msg_id, even one of digits only; with --all, a filter";
 
 static const relmq__option only_json[] = { { "--json", .help = "print JSON" }, { 0 } };
 static const relmq__option only_why[] = { RELMQ__WHY_OPTION, { 0 } };

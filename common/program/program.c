@@ -22,6 +22,7 @@
 #include "program/args.h"
 #include "program/daemon.h"
 #include "program/mistyped.h"
+#include "program/proposal.h"
 #include "settings/json_schema.h"
 #include "settings/settings.h"
 #include "settings/variables.h"
@@ -109,8 +110,9 @@ static void init_if_first(void)
 /* Prints exactly one line, whatever a peer or a file put into the text. */
 static void say(const char *fmt, va_list args, const char *tail)
 {
-	char raw[1024];
-	char text[2048];
+	char raw[2048];
+	char text[4096];
+	relmq__buf whole = { 0 };
 	(void) vsnprintf(raw, sizeof(raw), fmt, args);
 	if (mistyped.word != NULL && strstr(raw, mistyped.word) != NULL) {
 		size_t len = strlen(raw);
@@ -118,7 +120,9 @@ static void say(const char *fmt, va_list args, const char *tail)
 			(void) snprintf(raw + len, sizeof(raw) - len, "; did you mean %s?", mistyped.meant);
 		mistyped.word = NULL;
 	}
-	relmq__log_escape(raw, text, sizeof(text));
+	relmq__proposal_sentence(&whole, raw);
+	relmq__log_escape(whole.len > 0 && !whole.failed ? whole.data : raw, text, sizeof(text));
+	relmq__buf_free(&whole);
 	(void) fflush(stdout);
 	if (relmq__log_is_json()) {
 		relmq__log_stderr(RELMQ_LOG_ERROR, program->name, text, NULL);
@@ -259,8 +263,19 @@ static int run_command(const call *c, const relmq__settings *s)
 	return status;
 }
 
+/* The configuration that a proposed command must name; NULL if the command finds it by itself. RELMQ_CONFIG does not
+ * count as such a way: the shell into which the command is pasted may lack that variable. */
+static const char *config_to_name(const call *c)
+{
+	const char *env = getenv("RELMQ_CONFIG"), *usual = program->default_config;
+	bool is_usual = c->config != NULL && usual != NULL && strcmp(c->config, usual) == 0;
+	return is_usual && (env == NULL || strcmp(env, usual) == 0) ? NULL : c->config;
+}
+
 static int run(const call *c, const relmq__settings *s)
 {
+	if (!relmq__proposal_setup(config_to_name(c), c->from.variable, RELMQ__KEYS_MAX))
+		return relmq__program_fail("out of memory");
 	relmq_log_set(relmq__log_stderr, (relmq_log_level) s->log.level, NULL);
 	if (lacks_config(c))
 		(void) relmq__program_fail("warning: no configuration, so every key has its default; %s",

@@ -7,6 +7,7 @@ list(APPEND relmq_library_sources
     common/program/probes.c
     common/program/program.c
     common/program/progress.c
+    common/program/proposal.c
     common/program/reload.c
     common/program/service.c
     common/program/signals.c

@@ -9,20 +9,28 @@ from tests.rig import until
 
 # Members that differ from one call to the next. A trace's `now` has ages in its text.
 TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count|\bnow\.\d+\.text$"
-# For a row that no queue gets, the releases advise a retry that cannot help. Today's texts go on where theirs end.
-CORRECTED = r"312 NO_ROUTE$|^relmq outbox retry "
-# If no queue has a similar name, they advise a retry or a redirection to "QUEUE", and today's version a skip.
-WITHDRAWN, SKIP = r"^relmq outbox retry .*|name another queue \(`.* QUEUE`\)$", "relmq outbox skip --all "
+# For a row that no queue gets, the releases advise a retry that cannot help, a redirection or a skip. Today's texts
+# agree up to the broker's answer.
+NO_ROUTE, ON_ROWS = "312 NO_ROUTE", r"^relmq (setup && relmq )?outbox (retry|skip|show) "
 # For a message that waits, they advise nothing or a trace. They have no `relmq waiting`, nor `relmq parked`.
 NO_REMEDY, WAITING = r"^$|^relmq trace ", "relmq waiting "
-# For one lost queue, they advise a command that ends the losses of all queues.
-ALL_LOSSES, ONE_LOSS = "`relmq acknowledge`", "`relmq acknowledge --queue QUEUE`"
+# Today's commands name the configuration, the database's server, and the queue that they are about.
+ADDED = r" --config [^ `]+|(?<=relmq acknowledge) --queue [^ `]+|(?<=relmq resend)( --missing)?( --queue [^ `]+)?"
+CLIENT = r"^(MYSQL_PWD=.* )?mysql .*"
 SLOW_LEADER = "did not answer within 250 ms"  # status on a busy machine: the queue's counts are not known
 
 
 def ageless(value: Any) -> Any:
     """A second may pass between the two programs."""
     return re.sub(r"\b\d+s ago\b", "some time ago", value) if isinstance(value, str) else value
+
+
+def without_advice(value: Any) -> Any:
+    """Leaves out what today's version proposes differently on purpose."""
+    if not isinstance(value, str):
+        return value
+    value = re.sub(CLIENT, "mysql", re.sub(ADDED, "", ageless(value)))
+    return "relmq outbox" if re.search(ON_ROWS, value) else "".join(value.partition(NO_ROUTE)[:2])
 
 
 def leaves(value: Any, path: tuple = ()) -> dict[tuple, Any]:
@@ -58,17 +66,12 @@ class Comparing:
         for path, value in leaves(old).items():
             self.assertTrue(path in have, f"{path}, which was {value!r}, is gone")
             if not re.search(varying, ".".join(map(str, path))):
-                today, then = ageless(have[path]), ageless(value)
+                today, then = without_advice(have[path]), without_advice(value)
                 if "relmq parked " in str(today):
-                    then = re.sub("^mysql -e .* message_parked_text .*", lambda _: today, then)
-                    then = then.replace("relmq-dlx ", "relmq parked ")
-                if ONE_LOSS in str(today):
-                    then = then.replace(ALL_LOSSES, ONE_LOSS)
+                    then = today if then == "mysql" else then.replace("relmq-dlx ", "relmq parked ")
                 if path[-1] == "command" and str(today).startswith(WAITING) and re.search(NO_REMEDY, then or ""):
                     continue
-                if SKIP in str(today) and (advice := re.search(WITHDRAWN, str(then))):
-                    today, then = today[:advice.start()], then[:advice.start()]
-                self.assertEqual(today[:len(then)] if re.search(CORRECTED, str(then)) else today, then, path)
+                self.assertEqual(today, then, path)
             elif value is not None and have[path] is not None:
                 self.assertEqual(isinstance(have[path], str), isinstance(value, str), path)
 

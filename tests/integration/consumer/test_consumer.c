@@ -235,7 +235,7 @@ Test(consumer, queue_is_declared_later)
 	EVENTUALLY(10000, proc_said(&p, "does not exist"));
 	char *log = proc_log(&p);
 	char *line = strstr(log, e.queue);
-	cr_assert(line != NULL && strstr(line, "run `relmq setup`") != NULL, "%s", log);
+	cr_assert(line != NULL && strstr(line, "run `relmq setup") != NULL, "%s", log);
 	free(log);
 	cr_assert_eq(dlx(&e, NULL, "declare", NULL), 0);
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);

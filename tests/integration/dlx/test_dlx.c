@@ -135,7 +135,7 @@ Test(dlx, usage)
 	cr_assert(printed("queue elsewhere is not configured"));
 	env_delete_queue(&e, parked(&e));
 	RUN(1, "list");
-	cr_assert(printed("run `relmq setup`"), "%s", output);
+	cr_assert(printed("run `relmq setup"), "%s", output);
 	env_config(&e, "\"dlx\":{\"queues\":[]}");
 	RUN(1, "list");
 	cr_assert(printed("no queue is configured: name the file that does with --config"));

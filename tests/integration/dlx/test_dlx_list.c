@@ -189,7 +189,7 @@ Test(dlx_list, several_queues)
 	cr_expect(!printed("QUEUE") && printed("\n1 parked message(s)\n"), "%s", output);
 	env_delete_queue(&e, parking);
 	COMMAND(1, "list", NULL);
-	cr_expect(printed("\n2 parked message(s)\n") && printed(parking) && printed("run `relmq setup`"), "%s", output);
+	cr_expect(printed("\n2 parked message(s)\n") && printed(parking) && printed("run `relmq setup"), "%s", output);
 }
 
 /* Reasons that differ in an order number form one group. Reasons that differ in a code do not. */

@@ -236,7 +236,7 @@ Test(dlx_watch, a_schema_that_is_too_old)
 	env_sql(&e, "DELETE FROM relmq_schema WHERE version > 4");
 	start_watch(NULL);
 	cr_expect_eq(proc_wait(&watch, SOON_MS), 1);
-	cr_expect(proc_said(&watch, "run `relmq setup`"));
+	cr_expect(proc_said(&watch, "run `relmq setup"));
 }
 
 /* --- and back -------------------------------------------------------------------------------------- */

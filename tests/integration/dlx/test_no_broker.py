@@ -170,7 +170,7 @@ class Commands(Rows, NoBroker):
     def test_a_database_without_the_tables(self):
         self.sql("RENAME TABLE message_parked TO away")
         self.addCleanup(self.sql, "RENAME TABLE away TO message_parked")
-        self.assertRegex(self.dlx("list", status=1), "^[^\n]*run `relmq setup`\n$")
+        self.assertRegex(self.dlx("list", status=1), "^[^\n]*run `relmq setup --config .*`\n$")
 
     @quick
     def test_a_program_decides(self):

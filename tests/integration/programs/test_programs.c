@@ -295,8 +295,8 @@ Test(programs, a_schema_that_is_missing)
 	env_sql(&e, "DROP DATABASE %s", e.name);
 	env_sql(&e, "CREATE DATABASE %s", e.name);
 	env_reopen_db(&e);
-	expect_daemons_end("run `relmq setup`");
-	env_expect_line(&e, "relmq", status, FAILED, "run `relmq setup`");
+	expect_daemons_end("run `relmq setup");
+	env_expect_line(&e, "relmq", status, FAILED, "run `relmq setup");
 	env_expect_line(&e, "relmq", migrate, 0, "schema");
 	env_expect_line(&e, "relmq", migrate, 0, "already");
 	daemon_ = env_start(&e, "relmq-publisher", NULL, NULL);

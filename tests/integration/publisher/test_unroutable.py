@@ -61,10 +61,11 @@ class WithRabbitMQ(Case):
             payment = view.replace("viewed", "paid")
             place = self.now(payment)
             self.assertIn(f"behind the {state} row {self.row(view)} of its key", place["text"])
-            self.assertEqual(place["command"], f"relmq trace {view}")
+            self.assertEqual(place["command"], f"relmq trace {view} --config {self.file}")
             self.assertEqual(json.loads(self.call("relmq", "outbox", "show", "--json", payment))["held_by"],
                              self.row(view))
-        self.assertEqual([self.now(view)[name] for name in ("state", "command")], ["paused", "relmq status --problems"])
+        self.assertEqual([self.now(view)[name] for name in ("state", "command")],
+                         ["paused", f"relmq status --problems --config {self.file}"])
         self.expect_on_the_page(view, payment)
         self.sql("UPDATE message_outbox SET msg_id = 'cart/1' WHERE msg_id = %s", payment)
         self.assertIn(f"cart/1 waits in the outbox behind the pending row {self.row(view)} ",
@@ -77,7 +78,7 @@ class WithRabbitMQ(Case):
 
         command = sentence.split("`")[-2]
         failed = self.sql("SELECT MIN(msg_id) FROM message_outbox WHERE status = 2")
-        self.assertEqual(command, self.now(failed)["command"])
+        self.assertIn("1 row(s) would be skipped", self.call(*shlex.split(self.now(failed)["command"])))
         self.assertIn("19 row(s) would be skipped", self.call(*shlex.split(command)))
         for too_wide in [], ["--exchange", "shop"], ["--status", "pending"]:
             self.call("relmq", "outbox", "skip", "--all", "--yes", *too_wide, status=2)
@@ -209,8 +210,8 @@ class WithRabbitMQ(Case):
         self.sql("UPDATE message_outbox SET business_key = msg_id")
         self.start("relmq-publisher", config={"consumer": {"queues": []}})
         self.until_sql(STATES, "order.copied 2 1\norder.paid 2 1")
-        self.assertEqual(self.now("order.paid-0")["command"],
-                         f"relmq setup && relmq outbox retry {self.row('order.paid-0')}")
+        self.assertRegex(self.now("order.paid-0")["command"],
+                         "^relmq setup --config .* && relmq outbox retry --all .* --msg-id order.paid-0 --config ")
 
     def test_an_empty_routing_key_subscribes_to_all_events_of_a_fanout_exchange(self):
         self.unroutable("drop")

@@ -7,7 +7,9 @@
 enum { RULES_MAX = 256, NAME_SIZE = 64 };
 
 static char listed[RULES_MAX][NAME_SIZE];
+static void (*listed_cases[RULES_MAX])(void);
 static size_t listed_count;
+static void (*visitor)(void);
 
 static char rule[NAME_SIZE];      /* whose cases run */
 static bool seen[RELMQ__YES + 1]; /* by answer */
@@ -21,10 +23,21 @@ static void spell(char name[NAME_SIZE], const char *identifier)
 		*c = '-';
 }
 
-void list_rule(const char *name)
+void list_rule(const char *name, void (*cases)(void))
 {
-	if (listed_count < RULES_MAX)
-		spell(listed[listed_count++], name);
+	if (listed_count == RULES_MAX)
+		return;
+	listed_cases[listed_count] = cases;
+	spell(listed[listed_count++], name);
+}
+
+void visit_all_cases(void (*visit)(void))
+{
+	visitor = visit;
+	for (size_t i = 0; i < listed_count; i++) {
+		GIVEN(0);
+		listed_cases[i]();
+	}
 }
 
 bool rule_has_cases(const char *name)
@@ -108,6 +121,10 @@ void expect_answer(const char *file, int line, expected e)
 {
 	static const char *const answers[] = { "not known", "no", "yes" };
 	const char *subject = the.subject != NULL ? the.subject : default_subject;
+	if (visitor != NULL) {
+		visitor();
+		return;
+	}
 	relmq__findings all = apply_rules();
 	const relmq__finding *f = find(&all, subject);
 	if (f == NULL && e.answer != RELMQ__YES)

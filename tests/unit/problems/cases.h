@@ -17,6 +17,8 @@
 
 #include "unit/problems/healthy.h"
 
+#define MYSQL_RUNS(sql) "mysql --no-defaults --host=127.0.0.1 --port=3306 --user=relmq --database=shop -e '" sql "'"
+
 typedef enum flow { STANDS_STILL = 1, MOVES } flow;
 
 typedef struct expected {
@@ -43,7 +45,7 @@ typedef struct expected {
 	static void cases_of_##name(void);                         \
 	__attribute__((constructor)) static void list_##name(void) \
 	{                                                          \
-		list_rule(#name);                                  \
+		list_rule(#name, cases_of_##name);                 \
 	}                                                          \
 	Test(rules, name)                                          \
 	{                                                          \
@@ -56,8 +58,11 @@ bool rule_has_cases(const char *name);
 /** For a rule whose yes is that a fact is missing, and which therefore has no not known. */
 void rule_is_always_known(void);
 
+/** Calls `visit` with the facts of each case of each rule, instead of comparing the answer. */
+void visit_all_cases(void (*visit)(void));
+
 /* For the macros. */
-void list_rule(const char *name);
+void list_rule(const char *name, void (*cases)(void));
 void run_cases(const char *name, const char *subject, void (*cases)(void));
 void keep_given(void);
 void restore_given(void);

@@ -33,6 +33,7 @@ static void configure(void)
 		cr_assert_eq(code, RELMQ_OK, "%s", err.text);
 	}
 	the.settings = loaded;
+	the.settings.mysql.password = NULL; /* whatever the environment has */
 	the.consumer = loaded.consumer.queues[0];
 	the.ladder = loaded.dlx.queues[0];
 	the.check_settings = (relmq__check_settings){ .name = "totals", .every_ms = DAY };
@@ -161,6 +162,11 @@ static int64_t backlog(const relmq__seen_queue *queue)
 
 relmq__findings apply_rules(void)
 {
+	return apply_rules_after(NULL);
+}
+
+relmq__findings apply_rules_after(void (*change)(void))
+{
 	relmq__seen_queue *queue;
 	relmq__findings all;
 	for (size_t i = 0; (queue = relmq__snapshot_queue(s, i)) != NULL; i++) {
@@ -172,6 +178,8 @@ relmq__findings apply_rules(void)
 	the.relays[1].report = json_loads(the.relay_report, 0, NULL);
 	if (s->choice.row.broker == RELMQ__BROKER_NONE)
 		cr_assert_eq(json_object_set_new(the.relays[0].report, "without_broker", json_true()), 0);
+	if (change != NULL)
+		change();
 	cr_assert(relmq__findings_make(s, &all));
 	json_decref(the.relays[0].report);
 	json_decref(the.relays[1].report);

@@ -64,6 +64,8 @@ extern relmq__process_report *const second; /* after second_consumer() */
 void healthy(void);
 /** Adds the facts that an inspection derives from others, and applies all rules. Free the result. */
 relmq__findings apply_rules(void);
+/** The same, but calls `change` between the two steps. */
+relmq__findings apply_rules_after(void (*change)(void));
 
 /** Merges JSON, written with single quotes, into the report of relay-2, which has 12 of the 16 shards. */
 void relay_reports(const char *json, ...) __attribute__((format(printf, 1, 2)));

@@ -23,7 +23,7 @@ RULE(sessions_lacking, "orders")
 	not_known_without_a_report();
 	GIVEN(second_consumer(), second->report.sessions = (relmq__report_sessions){ 3, .refusal = "error 1226" });
 	YES("process 42 on app2 needs 3 more (error 1226); raise the limit, or lower consumer.workers",
-	    .command = "mysql -e 'SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST'", .flow = MOVES);
+	    .command = MYSQL_RUNS("SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST"), .flow = MOVES);
 	NO_IF(second->report.sessions.lacking = 0);
 	NO_IF(second->live = false);
 	NO_IF(TEXT(second->queue, "mail"));

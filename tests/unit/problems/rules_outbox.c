@@ -28,8 +28,7 @@ RULE(no_relay, "")
 RULE(clock_behind, "")
 {
 	GIVEN(s->relays.unrenewed_shards = 3, s->relays.unrenewed_us = US(50 * MINUTE), s->oldest_ready_us = 0);
-	YES("3 of 16 shards ... 50m",
-	    .command = "mysql -e 'SELECT NOW(), shard, owner, expires_at FROM outbox_lease' shop",
+	YES("3 of 16 shards ... 50m", .command = MYSQL_RUNS("SELECT NOW(), shard, owner, expires_at FROM outbox_lease"),
 	    .flow = STANDS_STILL);
 	NO_IF(s->relays.unrenewed_shards = 0);
 	NO_IF(s->oldest_ready_us = -1);
@@ -168,12 +167,14 @@ RULE(rows_failed, "orders")
 
 	/* The advice for a destination that does not exist. */
 	YES_IF((rows_for(&s->failed, "orders", "312 NO_ROUTE")),
-	    "312 NO_ROUTE ... not set up ... `relmq setup && relmq outbox retry --all --exchange '' --routing-key orders`");
-	YES_IF((rows_for(&s->failed, "oders", "312 NO_ROUTE")), "did you mean \"orders\"? ... --to-queue orders`");
-	YES_IF((rows_for(&s->failed, "offers", "312 NO_ROUTE")), "no queue \"offers\": add it ... outbox skip --all");
-	YES_IF((rows_for(&s->failed, "orders2", "312 NO_ROUTE")), "no queue \"orders2\": add it ... outbox skip --all");
-	YES_IF((rows_for(&s->failed, "invoices", "312 NO_ROUTE")),
-	    "no queue \"invoices\" ... `relmq outbox skip --all --exchange '' --routing-key invoices`");
+	    "312 NO_ROUTE ... not set up ... "
+	    "`relmq setup && relmq outbox retry --all --status failed --exchange '' --routing-key orders`");
+	YES_IF(
+	    (rows_for(&s->failed, "oders", "312 NO_ROUTE")), "no queue \"oders\": add it ... did you mean \"orders\"?");
+	YES_IF((rows_for(&s->failed, "invoices", "312 NO_ROUTE")), "no queue \"invoices\": add it ... `relmq setup`");
+	YES_IF((rows_for(&s->failed, "paid", "312 NO_ROUTE"), NAME(the.destination.exchange, "shop"),
+	           the.subject = "shop/paid"),
+	    "no queue is bound ... `relmq outbox skip --all --exchange shop --routing-key paid`");
 }
 
 RULE(rows_abandoned, "orders")
@@ -183,7 +184,7 @@ RULE(rows_abandoned, "orders")
 	    .command = "relmq outbox retry --all --status abandoned --exchange '' --routing-key orders",
 	    .since_ms = MINUTE, .flow = MOVES);
 	YES_IF((pause_orders()), "3 rows"); /* the end of the pause does not send them */
-	YES_IF((rows_for(&s->abandoned, "oders", "312 NO_ROUTE")), "--status abandoned ... --to-queue orders`");
+	YES_IF((rows_for(&s->abandoned, "oders", "312 NO_ROUTE")), "did you mean \"orders\"?");
 	NO_IF(s->abandoned.count = 0, s->failed.count = 1);
 	NOT_KNOWN_IF("1000 rows ... 20", s->abandoned.capped = true, the.subject = "mail");
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->abandoned.part));
@@ -202,7 +203,7 @@ static void lock_rows(void)
 RULE(rows_locked, "")
 {
 	GIVEN(lock_rows());
-	YES("2 at relay relay-2 ... row 77 ... connection 12", .command = "mysql -e 'SELECT 12'",
+	YES("2 at relay relay-2 ... row 77 ... connection 12", .command = MYSQL_RUNS("SELECT 12"),
 	    .since_ms = 10 * SECOND, .flow = MOVES);
 	NO_IF(s->locked_id = 0);
 	NOT_KNOWN_IF(NOT_REPORTED, relay_has_not_reported());

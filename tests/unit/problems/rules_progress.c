@@ -157,6 +157,7 @@ RULE(database_went_back, "")
 	YES("gone back ... what is lost ... relmq acknowledge", .command = "relmq resend", .since_ms = 20 * DAY,
 	    .flow = MOVES);
 	NO_IF(s->losses.count = 0);
+	YES_IF((q->audit.missing = 1), "end the losses of the queues before");
 	NO_IF(lost("orders"));
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->all_losses));
 }
@@ -164,8 +165,8 @@ RULE(database_went_back, "")
 RULE(queue_lost, "orders")
 {
 	GIVEN(lost("orders"));
-	YES("lost queue orders: what is lost ... relmq acknowledge", .command = "relmq resend", .since_ms = 20 * DAY,
-	    .flow = MOVES);
+	YES("lost queue orders: what is lost ... `relmq acknowledge --queue orders`",
+	    .command = "relmq resend --queue orders", .since_ms = 20 * DAY, .flow = MOVES);
 	NO_IF(s->losses.count = 0);
 	NO_IF(lost(""));
 	NO_IF(lost("mail"));

@@ -3,7 +3,7 @@
 
 /* --- adoptions ---------------------------------------------------------------------- */
 
-#define ADOPT "relmq adopt events --payload body"
+#define ADOPT "relmq adopt events --map payload=body"
 
 /* The inspection words the details and the command. */
 static void adoption_cases(relmq__seen_adoptions *all)

@@ -30,13 +30,13 @@ RULE(schema_differs, "")
 	YES_IF((d->unusable = true), "message_outbox", .flow = STANDS_STILL);
 	YES_IF((table_differs("message_saga"), d->unusable = true), "message_saga", .flow = MOVES);
 	YES_IF((table_differs("message_saga"), tables_unusable()), "message_saga", .flow = STANDS_STILL);
-	YES_IF((d->gone = true), "restore it ... creates it empty", .command = "mysql -e 'SHOW TABLES' shop");
+	YES_IF((d->gone = true), "restore it ... creates it empty", .command = MYSQL_RUNS("SHOW TABLES"));
 	NO_IF(the.subject = "message_inbox");
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->schema));
 
 	GIVEN(table_differs("message_inbox"), d->by_hand = words("has another type of msg_id"));
 	YES("another type of msg_id ... alter yourself ... lacks the index due",
-	    .command = "mysql -e 'SHOW CREATE TABLE message_inbox' shop");
+	    .command = MYSQL_RUNS("SHOW CREATE TABLE message_inbox"));
 	YES_IF((d->fixable.len = 0), "another type of msg_id ... alter yourself");
 	YES_IF((d->foreign = true), "another program's ... rename it");
 }
@@ -67,8 +67,8 @@ RULE(setting_unsafe, "sync_binlog=0")
 	const relmq__unsafe_setting unsafe = { "sync_binlog=0", .risk = "a power cut loses", .remedy = "set it to 1" };
 	GIVEN(all->items[0] = unsafe, all->count = 1);
 	YES("sync_binlog=0 ... a power cut loses; set it to 1, ... relmq acknowledge --setting sync_binlog=0",
-	    .command = "mysql -e 'SELECT @@innodb_flush_log_at_trx_commit, @@sync_binlog, @@innodb_doublewrite,"
-	               " @@innodb_flush_method'",
+	    .command = MYSQL_RUNS("SELECT @@innodb_flush_log_at_trx_commit, @@sync_binlog, @@innodb_doublewrite,"
+	                          " @@innodb_flush_method"),
 	    .flow = MOVES);
 	NO_IF(all->items[0].is_acknowledged = true);
 	NO_IF(TEXT(all->items[0].subject, "sync_binlog=100"));
@@ -83,7 +83,7 @@ RULE(database_down, "")
 	YES(UNREADABLE, .command = "relmq --show-config", .flow = STANDS_STILL);
 	YES_IF((s->wrong_schema = true), UNREADABLE, .command = "relmq setup");
 	YES_IF((s->no_session = true), "the server runs ... raise the limit, or lower consumer.workers",
-	    .command = "mysql -e 'SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST'");
+	    .command = MYSQL_RUNS("SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST"));
 	HIDDEN_IF("schema-differs", table_differs("message_outbox"), tables_unusable(), the.subject = "");
 	YES_IF((table_differs("message_outbox"), the.difference.unusable = true, the.subject = ""), UNREADABLE);
 }
@@ -91,7 +91,7 @@ RULE(database_down, "")
 RULE(database_read_only, "")
 {
 	YES_IF((read_only()), "read-only ... relays and consumers wait",
-	    .command = "mysql -e 'SELECT @@hostname, @@read_only, @@innodb_read_only'", .flow = STANDS_STILL);
+	    .command = MYSQL_RUNS("SELECT @@hostname, @@read_only, @@innodb_read_only"), .flow = STANDS_STILL);
 	NO_IF(MISSING(s->tables));
 	NOT_KNOWN_IF(UNREADABLE, MISSING(s->database));
 }

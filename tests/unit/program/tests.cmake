@@ -2,5 +2,6 @@ if(NOT RELMQ_SANITIZE MATCHES "thread") # a signal in a read() that it restarts 
   relmq_unit_test(program)
 endif()
 relmq_unit_test(progress)
+relmq_unit_test(proposal)
 relmq_unit_test(sigpipe)
 relmq_unit_test(table)

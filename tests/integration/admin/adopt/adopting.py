@@ -93,7 +93,8 @@ class Adopting(Case):
         ended = self.capture("relmq", "status", "--problems", "--json", status=(0, 1))
         self.said = str(json.loads(ended.stdout)["problems"])
         self.doubts = [doubt["name"] for doubt in json.loads(ended.stdout)["not_known"]]
-        return {(found["name"], found["subject"]): found["command"] for found in json.loads(ended.stdout)["problems"]
+        return {(found["name"], found["subject"]): found["command"].removesuffix(f" --config {self.file}")
+                for found in json.loads(ended.stdout)["problems"]
                 if found["name"] in ("adoption-unfinished", "adoption-broken", "adoption-stalled", "rows-abandoned")}
 
 

@@ -125,7 +125,7 @@ def outbox(shop, person, tag):
         " next_retry_at) VALUES (%s, %s, %s, %s, 2, 3, '312 NO_ROUTE', NOW() + INTERVAL 1 DAY)",
         [(queue, f"{tag}-row{n}", f"customer-{n}", ORDER) for n, queue in enumerate(["a", "b", "ordres", "ordres"])])
     person.press("relmq", "nav")
-    person.press("Retry, redirect or skip", "#problems")
+    person.press("Repair the rows", "#problems")
     assert person.texts("#all .button") == ["Retry all…", "Redirect all…", "Skip all…"], "not one destination"
     person.press("All destinations")
     person.use(person.named("Payload"), " ")
@@ -166,7 +166,7 @@ def sagas(shop, person, tag):
         shop.system.sql("UPDATE message_saga SET state = 3, due_at = NULL, reason = 'the shelf is locked'"
                         " WHERE state = 2")
         person.press("relmq", "nav")
-        person.press("Retry, skip or undo", "#problems")
+        person.press("Repair the sagas", "#problems")
 
     person.press("Sagas", "nav")
     person.press("running")

@@ -77,7 +77,7 @@ static inline void problem_ends(env *on, const char *name, const char *subject)
 	problem_await(on, name, subject, NO);
 }
 
-/** Expects text in the last entry, such as "hidden_by=no-relay" or "command=relmq trace a\n". */
+/** Expects text in the last entry, such as "hidden_by=no-relay" or "command=relmq trace a ". */
 #define problem_says(text) cr_expect_not_null(strstr(problem_entry, text), "no '%s' in: %s", text, problem_output)
 
 #endif

@@ -174,7 +174,7 @@ Test(problems, without_reports_the_only_problem_is_the_schema)
 	expect_answer("retrying", NOT_KNOWN);
 	problem_says("relmq migrate");
 	expect_status("--problems", 1, "problems\n  schema-behind\n");
-	expect_status("--problems", 1, "are off\n    $ relmq migrate\nnot known\n");
+	expect_status("--problems", 1, "are off\n    $ relmq migrate --config /");
 	expect_status("--json", 0, "\"consumers\":null");
 	expect_status("--history", 2, "needs a duration");
 }
@@ -371,7 +371,7 @@ Test(problems, message_stuck)
 	block_handler();
 	put_numbered(&e, e.queue, 1, 1, 1, NULL);
 	problem_begins(&e, "message-stuck", e.queue);
-	problem_says("command=relmq trace m-000001\n");
+	problem_says("command=relmq trace m-000001 --config /");
 	relmq__db_close(&locker);
 	problem_ends(&e, "message-stuck", e.queue);
 

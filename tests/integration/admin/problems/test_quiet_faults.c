@@ -69,7 +69,7 @@ Test(quiet_faults, ids_reused_outlasts_the_consumer_and_ends_after_its_time)
 	EVENTUALLY(SOON_MS, status_says("ids-reused", "3 so far"));
 	cr_expect_eq(proc_stop(&consumer, SOON_MS), 0);
 	expect_answer("ids-reused", YES);
-	problem_says("command=relmq trace one-for-all\n");
+	problem_says("command=relmq trace one-for-all --config /");
 	configure("\"ids_reused\":\"0s\"");
 	expect_answer("ids-reused", NO);
 	configure("");

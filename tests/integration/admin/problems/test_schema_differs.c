@@ -116,7 +116,7 @@ Test(schema_differs, what_a_copy_can_lose_is_named_and_fixed)
 		run_script(cases[i].script);
 		expect_differs(cases[i].table, cases[i].text);
 		bool lost = strcmp(cases[i].text, "only a backup") == 0; /* migrate would create it empty */
-		problem_says(lost ? "command=mysql -e 'SHOW TABLES'" : "command=relmq migrate\n");
+		problem_says(lost ? " -e 'SHOW TABLES'\n" : "command=relmq migrate --config /");
 		cr_expect_null(strstr(problem_output, "\"name\":\"database-down\",\"subject\":\"\",\"since\""));
 		migrate(0, "fixed: ");
 		expect_definitions(whole, cases[i].script);

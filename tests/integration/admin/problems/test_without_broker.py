@@ -88,12 +88,12 @@ class WithoutBroker(Tools):
         text = self.relmq("status")
         self.assertRegex(text, r"orders +3 waiting, 1 running, 2 retrying, 3 held, 1 parked, 1 consumer\n")
         self.assertNotRegex(text, OF_RABBITMQ)
-        self.assertEqual({name: p["command"] for name, p in self.problems().items()},
+        self.assertEqual({name: p["command"].split(" --config ")[0] for name, p in self.problems().items()},
                          {"parked orders": "relmq parked list --by reason --queue orders"})
         states = {"a1": "waiting", "a2": "waiting", "b1": "running", "b2": "waiting", "c1": "holding", "c2": "held",
                   "d": "retrying", "p": "parked"}
         self.assertEqual({msg_id: self.now(msg_id)["state"] for msg_id in states}, states)
-        self.assertEqual(self.now("p")["command"], "relmq parked replay --queue orders p")
+        self.assertEqual(self.now("p")["command"], f"relmq parked replay --queue orders p --config {self.file}")
         self.serve()
         metrics = self.metrics()
         for name, count in ("ready", 3), ("retrying", 2), ("parked", 1):
@@ -166,15 +166,15 @@ class WithoutBroker(Tools):
         self.report(ready=list(range(2000, 9000, 1000)), bottleneck={"cause": "workers", "limit": 4, "for_ms": 60000})
         problem = self.problems()["queue-growing orders"]
         self.assertIn("consumer.workers is 4", problem["sentence"])
-        self.assertEqual(problem["command"], "relmq status")
+        self.assertEqual(problem["command"], f"relmq status --config {self.file}")
 
     def test_a_mistyped_destination_gets_the_command_that_helps(self):
-        cases = {("", "ordres"): ('did you mean "orders"?', "--to-queue orders"),
-                 ("", "mail"): ('knows no queue "mail": add it to consumer.queues', "outbox skip --all"),
+        cases = {("", "ordres"): ('did you mean "orders"?', "^((?!skip|--to-).)*$"),
+                 ("", "mail"): ('knows no queue "mail": add it to consumer.queues', "^((?!skip|--to-).)*$"),
                  ("shpo", "order.paid"): ('no queue is bound to exchange "shpo"', "outbox skip --all"),
                  ("shop", "order.piad"): ("add that to a queue's `bindings`", "outbox skip --all"),
-                 ("shop", "order.paid"): ('binding of queue "orders"', "relmq setup && "),
-                 ("", "orders"): ("was not set up", "relmq setup && ")}
+                 ("shop", "order.paid"): ('binding of queue "orders"', "relmq setup --config .* && "),
+                 ("", "orders"): ("was not set up", "relmq setup --config .* && ")}
         for n, (exchange, key) in enumerate(cases):
             self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, payload, status, next_retry_at,"
                      f" last_error) VALUES ('{exchange}', '{key}', 'm{n}', '', 2, {LATER}, '312 NO_ROUTE: words')")
@@ -184,12 +184,9 @@ class WithoutBroker(Tools):
             self.assertRegex(problem["command"], "^relmq outbox list ")
             for said, advised in (problem["sentence"], problem["sentence"]), (place["text"], place["command"]):
                 self.assertIn(text, said)
-                self.assertIn(command, advised)
-                self.assertFalse(exchange and "--to-" in advised, advised)
-        for command in problems["rows-failed ordres"]["sentence"].split("`")[-2], self.now("m2")["command"]:
-            self.call("bash", "-c", f"{BUILD}/{command} --yes")
-        self.assertEqual(self.sql("SELECT CONCAT(exchange, '/', routing_key) FROM message_outbox WHERE status = 0"
-                                  " ORDER BY id").split(), ["/orders"])
+                self.assertRegex(advised, command)
+                self.assertNotIn("--to-", advised)
+        self.call("bash", "-c", f"{BUILD}/{self.now('m2')['command']} --yes")
         self.assertEqual(self.sql("SELECT msg_id FROM message_outbox WHERE status = 3"), "m2")
 
     def test_a_message_for_later_stands_still_only_when_it_has_failed_for_long(self):
@@ -220,7 +217,7 @@ class WithoutBroker(Tools):
         self.relay(without_broker=True, stats={"broker_up": 0})
         self.assertEqual([p["sentence"][:31] for p in self.problems().values()], ["Relay r has no database session"])
         self.sql("DROP TABLE relmq_broker")
-        self.assertEqual(self.problems()["broker-differs"]["command"], "relmq setup")
+        self.assertEqual(self.problems()["broker-differs"]["command"], f"relmq setup --config {self.file}")
 
 
 class WithRabbitMQ(Tools):

@@ -53,7 +53,7 @@ class Results(Case):
 
     def shown(self, name, fault):
         print(f"{name}: shown {(time.monotonic() - fault) * 1000:.0f} ms after the fault", file=sys.stderr)
-        self.assertEqual(self.entries[name]["command"], "relmq reconcile points")
+        self.assertEqual(self.entries[name]["command"], f"relmq reconcile points --config {self.file}")
 
     def test_a_difference_lasts_until_a_run_finds_none(self):
         self.sql(LOSE)

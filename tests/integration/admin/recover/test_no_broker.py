@@ -69,7 +69,7 @@ class NoBroker(Shop):
                               " VALUES (:repair_id, 'orders', CONCAT('{\"n\": ', :key, '}'))"}}])
         process = self.start("relmq", "run")
         self.sql("""INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES ('m1', 'ordres', '{"n": 1}')""")
-        self.assertIn("--to-queue orders", self.problem("rows-failed")["sentence"])
+        self.assertIn('did you mean "orders"?', self.problem("rows-failed")["sentence"])
         self.assertIn("312 NO_ROUTE", self.relmq("outbox", "list") + self.relmq("outbox", "show", "m1"))
         self.relmq("outbox", "retry", "m1", "--to-queue", "orders", "--yes")
         self.until_count("effects", 1)

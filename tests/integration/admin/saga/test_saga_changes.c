@@ -90,11 +90,12 @@ Test(saga_changes, a_failed_undo_is_a_problem_until_retry_or_skip, QUICK)
 	problem_ends(&e, "saga-stuck", NULL);
 	start_saga("a");
 	problem_begins(&e, "saga-stuck", "order");
-	problem_says("command=relmq saga show --saga order a\n");
+	problem_says("command=relmq saga show --saga order a --config /");
 	RELMQ(0, "saga", "show", "a");
 	SHOWS("saga order, id a, key anna\nsteps: stock, shipping\n", "running  the saga started; command sent to ",
 	    "running  stock is done", "undoing  shipping failed (", "cannot be null", "undo of shipping is confirmed",
-	    "stuck    the undo of stock failed (", "now: the saga has been STUCK", "relmq saga retry --saga order a\n");
+	    "stuck    the undo of stock failed (", "now: the saga has been STUCK",
+	    "relmq saga retry --saga order a --config /");
 	LACKS("private");
 	REFUSED(1, "a is STUCK, and undo needs a saga that is RUNNING", "saga", "undo", "a");
 	RELMQ(0, "trace", "a");

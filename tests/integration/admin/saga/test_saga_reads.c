@@ -57,7 +57,7 @@ Test(saga_reads, odd_and_damaged_rows_stay_text)
 	    " history = JSON_ARRAY(7, JSON_OBJECT('event', 'new', 'reason', reason))");
 	RELMQ(0, "saga", "list");
 	RELMQ(0, "saga", "show", "--", id);
-	SHOWS("key \\xff\\x00", "(-订/'\\x1b[2J)", "relmq saga retry --saga a -- $'-");
+	SHOWS("key \\xff\\x00", "(-订/'\\x1b[2J)", "relmq saga retry --saga a --config /", ".json -- $'-");
 	RELMQ(0, "saga", "show", "--json", "--", id);
 	SHOWS("\"key\":\"0x");
 	RELMQ(1, "saga", "show", "\033[2J");

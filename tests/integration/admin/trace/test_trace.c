@@ -3,7 +3,9 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 
+#include "base/buf.h"
 #include "support/consumer/testconsumer.h"
 #include "support/env/testreads.h"
 
@@ -28,6 +30,16 @@ static void run(int status, const char *first, const char *second)
 	free(said);
 	int ended = env_run(&e, &said, "relmq", (char *[]){ (char *) "trace", (char *) first, (char *) second, NULL });
 	cr_assert_eq(ended, status, "%s", said);
+}
+
+/* Like run(), but leaves the option that names the configuration out of `said`. */
+static void run_plain(int status, const char *first, const char *second)
+{
+	char option[sizeof(e.config) + 16];
+	size_t len = (size_t) snprintf(option, sizeof(option), " --config %s", e.config);
+	run(status, first, second);
+	for (char *at; (at = strstr(said, option)) != NULL;)
+		memmove(at, at + len, strlen(at + len) + 1);
 }
 
 #define EXPECT(text)    cr_expect_not_null(strstr(said, text), "no '%s' in: %s", text, said)
@@ -72,7 +84,7 @@ static const struct {
 	    "now: m waits in the outbox after a refusal; the next attempt is due in 5h" THEN "relmq outbox retry 7\n" },
 	{ { OUTBOX(7, "m", 3, "NULL") },
 	    "now: m is abandoned in the outbox; no relay will send it" THEN
-	    "relmq outbox retry --all --status abandoned --key k --exchange '' --routing-key q\n" },
+	    "relmq outbox retry --all --status abandoned --key k --exchange '' --routing-key q --msg-id m\n" },
 	{ { OUTBOX(7, "m", 4, LATER) }, "now: m is scheduled in the outbox, and is due in 5h\n" },
 	{ { OUTBOX(7, "m", 4, BEFORE) }, "now: m is scheduled in the outbox, and was due 5h ago" STATUS },
 	{ { OUTBOX(7, "m", 1, "NULL"), INBOX("c", "m", "") }, "now: m (c) was done 5h ago\n" },
@@ -90,19 +102,20 @@ static const struct {
 	{ { FAILURE("m", 3, BEFORE) }, "now: m (c) was done 5h ago\n" },
 	{ { FAILURE("m", 4, BEFORE) }, "now: m (c) was replayed 5h ago, and has no outcome here since" STATUS },
 	{ { FAILURE("m", 5, BEFORE) },
-	    "now: m (c) was dropped; only the file that relmq parked drop saved has it" THEN
-	    "relmq parked import FILE\n" },
+	    "now: m (c) was dropped; only the file that relmq parked drop saved has it, and relmq parked import takes"
+	    " that file\n" },
 	{ { FAILURE("m", 6, LATER), DEFERRED("m", LATER) },
-	    "now: m (c) holds its key k; the next attempt is due in 5h" THEN "relmq waiting retry m\n" },
+	    "now: m (c) holds its key k; the next attempt is due in 5h" THEN "relmq waiting retry --queue q m\n" },
 	{ { DEFERRED("m", LATER ", starts = 1") }, "now: m (c) is taken by a consumer; the lease ends in 5h\n" },
 	{ { DEFERRED("m", LATER), "UPDATE message_deferred SET business_key = msg_id" },
-	    "now: m (c) waits for a retry; the next attempt is due in 5h" THEN "relmq waiting retry m\n" },
+	    "now: m (c) waits for a retry; the next attempt is due in 5h" THEN "relmq waiting retry --queue q m\n" },
 	{ { DEFERRED("z", LATER), DEFERRED("m", "NULL") },
-	    "now: m (c) is held behind message z of key k" THEN "relmq waiting list --key k\n" },
+	    "now: m (c) is held behind message z of key k" THEN "relmq waiting list --queue q --key k\n" },
 	{ { FAILURE("m", 2, BEFORE), PARKED("m", "") },
 	    "now: m (c) is parked in row 9 of message_parked" THEN "relmq parked replay --from table --queue q m\n" },
 	{ { PARKED("m", ", replay_at = " BEFORE) },
-	    "now: m (q) is parked in row 9 of message_parked; its replay was due 5h ago" THEN "relmq parked watch\n" },
+	    "now: m (q) is parked in row 9 of message_parked; its replay was due 5h ago" THEN
+	    "relmq parked watch --queue q\n" },
 	{ { FAILURE("m", 2, BEFORE), PARKED("m", ", replayed_at = " BEFORE) },
 	    "now: m (c) was replayed 5h ago, and has no outcome here since" STATUS },
 	{ { PARKED("m", ", parked_at = NOW() - INTERVAL 1 DAY, replayed_at = " BEFORE), FAILURE("m", 1, LATER) },
@@ -117,23 +130,84 @@ static const struct {
 	{ { FAILURE("m", 2, BEFORE),
 	      "INSERT INTO relmq_loss SET queue = 'q', noticed_at = UTC_TIMESTAMP(), evidence = ''" },
 	    "now: m (c) was parked in q.parked, which the broker may have lost with the work queue" THEN
-	    "relmq resend\n" },
+	    "relmq resend --queue q\n" },
 };
+
+static const char *const tables[] = { "outbox", "inbox", "failure", "deferred", "parked" };
+
+static void enter_state(size_t i)
+{
+	for (size_t j = 0; j < sizeof(tables) / sizeof(tables[0]); j++)
+		env_sql(&e, "DELETE FROM message_%s", tables[j]);
+	for (size_t j = 0; j < 2 && states[i].rows[j] != NULL; j++)
+		env_sql(&e, "%s", states[i].rows[j]);
+}
+
+/* The queue of a row of message_deferred comes from relmq_layout. */
+#define LAYOUT "INSERT INTO relmq_layout (changed_at, queue, inbox) VALUES"
 
 Test(trace, every_state_has_its_last_lines, QUICK)
 {
-	static const char *const tables[] = { "outbox", "inbox", "failure", "deferred", "parked" };
 	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
-		for (size_t j = 0; j < sizeof(tables) / sizeof(tables[0]); j++)
-			env_sql(&e, "DELETE FROM message_%s", tables[j]);
-		for (size_t j = 0; j < 2 && states[i].rows[j] != NULL; j++)
-			env_sql(&e, "%s", states[i].rows[j]);
-		run(0, "m", NULL);
+		enter_state(i);
+		env_sql(&e, "DELETE FROM relmq_layout");
+		if (strstr(states[i].last_lines, "waiting") != NULL)
+			env_sql(&e, LAYOUT " (NOW(), 'q', 'c')");
+		run_plain(0, "m", NULL);
 		const char *last = strstr(said, "now: ");
 		cr_expect(last != NULL && strcmp(last, states[i].last_lines) == 0, "state %zu: %s", i, said);
 		EXPECT_NO("secret");
 		if (strstr(states[i].rows[0], "361 MINUTE") != NULL)
 			EXPECT_NO("q.parked");
+	}
+}
+
+/* The shell has a configuration that does not exist, so a command that lacks its own is refused like a wrong one. */
+static void paste_last_line(size_t state, const char *name)
+{
+	static const char script[] =
+	    "relmq() { for word; do [[ $word != *zq* || $word == \"$NAME\" ]] || exit 9; done;"
+	    " RELMQ_CONFIG=/no/such.json " RELMQ_BINARY_DIR "/relmq \"$@\"; }; eval \"$COMMAND\"";
+	const char *command = strstr(said, THEN);
+	if (command == NULL)
+		return;
+	cr_assert(
+	    setenv("SCRIPT", script, 1) == 0 && setenv("NAME", name, 1) == 0 && setenv("COMMAND", command, 1) == 0);
+	int status = system("exec bash -c \"${SCRIPT}\" >/dev/null 2>&1"); /* NOLINT(cert-env33-c) */
+	cr_expect(
+	    WIFEXITED(status) && WEXITSTATUS(status) <= 1, "state %zu, status %d: %.700s", state, status, command);
+	cr_expect(strstr(command, "zq") != NULL || strstr(command, "relmq status") != NULL ||
+	        strstr(command, " other ") != NULL || strstr(command, "retry 7 ") != NULL,
+	    "state %zu: %.700s", state, command);
+}
+
+Test(trace, the_command_of_every_state_runs_with_awkward_names, .timeout = 600)
+{
+	char names[2][256] = { "--zq it's \"$(x)\" `y` | *", "-zq'\\" };
+	memset(names[1] + 5, 0xff, 250);
+	for (size_t n = 0; n < 2; n++) {
+		relmq__buf hex = { 0 };
+		relmq__buf_add_hex(&hex, names[n], strlen(names[n]));
+		env_sql(&e, "SET @name = X'%s'", hex.data);
+		env_sql(&e, "DELETE FROM relmq_layout");
+		env_sql(&e, "DELETE FROM relmq_loss");
+		env_sql(&e, LAYOUT " (NOW(), @name, 'c')");
+		for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+			enter_state(i);
+			for (size_t j = 0; j < sizeof(tables) / sizeof(tables[0]); j++)
+				env_sql(&e, "UPDATE message_%s SET msg_id = @name WHERE msg_id = 'm'", tables[j]);
+			env_sql(&e, "UPDATE message_outbox SET business_key = @name, routing_key = @name");
+			env_sql(&e, "UPDATE message_deferred SET business_key = @name");
+			env_sql(&e, "UPDATE message_failure SET queue = @name");
+			env_sql(&e, "UPDATE message_parked SET queue = @name");
+			env_sql(&e, "UPDATE relmq_loss SET queue = @name");
+			run(0, "--", names[n]);
+			char *second = strstr(strstr(said, "now: ") + 1, "\nnow: ");
+			if (second != NULL)
+				*second = '\0';
+			paste_last_line(i, names[n]);
+		}
+		relmq__buf_free(&hex);
 	}
 }
 
@@ -149,7 +223,7 @@ Test(trace, an_unknown_id_shows_the_queues_and_takes_nothing)
 	relmq__msg_free(msg);
 	env_sql(&e, "DROP TABLE message_failure");
 	run(1, "--key", "k");
-	EXPECT("run relmq migrate");
+	EXPECT("run `relmq migrate --config /");
 	EXPECT("now: k is the key of no waiting or failed message");
 }
 
@@ -189,7 +263,7 @@ Test(trace, odd_bytes_stay_text_and_bad_usage_is_refused)
 	char too_long[257] = "";
 	env_sql(&e, FAILURE("-it''s $(订单)", 2, BEFORE));
 	env_sql(&e, "UPDATE message_failure SET reason = 'a\\nnow: b', queue = X'71FF1B'");
-	run(0, "--", "-it's $(订单)");
+	run_plain(0, "--", "-it's $(订单)");
 	EXPECT("a\\x0anow: b");
 	EXPECT("relmq parked replay --queue $'q\\xff\\x1b' -- '-it'\\''s $(订单)'\n");
 	run(0, "--json", "--key=k");

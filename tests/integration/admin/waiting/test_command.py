@@ -44,7 +44,8 @@ class Commands:
         return self.sql("SELECT kind, subject, state, done, why FROM message_action WHERE action_id IS NULL")
 
     def hint(self, msg_id):
-        return json.loads(self.call("relmq", "trace", "--json", msg_id, config=self.sections))["now"][0]["command"]
+        place = json.loads(self.call("relmq", "trace", "--json", msg_id, config=self.sections))["now"][0]
+        return place["command"] and place["command"].split(" --config ")[0]
 
     def test_the_list_says_why_and_for_what_each_message_waits(self):
         self.hold()

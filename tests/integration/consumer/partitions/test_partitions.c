@@ -116,7 +116,7 @@ Test(partitions, a_queue_works_as_before_while_it_cannot_have_them, QUICK)
 	proc p = start(2, NULL);
 	put_numbered(&e, e.queue, 0, 20, 4, NULL);
 	all_done(20);
-	EVENTUALLY(SOON_MS, proc_said(&p, "partitions need the table relmq_layout: run `relmq migrate`"));
+	EVENTUALLY(SOON_MS, proc_said(&p, "partitions need the table relmq_layout: run `relmq migrate"));
 	env_sql(&e, "RENAME TABLE not_yet TO relmq_layout");
 	EVENTUALLY(
 	    SOON_MS, env_number(&e, "SELECT COUNT(*) FROM relmq_consumer WHERE report LIKE '%%is no partition%%'"));

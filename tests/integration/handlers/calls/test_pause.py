@@ -166,7 +166,7 @@ class Pause(Paused):
         self.assertIn("virtual host other", self.relmq("queue", "resume", "work", status=1))
         self.sql("ALTER TABLE relmq_layout RENAME COLUMN paused_at TO gone")
         self.addCleanup(self.sql, "ALTER TABLE relmq_layout RENAME COLUMN gone TO paused_at")
-        self.assertIn("run `relmq migrate`", self.relmq("queue", "pause", "work", status=1))
+        self.assertIn("run `relmq migrate ", self.relmq("queue", "pause", "work", status=1))
         self.assertEqual(self.column("SELECT kind FROM message_action"), ["pause"])
 
     def test_the_command_tells_of_time_outs_that_go_on(self):

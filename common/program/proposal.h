@@ -1,0 +1,45 @@
+/* program/proposal.h - the commands that a program proposes to a person: quotes their values, and names the
+ * configuration in them, so that a pasted command cannot reach another installation.
+ *
+ * Code writes a command without the configuration, and in a sentence puts it between backticks. */
+#ifndef RELMQ_PROGRAM_PROPOSAL_H
+#define RELMQ_PROGRAM_PROPOSAL_H
+
+#include <relmq/error.h>
+
+#include "base/buf.h"
+
+/** Appends any bytes as one printable word of a shell: bare, as '...', or as $'...' if a byte is not printable. No word
+ *  can hold a NUL, so such a value becomes 0x and hex digits, as in relmq's JSON. */
+void relmq__shell_word(relmq__buf *out, const char *word, size_t len);
+/** Appends a blank and the word as a command's last operand, after "--" if it begins with a dash. */
+void relmq__shell_operand(relmq__buf *out, const char *word, size_t len);
+
+typedef struct relmq__quoted {
+	char text[4 * 255 + 8];
+} relmq__quoted;
+
+/* The same two for a format string. The name has at most 255 bytes. */
+relmq__quoted relmq__shell_quoted(const char *name);
+relmq__quoted relmq__shell_last(const char *name);
+
+/** Once, before the first thread. `file` is the configuration that commands must name, or NULL. `variables` are the
+ *  `count` variables that have set a key, with NULL for gaps. False: out of memory. */
+RELMQ_CHECK bool relmq__proposal_setup(const char *file, const char *const *variables, size_t count);
+/** A sentence that names the variables which have chosen this process's servers; or "". A command cannot carry them,
+ *  because they may hold a password. */
+const char *relmq__proposal_note(void);
+
+/** Appends the command, with --config for each program of relmq in it. */
+void relmq__proposal_command(relmq__buf *out, const char *command);
+/** Appends a sentence, and does the same to its commands. If the rest of a command's clause speaks of a configuration
+ *  or a service, as in "run `relmq setup` with its configuration", it is not for pasting, and loses its backticks. */
+void relmq__proposal_sentence(relmq__buf *out, const char *text);
+/** Appends a sentence of another service, without its commands and backticks. */
+void relmq__proposal_omit(relmq__buf *out, const char *text);
+/** The length of the text's longest beginning that has at most `max` bytes, and cuts no character and no command. */
+size_t relmq__proposal_cut(const char *text, size_t max);
+/** The backtick that opens the first piece of code in a text, and in `*close` its end; or NULL. */
+const char *relmq__code_span(const char *text, const char **close);
+
+#endif

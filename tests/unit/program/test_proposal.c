@@ -1,0 +1,61 @@
+/* test_proposal.c - where the configuration goes in a command and a sentence, and what is left of another service's. */
+#include <criterion/criterion.h>
+#include <string.h>
+
+#include "program/proposal.h"
+
+static void expect(void (*write)(relmq__buf *, const char *), const char *text, const char *expected)
+{
+	relmq__buf out = { 0 };
+	write(&out, text);
+	cr_expect_str_eq(relmq__buf_text(&out), expected);
+	relmq__buf_free(&out);
+}
+
+Test(proposal, each_program_of_relmq_gets_the_configuration_before_its_operands)
+{
+	expect(relmq__proposal_command, "relmq setup", "relmq setup");
+	cr_assert(relmq__proposal_setup("/c", NULL, 0));
+	expect(relmq__proposal_command, "", "");
+	expect(relmq__proposal_command, "relmq-consumer", "relmq-consumer --config /c");
+	expect(relmq__proposal_command, "relmq a && relmq b", "relmq a --config /c && relmq b --config /c");
+	expect(relmq__proposal_command, "mysql -e 'a | relmq' | relmq b -",
+	    "mysql -e 'a | relmq' | relmq b - --config /c");
+	expect(relmq__proposal_command, "relmq a --q '--' -- '-'\\'' -- '",
+	    "relmq a --q '--' --config /c -- '-'\\'' -- '");
+	expect(relmq__proposal_sentence, "a `b (`relmq a 'x`y'`), `key`", "a `b (`relmq a 'x`y' --config /c`), `key`");
+	expect(relmq__proposal_sentence, "run `relmq a` with its configuration; or `relmq b`, for that service",
+	    "run relmq a with its configuration; or `relmq b --config /c`, for that service");
+}
+
+Test(proposal, a_word_names_no_other_value)
+{
+	relmq__buf out = { 0 };
+	relmq__shell_word(&out, "a\0b", 3);
+	cr_expect_str_eq(out.data, "0x610062");
+	cr_expect_str_eq(relmq__shell_quoted("--").text, "'--'");
+	cr_expect_str_eq(relmq__shell_last("-a").text, " -- -a");
+	relmq__buf_free(&out);
+}
+
+Test(proposal, the_note_names_each_variable_that_chooses_a_server_once)
+{
+	const char *url = "RELMQ_MYSQL_URL";
+	const char *variables[] = { url, NULL, url, "RELMQ_MYSQL_PASSWORD", "RELMQ_RABBITMQ_VHOST",
+		"RELMQ_SERVE_PORT" };
+	cr_expect_str_empty(relmq__proposal_note());
+	cr_assert(relmq__proposal_setup(NULL, variables, 6));
+	cr_expect_str_eq(relmq__proposal_note(),
+	    "the commands reach this installation only with the same RELMQ_MYSQL_URL, RELMQ_RABBITMQ_VHOST");
+}
+
+Test(proposal, no_command_is_passed_on_or_cut)
+{
+	expect(relmq__proposal_omit, "run `rm -r x` in (`shop`.`t`) or `$(x)`, `y",
+	    "run [a command of that service] in (shop.t) or [a command of that service], y");
+	const char *text = "a (`relmq skip --all --key k`) b";
+	cr_expect_eq(relmq__proposal_cut(text, 21), 3);
+	cr_expect_eq(relmq__proposal_cut(text, 28), 3);
+	cr_expect_eq(relmq__proposal_cut(text, 29), 29);
+	cr_expect_eq(relmq__proposal_cut(text, 99), strlen(text));
+}
