@@ -55,6 +55,17 @@ const relmq__seen_queue *relmq__next_audited(const relmq__snapshot *s, size_t *a
 	return q;
 }
 
+/* The obstacle of another service's queue may be that service's own sentence. */
+static void omit_commands(relmq__known *part, MYSQL_ROW row)
+{
+	relmq__buf why = { 0 };
+	if (part->known || strcmp(part->why, no_round) == 0 || row[OBSTACLE][0] == '\0')
+		return;
+	relmq__proposal_omit(&why, row[OBSTACLE]);
+	relmq__report_copy_text(part->why, sizeof(part->why), why.failed ? "out of memory" : relmq__buf_text(&why));
+	relmq__buf_free(&why);
+}
+
 /* The row of a service that is no longer listed counts only while it has missing messages. */
 static bool take_remote_rows(relmq__snapshot *s, MYSQL_RES *rows)
 {
@@ -70,6 +81,7 @@ static bool take_remote_rows(relmq__snapshot *s, MYSQL_RES *rows)
 		relmq__report_copy_text(q->work.name, sizeof(q->work.name), row[QUEUE]);
 		q->name = q->work.name;
 		take_row(s, &q->audit, row);
+		omit_commands(&q->audit.part, row);
 		relmq__report_copy_text(q->audit.service, sizeof(q->audit.service), row[SERVICE]);
 	}
 	return s->remote.items != NULL;
@@ -150,9 +162,9 @@ static void find_missing(relmq__evaluation *j, const relmq__seen_queue *q)
 	const char *service = q->audit.service;
 	if (q->audit.missing > 0)
 		relmq__evaluation_yes(j, 0,
-		    "%s%s%s%s; send them again, or give them up with `relmq acknowledge --queue QUEUE`",
+		    "%s%s%s%s; send them again, or give them up with `relmq acknowledge --queue %s`",
 		    service[0] != '\0' ? "at service " : "", service, service[0] != '\0' ? ", " : "",
-		    relmq__audit_say(j->snapshot, q).text);
+		    relmq__audit_say(j->snapshot, q).text, relmq__shell_quoted(q->name).text);
 	else
 		(void) relmq__evaluation_knows(j, &q->audit.part);
 }

@@ -175,9 +175,13 @@ class OtherService(Pasting):
             "relmq trace -- " + shlex.quote(ID).replace("'\"'\"'", r"'\''"),
             "relmq saga show --saga '$(x)' s", "relmq status --problems", None])
         self.assertIn("on a machine of service stock, with its configuration", places[0]["text"])
+        self.sql("INSERT INTO relmq_audit SET queue = 'stock', service = 'stock', began_at = UTC_TIMESTAMP(),"
+                 " looked_at = UTC_TIMESTAMP() + INTERVAL 1 HOUR, obstacle = %s", Played.SAYS)
+        status = self.call("relmq", "status", config={"audit": True})
         self.serve()
         page = self.until(lambda: "is in trouble" in (text := self.get("/").text) and text)
         self.assertIn("on a machine of stock", page)
-        for text in self.relmq("trace", "m"), self.relmq("trace", "--json", "m"), self.get("/trace?id=m").text, page:
+        traces = self.relmq("trace", "m"), self.relmq("trace", "--json", "m"), self.get("/trace?id=m").text
+        for text in *traces, page, status:
             self.assertIn("is in trouble", text)
             self.assertNotIn("uninstall", text)
