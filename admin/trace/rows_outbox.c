@@ -97,9 +97,9 @@ static void read_outbox_row(relmq__traced *m)
 void relmq__trace_outbox(relmq__traced *m)
 {
 	relmq__trace_rows(m, read_outbox_row,
-	    TEXT(
-	        "SELECT '', '', id, msg_id, status, exchange, routing_key, business_key, retry_count, last_error, %s, %s, %s, %s"
-	        " FROM message_outbox o FORCE INDEX (%s) WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
+	    TEXT("SELECT '', '', id, msg_id, status, exchange, routing_key, business_key, retry_count, last_error,"
+	         " %s, %s, %s, %s"
+	         " FROM message_outbox o FORCE INDEX (%s) WHERE msg_id = %s ORDER BY id DESC LIMIT %d",
 	        US("created_at"), US("updated_at"), US("next_retry_at"),
 	        m->search->few_keys ? RELMQ__HOLDER("TRUE") : RELMQ__HOLDER("FALSE"), m->search->msg_id_index,
 	        m->literal, ROWS_MAX));

@@ -22,7 +22,7 @@ static void relay_cases(void)
 	NO_IF(changed(5 * MINUTE - 1));
 
 	GIVEN(without_broker(), relay_reports("{'without_broker':true,'awaits':'billing'}"));
-	YES("relay relay-2 sends without a broker ... waits for billing; run `relmq setup`", .flow = MOVES);
+	YES("relay relay-2 sends without a broker ... waits for billing; run relmq setup", .flow = MOVES);
 }
 
 static void configuration_cases(void)

@@ -1,8 +1,8 @@
 /* test_commands.c - the commands of every case of every rule, with awkward names, in a shell and relmq's parser.
  *
- * The commands name a configuration that does not exist. relmq complains of that file only after its parser has accepted
- * the whole line, and it then contacts no server. Nor does it without that option, because
- * RELMQ_CONFIG names no file either. The other programs are functions of the shell that do nothing. */
+ * The commands name a configuration that does not exist, and RELMQ_CONFIG names another such file. relmq complains of
+ * the file only after its parser has accepted the whole line, and contacts no server. The other programs are functions
+ * of the shell that do nothing. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -175,8 +175,9 @@ class OtherService(Pasting):
             "relmq trace -- " + shlex.quote(ID).replace("'\"'\"'", r"'\''"),
             "relmq saga show --saga '$(x)' s", "relmq status --problems", None])
         self.assertIn("on a machine of service stock, with its configuration", places[0]["text"])
-        self.sql("INSERT INTO relmq_audit SET queue = 'stock', service = 'stock', began_at = UTC_TIMESTAMP(),"
-                 " looked_at = UTC_TIMESTAMP() + INTERVAL 1 HOUR, obstacle = %s", Played.SAYS)
+        self.sql("INSERT INTO relmq_audit SET queue = 'stock', inbox = 'stock', service = 'stock',"
+                 " began_at = UTC_TIMESTAMP(), cursor_at = began_at, obstacle = %s,"
+                 " looked_at = UTC_TIMESTAMP() + INTERVAL 1 HOUR", Played.SAYS)
         status = self.call("relmq", "status", config={"audit": True})
         self.serve()
         page = self.until(lambda: "is in trouble" in (text := self.get("/").text) and text)
