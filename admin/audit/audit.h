@@ -16,6 +16,11 @@ typedef enum relmq__sought_state {
 	RELMQ__SOUGHT_NO_MORE /* never stored: the message is accounted for, or cannot be judged */
 } relmq__sought_state;
 
+/* SQL about a row `m` of message_sought: a person has given up the message, as far as it was sent until m.sent_at. Such
+ * a row has the state of a parked message, and is never due. So programs of 0.5.0 neither seek nor resend it. */
+#define RELMQ__SQL_NEVER    "TIMESTAMP '9999-01-01 00:00:00'"
+#define RELMQ__SQL_GIVEN_UP "m.state = 0 AND m.due_at = " RELMQ__SQL_NEVER
+
 typedef struct relmq__round {
 	int64_t budget_ms;   /* after this time, a queue gets only one page of each kind */
 	int64_t patience_ms; /* an obstacle is stored only if the queue is not accounted for up to so long ago */
@@ -42,7 +47,8 @@ RELMQ_CHECK relmq_code relmq__audit_note_exchange(
 
 /* For the next two functions, tables that are missing or may not be read are no failure. */
 
-/** Gives up on the missing and the unjudged messages of `queue`, or with NULL of all queues, and counts them. */
+/** Gives up on the missing and the unjudged messages of `queue`, or with NULL of all queues, and counts them. The
+ *  missing ones are remembered while the outbox has rows that old. */
 RELMQ_CHECK relmq_code relmq__audit_acknowledge(
     relmq__db *db, const char *queue, const char *who, const char *why, int64_t *count, relmq_error *err);
 /** Deletes the rows of a queue that is removed. */

@@ -1,6 +1,6 @@
 /* admin/audit/failed.c - finds what the counts of a queue's retry tiers and parking queue prove about its messages. */
 #include "admin/audit/parts.h"
-#include "admin/lookup/where.h"
+#include "base/clock.h"
 #include "records/failure_table.h"
 
 #define MOMENT RELMQ__SQL_MOMENT
@@ -19,7 +19,8 @@ static relmq_code count_recorded(
 	    " AND state = %d AND state_at > " MOMENT " AND %s < %lld"
 	    " AND (SELECT 1 FROM message_parked p FORCE INDEX (msg_id)"
 	    " WHERE p.msg_id = f.msg_id AND p.queue = f.queue AND p.replayed_at IS NULL LIMIT 1) IS NULL"
-	    " AND NOT EXISTS (SELECT 1 FROM relmq_loss l WHERE l.queue = f.queue AND l.noticed_at > f.state_at)"
+	    " AND NOT EXISTS (SELECT 1 FROM relmq_loss l WHERE l.queue = f.queue AND l.noticed_at > f.state_at"
+	    " AND " RELMQ__SQL_TOOK_PARKED ")"
 	    " LIMIT %lld) few",
 	    q->name, RELMQ__FAILURE_PARKED, (long long) from_us, RELMQ__EPOCH_US("state_at"), (long long) until_us,
 	    (long long) waiting_in(&q->parking) + 1);
@@ -45,7 +46,9 @@ static relmq_code find_unrecorded(
 	/* A row is written before its message reaches the parking queue, so only older rows show that one has left. */
 	if (code == RELMQ_OK && recorded > parked)
 		code = count_recorded(db, q, f->emptied_us, s->clock_us - RELMQ__AUDIT_LAG_US, &arrived, err);
-	f->unexplained = arrived > parked ? parked : 0;
+	f->unexplained = in_tiers > retrying ? 0
+	    : arrived > parked               ? parked
+	                                     : parked - relmq__earlier(recorded, parked);
 	f->has_reader = q->parking.consumers > 0;
 	f->has_unrecorded = in_tiers > retrying || parked > recorded || f->has_reader;
 	return code;
@@ -57,7 +60,7 @@ relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const rel
     int64_t emptied_us, relmq__failed *f, relmq_error *err)
 {
 	int64_t in_table = 0;
-	*f = (relmq__failed){ .emptied_us = emptied_us > 0 ? emptied_us : 0, .redirected_us = INT64_MAX };
+	*f = (relmq__failed){ .emptied_us = emptied_us > 0 ? emptied_us : 0 };
 	if (relmq__without_broker(s))
 		return RELMQ_OK;
 	relmq_code code = relmq__db_number(db, 0, &in_table, err, "SELECT MAX(id) FROM message_parked");
@@ -65,7 +68,5 @@ relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const rel
 	    in_table == 0;
 	if (code == RELMQ_OK && emptied_us < 0)
 		code = relmq__audit_note_parking(db, q->name, f->is_empty, watermark_us, &f->emptied_us, err);
-	if (code == RELMQ_OK)
-		code = relmq__where_redirected(db, &f->redirected_us, err);
 	return code == RELMQ_OK && watermark_us != 0 ? find_unrecorded(db, s, q, f, err) : code;
 }

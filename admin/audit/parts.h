@@ -47,13 +47,23 @@ typedef struct relmq__sought { /* a row of message_sought */
 	int64_t retry_us; /* only to write RELMQ__SOUGHT_RETRYING: when the retry is overdue */
 } relmq__sought;
 
+typedef struct relmq__sought_page {
+	const relmq__sought *all;
+	size_t count;
+	bool are_new;       /* the cursor has just met them: one that was missing stays so, unless it was found */
+	bool may_have_rows; /* message_sought may have some of them */
+	int64_t unjudged;
+	relmq__cursor cursor;
+} relmq__sought_page;
+
 /** Reads the cursor. First moves it, and the audit's beginning, past what cannot be audited any more. */
 RELMQ_CHECK relmq_code relmq__cursor_open(
     relmq__db *db, const relmq__settings *s, const relmq__subscriber *to, relmq__cursor *out, relmq_error *err);
-/** In one transaction: stores the messages' states, counts `unjudged`, and stores the cursor. With `are_new`, a
- *  missing message stays so unless it was found. */
-RELMQ_CHECK relmq_code relmq__sought_store(relmq__db *db, const relmq__settings *s, const relmq__seen_queue *q,
-    const relmq__sought *all, size_t count, bool are_new, int64_t unjudged, relmq__cursor cursor, relmq_error *err);
+/** In one transaction: stores the messages' states, counts the unjudged ones, and stores the cursor. */
+RELMQ_CHECK relmq_code relmq__sought_store(
+    relmq__db *db, const relmq__settings *s, const char *queue, const relmq__sought_page *page, relmq_error *err);
+/** Deletes some given-up messages of the queue that are older than every sent row, and tells whether it had any. */
+RELMQ_CHECK relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given_up, relmq_error *err);
 /** Adds the sent messages whose state in message_failure is of this span, and leaves them with the broker. The cursor
  *  may have passed such a message while it was safe in message_deferred. */
 RELMQ_CHECK relmq_code relmq__sought_add_failed(

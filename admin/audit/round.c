@@ -11,8 +11,6 @@
 #include "base/error.h"
 #include "db/lock.h"
 #include "records/inbox.h"
-#include "records/retention.h"
-#include "records/routes.h"
 
 #define US     RELMQ__EPOCH_US
 #define MOMENT RELMQ__SQL_MOMENT
@@ -32,6 +30,8 @@ typedef struct audit {
 	relmq__subscriber to;
 	relmq__cursor cursor;
 	bool may_be_parked; /* the parking queue or a retry tier may have all messages that are not found */
+	bool has_given_up;  /* message_sought has messages of the queue that were given up */
+	int64_t lost_us;    /* when the newest acknowledged loss of the queue was noticed */
 
 	/* The page that is sought. */
 	relmq__sought messages[PAGE];
@@ -46,66 +46,11 @@ static bool is_remote(const audit *a)
 
 /* --- what a queue expects -------------------------------------------------------------------- */
 
-/* Set-up allows no pattern for a direct exchange, so the rule of topics fits it too. For an exchange of another or of
- * an unknown type, that rule is only a guess. */
-static void add_binding(audit *a, MYSQL_ROW row)
-{
-	const char *type = relmq__without_broker(a->s) ? "topic" : row[3];
-	const relmq__queue_binding *known = relmq__bindings_find(&a->s->bindings, a->q->name, row[0], row[1]);
-	if (known == NULL || known->dropped)
-		return;
-	bool by_key = strcmp(type, "topic") == 0 || strcmp(type, "direct") == 0;
-	bool is_certain = by_key || strcmp(type, "fanout") == 0 || strcmp(type, "headers") == 0;
-	by_key = by_key || (!is_certain && known->routing_key[0] != '\0');
-	a->to.bindings[a->to.binding_count++] = (relmq__expected){ known->exchange, by_key ? known->routing_key : NULL,
-		relmq__field_number(row[2]) + RELMQ__AUDIT_LAG_US, /* set-up records first, and then binds */
-		is_certain };
-}
-
 static relmq_code read_bindings(audit *a, relmq_error *err)
 {
-	MYSQL_RES *rows = NULL;
-	relmq_code code = relmq__db_askf(&a->db, &rows, err,
-	    "SELECT exchange, routing_key, %s, COALESCE(e.type, '') FROM relmq_binding"
-	    " LEFT JOIN relmq_exchange e USING (exchange) WHERE queue = %s:bytes LIMIT %d",
-	    US("recorded_at"), a->q->name, RELMQ__BINDINGS_MAX);
-	a->to.binding_count = 0;
-	if (code != RELMQ_OK)
-		return code;
-	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
-		add_binding(a, row);
-	mysql_free_result(rows);
-	return a->s->all_bindings.known ? RELMQ_OK : relmq__fail(err, RELMQ_EDB, 0, "%s", a->s->all_bindings.why);
-}
-
-/* The binding by which the queue expects a row for an exchange, or NULL. */
-static const relmq__expected *binding_of(const audit *a, MYSQL_ROW row, const unsigned long *lengths)
-{
-	amqp_bytes_t key = { lengths[ROUTING_KEY], row[ROUTING_KEY] };
-	for (const relmq__expected *b = a->to.bindings; b < a->to.bindings + a->to.binding_count; b++)
-		if (strcmp(b->exchange, row[EXCHANGE]) == 0 && relmq__field_number(row[SENT]) > b->since_us &&
-		    (b->pattern == NULL || relmq__topic_matches(amqp_cstring_bytes(b->pattern), key)))
-			return b;
-	return NULL;
-}
-
-/* Reads what is needed to judge a message that no table knows. */
-static relmq_code read_limits(audit *a, relmq_error *err)
-{
-	relmq__retention kept;
-	int64_t is_shared = 0;
-	relmq_code code = relmq__retention_read(&a->db, a->s->settings, a->q->name, &kept, err);
-	if (code == RELMQ_OK && a->q->consumer == NULL)
-		code = relmq__retention_prove(&a->db, a->q->name, a->q->inbox, &kept, err);
-	int64_t by_file_us = kept.ms > 0 ? a->s->clock_us - kept.ms * 900 : 0; /* for consumers that record none */
-	a->to.forgotten_us = by_file_us > kept.forgotten_us ? by_file_us : kept.forgotten_us;
-	if (code != RELMQ_OK || relmq__without_broker(a->s))
-		return code;
-	code = relmq__db_number(&a->db, 0, &is_shared, err,
-	    "SELECT home = '" RELMQ__HOME_SHARED "' FROM relmq_layout WHERE queue = %s:bytes", a->q->name);
-	if (is_shared != 0)
-		a->to.watermark = (relmq__watermark){ .begins_anew = true, .obstacle = RELMQ__OBSTACLE_SHARED };
-	return code;
+	if (!a->s->all_bindings.known)
+		return relmq__fail(err, RELMQ_EDB, 0, "%s", a->s->all_bindings.why);
+	return relmq__subscriber_read_bindings(&a->to, &a->db, a->s->settings, &a->s->bindings, err);
 }
 
 /* This database's relays must keep their rows, whoever consumes the queue. */
@@ -116,7 +61,7 @@ static relmq_code read_subscriber(audit *a, relmq_error *err)
 	a->to.inbox = a->q->inbox;
 	a->to.watermark = own;
 	if (!is_remote(a))
-		return read_limits(a, err);
+		return relmq__subscriber_read_inbox(&a->to, &a->db, a->s->settings, a->s->clock_us, err);
 	relmq_code code = relmq__db_number(&a->db, 0, &a->to.failed.emptied_us, err,
 	    "SELECT " US("emptied_at") " FROM relmq_audit WHERE queue = %s:bytes", a->q->name);
 	if (code == RELMQ_OK)
@@ -130,20 +75,23 @@ static relmq_code read_subscriber(audit *a, relmq_error *err)
 
 /* The state that needs no further thought, or RELMQ__SOUGHT_ABSENT if the message is nowhere. A parked message is
  * followed, because it can still be lost: by a purge of the parking queue, or after its replay. */
-static relmq__sought_state state_at(const audit *a, const relmq__where *place, int64_t overdue_us)
+static relmq__sought_state state_at(const audit *a, const relmq__where *place, int64_t written_us, int64_t overdue_us)
 {
-	bool may_be_redirected = place->at_us <= a->to.failed.redirected_us;
 	switch (place->state) {
 	case RELMQ__IS_RUNNING:
 		return RELMQ__SOUGHT_RETRYING;
 	case RELMQ__IS_RETRYING:
 		return overdue_us > a->to.watermark.at_us ? RELMQ__SOUGHT_RETRYING : RELMQ__SOUGHT_ABSENT;
 	case RELMQ__IS_REPLAYED:
-		return may_be_redirected ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_ABSENT;
+	case RELMQ__IS_DROPPED:
+		return (place->is_redirected || place->state == RELMQ__IS_DROPPED) &&
+		        relmq__where_is_after(place, written_us)
+		    ? RELMQ__SOUGHT_NO_MORE
+		    : RELMQ__SOUGHT_ABSENT;
 	case RELMQ__IS_PARKED:
 		if (place->at_us > a->to.failed.emptied_us)
 			return RELMQ__SOUGHT_PARKED;
-		return may_be_redirected ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_ABSENT;
+		return place->is_redirected ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_ABSENT;
 	case RELMQ__IS_PARKED_IN_TABLE:
 	case RELMQ__IS_TO_BE_REPLAYED:
 		return relmq__without_broker(a->s) ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_PARKED;
@@ -156,7 +104,7 @@ static relmq__sought_state state_at(const audit *a, const relmq__where *place, i
 static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 {
 	int64_t overdue_us = place->at_us + a->s->settings->alerts.message_stuck_ms * 1000;
-	relmq__sought_state found = state_at(a, place, overdue_us);
+	relmq__sought_state found = state_at(a, place, m->written_us, overdue_us);
 	bool came_again =
 	    place->state == RELMQ__IS_RETRYING ? overdue_us > a->s->clock_us : found != RELMQ__SOUGHT_ABSENT;
 	if (m->state == RELMQ__SOUGHT_MISSING && !came_again)
@@ -167,6 +115,8 @@ static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 	} else if (m->state == RELMQ__SOUGHT_PARKED && place->state != RELMQ__IS_PARKED) {
 		/* The message is on its way back, or its row of message_failure was purged for its age. */
 		m->state = place->state == RELMQ__IS_UNKNOWN ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_RETRYING;
+	} else if (!relmq__where_is_seen_since(place, m->sent_us, a->lost_us)) {
+		m->state = RELMQ__SOUGHT_NO_MORE; /* was given up with that loss */
 	} else if (m->written_us < a->to.forgotten_us || (m->may_vanish && m->state == RELMQ__SOUGHT_ABSENT)) {
 		m->state = RELMQ__SOUGHT_NO_MORE;
 		return false;
@@ -200,8 +150,9 @@ static relmq_code seek(audit *a, bool are_new, relmq_error *err)
 	}
 	if (code != RELMQ_OK)
 		return code;
-	return relmq__sought_store(
-	    &a->db, a->s->settings, a->q, a->messages, a->count, are_new, unjudged, a->cursor, err);
+	const relmq__sought_page page = { a->messages, a->count, are_new, .unjudged = unjudged, .cursor = a->cursor,
+		.may_have_rows = !are_new || a->q->audit.missing > 0 || a->has_given_up };
+	return relmq__sought_store(&a->db, a->s->settings, a->q->name, &page, err);
 }
 
 /* Whether to read another page, if one is left. */
@@ -295,8 +246,10 @@ static relmq_code seek_page(audit *a, relmq__cursor end, relmq_error *err)
 	a->count = 0;
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
 		const unsigned long *lengths = mysql_fetch_lengths(rows);
-		const relmq__expected *b = lengths[EXCHANGE] > 0 ? binding_of(a, row, lengths) : NULL;
+		amqp_bytes_t key = { lengths[ROUTING_KEY], row[ROUTING_KEY] };
 		a->cursor = (relmq__cursor){ relmq__field_number(row[SENT]), relmq__field_number(row[ROW_ID]) };
+		const relmq__expected *b = /* set-up records a binding first, and then makes it */
+		    relmq__subscriber_expects(&a->to, row[EXCHANGE], key, a->cursor.at_us - RELMQ__AUDIT_LAG_US);
 		if (lengths[EXCHANGE] == 0 || b != NULL)
 			take_row(a, row, lengths, RELMQ__SOUGHT_UNSURE);
 		if (b != NULL && !b->is_certain)
@@ -326,14 +279,14 @@ static relmq_code seek_new(audit *a, int64_t until_us, relmq_error *err)
 	return code;
 }
 
-/* Once another program has taken parked messages, the tables do not tell which ones the parking queue has. But if more
- * messages are not found than it has, some are lost for certain, and that must be named. */
+/* No table tells which messages the broker itself has parked, or which ones another program has taken. But if more
+ * messages are not found than the parking queue can explain, some are lost for certain, and that must be named. */
 static relmq_code weigh_parking(audit *a, relmq_error *err)
 {
 	const relmq__failed *f = &a->to.failed;
 	int64_t not_found = 0;
 	a->may_be_parked = f->has_unrecorded;
-	if (f->has_unrecorded || f->unexplained <= 0)
+	if (f->has_reader || f->unexplained <= 0)
 		return RELMQ_OK;
 	relmq_code code = relmq__db_number(&a->db, 0, &not_found, err,
 	    "SELECT COUNT(*) FROM message_sought FORCE INDEX (due) WHERE queue = %s:bytes AND state >= %d", a->q->name,
@@ -351,6 +304,10 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 	    : relmq__failed_read(&a->db, a->s, a->q, a->to.watermark.at_us, -1, f, err);
 	if (code == RELMQ_OK)
 		code = weigh_parking(a, err);
+	if (code == RELMQ_OK)
+		code = relmq__loss_given_up(&a->db, a->q->name, false, &a->lost_us, err);
+	if (code == RELMQ_OK)
+		code = relmq__sought_purge(&a->db, a->q->name, &a->has_given_up, err);
 	for (int s = RELMQ__SOUGHT_ABSENT; code == RELMQ_OK && a->to.watermark.at_us != 0 && s >= RELMQ__SOUGHT_PARKED;
 	     s--)
 		code = seek_again(a, (relmq__sought_state) s, a->to.watermark.at_us, err);

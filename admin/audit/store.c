@@ -16,7 +16,7 @@
 #define MOMENT   RELMQ__SQL_MOMENT
 #define OF_QUEUE " WHERE queue = %s:bytes"
 
-enum { ROUND_WAIT_S = 20, EXAMPLES = 3, EMPTY_LAGS = 8, ROUNDS_APART_S = 60 };
+enum { ROUND_WAIT_S = 20, EXAMPLES = 3, EMPTY_LAGS = 8, ROUNDS_APART_S = 60, PURGE_ROWS = 5000 };
 
 relmq_code relmq__audit_begin(relmq__db *db, const char *queue, const char *inbox, relmq_error *err)
 {
@@ -45,8 +45,9 @@ static relmq_code begin_anew(relmq__db *db, const relmq__subscriber *to, relmq_e
 	    to->inbox, service, to->queue, to->watermark.begins_anew, to->inbox, service);
 	if (code != RELMQ_OK || changed == 0)
 		return code;
-	return relmq__db_runf(
-	    db, NULL, err, "DELETE FROM message_sought" OF_QUEUE " AND state < %d", to->queue, RELMQ__SOUGHT_MISSING);
+	return relmq__db_runf(db, NULL, err,
+	    "DELETE FROM message_sought" OF_QUEUE " AND state < %d AND due_at < " RELMQ__SQL_NEVER, to->queue,
+	    RELMQ__SOUGHT_MISSING);
 }
 
 /* Between set-up and the first round, a relay without `audit` may have sent rows that no round can find. So the audit
@@ -114,16 +115,23 @@ static void add_row(relmq__buf *sql, const char *queue, const relmq__sought *m, 
 	    (long long) m->retry_us, (long long) m->written_us, (long long) m->sent_us, m->has_priority, m->may_vanish);
 }
 
-relmq_code relmq__sought_store(relmq__db *db, const relmq__settings *s, const relmq__seen_queue *q,
-    const relmq__sought *all, size_t count, bool are_new, int64_t unjudged, relmq__cursor cursor, relmq_error *err)
+/* A row that the cursor meets again gets the later times. A message that was sent after it was given up is
+ * sought anew. The assignments see each other's results, so their order matters. */
+#define IS_SENT_ANEW "message_sought.due_at = " RELMQ__SQL_NEVER " AND VALUES(sent_at) > message_sought.sent_at"
+#define ON_MEETING_AGAIN                                                                                        \
+	" ON DUPLICATE KEY UPDATE state = IF(" IS_SENT_ANEW ", VALUES(state), state),"                          \
+	" due_at = IF(" IS_SENT_ANEW ", VALUES(due_at), due_at), sent_at = GREATEST(sent_at, VALUES(sent_at))," \
+	" written_at = GREATEST(written_at, VALUES(written_at))"
+
+relmq_code relmq__sought_store(
+    relmq__db *db, const relmq__settings *s, const char *queue, const relmq__sought_page *page, relmq_error *err)
 {
-	const char *queue = q->name;
-	bool deletes = !are_new || q->audit.missing > 0;
+	bool deletes = page->may_have_rows && page->count > 0;
 	relmq__buf insert = { 0 }, delete = { 0 };
 	relmq__list_begin(&delete, "DELETE m FROM");
-	for (const relmq__sought *m = all; m < all + count; m++) {
+	for (const relmq__sought *m = page->all; m < page->all + page->count; m++) {
 		bool is_found = m->state == RELMQ__SOUGHT_NO_MORE || m->state <= RELMQ__SOUGHT_RETRYING;
-		if (deletes && (!are_new || is_found))
+		if (deletes && (!page->are_new || is_found))
 			relmq__list_bytes(&delete, m->id, m->id_len);
 		if (m->state != RELMQ__SOUGHT_NO_MORE)
 			add_row(&insert, queue, m, RELMQ__AUDIT_GRACE_US(s));
@@ -131,7 +139,7 @@ relmq_code relmq__sought_store(relmq__db *db, const relmq__settings *s, const re
 	relmq__list_end(&delete, "id VARCHAR(512)", " STRAIGHT_JOIN message_sought m FORCE INDEX (PRIMARY)");
 	relmq__sql_addf(&delete, " ON m.queue = %s:bytes AND m.msg_id = UNHEX(j.id)", queue);
 	bool inserts = insert.len > 0 || insert.failed;
-	relmq__buf_adds(&insert, " ON DUPLICATE KEY UPDATE queue = queue");
+	relmq__buf_adds(&insert, ON_MEETING_AGAIN);
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK && deletes)
 		code = relmq__db_run(db, &delete, NULL, err);
@@ -140,10 +148,27 @@ relmq_code relmq__sought_store(relmq__db *db, const relmq__settings *s, const re
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
 		    "UPDATE relmq_audit SET unjudged = unjudged + %lld, cursor_id = %lld, cursor_at = " MOMENT OF_QUEUE,
-		    (long long) unjudged, (long long) cursor.id, (long long) cursor.at_us, queue);
+		    (long long) page->unjudged, (long long) page->cursor.id, (long long) page->cursor.at_us, queue);
 	relmq__buf_free(&insert);
 	relmq__buf_free(&delete);
 	return relmq__db_finish(db, code, err);
+}
+
+relmq_code relmq__sought_purge(relmq__db *db, const char *queue, bool *had_given_up, relmq_error *err)
+{
+	int64_t kept_us = 0;
+	relmq_code code = relmq__db_number(db, 0, &kept_us, err,
+	    "SELECT %s FROM message_sought m FORCE INDEX (due)" OF_QUEUE " AND " RELMQ__SQL_GIVEN_UP " LIMIT 1",
+	    RELMQ__EPOCH_US("COALESCE((SELECT MIN(next_retry_at) FROM message_outbox FORCE INDEX (due)"
+	                    " WHERE status = " RELMQ__SQL_SENT "), m.sent_at + INTERVAL 1 SECOND)"),
+	    queue);
+	*had_given_up = kept_us != 0;
+	if (code != RELMQ_OK || kept_us == 0)
+		return code;
+	return relmq__db_runf(db, NULL, err,
+	    "DELETE FROM message_sought" OF_QUEUE " AND state = %d AND due_at = " RELMQ__SQL_NEVER
+	    " AND sent_at < " MOMENT " LIMIT %d",
+	    queue, RELMQ__SOUGHT_PARKED, (long long) kept_us, PURGE_ROWS);
 }
 
 relmq_code relmq__sought_add_failed(
@@ -231,9 +256,10 @@ static relmq_code give_up(
 		    "SELECT SUM(missing + unjudged) FROM relmq_audit WHERE %s:bytes IN ('', queue)", queue);
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
-		    "DELETE m FROM relmq_audit a STRAIGHT_JOIN message_sought m ON m.queue = a.queue AND m.state = %d"
+		    "UPDATE relmq_audit a STRAIGHT_JOIN message_sought m ON m.queue = a.queue AND m.state = %d"
+		    " SET m.state = %d, m.due_at = " RELMQ__SQL_NEVER
 		    " WHERE a.missing > 0 AND %s:bytes IN ('', a.queue)",
-		    RELMQ__SOUGHT_MISSING, queue);
+		    RELMQ__SOUGHT_MISSING, RELMQ__SOUGHT_PARKED, queue);
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
 		    "UPDATE relmq_audit SET missing = 0, unjudged = 0, first_sent_at = NULL, last_sent_at = NULL,"

@@ -13,6 +13,7 @@
 #include "records/erased.h"
 #include "records/failure_table.h"
 #include "records/inbox.h"
+#include "records/loss.h"
 #include "schema/migrate.h"
 
 #define US RELMQ__TIMESTAMP_US
@@ -20,8 +21,9 @@
 #define FROM(table, index) "FROM q STRAIGHT_JOIN message_" table " t FORCE INDEX (" index ") ON t.msg_id = q.id"
 
 enum { PAGE_IDS = 1000 };
-enum { QUESTION, RANK, STATE, SINCE, AT, FAILED, HANDLED }; /* the columns of each SELECT */
-enum { OF_START = 1, OF_ACTION, OF_PAST, OF_ABANDONED, OF_PARKED, OF_UNSENT, OF_DEFERRED, OF_INBOX }; /* the ranks */
+enum { QUESTION, RANK, STATE, SINCE, AT, FAILED, HANDLED, REDIRECTED }; /* the columns of each SELECT */
+/* The ranks. */
+enum { OF_NOTHING, OF_START, OF_ACTION, OF_PAST, OF_ABANDONED, OF_PARKED, OF_UNSENT, OF_DEFERRED, OF_INBOX };
 
 relmq_code relmq__finder_open(relmq__finder *f, relmq__db *db, const relmq__settings *s, relmq_error *err)
 {
@@ -80,15 +82,15 @@ static void add_required_tables(relmq__buf *sql)
 	    "SELECT n, IF(state = " RELMQ__SQL_INBOX_DONE " OR lease_until > NOW(6), %d, %d),"
 	    " CASE WHEN state <> " RELMQ__SQL_INBOX_DONE " THEN IF(lease_until > NOW(6), %d, %d)"
 	    " WHEN lease_owner LIKE '" RELMQ__INBOX_REPLACED "%%' THEN %d"
-	    " WHEN lease_owner = '" RELMQ__INBOX_PREEMPTED "' THEN %d ELSE %d END, 0, %s, 0, %s"
+	    " WHEN lease_owner = '" RELMQ__INBOX_PREEMPTED "' THEN %d ELSE %d END, 0, %s, 0, %s, 0"
 	    " %s AND t.consumer = q.inbox",
 	    OF_INBOX, OF_START, RELMQ__IS_RUNNING, RELMQ__IS_STARTED, RELMQ__IS_REPLACED, RELMQ__IS_PREEMPTED,
 	    RELMQ__IS_DONE, US("processed_at"), US("COALESCE(lease_until, processed_at)"), FROM("inbox", "PRIMARY"));
-	relmq__buf_addf(sql, " UNION ALL SELECT n, %d, %d, 0, 0, 0, 0 %s AND t.consumer = q.inbox", OF_DEFERRED,
+	relmq__buf_addf(sql, " UNION ALL SELECT n, %d, %d, 0, 0, 0, 0, 0 %s AND t.consumer = q.inbox", OF_DEFERRED,
 	    RELMQ__IS_DEFERRED, FROM("deferred", "msg_id"));
 	relmq__buf_addf(sql,
 	    " UNION ALL SELECT n, IF(replayed_at IS NULL, %d, %d), IF(replayed_at IS NULL, IF(replay_at IS NULL, %d, %d),"
-	    " %d), (%s + %s) DIV 2, %s, 0, 0 %s AND t.queue = q.queue",
+	    " %d), (%s + %s) DIV 2, %s, 0, 0, 0 %s AND t.queue = q.queue",
 	    OF_PARKED, OF_PAST, RELMQ__IS_PARKED_IN_TABLE, RELMQ__IS_TO_BE_REPLAYED, RELMQ__IS_REPLAYED,
 	    US("parked_at"), US("COALESCE(replayed_at, parked_at)"), US("replayed_at"), FROM("parked", "msg_id"));
 }
@@ -96,7 +98,7 @@ static void add_required_tables(relmq__buf *sql)
 static void add_failures(relmq__buf *sql, bool has_losses)
 {
 	static const char is_lost[] =
-	    "EXISTS (SELECT 1 FROM relmq_loss l WHERE l.queue = t.queue"
+	    "EXISTS (SELECT 1 FROM relmq_loss l WHERE l.queue = t.queue AND " RELMQ__SQL_TOOK_PARKED
 	    " AND TIMESTAMPDIFF(MICROSECOND, '1970-01-01', l.noticed_at) > " US("t.state_at") ")";
 	relmq__buf_addf(sql,
 	    " UNION ALL SELECT n, %d, CASE state WHEN %d THEN IF(%s, %d, %d) WHEN %d THEN %d WHEN %d THEN %d"
@@ -105,22 +107,23 @@ static void add_failures(relmq__buf *sql, bool has_losses)
 	    RELMQ__FAILURE_DONE, RELMQ__IS_DONE, RELMQ__FAILURE_REPLAYED, RELMQ__IS_REPLAYED, RELMQ__FAILURE_DROPPED,
 	    RELMQ__IS_DROPPED, RELMQ__FAILURE_ANSWERED, RELMQ__IS_ANSWERED, RELMQ__IS_RETRYING);
 	relmq__buf_addf(sql,
-	    " IF(state IN (%d, %d), %s, %s), %s, %s, 0 %s AND (t.consumer = q.inbox OR t.queue = q.queue)",
+	    " IF(state IN (%d, %d), %s, %s), %s, %s, 0, 0 %s AND (t.consumer = q.inbox OR t.queue = q.queue)",
 	    RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_HELD, US("failed_at"), US("state_at"), US("state_at"),
 	    US("failed_at"), FROM("failure", "msg_id"));
 }
 
 /* Finds drops, erasures and replays in message_action. No other table knows a message that the broker itself has
- * parked, or one whose row of message_failure was purged. */
+ * parked, or one whose row of message_failure was purged. Only a replay's command line tells that it had another
+ * destination, which counts also if the replay was cut short. */
 static void add_actions(relmq__buf *sql)
 {
 	relmq__buf_addf(sql,
-	    " UNION ALL SELECT n, %d, IF(a.kind IN ('replay', 'edit'), %d, %d), t.id, %s, 0, 0 %s"
-	    " AND t.subject = q.queue"
+	    " UNION ALL SELECT n, IF(a.state = %d, %d, %d), IF(a.kind IN ('replay', 'edit'), %d, %d), t.id, %s, 0, 0,"
+	    " IF(a.kind IN ('replay', 'edit') AND LOCATE(' --to ', a.what) > 0, %s, 0) %s AND t.subject = q.queue"
 	    " STRAIGHT_JOIN message_action a FORCE INDEX (PRIMARY) ON a.id = t.action_id"
-	    " AND a.kind IN ('drop', '" RELMQ__ERASE_KIND "', 'replay', 'edit') AND a.state = %d",
-	    OF_ACTION, RELMQ__IS_REPLAYED, RELMQ__IS_DROPPED, US("t.created_at"), FROM("action", "msg_id"),
-	    RELMQ__ACTION_DONE);
+	    " AND a.kind IN ('drop', '" RELMQ__ERASE_KIND "', 'replay', 'edit')",
+	    RELMQ__ACTION_DONE, OF_ACTION, OF_NOTHING, RELMQ__IS_REPLAYED, RELMQ__IS_DROPPED, US("t.created_at"),
+	    US("t.created_at"), FROM("action", "msg_id"));
 }
 
 /* Finds unsent rows of the outbox. A row for an exchange matches every queue, since it may reach any. */
@@ -129,7 +132,7 @@ static void add_outbox(relmq__buf *sql, const char *index)
 	relmq__buf_addf(sql,
 	    " UNION ALL SELECT n, IF(status = " RELMQ__SQL_ABANDONED ", %d, %d), IF(status = " RELMQ__SQL_ABANDONED
 	    ", %d,"
-	    " IF(status = " RELMQ__SQL_FAILED " AND next_retry_at > updated_at, %d, %d)), t.id, 0, 0, 0 ",
+	    " IF(status = " RELMQ__SQL_FAILED " AND next_retry_at > updated_at, %d, %d)), t.id, 0, 0, 0, 0 ",
 	    OF_ABANDONED, OF_UNSENT, RELMQ__IS_ABANDONED, RELMQ__IS_REFUSED, RELMQ__IS_UNSENT);
 	relmq__buf_addf(sql, FROM("outbox", "%s"), index);
 	relmq__buf_adds(sql, " AND status <> " RELMQ__SQL_SENT " AND (q.queue IN ('', routing_key) OR exchange <> '')");
@@ -137,13 +140,15 @@ static void add_outbox(relmq__buf *sql, const char *index)
 
 static void take_row(relmq__where *all, MYSQL_ROW row)
 {
-	int64_t n[HANDLED + 1];
-	for (int i = 0; i <= HANDLED; i++)
+	int64_t n[REDIRECTED + 1];
+	for (int i = 0; i <= REDIRECTED; i++)
 		n[i] = relmq__field_number(row[i]);
 	relmq__where *w = &all[n[QUESTION]];
 	w->failed_us = n[FAILED] > w->failed_us ? n[FAILED] : w->failed_us;
 	w->handled_us = n[HANDLED] > w->handled_us ? n[HANDLED] : w->handled_us;
-	if (n[RANK] < w->rank || (n[RANK] == w->rank && n[SINCE] <= w->since_us))
+	w->redirected_us = n[REDIRECTED] > w->redirected_us ? n[REDIRECTED] : w->redirected_us;
+	w->is_redirected = w->redirected_us > w->failed_us;
+	if (n[RANK] == OF_NOTHING || n[RANK] < w->rank || (n[RANK] == w->rank && n[SINCE] <= w->since_us))
 		return;
 	w->rank = n[RANK];
 	w->since_us = n[SINCE];
@@ -209,15 +214,6 @@ relmq_code relmq__where_renamed(
 	}
 	free(again);
 	return code;
-}
-
-/* Only a replay's command line tells that it had another destination. */
-relmq_code relmq__where_redirected(relmq__db *db, int64_t *until_us, relmq_error *err)
-{
-	return relmq__db_number(db, 0, until_us, err,
-	    "SELECT %s FROM message_action FORCE INDEX (action_id) WHERE " RELMQ__SQL_IS_ACTION
-	    " AND kind IN ('replay', 'edit') AND LOCATE(' --to ', what) > 0",
-	    RELMQ__EPOCH_US("MAX(COALESCE(seen_at, created_at))"));
 }
 
 bool relmq__destination_is_paused(relmq__db *db, const char *exchange, const char *routing_key)

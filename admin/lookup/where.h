@@ -41,8 +41,22 @@ typedef struct relmq__where {
 	relmq__where_state state;
 	int64_t at_us;
 	int64_t failed_us, handled_us; /* in any state: the last failure; the last time that a handler had the id */
+	bool is_redirected;            /* since its last failure, a replay has had another destination than the queue */
 	int64_t rank, since_us;        /* private: of the row that gave `state` */
+	int64_t redirected_us;         /* private */
 } relmq__where;
+
+/** Whether a drop or a replay concerns the message that was written at `written_us`. If not, the id was used anew. */
+static inline bool relmq__where_is_after(const relmq__where *w, int64_t written_us)
+{
+	return w->at_us >= written_us;
+}
+
+/** Whether a message was sent, has failed or was replayed after `since_us`, so no earlier loss has taken it. */
+static inline bool relmq__where_is_seen_since(const relmq__where *w, int64_t sent_us, int64_t since_us)
+{
+	return sent_us > since_us || w->failed_us > since_us || (w->state == RELMQ__IS_REPLAYED && w->at_us > since_us);
+}
 
 typedef struct relmq__finder {
 	relmq__db *db;
@@ -65,8 +79,6 @@ RELMQ_CHECK relmq_code relmq__where_find(
  *  take effect again. */
 RELMQ_CHECK relmq_code relmq__where_renamed(
     relmq__finder *f, const relmq__where *all, size_t count, bool *renamed, relmq_error *err);
-/** What was replayed until *until_us may have gone to another queue; 0: nothing has. */
-RELMQ_CHECK relmq_code relmq__where_redirected(relmq__db *db, int64_t *until_us, relmq_error *err);
 
 /* SQL for the id of the row that the outbox's row `o` waits for, or NULL: its key's first FAILED row, or else its first
  * PENDING row, as in publisher/scan/choice.c. The search for the latter can read a shard's whole backlog, so it runs

@@ -1,46 +1,129 @@
-/* admin/recover/resend.h - what `relmq resend` concludes about a sent row, and its questions to other services. */
+/* admin/recover/resend.h - what the files of `relmq resend` offer each other. The command pairs each sent row with each
+ * queue that should have got its message, and gives each pair a verdict. Times are microseconds since 1970, by the
+ * database's clock. */
 #ifndef RELMQ_ADMIN_RECOVER_RESEND_H
 #define RELMQ_ADMIN_RECOVER_RESEND_H
 
 #include "admin/services/subscriber.h"
+#include "base/idset.h"
+#include "records/action_table.h"
 
-typedef enum verdict {
+enum { RELMQ__RESEND_PAGE = RELMQ__ANSWER_IDS };
+
+typedef enum relmq__resend_verdict {
+	/* The message may be lost, and is not sent. */
 	TOO_OLD,
-	NOT_KNOWN,
-	UNANSWERED,
+	NO_RETENTION,
 	NOT_COMPARED,
+	UNANSWERED,
 	RENAMED,
+	WITHHELD,
+	OLD_RELAY,
+	NO_RIGHT,
+	NO_ROW,
+	/* The message is not sent, and need not be. */
 	EXPIRED,
 	REDIRECTED,
+	GIVEN_UP,
+	UNSENT,
 	ARRIVED,
+	/* The message is sent again. */
 	MISSING,
 	VERDICTS
-} verdict;
+} relmq__resend_verdict;
+
+typedef struct relmq__receiver { /* a queue whose messages are compared */
+	relmq__subscriber to;    /* to.inbox is NULL if neither this database nor a service consumes the queue */
+	int64_t given_up_us;     /* a person has acknowledged the loss of what the queue lacked until this time */
+	unsigned long long missing;
+} relmq__receiver;
 
 typedef struct relmq__sent_row {
-	int64_t id;
-	verdict verdict;
-	int64_t created_us;
+	int64_t id, created_us, sent_us;
+	amqp_bytes_t msg_id, routing_key; /* both end with a NUL */
 	const char *exchange;
-	bool is_missed;   /* by the audit */
 	bool has_expired; /* its expiration has passed since it was sent */
+	bool has_cc;      /* headers route it to further queues */
+	bool was_dropped; /* by publisher.unroutable */
+	/* Results. */
+	bool has_receiver;
+	bool harms_a_queue; /* the event must not reach one of its receivers again */
 } relmq__sent_row;
 
-/** Corrects the row's verdict by what the tables of its queue say. `redirected_us`: see relmq__where_redirected(). */
-void relmq__sent_row_judge(relmq__sent_row *row, const relmq__where *place, int64_t redirected_us, bool with_broker);
+typedef struct relmq__pair {
+	relmq__sent_row *row;
+	bool is_named;    /* the audit has not found the message at this queue */
+	bool is_given_up; /* the audit had named it, and a person has acknowledged that */
+	relmq__resend_verdict verdict;
+} relmq__pair;
 
-typedef struct relmq__elsewhere {
-	relmq__service_answer services[RELMQ__SERVICES_MAX]; /* their summaries; `why` is set if one has failed */
-	size_t count;
-} relmq__elsewhere;
+typedef struct relmq__resender {
+	const relmq__settings *settings;
+	const char *queue, *exchange, *routing_key; /* options; NULL: any */
+	int64_t since_ms;                           /* 0: any time */
+	bool all, only_missing, with_given_up, changes;
+	relmq__db db;
+	relmq__record *record;
+	relmq__finder finder;
+	int64_t now_us;
+	bool has_audit; /* the tables of addition 24 can be read */
+	bool has_index; /* the outbox has the index msg_id */
 
-/** Asks all services, and keeps those that share the broker or do not answer. */
-void relmq__elsewhere_open(relmq__elsewhere *e, const relmq__settings *s);
-void relmq__elsewhere_free(relmq__elsewhere *e);
-bool relmq__elsewhere_consumes(const relmq__elsewhere *e, const char *queue);
-/** Corrects the verdicts on at most RELMQ__ANSWER_IDS rows, each with its message, by what the services say. A
- *  service's failure is no failure: the rows that may reach it are left alone. */
-RELMQ_CHECK relmq_code relmq__elsewhere_compare(relmq__elsewhere *e, relmq__db *db, relmq__sent_row *rows,
-    const relmq__where *messages, size_t count, relmq_error *err);
+	/* receivers.c */
+	relmq__service_answer services[RELMQ__SERVICES_MAX];
+	size_t service_count;
+	relmq__bindings bindings;
+	relmq__receiver *receivers;
+	size_t receiver_count;
+
+	/* list.c: a page of rows, and its pairs with one receiver */
+	relmq__sent_row rows[RELMQ__RESEND_PAGE];
+	relmq__pair pairs[RELMQ__RESEND_PAGE];
+	relmq__where places[RELMQ__RESEND_PAGE]; /* one for each pair */
+	size_t row_count, pair_count;
+	relmq__idset listed; /* hashes of the queue and id of each missing message */
+
+	/* send.c */
+	relmq__resend_verdict
+	    if_new_row;   /* of a missing message that needs a new row: MISSING, or what prevents that */
+	bool copies;      /* an event has got a new row, so later messages get one too, and keep their order */
+	size_t copy_rows; /* in one statement */
+
+	unsigned long long counts[VERDICTS], through_exchange;
+	bool has_events;             /* an event was compared */
+	const char *cause[VERDICTS]; /* the last queue that has had the verdict; or NULL */
+} relmq__resender;
+
+/** With --all and no --queue, an event is for subscribers that relmq does not know, so it goes through its exchange. */
+static inline bool relmq__goes_through_exchange(const relmq__resender *r, const relmq__sent_row *row)
+{
+	return r->all && r->queue == NULL && row->exchange[0] != '\0';
+}
+
+/* --- receivers.c ----------------------------------------------------------------------------- */
+
+/** Lists the queues of this database and of `services`, or only r->queue. A service's failure is no failure. Free the
+ *  list also after a failure. */
+RELMQ_CHECK relmq_code relmq__receivers_read(relmq__resender *r, relmq_error *err);
+void relmq__receivers_free(relmq__resender *r);
+/** A service that may consume chosen queues, and has not answered; or NULL. */
+const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *r);
+
+/* --- judge.c --------------------------------------------------------------------------------- */
+
+/** Gives each of r->pairs its verdict. With a `q` of NULL, the pairs are rows of no receiver. */
+RELMQ_CHECK relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_error *err);
+
+/* --- send.c ---------------------------------------------------------------------------------- */
+
+/** Sets r->if_new_row. */
+RELMQ_CHECK relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err);
+/** Counts the verdicts of r->pairs, prints the first missing ids, and with --yes gives those messages to the relay. */
+RELMQ_CHECK relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *q, relmq_error *err);
+
+/* --- list.c ---------------------------------------------------------------------------------- */
+
+/** Walks the chosen rows of the outbox, and judges and sends their pairs page by page. */
+RELMQ_CHECK relmq_code relmq__resend_list(relmq__resender *r, relmq_error *err);
 
 #endif

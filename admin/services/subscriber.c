@@ -12,6 +12,7 @@
 #define NOW_US RELMQ__TIMESTAMP_US("NOW(6)")
 
 enum { ID_BYTES = 255, STATES = RELMQ__IS_DONE + 1 };
+enum { BINDING_US = 5000000 }; /* an answer dates a binding this much later, when set-up has surely made it */
 
 static const char *const states[STATES] = { [RELMQ__IS_UNKNOWN] = "unknown",
 	[RELMQ__IS_STARTED] = "started",
@@ -65,11 +66,12 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 	to->failed.has_reader = relmq__answer_is(json, "parking_reader"); /* 0.5.0 lacks this member and the next */
 	to->failed.unexplained = relmq__answer_number(json, "parking_unexplained");
 	to->failed.is_empty = relmq__answer_is(json, "parking_empty");
-	to->failed.redirected_us = relmq__answer_number(json, "redirected_us") + to->ahead_us;
+	to->redirected_us = relmq__answer_number(json, "redirected_us") + to->ahead_us;
 	for (to->binding_count = 0; (b = relmq__answer_item(json, "bindings", to->binding_count)) != NULL;)
 		to->bindings[to->binding_count++] = (relmq__expected){ relmq__answer_text(b, "exchange"),
 			relmq__answer_is(b, "any_key") ? NULL : relmq__answer_text(b, "pattern"),
-			relmq__answer_number(b, "since_us") + to->ahead_us, relmq__answer_is(b, "certain") };
+			relmq__answer_number(b, "since_us") - BINDING_US + to->ahead_us,
+			relmq__answer_is(b, "certain") };
 }
 
 relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq_error *err)
@@ -88,11 +90,14 @@ relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq_err
 	return code;
 }
 
-static bool take_place(relmq__where *w, const json_t *item, int64_t ahead_us)
+static bool take_place(relmq__where *w, const json_t *item, const relmq__subscriber *at)
 {
-	w->at_us = relmq__answer_number(item, "at_us") + ahead_us;
+	w->at_us = relmq__answer_number(item, "at_us") + at->ahead_us;
+	w->is_redirected = relmq__answer_is(item, "redirected");
+	const char *state = w->is_redirected ? states[RELMQ__IS_REPLAYED] : relmq__answer_text(item, "state");
+	w->is_redirected = w->is_redirected || w->at_us <= at->redirected_us;
 	for (w->state = 0; (int) w->state < STATES; w->state++)
-		if (states[w->state] != NULL && strcmp(states[w->state], relmq__answer_text(item, "state")) == 0)
+		if (states[w->state] != NULL && strcmp(states[w->state], state) == 0)
 			return true;
 	return false;
 }
@@ -119,7 +124,7 @@ relmq_code relmq__subscriber_find(
 		const json_t *item = relmq__answer_item(a.json, "ids", i);
 		if (renamed != NULL)
 			renamed[i] = relmq__answer_is(item, "renamed");
-		if (!fits || !take_place(&all[i], item, at->ahead_us))
+		if (!fits || !take_place(&all[i], item, at))
 			code = relmq__fail(err, RELMQ_EINVAL, 0,
 			    "service %s does not answer with a known state for each id", a.service->name);
 	}
@@ -150,7 +155,7 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 	relmq__json_bool(out, "parking_reader", own->failed.has_reader);
 	relmq__json_int(out, "parking_unexplained", own->failed.unexplained);
 	relmq__json_bool(out, "parking_empty", own->failed.is_empty);
-	relmq__json_int(out, "redirected_us", relmq__earlier(own->failed.redirected_us, now_us));
+	relmq__json_int(out, "redirected_us", 0); /* 0.5.0 demands the member */
 	relmq__json_array(out, "bindings");
 	for (const relmq__expected *b = own->bindings; b < own->bindings + own->binding_count; b++) {
 		relmq__json_object(out, NULL);
@@ -158,7 +163,7 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 		relmq__json_string(out, "pattern", b->pattern != NULL ? b->pattern : "");
 		relmq__json_bool(out, "any_key", b->pattern == NULL);
 		relmq__json_bool(out, "certain", b->is_certain);
-		relmq__json_int(out, "since_us", b->since_us);
+		relmq__json_int(out, "since_us", b->since_us + BINDING_US);
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);
@@ -206,7 +211,10 @@ relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const 
 	relmq__json_array(out, "ids");
 	for (size_t i = 0; i < asked->count; i++) {
 		relmq__json_object(out, NULL);
-		relmq__json_string(out, "state", states[asked->all[i].state]);
+		bool is_redirected = asked->all[i].is_redirected && asked->all[i].state == RELMQ__IS_REPLAYED;
+		/* For 0.5.0, which knows no member "redirected", the queue has dropped such a message. */
+		relmq__json_string(out, "state", states[is_redirected ? RELMQ__IS_DROPPED : asked->all[i].state]);
+		relmq__json_bool(out, "redirected", is_redirected);
 		relmq__json_int(out, "at_us", asked->all[i].at_us);
 		relmq__json_bool(out, "renamed", asked->renamed[i]);
 		relmq__json_end_object(out);

@@ -5,6 +5,8 @@
 
 #include "admin/lookup/where.h"
 #include "admin/services/answer.h"
+#include "mq/amqp.h"
+#include "records/bindings.h"
 #include "records/report.h"
 
 typedef struct relmq__watermark {
@@ -15,24 +17,25 @@ typedef struct relmq__watermark {
 } relmq__watermark;
 
 typedef struct relmq__failed {
-	bool has_unrecorded;   /* the retry tiers or the parking queue may have messages that no table knows */
-	bool has_reader;       /* a consumer of the parking queue may hold messages; implies has_unrecorded */
-	int64_t unexplained;   /* the parking queue's count, if it lacks some messages that the tables have as parked */
-	bool is_empty;         /* the parking queue was empty at the last count */
-	int64_t emptied_us;    /* what was parked until this time has left the parking queue; 0: not known */
-	int64_t redirected_us; /* what was parked or replayed until this time may have gone to another queue */
+	bool has_unrecorded; /* the retry tiers or the parking queue may have messages that no table knows */
+	bool has_reader;     /* a consumer of the parking queue may hold messages; implies has_unrecorded */
+	int64_t
+	    unexplained; /* if above 0: at most so many messages that no table knows are parked, and none in a tier */
+	bool is_empty;   /* the parking queue was empty at the last count */
+	int64_t emptied_us; /* what was parked until this time has left the parking queue; 0: not known */
 } relmq__failed;
 
 typedef struct relmq__expected {
 	const char *exchange, *pattern; /* pattern NULL: the exchange ignores routing keys */
-	int64_t since_us;
-	bool is_certain; /* the exchange's rule is known */
+	int64_t since_us;               /* set-up has recorded the binding, and makes it next */
+	bool is_certain;                /* the exchange's rule is known */
 } relmq__expected;
 
 typedef struct relmq__subscriber { /* borrows its texts from a snapshot, or from `answer` */
 	const char *queue, *inbox;
 	relmq__watermark watermark;
 	int64_t forgotten_us; /* a message that was written earlier may be done, although the inbox lacks its id */
+	bool lacks_retention; /* forgotten_us is only what the oldest id in the inbox proves */
 	relmq__failed failed;
 	relmq__expected bindings[RELMQ__BINDINGS_MAX];
 	size_t binding_count;
@@ -41,7 +44,22 @@ typedef struct relmq__subscriber { /* borrows its texts from a snapshot, or from
 	relmq__service_answer answer; /* answer.service is NULL for a queue of this database */
 	int64_t ahead_us;             /* this database's clock is ahead of the service's by at most so much */
 	int64_t restored_us; /* by its own clock, when the service last noticed that its database went back; 0: never */
+	int64_t redirected_us; /* of 0.5.0: what was replayed until this time may have gone to another queue */
 } relmq__subscriber;
+
+/* --- own_queue.c: `to` has `queue` and `inbox` ----------------------------------------------- */
+
+/** Sets `bindings`, which borrow from `all`. */
+RELMQ_CHECK relmq_code relmq__subscriber_read_bindings(
+    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, const relmq__bindings *all, relmq_error *err);
+/** Sets `forgotten_us` and `lacks_retention`; also `watermark`, if other databases share the queue. */
+RELMQ_CHECK relmq_code relmq__subscriber_read_inbox(
+    relmq__subscriber *to, relmq__db *db, const relmq__settings *s, int64_t now_us, relmq_error *err);
+/** The binding by which any subscriber expects an event that was sent at `sent_us`, or NULL. Does no I/O. */
+const relmq__expected *relmq__subscriber_expects(
+    const relmq__subscriber *to, const char *exchange, amqp_bytes_t routing_key, int64_t sent_us);
+
+/* --- subscriber.c ---------------------------------------------------------------------------- */
 
 /* The next two functions block for the service's time-out at most. After a failure that is not the service's refusal of
  * this one queue, `answer.why` is set, and further calls fail at once. */
@@ -49,8 +67,8 @@ typedef struct relmq__subscriber { /* borrows its texts from a snapshot, or from
 /** Fills in a subscriber that has `queue`, `answer.service` and `failed.emptied_us`. Free answer.json afterwards,
  *  but not between calls. */
 RELMQ_CHECK relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq_error *err);
-/** Like relmq__where_find(), for at most RELMQ__ANSWER_IDS messages; sets only `state` and `at_us`. Unless `renamed` is
- *  NULL, also fills it as relmq__where_renamed() does. */
+/** Like relmq__where_find(), for at most RELMQ__ANSWER_IDS messages; sets only `state`, `at_us` and `is_redirected`.
+ *  Unless `renamed` is NULL, also fills it as relmq__where_renamed() does. */
 RELMQ_CHECK relmq_code relmq__subscriber_find(
     relmq__subscriber *at, relmq__where *all, size_t count, bool *renamed, relmq_error *err);
 

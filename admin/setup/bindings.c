@@ -162,8 +162,9 @@ static bool is_wanted(const relmq__setup *u, const relmq__queue_binding *b)
 	return b->configured || (b->dropped && b->recorded && !u->prune && u->choice.broker == RELMQ__BROKER_NONE);
 }
 
-/* Records the type of a binding's exchange for the audit, once for each exchange. Without the management API, the type
- * of a plugin's exchange, or of one with an alternate exchange as its argument, stays unknown. */
+/* Records the type of a binding's exchange for the audit and `relmq resend`, once for each exchange. Without the
+ * management API, the type of a plugin's exchange, or of one with an alternate exchange as its argument,
+ * stays unknown. */
 static bool note_exchange(relmq__setup *u, const relmq__queue_binding *b)
 {
 	static const char *const types[] = { "topic", "direct", "fanout", "headers", "" };
@@ -190,9 +191,7 @@ bool relmq__setup_bindings(relmq__setup *u)
 		any = any || all[i].configured;
 		ok = !is_wanted(u, &all[i]) || (add_exchange(u, &all[i]) && add_binding(u, &all[i]));
 	}
-	const bool is_audited =
-	    u->settings->audit || u->settings->serve.secret[0] != '\0'; /* perhaps by another service */
-	for (size_t i = 0; ok && is_audited && !u->dry_run && i < u->bindings.count; i++)
+	for (size_t i = 0; ok && !u->dry_run && i < u->bindings.count; i++)
 		ok = note_exchange(u, &all[i]);
 	for (size_t i = 0; ok && i < u->bindings.count; i++)
 		if (has_rows(u, all[i].queue) && relmq__setup_prunes(u, &all[i]))

@@ -1,6 +1,7 @@
 /* outbox/edit.c - the UPDATE or DELETE for each kind of edit. */
 #include "outbox/edit.h"
 
+#include "base/error.h"
 #include "db/list.h"
 
 #define IS_FAILED    "o.status = " RELMQ__SQL_FAILED
@@ -59,6 +60,25 @@ relmq_code relmq__outbox_edit_rows(
 	if (edit.routing_key != NULL)
 		relmq__sql_addf(&sql, ", o.routing_key = %s:bytes", edit.routing_key);
 	relmq_code code = relmq__db_run(db, &sql, changed, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Without `mandatory`, the broker would drop the copy in silence if the queue is missing. */
+relmq_code relmq__outbox_copy_rows(
+    relmq__db *db, const relmq__buf *ids, const char *queue, uint64_t *copied, relmq_error *err)
+{
+	relmq__buf head = { 0 }, sql = { 0 };
+	relmq__sql_addf(&head,
+	    "INSERT INTO message_outbox (msg_id, business_key, routing_key, type, content_type, headers, properties,"
+	    " payload, created_at) SELECT o.msg_id, o.business_key, %s:bytes, o.type, o.content_type, o.headers,"
+	    " JSON_INSERT(JSON_REMOVE(COALESCE(o.properties, '{}'), '$.mandatory'), '$." RELMQ__RESENT_FROM "',"
+	    " JSON_ARRAY(HEX(o.exchange), HEX(o.routing_key))), o.payload, o.created_at FROM",
+	    queue);
+	relmq__list_join(&sql, relmq__buf_text(&head), ids, RELMQ__LIST_ID,
+	    RELMQ__JOIN_BY_ID("message_outbox", "o") " AND o.status = " RELMQ__SQL_SENT " ORDER BY o.id");
+	relmq_code code = head.failed ? relmq__fail_nomem(err) : relmq__db_run(db, &sql, copied, err);
+	relmq__buf_free(&head);
 	relmq__buf_free(&sql);
 	return code;
 }

@@ -9,6 +9,10 @@
 #include "db/session.h"
 #include "outbox/status.h"
 
+/* The property of a row that relmq__outbox_copy_rows() has written: the first exchange and routing key, in hex digits.
+ * A relay before 0.6.0 abandons such a row. With a header, it would send the event without its routing key. */
+#define RELMQ__RESENT_FROM "resent_from"
+
 typedef enum relmq__edit_kind {
 	/* Makes a FAILED row due now and resets its attempts, so the refusal of an attempt in flight changes nothing.
 	 * Makes an ABANDONED row PENDING, not FAILED, because the scan relies on at most one FAILED row for each key. */
@@ -39,6 +43,10 @@ void relmq__outbox_add_states(relmq__buf *sql, unsigned states);
 /** Changes those rows of `ids`, a list of db/list.h, whose state allows the edit. `changed` may be NULL. */
 RELMQ_CHECK relmq_code relmq__outbox_edit_rows(
     relmq__db *db, relmq__outbox_edit edit, const relmq__buf *ids, uint64_t *changed, relmq_error *err);
+/** Writes a PENDING copy of each SENT row of `ids`, in their order, for the work queue `queue` alone. A copy keeps the
+ *  message's id and its time of writing. */
+RELMQ_CHECK relmq_code relmq__outbox_copy_rows(
+    relmq__db *db, const relmq__buf *ids, const char *queue, uint64_t *copied, relmq_error *err);
 /** Addresses all unsent rows of the work queue `from` to the work queue `to`. Their states stay. */
 RELMQ_CHECK relmq_code relmq__outbox_change_queue(relmq__db *db, const char *from, const char *to, relmq_error *err);
 /** Adds headers to the row `id`, which the caller's transaction has inserted. */

@@ -4,10 +4,12 @@
 
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "mq/fields.h"
 #include "mq/table.h"
+#include "outbox/edit.h"
 
 enum { SHORTSTR_MAX = 255, PRIORITY_MAX = 255 };
 
@@ -16,6 +18,7 @@ enum { SHORTSTR_MAX = 255, PRIORITY_MAX = 255 };
 typedef struct draft {
 	relmq__item *item;
 	relmq__msg *msg;
+	amqp_bytes_t *first; /* gets the first exchange and routing key of a row that is resent to one queue */
 } draft;
 
 static bool refuse(const draft *d, const char *why, const char *name)
@@ -79,6 +82,19 @@ static bool set_mandatory(const draft *d, const json_t *value)
 	return json_is_boolean(value) || refuse(d, "properties.mandatory: must be true or false", "");
 }
 
+static bool from_hex(const draft *d, const json_t *digits, amqp_bytes_t *out)
+{
+	char bytes[SHORTSTR_MAX];
+	const char *text = json_string_value(digits);
+	size_t len = json_string_length(digits);
+	if (text == NULL || len % 2 != 0 || len / 2 > sizeof(bytes) || strspn(text, "0123456789ABCDEF") != len)
+		return refuse(d, "properties: only `relmq resend` writes ", RELMQ__RESENT_FROM);
+	for (size_t i = 0; i < len; i += 2)
+		bytes[i / 2] = (char) strtol((char[]){ text[i], text[i + 1], '\0' }, NULL, 16);
+	*out = relmq__msg_bytes(d->msg, bytes, len / 2);
+	return out->bytes != NULL;
+}
+
 static bool set_property(const draft *d, const char *name, const json_t *value)
 {
 	amqp_basic_properties_t *p = &d->msg->props;
@@ -95,6 +111,9 @@ static bool set_property(const draft *d, const char *name, const json_t *value)
 		return set_priority(d, value);
 	if (strcmp(name, "mandatory") == 0)
 		return set_mandatory(d, value);
+	if (strcmp(name, RELMQ__RESENT_FROM) == 0)
+		return from_hex(d, json_array_get(value, 0), &d->first[0]) &&
+		    from_hex(d, json_array_get(value, 1), &d->first[1]);
 	if (strcmp(name, "expiration") == 0)
 		return set_expiration(d, value);
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
@@ -173,6 +192,15 @@ static bool set_headers(const draft *d, const relmq__row_columns *c)
 	return relmq__msg_edit_headers(d->msg, reserved, scheduled ? 5 : 4, added, n) && check_routing_headers(d);
 }
 
+/* A message that is resent to one queue names its first destination as a retried one does, and reaches no other. */
+static bool set_first_destination(const draft *d)
+{
+	static const char *const routing[] = { "CC", "BCC" };
+	const amqp_table_entry_t added[] = { relmq__entry_text("x-relmq-exchange", d->first[0]),
+		relmq__entry_text("x-relmq-routing-key", d->first[1]) };
+	return d->first[1].bytes == NULL || relmq__msg_edit_headers(d->msg, routing, 2, added, 2);
+}
+
 /* Replaces the column's default content type by publisher.default_content_type. The table cannot tell whether a row
  * named that default explicitly, so such rows change too. */
 static relmq__column content_type(const relmq__row_columns *c)
@@ -201,7 +229,8 @@ static bool set_column_properties(const draft *d, relmq__row_columns values)
 
 bool relmq__envelope(relmq__item *item, relmq__msg *m, const relmq__row_columns *c)
 {
-	const draft *d = &(draft){ item, m };
+	amqp_bytes_t first[2] = { { 0 } };
+	const draft *d = &(draft){ item, m, first };
 	amqp_basic_properties_t *p = &m->props;
 	m->exchange = relmq__msg_bytes(m, c->exchange.data, c->exchange.len);
 	m->routing_key = relmq__msg_bytes(m, c->routing_key.data, c->routing_key.len);
@@ -212,7 +241,7 @@ bool relmq__envelope(relmq__item *item, relmq__msg *m, const relmq__row_columns 
 	item->not_mandatory = false;
 	bool ok = set_column_properties(d, *c) &&
 	    set_text(d, &p->correlation_id, AMQP_BASIC_CORRELATION_ID_FLAG, c->msg_id.data, c->msg_id.len) &&
-	    set_properties(d, c->properties) && set_headers(d, c) &&
+	    set_properties(d, c->properties) && set_headers(d, c) && set_first_destination(d) &&
 	    relmq__msg_set_body(m, c->payload.data, c->payload.len);
 	item->exchange = m->exchange;
 	item->routing_key = m->routing_key;

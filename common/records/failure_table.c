@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "db/list.h"
 #include "db/literal.h"
+#include "records/loss.h"
 
 enum { SHORT_MAX = 255 };
 
@@ -154,7 +155,8 @@ relmq_code relmq__failures_hand_over(
 	    " state_at = IF(state = " RELMQ__SQL_FAILURE_RETRYING ", NOW(6), state_at),"
 	    " state = IF(state = " RELMQ__SQL_FAILURE_RETRYING ", %d, state) WHERE queue = %s:bytes"
 	    " AND IF(state = " RELMQ__SQL_FAILURE_PARKED ", NOT EXISTS (SELECT 1 FROM relmq_loss l"
-	    " WHERE l.queue = f.queue AND l.noticed_at > f.state_at), consumer = %s:bytes)",
+	    " WHERE l.queue = f.queue AND l.noticed_at > f.state_at AND " RELMQ__SQL_TOOK_PARKED
+	    "), consumer = %s:bytes)",
 	    heir, inbox, RELMQ__FAILURE_REPLAYED, queue, inbox);
 }
 

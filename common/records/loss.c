@@ -63,6 +63,14 @@ relmq_code relmq__loss_acknowledge(
 	    (int) strnlen(who, 255), who, (int) strnlen(why, 1024), why, (long long) loss->last_id, loss->queue);
 }
 
+relmq_code relmq__loss_given_up(relmq__db *db, const char *queue, bool of_database, int64_t *until_us, relmq_error *err)
+{
+	return relmq__db_number(db, 0, until_us, err,
+	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(noticed_at)) FROM relmq_loss"
+	    " WHERE acknowledged_at IS NOT NULL AND (queue = %s:bytes OR queue = '' AND %d)",
+	    queue, of_database);
+}
+
 relmq_code relmq__loss_of_commits(relmq__db *db, int64_t had_us, const char *evidence, relmq_error *err)
 {
 	return relmq__db_runf(db, NULL, err,
@@ -96,10 +104,12 @@ relmq_code relmq__loss_of_count(
 	uint64_t rows = 0;
 	relmq_code code = relmq__db_runf(db, &rows, err,
 	    "INSERT INTO relmq_loss (queue, intact_at, noticed_at, messages, evidence)"
-	    " SELECT queue, counted_at, NOW(6), ready + %d * COALESCE(in_ladder, 0), %s:text FROM relmq_layout"
+	    " SELECT queue, counted_at, NOW(6), ready + %d * COALESCE(in_ladder, 0), CONCAT(%s:text, %s:text)"
+	    " FROM relmq_layout"
 	    " WHERE counted_at <= IF(%lld < 0, counted_at, NOW(6) - INTERVAL %lld MICROSECOND) AND ready >= %d"
 	    " AND queue = %s:bytes FOR UPDATE",
-	    with_ladder, evidence, (long long) age_ms, (long long) age_ms * 1000, !with_ladder, queue);
+	    with_ladder, evidence, with_ladder ? "" : RELMQ__PARKING_IS_INTACT, (long long) age_ms,
+	    (long long) age_ms * 1000, !with_ladder, queue);
 	return code == RELMQ_OK && rows > 0 ? relmq__queue_clear_counts(db, queue, err) : code;
 }
 

@@ -9,6 +9,10 @@
 
 #define RELMQ__SQL_MOMENT "(TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND)"
 
+/* The end of `evidence` if only the work queue was lost, and SQL for a loss `l` that may have taken parked messages. */
+#define RELMQ__PARKING_IS_INTACT "; its parking queue was still there"
+#define RELMQ__SQL_TOOK_PARKED   "LOCATE('" RELMQ__PARKING_IS_INTACT "', l.evidence) = 0"
+
 /** All losses of one subject that nobody has acknowledged. */
 typedef struct relmq__loss {
 	char queue[RELMQ__QUEUE_NAME_SIZE]; /* "": the database has gone back */
@@ -32,6 +36,11 @@ RELMQ_CHECK relmq_code relmq__losses_read(relmq__db *db, relmq__losses *out, rel
 /** Acknowledges the losses of loss->queue, except those that were noticed after `loss` was read. */
 RELMQ_CHECK relmq_code relmq__loss_acknowledge(
     relmq__db *db, const relmq__loss *loss, const char *who, const char *why, relmq_error *err);
+
+/** The time until which a person has given up what the queue lacks: when its newest acknowledged loss was noticed; 0:
+ *  there is none. With `of_database`, the times that the database has gone back count too. */
+RELMQ_CHECK relmq_code relmq__loss_given_up(
+    relmq__db *db, const char *queue, bool of_database, int64_t *until_us, relmq_error *err);
 
 /** Records that the database lacks what it had at `had_us`; it counts as intact up to the last heartbeat before that.
  *  Records nothing if another process has noticed a loss since `had_us`. */

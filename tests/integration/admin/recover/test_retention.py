@@ -48,12 +48,10 @@ class Retention(Shop):
         self.consume("4d", "billing", bindings=[{"exchange": "events", "routing_key": "#"}])
         self.consume("30d", bindings=[{"exchange": "events", "routing_key": "#"}])
         self.were_sent([1, 3, 5], "events")
-        self.assertEqual(self.resent("--exchange", "events", "--queue", "orders"), ["m1", "m3"])
+        self.assertEqual(self.resent("--exchange", "events", "--queue", "orders"), ["m1", "m3", "m5"])
+        self.assertEqual(self.resent("--all", "--since", "1h"), ["m1", "m3"])
         self.consume("2d", "bound-by-hand")
-        self.sql("DELETE FROM message_outbox WHERE msg_id = 'm5'")
-        self.assertIn("inbox_retention of queue bound-by-hand",
-                      self.relmq("resend", "--exchange", "events", "--queue", "orders"))
-        self.assertEqual(self.resent("--exchange", "events", "--queue", "orders"), ["m1"])
+        self.assertEqual(self.resent("--all", "--since", "1h"), ["m1"])
 
     def test_beside_an_older_consumer_only_the_inbox_is_trusted(self):
         self.consume("30d")
@@ -61,7 +59,8 @@ class Retention(Shop):
         self.were_sent([1, 3])
         self.sql("UPDATE relmq_layout SET finished_at = NOW(); INSERT INTO relmq_consumer"
                  " SET id = UUID(), queue = 'orders', report = '{}', reported_at = NOW(), expires_at = NOW()")
-        self.assertIn("2 are left alone: it is not known how long queue orders keeps", self.relmq("resend", "--yes"))
+        self.assertIn("2 are left alone: no retention is recorded (consumer.inbox_retention of queue orders)",
+                      self.relmq("resend", "--yes", status=1))
         self.assertEqual(self.count("message_outbox WHERE status = 0"), 0)
         self.sql(f"INSERT INTO message_inbox SET consumer = 'orders', msg_id = 'oldest', processed_at = {DAYS_AGO % 2}")
         self.assertEqual(self.resent(), ["m1"])

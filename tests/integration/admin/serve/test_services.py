@@ -231,8 +231,8 @@ class Faults(Pair):
         for line in "m3\n1 of 1 ", "1 are left alone: the inbox may have forgotten", "1 are left alone: the inbox has":
             self.assertIn(line, said)
 
-    def test_resend_leaves_an_event_alone_that_the_other_service_has_done_under_a_former_name(self):
-        """The event is lost for orders, and its copy would reach stock too."""
+    def test_resend_judges_an_event_for_each_queue_by_itself(self):
+        """Both queues lack the events, but stock has done one under a former name."""
         self.configure(consumer={"queues": [{"queue": "orders", "handler": HANDLER,
                                              "bindings": self.entry["bindings"]}]})
         self.relmq("setup")
@@ -240,9 +240,11 @@ class Faults(Pair):
         self.stock.sql("INSERT INTO message_inbox (consumer, msg_id, state, processed_at)"
                        " VALUES ('former', 'm2', 1, NOW(6))")
         self.serve()
-        said = self.answered("resend", "--queue", "orders", "--exchange", "shop")
-        for line in "m1\n1 of 1 ", "1 are left alone: the inbox has":
+        said = self.answered("resend")
+        for line in "1 are left alone: the inbox has", "sends 3 message(s) again, 2 to orders, 1 to stock":
             self.assertIn(line, said)
+        self.stop(self.its_serve)
+        self.assertIn("sends 2 message(s) again", self.relmq("resend", "--queue", "orders", "--yes"))
 
     def test_an_event_that_the_relay_drops_for_a_lost_binding_is_named(self):
         """The relay does not know the bindings of the other database. Nobody subscribes to the second event."""

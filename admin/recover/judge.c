@@ -1,0 +1,100 @@
+/* admin/recover/judge.c - decides whether a queue lacks a sent message, and whether sending it again is safe. */
+#include <string.h>
+
+#include "admin/recover/resend.h"
+
+/* Whether the queue needs no copy, by the place of its message. With RabbitMQ a RUNNING message needs one: the external
+ * handler may still fail, and the broker, which must then deliver the message again, may have lost it. Only the audit
+ * knows that a PARKED message has left the parking queue. */
+static bool has_arrived(const relmq__resender *r, const relmq__pair *p, const relmq__where *place)
+{
+	if (place->state == RELMQ__IS_DROPPED)
+		return relmq__where_is_after(place, p->row->created_us);
+	if (r->all)
+		return false;
+	if (place->state == RELMQ__IS_PARKED)
+		return !p->is_named;
+	if (place->state == RELMQ__IS_RUNNING)
+		return r->settings->broker == RELMQ__BROKER_NONE;
+	return place->state > RELMQ__IS_PARKED;
+}
+
+/* The broker parks an expired message without a word in any table. A message that has begun no longer expires. */
+static relmq__resend_verdict by_place(const relmq__resender *r, const relmq__pair *p, const relmq__where *place)
+{
+	if (place->state == RELMQ__IS_UNSENT || place->state == RELMQ__IS_REFUSED)
+		return UNSENT;
+	if (place->is_redirected && place->state == RELMQ__IS_REPLAYED &&
+	    relmq__where_is_after(place, p->row->created_us))
+		return REDIRECTED;
+	if (has_arrived(r, p, place))
+		return ARRIVED;
+	return place->state == RELMQ__IS_UNKNOWN && p->row->has_expired ? EXPIRED : MISSING;
+}
+
+/* With --all, the operator says that a consumer which relmq cannot ask remembers ids as long as this file says. */
+static int64_t forgotten_by(const relmq__resender *r, const relmq__receiver *q)
+{
+	int64_t ms = r->settings->consumer.inbox_retention_ms;
+	if (q != NULL && q->to.inbox != NULL && !(r->all && q->to.lacks_retention))
+		return q->to.forgotten_us;
+	return ms > 0 ? r->now_us - ms * 900 : 0;
+}
+
+/* Judges a message that no table has as finished. That proves a loss only if the inbox would have the id. */
+static relmq__resend_verdict by_memory(
+    const relmq__resender *r, const relmq__receiver *q, const relmq__pair *p, const relmq__where *place)
+{
+	const relmq__sent_row *row = p->row;
+	bool is_given_up = p->is_given_up ||
+	    (q != NULL && !p->is_named && !relmq__where_is_seen_since(place, row->sent_us, q->given_up_us));
+	if (is_given_up && !r->with_given_up)
+		return GIVEN_UP;
+	if (!r->all && (q == NULL || q->to.inbox == NULL || q->to.watermark.begins_anew))
+		return NOT_COMPARED;
+	if (row->created_us < forgotten_by(r, q))
+		return q != NULL && q->to.lacks_retention && !r->all ? NO_RETENTION : TOO_OLD;
+	return q == NULL && row->harms_a_queue ? WITHHELD : MISSING;
+}
+
+/* A service's failure is no failure: the messages of its queue are left alone. */
+static void ask_service(relmq__resender *r, relmq__receiver *q, bool *renamed)
+{
+	relmq_error failure = RELMQ_ERROR_INIT;
+	bool knows = q->to.answer.why[0] == '\0' &&
+	    relmq__subscriber_find(&q->to, r->places, r->pair_count, renamed, &failure) == RELMQ_OK;
+	if (!knows && q->to.answer.why[0] == '\0')
+		(void) snprintf(q->to.answer.why, sizeof(q->to.answer.why), "does not tell where its messages are");
+	for (size_t i = 0; i < r->pair_count; i++)
+		if (r->pairs[i].verdict == MISSING || r->pairs[i].verdict == EXPIRED)
+			r->pairs[i].verdict = knows ? by_place(r, &r->pairs[i], &r->places[i]) : UNANSWERED;
+}
+
+/* This database's tables are asked about every queue: it may have consumed the queue earlier, and its outbox may have
+ * the copy already. A message that a queue has done under an earlier `name` would take effect again. */
+relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_error *err)
+{
+	bool renamed[RELMQ__RESEND_PAGE] = { 0 };
+	for (size_t i = 0; i < r->pair_count; i++) {
+		const relmq__sent_row *row = r->pairs[i].row;
+		const char *queue = row->exchange[0] == '\0' ? row->routing_key.bytes : "";
+		r->places[i] = (relmq__where){
+			.id = row->msg_id.bytes, .id_len = row->msg_id.len, .queue = q != NULL ? q->to.queue : queue
+		};
+	}
+	relmq_code code = relmq__where_find(&r->finder, r->places, r->pair_count, r->has_index, err);
+	for (size_t i = 0; i < r->pair_count; i++)
+		r->pairs[i].verdict = by_place(r, &r->pairs[i], &r->places[i]);
+	if (code == RELMQ_OK && q != NULL && q->to.answer.service != NULL)
+		ask_service(r, q, renamed);
+	else if (code == RELMQ_OK && !r->all)
+		code = relmq__where_renamed(&r->finder, r->places, r->pair_count, renamed, err);
+	for (size_t i = 0; i < r->pair_count; i++) {
+		relmq__pair *p = &r->pairs[i];
+		bool has_queue = r->places[i].queue[0] != '\0';
+		if (p->verdict == MISSING)
+			p->verdict =
+			    renamed[i] && has_queue && !p->is_named ? RENAMED : by_memory(r, q, p, &r->places[i]);
+	}
+	return code;
+}

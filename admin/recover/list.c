@@ -1,0 +1,217 @@
+/* admin/recover/list.c - walks the outbox's sent rows, and pairs each with the queues that should have got it. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/audit/audit.h"
+#include "admin/recover/resend.h"
+#include "base/error.h"
+#include "db/literal.h"
+#include "records/routes.h"
+
+#define US        RELMQ__TIMESTAMP_US
+#define SENT_AT   "COALESCE(o.next_retry_at, o.updated_at)" /* with `audit`, the relay dates a sent row */
+#define IN_PAGE   " o.id > %lld AND o.id <= %lld"
+#define BY_NUMBER " FROM message_outbox o FORCE INDEX (PRIMARY)"
+
+enum { ID, CHOSEN, MSG_ID, EXCHANGE, ROUTING_KEY, CREATED_US, SENT_US, HAS_EXPIRED, HAS_CC, WAS_DROPPED };
+enum { NOTE_ROW, NOTE_QUEUE, NOTE_STATE, NOTE_GIVEN_UP };
+
+/* Appends the SQL condition for the rows that the options choose, except by their routing key. */
+static void add_choice(relmq__buf *sql, const relmq__resender *r)
+{
+	relmq__buf_adds(sql, "o.status = " RELMQ__SQL_SENT);
+	if (r->exchange != NULL)
+		relmq__sql_addf(sql, " AND exchange = %s:bytes", r->exchange);
+	else if (r->queue != NULL)
+		relmq__sql_addf(sql, " AND (exchange <> '' OR routing_key = %s:bytes)", r->queue);
+	if (r->since_ms > 0)
+		relmq__buf_addf(
+		    sql, " AND updated_at >= NOW(6) - INTERVAL %lld SECOND", (long long) (r->since_ms + 999) / 1000);
+}
+
+static bool is_bound_to(const relmq__receiver *q, const char *exchange, bool *is_certain)
+{
+	for (const relmq__expected *b = q->to.bindings; b < q->to.bindings + q->to.binding_count; b++)
+		if (strcmp(b->exchange, exchange) == 0) {
+			*is_certain = b->is_certain;
+			return true;
+		}
+	return false;
+}
+
+/* A copy passes no exchange, so relmq must know that the exchange would have routed the event to the queue. If the
+ * queue is bound by hand, only the operator can say so. */
+static relmq_code check_one_key(relmq__resender *r, const relmq__buf *choice, relmq_error *err)
+{
+	bool is_certain = false;
+	int64_t has_several = 0;
+	if (r->exchange == NULL || r->queue == NULL || r->routing_key != NULL ||
+	    is_bound_to(&r->receivers[0], r->exchange, &is_certain))
+		return RELMQ_OK;
+	relmq_code code = relmq__db_number(&r->db, 0, &has_several, err,
+	    "SELECT MIN(routing_key) <> MAX(routing_key) FROM message_outbox o WHERE %s", relmq__buf_text(choice));
+	if (code != RELMQ_OK || has_several == 0)
+		return code;
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "the events have several routing keys, and no binding of the queue to that exchange is recorded:"
+	    " give the binding's key or pattern with --routing-key");
+}
+
+typedef enum reach { NOT_FOR_QUEUE, FOR_QUEUE, NOT_KNOWN } reach;
+
+/* With --exchange, the operator also asks for the events from before the queue's binding. An event that goes through
+ * its exchange reaches the queues that are bound now, and perhaps those that are bound by hand. */
+static reach reach_of(const relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
+{
+	if (row->exchange[0] == '\0')
+		return strcmp(row->routing_key.bytes, q->to.queue) == 0 ? FOR_QUEUE : NOT_FOR_QUEUE;
+	bool is_certain = false, is_bound = is_bound_to(q, row->exchange, &is_certain);
+	bool is_routed = relmq__goes_through_exchange(r, row), is_asked = r->exchange != NULL || is_routed;
+	bool matches = relmq__subscriber_expects(
+	                   &q->to, row->exchange, row->routing_key, is_asked ? INT64_MAX : row->sent_us) != NULL;
+	if (is_routed)
+		return matches ||
+		        (is_bound ? !is_certain : q->to.binding_count == 0 && r->settings->broker != RELMQ__BROKER_NONE)
+		    ? FOR_QUEUE
+		    : NOT_FOR_QUEUE;
+	if (is_bound ? matches && (is_certain || is_asked) : is_asked)
+		return FOR_QUEUE;
+	return is_bound && !is_certain ? NOT_KNOWN : NOT_FOR_QUEUE;
+}
+
+/* Copies what the audit has noted about the pair. The notes are sorted like the rows, and *note is the next one. */
+static void take_notes(relmq__pair *p, const relmq__resender *r, const char *queue, MYSQL_RES *notes, MYSQL_ROW *note)
+{
+	for (; *note != NULL && relmq__field_number((*note)[NOTE_ROW]) <= p->row->id; *note = mysql_fetch_row(notes)) {
+		if (relmq__field_number((*note)[NOTE_ROW]) < p->row->id || strcmp((*note)[NOTE_QUEUE], queue) != 0)
+			continue;
+		p->is_given_up = (*note)[NOTE_GIVEN_UP][0] == '1';
+		p->is_named = relmq__field_number((*note)[NOTE_STATE]) == RELMQ__SOUGHT_MISSING ||
+		    (p->is_given_up && r->with_given_up);
+	}
+}
+
+/* A message that the audit names belongs to its queue even if the binding has gone since. */
+static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *notes)
+{
+	MYSQL_ROW note = NULL;
+	if (notes != NULL) {
+		mysql_data_seek(notes, 0);
+		note = mysql_fetch_row(notes);
+	}
+	r->pair_count = 0;
+	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
+		relmq__pair p = { .row = row };
+		take_notes(&p, r, q->to.queue, notes, &note);
+		reach its = p.is_named && !r->all ? FOR_QUEUE : reach_of(r, q, row);
+		row->has_receiver = row->has_receiver || its != NOT_FOR_QUEUE;
+		if (its == FOR_QUEUE && (p.is_named || !r->only_missing))
+			r->pairs[r->pair_count++] = p;
+		else if (its == NOT_KNOWN && !r->only_missing)
+			r->counts[NOT_COMPARED]++;
+	}
+}
+
+/* With RabbitMQ, another program may have got a row that is for no receiver. Without a broker, nobody else has. */
+static void pair_the_rest(relmq__resender *r)
+{
+	bool with_broker = r->settings->broker != RELMQ__BROKER_NONE;
+	r->pair_count = 0;
+	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++)
+		if (relmq__goes_through_exchange(r, row) ||
+		    (!row->has_receiver && (row->exchange[0] == '\0' || (with_broker && !row->was_dropped))))
+			r->pairs[r->pair_count++] = (relmq__pair){ .row = row };
+}
+
+static relmq_code judge_and_send(relmq__resender *r, relmq__receiver *q, relmq_error *err)
+{
+	relmq_code code = r->pair_count > 0 ? relmq__pairs_judge(r, q, err) : RELMQ_OK;
+	return code == RELMQ_OK ? relmq__pairs_send(r, q, err) : code;
+}
+
+static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
+{
+	MYSQL_RES *notes = NULL;
+	relmq_code code = RELMQ_OK;
+	if (r->has_audit)
+		code = relmq__db_askf(&r->db, &notes, err,
+		    "SELECT o.id, m.queue, m.state, " RELMQ__SQL_GIVEN_UP " AND " SENT_AT " <= m.sent_at" BY_NUMBER
+		    " STRAIGHT_JOIN message_sought m FORCE INDEX (msg_id) ON m.msg_id = o.msg_id"
+		    " AND (o.exchange <> '' OR m.queue = o.routing_key) WHERE" IN_PAGE " ORDER BY o.id",
+		    (long long) after, (long long) last);
+	for (relmq__receiver *q = r->receivers; code == RELMQ_OK && q < r->receivers + r->receiver_count; q++) {
+		pair_with(r, q, notes);
+		code = judge_and_send(r, q, err);
+	}
+	mysql_free_result(notes);
+	if (code != RELMQ_OK || r->queue != NULL || r->only_missing)
+		return code;
+	pair_the_rest(r);
+	return judge_and_send(r, NULL, err);
+}
+
+/* Lists one page of rows after the id *after, and moves *after on; to `end` when no row is left. */
+static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_t *after, int64_t end, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	int64_t first = *after;
+	relmq_code code = relmq__db_askf(&r->db, &rows, err,
+	    "SELECT id, %s, msg_id, exchange, routing_key, %s, %s, TIMESTAMPDIFF(MICROSECOND, updated_at, NOW(6))"
+	    " > 1000 * NULLIF(JSON_UNQUOTE(JSON_EXTRACT(properties, '$.expiration')), 'null'),"
+	    " JSON_CONTAINS_PATH(headers, 'one', '$.CC', '$.BCC'), last_error IS NOT NULL" BY_NUMBER " WHERE" IN_PAGE
+	    " ORDER BY id LIMIT %d",
+	    relmq__buf_text(choice), US("created_at"), US(SENT_AT), (long long) first, (long long) end,
+	    RELMQ__RESEND_PAGE);
+	*after = end;
+	r->row_count = 0;
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		const unsigned long *lengths = mysql_fetch_lengths(rows);
+		*after = relmq__field_number(row[ID]);
+		amqp_bytes_t key = { lengths[ROUTING_KEY], row[ROUTING_KEY] };
+		if (row[CHOSEN][0] == '1' &&
+		    (r->routing_key == NULL || relmq__topic_matches(amqp_cstring_bytes(r->routing_key), key)))
+			r->rows[r->row_count++] = (relmq__sent_row){ .id = *after,
+				.created_us = relmq__field_number(row[CREATED_US]),
+				.sent_us = relmq__field_number(row[SENT_US]),
+				.msg_id = { lengths[MSG_ID], row[MSG_ID] },
+				.routing_key = key,
+				.exchange = row[EXCHANGE],
+				.has_expired = relmq__field_number(row[HAS_EXPIRED]) > 0,
+				.has_cc = relmq__field_number(row[HAS_CC]) > 0,
+				.was_dropped = relmq__field_number(row[WAS_DROPPED]) > 0 };
+	}
+	if (code == RELMQ_OK && r->row_count > 0)
+		code = list_page(r, first, *after, err);
+	mysql_free_result(rows);
+	return code;
+}
+
+/* Counts the messages that the audit names, and whose rows the relay has purged since. */
+static relmq_code count_without_row(relmq__resender *r, relmq_error *err)
+{
+	int64_t count = 0;
+	if (!r->has_audit || !r->has_index || r->all || r->exchange != NULL || r->routing_key != NULL ||
+	    r->since_ms > 0)
+		return RELMQ_OK;
+	relmq_code code = relmq__db_number(&r->db, 0, &count, err,
+	    "SELECT COUNT(*) FROM message_sought m WHERE state = %d AND %s:bytes IN ('', queue) AND (SELECT 1"
+	    " FROM message_outbox o FORCE INDEX (msg_id) WHERE o.msg_id = m.msg_id LIMIT 1) IS NULL",
+	    RELMQ__SOUGHT_MISSING, r->queue != NULL ? r->queue : "");
+	r->counts[NO_ROW] = (unsigned long long) count;
+	return code;
+}
+
+/* The rows that the walk itself adds lie after `end`. */
+relmq_code relmq__resend_list(relmq__resender *r, relmq_error *err)
+{
+	int64_t end = 0;
+	relmq__buf choice = { 0 };
+	add_choice(&choice, r);
+	relmq_code code = choice.failed ? relmq__fail_nomem(err) : check_one_key(r, &choice, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_number(&r->db, 0, &end, err, "SELECT MAX(id) FROM message_outbox");
+	for (int64_t after = 0; code == RELMQ_OK && after < end;)
+		code = read_page(r, &choice, &after, end, err);
+	relmq__buf_free(&choice);
+	return code == RELMQ_OK ? count_without_row(r, err) : code;
+}

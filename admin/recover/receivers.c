@@ -1,0 +1,114 @@
+/* admin/recover/receivers.c - the queues whose messages `relmq resend` compares, each with its bindings and the memory
+ * of its inbox. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/recover/resend.h"
+#include "admin/services/summary.h"
+#include "base/error.h"
+#include "records/loss.h"
+
+/* Sets *out to a new receiver, or to NULL if the queue has one already or is not chosen. */
+static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **out, relmq_error *err)
+{
+	bool is_new = r->queue == NULL || strcmp(r->queue, queue) == 0;
+	*out = NULL;
+	for (size_t i = 0; is_new && i < r->receiver_count; i++)
+		is_new = strcmp(r->receivers[i].to.queue, queue) != 0;
+	if (!is_new)
+		return RELMQ_OK;
+	relmq__receiver *all = realloc(r->receivers, (r->receiver_count + 1) * sizeof(*all));
+	if (all == NULL)
+		return relmq__fail_nomem(err);
+	r->receivers = all;
+	*out = &all[r->receiver_count++];
+	**out = (relmq__receiver){ .to.queue = queue };
+	return RELMQ_OK;
+}
+
+static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *err)
+{
+	relmq__receiver *q;
+	relmq_code code = add(r, queue, &q, err);
+	if (q == NULL)
+		return code;
+	q->to.inbox = relmq__finder_inbox(&r->finder, queue);
+	if (q->to.inbox != NULL)
+		code = relmq__subscriber_read_inbox(&q->to, &r->db, r->settings, r->now_us, err);
+	if (code == RELMQ_OK && r->has_audit)
+		code = relmq__subscriber_read_bindings(&q->to, &r->db, r->settings, &r->bindings, err);
+	if (code == RELMQ_OK && r->finder.has_losses)
+		code = relmq__loss_given_up(&r->db, queue, q->to.inbox != NULL, &q->given_up_us, err);
+	return code;
+}
+
+/* A queue about which the service does not answer stays in the list, so that its messages count as left alone. */
+static relmq_code add_service(relmq__resender *r, relmq__service_answer *summary, relmq_error *err)
+{
+	const json_t *item;
+	relmq_code code = RELMQ_OK;
+	if (summary->json != NULL && !relmq__answer_is(summary->json, "all_queues"))
+		(void) snprintf(summary->why, sizeof(summary->why), "cannot list its queues: see its page");
+	if (!relmq__summary_shares_broker(summary->json, r->settings))
+		return RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && (item = relmq__answer_item(summary->json, "queues", i)) != NULL; i++) {
+		relmq__receiver *q;
+		relmq_error failure = RELMQ_ERROR_INIT;
+		code = add(r, relmq__answer_text(item, "queue"), &q, err);
+		if (q == NULL)
+			continue;
+		q->to.answer = *summary;
+		q->to.answer.json = NULL;
+		if (relmq__subscriber_ask(&q->to, &r->db, &failure) == RELMQ_OK)
+			continue;
+		memcpy(summary->why, q->to.answer.why, sizeof(summary->why)); /* "": only this queue was refused */
+		if (q->to.answer.why[0] == '\0')
+			(void) snprintf(
+			    q->to.answer.why, sizeof(q->to.answer.why), "refuses to tell about one of its queues");
+	}
+	return code;
+}
+
+/* The first source that names a queue counts: a queue that has moved to a service may have left its row here. */
+relmq_code relmq__receivers_read(relmq__resender *r, relmq_error *err)
+{
+	const relmq__settings *s = r->settings;
+	const relmq__queue_rows *rows = &r->finder.queues;
+	bool with_broker = s->broker != RELMQ__BROKER_NONE;
+	relmq_code code = relmq__bindings_read(&r->db, s, &r->bindings, err);
+	for (size_t i = 0; code == RELMQ_OK && i < s->consumer.queue_count; i++)
+		code = add_own(r, s->consumer.queues[i].queue, err);
+	if (code == RELMQ_OK && with_broker && !r->all && (r->queue == NULL || r->receiver_count == 0)) {
+		relmq__services_ask_all(r->services, s, RELMQ__ASK_STATUS, NULL);
+		r->service_count = s->service_count;
+	}
+	for (size_t i = 0; code == RELMQ_OK && i < r->service_count; i++)
+		code = add_service(r, &r->services[i], err);
+	for (const relmq__queue_row *row = rows->all; code == RELMQ_OK && row < rows->all + rows->count; row++)
+		if (!with_broker || row->vhost[0] == '\0' || strcmp(row->vhost, s->rabbitmq.vhost) == 0)
+			code = add_own(r, row->queue, err);
+	return code == RELMQ_OK && r->queue != NULL ? add_own(r, r->queue, err) : code;
+}
+
+const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *r)
+{
+	for (const relmq__receiver *q = r->receivers; q < r->receivers + r->receiver_count; q++)
+		if (q->to.answer.why[0] != '\0')
+			return &q->to.answer;
+	if (r->queue != NULL && r->receivers[0].to.inbox != NULL)
+		return NULL;
+	for (const relmq__service_answer *a = r->services; a < r->services + r->service_count; a++)
+		if (a->why[0] != '\0')
+			return a;
+	return NULL;
+}
+
+void relmq__receivers_free(relmq__resender *r)
+{
+	for (size_t i = 0; i < r->receiver_count; i++)
+		json_decref(r->receivers[i].to.answer.json);
+	for (size_t i = 0; i < r->service_count; i++)
+		json_decref(r->services[i].json);
+	free(r->receivers);
+	relmq__bindings_free(&r->bindings);
+}

@@ -1,0 +1,128 @@
+/* admin/recover/send.c - gives missing messages to the relay, each for its one queue.
+ *
+ * A row that names only that queue is made PENDING. Any other message gets a new row for the queue. Each statement
+ * commits by itself, so the command may be repeated after a kill. */
+#include <string.h>
+
+#include "admin/recover/resend.h"
+#include "base/cell.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/hash.h"
+#include "db/list.h"
+#include "outbox/edit.h"
+
+enum { IDS_SHOWN = 10, COPY_MS = 20 };
+
+/* The account's right is tried with no rows, so that its lack does not stop the messages that need no new row. */
+relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err)
+{
+	int64_t old_relays = 0;
+	relmq_code code = relmq__db_number(&r->db, 0, &old_relays, err,
+	    "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)"
+	    " AND NOT JSON_CONTAINS_PATH(report, 'one', '$." RELMQ__RESENT_FROM "')");
+	if (code == RELMQ_OK && r->changes)
+		code = relmq__outbox_copy_rows(&r->db, &(relmq__buf){ 0 }, "none", NULL, err);
+	bool is_denied = code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR;
+	r->if_new_row = is_denied ? NO_RIGHT : old_relays > 0 ? OLD_RELAY : MISSING;
+	r->copy_rows = 1;
+	return is_denied ? RELMQ_OK : code;
+}
+
+static bool needs_copy(relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
+{
+	return q != NULL && (r->copies || row->exchange[0] != '\0' || (row->has_cc && !r->all));
+}
+
+/* Several rows can have one id: an earlier copy, or a message that was written twice. The first of them is sent. */
+static relmq_code list_once(relmq__resender *r, const relmq__where *place, bool *is_new, relmq_error *err)
+{
+	uint64_t hash = relmq__hash(place->queue, strlen(place->queue)) * 31 + relmq__hash(place->id, place->id_len);
+	*is_new = place->queue[0] == '\0' || !relmq__idset_has(&r->listed, hash);
+	return relmq__idset_add(&r->listed, hash) ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+static void note_missing(relmq__resender *r, relmq__receiver *q, const relmq__sent_row *row)
+{
+	if (r->changes)
+		(void) relmq__record_add(
+		    r->record, &(relmq__touched){ .msg_id = row->msg_id.bytes, .msg_id_len = row->msg_id.len });
+	if (r->counts[MISSING] < IDS_SHOWN) {
+		relmq__cell_print_whole(stdout, row->msg_id.bytes, row->msg_id.len);
+		(void) printf("\n");
+	} else if (r->counts[MISSING] == IDS_SHOWN) {
+		(void) printf("...\n");
+	}
+	if (q != NULL)
+		q->missing++;
+	else
+		r->through_exchange += row->exchange[0] != '\0';
+}
+
+/* Sends the rows `ids`, and empties that list. With a `queue`, they are copied. An INSERT ... SELECT can hold the
+ * outbox's AUTO_INCREMENT lock, and so the application's writers, to its end. So it gets more rows only while it is
+ * quick. */
+static relmq_code flush(relmq__resender *r, relmq__buf *ids, const char *queue, relmq_error *err)
+{
+	uint64_t changed = 0;
+	if (!r->changes || (ids->len == 0 && !ids->failed))
+		return RELMQ_OK;
+	(void) relmq__record_write(r->record);
+	int64_t began_ms = relmq__now_ms();
+	relmq_code code = relmq__record_check(r->record, err);
+	if (code == RELMQ_OK && queue == NULL)
+		code = relmq__outbox_edit_rows(
+		    &r->db, (relmq__outbox_edit){ .kind = RELMQ__EDIT_RESEND }, ids, &changed, err);
+	else if (code == RELMQ_OK)
+		code = relmq__outbox_copy_rows(&r->db, ids, queue, &changed, err);
+	if (queue != NULL && relmq__now_ms() - began_ms >= COPY_MS)
+		r->copy_rows = (r->copy_rows + 1) / 2;
+	else if (queue != NULL && changed == r->copy_rows)
+		r->copy_rows += r->copy_rows / 2 + 1;
+	r->record->done += changed;
+	relmq__buf_reset(ids);
+	return code;
+}
+
+relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *q, relmq_error *err)
+{
+	relmq__buf in_place = { 0 }, to_copy = { 0 };
+	size_t copied = 0;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < r->pair_count; i++) {
+		relmq__sent_row *row = r->pairs[i].row;
+		relmq__resend_verdict v = r->pairs[i].verdict;
+		if (q != NULL && relmq__goes_through_exchange(r, row)) {
+			row->harms_a_queue = row->harms_a_queue || v != MISSING;
+			continue;
+		}
+		bool is_copy = needs_copy(r, q, row), is_new = true;
+		if (v == MISSING)
+			code = list_once(r, &r->places[i], &is_new, err);
+		if (!is_new)
+			continue;
+		if (v == MISSING && is_copy)
+			v = r->if_new_row;
+		r->copies = r->copies || (is_copy && (v == MISSING || v == UNSENT));
+		if (v == MISSING) {
+			note_missing(r, q, row);
+			relmq__list_number(is_copy ? &to_copy : &in_place, (uint64_t) row->id);
+			copied += is_copy;
+		}
+		r->counts[v]++;
+		r->has_events = r->has_events || (q != NULL && row->exchange[0] != '\0');
+		r->cause[v] = q != NULL ? q->to.queue : r->cause[v];
+		if (code != RELMQ_OK || q == NULL || copied < r->copy_rows)
+			continue;
+		code = flush(r, &in_place, NULL, err);
+		code = code == RELMQ_OK ? flush(r, &to_copy, q->to.queue, err) : code;
+		copied = 0;
+	}
+	if (code == RELMQ_OK)
+		code = flush(r, &in_place, NULL, err);
+	if (code == RELMQ_OK && q != NULL)
+		code = flush(r, &to_copy, q->to.queue, err);
+	relmq__buf_free(&in_place);
+	relmq__buf_free(&to_copy);
+	return code;
+}
