@@ -18,10 +18,9 @@ class Services(OldAndNew):
         for answers, asks, command in ((OLD, NEW, r"relmq trace 'it'\''s'"),
                                        (NEW, OLD, r"relmq parked replay --queue work 'it'\''s' --config ")):
             self.programs = answers
-            serve = self.serve()
+            self.serve()
             stock = {"name": "stock", "url": f"http://127.0.0.1:{self.port}", "timeout": "1m"}
             config = {"mysql": own, "services": [stock]}
             said = self.output(asks / "relmq", "trace", "--json", "it's", config=config)
             place, = json.loads(said)["now"]
             self.assertEqual((place["state"], place["command"][:len(command)]), ("parked", command))
-            self.stop(serve)

@@ -17,6 +17,7 @@ NO_ROUTE = ("INSERT INTO message_outbox (routing_key, msg_id, headers, payload, 
 class Pasting(Shop):
     def paste(self, command, status=0):
         """Only the command itself can name the configuration."""
+        self.assertNotRegex(command, "mysql (?!--no-defaults .*--host=)", "it would try the machine's own server")
         (self.folder / "other.json").write_text(json.dumps({"broker": "none", "mysql": {"port": self.dead_port}}))
         env = {"RELMQ_CONFIG": str(self.folder / "other.json"), "PATH": f"{BUILD}:{ENV['PATH']}"}
         return self.call("bash", "-c", command, env=env, cwd="/", status=status)
