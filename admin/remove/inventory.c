@@ -1,4 +1,5 @@
-/* admin/remove/inventory.c - finds the queues and rows that belong to a work queue, and counts their messages. */
+/* admin/remove/inventory.c - counts what depends on a work queue: messages, programs, open sagas and open losses. */
+#include <stddef.h>
 #include <string.h>
 
 #include "admin/remove/remove.h"
@@ -10,6 +11,7 @@
 #include "program/program.h"
 #include "records/home.h"
 #include "records/report_read.h"
+#include "records/transitions.h"
 
 enum { LOCK_WAIT_S = 10 };
 
@@ -93,7 +95,7 @@ static relmq_code add_member(relmq__remover *r, relmq__inventory *v, const char 
 	*m = (struct relmq__member){ .ready = info.ready, .parks = parks };
 	(void) snprintf(m->name, sizeof(m->name), "%s", name);
 	v->waiting += info.ready;
-	v->consumers += info.consumers;
+	v->consumers = info.consumers > v->consumers ? info.consumers : v->consumers;
 	return RELMQ_OK;
 }
 
@@ -156,23 +158,55 @@ relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *v)
 
 /* --- tables and broker together ----------------------------------------------------- */
 
+#define COUNT(rows) "SELECT COUNT(*) FROM " rows
+#define IN(member)  offsetof(relmq__inventory, member)
+
+static const struct dependent {
+	size_t member;
+	const char *count, *of_queue; /* SQL for all queues, and its ending for one queue, or NULL */
+	const char *what, *remedy;
+} dependents[] = {
+	{ IN(relays), COUNT("outbox_relay WHERE expires_at > NOW(6)"), NULL, "relay(s) run", "stop them" },
+	{ IN(consumers), COUNT("relmq_consumer WHERE " RELMQ__REPORT_LIVE), " AND queue = ", "consumer(s) run",
+	    "stop them" },
+	{ IN(unsent), COUNT("message_outbox WHERE status <> " RELMQ__SQL_SENT), " AND exchange = '' AND routing_key = ",
+	    "row(s) of message_outbox are not sent", "see `relmq outbox list`" },
+	{ IN(deferred), COUNT("message_deferred"), " WHERE consumer = ", "message(s) wait in message_deferred",
+	    "see `relmq waiting list`" },
+	{ IN(parked), COUNT("message_parked WHERE replayed_at IS NULL"),
+	    " AND queue = ", "message(s) are in message_parked", "see `relmq parked list`" },
+	{ IN(sagas), COUNT("message_saga WHERE state <= " RELMQ__SQL_SAGA_STUCK), NULL, "saga(s) have not ended",
+	    "see `relmq saga list`" },
+	{ IN(losses), COUNT("relmq_loss WHERE acknowledged_at IS NULL"), " AND queue = ", "loss(es) are open",
+	    "resend and acknowledge, as `relmq status` says" },
+	{ IN(missing), "SELECT SUM(missing) FROM relmq_audit", " WHERE queue = ", "sent message(s) are missing",
+	    "resend or acknowledge, as `relmq status` says" },
+	{ 0 },
+};
+
+/* An account with rights to single tables may lack those that hold no message. */
+static relmq_code count(relmq__remover *r, relmq__inventory *v, const struct dependent *d)
+{
+	char sql[160];
+	int64_t *n = (int64_t *) (void *) ((char *) v + d->member);
+	bool of_queue = v->queue != NULL && d->of_queue != NULL;
+	*n = 0;
+	if ((n == &v->sagas && v->queue != NULL) || (n == &v->unsent && v->keeps_work) ||
+	    (n == &v->deferred && v->sharer != NULL))
+		return RELMQ_OK;
+	(void) snprintf(sql, sizeof(sql), "%s%s", d->count, of_queue ? d->of_queue : "");
+	relmq_code code = relmq__remover_sql(r, sql, !of_queue ? NULL : n == &v->deferred ? v->inbox : v->queue, n);
+	bool is_optional = n == &v->relays || n == &v->losses || n == &v->missing;
+	return is_optional && code == RELMQ_EDB && r->err.native == ER_TABLEACCESS_DENIED_ERROR ? RELMQ_OK : code;
+}
+
 static relmq_code count_rows(relmq__remover *r, relmq__inventory *v)
 {
-	relmq_code code = relmq__remover_sql(r,
-	    "SELECT COUNT(*) FROM relmq_consumer WHERE " RELMQ__REPORT_LIVE " AND queue = ", v->queue, &v->consumers);
-	if (code == RELMQ_OK && !v->keeps_work)
-		code = relmq__remover_sql(r,
-		    "SELECT COUNT(*) FROM message_outbox WHERE status <> " RELMQ__SQL_SENT
-		    " AND exchange = '' AND routing_key = ",
-		    v->queue, &v->unsent);
-	if (code == RELMQ_OK && !v->shares_inbox)
-		code = relmq__remover_sql(
-		    r, "SELECT COUNT(*) FROM message_deferred WHERE consumer = ", v->inbox, &v->deferred);
-	if (code == RELMQ_OK)
-		code = relmq__remover_sql(r,
-		    "SELECT COUNT(*) FROM message_parked WHERE replayed_at IS NULL AND queue = ", v->queue, &v->parked);
+	relmq_code code = RELMQ_OK;
+	for (const struct dependent *d = dependents; code == RELMQ_OK && d->count != NULL; d++)
+		code = count(r, v, d);
 	v->waiting = v->unsent + v->deferred + v->parked;
-	return code;
+	return code == RELMQ_OK && v->queue != NULL ? relmq__sagas_need(&r->db, v->queue, v->saga, &r->err) : code;
 }
 
 /* Sets v->only_rows if another database may use the queue, which must then stay on the broker. A missing right or
@@ -188,12 +222,12 @@ static relmq_code check_home(relmq__remover *r, relmq__inventory *v)
 
 relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v)
 {
+	if (v->queue == NULL)
+		return count_rows(r, v);
 	const relmq__queue_row *row = relmq__queue_rows_find(&r->rows, v->queue);
 	v->inbox = row != NULL && row->inbox[0] != '\0' ? row->inbox : v->queue;
 	v->member_count = 0;
-	for (size_t i = 0; i < r->rows.count; i++)
-		v->shares_inbox =
-		    v->shares_inbox || (&r->rows.all[i] != row && strcmp(r->rows.all[i].inbox, v->inbox) == 0);
+	v->sharer = relmq__queue_rows_sharer(&r->rows, v->queue, v->inbox);
 	v->only_rows = r->settings->broker == RELMQ__BROKER_NONE;
 	if (v->only_rows)
 		return count_rows(r, v);
@@ -209,19 +243,29 @@ relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v)
 	return code == RELMQ_OK && !v->only_rows ? relmq__inventory_of_broker(r, v) : code;
 }
 
-static void print_place(int64_t count, const char *place, const char *name)
-{
-	if (count == 0)
-		return;
-	(void) printf("%lld message(s) in %s ", (long long) count, place);
-	end_line(name);
-}
-
 void relmq__inventory_print(const relmq__inventory *v)
 {
-	print_place(v->deferred, "message_deferred for", v->queue);
-	for (size_t i = 0; i < v->member_count; i++)
-		print_place(v->members[i].ready, "queue", v->members[i].name);
-	print_place(v->parked, "message_parked for", v->queue);
-	print_place(v->unsent, "message_outbox for", v->queue);
+	for (const struct relmq__member *m = v->members; m < v->members + v->member_count; m++) {
+		if (m->ready == 0)
+			continue;
+		(void) printf("%lld message(s) in queue ", (long long) m->ready);
+		end_line(m->name);
+	}
+	for (const struct dependent *d = dependents; d->count != NULL; d++) {
+		int64_t n = *(const int64_t *) (const void *) ((const char *) v + d->member);
+		if (n == 0 || (v->queue != NULL && d->of_queue == NULL))
+			continue;
+		if (v->queue != NULL)
+			relmq__cell_put(stdout, "queue ", v->queue, ": ");
+		(void) printf("%lld %s: %s\n", (long long) n, d->what, d->remedy);
+	}
+	if (v->queue != NULL && v->saga[0] != '\0') {
+		relmq__cell_put(stdout, "queue ", v->queue, ": open sagas still need it and its consumer, such as ");
+		relmq__cell_put(stdout, "", v->saga, ": see `relmq saga list`\n");
+	}
+}
+
+bool relmq__inventory_is_needed(const relmq__inventory *v)
+{
+	return v->consumers + v->losses + v->missing + v->sagas > 0 || v->saga[0] != '\0';
 }

@@ -162,7 +162,7 @@ relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *v)
 		if (on_broker)
 			code = relmq__queue_unbind(&r->conn, b->queue, b->exchange, b->routing_key, &r->err);
 		if (code == RELMQ_OK && r->changes)
-			code = relmq__binding_forget(&r->db, b, &r->err);
+			code = relmq__binding_remove(&r->db, b, RELMQ__GUARD_STAYS, &r->err);
 		if (code == RELMQ_OK)
 			relmq__remover_say(
 			    r, v->keeps_work ? "the row of binding" : "binding", relmq__binding_text(b, name));
@@ -179,7 +179,7 @@ static relmq_code hold_appends(relmq__remover *r, const relmq__inventory *v)
 	relmq_code code = relmq__broker_row_lock(&r->db, &r->choice, &r->err);
 	if (code == RELMQ_OK && r->choice.unreadable)
 		return r->err.code;
-	if (code == RELMQ_OK && !v->shares_inbox)
+	if (code == RELMQ_OK && v->sharer == NULL)
 		code = relmq__remover_sql(
 		    r, "SELECT COUNT(*) FROM message_deferred WHERE consumer = ", v->inbox, &deferred);
 	RELMQ_FAIL_POINT("remove.appends_held");
@@ -189,21 +189,44 @@ static relmq_code hold_appends(relmq__remover *r, const relmq__inventory *v)
 	return code;
 }
 
-/* An account with rights to single tables may lack the tickets, which then stay open. */
-static relmq_code close_tickets(relmq__db *db, const char *queue, relmq_error *err)
+/* An account with rights to single tables may lack this one, whose rows then stay as they are. */
+static relmq_code optional(const relmq__remover *r, relmq_code code)
 {
-	relmq_code code = relmq__tickets_give_up(db, queue, NULL, err);
-	return code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR ? RELMQ_OK : code;
+	bool is_lacking = r->err.native == ER_NO_SUCH_TABLE || r->err.native == ER_TABLEACCESS_DENIED_ERROR;
+	return code == RELMQ_EDB && is_lacking ? RELMQ_OK : code;
+}
+
+/* The heir has the parked messages. The sharer has the rows of message_deferred, and may be the older queue, whose
+ * handler must get no event of this queue's bindings. */
+static relmq_code hand_over(relmq__remover *r, const relmq__inventory *v)
+{
+	const relmq__queue_row *heir = v->heir != NULL ? relmq__queue_rows_find(&r->rows, v->heir) : NULL;
+	const relmq__consumer_queue *entry = heir != NULL ? relmq__settings_consumed(r->settings, v->heir) : NULL;
+	const char *inbox = heir != NULL && heir->inbox[0] != '\0' ? heir->inbox : entry != NULL ? entry->name : NULL;
+	relmq_code code = RELMQ_OK;
+	if (inbox != NULL)
+		code = optional(r, relmq__failures_hand_over(&r->db, v->queue, v->heir, inbox, &r->err));
+	if (code == RELMQ_OK && v->sharer != NULL)
+		code = optional(r, relmq__failures_hand_over(&r->db, v->queue, v->sharer, v->inbox, &r->err));
+	if (code == RELMQ_OK && v->sharer != NULL)
+		code = optional(r, relmq__guards_hand_over(&r->db, v->queue, v->sharer, &r->err));
+	return code;
 }
 
 /* message_inbox keeps its rows: a queue of this name may come back, and get copies of old messages. */
 static relmq_code delete_rows(relmq__remover *r, const relmq__inventory *v)
 {
 	static relmq_code (*const deletes[])(relmq__db *, const char *, relmq_error *) = { relmq__failures_delete,
-		relmq__reports_delete, close_tickets, relmq__audit_delete, relmq__queue_row_delete };
+		relmq__reports_delete, relmq__audit_delete, relmq__queue_row_delete };
 	relmq_code code = relmq__db_begin(&r->db, &r->err);
 	if (code == RELMQ_OK && r->choice.broker == RELMQ__BROKER_NONE)
 		code = hold_appends(r, v);
+	if (code == RELMQ_OK && r->retires)
+		code = hand_over(r, v);
+	if (code == RELMQ_OK)
+		code = optional(r, relmq__guards_delete(&r->db, v->queue, &r->err));
+	if (code == RELMQ_OK)
+		code = optional(r, relmq__tickets_give_up(&r->db, v->queue, NULL, &r->err));
 	for (size_t i = 0; code == RELMQ_OK && i < sizeof(deletes) / sizeof(deletes[0]); i++) {
 		code = deletes[i](&r->db, v->queue, &r->err);
 		code = code == RELMQ_EDB && r->err.native == ER_NO_SUCH_TABLE ? RELMQ_OK : code;

@@ -1,4 +1,4 @@
-/* admin/remove/remove.h - what `relmq queue retire` and `relmq uninstall` share.
+/* admin/remove/remove.h - what `relmq queue retire`, `relmq uninstall` and `relmq setup` share.
  *
  * All checks come before the first removal. Each step may be repeated, and the queue's row goes last, so the next run
  * finishes one that was killed. */
@@ -10,6 +10,7 @@
 #include "records/bindings.h"
 #include "records/broker_row.h"
 #include "records/queue_row.h"
+#include "records/saga_needs.h"
 
 typedef struct relmq__remover {
 	const relmq__settings *settings;
@@ -27,10 +28,11 @@ typedef struct relmq__remover {
 
 enum { RELMQ__MEMBERS_MAX = 256 };
 
-/** What the servers have of one work queue. */
+/** What still depends on one work queue. */
 typedef struct relmq__inventory {
-	const char *queue;
-	bool keeps_work; /* the work queue itself stays, and is not among `members` */
+	const char *queue; /* NULL: on any queue, as far as the tables tell */
+	const char *heir;  /* the queue that gets its messages, or NULL */
+	bool keeps_work;   /* the work queue itself stays, and is not among `members` */
 	/* results */
 	const char *inbox;
 	bool only_rows; /* remove nothing from the broker: there is none, or another database uses the queue */
@@ -40,10 +42,13 @@ typedef struct relmq__inventory {
 		bool parks;
 	} members[RELMQ__MEMBERS_MAX]; /* the queues that exist: tiers, partitions, the work queue, the parking queue */
 	size_t member_count;
-	int64_t deferred, parked, unsent; /* rows of message_deferred, message_parked and message_outbox */
-	int64_t waiting;                  /* messages in the member queues and in the tables together */
-	int64_t consumers;
-	bool shares_inbox; /* another queue has the same inbox name, and runs the rows of message_deferred */
+	int64_t deferred, parked, unsent;    /* rows of message_deferred, message_parked and message_outbox */
+	int64_t waiting;                     /* messages in the member queues and in the tables together */
+	int64_t consumers, relays;           /* that run; relays depend on no single queue */
+	int64_t losses, missing;             /* open losses, and the messages that the audit misses */
+	int64_t sagas;                       /* open ones; counted only for all queues together */
+	char saga[RELMQ__SAGA_EXAMPLE_SIZE]; /* an open saga that needs the queue, or "" */
+	const char *sharer; /* another queue with the same name in the inbox, which runs the rows of message_deferred */
 } relmq__inventory;
 
 /* --- inventory.c: changes nothing ---------------------------------------------------- */
@@ -60,10 +65,12 @@ RELMQ_CHECK relmq_code relmq__remover_sql(relmq__remover *r, const char *sql, co
 void relmq__remover_say(const relmq__remover *r, const char *what, const char *name);
 
 RELMQ_CHECK relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v);
-/** The part of relmq__inventory_take() that asks the broker: fills `members`, and adds to `waiting` and `consumers`. */
+/** The part of relmq__inventory_take() that asks the broker: fills `members`, and raises `waiting` and `consumers`. */
 RELMQ_CHECK relmq_code relmq__inventory_of_broker(relmq__remover *r, relmq__inventory *v);
-/** Prints a line for each place that has messages. */
+/** Prints a line for each thing that depends on the queue. */
 void relmq__inventory_print(const relmq__inventory *v);
+/** Does anything depend on the queue that no move of its messages can end? */
+bool relmq__inventory_is_needed(const relmq__inventory *v);
 
 /* --- removal.c ----------------------------------------------------------------------- */
 
@@ -73,7 +80,8 @@ RELMQ_CHECK relmq_code relmq__remover_check_empty(relmq__remover *r, const char 
 RELMQ_CHECK relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *v);
 /** Removes the partitions that the queue no longer uses, which must be empty. No consumer may run. */
 RELMQ_CHECK relmq_code relmq__inventory_trim(relmq__remover *r, const relmq__inventory *v);
-/** Removes the bindings, the member queues, which must be empty, the policies, and the queue's rows. */
+/** Removes the bindings, the member queues, which must be empty, the policies, and the queue's rows. The heir and the
+ *  sharer get the rows that they still need. */
 RELMQ_CHECK relmq_code relmq__inventory_remove(relmq__remover *r, const relmq__inventory *v);
 
 #endif

@@ -8,7 +8,6 @@
 #include "outbox/edit.h"
 #include "program/program.h"
 #include "records/deferred_table.h"
-#include "records/saga_needs.h"
 
 enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
 
@@ -16,9 +15,11 @@ enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
  * connections of its own, and the broker may limit their number. */
 static relmq_code move(relmq__remover *r, const relmq__inventory *v, const char *to, const char *parking)
 {
-	relmq__transfer t = {
-		.broker = &r->settings->rabbitmq, .db = &r->db, .inbox = v->inbox, .settings = r->settings
-	};
+	relmq__transfer t = { .broker = &r->settings->rabbitmq,
+		.db = &r->db,
+		.inbox = v->inbox,
+		.shares_inbox = v->sharer != NULL,
+		.settings = r->settings };
 	relmq__conn_close(&r->conn, true);
 	relmq_code code = v->deferred > 0 ? relmq__transfer_deferred(&t, to, &r->err) : RELMQ_OK;
 	for (const struct relmq__member *m = v->members; code == RELMQ_OK && m < v->members + v->member_count; m++)
@@ -27,8 +28,8 @@ static relmq_code move(relmq__remover *r, const relmq__inventory *v, const char 
 		code = relmq__transfer_parked(&t, v->queue, to, &r->err);
 	if (code == RELMQ_OK && v->unsent > 0)
 		code = relmq__outbox_change_queue(&r->db, v->queue, to, &r->err);
-	if (code == RELMQ_OK)
-		(void) printf("moved %lld message(s) to %s; %llu more had taken effect already\n",
+	if (code == RELMQ_OK && (v->waiting > 0 || t.moved > 0))
+		(void) printf("moved %lld message(s) to %s; %llu more had taken effect already, or were dropped\n",
 		    (long long) t.moved + v->parked + v->unsent, to, (unsigned long long) t.done);
 	return code;
 }
@@ -80,13 +81,16 @@ static relmq_code empty(relmq__remover *r, relmq__inventory *v, const char *to)
 	char parking[RELMQ__QUEUE_NAME_SIZE];
 	if (to == NULL)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-		    "%lld message(s) of %s wait: let a consumer finish them, or move them with --to QUEUE%s",
-		    (long long) v->waiting, v->queue,
+		    "%lld message(s) of %s wait: let a consumer finish them, or move them with --to %s%s",
+		    (long long) v->waiting, v->queue, v->sharer != NULL ? v->sharer : "QUEUE",
 		    v->waiting == v->deferred ? "; --discard deletes them"
 		        : v->unsent > 0       ? "; delete scheduled rows of message_outbox that you no longer want"
 		                              : "");
 	relmq__ladder_parked_name(parking, to);
 	relmq_code code = check_target(r, v, to, parking);
+	/* The consumers of a shared name purge old ids again once this queue is unbound, so its old copies go first. */
+	if (code == RELMQ_OK && r->changes && v->sharer != NULL && (code = move(r, v, to, parking)) == RELMQ_OK)
+		code = relmq__inventory_take(r, v);
 	if (code == RELMQ_OK)
 		code = relmq__inventory_unbind(r, v);
 	if (code == RELMQ_OK && !r->changes)
@@ -126,24 +130,22 @@ static bool is_known(const relmq__remover *r, const relmq__inventory *v)
 	    (v->member_count > 0 && v->members[v->member_count - 1].parks);
 }
 
-static relmq_code retire(relmq__remover *r, relmq__inventory *v, const char *to, bool discards, bool trims)
+static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, bool trims)
 {
-	relmq_code code = trims ? RELMQ_OK : relmq__sagas_release(&r->db, v->queue, &r->err);
-	if (code == RELMQ_OK)
-		code = relmq__inventory_take(r, v);
+	relmq_code code = relmq__inventory_take(r, v);
 	if (code != RELMQ_OK)
 		return code;
+	relmq__inventory_print(v);
+	if (trims ? v->consumers > 0 : relmq__inventory_is_needed(v))
+		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "%s %s: deal with the lines above, and try again",
+		    v->queue, v->consumers > 0 ? "or its ladder has a consumer" : "is still needed");
 	if (!is_known(r, v))
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "relmq has no work queue %s: check the name%s", v->queue,
 		    r->settings->broker == RELMQ__BROKER_NONE ? "" : ", and rabbitmq.vhost");
-	relmq__inventory_print(v);
-	if (v->consumers > 0)
-		return relmq__fail(
-		    &r->err, RELMQ_EINVAL, 0, "%s or its ladder has a consumer: stop that first", v->queue);
 	if (trims)
 		return relmq__inventory_trim(r, v);
 	if (v->waiting > 0)
-		code = discards && v->waiting == v->deferred ? discard(r, v) : empty(r, v, to);
+		code = discards && v->waiting == v->deferred ? discard(r, v) : empty(r, v, v->heir);
 	return code == RELMQ_OK ? relmq__inventory_remove(r, v) : code;
 }
 
@@ -152,7 +154,7 @@ int relmq__admin_retire(const relmq__settings *s, const relmq__args *a)
 	const char *to = relmq__args_text(a, "--to");
 	if (a->operand_count != 1 || a->operands[0][0] == '\0' || strlen(a->operands[0]) > QUEUE_BYTES_MAX)
 		return relmq__program_misuse("queue retire takes the name of one work queue");
-	relmq__inventory v = { .queue = a->operands[0], .keeps_work = relmq__args_has(a, "--keep-queue") };
+	relmq__inventory v = { .queue = a->operands[0], .heir = to, .keeps_work = relmq__args_has(a, "--keep-queue") };
 	if (to != NULL && strcmp(to, v.queue) == 0)
 		return relmq__program_misuse("queue retire: --to must name another queue");
 	bool discards = relmq__args_has(a, "--discard"), trims = relmq__args_has(a, "--partitions");
@@ -166,5 +168,5 @@ int relmq__admin_retire(const relmq__settings *s, const relmq__args *a)
 		    "queue retire: the configuration still names %s: remove it there first", v.queue);
 	relmq__remover r = { .settings = s, .changes = relmq__args_has(a, "--yes"), .retires = true };
 	relmq_code code = relmq__remover_open(&r);
-	return relmq__remover_close(&r, "queue retire", code == RELMQ_OK ? retire(&r, &v, to, discards, trims) : code);
+	return relmq__remover_close(&r, "queue retire", code == RELMQ_OK ? retire(&r, &v, discards, trims) : code);
 }

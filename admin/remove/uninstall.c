@@ -7,23 +7,12 @@
 #include "db/table_lock.h"
 #include "dlx/ladder/ladder.h"
 #include "outbox/status.h"
-#include "records/report_read.h"
-#include "records/transitions.h"
 #include "schema/compare.h"
 
-#define COUNT_UNSENT "SELECT COUNT(*) FROM message_outbox WHERE status <> " RELMQ__SQL_SENT
-
+/* What feeds the outbox. The inventory has all that depends on the queues. */
 static const struct {
 	const char *count, *what;
 } obstacles[] = {
-	{ "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)", "relay(s) run: stop them" },
-	{ "SELECT COUNT(*) FROM relmq_consumer WHERE " RELMQ__REPORT_LIVE, "consumer(s) run: stop them" },
-	{ COUNT_UNSENT, "row(s) of message_outbox are not sent: see `relmq outbox list`" },
-	{ "SELECT COUNT(*) FROM message_deferred", "message(s) wait in message_deferred: let a consumer finish them" },
-	{ "SELECT COUNT(*) FROM message_parked WHERE replayed_at IS NULL",
-	    "message(s) are in message_parked: replay or delete them" },
-	{ "SELECT COUNT(*) FROM message_saga WHERE state <= " RELMQ__SQL_SAGA_STUCK,
-	    "saga(s) have not ended: see `relmq saga list`" },
 	{ "SELECT COUNT(*) FROM relmq_adoption", "table(s) are adopted by reading: run `relmq adopt --undo`" },
 	{ "SELECT COUNT(*) FROM information_schema.triggers WHERE action_statement LIKE '%message_outbox%' AND"
 	  " (trigger_schema = DATABASE()"
@@ -40,6 +29,11 @@ static relmq_code check_tables(relmq__remover *r, int *found)
 		    "%s is not relmq's, so nothing was removed: check mysql.database",
 		    relmq__differences_foreign(&differences)->table);
 	relmq__differences_free(&differences);
+	relmq__inventory all = { 0 };
+	if (code == RELMQ_OK)
+		code = relmq__inventory_take(r, &all);
+	relmq__inventory_print(&all);
+	*found += all.waiting + all.relays > 0 || relmq__inventory_is_needed(&all);
 	for (size_t i = 0; code == RELMQ_OK && i < sizeof(obstacles) / sizeof(obstacles[0]); i++) {
 		int64_t count = 0;
 		code = relmq__remover_sql(r, obstacles[i].count, NULL, &count);
@@ -79,9 +73,7 @@ static relmq_code visit_queue(relmq__remover *r, const char *queue, bool removes
 	if (code != RELMQ_OK)
 		return code;
 	relmq__inventory_print(&v);
-	if (v.consumers > 0)
-		(void) printf("%s or its ladder has a consumer: stop it\n", queue);
-	*found += v.waiting + v.consumers > 0;
+	*found += v.waiting > 0 || relmq__inventory_is_needed(&v);
 	return removes && *found == 0 ? relmq__inventory_remove(r, &v) : RELMQ_OK;
 }
 
@@ -120,7 +112,8 @@ static relmq_code drop_outbox(relmq__remover *r)
 	relmq_code code =
 	    relmq__db_run_exclusive(&r->db, "message_outbox", "LOCK TABLES message_outbox WRITE", &r->err);
 	if (code == RELMQ_OK)
-		code = relmq__remover_sql(r, COUNT_UNSENT, NULL, &unsent);
+		code = relmq__remover_sql(
+		    r, "SELECT COUNT(*) FROM message_outbox WHERE status <> " RELMQ__SQL_SENT, NULL, &unsent);
 	if (unsent > 0)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
 		    "an application still writes to message_outbox: the tables stay, and `relmq setup` brings the queues back");

@@ -70,7 +70,7 @@ static bool has_rows(const relmq__setup *u, const char *queue)
 	return !u->bindings.unreadable && relmq__setup_owns_row(u, queue);
 }
 
-/* Adds a configured binding's rows, and deletes those of any other. */
+/* Adds a configured binding's rows, and deletes the row of any other. */
 static bool write_row(relmq__setup *u, relmq__queue_binding *b, bool guards)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -81,7 +81,7 @@ static bool write_row(relmq__setup *u, relmq__queue_binding *b, bool guards)
 	relmq_code code = relmq__setup_session(u, &err);
 	if (code == RELMQ_OK)
 		code = b->configured ? relmq__binding_add(&u->db, b, guards, &err)
-		                     : relmq__binding_forget(&u->db, b, &err);
+		                     : relmq__setup_remove_binding(u, b, &err);
 	return relmq__setup_rows_written(code, "the bindings' rows", &err);
 }
 
@@ -118,7 +118,7 @@ static bool find(relmq__setup *u, const relmq__queue_binding *b, bool *exists)
 	return true;
 }
 
-/* A binding that RabbitMQ has already is not postponed or guarded: its consumers get its events anyway. */
+/* A binding that RabbitMQ has already is not postponed, and gets no new guard: its consumers get its events anyway. */
 static bool add_binding(relmq__setup *u, relmq__queue_binding *b)
 {
 	char name[RELMQ__BINDING_TEXT_SIZE];
@@ -129,7 +129,7 @@ static bool add_binding(relmq__setup *u, relmq__queue_binding *b)
 		relmq__setup_say(u, false, "binding", relmq__binding_text(b, name), "missing, as its queue is");
 		return true;
 	}
-	if (!find(u, b, &exists) || (!b->recorded && !write_row(u, b, !u->binds_now && (!exists || b->postponed))))
+	if (!find(u, b, &exists) || (!b->recorded && !write_row(u, b, !u->binds_now && (!exists || b->guarded))))
 		return false;
 	binds = binds && b->holder[0] == '\0';
 	RELMQ_FAIL_POINT("setup.binding_recorded");

@@ -85,6 +85,24 @@ bool relmq__setup_record_homes(relmq__setup *u);
 bool relmq__setup_check_bindings(relmq__setup *u);
 bool relmq__setup_bindings(relmq__setup *u);
 
+/* --- prune.c --------------------------------------------------------------------------------- */
+
+/** Is the binding to be removed? Warns of one that only --prune would remove. */
+bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b);
+/** Deletes the binding's row through u->db, which must be open. Its guard stays, except with --bind-now. */
+RELMQ_CHECK relmq_code relmq__setup_remove_binding(relmq__setup *u, const relmq__queue_binding *b, relmq_error *err);
+/** Ends the guard of each binding that an earlier set-up has removed, if none of its events can be left. A failure is
+ *  only a warning. */
+void relmq__setup_review_guards(relmq__setup *u);
+
+/* --- names.c --------------------------------------------------------------------------------- */
+
+/** Says which queues share a name in the inbox, and which seem to be renamed without keeping theirs. */
+void relmq__setup_tell_of_names(const relmq__setup *u);
+/** With RabbitMQ a queue's first consumer records its name. But a shared name must be known also if a deploy is rolled
+ *  back before that. Call when the queues have their rows. */
+bool relmq__setup_record_shared_names(relmq__setup *u);
+
 /* --- no_broker.c and way_back.c: `err` is required, and the caller reports it ---------------- */
 
 /** The rest of the set-up after the tables, with "broker": "none": writes the rows of the queues and bindings. */
@@ -106,7 +124,5 @@ void relmq__setup_say(const relmq__setup *u, bool change, const char *what, cons
 void relmq__setup_say_binding(const relmq__setup *u, const relmq__queue_binding *b, const char *how);
 /** Says what a foreign classic queue lacks. `listed` is NULL without the management API: AMQP shows no type. */
 void relmq__setup_say_classic(const relmq__setup *u, const relmq__dlx_queue *q, const json_t *listed);
-/** Is the binding to be removed? Warns of one that only --prune would remove. */
-bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b);
 
 #endif

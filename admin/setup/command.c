@@ -167,24 +167,13 @@ static bool set_up(relmq__setup *u, const relmq__args *a)
 		return printf("broker: the configuration names no queue\n") > 0;
 	if (!read_rows(u) || !relmq__setup_connect(u) || !relmq__setup_check_homes(u) || !relmq__setup_rows(u, false) ||
 	    !relmq__setup_broker(u) || !relmq__setup_rows(u, true) || !relmq__setup_record_homes(u) ||
-	    !relmq__setup_bindings(u))
+	    !relmq__setup_record_shared_names(u) || !relmq__setup_bindings(u))
 		return false;
 	if (u->faults > 0 || !relmq__setup_tell_of_others(u))
 		return false;
 	if (s->rabbitmq.management_url[0] == '\0')
 		print_script_call(a);
 	return true;
-}
-
-static void warn_of_shared_names(const relmq__setup *u)
-{
-	const relmq__consumer_settings *c = &u->settings->consumer;
-	for (const relmq__consumer_queue *q = c->queues; q < c->queues + c->queue_count; q++) {
-		const char *other = relmq__queue_rows_sharer(&u->rows, q->queue, q->name);
-		if (other != NULL)
-			(void) relmq__program_fail(
-			    "setup: warning: queue %s: " RELMQ__SHARED_NAME, q->queue, other, q->name);
-	}
 }
 
 /* A user who allows one attempt expects one call. An explicit "on_error": "outage" asks for more. */
@@ -252,7 +241,12 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 	if (u.homes == NULL)
 		return relmq__program_fail("setup: out of memory");
 	bool ok = m == SET_UP ? set_up(&u, a) : print_definitions(&u, relmq__args_text(a, "--rabbitmq"));
-	warn_of_shared_names(&u);
+	relmq__setup_tell_of_names(&u);
+	if (ok && u.prune && u.bindings.removed > 0) {
+		relmq__conn_close(
+		    &u.conn, true); /* the inventory opens its own, and the broker may limit their number */
+		relmq__setup_review_guards(&u);
+	}
 	for (size_t i = 0; ok && m == SET_UP && i < s->consumer.queue_count; i++)
 		tell_of_repeats(&u, &s->consumer.queues[i]);
 	relmq__setup_close(&u);

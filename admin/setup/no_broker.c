@@ -72,7 +72,7 @@ static relmq_code set_up_bindings(relmq__setup *u, relmq_error *err)
 		relmq__queue_binding *b = &u->bindings.all[i];
 		bool removes = relmq__setup_prunes(u, b);
 		if (removes && !u->dry_run)
-			code = relmq__binding_forget(&u->db, b, err);
+			code = relmq__setup_remove_binding(u, b, err);
 		if (code == RELMQ_OK && removes)
 			relmq__setup_say_binding(u, b, "removed");
 	}

@@ -4,7 +4,9 @@ list(APPEND relmq_admin_sources
     admin/setup/command.c
     admin/setup/definitions.c
     admin/setup/homes.c
+    admin/setup/names.c
     admin/setup/no_broker.c
+    admin/setup/prune.c
     admin/setup/refusals.c
     admin/setup/rows.c
     admin/setup/say.c

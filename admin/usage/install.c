@@ -19,7 +19,9 @@ const relmq__option relmq__usage_setup_options[] = {
 	    .help = "set relmq's policies even where they replace settings of yours; with broker \"none\": leave a "
 	            "RabbitMQ that is gone" },
 	{ "--prune", .help = "remove the bindings that relmq has made, and that their queue no longer names" },
-	{ "--bind-now", .help = "make new bindings at once: the handlers of running consumers know their events" },
+	{ "--bind-now",
+	    .help = "the handlers know all events: make new bindings at once, and with --prune, park no events of "
+	            "removed ones" },
 	{ "--take-queues", .help = "move the queues to this database, although another one has consumed them" },
 	{ "--share-queues", .help = "let any database consume the queues" },
 	{ "--print", "WHAT",

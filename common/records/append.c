@@ -121,9 +121,12 @@ static bool add_rows(batch *b, const relmq__routes *routes, relmq__msg *m, size_
 	}
 	if (!name_row(&named, m))
 		return false;
-	for (size_t i = 0; i < routes->queue_count; i++) {
+	for (size_t i = 0, first = b->count; i < routes->queue_count; i++) {
+		bool is_new = routes->queues[i].chosen;
 		named.consumer = routes->queues[i].consumer;
-		if (routes->queues[i].chosen)
+		for (size_t j = first; is_new && j < b->count; j++) /* during a rename, two queues have one name */
+			is_new = strcmp(b->rows[j].consumer, named.consumer) != 0;
+		if (is_new)
 			b->rows[b->count++] = with_key_from(named, m, routes->queues[i].key_from);
 	}
 	return true;

@@ -12,6 +12,9 @@
 #define SELECT_RECORDED "SELECT queue, exchange, routing_key, NULL, NULL FROM relmq_binding"
 #define OF_BINDING      " WHERE (queue, exchange, routing_key) ="
 
+/* The values of relmq_binding_guard.postponed. Consumers of 0.5.0 ignore a guard with 0 that has no binding. */
+enum { NOT_POSTPONED, POSTPONED, REMOVED };
+
 static relmq__queue_binding named(const char *queue, const char *exchange, const char *routing_key)
 {
 	relmq__queue_binding b = { 0 };
@@ -27,6 +30,17 @@ static int compare(const void *left, const void *right)
 	int order = strcmp(a->queue, b->queue);
 	order = order != 0 ? order : strcmp(a->exchange, b->exchange);
 	return order != 0 ? order : strcmp(a->routing_key, b->routing_key);
+}
+
+static bool is_removed(const relmq__queue_binding *b)
+{
+	return !b->configured && !b->recorded && !b->postponed;
+}
+
+static int removed_last(const void *left, const void *right)
+{
+	int order = is_removed(left) - is_removed(right);
+	return order != 0 ? order : compare(left, right);
 }
 
 static void merge(relmq__bindings *out, const relmq__settings *s)
@@ -46,6 +60,9 @@ static void merge(relmq__bindings *out, const relmq__settings *s)
 		b->consumed = b->consumed || next.consumed;
 		b->dropped = !b->configured && relmq__settings_consumed(s, b->queue) != NULL;
 	}
+	qsort(out->all, out->count, sizeof(*out->all), removed_last);
+	for (; out->count > 0 && is_removed(&out->all[out->count - 1]); out->count--)
+		out->removed++;
 }
 
 static bool join(relmq__bindings *out, const relmq__settings *s, MYSQL_RES *rows)
@@ -68,7 +85,7 @@ static bool join(relmq__bindings *out, const relmq__settings *s, MYSQL_RES *rows
 		*b = named(row[0], row[1], row[2]);
 		b->guarded = row[3] != NULL;
 		b->recorded = !b->guarded;
-		b->postponed = relmq__field_number(row[3]) != 0;
+		b->postponed = relmq__field_number(row[3]) == POSTPONED;
 		b->consumed = relmq__field_number(row[4]) != 0;
 	}
 	merge(out, s);
@@ -81,14 +98,23 @@ uint32_t relmq__binding_checksum(const char *exchange, const char *routing_key)
 	return (uint32_t) crc32(sum, (const Bytef *) routing_key, (uInt) strlen(routing_key));
 }
 
+bool relmq__binding_is_reported(const relmq__queue_binding *b, const relmq__report *report)
+{
+	uint32_t checksum = relmq__binding_checksum(b->exchange, b->routing_key);
+	for (size_t i = 0; i < report->binding_count; i++)
+		if (report->bindings[i] == checksum)
+			return true;
+	return false;
+}
+
+/* Without a broker, a process gets the events of every queue that has its name in the inbox, as during a rename. */
 static bool lacks(const relmq__process_report *p, const relmq__settings *s, const relmq__queue_binding *b)
 {
 	const relmq__report_wants *w = &p->report.wants;
-	uint32_t checksum = relmq__binding_checksum(b->exchange, b->routing_key);
-	for (size_t i = 0; i < p->report.binding_count; i++)
-		if (p->report.bindings[i] == checksum)
-			return false;
-	return p->live && strcmp(p->queue, b->queue) == 0 &&
+	const relmq__consumer_queue *entry = relmq__settings_consumed(s, b->queue);
+	bool shares_rows = w->without_broker && entry != NULL && strcmp(w->inbox, entry->name) == 0;
+	return p->live && (strcmp(p->queue, b->queue) == 0 || shares_rows) &&
+	    !relmq__binding_is_reported(b, &p->report) &&
 	    (s->broker == RELMQ__BROKER_NONE || w->without_broker || w->vhost[0] == '\0' ||
 	        strcmp(w->vhost, s->rabbitmq.vhost) == 0);
 }
@@ -123,12 +149,10 @@ static relmq_code find_holders(relmq__db *db, const relmq__settings *s, relmq__b
 	return code == RELMQ_ESCHEMA ? RELMQ_OK : code;
 }
 
-/* A guard without a binding counts only while it is postponed: 0.4.0 removes a binding and leaves its guard. */
 relmq_code relmq__bindings_read(relmq__db *db, const relmq__settings *s, relmq__bindings *out, relmq_error *err)
 {
 	static const char sql[] = SELECT_RECORDED
-	    " UNION ALL SELECT queue, exchange, routing_key, postponed, consumed FROM relmq_binding_guard"
-	    " LEFT JOIN relmq_binding b USING (queue, exchange, routing_key) WHERE postponed OR b.queue IS NOT NULL";
+	    " UNION ALL SELECT queue, exchange, routing_key, postponed, consumed FROM relmq_binding_guard";
 	MYSQL_RES *rows = NULL;
 	relmq_code code = db != NULL ? relmq__db_askf(db, &rows, err, "%s", sql) : RELMQ_OK;
 	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
@@ -175,8 +199,10 @@ relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, r
 relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guards, relmq_error *err)
 {
 	relmq_code code = guards
-	    ? run_on_row(db, "REPLACE INTO relmq_binding_guard (queue, exchange, routing_key, postponed) VALUES", b,
-	          b->holder[0] != '\0' ? ", 1)" : ", 0)", err)
+	    ? relmq__db_runf(db, NULL, err,
+	          "INSERT INTO relmq_binding_guard (queue, exchange, routing_key, postponed)"
+	          " VALUES (%s:bytes, %s:bytes, %s:bytes, %d) ON DUPLICATE KEY UPDATE postponed = VALUES(postponed)",
+	          b->queue, b->exchange, b->routing_key, b->holder[0] != '\0' ? POSTPONED : NOT_POSTPONED)
 	    : run_on_row(db, "DELETE FROM relmq_binding_guard" OF_BINDING, b, ")", err);
 	bool denied = code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT && !b->postponed;
 	if (denied || !guards)
@@ -189,11 +215,27 @@ relmq_code relmq__binding_consumed(relmq__db *db, const relmq__queue_binding *b,
 	return run_on_row(db, "UPDATE relmq_binding_guard SET consumed = 1" OF_BINDING, b, ")", err);
 }
 
-relmq_code relmq__binding_forget(relmq__db *db, const relmq__queue_binding *b, relmq_error *err)
+/* The guard is changed first, so that consumers of 0.5.0 never read the tables without it. */
+relmq_code relmq__binding_remove(relmq__db *db, const relmq__queue_binding *b, relmq__guard guard, relmq_error *err)
 {
-	relmq_code code =
-	    b->guarded ? run_on_row(db, "DELETE FROM relmq_binding_guard" OF_BINDING, b, ")", err) : RELMQ_OK;
-	return code == RELMQ_OK ? run_on_row(db, "DELETE FROM relmq_binding" OF_BINDING, b, ")", err) : code;
+	char update[128];
+	(void) snprintf(update, sizeof(update), "UPDATE relmq_binding_guard SET postponed = %d" OF_BINDING,
+	    guard == RELMQ__GUARD_STAYS ? NOT_POSTPONED : REMOVED);
+	const char *change = guard == RELMQ__GUARD_ENDS ? "DELETE FROM relmq_binding_guard" OF_BINDING : update;
+	relmq_code code = b->guarded ? run_on_row(db, change, b, ")", err) : RELMQ_OK;
+	return code == RELMQ_OK && b->recorded ? run_on_row(db, "DELETE FROM relmq_binding" OF_BINDING, b, ")", err)
+	                                       : code;
+}
+
+relmq_code relmq__guards_hand_over(relmq__db *db, const char *queue, const char *heir, relmq_error *err)
+{
+	return relmq__db_runf(db, NULL, err,
+	    "UPDATE IGNORE relmq_binding_guard SET queue = %s:bytes WHERE queue = %s:bytes", heir, queue);
+}
+
+relmq_code relmq__guards_delete(relmq__db *db, const char *queue, relmq_error *err)
+{
+	return relmq__db_runf(db, NULL, err, "DELETE FROM relmq_binding_guard WHERE queue = %s:bytes", queue);
 }
 
 const char *relmq__binding_text(const relmq__queue_binding *b, char out[RELMQ__BINDING_TEXT_SIZE])

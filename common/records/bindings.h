@@ -5,6 +5,7 @@
 
 #include "db/session.h"
 #include "records/ladder_names.h"
+#include "records/report.h"
 
 enum { RELMQ__BINDING_TEXT_SIZE = 3 * RELMQ__QUEUE_NAME_SIZE + 8 };
 
@@ -21,6 +22,8 @@ typedef struct relmq__queue_binding {
 typedef struct relmq__bindings {
 	relmq__queue_binding *all; /* each once, sorted by queue, exchange and routing key */
 	size_t count;
+	size_t
+	    removed; /* more entries, after those: removed bindings that are not configured, and still have a guard */
 	bool unreadable; /* the table is missing, or the account may not read it */
 } relmq__bindings;
 
@@ -36,11 +39,25 @@ void relmq__bindings_free(relmq__bindings *bindings);
 /** Records a new binding, or postpones it if it has a `holder`. Without `guards`, or without relmq_binding_guard,
  *  clears `holder` first. consumer/queue/README.md has the rules. */
 RELMQ_CHECK relmq_code relmq__binding_add(relmq__db *db, relmq__queue_binding *b, bool guards, relmq_error *err);
-/** Write and delete the binding's rows, and note that a consumer's file has the binding. All may be repeated. */
+/** Write the binding's row, and note that a consumer's file has the binding. Both may be repeated. */
 RELMQ_CHECK relmq_code relmq__binding_record(relmq__db *db, const relmq__queue_binding *b, relmq_error *err);
-RELMQ_CHECK relmq_code relmq__binding_forget(relmq__db *db, const relmq__queue_binding *b, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__binding_consumed(relmq__db *db, const relmq__queue_binding *b, relmq_error *err);
 
+typedef enum relmq__guard { /* what becomes of the guard of a removed binding */
+	RELMQ__GUARD_ENDS,
+	RELMQ__GUARD_STAYS,
+	RELMQ__GUARD_STAYS_FOR_0_5 /* consumers of 0.5.0 heed it too, but one whose file has the binding makes it again */
+} relmq__guard;
+
+/** Changes the binding's guard, if it has one, and deletes its row, if it is recorded. May be repeated. */
+RELMQ_CHECK relmq_code relmq__binding_remove(
+    relmq__db *db, const relmq__queue_binding *b, relmq__guard guard, relmq_error *err);
+/** For a queue that is removed: gives its guards to `heir`, and deletes those that are left. */
+RELMQ_CHECK relmq_code relmq__guards_hand_over(relmq__db *db, const char *queue, const char *heir, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__guards_delete(relmq__db *db, const char *queue, relmq_error *err);
+
+/** Does the report list the binding among those of its process's file? */
+bool relmq__binding_is_reported(const relmq__queue_binding *b, const relmq__report *report);
 /** How a report names a binding: the names themselves could outgrow the report's column. */
 uint32_t relmq__binding_checksum(const char *exchange, const char *routing_key);
 /** Writes `shop "order.*" -> billing`, without escaping anything, and returns `out`. */

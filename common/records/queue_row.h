@@ -8,9 +8,9 @@
 
 #define RELMQ__SQL_PAUSED "(paused_at IS NOT NULL AND resumed_at IS NULL)"
 /* Takes the other queue and the name. */
-#define RELMQ__SHARED_NAME                                                                           \
-	"queue %s has the same \"name\", %s, so each handler can get the other's waiting messages: " \
-	"give each queue its own name, or retire the one that is no longer used"
+#define RELMQ__SHARED_NAME                                                                                   \
+	"queue %s has the same \"name\", %s, so both share their ids and waiting messages: after a rename, " \
+	"retire the queue that is no longer used; otherwise give each its own name"
 
 typedef struct relmq__hand_pause { /* times are since 1970, by the database's clock */
 	int64_t since_us;          /* 0: the queue is not paused by hand */

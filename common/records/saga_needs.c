@@ -95,16 +95,14 @@ static relmq_code read_needs(relmq__db *db, const char *limit, relmq__buf *all, 
 	return all->failed ? relmq__fail_nomem(err) : code;
 }
 
-relmq_code relmq__sagas_release(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__sagas_need(relmq__db *db, const char *queue, char example[RELMQ__SAGA_EXAMPLE_SIZE], relmq_error *err)
 {
 	relmq__buf all = { 0 };
 	relmq_code code = read_needs(db, "", &all, err);
-	for (const need *n = NULL; (n = next_need(&all, n)) != NULL;)
-		if (code == RELMQ_OK && same(n->queue, queue))
-			code = relmq__fail(err, RELMQ_EINVAL, 0,
-			    "open sagas still need %.60s, such as %s %.40s: keep the queue and its consumer until they have"
-			    " ended; see `relmq saga list`",
-			    queue, n->kind, n->example);
+	example[0] = '\0';
+	for (const need *n = NULL; example[0] == '\0' && (n = next_need(&all, n)) != NULL;)
+		if (same(n->queue, queue))
+			(void) snprintf(example, RELMQ__SAGA_EXAMPLE_SIZE, "%s %.40s", n->kind, n->example);
 	relmq__buf_free(&all);
 	return code;
 }

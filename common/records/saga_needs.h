@@ -6,9 +6,12 @@
 #include "db/session.h"
 #include "settings/values.h"
 
-/** Checks that `queue` may be removed. RELMQ_EINVAL: an open saga may still send to it, or undo a command sent
- *  there. */
-RELMQ_CHECK relmq_code relmq__sagas_release(relmq__db *db, const char *queue, relmq_error *err);
+enum { RELMQ__SAGA_EXAMPLE_SIZE = 80 };
+
+/** Finds an open saga that may still send to `queue`, or undo a command sent there. `example` gets its kind and its id,
+ *  or "". */
+RELMQ_CHECK relmq_code relmq__sagas_need(
+    relmq__db *db, const char *queue, char example[RELMQ__SAGA_EXAMPLE_SIZE], relmq_error *err);
 
 /** Checks that the open sagas can end under the configuration `s`. Only logs a warning if that is uncertain, and passes
  *  if the account may not read the tables. With `at_start`, reads at most 50,000 sagas, and only warns for STUCK sagas.

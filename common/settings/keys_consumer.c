@@ -130,8 +130,9 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    .help = "Name of the work queue" },
 	{ "name", TEXT(consumer_queue, name), .fallback = "", .max = 255,
 	    REFUSED("first drain the queue and its held keys, and stop all its consumers"),
-	    .help = "Name of the consumer in message_inbox and message_deferred. Each queue of a database needs a "
-	            "different name, also in other files; empty: the name of the queue" },
+	    .help =
+	        "Name of the consumer in message_inbox and message_deferred. Each queue of a database needs a "
+	        "different name, also in other files, but a renamed queue keeps its name; empty: the name of the queue" },
 	{ "id_from", TEXT(consumer_queue, id_from), .fallback = "", .max = 1024,
 	    .deploy = "harmless, unless a publisher sends the same message before and after the change",
 	    .help = "Where to read the id of a message without a message_id: header.NAME, "

@@ -81,8 +81,9 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 	return RELMQ_OK;
 }
 
-/* Also learns the retention of other queues with the same name in the inbox, whose ids this process purges too. */
-static relmq_code record_retention(relmq__agreement_step *s, relmq_error *err)
+/* Also learns the retention of other queues with the same name in the inbox, whose ids this process purges too.
+ * While one of them collects copies of events, no id is purged: a rollback or a move may yet run those copies. */
+static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq_error *err)
 {
 	relmq__retention found;
 	if (relmq__now_ms() < s->state->record_at_ms)
@@ -93,15 +94,16 @@ static relmq_code record_retention(relmq__agreement_step *s, relmq_error *err)
 	if (code == RELMQ_OK || refused) {
 		s->state->record_at_ms = relmq__now_ms() + RECORD_ROUNDS * s->a->round_ms;
 		s->state->wants.records_retention = !refused;
-		atomic_store(&s->q->agreed.others_retention_ms, found.others_ms);
+		atomic_store(&s->q->agreed.others_retention_ms,
+		    relmq__bindings_give_copies(s->q, rows, s->bindings) ? INT64_MAX : found.others_ms);
 	}
 	return relmq__only_lost_session(s->db, code);
 }
 
 /* The first round makes no binding in RabbitMQ, so that a silent broker does not delay the start. */
-static relmq_code follow_bindings(relmq__agreement_step *s, relmq_error *err)
+static relmq_code follow_bindings(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq_error *err)
 {
-	relmq__foreign_bindings_note(s->q, s->bindings);
+	relmq__foreign_bindings_note(s->q, rows, s->bindings);
 	if (s->a->round < s->state->bind_from || (s->a->round == 0 && !s->q->without_broker))
 		return RELMQ_OK;
 	relmq_code code = relmq__own_bindings_complete(s->db, s->a->settings, s->q, s->bindings, err);
@@ -140,10 +142,10 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 	relmq__reporter_wants(s->a->sessions->reporter, s->q->index, &s->state->wants);
 	relmq_code code = is_own ? write_row(s, err) : RELMQ_OK;
 	if (code == RELMQ_OK && is_own)
-		code = follow_bindings(s, err);
+		code = follow_bindings(s, rows, err);
 	if (code == RELMQ_OK)
 		code = relmq__agreement_share_refusals(s, err);
-	return code == RELMQ_OK ? record_retention(s, err) : code;
+	return code == RELMQ_OK ? record_retention(s, rows, err) : code;
 }
 
 static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq_error *err)

@@ -7,6 +7,7 @@
 
 #include "consumer/threads/session_pool.h"
 #include "records/bindings.h"
+#include "records/queue_row.h"
 
 typedef struct relmq__agreement relmq__agreement;
 
@@ -20,9 +21,11 @@ RELMQ_CHECK relmq_code relmq__agreement_join(relmq__agreement *a, relmq__db *db,
 RELMQ_CHECK relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq_error *err);
 
 /** Notes the queue's guarded bindings that this process's file lacks. */
-void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__bindings *bindings);
+void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__queue_rows *rows, const relmq__bindings *bindings);
 /** Is the delivery an event that only such a binding matches? */
 bool relmq__foreign_bindings_match(relmq__work_queue *q, const relmq_delivery *d);
+/** Does RabbitMQ give copies of an event to two queues with this queue's name in the inbox, as during a rename? */
+bool relmq__bindings_give_copies(const relmq__work_queue *q, const relmq__queue_rows *rows, const relmq__bindings *all);
 /** Makes the queue's postponed bindings that all live consumers have, for which it connects to the broker. */
 RELMQ_CHECK relmq_code relmq__own_bindings_complete(
     relmq__db *db, const relmq__settings *s, const relmq__work_queue *q, const relmq__bindings *all, relmq_error *err);

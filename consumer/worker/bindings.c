@@ -9,18 +9,45 @@
 #include "records/queue_write.h"
 #include "records/routes.h"
 
-/* A file without any binding for the queue may simply not be the one that `relmq setup` gets. It counts as older only
- * if some consumer has had the binding. */
-void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__bindings *bindings)
+static bool has_name(const relmq__queue_rows *rows, const relmq__queue_binding *b, const relmq__work_queue *q)
 {
+	const relmq__queue_row *row = relmq__queue_rows_find(rows, b->queue);
+	return strcmp(b->queue, q->settings->queue) == 0 || (row != NULL && strcmp(row->inbox, q->consumer) == 0);
+}
+
+/* The guards of a queue with the same name in the inbox count too, because this process runs that queue's rows of
+ * message_deferred. A file without any binding for the queue may simply not be the one that `relmq setup` gets. It
+ * counts as older only if some consumer has had the binding, or if the queue has no binding left. */
+void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__queue_rows *rows, const relmq__bindings *bindings)
+{
+	const relmq__queue_binding *all = bindings->all;
+	bool is_bound = false;
+	for (const relmq__queue_binding *b = all; b < all + bindings->count; b++)
+		is_bound = is_bound || (b->recorded && strcmp(b->queue, q->settings->queue) == 0);
 	(void) pthread_mutex_lock(&q->foreign.lock);
 	relmq__buf_reset(&q->foreign.names);
-	for (const relmq__queue_binding *b = bindings->all; b < bindings->all + bindings->count; b++)
-		if (b->guarded && !b->configured && (b->consumed || q->settings->binding_count > 0) &&
-		    strcmp(b->queue, q->settings->queue) == 0)
+	for (const relmq__queue_binding *b = all; b < all + bindings->count + bindings->removed; b++)
+		if (b->guarded && !b->configured && has_name(rows, b, q) &&
+		    (b->consumed || q->settings->binding_count > 0 || !(is_bound || b->postponed)))
 			relmq__buf_addf(&q->foreign.names, "%s%c%s%c", b->exchange, '\0', b->routing_key, '\0');
 	atomic_store(&q->foreign.any, q->foreign.names.len > 0);
 	(void) pthread_mutex_unlock(&q->foreign.lock);
+}
+
+static bool includes(const relmq__queue_binding *a, const relmq__queue_binding *b)
+{
+	return a->recorded && b->recorded && strcmp(a->exchange, b->exchange) == 0 &&
+	    relmq__topic_matches(amqp_cstring_bytes(a->routing_key), amqp_cstring_bytes(b->routing_key));
+}
+
+bool relmq__bindings_give_copies(const relmq__work_queue *q, const relmq__queue_rows *rows, const relmq__bindings *all)
+{
+	const relmq__queue_binding *end = all->all + all->count;
+	for (const relmq__queue_binding *a = all->all; !q->without_broker && a < end; a++)
+		for (const relmq__queue_binding *b = all->all; has_name(rows, a, q) && b < end; b++)
+			if (strcmp(a->queue, b->queue) != 0 && includes(a, b) && has_name(rows, b, q))
+				return true;
+	return false;
 }
 
 static bool matches(const relmq_delivery *d, const char *exchange, const char *pattern)

@@ -131,7 +131,8 @@ typedef struct relmq__transfer {
 	const relmq__rabbitmq_settings *broker;
 	relmq__db *db;
 	const char *inbox;               /* the old queue's name in message_inbox */
-	uint64_t moved, done;            /* so far; done: dropped, because the inbox shows their effect */
+	bool shares_inbox;               /* another queue has that name too */
+	uint64_t moved, done;            /* so far; done: left out, because they have taken effect or were dropped */
 	const relmq__settings *settings; /* if set and without a broker, messages are appended through `db` */
 } relmq__transfer;
 

@@ -12,6 +12,7 @@
 #include "mq/encode.h"
 #include "mq/topology.h"
 #include "records/deferred_table.h"
+#include "records/failure_table.h"
 #include "records/inbox.h"
 
 enum { BATCH = 50, RECEIVE_MS = 3000 };
@@ -38,8 +39,8 @@ static relmq_code open_resend(relmq__transfer *t, relmq__resend *r, bool parks, 
 	return relmq__resend_init(r) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-/* Asks whether the inbox has the id as DONE for the old queue. The new queue has another name in the inbox, and would
- * run such a message again. */
+/* Asks whether the inbox has the id as DONE for the old queue. The new queue may have another name in the inbox, and
+ * would then run such a message again. */
 static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *found, relmq_error *err)
 {
 	char name[RELMQ__INBOX_TEXT_SIZE], claim[RELMQ__INBOX_TEXT_SIZE];
@@ -51,13 +52,24 @@ static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *foun
 	    t->inbox, RELMQ__BYTES(id), name, claim);
 }
 
-/* Sends `m` to the queue `to`, unless it has had its effect, and takes `m`. A parked message is always sent: a person
- * must see it, whatever the inbox says. */
+/* Asks whether a person has dropped the new queue's own copy of the message, under the name that both queues share. */
+static relmq_code find_drop(relmq__transfer *t, amqp_bytes_t id, const char *to, int64_t *found, relmq_error *err)
+{
+	return relmq__db_number(t->db, 0, found, err,
+	    "SELECT 1 FROM message_failure WHERE consumer = %s:bytes AND msg_id = %.*s:bytes AND queue = %s:bytes"
+	    " AND state = " RELMQ__SQL_FAILURE_DROPPED,
+	    t->inbox, RELMQ__BYTES(id), to);
+}
+
+/* Sends `m` to the queue `to`, unless it has had its effect or was dropped there, and takes `m`. A parked message is
+ * sent whatever the inbox says: a person must see it. */
 static relmq_code send_on(relmq__transfer *t, relmq__resend *r, relmq__msg *m, const char *to, relmq_error *err)
 {
 	int64_t done = 0;
 	bool has_id = (m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && m->props.message_id.len > 0;
 	relmq_code code = has_id && !r->parks ? find_effect(t, m->props.message_id, &done, err) : RELMQ_OK;
+	if (code == RELMQ_OK && done == 0 && has_id && t->shares_inbox)
+		code = find_drop(t, m->props.message_id, to, &done, err);
 	if (code == RELMQ_OK && done == 0)
 		return relmq__resend_one(r, m, 0, &(relmq__address){ amqp_empty_bytes, amqp_cstring_bytes(to) }, err);
 	t->done += (uint64_t) done;

@@ -1,5 +1,7 @@
 """The bindings that one version has made route the events of the other, whose `relmq setup --prune` can remove them."""
 
+import unittest
+
 from .old_and_new import NEW, OLD, VERSION, OldAndNew, WithoutBroker
 
 BINDINGS = {"billing": ["order.placed"], "mail": ["order.*", "customer.#"]}
@@ -66,6 +68,28 @@ class Bindings(OldAndNew):
         self.stop(old)
         self.until_logged(new, "is in force")
         self.expect_routes(OLD, billing=["order.placed", "order.paid"], mail=[])
+
+    @unittest.skipIf(VERSION < (0, 5), "guards came with 0.5.0")
+    def test_its_consumers_park_the_events_of_a_binding_that_today_has_pruned(self):
+        self.sql("CREATE TABLE got (n SERIAL, queue VARCHAR(9), id VARCHAR(40))")
+        self.subscribe({"billing": ["order.placed", "order.cancelled"]})
+        self.set_up(NEW)
+        self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, payload)"
+                 " VALUES ('shop', 'order.cancelled', 'cancelled', ''), ('shop', 'order.placed', 'placed', '')")
+        relay = self.start(OLD / "relmq-publisher")
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
+        self.stop(relay)
+        self.call(NEW / "relmq", "queue", "pause", "billing")
+        newer_file = self.start(OLD / "relmq-consumer")
+        self.until_sql("SELECT COUNT(*) FROM relmq_consumer", 1)
+        self.subscribe({"billing": ["order.placed"]})
+        self.assertIn(f"stop pid {newer_file.pid}", self.call(NEW / "relmq", "setup", "--prune"))
+        self.assertEqual(self.number("SELECT SUM(postponed) FROM relmq_binding_guard"), 0)  # or it would bind again
+        self.stop(newer_file)
+        self.set_up(NEW, "--prune")
+        self.call(NEW / "relmq", "queue", "resume", "billing")
+        self.start(OLD / "relmq-consumer")
+        self.until(lambda: (self.sql("SELECT id FROM got"), self.parked()), ("placed", 1))
 
     def test_events_that_the_release_has_left_keep_their_destination(self):
         """One waits for its retry, one in its key's list, and one is parked."""

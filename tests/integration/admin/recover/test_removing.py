@@ -92,7 +92,7 @@ class Removing(Shop):
         self.refused("2 message(s) in queue orders", "uninstall", "--yes")
         consumer = self.start("relmq-consumer")
         self.until_count("effects", 2)
-        self.refused("has a consumer", "uninstall", "--yes")
+        self.refused("queue orders: 1 consumer(s) run", "uninstall", "--yes")
         self.stop(consumer)
         self.use("sales")
         self.sql("CREATE TRIGGER writes AFTER INSERT ON effects FOR EACH ROW"

@@ -1,0 +1,79 @@
+/* admin/setup/names.c - the queues' names in the inbox. A renamed queue keeps its name, so that an event which both the
+ * old and the new queue get takes effect once. */
+#include <string.h>
+
+#include "admin/setup/broker.h"
+#include "program/program.h"
+#include "records/queue_write.h"
+
+/* Are the recorded bindings of `other` those of the entry, which itself has none yet? */
+static bool inherits_bindings(const relmq__bindings *all, const relmq__consumer_queue *q, const char *other)
+{
+	size_t same = 0, own = 0;
+	for (const relmq__queue_binding *b = all->all; b < all->all + all->count; b++) {
+		bool is_own = strcmp(b->queue, q->queue) == 0, is_others = b->recorded && strcmp(b->queue, other) == 0;
+		if (is_own ? b->recorded
+		           : is_others && relmq__bindings_find(all, q->queue, b->exchange, b->routing_key) == NULL)
+			return false;
+		own += is_own;
+		same += is_others;
+	}
+	return same > 0 && same == own;
+}
+
+/* Only a warning, because the other queue may be another service's. */
+static void warn_of_rename(const relmq__setup *u, const relmq__consumer_queue *q)
+{
+	for (const relmq__queue_row *row = u->rows.all; row < u->rows.all + u->rows.count; row++)
+		if (relmq__settings_dlx(u->settings, row->queue) == NULL &&
+		    inherits_bindings(&u->bindings, q, row->queue))
+			(void) relmq__program_fail(
+			    "setup: warning: queue %s has the bindings of %s, which this file lacks: if "
+			    "that is a rename, set \"name\": \"%s\", or events can take effect twice",
+			    q->queue, row->queue, row->inbox[0] != '\0' ? row->inbox : row->queue);
+}
+
+/* The queue whose name in the inbox `q` has too, or NULL. A queue that nobody has consumed yet has no recorded name. */
+static const char *sharer_of(const relmq__setup *u, const relmq__consumer_queue *q)
+{
+	const relmq__queue_row *named = relmq__queue_rows_find(&u->rows, q->name);
+	if (named != NULL && named->inbox[0] == '\0' && relmq__settings_dlx(u->settings, q->name) == NULL)
+		return named->queue;
+	return relmq__queue_rows_sharer(&u->rows, q->queue, q->name);
+}
+
+void relmq__setup_tell_of_names(const relmq__setup *u)
+{
+	const relmq__consumer_settings *c = &u->settings->consumer;
+	for (const relmq__consumer_queue *q = c->queues; q < c->queues + c->queue_count; q++) {
+		const char *other = sharer_of(u, q);
+		if (other != NULL)
+			(void) relmq__program_fail(
+			    "setup: note: queue %s: " RELMQ__SHARED_NAME, q->queue, other, q->name);
+		else
+			warn_of_rename(u, q);
+	}
+}
+
+static relmq_code record_name(relmq__setup *u, const char *queue, const char *name, relmq_error *err)
+{
+	const relmq__queue_row *row = relmq__queue_rows_find(&u->rows, queue);
+	if ((row != NULL && row->inbox[0] != '\0') || !relmq__setup_owns_row(u, queue))
+		return RELMQ_OK;
+	relmq_code code = relmq__setup_session(u, err);
+	return code == RELMQ_OK ? relmq__queue_row_agree(&u->db, queue, &(relmq__queue_change){ .inbox = name }, err)
+	                        : code;
+}
+
+bool relmq__setup_record_shared_names(relmq__setup *u)
+{
+	const relmq__consumer_settings *c = &u->settings->consumer;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = RELMQ_OK;
+	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {
+		const char *other = u->dry_run ? NULL : sharer_of(u, q);
+		if (other != NULL && (code = record_name(u, other, q->name, &err)) == RELMQ_OK)
+			code = record_name(u, q->queue, q->name, &err);
+	}
+	return relmq__setup_rows_written(code, "the queues' names", &err);
+}

@@ -1,0 +1,115 @@
+/* admin/setup/prune.c - decides which bindings `relmq setup --prune` removes, and how long their guards stay.
+ *
+ * A rollback and the planned removal of a binding look alike. So in both cases the guard outlasts the binding, and
+ * consumers whose file lacks the binding park the events that are left. */
+#include <string.h>
+
+#include "admin/problems/no_route.h"
+#include "admin/remove/remove.h"
+#include "admin/setup/broker.h"
+#include "program/program.h"
+#include "records/report_read.h"
+
+/* The queue of a postponed binding to the same exchange, or NULL. That binding may take `b`'s events over, also for
+ * another queue, whose file this set-up need not have. */
+static const char *awaited_queue(const relmq__setup *u, const relmq__queue_binding *b)
+{
+	for (const relmq__queue_binding *n = u->bindings.all; n < u->bindings.all + u->bindings.count; n++)
+		if ((n->configured ? n->holder[0] != '\0' : n->postponed && !n->dropped) && !n->recorded &&
+		    strcmp(n->exchange, b->exchange) == 0)
+			return b->recorded && !u->binds_now ? n->queue : NULL;
+	return NULL;
+}
+
+/* Only --prune removes a binding: in a rolling deploy an older configuration may be set up after a newer one, and a
+ * removal would then lose events. */
+bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b)
+{
+	char name[RELMQ__BINDING_TEXT_SIZE];
+	const char *awaited = b->dropped && u->prune ? awaited_queue(u, b) : NULL;
+	if (awaited != NULL) {
+		(void) relmq__program_fail("setup: warning: binding %s stays while a new one is postponed: restart the "
+		                           "consumers of %s, and run `relmq setup --prune` again%s",
+		    relmq__binding_text(b, name), awaited,
+		    b->guarded && strcmp(awaited, b->queue) != 0
+		        ? "; until then, consumers with this file park its events"
+		        : "");
+		return false;
+	}
+	if (b->dropped && u->prune) {
+		relmq__no_route_warn(stdout, u->settings, &u->bindings, b->exchange, b->routing_key);
+		relmq__setup_say(u, false, "note: binding", relmq__binding_text(b, name),
+		    "restart the relays whose file has it, or they go on expecting it");
+	}
+	if (b->dropped && u->prune && b->guarded && b->recorded && !u->binds_now)
+		relmq__setup_say(u, false, "note: binding", name,
+		    "consumers with this file park the events that are left; if their handler knows them, add --bind-now");
+	if (b->dropped && !u->prune)
+		(void) relmq__program_fail("setup: warning: binding %s stays%s, although the configuration lacks it%s: "
+		                           "`relmq setup --prune` removes it",
+		    relmq__binding_text(b, name), b->postponed ? " postponed" : "",
+		    b->guarded && b->recorded ? ", so consumers with this file park its events" : "");
+	return b->dropped && u->prune;
+}
+
+/* To programs of 0.5.0, a guard that they heed looks like a postponed binding. So they get to see it only while it
+ * `matters`, and not while one of their consumers would make the binding again. */
+static relmq__guard staying_guard(relmq__setup *u, const relmq__queue_binding *b, bool matters)
+{
+	char name[RELMQ__BINDING_TEXT_SIZE];
+	relmq__reports all = { 0 };
+	relmq_error ignored = RELMQ_ERROR_INIT;
+	const relmq__report *maker = NULL;
+	(void) !relmq__reports_read(&u->db, &all, &ignored);
+	for (const relmq__process_report *p = all.processes; p < all.processes + all.process_count; p++) {
+		if (!p->live || p->report.version[0] != '\0' || strcmp(p->queue, b->queue) != 0)
+			continue;
+		matters = true;
+		maker = relmq__binding_is_reported(b, &p->report) ? &p->report : maker;
+	}
+	if (maker != NULL)
+		(void) relmq__program_fail(
+		    "setup: warning: binding %s: consumers of 0.5.0 do not park the events that are "
+		    "left: stop pid %lld on %.40s, and prune again before one starts with this file",
+		    relmq__binding_text(b, name), (long long) maker->pid, maker->host);
+	bool is_shown = matters && maker == NULL;
+	relmq__reports_free(&all);
+	return is_shown ? RELMQ__GUARD_STAYS_FOR_0_5 : RELMQ__GUARD_STAYS;
+}
+
+relmq_code relmq__setup_remove_binding(relmq__setup *u, const relmq__queue_binding *b, relmq_error *err)
+{
+	bool stays = b->guarded && !u->binds_now;
+	return relmq__binding_remove(&u->db, b, stays ? staying_guard(u, b, b->recorded) : RELMQ__GUARD_ENDS, err);
+}
+
+/* RabbitMQ does not count the messages that a consumer holds. Without a broker, a relay may still route by its own
+ * file. Another queue or database may have some of the queue's messages, and the inventory leaves those out. */
+static relmq_code review_guard(relmq__setup *u, relmq__remover *r, const relmq__queue_binding *b)
+{
+	char name[RELMQ__BINDING_TEXT_SIZE];
+	bool has_broker = u->settings->broker != RELMQ__BROKER_NONE;
+	relmq__inventory v = { .queue = b->queue };
+	relmq_code code = u->binds_now ? RELMQ_OK : relmq__inventory_take(r, &v);
+	bool may_have_events = v.waiting + v.losses + v.missing > 0 || v.sharer != NULL || (has_broker && v.only_rows);
+	bool ends = !may_have_events && (has_broker ? v.consumers : v.relays) == 0;
+	if (code == RELMQ_OK && !u->dry_run && (code = relmq__setup_session(u, &r->err)) == RELMQ_OK)
+		code = relmq__binding_remove(
+		    &u->db, b, ends ? RELMQ__GUARD_ENDS : staying_guard(u, b, may_have_events), &r->err);
+	if (code == RELMQ_OK && ends)
+		relmq__setup_say(u, true, "binding", relmq__binding_text(b, name), "its events are no longer parked");
+	return code;
+}
+
+void relmq__setup_review_guards(relmq__setup *u)
+{
+	const relmq__queue_binding *first = u->bindings.all + u->bindings.count;
+	relmq__remover r = { .settings = u->settings };
+	relmq_code code = relmq__remover_open(&r);
+	for (const relmq__queue_binding *b = first; code == RELMQ_OK && b < first + u->bindings.removed; b++)
+		if (b->dropped && (u->settings->broker == RELMQ__BROKER_NONE || relmq__setup_owns_row(u, b->queue)))
+			code = review_guard(u, &r, b);
+	if (code != RELMQ_OK)
+		(void) relmq__program_fail("setup: warning: the guards of removed bindings stay: %s", r.err.text);
+	relmq__remover_free(&r);
+}
