@@ -136,6 +136,24 @@ static void read_inbox(relmq__db *db, const relmq__snapshot *s, relmq__seen_queu
 		q->progress.finished_us = done_us;
 }
 
+static int64_t reported_at_ms(const relmq__snapshot *s, const relmq__seen_queue *q)
+{
+	const relmq__queue_report *report = relmq__reports_find(&s->consumers, q->name);
+	return q->consumer != NULL || (report != NULL && report->live > 0) ? INT64_MAX
+	    : report != NULL                                               ? report->reported_at_ms
+	                                                                   : 0;
+}
+
+/* During a rename, two queues have one name in the inbox. Its rows wait for the queue that is in use. */
+static bool leaves_rows_to_another(const relmq__snapshot *s, const relmq__seen_queue *q)
+{
+	const relmq__seen_queue *other;
+	for (size_t i = 0; (other = relmq__snapshot_queue(s, i)) != NULL; i++)
+		if (strcmp(other->inbox, q->inbox) == 0 && reported_at_ms(s, other) > reported_at_ms(s, q))
+			return true;
+	return false;
+}
+
 relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_error *err)
 {
 	relmq__seen_queue *q;
@@ -146,7 +164,7 @@ relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_erro
 		if (q->progress.has_orphans)
 			code = read_deferred(db, q->name, &q->progress.orphans, err);
 		bool only_orphans = q->progress.has_orphans && strcmp(q->inbox, q->name) == 0;
-		if (code == RELMQ_OK && s->oldest_deferred_us != -1 && !only_orphans)
+		if (code == RELMQ_OK && s->oldest_deferred_us != -1 && !only_orphans && !leaves_rows_to_another(s, q))
 			code = read_deferred(db, q->inbox, &q->progress.deferred, err);
 		if (code == RELMQ_OK && relmq__now_ms() < deadline_ms)
 			read_inbox(db, s, q);

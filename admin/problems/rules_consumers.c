@@ -95,14 +95,53 @@ void relmq__find_transaction_ended(relmq__evaluation *j)
 	relmq__buf_free(&repeats);
 }
 
+/* Whether `own` and `other`, live processes of two queues with one name in the inbox, can be the two sides of a
+ * rename's deploy or rollback. Then they run side by side only for a short time, and the name is that of one of the
+ * queues, or both begin with the same binding. */
+static bool may_be_renaming(
+    const relmq__evaluation *j, const relmq__process_report *own, const relmq__process_report *other)
+{
+	const relmq__report *a = &own->report, *b = &other->report;
+	const char *name = j->queue->row->inbox;
+	int64_t since_ms = a->started_at_ms > b->started_at_ms ? a->started_at_ms : b->started_at_ms;
+	return other->reported_at_ms - since_ms < j->limits->message_stuck_ms &&
+	    (strcmp(name, own->queue) == 0 || strcmp(name, other->queue) == 0 ||
+	        (a->binding_count > 0 && b->binding_count > 0 && a->bindings[0] == b->bindings[0]));
+}
+
+/* Whether the other queue is consumed beside this one, or has been long after a live consumer of this one started. */
+static bool both_last(const relmq__evaluation *j, const char *queue)
+{
+	const relmq__reports *all = &j->snapshot->consumers;
+	const relmq__queue_report *sum = relmq__reports_find(all, queue);
+	for (const relmq__process_report *own = NULL; sum != NULL && (own = relmq__next_consumer(j, own)) != NULL;) {
+		if (sum->live == 0 && sum->reported_at_ms - own->report.started_at_ms >= j->limits->message_stuck_ms)
+			return true;
+		for (const relmq__process_report *p = all->processes; p < all->processes + all->process_count; p++)
+			if (p->live && strcmp(p->queue, queue) == 0 && !may_be_renaming(j, own, p))
+				return true;
+	}
+	return false;
+}
+
+static const char *lasting_sharer(const relmq__evaluation *j)
+{
+	const relmq__queue_rows *rows = &j->snapshot->rows;
+	const relmq__queue_row *own = j->queue->row;
+	for (const relmq__queue_row *row = rows->all; own != NULL && row < rows->all + rows->count; row++)
+		if (row != own && own->inbox[0] != '\0' && strcmp(row->inbox, own->inbox) == 0 &&
+		    both_last(j, row->queue))
+			return row->queue;
+	return NULL;
+}
+
 void relmq__find_effect_uncertain(relmq__evaluation *j)
 {
 	enum { LASTS_MS = 60 * 60 * 1000 };
-	const relmq__queue_row *row = j->queue->row;
-	const char *other = row != NULL ? relmq__queue_rows_sharer(&j->snapshot->rows, row->queue, row->inbox) : NULL;
+	const char *other = lasting_sharer(j);
 	if (other != NULL) {
 		relmq__evaluation_advise(j, "relmq-consumer --show-config");
-		relmq__evaluation_yes(j, 0, RELMQ__SHARED_NAME, other, row->inbox);
+		relmq__evaluation_yes(j, 0, RELMQ__SHARED_NAME, other, j->queue->row->inbox);
 		return;
 	}
 	if (!relmq__evaluation_knows(j, &j->snapshot->reports) || j->queue->report == NULL)

@@ -1,0 +1,130 @@
+"""A queue that is renamed as the manual says keeps its `name`, and each event takes effect once, also in a rollback."""
+
+from .deploys import WAITING, Deploys
+
+OLD, NEW = Deploys.release("orders", "order.placed"), Deploys.release("sales", "order.placed", name="orders")
+
+
+class Renaming(Deploys):
+    def test_setup_asks_for_the_old_name(self):
+        self.deploy(OLD)
+        self.assertNotIn("rename", self.deploy(self.release("mail", "order.placed", "order.paid")))
+        self.assertRegex(self.deploy(self.release("sales", "order.placed"), "--dry-run"),
+                         'queue sales has the bindings of orders, .* set "name": "orders"')
+        self.assertNotIn("warning: queue", self.deploy(NEW))
+        self.assertNotIn("rename", self.deploy(self.release("mail", "order.placed", "order.paid")))
+
+    def test_a_rollback(self):
+        self.deploy(OLD)
+        old = self.consumer()
+        self.deploy(NEW)
+        new = self.consumer()
+        for file in OLD, NEW:
+            self.assertEqual(self.problem("effect-uncertain", file), "")
+        self.stop(old)
+        self.send(50)
+        self.until(self.effects, list(range(50)))
+        self.stop(new)
+        self.deploy(OLD)
+        self.send(1)
+        self.consume_until(lambda: 50 in self.effects(), True)
+        self.retire("sales", "--to", "orders")
+        self.send(1)
+        self.consume_until(self.effects, list(range(52)))
+        self.assertEqual(self.sql("SELECT queue FROM relmq_layout"), "orders")
+
+    def test_held_retried_and_parked_messages_follow(self):
+        self.sql("INSERT INTO blocked VALUES (0), (3)")
+        self.deploy(self.release("orders", "order.placed", on_retry="hold_key"))
+        self.send(3, key="anna")
+        self.send(1)
+        self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('orders', 'no JSON')")
+        self.send(1, "orders", "")
+        self.consume_until(lambda: (self.effects(), self.parked(), self.number("SELECT COUNT(*) FROM message_failure")),
+                           ([4], 1, 3))
+        self.send(1, key="anna")
+        self.deploy(self.release("sales", "order.placed", name="orders", on_retry="hold_key"))
+        self.assertIn("--to sales", self.retire("orders", status=1))
+        self.retire("orders", "--to", "sales")
+        self.assertEqual(self.sql("SELECT queue, COUNT(*) FROM message_failure GROUP BY 1"), "sales 3")
+        self.sql("DELETE FROM blocked; ALTER TABLE effects ADD id INT AUTO_INCREMENT UNIQUE INVISIBLE;"
+                 "UPDATE message_deferred SET next_attempt_at = NOW() WHERE next_attempt_at IS NOT NULL")
+        self.consume_until(lambda: (self.effects(), self.parked()), (list(range(6)), 1))
+        self.assertEqual(self.sql("SELECT n FROM effects WHERE n NOT IN (3, 4) ORDER BY id").split(), list("0125"))
+
+    def test_the_old_handler_gets_no_event_of_a_binding_that_came_with_the_rename(self):
+        self.deploy(OLD)
+        self.deploy(self.release("sales", "order.placed", "order.cancelled", name="orders"))
+        self.send(5, "order.cancelled")
+        self.send(1)
+        self.deploy(OLD)
+        consumer = self.consumer()
+        self.until(self.effects, [5])
+        self.retire("sales", "--to", "orders")
+        self.until(lambda: (self.effects(), self.parked()), ([5], 5))
+        self.stop(consumer)
+        self.deploy(OLD)
+        self.call("relmq-dlx", "replay", "--queue", "orders", "--yes")
+        self.consume_until(lambda: (self.effects(), self.parked()), ([5], 5))
+
+    def drop_an_event(self):
+        """Both queues get the event 0, which the new one parks."""
+        self.sql("INSERT INTO blocked VALUES (0)")
+        self.deploy(OLD)
+        self.deploy(self.release("sales", "order.placed", name="orders", max_attempts=1))
+        self.send(1)
+        self.consume_until(self.parked, 1)
+        self.call("relmq-dlx", "drop", "--queue", "sales", "--all", "--yes", "1", "--save", self.folder / "dropped")
+        self.sql("DELETE FROM blocked")
+        self.configure(consumer={"workers": 1})
+
+    def test_a_move_brings_no_dropped_event_back(self):
+        self.drop_an_event()
+        self.retire("orders", "--to", "sales")
+        self.send(1)
+        self.consume_until(lambda: 1 in self.effects(), True)
+        self.assertEqual(self.effects(), [1])
+
+    def test_two_queues_that_last_are_a_problem(self):
+        self.configure(alerts={"message_stuck": "2s"})
+        for file in OLD, NEW:
+            self.deploy(file)
+            self.consumer()
+        self.until(lambda: 'queue orders has the same "name"' in self.problem("effect-uncertain"))
+
+    def test_the_inbox_remembers_what_the_old_queue_still_has(self):
+        self.configure(consumer={"inbox_retention": "20d"})
+        self.deploy(OLD)
+        self.deploy(NEW)
+        self.send(3)
+        self.consume_until(self.effects, [0, 1, 2])
+        self.sql("UPDATE message_inbox SET processed_at = NOW() - INTERVAL 21 DAY;"
+                 "INSERT INTO message_inbox (consumer, msg_id, processed_at)"
+                 " VALUES ('witness', 'm', NOW() - INTERVAL 21 DAY)")
+        self.deploy({"consumer": {"queues": NEW["consumer"]["queues"] + self.release("witness")["consumer"]["queues"]}})
+        self.consume_until(lambda: self.number("SELECT COUNT(*) FROM message_inbox WHERE consumer = 'witness'"), 0)
+        self.assertIn("3 more had taken effect already", self.retire("orders", "--to", "sales"))
+        self.consume_until(lambda: self.number("SELECT COUNT(*) FROM message_inbox"), 0)
+
+
+class WithoutBroker(Renaming):
+    servers = ("mysql",)
+
+    test_the_inbox_remembers_what_the_old_queue_still_has = None
+
+    def test_an_event_gets_one_row(self):
+        self.deploy(OLD)
+        self.deploy(NEW)
+        self.send(10)
+        self.assertEqual(self.sql("SELECT COUNT(*), SUM(copies) FROM message_deferred"), "10 0")
+        self.configure(alerts={"message_stuck": "1ms"})
+        self.assertEqual({subject for _, subject in self.problems()}, {"sales"})
+        self.retire("orders", "--discard")
+        self.assertEqual(self.number(WAITING), 10)
+
+    def test_a_new_binding_waits_for_the_consumers_of_the_old_queue(self):
+        self.deploy(OLD)
+        old = self.consumer()
+        said = self.deploy(self.release("sales", "order.placed", "order.cancelled", name="orders"))
+        self.assertIn(f'"order.cancelled" -> sales: postponed, because the consumer pid {old.pid}', said)
+        self.assertIn('"order.placed" -> sales: created', said)
