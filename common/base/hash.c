@@ -2,6 +2,7 @@
 #include "base/hash.h"
 
 #include <openssl/evp.h>
+#include <pthread.h>
 #include <stdint.h>
 
 uint64_t relmq__hash(const void *bytes, size_t n)
@@ -26,4 +27,29 @@ bool relmq__digest(unsigned char out[RELMQ__DIGEST_SIZE], const relmq__part *par
 	ok = ok && EVP_DigestFinal_ex(c, out, NULL) == 1;
 	EVP_MD_CTX_free(c);
 	return ok;
+}
+
+static pthread_once_t sha256_once = PTHREAD_ONCE_INIT;
+static const EVP_MD *sha256; /* kept until the process ends */
+
+/* Fetches SHA-256 once. OpenSSL 3 would otherwise look the algorithm up for each message, under a lock. */
+static void find_sha256(void)
+{
+#if OPENSSL_VERSION_NUMBER >= 0x30000000L
+	sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
+#else
+	sha256 = EVP_sha256();
+#endif
+}
+
+uint64_t relmq__payload_hash(const void *bytes, size_t len)
+{
+	unsigned char digest[EVP_MAX_MD_SIZE];
+	uint64_t hash = 0;
+	(void) pthread_once(&sha256_once, find_sha256);
+	if (sha256 == NULL || EVP_Digest(bytes, len, digest, NULL, sha256, NULL) != 1)
+		return 0;
+	for (size_t i = 0; i < sizeof(hash); i++)
+		hash = hash << 8 | digest[i];
+	return hash;
 }

@@ -19,5 +19,7 @@ typedef struct relmq__part {
 
 /** SHA-256 of several byte strings. The boundaries count: "ab","c" and "a","bc" differ. False: out of memory. */
 bool relmq__digest(unsigned char out[RELMQ__DIGEST_SIZE], const relmq__part *parts, size_t count);
+/** The first 8 bytes of the SHA-256 as a big-endian number, as the tables store it for a payload. 0: out of memory. */
+uint64_t relmq__payload_hash(const void *bytes, size_t len);
 
 #endif

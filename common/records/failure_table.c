@@ -1,4 +1,4 @@
-/* records/failure_table.c - one INSERT for new failures, and one joined UPDATE for their later states. */
+/* records/failure_table.c - INSERTs for new failures and parked messages, and joined UPDATEs for their later states. */
 #include "records/failure_table.h"
 
 #include <string.h>
@@ -8,10 +8,15 @@
 #include "db/literal.h"
 #include "records/loss.h"
 
-enum { SHORT_MAX = 255 };
+enum { SHORT_MAX = 255, STATEMENT_BYTES = 256 << 10 };
 
 /* A failure is recorded before the message is parked. After this time, the parking queue should have the message. */
 #define ARRIVED "f.state = " RELMQ__SQL_FAILURE_PARKED " AND f.state_at < NOW(6) - INTERVAL 2 SECOND"
+
+/* The message of the row `f` has a row in message_parked, whose replay has not begun. */
+#define IN_TABLE                                                                                               \
+	"(SELECT 1 FROM message_parked p FORCE INDEX (msg_id) WHERE p.msg_id = f.msg_id AND p.queue = f.queue" \
+	" AND p.digest IS NOT NULL AND p.replayed_at IS NULL LIMIT 1)"
 
 /* A key that is longer than its column, as a foreign publisher may send, is stored as empty. */
 static void add_failure(relmq__buf *sql, const relmq__failure *f, bool names_copy)
@@ -59,6 +64,58 @@ relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, s
 	                                                              : code;
 }
 
+/* A NUL follows each row, so that a long list can be written by several statements. */
+void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f)
+{
+	if (f->id.len == 0)
+		return;
+	if (f->consumer != NULL)
+		relmq__sql_addf(rows, "(%s:bytes", f->consumer);
+	else
+		relmq__sql_addf(rows, "((SELECT NULLIF(inbox, '') FROM relmq_layout WHERE queue = %s:bytes)", f->queue);
+	relmq__sql_addf(rows, ",%.*s:bytes,%s:bytes,%.*s:bytes,%s:text,%s:text,%u,0,%d,%lld,%llu,NOW(6))",
+	    RELMQ__BYTES(f->id), f->queue, f->key.len <= SHORT_MAX ? (int) f->key.len : 0, (const char *) f->key.bytes,
+	    f->reason, f->reason, f->attempt, (int) f->state, (long long) f->created_us,
+	    (unsigned long long) f->payload_hash);
+	relmq__buf_add(rows, "", 1);
+}
+
+/* The assignments run in their order, so `state` and `queue` come after those that read them. */
+static void add_parked_again(relmq__buf *sql)
+{
+	relmq__buf_addf(sql,
+	    "state_at = IF(state = %d OR state = VALUES(state) AND queue = VALUES(queue), state_at, NOW(6)),"
+	    " state = IF(state = %d, state, VALUES(state)), queue = VALUES(queue),"
+	    " copy_created_us = VALUES(copy_created_us), copy_hash = VALUES(copy_hash), copy_failed_at = failed_at",
+	    RELMQ__FAILURE_DONE, RELMQ__FAILURE_DONE);
+}
+
+relmq_code relmq__failure_write_moved(
+    relmq__db *db, relmq__buf *rows, relmq__failure_state state, bool in_transaction, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq_code code = rows->failed ? relmq__fail_nomem(err) : RELMQ_OK;
+	for (size_t at = 0; code == RELMQ_OK && at < rows->len;) {
+		relmq__buf_reset(&sql);
+		relmq__buf_adds(&sql,
+		    "INSERT INTO message_failure (consumer, msg_id, queue, business_key, first_reason, reason, attempt,"
+		    " failures, state, copy_created_us, copy_hash, copy_failed_at) VALUES ");
+		for (size_t first = at; at < rows->len && at - first < STATEMENT_BYTES;
+		     at += strlen(rows->data + at) + 1)
+			relmq__buf_addf(&sql, "%s%s", at > first ? "," : "", rows->data + at);
+		relmq__buf_adds(&sql, " ON DUPLICATE KEY UPDATE ");
+		if (state == RELMQ__FAILURE_PARKED)
+			add_parked_again(&sql);
+		else
+			relmq__buf_adds(&sql, "state = state");
+		code =
+		    in_transaction ? relmq__db_run(db, &sql, NULL, err) : relmq__db_run_short_wait(db, &sql, NULL, err);
+	}
+	relmq__buf_free(&sql);
+	relmq__buf_free(rows);
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+}
+
 static void add_short_select(const relmq__db *db, relmq__buf *sql)
 {
 	relmq__buf_adds(sql,
@@ -81,9 +138,7 @@ relmq_code relmq__failure_read_waiting(
 	    " OR f.state = " RELMQ__SQL_FAILURE_RETRYING " AND f.state_at > NOW(6) - INTERVAL 1 MINUTE)",
 	    consumer);
 	if (any_in_table) /* with RabbitMQ, a consumer may lack the right to read message_parked */
-		relmq__buf_adds(&sql,
-		    " AND (j.in_table = 0 OR (SELECT 1 FROM message_parked p FORCE INDEX (msg_id) WHERE p.msg_id = f.msg_id"
-		    " AND p.queue = f.queue AND p.digest IS NOT NULL AND p.replayed_at IS NULL LIMIT 1))");
+		relmq__buf_adds(&sql, " AND (j.in_table = 0 OR " IN_TABLE ")");
 	relmq_code code = relmq__db_ask(db, &sql, rows, err);
 	relmq__buf_free(&sql);
 	return code;
@@ -102,16 +157,39 @@ relmq_code relmq__failure_exists(relmq__db *db, const char *consumer, amqp_bytes
 	return code;
 }
 
-relmq_code relmq__failure_count_parked(relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq_error *err)
+relmq_code relmq__failure_read_parked(relmq__db *db, const char *queue, int most, MYSQL_RES **rows, relmq_error *err)
 {
 	relmq__buf sql = { 0 };
 	add_short_select(db, &sql);
 	relmq__sql_addf(&sql,
-	    " COUNT(*) FROM (SELECT 1 FROM message_failure f WHERE f.queue = %s:bytes AND " ARRIVED " LIMIT %lld) p",
-	    queue, (long long) most);
+	    " msg_id FROM message_failure FORCE INDEX (state) WHERE queue = %s:bytes"
+	    " AND state = " RELMQ__SQL_FAILURE_PARKED " LIMIT %d",
+	    queue, most);
+	relmq_code code = relmq__db_ask(db, &sql, rows, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+static relmq_code count_parked(
+    relmq__db *db, const char *queue, const char *condition, int64_t most, int64_t *count, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	add_short_select(db, &sql);
+	relmq__sql_addf(&sql,
+	    " COUNT(*) FROM (SELECT 1 FROM message_failure f WHERE f.queue = %s:bytes AND " ARRIVED
+	    "%s LIMIT %lld) few",
+	    queue, condition, (long long) most);
 	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, 0, count, err, "%s", sql.data);
 	relmq__buf_free(&sql);
 	return code;
+}
+
+/* With RabbitMQ, a consumer may lack the right to read message_parked. */
+relmq_code relmq__failure_count_parked(relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq_error *err)
+{
+	relmq_code code = count_parked(db, queue, " AND " IN_TABLE " IS NULL", most, count, err);
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? count_parked(db, queue, "", most, count, err)
+	                                                             : code;
 }
 
 void relmq__failure_list_add(relmq__failure_list *list, amqp_bytes_t queue, amqp_bytes_t id)

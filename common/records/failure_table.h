@@ -1,5 +1,6 @@
-/* records/failure_table.h - the statements that change message_failure. Consumers write the rows, relmq-dlx updates
- * them, and `relmq trace` reads them. Without the table, messages are delivered all the same. */
+/* records/failure_table.h - the statements that change message_failure. Consumers write the rows, and so does each
+ * command that parks or drops a message. relmq-dlx updates them, and `relmq trace` reads them. Without the table,
+ * messages are delivered all the same. */
 #ifndef RELMQ_RECORDS_FAILURE_TABLE_H
 #define RELMQ_RECORDS_FAILURE_TABLE_H
 
@@ -21,6 +22,9 @@ typedef enum relmq__failure_state {
 #define RELMQ__SQL_FAILURE_PARKED   "2"
 #define RELMQ__SQL_FAILURE_DROPPED  "5"
 #define RELMQ__SQL_FAILURE_HELD     "6"
+
+/* A consumer's list of parked ids is at most so old when it runs a message. */
+enum { RELMQ__PARKED_IDS_MS = 250 };
 
 typedef struct relmq__failure {
 	const char *consumer, *queue, *reason;
@@ -54,6 +58,14 @@ RELMQ_CHECK relmq_code relmq__failure_move(
  *  and all others if both queues have that name. A message that awaited its retry counts as replayed. */
 RELMQ_CHECK relmq_code relmq__failures_hand_over(
     relmq__db *db, const char *queue, const char *heir, const char *inbox, relmq_error *err);
+/** Adds a message that a command has parked or dropped to `rows`, which starts as zero. Without `consumer`, the row
+ *  gets the name that relmq_layout has for the queue. No I/O. */
+void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f);
+/** Inserts the rows, which all have `state`, with 0 failures, and empties `rows`. An existing row changes only for a
+ *  parked message, and not if it is DONE. Waits for a lock at most a second, or in a transaction as long as the session
+ *  does. A missing table, column or right is no error. */
+RELMQ_CHECK relmq_code relmq__failure_write_moved(
+    relmq__db *db, relmq__buf *rows, relmq__failure_state state, bool in_transaction, relmq_error *err);
 /** Deletes the rows of a queue that is removed. */
 RELMQ_CHECK relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq_error *err);
 
@@ -66,7 +78,10 @@ RELMQ_CHECK relmq_code relmq__failure_read_waiting(
 /** Reads whether the message has a row, in any state. Waits at most a second for a locked table. */
 RELMQ_CHECK relmq_code relmq__failure_exists(
     relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq_error *err);
-/** Counts, up to `most`, the messages that should have reached the queue's parking queue by now. */
+/** Reads the ids of up to `most` parked messages of the queue. Waits at most a second for a locked table. */
+RELMQ_CHECK relmq_code relmq__failure_read_parked(
+    relmq__db *db, const char *queue, int most, MYSQL_RES **rows, relmq_error *err);
+/** Counts, up to `most`, the messages that should be in the queue's parking queue by now. */
 RELMQ_CHECK relmq_code relmq__failure_count_parked(
     relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq_error *err);
 

@@ -3,12 +3,13 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "consumer/admission/admission.h"
 #include "consumer/inbox/payload_hash.h"
 #include "db/list.h"
 #include "spans/context.h"
 
-enum { ASK_ANYWAY_MS = 1000 };
+enum { ASK_ANYWAY_MS = 1000, PARKED_IDS_MAX = 2000 };
 enum { NUMBER, CREATED_US, HASH, PARKED_IN }; /* the columns of relmq__failure_read_waiting() */
 
 static _Atomic uint64_t *slot_of(relmq__work_queue *q, uint64_t id_hash)
@@ -20,6 +21,40 @@ static void remember(relmq__work_queue *q, const relmq_delivery *d)
 {
 	uint64_t hash = relmq__delivery_id_hash(d);
 	atomic_store(slot_of(q, hash), hash);
+}
+
+/* The two bits of an id in its word of the filter parked_ids. */
+static uint64_t bits_of(uint64_t id_hash)
+{
+	return UINT64_C(1) << (id_hash >> 16 & 63) | UINT64_C(1) << (id_hash >> 24 & 63);
+}
+
+static bool may_be_parked(const relmq__work_queue *q, uint64_t id_hash)
+{
+	return (atomic_load(&q->parked_ids[id_hash % RELMQ__FAILED_ID_SLOTS]) & bits_of(id_hash)) == bits_of(id_hash);
+}
+
+/* Fills the filter parked_ids anew if it is out of date. A message that a command or another process has parked never
+ * failed here, and its copy may well succeed. If too many are parked, the filter matches every id. False: another
+ * worker is still filling it. */
+static bool update_parked_ids(relmq__recorder *r, relmq__work_queue *q, const char *queue, int64_t now_ms)
+{
+	if (now_ms < atomic_load(&q->parked_ids_until_ms))
+		return true;
+	if (atomic_exchange(&q->reads_parked_ids, true))
+		return false;
+	uint64_t words[RELMQ__FAILED_ID_SLOTS] = { 0 };
+	MYSQL_RES *rows = relmq__recorded_parked(r, queue, PARKED_IDS_MAX + 1);
+	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
+		uint64_t hash = relmq__hash(row[0], mysql_fetch_lengths(rows)[0]);
+		words[hash % RELMQ__FAILED_ID_SLOTS] |= bits_of(hash);
+	}
+	for (size_t i = 0; rows != NULL && i < RELMQ__FAILED_ID_SLOTS; i++)
+		atomic_store(&q->parked_ids[i], mysql_num_rows(rows) > PARKED_IDS_MAX ? UINT64_MAX : words[i]);
+	mysql_free_result(rows);
+	atomic_store(&q->parked_ids_until_ms, now_ms + RELMQ__PARKED_IDS_MS);
+	atomic_store(&q->reads_parked_ids, false);
+	return true;
 }
 
 /* A replay, a repair and a saga's message are sent again on purpose, under the same id. */
@@ -92,7 +127,7 @@ static bool drop_copies(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 	for (size_t i = 0; i < n; i++) {
 		uint64_t hash = relmq__delivery_id_hash(ds[i]);
 		bool has_failed = ds[i]->attempt == 1 && atomic_load(slot_of(q, hash)) == hash;
-		if (!(ask_for_all || has_failed) || !may_be_dropped(q, ds[i]))
+		if (!(ask_for_all || has_failed || may_be_parked(q, hash)) || !may_be_dropped(q, ds[i]))
 			continue;
 		/* The failed copy itself, as a retry or a replay, may have joined this delivery's row in
 		 * message_deferred. */
@@ -111,7 +146,7 @@ bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 {
 	int64_t now_ms = relmq__now_ms();
 	bool is_due = now_ms >= atomic_load(&q->ask_failures_at_ms);
-	bool any = drop_copies(r, q, ds, n, is_due);
+	bool any = drop_copies(r, q, ds, n, is_due || !update_parked_ids(r, q, ds[0]->queue, now_ms));
 	if (is_due && !any)
 		atomic_store(&q->ask_failures_at_ms, now_ms + ASK_ANYWAY_MS);
 	return any;

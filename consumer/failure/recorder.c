@@ -104,6 +104,17 @@ MYSQL_RES *relmq__recorded_waiting(relmq__recorder *r, const char *consumer, con
 	return rows;
 }
 
+MYSQL_RES *relmq__recorded_parked(relmq__recorder *r, const char *queue, int most)
+{
+	relmq_error err;
+	MYSQL_RES *rows = NULL;
+	int64_t began_ms = relmq__now_ms();
+	if (began_ms >= r->from_ms && relmq__failure_read_parked(r->db, queue, most, &rows, &err) == RELMQ_EDB &&
+	    r->db->class != RELMQ__DB_PERMANENT)
+		pause_recording(r, began_ms, &err);
+	return rows;
+}
+
 bool relmq__recorded_failure(relmq__recorder *r, const relmq_delivery *d)
 {
 	relmq_error err;

@@ -69,6 +69,9 @@ typedef struct relmq__work_queue {
 	_Atomic uint64_t
 	    failed_ids[RELMQ__FAILED_ID_SLOTS]; /* hashes of ids that have failed: see admission/copies.c */
 	_Atomic int64_t ask_failures_at_ms;     /* when to look up all ids of a batch in message_failure */
+	_Atomic uint64_t parked_ids[RELMQ__FAILED_ID_SLOTS]; /* a Bloom filter of the ids that are parked */
+	_Atomic int64_t parked_ids_until_ms;                 /* when that filter is out of date */
+	atomic_bool reads_parked_ids;                        /* a worker fills the filter */
 
 	/* Written by several threads. */
 	_Atomic unsigned deferred_version; /* rises when a list may have begun that a worker does not know of */

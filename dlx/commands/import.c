@@ -328,7 +328,7 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 	relmq__input_close(&in.input);
 	relmq__parked_table_free(&in.table);
 	relmq__parked_rows_close(&in.selected.rows);
-	relmq__failure_list_free(&in.failures.list);
+	relmq__failure_updates_free(&in.failures);
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
 		relmq__copies_free(&in.places[i].copies);
 	free(in.places);

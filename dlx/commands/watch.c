@@ -16,6 +16,7 @@
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
 #include "dlx/ladder/ladder.h"
+#include "dlx/table/failure_updates.h"
 #include "dlx/table/parked_table.h"
 #include "dlx/table/row_replay.h"
 #include "records/home.h"
@@ -48,6 +49,7 @@ typedef struct watch {
 	relmq__conn conn; /* for counting messages */
 	relmq__outage database, rabbitmq;
 	relmq__parked_table table;
+	relmq__buf failures; /* the messages of `table`, for message_failure */
 	relmq__row_replay back;
 	place *places, *now;
 	size_t place_count;
@@ -126,8 +128,11 @@ static relmq__decision move_one(void *arg, relmq__msg *msg, const relmq__parked 
 	if (w->failure.code != RELMQ_OK)
 		return RELMQ__ENOUGH;
 	relmq_code code = relmq__parked_table_add(&w->table, msg, w->now->queue, &err);
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK) {
+		relmq__failure_note(&w->failures, msg, RELMQ__FAILURE_PARKED, w->now->queue,
+		    relmq__configured_inbox(w->settings, w->now->queue));
 		return RELMQ__DROP;
+	}
 	if (code != RELMQ_ETOOBIG) {
 		w->failure = err;
 		return RELMQ__ENOUGH;
@@ -137,9 +142,13 @@ static relmq__decision move_one(void *arg, relmq__msg *msg, const relmq__parked 
 	return RELMQ__KEEP;
 }
 
+/* message_failure has no row yet for a message that the broker itself has parked. That table must not stop the move. */
 static relmq_code commit(void *arg, relmq_error *err)
 {
 	watch *w = arg;
+	relmq_error ignored;
+	if (w->failure.code == RELMQ_OK)
+		(void) !relmq__failure_write_moved(&w->db, &w->failures, RELMQ__FAILURE_PARKED, false, &ignored);
 	if (w->failure.code == RELMQ_OK)
 		w->failure.code = relmq__parked_table_write(&w->table, &w->failure);
 	if (w->failure.code != RELMQ_OK)
@@ -161,6 +170,7 @@ static bool move(watch *w, place *p)
 	w->kept = 0;
 	w->failure.code = RELMQ_OK;
 	relmq__buf_reset(&w->table.sql); /* unsaved messages of an earlier walk are back in the queue */
+	relmq__buf_free(&w->failures);
 	relmq_code code = relmq__walk_run(&walk, &err);
 	w->moved += walk.dropped;
 	if (walk.dropped > 0)
@@ -309,6 +319,7 @@ int relmq__dlx_watch(const relmq__settings *s, const relmq__args *a)
 	status = run(&w);
 	relmq__loop_end();
 	relmq__parked_table_free(&w.table);
+	relmq__buf_free(&w.failures);
 	relmq__conn_close(&w.conn, true);
 	relmq__db_close(&w.db);
 	free(w.places);

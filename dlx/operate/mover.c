@@ -162,7 +162,7 @@ relmq_code relmq__mover_end(relmq__mover *m, relmq_code code, relmq_error *err)
 void relmq__mover_free(relmq__mover *m)
 {
 	relmq__db_close(&m->db);
-	relmq__failure_list_free(&m->failures.list);
+	relmq__failure_updates_free(&m->failures);
 	relmq__buf_free(&m->line);
 	relmq__buf_free(&m->change);
 }

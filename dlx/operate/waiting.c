@@ -1,5 +1,6 @@
 /* dlx/operate/waiting.c - retries, parks and reads messages that wait in message_deferred or in a retry tier. Parking
  * always goes into message_parked. admin/waiting/README.md says why this is safe beside consumers. */
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +11,7 @@
 #include "dlx/ladder/ladder.h"
 #include "dlx/operate/operate.h"
 #include "dlx/parking/walk.h"
+#include "dlx/table/failure_updates.h"
 #include "dlx/table/parked_json.h"
 #include "dlx/table/parked_table.h"
 #include "mq/encode.h"
@@ -28,6 +30,7 @@ typedef struct moving {
 	bool parks;
 	char began[96]; /* SQL for the time before the first change */
 	relmq__parked_table table;
+	relmq__buf failures;  /* the rows of `table` that come from lists, for message_failure */
 	relmq__buf ids;       /* of changed messages, each with a NUL */
 	size_t recorded;      /* bytes of `ids` that are in the record */
 	relmq__idset handles; /* of the chosen messages that no retry tier has shown yet */
@@ -52,6 +55,7 @@ static void record(moving *m, bool happened)
 	}
 	m->ids.len = m->recorded;
 	relmq__buf_reset(&m->table.sql);
+	relmq__buf_free(&m->failures);
 }
 
 /* Forgets the recorded messages, and with `updates_failures` first tells message_failure where they are. The list reads
@@ -150,6 +154,7 @@ static relmq_code park_row(
 		return code;
 	note(m, row[ID]);
 	code = park(m, msg, relmq__field_number(row[ATTEMPTS]), row[REASON], err);
+	relmq__failure_note(&m->failures, msg, RELMQ__FAILURE_PARKED, m->q->queue, m->q->inbox);
 	return code == RELMQ_OK ? relmq__deferred_table_delete(m->q->db, c->handle, err) : code;
 }
 
@@ -190,6 +195,8 @@ static relmq_code change_batch(moving *m, const relmq__chosen *rows, size_t coun
 	}
 	if (code == RELMQ_OK)
 		code = m->ids.failed ? relmq__fail_nomem(err) : relmq__parked_table_write(&m->table, err);
+	if (code == RELMQ_OK)
+		code = relmq__failure_write_moved(m->q->db, &m->failures, RELMQ__FAILURE_PARKED, true, err);
 	RELMQ_FAIL_POINT("waiting.changed");
 	code = relmq__db_finish(m->q->db, code, err);
 	record(m, code == RELMQ_OK);
@@ -310,6 +317,8 @@ relmq_code relmq__waiting_change(
 		code = walk_tiers(&m, chosen + rows, count - rows, err);
 	if (code == RELMQ_OK && (code = m.failure.code) != RELMQ_OK)
 		*err = m.failure;
+	if (m.parks && r->done > 0) /* afterwards each consumer drops a copy of these messages */
+		(void) poll(NULL, 0, RELMQ__PARKED_IDS_MS);
 	relmq__parked_table_free(&m.table);
 	relmq__buf_free(&m.ids);
 	return code;

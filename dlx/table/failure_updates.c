@@ -1,9 +1,15 @@
 /* dlx/table/failure_updates.c - collects ids, and writes each list through a short database session of its own. */
 #include "dlx/table/failure_updates.h"
 
+#include <relmq/consumer.h>
+
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/hash.h"
+#include "dlx/ladder/parked.h"
 #include "program/program.h"
+#include "records/ladder_names.h"
+#include "records/report.h"
 #include "schema/migrate.h"
 
 enum {
@@ -13,9 +19,31 @@ enum {
 	LIST_MS = 5000
 };
 
+void relmq__failure_note(
+    relmq__buf *rows, const relmq__msg *msg, relmq__failure_state state, const char *queue, const char *inbox)
+{
+	relmq__parked what;
+	char reason[RELMQ_REASON_SIZE]; /* the column's length */
+	if ((msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) == 0)
+		return;
+	relmq__parked_read(msg, queue, &what);
+	relmq__report_copy_text(reason, sizeof(reason), what.reason);
+	relmq__failure_add_moved(rows,
+	    &(relmq__failure){ inbox, queue, reason, msg->props.message_id, amqp_cstring_bytes(what.key),
+	        .attempt = what.attempts > 0 ? (unsigned) what.attempts : 0, .state = state,
+	        .created_us = relmq__msg_header_int(msg, "x-relmq-created-us", 0),
+	        .payload_hash = relmq__payload_hash(msg->body.bytes, msg->body.len) });
+}
+
+const char *relmq__configured_inbox(const relmq__settings *s, const char *queue)
+{
+	const relmq__consumer_queue *consumed = relmq__settings_consumed(s, queue);
+	return consumed != NULL ? consumed->name : NULL;
+}
+
 void relmq__failure_updates_init(relmq__failure_updates *m, const relmq__settings *s, relmq__failure_state state)
 {
-	*m = (relmq__failure_updates){ .mysql = s->mysql, .state = state, .began_us = relmq__now_us() };
+	*m = (relmq__failure_updates){ .mysql = s->mysql, .settings = s, .state = state, .began_us = relmq__now_us() };
 	m->mysql.connect_timeout_ms = m->mysql.read_timeout_ms = m->mysql.write_timeout_ms =
 	    RELMQ_FAIL_PATIENT(WAIT_MS);
 }
@@ -27,6 +55,11 @@ void relmq__failure_updates_add(relmq__failure_updates *m, amqp_bytes_t queue, c
 	if (m->list.count == 0)
 		m->listed_ms = relmq__now_ms();
 	relmq__failure_list_add(&m->list, queue, msg->props.message_id);
+	if (m->state == RELMQ__FAILURE_REPLAYED)
+		return;
+	char name[RELMQ__QUEUE_NAME_SIZE];
+	(void) snprintf(name, sizeof(name), "%.*s", RELMQ__BYTES(queue));
+	relmq__failure_note(&m->rows, msg, m->state, name, relmq__configured_inbox(m->settings, name));
 }
 
 /* Marks the listed messages, except those that failed again after the command's start. That start is converted to the
@@ -54,11 +87,19 @@ void relmq__failure_updates_write(relmq__failure_updates *m)
 		code = relmq__schema_has(&db, "message_failure", "state", &has_table, &err);
 	if (code == RELMQ_OK && has_table)
 		code = move(m, &db, &err);
+	if (code == RELMQ_OK && has_table)
+		code = relmq__failure_write_moved(&db, &m->rows, m->state, false, &err);
 	relmq__db_close(&db);
-	relmq__failure_list_free(&m->list);
+	relmq__failure_updates_free(m);
 	m->given_up = code != RELMQ_OK || !has_table;
 	if (code != RELMQ_OK)
 		m->failure = err;
+}
+
+void relmq__failure_updates_free(relmq__failure_updates *m)
+{
+	relmq__failure_list_free(&m->list);
+	relmq__buf_free(&m->rows);
 }
 
 void relmq__failure_updates_warn(const relmq__failure_updates *m)
