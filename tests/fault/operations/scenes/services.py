@@ -36,14 +36,16 @@ def await_audit(it: Installation) -> None:
 
 
 def purged(it: Installation) -> None:
-    """The other service is away for a while, and loses a consumer to a kill: no message may be named for that. Then
-    its queue is purged, and exactly the lost messages must be named and sent again."""
+    """The other service is away for a while, and loses a consumer to a kill: that is a problem, but no message may be
+    named for it. Then its queue is purged, and exactly the lost messages must be named and sent again."""
     other = start_both(it)
     await_audit(it)
     with it.observer.asking:
         other.stop(*other.of_role("serve"))
     other.of_role("consumer")[0].restart(signal.SIGKILL)
     it.last(15)
+    if not any(problem.name == "service-down" for problem in it.observer.next().problems):
+        it.report(check_status.UNNAMED, ["service-down"])
     other.start("serve")
     await_audit(it)
     if any(problem.name == "messages-missing" for each in it.observer.seen for problem in each.problems):
