@@ -54,9 +54,13 @@ groups:
         annotations:
           summary: Prometheus reaches no `relmq serve`, so problems go unseen.
 
+      # While the problem cannot-check raises RelmqProblem, this alert would only repeat it.
       - alert: RelmqCannotInspect
         expr: |
-          (max by (job) (relmq_build_info) unless on (job) relmq_standstill)
+          (
+            max by (job) (relmq_build_info) unless on (job) relmq_standstill
+            unless on (job) relmq_problem{problem="cannot-check"} == 1
+          )
           or (
             max by (job) (ALERTS{alertname="RelmqCannotInspect", alertstate="firing"})
             and on (job) job:relmq_answers_missing:present

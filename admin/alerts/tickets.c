@@ -94,7 +94,7 @@ static void note_yes(
 	t->stands_still = f->stands_still;
 	relmq__ticket_text(t->sentence, sizeof(t->sentence), f->sentence);
 	relmq__ticket_text(t->command, sizeof(t->command), f->command);
-	if (t->opened == 0 && v->at - t->first_yes >= s->after_ms) {
+	if (t->opened == 0 && v->at - (f->has_lasted ? t->since : t->first_yes) >= s->after_ms) {
 		t->opened = v->at;
 		t->to_log = true;
 	}

@@ -1,16 +1,18 @@
-/* admin/problems/audit.c - reads what the audit has found, puts it into words, and has the rule about it. */
+/* admin/problems/audit.c - reads what the audit has found, puts it into words, and has the rules about it. */
 #include <time.h>
 
+#include "admin/problems/obstacles.h"
 #include "admin/problems/parts.h"
 #include "admin/problems/rule.h"
 #include "base/error.h"
 
 #define US RELMQ__EPOCH_US
 
-enum { QUEUE, BEGAN, UNTIL, LOOKED, OBSTACLE, MISSING, FIRST, LAST, EXAMPLES, UNJUDGED, SERVICE };
+enum { QUEUE, BEGAN, UNTIL, LOOKED, OBSTACLE, MISSING, FIRST, LAST, EXAMPLES, UNJUDGED, SERVICE, STALLED };
 enum { STALE_MS = 60000, STALE_INTERVALS = 4 };
 
 static const char no_round[] = "no audit runs: start `relmq serve` and read its log, or run `relmq audit`";
+static const char denied[] = "relmq_audit cannot be read: run `relmq setup`, and check the account's rights";
 
 static void take_row(const relmq__snapshot *s, relmq__seen_audit *a, MYSQL_ROW row)
 {
@@ -20,11 +22,17 @@ static void take_row(const relmq__snapshot *s, relmq__seen_audit *a, MYSQL_ROW r
 		.missing = relmq__field_number(row[MISSING]),
 		.first_us = relmq__field_number(row[FIRST]),
 		.last_us = relmq__field_number(row[LAST]),
-		.unjudged = relmq__field_number(row[UNJUDGED]) };
+		.unjudged = relmq__field_number(row[UNJUDGED]),
+		.looked_us = relmq__field_number(row[row[LOOKED] != NULL ? LOOKED : BEGAN]),
+		.is_running = s->clock_us - relmq__field_number(row[LOOKED]) <= stale_us };
+	int64_t stalled_us = relmq__field_number(row[STALLED]);
+	if (stalled_us != 0 && row[OBSTACLE][0] != '\0') /* a round of 0.5.0 moves only accounted_at */
+		a->stalled_us = stalled_us > a->until_us ? stalled_us : a->until_us;
+	relmq__report_copy_text(a->obstacle, sizeof(a->obstacle), row[OBSTACLE]);
 	relmq__report_copy_text(a->examples, sizeof(a->examples), row[EXAMPLES] != NULL ? row[EXAMPLES] : "");
-	const char *why = s->clock_us - relmq__field_number(row[LOOKED]) > stale_us ? no_round
-	    : row[OBSTACLE][0] == '\0' && a->until_us == 0                          ? "the audit has only just begun"
-	                                                                            : row[OBSTACLE];
+	const char *why = !a->is_running                   ? no_round
+	    : row[OBSTACLE][0] == '\0' && a->until_us == 0 ? "the audit has only just begun"
+	                                                   : row[OBSTACLE];
 	a->part.known = why[0] == '\0';
 	relmq__report_copy_text(a->part.why, sizeof(a->part.why), why);
 }
@@ -56,51 +64,68 @@ const relmq__seen_queue *relmq__next_audited(const relmq__snapshot *s, size_t *a
 }
 
 /* The obstacle of another service's queue may be that service's own sentence. */
-static void omit_commands(relmq__known *part, MYSQL_ROW row)
+static void omit_commands(relmq__seen_audit *a)
 {
-	relmq__buf why = { 0 };
-	if (part->known || strcmp(part->why, no_round) == 0 || row[OBSTACLE][0] == '\0')
+	relmq__buf text = { 0 };
+	bool is_why = strcmp(a->part.why, a->obstacle) == 0;
+	if (a->obstacle[0] == '\0')
 		return;
-	relmq__proposal_omit(&why, row[OBSTACLE]);
-	relmq__report_copy_text(part->why, sizeof(part->why), why.failed ? "out of memory" : relmq__buf_text(&why));
-	relmq__buf_free(&why);
+	relmq__proposal_omit(&text, a->obstacle);
+	relmq__report_copy_text(
+	    a->obstacle, sizeof(a->obstacle), text.failed ? "out of memory" : relmq__buf_text(&text));
+	if (is_why)
+		relmq__report_copy_text(a->part.why, sizeof(a->part.why), a->obstacle);
+	relmq__buf_free(&text);
 }
 
-/* The row of a service that is no longer listed counts only while it has missing messages. */
+/* The row of a service that is not listed here counts only while it has missing messages, or while the rounds of
+ * another configuration meet an obstacle. */
 static bool take_remote_rows(relmq__snapshot *s, MYSQL_RES *rows)
 {
 	s->remote.items = calloc((size_t) mysql_num_rows(rows) + 1, sizeof(*s->remote.items));
 	mysql_data_seek(rows, 0);
 	for (MYSQL_ROW row; s->remote.items != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
-		bool counts = row[SERVICE][0] != '\0' && relmq__field_number(row[MISSING]) > 0;
+		relmq__seen_queue *q = &s->remote.items[s->remote.count];
+		take_row(s, &q->audit, row);
+		bool counts = row[SERVICE][0] != '\0' &&
+		    (q->audit.missing > 0 || (q->audit.is_running && q->audit.stalled_us != 0));
 		for (size_t i = 0; s->settings->audit && i < s->settings->service_count; i++)
 			counts = counts || strcmp(s->settings->services[i].name, row[SERVICE]) == 0;
 		if (!counts || relmq__consumed_queue(s, row[QUEUE]) != NULL)
 			continue;
-		relmq__seen_queue *q = &s->remote.items[s->remote.count++];
+		s->remote.count++;
 		relmq__report_copy_text(q->work.name, sizeof(q->work.name), row[QUEUE]);
 		q->name = q->work.name;
-		take_row(s, &q->audit, row);
-		omit_commands(&q->audit.part, row);
+		omit_commands(&q->audit);
 		relmq__report_copy_text(q->audit.service, sizeof(q->audit.service), row[SERVICE]);
 	}
 	return s->remote.items != NULL;
 }
 
+/* A database that was not migrated lacks stalled_at. */
+static bool read_rows(relmq__db *db, MYSQL_RES **rows, relmq_error *err)
+{
+	static const char columns[] =
+	    "queue, " US("began_at") ", " US("accounted_at") ", " US("looked_at") ", obstacle, missing, " US(
+	        "first_sent_at") ", " US("last_sent_at") ", examples, unjudged, service";
+	relmq_code code = relmq__db_askf(db, rows, err, "SELECT %s, %s FROM relmq_audit", columns, US("stalled_at"));
+	if (code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR) {
+		*err = (relmq_error) RELMQ_ERROR_INIT;
+		code = relmq__db_askf(db, rows, err, "SELECT %s, NULL FROM relmq_audit", columns);
+	}
+	return code == RELMQ_OK;
+}
+
 /* Reads the table also without the key `audit`, or one service's `relmq serve` would close another's tickets. */
 void relmq__inspect_audit(relmq__db *db, relmq__snapshot *s)
 {
-	static const char sql[] =
-	    "SELECT queue, " US("began_at") ", " US("accounted_at") ", " US("looked_at") ", obstacle, missing, " US(
-	        "first_sent_at") ", " US("last_sent_at") ", examples, unjudged, service FROM relmq_audit";
 	relmq_error err = RELMQ_ERROR_INIT;
 	MYSQL_RES *rows = NULL;
 	relmq__seen_queue *q;
-	bool is_read = db != NULL && relmq__db_askf(db, &rows, &err, "%s", sql) == RELMQ_OK;
-	bool is_denied = relmq__reports_remedy(&err) != NULL;
-	if (is_denied)
-		(void) relmq__fail(&err, RELMQ_ESCHEMA, 0,
-		    "relmq_audit cannot be read: run `relmq setup`, and check the account's rights");
+	bool is_read = db != NULL && read_rows(db, &rows, &err);
+	s->audit_unreadable = relmq__reports_remedy(&err) != NULL;
+	if (s->audit_unreadable)
+		(void) relmq__fail(&err, RELMQ_ESCHEMA, 0, "%s", denied);
 	else if (db == NULL || is_read)
 		(void) relmq__fail(&err, RELMQ_EDB, 0, "%s", is_read ? no_round : s->tables.why);
 	for (size_t i = 0; (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
@@ -111,7 +136,7 @@ void relmq__inspect_audit(relmq__db *db, relmq__snapshot *s)
 		for (MYSQL_ROW row; is_read && (row = mysql_fetch_row(rows)) != NULL;)
 			if (strcmp(q->name, row[QUEUE]) == 0)
 				take_row(s, &q->audit, row);
-		if ((is_read || is_denied) && !relmq__is_audited(s, q))
+		if ((is_read || s->audit_unreadable) && !relmq__is_audited(s, q))
 			q->audit.part.known = true;
 	}
 	if (is_read)
@@ -165,15 +190,18 @@ static void find_missing(relmq__evaluation *j, const relmq__seen_queue *q)
 		    "%s%s%s%s; send them again, or give them up with `relmq acknowledge --queue %s`",
 		    service[0] != '\0' ? "at service " : "", service, service[0] != '\0' ? ", " : "",
 		    relmq__audit_say(j->snapshot, q).text, relmq__shell_quoted(q->name).text);
+	else if (!q->audit.part.known && (q->audit.is_running || j->snapshot->audit_unreadable))
+		relmq__evaluation_not_known(j, q->audit.part.why); /* if that lasts, it is audit-stalled */
 	else
 		(void) relmq__evaluation_knows(j, &q->audit.part);
 }
 
-void relmq__find_messages_missing(relmq__evaluation *j)
+/* Applies a rule to j->queue, or in the turn without a queue to the queues of other services. */
+static void apply(relmq__evaluation *j, void (*find)(relmq__evaluation *, const relmq__seen_queue *))
 {
 	const relmq__snapshot *s = j->snapshot;
 	if (j->queue != NULL) {
-		find_missing(j, j->queue);
+		find(j, j->queue);
 		return;
 	}
 	if (relmq__evaluation_knows(j, &s->all_queues) && s->settings->audit && s->settings->service_count > 0)
@@ -181,6 +209,81 @@ void relmq__find_messages_missing(relmq__evaluation *j)
 	for (const relmq__seen_queue *q = s->remote.items; q < s->remote.items + s->remote.count; q++) {
 		j->subject = q->name;
 		relmq__evaluation_advise(j, j->rule->command);
-		find_missing(j, q);
+		find(j, q);
 	}
+}
+
+void relmq__find_messages_missing(relmq__evaluation *j)
+{
+	apply(j, find_missing);
+}
+
+static bool is_service_down(const relmq__snapshot *s, const char *name)
+{
+	for (size_t i = 0; i < s->settings->service_count; i++)
+		if (strcmp(s->settings->services[i].name, name) == 0)
+			return s->services[i].answers == RELMQ__SERVICE_FAILS;
+	return false;
+}
+
+/* Has a consumer subscribed since the last round, with the next one about to come? An outage has then just ended. */
+static bool is_outdated(const relmq__snapshot *s, const relmq__seen_queue *q)
+{
+	for (size_t i = 0; q->audit.is_running && i < s->consumers.process_count; i++) {
+		const relmq__process_report *p = &s->consumers.processes[i];
+		if (p->live && strcmp(p->queue, q->name) == 0 &&
+		    (p->report.unacked.at_ms - p->report.unacked.steady_ms) * 1000 > q->audit.looked_us)
+			return true;
+	}
+	return false;
+}
+
+/* An obstacle counts only for as long as rounds have met it: the next `relmq audit` from cron may be hours away. */
+static void check_obstacle(relmq__evaluation *j, const relmq__seen_queue *q)
+{
+	const relmq__seen_audit *a = &q->audit;
+	if (a->stalled_us == 0 || a->looked_us - a->stalled_us < j->limits->message_stuck_ms * 1000)
+		return;
+	if (relmq__obstacle_is_harmless(a->obstacle) || is_service_down(j->snapshot, a->service) ||
+	    is_outdated(j->snapshot, q))
+		relmq__evaluation_not_known(j, a->obstacle);
+	else
+		relmq__evaluation_yes(j, a->stalled_us, "%s%s%s%s; its last round was %s ago",
+		    a->service[0] != '\0' ? "at service " : "", a->service, a->service[0] != '\0' ? ", " : "",
+		    a->obstacle, relmq__evaluation_ago(j, a->looked_us / 1000).text);
+}
+
+/* A backlog, or the time between two rounds, may delay the audit until sent rows are about to be purged unseen. */
+static void check_retention(relmq__evaluation *j, const relmq__seen_audit *a)
+{
+	int64_t kept_us = j->snapshot->settings->publisher.sent_retention_ms * 1000;
+	int64_t since_us = a->is_running ? a->until_us : a->looked_us;
+	if (since_us != 0 && kept_us > 0 && j->snapshot->clock_us - since_us >= kept_us / 10 * 9)
+		relmq__evaluation_yes(j, since_us, "publisher.sent_retention runs out, and %s",
+		    a->is_running ? "the audit has not caught up: work off the queue's backlog, or raise that key"
+		                  : no_round);
+}
+
+static void find_stall(relmq__evaluation *j, const relmq__seen_queue *q)
+{
+	const relmq__snapshot *s = j->snapshot;
+	bool is_wanted = relmq__is_audited(s, q) || (s->settings->audit && q->audit.service[0] != '\0');
+	if (!s->settings->audit)
+		relmq__evaluation_advise(j, "relmq status");
+	if (s->audit_unreadable) {
+		if (is_wanted)
+			relmq__evaluation_yes(j, 0, "%s", denied);
+		return;
+	}
+	if (!relmq__evaluation_knows(j, &s->remote.part))
+		return;
+	if (is_wanted || q->audit.is_running)
+		check_obstacle(j, q);
+	if (is_wanted)
+		check_retention(j, &q->audit);
+}
+
+void relmq__find_audit_stalled(relmq__evaluation *j)
+{
+	apply(j, find_stall);
 }

@@ -14,6 +14,8 @@ typedef struct relmq__finding {
 	relmq__rule_answer answer;
 	const char *hidden_by; /* the name of the problem that explains this yes or not known, or NULL */
 	bool stands_still;     /* yes, and messages do not move, by this problem or one that it hides */
+	bool is_unread;        /* not known, because a server did not give a fact that was asked for */
+	bool has_lasted;       /* yes, and the ticket's wait counts from `since_us` */
 	int64_t since_us;      /* on the snapshot's clock; 0: not known */
 	char *sentence;        /* yes: what is wrong; not known: why */
 	char *command;         /* yes: the command that helps */
@@ -22,6 +24,7 @@ typedef struct relmq__finding {
 typedef struct relmq__findings {
 	relmq__finding *items; /* in the order of the rules, causes first */
 	size_t count;
+	bool has_unread; /* if this lasts, it is the problem cannot-check */
 } relmq__findings;
 
 /** Applies every rule. The findings do not point into the snapshot. False: out of memory, and `out` is empty. */

@@ -1,5 +1,6 @@
-/* admin/problems/obstacles.h - the obstacles of the audit that belong to healthy operation, and so are never the problem
- * audit-stalled. Other services and relmq_audit pass an obstacle on only as text, so keep these texts as they are. */
+/* admin/problems/obstacles.h - the obstacles of the audit that belong to healthy operation, and so are never the
+ * problem audit-stalled. Other services and relmq_audit pass an obstacle on only as text, so keep these texts as they
+ * are. */
 #ifndef RELMQ_ADMIN_PROBLEMS_OBSTACLES_H
 #define RELMQ_ADMIN_PROBLEMS_OBSTACLES_H
 

@@ -83,6 +83,7 @@ relmq__age relmq__evaluation_ago(const relmq__evaluation *j, int64_t at_ms)
 static void begin_answer(relmq__evaluation *j)
 {
 	j->stands_still = j->rule->stands_still;
+	j->is_unread = j->has_lasted = false;
 	relmq__evaluation_advise(j, j->rule->command);
 }
 
@@ -174,6 +175,8 @@ static void record(relmq__evaluation *j, relmq__rule_answer answer, int64_t sinc
 		.subject = printable_copy(j->subject),
 		.answer = answer,
 		.stands_still = answer == RELMQ__YES && j->stands_still,
+		.is_unread = j->is_unread,
+		.has_lasted = j->has_lasted,
 		.since_us = since_us,
 		.sentence = proposal_copy(relmq__proposal_sentence, sentence),
 		.command = j->command.failed
@@ -221,10 +224,16 @@ void relmq__evaluation_not_known(relmq__evaluation *j, const char *why)
 	record(j, RELMQ__NOT_KNOWN, 0, why);
 }
 
+void relmq__evaluation_unread(relmq__evaluation *j, const char *why)
+{
+	j->is_unread = true;
+	relmq__evaluation_not_known(j, why);
+}
+
 bool relmq__evaluation_knows(relmq__evaluation *j, const relmq__known *part)
 {
 	if (!part->known)
-		relmq__evaluation_not_known(j, part->why);
+		relmq__evaluation_unread(j, part->why);
 	return part->known;
 }
 
@@ -233,7 +242,7 @@ bool relmq__evaluation_knows_queue_rows(relmq__evaluation *j)
 	if (!relmq__evaluation_knows(j, &j->snapshot->all_queues))
 		return false;
 	if (j->snapshot->rows.unreadable)
-		relmq__evaluation_not_known(
+		relmq__evaluation_unread(
 		    j, "relmq_layout cannot be read: run `relmq setup`, or grant this account SELECT on that table");
 	return !j->snapshot->rows.unreadable;
 }
@@ -241,7 +250,7 @@ bool relmq__evaluation_knows_queue_rows(relmq__evaluation *j)
 bool relmq__evaluation_knows_queue(relmq__evaluation *j, const relmq__broker_queue *q)
 {
 	if (q->state == RELMQ__QUEUE_UNKNOWN)
-		relmq__evaluation_not_known(j, q->why);
+		relmq__evaluation_unread(j, q->why);
 	return q->state != RELMQ__QUEUE_UNKNOWN;
 }
 
@@ -276,6 +285,11 @@ static void apply_to_scope(relmq__evaluation *j)
 		for (size_t i = 0; i < s->check_count; i++) {
 			j->check = &s->checks[i];
 			apply_rule(j, j->check->settings->name);
+		}
+	} else if (j->rule->scope == RELMQ__OF_SERVICE) {
+		for (size_t i = 0; i < s->settings->service_count; i++) {
+			j->service = &s->services[i];
+			apply_rule(j, s->settings->services[i].name);
 		}
 	} else {
 		apply_rule(j, "");

@@ -17,11 +17,12 @@ typedef enum relmq__scope {
 	RELMQ__OF_QUEUE,
 	RELMQ__OF_ANY_QUEUE, /* also queues outside the configuration; and once without a queue, for all that are gone */
 	RELMQ__OF_SAGA,
-	RELMQ__OF_CHECK
+	RELMQ__OF_CHECK,
+	RELMQ__OF_SERVICE
 } relmq__scope;
 
 typedef struct relmq__evaluation relmq__evaluation;
-/** Runs once, or once for each queue or check. A subject for which the function gives no answer gets a no. */
+/** Runs once, or once for each queue, check or service. A subject for which the function gives no answer gets a no. */
 typedef void relmq__rule_fn(relmq__evaluation *j);
 
 typedef struct relmq__rule {
@@ -49,13 +50,15 @@ extern const relmq__rule_variant relmq__rules_without_broker[]; /* a NULL name e
 struct relmq__evaluation {
 	const relmq__snapshot *snapshot;
 	const relmq__alerts_settings *limits;
-	const relmq__seen_queue *queue; /* for RELMQ__OF_QUEUE */
-	const relmq__seen_check *check; /* for RELMQ__OF_CHECK */
+	const relmq__seen_queue *queue;     /* for RELMQ__OF_QUEUE */
+	const relmq__seen_check *check;     /* for RELMQ__OF_CHECK */
+	const relmq__seen_service *service; /* for RELMQ__OF_SERVICE */
 	const char *subject;   /* of the next answer; a rule about tables, relays, destinations or sagas sets it */
 	relmq__buf command;    /* of the next yes; starts as the command in the table */
 	bool stands_still;     /* of the next yes; starts as in the table */
 	bool only_standstills; /* set by a rule: a cause that leaves other messages moving does not explain its yes */
 	bool no_cause;         /* set by a rule: no cause explains its yes */
+	bool is_unread, has_lasted; /* of the next answer; see relmq__finding */
 	const relmq__rule *rule;
 	relmq__findings *out;
 	bool failed;
@@ -64,8 +67,11 @@ struct relmq__evaluation {
 /** The first yes about a subject counts, and replaces a not known. */
 void relmq__evaluation_yes(relmq__evaluation *j, int64_t since_us, const char *details, ...)
     __attribute__((format(printf, 3, 4)));
+/** For a limit of what relmq can know, which healthy operation may have for any time. */
 void relmq__evaluation_not_known(relmq__evaluation *j, const char *why);
-/** Returns part->known, and answers not known when that is false. */
+/** Not known, because a server did not give a fact. If that lasts, it is the problem cannot-check. */
+void relmq__evaluation_unread(relmq__evaluation *j, const char *why);
+/** Returns part->known, and answers unread when that is false. */
 bool relmq__evaluation_knows(relmq__evaluation *j, const relmq__known *part);
 /** Answers not known, and returns false, unless the broker has counted the queue, or said that it is missing or has no
  *  leader. */
@@ -131,7 +137,9 @@ bool relmq__seen_at_rest(const relmq__seen_queue *q);
 /** True: the rule would only find what a pause by hand is meant to do, so its answer is no. */
 bool relmq__pause_explains(const relmq__evaluation *j);
 /* audit.c */
-relmq__rule_fn relmq__find_messages_missing;
+relmq__rule_fn relmq__find_messages_missing, relmq__find_audit_stalled;
+/* rules_unknown.c */
+relmq__rule_fn relmq__find_service_down, relmq__find_cannot_check;
 /* rules_sagas.c */
 relmq__rule_fn relmq__find_saga_stuck;
 /* actions.c */

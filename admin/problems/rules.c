@@ -136,6 +136,15 @@ const relmq__rule relmq__rules[] = {
 	    "relmq migrate", { "database-read-only" } },
 	{ "alert-undelivered", RELMQ__OF_WHOLE, relmq__find_alert_undelivered, MOVES, "Alerts do not arrive",
 	    "relmq test-alert", { "database-read-only" } },
+	{ "service-down", RELMQ__OF_SERVICE, relmq__find_service_down, MOVES, "Service @ cannot be asked",
+	    "relmq status service-down", { NULL } },
+	{ "audit-stalled", RELMQ__OF_ANY_QUEUE, relmq__find_audit_stalled, MOVES,
+	    "The audit of @ cannot go on, so a loss would not be named", "relmq audit",
+	    { "schema-differs", "schema-behind", "database-read-only", "broker-down", "broker-differs", "queue-missing",
+	        "queue-stranger", "queue-no-leader", "no-consumer", "partition-no-consumer", "stranded",
+	        "standstill" } },
+	{ "cannot-check", RELMQ__OF_WHOLE, relmq__find_cannot_check, MOVES, "Some problems cannot be checked",
+	    "relmq status", { "schema-behind", "database-read-only", "queue-no-leader" } },
 	{ .name = NULL },
 };
 

@@ -109,7 +109,7 @@ void relmq__find_stranded(relmq__evaluation *j)
 	relmq__buf text = { 0 };
 	int64_t waiting = is_served(j) ? 0 : relmq__seen_waiting(j->snapshot, q, &text) - q->progress.orphans.count;
 	if (!is_served(j) && q->work.state == RELMQ__QUEUE_UNKNOWN) {
-		relmq__evaluation_not_known(j, q->work.why);
+		relmq__evaluation_unread(j, q->work.why);
 	} else if (waiting > 0) {
 		j->stands_still = waiting > q->parked.count + (q->parking.ready > 0 ? q->parking.ready : 0);
 		relmq__buf_adds(

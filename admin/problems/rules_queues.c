@@ -30,7 +30,7 @@ void relmq__find_queue_missing(relmq__evaluation *j)
 			        ? "; it is foreign, so first start the program that declares it"
 			        : "");
 		else if (q->state == RELMQ__QUEUE_UNKNOWN && !q->exists)
-			relmq__evaluation_not_known(j, q->why);
+			relmq__evaluation_unread(j, q->why);
 	}
 }
 
@@ -80,7 +80,7 @@ void relmq__find_queue_no_leader(relmq__evaluation *j)
 		} else if (q->state == RELMQ__QUEUE_NO_LEADER) {
 			say_no_leader(j, q, "does not answer");
 		} else if (q->state == RELMQ__QUEUE_UNKNOWN) {
-			relmq__evaluation_not_known(j, q->why);
+			relmq__evaluation_unread(j, q->why);
 		}
 	}
 }
@@ -119,7 +119,7 @@ void relmq__find_parked(relmq__evaluation *j)
 	long long ready = q->ready > 0 ? q->ready : 0;
 	if (ready + table->count < j->limits->parked_messages) {
 		if (q->state == RELMQ__QUEUE_UNKNOWN)
-			relmq__evaluation_not_known(j, q->why);
+			relmq__evaluation_unread(j, q->why);
 		else if (q->state == RELMQ__QUEUE_NO_LEADER)
 			relmq__evaluation_not_known(j, "the parking queue has no leader");
 		else if (relmq__evaluation_knows(j, &table->part) && q->consumers > 0)
@@ -164,5 +164,5 @@ void relmq__find_policy_missing(relmq__evaluation *j)
 		relmq__evaluation_not_known(
 		    j, "not checked: set rabbitmq.management_url, or run rabbit-policies/verify.sh --config FILE");
 	else if (check->state == RELMQ__POLICY_NOT_KNOWN)
-		relmq__evaluation_not_known(j, check->text);
+		relmq__evaluation_unread(j, check->text);
 }

@@ -159,9 +159,19 @@ typedef struct relmq__seen_audit {
 	int64_t missing;            /* or RELMQ__UNCOUNTED */
 	int64_t first_us, last_us;  /* when the missing messages were sent */
 	int64_t unjudged;           /* not found, but may rightly be gone, or forgotten */
+	int64_t looked_us;          /* the end of the last round, or else the audit's beginning; 0: there is no row */
+	int64_t stalled_us;         /* since when the rounds meet `obstacle`; 0: they do not */
+	bool is_running;            /* the last round is recent */
+	char obstacle[320];         /* of the last round */
 	char examples[800];
 	char service[RELMQ__SERVICE_NAME_MAX + 1]; /* that consumes the queue; "": this database does */
 } relmq__seen_audit;
+
+/** One of `services`. An inspection does not ask it: the caller fills this in, by relmq__service_seen(). */
+typedef struct relmq__seen_service {
+	enum { RELMQ__SERVICE_UNASKED, RELMQ__SERVICE_NO_SECRET, RELMQ__SERVICE_ANSWERS, RELMQ__SERVICE_FAILS } answers;
+	char why[200]; /* it fails; continues "it" */
+} relmq__seen_service;
 
 /** A work queue. One that the configuration does not name has neither `consumer` nor `ladder`. */
 typedef struct relmq__seen_queue {
@@ -317,6 +327,9 @@ typedef struct relmq__snapshot {
 		relmq__seen_queue *items;
 		size_t count;
 	} remote;
+	bool audit_unreadable; /* relmq_audit is missing, or this account may not read it */
+	relmq__seen_service services[RELMQ__SERVICES_MAX];
+	int64_t unread_since_us; /* since when each inspection of a `relmq serve` has failed to read a fact; or 0 */
 	relmq__queue_rows rows;
 	relmq__bindings bindings; /* if `all_bindings` is not known, only those of the configuration */
 	relmq__known all_queues, progress, all_losses, all_bindings;

@@ -26,6 +26,14 @@ static relmq_code read_late(relmq__db *db, relmq__snapshot *s, const char *to, b
 	return code != RELMQ_OK && !is_set && relmq__reports_remedy(err) != NULL ? RELMQ_OK : code;
 }
 
+/* Only `relmq serve` can see that a fact stays unread. Its ticket tells `relmq status`, and a restarted instance. */
+static void read_unread_since(relmq__db *db, relmq__snapshot *s)
+{
+	relmq_error ignored;
+	(void) !relmq__db_number(db, 0, &s->unread_since_us, &ignored,
+	    "SELECT %s FROM relmq_problem WHERE name = 'cannot-check' AND closed_at IS NULL", RELMQ__EPOCH_US("since"));
+}
+
 void relmq__inspect_alerts(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -33,6 +41,7 @@ void relmq__inspect_alerts(relmq__db *db, relmq__snapshot *s)
 	if (code == RELMQ_OK)
 		code = read_late(db, s, "command", s->settings->alerts.command_count > 0, &err);
 	(void) relmq__known_set(&s->undelivered.part, code, &err);
+	read_unread_since(db, s);
 }
 
 void relmq__find_alert_undelivered(relmq__evaluation *j)

@@ -132,7 +132,7 @@ void relmq__find_schema_behind(relmq__evaluation *j)
 	if (!relmq__evaluation_knows(j, &s->tables) || !relmq__evaluation_knows(j, &s->schema))
 		return;
 	if (applied < 0) {
-		relmq__evaluation_not_known(
+		relmq__evaluation_unread(
 		    j, "relmq_schema_addition cannot be read: grant this account SELECT on that table");
 		return;
 	}

@@ -75,18 +75,35 @@ static void read_for_page(relmq__inspection *in)
 	relmq__db_close(&db);
 }
 
+/* Adds what one inspection cannot see, and applies the rules. An inspection without the tables leaves the time of
+ * unread facts as it is. */
+static bool find_problems(relmq__inspector *inspector, relmq__snapshot *s, relmq__findings *findings)
+{
+	(void) pthread_mutex_lock(&inspector->lock);
+	memcpy(s->services, inspector->services, sizeof(s->services));
+	(void) pthread_mutex_unlock(&inspector->lock);
+	int64_t since_ms = inspector->unread_since_ms != 0 ? inspector->unread_since_ms : s->began_ms;
+	if (s->unread_since_us == 0)
+		s->unread_since_us = s->clock_us - (s->began_ms - since_ms) * 1000;
+	if (!relmq__findings_make(s, findings))
+		return false;
+	if (s->tables.known)
+		inspector->unread_since_ms = findings->has_unread ? since_ms : 0;
+	return true;
+}
+
 /* Blocks for the time-outs of the servers at most. The caller is the first holder. NULL: out of memory. */
-static relmq__inspection *new_inspection(const relmq__settings *s)
+static relmq__inspection *new_inspection(relmq__inspector *inspector)
 {
 	int64_t began_us = relmq__now_us();
 	relmq__inspection *in = calloc(1, sizeof(*in));
 	if (in == NULL)
 		return NULL;
 	atomic_init(&in->holders, 1);
-	in->settings = *s;
+	in->settings = *inspector->settings;
 	relmq__reload_thresholds(&in->settings.alerts);
 	in->snapshot = relmq__snapshot_take(&in->settings, true);
-	if (in->snapshot == NULL || !relmq__findings_make(in->snapshot, &in->findings)) {
+	if (in->snapshot == NULL || !find_problems(inspector, in->snapshot, &in->findings)) {
 		relmq__inspection_release(in);
 		return NULL;
 	}
@@ -138,7 +155,7 @@ static relmq__inspection *inspect(relmq__inspector *in)
 	do {
 		relmq__loop_turn();
 		relmq__inspection_release(fresh);
-		fresh = new_inspection(in->settings);
+		fresh = new_inspection(in);
 	} while (fresh != NULL && relmq__now_ms() < started_by_ms && lacks_a_part(&fresh->findings) &&
 	    relmq__inspector_idle(in, relmq__now_ms() + START_STEP_MS));
 	if (fresh != NULL && in->tells_contact) {
@@ -234,6 +251,13 @@ bool relmq__inspector_idle(relmq__inspector *in, int64_t until_ms)
 	bool running = !in->stopping;
 	(void) pthread_mutex_unlock(&in->lock);
 	return running;
+}
+
+void relmq__inspector_note_service(relmq__inspector *in, const relmq__service_answer *a)
+{
+	(void) pthread_mutex_lock(&in->lock);
+	in->services[a->service - in->settings->services] = relmq__service_seen(a);
+	(void) pthread_mutex_unlock(&in->lock);
 }
 
 void relmq__inspector_stop(relmq__inspector *in)

@@ -35,6 +35,8 @@ typedef struct relmq__inspector {
 	int64_t ended_ms;          /* when the newest inspection ended */
 	uint64_t rounds;
 	bool wanted, stopping, tells_contact;
+	relmq__seen_service services[RELMQ__SERVICES_MAX];
+	int64_t unread_since_ms; /* the first of the inspections in a row with an unread fact; only for `thread` */
 } relmq__inspector;
 
 /** Returns 0, or the errno of pthread_create(). With `tells_contact`, each inspection sets the daemon's status line.
@@ -45,6 +47,8 @@ int relmq__inspector_start(relmq__inspector *in, const relmq__settings *s, bool 
 relmq__inspection *relmq__inspector_get(relmq__inspector *in, int64_t max_age_ms, int64_t wait_ms);
 /** Waits until a time of relmq__now_ms(). False: the inspector is stopping. */
 bool relmq__inspector_idle(relmq__inspector *in, int64_t until_ms);
+/** Gives later inspections a service's newest answer to RELMQ__ASK_STATUS, so that none waits for a service. */
+void relmq__inspector_note_service(relmq__inspector *in, const relmq__service_answer *a);
 /** Wakes all threads that wait. Does not block. */
 void relmq__inspector_stop(relmq__inspector *in);
 /** Call after relmq__inspector_stop(), when no thread asks for inspections any more. Waits for a running inspection. */

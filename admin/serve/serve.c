@@ -94,11 +94,12 @@ static void write_counts(watcher *w, const relmq__snapshot *s)
 /* A round may take as long as the pause between two inspections, but no more, because alerts wait for it. */
 static void audit(watcher *w, const relmq__snapshot *s)
 {
-	enum { ROUND_MS = 10000, PATIENCE_MS = 60000 };
+	enum { ROUND_MS = 10000 };
 	if (!s->settings->audit || !s->tables.known || s->read_only)
 		return;
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq__round round = { relmq__earlier(s->settings->alerts.interval_ms, ROUND_MS), PATIENCE_MS, false, NULL };
+	relmq__round round = { relmq__earlier(s->settings->alerts.interval_ms, ROUND_MS), relmq__audit_patience_ms(s),
+		false, NULL };
 	bool failed = relmq__audit_round(s, &round, &err) != RELMQ_OK;
 	if (failed && !w->cannot_audit)
 		LOG_WARN("serve", "the audit does not move on: %s", err.text);

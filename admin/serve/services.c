@@ -8,11 +8,17 @@
 
 enum { ROUND_MS = 10000, PATIENCE_MS = 60000, INSPECTION_WAIT_MS = 60000 };
 
+int64_t relmq__audit_patience_ms(const relmq__snapshot *s)
+{
+	return relmq__earlier(s->settings->alerts.message_stuck_ms, PATIENCE_MS);
+}
+
 static bool audit(relmq__inspector *inspector, relmq__service_answer *summary, relmq_error *err)
 {
 	int64_t interval_ms = inspector->settings->alerts.interval_ms;
-	relmq__round round = { relmq__earlier(interval_ms, ROUND_MS), PATIENCE_MS, .service = summary };
 	relmq__inspection *in = relmq__inspector_get(inspector, interval_ms, INSPECTION_WAIT_MS);
+	relmq__round round = { relmq__earlier(interval_ms, ROUND_MS),
+		in != NULL ? relmq__audit_patience_ms(in->snapshot) : 0, .service = summary };
 	bool ok = in == NULL || !in->snapshot->tables.known || in->snapshot->read_only ||
 	    relmq__audit_round(in->snapshot, &round, err) == RELMQ_OK;
 	relmq__inspection_release(in);
@@ -38,6 +44,7 @@ static void *ask(void *arg)
 		json_decref(a->newest.json);
 		a->newest = fresh;
 		(void) pthread_mutex_unlock(&a->lock);
+		relmq__inspector_note_service(a->inspector, &fresh);
 		if (fresh.json == NULL && !was_silent)
 			LOG_WARN("serve", "service %s %s", fresh.service->name, fresh.why);
 		else if (fresh.json != NULL && was_silent)

@@ -17,6 +17,10 @@ typedef struct relmq__askers {
 	size_t count;
 } relmq__askers;
 
+/** relmq__round.patience_ms for `relmq serve`. The problem audit-stalled needs the obstacle after
+ *  alerts.message_stuck. */
+int64_t relmq__audit_patience_ms(const relmq__snapshot *s);
+
 /** Returns 0, or the errno of pthread_create(). `askers` starts as zero. */
 int relmq__askers_start(relmq__askers *askers, relmq__inspector *inspector);
 /** Copies the newest answer of each service. The caller frees each `json`. */

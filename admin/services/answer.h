@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 
+#include "admin/problems/snapshot.h"
 #include "base/buf.h"
 #include "settings/values.h"
 
@@ -55,6 +56,10 @@ void relmq__services_ask(relmq__service_answer *all, size_t count, relmq__questi
 /** The same for all configured services. */
 void relmq__services_ask_all(
     relmq__service_answer *all, const relmq__settings *s, relmq__question question, const relmq__buf *form);
+/** The fact for the problem service-down, from the outcome of RELMQ__ASK_STATUS. */
+relmq__seen_service relmq__service_seen(const relmq__service_answer *a);
+/** Asks all configured services for their status, and notes in the snapshot which of them answer. */
+void relmq__inspect_services(relmq__snapshot *s);
 /** Appends a field to a form. */
 void relmq__services_field(relmq__buf *form, const char *name, const char *value);
 /** Makes all running and later requests of this process fail at once. */

@@ -102,6 +102,27 @@ void relmq__services_ask_all(
 		relmq__services_ask(all, s->service_count, question, form);
 }
 
+/* Whoever runs a command may lack the secret. That says nothing about the service. */
+relmq__seen_service relmq__service_seen(const relmq__service_answer *a)
+{
+	relmq__seen_service seen = { a->json != NULL ? RELMQ__SERVICE_ANSWERS : RELMQ__SERVICE_FAILS, "" };
+	if (a->service->secret[0] == '\0')
+		seen.answers = RELMQ__SERVICE_NO_SECRET;
+	(void) snprintf(seen.why, sizeof(seen.why), "%s", a->why);
+	return seen;
+}
+
+void relmq__inspect_services(relmq__snapshot *s)
+{
+	relmq__service_answer all[RELMQ__SERVICES_MAX];
+	const size_t count = s->settings->service_count;
+	relmq__services_ask_all(all, s->settings, RELMQ__ASK_STATUS, NULL);
+	for (size_t i = 0; i < count; i++) {
+		s->services[i] = relmq__service_seen(&all[i]);
+		json_decref(all[i].json);
+	}
+}
+
 void relmq__services_field(relmq__buf *form, const char *name, const char *value)
 {
 	relmq__buf_addf(form, "%s%s=", form->len > 0 ? "&" : "", name);

@@ -111,7 +111,7 @@ void healthy(void)
 	configure();
 	begin_snapshot();
 	s->database = s->schema = s->tables = s->layouts = s->reports = s->broker = known;
-	s->all_queues = s->progress = s->all_losses = s->all_bindings = s->choice.part = known;
+	s->all_queues = s->progress = s->all_losses = s->all_bindings = s->choice.part = s->remote.part = known;
 	s->relays.part = s->failed.part = s->abandoned.part = s->sagas.part = s->cut_short.part = known;
 	s->undelivered.part = s->processes.part = s->durability.part = known;
 	s->differences.additions = relmq__additions.count;

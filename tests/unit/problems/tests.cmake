@@ -8,7 +8,7 @@ list(APPEND rule_sources admin/problems/actions.c admin/problems/adoptions.c adm
 list(TRANSFORM rule_sources PREPEND ${PROJECT_SOURCE_DIR}/)
 set(rule_cases audit.c cases.c healthy.c test_commands.c
     rules_broker.c rules_consumers.c rules_order.c rules_outbox.c rules_partitions.c
-    rules_pause.c rules_progress.c rules_queues.c rules_records.c rules_servers.c)
+    rules_pause.c rules_progress.c rules_queues.c rules_records.c rules_servers.c rules_unknown.c)
 list(TRANSFORM rule_cases PREPEND ${CMAKE_CURRENT_LIST_DIR}/)
 relmq_unit_test(problem_rules ${rule_cases} ${rule_sources})
 add_dependencies(test_problem_rules ${relmq_admin_target} relmq-consumer relmq-publisher) # for test_commands.c

@@ -111,6 +111,19 @@ tests:
           - exp_labels: {job: relmq, severity: warning}
             exp_annotations: {summary: relmq cannot tell whether messages move. Run `relmq status`.}
 
+  - name: a standstill that is not known raises no second alert beside cannot-check
+    interval: 1m
+    input_series:
+      - {series: 'relmq_build_info{job="relmq"}', values: 1+0x12}
+      - {series: 'relmq_problem{job="relmq", problem="cannot-check", subject=""}', values: 0x4 1x8}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: RelmqCannotInspect}
+      - eval_time: 12m
+        alertname: RelmqProblem
+        exp_alerts:
+          - exp_labels: {job: relmq, problem: cannot-check, severity: warning}
+            exp_annotations: {summary: cannot-check. Run `relmq status --problems`.}
+
   - name: two instances do not count a message twice
     interval: 1m
     input_series:

@@ -1,0 +1,56 @@
+/* admin/problems/rules_unknown.c - the rules about what relmq cannot find out: a service does not answer, or a fact
+ * cannot be read for a long time. Either would hide a loss or a standstill. */
+#include <string.h>
+
+#include "admin/problems/rule.h"
+#include "program/proposal.h"
+
+/* The cause may quote the service's answer. */
+static void say_down(relmq__evaluation *j, const char *why)
+{
+	relmq__buf text = { 0 };
+	relmq__proposal_omit(&text, why);
+	relmq__evaluation_yes(j, 0, "it %s", text.failed ? "fails" : relmq__buf_text(&text));
+	relmq__buf_free(&text);
+}
+
+void relmq__find_service_down(relmq__evaluation *j)
+{
+	const relmq__seen_service *service = j->service;
+	if (service->answers == RELMQ__SERVICE_FAILS)
+		say_down(j, service->why);
+	else if (service->answers == RELMQ__SERVICE_NO_SECRET)
+		relmq__evaluation_unread(j, "a service is not asked: set its secret_file, or serve.secret_file");
+	else if (service->answers == RELMQ__SERVICE_UNASKED)
+		relmq__evaluation_not_known(j, "the service has not answered yet");
+}
+
+/* With RabbitMQ only the management API lists bindings, and management_url is optional. */
+static bool is_optional(const relmq__snapshot *s, const relmq__finding *f)
+{
+	return strcmp(f->name, "binding-missing") == 0 && !relmq__without_broker(s) &&
+	    s->settings->rabbitmq.management_url[0] == '\0';
+}
+
+/* Must be the last rule, because it reads the answers of all others. */
+void relmq__find_cannot_check(relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	const relmq__finding *first = NULL;
+	size_t count = 0;
+	if (!relmq__evaluation_knows(j, &s->tables))
+		return;
+	for (const relmq__finding *f = j->out->items; f < j->out->items + j->out->count; f++)
+		if (f->is_unread && f->hidden_by == NULL && !is_optional(s, f) && count++ == 0)
+			first = f;
+	j->out->has_unread = first != NULL;
+	if (first == NULL || s->unread_since_us == 0 ||
+	    s->clock_us - s->unread_since_us < j->limits->message_stuck_ms * 1000)
+		return;
+	char more[48] = "";
+	if (count > 1)
+		(void) snprintf(more, sizeof(more), ", and %zu more", count - 1);
+	j->has_lasted = true;
+	relmq__evaluation_yes(j, s->unread_since_us, "%s%s%s%s; %s", first->name, first->subject[0] != '\0' ? " " : "",
+	    first->subject, more, first->sentence);
+}
