@@ -25,7 +25,8 @@ void relmq__page_loss(relmq__buf *out, const relmq__loss *loss, const char *name
 	    "<p>Acknowledging ends the problem, and brings nothing back. This command finds the missing messages:</p>",
 	    title, loss->queue, loss->text);
 	if (relmq__loss_is_of_queue(loss))
-		relmq__page_propose(out, "relmq resend --queue", loss->queue);
+		relmq__page_propose(
+		    out, loss->last_id < 0 ? "relmq resend --missing --queue" : "relmq resend --queue", loss->queue);
 	else
 		relmq__page_propose(out, "relmq resend", NULL);
 	end_with_form(out, "loss", name, token, "What was done about it?");

@@ -26,7 +26,7 @@ const relmq__rule relmq__rules[] = {
 	{ "queue-lost", RELMQ__OF_DESTINATION, relmq__find_queue_lost, MOVES, "The broker has lost queue @",
 	    "relmq resend --queue @", { NULL } },
 	{ "messages-missing", RELMQ__OF_ANY_QUEUE, relmq__find_messages_missing, MOVES,
-	    "Messages that were sent to @ have not arrived", "relmq resend --queue @", { NULL } },
+	    "Messages that were sent to @ have not arrived", "relmq resend --missing --queue @", { NULL } },
 	{ "no-relay", RELMQ__OF_WHOLE, relmq__find_no_relay, STANDS_STILL, "No relay is running", "relmq-publisher",
 	    { NULL } },
 	{ "clock-behind", RELMQ__OF_WHOLE, relmq__find_clock_behind, STANDS_STILL, "The database's clock has gone back",

@@ -12,8 +12,9 @@ RULE(messages_missing, "orders")
 	        .first_us = AGO_US(DAY),
 	        .last_us = AGO_US(MINUTE),
 	        .examples = "m-1, m-2" });
-	YES("orders ... 300 missing, sent from 2027-01-14 08:00:00 to 07:59:00 UTC, such as m-1, m-2 ... acknowledge",
-	    .command = "relmq resend --queue orders", .flow = MOVES);
+	YES("orders ... 300 missing, sent from 2027-01-14 08:00:00 to 07:59:00 UTC, such as m-1, m-2 ... "
+	    "`relmq acknowledge --queue orders`",
+	    .command = "relmq resend --missing --queue orders", .flow = MOVES);
 	YES_IF((MISSING(q->audit.part)), "300 missing");
 	NO_IF(q->audit.missing = 0);
 	YES_IF((the.settings.audit = false), "300 missing"); /* another service's audit has found them */
