@@ -117,7 +117,7 @@ Test(commands, a_name_may_have_a_dash_blanks_quotes_and_expansions, SLOW)
 
 Test(commands, a_name_may_have_255_bytes_that_are_no_text, SLOW)
 {
-	memset(name, 0xff, 255);
-	memcpy(name, "-" MARK "'\\\n", 6);
+	TEXT(name, "-" MARK "'\\\n");
+	memset(name + strlen(name), 0xff, 255 - strlen(name));
 	try_name();
 }
