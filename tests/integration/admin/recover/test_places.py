@@ -61,7 +61,8 @@ class Places(Shop):
 
     def add(self, number, rows):
         self.write([number])
-        self.sql(f"UPDATE message_outbox SET status = 1, created_at = {EARLIER}; SET @id = 'm{number}'; {rows}")
+        self.sql(f"UPDATE message_outbox SET status = 1, created_at = NOW() - INTERVAL 2 HOUR;"
+                 f"SET @id = 'm{number}'; {rows}")
 
     def test_each_place(self):
         for number, (rows, _, _) in enumerate(PLACES):
