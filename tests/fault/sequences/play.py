@@ -114,7 +114,8 @@ class Play:
             return not self.model.unnamed(*self._told())
 
         if self.model.lost() and not poll(are_named, NAMING_S):
-            self.note("relmq status --problems    # at each service")
+            for service in self.services.values():
+                service.shell("relmq status", (0, 1))
             self.model.expect_named(*self._told())
 
     def _start_all(self) -> None:

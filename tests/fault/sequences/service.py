@@ -98,12 +98,14 @@ class Service:
 
     def _queue_keys(self, entry: Entry) -> dict[str, Any]:
         queue = queue_of(entry.name)
-        insert = f"INSERT INTO effects (queue, message) VALUES ('{queue}', :payload.id)"
+        insert = (f"INSERT INTO effects (queue, message) SELECT '{queue}', :payload.id::text FROM DUAL WHERE NOT EXISTS"
+                  f" (SELECT * FROM broken WHERE queue = '{queue}' AND how = 'reject')"
+                  " OR :payload.id::text LIKE 'marker-%'")
         keeps_name = entry.name != self.inbox_of(entry.name)
         return {"queue": entry.name, **({"name": queue} if keeps_name else {}), **self.common["queue"],
                 "max_attempts": 2, "tiers": [TIER], "on_error": "attempt",
                 "bindings": [{"exchange": EXCHANGE, "routing_key": event} for event in sorted(entry.bindings)],
-                "handler": {"kind": "sql", "statements": [insert]}}
+                "handler": {"kind": "sql", "statements": [{"sql": insert, "changes": "required"}]}}
 
     def configure(self, entries: dict[str, Entry]) -> None:
         """With one worker, a marker is handled after all that came before it."""
