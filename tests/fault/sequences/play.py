@@ -82,12 +82,13 @@ class Play:
         self.model.see(sights[-1])
 
     def _await_coverage(self, writer: Service) -> None:
-        """The audit claims nothing about what was sent before it first saw the queue."""
+        """The audit claims nothing about what was sent before its first round for the queue."""
         names = {entry.name for entry in self.model.entries.values()
                  if self.place.has_broker or self.place.owner(entry.name) is writer}
         if self.has_audit:
             expect(lambda: time.monotonic() > self.audited_from and names <= {name for (name,) in writer.ask(
-                "SELECT queue FROM relmq_audit WHERE began_at < UTC_TIMESTAMP(6)")}, f"the audit at {writer.name}")
+                "SELECT queue FROM relmq_audit WHERE inbox <> '' AND looked_at > began_at")},
+                f"the audit at {writer.name}")
 
     def _problems(self) -> list[tuple[Service, Problem]]:
         return [(service, problem) for service in self.services.values() for problem in service.problems()]
