@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "admin/recover/count.h"
 #include "base/cell.h"
 #include "base/error.h"
 #include "outbox/indexes.h"
@@ -124,9 +125,25 @@ static relmq_code run(relmq__resender *r, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = relmq__idset_init(&r->listed, RELMQ__RESEND_PAGE) ? relmq__receivers_read(r, err)
 		                                                         : relmq__fail_nomem(err);
-	if (code == RELMQ_OK)
-		code = relmq__resend_list(r, err);
-	return code == RELMQ_OK ? conclude(r, err) : code;
+	return code == RELMQ_OK ? relmq__resend_list(r, err) : code;
+}
+
+static void free_resender(relmq__resender *r)
+{
+	relmq__receivers_free(r);
+	relmq__idset_free(&r->listed);
+	relmq__finder_free(&r->finder);
+	relmq__db_close(&r->db);
+}
+
+relmq_code relmq__resend_count(const relmq__settings *s, const char *queue, int64_t *count, relmq_error *err)
+{
+	relmq__record unused = { 0 };
+	relmq__resender r = { s, queue, .is_quiet = true, .record = &unused };
+	relmq_code code = run(&r, err);
+	*count = (int64_t) r.counts[MISSING];
+	free_resender(&r);
+	return code;
 }
 
 int relmq__admin_resend(const relmq__settings *settings, const relmq__args *a)
@@ -146,14 +163,11 @@ int relmq__admin_resend(const relmq__settings *settings, const relmq__args *a)
 		return relmq__program_misuse("resend: --exchange needs the --queue that its messages reach, or --all");
 	relmq__command_action_init(&action, RELMQ__ACT_RETRY, relmq__args_text(a, "--why"), a);
 	action.record.db = &r.db;
-	int status = run(&r, &err) == RELMQ_OK
+	int status = run(&r, &err) == RELMQ_OK && conclude(&r, &err) == RELMQ_OK
 	    ? RELMQ__EXIT_OK
 	    : relmq__program_fail(
 	          "resend: %s%s", err.text, err.native == ER_NO_SUCH_TABLE ? "; run `relmq migrate` first" : "");
 	status = relmq__command_action_end(&action, status, &err);
-	relmq__receivers_free(&r);
-	relmq__idset_free(&r.listed);
-	relmq__finder_free(&r.finder);
-	relmq__db_close(&r.db);
+	free_resender(&r);
 	return status;
 }

@@ -62,6 +62,7 @@ typedef struct relmq__resender {
 	const char *queue, *exchange, *routing_key; /* options; NULL: any */
 	int64_t since_ms;                           /* 0: any time */
 	bool all, only_missing, with_given_up, changes;
+	bool is_quiet; /* prints no ids */
 	relmq__db db;
 	relmq__record *record;
 	relmq__finder finder;

@@ -47,10 +47,10 @@ static void note_missing(relmq__resender *r, relmq__receiver *q, const relmq__se
 	if (r->changes)
 		(void) relmq__record_add(
 		    r->record, &(relmq__touched){ .msg_id = row->msg_id.bytes, .msg_id_len = row->msg_id.len });
-	if (r->counts[MISSING] < IDS_SHOWN) {
+	if (!r->is_quiet && r->counts[MISSING] < IDS_SHOWN) {
 		relmq__cell_print_whole(stdout, row->msg_id.bytes, row->msg_id.len);
 		(void) printf("\n");
-	} else if (r->counts[MISSING] == IDS_SHOWN) {
+	} else if (!r->is_quiet && r->counts[MISSING] == IDS_SHOWN) {
 		(void) printf("...\n");
 	}
 	if (q != NULL)

@@ -2,12 +2,15 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "admin/recover/count.h"
 #include "admin/remove/remove.h"
 #include "base/error.h"
 #include "dlx/operate/operate.h"
 #include "outbox/edit.h"
+#include "outbox/indexes.h"
 #include "program/program.h"
 #include "records/deferred_table.h"
+#include "records/loss.h"
 
 enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
 
@@ -18,19 +21,29 @@ static relmq_code move(relmq__remover *r, const relmq__inventory *v, const char 
 	relmq__transfer t = { .broker = &r->settings->rabbitmq,
 		.db = &r->db,
 		.inbox = v->inbox,
-		.shares_inbox = v->sharer != NULL,
+		.heir = to,
+		.shares_inbox = !v->only_rows && v->sharer != NULL && strcmp(v->sharer, to) == 0,
 		.settings = r->settings };
+	bool has_index = false; /* `relmq setup` makes it where sent rows are kept */
 	relmq__conn_close(&r->conn, true);
-	relmq_code code = v->deferred > 0 ? relmq__transfer_deferred(&t, to, &r->err) : RELMQ_OK;
+	relmq_code code = relmq__index_exists(&r->db, RELMQ__INDEX_MSG_ID, &has_index, &r->err);
+	t.sent_to = has_index ? v->queue : NULL;
+	if (code == RELMQ_OK && !has_index && r->settings->publisher.keep_sent)
+		(void) relmq__program_fail(
+		    "warning: the outbox lacks the index msg_id, so neither the audit nor `relmq resend` "
+		    "follows the moved messages");
+	if (code == RELMQ_OK && v->deferred > 0)
+		code = relmq__transfer_deferred(&t, to, &r->err);
 	for (const struct relmq__member *m = v->members; code == RELMQ_OK && m < v->members + v->member_count; m++)
 		code = relmq__transfer_queue(&t, m->name, m->parks ? parking : to, m->parks, &r->err);
-	if (code == RELMQ_OK && v->parked > 0)
+	if (code == RELMQ_OK)
 		code = relmq__transfer_parked(&t, v->queue, to, &r->err);
 	if (code == RELMQ_OK && v->unsent > 0)
 		code = relmq__outbox_change_queue(&r->db, v->queue, to, &r->err);
 	if (code == RELMQ_OK && (v->waiting > 0 || t.moved > 0))
 		(void) printf("moved %lld message(s) to %s; %llu more had taken effect already, or were dropped\n",
 		    (long long) t.moved + v->parked + v->unsent, to, (unsigned long long) t.done);
+	relmq__buf_free(&t.ids);
 	return code;
 }
 
@@ -130,9 +143,30 @@ static bool is_known(const relmq__remover *r, const relmq__inventory *v)
 	    (v->member_count > 0 && v->members[v->member_count - 1].parks);
 }
 
+/* The audit follows a queue only while it has a consumer, and ends with the queue. So the sent messages that have not
+ * arrived, `lacking`, must still wait in the broker. Any more are recorded as a loss, which a person can resend or give
+ * up. */
+static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *v, int64_t lacking)
+{
+	for (size_t i = 0; i < v->member_count; i++)
+		lacking -= v->members[i].ready;
+	if (lacking <= 0 || v->keeps_work || (v->only_rows && r->settings->broker != RELMQ__BROKER_NONE))
+		return RELMQ_OK;
+	static const char evidence[] = "relmq queue retire has not found them" RELMQ__PARKING_IS_INTACT;
+	if (r->changes && relmq__loss_of_messages(&r->db, v->queue, (unsigned) lacking, evidence, &r->err) != RELMQ_OK)
+		return r->err.code;
+	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+	    "%lld sent message(s) of %s are lost: `relmq resend` sends them again%s", (long long) lacking, v->queue,
+	    r->changes ? "; see `relmq status`" : "");
+}
+
 static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, bool trims)
 {
-	relmq_code code = relmq__inventory_take(r, v);
+	int64_t lacking = 0; /* counted first, so that a message which is sent meanwhile does not seem lost */
+	relmq_code code =
+	    r->settings->audit && !trims ? relmq__resend_count(r->settings, v->queue, &lacking, &r->err) : RELMQ_OK;
+	if (code == RELMQ_OK)
+		code = relmq__inventory_take(r, v);
 	if (code != RELMQ_OK)
 		return code;
 	relmq__inventory_print(v);
@@ -144,7 +178,8 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, 
 		    r->settings->broker == RELMQ__BROKER_NONE ? "" : ", and rabbitmq.vhost");
 	if (trims)
 		return relmq__inventory_trim(r, v);
-	if (v->waiting > 0)
+	code = check_unaudited(r, v, lacking);
+	if (code == RELMQ_OK && (v->waiting > 0 || (v->sharer != NULL && v->heir != NULL)))
 		code = discards && v->waiting == v->deferred ? discard(r, v) : empty(r, v, v->heir);
 	return code == RELMQ_OK ? relmq__inventory_remove(r, v) : code;
 }

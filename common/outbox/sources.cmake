@@ -5,6 +5,7 @@ list(APPEND relmq_library_sources
     common/outbox/indexes.c
     common/outbox/json.c
     common/outbox/message.c
+    common/outbox/moved.c
     common/outbox/outbox.c
     common/outbox/parent.c
     common/outbox/saga_rows.c)

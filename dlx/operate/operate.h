@@ -130,14 +130,18 @@ RELMQ_CHECK relmq_code relmq__ladder_walk_run(const relmq__waiting_queue *q, rel
 typedef struct relmq__transfer {
 	const relmq__rabbitmq_settings *broker;
 	relmq__db *db;
-	const char *inbox;               /* the old queue's name in message_inbox */
-	bool shares_inbox;               /* another queue has that name too */
-	uint64_t moved, done;            /* so far; done: left out, because they have taken effect or were dropped */
+	const char *inbox;    /* the old queue's name in message_inbox */
+	const char *sent_to;  /* the old queue, if the outbox's sent rows are to follow the messages; or NULL */
+	const char *heir;     /* the new work queue */
+	bool shares_inbox;    /* it has the same name in message_inbox */
+	uint64_t moved, done; /* so far; done: left out, because they have taken effect or were dropped */
 	const relmq__settings *settings; /* if set and without a broker, messages are appended through `db` */
+	relmq__buf ids;                  /* private: of the batch in flight; the caller frees it */
 } relmq__transfer;
 
 RELMQ_CHECK relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq_error *err);
-/** Gives the waiting rows of message_parked to the work queue `to`. Does not count them. */
+/** Gives the waiting rows of message_parked to the work queue `to`. Does not count them. Call also if there are none,
+ *  for the sent rows of the messages that stay in message_deferred under a shared name. */
 RELMQ_CHECK relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const char *to, relmq_error *err);
 /** Moves as many messages as the queue `from` has at the start. `parks`: both queues are parking queues. */
 RELMQ_CHECK relmq_code relmq__transfer_queue(

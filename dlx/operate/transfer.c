@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "db/list.h"
 #include "db/literal.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/operate/operate.h"
@@ -11,6 +12,7 @@
 #include "dlx/table/parked_table.h"
 #include "mq/encode.h"
 #include "mq/topology.h"
+#include "outbox/moved.h"
 #include "records/deferred_table.h"
 #include "records/failure_table.h"
 #include "records/inbox.h"
@@ -70,6 +72,8 @@ static relmq_code send_on(relmq__transfer *t, relmq__resend *r, relmq__msg *m, c
 	relmq_code code = has_id && !r->parks ? find_effect(t, m->props.message_id, &done, err) : RELMQ_OK;
 	if (code == RELMQ_OK && done == 0 && has_id && t->shares_inbox)
 		code = find_drop(t, m->props.message_id, to, &done, err);
+	if (code == RELMQ_OK && done == 0 && has_id)
+		relmq__list_bytes(&t->ids, m->props.message_id.bytes, m->props.message_id.len);
 	if (code == RELMQ_OK && done == 0)
 		return relmq__resend_one(r, m, 0, &(relmq__address){ amqp_empty_bytes, amqp_cstring_bytes(to) }, err);
 	t->done += (uint64_t) done;
@@ -77,13 +81,21 @@ static relmq_code send_on(relmq__transfer *t, relmq__resend *r, relmq__msg *m, c
 	return code == RELMQ_OK ? relmq__resend_tick(r, err) : code;
 }
 
-static relmq_code confirm(relmq__resend *r, relmq_error *err)
+static relmq_code note_moved(relmq__transfer *t, relmq_error *err)
+{
+	bool notes = t->sent_to != NULL && (t->ids.len > 0 || t->ids.failed);
+	relmq_code code = notes ? relmq__outbox_note_moved(t->db, &t->ids, t->sent_to, t->heir, err) : RELMQ_OK;
+	relmq__buf_free(&t->ids);
+	return code;
+}
+
+static relmq_code confirm(relmq__transfer *t, relmq__resend *r, relmq_error *err)
 {
 	relmq_code code = relmq__resend_settle(r, err);
 	if (code == RELMQ_OK && r->refused > 0)
 		return relmq__fail(err, RELMQ_EBROKER, 0, "%s", r->refusal.text);
 	RELMQ_FAIL_POINT("transfer.confirmed");
-	return code;
+	return code == RELMQ_OK ? note_moved(t, err) : code;
 }
 
 /* --- from the tables ---------------------------------------------------------------- */
@@ -123,7 +135,7 @@ static relmq_code move_rows(relmq__transfer *t, relmq__resend *r, const char *to
 	mysql_free_result(rows);
 	if (code != RELMQ_OK || *count == 0)
 		return code;
-	code = confirm(r, err);
+	code = confirm(t, r, err);
 	return code == RELMQ_OK ? relmq__deferred_table_remove(t->db, t->inbox, moved, *count, err) : code;
 }
 
@@ -139,7 +151,22 @@ relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq_er
 
 relmq_code relmq__transfer_parked(relmq__transfer *t, const char *from, const char *to, relmq_error *err)
 {
-	return relmq__parked_table_move(t->db, from, to, err);
+	MYSQL_RES *rows = NULL;
+	size_t count = 0;
+	relmq_code code = t->sent_to == NULL
+	    ? RELMQ_OK
+	    : relmq__db_askf(t->db, &rows, err,
+	          "SELECT msg_id FROM message_parked WHERE replayed_at IS NULL AND msg_id IS NOT NULL"
+	          " AND queue = %s:bytes"
+	          " UNION SELECT msg_id FROM message_deferred WHERE %d AND consumer = %s:bytes",
+	          from, t->shares_inbox, t->inbox);
+	for (MYSQL_ROW row; code == RELMQ_OK && rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
+		relmq__list_bytes(&t->ids, row[0], mysql_fetch_lengths(rows)[0]);
+		if (++count % BATCH == 0 || count == mysql_num_rows(rows))
+			code = note_moved(t, err);
+	}
+	mysql_free_result(rows);
+	return code == RELMQ_OK ? relmq__parked_table_move(t->db, from, to, err) : code;
 }
 
 /* --- from a queue ------------------------------------------------------------------- */
@@ -186,7 +213,7 @@ static relmq_code move_batch(relmq__transfer *t, relmq__conn *c, relmq__resend *
 		else
 			relmq__msg_free(m);
 	}
-	if (code != RELMQ_OK || tag == 0 || (code = confirm(r, err)) != RELMQ_OK)
+	if (code != RELMQ_OK || tag == 0 || (code = confirm(t, r, err)) != RELMQ_OK)
 		return code;
 	relmq__conn_begin(c);
 	int status = amqp_basic_ack(c->state, RELMQ__CHANNEL, tag, 1);

@@ -1,5 +1,7 @@
 """A queue that is renamed as the manual says keeps its `name`, and each event takes effect once, also in a rollback."""
 
+from tests.rig import manage
+
 from .deploys import WAITING, Deploys
 
 OLD, NEW = Deploys.release("orders", "order.placed"), Deploys.release("sales", "order.placed", name="orders")
@@ -105,6 +107,66 @@ class Renaming(Deploys):
         self.consume_until(lambda: self.number("SELECT COUNT(*) FROM message_inbox WHERE consumer = 'witness'"), 0)
         self.assertIn("3 more had taken effect already", self.retire("orders", "--to", "sales"))
         self.consume_until(lambda: self.number("SELECT COUNT(*) FROM message_inbox"), 0)
+
+
+class Audited(Deploys):
+    def prepare(self):
+        super().prepare()
+        self.configure(audit=True, alerts={"interval": "200ms"})
+        self.deploy(OLD)
+
+    def purge(self, queue):
+        manage("DELETE", f"queues/{self.name}/{queue}/contents")
+
+    def lose_after_the_move(self, new, repair):
+        """The old queue gets two messages and two events before the new one exists."""
+        self.send(2, "orders", "")
+        self.send(2)
+        self.deploy(new)
+        self.retire("orders", "--to", "sales")
+        self.purge("sales")
+        self.start("relmq", "run")
+        self.serve(fail=self.env["RELMQ_FAIL"])
+        self.until_sql("SELECT missing FROM relmq_audit", 4)
+        self.assertIn(("messages-missing", "sales"), self.problems())
+        self.call("relmq", "resend", *repair, "--yes")
+        self.until(self.effects, [0, 1, 2, 3])
+        self.until(self.problems, set())
+
+    def test_a_moved_message_that_is_lost_is_named_and_resent(self):
+        self.lose_after_the_move(NEW, ["--missing", "--queue", "sales"])
+
+    def test_the_same_in_a_queue_with_another_name(self):
+        self.lose_after_the_move(self.release("sales", "order.placed"), [])
+
+    def test_a_loss_that_the_audit_has_not_reached_keeps_the_old_queue(self):
+        self.send(2, "orders", "")
+        self.purge("orders")
+        self.send(1, "orders", "")
+        self.deploy(NEW)
+        self.assertIn("2 sent message(s) of orders are lost", self.retire("orders", "--to", "sales", status=1))
+        self.assertIn(("queue-lost", "orders"), self.problems())
+        self.call("relmq", "resend", "--queue", "orders", "--yes")
+        self.send(1, "sales", "")
+        self.call("relmq", "acknowledge", "--queue", "orders")
+        self.retire("orders", "--to", "sales")
+        self.consume_until(self.effects, [0, 1, 2, 3])
+
+    def test_a_rollback_makes_the_audit_miss_nothing(self):
+        self.serve(fail=self.env["RELMQ_FAIL"])
+        for count, file in (5, NEW), (10, OLD):
+            self.deploy(file)
+            daemon = self.start("relmq", "run")
+            self.write(3, "order.placed", "shop")
+            self.write(2, file["consumer"]["queues"][0]["queue"])
+            self.until(self.effects, list(range(count)))
+            self.stop(daemon)
+        self.retire("sales", "--to", "orders")
+        self.start("relmq", "run")
+        now = self.sql("SELECT UTC_TIMESTAMP(6)")
+        self.until_sql(f"SELECT SUM(missing), MAX(accounted_at > '{now}') FROM relmq_audit", "0 1")
+        self.assertIn("0 of ", self.call("relmq", "resend", "--queue", "orders", "--yes"))
+        self.assertEqual(self.effects(), list(range(10)))
 
 
 class WithoutBroker(Renaming):
