@@ -69,12 +69,12 @@ RELMQ_CHECK relmq_code relmq__failure_write_moved(
 /** Deletes the rows of a queue that is removed. */
 RELMQ_CHECK relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq_error *err);
 
-/** Reads which copy has failed last, for each id in `ids` whose failed copy is parked or still awaits its retry. `ids`
- *  is a list (db/list.h) of a number, an id, and 1 if only a row of message_parked counts. Each result row has the
- *  number, created_us, payload_hash, and the work queue if its parking queue should have the copy by now, else NULL.
- *  Waits at most a second for a locked table. */
-RELMQ_CHECK relmq_code relmq__failure_read_waiting(
-    relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq_error *err);
+/** Reads which copy has failed last, for each id in `ids` whose failed copy is parked, still awaits its retry, or was
+ *  dropped at another queue than `queue`. `ids` is a list (db/list.h) of a number, an id, and 1 if only a row of
+ *  message_parked counts. Each result row has the number, created_us, payload_hash, the work queue if its parking queue
+ *  should have the copy by now or else NULL, and 1 if it was dropped. Waits at most a second for a locked table. */
+RELMQ_CHECK relmq_code relmq__failure_read_waiting(relmq__db *db, const char *consumer, const char *queue,
+    const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq_error *err);
 /** Reads whether the message has a row, in any state. Waits at most a second for a locked table. */
 RELMQ_CHECK relmq_code relmq__failure_exists(
     relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq_error *err);

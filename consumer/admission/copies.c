@@ -10,7 +10,7 @@
 #include "spans/context.h"
 
 enum { ASK_ANYWAY_MS = 1000, PARKED_IDS_MAX = 2000 };
-enum { NUMBER, CREATED_US, HASH, PARKED_IN }; /* the columns of relmq__failure_read_waiting() */
+enum { NUMBER, CREATED_US, HASH, PARKED_IN, IS_DROPPED }; /* the columns of relmq__failure_read_waiting() */
 
 static _Atomic uint64_t *slot_of(relmq__work_queue *q, uint64_t id_hash)
 {
@@ -77,7 +77,7 @@ static void drop(relmq__work_queue *q, relmq_delivery *d)
 {
 	LOG_ABOUT(d->msg, d->queue,
 	    relmq__repeats_log(&q->retry_log,
-	        "queue %s: message %s is a duplicate: another copy has failed, and awaits its retry or is parked",
+	        "queue %s: message %s is a duplicate: another copy has failed, and is retried, parked or dropped",
 	        d->queue, relmq_delivery_id(d)));
 	remember(q, d);
 	d->failure.has_other_copy = true;
@@ -101,10 +101,13 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 {
 	const char *asked = NULL;
 	bool any = false, is_complete = false;
-	MYSQL_RES *rows = ids->len > 0 ? relmq__recorded_waiting(r, q->consumer, ids, any_in_table) : NULL;
+	MYSQL_RES *rows =
+	    ids->len > 0 ? relmq__recorded_waiting(r, q->consumer, q->settings->queue, ids, any_in_table) : NULL;
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t i = strtoul(row[NUMBER], NULL, 10) % n;
-		if (row[CREATED_US] == NULL || !is_other_copy(ds[i], strtoll(row[CREATED_US], NULL, 10)) ||
+		/* During a rename both queues get the very same event, and a drop at one of them counts for both. */
+		bool is_dropped = row[IS_DROPPED][0] == '1';
+		if (row[CREATED_US] == NULL || is_other_copy(ds[i], strtoll(row[CREATED_US], NULL, 10)) == is_dropped ||
 		    relmq__payload_hash_read(row[HASH]) != ds[i]->inbox.payload_hash)
 			continue;
 		if (row[PARKED_IN] != NULL && (asked == NULL || strcmp(asked, row[PARKED_IN]) != 0))
@@ -146,7 +149,8 @@ bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 {
 	int64_t now_ms = relmq__now_ms();
 	bool is_due = now_ms >= atomic_load(&q->ask_failures_at_ms);
-	bool any = drop_copies(r, q, ds, n, is_due || !update_parked_ids(r, q, ds[0]->queue, now_ms));
+	bool is_shared = atomic_load(&q->agreed.shares_name) && !q->without_broker;
+	bool any = drop_copies(r, q, ds, n, is_due || is_shared || !update_parked_ids(r, q, ds[0]->queue, now_ms));
 	if (is_due && !any)
 		atomic_store(&q->ask_failures_at_ms, now_ms + ASK_ANYWAY_MS);
 	return any;

@@ -87,6 +87,13 @@ class Renaming(Deploys):
         self.consume_until(lambda: 1 in self.effects(), True)
         self.assertEqual(self.effects(), [1])
 
+    def test_a_rollback_brings_no_dropped_event_back(self):
+        self.drop_an_event()
+        self.deploy(OLD)
+        self.send(1)
+        self.consume_until(lambda: 1 in self.effects(), True)
+        self.assertEqual(self.effects(), [1])
+
     def test_two_queues_that_last_are_a_problem(self):
         self.configure(alerts={"message_stuck": "2s"})
         for file in OLD, NEW:
