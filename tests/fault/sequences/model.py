@@ -61,14 +61,21 @@ class Sight(NamedTuple):
     backlogs: set[str] = set()  # queues with messages that no consumer takes now; their ids are not read
 
 
+class Told(NamedTuple):
+    """What the problems of all services say."""
+    missing: set[Pair] = set()
+    lost_queues: set[str] = set()
+    stalled: set[tuple[str, str]] = set()  # a queue, and the writer whose audit of it cannot go on
+
+
 def queue_of(name: str) -> str:
     """A rename appends a number."""
     return name.partition(".")[0].rstrip("0123456789")
 
 
 class Model:
-    def __init__(self, has_broker: bool) -> None:
-        self.has_broker = has_broker
+    def __init__(self, has_broker: bool, has_audit: bool) -> None:
+        self.has_broker, self.has_audit = has_broker, has_audit
         self.entries: dict[str, Entry] = {}  # of the deployed files, by queue
         self.bound: dict[str, frozenset[str]] = {}  # the events of each name that exists
         self.messages: dict[str, Message] = {}
@@ -131,10 +138,11 @@ class Model:
 
     # --- accidents and operators
 
-    def strike(self, queue: str, blow: str) -> None:
-        """The next sight shows which messages have survived."""
+    def strike(self, queue: str, blow: str, writer: str = "") -> None:
+        """The next sight shows which messages have survived. The first blow counts."""
         for pair in self.pairs(*OPEN, queue=queue):
-            self.blows.setdefault(pair, blow)
+            if writer in ("", self.messages[pair[1]].writer):
+                self.blows.setdefault(pair, blow)
 
     def replay(self, queue: str) -> None:
         self.fates |= dict.fromkeys(self.pairs(Fate.PARKED, queue=queue), Fate.OWED)
@@ -217,14 +225,16 @@ class Model:
         return [pair for pair in self.pairs(Fate.LOST, queue=queue)
                 if pair not in self.optional and pair[0] not in self.last.backlogs]
 
-    def unnamed(self, missing: set[Pair], lost_queues: set[str], unaudited: set[str], has_audit: bool) -> list[Pair]:
-        """`missing` is what the audit names. `unaudited` are the queues for which a problem says that it cannot go on.
-        Without the audit, the manual promises only that a deleted queue is noticed."""
-        return [pair for pair in self.lost() if pair not in missing and pair[0] not in unaudited
-                and (pair[0] not in lost_queues if self.blows.get(pair) == "deletion" else has_audit)]
+    def is_unaudited(self, pair: Pair, told: Told) -> bool:
+        return (pair[0], self.messages[pair[1]].writer) in told.stalled
 
-    def expect_named(self, missing: set[Pair], lost_queues: set[str], unaudited: set[str], has_audit: bool) -> None:
-        if unnamed := self.unnamed(missing, lost_queues, unaudited, has_audit):
+    def unnamed(self, told: Told) -> list[Pair]:
+        """Without the audit, the manual promises only that a deleted queue is noticed."""
+        return [pair for pair in self.lost() if pair not in told.missing and not self.is_unaudited(pair, told)
+                and (pair[0] not in told.lost_queues if self.blows.get(pair) == "deletion" else self.has_audit)]
+
+    def expect_named(self, told: Told) -> None:
+        if unnamed := self.unnamed(told):
             raise Broken(NAMED, f"status does not name what a {self.blows.get(unnamed[0], 'purge')} destroyed", unnamed)
 
     def expect_repaired(self, pairs: Iterable[Pair]) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from sequences.model import NAMED, Broken, Entry, Fate, Message, Model, Pair, queue_of
+from sequences.model import NAMED, Broken, Entry, Fate, Message, Model, Pair, Told, queue_of
 from sequences.place import Place
 from sequences.service import EXCHANGE, LAG_S, ROLES, Problem, Programs, Service, expect, poll
 from sequences.steps import EVENTS, OWNERS, PLAIN, Step
@@ -25,7 +25,7 @@ FIRST_EVENTS = frozenset(EVENTS[:1])
 class Play:
     def __init__(self, place: Place, folder: Path, programs: Programs) -> None:
         self.place, self.programs, self.has_audit = place, programs, "audit" in place.traits
-        self.model = Model(place.has_broker)
+        self.model = Model(place.has_broker, self.has_audit)
         self.commands: list[str] = []
         self.log = folder / "commands.log"
         self.batches: dict[str, list[str]] = {}  # the ids of each writing step
@@ -96,15 +96,21 @@ class Play:
     def _missing(self) -> set[Pair]:
         return {(queue_of(name), id_) for each in self.services.values() for name, id_ in self.place.missing(each)}
 
-    def _told(self) -> tuple[set[Pair], set[str], set[str], bool]:
-        """The arguments of `Model.unnamed`. A message counts as named only with a problem that leads to it."""
-        problems = [problem for _, problem in self._problems()]
+    def _named_by(self, service: Service, problem: Problem) -> set[Pair]:
+        return {(queue_of(name), id_) for name, id_ in self.place.missing(service) if name == problem.subject}
 
-        def queues(name: str) -> set[str]:
-            return {queue_of(problem.subject) for problem in problems if problem.name == name}
-
-        missing = {pair for pair in self._missing() if pair[0] in queues("messages-missing")}
-        return missing, queues("queue-lost"), queues("audit-stalled"), self.has_audit
+    def _told(self) -> Told:
+        """A message counts as named only with a problem that leads to it."""
+        told = Told(set(), set(), set())
+        for service, problem in self._problems():
+            queue = queue_of(problem.subject)
+            if problem.name == "messages-missing":
+                told.missing.update(self._named_by(service, problem))
+            elif problem.name == "queue-lost":
+                told.lost_queues.add(queue)
+            elif problem.name == "audit-stalled":
+                told.stalled.add((queue, service.name))
+        return told
 
     def _expect_losses_named(self) -> None:
         """Status is asked at once if the audit's table has all losses, and otherwise only now and then."""
@@ -112,12 +118,12 @@ class Play:
             self._settle()
             purged = {pair for pair in self.model.lost() if self.model.blows.get(pair) != "deletion"}
             poll(lambda: not self.has_audit or purged <= self._missing(), 5 * LAG_S)
-            return not self.model.unnamed(*self._told())
+            return not self.model.unnamed(self._told())
 
         if self.model.lost() and not poll(are_named, NAMING_S):
             for service in self.services.values():
                 service.shell("relmq status", (0, 1))
-            self.model.expect_named(*self._told())
+            self.model.expect_named(self._told())
 
     def _start_all(self) -> None:
         if [name for name in self.services if self.start(name)]:
@@ -213,13 +219,15 @@ class Play:
         return True
 
     def delete(self, queue: str) -> bool:
+        """An empty work queue may be deleted. So for another service's messages this is like a purge."""
         if not self.place.has_broker or queue not in self.model.entries:
             return False
         name, owner = self.model.entries[queue].name, self.place.owner(queue)
         with self._stopped(owner, roles=("consumer",)):
             self.note(f"rabbitmqctl delete_queue {name}")
             self.place.channel.queue_delete(name)
-            self.model.strike(queue, "deletion")
+            self.model.strike(queue, "deletion", owner.name)
+            self.model.strike(queue, "purge")
             self.model.retired(name)
             self._set_up(owner, self._release(owner.name), prunes=False)
         return True
@@ -303,7 +311,7 @@ class Play:
         lost = set(self.model.pairs(Fate.LOST, queue=queue))
         for service, problem in self._problems():
             if problem.name in ("messages-missing", "queue-lost") and queue_of(problem.subject) == queue:
-                named = {(queue, id_) for name, id_ in self.place.missing(service) if name == problem.subject}
+                named = self._named_by(service, problem)
                 service.shell(f"relmq acknowledge --queue {problem.subject} --why 'not needed any more'", (0, 1))
                 if problem.name == "queue-lost":
                     named |= {pair for pair in lost if self.model.blows.get(pair) == "deletion"
@@ -315,11 +323,11 @@ class Play:
         """The manual's command for all that is lost, at each service."""
         self._expect_losses_named()
         lost = self.model.lost()
-        stalled = self._told()[2] if lost and self.has_audit else set()
+        told = self._told() if lost and self.has_audit else Told()
         statuses = {name: service.shell("relmq resend --yes", (0, 1))[0] for name, service in self.services.items()}
         self._settle()
         repaired = [pair for pair in lost if statuses[self.model.messages[pair[1]].writer] == 0
-                    and pair[0] not in stalled]
+                    and not self.model.is_unaudited(pair, told)]
         poll(lambda: self._settle() or not set(repaired) & set(self.model.lost()), FORWARDING_S)
         self.model.expect_repaired(repaired)
         return True

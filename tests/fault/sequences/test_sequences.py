@@ -4,7 +4,7 @@ import unittest
 from pathlib import Path
 
 from sequences import steps
-from sequences.model import GIVEN_UP, NAMED, ONCE, Broken, Entry, Message, Model, Sight
+from sequences.model import GIVEN_UP, NAMED, ONCE, Broken, Entry, Message, Model, Sight, Told
 from sequences.play import Play
 from sequences.shorten import shorten
 
@@ -15,7 +15,7 @@ DIRECT, EVENT = Message("shop", "orders", "anna"), Message("shop", "order.placed
 
 class Fates(unittest.TestCase):
     def setUp(self):
-        self.model = Model(has_broker=True)
+        self.model = Model(has_broker=True, has_audit=True)
         self.deploy(PLACED)
         self.model.deploy("stock", {"ship": Entry("ship", PLACED, PLACED)}, prunes=False)
 
@@ -120,19 +120,21 @@ class Fates(unittest.TestCase):
 
     def test_the_audit_names_a_purge_or_says_that_it_cannot(self):
         self.lose()
-        self.breaks(NAMED, "m in orders", self.model.expect_named, {IN_SHIP}, {"orders"}, {"ship"}, True)
-        self.model.expect_named({M}, set(), set(), True)
-        self.model.expect_named(set(), set(), {"orders"}, True)
-        self.model.expect_named(set(), set(), set(), False)
+        self.breaks(NAMED, "m in orders", self.model.expect_named, Told({IN_SHIP}, {"orders"}, {("orders", "stock")}))
+        self.model.expect_named(Told(missing={M}))
+        self.model.expect_named(Told(stalled={("orders", "shop")}))
+        self.model.has_audit = False
+        self.model.expect_named(Told())
 
     def test_a_deletion_is_named_also_without_the_audit(self):
         self.lose("deletion")
-        self.breaks(NAMED, "deletion", self.model.expect_named, set(), {"ship"}, set(), False)
-        self.model.expect_named(set(), {"orders"}, set(), False)
+        self.model.has_audit = False
+        self.breaks(NAMED, "deletion", self.model.expect_named, Told(lost_queues={"ship"}))
+        self.model.expect_named(Told(lost_queues={"orders"}))
 
     def test_a_message_that_may_expire_is_not_missed(self):
         self.lose(message=DIRECT._replace(expires=True))
-        self.model.expect_named(set(), set(), set(), True)
+        self.model.expect_named(Told())
         self.model.expect_finished()
 
 
