@@ -68,7 +68,7 @@ static void undo(relmq__adoption *a)
 	bool staging = a->triggers[RELMQ__STAGE] != NULL, sending = a->triggers[RELMQ__SEND] != NULL;
 	/* An undo of an unfinished adoption would release the staged messages, which would overtake the old rows. */
 	if (staging && ((!sending && relmq__adopt_can_finish(a)) || has(a, "--print")))
-		relmq__adopt_refuse(a, "first finish the adoption of %s: %s", a->name, unfinished);
+		relmq__adopt_refuse(a, "first finish the adoption of %s: `%s`", a->name, unfinished);
 	else if (has(a, "--print") && !sending && a->renamed == NULL)
 		relmq__adopt_refuse(a, "%s has no trigger of relmq that this account can see", a->name);
 	if (!relmq__adopt_ok(a))
@@ -91,9 +91,10 @@ static void adopt(relmq__adoption *a)
 	if (a->triggers[t] != NULL &&
 	    (has(a, "--print") || strcmp(a->triggers[t], relmq__trigger_name(a, t)) != 0 ||
 	        (a->triggers[RELMQ__MARK] != NULL && !a->marks_new)))
-		relmq__adopt_refuse(a, "%s is adopted already%s: %s%s", a->name,
+		relmq__adopt_refuse(a, "%s is adopted already%s: %s%s%s", a->name,
 		    has(a, "--print") ? "" : ", with another mapping",
-		    *unfinished != '\0' ? "finish that with " : "--undo takes that back", unfinished);
+		    *unfinished != '\0' ? "finish that with `" : "--undo takes that back", unfinished,
+		    *unfinished != '\0' ? "`" : "");
 	if (!relmq__adopt_ok(a))
 		return;
 	if (has(a, "--print")) {

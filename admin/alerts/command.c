@@ -3,18 +3,22 @@
 #include "admin/admin.h"
 #include "admin/alerts/notifier.h"
 #include "program/program.h"
+#include "program/proposal.h"
 
 static int send_to_all(const relmq__notifier *n, bool closing)
 {
 	int64_t now = relmq__calendar_ms();
 	relmq__told told = closing ? RELMQ__TOLD_OPENED : RELMQ__TOLD_NOTHING;
-	const relmq__ticket t = { .name = "test-alert",
+	relmq__buf command = { 0 };
+	relmq__ticket t = { .name = "test-alert",
 		.sentence = "nothing is wrong: somebody tests whether alerts arrive",
-		.command = "relmq test-alert --close",
 		.since = now,
 		.opened = now,
 		.closed = closing ? now : 0,
 		.told = { told, told } };
+	relmq__proposal_command(&command, "relmq test-alert --close");
+	relmq__ticket_text(t.command, sizeof(t.command), command.failed ? "" : command.data);
+	relmq__buf_free(&command);
 	int status = RELMQ__EXIT_OK;
 	for (relmq__recipient to = 0; to < RELMQ__RECIPIENTS; to++) {
 		relmq_error err = RELMQ_ERROR_INIT;

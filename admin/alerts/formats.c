@@ -171,10 +171,10 @@ static void compose_pagerduty(const relmq__alert *a, relmq__buf *out)
 	relmq__json_hex(out, "dedup_key", key, sizeof(key));
 	if (a->closing)
 		return;
-	size_t len = strlen(headline(a, text));
+	(void) headline(a, text);
 	relmq__json_string(out, "client", "relmq");
 	relmq__json_object(out, "payload");
-	relmq__json_stringn(out, "summary", text, relmq__utf8_cut(text, len, PAGERDUTY_SUMMARY_MAX));
+	relmq__json_stringn(out, "summary", text, relmq__proposal_cut(text, PAGERDUTY_SUMMARY_MAX));
 	relmq__json_string(out, "source", is_named(a) ? a->installation : a->database);
 	relmq__json_string(out, "severity", t->stands_still ? "critical" : severity(t));
 	relmq__json_time(out, "timestamp", t->since * 1000, 3);
@@ -228,9 +228,13 @@ static bool alertmanager_accepted(const relmq__alert_answer *answer)
 
 static void add_bot_text(relmq__buf *out, const char *text, size_t most)
 {
+	size_t len = relmq__proposal_cut(text, most);
+	const char *line = memrchr(text, '\n', len);
+	if (line != NULL && strncmp(line, "\nRun: ", 6) == 0 && text[len] != '\n') /* half a command takes more rows */
+		len = (size_t) (line - text);
 	relmq__json_string(out, "msgtype", "text");
 	relmq__json_object(out, "text");
-	relmq__json_stringn(out, "content", text, relmq__utf8_cut(text, strlen(text), most));
+	relmq__json_stringn(out, "content", text, len);
 	relmq__json_end_object(out);
 }
 

@@ -8,7 +8,7 @@
 
 #include "base/log.h"
 #include "base/log_json.h"
-#include "base/utf8.h"
+#include "program/proposal.h"
 #include "json/write.h"
 
 const char *relmq__recipient_key(relmq__recipient to)
@@ -93,7 +93,13 @@ static void note_yes(
 	t->first_no = t->last_no = 0;
 	t->stands_still = f->stands_still;
 	relmq__ticket_text(t->sentence, sizeof(t->sentence), f->sentence);
-	relmq__ticket_text(t->command, sizeof(t->command), f->command);
+	relmq__buf shorter = { 0 }; /* half a command takes more rows than the whole */
+	relmq__proposal_command(&shorter, "relmq status");
+	relmq__ticket_text(t->command, sizeof(t->command),
+	    strlen(f->command) < sizeof(t->command) ? f->command
+	        : shorter.failed                    ? ""
+	                                            : shorter.data);
+	relmq__buf_free(&shorter);
 	if (t->opened == 0 && v->at - (f->has_lasted ? t->since : t->first_yes) >= s->after_ms) {
 		t->opened = v->at;
 		t->to_log = true;
@@ -290,7 +296,7 @@ void relmq__tickets_told(const relmq__tickets *all, relmq__ticket *t, relmq__rec
 
 void relmq__ticket_text(char *to, size_t size, const char *text)
 {
-	size_t len = relmq__utf8_cut(text, strlen(text), size - 1);
+	size_t len = relmq__proposal_cut(text, size - 1);
 	memcpy(to, text, len);
 	to[len] = '\0';
 }

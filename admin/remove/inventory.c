@@ -9,6 +9,7 @@
 #include "db/literal.h"
 #include "outbox/status.h"
 #include "program/program.h"
+#include "program/proposal.h"
 #include "records/home.h"
 #include "records/report_read.h"
 #include "records/transitions.h"
@@ -245,6 +246,7 @@ relmq_code relmq__inventory_take(relmq__remover *r, relmq__inventory *v)
 
 void relmq__inventory_print(const relmq__inventory *v)
 {
+	char remedy[1024];
 	for (const struct relmq__member *m = v->members; m < v->members + v->member_count; m++) {
 		if (m->ready == 0)
 			continue;
@@ -257,11 +259,13 @@ void relmq__inventory_print(const relmq__inventory *v)
 			continue;
 		if (v->queue != NULL)
 			relmq__cell_put(stdout, "queue ", v->queue, ": ");
-		(void) printf("%lld %s: %s\n", (long long) n, d->what, d->remedy);
+		relmq__proposal_copy(remedy, sizeof(remedy), d->remedy);
+		(void) printf("%lld %s: %s\n", (long long) n, d->what, remedy);
 	}
 	if (v->queue != NULL && v->saga[0] != '\0') {
 		relmq__cell_put(stdout, "queue ", v->queue, ": open sagas still need it and its consumer, such as ");
-		relmq__cell_put(stdout, "", v->saga, ": see `relmq saga list`\n");
+		relmq__proposal_copy(remedy, sizeof(remedy), ": see `relmq saga list`\n");
+		relmq__cell_put(stdout, "", v->saga, remedy);
 	}
 }
 

@@ -13,11 +13,12 @@
 static const struct {
 	const char *count, *what;
 } obstacles[] = {
-	{ "SELECT COUNT(*) FROM relmq_adoption", "table(s) are adopted by reading: run `relmq adopt --undo`" },
+	{ "SELECT COUNT(*) FROM relmq_adoption",
+	    "table(s) are adopted by reading: run relmq adopt --undo for each table" },
 	{ "SELECT COUNT(*) FROM information_schema.triggers WHERE action_statement LIKE '%message_outbox%' AND"
 	  " (trigger_schema = DATABASE()"
 	  " OR INSTR(REPLACE(action_statement, '`', ''), CONCAT(' ', DATABASE(), '.message_outbox')))",
-	    "trigger(s) write to message_outbox: run `relmq adopt --undo`, or drop them" },
+	    "trigger(s) write to message_outbox: run relmq adopt --undo for each table, or drop them" },
 };
 
 static relmq_code check_tables(relmq__remover *r, int *found)

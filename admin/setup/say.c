@@ -5,11 +5,13 @@
 #include "admin/setup/broker.h"
 #include "base/log.h"
 #include "program/program.h"
+#include "program/proposal.h"
 
 void relmq__setup_say(const relmq__setup *u, bool change, const char *what, const char *name, const char *how)
 {
 	char raw[1024], text[2048];
 	(void) snprintf(raw, sizeof(raw), "%s %s: %s", what, name, how);
+	relmq__proposal_copy(raw, sizeof(raw), raw);
 	relmq__log_escape(raw, text, sizeof(text));
 	(void) printf("%s%s\n", change && u->dry_run ? "would change: " : "", text);
 	(void) fflush(stdout);

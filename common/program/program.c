@@ -112,7 +112,6 @@ static void say(const char *fmt, va_list args, const char *tail)
 {
 	char raw[2048];
 	char text[4096];
-	relmq__buf whole = { 0 };
 	(void) vsnprintf(raw, sizeof(raw), fmt, args);
 	if (mistyped.word != NULL && strstr(raw, mistyped.word) != NULL) {
 		size_t len = strlen(raw);
@@ -120,9 +119,8 @@ static void say(const char *fmt, va_list args, const char *tail)
 			(void) snprintf(raw + len, sizeof(raw) - len, "; did you mean %s?", mistyped.meant);
 		mistyped.word = NULL;
 	}
-	relmq__proposal_sentence(&whole, raw);
-	relmq__log_escape(whole.len > 0 && !whole.failed ? whole.data : raw, text, sizeof(text));
-	relmq__buf_free(&whole);
+	relmq__proposal_copy(raw, sizeof(raw), raw);
+	relmq__log_escape(raw, text, sizeof(text));
 	(void) fflush(stdout);
 	if (relmq__log_is_json()) {
 		relmq__log_stderr(RELMQ_LOG_ERROR, program->name, text, NULL);

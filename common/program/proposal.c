@@ -212,3 +212,14 @@ size_t relmq__proposal_cut(const char *text, size_t max)
 			end = open;
 	return (size_t) (end - text);
 }
+
+void relmq__proposal_copy(char *to, size_t size, const char *text)
+{
+	relmq__buf whole = { 0 };
+	relmq__proposal_sentence(&whole, text);
+	text = whole.failed ? text : relmq__buf_text(&whole);
+	size_t len = relmq__proposal_cut(text, size - 1);
+	memmove(to, text, len);
+	to[len] = '\0';
+	relmq__buf_free(&whole);
+}

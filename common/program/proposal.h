@@ -35,6 +35,8 @@ void relmq__proposal_command(relmq__buf *out, const char *command);
 /** Appends a sentence, and does the same to its commands. If the rest of a command's clause speaks of a configuration
  *  or a service, as in "run `relmq setup` with its configuration", it is not for pasting, and loses its backticks. */
 void relmq__proposal_sentence(relmq__buf *out, const char *text);
+/** The same into `size` bytes, which may be `text` itself. What does not fit is cut off, but never in a command. */
+void relmq__proposal_copy(char *to, size_t size, const char *text);
 /** Appends a sentence of another service, without its commands and backticks. */
 void relmq__proposal_omit(relmq__buf *out, const char *text);
 /** The length of the text's longest beginning that has at most `max` bytes, and cuts no character and no command. */

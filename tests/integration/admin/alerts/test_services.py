@@ -116,7 +116,7 @@ class Mocked(Mock):
                 self.call("relmq", "test-alert", "--close")
                 self.assertEqual([text.split()[0] for text in self.web.shown], ["PROBLEM", "RESOLVED"])
                 if service is not pagerduty:
-                    self.assertIn("\nRun: relmq test-alert --close\n", self.web.shown[0])
+                    self.assertIn("\nRun: relmq test-alert --close --config /", self.web.shown[0])
                     self.assertTrue(all(text.endswith("relmq, database " + MARKUP) for text in self.web.shown))
         self.configure(mysql={"database": "another"})
         self.call("relmq", "test-alert")

@@ -187,3 +187,15 @@ class OtherService(Pasting):
         for text in *traces, page, status:
             self.assertIn("is in trouble", text)
             self.assertNotIn("uninstall", text)
+
+
+class Alerts(Pasting):
+    def test_a_ticket_has_no_half_command(self):
+        name = "X'" + "ff" * 255 + "'"
+        self.sql("INSERT INTO message_outbox (exchange, routing_key, payload, status, last_error)"
+                 f" VALUES ({name}, {name}, '', 3, '312 NO_ROUTE'), ('shop', {name}, '', 3, '312 NO_ROUTE')")
+        self.serve()
+        self.until_count("relmq_problem WHERE name = 'rows-abandoned'", 2)
+        for sentence, command in self.rows("SELECT sentence, command FROM relmq_problem WHERE name = 'rows-abandoned'"):
+            self.assertEqual(sentence.count("`") % 2, 0, sentence)
+            self.assertRegex(self.paste(command), "^1 row|\n1 row|rows-abandoned")

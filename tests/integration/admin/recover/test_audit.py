@@ -87,7 +87,7 @@ class Losses(Audited):
         self.until_sql("SELECT missing FROM relmq_audit", 1200)
         problem = self.problem("messages-missing")
         self.assertRegex(problem["sentence"], "to orders .* 1200 missing, sent from .* such as m1000, m1001, m1002;")
-        self.assertEqual(problem["command"], "relmq resend --queue orders")
+        self.assertEqual(problem["command"], f"relmq resend --missing --queue orders --config {self.file}")
         self.assertIn("relmq acknowledge --queue", problem["sentence"])  # without it, all queues' losses are given up
         self.assertIn("orders: 1200 missing", self.relmq("status", status=(0, 1)))
         self.assertIn('relmq_audit_missing_messages{queue="orders"} 1200\n', self.page("/metrics"))
@@ -268,7 +268,7 @@ class BesideParked(Audited):
             self.start("relmq-consumer")
             self.until_not_known("a reader of the parking queue")
             self.assertNotIn("parked list", self.sql("SELECT obstacle FROM relmq_audit"))
-        self.until_not_known("no table knows: see `relmq parked list`")
+        self.until_not_known("no table knows: see `relmq parked list ")
 
     def test_another_program_has_taken_parked_messages(self):
         """Their rows in message_failure do not explain a later message. A larger loss is still named."""
@@ -374,9 +374,9 @@ class NoFalseAlarm(Audited):
             "audit", status=(0, 1), fail=QUICK))
         self.stop(relay)
         self.sql("ALTER TABLE message_outbox DROP KEY due")
-        self.until(lambda: "run `relmq setup`" in self.audit(1))
+        self.until(lambda: "run `relmq setup " in self.audit(1))
         self.sql("DROP TABLE relmq_audit")
-        self.assertIn("run `relmq setup`", self.audit(1))
+        self.assertIn("run `relmq setup ", self.audit(1))
         self.assertIn("relmq_audit cannot be read", self.relmq("status", status=(0, 1)))
         self.assertIn('set "audit": true', self.call("relmq", "audit", config={"audit": False}, status=2))
         self.assertIn("at least 10m", self.call("relmq", "audit", config={"publisher": {"sent_retention": "1m"}},

@@ -128,7 +128,7 @@ class TwoServices(Pair):
         self.until_sql("SELECT missing FROM relmq_audit WHERE service = 'stock'", 2101)
         problem = self.problem("messages-missing")
         self.assertIn("sent to stock have not arrived: at service stock, 2101 missing", problem["sentence"])
-        self.assertEqual(problem["command"], "relmq resend --queue stock")
+        self.assertEqual(problem["command"], f"relmq resend --missing --queue stock --config {self.file}")
         self.assertIn("stock at service stock: 2101 missing", self.relmq("status"))
         self.until(lambda: self.metrics().get('audit_missing_messages{queue="stock"}'), 2101)
         self.until(lambda: "Sent to stock: 2101 missing" in self.get("/").text)
