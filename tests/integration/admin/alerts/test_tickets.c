@@ -28,7 +28,7 @@ static const char *inspect(relmq__tickets *all, int step, const char *answers)
 	char text[] = "x";
 	relmq__alerts_settings s = { .interval_ms = 10000, .after_ms = 30000, .url = text };
 	relmq__finding f = { .name = "parked", .subject = text, .sentence = text, .command = text };
-	relmq__findings findings = { &f, 1 };
+	relmq__findings findings = { .items = &f, .count = 1 };
 	memset(alerts, 0, sizeof(alerts));
 	for (int i = 0; answers[i] != '\0'; i++, step++) {
 		f.answer = strchr("yY", answers[i]) != NULL ? RELMQ__YES : RELMQ__NO;
@@ -127,7 +127,7 @@ Test(tickets, a_standstill_is_told_first, QUICK)
 	relmq__ticket two[] = { { .name = "parked", .subject = "a", .opened = 1 },
 		{ .name = "parked", .subject = "b", .opened = 2, .stands_still = true, .after = { 3, 3 } } };
 	const relmq__tickets all = { .items = two, .count = 2 };
-	const relmq__findings findings = { &f, 1 };
+	const relmq__findings findings = { .items = &f, .count = 1 };
 	cr_expect_eq(relmq__tickets_next_alert(&all, &findings, RELMQ__TO_URL, true, 9), &two[1]);
 	two[1].told[RELMQ__TO_URL] = RELMQ__TOLD_OPENED;
 	cr_expect_eq(relmq__tickets_next_alert(&all, &findings, RELMQ__TO_URL, true, 9), &two[0]);
