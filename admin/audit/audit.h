@@ -45,6 +45,11 @@ RELMQ_CHECK relmq_code relmq__audit_begin(relmq__db *db, const char *queue, cons
 RELMQ_CHECK relmq_code relmq__audit_note_exchange(
     relmq__db *db, const char *exchange, const char *type, relmq_error *err);
 
+/** After a rename: the audit of `renamed_to` goes back to where that of `queue` stands, and takes its messages. The
+ *  caller then deletes the queue's rows. */
+RELMQ_CHECK relmq_code relmq__audit_hand_over(
+    relmq__db *db, const char *queue, const char *renamed_to, relmq_error *err);
+
 /* For the next two functions, tables that are missing or may not be read are no failure. */
 
 /** Gives up on the missing and the unjudged messages of `queue`, or with NULL of all queues, and counts them. The

@@ -222,6 +222,8 @@ static relmq_code read_span(audit *a, relmq__cursor end, MYSQL_RES **rows, relmq
 	    US("next_retry_at"), RELMQ__HAS_PROPERTY("priority"), RELMQ__HAS_PROPERTY("expiration"));
 	add_span(&sql, a->cursor, end);
 	relmq__sql_addf(&sql, " AND (exchange = '' AND routing_key = %s:bytes", a->q->name);
+	for (size_t i = 0; i < a->to.former.count; i++)
+		relmq__sql_addf(&sql, " OR exchange = '' AND routing_key = %s:bytes", a->to.former.all[i].queue);
 	for (const relmq__expected *b = a->to.bindings; b < a->to.bindings + a->to.binding_count; b++)
 		relmq__sql_addf(&sql, " OR exchange = %s:bytes", b->exchange);
 	relmq__buf_adds(&sql, ")");
@@ -250,7 +252,8 @@ static relmq_code seek_page(audit *a, relmq__cursor end, relmq_error *err)
 		a->cursor = (relmq__cursor){ relmq__field_number(row[SENT]), relmq__field_number(row[ROW_ID]) };
 		const relmq__expected *b = /* set-up records a binding first, and then makes it */
 		    relmq__subscriber_expects(&a->to, row[EXCHANGE], key, a->cursor.at_us - RELMQ__AUDIT_LAG_US);
-		if (lengths[EXCHANGE] == 0 || b != NULL)
+		if (lengths[EXCHANGE] == 0 ? relmq__subscriber_is_named(&a->to, row[ROUTING_KEY], a->cursor.at_us)
+		                           : b != NULL)
 			take_row(a, row, lengths, RELMQ__SOUGHT_UNSURE);
 		if (b != NULL && !b->is_certain)
 			a->messages[a->count - 1].may_vanish = true;
@@ -305,7 +308,7 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 	if (code == RELMQ_OK)
 		code = weigh_parking(a, err);
 	if (code == RELMQ_OK)
-		code = relmq__loss_given_up(&a->db, a->q->name, false, &a->lost_us, err);
+		code = relmq__subscriber_given_up(&a->to, &a->db, false, &a->lost_us, err);
 	if (code == RELMQ_OK)
 		code = relmq__sought_purge(&a->db, a->q->name, &a->has_given_up, err);
 	for (int s = RELMQ__SOUGHT_ABSENT; code == RELMQ_OK && a->to.watermark.at_us != 0 && s >= RELMQ__SOUGHT_PARKED;

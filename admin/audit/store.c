@@ -70,6 +70,44 @@ static relmq_code follow_restore(relmq__db *db, const relmq__subscriber *to, rel
 	    (long long) to->forgotten_us, (long long) to->restored_us, to->queue, (long long) to->restored_us);
 }
 
+/* Both queues may seek an event. If a person has given it up for either, it is given up. */
+relmq_code relmq__audit_hand_over(relmq__db *db, const char *queue, const char *renamed_to, relmq_error *err)
+{
+	relmq_code code = relmq__db_runf(db, NULL, err,
+	    "UPDATE relmq_audit a JOIN relmq_audit former USING (inbox, service)"
+	    " SET a.began_at = LEAST(a.began_at, former.began_at), a.cursor_at = LEAST(a.cursor_at, former.cursor_at),"
+	    " a.cursor_id = 0, a.accounted_at = NULL, a.unjudged = a.unjudged + former.unjudged,"
+	    " a.looked_at = COALESCE(a.looked_at, former.looked_at) WHERE former.queue = %s:bytes AND a.queue = %s:bytes",
+	    queue, renamed_to);
+	if (code == RELMQ_OK)
+		code = relmq__db_runf(db, NULL, err,
+		    "DELETE a FROM message_sought m JOIN message_sought a ON a.queue = %s:bytes AND a.msg_id = m.msg_id"
+		    " WHERE m.queue = %s:bytes AND " RELMQ__SQL_GIVEN_UP " AND a.sent_at <= m.sent_at",
+		    renamed_to, queue);
+	if (code != RELMQ_OK)
+		return code;
+	return relmq__db_runf(
+	    db, NULL, err, "UPDATE IGNORE message_sought SET queue = %s:bytes" OF_QUEUE, renamed_to, queue);
+}
+
+/* Another service has retired these queues, so only a round can hand their audits over. */
+static relmq_code take_former_queues(relmq__db *db, const relmq__subscriber *to, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (const struct relmq__former_queue *f = to->former.all;
+	     code == RELMQ_OK && f < to->former.all + to->former.count; f++) {
+		int64_t is_left = 0;
+		code = relmq__db_number(db, 0, &is_left, err,
+		    "SELECT 1 FROM relmq_audit" OF_QUEUE " AND service = %s:bytes AND cursor_at < " MOMENT, f->queue,
+		    to->answer.service->name, (long long) f->until_us);
+		if (code == RELMQ_OK && is_left != 0)
+			code = relmq__audit_hand_over(db, f->queue, to->queue, err);
+		if (code == RELMQ_OK && is_left != 0)
+			code = relmq__audit_delete(db, f->queue, err);
+	}
+	return code;
+}
+
 /* The cursor must not lie before the sent rows that are still kept, nor in the future after the clock went back. */
 relmq_code relmq__cursor_open(
     relmq__db *db, const relmq__settings *s, const relmq__subscriber *to, relmq__cursor *out, relmq_error *err)
@@ -83,6 +121,8 @@ relmq_code relmq__cursor_open(
 		code = begin_anew(db, to, err);
 	if (code == RELMQ_OK)
 		code = begin_at_first_row(db, to->queue, err);
+	if (code == RELMQ_OK && to->answer.service != NULL)
+		code = take_former_queues(db, to, err);
 	if (code == RELMQ_OK && to->restored_us != 0)
 		code = follow_restore(db, to, err);
 	if (code == RELMQ_OK)

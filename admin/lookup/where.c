@@ -14,6 +14,7 @@
 #include "records/failure_table.h"
 #include "records/inbox.h"
 #include "records/loss.h"
+#include "records/retired.h"
 #include "schema/migrate.h"
 
 #define US RELMQ__TIMESTAMP_US
@@ -204,7 +205,10 @@ relmq_code relmq__where_renamed(
 		mysql_data_seek(f->names, 0);
 	memset(renamed, 0, count * sizeof(*renamed));
 	for (MYSQL_ROW name; again != NULL && code == RELMQ_OK && (name = mysql_fetch_row(f->names)) != NULL;) {
-		if (!is_former_name(f, name[0]))
+		bool is_anothers = !is_former_name(f, name[0]);
+		if (!is_anothers)
+			code = relmq__retired_has_inbox(f->db, name[0], &is_anothers, err);
+		if (code != RELMQ_OK || is_anothers)
 			continue;
 		for (size_t i = 0; i < count; i++)
 			again[i] = (relmq__where){ all[i].id, all[i].id_len, "", .inbox = name[0] };

@@ -75,8 +75,8 @@ const char *relmq__finder_inbox(const relmq__finder *f, const char *queue);
  *  outbox if its optional index `msg_id` was dropped. */
 RELMQ_CHECK relmq_code relmq__where_find(
     const relmq__finder *f, relmq__where *all, size_t count, bool in_outbox, relmq_error *err);
-/** Sets renamed[i] if the inbox has finished all[i] under a name that no queue has now. A copy of such a message would
- *  take effect again. */
+/** Sets renamed[i] if the inbox has finished all[i] under a name that no queue has now, or was retired with. A copy of
+ *  such a message may take effect again. */
 RELMQ_CHECK relmq_code relmq__where_renamed(
     relmq__finder *f, const relmq__where *all, size_t count, bool *renamed, relmq_error *err);
 

@@ -2,6 +2,8 @@
 #ifndef RELMQ_ADMIN_RECOVER_COUNT_H
 #define RELMQ_ADMIN_RECOVER_COUNT_H
 
+#include <relmq/error.h>
+
 #include "settings/values.h"
 
 /** Counts the messages that `relmq resend --queue QUEUE` would send, which include those that wait in the broker. Reads

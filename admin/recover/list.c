@@ -22,8 +22,6 @@ static void add_choice(relmq__buf *sql, const relmq__resender *r)
 	relmq__buf_adds(sql, "o.status = " RELMQ__SQL_SENT);
 	if (r->exchange != NULL)
 		relmq__sql_addf(sql, " AND exchange = %s:bytes", r->exchange);
-	else if (r->queue != NULL)
-		relmq__sql_addf(sql, " AND (exchange <> '' OR routing_key = %s:bytes)", r->queue);
 	if (r->since_ms > 0)
 		relmq__buf_addf(
 		    sql, " AND updated_at >= NOW(6) - INTERVAL %lld SECOND", (long long) (r->since_ms + 999) / 1000);
@@ -64,7 +62,8 @@ typedef enum reach { NOT_FOR_QUEUE, FOR_QUEUE, NOT_KNOWN } reach;
 static reach reach_of(const relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
 {
 	if (row->exchange[0] == '\0')
-		return strcmp(row->routing_key.bytes, q->to.queue) == 0 ? FOR_QUEUE : NOT_FOR_QUEUE;
+		return relmq__subscriber_is_named(&q->to, row->routing_key.bytes, row->sent_us) ? FOR_QUEUE
+		                                                                                : NOT_FOR_QUEUE;
 	bool is_certain = false, is_bound = is_bound_to(q, row->exchange, &is_certain);
 	bool is_routed = relmq__goes_through_exchange(r, row), is_asked = r->exchange != NULL || is_routed;
 	bool matches = relmq__subscriber_expects(
@@ -80,10 +79,12 @@ static reach reach_of(const relmq__resender *r, const relmq__receiver *q, const 
 }
 
 /* Copies what the audit has noted about the pair. The notes are sorted like the rows, and *note is the next one. */
-static void take_notes(relmq__pair *p, const relmq__resender *r, const char *queue, MYSQL_RES *notes, MYSQL_ROW *note)
+static void take_notes(
+    relmq__pair *p, const relmq__resender *r, const relmq__receiver *q, MYSQL_RES *notes, MYSQL_ROW *note)
 {
 	for (; *note != NULL && relmq__field_number((*note)[NOTE_ROW]) <= p->row->id; *note = mysql_fetch_row(notes)) {
-		if (relmq__field_number((*note)[NOTE_ROW]) < p->row->id || strcmp((*note)[NOTE_QUEUE], queue) != 0)
+		if (relmq__field_number((*note)[NOTE_ROW]) < p->row->id ||
+		    !relmq__subscriber_is_named(&q->to, (*note)[NOTE_QUEUE], p->row->sent_us))
 			continue;
 		p->is_given_up = (*note)[NOTE_GIVEN_UP][0] == '1';
 		p->is_named = relmq__field_number((*note)[NOTE_STATE]) == RELMQ__SOUGHT_MISSING ||
@@ -91,7 +92,7 @@ static void take_notes(relmq__pair *p, const relmq__resender *r, const char *que
 	}
 }
 
-/* A message that the audit names belongs to its queue even if the binding has gone since. */
+/* An event that the audit names belongs to its queue even if the binding has gone since. */
 static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *notes)
 {
 	MYSQL_ROW note = NULL;
@@ -102,8 +103,8 @@ static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *n
 	r->pair_count = 0;
 	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
 		relmq__pair p = { .row = row };
-		take_notes(&p, r, q->to.queue, notes, &note);
-		reach its = p.is_named && !r->all ? FOR_QUEUE : reach_of(r, q, row);
+		take_notes(&p, r, q, notes, &note);
+		reach its = p.is_named && !r->all && row->exchange[0] != '\0' ? FOR_QUEUE : reach_of(r, q, row);
 		row->has_receiver = row->has_receiver || its != NOT_FOR_QUEUE;
 		if (its == FOR_QUEUE && (p.is_named || !r->only_missing))
 			r->pairs[r->pair_count++] = p;
@@ -136,8 +137,8 @@ static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, rel
 	if (r->has_audit)
 		code = relmq__db_askf(&r->db, &notes, err,
 		    "SELECT o.id, m.queue, m.state, " RELMQ__SQL_GIVEN_UP " AND " SENT_AT " <= m.sent_at" BY_NUMBER
-		    " STRAIGHT_JOIN message_sought m FORCE INDEX (msg_id) ON m.msg_id = o.msg_id"
-		    " AND (o.exchange <> '' OR m.queue = o.routing_key) WHERE" IN_PAGE " ORDER BY o.id",
+		    " STRAIGHT_JOIN message_sought m FORCE INDEX (msg_id) ON m.msg_id = o.msg_id WHERE" IN_PAGE
+		    " ORDER BY o.id",
 		    (long long) after, (long long) last);
 	for (relmq__receiver *q = r->receivers; code == RELMQ_OK && q < r->receivers + r->receiver_count; q++) {
 		pair_with(r, q, notes);

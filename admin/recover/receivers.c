@@ -6,7 +6,6 @@
 #include "admin/recover/resend.h"
 #include "admin/services/summary.h"
 #include "base/error.h"
-#include "records/loss.h"
 
 /* Sets *out to a new receiver, or to NULL if the queue has one already or is not chosen. */
 static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **out, relmq_error *err)
@@ -38,7 +37,7 @@ static relmq_code add_own(relmq__resender *r, const char *queue, relmq_error *er
 	if (code == RELMQ_OK && r->has_audit)
 		code = relmq__subscriber_read_bindings(&q->to, &r->db, r->settings, &r->bindings, err);
 	if (code == RELMQ_OK && r->finder.has_losses)
-		code = relmq__loss_given_up(&r->db, queue, q->to.inbox != NULL, &q->given_up_us, err);
+		code = relmq__subscriber_given_up(&q->to, &r->db, q->to.inbox != NULL, &q->given_up_us, err);
 	return code;
 }
 

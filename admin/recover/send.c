@@ -31,7 +31,8 @@ relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err)
 
 static bool needs_copy(relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
 {
-	return q != NULL && (r->copies || row->exchange[0] != '\0' || (row->has_cc && !r->all));
+	bool names_queue = q != NULL && row->exchange[0] == '\0' && strcmp(row->routing_key.bytes, q->to.queue) == 0;
+	return q != NULL && (r->copies || !names_queue || (row->has_cc && !r->all));
 }
 
 /* Several rows can have one id: an earlier copy, or a message that was written twice. The first of them is sent. */

@@ -13,6 +13,7 @@
 #include "records/loss.h"
 #include "records/queue_write.h"
 #include "records/report_write.h"
+#include "records/retired.h"
 
 /* Records and reports messages that arrived just before the queue's deletion. A quorum queue cannot be deleted "if
  * empty", so they are lost. */
@@ -155,6 +156,8 @@ relmq_code relmq__inventory_unbind(relmq__remover *r, const relmq__inventory *v)
 	relmq_code code = RELMQ_OK;
 	if (r->retires && !v->keeps_work)
 		warn_of_events(r, v->queue);
+	if (r->changes && relmq__renamed_to(r, v) != NULL && !r->bindings.unreadable)
+		code = relmq__bindings_backdate(&r->db, v->queue, v->sharer, &r->err);
 	for (size_t i = 0; code == RELMQ_OK && i < r->bindings.count; i++) {
 		relmq__queue_binding *b = &r->bindings.all[i];
 		if (!(b->recorded || b->postponed) || strcmp(b->queue, v->queue) != 0)
@@ -210,7 +213,10 @@ static relmq_code hand_over(relmq__remover *r, const relmq__inventory *v)
 		code = optional(r, relmq__failures_hand_over(&r->db, v->queue, v->sharer, v->inbox, &r->err));
 	if (code == RELMQ_OK && v->sharer != NULL)
 		code = optional(r, relmq__guards_hand_over(&r->db, v->queue, v->sharer, &r->err));
-	return code;
+	if (code == RELMQ_OK && relmq__renamed_to(r, v) != NULL)
+		code = optional(r, relmq__audit_hand_over(&r->db, v->queue, v->sharer, &r->err));
+	return code == RELMQ_OK ? relmq__retired_add(&r->db, v->queue, v->inbox, relmq__renamed_to(r, v), &r->err)
+	                        : code;
 }
 
 /* message_inbox keeps its rows: a queue of this name may come back, and get copies of old messages. */

@@ -5,6 +5,8 @@
 #ifndef RELMQ_ADMIN_REMOVE_REMOVE_H
 #define RELMQ_ADMIN_REMOVE_REMOVE_H
 
+#include <string.h>
+
 #include "http/management.h"
 #include "mq/topology.h"
 #include "records/bindings.h"
@@ -50,6 +52,14 @@ typedef struct relmq__inventory {
 	char saga[RELMQ__SAGA_EXAMPLE_SIZE]; /* an open saga that needs the queue, or "" */
 	const char *sharer; /* another queue with the same name in the inbox, which runs the rows of message_deferred */
 } relmq__inventory;
+
+/** The queue that stands for this one afterwards, with its name in the inbox and all its messages; or NULL. */
+static inline const char *relmq__renamed_to(const relmq__remover *r, const relmq__inventory *v)
+{
+	bool stays_for_another = v->keeps_work || (v->only_rows && r->settings->broker != RELMQ__BROKER_NONE);
+	bool has_messages = v->sharer != NULL && (v->heir == NULL || strcmp(v->heir, v->sharer) == 0);
+	return r->retires && has_messages && !stays_for_another ? v->sharer : NULL;
+}
 
 /* --- inventory.c: changes nothing ---------------------------------------------------- */
 

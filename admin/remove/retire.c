@@ -178,7 +178,7 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, 
 		    r->settings->broker == RELMQ__BROKER_NONE ? "" : ", and rabbitmq.vhost");
 	if (trims)
 		return relmq__inventory_trim(r, v);
-	if (r->settings->serve.secret[0] != '\0' && !v->only_rows)
+	if (r->settings->serve.secret[0] != '\0' && !v->only_rows && relmq__renamed_to(r, v) == NULL)
 		(void) relmq__program_fail(
 		    "note: another service's audit does not follow its messages beyond %s: before the "
 		    "queue is removed, run `relmq resend` there, to replace any that are lost",

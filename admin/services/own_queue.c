@@ -5,6 +5,7 @@
 #include "admin/problems/obstacles.h"
 #include "admin/services/subscriber.h"
 #include "records/home.h"
+#include "records/loss.h"
 #include "records/retention.h"
 #include "records/routes.h"
 
@@ -50,6 +51,26 @@ const relmq__expected *relmq__subscriber_expects(
 	return NULL;
 }
 
+bool relmq__subscriber_is_named(const relmq__subscriber *to, const char *queue, int64_t sent_us)
+{
+	for (size_t i = 0; i < to->former.count; i++)
+		if (strcmp(to->former.all[i].queue, queue) == 0 && sent_us <= to->former.all[i].until_us)
+			return true;
+	return strcmp(to->queue, queue) == 0;
+}
+
+relmq_code relmq__subscriber_given_up(
+    const relmq__subscriber *to, relmq__db *db, bool of_database, int64_t *until_us, relmq_error *err)
+{
+	relmq_code code = relmq__loss_given_up(db, to->queue, of_database, until_us, err);
+	for (size_t i = 0; code == RELMQ_OK && i < to->former.count; i++) {
+		int64_t its_us = 0;
+		code = relmq__loss_given_up(db, to->former.all[i].queue, false, &its_us, err);
+		*until_us = its_us > *until_us ? its_us : *until_us;
+	}
+	return code;
+}
+
 /* If the queue's consumers record no retention, the configured one applies only to a queue in consumer.queues. */
 relmq_code relmq__subscriber_read_inbox(
     relmq__subscriber *to, relmq__db *db, const relmq__settings *s, int64_t now_us, relmq_error *err)
@@ -60,6 +81,8 @@ relmq_code relmq__subscriber_read_inbox(
 	relmq_code code = relmq__retention_read(db, s, to->queue, &kept, err);
 	if (code == RELMQ_OK && !is_configured)
 		code = relmq__retention_prove(db, to->queue, to->inbox, &kept, err);
+	if (code == RELMQ_OK)
+		code = relmq__retired_read(db, to->queue, &to->former, err);
 	int64_t by_file_us = kept.ms > 0 ? now_us - kept.ms * 900 : 0;
 	to->forgotten_us = by_file_us > kept.forgotten_us ? by_file_us : kept.forgotten_us;
 	to->lacks_retention = !kept.recorded && !is_configured;

@@ -67,6 +67,12 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 	to->failed.unexplained = relmq__answer_number(json, "parking_unexplained");
 	to->failed.is_empty = relmq__answer_is(json, "parking_empty");
 	to->redirected_us = relmq__answer_number(json, "redirected_us") + to->ahead_us;
+	to->former.count = 0;
+	for (size_t i = 0; i < RELMQ__FORMER_MAX && (b = relmq__answer_item(json, "former_queues", i)) != NULL; i++) {
+		struct relmq__former_queue *f = &to->former.all[to->former.count++];
+		(void) snprintf(f->queue, sizeof(f->queue), "%s", relmq__answer_text(b, "queue"));
+		f->until_us = relmq__earlier(relmq__answer_number(b, "until_us"), now_us) + to->ahead_us;
+	}
 	for (to->binding_count = 0; (b = relmq__answer_item(json, "bindings", to->binding_count)) != NULL;)
 		to->bindings[to->binding_count++] = (relmq__expected){ relmq__answer_text(b, "exchange"),
 			relmq__answer_is(b, "any_key") ? NULL : relmq__answer_text(b, "pattern"),
@@ -156,6 +162,14 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 	relmq__json_int(out, "parking_unexplained", own->failed.unexplained);
 	relmq__json_bool(out, "parking_empty", own->failed.is_empty);
 	relmq__json_int(out, "redirected_us", 0); /* 0.5.0 demands the member */
+	relmq__json_array(out, "former_queues");  /* 0.5.0 lacks this member */
+	for (size_t i = 0; i < own->former.count; i++) {
+		relmq__json_object(out, NULL);
+		relmq__json_string(out, "queue", own->former.all[i].queue);
+		relmq__json_int(out, "until_us", own->former.all[i].until_us);
+		relmq__json_end_object(out);
+	}
+	relmq__json_end_array(out);
 	relmq__json_array(out, "bindings");
 	for (const relmq__expected *b = own->bindings; b < own->bindings + own->binding_count; b++) {
 		relmq__json_object(out, NULL);

@@ -8,6 +8,7 @@
 #include "mq/amqp.h"
 #include "records/bindings.h"
 #include "records/report.h"
+#include "records/retired.h"
 
 typedef struct relmq__watermark {
 	int64_t at_us;    /* what the queue got before this time is neither ready nor unacknowledged; 0: not known */
@@ -39,6 +40,7 @@ typedef struct relmq__subscriber { /* borrows its texts from a snapshot, or from
 	relmq__failed failed;
 	relmq__expected bindings[RELMQ__BINDINGS_MAX];
 	size_t binding_count;
+	relmq__former_queues former; /* were renamed to this queue */
 
 	/* Only of another service. */
 	relmq__service_answer answer; /* answer.service is NULL for a queue of this database */
@@ -52,9 +54,14 @@ typedef struct relmq__subscriber { /* borrows its texts from a snapshot, or from
 /** Sets `bindings`, which borrow from `all`. */
 RELMQ_CHECK relmq_code relmq__subscriber_read_bindings(
     relmq__subscriber *to, relmq__db *db, const relmq__settings *s, const relmq__bindings *all, relmq_error *err);
-/** Sets `forgotten_us` and `lacks_retention`; also `watermark`, if other databases share the queue. */
+/** Sets `forgotten_us`, `lacks_retention` and `former`; also `watermark`, if other databases share the queue. */
 RELMQ_CHECK relmq_code relmq__subscriber_read_inbox(
     relmq__subscriber *to, relmq__db *db, const relmq__settings *s, int64_t now_us, relmq_error *err);
+/** Like relmq__loss_given_up(), for any subscriber and its former queues. */
+RELMQ_CHECK relmq_code relmq__subscriber_given_up(
+    const relmq__subscriber *to, relmq__db *db, bool of_database, int64_t *until_us, relmq_error *err);
+/** Whether what was sent to `queue` at `sent_us` is any subscriber's, now or before a rename. Does no I/O. */
+bool relmq__subscriber_is_named(const relmq__subscriber *to, const char *queue, int64_t sent_us);
 /** The binding by which any subscriber expects an event that was sent at `sent_us`, or NULL. Does no I/O. */
 const relmq__expected *relmq__subscriber_expects(
     const relmq__subscriber *to, const char *exchange, amqp_bytes_t routing_key, int64_t sent_us);

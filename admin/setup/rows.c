@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/recover/count.h"
 #include "admin/setup/broker.h"
 #include "program/program.h"
 #include "records/loss.h"
@@ -37,6 +38,8 @@ bool relmq__setup_owns_row(const relmq__setup *u, const char *queue)
 	    has_no_broker_yet(u);
 }
 
+#define EVIDENCE "relmq setup found the queue missing"
+
 /* The queue's ready messages, MISSING or NOT_KNOWN. A refusal is not reported here: the next step of setup meets it
  * again, and explains it. */
 static int64_t count(relmq__setup *u, const char *name)
@@ -48,14 +51,29 @@ static int64_t count(relmq__setup *u, const char *name)
 	return err.native == AMQP_NOT_FOUND ? MISSING : NOT_KNOWN;
 }
 
+/* Operators delete an empty work queue to change its arguments, so a last count of 0 is no loss. But that count may be
+ * old, and kept rows show what has come since. */
+static relmq_code note_uncounted_loss(relmq__setup *u, const char *queue, relmq_error *err)
+{
+	relmq_error ignored = RELMQ_ERROR_INIT;
+	int64_t is_counted = 0, lacking = 0;
+	relmq_code code = relmq__db_number(&u->db, 0, &is_counted, err,
+	    "SELECT 1 FROM relmq_layout WHERE counted_at IS NOT NULL AND ready = 0 AND queue = %s:bytes", queue);
+	if (code != RELMQ_OK || is_counted == 0 ||
+	    relmq__resend_count(u->settings, queue, &lacking, &ignored) != RELMQ_OK || lacking == 0)
+		return code;
+	code = relmq__loss_of_messages(&u->db, queue, (unsigned) lacking, EVIDENCE RELMQ__PARKING_IS_INTACT, err);
+	return code == RELMQ_OK ? relmq__queue_clear_counts(&u->db, queue, err) : code;
+}
+
 static relmq_code note_loss(relmq__setup *u, const char *queue, relmq_error *err)
 {
 	char parking[RELMQ__QUEUE_NAME_SIZE];
 	if (count(u, queue) != MISSING)
 		return RELMQ_OK;
 	relmq__ladder_parked_name(parking, queue);
-	return relmq__loss_of_queue(
-	    &u->db, queue, count(u, parking) == MISSING, 0, "relmq setup found the queue missing", err);
+	relmq_code code = relmq__loss_of_queue(&u->db, queue, count(u, parking) == MISSING, 0, EVIDENCE, err);
+	return code == RELMQ_OK ? note_uncounted_loss(u, queue, err) : code;
 }
 
 static relmq_code add_row(relmq__setup *u, const relmq__dlx_queue *q, relmq_error *err)

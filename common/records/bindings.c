@@ -233,6 +233,16 @@ relmq_code relmq__guards_hand_over(relmq__db *db, const char *queue, const char 
 	    "UPDATE IGNORE relmq_binding_guard SET queue = %s:bytes WHERE queue = %s:bytes", heir, queue);
 }
 
+relmq_code relmq__bindings_backdate(relmq__db *db, const char *queue, const char *renamed_to, relmq_error *err)
+{
+	relmq_code code = relmq__db_runf(db, NULL, err,
+	    "UPDATE relmq_binding b JOIN relmq_binding former USING (exchange, routing_key)"
+	    " SET b.recorded_at = LEAST(b.recorded_at, former.recorded_at)"
+	    " WHERE former.queue = %s:bytes AND b.queue = %s:bytes",
+	    queue, renamed_to);
+	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code; /* before addition 24 */
+}
+
 relmq_code relmq__guards_delete(relmq__db *db, const char *queue, relmq_error *err)
 {
 	return relmq__db_runf(db, NULL, err, "DELETE FROM relmq_binding_guard WHERE queue = %s:bytes", queue);

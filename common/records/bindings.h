@@ -58,6 +58,10 @@ RELMQ_CHECK relmq_code relmq__guards_delete(relmq__db *db, const char *queue, re
 
 /** Does the report list the binding among those of its process's file? */
 bool relmq__binding_is_reported(const relmq__queue_binding *b, const relmq__report *report);
+/** After a rename: the queue `renamed_to` expects the events of each common binding since `queue` has. */
+RELMQ_CHECK relmq_code relmq__bindings_backdate(
+    relmq__db *db, const char *queue, const char *renamed_to, relmq_error *err);
+
 /** How a report names a binding: the names themselves could outgrow the report's column. */
 uint32_t relmq__binding_checksum(const char *exchange, const char *routing_key);
 /** Writes `shop "order.*" -> billing`, without escaping anything, and returns `out`. */

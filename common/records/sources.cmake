@@ -21,6 +21,7 @@ list(APPEND relmq_library_sources
     common/records/report_write.c
     common/records/routes.c
     common/records/retention.c
+    common/records/retired.c
     common/records/saga_needs.c
     common/records/selection.c
     common/records/sequence.c

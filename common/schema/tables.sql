@@ -513,6 +513,15 @@ CREATE TABLE IF NOT EXISTS relmq_binding_guard (
 	PRIMARY KEY (queue, exchange, routing_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
+-- One row for each queue that was retired. The audit and `relmq resend` seek its messages at the queue renamed_to.
+CREATE TABLE IF NOT EXISTS relmq_retired (
+	queue VARBINARY(255) NOT NULL,
+	inbox VARBINARY(255) NOT NULL COMMENT 'the name that the queue had in message_inbox',
+	renamed_to VARBINARY(255) NOT NULL COMMENT 'the queue that has kept that name and the messages; empty: none',
+	retired_at DATETIME(6) NOT NULL COMMENT 'UTC',
+	PRIMARY KEY (queue)
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
+
 -- One row, which says where the outbox's messages go. Without the row they go to RabbitMQ, if a relay has ever run.
 CREATE TABLE IF NOT EXISTS relmq_broker (
 	id TINYINT UNSIGNED NOT NULL COMMENT 'always 1',

@@ -183,11 +183,36 @@ class Losses(Subscribers):
         self.sql("INSERT INTO got (queue, n) VALUES ('orders', 1)")
         self.publish([1], "orders", "")
         self.consume_until("message_failure WHERE state = 2", 1)
-        self.publish([2], "orders", "")
-        self.relmq("setup")
+        manage("DELETE", f"queues/{self.name}/orders")
+        self.assertNotIn("has lost", self.relmq("setup"))
+        self.publish([2], "orders", "")  # after the last count
         manage("DELETE", f"queues/{self.name}/orders")
         self.assertIn("has lost queue orders", self.relmq("setup"))
         self.assertIn("m2\n1 of 2 ", self.relmq("resend"))
+
+    def test_an_event_that_a_retired_subscriber_has_done_is_still_sent_to_another(self):
+        self.publish([1])
+        self.purge("mails")
+        self.consume_until("got", 1)
+        self.subscribe("mails")
+        self.relmq("queue", "retire", "orders", "--yes")
+        self.assertIn("sends 1 message(s) again, 1 to mails", self.relmq("resend", "--yes"))
+
+    def test_a_renamed_queue_gets_what_was_lost_under_its_old_name(self):
+        self.publish([1])
+        self.publish([2], "orders", "")
+        self.consume_until("got", 3)
+        self.publish([3])
+        self.publish([4], "orders", "")
+        self.purge()
+        self.queues({"queue": "sales", "name": "orders", "handler": NOTE, "bindings": EVENTS})
+        self.relmq("queue", "retire", "orders", "--to", "sales", "--yes")
+        self.assertIn("m3\nm4\n2 of 4 ", self.relmq("resend", "--queue", "sales", "--yes"))
+        self.deliver(5)
+        self.assertEqual(self.got("sales"), [3, 4])
+        self.queues({"queue": "sales", "handler": NOTE, "bindings": EVENTS})
+        self.consume_until("relmq_layout WHERE inbox = 'sales'", 1)
+        self.assertIn("sends 0 ", self.relmq("resend", "--queue", "sales", "--yes", status=1))
 
     def test_a_message_that_is_dropped_sent_anew_and_lost(self):
         self.sql("INSERT INTO got (queue, n) VALUES ('orders', 1)")

@@ -139,7 +139,7 @@ class TwoServices(Pair):
         self.assertIn("sends 0 message(s) again", said)
         self.assertIn("not known: service stock does not answer", said)
         self.until_logged(self.at_stock("relmq", "serve"), "listening on")
-        self.assertIn("2101 of 2103 sent message(s) have not taken effect", self.answered("resend"))
+        self.assertIn("2101 of 2104 sent message(s) have not taken effect", self.answered("resend"))
         self.answered("resend", "--yes")
         self.until_sql("SELECT SUM(missing) FROM relmq_audit", 0)
         self.until_effects(2104)
@@ -245,6 +245,28 @@ class Faults(Pair):
             self.assertIn(line, said)
         self.stop(self.its_serve)
         self.assertIn("sends 2 message(s) again", self.relmq("resend", "--queue", "orders", "--yes"))
+
+    def test_a_loss_is_named_and_repaired_after_the_other_service_has_renamed_its_queue(self):
+        self.stock.sql("UPDATE relmq_binding SET recorded_at = NOW() - INTERVAL 1 HOUR")
+        consumer = self.at_stock("relmq-consumer")
+        self.serve(fail=QUICK)
+        self.until_audited()
+        self.publish([1])
+        self.until_effects(1)
+        self.stop(consumer, self.its_serve)
+        self.publish([2])
+        self.publish([3], "shop", "order.placed")
+        self.purge()
+        self.publish([4])
+        self.entry |= {"queue": "stock2", "name": "stock"}
+        self.call("relmq", "setup", config=self.its)
+        self.call("relmq", "queue", "retire", "stock", "--to", "stock2", "--yes", config=self.its)
+        self.at_stock("relmq", "serve")
+        self.at_stock("relmq-consumer")
+        self.until_sql("SELECT queue, missing FROM relmq_audit WHERE service = 'stock'", "stock2 2")
+        self.assertEqual(self.sql(MISSING), "m2\nm3")
+        self.assertIn("sends 2 message(s) again, 2 to stock2", self.answered("resend", "--yes"))
+        self.until_effects(4)
 
     def test_an_event_that_the_relay_drops_for_a_lost_binding_is_named(self):
         """The relay does not know the bindings of the other database. Nobody subscribes to the second event."""
