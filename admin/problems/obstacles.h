@@ -12,13 +12,15 @@
 #define RELMQ__OBSTACLE_SUBSCRIBED "a consumer has just subscribed, or given messages back"
 #define RELMQ__OBSTACLE_BACKLOG    "messages wait, and no consumer has one that shows how far the queue has come"
 #define RELMQ__OBSTACLE_PRIORITY   "messages with a priority are not found, and may still wait in the queue"
+/* The other service has retired or renamed the queue. */
+#define RELMQ__OBSTACLE_RETIRED "the service does not consume this queue"
 /* Ends when the consumer's report is deleted. A consumer that hangs is then one that does not report. */
 #define RELMQ__OBSTACLE_SILENT "a consumer has stopped reporting, and may still have messages"
 
 static inline bool relmq__obstacle_is_harmless(const char *obstacle)
 {
 	static const char *const all[] = { RELMQ__OBSTACLE_PAUSED, RELMQ__OBSTACLE_SHARED, RELMQ__OBSTACLE_SUBSCRIBED,
-		RELMQ__OBSTACLE_BACKLOG, RELMQ__OBSTACLE_PRIORITY, RELMQ__OBSTACLE_SILENT };
+		RELMQ__OBSTACLE_BACKLOG, RELMQ__OBSTACLE_PRIORITY, RELMQ__OBSTACLE_RETIRED, RELMQ__OBSTACLE_SILENT };
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		if (strstr(obstacle, all[i]) != NULL)
 			return true;

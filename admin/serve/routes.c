@@ -9,6 +9,7 @@
 #include "admin/audit/audit.h"
 #include "admin/page/parts.h"
 #include "admin/page/view.h"
+#include "admin/problems/obstacles.h"
 #include "admin/serve/minutes.h"
 #include "admin/trace/trace.h"
 #include "base/error.h"
@@ -293,7 +294,7 @@ static relmq_code tell_queue(
 	if (!s->tables.known)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", s->tables.why);
 	if (q == NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "the service does not consume this queue");
+		return relmq__fail(err, RELMQ_EINVAL, 0, RELMQ__OBSTACLE_RETIRED);
 	relmq_code code = await_slot(&routes->sessions, err);
 	if (code != RELMQ_OK)
 		return code;

@@ -151,3 +151,12 @@ class OtherService(Watching, Pair):
         self.is_everywhere("audit-stalled", "stock", "at service stock, no consumer reports")
         self.at_stock("relmq-consumer")
         self.until(lambda: self.alerts()[1:], [("audit-stalled", "stock", True)])
+
+    def test_a_queue_that_it_no_longer_consumes_is_no_problem(self):
+        self.serve(fail=QUICK, cache="0s")
+        self.problem("audit-stalled")
+        self.stop(self.its_serve)
+        self.its["consumer"] = {"queues": []}
+        self.at_stock("relmq", "serve")
+        self.until_count("relmq_audit WHERE obstacle LIKE '%does not consume%'", 1)
+        self.until(self.shown, set())
