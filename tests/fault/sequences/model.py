@@ -159,6 +159,10 @@ class Model:
         self.fates |= {pair: Fate.ACKNOWLEDGED for pair in named if self.fates.get(pair) == Fate.LOST}
         self.optional.update(doubtful)
 
+    def repaired(self, queue: str) -> None:
+        """The problem `queue-lost` has ended. A message that is lost again from a backlog needs the audit."""
+        self.blows |= {pair: "purge" for pair in self.blows if pair[0] == queue}
+
     def erase(self, key: str) -> None:
         """A message in a work queue is still handled, but cannot be sent again. Nor can one that is lost."""
         for pair in self.pairs(*OPEN):

@@ -53,7 +53,7 @@ class Place:
         if "management" in self.traits:
             rabbitmq["management_url"] = f"http://127.0.0.1:{self.stack.env['RELMQ_MGMT_PORT']}"
         return {"broker": "rabbitmq" if self.has_broker else "none", "rabbitmq": rabbitmq,
-                "audit": "audit" in self.traits, "serve": {"port": ports[service], "cache": "700ms"},
+                "audit": "audit" in self.traits, "serve": {"port": ports[service], "cache": "1s"},
                 "services": [{"name": other, "url": f"http://127.0.0.1:{ports[other]}", "timeout": "30s"}
                              for other in SERVICES if other != service],
                 "queue": {"on_retry": "hold_key" if "hold-key" in self.traits else "pass"}}

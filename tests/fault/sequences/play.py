@@ -320,11 +320,18 @@ class Play:
         return True
 
     def resend(self) -> bool:
-        """The manual's command for all that is lost, at each service."""
+        """The manual's commands for all that is lost, at each service. A lost queue is then acknowledged, unless a
+        resend for that queue fails too."""
         self._expect_losses_named()
         lost = self.model.lost()
         told = self._told() if lost and self.has_audit else Told()
         statuses = {name: service.shell("relmq resend --yes", (0, 1))[0] for name, service in self.services.items()}
+        for service, problem in self._problems():
+            if problem.name == "queue-lost" and not any(
+                    statuses[name] and each.shell(f"relmq resend --queue {problem.subject} --yes", (0, 1))[0]
+                    for name, each in self.services.items()):
+                service.shell(f"relmq acknowledge --queue {problem.subject} --why 'sent again'")
+                self.model.repaired(queue_of(problem.subject))
         self._settle()
         repaired = [pair for pair in lost if statuses[self.model.messages[pair[1]].writer] == 0
                     and not self.model.is_unaudited(pair, told)]
@@ -437,9 +444,10 @@ class Play:
             target = self.model.messages[id_].target
             yield "subscribe", queue, target if target in EVENTS else EVENTS[0]
         yield from (("retire", queue) for queue in self.model.entries)
-        if self.model.lost():
+        is_blocked = any(self.model.former_names(queue) for queue, _ in self.model.unfinished())
+        if is_blocked or self.model.lost():
             yield ("follow",)
-        if any(not self.has_audit or self.model.blows.get(pair) == "deletion" for pair in self.model.lost()):
+        if is_blocked or any(not self.has_audit or self.model.blows.get(p) == "deletion" for p in self.model.lost()):
             yield ("resend",)
         yield from ((verb, queue) for verb in ("retry", "replay") for queue in OWNERS)
 

@@ -108,7 +108,8 @@ class Service:
                 "handler": {"kind": "sql", "statements": [{"sql": insert, "changes": "required"}]}}
 
     def configure(self, entries: dict[str, Entry]) -> None:
-        """With one worker, a marker is handled after all that came before it."""
+        """With one worker, a marker is handled after all that came before it. The inspections of `relmq serve` take
+        much of a run's processor time, and only the audit needs them often."""
         queues = [self._queue_keys(entry) for entry in entries.values()]
         config = {key: value for key, value in self.common.items() if key != "queue"} | {
             "defaults": self.programs.release[:3] or "0.6",
@@ -116,7 +117,7 @@ class Service:
             "publisher": {"keep_sent": True, "poll_max": "100ms", "retry_delays": ["500ms"], "max_attempts": 1000,
                           "unroutable": {"events": [{"exchange": EXCHANGE, "then": "drop"}]}},
             "consumer": {"workers": 1, "report_interval": "500ms", "queues": queues},
-            "alerts": {"interval": "700ms", "message_stuck": "5s"}}
+            "alerts": {"interval": "1s" if self.common["audit"] else "5s", "message_stuck": "5s"}}
         (self.folder / "relmq.json").write_text(json.dumps(config, indent=2))
         self.note(f"{self.name}: relmq.json has " + "; ".join(
             " ".join((each["queue"], *[f"(name {each.get('name')})"] * ("name" in each), "bound to",
