@@ -56,7 +56,7 @@ bool relmq__subscriber_is_named(const relmq__subscriber *to, const char *queue, 
 	for (size_t i = 0; i < to->former.count; i++)
 		if (strcmp(to->former.all[i].queue, queue) == 0 && sent_us <= to->former.all[i].until_us)
 			return true;
-	return strcmp(to->queue, queue) == 0;
+	return strcmp(to->queue, queue) == 0 && sent_us > to->former.own_until_us;
 }
 
 relmq_code relmq__subscriber_given_up(

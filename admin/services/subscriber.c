@@ -67,7 +67,8 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 	to->failed.unexplained = relmq__answer_number(json, "parking_unexplained");
 	to->failed.is_empty = relmq__answer_is(json, "parking_empty");
 	to->redirected_us = relmq__answer_number(json, "redirected_us") + to->ahead_us;
-	to->former.count = 0;
+	int64_t retired_us = relmq__earlier(relmq__answer_number(json, "retired_us"), now_us);
+	to->former = (relmq__former_queues){ .own_until_us = retired_us > 0 ? retired_us + to->ahead_us : 0 };
 	for (size_t i = 0; i < RELMQ__FORMER_MAX && (b = relmq__answer_item(json, "former_queues", i)) != NULL; i++) {
 		struct relmq__former_queue *f = &to->former.all[to->former.count++];
 		(void) snprintf(f->queue, sizeof(f->queue), "%s", relmq__answer_text(b, "queue"));
@@ -161,8 +162,9 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 	relmq__json_bool(out, "parking_reader", own->failed.has_reader);
 	relmq__json_int(out, "parking_unexplained", own->failed.unexplained);
 	relmq__json_bool(out, "parking_empty", own->failed.is_empty);
-	relmq__json_int(out, "redirected_us", 0); /* 0.5.0 demands the member */
-	relmq__json_array(out, "former_queues");  /* 0.5.0 lacks this member */
+	relmq__json_int(out, "redirected_us", 0);                     /* 0.5.0 demands the member */
+	relmq__json_int(out, "retired_us", own->former.own_until_us); /* 0.5.0 lacks this member and the next */
+	relmq__json_array(out, "former_queues");
 	for (size_t i = 0; i < own->former.count; i++) {
 		relmq__json_object(out, NULL);
 		relmq__json_string(out, "queue", own->former.all[i].queue);

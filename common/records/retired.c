@@ -2,6 +2,7 @@
 #include "records/retired.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static relmq_code optional(relmq_code code, const relmq_error *err)
 {
@@ -29,12 +30,17 @@ relmq_code relmq__retired_read(relmq__db *db, const char *queue, relmq__former_q
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
 	    "SELECT queue, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', retired_at) FROM relmq_retired"
-	    " WHERE renamed_to = %s:bytes AND queue <> renamed_to ORDER BY retired_at DESC LIMIT %d",
-	    queue, RELMQ__FORMER_MAX);
+	    " WHERE %s:bytes IN (queue, renamed_to) AND queue <> renamed_to ORDER BY retired_at DESC",
+	    queue);
 	out->count = 0;
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL; out->count++) {
-		(void) snprintf(out->all[out->count].queue, sizeof(out->all[0].queue), "%s", row[0]);
-		out->all[out->count].until_us = relmq__field_number(row[1]);
+	out->own_until_us = 0;
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		if (strcmp(row[0], queue) == 0) {
+			out->own_until_us = relmq__field_number(row[1]);
+		} else if (out->count < RELMQ__FORMER_MAX) {
+			(void) snprintf(out->all[out->count].queue, sizeof(out->all[0].queue), "%s", row[0]);
+			out->all[out->count++].until_us = relmq__field_number(row[1]);
+		}
 	}
 	mysql_free_result(rows);
 	return optional(code, err);

@@ -14,6 +14,8 @@ typedef struct relmq__former_queues { /* the newest ones */
 		int64_t until_us; /* since 1970; what was sent to that name later is another program's */
 	} all[RELMQ__FORMER_MAX];
 	size_t count;
+	int64_t
+	    own_until_us; /* the queue itself was retired then, and has not got its earlier messages back; 0: never */
 } relmq__former_queues;
 
 /** Records that the queue is retired now. `renamed_to` may be NULL, and also takes over the queue's former queues. */

@@ -198,6 +198,16 @@ class Losses(Subscribers):
         self.relmq("queue", "retire", "orders", "--yes")
         self.assertIn("sends 1 message(s) again, 1 to mails", self.relmq("resend", "--yes"))
 
+    def test_a_queue_that_comes_back_gets_nothing_from_before_its_retirement(self):
+        self.publish([1], "orders", "")
+        self.purge()
+        self.subscribe("mails")
+        self.relmq("queue", "retire", "orders", "--yes")
+        self.subscribe("orders", "mails")
+        self.publish([2], "orders", "")
+        self.purge()
+        self.assertIn("m2\n1 of 1 ", self.relmq("resend", "--queue", "orders"))
+
     def test_a_renamed_queue_gets_what_was_lost_under_its_old_name(self):
         self.publish([1])
         self.publish([2], "orders", "")
