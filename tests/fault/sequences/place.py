@@ -18,9 +18,9 @@ from sequences.model import PLAIN_EVENTS, Pair, Sight, queue_of
 from sequences.service import EXCHANGE, TIER, Programs, Service, expect
 from sequences.steps import OWNERS, PLAIN, SERVICES
 
-# A key's first row that has failed waits for its retry, and the key's other rows wait behind it.
-DUE_LISTS = """SELECT DISTINCT consumer FROM message_deferred WHERE (attempts = 0 OR next_attempt_at IS NULL
-    OR next_attempt_at < NOW(6) + INTERVAL 1 MINUTE)
+# The queues with a key that is due or running. Behind a first row that waits for its retry, the whole key waits.
+DUE_LISTS = """SELECT DISTINCT consumer FROM message_deferred WHERE (attempts = 0 OR starts > 0
+    OR next_attempt_at IS NULL OR next_attempt_at < NOW(6) + INTERVAL 1 MINUTE)
     AND position IN (SELECT MIN(position) FROM message_deferred GROUP BY consumer, business_key)"""
 FAILED_LISTS = """SELECT consumer, msg_id FROM message_deferred WHERE (consumer, business_key) IN
     (SELECT consumer, business_key FROM message_deferred WHERE attempts > 0)"""

@@ -96,6 +96,9 @@ class Play:
     def _missing(self) -> set[Pair]:
         return {(queue_of(name), id_) for each in self.services.values() for name, id_ in self.place.missing(each)}
 
+    def _writer(self, pair: Pair) -> Service:
+        return self.services[self.model.messages[pair[1]].writer]
+
     def _named_by(self, service: Service, problem: Problem) -> set[Pair]:
         return {(queue_of(name), id_) for name, id_ in self.place.missing(service) if name == problem.subject}
 
@@ -108,7 +111,9 @@ class Play:
                 told.missing.update(self._named_by(service, problem))
             elif problem.name == "queue-lost":
                 told.lost_queues.add(queue)
-            elif problem.name == "audit-stalled":
+                if problem.subject in self.model.former_names(queue):  # a retirement has looked for all that is lost
+                    told.missing.update(pair for pair in self.model.lost(queue) if self._writer(pair) is service)
+            elif problem.name in ("audit-stalled", "no-consumer"):  # the second hides the first
                 told.stalled.add((queue, service.name))
         return told
 
@@ -315,7 +320,7 @@ class Play:
                 service.shell(f"relmq acknowledge --queue {problem.subject} --why 'not needed any more'", (0, 1))
                 if problem.name == "queue-lost":
                     named |= {pair for pair in lost if self.model.blows.get(pair) == "deletion"
-                              and self.model.messages[pair[1]].writer == service.name}
+                              and self._writer(pair) is service}
                 self.model.acknowledge(named, lost if problem.name == "queue-lost" else lost - set(self.model.lost()))
         return True
 
@@ -327,13 +332,14 @@ class Play:
         told = self._told() if lost and self.has_audit else Told()
         statuses = {name: service.shell("relmq resend --yes", (0, 1))[0] for name, service in self.services.items()}
         for service, problem in self._problems():
+            writers = {self._writer(pair) for pair in self.model.fates if pair[0] == queue_of(problem.subject)}
             if problem.name == "queue-lost" and not any(
-                    statuses[name] and each.shell(f"relmq resend --queue {problem.subject} --yes", (0, 1))[0]
-                    for name, each in self.services.items()):
+                    statuses[each.name] and each.shell(f"relmq resend --queue {problem.subject} --yes", (0, 1))[0]
+                    for each in writers):
                 service.shell(f"relmq acknowledge --queue {problem.subject} --why 'sent again'")
                 self.model.repaired(queue_of(problem.subject))
         self._settle()
-        repaired = [pair for pair in lost if statuses[self.model.messages[pair[1]].writer] == 0
+        repaired = [pair for pair in lost if statuses[self._writer(pair).name] == 0
                     and not self.model.is_unaudited(pair, told)]
         poll(lambda: self._settle() or not set(repaired) & set(self.model.lost()), FORWARDING_S)
         self.model.expect_repaired(repaired)
