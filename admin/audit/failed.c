@@ -50,23 +50,20 @@ static relmq_code find_unrecorded(
 	    : arrived > parked               ? parked
 	                                     : parked - relmq__earlier(recorded, parked);
 	f->has_reader = q->parking.consumers > 0;
+	f->lacks_parked = arrived > parked && !f->has_reader;
 	f->has_unrecorded = in_tiers > retrying || parked > recorded || f->has_reader;
 	return code;
 }
 
-/* A program may move or delete a row of message_parked without a word in message_failure. So an empty parking queue
- * proves nothing where that table is in use. */
 relmq_code relmq__failed_read(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, int64_t watermark_us,
     int64_t emptied_us, relmq__failed *f, relmq_error *err)
 {
-	int64_t in_table = 0;
 	*f = (relmq__failed){ .emptied_us = emptied_us > 0 ? emptied_us : 0 };
 	if (relmq__without_broker(s))
 		return RELMQ_OK;
-	relmq_code code = relmq__db_number(db, 0, &in_table, err, "SELECT MAX(id) FROM message_parked");
-	f->is_empty = q->parking.state == RELMQ__QUEUE_COUNTED && q->parking.ready == 0 && q->parking.consumers == 0 &&
-	    in_table == 0;
-	if (code == RELMQ_OK && emptied_us < 0)
+	relmq_code code = RELMQ_OK;
+	f->is_empty = q->parking.state == RELMQ__QUEUE_COUNTED && q->parking.ready == 0 && q->parking.consumers == 0;
+	if (emptied_us < 0)
 		code = relmq__audit_note_parking(db, q->name, f->is_empty, watermark_us, &f->emptied_us, err);
 	return code == RELMQ_OK && watermark_us != 0 ? find_unrecorded(db, s, q, f, err) : code;
 }

@@ -71,9 +71,9 @@ RELMQ_CHECK relmq_code relmq__sought_add_failed(
 /** Notes this round's count of the parking queue, and reads relmq__failed.emptied_us. */
 RELMQ_CHECK relmq_code relmq__audit_note_parking(
     relmq__db *db, const char *queue, bool is_empty, int64_t watermark_us, int64_t *emptied_us, relmq_error *err);
-/** Sums the queue's rows of message_sought up in relmq_audit. */
+/** Sums the queue's rows of message_sought up in relmq_audit. Unless `moves_on`, accounted_at stays. */
 RELMQ_CHECK relmq_code relmq__audit_sum_up(
-    relmq__db *db, const char *queue, const char *obstacle, int64_t patience_ms, relmq_error *err);
+    relmq__db *db, const char *queue, const char *obstacle, bool moves_on, int64_t patience_ms, relmq_error *err);
 
 /* --- services.c ------------------------------------------------------------------------------ */
 

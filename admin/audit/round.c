@@ -109,6 +109,11 @@ static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 	    place->state == RELMQ__IS_RETRYING ? overdue_us > a->s->clock_us : found != RELMQ__SOUGHT_ABSENT;
 	if (m->state == RELMQ__SOUGHT_MISSING && !came_again)
 		return true;
+	/* A program may move or delete a row of message_parked without a word in message_failure. */
+	if (place->state == RELMQ__IS_PARKED_IN_TABLE || place->state == RELMQ__IS_TO_BE_REPLAYED)
+		m->may_vanish = true;
+	else if (place->state == RELMQ__IS_REPLAYED)
+		m->may_vanish = false;
 	if (found != RELMQ__SOUGHT_ABSENT) {
 		m->state = found;
 		m->retry_us = place->state == RELMQ__IS_RETRYING ? overdue_us : 0;
@@ -365,9 +370,13 @@ static relmq_code audit_queue(audit *a, relmq_error *err)
 	const char *obstacle = explain(code, &failure) != RELMQ_OK ? failure.text
 	    : unsure == 0                                          ? a->to.watermark.obstacle
 	                                                           : why_unsure(a, unsure == 2);
+	bool lacks_parked = code == RELMQ_OK && a->to.failed.lacks_parked;
+	if (lacks_parked && obstacle[0] == '\0')
+		obstacle = "parked messages are gone, and no table tells which: replay or drop those that"
+		           " `relmq parked list` shows, and the audit then names the others";
 	if (a->db.mysql == NULL)
 		return relmq__fail(err, RELMQ_EDB, 0, "%s", obstacle);
-	return relmq__audit_sum_up(&a->db, a->q->name, obstacle, a->round->patience_ms, err);
+	return relmq__audit_sum_up(&a->db, a->q->name, obstacle, !lacks_parked, a->round->patience_ms, err);
 }
 
 static relmq_code audit_queues(audit *a, relmq_error *err)

@@ -263,7 +263,7 @@ static relmq_code note_stall(relmq__db *db, const char *queue, const char *obsta
 }
 
 relmq_code relmq__audit_sum_up(
-    relmq__db *db, const char *queue, const char *obstacle, int64_t patience_ms, relmq_error *err)
+    relmq__db *db, const char *queue, const char *obstacle, bool moves_on, int64_t patience_ms, relmq_error *err)
 {
 	relmq_code code = note_stall(db, queue, obstacle, err);
 	if (code != RELMQ_OK)
@@ -276,9 +276,10 @@ relmq_code relmq__audit_sum_up(
 	    " few) e, (SELECT MIN(sent_at) AS first FROM message_sought FORCE INDEX (due)" OF_QUEUE
 	    " AND state IN (%d, %d)) o"
 	    " SET missing = m.n, first_sent_at = m.first, last_sent_at = m.last, examples = e.ids, looked_at = NOW(6),"
-	    " accounted_at = IF(cursor_at > began_at, LEAST(cursor_at, COALESCE(o.first, cursor_at)), NULL)" OF_QUEUE,
+	    " accounted_at = IF(%d, IF(cursor_at > began_at, LEAST(cursor_at, COALESCE(o.first, cursor_at)), NULL),"
+	    " accounted_at)" OF_QUEUE,
 	    queue, RELMQ__SOUGHT_MISSING, queue, RELMQ__SOUGHT_MISSING, EXAMPLES, queue, RELMQ__SOUGHT_UNSURE,
-	    RELMQ__SOUGHT_ABSENT, queue);
+	    RELMQ__SOUGHT_ABSENT, moves_on, queue);
 	if (code != RELMQ_OK)
 		return code;
 	return relmq__db_runf(db, NULL, err,

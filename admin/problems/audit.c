@@ -165,10 +165,10 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 {
 	const relmq__seen_audit *a = &q->audit;
 	relmq__audit_text said;
-	char unjudged[140] = "";
+	char unjudged[160] = "";
 	if (a->unjudged > 0)
 		(void) snprintf(unjudged, sizeof(unjudged),
-		    ", except %lld that may have expired, are too old to judge, or went to an exchange of unknown type",
+		    ", except %lld that may have expired, are too old to judge, were deleted by SQL, or went to an exchange of unknown type",
 		    (long long) a->unjudged);
 	if (a->missing > 0)
 		(void) snprintf(said.text, sizeof(said.text), "%lld missing, sent from %s to %s UTC, such as %s",

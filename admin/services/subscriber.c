@@ -63,7 +63,8 @@ static void take_facts(relmq__subscriber *to, int64_t before_us, int64_t after_u
 	to->forgotten_us = forgotten_us > 0 ? forgotten_us + to->ahead_us : 0;
 	to->restored_us = relmq__answer_number(json, "restored_us");
 	to->failed.has_unrecorded = relmq__answer_is(json, "has_unrecorded");
-	to->failed.has_reader = relmq__answer_is(json, "parking_reader"); /* 0.5.0 lacks this member and the next */
+	to->failed.has_reader = relmq__answer_is(json, "parking_reader"); /* 0.5.0 lacks this member and the next two */
+	to->failed.lacks_parked = relmq__answer_is(json, "parking_lacks");
 	to->failed.unexplained = relmq__answer_number(json, "parking_unexplained");
 	to->failed.is_empty = relmq__answer_is(json, "parking_empty");
 	to->redirected_us = relmq__answer_number(json, "redirected_us") + to->ahead_us;
@@ -160,6 +161,7 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 	relmq__json_int(out, "restored_us", restored_us);
 	relmq__json_bool(out, "has_unrecorded", own->failed.has_unrecorded);
 	relmq__json_bool(out, "parking_reader", own->failed.has_reader);
+	relmq__json_bool(out, "parking_lacks", own->failed.lacks_parked);
 	relmq__json_int(out, "parking_unexplained", own->failed.unexplained);
 	relmq__json_bool(out, "parking_empty", own->failed.is_empty);
 	relmq__json_int(out, "redirected_us", 0);                     /* 0.5.0 demands the member */

@@ -282,7 +282,8 @@ class BesideParked(Audited):
         self.stop(consumer)
         self.send([4, 5])
         self.purge()
-        self.run_all()
+        self.start("relmq-consumer")
+        self.serve_actions(fail=QUICK)
         self.until(lambda: {"m4", "m5"} <= set(self.sql(MISSING).split()))  # lost
 
 

@@ -317,3 +317,33 @@ class WithTheAudit(Subscribers):
         self.relmq("parked", "replay", "m1", "--to", "queue:plain", "--yes")
         self.purge("mails.parked")
         self.until_sql("SELECT msg_id, state FROM message_sought", "m2 4")
+
+    def park(self, numbers, parked):
+        self.sql("INSERT INTO got (queue, n) VALUES " + ",".join(f"('mails', {n})" for n in numbers))
+        self.publish(numbers)
+        self.until(lambda: self.status_of("mails")["parked"], parked)
+
+    def test_a_purge_of_the_parking_queue_is_a_problem_although_others_are_parked_next(self):
+        self.park([1, 2], 2)
+        self.until_count("message_sought WHERE state = 0", 2)
+        with self.session() as rounds:  # so that no round sees the queue empty
+            rounds.sql("SELECT GET_LOCK(LEFT(CONCAT('relmq.audit.', SHA2(DATABASE(), 256)), 64), 40)")
+            self.purge("mails.parked")
+            self.park([3], 1)
+        self.assertIn("parked messages are gone", self.problem("audit-stalled")["sentence"])
+        self.relmq("parked", "drop", "m3", "--yes", "1", "--save", str(self.folder / "dropped"))
+        self.until_sql(MISSING, "m1\nm2")
+        self.until(lambda: "audit-stalled" not in self.problems())
+
+    def test_rows_of_message_parked_hide_no_purge(self):
+        """A row that SQL has deleted is counted, but not proposed for a resend."""
+        self.park([1], 1)
+        watch = self.start("relmq", "parked", "watch")
+        self.until_count("message_parked", 1)
+        self.stop(watch)
+        self.until_sql("SELECT may_vanish FROM message_sought", 1)
+        self.park([2], 1)
+        self.purge("mails.parked")
+        self.until_sql(MISSING, "m2")
+        self.sql("DELETE FROM message_parked")
+        self.until_sql("SELECT missing, unjudged FROM relmq_audit WHERE queue = 'mails'", "1 1")
