@@ -92,6 +92,8 @@ static relmq__sought_state state_at(const audit *a, const relmq__where *place, i
 		if (place->at_us > a->to.failed.emptied_us)
 			return RELMQ__SOUGHT_PARKED;
 		return place->is_redirected ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_ABSENT;
+	case RELMQ__IS_DEFERRED: /* only this database's message_failure shows if the message is parked later */
+		return is_remote(a) ? RELMQ__SOUGHT_PARKED : RELMQ__SOUGHT_NO_MORE;
 	case RELMQ__IS_PARKED_IN_TABLE:
 	case RELMQ__IS_TO_BE_REPLAYED:
 		return relmq__without_broker(a->s) ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_PARKED;

@@ -187,6 +187,21 @@ class Faults(Pair):
         self.answered("resend", "--yes")
         self.until_effects(1)
 
+    def test_a_message_that_the_other_service_holds_is_followed_until_it_is_lost(self):
+        self.stock.sql("INSERT INTO effects (n) VALUES (1)")
+        self.entry |= {"on_retry": "hold_key", "tiers": ["1h"], "max_attempts": 2}
+        self.call("relmq", "setup", config=self.its)
+        self.at_stock("relmq-consumer")
+        self.serve(fail=QUICK)
+        self.until_audited()
+        self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload)"
+                 """ VALUES ('stock', 'm1', 'k', '{"n": 1}')""")
+        self.until_sql("SELECT msg_id, state FROM message_sought", "m1 0")
+        self.stock.sql("UPDATE message_deferred SET next_attempt_at = NOW()")
+        self.until(lambda: "0 waiting · 1 parked stock" in text_of(self.get("/").text, "flows"))
+        manage("DELETE", f"queues/{self.name}/stock.parked/contents")
+        self.until_sql(MISSING, "m1")
+
     def test_a_message_may_be_parked_in_place_of_those_that_another_program_took(self):
         self.stock.sql("INSERT INTO effects (n) VALUES (1), (2)")
         self.entry["max_attempts"] = 1
