@@ -280,7 +280,7 @@ static void find_stall(relmq__evaluation *j, const relmq__seen_queue *q)
 		return;
 	if (is_wanted || q->audit.is_running)
 		check_obstacle(j, q);
-	if (is_wanted)
+	if (is_wanted && strstr(q->audit.obstacle, RELMQ__OBSTACLE_RETIRED) == NULL)
 		check_retention(j, &q->audit);
 }
 

@@ -160,3 +160,8 @@ class OtherService(Watching, Pair):
         self.at_stock("relmq", "serve")
         self.until_count("relmq_audit WHERE obstacle LIKE '%does not consume%'", 1)
         self.until(self.shown, set())
+        self.sql("UPDATE relmq_audit SET began_at = NOW() - INTERVAL 20 MINUTE, cursor_at = NOW() - INTERVAL 10 MINUTE"
+                 " WHERE service = 'stock'")
+        self.until_count("relmq_audit WHERE accounted_at < NOW() - INTERVAL 9 MINUTE", 1)
+        self.configure(publisher={"sent_retention": "10m"})
+        self.assertEqual(self.shown(), set())
