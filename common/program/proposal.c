@@ -168,7 +168,7 @@ const char *relmq__code_span(const char *text, const char **close)
 static bool speaks_of_another(const char *clause)
 {
 	size_t len = strcspn(clause, ",;`");
-	return memmem(clause, len, "configuration", strlen("configuration")) != NULL ||
+	return begins(clause, " there") || memmem(clause, len, "configuration", strlen("configuration")) != NULL ||
 	    memmem(clause, len, "service", strlen("service")) != NULL;
 }
 

@@ -33,7 +33,8 @@ const char *relmq__proposal_note(void);
 /** Appends the command, with --config for each program of relmq in it. */
 void relmq__proposal_command(relmq__buf *out, const char *command);
 /** Appends a sentence, and does the same to its commands. If the rest of a command's clause speaks of a configuration
- *  or a service, as in "run `relmq setup` with its configuration", it is not for pasting, and loses its backticks. */
+ *  or a service, as in "run `relmq setup` with its configuration", or begins with "there", it is not for pasting, and
+ *  loses its backticks. */
 void relmq__proposal_sentence(relmq__buf *out, const char *text);
 /** The same into `size` bytes, which may be `text` itself. What does not fit is cut off, but never in a command. */
 void relmq__proposal_copy(char *to, size_t size, const char *text);
