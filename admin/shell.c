@@ -23,7 +23,7 @@ static void add_program(relmq__buf *out, const relmq__mysql_settings *s)
 	const char *variable = getenv("RELMQ_MYSQL_PASSWORD");
 	if (is_set(s->password_file)) {
 		add(out, "MYSQL_PWD=\"$(head -n 1 ", s->password_file);
-		relmq__buf_adds(out, ")\" mysql --no-defaults");
+		relmq__buf_adds(out, " | tr -d '\\r')\" mysql --no-defaults");
 	} else if (!is_set(s->password)) {
 		relmq__buf_adds(out, "mysql --no-defaults");
 	} else if (variable != NULL && strcmp(variable, s->password) == 0) {

@@ -22,7 +22,7 @@ void relmq__find_service_down(relmq__evaluation *j)
 	else if (service->answers == RELMQ__SERVICE_NO_SECRET)
 		relmq__evaluation_unread(j, "a service is not asked: set its secret_file, or serve.secret_file");
 	else if (service->answers == RELMQ__SERVICE_UNASKED)
-		relmq__evaluation_not_known(j, "the service has not answered yet");
+		relmq__evaluation_not_known(j, "the service was not asked, or has not answered yet");
 }
 
 /* With RabbitMQ only the management API lists bindings, and management_url is optional. */

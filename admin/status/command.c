@@ -46,14 +46,14 @@ static int read_options(options *o, const relmq__args *a)
 	return RELMQ__EXIT_OK;
 }
 
-/* A silent service costs its time-out, so a status of other problems does not ask. */
-static bool asks_services(const relmq__args *a)
+/* A silent service costs its time-out, so a status of other problems does not ask, nor does a probe by --max-age. */
+static bool asks_services(const options *o, const relmq__args *a)
 {
 	for (size_t i = 0; i < a->operand_count; i++)
 		if (strcmp(a->operands[i], "service-down") == 0 || strcmp(a->operands[i], "audit-stalled") == 0 ||
 		    strcmp(a->operands[i], "cannot-check") == 0)
 			return true;
-	return a->operand_count == 0;
+	return a->operand_count == 0 && (o->only_problems || o->max_age_ms < 0);
 }
 
 static int check_age(const options *o, const relmq__snapshot *s)
@@ -131,7 +131,7 @@ int relmq__admin_status(const relmq__settings *s, const relmq__args *a)
 		return print_history(&o, s);
 	relmq__findings findings = { 0 };
 	relmq__snapshot *snapshot = relmq__snapshot_take(s, !o.only_problems);
-	if (snapshot != NULL && asks_services(a))
+	if (snapshot != NULL && asks_services(&o, a))
 		relmq__inspect_services(snapshot);
 	bool evaluated = snapshot != NULL && relmq__findings_make(snapshot, &findings);
 	if (evaluated && a->operand_count > 0)

@@ -106,7 +106,8 @@ static void add_answer(relmq__trace *t, const relmq__service_answer *a)
 	const json_t *item;
 	const char *service = relmq__trace_printable(t, a->service->name, strlen(a->service->name));
 	if (a->json == NULL)
-		relmq__trace_add_note(t, relmq__trace_format(t, "not known: service %s %s", service, a->why));
+		relmq__trace_add_note(
+		    t, relmq__trace_format(t, "not known: service %s %s", service, sentence_of(t, a->why)));
 	t->more = t->more || relmq__answer_is(a->json, "more");
 	for (size_t i = 0; (item = relmq__answer_item(a->json, "events", i)) != NULL; i++)
 		add_event(t, item, service);

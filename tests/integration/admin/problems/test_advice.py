@@ -62,7 +62,7 @@ class Repairs(Pasting):
 
         for count, queue in enumerate(["orders", QUEUE]):
             self.relmq("parked", "drop", "--queue", queue, "--yes", "1", "--save", f"{count}.jsonl", "--", ID)
-        (self.folder / "pass word").write_text(ENV["RELMQ_MYSQL_PASSWORD"] + "\n")
+        (self.folder / "pass word").write_text(ENV["RELMQ_MYSQL_PASSWORD"] + "\r\n")
         for queue, keys in ("orders", {"password_file": "pass word"}), (QUEUE, {"password_file": ""}):
             self.configure(mysql=keys)
             command, = (place["command"] for place in self.now(ID) if place["consumer"] == queue)
@@ -165,11 +165,37 @@ class Played(http.server.BaseHTTPRequestHandler):
     do_POST = do_GET
 
 
+class Refusing(Played):
+    def do_GET(self):
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.send_response(503)
+        self.end_headers()
+        self.wfile.write(self.SAYS.encode())
+
+    do_POST = do_GET
+
+
 class OtherService(Pasting):
-    def test_its_commands_are_built_here(self):
+    def play(self, handler):
         (self.folder / "secret").write_text("s3cret-of-services\n")
         self.configure(serve={"secret_file": "secret"},
-                       services=[{"name": "stock", "url": self.http_server(Played).url, "timeout": "1m"}])
+                       services=[{"name": "stock", "url": self.http_server(handler).url, "timeout": "1m"}])
+
+    def test_its_refusal_proposes_nothing(self):
+        self.play(Refusing)
+        self.serve()
+        page = self.until(lambda: "The service answers" in (text := self.get("/").text) and text)
+        for text in page, self.get("/trace?id=m").text, self.relmq("trace", "m", status=(0, 1)), self.relmq("status"):
+            self.assertIn("is in trouble", text)
+            self.assertNotIn("uninstall", text)
+
+    def test_a_probe_of_the_outbox_waits_for_no_service(self):
+        self.play(Refusing)
+        self.assertNotIn("HTTP 503", self.relmq("status", "--max-age", "1m"))
+        self.assertIn("HTTP 503", self.relmq("status", "--max-age", "1m", "--problems", status=1))
+
+    def test_its_commands_are_built_here(self):
+        self.play(Played)
         places = self.now("m")
         self.assertEqual([place["command"] for place in places], [
             r"relmq parked replay --queue 'q; reboot' -- $'-it\x27s $HOME `x`\xff'",
