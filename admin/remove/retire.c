@@ -143,13 +143,23 @@ static bool is_known(const relmq__remover *r, const relmq__inventory *v)
 	    (v->member_count > 0 && v->members[v->member_count - 1].parks);
 }
 
+static int64_t ready_in(const relmq__inventory *v)
+{
+	int64_t ready = 0;
+	for (size_t i = 0; i < v->member_count; i++)
+		ready += v->members[i].ready;
+	return ready;
+}
+
 /* The audit follows a queue only while it has a consumer, and ends with the queue. So the sent messages that have not
  * arrived, `lacking`, must still wait in the broker. Any more are recorded as a loss, which a person can resend or give
- * up. */
+ * up. After a rename, an interrupted move may have taken them to the queue that stays, whose audit follows them. */
 static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *v, int64_t lacking)
 {
-	for (size_t i = 0; i < v->member_count; i++)
-		lacking -= v->members[i].ready;
+	relmq__inventory stays = { .queue = relmq__renamed_to(r, v) };
+	if (lacking > 0 && stays.queue != NULL && relmq__inventory_take(r, &stays) != RELMQ_OK)
+		return r->err.code;
+	lacking -= ready_in(v) + ready_in(&stays);
 	if (lacking <= 0 || v->keeps_work || (v->only_rows && r->settings->broker != RELMQ__BROKER_NONE))
 		return RELMQ_OK;
 	static const char evidence[] = "relmq queue retire has not found them" RELMQ__PARKING_IS_INTACT;

@@ -149,7 +149,7 @@ bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 {
 	int64_t now_ms = relmq__now_ms();
 	bool is_due = now_ms >= atomic_load(&q->ask_failures_at_ms);
-	bool is_shared = atomic_load(&q->agreed.shares_name) && !q->without_broker;
+	bool is_shared = atomic_load(&q->agreed.shares_name);
 	bool any = drop_copies(r, q, ds, n, is_due || is_shared || !update_parked_ids(r, q, ds[0]->queue, now_ms));
 	if (is_due && !any)
 		atomic_store(&q->ask_failures_at_ms, now_ms + ASK_ANYWAY_MS);

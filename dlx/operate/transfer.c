@@ -54,13 +54,16 @@ static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *foun
 	    t->inbox, RELMQ__BYTES(id), name, claim);
 }
 
-/* Asks whether a person has dropped the new queue's own copy of the message, under the name that both queues share. */
-static relmq_code find_drop(relmq__transfer *t, amqp_bytes_t id, const char *to, int64_t *found, relmq_error *err)
+/* Asks whether a person has dropped the new queue's own copy of the message, under the name that both queues share.
+ * A message that was sent anew after the drop has another x-relmq-created-us. */
+static relmq_code find_drop(relmq__transfer *t, const relmq__msg *m, const char *to, int64_t *found, relmq_error *err)
 {
-	return relmq__db_number(t->db, 0, found, err,
+	relmq_code code = relmq__db_number(t->db, 0, found, err,
 	    "SELECT 1 FROM message_failure WHERE consumer = %s:bytes AND msg_id = %.*s:bytes AND queue = %s:bytes"
-	    " AND state = " RELMQ__SQL_FAILURE_DROPPED,
-	    t->inbox, RELMQ__BYTES(id), to);
+	    " AND state = " RELMQ__SQL_FAILURE_DROPPED " AND copy_created_us = %lld",
+	    t->inbox, RELMQ__BYTES(m->props.message_id), to,
+	    (long long) relmq__msg_header_int(m, "x-relmq-created-us", 0));
+	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code; /* not migrated */
 }
 
 /* Sends `m` to the queue `to`, unless it has had its effect or was dropped there, and takes `m`. A parked message is
@@ -71,7 +74,7 @@ static relmq_code send_on(relmq__transfer *t, relmq__resend *r, relmq__msg *m, c
 	bool has_id = (m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && m->props.message_id.len > 0;
 	relmq_code code = has_id && !r->parks ? find_effect(t, m->props.message_id, &done, err) : RELMQ_OK;
 	if (code == RELMQ_OK && done == 0 && has_id && t->shares_inbox)
-		code = find_drop(t, m->props.message_id, to, &done, err);
+		code = find_drop(t, m, to, &done, err);
 	if (code == RELMQ_OK && done == 0 && has_id)
 		relmq__list_bytes(&t->ids, m->props.message_id.bytes, m->props.message_id.len);
 	if (code == RELMQ_OK && done == 0)

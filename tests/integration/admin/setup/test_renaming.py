@@ -1,6 +1,6 @@
 """A queue that is renamed as the manual says keeps its `name`, and each event takes effect once, also in a rollback."""
 
-from tests.rig import manage
+from tests.rig import KILLED, manage
 
 from .deploys import WAITING, Deploys
 
@@ -94,6 +94,43 @@ class Renaming(Deploys):
         self.consume_until(lambda: 1 in self.effects(), True)
         self.assertEqual(self.effects(), [1])
 
+    def write_with_id(self, n, queue):
+        self.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES (%s, %s, JSON_OBJECT('n', %s))",
+                 f"m{n}", queue, n)
+
+    def park_at_the_old_queue(self, count):
+        """The messages have the ids m0, m1 and so on. Afterwards their handler succeeds."""
+        self.configure(consumer={"workers": 1})
+        self.deploy(self.release("orders", "order.placed", max_attempts=1))
+        for n in range(count):
+            self.sql("INSERT INTO blocked VALUES (%s)", n)
+            self.write_with_id(n, "orders")
+        self.written = count
+        daemon = self.start("relmq", "run")
+        self.until(self.parked, count)
+        self.stop(daemon)
+        self.sql("DELETE FROM blocked")
+
+    def test_a_move_takes_a_message_that_was_sent_anew_after_its_drop(self):
+        self.park_at_the_old_queue(1)
+        self.call("relmq-dlx", "drop", "--queue", "orders", "--all", "--yes", "1", "--save", self.folder / "dropped")
+        self.deploy(NEW)
+        self.write_with_id(0, "sales")
+        self.send(1, "sales", "")
+        self.deploy(OLD)
+        self.retire("sales", "--to", "orders")
+        self.consume_until(self.effects, [0, 1])
+
+    def test_the_new_queue_drops_copies_of_what_the_old_one_has_parked(self):
+        self.park_at_the_old_queue(5)
+        self.deploy(NEW)
+        self.start("relmq", "run")
+        for n in range(5):
+            self.write_with_id(n, "sales")
+            self.write(1, "sales")
+            self.until(lambda: self.written - 1 in self.effects(), True)
+        self.assertEqual(self.effects(), list(range(5, 10)))
+
     def test_two_queues_that_last_are_a_problem(self):
         self.configure(alerts={"message_stuck": "2s"})
         for file in OLD, NEW:
@@ -158,6 +195,16 @@ class Audited(Deploys):
         self.call("relmq", "acknowledge", "--queue", "orders")
         self.retire("orders", "--to", "sales")
         self.consume_until(self.effects, [0, 1, 2, 3])
+
+    def test_a_move_that_was_killed_is_no_loss(self):
+        self.send(60)
+        self.deploy(NEW)
+        self.call("relmq", "queue", "retire", "orders", "--to", "sales", "--yes", fail="transfer.confirmed=kill@2",
+                  status=KILLED)
+        self.until(lambda: "would move 10" in self.call("relmq", "queue", "retire", "orders", "--to", "sales",
+                                                        status=(0, 1)))
+        self.retire("orders", "--to", "sales")
+        self.consume_until(self.effects, list(range(60)))
 
     def test_a_rollback_makes_the_audit_miss_nothing(self):
         self.serve(fail=self.env["RELMQ_FAIL"])
