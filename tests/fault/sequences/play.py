@@ -14,7 +14,7 @@ from sequences.place import Place
 from sequences.service import EXCHANGE, LAG_S, ROLES, Problem, Programs, Service, expect, poll
 from sequences.steps import EVENTS, OWNERS, PLAIN, Step
 
-NAMING_S = 30  # that status may take to name a loss. Without load it takes up to 12 lags of the audit.
+NAMING_LOOKS = 10  # of 5 lags of the audit each. Without load, status names a loss within 12 lags.
 FORWARDING_S = 15  # that a failed message may take to reach its retry tier or parking queue
 REPAIR_ROUNDS = 4
 DAEMONS = re.compile(r"relmq-consumer|relmq-publisher|relmq (serve|run)\b")
@@ -118,17 +118,16 @@ class Play:
         return told
 
     def _expect_losses_named(self) -> None:
-        """Status is asked at once if the audit's table has all losses, and otherwise only now and then."""
-        def are_named() -> bool:
+        """The limit is a number of looks, and not a time, so it grows on a busy machine."""
+        awaited = {pair for pair in self.model.lost() if self.model.blows.get(pair) != "deletion"}
+        for _ in range(NAMING_LOOKS):
+            poll(lambda: not self.has_audit or awaited <= self._missing(), 5 * LAG_S)
+            if not self.model.lost() or not (awaited := set(self.model.unnamed(self._told()))):
+                return
             self._settle()
-            purged = {pair for pair in self.model.lost() if self.model.blows.get(pair) != "deletion"}
-            poll(lambda: not self.has_audit or purged <= self._missing(), 5 * LAG_S)
-            return not self.model.unnamed(self._told())
-
-        if self.model.lost() and not poll(are_named, NAMING_S):
-            for service in self.services.values():
-                service.shell("relmq status", (0, 1))
-            self.model.expect_named(self._told())
+        for service in self.services.values():
+            service.shell("relmq status", (0, 1))
+        self.model.expect_named(self._told())
 
     def _start_all(self) -> None:
         if [name for name in self.services if self.start(name)]:
@@ -257,7 +256,7 @@ class Play:
             return False
         other, = (service for service in self.services.values() if service.name != name)
         with self._stopped(self.services[name]):
-            if not poll(lambda: any(name in problem.sentence for problem in other.problems()), NAMING_S):
+            if not poll(lambda: any(name in problem.sentence for problem in other.problems())):
                 raise Broken(NAMED, "no problem says that an audited service is away", f"{name}, at {other.name}")
         return True
 
