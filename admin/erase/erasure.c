@@ -85,11 +85,12 @@ static bool finds_key(const relmq__erasure *e, relmq__msg *msg, const relmq__rou
 	    relmq__bytes_are(relmq__source_read(&from, msg, why), e->key);
 }
 
-/* An event without a key goes to several queues. If one of them finds the key in it, each copy has the key's data. */
-static bool any_receiver_finds_key(relmq__erasure *e, relmq__msg *msg, bool has_arrived)
+/* An event without a key goes to several queues. If one of them finds the key in it, each copy has the key's data.
+ * A message that has waited, or was resent to one queue, has its first destination in headers. */
+static bool any_receiver_finds_key(relmq__erasure *e, relmq__msg *msg)
 {
 	relmq__msg as_sent = *msg;
-	if (has_arrived && relmq__msg_header(msg, "x-relmq-exchange") != NULL) {
+	if (relmq__msg_header(msg, "x-relmq-exchange") != NULL) {
 		as_sent.exchange = relmq__msg_header_bytes(msg, "x-relmq-exchange");
 		as_sent.routing_key = relmq__msg_header_bytes(msg, "x-relmq-routing-key");
 	}
@@ -105,8 +106,7 @@ bool relmq__erasure_covers(relmq__erasure *e, relmq__msg *msg, const relmq__rout
 	amqp_bytes_t key = relmq__msg_header_bytes(msg, "x-relmq-key");
 	if (relmq__bytes_are(key, e->key) || is_of_saga(e, msg))
 		return true;
-	return key.len == 0 && e->has_key_from &&
-	    (finds_key(e, msg, queue) || any_receiver_finds_key(e, msg, queue != NULL));
+	return key.len == 0 && e->has_key_from && (finds_key(e, msg, queue) || any_receiver_finds_key(e, msg));
 }
 
 void relmq__erasure_check_saga(relmq__erasure *e, relmq__msg *msg)
