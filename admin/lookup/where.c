@@ -96,21 +96,25 @@ static void add_required_tables(relmq__buf *sql)
 	    US("parked_at"), US("COALESCE(replayed_at, parked_at)"), US("replayed_at"), FROM("parked", "msg_id"));
 }
 
+#define NOTICED_US "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', l.noticed_at)"
+
+/* A parked message is lost with the first later loss of its parking queue, and gets the time of that loss. */
 static void add_failures(relmq__buf *sql, bool has_losses)
 {
-	static const char is_lost[] =
-	    "EXISTS (SELECT 1 FROM relmq_loss l WHERE l.queue = t.queue AND " RELMQ__SQL_TOOK_PARKED
-	    " AND TIMESTAMPDIFF(MICROSECOND, '1970-01-01', l.noticed_at) > " US("t.state_at") ")";
+	static const char first_loss[] = "(SELECT MIN(" NOTICED_US ") FROM relmq_loss l WHERE l.queue = t.queue"
+	                                 " AND " RELMQ__SQL_TOOK_PARKED " AND " NOTICED_US " > " US("t.state_at") ")";
+	const char *lost_us = has_losses ? first_loss : "NULL";
 	relmq__buf_addf(sql,
-	    " UNION ALL SELECT n, %d, CASE state WHEN %d THEN IF(%s, %d, %d) WHEN %d THEN %d WHEN %d THEN %d"
+	    " UNION ALL SELECT n, %d, CASE state WHEN %d THEN IF(%s IS NULL, %d, %d) WHEN %d THEN %d WHEN %d THEN %d"
 	    " WHEN %d THEN %d WHEN %d THEN %d ELSE %d END,",
-	    OF_PAST, RELMQ__FAILURE_PARKED, has_losses ? is_lost : "FALSE", RELMQ__IS_LOST, RELMQ__IS_PARKED,
-	    RELMQ__FAILURE_DONE, RELMQ__IS_DONE, RELMQ__FAILURE_REPLAYED, RELMQ__IS_REPLAYED, RELMQ__FAILURE_DROPPED,
-	    RELMQ__IS_DROPPED, RELMQ__FAILURE_ANSWERED, RELMQ__IS_ANSWERED, RELMQ__IS_RETRYING);
+	    OF_PAST, RELMQ__FAILURE_PARKED, lost_us, RELMQ__IS_PARKED, RELMQ__IS_LOST, RELMQ__FAILURE_DONE,
+	    RELMQ__IS_DONE, RELMQ__FAILURE_REPLAYED, RELMQ__IS_REPLAYED, RELMQ__FAILURE_DROPPED, RELMQ__IS_DROPPED,
+	    RELMQ__FAILURE_ANSWERED, RELMQ__IS_ANSWERED, RELMQ__IS_RETRYING);
 	relmq__buf_addf(sql,
-	    " IF(state IN (%d, %d), %s, %s), %s, %s, 0, 0 %s AND (t.consumer = q.inbox OR t.queue = q.queue)",
-	    RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_HELD, US("failed_at"), US("state_at"), US("state_at"),
-	    US("failed_at"), FROM("failure", "msg_id"));
+	    " IF(state IN (%d, %d), %s, %s), COALESCE(IF(state = %d, %s, NULL), %s), %s, 0, 0"
+	    " %s AND (t.consumer = q.inbox OR t.queue = q.queue)",
+	    RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_HELD, US("failed_at"), US("state_at"), RELMQ__FAILURE_PARKED,
+	    lost_us, US("state_at"), US("failed_at"), FROM("failure", "msg_id"));
 }
 
 /* Finds drops, erasures and replays in message_action. No other table knows a message that the broker itself has

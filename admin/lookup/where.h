@@ -16,7 +16,7 @@ typedef enum relmq__where_state {
 	RELMQ__IS_STARTED,  /* a handler began, and no outcome is recorded */
 	RELMQ__IS_RETRYING, /* the broker delays the message until at_us */
 	RELMQ__IS_REPLAYED, /* replayed at at_us, and no outcome is recorded since */
-	RELMQ__IS_LOST,     /* was parked, and may be gone: the broker has since lost the work queue */
+	RELMQ__IS_LOST,     /* was parked, and may be gone: a loss of its queue was noticed at at_us */
 	RELMQ__IS_UNSENT,   /* in the outbox, as are REFUSED and ABANDONED messages */
 	RELMQ__IS_REFUSED,  /* the outbox row is FAILED, and no operator has made it due since */
 	RELMQ__IS_ABANDONED,
@@ -52,10 +52,12 @@ static inline bool relmq__where_is_after(const relmq__where *w, int64_t written_
 	return w->at_us >= written_us;
 }
 
-/** Whether a message was sent, has failed or was replayed after `since_us`, so no earlier loss has taken it. */
+/** Whether a message was sent, has failed, was replayed or was still parked after `since_us`, so no earlier loss has
+ *  taken it. */
 static inline bool relmq__where_is_seen_since(const relmq__where *w, int64_t sent_us, int64_t since_us)
 {
-	return sent_us > since_us || w->failed_us > since_us || (w->state == RELMQ__IS_REPLAYED && w->at_us > since_us);
+	return sent_us > since_us || w->failed_us > since_us || w->state == RELMQ__IS_PARKED ||
+	    ((w->state == RELMQ__IS_REPLAYED || w->state == RELMQ__IS_LOST) && w->at_us > since_us);
 }
 
 typedef struct relmq__finder {
