@@ -6,15 +6,20 @@
 #include "admin/recover/resend.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "outbox/edit.h"
 #include "records/routes.h"
 
 #define US        RELMQ__TIMESTAMP_US
 #define SENT_AT   "COALESCE(o.next_retry_at, o.updated_at)" /* with `audit`, the relay dates a sent row */
 #define IN_PAGE   " o.id > %lld AND o.id <= %lld"
 #define BY_NUMBER " FROM message_outbox o FORCE INDEX (PRIMARY)"
+/* Whether another message has the id of the row `o`. A copy is no other message. */
+#define SHARES_ID                                                                                                  \
+	"(SELECT 1 FROM message_outbox same FORCE INDEX (msg_id) WHERE same.msg_id = o.msg_id AND same.id <> o.id" \
+	" AND JSON_EXTRACT(same.properties, '$." RELMQ__RESENT_FROM "') IS NULL LIMIT 1)"
 
 enum { ID, CHOSEN, MSG_ID, EXCHANGE, ROUTING_KEY, CREATED_US, SENT_US, HAS_EXPIRED, HAS_CC, WAS_DROPPED };
-enum { NOTE_ROW, NOTE_QUEUE, NOTE_STATE, NOTE_GIVEN_UP };
+enum { NOTE_ROW, NOTE_QUEUE, NOTE_STATE, NOTE_GIVEN_UP, NOTE_SHARES_ID };
 
 /* Appends the SQL condition for the rows that the options choose, except by their routing key. */
 static void add_choice(relmq__buf *sql, const relmq__resender *r)
@@ -89,10 +94,12 @@ static void take_notes(
 		p->is_given_up = (*note)[NOTE_GIVEN_UP][0] == '1';
 		p->is_named = relmq__field_number((*note)[NOTE_STATE]) == RELMQ__SOUGHT_MISSING ||
 		    (p->is_given_up && r->with_given_up);
+		p->shares_id = relmq__field_number((*note)[NOTE_SHARES_ID]) != 0;
 	}
 }
 
-/* An event that the audit names belongs to its queue even if the binding has gone since. */
+/* An event that the audit names belongs to its queue even if the binding has gone since. But the audit names only an
+ * id, which a message for another queue may have too. */
 static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *notes)
 {
 	MYSQL_ROW note = NULL;
@@ -104,7 +111,8 @@ static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *n
 	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
 		relmq__pair p = { .row = row };
 		take_notes(&p, r, q, notes, &note);
-		reach its = p.is_named && !r->all && row->exchange[0] != '\0' ? FOR_QUEUE : reach_of(r, q, row);
+		reach its =
+		    p.is_named && !p.shares_id && !r->all && row->exchange[0] != '\0' ? FOR_QUEUE : reach_of(r, q, row);
 		row->has_receiver = row->has_receiver || its != NOT_FOR_QUEUE;
 		if (its == FOR_QUEUE && (p.is_named || !r->only_missing))
 			r->pairs[r->pair_count++] = p;
@@ -113,7 +121,8 @@ static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *n
 	}
 }
 
-/* With RabbitMQ, another program may have got a row that is for no receiver. Without a broker, nobody else has. */
+/* With RabbitMQ, another program may have got a row that is for no receiver. Without a broker, nobody else has. The
+ * queues that a header names are never compared. */
 static void pair_the_rest(relmq__resender *r)
 {
 	bool with_broker = r->settings->broker != RELMQ__BROKER_NONE;
@@ -122,6 +131,8 @@ static void pair_the_rest(relmq__resender *r)
 		if (relmq__goes_through_exchange(r, row) ||
 		    (!row->has_receiver && (row->exchange[0] == '\0' || (with_broker && !row->was_dropped))))
 			r->pairs[r->pair_count++] = (relmq__pair){ .row = row };
+		else if (row->has_cc && !r->all)
+			r->counts[NOT_COMPARED]++;
 }
 
 static relmq_code judge_and_send(relmq__resender *r, relmq__receiver *q, relmq_error *err)
@@ -136,10 +147,10 @@ static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, rel
 	relmq_code code = RELMQ_OK;
 	if (r->has_audit)
 		code = relmq__db_askf(&r->db, &notes, err,
-		    "SELECT o.id, m.queue, m.state, " RELMQ__SQL_GIVEN_UP " AND " SENT_AT " <= m.sent_at" BY_NUMBER
+		    "SELECT o.id, m.queue, m.state, " RELMQ__SQL_GIVEN_UP " AND " SENT_AT " <= m.sent_at, %s" BY_NUMBER
 		    " STRAIGHT_JOIN message_sought m FORCE INDEX (msg_id) ON m.msg_id = o.msg_id WHERE" IN_PAGE
 		    " ORDER BY o.id",
-		    (long long) after, (long long) last);
+		    r->has_index ? SHARES_ID : "TRUE", (long long) after, (long long) last);
 	for (relmq__receiver *q = r->receivers; code == RELMQ_OK && q < r->receivers + r->receiver_count; q++) {
 		pair_with(r, q, notes);
 		code = judge_and_send(r, q, err);
@@ -159,8 +170,9 @@ static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_
 	relmq_code code = relmq__db_askf(&r->db, &rows, err,
 	    "SELECT id, %s, msg_id, exchange, routing_key, %s, %s, TIMESTAMPDIFF(MICROSECOND, updated_at, NOW(6))"
 	    " > 1000 * NULLIF(JSON_UNQUOTE(JSON_EXTRACT(properties, '$.expiration')), 'null'),"
-	    " JSON_CONTAINS_PATH(headers, 'one', '$.CC', '$.BCC'), last_error IS NOT NULL" BY_NUMBER " WHERE" IN_PAGE
-	    " ORDER BY id LIMIT %d",
+	    " JSON_CONTAINS_PATH(headers, 'one', '$.CC', '$.BCC') AND JSON_EXTRACT(properties, '$." RELMQ__RESENT_FROM
+	    "') IS NULL,"
+	    " last_error IS NOT NULL" BY_NUMBER " WHERE" IN_PAGE " ORDER BY id LIMIT %d",
 	    relmq__buf_text(choice), US("created_at"), US(SENT_AT), (long long) first, (long long) end,
 	    RELMQ__RESEND_PAGE);
 	*after = end;

@@ -9,6 +9,7 @@
 #include "admin/recover/count.h"
 #include "base/cell.h"
 #include "base/error.h"
+#include "mq/topology.h"
 #include "outbox/indexes.h"
 #include "program/action.h"
 #include "program/program.h"
@@ -23,7 +24,8 @@ static const char *const left_alone[VERDICTS][2] = {
 	[NO_RETENTION] = { "are left alone: no retention is recorded (consumer.inbox_retention",
 	    "); run this with that queue's configuration" },
 	[NOT_COMPARED] = { "were not compared: for a binding that relmq has not made, give --exchange and --queue; for a"
-	                   " consumer with another database, `services` or --all; never --all for a retired queue" },
+	                   " consumer with another database, `services` or --all; for a header CC or BCC, --all;"
+	                   " never --all for a retired queue" },
 	[UNANSWERED] = { "are left alone: their service has not answered" },
 	[RENAMED] = { "are left alone: the inbox has them under a name that no queue has now, so --all may repeat their"
 	              " effects" },
@@ -65,8 +67,9 @@ static void print_counts(const relmq__resender *r)
 		    "%llu go through their exchange, to every queue that is bound now; --queue sends to one\n",
 		    r->through_exchange);
 	if (r->has_events && r->queue == NULL && !r->all && r->settings->broker != RELMQ__BROKER_NONE)
-		(void) printf("events are compared only for the queues of this database and of `services`; any other"
-		              " subscriber needs --all with --queue and --exchange\n");
+		(void) printf(
+		    "events are compared only for the bindings that relmq has made, here and in `services`; any other"
+		    " needs --queue and --exchange, and for another program's queue --all\n");
 	if (!r->changes && n[MISSING] == 0)
 		return;
 	if (r->changes)
@@ -104,6 +107,25 @@ static relmq_code conclude(const relmq__resender *r, relmq_error *err)
 	return RELMQ_OK;
 }
 
+/* With --all and --exchange, nothing else checks the queue's name. The relay would retry a copy for a missing queue,
+ * and hold up the application's later rows of its key. A broker that cannot be asked is no obstacle. */
+static relmq_code check_queue(const relmq__resender *r, relmq_error *err)
+{
+	relmq__conn conn = { 0 };
+	relmq__queue_info info;
+	relmq_error why = RELMQ_ERROR_INIT;
+	if (!r->all || r->queue == NULL || r->exchange == NULL || r->settings->broker == RELMQ__BROKER_NONE ||
+	    relmq__conn_open_any(&conn, &r->settings->rabbitmq, "relmq resend", &why) != RELMQ_OK)
+		return RELMQ_OK;
+	bool is_missing =
+	    relmq__queue_inspect(&conn, r->queue, &info, &why) != RELMQ_OK && why.native == AMQP_NOT_FOUND;
+	relmq__conn_close(&conn, true);
+	if (!is_missing)
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "the broker has no queue %s: check the name, or let its consumer declare it", r->queue);
+}
+
 static relmq_code run(relmq__resender *r, relmq_error *err)
 {
 	relmq_code code = relmq__db_open_any(&r->db, &r->settings->mysql, LOCK_WAIT_S, r->changes, err);
@@ -120,6 +142,8 @@ static relmq_code run(relmq__resender *r, relmq_error *err)
 		code = relmq__index_exists(&r->db, RELMQ__INDEX_MSG_ID, &r->has_index, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_number(&r->db, 0, &r->now_us, err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));
+	if (code == RELMQ_OK)
+		code = check_queue(r, err);
 	if (code == RELMQ_OK)
 		code = relmq__resend_prepare(r, err);
 	if (code == RELMQ_OK)

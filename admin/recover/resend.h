@@ -54,6 +54,7 @@ typedef struct relmq__pair {
 	relmq__sent_row *row;
 	bool is_named;    /* the audit has not found the message at this queue */
 	bool is_given_up; /* the audit had named it, and a person has acknowledged that */
+	bool shares_id;   /* the audit may mean another row with this id */
 	relmq__resend_verdict verdict;
 } relmq__pair;
 

@@ -122,9 +122,31 @@ class Events(Subscribers):
         self.plain_client()
         self.publish([1], "orders", "", headers=json.dumps({"CC": ["plain"]}))
         self.purge()
-        self.relmq("resend", "--yes")
+        self.assertIn("1 were not compared", self.relmq("resend", "--yes", status=1))
         self.deliver(1)
         self.assertEqual(len(self.take()), 1)
+        self.assertIn("1 were not compared", self.relmq("resend"))
+        self.relmq("resend", "--all", "--since", "1h", "--routing-key", "orders", "--yes")
+        self.relay_all()
+        self.assertEqual(len(self.take()), 1)
+
+    def test_no_copy_is_written_for_a_queue_that_does_not_exist(self):
+        """The refused copy would hold up the application's later rows of its key."""
+        self.publish([1])
+        self.refused("the broker has no queue plian",
+                     "resend", "--all", "--since", "1h", "--queue", "plian", "--exchange", "shop", "--yes")
+        self.assertEqual(self.count("message_outbox"), 1)
+
+    def test_erase_finds_a_copy_by_the_key_from_of_another_subscriber(self):
+        self.queues({"queue": "orders", "handler": NOTE, "bindings": EVENTS, "key_from": "payload.who"},
+                    {"queue": "mails", "handler": NOTE, "bindings": EVENTS})
+        self.sql("INSERT INTO message_outbox (exchange, routing_key, payload)"
+                 " VALUES ('shop', 'order.placed', JSON_OBJECT('who', 'anna'))")
+        self.relay_all()
+        self.purge("mails")
+        self.assertIn("sends 1 ", self.relmq("resend", "--queue", "mails", "--yes"))
+        self.relmq("erase", "--key", "anna", "--yes")
+        self.assertEqual(self.count("message_outbox"), 0)
 
     def test_a_guess_at_an_exchange_sends_nothing(self):
         self.publish([1])
@@ -189,6 +211,18 @@ class Losses(Subscribers):
         manage("DELETE", f"queues/{self.name}/orders")
         self.assertIn("has lost queue orders", self.relmq("setup"))
         self.assertIn("m2\n1 of 2 ", self.relmq("resend"))
+
+    def test_a_parked_message_is_given_up_only_with_the_loss_that_took_it(self):
+        self.sql("INSERT INTO got (queue, n) VALUES ('orders', 1)")
+        self.publish([1], "orders", "")
+        self.consume_until("message_failure WHERE state = 2", 1)
+        self.relmq("restored")
+        self.relmq("acknowledge")
+        self.replace_broker()
+        self.assertIn("sends 1 ", self.relmq("resend"))
+        self.relmq("acknowledge")
+        self.replace_broker()
+        self.assertIn("1 are left alone: `relmq acknowledge` has given", self.relmq("resend"))
 
     def test_an_event_that_a_retired_subscriber_has_done_is_still_sent_to_another(self):
         self.publish([1])
@@ -290,6 +324,30 @@ class WithTheAudit(Subscribers):
         self.until_audited()
         self.lose([2], 1)
         self.assertEqual(self.sql(MISSING), "m2")
+
+    def test_an_event_for_others_is_not_sent_in_place_of_one_with_its_id(self):
+        self.plain_client()
+        self.stop(self.consumer)
+        self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, payload) VALUES"
+                 " ('shop', 'user.added', '17', JSON_OBJECT('n', 1)),"
+                 " ('shop', 'order.placed', '17', JSON_OBJECT('n', 2))")
+        self.lose([], 1)
+        self.assertIn("sends 1 ", self.relmq("resend", "--missing", "--queue", "mails", "--yes"))
+        self.until_count("got", 2)
+        self.assertEqual(self.got("mails"), [2])
+
+    def test_a_parked_message_is_audited_after_a_loss_of_the_work_queue_alone(self):
+        self.sql("INSERT INTO got (queue, n) VALUES ('mails', 1)")
+        self.publish([1])
+        self.until_count("message_sought WHERE state = 0", 1)
+        self.stop(self.consumer)
+        self.publish([2])
+        manage("DELETE", f"queues/{self.name}/mails")
+        self.relmq("setup")
+        self.assertIn("acknowledged: queue mails", self.relmq("acknowledge", "--queue", "mails"))
+        self.start("relmq-consumer")
+        self.purge("mails.parked")
+        self.until_sql(MISSING, "m1")
 
     def test_a_missing_message_without_its_row_fails_the_repair(self):
         self.lose([1, 2], 2)
