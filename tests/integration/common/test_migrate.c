@@ -34,7 +34,7 @@ static void expect_whole(void)
 	cr_expect_eq(relmq__schema_check(&db, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(number("SELECT COUNT(*) FROM information_schema.tables"
 	                    " WHERE table_schema = DATABASE()"),
-	    32);
+	    33);
 	cr_expect_eq(number("SELECT COUNT(*) FROM relmq_schema_addition"), relmq__additions.count);
 	cr_expect(has("message_inbox", "payload_hash"));
 	cr_expect_eq(number("SELECT COUNT(*) FROM outbox_lease WHERE expires_at < NOW(6)"), 16);

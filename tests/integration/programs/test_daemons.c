@@ -27,7 +27,7 @@ TestSuite(daemons, .init = open_env, .fini = close_env, .timeout = 120);
 static void all_work(int round)
 {
 	outbox_fill(&e, e.queue, round, 1, 1);
-	put_numbered(&e, parked(&e), round, 1, 1, NULL);
+	put_numbered(&e, parked(&e), 100 + round, 1, 1, NULL); /* with the same id, the other would be its copy */
 	EVENTUALLY(SOON_MS, effects(&e) == round);
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_parked") == round);
 }
