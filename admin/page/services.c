@@ -46,22 +46,16 @@ static void write_state(relmq__buf *out, const json_t *summary)
 		RELMQ__HTML(out, "<small class='tone warn'>not known</small>");
 }
 
-/* Ends a paragraph with a text that the service has sent. */
-static void end_with_its_text(relmq__buf *out, const char *text)
-{
-	relmq__buf sentence = { 0 };
-	relmq__proposal_omit(&sentence, text);
-	RELMQ__HTML(out, "%s</p>", sentence.failed ? "" : relmq__buf_text(&sentence));
-	relmq__buf_free(&sentence);
-}
-
 static void write_problems(relmq__buf *out, const relmq__service_answer *a)
 {
 	const json_t *problem;
 	for (size_t i = 0; (problem = ITEM(a->json, "problems", i)) != NULL; i++) {
-		RELMQ__HTML(out, "<p class='failure'><b class='tone %s'>%s</b> ",
-		    relmq__answer_is(problem, "stands_still") ? "stop" : "warn", TEXT(problem, "name"));
-		end_with_its_text(out, TEXT(problem, "sentence"));
+		relmq__buf sentence = { 0 };
+		relmq__proposal_omit(&sentence, TEXT(problem, "sentence"));
+		RELMQ__HTML(out, "<p class='failure'><b class='tone %s'>%s</b> %s</p>",
+		    relmq__answer_is(problem, "stands_still") ? "stop" : "warn", TEXT(problem, "name"),
+		    sentence.failed ? "" : relmq__buf_text(&sentence));
+		relmq__buf_free(&sentence);
 	}
 	if (ITEM(a->json, "problems", 0) == NULL)
 		return;
@@ -76,12 +70,10 @@ static void write_row(relmq__buf *out, const relmq__view *view, const relmq__ser
 	RELMQ__HTML(out, "<li><div class='head'><h3><a href='%s/'>%s</a></h3>", a->service->url, a->service->name);
 	write_state(out, a->json);
 	RELMQ__HTML(out, "</div>");
-	if (a->json == NULL) {
-		RELMQ__HTML(out, "<p class='failure'>The service ");
-		end_with_its_text(out, a->why);
-	} else if (s->settings->audit && !relmq__summary_shares_broker(a->json, s->settings)) {
+	if (a->json == NULL)
+		RELMQ__HTML(out, "<p class='failure'>The service %s</p>", a->why);
+	else if (s->settings->audit && !relmq__summary_shares_broker(a->json, s->settings))
 		RELMQ__HTML(out, "<p class='quiet'>Not audited: the two services share no virtual host.</p>");
-	}
 	write_problems(out, a);
 	for (const relmq__seen_queue *q = s->remote.items; q < s->remote.items + s->remote.count; q++)
 		if (strcmp(q->audit.service, a->service->name) == 0)

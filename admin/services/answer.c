@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "program/proposal.h"
 #include "records/report.h"
 #include "json/write.h"
 
@@ -95,12 +96,17 @@ static void explain_refusal(relmq__service_answer *a, long code, const char *bod
 	int line = 0;
 	while ((size_t) line < len && line < (int) sizeof(a->why) && body[line] >= ' ' && body[line] <= '~')
 		line++;
+	char said[sizeof(a->why) + 1];
+	relmq__buf text = { 0 };
+	(void) snprintf(said, sizeof(said), "%.*s", line, body);
+	relmq__proposal_omit(&text, said);
 	if (code == 401 || code == 404)
 		(void) snprintf(a->why, sizeof(a->why),
 		    "answers HTTP %ld: it is older than 0.5.0, or its url is not that of relmq serve", code);
 	else
-		(void) snprintf(
-		    a->why, sizeof(a->why), "answers HTTP %ld%s%.*s", code, line > 0 ? ": " : "", line, body);
+		(void) snprintf(a->why, sizeof(a->why), "answers HTTP %ld%s%.170s", code, line > 0 ? ": " : "",
+		    text.failed ? "" : relmq__buf_text(&text));
+	relmq__buf_free(&text);
 }
 
 void relmq__answer_read(relmq__service_answer *a, relmq__question question, long code, const char *body, size_t len)

@@ -185,7 +185,8 @@ class OtherService(Pasting):
         self.play(Refusing)
         self.serve()
         page = self.until(lambda: "The service answers" in (text := self.get("/").text) and text)
-        for text in page, self.get("/trace?id=m").text, self.relmq("trace", "m", status=(0, 1)), self.relmq("status"):
+        for text in page, self.get("/trace?id=m").text, self.relmq("trace", "m", status=(0, 1)), \
+                self.relmq("status"), self.relmq("resend", status=1):
             self.assertIn("is in trouble", text)
             self.assertNotIn("uninstall", text)
 
