@@ -168,7 +168,8 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 	char unjudged[160] = "";
 	if (a->unjudged > 0)
 		(void) snprintf(unjudged, sizeof(unjudged),
-		    ", except %lld that may have expired, are too old to judge, were deleted by SQL, or went to an exchange of unknown type",
+		    ", except %lld that may have expired, are too old to judge, were deleted by SQL,"
+		    " or went to an exchange of unknown type",
 		    (long long) a->unjudged);
 	if (a->missing > 0)
 		(void) snprintf(said.text, sizeof(said.text), "%lld missing, sent from %s to %s UTC, such as %s",

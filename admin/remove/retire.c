@@ -10,6 +10,7 @@
 #include "outbox/indexes.h"
 #include "program/program.h"
 #include "records/deferred_table.h"
+#include "records/failure_table.h"
 #include "records/loss.h"
 
 enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
@@ -170,6 +171,36 @@ static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *v, 
 	    r->changes ? "; see `relmq status`" : "");
 }
 
+/* Only while both queues of a rename exist does a drop at one count for the copy in the other. */
+static relmq_code check_dropped(relmq__remover *r, const relmq__inventory *v)
+{
+	relmq_error ignored = RELMQ_ERROR_INIT; /* without these tables, no drop counts for both */
+	relmq__queue_info other = { 0 };
+	int64_t dropped = 0;
+	if (v->sharer == NULL || v->only_rows ||
+	    relmq__db_number(&r->db, 0, &dropped, &ignored,
+	        "SELECT COUNT(*) FROM message_failure WHERE queue = %s:bytes AND state = " RELMQ__SQL_FAILURE_DROPPED
+	        " AND state_at > (SELECT MIN(GREATEST(a.recorded_at, b.recorded_at)) FROM relmq_binding a"
+	        " JOIN relmq_binding b USING (exchange, routing_key) WHERE a.queue = %s:bytes AND b.queue = %s:bytes)",
+	        v->queue, v->queue, v->sharer) != RELMQ_OK ||
+	    dropped == 0 || relmq__queue_inspect(&r->conn, v->sharer, &other, &ignored) != RELMQ_OK || other.ready == 0)
+		return RELMQ_OK;
+	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+	    "%s may have copies of events that were dropped at %s: let it run empty, and try again", v->sharer,
+	    v->queue);
+}
+
+/* Events would reach neither queue. */
+static relmq_code check_postponed(relmq__remover *r, const relmq__inventory *v)
+{
+	const char *next = v->heir != NULL ? v->heir : v->sharer;
+	for (size_t i = 0; next != NULL && i < r->bindings.count; i++)
+		if (r->bindings.all[i].postponed && strcmp(r->bindings.all[i].queue, next) == 0)
+			return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+			    "a binding of %s is still postponed: start its consumers, and try again", next);
+	return RELMQ_OK;
+}
+
 static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, bool trims)
 {
 	int64_t lacking = 0; /* counted first, so that a message which is sent meanwhile does not seem lost */
@@ -193,7 +224,11 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, 
 		    "note: another service's audit does not follow its messages beyond %s: before the "
 		    "queue is removed, run `relmq resend` there, to replace any that are lost",
 		    v->queue);
-	code = check_unaudited(r, v, lacking);
+	code = check_postponed(r, v);
+	if (code == RELMQ_OK)
+		code = check_dropped(r, v);
+	if (code == RELMQ_OK)
+		code = check_unaudited(r, v, lacking);
 	if (code == RELMQ_OK && (v->waiting > 0 || (v->sharer != NULL && v->heir != NULL)))
 		code = discards && v->waiting == v->deferred ? discard(r, v) : empty(r, v, v->heir);
 	return code == RELMQ_OK ? relmq__inventory_remove(r, v) : code;

@@ -91,8 +91,17 @@ class Renaming(Deploys):
         self.drop_an_event()
         self.deploy(OLD)
         self.send(1)
+        if "rabbitmq" in self.servers:
+            self.assertIn("let it run empty", self.retire("sales", "--to", "orders", status=1))
         self.consume_until(lambda: 1 in self.effects(), True)
+        self.retire("sales", "--to", "orders")
         self.assertEqual(self.effects(), [1])
+
+    def test_no_queue_is_retired_before_the_next_one_is_bound(self):
+        self.deploy(OLD)
+        self.deploy(self.release("sales", name="orders"))
+        self.sql("INSERT INTO relmq_binding_guard VALUES ('sales', 'shop', 'order.*', 1, 0)")
+        self.assertIn("a binding of sales is still postponed", self.retire("orders", "--to", "sales", status=1))
 
     def write_with_id(self, n, queue):
         self.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES (%s, %s, JSON_OBJECT('n', %s))",
