@@ -61,13 +61,21 @@ static relmq_code begin_at_first_row(relmq__db *db, const char *queue, relmq_err
 	    queue);
 }
 
-/* A restore of another service's database does not take the cursor back with it, and may have undone any message. */
+/* A restore of another service's database does not take the cursor back with it, and may have undone any message.
+ * The cursor judges the parked and held ones anew, because a row that vanishes would otherwise count as purged. */
 static relmq_code follow_restore(relmq__db *db, const relmq__subscriber *to, relmq_error *err)
 {
-	return relmq__db_runf(db, NULL, err,
+	uint64_t changed = 0;
+	relmq_code code = relmq__db_runf(db, &changed, err,
 	    "UPDATE relmq_audit SET began_at = LEAST(cursor_at, GREATEST(began_at, " MOMENT ")), cursor_at = began_at,"
 	    " cursor_id = 0, restored_us = %lld" OF_QUEUE " AND restored_us <> %lld",
 	    (long long) to->forgotten_us, (long long) to->restored_us, to->queue, (long long) to->restored_us);
+	if (code != RELMQ_OK || changed == 0)
+		return code;
+	return relmq__db_runf(db, NULL, err,
+	    "DELETE m FROM relmq_audit a STRAIGHT_JOIN message_sought m ON m.queue = a.queue WHERE a.queue = %s:bytes"
+	    " AND m.state = %d AND m.due_at < " RELMQ__SQL_NEVER " AND m.sent_at > a.cursor_at",
+	    to->queue, RELMQ__SOUGHT_PARKED);
 }
 
 /* Both queues may seek an event. If a person has given it up for either, it is given up. */

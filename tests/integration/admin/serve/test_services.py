@@ -187,7 +187,7 @@ class Faults(Pair):
         self.answered("resend", "--yes")
         self.until_effects(1)
 
-    def test_a_message_that_the_other_service_holds_is_followed_until_it_is_lost(self):
+    def hold_one(self):
         self.stock.sql("INSERT INTO effects (n) VALUES (1)")
         self.entry |= {"on_retry": "hold_key", "tiers": ["1h"], "max_attempts": 2}
         self.call("relmq", "setup", config=self.its)
@@ -197,6 +197,16 @@ class Faults(Pair):
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload)"
                  """ VALUES ('stock', 'm1', 'k', '{"n": 1}')""")
         self.until_sql("SELECT msg_id, state FROM message_sought", "m1 0")
+
+    def test_a_held_message_that_a_restore_of_the_other_service_has_taken_is_named(self):
+        self.hold_one()
+        self.sql("UPDATE message_sought SET due_at = NOW() + INTERVAL 1 HOUR")  # the cursor meets it first
+        self.stock.sql("BEGIN; DELETE FROM message_deferred; DELETE FROM message_failure; DELETE FROM message_inbox;"
+                       "INSERT INTO relmq_loss (noticed_at, evidence) VALUES (UTC_TIMESTAMP(6), ''); COMMIT")
+        self.until_sql(MISSING, "m1")
+
+    def test_a_message_that_the_other_service_holds_is_followed_until_it_is_lost(self):
+        self.hold_one()
         self.stock.sql("UPDATE message_deferred SET next_attempt_at = NOW()")
         self.until(lambda: "0 waiting · 1 parked stock" in text_of(self.get("/").text, "flows"))
         manage("DELETE", f"queues/{self.name}/stock.parked/contents")
