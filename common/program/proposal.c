@@ -126,10 +126,19 @@ const char *relmq__proposal_note(void)
 
 /* --- commands and sentences ------------------------------------------------------------------ */
 
+/* SQL has its names between backticks too, and a database or an account is often called relmq, or like a program. */
+static bool is_command(const char *text)
+{
+	size_t len = strcspn(text, " `");
+	bool is_daemon = (begins(text, "relmq-consumer") && len == strlen("relmq-consumer")) ||
+	    (begins(text, "relmq-publisher") && len == strlen("relmq-publisher"));
+	return begins(text, "relmq ") || begins(text, "relmq-dlx ") || (is_daemon && !begins(text + len, "`@"));
+}
+
 /* The option goes last, so that a reader sees the verb first; but it must stand before a bare "--". */
 static void add_command(relmq__buf *out, const char *c, const char *end)
 {
-	bool lacks = begins(c, "relmq");
+	bool lacks = is_command(c);
 	while (c < end) {
 		const char *next = find_unquoted(c + (*c == ' '), " `");
 		next += next == c;
@@ -158,7 +167,7 @@ static bool opens(const char *text, const char *backtick)
 const char *relmq__code_span(const char *text, const char **close)
 {
 	for (const char *open = text; (open = strchr(open, '`')) != NULL; open++) {
-		*close = begins(open + 1, "relmq") ? find_unquoted(open + 1, "`") : open + 1 + strcspn(open + 1, "`");
+		*close = is_command(open + 1) ? find_unquoted(open + 1, "`") : open + 1 + strcspn(open + 1, "`");
 		if (opens(text, open) && **close == '`' && !opens(text, *close))
 			return open;
 	}
@@ -176,7 +185,7 @@ void relmq__proposal_sentence(relmq__buf *out, const char *text)
 {
 	for (const char *open, *close; (open = relmq__code_span(text, &close)) != NULL; text = close + 1) {
 		relmq__buf_add(out, text, (size_t) (open - text));
-		if (begins(open, "`relmq") && speaks_of_another(close + 1)) {
+		if (is_command(open + 1) && speaks_of_another(close + 1)) {
 			relmq__buf_add(out, open + 1, (size_t) (close - open - 1));
 			continue;
 		}

@@ -175,7 +175,8 @@ class Broker(Fresh):
         self.policy(0, {"message-ttl": 500}, "operator-policies", pattern=f"^{self.queue}.retry")
         self.assertRegex(self.policy_problem(), r"\.retry\.1s on .* message-ttl is 500 .* the operator policy")
         self.edit(overflow="drop-head")
-        self.assertRegex(self.policy_problem(), 'overflow is "drop-head" and must be "reject-publish".*; relmq setup$')
+        self.assertRegex(self.policy_problem(),
+                         r'overflow is "drop-head" and must be "reject-publish".*; relmq setup --config \S+$')
 
     def test_the_broker_says_which_operator_policy_applies(self):
         self.setup()
