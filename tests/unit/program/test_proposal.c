@@ -26,6 +26,8 @@ Test(proposal, each_program_of_relmq_gets_the_configuration_before_its_operands)
 	expect(relmq__proposal_sentence, "a `b (`relmq a 'x`y'`), `key`", "a `b (`relmq a 'x`y' --config /c`), `key`");
 	expect(relmq__proposal_sentence, "run `relmq a` with its configuration; or `relmq b`, for that service",
 	    "run relmq a with its configuration; or `relmq b --config /c`, for that service");
+	expect(
+	    relmq__proposal_sentence, "ON `relmq`.* TO `relmq-consumer`@`%`", "ON `relmq`.* TO `relmq-consumer`@`%`");
 	expect(relmq__proposal_sentence, "another service: run `relmq a` there", "another service: run relmq a there");
 }
 

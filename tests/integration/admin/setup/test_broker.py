@@ -195,7 +195,8 @@ class Broker(Fresh):
             for entry in old[resource]:
                 self.put(resource, entry["name"], entry)
         if manage("GET", "overview")["rabbitmq_version"] >= "4":
-            self.assertRegex(self.policy_problem(), "parked on RabbitMQ 4.* delivery-limit is not set.*; relmq setup$")
+            self.assertRegex(self.policy_problem(),
+                             r"parked on RabbitMQ 4.* delivery-limit is not set.*; relmq setup --config \S+$")
             self.setup()
         self.assertEqual(self.policy_problem(), "")
         manage("POST", f"exchanges/{self.vhost}/amq.default/publish", {
