@@ -1,5 +1,6 @@
 """The commands write the record of actions, and work without it."""
 
+import re
 import socket
 
 from tests.integration.dlx.parking import CONFIG
@@ -35,7 +36,7 @@ class Record(Actions):
         self.assertIn("which was cut short", self.spawned_trace("a"))
         self.drop("--yes", "1", "--why", "spam", "a")
         self.assertEqual(self.parked(), [])
-        query = self.trace("a").split("-BNre '")[1].split("'")[0]
+        query = re.search("'(SELECT .*?)'", self.trace("a"))[1]
         (self.folder / "back").write_text(self.sql(query), encoding="utf-8")
         self.dlx("import", "--yes", self.folder / "back")
         self.assertEqual(self.take("orders.parked"), ['{"name":"Zoë\\\\"}'.encode()])
