@@ -1,7 +1,8 @@
 /* admin/run.c - `relmq run`: serve has the main thread, and the relay and the consumer get a thread each.
  *
- * Whatever can refuse the start comes before the first message: the handlers, then the port. All parts stop at the same
- * time, so one shutdown_timeout bounds the stop, and serve raises no alarm about the other two. */
+ * Whatever can refuse the start comes before the first message: the handlers, the virtual host, then the port. All
+ * parts stop at the same time, so one shutdown_timeout bounds the stop, and serve raises no alarm about the other
+ * two. */
 #include <mysql.h>
 #include <pthread.h>
 
@@ -19,9 +20,14 @@ typedef struct part {
 	int status;
 } part;
 
+static int run_consumer(const relmq__settings *s)
+{
+	return relmq__relay_daemon_await_check() ? relmq__consumer_daemon_run(s) : RELMQ__EXIT_OK;
+}
+
 static part parts[] = {
 	{ "relay", .run = relmq__relay_daemon_run },
-	{ "consumer", .run = relmq__consumer_daemon_run },
+	{ "consumer", .run = run_consumer },
 };
 static size_t wanted, started;
 static const relmq__settings *settings;
@@ -58,6 +64,8 @@ int relmq__admin_run(const relmq__settings *s, const relmq__args *a)
 		LOG_INFO("relmq", "consumer.queues is empty, so only the relay and serve run");
 	relmq__exporter_start(s);
 	int status = consumes ? relmq__consumer_daemon_open(s) : RELMQ__EXIT_OK;
+	if (status == RELMQ__EXIT_OK)
+		status = relmq__relay_daemon_check(s);
 	if (status == RELMQ__EXIT_OK)
 		status = relmq__serve_run(s, start_parts);
 	relmq__admin_stop();

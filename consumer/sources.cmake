@@ -82,6 +82,7 @@ list(APPEND relmq_library_sources
     consumer/worker/agreement.c
     consumer/worker/agreement_outage.c
     consumer/worker/agreement_values.c
+    consumer/worker/agreement_vhost.c
     consumer/worker/alone.c
     consumer/worker/bindings.c
     consumer/worker/context.c

@@ -27,6 +27,7 @@ typedef struct relmq__relay {
 	_Atomic(relmq__queue *) to_wake; /* to_store once that queue exists, for relmq__relay_stop() */
 	relmq__lease lease;              /* only the store thread uses it, except for stop_ms */
 	atomic_bool stop;                /* the relay is asked to finish the rows in flight and return */
+	atomic_bool is_admitted;         /* the relay has compared its virtual host, and was not refused */
 	atomic_bool wire_up;             /* false: no broker, so no row is handed out */
 	atomic_bool wire_quit;           /* tells the wire thread to give back its rows and end */
 	/* Rises when the rows that the store thread has chosen so far must be chosen again: the wire thread has given

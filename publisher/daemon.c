@@ -1,11 +1,42 @@
 /* publisher/daemon.c - keeps the relay where a signal handler finds it. */
 #include "publisher/daemon.h"
 
+#include <poll.h>
+
 #include "base/log.h"
 #include "program/usage.h"
 #include "publisher/relay.h"
 
+enum { LOCK_WAIT_S = 1, CHECK_MS = 1000, LOOK_MS = 50 };
+
 static relmq__relay relay;
+
+/* The time-outs are short, because the probes of `relmq run` are not answered meanwhile. */
+int relmq__relay_daemon_check(const relmq__settings *s)
+{
+	relmq__db db = { 0 };
+	relmq__vhost v = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__mysql_settings mysql = relmq__lease_bound_session(s, LOCK_WAIT_S);
+	mysql.connect_timeout_ms = relmq__earlier(mysql.connect_timeout_ms, CHECK_MS);
+	bool is_known = s->defaults < RELMQ__DEFAULTS_0_6 || s->broker == RELMQ__BROKER_NONE ||
+	    (relmq__db_open(&db, &mysql, LOCK_WAIT_S, &err) == RELMQ_OK &&
+	        relmq__vhost_compare(&db, s, &v, &err) == RELMQ_OK);
+	relmq__db_close(&db);
+	if (is_known && relmq__vhost_check_relay(&v, s, &err) != RELMQ_OK) {
+		LOG_ERROR("relay", "%s", err.text);
+		return RELMQ__EXIT_USAGE;
+	}
+	atomic_store(&relay.is_admitted, is_known);
+	return RELMQ__EXIT_OK;
+}
+
+bool relmq__relay_daemon_await_check(void)
+{
+	while (!atomic_load(&relay.is_admitted) && !atomic_load(&relay.stop))
+		(void) poll(NULL, 0, LOOK_MS);
+	return atomic_load(&relay.is_admitted);
+}
 
 int relmq__relay_daemon_run(const relmq__settings *s)
 {

@@ -86,11 +86,16 @@ static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq_error *err)
 	return RELMQ_OK;
 }
 
-/* A relay that makes way lets its own row expire, so that relays of every version share the shards without it. */
+static bool wants_no_shard(const relmq__lease *l)
+{
+	return l->makes_way || l->standby.outbox[0] != '\0';
+}
+
+/* A relay that wants no shard lets its own row expire, so that relays of every version share the shards without it. */
 static relmq_code renew(relmq__lease *l, relmq__db *db, relmq_error *err)
 {
 	long long us = (long long) l->lease_ms * 1000;
-	long long own_us = l->makes_way ? 0 : us;
+	long long own_us = wants_no_shard(l) ? 0 : us;
 	int64_t asked_ms = relmq__now_ms();
 	relmq_code code = relmq__db_runf(db, NULL, err,
 	    "INSERT INTO outbox_relay (owner, expires_at) VALUES (%s:text, " UNTIL ")"
@@ -181,7 +186,7 @@ static relmq_code fair_share(relmq__lease *l, relmq__db *db, unsigned *share, re
 	}
 	mysql_free_result(res);
 	l->relays = live > 0 ? live : 1;
-	*share = l->makes_way ? 0 : RELMQ__SHARDS / l->relays + (rank < RELMQ__SHARDS % l->relays);
+	*share = wants_no_shard(l) ? 0 : RELMQ__SHARDS / l->relays + (rank < RELMQ__SHARDS % l->relays);
 	return code;
 }
 
@@ -208,22 +213,28 @@ static relmq_code choose_rabbitmq(relmq__lease *l, relmq__db *db, bool *chosen, 
 	*chosen = *changed || row.broker == RELMQ__BROKER_RABBITMQ;
 	if (*changed)
 		code = follow_awaited(l, db, err);
+	if (*changed && code == RELMQ_OK)
+		code = relmq__vhost_reset(db, l->vhost, err);
 	return *changed && code == RELMQ_OK ? relmq__broker_row_set(db, RELMQ__BROKER_RABBITMQ, err) : code;
 }
 
 /* The row of relmq_broker stays locked until the shards are taken, so `relmq setup` cannot change the broker back in
- * between. */
+ * between. No shard is taken if the outbox has just moved to another virtual host. */
 static relmq_code take_shards(relmq__lease *l, relmq__db *db, unsigned count, uint64_t *got, relmq_error *err)
 {
 	bool may_take = true, changed = false;
+	relmq__buf own_vhost = { 0 };
+	if (l->standby.has_record)
+		relmq__sql_addf(&own_vhost, " AND (vhost IS NULL OR vhost = %s:bytes)", l->vhost);
 	relmq_code code = relmq__db_begin(db, err);
 	if (code == RELMQ_OK && !l->without_broker)
 		code = choose_rabbitmq(l, db, &may_take, &changed, err);
 	if (code == RELMQ_OK && may_take)
 		code = relmq__db_runf(db, got, err,
 		    "UPDATE outbox_lease SET owner = %s:text, epoch = epoch + 1, expires_at = " UNTIL
-		    " WHERE expires_at <= NOW(6) OR owner = '' ORDER BY shard LIMIT %u",
-		    l->owner, (long long) l->lease_ms * 1000, count);
+		    " WHERE (expires_at <= NOW(6) OR owner = '')%s ORDER BY shard LIMIT %u",
+		    l->owner, (long long) l->lease_ms * 1000, relmq__buf_text(&own_vhost), count);
+	relmq__buf_free(&own_vhost);
 	code = relmq__db_finish(db, code, err);
 	if (code != RELMQ_OK || !changed)
 		return code;
@@ -272,7 +283,7 @@ static void tell_of_wait(relmq__lease *l)
 	char lease[RELMQ__DURATION_SIZE];
 	bool told = l->waiting;
 	l->waiting = l->held_count == 0;
-	if (!l->waiting || told || l->makes_way)
+	if (!l->waiting || told || wants_no_shard(l))
 		return;
 	relmq__duration_text(l->lease_ms, lease);
 	LOG_INFO("lease", "no shard is free yet, %u relays live; one that died counts until its lease is over (%s)",
@@ -283,6 +294,8 @@ void relmq__lease_note_broker(relmq__lease *l, bool up)
 {
 	if (up || l->no_broker_since_ms == 0)
 		l->no_broker_since_ms = up ? 0 : relmq__now_ms();
+	if (up && l->standby.awaits_broker)
+		l->next_tick_ms = 0;
 }
 
 static bool lacks_broker(const relmq__lease *l)
@@ -309,12 +322,24 @@ static relmq_code decide_on_making_way(relmq__lease *l, relmq__db *db, relmq_err
 	return RELMQ_OK;
 }
 
+static relmq_code follow_vhost(relmq__lease *l, relmq__db *db, const relmq__settings *s, relmq_error *err)
+{
+	relmq__vhost v;
+	unsigned ignored;
+	relmq_code code = relmq__vhost_compare(db, s, &v, err);
+	if (code == RELMQ_OK && v.fit != RELMQ__VHOST_FITS) /* so that no dead relay of this machine counts as live */
+		code = fair_share(l, db, &ignored, err);
+	return code == RELMQ_OK ? relmq__standby_decide(&l->standby, db, s, &v, l->no_broker_since_ms == 0, err) : code;
+}
+
 relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 {
 	unsigned share = 0;
 	relmq_code code = RELMQ_OK;
 	if (l->without_broker)
 		code = l->vhost != NULL ? follow_awaited(l, db, err) : relmq__broker_row_require_none(db, err);
+	else
+		code = follow_vhost(l, db, l->settings, err);
 	if (code == RELMQ_OK)
 		code = decide_on_making_way(l, db, err);
 	if (code == RELMQ_OK)

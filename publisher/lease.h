@@ -11,6 +11,7 @@
 
 #include "db/session.h"
 #include "publisher/owner.h"
+#include "publisher/standby.h"
 #include "records/broker_row.h"
 #include "settings/settings.h"
 
@@ -25,10 +26,12 @@ typedef struct relmq__lease_shard {
 typedef struct relmq__lease {
 	char owner[RELMQ__OWNER_SIZE]; /* this relay's name (owner.h), new at each start */
 	int64_t lease_ms;
-	bool without_broker;               /* the relay appends to message_deferred; set by relay.c, like `vhost` */
+	bool without_broker; /* the relay appends to message_deferred; set by relay.c, like the next two */
+	const relmq__settings *settings;
 	const char *vhost;                 /* NULL: the configuration has no broker */
 	char awaited[RELMQ__AWAITED_SIZE]; /* the queues for which the change to RabbitMQ waits */
 	bool turns;                        /* the relay must begin anew, with `without_broker` inverted */
+	relmq__standby standby;
 	relmq__lease_shard shards[RELMQ__SHARDS];
 	unsigned held_count;
 	unsigned relays;            /* live relays, including this relay */
@@ -44,7 +47,7 @@ void relmq__lease_init(relmq__lease *l, int64_t lease_ms);
 void relmq__lease_note_broker(relmq__lease *l, bool up);
 /** Renew, count the live relays, claim or drain towards the fair share. A few short
  *  transactions. With a claim, a relay with RabbitMQ makes that the outbox's broker: see records/broker_row.h.
- *  @retval RELMQ_ECONFIG this relay has no broker, and the outbox has one; or `turns` was set */
+ *  @retval RELMQ_ECONFIG the outbox has another broker or virtual host than this relay; or `turns` was set */
 RELMQ_CHECK relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err);
 /** Stores this relay's report in its row of outbox_relay. */
 RELMQ_CHECK relmq_code relmq__lease_write_report(

@@ -26,6 +26,7 @@ static relmq_code run_wire_and_store(relmq__relay *r, bool without_broker, relmq
 	pthread_t wire;
 	relmq__lease_init(&r->lease, r->settings->publisher.lease_ms);
 	r->lease.without_broker = without_broker;
+	r->lease.settings = r->settings;
 	r->lease.vhost = r->settings->broker != RELMQ__BROKER_NONE ? r->settings->rabbitmq.vhost : NULL;
 	atomic_store(&r->wire_quit, false);
 	if (relmq__thread_start_masked(

@@ -17,6 +17,7 @@ list(APPEND relmq_library_sources
     publisher/scan/schedule.c
     publisher/scan/take.c
     publisher/spans.c
+    publisher/standby.c
     publisher/stats.c
     publisher/store/destinations.c
     publisher/store/destinations_resize.c

@@ -35,14 +35,22 @@ static void note_relay(
 {
 	relmq__seen_relays *out = &s->relays;
 	json_t *report = text != NULL ? json_loads(text, 0, NULL) : NULL;
-	if (json_is_true(json_object_get(report, "makes_way"))) /* a relay that makes way writes its row as expired */
+	const char *outbox = json_string_value(json_object_get(report, "stands_by_for"));
+	if (outbox != NULL || json_is_true(json_object_get(report, "makes_way"))) /* both write their row as expired */
 		expires_us = json_integer_value(json_object_get(report, "at_us")) +
 		    json_integer_value(json_object_get(report, "lease_ms")) * 1000;
-	if (expires_us > clock_us && !expires_too_late(s, report, expires_us, clock_us)) {
+	bool is_live = expires_us > clock_us && !expires_too_late(s, report, expires_us, clock_us);
+	if (is_live && outbox == NULL) {
 		out->items[out->count++] = (relmq__seen_relay){ .owner = *owner, .report = report };
 		return;
 	}
-	if (expires_us > out->expired_us)
+	if (is_live) {
+		out->standby.owner = *owner;
+		relmq__report_copy_text(out->standby.outbox, sizeof(out->standby.outbox), outbox);
+		relmq__report_copy_text(out->standby.vhost, sizeof(out->standby.vhost),
+		    json_string_value(json_object_get(report, "vhost")));
+	}
+	if (outbox == NULL && expires_us > out->expired_us)
 		out->expired_us = expires_us;
 	json_decref(report);
 }
@@ -86,5 +94,5 @@ relmq_code relmq__inspect_relays(relmq__db *db, relmq__snapshot *s, relmq_error 
 	mysql_free_result(res);
 	if (released_us > out->expired_us)
 		out->expired_us = 0;
-	return out->items != NULL ? RELMQ_OK : relmq__fail_nomem(err);
+	return out->items != NULL ? relmq__vhost_read(db, &out->vhost, err) : relmq__fail_nomem(err);
 }

@@ -101,6 +101,8 @@ relmq__rule_fn relmq__find_schema_behind;
 relmq__rule_fn relmq__find_broker_differs;
 /** A live consumer of the queue whose configuration has, or has not, "broker": "none"; or NULL. */
 const relmq__process_report *relmq__consumer_with(const relmq__evaluation *j, bool none);
+/* rules_vhost.c */
+relmq__rule_fn relmq__find_vhost_differs;
 /* rules_outbox.c */
 relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_makes_way,
     relmq__find_relay_blocked, relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned,

@@ -21,6 +21,8 @@ const relmq__rule relmq__rules[] = {
 	    "rabbitmq-diagnostics status", { NULL } },
 	{ "broker-differs", RELMQ__OF_ANY_QUEUE, relmq__find_broker_differs, MOVES, "Not all agree on the broker",
 	    "relmq status", { NULL } },
+	{ "vhost-differs", RELMQ__OF_WHOLE, relmq__find_vhost_differs, MOVES, "Not all agree on the virtual host",
+	    "relmq status", { NULL } },
 	{ "database-went-back", RELMQ__OF_WHOLE, relmq__find_database_went_back, MOVES,
 	    "The database has gone back to an earlier state", "relmq resend", { NULL } },
 	{ "queue-lost", RELMQ__OF_DESTINATION, relmq__find_queue_lost, MOVES, "The broker has lost queue @",

@@ -20,6 +20,7 @@
 #include "records/loss.h"
 #include "records/queue_row.h"
 #include "records/report_read.h"
+#include "records/vhost.h"
 #include "schema/compare.h"
 #include "settings/hosts.h"
 #include "settings/settings.h"
@@ -53,6 +54,11 @@ typedef struct relmq__seen_relays {
 	int64_t unrenewed_shards; /* free shards whose lease no relay renews, although it has not expired */
 	int64_t unrenewed_us;     /* until the last unrenewed lease expires */
 	int64_t expired_us;       /* when the row of the last relay expired, or will; 0: that relay stopped cleanly */
+	relmq__vhost_record vhost;
+	struct { /* a live relay of another virtual host, which is not among `items` */
+		relmq__name owner;
+		char vhost[RELMQ__VHOST_SIZE], outbox[RELMQ__VHOST_SIZE]; /* "": there is no such relay */
+	} standby;
 } relmq__seen_relays;
 
 /** A live process in one role. `relmq run` has all three. */

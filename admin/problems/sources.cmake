@@ -42,6 +42,7 @@ list(APPEND relmq_admin_sources
     admin/problems/rules_sagas.c
     admin/problems/rules_servers.c
     admin/problems/rules_unknown.c
+    admin/problems/rules_vhost.c
     admin/problems/snapshot.c
     admin/problems/undelivered.c
     admin/problems/versions.c)

@@ -15,6 +15,7 @@
 #include "records/loss.h"
 #include "records/queue_row.h"
 #include "records/queue_write.h"
+#include "records/vhost.h"
 
 enum { LOCK_WAIT_S = 10 };
 
@@ -40,7 +41,13 @@ static relmq_code record_broker(relmq__db *db, const char *vhost, relmq_error *e
 	return code;
 }
 
-/* Runs the one statement that an option of `restored` or `acknowledge` stands for. */
+static relmq_code forget_original(relmq__db *db, uint64_t *homes, relmq_error *err)
+{
+	relmq_code code = relmq__queue_rows_forget_home(db, homes, err);
+	return code == RELMQ_OK ? relmq__vhost_reset(db, "", err) : code;
+}
+
+/* Makes the change that an option of `restored` or `acknowledge` stands for. */
 static int change_records(const relmq__settings *s, const relmq__args *a, const char *what)
 {
 	char who[128];
@@ -51,7 +58,7 @@ static int change_records(const relmq__settings *s, const relmq__args *a, const 
 	relmq__login_name(who, sizeof(who));
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK && relmq__args_has(a, "--copy"))
-		code = relmq__queue_rows_forget_home(&db, &count, &err);
+		code = forget_original(&db, &count, &err);
 	else if (code == RELMQ_OK && relmq__args_has(a, "--action"))
 		code = relmq__action_give_up(&db, (uint64_t) relmq__args_number(a, "--action", 0), who, &count, &err);
 	else if (code == RELMQ_OK && check != NULL)

@@ -10,13 +10,14 @@
 #include "records/broker_row.h"
 #include "records/home.h"
 #include "records/queue_row.h"
+#include "records/vhost.h"
 
 enum { RELMQ__SETUP_LOCK_WAIT_S = 10 };
 
 typedef struct relmq__setup {
 	const relmq__settings *settings;
 	relmq__dlx_queue *ladders; /* a copy of dlx.queues, whose `partitions` are raised to those that exist */
-	bool dry_run, force, prune, binds_now;
+	bool dry_run, force, prune, binds_now, moves_outbox;
 	relmq__home_wish wish;
 	relmq__home *homes; /* for each entry of consumer.queues */
 	relmq__db db;
@@ -71,6 +72,13 @@ bool relmq__setup_rows_written(relmq_code code, const char *what, const relmq_er
 /** Call after the bindings. Warns of other services' queues that the broker lacks. If the outbox still has no broker,
  *  records that the configured queues are ready for RabbitMQ, and prints what the change still waits for. */
 bool relmq__setup_tell_of_others(relmq__setup *u);
+
+/* --- vhost.c --------------------------------------------------------------------------------- */
+
+/** Call before the broker is changed. False: a handler could not answer from here, or the outbox cannot move. */
+bool relmq__setup_check_vhost(relmq__setup *u);
+/** Call after the bindings. Reads u->rows and u->bindings again if a queue has moved. */
+bool relmq__setup_vhost(relmq__setup *u);
 
 /* --- homes.c -------------------------------------------------------------------------------- */
 

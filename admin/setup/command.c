@@ -40,6 +40,8 @@ static const char *misuse_in(const relmq__args *a, mode m)
 		return "--print changes nothing, and takes neither --dry-run nor --force";
 	if (m != SET_UP && (relmq__args_has(a, "--prune") || relmq__args_has(a, "--bind-now")))
 		return "--print changes nothing, and does not take --prune or --bind-now";
+	if (m != SET_UP && relmq__args_has(a, "--move-outbox"))
+		return "--print changes nothing, and does not take --move-outbox";
 	if ((m != SET_UP) + relmq__args_has(a, "--take-queues") + relmq__args_has(a, "--share-queues") > 1)
 		return "give only one of --print, --take-queues and --share-queues";
 	if (m != PRINT_SQL && relmq__args_has(a, "--from-nothing"))
@@ -53,14 +55,12 @@ static const char *misuse_in(const relmq__args *a, mode m)
 	    : NULL;
 }
 
-static relmq_code set_up_audit(relmq__db *db, const relmq__settings *s, relmq_error *err)
+static relmq_code index_for_audit(relmq__db *db, relmq_error *err)
 {
 	bool changed = false;
 	relmq_code code = relmq__index_widen_due(db, &changed, err);
 	if (changed)
 		(void) printf("index due: now has the destination too, for the audit\n");
-	for (size_t i = 0; code == RELMQ_OK && i < s->consumer.queue_count; i++)
-		code = relmq__audit_begin(db, s->consumer.queues[i].queue, s->consumer.queues[i].name, err);
 	return code;
 }
 
@@ -87,7 +87,7 @@ static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
 	if (code == RELMQ_OK)
 		code = changes ? relmq__tables_set_up(&db, s, &err) : relmq__tables_preview(&db, s, as_sql, &err);
 	if (code == RELMQ_OK && changes && s->audit)
-		code = set_up_audit(&db, s, &err);
+		code = index_for_audit(&db, &err);
 	if (code == RELMQ_OK && !as_sql)
 		warn_of_unsafe_settings(&db);
 	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
@@ -153,6 +153,17 @@ static bool suits_open_sagas(relmq__setup *u)
 	return false;
 }
 
+static bool begin_audit(relmq__setup *u)
+{
+	const relmq__consumer_settings *c = &u->settings->consumer;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && u->settings->audit && !u->dry_run && i < c->queue_count; i++)
+		code = relmq__audit_begin(&u->db, c->queues[i].queue, c->queues[i].name, &err);
+	return code == RELMQ_OK ||
+	    relmq__tables_close(&u->db, "setup", &u->settings->mysql, code, &err) == RELMQ__EXIT_OK;
+}
+
 static bool set_up(relmq__setup *u, const relmq__args *a)
 {
 	const relmq__settings *s = u->settings;
@@ -162,14 +173,18 @@ static bool set_up(relmq__setup *u, const relmq__args *a)
 	if (!suits_open_sagas(u))
 		return false;
 	if (s->broker == RELMQ__BROKER_NONE)
-		return set_up_without_broker(u);
-	if (s->dlx.queue_count == 0)
+		return begin_audit(u) && set_up_without_broker(u);
+	if (s->dlx.queue_count == 0 && !u->moves_outbox)
 		return printf("broker: the configuration names no queue\n") > 0;
-	if (!read_rows(u) || !relmq__setup_connect(u) || !relmq__setup_check_homes(u) || !relmq__setup_rows(u, false) ||
-	    !relmq__setup_broker(u) || !relmq__setup_rows(u, true) || !relmq__setup_record_homes(u) ||
-	    !relmq__setup_record_shared_names(u) || !relmq__setup_bindings(u))
+	if (!read_rows(u) || !relmq__setup_check_vhost(u) || !begin_audit(u) || !relmq__setup_connect(u))
 		return false;
-	if (u->faults > 0 || !relmq__setup_tell_of_others(u))
+	if (s->dlx.queue_count == 0)
+		return relmq__setup_vhost(u);
+	if (!relmq__setup_check_homes(u) || !relmq__setup_rows(u, false) || !relmq__setup_broker(u) ||
+	    !relmq__setup_rows(u, true) || !relmq__setup_record_homes(u) || !relmq__setup_record_shared_names(u) ||
+	    !relmq__setup_bindings(u))
+		return false;
+	if (u->faults > 0 || !relmq__setup_vhost(u) || !relmq__setup_tell_of_others(u))
 		return false;
 	if (s->rabbitmq.management_url[0] == '\0')
 		print_script_call(a);
@@ -220,6 +235,8 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 	if (s->broker == RELMQ__BROKER_NONE && (m == PRINT_DEFINITIONS || relmq__args_has(a, "--nodes")))
 		return relmq__program_misuse("setup: %s needs a broker, but broker is \"none\"",
 		    m == PRINT_DEFINITIONS ? "--print definitions" : "--nodes");
+	if (s->broker == RELMQ__BROKER_NONE && relmq__args_has(a, "--move-outbox"))
+		return relmq__program_misuse("setup: --move-outbox needs a broker, but broker is \"none\"");
 	if (m == PRINT_DEFINITIONS && s->dlx.queue_count == 0)
 		return relmq__program_misuse("setup: the configuration names no queue, so there are no definitions");
 	relmq__dlx_queue ladders[2 * RELMQ__QUEUES_MAX]; /* each saga can add a queue */
@@ -233,6 +250,7 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		.force = relmq__args_has(a, "--force"),
 		.prune = relmq__args_has(a, "--prune"),
 		.binds_now = relmq__args_has(a, "--bind-now"),
+		.moves_outbox = relmq__args_has(a, "--move-outbox"),
 		.wish = relmq__args_has(a, "--take-queues") ? RELMQ__HOME_TAKE
 		    : relmq__args_has(a, "--share-queues")  ? RELMQ__HOME_SHARE
 		                                            : RELMQ__HOME_KEEP,

@@ -15,17 +15,20 @@
 #include "records/report_read.h"
 
 #define REFUSE(err, ...) relmq__fail(err, RELMQ_EINVAL, 0, "relmq cannot leave RabbitMQ yet: " __VA_ARGS__)
+#define REPORTED(member) "JSON_EXTRACT(IF(JSON_VALID(report), report, NULL), '$." member "')"
 
-/* Refuses while a relay with RabbitMQ is live or holds a lease, and then ends all leases. A relay that makes way is not
- * counted, but it holds no lease either. */
+/* Refuses while a relay with RabbitMQ is live, stands by or holds a lease, and then ends all leases. A relay that makes
+ * way is not counted, but it holds no lease either. */
 static relmq_code end_relays(relmq__setup *u, relmq_error *err)
 {
 	int64_t relays = 0;
 	relmq_code code = relmq__db_number(&u->db, 0, &relays, err,
-	    "SELECT COUNT(*) FROM (SELECT owner FROM outbox_relay WHERE expires_at > NOW(6)"
-	    " UNION SELECT owner FROM outbox_lease WHERE expires_at > NOW(6) AND owner <> '') live"
-	    " LEFT JOIN outbox_relay r ON r.owner = live.owner"
-	    " WHERE JSON_EXTRACT(IF(JSON_VALID(r.report), r.report, NULL), '$.without_broker') IS NULL");
+	    "SELECT COUNT(*) FROM (SELECT owner FROM outbox_relay WHERE expires_at > NOW(6) - INTERVAL"
+	    " IF(" REPORTED("stands_by_for") " IS NULL, 0, " REPORTED(
+	        "lease_ms") " * 1000) MICROSECOND"
+	                    " UNION SELECT owner FROM outbox_lease WHERE expires_at > NOW(6) AND owner <> '') live"
+	                    " LEFT JOIN outbox_relay r ON r.owner = live.owner"
+	                    " WHERE " REPORTED("without_broker") " IS NULL");
 	if (code == RELMQ_OK && relays > 0)
 		return REFUSE(err,
 		    "%lld relay(s) with RabbitMQ run: stop them, or wait for the lease of one that was killed",
@@ -282,5 +285,7 @@ relmq_code relmq__setup_leave_broker(relmq__setup *u, relmq_error *err)
 	if (code != RELMQ_OK || u->dry_run)
 		return code;
 	code = relmq__queue_rows_leave_broker(&u->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__vhost_reset(&u->db, "", err);
 	return code == RELMQ_OK ? relmq__broker_row_set(&u->db, RELMQ__BROKER_NONE, err) : code;
 }

@@ -17,11 +17,13 @@ const relmq__option relmq__usage_setup_options[] = {
 	{ "--dry-run", .help = "say what would change, and change nothing" },
 	{ "--force",
 	    .help = "set relmq's policies even where they replace settings of yours; with broker \"none\": leave a "
-	            "RabbitMQ that is gone" },
+	            "RabbitMQ that is gone; with a repeated --move-outbox: let the remaining queues stay behind" },
 	{ "--prune", .help = "remove the bindings that relmq has made, and that their queue no longer names" },
 	{ "--bind-now",
 	    .help = "the handlers know all events: make new bindings at once, and with --prune, park no events of "
 	            "removed ones" },
+	{ "--move-outbox",
+	    .help = "send the outbox to this file's virtual host; the relays of any other stop sending" },
 	{ "--take-queues", .help = "move the queues to this database, although another one has consumed them" },
 	{ "--share-queues", .help = "let any database consume the queues" },
 	{ "--print", "WHAT",

@@ -71,6 +71,12 @@ relmq_code relmq__queue_row_set_vhost(relmq__db *db, const char *queue, const ch
 	return run_short(db, NULL, err, UPDATE "vhost = %s:bytes" OF_QUEUE, vhost, queue);
 }
 
+relmq_code relmq__queue_change_vhost(relmq__db *db, const char *queue, const char *vhost, relmq_error *err)
+{
+	return relmq__db_runf(db, NULL, err,
+	    UPDATE "vhost = %s:bytes, refusing = NULL, " NO_COUNTS ", " NO_CLOCKS OF_QUEUE, vhost, queue);
+}
+
 relmq_code relmq__queue_rows_leave_broker(relmq__db *db, relmq_error *err)
 {
 	return relmq__db_runf(db, NULL, err,
@@ -105,7 +111,8 @@ relmq_code relmq__queue_place_home(relmq__db *db, const char *queue, const char 
 
 relmq_code relmq__queue_rows_forget_home(relmq__db *db, uint64_t *changed, relmq_error *err)
 {
-	return relmq__db_runf(db, changed, err, UPDATE "home = NULL WHERE home IS NOT NULL");
+	relmq_code code = relmq__db_runf(db, changed, err, UPDATE "home = NULL WHERE home IS NOT NULL");
+	return code == RELMQ_OK ? relmq__db_runf(db, NULL, err, UPDATE "vhost = NULL, " NO_COUNTS) : code;
 }
 
 relmq_code relmq__queue_leave_vhost(relmq__db *db, const char *queue, relmq_error *err)

@@ -20,6 +20,8 @@ RELMQ_CHECK relmq_code relmq__queue_row_set_key_from(
     relmq__db *db, const relmq__consumer_queue *entry, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__queue_row_set_vhost(
     relmq__db *db, const char *queue, const char *vhost, relmq_error *err);
+/** For a move: also clears what was known of the queue in the old virtual host. */
+RELMQ_CHECK relmq_code relmq__queue_change_vhost(relmq__db *db, const char *queue, const char *vhost, relmq_error *err);
 /** Clears the virtual host, the counts and the partitions of all queues, so that a later broker does not seem to have
  *  lost them. */
 RELMQ_CHECK relmq_code relmq__queue_rows_leave_broker(relmq__db *db, relmq_error *err);
@@ -35,7 +37,7 @@ RELMQ_CHECK relmq_code relmq__queue_lacks_bindings(relmq__db *db, const char *qu
 RELMQ_CHECK relmq_code relmq__queue_name_home(
     relmq__db *db, const char *queue, const char *name, bool replaces, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__queue_place_home(relmq__db *db, const char *queue, const char *place, relmq_error *err);
-/** For a copy of a database: clears the name of each queue's home. */
+/** For a copy of a database: clears the name of each queue's home, its virtual host and its counts. */
 RELMQ_CHECK relmq_code relmq__queue_rows_forget_home(relmq__db *db, uint64_t *changed, relmq_error *err);
 /** Clears the virtual host and the counts, so that another virtual host can have the row. */
 RELMQ_CHECK relmq_code relmq__queue_leave_vhost(relmq__db *db, const char *queue, relmq_error *err);

@@ -13,6 +13,7 @@ list(APPEND relmq_library_sources
     common/records/inbox.c
     common/records/layout.c
     common/records/loss.c
+    common/records/queue_move.c
     common/records/queue_row.c
     common/records/queue_write.c
     common/records/reason.c
@@ -27,4 +28,5 @@ list(APPEND relmq_library_sources
     common/records/sequence.c
     common/records/source.c
     common/records/successes.c
-    common/records/transitions.c)
+    common/records/transitions.c
+    common/records/vhost.c)

@@ -124,6 +124,11 @@ CREATE TABLE IF NOT EXISTS outbox_lease (
 	-- Rises at every change of owner, and fences late writes of an earlier owner.
 	epoch BIGINT UNSIGNED NOT NULL DEFAULT 0,
 	expires_at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6),
+	-- The same in all rows: the outbox's virtual host, the one that it has left while queues may still be there,
+	-- and 1 if only `relmq setup --move-outbox` moves it.
+	vhost VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	former_vhost VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	vhost_pinned TINYINT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (shard),
 	CONSTRAINT lease_shard_0_to_15 CHECK (shard <= 15),
 	CONSTRAINT lease_owner_0_to_255_bytes CHECK (OCTET_LENGTH(owner) <= 255)

@@ -12,6 +12,7 @@
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/inbox/preempt.h"
 #include "records/saga.h"
+#include "records/vhost.h"
 #include "spans/context.h"
 
 enum {
@@ -24,6 +25,7 @@ enum {
 typedef enum decision {
 	RUN,          /* the handler gets the message */
 	WAIT,         /* a handler is running the command, or a copy of the undo */
+	HOLD,         /* the answer would go to another virtual host than the coordinator's */
 	FINISH,       /* the undo is done without its handler */
 	ANSWER_AGAIN, /* the undo was done before */
 	REFUSE,
@@ -163,6 +165,8 @@ static decision decide_undo(const admission *a, const candidate *c)
 
 static decision decide(const admission *a, const candidate *c)
 {
+	if (c->d->saga.role != RELMQ__ROLE_NONE && atomic_load(&a->participant->queue->agreed.cannot_answer))
+		return HOLD;
 	if (c->own.key.consumer != NULL)
 		return decide_undo(a, c);
 	if (c->d->saga.role == RELMQ__ROLE_COMMAND && may_be_purged(a, c->d, RELMQ__SAGA_H_COMMAND_US))
@@ -173,7 +177,7 @@ static decision decide(const admission *a, const candidate *c)
 
 static bool holds_back(const candidate *c)
 {
-	return c->decision == WAIT || c->decision == REFUSE;
+	return c->decision == WAIT || c->decision == HOLD || c->decision == REFUSE;
 }
 
 /* Decides on each delivery, and lists in `answered` the undos that are answered without a handler. Returns their
@@ -242,6 +246,17 @@ static void wait_for_lease(relmq_delivery *d)
 	d->not_before_ms = relmq__now_ms() + relmq__jitter_ms(RECHECK_MS);
 }
 
+/* The message stays unacknowledged, so a consumer that can answer gets it when this one stops. */
+static void hold(relmq_delivery *d)
+{
+	if (relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_OUTBOX))
+		LOG_WARN("worker",
+		    "queue %s: %s is not run, because the outbox would send its answer to another"
+		    " virtual host: " RELMQ__VHOST_REMEDY,
+		    d->queue, relmq_delivery_id(d));
+	d->not_before_ms = relmq__now_ms() + relmq__jitter_ms(RECHECK_MS);
+}
+
 /* Acts on each decision. Returns the number of deliveries that stay in `ds`, to go to the handler. */
 static size_t carry_out(const admission *a, relmq_delivery **ds, bool *finished)
 {
@@ -251,6 +266,8 @@ static size_t carry_out(const admission *a, relmq_delivery **ds, bool *finished)
 			ds[admitted++] = c->d;
 		else if (c->decision == WAIT)
 			wait_for_lease(c->d);
+		else if (c->decision == HOLD)
+			hold(c->d);
 		else if (c->decision == REFUSE)
 			relmq__delivery_move(c->d, RELMQ__DELIVERY_REJECT);
 		else if (c->decision == FINISH)

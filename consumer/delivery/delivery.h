@@ -79,6 +79,7 @@ typedef enum relmq__delivered {
 typedef enum relmq__delivery_wait { /* the waits that are logged once for a delivery */
 	RELMQ__WAIT_FOR_LOCK,
 	RELMQ__WAIT_FOR_LEASE,  /* an undo waits for the running handler of its step */
+	RELMQ__WAIT_FOR_OUTBOX, /* a saga's message waits, because its answer would go to another virtual host */
 	RELMQ__WAIT_FOR_PARKING /* neither the broker nor message_parked takes the message */
 } relmq__delivery_wait;
 

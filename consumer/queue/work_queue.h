@@ -37,6 +37,7 @@ typedef struct relmq__work_queue {
 		_Atomic int64_t paused_ms; /* the length of the last pause by hand, which is added to the retention */
 		atomic_bool beside_older;  /* a consumer of 0.3.0 or earlier runs, which ignores these values */
 		atomic_bool shares_name;   /* another queue has this name in the inbox, and would run these rows */
+		atomic_bool cannot_answer; /* the outbox sends to another virtual host, so a saga's commands wait */
 		atomic_bool renews_rows;   /* a consumer runs that does not read relmq_lease */
 		/* The longest retention of the other queues that have this name in the inbox; INT64_MAX: for ever. */
 		_Atomic int64_t others_retention_ms;

@@ -132,6 +132,8 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 	relmq__agreement_find_shared_name(s, rows);
 	s->state->wants.note[0] = '\0';
 	s->state->wants.unacked_count = (int64_t) atomic_load(&s->q->unacked);
+	if (atomic_load(&s->q->agreed.cannot_answer) && s->state->wants.unacked_count > 0)
+		RELMQ__EXPLAIN(s, "the outbox sends to another virtual host, so commands of a saga would wait here");
 	relmq__agree_on_values(s);
 	share_rate(s);
 	relmq__agree_on_outage(s, is_own);
@@ -140,7 +142,7 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 		RELMQ__EXPLAIN(
 		    s, "a partition takes no messages, so no new consumer subscribes to the work queue until it does");
 	relmq__reporter_wants(s->a->sessions->reporter, s->q->index, &s->state->wants);
-	relmq_code code = is_own ? write_row(s, err) : RELMQ_OK;
+	relmq_code code = is_own ? write_row(s, err) : row != NULL ? relmq__agreement_move_row(s, row, err) : RELMQ_OK;
 	if (code == RELMQ_OK && is_own)
 		code = follow_bindings(s, rows, err);
 	if (code == RELMQ_OK)
@@ -220,6 +222,8 @@ static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err
 		code = relmq__bindings_read(db, a->settings, &bindings, err);
 	if (code == RELMQ_OK)
 		code = follow_broker(a, db, err);
+	if (code == RELMQ_OK)
+		code = relmq__agreement_compare_vhost(a, db, &rows, err);
 	if (code == RELMQ_OK)
 		code = read_peers(a, db, err);
 	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {

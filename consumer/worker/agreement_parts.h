@@ -8,6 +8,7 @@
 #include "consumer/worker/peers.h"
 #include "records/bindings.h"
 #include "records/queue_write.h"
+#include "records/vhost.h"
 
 typedef struct relmq__agreed_queue {
 	relmq__report_wants wants;
@@ -18,6 +19,7 @@ typedef struct relmq__agreed_queue {
 	int64_t peer_works_ms;  /* since when another process has been able to work; 0: none is */
 	int64_t record_at_ms;   /* when the retention is recorded next */
 	uint64_t bind_from;     /* the next round that may make a postponed binding */
+	uint64_t move_after;    /* only later rounds may move the queue's row from another virtual host */
 	bool steps_down;
 	unsigned forgotten; /* how often the failures were forgotten since the last success */
 } relmq__agreed_queue;
@@ -65,6 +67,15 @@ RELMQ_CHECK relmq_code relmq__agreement_check_name(const relmq__agreement_step *
 void relmq__agreement_find_shared_name(const relmq__agreement_step *s, const relmq__queue_rows *rows);
 /** Sets the agreed prefetch and on_retry, and adds what differs from the queue's row to s->change. */
 void relmq__agree_on_values(relmq__agreement_step *s);
+
+/* --- agreement_vhost.c ------------------------------------------------------------------------ */
+
+/** Sets each queue's `cannot_answer`. RELMQ_ECONFIG, only in the first round: the file has a handler that must. */
+RELMQ_CHECK relmq_code relmq__agreement_compare_vhost(
+    struct relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq_error *err);
+/** Takes the queue's row from another virtual host, if this process has the outbox's and the old queue is unused. */
+RELMQ_CHECK relmq_code relmq__agreement_move_row(
+    relmq__agreement_step *s, const relmq__queue_row *row, relmq_error *err);
 
 /* --- agreement_outage.c ----------------------------------------------------------------------- */
 

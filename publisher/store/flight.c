@@ -25,7 +25,7 @@ size_t relmq__store_row_room(const relmq__store *s)
 bool relmq__store_may_hand_out(const relmq__store *s)
 {
 	return s->stop_by_ms == 0 && atomic_load(&s->relay->wire_up) && atomic_load(&s->relay->stats.blocked) == 0 &&
-	    relmq__store_row_room(s) > 0;
+	    relmq__store_row_room(s) > 0 && (s->relay->lease.without_broker || s->relay->lease.standby.may_send);
 }
 
 size_t relmq__store_byte_room(const relmq__store *s)

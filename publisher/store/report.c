@@ -117,6 +117,10 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 		relmq__json_bool(text, "audit", true);
 	if (relay->lease.without_broker)
 		relmq__json_bool(text, "without_broker", true);
+	else
+		relmq__json_string(text, "vhost", relay->lease.vhost);
+	if (relay->lease.standby.outbox[0] != '\0')
+		relmq__json_string(text, "stands_by_for", relay->lease.standby.outbox);
 	if (relay->lease.awaited[0] != '\0')
 		relmq__json_string(text, "awaits", relay->lease.awaited);
 	if (relay->lease.makes_way)

@@ -93,6 +93,8 @@ static relmq_code tick(relmq__store *s, relmq_error *err)
 	s->relay->doorbell.unseen_renewals += due;
 	if (due)
 		code = relmq__lease_tick(&s->relay->lease, &s->db, err);
+	if (due && (s->relay->lease.standby.has_decided || s->relay->lease.without_broker))
+		atomic_store(&s->relay->is_admitted, true);
 	if (code == RELMQ_OK && due)
 		code = relmq__relay_report_beat(&s->report, &s->db, s->settings->lease_ms / 3, err);
 	if (code == RELMQ_OK && due)
@@ -228,7 +230,7 @@ relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
 	relmq__store_collect(&s);        /* the wire thread has left wire_up false, so no follower is handed out */
 	if (code == RELMQ_OK)
 		code = settle_and_release(&s, err);
-	else if (code == RELMQ_ECONFIG) /* the outbox uses RabbitMQ now, and its relays wait for the shards */
+	else if (code == RELMQ_ECONFIG) /* the relays of the outbox's broker and virtual host wait for the shards */
 		(void) settle_and_release(&s, &ignored);
 	relmq__settler_free(&s.settler);
 	relmq__scan_free(&s.scan);

@@ -12,6 +12,8 @@ static void start(void)
 {
 	env_open(&e);
 	relmq__lease_init(&lease, 60000);
+	lease.settings = &e.settings;
+	lease.vhost = e.settings.rabbitmq.vhost;
 }
 
 static void stop(void)

@@ -95,6 +95,29 @@ static void left_in_lists_cases(void)
 	NOT_KNOWN_IF(BROKER_IS_DOWN, broker_down());
 }
 
+RULE(vhost_differs, "")
+{
+	static relmq__queue_row left = { .queue = "mail", .vhost = "old" };
+	GIVEN(s->relays.standby.owner = (relmq__name){ "relay-3", 7 }, TEXT(s->relays.standby.vhost, "order"),
+	    TEXT(s->relays.standby.outbox, "payment"));
+	YES("relay relay-3 stands by ... sends to payment, and its file has order ... --move-outbox", .flow = MOVES);
+	NO_IF(s->relays.standby.outbox[0] = '\0');
+	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
+
+	GIVEN(TEXT(s->relays.vhost.name, "/"), TEXT(s->relays.vhost.former, "old"), s->rows.all = &left,
+	    s->rows.count = 1);
+	YES("has moved to /, but queue mail is still in old", .command = "relmq status");
+	NO_IF(TEXT(s->relays.vhost.former, "older"));
+	NO_IF(without_broker());
+
+	GIVEN(TEXT(s->relays.vhost.name, "/"), TEXT(r->wants.vhost, "order"),
+	    the.relays[1].owner = (relmq__name){ "app1:41:0", 9 });
+	YES("relay app1:41:0 is too old to stand by ... order instead of /");
+	NO_IF(TEXT(r->wants.vhost, "/"));
+	NO_IF(relay_reports("{'vhost':'/'}"));
+	NO_IF(r->pid = 4);
+}
+
 RULE(broker_differs, "")
 {
 	relay_cases();

@@ -1,5 +1,6 @@
 relmq_python_test(integration.admin_setup test_tables test_broker test_bindings test_no_broker SERVERS TIMEOUT 1200)
 relmq_python_test(integration.admin_setup_services test_change_over test_homes SERVERS)
+relmq_python_test(integration.virtual_hosts test_virtual_hosts SERVERS TIMEOUT 1200)
 relmq_python_test(integration.table_locks test_table_locks SERVERS)
 relmq_python_test(integration.new_tables test_new_tables SERVERS TIMEOUT 1200)
 relmq_python_test(integration.classic_queue test_classic SERVERS TIMEOUT 1200)

@@ -1,0 +1,48 @@
+/* admin/problems/rules_vhost.c - the rule that relays and queues have the outbox's virtual host. */
+#include <string.h>
+
+#include "admin/problems/rule.h"
+
+/* A relay of 0.5.0 or earlier reports no virtual host. Under `relmq run`, the consumer of its process does. */
+static void check_older(relmq__evaluation *j, const relmq__seen_relay *r, const char *outbox)
+{
+	const relmq__reports *all = &j->snapshot->consumers;
+	if (r->shards == 0 || json_object_get(r->report, "vhost") != NULL)
+		return;
+	for (size_t i = 0; i < all->process_count; i++) {
+		const relmq__report *c = &all->processes[i].report;
+		char process[sizeof(c->host) + 32];
+		(void) snprintf(process, sizeof(process), "%s:%lld:", c->host, (long long) c->pid);
+		if (all->processes[i].live && strncmp(r->owner.text, process, strlen(process)) == 0 &&
+		    c->wants.vhost[0] != '\0' && strcmp(c->wants.vhost, outbox) != 0)
+			relmq__evaluation_yes(j, 0,
+			    "relay %s is too old to stand by, and its process has the virtual host %s instead of %s; stop it",
+			    r->owner.text, c->wants.vhost, outbox);
+	}
+}
+
+static void check_queues(relmq__evaluation *j, const relmq__vhost_record *outbox)
+{
+	const relmq__queue_rows *rows = &j->snapshot->rows;
+	for (size_t i = 0; outbox->former[0] != '\0' && i < rows->count; i++)
+		if (strcmp(rows->all[i].vhost, outbox->former) == 0)
+			relmq__evaluation_yes(j, 0,
+			    "the outbox has moved to %s, but queue %s is still in %s; let its consumers empty it, stop them,"
+			    " and run `relmq setup` with their file and the new rabbitmq.vhost",
+			    outbox->name, rows->all[i].queue, outbox->former);
+}
+
+void relmq__find_vhost_differs(relmq__evaluation *j)
+{
+	const relmq__snapshot *s = j->snapshot;
+	const relmq__seen_relays *relays = &s->relays;
+	if (!relmq__evaluation_knows(j, &relays->part) || s->choice.row.broker == RELMQ__BROKER_NONE)
+		return;
+	for (size_t i = 0; relays->vhost.name[0] != '\0' && i < relays->count; i++)
+		check_older(j, &relays->items[i], relays->vhost.name);
+	if (relays->standby.outbox[0] != '\0')
+		relmq__evaluation_yes(j, 0,
+		    "relay %s stands by, because the outbox sends to %s, and its file has %s; " RELMQ__VHOST_REMEDY,
+		    relays->standby.owner.text, relays->standby.outbox, relays->standby.vhost);
+	check_queues(j, &relays->vhost);
+}

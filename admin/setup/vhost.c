@@ -1,0 +1,185 @@
+/* admin/setup/vhost.c - records or moves the outbox's virtual host, and lets the file's queues follow.
+ *
+ * The outbox moves when the new virtual host has the queues and bindings. The queues' rows follow when the old relays
+ * have stopped sending. After a kill in between, status names the queues, and a consumer or the next run moves them. */
+#include <poll.h>
+#include <string.h>
+
+#include "admin/setup/broker.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "program/program.h"
+
+enum { LOOK_MS = 200, WAIT_LEASES = 2 };
+
+static bool report(relmq_code code, const relmq_error *err)
+{
+	if (code != RELMQ_OK)
+		(void) relmq__program_fail("setup: %s", err->text);
+	return code == RELMQ_OK;
+}
+
+static relmq_code check_move(relmq__setup *u, const relmq__vhost *v, relmq_error *err)
+{
+	relmq__other_relays others;
+	if (v->without_broker)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "the outbox uses no broker yet: leave out --move-outbox");
+	relmq_code code = relmq__vhost_other_relays(&u->db, u->settings->rabbitmq.vhost, &others, err);
+	if (code == RELMQ_OK && others.older > 0)
+		return relmq__fail(err, RELMQ_EINVAL, 0,
+		    "%u relay(s) of 0.5.0 or earlier run, which would not notice the move: stop or upgrade them",
+		    others.older);
+	return code;
+}
+
+bool relmq__setup_check_vhost(relmq__setup *u)
+{
+	relmq__vhost v;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__vhost_compare(&u->db, u->settings, &v, &err);
+	if (code == RELMQ_OK)
+		code = u->moves_outbox ? check_move(u, &v, &err)
+		                       : relmq__vhost_check_answers(&v, u->settings, &u->rows, &err);
+	if (code == RELMQ_OK && !u->dry_run && v.record.former[0] != '\0') /* before this file adds queues there */
+		(void) !relmq__vhost_forget_former(&u->db, false, &err);
+	return report(code, &err);
+}
+
+/* --- the outbox ------------------------------------------------------------------------------ */
+
+/* A relay notices the move at its next renewal, and then releases its shards. */
+static relmq_code await_old_relays(relmq__setup *u, relmq_error *err)
+{
+	int64_t end_ms = relmq__now_ms() + WAIT_LEASES * u->settings->publisher.lease_ms;
+	do {
+		relmq__other_relays others;
+		relmq_code code = relmq__vhost_other_relays(&u->db, u->settings->rabbitmq.vhost, &others, err);
+		if (code != RELMQ_OK || others.sending == 0)
+			return code;
+		(void) poll(NULL, 0, LOOK_MS);
+	} while (relmq__now_ms() < end_ms);
+	return relmq__fail(err, RELMQ_ETIMEDOUT, 0,
+	    "the outbox has moved, but a relay of the old virtual host still has shards: stop it, and run this again");
+}
+
+static relmq_code move_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *err)
+{
+	const char *own = u->settings->rabbitmq.vhost;
+	relmq_code code = u->dry_run ? RELMQ_OK : relmq__vhost_write(&u->db, &v->record, own, u->moves_outbox, err);
+	RELMQ_FAIL_POINT("setup.outbox_moved");
+	if (code == RELMQ_OK)
+		code = relmq__vhost_read(&u->db, &v->record, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (!u->dry_run && strcmp(v->record.name, own) != 0)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "a relay has just recorded its virtual host: run this again");
+	relmq__setup_say(u, v->fit != RELMQ__VHOST_FITS, "virtual host", own, "the outbox sends to it");
+	return u->dry_run ? RELMQ_OK : await_old_relays(u, err);
+}
+
+/* Whether the file was only edited, and all programs of the old virtual host have stopped. */
+static relmq_code find_plain_move(relmq__setup *u, const relmq__vhost *v, bool *moves, relmq_error *err)
+{
+	relmq__other_relays others;
+	relmq_code code = relmq__vhost_other_relays(&u->db, u->settings->rabbitmq.vhost, &others, err);
+	*moves = v->fit == RELMQ__VHOST_EDITED && !v->record.is_pinned && !v->has_consumer && others.live == 0 &&
+	    strcmp(v->record.former, u->settings->rabbitmq.vhost) != 0 &&
+	    (v->is_presumed || u->settings->defaults < RELMQ__DEFAULTS_0_6);
+	return code;
+}
+
+/* Leaves in v->name where the outbox sends afterwards. Once a relay has run, only a relay knows where that was. */
+static relmq_code place_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *err)
+{
+	const relmq__settings *s = u->settings;
+	bool moves = u->moves_outbox;
+	relmq_code code = moves ? RELMQ_OK : find_plain_move(u, v, &moves, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (moves) {
+		(void) snprintf(v->name, sizeof(v->name), "%s", s->rabbitmq.vhost);
+		return u->moves_outbox || !v->is_presumed ? move_outbox(u, v, err) : RELMQ_OK;
+	}
+	if (v->fit != RELMQ__VHOST_FITS)
+		relmq__setup_say(u, false, "note: virtual host", v->name,
+		    "the outbox sends to it, also what this file's handlers write; for a relay, " RELMQ__VHOST_REMEDY);
+	else if (v->is_presumed && v->record.is_readable && !v->record.has_run && !u->dry_run &&
+	    s->defaults >= RELMQ__DEFAULTS_0_6)
+		code = relmq__vhost_write(&u->db, &v->record, s->rabbitmq.vhost, true, err);
+	return code;
+}
+
+/* --- the queues ------------------------------------------------------------------------------ */
+
+static relmq_code move_queue(
+    relmq__setup *u, const relmq__queue_row *row, const char *outbox, bool *moved, relmq_error *err)
+{
+	static const char *const results[] = {
+		[RELMQ__MOVE_WAITS] = "is still in use; let its consumers empty it, and restart them with this file",
+		[RELMQ__MOVE_STRANGER] = "has a consumer that does not report here; its records stay while that runs",
+		[RELMQ__MOVE_DONE] = "its records have moved here",
+		[RELMQ__MOVE_UNCOUNTED] =
+		    "its records have moved here, but it could not be counted: see that it is empty",
+	};
+	char name[RELMQ__QUEUE_NAME_SIZE + RELMQ__VHOST_SIZE + 32];
+	relmq__queue_move result = RELMQ__MOVE_DONE;
+	relmq_code code =
+	    u->dry_run ? RELMQ_OK : relmq__queue_move_here(&u->db, u->settings, row, outbox, &result, err);
+	(void) snprintf(name, sizeof(name), "%s of the virtual host %s", row->queue, row->vhost);
+	if (code == RELMQ_OK)
+		relmq__setup_say(u, true, "queue", name, results[result]);
+	*moved = *moved || (!u->dry_run && result >= RELMQ__MOVE_DONE);
+	return code;
+}
+
+/* A row of the outbox's virtual host stays: the file's queue is then a second one with that name. A queue that another
+ * service consumes moves with that service's file, which has its bindings. */
+static relmq_code move_queues(relmq__setup *u, const relmq__vhost *v, bool *moved, relmq_error *err)
+{
+	const relmq__settings *s = u->settings;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < u->rows.count; i++) {
+		const relmq__queue_row *row = &u->rows.all[i];
+		if (relmq__setup_owns_row(u, row->queue) || strcmp(row->vhost, v->name) == 0)
+			continue;
+		if (relmq__settings_consumed(s, row->queue) != NULL ||
+		    (relmq__settings_dlx(s, row->queue) != NULL && row->inbox[0] == '\0'))
+			code = move_queue(u, row, v->name, moved, err);
+		else if (strcmp(row->vhost, v->record.former) == 0)
+			relmq__setup_say(u, false, "note: queue", row->queue,
+			    "is still in the old virtual host, and gets no messages: run `relmq setup` with its file too");
+	}
+	return code;
+}
+
+/* The earlier steps have written no counts and no bindings for the rows of another virtual host. */
+static bool complete_rows(relmq__setup *u)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__queue_rows_free(&u->rows);
+	relmq__bindings_free(&u->bindings);
+	return report(relmq__setup_read_rows(u, &err), &err) && relmq__setup_rows(u, true) && relmq__setup_bindings(u);
+}
+
+bool relmq__setup_vhost(relmq__setup *u)
+{
+	relmq__vhost v = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	bool moved = false;
+	relmq_code code = relmq__setup_session(u, &err);
+	if (code == RELMQ_OK)
+		code = relmq__vhost_compare(&u->db, u->settings, &v, &err);
+	if (code != RELMQ_OK || v.without_broker)
+		return report(code, &err);
+	code = place_outbox(u, &v, &err);
+	if (code == RELMQ_OK)
+		code = move_queues(u, &v, &moved, &err);
+	if (code == RELMQ_OK && !u->dry_run && v.record.former[0] != '\0')
+		code =
+		    relmq__vhost_forget_former(&u->db, u->moves_outbox && u->force && v.fit == RELMQ__VHOST_FITS, &err);
+	if (code != RELMQ_OK)
+		return u->moves_outbox ? report(code, &err)
+		                       : relmq__setup_rows_written(code, "the virtual hosts", &err);
+	return !moved || complete_rows(u);
+}

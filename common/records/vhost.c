@@ -1,0 +1,241 @@
+/* records/vhost.c - reads and writes the outbox's virtual host, and compares a configuration with it. */
+#include "records/vhost.h"
+
+#include <jansson.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "records/broker_row.h"
+#include "records/report_read.h"
+
+static relmq_code unless_denied(const relmq__db *db, relmq_code code)
+{
+	return code == RELMQ_ESCHEMA || (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT) ? RELMQ_OK : code;
+}
+
+static void copy_name(char to[RELMQ__VHOST_SIZE], const char *name)
+{
+	(void) snprintf(to, RELMQ__VHOST_SIZE, "%s", name != NULL ? name : "");
+}
+
+/* --- the record ------------------------------------------------------------------------------ */
+
+relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_error *err)
+{
+	enum { NAME, FORMER, PINNED, EPOCH };
+	MYSQL_RES *rows = NULL;
+	relmq_code code = relmq__db_askf(
+	    db, &rows, err, "SELECT vhost, former_vhost, vhost_pinned, epoch FROM outbox_lease WHERE shard = 0");
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
+	*out = (relmq__vhost_record){ .is_readable = row != NULL };
+	if (row != NULL) {
+		copy_name(out->name, row[NAME]);
+		copy_name(out->former, row[FORMER]);
+		out->is_pinned = relmq__field_number(row[PINNED]) != 0;
+		out->has_run = relmq__field_number(row[EPOCH]) != 0;
+	}
+	mysql_free_result(rows);
+	return unless_denied(db, code);
+}
+
+relmq_code relmq__vhost_write(
+    relmq__db *db, const relmq__vhost_record *read, const char *vhost, bool pins, relmq_error *err)
+{
+	bool leaves = read->has_run && strcmp(read->name, vhost) != 0;
+	return relmq__db_runf(db, NULL, err,
+	    "UPDATE outbox_lease SET vhost = %s:bytes, former_vhost = NULLIF(%s:bytes, ''), vhost_pinned = %d"
+	    " WHERE COALESCE(vhost, '') = %s:bytes AND COALESCE(vhost_pinned, 0) = %d",
+	    vhost, leaves ? read->name : read->former, pins, read->name, read->is_pinned);
+}
+
+relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err)
+{
+	relmq_code code = relmq__db_runf(db, NULL, err,
+	    "UPDATE outbox_lease SET vhost = NULLIF(%s:bytes, ''), former_vhost = NULL, vhost_pinned = NULL", vhost);
+	return unless_denied(db, code);
+}
+
+relmq_code relmq__vhost_forget_former(relmq__db *db, bool at_once, relmq_error *err)
+{
+	return relmq__db_runf(db, NULL, err,
+	    "UPDATE outbox_lease SET former_vhost = NULL"
+	    " WHERE %d OR NOT EXISTS (SELECT 1 FROM relmq_layout l WHERE l.vhost = former_vhost)"
+	    " AND NOT EXISTS (SELECT 1 FROM relmq_loss WHERE acknowledged_at IS NULL)",
+	    at_once);
+}
+
+/* --- relays ---------------------------------------------------------------------------------- */
+
+static void count_relay(relmq__other_relays *out, const char *own, const json_t *report, bool sends)
+{
+	const char *vhost = json_string_value(json_object_get(report, "vhost"));
+	if (json_object_get(report, "without_broker") != NULL || (vhost != NULL && strcmp(vhost, own) == 0))
+		return;
+	out->live++;
+	out->sending += sends;
+	out->older += vhost == NULL;
+	if (!sends || vhost == NULL || out->has_broker)
+		return;
+	copy_name(out->vhost, vhost);
+	out->has_broker = json_integer_value(json_object_get(json_object_get(report, "stats"), "broker_up")) == 1;
+}
+
+#define HOLDS_SHARD "EXISTS (SELECT 1 FROM outbox_lease l WHERE l.owner = r.owner AND l.expires_at > NOW(6))"
+
+relmq_code relmq__vhost_other_relays(relmq__db *db, const char *vhost, relmq__other_relays *out, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	*out = (relmq__other_relays){ 0 };
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SELECT report, " HOLDS_SHARD " FROM outbox_relay r WHERE r.expires_at > NOW(6) OR " HOLDS_SHARD
+	    " ORDER BY r.owner");
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		json_t *report = row[0] != NULL ? json_loads(row[0], JSON_ALLOW_NUL, NULL) : NULL;
+		count_relay(out, vhost, report, relmq__field_number(row[1]) != 0);
+		json_decref(report);
+	}
+	mysql_free_result(rows);
+	return unless_denied(db, code);
+}
+
+/* --- a configuration ------------------------------------------------------------------------- */
+
+/* Relays count only without the columns. With them, a relay that has reached its virtual host has recorded it. */
+static relmq_code presume(relmq__db *db, relmq__vhost *v, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq__other_relays relays = { 0 };
+	relmq_code code = v->record.is_readable ? RELMQ_OK : relmq__vhost_other_relays(db, "", &relays, err);
+	if (code == RELMQ_OK && relays.vhost[0] == '\0')
+		code = relmq__db_askf(db, &rows, err,
+		    "SELECT vhost FROM relmq_layout WHERE vhost IS NOT NULL ORDER BY changed_at, queue LIMIT 1");
+	MYSQL_ROW row = rows != NULL ? mysql_fetch_row(rows) : NULL;
+	copy_name(v->name, row != NULL ? row[0] : relays.vhost);
+	v->is_presumed = true;
+	mysql_free_result(rows);
+	return unless_denied(db, code);
+}
+
+static bool is_in(const relmq__queue_rows *rows, const char *queue, const char *vhost)
+{
+	const relmq__queue_row *row = relmq__queue_rows_find(rows, queue);
+	return row != NULL && strcmp(row->vhost, vhost) == 0;
+}
+
+static bool has_queue_in(const relmq__queue_rows *rows, const char *vhost)
+{
+	for (size_t i = 0; i < rows->count; i++)
+		if (strcmp(rows->all[i].vhost, vhost) == 0)
+			return true;
+	return false;
+}
+
+/* The file's consumed queues decide. For a file without any, its declared queues do, and the queues that others consume
+ * in its virtual host. */
+static void judge(
+    relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, const relmq__reports *reports)
+{
+	const char *own = s->rabbitmq.vhost;
+	bool consumes = s->consumer.queue_count > 0, is_edited = strcmp(v->record.former, own) == 0;
+	for (size_t i = 0; i < s->dlx.queue_count; i++) {
+		const char *queue = s->dlx.queues[i].queue;
+		if (!consumes || relmq__settings_consumed(s, queue) != NULL)
+			is_edited = is_edited || is_in(rows, queue, v->name);
+	}
+	for (size_t i = 0; i < reports->process_count; i++) {
+		const relmq__process_report *p = &reports->processes[i];
+		v->has_consumer = v->has_consumer || (p->live && strcmp(p->report.wants.vhost, v->name) == 0);
+		if (p->live && !consumes && strcmp(p->report.wants.vhost, own) == 0)
+			is_edited = is_edited || is_in(rows, p->queue, v->name);
+	}
+	bool is_second = !rows->unreadable && (consumes || has_queue_in(rows, own));
+	v->fit = is_edited ? RELMQ__VHOST_EDITED : is_second ? RELMQ__VHOST_SECOND : RELMQ__VHOST_UNCLEAR;
+}
+
+static relmq_code find_fit(relmq__db *db, const relmq__settings *s, relmq__vhost *v, relmq_error *err)
+{
+	relmq__queue_rows rows;
+	relmq__reports reports = { 0 };
+	relmq_code code = relmq__queue_rows_read(db, &rows, err);
+	if (code == RELMQ_OK)
+		code = unless_denied(db, relmq__reports_read(db, &reports, err));
+	if (code == RELMQ_OK)
+		judge(v, s, &rows, &reports);
+	relmq__reports_free(&reports);
+	relmq__queue_rows_free(&rows);
+	return code;
+}
+
+relmq_code relmq__vhost_compare(relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq_error *err)
+{
+	relmq__broker_row choice;
+	*out = (relmq__vhost){ .without_broker = s->broker == RELMQ__BROKER_NONE };
+	if (out->without_broker)
+		return RELMQ_OK;
+	relmq_code code = relmq__vhost_read(db, &out->record, err);
+	memcpy(out->name, out->record.name, sizeof(out->name));
+	if (code != RELMQ_OK || strcmp(out->name, s->rabbitmq.vhost) == 0)
+		return code;
+	code = relmq__broker_row_read(db, &choice, err);
+	out->without_broker = choice.broker == RELMQ__BROKER_NONE;
+	if (out->without_broker)
+		out->name[0] = '\0';
+	else if (code == RELMQ_OK && out->name[0] == '\0')
+		code = presume(db, out, err);
+	bool differs = out->name[0] != '\0' && strcmp(out->name, s->rabbitmq.vhost) != 0;
+	return code == RELMQ_OK && differs ? find_fit(db, s, out, err) : code;
+}
+
+/* --- refusals -------------------------------------------------------------------------------- */
+
+/* After a move with 0.5.0 or earlier, the queues' rows still have the old virtual host. That refuses nothing. */
+relmq_code relmq__vhost_check_relay(const relmq__vhost *v, const relmq__settings *s, relmq_error *err)
+{
+	if (v->fit == RELMQ__VHOST_FITS || s->defaults < RELMQ__DEFAULTS_0_6 ||
+	    (v->is_presumed && v->fit == RELMQ__VHOST_EDITED))
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "the outbox sends to another virtual host, %.32s: run only relmq-consumer, " RELMQ__VHOST_REMEDY, v->name);
+}
+
+/* An outbox that is named with its database may be a second one. */
+static bool replies(const relmq__statement *statements, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		const char *sql = statements[i].sql;
+		if (strstr(sql, ":reply_to") != NULL &&
+		    (strcasestr(sql, "INTO message_outbox") != NULL ||
+		        strcasestr(sql, "INTO `message_outbox`") != NULL))
+			return true;
+	}
+	return false;
+}
+
+static bool answers(const relmq__settings *s, const relmq__consumer_queue *q)
+{
+	bool has_reply = replies(q->handler.statements, q->handler.statement_count);
+	for (size_t i = 0; i < q->handler.when_count; i++)
+		has_reply = has_reply || replies(q->handler.when[i].statements, q->handler.when[i].statement_count);
+	return q->undoes[0] != '\0' || relmq__settings_saga(s, q->queue) != NULL ||
+	    (has_reply && s->defaults >= RELMQ__DEFAULTS_0_6);
+}
+
+/* Three kinds of file pass: one that empties its queues after a move, one that may have worked before anything was
+ * recorded, and one whose relay will move the outbox by itself. */
+relmq_code relmq__vhost_check_answers(
+    const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err)
+{
+	if (v->fit == RELMQ__VHOST_FITS || (v->is_presumed && has_queue_in(rows, s->rabbitmq.vhost)))
+		return RELMQ_OK;
+	bool may_move = v->is_presumed || (!v->record.is_pinned && s->defaults < RELMQ__DEFAULTS_0_6);
+	for (size_t i = 0; i < s->consumer.queue_count; i++) {
+		const relmq__consumer_queue *q = &s->consumer.queues[i];
+		bool empties =
+		    strcmp(v->record.former, s->rabbitmq.vhost) == 0 && relmq__queue_rows_find(rows, q->queue) != NULL;
+		if (answers(s, q) && !empties && !(may_move && is_in(rows, q->queue, v->name)))
+			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+			    "queue %.30s must answer, but the outbox has the virtual host %.30s: " RELMQ__VHOST_REMEDY,
+			    q->queue, v->name);
+	}
+	return RELMQ_OK;
+}

@@ -1,0 +1,87 @@
+/* records/vhost.h - the one virtual host to which a database's outbox is sent. Any relay may get any row, so a relay of
+ * a second virtual host would deliver a share of the messages there. README.md has the rules.
+ *
+ * The record lies in outbox_lease, which every relay's account may write. `err` is required everywhere. */
+#ifndef RELMQ_RECORDS_VHOST_H
+#define RELMQ_RECORDS_VHOST_H
+
+#include "records/queue_row.h"
+
+enum { RELMQ__VHOST_SIZE = 256 };
+
+/* The ways that work for a file of another virtual host. */
+#define RELMQ__VHOST_REMEDY                                                  \
+	"correct rabbitmq.vhost, or give that file a second relmq database;" \
+	" only a move needs `relmq setup --move-outbox`"
+
+typedef struct relmq__vhost_record {
+	bool is_readable;               /* false: the columns or the right are missing, and the rest is empty */
+	char name[RELMQ__VHOST_SIZE];   /* "": none */
+	char former[RELMQ__VHOST_SIZE]; /* the virtual host that the outbox has left, while queues may still be there */
+	bool is_pinned;                 /* only `relmq setup --move-outbox` moves the outbox */
+	bool has_run;                   /* a relay has had a shard */
+} relmq__vhost_record;
+
+typedef enum relmq__vhost_fit {
+	RELMQ__VHOST_FITS,   /* the file has the outbox's virtual host, or one of the two has none */
+	RELMQ__VHOST_EDITED, /* it has another one, but queues that are recorded in the outbox's: a move */
+	RELMQ__VHOST_SECOND, /* it has another one, with queues of its own */
+	RELMQ__VHOST_UNCLEAR /* it has another one, and no queue tells why */
+} relmq__vhost_fit;
+
+/** A configuration, compared with the outbox. */
+typedef struct relmq__vhost {
+	relmq__vhost_record record;
+	bool without_broker;          /* the outbox or the configuration; a record then means nothing */
+	char name[RELMQ__VHOST_SIZE]; /* the outbox's virtual host, or "" */
+	bool is_presumed;             /* nothing is recorded: `name` is a sending relay's, or the oldest queue's */
+	relmq__vhost_fit fit;
+	bool has_consumer; /* unless the file fits: a consumer lives in `name` */
+} relmq__vhost;
+
+/** The live relays with RabbitMQ, without those that report a given virtual host. */
+typedef struct relmq__other_relays {
+	unsigned live, sending;        /* sending: they hold a shard */
+	unsigned older;                /* they report no virtual host, as before 0.6.0 */
+	char vhost[RELMQ__VHOST_SIZE]; /* of one that holds a shard, or "" */
+	bool has_broker;               /* that relay has reached it */
+} relmq__other_relays;
+
+/* --- vhost.c: reads take no lock, and an unreadable table counts as empty ---------------------- */
+
+RELMQ_CHECK relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_error *err);
+/** One statement if the file's virtual host is the recorded one. */
+RELMQ_CHECK relmq_code relmq__vhost_compare(
+    relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__vhost_other_relays(
+    relmq__db *db, const char *vhost, relmq__other_relays *out, relmq_error *err);
+
+/** RELMQ_ECONFIG: a relay with this file must end. */
+RELMQ_CHECK relmq_code relmq__vhost_check_relay(const relmq__vhost *v, const relmq__settings *s, relmq_error *err);
+/** RELMQ_ECONFIG: a handler of this file answers through the outbox, and the answer would not arrive. */
+RELMQ_CHECK relmq_code relmq__vhost_check_answers(
+    const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err);
+
+/** Records `vhost` with one statement, which changes nothing if the record is no longer as it was `read`. */
+RELMQ_CHECK relmq_code relmq__vhost_write(
+    relmq__db *db, const relmq__vhost_record *read, const char *vhost, bool pins, relmq_error *err);
+/** Replaces the whole record by `vhost`, which may be "". A missing column or right is no failure. */
+RELMQ_CHECK relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err);
+/** Clears `former`: `at_once`, or if no queue is recorded there and no loss is open. */
+RELMQ_CHECK relmq_code relmq__vhost_forget_former(relmq__db *db, bool at_once, relmq_error *err);
+
+/* --- queue_move.c ----------------------------------------------------------------------------- */
+
+typedef enum relmq__queue_move {
+	RELMQ__MOVE_WAITS,    /* a consumer of this database still uses the row's virtual host, or a relay may */
+	RELMQ__MOVE_STRANGER, /* the queue has another consumer there */
+	RELMQ__MOVE_DONE,
+	RELMQ__MOVE_UNCOUNTED /* done, but the old queue could not be counted, so its last count was used */
+} relmq__queue_move;
+
+/** Gives a queue's row to the file's virtual host, and records the messages that are left in the old one as a loss.
+ *  `outbox` is the outbox's virtual host. Opens a connection to the old one, with the file's account. */
+RELMQ_CHECK relmq_code relmq__queue_move_here(relmq__db *db, const relmq__settings *s, const relmq__queue_row *row,
+    const char *outbox, relmq__queue_move *out, relmq_error *err);
+
+#endif

@@ -1,0 +1,72 @@
+/* publisher/standby.c - tells a move to another virtual host from a second relay that has the wrong one. */
+#include "publisher/standby.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+
+enum { RESTART_LEASES = 3 }; /* how long the outbox's own relay may take to start */
+
+/* For a relay that does not fit. A presumed virtual host only delays the relay, because it may be wrong. */
+static relmq_code may_move(
+    relmq__standby *b, relmq__db *db, const relmq__settings *s, const relmq__vhost *v, bool *may, relmq_error *err)
+{
+	relmq__other_relays others;
+	relmq_code code = relmq__vhost_other_relays(db, s->rabbitmq.vhost, &others, err);
+	bool is_second = v->fit == RELMQ__VHOST_SECOND || (v->fit == RELMQ__VHOST_UNCLEAR && v->has_consumer);
+	bool has_moved_before = v->is_presumed && v->fit == RELMQ__VHOST_EDITED && !v->has_consumer;
+	if (code != RELMQ_OK)
+		return code;
+	/* After an outage of the database, the other relay may only be slower to connect. */
+	bool waits_anew =
+	    b->until_ms == 0 ? v->is_presumed && is_second : relmq__now_ms() - b->looked_ms > s->publisher.lease_ms;
+	b->looked_ms = relmq__now_ms();
+	if (waits_anew || (others.live > 0 && !has_moved_before))
+		b->until_ms = b->looked_ms + RESTART_LEASES * s->publisher.lease_ms;
+	*may = others.live == 0 && relmq__now_ms() >= b->until_ms && !v->record.is_pinned &&
+	    (v->is_presumed || !is_second);
+	return code;
+}
+
+/* Of two relays that write at once, one finds the other's record afterwards. */
+static relmq_code record(relmq__db *db, const relmq__settings *s, relmq__vhost *v, relmq_error *err)
+{
+	const relmq__vhost_record was = v->record;
+	relmq_code code = relmq__vhost_write(db, &was, s->rabbitmq.vhost, s->defaults >= RELMQ__DEFAULTS_0_6, err);
+	if (code == RELMQ_OK)
+		code = relmq__vhost_compare(db, s, v, err);
+	if (code == RELMQ_OK && v->fit == RELMQ__VHOST_FITS && was.name[0] != '\0' && strcmp(was.name, v->name) != 0)
+		LOG_WARN("lease", "the outbox has moved from the virtual host %s to %s", was.name, v->name);
+	return code == RELMQ_OK ? relmq__vhost_check_relay(v, s, err) : code;
+}
+
+/* Only a relay that has reached its virtual host records it, so that a misspelt name leaves no trace. */
+relmq_code relmq__standby_decide(
+    relmq__standby *b, relmq__db *db, const relmq__settings *s, relmq__vhost *v, bool has_broker, relmq_error *err)
+{
+	bool goes_on = v->fit == RELMQ__VHOST_FITS;
+	relmq_code code = relmq__vhost_check_relay(v, s, err);
+	if (code == RELMQ_OK && !goes_on)
+		code = may_move(b, db, s, v, &goes_on, err);
+	bool is_recorded = strcmp(v->record.name, s->rabbitmq.vhost) == 0 &&
+	    (v->record.is_pinned || s->defaults < RELMQ__DEFAULTS_0_6);
+	bool records = goes_on && v->record.is_readable && !v->without_broker && !is_recorded;
+	if (code == RELMQ_OK && records && has_broker)
+		code = record(db, s, v, err);
+	if (code != RELMQ_OK)
+		return code;
+	b->has_decided = true;
+	b->has_record = v->record.is_readable;
+	b->awaits_broker = records && !has_broker;
+	goes_on = records && has_broker ? v->fit == RELMQ__VHOST_FITS : goes_on;
+	b->may_send = goes_on && !b->awaits_broker;
+	if (!goes_on && b->outbox[0] == '\0')
+		LOG_WARN("lease",
+		    "this relay stands by, because the outbox sends to the virtual host %s,"
+		    " and the file has %s: " RELMQ__VHOST_REMEDY,
+		    v->name, s->rabbitmq.vhost);
+	bool stands_by = !goes_on || (b->awaits_broker && v->fit != RELMQ__VHOST_FITS);
+	(void) snprintf(b->outbox, sizeof(b->outbox), "%s", stands_by ? v->name : "");
+	return RELMQ_OK;
+}

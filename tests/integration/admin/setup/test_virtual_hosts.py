@@ -1,0 +1,257 @@
+"""One database has one outbox and one virtual host: a second relay, handlers that must answer, and a move."""
+
+import signal
+
+from tests.rig import ENV, manage, quick
+
+from .two_hosts import RECORD, ROWS, TwoHosts, queue
+
+PARTICIPANT = {"consumer": {"queues": [queue("charge"), queue("refund", undoes="charge")]}}
+STEP = {"name": "pay", "command": "events", "undo": "refund"}
+SAGAS = {"sagas": [{"name": "order", "queue": "saga", "within": "1h", "steps": [STEP]}]}
+LOSSES = "SELECT queue, messages FROM relmq_loss"
+FAST = "agreement.round_ms=200"
+
+
+class SecondRelay(TwoHosts):
+    @quick
+    def test_with_defaults_0_6_it_refuses_even_if_it_starts_first(self):
+        self.configure(defaults="0.6")
+        self.call("relmq", "setup")
+        for command in ["relmq", "run"], ["relmq-publisher"]:
+            self.assertRegex(self.call(*command, config=self.second, status=2), f"{self.name}:.*--move-outbox`")
+        self.assertEqual(self.sql("SELECT queue FROM relmq_layout; SELECT SUM(epoch) FROM outbox_lease"), "mail\n0")
+
+    def test_the_consumer_of_run_waits_for_the_refusal_if_the_database_is_late(self):
+        self.configure(defaults="0.6")
+        self.call("relmq", "setup")
+        self.addCleanup(self.sql, f"DROP USER IF EXISTS {self.name}")
+        wrong = self.start("relmq", "run", config=self.second | {"mysql": {"user": self.name}})
+        self.until_logged(wrong, "denied")
+        self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s; GRANT ALL ON * TO {self.name}",
+                 ENV["RELMQ_MYSQL_PASSWORD"])
+        self.ends(wrong, 2)
+        self.assertEqual(self.sql(ROWS), self.name)
+
+    def beside(self, config):
+        right = self.start("relmq", "run")
+        self.write()
+        self.until_effects(40)
+        self.wrong = self.start("relmq", "run", config=config)
+        self.until(lambda: "stands by" in self.problems().get("vhost-differs", ""))
+        self.write()
+        self.until_effects(80)
+        return right
+
+    def test_it_stands_by_also_while_the_right_one_is_down(self):
+        self.call("relmq", "setup")
+        self.assertIn("the outbox sends to it", self.call("relmq", "setup", config=self.second))
+        self.add_wrong_queue()
+        self.beside(self.second).kill()
+        self.write()
+        self.until_stood_by(10)
+        self.assertIn("no-relay", self.problems())
+        self.assertIn("1 relay(s)", self.call("relmq", "setup", config={"broker": "none"}, status=1))
+        self.start("relmq", "run")
+        self.until_effects(120)
+        self.stop(self.wrong)
+        self.assertNotIn("vhost-differs", self.problems())
+
+    def test_it_waits_if_it_starts_first(self):
+        self.configure(publisher={"lease": "10s"})
+        self.call("relmq", "setup")
+        self.add_wrong_queue()
+        self.write()
+        self.until_logged(self.start("relmq", "run", config=self.second), "stands by")
+        self.start("relmq", "run")
+        self.until_effects(40)
+
+    def test_a_copy_of_the_file_waits_for_a_restart_and_after_its_own_outage(self):
+        self.call("relmq", "setup")
+        self.add_wrong_queue()
+        right = self.beside(self.edited)
+        self.wrong.send_signal(signal.SIGSTOP)
+        self.stop(right)
+        self.write()
+        self.until_sql("SELECT MAX(expires_at) < NOW(6) - INTERVAL 7 SECOND FROM outbox_relay", 1)
+        self.wrong.send_signal(signal.SIGCONT)
+        self.until_stood_by(1)
+        self.start("relmq", "run")
+        self.until_effects(120)
+
+    def test_it_stands_by_while_the_right_one_lacks_its_broker(self):
+        self.call("relmq", "setup")
+        self.add_wrong_queue()
+        self.stop(self.beside(self.edited))
+        self.start("relmq-publisher", config={"rabbitmq": {"port": self.dead_port}})
+        self.write()
+        self.until_stood_by(9)
+        self.start("relmq", "run")
+        self.until_effects(120)
+
+    def test_it_stands_by_without_the_addition(self):
+        self.call("relmq", "setup")
+        self.sql("ALTER TABLE outbox_lease DROP vhost, DROP former_vhost, DROP vhost_pinned;"
+                 "DELETE FROM relmq_schema_addition WHERE version = 31")
+        self.add_wrong_queue()
+        self.beside(self.second)
+
+    def test_the_relays_own_tables_are_enough(self):
+        self.call("relmq", "migrate")
+        self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
+        self.addCleanup(self.sql, f"DROP USER {self.name}")
+        for table in "relmq_schema", "message_outbox", "outbox_lease", "outbox_relay":
+            self.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {self.name}")
+        self.configure(defaults="0.6", mysql={"user": self.name})
+        self.until_logged(self.start("relmq-publisher", config={"rabbitmq": {"vhost": "misspelt"}}), "owns 16")
+        self.start("relmq-publisher")
+        self.until_sql(RECORD, self.name)
+        self.call("relmq-publisher", config=self.edited, status=2)
+
+
+class Answers(TwoHosts):
+    def test_setup_and_the_consumer_refuse(self):
+        self.configure(audit=True)
+        self.call("relmq", "setup")
+        reply = {"kind": "sql",
+                 "statements": ["INSERT INTO message_outbox (routing_key, payload) SELECT :reply_to, ''"]}
+        for keys in PARTICIPANT, SAGAS, {"defaults": "0.6", "consumer": {"queues": [queue("ask", handler=reply)]}}:
+            for command, status in (["relmq", "setup"], 1), (["relmq-consumer"], 2):
+                self.assertRegex(self.call(*command, config=self.second | keys, status=status),
+                                 "must answer.*second relmq database.*--move-outbox")
+        self.assertEqual(manage("GET", f"queues/{self.other}"), [])
+        self.assertEqual(self.sql("SELECT queue FROM relmq_layout UNION SELECT queue FROM relmq_audit"), "mail")
+
+    def test_a_command_for_a_file_without_undoes_waits_for_a_consumer_that_can_answer(self):
+        self.configure(defaults="0.6")
+        self.call("relmq", "setup")
+        self.call("relmq", "setup", config=self.second)
+        orders = self.create_database(self.other)
+        order = self.edited | SAGAS | {"mysql": {"database": self.other}, "consumer": {"queues": []}}
+        self.call("relmq", "setup", config=order)
+        self.start("relmq", "run", config=order)
+        orders.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES ('o1', 'saga', '{}')")
+        self.until_logged(self.start("relmq-consumer", config=self.second, fail=FAST), "is not run")
+        self.until(lambda: "commands of a saga" in self.call("relmq", "status", config=self.second, status=(0, 1)))
+        self.assertEqual(self.number("SELECT COUNT(*) FROM effects"), 0)
+        self.call("relmq", "setup", "--move-outbox", config=self.second)
+        self.start("relmq-publisher", config=self.second)
+        self.until(lambda: orders.sql("SELECT state FROM message_saga"), "4")
+        self.until_effects(1)
+
+
+class Move(TwoHosts):
+    def begin(self, **keys):
+        self.configure(**keys)
+        self.call("relmq", "setup")
+        old = self.start("relmq", "run")
+        self.write()
+        self.until_effects(40)
+        return old
+
+    def works_there(self, effects):
+        self.until_sql(f"{RECORD} UNION {ROWS}", self.other)
+        self.write()
+        self.until_effects(effects)
+        for action in "pause", "resume":
+            self.call("relmq", "queue", action, "mail", config=self.edited)
+        self.until(lambda: self.problems(self.edited), {})
+
+    def test_on_purpose(self):
+        bound = queue("mail", bindings=[{"exchange": "shop", "routing_key": "#"}], partitions=2)
+        old = self.begin(defaults="0.6", audit=True, consumer={"queues": [bound]})
+        self.call("relmq", "setup", config=self.edited)
+        self.assertIn("would change", self.call("relmq", "setup", "--move-outbox", "--dry-run", config=self.edited))
+        self.assertEqual(self.sql(f"{RECORD} UNION {ROWS}"), self.name)
+        self.call("relmq", "setup", "--move-outbox", config=self.edited)
+        self.ends(old, 2)
+        new = self.start("relmq", "run", config=self.edited)
+        self.sql("INSERT INTO message_outbox (exchange, routing_key, payload) VALUES ('shop', 'paid', '{}')")
+        self.works_there(81)
+        self.until(lambda: "all accounted" in self.call("relmq", "audit", config=self.edited, status=(0, 1)))
+        self.stop(new)
+        self.call("relmq", "queue", "retire", "mail", "--yes", config=self.edited | {"consumer": {"queues": []}})
+        self.assertEqual(self.sql(f"{LOSSES}; {ROWS}"), "")
+
+    def test_an_old_relay_with_earlier_defaults_does_not_move_back(self):
+        old = self.begin()
+        self.assertIn("still in use", self.call("relmq", "setup", "--move-outbox", config=self.edited))
+        self.write()
+        self.until_stood_by(2)
+        self.stop(old)
+        self.until_effects(40)
+        self.assertIn("queue mail is still in", self.problems(self.edited)["vhost-differs"])
+        self.start("relmq", "run", config=self.edited)
+        self.works_there(120)
+
+    def test_by_editing_the_file(self):
+        self.stop(self.begin(consumer={"queues": [queue("mail"), queue("recall", undoes="mail")]}))
+        self.call("relmq", "setup", config=self.edited)
+        self.assertEqual(self.sql(ROWS), self.other)
+        self.start("relmq", "run", config=self.edited)
+        self.works_there(80)
+
+    def test_by_a_rolling_deploy(self):
+        old = self.begin()
+        self.call("relmq", "setup", config=self.edited)
+        self.until_logged(self.start("relmq", "run", config=self.edited), "stands by")
+        self.stop(old)
+        self.works_there(80)
+
+    def leave_messages(self):
+        self.configure(defaults="0.6", audit=True)
+        self.call("relmq", "setup")
+        relay = self.start("relmq-publisher")
+        self.write(7)
+        self.until_sent()
+        self.stop(relay)
+
+    def test_messages_that_are_left_are_a_loss_also_after_kills(self):
+        self.leave_messages()
+        for point in "setup.outbox_moved", "queue.moving":
+            self.call("relmq", "setup", "--move-outbox", config=self.edited, fail=f"{point}=kill", status=-9)
+            self.assertIn("vhost-differs", self.problems(self.edited))
+        self.call("relmq", "setup", "--move-outbox", config=self.edited)
+        self.assertEqual(self.sql(LOSSES), "mail 7")
+        self.assertIn(f"were left in the virtual host {self.name}", self.problems(self.edited)["queue-lost"])
+        self.call("relmq", "resend", "--queue", "mail", "--yes", config=self.edited)
+        self.start("relmq", "run", config=self.edited)
+        self.until_effects(7)
+
+    def test_the_old_file_can_finish_what_is_left(self):
+        self.configure(consumer={"queues": [queue("mail"), queue("recall", undoes="mail")]})
+        self.leave_messages()
+        self.call("relmq", "setup", "--move-outbox", config=self.edited)
+        self.start("relmq-consumer")
+        self.until_effects(7)
+        self.assertEqual(self.sql(ROWS), self.other)
+
+    def test_without_access_to_the_old_one_the_last_count_is_the_loss(self):
+        self.leave_messages()
+        self.call("relmq", "setup")
+        manage("DELETE", f"permissions/{self.name}/{ENV['RELMQ_AMQP_USER']}")
+        self.assertIn("could not be counted", self.call("relmq", "setup", "--move-outbox", config=self.edited))
+        self.assertEqual(self.sql(LOSSES), "mail 7")
+
+    def test_another_services_queue_is_a_problem_until_it_may_stay(self):
+        self.stop(self.begin())
+        self.assertIn("mail: is still in the old", self.call("relmq", "setup", "--move-outbox", config=self.second))
+        self.assertIn("vhost-differs", self.problems(self.second))
+        self.call("relmq", "setup", "--move-outbox", "--force", config=self.second)
+        self.assertNotIn("vhost-differs", self.problems(self.second))
+
+    def test_a_copy_for_staging_has_no_virtual_host(self):
+        self.leave_messages()
+        self.call("relmq", "restored", "--copy", config=self.edited)
+        self.call("relmq", "setup", config=self.edited)
+        self.start("relmq-publisher", config=self.edited)
+        self.until_sql(f"{RECORD} UNION {ROWS}", self.other)
+        self.assertEqual(self.sql(LOSSES), "")
+
+    def test_by_way_of_no_broker(self):
+        self.stop(self.begin(defaults="0.6"))
+        self.call("relmq", "setup", config={"broker": "none"})
+        self.sql("UPDATE outbox_lease SET vhost = %s, vhost_pinned = 1", self.name)  # as a setup of 0.5.0 leaves it
+        self.call("relmq", "setup", config=self.edited)
+        self.start("relmq", "run", config=self.edited)
+        self.works_there(80)
