@@ -59,14 +59,17 @@ class Stage:
         if broker:
             self._add_vhost()
 
+    def create_vhost(self, name: str) -> None:
+        with contextlib.suppress(OSError):
+            self.api("DELETE", f"vhosts/{name}")  # left by an example that was killed
+        self.api("PUT", f"vhosts/{name}", {})
+        self.cleanup.callback(self.api, "DELETE", f"vhosts/{name}")
+
     def _add_vhost(self) -> None:
         env = self.env
         env["RELMQ_RABBITMQ_PASSWORD"] = env["RELMQ_AMQP_PASSWORD"]
         env["AMQP_URL"] = f"amqp://{self._account()}@127.0.0.1:{env['RELMQ_AMQP_PORT']}/{self.vhost}"
-        with contextlib.suppress(OSError):
-            self.api("DELETE", f"vhosts/{self.vhost}")  # left by an example that was killed
-        self.api("PUT", f"vhosts/{self.vhost}", {})
-        self.cleanup.callback(self.api, "DELETE", f"vhosts/{self.vhost}")
+        self.create_vhost(self.vhost)
         self.api("PUT", f"permissions/{self.vhost}/{env['RELMQ_AMQP_USER']}",
                  {"configure": ".*", "write": ".*", "read": ".*"})
 
