@@ -12,9 +12,14 @@
 #include "base/buf.h"
 
 typedef struct relmq__input {
-	const char *name; /* of the input, for error messages */
-	FILE *file;
-	off_t start;
+	const char *name;          /* of the input, for error messages */
+	int file;                  /* the input, or its copy */
+	int pipe;                  /* the rest of an input that is no file; -1: none */
+	off_t start, copied;       /* where the input begins in `file`; how many bytes of the pipe it has */
+	char part[(64 << 10) + 1]; /* bytes of `file` from `offset` on */
+	off_t offset;
+	size_t part_len, at; /* `at` is behind the byte `next` */
+	relmq_error failure; /* of reading or copying */
 	const volatile sig_atomic_t *stop;
 	const char *why_ended; /* why reading has ended early; NULL: it has not */
 	int next;              /* the byte that is read next, or EOF */
@@ -23,13 +28,14 @@ typedef struct relmq__input {
 	/* The current record: */
 	relmq__buf text;
 	size_t len;        /* of the record so far; while it is read, `text` may have only its beginning */
+	size_t syntax_len; /* its bytes outside strings, and those since the last record */
 	uint64_t line;     /* where the record starts */
 	bool cut;          /* the input ends inside the record */
 	const char *wrong; /* the syntax error found in place of a record; NULL: none */
 } relmq__input;
 
-/** `path` "-" is standard input. A pipe or terminal is first copied to a file without a name in $TMPDIR (else
- *  /var/tmp), which blocks until its end or `stop` (RELMQ_ECLOSED). Close `r` after a failure too. */
+/** `path` "-" is standard input. A pipe or terminal is copied, while it is read, to a file without a name in $TMPDIR
+ *  (else /var/tmp). Reading it blocks until bytes come, or `stop` (RELMQ_ECLOSED). Close `r` after a failure too. */
 RELMQ_CHECK relmq_code relmq__input_open(
     relmq__input *r, const char *path, const volatile sig_atomic_t *stop, relmq_error *err);
 /** Starts reading again at the first record. */

@@ -1,6 +1,7 @@
 """What `replay --edit` takes as the new body of a message, and the limits of that and of `import`."""
 
 import gzip
+import subprocess
 import zlib
 
 from tests.rig import quick
@@ -30,6 +31,13 @@ class Edits(Parking):
             self.assertIn(reason, self.dlx("import", huge, status=1))
         self.assertIn("NUL byte", self.dlx("import", "/dev/zero", status=1))
         self.assertIn("512 MiB", self.dlx("replay", "--edit", huge, "order", status=1))
+
+    def test_an_endless_pipe_is_refused(self):
+        for start, rest, reason in (("", "x", "more than 1 MiB"), ("", " ", "16 MiB"), ("", "\n", "16 MiB"),
+                                    ('{"a":', "[", "16 MiB"), ('{"body": "', "x", "more than 768 MiB")):
+            source = self.start("sh", "-c", 'printf %s "$0"; exec tr "\\0" "$1" </dev/zero', start, rest,
+                                stdout=subprocess.PIPE)
+            self.assertIn(reason, self.dlx("import", "-", stdin=source.stdout, status=1))
 
     def test_refused_unless_forced(self):
         for old, properties, files in [
