@@ -11,18 +11,28 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/thread.h"
 #include "db/session.h"
 
-enum { TICK_MS = 100, KILL_MS = 1000 };
+enum {
+	TICK_MS = 100,
+	KILL_MS = 1000,
+	MEMBER_TRIES = 16 /* second sessions, until a balancer leads one to the server of the first */
+};
 
 /* Tells a server from any other, and from itself before a restart: UUID_SHORT() begins with the time of the start. */
 #define SERVER "CRC32(CONCAT(@@hostname, @@port, UUID_SHORT() >> 24))"
 
-typedef enum finding { NO_ANSWER, IDLE, RUNNING } finding;
+typedef enum finding {
+	NO_ANSWER,
+	IDLE,
+	RUNNING,
+	OTHER_SERVER /* has answered at the same address: a balancer has chosen it, or it has taken over */
+} finding;
 
 struct relmq__timeout {
 	const relmq__db *db;
@@ -43,7 +53,7 @@ static LIST_HEAD(watches, relmq__timeout) watches;
  * account while it runs a routine or trigger of another. A commit is never ended: one that waits for a replica would
  * become visible without it. But a running routine is shown in a commit after each of its statements, so in a handler
  * only the wait for the replica counts as one. */
-static finding look(const relmq__db *db, bool in_handler, bool kills, int64_t wait_ms)
+static finding look_once(const relmq__db *db, bool in_handler, bool kills, int64_t wait_ms)
 {
 	relmq__db second;
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -58,11 +68,11 @@ static finding look(const relmq__db *db, bool in_handler, bool kills, int64_t wa
 	second.self.id = 0; /* or its own time-out would open a third session */
 	if (code == RELMQ_OK && db->self.id != 0)
 		code = relmq__db_number(&second, 0, &running, &err,
-		    "SELECT " SERVER
-		    " = %lld AND NOT EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE id = %lu"
-		    " AND (command = 'Sleep' OR state REGEXP %s:text))",
+		    "SELECT IF(" SERVER
+		    " <> %lld, -1, NOT EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE id = %lu"
+		    " AND (command = 'Sleep' OR state REGEXP %s:text)))",
 		    (long long) db->self.server, db->self.id, in_handler ? "semi-sync" : "[Cc]ommit|semi-sync");
-	if (code == RELMQ_OK && running && kills &&
+	if (code == RELMQ_OK && running > 0 && kills &&
 	    relmq__db_runf(&second, NULL, &err, "KILL %lu", db->self.id) != RELMQ_OK &&
 	    err.native == ER_KILL_DENIED_ERROR)
 		LOG_WARN("database",
@@ -70,12 +80,34 @@ static finding look(const relmq__db *db, bool in_handler, bool kills, int64_t wa
 		    " or grant relmq's account CONNECTION_ADMIN (MariaDB: CONNECTION ADMIN)",
 		    db->self.id, db->hosts.text);
 	relmq__db_close(&second);
-	return code == RELMQ_OK ? (running ? RUNNING : IDLE) : relmq__db_too_many_sessions(&err) ? RUNNING : NO_ANSWER;
+	if (code != RELMQ_OK)
+		return relmq__db_too_many_sessions(&err) ? RUNNING : NO_ANSWER;
+	return running < 0 ? OTHER_SERVER : running > 0 ? RUNNING : IDLE;
 }
 
-/* Call with the lock, when the wait has lasted for the read time-out or the limit. */
+/* Behind a balancer, a second session may reach another member, or one that is down. Begins no try after `wait_ms`.
+ * The pauses differ, or two threads could take turns at a round-robin balancer and each get the other's member. */
+static finding look(const relmq__db *db, bool in_handler, bool kills, int64_t wait_ms)
+{
+	int64_t end_ms = relmq__now_ms() + wait_ms;
+	finding best = NO_ANSWER;
+	for (int tries = 0; tries < MEMBER_TRIES && relmq__now_ms() < end_ms; tries++) {
+		finding found = look_once(db, in_handler, kills, wait_ms);
+		if (found == IDLE || found == RUNNING || (found == NO_ANSWER && best == NO_ANSWER && tries > 0))
+			return found;
+		best = found == OTHER_SERVER ? found : best;
+		(void) poll(NULL, 0, (int) relmq__jitter_ms(tries + 1));
+	}
+	return best;
+}
+
+/* Call with the lock, when the wait has lasted for the read time-out or the limit. If no second session reaches the
+ * statement's server, as when a balancer drains that member, the statement gets its time. After that time the server
+ * counts as lost, which costs the message no attempt. */
 static void judge(struct relmq__timeout *w, finding found)
 {
+	if (found == OTHER_SERVER)
+		found = relmq__now_ms() - w->since_ms < w->limit.ms ? RUNNING : IDLE;
 	bool may_compute = w->limit.kind != RELMQ__LIMIT_STATEMENT && found == IDLE;
 	w->exceeded = relmq__now_ms() - w->since_ms >= w->limit.ms &&
 	    (found == RUNNING || (may_compute && w->limit.kind == RELMQ__LIMIT_CALL));

@@ -1,10 +1,23 @@
 """Tests of programs that are connected to different members of a cluster, where named locks are local. A class that
 inherits them sets `nodes` in prepare(). Each node has `port` and the `password` of the account relmq."""
 
+import itertools
 import subprocess
 
-from tests.integration.handlers.calls.service import Service
+from tests.integration.handlers.calls.service import Gate, Service
 from tests.rig import SOON_S
+
+
+class Balancer(Gate):
+    """Leads each connection to the next of `ports`."""
+
+    def __init__(self, ports):
+        self.ports = itertools.cycle(ports)
+        super().__init__(ports[0])
+
+    async def serve(self, reader, writer):
+        self.to = next(self.ports)
+        await super().serve(reader, writer)
 
 
 class TwoPrimaries:
@@ -69,6 +82,42 @@ class TwoPrimaries:
         for consumer in consumers:
             self.stop(consumer)
         self.assertEqual(service.ids(), messages)
+
+    def sleepers(self):
+        """The member and the session of each handler's statement that runs."""
+        query = "SELECT id FROM information_schema.PROCESSLIST WHERE info LIKE 'DO SLEEP%'"
+        return {(node.port, session) for node in self.nodes for session, in node.rows(query)}
+
+    def sleep_behind_balancer(self, database, seconds, **keys):
+        self.install(database, {"kind": "sql", "statements": [f"DO SLEEP({seconds})"]}, **keys)
+        balancer = Balancer([node.port for node in self.nodes])
+        self.addCleanup(balancer.close)
+        self.start("relmq-publisher", **self.on(0))
+        mysql = {"port": balancer.port, "read_timeout": "2s"}
+        self.start("relmq-consumer", **self.on(0) | {"config": {"mysql": mysql}})
+        self.nodes[0].sql(f"INSERT INTO {database}.message_outbox (routing_key, payload) VALUES ('work', '{{}}')")
+        return balancer, self.until(self.sleepers)
+
+    def until_handled_once(self, runs, query):
+        def ended():
+            self.assertLessEqual(self.sleepers(), runs, "the message is repeated")
+            return self.nodes[0].number(query)
+
+        self.until(ended)
+
+    def test_a_long_statement_runs_once_behind_a_balancer(self):
+        _, runs = self.sleep_behind_balancer("balanced", 7, handler_timeout="1m")
+        self.until_handled_once(runs, "SELECT COUNT(*) FROM balanced.message_inbox WHERE state = 1")
+
+    def test_a_long_statement_runs_once_on_a_drained_member(self):
+        balancer, runs = self.sleep_behind_balancer("drained", 7, handler_timeout="1m")
+        balancer.ports = itertools.cycle({node.port for node in self.nodes} - {port for port, _ in runs})
+        self.until_handled_once(runs, "SELECT COUNT(*) FROM drained.message_inbox WHERE state = 1")
+
+    def test_a_time_out_counts_behind_a_balancer(self):
+        _, runs = self.sleep_behind_balancer("late", 600, handler_timeout="5s", max_attempts=1, outage_limit="0s")
+        self.until_handled_once(runs, "SELECT COUNT(*) FROM late.message_parked")
+        self.until(self.sleepers, set())
 
     def test_a_check_runs_once_and_its_lock_is_renewed(self):
         self.install("checks", {"kind": "sql", "statements": ["DO 1"]})
