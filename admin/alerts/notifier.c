@@ -6,26 +6,27 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/redact.h"
 #include "base/utf8.h"
 #include "child/child.h"
 #include "http/client.h"
-#include "settings/config.h"
 #include "settings/hosts.h"
+#include "settings/renewed.h"
 #include "json/text.h"
 
-enum { POLL_MS = 10, TIMED_OUT = -1, ANSWER_MAX = 65536, REASON_MAX = 160, SECRET_WORD_MIN = 6 };
+enum { POLL_MS = 10, TIMED_OUT = -1, ANSWER_MAX = 65536, REASON_MAX = 160 };
 enum { TOO_MANY_REQUESTS = 429, WAIT_MAX_MS = 3600 * 1000 };
 
 typedef struct response {
 	long status;
 	int64_t retry_after_ms;
 	relmq__buf body;
+	char failure[RELMQ__HTTP_FAILURE_SIZE];
 } response;
 
 static bool refused(relmq_error *err, int number, const char *reason)
@@ -112,21 +113,12 @@ static int on_progress(void *arg, curl_off_t to_get, curl_off_t got, curl_off_t 
 	return must_stop(arg);
 }
 
-/* Appends alerts.url, read again from its file: the address is a secret, which may be changed while serve runs. If the
- * file is a pipe, or half written, the address from the start is used. */
+/* Appends alerts.url, with the signature if the service wants one there. */
 static void add_url(const relmq__notifier *n, const relmq__alert *alert, relmq__buf *out)
 {
-	const relmq__alerts_settings *s = &n->settings->alerts;
-	struct stat facts;
-	char *url = NULL;
-	bool fresh = stat(s->url_file, &facts) == 0 && S_ISREG(facts.st_mode) &&
-	    relmq__config_secret(&url, s->url_file, NULL, "", "", NULL) == RELMQ_OK;
-	if (fresh)
-		(void) relmq__config_trim(url);
-	relmq__buf_adds(out, fresh && relmq__uris_web_wrong(url, n->service->forgets) == NULL ? url : s->url);
-	if (url != NULL)
-		explicit_bzero(url, strlen(url));
-	free(url);
+	char *url = relmq__alerts_url_now(&n->settings->alerts);
+	relmq__buf_adds(out, url != NULL ? url : n->settings->alerts.url);
+	relmq__secret_free(url);
 	if (n->service->sign == NULL || alert->secret[0] == '\0' || out->failed)
 		return;
 	relmq__buf_adds(out, strchr(out->data, '?') != NULL ? "&" : "?");
@@ -149,30 +141,24 @@ static CURLcode post(const relmq__notifier *n, const char *url, const char *body
 		result = curl_easy_perform(easy);
 		(void) curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &r->status);
 	}
+	(void) relmq__http_failure(easy, result, r->failure);
 	curl_easy_cleanup(easy);
 	curl_slist_free_all(headers);
 	return result;
 }
 
-/* Appends the first line of a service's reason. A service may quote the request, so the words that stand in the address
- * or the secret are left out. */
-static void add_reason(relmq__buf *out, const char *reason, const char *url, const char *secret)
+/* Appends the first line of a service's reason. */
+static void add_reason(relmq__buf *out, const char *reason)
 {
-	const char *end = reason + relmq__utf8_cut(reason, strcspn(reason, "\r\n"), REASON_MAX);
-	relmq__buf_adds(out, end > reason ? ": " : "");
-	for (const char *at = reason; at < end;) {
-		size_t len = 0;
-		while (isalnum((unsigned char) at[len]))
-			len++;
-		bool hidden = len >= SECRET_WORD_MIN &&
-		    (memmem(url, strlen(url), at, len) != NULL || memmem(secret, strlen(secret), at, len) != NULL);
-		len += len == 0;
-		relmq__buf_add(out, hidden ? "***" : iscntrl((unsigned char) *at) ? " " : at, hidden ? 3 : len);
-		at += len;
-	}
+	char text[RELMQ__REDACTED_MAX + 1];
+	(void) snprintf(text, sizeof(text), "%s", reason);
+	size_t len = relmq__utf8_cut(text, strcspn(relmq__redact(text), "\r\n"), REASON_MAX);
+	relmq__buf_adds(out, len > 0 ? ": " : "");
+	for (size_t i = 0; i < len; i++)
+		relmq__buf_add(out, iscntrl((unsigned char) text[i]) ? " " : &text[i], 1);
 }
 
-static bool check_response(const relmq__notifier *n, long status, const char *text, const char *url, relmq_error *err)
+static bool check_response(const relmq__notifier *n, long status, const char *text, relmq_error *err)
 {
 	json_t *json = *skip_blanks(text) == '{' ? json_loads(text, 0, NULL) : NULL;
 	const relmq__alert_answer answer = { status, text, json };
@@ -180,7 +166,7 @@ static bool check_response(const relmq__notifier *n, long status, const char *te
 	if (!accepted) {
 		relmq__buf why = { 0 };
 		relmq__buf_addf(&why, "%s with HTTP status %ld", status < 300 ? "refused it" : "answered", status);
-		add_reason(&why, relmq__alert_refusal(&answer), url, n->settings->alerts.secret);
+		add_reason(&why, relmq__alert_refusal(&answer));
 		(void) refused(err, (int) status, why.failed ? "refused it" : why.data);
 		relmq__buf_free(&why);
 	}
@@ -196,7 +182,6 @@ static bool is_whole(const relmq__buf *body)
 	    (strcmp(body->data, "ok") == 0 || relmq__json_check(body->data, body->len, why, sizeof(why)));
 }
 
-/* Errors use only curl_easy_strerror(): libcurl's longer texts can quote the address, which is a secret. */
 static bool send_to_address(
     const relmq__notifier *n, const char *url, const char *body, int64_t timeout_ms, int64_t *wait_ms, relmq_error *err)
 {
@@ -204,10 +189,9 @@ static bool send_to_address(
 	CURLcode result = post(n, url, body, timeout_ms, &r);
 	bool answered = r.status >= 300 ||
 	    (r.status >= 200 && (n->service->accepted == NULL || result == CURLE_OK || is_whole(&r.body)));
-	bool accepted = answered
-	    ? check_response(n, r.status, r.body.len > 0 ? r.body.data : "", url, err)
-	    : refused(err, result == CURLE_OPERATION_TIMEDOUT ? TIMED_OUT : (int) result,
-	          r.body.failed ? "the answer is too long for alerts.format" : curl_easy_strerror(result));
+	bool accepted = answered ? check_response(n, r.status, r.body.len > 0 ? r.body.data : "", err)
+	                         : refused(err, result == CURLE_OPERATION_TIMEDOUT ? TIMED_OUT : (int) result,
+	                               r.body.failed ? "the answer is too long for alerts.format" : r.failure);
 	if (!accepted && r.retry_after_ms > 0)
 		*wait_ms = relmq__earlier(r.retry_after_ms, WAIT_MAX_MS);
 	else if (r.status == TOO_MANY_REQUESTS)
@@ -241,9 +225,7 @@ static bool send_to_url(
 	m->wait_ms = accepted > 0 ? 0 : m->wait_ms;
 	if (urls.failed)
 		(void) relmq__fail_nomem(err);
-	if (urls.len > 0)
-		explicit_bzero(urls.data, urls.len);
-	relmq__buf_free(&urls);
+	relmq__buf_wipe(&urls);
 	return accepted > 0;
 }
 
@@ -252,12 +234,13 @@ static bool send_to_url(
 bool relmq__notifier_send(const relmq__notifier *n, relmq__sending *m, relmq_error *err)
 {
 	const relmq__recipient to = m->to;
+	char *secret = relmq__alerts_secret_now(&n->settings->alerts);
 	const relmq__alert alert = { .ticket = m->tickets,
 		.more = m->count - 1,
 		.closing = relmq__ticket_next_told(m->tickets, to) == RELMQ__TOLD_CLOSED,
 		.database = n->settings->mysql.database,
 		.installation = n->settings->alerts.installation,
-		.secret = n->settings->alerts.secret,
+		.secret = secret != NULL ? secret : n->settings->alerts.secret,
 		.now_ms = relmq__calendar_ms() };
 	relmq__buf body = { 0 };
 	bool accepted = false;
@@ -270,6 +253,7 @@ bool relmq__notifier_send(const relmq__notifier *n, relmq__sending *m, relmq_err
 	else
 		accepted = run_command(n, &body, err);
 	relmq__buf_free(&body);
+	relmq__secret_free(secret);
 	return accepted;
 }
 

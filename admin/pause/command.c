@@ -107,6 +107,8 @@ static int64_t count_subscribers(job *j)
 	relmq__queue_info info;
 	if (j->settings->broker == RELMQ__BROKER_NONE)
 		return 0;
+	if (relmq__conn_is_outdated(&j->conn))
+		relmq__conn_close(&j->conn, true);
 	relmq_code code = j->conn.state != NULL
 	    ? RELMQ_OK
 	    : relmq__conn_open_idle(&j->conn, &j->settings->rabbitmq, "relmq queue pause", &j->err);

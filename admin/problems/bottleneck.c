@@ -58,8 +58,8 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 		    reason);
 		break;
 	case RELMQ__CAUSE_REFUSAL:
-		SAY("the service or its proxy has refused the consumer (%s); correct the proxy's login, or the"
-		    " credentials in headers_file, which the consumer reads again by itself",
+		SAY("the service or its proxy has refused the consumer (%s); correct the proxy's login or rules,"
+		    " or the credentials; the consumer reads headers_file and its TLS files again by itself",
 		    reason);
 		break;
 	}

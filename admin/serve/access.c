@@ -13,6 +13,7 @@
 #include "base/base64.h"
 #include "base/error.h"
 #include "base/hash.h"
+#include "settings/renewed.h"
 
 typedef struct address {
 	char host[64], port[8];
@@ -135,12 +136,16 @@ bool relmq__access_host(const relmq__serve_settings *s, int fd, const char *head
 	return false;
 }
 
-/* Compares digests, so that the time taken reveals neither a matching prefix nor the length. */
-static bool is_same_secret(relmq__part a, relmq__part b)
+/* Compares digests, so that the time taken reveals neither a matching prefix nor the length. Frees `secret`. */
+static bool matches_taken(relmq__part sent, char *secret)
 {
-	unsigned char of_a[RELMQ__DIGEST_SIZE];
-	unsigned char of_b[RELMQ__DIGEST_SIZE];
-	return relmq__digest(of_a, &a, 1) && relmq__digest(of_b, &b, 1) && CRYPTO_memcmp(of_a, of_b, sizeof(of_a)) == 0;
+	unsigned char of_sent[RELMQ__DIGEST_SIZE];
+	unsigned char of_secret[RELMQ__DIGEST_SIZE];
+	bool right = secret != NULL && relmq__digest(of_sent, &sent, 1) &&
+	    relmq__digest(of_secret, &(relmq__part){ secret, strlen(secret) }, 1) &&
+	    CRYPTO_memcmp(of_sent, of_secret, sizeof(of_sent)) == 0;
+	relmq__secret_free(secret);
+	return right;
 }
 
 bool relmq__access_password(const relmq__serve_settings *s, const char *header, char user[RELMQ__USER_SIZE])
@@ -156,8 +161,8 @@ bool relmq__access_password(const relmq__serve_settings *s, const char *header, 
 	if (relmq__base64_read(&login, encoded, strlen(encoded)) && login.len > 0)
 		colon = memchr(login.data, ':', login.len);
 	bool right = colon != NULL &&
-	    is_same_secret((relmq__part){ colon + 1, login.len - (size_t) (colon + 1 - login.data) },
-	        (relmq__part){ s->password, strlen(s->password) });
+	    matches_taken((relmq__part){ colon + 1, login.len - (size_t) (colon + 1 - login.data) },
+	        relmq__serve_password_now(s));
 	if (right)
 		(void) snprintf(user, RELMQ__USER_SIZE, "%.*s", (int) (colon - login.data), login.data);
 	relmq__buf_free(&login);
@@ -169,8 +174,7 @@ bool relmq__access_secret(const relmq__serve_settings *s, const char *header)
 	static const char scheme[] = "Bearer ";
 	const size_t skip = strlen(scheme);
 	return s->secret[0] != '\0' && header != NULL && strncasecmp(header, scheme, skip) == 0 &&
-	    is_same_secret(
-	        (relmq__part){ header + skip, strlen(header + skip) }, (relmq__part){ s->secret, strlen(s->secret) });
+	    matches_taken((relmq__part){ header + skip, strlen(header + skip) }, relmq__serve_secret_now(s));
 }
 
 /* Browsers send Sec-Fetch-Site only over TLS and to loopback. Unlike in the Host header, the port counts here, because
@@ -214,16 +218,18 @@ void relmq__access_source(int fd, const char *forwarded_for, char source[RELMQ__
  * page's password offline. */
 relmq__token relmq__access_sign(const relmq__settings *s, const char *user, const char *text)
 {
-	const char *const texts[] = { user, text, s->serve.password, s->mysql.password, s->rabbitmq.password,
+	char *password = relmq__serve_password_now(&s->serve);
+	const char *const texts[] = { user, text, password, s->mysql.password, s->rabbitmq.password,
 		s->mysql.database };
 	relmq__part parts[sizeof(texts) / sizeof(texts[0])];
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		parts[i] = (relmq__part){ texts[i], texts[i] != NULL ? strlen(texts[i]) : 0 };
 	relmq__token token = { "" };
 	unsigned char digest[RELMQ__DIGEST_SIZE];
-	if (relmq__digest(digest, parts, sizeof(parts) / sizeof(parts[0])))
+	if (password != NULL && relmq__digest(digest, parts, sizeof(parts) / sizeof(parts[0])))
 		for (size_t i = 0; i < sizeof(token.text) / 2; i++)
 			(void) snprintf(token.text + 2 * i, 3, "%02x", digest[i]);
+	relmq__secret_free(password);
 	return token;
 }
 

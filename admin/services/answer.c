@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/redact.h"
 #include "program/proposal.h"
 #include "records/report.h"
 #include "json/write.h"
@@ -99,7 +100,7 @@ static void explain_refusal(relmq__service_answer *a, long code, const char *bod
 	char said[sizeof(a->why) + 1];
 	relmq__buf text = { 0 };
 	(void) snprintf(said, sizeof(said), "%.*s", line, body);
-	relmq__proposal_omit(&text, said);
+	relmq__proposal_omit(&text, relmq__redact(said));
 	if (code == 401 || code == 404)
 		(void) snprintf(a->why, sizeof(a->why),
 		    "answers HTTP %ld: it is older than 0.5.0, or its url is not that of relmq serve", code);
@@ -117,11 +118,6 @@ void relmq__answer_read(relmq__service_answer *a, relmq__question question, long
 		[RELMQ__ASK_IDS] = ids };
 	a->json = NULL;
 	a->status = code;
-	/* The error page of another program may quote the request's headers. */
-	if (a->service != NULL && memmem(body, len, a->service->secret, strlen(a->service->secret)) != NULL) {
-		(void) snprintf(a->why, sizeof(a->why), "answers HTTP %ld, and quotes the secret: check its url", code);
-		return;
-	}
 	if (code != 200) {
 		explain_refusal(a, code, body, len);
 		return;

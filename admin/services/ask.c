@@ -7,6 +7,7 @@
 #include "admin/services/answer.h"
 #include "base/clock.h"
 #include "http/client.h"
+#include "settings/renewed.h"
 
 enum { POLL_MS = 100, HEADER_BYTES = 64 << 10 };
 
@@ -16,6 +17,7 @@ typedef struct transfer {
 	CURL *easy;
 	CURLcode result;
 	relmq__buf headers, body;
+	char *secret;
 } transfer;
 
 static size_t collect(const char *bytes, size_t size, size_t count, void *arg)
@@ -34,15 +36,16 @@ static bool prepare(transfer *t, const relmq__service_settings *s, relmq__questi
 	char url[1100];
 	(void) snprintf(url, sizeof(url), "%s" RELMQ__SERVICE_ROUTES "%s", s->url, routes[question]);
 	*t = (transfer){ relmq__http_new(&(relmq__tls_settings){ .verify = true, .ca_file = s->ca_file }),
-		CURLE_FAILED_INIT, { .max = HEADER_BYTES }, { .max = RELMQ__ANSWER_BYTES } };
+		CURLE_FAILED_INIT, { .max = HEADER_BYTES }, { .max = RELMQ__ANSWER_BYTES },
+		relmq__service_secret_now(s) };
 	CURL *easy = t->easy;
 #if LIBCURL_VERSION_NUM >= 0x075700
 	if (easy != NULL) /* or else the time-out would still wait for a name server */
 		(void) RELMQ__HTTP_SET(easy, QUICK_EXIT, 1L);
 #endif
-	return easy != NULL && s->secret[0] != '\0' && RELMQ__HTTP_SET(easy, URL, url) &&
+	return easy != NULL && s->secret[0] != '\0' && t->secret != NULL && RELMQ__HTTP_SET(easy, URL, url) &&
 	    RELMQ__HTTP_SET(easy, NOPROXY, "*") && RELMQ__HTTP_SET(easy, HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1) &&
-	    RELMQ__HTTP_SET(easy, HTTPAUTH, CURLAUTH_BEARER) && RELMQ__HTTP_SET(easy, XOAUTH2_BEARER, s->secret) &&
+	    RELMQ__HTTP_SET(easy, HTTPAUTH, CURLAUTH_BEARER) && RELMQ__HTTP_SET(easy, XOAUTH2_BEARER, t->secret) &&
 	    RELMQ__HTTP_SET(easy, TIMEOUT_MS, (long) s->timeout_ms) && RELMQ__HTTP_SET(easy, WRITEFUNCTION, collect) &&
 	    RELMQ__HTTP_SET(easy, WRITEDATA, &t->body) && RELMQ__HTTP_SET(easy, HEADERFUNCTION, collect) &&
 	    RELMQ__HTTP_SET(easy, HEADERDATA, &t->headers) &&
@@ -55,8 +58,15 @@ static void conclude(relmq__service_answer *a, relmq__question question, const t
 	char limit[RELMQ__DURATION_SIZE];
 	relmq__duration_text(a->service->timeout_ms, limit);
 	*a = (relmq__service_answer){ .service = a->service };
-	if (t->result == CURLE_OK && curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK)
-		relmq__answer_read(a, question, status, t->body.len > 0 ? t->body.data : "", t->body.len);
+	bool answers = t->result == CURLE_OK && curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK;
+	const char *body = t->body.len > 0 ? t->body.data : "";
+	a->status = status;
+	if (answers &&
+	    memmem(body, t->body.len, t->secret, strlen(t->secret)) != NULL) /* relmq serve never does that */
+		(void) snprintf(
+		    a->why, sizeof(a->why), "answers HTTP %ld, and quotes the secret: check its url", status);
+	else if (answers)
+		relmq__answer_read(a, question, status, body, t->body.len);
 	else if (a->service->secret[0] == '\0')
 		(void) snprintf(a->why, sizeof(a->why), "is not asked: set its secret_file, or serve.secret_file");
 	else if (t->body.failed || t->headers.failed)
@@ -89,6 +99,7 @@ void relmq__services_ask(relmq__service_answer *all, size_t count, relmq__questi
 		curl_easy_cleanup(transfers[i].easy);
 		relmq__buf_free(&transfers[i].headers);
 		relmq__buf_free(&transfers[i].body);
+		relmq__secret_free(transfers[i].secret);
 	}
 	(void) curl_multi_cleanup(multi);
 }

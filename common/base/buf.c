@@ -19,6 +19,13 @@ void relmq__buf_free(relmq__buf *b)
 	b->failed = false;
 }
 
+void relmq__buf_wipe(relmq__buf *b)
+{
+	if (b->data != NULL)
+		explicit_bzero(b->data, b->cap);
+	relmq__buf_free(b);
+}
+
 void relmq__buf_reset(relmq__buf *b)
 {
 	b->len = 0;

@@ -16,6 +16,8 @@ typedef struct relmq__buf {
 } relmq__buf;
 
 void relmq__buf_free(relmq__buf *b);
+/** Overwrites the bytes, which may be secret, and frees them. */
+void relmq__buf_wipe(relmq__buf *b);
 /** Empties the buffer and clears `failed`, but keeps the memory. */
 void relmq__buf_reset(relmq__buf *b);
 /** Empties the buffer, and frees the memory when the capacity exceeds `keep`. */

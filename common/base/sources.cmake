@@ -20,6 +20,7 @@ list(APPEND relmq_library_sources
     common/base/opts.c
     common/base/outage.c
     common/base/queue.c
+    common/base/redact.c
     common/base/repeats.c
     common/base/temp_file.c
     common/base/thread.c

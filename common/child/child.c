@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/redact.h"
 #include "base/thread.h"
 
 enum {
@@ -156,7 +157,7 @@ static void end_line(line *l)
 		memcpy(l->text + LINE_SHOWN, "...", 3);
 	l->text[l->len > LINE_SHOWN ? LINE_SHOWN + 3 : l->len] = '\0';
 	if (l->len > 0)
-		LOG_INFO("handler", "[%ld] %s", (long) l->pid, l->text);
+		LOG_INFO("handler", "[%ld] %s", (long) l->pid, relmq__redact(l->text));
 	l->len = 0;
 }
 

@@ -12,6 +12,8 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/redact.h"
+#include "db/cleartext.h"
 #include "db/client.h"
 #include "db/tls.h"
 #include "settings/login.h"
@@ -54,7 +56,9 @@ static relmq_code fail_last(relmq__db *db, const char *doing, relmq_error *err)
 	unsigned number = mysql_errno(db->mysql);
 	if (number == 0) /* no error number: assume that the result could not be allocated */
 		return fail_as(db, CR_OUT_OF_MEMORY, "HY000", doing, "no result", err);
-	return fail_as(db, number, mysql_sqlstate(db->mysql), doing, mysql_error(db->mysql), err);
+	char text[MYSQL_ERRMSG_SIZE];
+	(void) snprintf(text, sizeof(text), "%s", mysql_error(db->mysql));
+	return fail_as(db, number, mysql_sqlstate(db->mysql), doing, relmq__redact(text), err);
 }
 
 /* An error that means an outage names the server. */
@@ -264,7 +268,7 @@ static const char *describe(const relmq__db *db, const char *remark, char *doing
 	return doing;
 }
 
-static relmq_code log_in(relmq__db *db, const relmq__login *login, relmq_error *err)
+static relmq_code log_in(relmq__db *db, const relmq__login *login, bool in_cleartext, relmq_error *err)
 {
 	char doing[320];
 	const relmq__mysql_settings *s = db->settings;
@@ -283,6 +287,7 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, relmq_error *
 	}
 	set_options(db->mysql, s);
 	relmq__db_set_tls(db->mysql, &s->tls);
+	relmq__cleartext_set(db->mysql, in_cleartext);
 	relmq__db_announce_wait(db);
 	bool bounded;
 	bool connected = relmq__db_connect(db->mysql, s, login->password, by_socket ? NULL : db->hosts.name,
@@ -290,6 +295,12 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, relmq_error *
 	(void) describe(db, is_refused(db->mysql) ? login->remark : "", doing, sizeof(doing));
 	if (bounded)
 		return fail_as(db, CR_SERVER_LOST, "HY000", doing, "no TLS handshake within connect_timeout", err);
+	if (!connected && !in_cleartext && relmq__cleartext_was_refused(db->mysql))
+		return fail_as(db, CR_AUTH_PLUGIN_CANNOT_LOAD, "HY000", doing,
+		    s->tls.enabled
+		        ? "the server asks for the password in cleartext, and does not offer TLS"
+		        : "the server asks for the password in cleartext: set mysql.tls.enabled, or use a socket",
+		    err);
 	if (!connected)
 		return fail_last(db, doing, err);
 	if (!relmq__db_tls_kept(db->mysql, &s->tls))
@@ -302,13 +313,21 @@ static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
 {
 	relmq__login login;
 	relmq__login_mysql(&login, db->settings);
-	relmq_code code = log_in(db, &login, err);
-	while (code != RELMQ_OK && is_refused(db->mysql) && relmq__login_next(&login)) {
+	bool in_cleartext = relmq__cleartext_is_allowed(db->settings, db->hosts.name);
+	relmq_code code = log_in(db, &login, in_cleartext, err);
+	while (code != RELMQ_OK && db->mysql != NULL) {
+		if (!in_cleartext && relmq__cleartext_was_refused(db->mysql) &&
+		    relmq__cleartext_give_in(db->mysql, db->settings, db->hosts.text))
+			in_cleartext = true;
+		else if (!is_refused(db->mysql) || !relmq__login_next(&login))
+			break;
 		relmq__db_close(db);
 		db->class = RELMQ__DB_OK;
-		code = log_in(db, &login, err);
+		code = log_in(db, &login, in_cleartext, err);
 	}
 	relmq__login_end(&login);
+	if (code != RELMQ_OK)
+		relmq__login_blame_certificate(&db->settings->tls, "mysql", err);
 	return code;
 }
 

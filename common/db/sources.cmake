@@ -1,6 +1,7 @@
 list(APPEND relmq_library_sources
     common/db/binlog_event.c
     common/db/classify.c
+    common/db/cleartext.c
     common/db/client.c
     common/db/doorbell.c
     common/db/expiry.c

@@ -1,7 +1,9 @@
-/* http/client.c - makes libcurl handles with relmq's rules for TLS and redirects, and reads Retry-After. */
+/* http/client.c - makes libcurl handles with relmq's rules for TLS, redirects, secrets and proxies, and reads
+ * Retry-After. */
 #include "http/client.h"
 
 #include <ctype.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +11,109 @@
 #include <time.h>
 
 #include <relmq/version.h>
+
+#include "base/base64.h"
+#include "base/redact.h"
+
+/* --- secrets ---------------------------------------------------------------------------------- */
+
+static bool begins_with(const char *text, const char *start)
+{
+	return strncasecmp(text, start, strlen(start)) == 0;
+}
+
+/* Appends a line with a header's secret. A scheme such as "Bearer" is none, and a service may decode a Basic login. */
+static void add_secret(relmq__buf *secrets, const char *line)
+{
+	static const char *const plain[] = { "Accept", "Content-", "User-Agent:", "Host:", "ce-" };
+	for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
+		if (begins_with(line, plain[i]))
+			return;
+	const char *value = line + strcspn(line, ":");
+	value += strspn(value, ": \t");
+	const char *rest = value + strcspn(value, " ");
+	rest += strspn(rest, " ");
+	bool has_scheme =
+	    *rest != '\0' && (strcasestr(line, "Authorization:") != NULL || begins_with(value, "Bearer "));
+	relmq__buf_addf(secrets, "%s\n", has_scheme ? rest : value);
+	relmq__buf login = { 0 };
+	if (begins_with(value, "Basic ") && relmq__base64_read(&login, rest, strcspn(rest, " \t")) && login.len > 0) {
+		const char *colon = strchr(login.data, ':'); /* without a password, the user's name is the key */
+		relmq__buf_addf(secrets, "%s\n", colon != NULL && colon[1] != '\0' ? colon + 1 : login.data);
+	}
+	relmq__buf_wipe(&login);
+}
+
+void relmq__http_note_headers(const char *source, const struct curl_slist *lines)
+{
+	relmq__buf secrets = { 0 };
+	for (; lines != NULL; lines = lines->next)
+		add_secret(&secrets, lines->data);
+	relmq__redact_note(source, secrets.len > 0 ? secrets.data : "");
+	relmq__buf_wipe(&secrets);
+}
+
+/* --- proxies ---------------------------------------------------------------------------------- */
+
+/* In the order in which libcurl reads them for https://. The last is only for http://. */
+static const char *const proxy_variables[] = { "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY", "http_proxy" };
+enum { PROXY_VARIABLES = sizeof(proxy_variables) / sizeof(proxy_variables[0]) };
+
+/* The variable's value behind its scheme, or "". */
+static const char *proxy_of(const char *variable)
+{
+	const char *url = getenv(variable), *scheme_end = url != NULL ? strstr(url, "://") : NULL;
+	return scheme_end != NULL ? scheme_end + strlen("://") : url != NULL ? url : "";
+}
+
+/* A proxy's error page may quote the request. */
+static void note_proxy_logins(void)
+{
+	for (size_t i = 0; i < PROXY_VARIABLES; i++) {
+		const char *proxy = proxy_of(proxy_variables[i]), *end = strrchr(proxy, '@');
+		char *login = end != NULL ? curl_easy_unescape(NULL, proxy, (int) (end - proxy), NULL) : NULL;
+		relmq__buf line = { 0 };
+		if (login == NULL)
+			continue;
+		relmq__buf_adds(&line, "Proxy-Authorization: Basic ");
+		relmq__base64_add(&line, login, strlen(login));
+		if (!line.failed)
+			relmq__http_note_headers(proxy_variables[i], &(struct curl_slist){ line.data, NULL });
+		relmq__buf_wipe(&line);
+		curl_free(login);
+	}
+}
+
+const char *relmq__http_proxy(char out[RELMQ__HTTP_SERVER_SIZE])
+{
+	const char *proxy = "";
+	for (size_t i = 0; i + 1 < PROXY_VARIABLES && proxy[0] == '\0'; i++)
+		proxy = proxy_of(proxy_variables[i]);
+	const char *login_end = strrchr(proxy, '@'), *host = login_end != NULL ? login_end + 1 : proxy;
+	(void) snprintf(out, RELMQ__HTTP_SERVER_SIZE, "%.*s", (int) strcspn(host, "/"), host);
+	return out;
+}
+
+long relmq__http_proxy_refusal(CURL *easy)
+{
+	long status = 0;
+	(void) curl_easy_getinfo(easy, CURLINFO_HTTP_CONNECTCODE, &status);
+	return status >= 300 ? status : 0;
+}
+
+const char *relmq__http_failure(CURL *easy, CURLcode result, char out[RELMQ__HTTP_FAILURE_SIZE])
+{
+	char proxy[RELMQ__HTTP_SERVER_SIZE];
+	long status = relmq__http_proxy_refusal(easy);
+	if (status != 0)
+		(void) snprintf(out, RELMQ__HTTP_FAILURE_SIZE, "HTTP %ld from the proxy %.80s, which refuses CONNECT",
+		    status, relmq__http_proxy(proxy));
+	else
+		(void) snprintf(out, RELMQ__HTTP_FAILURE_SIZE, "%s", curl_easy_strerror(result));
+	return out;
+}
+
+/* --- handles ---------------------------------------------------------------------------------- */
 
 bool relmq__http_set_text(CURL *easy, CURLoption option, const char *text)
 {
@@ -50,7 +155,9 @@ void relmq__http_keep_authorities(CURL *easy, const relmq__tls_settings *tls, lo
 /* A redirect could send a password or a token to another server, or to an address without TLS. */
 CURL *relmq__http_new(const relmq__tls_settings *tls)
 {
+	static pthread_once_t noted = PTHREAD_ONCE_INIT;
 	CURL *easy = curl_easy_init();
+	(void) pthread_once(&noted, note_proxy_logins);
 	if (easy != NULL && RELMQ__HTTP_SET(easy, NOSIGNAL, 1L) && RELMQ__HTTP_SET(easy, FOLLOWLOCATION, 0L) &&
 	    RELMQ__HTTP_SET(easy, USERAGENT, "relmq/" RELMQ_VERSION) && (tls == NULL || set_tls(easy, tls)))
 		return easy;

@@ -8,7 +8,7 @@
 
 #include "settings/tls.h"
 
-enum { RELMQ__HTTP_SERVER_SIZE = 300 };
+enum { RELMQ__HTTP_SERVER_SIZE = 300, RELMQ__HTTP_FAILURE_SIZE = 160 };
 
 /** Sets CURLOPT_<option>. A number must be a long. */
 #define RELMQ__HTTP_SET(easy, option, value) (curl_easy_setopt(easy, CURLOPT_##option, value) == CURLE_OK)
@@ -23,6 +23,15 @@ void relmq__http_keep_authorities(CURL *easy, const relmq__tls_settings *tls, lo
 bool relmq__http_set_text(CURL *easy, CURLoption option, const char *text);
 /** Writes scheme://host:port, which is safe to log: a path may be secret. False: `url` is not valid. */
 bool relmq__http_server(const char *url, char out[RELMQ__HTTP_SERVER_SIZE]);
+/** Writes and returns host:port of the environment's proxy for https://, without its login; or "". */
+const char *relmq__http_proxy(char out[RELMQ__HTTP_SERVER_SIZE]);
+/** The status with which a proxy has refused the CONNECT of the handle's last transfer, or 0. */
+long relmq__http_proxy_refusal(CURL *easy);
+/** Writes and returns why a transfer has failed, and names a proxy that has refused it. Unlike libcurl's own error
+ *  text, never quotes the address, which may be secret. */
+const char *relmq__http_failure(CURL *easy, CURLcode result, char out[RELMQ__HTTP_FAILURE_SIZE]);
+/** Notes the values of these lines "Name: value" in base/redact.h, except those of headers that hold no credential. */
+void relmq__http_note_headers(const char *source, const struct curl_slist *lines);
 /** False for a libcurl in which a large answer over HTTP/2 may stall. */
 bool relmq__http2_is_sound(void);
 /** The wait that a value of Retry-After asks for, at most 30 days. 0: none, or the value means nothing. */

@@ -9,8 +9,9 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/loops.h"
+#include "base/redact.h"
 
-enum { ANSWER_MAX_BYTES = 16 << 20, HTTP_OK = 200, HTTP_REDIRECT = 300, PAGES_MAX = 1000 };
+enum { ANSWER_MAX_BYTES = 16 << 20, HTTP_OK = 200, HTTP_REDIRECT = 300, HEADERS_TOO_LARGE = 431, PAGES_MAX = 1000 };
 
 void relmq__management_open(relmq__management *m, const relmq__rabbitmq_settings *broker, int64_t deadline_ms)
 {
@@ -72,18 +73,24 @@ static relmq_code fail_unexpected(relmq_error *err)
 static relmq_code check_response(
     relmq__management_request r, CURLcode code, int status, const json_t *answer, relmq_error *err)
 {
-	const char *reason = json_string_value(json_object_get(answer, "reason"));
+	char reason[RELMQ__REDACTED_MAX + 1];
+	const char *said = json_string_value(json_object_get(answer, "reason"));
+	(void) snprintf(reason, sizeof(reason), "%s", said != NULL ? said : "");
 	if (code == CURLE_WRITE_ERROR)
 		return relmq__fail(
 		    err, RELMQ_EBROKER, 0, "rabbitmq.management_url answers with more than 16 MiB of %s", r.resource);
 	if (code != CURLE_OK)
 		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY, "no answer from rabbitmq.management_url: %s",
 		    curl_easy_strerror(code));
+	if (status == HEADERS_TOO_LARGE)
+		return relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, status,
+		    "rabbitmq.management_url answers HTTP 431, so the token is too long for it: raise its"
+		    " max_header_value_length (docs/guides/CREDENTIALS.md)");
 	if (status >= HTTP_REDIRECT)
 		return relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, status,
 		    "rabbitmq.management_url answers HTTP %d for %s%s%s%s%s", status, r.resource,
-		    r.name != NULL ? " " : "", r.name != NULL ? r.name : "", reason != NULL ? ": " : "",
-		    reason != NULL ? reason : "");
+		    r.name != NULL ? " " : "", r.name != NULL ? r.name : "", said != NULL ? ": " : "",
+		    relmq__redact(reason));
 	return r.put == NULL && !r.deletes && answer == NULL ? fail_unexpected(err) : RELMQ_OK;
 }
 
@@ -109,10 +116,21 @@ static size_t find_base(relmq__management *m)
 	return is_prefix ? len : shorter;
 }
 
+static void follow_password(relmq__management *m)
+{
+	char joined[PATH_MAX];
+	if (!relmq__file_changed(
+	        &m->password_file, relmq__secret_path(m->broker->password_file, m->broker->credential, joined)))
+		return;
+	relmq__login_end(&m->login);
+	relmq__login_rabbitmq(&m->login, m->broker);
+}
+
 relmq_code relmq__management_ask(relmq__management *m, relmq__management_request r, json_t **answer, relmq_error *err)
 {
 	long status = 0;
 	relmq__buf url = { 0 }, body = { .max = ANSWER_MAX_BYTES };
+	follow_password(m);
 	if (m->base_len == 0)
 		m->base_len = find_base(m);
 	relmq__buf_addf(&url, "%.*s/api/%s", (int) m->base_len, m->broker->management_url, r.resource);

@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "http/client.h"
 #include "settings/login.h"
+#include "settings/renewed.h"
 
 enum { RELMQ__HTTP_UNAUTHORIZED = 401, RELMQ__HTTP_NOT_FOUND = 404 };
 enum { RELMQ__EXCHANGE_TYPE_SIZE = 64 };
@@ -20,6 +21,7 @@ typedef struct relmq__management {
 	size_t base_len;     /* of the part of management_url before /api; 0: not known yet */
 	CURL *easy;
 	relmq__login login;
+	relmq__file_version password_file;
 } relmq__management;
 
 typedef struct relmq__management_request {

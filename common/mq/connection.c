@@ -14,9 +14,12 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/redact.h"
 #include "mq/fields.h"
 #include "mq/tls.h"
 #include "settings/login.h"
+
+enum { LOGIN_BYTES = 1024 }; /* more than the login's frame takes without the password */
 
 static struct timeval to_timeval(int64_t ms)
 {
@@ -102,8 +105,9 @@ relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, 
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, 0,
 		    "%s: %s: unexpected answer", where(c, at, sizeof(at)), doing);
 	}
+	(void) relmq__bytes_text(reason, text, sizeof(text));
 	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, native_of(code, reason),
-	    "%s: %s: %d %s", where(c, at, sizeof(at)), doing, code, relmq__bytes_text(reason, text, sizeof(text)));
+	    "%s: %s: %d %s", where(c, at, sizeof(at)), doing, code, relmq__redact(text));
 }
 
 bool relmq__reply_closed_channel(amqp_rpc_reply_t reply)
@@ -230,9 +234,25 @@ static bool has_frames(const relmq__conn *c)
 	return amqp_get_frame_max(c->state) >= AMQP_FRAME_MIN_SIZE;
 }
 
+/* The password travels in one frame, before a frame size is agreed, and rabbitmq-c begins with 64 KiB. It changes that
+ * size only after it has read something, so it is handed a protocol header first. */
+static bool make_room_for(amqp_connection_state_t state, size_t password_len)
+{
+	char header[] = { 'A', 'M', 'Q', 'P', 0, 0, 9, 1 };
+	amqp_frame_t frame;
+	if (password_len + LOGIN_BYTES <= (size_t) amqp_get_frame_max(state))
+		return true;
+	return amqp_handle_input(state, (amqp_bytes_t){ sizeof(header), header }, &frame) > 0 &&
+	    frame.frame_type != 0 &&
+	    amqp_tune_connection(state, 0, (int) password_len + LOGIN_BYTES, 0) == AMQP_STATUS_OK;
+}
+
 static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *as, relmq_error *err)
 {
 	struct timeval bound = to_timeval(c->settings->connect_timeout_ms);
+	size_t password_len = strlen(as->password);
+	if (!make_room_for(c->state, password_len))
+		return relmq__fail_nomem(err);
 	(void) amqp_set_handshake_timeout(c->state, &bound);
 	(void) amqp_set_rpc_timeout(c->state, &bound);
 	relmq__conn_begin(c);
@@ -246,6 +266,11 @@ static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *a
 		    amqp_get_frame_max(c->state), AMQP_FRAME_MIN_SIZE);
 	char doing[192];
 	(void) snprintf(doing, sizeof(doing), "log in as %.60s%s", c->settings->user, as->remark);
+	/* RabbitMQ hangs up without a word over a frame that is too large for it. */
+	if (reply.reply_type == AMQP_RESPONSE_LIBRARY_EXCEPTION && password_len + LOGIN_BYTES > AMQP_FRAME_MIN_SIZE)
+		(void) snprintf(doing, sizeof(doing),
+		    "log in with a token of %zu bytes (is the broker's initial_frame_max at least %zu?)", password_len,
+		    password_len + LOGIN_BYTES);
 	return relmq__conn_fail_reply(c, reply, doing, err);
 }
 
@@ -265,24 +290,46 @@ static relmq_code open_as(relmq__conn *c, const char *name, const relmq__login *
 	return code;
 }
 
+/* Opens the connection to the broker of c->hosts. The files' version is read before the files themselves, so that no
+ * change in between is missed. */
+static relmq_code open_picked(relmq__conn *c, const char *name, bool may_fall_back, relmq_error *err)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__login as;
+	relmq__hosts picked = c->hosts;
+	uint64_t version = relmq__conn_read_files(c);
+	relmq__login_rabbitmq(&as, c->settings);
+	relmq_code code = open_as(c, name, &as, &why);
+	while (code != RELMQ_OK && why.native == AMQP_ACCESS_REFUSED && relmq__login_next(&as) &&
+	    (may_fall_back || !as.is_from_start)) {
+		c->hosts = picked;
+		code = open_as(c, name, &as, &why);
+	}
+	c->login.version = as.is_from_start ? 0 : version;
+	c->login.better = 0;
+	c->login.token = relmq__token_validity(as.password);
+	relmq__login_end(&as);
+	if (code != RELMQ_OK && err != NULL) {
+		*err = why;
+		relmq__login_blame_certificate(&c->settings->tls, "rabbitmq", err);
+	}
+	return code;
+}
+
 relmq_code relmq__conn_open(
     relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err)
 {
 	const relmq__servers servers = { settings->hosts, settings->host_count, settings->host, settings->port };
-	relmq_error why = RELMQ_ERROR_INIT;
-	relmq__login as;
 	relmq__hosts_pick(&c->hosts, &servers, true);
-	relmq__hosts picked = c->hosts;
 	c->settings = settings;
-	relmq__login_rabbitmq(&as, settings);
-	relmq_code code = open_as(c, name, &as, &why);
-	while (code != RELMQ_OK && why.native == AMQP_ACCESS_REFUSED && relmq__login_next(&as)) {
-		c->hosts = picked;
-		code = open_as(c, name, &as, &why);
-	}
-	relmq__login_end(&as);
-	if (code != RELMQ_OK && err != NULL)
-		*err = why;
+	return open_picked(c, name, true, err);
+}
+
+relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq_error *err)
+{
+	relmq__conn second = { .settings = c->settings, .hosts = c->hosts };
+	relmq_code code = open_picked(&second, "relmq check of new credentials", false, err);
+	relmq__conn_close(&second, true);
 	return code;
 }
 

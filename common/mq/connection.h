@@ -11,10 +11,13 @@
 
 #include "mq/amqp.h"
 #include "mq/watchdog.h"
+#include "settings/expiry.h"
 #include "settings/hosts.h"
+#include "settings/renewed.h"
 #include "settings/settings.h"
 
 enum { RELMQ__CHANNEL = 1 };
+enum { RELMQ__LOGIN_FILES = 4 }; /* the password, the certificate, its key, the authorities */
 
 typedef struct relmq__conn {
 	amqp_connection_state_t state; /* NULL while closed */
@@ -25,6 +28,13 @@ typedef struct relmq__conn {
 	bool may_idle;       /* agrees on no heartbeats */
 	int tls_verdict;     /* OpenSSL's X509_V_ERR code for a refused certificate, or 0 */
 	uint64_t generation; /* raised at every opening of the channel */
+	struct {             /* see renewal.c */
+		relmq__file_version files[RELMQ__LOGIN_FILES];
+		uint64_t version; /* of the files with which the connection has logged in; 0: an older password */
+		uint64_t better;  /* another version, which the broker accepts; 0: none */
+		int64_t look_at_ms;
+		relmq__validity token;
+	} login;
 } relmq__conn;
 
 /** Connect, log in with relmq's capabilities (blocked, consumer_cancel_notify, confirms) and open the channel. Blocks
@@ -51,6 +61,16 @@ unsigned relmq__conn_version(const relmq__conn *c);
 /** `graceful` tells the broker and waits for its answer, bounded by send_timeout; otherwise the
  *  connection counts as lost. Idempotent. */
 void relmq__conn_close(relmq__conn *c, bool graceful);
+
+/** For the owner of a lasting connection, at any time. True: the password or a TLS file is new, so the owner should
+ *  close the connection soon, and open it again. After a change, this first tests the files with a login of its own,
+ *  and then blocks like relmq__conn_open(): files that do not work must end no working connection. */
+bool relmq__conn_is_outdated(relmq__conn *c);
+/** Whether the broker may by now refuse whatever needs a right, because the login's token has expired. */
+bool relmq__conn_token_has_expired(const relmq__conn *c);
+/** For renewal.c and connection.c: the version of the files as they are now; and that login. */
+uint64_t relmq__conn_read_files(relmq__conn *c);
+RELMQ_CHECK relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq_error *err);
 
 int relmq__conn_fd(const relmq__conn *c); /* -1 while closed */
 /** True when a wait for the fd would sleep on frames that are already in memory. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/redact.h"
 
 enum { RELEASE_EVERY = 64 }; /* frames between releases of rabbitmq-c's buffers */
 
@@ -98,6 +99,7 @@ static relmq_code on_connection_close(relmq__dispatcher *d, const amqp_connectio
 	char text[160];
 	int code = m->reply_code;
 	(void) relmq__bytes_text(m->reply_text, text, sizeof(text));
+	(void) relmq__redact(text);
 	amqp_connection_close_ok_t ok = { 0 };
 	send_ok(d, 0, AMQP_CONNECTION_CLOSE_OK_METHOD, &ok);
 	relmq__dispatcher_reset(d);
@@ -112,6 +114,7 @@ static void on_channel_close(relmq__dispatcher *d, const amqp_channel_close_t *m
 	char text[256];
 	int code = m->reply_code;
 	(void) relmq__bytes_text(m->reply_text, text, sizeof(text));
+	(void) relmq__redact(text);
 	amqp_channel_close_ok_t ok = { 0 };
 	send_ok(d, RELMQ__CHANNEL, AMQP_CHANNEL_CLOSE_OK_METHOD, &ok);
 	relmq__dispatcher_reset(d);

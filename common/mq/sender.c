@@ -206,7 +206,7 @@ static void find_cause(relmq__sender *s)
 static bool is_outage(const relmq__sender *s, int code)
 {
 	if (code == AMQP_ACCESS_REFUSED)
-		return !s->has_breakers;
+		return !s->has_breakers || relmq__conn_token_has_expired(&s->conn);
 	return code == AMQP_CONNECTION_FORCED || code == AMQP_NOT_ALLOWED || code == AMQP_INTERNAL_ERROR ||
 	    code == AMQP_RESOURCE_ERROR;
 }
@@ -278,7 +278,7 @@ bool relmq__sender_init(relmq__sender *s)
 	s->sent = 0;
 	s->answered_ms = 0;
 	s->isolation = s->searches = s->lost_connections = s->crashes = 0;
-	s->blocked = s->broke = s->channel_dead = s->has_own_timeout = false;
+	s->blocked = s->broke = s->channel_dead = s->is_outdated = s->has_own_timeout = false;
 	relmq__dispatcher_init(&s->dispatcher, &s->conn, &sender_events, s);
 	bool ok = relmq__idset_init(&s->isolated, 64);
 	return relmq__confirms_init(&s->window, s->max_count) && ok;
@@ -309,7 +309,7 @@ relmq_code relmq__sender_open(
     relmq__sender *s, const relmq__rabbitmq_settings *settings, const char *name, relmq_error *err)
 {
 	relmq_code code = relmq__conn_open(&s->conn, settings, name, err);
-	s->blocked = false;
+	s->blocked = s->is_outdated = false;
 	s->name = name;
 	if (code == RELMQ_OK) {
 		relmq__conn_allow_full_socket(&s->conn);
@@ -327,8 +327,8 @@ bool relmq__sender_is_open(const relmq__sender *s)
 
 bool relmq__sender_ready(const relmq__sender *s)
 {
-	if (s->conn.state == NULL || s->blocked || s->channel_dead || relmq__output_busy(&s->output) ||
-	    relmq__confirms_full(&s->window))
+	if (s->conn.state == NULL || s->blocked || s->channel_dead || s->is_outdated ||
+	    relmq__output_busy(&s->output) || relmq__confirms_full(&s->window))
 		return false;
 	if (s->isolation != 0 || s->has_own_timeout)
 		return s->window.count == 0;
@@ -393,22 +393,26 @@ relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err)
 	return note_break(s, relmq__output_flush(&s->output, &s->conn, err), err);
 }
 
-/* The channel closed in the middle of a message. The broker would accept only the rest of that message, not a
- * channel.open, so a new connection to the same host is needed. */
+/* Opens a new connection to the same host. */
 static relmq_code replace_connection(relmq__sender *s, relmq_error *err)
 {
 	relmq__hosts same = s->conn.hosts;
-	relmq__sender_lost(s);
+	relmq__sender_close(s);
 	s->conn.hosts = same;
 	return relmq__sender_open(s, s->conn.settings, s->name, err);
 }
 
 static relmq_code reopen_channel(relmq__sender *s, relmq_error *err)
 {
+	char when[RELMQ__VALIDITY_SIZE];
+	if (s->closed_code == AMQP_ACCESS_REFUSED && relmq__conn_token_has_expired(&s->conn))
+		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->closed_code,
+		    "rabbitmq %.80s refuses a connection with a token that %s: write a new one into rabbitmq.password_file",
+		    s->conn.hosts.text, relmq__validity_text(s->conn.login.token, when));
 	if (is_outage(s, s->closed_code))
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->closed_code,
 		    "rabbitmq %.80s closed the channel: %d %s", s->conn.hosts.text, s->closed_code, s->closed_text);
-	if (relmq__output_busy(&s->output))
+	if (relmq__output_busy(&s->output)) /* the broker would accept only the rest of the message, no channel.open */
 		return replace_connection(s, err);
 	relmq_code code = relmq__conn_reopen_channel(&s->conn, err);
 	return code == RELMQ_OK ? start_confirms(s, err) : code;
@@ -423,7 +427,8 @@ relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err)
 		code = note_break(s, relmq__output_write(&s->output, &s->conn, err), err);
 	if (code == RELMQ_OK)
 		code = relmq__sender_check_overdue(s, err);
-	return code;
+	s->is_outdated = code == RELMQ_OK && !s->blocked && relmq__conn_is_outdated(&s->conn);
+	return s->is_outdated && s->window.count == 0 ? replace_connection(s, err) : code;
 }
 
 void relmq__sender_lost(relmq__sender *s)

@@ -38,6 +38,7 @@ typedef struct relmq__sender {
 	int closed_code;           /* channel or connection closed by the broker            */
 	char closed_text[RELMQ__REFUSAL_MAX];
 	bool channel_dead;
+	bool is_outdated; /* the connection takes no more items, and is replaced once nothing is in flight */
 	/* set by the owner */
 	size_t max_count, max_bytes;
 	int64_t confirm_timeout_ms;
@@ -69,8 +70,8 @@ RELMQ_CHECK relmq_code relmq__sender_publish(relmq__sender *s, relmq__item *item
  *  between. After relmq__sender_lost(), leave out the flush. RELMQ_EBROKER: the connection is lost. */
 void relmq__sender_gather(relmq__sender *s, relmq__burst *burst);
 RELMQ_CHECK relmq_code relmq__sender_flush(relmq__sender *s, relmq_error *err);
-/** Reads and writes what it can without waiting. RELMQ_EBROKER: the connection is lost, or a confirm is overdue; call
- *  relmq__sender_lost(). */
+/** Reads and writes what it can, and waits only to replace a channel or an outdated connection. RELMQ_EBROKER: the
+ *  connection is lost, or a confirm is overdue; call relmq__sender_lost(). */
 RELMQ_CHECK relmq_code relmq__sender_pump(relmq__sender *s, relmq_error *err);
 /** The last step of a pump. RELMQ_EBROKER: a confirm is overdue, and the late items are marked. */
 RELMQ_CHECK relmq_code relmq__sender_check_overdue(relmq__sender *s, relmq_error *err);

@@ -1,6 +1,7 @@
 /* mq/topology.c - declarations, passive or not, bindings, and the short-lived consumer that waits for acks. */
 #include "mq/topology.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -200,11 +201,17 @@ static relmq_code consume_and_cancel(relmq__conn *c, const char *queue, const ch
 
 /* A channel has at most 32 commands in flight to a quorum queue. The channel keeps further acks back, and loses them
  * when it is closed. Starting and cancelling a consumer waits for the queue. After the first consumer the channel knows
- * that its commands are done; after the second, the acks that were kept back have arrived too. */
+ * that its commands are done; after the second, the acks that were kept back have arrived too. With an expired token, a
+ * consumer would make the broker close the channel, so the acks only get some time. */
 relmq_code relmq__queue_finish_acks(relmq__conn *c, const char *queue, const char *tag, relmq_error *err)
 {
 	char name[256];
 	relmq_code code = RELMQ_OK;
+	if (relmq__conn_token_has_expired(c)) {
+		enum { ACKS_MS = 500 };
+		(void) poll(NULL, 0, ACKS_MS);
+		return RELMQ_OK;
+	}
 	for (int i = 0; i < 2 && code == RELMQ_OK; i++) {
 		(void) snprintf(name, sizeof(name), "%.250s.%d", tag, i);
 		code = consume_and_cancel(c, queue, name, err);

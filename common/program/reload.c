@@ -90,16 +90,40 @@ static void apply_thresholds(const relmq__reload *r, const relmq__settings *fres
 	(void) pthread_mutex_unlock(&lock);
 }
 
+static void take_back(char **secret, char *in_force)
+{
+	if (in_force[0] != '\0')
+		*secret = in_force;
+}
+
+/* A renewed secret needs no restart, because each use reads its file. `services` is room for a copy of the list. */
+static void take_secrets_back(relmq__settings *s, const relmq__settings *in_force, relmq__service_settings *services)
+{
+	s->mysql.password = in_force->mysql.password;
+	s->rabbitmq.password = in_force->rabbitmq.password;
+	take_back(&s->serve.password, in_force->serve.password);
+	take_back(&s->serve.secret, in_force->serve.secret);
+	take_back(&s->alerts.secret, in_force->alerts.secret);
+	if (s->alerts.url_file[0] != '\0')
+		take_back(&s->alerts.url, in_force->alerts.url);
+	for (size_t i = 0; i < s->service_count; i++) {
+		services[i] = s->services[i];
+		if (i < in_force->service_count)
+			take_back(&services[i].secret, in_force->services[i].secret);
+	}
+	s->services = services;
+}
+
 /* Applies the new log level and thresholds, and logs that. `remark` gets the changes that need a restart. */
 static void apply(const relmq__reload *r, const relmq__settings *fresh, char *remark)
 {
 	char applied[RELMQ__STATUS_SIZE] = "";
 	relmq__settings rest = *fresh; /* a shallow copy, from which the applied changes are taken back */
+	relmq__service_settings services[RELMQ__SERVICES_MAX];
 	relmq_log_level level = (relmq_log_level) fresh->log.level;
 	relmq__log_set_level(level);
 	rest.log.level = r->in_force->log.level;
-	rest.mysql.password = r->in_force->mysql.password; /* no restart: each login reads the file */
-	rest.rabbitmq.password = r->in_force->rabbitmq.password;
+	take_secrets_back(&rest, r->in_force, services);
 	if (is_used(r, "serve")) {
 		apply_thresholds(r, fresh, applied);
 		copy_thresholds(&rest.alerts, &r->in_force->alerts);

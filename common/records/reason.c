@@ -51,11 +51,11 @@ static size_t fitting(const char *text, const char *form)
 
 const char *relmq__reason_logged(const char *reason)
 {
-	static const char *const kinds[] = { "HTTP #", "statement #: error #", "statement # changed no row",
-		"statement #", "payload is not JSON", "no statements for type", "the message has no message_id",
-		"the handler gave no answer", "the handler's answer makes no sense",
-		"the handler wrote what is no answer", "the handler ended with exit status #",
-		"the consumer ended # times" };
+	static const char *const kinds[] = { "HTTP # from the proxy", "HTTP #", "the client certificate expired",
+		"statement #: error #", "statement # changed no row", "statement #", "payload is not JSON",
+		"no statements for type", "the message has no message_id", "the handler gave no answer",
+		"the handler's answer makes no sense", "the handler wrote what is no answer",
+		"the handler ended with exit status #", "the consumer ended # times" };
 	static _Thread_local char logged[80];
 	size_t len = 0;
 	if (!relmq__log_is_json() || reason[0] == '\0')

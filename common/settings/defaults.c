@@ -70,7 +70,9 @@ void relmq__settings_apply_defaults(relmq__settings *s)
 {
 	if (!relmq__settings_has_defaults(s))
 		return;
-	s->mysql.follows_sql_mode = s->defaults >= RELMQ__DEFAULTS_0_6;
+	s->mysql.follows_sql_mode = s->mysql.refuses_cleartext = s->defaults >= RELMQ__DEFAULTS_0_6;
+	for (size_t i = 0; i < s->reconcile.server_count; i++)
+		s->reconcile.servers[i].mysql.refuses_cleartext = s->mysql.refuses_cleartext;
 	for (size_t i = 0; i < s->consumer.queue_count; i++)
 		s->consumer.queues[i].defaults = s->defaults;
 	for (const recommendation *r = list; r < list + COUNT; r++) {

@@ -6,41 +6,54 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
+#include "base/base64.h"
 #include "base/log.h"
+#include "base/redact.h"
 #include "settings/config.h"
+#include "settings/expiry.h"
+#include "settings/renewed.h"
 
 enum { PATH_SHOWN = 60 }; /* an error shows only this many last bytes of a path */
 
-static void wipe(char **secret)
-{
-	if (*secret != NULL)
-		explicit_bzero(*secret, strlen(*secret));
-	free(*secret);
-	*secret = NULL;
-}
-
 void relmq__login_end(relmq__login *l)
 {
-	wipe(&l->read);
-	wipe(&l->trimmed);
+	relmq__secret_free(l->read);
+	relmq__secret_free(l->trimmed);
+	l->read = l->trimmed = NULL;
 	l->password = l->loaded;
 }
 
-/* Reads the password's file again, unless it is a pipe, where a second reader would wait for ever. False: `path` is no
- * regular file. */
-static bool read_again(relmq__login *l, const char *path)
+static const char *or_empty(const char *text)
 {
-	struct stat facts;
-	if (stat(path, &facts) != 0 || !S_ISREG(facts.st_mode))
-		return false;
-	if (relmq__config_secret(&l->read, path, NULL, "", "", NULL) == RELMQ_OK && l->read[0] != '\0' &&
-	    strcmp(l->read, l->loaded) != 0)
-		l->password = l->read;
-	else
-		relmq__login_end(l);
-	return true;
+	return text != NULL ? text : "";
+}
+
+/* A password that is also the name of its account, database or virtual host is not noted. The server's errors quote
+ * these names, and hiding them would give the password away. Notes the form of HTTP's Basic scheme too. */
+static void note(const char *server, const char *user, const char *place, const char *password)
+{
+	char source[512];
+	relmq__buf basic = { 0 }, forms = { 0 };
+	if (password[0] == '\0' || strcmp(password, user) == 0 || strcmp(password, place) == 0)
+		return;
+	(void) snprintf(source, sizeof(source), "%s %s %s", server, user, place);
+	relmq__buf_addf(&basic, "%s:%s", user, password);
+	relmq__buf_addf(&forms, "%s\n", password);
+	relmq__base64_add(&forms, basic.data, basic.len);
+	relmq__redact_note(source, forms.failed ? password : forms.data);
+	relmq__buf_wipe(&basic);
+	relmq__buf_wipe(&forms);
+}
+
+void relmq__login_note_mysql(const relmq__mysql_settings *s, const char *password)
+{
+	note("mysql", or_empty(s->user), or_empty(s->database), password);
+}
+
+void relmq__login_note_rabbitmq(const relmq__rabbitmq_settings *s, const char *password)
+{
+	note("rabbitmq", or_empty(s->user), or_empty(s->vhost), password);
 }
 
 /* A hint for the error of a refused login, or "". An env file of Docker keeps quotes, and Kubernetes leaves a reference
@@ -56,20 +69,22 @@ static const char *oddity(const char *password)
 static void begin(relmq__login *l, const char *loaded, const char *file, const char *credential)
 {
 	char joined[PATH_MAX];
-	const char *folder = relmq__config_credentials();
-	const char *path = file != NULL ? file : "";
-	*l = (relmq__login){ .loaded = loaded != NULL ? loaded : "" };
-	l->password = l->loaded;
-	if (credential != NULL && folder != NULL) {
-		(void) snprintf(joined, sizeof(joined), "%s/%s", folder, credential);
-		path = joined;
-	}
-	bool is_file = read_again(l, path);
-	(void) snprintf(l->remark, sizeof(l->remark), "%s", oddity(l->password));
+	char when[RELMQ__VALIDITY_SIZE];
+	const char *path = relmq__secret_path(file, credential, joined);
+	*l = (relmq__login){ .loaded = or_empty(loaded) };
+	l->password = l->read = relmq__secret_now(l->loaded, file, credential, NULL);
+	if (l->read == NULL || strcmp(l->read, l->loaded) == 0)
+		relmq__login_end(l);
+	relmq__validity token = relmq__token_validity(l->password);
+	if (relmq__is_invalid(token, 0))
+		(void) snprintf(
+		    l->remark, sizeof(l->remark), " with a token that %s", relmq__validity_text(token, when));
+	else
+		(void) snprintf(l->remark, sizeof(l->remark), "%s", oddity(l->password));
 	if (l->password[0] != '\0')
 		return;
 	size_t cut = strlen(path) > PATH_SHOWN ? strlen(path) - PATH_SHOWN : 0;
-	if (!is_file)
+	if (!relmq__file_is_regular(path))
 		(void) snprintf(l->remark, sizeof(l->remark), " without a password");
 	else if (path == joined)
 		(void) snprintf(
@@ -82,11 +97,13 @@ static void begin(relmq__login *l, const char *loaded, const char *file, const c
 void relmq__login_mysql(relmq__login *l, const relmq__mysql_settings *s)
 {
 	begin(l, s->password, s->password_file, s->credential);
+	relmq__login_note_mysql(s, l->password);
 }
 
 void relmq__login_rabbitmq(relmq__login *l, const relmq__rabbitmq_settings *s)
 {
 	begin(l, s->password, s->password_file, s->credential);
+	relmq__login_note_rabbitmq(s, l->password);
 }
 
 static bool try_trimmed(relmq__login *l)
@@ -107,7 +124,25 @@ bool relmq__login_next(relmq__login *l)
 {
 	if (try_trimmed(l))
 		return true;
-	bool other = l->read != NULL && l->loaded[0] != '\0';
+	bool other = l->read != NULL && l->loaded[0] != '\0' && !relmq__is_invalid(relmq__token_validity(l->loaded), 0);
 	relmq__login_end(l);
+	l->is_from_start = true;
 	return other;
+}
+
+void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *section, relmq_error *err)
+{
+	char when[RELMQ__VALIDITY_SIZE];
+	relmq__buf chain = { 0 }, key = { 0 }, text = { 0 };
+	if (!t->enabled || err == NULL)
+		return;
+	relmq__validity v = relmq__certificate_read(t->cert_file, t->key_file, &chain, &key);
+	if (relmq__is_invalid(v, 0))
+		relmq__buf_addf(
+		    &text, "%s.tls.cert_file %s: renew it; %s", section, relmq__validity_text(v, when), err->text);
+	if (text.len > 0)
+		(void) snprintf(err->text, sizeof(err->text), "%s", text.data);
+	relmq__buf_free(&text);
+	relmq__buf_free(&chain);
+	relmq__buf_wipe(&key);
 }

@@ -6,22 +6,34 @@
 #ifndef RELMQ_SETTINGS_LOGIN_H
 #define RELMQ_SETTINGS_LOGIN_H
 
+#include <relmq/error.h>
+
 #include "settings/values.h"
+
+enum { RELMQ__PASSWORD_MAX = 64 << 10 };
 
 typedef struct relmq__login {
 	const char *password; /* the password to try */
 	const char *loaded;
-	char *read;       /* the file's present password; NULL: the same as `loaded` */
-	char *trimmed;    /* NULL: `password` is as it was given */
-	char remark[112]; /* to follow the user's name in an error: "", or what is odd about the password */
+	char *read;         /* the file's present password; NULL: the same as `loaded` */
+	char *trimmed;      /* NULL: `password` is as it was given */
+	bool is_from_start; /* the file's present password was refused, and `password` is `loaded` */
+	char remark[112];   /* to follow the user's name in an error: "", or what is odd about the password */
 } relmq__login;
 
-/** Reads the password's file, if that is a regular one. A file that cannot be read, or is empty, changes nothing. */
+/** Reads the password's file again, by the rule of settings/renewed.h. */
 void relmq__login_mysql(relmq__login *l, const relmq__mysql_settings *s);
 void relmq__login_rabbitmq(relmq__login *l, const relmq__rabbitmq_settings *s);
 /** Moves to the next password after a refused login. False: there is no other password. */
 bool relmq__login_next(relmq__login *l);
 /** Wipes and frees the passwords that the login has read. */
 void relmq__login_end(relmq__login *l);
+
+/** Notes a password in base/redact.h, as each login does. */
+void relmq__login_note_mysql(const relmq__mysql_settings *s, const char *password);
+void relmq__login_note_rabbitmq(const relmq__rabbitmq_settings *s, const char *password);
+/** After a failed login: if the client certificate is out of date, says so at the start of the error's text. Servers
+ *  only hang up over that. `section` is that of the key `tls`. */
+void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *section, relmq_error *err);
 
 #endif

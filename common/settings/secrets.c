@@ -8,11 +8,18 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/redact.h"
 #include "settings/config.h"
 #include "settings/hosts.h"
+#include "settings/login.h"
+#include "settings/renewed.h"
 #include "settings/settings.h"
 
-enum { PASSWORD_FILE_MAX = 4096, SERVICE_SECRET_MIN = 16 };
+enum {
+	PASSWORD_FILE_MAX = RELMQ__PASSWORD_MAX + 1024, /* with room for a byte order mark and line ends */
+	SERVICE_SECRET_MIN = 16,
+	URL_WORD_MIN = 6, /* of a secret in an address; twice as many letters if it has no digit */
+};
 
 /* --- one secret ------------------------------------------------------------------------------ */
 
@@ -54,13 +61,6 @@ static relmq_code set_secret(char **secret, const relmq__buf *text, relmq_error 
 	return RELMQ_ENOMEM;
 }
 
-static void wipe(relmq__buf *text)
-{
-	if (text->data != NULL)
-		explicit_bzero(text->data, text->cap);
-	relmq__buf_free(text);
-}
-
 relmq_code relmq__config_secret(
     char **secret, const char *file, const char *env, const char *config, const char *key, relmq_error *err)
 {
@@ -72,7 +72,7 @@ relmq_code relmq__config_secret(
 	else if (env != NULL && getenv(env) != NULL)
 		relmq__buf_adds(&text, getenv(env));
 	rc = rc == RELMQ_OK ? set_secret(secret, &text, err) : name_key(&inner, config, key, err);
-	wipe(&text);
+	relmq__buf_wipe(&text);
 	return rc;
 }
 
@@ -108,7 +108,7 @@ static relmq_code take_credential(char **secret, const char *name, const char *c
 		rc = name_key(&inner, config, "credential", err);
 	else if (text.len > 0)
 		rc = set_secret(secret, &text, err);
-	wipe(&text);
+	relmq__buf_wipe(&text);
 	relmq__buf_free(&path);
 	return rc;
 }
@@ -134,8 +134,7 @@ static relmq_code read_password(char **password, const char **credential, const 
 	relmq_code rc = relmq__config_secret(password, file, from->variable, config, from->key, err);
 	if (rc != RELMQ_OK || file[0] != '\0' || (*password)[0] != '\0')
 		return rc;
-	if (credential != NULL)
-		*credential = from->credential;
+	*credential = from->credential;
 	return take_credential(password, from->credential, config, err);
 }
 
@@ -153,6 +152,7 @@ static relmq_code read_alerts_url(relmq__alerts_settings *a, const char *config,
 	if (from_file) {
 		rc = relmq__config_secret(&a->url, a->url_file, NULL, config, origin, err);
 	} else if (!written) {
+		a->url_credential = alerts.credential;
 		rc = take_credential(&a->url, alerts.credential, config, err);
 		if (rc != RELMQ_OK || a->url[0] == '\0')
 			return rc;
@@ -166,14 +166,20 @@ static relmq_code read_alerts_url(relmq__alerts_settings *a, const char *config,
 	return wrong == NULL ? rc : relmq__config_refuse(err, config, "%s: the address %s", origin, wrong);
 }
 
-/* A secret of services goes into an HTTP header as it is. `key` names its file. */
-static relmq_code check_service_secret(
-    const relmq__settings *s, char *secret, const char *key, const char *config, relmq_error *err)
+/* A secret of services goes into an HTTP header as it is. */
+static bool is_service_secret(char *secret)
 {
 	size_t len = 0;
 	for ((void) relmq__config_trim(secret); secret[len] > ' ' && secret[len] <= '~';)
 		len++;
-	if (len < SERVICE_SECRET_MIN || secret[len] != '\0')
+	return len >= SERVICE_SECRET_MIN && secret[len] == '\0';
+}
+
+/* `key` names the secret's file. */
+static relmq_code check_service_secret(
+    const relmq__settings *s, char *secret, const char *key, const char *config, relmq_error *err)
+{
+	if (!is_service_secret(secret))
 		return relmq__config_refuse(err, config,
 		    "%s: needs a secret of at least %d ASCII characters without blanks, as from `openssl rand -hex 16`",
 		    key, SERVICE_SECRET_MIN);
@@ -186,20 +192,52 @@ static relmq_code check_service_secret(
 /* A missing secret is no error, because a relay or a consumer may have the same file and none of these secrets. */
 static relmq_code read_service_secrets(relmq__settings *s, const char *config, relmq_error *err)
 {
-	relmq_code rc = read_password(&s->serve.secret, NULL, s->serve.secret_file, &serve_secret, config, err);
+	relmq_code rc = read_password(
+	    &s->serve.secret, &s->serve.secret_credential, s->serve.secret_file, &serve_secret, config, err);
 	if (rc == RELMQ_OK && (s->serve.secret_file[0] != '\0' || s->serve.secret[0] != '\0'))
 		rc = check_service_secret(s, s->serve.secret, serve_secret.key, config, err);
 	for (size_t i = 0; rc == RELMQ_OK && i < s->service_count; i++) {
 		relmq__service_settings *each = &s->services[i];
 		char key[64];
 		(void) snprintf(key, sizeof(key), "services[%zu].secret_file", i);
-		rc = each->secret_file[0] != '\0'
+		bool has_own = each->secret_file[0] != '\0';
+		each->secret_from = has_own ? each->secret_file : s->serve.secret_file;
+		each->credential = has_own ? NULL : s->serve.secret_credential;
+		rc = has_own
 		    ? relmq__config_secret(&each->secret, each->secret_file, NULL, config, key, err)
 		    : set_secret(&each->secret, &(relmq__buf){ s->serve.secret, .len = strlen(s->serve.secret) }, err);
-		if (rc == RELMQ_OK && each->secret_file[0] != '\0')
+		if (rc == RELMQ_OK && has_own)
 			rc = check_service_secret(s, each->secret, key, config, err);
 	}
 	return rc;
+}
+
+/* Notes each word of alerts.url that may be its token. */
+static void note_url(const char *url)
+{
+	relmq__buf words = { 0 };
+	for (const char *at = url; *at != '\0'; at += strspn(at, "/?&=:@ ")) {
+		size_t len = strcspn(at, "/?&=:@ ");
+		bool is_host = at - url >= 2 && (strncmp(at - 2, "//", 2) == 0 || at[-1] == '@');
+		if (!is_host && len >= (strcspn(at, "0123456789") < len ? URL_WORD_MIN : 2 * URL_WORD_MIN))
+			relmq__buf_addf(&words, "%.*s\n", (int) len, at);
+		at += len;
+	}
+	relmq__redact_note(alerts.key, words.len > 0 ? words.data : "");
+	relmq__buf_wipe(&words);
+}
+
+/* A handler or a server may also quote a secret that this program never uses. */
+static void note_all(const relmq__settings *s)
+{
+	relmq__login_note_mysql(&s->mysql, s->mysql.password);
+	relmq__login_note_rabbitmq(&s->rabbitmq, s->rabbitmq.password);
+	relmq__redact_note(serve.key, s->serve.password);
+	relmq__redact_note(serve_secret.key, s->serve.secret);
+	relmq__redact_note(alerts_secret.key, s->alerts.secret);
+	note_url(s->alerts.url);
+	for (size_t i = 0; i < s->service_count; i++)
+		relmq__redact_note(s->services[i].url, s->services[i].secret);
 }
 
 relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq_error *err)
@@ -212,16 +250,78 @@ relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, 
 		rc = read_password(
 		    &s->rabbitmq.password, &s->rabbitmq.credential, s->rabbitmq.password_file, &rabbitmq, config, err);
 	if (rc == RELMQ_OK)
-		rc = read_password(&s->alerts.secret, NULL, s->alerts.secret_file, &alerts_secret, config, err);
+		rc = read_password(&s->alerts.secret, &s->alerts.secret_credential, s->alerts.secret_file,
+		    &alerts_secret, config, err);
 	if (rc == RELMQ_OK)
 		(void) relmq__config_trim(s->alerts.secret); /* no alert service issues a secret with blanks */
 	if (rc == RELMQ_OK)
-		rc = read_password(&s->serve.password, NULL, s->serve.password_file, &serve, config, err);
+		rc = read_password(
+		    &s->serve.password, &s->serve.password_credential, s->serve.password_file, &serve, config, err);
 	if (rc == RELMQ_OK && s->serve.password_file[0] != '\0' && s->serve.password[0] == '\0')
 		rc = relmq__config_refuse(
 		    err, config, "serve.password_file: the first line is empty; write the password there");
-	return rc == RELMQ_OK ? read_service_secrets(s, config, err) : rc;
+	if (rc == RELMQ_OK)
+		rc = read_service_secrets(s, config, err);
+	if (rc == RELMQ_OK)
+		note_all(s);
+	return rc;
 }
+
+/* --- the secrets as their files have them now ------------------------------------------------- */
+
+static char *noted(const char *from, char *secret)
+{
+	relmq__redact_note(from, secret);
+	return secret;
+}
+
+static bool is_any(char *secret)
+{
+	(void) relmq__config_trim(secret);
+	return true;
+}
+
+static bool is_url(char *url)
+{
+	return is_any(url) && relmq__uris_web_wrong(url, false) == NULL;
+}
+
+static bool are_urls(char *urls)
+{
+	return is_any(urls) && relmq__uris_web_wrong(urls, true) == NULL;
+}
+
+char *relmq__serve_password_now(const relmq__serve_settings *s)
+{
+	return noted(serve.key, relmq__secret_now(s->password, s->password_file, s->password_credential, NULL));
+}
+
+char *relmq__serve_secret_now(const relmq__serve_settings *s)
+{
+	return noted(
+	    serve_secret.key, relmq__secret_now(s->secret, s->secret_file, s->secret_credential, is_service_secret));
+}
+
+char *relmq__service_secret_now(const relmq__service_settings *s)
+{
+	return noted(s->url, relmq__secret_now(s->secret, s->secret_from, s->credential, is_service_secret));
+}
+
+char *relmq__alerts_secret_now(const relmq__alerts_settings *s)
+{
+	return noted(alerts_secret.key, relmq__secret_now(s->secret, s->secret_file, s->secret_credential, is_any));
+}
+
+char *relmq__alerts_url_now(const relmq__alerts_settings *s)
+{
+	relmq__secret_check *check = s->format == RELMQ__ALERT_ALERTMANAGER ? are_urls : is_url;
+	char *url = relmq__secret_now(s->url, s->url_file, s->url_credential, check);
+	if (url != NULL)
+		note_url(url);
+	return url;
+}
+
+/* --- empty secrets ---------------------------------------------------------------------------- */
 
 /* Logs that a secret's file or credential is empty. A credential is the unit's empty fallback if its file is not in
  * /etc/credstore, and also in a container that clears LoadCredential=, as LXC does without nesting. */

@@ -7,6 +7,7 @@ list(APPEND relmq_library_sources
     common/settings/config_text.c
     common/settings/copy.c
     common/settings/defaults.c
+    common/settings/expiry.c
     common/settings/hosts.c
     common/settings/json_schema.c
     common/settings/key.c
@@ -20,6 +21,7 @@ list(APPEND relmq_library_sources
     common/settings/login.c
     common/settings/monitoring.c
     common/settings/queues.c
+    common/settings/renewed.c
     common/settings/sagas.c
     common/settings/secrets.c
     common/settings/servers.c

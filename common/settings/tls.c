@@ -65,9 +65,7 @@ bool relmq__tls_check(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZ
 		return false;
 	}
 	bool ok = check_files(t, &key, why);
-	if (key.data != NULL)
-		explicit_bzero(key.data, key.cap);
-	relmq__buf_free(&key);
+	relmq__buf_wipe(&key);
 	return ok;
 }
 

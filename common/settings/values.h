@@ -37,6 +37,7 @@ typedef struct relmq__mysql_settings {
 	    handler_timeout_ms; /* no key: the longest time-out of the handlers that use the session; see db/timeout.c */
 	bool minimal_row_images; /* see relmq__db_log_less() */
 	bool follows_sql_mode;   /* no key: with defaults 0.6; see db/server_defaults.c */
+	bool refuses_cleartext;  /* no key: with defaults 0.6; see db/cleartext.h */
 	relmq__tls_settings tls;
 } relmq__mysql_settings;
 
@@ -278,6 +279,7 @@ typedef struct relmq__alerts_settings {
 	int format;         /* relmq__alert_format */
 	char *secret;       /* a routing key, or the secret of signatures; "": none */
 	char *secret_file;
+	const char *url_credential, *secret_credential; /* like mysql.credential */
 	int64_t timeout_ms, retry_delay_ms;
 	/* Thresholds of the rules. */
 	int64_t rows_old_ms, rows_locked_ms, message_stuck_ms, keys_held_ms, ids_reused_ms;
@@ -297,6 +299,7 @@ typedef struct relmq__serve_settings {
 	char *password; /* read from password_file; never printed; "": none */
 	char *secret_file;
 	char *secret; /* what other services send; never printed; "": they are refused */
+	const char *password_credential, *secret_credential; /* like mysql.credential */
 	int64_t timeout_ms, cache_ms, retention_ms, action_retention_ms;
 	bool actions;
 	char *user_header; /* "": the name comes from the login */
@@ -307,7 +310,8 @@ enum { RELMQ__SERVICES_MAX = 16, RELMQ__SERVICE_NAME_MAX = 64 };
 typedef struct relmq__service_settings {
 	char *name, *url; /* after loading, `url` does not end in a slash */
 	char *secret_file, *ca_file;
-	char *secret; /* never printed; "": none */
+	char *secret;                         /* never printed; "": none */
+	const char *secret_from, *credential; /* borrowed: the file or the credential of `secret`, perhaps serve's */
 	int64_t timeout_ms;
 } relmq__service_settings;
 

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/outage.h"
 #include "base/thread.h"
+#include "http/tls_files.h"
 #include "spans/otel.h"
 #include "spans/protobuf.h"
 #include "spans/span.h"
@@ -38,12 +39,14 @@ static struct {
 	/* Only the exporter's thread uses the members below. */
 	CURLM *multi;
 	CURL *easy;
+	relmq__tls_files tls;
+	unsigned tls_version;
 	relmq__span_batch *batch;
 	relmq__buf request, answer;
 	relmq__outage outage;
 	int64_t taken_ms, flush_ms, tell_ms, retry_after_ms;
 	uint64_t told;
-} x = { .outage = RELMQ__OUTAGE_INIT("spans", "the collector") };
+} x = { .tls.settings = &x.otel.tls, .outage = RELMQ__OUTAGE_INIT("spans", "the collector") };
 
 /* --- one request ------------------------------------------------------------------------------- */
 
@@ -102,6 +105,8 @@ static CURLcode post(void)
 	int running = 1, more;
 	relmq__buf_reset(&x.answer);
 	x.retry_after_ms = 0;
+	relmq__tls_files_update(&x.tls);
+	relmq__tls_files_apply(&x.tls, x.easy, &x.tls_version);
 	if (x.request.failed || !RELMQ__HTTP_SET(x.easy, POSTFIELDSIZE_LARGE, (curl_off_t) x.request.len) ||
 	    !RELMQ__HTTP_SET(x.easy, POSTFIELDS, x.request.data) || curl_multi_add_handle(x.multi, x.easy) != CURLM_OK)
 		return CURLE_OUT_OF_MEMORY;
@@ -121,10 +126,11 @@ static CURLcode post(void)
 /* The body of a refusal is not logged: it may quote a header. */
 static void note_failure(CURLcode result, long status)
 {
+	char failure[RELMQ__HTTP_FAILURE_SIZE];
 	relmq_error err;
 	if (result != CURLE_OK)
 		(void) relmq__fail_from(&err, RELMQ_ECLOSED, RELMQ_F_RETRY, RELMQ_FROM_LIB, -(int) result,
-		    "collector %s: %s", x.otel.server, curl_easy_strerror(result));
+		    "collector %s: %s", x.otel.server, relmq__http_failure(x.easy, result, failure));
 	else
 		(void) relmq__fail_from(&err, RELMQ_ECLOSED, RELMQ_F_RETRY, RELMQ_FROM_LIB, (int) status,
 		    "collector %s answers HTTP %ld%s", x.otel.server, status,

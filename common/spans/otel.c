@@ -98,6 +98,7 @@ static bool read_headers(relmq__otel *o)
 		relmq__buf_addf(&line, "%s: %s", name, json_string_value(value));
 		ok = ok && !line.failed && curl_slist_append(o->headers, line.data) != NULL;
 	}
+	relmq__http_note_headers("spans", o->headers);
 	relmq__buf_free(&line);
 	json_decref(pairs);
 	return ok;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/redact.h"
 #include "base/utf8.h"
 #include "consumer/delivery/delivery.h"
 #include "mq/encoding.h"
@@ -136,11 +137,13 @@ unsigned relmq_delivery_attempt(const relmq_delivery *d)
 
 void relmq_delivery_reason(relmq_delivery *d, const char *fmt, ...)
 {
+	char text[RELMQ__REDACTED_MAX + 1];
 	va_list args;
 	va_start(args, fmt);
-	(void) vsnprintf(d->reason, sizeof(d->reason), fmt, args);
+	(void) vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	size_t len = relmq__utf8_cut(d->reason, strlen(d->reason), RELMQ__REASON_MAX - 1);
+	size_t len = relmq__utf8_cut(text, strlen(relmq__redact(text)), RELMQ__REASON_MAX - 1);
+	memcpy(d->reason, text, len);
 	d->reason[len] = '\0';
 	relmq__utf8_sanitize(d->reason, len); /* a handler may quote any bytes */
 }

@@ -35,7 +35,7 @@ static const struct kind {
 	[RELMQ__CALL_REFUSED] = { .reaches = true, .refuses = true },
 	[RELMQ__CALL_UNSENT] = { .overloads = true },
 	[RELMQ__CALL_LOST] = { .overloads = true },
-	[RELMQ__CALL_PROXY_DENIED] = { .overloads = true, .denies = true },
+	[RELMQ__CALL_DENIED] = { .overloads = true, .denies = true },
 };
 
 static int64_t later(int64_t a, int64_t b)

@@ -23,9 +23,9 @@ typedef enum relmq__call_end {
 	RELMQ__CALL_FORBIDDEN,    /* HTTP 403 */
 	RELMQ__CALL_REFUSED,      /* HTTP 404; or a plain error, with "on_error": "outage" */
 	/* These three never cost the message an attempt. */
-	RELMQ__CALL_UNSENT,      /* the service never had the message */
-	RELMQ__CALL_LOST,        /* the service ended while it had several messages; none of them begins to wait */
-	RELMQ__CALL_PROXY_DENIED /* a proxy refuses this client */
+	RELMQ__CALL_UNSENT, /* the service never had the message */
+	RELMQ__CALL_LOST,   /* the service ended while it had several messages; none of them begins to wait */
+	RELMQ__CALL_DENIED  /* a proxy refuses this client, or its certificate is out of date */
 } relmq__call_end;
 
 typedef struct relmq__ended_call {

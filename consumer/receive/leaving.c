@@ -1,6 +1,8 @@
-/* consumer/receive/leaving.c - closes the channels that another process should get, that have a paused queue, or an old
- * prefetch. Each close raises the delivery count of the unacked messages, so a channel stays while the broker would
- * soon park one of them. */
+/* consumer/receive/leaving.c - closes the channels that another process should get, that have a paused queue, an old
+ * prefetch or old credentials. Each close raises the delivery count of the unacked messages, so a channel stays while
+ * the broker would soon park one of them. */
+#include <time.h>
+
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -10,6 +12,7 @@ enum {
 	CUT_OFF_MS = 5000,   /* without the database until a channel closes; twice as long with deliveries */
 	STEP_DOWN_MS = 1000, /* for running handlers to finish before their channel closes */
 	IDLE_MS = 1000,      /* without a backlog until a channel counts as idle */
+	BUSY_MS = 60000,     /* the longest wait for a moment without deliveries, to take new credentials */
 	RENEWED_MS = 5000    /* after a change of the prefetch, until the standbys have subscribed anew */
 };
 
@@ -67,6 +70,24 @@ static void follow_agreement(relmq__channel *c)
 	}
 }
 
+/* --- credentials ----------------------------------------------------------------------------- */
+
+/* A busy channel waits for half of its token's remaining life at most, and then ends as at a stop. */
+static void follow_credentials(relmq__channel *c)
+{
+	int64_t now_ms = relmq__now_ms(), until_s = c->conn.login.token.until_s;
+	if (atomic_load(&c->receiver->env->control->draining) || !relmq__conn_is_outdated(&c->conn))
+		return;
+	if (c->renew_by_ms == 0)
+		c->renew_by_ms =
+		    now_ms + (until_s != 0 ? relmq__earlier(BUSY_MS, (until_s - time(NULL)) * 500) : BUSY_MS);
+	if (!is_idle(c) && now_ms < c->renew_by_ms)
+		return;
+	c->renews = true;
+	c->was_silent = is_idle(c);
+	relmq__channel_leave(c, c->receiver->env->settings->consumer.shutdown_timeout_ms);
+}
+
 /* --- the database ---------------------------------------------------------------------------- */
 
 /* For how long this process has lacked its database. Workers may be silent because of slow handlers, so only the
@@ -106,6 +127,8 @@ void relmq__leaving_tick(relmq__receiver *r)
 			leave_for_database(c);
 		else if (may_leave && !atomic_load(&c->state->leaving))
 			follow_agreement(c);
+		if (may_leave && !atomic_load(&c->state->leaving))
+			follow_credentials(c);
 		if (atomic_load(&c->state->leaving) && (c->in_flight == 0 || relmq__now_ms() >= c->leave_by_ms))
 			relmq__channel_close(c);
 	}

@@ -7,6 +7,7 @@
 #include "consumer/external/calls.h"
 #include "consumer/handlers/exec/protocol.h"
 #include "consumer/handlers/http/headers.h"
+#include "consumer/handlers/http/headers_file.h"
 #include "consumer/trial/parts.h"
 #include "http/client.h"
 

@@ -98,6 +98,8 @@ static bool open_database(watch *w, relmq_error *err)
 static bool open_broker(watch *w)
 {
 	relmq_error err;
+	if (relmq__conn_is_outdated(&w->conn))
+		relmq__conn_close(&w->conn, true);
 	if (w->conn.state != NULL)
 		return true;
 	if (relmq__outage_wait_ms(&w->rabbitmq) > 0)

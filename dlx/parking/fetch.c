@@ -219,7 +219,8 @@ static relmq_code fetch(relmq__parking *p, relmq__queue_info *info, relmq_error 
 	char name[16];
 	size_t size = block_size(p);
 	relmq_code code = begin_block(p, size, err);
-	if (code == RELMQ_OK && fetcher(p)->blocks >= HOLDER_BLOCKS && p->fetched > p->acked)
+	bool is_full = fetcher(p)->blocks >= HOLDER_BLOCKS && p->fetched > p->acked;
+	if (code == RELMQ_OK && (is_full || relmq__conn_is_outdated(&fetcher(p)->conn)))
 		code = relmq__holder_next(p, err);
 	(void) snprintf(name, sizeof(name), "relmq.%09u", fetcher(p)->blocks++);
 	if (code == RELMQ_OK)

@@ -37,6 +37,7 @@ nav:
       - guides/MONITORING.md
       - guides/AUDIT.md
       - guides/BACKUPS.md
+      - guides/CREDENTIALS.md
       - guides/UPGRADING.md
   - Reference:
       - CONFIGURATION.md

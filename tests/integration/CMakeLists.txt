@@ -28,7 +28,7 @@ function(relmq_integration_test name)
 endfunction()
 
 foreach(part admin common consumer consumer/beside_application consumer/failure consumer/partitions
-    consumer/transaction dlx examples
+    consumer/transaction credentials dlx examples
     handlers policies programs publisher publisher/store publisher/wire saga telemetry)
   include(${part}/tests.cmake)
 endforeach()

@@ -45,6 +45,7 @@ declare -A group=(
 	[install]='g++'
 	[manual]='man-db bash-completion zsh'
 	[model]='spin gcc libc6-dev python3'
+	[nginx]='nginx'
 	[percona]='percona-toolkit'
 	[pika]='python3-pika'
 	[prometheus]='prometheus prometheus-alertmanager'
@@ -152,7 +153,7 @@ hold_services() {
 services_of() { # PACKAGE...
 	local name
 	for name in "$@"; do
-		[[ $name == rabbitmq-server || $name == prometheus* ]] || continue
+		[[ $name == rabbitmq-server || $name == nginx || $name == prometheus* ]] || continue
 		[[ $(systemctl is-enabled "$name" 2>/dev/null) == enabled ]] ||
 			[[ $(systemctl is-active "$name" 2>/dev/null) == active ]] || echo "$name"
 	done

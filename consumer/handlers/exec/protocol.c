@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/redact.h"
 
 enum {
 	AHEAD_BYTES = 1 << 16, /* of input lines prepared at once; the pipe holds at least as much */
@@ -57,13 +58,14 @@ static bool fault(relmq__protocol *t, const char *fmt, ...)
 /* Like fault(), and quotes the beginning of the child's output. */
 static bool fault_quoting(relmq__protocol *t, const char *what, const char *text, size_t len)
 {
-	char begin[QUOTED + 1], escaped[4 * QUOTED + 8];
-	size_t n = len < QUOTED ? len : QUOTED;
+	char begin[2 * QUOTED], escaped[4 * QUOTED + 8];
+	size_t n = len < sizeof(begin) ? len : sizeof(begin) - 1;
 	for (size_t i = 0; i < n; i++)
 		begin[i] = text[i] != '\0' ? text[i] : '?';
 	begin[n] = '\0';
+	relmq__redact(begin)[QUOTED] = '\0';
 	relmq__log_escape(begin, escaped, sizeof(escaped));
-	return fault(t, "%s: %.150s%s", what, escaped, n < len ? "..." : "");
+	return fault(t, "%s: %.150s%s", what, escaped, QUOTED < len ? "..." : "");
 }
 
 /* --- answers ---------------------------------------------------------------------------------- */

@@ -1,4 +1,4 @@
-/* consumer/handlers/http/headers.c - encodes a message as header lines, and parses headers_file. */
+/* consumer/handlers/http/headers.c - encodes a message as header lines. */
 #include "consumer/handlers/http/headers.h"
 
 #include <ctype.h>
@@ -8,18 +8,14 @@
 #include <time.h>
 
 #include "base/buf.h"
-#include "base/error.h"
 #include "base/utf8.h"
 #include "consumer/delivery/cloudevent.h"
 #include "mq/encoding.h"
 #include "records/inbox.h"
 #include "records/saga.h"
-#include "settings/config.h"
 #include "spans/context.h"
 
-enum { FILE_MAX = 64 << 10 };
-
-static bool append(struct curl_slist **list, const char *line)
+bool relmq__http_headers_append(struct curl_slist **list, const char *line)
 {
 	struct curl_slist *longer = curl_slist_append(*list, line);
 	if (longer == NULL)
@@ -28,10 +24,7 @@ static bool append(struct curl_slist **list, const char *line)
 	return true;
 }
 
-/* --- of a message ----------------------------------------------------------------------------- */
-
-/* What a header's name may be made of (RFC 9110: a token). */
-static bool is_token(char c)
+bool relmq__http_is_token(char c)
 {
 	bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 	return letter || (c >= '0' && c <= '9') || (c != '\0' && strchr("!#$%&'*+-.^_`|~", c) != NULL);
@@ -44,7 +37,7 @@ static bool is_plain(char c)
 
 static bool is_plain_in_name(char c)
 {
-	return is_token(c) && c != '%';
+	return relmq__http_is_token(c) && c != '%';
 }
 
 static bool is_plain_in_type(char c) /* allows blanks, as in "text/plain; charset=utf-8" */
@@ -70,7 +63,7 @@ typedef struct writer {
 
 static void end_line(writer *w)
 {
-	w->ok = w->ok && !w->line.failed && append(w->list, w->line.data);
+	w->ok = w->ok && !w->line.failed && relmq__http_headers_append(w->list, w->line.data);
 }
 
 static void add(writer *w, const char *name, amqp_bytes_t value)
@@ -329,78 +322,4 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const c
 		add_senders(&w, d, &t->entries[i]);
 	relmq__buf_free(&w.line);
 	return w.ok;
-}
-
-/* --- of a file -------------------------------------------------------------------------------- */
-
-/* Whether relmq sets this header itself, to describe the message or the request. headers_file must not override it. */
-static bool is_taken(const char *name, size_t len)
-{
-	static const char *const taken[] = { "Content-Type", "Content-Length", "Transfer-Encoding", "Connection",
-		"Expect", "Idempotency-Key", "traceparent" };
-	for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++)
-		if (strlen(taken[i]) == len && strncasecmp(name, taken[i], len) == 0)
-			return true;
-	return len >= 8 && strncasecmp(name, "X-Relmq-", 8) == 0;
-}
-
-/* What is wrong with a line of headers_file; NULL: nothing. */
-static const char *what_is_wrong(const char *line)
-{
-	size_t name = 0;
-	while (is_token(line[name]))
-		name++;
-	const char *value = line + name + (line[name] == ':');
-	value += strspn(value, " \t");
-	if (name == 0 || line[name] != ':' || *value == '\0')
-		return "is not of the form Name: value";
-	for (; *value != '\0'; value++)
-		if (iscntrl((unsigned char) *value) && *value != '\t')
-			return "has a control character";
-	return is_taken(line, name) ? "has a header that relmq-consumer sets itself" : NULL;
-}
-
-static relmq_code read_line(struct curl_slist **list, const char *file, size_t number, char *line, relmq_error *err)
-{
-	size_t len = strlen(line);
-	if (len > 0 && line[len - 1] == '\r')
-		line[len - 1] = '\0';
-	if (line[strspn(line, " \t")] == '\0' || line[0] == '#')
-		return RELMQ_OK;
-	const char *wrong = what_is_wrong(line);
-	if (wrong != NULL)
-		return relmq__config_refuse(err, file, "line %zu %s", number, wrong);
-	return append(list, line) ? RELMQ_OK : relmq__fail_nomem(err);
-}
-
-relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq_error *err)
-{
-	relmq__buf text = { 0 };
-	relmq_code code = relmq__config_file_text(file, FILE_MAX, &text, err);
-	if (code == RELMQ_OK && text.len > 0 && memchr(text.data, '\0', text.len) != NULL)
-		code = relmq__config_refuse(err, file, "has a NUL inside");
-	relmq__buf_add(&text, "", 1);
-	if (code == RELMQ_OK && text.failed)
-		code = relmq__fail_nomem(err);
-	char *rest = text.data, *line;
-	for (size_t number = 1; code == RELMQ_OK && (line = strsep(&rest, "\n")) != NULL; number++)
-		code = read_line(list, file, number, line, err);
-	if (text.data != NULL)
-		explicit_bzero(text.data, text.cap);
-	relmq__buf_free(&text);
-	return code;
-}
-
-bool relmq__http_headers_equal(const struct curl_slist *a, const struct curl_slist *b)
-{
-	for (; a != NULL && b != NULL && strcmp(a->data, b->data) == 0; b = b->next)
-		a = a->next;
-	return a == NULL && b == NULL;
-}
-
-void relmq__http_headers_wipe(struct curl_slist *list)
-{
-	for (struct curl_slist *line = list; line != NULL; line = line->next)
-		explicit_bzero(line->data, strlen(line->data));
-	curl_slist_free_all(list);
 }

@@ -1,5 +1,5 @@
-/* consumer/handlers/http/headers.h - the header lines of a request, from a message and from a file. No content of a
- * message can start a new line or a header of another name.
+/* consumer/handlers/http/headers.h - the header lines that describe a message. No content of a message can
+ * start a new line or a header of another name.
  *
  * Visible ASCII in a message is sent unchanged. Space, % and all other bytes are sent as %XX, so the server can decode
  * the exact bytes.
@@ -16,11 +16,9 @@
  *  memory. False: out of memory. */
 RELMQ_CHECK bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const char *source);
 
-/** Appends the lines "Name: value" of a file, skipping empty lines and lines that start with #. RELMQ_ECONFIG names the
- *  file and the line number but not the content, which may be secret. */
-RELMQ_CHECK relmq_code relmq__http_headers_read(struct curl_slist **list, const char *file, relmq_error *err);
-bool relmq__http_headers_equal(const struct curl_slist *a, const struct curl_slist *b);
-/** Overwrites and frees header lines, which may be secret. */
-void relmq__http_headers_wipe(struct curl_slist *list);
+/** False: out of memory. */
+bool relmq__http_headers_append(struct curl_slist **list, const char *line);
+/** What a header's name may be made of (RFC 9110: a token). */
+bool relmq__http_is_token(char c);
 
 #endif

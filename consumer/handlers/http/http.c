@@ -8,65 +8,103 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "consumer/handlers/factory.h"
-#include "consumer/handlers/http/headers.h"
 #include "consumer/handlers/http/request.h"
 
 enum {
 	CONNECTING_MAX = 64, /* requests that connect at once; more would overflow the server's backlog */
 	RETRY_AFTER_MAX_MS = 3600 * 1000,
+	SKEW_S = 60,    /* the server's clock may be so far ahead, or a tenth of a short certificate's life */
 	NEWS_MS = 10000 /* a shorter Retry-After is logged at debug level only */
 };
 
 typedef struct http_handler {
 	relmq__handler base; /* must be the first member */
 	const relmq__consumer_queue *queue;
-	relmq__tls_settings tls;    /* its strings are borrowed from the settings */
-	struct curl_slist *headers; /* the lines of headers_file */
+	relmq__tls_settings tls;          /* its strings are borrowed from the settings */
+	struct curl_slist *headers;       /* the lines of headers_file at the start */
+	_Atomic int64_t accepted_until_s; /* the end of an invalid certificate that the service has accepted */
 	char server[RELMQ__HTTP_SERVER_SIZE];
 } http_handler;
 
 typedef struct http_worker {
-	const http_handler *handler;
+	http_handler *handler;
 	relmq__http_site site;
-	struct curl_slist *headers; /* headers_file as read again after a refusal; NULL: use the handler's */
-	size_t made, most;          /* the entries of `requests` that exist, and that may */
-	relmq__http_request *idle;  /* a stack, so that a few calls keep reusing a few connections */
+	int64_t looked_ms;         /* at the files of the credentials */
+	size_t made, most;         /* the entries of `requests` that exist, and that may */
+	relmq__http_request *idle; /* a stack, so that a few calls keep reusing a few connections */
 	relmq__http_request *requests[];
 } http_worker;
 
-/* --- refusals --------------------------------------------------------------------------------- */
+/* --- credentials ------------------------------------------------------------------------------ */
 
-enum { UNAUTHORIZED = 401, FORBIDDEN = 403, NOT_FOUND = 404, PROXY_UNAUTHORIZED = 407 };
+enum { BAD_REQUEST = 400, UNAUTHORIZED = 401, FORBIDDEN = 403, NOT_FOUND = 404, PROXY_UNAUTHORIZED = 407 };
 
-/* After a refused login, headers_file may hold a new token. An empty or wrong file is ignored: it may be half
- * written. */
-static void read_headers_again(http_worker *w, int status)
+static void look_at_files(http_worker *w)
 {
-	struct curl_slist *lines = NULL;
-	const char *file = w->handler->queue->handler.headers_file;
-	bool found = file[0] != '\0' && relmq__http_headers_read(&lines, file, NULL) == RELMQ_OK && lines != NULL &&
-	    !relmq__http_headers_equal(lines, w->site.headers);
-	relmq__http_headers_wipe(found ? w->headers : lines);
-	if (!found)
+	if (w->looked_ms == relmq__now_ms())
 		return;
-	LOG_INFO("http", "%s: answers %d; trying the new content of %s", w->handler->server, status, file);
-	w->site.headers = w->headers = lines;
-	w->site.headers_version++;
+	relmq__headers_file_update(&w->site.headers);
+	if (w->site.tls != NULL)
+		relmq__tls_files_update(&w->site.tls_files);
+	w->looked_ms = relmq__now_ms();
 }
 
-static bool has_newer_headers(http_worker *w, const relmq__http_request *r)
+/* True: the login was refused, and other lines of headers_file may do. Those are newer ones, or else the former ones,
+ * because the file may be rewritten before the service learns a key. */
+static bool choose_other_headers(http_worker *w, relmq__http_request *r)
 {
+	relmq__headers_file *file = &w->site.headers;
 	int status = r->answer.status;
-	if (status != UNAUTHORIZED && status != FORBIDDEN && status != PROXY_UNAUTHORIZED)
+	bool is_refused = status == UNAUTHORIZED || status == FORBIDDEN || status == PROXY_UNAUTHORIZED;
+	if (r->headers_version == file->version && (r->with_former ? is_refused : status / 100 == 2))
+		relmq__headers_file_forget_former(file);
+	if (!is_refused || r->repeated)
 		return false;
-	if (r->headers_version == w->site.headers_version)
-		read_headers_again(w, status);
-	return r->headers_version != w->site.headers_version;
+	relmq__headers_file_update(file);
+	r->with_former = r->headers_version == file->version;
+	return !r->with_former || file->former != NULL;
+}
+
+/* Whether a connection has ended before the request was sent, but not while a proxy had it. */
+static bool hangs_up(const relmq__http_request *r, CURLcode result)
+{
+	long tunnel = 0;
+	(void) curl_easy_getinfo(r->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel);
+	return !r->sent && (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR) &&
+	    (!r->asked_proxy || tunnel / 100 == 2);
+}
+
+/* Whether the client certificate is out of date, and the request has ended as gateways then end it. nginx completes
+ * the handshake and answers 400, which would park the message. A service that accepts the certificate all the same
+ * means what it answers. */
+static bool refuses_certificate(http_handler *h, const relmq__http_request *r, CURLcode result)
+{
+	enum { CERTIFICATE_ERROR = 495, CERTIFICATE_REQUIRED = 496 };
+	const relmq__validity v = r->certificate;
+	int status = r->answer.status;
+	if (!r->certificate_was_invalid && !relmq__is_invalid(v, relmq__earlier(SKEW_S, (v.until_s - v.from_s) / 10)))
+		return false;
+	if (status / 100 == 2 && r->certificate_was_invalid && time(NULL) >= v.until_s + SKEW_S)
+		h->accepted_until_s = v.until_s;
+	if (status == 0)
+		return !r->sent_before && (r->cert_refused || hangs_up(r, result));
+	return h->accepted_until_s != v.until_s &&
+	    (status == BAD_REQUEST || status == UNAUTHORIZED || status == FORBIDDEN || status == CERTIFICATE_ERROR ||
+	        status == CERTIFICATE_REQUIRED);
+}
+
+static relmq__call_end blame_certificate(const relmq__http_request *r)
+{
+	char when[RELMQ__VALIDITY_SIZE];
+	relmq_delivery_reason(r->delivery, "the client certificate %s: renew handler.tls.cert_file and key_file",
+	    relmq__validity_text(r->certificate, when));
+	return RELMQ__CALL_DENIED;
 }
 
 /* --- the outcome ------------------------------------------------------------------------------ */
@@ -98,17 +136,23 @@ static relmq__call_end broke_off(const http_handler *h, const relmq__http_reques
 static relmq__call_end found_no_server(const http_worker *w, const relmq__http_request *r, CURLcode result)
 {
 	const http_handler *h = w->handler;
-	long tunnel = 0;
-	(void) curl_easy_getinfo(r->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel);
-	if (tunnel == PROXY_UNAUTHORIZED) {
-		relmq_delivery_reason(r->delivery, "HTTP %ld from the proxy", tunnel);
-		return RELMQ__CALL_PROXY_DENIED;
+	char why[RELMQ__HTTP_FAILURE_SIZE], proxy[RELMQ__HTTP_SERVER_SIZE];
+	long refusal = relmq__http_proxy_refusal(r->easy);
+	if (refusal != 0)
+		(void) relmq__http_failure(r->easy, result, why);
+	else if (h->tls.enabled && (r->cert_refused || hangs_up(r, result)))
+		(void) snprintf(why, sizeof(why),
+		    "the server hangs up after the TLS handshake: is handler.tls.cert_file what it wants?");
+	else if (r->asked_proxy)
+		(void) snprintf(
+		    why, sizeof(why), "through the proxy %.40s: %.90s", relmq__http_proxy(proxy), text_of(r, result));
+	else
+		(void) snprintf(why, sizeof(why), "%.130s", text_of(r, result));
+	if ((refusal == FORBIDDEN || refusal == PROXY_UNAUTHORIZED) && !r->sent_before) {
+		relmq_delivery_reason(r->delivery, "%s", why);
+		return RELMQ__CALL_DENIED;
 	}
-	bool after_handshake = h->tls.enabled && (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR);
-	relmq__calls_pause(w->site.calls, (int) result, "%.90s: %.130s", h->server,
-	    r->cert_refused || after_handshake
-	        ? "the server hangs up after the TLS handshake: is handler.tls.cert_file what it wants?"
-	        : text_of(r, result));
+	relmq__calls_pause(w->site.calls, (int) result, "%.90s: %.130s", h->server, why);
 	return r->sent_before ? RELMQ__CALL_LOST : RELMQ__CALL_UNSENT;
 }
 
@@ -144,6 +188,8 @@ static void note_body(const http_worker *w, const relmq__http_request *r)
 static relmq__call_end classify_end(const http_worker *w, const relmq__http_request *r, CURLcode result)
 {
 	int status = r->answer.status;
+	if (refuses_certificate(w->handler, r, result))
+		return blame_certificate(r);
 	if (!relmq__http_request_is_answered(r, result))
 		return r->sent && !r->cert_refused ? broke_off(w->handler, r, result) : found_no_server(w, r, result);
 	relmq__http_answer_apply(&r->answer, r->delivery);
@@ -156,7 +202,7 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 		return status == FORBIDDEN ? RELMQ__CALL_FORBIDDEN : RELMQ__CALL_UNAUTHORIZED;
 	if (status == NOT_FOUND) /* a gateway also answers 404 while it has no route to the service */
 		return RELMQ__CALL_REFUSED;
-	return status == PROXY_UNAUTHORIZED ? RELMQ__CALL_PROXY_DENIED : RELMQ__CALL_ANSWERED;
+	return status == PROXY_UNAUTHORIZED ? RELMQ__CALL_DENIED : RELMQ__CALL_ANSWERED;
 }
 
 static void end(http_worker *w, relmq__http_request *r, CURLcode result)
@@ -167,7 +213,7 @@ static void end(http_worker *w, relmq__http_request *r, CURLcode result)
 	w->idle = r;
 }
 
-/* A request is repeated at once, one time for each reason: a stale connection, a refused HTTP/1.1, or a new token. */
+/* A request is repeated at once, one time for each reason: a stale connection, a refused HTTP/1.1, or another token. */
 static void on_done(void *arg, void *request, CURLcode result)
 {
 	http_worker *w = arg;
@@ -175,7 +221,7 @@ static void on_done(void *arg, void *request, CURLcode result)
 	bool turned = relmq__http_request_turn_to_http2(r, result);
 	bool stale = turned || (!r->fresh && relmq__http_request_was_stale(r, result));
 	relmq__http_request_stop(r);
-	bool renewed = !stale && !r->repeated && has_newer_headers(w, r);
+	bool renewed = !stale && choose_other_headers(w, r);
 	if ((!stale && !renewed) || (r->sent && relmq__calls_never_repeat(w->site.calls))) {
 		end(w, r, result);
 		return;
@@ -222,7 +268,8 @@ static void begin(void *own, relmq_delivery *d)
 	d->call.with = r;
 	r->delivery = d;
 	r->fresh = d->worker.isolated || relmq__calls_never_repeat(c);
-	r->repeated = r->sent_before = r->tries_http2 = false;
+	r->repeated = r->with_former = r->sent_before = r->tries_http2 = false;
+	look_at_files(w);
 	if (!relmq__http_request_start(r))
 		end(w, r, CURLE_OUT_OF_MEMORY);
 }
@@ -250,21 +297,24 @@ static void detach(void *own)
 	for (size_t i = 0; i < w->made; i++)
 		relmq__http_request_free(w->requests[i]);
 	relmq__http_pool_free(&w->site.pool);
-	relmq__http_headers_wipe(w->headers);
+	relmq__headers_file_free(&w->site.headers);
+	relmq__tls_files_free(&w->site.tls_files);
 	free(w);
 }
 
 static relmq_code attach(relmq__handler *base, relmq__calls *calls, void **own, relmq_error *err)
 {
-	const http_handler *h = (const http_handler *) base;
+	http_handler *h = (http_handler *) base;
 	size_t most = calls->breaker->concurrency > 0 ? calls->breaker->concurrency : 1;
 	http_worker *w = calloc(1, sizeof(*w) + most * sizeof(relmq__http_request *));
 	if (w == NULL)
 		return relmq__fail_nomem(err);
 	w->handler = h;
 	w->most = most;
-	w->site = (relmq__http_site){ .calls = calls, .tls = h->tls.enabled ? &h->tls : NULL, .headers = h->headers };
-	if (!relmq__http_pool_init(&w->site.pool, most)) {
+	w->site =
+	    (relmq__http_site){ .calls = calls, .tls = h->tls.enabled ? &h->tls : NULL, .tls_files.settings = &h->tls };
+	if (!relmq__http_pool_init(&w->site.pool, most) ||
+	    !relmq__headers_file_init(&w->site.headers, h->queue->handler.headers_file, h->headers)) {
 		detach(w);
 		return relmq__fail_nomem(err);
 	}

@@ -82,6 +82,8 @@ static int on_debug(CURL *easy, curl_infotype type, char *data, size_t size, voi
 	if (type == CURLINFO_HEADER_OUT && strncmp(data, post, sizeof(post) - 1) == 0) {
 		r->sent = true;
 		set_connecting(r, false);
+	} else if (type == CURLINFO_HEADER_OUT) {
+		r->asked_proxy = !r->sent;
 	} else if (type == CURLINFO_SSL_DATA_IN && size == ALERT_SIZE) {
 		r->cert_refused = is_about_certificate((unsigned char) data[1]);
 	}
@@ -203,9 +205,11 @@ bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result)
 static bool build_headers(relmq__http_request *r)
 {
 	r->headers = curl_slist_append(NULL, "Expect:"); /* do not wait for "100 Continue" */
-	r->headers_version = r->site->headers_version;
+	r->headers_version = r->site->headers.version;
+	const struct curl_slist *own =
+	    r->with_former && r->site->headers.former != NULL ? r->site->headers.former : r->site->headers.lines;
 	bool ok = r->headers != NULL;
-	for (const struct curl_slist *own = r->site->headers; ok && own != NULL; own = own->next)
+	for (; ok && own != NULL; own = own->next)
 		ok = curl_slist_append(r->headers, own->data) != NULL;
 	relmq__bodies *bodies = r->site->calls->bodies;
 	const char *source = r->site->calls->queue->handler.cloudevents_source;
@@ -227,7 +231,10 @@ bool relmq__http_request_start(relmq__http_request *r)
 	relmq__http_answer_reset(&r->answer);
 	r->text[0] = '\0';
 	r->offset = 0;
-	r->sent = r->cert_refused = false;
+	r->sent = r->cert_refused = r->asked_proxy = false;
+	relmq__tls_files_apply(&r->site->tls_files, r->easy, &r->tls_version);
+	r->certificate = r->site->tls_files.validity;
+	r->certificate_was_invalid = r->site->tls_files.is_invalid;
 	r->answer.decompressed = r->site->needs_decompression; /* on demand: libcurl fails on an unknown encoding */
 	set_connecting(r, true);
 	set_version(r);

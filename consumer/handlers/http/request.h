@@ -5,18 +5,20 @@
 
 #include "consumer/external/calls.h"
 #include "consumer/handlers/http/answer.h"
+#include "consumer/handlers/http/headers_file.h"
 #include "consumer/handlers/http/pool.h"
 #include "http/client.h"
+#include "http/tls_files.h"
 
 typedef struct relmq__http_site { /* what the requests of a worker share */
 	relmq__calls *calls;
-	const relmq__tls_settings *tls;   /* NULL for http:// */
-	const struct curl_slist *headers; /* the lines of headers_file */
-	unsigned headers_version;         /* how often `headers` has changed */
-	size_t connecting;                /* requests that run, and have sent nothing yet */
-	bool speaks_http1, needs_http2;   /* the HTTP version that the service's answers have shown */
-	bool needs_decompression;         /* the service has answered in a compression that only libcurl knows */
-	bool emits;                       /* the service has sent `emit`, so a body behind a malformed header matters */
+	const relmq__tls_settings *tls; /* NULL for http:// */
+	relmq__tls_files tls_files;
+	relmq__headers_file headers;
+	size_t connecting;              /* requests that run, and have sent nothing yet */
+	bool speaks_http1, needs_http2; /* the HTTP version that the service's answers have shown */
+	bool needs_decompression;       /* the service has answered in a compression that only libcurl knows */
+	bool emits;                     /* the service has sent `emit`, so a body behind a malformed header matters */
 	bool logged_unread;
 	relmq__http_pool pool;
 } relmq__http_site;
@@ -29,13 +31,17 @@ typedef struct relmq__http_request {
 	/* Set by http.c, before relmq__http_request_start(). */
 	relmq_delivery *delivery;
 	bool fresh;       /* the request needs a new connection */
-	bool repeated;    /* the request was repeated with a newer headers_file */
+	bool repeated;    /* the request was repeated with other lines of headers_file */
+	bool with_former; /* send the former lines of headers_file */
 	bool sent_before; /* some bytes were sent on a connection that was lost */
 	bool tries_http2; /* offer HTTP/2, because the service has refused HTTP/1.1 */
 	/* Set anew by each relmq__http_request_start(). */
 	struct curl_slist *headers; /* the request's header lines; NULL: the request does not run */
-	unsigned headers_version;
-	size_t offset; /* the bytes sent of a body that is read from the spill file */
+	unsigned headers_version, tls_version;
+	relmq__validity certificate;  /* of the client certificate */
+	bool certificate_was_invalid; /* at the handshake already */
+	bool asked_proxy;             /* a CONNECT was sent */
+	size_t offset;                /* the bytes sent of a body that is read from the spill file */
 	bool connecting, offers_http2;
 	bool sent;                  /* some bytes were sent on the current connection */
 	bool cert_refused;          /* the server refused the client certificate */

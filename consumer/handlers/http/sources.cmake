@@ -1,8 +1,10 @@
 # Only the programs have this kind, so that the library does not need libcurl.
 set(relmq_http_handler
     ${PROJECT_SOURCE_DIR}/common/http/client.c
+    ${PROJECT_SOURCE_DIR}/common/http/tls_files.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/answer.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/headers.c
+    ${PROJECT_SOURCE_DIR}/consumer/handlers/http/headers_file.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/http.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/members.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/pool.c

@@ -1,6 +1,7 @@
 /* service.c - the answer of another service. The first byte chooses the question and the HTTP status. A refused answer
  * has a cause in printable ASCII, and an accepted one has only what the code behind the check relies on. */
 #include "admin/services/answer.h"
+#include "base/redact.h"
 #include "fuzz/fuzz.h"
 #include "records/report.h"
 
@@ -44,6 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	const relmq__question question = (relmq__question) (data[0] % 4);
 	const long status = (data[0] & 4) == 0 ? 200 : 400 + data[0] / 8;
+	relmq__redact_note("service", secret);
 	relmq__answer_read(&a, question, status, (const char *) data + 1, size - 1);
 	FUZZ_CHECK((a.json == NULL) == (a.why[0] != '\0') && (a.json == NULL || status == 200), "%s", a.why);
 	FUZZ_CHECK(strstr(a.why, secret) == NULL, "the cause has the secret");

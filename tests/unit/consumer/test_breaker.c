@@ -275,12 +275,11 @@ Test(breaker, with_a_limit_of_0_every_failure_counts)
 Test(breaker, a_call_that_did_not_reach_the_service_never_counts)
 {
 	breaker.outage_limit_us = 0;
-	for (relmq__call_end how = RELMQ__CALL_UNSENT; how <= RELMQ__CALL_PROXY_DENIED; how++) {
+	for (relmq__call_end how = RELMQ__CALL_UNSENT; how <= RELMQ__CALL_DENIED; how++) {
 		message *m = begin();
 		for (int i = 0; i < 5; i++) {
 			relmq__judgement j = end(m, how);
-			cr_assert(
-			    j.cost == RELMQ__COSTS_NOTHING && j.refuses_client == (how == RELMQ__CALL_PROXY_DENIED));
+			cr_assert(j.cost == RELMQ__COSTS_NOTHING && j.refuses_client == (how == RELMQ__CALL_DENIED));
 			accept_one();
 			(void) again(m);
 		}

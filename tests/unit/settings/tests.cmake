@@ -1,5 +1,6 @@
 relmq_unit_test(config)
 relmq_unit_test(hosts)
+relmq_unit_test(renewed)
 relmq_unit_test(saga_settings)
 relmq_unit_test(settings)
 relmq_unit_test(settings_alerts)

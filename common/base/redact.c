@@ -1,0 +1,193 @@
+/* base/redact.c - reduces secrets and texts to their letters and digits, and compares the hashes of short runs. */
+#include "base/redact.h"
+
+#include <ctype.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/idset.h"
+
+enum {
+	RUN = 12,     /* so many letters of a secret are found anywhere; a shorter secret only as whole words */
+	SHORTEST = 4, /* more than the bytes of "***", so a text never grows */
+	VALUES = 4 /* of one source: an answer may come after the next renewal, and an old token may still be valid */
+};
+
+typedef struct noted {
+	struct noted *next;     /* noted earlier */
+	uint64_t source, value; /* hashes */
+	relmq__idset runs;
+} noted;
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static noted *all;
+
+/* --- letters ---------------------------------------------------------------------------------- */
+
+static bool is_letter(char c)
+{
+	return (unsigned char) c < 0x80 && isalnum((unsigned char) c);
+}
+
+static bool begins_with_hex(const char *text, size_t digits)
+{
+	while (digits > 0 && isxdigit((unsigned char) *text++))
+		digits--;
+	return digits == 0;
+}
+
+/* The length of the escape at the start of `text`, such as %2B, \u002b, \n or &#x2B;. 0: there is none. */
+static size_t escape_length(const char *text)
+{
+	enum { ENTITY_MAX = 8 };
+	if (text[0] == '%')
+		return begins_with_hex(text + 1, 2) ? 3 : 0;
+	if (text[0] == '\\' && text[1] == 'u')
+		return begins_with_hex(text + 2, 4) ? 6 : 0;
+	if (text[0] == '\\')
+		return text[1] != '\0' && strchr("nrt", text[1]) != NULL ? 2 : 0;
+	size_t len = 1;
+	while (text[0] == '&' && len < ENTITY_MAX && (is_letter(text[len]) || text[len] == '#'))
+		len++;
+	return text[0] == '&' && text[len] == ';' ? len + 1 : 0;
+}
+
+/* Skips punctuation, blanks and escapes. Bytes outside ASCII count as letters. */
+static const char *next_letter(const char *at, const char *end)
+{
+	while (at < end && (unsigned char) *at < 0x80 && !is_letter(*at)) {
+		size_t escape = escape_length(at);
+		at += escape > 0 ? escape : 1;
+	}
+	return at;
+}
+
+/* --- secrets ---------------------------------------------------------------------------------- */
+
+static bool add_runs(relmq__idset *runs, const char *line, const char *end)
+{
+	char run[RUN];
+	size_t len = 0;
+	for (const char *at = next_letter(line, end); at < end; at = next_letter(at + 1, end)) {
+		if (len == RUN)
+			memmove(run, run + 1, --len);
+		run[len++] = *at;
+		if (len == RUN && !relmq__idset_add(runs, relmq__hash(run, len)))
+			return false;
+	}
+	return len < SHORTEST || relmq__idset_add(runs, relmq__hash(run, len));
+}
+
+static void free_noted(noted *n)
+{
+	if (n != NULL)
+		relmq__idset_free(&n->runs);
+	free(n);
+}
+
+/* NULL: out of memory. */
+static noted *new_noted(const char *secrets)
+{
+	noted *n = calloc(1, sizeof(*n));
+	bool ok = n != NULL && relmq__idset_init(&n->runs, strlen(secrets));
+	for (const char *line = secrets, *end; ok && *line != '\0'; line = end + (*end == '\n')) {
+		end = line + strcspn(line, "\n");
+		ok = add_runs(&n->runs, line, end);
+	}
+	if (ok)
+		return n;
+	free_noted(n);
+	return NULL;
+}
+
+/* Takes the source's entry with this value out of the list, or else its oldest, if it has no room for another. */
+static noted *take_out(uint64_t source, uint64_t value)
+{
+	size_t count = 0;
+	for (noted **at = &all, *n; (n = *at) != NULL; at = &n->next) {
+		if (n->source == source && (n->value == value || ++count == VALUES)) {
+			*at = n->next;
+			return n;
+		}
+	}
+	return NULL;
+}
+
+void relmq__redact_note(const char *source, const char *secrets)
+{
+	if (secrets == NULL || strlen(secrets) < SHORTEST)
+		return;
+	uint64_t of = relmq__hash(source, strlen(source)), value = relmq__hash(secrets, strlen(secrets));
+	(void) pthread_mutex_lock(&lock);
+	noted *n = take_out(of, value);
+	if (n == NULL || n->value != value) {
+		free_noted(n);
+		n = new_noted(secrets);
+	}
+	if (n != NULL) {
+		*n = (noted){ all, of, value, n->runs };
+		all = n;
+	}
+	(void) pthread_mutex_unlock(&lock);
+}
+
+/* --- texts ------------------------------------------------------------------------------------ */
+
+typedef struct letters { /* of a text */
+	size_t count;
+	char byte[RELMQ__REDACTED_MAX];
+	uint16_t offset[RELMQ__REDACTED_MAX]; /* in the text */
+} letters;
+
+/* Whether a word ends before the letter with this index. Scripts outside ASCII may have no blanks between words. */
+static bool is_boundary(const letters *l, size_t i)
+{
+	return i == 0 || i == l->count || l->offset[i - 1] + 1 != l->offset[i] || !is_letter(l->byte[i - 1]) ||
+	    !is_letter(l->byte[i]);
+}
+
+/* How many letters from this index on belong to a secret. */
+static size_t secret_length(const letters *l, size_t i)
+{
+	size_t least = is_boundary(l, i) ? SHORTEST : RUN;
+	for (size_t len = l->count - i < RUN ? l->count - i : RUN; len >= least; len--) {
+		if (len < RUN && !is_boundary(l, i + len))
+			continue;
+		uint64_t run = relmq__hash(l->byte + i, len);
+		for (const noted *n = all; n != NULL; n = n->next)
+			if (relmq__idset_has(&n->runs, run))
+				return len;
+	}
+	return 0;
+}
+
+/* Overwrites each secret with NULs first, because runs overlap. */
+char *relmq__redact(char *text)
+{
+	letters l = { 0 };
+	const char *end = text + strnlen(text, RELMQ__REDACTED_MAX);
+	for (const char *at = next_letter(text, end); at < end; at = next_letter(at + 1, end)) {
+		l.byte[l.count] = *at;
+		l.offset[l.count++] = (uint16_t) (at - text);
+	}
+	(void) pthread_mutex_lock(&lock);
+	for (size_t i = 0; i < l.count; i++) {
+		size_t len = secret_length(&l, i);
+		if (len > 0)
+			memset(text + l.offset[i], '\0', (size_t) l.offset[i + len - 1] + 1 - l.offset[i]);
+	}
+	(void) pthread_mutex_unlock(&lock);
+	char *out = text;
+	size_t hidden = 0;
+	for (const char *at = text; at < end; at++) {
+		hidden = *at == '\0' ? hidden + 1 : 0;
+		if (hidden == 0)
+			*out++ = *at;
+		else if (hidden <= strlen("***"))
+			*out++ = '*';
+	}
+	*out = '\0';
+	return text;
+}

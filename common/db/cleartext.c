@@ -1,0 +1,105 @@
+/* db/cleartext.c - restricts the authentication plugins of each client library. */
+#include "db/cleartext.h"
+
+#include <arpa/inet.h>
+#include <errmsg.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/log.h"
+
+static atomic_bool has_warned;
+
+#if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
+enum { PLUGIN_NOT_ALLOWED = 5010 };
+
+static bool sends_by_default(void)
+{
+	return true;
+}
+
+/* Before 3.4, the library logs in at a server without TLS unless it verifies. */
+static bool requires_tls(const relmq__tls_settings *t)
+{
+	return t->enabled && t->verify;
+}
+
+/* The list lacks mysql_clear_password and dialog. Before 3.3 the library has no such option. */
+void relmq__cleartext_set(MYSQL *mysql, bool allowed)
+{
+	(void) mysql, (void) allowed;
+#if MARIADB_PACKAGE_VERSION_ID >= 30300
+	if (!allowed)
+		(void) mysql_options(mysql, MARIADB_OPT_RESTRICTED_AUTH,
+		    "mysql_native_password,caching_sha2_password,sha256_password,client_ed25519,parsec,"
+		    "auth_gssapi_client,mysql_old_password");
+#endif
+}
+
+bool relmq__cleartext_was_refused(MYSQL *mysql)
+{
+	return mysql_errno(mysql) == PLUGIN_NOT_ALLOWED;
+}
+#else
+static bool sends_by_default(void)
+{
+	const char *value = getenv("LIBMYSQL_ENABLE_CLEARTEXT_PLUGIN");
+	return value != NULL && strchr("1Yy", value[0]) != NULL;
+}
+
+static bool requires_tls(const relmq__tls_settings *t)
+{
+	return t->enabled;
+}
+
+/* No option overrides the library's variable. With it, only a connection that must have TLS keeps the password safe. */
+void relmq__cleartext_set(MYSQL *mysql, bool allowed)
+{
+	unsigned mode = SSL_MODE_REQUIRED;
+	(void) mysql_options(mysql, MYSQL_ENABLE_CLEARTEXT_PLUGIN, &allowed);
+	if (!allowed && sends_by_default())
+		(void) mysql_options(mysql, MYSQL_OPT_SSL_MODE, &mode);
+}
+
+/* A plugin that is missing has the same error number, so only the plugin's name tells. */
+bool relmq__cleartext_was_refused(MYSQL *mysql)
+{
+	if (sends_by_default())
+		return mysql_errno(mysql) == CR_SSL_CONNECTION_ERROR && (mysql->server_capabilities & CLIENT_SSL) == 0;
+	return mysql_errno(mysql) == CR_AUTH_PLUGIN_CANNOT_LOAD &&
+	    strstr(mysql_error(mysql), "mysql_clear_password") != NULL;
+}
+#endif
+
+static bool is_loopback(const char *host)
+{
+	struct in_addr v4;
+	struct in6_addr v6;
+	if (inet_pton(AF_INET, host, &v4) == 1)
+		return ntohl(v4.s_addr) >> 24 == IN_LOOPBACKNET;
+	return inet_pton(AF_INET6, host, &v6) == 1 ? IN6_IS_ADDR_LOOPBACK(&v6) : strcasecmp(host, "localhost") == 0;
+}
+
+/* What worked before defaults 0.6 goes on with earlier defaults. */
+static bool is_tolerated(const relmq__mysql_settings *s)
+{
+	return !s->refuses_cleartext && !s->tls.enabled && sends_by_default();
+}
+
+bool relmq__cleartext_is_allowed(const relmq__mysql_settings *s, const char *host)
+{
+	bool by_socket = s->socket != NULL && s->socket[0] != '\0';
+	return by_socket || is_loopback(host) || requires_tls(&s->tls) || (is_tolerated(s) && has_warned);
+}
+
+bool relmq__cleartext_give_in(const MYSQL *mysql, const relmq__mysql_settings *s, const char *server)
+{
+	if (is_tolerated(s) && !atomic_exchange(&has_warned, true))
+		LOG_WARN("database",
+		    "%.80s gets the password of %.40s in cleartext and without TLS: set mysql.tls.enabled; defaults 0.6"
+		    " refuse such a login",
+		    server, s->user);
+	return is_tolerated(s) || (s->tls.enabled && (mysql->server_capabilities & CLIENT_SSL) != 0);
+}

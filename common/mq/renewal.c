@@ -1,0 +1,104 @@
+/* mq/renewal.c - tells when a connection should be replaced, because its password or TLS files are new.
+ *
+ * The broker keeps a connection whose token has expired, and refuses what it asks for. AMQP's connection.update-secret
+ * would avoid a new connection, but rabbitmq-c 0.11 cannot read its answer, and it renews no certificate. */
+#include <pthread.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "mq/connection.h"
+
+enum {
+	LOOK_MS = 250,      /* between two looks at a connection's files */
+	ACCEPTED_MS = 2000, /* how long a good login counts for other connections */
+	RETRY_FIRST_MS = 1000,
+	RETRY_MAX_MS = 30000,
+	SLOW_FACTOR = 10, /* a failed login is followed by a pause of this multiple of its time */
+	SKEW_S = 2,       /* the broker's clock may be so far ahead */
+	TRIALS = 16
+};
+
+/* The last login that has tested some credentials. The connections of a process share it, so that a wrong password
+ * costs one refused login and not one for each partition. */
+typedef struct trial {
+	uint64_t version;
+	bool accepted, logged;
+	int64_t until_ms; /* the result counts until then; INT64_MAX while a thread logs in */
+	relmq__backoff backoff;
+} trial;
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static trial trials[TRIALS];
+
+uint64_t relmq__conn_read_files(relmq__conn *c)
+{
+	char joined[PATH_MAX];
+	const relmq__rabbitmq_settings *s = c->settings;
+	const char *const paths[RELMQ__LOGIN_FILES] = { relmq__secret_path(s->password_file, s->credential, joined),
+		s->tls.cert_file, s->tls.key_file, s->tls.ca_file };
+	uint64_t parts[RELMQ__LOGIN_FILES + 1] = { [RELMQ__LOGIN_FILES] = relmq__hash(s->user, strlen(s->user)) };
+	for (size_t i = 0; i < (s->tls.enabled ? RELMQ__LOGIN_FILES : 1); i++) {
+		(void) relmq__file_changed(&c->login.files[i], paths[i]);
+		parts[i] = c->login.files[i].content;
+	}
+	c->login.look_at_ms = relmq__now_ms() + LOOK_MS;
+	return relmq__hash(parts, sizeof(parts));
+}
+
+/* The broker checks its limit of connections after the credentials, and the old connection will make room. */
+static void log_in(const relmq__conn *c, trial *t)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	int64_t began_ms = relmq__now_ms();
+	bool was_accepted = t->accepted;
+	t->accepted = relmq__conn_try_new_files(c, &err) == RELMQ_OK || relmq__conn_at_limit(&err);
+	int64_t now_ms = relmq__now_ms();
+	t->until_ms = now_ms +
+	    (t->accepted ? ACCEPTED_MS : relmq__backoff_next_ms(&t->backoff) + SLOW_FACTOR * (now_ms - began_ms));
+	if (t->accepted && !was_accepted)
+		LOG_INFO("rabbitmq", "the password or a TLS file is new, so the connections are renewed");
+	else if (!t->accepted && !t->logged)
+		LOG_WARN("rabbitmq", "the new password or TLS file does not work yet, so the connections stay: %s",
+		    err.text);
+	t->logged = true;
+}
+
+static bool is_accepted(const relmq__conn *c, uint64_t version)
+{
+	trial *shared = &trials[version % TRIALS];
+	(void) pthread_mutex_lock(&lock);
+	if (shared->version != version)
+		*shared = (trial){ version, .backoff = { .first_ms = RETRY_FIRST_MS, .cap_ms = RETRY_MAX_MS } };
+	trial t = *shared;
+	bool is_due = relmq__now_ms() >= t.until_ms;
+	if (is_due)
+		*shared = (trial){ version, .until_ms = INT64_MAX };
+	(void) pthread_mutex_unlock(&lock);
+	if (!is_due)
+		return t.accepted;
+	log_in(c, &t);
+	(void) pthread_mutex_lock(&lock);
+	*shared = t;
+	(void) pthread_mutex_unlock(&lock);
+	return t.accepted;
+}
+
+bool relmq__conn_is_outdated(relmq__conn *c)
+{
+	if (c->state == NULL)
+		return false;
+	if (relmq__now_ms() >= c->login.look_at_ms) {
+		uint64_t version = relmq__conn_read_files(c);
+		bool is_better = version != c->login.version && (version == c->login.better || is_accepted(c, version));
+		c->login.better = is_better ? version : 0;
+	}
+	return c->login.better != 0;
+}
+
+bool relmq__conn_token_has_expired(const relmq__conn *c)
+{
+	return relmq__is_invalid(c->login.token, SKEW_S);
+}

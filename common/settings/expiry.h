@@ -1,0 +1,26 @@
+/* settings/expiry.h - until when a token or a client certificate is valid, by its own words and this machine's clock.
+ * Verifies no signature. */
+#ifndef RELMQ_SETTINGS_EXPIRY_H
+#define RELMQ_SETTINGS_EXPIRY_H
+
+#include "base/buf.h"
+
+typedef struct relmq__validity {
+	int64_t from_s, until_s; /* since 1970; `until_s` is 0 if it is not known */
+} relmq__validity;
+
+/** For a password that is a JSON Web Token with `exp`, as OAuth 2 providers issue them. */
+relmq__validity relmq__token_validity(const char *password);
+/** Reads two regular PEM files into `chain` and `key`, which the caller wipes. Returns the time in which all
+ *  certificates of the chain are valid. That is not known if a file is damaged, or the key is another certificate's. */
+relmq__validity relmq__certificate_read(
+    const char *cert_file, const char *key_file, relmq__buf *chain, relmq__buf *key);
+
+/** Whether the credential is not valid now, or will not be in `margin_s`. */
+bool relmq__is_invalid(relmq__validity v, int64_t margin_s);
+
+enum { RELMQ__VALIDITY_SIZE = 64 };
+/** Writes and returns "expired at TIME", "expires at TIME" or "is valid only from TIME". */
+const char *relmq__validity_text(relmq__validity v, char out[RELMQ__VALIDITY_SIZE]);
+
+#endif

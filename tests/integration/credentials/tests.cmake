@@ -1,0 +1,4 @@
+foreach(name tokens gateway files cleartext)
+  relmq_python_test(integration.credentials_${name} test_${name} SERVERS)
+endforeach()
+relmq_label(needs:nginx integration.credentials_gateway)

@@ -1,0 +1,51 @@
+/* test_redact.c - secrets in the forms in which peers quote them, and texts that must stay. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/redact.h"
+
+static const char *redacted(const char *text)
+{
+	static char copy[2 * RELMQ__REDACTED_MAX];
+	(void) snprintf(copy, sizeof(copy), "%s", text);
+	return relmq__redact(copy);
+}
+
+Test(redact, finds_a_secret_that_is_cut_wrapped_or_escaped)
+{
+	static const char *const forms[] = { "Zm9v/YmFy+YmF6/cXV4MTIz", "Zm9v/YmFy+YmF6/c", "y+YmF6/cXV4MTIz",
+		"Zm9v\\/YmFy\\u002BYmF6\\/cXV4MTIz", "Zm9v%2FYmFy%2bYmF6%2FcXV4MTIz",
+		"Zm9v&#x2F;YmFy&plus;YmF6&#47;cXV4MTIz", "Zm9v/YmFy\r\n YmF6/cXV4\\nMTIz" };
+	char text[128];
+	relmq__redact_note("token", "Zm9v/YmFy+YmF6/cXV4MTIz");
+	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+		(void) snprintf(text, sizeof(text), "no 'Bearer%%20%s' or _%s", forms[i], forms[i]);
+		cr_expect_str_eq(redacted(text), "no 'Bearer%20***' or _***", "%s", forms[i]);
+	}
+}
+
+Test(redact, finds_a_short_secret_only_as_whole_words)
+{
+	relmq__redact_note("lines", "s3cret\np@ss-w0rd\nv2\npäßwörter");
+	cr_expect_str_eq(redacted("s3cret,s3cret=p%40ss-w0rd 密码s3cret错误 päßwörter"), "***,***=*** 密码***错误 ***");
+	static const char *const kept[] = { "", "s3crets as3cret v2", "%", "%4", "\\", "\\u00", "&", "&#", "\xff" };
+	for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
+		cr_expect_str_eq(redacted(kept[i]), kept[i]);
+}
+
+Test(redact, renewals_displace_only_their_own_oldest_value)
+{
+	static const char *const values[] = { "first", "second", "third", "third", "fourth", "fifth" };
+	relmq__redact_note("database", "lasting");
+	for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+		relmq__redact_note("renewed", values[i]);
+	cr_expect_str_eq(redacted("lasting first second fifth"), "*** first *** ***");
+}
+
+Test(redact, cuts_what_it_has_not_searched)
+{
+	char text[RELMQ__REDACTED_MAX + 100] = "";
+	memset(text, 'x', sizeof(text) - 1);
+	cr_expect_eq(strlen(redacted(text)), RELMQ__REDACTED_MAX);
+}
