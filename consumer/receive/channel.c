@@ -157,7 +157,6 @@ static void begin_generation(relmq__channel *c)
 	relmq__acks_reset(&c->acks);
 	c->opened_ms = c->backlog_ms = relmq__now_ms();
 	c->steady_ms = c->was_silent ? c->steady_ms : c->opened_ms;
-	c->renew_by_ms = 0;
 	c->is_broken = c->gets_returned = c->was_silent = false;
 	atomic_store(&c->state->generation, ++c->generation);
 }

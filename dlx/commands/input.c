@@ -178,13 +178,14 @@ static bool in_line(const relmq__input *r)
 /* Passes over the buffered bytes of a long string that cannot end it, much quicker than take() does. */
 static void take_plain(relmq__input *r)
 {
+	const char *from = r->part + r->at - 1, *at = from, *last = r->part + r->part_len - 1;
 	r->part[r->part_len] = '\0';
-	size_t len = strcspn(r->part + r->at - 1, "\"\\\n");
-	if (len < 2)
-		return;
-	r->len += len - 1;
-	r->at += len - 1;
-	r->next = (unsigned char) r->part[r->at - 1];
+	while ((at += *at == '\\' ? 0 : strcspn(at, "\"\\\n")) + 1 < last && *at == '\\' && at[1] >= ' ')
+		at += 2;
+	size_t len = (size_t) ((at < last ? at : last) - from);
+	r->len += len;
+	r->at += len;
+	r->next = (unsigned char) from[len];
 }
 
 static void count_syntax(relmq__input *r)

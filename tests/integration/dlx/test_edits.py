@@ -1,6 +1,7 @@
 """What `replay --edit` takes as the new body of a message, and the limits of that and of `import`."""
 
 import gzip
+import json
 import subprocess
 import zlib
 
@@ -34,10 +35,17 @@ class Edits(Parking):
 
     def test_an_endless_pipe_is_refused(self):
         for start, rest, reason in (("", "x", "more than 1 MiB"), ("", " ", "16 MiB"), ("", "\n", "16 MiB"),
-                                    ('{"a":', "[", "16 MiB"), ('{"body": "', "x", "more than 768 MiB")):
+                                    ('{"a":', "[", "16 MiB"), ('{"body": "', "x", "more than 768 MiB"),
+                                    ('{"body": "', "\\\\", "more than 768 MiB")):
             source = self.start("sh", "-c", 'printf %s "$0"; exec tr "\\0" "$1" </dev/zero', start, rest,
                                 stdout=subprocess.PIPE)
             self.assertIn(reason, self.dlx("import", "-", stdin=source.stdout, status=1))
+
+    def test_a_long_record_with_escapes_comes_whole_through_a_pipe(self):
+        body = 'a\\"\n}\\\\"bc' * 200_001
+        lines = [json.dumps({"queue": "orders", "id": f"long{n}", "body": body[n:]}) for n in range(2)]
+        self.dlx("import", "--yes", "-", input="\n".join(lines))
+        self.assertTrue(self.take("orders.parked") == [body[n:].encode() for n in range(2)])
 
     def test_refused_unless_forced(self):
         for old, properties, files in [
