@@ -16,6 +16,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "db/lock.h"
 #include "db/session.h"
 
 enum {
@@ -31,7 +32,8 @@ typedef enum finding {
 	NO_ANSWER,
 	IDLE,
 	RUNNING,
-	OTHER_SERVER /* has answered at the same address: a balancer has chosen it, or it has taken over */
+	OTHER_SERVER, /* has answered at the same address: a balancer has chosen it, or it has taken over */
+	OTHER_MEMBER  /* the same in a cluster with several writable members */
 } finding;
 
 struct relmq__timeout {
@@ -79,10 +81,15 @@ static finding look_once(const relmq__db *db, bool in_handler, bool kills, int64
 		    "session %lu on %s has timed out in a routine or trigger of another account, and may go on: KILL it,"
 		    " or grant relmq's account CONNECTION_ADMIN (MariaDB: CONNECTION ADMIN)",
 		    db->self.id, db->hosts.text);
+	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
+	if (code == RELMQ_OK && running < 0)
+		code = relmq__db_cluster(&second, &cluster, &err);
 	relmq__db_close(&second);
-	if (code != RELMQ_OK)
-		return relmq__db_too_many_sessions(&err) ? RUNNING : NO_ANSWER;
-	return running < 0 ? OTHER_SERVER : running > 0 ? RUNNING : IDLE;
+	if (code != RELMQ_OK) /* a server that refuses the login, as with an expired token, is not silent */
+		return relmq__db_too_many_sessions(&err) || (err.flags & RELMQ_F_FATAL) != 0 ? RUNNING : NO_ANSWER;
+	if (running < 0)
+		return cluster == RELMQ__ONE_PRIMARY ? OTHER_SERVER : OTHER_MEMBER;
+	return running > 0 ? RUNNING : IDLE;
 }
 
 /* Behind a balancer, a second session may reach another member, or one that is down. Begins no try after `wait_ms`.
@@ -93,21 +100,21 @@ static finding look(const relmq__db *db, bool in_handler, bool kills, int64_t wa
 	finding best = NO_ANSWER;
 	for (int tries = 0; tries < MEMBER_TRIES && relmq__now_ms() < end_ms; tries++) {
 		finding found = look_once(db, in_handler, kills, wait_ms);
-		if (found == IDLE || found == RUNNING || (found == NO_ANSWER && best == NO_ANSWER && tries > 0))
+		if (found == IDLE || found == RUNNING)
 			return found;
-		best = found == OTHER_SERVER ? found : best;
+		best = found != NO_ANSWER ? found : best;
 		(void) poll(NULL, 0, (int) relmq__jitter_ms(tries + 1));
 	}
 	return best;
 }
 
 /* Call with the lock, when the wait has lasted for the read time-out or the limit. If no second session reaches the
- * statement's server, as when a balancer drains that member, the statement gets its time. After that time the server
+ * statement's member, as when a balancer drains it, the statement gets its time. After that time the member
  * counts as lost, which costs the message no attempt. */
 static void judge(struct relmq__timeout *w, finding found)
 {
-	if (found == OTHER_SERVER)
-		found = relmq__now_ms() - w->since_ms < w->limit.ms ? RUNNING : IDLE;
+	if (found == OTHER_SERVER || found == OTHER_MEMBER)
+		found = found == OTHER_MEMBER && relmq__now_ms() - w->since_ms < w->limit.ms ? RUNNING : IDLE;
 	bool may_compute = w->limit.kind != RELMQ__LIMIT_STATEMENT && found == IDLE;
 	w->exceeded = relmq__now_ms() - w->since_ms >= w->limit.ms &&
 	    (found == RUNNING || (may_compute && w->limit.kind == RELMQ__LIMIT_CALL));
@@ -132,6 +139,11 @@ static void *watch_main(void *arg)
 			(void) pthread_mutex_unlock(&w->lock);
 			looked_ms = relmq__now_ms();
 			finding found = limit_ms > 0 ? look(w->db, true, false, s->connect_timeout_ms) : NO_ANSWER;
+			if (found == OTHER_MEMBER)
+				LOG_WARN("database",
+				    "%s leads to other members than the one with a handler's statement, which has until"
+				    " handler_timeout to answer; if that member is gone, restart the consumer",
+				    w->db->hosts.text);
 			(void) pthread_mutex_lock(&w->lock);
 			if (w->since_ms == since_ms)
 				judge(w, found);

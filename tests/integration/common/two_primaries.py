@@ -106,7 +106,8 @@ class TwoPrimaries:
         self.until(ended)
 
     def test_a_long_statement_runs_once_behind_a_balancer(self):
-        _, runs = self.sleep_behind_balancer("balanced", 7, handler_timeout="1m")
+        balancer, runs = self.sleep_behind_balancer("balanced", 7, handler_timeout="1m")
+        balancer.ports = itertools.cycle([self.dead_port] * 2 + [node.port for node in self.nodes])
         self.until_handled_once(runs, "SELECT COUNT(*) FROM balanced.message_inbox WHERE state = 1")
 
     def test_a_long_statement_runs_once_on_a_drained_member(self):
