@@ -19,7 +19,7 @@
 #include "settings/renewed.h"
 #include "json/text.h"
 
-enum { POLL_MS = 10, TIMED_OUT = -1, ANSWER_MAX = 65536, REASON_MAX = 160 };
+enum { POLL_MS = 10, TIMED_OUT = -1, ANSWER_MAX = 65536, REASON_MAX = 160, SECRET_WORD_MIN = 6 };
 enum { TOO_MANY_REQUESTS = 429, WAIT_MAX_MS = 3600 * 1000 };
 
 typedef struct response {
@@ -147,18 +147,26 @@ static CURLcode post(const relmq__notifier *n, const char *url, const char *body
 	return result;
 }
 
-/* Appends the first line of a service's reason. */
-static void add_reason(relmq__buf *out, const char *reason)
+/* Appends the first line of a service's reason. All of the address is secret, so also its ordinary words are left out,
+ * which base/redact.h must not hide in every text. */
+static void add_reason(relmq__buf *out, const char *reason, const char *url)
 {
 	char text[RELMQ__REDACTED_MAX + 1];
 	(void) snprintf(text, sizeof(text), "%s", reason);
-	size_t len = relmq__utf8_cut(text, strcspn(relmq__redact(text), "\r\n"), REASON_MAX);
-	relmq__buf_adds(out, len > 0 ? ": " : "");
-	for (size_t i = 0; i < len; i++)
-		relmq__buf_add(out, iscntrl((unsigned char) text[i]) ? " " : &text[i], 1);
+	const char *end = text + relmq__utf8_cut(text, strcspn(relmq__redact(text), "\r\n"), REASON_MAX);
+	relmq__buf_adds(out, end > text ? ": " : "");
+	for (const char *at = text; at < end;) {
+		size_t len = 0;
+		while (isalnum((unsigned char) at[len]))
+			len++;
+		bool hidden = len >= SECRET_WORD_MIN && memmem(url, strlen(url), at, len) != NULL;
+		len += len == 0;
+		relmq__buf_add(out, hidden ? "***" : iscntrl((unsigned char) *at) ? " " : at, hidden ? 3 : len);
+		at += len;
+	}
 }
 
-static bool check_response(const relmq__notifier *n, long status, const char *text, relmq_error *err)
+static bool check_response(const relmq__notifier *n, long status, const char *text, const char *url, relmq_error *err)
 {
 	json_t *json = *skip_blanks(text) == '{' ? json_loads(text, 0, NULL) : NULL;
 	const relmq__alert_answer answer = { status, text, json };
@@ -166,7 +174,7 @@ static bool check_response(const relmq__notifier *n, long status, const char *te
 	if (!accepted) {
 		relmq__buf why = { 0 };
 		relmq__buf_addf(&why, "%s with HTTP status %ld", status < 300 ? "refused it" : "answered", status);
-		add_reason(&why, relmq__alert_refusal(&answer));
+		add_reason(&why, relmq__alert_refusal(&answer), url);
 		(void) refused(err, (int) status, why.failed ? "refused it" : why.data);
 		relmq__buf_free(&why);
 	}
@@ -189,7 +197,7 @@ static bool send_to_address(
 	CURLcode result = post(n, url, body, timeout_ms, &r);
 	bool answered = r.status >= 300 ||
 	    (r.status >= 200 && (n->service->accepted == NULL || result == CURLE_OK || is_whole(&r.body)));
-	bool accepted = answered ? check_response(n, r.status, r.body.len > 0 ? r.body.data : "", err)
+	bool accepted = answered ? check_response(n, r.status, r.body.len > 0 ? r.body.data : "", url, err)
 	                         : refused(err, result == CURLE_OPERATION_TIMEDOUT ? TIMED_OUT : (int) result,
 	                               r.body.failed ? "the answer is too long for alerts.format" : r.failure);
 	if (!accepted && r.retry_after_ms > 0)

@@ -44,6 +44,11 @@ void relmq__find_connections_lacking(relmq__evaluation *j)
 		if (p->report.sessions.broker_limit[0] != '\0')
 			relmq__evaluation_yes(j, 0, "process %lld on %s needs more (%s); " RELMQ__MORE_CONNECTIONS,
 			    (long long) p->report.pid, p->report.host, p->report.sessions.broker_limit);
+		else if (p->report.subscribed && p->report.sessions.broker_denial[0] != '\0')
+			relmq__evaluation_yes(j, 0,
+			    "process %lld on %s cannot retry, park or route messages (%s); renew its credentials, or correct"
+			    " its rights",
+			    (long long) p->report.pid, p->report.host, p->report.sessions.broker_denial);
 }
 
 /* The reports keep the last reused id after its consumer has ended, so neither a restart nor an idle queue ends the

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buf.h"
 #include "base/hash.h"
 #include "base/idset.h"
 
@@ -66,11 +67,20 @@ static const char *next_letter(const char *at, const char *end)
 
 /* --- secrets ---------------------------------------------------------------------------------- */
 
-static bool add_runs(relmq__idset *runs, const char *line, const char *end)
+/* What next_letter() finds of a secret once a peer has escaped it: its own %41 then shows, and no byte outside ASCII. */
+static const char *next_of_escaped(const char *at, const char *end)
+{
+	while (at < end && !is_letter(*at))
+		at++;
+	return at;
+}
+
+static bool add_runs(
+    relmq__idset *runs, const char *line, const char *end, const char *next(const char *, const char *))
 {
 	char run[RUN];
 	size_t len = 0;
-	for (const char *at = next_letter(line, end); at < end; at = next_letter(at + 1, end)) {
+	for (const char *at = next(line, end); at < end; at = next(at + 1, end)) {
 		if (len == RUN)
 			memmove(run, run + 1, --len);
 		run[len++] = *at;
@@ -94,7 +104,7 @@ static noted *new_noted(const char *secrets)
 	bool ok = n != NULL && relmq__idset_init(&n->runs, strlen(secrets));
 	for (const char *line = secrets, *end; ok && *line != '\0'; line = end + (*end == '\n')) {
 		end = line + strcspn(line, "\n");
-		ok = add_runs(&n->runs, line, end);
+		ok = add_runs(&n->runs, line, end, next_letter) && add_runs(&n->runs, line, end, next_of_escaped);
 	}
 	if (ok)
 		return n;
@@ -131,6 +141,20 @@ void relmq__redact_note(const char *source, const char *secrets)
 		all = n;
 	}
 	(void) pthread_mutex_unlock(&lock);
+}
+
+void relmq__redact_note_url(const char *source, const char *url)
+{
+	relmq__buf words = { 0 };
+	for (const char *at = url; *at != '\0'; at += strspn(at, "/?&=:@ ")) {
+		size_t len = strcspn(at, "/?&=:@ ");
+		bool is_host = at - url >= 2 && (strncmp(at - 2, "//", 2) == 0 || at[-1] == '@');
+		if (!is_host && at[len] != '=' && len >= (strcspn(at, "0123456789") < len ? RUN / 2 : RUN))
+			relmq__buf_addf(&words, "%.*s\n", (int) len, at);
+		at += len;
+	}
+	relmq__redact_note(source, words.len > 0 ? words.data : "");
+	relmq__buf_wipe(&words);
 }
 
 /* --- texts ------------------------------------------------------------------------------------ */

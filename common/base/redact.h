@@ -11,6 +11,8 @@ enum { RELMQ__REDACTED_MAX = 2047 }; /* relmq__redact() cuts a longer text to th
 /** Notes each line of `secrets`, for the life of the process or until the same `source`, such as a file's path, has had
  *  four newer values. Only hashes are kept. A line with fewer than four letters and digits is ignored. */
 void relmq__redact_note(const char *source, const char *secrets);
+/** Notes the parts of an address that look like a token: those of 12 bytes, or of 6 with a digit, but not its host. */
+void relmq__redact_note_url(const char *source, const char *url);
 /** Replaces each noted secret in `text` by "***", and returns `text`. Also finds any 12 letters and digits in a row of
  *  a secret, so that a secret may be cut, wrapped, or escaped for JSON, HTML or a URL. */
 char *relmq__redact(char *text);

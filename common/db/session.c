@@ -325,9 +325,11 @@ static relmq_code log_in_with_any(relmq__db *db, relmq_error *err)
 		db->class = RELMQ__DB_OK;
 		code = log_in(db, &login, in_cleartext, err);
 	}
-	relmq__login_end(&login);
-	if (code != RELMQ_OK)
+	if (code == RELMQ_OK)
+		relmq__login_note_success(&login);
+	else
 		relmq__login_blame_certificate(&db->settings->tls, "mysql", err);
+	relmq__login_end(&login);
 	return code;
 }
 

@@ -22,15 +22,32 @@ static bool begins_with(const char *text, const char *start)
 	return strncasecmp(text, start, strlen(start)) == 0;
 }
 
-/* Appends a line with a header's secret. A scheme such as "Bearer" is none, and a service may decode a Basic login. */
-static void add_secret(relmq__buf *secrets, const char *line)
+/* A short value, such as "true", counts only if the header's name suggests a secret. */
+static bool may_be_secret(const char *line, const char *value)
 {
+	enum { LONG_VALUE = 12 };
 	static const char *const plain[] = { "Accept", "Content-", "User-Agent:", "Host:", "ce-" };
+	static const char *const hints[] = { "auth", "key", "token", "secret", "pass", "cookie", "sig", "cred",
+		"session" };
 	for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
 		if (begins_with(line, plain[i]))
-			return;
+			return false;
+	for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++)
+		if (strcasestr(line, hints[i]) != NULL)
+			return true;
+	return strlen(value) >= LONG_VALUE;
+}
+
+/* Appends a line for each secret of a header. A scheme such as "Bearer" is none. A service may quote one value of a
+ * list NAME=VALUE, or decode a Basic login. */
+static void add_secret(relmq__buf *secrets, const char *line)
+{
 	const char *value = line + strcspn(line, ":");
 	value += strspn(value, ": \t");
+	if (!may_be_secret(line, value))
+		return;
+	for (const char *at = value; (at = strchr(at, '=')) != NULL; at += strcspn(at, ";,"))
+		relmq__buf_addf(secrets, "%.*s\n", (int) strcspn(at, ";,"), at);
 	const char *rest = value + strcspn(value, " ");
 	rest += strspn(rest, " ");
 	bool has_scheme =

@@ -8,28 +8,47 @@
 
 enum { SPELLINGS = 64 };
 
+void relmq__key_pair_free(relmq__key_pair *pair)
+{
+	relmq__buf_wipe(&pair->chain);
+	relmq__buf_wipe(&pair->key);
+	*pair = (relmq__key_pair){ 0 };
+}
+
 void relmq__tls_files_free(relmq__tls_files *t)
 {
-	relmq__buf_free(&t->chain);
-	relmq__buf_wipe(&t->key);
+	relmq__key_pair_free(&t->pair);
+	relmq__key_pair_free(&t->former);
+}
+
+bool relmq__tls_files_copy(relmq__tls_files *to, const relmq__tls_files *from)
+{
+	*to = *from;
+	to->former = (relmq__key_pair){ 0 };
+	to->pair.chain = to->pair.key = (relmq__buf){ 0 };
+	if (from->pair.chain.len == 0)
+		return true;
+	relmq__buf_add(&to->pair.chain, from->pair.chain.data, from->pair.chain.len);
+	relmq__buf_add(&to->pair.key, from->pair.key.data, from->pair.key.len);
+	return !to->pair.chain.failed && !to->pair.key.failed;
 }
 
 /* A certificate that is not valid yet waits until it is, or until the present one expires. */
 static void read_pair(relmq__tls_files *t)
 {
-	relmq__tls_files read = { 0 };
-	relmq__validity v =
-	    relmq__certificate_read(t->settings->cert_file, t->settings->key_file, &read.chain, &read.key);
-	int64_t due_s = relmq__earlier(v.from_s, t->validity.until_s);
-	t->read_again_s = due_s > time(NULL) && !t->is_invalid ? due_s : 0;
-	if (v.until_s == 0 || t->read_again_s != 0) {
-		relmq__tls_files_free(&read);
+	relmq__key_pair read = { 0 };
+	read.validity = relmq__certificate_read(t->settings->cert_file, t->settings->key_file, &read.chain, &read.key);
+	int64_t due_s = relmq__earlier(read.validity.from_s, t->pair.validity.until_s);
+	t->read_again_s = due_s > time(NULL) && !t->pair.is_invalid ? due_s : 0;
+	if (read.validity.until_s == 0 || t->read_again_s != 0) {
+		relmq__key_pair_free(&read);
 		return;
 	}
-	relmq__tls_files_free(t);
-	t->chain = read.chain;
-	t->key = read.key;
-	t->validity = v;
+	if (t->former.chain.len == 0)
+		t->former = t->pair;
+	else
+		relmq__key_pair_free(&t->pair);
+	t->pair = read;
 	t->version++;
 }
 
@@ -39,10 +58,12 @@ void relmq__tls_files_update(relmq__tls_files *t)
 	if (relmq__file_changed(&t->key_file, t->settings->key_file) || new_certificate ||
 	    (t->read_again_s != 0 && time(NULL) >= t->read_again_s))
 		read_pair(t);
+	if (relmq__is_invalid(t->former.validity, 0))
+		relmq__key_pair_free(&t->former);
 	/* A server judges the dates only in a full handshake. A further line end makes libcurl begin one. */
-	if (t->is_invalid != relmq__is_invalid(t->validity, 0)) {
-		t->is_invalid = !t->is_invalid;
-		relmq__buf_adds(&t->chain, "\n");
+	if (t->pair.is_invalid != relmq__is_invalid(t->pair.validity, 0)) {
+		t->pair.is_invalid = !t->pair.is_invalid;
+		relmq__buf_adds(&t->pair.chain, "\n");
 		t->version++;
 	}
 	if (relmq__file_changed(&t->ca_file, t->settings->ca_file)) {
@@ -65,24 +86,25 @@ static void apply_authorities(const relmq__tls_files *t, CURL *easy)
 }
 
 /* The paths stay set, for a libcurl that takes no certificate from memory. */
-static bool apply_certificate(const relmq__tls_files *t, CURL *easy)
+static bool apply_certificate(const relmq__key_pair *pair, CURL *easy)
 {
 #if LIBCURL_VERSION_NUM >= 0x074700
-	struct curl_blob chain = { t->chain.data, t->chain.len, CURL_BLOB_COPY };
-	struct curl_blob key = { t->key.data, t->key.len, CURL_BLOB_COPY };
+	struct curl_blob chain = { pair->chain.data, pair->chain.len, CURL_BLOB_COPY };
+	struct curl_blob key = { pair->key.data, pair->key.len, CURL_BLOB_COPY };
 	return RELMQ__HTTP_SET(easy, SSLCERT_BLOB, &chain) && RELMQ__HTTP_SET(easy, SSLKEY_BLOB, &key);
 #else
-	(void) t;
+	(void) pair;
 	return RELMQ__HTTP_SET(easy, SSL_SESSIONID_CACHE, 0L);
 #endif
 }
 
-void relmq__tls_files_apply(const relmq__tls_files *t, CURL *easy, unsigned *version)
+void relmq__tls_files_apply(const relmq__tls_files *t, const relmq__key_pair *pair, CURL *easy, unsigned *applied)
 {
-	if (*version == t->version)
+	unsigned wanted = 2 * t->version + (pair == &t->former);
+	if (*applied == wanted)
 		return;
 	if (t->ca_version > 0)
 		apply_authorities(t, easy);
-	if (t->chain.len == 0 || apply_certificate(t, easy))
-		*version = t->version;
+	if (pair->chain.len == 0 || apply_certificate(pair, easy))
+		*applied = wanted;
 }

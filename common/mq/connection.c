@@ -301,13 +301,15 @@ static relmq_code open_picked(relmq__conn *c, const char *name, bool may_fall_ba
 	relmq__login_rabbitmq(&as, c->settings);
 	relmq_code code = open_as(c, name, &as, &why);
 	while (code != RELMQ_OK && why.native == AMQP_ACCESS_REFUSED && relmq__login_next(&as) &&
-	    (may_fall_back || !as.is_from_start)) {
+	    (may_fall_back || !as.is_older)) {
 		c->hosts = picked;
 		code = open_as(c, name, &as, &why);
 	}
-	c->login.version = as.is_from_start ? 0 : version;
+	c->login.version = as.is_older ? 0 : version;
 	c->login.better = 0;
 	c->login.token = relmq__token_validity(as.password);
+	if (code == RELMQ_OK)
+		relmq__login_note_success(&as);
 	relmq__login_end(&as);
 	if (code != RELMQ_OK && err != NULL) {
 		*err = why;

@@ -180,6 +180,7 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "batch_gain_percent", json_integer(r->batch_gain_percent)) == 0 &&
 	    json_object_set_new(all, "config", json_string(r->config)) == 0 &&
 	    json_object_set_new(all, "broker_limit", json_string(r->sessions.broker_limit)) == 0 &&
+	    json_object_set_new(all, "broker_denial", json_string(r->sessions.broker_denial)) == 0 &&
 	    json_object_set_new(all, "uncertain", failure_json(&r->uncertain)) == 0 &&
 	    (!r->lists_bindings || json_object_set_new(all, "bindings", bindings_json(r)) == 0) &&
 	    json_object_set_new(all, "overtaken", incident_json(&r->overtaken)) == 0;
@@ -319,6 +320,7 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	r->sessions.lacking = number(sessions, "lacking");
 	read_text(r->sessions.refusal, sizeof(r->sessions.refusal), sessions, "refusal");
 	read_text(r->sessions.broker_limit, sizeof(r->sessions.broker_limit), all, "broker_limit");
+	read_text(r->sessions.broker_denial, sizeof(r->sessions.broker_denial), all, "broker_denial");
 	read_wants(&r->wants, json_object_get(all, "wants"));
 	const json_t *unacked = json_object_get(all, "hand");
 	r->unacked = (relmq__report_unacked){ number(unacked, "at_ms"), number(unacked, "steady_ms"),

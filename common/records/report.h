@@ -33,9 +33,10 @@ typedef struct relmq__report_incident { /* the last message with some incident, 
 enum { RELMQ__REPORT_REPEATS = 8 };
 
 typedef struct relmq__report_sessions {
-	int64_t lacking;                      /* threads whose database session the server has refused */
-	char refusal[RELMQ_REASON_SIZE];      /* the last such refusal */
-	char broker_limit[RELMQ_REASON_SIZE]; /* the broker's recent refusal of a connection; "": none */
+	int64_t lacking;                       /* threads whose database session the server has refused */
+	char refusal[RELMQ_REASON_SIZE];       /* the last such refusal */
+	char broker_limit[RELMQ_REASON_SIZE];  /* the broker's recent refusal of a connection; "": none */
+	char broker_denial[RELMQ_REASON_SIZE]; /* its recent refusal of the credentials of a thread that publishes */
 } relmq__report_sessions;
 
 #define RELMQ__MORE_CONNECTIONS "raise max-connections or max-channels, or use fewer partitions"

@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/x509v3.h>
 #include <string.h>
 #include <time.h>
 
@@ -53,16 +54,21 @@ static int64_t seconds_of(const ASN1_TIME *time)
 static relmq__validity validity_of(BIO *chain, BIO *key_text)
 {
 	char passphrase[] = "";
-	relmq__validity v = { 0, year_9999_s };
+	relmq__validity v = { 0 };
 	EVP_PKEY *key = PEM_read_bio_PrivateKey(key_text, NULL, NULL, passphrase);
-	X509 *each = PEM_read_bio_X509_AUX(chain, NULL, NULL, passphrase);
-	bool fits = key != NULL && each != NULL && X509_check_private_key(each, key) == 1;
-	for (; each != NULL; each = PEM_read_bio_X509(chain, NULL, NULL, passphrase)) {
-		int64_t from_s = seconds_of(X509_get0_notBefore(each));
-		v.from_s = from_s > v.from_s ? from_s : v.from_s;
-		v.until_s = relmq__earlier(v.until_s, seconds_of(X509_get0_notAfter(each)));
-		X509_free(each);
+	X509 *last = PEM_read_bio_X509_AUX(chain, NULL, NULL, passphrase);
+	bool fits = key != NULL && last != NULL && X509_check_private_key(last, key) == 1;
+	if (fits) {
+		v.from_s = seconds_of(X509_get0_notBefore(last));
+		v.until_s = v.own_until_s = seconds_of(X509_get0_notAfter(last));
 	}
+	for (X509 *next; fits && (next = PEM_read_bio_X509(chain, NULL, NULL, passphrase)) != NULL;) {
+		bool is_issuer = X509_check_issued(next, last) == X509_V_OK;
+		X509_free(is_issuer ? last : next);
+		last = is_issuer ? next : last;
+		v.until_s = relmq__earlier(v.until_s, seconds_of(X509_get0_notAfter(last)));
+	}
+	X509_free(last);
 	EVP_PKEY_free(key);
 	bool is_whole = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
 	return fits && is_whole ? v : (relmq__validity){ 0 };

@@ -7,12 +7,13 @@
 
 typedef struct relmq__validity {
 	int64_t from_s, until_s; /* since 1970; `until_s` is 0 if it is not known */
+	int64_t own_until_s;     /* of a certificate without its issuers */
 } relmq__validity;
 
 /** For a password that is a JSON Web Token with `exp`, as OAuth 2 providers issue them. */
 relmq__validity relmq__token_validity(const char *password);
-/** Reads two regular PEM files into `chain` and `key`, which the caller wipes. Returns the time in which all
- *  certificates of the chain are valid. That is not known if a file is damaged, or the key is another certificate's. */
+/** Reads two regular PEM files into `chain` and `key`, which the caller wipes. Returns the time in which the first
+ *  certificate and its issuers are valid. That is not known if a file is damaged, or the key does not fit. */
 relmq__validity relmq__certificate_read(
     const char *cert_file, const char *key_file, relmq__buf *chain, relmq__buf *key);
 

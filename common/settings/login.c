@@ -1,4 +1,4 @@
-/* settings/login.c - reads a password's file again, and falls back to the password from the start. */
+/* settings/login.c - reads a password's file again, and falls back to older passwords. */
 #include "settings/login.h"
 
 #include <limits.h>
@@ -72,6 +72,7 @@ static void begin(relmq__login *l, const char *loaded, const char *file, const c
 	char when[RELMQ__VALIDITY_SIZE];
 	const char *path = relmq__secret_path(file, credential, joined);
 	*l = (relmq__login){ .loaded = or_empty(loaded) };
+	l->id = relmq__secret_id(l->loaded, path);
 	l->password = l->read = relmq__secret_now(l->loaded, file, credential, NULL);
 	if (l->read == NULL || strcmp(l->read, l->loaded) == 0)
 		relmq__login_end(l);
@@ -120,14 +121,36 @@ static bool try_trimmed(relmq__login *l)
 	return true;
 }
 
+static bool may_work(const char *password)
+{
+	return password != NULL && password[0] != '\0' && !relmq__is_invalid(relmq__token_validity(password), 0);
+}
+
+static bool try_last_accepted(relmq__login *l)
+{
+	char *accepted = l->is_older ? NULL : relmq__secret_last_accepted(l->id);
+	l->is_older = true;
+	if (!may_work(accepted) || strcmp(accepted, l->password) == 0 || strcmp(accepted, l->loaded) == 0) {
+		relmq__secret_free(accepted);
+		return false;
+	}
+	relmq__login_end(l);
+	l->password = l->read = accepted;
+	return true;
+}
+
 bool relmq__login_next(relmq__login *l)
 {
-	if (try_trimmed(l))
+	if (try_trimmed(l) || try_last_accepted(l))
 		return true;
-	bool other = l->read != NULL && l->loaded[0] != '\0' && !relmq__is_invalid(relmq__token_validity(l->loaded), 0);
+	bool other = l->read != NULL && may_work(l->loaded);
 	relmq__login_end(l);
-	l->is_from_start = true;
 	return other;
+}
+
+void relmq__login_note_success(const relmq__login *l)
+{
+	relmq__secret_note_accepted(l->id, l->password);
 }
 
 void relmq__login_blame_certificate(const relmq__tls_settings *t, const char *section, relmq_error *err)

@@ -1,8 +1,8 @@
 /* settings/login.h - the passwords to try at one login.
  *
  * A password's file may be rewritten while a program runs, before or after the server learns the new password. So a
- * login tries what the file holds now, and after a refusal what it held at the start. Each password is tried as it is,
- * and then without white space at its ends. Loaded settings never change. */
+ * login tries what the file holds now, and after a refusal the last password that has worked, and that of the start.
+ * Each is tried as it is, and then without white space at its ends. Loaded settings never change. */
 #ifndef RELMQ_SETTINGS_LOGIN_H
 #define RELMQ_SETTINGS_LOGIN_H
 
@@ -15,10 +15,11 @@ enum { RELMQ__PASSWORD_MAX = 64 << 10 };
 typedef struct relmq__login {
 	const char *password; /* the password to try */
 	const char *loaded;
-	char *read;         /* the file's present password; NULL: the same as `loaded` */
-	char *trimmed;      /* NULL: `password` is as it was given */
-	bool is_from_start; /* the file's present password was refused, and `password` is `loaded` */
-	char remark[112];   /* to follow the user's name in an error: "", or what is odd about the password */
+	char *read;       /* the password that was read later; NULL: it is `loaded` */
+	char *trimmed;    /* NULL: `password` is as it was given */
+	bool is_older;    /* the file's present password was refused, and `password` is an older one */
+	uint64_t id;      /* relmq__secret_id() */
+	char remark[112]; /* to follow the user's name in an error: "", or what is odd about the password */
 } relmq__login;
 
 /** Reads the password's file again, by the rule of settings/renewed.h. */
@@ -26,6 +27,7 @@ void relmq__login_mysql(relmq__login *l, const relmq__mysql_settings *s);
 void relmq__login_rabbitmq(relmq__login *l, const relmq__rabbitmq_settings *s);
 /** Moves to the next password after a refused login. False: there is no other password. */
 bool relmq__login_next(relmq__login *l);
+void relmq__login_note_success(const relmq__login *l);
 /** Wipes and frees the passwords that the login has read. */
 void relmq__login_end(relmq__login *l);
 

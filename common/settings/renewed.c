@@ -51,8 +51,9 @@ bool relmq__file_changed(relmq__file_version *v, const char *path)
 /* The last good secret of a file. Without it, a revoked password would count again while its file is rewritten. */
 typedef struct renewed {
 	struct renewed *next;
-	uint64_t of; /* a hash of the path and the secret from the start */
+	uint64_t of; /* relmq__secret_id() */
 	char *secret;
+	char *accepted; /* the last that a server has accepted; or NULL */
 } renewed;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -91,10 +92,15 @@ static renewed *find(uint64_t of, bool adds)
 	while (r != NULL && r->of != of)
 		r = r->next;
 	if (r == NULL && adds && (r = malloc(sizeof(*r))) != NULL) {
-		*r = (renewed){ all, of, NULL };
+		*r = (renewed){ .next = all, .of = of };
 		all = r;
 	}
 	return r;
+}
+
+uint64_t relmq__secret_id(const char *loaded, const char *path)
+{
+	return relmq__hash(path, strlen(path)) ^ relmq__hash(loaded, strlen(loaded));
 }
 
 char *relmq__secret_now(const char *loaded, const char *file, const char *credential, relmq__secret_check *check)
@@ -102,7 +108,7 @@ char *relmq__secret_now(const char *loaded, const char *file, const char *creden
 	char joined[PATH_MAX];
 	const char *path = relmq__secret_path(file, credential, joined);
 	char *secret = read_again(path, check);
-	uint64_t of = relmq__hash(path, strlen(path)) ^ relmq__hash(loaded, strlen(loaded));
+	uint64_t of = relmq__secret_id(loaded, path);
 	(void) pthread_mutex_lock(&lock);
 	renewed *r = find(of, secret != NULL && strcmp(secret, loaded) != 0);
 	if (r != NULL && secret != NULL) {
@@ -111,6 +117,26 @@ char *relmq__secret_now(const char *loaded, const char *file, const char *creden
 	}
 	if (r != NULL || secret == NULL)
 		secret = strdup(r != NULL ? r->secret : loaded);
+	(void) pthread_mutex_unlock(&lock);
+	return secret;
+}
+
+void relmq__secret_note_accepted(uint64_t id, const char *secret)
+{
+	(void) pthread_mutex_lock(&lock);
+	renewed *r = find(id, false);
+	if (r != NULL) {
+		relmq__secret_free(r->accepted);
+		r->accepted = strdup(secret);
+	}
+	(void) pthread_mutex_unlock(&lock);
+}
+
+char *relmq__secret_last_accepted(uint64_t id)
+{
+	(void) pthread_mutex_lock(&lock);
+	const renewed *r = find(id, false);
+	char *secret = r != NULL && r->accepted != NULL ? strdup(r->accepted) : NULL;
 	(void) pthread_mutex_unlock(&lock);
 	return secret;
 }

@@ -29,6 +29,11 @@ typedef bool relmq__secret_check(char *secret);
 /** Returns a new copy of the secret that was `loaded` at the start: the last first line of its file that has passed
  *  `check`, which may be NULL. Any thread. NULL: out of memory. */
 char *relmq__secret_now(const char *loaded, const char *file, const char *credential, relmq__secret_check *check);
+/** Names a secret for the next two functions, which remember what a server has last accepted. The result is a new copy,
+ *  or NULL if the file has never changed. */
+uint64_t relmq__secret_id(const char *loaded, const char *path);
+void relmq__secret_note_accepted(uint64_t id, const char *secret);
+char *relmq__secret_last_accepted(uint64_t id);
 /** Wipes and frees a secret. */
 void relmq__secret_free(char *secret);
 

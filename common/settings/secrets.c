@@ -17,8 +17,7 @@
 
 enum {
 	PASSWORD_FILE_MAX = RELMQ__PASSWORD_MAX + 1024, /* with room for a byte order mark and line ends */
-	SERVICE_SECRET_MIN = 16,
-	URL_WORD_MIN = 6, /* of a secret in an address; twice as many letters if it has no digit */
+	SERVICE_SECRET_MIN = 16
 };
 
 /* --- one secret ------------------------------------------------------------------------------ */
@@ -212,21 +211,6 @@ static relmq_code read_service_secrets(relmq__settings *s, const char *config, r
 	return rc;
 }
 
-/* Notes each word of alerts.url that may be its token. */
-static void note_url(const char *url)
-{
-	relmq__buf words = { 0 };
-	for (const char *at = url; *at != '\0'; at += strspn(at, "/?&=:@ ")) {
-		size_t len = strcspn(at, "/?&=:@ ");
-		bool is_host = at - url >= 2 && (strncmp(at - 2, "//", 2) == 0 || at[-1] == '@');
-		if (!is_host && len >= (strcspn(at, "0123456789") < len ? URL_WORD_MIN : 2 * URL_WORD_MIN))
-			relmq__buf_addf(&words, "%.*s\n", (int) len, at);
-		at += len;
-	}
-	relmq__redact_note(alerts.key, words.len > 0 ? words.data : "");
-	relmq__buf_wipe(&words);
-}
-
 /* A handler or a server may also quote a secret that this program never uses. */
 static void note_all(const relmq__settings *s)
 {
@@ -235,7 +219,7 @@ static void note_all(const relmq__settings *s)
 	relmq__redact_note(serve.key, s->serve.password);
 	relmq__redact_note(serve_secret.key, s->serve.secret);
 	relmq__redact_note(alerts_secret.key, s->alerts.secret);
-	note_url(s->alerts.url);
+	relmq__redact_note_url(alerts.key, s->alerts.url);
 	for (size_t i = 0; i < s->service_count; i++)
 		relmq__redact_note(s->services[i].url, s->services[i].secret);
 }
@@ -317,7 +301,7 @@ char *relmq__alerts_url_now(const relmq__alerts_settings *s)
 	relmq__secret_check *check = s->format == RELMQ__ALERT_ALERTMANAGER ? are_urls : is_url;
 	char *url = relmq__secret_now(s->url, s->url_file, s->url_credential, check);
 	if (url != NULL)
-		note_url(url);
+		relmq__redact_note_url(alerts.key, url);
 	return url;
 }
 

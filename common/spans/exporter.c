@@ -40,7 +40,7 @@ static struct {
 	CURLM *multi;
 	CURL *easy;
 	relmq__tls_files tls;
-	unsigned tls_version;
+	unsigned tls_applied;
 	relmq__span_batch *batch;
 	relmq__buf request, answer;
 	relmq__outage outage;
@@ -106,7 +106,7 @@ static CURLcode post(void)
 	relmq__buf_reset(&x.answer);
 	x.retry_after_ms = 0;
 	relmq__tls_files_update(&x.tls);
-	relmq__tls_files_apply(&x.tls, x.easy, &x.tls_version);
+	relmq__tls_files_apply(&x.tls, &x.tls.pair, x.easy, &x.tls_applied);
 	if (x.request.failed || !RELMQ__HTTP_SET(x.easy, POSTFIELDSIZE_LARGE, (curl_off_t) x.request.len) ||
 	    !RELMQ__HTTP_SET(x.easy, POSTFIELDS, x.request.data) || curl_multi_add_handle(x.multi, x.easy) != CURLM_OK)
 		return CURLE_OUT_OF_MEMORY;

@@ -419,7 +419,7 @@ void *relmq__failure_publisher_main(void *arg)
 		drop_stale(&p);
 		if (turn(&p, &err) != RELMQ_OK) {
 			relmq__sender_lost(&p.sender);
-			relmq__reporter_broker_failed(e->reporter, &err);
+			relmq__reporter_sender_failed(e->reporter, &err);
 			relmq__outage_failed(&p.broker, &err);
 		}
 		show_state(&p);

@@ -121,7 +121,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 static void lose(relmq__queue_router *r, const relmq_error *err)
 {
 	r->send_error = *err;
-	relmq__reporter_broker_failed(r->env->reporter, err);
+	relmq__reporter_sender_failed(r->env->reporter, err);
 	relmq__sender_lost(&r->sender);
 	relmq__outage_failed(&r->broker, err);
 }

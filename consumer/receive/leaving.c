@@ -1,8 +1,6 @@
 /* consumer/receive/leaving.c - closes the channels that another process should get, that have a paused queue, an old
  * prefetch or old credentials. Each close raises the delivery count of the unacked messages, so a channel stays while
  * the broker would soon park one of them. */
-#include <time.h>
-
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -12,7 +10,6 @@ enum {
 	CUT_OFF_MS = 5000,   /* without the database until a channel closes; twice as long with deliveries */
 	STEP_DOWN_MS = 1000, /* for running handlers to finish before their channel closes */
 	IDLE_MS = 1000,      /* without a backlog until a channel counts as idle */
-	BUSY_MS = 60000,     /* the longest wait for a moment without deliveries, to take new credentials */
 	RENEWED_MS = 5000    /* after a change of the prefetch, until the standbys have subscribed anew */
 };
 
@@ -72,20 +69,14 @@ static void follow_agreement(relmq__channel *c)
 
 /* --- credentials ----------------------------------------------------------------------------- */
 
-/* A busy channel waits for half of its token's remaining life at most, and then ends as at a stop. */
+/* Only an idle channel takes new credentials. Closing a busy one would discard the outcome of a call that fails, and so
+ * repeat it; waiting for the calls would stop all of the channel's queues. Deliveries and acks need no valid token. */
 static void follow_credentials(relmq__channel *c)
 {
-	int64_t now_ms = relmq__now_ms(), until_s = c->conn.login.token.until_s;
-	if (atomic_load(&c->receiver->env->control->draining) || !relmq__conn_is_outdated(&c->conn))
+	if (!is_idle(c) || !relmq__conn_is_outdated(&c->conn))
 		return;
-	if (c->renew_by_ms == 0)
-		c->renew_by_ms =
-		    now_ms + (until_s != 0 ? relmq__earlier(BUSY_MS, (until_s - time(NULL)) * 500) : BUSY_MS);
-	if (!is_idle(c) && now_ms < c->renew_by_ms)
-		return;
-	c->renews = true;
-	c->was_silent = is_idle(c);
-	relmq__channel_leave(c, c->receiver->env->settings->consumer.shutdown_timeout_ms);
+	c->renews = c->was_silent = true;
+	relmq__channel_leave(c, 0);
 }
 
 /* --- the database ---------------------------------------------------------------------------- */

@@ -83,7 +83,6 @@ typedef struct relmq__channel {
 	int64_t backlog_ms;  /* when the channel's deliveries last showed that more may wait in the broker */
 	bool gets_returned;  /* the channel's last delivery was a redelivery */
 	int64_t leave_by_ms; /* while `state->leaving`: when the channel closes at the latest */
-	int64_t renew_by_ms; /* when the connection takes new credentials, although it is busy; 0: it has them */
 	int64_t read_ms;     /* when the channel's frames were last read */
 	relmq_error broken;  /* why the channel cannot be used any more */
 	bool is_broken;

@@ -28,6 +28,17 @@ void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err)
 	(void) pthread_mutex_unlock(&r->notes_lock);
 }
 
+void relmq__reporter_sender_failed(relmq__reporter *r, const relmq_error *err)
+{
+	relmq__reporter_broker_failed(r, err);
+	if (err->origin != RELMQ_FROM_AMQP || err->native != AMQP_ACCESS_REFUSED)
+		return;
+	(void) pthread_mutex_lock(&r->notes_lock);
+	relmq__report_copy_text(r->broker_denial, sizeof(r->broker_denial), err->text);
+	r->denied_ms = relmq__now_ms();
+	(void) pthread_mutex_unlock(&r->notes_lock);
+}
+
 int64_t relmq__reporter_at_limit_ms(const relmq__reporter *r)
 {
 	return atomic_load(&r->at_limit_ms);
@@ -87,6 +98,8 @@ relmq__report_sessions relmq__reporter_sessions(relmq__reporter *r)
 	memcpy(sessions.refusal, r->refusal, sizeof(sessions.refusal));
 	if ((relmq__now_ms() - atomic_load(&r->at_limit_ms)) / 2 < RELMQ__ASK_BROKER_AGAIN_MS)
 		memcpy(sessions.broker_limit, r->broker_limit, sizeof(sessions.broker_limit));
+	if (relmq__now_ms() - r->denied_ms < RELMQ__ASK_BROKER_AGAIN_MS)
+		memcpy(sessions.broker_denial, r->broker_denial, sizeof(sessions.broker_denial));
 	(void) pthread_mutex_unlock(&r->notes_lock);
 	return sessions;
 }

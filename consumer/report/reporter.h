@@ -30,6 +30,9 @@ void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err);
 /** Notes why a thread has no broker connection. If the broker's limit is the reason, the reports say so for twice
  *  RELMQ__ASK_BROKER_AGAIN_MS, within which each thread tries again. */
 void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err);
+/** The same for a thread that publishes. The reports also tell of refused credentials, because the process stays
+ *  subscribed with an expired token, and would look healthy. */
+void relmq__reporter_sender_failed(relmq__reporter *r, const relmq_error *err);
 #define RELMQ__ASK_BROKER_AGAIN_MS RELMQ_FAIL_NUMBER("receiver.ask_again_ms", 10000)
 /** When a limit of the broker last refused a connection; 0: never. */
 int64_t relmq__reporter_at_limit_ms(const relmq__reporter *r);

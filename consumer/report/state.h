@@ -46,7 +46,8 @@ typedef struct relmq__reporter {
 	bool started;
 	pthread_mutex_t notes_lock;
 	char refusal[RELMQ_REASON_SIZE]; /* why a session was refused; "": all threads have one */
-	char broker_limit[RELMQ_REASON_SIZE];
+	char broker_limit[RELMQ_REASON_SIZE], broker_denial[RELMQ_REASON_SIZE];
+	int64_t denied_ms;
 	_Atomic int64_t at_limit_ms;
 
 	/* Used by the reporter's thread, or by a worker that lends its session. Either holds `turn` meanwhile. */

@@ -110,8 +110,10 @@ void relmq__headers_file_update(relmq__headers_file *f)
 		return;
 	}
 	LOG_INFO("http", "using the new content of %s", f->path);
-	relmq__http_headers_wipe(f->former);
-	f->former = f->lines;
+	if (f->former == NULL)
+		f->former = f->lines;
+	else
+		relmq__http_headers_wipe(f->lines);
 	f->lines = lines;
 	f->version++;
 }

@@ -18,7 +18,7 @@ typedef struct relmq__headers_file { /* as one worker knows it */
 	const char *path;
 	relmq__file_version file;
 	struct curl_slist *lines;
-	struct curl_slist *former; /* the lines before those, while the service may know only them; or NULL */
+	struct curl_slist *former; /* the last lines that have worked, until `lines` have worked too; or NULL */
 	unsigned version;          /* how often `lines` has changed */
 } relmq__headers_file;
 

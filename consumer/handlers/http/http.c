@@ -8,104 +8,39 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/redact.h"
 #include "consumer/handlers/factory.h"
 #include "consumer/handlers/http/request.h"
 
 enum {
 	CONNECTING_MAX = 64, /* requests that connect at once; more would overflow the server's backlog */
 	RETRY_AFTER_MAX_MS = 3600 * 1000,
-	SKEW_S = 60,    /* the server's clock may be so far ahead, or a tenth of a short certificate's life */
 	NEWS_MS = 10000 /* a shorter Retry-After is logged at debug level only */
 };
 
 typedef struct http_handler {
 	relmq__handler base; /* must be the first member */
 	const relmq__consumer_queue *queue;
-	relmq__tls_settings tls;          /* its strings are borrowed from the settings */
-	struct curl_slist *headers;       /* the lines of headers_file at the start */
-	_Atomic int64_t accepted_until_s; /* the end of an invalid certificate that the service has accepted */
+	relmq__tls_settings tls;       /* its strings are borrowed from the settings */
+	struct curl_slist *headers;    /* the lines of headers_file at the start */
+	relmq__tls_files tls_files;    /* at the start */
+	_Atomic int64_t ignored_end_s; /* see relmq__http_site */
 	char server[RELMQ__HTTP_SERVER_SIZE];
 } http_handler;
 
 typedef struct http_worker {
-	http_handler *handler;
+	const http_handler *handler;
 	relmq__http_site site;
-	int64_t looked_ms;         /* at the files of the credentials */
 	size_t made, most;         /* the entries of `requests` that exist, and that may */
 	relmq__http_request *idle; /* a stack, so that a few calls keep reusing a few connections */
 	relmq__http_request *requests[];
 } http_worker;
 
-/* --- credentials ------------------------------------------------------------------------------ */
-
-enum { BAD_REQUEST = 400, UNAUTHORIZED = 401, FORBIDDEN = 403, NOT_FOUND = 404, PROXY_UNAUTHORIZED = 407 };
-
-static void look_at_files(http_worker *w)
-{
-	if (w->looked_ms == relmq__now_ms())
-		return;
-	relmq__headers_file_update(&w->site.headers);
-	if (w->site.tls != NULL)
-		relmq__tls_files_update(&w->site.tls_files);
-	w->looked_ms = relmq__now_ms();
-}
-
-/* True: the login was refused, and other lines of headers_file may do. Those are newer ones, or else the former ones,
- * because the file may be rewritten before the service learns a key. */
-static bool choose_other_headers(http_worker *w, relmq__http_request *r)
-{
-	relmq__headers_file *file = &w->site.headers;
-	int status = r->answer.status;
-	bool is_refused = status == UNAUTHORIZED || status == FORBIDDEN || status == PROXY_UNAUTHORIZED;
-	if (r->headers_version == file->version && (r->with_former ? is_refused : status / 100 == 2))
-		relmq__headers_file_forget_former(file);
-	if (!is_refused || r->repeated)
-		return false;
-	relmq__headers_file_update(file);
-	r->with_former = r->headers_version == file->version;
-	return !r->with_former || file->former != NULL;
-}
-
-/* Whether a connection has ended before the request was sent, but not while a proxy had it. */
-static bool hangs_up(const relmq__http_request *r, CURLcode result)
-{
-	long tunnel = 0;
-	(void) curl_easy_getinfo(r->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel);
-	return !r->sent && (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR) &&
-	    (!r->asked_proxy || tunnel / 100 == 2);
-}
-
-/* Whether the client certificate is out of date, and the request has ended as gateways then end it. nginx completes
- * the handshake and answers 400, which would park the message. A service that accepts the certificate all the same
- * means what it answers. */
-static bool refuses_certificate(http_handler *h, const relmq__http_request *r, CURLcode result)
-{
-	enum { CERTIFICATE_ERROR = 495, CERTIFICATE_REQUIRED = 496 };
-	const relmq__validity v = r->certificate;
-	int status = r->answer.status;
-	if (!r->certificate_was_invalid && !relmq__is_invalid(v, relmq__earlier(SKEW_S, (v.until_s - v.from_s) / 10)))
-		return false;
-	if (status / 100 == 2 && r->certificate_was_invalid && time(NULL) >= v.until_s + SKEW_S)
-		h->accepted_until_s = v.until_s;
-	if (status == 0)
-		return !r->sent_before && (r->cert_refused || hangs_up(r, result));
-	return h->accepted_until_s != v.until_s &&
-	    (status == BAD_REQUEST || status == UNAUTHORIZED || status == FORBIDDEN || status == CERTIFICATE_ERROR ||
-	        status == CERTIFICATE_REQUIRED);
-}
-
-static relmq__call_end blame_certificate(const relmq__http_request *r)
-{
-	char when[RELMQ__VALIDITY_SIZE];
-	relmq_delivery_reason(r->delivery, "the client certificate %s: renew handler.tls.cert_file and key_file",
-	    relmq__validity_text(r->certificate, when));
-	return RELMQ__CALL_DENIED;
-}
+enum { UNAUTHORIZED = 401, FORBIDDEN = 403, NOT_FOUND = 404, PROXY_UNAUTHORIZED = 407 };
 
 /* --- the outcome ------------------------------------------------------------------------------ */
 
@@ -140,7 +75,7 @@ static relmq__call_end found_no_server(const http_worker *w, const relmq__http_r
 	long refusal = relmq__http_proxy_refusal(r->easy);
 	if (refusal != 0)
 		(void) relmq__http_failure(r->easy, result, why);
-	else if (h->tls.enabled && (r->cert_refused || hangs_up(r, result)))
+	else if (h->tls.enabled && (r->cert_refused || relmq__http_request_was_hung_up(r, result)))
 		(void) snprintf(why, sizeof(why),
 		    "the server hangs up after the TLS handshake: is handler.tls.cert_file what it wants?");
 	else if (r->asked_proxy)
@@ -188,8 +123,8 @@ static void note_body(const http_worker *w, const relmq__http_request *r)
 static relmq__call_end classify_end(const http_worker *w, const relmq__http_request *r, CURLcode result)
 {
 	int status = r->answer.status;
-	if (refuses_certificate(w->handler, r, result))
-		return blame_certificate(r);
+	if (relmq__http_blame_certificate(r, result))
+		return RELMQ__CALL_DENIED;
 	if (!relmq__http_request_is_answered(r, result))
 		return r->sent && !r->cert_refused ? broke_off(w->handler, r, result) : found_no_server(w, r, result);
 	relmq__http_answer_apply(&r->answer, r->delivery);
@@ -213,7 +148,7 @@ static void end(http_worker *w, relmq__http_request *r, CURLcode result)
 	w->idle = r;
 }
 
-/* A request is repeated at once, one time for each reason: a stale connection, a refused HTTP/1.1, or another token. */
+/* A request is repeated at once, one time for each reason: a stale connection, a refused HTTP/1.1, or credentials. */
 static void on_done(void *arg, void *request, CURLcode result)
 {
 	http_worker *w = arg;
@@ -221,7 +156,7 @@ static void on_done(void *arg, void *request, CURLcode result)
 	bool turned = relmq__http_request_turn_to_http2(r, result);
 	bool stale = turned || (!r->fresh && relmq__http_request_was_stale(r, result));
 	relmq__http_request_stop(r);
-	bool renewed = !stale && choose_other_headers(w, r);
+	bool renewed = !stale && relmq__http_choose_other_credentials(r);
 	if ((!stale && !renewed) || (r->sent && relmq__calls_never_repeat(w->site.calls))) {
 		end(w, r, result);
 		return;
@@ -269,7 +204,7 @@ static void begin(void *own, relmq_delivery *d)
 	r->delivery = d;
 	r->fresh = d->worker.isolated || relmq__calls_never_repeat(c);
 	r->repeated = r->with_former = r->sent_before = r->tries_http2 = false;
-	look_at_files(w);
+	relmq__http_look_at_files(&w->site);
 	if (!relmq__http_request_start(r))
 		end(w, r, CURLE_OUT_OF_MEMORY);
 }
@@ -311,9 +246,10 @@ static relmq_code attach(relmq__handler *base, relmq__calls *calls, void **own, 
 		return relmq__fail_nomem(err);
 	w->handler = h;
 	w->most = most;
-	w->site =
-	    (relmq__http_site){ .calls = calls, .tls = h->tls.enabled ? &h->tls : NULL, .tls_files.settings = &h->tls };
-	if (!relmq__http_pool_init(&w->site.pool, most) ||
+	w->site = (relmq__http_site){
+		.calls = calls, .tls = h->tls.enabled ? &h->tls : NULL, .ignored_end_s = &h->ignored_end_s
+	};
+	if (!relmq__http_pool_init(&w->site.pool, most) || !relmq__tls_files_copy(&w->site.tls_files, &h->tls_files) ||
 	    !relmq__headers_file_init(&w->site.headers, h->queue->handler.headers_file, h->headers)) {
 		detach(w);
 		return relmq__fail_nomem(err);
@@ -328,6 +264,7 @@ static void close_http(relmq__handler *base)
 {
 	http_handler *h = (http_handler *) base;
 	relmq__http_headers_wipe(h->headers);
+	relmq__tls_files_free(&h->tls_files);
 	free(h);
 	curl_global_cleanup();
 }
@@ -350,6 +287,10 @@ static relmq_code read_settings(http_handler *h, relmq_error *err)
 	h->tls.enabled = strncmp(h->server, "https:", strlen("https:")) == 0;
 	if (!relmq__tls_check(&h->tls, why))
 		return refuse("tls", why, err);
+	relmq__redact_note_url(s->url, s->url + strcspn(s->url, "?"));
+	h->tls_files.settings = &h->tls;
+	if (h->tls.enabled)
+		relmq__tls_files_update(&h->tls_files);
 	if (h->tls.enabled && !h->tls.verify)
 		LOG_WARN("http", "%s: tls.verify is false: the server's identity is not checked", h->server);
 	if (s->headers_file[0] != '\0' && relmq__http_headers_read(&h->headers, s->headers_file, &inner) != RELMQ_OK)

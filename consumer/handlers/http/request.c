@@ -205,7 +205,6 @@ bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result)
 static bool build_headers(relmq__http_request *r)
 {
 	r->headers = curl_slist_append(NULL, "Expect:"); /* do not wait for "100 Continue" */
-	r->headers_version = r->site->headers.version;
 	const struct curl_slist *own =
 	    r->with_former && r->site->headers.former != NULL ? r->site->headers.former : r->site->headers.lines;
 	bool ok = r->headers != NULL;
@@ -221,6 +220,15 @@ static bool build_headers(relmq__http_request *r)
 	return ok;
 }
 
+static void set_certificate(relmq__http_request *r)
+{
+	const relmq__tls_files *files = &r->site->tls_files;
+	const relmq__key_pair *pair = r->with_former && files->former.chain.len > 0 ? &files->former : &files->pair;
+	relmq__tls_files_apply(files, pair, r->easy, &r->tls_applied);
+	r->certificate = pair->validity;
+	r->certificate_was_invalid = pair->is_invalid;
+}
+
 /* Without POSTFIELDS, libcurl asks on_read() for the body. */
 bool relmq__http_request_start(relmq__http_request *r)
 {
@@ -232,9 +240,8 @@ bool relmq__http_request_start(relmq__http_request *r)
 	r->text[0] = '\0';
 	r->offset = 0;
 	r->sent = r->cert_refused = r->asked_proxy = false;
-	relmq__tls_files_apply(&r->site->tls_files, r->easy, &r->tls_version);
-	r->certificate = r->site->tls_files.validity;
-	r->certificate_was_invalid = r->site->tls_files.is_invalid;
+	r->files_version = relmq__http_files_version(r->site);
+	set_certificate(r);
 	r->answer.decompressed = r->site->needs_decompression; /* on demand: libcurl fails on an unknown encoding */
 	set_connecting(r, true);
 	set_version(r);
@@ -281,4 +288,12 @@ bool relmq__http_request_was_stale(const relmq__http_request *r, CURLcode result
 	(void) curl_easy_getinfo(r->easy, CURLINFO_NUM_CONNECTS, &made);
 	return made == 0 && r->answer.header_bytes == 0 &&
 	    (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR || result == CURLE_GOT_NOTHING);
+}
+
+bool relmq__http_request_was_hung_up(const relmq__http_request *r, CURLcode result)
+{
+	long tunnel = 0;
+	(void) curl_easy_getinfo(r->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel);
+	return !r->sent && (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR) &&
+	    (!r->asked_proxy || tunnel / 100 == 2);
 }

@@ -15,11 +15,14 @@ typedef struct relmq__http_site { /* what the requests of a worker share */
 	const relmq__tls_settings *tls; /* NULL for http:// */
 	relmq__tls_files tls_files;
 	relmq__headers_file headers;
+	int64_t looked_ms;              /* at those files */
+	_Atomic int64_t *ignored_end_s; /* of all workers: the end of a certificate that the service has not minded */
 	size_t connecting;              /* requests that run, and have sent nothing yet */
 	bool speaks_http1, needs_http2; /* the HTTP version that the service's answers have shown */
 	bool needs_decompression;       /* the service has answered in a compression that only libcurl knows */
 	bool emits;                     /* the service has sent `emit`, so a body behind a malformed header matters */
 	bool logged_unread;
+	unsigned logged_version; /* of the files whose refusal was last logged */
 	relmq__http_pool pool;
 } relmq__http_site;
 
@@ -31,13 +34,14 @@ typedef struct relmq__http_request {
 	/* Set by http.c, before relmq__http_request_start(). */
 	relmq_delivery *delivery;
 	bool fresh;       /* the request needs a new connection */
-	bool repeated;    /* the request was repeated with other lines of headers_file */
-	bool with_former; /* send the former lines of headers_file */
+	bool repeated;    /* the request was repeated with other credentials */
+	bool with_former; /* send the former credentials */
 	bool sent_before; /* some bytes were sent on a connection that was lost */
 	bool tries_http2; /* offer HTTP/2, because the service has refused HTTP/1.1 */
 	/* Set anew by each relmq__http_request_start(). */
 	struct curl_slist *headers; /* the request's header lines; NULL: the request does not run */
-	unsigned headers_version, tls_version;
+	unsigned files_version;     /* relmq__http_files_version() */
+	unsigned tls_applied;
 	relmq__validity certificate;  /* of the client certificate */
 	bool certificate_was_invalid; /* at the handshake already */
 	bool asked_proxy;             /* a CONNECT was sent */
@@ -65,5 +69,21 @@ bool relmq__http_request_is_answered(const relmq__http_request *r, CURLcode resu
 bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result);
 /** Whether the server had closed the idle connection before this request. */
 bool relmq__http_request_was_stale(const relmq__http_request *r, CURLcode result);
+/** Whether the server has closed the connection before the request was sent, and not a proxy. */
+bool relmq__http_request_was_hung_up(const relmq__http_request *r, CURLcode result);
+
+/* --- credentials.c ---------------------------------------------------------------------------- */
+
+static inline unsigned relmq__http_files_version(const relmq__http_site *s)
+{
+	return s->headers.version + s->tls_files.version;
+}
+/** Takes up what is new in headers_file and the TLS files. Call before a request. */
+void relmq__http_look_at_files(relmq__http_site *s);
+/** Call for each request that ends. True: other credentials may get another answer, and the next start uses them. */
+bool relmq__http_choose_other_credentials(relmq__http_request *r);
+/** Call for each call that ends. True: the client certificate is out of date, and the request has ended as gateways
+ *  then end it. The delivery has that as its reason. */
+bool relmq__http_blame_certificate(const relmq__http_request *r, CURLcode result);
 
 #endif

@@ -3,6 +3,7 @@ set(relmq_http_handler
     ${PROJECT_SOURCE_DIR}/common/http/client.c
     ${PROJECT_SOURCE_DIR}/common/http/tls_files.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/answer.c
+    ${PROJECT_SOURCE_DIR}/consumer/handlers/http/credentials.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/headers.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/headers_file.c
     ${PROJECT_SOURCE_DIR}/consumer/handlers/http/http.c

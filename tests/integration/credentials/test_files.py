@@ -48,7 +48,7 @@ class Renewed(Peers):
 
         def answer(request):
             seen.append(request.headers["X-Key"])
-            return 200 if seen[-1] in known else 401, ""
+            return 200 if seen[-1] in known else 400, ""
 
         seen, known = [], {"first", "second"}
         self.save("headers", "X-Key: first")
@@ -58,6 +58,7 @@ class Renewed(Peers):
         self.assertEqual(tokens_of_a_call("X-Key: second"), ["second"])
         self.assertEqual(tokens_of_a_call("X-K"), ["second"])
         self.assertEqual(tokens_of_a_call("X-Key: third"), ["third", "second"])
+        self.assertEqual(tokens_of_a_call("X-Key: fourth"), ["fourth", "second"])
         known.add("third")
         self.assertEqual(tokens_of_a_call("X-Key: third"), ["third"])
         self.stop(self.daemon)
@@ -100,12 +101,15 @@ class Quoted(Peers):
     @quick
     def test_a_service_quotes_its_headers(self):
         def answer(request):
-            return 422, f"no {request.headers['Authorization']} (hunter22) for {request.headers['Accept']}"
+            login = request.headers["Authorization"]
+            return 422, f"no {login} (hunter22) for application/json, true: sessionid {request.path}"
 
-        self.save("headers", f"Authorization: {basic('ann:hunter22')}\nAccept: application/json")
-        self.launch({"kind": "http", "url": self.peer(answer), "headers_file": "headers"})
+        self.save("headers", f"Authorization: {basic('ann:hunter22')}\nAccept: application/json\nX-Live: true\n"
+                  "Cookie: sid=sessionid; lang=en")
+        self.launch({"kind": "http", "url": self.peer(answer) + "/orders?code=Zx81Qw", "headers_file": "headers"})
         self.write(1)
-        self.until_sql("SELECT reason FROM message_parked", "HTTP 422: no Basic *** (***) for application/json")
+        self.until_sql("SELECT reason FROM message_parked",
+                       "HTTP 422: no Basic *** (***) for application/json, true: *** /orders?code=***")
         self.assertNotIn("hunter22", self.all_that_is_shown())
         self.stop(self.daemon)
 

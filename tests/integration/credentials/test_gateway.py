@@ -86,6 +86,18 @@ class Gateway(Calling):
     def test_a_kept_connection_does_not_keep_the_old_certificate(self):
         self.takes_only_a_whole_and_valid_pair(keep_s=600)
 
+    def test_a_refused_new_certificate_parks_nothing_while_the_former_works(self):
+        certificates.install(self.folder, "first")
+        self.behind_nginx()
+        for fault in {"issuer": "other-ca"}, {"until_s": -60}:
+            certificates.install(self.folder, "refused", **fault)
+            self.write(30)
+            self.all_are_done()
+        self.assertIn("the former ones stay in use", self.daemon.log())
+        certificates.install(self.folder, "second")
+        self.next_calls_show("second")
+        self.stop(self.daemon)
+
     def test_new_authorities_count_for_the_next_call(self):
         certificates.install(self.folder, "first")
         self.behind_nginx()
@@ -115,6 +127,15 @@ class ManyCalls(Gateway):
         self.behind_nginx(verify="off")
         self.write(1)
         self.all_are_done()
+        self.write(1, "bad")
+        self.until_sql("SELECT reason FROM message_parked", "HTTP 400: no such order")
+        self.stop(self.daemon)
+
+    def test_a_surplus_certificate_in_the_chain_does_not_count(self):
+        certificates.install(self.folder, "first")
+        with (self.folder / "client.pem").open("ab") as chain:
+            chain.write(certificates.issue("surplus", until_s=-3600)[0])
+        self.behind_nginx()
         self.write(1, "bad")
         self.until_sql("SELECT reason FROM message_parked", "HTTP 400: no such order")
         self.stop(self.daemon)

@@ -9,6 +9,7 @@ import threading
 import time
 from pathlib import Path
 
+from tests.integration.handlers.calls.service import Service
 from tests.integration.programs.stalls.shop import PLUGIN, Shop
 from tests.rig import ENV, SOURCE, stack
 
@@ -137,6 +138,38 @@ class Tokens(Connected):
         self.all_work()
         self.stop_all()
 
+    def test_status_tells_of_a_consumer_that_cannot_park(self):
+        (self.folder / "own").write_text(token("consumer", expires := int(time.time()) + 6))
+        consumer = self.start("relmq-consumer", config={"rabbitmq": {"password_file": "own"}})
+        self.relay()
+        self.until(lambda: time.time() > expires + 1)
+        self.reject()
+        self.until(lambda: re.search("cannot retry, park .* token that expired", self.call("relmq", "status")))
+        (self.folder / "own").write_text(token("consumer", 2**31))
+        self.until(lambda: "1 of 1 parked" in self.call("relmq", "parked", "replay"))
+        self.until(lambda: "cannot retry" not in self.call("relmq", "status"))
+        self.stop(consumer)
+
+    def test_a_long_call_outlasts_its_token_and_stops_no_other(self):
+        service = Service("http")
+        self.addCleanup(service.close)
+        service.follow(lambda call: None if call.id == "1" else 200)
+        self.handle(service.handler(), concurrency=4, handler_timeout="10m")
+        expires = self.renew("first", 6)
+        self.start_all()
+        self.write(1)
+        self.until(service.open_ids, ["1"])
+        self.renew("second")
+        # The broker forgets what it has allowed a channel once a minute.
+        self.until(lambda: time.time() > expires + 65, within_s=80)
+        self.write(1)
+        self.until(service.ids, ["1", "2"])
+        service.release("1", 422)
+        self.until_sql("SELECT msg_id FROM message_parked", "1")
+        self.until(lambda: self.connections("user"), {"second"})
+        self.stop_all()
+        self.assertEqual(service.ids(), ["1", "2"])
+
     def test_a_bad_token_ends_no_connection(self):
         self.start_all()
         self.renew("second")
@@ -146,6 +179,9 @@ class Tokens(Connected):
             self.until_logged(daemon, "does not work yet")
         self.write(8)
         self.all_arrive()
+        self.until(lambda: self.connections("user"), {"second"})
+        stack("ctl", "close_all_user_connections", "second", "test")
+        self.all_work()
         self.until(lambda: self.connections("user"), {"second"})
         self.renew("third")
         self.until(lambda: self.connections("user"), {"third"})

@@ -34,6 +34,13 @@ Test(redact, finds_a_short_secret_only_as_whole_words)
 		cr_expect_str_eq(redacted(kept[i]), kept[i]);
 }
 
+Test(redact, finds_a_secret_whose_own_signs_are_escaped)
+{
+	relmq__redact_note("lines", "Grüße-Köln-24\nXy7%4bQ9zLm\nAb3&cd;9Zq8x");
+	cr_expect_str_eq(
+	    redacted("Gr\\u00fc\\u00dfe-K\\u00f6ln-24 Xy7%254bQ9zLm Ab3&amp;cd;9Zq8x Xy7%4bQ9zLm"), "*** *** *** ***");
+}
+
 Test(redact, renewals_displace_only_their_own_oldest_value)
 {
 	static const char *const values[] = { "first", "second", "third", "third", "fourth", "fifth" };

@@ -39,6 +39,12 @@ RULE(connections_lacking, "orders")
 	NO_IF(second->report.sessions.broker_limit[0] = '\0');
 	NO_IF(second->live = false);
 	NO_IF(TEXT(second->queue, "mail"));
+
+	GIVEN(second_consumer(), second->report.subscribed = true,
+	    TEXT(second->report.sessions.broker_denial, "expired"));
+	YES("process 42 on app2 cannot retry ... (expired) ... renew",
+	    .command = "rabbitmqctl list_connections vhost user channels", .flow = MOVES);
+	NO_IF(second->report.subscribed = false);
 	NO_IF(without_broker());
 }
 
