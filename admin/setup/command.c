@@ -175,7 +175,7 @@ static bool set_up(relmq__setup *u, const relmq__args *a)
 	if (s->broker == RELMQ__BROKER_NONE)
 		return begin_audit(u) && set_up_without_broker(u);
 	if (s->dlx.queue_count == 0 && !u->moves_outbox)
-		return printf("broker: the configuration names no queue\n") > 0;
+		return printf("broker: the configuration names no queue\n") > 0 && relmq__setup_record_vhost(u);
 	if (!read_rows(u) || !relmq__setup_check_vhost(u) || !begin_audit(u) || !relmq__setup_connect(u))
 		return false;
 	if (s->dlx.queue_count == 0)

@@ -48,6 +48,31 @@ bool relmq__setup_check_vhost(relmq__setup *u)
 
 /* --- the outbox ------------------------------------------------------------------------------ */
 
+/* Once a relay has run, only a relay knows where the outbox was sent. A file that is only for the tables has the
+ * default virtual host, which means nothing. */
+static relmq_code record_first(relmq__setup *u, relmq__vhost *v, relmq_error *err)
+{
+	const relmq__settings *s = u->settings;
+	bool has_broker = s->dlx.queue_count > 0 || strcmp(s->rabbitmq.vhost, "/") != 0 ||
+	    (s->rabbitmq.password != NULL && s->rabbitmq.password[0] != '\0');
+	if (u->dry_run || !v->record.is_readable)
+		return RELMQ_OK;
+	if (has_broker && v->is_presumed && v->fit == RELMQ__VHOST_FITS && !v->record.has_run &&
+	    s->defaults >= RELMQ__DEFAULTS_0_6)
+		return relmq__vhost_write(&u->db, &v->record, s->rabbitmq.vhost, true, err);
+	return RELMQ_OK;
+}
+
+bool relmq__setup_record_vhost(relmq__setup *u)
+{
+	relmq__vhost v;
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__vhost_compare(&u->db, u->settings, &v, &err);
+	if (code == RELMQ_OK)
+		code = record_first(u, &v, &err);
+	return relmq__setup_rows_written(code, "the virtual hosts", &err);
+}
+
 /* A relay notices the move at its next renewal, and then releases its shards. */
 static relmq_code await_old_relays(relmq__setup *u, relmq_error *err)
 {
@@ -104,10 +129,7 @@ static relmq_code place_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *er
 	if (v->fit != RELMQ__VHOST_FITS)
 		relmq__setup_say(u, false, "note: virtual host", v->name,
 		    "the outbox sends to it, also what this file's handlers write; for a relay, " RELMQ__VHOST_REMEDY);
-	else if (v->is_presumed && v->record.is_readable && !v->record.has_run && !u->dry_run &&
-	    s->defaults >= RELMQ__DEFAULTS_0_6)
-		code = relmq__vhost_write(&u->db, &v->record, s->rabbitmq.vhost, true, err);
-	return code;
+	return record_first(u, v, err);
 }
 
 /* --- the queues ------------------------------------------------------------------------------ */

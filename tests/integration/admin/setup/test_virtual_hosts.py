@@ -4,7 +4,7 @@ import signal
 
 from tests.rig import ENV, manage, quick
 
-from .two_hosts import RECORD, ROWS, TwoHosts, queue
+from .two_hosts import NO_QUEUES, RECORD, ROWS, TwoHosts, queue
 
 PARTICIPANT = {"consumer": {"queues": [queue("charge"), queue("refund", undoes="charge")]}}
 STEP = {"name": "pay", "command": "events", "undo": "refund"}
@@ -21,6 +21,14 @@ class SecondRelay(TwoHosts):
         for command in ["relmq", "run"], ["relmq-publisher"]:
             self.assertRegex(self.call(*command, config=self.second, status=2), f"{self.name}:.*--move-outbox`")
         self.assertEqual(self.sql("SELECT queue FROM relmq_layout; SELECT SUM(epoch) FROM outbox_lease"), "mail\n0")
+
+    def test_the_setup_of_a_file_without_queues_records_too(self):
+        self.configure(defaults="0.6", **NO_QUEUES)
+        self.call("relmq", "setup", config={"rabbitmq": {"vhost": "/"}}, env={"RELMQ_RABBITMQ_PASSWORD": ""})
+        self.call("relmq", "setup")
+        self.call("relmq", "setup", config=self.second)
+        self.call("relmq", "run", config=self.second, status=2)
+        self.assertEqual(self.sql(RECORD), self.name)
 
     def test_the_consumer_of_run_waits_for_the_refusal_if_the_database_is_late(self):
         self.configure(defaults="0.6")

@@ -7,6 +7,7 @@ from tests.rig import ALL_RIGHTS, ENV, Case, manage
 HANDLER = {"kind": "sql", "statements": ["INSERT INTO effects (queue) VALUES (:queue)"]}
 ROWS = "SELECT DISTINCT vhost FROM relmq_layout"
 RECORD = "SELECT DISTINCT vhost FROM outbox_lease"
+NO_QUEUES = {"consumer": {"queues": []}}
 
 
 def queue(name, **keys):
