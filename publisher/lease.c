@@ -88,7 +88,7 @@ static relmq_code read_held(relmq__lease *l, relmq__db *db, relmq_error *err)
 
 static bool wants_no_shard(const relmq__lease *l)
 {
-	return l->makes_way || l->standby.outbox[0] != '\0';
+	return l->makes_way || l->standby.awaits_older || l->standby.outbox[0] != '\0';
 }
 
 /* A relay that wants no shard lets its own row expire, so that relays of every version share the shards without it. */
@@ -361,7 +361,7 @@ relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 			l->shards[i].draining = false;
 	tell_of_wait(l);
 	/* With too few or too many shards the relay checks more often, so that a takeover is not late. */
-	int64_t pause = l->lease_ms / (l->held_count == share ? RENEWALS : 4 * RENEWALS);
+	int64_t pause = l->lease_ms / (l->held_count == share && !l->standby.awaits_older ? RENEWALS : 4 * RENEWALS);
 	l->next_tick_ms = relmq__now_ms() + pause;
 	return code;
 }

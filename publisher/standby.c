@@ -19,8 +19,8 @@ static relmq_code may_move(
 	if (code != RELMQ_OK)
 		return code;
 	/* After an outage of the database, the other relay may only be slower to connect. */
-	bool waits_anew =
-	    b->until_ms == 0 ? v->is_presumed && is_second : relmq__now_ms() - b->looked_ms > s->publisher.lease_ms;
+	bool waits_anew = b->until_ms == 0 ? v->is_presumed && v->fit == RELMQ__VHOST_SECOND
+	                                   : relmq__now_ms() - b->looked_ms > s->publisher.lease_ms;
 	b->looked_ms = relmq__now_ms();
 	if (waits_anew || (others.live > 0 && !has_moved_before))
 		b->until_ms = b->looked_ms + RESTART_LEASES * s->publisher.lease_ms;
@@ -41,17 +41,26 @@ static relmq_code record(relmq__db *db, const relmq__settings *s, relmq__vhost *
 	return code == RELMQ_OK ? relmq__vhost_check_relay(v, s, err) : code;
 }
 
+/* Records where the running relays send, so that it is still known while they restart. */
+static relmq_code record_seen(relmq__db *db, const relmq__settings *s, relmq__vhost *v, relmq_error *err)
+{
+	relmq_code code = relmq__vhost_write(db, &v->record, v->name, false, err);
+	return code == RELMQ_OK ? relmq__vhost_compare(db, s, v, err) : code;
+}
+
 /* Only a relay that has reached its virtual host records it, so that a misspelt name leaves no trace. */
 relmq_code relmq__standby_decide(
     relmq__standby *b, relmq__db *db, const relmq__settings *s, relmq__vhost *v, bool has_broker, relmq_error *err)
 {
+	relmq_code code = v->is_seen && v->record.is_readable ? record_seen(db, s, v, err) : RELMQ_OK;
 	bool goes_on = v->fit == RELMQ__VHOST_FITS;
-	relmq_code code = relmq__vhost_check_relay(v, s, err);
+	if (code == RELMQ_OK)
+		code = relmq__vhost_check_relay(v, s, err);
 	if (code == RELMQ_OK && !goes_on)
 		code = may_move(b, db, s, v, &goes_on, err);
 	bool is_recorded = strcmp(v->record.name, s->rabbitmq.vhost) == 0 &&
 	    (v->record.is_pinned || s->defaults < RELMQ__DEFAULTS_0_6);
-	bool records = goes_on && v->record.is_readable && !v->without_broker && !is_recorded;
+	bool records = goes_on && v->record.is_readable && !v->without_broker && !is_recorded && !v->has_unknown_relay;
 	if (code == RELMQ_OK && records && has_broker)
 		code = record(db, s, v, err);
 	if (code != RELMQ_OK)
@@ -60,7 +69,12 @@ relmq_code relmq__standby_decide(
 	b->has_record = v->record.is_readable;
 	b->awaits_broker = records && !has_broker;
 	goes_on = records && has_broker ? v->fit == RELMQ__VHOST_FITS : goes_on;
-	b->may_send = goes_on && !b->awaits_broker;
+	bool awaits_older = goes_on && v->has_unknown_relay && s->defaults >= RELMQ__DEFAULTS_0_6;
+	if (awaits_older && !b->awaits_older)
+		LOG_INFO(
+		    "lease", "this relay sends once the older relays have stopped, whose virtual host is not known");
+	b->awaits_older = awaits_older;
+	b->may_send = goes_on && !b->awaits_broker && !awaits_older;
 	if (!goes_on && b->outbox[0] == '\0')
 		LOG_WARN("lease",
 		    "this relay stands by, because the outbox sends to the virtual host %s,"

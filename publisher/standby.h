@@ -10,6 +10,7 @@ typedef struct relmq__standby {
 	char outbox[RELMQ__VHOST_SIZE]; /* not "": the relay stands by, because the outbox has this virtual host */
 	bool has_decided, may_send;
 	bool awaits_broker; /* the relay records its virtual host as soon as it has reached it */
+	bool awaits_older;  /* it leaves all shards to older relays, whose virtual host is not known */
 	bool has_record;    /* outbox_lease has the columns */
 	int64_t until_ms;   /* until then a relay of the outbox's virtual host may only be restarting */
 	int64_t looked_ms;  /* when this relay last looked for one */

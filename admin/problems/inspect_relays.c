@@ -36,7 +36,8 @@ static void note_relay(
 	relmq__seen_relays *out = &s->relays;
 	json_t *report = text != NULL ? json_loads(text, 0, NULL) : NULL;
 	const char *outbox = json_string_value(json_object_get(report, "stands_by_for"));
-	if (outbox != NULL || json_is_true(json_object_get(report, "makes_way"))) /* both write their row as expired */
+	if (outbox != NULL || json_is_true(json_object_get(report, "makes_way")) ||
+	    json_is_true(json_object_get(report, "awaits_older"))) /* these write their row as expired */
 		expires_us = json_integer_value(json_object_get(report, "at_us")) +
 		    json_integer_value(json_object_get(report, "lease_ms")) * 1000;
 	bool is_live = expires_us > clock_us && !expires_too_late(s, report, expires_us, clock_us);

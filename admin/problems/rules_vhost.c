@@ -3,22 +3,13 @@
 
 #include "admin/problems/rule.h"
 
-/* A relay of 0.5.0 or earlier reports no virtual host. Under `relmq run`, the consumer of its process does. */
 static void check_older(relmq__evaluation *j, const relmq__seen_relay *r, const char *outbox)
 {
-	const relmq__reports *all = &j->snapshot->consumers;
-	if (r->shards == 0 || json_object_get(r->report, "vhost") != NULL)
-		return;
-	for (size_t i = 0; i < all->process_count; i++) {
-		const relmq__report *c = &all->processes[i].report;
-		char process[sizeof(c->host) + 32];
-		(void) snprintf(process, sizeof(process), "%s:%lld:", c->host, (long long) c->pid);
-		if (all->processes[i].live && strncmp(r->owner.text, process, strlen(process)) == 0 &&
-		    c->wants.vhost[0] != '\0' && strcmp(c->wants.vhost, outbox) != 0)
-			relmq__evaluation_yes(j, 0,
-			    "relay %s is too old to stand by, and its process has the virtual host %s instead of %s; stop it",
-			    r->owner.text, c->wants.vhost, outbox);
-	}
+	const char *vhost = relmq__vhost_of_process(&j->snapshot->consumers, r->owner.text);
+	if (r->shards > 0 && json_object_get(r->report, "vhost") == NULL && vhost != NULL && strcmp(vhost, outbox) != 0)
+		relmq__evaluation_yes(j, 0,
+		    "relay %s is too old to stand by, and its process has the virtual host %s instead of %s; stop it",
+		    r->owner.text, vhost, outbox);
 }
 
 static void check_queues(relmq__evaluation *j, const relmq__vhost_record *outbox)

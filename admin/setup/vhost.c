@@ -60,7 +60,7 @@ static relmq_code record_first(relmq__setup *u, relmq__vhost *v, relmq_error *er
 	if (has_broker && v->is_presumed && v->fit == RELMQ__VHOST_FITS && !v->record.has_run &&
 	    s->defaults >= RELMQ__DEFAULTS_0_6)
 		return relmq__vhost_write(&u->db, &v->record, s->rabbitmq.vhost, true, err);
-	return RELMQ_OK;
+	return v->is_seen ? relmq__vhost_write(&u->db, &v->record, v->name, false, err) : RELMQ_OK;
 }
 
 bool relmq__setup_record_vhost(relmq__setup *u)

@@ -74,10 +74,6 @@ static void count_relay(relmq__other_relays *out, const char *own, const json_t 
 	out->live++;
 	out->sending += sends;
 	out->older += vhost == NULL;
-	if (!sends || vhost == NULL || out->has_broker)
-		return;
-	copy_name(out->vhost, vhost);
-	out->has_broker = json_integer_value(json_object_get(json_object_get(report, "stats"), "broker_up")) == 1;
 }
 
 #define HOLDS_SHARD "EXISTS (SELECT 1 FROM outbox_lease l WHERE l.owner = r.owner AND l.expires_at > NOW(6))"
@@ -98,20 +94,73 @@ relmq_code relmq__vhost_other_relays(relmq__db *db, const char *vhost, relmq__ot
 	return unless_denied(db, code);
 }
 
+const char *relmq__vhost_of_process(const relmq__reports *reports, const char *relay)
+{
+	for (size_t i = 0; i < reports->process_count; i++) {
+		const relmq__report *c = &reports->processes[i].report;
+		char process[sizeof(c->host) + 32];
+		(void) snprintf(process, sizeof(process), "%s:%lld:", c->host, (long long) c->pid);
+		if (reports->processes[i].live && strncmp(relay, process, strlen(process)) == 0 &&
+		    c->wants.vhost[0] != '\0')
+			return c->wants.vhost;
+	}
+	return NULL;
+}
+
+typedef struct senders { /* the relays that hold shards */
+	char vhost[RELMQ__VHOST_SIZE];
+	bool disagree, has_unknown, has_broker;
+} senders;
+
+/* A relay that reports its virtual host counts only once it has reached it, because the name may be misspelt. */
+static void add_sender(senders *all, const json_t *report, const char *of_process)
+{
+	const char *vhost = json_string_value(json_object_get(report, "vhost"));
+	bool has_broker = json_integer_value(json_object_get(json_object_get(report, "stats"), "broker_up")) == 1;
+	if (report == NULL || json_object_get(report, "without_broker") != NULL || (vhost != NULL && !has_broker))
+		return;
+	vhost = vhost != NULL ? vhost : of_process;
+	all->has_unknown = all->has_unknown || vhost == NULL;
+	if (vhost == NULL)
+		return;
+	all->disagree = all->disagree || (all->vhost[0] != '\0' && strcmp(all->vhost, vhost) != 0);
+	all->has_broker = all->has_broker || has_broker;
+	copy_name(all->vhost, vhost);
+}
+
+/* Replaces the presumed name, if all sending relays are known to have one virtual host. */
+static relmq_code ask_relays(relmq__db *db, const relmq__reports *reports, relmq__vhost *v, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	senders all = { 0 };
+	relmq_code code = relmq__db_askf(db, &rows, err, "SELECT report, owner FROM outbox_relay r WHERE " HOLDS_SHARD);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		json_t *report = row[0] != NULL ? json_loads(row[0], JSON_ALLOW_NUL, NULL) : NULL;
+		add_sender(&all, report, relmq__vhost_of_process(reports, row[1]));
+		json_decref(report);
+	}
+	mysql_free_result(rows);
+	v->has_unknown_relay = all.has_unknown;
+	v->is_presumed = all.vhost[0] == '\0' || all.disagree || all.has_unknown;
+	v->is_seen = !v->is_presumed && all.has_broker;
+	if (!v->is_presumed)
+		copy_name(v->name, all.vhost);
+	return unless_denied(db, code);
+}
+
 /* --- a configuration ------------------------------------------------------------------------- */
 
-/* Relays count only without the columns. With them, a relay that has reached its virtual host has recorded it. */
+/* A resize rewrites changed_at. So if another virtual host has a resized queue, the oldest one is not known. */
 static relmq_code presume(relmq__db *db, relmq__vhost *v, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
-	relmq__other_relays relays = { 0 };
-	relmq_code code = v->record.is_readable ? RELMQ_OK : relmq__vhost_other_relays(db, "", &relays, err);
-	if (code == RELMQ_OK && relays.vhost[0] == '\0')
-		code = relmq__db_askf(db, &rows, err,
-		    "SELECT vhost FROM relmq_layout WHERE vhost IS NOT NULL ORDER BY changed_at, queue LIMIT 1");
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SELECT vhost FROM (SELECT vhost FROM relmq_layout WHERE vhost IS NOT NULL"
+	    " ORDER BY changed_at, queue LIMIT 1) oldest WHERE NOT EXISTS (SELECT 1 FROM relmq_layout l"
+	    " WHERE %d AND l.vhost <> oldest.vhost AND (l.epoch > 0 OR l.wanted <> l.partitions))",
+	    v->record.has_run || !v->record.is_readable);
 	MYSQL_ROW row = rows != NULL ? mysql_fetch_row(rows) : NULL;
-	copy_name(v->name, row != NULL ? row[0] : relays.vhost);
-	v->is_presumed = true;
+	copy_name(v->name, row != NULL ? row[0] : "");
 	mysql_free_result(rows);
 	return unless_denied(db, code);
 }
@@ -137,6 +186,10 @@ static void judge(
 {
 	const char *own = s->rabbitmq.vhost;
 	bool consumes = s->consumer.queue_count > 0, is_edited = strcmp(v->record.former, own) == 0;
+	v->fit = RELMQ__VHOST_FITS;
+	v->has_consumer = false;
+	if (v->name[0] == '\0' || strcmp(v->name, own) == 0)
+		return;
 	for (size_t i = 0; i < s->dlx.queue_count; i++) {
 		const char *queue = s->dlx.queues[i].queue;
 		if (!consumes || relmq__settings_consumed(s, queue) != NULL)
@@ -159,6 +212,10 @@ static relmq_code find_fit(relmq__db *db, const relmq__settings *s, relmq__vhost
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
 	if (code == RELMQ_OK)
 		code = unless_denied(db, relmq__reports_read(db, &reports, err));
+	if (code == RELMQ_OK && v->record.name[0] == '\0')
+		code = presume(db, v, err);
+	if (code == RELMQ_OK && v->record.name[0] == '\0')
+		code = ask_relays(db, &reports, v, err);
 	if (code == RELMQ_OK)
 		judge(v, s, &rows, &reports);
 	relmq__reports_free(&reports);
@@ -180,19 +237,17 @@ relmq_code relmq__vhost_compare(relmq__db *db, const relmq__settings *s, relmq__
 	out->without_broker = choice.broker == RELMQ__BROKER_NONE;
 	if (out->without_broker)
 		out->name[0] = '\0';
-	else if (code == RELMQ_OK && out->name[0] == '\0')
-		code = presume(db, out, err);
-	bool differs = out->name[0] != '\0' && strcmp(out->name, s->rabbitmq.vhost) != 0;
-	return code == RELMQ_OK && differs ? find_fit(db, s, out, err) : code;
+	return code == RELMQ_OK && !out->without_broker ? find_fit(db, s, out, err) : code;
 }
 
 /* --- refusals -------------------------------------------------------------------------------- */
 
-/* After a move with 0.5.0 or earlier, the queues' rows still have the old virtual host. That refuses nothing. */
+/* A presumption refuses only a file that consumes other queues. Any other may be the outbox's own: it only sends, or
+ * it has moved with 0.5.0 or earlier, which left the old virtual host in the queues' rows. */
 relmq_code relmq__vhost_check_relay(const relmq__vhost *v, const relmq__settings *s, relmq_error *err)
 {
 	if (v->fit == RELMQ__VHOST_FITS || s->defaults < RELMQ__DEFAULTS_0_6 ||
-	    (v->is_presumed && v->fit == RELMQ__VHOST_EDITED))
+	    (v->is_presumed && (v->fit == RELMQ__VHOST_EDITED || s->consumer.queue_count == 0)))
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "the outbox sends to another virtual host, %.32s: run only relmq-consumer, " RELMQ__VHOST_REMEDY, v->name);

@@ -6,6 +6,7 @@
 #define RELMQ_RECORDS_VHOST_H
 
 #include "records/queue_row.h"
+#include "records/report_read.h"
 
 enum { RELMQ__VHOST_SIZE = 256 };
 
@@ -34,17 +35,18 @@ typedef struct relmq__vhost {
 	relmq__vhost_record record;
 	bool without_broker;          /* the outbox or the configuration; a record then means nothing */
 	char name[RELMQ__VHOST_SIZE]; /* the outbox's virtual host, or "" */
-	bool is_presumed;             /* nothing is recorded: `name` is a sending relay's, or the oldest queue's */
+	/* The next three are false if a virtual host is recorded. */
+	bool is_presumed;       /* no running relay tells `name`, so it is the oldest queue's */
+	bool is_seen;           /* the running relays have `name`, and have reached it */
+	bool has_unknown_relay; /* a relay of 0.5.0 or earlier sends, and nothing tells where to */
 	relmq__vhost_fit fit;
 	bool has_consumer; /* unless the file fits: a consumer lives in `name` */
 } relmq__vhost;
 
 /** The live relays with RabbitMQ, without those that report a given virtual host. */
 typedef struct relmq__other_relays {
-	unsigned live, sending;        /* sending: they hold a shard */
-	unsigned older;                /* they report no virtual host, as before 0.6.0 */
-	char vhost[RELMQ__VHOST_SIZE]; /* of one that holds a shard, or "" */
-	bool has_broker;               /* that relay has reached it */
+	unsigned live, sending; /* sending: they hold a shard */
+	unsigned older;         /* they report no virtual host, as before 0.6.0 */
 } relmq__other_relays;
 
 /* --- vhost.c: reads take no lock, and an unreadable table counts as empty ---------------------- */
@@ -55,6 +57,9 @@ RELMQ_CHECK relmq_code relmq__vhost_compare(
     relmq__db *db, const relmq__settings *s, relmq__vhost *out, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__vhost_other_relays(
     relmq__db *db, const char *vhost, relmq__other_relays *out, relmq_error *err);
+/** A relay of 0.5.0 or earlier reports no virtual host. Under `relmq run`, the consumer of its process does: returns
+ *  that one, borrowed; or NULL. */
+const char *relmq__vhost_of_process(const relmq__reports *reports, const char *relay);
 
 /** RELMQ_ECONFIG: a relay with this file must end. */
 RELMQ_CHECK relmq_code relmq__vhost_check_relay(const relmq__vhost *v, const relmq__settings *s, relmq_error *err);

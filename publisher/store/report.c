@@ -121,6 +121,8 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 		relmq__json_string(text, "vhost", relay->lease.vhost);
 	if (relay->lease.standby.outbox[0] != '\0')
 		relmq__json_string(text, "stands_by_for", relay->lease.standby.outbox);
+	if (relay->lease.standby.awaits_older)
+		relmq__json_bool(text, "awaits_older", true);
 	if (relay->lease.awaited[0] != '\0')
 		relmq__json_string(text, "awaits", relay->lease.awaited);
 	if (relay->lease.makes_way)
