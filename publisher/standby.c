@@ -15,14 +15,13 @@ static relmq_code may_move(
 	relmq__other_relays others;
 	relmq_code code = relmq__vhost_other_relays(db, s->rabbitmq.vhost, &others, err);
 	bool is_second = v->fit == RELMQ__VHOST_SECOND || (v->fit == RELMQ__VHOST_UNCLEAR && v->has_consumer);
-	bool has_moved_before = v->is_presumed && v->fit == RELMQ__VHOST_EDITED && !v->has_consumer;
 	if (code != RELMQ_OK)
 		return code;
 	/* After an outage of the database, the other relay may only be slower to connect. */
 	bool waits_anew = b->until_ms == 0 ? v->is_presumed && v->fit == RELMQ__VHOST_SECOND
 	                                   : relmq__now_ms() - b->looked_ms > s->publisher.lease_ms;
 	b->looked_ms = relmq__now_ms();
-	if (waits_anew || (others.live > 0 && !has_moved_before))
+	if (waits_anew || (others.live > 0 && !relmq__vhost_has_moved_before(v)))
 		b->until_ms = b->looked_ms + RESTART_LEASES * s->publisher.lease_ms;
 	*may = others.live == 0 && relmq__now_ms() >= b->until_ms && !v->record.is_pinned &&
 	    (v->is_presumed || !is_second);

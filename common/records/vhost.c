@@ -22,16 +22,18 @@ static void copy_name(char to[RELMQ__VHOST_SIZE], const char *name)
 
 relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_error *err)
 {
-	enum { NAME, FORMER, PINNED, EPOCH };
+	enum { NAME, FORMER, PINNED, EPOCH, MOVED_US };
 	MYSQL_RES *rows = NULL;
-	relmq_code code = relmq__db_askf(
-	    db, &rows, err, "SELECT vhost, former_vhost, vhost_pinned, epoch FROM outbox_lease WHERE shard = 0");
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SELECT vhost, former_vhost, vhost_pinned, epoch, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', moved_at)"
+	    " FROM outbox_lease WHERE shard = 0");
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
 	*out = (relmq__vhost_record){ .is_readable = row != NULL };
 	if (row != NULL) {
 		copy_name(out->name, row[NAME]);
 		copy_name(out->former, row[FORMER]);
 		out->is_pinned = relmq__field_number(row[PINNED]) != 0;
+		out->moved_us = relmq__field_number(row[MOVED_US]);
 		out->has_run = relmq__field_number(row[EPOCH]) != 0;
 	}
 	mysql_free_result(rows);
@@ -43,9 +45,10 @@ relmq_code relmq__vhost_write(
 {
 	bool leaves = read->has_run && strcmp(read->name, vhost) != 0;
 	return relmq__db_runf(db, NULL, err,
-	    "UPDATE outbox_lease SET vhost = %s:bytes, former_vhost = NULLIF(%s:bytes, ''), vhost_pinned = %d"
+	    "UPDATE outbox_lease SET vhost = %s:bytes, former_vhost = NULLIF(%s:bytes, ''), vhost_pinned = %d%s"
 	    " WHERE COALESCE(vhost, '') = %s:bytes AND COALESCE(vhost_pinned, 0) = %d",
-	    vhost, leaves ? read->name : read->former, pins, read->name, read->is_pinned);
+	    vhost, leaves ? read->name : read->former, pins, leaves ? ", moved_at = NOW(6), moved_epoch = epoch" : "",
+	    read->name, read->is_pinned);
 }
 
 relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err)
@@ -276,7 +279,8 @@ static bool answers(const relmq__settings *s, const relmq__consumer_queue *q)
 }
 
 /* Three kinds of file pass: one that empties its queues after a move, one that may have worked before anything was
- * recorded, and one whose relay will move the outbox by itself. */
+ * recorded, and one whose relay will move the outbox by itself. Their consumers hold each command that they
+ * cannot answer. */
 relmq_code relmq__vhost_check_answers(
     const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err)
 {

@@ -19,6 +19,7 @@ typedef struct relmq__vhost_record {
 	bool is_readable;               /* false: the columns or the right are missing, and the rest is empty */
 	char name[RELMQ__VHOST_SIZE];   /* "": none */
 	char former[RELMQ__VHOST_SIZE]; /* the virtual host that the outbox has left, while queues may still be there */
+	int64_t moved_us;               /* when it left `former`: since 1970, by the database's clock */
 	bool is_pinned;                 /* only `relmq setup --move-outbox` moves the outbox */
 	bool has_run;                   /* a relay has had a shard */
 } relmq__vhost_record;
@@ -42,6 +43,12 @@ typedef struct relmq__vhost {
 	relmq__vhost_fit fit;
 	bool has_consumer; /* unless the file fits: a consumer lives in `name` */
 } relmq__vhost;
+
+/** Whether the file seems to have moved with 0.5.0 or earlier, which left the old virtual host in the queues' rows. */
+static inline bool relmq__vhost_has_moved_before(const relmq__vhost *v)
+{
+	return v->is_presumed && v->fit == RELMQ__VHOST_EDITED && !v->has_consumer;
+}
 
 /** The live relays with RabbitMQ, without those that report a given virtual host. */
 typedef struct relmq__other_relays {

@@ -129,6 +129,9 @@ CREATE TABLE IF NOT EXISTS outbox_lease (
 	vhost VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	former_vhost VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	vhost_pinned TINYINT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- When the outbox left former_vhost (UTC), and the shard's epoch at that time.
+	moved_at DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	moved_epoch BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (shard),
 	CONSTRAINT lease_shard_0_to_15 CHECK (shard <= 15),
 	CONSTRAINT lease_owner_0_to_255_bytes CHECK (OCTET_LENGTH(owner) <= 255)

@@ -163,9 +163,17 @@ static decision decide_undo(const admission *a, const candidate *c)
 
 /* --- the batch ---------------------------------------------------------------------------- */
 
+/* The coordinator of a message from before the outbox's move is taken to have moved too, so that the old queue can be
+ * emptied. */
+static bool can_answer(const relmq__work_queue *q, const relmq_delivery *d)
+{
+	return !atomic_load(&q->agreed.cannot_answer) ||
+	    relmq__msg_header_int(d->msg, "x-relmq-created-us", INT64_MAX) < atomic_load(&q->agreed.outbox_left_us);
+}
+
 static decision decide(const admission *a, const candidate *c)
 {
-	if (c->d->saga.role != RELMQ__ROLE_NONE && atomic_load(&a->participant->queue->agreed.cannot_answer))
+	if (c->d->saga.role != RELMQ__ROLE_NONE && !can_answer(a->participant->queue, c->d))
 		return HOLD;
 	if (c->own.key.consumer != NULL)
 		return decide_undo(a, c);

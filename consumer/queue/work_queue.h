@@ -39,6 +39,8 @@ typedef struct relmq__work_queue {
 		atomic_bool shares_name;   /* another queue has this name in the inbox, and would run these rows */
 		atomic_bool cannot_answer; /* the outbox sends to another virtual host, so a saga's commands wait */
 		atomic_bool renews_rows;   /* a consumer runs that does not read relmq_lease */
+		/* With cannot_answer: when the outbox left this virtual host, or 0. Older commands still run. */
+		_Atomic int64_t outbox_left_us;
 		/* The longest retention of the other queues that have this name in the inbox; INT64_MAX: for ever. */
 		_Atomic int64_t others_retention_ms;
 	} agreed;

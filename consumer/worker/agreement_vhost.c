@@ -19,8 +19,12 @@ relmq_code relmq__agreement_compare_vhost(
 	relmq_code code = relmq__vhost_compare(db, a->settings, &now, err);
 	if (code != RELMQ_OK)
 		return a->round > 0 ? relmq__only_lost_session(db, code) : code;
-	for (size_t i = 0; i < a->count; i++)
-		atomic_store(&a->queues[i].agreed.cannot_answer, now.fit == RELMQ__VHOST_SECOND && !now.is_presumed);
+	bool differs = now.fit != RELMQ__VHOST_FITS && !relmq__vhost_has_moved_before(&now);
+	bool was_here = strcmp(now.record.former, a->settings->rabbitmq.vhost) == 0;
+	for (size_t i = 0; i < a->count; i++) {
+		atomic_store(&a->queues[i].agreed.outbox_left_us, was_here ? now.record.moved_us : 0);
+		atomic_store(&a->queues[i].agreed.cannot_answer, differs);
+	}
 	return a->round == 0 ? relmq__vhost_check_answers(&now, a->settings, rows, err) : RELMQ_OK;
 }
 

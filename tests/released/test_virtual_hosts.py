@@ -89,3 +89,9 @@ class VirtualHosts(TwoHosts):
         self.start("relmq", "run", config=NO_QUEUES | {"defaults": "0.6", "publisher": {"lease": "60s"}})
         self.until_sql(RECORD, self.name)
         self.assertNotIn("vhost-differs", self.problems(NO_QUEUES))
+
+    def test_a_command_waits_while_the_release_sends_elsewhere(self):
+        self.run_release()
+        self.call("relmq", "setup", config=self.second)
+        self.start_saga()
+        self.until_held(self.second, effects=40)

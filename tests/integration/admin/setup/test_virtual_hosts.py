@@ -4,11 +4,9 @@ import signal
 
 from tests.rig import ENV, manage, quick
 
-from .two_hosts import NO_QUEUES, RECORD, ROWS, TwoHosts, queue
+from .two_hosts import NO_QUEUES, RECORD, ROWS, SAGAS, TwoHosts, queue
 
 PARTICIPANT = {"consumer": {"queues": [queue("charge"), queue("refund", undoes="charge")]}}
-STEP = {"name": "pay", "command": "events", "undo": "refund"}
-SAGAS = {"sagas": [{"name": "order", "queue": "saga", "within": "1h", "steps": [STEP]}]}
 LOSSES = "SELECT queue, messages FROM relmq_loss"
 FAST = "agreement.round_ms=200"
 
@@ -99,8 +97,8 @@ class SecondRelay(TwoHosts):
 
     def test_it_stands_by_without_the_addition(self):
         self.call("relmq", "setup")
-        self.sql("ALTER TABLE outbox_lease DROP vhost, DROP former_vhost, DROP vhost_pinned;"
-                 "DELETE FROM relmq_schema_addition WHERE version = 31")
+        self.sql("ALTER TABLE outbox_lease DROP vhost, DROP former_vhost, DROP vhost_pinned, DROP moved_at,"
+                 " DROP moved_epoch; DELETE FROM relmq_schema_addition WHERE version = 31")
         self.add_wrong_queue()
         self.beside(self.second)
 
@@ -134,11 +132,7 @@ class Answers(TwoHosts):
         self.configure(defaults="0.6")
         self.call("relmq", "setup")
         self.call("relmq", "setup", config=self.second)
-        orders = self.create_database(self.other)
-        order = self.edited | SAGAS | {"mysql": {"database": self.other}, "consumer": {"queues": []}}
-        self.call("relmq", "setup", config=order)
-        self.start("relmq", "run", config=order)
-        orders.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES ('o1', 'saga', '{}')")
+        orders = self.start_saga()
         self.until_logged(self.start("relmq-consumer", config=self.second, fail=FAST), "is not run")
         self.until(lambda: "commands of a saga" in self.call("relmq", "status", config=self.second, status=(0, 1)))
         self.assertEqual(self.number("SELECT COUNT(*) FROM effects"), 0)
@@ -146,6 +140,24 @@ class Answers(TwoHosts):
         self.start("relmq-publisher", config=self.second)
         self.until(lambda: orders.sql("SELECT state FROM message_saga"), "4")
         self.until_effects(1)
+
+    def test_a_command_waits_although_the_queues_have_the_same_names(self):
+        self.configure(consumer={"queues": [queue("events"), queue("refund", undoes="events")]})
+        self.call("relmq", "setup")
+        self.start("relmq", "run")
+        self.until_sql(RECORD, self.name)
+        self.call("relmq", "setup", config=self.edited)
+        self.start_saga()
+        self.until_held(self.edited)
+
+    def test_in_the_former_virtual_host_only_commands_from_before_the_move_run(self):
+        self.call("relmq", "setup", config=self.second)
+        self.start("relmq-publisher", config=self.second)
+        self.until_sql(RECORD, self.other)
+        orders = self.start_saga()
+        self.call("relmq", "setup", "--move-outbox")
+        orders.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES ('o2', 'saga', '{}')")
+        self.until_held(self.second, effects=1)
 
 
 class Move(TwoHosts):

@@ -7,6 +7,8 @@ from tests.rig import ALL_RIGHTS, ENV, Case, manage
 HANDLER = {"kind": "sql", "statements": ["INSERT INTO effects (queue) VALUES (:queue)"]}
 ROWS = "SELECT DISTINCT vhost FROM relmq_layout"
 RECORD = "SELECT DISTINCT vhost FROM outbox_lease"
+STEP = {"name": "pay", "command": "events", "undo": "refund"}
+SAGAS = {"sagas": [{"name": "order", "queue": "saga", "within": "1h", "steps": [STEP]}]}
 NO_QUEUES = {"consumer": {"queues": []}}
 
 
@@ -47,3 +49,17 @@ class TwoHosts(Case):
         then = self.sql("SELECT NOW(6) + INTERVAL %s SECOND", seconds)
         self.until_sql(f"SELECT COUNT(*) FROM outbox_relay WHERE expires_at BETWEEN '{then}' AND NOW(6)"
                        " AND LOCATE('stands_by_for', report)", 1)
+
+    def start_saga(self):
+        """Another line sends a command to "events" in the second virtual host. Returns that line's database."""
+        orders = self.create_database(self.other)
+        order = self.edited | SAGAS | NO_QUEUES | {"mysql": {"database": self.other}}
+        self.call("relmq", "setup", config=order)
+        self.start("relmq", "run", config=order)
+        orders.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES ('o1', 'saga', '{}')")
+        self.until(lambda: orders.number("SELECT COUNT(*) FROM message_saga"), 1)
+        return orders
+
+    def until_held(self, config, effects=0):
+        self.until_logged(self.start("relmq-consumer", config=config), "is not run")
+        self.until_effects(effects)
