@@ -32,7 +32,7 @@ static relmq_code may_move(
 static relmq_code record(relmq__db *db, const relmq__settings *s, relmq__vhost *v, relmq_error *err)
 {
 	const relmq__vhost_record was = v->record;
-	relmq_code code = relmq__vhost_write(db, &was, s->rabbitmq.vhost, s->defaults >= RELMQ__DEFAULTS_0_6, err);
+	relmq_code code = relmq__vhost_write(db, v, s->rabbitmq.vhost, s->defaults >= RELMQ__DEFAULTS_0_6, err);
 	if (code == RELMQ_OK)
 		code = relmq__vhost_compare(db, s, v, err);
 	if (code == RELMQ_OK && v->fit == RELMQ__VHOST_FITS && was.name[0] != '\0' && strcmp(was.name, v->name) != 0)
@@ -43,7 +43,7 @@ static relmq_code record(relmq__db *db, const relmq__settings *s, relmq__vhost *
 /* Records where the running relays send, so that it is still known while they restart. */
 static relmq_code record_seen(relmq__db *db, const relmq__settings *s, relmq__vhost *v, relmq_error *err)
 {
-	relmq_code code = relmq__vhost_write(db, &v->record, v->name, false, err);
+	relmq_code code = relmq__vhost_write(db, v, v->name, false, err);
 	return code == RELMQ_OK ? relmq__vhost_compare(db, s, v, err) : code;
 }
 

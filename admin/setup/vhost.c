@@ -59,8 +59,8 @@ static relmq_code record_first(relmq__setup *u, relmq__vhost *v, relmq_error *er
 		return RELMQ_OK;
 	if (has_broker && v->is_presumed && v->fit == RELMQ__VHOST_FITS && !v->record.has_run &&
 	    s->defaults >= RELMQ__DEFAULTS_0_6)
-		return relmq__vhost_write(&u->db, &v->record, s->rabbitmq.vhost, true, err);
-	return v->is_seen ? relmq__vhost_write(&u->db, &v->record, v->name, false, err) : RELMQ_OK;
+		return relmq__vhost_write(&u->db, v, s->rabbitmq.vhost, true, err);
+	return v->is_seen ? relmq__vhost_write(&u->db, v, v->name, false, err) : RELMQ_OK;
 }
 
 bool relmq__setup_record_vhost(relmq__setup *u)
@@ -91,7 +91,9 @@ static relmq_code await_old_relays(relmq__setup *u, relmq_error *err)
 static relmq_code move_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *err)
 {
 	const char *own = u->settings->rabbitmq.vhost;
-	relmq_code code = u->dry_run ? RELMQ_OK : relmq__vhost_write(&u->db, &v->record, own, u->moves_outbox, err);
+	memcpy(v->leaves, v->name, sizeof(v->leaves));
+	(void) snprintf(v->name, sizeof(v->name), "%s", own);
+	relmq_code code = u->dry_run ? RELMQ_OK : relmq__vhost_write(&u->db, v, own, true, err);
 	RELMQ_FAIL_POINT("setup.outbox_moved");
 	if (code == RELMQ_OK)
 		code = relmq__vhost_read(&u->db, &v->record, err);
@@ -103,29 +105,12 @@ static relmq_code move_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *err
 	return u->dry_run ? RELMQ_OK : await_old_relays(u, err);
 }
 
-/* Whether the file was only edited, and all programs of the old virtual host have stopped. */
-static relmq_code find_plain_move(relmq__setup *u, const relmq__vhost *v, bool *moves, relmq_error *err)
-{
-	relmq__other_relays others;
-	relmq_code code = relmq__vhost_other_relays(&u->db, u->settings->rabbitmq.vhost, &others, err);
-	*moves = v->fit == RELMQ__VHOST_EDITED && !v->record.is_pinned && !v->has_consumer && others.live == 0 &&
-	    strcmp(v->record.former, u->settings->rabbitmq.vhost) != 0 &&
-	    (v->is_presumed || u->settings->defaults < RELMQ__DEFAULTS_0_6);
-	return code;
-}
-
-/* Leaves in v->name where the outbox sends afterwards. Once a relay has run, only a relay knows where that was. */
+/* Leaves in `v` where the outbox sends afterwards. Only --move-outbox moves it: an edited file may be that of a
+ * consumer, whose relay stays where it is. */
 static relmq_code place_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *err)
 {
-	const relmq__settings *s = u->settings;
-	bool moves = u->moves_outbox;
-	relmq_code code = moves ? RELMQ_OK : find_plain_move(u, v, &moves, err);
-	if (code != RELMQ_OK)
-		return code;
-	if (moves) {
-		(void) snprintf(v->name, sizeof(v->name), "%s", s->rabbitmq.vhost);
-		return u->moves_outbox || !v->is_presumed ? move_outbox(u, v, err) : RELMQ_OK;
-	}
+	if (u->moves_outbox)
+		return move_outbox(u, v, err);
 	if (v->fit != RELMQ__VHOST_FITS)
 		relmq__setup_say(u, false, "note: virtual host", v->name,
 		    "the outbox sends to it, also what this file's handlers write; for a relay, " RELMQ__VHOST_REMEDY);
@@ -155,20 +140,21 @@ static relmq_code move_queue(
 	return code;
 }
 
-/* A row of the outbox's virtual host stays: the file's queue is then a second one with that name. A queue that another
- * service consumes moves with that service's file, which has its bindings. */
+/* Without --move-outbox, only the rows of the former virtual host move: elsewhere, a second queue of that name may be
+ * in use. A queue that another service consumes moves with that service's file, which has its bindings. */
 static relmq_code move_queues(relmq__setup *u, const relmq__vhost *v, bool *moved, relmq_error *err)
 {
 	const relmq__settings *s = u->settings;
 	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && i < u->rows.count; i++) {
 		const relmq__queue_row *row = &u->rows.all[i];
-		if (relmq__setup_owns_row(u, row->queue) || strcmp(row->vhost, v->name) == 0)
+		bool is_left = strcmp(row->vhost, v->record.former) == 0;
+		if (relmq__setup_owns_row(u, row->queue) || !(is_left || u->moves_outbox))
 			continue;
 		if (relmq__settings_consumed(s, row->queue) != NULL ||
 		    (relmq__settings_dlx(s, row->queue) != NULL && row->inbox[0] == '\0'))
 			code = move_queue(u, row, v->name, moved, err);
-		else if (strcmp(row->vhost, v->record.former) == 0)
+		else if (is_left)
 			relmq__setup_say(u, false, "note: queue", row->queue,
 			    "is still in the old virtual host, and gets no messages: run `relmq setup` with its file too");
 	}

@@ -40,14 +40,14 @@ relmq_code relmq__vhost_read(relmq__db *db, relmq__vhost_record *out, relmq_erro
 	return unless_denied(db, code);
 }
 
-relmq_code relmq__vhost_write(
-    relmq__db *db, const relmq__vhost_record *read, const char *vhost, bool pins, relmq_error *err)
+relmq_code relmq__vhost_write(relmq__db *db, const relmq__vhost *v, const char *vhost, bool pins, relmq_error *err)
 {
-	bool leaves = read->has_run && strcmp(read->name, vhost) != 0;
+	const relmq__vhost_record *read = &v->record;
+	bool leaves = v->leaves[0] != '\0' && strcmp(v->leaves, vhost) != 0;
 	return relmq__db_runf(db, NULL, err,
 	    "UPDATE outbox_lease SET vhost = %s:bytes, former_vhost = NULLIF(%s:bytes, ''), vhost_pinned = %d%s"
 	    " WHERE COALESCE(vhost, '') = %s:bytes AND COALESCE(vhost_pinned, 0) = %d",
-	    vhost, leaves ? read->name : read->former, pins, leaves ? ", moved_at = NOW(6), moved_epoch = epoch" : "",
+	    vhost, leaves ? v->leaves : read->former, pins, leaves ? ", moved_at = NOW(6), moved_epoch = epoch" : "",
 	    read->name, read->is_pinned);
 }
 
@@ -208,6 +208,22 @@ static void judge(
 	v->fit = is_edited ? RELMQ__VHOST_EDITED : is_second ? RELMQ__VHOST_SECOND : RELMQ__VHOST_UNCLEAR;
 }
 
+/* The presumed virtual host is the former one if the file's queues are recorded there. If they are consumed there while
+ * the relays send elsewhere, they are only namesakes. */
+static relmq_code find_unrecorded(relmq__db *db, const relmq__settings *s, const relmq__queue_rows *rows,
+    const relmq__reports *reports, relmq__vhost *v, relmq_error *err)
+{
+	relmq_code code = presume(db, v, err);
+	if (code != RELMQ_OK)
+		return code;
+	judge(v, s, rows, reports);
+	memcpy(v->leaves, v->name, sizeof(v->leaves));
+	code = ask_relays(db, reports, v, err);
+	if (v->fit != RELMQ__VHOST_EDITED || (v->has_consumer && !v->is_presumed))
+		v->leaves[0] = '\0';
+	return code;
+}
+
 static relmq_code find_fit(relmq__db *db, const relmq__settings *s, relmq__vhost *v, relmq_error *err)
 {
 	relmq__queue_rows rows;
@@ -216,9 +232,9 @@ static relmq_code find_fit(relmq__db *db, const relmq__settings *s, relmq__vhost
 	if (code == RELMQ_OK)
 		code = unless_denied(db, relmq__reports_read(db, &reports, err));
 	if (code == RELMQ_OK && v->record.name[0] == '\0')
-		code = presume(db, v, err);
-	if (code == RELMQ_OK && v->record.name[0] == '\0')
-		code = ask_relays(db, &reports, v, err);
+		code = find_unrecorded(db, s, &rows, &reports, v, err);
+	else
+		memcpy(v->leaves, v->name, sizeof(v->leaves));
 	if (code == RELMQ_OK)
 		judge(v, s, &rows, &reports);
 	relmq__reports_free(&reports);

@@ -40,6 +40,8 @@ typedef struct relmq__vhost {
 	bool is_presumed;       /* no running relay tells `name`, so it is the oldest queue's */
 	bool is_seen;           /* the running relays have `name`, and have reached it */
 	bool has_unknown_relay; /* a relay of 0.5.0 or earlier sends, and nothing tells where to */
+	/* What becomes `former` when the file's virtual host is recorded; "": nothing is left. */
+	char leaves[RELMQ__VHOST_SIZE];
 	relmq__vhost_fit fit;
 	bool has_consumer; /* unless the file fits: a consumer lives in `name` */
 } relmq__vhost;
@@ -74,9 +76,9 @@ RELMQ_CHECK relmq_code relmq__vhost_check_relay(const relmq__vhost *v, const rel
 RELMQ_CHECK relmq_code relmq__vhost_check_answers(
     const relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, relmq_error *err);
 
-/** Records `vhost` with one statement, which changes nothing if the record is no longer as it was `read`. */
+/** Records `vhost` with one statement, which changes nothing if the record is no longer the one in `v`. */
 RELMQ_CHECK relmq_code relmq__vhost_write(
-    relmq__db *db, const relmq__vhost_record *read, const char *vhost, bool pins, relmq_error *err);
+    relmq__db *db, const relmq__vhost *v, const char *vhost, bool pins, relmq_error *err);
 /** Replaces the whole record by `vhost`, which may be "". A missing column or right is no failure. */
 RELMQ_CHECK relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err);
 /** Clears `former`: `at_once`, or if no queue is recorded there and no loss is open. */

@@ -73,7 +73,7 @@ void relmq__agree_on_values(relmq__agreement_step *s);
 /** Sets each queue's `cannot_answer`. RELMQ_ECONFIG, only in the first round: the file has a handler that must. */
 RELMQ_CHECK relmq_code relmq__agreement_compare_vhost(
     struct relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq_error *err);
-/** Takes the queue's row from another virtual host, if this process has the outbox's and the old queue is unused. */
+/** Takes the queue's row from the former virtual host, if this process has the outbox's and the old queue is unused. */
 RELMQ_CHECK relmq_code relmq__agreement_move_row(
     relmq__agreement_step *s, const relmq__queue_row *row, relmq_error *err);
 

@@ -38,7 +38,7 @@ relmq_code relmq__agreement_move_row(relmq__agreement_step *s, const relmq__queu
 	if (s->a->round <= s->state->move_after)
 		return RELMQ_OK;
 	relmq_code code = relmq__vhost_read(s->db, &record, err);
-	if (code == RELMQ_OK && strcmp(record.name, own) == 0)
+	if (code == RELMQ_OK && strcmp(record.name, own) == 0 && strcmp(record.former, row->vhost) == 0)
 		code = relmq__queue_move_here(s->db, s->a->settings, row, own, &result, err);
 	if (code != RELMQ_OK || result == RELMQ__MOVE_STRANGER)
 		s->state->move_after = s->a->round + RETRY_ROUNDS;

@@ -95,3 +95,8 @@ class VirtualHosts(TwoHosts):
         self.call("relmq", "setup", config=self.second)
         self.start_saga()
         self.until_held(self.second, effects=40)
+
+    def test_status_names_the_queues_that_the_first_move_leaves(self):
+        self.stop(self.run_release())
+        self.call("relmq", "setup", "--move-outbox", config=self.second)
+        self.assertIn("queue mail is still in", self.problems(self.second)["vhost-differs"])

@@ -207,7 +207,6 @@ class Move(TwoHosts):
     def test_by_editing_the_file(self):
         self.stop(self.begin(consumer={"queues": [queue("mail"), queue("recall", undoes="mail")]}))
         self.call("relmq", "setup", config=self.edited)
-        self.assertEqual(self.sql(ROWS), self.other)
         self.start("relmq", "run", config=self.edited)
         self.works_there(80)
 
@@ -275,3 +274,19 @@ class Move(TwoHosts):
         self.call("relmq", "setup", config=self.edited)
         self.start("relmq", "run", config=self.edited)
         self.works_there(80)
+
+    def test_the_setup_of_a_consumer_that_moves_alone_leaves_the_outbox(self):
+        self.stop(self.begin())
+        self.call("relmq", "setup", config=self.edited)
+        self.assertEqual(self.sql(RECORD), self.name)
+
+    def test_a_namesake_keeps_its_row_while_its_consumer_is_down(self):
+        self.call("relmq", "setup", config={"defaults": "0.6"} | NO_QUEUES)
+        self.call("relmq", "setup", config=self.edited)
+        self.call("relmq", "queue", "pause", "mail", config=self.edited)
+        self.call("relmq", "setup")
+        self.start("relmq", "run", fail=FAST)
+        self.sql("INSERT INTO message_outbox (routing_key, payload, next_retry_at)"
+                 " VALUES ('mail', '{}', NOW(6) + INTERVAL 3 SECOND)")
+        self.until_effects(1)
+        self.assertEqual(self.sql(ROWS), self.other)
