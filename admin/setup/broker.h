@@ -77,6 +77,8 @@ bool relmq__setup_tell_of_others(relmq__setup *u);
 
 /** Call before the broker is changed. False: a handler could not answer from here, or the outbox cannot move. */
 bool relmq__setup_check_vhost(relmq__setup *u);
+/** Call before the queues are declared. Records a loss for each that has missed events since the outbox moved. */
+bool relmq__setup_note_late_queues(relmq__setup *u);
 /** In place of relmq__setup_vhost(), for a file without queues. Needs no broker. */
 bool relmq__setup_record_vhost(relmq__setup *u);
 /** Call after the bindings. Reads u->rows and u->bindings again if a queue has moved. */

@@ -180,9 +180,9 @@ static bool set_up(relmq__setup *u, const relmq__args *a)
 		return false;
 	if (s->dlx.queue_count == 0)
 		return relmq__setup_vhost(u);
-	if (!relmq__setup_check_homes(u) || !relmq__setup_rows(u, false) || !relmq__setup_broker(u) ||
-	    !relmq__setup_rows(u, true) || !relmq__setup_record_homes(u) || !relmq__setup_record_shared_names(u) ||
-	    !relmq__setup_bindings(u))
+	if (!relmq__setup_check_homes(u) || !relmq__setup_note_late_queues(u) || !relmq__setup_rows(u, false) ||
+	    !relmq__setup_broker(u) || !relmq__setup_rows(u, true) || !relmq__setup_record_homes(u) ||
+	    !relmq__setup_record_shared_names(u) || !relmq__setup_bindings(u))
 		return false;
 	if (u->faults > 0 || !relmq__setup_vhost(u) || !relmq__setup_tell_of_others(u))
 		return false;

@@ -9,7 +9,9 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "mq/topology.h"
 #include "program/program.h"
+#include "records/loss.h"
 
 enum { LOOK_MS = 200, WAIT_LEASES = 2 };
 
@@ -118,6 +120,30 @@ static relmq_code place_outbox(relmq__setup *u, relmq__vhost *v, relmq_error *er
 }
 
 /* --- the queues ------------------------------------------------------------------------------ */
+
+static bool is_missing(relmq__setup *u, const char *queue)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__queue_info info;
+	return relmq__queue_inspect(&u->conn, queue, &info, &err) != RELMQ_OK && err.native == AMQP_NOT_FOUND;
+}
+
+bool relmq__setup_note_late_queues(relmq__setup *u)
+{
+	relmq__vhost_record outbox = { 0 };
+	relmq_error err = RELMQ_ERROR_INIT;
+	relmq_code code = relmq__setup_session(u, &err);
+	if (code == RELMQ_OK && !u->dry_run)
+		code = relmq__vhost_read(&u->db, &outbox, &err);
+	bool follows = outbox.former[0] != '\0' && strcmp(outbox.name, u->settings->rabbitmq.vhost) == 0;
+	for (size_t i = 0; follows && code == RELMQ_OK && i < u->rows.count; i++) {
+		const relmq__queue_row *row = &u->rows.all[i];
+		if (strcmp(row->vhost, outbox.former) == 0 && relmq__settings_dlx(u->settings, row->queue) != NULL &&
+		    is_missing(u, row->queue))
+			code = relmq__loss_of_late_move(&u->db, row->queue, &err);
+	}
+	return relmq__setup_rows_written(code, "the losses", &err);
+}
 
 static relmq_code move_queue(
     relmq__setup *u, const relmq__queue_row *row, const char *outbox, bool *moved, relmq_error *err)

@@ -98,6 +98,15 @@ relmq_code relmq__loss_of_messages(
 	    queue, count, evidence);
 }
 
+relmq_code relmq__loss_of_late_move(relmq__db *db, const char *queue, relmq_error *err)
+{
+	return relmq__db_runf(db, NULL, err,
+	    "INSERT INTO relmq_loss (queue, intact_at, noticed_at, evidence)"
+	    " SELECT %s:bytes, moved_at, NOW(6), %s:text FROM outbox_lease WHERE epoch > moved_epoch"
+	    " AND EXISTS (SELECT 1 FROM relmq_binding WHERE queue = %s:bytes) ORDER BY shard LIMIT 1",
+	    queue, RELMQ__QUEUE_HAS_MOVED " later than the outbox, and has missed the events in between", queue);
+}
+
 relmq_code relmq__loss_of_count(
     relmq__db *db, const char *queue, bool with_ladder, int64_t age_ms, const char *evidence, relmq_error *err)
 {

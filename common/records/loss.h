@@ -13,6 +13,9 @@
 #define RELMQ__PARKING_IS_INTACT "; its parking queue was still there"
 #define RELMQ__SQL_TOOK_PARKED   "LOCATE('" RELMQ__PARKING_IS_INTACT "', l.evidence) = 0"
 
+/* The beginning of `evidence` for a queue that has moved to another virtual host. */
+#define RELMQ__QUEUE_HAS_MOVED "the queue has moved"
+
 /** All losses of one subject that nobody has acknowledged. */
 typedef struct relmq__loss {
 	char queue[RELMQ__QUEUE_NAME_SIZE]; /* "": the database has gone back */
@@ -52,6 +55,8 @@ RELMQ_CHECK relmq_code relmq__loss_of_restore(relmq__db *db, int64_t age_ms, con
 /** Records that `count` messages of the queue were deleted just now. */
 RELMQ_CHECK relmq_code relmq__loss_of_messages(
     relmq__db *db, const char *queue, unsigned count, const char *evidence, relmq_error *err);
+/** The outbox's new virtual host lacks the queue. That is a loss if it has bindings, and a relay has run there. */
+RELMQ_CHECK relmq_code relmq__loss_of_late_move(relmq__db *db, const char *queue, relmq_error *err);
 /** The broker lacked the work queue `age_ms` ago. That is a loss if the queue was counted before, and had messages or
  *  is gone `with_ladder`. One transaction records the loss and clears the count, so each loss is recorded once. */
 RELMQ_CHECK relmq_code relmq__loss_of_queue(

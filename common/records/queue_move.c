@@ -81,12 +81,12 @@ static relmq_code write_move(
 	if (code != RELMQ_OK || last_count < 0) /* another process was faster */
 		return code;
 	relmq__report_copy_text(old, sizeof(old), row->vhost);
-	(void) snprintf(evidence, sizeof(evidence), "the queue has moved, and they %s left in the virtual host %s",
+	(void) snprintf(evidence, sizeof(evidence), RELMQ__QUEUE_HAS_MOVED ", and they %s left in the virtual host %s",
 	    q->is_counted ? "were" : "may be", old);
-	if (q->is_counted && q->messages > 0)
-		code = relmq__loss_of_messages(db, row->queue, q->messages, evidence, err);
-	else if (!q->is_counted && last_count > 0)
+	if (!q->is_counted && last_count > 0)
 		code = relmq__loss_of_count(db, row->queue, true, -1, evidence, err);
+	else if (!q->is_counted || q->messages > 0)
+		code = relmq__loss_of_messages(db, row->queue, q->messages, evidence, err);
 	RELMQ_FAIL_POINT("queue.moving");
 	return code == RELMQ_OK ? relmq__queue_change_vhost(db, row->queue, vhost, err) : code;
 }

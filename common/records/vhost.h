@@ -90,7 +90,7 @@ typedef enum relmq__queue_move {
 	RELMQ__MOVE_WAITS,    /* a consumer of this database still uses the row's virtual host, or a relay may */
 	RELMQ__MOVE_STRANGER, /* the queue has another consumer there */
 	RELMQ__MOVE_DONE,
-	RELMQ__MOVE_UNCOUNTED /* done, but the old queue could not be counted, so its last count was used */
+	RELMQ__MOVE_UNCOUNTED /* done, but the old queue could not be counted, which is recorded as a loss */
 } relmq__queue_move;
 
 /** Gives a queue's row to the file's virtual host, and records the messages that are left in the old one as a loss.

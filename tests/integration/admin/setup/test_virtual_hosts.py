@@ -290,3 +290,27 @@ class Move(TwoHosts):
                  " VALUES ('mail', '{}', NOW(6) + INTERVAL 3 SECOND)")
         self.until_effects(1)
         self.assertEqual(self.sql(ROWS), self.other)
+
+    def test_a_queue_that_cannot_be_counted_is_a_loss_although_it_was_empty_before(self):
+        self.leave_messages()
+        manage("DELETE", f"permissions/{self.name}/{ENV['RELMQ_AMQP_USER']}")
+        self.call("relmq", "setup", "--move-outbox", config=self.edited)
+        self.assertIn("may be left", self.problems(self.edited)["queue-lost"])
+
+    def test_a_bound_queue_that_follows_late_has_lost_events(self):
+        early, late = ({"consumer": {"queues": [queue(name, bindings=[{"exchange": "shop", "routing_key": "#"}])]}}
+                       for name in ("early", "late"))
+        self.configure(defaults="0.6", audit=True)
+        for keys in early, late:
+            self.call("relmq", "setup", config=keys)
+        self.stop(self.begin())
+        for keys in {}, early:
+            self.call("relmq", "setup", "--move-outbox", config=self.edited | keys)
+        self.start("relmq-publisher", config=self.edited)
+        self.sql("INSERT INTO message_outbox (exchange, routing_key, payload) VALUES ('shop', 'paid', '{}')")
+        self.until_sent()
+        self.call("relmq", "setup", config=self.edited | late)
+        self.assertEqual(self.sql(LOSSES), "late 0")
+        self.call("relmq", "resend", "--queue", "late", "--yes", config=self.edited | late)
+        self.start("relmq-consumer", config=self.edited | late)
+        self.until_effects(41)
