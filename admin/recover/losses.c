@@ -61,6 +61,8 @@ static int change_records(const relmq__settings *s, const relmq__args *a, const 
 		code = forget_original(&db, &count, &err);
 	else if (code == RELMQ_OK && relmq__args_has(a, "--action"))
 		code = relmq__action_give_up(&db, (uint64_t) relmq__args_number(a, "--action", 0), who, &count, &err);
+	else if (code == RELMQ_OK && relmq__args_has(a, "--left-in"))
+		code = relmq__vhost_end_move(&db, relmq__args_text(a, "--left-in"), &count, &err);
 	else if (code == RELMQ_OK && check != NULL)
 		code = relmq__repairs_close(&db, check, relmq__args_text(a, "--key"), &count, &err);
 	else if (code == RELMQ_OK)
@@ -129,6 +131,8 @@ static int acknowledge_losses(const relmq__settings *s, const relmq__args *a)
 			print_loss("acknowledged", &losses.items[i]);
 		count++;
 	}
+	if (code == RELMQ_OK && count > 0)
+		code = relmq__vhost_forget_former(&db, &err);
 	int64_t given_up = 0;
 	if (code == RELMQ_OK)
 		code = relmq__audit_acknowledge(&db, queue, who, why != NULL ? why : "", &given_up, &err);
@@ -164,7 +168,7 @@ int relmq__admin_acknowledge(const relmq__settings *s, const relmq__args *a)
 {
 	static const relmq__term others[] = { { "--action", "action(s) that were cut short have ended" },
 		{ "--alerts", "closed ticket(s) no longer owe an alert" }, { "--tickets", "open ticket(s) closed" },
-		{ "--repairs", "open repair(s) closed" }, { 0 } };
+		{ "--left-in", "move(s) of the outbox ended" }, { "--repairs", "open repair(s) closed" }, { 0 } };
 	const char *what = NULL, *setting = relmq__args_text(a, "--setting");
 	int ways = relmq__args_has(a, "--queue") || relmq__args_has(a, "--why") || setting != NULL;
 	for (const relmq__term *o = others; o->name != NULL; o++) {
@@ -173,7 +177,8 @@ int relmq__admin_acknowledge(const relmq__settings *s, const relmq__args *a)
 	}
 	if (ways > 1 || (relmq__args_has(a, "--key") && !relmq__args_has(a, "--repairs")))
 		return relmq__program_misuse(
-		    "acknowledge: give --action, --alerts, --tickets or --repairs alone, and --key only with --repairs");
+		    "acknowledge: give --action, --alerts, --tickets, --left-in or --repairs alone,"
+		    " and --key only with --repairs");
 	if (setting != NULL)
 		return relmq__args_has(a, "--queue")
 		    ? relmq__program_misuse("acknowledge: --setting does not take --queue")

@@ -44,7 +44,7 @@ bool relmq__setup_check_vhost(relmq__setup *u)
 		code = u->moves_outbox ? check_move(u, &v, &err)
 		                       : relmq__vhost_check_answers(&v, u->settings, &u->rows, &err);
 	if (code == RELMQ_OK && !u->dry_run && v.record.former[0] != '\0') /* before this file adds queues there */
-		(void) !relmq__vhost_forget_former(&u->db, false, &err);
+		(void) !relmq__vhost_forget_former(&u->db, &err);
 	return report(code, &err);
 }
 
@@ -210,8 +210,7 @@ bool relmq__setup_vhost(relmq__setup *u)
 	if (code == RELMQ_OK)
 		code = move_queues(u, &v, &moved, &err);
 	if (code == RELMQ_OK && !u->dry_run && v.record.former[0] != '\0')
-		code =
-		    relmq__vhost_forget_former(&u->db, u->moves_outbox && u->force && v.fit == RELMQ__VHOST_FITS, &err);
+		code = relmq__vhost_forget_former(&u->db, &err);
 	if (code != RELMQ_OK)
 		return u->moves_outbox ? report(code, &err)
 		                       : relmq__setup_rows_written(code, "the virtual hosts", &err);

@@ -17,7 +17,7 @@ const relmq__option relmq__usage_setup_options[] = {
 	{ "--dry-run", .help = "say what would change, and change nothing" },
 	{ "--force",
 	    .help = "set relmq's policies even where they replace settings of yours; with broker \"none\": leave a "
-	            "RabbitMQ that is gone; with a repeated --move-outbox: let the remaining queues stay behind" },
+	            "RabbitMQ that is gone" },
 	{ "--prune", .help = "remove the bindings that relmq has made, and that their queue no longer names" },
 	{ "--bind-now",
 	    .help = "the handlers know all events: make new bindings at once, and with --prune, park no events of "

@@ -37,6 +37,8 @@ const relmq__option relmq__usage_acknowledge_options[] = {
 	{ "--alerts", .help = "instead, give up the undelivered alerts of closed tickets" },
 	{ "--tickets", "NAME", .help = "instead, close the tickets of a removed queue or check, without an alert",
 	    .min = 1, .max = RELMQ__NAME_ARG_MAX },
+	{ "--left-in", "VHOST", .help = "instead, let the queues stay in this virtual host, which the outbox has left",
+	    .min = 1, .max = RELMQ__NAME_ARG_MAX },
 	{ "--repairs", "CHECK",
 	    .help = "instead, close the check's open repairs, so that their keys are repaired again",
 	    .offer = RELMQ__OFFER_CHECK, .min = 1, .max = RELMQ__NAME_ARG_MAX },

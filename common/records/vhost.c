@@ -58,13 +58,22 @@ relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err
 	return unless_denied(db, code);
 }
 
-relmq_code relmq__vhost_forget_former(relmq__db *db, bool at_once, relmq_error *err)
+relmq_code relmq__vhost_forget_former(relmq__db *db, relmq_error *err)
 {
-	return relmq__db_runf(db, NULL, err,
-	    "UPDATE outbox_lease SET former_vhost = NULL"
-	    " WHERE %d OR NOT EXISTS (SELECT 1 FROM relmq_layout l WHERE l.vhost = former_vhost)"
-	    " AND NOT EXISTS (SELECT 1 FROM relmq_loss WHERE acknowledged_at IS NULL)",
-	    at_once);
+	relmq_code code = relmq__db_runf(db, NULL, err,
+	    "UPDATE outbox_lease SET former_vhost = NULL WHERE former_vhost IS NOT NULL"
+	    " AND NOT EXISTS (SELECT 1 FROM relmq_layout l WHERE l.vhost = former_vhost)"
+	    " AND NOT EXISTS (SELECT 1 FROM relmq_loss WHERE acknowledged_at IS NULL)");
+	return unless_denied(db, code);
+}
+
+relmq_code relmq__vhost_end_move(relmq__db *db, const char *former, uint64_t *ended, relmq_error *err)
+{
+	uint64_t shards = 0;
+	relmq_code code = relmq__db_runf(
+	    db, &shards, err, "UPDATE outbox_lease SET former_vhost = NULL WHERE former_vhost = %s:bytes", former);
+	*ended = shards > 0;
+	return code;
 }
 
 /* --- relays ---------------------------------------------------------------------------------- */
@@ -188,7 +197,9 @@ static void judge(
     relmq__vhost *v, const relmq__settings *s, const relmq__queue_rows *rows, const relmq__reports *reports)
 {
 	const char *own = s->rabbitmq.vhost;
-	bool consumes = s->consumer.queue_count > 0, is_edited = strcmp(v->record.former, own) == 0;
+	bool consumes = s->consumer.queue_count > 0;
+	/* Until a queue has followed the outbox, no row shows that a move is rolled back. */
+	bool is_edited = strcmp(v->record.former, own) == 0 && !has_queue_in(rows, v->name);
 	v->fit = RELMQ__VHOST_FITS;
 	v->has_consumer = false;
 	if (v->name[0] == '\0' || strcmp(v->name, own) == 0)

@@ -49,5 +49,5 @@ relmq_code relmq__agreement_move_row(relmq__agreement_step *s, const relmq__queu
 		return relmq__only_lost_session(s->db, code);
 	LOG_WARN("worker", "queue %s has moved here from the virtual host %s%s", row->queue, row->vhost,
 	    result == RELMQ__MOVE_UNCOUNTED ? ", where it could not be counted: see that it is empty" : "");
-	return relmq__only_lost_session(s->db, relmq__vhost_forget_former(s->db, false, err));
+	return relmq__only_lost_session(s->db, relmq__vhost_forget_former(s->db, err));
 }

@@ -244,6 +244,8 @@ class Move(TwoHosts):
         self.start("relmq-consumer")
         self.until_effects(7)
         self.assertEqual(self.sql(ROWS), self.other)
+        self.call("relmq", "acknowledge", "--queue", "mail")
+        self.assertEqual(self.number("SELECT COUNT(former_vhost) FROM outbox_lease"), 0)
 
     def test_without_access_to_the_old_one_the_last_count_is_the_loss(self):
         self.leave_messages()
@@ -256,7 +258,8 @@ class Move(TwoHosts):
         self.stop(self.begin())
         self.assertIn("mail: is still in the old", self.call("relmq", "setup", "--move-outbox", config=self.second))
         self.assertIn("vhost-differs", self.problems(self.second))
-        self.call("relmq", "setup", "--move-outbox", "--force", config=self.second)
+        self.call("relmq", "acknowledge", "--left-in", self.other, status=1)
+        self.call("relmq", "acknowledge", "--left-in", self.name)
         self.assertNotIn("vhost-differs", self.problems(self.second))
 
     def test_a_copy_for_staging_has_no_virtual_host(self):
@@ -314,3 +317,17 @@ class Move(TwoHosts):
         self.call("relmq", "resend", "--queue", "late", "--yes", config=self.edited | late)
         self.start("relmq-consumer", config=self.edited | late)
         self.until_effects(41)
+
+    def test_a_second_file_in_the_former_virtual_host_does_not_take_the_outbox_back(self):
+        stays = {"consumer": {"queues": [queue("events")]}}
+        self.call("relmq", "setup", config=stays)
+        self.stop(self.begin())
+        self.call("relmq", "setup", config=self.edited)
+        new = self.start("relmq", "run", config=self.edited)
+        self.until_sql(f"{ROWS} WHERE queue = 'mail'", self.other)
+        self.stop(new)
+        self.write()
+        self.start("relmq", "run", config=stays)
+        self.until_stood_by(2)
+        self.start("relmq", "run", config=self.edited)
+        self.until_effects(80)
