@@ -1,5 +1,7 @@
 /* admin/problems/rules_progress.c - the rules about outcomes, whatever their cause: messages stand still, nobody is
  * left to take them, or a server has lost them. */
+#include <string.h>
+
 #include "admin/problems/rule.h"
 #include "base/cell.h"
 
@@ -145,6 +147,14 @@ void relmq__find_database_went_back(relmq__evaluation *j)
 			        : "then run `relmq acknowledge`");
 }
 
+static bool may_keep_sent_rows(const relmq__snapshot *s)
+{
+	for (size_t i = 0; i < s->relays.count; i++)
+		if (json_integer_value(json_object_get(s->relays.items[i].report, "keep_sent")) != 0)
+			return true;
+	return s->settings->publisher.keep_sent;
+}
+
 void relmq__find_queue_lost(relmq__evaluation *j)
 {
 	const relmq__losses *all = &j->snapshot->losses;
@@ -154,9 +164,11 @@ void relmq__find_queue_lost(relmq__evaluation *j)
 		if (!relmq__loss_is_of_queue(l))
 			continue;
 		j->subject = l->queue;
-		relmq__evaluation_advise(j, j->rule->command);
-		relmq__evaluation_yes(j, l->noticed_us,
-		    "%s; send again what is missing, and then run `relmq acknowledge --queue %s`", l->text,
+		bool resends = strstr(l->text, RELMQ__QUEUE_HAS_MOVED) == NULL || may_keep_sent_rows(j->snapshot);
+		relmq__evaluation_advise(j, resends ? j->rule->command : "relmq status");
+		relmq__evaluation_yes(j, l->noticed_us, "%s; %s, and then run `relmq acknowledge --queue %s`", l->text,
+		    resends ? "send again what is missing"
+		            : "let a consumer with the old file finish what is left, write again what is missing",
 		    relmq__shell_quoted(l->queue).text);
 	}
 }

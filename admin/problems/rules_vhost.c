@@ -19,7 +19,7 @@ static void check_queues(relmq__evaluation *j, const relmq__vhost_record *outbox
 		if (strcmp(rows->all[i].vhost, outbox->former) == 0)
 			relmq__evaluation_yes(j, 0,
 			    "the outbox has moved to %s, but queue %s is still in %s; let its consumers empty it, stop them,"
-			    " and run `relmq setup` with their file and the new rabbitmq.vhost",
+			    " and run `relmq setup` with their configuration and the new rabbitmq.vhost",
 			    outbox->name, rows->all[i].queue, outbox->former);
 }
 

@@ -155,13 +155,18 @@ static relmq_code move_queue(
 		[RELMQ__MOVE_UNCOUNTED] =
 		    "its records have moved here, but it could not be counted: see that it is empty",
 	};
-	char name[RELMQ__QUEUE_NAME_SIZE + RELMQ__VHOST_SIZE + 32];
+	char name[RELMQ__QUEUE_NAME_SIZE + RELMQ__VHOST_SIZE + 32], preview[100];
+	int64_t left = 0;
 	relmq__queue_move result = RELMQ__MOVE_DONE;
-	relmq_code code =
-	    u->dry_run ? RELMQ_OK : relmq__queue_move_here(&u->db, u->settings, row, outbox, &result, err);
+	relmq_code code = u->dry_run ? relmq__queue_count_left(&u->db, u->settings, row, &left, err)
+	                             : relmq__queue_move_here(&u->db, u->settings, row, outbox, &result, err);
 	(void) snprintf(name, sizeof(name), "%s of the virtual host %s", row->queue, row->vhost);
+	(void) snprintf(
+	    preview, sizeof(preview), "its records move here, and %lld message(s) are left there", (long long) left);
+	if (left < 0)
+		result = RELMQ__MOVE_UNCOUNTED;
 	if (code == RELMQ_OK)
-		relmq__setup_say(u, true, "queue", name, results[result]);
+		relmq__setup_say(u, true, "queue", name, left > 0 ? preview : results[result]);
 	*moved = *moved || (!u->dry_run && result >= RELMQ__MOVE_DONE);
 	return code;
 }
@@ -182,7 +187,8 @@ static relmq_code move_queues(relmq__setup *u, const relmq__vhost *v, bool *move
 			code = move_queue(u, row, v->name, moved, err);
 		else if (is_left)
 			relmq__setup_say(u, false, "note: queue", row->queue,
-			    "is still in the old virtual host, and gets no messages: run `relmq setup` with its file too");
+			    "is still in the old virtual host, and gets no messages:"
+			    " run `relmq setup` with its service's file too");
 	}
 	return code;
 }

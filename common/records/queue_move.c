@@ -91,21 +91,38 @@ static relmq_code write_move(
 	return code == RELMQ_OK ? relmq__queue_change_vhost(db, row->queue, vhost, err) : code;
 }
 
+static relmq_code count_parts(
+    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, old_queue *q, relmq_error *err)
+{
+	int64_t partitions = 0;
+	relmq_code code = relmq__db_number(db, 0, &partitions, err,
+	    "SELECT LEAST(GREATEST(highest, 0), %d) FROM relmq_layout WHERE queue = %s:bytes", RELMQ__PARTITIONS_MAX,
+	    row->queue);
+	if (code == RELMQ_OK)
+		count(q, s, row, (unsigned) partitions);
+	return code;
+}
+
+relmq_code relmq__queue_count_left(
+    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, int64_t *messages, relmq_error *err)
+{
+	old_queue q = { 0 };
+	relmq_code code = count_parts(db, s, row, &q, err);
+	*messages = q.is_counted ? (int64_t) q.messages : -1;
+	return code;
+}
+
 relmq_code relmq__queue_move_here(relmq__db *db, const relmq__settings *s, const relmq__queue_row *row,
     const char *outbox, relmq__queue_move *out, relmq_error *err)
 {
 	old_queue q = { 0 };
 	bool is_used = false;
-	int64_t partitions = 0;
 	*out = RELMQ__MOVE_WAITS;
 	relmq_code code = find_users(db, row, outbox, &is_used, err);
-	if (code == RELMQ_OK)
-		code = relmq__db_number(db, 0, &partitions, err,
-		    "SELECT LEAST(GREATEST(highest, 0), %d) FROM relmq_layout WHERE queue = %s:bytes",
-		    RELMQ__PARTITIONS_MAX, row->queue);
+	if (code == RELMQ_OK && !is_used)
+		code = count_parts(db, s, row, &q, err);
 	if (code != RELMQ_OK || is_used)
 		return code;
-	count(&q, s, row, (unsigned) partitions);
 	*out = q.consumers > 0 ? RELMQ__MOVE_STRANGER : q.is_counted ? RELMQ__MOVE_DONE : RELMQ__MOVE_UNCOUNTED;
 	if (q.consumers > 0)
 		return RELMQ_OK;

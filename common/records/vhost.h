@@ -10,10 +10,11 @@
 
 enum { RELMQ__VHOST_SIZE = 256 };
 
-/* The ways that work for a file of another virtual host. */
+/* The ways that work for a file of another virtual host. The command has no backticks, which would add the reader's
+ * file to it: with an old file, it would undo a move. */
 #define RELMQ__VHOST_REMEDY                                                  \
 	"correct rabbitmq.vhost, or give that file a second relmq database;" \
-	" only a move needs `relmq setup --move-outbox`"
+	" only a move needs relmq setup --move-outbox"
 
 typedef struct relmq__vhost_record {
 	bool is_readable;               /* false: the columns or the right are missing, and the rest is empty */
@@ -99,5 +100,8 @@ typedef enum relmq__queue_move {
  *  `outbox` is the outbox's virtual host. Opens a connection to the old one, with the file's account. */
 RELMQ_CHECK relmq_code relmq__queue_move_here(relmq__db *db, const relmq__settings *s, const relmq__queue_row *row,
     const char *outbox, relmq__queue_move *out, relmq_error *err);
+/** Changes nothing: the messages that such a move would leave behind now; -1: they cannot be counted. */
+RELMQ_CHECK relmq_code relmq__queue_count_left(
+    relmq__db *db, const relmq__settings *s, const relmq__queue_row *row, int64_t *messages, relmq_error *err);
 
 #endif

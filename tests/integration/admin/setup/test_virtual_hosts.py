@@ -17,7 +17,7 @@ class SecondRelay(TwoHosts):
         self.configure(defaults="0.6")
         self.call("relmq", "setup")
         for command in ["relmq", "run"], ["relmq-publisher"]:
-            self.assertRegex(self.call(*command, config=self.second, status=2), f"{self.name}:.*--move-outbox`")
+            self.assertRegex(self.call(*command, config=self.second, status=2), f"{self.name}:.*--move-outbox")
         self.assertEqual(self.sql("SELECT queue FROM relmq_layout; SELECT SUM(epoch) FROM outbox_lease"), "mail\n0")
 
     def test_the_setup_of_a_file_without_queues_records_too(self):
@@ -198,7 +198,9 @@ class Move(TwoHosts):
         self.assertIn("still in use", self.call("relmq", "setup", "--move-outbox", config=self.edited))
         self.write()
         self.until_stood_by(2)
+        self.assertNotIn("`", self.problems()["vhost-differs"])
         self.stop(old)
+        self.assertNotIn("`", self.problems()["vhost-differs"])
         self.until_effects(40)
         self.assertIn("queue mail is still in", self.problems(self.edited)["vhost-differs"])
         self.start("relmq", "run", config=self.edited)
@@ -217,8 +219,8 @@ class Move(TwoHosts):
         self.stop(old)
         self.works_there(80)
 
-    def leave_messages(self):
-        self.configure(defaults="0.6", audit=True)
+    def leave_messages(self, audit=True):
+        self.configure(defaults="0.6", audit=audit)
         self.call("relmq", "setup")
         relay = self.start("relmq-publisher")
         self.write(7)
@@ -331,3 +333,9 @@ class Move(TwoHosts):
         self.until_stood_by(2)
         self.start("relmq", "run", config=self.edited)
         self.until_effects(80)
+
+    def test_a_dry_run_counts_what_is_left_and_no_resend_is_proposed_without_kept_rows(self):
+        self.leave_messages(audit=False)
+        self.assertIn("7 message(s)", self.call("relmq", "setup", "--move-outbox", "--dry-run", config=self.edited))
+        self.call("relmq", "setup", "--move-outbox", config=self.edited)
+        self.assertNotIn("relmq resend", self.problems(self.edited)["queue-lost"])
