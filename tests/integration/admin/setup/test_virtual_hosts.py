@@ -339,3 +339,11 @@ class Move(TwoHosts):
         self.assertIn("7 message(s)", self.call("relmq", "setup", "--move-outbox", "--dry-run", config=self.edited))
         self.call("relmq", "setup", "--move-outbox", config=self.edited)
         self.assertNotIn("relmq resend", self.problems(self.edited)["queue-lost"])
+
+    def test_a_file_that_also_renames_all_queues_needs_the_option(self):
+        self.stop(self.begin())
+        self.call("relmq", "setup", config=self.second)
+        relay = self.start("relmq", "run", config=self.second)
+        self.until(lambda: "--move-outbox" in self.problems(self.second).get("vhost-differs", ""))
+        self.call("relmq", "setup", "--move-outbox", config=self.second)
+        self.until_logged(relay, "owns 16")
