@@ -67,7 +67,7 @@ static const char *next_letter(const char *at, const char *end)
 
 /* --- secrets ---------------------------------------------------------------------------------- */
 
-/* What next_letter() finds of a secret once a peer has escaped it: its own %41 then shows, and no byte outside ASCII. */
+/* What next_letter() finds of a secret that a peer has escaped: its own %41 then shows, and no byte outside ASCII. */
 static const char *next_of_escaped(const char *at, const char *end)
 {
 	while (at < end && !is_letter(*at))

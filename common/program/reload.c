@@ -104,7 +104,7 @@ static void take_secrets_back(relmq__settings *s, const relmq__settings *in_forc
 	take_back(&s->serve.password, in_force->serve.password);
 	take_back(&s->serve.secret, in_force->serve.secret);
 	take_back(&s->alerts.secret, in_force->alerts.secret);
-	if (s->alerts.url_file[0] != '\0')
+	if (in_force->alerts.url_file[0] != '\0')
 		take_back(&s->alerts.url, in_force->alerts.url);
 	for (size_t i = 0; i < s->service_count; i++) {
 		services[i] = s->services[i];

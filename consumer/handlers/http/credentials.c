@@ -39,7 +39,7 @@ void relmq__http_look_at_files(relmq__http_site *s)
 }
 
 /* The other credentials are newer ones, or else the former ones: a file may be half written, or be rewritten before the
- * service learns the key or trusts the issuer. The former ones go when they are refused, or the new ones have worked. */
+ * service learns the key or trusts the issuer. The former ones go when they are refused, or the new ones work. */
 bool relmq__http_choose_other_credentials(relmq__http_request *r)
 {
 	relmq__http_site *s = r->site;
