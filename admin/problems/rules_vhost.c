@@ -1,4 +1,4 @@
-/* admin/problems/rules_vhost.c - the rule that relays and queues have the outbox's virtual host. */
+/* admin/problems/rules_vhost.c - the rule that relays, participants and queues have the outbox's virtual host. */
 #include <string.h>
 
 #include "admin/problems/rule.h"
@@ -10,6 +10,21 @@ static void check_older(relmq__evaluation *j, const relmq__seen_relay *r, const 
 		relmq__evaluation_yes(j, 0,
 		    "relay %s is too old to stand by, and its process has the virtual host %s instead of %s; stop it",
 		    r->owner.text, vhost, outbox);
+}
+
+static void check_consumers(relmq__evaluation *j)
+{
+	const relmq__reports *all = &j->snapshot->consumers;
+	for (size_t i = 0; i < all->process_count; i++) {
+		const relmq__process_report *p = &all->processes[i];
+		if (!p->live || !p->report.wants.holds_commands)
+			continue;
+		j->stands_still = true;
+		relmq__evaluation_yes(j, 0,
+		    "commands of a saga wait in queue %s of %s, because the outbox would send"
+		    " the answers to another virtual host; " RELMQ__VHOST_REMEDY,
+		    p->queue, p->report.wants.vhost);
+	}
 }
 
 static void check_queues(relmq__evaluation *j, const relmq__vhost_record *outbox)
@@ -31,6 +46,7 @@ void relmq__find_vhost_differs(relmq__evaluation *j)
 		return;
 	for (size_t i = 0; relays->vhost.name[0] != '\0' && i < relays->count; i++)
 		check_older(j, &relays->items[i], relays->vhost.name);
+	check_consumers(j);
 	if (relays->standby.outbox[0] != '\0')
 		relmq__evaluation_yes(j, 0,
 		    "relay %s stands by, because the outbox sends to %s, and its file has %s; " RELMQ__VHOST_REMEDY,

@@ -136,10 +136,10 @@ static json_t *partitions_json(const relmq__report_partitions *p)
 
 static json_t *wants_json(const relmq__report_wants *w)
 {
-	return json_pack("{ss ss sI sb sI sb ss sb sb sI}", "vhost", w->vhost, "inbox", w->inbox, "prefetch",
+	return json_pack("{ss ss sI sb sI sb ss sb sb sI sb}", "vhost", w->vhost, "inbox", w->inbox, "prefetch",
 	    (json_int_t) w->prefetch, "holds_keys", w->holds_keys, "in_hand", (json_int_t) w->unacked_count, "failing",
 	    w->failing, "note", w->note, "without_broker", w->without_broker, "records_retention", w->records_retention,
-	    "stopped_for_us", (json_int_t) w->stopped_for_us);
+	    "stopped_for_us", (json_int_t) w->stopped_for_us, "holds_commands", w->holds_commands);
 }
 
 static json_t *unacked_json(const relmq__report_unacked *h)
@@ -272,6 +272,7 @@ static void read_wants(relmq__report_wants *w, const json_t *object)
 	w->holds_keys = json_is_true(json_object_get(object, "holds_keys"));
 	w->without_broker = json_is_true(json_object_get(object, "without_broker"));
 	w->records_retention = json_is_true(json_object_get(object, "records_retention"));
+	w->holds_commands = json_is_true(json_object_get(object, "holds_commands"));
 	w->stopped_for_us = number(object, "stopped_for_us");
 	w->unacked_count = number(object, "in_hand");
 	w->failing = json_is_true(json_object_get(object, "failing"));

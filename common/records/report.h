@@ -83,6 +83,7 @@ typedef struct relmq__report_wants { /* what the process needs the queue's other
 	bool records_retention;       /* false: the process is before 0.5.0, or cannot write: see retention.h */
 	int64_t unacked_count;        /* unacknowledged deliveries */
 	bool failing;                 /* the process's last calls have failed, so no other steps down for it */
+	bool holds_commands;          /* a saga's commands wait, because the outbox has another virtual host */
 	int64_t stopped_for_us;       /* since_us of the pause by hand for which the process has stopped; or 0 */
 	char note[RELMQ_REASON_SIZE]; /* why the process does not do what its configuration says; "": it does */
 } relmq__report_wants;

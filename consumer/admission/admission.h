@@ -14,7 +14,7 @@
 
 typedef struct relmq__participant {
 	const relmq__consumer_settings *settings;
-	const relmq__work_queue *queue;
+	relmq__work_queue *queue;
 	int64_t clock_ahead_us; /* the database's clock minus the monotonic clock; 0: not known yet */
 } relmq__participant;
 

@@ -16,6 +16,7 @@
 #include "spans/context.h"
 
 enum {
+	HELD_MS = 30000,         /* how long a held command is reported: a busy worker looks at it again late */
 	RECHECK_MS = 500,        /* between two checks of the lease that an undo waits for */
 	MARGIN_PARTS = 10,       /* a message counts as old a tenth of inbox_retention early, ... */
 	MARGIN_MAX_MS = 3600000, /* ... but at most an hour early */
@@ -255,8 +256,9 @@ static void wait_for_lease(relmq_delivery *d)
 }
 
 /* The message stays unacknowledged, so a consumer that can answer gets it when this one stops. */
-static void hold(relmq_delivery *d)
+static void hold(relmq__work_queue *q, relmq_delivery *d)
 {
+	atomic_store(&q->holds_commands_until_ms, relmq__now_ms() + HELD_MS);
 	if (relmq__delivery_first_wait(d, RELMQ__WAIT_FOR_OUTBOX))
 		LOG_WARN("worker",
 		    "queue %s: %s is not run, because the outbox would send its answer to another"
@@ -275,7 +277,7 @@ static size_t carry_out(const admission *a, relmq_delivery **ds, bool *finished)
 		else if (c->decision == WAIT)
 			wait_for_lease(c->d);
 		else if (c->decision == HOLD)
-			hold(c->d);
+			hold(a->participant->queue, c->d);
 		else if (c->decision == REFUSE)
 			relmq__delivery_move(c->d, RELMQ__DELIVERY_REJECT);
 		else if (c->decision == FINISH)

@@ -44,6 +44,7 @@ typedef struct relmq__work_queue {
 		/* The longest retention of the other queues that have this name in the inbox; INT64_MAX: for ever. */
 		_Atomic int64_t others_retention_ms;
 	} agreed;
+	_Atomic int64_t holds_commands_until_ms; /* renewed by each worker that holds one for agreed.cannot_answer */
 
 	struct { /* the guarded bindings that this process's file lacks: see worker/bindings.c */
 		atomic_bool any;

@@ -132,8 +132,8 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 	relmq__agreement_find_shared_name(s, rows);
 	s->state->wants.note[0] = '\0';
 	s->state->wants.unacked_count = (int64_t) atomic_load(&s->q->unacked);
-	if (atomic_load(&s->q->agreed.cannot_answer) && s->state->wants.unacked_count > 0)
-		RELMQ__EXPLAIN(s, "the outbox sends to another virtual host, so commands of a saga would wait here");
+	s->state->wants.holds_commands =
+	    atomic_load(&s->q->agreed.cannot_answer) && relmq__now_ms() < atomic_load(&s->q->holds_commands_until_ms);
 	relmq__agree_on_values(s);
 	share_rate(s);
 	relmq__agree_on_outage(s, is_own);

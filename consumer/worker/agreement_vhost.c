@@ -6,7 +6,7 @@
 #include "consumer/worker/agreement_parts.h"
 
 enum {
-	COMPARE_ROUNDS = 5, /* rounds between two comparisons */
+	COMPARE_ROUNDS = 5, /* rounds between two comparisons, unless commands wait */
 	RETRY_ROUNDS = 30   /* rounds after a move that has failed, or has met a stranger */
 };
 
@@ -14,7 +14,10 @@ relmq_code relmq__agreement_compare_vhost(
     struct relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq_error *err)
 {
 	relmq__vhost now;
-	if (a->round % COMPARE_ROUNDS != 0)
+	bool is_due = a->round % COMPARE_ROUNDS == 0;
+	for (size_t i = 0; i < a->count; i++)
+		is_due = is_due || a->states[i].wants.holds_commands;
+	if (!is_due)
 		return RELMQ_OK;
 	relmq_code code = relmq__vhost_compare(db, a->settings, &now, err);
 	if (code != RELMQ_OK)

@@ -116,6 +116,10 @@ RULE(vhost_differs, "")
 	NO_IF(TEXT(r->wants.vhost, "/"));
 	NO_IF(relay_reports("{'vhost':'/'}"));
 	NO_IF(r->pid = 4);
+
+	GIVEN(TEXT(r->wants.vhost, "order"), r->wants.holds_commands = true);
+	YES("commands of a saga wait in queue orders of order");
+	NO_IF(r->wants.holds_commands = false);
 }
 
 RULE(broker_differs, "")

@@ -134,12 +134,13 @@ class Answers(TwoHosts):
         self.call("relmq", "setup", config=self.second)
         orders = self.start_saga()
         self.until_logged(self.start("relmq-consumer", config=self.second, fail=FAST), "is not run")
-        self.until(lambda: "commands of a saga" in self.call("relmq", "status", config=self.second, status=(0, 1)))
+        self.until(lambda: "commands of a saga" in self.problems().get("vhost-differs", ""))
         self.assertEqual(self.number("SELECT COUNT(*) FROM effects"), 0)
         self.call("relmq", "setup", "--move-outbox", config=self.second)
         self.start("relmq-publisher", config=self.second)
         self.until(lambda: orders.sql("SELECT state FROM message_saga"), "4")
         self.until_effects(1)
+        self.until(lambda: "commands of a saga" not in str(self.problems()))
 
     def test_a_command_waits_although_the_queues_have_the_same_names(self):
         self.configure(consumer={"queues": [queue("events"), queue("refund", undoes="events")]})
