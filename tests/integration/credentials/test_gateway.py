@@ -55,9 +55,10 @@ class Gateway(Calling):
         self.until(lambda: set((self.folder / "access.log").read_text().splitlines()[-20:]), {f"204 CN={name}"})
 
     def test_an_expired_certificate_is_an_outage_until_it_is_renewed(self):
+        certificates.install(self.folder, "old", until_s=-60)  # the start may take longer than the next one lasts
+        self.behind_nginx()
         certificates.install(self.folder, "first", until_s=8)
         expired = time.time() + 9
-        self.behind_nginx()
         self.next_calls_show("first")
         self.until(lambda: time.time() > expired)
         self.write(60)
