@@ -97,7 +97,7 @@ class Setup(unittest.TestCase):
     def test_a_new_service_is_disabled_also_after_a_failure(self):
         for status in (0, 100):
             self.assertEqual(self.disabled(apt_status=status),
-                             {"prometheus", "prometheus-alertmanager", "rabbitmq-server"})
+                             {"nginx", "prometheus", "prometheus-alertmanager", "rabbitmq-server"})
 
     def test_the_users_own_service_is_not_touched(self):
         self.assertEqual(self.disabled(service="enabled") | self.disabled(service="active"), set())
