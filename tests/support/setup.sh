@@ -40,6 +40,7 @@ declare -A group=(
 	# A test that needs one of these groups has its name as a label.
 	[browser]='chromium chromium-driver python3-selenium python3-pika fonts-wqy-microhei'
 	[chart]='python3-yaml'
+	[cxx]='g++ clang libclang-rt-dev' # both compilers, with their sanitizers
 	[dump]='mariadb-client|mysql-client-core' # the -core package of MariaDB lacks the dump program
 	[galera]='galera-4'
 	[install]='g++'
@@ -49,6 +50,7 @@ declare -A group=(
 	[percona]='percona-toolkit'
 	[pika]='python3-pika'
 	[prometheus]='prometheus prometheus-alertmanager'
+	[pytest]='python3-pytest'
 	[schema]='python3-jsonschema'
 	[valgrind]='valgrind'
 )
