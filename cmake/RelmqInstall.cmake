@@ -4,7 +4,7 @@ include(GNUInstallDirs)
 
 install(TARGETS relmq_shared relmq_static EXPORT relmq-targets INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(TARGETS relmq_flags EXPORT relmq-targets) # named by the static library's private links
-install(FILES ${relmq_public_headers} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/relmq)
+install(DIRECTORY include/relmq DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MATCHING PATTERN *.h PATTERN *.hpp)
 if(RELMQ_PROGRAMS)
   install(TARGETS ${relmq_programs})
   install(DIRECTORY monitoring rabbit-policies DESTINATION ${CMAKE_INSTALL_DATADIR}/relmq USE_SOURCE_PERMISSIONS)

@@ -17,20 +17,6 @@ set(relmq_links PkgConfig::relmq_mysql PkgConfig::relmq_rabbitmq PkgConfig::relm
     PkgConfig::relmq_zlib Threads::Threads -ldl -lm) # a bare "m" could be a host's target
 list(APPEND relmq_links ${relmq_counters}) # for RELMQ_COVERAGE; a program without counters would print an error
 
-set(relmq_public_headers
-    include/relmq/consumer.h
-    include/relmq/dlx.h
-    include/relmq/error.h
-    include/relmq/histogram.h
-    include/relmq/inbox.h
-    include/relmq/log.h
-    include/relmq/outbox.h
-    include/relmq/plugin.h
-    include/relmq/publisher.h
-    include/relmq/setup.h
-    include/relmq/step.h
-    include/relmq/version.h)
-
 # Each part lists its own files.
 foreach(part common/base common/json common/settings common/sql common/db common/mq common/spans common/schema
     common/outbox common/records common/child common/program publisher dlx consumer/handlers consumer)

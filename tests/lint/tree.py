@@ -13,7 +13,7 @@ import textwrap
 from collections.abc import Callable, Iterator
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
-from posixpath import basename, dirname, join, normpath
+from posixpath import basename, dirname, join, normpath, splitext
 
 sys.dont_write_bytecode = True
 from owners import TABLES_PAGE, check_owners, table_owners
@@ -142,7 +142,7 @@ def check_width(tree: Tree) -> Findings:
 def includes(tree: Tree) -> Iterator[tuple[str, int, str]]:
     """Each include of a file of the tree: the including file, its line, the included file."""
     for path, number, line in lines(tree):
-        if path.endswith((".c", ".h")) and (found := re.match(r'#\s*include ["<](.+?)[">]', line)):
+        if path.endswith((".c", ".h", ".cpp", ".hpp")) and (found := re.match(r'#\s*include ["<](.+?)[">]', line)):
             candidates = (normpath(join(root, found[1])) for root in [dirname(path), *INCLUDE_ROOTS])
             if target := next((candidate for candidate in candidates if candidate in tree), None):
                 yield path, number, target
@@ -171,8 +171,8 @@ def check_includes(tree: Tree) -> Findings:
             yield f"{path}:{number}: includes {target}, but {LAYERS[other]} lies above {LAYERS[own]}"
         elif is_private(path, target):
             yield f"{path}:{number}: includes {target} of another program: move what both need to common/"
-        if path[:-2] != target[:-2]:
-            users.setdefault(target[:-2], []).append(path[:-2])
+        if splitext(path)[0] != splitext(target)[0]:
+            users.setdefault(splitext(target)[0], []).append(splitext(path)[0])
     while True:
         try:
             TopologicalSorter(users).prepare()
@@ -224,7 +224,8 @@ def check_paths(tree: Tree) -> Findings:
     known = {path.split("/", depth)[-1] for path in with_folders(tree) for depth in range(path.count("/") + 1)}
     folders = {name for path in tree for name in path.split("/")[:-1]}
     comment = re.compile(r'(/\*|^\s*\* |(^|\s)(//|#|--) |""").*')
-    named = re.compile(r"(?<![\w/.$}*<>-])(?:[\w-]+/)*[\w-]+(?:\.(?:[ch]|md|py|sh|pml|cmake|sql)|/)(?![\w/*{<$-]|\.\w)")
+    named = re.compile(r"(?<![\w/.$}*<>-])(?:[\w-]+/)*[\w-]+"
+                       r"(?:\.(?:[ch]|[ch]pp|md|py|sh|pml|cmake|sql)|/)(?![\w/*{<$-]|\.\w)")
     for path, number, line in lines(tree, QUOTES_MISTAKES, NAMES_RELEASED_TREE):
         if not path.endswith(".md"):
             line = found[0] if (found := comment.search(line)) else ""
