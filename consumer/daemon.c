@@ -16,6 +16,19 @@
 
 static relmq__engine engine;
 
+static bool is_embedded(const relmq__consumer_queue *entry)
+{
+	return entry->handler.kind == RELMQ__HANDLER_EMBEDDED;
+}
+
+bool relmq__consumer_daemon_has_work(const relmq__settings *s)
+{
+	for (size_t i = 0; i < s->consumer.queue_count; i++)
+		if (!is_embedded(&s->consumer.queues[i]))
+			return true;
+	return false;
+}
+
 static relmq_code open_queue(
     relmq__work_queue *q, const relmq__settings *s, const relmq__consumer_queue *entry, relmq_error *err)
 {
@@ -33,7 +46,7 @@ static relmq_code check_queue(const relmq__settings *s, const relmq__consumer_qu
 	relmq__work_queue q = { 0 };
 	const relmq__handler_factory *factory = relmq__handler_factory_of(entry);
 	relmq_code code = relmq__work_queue_configure(&q, s, entry, &why);
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK && !is_embedded(entry))
 		code = factory->check != NULL ? factory->check(entry, &why) : factory->open(&q.handler, s, entry, &why);
 	relmq__handler_close(q.handler);
 	return code == RELMQ_OK ? code : relmq__work_queue_error(&q, &why, err);
@@ -85,16 +98,25 @@ static relmq_code open_queues(relmq__engine *e, const relmq__settings *s, relmq_
 	if (s->consumer.queue_count == 0)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "consumer.queues is empty: name at least one queue and its handler");
+	if (!relmq__consumer_daemon_has_work(s))
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "every handler in consumer.queues is embedded: start your service instead of relmq-consumer");
 	e->queues = calloc(s->consumer.queue_count, sizeof(*e->queues));
 	if (e->queues == NULL)
 		return relmq__fail_nomem(err);
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
-		relmq_code code = open_queue(&e->queues[i], s, &s->consumer.queues[i], err);
+		const relmq__consumer_queue *entry = &s->consumer.queues[i];
+		relmq__work_queue *q = &e->queues[e->queue_count];
+		if (is_embedded(entry)) {
+			LOG_INFO("consumer", "queue %s is left to the service that embeds its handler", entry->queue);
+			continue;
+		}
+		relmq_code code = open_queue(q, s, entry, err);
 		if (code != RELMQ_OK)
 			return code;
 		e->queue_count++;
 		if (s->broker != RELMQ__BROKER_NONE)
-			warn_slow(&e->queues[i]);
+			warn_slow(q);
 	}
 	return allow_open_files(&s->consumer, err);
 }

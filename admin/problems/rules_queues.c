@@ -97,6 +97,9 @@ void relmq__find_no_consumer(relmq__evaluation *j)
 		return; /* a process that starts during a resize subscribes afterwards; see resize-stuck */
 	if (report != NULL && relmq__consumer_with(j, true) != NULL)
 		return; /* that consumer serves message_deferred; for messages in RabbitMQ, see broker-differs */
+	bool is_embedded = j->queue->consumer != NULL && j->queue->consumer->handler.kind == RELMQ__HANDLER_EMBEDDED;
+	if (is_embedded) /* relmq does not know the command that starts the service */
+		relmq__evaluation_advise(j, "relmq status");
 	if (q->state != RELMQ__QUEUE_COUNTED)
 		relmq__evaluation_not_known(j, q->why);
 	else if (may_lack_leader(q) && has_subscriber(j) && subscriber_cannot_count(j))
@@ -108,8 +111,9 @@ void relmq__find_no_consumer(relmq__evaluation *j)
 		relmq__evaluation_yes(
 		    j, 0, "%lld ready; a consumer runs but has not subscribed, and its log says why", ready);
 	else
-		relmq__evaluation_yes(j, report != NULL ? report->reported_at_ms * 1000 : 0, "%s%lld message%s ready",
-		    relmq__at_least(waiting), ready, ready == 1 ? " is" : "s are");
+		relmq__evaluation_yes(j, report != NULL ? report->reported_at_ms * 1000 : 0, "%s%lld message%s ready%s",
+		    relmq__at_least(waiting), ready, ready == 1 ? " is" : "s are",
+		    is_embedded ? "; start the service that embeds its handler" : "");
 }
 
 void relmq__find_parked(relmq__evaluation *j)

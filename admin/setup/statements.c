@@ -18,7 +18,7 @@ void relmq__setup_statements(const relmq__settings *s)
 	relmq_error err = RELMQ_ERROR_INIT;
 	for (const relmq__consumer_queue *q = s->consumer.queues; q < s->consumer.queues + s->consumer.queue_count;
 	     q++) {
-		if (q->handler.kind != RELMQ__HANDLER_SQL && q->handler.kind != RELMQ__HANDLER_PLUGIN)
+		if (relmq__handler_kind_is_external(q->handler.kind) || q->handler.kind == RELMQ__HANDLER_SAGA)
 			continue;
 		relmq_code code =
 		    db.mysql != NULL ? RELMQ_OK : relmq__db_open_any(&db, &mysql, LOCK_WAIT_S, false, &err);

@@ -12,7 +12,8 @@
 	X(PLUGIN, plugin, false) \
 	X(HTTP, http, true)      \
 	X(EXEC, exec, true)      \
-	X(SAGA, saga, false)
+	X(SAGA, saga, false)     \
+	X(EMBEDDED, embedded, false)
 
 #define RELMQ__HANDLER_KIND_ID(id, name, external) RELMQ__HANDLER_##id,
 typedef enum relmq__handler_kind { RELMQ__HANDLER_KINDS(RELMQ__HANDLER_KIND_ID) } relmq__handler_kind;

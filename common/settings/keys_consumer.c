@@ -52,7 +52,8 @@ static const char *const http2_uses[] = { "auto", "offer", "never", NULL };
 
 static const relmq__config_key handler_keys[] = {
 	{ "kind", CHOICE(handler_settings, kind), .flags = RELMQ__CONFIG_REQUIRED, .choices = handler_kinds,
-	    .help = "Kind of handler. Use saga only for the queue of an entry in sagas" },
+	    .help = "Kind of handler. Use saga only for the queue of an entry in sagas. With embedded, "
+	            "only your program that links librelmq consumes the queue" },
 	{ "statements", LIST(handler_settings, statements, relmq__statement *, statement_count), .max = 64,
 	    .sub = &statement_item,
 	    .help = "sql: statements to run, in order, in the transaction that claims the message id. Required "

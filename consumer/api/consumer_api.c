@@ -168,6 +168,7 @@ static relmq_code find_queue(relmq_consumer *c, const char *queue, size_t *at, r
 		return relmq__fail_nomem(err);
 	relmq__consumer_queue *q = &s->queues[s->queue_count++];
 	relmq_code code = relmq__config_default(relmq__consumer_queue_keys, q, err);
+	q->handler.kind = RELMQ__HANDLER_EMBEDDED;
 	free(q->name);
 	q->name = strdup(queue);
 	q->queue = strdup(queue);
@@ -272,6 +273,26 @@ relmq_code relmq_consumer_declare(relmq_consumer *c, relmq_error *err)
 	return code;
 }
 
+/* The application and relmq's programs may share a file, and each queue must then belong to exactly one of them. */
+static void warn_of_kinds(const relmq_consumer *c)
+{
+	static const char *const kinds[] = { RELMQ__HANDLER_KIND_NAMES };
+	for (size_t i = 0; i < c->settings.consumer.queue_count; i++) {
+		const relmq__consumer_queue *q = &c->settings.consumer.queues[i];
+		bool is_embedded = q->handler.kind == RELMQ__HANDLER_EMBEDDED;
+		if (has_handler(c, i) && !is_embedded)
+			LOG_WARN("consumer",
+			    "queue %s: `relmq run` and relmq-consumer would give its messages to the configured %s handler, "
+			    "not to this program's: set \"handler\": {\"kind\": \"embedded\"}",
+			    q->queue, kinds[q->handler.kind]);
+		else if (!has_handler(c, i) && is_embedded)
+			LOG_WARN("consumer",
+			    "queue %s is embedded, but has no handler here: call relmq_consumer_handle(), unless another "
+			    "service consumes it",
+			    q->queue);
+	}
+}
+
 relmq_code relmq_consumer_run(relmq_consumer *c, relmq_error *err)
 {
 	relmq__engine *e = &c->engine;
@@ -289,6 +310,7 @@ relmq_code relmq_consumer_run(relmq_consumer *c, relmq_error *err)
 		if (code != RELMQ_OK)
 			return code;
 	}
+	warn_of_kinds(c);
 	return relmq__engine_run(e, err);
 }
 

@@ -311,10 +311,10 @@ static const struct {
 	{ QUEUES("{\"queue\":\"a\"}"), "consumer.queues[0].handler: is missing; must be an object" },
 	{ HANDLER(""),
 	    "consumer.queues[0].handler.kind: is missing; must be \"sql\", \"plugin\", \"http\", "
-	    "\"exec\" or \"saga\"" },
+	    "\"exec\", \"saga\" or \"embedded\"" },
 	{ HANDLER("\"kind\":\"mail\""),
-	    "consumer.queues[0].handler.kind: must be \"sql\", \"plugin\", \"http\", \"exec\" or \"saga\", is "
-	    "\"mail\"" },
+	    "consumer.queues[0].handler.kind: must be \"sql\", \"plugin\", \"http\", \"exec\", \"saga\" or "
+	    "\"embedded\", is \"mail\"" },
 	{ HANDLER("\"kind\":\"sql\""), "consumer.queues[0].handler.statements: kind \"sql\" needs at least one" },
 	{ HANDLER("\"kind\":\"sql\",\"statements\":[\"x\"],\"path\":\"/p.so\""),
 	    "consumer.queues[0].handler.path: only for kind \"plugin\"" },

@@ -1,0 +1,2 @@
+list(APPEND relmq_library_sources
+    consumer/handlers/embedded/embedded.c)
