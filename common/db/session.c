@@ -15,6 +15,7 @@
 #include "base/redact.h"
 #include "db/cleartext.h"
 #include "db/client.h"
+#include "db/kept.h"
 #include "db/tls.h"
 #include "settings/login.h"
 
@@ -419,6 +420,7 @@ void relmq__db_close(relmq__db *db)
 	if (db->mysql == NULL)
 		return;
 	relmq__db_announce_wait(db);
+	relmq__kept_release(db);
 	if (db->leases != NULL)
 		db->end_leases(db->leases);
 	db->leases = NULL;

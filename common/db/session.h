@@ -61,6 +61,11 @@ typedef struct relmq__db {
 		relmq__isolation_level level; /* in force; never RELMQ__LEVEL_SERVER */
 		bool is_held;                 /* for a handler's transaction */
 	} isolation;
+	struct { /* see db/kept.h */
+		struct relmq__kept *newest;
+		size_t statements;
+		struct relmq__db *outer; /* the session that the thread had lent before this one */
+	} kept;
 	/* Set by the session's owner. Zero after each opening, because the next server may have another schema. */
 	bool has_payload_hash;
 	int64_t ask_schema_at_ms;

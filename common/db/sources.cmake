@@ -6,6 +6,7 @@ list(APPEND relmq_library_sources
     common/db/doorbell.c
     common/db/expiry.c
     common/db/guest.c
+    common/db/kept.c
     common/db/list.c
     common/db/literal.c
     common/db/lock.c

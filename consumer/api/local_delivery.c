@@ -9,6 +9,7 @@
 #include "base/uuid.h"
 #include "consumer/handlers/callback.h"
 #include "consumer/transaction/step.h"
+#include "db/kept.h"
 #include "outbox/json.h"
 #include "records/envelope.h"
 
@@ -79,6 +80,7 @@ relmq_verdict relmq_test_deliver(
 		d->attempt = attempt;
 		d->txn.steps = &steps;
 		verdict = relmq__callback_run(&handler.base, d, &steps.db, NULL);
+		relmq__kept_release(&steps.db);
 	}
 	if (reason != NULL)
 		(void) snprintf(reason, RELMQ_REASON_SIZE, "%s", d != NULL ? d->reason : err.text);

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "consumer/delivery/delivery.h"
 #include "db/client.h"
+#include "db/kept.h"
 #include "outbox/parent.h"
 
 relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
@@ -16,7 +17,9 @@ relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__d
 	relmq__delivery_begin_run(d);
 	relmq__outbox_set_parent(relmq_delivery_id(d));
 	relmq__outbox_set_trace(d->msg);
+	relmq__kept_begin_call(db);
 	relmq_verdict verdict = c->fn(d, db->mysql, c->arg);
+	relmq__kept_end_call(db);
 	relmq__outbox_set_parent(NULL);
 	if (verdict != RELMQ_RETRY)
 		d->handler.retry_after_ms = d->handler.pause_ms = 0;
@@ -39,7 +42,9 @@ relmq_verdict relmq__callback_run_batch(
 	*ran = n;
 	for (size_t i = 0; i < n; i++)
 		relmq__delivery_begin_run(ds[i]);
+	relmq__kept_begin_call(db);
 	relmq_verdict verdict = c->batch(ds, n, db->mysql, c->arg);
+	relmq__kept_end_call(db);
 	for (size_t i = 0; i < n && verdict != RELMQ_RETRY; i++)
 		ds[i]->handler.pause_ms = 0;
 	return verdict;

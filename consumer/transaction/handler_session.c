@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "db/kept.h"
 
 /* The variables that relmq's statements depend on, besides those that it sets when it opens a session. */
 #define DEFAULTS(X)         \
@@ -197,11 +198,12 @@ static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq_erro
 	return code == RELMQ_OK ? run_what_works(db, multi, err) : code;
 }
 
-/* A reset would close a C handler's prepared statements behind its back, and it undoes the server's init_connect. In
- * both cases the handler gets a new connection, which it must be ready for anyway. */
+/* A reset would close the statements that a C handler keeps by itself, and it undoes the server's init_connect. In both
+ * cases the handler gets a new connection, which it must be ready for anyway. */
 static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
 {
 	int64_t has_init = 0;
+	relmq__kept_release(db);
 	if (db->mysql->stmts != NULL)
 		return reconnect(db, multi, err);
 	relmq__db_announce_wait(db);

@@ -17,6 +17,7 @@
 #include "consumer/transaction/handler_session.h"
 #include "db/client.h"
 #include "db/guest.h"
+#include "db/kept.h"
 #include "db/literal.h"
 #include "db/multi_query.h"
 
@@ -239,7 +240,9 @@ static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
 	relmq_error ignored;
 	if (s->steps != NULL)
 		relmq__timeout_begin(db, s->steps->limit);
+	relmq__kept_begin_call(db);
 	relmq_verdict verdict = s->fn(db->mysql, s->arg);
+	relmq__kept_end_call(db);
 	if (!relmq__multi_query_take_back(db))
 		verdict = RELMQ_RETRY;
 	if (s->steps != NULL && relmq__timeout_end(db))
@@ -396,6 +399,7 @@ relmq_code relmq_step_on(MYSQL *mysql, const char *consumer, const char *entity,
 	code = relmq__db_begin(&db, err);
 	if (code == RELMQ_OK)
 		code = run(&db, &sql, &what, err);
+	relmq__kept_release(&db);
 	relmq__buf_free(&sql);
 	return code;
 }

@@ -72,6 +72,7 @@ typedef enum relmq_verdict {
  * docs/guides/HANDLERS.md has the details.
  *
  * A change to the session, such as a SET or a temporary table, is undone after the message, and ends its batch.
+ * To keep a prepared statement for later messages, use relmq_session_prepare().
  *
  * After a failed call of OpenSSL, also through another library, call ERR_clear_error() before using `tx`. Otherwise the
  * client library may end an encrypted session. relmq clears the thread's OpenSSL errors before its own statements.
@@ -325,6 +326,68 @@ RELMQ_API void relmq_delivery_retry_after(relmq_delivery *d, int64_t delay_ms);
  * @param pause_ms raised to 100 ms and cut to an hour; 0 or less: no pause.
  */
 RELMQ_API void relmq_delivery_pause_queue(relmq_delivery *d, int64_t pause_ms);
+
+/* Keeping state for a session.
+ *
+ * Between two calls of a handler, a worker may replace or reset its database session, which ends every prepared
+ * statement. The new session can have the same `tx` pointer and the same mysql_thread_id(), so neither shows that a
+ * statement is still valid. Let the library keep such state instead:
+ *
+ *     relmq_verdict count_order(relmq_delivery *d, MYSQL *tx, void *arg)
+ *     {
+ *             (void) arg;
+ *             relmq_error err = RELMQ_ERROR_INIT;
+ *             MYSQL_STMT *stmt = NULL;
+ *             if (relmq_session_prepare(tx, "UPDATE counters SET n = n + 1", &stmt, &err) == RELMQ_OK &&
+ *                 mysql_stmt_execute(stmt) == 0)
+ *                     return RELMQ_DONE;
+ *             relmq_delivery_reason(d, "%s", stmt != NULL ? mysql_stmt_error(stmt) : err.text);
+ *             return RELMQ_RETRY;
+ *     }
+ *
+ * OWNERSHIP  The session owns its state, and releases all of it, the newest first, before it is closed or reset. That
+ *            never happens during the call that got `tx`, and a rollback does not cause it. Ask for the state again in
+ *            each call. Under relmq_test_deliver() and relmq_step_on(), it lasts until that function returns.
+ * THREADS    Call from a handler, a batch function or a step, on its thread and with its `tx`. One thread uses a
+ *            session, for all queues, so its state needs no lock.
+ * BLOCKING   Only relmq_session_prepare(), for one round trip when it has to prepare.
+ */
+
+/**
+ * Get the session's prepared statement for a text. The call prepares it at its first use, and after a failed use.
+ *
+ * A session that has more than 100 statements releases its state before the next call, so keep values out of the text.
+ *
+ * @param tx  as given to the handler or step.
+ * @param sql one statement, with ? for each value; copied.
+ * @param[out] out borrowed, so never close it; NULL on failure. Bind its parameters and results after each call.
+ * @param[out] err may be NULL.
+ * @retval RELMQ_EDB    see err->native. Return RELMQ_RETRY.
+ * @retval RELMQ_EINVAL an argument is NULL, or the library has not given `tx` to the calling code.
+ * @retval RELMQ_ENOMEM
+ */
+RELMQ_API RELMQ_CHECK relmq_code relmq_session_prepare(MYSQL *tx, const char *sql, MYSQL_STMT **out, relmq_error *err);
+
+/** Release state that a session has kept. The function runs on the session's thread, while the MYSQL still exists. It
+ *  may close prepared statements and writers, but MUST NOT run statements. */
+typedef void (*relmq_release_fn)(void *state);
+
+/**
+ * Let the session keep any other state, such as a relmq_outbox. The key's former state is released.
+ *
+ * @param tx      as given to the handler or step.
+ * @param key     an address that names the state, such as that of a static variable.
+ * @param state   taken on success; NULL: the key has no state any more.
+ * @param release called once with `state`; may be NULL.
+ * @param[out] err may be NULL.
+ * @retval RELMQ_EINVAL `key` is NULL, or the library has not given `tx` to the calling code.
+ * @retval RELMQ_ENOMEM
+ */
+RELMQ_API RELMQ_CHECK relmq_code relmq_session_set(
+    MYSQL *tx, const void *key, void *state, relmq_release_fn release, relmq_error *err);
+
+/** The state that relmq_session_set() has stored under `key` in this session; borrowed. NULL: there is none. */
+RELMQ_API void *relmq_session_get(MYSQL *tx, const void *key);
 
 /**
  * For the unit tests of an application: call a handler as a worker does, without a broker.
