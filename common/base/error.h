@@ -2,6 +2,8 @@
 #ifndef RELMQ_BASE_ERROR_H
 #define RELMQ_BASE_ERROR_H
 
+#include <stddef.h>
+
 #include <relmq/error.h>
 
 /** Fill `err` (NULL is allowed) and return `code`, so that a caller can `return relmq__fail(...)`. */
@@ -14,5 +16,15 @@ relmq_code relmq__fail_from(relmq_error *err, relmq_code code, unsigned flags, r
 
 /** Fills `err` for a failed allocation and returns RELMQ_ENOMEM. */
 relmq_code relmq__fail_nomem(relmq_error *err);
+
+/** For the end of a public function: returns `code`, and copies `failure` to `err` (NULL is allowed) unless the call has
+ *  succeeded. Inner functions also write their record for a failure that they recover from, so a public function gives
+ *  them one of its own. */
+static inline relmq_code relmq__error_return(relmq_code code, const relmq_error *failure, relmq_error *err)
+{
+	if (code != RELMQ_OK && err != NULL)
+		*err = *failure;
+	return code;
+}
 
 #endif

@@ -25,8 +25,23 @@ relmq_code relmq__guest_fail(
 	return RELMQ_EDB;
 }
 
-/* An error packet has no status flags, so the client's flags are stale after an error. A deadlock has ended the
- * transaction, and the next statement would commit by itself. */
+/* The flags are stale after an error, whose packet has none, also once a closed statement has cleared that error.
+ * libmariadb reads no flags after a reset or a ping either. Each of these leaves no count of affected rows. */
+relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, relmq_error *err)
+{
+	if (mysql_errno(mysql) == 0 && mysql_affected_rows(mysql) != UINT64_MAX)
+		return RELMQ_OK;
+	unsigned before = mysql->server_status;
+	relmq__db_clear_tls_errors();
+	relmq__guest_hold(mysql);
+	if (mysql_query(mysql, "DO 0") == 0)
+		return RELMQ_OK;
+	mysql->server_status &= before;
+	return relmq__guest_fail(subject, mysql_errno(mysql), mysql_sqlstate(mysql), mysql_error(mysql), err);
+}
+
+/* After a deadlock the transaction has ended, and the next statement would commit by itself. With autocommit off it
+ * would begin a transaction that lacks the application's earlier changes. */
 relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *err)
 {
 	relmq__db_clear_tls_errors();
@@ -35,8 +50,13 @@ relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *er
 	    last == ER_ERROR_DURING_COMMIT || last == RELMQ__ER_MYSQL_ROLLBACK_DURING_COMMIT)
 		return relmq__guest_fail(
 		    subject, last, mysql_sqlstate(mysql), "an earlier error has ended the transaction: roll back", err);
-	if (last != 0 && mysql_ping(mysql) != 0)
-		return relmq__guest_fail(subject, mysql_errno(mysql), mysql_sqlstate(mysql), mysql_error(mysql), err);
+	bool had_begun = (mysql->server_status & SERVER_STATUS_IN_TRANS) != 0;
+	relmq_code code = relmq__guest_refresh(mysql, subject, err);
+	if (code != RELMQ_OK)
+		return code;
+	if (had_begun && (mysql->server_status & (SERVER_STATUS_IN_TRANS | SERVER_STATUS_AUTOCOMMIT)) == 0)
+		return relmq__fail(err, RELMQ_EDB, RELMQ_F_TX_LOST | RELMQ_F_RETRY,
+		    "%s: an earlier error or a reset has ended the transaction: roll back", subject);
 	if (relmq__guest_in_transaction(mysql))
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ENOTX, 0,

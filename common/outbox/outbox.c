@@ -42,8 +42,9 @@ typedef struct row {
 } row;
 
 typedef struct prepared {
-	MYSQL_STMT *stmt;         /* NULL until first use                      */
-	unsigned long connection; /* mysql_thread_id() that `stmt` was made on */
+	MYSQL_STMT *stmt;                      /* NULL until first use                      */
+	unsigned long connection;              /* mysql_thread_id() that `stmt` was made on */
+	char database[4 * IDENTIFIER_MAX + 1]; /* the connection's current database at that time */
 	size_t rows;
 } prepared;
 
@@ -96,10 +97,17 @@ relmq_code relmq_outbox_open(relmq_outbox **out, MYSQL *db, const char *table, r
 	return RELMQ_OK;
 }
 
+/* Closing a statement clears the connection's error. It is put back, because the caller, and the next add, know by it
+ * that a deadlock has ended the transaction. The client sets stmt->mysql to NULL when the connection is closed. */
 static void forget_statement(prepared *p)
 {
-	if (p->stmt != NULL)
-		(void) mysql_stmt_close(p->stmt);
+	if (p->stmt == NULL)
+		return;
+	MYSQL *mysql = p->stmt->mysql;
+	const NET last = mysql != NULL ? mysql->net : (NET){ 0 };
+	(void) mysql_stmt_close(p->stmt);
+	if (mysql != NULL && last.last_errno != 0)
+		relmq__db_put_error_back(mysql, &last);
 	p->stmt = NULL;
 }
 
@@ -152,32 +160,44 @@ static void build_insert(relmq__buf *sql, const char *table, size_t rows, bool i
 	}
 }
 
-/* A prepared statement belongs to one connection, so a new connection needs a new statement. If the client reconnects
- * by itself during the preparation, the caller's transaction is lost. */
-static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq_error *err)
+/* If the client reconnects by itself during the preparation, the caller's transaction is lost. */
+static relmq_code prepare_new(const relmq_outbox *ob, prepared *p, bool in_utc, relmq_error *err)
 {
-	unsigned long connection = mysql_thread_id(ob->db);
 	relmq__buf sql = { 0 };
 	relmq_code code = RELMQ_OK;
-	if (p->stmt != NULL && p->connection == connection && p->rows == ob->count)
-		return RELMQ_OK;
-	forget_statement(p);
-	build_insert(&sql, ob->table, ob->count, p == &ob->delayed);
+	build_insert(&sql, ob->table, p->rows, in_utc);
 	p->stmt = mysql_stmt_init(ob->db);
 	if (p->stmt == NULL || sql.failed)
 		code = relmq__fail_nomem(err);
 	else if (mysql_stmt_prepare(p->stmt, sql.data, (unsigned long) sql.len) != 0)
 		code = fail_stmt(p, err);
-	else if (mysql_thread_id(ob->db) != connection)
+	else if (mysql_thread_id(ob->db) != p->connection || !relmq__guest_in_transaction(ob->db))
 		code = relmq__guest_fail(
 		    subject, CR_SERVER_LOST, "08S01", "the connection was replaced, its transaction is lost", err);
-	else
-		code = relmq__guest_check(ob->db, subject, err);
 	relmq__buf_free(&sql);
-	p->connection = connection;
-	p->rows = ob->count;
 	if (code != RELMQ_OK)
 		forget_statement(p);
+	return code;
+}
+
+/* A prepared statement belongs to one connection, and keeps the database that was current when it was made. Where the
+ * new database has no outbox for this account, the old statement stays: programs made for 0.5.0 may rely on it. */
+static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq_error *err)
+{
+	const char *database = ob->db->db != NULL ? ob->db->db : "";
+	bool is_usable = p->stmt != NULL && p->connection == mysql_thread_id(ob->db) && p->rows == ob->count;
+	if (is_usable && strcmp(p->database, database) == 0)
+		return RELMQ_OK;
+	prepared fresh = { .connection = mysql_thread_id(ob->db), .rows = ob->count };
+	(void) snprintf(fresh.database, sizeof(fresh.database), "%s", database);
+	if (!is_usable)
+		forget_statement(p);
+	relmq_code code = prepare_new(ob, &fresh, p == &ob->delayed, err);
+	if (is_usable && code == RELMQ_EDB &&
+	    (err->native == ER_NO_SUCH_TABLE || err->native == ER_TABLEACCESS_DENIED_ERROR))
+		return RELMQ_OK;
+	forget_statement(p);
+	*p = fresh;
 	return code;
 }
 
@@ -363,13 +383,14 @@ relmq_code relmq_outbox_add(relmq_outbox *ob, const relmq_msg *msg, char id[RELM
 {
 	if (ob == NULL || msg == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "outbox: writer or message is NULL");
+	relmq_error failure = RELMQ_ERROR_INIT;
 	/* A caller that asks for the id gets a UUID, never a longer derived id: its column may be made for a UUID. */
-	relmq_code code = gather(ob, msg, id != NULL, err);
+	relmq_code code = gather(ob, msg, id != NULL, &failure);
 	if (code == RELMQ_OK)
-		code = relmq__outbox_flush(ob, err);
+		code = relmq__outbox_flush(ob, &failure);
 	if (code == RELMQ_OK && id != NULL) {
 		relmq__column written = values_of(ob->rows).msg_id;
 		memmove(id, written.data, written.len + 1);
 	}
-	return code;
+	return relmq__error_return(code, &failure, err);
 }

@@ -422,10 +422,12 @@ relmq_code relmq__uri_configure(relmq__settings *s, const char *file, const char
 	memset(s, 0, sizeof(*s));
 	if (file != NULL && text != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "opts: config_file and config: one of the two");
-	relmq_code rc = text != NULL ? relmq__settings_parse(s, text, err) : relmq__settings_load(s, file, err);
+	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq_code rc =
+	    text != NULL ? relmq__settings_parse(s, text, &failure) : relmq__settings_load(s, file, &failure);
 	if (rc == RELMQ_OK && amqp_uri != NULL)
-		rc = relmq__uri_rabbitmq(amqp_uri, &s->rabbitmq, err);
+		rc = relmq__uri_rabbitmq(amqp_uri, &s->rabbitmq, &failure);
 	if (rc == RELMQ_OK && mysql_dsn != NULL)
-		rc = relmq__uri_mysql(mysql_dsn, &s->mysql, err);
-	return rc;
+		rc = relmq__uri_mysql(mysql_dsn, &s->mysql, &failure);
+	return relmq__error_return(rc, &failure, err);
 }

@@ -237,12 +237,13 @@ static relmq_code register_handler(
 	if (!relmq__array_extend(&e->queues, e->queue_count, sizeof(*e->queues)) ||
 	    !relmq__array_extend(&c->entries, e->queue_count, sizeof(*c->entries)))
 		return relmq__fail_nomem(err);
-	relmq_code code = add_queue(c, queue, err);
+	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq_code code = add_queue(c, queue, &failure);
 	if (code == RELMQ_OK)
-		code = relmq__handler_callback_open(&e->queues[e->queue_count].handler, fn, batch, arg, err);
+		code = relmq__handler_callback_open(&e->queues[e->queue_count].handler, fn, batch, arg, &failure);
 	if (code == RELMQ_OK)
 		e->queue_count++;
-	return code;
+	return relmq__error_return(code, &failure, err);
 }
 
 relmq_code relmq_consumer_handle(relmq_consumer *c, const char *queue, relmq_handler_fn fn, void *arg, relmq_error *err)
@@ -293,7 +294,7 @@ static void warn_of_kinds(const relmq_consumer *c)
 	}
 }
 
-relmq_code relmq_consumer_run(relmq_consumer *c, relmq_error *err)
+static relmq_code run(relmq_consumer *c, relmq_error *err)
 {
 	relmq__engine *e = &c->engine;
 	if (e->queue_count == 0)
@@ -312,6 +313,12 @@ relmq_code relmq_consumer_run(relmq_consumer *c, relmq_error *err)
 	}
 	warn_of_kinds(c);
 	return relmq__engine_run(e, err);
+}
+
+relmq_code relmq_consumer_run(relmq_consumer *c, relmq_error *err)
+{
+	relmq_error failure = RELMQ_ERROR_INIT;
+	return relmq__error_return(run(c, &failure), &failure, err);
 }
 
 void relmq_consumer_stop(relmq_consumer *c)

@@ -63,7 +63,7 @@ static relmq_code check_id(const void *id, size_t id_len, relmq_error *err)
 	return RELMQ_OK;
 }
 
-relmq_code relmq_inbox_claim(relmq_inbox *in, const void *id, size_t id_len, relmq_error *err)
+static relmq_code claim(relmq_inbox *in, const void *id, size_t id_len, relmq_error *err)
 {
 	relmq__inbox_state state;
 	if (in == NULL)
@@ -85,9 +85,15 @@ relmq_code relmq_inbox_claim(relmq_inbox *in, const void *id, size_t id_len, rel
 		key = (relmq__inbox_key){ .consumer = in->service, .id = key.id };
 		code = relmq__inbox_claim_one(&db, &in->sql, key, &state, err);
 	}
-	if (code != RELMQ_OK && err != NULL)
+	if (code != RELMQ_OK)
 		err->flags |= RELMQ_F_TX_LOST;
 	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)
 		return relmq__fail(err, RELMQ_EDONE, 0, "inbox: %s has done it already", in->consumer);
 	return code;
+}
+
+relmq_code relmq_inbox_claim(relmq_inbox *in, const void *id, size_t id_len, relmq_error *err)
+{
+	relmq_error failure = RELMQ_ERROR_INIT;
+	return relmq__error_return(claim(in, id, id_len, &failure), &failure, err);
 }

@@ -61,14 +61,12 @@ relmq_code relmq_migrate(const relmq_setup_opts *opts, relmq_error *err)
 {
 	relmq__settings s;
 	relmq_setup_opts o;
-	relmq_error failure = RELMQ_ERROR_INIT; /* `err` may be NULL, and is written only after a failure */
+	relmq_error failure = RELMQ_ERROR_INIT;
 	relmq_code code = configure(&s, &o, opts, &failure);
 	if (code == RELMQ_OK)
 		code = migrate(&s, &o, &failure);
 	relmq__settings_free(&s);
-	if (code != RELMQ_OK && err != NULL)
-		*err = failure;
-	return code;
+	return relmq__error_return(code, &failure, err);
 }
 
 /* --- queues ------------------------------------------------------------------------------- */
@@ -129,14 +127,12 @@ relmq_code relmq__setup_declare(
     const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err)
 {
 	relmq__sigpipe sigpipe;
-	relmq_error failure = RELMQ_ERROR_INIT; /* not `err`: a missing queue leaves a 404 even on success */
+	relmq_error failure = RELMQ_ERROR_INIT;
 	relmq__sigpipe_hold(&sigpipe);
 	relmq_code code = s->broker == RELMQ__BROKER_NONE ? declare_in_tables(s, queues, count, &failure)
 	                                                  : declare_on_broker(s, queues, count, &failure);
 	relmq__sigpipe_release(&sigpipe);
-	if (code != RELMQ_OK && err != NULL)
-		*err = failure;
-	return code;
+	return relmq__error_return(code, &failure, err);
 }
 
 relmq_code relmq_declare(const relmq_setup_opts *opts, relmq_error *err)

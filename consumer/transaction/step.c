@@ -376,30 +376,35 @@ void relmq__steps_free(relmq__steps *s)
 
 /* --- elsewhere ------------------------------------------------------------------------------ */
 
-relmq_code relmq_step_on(MYSQL *mysql, const char *consumer, const char *entity, const char *name, relmq_step_fn fn,
-    void *arg, relmq_error *err)
+static relmq_code take_on(MYSQL *mysql, const step *what, relmq_error *err)
 {
-	relmq_error unwanted;
 	relmq__buf sql = { 0 };
-	const step what = { consumer, entity != NULL ? amqp_cstring_bytes(entity) : amqp_empty_bytes, name, fn, arg,
-		&(relmq__step_faults){ 0 }, NULL };
-	if (err == NULL)
-		err = &unwanted;
 	if (mysql == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "step: `db` is NULL");
-	relmq_code code = check(&what, err);
+	relmq_code code = check(what, err);
 	if (code == RELMQ_OK)
 		code = relmq__client_check(mysql, RELMQ__CLIENT_TEXT, "step", err);
 	if (code != RELMQ_OK)
 		return code;
 	relmq__db db = relmq__guest_session(mysql);
+	if (in_transaction(&db) && (code = relmq__guest_refresh(mysql, "step", err)) != RELMQ_OK)
+		return code;
 	if (in_transaction(&db)) /* START TRANSACTION would commit the caller's work */
-		return relmq__fail(
-		    err, RELMQ_EINVAL, 0, "step %.60s: a transaction is open on this connection; end it before", name);
+		return relmq__fail(err, RELMQ_EINVAL, 0,
+		    "step %.60s: a transaction is open on this connection; end it before", what->name);
 	code = relmq__db_begin(&db, err);
 	if (code == RELMQ_OK)
-		code = run(&db, &sql, &what, err);
+		code = run(&db, &sql, what, err);
 	relmq__kept_release(&db);
 	relmq__buf_free(&sql);
 	return code;
+}
+
+relmq_code relmq_step_on(MYSQL *mysql, const char *consumer, const char *entity, const char *name, relmq_step_fn fn,
+    void *arg, relmq_error *err)
+{
+	relmq_error failure = RELMQ_ERROR_INIT;
+	const step what = { consumer, entity != NULL ? amqp_cstring_bytes(entity) : amqp_empty_bytes, name, fn, arg,
+		&(relmq__step_faults){ 0 }, NULL };
+	return relmq__error_return(take_on(mysql, &what, &failure), &failure, err);
 }

@@ -124,12 +124,12 @@ relmq_code relmq_dlx_each(
 		.meanwhile = copy_stop,
 		.arg = &a,
 		.stop = &a.stop };
-	relmq_error unread;
+	relmq_error failure = RELMQ_ERROR_INIT;
 	if (queue == NULL || queue[0] == '\0' || fn == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a work queue and a function are required");
-	relmq_code code = atomic_load(&x->stop) ? RELMQ_OK : walk(&x->settings, &w, err != NULL ? err : &unread);
+	relmq_code code = atomic_load(&x->stop) ? RELMQ_OK : walk(&x->settings, &w, &failure);
 	write_counts(&w, a.asked, counts);
-	return code;
+	return relmq__error_return(code, &failure, err);
 }
 
 /* --- a message ------------------------------------------------------------------------------- */

@@ -81,7 +81,7 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_inbox_open(relmq_inbox **out, MYSQL *db, 
  * @retval RELMQ_OK      claimed: the id is done if this transaction commits, and free again otherwise.
  * @retval RELMQ_EDONE   an earlier transaction (or this one, before) has claimed the id and did not roll
  *                       back. Your transaction is unchanged.
- * @retval RELMQ_ENOTX   autocommit is on and no transaction is open; nothing sent.
+ * @retval RELMQ_ENOTX   autocommit is on and no transaction is open; nothing is claimed.
  * @retval RELMQ_ETOOBIG, RELMQ_EINVAL, RELMQ_ENOMEM  refused before any I/O.
  * @retval RELMQ_EDB     see err->native. Always with RELMQ_F_TX_LOST: roll back and redo the whole
  *                       transaction (deadlock 1213, lock wait 1205, connection 2006, 2013 alike).

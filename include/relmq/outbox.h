@@ -2,10 +2,14 @@
  *
  * OWNERSHIP  Every pointer passed in is borrowed for the duration of the call.
  * THREADS    One thread at a time may use a relmq_outbox and its MYSQL*.
- * BLOCKING   Only relmq_outbox_add(): one round trip (two on first use, and for a body
- *            over 1 MiB), bounded by the connection's own MYSQL_OPT_READ_TIMEOUT and
- *            WRITE_TIMEOUT.
+ * BLOCKING   Only relmq_outbox_add(): one round trip, bounded by the connection's own MYSQL_OPT_READ_TIMEOUT and
+ *            WRITE_TIMEOUT. There is one more on first use, for a body over 1 MiB, and if the connection's last
+ *            call has left the transaction's state unknown, as an error or mysql_stmt_close() does.
  * NEVER      starts, commits or rolls back a transaction; never reconnects.
+ *
+ * A pool can keep one writer for each connection. The writer follows mysql_reset_connection(), mysql_change_user(), a
+ * new connection in the same MYSQL, and a change to another database that has an outbox. It sees a USE statement only
+ * while the server's session_track_schema is on, as by default.
  *
  * This function commits an order together with its message, or neither of them:
  *
@@ -108,7 +112,7 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_outbox_open(relmq_outbox **out, MYSQL *db
  *
  * @param[out] id  receives the message id; may be NULL. Written on success.
  * @retval RELMQ_OK     the message is recorded.
- * @retval RELMQ_ENOTX  autocommit is on and no transaction is open; nothing sent.
+ * @retval RELMQ_ENOTX  autocommit is on and no transaction is open.
  * @retval RELMQ_ETOOBIG, RELMQ_EINVAL, RELMQ_ENOMEM  refused before anything was sent;
  *                      ETOOBIG also for a message that exceeds the server's max_allowed_packet.
  * @retval RELMQ_EDB    see err->native. Always with RELMQ_F_TX_LOST: roll back

@@ -94,7 +94,7 @@ RELMQ_API RELMQ_CHECK relmq_verdict relmq_step(
  *     second call also settles a COMMIT whose answer was lost.
  * @retval RELMQ_ECONFIG `db` is from a MySQL client library that relmq was not built for (RELMQ_F_FATAL).
  *     Nothing was sent, and `fn` did not run.
- * @retval RELMQ_EINVAL, RELMQ_ENOMEM nothing was sent, and `fn` did not run.
+ * @retval RELMQ_EINVAL, RELMQ_ENOMEM nothing was changed, and `fn` did not run.
  * @retval RELMQ_EINTERNAL the table does not store names byte for byte; rolled back.
  */
 RELMQ_API RELMQ_CHECK relmq_code relmq_step_on(MYSQL *db, const char *consumer, const char *entity, const char *step,
