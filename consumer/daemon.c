@@ -141,6 +141,8 @@ int relmq__consumer_daemon_run(const relmq__settings *s)
 {
 	relmq_error err;
 	engine.settings = s;
+	(void) sigemptyset(&engine.handler_mask);
+	(void) sigaddset(&engine.handler_mask, SIGHUP); /* the reload thread waits for it */
 	return exit_status(relmq__engine_run(&engine, &err), &err);
 }
 

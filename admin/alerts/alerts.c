@@ -397,9 +397,7 @@ static void wait_for_work(relmq__alerts *a)
 static void *keep_tickets(void *arg)
 {
 	relmq__alerts *a = arg;
-	sigset_t all;
-	(void) sigfillset(&all);
-	(void) pthread_sigmask(SIG_BLOCK, &all, NULL); /* the senders inherit the mask */
+	relmq__thread_block_signals(NULL); /* the senders inherit the mask */
 	relmq__loop_begin("alerts");
 	while (!a->stopping) {
 		relmq__loop_turn();

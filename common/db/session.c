@@ -3,6 +3,7 @@
 
 #include <openssl/crypto.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -109,11 +110,17 @@ static pthread_once_t library_once = PTHREAD_ONCE_INIT;
 static int library_failed;
 
 /* mysql_init() would initialize the library at its first call, but that is not thread-safe.
- * A thread that has outlived its bound may still use OpenSSL at exit(), so OpenSSL must free nothing then. */
+ * A thread that has outlived its bound may still use OpenSSL at exit(), so OpenSSL must free nothing then.
+ * A client library may set SIGPIPE to be ignored, which the application's own connections then rely on. A function that
+ * the application had installed for the signal serves them too, and is put back. */
 static void start_library(void)
 {
 	(void) OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+	struct sigaction before;
+	bool is_caught = sigaction(SIGPIPE, NULL, &before) == 0 && before.sa_handler != SIG_DFL;
 	library_failed = mysql_library_init(0, NULL, NULL);
+	if (is_caught)
+		(void) sigaction(SIGPIPE, &before, NULL);
 }
 
 static bool given(const char *text)

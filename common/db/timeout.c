@@ -237,7 +237,8 @@ relmq_code relmq__timeout_open(relmq__db *db, relmq_error *err)
 		*w = (struct relmq__timeout){ .db = db, .lock = PTHREAD_MUTEX_INITIALIZER };
 		w->stop = eventfd(0, EFD_CLOEXEC);
 		w->socket = fcntl(db->mysql->net.fd, F_DUPFD_CLOEXEC, 0);
-		if (w->stop >= 0 && w->socket >= 0 && relmq__thread_start(&w->thread, "db-timer", watch_main, w) == 0)
+		if (w->stop >= 0 && w->socket >= 0 &&
+		    relmq__thread_start_masked(&w->thread, "db-timer", watch_main, w) == 0)
 			db->watch = w;
 		else
 			free_watch(w);

@@ -1,6 +1,7 @@
-/* db/tls.c - sets each client library's TLS options, and bounds the handshake. */
+/* db/tls.c - connects with each client library's TLS options, and bounds the handshake. */
 #include "db/tls.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
 #include <poll.h>
@@ -9,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/thread.h"
 #include "settings/tls.h"
 
@@ -35,10 +37,20 @@ static void set_authorities(MYSQL *mysql, const relmq__tls_settings *t)
 		(void) mysql_options(mysql, MYSQL_OPT_SSL_CAPATH, folder);
 }
 
+/* Neither library keeps its socket from child processes. A child that outlives a killed process would keep the session
+ * open, and with it the locks. */
+static void close_on_exec(int socket)
+{
+	(void) fcntl(socket, F_SETFD, FD_CLOEXEC);
+}
+
 static bool connect_directly(
     MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port)
 {
-	return mysql_real_connect(mysql, host, s->user, password, s->database, port, or_null(s->socket), 0) != NULL;
+	if (mysql_real_connect(mysql, host, s->user, password, s->database, port, or_null(s->socket), 0) == NULL)
+		return false;
+	close_on_exec(mysql->net.fd);
+	return true;
 }
 
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
@@ -93,11 +105,30 @@ static const char *respelled(const char *host)
 	return host;
 }
 
+/* Waits for the library during a login, only to learn its socket before the first round trip. 0 ms: no time-out. */
+static int wait_in_login(my_socket socket, my_bool is_read, int timeout_ms)
+{
+	struct pollfd wanted = { .fd = socket, .events = is_read ? POLLIN : POLLOUT };
+	int64_t until_ms = relmq__now_ms() + timeout_ms;
+	close_on_exec(socket);
+	for (int64_t left_ms = timeout_ms; timeout_ms <= 0 || left_ms > 0; left_ms = until_ms - relmq__now_ms()) {
+		int ready = poll(&wanted, 1, timeout_ms > 0 ? (int) left_ms : -1);
+		if (ready > 0 || (ready < 0 && errno != EINTR))
+			return ready;
+	}
+	errno = ETIMEDOUT;
+	return 0;
+}
+
 bool relmq__db_connect(
     MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded)
 {
 	*bounded = false; /* the library bounds the handshake itself */
-	return connect_directly(mysql, s, password, s->tls.enabled ? respelled(host) : host, port);
+	(void) mysql_optionsv(mysql, MARIADB_OPT_IO_WAIT, wait_in_login);
+	if (!connect_directly(mysql, s, password, s->tls.enabled ? respelled(host) : host, port))
+		return false;
+	(void) mysql_optionsv(mysql, MARIADB_OPT_IO_WAIT, NULL);
+	return true;
 }
 #else
 static void set_mode(MYSQL *mysql, const relmq__tls_settings *t)

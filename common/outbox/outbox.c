@@ -194,7 +194,7 @@ static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq_error *err)
 		forget_statement(p);
 	relmq_code code = prepare_new(ob, &fresh, p == &ob->delayed, err);
 	if (is_usable && code == RELMQ_EDB &&
-	    (err->native == ER_NO_SUCH_TABLE || err->native == ER_TABLEACCESS_DENIED_ERROR))
+	    (mysql_errno(ob->db) == ER_NO_SUCH_TABLE || mysql_errno(ob->db) == ER_TABLEACCESS_DENIED_ERROR))
 		return RELMQ_OK;
 	forget_statement(p);
 	*p = fresh;

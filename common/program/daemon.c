@@ -49,12 +49,11 @@ static void tell_of_dropped_lines(int64_t count)
 	relmq__log_stderr(RELMQ_LOG_WARN, "log", text, NULL);
 }
 
-/* The service and reload threads block all signals, so that a signal interrupts the main thread. */
+/* The service and reload threads block signals, so that a signal interrupts the main thread. */
 static int start_threads(bool has_probes)
 {
-	sigset_t all, old;
-	(void) sigfillset(&all);
-	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
+	sigset_t old;
+	relmq__thread_block_signals(&old);
 	int error = relmq__service_start(has_probes);
 	if (error == 0)
 		error = relmq__reload_start(&reload);

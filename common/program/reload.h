@@ -22,7 +22,7 @@ typedef struct relmq__reload { /* must be static: see relmq__reload_end() */
 
 /** Call before any thread is started. From here on a SIGHUP waits for relmq__reload_start(). */
 void relmq__reload_block_signal(void);
-/** The log must have a sink, and all signals be blocked. Returns 0, or the errno of pthread_create(). */
+/** The log must have a sink, and signals be blocked. Returns 0, or the errno of pthread_create(). */
 int relmq__reload_start(relmq__reload *r);
 /** Puts the thresholds of the last good reload, if any, into the caller's copy of the section. For any thread. */
 void relmq__reload_thresholds(relmq__alerts_settings *alerts);

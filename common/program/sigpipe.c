@@ -29,3 +29,9 @@ void relmq__sigpipe_release(const relmq__sigpipe *s)
 		(void) sigtimedwait(&set, NULL, &now);
 	(void) pthread_sigmask(SIG_SETMASK, &s->mask, NULL);
 }
+
+bool relmq__sigpipe_is_fatal(void)
+{
+	struct sigaction action;
+	return sigaction(SIGPIPE, NULL, &action) != 0 || action.sa_handler == SIG_DFL;
+}

@@ -16,5 +16,7 @@ typedef struct relmq__sigpipe {
 
 void relmq__sigpipe_hold(relmq__sigpipe *s);
 void relmq__sigpipe_release(const relmq__sigpipe *s);
+/** True unless the process ignores or catches SIGPIPE. */
+bool relmq__sigpipe_is_fatal(void);
 
 #endif

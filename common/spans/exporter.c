@@ -230,11 +230,10 @@ static bool open_handles(void)
 /* The exporter's thread blocks all signals, so that a signal interrupts the main thread. */
 void relmq__exporter_start(const relmq__settings *s)
 {
-	sigset_t all, old;
+	sigset_t old;
 	if (!relmq__otel_read(&x.otel))
 		return;
-	(void) sigfillset(&all);
-	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
+	relmq__thread_block_signals(&old);
 	bool started = open_handles() && relmq__thread_start(&x.thread, "spans", run, NULL) == 0;
 	(void) pthread_sigmask(SIG_SETMASK, &old, NULL);
 	if (!started) {

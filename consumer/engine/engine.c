@@ -38,8 +38,11 @@ typedef struct relmq__engine_threads {
 static bool open_parts(relmq__engine *e)
 {
 	relmq__mailboxes *m = &e->mailboxes;
-	for (unsigned i = 0; i < e->queue_count; i++)
+	for (unsigned i = 0; i < e->queue_count; i++) {
 		relmq__work_queue_begin(&e->queues[i], i, &e->settings->consumer);
+		e->queues[i].handler->signals.mask = &e->handler_mask;
+		e->queues[i].handler->signals.expects_epipe = e->settings->defaults < RELMQ__DEFAULTS_0_6;
+	}
 	if (!relmq__mailboxes_open(m, &e->settings->consumer, e->queues, e->queue_count))
 		return false;
 	atomic_store(&e->control.to_wake, m->to_receiver);
@@ -165,12 +168,11 @@ static relmq_code run_receiver(relmq__engine *e, threads *t, relmq_error *err)
 	return relmq__receiver_run(&env, err);
 }
 
-/* The new threads block all signals, so that signals go to the application's own threads. */
+/* The new threads block signals, so that those go to the application's own threads. */
 static bool start_threads(relmq__engine *e, threads *t)
 {
-	sigset_t all, old;
-	(void) sigfillset(&all);
-	(void) pthread_sigmask(SIG_SETMASK, &all, &old);
+	sigset_t old;
+	relmq__thread_block_signals(&old);
 	bool ok = relmq__reporter_start(t->reporter);
 	if (e->settings->broker != RELMQ__BROKER_NONE)
 		ok = ok && start_failure_publisher(e, t) && start_router(e, t);

@@ -11,6 +11,7 @@ typedef struct relmq__engine {
 	const relmq__settings *settings;
 	relmq__work_queue *queues; /* configured, and with their handlers */
 	size_t queue_count;
+	sigset_t handler_mask; /* the signals that are blocked while a C handler runs */
 
 	relmq__control control;
 	relmq__mailboxes mailboxes;

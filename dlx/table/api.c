@@ -9,6 +9,7 @@
 #include "base/opts.h"
 #include "dlx/parking/resend.h"
 #include "dlx/table/parked_rows.h"
+#include "program/sigpipe.h"
 #include "settings/uri.h"
 
 struct relmq_dlx {
@@ -64,6 +65,7 @@ typedef struct asking {
 	void *arg;
 	uint64_t asked;
 	volatile sig_atomic_t stop; /* a copy of x->stop in the type that the walk reads */
+	relmq__sigpipe sigpipe;     /* held during the walk, except while `fn` runs */
 } asking;
 
 static void copy_stop(void *arg)
@@ -80,7 +82,10 @@ static relmq__decision ask(void *arg, relmq__msg *msg, const relmq__parked *what
 	if (a->stop)
 		return RELMQ__ENOUGH;
 	a->asked++;
-	switch (a->fn(&m, a->arg)) {
+	relmq__sigpipe_release(&a->sigpipe);
+	relmq_fate fate = a->fn(&m, a->arg);
+	relmq__sigpipe_hold(&a->sigpipe);
+	switch (fate) {
 	case RELMQ_REPLAY:
 		return RELMQ__REPLAY;
 	case RELMQ_DROP:
@@ -127,7 +132,9 @@ relmq_code relmq_dlx_each(
 	relmq_error failure = RELMQ_ERROR_INIT;
 	if (queue == NULL || queue[0] == '\0' || fn == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "a work queue and a function are required");
+	relmq__sigpipe_hold(&a.sigpipe);
 	relmq_code code = atomic_load(&x->stop) ? RELMQ_OK : walk(&x->settings, &w, &failure);
+	relmq__sigpipe_release(&a.sigpipe);
 	write_counts(&w, a.asked, counts);
 	return relmq__error_return(code, &failure, err);
 }

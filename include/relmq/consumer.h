@@ -56,6 +56,10 @@ typedef enum relmq_verdict {
  * The handler runs on a worker thread. Up to `workers` handlers run at once, so `arg` needs its own locking. The
  * handler MUST NOT call relmq_consumer_close().
  *
+ * The handler has the signal mask of the thread that called relmq_consumer_run(), and its child processes inherit that.
+ * Unless the process ignores or catches SIGPIPE, that signal is blocked too if `tx` is encrypted, and with "defaults"
+ * before 0.6. Outside handlers, relmq's threads block all signals but those of their own faults, such as SIGSEGV.
+ *
  * Another thread keeps the broker connection alive meanwhile, but nothing keeps `tx` alive. The server closes `tx`
  * after a minute of silence (or two read time-outs, if that is longer), which counts as a failed attempt.
  *
