@@ -217,10 +217,13 @@ static void fini(relmq__receiver *r)
 
 relmq_code relmq__receiver_run(const relmq__receiver_env *e, relmq_error *err)
 {
-	relmq__receiver r;
+	relmq__receiver *r = malloc(sizeof(*r)); /* the application's thread may have a stack of only 128 KiB */
+	if (r == NULL)
+		return relmq__fail_nomem(err);
 	relmq__loop_begin("receiver");
-	relmq_code code = init(&r, e) ? loop(&r, err) : relmq__fail_nomem(err);
+	relmq_code code = init(r, e) ? loop(r, err) : relmq__fail_nomem(err);
 	relmq__loop_end();
-	fini(&r);
+	fini(r);
+	free(r);
 	return code;
 }

@@ -3,6 +3,8 @@
  *
  * No transaction stays open while the relay waits for the broker. So the relay never stalls the server's purge, and
  * relays cannot deadlock. */
+#include <stdlib.h>
+
 #include "base/clock.h"
 #include "base/contact.h"
 #include "base/error.h"
@@ -217,27 +219,39 @@ static relmq_code settle_and_release(relmq__store *s, relmq_error *err)
 	return code;
 }
 
-relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
+static void end_wire(relmq__relay *r, pthread_t wire)
 {
-	relmq__store s = { .relay = r, .settings = &r->settings->publisher };
-	relmq_error ignored;
-	relmq__loop_begin("store");
-	relmq_code code = init(&s) ? loop(&s, err) : relmq__fail_nomem(err);
-	relmq__loop_end();
 	atomic_store(&r->wire_quit, true);
 	relmq__queue_wake(r->to_wire);
 	(void) pthread_join(wire, NULL); /* every wait of the wire thread is bounded */
-	relmq__store_collect(&s);        /* the wire thread has left wire_up false, so no follower is handed out */
+}
+
+relmq_code relmq__store_run(relmq__relay *r, pthread_t wire, relmq_error *err)
+{
+	relmq__store *s = calloc(1, sizeof(*s)); /* the application's thread may have a stack of only 128 KiB */
+	if (s == NULL) {
+		end_wire(r, wire);
+		return relmq__fail_nomem(err);
+	}
+	s->relay = r;
+	s->settings = &r->settings->publisher;
+	relmq_error ignored;
+	relmq__loop_begin("store");
+	relmq_code code = init(s) ? loop(s, err) : relmq__fail_nomem(err);
+	relmq__loop_end();
+	end_wire(r, wire);
+	relmq__store_collect(s); /* the wire thread has left wire_up false, so no follower is handed out */
 	if (code == RELMQ_OK)
-		code = settle_and_release(&s, err);
+		code = settle_and_release(s, err);
 	else if (code == RELMQ_ECONFIG) /* the relays of the outbox's broker and virtual host wait for the shards */
-		(void) settle_and_release(&s, &ignored);
-	relmq__settler_free(&s.settler);
-	relmq__scan_free(&s.scan);
-	relmq__bindings_free(&s.unrouted.bindings);
-	json_decref(s.unrouted.dropped);
-	relmq__repeats_end(&s.unrouted.log);
-	relmq__purger_free(&s.purge.purger);
-	relmq__db_close(&s.db);
+		(void) settle_and_release(s, &ignored);
+	relmq__settler_free(&s->settler);
+	relmq__scan_free(&s->scan);
+	relmq__bindings_free(&s->unrouted.bindings);
+	json_decref(s->unrouted.dropped);
+	relmq__repeats_end(&s->unrouted.log);
+	relmq__purger_free(&s->purge.purger);
+	relmq__db_close(&s->db);
+	free(s);
 	return code;
 }
