@@ -8,6 +8,7 @@ file(STRINGS include/relmq/version.h version_line REGEX "define RELMQ_VERSION +\
 string(REGEX MATCH "([0-9]+)\\.[0-9]+\\.[0-9]+" PROJECT_VERSION "${version_line}")
 set(PROJECT_VERSION_MAJOR ${CMAKE_MATCH_1})
 
+include(cmake/RelmqSystem.cmake)
 include(cmake/RelmqOptions.cmake)
 include(cmake/RelmqTargets.cmake)
 include(cmake/RelmqLibrary.cmake)

@@ -376,7 +376,7 @@ static void wait_for_work(relmq__alerts *a)
 	(void) pthread_mutex_lock(&a->lock);
 	const struct timespec resume = { a->resume_at_ms / 1000, a->resume_at_ms % 1000 * 1000000 };
 	for (int timed_out = 0; !a->has_work && timed_out == 0;)
-		timed_out = a->resume_at_ms != 0 ? pthread_cond_clockwait(&a->wake, &a->lock, CLOCK_MONOTONIC, &resume)
+		timed_out = a->resume_at_ms != 0 ? pthread_cond_timedwait(&a->wake, &a->lock, &resume)
 		                                 : pthread_cond_wait(&a->wake, &a->lock);
 	a->has_work = false;
 	a->stopping = a->asked_to_stop;
@@ -467,7 +467,7 @@ relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, re
 		a->senders[to].burst_max = RELMQ__BURST_MAX;
 	}
 	(void) pthread_mutex_init(&a->lock, NULL);
-	(void) pthread_cond_init(&a->wake, NULL);
+	relmq__cond_init(&a->wake);
 	relmq_code rc =
 	    relmq__spool_init(&a->spool, s) ? relmq__notifier_init(&a->notifier, s, err) : relmq__fail_nomem(err);
 	if (rc == RELMQ_OK && relmq__thread_start(&a->thread, "alerts", keep_tickets, a) != 0)

@@ -201,11 +201,7 @@ static void *inspect_on_demand(void *arg)
 int relmq__inspector_start(relmq__inspector *in, const relmq__settings *s, bool tells_contact)
 {
 	*in = (relmq__inspector){ .settings = s, .tells_contact = tells_contact };
-	pthread_condattr_t attr;
-	(void) pthread_condattr_init(&attr);
-	(void) pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-	(void) pthread_cond_init(&in->changed, &attr);
-	(void) pthread_condattr_destroy(&attr);
+	relmq__cond_init(&in->changed);
 	(void) pthread_mutex_init(&in->lock, NULL);
 	return relmq__thread_start(&in->thread, "inspector", inspect_on_demand, in);
 }

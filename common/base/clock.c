@@ -24,6 +24,15 @@ int64_t relmq__earlier(int64_t a, int64_t b)
 	return a < b ? a : b;
 }
 
+void relmq__cond_init(pthread_cond_t *cond)
+{
+	pthread_condattr_t attr;
+	(void) pthread_condattr_init(&attr);
+	(void) pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+	(void) pthread_cond_init(cond, &attr);
+	(void) pthread_condattr_destroy(&attr);
+}
+
 typedef struct unit {
 	const char *name;
 	int64_t ms;

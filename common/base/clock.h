@@ -3,11 +3,15 @@
 #ifndef RELMQ_BASE_CLOCK_H
 #define RELMQ_BASE_CLOCK_H
 
+#include <pthread.h>
 #include <stdint.h>
 
 int64_t relmq__now_us(void);
 int64_t relmq__now_ms(void);
 int64_t relmq__earlier(int64_t a, int64_t b);
+
+/** Initializes a condition variable whose pthread_cond_timedwait() takes a time of this clock. */
+void relmq__cond_init(pthread_cond_t *cond);
 
 enum { RELMQ__DURATION_SIZE = 24 };
 

@@ -153,11 +153,7 @@ void relmq__log_output(const char *line, size_t len)
 int relmq__log_output_start(void (*tell)(int64_t count))
 {
 	pthread_t thread;
-	pthread_condattr_t attr;
-	(void) pthread_condattr_init(&attr);
-	(void) pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-	(void) pthread_cond_init(&has_written, &attr);
-	(void) pthread_condattr_destroy(&attr);
+	relmq__cond_init(&has_written);
 	(void) pthread_mutex_lock(&lock);
 	int error = relmq__thread_start_masked(&thread, "log", write_lines, NULL);
 	if (error == 0) {

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -57,8 +58,8 @@ static bool open_pipes(int ends[PIPES][2])
 /* Marks every descriptor above stderr close-on-exec: other libraries may have opened theirs without O_CLOEXEC. */
 static void close_others_on_exec(void)
 {
-	enum { ENOUGH = 65536 };
-	if (close_range(3, ~0U, CLOSE_RANGE_CLOEXEC) != 0) /* not in old kernels */
+	enum { ENOUGH = 65536, ON_EXEC = 1 << 2 }; /* musl has neither close_range() nor CLOSE_RANGE_CLOEXEC */
+	if (syscall(SYS_close_range, 3U, ~0U, ON_EXEC) != 0) /* not in old kernels */
 		for (int fd = 3; fd < ENOUGH; fd++)
 			(void) fcntl(fd, F_SETFD, FD_CLOEXEC);
 }

@@ -8,6 +8,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/auxv.h>
 
 #include "base/error.h"
 #include "base/log.h"
@@ -61,12 +62,13 @@ typedef struct search {
 
 static int search_file(struct dl_phdr_info *info, size_t size, void *arg)
 {
+	static const char program[] = ""; /* as glibc names it; musl gives a path, for which dlopen() finds nothing */
 	search *s = arg;
 	(void) size;
 	for (size_t i = 0; i < info->dlpi_phnum; i++) {
 		const ElfW(Phdr) *segment = &info->dlpi_phdr[i];
 		if (segment->p_type == PT_LOAD && s->address - (info->dlpi_addr + segment->p_vaddr) < segment->p_memsz)
-			s->file = info->dlpi_name;
+			s->file = (uintptr_t) info->dlpi_phdr == getauxval(AT_PHDR) ? program : info->dlpi_name;
 	}
 	return s->file != NULL;
 }

@@ -208,15 +208,27 @@ bool relmq__http2_is_sound(void)
 
 /* --- Retry-After ------------------------------------------------------------------------------ */
 
+/* Reads "Z", "+01:00", "+0100" or "+01". The strptime() of musl has no %z for these. */
+static bool read_offset(const char *text, long *east_s)
+{
+	struct tm zone = { 0 };
+	text += strspn(text, " \t");
+	const char *rest = text[0] == '+' || text[0] == '-' ? strptime(text + 1, "%H", &zone) : NULL;
+	if (rest != NULL)
+		(void) strptime(rest + (rest[0] == ':'), "%M", &zone);
+	*east_s = (text[0] == '-' ? -60L : 60L) * (60 * zone.tm_hour + zone.tm_min);
+	return rest != NULL || text[0] == 'Z';
+}
+
 /* An HTTP date, or one of RFC 3339. -1: neither. */
 static time_t read_date(const char *value)
 {
 	struct tm parts = { 0 };
+	long east_s;
 	const char *rest = strptime(value, "%Y-%m-%dT%H:%M:%S", &parts);
-	if (rest == NULL || strptime(rest + strspn(rest, ".0123456789"), "%z", &parts) == NULL)
+	if (rest == NULL || !read_offset(rest + strspn(rest, ".0123456789"), &east_s))
 		return curl_getdate(value, NULL);
-	long offset = parts.tm_gmtoff;
-	return timegm(&parts) - offset;
+	return timegm(&parts) - east_s;
 }
 
 /* Beyond the standard, services send a fraction, the unit, the header twice in one line, or seconds since 1970. */

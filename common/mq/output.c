@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <linux/sockios.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -236,8 +235,8 @@ relmq_code relmq__output_write(relmq__output *o, relmq__conn *conn, relmq_error 
 /* The socket's queue also holds heartbeats and the overhead of TLS, so `received` may lag a little. */
 bool relmq__output_measure(relmq__output *o, const relmq__conn *conn)
 {
-	int queued = 0;
-	if (o->received == o->written || ioctl(relmq__conn_fd(conn), SIOCOUTQ, &queued) != 0 ||
+	int queued = 0; /* TIOCOUTQ is SIOCOUTQ, by the name that needs no headers of the kernel */
+	if (o->received == o->written || ioctl(relmq__conn_fd(conn), TIOCOUTQ, &queued) != 0 ||
 	    (uint64_t) queued >= o->written - o->received)
 		return false;
 	o->received = o->written - (uint64_t) queued;

@@ -131,7 +131,8 @@ static void take_option(parser *p, int result, const char *word)
 {
 	relmq__args *a = p->args;
 	int row = (result == '?' || result == ':' ? optopt : result) - FIRST_ROW;
-	const relmq__option *o = row >= 0 ? a->valid[row] : NULL;
+	/* For an unknown letter outside ASCII, musl's optopt is a wide character, which lies above all rows. */
+	const relmq__option *o = row >= 0 && row < p->count ? a->valid[row] : NULL;
 	if (strcmp(word, "-h") == 0) {
 		a->options[a->option_count++] = (relmq__arg){ "--help", "", 0 };
 	} else if (o == NULL || !is_spelled_out(o, word)) {

@@ -17,15 +17,27 @@ enum {
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards these statics and every relmq__turns */
-static pthread_cond_t given_back = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t given_back;
 static uint64_t newest_turn;
 static int64_t held_until_ms; /* the end of the current turn; a holder that overruns it probably waits for a lock */
+
+static void init_given_back(void)
+{
+	relmq__cond_init(&given_back);
+}
+
+static void lock_turns(void)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	(void) pthread_once(&once, init_given_back);
+	(void) pthread_mutex_lock(&lock);
+}
 
 static void wait_a_little(void)
 {
 	int64_t until_ms = relmq__now_ms() + POLL_MS;
 	struct timespec until = { until_ms / 1000, until_ms % 1000 * 1000000 };
-	(void) pthread_cond_clockwait(&given_back, &lock, CLOCK_MONOTONIC, &until);
+	(void) pthread_cond_timedwait(&given_back, &lock, &until);
 }
 
 uint64_t relmq__turns_take(relmq__turns *t, int64_t hold_ms, const atomic_bool *draining)
@@ -35,7 +47,7 @@ uint64_t relmq__turns_take(relmq__turns *t, int64_t hold_ms, const atomic_bool *
 		return 0;
 	int64_t end_ms = relmq__now_ms() + WAIT_MS;
 	relmq__loop_wait(WAIT_MS + POLL_MS);
-	(void) pthread_mutex_lock(&lock);
+	lock_turns();
 	while (t->count < t->span && relmq__now_ms() < relmq__earlier(held_until_ms, end_ms) && !atomic_load(draining))
 		wait_a_little();
 	if (t->count < t->span) {
@@ -64,7 +76,7 @@ void relmq__turns_give_back(relmq__turns *t, uint64_t turn, bool deadlock, const
 {
 	if (turn == 0 && !deadlock && atomic_load(&t->span) == 0)
 		return;
-	(void) pthread_mutex_lock(&lock);
+	lock_turns();
 	count_transaction(t, deadlock);
 	bool tell = t->span == SPAN_MAX && !t->logged;
 	t->logged = t->logged || tell;

@@ -35,6 +35,11 @@ class Alone(Project):
             flags = self.tool("pkg-config", "--cflags", "--libs", stage / "usr/lib64/pkgconfig/relmq.pc")
             self.assertNotRegex(flags, r"pkgconfig|-I/usr/include ")
 
+    def test_another_system_is_refused_in_one_line(self):
+        said = self.tool("cmake", "-S", SOURCE, "-B", "build", "-DCMAKE_SYSTEM_NAME=FreeBSD", status=1)
+        self.assertIn("\n  relmq needs Linux, and this build is for FreeBSD.\n", said)
+        self.assertEqual(said.count("CMake Error"), 1, said)
+
     def test_options_and_targets_of_the_first_release(self):
         self.provide(*PROGRAMS_NEED)
         self.cmake("-S", SOURCE, "-DBUILD_TESTING=OFF")

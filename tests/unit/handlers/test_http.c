@@ -273,9 +273,16 @@ Test(http, retry_after_as_services_write_it)
 	char text[64];
 	for (size_t i = 0; i < sizeof(waits) / sizeof(waits[0]); i++)
 		cr_expect_eq(relmq__http_retry_after_ms(waits[i].value), waits[i].ms, "%s", waits[i].value);
-	time_t then = time(NULL) + 3600 + 190;
-	(void) strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S.000+01:00", gmtime(&then));
-	cr_expect_eq(relmq__http_retry_after_ms(text) / 100000, 1);
+	static const struct {
+		const char *text;
+		int east_s;
+	} zones[] = { { ".000+01:00", 3600 }, { "Z", 0 }, { "-03:30", -12600 }, { " +0545", 20700 }, { "+02", 7200 } };
+	for (size_t i = 0; i < sizeof(zones) / sizeof(zones[0]); i++) {
+		time_t then = time(NULL) + zones[i].east_s + 190;
+		size_t len = strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime(&then));
+		(void) snprintf(text + len, sizeof(text) - len, "%s", zones[i].text);
+		cr_expect_eq(relmq__http_retry_after_ms(text) / 100000, 1, "%s", text);
+	}
 	(void) snprintf(text, sizeof(text), "%lld", (long long) time(NULL) + 190);
 	cr_expect_eq(relmq__http_retry_after_ms(text) / 100000, 1);
 }
