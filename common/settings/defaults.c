@@ -1,4 +1,5 @@
 /* settings/defaults.c - the values that the key `defaults` stands for. A released list never changes. */
+#include "base/log.h"
 #include "settings/settings.h"
 
 typedef struct recommendation {
@@ -99,4 +100,12 @@ bool relmq__settings_next_default(const relmq__settings *s, size_t *at, const ch
 		*value = r->name;
 	}
 	return found;
+}
+
+void relmq__settings_warn_without_defaults(const relmq__settings *s, const char *subject)
+{
+	if (s->defaults_unset)
+		LOG_WARN(subject,
+		    "the configuration has no \"defaults\", so the less safe ones of 0.4 apply: put \"defaults\": \"0.6\" "
+		    "into the option config or its file; \"0.4\" changes nothing, and ends this warning");
 }

@@ -312,6 +312,7 @@ static relmq_code run(relmq_consumer *c, relmq_error *err)
 			return code;
 	}
 	warn_of_kinds(c);
+	relmq__settings_warn_without_defaults(&c->settings, "consumer");
 	(void) pthread_sigmask(SIG_BLOCK, NULL, &e->handler_mask);
 	return relmq__engine_run(e, err);
 }

@@ -71,6 +71,28 @@ relmq_code relmq_migrate(const relmq_setup_opts *opts, relmq_error *err)
 
 /* --- queues ------------------------------------------------------------------------------- */
 
+static bool is_missing(relmq__conn *conn, const relmq__dlx_queue *q)
+{
+	relmq_error why = RELMQ_ERROR_INIT;
+	relmq__queue_info info;
+	return q->work_queue != RELMQ__QUEUE_FOREIGN && relmq__queue_inspect(conn, q->queue, &info, &why) != RELMQ_OK &&
+	    why.native == AMQP_NOT_FOUND;
+}
+
+/* AMQP can neither set nor show a policy. A queue that exists may be from `relmq setup`, so only a new one is worth a
+ * warning. */
+static relmq_code declare_ladder(relmq__conn *conn, const relmq__dlx_queue *q, relmq_error *err)
+{
+	bool is_new = is_missing(conn, q);
+	relmq_code code = relmq__ladder_declare(conn, q, err);
+	if (code == RELMQ_OK)
+		RELMQ_LOG(is_new ? RELMQ_LOG_WARN : RELMQ_LOG_INFO, "declare",
+		    "queue %s is %s, but the library neither sets nor verifies its policies: run `relmq setup` with "
+		    "rabbitmq.management_url once, or rabbit-policies/apply.sh",
+		    q->queue, is_new ? "created" : "declared");
+	return code;
+}
+
 /* All existing queues are compared first, so that a difference shows before any queue is made. */
 static relmq_code declare_on_broker(
     const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq_error *err)
@@ -80,7 +102,7 @@ static relmq_code declare_on_broker(
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		code = relmq__ladder_compare(&conn, &queues[i], err);
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
-		code = relmq__ladder_declare(&conn, &queues[i], err);
+		code = declare_ladder(&conn, &queues[i], err);
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		code = relmq__ladder_bind(&conn, s, &queues[i], err);
 	relmq__conn_close(&conn, true);

@@ -15,8 +15,31 @@
  * The worker answers the commands and undos of a saga. A command that is given up is answered instead of being parked:
  * see docs/guides/SAGAS.md.
  *
- * The order of calls: relmq_consumer_open, relmq_consumer_handle (once per queue), relmq_consumer_declare (unless the
- * queues exist), relmq_consumer_run, relmq_consumer_close. relmq/setup.h creates the tables.
+ * Put "defaults": "0.6" into the configuration. Without that key the consumer keeps the less safe behaviour of 0.4,
+ * where later messages of a key pass a failed one, and logs a warning: see docs/CONFIGURATION.md.
+ *
+ * In a configuration, give each queue of this program "handler": {"kind": "embedded"}. relmq's programs can then use
+ * the same file: they set the queue up and watch it, but never consume it.
+ *
+ * relmq/setup.h creates the tables. The order of calls:
+ *
+ *     relmq_code consume(relmq_handler_fn on_order, relmq_error *err)
+ *     {
+ *             relmq_consumer *c = NULL;
+ *             relmq_consumer_opts o = RELMQ_CONSUMER_OPTS_INIT;
+ *             o.amqp_uri = "amqp://app:secret@broker/";
+ *             o.mysql_dsn = "mysql://app:secret@database/shop";
+ *             o.config = "{\"defaults\":\"0.6\"}";
+ *             relmq_code code = relmq_consumer_open(&c, &o, err);
+ *             if (code == RELMQ_OK)
+ *                     code = relmq_consumer_handle(c, "orders", on_order, NULL, err); // once for each queue
+ *             if (code == RELMQ_OK)
+ *                     code = relmq_consumer_declare(c, err); // unless the queues exist
+ *             if (code == RELMQ_OK)
+ *                     code = relmq_consumer_run(c, err); // until relmq_consumer_stop(c)
+ *             relmq_consumer_close(c);
+ *             return code;
+ *     }
  */
 #ifndef RELMQ_CONSUMER_H
 #define RELMQ_CONSUMER_H
@@ -118,7 +141,7 @@ typedef struct relmq_consumer_opts {
 	 * "correlation_id", or "random" (a redelivery repeats the effect). Copied. NULL: such messages are parked. */
 	const char *id_from;
 	/* All other settings, and other defaults for the members above: either the path of a configuration file or its
-	 * content, such as {"consumer":{"inbox_retention":"60d"}}, but not both. With a configuration the addresses
+	 * content, such as {"defaults":"0.6"}, but not both. With a configuration the addresses
 	 * may be left out. The keys of a queue, except `handler`, apply to the handler that is registered for that
 	 * queue. Queues without a registered handler are not consumed. `relmq-consumer --help-config` lists the
 	 * keys. */
