@@ -124,7 +124,7 @@ class Stage:
 class Service:
     """A database with the tables of FOLDER/NAME.sql, and the queues, relay and consumer of FOLDER/NAME.json."""
 
-    def __init__(self, stage: Stage, folder: Path, name: str) -> None:
+    def __init__(self, stage: Stage, folder: Path, name: str, set_up: bool = True) -> None:
         self.stage = stage
         self.name = name
         self.file = stage.folder / f"{name}.json"
@@ -146,7 +146,8 @@ class Service:
         else:
             self.config["broker"] = "none"
         self.file.write_text(json.dumps(self.config))
-        self.tool("relmq", "setup")
+        if set_up:
+            self.tool("relmq", "setup")
 
     def start(self) -> None:
         """Starts or restarts the relay and the consumer, with `config` as it is now."""

@@ -1,13 +1,24 @@
-# C programs as a user writes them, linked with this build's shared library. Not with sanitizers, which the tests'
-# calls of the compiler do not use.
-if(RELMQ_SANITIZE)
-  return()
-endif()
+# Programs as a user writes them, linked with this build's shared library.
 list(JOIN relmq_mysql_CFLAGS " " client_cflags)
 list(JOIN relmq_mysql_LDFLAGS " " client_libs)
 set(compiler RELMQ_CC=${CMAKE_C_COMPILER} "RELMQ_CLIENT_CFLAGS=${client_cflags}" "RELMQ_CLIENT_LIBS=${client_libs}"
     RELMQ_CLIENT=${relmq_mysql_pc}
     "RELMQ_WARNINGS=$<JOIN:$<TARGET_PROPERTY:relmq_flags,INTERFACE_COMPILE_OPTIONS>, >")
+if(RELMQ_BUILD_EXAMPLES)
+  relmq_python_test(library.service test_service SERVERS)
+endif()
+if(RELMQ_INSTALL)
+  set(cxx SERVERS TIMEOUT 1200 ENVIRONMENT ${compiler} RELMQ_SANITIZE=${RELMQ_SANITIZE})
+  relmq_python_test(library.cxx_gcc test_cxx.Gcc ${cxx})
+  if(NOT RELMQ_SANITIZE)
+    relmq_python_test(library.cxx_clang test_cxx.Clang ${cxx})
+  endif()
+endif()
+relmq_label(needs:cxx library.cxx_gcc library.cxx_clang)
+
+if(RELMQ_SANITIZE) # the other tests call the compiler without sanitizers
+  return()
+endif()
 relmq_python_test(library.examples test_examples SERVERS ENVIRONMENT ${compiler})
 relmq_python_test(library.clients test_clients.StandIn ENVIRONMENT ${compiler})
 

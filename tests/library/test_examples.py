@@ -17,11 +17,11 @@ EXAMPLE = re.compile(r"^\t* \*\n((?:\t* \* {5}.*\n)(?:\t* \*(?: {5}.*)?\n)*)", r
 CODE_IN_COMMENT = re.compile(r"^\t*(?: \* |/\*).*(?:\w\(.*\);| = .*;|\) \{)(?: +//.*| \*/)?$", re.M)
 
 
-def examples(path):
+def examples(path, language="c"):
     """The compiler's messages name the example's place in `path`."""
     text = path.read_text()
     in_manual = path == MANUAL
-    for found in re.finditer(r"^```c\n(.*?)^```", text, re.M | re.S) if in_manual else EXAMPLE.finditer(text):
+    for found in re.finditer(rf"(?ms)^```{language}\n(.*?)^```" if in_manual else EXAMPLE, text):
         code = found[1] if in_manual else textwrap.dedent(re.sub(r"(?m)^\t* \*", "", found[1]))
         line = text.count("\n", 0, found.start(1)) + 1
         yield ("" if in_manual else f"#include <relmq/{path.name}>\n") + f'#line {line} "{path}"\n{code}'

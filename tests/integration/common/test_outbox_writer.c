@@ -388,21 +388,32 @@ Test(writer, a_harmless_error_before_it_does_not_matter, QUICK)
 	cr_expect_eq(rows(), 1);
 }
 
-Test(writer, a_session_that_was_reset_prepares_again)
+/* A wrapper's destructor closes its statement, which clears the connection's error. */
+static void expect_nothing_after_a_forgotten_deadlock(const char *autocommit, relmq_code code)
 {
 	relmq_msg m = message("x");
+	MYSQL_STMT *stmt = mysql_stmt_init(app);
+	cr_assert_eq(mysql_stmt_prepare(stmt, "DO 0", 4), 0);
+	app_run(autocommit);
 	app_run("START TRANSACTION");
 	add(&m, NULL);
+	app_run("ROLLBACK");
+	lose_a_deadlock();
+	(void) mysql_stmt_close(stmt);
+	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), code, "%s", err.text);
 	app_run("COMMIT");
-	cr_assert_eq(mysql_change_user(app, settings.user, settings.password, database), 0, "%s", mysql_error(app));
-	app_run("START TRANSACTION");
-	add(&m, NULL);
-	app_run("COMMIT");
-	cr_assert_eq(mysql_reset_connection(app), 0, "%s", mysql_error(app));
-	app_run("START TRANSACTION");
-	add(&m, NULL);
-	app_run("COMMIT");
-	cr_expect_eq(rows(), 3);
+	cr_expect_eq(rows(), 0);
+}
+
+Test(writer, a_closed_statement_does_not_hide_a_deadlock)
+{
+	expect_nothing_after_a_forgotten_deadlock("SET autocommit = 1", RELMQ_ENOTX);
+}
+
+Test(writer, a_closed_statement_does_not_hide_a_deadlock_without_autocommit)
+{
+	expect_nothing_after_a_forgotten_deadlock("SET autocommit = 0", RELMQ_EDB);
+	cr_expect_eq(err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY);
 }
 
 Test(writer, a_refusal_of_the_server_keeps_its_number)

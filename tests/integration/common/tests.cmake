@@ -13,5 +13,6 @@ if(NOT RELMQ_SANITIZE) # the release's binaries cannot load a library that was b
   add_subdirectory(${PROJECT_SOURCE_DIR}/tests/released ${PROJECT_BINARY_DIR}/tests/released)
 endif()
 relmq_integration_test(outbox_limits outbox/testwriter env/testdb)
+relmq_integration_test(outbox_pool outbox/testwriter env/testdb)
 relmq_integration_test(outbox_writer outbox/testwriter env/testdb)
 relmq_integration_test(multi_query env/testdb)

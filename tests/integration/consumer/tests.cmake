@@ -1,5 +1,6 @@
 relmq_integration_test(consumer)
 relmq_integration_test(consumer_api consumer/testapp)
+relmq_integration_test(host_process consumer/testapp)
 relmq_integration_test(consumer_crash)
 relmq_integration_test(consumer_handlers consumer/testapp)
 relmq_integration_test(consumer_life)
