@@ -22,7 +22,7 @@ class SharedFile(ServiceCase):
         daemon = self.start("relmq", "run")
         self.until_sql("SELECT note FROM notes", "last")
         self.until(lambda: "20 messages are ready; start the service that embeds its handler"  # none lost
-                   in self.call("relmq", "status", status=None))
+                   in self.call("relmq", "status"))
         service = self.start_service(SERVICE)
         self.until_coupons(21)
         self.stop(service, daemon)

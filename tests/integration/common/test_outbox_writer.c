@@ -347,6 +347,7 @@ static void lose_a_deadlock(void)
 	void *failed = NULL;
 	app_run("CREATE TABLE rows_ (id INT PRIMARY KEY, n INT)");
 	app_run("INSERT INTO rows_ VALUES (1, 0), (2, 0), (3, 0), (4, 0), (5, 0), (6, 0)");
+	app_run("COMMIT");
 	cr_assert_eq(relmq__db_runf(&db, NULL, &err, "START TRANSACTION"), RELMQ_OK);
 	cr_assert_eq(relmq__db_runf(&db, NULL, &err, "UPDATE rows_ SET n = 1 WHERE id > 1"), RELMQ_OK);
 	app_run("START TRANSACTION");

@@ -112,7 +112,7 @@ static void run_service(const char *config, void (*on_sigpipe)(int))
 	const relmq_publisher_opts relaying = { sizeof(relaying), NULL, config, o.amqp_uri, o.mysql_dsn };
 	o.config = config;
 	err = untouched;
-	env_sql(&e, "INSERT INTO message_outbox (routing_key, payload) VALUES (%s:text, '')", e.queue);
+	env_sql(&e, "INSERT INTO message_outbox (routing_key, payload) VALUES ('%s', '')", e.queue);
 	(void) signal(SIGPIPE, on_sigpipe);
 	(void) sigemptyset(&mask), (void) sigaddset(&mask, SIGUSR1), (void) pthread_sigmask(SIG_SETMASK, &mask, NULL);
 	run_commands(&o);
