@@ -56,15 +56,21 @@
 extern "C" {
 #endif
 
-typedef struct relmq_consumer relmq_consumer; /* opaque */
-typedef struct relmq_delivery relmq_delivery; /* opaque, callback-scoped */
+/** A consumer of one or more queues, from relmq_consumer_open(). Opaque. */
+typedef struct relmq_consumer relmq_consumer;
+/** The message that a handler is given. Opaque, and invalid once the handler returns. */
+typedef struct relmq_delivery relmq_delivery;
 
-/* 0 is deliberately not a verdict: if a handler forgets to choose, the message is retried and the reason says so.
- * docs/guides/ORDER_AND_SCALE.md describes what happens to later messages of the same key during a retry. */
+/**
+ * A handler's decision about a message.
+ *
+ * 0 is deliberately not a verdict: if a handler forgets to choose, the message is retried and the reason says so.
+ * docs/guides/ORDER_AND_SCALE.md describes what happens to later messages of the same key during a retry.
+ */
 typedef enum relmq_verdict {
-	RELMQ_DONE = 1,  /* commit, then ack */
-	RELMQ_RETRY = 2, /* roll back and try again after a delay; park once max_attempts is reached */
-	RELMQ_REJECT = 3 /* roll back and park now */
+	RELMQ_DONE = 1,  /**< commit, then ack */
+	RELMQ_RETRY = 2, /**< roll back and try again after a delay; park once max_attempts is reached */
+	RELMQ_REJECT = 3 /**< roll back and park now */
 } relmq_verdict;
 
 /**
@@ -81,7 +87,7 @@ typedef enum relmq_verdict {
  *
  * The handler has the signal mask of the thread that called relmq_consumer_run(), and its child processes inherit that.
  * Unless the process ignores or catches SIGPIPE, that signal is blocked too if `tx` is encrypted, and with "defaults"
- * before 0.6. Outside handlers, relmq's threads block all signals but those of their own faults, such as SIGSEGV.
+ * before 0.6. At other times, relmq's threads block all signals but those of their own faults, such as SIGSEGV.
  *
  * Another thread keeps the broker connection alive meanwhile, but nothing keeps `tx` alive. The server closes `tx`
  * after a minute of silence (or two read time-outs, if that is longer), which counts as a failed attempt.
@@ -96,6 +102,7 @@ typedef enum relmq_verdict {
  * - wait_timeout, and MariaDB's max_statement_time, bound how long a dead or stuck handler keeps its locks.
  * - autocommit is on, session_track_* report changes of the session, and optimizer_switch lacks the hypergraph.
  * - mysql_affected_rows() counts changed rows, not found ones, because relmq's claims depend on that.
+ *
  * docs/guides/HANDLERS.md has the details.
  *
  * A change to the session, such as a SET or a temporary table, is undone after the message, and ends its batch.
@@ -124,34 +131,39 @@ typedef relmq_verdict (*relmq_handler_fn)(relmq_delivery *d, MYSQL *tx, void *ar
  */
 typedef relmq_verdict (*relmq_batch_fn)(relmq_delivery *const *ds, size_t n, MYSQL *tx, void *arg);
 
-/* Zero is the default for every member; members are only ever appended. */
+/** The options of relmq_consumer_open(). Zero is the default for every member; members are only ever appended. */
 typedef struct relmq_consumer_opts {
-	size_t struct_size;
-	const char *amqp_uri;        /* required; copied: amqp://user:pass@host:port/vhost,
-	                              * amqps://user:pass@host:port/vhost?cacertfile=/ca.pem */
-	const char *mysql_dsn;       /* required; copied: mysql://user:pass@host:port/db,
-	                              * with TLS: mysql://...db?tls=on&cacertfile=/ca.pem   */
-	unsigned workers;            /* 0: 2                                                */
-	uint16_t prefetch;           /* 0: 2 * workers * batch_max, at most 2000            */
-	unsigned batch_max;          /* 0: 100, or see above; 1 if effects lie outside `tx` */
-	unsigned max_attempts;       /* 0: 5                                                */
-	const char *retry_tiers;     /* NULL: "5s,30s,5m"; copied. relmq_consumer_declare() makes these queues */
-	int64_t shutdown_timeout_ms; /* 0: 30000                                            */
-	/* Where to find the id of a message without message_id: "header.NAME", "payload.path.to[0].field" (JSON),
+	size_t struct_size; /**< set by RELMQ_CONSUMER_OPTS_INIT */
+	/** The broker's address; required; copied: `amqp://user:pass@host:port/vhost`, or with TLS
+	 * `amqps://user:pass@host:port/vhost?cacertfile=/ca.pem` */
+	const char *amqp_uri;
+	/** The database's address; required; copied: `mysql://user:pass@host:port/db`, or with TLS
+	 * `mysql://user:pass@host:port/db?tls=on&cacertfile=/ca.pem` */
+	const char *mysql_dsn;
+	unsigned workers;  /**< threads that run handlers; 0: 2 */
+	uint16_t prefetch; /**< unacked deliveries; 0: 2 * workers * batch_max, at most 2000 */
+	/** The most messages in a transaction; 0: 100, or as "defaults" says. Set 1 if effects lie outside `tx`. */
+	unsigned batch_max;
+	unsigned max_attempts;       /**< attempts before a message is parked; 0: 5 */
+	const char *retry_tiers;     /**< NULL: "5s,30s,5m"; copied. relmq_consumer_declare() makes these queues */
+	int64_t shutdown_timeout_ms; /**< how long a stop waits for handlers; 0: 30000 */
+	/** Where to find the id of a message without message_id: "header.NAME", "payload.path.to[0].field" (JSON),
 	 * "correlation_id", or "random" (a redelivery repeats the effect). Copied. NULL: such messages are parked. */
 	const char *id_from;
-	/* All other settings, and other defaults for the members above: either the path of a configuration file or its
+	/** All other settings, and other defaults for the members above: either the path of a configuration file or its
 	 * content, such as {"defaults":"0.6"}, but not both. With a configuration the addresses
 	 * may be left out. The keys of a queue, except `handler`, apply to the handler that is registered for that
 	 * queue. Queues without a registered handler are not consumed. `relmq-consumer --help-config` lists the
 	 * keys. */
 	const char *config_file;
-	const char *config;
-	/* How several processes share each queue that has a handler: see docs/guides/ORDER_AND_SCALE.md. */
-	const char *consumers; /* "one" (or NULL): one process works, the rest stand by; "all": all work, unordered */
-	unsigned partitions;   /* 0: 1; with several partitions every process works, and each key stays in order */
-	unsigned reserved;     /* 0 */
+	const char *config; /**< the content of such a file, instead of config_file */
+	/** @name Several processes
+	 * How several processes share each queue that has a handler: see docs/guides/ORDER_AND_SCALE.md. */
+	const char *consumers; /**< "one" (or NULL): one process works, others stand by; "all": all work, unordered */
+	unsigned partitions;   /**< 0: 1; with several partitions every process works, and each key stays in order */
+	unsigned reserved;     /**< always 0 */
 } relmq_consumer_opts;
+/** The initializer of a relmq_consumer_opts. */
 #define RELMQ_CONSUMER_OPTS_INIT                                                      \
 	{                                                                             \
 		sizeof(relmq_consumer_opts), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 \
@@ -207,74 +219,90 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_consumer_run(relmq_consumer *c, relmq_err
 /** Ask relmq_consumer_run() to finish the work in progress and return. Any thread; async-signal-safe. */
 RELMQ_API void relmq_consumer_stop(relmq_consumer *c);
 
-enum { RELMQ_TIERS_MAX = 10 }; /* the most retry tiers that one queue can have */
+enum {
+	RELMQ_TIERS_MAX = 10 /**< the most retry tiers that one queue can have */
+};
 
-/* A consumer's counters since run() began, and its current state. Counters only rise. */
+/** A consumer's counters since run() began, and its current state. Counters only rise. */
 typedef struct relmq_consumer_stats {
-	size_t struct_size;
-	/* Counters, in messages unless noted */
-	uint64_t received;                         /* deliveries; a redelivered message counts again */
-	uint64_t effects;                          /* the handler returned DONE, and the effect is committed */
-	uint64_t duplicates;                       /* handled before: acked without calling the handler */
-	uint64_t retried;                          /* set aside for another attempt */
-	uint64_t parked;                           /* sent to the parking queue for a person to inspect */
-	uint64_t deferred;                         /* moved to message_deferred because their key is held */
-	uint64_t dropped;                          /* unfinished at a lost connection or a stop; redelivered */
-	uint64_t batches;                          /* batches that had effects; effects / batches is their mean size */
-	uint64_t purged;                           /* deleted rows of ids and steps, older than inbox_retention */
-	uint64_t retried_by_tier[RELMQ_TIERS_MAX]; /* `retried` for each retry tier in order, summed over all queues */
-	/* Current state */
-	uint64_t in_flight;       /* delivered and not yet finished                     */
-	uint32_t workers_up;      /* workers that have a database session */
-	uint32_t broker_up;       /* 1: messages are being delivered                    */
-	uint32_t ladder_up;       /* 1: the failure publisher, which retries and parks, is connected */
-	uint32_t ladder_blocked;  /* 1: the broker has an alarm; failed messages wait */
-	uint32_t ladder_refusing; /* 1: a retry tier or the parking queue is full or missing; failed messages wait */
-	uint32_t reserved;        /* 0 */
-	/* The handler's time per message. The time of a call with several messages is divided among them. */
+	size_t struct_size; /**< set by RELMQ_CONSUMER_STATS_INIT */
+	/** @name Counters, in messages unless noted */
+	uint64_t received;                         /**< deliveries; a redelivered message counts again */
+	uint64_t effects;                          /**< the handler returned DONE, and the effect is committed */
+	uint64_t duplicates;                       /**< handled before: acked without calling the handler */
+	uint64_t retried;                          /**< set aside for another attempt */
+	uint64_t parked;                           /**< sent to the parking queue for a person to inspect */
+	uint64_t deferred;                         /**< moved to message_deferred because their key is held */
+	uint64_t dropped;                          /**< unfinished at a lost connection or a stop; redelivered */
+	uint64_t batches;                          /**< batches with effects; effects / batches is their mean size */
+	uint64_t purged;                           /**< deleted rows of ids and steps, older than inbox_retention */
+	uint64_t retried_by_tier[RELMQ_TIERS_MAX]; /**< `retried` for each retry tier in order, over all queues */
+	/** @name Current state */
+	uint64_t in_flight;       /**< delivered and not yet finished */
+	uint32_t workers_up;      /**< workers that have a database session */
+	uint32_t broker_up;       /**< 1: messages are being delivered */
+	uint32_t ladder_up;       /**< 1: the failure publisher, which retries and parks, is connected */
+	uint32_t ladder_blocked;  /**< 1: the broker has an alarm; failed messages wait */
+	uint32_t ladder_refusing; /**< 1: a retry tier or the parking queue is full or missing; failed messages wait */
+	uint32_t reserved;        /**< always 0 */
+	/** @name Durations, and a further counter */
+	/** The handler's time per message. The time of a call with several messages is divided among them. */
 	relmq_histogram handler;
-	/* The time from the INSERT of the outbox row (its created_at; the commit is later) to the commit of the
+	/** The time from the INSERT of the outbox row (its created_at; the commit is later) to the commit of the
 	 * effect, by the database's clock. Covers first attempts of messages that a relay sent. The waiting time of a
 	 * scheduled or replayed message is included. */
 	relmq_histogram latency;
-	/* A counter: deliveries that were dropped as copies although their payload differs from that
+	/** A counter: deliveries that were dropped as copies although their payload differs from that
 	 * of the first message with their id. Stays 0 in a database that `relmq migrate` has not updated. */
 	uint64_t ids_reused;
 } relmq_consumer_stats;
+/** The initializer of a relmq_consumer_stats. */
 #define RELMQ_CONSUMER_STATS_INIT                                                                    \
 	{                                                                                            \
 		sizeof(relmq_consumer_stats), 0, 0, 0, 0, 0, 0, 0, 0, 0, { 0 }, 0, 0, 0, 0, 0, 0, 0, \
 		    RELMQ_HISTOGRAM_INIT, RELMQ_HISTOGRAM_INIT, 0                                    \
 	}
 
-/** Fill `stats`, whose struct_size the caller has set. Any thread, from open() until close(). Never blocks. Each member
- *  is read atomically, but the members are not one snapshot. */
+/** Copy a consumer's counters and state into `stats`, whose struct_size the caller has set. Any thread, from open()
+ *  until close(). Never blocks. Each member is read atomically, but the members are not one snapshot. */
 RELMQ_API void relmq_consumer_stats_get(const relmq_consumer *c, relmq_consumer_stats *stats);
 
 /** Release the consumer. Call after relmq_consumer_run() has returned. NULL is a no-op. */
 RELMQ_API void relmq_consumer_close(relmq_consumer *c);
 
-/* Reading a delivery.
+/** @name Reading a delivery
  *
  * OWNERSHIP  A result is borrowed from `d`, and is invalid once the handler returns.
  * THREADS    Call from the handler, on its thread.
  * BLOCKING   None. No function here does I/O or changes the message.
  * RESULTS    A string ends at its first NUL. Unless noted, it is never NULL: "" means that the message has none.
  */
+
+/** The message's id, by which a duplicate is recognized. */
 RELMQ_API const char *relmq_delivery_id(const relmq_delivery *d);
+/** The message's business key, by which messages are kept in order. */
 RELMQ_API const char *relmq_delivery_key(const relmq_delivery *d);
+/** The message's type. */
 RELMQ_API const char *relmq_delivery_type(const relmq_delivery *d);
+/** The name of the work queue whose handler runs. */
 RELMQ_API const char *relmq_delivery_queue(const relmq_delivery *d);
+/** The property reply_to: where the sender expects a reply. */
 RELMQ_API const char *relmq_delivery_reply_to(const relmq_delivery *d);
+/** The property correlation_id, which ties a reply to its request. */
 RELMQ_API const char *relmq_delivery_correlation_id(const relmq_delivery *d);
+/** The body's media type, such as "application/json". */
 RELMQ_API const char *relmq_delivery_content_type(const relmq_delivery *d);
 /** The body's encoding, such as "gzip". relmq_delivery_body() never decompresses the body. */
 RELMQ_API const char *relmq_delivery_content_encoding(const relmq_delivery *d);
-/** Where the message was first published; a retry or a replay does not change that. "" is the default exchange. */
+/** The exchange to which the message was first published, also after a retry or a replay. "" is the default
+ *  exchange. */
 RELMQ_API const char *relmq_delivery_exchange(const relmq_delivery *d);
+/** The routing key with which the message was first published, also after a retry or a replay. */
 RELMQ_API const char *relmq_delivery_routing_key(const relmq_delivery *d);
+/** The message's body. `len` receives its size in bytes; the body may contain NULs. */
 RELMQ_API const void *relmq_delivery_body(const relmq_delivery *d, size_t *len);
-RELMQ_API unsigned relmq_delivery_attempt(const relmq_delivery *d); /* 1 for the first attempt */
+/** The number of this attempt; 1 for the first. */
+RELMQ_API unsigned relmq_delivery_attempt(const relmq_delivery *d);
 
 /** Value of a header as text (numbers and booleans are written out). NULL: there is no such header, or it is an array,
  *  a table or void. The name "x-relmq-content-encoding" gives relmq_delivery_content_encoding(), if there is one. */
@@ -298,7 +326,7 @@ RELMQ_API const char *relmq_delivery_header_name(const relmq_delivery *d, size_t
  *  handler gets. Bytes that are not UTF-8 become "base64:...". NULL: out of memory. */
 RELMQ_API const char *relmq_delivery_headers_json(relmq_delivery *d);
 
-/* Adding to a verdict.
+/** @name Adding to a verdict
  *
  * OWNERSHIP  Texts passed in are copied.
  * THREADS    Call from the handler, on its thread.
@@ -307,7 +335,7 @@ RELMQ_API const char *relmq_delivery_headers_json(relmq_delivery *d);
  *            is ignored if the handler returns another verdict than the one that it goes with.
  */
 
-#define RELMQ_REASON_SIZE 1025 /* longest reason, 1 KiB, and its NUL */
+#define RELMQ_REASON_SIZE 1025 /**< longest reason, 1 KiB, and its NUL */
 
 /** Give the reason for a verdict. The reason is cut to 1 KiB and stored with a retried or parked message. */
 RELMQ_API void relmq_delivery_reason(relmq_delivery *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -354,7 +382,7 @@ RELMQ_API void relmq_delivery_retry_after(relmq_delivery *d, int64_t delay_ms);
  */
 RELMQ_API void relmq_delivery_pause_queue(relmq_delivery *d, int64_t pause_ms);
 
-/* Keeping state for a session.
+/** @name Keeping state for a session
  *
  * Between two calls of a handler, a worker may replace or reset its database session, which ends every prepared
  * statement. The new session can have the same `tx` pointer and the same mysql_thread_id(), so neither shows that a
@@ -415,6 +443,11 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_session_set(
 
 /** The state that relmq_session_set() has stored under `key` in this session; borrowed. NULL: there is none. */
 RELMQ_API void *relmq_session_get(MYSQL *tx, const void *key);
+
+/** @name Testing a handler
+ *
+ * A test needs no relmq_consumer, and a database only if its handler uses one.
+ */
 
 /**
  * For the unit tests of an application: call a handler as a worker does, without a broker.

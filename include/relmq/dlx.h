@@ -43,15 +43,17 @@
 extern "C" {
 #endif
 
-typedef struct relmq_dlx relmq_dlx;       /* opaque */
-typedef struct relmq_parked relmq_parked; /* opaque, callback-scoped */
+/** A handle for reading parked messages, from relmq_dlx_open(). Opaque. */
+typedef struct relmq_dlx relmq_dlx;
+/** The parked message that a relmq_parked_fn is given. Opaque, and invalid once that function returns. */
+typedef struct relmq_parked relmq_parked;
 
-/* The decision about one parked message. RELMQ_KEEP is 0, so a function that forgets to choose changes nothing. */
+/** The decision about one parked message. RELMQ_KEEP is 0, so a function that forgets to choose changes nothing. */
 typedef enum relmq_fate {
-	RELMQ_KEEP = 0,   /* the message stays parked */
-	RELMQ_REPLAY = 1, /* the message returns to its work queue, with the same id and its attempts reset */
-	RELMQ_DROP = 2,   /* the message is deleted soon after the function returns */
-	RELMQ_ENOUGH = 3  /* this message and all later ones stay parked, and relmq_dlx_each() returns */
+	RELMQ_KEEP = 0,   /**< the message stays parked */
+	RELMQ_REPLAY = 1, /**< the message returns to its work queue, with the same id and its attempts reset */
+	RELMQ_DROP = 2,   /**< the message is deleted soon after the function returns */
+	RELMQ_ENOUGH = 3  /**< this message and all later ones stay parked, and relmq_dlx_each() returns */
 } relmq_fate;
 
 /**
@@ -73,21 +75,22 @@ typedef enum relmq_fate {
  */
 typedef relmq_fate (*relmq_parked_fn)(const relmq_parked *m, void *arg);
 
-/* Zero is the default for every member; members are only ever appended. */
+/** The options of relmq_dlx_open(). Zero is the default for every member; members are only ever appended. */
 typedef struct relmq_dlx_opts {
-	size_t struct_size;
-	const char *config_file; /* the programs' configuration file; NULL: none             */
-	const char *config;      /* the content of such a file, instead of config_file */
-	const char *amqp_uri;    /* the broker's address, written as in consumer.h; overrides the configuration */
-	const char *mysql_dsn;   /* the database's address for "broker": "none", likewise (since 0.4) */
+	size_t struct_size;      /**< set by RELMQ_DLX_OPTS_INIT */
+	const char *config_file; /**< the programs' configuration file; NULL: none */
+	const char *config;      /**< the content of such a file, instead of config_file */
+	const char *amqp_uri;    /**< the broker's address, written as in consumer.h; overrides the configuration */
+	const char *mysql_dsn;   /**< the database's address for "broker": "none", likewise (since 0.4) */
 } relmq_dlx_opts;
+/** The initializer of a relmq_dlx_opts. */
 #define RELMQ_DLX_OPTS_INIT                        \
 	{                                          \
 		sizeof(relmq_dlx_opts), 0, 0, 0, 0 \
 	}
 
 /**
- * Read the configuration. No connection is made.
+ * Create a handle for parked messages, and read the configuration. No connection is made.
  *
  * @param[out] out new handle, for relmq_dlx_close(); NULL on failure.
  * @retval RELMQ_EINVAL  bad options
@@ -96,15 +99,16 @@ typedef struct relmq_dlx_opts {
  */
 RELMQ_API RELMQ_CHECK relmq_code relmq_dlx_open(relmq_dlx **out, const relmq_dlx_opts *opts, relmq_error *err);
 
-/* What one relmq_dlx_each() has done, in messages. */
+/** What one relmq_dlx_each() has done, in messages. */
 typedef struct relmq_dlx_counts {
-	size_t struct_size;
-	uint64_t there;    /* parked when the call began; the function gets no more than this number */
-	uint64_t seen;     /* given to the function */
-	uint64_t replayed; /* confirmed by the work queue, and no longer parked */
-	uint64_t dropped;  /* deleted */
-	uint64_t refused;  /* replays that the work queue refused; these messages stay parked */
+	size_t struct_size; /**< set by RELMQ_DLX_COUNTS_INIT */
+	uint64_t there;     /**< parked when the call began; the function gets no more than this number */
+	uint64_t seen;      /**< given to the function */
+	uint64_t replayed;  /**< confirmed by the work queue, and no longer parked */
+	uint64_t dropped;   /**< deleted */
+	uint64_t refused;   /**< replays that the work queue refused; these messages stay parked */
 } relmq_dlx_counts;
+/** The initializer of a relmq_dlx_counts. */
 #define RELMQ_DLX_COUNTS_INIT                           \
 	{                                               \
 		sizeof(relmq_dlx_counts), 0, 0, 0, 0, 0 \
@@ -139,22 +143,31 @@ RELMQ_API void relmq_dlx_stop(relmq_dlx *x);
 /** Release the handle. NULL is a no-op. */
 RELMQ_API void relmq_dlx_close(relmq_dlx *x);
 
-/* Reading a parked message. A result is borrowed from `m`, and lives as long as `m`. Unless noted, a string is
- * NUL-terminated and never NULL: "" means that the message has none. */
+/** @name Reading a parked message
+ *
+ * OWNERSHIP  A result is borrowed from `m`, and lives as long as `m`.
+ * RESULTS    Unless noted, a string is NUL-terminated and never NULL: "" means that the message has none.
+ */
+
+/** The parked message's id. */
 RELMQ_API const char *relmq_parked_id(const relmq_parked *m);
+/** The parked message's business key. */
 RELMQ_API const char *relmq_parked_key(const relmq_parked *m);
+/** The parked message's type. */
 RELMQ_API const char *relmq_parked_type(const relmq_parked *m);
 /** Why the message was parked, according to its handler or the broker. */
 RELMQ_API const char *relmq_parked_reason(const relmq_parked *m);
 /** The queue in which the message failed. */
 RELMQ_API const char *relmq_parked_queue(const relmq_parked *m);
-/** The message's original destination. "" is the default exchange. NULL: not recorded. */
+/** The message's original exchange. "" is the default exchange. NULL: not recorded. */
 RELMQ_API const char *relmq_parked_exchange(const relmq_parked *m);
+/** The message's original routing key. NULL: not recorded. */
 RELMQ_API const char *relmq_parked_routing_key(const relmq_parked *m);
 /** The number of attempts made, at least 1. */
 RELMQ_API unsigned relmq_parked_attempts(const relmq_parked *m);
 /** Seconds since the message's outbox row was written, by this machine's clock; -1: unknown. */
 RELMQ_API int64_t relmq_parked_age_s(const relmq_parked *m);
+/** The parked message's body. `len` receives its size in bytes; the body may contain NULs. */
 RELMQ_API const void *relmq_parked_body(const relmq_parked *m, size_t *len);
 /** Value of a header as text (numbers and booleans are written out); NULL: no such header. */
 RELMQ_API const char *relmq_parked_header(const relmq_parked *m, const char *name);

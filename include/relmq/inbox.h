@@ -49,7 +49,8 @@
 extern "C" {
 #endif
 
-typedef struct relmq_inbox relmq_inbox; /* opaque */
+/** A consumer name on one connection, from relmq_inbox_open(). Opaque. */
+typedef struct relmq_inbox relmq_inbox;
 
 /**
  * Bind a consumer name to an open connection.

@@ -8,7 +8,13 @@
 extern "C" {
 #endif
 
-typedef enum relmq_log_level { RELMQ_LOG_ERROR = 0, RELMQ_LOG_WARN, RELMQ_LOG_INFO, RELMQ_LOG_DEBUG } relmq_log_level;
+/** How important a log line is. */
+typedef enum relmq_log_level {
+	RELMQ_LOG_ERROR = 0, /**< a failure that needs attention */
+	RELMQ_LOG_WARN,      /**< a failure or a risk, after which relmq goes on */
+	RELMQ_LOG_INFO,      /**< a normal event, such as a start or a stop */
+	RELMQ_LOG_DEBUG      /**< a detail for finding faults */
+} relmq_log_level;
 
 /**
  * A sink: the application's function that receives each log line.

@@ -52,41 +52,46 @@
 extern "C" {
 #endif
 
-typedef struct relmq_outbox relmq_outbox; /* opaque */
+/** A writer of messages on one connection, from relmq_outbox_open(). Opaque. */
+typedef struct relmq_outbox relmq_outbox;
 
+/** One header of a relmq_msg. */
 typedef struct relmq_header {
-	const char *name;  /* 1..255 bytes of UTF-8; not "CC" or "BCC", which RabbitMQ takes only as lists */
-	const char *value; /* UTF-8 */
+	const char *name;  /**< 1..255 bytes of UTF-8; not "CC" or "BCC", which RabbitMQ takes only as lists */
+	const char *value; /**< UTF-8 */
 } relmq_header;
 
-/* Zero is the default for every member; start from RELMQ_MSG_INIT. Members are
+/** A message for relmq_outbox_add(). Zero is the default for every member; start from RELMQ_MSG_INIT. Members are
  * only ever appended; struct_size tells the library which ones exist. */
 typedef struct relmq_msg {
-	size_t struct_size;
-	const char *exchange;     /* NULL: AMQP default exchange            */
-	const char *routing_key;  /* required, 1..255 bytes                 */
-	const char *content_type; /* NULL: application/octet-stream         */
-	const char *message_id;   /* NULL: the library makes a UUIDv7       */
-	const char *business_key; /* messages of one key stay in order; NULL: no order; 0..255 bytes */
-	const void *body;
-	size_t body_len;
-	const relmq_header *headers;
-	size_t header_count;
-	int64_t delay_ms; /* 0: publish as soon as committed. At most ten years, and not beyond 2038-01-19 */
-	const char *type; /* NULL: none; 0..255 bytes               */
-	/* AMQP properties: text of 0..255 bytes of UTF-8, NULL or "" is none */
-	const char *correlation_id; /* if there is none, the message id is sent */
+	size_t struct_size;          /**< set by RELMQ_MSG_INIT */
+	const char *exchange;        /**< NULL: AMQP default exchange */
+	const char *routing_key;     /**< required, 1..255 bytes */
+	const char *content_type;    /**< NULL: application/octet-stream */
+	const char *message_id;      /**< NULL: the library makes a UUIDv7 */
+	const char *business_key;    /**< messages of one key stay in order; NULL: no order; 0..255 bytes */
+	const void *body;            /**< bytes of any kind */
+	size_t body_len;             /**< the size of `body` in bytes */
+	const relmq_header *headers; /**< an array; NULL: none */
+	size_t header_count;         /**< the number of `headers` */
+	int64_t delay_ms; /**< 0: publish as soon as committed. At most ten years, and not beyond 2038-01-19 */
+	const char *type; /**< NULL: none; 0..255 bytes */
+	/** @name AMQP properties
+	 * A text has 0..255 bytes of UTF-8; NULL or "" is none. */
+	const char *correlation_id; /**< if there is none, the message id is sent */
+	/** Where a reply is expected, and the name of the sending application. */
 	const char *reply_to, *app_id;
-	int64_t expiration_ms; /* a queue drops the message after it has waited this long; 0: never */
-	int64_t priority;      /* 0..255                                           */
-	int64_t not_mandatory; /* 1: the message is dropped if no queue takes it; for replies */
+	int64_t expiration_ms; /**< a queue drops the message after it has waited this long; 0: never */
+	int64_t priority;      /**< 0..255 */
+	int64_t not_mandatory; /**< 1: the message is dropped if no queue takes it; for replies */
 } relmq_msg;
+/** The initializer of a relmq_msg. */
 #define RELMQ_MSG_INIT                                                               \
 	{                                                                            \
 		sizeof(relmq_msg), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 \
 	}
 
-#define RELMQ_ID_SIZE 256 /* longest message id, 255 bytes, and its NUL */
+#define RELMQ_ID_SIZE 256 /**< longest message id, 255 bytes, and its NUL */
 
 /**
  * Bind a writer to an open connection.
@@ -110,7 +115,10 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_outbox_open(relmq_outbox **out, MYSQL *db
  * RELMQ_OK nothing was recorded, so the caller must not commit the business
  * change it belongs to.
  *
+ * @param      ob  the writer of the connection that has the transaction.
+ * @param      msg borrowed; start from RELMQ_MSG_INIT.
  * @param[out] id  receives the message id; may be NULL. Written on success.
+ * @param[out] err may be NULL. Written on failure.
  * @retval RELMQ_OK     the message is recorded.
  * @retval RELMQ_ENOTX  autocommit is on and no transaction is open.
  * @retval RELMQ_ETOOBIG, RELMQ_EINVAL, RELMQ_ENOMEM  refused before anything was sent;

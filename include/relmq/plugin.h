@@ -26,21 +26,23 @@
 extern "C" {
 #endif
 
+/** The version of the table relmq_plugin. */
 #define RELMQ_PLUGIN_ABI 1
 
+/** The table of a plugin's functions, which relmq_plugin_entry() returns. */
 typedef struct relmq_plugin {
-	unsigned abi; /* the RELMQ_PLUGIN_ABI that the plugin was compiled with */
+	unsigned abi; /**< the RELMQ_PLUGIN_ABI that the plugin was compiled with */
 
 	/** Called once, before the first message. May be NULL. `argument` is the configured text or "". A non-zero
 	 *  result keeps the consumer from starting; put the reason in `err->text`. */
 	int (*open)(const char *argument, void **state, relmq_error *err);
 
-	relmq_handler_fn handle; /* required; its `arg` is what open() has stored in *state */
+	relmq_handler_fn handle; /**< required; its `arg` is what open() has stored in *state */
 
 	/** Called once, after the last message. May be NULL. */
 	void (*close)(void *state);
 
-	relmq_batch_fn handle_batch; /* may be NULL; see relmq_consumer_handle_batch() */
+	relmq_batch_fn handle_batch; /**< may be NULL; see relmq_consumer_handle_batch() */
 } relmq_plugin;
 
 /** The function that each plugin defines. The table that it returns must stay valid until the process ends. */

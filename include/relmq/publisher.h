@@ -42,28 +42,31 @@
 extern "C" {
 #endif
 
-typedef struct relmq_publisher relmq_publisher; /* opaque */
+/** A relay, from relmq_publisher_open(). Opaque. */
+typedef struct relmq_publisher relmq_publisher;
 
-/* Zero is the default for every member; members are only ever appended. */
+/** The options of relmq_publisher_open(). Zero is the default for every member; members are only ever appended. */
 typedef struct relmq_publisher_opts {
-	size_t struct_size;
-	const char *config_file; /* the programs' configuration file; NULL: none             */
-	/* The content of such a file, instead of config_file. The relay uses the sections mysql, rabbitmq and
+	size_t struct_size;      /**< set by RELMQ_PUBLISHER_OPTS_INIT */
+	const char *config_file; /**< the programs' configuration file; NULL: none */
+	/** The content of such a file, instead of config_file. The relay uses the sections mysql, rabbitmq and
 	 * publisher, and with "broker": "none" also the queues. */
 	const char *config;
-	/* The two addresses override the configuration, and are written as in consumer.h; for TLS use amqps:// and
+	/** @name Addresses
+	 * The two addresses override the configuration, and are written as in consumer.h; for TLS use amqps:// and
 	 * ?tls=on&cacertfile=/ca.pem. Only a configuration can list several servers; the host of an address replaces
 	 * that list. */
-	const char *amqp_uri;  /* amqp://user:pass@host:port/vhost */
-	const char *mysql_dsn; /* mysql://user:pass@host:port/database */
+	const char *amqp_uri;  /**< `amqp://user:pass@host:port/vhost` */
+	const char *mysql_dsn; /**< `mysql://user:pass@host:port/database` */
 } relmq_publisher_opts;
+/** The initializer of a relmq_publisher_opts. */
 #define RELMQ_PUBLISHER_OPTS_INIT                        \
 	{                                                \
 		sizeof(relmq_publisher_opts), 0, 0, 0, 0 \
 	}
 
 /**
- * Read the configuration. No connection is made.
+ * Create a relay, and read its configuration. No connection is made.
  *
  * @param[out] out new relay; NULL on failure.
  * @retval RELMQ_EINVAL  bad options
@@ -90,49 +93,51 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_publisher_run(relmq_publisher *p, relmq_e
  *  before the relay runs. Returns at once. */
 RELMQ_API void relmq_publisher_stop(relmq_publisher *p);
 
-/* A relay's counters since run() began, and its current state. Counters only rise. */
+/** A relay's counters since run() began, and its current state. Counters only rise. */
 typedef struct relmq_publisher_stats {
-	size_t struct_size;
-	/* Counters, in rows */
-	uint64_t read;             /* taken from the outbox by a scan */
-	uint64_t published;        /* sent to the broker, resends too                      */
-	uint64_t confirmed;        /* confirmed by the broker, which now has the message */
-	uint64_t refused_nack;     /* a queue refused the message */
-	uint64_t refused_returned; /* unroutable: no queue took the message */
-	uint64_t refused_channel;  /* the broker closed the channel because of the message */
-	uint64_t refused_local;    /* not sent: the message exceeds a limit of AMQP, or publisher.max_message_bytes */
-	uint64_t abandoned;        /* refused and given up; a person must inspect these rows */
-	uint64_t in_doubt;         /* outcome unknown (connection lost, confirm overdue, lease ended); sent again */
-	uint64_t held;             /* not sent, or refused at no cost in attempts, because the destination was paused */
-	uint64_t gone;             /* changed or taken by another session before the relay settled them */
-	uint64_t purged;           /* SENT rows deleted after publisher.sent_retention     */
-	/* Current state */
-	uint64_t in_flight;     /* sent and not yet confirmed                          */
-	uint64_t out;           /* rows taken and not yet settled                      */
-	uint64_t breakers_open; /* destinations whose circuit breaker is not closed    */
-	uint32_t shards;        /* how many of the outbox's 16 shards this relay owns */
-	uint32_t relays;        /* live relays, including this one */
-	uint32_t database_up;   /* 1: the relay is connected to the database */
-	uint32_t broker_up;     /* 1: the relay is connected to the broker */
-	uint32_t blocked;       /* 1: the broker has an alarm and accepts nothing      */
-	uint32_t reserved;      /* 0 */
-	/* The age of the oldest row that is ready to be sent, in the whole outbox, as of the relay's last lease
+	size_t struct_size; /**< set by RELMQ_PUBLISHER_STATS_INIT */
+	/** @name Counters, in rows */
+	uint64_t read;             /**< taken from the outbox by a scan */
+	uint64_t published;        /**< sent to the broker, resends too */
+	uint64_t confirmed;        /**< confirmed by the broker, which now has the message */
+	uint64_t refused_nack;     /**< a queue refused the message */
+	uint64_t refused_returned; /**< unroutable: no queue took the message */
+	uint64_t refused_channel;  /**< the broker closed the channel because of the message */
+	uint64_t refused_local;    /**< not sent: the message exceeds a limit of AMQP or publisher.max_message_bytes */
+	uint64_t abandoned;        /**< refused and given up; a person must inspect these rows */
+	uint64_t in_doubt;         /**< outcome unknown (connection lost, confirm overdue, lease ended); sent again */
+	uint64_t held;             /**< not sent, or refused at no cost in attempts: the destination was paused */
+	uint64_t gone;             /**< changed or taken by another session before the relay settled them */
+	uint64_t purged;           /**< SENT rows deleted after publisher.sent_retention */
+	/** @name Current state */
+	uint64_t in_flight;     /**< sent and not yet confirmed */
+	uint64_t out;           /**< rows taken and not yet settled */
+	uint64_t breakers_open; /**< destinations whose circuit breaker is not closed */
+	uint32_t shards;        /**< how many of the outbox's 16 shards this relay owns */
+	uint32_t relays;        /**< live relays, including this one */
+	uint32_t database_up;   /**< 1: the relay is connected to the database */
+	uint32_t broker_up;     /**< 1: the relay is connected to the broker */
+	uint32_t blocked;       /**< 1: the broker has an alarm and accepts nothing */
+	uint32_t reserved;      /**< always 0 */
+	/** The age of the oldest row that is ready to be sent, in the whole outbox, as of the relay's last lease
 	 * renewal. -1: no row is ready, or the age is not known yet. */
 	int64_t oldest_ready_age_us;
-	/* The time from a row's INSERT (its created_at; the commit is later) to its confirm, by the database's clock.
+	/** @name Durations, and a further counter */
+	/** The time from a row's INSERT (its created_at; the commit is later) to its confirm, by the database's clock.
 	 * Covers rows that were sent at the first attempt and were not scheduled. */
 	relmq_histogram latency;
-	/* A counter: refused rows that a later row of their key passed (publisher.ordering "pipelined"). Since 0.3. */
+	/** A counter: refused rows that a later row of their key passed (publisher.ordering "pipelined"). Since 0.3. */
 	uint64_t overtaken;
 } relmq_publisher_stats;
+/** The initializer of a relmq_publisher_stats. */
 #define RELMQ_PUBLISHER_STATS_INIT                                                                               \
 	{                                                                                                        \
 		sizeof(relmq_publisher_stats), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, \
 		    RELMQ_HISTOGRAM_INIT, 0                                                                      \
 	}
 
-/** Fill `stats`, whose struct_size the caller has set. Never blocks. Each member is read atomically, but the members
- *  are not one snapshot. */
+/** Copy a relay's counters and state into `stats`, whose struct_size the caller has set. Never blocks. Each member is
+ *  read atomically, but the members are not one snapshot. */
 RELMQ_API void relmq_publisher_stats_get(const relmq_publisher *p, relmq_publisher_stats *stats);
 
 /** Release the relay. Call after relmq_publisher_run() has returned. NULL is a no-op. */

@@ -37,17 +37,19 @@
 extern "C" {
 #endif
 
-/* Zero is the default for every member; members are only ever appended. */
+/** The options of relmq_migrate() and relmq_declare(). Zero is the default for every member; members are only ever
+ *  appended. */
 typedef struct relmq_setup_opts {
-	size_t struct_size;
-	const char *config_file; /* the programs' configuration file; NULL: none */
-	const char *config;      /* the content of such a file, instead of config_file */
-	const char *amqp_uri;    /* both addresses override the configuration, and are written as in consumer.h */
-	const char *mysql_dsn;
-	/* The options of `relmq migrate` */
-	int64_t schema_version; /* --to; 0: version 6, which every release accepts */
-	const char *indexes;    /* --indexes: "needed" or "all"; NULL: the outbox's indexes stay as they are */
+	size_t struct_size;      /**< set by RELMQ_SETUP_OPTS_INIT */
+	const char *config_file; /**< the programs' configuration file; NULL: none */
+	const char *config;      /**< the content of such a file, instead of config_file */
+	const char *amqp_uri;    /**< the broker's address, written as in consumer.h; overrides the configuration */
+	const char *mysql_dsn;   /**< the database's address, likewise */
+	/** @name The options of relmq migrate */
+	int64_t schema_version; /**< --to; 0: version 6, which every release accepts */
+	const char *indexes;    /**< --indexes: "needed" or "all"; NULL: the outbox's indexes stay as they are */
 } relmq_setup_opts;
+/** The initializer of a relmq_setup_opts. */
 #define RELMQ_SETUP_OPTS_INIT                              \
 	{                                                  \
 		sizeof(relmq_setup_opts), 0, 0, 0, 0, 0, 0 \

@@ -1,13 +1,19 @@
-/* relmq/version.h - the only definition of the version; CMake reads this file. */
+/* relmq/version.h - the version of the headers and of the library. */
 #ifndef RELMQ_VERSION_H
 #define RELMQ_VERSION_H
 
 #include <relmq/error.h>
 
+/* This is the only definition of the version; CMake reads it. */
+
+/** The first number of RELMQ_VERSION, and the number in the soname. */
 #define RELMQ_VERSION_MAJOR 0
+/** The second number, which rises with new features. */
 #define RELMQ_VERSION_MINOR 6
+/** The third number, which rises with fixes. */
 #define RELMQ_VERSION_PATCH 0
-#define RELMQ_VERSION       "0.6.0"
+/** The version of these headers. relmq_version() has that of the library. */
+#define RELMQ_VERSION "0.6.0"
 
 #ifdef __cplusplus
 extern "C" {
