@@ -46,6 +46,7 @@ declare -A group=(
 	[install]='g++'
 	[manual]='man-db bash-completion zsh'
 	[model]='spin gcc libc6-dev python3'
+	[musl]='musl-tools'
 	[nginx]='nginx'
 	[percona]='percona-toolkit'
 	[pika]='python3-pika'
