@@ -10,6 +10,7 @@ option(RELMQ_TESTS "Build the tests, which need Criterion" ${relmq_whole})
 option(RELMQ_BUILD_EXAMPLES "Build the examples" ${relmq_whole})
 option(RELMQ_BUILD_BENCH "Build the benchmarks" ${relmq_whole})
 
+option(RELMQ_MAN_PAGES "Make and install the man pages" ON)
 option(RELMQ_RELOCATABLE "relmq.pc finds the prefix from its own place, so the installation can be moved" ON)
 set(RELMQ_MYSQL "auto" CACHE STRING "Client library: auto, libmariadb or mysqlclient")
 set_property(CACHE RELMQ_MYSQL PROPERTY STRINGS auto libmariadb mysqlclient)

@@ -2,7 +2,6 @@
 
 set(RELMQ_ZSH_COMPLETION_DIR ${CMAKE_INSTALL_DATADIR}/zsh/site-functions CACHE STRING "Folder for zsh's completion")
 set(RELMQ_NATIVE_PROGRAMS "" CACHE PATH "For a cross build: folder of relmq programs that can print the man pages")
-option(RELMQ_MAN_PAGES "Make and install the man pages" ON)
 
 install(FILES ${CMAKE_CURRENT_LIST_DIR}/completion.zsh DESTINATION ${RELMQ_ZSH_COMPLETION_DIR} RENAME _relmq)
 foreach(name relmq relmq-publisher relmq-consumer relmq-dlx)

@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import sys
+import tempfile
 import textwrap
 from collections import Counter
 from collections.abc import Iterator
@@ -20,7 +21,9 @@ from mkdocs.structure.nav import Navigation
 from mkdocs.structure.pages import Page
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "debian"))
+sys.path[:0] = [str(ROOT / "debian"), str(ROOT / "packaging/reference")]
+import headers
+import site_pages
 from install_docs import LINK, TOP_PAGES, linked_pages, page_at, without_link
 
 FENCE = r"^```(.*)\n((?s:.*?))^```$"
@@ -28,17 +31,29 @@ FENCE_OR_ITEM = re.compile(FENCE + r"|^(?P<first>(?:[-*]|\d+\.) .*\n)(?P<rest>(?
 
 log = logging.getLogger("mkdocs.relmq")  # in strict mode, a warning fails the build
 anchors_of_page: Counter[str] = Counter()
+generated = tempfile.TemporaryDirectory()  # MkDocs reads each page from a file
 
 
 def github_anchor(heading: str, separator: str) -> str:
-    anchor = re.sub(r"[^\w -]", "", html.unescape(heading).lower()).replace(" ", separator)
+    anchor = site_pages.anchor(html.unescape(heading))
     earlier = anchors_of_page[anchor]
     anchors_of_page[anchor] += 1
     return f"{anchor}-{earlier}" if earlier else anchor
 
 
+def write_reference() -> Iterator[str]:
+    found, mistakes = headers.read()
+    for mistake in mistakes:
+        log.warning("%s", mistake)
+    Path(generated.name, "api").mkdir(exist_ok=True)
+    for name, text in site_pages.pages(found).items():
+        Path(generated.name, f"api/{name}.md").write_text(text, "utf-8")
+        yield f"api/{name}.md"
+
+
 def on_config(config: MkDocsConfig) -> None:
     config["mdx_configs"]["toc"]["slugify"] = github_anchor
+    config["nav"].append({"API": list(write_reference())})
     if details := [{name.removesuffix("/README.md"): name} for name in linked_pages(ROOT)]:
         config["nav"].append({"Details": details})
 
@@ -51,6 +66,8 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
             files.remove(file)  # it only says where its text has gone
     for name in (*TOP_PAGES, *linked_pages(ROOT)):
         files.append(File(name, str(ROOT), config["site_dir"], use_directory_urls=False))
+    for path in sorted(Path(generated.name).glob("api/*.md")):
+        files.append(File(f"api/{path.name}", generated.name, config["site_dir"], use_directory_urls=False))
 
 
 def on_nav(nav: Navigation, files: Files, config: MkDocsConfig) -> None:
@@ -65,6 +82,8 @@ def relink(page: File, files: Files, link: re.Match[str]) -> str:
     text, name, anchor = link.groups("")
     target = (Path(page.abs_src_path).parent / name).resolve()
     shown = page_at(target)
+    if target.is_relative_to(ROOT / "include"):
+        shown = Path(generated.name, "api", "index.md" if target.is_dir() else f"{target.name}.md").resolve()
     for file in files:
         if Path(file.abs_src_path).resolve() == shown:
             return f"[{text}]({os.path.relpath(file.src_uri, Path(page.src_uri).parent)}{anchor})"
@@ -86,6 +105,8 @@ def indent_item(found: re.Match[str]) -> str:
 
 def on_page_markdown(markdown: str, page: Page, files: Files, config: MkDocsConfig) -> str:
     anchors_of_page.clear()
+    if page.file.src_uri.startswith("api/"):
+        return markdown
     return LINK.sub(partial(relink, page.file, files), FENCE_OR_ITEM.sub(indent_item, markdown))
 
 

@@ -11,7 +11,7 @@ markdown_extensions:
   - sane_lists
   - toc: {anchorlink: true}
 
-# hooks.py adds the part Details.
+# hooks.py adds the parts API and Details.
 nav:
   - Start:
       - Overview: README.md

@@ -5,7 +5,7 @@ set_tests_properties(install.exports PROPERTIES LABELS "install;quick" TIMEOUT 1
 
 # Not with sanitizers: a foreign project's compiler knows nothing of them.
 if(RELMQ_INSTALL AND NOT RELMQ_SANITIZE)
-  foreach(name installed alone embedded)
+  foreach(name installed alone embedded reference)
     relmq_python_test(install.${name} test_${name} TIMEOUT 1200 ENVIRONMENT MYSQL_PACKAGE=${relmq_mysql_pc})
   endforeach()
   if(relmq_mysql_pc STREQUAL "libmariadb") # musl cannot load Debian's libmysqlclient, which needs libstdc++
@@ -13,3 +13,4 @@ if(RELMQ_INSTALL AND NOT RELMQ_SANITIZE)
   endif()
 endif()
 relmq_label(needs:install install.installed install.embedded)
+relmq_label(needs:reference install.reference)

@@ -26,7 +26,7 @@ class Alone(Project):
                 shutil.rmtree(root, ignore_errors=True)
                 (self.install(root / "usr", libdir, includedir) / root.relative_to("/")).rename(root)
                 for name in files(root):
-                    self.assertRegex(name, r"/librelmq\.|\.(h|hpp|pc|cmake)$")
+                    self.assertRegex(name, r"/librelmq\.|\.(h|hpp|pc|cmake|3)$")
                 self.link_by_pkg_config(root / "usr" / libdir)
                 self.build(f"-Drelmq_DIR={root / 'usr' / libdir}/cmake/relmq")
                 self.runs("build/app", shared=True)

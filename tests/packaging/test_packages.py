@@ -68,7 +68,7 @@ class Packages(unittest.TestCase):
                            "**/systemd/system/relmq-run.service", "share/relmq/relmq.schema.json",
                            *(path % name for path in each for name in PROGRAMS)],
                  "librelmq-dev": ["include/relmq/outbox.h", "lib/*/librelmq.a", "lib/*/pkgconfig/relmq.pc",
-                                  "lib/*/cmake/relmq/relmq-config.cmake"]}
+                                  "lib/*/cmake/relmq/relmq-config.cmake", "share/man/man3/relmq_outbox_add.3.gz"]}
         for name, patterns in parts.items():
             for pattern in patterns:
                 self.assertTrue(any((self.clone.folder / name).glob(f"*/{pattern}")), f"{name} lacks {pattern}")

@@ -23,13 +23,14 @@ MISTAKES = [
     ("docs/CONCEPTS.md", "[a](#gone)", "#gone leads to no heading"),
     ("docs/CONCEPTS.md", "![a](https://example.invalid/a.png)", "a.png is no file"),
     ("docs/NEW.md", "# New", "NEW.md is in no part"),
+    ("include/relmq/new.h", "/** @file\nNew. */\nvoid relmq_new(void);\n", "relmq_new has no text"),
 ]
 
 
 class Site(unittest.TestCase):
     def build(self, pages):
         root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for folder in ("debian", "packaging"):
+        for folder in ("debian", "include", "packaging"):
             shutil.copytree(ROOT / folder, root / folder)
         config = root / "packaging/site/mkdocs.yml"
         empty = {f"docs/{name}": "" for name in re.findall(r"(?m)- (\S+\.md)$", config.read_text())
@@ -60,6 +61,14 @@ class Site(unittest.TestCase):
         self.assertRegex((self.site / "index.html").read_text(), r'(?s)Details.*"a/index.html".*"b/index.html"')
         self.assertIn('"a/index.html#deep"', (self.site / "sections.js").read_text())
         self.assertEqual([name for name in ("c", "tests", "HELD_KEYS.html") if (self.site / name).exists()], [])
+
+    def test_the_reference_is_listed_linked_and_searched(self):
+        run = self.build({"docs/CONCEPTS.md": "[a](../include/relmq/outbox.h) [b](../include/relmq)"})
+        self.assertEqual(run.returncode, 0, run.stdout)
+        for link in 'outbox.h.html">relmq/outbox.h<', 'outbox.h.html">a<', 'index.html">b<':
+            self.assertIn(f'href="api/{link}', (self.site / "CONCEPTS.html").read_text())
+        self.assertIn('"api/outbox.h.html#relmq_outbox_add"', (self.site / "sections.js").read_text())
+        self.assertIn('"error.h.html#relmq_code">RELMQ_ENOTX<', (self.site / "api/outbox.h.html").read_text())
 
     def test_each_mistake_fails_the_build(self):
         for name, text, expected in MISTAKES:

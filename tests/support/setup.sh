@@ -23,8 +23,8 @@ declare -A group=(
 	# servers that do not wait for the disk; the releases, from the history; the time zones of checks; HTTP/2
 	[test]='libcriterion-dev libeatmydata1 git tzdata procps nghttp2-server'
 	[examples]='python3-pika python3-pip ca-certificates'
-	[package]='build-essential debhelper lintian git python3 mkdocs python3-pygments'
-	[docs]='mkdocs python3-pygments'
+	[package]='build-essential debhelper lintian git python3 doxygen mkdocs python3-pygments'
+	[docs]='doxygen mkdocs python3-pygments'
 	[lint]='clang-format clang-tidy cppcheck shellcheck pyflakes3 mypy git python3 mkdocs' # the last for its types
 	[coverage]='clang libclang-rt-dev llvm lcov'
 	[fuzz]='clang libclang-rt-dev'
@@ -52,6 +52,7 @@ declare -A group=(
 	[pika]='python3-pika'
 	[prometheus]='prometheus prometheus-alertmanager'
 	[pytest]='python3-pytest'
+	[reference]='doxygen man-db'
 	[schema]='python3-jsonschema'
 	[valgrind]='valgrind'
 )

@@ -2,16 +2,18 @@
 "use strict";
 
 const query = (new URLSearchParams(location.search).get("q") ?? "").trim();
-const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+const words = query.toLowerCase().replaceAll("()", "").split(/\s+/).filter(Boolean);
 const pageOf = (section) => section.location.split("#")[0];
 const plain = (markup) => new DOMParser().parseFromString(markup, "text/html").body.textContent;
 const count = (text, word) => text.toLowerCase().split(word).length - 1;
 
-// Zero if a word is missing. A word in the heading counts most, then the whole phrase.
+// Zero if a word is missing. The whole heading counts most, then a word in it, then the whole phrase.
 function score({ title, text }) {
   const each = words.map((word) => 10 * Math.sign(count(title, word)) + Math.log1p(count(text, word)));
   if (words.length === 0 || each.includes(0)) return 0;
-  return each.reduce((a, b) => a + b) + 5 * Math.sign(count(`${title} ${text}`, words.join(" ")));
+  const phrase = words.join(" ");
+  const whole = title.toLowerCase() === phrase ? 20 : 0;
+  return each.reduce((a, b) => a + b) + whole + 5 * Math.sign(count(`${title} ${text}`, phrase));
 }
 
 function add(parent, tag, textContent) {
