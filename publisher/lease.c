@@ -290,8 +290,18 @@ static void tell_of_wait(relmq__lease *l)
 	    l->relays, lease);
 }
 
+void relmq__lease_note_scan(relmq__lease *l, const uint64_t epochs[RELMQ__SHARDS])
+{
+	for (unsigned i = 0; i < RELMQ__SHARDS; i++)
+		if (epochs[i] != 0)
+			return;
+	l->next_tick_ms = l->emptied.refill_at_ms;
+}
+
 void relmq__lease_note_broker(relmq__lease *l, bool up)
 {
+	if (!up && l->no_broker_since_ms == 0 && l->without_broker) /* an append may have found relmq_broker empty */
+		l->next_tick_ms = l->emptied.refill_at_ms;
 	if (up || l->no_broker_since_ms == 0)
 		l->no_broker_since_ms = up ? 0 : relmq__now_ms();
 	if (up && l->standby.awaits_broker)
@@ -329,15 +339,34 @@ static relmq_code follow_vhost(relmq__lease *l, relmq__db *db, const relmq__sett
 	relmq_code code = relmq__vhost_compare(db, s, &v, err);
 	if (code == RELMQ_OK && v.fit != RELMQ__VHOST_FITS) /* so that no dead relay of this machine counts as live */
 		code = fair_share(l, db, &ignored, err);
-	return code == RELMQ_OK ? relmq__standby_decide(&l->standby, db, s, &v, l->no_broker_since_ms == 0, err) : code;
+	if (code == RELMQ_OK)
+		code = relmq__standby_decide(&l->standby, db, s, &v, l->no_broker_since_ms == 0, err);
+	if (code == RELMQ_OK && v.record.is_readable)
+		l->emptied.vhost = v.record;
+	return code;
+}
+
+/* Only the first check may write relmq_broker. A later one would record RabbitMQ if the table had just been emptied. */
+static relmq_code follow_none(relmq__lease *l, relmq__db *db, relmq_error *err)
+{
+	int64_t is_none = 0;
+	relmq_code code = l->emptied.had_broker ? relmq__db_number(db, 1, &is_none, err, RELMQ__BROKER_ROW_SHARED) : RELMQ_OK;
+	if (code == RELMQ_OK ? is_none == 0 : db->class == RELMQ__DB_PERMANENT)
+		code = relmq__broker_row_require_none(db, err);
+	l->emptied.had_broker = l->emptied.had_broker || code == RELMQ_OK;
+	return code;
 }
 
 relmq_code relmq__lease_tick(relmq__lease *l, relmq__db *db, relmq_error *err)
 {
 	unsigned share = 0;
-	relmq_code code = RELMQ_OK;
+	relmq_code code = relmq__emptied_refill(&l->emptied, db, err);
+	if (code != RELMQ_OK || l->emptied.refill_at_ms != 0) {
+		l->next_tick_ms = l->emptied.refill_at_ms;
+		return code;
+	}
 	if (l->without_broker)
-		code = l->vhost != NULL ? follow_awaited(l, db, err) : relmq__broker_row_require_none(db, err);
+		code = l->vhost != NULL ? follow_awaited(l, db, err) : follow_none(l, db, err);
 	else
 		code = follow_vhost(l, db, l->settings, err);
 	if (code == RELMQ_OK)

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 
 #include "db/session.h"
+#include "publisher/emptied.h"
 #include "publisher/owner.h"
 #include "publisher/standby.h"
 #include "records/broker_row.h"
@@ -32,6 +33,7 @@ typedef struct relmq__lease {
 	char awaited[RELMQ__AWAITED_SIZE]; /* the queues for which the change to RabbitMQ waits */
 	bool turns;                        /* the relay must begin anew, with `without_broker` inverted */
 	relmq__standby standby;
+	relmq__emptied emptied;
 	relmq__lease_shard shards[RELMQ__SHARDS];
 	unsigned held_count;
 	unsigned relays;            /* live relays, including this relay */
@@ -43,6 +45,8 @@ typedef struct relmq__lease {
 } relmq__lease;
 
 void relmq__lease_init(relmq__lease *l, int64_t lease_ms);
+/** Takes the epochs of this relay's leases as a scan has read them. If all are gone, the next tick comes early. */
+void relmq__lease_note_scan(relmq__lease *l, const uint64_t epochs[RELMQ__SHARDS]);
 /** Call whenever the relay may have gained or lost its broker. */
 void relmq__lease_note_broker(relmq__lease *l, bool up);
 /** Renew, count the live relays, claim or drain towards the fair share. A few short

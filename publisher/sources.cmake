@@ -1,4 +1,5 @@
 list(APPEND relmq_library_sources
+    publisher/emptied.c
     publisher/lease.c
     publisher/owner.c
     publisher/reader/move.c

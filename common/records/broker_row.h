@@ -21,6 +21,8 @@ typedef struct relmq__broker_row {
 RELMQ_CHECK relmq_code relmq__broker_row_read(relmq__db *db, relmq__broker_row *out, relmq_error *err);
 /** Writes `broker` if none is chosen yet, and reads the row under a shared lock. */
 RELMQ_CHECK relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row *out, relmq_error *err);
+/** For tables that were emptied: writes "none" if the row is missing, even though a relay has run. */
+RELMQ_CHECK relmq_code relmq__broker_row_refill(relmq__db *db, relmq_error *err);
 /** In a transaction: reads the row of relmq_broker, waits for the appends in flight, and keeps new appends waiting. */
 RELMQ_CHECK relmq_code relmq__broker_row_lock(relmq__db *db, relmq__broker_row *out, relmq_error *err);
 /** Writes relmq_broker. Waits for the appends in flight; inside a transaction, also keeps new appends waiting. */

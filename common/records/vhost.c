@@ -51,6 +51,25 @@ relmq_code relmq__vhost_write(relmq__db *db, const relmq__vhost *v, const char *
 	    read->name, read->is_pinned);
 }
 
+/* The epochs begin at the time in milliseconds, above all earlier ones. So no relay settles a row that it has read
+ * under a lease from before. */
+relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *record, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_addf(&sql, "INSERT IGNORE INTO outbox_lease (shard, epoch%s) VALUES",
+	    record->is_readable ? ", vhost, former_vhost, vhost_pinned, moved_at, moved_epoch" : "");
+	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
+		relmq__buf_addf(&sql, "%s (%u, " RELMQ__EPOCH_US("NOW(6)") " DIV 1000", i > 0 ? "," : "", i);
+		if (record->is_readable)
+			relmq__sql_addf(&sql, ", NULLIF(%s:bytes, ''), NULLIF(%s:bytes, ''), %d, " RELMQ__TIME_AT("NULLIF(%lld, 0)") ", %s",
+			    record->name, record->former, record->is_pinned, (long long) record->moved_us, record->moved_us != 0 ? "0" : "NULL");
+		relmq__buf_adds(&sql, ")");
+	}
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
 relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err)
 {
 	relmq_code code = relmq__db_runf(db, NULL, err,

@@ -82,6 +82,8 @@ RELMQ_CHECK relmq_code relmq__vhost_write(
     relmq__db *db, const relmq__vhost *v, const char *vhost, bool pins, relmq_error *err);
 /** Replaces the whole record by `vhost`, which may be "". A missing column or right is no failure. */
 RELMQ_CHECK relmq_code relmq__vhost_reset(relmq__db *db, const char *vhost, relmq_error *err);
+/** Writes the rows of an emptied outbox_lease, without owners and with `record`. Rows that exist stay as they are. */
+RELMQ_CHECK relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *record, relmq_error *err);
 /** Clears `former`, if no queue is recorded there and no loss is open. A missing column or right is no failure. */
 RELMQ_CHECK relmq_code relmq__vhost_forget_former(relmq__db *db, relmq_error *err);
 /** Clears `former` if it has this name, whatever is left there. `ended` becomes 1 or 0. */

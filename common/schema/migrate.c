@@ -259,7 +259,59 @@ relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_e
 	return code;
 }
 
+/* --- emptied tables -------------------------------------------------------------------------- */
+
+static relmq_code record_if_empty(const relmq__migrate_lock *lock, const relmq__migrations *series, int last, relmq_error *err)
+{
+	int version = 0;
+	bool table_missing = false;
+	relmq_code code = read_version(lock->db, series, &version, &table_missing, err);
+	return code == RELMQ_OK && version == 0 ? record(lock, series->table, 1, last, err) : code;
+}
+
+/* Runs in a transaction, in which the comparison sees the new rows. RELMQ_ESCHEMA: the tables are not as they say. */
+static relmq_code record_and_compare(const relmq__migrate_lock *lock, relmq_error *err)
+{
+	relmq__differences all = { 0 };
+	int64_t one_index = 0;
+	relmq_code code = relmq__db_number(lock->db, 0, &one_index, err,
+	    "SELECT 1 FROM information_schema.statistics WHERE table_schema = DATABASE()"
+	    " AND table_name = 'message_outbox' AND index_name = 'ready' AND column_name = 'next_retry_at'");
+	if (code == RELMQ_OK)
+		code = record_if_empty(lock, &relmq__versions, one_index != 0 ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE, err);
+	if (code == RELMQ_OK)
+		code = record_if_empty(lock, &relmq__additions, relmq__additions.count, err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_compare(lock->db, &relmq__versions, &all, err);
+	code = code == RELMQ_OK && all.count > 0 ? RELMQ_ESCHEMA : code;
+	relmq__differences_free(&all);
+	return code;
+}
+
+relmq_code relmq__migrate_refill(relmq__db *db, relmq_error *err)
+{
+	relmq__migrate_lock lock;
+	int64_t has_both = 0;
+	relmq_code code = relmq__db_number(db, 0, &has_both, err, "SELECT 1 FROM relmq_schema, relmq_schema_addition LIMIT 1");
+	if (code != RELMQ_OK || has_both != 0)
+		return code;
+	code = relmq__migrate_lock_take(&lock, db, err);
+	if (code != RELMQ_OK)
+		return code;
+	code = relmq__db_begin(db, err);
+	code = relmq__db_finish(db, code == RELMQ_OK ? record_and_compare(&lock, err) : code, err);
+	relmq__migrate_lock_release(&lock);
+	return code == RELMQ_ESCHEMA ? RELMQ_OK : code;
+}
+
+/* --- checking -------------------------------------------------------------------------------- */
+
 relmq_code relmq__schema_check(relmq__db *db, relmq_error *err)
+{
+	return relmq__schema_recheck(db, false, err);
+}
+
+relmq_code relmq__schema_recheck(relmq__db *db, bool has_passed, relmq_error *err)
 {
 	int version = 0;
 	bool table_missing = false;
@@ -271,6 +323,8 @@ relmq_code relmq__schema_check(relmq__db *db, relmq_error *err)
 	if (table_missing)
 		return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
 		    "database %s has no relmq schema: run `relmq setup`", db->settings->database);
+	if (version == 0 && has_passed)
+		return RELMQ_OK;
 	if (version > relmq__schema_newest())
 		return refuse_newer(db, version, err);
 	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,

@@ -37,6 +37,9 @@ RELMQ_CHECK relmq_code relmq__migrate_to(
 RELMQ_CHECK relmq_code relmq__migrate(relmq__db *db, int *from, int *to, relmq_error *err);
 /** Deletes the record of a version. The caller sees to it that the tables suit the version before. */
 RELMQ_CHECK relmq_code relmq__migrate_forget(relmq__db *db, int version, relmq_error *err);
+/** Fills an emptied relmq_schema or relmq_schema_addition, if the tables are those that all migrations make. Otherwise
+ *  changes nothing, which is no failure. Runs no DDL on the tables. */
+RELMQ_CHECK relmq_code relmq__migrate_refill(relmq__db *db, relmq_error *err);
 /** The spans that relmq__migrate() would report. Changes nothing. */
 RELMQ_CHECK relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_error *err);
 
@@ -45,6 +48,8 @@ RELMQ_CHECK relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *wo
  * Otherwise RELMQ_ESCHEMA with RELMQ_F_FATAL and one line that says what to do.
  */
 RELMQ_CHECK relmq_code relmq__schema_check(relmq__db *db, relmq_error *err);
+/** The same for a daemon's new session. If an earlier one `has_passed`, an emptied relmq_schema passes too. */
+RELMQ_CHECK relmq_code relmq__schema_recheck(relmq__db *db, bool has_passed, relmq_error *err);
 
 /**
  * Can this session read a column that an addition brings? *has is false when the table or the column is missing or

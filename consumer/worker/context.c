@@ -120,7 +120,7 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq_error *err)
 	}
 	relmq_code code = relmq__db_open(&w->db, &w->mysql, lock_wait_s, err);
 	if (code == RELMQ_OK)
-		code = relmq__schema_check(&w->db, err);
+		code = relmq__schema_recheck(&w->db, atomic_load(&w->env->sessions->checked), err);
 	if (code == RELMQ_OK)
 		relmq__claimer_opened(&w->external.claimer);
 	if (code == RELMQ_OK)

@@ -300,6 +300,7 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 	s->query_us = relmq__now_us() - began_us;
 	if (code != RELMQ_OK)
 		return code;
+	relmq__lease_note_scan(lease, v.epoch);
 	code = relmq__row_choice_begin(&c, s, lease, &v) ? recheck_held(s, db, moved, err) : relmq__fail_nomem(err);
 	if (code == RELMQ_OK)
 		code = relmq__take_pass_locked(s, db, err);

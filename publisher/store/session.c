@@ -34,7 +34,7 @@ relmq_code relmq__store_open_session(relmq__store *s, relmq_error *err)
 	if (code == RELMQ_OK && s->db.is_mariadb)
 		code = relmq__db_runf(&s->db, NULL, err, "SET SESSION check_constraint_checks = 0");
 	if (code == RELMQ_OK)
-		code = relmq__schema_check(&s->db, err);
+		code = relmq__schema_recheck(&s->db, s->relay->lease.emptied.had_leases, err);
 	if (code != RELMQ_OK) {
 		relmq__db_close(&s->db); /* a conflict would otherwise keep a session that was never checked */
 		return code;

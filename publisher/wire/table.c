@@ -177,7 +177,8 @@ void *relmq__table_wire_main(void *relay)
 	table_wire w = { .relay = relay, .outage = RELMQ__OUTAGE_INIT("wire", "message_deferred") };
 	const relmq__settings *settings = w.relay->settings;
 	w.mysql = relmq__lease_bound_session(settings, LOCK_WAIT_S);
-	w.appender = (relmq__appender){ .db = &w.db, .settings = settings };
+	/* The store thread checks relmq_broker before it takes a shard. */
+	w.appender = (relmq__appender){ .db = &w.db, .settings = settings, .checked = true };
 	w.outage.where = w.db.hosts.text;
 	w.most = RELMQ__APPEND_MAX;
 	w.rate.per_s = settings->publisher.rate_limit;

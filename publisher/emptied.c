@@ -1,0 +1,46 @@
+/* publisher/emptied.c - notices that the relay's own rows are gone, and writes them again. */
+#include "publisher/emptied.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "records/broker_row.h"
+#include "schema/migrate.h"
+
+/* A dump creates a table just before it locks and fills it. A row written in between would stop the load. */
+enum { REFILL_AFTER_MS = 100 };
+
+/* The broker comes first: without its row, the leases' epochs mean that the outbox uses RabbitMQ. */
+static relmq_code refill(relmq__emptied *e, relmq__db *db, bool lacks_leases, relmq_error *err)
+{
+	relmq_code code = e->had_broker ? relmq__broker_row_refill(db, err) : RELMQ_OK;
+	if (code == RELMQ_OK && lacks_leases)
+		code = relmq__vhost_refill_leases(db, &e->vhost, err);
+	if (code != RELMQ_OK)
+		return code;
+	LOG_WARN("lease", "%s was emptied, so this relay has written its rows again",
+	    lacks_leases ? "outbox_lease" : "relmq_broker");
+	e->has_refilled = true;
+	return RELMQ_OK;
+}
+
+relmq_code relmq__emptied_refill(relmq__emptied *e, relmq__db *db, relmq_error *err)
+{
+	int64_t leases = 0, brokers = 0, due_ms = e->refill_at_ms;
+	e->refill_at_ms = 0;
+	relmq_code code = relmq__db_number(db, 0, &leases, err, "SELECT COUNT(*) FROM outbox_lease");
+	if (code == RELMQ_OK && e->had_broker)
+		code = relmq__db_number(db, 0, &brokers, err, "SELECT COUNT(*) FROM relmq_broker");
+	e->had_leases = e->had_leases || leases > 0;
+	bool lacks_leases = e->had_leases && leases == 0;
+	if (code == RELMQ_OK && (lacks_leases || (e->had_broker && brokers == 0))) {
+		if (due_ms == 0 || relmq__now_ms() < due_ms) {
+			e->refill_at_ms = due_ms != 0 ? due_ms : relmq__now_ms() + REFILL_AFTER_MS;
+			return RELMQ_OK;
+		}
+		code = refill(e, db, lacks_leases, err);
+	}
+	if (code == RELMQ_OK && e->has_refilled) /* each time, because a suite empties one table after another */
+		code = relmq__migrate_refill(db, err);
+	/* Without a right or a table the rows stay missing, and `relmq status` says so. */
+	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
+}
