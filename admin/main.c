@@ -20,8 +20,9 @@ static const relmq__command commands[] = {
 	    .run = relmq__admin_setup, .options = relmq__usage_setup_options, .no_operands = true },
 	{ "migrate", "[OPTION]...", "create or update relmq's tables; safe to run again, and while older programs run",
 	    .run = relmq__admin_migrate, .options = relmq__usage_migrate_options, .no_operands = true },
-	{ "run", NULL, "run the relay, the consumer and serve in one process, until it is stopped",
-	    .run = relmq__admin_run, .no_operands = true, .daemon = true, .check = relmq__consumer_daemon_check },
+	{ "run", "[OPTION]...", "run the relay, the consumer and serve in one process, until it is stopped",
+	    .run = relmq__admin_run, .options = relmq__usage_run_options, .ends_with = "--until-idle",
+	    .no_operands = true, .daemon = true, .check = relmq__consumer_daemon_check },
 	{ "try", "[OPTION]... QUEUE [PAYLOAD]",
 	    "run a message through the queue's handler, show what happens, and roll back; PAYLOAD is JSON, a file, - for "
 	    "stdin, or a file of relmq parked export. Exit 4 when the handler fails it",

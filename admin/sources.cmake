@@ -5,6 +5,6 @@ list(APPEND relmq_admin_sources
     admin/run.c
     admin/shell.c)
 foreach(folder adopt init setup policy pause remove recover erase outbox status problems alerts trace trying reconcile
-    saga lookup waiting audit services actions serve page usage)
+    saga lookup waiting audit services actions serve page idle usage)
   include(admin/${folder}/sources.cmake)
 endforeach()

@@ -7,9 +7,9 @@
 
 #include "records/vhost.h"
 
-typedef struct relmq__emptied { /* zero at first */
+typedef struct relmq__emptied {    /* zero at first */
 	relmq__vhost_record vhost; /* as last read; set by the caller */
-	bool had_broker; /* relmq_broker has said "none"; set by the caller */
+	bool had_broker;           /* relmq_broker has said "none"; set by the caller */
 	bool had_leases, has_refilled;
 	int64_t refill_at_ms; /* 0: no rows are missing */
 } relmq__emptied;

@@ -350,7 +350,8 @@ static relmq_code follow_vhost(relmq__lease *l, relmq__db *db, const relmq__sett
 static relmq_code follow_none(relmq__lease *l, relmq__db *db, relmq_error *err)
 {
 	int64_t is_none = 0;
-	relmq_code code = l->emptied.had_broker ? relmq__db_number(db, 1, &is_none, err, RELMQ__BROKER_ROW_SHARED) : RELMQ_OK;
+	relmq_code code =
+	    l->emptied.had_broker ? relmq__db_number(db, 1, &is_none, err, RELMQ__BROKER_ROW_SHARED) : RELMQ_OK;
 	if (code == RELMQ_OK ? is_none == 0 : db->class == RELMQ__DB_PERMANENT)
 		code = relmq__broker_row_require_none(db, err);
 	l->emptied.had_broker = l->emptied.had_broker || code == RELMQ_OK;

@@ -93,7 +93,7 @@ static relmq_code add_member(relmq__remover *r, relmq__inventory *v, const char 
 		return relmq__fail(
 		    &r->err, RELMQ_EINVAL, 0, "%s has too many retry tiers: delete some empty ones", v->queue);
 	struct relmq__member *m = &v->members[v->member_count++];
-	*m = (struct relmq__member){ .ready = info.ready, .parks = parks };
+	*m = (struct relmq__member){ .ready = info.ready, .consumers = info.consumers, .parks = parks };
 	(void) snprintf(m->name, sizeof(m->name), "%s", name);
 	v->waiting += info.ready;
 	v->consumers = info.consumers > v->consumers ? info.consumers : v->consumers;

@@ -40,7 +40,7 @@ typedef struct relmq__inventory {
 	bool only_rows; /* remove nothing from the broker: there is none, or another database uses the queue */
 	struct relmq__member {
 		char name[RELMQ__QUEUE_NAME_SIZE];
-		int64_t ready;
+		int64_t ready, consumers;
 		bool parks;
 	} members[RELMQ__MEMBERS_MAX]; /* the queues that exist: tiers, partitions, the work queue, the parking queue */
 	size_t member_count;

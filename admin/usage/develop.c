@@ -14,6 +14,19 @@
 	{ "--reply-to", "Q", .help = "the queue for an answer", .offer = RELMQ__OFFER_QUEUE, .max = RELMQ__NAME_ARG_MAX }
 /* clang-format on */
 
+const relmq__option relmq__usage_run_options[] = {
+	{ "--until-idle",
+	    .help = "for tests: handle all that is due, without serve, print what is left, and end. Exit 3 "
+	            "when the time is over, 4 when a message is parked, 5 when one has failed and will be "
+	            "retried, and 6 when one only waits" },
+	{ "--timeout", "DURATION", .help = "with --until-idle: stop after this time; default: 30s",
+	    .takes = RELMQ__TAKES_DURATION, .min = 1 },
+	{ "--due-within", "DURATION",
+	    .help = "with --until-idle: also wait for retries and scheduled messages that are due so soon",
+	    .takes = RELMQ__TAKES_DURATION },
+	{ 0 },
+};
+
 const relmq__option relmq__usage_send_options[] = {
 	{ "--wait", .help = "wait for the outcome in each queue; exit 4 when it failed, and 3 when the time is over" },
 	{ "--timeout", "DURATION", .help = "wait at most so long; default: 30s beyond --delay",

@@ -8,6 +8,7 @@ static const relmq__term examples[] = {
 	{ "relmq migrate --indexes needed", "update the tables, and drop the indexes that nothing needs" },
 	{ "relmq adopt shop.outbox --queue orders", "see how that table's rows would be sent" },
 	{ "relmq run --config relmq.json", "send and handle messages, and watch for problems" },
+	{ "relmq run --until-idle --timeout 10s", "in a test: handle all that is due, and end" },
 	{ "relmq serve --config relmq.json", "only watch, beside separate daemons" },
 	{ "relmq test-alert --close", "end the test alert that was sent before" },
 	{ "relmq try orders --parked order-17 fixed.json", "try a parked message with a corrected body" },

@@ -22,6 +22,7 @@ extern const relmq__command relmq__usage_purge_commands[];
 /* develop.c */
 extern const relmq__option relmq__usage_send_options[];
 extern const relmq__option relmq__usage_try_options[];
+extern const relmq__option relmq__usage_run_options[];
 extern const relmq__option relmq__usage_tail_options[];
 
 /* watch.c */

@@ -118,3 +118,13 @@ const char *relmq__lock_is_free(relmq__db *db, const char *name, char out[RELMQ_
 	    " AND CAST(%s AS BINARY) NOT IN (SELECT name FROM relmq_lock WHERE expires_at > NOW(6))", name);
 	return out;
 }
+
+bool relmq__db_locks_show_liveness(relmq__db *db)
+{
+	relmq_error ignored;
+	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
+	int64_t id = 0;
+	return relmq__db_cluster(db, &cluster, &ignored) == RELMQ_OK && cluster == RELMQ__ONE_PRIMARY &&
+	    relmq__db_number(db, 0, &id, &ignored, "SELECT 0 + CONNECTION_ID()") == RELMQ_OK &&
+	    id == (int64_t) mysql_thread_id(db->mysql);
+}

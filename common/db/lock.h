@@ -30,4 +30,8 @@ enum { RELMQ__LOCK_SQL_SIZE = 256 };
  *  condition is false, because a replica does not have its primary's locks. */
 const char *relmq__lock_is_free(relmq__db *db, const char *name, char out[RELMQ__LOCK_SQL_SIZE]);
 
+/** Whether a free lock shows that its owner's session is gone. It does not where the owner may use another server of a
+ *  cluster, nor behind a proxy that shares sessions. Such a proxy greets its clients with connection ids of its own. */
+bool relmq__db_locks_show_liveness(relmq__db *db);
+
 #endif

@@ -70,7 +70,7 @@ void relmq__daemon_prepare(const relmq__program *p)
 	log_thread_error = relmq__log_output_start(tell_of_dropped_lines);
 }
 
-int relmq__daemon_start(const char *file, const relmq__settings *s)
+int relmq__daemon_start(const char *file, const relmq__settings *s, bool may_listen)
 {
 	if (s->broker == RELMQ__BROKER_NONE)
 		relmq__contact_needs_no_broker();
@@ -81,7 +81,7 @@ int relmq__daemon_start(const char *file, const relmq__settings *s)
 	relmq_log_set(log_line, (relmq_log_level) s->log.level, NULL);
 	relmq__settings_tell_empty_secrets(s);
 	relmq__signals_catch_for_daemon(stop);
-	bool has_probes = s->probes.port != 0;
+	bool has_probes = may_listen && s->probes.port != 0;
 	int status = has_probes ? relmq__probes_listen(&s->probes) : RELMQ__EXIT_OK;
 	if (status != RELMQ__EXIT_OK)
 		return status;

@@ -166,6 +166,12 @@ static bool asks_for_daemon(const call *c)
 	return c->args.last != NULL ? c->args.last->daemon : program->commands == NULL;
 }
 
+static bool ends_by_itself(const call *c)
+{
+	return c->args.last != NULL && c->args.last->ends_with != NULL &&
+	    relmq__args_has(&c->args, c->args.last->ends_with);
+}
+
 /* Only a running daemon logs JSON. The format's environment variable is known before the file is read, so it also
  * applies to an error on the command line. */
 static void choose_log_format(const call *c)
@@ -283,7 +289,7 @@ static int run(const call *c, const relmq__settings *s)
 	(void) tell_remarks(c, asks_for_daemon(c) ? RELMQ_LOG_DEBUG : RELMQ_LOG_WARN);
 	warn_unverified("mysql", &s->mysql.tls);
 	warn_unverified("rabbitmq", &s->rabbitmq.tls);
-	int status = asks_for_daemon(c) ? relmq__daemon_start(c->config, s) : RELMQ__EXIT_OK;
+	int status = asks_for_daemon(c) ? relmq__daemon_start(c->config, s, !ends_by_itself(c)) : RELMQ__EXIT_OK;
 	if (status == RELMQ__EXIT_OK)
 		status = c->args.command != NULL ? run_command(c, s) : program->run(s);
 	relmq__daemon_end();

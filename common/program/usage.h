@@ -46,12 +46,13 @@ typedef struct relmq__command {
 	const char *help;
 	/** Returns the exit status. For a subcommand without a function, that of its command runs. */
 	int (*run)(const relmq__settings *s, const relmq__args *a);
-	const relmq__option *options;             /* also for its subcommands; or NULL */
-	const relmq__filters *filters;            /* or NULL */
-	bool no_operands;                         /* the parser refuses any operand */
-	bool makes_config;                        /* `run` gets no settings: no file and no variable is read */
-	bool daemon;                              /* the command runs until it is stopped */
-	relmq__offer offer;                       /* for the operands */
+	const relmq__option *options;  /* also for its subcommands; or NULL */
+	const relmq__filters *filters; /* or NULL */
+	bool no_operands;              /* the parser refuses any operand */
+	bool makes_config;             /* `run` gets no settings: no file and no variable is read */
+	bool daemon;                   /* the command runs until it is stopped */
+	const char *ends_with; /* the option with which a daemon ends by itself, and answers no probes; or NULL */
+	relmq__offer offer;    /* for the operands */
 	const struct relmq__command *subcommands; /* or NULL */
 	/** Follows the program's `check` when --check-config comes with this command; may be NULL. */
 	relmq_code (*check)(const relmq__settings *s, relmq_error *err);

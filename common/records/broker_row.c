@@ -53,7 +53,8 @@ relmq_code relmq__broker_row_offer(relmq__db *db, int broker, relmq__broker_row 
 
 relmq_code relmq__broker_row_refill(relmq__db *db, relmq_error *err)
 {
-	return relmq__db_runf(db, NULL, err, "INSERT IGNORE INTO relmq_broker (id, broker, changed_at) VALUES (1, 'none', NOW(6))");
+	return relmq__db_runf(
+	    db, NULL, err, "INSERT IGNORE INTO relmq_broker (id, broker, changed_at) VALUES (1, 'none', NOW(6))");
 }
 
 relmq_code relmq__broker_row_lock(relmq__db *db, relmq__broker_row *out, relmq_error *err)

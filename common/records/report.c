@@ -144,9 +144,10 @@ static json_t *wants_json(const relmq__report_wants *w)
 
 static json_t *unacked_json(const relmq__report_unacked *h)
 {
-	return json_pack("{sI sI sI sb so}", "at_ms", (json_int_t) h->at_ms, "steady_ms", (json_int_t) h->steady_ms,
-	    "oldest_us", (json_int_t) h->oldest_us, "in_order", h->in_order, "partitions_in_order",
-	    set_json(h->partitions_in_order));
+	return json_pack("{sI sI sI sb so sI sb}", "at_ms", (json_int_t) h->at_ms, "steady_ms",
+	    (json_int_t) h->steady_ms, "oldest_us", (json_int_t) h->oldest_us, "in_order", h->in_order,
+	    "partitions_in_order", set_json(h->partitions_in_order), "changes", (json_int_t) h->changes, "idle",
+	    h->is_idle);
 }
 
 static json_t *bindings_json(const relmq__report *r)
@@ -326,7 +327,8 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	const json_t *unacked = json_object_get(all, "hand");
 	r->unacked = (relmq__report_unacked){ number(unacked, "at_ms"), number(unacked, "steady_ms"),
 		number(unacked, "oldest_us"), json_is_true(json_object_get(unacked, "in_order")),
-		read_set(unacked, "partitions_in_order") };
+		read_set(unacked, "partitions_in_order"), number(unacked, "changes"),
+		json_is_true(json_object_get(unacked, "idle")) };
 	read_incident(&r->overtaken, json_object_get(all, "overtaken"));
 	read_bottleneck(&r->bottleneck, json_object_get(all, "bottleneck"));
 	read_partitions(&r->partitions, json_object_get(all, "partitions"));

@@ -88,6 +88,14 @@ typedef struct relmq__report_wants { /* what the process needs the queue's other
 	char note[RELMQ_REASON_SIZE]; /* why the process does not do what its configuration says; "": it does */
 } relmq__report_wants;
 
+/* The named lock that `relmq run --until-idle` holds. Meanwhile, consumers with a broker report at this interval. */
+#define RELMQ__IDLE_LOCK "CONCAT('relmq.idle.', CRC32(DATABASE()))"
+enum { RELMQ__IDLE_REPORT_MS = 50 };
+/* Each such consumer holds one of these named locks, which shows that it runs even if its report was deleted. The
+ * format takes the lock's number. */
+#define RELMQ__RUNNING_LOCK "CONCAT('relmq.running.', CRC32(DATABASE()), '.%d')"
+enum { RELMQ__RUNNING_LOCKS = 32 };
+
 typedef struct relmq__report_unacked { /* the process's unacknowledged deliveries, for the audit */
 	int64_t at_ms;                 /* when the receiver looked at them; 0: the process is before 0.5.0 */
 	int64_t steady_ms;             /* how long it had then neither subscribed nor given a delivery back */
@@ -96,6 +104,8 @@ typedef struct relmq__report_unacked { /* the process's unacknowledged deliverie
 	 * has delivered all that this queue got before oldest_us. */
 	bool in_order;
 	relmq__partition_set partitions_in_order;
+	int64_t changes; /* rises when the process gets or finishes any delivery, and when it opens a channel */
+	bool is_idle;    /* it has finished all that the broker had sent it by at_ms; set only under RELMQ__IDLE_LOCK */
 } relmq__report_unacked;
 
 typedef struct relmq__report {

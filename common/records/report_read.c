@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-enum { QUEUE, REPORT, REPORTED_AT_MS, LIVE };
+enum { QUEUE, REPORT, REPORTED_AT_MS, LIVE, ID };
 
 /* One statement sees both tables at one moment, so it counts a row that moves to the sums exactly once. */
 static const char select_all[] =
@@ -55,6 +55,7 @@ static bool add_row(relmq__reports *all, MYSQL_ROW row)
 	if (!relmq__report_from_json(&p.report, row[REPORT]))
 		return false;
 	relmq__report_copy_text(p.queue, sizeof(p.queue), row[QUEUE]);
+	relmq__report_copy_text(p.id, sizeof(p.id), row[ID] != NULL ? row[ID] : "");
 	p.reported_at_ms = relmq__field_number(row[REPORTED_AT_MS]);
 	if (all->queue_count == 0 || strcmp(all->queues[all->queue_count - 1].queue, p.queue) != 0)
 		memcpy(all->queues[all->queue_count++].queue, p.queue, sizeof(p.queue));

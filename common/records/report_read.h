@@ -2,6 +2,7 @@
 #ifndef RELMQ_RECORDS_REPORT_READ_H
 #define RELMQ_RECORDS_REPORT_READ_H
 
+#include "base/uuid.h"
 #include "db/session.h"
 #include "records/report.h"
 
@@ -11,6 +12,7 @@
 
 typedef struct relmq__process_report { /* a row of relmq_consumer */
 	char queue[RELMQ__REPORT_NAME_SIZE];
+	char id[RELMQ__UUID_SIZE];
 	bool live; /* not expired */
 	int64_t reported_at_ms;
 	relmq__report report;

@@ -61,8 +61,11 @@ relmq_code relmq__vhost_refill_leases(relmq__db *db, const relmq__vhost_record *
 	for (unsigned i = 0; i < RELMQ__SHARDS; i++) {
 		relmq__buf_addf(&sql, "%s (%u, " RELMQ__EPOCH_US("NOW(6)") " DIV 1000", i > 0 ? "," : "", i);
 		if (record->is_readable)
-			relmq__sql_addf(&sql, ", NULLIF(%s:bytes, ''), NULLIF(%s:bytes, ''), %d, " RELMQ__TIME_AT("NULLIF(%lld, 0)") ", %s",
-			    record->name, record->former, record->is_pinned, (long long) record->moved_us, record->moved_us != 0 ? "0" : "NULL");
+			relmq__sql_addf(&sql,
+			    ", NULLIF(%s:bytes, ''), NULLIF(%s:bytes, ''), %d, " RELMQ__TIME_AT(
+			        "NULLIF(%lld, 0)") ", %s",
+			    record->name, record->former, record->is_pinned, (long long) record->moved_us,
+			    record->moved_us != 0 ? "0" : "NULL");
 		relmq__buf_adds(&sql, ")");
 	}
 	relmq_code code = relmq__db_run(db, &sql, NULL, err);

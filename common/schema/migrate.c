@@ -261,7 +261,8 @@ relmq_code relmq__migrate_preview(relmq__db *db, relmq__migrated *would, relmq_e
 
 /* --- emptied tables -------------------------------------------------------------------------- */
 
-static relmq_code record_if_empty(const relmq__migrate_lock *lock, const relmq__migrations *series, int last, relmq_error *err)
+static relmq_code record_if_empty(
+    const relmq__migrate_lock *lock, const relmq__migrations *series, int last, relmq_error *err)
 {
 	int version = 0;
 	bool table_missing = false;
@@ -278,7 +279,8 @@ static relmq_code record_and_compare(const relmq__migrate_lock *lock, relmq_erro
 	    "SELECT 1 FROM information_schema.statistics WHERE table_schema = DATABASE()"
 	    " AND table_name = 'message_outbox' AND index_name = 'ready' AND column_name = 'next_retry_at'");
 	if (code == RELMQ_OK)
-		code = record_if_empty(lock, &relmq__versions, one_index != 0 ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE, err);
+		code = record_if_empty(
+		    lock, &relmq__versions, one_index != 0 ? RELMQ__SCHEMA_ONE_INDEX : RELMQ__SCHEMA_BASE, err);
 	if (code == RELMQ_OK)
 		code = record_if_empty(lock, &relmq__additions, relmq__additions.count, err);
 	if (code == RELMQ_OK)
@@ -292,7 +294,8 @@ relmq_code relmq__migrate_refill(relmq__db *db, relmq_error *err)
 {
 	relmq__migrate_lock lock;
 	int64_t has_both = 0;
-	relmq_code code = relmq__db_number(db, 0, &has_both, err, "SELECT 1 FROM relmq_schema, relmq_schema_addition LIMIT 1");
+	relmq_code code =
+	    relmq__db_number(db, 0, &has_both, err, "SELECT 1 FROM relmq_schema, relmq_schema_addition LIMIT 1");
 	if (code != RELMQ_OK || has_both != 0)
 		return code;
 	code = relmq__migrate_lock_take(&lock, db, err);

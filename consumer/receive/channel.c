@@ -155,6 +155,7 @@ static relmq_code make_room_for_all(relmq__receiver *r, relmq_error *err)
 static void begin_generation(relmq__channel *c)
 {
 	relmq__acks_reset(&c->acks);
+	c->receiver->changes++;
 	c->opened_ms = c->backlog_ms = relmq__now_ms();
 	c->steady_ms = c->was_silent ? c->steady_ms : c->opened_ms;
 	c->is_broken = c->gets_returned = c->was_silent = false;
@@ -304,6 +305,18 @@ void relmq__receiver_open_if_due(relmq__receiver *r)
 			LOG_INFO("receiver", "queue %s has concurrency %zu and prefetch %zu", q->settings->queue,
 			    q->concurrency, r->by_queue[i].prefetch);
 	}
+}
+
+/* basic.qos needs no right, and changes nothing: each new subscription sets its own prefetch. */
+bool relmq__channel_is_drained(relmq__channel *c)
+{
+	relmq_error err;
+	if (c->is_broken || c->dispatcher.pending != 0 || atomic_load(&c->state->leaving))
+		return false;
+	if (set_prefetch(&c->conn, 1, &err) == RELMQ_OK)
+		return !relmq__conn_has_buffered(&c->conn);
+	relmq__channel_lost(c, &err);
+	return false;
 }
 
 /* --- acks ------------------------------------------------------------------------------------ */

@@ -173,6 +173,7 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	LIST_INSERT_HEAD(&r->by_queue[queue_index].unacked, d, broker.unacked);
 	check_order(c, q, d);
 	q->unacked++;
+	r->changes++;
 	r->in_flight++;
 	if (c->in_flight++ > q->prefetch / BACKLOG_PART || d->broker.delivered != RELMQ__DELIVERED_ONCE)
 		c->backlog_ms = c->read_ms;
@@ -272,6 +273,7 @@ static void finish(relmq__channel *c, relmq_delivery *d)
 		c->receiver->by_queue[d->queue_index].unsteady_ms = relmq__now_ms();
 	e->queues[d->queue_index].unacked--;
 	c->receiver->in_flight--;
+	c->receiver->changes++;
 	if (--c->in_flight > e->queues[d->queue_index].prefetch / BACKLOG_PART)
 		c->backlog_ms = c->read_ms;
 	c->often_redelivered -= d->broker.delivered == RELMQ__DELIVERED_OFTEN;
@@ -321,9 +323,9 @@ static int64_t unsteady_ms(const relmq__channel *c, int64_t now_ms)
 }
 
 static relmq__report_unacked describe_unacked(
-    const relmq__receiver *r, const relmq__queue_deliveries *in, int64_t now_ms)
+    const relmq__receiver *r, const relmq__queue_deliveries *in, int64_t now_ms, bool is_idle)
 {
-	relmq__report_unacked unacked = { .at_ms = now_ms };
+	relmq__report_unacked unacked = { .at_ms = now_ms, .changes = r->changes, .is_idle = is_idle };
 	unacked.steady_ms = relmq__earlier(now_ms - in->unsteady_ms, now_ms - unsteady_ms(&r->main, now_ms));
 	for (size_t i = 0; i < RELMQ__PARTITIONS_MAX; i++)
 		if (in->partitions[i] != NULL)
@@ -342,12 +344,21 @@ static relmq__report_unacked describe_unacked(
 	return unacked;
 }
 
+static bool has_finished_all(relmq__receiver *r)
+{
+	bool has = r->in_flight == 0 && !atomic_load(&r->env->control->draining);
+	for (size_t i = 0; has && i < r->channel_count; i++)
+		has = r->channels[i]->conn.state == NULL || relmq__channel_is_drained(r->channels[i]);
+	return has;
+}
+
 void relmq__receiver_tell_unacked(relmq__receiver *r)
 {
 	int64_t now_ms = relmq__now_ms();
 	if (now_ms < r->tell_unacked_at_ms)
 		return;
-	r->tell_unacked_at_ms = now_ms + TELL_UNACKED_MS;
+	bool is_awaited = relmq__reporter_is_awaited(r->env->reporter), is_idle = is_awaited && has_finished_all(r);
+	r->tell_unacked_at_ms = now_ms + (is_awaited ? RELMQ__IDLE_REPORT_MS : TELL_UNACKED_MS);
 	for (size_t i = 0; i < r->env->queue_count; i++)
-		relmq__reporter_unacked(r->env->reporter, i, describe_unacked(r, &r->by_queue[i], now_ms));
+		relmq__reporter_unacked(r->env->reporter, i, describe_unacked(r, &r->by_queue[i], now_ms, is_idle));
 }

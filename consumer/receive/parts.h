@@ -139,6 +139,7 @@ struct relmq__receiver {
 	relmq__presence presence;
 	relmq__rotation rotation;
 	relmq_consumer_stats logged; /* the counters in the last stats line */
+	int64_t changes;             /* see relmq__report_unacked */
 	int64_t tell_unacked_at_ms;  /* when the reporter is next told what is unacked */
 	int64_t log_at_ms;           /* when the next stats line is due; 0: not planned yet */
 };
@@ -163,6 +164,8 @@ RELMQ_CHECK relmq_code relmq__receiver_consume_found(relmq__receiver *r, relmq_e
 RELMQ_CHECK relmq_code relmq__channel_open_partition(relmq__channel *c, relmq_error *err);
 /** Sends the acks that are due, or `all` that are ready. */
 RELMQ_CHECK relmq_code relmq__channel_send_acks(relmq__channel *c, bool all, relmq_error *err);
+/** One round trip, whose answer follows all deliveries that the queues have given to the channel. True: none came. */
+bool relmq__channel_is_drained(relmq__channel *c);
 /** Notes that the channel cannot be used any more. The first reason is kept. */
 void relmq__channel_break(relmq__channel *c, int code, const char *what, const char *text);
 /** Closes the connection after a failure, and ends its generation. */

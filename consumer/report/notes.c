@@ -14,7 +14,8 @@ void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 	if (r->workers_down == 0)
 		r->refusal[0] = '\0';
 	(void) pthread_mutex_unlock(&r->notes_lock);
-	if (up && relmq__last_effect_is_unverified(relmq__tally_last_effect(r->tally)))
+	bool may_open = r->workers_down == 0 && atomic_exchange(&r->awaits_workers, false);
+	if (may_open || (up && relmq__last_effect_is_unverified(relmq__tally_last_effect(r->tally))))
 		relmq__queue_wake(r->wake);
 }
 
@@ -87,6 +88,11 @@ void relmq__reporter_unacked(relmq__reporter *r, size_t queue, relmq__report_una
 	(void) pthread_mutex_lock(&r->notes_lock);
 	r->queues[queue].unacked = now;
 	(void) pthread_mutex_unlock(&r->notes_lock);
+}
+
+bool relmq__reporter_is_awaited(const relmq__reporter *r)
+{
+	return atomic_load(&r->is_awaited);
 }
 
 relmq__report_sessions relmq__reporter_sessions(relmq__reporter *r)

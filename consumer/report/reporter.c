@@ -37,6 +37,8 @@ static void *reporter_main(void *arg)
 		atomic_store(&r->asked_ms, 0);
 		(void) pthread_mutex_unlock(&r->turn);
 		wait_ms = relmq__earlier(wait_ms, r->ready_at_ms - relmq__now_ms());
+		if (atomic_load(&r->is_awaited))
+			wait_ms = relmq__earlier(wait_ms, RELMQ__IDLE_REPORT_MS);
 		relmq__queue_wait(r->wake, wait_ms > 0 ? (int) wait_ms : 0);
 	}
 	(void) pthread_mutex_lock(&r->turn);

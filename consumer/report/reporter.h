@@ -49,6 +49,8 @@ void relmq__reporter_partitions(
 void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report_wants *now);
 /** Notes the queue's unacknowledged deliveries; `at_ms` is by the monotonic clock. */
 void relmq__reporter_unacked(relmq__reporter *r, size_t queue, relmq__report_unacked now);
+/** Whether `relmq run --until-idle` waits for this process to report that it is idle. */
+bool relmq__reporter_is_awaited(const relmq__reporter *r);
 /** For how long the reporter has now been waiting for the database. Its statements are short, unlike a handler's. */
 int64_t relmq__reporter_waits_ms(const relmq__reporter *r);
 

@@ -39,7 +39,9 @@ typedef struct relmq__reporter {
 	relmq__queue *wake, *ended; /* carry no items, only wake-ups */
 	atomic_int owners, workers_down;
 	atomic_bool stop, has_ended, wants_session;
-	_Atomic int64_t asked_ms; /* when the reporter began its current write; 0: it is not writing */
+	atomic_bool awaits_workers; /* the reporter opens its session once every worker has one */
+	atomic_bool is_awaited;     /* a session holds RELMQ__IDLE_LOCK */
+	_Atomic int64_t asked_ms;   /* when the reporter began its current write; 0: it is not writing */
 	pthread_mutex_t log_lock;
 	bool abandoned; /* under log_lock: log nothing, as the application's log callback may be gone */
 	pthread_t thread;
@@ -60,7 +62,7 @@ typedef struct relmq__reporter {
 	relmq__conn conn;
 	int64_t step;        /* the step of the window that the newest entry of `totals_at` is for */
 	int64_t ready_at_ms; /* when the ready messages are counted next */
-	bool logged, has_rows, without_broker;
+	bool logged, has_rows, without_broker, is_new_session;
 	size_t queue_count;
 	relmq__reported_queue queues[];
 } relmq__reporter;

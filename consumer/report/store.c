@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "consumer/report/reporter.h"
 #include "consumer/report/state.h"
+#include "db/lock.h"
 #include "records/report_read.h"
 
 enum {
@@ -21,6 +22,7 @@ static relmq_code open_session(relmq__reporter *r, relmq_error *err)
 	if (r->db.mysql != NULL)
 		return RELMQ_OK;
 	relmq__last_effect_session_ended(relmq__tally_last_effect(r->tally));
+	r->is_new_session = true;
 	return relmq__db_open(&r->db, &r->servers.mysql, LOCK_WAIT_S, err);
 }
 
@@ -72,6 +74,32 @@ static int64_t lifetime_of(const relmq__reporter *r)
 	return ms > LIFETIME_MIN_MS ? ms : LIFETIME_MIN_MS;
 }
 
+static relmq_code take_running_lock(relmq__db *db, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, "DO CASE");
+	for (int i = 0; i < RELMQ__RUNNING_LOCKS; i++)
+		relmq__buf_addf(&sql, " WHEN GET_LOCK(" RELMQ__RUNNING_LOCK ", 0) THEN 0", i);
+	relmq__buf_adds(&sql, " END");
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Shows this process to `relmq run --until-idle`, and learns whether such a run waits. A server that refuses named
+ * locks has no such run. */
+static relmq_code follow_idle_lock(relmq__reporter *r, relmq_error *err)
+{
+	int64_t holder = 0;
+	relmq_code code =
+	    r->is_new_session && relmq__db_locks_show_liveness(&r->db) ? take_running_lock(&r->db, err) : RELMQ_OK;
+	r->is_new_session = false;
+	if (code == RELMQ_OK)
+		code = relmq__db_number(&r->db, 0, &holder, err, "SELECT IS_USED_LOCK(" RELMQ__IDLE_LOCK ")");
+	atomic_store(&r->is_awaited, holder != 0);
+	return code == RELMQ_EDB && !relmq__db_is_outage(r->db.class) ? RELMQ_OK : code;
+}
+
 /* Writes the heartbeat, and each queue's clock of progress. */
 static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, relmq_error *err)
 {
@@ -94,11 +122,15 @@ int64_t relmq__reporter_store(relmq__reporter *r)
 	if (relmq__reporter_sessions(r).lacking > 0)
 		relmq__db_close(&r->db);
 	if (r->db.mysql == NULL && atomic_load(&r->workers_down) > 0) {
+		atomic_store(&r->is_awaited, false);
+		atomic_store(&r->awaits_workers, true);
 		atomic_store(&r->wants_session, true);
 		return soon_ms;
 	}
 	relmq_code code = open_session(r, &err);
 	atomic_store(&r->wants_session, code != RELMQ_OK);
+	if (code == RELMQ_OK && !r->without_broker)
+		code = follow_idle_lock(r, &err);
 	if (code == RELMQ_OK)
 		code = write_rows(r, &r->db, lifetime_of(r), &err);
 	if (code == RELMQ_OK)
@@ -112,6 +144,7 @@ int64_t relmq__reporter_store(relmq__reporter *r)
 		return asks || r->heartbeat.undecided ? soon_ms : r->interval_ms;
 	}
 	relmq__db_close(&r->db);
+	atomic_store(&r->is_awaited, false);
 	if (r->db.class == RELMQ__DB_RECONNECT || r->db.class == RELMQ__DB_FAIL_OVER)
 		return soon_ms; /* the workers log an outage */
 	if (!atomic_load(&r->wants_session))

@@ -20,18 +20,6 @@ void relmq__liveness_prefix(char prefix[RELMQ__LOCK_NAME_SIZE], const char *proc
 	    prefix, RELMQ__LOCK_NAME_SIZE, RELMQ__LOCK_PREFIX "%s", process + strlen(process) - PROCESS_DIGITS);
 }
 
-/* Whether a free lock shows that its owner's session is gone. It does not where the owner may use another server of a
- * cluster, nor behind a proxy that shares sessions. Such a proxy greets its clients with connection ids of its own. */
-static bool locks_show_liveness(relmq__db *db)
-{
-	relmq_error ignored;
-	relmq__primaries cluster = RELMQ__ONE_PRIMARY;
-	int64_t id = 0;
-	return relmq__db_cluster(db, &cluster, &ignored) == RELMQ_OK && cluster == RELMQ__ONE_PRIMARY &&
-	    relmq__db_number(db, 0, &id, &ignored, "SELECT 0 + CONNECTION_ID()") == RELMQ_OK &&
-	    id == (int64_t) mysql_thread_id(db->mysql);
-}
-
 static bool end_session(relmq__db *db, int64_t id)
 {
 	relmq_error ignored; /* the session may just have ended */
@@ -46,7 +34,7 @@ bool relmq__liveness_take(relmq__db *db, const char *process, unsigned worker)
 	relmq_error ignored;
 	int64_t holder = 0, taken = 0;
 	relmq__liveness_prefix(prefix, process);
-	if (!locks_show_liveness(db) ||
+	if (!relmq__db_locks_show_liveness(db) ||
 	    relmq__db_number(db, 0, &holder, &ignored,
 	        "SELECT IS_USED_LOCK(CONCAT(%s:text, '.%u')), GET_LOCK(CONCAT(%s:text, '#', CONNECTION_ID()), 0)",
 	        prefix, worker, prefix) != RELMQ_OK)

@@ -15,6 +15,7 @@ target_compile_definitions(bench-far PRIVATE _GNU_SOURCE)
 target_link_libraries(bench-far PRIVATE relmq_flags Threads::Threads)
 configure_file(reconcile.py bench-reconcile COPYONLY)
 configure_file(page.py bench-page COPYONLY)
+configure_file(until_idle.py bench-until-idle COPYONLY)
 
 # The handler of `consumer --plugin`. Not linked with the library: relmq-consumer has it.
 add_library(bench_plugin MODULE rig/plugin.c)

@@ -56,6 +56,8 @@ usage: run.sh NAME [ARGS]
   idle [SECONDS]              relmq-publisher with nothing to do (20 s)
     --doorbell                the same
     --busy N                  while another table gets N transactions a second
+  until-idle [MESSAGES]       a whole run of relmq run --until-idle, with and without a broker (10)
+    --rounds N                runs of each kind (20)
   backlog [ROWS]              is the end of a large outbox sent as fast as its start (10000000)
   crowd [PERCENT]             the relay in a table full of rows that must not be sent
                               (of 2 million SENT, 1 million scheduled, 400,000 held; 100 %)
@@ -132,7 +134,7 @@ main() {
 	local name=${1:-} program up=up
 	case $name in
 	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
-	partitions | page | reconcile | peers | direct | scale | outage | binlog | bulk | audit) ;;
+	partitions | page | reconcile | peers | direct | scale | outage | binlog | bulk | audit | until-idle) ;;
 	-h | --help | help)
 		usage
 		return 0

@@ -1,0 +1,259 @@
+/* admin/idle/wait.c - looks again and again, until nothing is due or the time is over. README.md says why no message
+ * is missed. */
+#include <poll.h>
+
+#include "admin/idle/parts.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "db/lock.h"
+#include "program/program.h"
+#include "records/vhost.h"
+#include "schema/migrate.h"
+
+enum {
+	LOCK_WAIT_S = 1,
+	PAUSE_MS = 10, /* between two looks, beyond the time that the last one took */
+	OUTAGE_MS = 200,
+	STOP_MS = 2000,
+	REPORT_SLACK_MS = 1000
+};
+
+static void lower(int64_t *ms, int64_t most_ms)
+{
+	*ms = relmq__earlier(*ms, most_ms);
+}
+
+relmq__settings relmq__idle_settings(const relmq__settings *s, const relmq__idle_options *options)
+{
+	relmq__settings bounded = *s;
+	lower(&bounded.publisher.shutdown_timeout_ms, STOP_MS);
+	lower(&bounded.consumer.shutdown_timeout_ms, STOP_MS);
+	lower(&bounded.mysql.connect_timeout_ms, options->timeout_ms + STOP_MS);
+	lower(&bounded.mysql.read_timeout_ms, options->timeout_ms + STOP_MS);
+	lower(&bounded.rabbitmq.connect_timeout_ms, options->timeout_ms + STOP_MS);
+	lower(&bounded.rabbitmq.send_timeout_ms, options->timeout_ms + STOP_MS);
+	return bounded;
+}
+
+static bool has_broker(const relmq__idle *w)
+{
+	return w->settings->broker != RELMQ__BROKER_NONE;
+}
+
+static relmq_code read_clock(relmq__idle *w, int64_t *us)
+{
+	return relmq__db_number(&w->servers.db, 0, us, &w->servers.err, "SELECT " RELMQ__EPOCH_US("NOW(6)"));
+}
+
+/* --- the servers ----------------------------------------------------------------------------- */
+
+/* Writes the rows without which nothing starts, if a suite has emptied their tables. */
+static relmq_code refill(relmq__idle *w)
+{
+	relmq__remover *r = &w->servers;
+	int64_t has_rows = 0;
+	relmq_code code =
+	    relmq__db_number(&r->db, 0, &has_rows, &r->err, "SELECT 1 FROM outbox_lease, relmq_schema LIMIT 1");
+	if (code == RELMQ_OK && has_rows == 0) {
+		LOG_INFO("relmq", "relmq's tables were emptied, so only this file's queues and bindings are known");
+		code = has_broker(w) ? RELMQ_OK : relmq__broker_row_refill(&r->db, &r->err);
+		if (code == RELMQ_OK)
+			code = relmq__vhost_refill_leases(&r->db, &(relmq__vhost_record){ 0 }, &r->err);
+	}
+	if (code == RELMQ_OK)
+		code = relmq__migrate_refill(&r->db, &r->err);
+	return code == RELMQ_EDB && r->err.native == ER_NO_SUCH_TABLE ? RELMQ_OK : code;
+}
+
+static relmq_code open_database(relmq__idle *w)
+{
+	relmq__remover *r = &w->servers;
+	relmq_code code = relmq__db_open(&r->db, &w->settings->mysql, LOCK_WAIT_S, &r->err);
+	if (code == RELMQ_OK)
+		code = refill(w);
+	if (code == RELMQ_OK)
+		code = relmq__schema_check(&r->db, &r->err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_require(&r->db, "message_deferred", "judged_at", &r->err);
+	if (code == RELMQ_OK && !has_broker(w))
+		code = relmq__broker_row_require_none(&r->db, &r->err);
+	if (code == RELMQ_OK && w->began_us == 0)
+		code = relmq__idle_read_old_probes(w);
+	w->trusts_locks = code == RELMQ_OK && has_broker(w) && relmq__db_locks_show_liveness(&r->db);
+	return code == RELMQ_OK && w->began_us == 0 ? read_clock(w, &w->began_us) : code;
+}
+
+/* Another run may hold the lock, which serves as well. It may end first, so each look tries again. */
+static relmq_code open_servers(relmq__idle *w)
+{
+	relmq__remover *r = &w->servers;
+	relmq_code code = r->db.mysql == NULL ? open_database(w) : RELMQ_OK;
+	if (code != RELMQ_OK || !has_broker(w))
+		return code;
+	code = relmq__db_runf(
+	    &r->db, NULL, &r->err, "DO IF(IS_FREE_LOCK(" RELMQ__IDLE_LOCK "), GET_LOCK(" RELMQ__IDLE_LOCK ", 0), 0)");
+	if (code == RELMQ_OK && r->conn.state == NULL)
+		code = relmq__conn_open_idle(&r->conn, &w->settings->rabbitmq, "relmq until-idle", &r->err);
+	return code;
+}
+
+/* Closes the connections after a failure. False: another try would fail too. */
+static bool recover(relmq__idle *w, relmq_code code)
+{
+	relmq__remover *r = &w->servers;
+	bool may_pass =
+	    code == RELMQ_EDB ? r->db.class != RELMQ__DB_PERMANENT : code == RELMQ_EBROKER || code == RELMQ_ETIMEDOUT;
+	relmq__db_close(&r->db);
+	relmq__conn_close(&r->conn, false);
+	w->calm_us = 0;
+	return may_pass && (r->err.flags & RELMQ_F_FATAL) == 0;
+}
+
+/* --- one look -------------------------------------------------------------------------------- */
+
+/* The application's consumer gets one interval to show itself, because a suite may have deleted its report. */
+static relmq__idle_queue describe(const relmq__idle *w, const char *name)
+{
+	const relmq__consumer_queue *entry = relmq__settings_consumed(w->settings, name);
+	const relmq__queue_row *row = relmq__queue_rows_find(&w->servers.rows, name);
+	const relmq__queue_report *report = relmq__reports_find(&w->reports, name);
+	bool is_live = report != NULL && report->live > 0;
+	bool may_report = (w->now_us - w->began_us) / 1000 < w->settings->consumer.report_interval_ms + REPORT_SLACK_MS;
+	relmq__idle_queue q = { name, entry != NULL ? entry->name : name, .is_reported = entry != NULL || is_live };
+	if (row != NULL && row->inbox[0] != '\0')
+		q.inbox = row->inbox;
+	if (row != NULL && row->pause.since_us != 0)
+		q.obstacle = "the queue is paused";
+	else if (entry != NULL && entry->handler.kind != RELMQ__HANDLER_EMBEDDED)
+		q.is_own = true;
+	else if (!is_live && !(entry != NULL && may_report))
+		q.obstacle = entry != NULL ? "the application's consumer does not run" : "no consumer runs";
+	return q;
+}
+
+/* Visits the file's queues, and those that other files have recorded in this virtual host. */
+static relmq_code each_queue(relmq__idle *w, relmq_code (*visit)(relmq__idle *w, const relmq__idle_queue *q))
+{
+	const relmq__settings *s = w->settings;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < s->dlx.queue_count; i++) {
+		const relmq__idle_queue q = describe(w, s->dlx.queues[i].queue);
+		code = visit(w, &q);
+	}
+	for (size_t i = 0; code == RELMQ_OK && i < w->servers.rows.count; i++) {
+		const relmq__queue_row *row = &w->servers.rows.all[i];
+		const relmq__idle_queue q = describe(w, row->queue);
+		bool is_here = !has_broker(w) || row->vhost[0] == '\0' || strcmp(row->vhost, s->rabbitmq.vhost) == 0;
+		if (is_here && relmq__settings_dlx(s, row->queue) == NULL)
+			code = visit(w, &q);
+	}
+	return code;
+}
+
+static relmq_code read_all(relmq__idle *w)
+{
+	relmq__remover *r = &w->servers;
+	relmq__reports_free(&w->reports);
+	relmq__queue_rows_free(&r->rows);
+	relmq_code code = relmq__reports_read(&r->db, &w->reports, &r->err);
+	if (code == RELMQ_OK)
+		code = read_clock(w, &w->now_us);
+	if (code == RELMQ_OK)
+		code = relmq__queue_rows_read(&r->db, &r->rows, &r->err);
+	if (code == RELMQ_OK)
+		code = relmq__idle_read_tables(w);
+	if (code == RELMQ_OK)
+		code = each_queue(w, relmq__idle_read_deferred);
+	if (code != RELMQ_OK || !has_broker(w))
+		return code;
+	code = relmq__layouts_read(&r->db, &r->layouts, &r->err);
+	if (code == RELMQ_OK)
+		code = relmq__idle_read_consumers(w);
+	return code == RELMQ_OK ? each_queue(w, relmq__idle_read_broker) : code;
+}
+
+static relmq_code look(relmq__idle *w, bool *is_idle)
+{
+	relmq__remover *r = &w->servers;
+	relmq__left before = w->left;
+	w->left = (relmq__left){ 0 };
+	relmq_code code = relmq__db_begin_snapshot(&r->db, true, &r->err);
+	code = relmq__db_finish(&r->db, code == RELMQ_OK ? read_all(w) : code, &r->err);
+	bool is_same = !before.activity.failed && !w->left.activity.failed &&
+	    strcmp(relmq__buf_text(&before.activity), relmq__buf_text(&w->left.activity)) == 0;
+	relmq__left_free(&before);
+	if (code != RELMQ_OK || relmq__left_status(&w->left) == RELMQ__LEFT_DUE) {
+		w->calm_us = 0;
+		return code;
+	}
+	if (has_broker(w) && (w->calm_us == 0 || !is_same))
+		return read_clock(w, &w->calm_us);
+	*is_idle = !w->left.is_unconfirmed;
+	return RELMQ_OK;
+}
+
+/* --- the run --------------------------------------------------------------------------------- */
+
+static void note_unconfirmed(relmq__idle *w)
+{
+	bool is_explained = false;
+	for (size_t i = 0; has_broker(w) && i < w->reports.process_count; i++) {
+		const relmq__process_report *p = &w->reports.processes[i];
+		if (!p->live || p->report.longest_ms == 0)
+			continue;
+		relmq__left_add(
+		    &w->left, RELMQ__LEFT_DUE, "message %s in %s is with its handler", p->report.longest_id, p->queue);
+		is_explained = true;
+	}
+	if (!is_explained && w->left.is_unconfirmed)
+		relmq__left_add(&w->left, RELMQ__LEFT_DUE,
+		    "a consumer has not reported that it is idle; only those of relmq 0.6 or later do");
+}
+
+static int conclude(relmq__idle *w, relmq_code code, bool is_idle)
+{
+	bool is_stopped = atomic_load(w->options->stop);
+	if (code != RELMQ_OK) {
+		(void) relmq__program_fail("run: %s", w->servers.err.text);
+		return code == RELMQ_ECONFIG ? RELMQ__EXIT_USAGE
+		    : is_stopped             ? RELMQ__EXIT_STOPPED
+		                             : RELMQ__EXIT_FAILED;
+	}
+	if (!is_idle) {
+		note_unconfirmed(w);
+		relmq__left_add(
+		    &w->left, RELMQ__LEFT_DUE, "%s", is_stopped ? "the run was stopped" : "the time is over");
+	}
+	relmq__left_print(&w->left);
+	return relmq__left_status(&w->left);
+}
+
+int relmq__idle_run(const relmq__settings *s, const relmq__idle_options *options, int (*start)(void))
+{
+	relmq__idle w = { s, options, .servers = { .settings = s, .err = RELMQ_ERROR_INIT } };
+	int64_t end_ms = relmq__now_ms() + options->timeout_ms;
+	relmq_code code;
+	bool has_started = false, is_idle = false;
+	do {
+		code = open_servers(&w);
+		int error = code == RELMQ_OK && !has_started ? start() : 0;
+		if (error != 0)
+			code = relmq__fail(
+			    &w.servers.err, RELMQ_EINTERNAL, 0, "cannot start a thread: %s", strerror(error));
+		has_started = has_started || code == RELMQ_OK;
+		int64_t began_ms = relmq__now_ms();
+		if (code == RELMQ_OK)
+			code = look(&w, &is_idle);
+		if (is_idle || (code != RELMQ_OK && !recover(&w, code)))
+			break;
+		int64_t pause_ms = code != RELMQ_OK ? OUTAGE_MS : PAUSE_MS + relmq__now_ms() - began_ms;
+		lower(&pause_ms, end_ms - relmq__now_ms());
+		(void) poll(NULL, 0, pause_ms > 0 ? (int) pause_ms : 0);
+	} while (relmq__now_ms() < end_ms && !atomic_load(options->stop));
+	int status = conclude(&w, code, is_idle);
+	relmq__left_free(&w.left);
+	relmq__reports_free(&w.reports);
+	relmq__remover_free(&w.servers);
+	return status;
+}
