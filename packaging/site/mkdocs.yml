@@ -24,6 +24,7 @@ nav:
       - guides/EVENTS.md
       - guides/HANDLERS.md
       - guides/LANGUAGES.md
+      - guides/TESTING.md
       - guides/AMQP_CLIENTS.md
       - guides/ORDER_AND_SCALE.md
       - guides/FAILURES.md
