@@ -165,6 +165,11 @@ class WithoutBroker(Both, Suite):
 
 
 class WithBroker(Both, Suite):
+    def test_no_look_misses_the_one_message_of_a_long_chain(self):
+        self.set_up(queue(EFFECT, NEXT))
+        self.write(500)
+        self.expect_effects(500)
+
     def test_partitions(self):
         self.set_up(queue(SLOW, EFFECT, NEXT, partitions=3))
         for _ in range(2):
