@@ -17,8 +17,8 @@ relmq_code relmq__fail_from(relmq_error *err, relmq_code code, unsigned flags, r
 /** Fills `err` for a failed allocation and returns RELMQ_ENOMEM. */
 relmq_code relmq__fail_nomem(relmq_error *err);
 
-/** For the end of a public function: returns `code`, and copies `failure` to `err` (NULL is allowed) unless the call has
- *  succeeded. Inner functions also write their record for a failure that they recover from, so a public function gives
+/** For the end of a public function: returns `code`, and copies `failure` to `err` (NULL is allowed) if the call has
+ *  failed. Inner functions also write their record for a failure that they recover from, so a public function gives
  *  them one of its own. */
 static inline relmq_code relmq__error_return(relmq_code code, const relmq_error *failure, relmq_error *err)
 {

@@ -27,36 +27,45 @@ relmq_code relmq__guest_fail(
 
 /* The flags are stale after an error, whose packet has none, also once a closed statement has cleared that error.
  * libmariadb reads no flags after a reset or a ping either. Each of these leaves no count of affected rows. */
-relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, relmq_error *err)
+relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, unsigned *last_error, relmq_error *err)
 {
-	if (mysql_errno(mysql) == 0 && mysql_affected_rows(mysql) != UINT64_MAX)
+	*last_error = mysql_errno(mysql);
+	if (*last_error == 0 && mysql_affected_rows(mysql) != UINT64_MAX)
 		return RELMQ_OK;
 	unsigned before = mysql->server_status;
 	relmq__db_clear_tls_errors();
 	relmq__guest_hold(mysql);
-	if (mysql_query(mysql, "DO 0") == 0)
-		return RELMQ_OK;
-	mysql->server_status &= before;
-	return relmq__guest_fail(subject, mysql_errno(mysql), mysql_sqlstate(mysql), mysql_error(mysql), err);
+	MYSQL_RES *rows = mysql_query(mysql, "SHOW ERRORS LIMIT 1") == 0 ? mysql_store_result(mysql) : NULL;
+	if (mysql_errno(mysql) != 0) {
+		mysql->server_status &= before;
+		return relmq__guest_fail(subject, mysql_errno(mysql), mysql_sqlstate(mysql), mysql_error(mysql), err);
+	}
+	MYSQL_ROW row = rows != NULL && mysql_num_fields(rows) > 1 ? mysql_fetch_row(rows) : NULL;
+	if (row != NULL && *last_error == 0)
+		*last_error = (unsigned) relmq__field_number(row[1]);
+	mysql_free_result(rows);
+	return RELMQ_OK;
 }
 
 /* After a deadlock the transaction has ended, and the next statement would commit by itself. With autocommit off it
  * would begin a transaction that lacks the application's earlier changes. */
 relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq_error *err)
 {
+	static const char ended[] = "an earlier error has ended the transaction: roll back";
 	relmq__db_clear_tls_errors();
 	unsigned last = mysql_errno(mysql);
 	if (last == ER_LOCK_DEADLOCK || last == ER_CHECKREAD || last == ER_XA_RBDEADLOCK ||
 	    last == ER_ERROR_DURING_COMMIT || last == RELMQ__ER_MYSQL_ROLLBACK_DURING_COMMIT)
-		return relmq__guest_fail(
-		    subject, last, mysql_sqlstate(mysql), "an earlier error has ended the transaction: roll back", err);
+		return relmq__guest_fail(subject, last, mysql_sqlstate(mysql), ended, err);
 	bool had_begun = (mysql->server_status & SERVER_STATUS_IN_TRANS) != 0;
-	relmq_code code = relmq__guest_refresh(mysql, subject, err);
+	relmq_code code = relmq__guest_refresh(mysql, subject, &last, err);
 	if (code != RELMQ_OK)
 		return code;
-	if (had_begun && (mysql->server_status & (SERVER_STATUS_IN_TRANS | SERVER_STATUS_AUTOCOMMIT)) == 0)
-		return relmq__fail(err, RELMQ_EDB, RELMQ_F_TX_LOST | RELMQ_F_RETRY,
-		    "%s: an earlier error or a reset has ended the transaction: roll back", subject);
+	if (had_begun && last != 0 && (mysql->server_status & SERVER_STATUS_IN_TRANS) == 0) {
+		relmq__guest_hold(mysql); /* with the next line, so that a second call finds the same */
+		mysql->affected_rows = UINT64_MAX;
+		return relmq__guest_fail(subject, last, "40000", ended, err);
+	}
 	if (relmq__guest_in_transaction(mysql))
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ENOTX, 0,

@@ -9,8 +9,9 @@
 /** Is a transaction open, as far as the last answers of the server tell? */
 bool relmq__guest_in_transaction(const MYSQL *mysql);
 
-/** Asks the server for the transaction's state, unless its last answer has told it. `subject` begins an error text. */
-RELMQ_CHECK relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, relmq_error *err);
+/** Asks the server for the transaction's state, unless its last answer has told it. `subject` begins an error text.
+ *  `last_error` gets the number of the error that may have changed that state, or 0. */
+RELMQ_CHECK relmq_code relmq__guest_refresh(MYSQL *mysql, const char *subject, unsigned *last_error, relmq_error *err);
 
 /** Checks that the next statement will belong to the application's transaction. `subject` begins an error text.
  *

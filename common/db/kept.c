@@ -1,24 +1,25 @@
-/* db/kept.c - one list for each session, with the newest entry first. A prepared statement is an entry whose key is its
- * text. */
-#include "db/kept.h"
-
+/* db/kept.c - the functions relmq_session_* of relmq/consumer.h: the prepared statements and other state that an
+ * application's code keeps for a session. That code knows only the MYSQL, so each thread notes the sessions that it has
+ * lent. */
 #include <string.h>
 
 #include <relmq/consumer.h>
 
 #include "base/error.h"
 #include "db/guest.h"
+#include "db/session.h"
 #include "db/tls.h"
 
 /* All clients of a server share max_prepared_stmt_count, which a handler that puts values into its SQL would use up. */
 enum { STATEMENTS_MAX = 100 };
 
 typedef struct relmq__kept {
-	struct relmq__kept *next;
-	const void *key; /* NULL: `state` is the MYSQL_STMT of `sql` */
+	struct relmq__kept *next; /* an older entry */
+	const void *key;          /* NULL: `state` is the MYSQL_STMT of `sql` */
 	void *state;
 	relmq_release_fn release;
-	char sql[];
+	bool is_prepared;
+	char *sql, *database; /* a statement keeps the database that was current when it was prepared */
 } kept;
 
 static _Thread_local relmq__db *lent;
@@ -31,8 +32,12 @@ void relmq__kept_begin_call(relmq__db *db)
 	lent = db;
 }
 
-void relmq__kept_end_call(const relmq__db *db)
+/* After a failure the statements are prepared again: an ALTER TABLE can make one fail for ever. They are not closed,
+ * because that would clear the connection's error, by which the worker tells an outage from a bad message. */
+void relmq__kept_end_call(relmq__db *db, bool succeeded)
 {
+	for (kept *entry = db->kept.newest; entry != NULL && !succeeded; entry = entry->next)
+		entry->is_prepared = false;
 	lent = db->kept.outer;
 }
 
@@ -42,6 +47,8 @@ static void release_entry(kept **link)
 	*link = entry->next;
 	if (entry->release != NULL)
 		entry->release(entry->state);
+	free(entry->sql);
+	free(entry->database);
 	free(entry);
 }
 
@@ -66,30 +73,28 @@ static relmq_code refuse_connection(relmq_error *err)
 	    err, RELMQ_EINVAL, 0, "session: `tx` is not the connection of a handler or step that runs on this thread");
 }
 
-/* Returns the link to the first such entry from `link` on, or the NULL link at the list's end. */
-static kept **find(kept **link, const void *key, const char *sql)
+/* Returns the link to the key's first entry from `link` on, or the NULL link at the list's end. */
+static kept **find(kept **link, const void *key)
 {
-	while (*link != NULL && ((*link)->key != key || strcmp((*link)->sql, sql) != 0))
+	while (*link != NULL && (*link)->key != key)
 		link = &(*link)->next;
 	return link;
 }
 
-static bool add(relmq__db *db, const void *key, const char *sql, void *state, relmq_release_fn release)
+static kept *add(relmq__db *db, const void *key, void *state, relmq_release_fn release)
 {
-	size_t size = strlen(sql) + 1;
-	kept *entry = malloc(sizeof(*entry) + size);
+	kept *entry = malloc(sizeof(*entry));
 	if (entry == NULL)
-		return false;
-	*entry = (kept){ db->kept.newest, key, state, release };
-	memcpy(entry->sql, sql, size);
+		return NULL;
+	*entry = (kept){ .next = db->kept.newest, .key = key, .state = state, .release = release };
 	db->kept.newest = entry;
-	return true;
+	return entry;
 }
 
 void *relmq_session_get(MYSQL *tx, const void *key)
 {
 	relmq__db *db = session_of(tx);
-	const kept *entry = db != NULL && key != NULL ? *find(&db->kept.newest, key, "") : NULL;
+	const kept *entry = db != NULL && key != NULL ? *find(&db->kept.newest, key) : NULL;
 	return entry != NULL ? entry->state : NULL;
 }
 
@@ -100,9 +105,9 @@ relmq_code relmq_session_set(MYSQL *tx, const void *key, void *state, relmq_rele
 		return refuse_connection(err);
 	if (key == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "session: `key` is NULL");
-	if (state != NULL && !add(db, key, "", state, release))
+	if (state != NULL && add(db, key, state, release) == NULL)
 		return relmq__fail_nomem(err);
-	kept **former = find(state != NULL ? &db->kept.newest->next : &db->kept.newest, key, "");
+	kept **former = find(state != NULL ? &db->kept.newest->next : &db->kept.newest, key);
 	if (*former == NULL)
 		return RELMQ_OK;
 	if ((*former)->state == state)
@@ -113,22 +118,40 @@ relmq_code relmq_session_set(MYSQL *tx, const void *key, void *state, relmq_rele
 
 static void close_statement(void *stmt)
 {
-	(void) mysql_stmt_close(stmt);
+	if (stmt != NULL)
+		(void) mysql_stmt_close(stmt);
 }
 
-static MYSQL_STMT *add_statement(relmq__db *db, const char *sql)
+/* Finds or adds the entry. NULL: out of memory. */
+static kept *statement_of(relmq__db *db, const char *sql)
 {
-	MYSQL_STMT *stmt = mysql_stmt_init(db->mysql);
-	if (stmt != NULL && !add(db, NULL, sql, stmt, close_statement)) {
-		close_statement(stmt);
+	const char *database = db->mysql->db != NULL ? db->mysql->db : "";
+	kept *entry;
+	for (entry = db->kept.newest; entry != NULL; entry = entry->next)
+		if (entry->key == NULL && strcmp(entry->sql, sql) == 0 && strcmp(entry->database, database) == 0)
+			return entry;
+	if ((entry = add(db, NULL, NULL, close_statement)) == NULL)
+		return NULL;
+	entry->state = mysql_stmt_init(db->mysql);
+	entry->sql = strdup(sql);
+	entry->database = strdup(database);
+	if (entry->state == NULL || entry->sql == NULL || entry->database == NULL) {
+		release_entry(&db->kept.newest);
 		return NULL;
 	}
-	db->kept.statements += stmt != NULL;
-	return stmt;
+	db->kept.statements++;
+	return entry;
 }
 
-/* A statement whose last use has failed is prepared again: after an ALTER TABLE, it could fail for ever. It is not
- * closed, because that would clear the connection's error, by which the worker tells an outage from a bad message. */
+/* The server would put what mysql_stmt_send_long_data() has sent, and nobody has executed, before the next value. */
+static bool has_long_data(const MYSQL_STMT *stmt)
+{
+	for (unsigned i = 0; stmt->params != NULL && i < stmt->param_count; i++)
+		if (stmt->params[i].long_data_used)
+			return true;
+	return false;
+}
+
 relmq_code relmq_session_prepare(MYSQL *tx, const char *sql, MYSQL_STMT **out, relmq_error *err)
 {
 	if (out != NULL)
@@ -138,16 +161,17 @@ relmq_code relmq_session_prepare(MYSQL *tx, const char *sql, MYSQL_STMT **out, r
 	relmq__db *db = session_of(tx);
 	if (db == NULL)
 		return refuse_connection(err);
-	const kept *entry = *find(&db->kept.newest, NULL, sql);
-	MYSQL_STMT *stmt = entry != NULL ? entry->state : add_statement(db, sql);
-	if (stmt == NULL)
+	kept *entry = statement_of(db, sql);
+	if (entry == NULL)
 		return relmq__fail_nomem(err);
-	if (entry == NULL || mysql_stmt_errno(stmt) != 0) {
+	MYSQL_STMT *stmt = entry->state;
+	if (!entry->is_prepared || mysql_stmt_errno(stmt) != 0 || has_long_data(stmt)) {
 		relmq__db_clear_tls_errors();
-		if (mysql_stmt_prepare(stmt, sql, (unsigned long) strlen(sql)) != 0)
-			return relmq__guest_fail(
-			    "prepare", mysql_stmt_errno(stmt), mysql_stmt_sqlstate(stmt), mysql_stmt_error(stmt), err);
+		entry->is_prepared = mysql_stmt_prepare(stmt, sql, (unsigned long) strlen(sql)) == 0;
 	}
+	if (!entry->is_prepared)
+		return relmq__guest_fail(
+		    "prepare", mysql_stmt_errno(stmt), mysql_stmt_sqlstate(stmt), mysql_stmt_error(stmt), err);
 	*out = stmt;
 	return RELMQ_OK;
 }

@@ -16,7 +16,6 @@
 #include "base/redact.h"
 #include "db/cleartext.h"
 #include "db/client.h"
-#include "db/kept.h"
 #include "db/tls.h"
 #include "settings/login.h"
 
@@ -111,7 +110,7 @@ static int library_failed;
 
 /* mysql_init() would initialize the library at its first call, but that is not thread-safe.
  * A thread that has outlived its bound may still use OpenSSL at exit(), so OpenSSL must free nothing then.
- * A client library may set SIGPIPE to be ignored, which the application's own connections then rely on. A function that
+ * Both client libraries set SIGPIPE to be ignored, which the application's own connections rely on. A function that
  * the application had installed for the signal serves them too, and is put back. */
 static void start_library(void)
 {

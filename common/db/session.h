@@ -61,7 +61,7 @@ typedef struct relmq__db {
 		relmq__isolation_level level; /* in force; never RELMQ__LEVEL_SERVER */
 		bool is_held;                 /* for a handler's transaction */
 	} isolation;
-	struct { /* see db/kept.h */
+	struct { /* see db/kept.c */
 		struct relmq__kept *newest;
 		size_t statements;
 		struct relmq__db *outer; /* the session that the thread had lent before this one */
@@ -261,5 +261,13 @@ RELMQ_CHECK relmq_code relmq__timeout_open(relmq__db *db, relmq_error *err);
 void relmq__timeout_wait(const relmq__db *db, bool waits);
 /** Stops the thread. After a time-out, ends the statement in the server; a silent server delays that by a second. */
 void relmq__timeout_close(relmq__db *db);
+
+/* What an application's code keeps for a session (db/kept.c). */
+
+/** Call before and after the application's code, on its thread. Pairs may nest, as for a step in a handler. */
+void relmq__kept_begin_call(relmq__db *db);
+void relmq__kept_end_call(relmq__db *db, bool succeeded);
+/** Releases all that is kept. Call before the session is closed or reset. */
+void relmq__kept_release(relmq__db *db);
 
 #endif

@@ -12,6 +12,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/log.h"
 #include "base/uuid.h"
 #include "db/client.h"
 #include "db/guest.h"
@@ -46,6 +47,7 @@ typedef struct prepared {
 	unsigned long connection;              /* mysql_thread_id() that `stmt` was made on */
 	char database[4 * IDENTIFIER_MAX + 1]; /* the connection's current database at that time */
 	size_t rows;
+	bool has_warned;
 } prepared;
 
 struct relmq_outbox {
@@ -194,8 +196,15 @@ static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq_error *err)
 		forget_statement(p);
 	relmq_code code = prepare_new(ob, &fresh, p == &ob->delayed, err);
 	if (is_usable && code == RELMQ_EDB &&
-	    (mysql_errno(ob->db) == ER_NO_SUCH_TABLE || mysql_errno(ob->db) == ER_TABLEACCESS_DENIED_ERROR))
+	    (mysql_errno(ob->db) == ER_NO_SUCH_TABLE || mysql_errno(ob->db) == ER_TABLEACCESS_DENIED_ERROR)) {
+		if (!p->has_warned)
+			LOG_WARN(subject,
+			    "database %s has no usable %s, so messages still go to that of %s: if you want that, name the "
+			    "database in the writer's table",
+			    fresh.database, ob->table, p->database);
+		p->has_warned = true;
 		return RELMQ_OK;
+	}
 	forget_statement(p);
 	*p = fresh;
 	return code;

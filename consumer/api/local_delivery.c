@@ -9,7 +9,6 @@
 #include "base/uuid.h"
 #include "consumer/handlers/callback.h"
 #include "consumer/transaction/step.h"
-#include "db/kept.h"
 #include "outbox/json.h"
 #include "records/envelope.h"
 

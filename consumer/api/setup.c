@@ -87,8 +87,8 @@ static relmq_code declare_ladder(relmq__conn *conn, const relmq__dlx_queue *q, r
 	relmq_code code = relmq__ladder_declare(conn, q, err);
 	if (code == RELMQ_OK)
 		RELMQ_LOG(is_new ? RELMQ_LOG_WARN : RELMQ_LOG_INFO, "declare",
-		    "queue %s is %s, but the library neither sets nor verifies its policies: run `relmq setup` with "
-		    "rabbitmq.management_url once, or rabbit-policies/apply.sh",
+		    "queue %s is %s, but the library neither sets nor verifies its policies: unless they are set, "
+		    "run `relmq setup` with rabbitmq.management_url, or rabbit-policies/apply.sh",
 		    q->queue, is_new ? "created" : "declared");
 	return code;
 }

@@ -40,8 +40,7 @@ static bool open_parts(relmq__engine *e)
 	relmq__mailboxes *m = &e->mailboxes;
 	for (unsigned i = 0; i < e->queue_count; i++) {
 		relmq__work_queue_begin(&e->queues[i], i, &e->settings->consumer);
-		e->queues[i].handler->signals.mask = &e->handler_mask;
-		e->queues[i].handler->signals.expects_epipe = e->settings->defaults < RELMQ__DEFAULTS_0_6;
+		e->queues[i].handler->signal_mask = &e->handler_mask;
 	}
 	if (!relmq__mailboxes_open(m, &e->settings->consumer, e->queues, e->queue_count))
 		return false;

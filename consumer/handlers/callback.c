@@ -8,28 +8,27 @@
 #include "base/thread.h"
 #include "consumer/delivery/delivery.h"
 #include "db/client.h"
-#include "db/kept.h"
 #include "outbox/parent.h"
 #include "program/sigpipe.h"
 
 /* The application's code runs with the application's signal mask, because its child processes and threads inherit that.
- * A SIGPIPE that would end the process stays blocked if a statement on `tx` can raise it (program/sigpipe.h). */
+ * A SIGPIPE that would end the process stays blocked, because a statement on `tx` can raise it (program/sigpipe.h). */
 static void begin_call(const relmq__handler *h, relmq__db *db)
 {
 	relmq__kept_begin_call(db);
-	if (h->signals.mask == NULL)
+	if (h->signal_mask == NULL)
 		return;
-	relmq__sigpipe wanted = { .mask = *h->signals.mask };
-	if ((h->signals.expects_epipe || mysql_get_ssl_cipher(db->mysql) != NULL) && relmq__sigpipe_is_fatal())
+	relmq__sigpipe wanted = { .mask = *h->signal_mask };
+	if (relmq__sigpipe_is_fatal())
 		(void) sigaddset(&wanted.mask, SIGPIPE);
 	relmq__sigpipe_release(&wanted);
 }
 
-static void end_call(const relmq__handler *h, const relmq__db *db)
+static void end_call(const relmq__handler *h, relmq__db *db, relmq_verdict verdict)
 {
-	if (h->signals.mask != NULL)
+	if (h->signal_mask != NULL)
 		relmq__thread_block_signals(NULL);
-	relmq__kept_end_call(db);
+	relmq__kept_end_call(db, verdict == RELMQ_DONE);
 }
 
 relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__db *db, relmq__buf *scratch)
@@ -41,7 +40,7 @@ relmq_verdict relmq__callback_run(relmq__handler *h, relmq_delivery *d, relmq__d
 	relmq__outbox_set_trace(d->msg);
 	begin_call(h, db);
 	relmq_verdict verdict = c->fn(d, db->mysql, c->arg);
-	end_call(h, db);
+	end_call(h, db, verdict);
 	relmq__outbox_set_parent(NULL);
 	if (verdict != RELMQ_RETRY)
 		d->handler.retry_after_ms = d->handler.pause_ms = 0;
@@ -66,7 +65,7 @@ relmq_verdict relmq__callback_run_batch(
 		relmq__delivery_begin_run(ds[i]);
 	begin_call(h, db);
 	relmq_verdict verdict = c->batch(ds, n, db->mysql, c->arg);
-	end_call(h, db);
+	end_call(h, db, verdict);
 	for (size_t i = 0; i < n && verdict != RELMQ_RETRY; i++)
 		ds[i]->handler.pause_ms = 0;
 	return verdict;

@@ -47,10 +47,7 @@ struct relmq__handler {
 	atomic_bool changes_session; /* the handler has changed its session, and that was logged once */
 	/* Set by `check` if `only_inserts`: a trigger, a view or a foreign key may make them lock existing rows. */
 	atomic_bool inserts_lock_rows;
-	struct { /* the signals that a worker blocks while the application's code runs: see handlers/callback.c */
-		const sigset_t *mask; /* borrowed; NULL: the handler runs on no worker */
-		bool expects_epipe;   /* the code may rely on a blocked SIGPIPE, as before defaults 0.6 */
-	} signals;
+	const sigset_t *signal_mask; /* borrowed: a worker's while the application's code runs; NULL outside a worker */
 };
 
 static inline bool relmq__handler_is_external(const relmq__handler *h)

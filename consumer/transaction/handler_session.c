@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "db/kept.h"
 
 /* The variables that relmq's statements depend on, besides those that it sets when it opens a session. */
 #define DEFAULTS(X)         \

@@ -17,7 +17,6 @@
 #include "consumer/transaction/handler_session.h"
 #include "db/client.h"
 #include "db/guest.h"
-#include "db/kept.h"
 #include "db/literal.h"
 #include "db/multi_query.h"
 
@@ -242,7 +241,7 @@ static relmq_code call(relmq__db *db, const step *s, relmq_error *err)
 		relmq__timeout_begin(db, s->steps->limit);
 	relmq__kept_begin_call(db);
 	relmq_verdict verdict = s->fn(db->mysql, s->arg);
-	relmq__kept_end_call(db);
+	relmq__kept_end_call(db, verdict == RELMQ_DONE);
 	if (!relmq__multi_query_take_back(db))
 		verdict = RELMQ_RETRY;
 	if (s->steps != NULL && relmq__timeout_end(db))
@@ -387,7 +386,7 @@ static relmq_code take_on(MYSQL *mysql, const step *what, relmq_error *err)
 	if (code != RELMQ_OK)
 		return code;
 	relmq__db db = relmq__guest_session(mysql);
-	if (in_transaction(&db) && (code = relmq__guest_refresh(mysql, "step", err)) != RELMQ_OK)
+	if (in_transaction(&db) && (code = relmq__guest_refresh(mysql, "step", &(unsigned){ 0 }, err)) != RELMQ_OK)
 		return code;
 	if (in_transaction(&db)) /* START TRANSACTION would commit the caller's work */
 		return relmq__fail(err, RELMQ_EINVAL, 0,

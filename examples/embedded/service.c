@@ -105,7 +105,7 @@ int main(int argc, char **argv)
 	check(relmq_consumer_open(&consumer, &consuming, &err), &err);
 	check(relmq_consumer_handle(consumer, "orders", issue_coupon, NULL, &err), &err);
 
-	sigset_t stop;
+	sigset_t stop; /* blocked in all threads, and so in any child process that you add */
 	pthread_t threads[2];
 	(void) sigemptyset(&stop), (void) sigaddset(&stop, SIGINT), (void) sigaddset(&stop, SIGTERM);
 	(void) pthread_sigmask(SIG_BLOCK, &stop, NULL);

@@ -64,7 +64,7 @@ static void serve(const relmq::Config &config, const char *client_file)
 		return RELMQ_DONE;
 	});
 
-	sigset_t stop;
+	sigset_t stop; /* blocked in all threads, and so in any child process that you add */
 	(void) sigemptyset(&stop), (void) sigaddset(&stop, SIGINT), (void) sigaddset(&stop, SIGTERM);
 	(void) pthread_sigmask(SIG_BLOCK, &stop, nullptr);
 	const relmq::Running consuming(consumer, fail);

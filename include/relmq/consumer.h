@@ -86,8 +86,8 @@ typedef enum relmq_verdict {
  * handler MUST NOT call relmq_consumer_close().
  *
  * The handler has the signal mask of the thread that called relmq_consumer_run(), and its child processes inherit that.
- * Unless the process ignores or catches SIGPIPE, that signal is blocked too if `tx` is encrypted, and with "defaults"
- * before 0.6. At other times, relmq's threads block all signals but those of their own faults, such as SIGSEGV.
+ * SIGPIPE is blocked too, if it would end the process. At other times, relmq's threads block all signals but those of
+ * their own faults, such as SIGSEGV.
  *
  * Another thread keeps the broker connection alive meanwhile, but nothing keeps `tx` alive. The server closes `tx`
  * after a minute of silence (or two read time-outs, if that is longer), which counts as a failed attempt.
@@ -409,13 +409,14 @@ RELMQ_API void relmq_delivery_pause_queue(relmq_delivery *d, int64_t pause_ms);
  */
 
 /**
- * Get the session's prepared statement for a text. The call prepares it at its first use, and after a failed use.
+ * Get the session's prepared statement for a text, in the current database. The call prepares it at its first use, and
+ * again after the statement, or a handler on this session, has failed.
  *
  * A session that has more than 100 statements releases its state before the next call, so keep values out of the text.
  *
  * @param tx  as given to the handler or step.
  * @param sql one statement, with ? for each value; copied.
- * @param[out] out borrowed, so never close it; NULL on failure. Bind its parameters and results after each call.
+ * @param[out] out borrowed, so never close it; NULL on failure. Each time, bind its parameters and results anew.
  * @param[out] err may be NULL.
  * @retval RELMQ_EDB    see err->native. Return RELMQ_RETRY.
  * @retval RELMQ_EINVAL an argument is NULL, or the library has not given `tx` to the calling code.

@@ -402,7 +402,7 @@ private:
 	relmq_delivery *d_;
 };
 
-/** Call `handler(Delivery, MYSQL *tx)` from a relmq_handler_fn, such as a plugin's. An exception becomes RELMQ_RETRY. */
+/** Call `handler(Delivery, MYSQL *tx)` from a relmq_handler_fn, such as a plugin's. An exception is a RELMQ_RETRY. */
 template <class Handler> relmq_verdict call_handler(Handler &&handler, relmq_delivery *d, MYSQL *tx) noexcept
 {
 	Delivery delivery(d);

@@ -21,7 +21,7 @@ class Gcc(ServiceCase):
         self.call("cmake", "--install", BUILD, "--prefix", self.folder / "prefix")
         libdir = next(self.folder.rglob("librelmq.so")).parent
         path = {"PKG_CONFIG_PATH": f"{libdir}/pkgconfig:{ENV.get('PKG_CONFIG_PATH', '')}"}
-        cflags, libs = (shlex.split(self.call("pkg-config", what, "relmq", env=path)) for what in ("--cflags", "--libs"))
+        cflags, libs = (shlex.split(self.call("pkg-config", ask, "relmq", env=path)) for ask in ("--cflags", "--libs"))
         self.cflags = [flag if str(self.folder) in flag else flag.replace("-I", "-isystem", 1) for flag in cflags]
         self.libs = libs + [f"-Wl,-rpath,{flag[2:]}" for flag in libs if flag.startswith("-L")]
 

@@ -95,7 +95,7 @@ Test(pool, a_transaction_that_the_pool_has_ended_is_not_open)
 	cr_assert_eq(relmq_inbox_open(&inbox, app, "requests", &err), RELMQ_OK);
 	for (int i = 0; i < 2 * RENEWALS; i++) {
 		const char *begin = i < RENEWALS ? "START TRANSACTION" : "SET autocommit = 0";
-		app_run(begin), renewals[i % RENEWALS]();
+		app_run(begin), app_refused("SELECT no_such_column"), renewals[i % RENEWALS]();
 		cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_ENOTX, "%d: %s", i, err.text);
 		app_run(begin), renewals[i % RENEWALS]();
 		cr_expect_eq(relmq_inbox_claim(inbox, "id", 2, &err), RELMQ_ENOTX, "%d: %s", i, err.text);

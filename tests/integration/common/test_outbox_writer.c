@@ -390,7 +390,7 @@ Test(writer, a_harmless_error_before_it_does_not_matter, QUICK)
 }
 
 /* A wrapper's destructor closes its statement, which clears the connection's error. */
-static void expect_nothing_after_a_forgotten_deadlock(const char *autocommit, relmq_code code)
+static void expect_nothing_after_a_forgotten_deadlock(const char *autocommit)
 {
 	relmq_msg m = message("x");
 	MYSQL_STMT *stmt = mysql_stmt_init(app);
@@ -401,20 +401,22 @@ static void expect_nothing_after_a_forgotten_deadlock(const char *autocommit, re
 	app_run("ROLLBACK");
 	lose_a_deadlock();
 	(void) mysql_stmt_close(stmt);
-	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), code, "%s", err.text);
+	for (int i = 0; i < 2; i++) {
+		cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_EDB, "%s", err.text);
+		cr_expect(err.native == 1213 && err.flags == (RELMQ_F_TX_LOST | RELMQ_F_RETRY));
+	}
 	app_run("COMMIT");
 	cr_expect_eq(rows(), 0);
 }
 
 Test(writer, a_closed_statement_does_not_hide_a_deadlock)
 {
-	expect_nothing_after_a_forgotten_deadlock("SET autocommit = 1", RELMQ_ENOTX);
+	expect_nothing_after_a_forgotten_deadlock("SET autocommit = 1");
 }
 
 Test(writer, a_closed_statement_does_not_hide_a_deadlock_without_autocommit)
 {
-	expect_nothing_after_a_forgotten_deadlock("SET autocommit = 0", RELMQ_EDB);
-	cr_expect_eq(err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY);
+	expect_nothing_after_a_forgotten_deadlock("SET autocommit = 0");
 }
 
 Test(writer, a_refusal_of_the_server_keeps_its_number)

@@ -38,7 +38,7 @@ static int inherited_sockets(void)
 	return count;
 }
 
-/* False unless the thread is one of relmq's. glibc blocks its own signal 32, and all others, around a thread's start. */
+/* False unless the thread is relmq's. glibc blocks its own signal 32, and all others, around a thread's start. */
 static bool read_mask(const char *status, unsigned long long *mask)
 {
 	char text[4096] = "";
@@ -101,7 +101,7 @@ static void run_commands(const relmq_consumer_opts *o)
 }
 
 /* Takes one message through a relay and a consumer, on threads that block only SIGUSR1. */
-static void run_service(const char *config, void (*on_sigpipe)(int))
+static void run_service(void (*on_sigpipe)(int))
 {
 	relmq_publisher *relay;
 	pthread_t thread;
@@ -109,8 +109,7 @@ static void run_service(const char *config, void (*on_sigpipe)(int))
 	sigset_t mask;
 	int sockets = inherited_sockets();
 	relmq_consumer_opts o = options();
-	const relmq_publisher_opts relaying = { sizeof(relaying), NULL, config, o.amqp_uri, o.mysql_dsn };
-	o.config = config;
+	const relmq_publisher_opts relaying = { sizeof(relaying), NULL, NULL, o.amqp_uri, o.mysql_dsn };
 	err = untouched;
 	env_sql(&e, "INSERT INTO message_outbox (routing_key, payload) VALUES ('%s', '')", e.queue);
 	(void) signal(SIGPIPE, on_sigpipe);
@@ -130,7 +129,7 @@ static void run_service(const char *config, void (*on_sigpipe)(int))
 Test(host, is_left_as_it_was, QUICK)
 {
 	unsigned long long mask = 0;
-	run_service("{}", SIG_IGN);
+	run_service(SIG_IGN);
 	cr_expect_eq(seen.own_mask, BIT(SIGUSR1), "a child of the handler inherits %llx", seen.own_mask);
 	cr_expect_leq(seen.sockets, 0);
 	cr_expect_geq(seen.threads, 5);
@@ -141,15 +140,8 @@ Test(host, is_left_as_it_was, QUICK)
 	cr_expect_eq(memcmp(&err, &untouched, sizeof(err)), 0, "%s", err.text);
 }
 
-Test(host, a_handler_made_for_earlier_defaults_survives_a_broken_pipe)
+Test(host, a_sigpipe_that_would_end_the_process_stays_blocked)
 {
-	run_service("{}", SIG_DFL);
+	run_service(SIG_DFL);
 	cr_expect_eq(seen.own_mask, BIT(SIGUSR1) | BIT(SIGPIPE));
-}
-
-Test(host, with_todays_defaults_only_an_encrypted_session_blocks_sigpipe)
-{
-	bool is_encrypted = mysql_get_ssl_cipher(e.db.mysql) != NULL; /* as with MySQL's own client and server */
-	run_service("{\"defaults\":\"0.6\"}", SIG_DFL);
-	cr_expect_eq(seen.own_mask, BIT(SIGUSR1) | (is_encrypted ? BIT(SIGPIPE) : 0));
 }

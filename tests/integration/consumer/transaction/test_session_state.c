@@ -175,3 +175,52 @@ Test(session_state, a_failed_statement_is_prepared_again_and_only_in_a_handler)
 	cr_expect_eq(relmq_session_prepare(e.db.mysql, sql, &stmt, NULL), RELMQ_EINVAL);
 	cr_expect_eq(relmq_session_set(e.db.mysql, sql, sql, NULL, NULL), RELMQ_EINVAL);
 }
+
+static bool execute(MYSQL *tx, const char *sql)
+{
+	MYSQL_STMT *stmt;
+	if (relmq_session_prepare(tx, sql, &stmt, NULL) != RELMQ_OK)
+		return false;
+	bool ran = mysql_stmt_execute(stmt) == 0 && mysql_stmt_store_result(stmt) == 0;
+	(void) mysql_stmt_free_result(stmt); /* clears the statement's error */
+	return ran;
+}
+
+static relmq_verdict read_all_columns(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	static int calls;
+	if (++calls == 3)
+		env_sql(&e, "ALTER TABLE grows ADD more INT");
+	return execute(tx, "SELECT * FROM grows") ? in_handler(d, tx, arg) : RELMQ_RETRY;
+}
+
+Test(session_state, a_statement_recovers_from_a_new_column)
+{
+	env_sql(&e, "CREATE TABLE grows (n INT)");
+	expect_effects(read_all_columns, NULL, 1);
+}
+
+static relmq_verdict use_a_statement_twice(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	MYSQL_STMT *stmt;
+	MYSQL_BIND text = { .buffer_type = MYSQL_TYPE_BLOB };
+	(void) d, (void) arg;
+	for (int i = 0; i < 2; i++) {
+		cr_assert_eq(relmq_session_prepare(tx, "INSERT INTO texts VALUES (?)", &stmt, NULL), RELMQ_OK);
+		cr_assert(mysql_stmt_bind_param(stmt, &text) == 0 && mysql_stmt_send_long_data(stmt, 0, "abc", 3) == 0);
+	}
+	cr_assert_eq(mysql_stmt_execute(stmt), 0, "%s", mysql_stmt_error(stmt));
+	for (int i = 0; i < 3; i++) {
+		cr_assert_eq(mysql_select_db(tx, i == 1 ? "information_schema" : e.name), 0);
+		cr_expect_eq(execute(tx, "SELECT * FROM texts"), i != 1);
+	}
+	return RELMQ_DONE;
+}
+
+Test(session_state, a_statement_keeps_neither_the_data_nor_the_database_of_its_last_use)
+{
+	const relmq_msg m = { sizeof(m), .routing_key = "orders" };
+	env_sql(&e, "CREATE TABLE texts (t BLOB)");
+	cr_expect_eq(relmq_test_deliver(use_a_statement_twice, NULL, &m, 1, e.db.mysql, NULL), RELMQ_DONE);
+	cr_expect_eq(env_number(&e, "SELECT LENGTH(t) FROM texts"), 3);
+}
