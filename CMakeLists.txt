@@ -32,7 +32,7 @@ endif()
 if(PROJECT_IS_TOP_LEVEL) # all but the tests and benchmarks
   add_custom_target(relmq_product)
   foreach(target ${relmq_programs} relmq_shared relmq_static relmq_man_pages relmq_api_pages
-      shop count_plugin pay order_steps tidy)
+      shop count_plugin pay order_steps tidy example_embedded)
     if(TARGET ${target})
       add_dependencies(relmq_product ${target})
     endif()

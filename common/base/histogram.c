@@ -41,3 +41,11 @@ int64_t relmq__histogram_quantile_ms(const relmq_histogram *before, const relmq_
 	}
 	return -1;
 }
+
+int64_t relmq_histogram_quantile_ms(const relmq_histogram *before, const relmq_histogram *now, double of)
+{
+	static const relmq_histogram empty = RELMQ_HISTOGRAM_INIT;
+	before = before != NULL ? before : &empty;
+	int64_t ms = relmq__histogram_quantile_ms(before, now, of);
+	return ms < 0 && now->count != before->count ? INT64_MAX : ms;
+}

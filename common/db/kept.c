@@ -156,8 +156,11 @@ relmq_code relmq_session_prepare(MYSQL *tx, const char *sql, MYSQL_STMT **out, r
 {
 	if (out != NULL)
 		*out = NULL;
-	if (out == NULL || sql == NULL || tx == NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "session: `tx`, `sql` or `out` is NULL");
+	if (out == NULL || sql == NULL)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "session: `sql` or `out` is NULL");
+	if (tx == NULL)
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "session: `tx` is NULL: give relmq_test_deliver() a connection");
 	relmq__db *db = session_of(tx);
 	if (db == NULL)
 		return refuse_connection(err);

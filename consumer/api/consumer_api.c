@@ -24,6 +24,7 @@ struct relmq_consumer {
 	int64_t batch_max;     /* 0: the option is not given */
 	int64_t partitions;    /* 0: the option is not given */
 	int consumers;         /* a relmq__consumers; -1: the option is not given */
+	size_t configured;     /* how many entries of consumer.queues are from the configuration */
 	size_t *entries;       /* for each queue of the engine, its index in consumer.queues */
 	relmq__engine engine;
 };
@@ -118,6 +119,7 @@ relmq_code relmq_consumer_open(relmq_consumer **out, const relmq_consumer_opts *
 		return code;
 	}
 	apply_numbers(c, &o);
+	c->configured = c->settings.consumer.queue_count;
 	*out = c;
 	return RELMQ_OK;
 }
@@ -286,6 +288,10 @@ static void warn_of_kinds(const relmq_consumer *c)
 			    "queue %s: `relmq run` and relmq-consumer would give its messages to the configured %s handler, "
 			    "not to this program's: set \"handler\": {\"kind\": \"embedded\"}",
 			    q->queue, kinds[q->handler.kind]);
+		else if (i >= c->configured && c->configured > 0)
+			LOG_WARN("consumer",
+			    "queue %s has a handler, but is not in consumer.queues: check its name, or add it there",
+			    q->queue);
 		else if (!has_handler(c, i) && is_embedded)
 			LOG_WARN("consumer",
 			    "queue %s is embedded, but has no handler here: call relmq_consumer_handle(), unless another "

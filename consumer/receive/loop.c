@@ -163,6 +163,7 @@ static relmq_code loop(relmq__receiver *r, relmq_error *err)
 		}
 		relmq__receiver_collect(r);
 		atomic_store(&e->stats->in_flight, all_in_flight(r));
+		atomic_store(&e->stats->queues_failing, relmq__tally_failing_queues(e->mailboxes->tally));
 		if (stop_by != 0 && all_in_flight(r) == 0)
 			break;
 		if (stop_by != 0 && relmq__now_ms() >= stop_by)

@@ -19,6 +19,7 @@ void relmq__totals_read(const relmq__totals *s, unsigned workers_up, bool broker
 	out->broker_up = broker_up;
 	relmq__histogram_read(&s->handler, &out->handler);
 	relmq__histogram_read(&s->latency, &out->latency);
+	relmq__histogram_read(&s->due_latency, &out->due_latency);
 }
 
 static void add_tiers(relmq__buf *out, const relmq_consumer_stats *now)

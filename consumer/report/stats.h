@@ -26,7 +26,8 @@
 	X(in_flight)              \
 	X(ladder_up)              \
 	X(ladder_blocked)         \
-	X(ladder_refusing)
+	X(ladder_refusing)        \
+	X(queues_failing)
 
 typedef struct relmq__totals {
 #define X(name) _Atomic uint64_t name;
@@ -35,7 +36,7 @@ typedef struct relmq__totals {
 #undef X
 	_Atomic uint64_t retried_by_tier[RELMQ_TIERS_MAX];
 	_Atomic int64_t clock_ahead_us; /* the database's clock minus the monotonic clock; 0: not known yet */
-	relmq__histogram handler, latency;
+	relmq__histogram handler, latency, due_latency;
 } relmq__totals;
 
 void relmq__totals_read(const relmq__totals *s, unsigned workers_up, bool broker_up, relmq_consumer_stats *out);

@@ -134,8 +134,11 @@ static void count_latency(relmq__tally *t, queue_tally *q, const relmq_delivery 
 	int64_t now_us = relmq__now_us() + ahead_us, due_us = relmq__msg_header_int(d->msg, "x-relmq-due-us", 0);
 	int64_t resumed_us = relmq__earlier(atomic_load(&q->resumed_us), now_us);
 	due_us = resumed_us > due_us ? resumed_us : due_us;
-	if (relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) == 0)
-		relmq__histogram_add(&q->latency, now_us - (due_us > created_us ? due_us : created_us), 1);
+	if (relmq__msg_header_int(d->msg, "x-relmq-replayed", 0) == 0) {
+		int64_t late_us = now_us - (due_us > created_us ? due_us : created_us);
+		relmq__histogram_add(&q->latency, late_us, 1);
+		relmq__histogram_add(&t->stats->due_latency, late_us, 1);
+	}
 	if (relmq_delivery_attempt(d) <= 1)
 		relmq__histogram_add(&t->stats->latency, now_us - created_us, 1);
 }
@@ -401,6 +404,17 @@ static void read_pause_and_calls(const relmq__tally *t, queue_tally *q, relmq__r
 	} else if (keys_ms >= t->burst_ms) {
 		*b = (relmq__report_bottleneck){ RELMQ__CAUSE_PREFETCH, keys_ms, prefetch, prefetch, "" };
 	}
+}
+
+size_t relmq__tally_failing_queues(relmq__tally *t)
+{
+	size_t count = 0;
+	int64_t now_ms = relmq__now_ms();
+	(void) pthread_mutex_lock(&t->queues_lock);
+	for (queue_tally *q = t->queues; q < t->queues + t->queue_count; q++)
+		count += relmq__pauses_last(&q->pauses, atomic_load(&q->done), now_ms);
+	(void) pthread_mutex_unlock(&t->queues_lock);
+	return count;
 }
 
 bool relmq__tally_had_work(relmq__tally *t, size_t queue)

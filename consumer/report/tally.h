@@ -48,6 +48,8 @@ void relmq__tally_nothing_waits(relmq__tally *t, size_t queue);
 /** Notes whether the queue is subscribed. Returns true if that is a change. */
 bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed);
 
+/** For how many queues a pause or a failure, as noted above, still lasts. */
+size_t relmq__tally_failing_queues(relmq__tally *t);
 /** Has a worker ever had a delivery of the queue? */
 bool relmq__tally_had_work(relmq__tally *t, size_t queue);
 relmq__last_effect *relmq__tally_last_effect(relmq__tally *t);

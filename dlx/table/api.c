@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/log.h"
 #include "base/opts.h"
 #include "dlx/parking/resend.h"
 #include "dlx/table/parked_rows.h"
@@ -115,6 +116,9 @@ static relmq_code walk(const relmq__settings *s, relmq__walk *w, relmq_error *er
 		code = relmq__resend_check(s, &rows.db, err);
 	if (code == RELMQ_OK)
 		code = relmq__parked_rows_walk(&rows, w, err);
+	if (code == RELMQ_OK && w->there == 0 && s->dlx.queue_count > 0 && relmq__settings_dlx(s, w->queue) == NULL)
+		LOG_WARN(
+		    "dlx", "queue %s has nothing parked, and is not in the configuration: check its name", w->queue);
 	relmq__parked_rows_close(&rows);
 	return code;
 }

@@ -66,7 +66,10 @@ typedef struct relmq_delivery relmq_delivery;
  *
  * 0 is deliberately not a verdict: if a handler forgets to choose, the message is retried and the reason says so.
  * docs/guides/ORDER_AND_SCALE.md describes what happens to later messages of the same key during a retry.
- */
+
+ *
+ * With "defaults" 0.5 or later, a RETRY costs no attempt while other messages fail too, because that may be an outage:
+ * see the queue's key `on_error`. */
 typedef enum relmq_verdict {
 	RELMQ_DONE = 1,  /**< commit, then ack */
 	RELMQ_RETRY = 2, /**< roll back and try again after a delay; park once max_attempts is reached */
@@ -240,7 +243,7 @@ typedef struct relmq_consumer_stats {
 	/** @name Current state */
 	uint64_t in_flight;       /**< delivered and not yet finished */
 	uint32_t workers_up;      /**< workers that have a database session */
-	uint32_t broker_up;       /**< 1: messages are being delivered */
+	uint32_t broker_up;       /**< 1: connected to the broker; without one, consuming has begun */
 	uint32_t ladder_up;       /**< 1: the failure publisher, which retries and parks, is connected */
 	uint32_t ladder_blocked;  /**< 1: the broker has an alarm; failed messages wait */
 	uint32_t ladder_refusing; /**< 1: a retry tier or the parking queue is full or missing; failed messages wait */
@@ -255,12 +258,18 @@ typedef struct relmq_consumer_stats {
 	/** A counter: deliveries that were dropped as copies although their payload differs from that
 	 * of the first message with their id. Stays 0 in a database that `relmq migrate` has not updated. */
 	uint64_t ids_reused;
+	/** @name Since 0.6 */
+	/** How many queues now wait for the end of an outage, or of relmq_delivery_pause_queue(). Such failures cost no
+	 * attempt, so they do not raise `retried`. */
+	uint64_t queues_failing;
+	/** Like `latency`, but from when a message was due, and without replays. `relmq status` shows this one. */
+	relmq_histogram due_latency;
 } relmq_consumer_stats;
 /** The initializer of a relmq_consumer_stats. */
 #define RELMQ_CONSUMER_STATS_INIT                                                                    \
 	{                                                                                            \
 		sizeof(relmq_consumer_stats), 0, 0, 0, 0, 0, 0, 0, 0, 0, { 0 }, 0, 0, 0, 0, 0, 0, 0, \
-		    RELMQ_HISTOGRAM_INIT, RELMQ_HISTOGRAM_INIT, 0                                    \
+		    RELMQ_HISTOGRAM_INIT, RELMQ_HISTOGRAM_INIT, 0, 0, RELMQ_HISTOGRAM_INIT           \
 	}
 
 /** Copy a consumer's counters and state into `stats`, whose struct_size the caller has set. Any thread, from open()
@@ -453,7 +462,8 @@ RELMQ_API void *relmq_session_get(MYSQL *tx, const void *key);
 /**
  * For the unit tests of an application: call a handler as a worker does, without a broker.
  *
- * @param msg     borrowed, and checked as by relmq_outbox_add(). Its routing_key names the queue.
+ * @param msg     borrowed, and checked as by relmq_outbox_add(). Its routing_key is also the result of
+ *     relmq_delivery_queue(). For an event, set its exchange too.
  * @param attempt the value of relmq_delivery_attempt(); 1 for the first attempt.
  * @param tx      passed to the handler unchanged: a connection with an open transaction, which the test ends itself;
  *     or NULL, if the handler does not use the database. This function neither uses nor checks `tx`.

@@ -4,6 +4,8 @@
 
 #include <stdint.h>
 
+#include <relmq/error.h>
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -35,6 +37,17 @@ typedef struct relmq_histogram {
 			0    \
 		}            \
 	}
+
+/**
+ * Find a quantile of the durations that were added between two readings. Any thread; never blocks.
+ *
+ * @param before the earlier reading; NULL: all durations count.
+ * @param now    the later reading.
+ * @param of     above 0 and at most 1, such as 0.99.
+ * @return the upper bound of the quantile's bucket, in milliseconds; INT64_MAX for the last bucket. -1: no duration was
+ *     added.
+ */
+RELMQ_API int64_t relmq_histogram_quantile_ms(const relmq_histogram *before, const relmq_histogram *now, double of);
 
 #ifdef __cplusplus
 }

@@ -5,6 +5,10 @@
  * committed with your change, so both exist or neither does. (relmq-consumer and relmq/consumer.h make this claim for
  * each message themselves.)
  *
+ * The inbox stores no result: to answer a repeated request, store yours under the id, in the same transaction. Ids stay
+ * until `relmq purge ids NAME --older-than AGE --yes` deletes them. A pool can keep an inbox for each connection, also
+ * through a reset, or a new connection in the same MYSQL.
+ *
  * OWNERSHIP  Every pointer passed in is borrowed for the duration of the call.
  * THREADS    One thread at a time may use a relmq_inbox and its MYSQL*.
  * BLOCKING   Only relmq_inbox_claim().

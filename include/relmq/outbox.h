@@ -74,7 +74,9 @@ typedef struct relmq_msg {
 	size_t body_len;             /**< the size of `body` in bytes */
 	const relmq_header *headers; /**< an array; NULL: none */
 	size_t header_count;         /**< the number of `headers` */
-	int64_t delay_ms; /**< 0: publish as soon as committed. At most ten years, and not beyond 2038-01-19 */
+	/** 0: publish as soon as committed. At most ten years, and not beyond 2038-01-19. Later messages of the key do
+	 * not wait for a delayed one. */
+	int64_t delay_ms;
 	const char *type; /**< NULL: none; 0..255 bytes */
 	/** @name AMQP properties
 	 * A text has 0..255 bytes of UTF-8; NULL or "" is none. */

@@ -58,3 +58,8 @@ class SharedFile(ServiceCase):
                      "! consumer: queue orders: `relmq run` and relmq-consumer would give its messages to the",
                      "! consumer: queue mail is embedded, but has no handler here"):
             self.assertIn(line, service.log())
+
+    def test_the_log_names_a_mistyped_queue(self):
+        self.without_broker()
+        self.config["consumer"]["queues"][0]["queue"] = "order"
+        self.until_logged(self.start_service(SERVICE), "queue orders has a handler, but is not in consumer.queues")

@@ -169,6 +169,22 @@ static void an_exception_of_a_handler_rolls_back(const relmq::Config &config, MY
 	assert(batches > 0);
 }
 
+static void a_delay_is_no_latency(const relmq::Config &config, MYSQL *db)
+{
+	relmq::Consumer consumer(config);
+	consumer.handle("batches", [](auto, MYSQL *) { return RELMQ_DONE; });
+	const relmq::Running consuming(consumer, fail);
+	until([&] { return consumer.stats().broker_up == 1; });
+	query(db,
+	    "INSERT INTO message_outbox (routing_key, payload, status, created_at, next_retry_at)"
+	    " VALUES ('batches', '', 4, NOW() - INTERVAL 1 HOUR, NOW())");
+	until([&] { return consumer.stats().latency.count == 1 && consumer.stats().due_latency.count == 1; });
+	const relmq_consumer_stats now = consumer.stats();
+	assert(relmq_histogram_quantile_ms(nullptr, &now.latency, 0.99) == INT64_MAX);
+	assert(relmq_histogram_quantile_ms(nullptr, &now.due_latency, 0.99) <= 60000);
+	assert(relmq_histogram_quantile_ms(&now.latency, &now.latency, 0.99) == -1);
+}
+
 static void parked_messages_have_the_texts(const relmq::Config &config)
 {
 	relmq::Dlx dlx(config);
@@ -228,6 +244,7 @@ try {
 	an_own_transaction_writes_and_claims(db.get());
 	an_exception_of_a_handler_rolls_back(config, db.get(), relay);
 	parked_messages_have_the_texts(config);
+	a_delay_is_no_latency(config, db.get());
 	assert(lines > 0);
 } catch (const std::exception &e) {
 	fail(e);

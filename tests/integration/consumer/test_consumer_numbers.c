@@ -128,3 +128,26 @@ Test(consumer_api, a_parking_queue_that_is_gone, GATE)
 	EVENTUALLY(SOON_MS, stats().parked == 1 && stats().ladder_refusing == 0);
 	end();
 }
+
+static atomic_bool is_down;
+
+static relmq_verdict fail_while_down(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	return is_down ? RELMQ_RETRY : write_effect(d, tx, arg);
+}
+
+Test(consumer_api, an_outage_shows_as_a_failing_queue)
+{
+	app a = { 0 };
+	relmq_consumer_opts o = options();
+	o.config = "{\"defaults\":\"0.6\"}";
+	is_down = true;
+	put_numbered(&e, e.queue, 1, 10, 10, NULL);
+	cr_assert_eq(relmq_consumer_open(&consumer, &o, NULL), RELMQ_OK);
+	cr_assert_eq(relmq_consumer_handle(consumer, e.queue, fail_while_down, &a, NULL), RELMQ_OK);
+	begin();
+	EVENTUALLY(SOON_MS, stats().queues_failing == 1);
+	is_down = false;
+	EVENTUALLY(SOON_MS, stats().effects == 10 && stats().queues_failing == 0);
+	end();
+}
