@@ -6,10 +6,30 @@
 #include "records/broker_row.h"
 #include "schema/migrate.h"
 
-/* A dump creates a table just before it locks and fills it. A row written in between would stop the load. */
-enum { REFILL_AFTER_MS = 100 };
+enum { REFILL_AFTER_MS = 100 }; /* so that a suite can finish emptying, or write its own rows */
 
-/* The broker comes first: without its row, the leases' epochs mean that the outbox uses RabbitMQ. */
+static relmq_code read_creation(relmq__db *db, int64_t *created_s, relmq_error *err)
+{
+	return relmq__db_number(db, 0, created_s, err,
+	    "SELECT UNIX_TIMESTAMP(create_time) FROM information_schema.tables"
+	    " WHERE table_schema = DATABASE() AND table_name = 'outbox_lease'");
+}
+
+/* A restore creates the tables anew, and a row of the relay's would stop their load. So new tables count as emptied
+ * only once the application has written a message into them. */
+static relmq_code is_emptied(relmq__emptied *e, relmq__db *db, bool *is, relmq_error *err)
+{
+	int64_t created_s = 0, is_used = 1;
+	relmq_code code = read_creation(db, &created_s, err);
+	if (code == RELMQ_OK && created_s != e->created_s)
+		code = relmq__db_number(db, 0, &is_used, err,
+		    "SELECT UNIX_TIMESTAMP(created_at) >= %lld FROM message_outbox ORDER BY id DESC LIMIT 1",
+		    (long long) created_s);
+	*is = code == RELMQ_OK && is_used != 0;
+	e->created_s = *is ? created_s : e->created_s;
+	return code;
+}
+
 static relmq_code refill(relmq__emptied *e, relmq__db *db, bool lacks_leases, relmq_error *err)
 {
 	relmq_code code = e->had_broker ? relmq__broker_row_refill(db, err) : RELMQ_OK;
@@ -30,14 +50,20 @@ relmq_code relmq__emptied_refill(relmq__emptied *e, relmq__db *db, relmq_error *
 	relmq_code code = relmq__db_number(db, 0, &leases, err, "SELECT COUNT(*) FROM outbox_lease");
 	if (code == RELMQ_OK && e->had_broker)
 		code = relmq__db_number(db, 0, &brokers, err, "SELECT COUNT(*) FROM relmq_broker");
-	e->had_leases = e->had_leases || leases > 0;
+	if (code == RELMQ_OK && leases > 0 && !e->had_leases)
+		code = read_creation(db, &e->created_s, err);
+	e->had_leases = e->had_leases || (leases > 0 && code == RELMQ_OK);
 	bool lacks_leases = e->had_leases && leases == 0;
 	if (code == RELMQ_OK && (lacks_leases || (e->had_broker && brokers == 0))) {
 		if (due_ms == 0 || relmq__now_ms() < due_ms) {
 			e->refill_at_ms = due_ms != 0 ? due_ms : relmq__now_ms() + REFILL_AFTER_MS;
 			return RELMQ_OK;
 		}
-		code = refill(e, db, lacks_leases, err);
+		bool may_write = false;
+		e->has_refilled = false;
+		code = is_emptied(e, db, &may_write, err);
+		if (may_write)
+			code = refill(e, db, lacks_leases, err);
 	}
 	if (code == RELMQ_OK && e->has_refilled) /* each time, because a suite empties one table after another */
 		code = relmq__migrate_refill(db, err);

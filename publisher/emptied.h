@@ -11,6 +11,7 @@ typedef struct relmq__emptied {    /* zero at first */
 	relmq__vhost_record vhost; /* as last read; set by the caller */
 	bool had_broker;           /* relmq_broker has said "none"; set by the caller */
 	bool had_leases, has_refilled;
+	int64_t created_s;    /* of the table outbox_lease in which the relay first saw rows, or last wrote them */
 	int64_t refill_at_ms; /* 0: no rows are missing */
 } relmq__emptied;
 

@@ -25,6 +25,7 @@ typedef enum state {
 	UNREADABLE,
 	RETRYING,
 	NO_SERVICE,
+	UNTRIED,
 	SCHEDULED,
 	BEHIND_REFUSED,
 	BEHIND_FAILED,
@@ -48,6 +49,7 @@ static const struct {
 	[UNREADABLE] = { RELMQ__LEFT_FAILED, "row", "of", "cannot be sent" },
 	[RETRYING] = { RELMQ__LEFT_FAILED, "message", "in", "is retried" },
 	[NO_SERVICE] = { RELMQ__LEFT_FAILED, "message", "in", "is retried as in an outage" },
+	[UNTRIED] = { RELMQ__LEFT_FAILED, "message", "in", "waits for the end of an outage" },
 	[SCHEDULED] = { RELMQ__LEFT_WAITS, "message", "for", "is scheduled, and due" },
 	[BEHIND_REFUSED] = { RELMQ__LEFT_WAITS, "message", "for", "is behind a refused message" },
 	[BEHIND_FAILED] = { RELMQ__LEFT_WAITS, "message", "in", "is behind an earlier message of its key" },
@@ -186,9 +188,9 @@ relmq_code relmq__idle_read_deferred(relmq__idle *w, const relmq__idle_queue *q)
 	relmq__sql_addf(&sql,
 	    " WHEN f.judged_at IS NOT NULL AND COALESCE(f.failing_since, f.judged_at) <= " TIME
 	    " AND EXISTS (SELECT 1" IN_OUTAGE " AND consumer = %s:bytes AND next_attempt_at > " TIME ")"
-	    " THEN IF(d.position <> f.position, %d, %d) ELSE %d END,",
+	    " THEN IF(d.position <> f.position, %d, IF(d.reason <> '', %d, %d)) ELSE %d END,",
 	    (long long) (w->now_us - w->options->within_ms * 1000), q->inbox, (long long) w->old_probes_us,
-	    BEHIND_FAILED, NO_SERVICE, due);
+	    BEHIND_FAILED, NO_SERVICE, UNTRIED, due);
 	relmq__sql_addf(&sql, " d.msg_id, %s:bytes, d.reason, " SECONDS_TO("f.next_attempt_at"), q->name);
 	relmq__sql_addf(
 	    &sql, " FROM message_deferred d" RELMQ__SQL_JOIN_FIRST_ROW " WHERE d.consumer = %s:bytes", q->inbox);

@@ -16,7 +16,8 @@ enum {
 	PAUSE_MS = 10, /* between two looks, beyond the time that the last one took */
 	OUTAGE_MS = 200,
 	STOP_MS = 2000,
-	REPORT_SLACK_MS = 1000
+	REPORT_SLACK_MS = 1000,
+	FAILING_MS = 3000
 };
 
 static void lower(int64_t *ms, int64_t most_ms)
@@ -63,7 +64,7 @@ static relmq_code refill(relmq__idle *w)
 	}
 	if (code == RELMQ_OK)
 		code = relmq__migrate_refill(&r->db, &r->err);
-	return code == RELMQ_EDB && r->err.native == ER_NO_SUCH_TABLE ? RELMQ_OK : code;
+	return code == RELMQ_EDB && r->db.class == RELMQ__DB_PERMANENT ? RELMQ_OK : code; /* the next checks tell */
 }
 
 static relmq_code open_database(relmq__idle *w)
@@ -112,6 +113,22 @@ static bool recover(relmq__idle *w, relmq_code code)
 
 /* --- one look -------------------------------------------------------------------------------- */
 
+/* A failing queue tries one message at a time, with growing pauses. With a broker the others are deferred as failed;
+ * without one their rows stay due. */
+static bool keeps_failing(const relmq__idle *w, const char *queue)
+{
+	for (size_t i = 0; !has_broker(w) && i < w->reports.process_count; i++) {
+		const relmq__process_report *p = &w->reports.processes[i];
+		const relmq__report_bottleneck *b = &p->report.bottleneck;
+		int64_t in_this_run_ms = relmq__earlier(b->for_ms, p->reported_at_ms - w->began_us / 1000);
+		if (p->live && strcmp(p->queue, queue) == 0 &&
+		    (b->cause == RELMQ__CAUSE_PAUSE || b->cause == RELMQ__CAUSE_REFUSAL) &&
+		    in_this_run_ms >= w->options->within_ms + FAILING_MS)
+			return true;
+	}
+	return false;
+}
+
 /* The application's consumer gets one interval to show itself, because a suite may have deleted its report. */
 static relmq__idle_queue describe(const relmq__idle *w, const char *name)
 {
@@ -125,6 +142,8 @@ static relmq__idle_queue describe(const relmq__idle *w, const char *name)
 		q.inbox = row->inbox;
 	if (row != NULL && row->pause.since_us != 0)
 		q.obstacle = "the queue is paused";
+	else if (keeps_failing(w, name))
+		q.obstacle = "the handler keeps failing";
 	else if (entry != NULL && entry->handler.kind != RELMQ__HANDLER_EMBEDDED)
 		q.is_own = true;
 	else if (!is_live && !(entry != NULL && may_report))

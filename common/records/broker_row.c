@@ -7,8 +7,9 @@
 #include "base/error.h"
 #include "records/report.h"
 
-/* Has a relay ever run here? Relays of 0.3.0 and earlier write no row in relmq_broker, but raise a lease's epoch. */
-#define HAS_RUN "EXISTS (SELECT 1 FROM outbox_lease WHERE epoch > 0)"
+/* Has a relay ever run here? Relays of 0.3.0 and earlier write no row in relmq_broker, but raise a lease's epoch.
+ * The far higher epochs of relmq__vhost_refill_leases() say nothing about the broker. */
+#define HAS_RUN "EXISTS (SELECT 1 FROM outbox_lease WHERE epoch BETWEEN 1 AND 1000000000000)"
 
 static const char *name_of(int broker)
 {

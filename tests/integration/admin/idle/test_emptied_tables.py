@@ -58,6 +58,17 @@ class Both:
             self.flows()
         self.stop(daemon)
 
+    def test_a_table_that_is_created_anew_stays_empty_until_a_new_message(self):
+        daemon = self.running(publisher={"lease": "2s"})
+        self.until_sql("SELECT NOW() > create_time FROM information_schema.tables"
+                       " WHERE table_schema = DATABASE() AND table_name = 'outbox_lease'", 1)
+        self.sql("CREATE TABLE fresh LIKE outbox_lease; RENAME TABLE outbox_lease TO dumped, fresh TO outbox_lease")
+        self.until_sql(f"SELECT expires_at > '{self.sql('SELECT NOW(6)')}' + INTERVAL 4 SECOND FROM outbox_relay", 1)
+        self.assertEqual(self.number("SELECT COUNT(*) FROM outbox_lease"), 0)  # a restore can load its rows
+        self.empty()
+        self.flows()
+        self.stop(daemon)
+
     def test_the_next_run_until_idle(self):
         self.set_up(BOUND)
         versions = self.sql(VERSIONS)
@@ -70,6 +81,14 @@ class Both:
 
 class WithoutBroker(Both, Suite):
     servers = ("mysql",)
+
+    def test_leases_that_were_written_again_do_not_choose_rabbitmq(self):
+        self.set_up(BOUND)
+        self.empty()
+        self.expect_effects(0)
+        self.sql("TRUNCATE relmq_broker")
+        self.call("relmq", "setup")
+        self.assertEqual(self.sql("SELECT broker FROM relmq_broker"), "none")
 
     def test_tables_that_lack_a_migration_are_not_recorded_as_complete(self):
         self.set_up()

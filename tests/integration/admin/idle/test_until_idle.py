@@ -96,6 +96,12 @@ class Both:
         self.expect_effects(0)
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_inbox WHERE state = 1"), 6)  # effects
 
+    def test_many_messages_for_a_dead_service_do_not_use_up_the_time(self):
+        self.set_up(queue(handler={"kind": "http", "url": f"http://127.0.0.1:{self.dead_port}/"}))
+        for n in range(40):
+            self.write(n)
+        self.assertRegex(self.expect_effects(0, status=5), "^failed: .*outage: .")
+
     def test_a_saga(self):
         steps = [{"name": name, "command": name, "optional": True} for name in ("stock", "mail")]
         self.set_up(queue(name="stock"), queue(name="mail"),
