@@ -1,4 +1,5 @@
 /* service.c - a complete service in one process. It places an order every 50 ms, and issues one coupon for each. */
+#include <limits.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -93,7 +94,8 @@ int main(int argc, char **argv)
 	relmq_error err;
 	relmq_publisher *relay;
 	relmq_consumer *consumer;
-	if (argc != 3)
+	char client_file[PATH_MAX]; /* libmysqlclient ignores a bare name, and both libraries a missing file */
+	if (argc != 3 || realpath(argv[2], client_file) == NULL)
 		fail("usage: service relmq.json client.cnf");
 	const relmq_setup_opts setup = { sizeof(setup), .config_file = argv[1] }; /* it has "defaults": "0.6" */
 	const relmq_publisher_opts relaying = { sizeof(relaying), .config_file = argv[1] };
@@ -112,7 +114,7 @@ int main(int argc, char **argv)
 	if (pthread_create(&threads[0], NULL, run_relay, relay) != 0 ||
 	    pthread_create(&threads[1], NULL, run_consumer, consumer) != 0)
 		fail("cannot start a thread");
-	place_orders(argv[2], &stop);
+	place_orders(client_file, &stop);
 
 	relmq_publisher_stop(relay);
 	relmq_consumer_stop(consumer);

@@ -1,6 +1,7 @@
 /* service.cpp - the service of service.c, in C++17. It places an order every 50 ms, and issues one coupon for each. */
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <iostream>
 
 #include <relmq/relmq.hpp>
@@ -77,7 +78,9 @@ int main(int argc, char **argv)
 	try {
 		if (argc != 3)
 			throw std::invalid_argument("usage: service relmq.json client.cnf");
-		serve(relmq::Config{ argv[1] }, argv[2]); /* the file has "defaults": "0.6" */
+		/* libmysqlclient ignores a bare name, and both libraries a missing file. */
+		const auto client_file = std::filesystem::canonical(argv[2]);
+		serve(relmq::Config{ argv[1] }, client_file.c_str()); /* relmq.json has "defaults": "0.6" */
 	} catch (const std::exception &e) {
 		fail(e);
 	}

@@ -45,8 +45,8 @@ class Gcc(ServiceCase):
         self.sql("CREATE TABLE effects (what VARCHAR(40))")
         self.configure(consumer={"workers": 1, "queues": [
             {"queue": queue, "max_attempts": 1, "handler": {"kind": "embedded"}} for queue in ("orders", "batches")]})
-        self.assertEqual(self.call("./program", self.file, "client.cnf"), "")
-        self.assertEqual(self.call("./program", self.file, "client.cnf", "outlast"), "")
+        self.assertEqual(self.call("./program", self.file, "./client.cnf"), "")
+        self.assertEqual(self.call("./program", self.file, "./client.cnf", "outlast"), "")
         self.assertEqual(self.sql("SELECT what, COUNT(*) FROM effects GROUP BY 1 ORDER BY 1"),
                          "batched 50\nfirst step 1\ngood 1\nown step 1\nwritten 1")
 
