@@ -38,7 +38,8 @@ Test(consumer_stats, states_are_now_and_means_since_the_last_line)
 	cr_expect_eq(number(root, "handler_p99_ms"), 1);
 	cr_expect_eq(number(root, "p50_ms"), -1, "none in between");
 	cr_expect_eq(json_array_size(json_object_get(root, "retried_by_tier")), 3);
-	cr_expect_eq(json_object_size(root), 22);
+	cr_expect_eq(json_object_size(root), 23);
+	cr_expect(json_is_integer(json_object_get(root, "queues_failing")));
 	json_decref(root);
 	relmq__buf_free(&text);
 }
