@@ -93,6 +93,7 @@ list(APPEND relmq_library_sources
     consumer/worker/outcome.c
     consumer/worker/pace.c
     consumer/worker/peers.c
+    consumer/worker/purge.c
     consumer/worker/run.c
     consumer/worker/run_external.c
     consumer/worker/run_transaction.c

@@ -15,17 +15,24 @@ typedef struct relmq__expiring {
 	const char *only;         /* a further condition, beginning with " AND"; or "" */
 } relmq__expiring;
 
-typedef struct relmq__expiry_page {
+/* Those of one name that have expired. */
+typedef struct relmq__expired {
+	const relmq__expiring *rows;
 	const char *name;
 	int64_t retention_ms;
+} relmq__expired;
+
+typedef struct relmq__expiry_page {
 	size_t limit;     /* the most rows to delete */
-	char after[32];   /* the time up to which earlier pages have purged, which each page moves on; "": not begun */
+	int64_t after_us; /* the time up to which earlier pages have purged, which each page moves on; 0: not begun */
 	size_t found;     /* result: the expired rows of this page. At `limit`, more may follow. */
 	uint64_t deleted; /* result */
 } relmq__expiry_page;
 
+/** Appends a column to a SELECT, which an empty `sql` begins. The column is NULL if no row has expired. */
+void relmq__expiry_add_look(relmq__buf *sql, const relmq__expired *e);
 /** Locks and deletes one page, inside the caller's transaction. Uses the purger's buffers. */
 RELMQ_CHECK relmq_code relmq__expiry_delete(
-    relmq__db *db, relmq__purger *p, const relmq__expiring *rows, relmq__expiry_page *page, relmq_error *err);
+    relmq__db *db, relmq__purger *p, const relmq__expired *e, relmq__expiry_page *page, relmq_error *err);
 
 #endif

@@ -22,17 +22,17 @@ relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, relmq_error *er
 	return code;
 }
 
-void relmq__purger_pause(relmq__purger *p, int64_t began_ms, int factor)
+int64_t relmq__purge_next_page_ms(int64_t began_ms, int factor)
 {
 	int64_t now = relmq__now_ms();
 	int64_t ms = relmq__rest_ms(now - began_ms, factor);
-	p->next_ms = now + (ms > PAGE_MIN_MS ? ms : PAGE_MIN_MS);
+	return now + (ms > PAGE_MIN_MS ? ms : PAGE_MIN_MS);
 }
 
-void relmq__purger_end_round(relmq__purger *p, int64_t retention_ms)
+int64_t relmq__purge_next_round_ms(int64_t retention_ms)
 {
 	int64_t ms = retention_ms / ROUND_PARTS;
-	p->next_ms = relmq__now_ms() + (ms < ROUND_MIN_MS ? ROUND_MIN_MS : ms > ROUND_MAX_MS ? ROUND_MAX_MS : ms);
+	return relmq__now_ms() + (ms < ROUND_MIN_MS ? ROUND_MIN_MS : ms > ROUND_MAX_MS ? ROUND_MAX_MS : ms);
 }
 
 bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq_error *err,

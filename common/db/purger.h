@@ -23,21 +23,19 @@ RELMQ_CHECK relmq_code relmq__db_in_pages(relmq__db *db, relmq__pages pages, rel
 
 enum {                         /* the pause after a page, as a multiple of the page's time */
 	RELMQ__PURGE_IDLE = 1, /* the thread has no other work */
-	RELMQ__PURGE_LATE = 3, /* rows arrive faster than they are purged */
 	RELMQ__PURGE_BUSY = 9
 };
 
 /* A zeroed struct is ready for use. */
 typedef struct relmq__purger {
-	int64_t next_ms;     /* when the next page is due */
 	bool refused;        /* the server's refusal has been logged */
 	relmq__buf sql, ids; /* for the owner: a statement, and the list of a page's rows */
 } relmq__purger;
 
-/** Sets when the next page is due: after `factor` times the time since `began_ms`, but between 20 ms and 10 s. */
-void relmq__purger_pause(relmq__purger *p, int64_t began_ms, int factor);
-/** Sets when the next round is due: after a tenth of the retention, but between 100 ms and a minute. */
-void relmq__purger_end_round(relmq__purger *p, int64_t retention_ms);
+/** When the next page is due: after `factor` times the time since `began_ms`, but between 20 ms and 10 s. */
+int64_t relmq__purge_next_page_ms(int64_t began_ms, int factor);
+/** When the next round is due: after a tenth of the retention, but between 100 ms and a minute. */
+int64_t relmq__purge_next_round_ms(int64_t retention_ms);
 /** After a failed page. True: the server refused it (a lock, a deadlock, a missing privilege), which only delays the
  *  purge. The first permanent refusal is logged as "`subject` not purged: ...", unless `subject` is NULL. */
 bool relmq__purger_tolerates(relmq__purger *p, const relmq__db *db, relmq_code code, const relmq_error *err,

@@ -52,6 +52,12 @@ typedef struct relmq__work_queue {
 		relmq__buf names; /* the exchange and the routing key of each, both with a NUL */
 	} foreign;
 
+	struct relmq__expiry_walk {  /* the purge of each kind of row, which the workers share: see worker/purge.c */
+		atomic_bool is_open; /* expired rows may be left */
+		_Atomic int64_t after_us; /* see relmq__expiry_page */
+		_Atomic uint64_t covered; /* the count of done messages for which rows have been deleted */
+	} walks[7];
+
 	/* Written by the receiver. */
 	_Atomic size_t unacked; /* unfinished deliveries from the broker, or from the key scheduler without one */
 	bool refuses_timeout;   /* the queue refused x-consumer-timeout */

@@ -37,6 +37,7 @@ typedef struct relmq__totals {
 	_Atomic uint64_t retried_by_tier[RELMQ_TIERS_MAX];
 	_Atomic int64_t clock_ahead_us; /* the database's clock minus the monotonic clock; 0: not known yet */
 	relmq__histogram handler, latency, due_latency;
+	atomic_bool purge_refused; /* a worker has logged that the server refuses the purge */
 } relmq__totals;
 
 void relmq__totals_read(const relmq__totals *s, unsigned workers_up, bool broker_up, relmq_consumer_stats *out);

@@ -214,6 +214,11 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 		t->stats->deferred++;
 }
 
+uint64_t relmq__tally_done(relmq__tally *t, size_t queue)
+{
+	return atomic_load(&t->queues[queue].done);
+}
+
 /* --- workers and calls ----------------------------------------------------------------------- */
 
 static void note_oldest(oldest *o, const relmq_delivery *d, uint64_t turn)

@@ -50,6 +50,8 @@ bool relmq__tally_subscribed(relmq__tally *t, size_t queue, bool subscribed);
 
 /** For how many queues a pause or a failure, as noted above, still lasts. */
 size_t relmq__tally_failing_queues(relmq__tally *t);
+/** How many messages of the queue have had their effect. */
+uint64_t relmq__tally_done(relmq__tally *t, size_t queue);
 /** Has a worker ever had a delivery of the queue? */
 bool relmq__tally_had_work(relmq__tally *t, size_t queue);
 relmq__last_effect *relmq__tally_last_effect(relmq__tally *t);

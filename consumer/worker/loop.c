@@ -130,7 +130,8 @@ static bool run_upkeep(relmq__worker_context *w)
 {
 	relmq_error err;
 	if (relmq__agreement_tick(w->env->agreement, &w->db, &err) == RELMQ_OK &&
-	    (!does_upkeep(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK))
+	    (!does_upkeep(w) || relmq__upkeep_tick(&w->upkeep, &w->db, &err) == RELMQ_OK) &&
+	    (w->self->is_caller || relmq__worker_purge_keep_up(&w->upkeep.purge, &w->db, &err) == RELMQ_OK))
 		return true;
 	relmq__db_close(&w->db);
 	relmq__worker_set_up(w, false);

@@ -8,9 +8,9 @@
 #include "consumer/failure/recorder.h"
 #include "consumer/threads/mailboxes.h"
 #include "consumer/transaction/transaction.h"
+#include "consumer/worker/purge.h"
 #include "consumer/worker/worker.h"
 #include "consumer/worker/worker_queue.h"
-#include "db/expiry.h"
 
 /* --- layout.c -------------------------------------------------------------------------------- */
 
@@ -28,21 +28,12 @@ bool relmq__worker_must_return(const relmq__worker_env *e, const relmq_delivery 
 
 /* --- upkeep.c -------------------------------------------------------------------------------- */
 
-/* What one worker does between its turns: it reads the database's clock and the layouts, and purges message ids, steps
- * and failures that are older than consumer.inbox_retention, and finished sagas.
- *
- * The purge deletes one page, then pauses for a multiple of the page's time. It takes only rows of this process's
- * consumer names, oldest first. It skips locked rows, which the next round finds. Several processes may purge at
- * once. */
+/* What one worker does between its turns: it reads the database's clock and the layouts, and purges. */
 
 typedef struct relmq__upkeep {
 	const relmq__worker_env *env;
 	int64_t clock_ms; /* when to read the database's clock again */
-	relmq__purger purger;
-	size_t walk; /* the queue and table that the purge has reached, as one index */
-	relmq__expiry_page page;
-	uint64_t received; /* the consumer's count of received messages at the last page */
-	bool late;         /* more messages arrived between the last two pages than a page holds */
+	relmq__worker_purge purge;
 } relmq__upkeep;
 
 void relmq__upkeep_init(relmq__upkeep *u, const relmq__worker_env *e);

@@ -140,7 +140,7 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__relay 
 	if (p->finds_old)
 		p->owed = relmq__earlier(p->owed + (int64_t) (confirmed * 5 / 4 - p->confirmed * 5 / 4), OWED_MAX);
 	p->confirmed = confirmed;
-	if (!s->keep_sent || s->sent_retention_ms == 0 || (began_ms < p->purger.next_ms && p->owed <= 0))
+	if (!s->keep_sent || s->sent_retention_ms == 0 || (began_ms < p->next_ms && p->owed <= 0))
 		return RELMQ_OK;
 	relmq_code code = RELMQ_OK;
 	bool goes_on = true;
@@ -152,8 +152,8 @@ relmq_code relmq__purge_tick(relmq__purge *p, relmq__db *db, const relmq__relay 
 	if (relmq__purger_tolerates(&p->purger, db, code, err, "store", "SENT rows are"))
 		code = RELMQ_OK;
 	if (code == RELMQ_OK && !goes_on)
-		relmq__purger_end_round(&p->purger, s->sent_retention_ms);
+		p->next_ms = relmq__purge_next_round_ms(s->sent_retention_ms);
 	else
-		relmq__purger_pause(&p->purger, began_ms, idle ? RELMQ__PURGE_IDLE : RELMQ__PURGE_BUSY);
+		p->next_ms = relmq__purge_next_page_ms(began_ms, idle ? RELMQ__PURGE_IDLE : RELMQ__PURGE_BUSY);
 	return code;
 }

@@ -13,6 +13,7 @@
 /* A zeroed struct is ready for use. */
 typedef struct relmq__purge {
 	relmq__purger purger;
+	int64_t next_ms;    /* when the next page is due */
 	uint64_t after;     /* the next page starts after this id */
 	bool finds_old;     /* the last page had old rows, and was not the round's last */
 	uint64_t stride;    /* grows with each page of young rows since the last old row */

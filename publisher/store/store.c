@@ -134,8 +134,8 @@ static void wait_for_work(relmq__store *s)
 		wake = now + s->settings->poll_max_ms;
 	wake = relmq__earlier(wake, relmq__settler_due_ms(&s->settler));
 	wake = relmq__earlier(wake, s->relay->lease.next_tick_ms);
-	if (s->purge.purger.next_ms > now)
-		wake = relmq__earlier(wake, s->purge.purger.next_ms);
+	if (s->purge.next_ms > now)
+		wake = relmq__earlier(wake, s->purge.next_ms);
 	if (wake < s->retry_at_ms) /* work that has failed is still due */
 		wake = s->retry_at_ms;
 	if (s->stop_by_ms != 0)

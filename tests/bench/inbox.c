@@ -4,7 +4,8 @@
  * A large inbox holds the ids of 29 days of steady traffic, inserted in the order of time, and the measured messages
  * continue that traffic. Their ids come from the outbox's default. UUID() begins with the low bits of the clock, which
  * repeat every seven minutes, and it ignores SET TIMESTAMP. So its ids are computed for the traffic's time.
- * --purge measures instead how fast an idle consumer deletes ids that have expired. */
+ * --purge measures instead how fast an idle consumer deletes ids that have expired. With --loaded, two queues have
+ * such ids, and the consumer clears a backlog in both; then the same with an inbox that is not purged. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,7 @@
 enum {
 	COUNT_DEFAULT = 20000,
 	COUNT_MAX = 200000, /* the smallest inbox has as many rows */
+	BATCH_MAX = 100,
 	POOL_MIB = 32,
 	POOL_MIB_MIN = 8,
 	POOL_MIB_MAX = 128, /* run.sh starts the server with room for a whole inbox */
@@ -255,21 +257,124 @@ static int purge(bench *b, job *j, int64_t pool_mib)
 	return 0;
 }
 
+/* --- the purge under load -------------------------------------------------------------------------------------- */
+
+enum { QUEUES = 2, EXPIRED_EACH = 3 /* ids of each queue, for each message of both */ };
+static const char *const queues[QUEUES] = { BENCH_QUEUE, BENCH_QUEUE ".second" };
+
+typedef struct load {
+	int64_t count, workers, batch_max;
+	const char *retention;
+	double done[BENCH_SIDES][QUEUES], purged[BENCH_SIDES][QUEUES];
+} load;
+
+static void configure_load(bench *b, const load *l)
+{
+	const relmq__mysql_settings *m = &b->settings.mysql;
+	const relmq__rabbitmq_settings *r = &b->settings.rabbitmq;
+	FILE *f = fopen(b->config, "w");
+	if (f == NULL)
+		bench_die("cannot write %s", b->config);
+	(void) fprintf(f,
+	    "{\"mysql\":{\"host\":\"%s\",\"port\":%lld,\"user\":\"%s\",\"database\":\"%s\"},"
+	    "\"rabbitmq\":{\"host\":\"%s\",\"port\":%lld,\"user\":\"%s\"},"
+	    "\"consumer\":{\"workers\":%lld,\"batch_max\":%lld,\"inbox_retention\":\"%s\",\"queues\":[",
+	    m->host, (long long) m->port, m->user, m->database, r->host, (long long) r->port, r->user,
+	    (long long) l->workers, (long long) l->batch_max, l->retention);
+	for (int q = 0; q < QUEUES; q++)
+		(void) fprintf(f, "{\"queue\":\"%s\",\"handler\":{\"kind\":\"sql\",\"statements\":[\"%s\"]}}%s",
+		    queues[q], BENCH_STATEMENT, q + 1 < QUEUES ? "," : "]}}\n");
+	if (fclose(f) != 0)
+		bench_die("cannot write %s", b->config);
+}
+
+/* The first queue gets three quarters of the keys. */
+static void fill_queues(bench *b, const load *l)
+{
+	bench_fresh_queue(b, true);
+	bench_sql(b,
+	    "INSERT INTO message_outbox (routing_key, business_key, payload)"
+	    " SELECT IF(n %% 4, '%s', '%s'), n %% %d, RPAD(JSON_OBJECT('n', n), %d, ' ')"
+	    " FROM (SELECT ROW_NUMBER() OVER () n FROM inbox_7) numbers WHERE n <= %lld ORDER BY n",
+	    queues[0], queues[1], BENCH_KEYS, BENCH_BODY, (long long) l->count);
+	pid_t relay = bench_start(b, "relmq-publisher");
+	for (; bench_number(b, "SELECT EXISTS (SELECT 1 FROM message_outbox)") != 0; bench_pause_ms(LOOK_MS))
+		bench_check_alive(relay, "relmq-publisher");
+	bench_stop(relay, "relmq-publisher");
+}
+
+static double count_ids(bench *b, int q, bool expired)
+{
+	char sql[160];
+	(void) snprintf(sql, sizeof(sql),
+	    "SELECT COUNT(*) FROM message_inbox WHERE consumer = '%s' AND processed_at %c NOW() - INTERVAL 1 DAY",
+	    queues[q], expired ? '<' : '>');
+	return (double) bench_number(b, sql);
+}
+
+static void run_loaded(bench *b, bench_series *s, bench_side side)
+{
+	load *l = s->arg;
+	configure_load(b, l);
+	bench_empty_tables(b);
+	fill_queues(b, l);
+	for (int q = 0; q < QUEUES; q++)
+		bench_sql(b,
+		    "INSERT INTO message_inbox (consumer, msg_id, processed_at) SELECT '%s', msg_id, processed_at FROM inbox_7",
+		    queues[q]);
+	bench_wait_quiet(b);
+	bench_handle(b, s->name, l->count, 0, &s->sides[side]);
+	for (int q = 0; q < QUEUES; q++) {
+		l->done[side][q] += count_ids(b, q, false);
+		l->purged[side][q] += (double) (l->count * EXPIRED_EACH) - count_ids(b, q, true);
+	}
+}
+
+/* first_purged and second_purged are the ids that a queue lost for each id that it gained. */
+static int purge_loaded(bench *b, job *j, const bench_plan *plan, load purging)
+{
+	load keeping = purging;
+	keeping.retention = "0s";
+	bench_series with = { .name = "purging", .turn = run_loaded, .arg = &purging };
+	bench_series without = { .name = "keeping", .turn = run_loaded, .arg = &keeping };
+	j->rows = purging.count * EXPIRED_EACH;
+	j->gap_us = HISTORY_US / j->rows;
+	(void) fill(b, j, '7');
+	for (int round = 0; round < plan->rounds; round++) {
+		bench_round(b, plan, &with);
+		bench_round(b, &(bench_plan){ .rounds = plan->rounds }, &without);
+	}
+	bench_close(b);
+	bench_print_series(&with, "");
+	bench_print_yardstick("keeping_per_s", &without.sides[BENCH_OWN], "ratio", &with.sides[BENCH_OWN]);
+	for (bench_side side = 0; side <= BENCH_OTHER && with.sides[side].turns > 0; side++)
+		for (int q = 0; q < QUEUES; q++)
+			bench_print(BENCH_PREFIXES[side], q == 0 ? "first_purged" : "second_purged", 2,
+			    purging.purged[side][q] / purging.done[side][q]);
+	bench_print_end();
+	return 0;
+}
+
 int main(int argc, char **argv)
 {
 	bench b;
-	bool purges = bench_flag(&argc, argv, "--purge");
+	bool loaded = bench_flag(&argc, argv, "--loaded");
+	bool purges = bench_flag(&argc, argv, "--purge") || loaded;
+	load l = { .retention = "30d", .workers = bench_option(&argc, argv, "--workers", 2, BENCH_WORKERS_MAX) };
+	l.batch_max = bench_option(&argc, argv, "--batch", BATCH_MAX, BATCH_MAX);
 	bench_plan plan = { .rounds = bench_rounds(&argc, argv, BENCH_ROUNDS) };
 	plan.against = bench_text_option(&argc, argv, "--against");
 	int64_t pool_mib = bench_option(&argc, argv, "--pool", POOL_MIB, POOL_MIB_MAX);
 	job j = { .turn_s = bench_option(&argc, argv, "--seconds", TURN_S, TURN_S_MAX) };
-	j.count = bench_operand(argc, argv, 1, COUNT_DEFAULT, COUNT_MAX);
+	l.count = j.count = bench_operand(argc, argv, 1, COUNT_DEFAULT, COUNT_MAX);
 	if (pool_mib < POOL_MIB_MIN)
 		bench_die("--pool must be %d or more", POOL_MIB_MIN);
 	j.rows = TIMES_POOL * (pool_mib << 20) / ROW_BYTES;
 	j.gap_us = HISTORY_US / j.rows;
 	j.ended_us = purges ? 2 * HISTORY_US : HISTORY_US / 100; /* gaps vary, and must end before now */
 	bench_open(&b);
+	if (loaded)
+		return purge_loaded(&b, &j, &plan, l);
 	if (purges)
 		return purge(&b, &j, pool_mib);
 	double uuid_mib = fill(&b, &j, '1');

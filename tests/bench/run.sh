@@ -40,6 +40,7 @@ usage: run.sh NAME [ARGS]
   inbox [OPTIONS] [MESSAGES]  relmq-consumer with an inbox of four times the buffer pool, beside an empty one (20000)
     --pool MIB                the buffer pool, from 8 to 128 (32)
     --purge                   instead: how fast an idle consumer deletes expired ids
+    --loaded                  instead: the purge of two queues at the top rate, with --workers N (2), --batch N (100)
     --seconds N               a turn ends after this time (5; 0: never)
   partitions [MESSAGES]       1, 2, 4 and 8 consumers share a queue whose handler takes 10 ms (500 for each)
     --kill                    instead: the longest delay of a message after kill -9

@@ -185,7 +185,7 @@ end:
 	:: d_step { MAY(LOSS) && answers[SAYS_UNDONE + i] > 0 -> faults--; answers[SAYS_UNDONE + i]-- }
 	:: d_step { MAY(CRASH) && undoer[i] != IDLE -> faults--; undoer[i] = IDLE; undos[i]++ }
 
-	/* Time passes, and consumer/worker/upkeep.c:purge_page deletes the two rows in any order. The margin of
+	/* Time passes, and consumer/worker/purge.c:purge_page deletes the two rows in any order. The margin of
 	 * consumer/admission/participant.c:find_horizon keeps the purge from a message that is admitted. */
 	:: d_step { MAY(FORGET) && (sent[i] && !old[i] || sent_undo[i] && !old_undo[i]) ->
 		faults--;

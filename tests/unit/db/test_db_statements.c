@@ -85,11 +85,10 @@ Test(purger, a_round_rests_for_a_tenth_of_the_retention_within_bounds)
 {
 	static const int64_t cases[][2] = { { 1, 100 }, { 50000, 5000 }, { 86400000, 60000 } };
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		relmq__purger p = { 0 };
 		int64_t before = relmq__now_ms();
-		relmq__purger_end_round(&p, cases[i][0]);
-		cr_expect_geq(p.next_ms, before + cases[i][1]);
-		cr_expect_leq(p.next_ms, relmq__now_ms() + cases[i][1]);
+		int64_t next_ms = relmq__purge_next_round_ms(cases[i][0]);
+		cr_expect_geq(next_ms, before + cases[i][1]);
+		cr_expect_leq(next_ms, relmq__now_ms() + cases[i][1]);
 	}
 }
 

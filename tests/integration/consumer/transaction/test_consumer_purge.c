@@ -97,6 +97,25 @@ Test(consumer_purge, old_ids_go_and_nothing_else_does, QUICK)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_step WHERE step = 'b'"), 1);
 }
 
+/* The service's claims come after the queue's ids in each turn. The trigger notes the order of the deletions. */
+Test(consumer_purge, no_name_waits_for_the_backlog_of_another)
+{
+	char handler[256];
+	consumer_open(&e, &(setup){ .consumer = KEPT("1h") });
+	(void) snprintf(handler, sizeof(handler), "%s/relmq-handler", e.queue);
+	remember(e.queue, 20000, "2 HOUR");
+	remember(handler, 1000, "2 HOUR");
+	env_sql(&e, "CREATE TABLE deleted (seq SERIAL PRIMARY KEY, of_service BOOL)");
+	env_sql(&e,
+	    "CREATE TRIGGER note AFTER DELETE ON message_inbox FOR EACH ROW"
+	    " INSERT INTO deleted (of_service) VALUES (OLD.consumer = '%s')",
+	    handler);
+	consumer = consumer_start(&e, NULL);
+	EVENTUALLY(LOAD_MS, rows_of(handler) == 0);
+	consumer_stop(&consumer);
+	cr_expect_lt(env_number(&e, "SELECT MIN(seq) FROM deleted WHERE of_service"), 20000);
+}
+
 /* The same messages again and again: as long as they are remembered there is one effect. */
 Test(consumer_purge, an_id_stays_for_as_long_as_is_configured)
 {
