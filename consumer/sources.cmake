@@ -35,6 +35,8 @@ list(APPEND relmq_library_sources
     consumer/held_keys/deferred_keys_wake.c
     consumer/held_keys/scheduler.c
     consumer/held_keys/scheduler_batches.c
+    consumer/held_keys/scheduler_poll.c
+    consumer/held_keys/scheduler_repair.c
     consumer/held_keys/scheduler_scan.c
     consumer/held_keys/take_size.c
     consumer/inbox/done.c

@@ -26,6 +26,7 @@ list(APPEND relmq_library_sources
     common/records/saga_needs.c
     common/records/selection.c
     common/records/sequence.c
+    common/records/sift.c
     common/records/source.c
     common/records/successes.c
     common/records/transitions.c

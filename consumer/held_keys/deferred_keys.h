@@ -31,6 +31,8 @@ typedef struct relmq__deferred_keys {
 	bool may_lease, has_lease;  /* relmq_lease has not been refused; it has this process's row */
 	bool in_grace;              /* the database was away, so no process counts as dead */
 	bool beside_older;          /* another consumer reads only the leases of rows, so those are short */
+	bool has_far_leases;        /* a row's lease was renewed, so it may end later than a first one */
+	bool gave_due_times;        /* the last relmq__deferred_keys_settle() may have given a row a due time */
 } relmq__deferred_keys;
 
 void relmq__deferred_keys_free(relmq__deferred_keys *h);
@@ -48,21 +50,27 @@ typedef struct relmq__next_due {
 	bool waiting_was_first;     /* at the last take */
 	int64_t uncalled_at_ms;     /* the next search for a waiting row that has never failed */
 	int64_t quiet_until_ms;     /* only a new row or another process can make a row due before then */
+	bool rests;     /* a full poll has found it quiet with nothing in flight, and no row has arrived since */
+	size_t arrived; /* the due rows from new_us on, if the poll has counted them; else 0 */
 } relmq__next_due;
 
 /** Brings each entry up to date, by one statement at most. A `quick` poll reads only from empty_before_us to a second
  *  ahead, and so misses a row that has got an earlier time since. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_due(
     relmq__deferred_keys *h, relmq__next_due *due, size_t count, bool quick, relmq_error *err);
-/** Calls `fn` for the consumers of the newest rows above *position, and raises *position to the last row. That is a
- *  hint: a row can be committed after one with a higher position. */
-RELMQ_CHECK relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *h, int64_t *position,
-    void (*fn)(void *arg, const char *consumer), void *arg, relmq_error *err);
+/** Sets those consumers to NULL that have no row which is due within a second, as relmq__sift() does. */
+RELMQ_CHECK relmq_code relmq__deferred_keys_sift_due(
+    relmq__deferred_keys *h, const char **consumers, size_t count, relmq_error *err);
+/** Calls `fn` for each row above *position that has a due time, and raises *position to the last row. `due_us` is 0 if
+ *  that time has not come. Sets *too_many instead of the calls if there are hundreds of rows. All this is a hint: a row
+ *  can be committed after one with a higher position. */
+RELMQ_CHECK relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *h, int64_t *position, bool *too_many,
+    void (*fn)(void *arg, const char *consumer, int64_t due_us), void *arg, relmq_error *err);
 /** Makes stalled lists due: an operator deleted the first row, or the first row has had its effect because two
  *  consumers had it at once. Also cuts a lease that ends too far ahead, because the database's clock has gone back.
- *  Handles one page. `more`: call again for the same consumer. */
+ *  Reads up to *lists lists, and lowers that number. If it becomes 0, call again for the same consumer. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_wake(
-    relmq__deferred_keys *h, const char *consumer, bool *more, relmq_error *err);
+    relmq__deferred_keys *h, const char *consumer, size_t *lists, relmq_error *err);
 
 /** Writes or renews this process's row in relmq_lease, if it may. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_hold_lease(relmq__deferred_keys *h, relmq_error *err);
@@ -73,10 +81,21 @@ RELMQ_CHECK relmq_code relmq__deferred_keys_tidy_leases(relmq__deferred_keys *h,
 /** Sets *checksum to a number that changes when a process dies: its lease has run out, or its named lock is free. 0:
  *  there is no such process. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_find_dead(relmq__deferred_keys *h, int64_t *checksum, relmq_error *err);
-/** Makes the rows of dead processes due, and those of this process whose positions are not `in_flight`. Sets *any if
- *  there were such rows. Reads all of the consumer's rows that are due later. */
-RELMQ_CHECK relmq_code relmq__deferred_keys_end_dead_leases(
-    relmq__deferred_keys *h, const char *consumer, const relmq__idset *in_flight, bool *any, relmq_error *err);
+
+/* No index tells a lease from a retry's delay, so a search for leases reads the rows that are due later. */
+typedef struct relmq__lease_search {
+	bool reads_all;   /* else only as far ahead as a first lease ends */
+	int64_t after_us; /* the due time at which the consumer's last page ended; 0: its first page is next */
+	bool found;       /* some row was leased in vain */
+} relmq__lease_search;
+
+/** Sets those consumers to NULL that have no row for the search, as relmq__sift() does. */
+RELMQ_CHECK relmq_code relmq__deferred_keys_sift_leases(
+    relmq__deferred_keys *h, const relmq__lease_search *search, const char **consumers, size_t count, relmq_error *err);
+/** Makes the rows of dead processes due, and those of this process whose positions are not `in_flight`. Handles one
+ *  page. Unless search->after_us is then 0, call again for the same consumer. */
+RELMQ_CHECK relmq_code relmq__deferred_keys_end_dead_leases(relmq__deferred_keys *h, const char *consumer,
+    const relmq__idset *in_flight, relmq__lease_search *search, relmq_error *err);
 
 /** Takes due messages within the bounds. Appends one key batch for each key to `out`. A delivery has its message,
  *  consumer, position, coming attempt, failure history and last reason, and may_crash if a consumer died with it. A
@@ -135,6 +154,8 @@ void relmq__deferred_keys_write(relmq__deferred_keys *h, const char *verb, const
 RELMQ_CHECK relmq_code relmq__deferred_keys_change(relmq__deferred_keys *h, const char *how, relmq_error *err);
 /** Commits if `code` is RELMQ_OK, and rolls back otherwise. */
 RELMQ_CHECK relmq_code relmq__deferred_keys_commit(relmq__deferred_keys *h, relmq_code code, relmq_error *err);
+/** The end of relmq__deferred_keys_commit(), for a caller that has run the COMMIT itself in order to read results. */
+RELMQ_CHECK relmq_code relmq__deferred_keys_end(relmq__deferred_keys *h, relmq_code code);
 
 typedef struct relmq__chosen_row {
 	uint64_t position;

@@ -11,6 +11,7 @@
 enum {
 	TAKE_BYTES = 8 << 20, /* of payloads in one take; the first row is taken whatever its size */
 	PROBE_ROWS = 500,     /* searched for a probe; rows that one statement has appended have the same due time */
+	SPARE_ROWS = 100,     /* due rows that are listed beyond those wanted, because some may be locked */
 	SCAN_PER_ROOM = 2     /* rows that read_as_one() may read for each row that can be taken */
 };
 
@@ -61,23 +62,55 @@ static bool takes_waiting(const choosing *c)
 	return c->bounds->kind == RELMQ__TAKE_OLDEST || c->bounds->kind == RELMQ__TAKE_UNCALLED;
 }
 
-/* An open snapshot keeps deleted entries in the index, and the server would lock each. So the scan begins at the row
- * that the poll has found. */
-static void build_due(const choosing *c, size_t most)
+/* An open snapshot keeps deleted entries in the index. So the range begins at the row that the poll has found. */
+static void add_due_range(const choosing *c, size_t limit)
 {
 	relmq__buf *sql = &c->h->sql;
-	relmq__take_kind kind = c->bounds->kind;
-	bool seeks_probe = kind == RELMQ__TAKE_NEWEST || kind == RELMQ__TAKE_UNCALLED;
-	relmq__deferred_keys_begin(c->h, "");
 	relmq__sql_addf(sql,
-	    "SELECT " RELMQ__ENDS_AT_RANGE " position, business_key, attempts > 0%s"
 	    " FROM message_deferred FORCE INDEX (due) WHERE next_attempt_at <= NOW(6) AND consumer = %s:bytes",
-	    c->h->keeps_history ? " OR strikes IS NOT NULL OR failing_since IS NOT NULL, judged_at IS NOT NULL" : ", 0",
 	    c->consumer);
 	if (!takes_waiting(c) && c->next->new_us != 0)
 		relmq__buf_addf(sql, " AND next_attempt_at >= " RELMQ__TIME_AT("%lld"), (long long) c->next->new_us);
-	relmq__buf_addf(sql, " ORDER BY next_attempt_at%s LIMIT %zu FOR UPDATE SKIP LOCKED",
-	    kind == RELMQ__TAKE_NEWEST ? " DESC" : "", seeks_probe ? (size_t) PROBE_ROWS : most);
+	relmq__buf_addf(
+	    sql, " ORDER BY next_attempt_at%s LIMIT %zu", c->bounds->kind == RELMQ__TAKE_NEWEST ? " DESC" : "", limit);
+}
+
+static void begin_due_columns(const choosing *c, const char *hint)
+{
+	relmq__deferred_keys_begin(c->h, "");
+	relmq__buf_addf(&c->h->sql, "SELECT %s position, business_key, attempts > 0%s", hint,
+	    c->h->keeps_history ? " OR strikes IS NOT NULL OR failing_since IS NOT NULL, judged_at IS NOT NULL"
+	                        : ", 0");
+}
+
+static relmq_code lock_range(const choosing *c, size_t most, MYSQL_RES **rows, relmq_error *err)
+{
+	begin_due_columns(c, RELMQ__ENDS_AT_RANGE);
+	add_due_range(c, most);
+	relmq__buf_adds(&c->h->sql, " FOR UPDATE SKIP LOCKED");
+	return relmq__deferred_keys_ask(c->h, rows, err);
+}
+
+/* MariaDB ends a range only at a live entry. A locking read would lock each deleted entry up to there, such as the
+ * leases that an open snapshot keeps, at fifty times the cost of passing it. So the due rows are listed without locks,
+ * and locked by position. The range itself is locked only if all listed rows are locked and more are due. */
+static relmq_code lock_listed(const choosing *c, size_t most, MYSQL_RES **rows, relmq_error *err)
+{
+	MYSQL_RES *more = NULL;
+	size_t listed = c->next->arrived > 0 ? c->next->arrived : most + SPARE_ROWS;
+	begin_due_columns(c, "");
+	relmq__buf_adds(&c->h->sql, " FROM (SELECT position AS id");
+	add_due_range(c, listed);
+	relmq__buf_addf(&c->h->sql,
+	    ") j" RELMQ__JOIN_BY_POSITION " WHERE next_attempt_at <= NOW(6) LIMIT %zu FOR UPDATE SKIP LOCKED", most);
+	relmq_code code = relmq__deferred_keys_ask(c->h, rows, err);
+	if (code != RELMQ_OK || mysql_num_rows(*rows) > 0 || c->next->arrived > 0)
+		return code;
+	relmq__deferred_keys_begin(c->h, "SELECT 1");
+	add_due_range(c, 1);
+	relmq__buf_addf(&c->h->sql, " OFFSET %zu", listed);
+	code = relmq__deferred_keys_ask(c->h, &more, err);
+	return code == RELMQ_OK && mysql_num_rows(more) > 0 ? lock_range(c, most, rows, err) : code;
 }
 
 /* Locks the due rows, and skips those that another session has locked and so works on. A row that has failed before is
@@ -86,8 +119,9 @@ static void build_due(const choosing *c, size_t most)
 static relmq_code find_due(choosing *c, size_t most, relmq_error *err)
 {
 	MYSQL_RES *res = NULL;
-	build_due(c, most);
-	relmq_code code = relmq__deferred_keys_ask(c->h, &res, err);
+	bool seeks_probe = c->bounds->kind == RELMQ__TAKE_NEWEST || c->bounds->kind == RELMQ__TAKE_UNCALLED;
+	size_t wanted = seeks_probe ? PROBE_ROWS : most;
+	relmq_code code = c->h->db->is_mariadb ? lock_listed(c, wanted, &res, err) : lock_range(c, wanted, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		amqp_bytes_t key = { mysql_fetch_lengths(res)[DUE_KEY], row[DUE_KEY] };
 		uint64_t position = strtoull(row[DUE_POSITION], NULL, 10);

@@ -6,8 +6,11 @@
  *
  * An open snapshot keeps a deleted entry in that index for each due time and each lease of the past. A quick poll
  * reads only the entries around the present. */
+#include <stdio.h>
+
 #include "base/clock.h"
 #include "consumer/held_keys/deferred_keys.h"
+#include "records/sift.h"
 
 enum {
 	PAGE_ROWS = 500,
@@ -106,19 +109,34 @@ relmq_code relmq__deferred_keys_due(
 	return code;
 }
 
-relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *h, int64_t *position,
-    void (*fn)(void *arg, const char *consumer), void *arg, relmq_error *err)
+relmq_code relmq__deferred_keys_sift_due(
+    relmq__deferred_keys *h, const char **consumers, size_t count, relmq_error *err)
 {
+	char soon[64];
+	relmq__sought_rows rows = relmq__any_deferred_row;
+	(void) snprintf(soon, sizeof(soon), "next_attempt_at <= NOW(6) + INTERVAL %d MICROSECOND", AHEAD_MS * 1000);
+	rows.condition = soon;
+	return relmq__sift(h->db, &rows, consumers, count, err);
+}
+
+/* Reads upwards to the end of the index, and so passes none of the deleted entries of older rows. */
+relmq_code relmq__deferred_keys_newest(relmq__deferred_keys *h, int64_t *position, bool *too_many,
+    void (*fn)(void *arg, const char *consumer, int64_t due_us), void *arg, relmq_error *err)
+{
+	enum { POSITION, CONSUMER, DUE_US };
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(h->db, &rows, err,
-	    "SELECT consumer, MAX(position) FROM (SELECT consumer, position FROM message_deferred FORCE INDEX (position)"
-	    " WHERE position > %lld ORDER BY position DESC LIMIT %d) n GROUP BY consumer",
-	    (long long) *position, PAGE_ROWS);
-	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
-		int64_t last = relmq__field_number(row[1]);
-		*position = last > *position ? last : *position;
-		fn(arg, row[0]);
+	    "SELECT position, consumer, CASE WHEN next_attempt_at <= NOW(6) THEN %s"
+	    " WHEN next_attempt_at IS NOT NULL AND starts = 0 THEN 0 END"
+	    " FROM message_deferred FORCE INDEX (position) WHERE position > %lld ORDER BY position LIMIT %d",
+	    US("next_attempt_at"), (long long) *position, PAGE_ROWS);
+	*too_many = code == RELMQ_OK && mysql_num_rows(rows) == PAGE_ROWS;
+	for (MYSQL_ROW row; code == RELMQ_OK && !*too_many && (row = mysql_fetch_row(rows)) != NULL;) {
+		*position = relmq__field_number(row[POSITION]);
+		if (row[DUE_US] != NULL)
+			fn(arg, row[CONSUMER], relmq__field_number(row[DUE_US]));
 	}
 	mysql_free_result(rows);
-	return code;
+	return *too_many ? relmq__db_number(h->db, 0, position, err, "SELECT MAX(position) FROM message_deferred")
+	                 : code;
 }

@@ -10,8 +10,10 @@
 #include "consumer/held_keys/deferred_keys.h"
 #include "consumer/threads/liveness.h"
 #include "db/literal.h"
+#include "records/sift.h"
 
 enum {
+	PAGE_ROWS = 1000,
 	ROW_LEASE_MS = 900000, /* consumers before 0.3.0 wait this long for the rows of a killed process */
 	LEASE_LEAST_MS = 10000 /* assumed for another consumer's lease, whose setting is not known */
 };
@@ -106,6 +108,7 @@ relmq_code relmq__deferred_keys_renew(
 			continue;
 		relmq__deferred_keys_name_taken(h, s->ds[0], 0);
 		taken_ms = relmq__earlier(taken_ms, s->taken_ms);
+		h->has_far_leases = h->has_far_leases || is_long(h);
 	}
 	int64_t until_ms = relmq__deferred_keys_set_lease(h, taken_ms, &how);
 	relmq_code code = relmq__deferred_keys_change(h, relmq__buf_text(&how), err);
@@ -136,27 +139,74 @@ relmq_code relmq__deferred_keys_find_dead(relmq__deferred_keys *h, int64_t *chec
 	return unless_refused(h, relmq__db_number(h->db, 0, checksum, err, "%s", relmq__buf_text(&h->sql)));
 }
 
-/* A row is leased by this process but not in flight after a take whose COMMIT got no answer, or after the database has
- * gone back. The UPDATE checks each row's owner again: another process may have freed and taken the row meanwhile. */
-relmq_code relmq__deferred_keys_end_dead_leases(
-    relmq__deferred_keys *h, const char *consumer, const relmq__idset *in_flight, bool *any, relmq_error *err)
+static void add_range(const relmq__deferred_keys *h, const relmq__lease_search *search, relmq__buf *sql)
 {
-	MYSQL_RES *rows = NULL;
+	relmq__buf_adds(sql, "next_attempt_at > NOW(6)");
+	if (search->after_us != 0)
+		relmq__buf_addf(sql, " AND next_attempt_at > " RELMQ__TIME_AT("%lld"), (long long) search->after_us);
+	if (!search->reads_all)
+		relmq__buf_addf(sql, " AND next_attempt_at <= " IN_MICROSECONDS,
+		    ROW_LEASE_MS * 1000LL + relmq__deferred_keys_longest_lease_us(h));
+}
+
+relmq_code relmq__deferred_keys_sift_leases(
+    relmq__deferred_keys *h, const relmq__lease_search *search, const char **consumers, size_t count, relmq_error *err)
+{
+	relmq__sought_rows rows = relmq__any_deferred_row;
 	relmq__deferred_keys_begin(h, "");
+	add_range(h, search, &h->sql);
+	rows.condition = relmq__buf_text(&h->sql);
+	return relmq__sift(h->db, &rows, consumers, count, err);
+}
+
+#define OF_CONSUMER " FROM message_deferred FORCE INDEX (due) WHERE consumer = %s:bytes AND "
+
+/* Sets *end_us to the due time that ends the search's next page, or to 0 if that page is the last. */
+static relmq_code find_page_end(
+    relmq__deferred_keys *h, const char *consumer, const relmq__lease_search *search, int64_t *end_us, relmq_error *err)
+{
+	relmq__deferred_keys_begin(h, "");
+	add_range(h, search, &h->sql);
+	return relmq__db_number(h->db, 0, end_us, err,
+	    "SELECT %s" OF_CONSUMER "%s ORDER BY next_attempt_at LIMIT 1 OFFSET %d", RELMQ__EPOCH_US("next_attempt_at"),
+	    consumer, relmq__buf_text(&h->sql), PAGE_ROWS);
+}
+
+static relmq_code read_page(
+    relmq__deferred_keys *h, const char *consumer, relmq__lease_search *search, MYSQL_RES **rows, relmq_error *err)
+{
+	int64_t end_us = 0;
+	relmq_code code = find_page_end(h, consumer, search, &end_us, err);
+	if (code != RELMQ_OK)
+		return code;
+	relmq__deferred_keys_begin(h, "");
+	relmq__sql_addf(
+	    &h->sql, "SELECT position, CRC32(lease_lock), lease_lock = %s:bytes" OF_CONSUMER, h->owner, consumer);
+	add_range(h, search, &h->sql);
+	if (end_us != 0)
+		relmq__buf_addf(&h->sql, " AND next_attempt_at <= " RELMQ__TIME_AT("%lld"), (long long) end_us);
 	relmq__sql_addf(&h->sql,
-	    "SELECT position, CRC32(lease_lock), lease_lock = %s:bytes FROM message_deferred FORCE INDEX (due)"
-	    " WHERE next_attempt_at > NOW(6) AND starts > 0 AND consumer = %s:bytes"
-	    " AND (lease_lock = %s:bytes OR lease_lock IN (SELECT owner FROM relmq_lease WHERE ",
-	    h->owner, consumer, h->owner);
+	    " AND starts > 0 AND (lease_lock = %s:bytes OR lease_lock IN (SELECT owner FROM relmq_lease WHERE ",
+	    h->owner);
 	relmq__deferred_keys_add_is_dead(h, &h->sql);
 	relmq__buf_adds(&h->sql, "))");
-	relmq_code code = relmq__db_ask(h->db, &h->sql, &rows, err);
+	search->after_us = end_us;
+	return relmq__db_ask(h->db, &h->sql, rows, err);
+}
+
+/* A row is leased by this process but not in flight after a take whose COMMIT got no answer, or after the database has
+ * gone back. The UPDATE checks each row's owner again: another process may have freed and taken the row meanwhile. */
+relmq_code relmq__deferred_keys_end_dead_leases(relmq__deferred_keys *h, const char *consumer,
+    const relmq__idset *in_flight, relmq__lease_search *search, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq_code code = read_page(h, consumer, search, &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
 		uint64_t position = strtoull(row[0], NULL, 10);
 		if (row[2][0] == '1' && relmq__idset_has(in_flight, position))
 			continue;
 		relmq__deferred_keys_name(h, position, strtoull(row[1], NULL, 10));
-		*any = true;
+		search->found = true;
 	}
 	mysql_free_result(rows);
 	if (code != RELMQ_OK)

@@ -69,14 +69,17 @@ void relmq__deferred_keys_write(relmq__deferred_keys *h, const char *verb, const
 	(void) relmq__multi_query_add(&h->multi, &h->sql, RELMQ__MULTI_PLAIN);
 }
 
-relmq_code relmq__deferred_keys_commit(relmq__deferred_keys *h, relmq_code code, relmq_error *err)
+relmq_code relmq__deferred_keys_end(relmq__deferred_keys *h, relmq_code code)
 {
 	relmq__buf_reset(&h->named);
-	relmq__multi_query_commit(&h->multi);
-	if (code == RELMQ_OK)
-		code = relmq__multi_query_run(h->db, &h->multi, err);
 	relmq__multi_query_reset(&h->multi);
 	return code == RELMQ_OK ? code : relmq__db_give_up(h->db, code);
+}
+
+relmq_code relmq__deferred_keys_commit(relmq__deferred_keys *h, relmq_code code, relmq_error *err)
+{
+	relmq__multi_query_commit(&h->multi);
+	return relmq__deferred_keys_end(h, code == RELMQ_OK ? relmq__multi_query_run(h->db, &h->multi, err) : code);
 }
 
 relmq_code relmq__deferred_keys_change(relmq__deferred_keys *h, const char *how, relmq_error *err)

@@ -307,13 +307,20 @@ relmq_code relmq__deferred_keys_settle(
 		found.went_back = found.went_back || s->taken_ms < h->opened_ms; /* a new session may mean a failover */
 	relmq__multi_query_begin(&h->multi);
 	relmq_code code = lock_or_set_aside(h, list, locked, &found, err);
+	size_t first_update = h->multi.count;
 	if (code == RELMQ_OK) {
 		remove_gone(h, list, found);
+		first_update = h->multi.count;
 		postpone_rows(h, list);
 		release_rows(h, list);
 		make_next_rows_due(h, list);
+		relmq__multi_query_commit(&h->multi);
+		code = relmq__multi_query_run(h->db, &h->multi, err);
 	}
-	code = relmq__deferred_keys_commit(h, code, err);
+	h->gave_due_times = code != RELMQ_OK || found.copies || found.went_back;
+	for (size_t i = first_update; i < h->multi.done; i++)
+		h->gave_due_times = h->gave_due_times || h->multi.results[i].affected > 0;
+	code = relmq__deferred_keys_end(h, code);
 	if (code == RELMQ_OK)
 		RELMQ_FAIL_POINT("consumer.settled");
 	return code;

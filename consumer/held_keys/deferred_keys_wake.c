@@ -8,7 +8,6 @@
 #include "db/literal.h"
 #include "records/inbox.h"
 
-enum { PAGE_LISTS = 1000 };
 enum { HEALTHY, STALLED, LEASED_TOO_FAR };
 enum { LIST_POSITION, LIST_KEY, LIST_STATE };
 
@@ -16,7 +15,7 @@ enum { LIST_POSITION, LIST_KEY, LIST_STATE };
 
 /* Selects the next page of lists in the order of their keys, and the state of each. A row that has never failed is due
  * at once. So if it was created in the future, the clock has gone back, and the list counts as stalled. */
-static void build_page(relmq__deferred_keys *h, const char *consumer)
+static void build_page(relmq__deferred_keys *h, const char *consumer, size_t lists)
 {
 	relmq__deferred_keys_begin(h, "");
 	relmq__buf_addf(&h->sql,
@@ -40,37 +39,37 @@ static void build_page(relmq__deferred_keys *h, const char *consumer)
 	relmq__buf_adds(&h->sql, " AND business_key > ");
 	relmq__sql_bytes(&h->sql, h->woken.data, h->woken.len);
 	relmq__buf_addf(&h->sql,
-	    " GROUP BY business_key ORDER BY business_key LIMIT %d) f"
+	    " GROUP BY business_key ORDER BY business_key LIMIT %zu) f"
 	    " STRAIGHT_JOIN message_deferred d ON d.position = f.position ORDER BY f.business_key",
-	    PAGE_LISTS);
+	    lists);
 }
 
-static relmq_code find_stalled(relmq__deferred_keys *h, const char *consumer, bool *more, relmq_error *err)
+static relmq_code find_stalled(relmq__deferred_keys *h, const char *consumer, size_t *left, relmq_error *err)
 {
 	MYSQL_RES *lists;
-	build_page(h, consumer);
+	build_page(h, consumer, *left);
 	relmq_code code = relmq__db_ask(h->db, &h->sql, &lists, err);
 	if (code != RELMQ_OK) {
 		relmq__buf_reset(&h->woken); /* the next call may be for another consumer, so start over */
 		return code;
 	}
-	*more = mysql_num_rows(lists) == PAGE_LISTS;
+	*left -= (size_t) mysql_num_rows(lists);
 	relmq__buf_reset(&h->woken);
 	for (MYSQL_ROW row; (row = mysql_fetch_row(lists)) != NULL;) {
 		uint64_t state = strtoull(row[LIST_STATE], NULL, 10);
 		if (state != HEALTHY)
 			relmq__deferred_keys_name(h, strtoull(row[LIST_POSITION], NULL, 10), state);
 		relmq__buf_reset(&h->woken);
-		if (*more)
+		if (*left == 0)
 			relmq__buf_add(&h->woken, row[LIST_KEY], mysql_fetch_lengths(lists)[LIST_KEY]);
 	}
 	mysql_free_result(lists);
 	return RELMQ_OK;
 }
 
-relmq_code relmq__deferred_keys_wake(relmq__deferred_keys *h, const char *consumer, bool *more, relmq_error *err)
+relmq_code relmq__deferred_keys_wake(relmq__deferred_keys *h, const char *consumer, size_t *lists, relmq_error *err)
 {
-	relmq_code code = find_stalled(h, consumer, more, err);
+	relmq_code code = find_stalled(h, consumer, lists, err);
 	if (code != RELMQ_OK)
 		return code;
 	char how[320]; /* checks each state again: a row may have been taken or settled meanwhile */

@@ -41,8 +41,10 @@ static void take_lock(relmq__scheduler *k)
 	char prefix[RELMQ__LOCK_NAME_SIZE];
 	const char *process = relmq__reporter_id(k->env->sessions->reporter);
 	bool has_column = false, had_lock = h->has_lock;
-	if (k->opened_ms != 0) /* other processes may have lost their sessions too */
+	if (k->opened_ms != 0) { /* other processes may have lost their sessions too */
 		h->trusts_locks_at_ms = relmq__now_ms() + h->lease_ms;
+		relmq__scheduler_doubt_leases(k);
+	}
 	k->opened_ms = h->opened_ms = k->slot.opened_ms;
 	relmq__liveness_prefix(prefix, process);
 	h->has_lock = relmq__liveness_take(&k->db, process, RELMQ__AS_SCHEDULER);
@@ -54,7 +56,7 @@ static void take_lock(relmq__scheduler *k)
 	for (relmq__key_batch *s = TAILQ_FIRST(&k->in_flight); s != NULL && h->has_lock != had_lock;
 	     s = TAILQ_NEXT(s, link))
 		s->leased_until_ms = 0;
-	k->renew_at_ms = k->additions_at_ms = k->dead_at_ms = 0;
+	k->renew_at_ms = k->additions_at_ms = k->dead.check_at_ms = 0;
 }
 
 /* `relmq migrate` may add what the table lacks at any time, and a restore may take it away. */
@@ -69,7 +71,8 @@ static relmq_code find_additions(relmq__scheduler *k, relmq_error *err)
 		return code;
 	atomic_store(&k->env->sessions->keeps_history, k->keys.keeps_history);
 	k->additions_at_ms = relmq__now_ms() + ADDITIONS_MS;
-	k->dead_checksum = UNCHECKED;
+	k->dead.is_wanted = true;
+	k->newest = 0; /* the positions may have gone back */
 	return RELMQ_OK;
 }
 
@@ -93,8 +96,10 @@ static bool may_work(relmq__scheduler *k)
 static void follow_clock(relmq__scheduler *k)
 {
 	int64_t ahead_us = atomic_load(&k->env->stats->clock_ahead_us);
-	if (ahead_us < k->clock_ahead_us - STEP_US)
+	if (ahead_us < k->clock_ahead_us - STEP_US) {
 		k->wake_at_ms = k->additions_at_ms = 0;
+		relmq__scheduler_doubt_leases(k);
+	}
 	k->clock_ahead_us = ahead_us;
 }
 
@@ -181,12 +186,16 @@ static bool init(relmq__scheduler *k, const relmq__scheduler_env *e)
 	relmq__arrivals_listen(&k->listener);
 	k->due = calloc(e->queue_count, sizeof(*k->due));
 	k->sizes = calloc(e->queue_count, sizeof(*k->sizes));
+	k->polled = calloc(e->queue_count, sizeof(*k->polled));
+	k->to_wake = calloc(e->queue_count, sizeof(*k->to_wake));
+	k->dead.consumers = calloc(e->queue_count, sizeof(*k->dead.consumers));
 	for (size_t i = 0; k->sizes != NULL && i < e->queue_count; i++) {
 		const relmq__work_queue *q = &e->queues[i];
 		relmq__take_size_init(
 		    &k->sizes[i], q->concurrency > 0 ? q->concurrency : e->mailboxes->ordinary_count, q->prefetch);
 	}
-	return k->due != NULL && k->sizes != NULL;
+	return k->due != NULL && k->sizes != NULL && k->polled != NULL && k->to_wake != NULL &&
+	    k->dead.consumers != NULL;
 }
 
 /* The other threads have ended and given back their deliveries. If an outcome cannot be recorded, the inbox still knows
@@ -208,6 +217,9 @@ static void fini(relmq__scheduler *k)
 	relmq__arrivals_leave(&k->listener);
 	free(k->due);
 	free(k->sizes);
+	free(k->polled);
+	free(k->to_wake);
+	free(k->dead.consumers);
 	relmq__deferred_keys_free(&k->keys);
 	relmq__db_close(&k->db);
 	mysql_thread_end(); /* frees what the client library keeps for a thread */

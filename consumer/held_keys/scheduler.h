@@ -36,9 +36,20 @@ enum {
 	POLL_MIN_MS = 20,
 	POLL_MAX_MS = 1000, /* between two polls: another process may have postponed a message */
 	ARRIVAL_MIN_MS = 2, /* the shortest time between two turns at message_deferred, without a broker */
-	UNCHECKED = -1, /* as dead_checksum: search for rows that are leased in vain, whether a process died or not */
-	LOCKED_MS = 100 /* between tries at rows that other sessions have locked, at most */
+	LOCKED_MS = 100     /* between tries at rows that other sessions have locked, at most */
 };
+
+/* The search for rows that are leased in vain. Its first pass finds all leases that were never renewed. */
+typedef struct relmq__dead_search {
+	int64_t checksum; /* of the dead processes, at the last check */
+	int64_t check_at_ms, page_at_ms;
+	const char **consumers; /* by index of the queue; NULL: this pass leaves it out */
+	relmq__lease_search page;
+	unsigned queue; /* of the next page */
+	bool runs;
+	bool is_wanted; /* whether a process has died or not */
+	bool wants_all; /* a second pass is to read all rows that are due later */
+} relmq__dead_search;
 
 typedef struct relmq__scheduler {
 	const relmq__scheduler_env *env;
@@ -49,22 +60,24 @@ typedef struct relmq__scheduler {
 	relmq__outage work_outage; /* a session opens, but its statements fail */
 	relmq__session_slot slot;
 	struct relmq__key_batch_list in_flight, ended;
-	relmq__next_due *due;    /* by index of the queue */
-	relmq__take_size *sizes; /* by index of the queue */
+	relmq__next_due *due;           /* by index of the queue */
+	relmq__take_size *sizes;        /* by index of the queue */
+	const char **polled, **to_wake; /* by index of the queue, for relmq__sift() */
+	relmq__dead_search dead;
 	relmq__listener listener;
-	int64_t found_ms, poll_cost_us; /* when a take last found rows; what a quick poll costs */
-	int64_t poll_all_at_ms;         /* until then, polls are quick */
-	int64_t newest;                 /* the highest position that a poll has seen */
-	int64_t locked_ms;              /* the current pause before locked rows are tried again */
+	int64_t found_ms, poll_cost_us;     /* when a take last found rows; what a quick poll costs */
+	int64_t full_poll_ms, full_cost_us; /* when the last full poll ended, and what it cost */
+	int64_t newest, newest_ms;          /* the highest position that a poll has seen, and when */
+	int64_t locked_ms;                  /* the current pause before locked rows are tried again */
 	int64_t poll_ms, renew_at_ms, wake_at_ms;
 	int64_t locked_at_ms;   /* when key batches with locked rows are tried again */
 	int64_t isolated_at_ms; /* when key batches that waited for a lock are tried again */
-	int64_t log_at_ms, work_at_ms, dead_at_ms, additions_at_ms;
+	int64_t log_at_ms, work_at_ms, additions_at_ms;
 	int64_t took_ms;        /* the last try to take rows */
-	int64_t dead_checksum;  /* of the dead processes whose rows are all free; or UNCHECKED */
 	int64_t opened_ms;      /* when the session that took the named lock was opened */
 	int64_t clock_ahead_us; /* the database's clock minus the monotonic clock, at the last turn */
 	unsigned wake_queue;    /* the queue that is searched next for stalled lists */
+	bool poll_is_full;      /* of the current or last poll */
 	bool waiting;           /* the thread waits for a database session */
 	bool holds;             /* has_deferred_keys() is true for some queue */
 	bool leftovers;         /* a queue for which has_deferred_keys() is false has rows all the same */
@@ -97,6 +110,19 @@ void relmq__scheduler_free_batches(relmq__scheduler *k, struct relmq__key_batch_
 relmq_code relmq__scheduler_pause_if_locked(
     relmq__scheduler *k, unsigned queue_index, relmq_code code, const relmq_error *err);
 
+/** Goes on freeing the rows of dead processes. Lowers *wait_ms to the time until the next page. */
+RELMQ_CHECK relmq_code relmq__scheduler_end_dead_leases(relmq__scheduler *k, int64_t *wait_ms, relmq_error *err);
+/** Begins the search for such rows anew, and among all rows: the database or its clock may have gone back. */
+void relmq__scheduler_doubt_leases(relmq__scheduler *k);
+/** Searches the next page for stalled lists, and sets wake_at_ms. */
+RELMQ_CHECK relmq_code relmq__scheduler_wake(relmq__scheduler *k, relmq_error *err);
+
+/** Brings `due` up to date. `all`: the poll is full, and includes the queues that do not routinely have lists. */
+RELMQ_CHECK relmq_code relmq__scheduler_poll(relmq__scheduler *k, bool all, relmq_error *err);
+/** Call after the takes of a queue that the poll has asked. `due_ms` is the time until its next take. */
+void relmq__scheduler_note_quiet(relmq__scheduler *k, unsigned queue_index, bool was_due, int64_t due_ms);
+/** The bounds of the queue's next take. With 0 rows it gets nothing now; a finished delivery wakes this thread. */
+relmq__take relmq__scheduler_bounds(relmq__scheduler *k, unsigned queue_index);
 /** Takes the due messages, and hands them to workers. Lowers *wait_ms to the time until the next key is due. */
 RELMQ_CHECK relmq_code relmq__scheduler_scan(relmq__scheduler *k, int64_t *wait_ms, relmq_error *err);
 /** The time between two polls without a broker, where only a poll finds the rows that another process has appended. */

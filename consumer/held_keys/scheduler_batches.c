@@ -152,6 +152,8 @@ static relmq_code settle_group(
 	relmq__key_batch *s = TAILQ_FIRST(group);
 	unsigned queue_index = s->ds[0]->queue_index;
 	relmq_code code = relmq__deferred_keys_settle(&k->keys, group, locked, err);
+	if (k->keys.gave_due_times)
+		k->due[queue_index].quiet_until_ms = 0;
 	if (code == RELMQ_OK)
 		relmq__scheduler_free_batches(k, group);
 	if (!met_lock(k, queue_index, code, err))
