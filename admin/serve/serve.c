@@ -1,6 +1,7 @@
 /* admin/serve/serve.c - `relmq serve`: starts and stops the inspector, the HTTP server and the watcher. The main thread
  * never waits for a server, so slow clients are dropped in time. */
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "admin/admin.h"
@@ -9,6 +10,7 @@
 #include "admin/serve/minutes.h"
 #include "admin/serve/routes.h"
 #include "base/clock.h"
+#include "base/error.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/thread.h"
@@ -60,8 +62,9 @@ static void write_minute(watcher *w, const relmq__snapshot *s)
 	relmq__db_close(&db);
 }
 
-/* Stores a queue's count, or records its loss. */
-static relmq_code write_count(relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, relmq_error *err)
+/* Stores a queue's count, or records its loss. An empty queue is only named in *empty. */
+static relmq_code write_count(
+    relmq__db *db, const relmq__snapshot *s, const relmq__seen_queue *q, const char **empty, relmq_error *err)
 {
 	bool with_ladder = q->parking.state == RELMQ__QUEUE_MISSING;
 	if (q->work.state == RELMQ__QUEUE_MISSING)
@@ -69,7 +72,28 @@ static relmq_code write_count(relmq__db *db, const relmq__snapshot *s, const rel
 		    "relmq serve found the queue missing", err);
 	if (q->ready < 0 || q->parking.ready < 0)
 		return RELMQ_OK;
-	return relmq__queue_counted(db, q->name, q->ready, relmq__seen_in_tiers(q) + q->parking.ready, err);
+	int64_t in_ladder = relmq__seen_in_tiers(q) + q->parking.ready;
+	if (q->ready != 0 || in_ladder != 0)
+		return relmq__queues_counted(db, (const char *[]){ q->name }, 1, q->ready, in_ladder, err);
+	*empty = q->name;
+	return RELMQ_OK;
+}
+
+static relmq_code write_all_counts(relmq__db *db, const relmq__snapshot *s, relmq_error *err)
+{
+	const relmq__seen_queue *q;
+	size_t count = s->queue_count + s->other_count;
+	const char **empty = calloc(count + 1, sizeof(*empty));
+	if (empty == NULL)
+		return relmq__fail_nomem(err);
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && (q = relmq__snapshot_queue(s, i)) != NULL; i++)
+		if (q->row != NULL)
+			code = write_count(db, s, q, &empty[i], err);
+	if (code == RELMQ_OK)
+		code = relmq__queues_counted(db, empty, count, 0, 0, err);
+	free(empty);
+	return code;
 }
 
 /* Stores each queue's count of messages, so that after a loss of the queue relmq can say how many were lost. */
@@ -79,11 +103,9 @@ static void write_counts(watcher *w, const relmq__snapshot *s)
 		return;
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
-	const relmq__seen_queue *q;
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, true, &err);
-	for (size_t i = 0; code == RELMQ_OK && (q = relmq__snapshot_queue(s, i)) != NULL; i++)
-		if (q->row != NULL)
-			code = write_count(&db, s, q, &err);
+	if (code == RELMQ_OK)
+		code = write_all_counts(&db, s, &err);
 	if (code != RELMQ_OK && !w->cannot_count)
 		LOG_INFO(
 		    "serve", "the counts of the queues are not kept, so a lost queue may go unnoticed: %s", err.text);

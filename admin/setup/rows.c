@@ -89,7 +89,8 @@ static relmq_code add_row(relmq__setup *u, const relmq__dlx_queue *q, relmq_erro
 			return RELMQ_OK;
 		*(strcmp(part.kind, "work") == 0 ? &ready : &in_ladder) += messages;
 	}
-	return code == RELMQ_OK ? relmq__queue_counted(&u->db, q->queue, ready, in_ladder, err) : code;
+	return code == RELMQ_OK ? relmq__queues_counted(&u->db, (const char *[]){ q->queue }, 1, ready, in_ladder, err)
+	                        : code;
 }
 
 static relmq_code print_losses(relmq__db *db, relmq_error *err)

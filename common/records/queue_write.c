@@ -4,8 +4,9 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "records/sift.h"
 
-enum { TEXT_BYTES = 255 };
+enum { TEXT_BYTES = 255, CONFLICTS_MAX = 3 };
 
 #define UPDATE    "UPDATE relmq_layout SET "
 #define OF_QUEUE  " WHERE queue = %s:bytes"
@@ -21,6 +22,30 @@ __attribute__((format(printf, 4, 5))) static relmq_code run_short(
 	RELMQ__SQL_ADD_ARGUMENTS(&sql, fmt);
 	relmq_code code = relmq__db_run_short_wait(db, &sql, rows, err);
 	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Runs the UPDATE, which lacks its WHERE, for all queues at once. After a conflict it runs for each by itself, so that
+ * one locked row does not keep the others from being written. Frees `sql`. */
+static relmq_code run_for_all(relmq__db *db, relmq__buf *sql, const char *const *queues, size_t count, relmq_error *err)
+{
+	int len = (int) sql->len;
+	size_t named = 0;
+	relmq__buf_adds(sql, " WHERE queue");
+	relmq_code code =
+	    relmq__sql_in_names(sql, queues, count) ? relmq__db_run_short_wait(db, sql, NULL, err) : RELMQ_OK;
+	for (size_t i = 0; i < count; i++)
+		named += queues[i] != NULL;
+	bool goes_on = named > 1 && code == RELMQ_EDB && db->class == RELMQ__DB_RETRY_TX;
+	code = goes_on ? RELMQ_OK : code;
+	for (size_t i = 0, conflicts = 0; goes_on && i < count; i++) {
+		if (queues[i] == NULL ||
+		    run_short(db, NULL, err, "%.*s" OF_QUEUE, len, sql->data, queues[i]) == RELMQ_OK)
+			continue;
+		code = err->code;
+		goes_on = db->class == RELMQ__DB_RETRY_TX && ++conflicts < CONFLICTS_MAX;
+	}
+	relmq__buf_free(sql);
 	return code;
 }
 
@@ -191,14 +216,16 @@ relmq_code relmq__queue_move_next_call(
 }
 
 /* LEAST keeps forgotten_until out of the future after the database's clock has gone back. */
-relmq_code relmq__queue_set_retention(
-    relmq__db *db, const char *queue, int64_t ms, int64_t forgotten_us, relmq_error *err)
+relmq_code relmq__queues_set_retention(
+    relmq__db *db, const char *const *queues, size_t count, int64_t ms, int64_t forgotten_us, relmq_error *err)
 {
-	return run_short(db, NULL, err,
+	relmq__buf sql = { 0 };
+	relmq__buf_addf(&sql,
 	    UPDATE "inbox_retention_ms = %lld, retention_at = NOW(6), forgotten_until = LEAST(NOW(6), GREATEST("
 	           "COALESCE(forgotten_until, " EPOCH "), " EPOCH " + INTERVAL %lld MICROSECOND,"
-	           " COALESCE(NOW(6) - INTERVAL NULLIF(%lld, 0) MICROSECOND, " EPOCH ")))" OF_QUEUE,
-	    (long long) ms, (long long) forgotten_us, (long long) ms * 900, queue);
+	           " COALESCE(NOW(6) - INTERVAL NULLIF(%lld, 0) MICROSECOND, " EPOCH ")))",
+	    (long long) ms, (long long) forgotten_us, (long long) ms * 900);
+	return run_for_all(db, &sql, queues, count, err);
 }
 
 relmq_code relmq__queue_finished(relmq__db *db, const char *queue, relmq_error *err)
@@ -214,22 +241,30 @@ relmq_code relmq__queue_waits(relmq__db *db, const char *queue, int64_t lifetime
 	    (long long) lifetime_ms * 1000, queue);
 }
 
-relmq_code relmq__queue_idle(relmq__db *db, const char *queue, relmq_error *err)
+relmq_code relmq__queues_idle(relmq__db *db, const char **queues, size_t count, relmq_error *err)
 {
-	return run_short(
-	    db, NULL, err, UPDATE "waiting_since = IF(waiting_until > NOW(6), waiting_since, NULL)" OF_QUEUE, queue);
+	static const relmq__sought_rows running = { "relmq_layout", "queue", "waiting_since IS NOT NULL" };
+	relmq__buf sql = { 0 };
+	relmq_code code = relmq__sift(db, &running, queues, count, err);
+	if (code != RELMQ_OK)
+		return code;
+	relmq__buf_adds(&sql, UPDATE "waiting_since = IF(waiting_until > NOW(6), waiting_since, NULL)");
+	return run_for_all(db, &sql, queues, count, err);
 }
 
 /* --- the broker's counts ---------------------------------------------------------------------- */
 
-relmq_code relmq__queue_counted(relmq__db *db, const char *queue, int64_t ready, int64_t in_ladder, relmq_error *err)
+relmq_code relmq__queues_counted(
+    relmq__db *db, const char *const *queues, size_t count, int64_t ready, int64_t in_ladder, relmq_error *err)
 {
-	return run_short(db, NULL, err,
+	relmq__buf sql = { 0 };
+	relmq__buf_addf(&sql,
 	    UPDATE "ready = IF(ready = " RELMQ__SQL_RETIRING
 	           " AND counted_at > NOW(6) - INTERVAL 1 MINUTE, ready, %lld),"
 	           " counted_at = IF(ready = " RELMQ__SQL_RETIRING ", counted_at, NOW(6)),"
-	           " in_ladder = IF(%lld < 0, in_ladder, %lld)" OF_QUEUE,
-	    (long long) ready, (long long) in_ladder, (long long) in_ladder, queue);
+	           " in_ladder = IF(%lld < 0, in_ladder, %lld)",
+	    (long long) ready, (long long) in_ladder, (long long) in_ladder);
+	return run_for_all(db, &sql, queues, count, err);
 }
 
 relmq_code relmq__queue_clear_counts(relmq__db *db, const char *queue, relmq_error *err)

@@ -1,6 +1,7 @@
 /* records/queue_write.h - every change to a queue's row in relmq_layout. queue_row.h and layout.h read the row.
  *
- * The functions for a consumer's periodic work wait at most a second for a lock; the comments call them "short". */
+ * The functions for a consumer's periodic work wait at most a second for a lock; the comments call them "short".
+ * In an array `queues`, NULL is no queue. */
 #ifndef RELMQ_RECORDS_QUEUE_WRITE_H
 #define RELMQ_RECORDS_QUEUE_WRITE_H
 
@@ -69,20 +70,21 @@ RELMQ_CHECK relmq_code relmq__queue_add_refusals(
 RELMQ_CHECK relmq_code relmq__queue_move_next_call(
     relmq__db *db, const char *queue, int64_t from_us, int64_t to_us, uint64_t *moved, relmq_error *err);
 /** Stores the retention, and raises forgotten_until to `forgotten_us` and to nine tenths of the retention ago. */
-RELMQ_CHECK relmq_code relmq__queue_set_retention(
-    relmq__db *db, const char *queue, int64_t ms, int64_t forgotten_us, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__queues_set_retention(
+    relmq__db *db, const char *const *queues, size_t count, int64_t ms, int64_t forgotten_us, relmq_error *err);
 
 /* Set the queue's clock of progress. _finished(): a message was finished. _waits(): work waits, which counts as known
- * for `lifetime_ms`. _idle(): this process sees no work, which stops the clock unless another process has seen work. */
+ * for `lifetime_ms`. _idle(): this process sees no work, which stops the clock unless another process has seen work.
+ * It changes the array. */
 RELMQ_CHECK relmq_code relmq__queue_finished(relmq__db *db, const char *queue, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__queue_waits(relmq__db *db, const char *queue, int64_t lifetime_ms, relmq_error *err);
-RELMQ_CHECK relmq_code relmq__queue_idle(relmq__db *db, const char *queue, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__queues_idle(relmq__db *db, const char **queues, size_t count, relmq_error *err);
 
 /* --- the broker's counts, which reveal a lost queue ------------------------------------------- */
 
 /** Stores the counts; short. `in_ladder` below 0: not counted. */
-RELMQ_CHECK relmq_code relmq__queue_counted(
-    relmq__db *db, const char *queue, int64_t ready, int64_t in_ladder, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__queues_counted(
+    relmq__db *db, const char *const *queues, size_t count, int64_t ready, int64_t in_ladder, relmq_error *err);
 /** Clears the counts: the queue is no longer known to exist. */
 RELMQ_CHECK relmq_code relmq__queue_clear_counts(relmq__db *db, const char *queue, relmq_error *err);
 /** Notes that the queue is being removed on purpose, so that its absence is no loss. */

@@ -3,16 +3,20 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <zlib.h>
 
 #include <relmq/version.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log_output.h"
+#include "db/multi_query.h"
 #include "records/erased.h"
 #include "schema/schema.h"
 
 enum { ID, QUEUE, REPORT, REPORTED_AT };
+enum { UPDATE_BYTES = 256 << 10, WRITE_TRIES = 2 };
 
 /* --- a report ------------------------------------------------------------------------------- */
 
@@ -28,48 +32,137 @@ static void add_value(relmq__buf *sql, const char *json, const relmq__report_fai
 		    last->msg_id, RELMQ__SQL_ERASED, json, RELMQ__SQL_ERASED, json);
 }
 
-static relmq_code update_row(relmq__db *db, relmq__report_row *row, const relmq__report *report, int64_t lifetime_ms,
-    uint64_t *found, relmq_error *err)
+static relmq_code read_rows(relmq__db *db, const relmq__report_rows *rows, relmq_error *err)
 {
-	relmq__report rest = *report;
+	MYSQL_RES *res = NULL;
+	relmq__report_row *end = rows->all + rows->count;
+	relmq_code code = relmq__db_askf(
+	    db, &res, err, "SELECT queue, CRC32(report) FROM relmq_consumer WHERE id = %s:bytes", rows->id);
+	for (relmq__report_row *r = rows->all; code == RELMQ_OK && r < end; r++)
+		r->exists = r->has_text = false;
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
+		for (relmq__report_row *r = rows->all; r < end; r++) {
+			if (!r->is_due || r->exists || strcmp(r->queue, row[0]) != 0)
+				continue;
+			r->exists = true;
+			r->has_text = relmq__field_number(row[1]) == r->text_crc;
+			break;
+		}
+	}
+	mysql_free_result(res);
+	return code;
+}
+
+/* A row is missing before the first report, and after another consumer has summed it. It is inserted without counts, so
+ * that an INSERT with an unknown outcome loses none. */
+static relmq_code insert_missing(relmq__db *db, const relmq__report_rows *rows, relmq_error *err)
+{
+	static const char head[] = "INSERT INTO relmq_consumer (id, queue, report, reported_at, expires_at) VALUES ";
+	relmq__buf sql = { 0 };
+	for (relmq__report_row *r = rows->all; r < rows->all + rows->count; r++) {
+		if (!r->is_due || r->exists)
+			continue;
+		r->summed = r->written;
+		relmq__sql_addf(
+		    &sql, "%s(%s:bytes, %s:bytes, '{}', NOW(6), NOW(6))", sql.len > 0 ? "," : head, rows->id, r->queue);
+	}
+	relmq_code code = sql.len > 0 || sql.failed ? relmq__db_run(db, &sql, NULL, err) : RELMQ_OK;
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* Appends a branch of a CASE with the row's report, unless the row has that report already. */
+static void add_case(relmq__buf *cases, const relmq__report_rows *rows, relmq__report_row *row)
+{
+	relmq__report rest;
+	rows->get(rows->arg, (size_t) (row - rows->all), &rest);
+	row->sending = rest.total;
 	memcpy(rest.version, RELMQ_VERSION, sizeof(RELMQ_VERSION));
 	rest.additions = relmq__additions.count;
 	rest.log_dropped = relmq__log_dropped();
 	relmq__report_counts_subtract(&rest.total, &row->summed);
+	uint32_t crc = (uint32_t) crc32_z(0, (const Bytef *) &rest, sizeof(rest));
+	if (row->has_text && crc == row->report_crc)
+		return;
 	char *json = relmq__report_to_json(&rest);
-	relmq__buf value = { 0 };
-	add_value(&value, json, &rest.failure);
-	relmq_code code = relmq__db_runf(db, found, err,
-	    "UPDATE relmq_consumer SET report = %s, reported_at = NOW(6),"
-	    " expires_at = NOW(6) + INTERVAL %lld MICROSECOND WHERE id = %s:bytes AND queue = %s:bytes",
-	    relmq__buf_text(&value), (long long) lifetime_ms * 1000, row->id, row->queue);
-	relmq__buf_free(&value);
+	row->report_crc = crc;
+	row->text_crc = json != NULL ? (uint32_t) crc32_z(0, (const Bytef *) json, strlen(json)) : 0;
+	relmq__sql_addf(cases, " WHEN %s:bytes THEN ", row->queue);
+	add_value(cases, json, &rest.failure);
 	free(json);
-	bool unknown = code == RELMQ_EDB && db->class == RELMQ__DB_RECONNECT;
-	if (unknown || (code == RELMQ_OK && *found > 0))
-		row->written = report->total;
+}
+
+typedef struct update { /* one statement, for the due rows from `first` to before `end` */
+	relmq__report_row *first, *end;
+	uint64_t named, found;
+} update;
+
+static relmq_code run_update(
+    relmq__db *db, const relmq__report_rows *rows, update *u, int64_t lifetime_ms, relmq_error *err)
+{
+	relmq__buf sql = { 0 }, names = { 0 };
+	size_t room = (size_t) relmq__earlier(UPDATE_BYTES, (int64_t) relmq__multi_query_room(db) / 2);
+	relmq__buf_adds(&sql, "UPDATE relmq_consumer SET report = CASE queue WHEN NULL THEN report");
+	for (; u->end < rows->all + rows->count && (u->named == 0 || sql.len + names.len < room); u->end++) {
+		if (!u->end->is_due)
+			continue;
+		add_case(&sql, rows, u->end);
+		relmq__sql_addf(&names, "%s%s:bytes", u->named++ > 0 ? "," : "", u->end->queue);
+	}
+	relmq__sql_addf(&sql,
+	    " ELSE report END, reported_at = NOW(6), expires_at = NOW(6) + INTERVAL %lld MICROSECOND"
+	    " WHERE id = %s:bytes AND queue IN (%s)",
+	    (long long) lifetime_ms * 1000, rows->id, relmq__buf_text(&names));
+	relmq_code code = u->named > 0 ? relmq__db_run(db, &sql, &u->found, err) : RELMQ_OK;
+	relmq__buf_free(&sql);
+	relmq__buf_free(&names);
 	return code;
 }
 
-/* Inserts the row without counts, so that an INSERT with an unknown outcome loses none. */
-static relmq_code insert_row(relmq__db *db, const relmq__report_row *row, relmq_error *err)
+/* After an UPDATE that has missed rows, which another consumer has just summed. True: `exists` tells which. */
+static bool find_missed(relmq__db *db, const relmq__report_rows *rows, const update *u)
 {
-	return relmq__db_runf(db, NULL, err,
-	    "INSERT INTO relmq_consumer (id, queue, report, reported_at, expires_at)"
-	    " VALUES (%s:bytes, %s:bytes, '{}', NOW(6), NOW(6))",
-	    row->id, row->queue);
+	relmq_error ignored; /* a lost session fails the next statement too */
+	uint64_t existing = 0;
+	if (read_rows(db, rows, &ignored) != RELMQ_OK)
+		return false;
+	for (const relmq__report_row *r = u->first; r < u->end; r++)
+		existing += r->exists;
+	return existing == u->found;
 }
 
-relmq_code relmq__report_write(
-    relmq__db *db, relmq__report_row *row, const relmq__report *report, int64_t lifetime_ms, relmq_error *err)
+/* In doubt a row counts as written: that can lose the counts of one report, but counts nothing twice. */
+static relmq_code update_rows(
+    relmq__db *db, const relmq__report_rows *rows, int64_t lifetime_ms, bool *missed, relmq_error *err)
 {
-	uint64_t found = 0;
-	relmq_code code = update_row(db, row, report, lifetime_ms, &found, err);
-	if (code != RELMQ_OK || found > 0)
-		return code;
-	row->summed = row->written; /* no row: the first report, or another consumer has summed the row */
-	code = insert_row(db, row, err);
-	return code == RELMQ_OK ? update_row(db, row, report, lifetime_ms, &found, err) : code;
+	relmq_code code = RELMQ_OK;
+	*missed = false;
+	for (update u = { .end = rows->all }; code == RELMQ_OK && u.end < rows->all + rows->count;) {
+		u = (update){ .first = u.end, .end = u.end };
+		code = run_update(db, rows, &u, lifetime_ms, err);
+		*missed = *missed || u.found < u.named;
+		if (code == RELMQ_OK ? u.found == 0 : code != RELMQ_EDB || db->class != RELMQ__DB_RECONNECT)
+			continue;
+		bool only_existing = code == RELMQ_OK && u.found < u.named && find_missed(db, rows, &u);
+		for (relmq__report_row *r = u.first; r < u.end; r++)
+			if (r->is_due && (r->exists || !only_existing))
+				r->written = r->sending;
+	}
+	return code;
+}
+
+relmq_code relmq__reports_write(relmq__db *db, const relmq__report_rows *rows, int64_t lifetime_ms, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	bool missed = true;
+	for (int i = 0; i < WRITE_TRIES && code == RELMQ_OK && missed; i++) {
+		code = read_rows(db, rows, err);
+		if (code == RELMQ_OK)
+			code = insert_missing(db, rows, err);
+		if (code == RELMQ_OK)
+			code = update_rows(db, rows, lifetime_ms, &missed, err);
+	}
+	return code;
 }
 
 /* --- the sums ------------------------------------------------------------------------------- */

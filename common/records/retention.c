@@ -2,8 +2,13 @@
  * retention has purged still count as forgotten after the retention is raised, or while two consumers differ. */
 #include "records/retention.h"
 
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
 #include "records/inbox.h"
 #include "records/queue_write.h"
+#include "records/sift.h"
 
 #define US(utc)  "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " utc ")"
 #define NOW_US   US("UTC_TIMESTAMP(6)")
@@ -63,6 +68,26 @@ relmq_code relmq__retention_record(relmq__db *db, const relmq__settings *s, cons
 	if (code == RELMQ_OK)
 		code = relmq__retention_prove(db, queue, inbox, out, err);
 	if (code == RELMQ_OK)
-		code = relmq__queue_set_retention(db, queue, s->consumer.inbox_retention_ms, out->forgotten_us, err);
+		code =
+		    relmq__queues_set_retention(db, &queue, 1, s->consumer.inbox_retention_ms, out->forgotten_us, err);
 	return code;
+}
+
+relmq_code relmq__retentions_renew(
+    relmq__db *db, const relmq__settings *s, const char **queues, size_t count, relmq_error *err)
+{
+	relmq__buf differs = { 0 };
+	int64_t ms = s->consumer.inbox_retention_ms;
+	const char **changed = calloc(count + 1, sizeof(*changed));
+	if (changed == NULL)
+		return relmq__fail_nomem(err);
+	memcpy(changed, queues, count * sizeof(*changed));
+	relmq__buf_addf(&differs, "NOT (" IS_RECORDED " AND inbox_retention_ms = %lld)", (long long) ms);
+	const relmq__sought_rows rows = { "relmq_layout l", "queue", relmq__buf_text(&differs) };
+	relmq_code code = relmq__sift(db, &rows, changed, count, err);
+	for (size_t i = 0; i < count; i++)
+		queues[i] = changed[i] == NULL ? queues[i] : NULL;
+	free(changed);
+	relmq__buf_free(&differs);
+	return code == RELMQ_OK ? relmq__queues_set_retention(db, queues, count, ms, 0, err) : code;
 }

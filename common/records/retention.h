@@ -26,5 +26,9 @@ RELMQ_CHECK relmq_code relmq__retention_prove(
  *  recorded before. */
 RELMQ_CHECK relmq_code relmq__retention_record(relmq__db *db, const relmq__settings *s, const char *queue,
     const char *inbox, relmq__retention *out, relmq_error *err);
+/** Does the same at once for those of `queues` whose consumers all record the retention of `s`, and sets the others to
+ *  NULL. No queue may share its name in the inbox. */
+RELMQ_CHECK relmq_code relmq__retentions_renew(
+    relmq__db *db, const relmq__settings *s, const char **queues, size_t count, relmq_error *err);
 
 #endif

@@ -5,6 +5,12 @@
 #include "consumer/report/reporter.h"
 #include "consumer/report/state.h"
 
+static void report_now(relmq__reporter *r)
+{
+	atomic_store(&r->has_news, true);
+	relmq__queue_wake(r->wake);
+}
+
 void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 {
 	if (!up)
@@ -16,7 +22,7 @@ void relmq__reporter_worker_up(relmq__reporter *r, bool up)
 	(void) pthread_mutex_unlock(&r->notes_lock);
 	bool may_open = r->workers_down == 0 && atomic_exchange(&r->awaits_workers, false);
 	if (may_open || (up && relmq__last_effect_is_unverified(relmq__tally_last_effect(r->tally))))
-		relmq__queue_wake(r->wake);
+		report_now(r);
 }
 
 void relmq__reporter_broker_failed(relmq__reporter *r, const relmq_error *err)
@@ -57,7 +63,7 @@ void relmq__reporter_refused(relmq__reporter *r, const relmq_error *err)
 void relmq__reporter_subscribed(relmq__reporter *r, size_t queue, bool subscribed)
 {
 	if (relmq__tally_subscribed(r->tally, queue, subscribed))
-		relmq__queue_wake(r->wake);
+		report_now(r);
 }
 
 void relmq__reporter_partitions(relmq__reporter *r, size_t queue, const relmq__report_partitions *now, unsigned highest)
@@ -69,7 +75,7 @@ void relmq__reporter_partitions(relmq__reporter *r, size_t queue, const relmq__r
 	*was = *now;
 	(void) pthread_mutex_unlock(&r->notes_lock);
 	if (atomic_exchange(&r->queues[queue].highest, highest) != highest || news)
-		relmq__queue_wake(r->wake);
+		report_now(r);
 }
 
 void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report_wants *now)
@@ -80,7 +86,7 @@ void relmq__reporter_wants(relmq__reporter *r, size_t queue, const relmq__report
 	*was = *now;
 	(void) pthread_mutex_unlock(&r->notes_lock);
 	if (news)
-		relmq__queue_wake(r->wake);
+		report_now(r);
 }
 
 void relmq__reporter_unacked(relmq__reporter *r, size_t queue, relmq__report_unacked now)

@@ -2,6 +2,7 @@
 #include "consumer/report/progress.h"
 
 #include "base/clock.h"
+#include "consumer/report/state.h"
 #include "records/queue_write.h"
 
 enum { UNACKED_AGE_MS = 3000 }; /* the greatest age of a report's `unacked_count` */
@@ -21,8 +22,9 @@ static bool sees_work(const relmq__progress_clock *p, const relmq__report *r)
 	    (r->subscribed && r->bottleneck.cause >= RELMQ__CAUSE_PAUSE);
 }
 
+/* A queue whose clock is to stop is only named in *idle. */
 static relmq_code write_clock(relmq__progress_clock *p, relmq__db *db, const char *queue, const relmq__report *r,
-    int64_t lifetime_ms, relmq_error *err)
+    int64_t lifetime_ms, const char **idle, relmq_error *err)
 {
 	relmq_code code = RELMQ_OK;
 	uint64_t finished = r->total.done + r->total.parked + r->total.duplicates;
@@ -35,7 +37,7 @@ static relmq_code write_clock(relmq__progress_clock *p, relmq__db *db, const cha
 		code = relmq__queue_waits(db, queue, lifetime_ms, err);
 	else if (now_ms - p->idle_since_ms >= lifetime_ms) {
 		p->idle_since_ms = now_ms;
-		code = relmq__queue_idle(db, queue, err);
+		*idle = queue;
 	}
 	if (code == RELMQ_OK) {
 		p->finished_ms = finished != p->finished ? now_ms : p->finished_ms;
@@ -45,12 +47,37 @@ static relmq_code write_clock(relmq__progress_clock *p, relmq__db *db, const cha
 	return code;
 }
 
-relmq_code relmq__progress_clock_write(relmq__progress_clock *p, relmq__db *db, const char *queue,
-    const relmq__report *r, int64_t lifetime_ms, relmq_error *err)
+static relmq_code only_outage(const relmq__db *db, relmq_code code)
 {
-	relmq_code code = write_clock(p, db, queue, r, lifetime_ms, err);
-	if (code == RELMQ_OK && p->counted && last_ready(r) >= 0 && !r->wants.without_broker)
-		code = relmq__queue_counted(db, queue, last_ready(r), -1, err);
-	p->counted = false;
 	return db->class == RELMQ__DB_RECONNECT || db->class == RELMQ__DB_FAIL_OVER ? code : RELMQ_OK;
+}
+
+/* The empty queues share a statement. */
+static relmq_code write_counts(relmq__reporter *r, relmq__db *db, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < r->queue_count && code == RELMQ_OK; i++) {
+		relmq__reported_queue *q = &r->queues[i];
+		int64_t ready = q->progress.counted && !r->without_broker ? last_ready(&q->report) : -1;
+		q->progress.counted = false;
+		r->names[i] = ready == 0 ? q->name : NULL;
+		if (ready > 0)
+			code = only_outage(db, relmq__queues_counted(db, &q->name, 1, ready, -1, err));
+	}
+	return code == RELMQ_OK ? only_outage(db, relmq__queues_counted(db, r->names, r->queue_count, 0, -1, err))
+	                        : code;
+}
+
+relmq_code relmq__reporter_write_clocks(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < r->queue_count && code == RELMQ_OK; i++) {
+		relmq__reported_queue *q = &r->queues[i];
+		r->names[i] = NULL;
+		code =
+		    only_outage(db, write_clock(&q->progress, db, q->name, &q->report, lifetime_ms, &r->names[i], err));
+	}
+	if (code == RELMQ_OK)
+		code = only_outage(db, relmq__queues_idle(db, r->names, r->queue_count, err));
+	return code == RELMQ_OK ? write_counts(r, db, err) : code;
 }

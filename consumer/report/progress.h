@@ -6,8 +6,8 @@
 #ifndef RELMQ_CONSUMER_REPORT_PROGRESS_H
 #define RELMQ_CONSUMER_REPORT_PROGRESS_H
 
-#include "db/session.h"
-#include "records/report.h"
+#include <stdbool.h>
+#include <stdint.h>
 
 typedef struct relmq__progress_clock { /* zero at first */
 	bool has_work;                 /* set by the reporter: the process has deliveries */
@@ -15,9 +15,5 @@ typedef struct relmq__progress_clock { /* zero at first */
 	uint64_t finished, retried;    /* the report's counts when the queue's row was last written */
 	int64_t finished_ms, idle_since_ms;
 } relmq__progress_clock;
-
-/** Call after each report. Only an outage is a failure: a row that cannot be written is tried again next time. */
-RELMQ_CHECK relmq_code relmq__progress_clock_write(relmq__progress_clock *p, relmq__db *db, const char *queue,
-    const relmq__report *r, int64_t lifetime_ms, relmq_error *err);
 
 #endif

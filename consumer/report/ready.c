@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "consumer/report/state.h"
 #include "db/literal.h"
+#include "records/sift.h"
 
 enum { ROWS_MAX = 100000 }; /* the most rows of message_deferred that are counted for a queue */
 
@@ -25,9 +26,9 @@ static int64_t ask_ready(relmq__conn *conn, const char *queue, int64_t if_missin
 static int64_t ask_with_partitions(relmq__reporter *r, const relmq__reported_queue *q, int64_t end_ms)
 {
 	char name[RELMQ__QUEUE_NAME_SIZE];
-	int64_t sum = q->report.subscribed ? ask_ready(&r->conn, q->row.queue, -1) : -1;
+	int64_t sum = q->report.subscribed ? ask_ready(&r->conn, q->name, -1) : -1;
 	for (unsigned i = 0; sum >= 0 && i < atomic_load(&q->highest); i++) {
-		relmq__partition_name(name, q->row.queue, i);
+		relmq__partition_name(name, q->name, i);
 		int64_t ready = relmq__now_ms() < end_ms ? ask_ready(&r->conn, name, 0) : -1;
 		sum = ready >= 0 ? sum + ready : -1;
 	}
@@ -51,8 +52,22 @@ static int64_t count_rows(relmq__reporter *r, const relmq__reported_queue *q)
 	return code == RELMQ_OK ? rows : -1;
 }
 
+/* Leaves in r->names the queues that may have a due row. */
+static void sift_due(relmq__reporter *r)
+{
+	relmq_error ignored; /* then each queue is counted */
+	relmq__sought_rows due = relmq__any_deferred_row;
+	due.condition = "next_attempt_at <= NOW(6)";
+	for (size_t i = 0; i < r->queue_count; i++)
+		r->names[i] = r->queues[i].inbox;
+	if (r->db.mysql != NULL)
+		(void) !relmq__sift(&r->db, &due, r->names, r->queue_count, &ignored);
+}
+
 static int64_t count_queue(relmq__reporter *r, const relmq__reported_queue *q, int64_t end_ms)
 {
+	if (r->without_broker && r->names[q - r->queues] == NULL && !q->progress.has_work)
+		return 0;
 	if (relmq__now_ms() >= end_ms || atomic_load(&r->stop))
 		return -1;
 	return r->without_broker ? count_rows(r, q) : ask_with_partitions(r, q, end_ms);
@@ -76,6 +91,8 @@ void relmq__reporter_count_ready(relmq__reporter *r)
 	if (subscribed && !r->without_broker)
 		(void) !relmq__conn_open(&r->conn, &r->servers.rabbitmq, "relmq-consumer reporter", &ignored);
 	int64_t end_ms = relmq__now_ms() + RELMQ__REPORTER_BROKER_MS;
+	if (r->without_broker)
+		sift_due(r);
 	for (size_t i = 0; i < r->queue_count; i++) {
 		add_ready(&r->queues[i].report, count_queue(r, &r->queues[i], end_ms));
 		r->queues[i].progress.counted = true;

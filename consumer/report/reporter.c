@@ -21,20 +21,32 @@ static bool shares_partitions(const relmq__reporter *r)
 	return false;
 }
 
+/* Writes the reports that are due; those of all queues at *all_at_ms. Returns the time until the next are. */
+static int64_t report(relmq__reporter *r, int64_t *all_at_ms)
+{
+	bool counts = relmq__now_ms() >= r->ready_at_ms;
+	r->only_shared = !atomic_exchange(&r->has_news, false) && !counts && !atomic_load(&r->is_awaited) &&
+	    r->db.mysql != NULL && relmq__now_ms() < *all_at_ms && shares_partitions(r);
+	relmq__reporter_gather(r);
+	if (counts)
+		relmq__reporter_count_ready(r);
+	atomic_store(&r->asked_ms, relmq__now_ms());
+	int64_t wait_ms = relmq__reporter_store(r), now_ms = relmq__now_ms();
+	atomic_store(&r->asked_ms, 0);
+	*all_at_ms = relmq__earlier(now_ms + wait_ms, r->only_shared ? *all_at_ms : INT64_MAX);
+	r->only_shared = false;
+	return relmq__earlier(*all_at_ms - now_ms, shares_partitions(r) ? SHARING_MS : INT64_MAX);
+}
+
 static void *reporter_main(void *arg)
 {
+	int64_t all_at_ms = 0;
 	relmq__reporter *r = arg;
 	r->ready_at_ms = relmq__now_ms() + r->ready_every_ms;
 	relmq__queue_wait(r->wake, (int) r->interval_ms);
 	while (!atomic_load(&r->stop)) {
 		(void) pthread_mutex_lock(&r->turn);
-		relmq__reporter_gather(r);
-		if (relmq__now_ms() >= r->ready_at_ms)
-			relmq__reporter_count_ready(r);
-		atomic_store(&r->asked_ms, relmq__now_ms());
-		int64_t wait_ms =
-		    relmq__earlier(relmq__reporter_store(r), shares_partitions(r) ? SHARING_MS : INT64_MAX);
-		atomic_store(&r->asked_ms, 0);
+		int64_t wait_ms = report(r, &all_at_ms);
 		(void) pthread_mutex_unlock(&r->turn);
 		wait_ms = relmq__earlier(wait_ms, r->ready_at_ms - relmq__now_ms());
 		if (atomic_load(&r->is_awaited))
@@ -73,8 +85,10 @@ relmq__reporter *relmq__reporter_new(
 	r->tally = relmq__tally_new(stats, queues, workers, settings->alerts.growing_interval_ms);
 	r->wake = relmq__queue_new(1);
 	r->ended = relmq__queue_new(1);
-	if (r->tally == NULL || r->wake == NULL || r->ended == NULL || relmq__uuid7(r->id) != 0 ||
-	    !relmq__settings_copy_servers(&r->servers, settings)) {
+	r->rows = calloc(queues + 1, sizeof(*r->rows));
+	r->names = calloc(queues + 1, sizeof(*r->names));
+	if (r->rows == NULL || r->names == NULL || r->tally == NULL || r->wake == NULL || r->ended == NULL ||
+	    relmq__uuid7(r->id) != 0 || !relmq__settings_copy_servers(&r->servers, settings)) {
 		relmq__reporter_release(r);
 		return NULL;
 	}
@@ -89,8 +103,8 @@ void relmq__reporter_name_queue(relmq__reporter *r, size_t queue, const relmq__c
 	enum { DEFAULT_TIMEOUT_MS = 30000 };
 	char host[RELMQ__REPORT_NAME_SIZE] = "";
 	relmq__reported_queue *q = &r->queues[queue];
-	q->row.id = r->id;
-	relmq__report_copy_text(q->row.queue, sizeof(q->row.queue), settings->queue);
+	q->name = r->rows[queue].queue;
+	relmq__report_copy_text(r->rows[queue].queue, sizeof(r->rows[queue].queue), settings->queue);
 	(void) snprintf(q->inbox, sizeof(q->inbox), "%s", settings->name);
 	q->partitions.wanted = settings->partitions;
 	(void) gethostname(host, sizeof(host) - 1);
@@ -169,5 +183,7 @@ void relmq__reporter_release(relmq__reporter *r)
 	(void) pthread_mutex_destroy(&r->log_lock);
 	(void) pthread_mutex_destroy(&r->notes_lock);
 	(void) pthread_mutex_destroy(&r->turn);
+	free(r->rows);
+	free(r->names);
 	free(r);
 }

@@ -21,7 +21,7 @@ enum {
 };
 
 typedef struct relmq__reported_queue {
-	relmq__report_row row;
+	const char *name;     /* points into the queue's entry of `rows` */
 	relmq__report report; /* its times are by the monotonic clock */
 	relmq__report_counts
 	    totals_at[RELMQ__REPORT_STEPS];  /* a ring: the totals at the start of each step of the window */
@@ -39,6 +39,7 @@ typedef struct relmq__reporter {
 	relmq__queue *wake, *ended; /* carry no items, only wake-ups */
 	atomic_int owners, workers_down;
 	atomic_bool stop, has_ended, wants_session;
+	atomic_bool has_news;       /* the next turn writes all reports */
 	atomic_bool awaits_workers; /* the reporter opens its session once every worker has one */
 	atomic_bool is_awaited;     /* a session holds RELMQ__IDLE_LOCK */
 	_Atomic int64_t asked_ms;   /* when the reporter began its current write; 0: it is not writing */
@@ -63,6 +64,10 @@ typedef struct relmq__reporter {
 	int64_t step;        /* the step of the window that the newest entry of `totals_at` is for */
 	int64_t ready_at_ms; /* when the ready messages are counted next */
 	bool logged, has_rows, without_broker, is_new_session;
+	int64_t ahead_ms;        /* the database's clock minus the monotonic clock */
+	bool only_shared;        /* this turn writes only the reports of queues with partitions */
+	relmq__report_row *rows; /* by index of the queue */
+	const char **names;      /* the same, for a statement about many queues */
 	size_t queue_count;
 	relmq__reported_queue queues[];
 } relmq__reporter;
@@ -74,6 +79,10 @@ void relmq__reporter_gather(relmq__reporter *r);
 relmq__report_sessions relmq__reporter_sessions(relmq__reporter *r);
 /** Adds a count of ready messages to each report. */
 void relmq__reporter_count_ready(relmq__reporter *r);
+/** Writes the queues' clocks of progress and counts. Only an outage is a failure: a row that cannot be written is tried
+ *  again next time. */
+RELMQ_CHECK relmq_code relmq__reporter_write_clocks(
+    relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err);
 /** Writes the reports. Returns the time until the next are due. */
 int64_t relmq__reporter_store(relmq__reporter *r);
 void relmq__reporter_store_last(relmq__reporter *r);

@@ -1,4 +1,6 @@
 /* consumer/report/store.c - stores the reports of all queues, through the reporter's session or a lent one. */
+#include <string.h>
+
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -26,34 +28,43 @@ static relmq_code open_session(relmq__reporter *r, relmq_error *err)
 	return relmq__db_open(&r->db, &r->servers.mysql, LOCK_WAIT_S, err);
 }
 
-static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err)
+static void get_dated(void *arg, size_t index, relmq__report *out)
 {
-	int64_t clock_ms = 0;
+	const relmq__reporter *r = arg;
+	int64_t *const times[] = { &out->unacked.at_ms, &out->overtaken.at_ms, &out->failure.at_ms,
+		&out->uncertain.at_ms, &out->reuse.at_ms, &out->ended.at_ms };
+	memcpy(out, &r->queues[index].report, sizeof(*out));
+	out->started_at_ms += r->ahead_ms;
+	if (out->backlog_until_ms != 0)
+		out->backlog_until_ms += r->ahead_ms + LIFETIME_INTERVALS * r->interval_ms + HANDOVER_MS;
+	for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
+		*times[i] += *times[i] != 0 ? r->ahead_ms : 0;
+	for (size_t i = 0; i < RELMQ__REPORT_REPEATS && out->repeats[i].at_ms != 0; i++)
+		out->repeats[i].at_ms += r->ahead_ms;
+}
+
+/* The difference of the clocks stays while the reading agrees with it, so that an idle queue's report stays too. */
+static relmq_code read_clock(relmq__reporter *r, relmq__db *db, relmq_error *err)
+{
+	int64_t clock_ms = 0, asked_ms = relmq__now_ms();
 	relmq_code code =
 	    relmq__db_number(db, 0, &clock_ms, err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6)) DIV 1000");
-	int64_t ahead_ms = clock_ms - relmq__now_ms();
-	for (size_t i = 0; i < r->queue_count && code == RELMQ_OK; i++) {
-		relmq__report dated = r->queues[i].report;
-		dated.started_at_ms += ahead_ms;
-		if (dated.backlog_until_ms != 0)
-			dated.backlog_until_ms += ahead_ms + LIFETIME_INTERVALS * r->interval_ms + HANDOVER_MS;
-		if (dated.unacked.at_ms != 0)
-			dated.unacked.at_ms += ahead_ms;
-		if (dated.overtaken.at_ms != 0)
-			dated.overtaken.at_ms += ahead_ms;
-		if (dated.failure.at_ms != 0)
-			dated.failure.at_ms += ahead_ms;
-		if (dated.uncertain.at_ms != 0)
-			dated.uncertain.at_ms += ahead_ms;
-		if (dated.reuse.at_ms != 0)
-			dated.reuse.at_ms += ahead_ms;
-		if (dated.ended.at_ms != 0)
-			dated.ended.at_ms += ahead_ms;
-		for (size_t k = 0; k < RELMQ__REPORT_REPEATS && dated.repeats[k].at_ms != 0; k++)
-			dated.repeats[k].at_ms += ahead_ms;
-		code = relmq__report_write(db, &r->queues[i].row, &dated, lifetime_ms, err);
-		r->has_rows = r->has_rows || code == RELMQ_OK;
-	}
+	int64_t least_ms = clock_ms - relmq__now_ms();
+	if (code == RELMQ_OK && (r->ahead_ms < least_ms - 1 || r->ahead_ms > clock_ms - asked_ms + 1))
+		r->ahead_ms = least_ms;
+	return code;
+}
+
+static relmq_code write_rows(relmq__reporter *r, relmq__db *db, int64_t lifetime_ms, relmq_error *err)
+{
+	const relmq__report_rows rows = { r->id, r->rows, r->queue_count, get_dated, r };
+	for (size_t i = 0; i < r->queue_count; i++)
+		r->rows[i].is_due = !r->only_shared || atomic_load(&r->queues[i].highest) > 0 ||
+		    r->queues[i].report.partitions.wanted > 1;
+	relmq_code code = read_clock(r, db, err);
+	if (code == RELMQ_OK)
+		code = relmq__reports_write(db, &rows, lifetime_ms, err);
+	r->has_rows = r->has_rows || code == RELMQ_OK;
 	return code;
 }
 
@@ -110,9 +121,7 @@ static relmq_code write_progress(relmq__reporter *r, relmq__db *db, bool stops, 
 		LOG_WARN("reporter", RELMQ__WENT_BACK);
 	(void) pthread_mutex_unlock(&r->log_lock);
 	r->heartbeat.went_back = false;
-	for (relmq__reported_queue *q = r->queues; code == RELMQ_OK && q < r->queues + r->queue_count; q++)
-		code = relmq__progress_clock_write(&q->progress, db, q->row.queue, &q->report, lifetime_of(r), err);
-	return code;
+	return code == RELMQ_OK ? relmq__reporter_write_clocks(r, db, lifetime_of(r), err) : code;
 }
 
 int64_t relmq__reporter_store(relmq__reporter *r)

@@ -14,6 +14,7 @@
 #include "db/literal.h"
 #include "records/broker_row.h"
 #include "records/retention.h"
+#include "records/sift.h"
 
 enum {
 	ROUND_MS = 2000,
@@ -55,6 +56,28 @@ static void share_rate(relmq__agreement_step *s)
 
 /* --- a round --------------------------------------------------------------------------------- */
 
+/* A consumer with an older file may have cleared a row's key_from, or the column is new. */
+static relmq_code compare_key_from(relmq__agreement *a, relmq__db *db, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	bool any = false;
+	for (size_t i = 0; i < a->count; i++) {
+		a->states[i].has_key_from =
+		    !a->queues[i].without_broker || a->queues[i].key_from.source == RELMQ__SOURCE_NONE;
+		any = any || !a->states[i].has_key_from;
+	}
+	if (!any)
+		return RELMQ_OK;
+	relmq_code code =
+	    relmq__db_askf(db, &rows, err, "SELECT queue, key_from FROM relmq_layout WHERE key_from IS NOT NULL");
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;)
+		for (size_t i = 0; i < a->count; i++)
+			if (!a->states[i].has_key_from && strcmp(row[0], a->queues[i].settings->queue) == 0)
+				a->states[i].has_key_from = strcmp(row[1], a->queues[i].settings->key_from) == 0;
+	mysql_free_result(rows);
+	return relmq__only_lost_session(db, code);
+}
+
 static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 {
 	relmq__agreement *a = s->a;
@@ -66,8 +89,7 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->dlx, err);
 		s->change.inbox = s->q->consumer;
 	}
-	/* Each round writes key_from again: a consumer with an older file may have cleared it, or the column is new. */
-	if (code == RELMQ_OK && s->q->without_broker && (a->round == 0 || s->q->key_from.source != RELMQ__SOURCE_NONE))
+	if (code == RELMQ_OK && s->q->without_broker && (a->round == 0 || !s->state->has_key_from))
 		code = relmq__queue_row_set_key_from(s->db, s->q->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_row_agree(s->db, s->q->settings->queue, &s->change, err);
@@ -86,18 +108,40 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq_error *err)
 {
 	relmq__retention found;
-	if (relmq__now_ms() < s->state->record_at_ms)
+	if (s->a->began_ms < s->state->record_at_ms)
 		return RELMQ_OK;
 	relmq_code code =
 	    relmq__retention_record(s->db, s->a->settings, s->q->settings->queue, s->q->consumer, &found, err);
 	bool refused = code == RELMQ_EDB && s->db->class == RELMQ__DB_PERMANENT;
 	if (code == RELMQ_OK || refused) {
-		s->state->record_at_ms = relmq__now_ms() + RECORD_ROUNDS * s->a->round_ms;
+		s->state->record_at_ms = s->a->began_ms + RECORD_ROUNDS * s->a->round_ms;
 		s->state->wants.records_retention = !refused;
 		atomic_store(&s->q->agreed.others_retention_ms,
 		    relmq__bindings_give_copies(s->q, rows, s->bindings) ? INT64_MAX : found.others_ms);
 	}
 	return relmq__only_lost_session(s->db, code);
+}
+
+/* Spares record_retention() the queues for which nothing has changed. After a failure, that function does them all. */
+static relmq_code renew_retentions(relmq__agreement *a, relmq__db *db, const relmq__queue_rows *rows, relmq_error *err)
+{
+	for (size_t i = 0; i < a->count; i++) {
+		const relmq__work_queue *q = &a->queues[i];
+		bool is_due = a->began_ms >= a->states[i].record_at_ms;
+		const relmq__queue_row *row = is_due ? relmq__queue_rows_find(rows, q->settings->queue) : NULL;
+		bool is_alone = row != NULL && strcmp(row->inbox, q->consumer) == 0 &&
+		    relmq__queue_rows_sharer(rows, row->queue, row->inbox) == NULL;
+		a->names[i] = is_alone ? q->settings->queue : NULL;
+	}
+	relmq_code code = relmq__retentions_renew(db, a->settings, a->names, a->count, err);
+	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {
+		if (a->names[i] == NULL)
+			continue;
+		a->states[i].record_at_ms = a->began_ms + RECORD_ROUNDS * a->round_ms;
+		a->states[i].wants.records_retention = true;
+		atomic_store(&a->queues[i].agreed.others_retention_ms, 0);
+	}
+	return relmq__only_lost_session(db, code);
 }
 
 /* The first round makes no binding in RabbitMQ, so that a silent broker does not delay the start. */
@@ -171,22 +215,14 @@ static relmq_code read_peers(relmq__agreement *a, relmq__db *db, relmq_error *er
 /* Tells the key scheduler of lists that another process has left behind. It does not poll while it knows of none. */
 static relmq_code find_deferred_keys(relmq__agreement *a, relmq__db *db, relmq_error *err)
 {
-	MYSQL_RES *rows = NULL;
-	relmq__buf sql = { 0 };
 	for (size_t i = 0; i < a->count; i++) {
-		if (atomic_load(&a->queues[i].agreed.holds_keys) || a->queues[i].without_broker)
-			continue;
-		relmq__sql_addf(&sql, "%s(SELECT %zu FROM message_deferred WHERE consumer = %s:bytes LIMIT 1)",
-		    sql.len > 0 ? " UNION ALL " : "", i, a->queues[i].consumer);
+		const relmq__work_queue *q = &a->queues[i];
+		a->names[i] = atomic_load(&q->agreed.holds_keys) || q->without_broker ? NULL : q->consumer;
 	}
-	relmq_code code = sql.len > 0 ? relmq__db_ask(db, &sql, &rows, err) : RELMQ_OK;
-	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
-		size_t i = strtoul(row[0], NULL, 10);
-		if (i < a->count)
+	relmq_code code = relmq__sift(db, &relmq__any_deferred_row, a->names, a->count, err);
+	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++)
+		if (a->names[i] != NULL)
 			atomic_store(&a->queues[i].has_deferred_keys, true);
-	}
-	mysql_free_result(rows);
-	relmq__buf_free(&sql);
 	return relmq__only_lost_session(db, code);
 }
 
@@ -216,7 +252,7 @@ static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err
 {
 	relmq__queue_rows rows = { 0 };
 	relmq__bindings bindings = { 0 };
-	int64_t began_ms = relmq__now_ms();
+	a->began_ms = relmq__now_ms();
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
 	if (code == RELMQ_OK)
 		code = relmq__bindings_read(db, a->settings, &bindings, err);
@@ -226,6 +262,10 @@ static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err
 		code = relmq__agreement_compare_vhost(a, db, &rows, err);
 	if (code == RELMQ_OK)
 		code = read_peers(a, db, err);
+	if (code == RELMQ_OK && a->round > 0)
+		code = compare_key_from(a, db, err);
+	if (code == RELMQ_OK && a->round > 0)
+		code = renew_retentions(a, db, &rows, err);
 	for (size_t i = 0; i < a->count && code == RELMQ_OK; i++) {
 		relmq__agreement_step s = { a, db, &a->queues[i], &a->states[i], &a->peers[i], .bindings = &bindings };
 		code = run_step(&s, &rows, err);
@@ -239,8 +279,8 @@ static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq_error *err
 		return code;
 	}
 	a->round++;
-	a->last_ms = began_ms;
-	relmq__session_pool_note_stall(a->sessions, began_ms);
+	a->last_ms = a->began_ms;
+	relmq__session_pool_note_stall(a->sessions, a->began_ms);
 	atomic_store(&a->sessions->answered_ms, relmq__now_ms());
 	return code;
 }
@@ -265,11 +305,13 @@ relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq_error
 relmq__agreement *relmq__agreement_new(
     const relmq__settings *s, relmq__work_queue *queues, size_t count, relmq__session_pool *sessions)
 {
-	relmq__agreement *a = calloc(1, sizeof(*a) + count * (sizeof(relmq__agreed_queue) + sizeof(relmq__peers)));
+	relmq__agreement *a =
+	    calloc(1, sizeof(*a) + count * (sizeof(relmq__agreed_queue) + sizeof(relmq__peers) + sizeof(char *)));
 	if (a == NULL)
 		return NULL;
 	*a = (relmq__agreement){ .settings = s, .queues = queues, .count = count, .sessions = sessions };
 	a->peers = (relmq__peers *) (void *) (a->states + count);
+	a->names = (const char **) (void *) (a->peers + count);
 	a->round_ms = RELMQ_FAIL_NUMBER("agreement.round_ms", ROUND_MS);
 	a->due_ms = relmq__now_ms() + a->round_ms;
 	for (size_t i = 0; i < count; i++) {

@@ -20,6 +20,7 @@ typedef struct relmq__agreed_queue {
 	int64_t record_at_ms;   /* when the retention is recorded next */
 	uint64_t bind_from;     /* the next round that may make a postponed binding */
 	uint64_t move_after;    /* only later rounds may move the queue's row from another virtual host */
+	bool has_key_from;      /* the queue's row has this process's key_from, in this round */
 	bool steps_down;
 	unsigned forgotten; /* how often the failures were forgotten since the last success */
 } relmq__agreed_queue;
@@ -30,10 +31,11 @@ struct relmq__agreement {
 	size_t count;
 	relmq__session_pool *sessions;
 	_Atomic int64_t due_ms; /* of the next round; INT64_MAX while a worker runs one, and owns the rest */
-	int64_t round_ms, last_ms;
+	int64_t round_ms, began_ms, last_ms;  /* between rounds; the start of the current round, and of the last */
 	uint64_t round, write_from, peers_at; /* the current round; the next that may write; that reads reports */
 	bool logged, broker_logged;
 	relmq__peers *peers;
+	const char **names; /* by index of the queue, for a statement about many queues */
 	relmq__agreed_queue states[];
 };
 
