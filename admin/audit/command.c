@@ -79,7 +79,7 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 	int64_t wait_ms = (2 * RELMQ__AUDIT_LAG_US + RELMQ__AUDIT_GRACE_US(s)) / 1000 +
 	    2 * s->consumer.report_interval_ms + 2000 + (s->service_count > 0 ? 2 * s->serve.cache_ms : 0);
 	int64_t end_ms = relmq__now_ms() + wait_ms;
-	relmq__snapshot *now = relmq__snapshot_take(s, false);
+	relmq__snapshot *now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING);
 	int64_t began_us = now != NULL ? now->clock_us : 0;
 	bool ends = false;
 	while (now != NULL && !ends && run_rounds(now, services, &round, &err) == RELMQ_OK) {
@@ -88,7 +88,7 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 			end_ms = relmq__now_ms() + wait_ms;
 		else
 			(void) poll(NULL, 0, (int) (RELMQ__AUDIT_LAG_US / 5000));
-		now = relmq__snapshot_take(s, false);
+		now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING);
 		ends = now != NULL && now->tables.known && (is_judged(now, began_us) || relmq__now_ms() >= end_ms);
 	}
 	int status = !ends ? relmq__program_fail("audit: %s", now != NULL ? err.text : "out of memory")

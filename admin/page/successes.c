@@ -49,7 +49,7 @@ void relmq__page_successes(relmq__buf *out, const relmq__view *view, const relmq
 	const relmq__snapshot *s = view->snapshot;
 	entry newest[RELMQ__LATEST_MAX];
 	size_t count = 0, max = only != NULL ? RELMQ__LATEST_MAX : SHOWN_OF_ALL;
-	const char *why = view->latest == NULL ? "the inbox cannot be read" : NULL;
+	const char *why = view->latest == NULL ? "the inbox has not been read" : NULL;
 	for (size_t i = 0; view->latest != NULL && i < s->queue_count; i++) {
 		const relmq__latest *l = &view->latest[i];
 		if (only != NULL && only != &s->queues[i])

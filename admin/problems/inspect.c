@@ -23,16 +23,16 @@ static void *run_broker_step(void *snapshot)
 	return NULL;
 }
 
-static bool inspect_servers(relmq__snapshot *s, bool with_counts)
+static bool inspect_servers(relmq__snapshot *s, relmq__counting counting)
 {
 	if (relmq__without_broker(s)) {
-		relmq__inspect_database(s, with_counts);
+		relmq__inspect_database(s, counting);
 		relmq__inspect_without_broker(s);
 		return true;
 	}
 	pthread_t thread;
 	bool started = relmq__thread_start(&thread, "broker", run_broker_step, s) == 0;
-	relmq__inspect_database(s, with_counts);
+	relmq__inspect_database(s, counting);
 	relmq__loop_unwatched(true);
 	if (started)
 		(void) pthread_join(thread, NULL);
@@ -43,10 +43,10 @@ static bool inspect_servers(relmq__snapshot *s, bool with_counts)
 	return relmq__inspect_partitions(s);
 }
 
-relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, bool with_counts)
+relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting counting)
 {
 	relmq__snapshot *snapshot = relmq__snapshot_new(s);
-	if (snapshot != NULL && inspect_servers(snapshot, with_counts) && relmq__inspect_bindings(snapshot))
+	if (snapshot != NULL && inspect_servers(snapshot, counting) && relmq__inspect_bindings(snapshot))
 		return snapshot;
 	relmq__snapshot_free(snapshot);
 	return NULL;

@@ -13,6 +13,7 @@
 
 enum { BUDGET_MS = 500, SAGAS_MS = 250 /* the sagas' share of BUDGET_MS */, SAMPLED_MANY = 100 * RELMQ__ROWS_SAMPLED };
 enum { SHORT_HISTORY = 20000 /* rows, which are counted in about 10 ms */, NEWEST_IDS = 100 };
+enum { SIFTED_LEAST = 4 /* queues */ };
 
 #define IS_PROCESSING "state = " RELMQ__SQL_INBOX_PROCESSING
 #define OUTBOX_ROWS   "SELECT COUNT(*) FROM message_outbox WHERE status = "
@@ -22,6 +23,20 @@ relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err)
 	return relmq__db_runf(db, NULL, err,
 	    db->is_mariadb ? "SET SESSION max_statement_time = %lld / 1000" : "SET SESSION max_execution_time = %lld",
 	    (long long) ms);
+}
+
+const char **relmq__inspect_sift(relmq__db *db, const relmq__snapshot *s, const relmq__sought_rows *rows)
+{
+	relmq_error ignored;
+	const relmq__seen_queue *q;
+	size_t count = s->queue_count + s->other_count;
+	const char **names = count >= SIFTED_LEAST ? calloc(count, sizeof(*names)) : NULL;
+	for (size_t i = 0; names != NULL && (q = relmq__snapshot_queue(s, i)) != NULL; i++)
+		names[i] = strcmp(rows->column, "consumer") == 0 ? q->inbox : q->name;
+	if (names != NULL && relmq__sift(db, rows, names, count, &ignored) == RELMQ_OK)
+		return names;
+	free(names);
+	return NULL;
 }
 
 relmq_code relmq__inspect_messages(relmq__db *db, const relmq__buf *sql, relmq__seen_messages *out, relmq_error *err)
@@ -213,7 +228,7 @@ static bool has_long_lists(const relmq__snapshot *s)
 	return false;
 }
 
-void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s)
+void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s, relmq__counting counting)
 {
 	relmq__counts *counts = &s->counts;
 	/* The counts that are usually small come first, and each count leaves time for those after it. */
@@ -239,9 +254,12 @@ void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s)
 	int64_t sagas_deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(SAGAS_MS);
 	for (size_t i = 0; i < sizeof(saga_states) / sizeof(saga_states[0]) && s->sagas.part.known; i++)
 		count_sagas(db, s, saga_states[i], sagas_deadline_ms);
+	bool counts_rows = !has_long_lists(s), counts_lists = counts_rows && counting == RELMQ__COUNT_ALL;
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-		if (!has_long_lists(s) || (all[i].out != &counts->deferred && all[i].out != &counts->deferred_keys))
+		if ((counts_rows || all[i].out != &counts->deferred) &&
+		    (counts_lists || all[i].out != &counts->deferred_keys))
 			count_before(db, all[i].sql, deadline_ms, all[i].out, counts);
 	count_sent(db, deadline_ms, counts);
-	count_inbox(db, s, deadline_ms);
+	if (counting == RELMQ__COUNT_ALL)
+		count_inbox(db, s, deadline_ms);
 }

@@ -213,8 +213,15 @@ static relmq__seen_messages *select_retrying(relmq__buf *sql, relmq__seen_queue 
 	return &q->retrying;
 }
 
-static void read_for_each_queue(relmq__db *db, relmq__snapshot *s, const char *table, select_fn *write_select)
+static const relmq__sought_rows parked_rows = { "message_parked FORCE INDEX (queue)", "queue", "TRUE" };
+static const relmq__sought_rows retrying_rows = { "message_failure FORCE INDEX (state)", "queue",
+	"state = " RELMQ__SQL_FAILURE_RETRYING };
+
+/* A queue that has none of `rows` is not asked for. */
+static void read_for_each_queue(
+    relmq__db *db, relmq__snapshot *s, const char *table, const relmq__sought_rows *rows, select_fn *write_select)
 {
+	const char **with_rows = relmq__inspect_sift(db, s, rows);
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TABLE_MS);
 	size_t count = s->queue_count + (write_select == select_parked ? s->other_count : 0);
 	for (size_t i = 0; i < count; i++) {
@@ -223,7 +230,9 @@ static void read_for_each_queue(relmq__db *db, relmq__snapshot *s, const char *t
 		relmq__seen_queue *q = relmq__snapshot_queue(s, i);
 		relmq__seen_messages *out = write_select(&sql, q, s->settings);
 		relmq_code code;
-		if (relmq__now_ms() >= deadline_ms)
+		if (with_rows != NULL && with_rows[i] == NULL)
+			code = RELMQ_OK;
+		else if (relmq__now_ms() >= deadline_ms)
 			code = relmq__fail(&err, RELMQ_EDB, 0, "reading %s took too long", table);
 		else if (out == &q->late)
 			code = read_late(db, s, &sql, q, &err);
@@ -235,6 +244,7 @@ static void read_for_each_queue(relmq__db *db, relmq__snapshot *s, const char *t
 		(void) relmq__known_set(&out->part, code, &err);
 		relmq__buf_free(&sql);
 	}
+	free(with_rows);
 }
 
 /* --- the whole ---------------------------------------------------------------------- */
@@ -289,15 +299,15 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 	(void) relmq__known_set(&s->all_bindings, relmq__bindings_read(db, s->settings, &s->bindings, &err), &err);
 	relmq__inspect_choice(db, s);
 	read_refused_rows(db, s);
-	read_for_each_queue(db, s, "message_parked", select_parked);
+	read_for_each_queue(db, s, "message_parked", &parked_rows, select_parked);
 	relmq__inspect_deferred(db, s);
 	if (!s->uses_lists)
-		read_for_each_queue(db, s, "message_deferred", select_held);
+		read_for_each_queue(db, s, "message_deferred", &relmq__any_deferred_row, select_held);
 	if (!relmq__without_broker(s)) {
 		relmq__inspect_layouts(db, s);
 		relmq__inspect_homes(db, s);
-		read_for_each_queue(db, s, "message_failure", select_late);
-		read_for_each_queue(db, s, "message_failure", select_retrying);
+		read_for_each_queue(db, s, "message_failure", &retrying_rows, select_late);
+		read_for_each_queue(db, s, "message_failure", &retrying_rows, select_retrying);
 	}
 	(void) relmq__known_set(&s->sagas.part, relmq__inspect_sagas(db, s, &err), &err);
 	relmq__inspect_audit(db, s);
@@ -313,7 +323,7 @@ static void read_parts(relmq__db *db, relmq__snapshot *s)
 		s->oldest_unheld_us = relmq__inspect_oldest_unheld(db, s);
 }
 
-void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
+void relmq__inspect_database(relmq__snapshot *s, relmq__counting counting)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -327,8 +337,8 @@ void relmq__inspect_database(relmq__snapshot *s, bool with_counts)
 	read_schema(&db, s, &err);
 	if (s->tables.known) {
 		read_parts(&db, s);
-		if (with_counts)
-			relmq__inspect_counts(&db, s);
+		if (counting != RELMQ__COUNT_NOTHING)
+			relmq__inspect_counts(&db, s, counting);
 	} else {
 		s->relays.part = s->reports = s->failed.part = s->abandoned.part = s->sagas.part = s->tables;
 		s->all_queues = s->progress = s->all_losses = s->all_bindings = s->choice.part = s->tables;

@@ -11,13 +11,19 @@ enum { LOCK_WAIT_S = 5 };
 void relmq__inspect_homes(relmq__db *db, relmq__snapshot *s)
 {
 	relmq_error err = RELMQ_ERROR_INIT;
+	size_t count = 0;
+	relmq__home **homes = calloc(s->queue_count + 1, sizeof(relmq__home *));
 	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
 		q->home.seen.queue = q->name;
-		relmq_code code =
-		    q->consumer != NULL ? relmq__home_read(&q->home.seen, db, s->settings, &err) : RELMQ_OK;
-		(void) relmq__known_set(
-		    &q->home.part, code != RELMQ_OK && !relmq__home_is_denied(db, &err) ? code : RELMQ_OK, &err);
+		if (homes != NULL && q->consumer != NULL)
+			homes[count++] = &q->home.seen;
 	}
+	relmq_code code =
+	    homes != NULL ? relmq__homes_read(homes, count, db, s->settings, &err) : relmq__fail_nomem(&err);
+	code = code != RELMQ_OK && !relmq__home_is_denied(db, &err) ? code : RELMQ_OK;
+	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		(void) relmq__known_set(&q->home.part, q->consumer != NULL ? code : RELMQ_OK, &err);
+	free(homes);
 }
 
 /* Counts the queue's reports, also expired ones: the broker takes a while to notice a dead consumer. */

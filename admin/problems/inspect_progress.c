@@ -160,14 +160,18 @@ relmq_code relmq__inspect_progress(relmq__db *db, relmq__snapshot *s, relmq_erro
 	relmq_code code = RELMQ_OK;
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(INBOX_MS);
 	read_clocks(db, s);
+	const char **with_rows =
+	    s->oldest_deferred_us != -1 ? relmq__inspect_sift(db, s, &relmq__any_deferred_row) : NULL;
 	for (size_t i = 0; code == RELMQ_OK && (q = relmq__snapshot_queue(s, i)) != NULL; i++) {
 		if (q->progress.has_orphans)
 			code = read_deferred(db, q->name, &q->progress.orphans, err);
 		bool only_orphans = q->progress.has_orphans && strcmp(q->inbox, q->name) == 0;
-		if (code == RELMQ_OK && s->oldest_deferred_us != -1 && !only_orphans && !leaves_rows_to_another(s, q))
+		bool may_have_rows = s->oldest_deferred_us != -1 && (with_rows == NULL || with_rows[i] != NULL);
+		if (code == RELMQ_OK && may_have_rows && !only_orphans && !leaves_rows_to_another(s, q))
 			code = read_deferred(db, q->inbox, &q->progress.deferred, err);
 		if (code == RELMQ_OK && relmq__now_ms() < deadline_ms)
 			read_inbox(db, s, q);
 	}
+	free(with_rows);
 	return code;
 }

@@ -7,9 +7,13 @@
 #include <string.h>
 
 #include "admin/problems/snapshot.h"
+#include "records/sift.h"
 
 /** Limits each further statement on the server, which would otherwise continue after the client has given up. */
 RELMQ_CHECK relmq_code relmq__inspect_limit(relmq__db *db, int64_t ms, relmq_error *err);
+/** For each queue of the snapshot, its name in the inbox or its own, or NULL if it has no such row. To be freed. The
+ *  result is NULL for few queues and after a failure: each queue is then asked by itself. */
+const char **relmq__inspect_sift(relmq__db *db, const relmq__snapshot *s, const relmq__sought_rows *rows);
 /** Adds the queues that only the database names. Call after the reports are read, and before any part that is about all
  *  queues. */
 RELMQ_CHECK relmq_code relmq__inspect_others(relmq__db *db, relmq__snapshot *s, relmq_error *err);
@@ -25,7 +29,7 @@ void relmq__inspect_homes(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_layouts(relmq__db *db, relmq__snapshot *s);
 /** Call after each queue has its report. Without `db`, each queue's audit is as unknown as the tables. */
 void relmq__inspect_audit(relmq__db *db, relmq__snapshot *s);
-void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s);
+void relmq__inspect_counts(relmq__db *db, relmq__snapshot *s, relmq__counting counting);
 void relmq__inspect_actions(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_alerts(relmq__db *db, relmq__snapshot *s);
 void relmq__inspect_adoptions(relmq__db *db, relmq__snapshot *s);
@@ -40,7 +44,7 @@ void relmq__inspect_holders(relmq__db *db, relmq__snapshot *s);
  *  the first rows of each shard. -1: no such row was found, or the statement failed. */
 int64_t relmq__inspect_oldest_unheld(relmq__db *db, const relmq__snapshot *s);
 
-void relmq__inspect_database(relmq__snapshot *s, bool with_counts);
+void relmq__inspect_database(relmq__snapshot *s, relmq__counting counting);
 void relmq__inspect_broker(relmq__snapshot *s);
 /** Without a broker, call after relmq__inspect_database(), in place of the parts that ask the broker. */
 void relmq__inspect_without_broker(relmq__snapshot *s);

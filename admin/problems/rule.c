@@ -149,10 +149,19 @@ static void free_texts(relmq__finding *f)
 	free(f->command);
 }
 
+/* A rule's findings follow each other, so only the end of the list is searched. */
+static relmq__finding *earlier_answer(const relmq__findings *all, const relmq__finding *f)
+{
+	for (size_t i = all->count; i > 0 && all->items[i - 1].name == f->name; i--)
+		if (strcmp(all->items[i - 1].subject, f->subject) == 0)
+			return &all->items[i - 1];
+	return NULL;
+}
+
 /* The slot for the finding `f`, or NULL if an earlier answer about the same subject stays. */
 static relmq__finding *make_place(relmq__evaluation *j, const relmq__finding *f)
 {
-	relmq__finding *earlier = look_up(j->out, f->name, f->subject);
+	relmq__finding *earlier = earlier_answer(j->out, f);
 	if (earlier != NULL) {
 		if (earlier->answer == RELMQ__YES || f->answer != RELMQ__YES)
 			return NULL;

@@ -464,8 +464,14 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 
 /* --- inspect.c ------------------------------------------------------------------------------- */
 
+typedef enum relmq__counting {
+	RELMQ__COUNT_NOTHING,
+	RELMQ__COUNT_FOR_SERVE, /* leaves out the inbox and the lists, which only `relmq status` shows */
+	RELMQ__COUNT_ALL
+} relmq__counting;
+
 /** Inspects database and broker side by side, on connections of its own. Blocks for their time-outs at most. Without
  *  `with_counts`, which no rule needs, `counts` stay uncounted. `s` must outlive the result. NULL: out of memory. */
-relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, bool with_counts);
+relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting counting);
 
 #endif

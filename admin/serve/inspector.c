@@ -21,6 +21,7 @@
 /* --- one inspection -------------------------------------------------------------------------- */
 
 enum { LOCK_WAIT_S = 1, START_MS = 4000, START_STEP_MS = 200, SLOW_START_MS = 60000 };
+enum { PAGE_MS = 600000 };
 
 /* Takes the start of each problem from its ticket if the snapshot cannot tell it, as for broker-down. */
 static relmq_code read_since(relmq__db *db, relmq__inspection *in, relmq_error *err)
@@ -51,9 +52,21 @@ static void write_summary(relmq__inspection *in, relmq__db *db)
 	in->view.summary = in->own.json;
 }
 
-/* Reads what only the page shows: reasons, charts, tickets and successes. If a table is missing, the page lacks that
- * part; the code that writes the table logs the warning. */
-static void read_for_page(relmq__inspection *in)
+/* Reads what only the page shows: reasons, charts and successes. If a table is missing, the page lacks that part; the
+ * code that writes the table logs the warning. */
+static void read_for_page(relmq__inspection *in, relmq__db *db)
+{
+	relmq_error err = RELMQ_ERROR_INIT;
+	in->view.reasons = in->reasons = relmq__reasons_new(db, in->snapshot);
+	if (db->mysql != NULL &&
+	    relmq__minutes_read(db, in->snapshot, &in->series, &in->view.series_count, &err) != RELMQ_OK)
+		LOG_DEBUG("serve", "no charts: %s", err.text);
+	in->view.series = in->series;
+	if (db->mysql != NULL)
+		in->view.latest = in->latest = relmq__latest_new(db, in->snapshot);
+}
+
+static void complete_view(relmq__inspection *in)
 {
 	relmq__db db;
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -62,15 +75,10 @@ static void read_for_page(relmq__inspection *in)
 		write_summary(in, NULL);
 		return;
 	}
-	in->view.reasons = in->reasons = relmq__reasons_new(&db, in->snapshot);
-	if (db.mysql != NULL &&
-	    relmq__minutes_read(&db, in->snapshot, &in->series, &in->view.series_count, &err) != RELMQ_OK)
-		LOG_DEBUG("serve", "no charts: %s", err.text);
-	in->view.series = in->series;
-	if (db.mysql != NULL && read_since(&db, in, &err) != RELMQ_OK)
+	if (read_since(&db, in, &err) != RELMQ_OK)
 		LOG_DEBUG("serve", "no tickets: %s", err.text);
-	if (db.mysql != NULL)
-		in->view.latest = in->latest = relmq__latest_new(&db, in->snapshot);
+	if (db.mysql != NULL && in->has_page)
+		read_for_page(in, &db);
 	write_summary(in, db.mysql != NULL ? &db : NULL);
 	relmq__db_close(&db);
 }
@@ -102,13 +110,14 @@ static relmq__inspection *new_inspection(relmq__inspector *inspector)
 	atomic_init(&in->holders, 1);
 	in->settings = *inspector->settings;
 	relmq__reload_thresholds(&in->settings.alerts);
-	in->snapshot = relmq__snapshot_take(&in->settings, true);
+	in->snapshot = relmq__snapshot_take(&in->settings, RELMQ__COUNT_FOR_SERVE);
 	if (in->snapshot == NULL || !find_problems(inspector, in->snapshot, &in->findings)) {
 		relmq__inspection_release(in);
 		return NULL;
 	}
 	in->view = (relmq__view){ .settings = &in->settings, .snapshot = in->snapshot, .findings = &in->findings };
-	read_for_page(in);
+	in->has_page = relmq__now_ms() < atomic_load(&inspector->page_until_ms);
+	complete_view(in);
 	in->view.took_us = relmq__now_us() - began_us;
 	return in;
 }
@@ -227,16 +236,29 @@ static bool await_next(relmq__inspector *in, int64_t until_ms)
 	return in->rounds != before;
 }
 
-relmq__inspection *relmq__inspector_get(relmq__inspector *in, int64_t max_age_ms, int64_t wait_ms)
+static relmq__inspection *get(relmq__inspector *in, bool for_page, int64_t max_age_ms, int64_t wait_ms)
 {
 	(void) pthread_mutex_lock(&in->lock);
 	int64_t now = relmq__now_ms();
 	bool fresh = (in->newest != NULL && now - in->ended_ms < max_age_ms) || await_next(in, now + wait_ms);
+	while (fresh && for_page && in->newest != NULL && !in->newest->has_page)
+		fresh = await_next(in, now + wait_ms);
 	relmq__inspection *result = fresh ? in->newest : NULL;
 	if (result != NULL)
 		atomic_fetch_add(&result->holders, 1);
 	(void) pthread_mutex_unlock(&in->lock);
 	return result;
+}
+
+relmq__inspection *relmq__inspector_get(relmq__inspector *in, int64_t max_age_ms, int64_t wait_ms)
+{
+	return get(in, false, max_age_ms, wait_ms);
+}
+
+relmq__inspection *relmq__inspector_get_page(relmq__inspector *in, int64_t max_age_ms, int64_t wait_ms)
+{
+	atomic_store(&in->page_until_ms, relmq__now_ms() + PAGE_MS);
+	return get(in, true, max_age_ms, wait_ms);
 }
 
 bool relmq__inspector_idle(relmq__inspector *in, int64_t until_ms)

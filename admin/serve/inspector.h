@@ -21,6 +21,7 @@ typedef struct relmq__inspection {
 	relmq__service_answer own; /* the same, as another service reads it */
 	struct relmq__reasons *reasons;
 	struct relmq__latest *latest;
+	bool has_page; /* the parts that only the page shows were wanted */
 } relmq__inspection;
 
 /** The last holder frees the inspection. Accepts NULL. */
@@ -31,8 +32,9 @@ typedef struct relmq__inspector {
 	pthread_t thread;
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
-	relmq__inspection *newest; /* NULL: none */
-	int64_t ended_ms;          /* when the newest inspection ended */
+	relmq__inspection *newest;     /* NULL: none */
+	int64_t ended_ms;              /* when the newest inspection ended */
+	_Atomic int64_t page_until_ms; /* until then, inspections include the parts that only the page shows */
 	uint64_t rounds;
 	bool wanted, stopping, tells_contact;
 	relmq__seen_service services[RELMQ__SERVICES_MAX];
@@ -45,6 +47,9 @@ int relmq__inspector_start(relmq__inspector *in, const relmq__settings *s, bool 
 /** The newest inspection if it is younger than `max_age_ms`, else the next. The caller releases the result.
  *  NULL: `wait_ms` has passed, the inspector is stopping, or memory ran out. */
 relmq__inspection *relmq__inspector_get(relmq__inspector *in, int64_t max_age_ms, int64_t wait_ms);
+/** The same for an inspection with the parts that only the page shows. All inspections of the next ten minutes have
+ *  them too. */
+relmq__inspection *relmq__inspector_get_page(relmq__inspector *in, int64_t max_age_ms, int64_t wait_ms);
 /** Waits until a time of relmq__now_ms(). False: the inspector is stopping. */
 bool relmq__inspector_idle(relmq__inspector *in, int64_t until_ms);
 /** Gives later inspections a service's newest answer to RELMQ__ASK_STATUS, so that none waits for a service. */

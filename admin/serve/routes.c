@@ -62,11 +62,13 @@ static void answer_health(relmq__web_routes *routes, const relmq__view *view, re
 
 /* Answers from a fresh inspection. If a silent server makes that slow, the previous inspection answers, which already
  * names that server. */
-static relmq__inspection *get_inspection(relmq__web_routes *routes, relmq__web_request *r)
+static relmq__inspection *get_inspection(relmq__web_routes *routes, relmq__web_request *r, bool for_page)
 {
 	relmq__inspector *inspector = routes->inspector;
 	int64_t cache_ms = inspector->settings->serve.cache_ms;
-	relmq__inspection *in = relmq__inspector_get(inspector, cache_ms, RELMQ_FAIL_PATIENT(FRESH_WAIT_MS));
+	int64_t wait_ms = RELMQ_FAIL_PATIENT(FRESH_WAIT_MS);
+	relmq__inspection *in = for_page ? relmq__inspector_get_page(inspector, cache_ms, wait_ms)
+	                                 : relmq__inspector_get(inspector, cache_ms, wait_ms);
 	if (in == NULL)
 		in = relmq__inspector_get(inspector, cache_ms + STALE_MS, LAST_WAIT_MS);
 	if (in == NULL)
@@ -75,10 +77,10 @@ static relmq__inspection *get_inspection(relmq__web_routes *routes, relmq__web_r
 	return in;
 }
 
-static void with_view(relmq__web_routes *routes, relmq__web_request *r,
+static void with_view(relmq__web_routes *routes, relmq__web_request *r, bool for_page,
     void (*answer)(relmq__web_routes *, const relmq__view *, relmq__web_request *))
 {
-	relmq__inspection *in = get_inspection(routes, r);
+	relmq__inspection *in = get_inspection(routes, r, for_page);
 	if (in != NULL)
 		answer(routes, &in->view, r);
 	relmq__inspection_release(in);
@@ -321,7 +323,7 @@ static void answer_service(relmq__web_routes *routes, relmq__web_request *r)
 		code = relmq__fail(&err, RELMQ_EINVAL, 0, "the field `name` must name a queue");
 	else if (of_queue && relmq__form_text(&r->form, "ids") != NULL)
 		code = with_session(routes, r, tell_ids, &err);
-	else if ((in = get_inspection(routes, r)) != NULL && of_queue)
+	else if ((in = get_inspection(routes, r, false)) != NULL && of_queue)
 		code = tell_queue(routes, in->snapshot, r, &err);
 	else if (in != NULL)
 		relmq__buf_add(&r->body, in->summary.data, in->summary.len);
@@ -370,13 +372,13 @@ void relmq__web_routes_answer(void *routes, relmq__web_request *request)
 	if (request->of_service)
 		answer_service(routes, request);
 	else if (strcmp(request->path, "/") == 0)
-		with_view(routes, request, answer_page);
+		with_view(routes, request, true, answer_page);
 	else if (strcmp(request->path, "/queue") == 0)
-		with_view(routes, request, answer_queue);
+		with_view(routes, request, true, answer_queue);
 	else if (strcmp(request->path, "/metrics") == 0)
-		with_view(routes, request, answer_metrics);
+		with_view(routes, request, false, answer_metrics);
 	else if (strcmp(request->path, "/health") == 0)
-		with_view(routes, request, answer_health);
+		with_view(routes, request, false, answer_health);
 	else if (strcmp(request->path, "/trace") == 0)
 		answer_trace(routes, request);
 	else if (strcmp(request->path, "/style.css") == 0)

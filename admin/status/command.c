@@ -130,7 +130,7 @@ int relmq__admin_status(const relmq__settings *s, const relmq__args *a)
 	if (o.history_ms > 0)
 		return print_history(&o, s);
 	relmq__findings findings = { 0 };
-	relmq__snapshot *snapshot = relmq__snapshot_take(s, !o.only_problems);
+	relmq__snapshot *snapshot = relmq__snapshot_take(s, o.only_problems ? RELMQ__COUNT_NOTHING : RELMQ__COUNT_ALL);
 	if (snapshot != NULL && asks_services(&o, a))
 		relmq__inspect_services(snapshot);
 	bool evaluated = snapshot != NULL && relmq__findings_make(snapshot, &findings);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "db/list.h"
 #include "mq/topology.h"
 #include "records/queue_write.h"
 #include "records/report_read.h"
@@ -16,15 +17,11 @@ enum {
 	QUIET_MS = 60000, /* longer than a restart of the consumers of the database that was copied */
 	TRIES = 3
 };
-enum { NAME, PLACE, HERE, USED_BEFORE, REPORTED_US, HAS_CONSUMER };
+enum { NAME, PLACE, HERE, USED_BEFORE, REPORTED_US, HAS_CONSUMER, INDEX };
 
 static const char of_name[] = ".relmq-home", of_place[] = ".relmq-home.place";
 
 /* --- the database ---------------------------------------------------------------------------- */
-
-#define SUBSCRIBED                                 \
-	"FROM relmq_consumer WHERE queue = q.name" \
-	" AND JSON_CONTAINS(IF(JSON_VALID(report), report, '{}'), '{\"subscribed\": true}')"
 
 static void copy_place(char to[RELMQ__PLACE_SIZE], const char *text)
 {
@@ -33,36 +30,72 @@ static void copy_place(char to[RELMQ__PLACE_SIZE], const char *text)
 
 /* Two servers can have one host name, as pods in two namespaces do. So the digest in a place also covers the server's
  * port, data directory and unique id. */
-relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err)
+static void add_columns(relmq__buf *sql, const relmq__db *db)
 {
-	MYSQL_RES *rows = NULL;
-	const relmq__consumer_queue *entry = relmq__settings_consumed(s, h->queue);
-	relmq_code code = relmq__db_askf(db, &rows, err,
+	relmq__buf_addf(sql,
 	    "SELECT l.home, l.home_place, CONCAT(LEFT(DATABASE(), 40), '@', LEFT(@@hostname, 40), '.',"
 	    " LEFT(SHA2(CONCAT_WS(' ', q.vhost, DATABASE(), @@hostname, @@port, @@datadir, %s), 256), 8)),"
 	    " l.home_place IS NULL AND (l.vhost = q.vhost AND l.changed_at <"
 	    " (SELECT applied_at FROM relmq_schema_addition WHERE version = %d)"
 	    " OR NOT EXISTS (SELECT 1 FROM relmq_broker WHERE broker = 'none')"
-	    " AND EXISTS (SELECT 1 FROM message_inbox WHERE consumer = %s:bytes)),"
-	    " (SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(reported_at)) " SUBSCRIBED "),"
-	    " EXISTS (SELECT 1 " SUBSCRIBED " AND " RELMQ__REPORT_LIVE ")"
-	    " FROM (SELECT %s:bytes AS name, %s:bytes AS vhost) q LEFT JOIN relmq_layout l ON l.queue = q.name",
+	    " AND (SELECT 1 FROM message_inbox WHERE consumer = UNHEX(j.inbox) LIMIT 1) IS NOT NULL),"
+	    " TIMESTAMPDIFF(MICROSECOND, '1970-01-01', c.last_at), c.is_live, j.i",
 	    db->is_mariadb
 	        ? "(SELECT variable_value FROM information_schema.global_variables WHERE variable_name = 'SERVER_UID')"
 	        : "@@server_uuid",
-	    ADDITION, entry != NULL ? entry->name : h->queue, h->queue, s->rabbitmq.vhost);
-	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
-	if (row != NULL) {
+	    ADDITION);
+}
+
+static void add_tables(relmq__buf *sql, relmq__home *const *homes, size_t count, const relmq__settings *s)
+{
+	relmq__sql_addf(sql, " FROM (SELECT %s:bytes AS vhost) q", s->rabbitmq.vhost);
+	relmq__list_begin(sql, " JOIN");
+	for (size_t i = 0; i < count; i++) {
+		const relmq__consumer_queue *entry = relmq__settings_consumed(s, homes[i]->queue);
+		const char *inbox = entry != NULL ? entry->name : homes[i]->queue;
+		relmq__list_row(sql);
+		relmq__list_number(sql, i);
+		relmq__list_bytes(sql, homes[i]->queue, strlen(homes[i]->queue));
+		relmq__list_bytes(sql, inbox, strlen(inbox));
+	}
+	relmq__list_end(sql, "i INT, name VARCHAR(510), inbox VARCHAR(510)",
+	    " LEFT JOIN relmq_layout l ON l.queue = UNHEX(j.name) LEFT JOIN (SELECT queue, MAX(reported_at) AS last_at,"
+	    " MAX(" RELMQ__REPORT_LIVE ") AS is_live FROM relmq_consumer WHERE queue IN (");
+	for (size_t i = 0; i < count; i++)
+		relmq__sql_addf(sql, "%s%s:bytes", i > 0 ? "," : "", homes[i]->queue);
+	relmq__buf_adds(sql,
+	    ") AND JSON_CONTAINS(IF(JSON_VALID(report), report, '{}'), '{\"subscribed\": true}') GROUP BY queue) c"
+	    " ON c.queue = UNHEX(j.name)");
+}
+
+relmq_code relmq__homes_read(
+    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq_error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq__buf sql = { 0 };
+	if (count == 0)
+		return RELMQ_OK;
+	add_columns(&sql, db);
+	add_tables(&sql, homes, count, s);
+	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		relmq__home *h = homes[(size_t) relmq__field_number(row[INDEX]) % count];
 		copy_place(h->name, row[NAME]);
 		copy_place(h->place, row[PLACE]);
 		copy_place(h->here, row[HERE]);
 		h->renamed = h->place[0] != '\0' && strncmp(h->place, h->here, strcspn(h->here, "@") + 1) != 0;
-		h->used_before = row[USED_BEFORE] != NULL && row[USED_BEFORE][0] == '1';
+		h->used_before = relmq__field_number(row[USED_BEFORE]) != 0;
 		h->reported_us = relmq__field_number(row[REPORTED_US]);
-		h->has_consumer = row[HAS_CONSUMER][0] == '1';
+		h->has_consumer = relmq__field_number(row[HAS_CONSUMER]) != 0;
 	}
 	mysql_free_result(rows);
+	relmq__buf_free(&sql);
 	return code;
+}
+
+relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err)
+{
+	return relmq__homes_read(&h, 1, db, s, err);
 }
 
 /* --- the broker ------------------------------------------------------------------------------ */

@@ -45,6 +45,8 @@ typedef struct relmq__home {
 
 /** Reads the database's facts with one statement, which takes no lock. RELMQ_EDB also for a missing column or right. */
 RELMQ_CHECK relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err);
+RELMQ_CHECK relmq_code relmq__homes_read(
+    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq_error *err);
 /** After relmq__home_read(): sets `state`, though never to COPY, and `other`. With HERE, `other` is the place of a copy
  *  that has used the queue since this database did. A refusal closes the channel, which is then opened again. */
 RELMQ_CHECK relmq_code relmq__home_ask(relmq__home *h, relmq__conn *c, relmq_error *err);
