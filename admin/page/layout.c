@@ -80,8 +80,8 @@ void relmq__page_ranges(
 	RELMQ__HTML(out, "</p></div>");
 	if (view->series_count == 0)
 		RELMQ__HTML(out,
-		    "<p class='quiet'>No charts: the table <code>relmq_minute</code> cannot be read. A dash means not"
-		    " known.</p>");
+		    "<p class='quiet'>No charts: the table <code>relmq_minute</code> has not been read. A dash means"
+		    " not known.</p>");
 	else if (p->error != NULL)
 		RELMQ__HTML(out, "<p class='quiet'>The last %s cannot be shown: %s</p>", p->range->words, p->error);
 }

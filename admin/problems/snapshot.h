@@ -470,8 +470,8 @@ typedef enum relmq__counting {
 	RELMQ__COUNT_ALL
 } relmq__counting;
 
-/** Inspects database and broker side by side, on connections of its own. Blocks for their time-outs at most. Without
- *  `with_counts`, which no rule needs, `counts` stay uncounted. `s` must outlive the result. NULL: out of memory. */
+/** Inspects database and broker side by side, on connections of its own. Blocks for their time-outs at most. No rule
+ *  needs what `counting` adds. `s` must outlive the result. NULL: out of memory. */
 relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting counting);
 
 #endif

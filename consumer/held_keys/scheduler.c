@@ -213,6 +213,9 @@ static void fini(relmq__scheduler *k)
 	if (k->db.mysql != NULL && relmq__scheduler_settle(k, &err) != RELMQ_OK)
 		LOG_WARN("key scheduler", "%s; what waits is free when its lease is over", err.text);
 	TAILQ_CONCAT(&k->ended, &k->in_flight, link);
+	/* A lease that is left makes the next process search all held keys for its rows. */
+	if (k->db.mysql != NULL && TAILQ_EMPTY(&k->ended) && !k->dead.runs && !k->dead.is_wanted)
+		(void) !relmq__deferred_keys_end_lease(&k->keys, &err);
 	relmq__scheduler_free_batches(k, &k->ended);
 	relmq__arrivals_leave(&k->listener);
 	free(k->due);
