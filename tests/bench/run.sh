@@ -77,7 +77,7 @@ usage: run.sh NAME [ARGS]
     --of A,B                  who runs backlog and latency (none,rabbitmq,db-scheduler,namastack)
     --rounds N                turns of each of them (1); `direct --help` lists each part's size
   scale [none]                200 queues, 64 partitions and ten million held messages, also without a broker
-    --queues N, --partitions N, --rows N, --rate N   other sizes
+    --queues N, --partitions N, --rows N, --rate N, --seconds N   other sizes
   outage [none]               the drain of 100000 messages after an outage, and the binary log of 500 waiting jobs
   binlog [none]               the binary log's bytes for a message of 512 bytes, with whole and minimal images
   bulk [none]                 how long another queue waits behind a million rows of one commit, plain and scheduled

@@ -1,5 +1,9 @@
 #!/usr/bin/python3 -B
-"""Measures one process of `relmq run` with ten times the usual number of queues, partitions and held messages."""
+"""Measures one process of `relmq run` with ten times the usual number of queues, partitions and held messages.
+
+`idle_percent` is the share of a core that relmq and the servers use with empty queues, and `idle_added_percent` is that
+less the servers' share without relmq. The figures `held_*` are the same beside the held messages. `start_ratio`
+compares a restart beside them with one before they exist."""
 
 import argparse
 import json
@@ -14,7 +18,8 @@ from messages import Failure
 from servers import BUILD, PATIENCE_S, Process, cpu_seconds, sql
 from systems import NUMBERS, SYSTEMS, Relmq, queue
 
-IDLE_S = 5
+FLOW_S = 5
+REST_S = 10  # until the polls are as rare as they get
 
 
 def hold(names: list[str], rows: int) -> None:
@@ -37,22 +42,52 @@ def status_s() -> float:
     return time.monotonic() - start
 
 
-def measure(system: Relmq, names: list[str], rows: int, rate: int) -> dict[str, float]:
-    hold(names, rows)
+def stop(system: Relmq) -> None:
+    while system.processes:
+        system.processes[0].terminate()
+        system.processes.pop(0).finish()
+
+
+def start_s(system: Relmq, names: list[str]) -> float:
+    """Stops the process, if one runs. The new one has started when each queue has had an effect."""
+    stop(system)
     numbers = [system.write(1, 1, to=name)[0][0] for name in names]
     began = time.time()
     system.start()
-    figures = {"start_s": max(parts.await_effects(system, numbers)[0].values()) - began}
-    used = cpu_seconds(system.servers["database"])
-    latencies = parts.flow(system, rate, parts.SETTLING_S + IDLE_S)
-    figures["database_us"] = (cpu_seconds(system.servers["database"]) - used) * 1e6 / len(latencies)
-    figures |= parts.spread(latencies[rate * parts.SETTLING_S:])
-    say(json.dumps(rounded(figures)))
-    pids = {"own": system.processes[0].pid, **system.servers}
+    return float(max(parts.await_effects(system, numbers)[0].values())) - began
+
+
+def percents(pids: dict[str, int], seconds: float) -> dict[str, float]:
+    time.sleep(min(REST_S, seconds))
     before = {name: cpu_seconds(pid) for name, pid in pids.items()}
-    time.sleep(IDLE_S)
-    figures |= {f"idle_{name}_percent": 100 * (cpu_seconds(pid) - before[name]) / IDLE_S for name, pid in pids.items()}
-    times = [status_s() for _ in range(5)]
+    time.sleep(seconds)
+    return {name: 100 * (cpu_seconds(pid) - before[name]) / seconds for name, pid in pids.items()}
+
+
+def work_and_rest(system: Relmq, options: argparse.Namespace, servers_percent: float) -> dict[str, float]:
+    used = cpu_seconds(system.servers["database"])
+    latencies = parts.flow(system, options.rate, parts.SETTLING_S + FLOW_S)
+    figures = {"database_us": (cpu_seconds(system.servers["database"]) - used) * 1e6 / len(latencies)}
+    figures |= parts.spread(latencies[options.rate * parts.SETTLING_S:])
+    idle = percents({"own": system.processes[0].pid, **system.servers}, options.seconds)
+    system.processes[0].fail_if_ended()
+    figures |= {f"idle_{name}_percent": percent for name, percent in idle.items()}
+    return figures | {"idle_percent": sum(idle.values()), "idle_added_percent": sum(idle.values()) - servers_percent}
+
+
+def measure(system: Relmq, names: list[str], options: argparse.Namespace) -> dict[str, float]:
+    servers_percent = sum(percents(system.servers, options.seconds / 3).values())
+    figures = {"servers_percent": servers_percent, "first_start_s": start_s(system, names)}
+    figures |= work_and_rest(system, options, servers_percent)
+    say(json.dumps(rounded(figures)))
+    if options.rows > 0:
+        figures["empty_start_s"] = start_s(system, names)
+        stop(system)
+        hold(names, options.rows)
+        figures["start_s"] = start_s(system, names)
+        figures["start_ratio"] = figures["start_s"] / figures["empty_start_s"]
+        figures |= {f"held_{name}": value for name, value in work_and_rest(system, options, servers_percent).items()}
+    times = [status_s() for _ in range(3)]
     return figures | {"status_s": statistics.median(times), "status_most_s": max(times), "peak_mib": system.peak_mib()}
 
 
@@ -61,8 +96,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="./dev bench scale", description=__doc__)
     parser.add_argument("broker", nargs="?", choices=("rabbitmq", "none"), default="rabbitmq")
     for name, default, what in (("queues", 200, "each with held keys"), ("partitions", 64, "of the first queue"),
-                                ("rows", 10_000_000, "of message_deferred, in all"),
-                                ("rate", 200, "messages a second")):
+                                ("rows", 10_000_000, "of message_deferred, in all; 0 leaves that half out"),
+                                ("rate", 200, "messages a second"),
+                                ("seconds", 60, "of each idle time; some work is done once a minute")):
         parser.add_argument(f"--{name}", type=int, default=default, metavar="N", help=f"{what} ({default})")
     options = parser.parse_args()
     names = ["fast", *(f"queue{n:03}" for n in range(1, options.queues))]
@@ -73,7 +109,7 @@ def main() -> None:
         with SYSTEMS[options.broker](*queues) as system:
             figures = {"setup_s": time.monotonic() - start}
             say("the queues are set up")
-            figures |= measure(system, names, options.rows, options.rate)
+            figures |= measure(system, names, options)
     except Failure as failure:
         sys.exit(f"bench: {failure}")
     print(json.dumps({"bench": "scale", "broker": options.broker, **rounded(figures)}))

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import relays
 from messages import Failure
-from servers import BUILD, PROGRAMS, STACK, STACK_SCRIPT, WORK, Process, connect, run, server_pid, sql
+from servers import BUILD, PATIENCE_S, PROGRAMS, STACK, STACK_SCRIPT, WORK, Process, connect, server_pid, sql
 
 NUMBERS = 100_000  # rows of the table `numbers`
 INSERT = "INSERT INTO effects (n, business_key) VALUES (:payload.number, :business_key)"
@@ -115,7 +115,9 @@ class Relmq(System):
 
     def prepare(self):
         (WORK / "relmq.json").write_text(json.dumps({"consumer": self.consumer, "serve": {"port": 0}, **self.broker()}))
-        run(BUILD / "relmq", "setup")
+        with Process(BUILD / "relmq", "setup") as setup:
+            setup.wait(PATIENCE_S + len(self.consumer["queues"]))
+            setup.fail_if_ended(0)
 
 
 class ThroughRabbitMQ(Relmq):
