@@ -1,9 +1,11 @@
 /* test_deferred_keys.c - which rows of message_deferred the key scheduler takes, writes and reads. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "consumer/held_keys/deferred_keys.h"
+#include "records/sift.h"
 #include "support/env/testenv.h"
 
 #define OK(call) cr_assert_eq(call, RELMQ_OK, "%s", err.text)
@@ -166,4 +168,42 @@ Test(deferred_keys, a_long_list_is_not_read_to_its_end, GATE)
 	OK(relmq__deferred_keys_settle(&deferred, &taken, &locked, &err));
 	cr_expect_lt(rows_read() - before, 500);
 	expect_rows("next_attempt_at IS NOT NULL", "a2");
+}
+
+Test(deferred_keys, a_row_behind_hundreds_of_locked_ones_is_taken, GATE)
+{
+	add_list("a", 300, 2);
+	env_sql(&e, "UPDATE message_deferred SET business_key = msg_id, next_attempt_at = NOW(6) - INTERVAL 2 HOUR");
+	env_sql(&e, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED");
+	env_sql(&e, "START TRANSACTION");
+	env_sql(&e, "UPDATE message_deferred SET reason = 'mine'");
+	expect_take(2, 2, "");
+	OK(relmq__db_runf(&db, NULL, &err,
+	    "INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload, next_attempt_at)"
+	    " VALUES ('q', 'b', 'b0', '', '', '', NOW(6))"));
+	expect_take(2, 2, "b ");
+	env_sql(&e, "ROLLBACK");
+}
+
+Test(deferred_keys, sifting_never_drops_a_name_with_rows, GATE)
+{
+	enum { NAMES = 600, EVERY = 70 };
+	static char texts[NAMES][16];
+	const char *names[NAMES];
+	for (int rows = 1; rows <= 500; rows *= 500) {
+		env_sql(&e, "DELETE FROM message_deferred");
+		for (int i = 0; i < NAMES; i++) {
+			(void) snprintf(texts[i], sizeof(texts[i]), "%s%d", i % 3 == 0 ? "\xc3\xa9" : "n", NAMES - i);
+			names[i] = texts[i];
+			if (i % EVERY != 0)
+				continue;
+			add_list("a", rows, 1);
+			env_sql(&e, "UPDATE message_deferred SET consumer = '%s' WHERE consumer = 'q'", texts[i]);
+		}
+		int64_t before = rows_read();
+		OK(relmq__sift(&db, &relmq__any_deferred_row, names, NAMES, &err));
+		cr_expect_lt(rows_read() - before, 4400);
+		for (int i = 0; i < NAMES; i++)
+			cr_expect(i % EVERY == 0 ? names[i] != NULL : names[i] == NULL || rows > 1, "%s", texts[i]);
+	}
 }
