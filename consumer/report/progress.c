@@ -1,6 +1,8 @@
-/* consumer/report/progress.c - starts and stops the clock of a queue's progress, by what a report says. */
-#include "consumer/report/progress.h"
-
+/* consumer/report/progress.c - starts and stops the clock of a queue's progress, by what a report says.
+ *
+ * The clock starts when any process sees work wait, and stops when any process finishes a message. It also stops when
+ * no process has seen work for a while. A process must itself have been idle for that long, so a restart stops
+ * nothing. */
 #include "base/clock.h"
 #include "consumer/report/state.h"
 #include "records/queue_write.h"

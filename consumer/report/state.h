@@ -6,7 +6,6 @@
 
 #include "base/queue.h"
 #include "base/uuid.h"
-#include "consumer/report/progress.h"
 #include "consumer/report/tally.h"
 #include "mq/topology.h"
 #include "records/report_write.h"
@@ -19,6 +18,13 @@ enum {
 	RELMQ__REPORTER_BROKER_MS = 2000,
 	RELMQ__REPORTER_STOP_MS = 1000,
 };
+
+typedef struct relmq__progress_clock { /* zero at first */
+	bool has_work;                 /* set by the reporter: the process has deliveries */
+	bool counted;                  /* set by the reporter: the report's last count of ready messages is new */
+	uint64_t finished, retried;    /* the report's counts when the queue's row was last written */
+	int64_t finished_ms, idle_since_ms;
+} relmq__progress_clock;
 
 typedef struct relmq__reported_queue {
 	const char *name;     /* points into the queue's entry of `rows` */
