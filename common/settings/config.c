@@ -178,7 +178,6 @@ static void note_unset(const relmq__config_key *k, void *at, bool unset)
 static relmq_code read_choice(reader *r, const relmq__config_key *k, json_t *value, int *at)
 {
 	const char *text = text_of(value);
-	note_unset(k, at, false);
 	for (int i = 0; text != NULL && k->choices[i] != NULL; i++)
 		if (strcmp(text, k->choices[i]) == 0) {
 			*at = i;
@@ -261,6 +260,7 @@ static relmq_code read_value(reader *r, const relmq__config_key *k, json_t *valu
 {
 	if (remark_reference(r, k, value) != RELMQ_OK)
 		return RELMQ_ECONFIG;
+	note_unset(k, at, false);
 	switch (k->type) {
 	case RELMQ__CONFIG_STRING:
 	case RELMQ__CONFIG_PATH:

@@ -2,6 +2,8 @@
 #include "base/log.h"
 #include "settings/settings.h"
 
+enum { WORKERS_0_6 = 4 }; /* a transaction for each message mostly waits; docs/PERFORMANCE.md compares other numbers */
+
 typedef struct recommendation {
 	const char *path, *name;
 	int value;       /* the index of `name`; without `defaults`, each of these keys has its first choice */
@@ -72,6 +74,8 @@ void relmq__settings_apply_defaults(relmq__settings *s)
 	if (!relmq__settings_has_defaults(s))
 		return;
 	s->mysql.follows_sql_mode = s->mysql.refuses_cleartext = s->defaults >= RELMQ__DEFAULTS_0_6;
+	if (s->consumer.workers_unset && s->defaults >= RELMQ__DEFAULTS_0_6)
+		s->consumer.workers = WORKERS_0_6;
 	for (size_t i = 0; i < s->reconcile.server_count; i++)
 		s->reconcile.servers[i].mysql.refuses_cleartext = s->mysql.refuses_cleartext;
 	for (size_t i = 0; i < s->consumer.queue_count; i++)

@@ -36,7 +36,7 @@ typedef struct relmq__config_key {
 	relmq__config_type type;
 	size_t offset;        /* of the value in its struct                             */
 	size_t count_offset;  /* LIST: of the count                                     */
-	size_t unset_offset;  /* CHOICE: of a bool that says that the key has its fallback; 0: none */
+	size_t unset_offset;  /* of a bool that says that the key has its fallback; 0: none */
 	const char *fallback; /* default as plain text; LIST: words; NULL: "" or no item */
 	int64_t min, max;
 	const char *const *choices;          /* CHOICE: names, NULL ends                 */

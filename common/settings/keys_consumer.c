@@ -226,17 +226,18 @@ static const relmq__config_key consumer_queue_item = { .type = RELMQ__CONFIG_OBJ
 static const char *const id_forms[] = { "uuid", "derived", NULL };
 
 const relmq__config_key relmq__consumer_keys[] = {
-	{ "workers", INT(consumer_settings, workers), .fallback = "2", .min = 1, .max = 64,
-	    WHEN_SAFE("at once; see also prefetch"),
-	    .help = "Number of worker threads. Each has its own database session" },
+	{ "workers", INT(consumer_settings, workers), UNSET(consumer_settings, workers), .fallback = "2", .min = 1,
+	    .max = 64, WHEN_SAFE("at once; see also prefetch"),
+	    .help = "Number of worker threads. Each has its own database session. With defaults 0.6: 4" },
 	{ "batch_max", INT(consumer_settings, batch_max), .fallback = "100", .min = 1, .max = 1000,
 	    WHEN_SAFE("at once; see also prefetch"),
 	    .help = "Maximum number of messages in one transaction, for a queue that has batches and no batch_max "
 	            "of its own" },
 	{ "prefetch", INT(consumer_settings, prefetch), .fallback = "0", .min = 0, .max = 2000,
 	    WHEN_SAFE("at once if raised; if lowered, when all consumers have it and there is no backlog"),
-	    .help = "Maximum number of unacknowledged messages for each queue; 0: the larger of 2 * workers * "
-	            "batch_max (at most 2000) and 4 * the queue's concurrency" },
+	    .help =
+	        "Maximum number of unacknowledged messages for each queue; 0: the larger of 2 * workers * "
+	        "batch_max (at most 2000) and 4 * the queue's concurrency. If workers is left out, it counts as 2" },
 	{ "batch_time", DURATION(consumer_settings, batch_time_ms), .fallback = "100ms", .min = 1, .max = MINUTE,
 	    HARMLESS, .help = "A worker ends a batch early when its handlers have run for this long" },
 	{ "lease", DURATION(consumer_settings, lease_ms), .fallback = "10s", .min = SECOND, .max = 10 * MINUTE,

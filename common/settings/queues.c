@@ -75,7 +75,8 @@ int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t conc
 	enum { PER_CALL = 4 }; /* a call's message, later ones of its key, and done ones whose ack waits */
 	if (c->prefetch != 0)
 		return c->prefetch;
-	int64_t for_batches = relmq__earlier(2 * c->workers * c->batch_max, RELMQ__PREFETCH_MAX);
+	int64_t workers = c->workers_unset ? 2 : c->workers; /* a change of `defaults` leaves the prefetch as it is */
+	int64_t for_batches = relmq__earlier(2 * workers * c->batch_max, RELMQ__PREFETCH_MAX);
 	return for_batches > PER_CALL * concurrency ? for_batches : PER_CALL * concurrency;
 }
 

@@ -221,6 +221,7 @@ typedef enum relmq__written_ids { RELMQ__IDS_UUID = 0, RELMQ__IDS_DERIVED } relm
 
 typedef struct relmq__consumer_settings {
 	int64_t workers, batch_max;
+	bool workers_unset;
 	int64_t prefetch;      /* 0: see relmq__settings_prefetch() */
 	int64_t batch_time_ms; /* a batch is cut when its handlers took this long */
 	int64_t lease_ms;      /* of a message at an external handler, or of a held key */

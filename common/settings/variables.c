@@ -183,6 +183,8 @@ void relmq__variables_show(const relmq__settings *s, const relmq__sources *from,
 	for (size_t at = 0; relmq__settings_has_defaults(s) && relmq__settings_next_default(s, &at, &path, &value);)
 		(void) fprintf(out, "%s: \"%s\" from defaults %s\n", path, value,
 		    s->defaults == RELMQ__DEFAULTS_0_5 ? "0.5" : "0.6");
+	if (s->consumer.workers_unset && s->defaults >= RELMQ__DEFAULTS_0_6 && s->consumer.queue_count > 0)
+		(void) fprintf(out, "consumer.workers: %lld from defaults 0.6\n", (long long) s->consumer.workers);
 	if (lines > 0)
 		(void) fputs("all other keys: default\n", out);
 }

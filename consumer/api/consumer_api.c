@@ -83,8 +83,10 @@ static int64_t clamp_option(const char *name, int64_t given, int64_t max)
 static void apply_numbers(relmq_consumer *c, const relmq_consumer_opts *o)
 {
 	relmq__consumer_settings *s = &c->settings.consumer;
-	if (o->workers != 0)
+	if (o->workers != 0) {
 		s->workers = o->workers;
+		s->workers_unset = false;
+	}
 	if (o->prefetch != 0)
 		s->prefetch = clamp_option("prefetch", o->prefetch, RELMQ__PREFETCH_MAX);
 	if (o->batch_max != 0)

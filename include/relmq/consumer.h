@@ -143,8 +143,8 @@ typedef struct relmq_consumer_opts {
 	/** The database's address; required; copied: `mysql://user:pass@host:port/db`, or with TLS
 	 * `mysql://user:pass@host:port/db?tls=on&cacertfile=/ca.pem` */
 	const char *mysql_dsn;
-	unsigned workers;  /**< threads that run handlers; 0: 2 */
-	uint16_t prefetch; /**< unacked deliveries; 0: 2 * workers * batch_max, at most 2000 */
+	unsigned workers;  /**< threads that run handlers; 0: 2, or 4 with the defaults 0.6 */
+	uint16_t prefetch; /**< unacked deliveries; 0: 2 * workers (2 if not given) * batch_max, at most 2000 */
 	/** The most messages in a transaction; 0: 100, or as "defaults" says. Set 1 if effects lie outside `tx`. */
 	unsigned batch_max;
 	unsigned max_attempts;       /**< attempts before a message is parked; 0: 5 */
