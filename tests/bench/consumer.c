@@ -102,26 +102,18 @@ typedef struct job {
 
 static void make_tables(bench *b)
 {
-	char key[16];
-	bench_sql(b, "DROP TABLE IF EXISTS bench_total, bench_audit");
-	bench_sql(b, "CREATE TABLE bench_total (name VARBINARY(255) PRIMARY KEY, total BIGINT NOT NULL DEFAULT 0)");
+	bench_fresh_totals(b);
+	bench_sql(b, "DROP TABLE IF EXISTS bench_audit");
 	bench_sql(b,
 	    "CREATE TABLE bench_audit (id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY KEY,"
 	    " n BIGINT UNSIGNED NOT NULL, msg_id VARBINARY(255) NOT NULL)");
-	bench_sql(b, "START TRANSACTION");
-	for (int i = 0; i < BENCH_KEYS; i++) {
-		(void) snprintf(key, sizeof(key), "key-%03d", i);
-		bench_sql(b, "INSERT INTO bench_total (name) VALUES ('%s')", key);
-	}
-	bench_sql(b, "COMMIT");
 }
 
 static void check_tables(bench *b)
 {
-	int64_t effects = bench_number(b, "SELECT COUNT(*) FROM bench_effect");
-	if (bench_number(b, "SELECT SUM(total) FROM bench_total") != effects ||
-	    bench_number(b, "SELECT COUNT(*) FROM bench_audit") != effects)
-		bench_die("the three statements did not run equally often");
+	bench_check_totals(b);
+	if (bench_number(b, "SELECT COUNT(*) FROM bench_audit") != bench_number(b, "SELECT COUNT(*) FROM bench_effect"))
+		bench_die("the two INSERTs did not run equally often");
 }
 
 static void run_sql(bench *b, bench_series *s, bench_side side)

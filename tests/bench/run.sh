@@ -28,6 +28,9 @@ usage: run.sh NAME [ARGS]
     --exec                    also with examples/exec
     --baseline                also the one-transaction-a-message design
     --large                   instead: its memory while 300000 messages of 20 KB wait
+  single [OPTIONS] [MESSAGES]  one message a transaction, with "defaults": "0.6", beside a bare client (20000)
+    --workers N               of relmq-consumer, and the sessions of the others
+    --spring                  also a Spring AMQP listener with an inbox
   service [OPTIONS] [MESSAGES]  relmq-consumer with an http service that takes 100 ms (50000)
     --concurrency N           of the queue (500; 0 leaves the key out)
     --workers N, --prefetch N of the consumer
@@ -85,7 +88,7 @@ usage: run.sh NAME [ARGS]
   audit [PART...]             what kept rows and the audit cost (cost purge memory)
     --messages N, --queues N, --rounds N, --rows N   other sizes than 100000, 1, 3 and ten million
 
-For relay, consumer, service, inbox, held, latency, saga and crowd:
+For relay, consumer, single, service, inbox, held, latency, saga and crowd:
   --against FOLDER            also the programs of another build, in turns with this build's
   --rounds N                  turns of each program (2; service and latency: 1)
   --delay MS                  also with both servers this far away, there and back; not for inbox
@@ -135,7 +138,7 @@ main() {
 	local name=${1:-} program up=up
 	case $name in
 	relay | consumer | service | spring | inbox | held | dlx | latency | idle | backlog | crowd | migrate | saga) ;;
-	partitions | page | reconcile | peers | direct | scale | outage | binlog | bulk | audit | until-idle) ;;
+	single | partitions | page | reconcile | peers | direct | scale | outage | binlog | bulk | audit | until-idle) ;;
 	-h | --help | help)
 		usage
 		return 0

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "rig/effects.h"
+#include "rig/listener.h"
 #include "rig/service.h"
 #include "rig/turns.h"
 
@@ -49,25 +50,13 @@ typedef struct turn {
 	double figures[ROWS];
 } turn;
 
-static void install(bench *b)
-{
-	char out[TEXT_MAX];
-	(void) snprintf(out, sizeof(out), "%s/spring", b->dir);
-	bench_say("installing the listener");
-	char *argv[] = { RELMQ_SOURCE_DIR "/tests/bench/peers/install.sh", "spring", out, NULL };
-	(void) bench_await(b, bench_spawn("install.sh", argv), "install.sh");
-}
-
 static void start(const bench *b, turn *t)
 {
-	char path[TEXT_MAX], url[TEXT_MAX], calls[TEXT_MAX];
-	(void) snprintf(path, sizeof(path), "%s/spring:%s/spring/libraries/*", b->dir, b->dir);
+	char url[TEXT_MAX], *inbox = t->program == WITH_INBOX ? "--inbox=true" : "--inbox=false";
 	(void) snprintf(url, sizeof(url), "--url=%s", bench_service_url(t->service));
-	(void) snprintf(calls, sizeof(calls), "--calls=%lld", (long long) b->concurrency);
-	char *java[] = { "java", "-Xmx256m", "-XX:+UseParallelGC", "-XX:-UsePerfData", "-cp", path, "Listener", url,
-		calls, t->program == WITH_INBOX ? "--inbox=true" : "--inbox=false", NULL };
 	t->name = t->program == RELMQ ? "relmq-consumer" : "java";
-	t->pid = t->program == RELMQ ? bench_start(b, t->name) : bench_spawn(t->name, java);
+	t->pid = t->program == RELMQ ? bench_start(b, t->name)
+	                             : bench_listener_start(b, "Listener", b->concurrency, url, inbox);
 }
 
 static bench_served await(bench *b, const turn *t, int64_t answered)
@@ -161,10 +150,7 @@ int main(int argc, char **argv)
 		bench_die("--concurrency must be 1 or more, and MESSAGES at least 16 times that");
 	bench_open(&b);
 	b.concurrency = calls;
-	bench_sql(&b,
-	    "CREATE TABLE bench_inbox (id VARBINARY(255) PRIMARY KEY,"
-	    " at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6), KEY (at))");
-	install(&b);
+	bench_listener_install(&b);
 	for (int64_t i = 0; i < rounds * PROGRAMS; i++) {
 		int64_t round = i / PROGRAMS;
 		turn t = { (program) ((i + round) % PROGRAMS), count, .service = bench_service_open(&b, count) };

@@ -179,6 +179,8 @@ void bench_configure(bench *b, const char *publisher, int64_t amqp_port)
 	    "\"publisher\":{%s},\n",
 	    m->host, (long long) (b->far ? bench_delay_port(b->delay, BENCH_TO_DATABASE) : m->port), m->user,
 	    m->database, r->host, (long long) (amqp_port != 0 ? amqp_port : bench_broker_port(b)), r->user, publisher);
+	if (b->settings.defaults == RELMQ__DEFAULTS_0_6)
+		(void) fputs("\"defaults\":\"0.6\",\n", f);
 	write_consumer(b, f);
 	(void) fputs("}\n", f);
 	if (fclose(f) != 0)

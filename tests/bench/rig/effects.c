@@ -78,3 +78,19 @@ void bench_handle(bench *b, const char *what, int64_t count, int64_t seconds, be
 	bench_check_effects(b, done);
 	bench_add(sum, &span);
 }
+
+void bench_fresh_totals(bench *b)
+{
+	bench_sql(b, "DROP TABLE IF EXISTS bench_total");
+	bench_sql(b, "CREATE TABLE bench_total (name VARBINARY(255) PRIMARY KEY, total BIGINT NOT NULL DEFAULT 0)");
+	bench_sql(b, "START TRANSACTION");
+	for (int i = 0; i < BENCH_KEYS; i++)
+		bench_sql(b, "INSERT INTO bench_total (name) VALUES ('key-%03d')", i);
+	bench_sql(b, "COMMIT");
+}
+
+void bench_check_totals(bench *b)
+{
+	if (bench_number(b, "SELECT SUM(total) - (" COUNT_EFFECTS ") FROM bench_total") != 0)
+		bench_die("the UPDATE and the INSERT did not run equally often");
+}

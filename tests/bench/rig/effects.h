@@ -18,4 +18,9 @@ void bench_check_effects(bench *b, int64_t count);
 /** Runs relmq-consumer from its start until bench_await_effects() returns, checks the effects, and adds to `sum`. */
 void bench_handle(bench *b, const char *what, int64_t count, int64_t seconds, bench_tally *sum);
 
+/** Makes bench_total anew, with a row for each key. */
+void bench_fresh_totals(bench *b);
+/** Ends the benchmark unless the totals add up to the number of effects. */
+void bench_check_totals(bench *b);
+
 #endif
