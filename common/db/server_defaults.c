@@ -90,12 +90,18 @@ relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, rel
 	return code;
 }
 
+static bool begins(const char *sql, size_t len, const char *words)
+{
+	return len > strlen(words) && memcmp(sql, words, strlen(words)) == 0;
+}
+
 /* Outside a transaction, a single SELECT reads the same rows at every level from READ COMMITTED up. */
 relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq_error *err)
 {
 	if (db->isolation.level == RELMQ__LEVEL_READ_COMMITTED || db->isolation.is_held || db->mysql == NULL)
 		return RELMQ_OK;
-	bool is_select = len > 7 && memcmp(sql, "SELECT ", 7) == 0 && memchr(sql, ';', len) == NULL;
+	bool is_select = (begins(sql, len, "SELECT ") || begins(sql, len, RELMQ__DB_MARIADB_SHORT_SELECT)) &&
+	    memchr(sql, ';', len) == NULL;
 	if (is_select && db->isolation.level != RELMQ__LEVEL_READ_UNCOMMITTED)
 		return RELMQ_OK;
 	relmq_code code = relmq__db_hold_level(db, RELMQ__LEVEL_READ_COMMITTED, err);

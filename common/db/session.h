@@ -21,6 +21,9 @@
 #include "settings/hosts.h"
 #include "settings/settings.h"
 
+/* Begins a SELECT that waits only a second for a locked table. */
+#define RELMQ__DB_MARIADB_SHORT_SELECT "SET STATEMENT lock_wait_timeout = 1 FOR SELECT"
+
 typedef struct relmq__db {
 	MYSQL *mysql; /* NULL while closed */
 	const relmq__mysql_settings *settings;

@@ -120,9 +120,8 @@ relmq_code relmq__failure_write_moved(
 
 static void add_short_select(const relmq__db *db, relmq__buf *sql)
 {
-	relmq__buf_adds(sql,
-	    db->is_mariadb ? "SET STATEMENT lock_wait_timeout = 1 FOR SELECT"
-	                   : "SELECT /*+ SET_VAR(lock_wait_timeout = 1) */");
+	relmq__buf_adds(
+	    sql, db->is_mariadb ? RELMQ__DB_MARIADB_SHORT_SELECT : "SELECT /*+ SET_VAR(lock_wait_timeout = 1) */");
 }
 
 /* A retry that is a minute overdue may have been lost, so it no longer counts as waiting. */

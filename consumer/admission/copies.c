@@ -9,7 +9,11 @@
 #include "db/list.h"
 #include "spans/context.h"
 
-enum { ASK_ANYWAY_MS = 1000, PARKED_IDS_MAX = 2000 };
+enum {
+	ASK_ANYWAY_MS = 1000,
+	PARKED_IDS_MAX = 2000,
+	READ_EARLY_MS = 25 /* one worker renews the filter parked_ids while the others can still use it */
+};
 enum { NUMBER, CREATED_US, HASH, PARKED_IN, IS_DROPPED }; /* the columns of relmq__failure_read_waiting() */
 
 static _Atomic uint64_t *slot_of(relmq__work_queue *q, uint64_t id_hash)
@@ -35,14 +39,13 @@ static bool may_be_parked(const relmq__work_queue *q, uint64_t id_hash)
 }
 
 /* Fills the filter parked_ids anew if it is out of date. A message that a command or another process has parked never
- * failed here, and its copy may well succeed. If too many are parked, the filter matches every id. False: another
- * worker is still filling it. */
+ * failed here, and its copy may well succeed. If too many are parked, the filter matches every id. False: it is
+ * out of date, and another worker is still filling it. */
 static bool update_parked_ids(relmq__recorder *r, relmq__work_queue *q, const char *queue, int64_t now_ms)
 {
-	if (now_ms < atomic_load(&q->parked_ids_until_ms))
-		return true;
-	if (atomic_exchange(&q->reads_parked_ids, true))
-		return false;
+	int64_t until_ms = atomic_load(&q->parked_ids_until_ms);
+	if (now_ms < until_ms - READ_EARLY_MS || atomic_exchange(&q->reads_parked_ids, true))
+		return now_ms < until_ms;
 	uint64_t words[RELMQ__FAILED_ID_SLOTS] = { 0 };
 	MYSQL_RES *rows = relmq__recorded_parked(r, queue, PARKED_IDS_MAX + 1);
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
