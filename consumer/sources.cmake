@@ -79,6 +79,7 @@ list(APPEND relmq_library_sources
     consumer/transaction/done_cursor.c
     consumer/transaction/finish.c
     consumer/transaction/handler_session.c
+    consumer/transaction/opening.c
     consumer/transaction/step.c
     consumer/transaction/transaction.c
     consumer/worker/agreement.c

@@ -55,10 +55,16 @@ size_t relmq__multi_query_ask(relmq__multi_query *multi, const char *sql)
 	return add(multi, sql, strlen(sql), RELMQ__MULTI_ROWS);
 }
 
+void relmq__multi_query_add_begin(relmq__multi_query *multi)
+{
+	static const char sql[] = "START TRANSACTION";
+	(void) add(multi, sql, sizeof(sql) - 1, RELMQ__MULTI_BEGIN);
+}
+
 void relmq__multi_query_begin(relmq__multi_query *multi)
 {
 	relmq__multi_query_reset(multi);
-	(void) relmq__multi_query_say(multi, "START TRANSACTION");
+	relmq__multi_query_add_begin(multi);
 }
 
 void relmq__multi_query_commit(relmq__multi_query *multi)
@@ -88,16 +94,18 @@ void relmq__multi_query_free(relmq__multi_query *multi)
 /* --- one round trip --------------------------------------------------------------------------- */
 
 /* Sets db->state.changed if the server reports that the last statement has changed the session. */
-static void note_change(relmq__db *db, relmq__multi_query_kind kind, const char *sql)
+static void note_change(relmq__db *db, relmq__multi_query_result *r, const char *sql)
 {
 	const char *name;
 	size_t len;
-	if (kind == RELMQ__MULTI_VARIABLES || strncmp(sql, "SET ", 4) == 0)
+	if (r->kind == RELMQ__MULTI_VARIABLES || strncmp(sql, "SET ", 4) == 0)
 		db->state.count = 0;
 	if ((db->mysql->server_status & SERVER_SESSION_STATE_CHANGED) == 0)
 		return;
-	db->state.changed |= kind != RELMQ__MULTI_VARIABLES ||
+	r->reports_variables =
 	    mysql_session_track_get_first(db->mysql, SESSION_TRACK_SYSTEM_VARIABLES, &name, &len) == 0;
+	r->reports_change = mysql_session_track_get_first(db->mysql, SESSION_TRACK_STATE_CHANGE, &name, &len) == 0;
+	db->state.changed |= r->kind == RELMQ__MULTI_VARIABLES ? r->reports_variables : r->kind != RELMQ__MULTI_BEGIN;
 }
 
 /* Reads the result that has arrived. False: the connection has an error. */
@@ -143,7 +151,7 @@ static relmq_code run_text(relmq__db *db, relmq__multi_query *multi, size_t last
 		bool has_rows;
 		if (!read_result(db->mysql, r, &has_rows))
 			return fail_next(db, multi, err);
-		note_change(db, r->kind, multi->sql.data + r->from);
+		note_change(db, r, multi->sql.data + r->from);
 		multi->done += multi->done < last && !(has_rows && r->kind == RELMQ__MULTI_CALL);
 		bool is_short = multi->results + last != r && !mysql_more_results(db->mysql);
 		if (results % PACE_RESULTS == 0)

@@ -21,6 +21,7 @@ typedef enum relmq__multi_query_kind {
 	RELMQ__MULTI_PLAIN = 0, /* one result; rows are dropped */
 	RELMQ__MULTI_ROWS,      /* one result; rows are kept */
 	RELMQ__MULTI_VARIABLES, /* like PLAIN, for a SET of user variables, which counts as no change of the session */
+	RELMQ__MULTI_BEGIN,     /* like PLAIN, for START TRANSACTION, which MySQL flags like a change of the session */
 	RELMQ__MULTI_CALL,      /* any number of results with rows, which are dropped, and then one without */
 	RELMQ__MULTI_ANY        /* unknown results; the next statement takes another round trip */
 } relmq__multi_query_kind;
@@ -28,7 +29,9 @@ typedef enum relmq__multi_query_kind {
 typedef struct relmq__multi_query_result {
 	uint64_t affected; /* 0 for a statement that returns rows */
 	unsigned warnings;
-	MYSQL_RES *rows; /* for the kind RELMQ__MULTI_ROWS; the multi-query frees them */
+	bool reports_variables,
+	    reports_change; /* the result has an entry of these two of the server's session trackers */
+	MYSQL_RES *rows;    /* for the kind RELMQ__MULTI_ROWS; the multi-query frees them */
 	relmq__multi_query_kind kind;
 	size_t from, to; /* the statement's text in `sql` */
 } relmq__multi_query_result;
@@ -48,6 +51,8 @@ size_t relmq__multi_query_add(relmq__multi_query *multi, const relmq__buf *sql, 
 size_t relmq__multi_query_say(relmq__multi_query *multi, const char *sql);
 /** Like relmq__multi_query_add(), for a constant statement whose rows are wanted. */
 size_t relmq__multi_query_ask(relmq__multi_query *multi, const char *sql);
+/** Appends START TRANSACTION. */
+void relmq__multi_query_add_begin(relmq__multi_query *multi);
 /** Resets the multi-query, and appends START TRANSACTION. */
 void relmq__multi_query_begin(relmq__multi_query *multi);
 /** Appends COMMIT as the last statement. After a failed run, call relmq__db_give_up() as after any failure. */

@@ -156,8 +156,7 @@ relmq_code relmq__deferred_write(relmq__deferred *t, relmq_delivery *const *ds, 
 
 /* --- scanning -------------------------------------------------------------------------------- */
 
-/* A delivery that comes from a list is never appended to one. */
-static bool may_follow(const relmq_delivery *d)
+bool relmq__deferred_may_follow(const relmq_delivery *d)
 {
 	return d->row.key_batch == NULL && relmq__delivery_order_key(d).len > 0;
 }
@@ -172,6 +171,17 @@ relmq_code relmq__deferred_count(relmq__deferred *t, const char *consumer, int64
 	return relmq__db_number(t->db, 0, rows, err, "%s", relmq__buf_text(&t->sql));
 }
 
+/* ~0 + TRUE overflows, which is an error in every sql_mode. */
+void relmq__deferred_build_guard(relmq__buf *sql, const relmq_delivery *d)
+{
+	amqp_bytes_t key = relmq__delivery_list_key(d);
+	relmq__buf_reset(sql);
+	relmq__buf_adds(sql, "SELECT ~0 + EXISTS (SELECT 1 FROM message_deferred FORCE INDEX (PRIMARY)");
+	add_where(sql, d);
+	relmq__sql_bytes(sql, key.bytes, key.len);
+	relmq__sql_addf(sql, ") FROM message_deferred WHERE consumer = %s:bytes LIMIT 1", d->consumer);
+}
+
 /* One index lookup for each key, however long its list is. */
 static void build_find(relmq__deferred *t, relmq_delivery *const *ds, size_t n)
 {
@@ -179,7 +189,7 @@ static void build_find(relmq__deferred *t, relmq_delivery *const *ds, size_t n)
 	relmq__list_begin(&t->sql, "SELECT j.i FROM");
 	for (size_t i = 0; i < n; i++) {
 		amqp_bytes_t key = relmq__delivery_list_key(ds[i]);
-		if (!may_follow(ds[i]))
+		if (!relmq__deferred_may_follow(ds[i]))
 			continue;
 		relmq__list_row(&t->sql);
 		relmq__list_number(&t->sql, i);
@@ -351,7 +361,7 @@ static bool clear_reasons(relmq_delivery *const *ds, size_t n)
 {
 	bool any = false;
 	for (size_t i = 0; i < n; i++) {
-		if (!may_follow(ds[i]))
+		if (!relmq__deferred_may_follow(ds[i]))
 			continue;
 		any = true;
 		ds[i]->reason[0] = '\0';
@@ -411,7 +421,10 @@ relmq_code relmq__deferred_follow(
 	int64_t rows = 0, began_ms = relmq__now_ms();
 	*settled = 0;
 	*unheld = n;
-	relmq_code code = clear_reasons(ds, n) ? relmq__deferred_count(t, ds[0]->consumer, 1, &rows, err) : RELMQ_OK;
+	if (!clear_reasons(ds, n))
+		return RELMQ_OK;
+	relmq_code code = relmq__deferred_count(t, ds[0]->consumer, 1, &rows, err);
+	t->saw_no_lists = code == RELMQ_OK && rows == 0;
 	if (code != RELMQ_OK || rows == 0) /* usually no key is held, and one short query shows that */
 		return code;
 	code = follow(t, ds, n, err);

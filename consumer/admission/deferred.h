@@ -15,6 +15,7 @@ typedef struct relmq__deferred {
 	const relmq__bodies *bodies;
 	const atomic_bool *keeps_history; /* the table has the columns of addition 20 */
 	bool full;                        /* set by the worker: the table is full, so only a held key may add rows */
+	bool saw_no_lists;                /* set by relmq__deferred_follow(): no key of the consumer had a list */
 	relmq__buf sql;
 	relmq__deferred_table table;
 	relmq__multi_query multi;
@@ -22,6 +23,12 @@ typedef struct relmq__deferred {
 } relmq__deferred;
 
 void relmq__deferred_free(relmq__deferred *t);
+
+/** False for a delivery that is never appended to a list: it has no key, or comes from a list. */
+bool relmq__deferred_may_follow(const relmq_delivery *d);
+/** Builds a SELECT that fails if the delivery's key has a list. It returns a row if any other key of the consumer has
+ *  one. */
+void relmq__deferred_build_guard(relmq__buf *sql, const relmq_delivery *d);
 
 /** Appends those of ds[0..n) whose key has a list, in order and in one transaction (all QUEUED, one consumer, no id
  *  twice). Sorts `ds` into three groups.

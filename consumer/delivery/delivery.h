@@ -126,6 +126,7 @@ struct relmq_delivery {
 	struct {
 		struct relmq__steps *steps;        /* see transaction/step.h */
 		struct relmq__done_cursor *cursor; /* see transaction/done_cursor.h */
+		struct relmq__opening *opening;    /* see transaction/opening.h; NULL: the id is claimed already */
 	} txn;
 
 	/* Owner: the receiver, in receive/. Zero for a message from message_deferred. */
@@ -163,6 +164,7 @@ struct relmq_delivery {
 	/* Owner: the worker, through inbox/, admission/, transaction/ and external/. The row in message_inbox. */
 	struct {
 		unsigned starts;       /* earlier starts of the message that the row has recorded */
+		bool claims_first;     /* its opening has failed, so the claim gets a round trip of its own */
 		bool has_shared_start; /* this worker has recorded that the message starts beside others */
 		bool locked;           /* another session had locked the row at the last check */
 		uint64_t epoch;        /* the claim's epoch while an external handler has the message; else 0 */

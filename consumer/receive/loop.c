@@ -13,8 +13,8 @@
 enum {
 	FRAMES_PER_TURN = 512, /* frames read before acks get their turn */
 	TICK_MS = 100,         /* the longest sleep, for heartbeats, single acks and a stop */
-	ACK_TICK_MS = 5,
-	STABLE_MS = 1000, /* a channel that has stayed open so long ends an outage */
+	ACK_TICK_MS = 40,      /* between the acks for which no thread wakes the receiver */
+	STABLE_MS = 1000,      /* a channel that has stayed open so long ends an outage */
 };
 
 /* Most partitions are quiet, so their connections are read only on input, or now and then for the heartbeats. */
@@ -39,8 +39,10 @@ static relmq_code turn(relmq__channel *c, const struct pollfd *fd, relmq_error *
 		*err = c->broken;
 		code = RELMQ_EBROKER;
 	}
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK && (r->was_woken || relmq__now_ms() >= c->ack_at_ms)) {
+		c->ack_at_ms = relmq__now_ms() + ACK_TICK_MS;
 		code = relmq__channel_send_acks(c, false, err);
+	}
 	return code == RELMQ_OK && relmq__channel_is_main(c) ? relmq__receiver_consume_found(r, err) : code;
 }
 
@@ -57,7 +59,9 @@ static void wait_for_work(relmq__receiver *r, int timeout)
 	r->fds[r->channel_count] =
 	    (struct pollfd){ .fd = relmq__queue_fd(r->env->mailboxes->to_receiver), .events = POLLIN };
 	(void) poll(r->fds, r->channel_count + 1, timeout);
-	relmq__queue_clear_wake(r->env->mailboxes->to_receiver);
+	r->was_woken = r->fds[r->channel_count].revents != 0;
+	if (r->was_woken)
+		relmq__queue_clear_wake(r->env->mailboxes->to_receiver);
 }
 
 /* Reconnects if a queue has been silent for long, which costs nothing while no delivery is in flight. Perhaps only this

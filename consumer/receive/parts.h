@@ -84,6 +84,7 @@ typedef struct relmq__channel {
 	bool gets_returned;  /* the channel's last delivery was a redelivery */
 	int64_t leave_by_ms; /* while `state->leaving`: when the channel closes at the latest */
 	int64_t read_ms;     /* when the channel's frames were last read */
+	int64_t ack_at_ms;   /* when acks are sent even if no thread wakes the receiver */
 	relmq_error broken;  /* why the channel cannot be used any more */
 	bool is_broken;
 	bool was_silent; /* the channel was closed only to be opened again, with no delivery in flight */
@@ -135,6 +136,7 @@ struct relmq__receiver {
 	size_t in_flight;                   /* deliveries of all channels */
 	bool router_needs_wake;             /* the router got deliveries and was not woken */
 	bool has_begun;                     /* the start has been logged */
+	bool was_woken;                     /* another thread has ended the last wait */
 	relmq__redelivered requeued;
 	relmq__presence presence;
 	relmq__rotation rotation;

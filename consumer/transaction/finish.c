@@ -122,6 +122,22 @@ static relmq_code keep_committed(relmq__transaction *t, relmq_delivery **ds, siz
 	return relmq__db_run(t->db, &t->sql, NULL, err);
 }
 
+/* A failure of a `sql` handler counts as a change of the session where the server may not report one: in a procedure,
+ * and in variables whose clearing has not run. */
+static void roll_back_and_reset(relmq__transaction *t, relmq_code code)
+{
+	const relmq__handler *h = t->queue->handler;
+	relmq__db *db = t->db;
+	if (t->cursor.txn_token == 0 && !h->assigns_variables && db->state.tracked && !db->state.changed &&
+	    (code == RELMQ_OK || db->class == RELMQ__DB_RETRY_TX)) {
+		relmq__handler_session_roll_back(db);
+		return;
+	}
+	db->state.changed |= !h->ops->runs_user_code;
+	(void) relmq__db_give_up(db, code);
+	relmq__handler_session_end(db, false);
+}
+
 relmq_code relmq__transaction_roll_back(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq_code code, relmq_error *err)
 {
@@ -131,11 +147,7 @@ relmq_code relmq__transaction_roll_back(
 	bool is_usable = restore_session(t, false, &why) == RELMQ_OK;
 	if (is_usable && code == RELMQ_OK && t->cursor.txn_token != 0)
 		name_rolled_back(t, ds, n);
-	/* An error reply does not say whether the session has changed, and the SET that clears a `sql` handler's
-	 * variables may not have run. So assume a change. */
-	t->db->state.changed |= !t->queue->handler->ops->runs_user_code;
-	(void) relmq__db_give_up(t->db, code);
-	relmq__handler_session_end(t->db, false);
+	roll_back_and_reset(t, code);
 	t->db->class = class;
 	if (t->cursor.txn_token == 0 || t->db->mysql == NULL) /* the next claim finds any token that is left */
 		return code;

@@ -231,3 +231,22 @@ void relmq__handler_session_end(relmq__db *db, bool has_locks)
 	db->state.changed = false;
 	db->class = class;
 }
+
+/* An error has no flag, but the server keeps its report of a change for the next result that has one. Switching the
+ * tracker off gives such a result, and is the one SET that is not itself reported as a change. */
+void relmq__handler_session_roll_back(relmq__db *db)
+{
+	relmq_error ignored;
+	relmq__multi_query multi = { 0 };
+	size_t question = relmq__multi_query_say(&multi, "SET session_track_state_change = 0");
+	(void) relmq__multi_query_say(&multi, "ROLLBACK");
+	(void) relmq__multi_query_say(&multi, "SET session_track_state_change = 1");
+	relmq__handler_session_add_locks(db, &multi);
+	bool has_run = relmq__multi_query_run(db, &multi, &ignored) == RELMQ_OK;
+	if (!has_run)
+		(void) relmq__db_give_up(db, RELMQ_OK);
+	db->state.changed =
+	    !has_run || !multi.results[question].reports_variables || multi.results[question].reports_change;
+	relmq__multi_query_free(&multi);
+	relmq__handler_session_end(db, true);
+}

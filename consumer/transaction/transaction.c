@@ -54,7 +54,7 @@ static relmq_code before_handlers(relmq__transaction *t, relmq_delivery **ds, si
 	if (t->db->isolation.level == RELMQ__LEVEL_READ_COMMITTED)
 		take_turn(t);
 	t->steps.lost.code = RELMQ_OK;
-	t->db->state.changed = false; /* MySQL reports START TRANSACTION as a change of the session */
+	t->db->state.changed = false;
 	for (size_t i = 0; i < n; i++) {
 		relmq__delivery_move(ds[i], RELMQ__DELIVERY_IN_TRANSACTION);
 		ds[i]->txn.steps = &t->steps;
@@ -118,6 +118,8 @@ static relmq_verdict call_handler(relmq__transaction *t, relmq_delivery *d)
 	int64_t began_us = relmq__now_us();
 	enter_handler(t);
 	relmq_verdict verdict = leave_handler(t, d, h->ops->run(h, d, t->db, &t->scratch));
+	if (d->txn.opening != NULL && !d->txn.opening->has_claimed)
+		return verdict;
 	t->handler_us = relmq__now_us() - began_us;
 	relmq__histogram_add(t->handler_time, t->handler_us, 1);
 	d->worker.isolated = d->worker.isolated || t->steps.exceeded;
@@ -373,17 +375,13 @@ static bool blame_handler(const relmq__transaction *t, relmq_delivery *d, const 
 	return true;
 }
 
-static relmq_code run_single(relmq__transaction *t, relmq_delivery **ds, relmq_error *err)
+/* Ends the transaction after the handler's verdict. */
+static relmq_code end_single(relmq__transaction *t, relmq_code code, relmq_verdict verdict, relmq_error *err)
 {
-	relmq_delivery *d = ds[0];
+	relmq_delivery **ds = &t->single, *d = t->single;
 	size_t done = 1;
-	if (t->past.has_token)
-		relmq__transaction_name_repeat(t, d, "committed and was cut off");
 	if (!relmq__transaction_may_batch(t))
 		atomic_fetch_sub(&t->queue->single_runs, 1);
-	RELMQ_FAIL_POINT("consumer.claimed");
-	relmq_code code = before_handlers(t, ds, 1, err);
-	relmq_verdict verdict = code == RELMQ_OK ? call_handler(t, d) : RELMQ_RETRY;
 	if (code == RELMQ_OK)
 		code = after_handler(t, verdict, err);
 	code = code == RELMQ_OK && verdict == RELMQ_DONE ? relmq__transaction_commit(t, ds, 1, &done, err)
@@ -406,25 +404,76 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery **ds, relmq_e
 	return code;
 }
 
+static relmq_code run_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+{
+	if (t->past.has_token)
+		relmq__transaction_name_repeat(t, d, "committed and was cut off");
+	RELMQ_FAIL_POINT("consumer.claimed");
+	relmq_code code = before_handlers(t, &t->single, 1, err);
+	return end_single(t, code, code == RELMQ_OK ? call_handler(t, d) : RELMQ_RETRY, err);
+}
+
 static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
 	relmq__inbox_state state = RELMQ__INBOX_NONE;
-	t->single = d;
-	relmq_code code = prepare(t, &t->single, 1, err);
-	if (code == RELMQ_OK)
-		code = claim_single(t, d, &state, err);
+	relmq_code code = claim_single(t, d, &state, err);
 	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)
 		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 	else if (code == RELMQ_OK && state == RELMQ__INBOX_EXTERNAL)
 		d->not_before_ms = relmq__now_ms() + LEASE_CHECK_MS;
 	else if (code == RELMQ_OK)
-		return t->past.served ? finish_served(t, d, err) : run_single(t, &t->single, err);
+		return t->past.served ? finish_served(t, d, err) : run_single(t, d, err);
 	return relmq__db_give_up(t->db, code);
+}
+
+/* A redelivered message often has a row, or waits for a dead consumer's lock on it. */
+bool relmq__transaction_has_opening(const relmq__transaction *t, const relmq_delivery *d)
+{
+	return t->queue->handler->ops->sends_opening && !t->met_duplicate && !d->inbox.claims_first && !d->may_crash &&
+	    d->broker.delivered == RELMQ__DELIVERED_ONCE;
+}
+
+/* No statement of the handler has run, so its verdict is void: a message that it refuses may be a duplicate. */
+static relmq_code undo_opening(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+{
+	relmq__delivery_move(d, RELMQ__DELIVERY_QUEUED);
+	d->inbox.claims_first = true;
+	d->reason[0] = '\0';
+	d->handler.is_ignored = false;
+	if (d->traced.span.traceparent != NULL) /* a message that joins a list keeps the header that it came with */
+		relmq__span_close(&d->traced.span);
+	*err = t->opening.error;
+	bool is_lost = err->code == RELMQ_EDB ? t->db->class != RELMQ__DB_PERMANENT : relmq__transaction_lost(t, err);
+	(void) relmq__db_give_up(t->db, RELMQ_OK);
+	if (!is_lost && t->db->mysql == NULL)
+		return relmq__db_fail(t->db, "ROLLBACK", err);
+	return is_lost ? RELMQ_EDB : RELMQ_OK;
+}
+
+static relmq_code run_with_opening(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
+{
+	t->opening = (relmq__opening){ .checks_list = t->opening.checks_list };
+	relmq_code code = before_handlers(t, &t->single, 1, err);
+	d->txn.opening = &t->opening;
+	relmq_verdict verdict = call_handler(t, d);
+	d->txn.opening = NULL;
+	if (t->opening.has_claimed) {
+		RELMQ_FAIL_POINT("consumer.claimed");
+		return end_single(t, code, verdict, err);
+	}
+	code = undo_opening(t, d, err);
+	return code != RELMQ_OK || t->opening.checks_list ? code : claim_and_run(t, d, err);
 }
 
 relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err)
 {
-	relmq_code code = claim_and_run(t, d, err);
+	t->single = d;
+	relmq_code code = prepare(t, &t->single, 1, err);
+	if (code != RELMQ_OK)
+		code = relmq__db_give_up(t->db, code);
+	else
+		code = relmq__transaction_has_opening(t, d) ? run_with_opening(t, d, err) : claim_and_run(t, d, err);
+	t->met_duplicate = d->state == RELMQ__DELIVERY_DUPLICATE;
 	release(t, code, err);
 	return code;
 }

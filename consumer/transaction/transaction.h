@@ -8,6 +8,7 @@
 #include "consumer/report/tally.h"
 #include "consumer/transaction/done_cursor.h"
 #include "consumer/transaction/handler_session.h"
+#include "consumer/transaction/opening.h"
 #include "consumer/transaction/step.h"
 #include "db/multi_query.h"
 
@@ -20,6 +21,8 @@ typedef struct relmq__transaction {
 	relmq__work_queue *queue;
 	uint64_t turn; /* the turn that this transaction holds, or 0: see queue/turns.h */
 	relmq__done_cursor cursor;
+	relmq__opening opening;
+	bool met_duplicate;     /* the last single delivery was one, and duplicates come in bursts */
 	relmq_delivery *single; /* the delivery that runs by itself, as a batch of one */
 	relmq__inbox_past past; /* what earlier runs of `single` have left in message_inbox */
 	int64_t batch_time_ms;
@@ -47,6 +50,10 @@ RELMQ_CHECK relmq_code relmq__transaction_count_start(relmq__transaction *t, rel
  *
  * After an error it is QUEUED. RELMQ_EDB: an outage or a conflict; run it again, on a new session if need be. */
 RELMQ_CHECK relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, relmq_error *err);
+
+/** Whether relmq__transaction_single() would let the handler send the opening. Only then may the caller set
+ *  opening.checks_list. If that opening fails, the delivery stays QUEUED, and the answer here becomes false. */
+bool relmq__transaction_has_opening(const relmq__transaction *t, const relmq_delivery *d);
 
 /** False for a number of messages after the queue's handler has ended a transaction by itself. */
 bool relmq__transaction_may_batch(const relmq__transaction *t);

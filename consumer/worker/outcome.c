@@ -20,6 +20,17 @@ enum { GATHER_ROWS = 100, GATHER_MS = 100 };
 
 /* --- giving back -------------------------------------------------------------------------- */
 
+/* An ack costs the broker the same for one message as for many. So a worker that commits messages one by one, and has
+ * enough further ones, leaves them to the receiver's next tick. */
+static bool ack_can_wait(const relmq__outcomes *o, const relmq_delivery *d)
+{
+	enum { ENOUGH = 8 };
+	const relmq__work_queue *q = &o->queues[d->queue_index];
+	return d->state == RELMQ__DELIVERY_COMMITTED && atomic_load(&q->batch_max) == 1 &&
+	    !relmq__handler_is_external(q->handler) && o->queue->queues[d->queue_index].count >= ENOUGH &&
+	    TAILQ_FIRST(&o->queue->all)->worker.picked_ms == 0; /* one that was picked before may be blocked */
+}
+
 static void give_back(relmq__outcomes *o, relmq_delivery *d)
 {
 	if (d->attempt > 1 && !d->failure.has_other_copy &&
@@ -29,8 +40,8 @@ static void give_back(relmq__outcomes *o, relmq_delivery *d)
 	    d->row.key_batch == NULL) /* a held message only goes back to its list */
 		o->stats->dropped++;
 	o->effects = o->effects || d->state == RELMQ__DELIVERY_COMMITTED;
+	o->receiver_needs_wake |= !ack_can_wait(o, d);
 	relmq__mailboxes_finish(o->mailboxes, d);
-	o->receiver_needs_wake = true;
 }
 
 void relmq__outcomes_flush(relmq__outcomes *o)
@@ -194,6 +205,7 @@ relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_err
 	relmq_code code = relmq__state_is_final(d->state) ? RELMQ_OK : note_failure(o, d, err);
 	if (code != RELMQ_OK)
 		return code;
+	o->uncommitted += d->state != RELMQ__DELIVERY_COMMITTED;
 	relmq__worker_queue_remove(o->queue, d);
 	atomic_fetch_sub(&o->worker->load, 1);
 	if (relmq__state_is_final(d->state)) {
@@ -210,6 +222,7 @@ relmq_code relmq__outcomes_pass(relmq__outcomes *o, relmq_delivery *d, relmq_err
 
 void relmq__outcomes_recall(relmq__outcomes *o, relmq_delivery *d)
 {
+	o->uncommitted++;
 	relmq__worker_queue_remove(o->queue, d);
 	atomic_fetch_sub(&o->worker->load, 1);
 	relmq__mailboxes_return(o->mailboxes, d);

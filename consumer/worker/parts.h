@@ -61,6 +61,7 @@ typedef struct relmq__outcomes {
 	int64_t record_at_ms;          /* when a busy worker writes `recovered` */
 	bool receiver_needs_wake;      /* deliveries were given back, and the receiver is not woken yet */
 	bool effects;                  /* a message was committed in this turn */
+	uint64_t uncommitted;          /* deliveries that have left the worker in any other state than COMMITTED */
 } relmq__outcomes;
 
 /** Takes a delivery with an outcome from the worker queue, and gives it to the next thread, which then owns it.
@@ -78,12 +79,20 @@ void relmq__outcomes_flush(relmq__outcomes *o);
 /* The private data of a worker thread, and its database session: opening the session, and recovering after a
  * failure. */
 
+typedef struct relmq__no_lists { /* the moment before the database last said that a queue has no lists: see run.c */
+	int64_t asked_ms;
+	uint64_t uncommitted; /* of the worker's outcomes */
+	unsigned version;     /* the queue's deferred_version */
+} relmq__no_lists;
+
 typedef struct relmq__deferral_state { /* what a worker knows of one queue's lists: see defer.c */
 	int64_t rows, until_ms;        /* the queue's rows in message_deferred; until when that count is trusted */
 	unsigned version;              /* the queue's deferred_version before the count */
 	int64_t defer_at_ms;           /* the next search for deliveries that cannot start */
 	bool has_waiting;              /* the worker queue may hold a delivery that waits for the service */
 	bool often_redelivered;        /* the worker queue may hold a delivery near the delivery limit */
+	bool met_list;                 /* the keys of the last pick had lists, as the next ones then often do */
+	relmq__no_lists no_lists;
 } relmq__deferral_state;
 
 typedef struct relmq__worker_context {

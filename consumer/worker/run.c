@@ -8,6 +8,28 @@
 #include "consumer/worker/agreement.h"
 #include "consumer/worker/parts.h"
 
+enum { NO_LISTS_MS = 1000 }; /* how long the answer "no lists" is used */
+
+/* A batch asks once for all its deliveries whether their keys have lists. Single deliveries share an answer in the same
+ * way, if they were in the worker before the question, and every delivery since has been committed. */
+static bool is_known_unheld(const relmq__worker_context *w, const relmq_delivery *d)
+{
+	const relmq__no_lists *seen = &w->deferrals[d->queue_index].no_lists;
+	return !relmq__handler_is_external(w->transaction.queue->handler) && d->worker.taken_ms < seen->asked_ms &&
+	    relmq__now_ms() - seen->asked_ms < NO_LISTS_MS && seen->uncommitted == w->outcomes.uncommitted &&
+	    seen->version == atomic_load(&w->transaction.queue->deferred_version);
+}
+
+/* Whether the question about the picked delivery's list can wait for the opening of its transaction. Nothing in between
+ * may decide the delivery's outcome, or make it wait. */
+static bool can_ask_in_opening(const relmq__worker_context *w, const relmq_delivery *d)
+{
+	relmq__work_queue *q = w->transaction.queue;
+	return relmq__transaction_has_opening(&w->transaction, d) && !w->deferrals[q->index].met_list &&
+	    q->rate.burst == 0 && !relmq__is_repair(d) && !relmq__foreign_bindings_match(q, d) &&
+	    w->db.server_defaults.level != RELMQ__LEVEL_READ_UNCOMMITTED;
+}
+
 /* Appends each picked delivery whose key has a list to that list. Returns how many deliveries stay picked and can
  * run. */
 static size_t join_lists(relmq__worker_context *w)
@@ -15,9 +37,16 @@ static size_t join_lists(relmq__worker_context *w)
 	relmq_error err;
 	size_t settled = 0, unheld = 0;
 	bool all = true, any = false;
+	const relmq_delivery *first = w->picked[0];
+	w->transaction.opening.checks_list = w->transaction.opening.saw_no_lists = false;
+	w->outcomes.deferred.saw_no_lists = false;
 	relmq_code code = relmq__worker_has_deferred_keys(w, w->transaction.queue, &any, &err);
-	if (code == RELMQ_OK && !any)
+	if (code == RELMQ_OK && (!any || (w->picked_count == 1 && is_known_unheld(w, first))))
 		return w->picked_count;
+	if (code == RELMQ_OK && w->picked_count == 1 && can_ask_in_opening(w, first)) {
+		w->transaction.opening.checks_list = relmq__deferred_may_follow(first);
+		return 1;
+	}
 	if (code == RELMQ_OK)
 		code =
 		    relmq__deferred_follow(&w->outcomes.deferred, w->picked, w->picked_count, &settled, &unheld, &err);
@@ -25,6 +54,7 @@ static size_t join_lists(relmq__worker_context *w)
 		relmq__worker_recover(w, &err);
 		return 0;
 	}
+	w->deferrals[first->queue_index].met_list = unheld == 0;
 	if (settled > 0)
 		RELMQ_FAIL_POINT("consumer.deferred");
 	for (size_t i = settled + unheld; i < w->picked_count; i++) /* these wait for their lists */
@@ -119,6 +149,8 @@ static size_t admit_events(relmq__worker_context *w)
 
 static void run_picked(relmq__worker_context *w)
 {
+	const relmq__no_lists question = { relmq__now_ms(), w->outcomes.uncommitted,
+		atomic_load(&w->transaction.queue->deferred_version) };
 	size_t n = hash_payloads(w) && !drop_copies(w) && admit_saga_messages(w) ? join_lists(w) : 0;
 	if (n > 0)
 		n = admit_events(w) > 0 ? admit_repair(w) : 0;
@@ -135,6 +167,8 @@ static void run_picked(relmq__worker_context *w)
 		relmq__worker_run_external(w, w->picked, n);
 	else
 		relmq__worker_run_transaction(w, n);
+	if (w->transaction.opening.saw_no_lists || w->outcomes.deferred.saw_no_lists)
+		w->deferrals[w->transaction.queue->index].no_lists = question;
 	relmq__pace_adapt(w, n, had > w->queue.count ? had - w->queue.count : 0);
 }
 

@@ -147,6 +147,14 @@ static void share(batch *b, step *s, size_t same)
 	relmq__sql_statement_render(st, t->tuple_to, t->count, &b->source, b->sql);
 }
 
+/* Whether nothing of its message follows the statement, so that its warnings can still be asked for afterwards. */
+static bool is_last(const step *s)
+{
+	const statement *st = &s->set->all[s->index];
+	return s->index + 1 == s->set->count && st->counts_changes && !st->text.repeats && !s->set->may_end &&
+	    s->set->clear.len == 0;
+}
+
 static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 {
 	statement *st = &s->set->all[s->index];
@@ -162,7 +170,8 @@ static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 	relmq__sql_step_add(b, *s, st->results);
 	if (stepwise)
 		return relmq__sql_batch_flush(b);
-	if (relmq__sql_step_checks_warnings(s) && (b->n == 1 || relmq__now_ms() < atomic_load(&st->warns_until_ms)))
+	if (relmq__sql_step_checks_warnings(s) &&
+	    ((b->n == 1 && !is_last(s)) || relmq__now_ms() < atomic_load(&st->warns_until_ms)))
 		relmq__sql_step_add_own(b, *s, RELMQ__STEP_WARNINGS, "SHOW WARNINGS");
 	return true;
 }
@@ -248,7 +257,7 @@ static void add_done_and_savepoint(batch *b, step s)
 static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwise)
 {
 	step s = { .role = RELMQ__STEP_EFFECT, .message = b->added, .messages = 1, .set = set };
-	bool guarded = set->may_end && relmq__guest_in_transaction(b->db->mysql);
+	bool guarded = set->may_end && (b->opening != NULL || relmq__guest_in_transaction(b->db->mysql));
 	for (s.index = 0; s.index < set->count; s.index++) /* all now: a query in between would reset ROW_COUNT() */
 		if (!refresh_types(b, &s, false))
 			return;
@@ -276,6 +285,16 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 	b->closed = b->closed || stepwise || set->may_use || is_full(b);
 	if (stepwise && guarded && relmq__sql_batch_flush(b) && set->trust == RELMQ__SQL_UNTRIED && !b->skipped)
 		set->trust = RELMQ__SQL_KEEPS;
+}
+
+void relmq__sql_batch_begin(relmq__sql_batch *b)
+{
+	const step own = { .role = RELMQ__STEP_OWN };
+	b->opening = b->ds[0]->txn.opening;
+	if (b->opening != NULL)
+		relmq__opening_add(b->ds[0], b->db, &b->multi, b->sql);
+	for (size_t i = 0; i < b->multi.count; i++)
+		relmq__buf_add(&b->steps, &own, sizeof(own));
 }
 
 void relmq__sql_batch_add(relmq__sql_batch *b, relmq__sql_set *set, size_t same)

@@ -8,6 +8,7 @@
 #define RELMQ_CONSUMER_HANDLERS_SQL_BATCH_H
 
 #include "consumer/handlers/sql/statement.h"
+#include "consumer/transaction/opening.h"
 #include "db/multi_query.h"
 
 typedef enum relmq__sql_trust {
@@ -51,6 +52,7 @@ typedef struct relmq__sql_batch {
 	relmq__sql_source source;
 	const relmq__sql_observer *observer; /* may be NULL */
 
+	relmq__opening *opening;   /* not NULL while `multi` begins with the opening */
 	size_t added;              /* messages that are in the batch so far */
 	relmq_delivery **unmarked; /* the first delivery that no multi-query marks DONE yet; NULL: none is marked */
 	bool closed;               /* the batch takes no more messages */
@@ -64,6 +66,8 @@ typedef struct relmq__sql_batch {
 	relmq__buf steps; /* what each statement of the multi-query is for */
 } relmq__sql_batch;
 
+/** Adds the opening of the transaction, if ds[0] has one. */
+void relmq__sql_batch_begin(relmq__sql_batch *b);
 /** Adds ds[added]. If the set is shared, up to `same` messages from there on, as many as fit, become one INSERT. `set`
  *  is NULL for a message that has no statements; its reason says why. */
 void relmq__sql_batch_add(relmq__sql_batch *b, relmq__sql_set *set, size_t same);

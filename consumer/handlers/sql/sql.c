@@ -165,6 +165,7 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 		.stride = h->quick ? QUICK_STRIDE : 1,
 		.observer = h->observer,
 		.source.strict = h->strict };
+	relmq__sql_batch_begin(&b);
 	while (b.added < n && !b.closed) {
 		statements *s = find(h, ds[b.added]);
 		size_t same = 1;
@@ -236,6 +237,7 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
 	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
 		code = relmq__sql_hidden_find(db, s, err);
 		s->shared = s->shared && s->clear.len == 0;
+		base->assigns_variables |= s->clear.len > 0;
 		if (code == RELMQ_OK && base->only_inserts)
 			code = relmq__sql_inserts_find_locks(db, s->all, s->count, &base->inserts_lock_rows, err);
 	}
@@ -293,6 +295,7 @@ static relmq_code add_set(
 	}
 	if (s->count < count)
 		return fail_statement(h, s, s->count, &why, err);
+	h->base.assigns_variables |= s->clear.len > 0;
 	h->base.calls_procedures = h->base.calls_procedures || s->may_end;
 	/* An INSERT with a required change is not shared: in its one count, an updated row (two) would hide an
 	 * unchanged one. */
@@ -303,9 +306,12 @@ static relmq_code add_set(
 
 static sql_handler *new_handler(size_t sets)
 {
-	static const relmq__handler_ops ops = {
-		.run = run, .run_batch = run_batch, .check = check, .read_ahead = read_ahead, .close = close_sql
-	};
+	static const relmq__handler_ops ops = { .run = run,
+		.run_batch = run_batch,
+		.check = check,
+		.read_ahead = read_ahead,
+		.close = close_sql,
+		.sends_opening = true };
 	sql_handler *h = calloc(1, sizeof(*h));
 	if (h != NULL)
 		h->sets = calloc(sets, sizeof(*h->sets));

@@ -219,6 +219,9 @@ bool relmq__sql_batch_flush(batch *b)
 	}
 	bool whole = b->steps.len == 0 || relmq__multi_query_run(b->db, &b->multi, &err) == RELMQ_OK;
 	size_t done = b->multi.done;
+	if (b->opening != NULL)
+		relmq__opening_read(b->opening, &b->multi, &err);
+	b->opening = NULL;
 	for (size_t i = 0; i < done; i++)
 		if (step_at(b, i)->role == RELMQ__STEP_SAVEPOINT && b->ds[0]->txn.cursor != NULL)
 			b->ds[0]->txn.cursor->unmarked = b->ds + step_at(b, i)->message;

@@ -124,9 +124,9 @@ static void expect_trips(relmq__work_queue *queue, size_t n, int expected)
 	cr_expect_eq(trips, expected, "%zu messages take %d", n, trips);
 }
 
-Test(transaction_trips, are_three_for_any_batch, QUICK)
+Test(transaction_trips, are_two_for_a_message_and_three_for_any_batch, QUICK)
 {
-	expect_trips(&sql_queue, 1, 3);
+	expect_trips(&sql_queue, 1, 2);
 	expect_trips(&sql_queue, 10, 3);
 	expect_trips(&sql_queue, MOST, 3);
 	effects_are(&e, 1, numbered);
@@ -159,14 +159,36 @@ Test(transaction_trips, a_c_handler_finds_multi_statements_off)
 	expect_trips(&c_queue, 2, 3 + 2 * 3 + 2 + 1);
 }
 
-Test(transaction_trips, are_three_for_a_procedure_too, GATE)
+static relmq_verdict do_nothing(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	(void) d, (void) tx, (void) arg;
+	return RELMQ_DONE;
+}
+
+static relmq_verdict do_nothing_for_all(relmq_delivery *const *ds, size_t n, MYSQL *tx, void *arg)
+{
+	return do_nothing(ds[n - 1], tx, arg);
+}
+
+/* Each statement is a round trip: START TRANSACTION, the claim, SAVEPOINT, the question about changes to the session,
+ * RELEASE, DONE and COMMIT. A worker also renews its named locks. */
+Test(transaction_trips, are_seven_around_a_c_function_or_batch_function, GATE)
+{
+	relmq__handler_close(c_queue.handler);
+	cr_assert_eq(
+	    relmq__handler_callback_open(&c_queue.handler, do_nothing, do_nothing_for_all, NULL, NULL), RELMQ_OK);
+	expect_trips(&c_queue, 1, 7);
+	expect_trips(&c_queue, MOST, 7);
+}
+
+Test(transaction_trips, are_the_same_for_a_procedure, GATE)
 {
 	relmq__statement call = { .sql = "CALL take(:msg_id)" };
 	const relmq__handler_settings s = { .statements = &call, .statement_count = 1 };
 	env_sql(&e, "CREATE PROCEDURE take (m VARBINARY(99)) INSERT INTO effects (id) VALUES (m)");
 	relmq__handler_close(sql_queue.handler);
 	open_sql_handler(&s);
-	expect_trips(&sql_queue, 1, 3);
+	expect_trips(&sql_queue, 1, 2);
 	expect_trips(&sql_queue, 10, 3);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1"), numbered);
 }

@@ -1,0 +1,149 @@
+"""A `sql` handler with one message in a transaction: its round trips and statements, and what happens when the opening
+of the transaction fails."""
+
+import json
+
+from tests.integration.interceptor import cut, error, intercept
+from tests.rig import Case, gate, quick
+
+from .test_costs import Recorder, cost
+
+UPDATE = "UPDATE totals SET n = n + :payload.n"
+INSERT = "INSERT INTO effects (id, n) VALUES (:msg_id, :payload.n)"
+CLAIM, GUARD = "INSERT INTO message_inbox", "SELECT ~0"
+
+
+class Single(Case):
+    def use(self, *statements, **keys):
+        """No rollback hides a row of `runs`."""
+        self.sql("CREATE TABLE effects (seq SERIAL, id VARCHAR(20), n INT CHECK (n > 0));"
+                 "CREATE TABLE runs (id VARCHAR(20)) ENGINE = MyISAM;"
+                 "CREATE TABLE totals (id INT PRIMARY KEY, n INT); INSERT INTO totals VALUES (1, 0)")
+        queue = {"queue": "orders", "tiers": ["1h"], "on_error": "attempt",
+                 "handler": {"kind": "sql", "statements": statements}, **keys}
+        self.configure(defaults="0.6", consumer={"workers": 1, "queues": [queue]})
+        self.call("relmq", "setup")
+        self.start("relmq-publisher")
+
+    def send(self, *messages):
+        """Each message is its id, key and payload."""
+        self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload) VALUES " +
+                 ", ".join(f"('orders', '{name}', '{key}', '{json.dumps(body)}')" for name, key, body in messages))
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", "0")
+
+    def effects_are(self, ids):
+        self.until_sql("SELECT GROUP_CONCAT(id ORDER BY seq) FROM effects", ids)
+
+
+class Costs(Single):
+    def record(self):
+        proxy = self.enterContext(Recorder(self.config["mysql"]["port"]))
+        self.start("relmq-consumer", config={"mysql": {"port": proxy.port}})
+        return proxy
+
+    def cheapest(self, proxy, having=CLAIM):
+        """What the worker sends from one claim to the next. Timers add requests to some of these cycles."""
+        worker = next(link for link, text in proxy.sent[:] if CLAIM in text)
+        sent = [text for link, text in proxy.sent[:] if link is worker]
+        at = [i for i, text in enumerate(sent) if CLAIM in text]
+        return min((sent[a:b] for a, b in zip(at, at[1:]) if having in sent[a]), key=cost)
+
+    @quick
+    def test_a_message_takes_two_round_trips(self):
+        self.use(UPDATE, INSERT)
+        self.send(*((n, n, {"n": 1}) for n in range(40)))
+        proxy = self.record()
+        self.until_sql("SELECT n FROM totals", "40")
+        self.assertEqual(cost(self.cheapest(proxy)), (2, 7))
+        self.send(("bad", "held", {"n": 0}))
+        self.until_sql("SELECT COUNT(*) FROM message_deferred", "1")
+        proxy.sent.clear()
+        self.send(*((n, n, {"n": 1}) for n in range(40, 80)))
+        self.until_sql("SELECT n FROM totals", "80")
+        self.assertEqual(cost(self.cheapest(proxy)), (2, 8), "beside a held key, each message asks for its own")
+
+    @gate
+    def test_ten_lines_share_one_insert(self):
+        self.use(UPDATE, {"for_each": "payload.lines", "sql": "INSERT INTO effects (id, n) VALUES (:msg_id, :item)"})
+        self.send(*((n, n, {"n": 1, "lines": [*range(1, 11)]}) for n in range(40)))
+        proxy = self.record()
+        self.until_sql("SELECT COUNT(*), SUM(n) FROM effects", "400 2200")
+        self.assertEqual(cost(self.cheapest(proxy)), (2, 8))
+        self.assertEqual(self.cheapest(proxy)[0].count("INSERT INTO effects"), 1)
+
+    @gate
+    def test_a_retry_takes_two_round_trips_and_no_reset(self):
+        self.use(UPDATE, "INSERT INTO effects (n) VALUES (:attempt DIV 3)", tiers=["10ms"])
+        self.send(*((n, n, {"n": 1}) for n in range(20)))
+        proxy = self.record()
+        self.until_sql("SELECT n FROM totals", "20")
+        self.assertEqual(cost(self.cheapest(proxy, having="2 DIV 3")), (2, 9))
+
+
+class Opening(Single):
+    @gate
+    def test_a_duplicate_runs_nothing_and_is_not_refused(self):
+        self.use("INSERT INTO runs VALUES (:msg_id)", UPDATE, INSERT)
+        self.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES ('orders', 'b'), ('orders', 'd'), ('orders', 'f')")
+        self.send(*zip("abcdefg", "kkkkkkk", [{"n": 1}, {"n": 1}, {"n": 1}, {"n": "text"}, {"n": 1}, {}, {"n": 1}]))
+        self.start("relmq-consumer")
+        self.effects_are("a,c,e,g")
+        self.assertEqual(self.sql("SELECT GROUP_CONCAT(id) FROM runs"), "a,c,e,g")
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_failure"), 0)
+
+    @gate
+    def test_no_message_passes_a_key_that_is_held_after_the_last_question(self):
+        """The one with a refused value waits for its turn too, and is not parked."""
+        self.use(UPDATE, INSERT)
+        self.send(*((n, "k", {"n": 1}) for n in range(9)), ("bad", "k", {"n": 0}), ("next", "k", {"n": 1}))
+        self.send(("other", "o", {"n": 1}))
+        self.send(("refused", "k", {"n": "text"}))
+        self.start("relmq-consumer")
+        self.until_sql("SELECT GROUP_CONCAT(msg_id ORDER BY position) FROM message_deferred", "bad,next,refused")
+        self.effects_are("0,1,2,3,4,5,6,7,8,other")
+
+    def test_a_new_message_finds_the_list_of_another_process(self):
+        self.use(UPDATE, INSERT)
+        self.start("relmq-consumer")
+        self.send(("a", "k", {"n": 1}))
+        self.effects_are("a")
+        self.sql("INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload,"
+                 " next_attempt_at) VALUES ('orders', 'k', 'b', X'0000', X'00000000', '', NOW() + INTERVAL 1 HOUR)")
+        self.send(("c", "k", {"n": 1}))
+        self.until_sql("SELECT GROUP_CONCAT(msg_id ORDER BY position) FROM message_deferred", "b,c")
+
+    def test_a_failed_opening_costs_no_attempt(self):
+        self.use(UPDATE, INSERT, max_attempts=1)
+        proxy = intercept(self, "mysql")
+        self.start("relmq-consumer")
+        for n, action in enumerate([error(), error(1213, "40001"), error(1205), cut], 1):
+            proxy.at(GUARD, action)
+            self.send((n, "k", {"n": 1}))
+            self.until_sql("SELECT n FROM totals", str(n))
+            self.assertTrue(proxy.used_up())
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_failure"), 0)
+
+    def test_a_locked_id_is_not_the_handlers_time_out(self):
+        self.use(UPDATE, INSERT, max_attempts=1, handler_timeout="1s")
+        other = self.session()
+        other.sql("START TRANSACTION; INSERT INTO message_inbox (consumer, msg_id) VALUES ('orders', 'a')")
+        self.start("relmq-consumer")
+        self.send(("a", "k", {"n": 1}))
+        self.until(lambda: self.number("SELECT COUNT(*) FROM information_schema.PROCESSLIST"
+                                       " WHERE db = DATABASE() AND info LIKE 'INSERT IGNORE INTO message_inbox%'"))
+        other.sql("ROLLBACK")
+        self.effects_are("a")
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_failure"), 0)
+
+
+class Workers(Case):
+    servers = ()
+
+    @quick
+    def test_defaults_give_four_unless_the_key_is_set(self):
+        for defaults, keys, env, workers in [("0.5", {}, {}, 2), ("0.6", {}, {}, 4), ("0.6", {"workers": 2}, {}, 2),
+                                             ("0.6", {}, {"RELMQ_CONSUMER_WORKERS": "2"}, 2)]:
+            queues = [{"queue": "orders", "handler": {"kind": "sql", "statements": [UPDATE]}}]
+            shown = self.capture("relmq-consumer", "--show-config", env=env,
+                                 config={"defaults": defaults, "consumer": {"queues": queues, **keys}})
+            self.assertEqual(json.loads(shown.stdout)["consumer"]["workers"], workers)
