@@ -90,15 +90,16 @@ typedef struct relmq__scan {
 	size_t row_bytes; /* moving average of a row's size               */
 	relmq__candidate *found;
 	size_t found_count, found_room;
-	uint32_t asked;      /* shards, a bit each, that this scan is for */
-	uint32_t waiting;    /* shards in which the last scan met rows of a key in flight */
-	uint32_t freed;      /* shards in which a key became free since the last scan */
-	bool large;          /* the backlog needs one range for each shard */
-	int64_t query_us;    /* duration of the last scan's query */
-	uint32_t recalls;    /* relmq__relay.recalls when outcomes were last collected */
-	uint64_t newest_id;  /* highest PENDING id of the last scan that found any */
-	size_t moved;        /* rows that the last scan handed out or read ahead */
-	MYSQL_RES *new_rows; /* the rows above `newest_id`, if the query's `multi` has read them; or NULL */
+	uint32_t asked;        /* shards, a bit each, that this scan is for */
+	uint32_t waiting;      /* shards in which the last scan met rows of a key in flight */
+	uint32_t freed;        /* shards in which a key became free since the last scan */
+	bool large;            /* the backlog needs one range for each shard */
+	bool has_resting_rows; /* a probe has met a row that is not PENDING, since the last renewal */
+	int64_t query_us;      /* duration of the last scan's query */
+	uint32_t recalls;      /* relmq__relay.recalls when outcomes were last collected */
+	uint64_t newest_id;    /* highest PENDING id of the last scan that found any */
+	size_t moved;          /* rows that the last scan handed out or read ahead */
+	MYSQL_RES *new_rows;   /* the rows above `newest_id`, if the query's `multi` has read them; or NULL */
 	relmq__multi_query multi;
 	relmq__buf sql;
 } relmq__scan;
@@ -144,8 +145,8 @@ bool relmq__query_begin(relmq__scan *s, const relmq__lease *lease, uint32_t shar
 /** Reads far enough to find about `want` rows that may be sent. Then renews the lease if that is due. */
 RELMQ_CHECK relmq_code relmq__query(
     relmq__scan *s, relmq__db *db, relmq__lease *lease, size_t want, relmq__query_result *v, relmq_error *err);
-/** Asks whether any row is ready, or due within `ahead_ms`. An idle relay runs this cheap query before a scan. */
-RELMQ_CHECK relmq_code relmq__query_probe(relmq__db *db, int64_t ahead_ms, bool *any, relmq_error *err);
+/** Asks whether any row may be ready, or due within `ahead_ms`. An idle relay runs this cheap query before a scan. */
+RELMQ_CHECK relmq_code relmq__query_probe(relmq__scan *s, relmq__db *db, int64_t ahead_ms, bool *any, relmq_error *err);
 
 /* --- choice.c -------------------------------------------------------------------------------- */
 

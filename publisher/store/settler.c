@@ -257,7 +257,9 @@ static relmq_code settle_batch(relmq__settler *s, relmq__settle_list *p, relmq__
 static int64_t due_ms(const relmq__settler *s, const relmq__settle_list *p)
 {
 	unsigned held = s->relay->lease.held_count;
-	int64_t wait_ms = p->confirmed && held > 0 ? WAIT_MS * RELMQ__SHARDS / held : WAIT_MS;
+	int64_t wait_ms = p->confirmed && held > 0
+	    ? RELMQ_FAIL_NUMBER("publisher.settle_ms", WAIT_MS) * RELMQ__SHARDS / held
+	    : WAIT_MS;
 	if (p->count == 0)
 		return INT64_MAX;
 	int64_t due = p->count >= BATCH_ROWS ? 0 : p->since_ms + wait_ms;

@@ -52,7 +52,7 @@ static relmq_code scan(relmq__store *s, relmq_error *err)
 	relmq_code code = RELMQ_OK;
 	relmq__destinations_tick(&s->scan.destinations);
 	if (s->idle && !early && ring < RELMQ__RING_INSERT)
-		code = relmq__query_probe(&s->db, sleep_ms, &any, err);
+		code = relmq__query_probe(&s->scan, &s->db, sleep_ms, &any, err);
 	int64_t cost_us = relmq__now_us() - began_us;
 	if (code == RELMQ_OK && any)
 		code = relmq__unrouted_refresh(&s->unrouted, &s->db, err);
@@ -93,6 +93,7 @@ static relmq_code tick(relmq__store *s, relmq_error *err)
 	relmq__lease_note_broker(&s->relay->lease, atomic_load(&s->relay->wire_up));
 	bool due = relmq__now_ms() >= s->relay->lease.next_tick_ms;
 	s->relay->doorbell.unseen_renewals += due;
+	s->scan.has_resting_rows = s->scan.has_resting_rows && !due;
 	if (due)
 		code = relmq__lease_tick(&s->relay->lease, &s->db, err);
 	if (due && (s->relay->lease.standby.has_decided || s->relay->lease.without_broker))
