@@ -14,7 +14,8 @@
 #include "records/envelope.h"
 
 enum {
-	PAGE_ROWS = 500,
+	PAGE_ROWS = 2000,            /* the followers of a default window in one round trip; the rows are streamed */
+	LIST_ROWS = 500,             /* in a page that is not read as a range */
 	NEW_IDS = 256,               /* ids searched for the newest rows; a cluster gives ids in steps */
 	SPARE_PART = 4,              /* a range may span 1/4 more ids than were chosen */
 	RANGE_ROWS = 100,            /* a shorter range is not worth a statement of its own */
@@ -74,6 +75,8 @@ static bool is_dense(const relmq__candidate *c, size_t n)
  * themselves, so that the run can be read as a range. */
 static size_t page_length(const relmq__candidate *c, size_t n)
 {
+	while (n > LIST_ROWS && !is_dense(c, n))
+		n--;
 	for (size_t i = 0; i + RANGE_ROWS <= n; i++)
 		if (is_dense(c + i, n - i))
 			return i > 0 ? i : n;

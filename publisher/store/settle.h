@@ -9,7 +9,8 @@
 #include "publisher/lease.h"
 #include "publisher/row.h"
 
-enum { RELMQ__SETTLE_MAX = 500 }; /* rows in a statement */
+/* Rows in a statement. MariaDB turns an IN list of 1,000 values into a subquery, which has another plan. */
+enum { RELMQ__SETTLE_MAX = 990 };
 
 /** Appends a condition that `o.id` is one of `ids`, which must ascend. Runs of ids become ranges. */
 void relmq__settle_add_ids(relmq__buf *sql, const uint64_t *ids, size_t n);

@@ -14,6 +14,7 @@
 
 enum {
 	BATCH_ROWS = RELMQ__SETTLE_MAX,
+	ENOUGH_ROWS = 500,     /* a batch of this size waits for no further rows */
 	WAIT_MS = 20,          /* the longest wait for a batch to fill, if the relay owns all shards */
 	AROUND_MS = 10000,     /* for this long after meeting a lock, each batch checks for locks first */
 	AROUND_PAUSE_MS = 100, /* pause after a batch whose rows were all locked */
@@ -231,7 +232,8 @@ static bool has_scheduled(const relmq__settle_list *p, size_t n)
 static relmq_code settle_batch(relmq__settler *s, relmq__settle_list *p, relmq__db *db, relmq_error *err)
 {
 	relmq_error local = RELMQ_ERROR_INIT;
-	size_t n = p->count < BATCH_ROWS ? p->count : BATCH_ROWS;
+	size_t most = p->confirmed ? BATCH_ROWS : ENOUGH_ROWS; /* a refusal adds its reason to the statement */
+	size_t n = p->count < most ? p->count : most;
 	uint64_t settled = 0;
 	if (p->aside == NULL || relmq__now_ms() < s->around_until_ms || has_scheduled(p, n))
 		return settle_around(s, p, db, n, err);
@@ -262,7 +264,7 @@ static int64_t due_ms(const relmq__settler *s, const relmq__settle_list *p)
 	    : WAIT_MS;
 	if (p->count == 0)
 		return INT64_MAX;
-	int64_t due = p->count >= BATCH_ROWS ? 0 : p->since_ms + wait_ms;
+	int64_t due = p->count >= ENOUGH_ROWS ? 0 : p->since_ms + wait_ms;
 	return due > p->not_before_ms ? due : p->not_before_ms;
 }
 

@@ -84,11 +84,11 @@ class WithBroker(Case):
     def test_a_backlog(self):
         self.start_relay(fail=f"{NEAR},publisher.settle_ms=600000")
         self.send(500)
-        requests = self.send(1000)
-        self.expect([request for request in requests if "message_outbox" in request], 4, 4)
+        requests = self.send(500)
+        self.expect([request for request in requests if "message_outbox" in request], 2, 2)
         appends = sum("COMMIT" in request for request in requests)
-        self.expect(requests, 4 + appends * self.append[0], 4 + appends * self.append[1])
-        self.assertLess(appends, 100)  # usually 3; an append takes the rows that have been read by then
+        self.expect(requests, 2 + appends * self.append[0], 2 + appends * self.append[1])
+        self.assertLess(appends, 100)  # usually 2; an append takes the rows that have been read by then
 
     @quick
     def test_a_renewal(self):
