@@ -9,8 +9,8 @@ from tests.rig import Case, quick
 PROBE = r"SELECT MIN\(status\) FROM message_outbox$|SELECT status FROM message_outbox "
 SCAN = r"\(SELECT shard AS id[^;]*$"
 RENEWAL = "INSERT INTO outbox_relay"
-TIMED = r"SELECT @@[^;]*read_only[^;]*$|SELECT [^;]* FROM relmq_binding[^;]*$|[^;]*relmq_heartbeat"
-NEAR = "publisher.far_us=1000000000"
+TIMED = r"SELECT CONCAT\(@@read_only[^;]*$|SELECT [^;]* FROM relmq_binding[^;]*$|[^;]*relmq_heartbeat"
+NEAR = "publisher.far_us=1000000000,publisher.late_ms=600000"  # a busy machine is no distant or slow server
 
 
 class Recorder(Statements):
