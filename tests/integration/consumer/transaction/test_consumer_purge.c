@@ -106,10 +106,12 @@ Test(consumer_purge, no_name_waits_for_the_backlog_of_another)
 	remember(e.queue, 20000, "2 HOUR");
 	remember(handler, 1000, "2 HOUR");
 	env_sql(&e, "CREATE TABLE deleted (seq SERIAL PRIMARY KEY, of_service BOOL)");
-	env_sql(&e,
-	    "CREATE TRIGGER note AFTER DELETE ON message_inbox FOR EACH ROW"
+	char sql[1024];
+	(void) snprintf(sql, sizeof(sql),
+	    "CREATE TRIGGER `%s`.note AFTER DELETE ON `%s`.message_inbox FOR EACH ROW"
 	    " INSERT INTO deleted (of_service) VALUES (OLD.consumer = '%s')",
-	    handler);
+	    e.name, e.name, handler);
+	admin_sql(&e, sql); /* with a binary log, a trigger needs SUPER */
 	consumer = consumer_start(&e, NULL);
 	EVENTUALLY(LOAD_MS, rows_of(handler) == 0);
 	consumer_stop(&consumer);
