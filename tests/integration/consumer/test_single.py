@@ -84,7 +84,8 @@ class Opening(Single):
     @gate
     def test_a_duplicate_runs_nothing_and_is_not_refused(self):
         self.use("INSERT INTO runs VALUES (:msg_id)", UPDATE, INSERT)
-        self.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES ('orders', 'b'), ('orders', 'd'), ('orders', 'f')")
+        self.sql("INSERT INTO message_inbox (consumer, msg_id)"
+                 " VALUES ('orders', 'b'), ('orders', 'd'), ('orders', 'f')")
         self.send(*zip("abcdefg", "kkkkkkk", [{"n": 1}, {"n": 1}, {"n": 1}, {"n": "text"}, {"n": 1}, {}, {"n": 1}]))
         self.start("relmq-consumer")
         self.effects_are("a,c,e,g")
