@@ -157,7 +157,7 @@ static relmq_code run_text(relmq__db *db, relmq__multi_query *multi, size_t last
 		if (results % PACE_RESULTS == 0)
 			let_results_gather(last - multi->done, &since_us);
 		relmq__db_announce_wait(db);
-		more = mysql_next_result(db->mysql);
+		more = relmq__db_next_result(db->mysql);
 		if (more > 0)
 			return fail_next(db, multi, err);
 		if (is_short) { /* too few results: under another sql_mode, a quote may end elsewhere */

@@ -166,6 +166,9 @@ RELMQ_CHECK relmq_code relmq__db_check_size(relmq__db *db, size_t len, relmq_err
 void relmq__db_put_error_back(MYSQL *mysql, const NET *last);
 /** Reads the result that has arrived; *rows is NULL if the statement returns none. False: its rows did not all come. */
 RELMQ_CHECK bool relmq__db_store(MYSQL *mysql, MYSQL_RES **rows);
+/** Like mysql_next_result(), but keeps the last result's count of rows. Without that count, a writer on this session
+ *  would have to ask whether the transaction is still open (db/guest.c). */
+int relmq__db_next_result(MYSQL *mysql);
 /** Sends one or more statements, and waits for the first result. */
 RELMQ_CHECK relmq_code relmq__db_send(relmq__db *db, const char *sql, size_t len, relmq_error *err);
 /** Asks the server whether it is still writable (db/writable.h), and rolls back if not. `sql` only names the statement

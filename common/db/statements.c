@@ -67,6 +67,11 @@ bool relmq__db_store(MYSQL *mysql, MYSQL_RES **rows)
 	return *rows != NULL || !has_columns;
 }
 
+int relmq__db_next_result(MYSQL *mysql)
+{
+	return mysql_more_results(mysql) ? mysql_next_result(mysql) : -1;
+}
+
 /* Reads every result (a CALL has several). An unread result would be taken for the result of the next statement. */
 static relmq_code execute(relmq__db *db, const char *sql, size_t len, uint64_t *affected, relmq_error *err)
 {
@@ -82,7 +87,7 @@ static relmq_code execute(relmq__db *db, const char *sql, size_t len, uint64_t *
 		if (res == NULL)
 			rows = (uint64_t) mysql_affected_rows(db->mysql);
 		mysql_free_result(res);
-		more = mysql_next_result(db->mysql);
+		more = relmq__db_next_result(db->mysql);
 		if (more > 0)
 			code = relmq__db_fail_statement(db, sql, len, err);
 	}

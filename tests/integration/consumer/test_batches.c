@@ -382,7 +382,7 @@ static relmq_code emit(void)
 	return code;
 }
 
-Test(batches, emits_take_two_round_trips_and_keep_their_order)
+Test(batches, emits_take_two_round_trips_and_keep_their_order, GATE)
 {
 	EACH_SIZE(n)
 	{
