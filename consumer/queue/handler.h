@@ -44,10 +44,9 @@ typedef struct relmq__handler_ops {
 
 struct relmq__handler {
 	const relmq__handler_ops *ops;
-	bool calls_procedures;         /* has a CALL or another statement that may end the transaction */
-	atomic_bool assigns_variables; /* sql: a statement, or its visible code, may assign a user variable */
-	bool only_inserts;             /* sql: every statement is a plain INSERT .. VALUES */
-	atomic_bool changes_session;   /* the handler has changed its session, and that was logged once */
+	bool calls_procedures;       /* has a CALL or another statement that may end the transaction */
+	bool only_inserts;           /* sql: every statement is a plain INSERT .. VALUES */
+	atomic_bool changes_session; /* the handler has changed its session, and that was logged once */
 	/* Set by `check` if `only_inserts`: a trigger, a view or a foreign key may make them lock existing rows. */
 	atomic_bool inserts_lock_rows;
 	const sigset_t *signal_mask; /* borrowed: a worker's while the application's code runs; NULL outside a worker */

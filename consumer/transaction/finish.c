@@ -122,13 +122,13 @@ static relmq_code keep_committed(relmq__transaction *t, relmq_delivery **ds, siz
 	return relmq__db_run(t->db, &t->sql, NULL, err);
 }
 
-/* A failure of a `sql` handler counts as a change of the session where the server may not report one: in a procedure,
- * and in variables whose clearing has not run. */
+/* A failure of a `sql` handler counts as a change of the session unless the server can rule one out. MySQL cannot: it
+ * shows an ordinary account neither its user variables nor the triggers that may have assigned one. */
 static void roll_back_and_reset(relmq__transaction *t, relmq_code code)
 {
 	const relmq__handler *h = t->queue->handler;
 	relmq__db *db = t->db;
-	if (t->cursor.txn_token == 0 && !h->assigns_variables && db->state.tracked && !db->state.changed &&
+	if (db->is_mariadb && t->cursor.txn_token == 0 && db->state.tracked && !db->state.changed &&
 	    (code == RELMQ_OK || db->class == RELMQ__DB_RETRY_TX)) {
 		relmq__handler_session_roll_back(db);
 		return;

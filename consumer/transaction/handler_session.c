@@ -71,12 +71,14 @@ static relmq_code run_what_works(relmq__db *db, relmq__multi_query *multi, relmq
  * variables are also listed there, which tells them from the user variables of a SET.
  * lock_wait_timeout is left out: after relmq's own SET STATEMENT for a SELECT, MariaDB reports that variable with the
  * next SET of a handler. */
+static const char tracking[] =
+    "SET session_track_state_change = 1, session_track_schema = 1, session_track_system_variables ="
+    " 'session_track_state_change,autocommit,time_zone,timestamp,sql_mode,character_set_client,"
+    "character_set_results,collation_connection,innodb_lock_wait_timeout" DEFAULTS(AS_NAME) "'";
+
 static relmq_code track(relmq__db *db, relmq_error *err)
 {
-	relmq_code code = relmq__db_runf(db, NULL, err,
-	    "SET session_track_state_change = 1, session_track_schema = 1, session_track_system_variables ="
-	    " 'session_track_state_change,autocommit,time_zone,timestamp,sql_mode,character_set_client,"
-	    "character_set_results,collation_connection,innodb_lock_wait_timeout" DEFAULTS(AS_NAME) "'");
+	relmq_code code = relmq__db_runf(db, NULL, err, "%s", tracking);
 	db->state.tracked = code == RELMQ_OK && (db->mysql->server_status & SERVER_SESSION_STATE_CHANGED) != 0;
 	return unless_refused(db, code);
 }
@@ -140,18 +142,31 @@ relmq_code relmq__handler_session_begin(
 	return code;
 }
 
-/* The first statement goes by itself: a multi-query may have to ask the server something first. */
-static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
+static void build_settings(relmq__db *db, relmq__buf *sql)
 {
 	char settings[RELMQ__DB_SETTINGS_SIZE];
 	db->state.limit_ms = 0;
-	relmq_code code = relmq__db_runf(db, NULL, err, "%s" DEFAULTS(AS_ASSIGNMENT) ", %s = DEFAULT",
-	    relmq__db_settings_sql(db, settings), db->is_mariadb ? "max_statement_time" : "max_execution_time");
-	if (code == RELMQ_OK && (db->mysql->server_status & SERVER_STATUS_IN_TRANS) == 0)
-		(void) relmq__multi_query_say(multi, "SET autocommit = 1"); /* inside a transaction that would commit */
+	relmq__buf_addf(sql, "%s" DEFAULTS(AS_ASSIGNMENT) ", %s = DEFAULT", relmq__db_settings_sql(db, settings),
+	    db->is_mariadb ? "max_statement_time" : "max_execution_time");
+}
+
+static void add_role_and_level(relmq__db *db, relmq__multi_query *multi)
+{
 	(void) relmq__multi_query_say(multi, db->state.set_role);
 	(void) relmq__multi_query_say(multi, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE");
 	db->isolation.level = RELMQ__LEVEL_READ_COMMITTED;
+}
+
+/* The first statement goes by itself: a multi-query may have to ask the server something first. */
+static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
+{
+	relmq__buf sql = { 0 };
+	build_settings(db, &sql);
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	if (code == RELMQ_OK && (db->mysql->server_status & SERVER_STATUS_IN_TRANS) == 0)
+		(void) relmq__multi_query_say(multi, "SET autocommit = 1"); /* inside a transaction that would commit */
+	add_role_and_level(db, multi);
 	if (code == RELMQ_OK)
 		code = run_what_works(db, multi, err);
 	relmq__multi_query_free(multi);
@@ -197,6 +212,27 @@ static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq_erro
 	return code == RELMQ_OK ? run_what_works(db, multi, err) : code;
 }
 
+/* Prepares a session that was just reset, in one round trip. False: the server has an init_connect, or something is
+ * refused, so the statements must go one by one. */
+static bool prepare_at_once(relmq__db *db)
+{
+	relmq_error ignored;
+	relmq__multi_query multi = { 0 };
+	relmq__buf sql = { 0 };
+	build_settings(db, &sql);
+	relmq__buf_adds(&sql, ", autocommit = 1");
+	(void) relmq__multi_query_add(&multi, &sql, RELMQ__MULTI_PLAIN);
+	size_t init = relmq__multi_query_ask(&multi, ASK_FOR_INIT), tracks = relmq__multi_query_say(&multi, tracking);
+	add_role_and_level(db, &multi);
+	relmq__handler_session_add_locks(db, &multi);
+	MYSQL_ROW row =
+	    relmq__multi_query_run(db, &multi, &ignored) == RELMQ_OK ? mysql_fetch_row(multi.results[init].rows) : NULL;
+	bool is_ready = row != NULL && row[0] != NULL && row[0][0] == '0' && multi.results[tracks].reports_change;
+	relmq__multi_query_free(&multi);
+	relmq__buf_free(&sql);
+	return is_ready && relmq__multi_query_take_back(db);
+}
+
 /* A reset would close the statements that a C handler keeps by itself, and it undoes the server's init_connect. In both
  * cases the handler gets a new connection, which it must be ready for anyway. */
 static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq_error *err)
@@ -208,6 +244,8 @@ static relmq_code reset(relmq__db *db, relmq__multi_query *multi, relmq_error *e
 	relmq__db_announce_wait(db);
 	bool failed = mysql_reset_connection(db->mysql) != 0;
 	relmq__db_end_wait(db);
+	if (!failed && db->together.on && db->state.tracked && prepare_at_once(db))
+		return RELMQ_OK;
 	relmq_code code =
 	    failed ? RELMQ_EDB : unless_refused(db, relmq__db_number(db, 0, &has_init, err, "%s", ASK_FOR_INIT));
 	if (code != RELMQ_OK || has_init)
@@ -233,7 +271,8 @@ void relmq__handler_session_end(relmq__db *db, bool has_locks)
 }
 
 /* An error has no flag, but the server keeps its report of a change for the next result that has one. Switching the
- * tracker off gives such a result, and is the one SET that is not itself reported as a change. */
+ * tracker off gives such a result, and is the one SET that is not itself reported as a change. A user variable that INTO
+ * or := assigns is never reported. */
 void relmq__handler_session_roll_back(relmq__db *db)
 {
 	relmq_error ignored;
@@ -242,11 +281,14 @@ void relmq__handler_session_roll_back(relmq__db *db)
 	(void) relmq__multi_query_say(&multi, "ROLLBACK");
 	(void) relmq__multi_query_say(&multi, "SET session_track_state_change = 1");
 	relmq__handler_session_add_locks(db, &multi);
+	size_t variables = relmq__multi_query_ask(&multi,
+	    "SELECT 1 FROM information_schema.USER_VARIABLES"
+	    " WHERE VARIABLE_VALUE IS NOT NULL AND LEFT(VARIABLE_NAME, 6) <> 'relmq_' LIMIT 1");
 	bool has_run = relmq__multi_query_run(db, &multi, &ignored) == RELMQ_OK;
 	if (!has_run)
 		(void) relmq__db_give_up(db, RELMQ_OK);
-	db->state.changed =
-	    !has_run || !multi.results[question].reports_variables || multi.results[question].reports_change;
+	db->state.changed = !has_run || !multi.results[question].reports_variables ||
+	    multi.results[question].reports_change || mysql_num_rows(multi.results[variables].rows) > 0;
 	relmq__multi_query_free(&multi);
 	relmq__handler_session_end(db, true);
 }

@@ -29,8 +29,8 @@ RELMQ_CHECK relmq_code relmq__handler_session_begin(
 RELMQ_CHECK relmq_code relmq__handler_session_restore(relmq__db *db, bool is_code, bool succeeded, relmq_error *err);
 /** Appends the statement that frees the handler's named locks, and takes relmq's own again. It follows the COMMIT. */
 void relmq__handler_session_add_locks(const relmq__db *db, relmq__multi_query *multi);
-/** Rolls back a `sql` handler's statements, and ends like relmq__handler_session_end(). That takes one round trip
- *  unless the failed statement has changed the session. */
+/** On MariaDB: rolls back a `sql` handler's statements, and ends like relmq__handler_session_end(). That takes one
+ *  round trip unless the failed statement has changed the session. */
 void relmq__handler_session_roll_back(relmq__db *db);
 /** Call after the transaction. Resets a changed session, or closes it if that fails. Keeps db->class. `has_locks`: the
  *  statement of relmq__handler_session_add_locks() has run. */

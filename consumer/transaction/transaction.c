@@ -426,9 +426,13 @@ static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_
 	return relmq__db_give_up(t->db, code);
 }
 
-/* A redelivered message often has a row, or waits for a dead consumer's lock on it. */
+/* A redelivered message often has a row, or waits for a dead consumer's lock on it. The handler's time-out also
+ * bounds the opening, so it must outlast a wait for a lock. */
 bool relmq__transaction_has_opening(const relmq__transaction *t, const relmq_delivery *d)
 {
+	int64_t limit_ms = relmq__handler_session_limit(t->queue, t->db->settings).ms;
+	if (limit_ms > 0 && limit_ms <= (t->db->lock_wait_s + 1) * INT64_C(1000))
+		return false;
 	return t->queue->handler->ops->sends_opening && !t->met_duplicate && !d->inbox.claims_first && !d->may_crash &&
 	    d->broker.delivered == RELMQ__DELIVERED_ONCE;
 }

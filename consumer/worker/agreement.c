@@ -113,6 +113,7 @@ static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_
 	relmq_code code =
 	    relmq__retention_record(s->db, s->a->settings, s->q->settings->queue, s->q->consumer, &found, err);
 	bool refused = code == RELMQ_EDB && s->db->class == RELMQ__DB_PERMANENT;
+	s->state->records_alone = code != RELMQ_OK && !refused;
 	if (code == RELMQ_OK || refused) {
 		s->state->record_at_ms = s->a->began_ms + RECORD_ROUNDS * s->a->round_ms;
 		s->state->wants.records_retention = !refused;
@@ -127,7 +128,7 @@ static relmq_code renew_retentions(relmq__agreement *a, relmq__db *db, const rel
 {
 	for (size_t i = 0; i < a->count; i++) {
 		const relmq__work_queue *q = &a->queues[i];
-		bool is_due = a->began_ms >= a->states[i].record_at_ms;
+		bool is_due = a->began_ms >= a->states[i].record_at_ms && !a->states[i].records_alone;
 		const relmq__queue_row *row = is_due ? relmq__queue_rows_find(rows, q->settings->queue) : NULL;
 		bool is_alone = row != NULL && strcmp(row->inbox, q->consumer) == 0 &&
 		    relmq__queue_rows_sharer(rows, row->queue, row->inbox) == NULL;

@@ -21,6 +21,7 @@ typedef struct relmq__agreed_queue {
 	uint64_t bind_from;     /* the next round that may make a postponed binding */
 	uint64_t move_after;    /* only later rounds may move the queue's row from another virtual host */
 	bool has_key_from;      /* the queue's row has this process's key_from, in this round */
+	bool records_alone;     /* the retention could not be recorded, as when the queue's row is locked */
 	bool steps_down;
 	unsigned forgotten; /* how often the failures were forgotten since the last success */
 } relmq__agreed_queue;

@@ -152,6 +152,31 @@ class Statements(Interceptor):
                 link.server.sendall(head + body)
 
 
+class Recorder(Statements):
+    """Keeps each request to the database in `sent`, as its Link and its text. Leaves out those that match `ignored`."""
+
+    def __init__(self, server_port, ignored=None):
+        super().__init__(server_port)
+        self.ignored, self.sent = ignored, []
+
+    def _passes(self, link, name):
+        if name is not None and not (self.ignored and re.match(self.ignored, name)):
+            self.sent.append((link, name))
+        return True
+
+    @property
+    def requests(self):
+        return [text for _, text in self.sent[:]]
+
+    def positions(self, pattern):
+        return [i for i, text in enumerate(self.requests) if re.match(pattern, text)]
+
+
+def cost(requests):
+    """Round trips and statements."""
+    return len(requests), sum(text.count(";") + 1 for text in requests)
+
+
 class Methods(Interceptor):
     """For the broker."""
 

@@ -237,7 +237,6 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq_error *err)
 	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
 		code = relmq__sql_hidden_find(db, s, err);
 		s->shared = s->shared && s->clear.len == 0;
-		base->assigns_variables |= s->clear.len > 0;
 		if (code == RELMQ_OK && base->only_inserts)
 			code = relmq__sql_inserts_find_locks(db, s->all, s->count, &base->inserts_lock_rows, err);
 	}
@@ -295,7 +294,6 @@ static relmq_code add_set(
 	}
 	if (s->count < count)
 		return fail_statement(h, s, s->count, &why, err);
-	h->base.assigns_variables |= s->clear.len > 0;
 	h->base.calls_procedures = h->base.calls_procedures || s->may_end;
 	/* An INSERT with a required change is not shared: in its one count, an updated row (two) would hide an
 	 * unchanged one. */

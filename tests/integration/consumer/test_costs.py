@@ -5,7 +5,7 @@ cheapest one counts."""
 
 import re
 
-from tests.integration.interceptor import Statements
+from tests.integration.interceptor import Recorder, cost
 from tests.rig import Case, gate
 
 MANY = 16  # from this number on, the key scheduler sifts the queues
@@ -17,23 +17,12 @@ EACH_SECOND = r"^SELECT CONCAT\(@@read_only|^SELECT SUM\(1 \+ CRC32|^INSERT INTO
 ONLY_QUICK, ONLY_FULL = "consumer.poll_all_ms=3600000", "consumer.poll_all_ms=0"
 
 
-def cost(requests):
-    """Round trips and statements."""
-    return len(requests), sum(text.count(";") + 1 for text in requests)
-
-
-class Recorder(Statements):
-    """Keeps each request, with the names of the queues in plain text."""
-
-    def __init__(self, port):
-        super().__init__(port)
-        self.sent = []
+class NamingRecorder(Recorder):
+    """Has the names of the queues in plain text."""
 
     def _passes(self, link, name):
-        if name is not None:
-            plain = re.sub("X'(69646c653.3.)'", lambda found: bytes.fromhex(found[1]).decode(), name, flags=re.I)
-            self.sent.append((link, plain))
-        return True
+        plain = name and re.sub("X'(69646c653.3.)'", lambda found: bytes.fromhex(found[1]).decode(), name, flags=re.I)
+        return super()._passes(link, plain)
 
 
 class Counting(Case):
@@ -43,7 +32,7 @@ class Counting(Case):
         self.configure(consumer={"queues": queues, "workers": 1, "report_interval": "50ms"},
                        alerts={"growing_interval": "500ms"})
         self.call("relmq", "setup")
-        self.sent = self.enterContext(proxy := Recorder(self.config["mysql"]["port"])).sent
+        self.sent = self.enterContext(proxy := NamingRecorder(self.config["mysql"]["port"])).sent
         self.configure(mysql={"port": proxy.port})
 
     def consume(self, polls=ONLY_FULL):

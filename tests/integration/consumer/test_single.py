@@ -3,10 +3,8 @@ of the transaction fails."""
 
 import json
 
-from tests.integration.interceptor import cut, error, intercept
+from tests.integration.interceptor import Recorder, cost, cut, error, intercept
 from tests.rig import Case, gate, quick
-
-from .test_costs import Recorder, cost
 
 UPDATE = "UPDATE totals SET n = n + :payload.n"
 INSERT = "INSERT INTO effects (id, n) VALUES (:msg_id, :payload.n)"
@@ -72,12 +70,26 @@ class Costs(Single):
         self.assertEqual(self.cheapest(proxy)[0].count("INSERT INTO effects"), 1)
 
     @gate
-    def test_a_retry_takes_two_round_trips_and_no_reset(self):
+    def test_a_retry_needs_a_reset_only_on_mysql(self):
         self.use(UPDATE, "INSERT INTO effects (n) VALUES (:attempt DIV 3)", tiers=["10ms"])
         self.send(*((n, n, {"n": 1}) for n in range(20)))
         proxy = self.record()
         self.until_sql("SELECT n FROM totals", "20")
-        self.assertEqual(cost(self.cheapest(proxy, having="2 DIV 3")), (2, 9))
+        expected = (2, 10) if "MariaDB" in self.sql("SELECT VERSION()") else (4, 13)  # the reset itself is no statement
+        self.assertEqual(cost(self.cheapest(proxy, having="2 DIV 3")), expected)
+
+    @gate
+    def test_a_variable_of_an_unknown_trigger_does_not_outlast_a_failure(self):
+        """Many failures, because a timer's statement can cause a reset too."""
+        self.use(UPDATE, "INSERT INTO effects (id, n) VALUES (@left, :payload.n)")
+        self.start("relmq-consumer")
+        self.send(("first", "k", {"n": 1}))
+        self.until_sql("SELECT n FROM totals", "1")
+        self.sql("CREATE TRIGGER late BEFORE INSERT ON effects FOR EACH ROW"
+                 " SELECT 'left' INTO @left FROM DUAL WHERE NEW.n = 0")
+        self.send(*((n, n, {"n": n % 2}) for n in range(20)))
+        self.until_sql("SELECT COUNT(*) FROM effects", "11")
+        self.assertEqual(self.number("SELECT COUNT(id) FROM effects"), 0)
 
 
 class Opening(Single):
@@ -128,10 +140,11 @@ class Opening(Single):
         self.use(UPDATE, INSERT, max_attempts=1, handler_timeout="1s")
         other = self.session()
         other.sql("START TRANSACTION; INSERT INTO message_inbox (consumer, msg_id) VALUES ('orders', 'a')")
-        self.start("relmq-consumer")
+        consumer = self.start("relmq-consumer")
         self.send(("a", "k", {"n": 1}))
         self.until(lambda: self.number("SELECT COUNT(*) FROM information_schema.PROCESSLIST"
                                        " WHERE db = DATABASE() AND info LIKE 'INSERT IGNORE INTO message_inbox%'"))
+        self.assertNotIn("2013", consumer.log())
         other.sql("ROLLBACK")
         self.effects_are("a")
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_failure"), 0)

@@ -3,7 +3,7 @@ left out, or counted for one period. So are scans, as long as each is one statem
 
 import re
 
-from tests.integration.interceptor import Statements
+from tests.integration.interceptor import Recorder, cost
 from tests.rig import Case, quick
 
 PROBE = r"SELECT MIN\(status\) FROM message_outbox$|SELECT status FROM message_outbox "
@@ -11,20 +11,6 @@ SCAN = r"\(SELECT shard AS id[^;]*$"
 RENEWAL = "INSERT INTO outbox_relay"
 TIMED = r"SELECT CONCAT\(@@read_only[^;]*$|SELECT [^;]* FROM relmq_binding[^;]*$|[^;]*relmq_heartbeat"
 NEAR = "publisher.far_us=1000000000,publisher.late_ms=600000"  # a busy machine is no distant or slow server
-
-
-class Recorder(Statements):
-    def __init__(self, server_port):
-        super().__init__(server_port)
-        self.requests = []
-
-    def _passes(self, link, name):
-        if name is not None and not re.match(TIMED, name):
-            self.requests.append(name)
-        return True
-
-    def positions(self, pattern):
-        return [i for i, request in enumerate(self.requests[:]) if re.match(pattern, request)]
 
 
 def without(pattern, requests):
@@ -41,7 +27,7 @@ class WithBroker(Case):
         self.configure(defaults="0.6",
                        consumer={"queues": [{"queue": "orders", "handler": {"kind": "sql", "statements": ["DO 1"]}}]})
         self.call("relmq", "setup")
-        self.proxy = self.enterContext(Recorder(self.config["mysql"]["port"]))
+        self.proxy = self.enterContext(Recorder(self.config["mysql"]["port"], ignored=TIMED))
 
     def start_relay(self, lease="10m", fail=NEAR):
         config = {"mysql": {"port": self.proxy.port}, "publisher": {"lease": lease}}
@@ -57,17 +43,16 @@ class WithBroker(Case):
         return without(f"{PROBE}|{SCAN}", self.proxy.requests[start:])
 
     def expect(self, requests, round_trips, statements):
-        self.assertEqual((len(requests), sum(request.count(";") + 1 for request in requests)),
-                         (round_trips, statements), "\n" + "\n".join(request[:150] for request in requests))
+        self.assertEqual(cost(requests), (round_trips, statements), "".join(f"\n{text[:150]}" for text in requests))
 
     @quick
     def test_one_row_and_then_idle_cycles(self):
         self.start_relay()
         self.send(1)
         self.expect(self.send(1), 2 + self.append[0], 2 + self.append[1])
-        self.proxy.requests = []
+        self.proxy.sent.clear()
         self.until(lambda: len(self.proxy.requests) >= 5)
-        self.assertEqual(set(self.proxy.requests[:]), {"SELECT MIN(status) FROM message_outbox"})
+        self.assertEqual(set(self.proxy.requests), {"SELECT MIN(status) FROM message_outbox"})
 
     @quick
     def test_idle_cycles_beside_a_row_that_is_not_due(self):
@@ -95,7 +80,7 @@ class WithBroker(Case):
         """The shortest of three counts: a stalled relay has to claim its shards again."""
         self.start_relay(lease="1s")
         self.send(1)
-        self.proxy.requests = []
+        self.proxy.sent.clear()
         self.until(lambda: len(self.proxy.positions(RENEWAL)) > 3)
         at = self.proxy.positions(RENEWAL)
         self.expect(min((without(PROBE, self.proxy.requests[a:b]) for a, b in zip(at, at[1:])), key=len), *self.renewal)
