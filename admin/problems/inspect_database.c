@@ -213,16 +213,16 @@ static relmq__seen_messages *select_retrying(relmq__buf *sql, relmq__seen_queue 
 	return &q->retrying;
 }
 
-static const relmq__sought_rows parked_rows = { "message_parked FORCE INDEX (queue)", "queue", "TRUE" };
-static const relmq__sought_rows retrying_rows = { "message_failure FORCE INDEX (state)", "queue",
+static const relmq__sought_rows parked_rows = { "message_parked USE INDEX (queue)", "queue", "TRUE" };
+static const relmq__sought_rows retrying_rows = { "message_failure USE INDEX (state)", "queue",
 	"state = " RELMQ__SQL_FAILURE_RETRYING };
 
 /* A queue that has none of `rows` is not asked for. */
 static void read_for_each_queue(
     relmq__db *db, relmq__snapshot *s, const char *table, const relmq__sought_rows *rows, select_fn *write_select)
 {
-	const char **with_rows = relmq__inspect_sift(db, s, rows);
 	int64_t deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(TABLE_MS);
+	const char **with_rows = relmq__inspect_sift(db, s, rows);
 	size_t count = s->queue_count + (write_select == select_parked ? s->other_count : 0);
 	for (size_t i = 0; i < count; i++) {
 		relmq_error err = RELMQ_ERROR_INIT;

@@ -12,6 +12,7 @@
 #include "admin/serve/minutes.h"
 #include "base/clock.h"
 #include "base/contact.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/thread.h"
@@ -21,7 +22,7 @@
 /* --- one inspection -------------------------------------------------------------------------- */
 
 enum { LOCK_WAIT_S = 1, START_MS = 4000, START_STEP_MS = 200, SLOW_START_MS = 60000 };
-enum { PAGE_MS = 600000 };
+enum { PAGE_MS = 600000, SLOW_MS = 1500 };
 
 /* Takes the start of each problem from its ticket if the snapshot cannot tell it, as for broker-down. */
 static relmq_code read_since(relmq__db *db, relmq__inspection *in, relmq_error *err)
@@ -116,7 +117,9 @@ static relmq__inspection *new_inspection(relmq__inspector *inspector)
 		return NULL;
 	}
 	in->view = (relmq__view){ .settings = &in->settings, .snapshot = in->snapshot, .findings = &in->findings };
-	in->has_page = relmq__now_ms() < atomic_load(&inspector->page_until_ms);
+	/* After a slow inspection, the first page could not wait for another one. */
+	in->has_page = relmq__now_ms() < atomic_load(&inspector->page_until_ms) ||
+	    relmq__now_us() - began_us >= RELMQ_FAIL_PATIENT(SLOW_MS) * 1000;
 	complete_view(in);
 	in->view.took_us = relmq__now_us() - began_us;
 	return in;

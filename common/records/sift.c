@@ -7,12 +7,12 @@
 #include "db/literal.h"
 
 enum {
-	NAMES_MAX = 500, /* from 1,000 values on, MariaDB turns IN into a join, which cannot use ranges */
+	NAMES_MAX = 199, /* from 200 values on, MySQL guesses their rows, and may read the whole index */
 	PAGE_ROWS = 500,
 	PAGES_MAX = 4
 };
 
-const relmq__sought_rows relmq__any_deferred_row = { "message_deferred FORCE INDEX (due)", "consumer", "TRUE" };
+const relmq__sought_rows relmq__any_deferred_row = { "message_deferred USE INDEX (due)", "consumer", "TRUE" };
 
 bool relmq__sql_in_names(relmq__buf *sql, const char *const *names, size_t count)
 {

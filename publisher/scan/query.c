@@ -400,14 +400,15 @@ bool relmq__query_begin(relmq__scan *s, const relmq__lease *lease, uint32_t shar
 }
 
 /* An idle relay polls all day, and the server's time goes into planning. MIN() of an index needs no plan, and costs
- * about half as much as the ranges. But it only tells whether the outbox is empty. */
+ * about half as much as the ranges. But it only tells whether the outbox is empty. With FORCE INDEX, MySQL would
+ * not count the ranges' rows, and read the whole index. */
 relmq_code relmq__query_probe(relmq__scan *s, relmq__db *db, int64_t ahead_ms, bool *any, relmq_error *err)
 {
 	int64_t status = -1;
 	bool by_ranges = ahead_ms > 0 || s->has_resting_rows;
 	relmq_code code = by_ranges
 	    ? relmq__db_number(db, -1, &status, err,
-	          "SELECT status FROM message_outbox FORCE INDEX (%s) WHERE status = " RELMQ__SQL_PENDING
+	          "SELECT status FROM message_outbox USE INDEX (%s) WHERE status = " RELMQ__SQL_PENDING
 	          " OR status IN (" RELMQ__SQL_FAILED "," RELMQ__SQL_SCHEDULED ")"
 	          " AND next_retry_at <= NOW(6) + INTERVAL %lld MICROSECOND LIMIT 1",
 	          s->due_index.name, (long long) ahead_ms * 1000)

@@ -173,8 +173,8 @@ class Recorder(Statements):
 
 
 def cost(requests):
-    """Round trips and statements."""
-    return len(requests), sum(text.count(";") + 1 for text in requests)
+    """Round trips and statements, as common/db/multi_query.c joins them."""
+    return len(requests), sum(text.count("\n;") + 1 for text in requests)
 
 
 class Methods(Interceptor):

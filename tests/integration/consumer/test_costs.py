@@ -150,6 +150,24 @@ class WithoutBroker(Counting):
         self.start("relmq-consumer", fail="consumer.least_lease_ms=3600000")  # so that no cut lease ends
         self.until_sql("SELECT MAX(n) FROM effects", "2")
 
+    def test_idle_cycles_read_no_whole_index(self):
+        """One queue has all rows, so that a server which guesses expects as many of each other queue."""
+        self.use(250)
+        digits = "(" + " UNION ".join(f"SELECT {n} AS d" for n in range(20)) + ")"
+        rows = f" FROM (SELECT a.d * 400 + b.d * 20 + c.d AS i FROM {digits} a, {digits} b, {digits} c) n;"
+        self.sql(f"INSERT INTO message_outbox (routing_key, payload, status) SELECT 'idle00', i, 1 {rows}"
+                 "INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers, payload,"
+                 f" next_attempt_at) SELECT 'gone', i, i, '', '', '', NOW(6) + INTERVAL 1 DAY {rows}"
+                 "ANALYZE TABLE message_outbox, message_deferred")
+        self.consume()
+        self.start("relmq-publisher", config={"publisher": {"keep_sent": True}})
+        for awaited in SIFT, "^SELECT status FROM message_outbox", r"^SELECT consumer .* WHERE \(TRUE":
+            self.until(lambda: any(re.search(awaited, text) for _, text in self.sent[:]))
+        session = self.session()
+        for text in {text for _, text in self.sent[:] if re.match("SELECT (consumer|status|position)[^;]*$", text)}:
+            session.sql("FLUSH STATUS;" + re.sub(r"idle\d\d", r"'\g<0>'", text))
+            self.assertLess(sum(int(n) for _, n in session.rows("SHOW STATUS LIKE 'Handler_read%'")), 2000, text[:200])
+
 
 class WithBroker(Counting):
     def idles(self, count, poll):
