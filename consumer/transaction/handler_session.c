@@ -271,8 +271,8 @@ void relmq__handler_session_end(relmq__db *db, bool has_locks)
 }
 
 /* An error has no flag, but the server keeps its report of a change for the next result that has one. Switching the
- * tracker off gives such a result, and is the one SET that is not itself reported as a change. A user variable that INTO
- * or := assigns is never reported. */
+ * tracker off gives such a result, and is the one SET that is not itself reported as a change. A user variable that
+ * INTO or := assigns is never reported. */
 void relmq__handler_session_roll_back(relmq__db *db)
 {
 	relmq_error ignored;

@@ -1,6 +1,7 @@
-"""A `sql` handler with one message in a transaction: its round trips and statements, and what happens when the opening
-of the transaction fails."""
+"""A message that runs by itself: its round trips and statements, and what happens when the opening of its transaction
+fails."""
 
+import http.server
 import json
 
 from tests.integration.interceptor import Recorder, cost, cut, error, intercept
@@ -39,11 +40,11 @@ class Costs(Single):
         self.start("relmq-consumer", config={"mysql": {"port": proxy.port}})
         return proxy
 
-    def cheapest(self, proxy, having=CLAIM):
+    def cheapest(self, proxy, having=CLAIM, claim=CLAIM):
         """What the worker sends from one claim to the next. Timers add requests to some of these cycles."""
         worker = next(link for link, text in proxy.sent[:] if CLAIM in text)
         sent = [text for link, text in proxy.sent[:] if link is worker]
-        at = [i for i, text in enumerate(sent) if CLAIM in text]
+        at = [i for i, text in enumerate(sent) if claim in text]
         return min((sent[a:b] for a, b in zip(at, at[1:]) if having in sent[a]), key=cost)
 
     @quick
@@ -59,6 +60,20 @@ class Costs(Single):
         self.send(*((n, n, {"n": 1}) for n in range(40, 80)))
         self.until_sql("SELECT n FROM totals", "80")
         self.assertEqual(cost(self.cheapest(proxy)), (2, 8), "beside a held key, each message asks for its own")
+
+    @gate
+    def test_an_http_call(self):
+        class Service(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                self.send_response_only(204)
+                self.end_headers()
+
+        self.use(handler={"kind": "http", "url": self.http_server(Service).url})
+        self.send(*((n, "k", {}) for n in range(40)))
+        proxy = self.record()
+        self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE state = 1", "40")
+        self.assertEqual(cost(self.cheapest(proxy, claim="lease_until) VALUES")), (3, 3))
 
     @gate
     def test_ten_lines_share_one_insert(self):
