@@ -50,7 +50,8 @@ class Defaults(Case):
         self.assertNotIn("from defaults", self.origins)
 
     def test_the_list_of_0_6_includes_that_of_0_5(self):
-        added = {"defaults": ("0.4", "0.6"), "consumer.queues[].isolation": ("read committed", "server")}
+        added = {"defaults": ("0.4", "0.6"), "consumer.queues[].isolation": ("read committed", "server"),
+                 "consumer.workers": (2, 4)}
         self.assertEqual(self.changes(defaults="0.6"), LIST | added)
         self.assertIn('isolation: "server" from defaults 0.6\n', self.origins)
         self.shown(defaults="0.5")
