@@ -8,7 +8,7 @@
 
 enum {
 	NAMES_MAX = 199, /* from 200 values on, MySQL guesses their rows, and may read the whole index */
-	PAGE_ROWS = 500,
+	PAGE_ROWS = 200,
 	PAGES_MAX = 4
 };
 
