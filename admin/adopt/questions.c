@@ -125,7 +125,7 @@ void relmq__adopt_refuse_frameworks(relmq__adoption *a)
 		if (doubtful)
 			(adopted ? relmq__adopt_say : relmq__adopt_refuse)(a,
 			    "%s%s looks like a table of %s, which sends other messages than this mapping would: take the "
-			    "options in docs/guides/FRAMEWORKS.md, or give your own --map for %s",
+			    "options in examples/adoption/README.md, or give your own --map for %s",
 			    adopted ? "-- warning: " : "", a->name, known[i].name, relmq__role_name(known[i].role));
 	}
 }

@@ -155,8 +155,8 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	            "repeats. The delays must all differ, and have no jitter. In a ladder, each delay is a queue: "
 	            "30s for the work queue orders gives orders.retry.30s" },
 	{ RETRY(consumer_queue), .flags = RELMQ__CONFIG_LATE,
-	    .help = "Where a message waits for its retry. ladder: in a retry tier; native: in the work queue "
-	            "(needs RabbitMQ 4.3.3 or later, and exactly one entry in tiers)" },
+	    .help = "Where a retry waits if it does not wait in message_deferred. ladder: in a retry tier; native: in "
+	            "the work queue (needs RabbitMQ 4.3.3 or later, and exactly one entry in tiers)" },
 	{ WORK_QUEUE(consumer_queue), .flags = RELMQ__CONFIG_LATE,
 	    .help = "own: relmq declares the work queue; foreign: another program declares it, with any "
 	            "arguments" },

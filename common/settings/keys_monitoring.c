@@ -63,7 +63,7 @@ const relmq__config_key relmq__alerts_keys[] = {
 	    .help = "retrying: retries must exceed this percentage of all attempts" },
 	{ "latency", DURATION(alerts_settings, latency_ms), .fallback = "5s", .min = 1, .max = DAY,
 	    .help = "latency: a message counts as slow when it takes longer than this from the commit in the "
-	            "outbox to the handler's effect" },
+	            "outbox to the handler's effect. Above 1m, the problem is never reported" },
 	{ "latency_messages", INT(alerts_settings, latency_messages), .fallback = "20", .min = 1, .max = 1000000000,
 	    .help = "latency: minimum number of messages in the window" },
 	{ "latency_percent", INT(alerts_settings, latency_percent), .fallback = "1", .min = 0, .max = 100,

@@ -59,11 +59,6 @@ def on_config(config: MkDocsConfig) -> None:
 
 
 def on_files(files: Files, config: MkDocsConfig) -> None:
-    listed = [entry for part in config["nav"] for entries in part.values() for entry in entries]
-    released = re.findall(r"(?m)^docs/([^#\n]+)", (ROOT / "packaging/released_paths.txt").read_text("utf-8"))
-    for file in files.documentation_pages():
-        if file.src_uri in released and file.src_uri not in listed:
-            files.remove(file)  # it only says where its text has gone
     for name in (*TOP_PAGES, *linked_pages(ROOT)):
         files.append(File(name, str(ROOT), config["site_dir"], use_directory_urls=False))
     for path in sorted(Path(generated.name).glob("api/*.md")):

@@ -19,6 +19,7 @@ nav:
   - Concepts:
       - CONCEPTS.md
       - GUARANTEES.md
+      - LIMITS.md
   - Guides:
       - guides/WRITING.md
       - guides/EVENTS.md

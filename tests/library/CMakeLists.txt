@@ -20,6 +20,10 @@ if(RELMQ_SANITIZE) # the other tests call the compiler without sanitizers
   return()
 endif()
 relmq_python_test(library.examples test_examples SERVERS ENVIRONMENT ${compiler})
+if(RELMQ_INSTALL)
+  relmq_python_test(library.first_page test_first_page SERVERS TIMEOUT 900)
+  relmq_label(needs:cxx library.first_page)
+endif()
 relmq_python_test(library.clients test_clients.StandIn ENVIRONMENT ${compiler})
 
 # The real other client library: MySQL 8.4's, which micromamba downloads, or the system's libmariadb.

@@ -74,6 +74,8 @@ INCLUDE_ROOTS = ["", "common", "include", "tests"]
 DATA = re.compile(r"^tests/fuzz/(corpus|found)/|/recorded/|/go\.sum$|(?<!languages/shop)\.(json|json\.in|png|svg)$")
 QUOTES_MISTAKES = "tests/lint/"
 NAMES_RELEASED_TREE = "tests/released/"
+FOR_USERS = ("README.md", "CHANGELOG.md", "docs", "examples", "include", "monitoring", "rabbit-policies",
+             "packaging/helm", "packaging/systemd")
 RELEASED_PATHS = "packaging/released_paths.txt"
 
 
@@ -209,14 +211,16 @@ def check_links(tree: Tree) -> Findings:
                 yield f"{path}:{number}: the link leads to {target}, which does not exist"
             elif anchor and target.endswith(".md") and anchor not in anchors(tree[target]):
                 yield f"{path}:{number}: {target} has no heading #{anchor}"
+            elif path.startswith("docs/") and not target.startswith(FOR_USERS):
+                yield f"{path}:{number}: the manual links to {target}, which is for developers: give the fact in place"
 
 
 def check_released(tree: Tree) -> Findings:
-    """The pages that a release names must still exist."""
+    """The pages that a release names must still exist, or their successors."""
     for path, number, line in lines({RELEASED_PATHS: tree.get(RELEASED_PATHS, "")}):
-        page, _, anchor = line.partition("#")
+        page, _, anchor = ("" if line.startswith("#") else line.split(" ")[-1]).partition("#")
         if page and (page not in tree or anchor and anchor not in anchors(tree[page])):
-            yield f"{path}:{number}: a release names {line}: keep a page there that links to the new one"
+            yield f"{path}:{number}: a release names {line}: keep that page, or name its successor here"
 
 
 def check_paths(tree: Tree) -> Findings:

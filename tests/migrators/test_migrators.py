@@ -1,6 +1,6 @@
-"""Gives the output of `relmq setup --print sql` to each tool, as admin/setup/README.md says: for an empty database, and
-for the schema of each release. Runs each ORM as docs/guides/FRAMEWORKS.md says, which must leave relmq's tables alone.
-With RELMQ_STACK_ROOT=$(tests/compat/newest-servers.sh) the server is MySQL."""
+"""Gives the output of `relmq setup --print sql` to each tool, as examples/recipes/README.md says: for an empty
+database, and for the schema of each release. Runs each ORM as docs/guides/FRAMEWORKS.md says, which must leave relmq's
+tables alone. With RELMQ_STACK_ROOT=$(tests/compat/newest-servers.sh) the server is MySQL."""
 import json
 import os
 import sys
@@ -22,7 +22,7 @@ SERIES = {"common/schema/": "relmq_schema", "common/schema/additions/": "relmq_s
 
 
 def block(language):
-    return manual.blocks("admin/setup/README.md", "Flyway, Liquibase and knex", language)[0]
+    return manual.blocks("examples/recipes/README.md", "Flyway, Liquibase and knex", language)[0]
 
 
 def sql(script, *database):

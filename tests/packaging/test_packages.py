@@ -78,14 +78,14 @@ class Packages(unittest.TestCase):
 
     def test_every_link_of_the_manual_works(self):
         self.assertIn("](docs/guides/WRITING.md)", (self.usr / "share/doc/relmq/README.md").read_text())
-        for name in "admin/adopt/README.md", "monitoring/README.md", "docs/install/SERVICES.md":
+        for name in "examples/adoption/README.md", "monitoring/README.md", "docs/install/SERVICES.md":
             self.assertTrue((self.usr / "share/doc/relmq" / name).is_file(), name)
         self.call("tests/lint/tree.py", "--root", self.usr / "share", "links")
 
     def test_the_site_is_shipped_as_dev_docs_builds_it(self):
         site = self.usr / "share/doc/relmq/html"
         self.assertIn('href="guides/WRITING.html"', (site / "index.html").read_text())
-        self.assertIn('"guides/WRITING.html#limits"', (site / "sections.js").read_text())
+        self.assertIn('"guides/WRITING.html#order"', (site / "sections.js").read_text())
         # Another folder and another time give the same bytes, and debhelper has compressed or renamed nothing.
         self.call("./dev", "docs")
         self.call("diff", "-r", site, self.clone.path / "build/docs")

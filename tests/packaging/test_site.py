@@ -52,15 +52,14 @@ class Site(unittest.TestCase):
         self.assertRegex(re.sub(r"</?span[^>]*>", "", changes),
                          r"<pre><code>- c\n  d\n</code></pre></div>\s*</li>\s*<li>\s*<p>e")
 
-    def test_linked_pages_are_carried_and_moved_pages_are_not(self):
+    def test_linked_pages_are_carried(self):
         run = self.build({"docs/CONCEPTS.md": "[a](../a/README.md#deep) [b](../b) [t](../tests/README.md)",
                           "a/README.md": "# A\n\n## Deep\n\n[c](../c/README.md) [back](../docs/CONCEPTS.md)",
-                          "b/README.md": "# B", "c/README.md": "# C", "tests/README.md": "# T",
-                          "docs/HELD_KEYS.md": "# Moved"})
+                          "b/README.md": "# B", "c/README.md": "# C", "tests/README.md": "# T"})
         self.assertEqual(run.returncode, 0, run.stdout)
         self.assertRegex((self.site / "index.html").read_text(), r'(?s)Details.*"a/index.html".*"b/index.html"')
         self.assertIn('"a/index.html#deep"', (self.site / "sections.js").read_text())
-        self.assertEqual([name for name in ("c", "tests", "HELD_KEYS.html") if (self.site / name).exists()], [])
+        self.assertEqual([name for name in ("c", "tests") if (self.site / name).exists()], [])
 
     def test_the_reference_is_listed_linked_and_searched(self):
         run = self.build({"docs/CONCEPTS.md": "[a](../include/relmq/outbox.h) [b](../include/relmq)"})

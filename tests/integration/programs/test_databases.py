@@ -8,8 +8,8 @@ from tests.support import manual
 
 OWN_DATABASE = "docs/guides/PRODUCTION.md", "Give relmq its own database"
 MANY_TENANTS = "docs/guides/PRODUCTION.md", "Serve many tenants"
-VIEWS = "common/db/README.md", "Views for code that cannot name the database"
-PROCEDURE = "common/db/README.md", "A procedure for many tenants"
+VIEWS = "examples/recipes/README.md", "Views for code that cannot name the database"
+PROCEDURE = "examples/recipes/README.md", "A procedure for many tenants"
 CLAIM = "docs/guides/HANDLERS.md", "Make an external effect happen once"
 ORDER = '{"order_id": %d, "at": "2026-03-01T12:00:00+02:00"}'
 TENANTS = ["acme", "bolt", "c`ory"]

@@ -47,11 +47,26 @@ static const char *type_name(const relmq__config_key *k)
 	abort();
 }
 
-/* Prints the default as JSON, so that a reader can copy it into a file. */
-static void print_default(const relmq__config_key *k)
+/* Finds VALUE in a help text that ends in ". With defaults 0.5: VALUE", or returns NULL. `*len` becomes the length of
+ * the text before that sentence. */
+static const char *recommended_value(const char *help, int *len)
+{
+	const char *sentence = strstr(help, ". With defaults ");
+	const char *colon = sentence != NULL ? strstr(sentence, ": ") : NULL;
+	*len = (int) (colon != NULL ? (size_t) (sentence - help) : strlen(help));
+	return colon != NULL ? colon + strlen(": ") : NULL;
+}
+
+/* Prints the default as JSON, so that a reader can copy it into a file. A recommended value, if there is one, takes
+ * the default's place, and links to the table of older defaults. */
+static void print_default(const relmq__config_key *k, const char *recommended)
 {
 	const char *text = k->fallback != NULL ? k->fallback : "";
-	if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
+	if (recommended != NULL) {
+		const char *quote = relmq__config_is_bare(k) ? "" : "\"";
+		int len = (int) strcspn(recommended, ",;");
+		(void) printf("`%s%.*s%s` [with `defaults`](#defaults)", quote, len, recommended, quote);
+	} else if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
 		(void) printf("required");
 	} else if (relmq__config_is_bare(k)) {
 		(void) printf("`%s`", text);
@@ -106,15 +121,14 @@ static void print_range(const relmq__config_key *k)
 	}
 }
 
-/* The range of a duration or a choice shows its type. */
+/* The range shows the type, except that of a path or of a number with a fraction. */
 static void print_values(const relmq__config_key *k)
 {
 	if (k->type == RELMQ__CONFIG_BOOL || (k->type == RELMQ__CONFIG_PATH && k->min == 0 && k->max == PATH_BYTES)) {
 		(void) printf("%s", type_name(k));
 		return;
 	}
-	if (k->type != RELMQ__CONFIG_CHOICE && k->type != RELMQ__CONFIG_DURATION &&
-	    k->type != RELMQ__CONFIG_DURATION_TEXT)
+	if (k->type == RELMQ__CONFIG_PATH || k->type == RELMQ__CONFIG_DECIMAL)
 		(void) printf("%s, ", type_name(k));
 	print_range(k);
 }
@@ -201,10 +215,11 @@ static void print_rows(const relmq__config_key *table, const char *parent, const
 		begun = true;
 		print_name(k, parent);
 		(void) printf(" ");
-		print_default(k);
+		int help_len;
+		print_default(k, recommended_value(help_of(k), &help_len));
 		(void) printf(" | ");
 		print_values(k);
-		(void) printf(" | %s. |", help_of(k));
+		(void) printf(" | %.*s. |", help_len, help_of(k));
 		if (deploys)
 			(void) printf(" %s |", deploy_of(k));
 		(void) printf("\n");

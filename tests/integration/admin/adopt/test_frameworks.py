@@ -1,4 +1,4 @@
-"""Runs each command of docs/guides/FRAMEWORKS.md, and compares what reaches the broker with what the framework sends.
+"""Runs each command of examples/adoption/README.md, and compares what reaches the broker with what the framework sends.
 Columns and messages are facts from the GitHub repository and files that each test names."""
 
 import base64
@@ -11,7 +11,7 @@ from tests.rig import manage
 
 from .adopting import Adopting
 
-PAGE = Path(__file__).parents[4] / "docs/guides/FRAMEWORKS.md"
+PAGE = Path(__file__).parents[4] / "examples/adoption/README.md"
 PAST, FUTURE = "2020-01-01", "2037-01-01"
 BODY = '{"$type":"paid","b":12345678901234567.890,"a":"é \\"},\\"Value\\":"}'  # JSON functions would change it
 
@@ -86,7 +86,7 @@ class Frameworks(Adopting):
 
     def refuses(self, name, *options):
         """Options that would send something else than the framework does."""
-        self.assertRegex(self.adopt(self.table, *options, "--yes", status=1), f"table of {name}, .*FRAMEWORKS.md")
+        self.assertRegex(self.adopt(self.table, *options, "--yes", status=1), f"table of {name}, .*/adoption/")
 
     def both(self, select):
         """The rows after the adoption by reading, and after that by triggers."""
