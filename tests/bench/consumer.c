@@ -47,8 +47,7 @@ enum {
 /* The prefetch of relmq-consumer. */
 static uint16_t prefetch(const bench *b)
 {
-	const relmq__consumer_settings *s = &b->settings.consumer;
-	return (uint16_t) (s->prefetch != 0 ? s->prefetch : 2 * s->workers * s->batch_max);
+	return (uint16_t) relmq__settings_prefetch(&b->settings.consumer, 0);
 }
 
 static void take(amqp_connection_state_t state, int64_t count, int64_t ack_every)
@@ -234,6 +233,7 @@ int main(int argc, char **argv)
 	j.turn_s = bench_option(&argc, argv, "--seconds", j.statements ? TURN_S : 0, TURN_S_MAX);
 	j.count = bench_operand(argc, argv, 1, large ? LARGE_COUNT : COUNT_DEFAULT, COUNT_MAX);
 	bench_open(&b);
+	b.batches = j.statements;
 	b.settings.consumer.prefetch = asked_prefetch;
 	if (workers > 0)
 		b.settings.consumer.workers = workers;

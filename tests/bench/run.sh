@@ -17,8 +17,8 @@ usage: run.sh NAME [ARGS]
     --baseline                also the row-at-a-time design
   consumer [OPTIONS] [MESSAGES]  relmq-consumer beside a bare manual-ack consumer (100000)
     --prefetch N              of both consumers (400)
-    --workers N               of relmq-consumer (2)
-    --statements              instead of one INSERT: an UPDATE of the key's row, and two INSERTs
+    --workers N               of relmq-consumer (4)
+    --statements              instead of one INSERT: an UPDATE of the key's row and two INSERTs, in batches
     --call                    instead: a procedure with that INSERT
     --c-function, --c-batch   instead: a plugin that sends it for each message, or for each batch
     --shared                  as --statements, but all keys update the same 8 rows; counts deadlocks
@@ -28,7 +28,7 @@ usage: run.sh NAME [ARGS]
     --exec                    also with examples/exec
     --baseline                also the one-transaction-a-message design
     --large                   instead: its memory while 300000 messages of 20 KB wait
-  single [OPTIONS] [MESSAGES]  one message a transaction, with "defaults": "0.6", beside a bare client (20000)
+  single [OPTIONS] [MESSAGES]  one message a transaction, beside a bare client (20000)
     --workers N               of relmq-consumer, and the sessions of the others
     --spring                  also a Spring AMQP listener with an inbox
   service [OPTIONS] [MESSAGES]  relmq-consumer with an http service that takes 100 ms (50000)
@@ -95,6 +95,7 @@ For relay, consumer, single, service, inbox, held, latency, saga and crowd:
 
 Environment:
   RELMQ_BUILD_DIR   folder with the programs (default build/release)
+  RELMQ_DEFAULTS    the key "defaults" of all programs (0.6); with --against, give one that both builds know
   RELMQ_STACK_DIR   folder for the servers, wiped before and after (default .stack/bench);
                     while another benchmark uses it, the same name with .2, .3 and so on
 USAGE
@@ -150,7 +151,7 @@ main() {
 	esac
 	shift
 	RELMQ_BUILD_DIR=$(cd -- "${RELMQ_BUILD_DIR:-$root/build/release}" && pwd)
-	export RELMQ_BUILD_DIR
+	export RELMQ_BUILD_DIR RELMQ_DEFAULTS=${RELMQ_DEFAULTS:-0.6}
 	program=$RELMQ_BUILD_DIR/tests/bench/bench-$name
 	if [[ $name == peers ]]; then
 		program=$root/tests/bench/peers/peers.py

@@ -169,9 +169,6 @@ int main(int argc, char **argv)
 	bench_series relmq = { .name = "consumer", .turn = run_relmq, .arg = &count };
 	bench_open(&b);
 	b.handler = HANDLER;
-	b.settings.defaults = RELMQ__DEFAULTS_0_6;
-	relmq__settings_apply_defaults(&b.settings);
-	b.settings.consumer.prefetch = relmq__settings_prefetch(&b.settings.consumer, 0);
 	if (workers > 0)
 		b.settings.consumer.workers = workers;
 	if (with_spring)

@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
 """Measures the bytes of binary log for a message of 512 bytes, from its INSERT to its effect, without and with
-`defaults` and `mysql.minimal_row_images`. A commit writes 100 messages."""
+`mysql.minimal_row_images`. A commit writes 100 messages."""
 
 import argparse
 import json
@@ -22,7 +22,7 @@ def measure(broker: str, commits: int, minimal: bool) -> dict[str, int]:
         file = WORK / "relmq.json"
         config = json.loads(file.read_text())
         if minimal:
-            config |= {"defaults": "0.5", "mysql": config["mysql"] | {"minimal_row_images": True}}
+            config["mysql"] = config.get("mysql", {}) | {"minimal_row_images": True}
         file.write_text(json.dumps(config))
         run(BUILD / "relmq", "setup")
         before = log_bytes()

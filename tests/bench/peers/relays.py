@@ -53,18 +53,21 @@ class Relmq(Relay):
     into = "message_outbox (msg_id, business_key, exchange, routing_key, payload)"
     row = f"'$id', 'key-$key', '{EXCHANGE}', 'k', '$payload'"
 
+    def prepare(self) -> None:
+        """As `relmq setup` creates a new outbox."""
+        run(BUILD / "relmq", "migrate", "--to", "7", "--indexes", "needed")
+
 
 class RelmqTuned(Relmq):
     title, sizes = "relmq, tuned", Sizes(50_000, 50_000, 30_000, 30_000)
 
     def prepare(self):
-        """As `relmq init` and `relmq setup` leave a new installation whose account may read the binary log, and may
-        choose minimal row images."""
-        run(BUILD / "relmq", "migrate", "--to", "7", "--indexes", "needed")
+        """The account may also read the binary log, and choose minimal row images."""
+        super().prepare()
         sql(f"GRANT REPLICATION SLAVE, REPLICATION CLIENT, {row_image_right()} ON *.* TO relmq")
 
     def settings(self, one_key):
-        return {"defaults": "0.5", "mysql": {"minimal_row_images": True},
+        return {"mysql": {"minimal_row_images": True},
                 "publisher": {"doorbell": True, "ordering": "pipelined" if one_key else "key"}}
 
     def check(self):

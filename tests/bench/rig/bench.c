@@ -33,6 +33,10 @@ static void read_settings(bench *b)
 	relmq__mysql_settings *m = &b->settings.mysql;
 	relmq__rabbitmq_settings *r = &b->settings.rabbitmq;
 	must(relmq__settings_default(&b->settings, &err), &err);
+	if (strcmp(bench_variable("RELMQ_DEFAULTS"), "0.6") == 0) {
+		b->settings.defaults = RELMQ__DEFAULTS_0_6;
+		relmq__settings_apply_defaults(&b->settings);
+	}
 	replace(&m->host, bench_variable("RELMQ_MYSQL_HOST"));
 	replace(&m->user, bench_variable("RELMQ_MYSQL_USER"));
 	replace(&m->password, bench_variable("RELMQ_MYSQL_PASSWORD"));
@@ -154,7 +158,11 @@ static void write_consumer(const bench *b, FILE *f)
 	const relmq__consumer_settings *c = &b->settings.consumer;
 	(void) fprintf(f,
 	    "\"consumer\":{\"prefetch\":%lld,\"workers\":%lld,\"queues\":[{\"queue\":\"" BENCH_QUEUE "\",",
-	    (long long) c->prefetch, (long long) c->workers);
+	    (long long) (b->concurrency > 0 ? c->prefetch : relmq__settings_prefetch(c, 0)), (long long) c->workers);
+	if (b->batches && b->settings.defaults == RELMQ__DEFAULTS_0_6) /* earlier defaults have batches without a key */
+		(void) fprintf(f, "\"batch_max\":%lld,", (long long) c->batch_max);
+	if (b->tier != NULL && strcmp(bench_variable("RELMQ_DEFAULTS"), "0.4") != 0) /* or all failures are an outage */
+		(void) fputs("\"on_error\":\"attempt\",", f);
 	if (b->concurrency > 0)
 		(void) fprintf(f, "\"concurrency\":%lld,", (long long) b->concurrency);
 	if (b->partitions > 0)
@@ -179,8 +187,6 @@ void bench_configure(bench *b, const char *publisher, int64_t amqp_port)
 	    "\"publisher\":{%s},\n",
 	    m->host, (long long) (b->far ? bench_delay_port(b->delay, BENCH_TO_DATABASE) : m->port), m->user,
 	    m->database, r->host, (long long) (amqp_port != 0 ? amqp_port : bench_broker_port(b)), r->user, publisher);
-	if (b->settings.defaults == RELMQ__DEFAULTS_0_6)
-		(void) fputs("\"defaults\":\"0.6\",\n", f);
 	write_consumer(b, f);
 	(void) fputs("}\n", f);
 	if (fclose(f) != 0)

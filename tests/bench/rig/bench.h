@@ -39,6 +39,7 @@ typedef struct bench {
 	int64_t partitions;   /* the same */
 	int64_t keys;         /* of the messages; at first BENCH_KEYS */
 	bench_delay *delay;   /* NULL until the first far turn */
+	bool batches;         /* the queue has batches, whatever its handler */
 	bool far;             /* bench_configure() leads programs through `delay` */
 	bool traced;          /* each message has a sampled traceparent */
 	pid_t database, broker;
