@@ -45,7 +45,8 @@ typedef struct relmq__old_column {
 	long length;
 	bool nullable, counts_up, number, binary, time, json, flag;
 	bool leads_index;
-	bool ignored; /* by --ignore, or replaced by --map */
+	bool on_update; /* each UPDATE of the row sets the column to the current time */
+	bool ignored;   /* by --ignore, or replaced by --map */
 } relmq__old_column;
 
 typedef struct relmq__adoption {

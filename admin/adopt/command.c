@@ -161,6 +161,7 @@ static void plan(relmq__adoption *a)
 	(a->reads ? relmq__adopt_renew_ids : add_checksum_to_ids)(a);
 	if (*a->expressions != '\0')
 		relmq__adopt_try_expressions(a);
+	relmq__adopt_check_hazards(a);
 }
 
 /* If the table has lost its triggers, or relays have seen its row ids again, the undo records that those may have

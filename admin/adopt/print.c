@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/adopt/mapping.h"
+#include "admin/adopt/questions.h"
 #include "admin/adopt/reading.h"
 #include "admin/adopt/record.h"
 #include "admin/adopt/sent.h"
@@ -165,7 +166,8 @@ static void print_triggers(relmq__adoption *a)
 
 bool relmq__adopt_could_read(const relmq__adoption *a)
 {
-	return !a->reads && a->marks_new && relmq__adopt_has_order(a) && !relmq__args_has(a->args, "--only-new");
+	return !a->reads && a->marks_new && relmq__adopt_has_order(a) && relmq__adopt_changing_order(a) == NULL &&
+	    !relmq__args_has(a->args, "--only-new");
 }
 
 /* The old relay may have let events without a subscriber pass. Of an exchange in a column, one value is the example. */

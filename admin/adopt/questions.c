@@ -101,6 +101,11 @@ static void ask_without_sent_column(relmq__adoption *a)
 		    a->name);
 }
 
+static bool is_adopted(const relmq__adoption *a)
+{
+	return a->is_read || a->has_record || relmq__adopt_has_triggers(a);
+}
+
 /* Refuses a framework's table while the mapping cannot send what the framework sends. An earlier version may have
  * adopted it so, and that command must stay repeatable, so an adopted table only gets a warning. */
 void relmq__adopt_refuse_frameworks(relmq__adoption *a)
@@ -117,7 +122,7 @@ void relmq__adopt_refuse_frameworks(relmq__adoption *a)
 		{ "Symfony Messenger", { "queue_name", "available_at", "delivered_at" }, RELMQ__AS_HOLD },
 		{ "watermill", { "offset", "uuid", "metadata" }, RELMQ__AS_PAYLOAD },
 	};
-	bool adopted = a->is_read || a->has_record || relmq__adopt_has_triggers(a);
+	bool adopted = is_adopted(a);
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
 		bool doubtful = !a->by_hand[known[i].role];
 		for (size_t n = 0; n < 3; n++)
@@ -151,4 +156,90 @@ void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a)
 		    "each, and docs/guides/ADOPTING.md#check-the-mapping",
 		    a->name, columns, options, unknown);
 	ask_without_sent_column(a);
+}
+
+/* --- hazards ---------------------------------------------------------------------------------- */
+
+/* A command that worked with an earlier release must keep working, so only a new adoption with defaults 0.6 is
+ * refused. The warning is a comment, because --print writes SQL. */
+static void name_hazard(relmq__adoption *a, bool may_refuse, const char *text)
+{
+	if (may_refuse && !is_adopted(a) && a->settings->defaults >= RELMQ__DEFAULTS_0_6)
+		relmq__adopt_refuse(a, "%s", text);
+	else
+		relmq__adopt_say(a, "-- warning: %s", text);
+}
+
+/* Marking can make two rows equal in a unique key, unless another column of the key is unique or becomes NULL. */
+static void check_unique_keys(relmq__adoption *a)
+{
+	const char *marked = "''", *distinct = "''";
+	for (const relmq__old_column *c = a->columns; c < a->columns + a->column_count; c++) {
+		if (c->sent_value != NULL && strcasecmp(c->sent_value, "(NULL)") != 0)
+			marked = relmq__adopt_text(a, "%s, %s:text", marked, c->name);
+		else if (c->sent_value != NULL || c->index != NULL)
+			distinct = relmq__adopt_text(a, "%s, %s:text", distinct, c->name);
+	}
+	const char *key = relmq__adopt_value(a,
+	    "SELECT INDEX_NAME FROM information_schema.STATISTICS WHERE %s AND NON_UNIQUE = 0 GROUP BY INDEX_NAME"
+	    " HAVING MAX(COLUMN_NAME IN (%s)) > MAX(COLUMN_NAME IN (%s)) LIMIT 1",
+	    a->where, marked, distinct);
+	if (*key != '\0')
+		name_hazard(a, !a->reads,
+		    relmq__adopt_text(a, "the unique key %s can refuse a row that is marked as sent, %s", key,
+		        a->reads ? "and that row then waits and holds its key"
+		                 : "and its INSERT then fails: change the key, or add `--by reading` or `--no-mark`"));
+}
+
+/* Whether a row has a value that programs write for "no time": the column's constant default, 0, a zero date, the start
+ * of 1970 in any time zone, or the first or last year. */
+static bool has_placeholder(relmq__adoption *a, const relmq__old_column *c)
+{
+	return relmq__adopt_has_row(a,
+	    relmq__adopt_text(a, "(%s %s OR CAST(%s AS BINARY) = %s:bytes)", c->sql,
+	        c->number ? "<= 0" : "+ 0 NOT BETWEEN 19700102000000 AND 99990101000000", c->sql, c->usual));
+}
+
+/* Without a status, any value in sent_at means sent. Triggers send each new row anyway, so only old rows matter. */
+static void check_sent_at(relmq__adoption *a)
+{
+	const relmq__old_column *c = a->roles[RELMQ__AS_SENT_AT];
+	const char *but = NULL;
+	if (c == NULL || a->roles[RELMQ__AS_STATUS] != NULL || relmq__args_has(a->args, "--only-new"))
+		return;
+	if (a->reads && (*c->usual != '\0' || c->on_update))
+		but = "gets a value by DEFAULT or ON UPDATE is never sent: remove that, or use triggers";
+	else if (has_placeholder(a, c))
+		but = "has a placeholder such as a zero date is never sent: write NULL, or the time of sending";
+	if (but != NULL)
+		name_hazard(
+		    a, true, relmq__adopt_text(a, "only NULL in %s means unsent, so a row that %s", c->name, but));
+}
+
+const relmq__old_column *relmq__adopt_changing_order(const relmq__adoption *a)
+{
+	const relmq__old_column *order = a->roles[RELMQ__AS_KEY] != NULL ? a->roles[RELMQ__AS_ORDER] : NULL;
+	for (size_t i = 0; order != NULL && i < a->column_count; i++)
+		if (a->columns[i].on_update && strstr(order->sql, a->columns[i].sql) != NULL)
+			return &a->columns[i];
+	return NULL;
+}
+
+static void check_order(relmq__adoption *a)
+{
+	const relmq__old_column *c = relmq__adopt_changing_order(a);
+	if (c != NULL && (a->reads || relmq__adopt_has_row(a, a->unsent)))
+		name_hazard(a, !a->by_hand[RELMQ__AS_ORDER],
+		    relmq__adopt_text(a,
+		        "%s has ON UPDATE, so an updated row goes after later rows of its key: name another "
+		        "column in --map order=COLUMN, or this one if nothing updates unsent rows",
+		        c->name));
+}
+
+void relmq__adopt_check_hazards(relmq__adoption *a)
+{
+	if (a->marks_new)
+		check_unique_keys(a);
+	check_sent_at(a);
+	check_order(a);
 }

@@ -6,5 +6,9 @@
 
 void relmq__adopt_refuse_frameworks(relmq__adoption *a);
 void relmq__adopt_refuse_doubtful_columns(relmq__adoption *a);
+/** Names what would fail the application's writes, leave rows unsent, or reorder them. Needs the results of sent.c. */
+void relmq__adopt_check_hazards(relmq__adoption *a);
+/** A column that orders the rows of a key, but changes with each UPDATE; or NULL. */
+const relmq__old_column *relmq__adopt_changing_order(const relmq__adoption *a);
 
 #endif

@@ -70,12 +70,12 @@ static const char *constraints_of(relmq__adoption *a, const char *definition, co
 
 static void read_column(relmq__adoption *a, relmq__old_column *c, MYSQL_ROW row, const char *definition)
 {
-	enum { NAME, TYPE, CHARSET, COMMENT, DEFAULT, LENGTH, NULLABLE, COUNTS_UP, NUMBER, BINARY, TIME };
+	enum { NAME, TYPE, CHARSET, COMMENT, DEFAULT, LENGTH, NULLABLE, COUNTS_UP, NUMBER, BINARY, TIME, ON_UPDATE };
 	const char **texts[] = { &c->name, &c->type, &c->charset, &c->comment, &c->usual };
 	for (int i = NAME; i <= DEFAULT; i++)
 		*texts[i] = relmq__adopt_text(a, "%s", row[i] != NULL ? row[i] : "");
-	bool *flags[] = { &c->nullable, &c->counts_up, &c->number, &c->binary, &c->time };
-	for (int i = NULLABLE; i <= TIME; i++)
+	bool *flags[] = { &c->nullable, &c->counts_up, &c->number, &c->binary, &c->time, &c->on_update };
+	for (int i = NULLABLE; i <= ON_UPDATE; i++)
 		*flags[i - NULLABLE] = row[i][0] == '1';
 	const char *quoted = relmq__adopt_text(a, "%s:name", c->name);
 	c->length = row[LENGTH] != NULL ? strtol(row[LENGTH], NULL, 10) : 0;
@@ -102,7 +102,8 @@ static void read_columns(relmq__adoption *a)
 	    " TRIM(BOTH '''' FROM TRIM(LEADING 'b''' FROM NULLIF(COLUMN_DEFAULT, 'NULL'))), CHARACTER_MAXIMUM_LENGTH,"
 	    " IS_NULLABLE = 'YES', EXTRA LIKE '%%auto_increment%%',"
 	    " DATA_TYPE IN ('bit', 'tinyint', 'smallint', 'mediumint', 'int', 'bigint', 'decimal'),"
-	    " DATA_TYPE LIKE '%%binary' OR DATA_TYPE LIKE '%%blob', DATA_TYPE IN ('datetime', 'timestamp')"
+	    " DATA_TYPE LIKE '%%binary' OR DATA_TYPE LIKE '%%blob', DATA_TYPE IN ('datetime', 'timestamp'),"
+	    " LOWER(EXTRA) LIKE '%%on update%%'"
 	    " FROM information_schema.COLUMNS WHERE %s ORDER BY ORDINAL_POSITION",
 	    a->where);
 	a->columns = calloc(res != NULL ? mysql_num_rows(res) + 1 : 1, sizeof(*a->columns));

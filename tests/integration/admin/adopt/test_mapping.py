@@ -8,7 +8,7 @@ import shlex
 
 from tests.rig import ENV, quick
 
-from .adopting import Q, Adopting
+from .adopting import READING, Q, Adopting
 
 EVENTS = ("CREATE TABLE events (id INT AUTO_INCREMENT PRIMARY KEY, biz_id VARCHAR(64), payload TEXT,"
           " status TINYINT DEFAULT 0, retry_count INT DEFAULT 0, note TEXT)")
@@ -143,6 +143,55 @@ class Mapping(Adopting):
         self.sql("INSERT INTO even (status) VALUES (0)")
         self.assertIn("A constraint names status", self.adopt("even", *Q))
         self.refused("error", "even", *Q)
+
+    def is_hazard(self, what, table, *options):
+        """Only a new adoption with defaults 0.6 is refused. Any other gets a warning."""
+        self.configure(defaults="0.6")
+        self.refused(what, table, *Q, *options)
+        for defaults in "0.5", "0.6":
+            self.configure(defaults=defaults)
+            self.assertRegex(self.adopt(table, *Q, *options, "--yes"), f"warning: .*{what}")
+
+    def test_hazard_of_a_unique_key_with_a_marked_column(self):
+        for n, key in enumerate(("job, status", "job, sent_at", "job, owner", "job, status", "status, id", "owner")):
+            self.sql(f"CREATE TABLE t{n} (id SERIAL, payload TEXT, job INT, status INT DEFAULT 0, sent_at DATETIME,"
+                     f" owner INT, UNIQUE KEY once ({key}))")
+        self.is_hazard("unique key once", "t0")
+        self.is_hazard("unique key once", "t1")
+        self.is_hazard("unique key once", "t2", "--set", "owner=0")
+        self.assertIn("unique key once", self.adopt("t3", *Q, *READING))
+        self.adopt("t3", *Q, "--no-mark", "--yes")
+        self.assertNotIn("unique key", self.adopt("t4", *Q) + self.adopt("t5", *Q, "--set", "owner=NULL"))
+
+    def test_hazard_of_a_sent_at_that_unsent_rows_have_too(self):
+        app = self.app_session()
+        app.sql("SET sql_mode = ''")
+        for n, (column, value, options) in enumerate((
+                ("DATETIME DEFAULT '0000-00-00'", "NOW()", READING), ("DATETIME DEFAULT NOW()", "NULL", READING),
+                ("DATETIME ON UPDATE NOW()", "NULL", READING), ("DATETIME", "'0000-00-00'", ()),
+                ("DATETIME", "'0001-01-01'", READING), ("DATETIME", "'9999-12-31'", ()),
+                ("DATETIME DEFAULT '2000-01-01'", "DEFAULT", ()), ("BIGINT", "0", ("--map", "sent_at=sent_at")))):
+            app.sql(f"CREATE TABLE t{n} (id SERIAL, payload TEXT, sent_at {column});"
+                    f" INSERT INTO t{n} (sent_at) VALUES ({value})")
+            self.is_hazard("only NULL in sent_at", f"t{n}", *options)
+        app.sql("CREATE TABLE t (id SERIAL, payload TEXT, sent_at DATETIME DEFAULT '0000-00-00');"
+                " INSERT INTO t (payload, sent_at) VALUES ('sent', NOW()), ('unsent', DEFAULT)")
+        self.assertNotIn("warning", self.adopt("t", *Q, "--only-new"))
+        app.sql("UPDATE t SET sent_at = NULL WHERE id = 2")
+        self.assertNotIn("warning", self.adopt("t", *Q, "--yes"))
+        app.sql("INSERT INTO t (payload) VALUES ('new')")
+        self.assertEqual(self.outbox("payload"), [b"unsent", b"new"])
+
+    def test_hazard_of_an_order_that_an_update_changes(self):
+        self.configure(defaults="0.6")
+        self.sql("CREATE TABLE t (id CHAR(9) PRIMARY KEY, biz_id INT, payload TEXT, status INT DEFAULT 0,"
+                 " created_at DATETIME(6) DEFAULT NOW(6) ON UPDATE NOW(6))")
+        self.assertNotRegex(self.adopt("t", *Q), "ON UPDATE|Recommended")
+        self.sql("INSERT INTO t (id) VALUES ('a')")
+        self.refused("created_at has ON UPDATE", "t", *Q)
+        self.assertIn("created_at has ON UPDATE", self.adopt("t", *Q, "--map", "order=created_at"))
+        self.assertNotIn("ON UPDATE", self.adopt("t", *Q, "--map", "business_key="))
+        self.is_hazard("created_at has ON UPDATE", "t", *READING)
 
     def test_no_value_fails_an_insert_or_gets_lost(self):
         self.sql("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, msg_id VARCHAR(300) UNIQUE,"
