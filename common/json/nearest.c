@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/nearest.h"
+#include "base/utf8.h"
 #include "json/path.h"
 #include "json/text.h"
 
@@ -84,7 +85,8 @@ bool relmq__json_nearest(
 		else
 			s.wanted_index = step->index;
 	}
-	json_t *root = json_loadb(text, len, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
+	size_t bom = relmq__utf8_bom(text, len);
+	json_t *root = json_loadb(text + bom, len - bom, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
 	visit_children(&s, root, "");
 	json_decref(root);
 	return out[0] != '\0';
