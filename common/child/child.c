@@ -103,6 +103,16 @@ static pid_t fork_child(const relmq__child_command *command, int ends[PIPES][2])
 	return pid;
 }
 
+/* PR_SET_PDEATHSIG does not reach the child's own children, such as a worker under a shell script, whose call could
+ * then take effect after later messages. Only the parent holds this pipe, and never writes to it. When the parent dies,
+ * the kernel closes one end first, and O_ASYNC on the other end sends SIGKILL to the group. */
+static void kill_group_on_close(const int ends[2], pid_t group)
+{
+	for (int i = 0; i < 2; i++)
+		if (fcntl(ends[i], F_SETOWN, -group) == 0 && fcntl(ends[i], F_SETSIG, SIGKILL) == 0)
+			(void) fcntl(ends[i], F_SETFL, O_ASYNC);
+}
+
 static void close_parent_ends(relmq__child *c)
 {
 	const int fds[] = { c->to, c->from, c->log, c->refusal, c->stop[0], c->stop[1] };
@@ -125,6 +135,7 @@ relmq_code relmq__child_start(relmq__child *c, const relmq__child_command *comma
 		return relmq__fail_from(err, RELMQ_ENOMEM, RELMQ_F_RETRY, RELMQ_FROM_OS, why,
 		    "%s cannot be started: %s", command->argv[0], strerror(why));
 	}
+	kill_group_on_close(ends[STOP], pid);
 	c->pid = pid;
 	c->to = ends[TO][1];
 	c->from = ends[FROM][0];

@@ -1,7 +1,7 @@
 /* child/child.h - starts and stops a child process with pipes, each in bounded time. A thread copies
  * the child's stderr to the log. This file knows no messages.
  *
- * The child leads a process group, which is killed with the child. The child dies with its parent, however the
+ * The child leads a process group, which is killed with the child. The group dies with the parent, however the
  * parent ends. One thread must make all calls and outlive the child: the kernel kills the child when that thread
  * exits.
  */
@@ -20,7 +20,7 @@ typedef struct relmq__child {
 	int to, from; /* the child's stdin and stdout; non-blocking */
 	int refusal;  /* a pipe that carries errno if the program cannot be executed */
 	int log;      /* the child's stderr */
-	int stop[2];  /* closing this pipe stops the thread that reads `log` */
+	int stop[2];  /* closing this pipe kills the child's group, and stops the thread that reads `log` */
 	pthread_t logger;
 } relmq__child;
 

@@ -322,3 +322,16 @@ class Exec(Http):
     kind = "exec"
     kills = 1
     short_timeout = "4s"  # includes the start of Python
+
+    def test_a_kill_of_the_consumer_ends_the_children_of_its_program(self):
+        """The child ignores its input, as in a long call, and would live until the service closes the connection."""
+        child = f"import socket; socket.create_connection(('127.0.0.1', {self.service.port})).recv(1)"
+        messages = ids([0])
+        self.put(messages)
+        self.use(0, handler={"command": ["sh", "-c", '/usr/bin/python3 -c "$0"; exit', child]})
+        self.launch()
+        self.until(lambda: len(self.service.links), 1)
+        self.kill_process()  # waits for the end of the child's connection
+        self.use(0)
+        self.launch()
+        self.finish(messages)
