@@ -15,8 +15,10 @@
 
 enum {
 	FAULT_SHOWN = 110,
-	EXIT_MS = 1000, /* time for the child to exit after closing its stdout */
-	STOP_MS = 2000, /* time for the child to exit after its stdin was closed */
+	EXIT_MS = 1000,           /* time for the child to exit after closing its stdout */
+	STOP_MS = 2000,           /* time for the child to exit after its stdin was closed */
+	RESTART_RETRIES = 5,      /* answers "retry" without a "done", after which a child is restarted */
+	RESTART_PAUSE_MS = 60000, /* between two such restarts, which do not help in an outage */
 };
 
 typedef struct exec_handler {
@@ -27,6 +29,7 @@ typedef struct exec_handler {
 typedef struct program {
 	relmq__protocol protocol; /* must be the first member */
 	relmq__child child;
+	int64_t next_restart_ms; /* the earliest time of a restart for RESTART_RETRIES */
 } program;
 
 typedef struct exec_worker { /* one worker's own state */
@@ -81,12 +84,28 @@ static void charge_failure(program *p)
 	t->open = 0;
 }
 
+/* One error can leave a program unable to do any message, as when its ORM has closed the session. Its failures would
+ * park good messages, so from defaults 0.6 on it is stopped while it has no call. */
+static void stop_if_only_retrying(program *p)
+{
+	char how[RELMQ__CHILD_END_SIZE];
+	const relmq__protocol *t = &p->protocol;
+	if (p->child.pid == 0 || t->retries < RESTART_RETRIES || t->open + t->abandoned > 0 ||
+	    t->calls->queue->defaults < RELMQ__DEFAULTS_0_6 || relmq__now_ms() < p->next_restart_ms)
+		return;
+	LOG_INFO("handler", "queue %s: restarting pid %ld, which has answered \"retry\" %zu times without a \"done\"",
+	    t->calls->queue->queue, (long) p->child.pid, t->retries);
+	relmq__child_end(&p->child, STOP_MS, t->calls->tick, t->calls->arg, how);
+	p->next_restart_ms = relmq__now_ms() + RESTART_PAUSE_MS;
+}
+
 /* --- calls ------------------------------------------------------------------------------------ */
 
 /* Returns whether a child is ready, starting one if needed. No message is charged for what an idle child did. */
 static bool ensure_child(const exec_worker *w, program *p)
 {
 	relmq_error err;
+	stop_if_only_retrying(p);
 	if (p->child.pid != 0) {
 		if (p->protocol.open > 0 || relmq__protocol_is_quiet(&p->protocol))
 			return true;

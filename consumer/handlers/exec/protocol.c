@@ -117,6 +117,7 @@ static bool take_answer(relmq__protocol *t, const char *line, size_t len)
 			    t->fault + used, sizeof(t->fault) - used, " (invalid JSON at byte %d)", why.position);
 	} else if (d != NULL) {
 		relmq__answer_apply(d, answer);
+		t->retries = d->verdict == RELMQ_DONE ? 0 : t->retries + (d->verdict == RELMQ_RETRY);
 		adapt_window(t, d);
 		end(t, d, RELMQ__CALL_ANSWERED);
 	} else if (t->abandoned > 0) {

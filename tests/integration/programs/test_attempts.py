@@ -17,6 +17,11 @@ for line in sys.stdin:
         sys.exit(1)
     print(json.dumps({"id": message["id"], "verdict": message["body"]}), flush=True)"""
 EXEC = {"kind": "exec", "command": ["python3", "-c", PROGRAM]}
+FIRST_COPY_FAILS = """import json, os, sys
+verdict = "done" if os.path.exists(sys.argv[1]) else "retry"
+open(sys.argv[1], "w").close()
+for line in sys.stdin:
+    print(json.dumps({"id": json.loads(line)["id"], "verdict": verdict}), flush=True)"""
 DONE = "SELECT COUNT(*) FROM message_inbox WHERE state = 1"
 PARKED = "SELECT COUNT(*) FROM message_parked"
 
@@ -130,6 +135,23 @@ class Attempts(Service):
         ids += self.send(*(body for failure in failures for body in (failure, "200")))
         self.until_sql(f"SELECT ({DONE}), ({PARKED})", "36 20")
         self.assert_each_called_once(ids)
+
+    def run_a_program_that_only_retries(self, defaults):
+        self.configure(consumer={"workers": 1})
+        self.set_up(*({"max_attempts": 7, "on_error": "attempt", "concurrency": n,
+                       "handler": {"kind": "exec", "command": ["python3", "-c", FIRST_COPY_FAILS, f"started{n}"]}}
+                      for n in (0, 4)), defaults=defaults)
+        self.send("")
+        self.consume()
+        self.until_sql(f"SELECT ({DONE}) + ({PARKED})", 2)
+
+    def test_a_program_that_only_retries_is_restarted(self):
+        self.run_a_program_that_only_retries("0.6")
+        self.assertEqual(self.number(PARKED), 0)
+
+    def test_with_earlier_defaults_a_program_that_only_retries_stays(self):
+        self.run_a_program_that_only_retries("0.5")
+        self.assertEqual(self.number(PARKED), 2)
 
     def crash_a_program(self, **keys):
         self.set_up({"max_attempts": 1, "outage_limit": "0s", "handler": EXEC} | keys)
