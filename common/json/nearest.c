@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/nearest.h"
-#include "base/utf8.h"
 #include "json/path.h"
 #include "json/text.h"
 
@@ -85,8 +84,7 @@ bool relmq__json_nearest(
 		else
 			s.wanted_index = step->index;
 	}
-	size_t bom = relmq__utf8_bom(text, len);
-	json_t *root = json_loadb(text + bom, len - bom, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
+	json_t *root = json_loadb(text, len, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
 	visit_children(&s, root, "");
 	json_decref(root);
 	return out[0] != '\0';

@@ -5,7 +5,6 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/utf8.h"
 #include "json/text.h"
 
 /* --- walking text that is known to be valid JSON -------------------------------------- */
@@ -136,7 +135,7 @@ static relmq__json_value step_into(relmq__json_value in, const relmq__json_step 
 
 relmq__json_value relmq__json_find(const char *text, size_t len, const relmq__json_step *steps, size_t count)
 {
-	reader r = { text + relmq__utf8_bom(text, len), text + len };
+	reader r = { text, text + len };
 	return relmq__json_find_in(next_value(&r), steps, count);
 }
 

@@ -35,7 +35,7 @@ typedef struct relmq__json_step {
 	size_t index;
 } relmq__json_step;
 
-/** Finds the value at `steps`. `text` must have passed relmq__json_check() or relmq__json_check_body(). */
+/** Finds the value at `steps`. `text` must have passed relmq__json_check(). */
 relmq__json_value relmq__json_find(const char *text, size_t len, const relmq__json_step *steps, size_t count);
 
 /** Takes the first element off `rest`, which begins as an array from relmq__json_find(). MISSING: none is left. */

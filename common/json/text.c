@@ -12,7 +12,6 @@
 typedef struct reader {
 	const char *text, *at, *end;
 	const char *problem; /* describes the first error; `at` stays at that error */
-	bool allows_half_pairs;
 } reader;
 
 static bool fail(reader *r, const char *problem)
@@ -117,22 +116,10 @@ static bool check_escape(reader *r)
 		r->at += 2;
 		return true;
 	}
-	bool is_pair = is_high_half(unit) && is_low_half(unit_at(r->at + 6, r->end));
-	if (!is_pair && !r->allows_half_pairs && (is_low_half(unit) || is_high_half(unit)))
-		return fail(r, RELMQ__JSON_HALF_PAIR);
-	r->at += is_pair ? 12 : 6;
+	if (is_low_half(unit) || (is_high_half(unit) && !is_low_half(unit_at(r->at + 6, r->end))))
+		return fail(r, "half a surrogate pair");
+	r->at += is_high_half(unit) ? 12 : 6;
 	return true;
-}
-
-bool relmq__json_has_half_pair(const char *value, size_t len)
-{
-	if (len == 0)
-		return false;
-	reader r = { .at = value, .end = value + len };
-	while ((r.at = memchr(r.at, '\\', (size_t) (r.end - r.at))) != NULL)
-		if (!check_escape(&r))
-			return true;
-	return false;
 }
 
 /* Are eight bytes all ASCII without a control character, quote or backslash? A subtraction sets the high bit of a byte
@@ -245,9 +232,9 @@ static bool check_value(reader *r, unsigned depth)
 	return ok;
 }
 
-static bool check_text(const char *text, size_t len, bool is_body, char *why, size_t why_size)
+bool relmq__json_check(const char *text, size_t len, char *why, size_t why_size)
 {
-	reader r = { text, is_body ? text + relmq__utf8_bom(text, len) : text, text + len, NULL, is_body };
+	reader r = { text, text, text + len, NULL };
 	if (len == 0)
 		(void) fail(&r, "it is empty");
 	else if (check_value(&r, 0) && r.at != r.end)
@@ -262,16 +249,6 @@ static bool check_text(const char *text, size_t len, bool is_body, char *why, si
 	else
 		(void) snprintf(why, why_size, "%s (byte %zu)", r.problem, byte);
 	return false;
-}
-
-bool relmq__json_check(const char *text, size_t len, char *why, size_t why_size)
-{
-	return check_text(text, len, false, why, why_size);
-}
-
-bool relmq__json_check_body(const char *text, size_t len, char *why, size_t why_size)
-{
-	return check_text(text, len, true, why, why_size);
 }
 
 /* --- one character of a string ------------------------------------------------------- */
@@ -304,7 +281,7 @@ static size_t decode_escape(const char **at, const char *end, char out[4])
 	}
 	uint32_t point = (uint32_t) unit;
 	*at += 6;
-	if (is_high_half(unit) && is_low_half(unit_at(*at, end))) {
+	if (is_high_half(unit)) {
 		point = 0x10000 + ((point - 0xd800) << 10) + ((uint32_t) unit_at(*at, end) - 0xdc00);
 		*at += 6;
 	}

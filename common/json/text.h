@@ -18,13 +18,6 @@ enum { RELMQ__JSON_DEPTH_MAX = 256 }; /* arrays and objects around a value */
 /** True when `text` is one JSON value, with optional white space. False: `why` names the error and its byte. */
 bool relmq__json_check(const char *text, size_t len, char *why, size_t why_size);
 
-/** The check for a message's body of which only some values are read, by relmq__json_find(). It also accepts a byte
- *  order mark, and half a surrogate pair. The caller must refuse each value that relmq__json_has_half_pair(). */
-bool relmq__json_check_body(const char *text, size_t len, char *why, size_t why_size);
-/** Whether a value from a checked body has half a surrogate pair. */
-bool relmq__json_has_half_pair(const char *value, size_t len);
-#define RELMQ__JSON_HALF_PAIR "half a surrogate pair"
-
 /** Returns the first byte that is not JSON white space, or `end`. */
 const char *relmq__json_skip_blanks(const char *at, const char *end);
 

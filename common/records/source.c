@@ -89,8 +89,6 @@ static const char *read_payload(const relmq__source *id, amqp_bytes_t body, relm
 		return "is missing";
 	if (v.kind == RELMQ__JSON_TWICE)
 		return "is there twice";
-	if (relmq__json_has_half_pair(v.text, v.len))
-		return "has " RELMQ__JSON_HALF_PAIR;
 	if (v.kind == RELMQ__JSON_STRING)
 		relmq__json_unescape(out, v.text, v.len);
 	else if (v.kind == RELMQ__JSON_NUMBER)
@@ -152,7 +150,7 @@ amqp_bytes_t relmq__source_read(const relmq__source *id, relmq__msg *m, char why
 	const char *compressed = in_body ? relmq__encoding_decompress(m, &decompressed, &body) : NULL;
 	const char *wrong =
 	    compressed != NULL ? "cannot be read, the payload " : "cannot be read, the payload is not JSON: ";
-	if (!in_body || (compressed == NULL && relmq__json_check_body(body.bytes, body.len, syntax, sizeof(syntax))))
+	if (!in_body || (compressed == NULL && relmq__json_check(body.bytes, body.len, syntax, sizeof(syntax))))
 		wrong = find(id, m, body, &found);
 	if (wrong == NULL && (value = relmq__msg_bytes(m, found.data, found.len)).bytes == NULL)
 		wrong = "does not fit into memory";

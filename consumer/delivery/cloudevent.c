@@ -48,24 +48,19 @@ static bool read_member(relmq__buf *out, amqp_bytes_t body, const char *attribut
 {
 	relmq__json_step step = { .name = attribute, .len = strlen(attribute) };
 	relmq__json_value v = relmq__json_find(body.bytes, body.len, &step, 1);
-	if (relmq__json_has_half_pair(v.text, v.len))
-		return false;
 	if (v.kind == RELMQ__JSON_STRING && out != NULL)
 		relmq__json_unescape(out, v.text, v.len);
 	return v.kind == RELMQ__JSON_STRING;
 }
 
-/* Reads a CloudEvent from the body, whatever the content type: some producers call every body text/plain. A message
- * with an id gets the strict check, as in 0.5.0: if its id changed with the release, a copy would take effect again. */
+/* Reads a CloudEvent from the body, whatever the content type: some producers call every body text/plain. */
 static bool read_body(relmq__cloudevent *e, const relmq__msg *m)
 {
 	char why[96];
 	amqp_bytes_t body;
 	relmq__buf decompressed = { 0 };
-	bool has_id = m->props.message_id.len > 0;
 	bool is_event = relmq__encoding_decompress(m, &decompressed, &body) == NULL &&
-	    (has_id ? relmq__json_check : relmq__json_check_body)(body.bytes, body.len, why, sizeof(why)) &&
-	    read_member(NULL, body, "specversion");
+	    relmq__json_check(body.bytes, body.len, why, sizeof(why)) && read_member(NULL, body, "specversion");
 	if (is_event)
 		(void) (read_member(&e->id, body, "id") && read_member(&e->source, body, "source") &&
 		    read_member(&e->type, body, "type"));

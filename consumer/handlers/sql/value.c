@@ -117,8 +117,6 @@ static const char *read_header(relmq__sql_source *s, const relmq__sql_part *para
 static const char *read_path(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
 {
 	relmq__json_value j = relmq__sql_source_find(s, param);
-	if (relmq__json_has_half_pair(j.text, j.len))
-		return "has " RELMQ__JSON_HALF_PAIR;
 	switch (j.kind) {
 	case RELMQ__JSON_MISSING:
 		return missing(s, param);
@@ -152,14 +150,7 @@ static const char *read_body(relmq__sql_source *s, const relmq__sql_part *param,
 	    (type->family != RELMQ__FAMILY_UNKNOWN && !type->is_binary);
 	const char *wrong =
 	    is_read && !s->is_json ? relmq__encoding_decompress(s->d->msg, &s->decompressed, &body) : NULL;
-	if (wrong != NULL)
-		return wrong;
-	(void) found(v, RELMQ__VALUE_BODY, body.bytes, body.len);
-	bool as_json = param->cast == RELMQ__CAST_JSON || type->family == RELMQ__FAMILY_JSON;
-	size_t bom = as_json ? relmq__utf8_bom(v->text, v->len) : 0; /* both servers refuse JSON that has one */
-	v->text += bom;
-	v->len -= bom;
-	return NULL;
+	return wrong != NULL ? wrong : found(v, RELMQ__VALUE_BODY, body.bytes, body.len);
 }
 
 static const char *read_value(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
@@ -216,7 +207,7 @@ bool relmq__sql_source_begin(relmq__sql_source *s, relmq_delivery *d, bool reads
 	if (wrong != NULL)
 		relmq_delivery_reason(d, "payload with content_encoding %.40s %s",
 		    (const char *) relmq__encoding_of(d->msg).bytes, wrong);
-	else if (!relmq__json_check_body(s->body.bytes, s->body.len, why, sizeof(why)))
+	else if (!relmq__json_check(s->body.bytes, s->body.len, why, sizeof(why)))
 		relmq_delivery_reason(d, "payload is not JSON: %s", why);
 	else
 		return true;

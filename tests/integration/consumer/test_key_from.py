@@ -73,13 +73,6 @@ class Stream:
         bodies = [body | {"text": "x" * 20000 * (body["v"] == 1)} for body in changes(100)]
         self.assertEqual(self.older_effects(bodies), 0)
 
-    def test_a_byte_order_mark_or_half_a_surrogate_pair_hides_no_key(self):
-        self.use("payload.k")
-        self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('changes', %s), ('changes', %s)",
-                 '\ufeff{"k": 7, "v": 1}', r'{"cut": "\ud83d", "k": 7, "v": 2}')
-        self.start("relmq", "run")
-        self.until_sql("SELECT v, own_key FROM effects ORDER BY id", "1 7\n2 7")
-
     def test_an_own_key_wins(self):
         self.use("payload.nowhere")
         self.write(changes(1), "anna")

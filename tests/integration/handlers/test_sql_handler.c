@@ -248,26 +248,6 @@ Test(sql_handler, payload_that_is_no_json_is_rejected_only_when_asked_for)
 	cr_expect_eq(handle("INSERT INTO t (b) VALUES (:payload)", BYTES("{\"a\":01}"), NULL), RELMQ_DONE);
 }
 
-Test(sql_handler, byte_order_mark_is_no_part_of_the_json)
-{
-	run_sql("CREATE TABLE p (n INT, j JSON, c TEXT, b BLOB)");
-	cr_expect_eq(handle("INSERT INTO p (n, j, c, b) VALUES (:payload[0], :payload, :payload::json, :payload)",
-	                 BYTES("\xef\xbb\xbf[7]"), NULL),
-	    RELMQ_DONE);
-	expect_rows("SELECT CONCAT_WS('/', n, JSON_LENGTH(j), HEX(c), HEX(b)) FROM p", "7/1/5B375D/EFBBBF5B375D");
-}
-
-Test(sql_handler, half_a_surrogate_pair_is_rejected_only_when_asked_for)
-{
-	char reason[RELMQ__REASON_MAX + 1];
-	static const char body[] = "{\"\\ud83d\":1,\"cut\":\"a\\ud83d\",\"list\":[\"\\ude00\"],\"s\":\"\\\\ud83d\"}";
-	cr_expect_eq(handle("INSERT INTO t (b) VALUES (:payload.s)", BYTES(body), NULL), RELMQ_DONE);
-	cr_expect_eq(handle("INSERT INTO t (b) VALUES (:payload.cut)", BYTES(body), reason), RELMQ_REJECT);
-	cr_expect(strstr(reason, ":payload.cut has half a surrogate pair") != NULL, "%s", reason);
-	cr_expect_eq(handle("INSERT INTO t (b) VALUES (:payload.list)", BYTES(body), reason), RELMQ_REJECT);
-	expect_rows("SELECT HEX(b) FROM t", "5C7564383364");
-}
-
 Test(sql_handler, database_error_is_a_retry_and_says_which)
 {
 	char reason[RELMQ__REASON_MAX + 1];

@@ -64,14 +64,6 @@ class CloudEvents(Events):
         self.assertEqual([(request.headers["Idempotency-Key"], request.headers["X-Relmq-Type"])
                           for request in self.service.requests], [(f"/till/1#{n}", "paid") for n in "123457"])
 
-    def test_a_byte_order_mark_or_half_a_surrogate_pair_hides_no_event(self):
-        self.consume(source="", id_from="cloudevent")
-        self.publish(json.dumps(EVENT).encode("utf-8-sig"))
-        self.publish(json.dumps(EVENT | {"id": "8", "data": "\ud83d"}).encode())
-        self.publish(json.dumps(EVENT).encode("utf-8-sig"), message_id="as-in-0.5.0")
-        self.assertCountEqual([request.headers["Idempotency-Key"] for request in self.until_calls(3)],
-                              ["/till/1#7", "/till/1#8", "as-in-0.5.0"])
-
     def test_a_sagas_command_is_not_the_event_that_started_the_saga(self):
         self.consume(id_from="cloudevent")
         self.send("7/order/stock", EVENT | {"saga-id": "7"}, self.saga)
