@@ -188,7 +188,7 @@ static void check_unique_keys(relmq__adoption *a)
 		name_hazard(a, !a->reads,
 		    relmq__adopt_text(a, "the unique key %s can refuse a row that is marked as sent, %s", key,
 		        a->reads ? "and that row then waits and holds its key"
-		                 : "and its INSERT then fails: change the key, or add `--by reading` or `--no-mark`"));
+		                 : "and its INSERT then fails: change the key, or add `--by reading`"));
 }
 
 /* Whether a row has a value that programs write for "no time": the column's constant default, 0, a zero date, the start
@@ -208,7 +208,7 @@ static void check_sent_at(relmq__adoption *a)
 	if (c == NULL || a->roles[RELMQ__AS_STATUS] != NULL || relmq__args_has(a->args, "--only-new"))
 		return;
 	if (a->reads && (*c->usual != '\0' || c->on_update))
-		but = "gets a value by DEFAULT or ON UPDATE is never sent: remove that, or use triggers";
+		but = "gets a value by DEFAULT or ON UPDATE is never sent: remove that clause";
 	else if (has_placeholder(a, c))
 		but = "has a placeholder such as a zero date is never sent: write NULL, or the time of sending";
 	if (but != NULL)
