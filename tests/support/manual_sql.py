@@ -26,10 +26,11 @@ def sources() -> Iterator[tuple[str, str]]:
 
 def blocks() -> Iterator[tuple[str, list[str]]]:
     """For each block of SQL, its path and those of its statements that use one of relmq's tables. A whole statement
-    between backticks counts as a block."""
+    between backticks counts as a block. Creating a view touches no row, so it is left out."""
     for path, text in sources():
         for block in BLOCK.findall(text) + INLINE.findall(text):
-            statements = [each.strip() for each in re.split(r";[ \t]*(?:--.*)?\n", block) if USE.search(each)]
+            statements = [each.strip() for each in re.split(r";[ \t]*(?:--.*)?\n", block)
+                          if USE.search(each) and not each.startswith("CREATE VIEW")]
             if statements:
                 yield path, statements
 
