@@ -17,7 +17,7 @@ enum {
 	QUIET_MS = 60000, /* longer than a restart of the consumers of the database that was copied */
 	TRIES = 3
 };
-enum { NAME, PLACE, HERE, USED_BEFORE, REPORTED_US, HAS_CONSUMER, INDEX };
+enum { NAME, PLACE, HERE, REPORTED_US, HAS_CONSUMER, INDEX, USED_BEFORE };
 
 static const char of_name[] = ".relmq-home", of_place[] = ".relmq-home.place";
 
@@ -35,15 +35,23 @@ static void add_columns(relmq__buf *sql, const relmq__db *db)
 	relmq__buf_addf(sql,
 	    "SELECT l.home, l.home_place, CONCAT(LEFT(DATABASE(), 40), '@', LEFT(@@hostname, 40), '.',"
 	    " LEFT(SHA2(CONCAT_WS(' ', q.vhost, DATABASE(), @@hostname, @@port, @@datadir, %s), 256), 8)),"
-	    " l.home_place IS NULL AND (l.vhost = q.vhost AND l.changed_at <"
-	    " (SELECT applied_at FROM relmq_schema_addition WHERE version = %d)"
-	    " OR NOT EXISTS (SELECT 1 FROM relmq_broker WHERE broker = 'none')"
-	    " AND (SELECT 1 FROM message_inbox WHERE consumer = UNHEX(j.inbox) LIMIT 1) IS NOT NULL),"
 	    " TIMESTAMPDIFF(MICROSECOND, '1970-01-01', c.last_at), c.is_live, j.i",
 	    db->is_mariadb
 	        ? "(SELECT variable_value FROM information_schema.global_variables WHERE variable_name = 'SERVER_UID')"
-	        : "@@server_uuid",
-	    ADDITION);
+	        : "@@server_uuid");
+}
+
+/* An account with grants by table may lack the two tables that a consumer needs for nothing else. The inbox alone then
+ * tells, so that the queue is still guarded. */
+static void add_used_before(relmq__buf *sql, bool by_inbox_alone)
+{
+	relmq__buf_adds(sql, ", l.home_place IS NULL AND (");
+	if (!by_inbox_alone)
+		relmq__buf_addf(sql,
+		    "l.vhost = q.vhost AND l.changed_at < (SELECT applied_at FROM relmq_schema_addition WHERE version = %d)"
+		    " OR NOT EXISTS (SELECT 1 FROM relmq_broker WHERE broker = 'none') AND ",
+		    ADDITION);
+	relmq__buf_adds(sql, "(SELECT 1 FROM message_inbox WHERE consumer = UNHEX(j.inbox) LIMIT 1) IS NOT NULL)");
 }
 
 static void add_tables(relmq__buf *sql, relmq__home *const *homes, size_t count, const relmq__settings *s)
@@ -68,14 +76,13 @@ static void add_tables(relmq__buf *sql, relmq__home *const *homes, size_t count,
 	    " ON c.queue = UNHEX(j.name)");
 }
 
-relmq_code relmq__homes_read(
-    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq_error *err)
+static relmq_code read_homes(relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s,
+    bool by_inbox_alone, relmq_error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq__buf sql = { 0 };
-	if (count == 0)
-		return RELMQ_OK;
 	add_columns(&sql, db);
+	add_used_before(&sql, by_inbox_alone);
 	add_tables(&sql, homes, count, s);
 	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
@@ -91,6 +98,14 @@ relmq_code relmq__homes_read(
 	mysql_free_result(rows);
 	relmq__buf_free(&sql);
 	return code;
+}
+
+relmq_code relmq__homes_read(
+    relmq__home *const *homes, size_t count, relmq__db *db, const relmq__settings *s, relmq_error *err)
+{
+	relmq_code code = count > 0 ? read_homes(homes, count, db, s, false, err) : RELMQ_OK;
+	bool is_denied = code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR;
+	return is_denied ? read_homes(homes, count, db, s, true, err) : code;
 }
 
 relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err)
