@@ -177,7 +177,8 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 	else if (a->until_us == 0)
 		(void) snprintf(said.text, sizeof(said.text), "not known: %s", a->part.why);
 	else
-		(void) snprintf(said.text, sizeof(said.text), "all accounted for up to %s UTC, since %s%s%s%s",
+		(void) snprintf(said.text, sizeof(said.text),
+		    "all accounted for up to %s UTC, since %s, of what this database has sent%s%s%s",
 		    say_time(s, a->until_us).text, say_time(s, a->began_us).text, unjudged,
 		    a->part.known ? "" : "; after that not known: ", a->part.why);
 	relmq__proposal_copy(said.text, sizeof(said.text), said.text);

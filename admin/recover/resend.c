@@ -51,9 +51,9 @@ static void print_name(const char *before, const char *name)
 static void print_counts(const relmq__resender *r)
 {
 	const unsigned long long *n = r->counts;
+	unsigned long long missing = n[MISSING] + n[OLD_RELAY] + n[NO_RIGHT];
 	if (!r->all)
-		(void) printf(
-		    "%llu of %llu sent message(s) have not taken effect\n", n[MISSING], n[MISSING] + n[ARRIVED]);
+		(void) printf("%llu of %llu sent message(s) have not taken effect\n", missing, missing + n[ARRIVED]);
 	for (int v = 0; v < VERDICTS; v++) {
 		if (n[v] == 0 || left_alone[v][0] == NULL)
 			continue;

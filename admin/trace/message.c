@@ -2,6 +2,7 @@
  * Each row offers a place in words, and lookup/where.h says which offer is true for each consumer. */
 #include <string.h>
 
+#include "admin/audit/audit.h"
 #include "admin/trace/rows.h"
 
 /* Adds to the trace, for each consumer, the first offered place whose state is the one that relmq__where_find()
@@ -27,6 +28,19 @@ static void choose_places(relmq__traced *m, const relmq__trace_id *id)
 	}
 }
 
+static void note_missing(relmq__traced *m)
+{
+	relmq__trace_add_note(m->trace, TEXT("the audit has found %s missing at queue %s", m->id, text(m, 1)));
+}
+
+/* An event may be done at one subscriber, and lost at another, which then has no row of it. */
+static void read_sought(relmq__traced *m)
+{
+	relmq__trace_rows(m, note_missing,
+	    TEXT("SELECT '', queue FROM message_sought FORCE INDEX (msg_id) WHERE msg_id = %s AND state = %d LIMIT %d",
+	        m->literal, RELMQ__SOUGHT_MISSING, ROWS_MAX));
+}
+
 void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 {
 	relmq__trace *t = s->trace;
@@ -43,6 +57,8 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 	relmq__trace_parked(&m);
 	relmq__trace_deferred(&m);
 	relmq__trace_inbox(&m);
+	if (s->has_sought)
+		read_sought(&m);
 	if (m.acted_on != NULL)
 		relmq__trace_offer_recorded(&m);
 	choose_places(&m, id);

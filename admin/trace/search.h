@@ -28,7 +28,8 @@ typedef struct relmq__trace_search {
 	const char *consumers; /* the consumers' names in the inbox, as a list for SQL's IN */
 	relmq__trace_id ids[RELMQ__TRACE_MESSAGES_MAX];
 	size_t id_count;
-	bool few_keys; /* the trace is of one key, or of few messages */
+	bool has_sought; /* message_sought can be read */
+	bool few_keys;   /* the trace is of one key, or of few messages */
 } relmq__trace_search;
 
 /** The result of a statement, to be freed; NULL after a failure. */

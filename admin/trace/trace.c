@@ -10,6 +10,7 @@
 #include "outbox/indexes.h"
 #include "records/ladder_names.h"
 #include "records/retention.h"
+#include "schema/migrate.h"
 
 enum { FEW_MESSAGES = 20 };
 
@@ -18,6 +19,8 @@ static relmq_code begin(relmq__trace_search *s)
 {
 	s->msg_id_index = relmq__index_to_force(s->db, RELMQ__INDEX_MSG_ID);
 	relmq_code code = relmq__finder_open(&s->finder, s->db, s->settings, s->err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_has(s->db, "message_sought", "state", &s->has_sought, s->err);
 	if (code == RELMQ_OK)
 		code = relmq__deferred_sql_make(s->db, &s->deferred, s->err);
 	if (code == RELMQ_OK)

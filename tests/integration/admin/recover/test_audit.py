@@ -119,6 +119,8 @@ class Losses(Audited):
         self.until(lambda: "orders: 2 missing" in self.audit(1))
         self.assertEqual(self.sql(MISSING).split(), ["m1", "m2"])
         self.assertIn("2 missing", self.call("relmq", "status", "messages-missing", config={"audit": False}, status=1))
+        self.assertIn("the audit has found m1 missing at queue orders", self.relmq("trace", "m1"))
+        self.assertNotIn("missing", self.relmq("trace", "m3"))
         self.assertIn("no loss", self.relmq("acknowledge", "--queue", "other"))
         self.assertIn("acknowledged: 2 message(s)", self.relmq("acknowledge", "--why", "test orders"))
         self.until(lambda: self.capture("relmq", "audit", status=(0, 1), fail=QUICK).returncode == 0)

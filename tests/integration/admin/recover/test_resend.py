@@ -171,6 +171,7 @@ class Events(Subscribers):
         self.addCleanup(self.sql, f"DROP USER {self.name}")
         said = self.call("relmq", "resend", "--queue", "orders", "--yes", config={"mysql": {"user": self.name}},
                          status=1)
+        self.assertIn("2 of 2 sent message(s) have not taken effect", said)
         self.assertRegex(said, "1 are left alone: .* needs INSERT on message_outbox\nthe relay sends 1 ")
 
     def test_without_a_broker(self):
