@@ -23,7 +23,8 @@ static const char in_broker[] =
     "  messages in a work queue or a partition: they are still handled, so run this again when they are through\n"
     "  messages that get the key only by the key_from of another configuration file: run this with that file\n";
 static const char elsewhere[] = "  the databases of other services: run this for each\n"
-                                "  your own tables, also an adopted one\n"
+                                "  your own tables, also an adopted one: erase them again last, because a handler may"
+                                " have written the data back\n"
                                 "  logs, traces, sent alerts, and the files of `relmq parked export` and `drop`\n"
                                 "  backups and binary logs: run this again after a restore\n";
 

@@ -60,7 +60,7 @@ class Erase:
         dry = self.relmq("erase", "--key", "anna")
         self.assertEqual(sorted(self.contents()), before)
         self.assertEqual(sorted(re.findall(r"would cancel +\w+ +anna\.(\w+)", dry)), UNFINISHED)
-        for text in ("dry run", "9 unfinished message(s) would be cancelled", "logs", "backups"):
+        for text in ("dry run", "9 unfinished message(s) would be cancelled", "logs", "backups", "again last"):
             self.assertIn(text, dry)
         self.assertEqual("work queue" in dry, self.has_broker)
         files = set(self.folder.iterdir())
