@@ -200,6 +200,12 @@ static bool has_placeholder(relmq__adoption *a, const relmq__old_column *c)
 	        c->number ? "<= 0" : "+ 0 NOT BETWEEN 19700102000000 AND 99990101000000", c->sql, c->usual));
 }
 
+/* Whether the server writes the current time into the column. A constant default begins with a digit. */
+static bool gets_the_time(const relmq__old_column *c)
+{
+	return c->on_update || isalpha((unsigned char) *c->usual);
+}
+
 /* Without a status, any value in sent_at means sent. Triggers send each new row anyway, so only old rows matter. */
 static void check_sent_at(relmq__adoption *a)
 {
@@ -214,6 +220,12 @@ static void check_sent_at(relmq__adoption *a)
 	if (but != NULL)
 		name_hazard(
 		    a, true, relmq__adopt_text(a, "only NULL in %s means unsent, so a row that %s", c->name, but));
+	else if (gets_the_time(c) && relmq__adopt_has_row(a, relmq__adopt_text(a, "%s IS NOT NULL", c->sql)))
+		name_hazard(a, false,
+		    relmq__adopt_text(a,
+		        "only NULL in %s means unsent, so an old row that got its time by DEFAULT or ON UPDATE is never "
+		        "sent: write NULL into the unsent rows",
+		        c->name));
 }
 
 const relmq__old_column *relmq__adopt_changing_order(const relmq__adoption *a)
