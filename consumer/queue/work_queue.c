@@ -68,6 +68,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 	(void) pthread_mutex_init(&q->foreign.lock, NULL);
 	relmq__call_rate_init(&q->rate, q->settings->rate);
 	relmq__repeats_init(&q->retry_log, RELMQ_LOG_INFO, "worker");
+	relmq__repeats_init(&q->failure_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->parking_log, RELMQ_LOG_WARN, "failure publisher");
 	relmq__repeats_init(&q->answer_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->defer_log, RELMQ_LOG_INFO, "worker");
@@ -80,6 +81,7 @@ void relmq__work_queue_end(relmq__work_queue *q)
 	(void) pthread_mutex_destroy(&q->foreign.lock);
 	relmq__buf_free(&q->foreign.names);
 	relmq__repeats_end(&q->retry_log);
+	relmq__repeats_end(&q->failure_log);
 	relmq__repeats_end(&q->parking_log);
 	relmq__repeats_end(&q->answer_log);
 	relmq__repeats_end(&q->defer_log);
@@ -89,6 +91,7 @@ void relmq__work_queue_end(relmq__work_queue *q)
 void relmq__work_queue_tick_logs(relmq__work_queue *q)
 {
 	relmq__repeats_tick(&q->retry_log);
+	relmq__repeats_tick(&q->failure_log);
 	relmq__repeats_tick(&q->parking_log);
 	relmq__repeats_tick(&q->answer_log);
 	relmq__repeats_tick(&q->defer_log);
@@ -119,16 +122,17 @@ static bool is_in_list_of_key(const relmq_delivery *d)
 	    memcmp(s->list, list.bytes, list.len) == 0;
 }
 
-/* A message that has used an attempt in its key's list stays there, and so does one that has no retry tier to go to.
- * Without a broker, a list for one message takes the place of a retry tier. It does so too for a message with a clock
- * for outage_limit, which a tier would lose. */
+/* A message that has used an attempt in its key's list stays there. Without a broker or with native retry, a row has no
+ * retry tier to go to, and a list for one message takes the tier's place. It does so too for a message with a clock for
+ * outage_limit, which a tier would lose. */
 static relmq__retry_place retry_place(const relmq__work_queue *q, const relmq_delivery *d)
 {
-	bool keeps_row = d->row.key_batch != NULL && (q->without_broker || d->history.failing_us != 0);
+	bool has_tiers = !q->without_broker && q->dlx->retry != RELMQ__RETRY_NATIVE;
+	bool keeps_row = d->row.key_batch != NULL && (!has_tiers || d->history.failing_us != 0);
 	bool was_retried_in_list = d->reason[0] != '\0' && !d->history.has_failed;
 	if (keeps_row && !is_in_list_of_key(d))
 		return RELMQ__WAITS_IN_OWN_LIST;
-	if (d->row.key_batch != NULL && (was_retried_in_list || q->dlx->retry == RELMQ__RETRY_NATIVE))
+	if (d->row.key_batch != NULL && was_retried_in_list)
 		return RELMQ__WAITS_WITH_KEY;
 	if (relmq__delivery_order_key(d).len > 0 && atomic_load(&q->agreed.holds_keys))
 		return RELMQ__WAITS_WITH_KEY;

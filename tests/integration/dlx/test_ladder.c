@@ -11,6 +11,7 @@
 #include "support/consumer/testconsumer.h"
 #include "support/consumer/testhold.h"
 #include "support/fakes/testgate.h"
+#include "support/handlers/testexec.h"
 #include "support/outbox/testoutbox.h"
 
 enum { NATIVE_SINCE = 40301 };
@@ -456,6 +457,34 @@ Test(ladder, native_retry)
 		refused_by_an_older_broker();
 	else
 		retried_by_the_queue();
+}
+
+/* Until the failure costs an attempt, both messages wait in their key's list in message_deferred. */
+Test(ladder, native_retry_lets_a_later_message_pass)
+{
+	char handler[1024];
+	consumer_open(&e, &native);
+	if (relmq__conn_version(&e.mq) < NATIVE_SINCE)
+		return;
+	exec_handler(&e, handler, sizeof(handler), "");
+	consumer_config(&e,
+	    &(setup){ .tiers = "\"1h\"",
+	        .ladder = native.ladder,
+	        .handler = handler,
+	        .queue = "\"on_error\":\"outage\",\"outage_limit\":\"1s\",\"on_retry\":\"pass\",\"max_attempts\":3" });
+	RUN(0, "declare");
+	put(&e, e.queue, &(note){ .id = "bad", .key = "k", .order = "retry" }, 1);
+	put(&e, e.queue, &(note){ .id = "later", .key = "k" }, 1);
+	consumer = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1") == 1);
+	consumer_stop(&consumer);
+	cr_assert_eq(env_number(&e, "SELECT attempts FROM message_deferred WHERE msg_id = 'bad'"), 1);
+
+	env_sql(&e, "UPDATE message_deferred SET attempts = 2, next_attempt_at = NOW(6)");
+	consumer = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
+	consumer_stop(&consumer);
+	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM message_deferred"), 0);
 }
 
 /* The queue was declared without native retry. The first failed message shows that, without a storm of redeliveries.

@@ -22,6 +22,11 @@ verdict = "done" if os.path.exists(sys.argv[1]) else "retry"
 open(sys.argv[1], "w").close()
 for line in sys.stdin:
     print(json.dumps({"id": json.loads(line)["id"], "verdict": verdict}), flush=True)"""
+FIRST_CALL_FAILS = """import json, os, sys
+for line in sys.stdin:
+    answer = {"verdict": "done"} if os.path.exists("called") else {"verdict": "retry", "reason": "a rare fault"}
+    open("called", "w").close()
+    print(json.dumps({"id": json.loads(line)["id"]} | answer), flush=True)"""
 DONE = "SELECT COUNT(*) FROM message_inbox WHERE state = 1"
 PARKED = "SELECT COUNT(*) FROM message_parked"
 
@@ -89,6 +94,12 @@ class Attempts(Service):
         self.until_beside_good_messages(f"{DONE} AND msg_id IN {tuple(late)}", 12)
         self.until_beside_good_messages(PARKED, 8)
         self.assertEqual(self.last_attempts(late + never + invalid), [2] * 16 + [1] * 4)
+
+    def test_a_single_failure_that_costs_no_attempt_is_logged(self):
+        self.set_up({"handler": {"kind": "exec", "command": ["python3", "-c", FIRST_CALL_FAILS]}})
+        self.send("")
+        said = self.call("relmq", "run", "--until-idle", "--due-within", "10s")
+        self.assertIn("message m0 runs again after a failure that costs no attempt: a rare fault", said)
 
     def test_a_sagas_command_is_retried_too(self):
         self.configure(sagas=[{"name": "order", "queue": "saga", "within": "1h",
