@@ -35,8 +35,8 @@ static void note_end(relmq__transaction *t, const relmq_delivery *d, const char 
 	if (atomic_exchange(&t->queue->single_runs, SINGLE_RUNS) <= 0)
 		LOG_ABOUT(d->msg, d->queue,
 		    LOG_ERROR("worker",
-		        "queue %s: the handler %s the transaction it was given (message %s), so a crash can double an"
-		        " effect: remove its COMMIT, ROLLBACK, START TRANSACTION or DDL",
+		        "queue %s: the handler %s the transaction it was given (message %s), which can double an"
+		        " effect: remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, or what swallows a deadlock",
 		        d->queue, how, relmq_delivery_id(d)));
 }
 

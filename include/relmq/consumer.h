@@ -66,7 +66,6 @@ typedef struct relmq_delivery relmq_delivery;
  *
  * 0 is deliberately not a verdict: if a handler forgets to choose, the message is retried and the reason says so.
  * docs/guides/ORDER_AND_SCALE.md describes what happens to later messages of the same key during a retry.
-
  *
  * With "defaults" 0.5 or later, a RETRY costs no attempt while other messages fail too, because that may be an outage:
  * see the queue's key `on_error`. */
@@ -84,6 +83,9 @@ typedef enum relmq_verdict {
  *     close the connection, or run DDL (an implicit commit). Use `tx` only with the MySQL client library that relmq
  *     was built for; the log has a warning if the handler is linked with another.
  * @param arg as given to relmq_consumer_handle().
+ *
+ * After a statement has failed, return RELMQ_RETRY at once, unless you expect that error, such as a duplicate key. A
+ * deadlock has ended the transaction: each later statement would commit by itself, and take effect again at the retry.
  *
  * The handler runs on a worker thread. Up to `workers` handlers run at once, so `arg` needs its own locking. The
  * handler MUST NOT call relmq_consumer_close().
@@ -260,7 +262,7 @@ typedef struct relmq_consumer_stats {
 	uint64_t ids_reused;
 	/** @name Since 0.6 */
 	/** How many queues now wait for the end of an outage, or of relmq_delivery_pause_queue(). Such failures cost no
-	 * attempt, so they do not raise `retried`. */
+	 * attempt, so they do not raise `retried`. One failed message counts too, until the next success. */
 	uint64_t queues_failing;
 	/** Like `latency`, but from when a message was due, and without replays. `relmq status` shows this one. */
 	relmq_histogram due_latency;
