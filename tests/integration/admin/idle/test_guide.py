@@ -16,6 +16,8 @@ class WithPytest(Case):
         config, suite = blocks(PAGE, "With pytest")
         (self.folder / "relmq.test.json").write_text(json.dumps(json.loads(config) | {"mysql": self.config["mysql"]}))
         (self.folder / "test_orders.py").write_text(suite)
+        self.sql("CREATE TABLE tree (id INT PRIMARY KEY, parent INT, FOREIGN KEY (parent) REFERENCES tree (id));"
+                 " INSERT INTO tree VALUES (1, NULL), (2, 1)")
         for _ in range(2):
             said = self.call(sys.executable, "-m", "pytest", "test_orders.py", env={"PATH": f"{BUILD}:{ENV['PATH']}"})
             self.assertIn("2 passed", said)
