@@ -17,9 +17,14 @@ FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--d
          "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
          "--hide-scrollbars", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
 SCREENS = [("desktop", 1100, "light"), ("narrow", 320, "light"), ("phone", 390, "dark")]
-OVERFLOWING = """return [...document.querySelectorAll('html, body *:not(input, svg, path)')]
-    .filter(e => e.getBoundingClientRect().right > arguments[0] + 1 || e.scrollWidth > e.clientWidth + 1)
-    .map(e => e.outerHTML.slice(0, 80))"""
+# Chromium may not lay out the content of a closed <details> again for a new screen, so each is opened for the look.
+OVERFLOWING = """const closed = [...document.querySelectorAll('details:not([open])')];
+    closed.forEach(e => e.open = true);
+    const found = [...document.querySelectorAll('html, body *:not(input, svg, path)')]
+        .filter(e => e.getBoundingClientRect().right > arguments[0] + 1 || e.scrollWidth > e.clientWidth + 1)
+        .map(e => e.outerHTML.slice(0, 80));
+    closed.forEach(e => e.open = false);
+    return found"""
 # The page has no <u> of its own, and the tests' names and ids have one.
 ACTIVE = """return [...document.querySelectorAll('*')]
     .filter(e => e.matches('script:not([src="live.js"]:empty), img, iframe, u')
