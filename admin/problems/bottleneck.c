@@ -54,7 +54,8 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 		    relmq__config_decimal(q->sum.rate, rate));
 		break;
 	case RELMQ__CAUSE_PAUSE:
-		SAY("the handler has paused the queue (%s); the consumer goes on when the handler's service is back",
+		SAY("the handler has paused the queue (%s); the consumer goes on when a call succeeds;"
+		    " see its log, and `relmq waiting list`",
 		    reason);
 		break;
 	case RELMQ__CAUSE_REFUSAL:

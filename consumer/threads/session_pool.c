@@ -112,8 +112,8 @@ static void log_limit(relmq__session_pool *pool, const relmq_error *err, int64_t
 	if (now_ms >= at_ms && up > 0 && relmq__session_pool_ready(pool) &&
 	    atomic_compare_exchange_strong(&pool->log_limit_at_ms, &at_ms, now_ms + LOG_LIMIT_MS))
 		LOG_WARN("consumer",
-		    "the database allows too few sessions, so %u of %lld workers have one: %s; raise the server's limit,"
-		    " or lower consumer.workers",
+		    "the database allows too few sessions, so a thread waits, and %u of %lld workers have one: %s;"
+		    " raise the server's limit, or lower consumer.workers",
 		    up, (long long) pool->worker_count, err->text);
 }
 

@@ -277,7 +277,9 @@ static relmq_code add_path(
 	size_t n = relmq__json_steps(at, (size_t) (end - at), steps, &part->step_count);
 	name->len += n;
 	if (part->step_count == SIZE_MAX)
-		return fail_param("malformed path in", name->at, name->len + 1, err);
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "malformed path in parameter %.*s (write .member or [0]; for all elements, use for_each)",
+		    (int) (name->len < 60 ? name->len + 1 : 60), name->at);
 	if (part->step_count == 0)
 		return RELMQ_OK;
 	part->kind = RELMQ__SQL_PAYLOAD_PATH;

@@ -113,6 +113,7 @@ class Destinations(Case):
                    ['no statements for type "x" with routing key order.a.b'])
         self.assertIn("'market'", self.call("relmq", "try", "mail", "{}", "--exchange", "market"))
         self.assertIn("'placed'", self.call("relmq", "try", "mail", "{}", "--routing-key", "order.placed"))
+        self.assertIn("with routing key mail", self.call("relmq", "try", "mail", "{}", "--type", "x", status=4))
 
 
 class WithoutBroker(Destinations):

@@ -112,6 +112,7 @@ static const struct {
 	{ "DO :payload.", "malformed path in parameter :payload." },
 	{ "DO :payload.a..b", "malformed path in parameter :payload.a." },
 	{ "DO :payload.a[x]", "malformed path in parameter :payload.a[" },
+	{ "DO :payload.a[*].b", "use for_each" },
 	{ "DO 'x", "does not end: 'x" },
 	{ "DO \"x\\\"", "does not end: \"x" },
 	{ "DO `x", "does not end: `x" },
