@@ -11,7 +11,7 @@ from faults import Fault
 from rig.servers import wait_until
 from world import World
 
-CONSUMER_KEYS = {"workers": (1, 2, 3), "batch_max": (50, 100, 300)}
+CONSUMER_KEYS = {"workers": (1, 2, 3, 4), "batch_max": (50, 100, 300)}
 CONCURRENCIES = (CONCURRENCY // 2, CONCURRENCY * 4 // 5, CONCURRENCY)  # the checker allows no more
 RELAY_KEYS = {"window": (200, 1000, 2000)}
 RESTARTS = 8  # of a restart loop

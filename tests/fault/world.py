@@ -42,7 +42,7 @@ SETTINGS = {
         "breaker_pause": "500ms",
         "breaker_pause_max": "4s",
     },
-    "consumer": {"lease": "3s", "workers": 2, "shutdown_timeout": "10s", "renew_after": "10s", "report_interval": "1s"},
+    "consumer": {"lease": "3s", "shutdown_timeout": "10s", "renew_after": "10s", "report_interval": "1s"},
     **thresholds(THRESHOLD_S),
 }
 # A node that is cut off pauses until its peers are back. Two intervals are shortened to save time: the retry of an
@@ -155,6 +155,9 @@ class World:
 
     def _run_daemon(self, name, program, build="", **sections):
         config = self._configure(name, **sections)
+        if build not in ("", self.build):  # the releases that take part are older than the key
+            with self.configuration(name) as old:
+                old.pop("defaults", None)
         self.consumer_names += [name] if program == "relmq-consumer" else []
         clock = os.path.join(self.build, "tests/fault/moved_clock.so")
         self._run(name, [os.path.join(build or self.build, program)], clock, RELMQ_CONFIG=config)
@@ -164,7 +167,7 @@ class World:
         messages succeed, so the last of them would wait for outage_limit once the writers have stopped."""
         for name in self.consumer_names:
             with self.configuration(name) as config:
-                for queue in config["consumer"]["queues"]:
+                for queue in config["consumer"]["queues"] if "defaults" in config else ():
                     queue["on_error"] = "attempt"
             self.programs[name].strike(signal.SIGTERM)
 
