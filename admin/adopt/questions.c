@@ -203,7 +203,7 @@ static bool has_placeholder(relmq__adoption *a, const relmq__old_column *c)
 /* Whether the server writes the current time into the column. A constant default begins with a digit. */
 static bool gets_the_time(const relmq__old_column *c)
 {
-	return c->on_update || isalpha((unsigned char) *c->usual);
+	return c->on_update || isalpha((unsigned char) *c->usual) || *c->usual == '(';
 }
 
 /* Without a status, any value in sent_at means sent. Triggers send each new row anyway, so only old rows matter. */

@@ -164,7 +164,7 @@ class Mapping(Adopting):
         self.assertNotIn("unique key", self.adopt("t4", *Q) + self.adopt("t5", *Q, "--set", "owner=NULL"))
 
     def test_triggers_warn_of_old_rows_whose_sent_at_the_server_may_have_written(self):
-        for n, clause in enumerate(("DEFAULT NOW()", "ON UPDATE NOW()")):
+        for n, clause in enumerate(("DEFAULT NOW()", "DEFAULT (NOW() + INTERVAL 1 SECOND)", "ON UPDATE NOW()")):
             self.sql(f"CREATE TABLE t{n} (id SERIAL, payload TEXT, sent_at DATETIME {clause})")
             self.assertNotIn("warning", self.adopt(f"t{n}", *Q))
             self.sql(f"INSERT INTO t{n} (payload) VALUES ('a'); UPDATE t{n} SET payload = 'b'")
