@@ -41,8 +41,8 @@ static void add_columns(relmq__buf *sql, const relmq__db *db)
 	        : "@@server_uuid");
 }
 
-/* An account with grants by table may lack the two tables that a consumer needs for nothing else. The inbox alone then
- * tells, so that the queue is still guarded. */
+/* An account with grants by table may lack the two tables that a consumer needs for nothing else. From defaults 0.6
+ * on the inbox alone then tells, so that the queue is still guarded. Older files keep running unguarded. */
 static void add_used_before(relmq__buf *sql, bool by_inbox_alone)
 {
 	relmq__buf_adds(sql, ", l.home_place IS NULL AND (");
@@ -105,7 +105,7 @@ relmq_code relmq__homes_read(
 {
 	relmq_code code = count > 0 ? read_homes(homes, count, db, s, false, err) : RELMQ_OK;
 	bool is_denied = code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR;
-	return is_denied ? read_homes(homes, count, db, s, true, err) : code;
+	return is_denied && s->defaults >= RELMQ__DEFAULTS_0_6 ? read_homes(homes, count, db, s, true, err) : code;
 }
 
 relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq_error *err)

@@ -186,7 +186,7 @@ class Homes(Services):
         self.sql("DELETE FROM relmq_layout")
         self.consumer()
 
-    def test_the_manuals_grants_by_table_guard_the_queue(self):
+    def test_grants_by_table_guard_the_queue_without_the_tables_that_are_only_read(self):
         self.make_staging()
         user, grants = self.second_name, manual.section("docs/guides/PRODUCTION.md", "Grant by table")
         tables = re.findall(r"`(\w+)`", re.search(r"(?s)- The consumer: (.*?)\.", grants)[1])
@@ -195,6 +195,9 @@ class Homes(Services):
         for table in (*tables, "relmq_schema", "effects"):
             self.second.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {user}")
         self.staging["mysql"]["user"] = user
+        self.assertIn("is not guarded", (old := self.consumer(self.staging | {"defaults": "0.5"})).log())
+        self.stop(old)
+        self.staging["defaults"] = "0.6"
         self.assertIn(REFUSED, self.call("relmq-consumer", config=self.staging, status=2))
         self.pretend_upgrade(self.second)
         self.assertIn("also consumed by another database", self.consumer(self.staging).log())
