@@ -132,7 +132,7 @@ static statements *find(const sql_handler *h, relmq_delivery *d)
 	}
 	bool names_key = relmq_delivery_exchange(d)[0] != '\0';
 	for (s = h->sets; s < h->sets + h->count; s++)
-		names_key = names_key || names_destination(s->when);
+		names_key = names_key || (s->when != NULL && names_destination(s->when));
 	relmq_delivery_reason(d, "no statements for type \"%.255s\"%s%s", relmq_delivery_type(d),
 	    names_key ? " with routing key " : "", names_key ? relmq_delivery_routing_key(d) : "");
 	return NULL;
