@@ -18,6 +18,7 @@ class Gcc(ServiceCase):
 
     def prepare(self):
         super().prepare()
+        self.env["LD_PRELOAD"] = ""  # CI preloads a library, and gcc's sanitizer must come first
         self.call("cmake", "--install", BUILD, "--prefix", self.folder / "prefix")
         libdir = next(self.folder.rglob("librelmq.so")).parent
         path = {"PKG_CONFIG_PATH": f"{libdir}/pkgconfig:{ENV.get('PKG_CONFIG_PATH', '')}"}

@@ -256,7 +256,7 @@ inline scan(r)
 	h = 0; f = 0; k = 0
 }
 
-/* publisher/scan/payload.c:take, publisher/scan/scan.c:give,
+/* publisher/scan/payload.c:accept_row, publisher/scan/scan.c:give,
  * publisher/scan/choice.c:relmq__row_choice_take_back, publisher/scan/scan.c:close_gaps. A row is not read if
  * the row has changed since the scan, or if there is no room. */
 inline read_found(r, no_room)

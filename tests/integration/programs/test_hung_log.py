@@ -148,7 +148,7 @@ class HungLog(Case):
         self.fill()
         side = {"command": ["sh", "-c", "seq -f \"line %g $(printf '%0900d' 0) end\" $LINES >&2"]}
         command = self.start_logging("relmq", "reconcile", config={
-            "checks": [{"name": "a", "expected": side, "found": {"sql": "SELECT 1"}}]})
+            "checks": [{"name": "a", "expected": side, "found": {"sql": "SELECT 1 LIMIT 0"}}]})  # no second look
         self.until(lambda: self.take(65536) and command.poll() is not None)
         self.assertIn(f"line {LINES} 0", self.take())
         self.assertNotRegex(self.take(), GAP)
