@@ -99,7 +99,8 @@ class RestoredWorld(SagaWorld):
         if not patience:
             return super().come_to_rest(0)
         self.person = self.path("person-order.json")
-        self.tool("relmq", "resend", "--yes")
+        for queue in KINDS:  # the participants have lost nothing
+            self.tool("relmq", "resend", "--queue", queue, "--yes")
         waiting, changed = None, time.monotonic()
         while (now := self.sample()["waiting"]) and time.monotonic() - changed < PATIENCE_S:
             waiting, changed = now, changed if now == waiting else time.monotonic()
