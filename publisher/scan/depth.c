@@ -49,8 +49,9 @@ void relmq__depth_adapt(relmq__depth *d, unsigned shard, const relmq__depth_seen
 		s->trial_wait_ms = TRIAL_WAIT_MS;
 	if (s->on_trial)
 		end_trial(s, seen, now_ms);
-	if (cut && seen->useful == 0) {
-		deeper(s);
+	if (seen->useful == 0) {
+		if (cut && seen->unexamined == 0)
+			deeper(s);
 	} else if (cut && seen->needs_rows && now_ms >= s->next_trial_ms) {
 		s->on_trial = true;
 		s->before = seen->useful;

@@ -162,6 +162,7 @@ static void adapt(relmq__scan *s, const relmq__lease *lease, const relmq__query_
 		relmq__depth_seen seen = {
 			.limit = v->limit[i],
 			.read = v->read[i],
+			.unexamined = v->read[i] - v->rank[i],
 			.useful = v->chosen[i] + lease->shards[i].in_flight,
 			.last_rank = v->last[i],
 			.needs_rows = s->ids.count - s->followers.expected < relmq__scan_enough(s) + s->locked,

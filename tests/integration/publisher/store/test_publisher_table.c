@@ -221,6 +221,21 @@ Test(table, the_past_and_the_future_are_not_read)
 	expect_stopped(SOON_MS);
 }
 
+/* As after the takeover from a relay that was behind: half of the shards have all the older rows. */
+Test(table, shards_with_newer_rows_are_not_read_ever_deeper)
+{
+	enum { ROWS = 10000 };
+	env_config(&e, "\"publisher\":{\"window\":100}");
+	insert_many(2 * ROWS, "payload", "'x'");
+	env_sql(&e, "UPDATE message_outbox SET id = id + 1000000 WHERE shard >= 8");
+	int64_t before = entries_read();
+	relay = relay_start(&e, FAKE_NEVER_LATE);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) >= ROWS);
+	expect_stopped(SOON_MS);
+	int64_t read = entries_read() - before;
+	cr_expect_lt(read, 25 * ROWS, "%lld entries were read", (long long) read);
+}
+
 /* Where many large payloads wait, each is read when there is room for it, and not before. */
 Test(table, payloads_are_read_once, GATE)
 {

@@ -78,6 +78,16 @@ Test(depth, stays_where_nothing_was_chosen)
 	cr_expect_eq(limit(), deep);
 }
 
+/* A scan that has outlasted the lease examines no row. A deeper scan would outlast the next lease too. */
+Test(depth, stays_where_the_rows_were_not_examined)
+{
+	for (int64_t now = 0; now < 100000; now += 10000) {
+		relmq__depth_seen seen = { .limit = NEED, .read = NEED, .unexamined = NEED, .needs_rows = true };
+		relmq__depth_adapt(&d, SHARD, &seen, now);
+	}
+	cr_expect_eq(limit(), NEED);
+}
+
 /* A range that is deep enough to pass the waiting rows does not stay four times as deep. */
 Test(depth, is_not_much_deeper_than_the_wall)
 {
