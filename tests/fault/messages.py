@@ -113,6 +113,7 @@ class MessageWorld(World):
         self.calls = check_calls.Log(self.path("calls.log"))
         self.called: set[check_calls.Message] = set()
         self.done = dict.fromkeys(self.QUEUES, 0)  # at the last sample
+        self.backlog, self.recount_at = 0, 0.0
         self._prepare(ladders(self.QUEUES), args.audit)
         if args.one_index:
             self.tool("relmq", "migrate", "--to", "7", "--indexes", "needed")
@@ -206,12 +207,14 @@ class MessageWorld(World):
             pass
 
     def count(self):
-        """The writers' committed messages, and rows that wait. Cheap enough to be asked every second."""
-        return self.database.ask(
-            "SELECT (SELECT SUM(next_seq - 1) FROM streams WHERE stream >= 0),"
-            " (SELECT COUNT(*) FROM message_outbox WHERE status IN (0, 2, 3, 4)),"
-            " (SELECT COUNT(*) FROM message_deferred)"
-        )[0]
+        """The writers' committed messages, and rows that wait. A large backlog is counted less often: counting it
+        every second would take the processor from the relays."""
+        if time.monotonic() >= self.recount_at:
+            self.backlog = self.database.ask("SELECT COUNT(*) FROM message_outbox WHERE status IN (0, 2, 3, 4)")[0][0]
+            self.recount_at = time.monotonic() + min(self.backlog / 10000, PATIENCE_S / 3)
+        written, deferred = self.database.ask("SELECT (SELECT SUM(next_seq - 1) FROM streams WHERE stream >= 0),"
+                                              " (SELECT COUNT(*) FROM message_deferred)")[0]
+        return written, self.backlog, deferred
 
     def unfinished(self):
         """Counts the unfinished messages by place. Parked messages count as finished."""
