@@ -180,7 +180,7 @@ def read_arguments():
     parser.add_argument("--with-operations", action="store_true",
                         help="also rolling deploys, restart loops, pauses and outages of the service (not with --saga)")
     parser.add_argument("--audit", action="store_true",
-                        help="also priorities and purges; the audit must name exactly what is lost (not with --saga)")
+                        help="also priorities and losses; the audit must name exactly what is lost (not with --saga)")
     parser.add_argument("--doorbell", action="store_true", help="the binary log wakes the relays")
     parser.add_argument("--replica", action="store_true", help="a second database server, and planned switchovers")
     parser.add_argument("--rate", type=int, help="messages a second that are written (600; --saga: 100)")

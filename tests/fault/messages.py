@@ -124,7 +124,7 @@ class MessageWorld(World):
         if args.with_operations:
             self.operations = Operations(self, consumers, args.seed)
         if args.audit:
-            self.audit = Audit(self, consumers, args.rate)
+            self.audit = Audit(self, consumers)
 
     def _prepare(self, dlx, audits):
         with open(os.path.join(HERE, "application/schema.sql"), encoding="utf-8") as file:
@@ -235,7 +235,7 @@ class MessageWorld(World):
         return self.QUEUES[min(max(stream, 0) // 500, 2)]
 
     def progress(self) -> dict[str, Progress]:
-        """A message that is meant to be parked, or may have been purged, does not count as waiting."""
+        """A message that is meant to be parked, or may have been removed, does not count as waiting."""
         due = {queue: -self.audit.at_most[queue] if self.audit else 0 for queue in self.QUEUES}
         for stream, count in self.database.ask(
                 "SELECT MIN(stream), SUM(next_seq - 1) FROM streams GROUP BY stream DIV 500 UNION ALL"
@@ -270,7 +270,7 @@ class MessageWorld(World):
         return {"parked without a reason": unexplained, "still unfinished": sorted(left.items()), **of_audit}
 
     def _repair(self, ended, tell):
-        """Judges the audit, and resends what was purged."""
+        """Judges the audit, and resends what was removed."""
         lost = check.without_effect(self.database, self.path("sink.db"), self.calls.read())
         wrong = self.audit.judge(lost, ended, tell)
         self.come_to_rest(PATIENCE_S)

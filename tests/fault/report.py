@@ -17,7 +17,7 @@ COLOURS = {"written": "#888888", "orders": "#0072b2", "documents": "#d55e00", "w
 TRACK_COLOURS = {"programs": "#cc79a7", "calls": "#cc79a7", "links": "#e69f00", "database": "#009e73",
                  "broker": "#d55e00", "points": "#cc79a7",
                  "person": "#0072b2", "resizes": "#56b4e9", "members": "#cc79a7", "deploys": "#56b4e9",
-                 "outages": "#e69f00", "purges": "#d55e00"}
+                 "outages": "#e69f00", "removals": "#d55e00"}
 
 
 def write(args, run, wrong, numbers):

@@ -1,8 +1,9 @@
-"""with_audit.py - what --audit adds to a fault run: messages with priorities, purges, and the judgement of the audit.
+"""with_audit.py - what --audit adds to a fault run: messages with priorities, removals, and the judgement of the audit.
 
 The other faults may keep the audit from knowing anything, so its two minutes begin when the queues have come to rest.
-The scenes of operations/ time it under traffic."""
+The scenes of operations/ time it under traffic, also after a purge."""
 import collections
+import contextlib
 import json
 import time
 from collections.abc import Callable
@@ -10,20 +11,22 @@ from collections.abc import Callable
 import check_audit
 from check_calls import Message
 from faults import Fault
-from rig.servers import Failed, wait_until
+from rig.servers import wait_until
 from world import World
 
-PURGES = "purges of a queue with messages"
+REMOVALS = "removals of messages from a queue"
+REMOVED_MAX = 300  # at once
+RESEND_S = 900  # it compares every sent row, and there may be a million
 
 
 class Audit:
-    def __init__(self, world: World, consumers: dict[str, list[str]], rate: int) -> None:
+    def __init__(self, world: World, consumers: dict[str, list[str]]) -> None:
         """`consumers` names the programs of each queue."""
         self.world = world
         self.consumers = consumers
-        self.rate = rate
-        self.purges = 0
-        self.at_most: collections.Counter[str] = collections.Counter()  # purged from each queue, and not yet resent
+        self.removals = 0
+        self.removed: set[Message] = set()
+        self.at_most: collections.Counter[str] = collections.Counter()  # removed from each queue, and not yet resent
         self.lost: set[Message] = set()
         self.numbers: dict[str, int] = {}
 
@@ -37,28 +40,32 @@ class Audit:
                            " SET NEW.business_key = '',"
                            " NEW.properties = JSON_OBJECT('priority', CRC32(NEW.payload) DIV 5 % 10); END IF")
 
-    def purge(self, world: World, queue: str, seconds: float) -> None:
-        """The queue's consumers are cut off first, so that messages gather."""
+    def remove(self, world: World, queue: str, seconds: float) -> None:
+        """The queue's consumers are cut off first, so that messages gather. A purge would not tell which messages it
+        has removed, and so hide a loss that relmq has caused."""
+        from rig.taking import take  # only this fault needs pika
+
+        before = len(self.removed)
         links = [world.links[f"{name} to broker"] for name in self.consumers[queue]]
         for link in links:
             link.refuse(True)
         try:
             world.sleep(seconds)
-            waiting = world.broker.queues().get(queue)
-            if waiting is None:
-                raise Failed(f"the broker does not list {queue} just now")
-            self.at_most[queue] += waiting + 5 * self.rate  # the count lags
-            world.broker.api("DELETE", f"queues/%2F/{queue}/contents")
-            self.purges += waiting > 0
+            for body in take(world.broker, queue, REMOVED_MAX):
+                with contextlib.suppress(ValueError, TypeError, KeyError):  # a message of relmq's own
+                    fields = json.loads(body)
+                    self.removed.add((fields["stream"], fields["seq"]))
+                    self.at_most[queue] += 1
+            self.removals += len(self.removed) > before
         finally:
             for link in links:
                 link.refuse(False)
 
     def evidence(self) -> dict[str, int]:
-        return {PURGES: self.purges}
+        return {REMOVALS: self.removals}
 
     def tracks(self) -> list[tuple[str, tuple[float, float], list[Fault]]]:
-        return [("purges", (10, 40), [Fault("purge of", self.purge, 1, (2, 5), lambda _: list(self.consumers))])]
+        return [("removals", (10, 40), [Fault("removal from", self.remove, 1, (2, 5), lambda _: list(self.consumers))])]
 
     def named(self) -> dict[Message, float]:
         rows = self.world.database.ask(
@@ -75,15 +82,16 @@ class Audit:
         while (behind := database.ask(unfinished)) and check_audit.now(database) < turn + check_audit.NAMED_S:
             time.sleep(1)
         named = self.named()
-        self.numbers = {"lost by a purge": len(lost),
+        self.numbers = {"lost by a removal": len(lost),
                         "of these named while the faults went on": sum(at < ended for at in named.values()),
                         "seconds from the queues' rest to the last naming":
                             round(max([turn, *named.values()]) - turn)}
         wrong: dict[str, list] = check_audit.judge(lost, named, turn)
+        wrong["lost, and not removed by the run"] = sorted(lost - self.removed)
         wrong["queues that the audit has not finished"] = [queue.decode() for queue, in behind]
         if lost:
             self.world.observer.next()
-            self.world.tool("relmq", "resend", "--yes")
+            self.world.tool("relmq", "resend", "--yes", seconds=RESEND_S)
             wait_until(lambda: not database.ask("SELECT 1 FROM message_outbox WHERE status = 0 LIMIT 1"), 120,
                        "the resent rows")
         self.at_most.clear()

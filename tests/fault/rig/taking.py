@@ -1,0 +1,36 @@
+"""taking.py - an AMQP client that takes messages from a queue which is not its own."""
+import itertools
+import time
+from collections.abc import Iterator
+
+import pika
+from pika.adapters.utils.connection_workflow import AMQPConnectorException
+from pika.exceptions import AMQPError
+
+from rig.servers import Broker, Failed
+
+TAKING_S = 2
+
+
+def take(broker: Broker, queue: str, most: int) -> Iterator[bytes]:
+    """Yields the bodies before their ack, so no message is removed that the caller has not seen."""
+    env = broker.nodes[0].stack.env
+    login = pika.PlainCredentials(env["RELMQ_AMQP_USER"], env["RELMQ_AMQP_PASSWORD"])
+    nodes = [pika.ConnectionParameters("127.0.0.1", node.port, "/", login, heartbeat=5)
+             for node in broker.nodes if not node.alone]
+    try:
+        with pika.BlockingConnection(nodes) as connection:
+            channel = connection.channel()
+            channel.basic_qos(prefetch_count=most)
+            last, end = None, time.monotonic() + TAKING_S
+            for delivery, _, body in itertools.islice(channel.consume(queue, inactivity_timeout=1), most):
+                if delivery:
+                    last = delivery.delivery_tag
+                    yield body
+                if time.monotonic() > end:
+                    break
+            channel.cancel()
+            if last:
+                channel.basic_ack(last, multiple=True)
+    except (AMQPError, AMQPConnectorException) as error:
+        raise Failed(repr(error)) from error
