@@ -13,7 +13,7 @@ from operations import releases
 from rig.servers import ERRORS, Database, Stack, wait_until
 from world import PATIENCE_S, database_options
 
-from saga.shop import SAGAS, STUCK, SagaWorld
+from saga.shop import ORDER_QUEUES, SAGAS, STUCK, SagaWorld
 
 VERSIONS = {"stock": ("0.2.0", "0.4.0", ""), "payment": ("0.3.0", "0.4.0", ""), "order": ("", "")}  # "": today's
 DAEMONS = ("relay-order-1", "order-1", "order-2")  # of the order service
@@ -99,7 +99,7 @@ class RestoredWorld(SagaWorld):
         if not patience:
             return super().come_to_rest(0)
         self.person = self.path("person-order.json")
-        for queue in KINDS:  # the participants have lost nothing
+        for queue in KINDS + [entry["queue"] for entry in ORDER_QUEUES]:  # the other databases have lost nothing
             self.tool("relmq", "resend", "--queue", queue, "--yes")
         waiting, changed = None, time.monotonic()
         while (now := self.sample()["waiting"]) and time.monotonic() - changed < PATIENCE_S:
