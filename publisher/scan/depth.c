@@ -3,7 +3,7 @@
 
 enum {
 	STEP = 4,
-	SPARE = 3, /* a range is halved when all chosen rows stood in its first third */
+	SPARE = 3, /* a range is halved when the choice needed only its first third */
 	FACTOR_MAX = 4096,
 	RANGE_MAX = 400000, /* index entries: 60 to 80 ms of reading, measured on two cores */
 	TRIAL_WAIT_MS = 100,
@@ -25,6 +25,12 @@ static void deeper(relmq__depth_shard *s)
 {
 	size_t factor = factor_of(s) * STEP;
 	s->factor = factor < FACTOR_MAX ? factor : FACTOR_MAX;
+}
+
+static void shorten(relmq__depth_shard *s, size_t needed, size_t limit)
+{
+	if (s->factor > 1 && needed < limit / SPARE)
+		s->factor /= 2;
 }
 
 static void end_trial(relmq__depth_shard *s, const relmq__depth_seen *seen, int64_t now_ms)
@@ -50,13 +56,15 @@ void relmq__depth_adapt(relmq__depth *d, unsigned shard, const relmq__depth_seen
 	if (s->on_trial)
 		end_trial(s, seen, now_ms);
 	if (seen->useful == 0) {
-		if (cut && seen->unexamined == 0)
+		if (seen->unexamined > 0)
+			shorten(s, seen->read - seen->unexamined, seen->limit);
+		else if (cut)
 			deeper(s);
 	} else if (cut && seen->needs_rows && now_ms >= s->next_trial_ms) {
 		s->on_trial = true;
 		s->before = seen->useful;
 		deeper(s);
-	} else if (!s->on_trial && s->factor > 1 && seen->last_rank > 0 && seen->last_rank < seen->limit / SPARE) {
-		s->factor /= 2;
+	} else if (seen->last_rank > 0) {
+		shorten(s, seen->last_rank, seen->limit);
 	}
 }

@@ -2,7 +2,7 @@
  *
  * Rows whose key has a FAILED row or is in flight stand before rows that could be sent. A deep read gets past them but
  * is costly, so each shard has a factor. The factor grows while all rows of the range must wait. It grows on trial
- * while the wire thread lacks rows, and stays only if that helped. It shrinks when useful rows stood near the front. */
+ * while the wire thread lacks rows, and stays only if that helped. It shrinks when only the front was needed. */
 #ifndef RELMQ_PUBLISHER_SCAN_DEPTH_H
 #define RELMQ_PUBLISHER_SCAN_DEPTH_H
 

@@ -32,8 +32,8 @@ typedef struct relmq__noted_keys {
 } relmq__noted_keys;
 
 /* Whether a shard's scans leave out its busy keys. A key in flight may have a hundred thousand rows before the rows
- * that could be sent, so while the wire thread lacks rows, some scans skip such keys. Two consecutive scans never do,
- * because the busy keys must advance too. */
+ * that could be sent, so some scans skip such keys. Two consecutive scans never do, because the busy keys must
+ * advance too. */
 typedef struct relmq__busy_filter {
 	relmq__noted_keys busy; /* keys in flight, with more rows than are read ahead */
 	bool next, now;         /* whether the next scan, and this scan, leave out the busy keys */

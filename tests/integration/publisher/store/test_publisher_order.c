@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "support/fakes/fakebroker.h"
 #include "support/outbox/testrelay.h"
 
 enum { LOAD_MS = 40000 };
@@ -327,6 +328,24 @@ Test(order, a_scheduled_row_overtakes_none_of_a_busy_key)
 	expect_stopped(SOON_MS);
 	queue_take(&e, e.queue, &got);
 	cr_expect_eq(place_of("last"), ROWS);
+}
+
+/* The other shards fill the window, so the wire thread never lacks rows. */
+Test(order, a_row_behind_a_busy_key_does_not_wait_for_the_backlog_of_other_shards)
+{
+	enum { BUSY = 1500, OTHERS = 10000 };
+	env_config(&e, "\"publisher\":{\"window\":100}");
+	outbox_fill(&e, e.queue, 0, BUSY, 1);
+	outbox_fill(&e, e.queue, BUSY, OTHERS, BUSY + OTHERS);
+	env_sql(&e,
+	    "UPDATE message_outbox SET msg_id = 'behind' WHERE shard = %d AND business_key <> 'k-0' ORDER BY id LIMIT 1",
+	    (int) env_number(&e, "SELECT MIN(shard) FROM message_outbox WHERE business_key = 'k-0'"));
+	relay = relay_start(&e, FAKE_NEVER_LATE);
+	EVENTUALLY(LOAD_MS, env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE msg_id = 'behind'") == 0);
+	expect_stopped(SOON_MS);
+	queue_take(&e, e.queue, &got);
+	cr_assert_gt(arrived_times(&got, "behind"), 0);
+	cr_expect_lt(place_of("behind"), OTHERS / 4, "it came in place %d", (int) place_of("behind"));
 }
 
 /* Small rows are sent first, and the large row needs more room than they leave. */

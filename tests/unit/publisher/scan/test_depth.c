@@ -88,6 +88,19 @@ Test(depth, stays_where_the_rows_were_not_examined)
 	cr_expect_eq(limit(), NEED);
 }
 
+/* Other shards have the older rows, so the choice ends before it reaches this one. */
+Test(depth, comes_back_where_the_rows_are_not_examined)
+{
+	for (int i = 0; i < 20; i++)
+		(void) scan(50000, 1000, true, i);
+	cr_assert_gt(limit(), 50000);
+	for (int i = 0; i < 20; i++) {
+		relmq__depth_seen seen = { .limit = limit(), .read = limit(), .unexamined = limit() };
+		relmq__depth_adapt(&d, SHARD, &seen, 1000 + i);
+	}
+	cr_expect_eq(limit(), NEED);
+}
+
 /* A range that is deep enough to pass the waiting rows does not stay four times as deep. */
 Test(depth, is_not_much_deeper_than_the_wall)
 {
