@@ -73,15 +73,15 @@ def without_effect(database, store, calls):
     return set(database.ask("SELECT stream, seq FROM written")) - done
 
 
-def judge(database, store, calls, faults, resent=frozenset()):
+def judge(database, store, calls, faults, removed=frozenset()):
     """{"what": [messages]} of everything that must be empty, and numbers that are only told. A message that was
-    `resent` leaves the order, as a parked one does."""
+    `removed` from its queue leaves the order, as a parked one does."""
     orders = check_orders(database)
-    orders["out of order"] = [message for message in orders["out of order"] if message not in resent]
+    orders["out of order"] = [message for message in orders["out of order"] if message not in removed]
     documents, again = check_documents(database, store)
     written = database.ask("SELECT stream, seq, says FROM written WHERE stream >= 1000")
     wrong, told = check_calls.judge(
-        {(stream, seq): "parks" if (stream, seq) in resent else says for stream, seq, says in written}, calls, faults)
+        {(stream, seq): "parks" if (stream, seq) in removed else says for stream, seq, says in written}, calls, faults)
     for promise in ORDERS:
         wrong[promise] = orders[promise] + documents.get(promise, []) + wrong[promise]
     count = database.ask("SELECT COUNT(*), SUM(stream < 500), SUM(says = 'late'), SUM(says = 'parks') FROM written")[0]

@@ -281,5 +281,5 @@ class MessageWorld(World):
         faults += [{"track": "programs", "name": check_calls.SECOND_SIGNAL, "target": name, "from": begun, "to": end}
                    for name, program in self.programs.items() for begun, end in program.cut_short]
         wrong, numbers = check.judge(self.database, self.path("sink.db"), self.calls.read(), faults,
-                                     self.audit.lost if self.audit else set())
+                                     self.audit.removed if self.audit else set())
         return wrong, numbers | (self.audit.numbers if self.audit else {})

@@ -25,9 +25,8 @@ class Audit:
         self.world = world
         self.consumers = consumers
         self.removals = 0
-        self.removed: set[Message] = set()
+        self.removed: dict[Message, tuple[str, str]] = {}  # with queue and id
         self.at_most: collections.Counter[str] = collections.Counter()  # removed from each queue, and not yet resent
-        self.lost: set[Message] = set()
         self.numbers: dict[str, int] = {}
 
     @staticmethod
@@ -51,10 +50,10 @@ class Audit:
             link.refuse(True)
         try:
             world.sleep(seconds)
-            for body in take(world.broker, queue, REMOVED_MAX):
+            for msg_id, body in take(world.broker, queue, REMOVED_MAX):
                 with contextlib.suppress(ValueError, TypeError, KeyError):  # a message of relmq's own
                     fields = json.loads(body)
-                    self.removed.add((fields["stream"], fields["seq"]))
+                    self.removed[fields["stream"], fields["seq"]] = queue, msg_id
                     self.at_most[queue] += 1
             self.removals += len(self.removed) > before
         finally:
@@ -72,9 +71,16 @@ class Audit:
             "SELECT payload, at FROM named n STRAIGHT_JOIN message_outbox o ON o.msg_id = n.msg_id")
         return {(body["stream"], body["seq"]): at for body, at in ((json.loads(text), at) for text, at in rows)}
 
+    def unanswered(self) -> set[Message]:
+        """The removed messages that are not DONE in the inbox. If a consumer is killed during a call, the call can have
+        its effect, but relmq cannot know that: it must name the message as lost."""
+        with self.world.database.session() as ask:
+            return {message for message, (queue, msg_id) in self.removed.items() if not ask(
+                f"SELECT 1 FROM message_inbox WHERE consumer = '{queue}' AND msg_id = '{msg_id}' AND state = 1")}
+
     def judge(self, lost: set[Message], ended: float, tell: Callable[[str], None]) -> dict[str, list[Message]]:
         """Call at rest. Waits until the audit has passed all rows, and resends. The faults `ended` at that time."""
-        database, self.lost = self.world.database, lost
+        database, lost = self.world.database, lost | self.unanswered()
         turn = check_audit.now(database)
         tell(f"{len(lost)} messages are lost; waiting for the audit")
         unfinished = (f"SELECT queue FROM relmq_audit WHERE {check_audit.ACCOUNTED} < {turn}"
@@ -87,7 +93,7 @@ class Audit:
                         "seconds from the queues' rest to the last naming":
                             round(max([turn, *named.values()]) - turn)}
         wrong: dict[str, list] = check_audit.judge(lost, named, turn)
-        wrong["lost, and not removed by the run"] = sorted(lost - self.removed)
+        wrong["lost, and not removed by the run"] = sorted(lost - self.removed.keys())
         wrong["queues that the audit has not finished"] = [queue.decode() for queue, in behind]
         if lost:
             self.world.observer.next()

@@ -12,8 +12,8 @@ from rig.servers import Broker, Failed
 TAKING_S = 2
 
 
-def take(broker: Broker, queue: str, most: int) -> Iterator[bytes]:
-    """Yields the bodies before their ack, so no message is removed that the caller has not seen."""
+def take(broker: Broker, queue: str, most: int) -> Iterator[tuple[str, bytes]]:
+    """Yields id and body before the ack, so no message is removed that the caller has not seen."""
     env = broker.nodes[0].stack.env
     login = pika.PlainCredentials(env["RELMQ_AMQP_USER"], env["RELMQ_AMQP_PASSWORD"])
     nodes = [pika.ConnectionParameters("127.0.0.1", node.port, "/", login, heartbeat=5)
@@ -23,10 +23,10 @@ def take(broker: Broker, queue: str, most: int) -> Iterator[bytes]:
             channel = connection.channel()
             channel.basic_qos(prefetch_count=most)
             last, end = None, time.monotonic() + TAKING_S
-            for delivery, _, body in itertools.islice(channel.consume(queue, inactivity_timeout=1), most):
+            for delivery, properties, body in itertools.islice(channel.consume(queue, inactivity_timeout=1), most):
                 if delivery:
                     last = delivery.delivery_tag
-                    yield body
+                    yield properties.message_id, body
                 if time.monotonic() > end:
                     break
             channel.cancel()
