@@ -102,7 +102,7 @@ class RestoredWorld(SagaWorld):
         for queue in KINDS + [entry["queue"] for entry in ORDER_QUEUES]:  # the other databases have lost nothing
             self.tool("relmq", "resend", "--queue", queue, "--yes")
         waiting, changed = None, time.monotonic()
-        while (now := self.sample()["waiting"]) and time.monotonic() - changed < PATIENCE_S:
+        while (now := self.sample()["waiting"]) and (now != waiting or time.monotonic() - changed < PATIENCE_S):
             waiting, changed = now, changed if now == waiting else time.monotonic()
             for (saga,) in self.orders.ask(f"SELECT id FROM message_saga WHERE state = {STUCK}"
                                            " AND state_at < NOW() - INTERVAL 3 SECOND"):
