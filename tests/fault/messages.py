@@ -17,7 +17,7 @@ from partitions import COUNTS, Partitions
 from rig.servers import Failed
 from with_audit import Audit
 from with_operations import Operations
-from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, ladders
+from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, close_killed_actions, ladders
 
 WRITERS = ("writer-c", "writer-python", "writer-php", "writer-calls")
 CALLS_A_SECOND = 300  # at most: the slow service must be able to catch up after a fault
@@ -259,8 +259,7 @@ class MessageWorld(World):
         unexplained = check.unexplained_parked(self.database, self.broker, self.QUEUES)
         tell("what failed for good is mended, and parked messages are replayed")
         self.mend()
-        # Status rightly tells of a killed replay that has left nothing in its queue. This is the manual's step.
-        self.database.ask("UPDATE message_action SET state = 3, result = 'cut short' WHERE state = 1")
+        close_killed_actions(self.database)
         while not left and self.has_parked():
             self.replay()
             left = self.come_to_rest(PATIENCE_S)

@@ -81,6 +81,11 @@ def ladders(queues):
     return {"queues": [{"queue": queue, "tiers": ["500ms", "2s"]} for queue in queues]}
 
 
+def close_killed_actions(database: Database) -> None:
+    """Status rightly tells of a tool that a fault has cut short. This is the manual's step."""
+    database.ask("UPDATE message_action SET state = 3, result = 'cut short' WHERE state = 1")
+
+
 class World:
     """A subclass starts an application, and adds:
 

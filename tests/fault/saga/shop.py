@@ -9,7 +9,7 @@ import sqlite3
 from check_status import Progress
 from faults import Fault
 from rig.servers import ERRORS, Failed, wait_until
-from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, ladders
+from world import HERE, PATIENCE_S, PYTHON, TABLES_FOR_BROKER, World, close_killed_actions, ladders
 
 from saga import books, payment
 
@@ -169,6 +169,7 @@ class SagaWorld(World):
     def finish(self, tell):
         self.programs["writer-1"].stop()
         tell("the writer has stopped; waiting until all sagas are over")
+        close_killed_actions(self.orders)
         left = self.come_to_rest(PATIENCE_S)
         self.stop_programs()
         return {"places with parked or unfinished messages": sorted((left or self.come_to_rest(0)).items())}
