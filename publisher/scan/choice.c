@@ -69,6 +69,8 @@ static bool take(relmq__row_choice *c, const relmq__candidate *row)
 	c->result->chosen[row->shard]++;
 	c->result->ahead[row->shard] += row->follows;
 	c->result->last[row->shard] = c->result->rank[row->shard];
+	if (!row->follows)
+		c->result->newest_chosen = row->id;
 	return relmq__idset_add(&s->ids, row->id) && (!s->by_key || relmq__idset_add(&s->keys, row->key_hash));
 }
 

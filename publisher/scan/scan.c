@@ -171,8 +171,8 @@ static void adapt(relmq__scan *s, const relmq__lease *lease, const relmq__query_
 			continue;
 		if (!s->pass[i].now)
 			relmq__depth_adapt(&s->depth, i, &seen, now);
-		/* Once the choice has passed a whole range, newer rows of other shards overtake the unread ones. */
-		bool blocked = seen.read >= seen.limit && (seen.needs_rows || seen.unexamined == 0);
+		/* A chosen row that is newer than the shard's whole range may have overtaken its unread rows. */
+		bool blocked = seen.read >= seen.limit && (seen.needs_rows || v->newest_chosen > v->reached[i]);
 		adapt_pass(&s->pass[i], v->chosen[i] - v->ahead[i], blocked, s->query_us / 1000);
 		size_t before = s->yield[i] * 3 / 4;
 		s->yield[i] = v->chosen[i] > before ? v->chosen[i] : before;

@@ -134,6 +134,7 @@ typedef struct relmq__query_result {
 	size_t chosen[RELMQ__SHARDS];
 	size_t ahead[RELMQ__SHARDS];     /* chosen rows that are followers */
 	uint64_t reached[RELMQ__SHARDS]; /* the highest id that the range returned */
+	uint64_t newest_chosen;          /* the highest id of a chosen row that is no follower, in any shard */
 	uint32_t unread;                 /* draining shards, a bit each: their PENDING rows were not read */
 	uint64_t epoch[RELMQ__SHARDS];   /* of the relay's lease; 0: the relay does not own the shard */
 	size_t due_failed, due_scheduled;

@@ -236,6 +236,20 @@ Test(table, shards_with_newer_rows_are_not_read_ever_deeper)
 	cr_expect_lt(read, 25 * ROWS, "%lld entries were read", (long long) read);
 }
 
+/* No row stands behind the busy keys, so a scan that left them out would read to the end of the backlog in vain. */
+Test(table, a_backlog_of_only_busy_keys_is_not_searched_for_other_keys)
+{
+	enum { ROWS = 30000, KEYS = 40, SENT = 6000 };
+	env_config(&e, "\"publisher\":{\"window\":100}");
+	outbox_fill(&e, e.queue, 0, ROWS, KEYS);
+	int64_t before = entries_read();
+	relay = relay_start(&e, FAKE_NEVER_LATE);
+	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) >= SENT);
+	expect_stopped(SOON_MS);
+	int64_t read = entries_read() - before;
+	cr_expect_lt(read, 12 * env_ready(&e, e.queue), "%lld entries were read", (long long) read);
+}
+
 /* Where many large payloads wait, each is read when there is room for it, and not before. */
 Test(table, payloads_are_read_once, GATE)
 {
