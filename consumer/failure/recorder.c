@@ -13,12 +13,20 @@ enum {
 	REST_MAX_MS = 60000
 };
 
-/* Pauses the writes after an error, except for a quickly lost session, which the thread's next statement notices. */
+/* Whether the thread needs a new session, whatever its statement. A session that was lost only after a long wait may
+ * have waited for message_failure itself. */
+static bool needs_session(const relmq__recorder *r, int64_t began_ms)
+{
+	return r->db->class == RELMQ__DB_FAIL_OVER ||
+	    (r->db->class == RELMQ__DB_RECONNECT && relmq__now_ms() - began_ms < r->mysql->read_timeout_ms);
+}
+
+/* Pauses the writes after an error, unless a new session ends it: the thread's next statement notices that need. */
 static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_error *err)
 {
 	int64_t now_ms = relmq__now_ms();
 	relmq__db_class class = r->db->class;
-	if (class == RELMQ__DB_RECONNECT && now_ms - began_ms < r->mysql->read_timeout_ms)
+	if (needs_session(r, began_ms))
 		return;
 	r->from_ms = now_ms + relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
 	if (!atomic_exchange(r->error_logged, true))
@@ -45,22 +53,28 @@ static relmq__failure failure_of(const relmq_delivery *d)
 	return f;
 }
 
-static void record(relmq__recorder *r, const relmq__failure *failures, size_t count)
+/* Fails only for lack of a session. */
+static relmq_code record(relmq__recorder *r, const relmq__failure *failures, size_t count, relmq_error *err)
 {
-	relmq_error err;
 	int64_t began_ms = relmq__now_ms();
-	if (count > 0 && began_ms >= r->from_ms && relmq__failure_write(r->db, failures, count, &err) != RELMQ_OK)
-		pause_recording(r, began_ms, &err);
+	if (count == 0 || began_ms < r->from_ms)
+		return RELMQ_OK;
+	relmq_code code = relmq__failure_write(r->db, failures, count, err);
+	if (code == RELMQ_OK || (code == RELMQ_EDB && needs_session(r, began_ms)))
+		return code;
+	pause_recording(r, began_ms, err);
+	return RELMQ_OK;
 }
 
-void relmq__record_failure(relmq__recorder *r, const relmq_delivery *d)
+relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, relmq_error *err)
 {
 	relmq__failure f = failure_of(d);
-	record(r, &f, f.id.len > 0 ? 1 : 0);
+	return record(r, &f, f.id.len > 0 ? 1 : 0, err);
 }
 
 void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)
 {
+	relmq_error ignored; /* the rows of message_deferred show these failures too */
 	relmq__failure failures[ROWS_MAX];
 	size_t count = 0;
 	for (relmq__key_batch *s = first; s != NULL; s = TAILQ_NEXT(s, link)) {
@@ -68,7 +82,7 @@ void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)
 			if (s->ds[i]->state == RELMQ__DELIVERY_DEFERRED && s->ds[i]->verdict != 0)
 				failures[count++] = failure_of(s->ds[i]);
 			if (count == ROWS_MAX) {
-				record(r, failures, count);
+				(void) record(r, failures, count, &ignored);
 				count = 0;
 			}
 		}
@@ -76,7 +90,7 @@ void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)
 	}
 	if (count == 0)
 		return;
-	record(r, failures, count);
+	(void) record(r, failures, count, &ignored);
 	RELMQ_FAIL_POINT("consumer.held_recorded");
 }
 

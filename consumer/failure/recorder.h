@@ -1,5 +1,5 @@
 /* consumer/failure/recorder.h - one thread's use of message_failure, outside any transaction. A missing or locked
- * table must not stop messages, so no call fails: after an error the recorder writes nothing for a while. */
+ * table must not stop messages, so after such an error the recorder writes nothing for a while. */
 #ifndef RELMQ_CONSUMER_FAILURE_RECORDER_H
 #define RELMQ_CONSUMER_FAILURE_RECORDER_H
 
@@ -14,8 +14,9 @@ typedef struct relmq__recorder {
 	int64_t from_ms; /* after an error, nothing is written until then */
 } relmq__recorder;
 
-/** Writes the row of a delivery whose verdict is RETRY or REJECT. */
-void relmq__record_failure(relmq__recorder *r, const relmq_delivery *d);
+/** Writes the row of a delivery whose verdict is RETRY or REJECT. Fails only if the session is lost or its server is
+ *  read-only. `err` must not be NULL. */
+RELMQ_CHECK relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, relmq_error *err);
 /** Records the messages that failed and stay in message_deferred, for `first` and all key batches linked behind it.
  *  Each key batch is recorded once. */
 void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first);

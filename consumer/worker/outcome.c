@@ -178,8 +178,12 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq_erro
 			return code;
 	}
 	bool stays_in_list = d->row.key_batch != NULL && waits;
-	if ((d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) && !stays_in_list)
-		relmq__record_failure(&o->recorder, d);
+	if ((d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) && !stays_in_list) {
+		/* Only this row shows a message in a tier or parking queue, so the message waits for a session. */
+		relmq_code code = relmq__record_failure(&o->recorder, d, err);
+		if (code != RELMQ_OK && !relmq__state_is_final(d->state))
+			return code;
+	}
 	RELMQ_FAIL_POINT("consumer.failure_recorded");
 	log_retry(o, d);
 	return has_tiers || relmq__state_is_final(d->state) ? RELMQ_OK : park(o, d, err);

@@ -1,6 +1,9 @@
 """Copies of one failing message share one series of attempts and one parking, as the recurring recipe needs."""
 
+import contextlib
 import json
+
+import pymysql
 
 from tests.integration.admin.trying.desk import Desk, sql_queue
 from tests.integration.handlers.calls.service import Service
@@ -168,6 +171,33 @@ class WithBroker(WithoutBroker):
         self.sql("DELETE FROM gate")
         self.drops(lambda: self.relmq("replay", "--yes", program="relmq-dlx"))
         self.until_sql("SELECT COUNT(*) FROM runs", "1")
+
+    def fail_and_lose_the_session(self):
+        hold = self.folder / "hold"
+        hold.touch()
+        self.write()
+        relay = self.start("relmq-publisher")
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", "0")
+        self.stop(relay)
+        self.start("relmq-consumer", fail=f"consumer.refused=hold:{hold}")
+        self.until(lambda: hold.stat().st_size > 0)
+        for session in self.sql("SELECT id FROM information_schema.processlist"
+                                " WHERE db = DATABASE() AND id <> CONNECTION_ID()").split():
+            with contextlib.suppress(pymysql.MySQLError):  # it may have ended
+                self.sql(f"KILL {session}")
+        hold.unlink()
+
+    @gate
+    def test_a_parking_is_recorded_although_the_session_was_lost(self):
+        self.use(max_attempts=1)
+        self.fail_and_lose_the_session()
+        self.until_parked()
+        self.assertEqual(self.sql("SELECT failures, state FROM message_failure"), "1 2")
+
+    def test_a_retry_is_recorded_although_the_session_was_lost(self):
+        self.use(tier="1h")
+        self.fail_and_lose_the_session()
+        self.until_sql("SELECT failures, state FROM message_failure", "1 1")
 
     @gate
     def test_a_copy_runs_after_a_purge_of_the_parking_queue(self):
