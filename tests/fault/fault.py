@@ -136,7 +136,7 @@ def judge(run):
     world.bystander.stop()
     evidence, missing = world.evidence(), run.missing()
     if "defaults" in SETTINGS:
-        world.count_errors_as_attempts()
+        world.configure_for_the_end()
     seen = world.finish(run.tell)
     run.done.set()
     run.sampler.join()

@@ -167,13 +167,16 @@ class World:
         clock = os.path.join(self.build, "tests/fault/moved_clock.so")
         self._run(name, [os.path.join(build or self.build, program)], clock, RELMQ_CONFIG=config)
 
-    def count_errors_as_attempts(self) -> None:
+    def configure_for_the_end(self) -> None:
         """Some messages fail until their third attempt. With `defaults`, an error costs an attempt only while other
-        messages succeed, so the last of them would wait for outage_limit once the writers have stopped."""
+        messages succeed, so the last of them would wait for outage_limit once the writers have stopped. The `sql`
+        handlers also get batches, or the backlog of a long run would take another half hour."""
         for name in self.consumer_names:
             with self.configuration(name) as config:
                 for queue in config["consumer"]["queues"] if "defaults" in config else ():
                     queue["on_error"] = "attempt"
+                    if queue["handler"]["kind"] == "sql":
+                        queue["batch_max"] = 100
             self.programs[name].strike(signal.SIGTERM)
 
     def _serve(self) -> None:
