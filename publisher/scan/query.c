@@ -110,8 +110,8 @@ static void walk_on(relmq__scan *s, const relmq__query_result *v)
 }
 
 /* Leaves out the keys that had a FAILED row at the last scan: hundreds of thousands of their rows may stand before the
- * rows that can be sent. A key that becomes free is seen at most one scan late. Some scans also leave out keys in
- * flight (see relmq__busy_filter). */
+ * rows that can be sent. A key that becomes free is seen at most one scan late. Some scans also leave out the
+ * keys that were busy at the last scan (see relmq__busy_filter), whether or not they are still in flight. */
 static void leave_out(relmq__scan *s, unsigned shard)
 {
 	const relmq__noted_keys *failed = &s->failed[shard];
@@ -125,7 +125,7 @@ static void leave_out(relmq__scan *s, unsigned shard)
 	}
 	for (size_t i = 0; s->pass[shard].now && i < busy->count && i < RELMQ__KEYS_NOTED; i++) {
 		if (!relmq__idset_has(&s->keys, busy->hashes[i]))
-			continue; /* the key has become free */
+			s->freed |= 1U << shard; /* the key has become free, so the next scan starts at once */
 		relmq__buf_addf(&s->sql, "%s%lu", before, (unsigned long) busy->hashes[i]);
 		before = ",";
 		s->waiting |= 1U << shard;
