@@ -13,12 +13,13 @@ enum {
 	REST_MAX_MS = 60000
 };
 
-/* Whether the thread needs a new session, whatever its statement. A session that was lost only after a long wait may
- * have waited for message_failure itself. */
+/* Whether the thread needs a new session, whatever its statement. The server ends a wait for a lock before
+ * read_timeout does, so a time-out means a silent server. Only a read_timeout of one second leaves no room for that. */
 static bool needs_session(const relmq__recorder *r, int64_t began_ms)
 {
-	return r->db->class == RELMQ__DB_FAIL_OVER ||
-	    (r->db->class == RELMQ__DB_RECONNECT && relmq__now_ms() - began_ms < r->mysql->read_timeout_ms);
+	int64_t timeout_ms = r->mysql->read_timeout_ms;
+	bool may_be_lock = timeout_ms <= r->db->lock_wait_s * INT64_C(1000) && relmq__now_ms() - began_ms >= timeout_ms;
+	return r->db->class == RELMQ__DB_FAIL_OVER || (r->db->class == RELMQ__DB_RECONNECT && !may_be_lock);
 }
 
 /* Pauses the writes after an error, unless a new session ends it: the thread's next statement notices that need. */
