@@ -2,12 +2,16 @@
 
 import contextlib
 import json
+import os
+import re
+import signal
 
 import pymysql
 
 from tests.integration.admin.trying.desk import Desk, sql_queue
 from tests.integration.handlers.calls.service import Service
 from tests.rig import gate, manage, quick
+from tests.rig.servers import stack_folder
 
 STATEMENTS = ("INSERT INTO runs () VALUES ()", "INSERT INTO gate VALUES (1)")
 
@@ -172,15 +176,20 @@ class WithBroker(WithoutBroker):
         self.drops(lambda: self.relmq("replay", "--yes", program="relmq-dlx"))
         self.until_sql("SELECT COUNT(*) FROM runs", "1")
 
-    def fail_and_lose_the_session(self):
+    def hold_a_failure(self):
+        """Returns the consumer, and the file that keeps it from recording the message's failure."""
         hold = self.folder / "hold"
         hold.touch()
         self.write()
         relay = self.start("relmq-publisher")
         self.until_sql("SELECT COUNT(*) FROM message_outbox", "0")
         self.stop(relay)
-        self.start("relmq-consumer", fail=f"consumer.refused=hold:{hold}")
+        consumer = self.start("relmq-consumer", fail=f"consumer.refused=hold:{hold}")
         self.until(lambda: hold.stat().st_size > 0)
+        return consumer, hold
+
+    def fail_and_lose_the_session(self):
+        _, hold = self.hold_a_failure()
         for session in self.sql("SELECT id FROM information_schema.processlist"
                                 " WHERE db = DATABASE() AND id <> CONNECTION_ID()").split():
             with contextlib.suppress(pymysql.MySQLError):  # it may have ended
@@ -198,6 +207,22 @@ class WithBroker(WithoutBroker):
         self.use(tier="1h")
         self.fail_and_lose_the_session()
         self.until_sql("SELECT failures, state FROM message_failure", "1 1")
+
+    def test_parkings_are_recorded_after_the_server_was_silent(self):
+        self.configure(consumer={"workers": 1}, mysql={"read_timeout": "2s"})
+        self.use(max_attempts=1)
+        consumer, hold = self.hold_a_failure()
+        self.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES ('later', 'job', '{}')")
+        server = int((stack_folder() / "run/mysqld.pid").read_text().split()[0])
+        os.kill(server, signal.SIGSTOP)
+        try:
+            hold.unlink()
+            self.until(lambda: re.search(r"worker: .* error 2013", consumer.log()))
+        finally:
+            os.kill(server, signal.SIGCONT)
+        self.start("relmq-publisher")
+        self.until_parked(2)
+        self.assertEqual(self.sql("SELECT COUNT(*) FROM message_failure WHERE state = 2"), "2")
 
     @gate
     def test_a_copy_runs_after_a_purge_of_the_parking_queue(self):
