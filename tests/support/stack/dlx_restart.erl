@@ -3,10 +3,19 @@
 % Each queue that dead-letters at least once has such a worker. If the queue is deleted within milliseconds of getting
 % its leader, the worker may crash, and so does each restart. The workers' supervisor then ends for good, and the node
 % answers each declaration of a retry tier with error 541. On a node without that supervisor this file does nothing.
+%
+% `rabbitmqctl start_app` starts a new supervisor, so a process stays behind and changes each new one too.
 
 Children = 4, % the place of the field in OTP's record of a supervisor
 RestartType = 5, % the place of the field in OTP's record of a child
-sys:replace_state(rabbit_fifo_dlx_sup, fun(State) ->
+NeverRestart = fun(State) ->
     {[Id], Specs} = element(Children, State),
     setelement(Children, State, {[Id], Specs#{Id := setelement(RestartType, map_get(Id, Specs), temporary)}})
-end, infinity).
+end,
+ChangeEach = fun Again() ->
+    Monitor = monitor(process, rabbit_fifo_dlx_sup),
+    catch sys:replace_state(rabbit_fifo_dlx_sup, NeverRestart, infinity),
+    receive {'DOWN', Monitor, _, _, _} -> timer:sleep(100) end,
+    Again()
+end,
+is_pid(whereis(rabbit_fifo_dlx_sup)) andalso spawn(ChangeEach).
