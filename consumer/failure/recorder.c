@@ -10,7 +10,8 @@
 enum {
 	ROWS_MAX = 100,   /* rows in one INSERT into message_failure */
 	REST_FACTOR = 10, /* after a failed write, the pause is this multiple of the time that the write took */
-	REST_MAX_MS = 60000
+	REST_MAX_MS = 60000,
+	LOST_SESSIONS_MAX = 3 /* sessions in a row that are lost at a write, until the messages go on without rows */
 };
 
 /* Whether the thread needs a new session, whatever its statement. The server ends a wait for a lock before
@@ -22,17 +23,21 @@ static bool needs_session(const relmq__recorder *r, int64_t began_ms)
 	return r->db->class == RELMQ__DB_FAIL_OVER || (r->db->class == RELMQ__DB_RECONNECT && !may_be_lock);
 }
 
-/* Pauses the writes after an error, unless a new session ends it: the thread's next statement notices that need. */
 static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_error *err)
 {
 	int64_t now_ms = relmq__now_ms();
 	relmq__db_class class = r->db->class;
-	if (needs_session(r, began_ms))
-		return;
 	r->from_ms = now_ms + relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
 	if (!atomic_exchange(r->error_logged, true))
 		LOG_INFO("worker", "messages go on, but relmq trace will miss failures: %s%s", err->text,
 		    class == RELMQ__DB_PERMANENT ? "; run relmq migrate, and check the account's rights" : "");
+}
+
+/* Pauses the writes after an error, unless a new session ends it: the thread's next statement notices that need. */
+static void note_error(relmq__recorder *r, int64_t began_ms, const relmq_error *err)
+{
+	if (!needs_session(r, began_ms))
+		pause_recording(r, began_ms, err);
 }
 
 static relmq__failure failure_of(const relmq_delivery *d)
@@ -54,6 +59,18 @@ static relmq__failure failure_of(const relmq_delivery *d)
 	return f;
 }
 
+/* Counts the session of a failed write once. A server that is away opens no new session, so an outage costs one. If new
+ * sessions are lost too, a trigger, a proxy or a tool that kills sessions may stop this statement alone. */
+static bool loses_every_session(relmq__recorder *r)
+{
+	if (r->db->class == RELMQ__DB_RECONNECT && r->db->mysql != NULL &&
+	    mysql_thread_id(r->db->mysql) != r->lost.id) {
+		r->lost.id = mysql_thread_id(r->db->mysql);
+		r->lost.count++;
+	}
+	return r->lost.count >= LOST_SESSIONS_MAX;
+}
+
 /* Fails only for lack of a session. */
 static relmq_code record(relmq__recorder *r, const relmq__failure *failures, size_t count, relmq_error *err)
 {
@@ -61,9 +78,11 @@ static relmq_code record(relmq__recorder *r, const relmq__failure *failures, siz
 	if (count == 0 || began_ms < r->from_ms)
 		return RELMQ_OK;
 	relmq_code code = relmq__failure_write(r->db, failures, count, err);
-	if (code == RELMQ_OK || (code == RELMQ_EDB && needs_session(r, began_ms)))
+	if (code == RELMQ_EDB && needs_session(r, began_ms) && !loses_every_session(r))
 		return code;
-	pause_recording(r, began_ms, err);
+	r->lost.count = 0;
+	if (code != RELMQ_OK)
+		pause_recording(r, began_ms, err);
 	return RELMQ_OK;
 }
 
@@ -102,7 +121,7 @@ void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list)
 	relmq_error err;
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms >= r->from_ms && relmq__failure_move(r->db, list, RELMQ__FAILURE_DONE, "NOW(6)", &err) != RELMQ_OK)
-		pause_recording(r, began_ms, &err);
+		note_error(r, began_ms, &err);
 	relmq__failure_list_free(list);
 }
 
@@ -116,7 +135,7 @@ MYSQL_RES *relmq__recorded_waiting(
 	if (began_ms >= r->from_ms &&
 	    relmq__failure_read_waiting(r->db, consumer, queue, ids, any_in_table, &rows, &err) == RELMQ_EDB &&
 	    r->db->class != RELMQ__DB_PERMANENT)
-		pause_recording(r, began_ms, &err);
+		note_error(r, began_ms, &err);
 	return rows;
 }
 
@@ -127,7 +146,7 @@ MYSQL_RES *relmq__recorded_parked(relmq__recorder *r, const char *queue, int mos
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms >= r->from_ms && relmq__failure_read_parked(r->db, queue, most, &rows, &err) == RELMQ_EDB &&
 	    r->db->class != RELMQ__DB_PERMANENT)
-		pause_recording(r, began_ms, &err);
+		note_error(r, began_ms, &err);
 	return rows;
 }
 
@@ -138,7 +157,7 @@ bool relmq__recorded_failure(relmq__recorder *r, const relmq_delivery *d)
 	int64_t began_ms = relmq__now_ms();
 	if (began_ms >= r->from_ms &&
 	    relmq__failure_exists(r->db, d->consumer, relmq__delivery_id_bytes(d), &exists, &err) != RELMQ_OK)
-		pause_recording(r, began_ms, &err);
+		note_error(r, began_ms, &err);
 	return exists;
 }
 

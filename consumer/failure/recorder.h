@@ -12,10 +12,14 @@ typedef struct relmq__recorder {
 	atomic_bool *error_logged;                /* shared by the recorders of a consumer */
 	relmq__db *db;
 	int64_t from_ms; /* after an error, nothing is written until then */
+	struct {         /* the sessions in a row that were lost at a write */
+		unsigned count;
+		unsigned long id; /* mysql_thread_id() of the last one */
+	} lost;
 } relmq__recorder;
 
 /** Writes the row of a delivery whose verdict is RETRY or REJECT. Fails only if the session is lost or its server is
- *  read-only. `err` must not be NULL. */
+ *  read-only, and not for the third lost session in a row. `err` must not be NULL. */
 RELMQ_CHECK relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, relmq_error *err);
 /** Records the messages that failed and stay in message_deferred, for `first` and all key batches linked behind it.
  *  Each key batch is recorded once. */

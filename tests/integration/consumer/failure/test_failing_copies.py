@@ -224,6 +224,60 @@ class WithBroker(WithoutBroker):
         self.until_parked(2)
         self.assertEqual(self.sql("SELECT COUNT(*) FROM message_failure WHERE state = 2"), "2")
 
+    def lose_sessions_at_the_record(self, count):
+        """The first `count` writes to message_failure get the error of a server that shuts down."""
+        self.configure(consumer={"workers": 1})
+        self.sql("CREATE TABLE writes (id SERIAL) ENGINE=MyISAM")
+        self.rows("CREATE TRIGGER lose BEFORE INSERT ON message_failure FOR EACH ROW BEGIN"
+                  f" INSERT INTO writes () VALUES (); IF (SELECT COUNT(*) FROM writes) <= {count} THEN"
+                  " SIGNAL SQLSTATE '08S01' SET MYSQL_ERRNO = 1053; END IF; END")
+
+    def test_a_parking_is_recorded_in_the_third_session(self):
+        self.use(max_attempts=1)
+        self.lose_sessions_at_the_record(2)
+        self.write()
+        self.start("relmq", "run")
+        self.until_parked()
+        self.assertEqual(self.sql("SELECT failures, state FROM message_failure"), "1 2")
+
+    def test_a_record_that_loses_every_session_stops_no_message(self):
+        self.use(max_attempts=1)
+        self.lose_sessions_at_the_record(1000)
+        self.write()
+        self.start("relmq", "run")
+        self.until_parked()
+        self.assertEqual(self.sql("SELECT COUNT(*) FROM writes"), "3")
+
+    def test_a_record_that_loses_every_session_ends_the_calls_of_a_held_key(self):
+        service = Service("http")
+        self.addCleanup(service.close)
+        service.follow(lambda _: 500)
+        self.use(handler=service.handler(), tier="1h", on_retry="hold_key")
+        self.write(key="key")
+        daemon = self.start("relmq", "run")
+        self.until_sql("SELECT failures FROM message_failure", "1")
+        self.stop(daemon)
+        self.lose_sessions_at_the_record(1000)
+        self.relmq("waiting", "retry", "--all", "--yes")
+        self.start("relmq", "run")
+        self.until_parked()
+        self.assertEqual([call.attempt for call in service.calls], [1, 2, 2, 2])
+
+    def test_failed_calls_that_end_together_are_recorded_after_one_lost_session(self):
+        service = Service("http")
+        self.addCleanup(service.close)
+        service.follow(lambda _: 500)
+        self.use(handler=service.handler(), max_attempts=1, batch_max=10)
+        self.lose_sessions_at_the_record(1)
+        self.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES " +
+                 ", ".join(f"('m{n}', 'job', '[]')" for n in range(10)))
+        relay = self.start("relmq-publisher")
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", "0")
+        self.stop(relay)
+        self.start("relmq-consumer")
+        self.until_parked(10)
+        self.assertEqual(self.sql("SELECT COUNT(*) FROM message_failure WHERE state = 2"), "10")
+
     @gate
     def test_a_copy_runs_after_a_purge_of_the_parking_queue(self):
         self.park_some_time_ago()
