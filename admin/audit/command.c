@@ -21,7 +21,7 @@ static bool is_judged(const relmq__snapshot *s, int64_t until_us)
 }
 
 /* Returns whether no message is missing or unjudged. */
-static bool print_queues(const relmq__snapshot *s)
+static bool print_queues(const relmq__snapshot *s, int64_t until_us)
 {
 	const relmq__seen_queue *q;
 	size_t count = 0;
@@ -31,8 +31,11 @@ static bool print_queues(const relmq__snapshot *s)
 		relmq__cell_print_whole(stdout, q->name, strlen(q->name));
 		(void) printf("%s%s: ", q->audit.service[0] != '\0' ? " at service " : "", q->audit.service);
 		relmq__cell_print_whole(stdout, said.text, strlen(said.text));
+		bool is_late = q->audit.until_us < until_us;
+		if (is_late && q->audit.until_us != 0 && q->audit.missing == 0 && q->audit.part.known)
+			(void) printf("; later messages are not judged yet: run `relmq audit` again");
 		(void) printf("\n");
-		whole = whole && q->audit.missing == 0 && q->audit.unjudged == 0;
+		whole = whole && !is_late && q->audit.missing == 0 && q->audit.unjudged == 0;
 		count++;
 	}
 	if (count == 0)
@@ -66,7 +69,8 @@ static bool print_services(relmq__service_answer *all, size_t count)
 }
 
 /* A missing message is named after the lag, the grace, and two reports of each consumer. The command waits a little
- * longer than that, counted from when the rounds have caught up. */
+ * longer than that, counted from when the rounds have caught up. Its last round begins after that time, however slow
+ * the rounds are. */
 int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 {
 	(void) a;
@@ -78,22 +82,23 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 	relmq__services_ask_all(services, s, RELMQ__ASK_STATUS, NULL);
 	int64_t wait_ms = (2 * RELMQ__AUDIT_LAG_US + RELMQ__AUDIT_GRACE_US(s)) / 1000 +
 	    2 * s->consumer.report_interval_ms + 2000 + (s->service_count > 0 ? 2 * s->serve.cache_ms : 0);
-	int64_t end_ms = relmq__now_ms() + wait_ms;
+	int64_t end_ms = INT64_MAX;
 	relmq__snapshot *now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING);
 	int64_t began_us = now != NULL ? now->clock_us : 0;
 	bool ends = false;
 	while (now != NULL && !ends && run_rounds(now, services, &round, &err) == RELMQ_OK) {
+		bool was_last = !round.behind && now->began_ms >= end_ms;
 		relmq__snapshot_free(now);
-		if (round.behind)
+		if (round.behind || end_ms == INT64_MAX)
 			end_ms = relmq__now_ms() + wait_ms;
-		else
+		if (!round.behind)
 			(void) poll(NULL, 0, (int) (RELMQ__AUDIT_LAG_US / 5000));
 		now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING);
-		ends = now != NULL && now->tables.known && (is_judged(now, began_us) || relmq__now_ms() >= end_ms);
+		ends = now != NULL && now->tables.known && (is_judged(now, began_us) || was_last);
 	}
-	int status = !ends ? relmq__program_fail("audit: %s", now != NULL ? err.text : "out of memory")
-	    : print_queues(now) && is_judged(now, began_us) ? RELMQ__EXIT_OK
-	                                                    : RELMQ__EXIT_FAILED;
+	int status = !ends                ? relmq__program_fail("audit: %s", now != NULL ? err.text : "out of memory")
+	    : print_queues(now, began_us) ? RELMQ__EXIT_OK
+	                                  : RELMQ__EXIT_FAILED;
 	relmq__snapshot_free(now);
 	return print_services(services, s->service_count) ? status : RELMQ__EXIT_FAILED;
 }

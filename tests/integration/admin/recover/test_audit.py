@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import signal
 import sys
 
 import pika
@@ -235,14 +236,36 @@ class Losses(Audited):
         self.start("relmq-consumer")
         self.until_sql("SELECT missing FROM relmq_audit", 36 * 36)
 
-    def test_without_a_broker_deleted_rows_are_named(self):
+    def send_without_a_broker(self):
         self.sql("DELETE FROM relmq_layout; DELETE FROM relmq_broker")
         self.without_broker()
         self.relmq("setup")
         self.send([1, 2, 3])
+
+    def test_without_a_broker_deleted_rows_are_named(self):
+        self.send_without_a_broker()
         self.sql("DELETE FROM message_deferred WHERE msg_id = 'm2'")
         self.assertIn("orders: 1 missing", self.audit(1))
         self.assertEqual(self.sql(MISSING), "m2")
+
+    def test_a_command_that_was_held_up_beyond_its_wait_still_names_the_loss(self):
+        self.configure(consumer={"report_interval": "100ms"})
+        self.send_without_a_broker()
+        self.sql("DELETE FROM message_deferred WHERE msg_id = 'm2'")
+        command = self.start("relmq", "audit", fail="audit.lag_ms=1000")  # waits for 6.2 s
+        self.until_count("message_sought", 1)
+        command.send_signal(signal.SIGSTOP)
+        self.until_sql(f"SELECT NOW(6) > '{self.sql('SELECT NOW(6)')}' + INTERVAL 7 SECOND", 1)
+        command.send_signal(signal.SIGCONT)
+        self.until_logged(command, "orders: 1 missing")
+
+    def test_a_command_that_cannot_judge_the_newest_messages_says_so(self):
+        self.configure(consumer={"report_interval": "100ms"})
+        self.send_without_a_broker()
+        self.assertNotIn("not judged", self.audit(0))
+        hung_round = self.enterContext(self.database.session())
+        hung_round.sql("DO GET_LOCK(LEFT(CONCAT('relmq.audit.', SHA2(DATABASE(), 256)), 64), 0)")
+        self.assertRegex(self.audit(1), "orders: all accounted for up to .*; later messages are not judged yet")
 
 
 class BesideParked(Audited):
