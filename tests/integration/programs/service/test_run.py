@@ -86,7 +86,10 @@ class Running(Managed):
         daemon = self.run_connected()
         jobs = "relay wire consumer worker failures scheduler reporter inspector watcher alerts reload health"
         self.until(lambda: {f"relmq/{job}" for job in jobs.split()} - set(names()), set())
-        self.until(lambda: [name for name in names() if not name.startswith(("relmq/", "MHD-"))], ["relmq"])
+        unnamed = ["relmq"]
+        if "libtsan" in Path(f"/proc/{daemon.pid}/maps").read_text():
+            unnamed.append("relmq")  # the thread sanitizer's own thread
+        self.until(lambda: [name for name in names() if not name.startswith(("relmq/", "MHD-"))], unnamed)
 
     def test_a_plugin_finds_the_library_in_this_program_too(self):
         self.sql("CREATE TABLE effects (id VARCHAR(64), `key` VARCHAR(64), body BLOB, attempt INT)")
@@ -138,6 +141,7 @@ class Running(Managed):
         self.assertEqual(self.leases(), "0")
 
     def test_the_relay_does_not_wait_for_the_consumer_and_a_second_signal_for_nobody(self):
+        self.env["TSAN_OPTIONS"] = "report_thread_leaks=0"  # the second signal ends the process, and joins no thread
         daemon = self.stuck_in_a_handler("10m")
         self.until(lambda: "relay: stopped" in daemon.log() and "STOPPING=1" in daemon.lines)
         self.until(lambda: daemon.send_signal(signal.SIGINT) or daemon.poll() is not None)
