@@ -23,11 +23,13 @@ static bool needs_session(const relmq__recorder *r, int64_t began_ms)
 	return r->db->class == RELMQ__DB_FAIL_OVER || (r->db->class == RELMQ__DB_RECONNECT && !may_be_lock);
 }
 
+/* A lost session also fails the message's next statement, so that pause must last until the message is tried again. */
 static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_error *err)
 {
 	int64_t now_ms = relmq__now_ms();
 	relmq__db_class class = r->db->class;
-	r->from_ms = now_ms + relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
+	int64_t rest_ms = needs_session(r, began_ms) ? REST_MAX_MS : REST_FACTOR * (now_ms - began_ms);
+	r->from_ms = now_ms + relmq__earlier(rest_ms, REST_MAX_MS);
 	if (!atomic_exchange(r->error_logged, true))
 		LOG_INFO("worker", "messages go on, but relmq trace will miss failures: %s%s", err->text,
 		    class == RELMQ__DB_PERMANENT ? "; run relmq migrate, and check the account's rights" : "");

@@ -114,6 +114,19 @@ class WithoutBroker(Copies):
         self.start("relmq-consumer")
         self.until_parked()
 
+    def test_a_record_that_ends_every_session_ends_the_calls(self):
+        """Without a broker, the parking needs a session too, so the message is run once more after the third loss."""
+        service = Service("http")
+        self.addCleanup(service.close)
+        service.follow(lambda _: 500)
+        self.configure(consumer={"workers": 1})
+        self.use(handler=service.handler(), max_attempts=1)
+        self.sql("CREATE TRIGGER lose BEFORE INSERT ON message_failure FOR EACH ROW KILL CONNECTION_ID()")
+        self.write()
+        self.start("relmq", "run")
+        self.until_parked()
+        self.assertEqual(len(service.calls), 1 if "rabbitmq" in self.servers else 4)
+
     def test_another_payload_runs_and_so_does_a_copy_after_a_drop(self):
         self.use(max_attempts=1)
         self.start("relmq", "run")
