@@ -65,7 +65,7 @@ static const relmq__command commands[] = {
 	    .options = relmq__usage_restored_options, .no_operands = true },
 	{ "audit", NULL,
 	    "compare the sent messages with what the consumers have got, as relmq serve does; needs \"audit\": true. Takes "
-	    "up to a minute. Exit 1 when messages are missing, or that is not known",
+	    "about a minute with the default intervals. Exit 1 when messages are missing, or that is not known",
 	    .run = relmq__admin_audit, .no_operands = true },
 	{ "resend", "[OPTION]...",
 	    "find sent messages that never took effect, and send them again; needs publisher.keep_sent",

@@ -25,6 +25,7 @@ typedef struct relmq__round {
 	int64_t budget_ms;   /* after this time, a queue gets only one page of each kind */
 	int64_t patience_ms; /* an obstacle is stored only if the queue is not accounted for up to so long ago */
 	bool behind;         /* result: the time did not suffice */
+	bool skipped;        /* result: another process holds the audit's lock */
 	/* NULL: audits the queues of this database. Else those in this answer to RELMQ__ASK_STATUS, whose `why` is set if
 	 * the service fails in the round. */
 	relmq__service_answer *service;

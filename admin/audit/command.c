@@ -21,7 +21,7 @@ static bool is_judged(const relmq__snapshot *s, int64_t until_us)
 }
 
 /* Returns whether no message is missing or unjudged. */
-static bool print_queues(const relmq__snapshot *s, int64_t until_us)
+static bool print_queues(const relmq__snapshot *s, int64_t until_us, const relmq__round *last)
 {
 	const relmq__seen_queue *q;
 	size_t count = 0;
@@ -33,7 +33,8 @@ static bool print_queues(const relmq__snapshot *s, int64_t until_us)
 		relmq__cell_print_whole(stdout, said.text, strlen(said.text));
 		bool is_late = q->audit.until_us < until_us;
 		if (is_late && q->audit.until_us != 0 && q->audit.missing == 0 && q->audit.part.known)
-			(void) printf("; later messages are not judged yet: run `relmq audit` again");
+			(void) printf("; later messages are not judged yet%s run `relmq audit` again",
+			    last->skipped ? ", and another process is auditing: check `relmq serve`, and" : ":");
 		(void) printf("\n");
 		whole = whole && !is_late && q->audit.missing == 0 && q->audit.unjudged == 0;
 		count++;
@@ -96,9 +97,9 @@ int relmq__admin_audit(const relmq__settings *s, const relmq__args *a)
 		now = relmq__snapshot_take(s, RELMQ__COUNT_NOTHING);
 		ends = now != NULL && now->tables.known && (is_judged(now, began_us) || was_last);
 	}
-	int status = !ends                ? relmq__program_fail("audit: %s", now != NULL ? err.text : "out of memory")
-	    : print_queues(now, began_us) ? RELMQ__EXIT_OK
-	                                  : RELMQ__EXIT_FAILED;
+	int status = !ends ? relmq__program_fail("audit: %s", now != NULL ? err.text : "out of memory")
+	    : print_queues(now, began_us, &round) ? RELMQ__EXIT_OK
+	                                          : RELMQ__EXIT_FAILED;
 	relmq__snapshot_free(now);
 	return print_services(services, s->service_count) ? status : RELMQ__EXIT_FAILED;
 }

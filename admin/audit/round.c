@@ -426,6 +426,7 @@ relmq_code relmq__audit_round(const relmq__snapshot *s, relmq__round *round, rel
 	relmq_code code = relmq__db_open_any(&a->db, &s->settings->mysql, LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK)
 		code = relmq__lock_take(&a->db, lock, 0, &mine, err);
+	round->skipped = !mine;
 	if (code == RELMQ_OK && mine)
 		code = audit_queues(a, err);
 	if (mine && a->db.mysql != NULL)

@@ -120,8 +120,8 @@ static void audit(watcher *w, const relmq__snapshot *s)
 	if (!s->settings->audit || !s->tables.known || s->read_only)
 		return;
 	relmq_error err = RELMQ_ERROR_INIT;
-	relmq__round round = { relmq__earlier(s->settings->alerts.interval_ms, ROUND_MS), relmq__audit_patience_ms(s),
-		false, NULL };
+	relmq__round round = { .budget_ms = relmq__earlier(s->settings->alerts.interval_ms, ROUND_MS),
+		.patience_ms = relmq__audit_patience_ms(s) };
 	bool failed = relmq__audit_round(s, &round, &err) != RELMQ_OK;
 	if (failed && !w->cannot_audit)
 		LOG_WARN("serve", "the audit does not move on: %s", err.text);

@@ -265,7 +265,7 @@ class Losses(Audited):
         self.assertNotIn("not judged", self.audit(0))
         hung_round = self.enterContext(self.database.session())
         hung_round.sql("DO GET_LOCK(LEFT(CONCAT('relmq.audit.', SHA2(DATABASE(), 256)), 64), 0)")
-        self.assertRegex(self.audit(1), "orders: all accounted for up to .*; later messages are not judged yet")
+        self.assertRegex(self.audit(1), "orders: all accounted for .* not judged yet, and another process is auditing")
 
 
 class BesideParked(Audited):
