@@ -302,6 +302,8 @@ static relmq_code declare(relmq__setup *u, const relmq__dlx_queue *q, relmq_erro
 			return code;
 		if (!part.foreign && !u->dry_run && relmq__ladder_create_part(&u->conn, &part, err) != RELMQ_OK)
 			return err->code;
+		if (!part.foreign && strcmp(part.name, q->queue) == 0)
+			u->is_made[q - u->ladders] = true;
 		relmq__setup_say(u, !part.foreign, "queue", part.name,
 		    part.foreign ? "missing; run `relmq setup` again when its own program has declared it" : "created");
 		RELMQ_FAIL_POINT("setup.queue_declared");

@@ -19,7 +19,8 @@ typedef struct relmq__setup {
 	relmq__dlx_queue *ladders; /* a copy of dlx.queues, whose `partitions` are raised to those that exist */
 	bool dry_run, force, prune, binds_now, moves_outbox;
 	relmq__home_wish wish;
-	relmq__home *homes; /* for each entry of consumer.queues */
+	relmq__home *homes;                  /* for each entry of consumer.queues */
+	bool is_made[2 * RELMQ__QUEUES_MAX]; /* for each of `ladders`: this run has made the work queue in RabbitMQ */
 	relmq__db db;
 	relmq__broker_row choice; /* `choice`, `rows` and `bindings` are as before any change */
 	relmq__queue_rows rows;
@@ -114,6 +115,10 @@ void relmq__setup_tell_of_names(const relmq__setup *u);
 /** With RabbitMQ a queue's first consumer records its name. But a shared name must be known also if a deploy is rolled
  *  back before that. Call when the queues have their rows. */
 bool relmq__setup_record_shared_names(relmq__setup *u);
+/** For a queue that this run has made, before it gets its name: takes over the retention that is recorded for that name.
+ *  Otherwise the next consumer would count all ids before the inbox's oldest as forgotten. */
+RELMQ_CHECK relmq_code relmq__setup_inherit_retention(
+    relmq__setup *u, const relmq__consumer_queue *q, relmq_error *err);
 
 /* --- no_broker.c and way_back.c: `err` is required, and the caller reports it ---------------- */
 

@@ -5,6 +5,7 @@
 #include "admin/setup/broker.h"
 #include "program/program.h"
 #include "records/queue_write.h"
+#include "records/retention.h"
 
 /* Are the recorded bindings of `other` those of the entry, which itself has none yet? */
 static bool inherits_bindings(const relmq__bindings *all, const relmq__consumer_queue *q, const char *other)
@@ -55,6 +56,22 @@ void relmq__setup_tell_of_names(const relmq__setup *u)
 	}
 }
 
+relmq_code relmq__setup_inherit_retention(relmq__setup *u, const relmq__consumer_queue *q, relmq_error *err)
+{
+	relmq__retention kept;
+	const char *queue = q->queue, *other = sharer_of(u, q);
+	if (other == NULL || relmq__queue_rows_find(&u->rows, queue) != NULL)
+		return RELMQ_OK;
+	relmq_code code = relmq__setup_session(u, err);
+	if (code == RELMQ_OK)
+		code = relmq__retention_read(&u->db, u->settings, other, &kept, err);
+	if (code != RELMQ_OK || !kept.recorded)
+		return code;
+	code = relmq__queue_row_add(&u->db, NULL, relmq__settings_dlx(u->settings, queue), err);
+	return code == RELMQ_OK ? relmq__queues_set_retention(&u->db, &queue, 1, kept.ms, kept.forgotten_us, err)
+	                        : code;
+}
+
 static relmq_code record_name(relmq__setup *u, const char *queue, const char *name, relmq_error *err)
 {
 	const relmq__queue_row *row = relmq__queue_rows_find(&u->rows, queue);
@@ -72,7 +89,9 @@ bool relmq__setup_record_shared_names(relmq__setup *u)
 	relmq_code code = RELMQ_OK;
 	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {
 		const char *other = u->dry_run ? NULL : sharer_of(u, q);
-		if (other != NULL && (code = record_name(u, other, q->name, &err)) == RELMQ_OK)
+		if (other != NULL && u->is_made[relmq__settings_dlx(u->settings, q->queue) - u->ladders])
+			code = relmq__setup_inherit_retention(u, q, &err);
+		if (code == RELMQ_OK && other != NULL && (code = record_name(u, other, q->name, &err)) == RELMQ_OK)
 			code = record_name(u, q->queue, q->name, &err);
 	}
 	return relmq__setup_rows_written(code, "the queues' names", &err);

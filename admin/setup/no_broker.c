@@ -36,7 +36,10 @@ static relmq_code set_up_queue(relmq__setup *u, const char *queue, const relmq__
 		    queue, row->inbox, inbox);
 	if (code != RELMQ_OK || used != 0)
 		return code;
-	code = u->dry_run ? RELMQ_OK : relmq__queue_row_add_named(&u->db, queue, inbox, true, err);
+	if (!u->dry_run && consumed != NULL)
+		code = relmq__setup_inherit_retention(u, consumed, err);
+	if (!u->dry_run && code == RELMQ_OK)
+		code = relmq__queue_row_add_named(&u->db, queue, inbox, true, err);
 	(void) snprintf(how, sizeof(how), "its name is now %s", inbox);
 	if (code == RELMQ_OK)
 		relmq__setup_say(u, true, "queue", queue, row == NULL ? "created" : how);

@@ -75,6 +75,32 @@ class Retention(Shop):
         self.consume("30d")  # the first record cannot vouch for the time before the oldest id
         self.assertEqual(self.resent(), ["m1"])
 
+    def rename(self):
+        """The inbox's oldest id is younger than m3, and only the old queue's row tells that m5 is too old."""
+        self.consume("4d")
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'orders', msg_id = 'oldest', processed_at = {DAYS_AGO % 2}")
+        self.were_sent([1, 3, 5])
+        self.keep("30d", "orders2", name="orders")
+        self.relmq("queue", "retire", "orders", "--to", "orders2", "--yes")
+        self.consume("30d", "orders2", name="orders")
+        self.assertEqual(self.resent(), ["m1", "m3"])
+
+    def test_a_renamed_queue_remembers_as_much_as_before(self):
+        self.rename()
+
+    def test_a_renamed_queue_without_a_broker_remembers_as_much_as_before(self):
+        self.sql("DELETE FROM relmq_layout; DELETE FROM relmq_broker")
+        self.without_broker()
+        self.rename()
+
+    def test_a_queue_that_an_unknown_consumer_may_have_had_inherits_no_retention(self):
+        self.consume("4d")
+        self.keep("4d", "orders2", name="orders")
+        self.sql("DELETE FROM relmq_layout WHERE queue = 'orders2'")  # as releases before 0.4.0 leave a queue
+        self.relmq("setup")
+        self.assertEqual(self.sql("SELECT inbox, inbox_retention_ms IS NULL FROM relmq_layout WHERE queue = 'orders2'"),
+                         "orders 1")
+
     def test_a_queue_purges_no_id_that_another_with_its_name_still_needs(self):
         self.consume("4d", name="shared")
         self.sql("INSERT INTO message_inbox (consumer, msg_id, processed_at)"
