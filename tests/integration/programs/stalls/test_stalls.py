@@ -108,10 +108,11 @@ class LeasesAhead(Shop):
         self.configure(publisher={"lease": "10m"})
         self.relay()
         self.until(lambda: self.number("SELECT COUNT(report) FROM outbox_relay"))
-        before = self.sql("SELECT * FROM outbox_lease").split()
+        leases = "SELECT shard, owner, epoch FROM outbox_lease WHERE expires_at > NOW() + INTERVAL 5 MINUTE"
+        before = self.rows(leases)  # without the times, which the first relay may still renew
         self.configure(publisher={"lease": "1s"})
         self.daemon("relmq-publisher", says="no shard is free")
-        self.assertEqual(self.sql("SELECT * FROM outbox_lease").split(), before)
+        self.assertEqual((len(before), self.rows(leases)), (16, before))
         self.stop_all()
 
     def test_held_keys(self):
