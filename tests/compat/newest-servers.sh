@@ -15,4 +15,5 @@ die() {
 
 adjust_root() { printf '127.0.0.1 localhost\n::1 localhost\n' >"$1/etc/hosts"; }
 
-print_root newest-servers sid --variant=essential --include=rabbitmq-server,mysql-server-core,mysql-client-core
+print_root newest-servers sid --variant=essential \
+	--include=rabbitmq-server,mysql-server-core,mysql-client-core,libeatmydata1
