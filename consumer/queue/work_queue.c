@@ -73,6 +73,7 @@ void relmq__work_queue_begin(relmq__work_queue *q, unsigned index, const relmq__
 	relmq__repeats_init(&q->answer_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->defer_log, RELMQ_LOG_INFO, "worker");
 	relmq__repeats_init(&q->pause_log, RELMQ_LOG_WARN, "worker");
+	relmq__repeats_init(&q->ended_log, RELMQ_LOG_ERROR, "worker");
 }
 
 void relmq__work_queue_end(relmq__work_queue *q)
@@ -86,6 +87,7 @@ void relmq__work_queue_end(relmq__work_queue *q)
 	relmq__repeats_end(&q->answer_log);
 	relmq__repeats_end(&q->defer_log);
 	relmq__repeats_end(&q->pause_log);
+	relmq__repeats_end(&q->ended_log);
 }
 
 void relmq__work_queue_tick_logs(relmq__work_queue *q)
@@ -96,6 +98,7 @@ void relmq__work_queue_tick_logs(relmq__work_queue *q)
 	relmq__repeats_tick(&q->answer_log);
 	relmq__repeats_tick(&q->defer_log);
 	relmq__repeats_tick(&q->pause_log);
+	relmq__repeats_tick(&q->ended_log);
 }
 
 void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes)

@@ -87,7 +87,7 @@ typedef struct relmq__work_queue {
 	_Atomic unsigned deferred_version; /* rises when a list may have begun that a worker does not know of */
 	atomic_bool has_deferred_keys; /* a worker has seen rows in message_deferred; the key scheduler clears this */
 	relmq__partitioning partitioning;
-	relmq__repeats retry_log, failure_log, parking_log, answer_log, pause_log, defer_log;
+	relmq__repeats retry_log, failure_log, parking_log, answer_log, pause_log, defer_log, ended_log;
 } relmq__work_queue;
 
 /** Takes the rules from `entry`, which is one of s->consumer.queues and is borrowed. RELMQ_ECONFIG. */

@@ -32,12 +32,12 @@ bool relmq__transaction_lost(relmq__transaction *t, relmq_error *err)
 static void note_end(relmq__transaction *t, const relmq_delivery *d, const char *how)
 {
 	relmq__tally_ended(t->tally, d, false);
-	if (atomic_exchange(&t->queue->single_runs, SINGLE_RUNS) <= 0)
-		LOG_ABOUT(d->msg, d->queue,
-		    LOG_ERROR("worker",
-		        "queue %s: the handler %s the transaction it was given (message %s), which can double an"
-		        " effect: remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, or what swallows a deadlock",
-		        d->queue, how, relmq_delivery_id(d)));
+	atomic_store(&t->queue->single_runs, SINGLE_RUNS);
+	LOG_ABOUT(d->msg, d->queue,
+	    relmq__repeats_log(&t->queue->ended_log,
+	        "queue %s: the handler %s the transaction it was given (message %s), which can double an"
+	        " effect: remove its COMMIT, ROLLBACK, START TRANSACTION or DDL, or what swallows a deadlock",
+	        d->queue, how, relmq_delivery_id(d)));
 }
 
 void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened)
@@ -75,7 +75,7 @@ static relmq_code restore_session(relmq__transaction *t, bool succeeded, relmq_e
 	if (code != RELMQ_OK || !t->db->state.changed || is_batch_function(t))
 		return code;
 	atomic_store(&t->queue->single_runs, SINGLE_RUNS);
-	if (!atomic_exchange(&h->changes_session, true))
+	if (!t->cursor.ended && !atomic_exchange(&h->changes_session, true)) /* MySQL flags a COMMIT as a change too */
 		LOG_WARN("worker",
 		    "queue %s: the handler changes its session, so each message gets a transaction of its own, which is"
 		    " slower; for batches, remove SET, PREPARE and temporary tables from its routines, triggers or code",

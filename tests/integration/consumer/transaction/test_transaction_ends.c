@@ -108,6 +108,12 @@ Test(transaction_ends, a_plain_commit_is_a_problem_until_an_hour_after_the_consu
 	cr_expect(is_reported());
 }
 
+Test(transaction_ends, a_commit_is_logged_also_if_the_procedure_changes_its_session, GATE)
+{
+	proc p = start_procedure("SET SESSION sql_mode = 'ANSI'; COMMIT");
+	expect_none_lost(&p, 0, "the handler ended the transaction");
+}
+
 /* DDL commits even when it fails. */
 Test(transaction_ends, a_plugin_fails_in_ddl, GATE)
 {
