@@ -115,7 +115,7 @@ void relmq__setup_tell_of_names(const relmq__setup *u);
 /** With RabbitMQ a queue's first consumer records its name. But a shared name must be known also if a deploy is rolled
  *  back before that. Call when the queues have their rows. */
 bool relmq__setup_record_shared_names(relmq__setup *u);
-/** For a queue that this run has made, before it gets its name: takes over the retention that is recorded for that name.
+/** For a queue that this run has made, before it gets its name: takes over the retention recorded for that name.
  *  Otherwise the next consumer would count all ids before the inbox's oldest as forgotten. */
 RELMQ_CHECK relmq_code relmq__setup_inherit_retention(
     relmq__setup *u, const relmq__consumer_queue *q, relmq_error *err);
