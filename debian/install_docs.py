@@ -40,7 +40,8 @@ def copy_pages(manual: Path, data: Path) -> None:
 
 def write_moved_pages(manual: Path) -> None:
     """Released programs and headers name pages that have moved since. Each gets a page that links to its successor."""
-    for line in Path("packaging/released_paths.txt").read_text("utf-8").splitlines():
+    paths = Path("packaging/released_paths.txt")  # the first release has none, and is packaged with this script too
+    for line in paths.read_text("utf-8").splitlines() if paths.exists() else ():
         if moved := re.fullmatch(r"([^#\s]+)#?(\S*) (\S+)", line):
             page, title = manual / moved[1], (moved[2] or "moved").capitalize()
             link = os.path.relpath(manual / moved[3], page.parent)
