@@ -14,6 +14,7 @@
 #define NOW_US   US("UTC_TIMESTAMP(6)")
 #define UNTIL_US "COALESCE(" US("forgotten_until") ", 0)"
 #define SHORTEST "MIN(NULLIF(inbox_retention_ms, 0))"
+#define KEPT_MS  "IF(inbox_retention_ms = 0, 9223372036854775807, inbox_retention_ms)" /* INT64_MAX: for ever */
 /* SQL: all consumers of the queue record their retention. One that does not may purge by another retention. Its report
  * reveals that consumer, or after a clean stop, a message that was finished long after the last recording. */
 #define IS_RECORDED                                                                                       \
@@ -24,22 +25,22 @@
 relmq_code relmq__retention_read(
     relmq__db *db, const relmq__settings *s, const char *queue, relmq__retention *out, relmq_error *err)
 {
-	enum { RECORDED, MS, OTHERS_MS, FORGOTTEN_US, COLUMNS };
-	int64_t n[COLUMNS] = { 0 }, own_ms = s->consumer.inbox_retention_ms;
+	enum { RECORDED, MS, OTHERS_MS, OWN_MS, FORGOTTEN_US, COLUMNS };
+	int64_t n[COLUMNS] = { 0 }, configured_ms = s->consumer.inbox_retention_ms;
 	MYSQL_RES *res = NULL;
 	relmq_code code = relmq__db_askf(db, &res, err,
 	    "SELECT MIN(" IS_RECORDED "), " SHORTEST ","
-	    " MAX(IF(queue = %s:bytes, 0, IF(inbox_retention_ms = 0, %lld, inbox_retention_ms))),"
+	    " MAX(IF(queue = %s:bytes, 0, " KEPT_MS ")), MAX(IF(queue = %s:bytes, " KEPT_MS ", 0)),"
 	    " GREATEST(MAX(" UNTIL_US "), COALESCE(" NOW_US " - 900 * " SHORTEST ", 0)) FROM relmq_layout l"
 	    " WHERE %s:bytes IN ('', queue) OR inbox = (SELECT inbox FROM relmq_layout WHERE queue = %s:bytes)",
-	    queue, (long long) INT64_MAX, queue, queue);
+	    queue, queue, queue, queue);
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(res) : NULL;
 	for (int i = 0; row != NULL && i < COLUMNS; i++)
 		n[i] = relmq__field_number(row[i]);
 	mysql_free_result(res);
-	*out = (relmq__retention){ n[RECORDED] != 0, n[MS], n[OTHERS_MS], n[FORGOTTEN_US] };
-	if (!out->recorded && own_ms > 0 && (out->ms == 0 || own_ms < out->ms))
-		out->ms = own_ms;
+	*out = (relmq__retention){ n[RECORDED] != 0, n[MS], n[OTHERS_MS], n[OWN_MS], n[FORGOTTEN_US] };
+	if (!out->recorded && configured_ms > 0 && (out->ms == 0 || configured_ms < out->ms))
+		out->ms = configured_ms;
 	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 }
 

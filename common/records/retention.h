@@ -9,6 +9,7 @@ typedef struct relmq__retention {
 	bool recorded;     /* all consumers of the queue record their retention; those before 0.5.0 do not */
 	int64_t ms;        /* the shortest retention; unless `recorded`, the configured one counts too. 0: for ever. */
 	int64_t others_ms; /* the longest retention of another queue; 0: none; INT64_MAX: for ever */
+	int64_t own_ms;    /* the retention in the queue's own row, with the same special values */
 	/* Since 1970. An id that was done earlier may be forgotten, or is in the last tenth of its retention. Unless
 	 * `recorded`, the true time may be later. */
 	int64_t forgotten_us;

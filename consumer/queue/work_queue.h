@@ -41,7 +41,8 @@ typedef struct relmq__work_queue {
 		atomic_bool renews_rows;   /* a consumer runs that does not read relmq_lease */
 		/* With cannot_answer: when the outbox left this virtual host, or 0. Older commands still run. */
 		_Atomic int64_t outbox_left_us;
-		/* The longest retention of the other queues that have this name in the inbox; INT64_MAX: for ever. */
+		/* The longest retention that another process has recorded for this name in the inbox, and that this one
+		 * has not replaced; INT64_MAX: for ever. */
 		_Atomic int64_t others_retention_ms;
 	} agreed;
 	_Atomic int64_t holds_commands_until_ms; /* renewed by each worker that holds one for agreed.cannot_answer */

@@ -23,7 +23,7 @@ enum {
 	RECORD_ROUNDS = 30  /* rounds between two writes of the retention to relmq_layout */
 };
 
-/* --- a pause by hand, and the rate ----------------------------------------------------------- */
+/* --- a pause by hand, the rate and the retention --------------------------------------------- */
 
 /* Sets `paused` before counting the deliveries. So a worker that has missed the flag still counts, by its delivery. */
 static void follow_pause(relmq__agreement_step *s)
@@ -52,6 +52,14 @@ static void share_rate(relmq__agreement_step *s)
 	if (relmq__call_rate_is_alone(&s->q->rate))
 		RELMQ__EXPLAIN(s,
 		    "it cannot write relmq_layout, so it uses only an equal share of the rate, even if others are idle");
+}
+
+static void explain_retention(relmq__agreement_step *s)
+{
+	int64_t ms = s->a->settings->consumer.inbox_retention_ms;
+	if (!s->state->wants.records_retention && ms > 0 && atomic_load(&s->q->agreed.others_retention_ms) > ms)
+		RELMQ__EXPLAIN(
+		    s, "it cannot write relmq_layout, so it keeps ids for the longer retention in that table");
 }
 
 /* --- a round --------------------------------------------------------------------------------- */
@@ -104,7 +112,8 @@ static relmq_code write_row(relmq__agreement_step *s, relmq_error *err)
 }
 
 /* Also learns the retention of other queues with the same name in the inbox, whose ids this process purges too.
- * While one of them collects copies of events, no id is purged: a rollback or a move may yet run those copies. */
+ * While one of them collects copies of events, no id is purged: a rollback or a move may yet run those copies.
+ * A process that cannot record its retention keeps the recorded one too, because `relmq resend` relies on that. */
 static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_rows *rows, relmq_error *err)
 {
 	relmq__retention found;
@@ -117,9 +126,11 @@ static relmq_code record_retention(relmq__agreement_step *s, const relmq__queue_
 	if (code == RELMQ_OK || refused) {
 		s->state->record_at_ms = s->a->began_ms + RECORD_ROUNDS * s->a->round_ms;
 		s->state->wants.records_retention = !refused;
-		atomic_store(&s->q->agreed.others_retention_ms,
-		    relmq__bindings_give_copies(s->q, rows, s->bindings) ? INT64_MAX : found.others_ms);
 	}
+	int64_t least_ms = code != RELMQ_OK && found.own_ms > found.others_ms ? found.own_ms : found.others_ms;
+	if (!s->state->records_alone || least_ms > 0) /* otherwise the read may have failed */
+		atomic_store(&s->q->agreed.others_retention_ms,
+		    relmq__bindings_give_copies(s->q, rows, s->bindings) ? INT64_MAX : least_ms);
 	return relmq__only_lost_session(s->db, code);
 }
 
@@ -179,6 +190,7 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 	s->state->wants.unacked_count = (int64_t) atomic_load(&s->q->unacked);
 	s->state->wants.holds_commands =
 	    atomic_load(&s->q->agreed.cannot_answer) && relmq__now_ms() < atomic_load(&s->q->holds_commands_until_ms);
+	explain_retention(s);
 	relmq__agree_on_values(s);
 	share_rate(s);
 	relmq__agree_on_outage(s, is_own);

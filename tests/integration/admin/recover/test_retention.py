@@ -109,6 +109,33 @@ class Retention(Shop):
         self.consume_until("message_inbox WHERE msg_id = 'a'", 0)
         self.assertEqual(self.sql("SELECT msg_id FROM message_inbox"), "b")
 
+    def keeps_the_recorded_retention(self):
+        """Returns the consumer, whose own retention would purge b, which `relmq resend` expects in the inbox."""
+        self.sql("INSERT INTO message_inbox (consumer, msg_id, processed_at)"
+                 f" VALUES ('orders', 'a', {DAYS_AGO % 5}), ('orders', 'b', {DAYS_AGO % 3})")
+        consumer = self.start("relmq-consumer")
+        self.until_count("message_inbox WHERE msg_id = 'a'", 0)
+        self.assertEqual(self.sql("SELECT msg_id FROM message_inbox"), "b")
+        return consumer
+
+    def test_a_consumer_that_may_not_record_its_retention_keeps_the_recorded_one(self):
+        self.consume("4d")
+        self.keep("1d")
+        self.sql("CREATE TRIGGER refuse BEFORE UPDATE ON relmq_layout FOR EACH ROW SET @missing = no_such_function()")
+        self.keeps_the_recorded_retention()
+        self.until(lambda: "keeps ids for the longer retention" in self.relmq("status", status=(0, 1)))
+
+    def test_a_consumer_keeps_the_recorded_retention_until_it_has_recorded_its_own(self):
+        self.consume("4d")
+        self.keep("1d")
+        self.sql("CREATE TRIGGER conflict BEFORE UPDATE ON relmq_layout FOR EACH ROW"
+                 " IF NEW.inbox_retention_ms <> OLD.inbox_retention_ms"
+                 " THEN SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1205; END IF")
+        consumer = self.keeps_the_recorded_retention()
+        self.stop(consumer)
+        self.sql("DROP TRIGGER conflict")
+        self.consume_until("message_inbox", 0)
+
     def test_a_replay_warns_by_the_queues_retention(self):
         self.consume("2d")
         self.keep("30d")
