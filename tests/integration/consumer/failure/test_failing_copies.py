@@ -5,6 +5,7 @@ import json
 import os
 import re
 import signal
+import time
 
 import pymysql
 
@@ -14,6 +15,7 @@ from tests.rig import gate, manage, quick
 from tests.rig.servers import stack_folder
 
 STATEMENTS = ("INSERT INTO runs () VALUES ()", "INSERT INTO gate VALUES (1)")
+REST_S = 5
 
 
 class Copies(Desk):
@@ -126,6 +128,24 @@ class WithoutBroker(Copies):
         self.start("relmq", "run")
         self.until_parked()
         self.assertEqual(len(service.calls), 1 if "rabbitmq" in self.servers else 4)
+
+    def test_a_record_that_ends_every_session_ends_a_long_call_too(self):
+        """The last call outlasts the pause of the writes."""
+        service = Service("http")
+        self.addCleanup(service.close)
+        calls = 1 if "rabbitmq" in self.servers else 4
+        service.follow(lambda _: 500 if len(service.calls) != calls else None)
+        self.configure(consumer={"workers": 1})
+        self.use(handler=service.handler(), max_attempts=1)
+        self.sql("CREATE TRIGGER lose BEFORE INSERT ON message_failure FOR EACH ROW KILL CONNECTION_ID()")
+        self.write()
+        self.start("relmq", "run", fail=f"recorder.rest_ms={REST_S * 1000}")
+        self.until(lambda: len(service.open), 1)
+        pause_ends = time.monotonic() + REST_S
+        self.until(lambda: time.monotonic() > pause_ends)
+        service.release("slot", 500)
+        self.until_parked()
+        self.assertEqual(len(service.calls), calls)
 
     def test_another_payload_runs_and_so_does_a_copy_after_a_drop(self):
         self.use(max_attempts=1)
