@@ -9,6 +9,8 @@
 #include "program/program.h"
 #include "records/inbox.h"
 #include "records/queue_row.h"
+#include "records/queue_write.h"
+#include "records/retired.h"
 #include "records/transitions.h"
 #include "schema/migrate.h"
 #include "settings/settings.h"
@@ -101,6 +103,26 @@ static relmq_code check_unused(relmq__db *db, const relmq__settings *s, kind k, 
 	return code;
 }
 
+/* Any queue may have had this name before its present one, so `relmq resend` looks for ids under it. Gives the time of
+ * the newest of `rows` then, and otherwise 0. */
+static relmq_code find_forgotten(relmq__db *db, const char *name, const char *rows, int64_t *until_us, relmq_error *err)
+{
+	bool is_anothers = strstr(name, RELMQ__INBOX_HANDLER) != NULL;
+	relmq_code code = is_anothers ? RELMQ_OK : relmq__retired_has_inbox(db, name, &is_anothers, err);
+	if (code != RELMQ_OK || is_anothers)
+		return code;
+	return relmq__db_number(
+	    db, 0, until_us, err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(processed_at)) FROM %s", rows);
+}
+
+/* Records the time before any id is deleted, and narrows `rows` to it, because their age is counted at each page. */
+static relmq_code record_forgotten(relmq__db *db, int64_t until_us, relmq__buf *rows, relmq_error *err)
+{
+	relmq__buf_addf(rows, " AND processed_at <= TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND",
+	    (long long) until_us);
+	return rows->failed ? relmq__fail_nomem(err) : relmq__queue_rows_forget_ids(db, until_us, err);
+}
+
 /* Deletes as a recorded action. `rows` is `table` with its WHERE. */
 static relmq_code purge(
     relmq__db *db, const relmq__args *a, const char *table, const char *rows, int64_t *count, relmq_error *err)
@@ -128,7 +150,7 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	kind k = SENT;
 	while (k < SAGAS && strcmp(kinds[k].name, a->subcommand->name) != 0)
 		k++;
-	int64_t count = 0, age_ms = relmq__args_number(a, "--older-than", -1);
+	int64_t count = 0, forgotten_us = 0, age_ms = relmq__args_number(a, "--older-than", -1);
 	if (age_ms < 0 || a->operand_count != (k >= IDS ? 1U : 0U))
 		return relmq__program_misuse(
 		    "purge %s needs %s--older-than", kinds[k].name, k >= IDS ? "one NAME and " : "");
@@ -145,12 +167,20 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	relmq_code code = relmq__migrate_open(&db, &long_timeouts, &err);
 	if (code == RELMQ_OK)
 		code = rows.failed ? relmq__fail_nomem(&err) : check_unused(&db, s, k, name, &err);
+	if (code == RELMQ_OK && k == IDS)
+		code = find_forgotten(&db, name, rows.data, &forgotten_us, &err);
+	if (code == RELMQ_OK && forgotten_us > 0 && yes)
+		code = record_forgotten(&db, forgotten_us, &rows, &err);
 	if (code == RELMQ_OK)
 		code = yes ? purge(&db, a, kinds[k].table, rows.data, &count, &err)
 		           : relmq__db_number(&db, 0, &count, &err, "SELECT COUNT(*) FROM %s", rows.data);
 	if (code == RELMQ_OK)
 		(void) printf("%s %lld row(s) of %s%s\n", yes ? "deleted" : "would delete", (long long) count,
 		    kinds[k].table, yes ? "" : "; this was a dry run: add --yes");
+	if (code == RELMQ_OK && forgotten_us > 0)
+		(void) printf(
+		    "any queue may have had this name, so `relmq resend` will leave alone what was sent before the"
+		    " newest of these ids\n");
 	relmq__buf_free(&rows);
 	relmq__db_close(&db);
 	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("purge: %s", err.text);

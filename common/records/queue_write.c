@@ -228,6 +228,15 @@ relmq_code relmq__queues_set_retention(
 	return run_for_all(db, &sql, queues, count, err);
 }
 
+relmq_code relmq__queue_rows_forget_ids(relmq__db *db, int64_t until_us, relmq_error *err)
+{
+	relmq_code code = relmq__db_runf(db, NULL, err,
+	    UPDATE "forgotten_until = GREATEST(COALESCE(forgotten_until, " EPOCH "), " EPOCH
+	           " + INTERVAL %lld MICROSECOND)",
+	    (long long) until_us);
+	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code;
+}
+
 relmq_code relmq__queue_finished(relmq__db *db, const char *queue, relmq_error *err)
 {
 	return run_short(db, NULL, err, UPDATE "finished_at = NOW(6), waiting_since = NULL" OF_QUEUE, queue);

@@ -136,6 +136,28 @@ class Retention(Shop):
         self.sql("DROP TRIGGER conflict")
         self.consume_until("message_inbox", 0)
 
+    def test_ids_that_are_purged_under_an_earlier_name_count_as_forgotten(self):
+        self.consume("30d", name="before")
+        self.consume("30d", name="after")
+        self.were_sent([1, 3])
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'before', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
+        purge = "purge", "ids", "before", "--older-than", "1d"
+        self.assertIn("`relmq resend` will leave alone what was sent before", self.relmq(*purge))
+        self.assertEqual(self.count("relmq_layout WHERE forgotten_until > NOW() - INTERVAL 20 DAY"), 0)
+        self.relmq(*purge, "--yes")
+        said = self.relmq("resend", status=(0, 1))
+        self.assertIn("m1\n1 of 1 ", said)
+        self.assertIn("1 are left alone: the inbox may have forgotten", said)
+
+    def test_the_purged_ids_of_a_retired_queue_concern_no_other(self):
+        self.consume("30d", "mails")
+        self.consume("30d")
+        self.relmq("queue", "retire", "mails", "--yes")
+        self.were_sent([1, 3])
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'mails', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
+        self.assertNotIn("resend", self.relmq("purge", "ids", "mails", "--older-than", "1d", "--yes"))
+        self.assertEqual(self.resent(), ["m1", "m3"])
+
     def test_a_replay_warns_by_the_queues_retention(self):
         self.consume("2d")
         self.keep("30d")
