@@ -23,15 +23,13 @@ static bool needs_session(const relmq__recorder *r, int64_t began_ms)
 	return r->db->class == RELMQ__DB_FAIL_OVER || (r->db->class == RELMQ__DB_RECONNECT && !may_be_lock);
 }
 
-/* A lost session also fails the message's next statement, so that pause must last until the message is tried again. */
 static void pause_recording(relmq__recorder *r, int64_t began_ms, const relmq_error *err)
 {
 	int64_t now_ms = relmq__now_ms();
 	relmq__db_class class = r->db->class;
-	int64_t rest_ms = needs_session(r, began_ms) ? REST_MAX_MS : REST_FACTOR * (now_ms - began_ms);
-	r->from_ms = now_ms + relmq__earlier(rest_ms, RELMQ_FAIL_NUMBER("recorder.rest_ms", REST_MAX_MS));
+	r->from_ms = now_ms + relmq__earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
 	if (needs_session(r, began_ms))
-		r->lost.until_ms = r->from_ms;
+		r->lost.until_ms = now_ms + RELMQ_FAIL_NUMBER("recorder.rest_ms", REST_MAX_MS);
 	if (!atomic_exchange(r->error_logged, true))
 		LOG_INFO("worker", "messages go on, but relmq trace will miss failures: %s%s", err->text,
 		    class == RELMQ__DB_PERMANENT ? "; run relmq migrate, and check the account's rights" : "");
@@ -90,11 +88,13 @@ static relmq_code record(relmq__recorder *r, const relmq__failure *failures, siz
 	return RELMQ_OK;
 }
 
+/* A message of message_deferred runs again when a session is lost. So after too many, its next run must end without
+ * the write, however long that run takes. */
 relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, relmq_error *err)
 {
 	relmq__failure f = failure_of(d);
-	bool began_in_pause = d->worker.picked_ms > 0 && d->worker.picked_ms < r->lost.until_ms; /* a long call */
-	return record(r, &f, f.id.len > 0 && !began_in_pause ? 1 : 0, err);
+	bool skips = d->row.key_batch != NULL && d->worker.taken_ms < r->lost.until_ms;
+	return record(r, &f, f.id.len > 0 && !skips ? 1 : 0, err);
 }
 
 void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first)

@@ -15,7 +15,8 @@ typedef struct relmq__recorder {
 	struct {         /* the sessions in a row that were lost at a write */
 		unsigned count;
 		unsigned long id; /* mysql_thread_id() of the last one */
-		int64_t until_ms; /* after too many, a delivery that begins to run until then gets no row */
+		int64_t
+		    until_ms; /* after too many, what the worker takes from message_deferred until then gets no row */
 	} lost;
 } relmq__recorder;
 

@@ -190,6 +190,20 @@ class MisleadingRow(Copies):
 class WithBroker(WithoutBroker):
     servers = ("mysql", "rabbitmq")
 
+    def test_failures_are_recorded_again_soon_after_three_lost_sessions(self):
+        self.configure(consumer={"workers": 1})
+        self.use(max_attempts=1)
+        self.sql("CREATE TRIGGER lose BEFORE INSERT ON message_failure FOR EACH ROW KILL CONNECTION_ID()")
+        self.write()
+        self.start("relmq", "run", fail="recorder.rest_ms=3600000")
+        self.until_parked()
+        self.sql("DROP TRIGGER lose")
+
+        def fails_another():
+            self.sql("INSERT INTO message_outbox (msg_id, routing_key, payload) VALUES (UUID(), 'job', '{}')")
+            return self.number("SELECT COUNT(*) FROM message_failure")
+        self.until(fails_another)
+
     def park_some_time_ago(self):
         self.use(max_attempts=1)
         self.start("relmq-publisher")
