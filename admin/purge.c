@@ -10,7 +10,6 @@
 #include "records/inbox.h"
 #include "records/queue_row.h"
 #include "records/queue_write.h"
-#include "records/retired.h"
 #include "records/transitions.h"
 #include "schema/migrate.h"
 #include "settings/settings.h"
@@ -103,24 +102,28 @@ static relmq_code check_unused(relmq__db *db, const relmq__settings *s, kind k, 
 	return code;
 }
 
-/* Any queue may have had this name before its present one, so `relmq resend` looks for ids under it. Gives the time of
- * the newest of `rows` then, and otherwise 0. */
-static relmq_code find_forgotten(relmq__db *db, const char *name, const char *rows, int64_t *until_us, relmq_error *err)
+/* `relmq resend` also looks for a queue's ids under its earlier name, so the queue's row must say up to when they are
+ * gone. Narrows `rows` to that time, because their age is counted anew at each page. */
+static relmq_code record_forgotten(relmq__db *db, const char *queue, relmq__buf *rows, relmq_error *err)
 {
-	bool is_anothers = strstr(name, RELMQ__INBOX_HANDLER) != NULL;
-	relmq_code code = is_anothers ? RELMQ_OK : relmq__retired_has_inbox(db, name, &is_anothers, err);
-	if (code != RELMQ_OK || is_anothers)
+	int64_t until_us = 0;
+	relmq_code code = relmq__db_number(db, 0, &until_us, err,
+	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(processed_at)) FROM %s", rows->data);
+	if (code != RELMQ_OK)
 		return code;
-	return relmq__db_number(
-	    db, 0, until_us, err, "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(processed_at)) FROM %s", rows);
-}
-
-/* Records the time before any id is deleted, and narrows `rows` to it, because their age is counted at each page. */
-static relmq_code record_forgotten(relmq__db *db, int64_t until_us, relmq__buf *rows, relmq_error *err)
-{
 	relmq__buf_addf(rows, " AND processed_at <= TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND",
 	    (long long) until_us);
-	return rows->failed ? relmq__fail_nomem(err) : relmq__queue_rows_forget_ids(db, until_us, err);
+	return rows->failed ? relmq__fail_nomem(err) : relmq__queue_forget_ids(db, queue, until_us, err);
+}
+
+static relmq_code check_queue(relmq__db *db, const char *queue, relmq_error *err)
+{
+	int64_t found = 0;
+	relmq_code code =
+	    relmq__db_number(db, 0, &found, err, "SELECT 1 FROM relmq_layout WHERE queue = %s:bytes", queue);
+	if (code != RELMQ_OK || found != 0)
+		return code;
+	return relmq__fail(err, RELMQ_EINVAL, 0, "this database has no queue %s: check --queue", queue);
 }
 
 /* Deletes as a recorded action. `rows` is `table` with its WHERE. */
@@ -150,10 +153,13 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	kind k = SENT;
 	while (k < SAGAS && strcmp(kinds[k].name, a->subcommand->name) != 0)
 		k++;
-	int64_t count = 0, forgotten_us = 0, age_ms = relmq__args_number(a, "--older-than", -1);
+	int64_t count = 0, age_ms = relmq__args_number(a, "--older-than", -1);
 	if (age_ms < 0 || a->operand_count != (k >= IDS ? 1U : 0U))
 		return relmq__program_misuse(
 		    "purge %s needs %s--older-than", kinds[k].name, k >= IDS ? "one NAME and " : "");
+	const char *queue = relmq__args_text(a, "--queue");
+	if (queue != NULL && k != IDS)
+		return relmq__program_misuse("purge %s takes no --queue", kinds[k].name);
 	relmq__db db;
 	relmq__buf rows = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -167,20 +173,20 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	relmq_code code = relmq__migrate_open(&db, &long_timeouts, &err);
 	if (code == RELMQ_OK)
 		code = rows.failed ? relmq__fail_nomem(&err) : check_unused(&db, s, k, name, &err);
-	if (code == RELMQ_OK && k == IDS)
-		code = find_forgotten(&db, name, rows.data, &forgotten_us, &err);
-	if (code == RELMQ_OK && forgotten_us > 0 && yes)
-		code = record_forgotten(&db, forgotten_us, &rows, &err);
+	if (code == RELMQ_OK && queue != NULL)
+		code = check_queue(&db, queue, &err);
+	if (code == RELMQ_OK && queue != NULL && yes)
+		code = record_forgotten(&db, queue, &rows, &err);
 	if (code == RELMQ_OK)
 		code = yes ? purge(&db, a, kinds[k].table, rows.data, &count, &err)
 		           : relmq__db_number(&db, 0, &count, &err, "SELECT COUNT(*) FROM %s", rows.data);
+	if (code == RELMQ_OK && k == IDS && queue == NULL && !yes && count > 0)
+		(void) printf(
+		    "if a queue had this name before its present one, give it by --queue, or `relmq resend` can repeat its"
+		    " effects\n");
 	if (code == RELMQ_OK)
 		(void) printf("%s %lld row(s) of %s%s\n", yes ? "deleted" : "would delete", (long long) count,
 		    kinds[k].table, yes ? "" : "; this was a dry run: add --yes");
-	if (code == RELMQ_OK && forgotten_us > 0)
-		(void) printf(
-		    "any queue may have had this name, so `relmq resend` will leave alone what was sent before the"
-		    " newest of these ids\n");
 	relmq__buf_free(&rows);
 	relmq__db_close(&db);
 	return code == RELMQ_OK ? RELMQ__EXIT_OK : relmq__program_fail("purge: %s", err.text);

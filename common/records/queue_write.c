@@ -228,13 +228,12 @@ relmq_code relmq__queues_set_retention(
 	return run_for_all(db, &sql, queues, count, err);
 }
 
-relmq_code relmq__queue_rows_forget_ids(relmq__db *db, int64_t until_us, relmq_error *err)
+relmq_code relmq__queue_forget_ids(relmq__db *db, const char *queue, int64_t until_us, relmq_error *err)
 {
-	relmq_code code = relmq__db_runf(db, NULL, err,
+	return relmq__db_runf(db, NULL, err,
 	    UPDATE "forgotten_until = GREATEST(COALESCE(forgotten_until, " EPOCH "), " EPOCH
-	           " + INTERVAL %lld MICROSECOND)",
-	    (long long) until_us);
-	return code == RELMQ_EDB && err->native == ER_BAD_FIELD_ERROR ? RELMQ_OK : code;
+	           " + INTERVAL %lld MICROSECOND)" OF_QUEUE,
+	    (long long) until_us, queue);
 }
 
 relmq_code relmq__queue_finished(relmq__db *db, const char *queue, relmq_error *err)

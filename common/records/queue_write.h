@@ -26,8 +26,8 @@ RELMQ_CHECK relmq_code relmq__queue_change_vhost(relmq__db *db, const char *queu
 /** Clears the virtual host, the counts and the partitions of all queues, so that a later broker does not seem to have
  *  lost them. */
 RELMQ_CHECK relmq_code relmq__queue_rows_leave_broker(relmq__db *db, relmq_error *err);
-/** Raises forgotten_until of all queues to this time since 1970. Does nothing while the table lacks that column. */
-RELMQ_CHECK relmq_code relmq__queue_rows_forget_ids(relmq__db *db, int64_t until_us, relmq_error *err);
+/** Raises forgotten_until to this time since 1970. */
+RELMQ_CHECK relmq_code relmq__queue_forget_ids(relmq__db *db, const char *queue, int64_t until_us, relmq_error *err);
 RELMQ_CHECK relmq_code relmq__queue_row_delete(relmq__db *db, const char *queue, relmq_error *err);
 
 /** Stores whether RabbitMQ may lack one of the queue's bindings. If so, the outbox does not change to RabbitMQ. */

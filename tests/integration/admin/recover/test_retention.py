@@ -136,26 +136,31 @@ class Retention(Shop):
         self.sql("DROP TRIGGER conflict")
         self.consume_until("message_inbox", 0)
 
-    def test_ids_that_are_purged_under_an_earlier_name_count_as_forgotten(self):
+    def test_ids_that_are_purged_under_an_earlier_name_count_as_forgotten_for_that_queue(self):
+        self.consume("30d", "mails")
         self.consume("30d", name="before")
         self.consume("30d", name="after")
         self.were_sent([1, 3])
         self.sql(f"INSERT INTO message_inbox SET consumer = 'before', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
         purge = "purge", "ids", "before", "--older-than", "1d"
-        self.assertIn("`relmq resend` will leave alone what was sent before", self.relmq(*purge))
-        self.assertEqual(self.count("relmq_layout WHERE forgotten_until > NOW() - INTERVAL 20 DAY"), 0)
-        self.relmq(*purge, "--yes")
+        raised = "SELECT queue FROM relmq_layout WHERE forgotten_until > NOW() - INTERVAL 20 DAY"
+        self.assertIn("give it by --queue", self.relmq(*purge))
+        self.refused("no queue order: check --queue", *purge, "--queue", "order", "--yes")
+        self.refused("takes no --queue", "purge", "sent", "--older-than", "1d", "--queue", "orders")
+        self.relmq(*purge, "--queue", "orders")
+        self.assertEqual(self.sql(raised), "")
+        self.assertIn("deleted 1 row(s)", self.relmq(*purge, "--queue", "orders", "--yes"))
+        self.assertEqual(self.sql(raised), "orders")
         said = self.relmq("resend", status=(0, 1))
         self.assertIn("m1\n1 of 1 ", said)
         self.assertIn("1 are left alone: the inbox may have forgotten", said)
 
-    def test_the_purged_ids_of_a_retired_queue_concern_no_other(self):
-        self.consume("30d", "mails")
+    def test_the_purged_ids_of_a_program_concern_no_queue(self):
         self.consume("30d")
-        self.relmq("queue", "retire", "mails", "--yes")
         self.were_sent([1, 3])
-        self.sql(f"INSERT INTO message_inbox SET consumer = 'mails', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
-        self.assertNotIn("resend", self.relmq("purge", "ids", "mails", "--older-than", "1d", "--yes"))
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'hooks', msg_id = 'h', processed_at = {DAYS_AGO % 2}")
+        self.assertEqual(self.relmq("purge", "ids", "hooks", "--older-than", "1d", "--yes").strip(),
+                         "deleted 1 row(s) of message_inbox")
         self.assertEqual(self.resent(), ["m1", "m3"])
 
     def test_a_replay_warns_by_the_queues_retention(self):
