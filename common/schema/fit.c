@@ -89,9 +89,12 @@ static fallback default_of(const relmq__ddl_element *column)
 	if (value.len == 0 || relmq__ddl_is(value, "NULL"))
 		return NONE;
 	char first = value.at[0];
-	if (value.len > 3 && strncmp(value.at, "'0x", 3) == 0) /* Rails' schema.rb takes MySQL's hex for the value */
-		return NONE;
 	bool hex = relmq__ddl_is(value, "x");
+	/* Rails' schema.rb takes MySQL's hex for the value, which then begins with 0x. MariaDB 11.8 shows that in hex. */
+	const char *wrong = hex ? "x'3078" : "'0x";
+	size_t room = (size_t) (column->rest.at + column->rest.len - value.at);
+	if (room > strlen(wrong) && strncmp(value.at, wrong, strlen(wrong)) == 0)
+		return NONE;
 	return hex || first == '\'' || first == '-' || (first >= '0' && first <= '9') ? CONSTANT : COMPUTED;
 }
 
