@@ -58,7 +58,7 @@ void relmq__setup_tell_of_names(const relmq__setup *u)
 
 relmq_code relmq__setup_inherit_retention(relmq__setup *u, const relmq__consumer_queue *q, relmq_error *err)
 {
-	relmq__retention kept;
+	relmq__retention kept = { 0 };
 	const char *queue = q->queue, *other = sharer_of(u, q);
 	if (other == NULL || relmq__queue_rows_find(&u->rows, queue) != NULL)
 		return RELMQ_OK;
