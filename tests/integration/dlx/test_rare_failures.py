@@ -31,9 +31,18 @@ class Proxied(Rows, Actions):
     def setUp(self):
         """The parking queue is new, so no message of an earlier test returns to it. It has no x-delivery-limit."""
         super().setUp()
-        manage("DELETE", f"queues/{self.name}/orders.parked")
-        manage("PUT", f"queues/{self.name}/orders.parked", {"durable": True, "arguments": {"x-queue-type": "quorum"}})
+        self.renew_parking_queue({})
         self.broker, self.statements = intercept(self, "rabbitmq"), intercept(self, "mysql")
+
+    def renew_parking_queue(self, arguments):
+        path = f"queues/{self.name}/orders.parked"
+        manage("DELETE", path)
+        manage("PUT", path, {"durable": True, "arguments": {"x-queue-type": "quorum"} | arguments})
+
+    def lift_delivery_limit(self):
+        """RabbitMQ 4 has a delivery limit by default, and the page reads no queue that has one."""
+        if manage("GET", "overview")["rabbitmq_version"] >= "4":
+            self.renew_parking_queue({"x-delivery-limit": -1})
 
     def still_parked(self, *bodies):
         """Empties the queue. The messages of a connection that has ended take a moment to be ready again."""
@@ -130,6 +139,7 @@ class Proxied(Rows, Actions):
 
     def test_the_page_drops_nothing_if_a_reading_times_out(self):
         """The first reading finds the messages of the preview again, and the second would drop them."""
+        self.lift_delivery_limit()
         self.in_queue("queued", body="@")
         self.in_table("row", body="@")
         entries = self.ask("browse")["entries"]
@@ -144,6 +154,7 @@ class Proxied(Rows, Actions):
 
     @quick
     def test_the_page_drops_what_its_preview_showed_although_the_queue_cannot_be_read(self):
+        self.lift_delivery_limit()
         self.in_queue("queued", body="@")
         self.in_table("chosen", body="@")
         request = self.preview("drop", queue="orders", search="chosen")

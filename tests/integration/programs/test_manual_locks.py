@@ -101,8 +101,12 @@ class Defaults06(Case):
             if meanwhile:
                 self.sql(meanwhile)
             user.sql("SET @stored_id = %s", self.stored_id)
-            for statement in statements:
-                user.sql(runnable(statement))
+            try:
+                for statement in statements:
+                    user.sql(runnable(statement))
+            except OperationalError as error:  # the manual names this effect of innodb_snapshot_isolation
+                if not meanwhile or error.args[0] != ER.CHECKREAD:
+                    raise
             self.others_work()
             user.sql("ROLLBACK")
 
