@@ -159,6 +159,17 @@ static bool may_choose(const relmq__http_site *s)
 	    s->calls->breaker->concurrency > 0;
 }
 
+/* nghttp2 sends no request whose headers exceed 64 KiB, and counts 10 bytes beside each line. The margin is for the URL
+ * and the headers that libcurl adds. */
+static bool fits_http2(const struct curl_slist *lines)
+{
+	enum { MAX_BYTES = 64 << 10, MARGIN_BYTES = 2 << 10, BYTES_PER_LINE = 10 };
+	size_t bytes = MARGIN_BYTES;
+	for (; lines != NULL; lines = lines->next)
+		bytes += strlen(lines->data) + BYTES_PER_LINE;
+	return bytes <= MAX_BYTES;
+}
+
 /* A libcurl without HTTP/2 refuses CURL_HTTP_VERSION_2TLS, and keeps to HTTP/1.1.
  * With PIPEWAIT, calls wait until an opening connection shows whether it can carry them all. Newer versions of libcurl
  * wait for its first response, so a service with HTTP/1.1 would get one call at a time. */
@@ -166,8 +177,9 @@ static void set_version(relmq__http_request *r)
 {
 	const relmq__http_site *s = r->site;
 	bool wanted = s->tls != NULL && s->calls->queue->handler.http2 == RELMQ__HTTP2_OFFER;
-	bool expects_http2 = wanted || r->tries_http2 || s->needs_http2;
-	r->offers_http2 = expects_http2 || (may_choose(s) && relmq__http2_is_sound());
+	bool fits = fits_http2(r->headers);
+	bool expects_http2 = r->tries_http2 || (fits && (wanted || s->needs_http2));
+	r->offers_http2 = expects_http2 || (fits && may_choose(s) && relmq__http2_is_sound());
 	if (RELMQ__HTTP_SET(
 	        r->easy, HTTP_VERSION, (long) (r->offers_http2 ? CURL_HTTP_VERSION_2TLS : CURL_HTTP_VERSION_1_1)))
 		(void) RELMQ__HTTP_SET(r->easy, PIPEWAIT, (long) expects_http2);
