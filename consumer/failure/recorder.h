@@ -15,8 +15,8 @@ typedef struct relmq__recorder {
 	struct {         /* the sessions in a row that were lost at a write */
 		unsigned count;
 		unsigned long id; /* mysql_thread_id() of the last one */
-		int64_t
-		    until_ms; /* after too many, what the worker takes from message_deferred until then gets no row */
+		/* After too many, what the worker takes from message_deferred until this time gets no row. */
+		int64_t until_ms;
 	} lost;
 } relmq__recorder;
 
