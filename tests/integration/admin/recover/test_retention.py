@@ -155,6 +155,18 @@ class Retention(Shop):
         self.assertIn("m1\n1 of 1 ", said)
         self.assertIn("1 are left alone: the inbox may have forgotten", said)
 
+    def test_a_purge_that_ends_before_its_delete_has_recorded_the_time(self):
+        self.consume("30d", name="before")
+        self.consume("30d", name="after")
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'before', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
+        self.sql("CREATE TRIGGER kept BEFORE DELETE ON message_inbox FOR EACH ROW "
+                 "SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'not now'")
+        purge = "purge", "ids", "before", "--older-than", "1d", "--queue", "orders", "--yes"
+        self.refused("not now", *purge)
+        self.assertEqual(self.count("relmq_layout JOIN message_inbox ON forgotten_until = processed_at"), 1)
+        self.sql("DROP TRIGGER kept")
+        self.assertIn("deleted 1 row(s)", self.relmq(*purge))
+
     def test_the_purged_ids_of_a_program_concern_no_queue(self):
         self.consume("30d")
         self.were_sent([1, 3])
