@@ -31,7 +31,9 @@ def provide(folder, *patterns):
 
 
 def configure(folder, status=0):
+    """pkg-config must not name the folders of glibc's headers, although newer versions of CMake ask for them."""
     return run("env", f"PKG_CONFIG_SYSTEM_INCLUDE_PATH=/usr/include:/usr/include/{ARCH}",
+               "PKG_CONFIG=/usr/bin/env -u PKG_CONFIG_ALLOW_SYSTEM_CFLAGS pkg-config",
                "cmake", "-S", SOURCE, "-B", folder, "-G", "Ninja", "-DCMAKE_C_COMPILER=musl-gcc",
                f"-DCMAKE_LIBRARY_ARCHITECTURE={ARCH}", f"-DCMAKE_C_FLAGS=-O2 -isystem {folder}/include",
                f"-DCMAKE_EXE_LINKER_FLAGS={LINK}", "-DRELMQ_WERROR=ON", "-DRELMQ_TESTS=OFF", status=status, timeout=300)

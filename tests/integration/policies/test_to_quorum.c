@@ -140,8 +140,10 @@ static int migrate_at_work(const setup *s, int kills_due, const char *options)
 	(void) pthread_join(w.thread, NULL);
 	relmq__db_close(&w.db);
 	cr_assert_eq(w.failed, RELMQ_OK);
+	/* The backlog grows with the time that the migration took, so the deadline is for each advance. */
+	for (int64_t done; (done = effects(&e)) < w.written;)
+		EVENTUALLY(SOON_MS, effects(&e) > done);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
-	EVENTUALLY(SOON_MS, effects(&e) >= w.written);
 	cr_assert_eq(proc_stop(&relay, SOON_MS), 0);
 	consumer_stop(&consumer);
 	return w.written;
