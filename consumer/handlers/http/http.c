@@ -61,6 +61,9 @@ static relmq__call_end broke_off(const http_handler *h, const relmq__http_reques
 		relmq_delivery_reason(d, "%s: closes the connection within its answer", h->server);
 	else if (r->answer.too_much)
 		relmq_delivery_reason(d, "%s: answers with headers without end", h->server);
+	else if (relmq__http_request_may_be_too_large(r, result))
+		relmq_delivery_reason(d, "%s: %zu KiB of headers may be too many: %s", h->server, r->header_bytes >> 10,
+		    text_of(r, result));
 	else
 		relmq_delivery_reason(d, "%s: %s", h->server, text_of(r, result));
 	return result == CURLE_OPERATION_TIMEDOUT ? RELMQ__CALL_TIMED_OUT : RELMQ__CALL_FAILED;
@@ -125,8 +128,11 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	int status = r->answer.status;
 	if (relmq__http_blame_certificate(r, result))
 		return RELMQ__CALL_DENIED;
-	if (!relmq__http_request_is_answered(r, result))
-		return r->sent && !r->cert_refused ? broke_off(w->handler, r, result) : found_no_server(w, r, result);
+	if (!relmq__http_request_is_answered(r, result)) {
+		bool may_be_the_message =
+		    !r->cert_refused && (r->sent || relmq__http_request_may_be_too_large(r, result));
+		return may_be_the_message ? broke_off(w->handler, r, result) : found_no_server(w, r, result);
+	}
 	relmq__http_answer_apply(&r->answer, r->delivery);
 	note_body(w, r);
 	if (status == 429 || (status >= 502 && status <= 504)) { /* too many requests, or nothing behind the gateway */

@@ -8,18 +8,29 @@
 #include "consumer/handlers/http/headers.h"
 
 enum {
-	CONNECT_MS = 5000,       /* for DNS, TCP and TLS together */
-	UPLOAD_BYTES = 16 << 10, /* with `concurrency`: the smallest upload buffer that libcurl allows */
-	ANSWER_BYTES = 4 << 10,  /* with `concurrency`: the buffer for answers; TLS keeps a larger one */
-	TRUST_S = 60             /* with `concurrency`: how long the CA certificates stay in memory */
+	CONNECT_MS = 5000,            /* for DNS, TCP and TLS together */
+	UPLOAD_BYTES = 16 << 10,      /* with `concurrency`: the smallest upload buffer that libcurl allows */
+	ANSWER_BYTES = 4 << 10,       /* with `concurrency`: the buffer for answers; TLS keeps a larger one */
+	TRUST_S = 60,                 /* with `concurrency`: how long the CA certificates stay in memory */
+	HTTP2_HEADER_BYTES = 64 << 10 /* the most that nghttp2 sends for a request */
 };
 
 /* --- what libcurl tells and asks -------------------------------------------------------------- */
 
+static bool refuses_version(int status)
+{
+	enum { UPGRADE_REQUIRED = 426, VERSION_NOT_SUPPORTED = 505 };
+	return status == UPGRADE_REQUIRED || status == VERSION_NOT_SUPPORTED;
+}
+
 static size_t on_header(char *line, size_t size, size_t n, void *arg)
 {
 	relmq__http_request *r = arg;
-	return relmq__http_answer_header(&r->answer, line, size * n) ? size * n : 0;
+	bool reads_on = relmq__http_answer_header(&r->answer, line, size * n);
+	if (refuses_version(
+	        r->answer.status)) /* libcurl would send requests that offer HTTP/2 on this connection too */
+		(void) RELMQ__HTTP_SET(r->easy, FORBID_REUSE, 1L);
+	return reads_on ? size * n : 0;
 }
 
 static size_t on_body(char *bytes, size_t size, size_t n, void *arg)
@@ -159,15 +170,19 @@ static bool may_choose(const relmq__http_site *s)
 	    s->calls->breaker->concurrency > 0;
 }
 
-/* nghttp2 sends no request whose headers exceed 64 KiB, and counts 10 bytes beside each line. The margin is for the URL
- * and the headers that libcurl adds. */
-static bool fits_http2(const struct curl_slist *lines)
+/* Counts as nghttp2 does, which adds 10 bytes to each line. */
+static size_t count_header_bytes(const relmq__http_request *r)
 {
-	enum { MAX_BYTES = 64 << 10, MARGIN_BYTES = 2 << 10, BYTES_PER_LINE = 10 };
-	size_t bytes = MARGIN_BYTES;
-	for (; lines != NULL; lines = lines->next)
-		bytes += strlen(lines->data) + BYTES_PER_LINE;
-	return bytes <= MAX_BYTES;
+	enum { BYTES_PER_LINE = 10, LIBCURLS_OWN_BYTES = 512 };
+	size_t bytes = strlen(r->site->calls->queue->handler.url) + LIBCURLS_OWN_BYTES;
+	for (const struct curl_slist *line = r->headers; line != NULL; line = line->next)
+		bytes += strlen(line->data) + BYTES_PER_LINE;
+	return bytes;
+}
+
+static bool fits_http2(const relmq__http_request *r)
+{
+	return r->header_bytes <= HTTP2_HEADER_BYTES;
 }
 
 /* A libcurl without HTTP/2 refuses CURL_HTTP_VERSION_2TLS, and keeps to HTTP/1.1.
@@ -177,9 +192,8 @@ static void set_version(relmq__http_request *r)
 {
 	const relmq__http_site *s = r->site;
 	bool wanted = s->tls != NULL && s->calls->queue->handler.http2 == RELMQ__HTTP2_OFFER;
-	bool fits = fits_http2(r->headers);
-	bool expects_http2 = r->tries_http2 || (fits && (wanted || s->needs_http2));
-	r->offers_http2 = expects_http2 || (fits && may_choose(s) && relmq__http2_is_sound());
+	bool expects_http2 = fits_http2(r) && (wanted || r->tries_http2 || s->needs_http2);
+	r->offers_http2 = expects_http2 || (fits_http2(r) && may_choose(s) && relmq__http2_is_sound());
 	if (RELMQ__HTTP_SET(
 	        r->easy, HTTP_VERSION, (long) (r->offers_http2 ? CURL_HTTP_VERSION_2TLS : CURL_HTTP_VERSION_1_1)))
 		(void) RELMQ__HTTP_SET(r->easy, PIPEWAIT, (long) expects_http2);
@@ -188,9 +202,8 @@ static void set_version(relmq__http_request *r)
 /* A service without HTTP/1.1 fails the TLS handshake, hangs up, sends an HTTP/2 frame, or answers 426 or 505. */
 static bool refuses_http1(const relmq__http_request *r, CURLcode result)
 {
-	enum { UPGRADE_REQUIRED = 426, VERSION_NOT_SUPPORTED = 505 };
 	if (r->answer.status != 0)
-		return r->answer.status == UPGRADE_REQUIRED || r->answer.status == VERSION_NOT_SUPPORTED;
+		return refuses_version(r->answer.status);
 	return result == CURLE_SSL_CONNECT_ERROR || result == CURLE_GOT_NOTHING || result == CURLE_SEND_ERROR ||
 	    result == CURLE_RECV_ERROR || result == CURLE_UNSUPPORTED_PROTOCOL;
 }
@@ -199,7 +212,7 @@ bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result)
 {
 	relmq__http_site *s = r->site;
 	long version = 0;
-	if (!may_choose(s) || s->speaks_http1)
+	if (!may_choose(s) || s->speaks_http1 || !fits_http2(r))
 		return false;
 	if (!r->offers_http2 && !r->cert_refused && refuses_http1(r, result)) {
 		r->tries_http2 = true;
@@ -210,6 +223,14 @@ bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result)
 		s->speaks_http1 = !s->needs_http2;
 	}
 	return false;
+}
+
+/* libcurl sends at most 1 MiB of headers, and older versions then report a lack of memory. */
+bool relmq__http_request_may_be_too_large(const relmq__http_request *r, CURLcode result)
+{
+	enum { TOO_LARGE = 100 }; /* CURLE_TOO_LARGE since libcurl 8.6 */
+	return !fits_http2(r) &&
+	    (result == CURLE_OUT_OF_MEMORY || (int) result == TOO_LARGE || refuses_http1(r, result));
 }
 
 /* --- one message ------------------------------------------------------------------------------ */
@@ -256,11 +277,13 @@ bool relmq__http_request_start(relmq__http_request *r)
 	set_certificate(r);
 	r->answer.decompressed = r->site->needs_decompression; /* on demand: libcurl fails on an unknown encoding */
 	set_connecting(r, true);
+	r->header_bytes = count_header_bytes(r);
 	set_version(r);
+	bool closes = relmq__calls_never_repeat(r->site->calls) || !fits_http2(r); /* keeps others off HTTP/1.1 */
 	if (has_headers && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
 	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.decompressed) &&
 	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
-	    RELMQ__HTTP_SET(r->easy, FORBID_REUSE, (long) relmq__calls_never_repeat(r->site->calls)) &&
+	    RELMQ__HTTP_SET(r->easy, FORBID_REUSE, (long) closes) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDSIZE_LARGE, (curl_off_t) len) &&
 	    RELMQ__HTTP_SET(r->easy, POSTFIELDS, body) && curl_multi_add_handle(r->multi, r->easy) == CURLM_OK)
 		return true;

@@ -40,6 +40,7 @@ typedef struct relmq__http_request {
 	bool tries_http2; /* offer HTTP/2, because the service has refused HTTP/1.1 */
 	/* Set anew by each relmq__http_request_start(). */
 	struct curl_slist *headers; /* the request's header lines; NULL: the request does not run */
+	size_t header_bytes;        /* about what the URL and all headers take */
 	unsigned files_version;     /* relmq__http_files_version() */
 	unsigned tls_applied;
 	relmq__validity certificate;  /* of the client certificate */
@@ -67,6 +68,8 @@ void relmq__http_request_give_up(relmq__http_request *r);
 bool relmq__http_request_is_answered(const relmq__http_request *r, CURLcode result);
 /** Call for each request that ends. True: the service may speak only HTTP/2, which the request's next start offers. */
 bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result);
+/** Whether a request without an answer may have failed for the size of its headers. */
+bool relmq__http_request_may_be_too_large(const relmq__http_request *r, CURLcode result);
 /** Whether the server had closed the idle connection before this request. */
 bool relmq__http_request_was_stale(const relmq__http_request *r, CURLcode result);
 /** Whether the server has closed the connection before the request was sent, and not a proxy. */

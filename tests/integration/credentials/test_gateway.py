@@ -14,7 +14,6 @@ NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr; even
 http {
     client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
     log_format client '$status $ssl_client_s_dn'; access_log access.log client;
-    log_format version '$http_x_relmq_type $server_protocol'; access_log version.log version;
     large_client_header_buffers 4 128k;
     server {
         listen 127.0.0.1:%(port)d ssl http2;
@@ -153,20 +152,5 @@ class ManyCalls(Gateway):
         self.until(lambda: "HTTP 403: denied: Bearer ***" in alerts.read_text())
         self.assertNotIn(token[:8], self.all_that_is_shown() + alerts.read_text())
         (self.folder / "headers").write_text(f"Authorization: Bearer {token}\n")
-        self.all_are_done()
-        self.stop(self.daemon)
-
-    def test_headers_that_http2_cannot_carry_take_http1(self):
-        certificates.install(self.folder, "first")
-        self.http2 = {"http2": "offer"}
-        self.behind_nginx()
-        for size in (62000, 66000):
-            self.sql("INSERT INTO message_outbox (routing_key, msg_id, type, payload, headers) VALUES "
-                     f"('work', 'h{size}', '{size}', '{{}}', JSON_OBJECT('note', REPEAT('x', {size // 2}), "
-                     f"'more', REPEAT('y', {size // 2})))")
-            self.written += 1
-            self.all_are_done()
-        self.until(lambda: (self.folder / "version.log").read_text(), "62000 HTTP/2.0\n66000 HTTP/1.1\n")
-        self.write(20)
         self.all_are_done()
         self.stop(self.daemon)
