@@ -10,6 +10,7 @@
 #include "records/inbox.h"
 #include "records/queue_row.h"
 #include "records/queue_write.h"
+#include "records/retired.h"
 #include "records/transitions.h"
 #include "schema/migrate.h"
 #include "settings/settings.h"
@@ -102,28 +103,57 @@ static relmq_code check_unused(relmq__db *db, const relmq__settings *s, kind k, 
 	return code;
 }
 
+static const char *queue_of(const relmq__arg *o)
+{
+	return strcmp(o->name, "--queue") == 0 ? o->text : NULL;
+}
+
+static relmq_code check_queues(relmq__db *db, const relmq__args *a, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && i < a->option_count; i++) {
+		const char *queue = queue_of(&a->options[i]);
+		int64_t found = 0;
+		if (queue == NULL)
+			continue;
+		code = relmq__db_number(db, 0, &found, err, "SELECT 1 FROM relmq_layout WHERE queue = %s:bytes", queue);
+		if (code == RELMQ_OK && found == 0)
+			code = relmq__fail(err, RELMQ_EINVAL, 0, "this database has no queue %s: check --queue", queue);
+	}
+	return code;
+}
+
 /* `relmq resend` also looks for a queue's ids under its earlier name, so the queue's row must say up to when they are
  * gone. Narrows `rows` to that time, because their age is counted anew at each page. */
-static relmq_code record_forgotten(relmq__db *db, const char *queue, relmq__buf *rows, relmq_error *err)
+static relmq_code record_forgotten(relmq__db *db, const relmq__args *a, relmq__buf *rows, relmq_error *err)
 {
 	int64_t until_us = 0;
 	relmq_code code = relmq__db_number(db, 0, &until_us, err,
 	    "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', MAX(processed_at)) FROM %s", rows->data);
-	if (code != RELMQ_OK)
-		return code;
+	for (size_t i = 0; code == RELMQ_OK && i < a->option_count; i++)
+		if (queue_of(&a->options[i]) != NULL)
+			code = relmq__queue_forget_ids(db, a->options[i].text, until_us, err);
 	relmq__buf_addf(rows, " AND processed_at <= TIMESTAMP '1970-01-01 00:00:00' + INTERVAL %lld MICROSECOND",
 	    (long long) until_us);
-	return rows->failed ? relmq__fail_nomem(err) : relmq__queue_forget_ids(db, queue, until_us, err);
+	return code == RELMQ_OK && rows->failed ? relmq__fail_nomem(err) : code;
 }
 
-static relmq_code check_queue(relmq__db *db, const char *queue, relmq_error *err)
+/* Says what a purge of these ids means for `relmq resend`, which looks under no handler's or retired queue's name. */
+static relmq_code tell_of_resend(relmq__db *db, const relmq__args *a, const char *name, relmq_error *err)
 {
-	int64_t found = 0;
-	relmq_code code =
-	    relmq__db_number(db, 0, &found, err, "SELECT 1 FROM relmq_layout WHERE queue = %s:bytes", queue);
-	if (code != RELMQ_OK || found != 0)
-		return code;
-	return relmq__fail(err, RELMQ_EINVAL, 0, "this database has no queue %s: check --queue", queue);
+	if (relmq__args_has(a, "--queue")) {
+		(void) printf(
+		    "for each --queue, `relmq resend` leaves alone what was sent before the newest of these ids\n");
+		return RELMQ_OK;
+	}
+	if (relmq__args_has(a, "--yes"))
+		return RELMQ_OK;
+	bool is_anothers = strstr(name, RELMQ__INBOX_HANDLER) != NULL;
+	relmq_code code = is_anothers ? RELMQ_OK : relmq__retired_has_inbox(db, name, &is_anothers, err);
+	if (code == RELMQ_OK && !is_anothers)
+		(void) printf(
+		    "give each queue that had this name before by --queue, or `relmq resend` can repeat its effects\n");
+	return code;
 }
 
 /* Deletes as a recorded action. `rows` is `table` with its WHERE. */
@@ -157,8 +187,8 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	if (age_ms < 0 || a->operand_count != (k >= IDS ? 1U : 0U))
 		return relmq__program_misuse(
 		    "purge %s needs %s--older-than", kinds[k].name, k >= IDS ? "one NAME and " : "");
-	const char *queue = relmq__args_text(a, "--queue");
-	if (queue != NULL && k != IDS)
+	bool has_queues = relmq__args_has(a, "--queue");
+	if (has_queues && k != IDS)
 		return relmq__program_misuse("purge %s takes no --queue", kinds[k].name);
 	relmq__db db;
 	relmq__buf rows = { 0 };
@@ -173,17 +203,15 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	relmq_code code = relmq__migrate_open(&db, &long_timeouts, &err);
 	if (code == RELMQ_OK)
 		code = rows.failed ? relmq__fail_nomem(&err) : check_unused(&db, s, k, name, &err);
-	if (code == RELMQ_OK && queue != NULL)
-		code = check_queue(&db, queue, &err);
-	if (code == RELMQ_OK && queue != NULL && yes)
-		code = record_forgotten(&db, queue, &rows, &err);
+	if (code == RELMQ_OK)
+		code = check_queues(&db, a, &err);
+	if (code == RELMQ_OK && has_queues && yes)
+		code = record_forgotten(&db, a, &rows, &err);
 	if (code == RELMQ_OK)
 		code = yes ? purge(&db, a, kinds[k].table, rows.data, &count, &err)
 		           : relmq__db_number(&db, 0, &count, &err, "SELECT COUNT(*) FROM %s", rows.data);
-	if (code == RELMQ_OK && k == IDS && queue == NULL && !yes && count > 0)
-		(void) printf(
-		    "if a queue had this name before its present one, give it by --queue, or `relmq resend` can repeat its"
-		    " effects\n");
+	if (code == RELMQ_OK && k == IDS && count > 0)
+		code = tell_of_resend(&db, a, name, &err);
 	if (code == RELMQ_OK)
 		(void) printf("%s %lld row(s) of %s%s\n", yes ? "deleted" : "would delete", (long long) count,
 		    kinds[k].table, yes ? "" : "; this was a dry run: add --yes");

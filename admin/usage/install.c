@@ -81,7 +81,7 @@ const relmq__option relmq__usage_uninstall_options[] = {
 const relmq__option relmq__usage_purge_options[] = {
 	{ "--older-than", "DURATION", .help = "only rows of this age; required", .takes = RELMQ__TAKES_DURATION },
 	{ "--queue", "Q",
-	    .help = "for ids: the queue that had this name before; relmq resend then leaves its older messages alone",
+	    .help = "for ids: a queue that had this name; resend skips its older messages; may be repeated",
 	    .offer = RELMQ__OFFER_QUEUE, .min = 1, .max = RELMQ__NAME_ARG_MAX },
 	RELMQ__YES_OPTION,
 	RELMQ__WHY_OPTION,

@@ -144,16 +144,33 @@ class Retention(Shop):
         self.sql(f"INSERT INTO message_inbox SET consumer = 'before', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
         purge = "purge", "ids", "before", "--older-than", "1d"
         raised = "SELECT queue FROM relmq_layout WHERE forgotten_until > NOW() - INTERVAL 20 DAY"
-        self.assertIn("give it by --queue", self.relmq(*purge))
+        self.assertIn("give each queue that had this name", self.relmq(*purge))
         self.refused("no queue order: check --queue", *purge, "--queue", "order", "--yes")
         self.refused("takes no --queue", "purge", "sent", "--older-than", "1d", "--queue", "orders")
-        self.relmq(*purge, "--queue", "orders")
+        self.assertIn("`relmq resend` leaves alone", self.relmq(*purge, "--queue", "orders"))
         self.assertEqual(self.sql(raised), "")
         self.assertIn("deleted 1 row(s)", self.relmq(*purge, "--queue", "orders", "--yes"))
         self.assertEqual(self.sql(raised), "orders")
         said = self.relmq("resend", status=(0, 1))
         self.assertIn("m1\n1 of 1 ", said)
         self.assertIn("1 are left alone: the inbox may have forgotten", said)
+
+    def test_a_purge_of_a_name_that_two_queues_had_counts_for_both(self):
+        for queue in "mails", "orders":
+            self.consume("30d", queue, name=f"new-{queue}")
+        self.sql(f"INSERT INTO message_inbox SET consumer = 'before', msg_id = 'm3', processed_at = {DAYS_AGO % 2}")
+        purge = "purge", "ids", "before", "--older-than", "1d", "--yes"
+        self.refused("no queue order: check --queue", *purge, "--queue", "order", "--queue", "mails")
+        self.relmq(*purge, "--queue", "orders", "--queue", "mails")
+        self.assertEqual(self.count("relmq_layout WHERE forgotten_until > NOW() - INTERVAL 20 DAY"), 2)
+
+    def test_a_dry_run_asks_for_no_queue_if_resend_does_not_look_under_the_name(self):
+        self.consume("30d", "mails")
+        self.consume("30d")
+        self.relmq("queue", "retire", "mails", "--yes")
+        for name in "mails", "before/relmq-handler":
+            self.sql(f"INSERT INTO message_inbox SET consumer = '{name}', msg_id = 'm', processed_at = {DAYS_AGO % 2}")
+            self.assertRegex(self.relmq("purge", "ids", name, "--older-than", "1d"), r"\Awould delete 1 row")
 
     def test_a_purge_that_ends_before_its_delete_has_recorded_the_time(self):
         self.consume("30d", name="before")
