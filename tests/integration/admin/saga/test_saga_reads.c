@@ -114,6 +114,7 @@ Test(saga_reads, no_command_scans_the_table)
 	    " WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 149)"
 	    " SELECT '{}', '{}', '[]', '', 'k', 'a', CONCAT('m/', x.i * 150 + y.i), ELT(1 + y.i MOD 3, 1, 3, 4),"
 	    " IF(y.i MOD 3 = 0, NOW(6) - INTERVAL 1 HOUR, NULL) FROM n x, n y");
+	RELMQ(0, "trace", "m/7"); /* MySQL also counts what it reads of its dictionary when it first opens a table */
 	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
 		int64_t before = rows_read(&e);
 		run_relmq(0, commands[i]);
