@@ -14,9 +14,9 @@ CLAIM, GUARD = "INSERT INTO message_inbox", "SELECT ~0"
 
 class Single(Case):
     def use(self, *statements, **keys):
-        """No rollback hides a row of `runs`."""
+        """A row of `runs` that is rolled back leaves a gap in `seq`."""
         self.sql("CREATE TABLE effects (seq SERIAL, id VARCHAR(20), n INT CHECK (n > 0));"
-                 "CREATE TABLE runs (id VARCHAR(20)) ENGINE = MyISAM;"
+                 "CREATE TABLE runs (seq SERIAL, id VARCHAR(20));"
                  "CREATE TABLE totals (id INT PRIMARY KEY, n INT); INSERT INTO totals VALUES (1, 0)")
         queue = {"queue": "orders", "tiers": ["1h"], "on_error": "attempt",
                  "handler": {"kind": "sql", "statements": statements}, **keys}
@@ -110,13 +110,13 @@ class Costs(Single):
 class Opening(Single):
     @gate
     def test_a_duplicate_runs_nothing_and_is_not_refused(self):
-        self.use("INSERT INTO runs VALUES (:msg_id)", UPDATE, INSERT)
+        self.use("INSERT INTO runs (id) VALUES (:msg_id)", UPDATE, INSERT)
         self.sql("INSERT INTO message_inbox (consumer, msg_id)"
                  " VALUES ('orders', 'b'), ('orders', 'd'), ('orders', 'f')")
         self.send(*zip("abcdefg", "kkkkkkk", [{"n": 1}, {"n": 1}, {"n": 1}, {"n": "text"}, {"n": 1}, {}, {"n": 1}]))
         self.start("relmq-consumer")
         self.effects_are("a,c,e,g")
-        self.assertEqual(self.sql("SELECT GROUP_CONCAT(id) FROM runs"), "a,c,e,g")
+        self.assertEqual(self.sql("SELECT GROUP_CONCAT(seq, id ORDER BY seq) FROM runs"), "1a,2c,3e,4g")
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_failure"), 0)
 
     @gate

@@ -272,11 +272,12 @@ class WithBroker(WithoutBroker):
         self.assertEqual(self.sql("SELECT COUNT(*) FROM message_failure WHERE state = 2"), "2")
 
     def lose_sessions_at_the_record(self, count):
-        """The first `count` writes to message_failure get the error of a server that shuts down."""
+        """The first `count` writes to message_failure get the error of a server that shuts down.
+        The ids of `writes` count them, because a rollback takes no id back."""
         self.configure(consumer={"workers": 1})
-        self.sql("CREATE TABLE writes (id SERIAL) ENGINE=MyISAM")
+        self.sql("CREATE TABLE writes (id SERIAL)")
         self.rows("CREATE TRIGGER lose BEFORE INSERT ON message_failure FOR EACH ROW BEGIN"
-                  f" INSERT INTO writes () VALUES (); IF (SELECT COUNT(*) FROM writes) <= {count} THEN"
+                  f" INSERT INTO writes () VALUES (); IF LAST_INSERT_ID() <= {count} THEN"
                   " SIGNAL SQLSTATE '08S01' SET MYSQL_ERRNO = 1053; END IF; END")
 
     def test_a_parking_is_recorded_in_the_third_session(self):
@@ -293,7 +294,7 @@ class WithBroker(WithoutBroker):
         self.write()
         self.start("relmq", "run")
         self.until_parked()
-        self.assertEqual(self.sql("SELECT COUNT(*) FROM writes"), "3")
+        self.assertEqual(self.sql("INSERT INTO writes () VALUES (); SELECT MAX(id) - 1 FROM writes"), "3")
 
     def test_a_record_that_loses_every_session_ends_the_calls_of_a_held_key(self):
         service = Service("http")
