@@ -187,6 +187,14 @@ class Case(Web, unittest.TestCase):
     def until_sql(self, query, expected):
         self.until(lambda: self.sql(query), str(expected))
 
+    def until_count(self, query, expected):
+        """For a backlog: the deadline begins anew whenever the count has risen, so that it measures no speed."""
+        count = self.number(query)
+        while count < expected:
+            self.until(lambda last=count: self.number(query) > last or f"still {last} of {expected}", True)
+            count = self.number(query)
+        self.assertEqual(count, expected)
+
     def until_logged(self, process, text):
         """Fails at once if the process ends without having written the text."""
         def logged():

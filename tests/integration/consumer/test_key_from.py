@@ -35,7 +35,7 @@ class Stream:
                  *(value for body in bodies for value in (key, json.dumps(body))))
 
     def effects(self, count):
-        self.until_sql("SELECT COUNT(*) FROM effects", count)
+        self.until_count("SELECT COUNT(*) FROM effects", count)
 
     def status(self, *options):
         return self.capture("relmq", "status", *options, status=(0, 3)).stdout
