@@ -24,17 +24,13 @@ TestSuite(foreign, .fini = close_env, .timeout = 120);
 Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id, QUICK)
 {
 	relmq_error err;
-	char twice[80];
+	char seen[80];
 	consumer_open(&e,
 	    &(setup){ .ladder = FOREIGN,
 	        .consumer = "\"workers\":1",
 	        .queue = "\"id_from\":\"random\",\"max_attempts\":2",
-	        .handler = "{\"kind\":\"sql\",\"statements\":"
-	                   "[\"INSERT INTO tried VALUES (:msg_id)\",\"CALL fails()\"]}" });
-	env_sql(&e, "CREATE TABLE tried (id VARCHAR(40)) ENGINE = MyISAM"); /* outlasts a rollback */
-	env_sql(&e,
-	    "CREATE PROCEDURE fails() BEGIN DECLARE ids VARCHAR(99); SELECT GROUP_CONCAT(id) INTO ids FROM tried;"
-	    " SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = ids; END");
+	        .handler = "{\"kind\":\"sql\",\"statements\":[\"CALL fails(CONCAT(:attempt, ' of ', :msg_id))\"]}" });
+	env_sql(&e, "CREATE PROCEDURE fails(seen VARCHAR(99)) SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = seen");
 	cr_assert_eq(env_ready(&e, e.queue), -1);
 	cr_assert_eq(relmq__queue_declare(&e.mq, e.queue, amqp_empty_table, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(dlx(&e, NULL, "declare", NULL), 0);
@@ -42,8 +38,10 @@ Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id, QUIC
 	consumer = consumer_start(&e, NULL);
 	relmq__msg *msg = queue_wait(&e, parked(&e), SOON_MS);
 	const char *id = text_of(msg->props.message_id), *reason = header_of(msg, "x-relmq-reason");
-	cr_expect_eq(snprintf(twice, sizeof(twice), "%s,%s", id, id), 73);
-	cr_expect_not_null(strstr(reason, twice), "%s", reason);
+	cr_expect_eq(snprintf(seen, sizeof(seen), "2 of %s", id), 41);
+	cr_expect_not_null(strstr(reason, seen), "%s", reason);
+	seen[0] = '1';
+	cr_expect(proc_said(&consumer, seen), "the first attempt had another id");
 	relmq__msg_free(msg);
 
 	consumer_config(&e, &(setup){ .ladder = FOREIGN ",\"retry\":\"native\"" });
