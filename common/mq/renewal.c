@@ -1,7 +1,8 @@
 /* mq/renewal.c - tells when a connection should be replaced, because its password or TLS files are new.
  *
- * The broker keeps a connection whose token has expired, and refuses what it asks for. AMQP's connection.update-secret
- * would avoid a new connection, but rabbitmq-c 0.11 cannot read its answer, and it renews no certificate. */
+ * When a connection's token has expired, RabbitMQ 4.3 closes it, and older brokers refuse what it asks for. AMQP's
+ * connection.update-secret would avoid a new connection, but rabbitmq-c 0.15 and older cannot read its answer, and it
+ * renews no certificate. */
 #include <pthread.h>
 #include <string.h>
 

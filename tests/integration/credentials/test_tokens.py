@@ -70,6 +70,8 @@ class Tokens(Connected):
     def setUpClass(cls):
         cls.addClassCleanup(erlang, PLUGIN_OFF)
         erlang(PLUGIN_ON)
+        # Such a broker closes a connection when its token expires. An older one only refuses what the connection asks.
+        cls.closes = tuple(map(int, re.findall(r"\d+", erlang("rabbit_misc:version().")))) >= (4, 3)
 
     def setUp(self):
         super().setUp()
@@ -144,10 +146,11 @@ class Tokens(Connected):
         self.relay()
         self.until(lambda: time.time() > expires + 1)
         self.reject()
-        self.until(lambda: re.search("cannot retry, park .* token that expired", self.call("relmq", "status")))
+        said = "no-consumer" if self.closes else "cannot retry, park .* token that expired"
+        self.until(lambda: re.search(said, self.call("relmq", "status")))
         (self.folder / "own").write_text(token("consumer", 2**31))
         self.until(lambda: "1 of 1 parked" in self.call("relmq", "parked", "replay"))
-        self.until(lambda: "cannot retry" not in self.call("relmq", "status"))
+        self.until(lambda: not re.search("cannot retry|no-consumer", self.call("relmq", "status")))
         self.stop(consumer)
 
     def test_a_long_call_outlasts_its_token_and_stops_no_other(self):
@@ -165,10 +168,11 @@ class Tokens(Connected):
         self.write(1)
         self.until(service.ids, ["1", "2"])
         service.release("1", 422)
+        service.follow(lambda _: 422)
         self.until_sql("SELECT msg_id FROM message_parked", "1")
         self.until(lambda: self.connections("user"), {"second"})
         self.stop_all()
-        self.assertEqual(service.ids(), ["1", "2"])
+        self.assertEqual(service.ids(), ["1", "2", "1"] if self.closes else ["1", "2"])
 
     def test_a_bad_token_ends_no_connection(self):
         self.start_all()
@@ -193,7 +197,14 @@ class Tokens(Connected):
         self.until_sql("SELECT COUNT(*) FROM message_failure", 300)
         self.stop_all()
         self.sidecar(6)
-        self.assertRegex(self.call("relmq", "parked", "replay", "--yes", "--rate", "20"), r"\b300 of 300 parked")
+        said = self.call("relmq", "parked", "replay", "--yes", "--rate", "20", status=int(self.closes))
+        if self.closes:
+            self.assertIn("credential expired; the rest stays parked: run it again", said)
+            said += self.call("relmq", "parked", "replay", "--yes")
+            # The last acknowledgements may be lost with the connection.
+            self.assertGreaterEqual(sum(map(int, re.findall(r"(\d+) of \d+ parked message\(s\) replayed", said))), 300)
+        else:
+            self.assertRegex(said, r"\b300 of 300 parked")
         self.assertRegex(self.call("relmq", "parked", "replay"), r"\b0 of 0 parked")
 
     def restart_broker(self, advanced_config):
@@ -203,7 +214,8 @@ class Tokens(Connected):
 
     def test_a_token_of_64_kib_works_with_the_settings_of_the_guide(self):
         self.renew("long", padding=2200)
-        self.assertIn("max_header_value_length", self.call("relmq", "setup", status=1))
+        if not self.closes:  # the newer management plugin takes this size
+            self.assertIn("max_header_value_length", self.call("relmq", "setup", status=1))
         self.renew("large", padding=next(n for n in range(48000, 50000) if len(token("large", 2**31, n)) >= 2**16))
         self.assertIn("initial_frame_max", self.call("relmq-dlx", "declare", status=1))
         self.addCleanup(self.restart_broker, "[].\n")

@@ -125,8 +125,10 @@ class Attempts(Service):
         self.assert_each_called_once(ids)
 
     def test_an_error_is_the_one_attempt_of_other_handlers(self):
-        """No rollback undoes a row in a MyISAM table, so the rows count the runs."""
-        self.sql("CREATE TABLE effects (id VARBINARY(9), `key` BLOB, body BLOB, attempt INT) ENGINE MyISAM")
+        """A rollback takes no id of `runs` back, so those ids count the runs in the transaction."""
+        self.sql("CREATE TABLE effects (id VARBINARY(9), `key` BLOB, body BLOB, attempt INT);"
+                 "CREATE TABLE runs (id SERIAL);"
+                 "CREATE TRIGGER counts BEFORE INSERT ON effects FOR EACH ROW INSERT INTO runs () VALUES ()")
         sql = {"kind": "sql", "statements": ["INSERT INTO effects (id) SELECT :msg_id",
                                              "SET @n = (SELECT 1 UNION SELECT 2)"]}
         plugin = {"kind": "plugin", "path": str(BUILD / "tests/test_plugin.so")}
@@ -134,7 +136,8 @@ class Attempts(Service):
         ids = self.send("retry", "retry", "retry")
         self.consume()
         self.until_sql(PARKED, 9)
-        self.assertCountEqual(((self.folder / "calls").read_text() + self.sql("SELECT id FROM effects")).split(), ids)
+        self.assertCountEqual((self.folder / "calls").read_text().split(), ids[:3])
+        self.assertEqual(self.number("INSERT INTO runs () VALUES (); SELECT MAX(id) - 1 FROM runs"), 6)
 
     def test_without_an_outage_limit_no_answer_repeats_a_call(self):
         once = {"max_attempts": 1, "outage_limit": "0s", "handler_timeout": "3s"}
