@@ -52,7 +52,8 @@ class Roff(Markup):
                     **sections, "See also": ", ".join(rf"\fB{each}".replace("(", r"\fR(") for each in related) + "\n"}
         body = "".join(f".SH {title.upper()}\n" + text.removeprefix(".PP\n")
                        for title, text in sections.items() if text)
-        return f'.TH {name} 3 "" "relmq {self.version}" "relmq manual"\n.nh\n.ad l\n{body}'
+        unhyphenated = ".nr HY 0\n.ds AD l\n.nh\n.ad l"  # newer groff restores HY and AD at each paragraph
+        return f'.TH {name} 3 "" "relmq {self.version}" "relmq manual"\n{unhyphenated}\n{body}'
 
     def index(self, entries: list[Entry]) -> str:
         return "".join(self.term(f"{page_name(each)}(3)", self.paragraph(self.words(summary(each))))
