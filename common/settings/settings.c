@@ -113,7 +113,8 @@ void relmq__settings_fingerprint(const relmq__consumer_queue *q, char out[RELMQ_
 	h->tls = (relmq__tls_settings){ 0 };
 	h->directory = h->headers_file = NULL;
 	char *code = h->command_count > 0 ? *h->command++ : h->path; /* the program, or the plugin */
-	h->path = code != NULL ? basename(code) : NULL;
+	char *slash = code != NULL ? strrchr(code, '/') : NULL;
+	h->path = slash != NULL ? slash + 1 : code;
 	h->command_count -= h->command_count > 0;
 	relmq__config_show(relmq__consumer_queue_keys, &same, &text);
 	out[0] = '\0';
