@@ -180,6 +180,15 @@ static size_t count_header_bytes(const relmq__http_request *r)
 	return bytes;
 }
 
+/* libcurl 8.14 would leave such a line out, and report no error. */
+static bool has_overlong_line(const struct curl_slist *line)
+{
+	enum { LINE_MAX_BYTES = 300 << 10 };
+	while (line != NULL && strlen(line->data) < LINE_MAX_BYTES)
+		line = line->next;
+	return line != NULL;
+}
+
 static bool fits_http2(const relmq__http_request *r)
 {
 	return r->header_bytes <= HTTP2_HEADER_BYTES;
@@ -280,7 +289,7 @@ bool relmq__http_request_start(relmq__http_request *r)
 	r->header_bytes = count_header_bytes(r);
 	set_version(r);
 	bool closes = relmq__calls_never_repeat(r->site->calls) || !fits_http2(r); /* keeps others off HTTP/1.1 */
-	if (has_headers && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
+	if (has_headers && !has_overlong_line(r->headers) && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
 	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.decompressed) &&
 	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
 	    RELMQ__HTTP_SET(r->easy, FORBID_REUSE, (long) closes) &&

@@ -58,7 +58,7 @@ typedef struct relmq__http_request {
 relmq__http_request *relmq__http_request_new(relmq__http_site *site, size_t slot);
 void relmq__http_request_free(relmq__http_request *r);
 
-/** Starts the request, which the pool runs from now on. False: out of memory. */
+/** Starts the request, which the pool runs from now on. False: out of memory, or a header is too long. */
 bool relmq__http_request_start(relmq__http_request *r);
 /** Takes the request out of the pool, ended or not. */
 void relmq__http_request_stop(relmq__http_request *r);
