@@ -17,7 +17,7 @@ usage: ./dev compat [--fresh] [SYSTEM]...   build, tests, demo and fault run the
   SYSTEM   bookworm (Debian 12), trixie (Debian 13), sid (unstable, with Oracle's MySQL); all of them without one
   --fresh  make the system's folder anew; without it .stack/compat/SYSTEM is kept for the next time
 
-It needs root, and downloads about 1 GB a system. All three take an hour and more.
+It needs root, and downloads about 1 GB a system. Each takes an hour and more.
 USAGE
 }
 
