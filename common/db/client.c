@@ -122,11 +122,12 @@ static const char *maker_at(const MYSQL *mysql, ptrdiff_t shift)
 static relmq_code refuse(const char *subject, unsigned long version, const char *file, relmq_error *err)
 {
 	char used[NAME_SIZE], wanted[NAME_SIZE];
+	const char *slash = strrchr(file, '/'), *name = slash != NULL ? slash + 1 : file;
 	if (version != 0)
 		(void) name_of(version, used);
 	else /* a static client library whose symbols are hidden */
 		(void) snprintf(
-		    used, sizeof(used), "the client library inside %.36s", file[0] != '\0' ? basename(file) : "itself");
+		    used, sizeof(used), "the client library inside %.36s", file[0] != '\0' ? name : "itself");
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "%s: the program uses %s, but relmq was built for %s: build both with the same library (see RELMQ_MYSQL)",
 	    subject, used, name_of(built_for, wanted));

@@ -27,6 +27,8 @@
 	}
 
 PLAIN(long __fdelt_chk(long fd), fd / (8 * (long) sizeof(long)))
+PLAIN(long __isoc23_strtol(const char *text, char **end, int base), strtol(text, end, base))
+PLAIN(long long __isoc23_strtoll(const char *text, char **end, int base), strtoll(text, end, base))
 PLAIN(void *__memcpy_chk(void *to, const void *from, size_t n), memcpy(to, from, n))
 PLAIN(void *__memset_chk(void *to, int byte, size_t n), memset(to, byte, n))
 PLAIN(char *__strcat_chk(char *to, const char *from), strcat(to, from))
@@ -46,3 +48,4 @@ NOT_CALLED(__syslog_chk)
 NOT_CALLED(getcontext)
 NOT_CALLED(makecontext)
 NOT_CALLED(setcontext)
+NOT_CALLED(swapcontext)
