@@ -27,8 +27,8 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
 {
 	relmq__http_request *r = arg;
 	bool reads_on = relmq__http_answer_header(&r->answer, line, size * n);
-	if (refuses_version(
-	        r->answer.status)) /* libcurl would send requests that offer HTTP/2 on this connection too */
+	/* libcurl would also send the requests that offer HTTP/2 on this connection. */
+	if (refuses_version(r->answer.status))
 		(void) RELMQ__HTTP_SET(r->easy, FORBID_REUSE, 1L);
 	return reads_on ? size * n : 0;
 }
