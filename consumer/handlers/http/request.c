@@ -1,6 +1,7 @@
 /* consumer/handlers/http/request.c - sets libcurl up for a message, and takes what libcurl tells. */
 #include "consumer/handlers/http/request.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -180,13 +181,21 @@ static size_t count_header_bytes(const relmq__http_request *r)
 	return bytes;
 }
 
-/* libcurl 8.14 would leave such a line out, and report no error. */
-static bool has_overlong_line(const struct curl_slist *line)
+/* libcurl 8.13 to 8.21 leave out a header of over 300 KiB, and report no error. False: `text` says so. */
+static bool check_header_lengths(relmq__http_request *r)
 {
-	enum { LINE_MAX_BYTES = 300 << 10 };
-	while (line != NULL && strlen(line->data) < LINE_MAX_BYTES)
+	enum { MAX_BYTES = 300 << 10, FIRST_WITH_FAULT = 0x080d00, FIRST_MENDED = 0x081600 };
+	const struct curl_slist *line = r->headers;
+	while (line != NULL && strlen(line->data) <= MAX_BYTES)
 		line = line->next;
-	return line != NULL;
+	if (line == NULL)
+		return true;
+	const curl_version_info_data *curl = curl_version_info(CURLVERSION_NOW);
+	if (curl->version_num < FIRST_WITH_FAULT || curl->version_num >= FIRST_MENDED)
+		return true;
+	(void) snprintf(
+	    r->text, sizeof(r->text), "libcurl %s sends no header of over 300 KiB; 8.22 does", curl->version);
+	return false;
 }
 
 static bool fits_http2(const relmq__http_request *r)
@@ -289,7 +298,7 @@ bool relmq__http_request_start(relmq__http_request *r)
 	r->header_bytes = count_header_bytes(r);
 	set_version(r);
 	bool closes = relmq__calls_never_repeat(r->site->calls) || !fits_http2(r); /* keeps others off HTTP/1.1 */
-	if (has_headers && !has_overlong_line(r->headers) && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
+	if (has_headers && check_header_lengths(r) && RELMQ__HTTP_SET(r->easy, HTTPHEADER, r->headers) &&
 	    RELMQ__HTTP_SET(r->easy, HTTP_CONTENT_DECODING, (long) r->answer.decompressed) &&
 	    RELMQ__HTTP_SET(r->easy, FRESH_CONNECT, (long) r->fresh) &&
 	    RELMQ__HTTP_SET(r->easy, FORBID_REUSE, (long) closes) &&

@@ -1,5 +1,7 @@
 """Which version of HTTP an `http` handler takes for large headers, and for a gateway that refuses HTTP/1.1."""
 
+import ctypes
+import re
 import socket
 
 from tests.rig import ENV, free_port
@@ -10,7 +12,8 @@ NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr; even
 http {
     client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
     log_format version '$http_x_relmq_type $server_protocol'; access_log access.log version;
-    large_client_header_buffers 4 128k;
+    log_format length '$request_length'; access_log lengths.log length;
+    large_client_header_buffers 4 512k;
     server {
         listen 127.0.0.1:%(port)d ssl http2;
         ssl_certificate %(tls)s/good.pem; ssl_certificate_key %(tls)s/server.key;
@@ -21,6 +24,12 @@ http {
         }
     }
 }"""
+
+
+def libcurl_version():
+    describe = ctypes.CDLL("libcurl.so.4").curl_version
+    describe.restype = ctypes.c_char_p
+    return tuple(map(int, re.match(rb"libcurl/(\d+)\.(\d+)", describe()).groups()))
 
 
 class Versions(Calling):
@@ -81,6 +90,16 @@ class Versions(Calling):
         self.until_sql("SELECT msg_id FROM message_inbox WHERE state = 1", "h64000")
         self.write_headers(66_000)
         self.assertIn("65 KiB of headers may be too many", self.reason_of_parked())
+        self.stop(self.daemon)
+
+    def test_a_header_of_over_300_kib_arrives_whole_unless_libcurl_would_leave_it_out(self):
+        self.call_through(self.nginx(to_http1=204), "never")
+        self.write_headers(210_000, character=" ")  # three bytes each in the request
+        if (8, 13) <= libcurl_version() < (8, 22):
+            self.assertIn("sends no header of over 300 KiB", self.reason_of_parked())
+        else:
+            self.until_sql("SELECT msg_id FROM message_inbox WHERE state = 1", "h210000")
+            self.assertGreater(int(self.until((self.folder / "lengths.log").read_text)), 630_000)
         self.stop(self.daemon)
 
     def test_headers_that_libcurl_cannot_send_are_parked(self):
