@@ -135,6 +135,9 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	}
 	relmq__http_answer_apply(&r->answer, r->delivery);
 	note_body(w, r);
+	if (relmq__http_request_may_be_too_large(r, result))
+		relmq_delivery_reason(
+		    r->delivery, "HTTP %d: %zu KiB of headers are too many for HTTP/2", status, r->header_bytes >> 10);
 	if (status == 429 || (status >= 502 && status <= 504)) { /* too many requests, or nothing behind the gateway */
 		obey_retry_after(w, r);
 		return RELMQ__CALL_FAILED;

@@ -243,12 +243,19 @@ bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result)
 	return false;
 }
 
+static bool ended_at_proxy(const relmq__http_request *r)
+{
+	long tunnel = 0;
+	(void) curl_easy_getinfo(r->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel);
+	return r->asked_proxy && tunnel / 100 != 2;
+}
+
 /* libcurl sends at most 1 MiB of headers, and older versions then report a lack of memory. */
 bool relmq__http_request_may_be_too_large(const relmq__http_request *r, CURLcode result)
 {
 	enum { TOO_LARGE = 100 }; /* CURLE_TOO_LARGE since libcurl 8.6 */
-	return !fits_http2(r) &&
-	    (result == CURLE_OUT_OF_MEMORY || (int) result == TOO_LARGE || refuses_http1(r, result));
+	bool is_unsendable = r->answer.status == 0 && (result == CURLE_OUT_OF_MEMORY || (int) result == TOO_LARGE);
+	return !fits_http2(r) && !ended_at_proxy(r) && (is_unsendable || refuses_http1(r, result));
 }
 
 /* --- one message ------------------------------------------------------------------------------ */
@@ -345,8 +352,5 @@ bool relmq__http_request_was_stale(const relmq__http_request *r, CURLcode result
 
 bool relmq__http_request_was_hung_up(const relmq__http_request *r, CURLcode result)
 {
-	long tunnel = 0;
-	(void) curl_easy_getinfo(r->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel);
-	return !r->sent && (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR) &&
-	    (!r->asked_proxy || tunnel / 100 == 2);
+	return !r->sent && (result == CURLE_SEND_ERROR || result == CURLE_RECV_ERROR) && !ended_at_proxy(r);
 }

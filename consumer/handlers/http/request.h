@@ -68,7 +68,7 @@ void relmq__http_request_give_up(relmq__http_request *r);
 bool relmq__http_request_is_answered(const relmq__http_request *r, CURLcode result);
 /** Call for each request that ends. True: the service may speak only HTTP/2, which the request's next start offers. */
 bool relmq__http_request_turn_to_http2(relmq__http_request *r, CURLcode result);
-/** Whether a request without an answer may have failed for the size of its headers. */
+/** Whether a request may have failed for the size of its headers. */
 bool relmq__http_request_may_be_too_large(const relmq__http_request *r, CURLcode result);
 /** Whether the server had closed the idle connection before this request. */
 bool relmq__http_request_was_stale(const relmq__http_request *r, CURLcode result);

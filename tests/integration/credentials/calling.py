@@ -15,9 +15,11 @@ class Calling(Case):
         self.daemon = self.await_page(self.start("relmq", "run", env=env))
         self.written = 0
 
-    def write(self, count, kind="order"):
-        rows = [f"('work', 'm{n}', 'k{n}', '{kind}', '{{}}')" for n in range(self.written, self.written + count)]
-        self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, payload) VALUES "
+    def write(self, count, kind="order", headers="NULL"):
+        """`headers` is an SQL expression."""
+        rows = [f"('work', 'm{n}', 'k{n}', '{kind}', {headers}, '{{}}')"
+                for n in range(self.written, self.written + count)]
+        self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, headers, payload) VALUES "
                  + ",".join(rows))
         self.written += count
 

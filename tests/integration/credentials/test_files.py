@@ -138,10 +138,10 @@ class Proxy(Peers):
         self.url = f"https://127.0.0.1:{self.dead_port}/"
         return "the proxy " + proxy.removeprefix("http://")
 
-    def is_named(self, status):
+    def is_named(self, status, header_bytes=1):
         name = self.behind_proxy(status)
         self.launch({"kind": "http", "url": self.url}, max_attempts=1)
-        self.write(3)
+        self.write(3, headers=f"JSON_OBJECT('note', REPEAT('x', {header_bytes}))")
         self.until(lambda: name in self.call("relmq", "status"))
         self.until_logged(self.daemon, name)
         self.assertNotRegex(self.all_that_is_shown(), "cert_file|hunter22")
@@ -156,6 +156,13 @@ class Proxy(Peers):
 
     def test_a_proxy_that_hangs_up(self):
         self.is_named(None)
+
+    def test_a_proxy_that_forbids_the_tunnel_is_named_also_for_large_headers(self):
+        self.is_named(403, header_bytes=70_000)
+        self.assertNotIn("may be too many", self.daemon.log())
+
+    def test_a_proxy_that_hangs_up_is_named_also_for_large_headers(self):
+        self.is_named(None, header_bytes=70_000)
 
     def test_a_proxy_that_forbids_an_alert(self):
         name = self.behind_proxy(403)

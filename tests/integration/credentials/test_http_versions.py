@@ -80,6 +80,9 @@ class Versions(Calling):
         self.write_headers(66_000, kind="bad")
         self.until_sql("SELECT msg_id FROM message_parked", "h66000")
         self.others_are_done()
+        self.write_headers(67_000)
+        self.assertIn("HTTP 426: 66 KiB of headers are too many for HTTP/2",
+                      self.until(lambda: self.sql("SELECT reason FROM message_parked WHERE msg_id = 'h67000'")))
         self.stop(self.daemon)
 
     def test_a_service_without_http1_gets_what_http2_can_carry_and_the_rest_is_parked(self):
