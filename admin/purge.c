@@ -103,6 +103,11 @@ static relmq_code check_unused(relmq__db *db, const relmq__settings *s, kind k, 
 	return code;
 }
 
+static bool is_of_handler(const char *name)
+{
+	return strstr(name, RELMQ__INBOX_HANDLER) != NULL;
+}
+
 static const char *queue_of(const relmq__arg *o)
 {
 	return strcmp(o->name, "--queue") == 0 ? o->text : NULL;
@@ -139,16 +144,18 @@ static relmq_code record_forgotten(relmq__db *db, const relmq__args *a, relmq__b
 }
 
 /* Says what a purge of these ids means for `relmq resend`, which looks under no handler's or retired queue's name. */
-static relmq_code tell_of_resend(relmq__db *db, const relmq__args *a, const char *name, relmq_error *err)
+static relmq_code tell_of_resend(relmq__db *db, const relmq__args *a, const char *name, int64_t count, relmq_error *err)
 {
 	if (relmq__args_has(a, "--queue")) {
-		(void) printf(
-		    "for each --queue, `relmq resend` leaves alone what was sent before the newest of these ids\n");
+		(void) puts(count > 0
+		        ? "for each --queue, `relmq resend` leaves alone what was sent before the newest of these ids"
+		        : "no id is this old, so --queue records nothing: after a purge without --queue, keep"
+		          " `relmq resend --since` below that purge's --older-than");
 		return RELMQ_OK;
 	}
-	if (relmq__args_has(a, "--yes"))
+	if (count == 0 || relmq__args_has(a, "--yes"))
 		return RELMQ_OK;
-	bool is_anothers = strstr(name, RELMQ__INBOX_HANDLER) != NULL;
+	bool is_anothers = is_of_handler(name);
 	relmq_code code = is_anothers ? RELMQ_OK : relmq__retired_has_inbox(db, name, &is_anothers, err);
 	if (code == RELMQ_OK && !is_anothers)
 		(void) printf(
@@ -190,6 +197,8 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	bool has_queues = relmq__args_has(a, "--queue");
 	if (has_queues && k != IDS)
 		return relmq__program_misuse("purge %s takes no --queue", kinds[k].name);
+	if (has_queues && is_of_handler(a->operands[0]))
+		return relmq__program_misuse("`relmq resend` does not read a handler's claims: leave out --queue");
 	relmq__db db;
 	relmq__buf rows = { 0 };
 	relmq_error err = RELMQ_ERROR_INIT;
@@ -210,8 +219,8 @@ int relmq__admin_purge(const relmq__settings *s, const relmq__args *a)
 	if (code == RELMQ_OK)
 		code = yes ? purge(&db, a, kinds[k].table, rows.data, &count, &err)
 		           : relmq__db_number(&db, 0, &count, &err, "SELECT COUNT(*) FROM %s", rows.data);
-	if (code == RELMQ_OK && k == IDS && count > 0)
-		code = tell_of_resend(&db, a, name, &err);
+	if (code == RELMQ_OK && k == IDS)
+		code = tell_of_resend(&db, a, name, count, &err);
 	if (code == RELMQ_OK)
 		(void) printf("%s %lld row(s) of %s%s\n", yes ? "deleted" : "would delete", (long long) count,
 		    kinds[k].table, yes ? "" : "; this was a dry run: add --yes");

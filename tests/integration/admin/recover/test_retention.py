@@ -153,7 +153,9 @@ class Retention(Shop):
         self.assertEqual(self.sql(raised), "orders")
         said = self.relmq("resend", status=(0, 1))
         self.assertIn("m1\n1 of 1 ", said)
-        self.assertIn("1 are left alone: the inbox may have forgotten", said)
+        self.assertIn("1 are left alone: the inbox may have forgotten them (`relmq purge ids`, or", said)
+        self.assertIn("--queue records nothing", self.relmq(*purge, "--queue", "mails", "--yes"))
+        self.assertEqual(self.sql(raised), "orders")
 
     def test_a_purge_of_a_name_that_two_queues_had_counts_for_both(self):
         for queue in "mails", "orders":
@@ -171,6 +173,8 @@ class Retention(Shop):
         for name in "mails", "before/relmq-handler":
             self.sql(f"INSERT INTO message_inbox SET consumer = '{name}', msg_id = 'm', processed_at = {DAYS_AGO % 2}")
             self.assertRegex(self.relmq("purge", "ids", name, "--older-than", "1d"), r"\Awould delete 1 row")
+        self.refused("leave out --queue", "purge", "ids", "before/relmq-handler", "--older-than", "1d", "--queue",
+                     "orders", "--yes")
 
     def test_a_purge_that_ends_before_its_delete_has_recorded_the_time(self):
         self.consume("30d", name="before")
