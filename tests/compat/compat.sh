@@ -36,7 +36,7 @@ die() {
 # shellcheck source=root.sh
 . tests/compat/root.sh
 
-adjust_root() { printf '127.0.0.1 localhost\n::1 localhost\n' >"$1/etc/hosts"; }
+adjust_root() { :; }
 
 make_system() { # SYSTEM
 	[[ -z $fresh ]] || rm -rf --one-file-system -- "${folder:?}/$1"
@@ -58,6 +58,7 @@ enter() { # SYSTEM COMMAND...
 		LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin:/sbin:/bin)
 	shift
 	cp -- /etc/resolv.conf "$root/etc/resolv.conf"
+	write_hosts "$root"
 	# Tests need a terminal, and the fault run a disk of its own: the machine's devices, with new terminals.
 	# A test that makes a namespace needs a root that is a mount.
 	# shellcheck disable=SC2016

@@ -13,7 +13,7 @@ die() {
 # shellcheck source=root.sh
 . "$(dirname -- "${BASH_SOURCE[0]}")/root.sh"
 
-adjust_root() { printf '127.0.0.1 localhost\n::1 localhost\n' >"$1/etc/hosts"; }
+adjust_root() { write_hosts "$1"; }
 
 print_root newest-servers sid --variant=essential \
 	--include=rabbitmq-server,mysql-server-core,mysql-client-core,libeatmydata1

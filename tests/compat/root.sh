@@ -12,6 +12,11 @@ download_settings() {
 	apt-config dump --no-empty Acquire::Check-Date Acquire::Check-Valid-Until Acquire::http Acquire::https
 }
 
+# RabbitMQ 3.10 looks up its host's name at each login. If DNS had to answer, one lost packet would time a login out.
+write_hosts() { # FOLDER
+	printf '%s\n' '127.0.0.1 localhost' '::1 localhost' "127.0.0.1 $HOSTNAME ${HOSTNAME%%.*}" >"$1/etc/hosts"
+}
+
 # The folder gets its name when it is whole. The mounts of the installation end with their namespace.
 make_root() { # FOLDER SUITE [MMDEBSTRAP OPTIONS]
 	local root=$1 from
