@@ -55,13 +55,11 @@ class FirstPage(Case):
         self.call("cmake", "--install", BUILD, "--prefix", self.folder / "prefix")
         libdir = next(self.folder.rglob("librelmq.so")).parent
         paths = {"PKG_CONFIG_PATH": f"{libdir}/pkgconfig:{ENV.get('PKG_CONFIG_PATH', '')}"}
-        found = self.call("pkg-config", "--libs-only-L", "relmq", env=paths)
-        paths["LD_RUN_PATH"] = ":".join(flag[2:] for flag in shlex.split(found))
         (self.folder / "app.cpp").write_text(block(LIBRARY, "cpp"))
         self.call("sh", "-c", build, env=paths, timeout=300)
         self.sql("CREATE TABLE stock (id SERIAL PRIMARY KEY, n INT); INSERT INTO stock (n) VALUES (5)")
         self.call("relmq", "setup")
         self.start("relmq-publisher")
-        self.start("./a.out")
+        self.start("./a.out", env={"LD_LIBRARY_PATH": str(libdir)})
         self.sql(block(PROGRAMS, "sql"))
         self.until_sql("SELECT n FROM stock", "4")  # the effects
