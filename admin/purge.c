@@ -149,8 +149,8 @@ static relmq_code tell_of_resend(relmq__db *db, const relmq__args *a, const char
 	if (relmq__args_has(a, "--queue")) {
 		(void) puts(count > 0
 		        ? "for each --queue, `relmq resend` leaves alone what was sent before the newest of these ids"
-		        : "no id is this old, so --queue records nothing: after a purge without --queue, keep"
-		          " `relmq resend --since` below that purge's --older-than");
+		        : "no id is this old, so --queue has no effect: if an earlier purge lacked --queue,"
+		          " `relmq resend` can repeat the effects of its ids");
 		return RELMQ_OK;
 	}
 	if (count == 0 || relmq__args_has(a, "--yes"))

@@ -154,7 +154,8 @@ class Retention(Shop):
         said = self.relmq("resend", status=(0, 1))
         self.assertIn("m1\n1 of 1 ", said)
         self.assertIn("1 are left alone: the inbox may have forgotten them (`relmq purge ids`, or", said)
-        self.assertIn("--queue records nothing", self.relmq(*purge, "--queue", "mails", "--yes"))
+        self.assertIn("--queue has no effect: if an earlier purge lacked --queue, `relmq resend` can repeat",
+                      self.relmq(*purge, "--queue", "mails", "--yes"))
         self.assertEqual(self.sql(raised), "orders")
 
     def test_a_purge_of_a_name_that_two_queues_had_counts_for_both(self):
