@@ -123,6 +123,18 @@ static void note_body(const http_worker *w, const relmq__http_request *r)
 	    w->handler->server, relmq_delivery_id(r->delivery));
 }
 
+/* Adds to a refusal of HTTP/1.1 why the request did not take HTTP/2, if a smaller one could have. */
+static void note_large_headers(const relmq__http_request *r, CURLcode result)
+{
+	char answer[sizeof(r->delivery->reason)];
+	bool allows_http2 = r->site->tls != NULL && r->site->calls->queue->handler.http2 != RELMQ__HTTP2_NEVER;
+	if (!allows_http2 || !relmq__http_request_may_be_too_large(r, result))
+		return;
+	(void) snprintf(answer, sizeof(answer), "%s", r->delivery->reason);
+	relmq_delivery_reason(
+	    r->delivery, "%zu KiB of headers are too many for HTTP/2: %s", r->header_bytes >> 10, answer);
+}
+
 static relmq__call_end classify_end(const http_worker *w, const relmq__http_request *r, CURLcode result)
 {
 	int status = r->answer.status;
@@ -135,9 +147,7 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	}
 	relmq__http_answer_apply(&r->answer, r->delivery);
 	note_body(w, r);
-	if (relmq__http_request_may_be_too_large(r, result))
-		relmq_delivery_reason(
-		    r->delivery, "HTTP %d: %zu KiB of headers are too many for HTTP/2", status, r->header_bytes >> 10);
+	note_large_headers(r, result);
 	if (status == 429 || (status >= 502 && status <= 504)) { /* too many requests, or nothing behind the gateway */
 		obey_retry_after(w, r);
 		return RELMQ__CALL_FAILED;

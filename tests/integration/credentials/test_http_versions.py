@@ -19,7 +19,7 @@ http {
         ssl_certificate %(tls)s/good.pem; ssl_certificate_key %(tls)s/server.key;
         location / {
             if ($http_x_relmq_type = bad) { return 422; }
-            if ($server_protocol != HTTP/2.0) { return %(to_http1)d; }
+            if ($server_protocol != HTTP/2.0) { return %(to_http1)d "upgrade"; }
             return 204;
         }
     }
@@ -81,8 +81,14 @@ class Versions(Calling):
         self.until_sql("SELECT msg_id FROM message_parked", "h66000")
         self.others_are_done()
         self.write_headers(67_000)
-        self.assertIn("HTTP 426: 66 KiB of headers are too many for HTTP/2",
+        self.assertIn("66 KiB of headers are too many for HTTP/2: HTTP 426: upgrade",
                       self.until(lambda: self.sql("SELECT reason FROM message_parked WHERE msg_id = 'h67000'")))
+        self.stop(self.daemon)
+
+    def test_a_426_does_not_blame_large_headers_where_http2_is_off(self):
+        self.call_through(self.nginx(to_http1=426), "never")
+        self.write_headers(67_000)
+        self.until_sql("SELECT reason FROM message_parked", "HTTP 426: upgrade")
         self.stop(self.daemon)
 
     def test_a_service_without_http1_gets_what_http2_can_carry_and_the_rest_is_parked(self):
