@@ -3,7 +3,8 @@
 # What package.sh and release.sh share: versions, and the folder of a result. Source it at the top of the tree.
 
 first_release=d681088
-untagged_releases=("0.1.0 $first_release" '0.2.0 b3bc83a' '0.3.0 79f4b5a' '0.4.0 3591330' '0.5.0 89ca597')
+untagged_releases=("0.1.0 $first_release" '0.2.0 b3bc83a' '0.3.0 79f4b5a' '0.4.0 3591330' '0.5.0 89ca597'
+	'0.6.0 6963f41')
 release_number='(0|[1-9][0-9]*)\.(0|[1-9][0-9]*)\.(0|[1-9][0-9]*)'
 
 die() {

@@ -9,7 +9,7 @@ secrets: {}
 
 # For all parts. Each part below takes the same keys: its maps are merged with these, and other values replace these.
 common:
-  image: "" # required, such as registry.example.org/relmq:0.6.0
+  image: "" # required, such as registry.example.org/relmq:0.7.0
   existingSecret: "" # instead of `secrets`; each key becomes a variable
   env: # NAME: value, or NAME: {valueFrom: ...}
     RELMQ_LOG_FORMAT: json

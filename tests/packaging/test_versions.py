@@ -102,9 +102,9 @@ class Versions(unittest.TestCase):
         def version(*words):
             return self.clone.call("packaging/package.sh", "--print-version", *words)
 
-        released = ("d681088", "b3bc83a", "79f4b5a", "3591330", "89ca597")
+        released = ("d681088", "b3bc83a", "79f4b5a", "3591330", "89ca597", "6963f41")
         versions = [version("--commit", commit) for commit in released] + [version()]
-        self.assertEqual(versions, ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", VERSION])
+        self.assertEqual(versions, ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", VERSION])
         for change in ((self.clone.path / "one").touch, (self.clone.path / "two").touch,
                        lambda: self.set_version(NEXT_PATCH)):
             change()
