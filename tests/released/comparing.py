@@ -9,6 +9,7 @@ from tests.rig import until
 
 # Members that differ from one call to the next. A trace's `now` has ages in its text.
 TIMES = r"(\b|_)age|_(s|ms|us)$|(delivery|acquired)-count|\bnow\.\d+\.text$"
+OWN_VERSION = r"^0\.version$"  # since 0.6.0, status names the version of the program that prints it
 # For a row that no queue gets, the releases advise a retry that cannot help, a redirection or a skip. Today's texts
 # agree up to the broker's answer.
 NO_ROUTE, ON_ROWS = "312 NO_ROUTE", r"^relmq (setup && relmq )?outbox (retry|skip|show) "

@@ -10,7 +10,7 @@ from typing import Any
 
 from tests.rig import BUILD, ENV, Case, Process, stack_command
 
-from .comparing import TIMES, Comparing, documents
+from .comparing import OWN_VERSION, TIMES, Comparing, documents
 
 VERSION = tuple(map(int, ENV["RELEASED_VERSION"].split(".")))
 FIRST = VERSION == (0, 1, 0)
@@ -67,9 +67,9 @@ class OldAndNew(Comparing, Case):
         """Like call(), but without the standard error."""
         return self.capture(*command, **options).stdout
 
-    def compile(self, include: Path, *words: str | Path) -> None:
+    def compile(self, include: Path, *words: str | Path, compiler: str = "cc") -> None:
         mysql = self.output("pkg-config", "--cflags", ENV["MYSQL_PACKAGE"]).split()
-        self.call("cc", "-Wall", "-Werror", f"-I{include}", *mysql, *words)
+        self.call(*compiler.split(), "-Wall", "-Werror", f"-I{include}", *mysql, *words)
 
     def link(self, name: str) -> None:
         """Builds a program of this folder for the release."""
@@ -122,6 +122,7 @@ class OldAndNew(Comparing, Case):
             return self.output(programs / program, *words, status=status)
 
         if {"--json", "export"} & set(words):
+            varying += f"|{OWN_VERSION}"
             return self.expect_alike(lambda programs: documents(output(programs)), (OLD, NEW), varying)
         old, new = output(OLD), output(NEW)
         if {"raw", "--payload"} & set(words):

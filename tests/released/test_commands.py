@@ -102,6 +102,16 @@ if VERSION >= (0, 5):
 0 relmq restored --copy --help
 0 relmq acknowledge --action 1 --alerts --tickets work --repairs c --help
 2 relmq audit"""
+if VERSION >= (0, 6):
+    LOOKING += """
+0 relmq erase --key a
+0 relmq outbox retry --msg-id failed
+0 relmq purge ids former --older-than 1h --queue work
+0 relmq run --until-idle --due-within 1s --help
+0 relmq adopt --all-unsent --help
+0 relmq resend --missing --help
+1 relmq acknowledge --left-in unknown"""
+    ELSEWHERE += ["given_up", "accepted", "recorded_host"]
 
 
 def flags(text):

@@ -80,6 +80,14 @@ if VERSION >= (0, 5):
          "services": [{"name": "s", "url": "https://127.0.0.1:1", "ca_file": TLS["ca_file"]}],
          "serve": {"secret_file": "owner.password"}},
     ]
+if VERSION >= (0, 6):
+    EACH = [{"sql": "DO :item, :index", "for_each": "payload.lines?"}]
+    WRITTEN += [
+        {"consumer": {"queues": [{"queue": "q", "key_from": "payload.table,payload.row",
+                                  "handler": {"kind": "sql", "statements": EACH,
+                                              "when": [{"type": "t", "statements": EACH}]}},
+                                 {"queue": "e", "handler": {"kind": "embedded"}}]}},
+    ]
 
 
 def edge_values(description):

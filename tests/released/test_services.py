@@ -2,7 +2,14 @@
 
 import json
 
-from .old_and_new import NEW, OLD, OldAndNew
+from .old_and_new import NEW, OLD, VERSION, OldAndNew
+
+# The service that answers, the program that asks, and how the proposed command begins. Since 0.6.0, the asker writes
+# the command itself. An answer of 0.5.0 names no queue for that, and an asker of 0.5.0 shows the service's command.
+REPLAY = r"relmq parked replay --queue work 'it'\''s'"
+PROPOSALS = [(OLD, NEW, REPLAY), (NEW, OLD, REPLAY)]
+if VERSION < (0, 6):
+    PROPOSALS = [(OLD, NEW, r"relmq trace 'it'\''s'"), (NEW, OLD, f"{REPLAY} --config ")]
 
 
 class Services(OldAndNew):
@@ -15,8 +22,7 @@ class Services(OldAndNew):
         self.create_database(own["database"])
         self.sql(f"GRANT SELECT ON {own['database']}.* TO {self.name}")
         self.call(NEW / "relmq", "migrate", config={"mysql": self.owner | own})
-        for answers, asks, command in ((OLD, NEW, r"relmq trace 'it'\''s'"),
-                                       (NEW, OLD, r"relmq parked replay --queue work 'it'\''s' --config ")):
+        for answers, asks, command in PROPOSALS:
             self.programs = answers
             self.serve()
             stock = {"name": "stock", "url": f"http://127.0.0.1:{self.port}", "timeout": "1m"}
