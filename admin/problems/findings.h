@@ -14,6 +14,7 @@ typedef struct relmq__finding {
 	relmq__rule_answer answer;
 	const char *hidden_by; /* the name of the problem that explains this yes or not known, or NULL */
 	bool stands_still;     /* yes, and messages do not move, by this problem or one that it hides */
+	bool sets_exit_status; /* yes, and the file's defaults know the problem, or it stops or loses messages */
 	bool is_unread;        /* not known, because a server did not give a fact that was asked for */
 	bool has_lasted;       /* yes, and the ticket's wait counts from `since_us` */
 	int64_t since_us;      /* on the snapshot's clock; 0: not known */
@@ -35,6 +36,9 @@ void relmq__findings_keep(relmq__findings *findings, char *const *names, size_t 
 
 /** True for a yes that no cause hides: these findings are shown and alerted. */
 bool relmq__finding_is_problem(const relmq__finding *finding);
+bool relmq__findings_have_problem(const relmq__findings *findings);
+/** Whether `relmq status --problems` fails. */
+bool relmq__findings_set_exit_status(const relmq__findings *findings);
 /** Is the finding about this queue, or about sending to it? With NULL: about any queue or destination? */
 bool relmq__finding_is_of_queue(const relmq__finding *finding, const char *queue);
 /** The answer for a ticket. A hidden yes is not known, and so is a queue or check that is not configured. */

@@ -83,6 +83,7 @@ relmq__age relmq__evaluation_ago(const relmq__evaluation *j, int64_t at_ms)
 static void begin_answer(relmq__evaluation *j)
 {
 	j->stands_still = j->rule->stands_still;
+	j->loses_messages = j->release->loses_messages;
 	j->is_unread = j->has_lasted = false;
 	relmq__evaluation_advise(j, j->rule->command);
 }
@@ -177,6 +178,14 @@ static relmq__finding *make_place(relmq__evaluation *j, const relmq__finding *f)
 	return &items[j->out->count++];
 }
 
+/* A script that was written for an earlier release does not expect a newer problem to fail it. Only harm to messages
+ * outweighs that. */
+static bool sets_exit_status(const relmq__evaluation *j)
+{
+	bool is_expected = (int) j->release->since <= j->snapshot->settings->defaults;
+	return is_expected || j->stands_still || j->loses_messages;
+}
+
 static void record(relmq__evaluation *j, relmq__rule_answer answer, int64_t since_us, const char *sentence)
 {
 	relmq__finding f = {
@@ -184,6 +193,7 @@ static void record(relmq__evaluation *j, relmq__rule_answer answer, int64_t sinc
 		.subject = printable_copy(j->subject),
 		.answer = answer,
 		.stands_still = answer == RELMQ__YES && j->stands_still,
+		.sets_exit_status = answer == RELMQ__YES && sets_exit_status(j),
 		.is_unread = j->is_unread,
 		.has_lasted = j->has_lasted,
 		.since_us = since_us,
@@ -331,6 +341,14 @@ static relmq__rule variant_of(const relmq__rule *rule, const relmq__snapshot *s)
 	return variant;
 }
 
+static const relmq__rule_release *release_of(const relmq__rule *rule)
+{
+	const relmq__rule_release *release = relmq__newer_rules;
+	while (release->name != NULL && strcmp(release->name, rule->name) != 0)
+		release++;
+	return release;
+}
+
 bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 {
 	relmq__evaluation j = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
@@ -339,6 +357,7 @@ bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 	j.rule = &variant;
 	for (const relmq__rule *rule = relmq__rules; rule->name != NULL; rule++) {
 		variant = variant_of(rule, snapshot);
+		j.release = release_of(rule);
 		apply_to_scope(&j);
 	}
 	show_hidden_standstills(out);
@@ -380,6 +399,23 @@ void relmq__findings_keep(relmq__findings *findings, char *const *names, size_t 
 bool relmq__finding_is_problem(const relmq__finding *finding)
 {
 	return finding->answer == RELMQ__YES && finding->hidden_by == NULL;
+}
+
+/* A hidden yes counts too, because the cause that hides it may be newer than the file's defaults. */
+bool relmq__findings_set_exit_status(const relmq__findings *findings)
+{
+	for (size_t i = 0; i < findings->count; i++)
+		if (findings->items[i].sets_exit_status)
+			return true;
+	return false;
+}
+
+bool relmq__findings_have_problem(const relmq__findings *findings)
+{
+	for (size_t i = 0; i < findings->count; i++)
+		if (relmq__finding_is_problem(&findings->items[i]))
+			return true;
+	return false;
 }
 
 bool relmq__finding_is_of_queue(const relmq__finding *finding, const char *queue)

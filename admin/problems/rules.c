@@ -150,6 +150,22 @@ const relmq__rule relmq__rules[] = {
 	{ .name = NULL },
 };
 
+#define LOSES         true
+#define LOSES_NOTHING false
+
+const relmq__rule_release relmq__newer_rules[] = {
+	{ "messages-missing", RELMQ__DEFAULTS_0_5, LOSES },
+	{ "queue-stranger", RELMQ__DEFAULTS_0_5, LOSES },
+	{ "alert-undelivered", RELMQ__DEFAULTS_0_5, LOSES_NOTHING },
+	{ "vhost-differs", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
+	{ "setting-unsafe", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
+	{ "schema-behind", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
+	{ "service-down", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
+	{ "audit-stalled", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
+	{ "cannot-check", RELMQ__DEFAULTS_0_6, LOSES_NOTHING },
+	{ .name = NULL, .since = RELMQ__DEFAULTS_0_4 },
+};
+
 #define NO_WAY_TO_QUEUES "Relay @ has no database session for the queues"
 
 const relmq__rule_variant relmq__rules_without_broker[] = {

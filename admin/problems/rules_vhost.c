@@ -6,10 +6,14 @@
 static void check_older(relmq__evaluation *j, const relmq__seen_relay *r, const char *outbox)
 {
 	const char *vhost = relmq__vhost_of_process(&j->snapshot->consumers, r->owner.text);
-	if (r->shards > 0 && json_object_get(r->report, "vhost") == NULL && vhost != NULL && strcmp(vhost, outbox) != 0)
-		relmq__evaluation_yes(j, 0,
-		    "relay %s is too old to stand by, and its process has the virtual host %s instead of %s; stop it",
-		    r->owner.text, vhost, outbox);
+	bool is_older = json_object_get(r->report, "vhost") == NULL;
+	if (r->shards == 0 || !is_older || vhost == NULL || strcmp(vhost, outbox) == 0)
+		return;
+
+	j->loses_messages = true;
+	relmq__evaluation_yes(j, 0,
+	    "relay %s is too old to stand by, and its process has the virtual host %s instead of %s; stop it",
+	    r->owner.text, vhost, outbox);
 }
 
 static void check_consumers(relmq__evaluation *j)
@@ -38,6 +42,7 @@ static void check_queues(relmq__evaluation *j, const relmq__vhost_record *outbox
 			    outbox->name, rows->all[i].queue, outbox->former);
 }
 
+/* The first yes counts, so the reasons that lose or stop messages come first. */
 void relmq__find_vhost_differs(relmq__evaluation *j)
 {
 	const relmq__snapshot *s = j->snapshot;

@@ -12,6 +12,7 @@
 
 typedef struct options {
 	bool json, only_problems;
+	bool names_problems;
 	bool with_failing;  /* no problem is named, or the one that a failing queue becomes */
 	int64_t max_age_ms; /* --max-age; -1: not given */
 	int64_t history_ms; /* --history; 0: not given */
@@ -30,6 +31,7 @@ static int read_options(options *o, const relmq__args *a)
 	*o = (options){
 		.json = relmq__args_has(a, "--json"),
 		.only_problems = relmq__args_has(a, "--problems") || a->operand_count > 0,
+		.names_problems = a->operand_count > 0,
 		.with_failing = a->operand_count == 0,
 		.max_age_ms = relmq__args_number(a, "--max-age", -1),
 		.history_ms = relmq__args_number(a, "--history", 0),
@@ -66,12 +68,20 @@ static int check_age(const options *o, const relmq__snapshot *s)
 	    (long long) s->oldest_ready_us / 1000000, limit);
 }
 
-/* With --problems, any problem gives the status 1. Without it, only a failure of the database and --max-age do. */
+/* A script that names a problem knows it, whatever its file's defaults are. */
+static bool fails_by_problem(const options *o, const relmq__findings *findings)
+{
+	if (o->names_problems)
+		return relmq__findings_have_problem(findings);
+	return o->only_problems && relmq__findings_set_exit_status(findings);
+}
+
+/* Without --problems or a name, only a failure of the database and --max-age give the status 1. */
 static int exit_status(const options *o, const relmq__snapshot *s, const relmq__findings *findings)
 {
-	for (size_t i = 0; o->only_problems && i < findings->count; i++)
-		if (relmq__finding_is_problem(&findings->items[i]))
-			return RELMQ__EXIT_FAILED;
+	if (fails_by_problem(o, findings))
+		return RELMQ__EXIT_FAILED;
+
 	if (s->tables_differ)
 		return relmq__program_fail("status: %s is not as relmq needs it: see `relmq status --problems`",
 		    s->differences.items[0].table);
@@ -101,6 +111,9 @@ static bool print(const options *o, const relmq__snapshot *s, const relmq__findi
 	if (o->json)
 		return relmq__status_print_json(findings, s, o->with_failing, !o->only_problems);
 	relmq__status_print_problems(findings, s, o->with_failing);
+	if (o->only_problems && relmq__findings_have_problem(findings) && !fails_by_problem(o, findings))
+		(void) puts("note: these problems change no exit status, because they are newer than this file's"
+		            " \"defaults\" and stop or lose no message");
 	relmq__status_print_not_known(findings);
 	if (o->only_problems)
 		return true;

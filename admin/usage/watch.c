@@ -3,7 +3,9 @@
 
 const relmq__option relmq__usage_status_options[] = {
 	{ "--json", .help = "print JSON" },
-	{ "--problems", .help = "show only the problems; exit 1 when there is one" },
+	{ "--problems",
+	    .help = "show only the problems; exit 1 when there is one, unless it is newer than the file's defaults and "
+	            "stops or loses no message" },
 	{ "--max-age", "DURATION", .help = "exit 1 when a ready row is older", .takes = RELMQ__TAKES_DURATION },
 	{ "--history", "DURATION", .help = "instead, show the problems that relmq serve saw in that time, such as 24h",
 	    .takes = RELMQ__TAKES_DURATION, .min = 1 },

@@ -1,6 +1,7 @@
 /* test_problem_rules.c - what holds for all rules and their findings. Each rule has its cases in a rules_*.c. */
 #include <string.h>
 
+#include "admin/problems/rule.h"
 #include "unit/problems/cases.h"
 
 Test(findings, each_rule_has_cases)
@@ -9,6 +10,61 @@ Test(findings, each_rule_has_cases)
 	for (size_t i = 0; relmq__rule_name(i) != NULL; i++)
 		cr_expect(rule_has_cases(relmq__rule_name(i)), "write a RULE for %s", relmq__rule_name(i));
 	cr_expect_null(relmq__rule_name(SIZE_MAX));
+}
+
+/* A new rule would fail the scripts of every release, unless relmq__newer_rules gives it later defaults. */
+Test(findings, each_release_keeps_its_number_of_rules)
+{
+	size_t all = 0, of[RELMQ__DEFAULTS_0_6 + 1] = { 0 };
+	while (relmq__rule_name(all) != NULL)
+		all++;
+	for (const relmq__rule_release *rule = relmq__newer_rules; rule->name != NULL; rule++, all--) {
+		cr_expect(rule_has_cases(rule->name), "no rule is named %s", rule->name);
+		if (rule->since <= RELMQ__DEFAULTS_0_6)
+			of[rule->since]++;
+	}
+	cr_expect_eq(all, 51, "list a new rule in relmq__newer_rules, with the defaults of the next release");
+	cr_expect_eq(of[RELMQ__DEFAULTS_0_5], 3);
+	cr_expect_eq(of[RELMQ__DEFAULTS_0_6], 6);
+}
+
+/* Whether the present facts, which must have a problem, set the exit status with these defaults. */
+static bool fails_with(relmq__defaults defaults)
+{
+	the.settings.defaults = (int) defaults;
+	relmq__findings all = apply_rules();
+	cr_expect(relmq__findings_have_problem(&all));
+	bool fails = relmq__findings_set_exit_status(&all);
+	relmq__findings_free(&all);
+	return fails;
+}
+
+static void let_a_relay_stand_by(void)
+{
+	s->relays.standby.owner = (relmq__name){ "relay-3", 7 };
+	TEXT(s->relays.standby.vhost, "order");
+	TEXT(s->relays.standby.outbox, "payment");
+}
+
+Test(findings, a_newer_problem_sets_the_exit_status_only_if_it_harms_messages)
+{
+	GIVEN(let_a_relay_stand_by());
+	cr_expect_not(fails_with(RELMQ__DEFAULTS_0_4));
+	cr_expect_not(fails_with(RELMQ__DEFAULTS_0_5));
+	cr_expect(fails_with(RELMQ__DEFAULTS_0_6));
+
+	GIVEN(let_a_relay_stand_by(), TEXT(r->wants.vhost, "order"), r->wants.holds_commands = true);
+	cr_expect(fails_with(RELMQ__DEFAULTS_0_4), "commands stand still");
+
+	GIVEN(let_a_relay_stand_by(), TEXT(s->relays.vhost.name, "/"), TEXT(r->wants.vhost, "order"),
+	    the.relays[1].owner = (relmq__name){ "app1:41:0", 9 });
+	cr_expect(fails_with(RELMQ__DEFAULTS_0_4), "an older relay sends to the wrong virtual host");
+
+	GIVEN(q->home.strangers = 1);
+	cr_expect(fails_with(RELMQ__DEFAULTS_0_4), "a stranger takes messages");
+
+	GIVEN(let_a_relay_stand_by(), q->parking.ready = 3);
+	cr_expect(fails_with(RELMQ__DEFAULTS_0_4), "every release knows parked messages");
 }
 
 static void expect_only_no(void)
