@@ -135,7 +135,7 @@ static int64_t of_held_keys(const relmq__snapshot *s)
 
 static void add_tables(writer *w, const relmq__snapshot *s)
 {
-	family(w, "outbox_rows", "gauge", "Rows of the outbox. Over 1000 sent rows are estimated.");
+	family(w, "outbox_rows", "gauge", "Rows of the outbox. Over about 20000 sent rows may be estimated.");
 	for (size_t i = 0; i < RELMQ__OUTBOX_STATES; i++)
 		sample(w, LABELS("state", relmq__outbox_states[i]), s->counts.outbox[i]);
 	family(w, "outbox_rows_estimated", "gauge", "1 if relmq_outbox_rows is an estimate for this state.");

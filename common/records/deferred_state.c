@@ -14,13 +14,8 @@ const char *const relmq__deferred_state_words[] = { RELMQ__DEFERRED_STATE_LIST(W
 #define IS_LEASED  RELMQ__SQL_DEFERRED_LEASED("f")
 #define IS_DELAYED "(f.starts = 0 AND f.next_attempt_at > NOW(6)) IS TRUE"
 
-relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, relmq_error *err)
+static void write_states(relmq__deferred_sql *out, const char *awaits_service)
 {
-	bool has_column = false; /* before addition 20, no row waits for its service */
-	relmq_code code = relmq__schema_has(db, "message_deferred", "judged_at", &has_column, err);
-	const char *awaits_service = has_column ? "f.judged_at IS NOT NULL" : "FALSE";
-	out->outage_since =
-	    has_column ? "IF(f.judged_at IS NULL, NULL, COALESCE(f.failing_since, f.judged_at))" : "NULL";
 	(void) snprintf(
 	    out->holds_key, sizeof(out->holds_key), "(f.attempts > 0 OR %s OR " IS_DELAYED ")", awaits_service);
 	/* A failure that has cost an attempt is followed by a retry's delay, also during an outage. */
@@ -33,5 +28,20 @@ relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, rel
 	    "CASE WHEN " RELMQ__SQL_CALL_IS_OPEN " THEN %d WHEN d.position = f.position THEN %s"
 	    " WHEN %s THEN %d ELSE %d END",
 	    RELMQ__DEFERRED_RUNNING, out->first_state, out->holds_key, RELMQ__DEFERRED_HELD, RELMQ__DEFERRED_WAITING);
+}
+
+relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, relmq_error *err)
+{
+	bool has_column = false; /* before addition 20, no row waits for its service */
+	relmq_code code = relmq__schema_has(db, "message_deferred", "judged_at", &has_column, err);
+
+	out->outage_since =
+	    has_column ? "IF(f.judged_at IS NULL, NULL, COALESCE(f.failing_since, f.judged_at))" : "NULL";
+	write_states(out, has_column ? "f.judged_at IS NOT NULL" : "FALSE");
 	return code;
+}
+
+void relmq__deferred_sql_ignore_service(relmq__deferred_sql *sql)
+{
+	write_states(sql, "FALSE");
 }
