@@ -49,6 +49,7 @@ typedef struct relmq__row {
 	uint8_t shard;
 	uint8_t status; /* as the scan read it; but SCHEDULED also for a row that a relay has taken, which is PENDING */
 	bool to_take;   /* the table still said SCHEDULED at the read: see scan/take.c */
+	bool requests_copies; /* the row is not to be published: see outbox/copy_request.h */
 	relmq__outcome outcome;
 	uint64_t destination;  /* relmq__destination_hash() */
 	relmq__open_span span; /* open from the publish to its outcome */

@@ -20,6 +20,7 @@ list(APPEND relmq_library_sources
     publisher/spans.c
     publisher/standby.c
     publisher/stats.c
+    publisher/store/copies.c
     publisher/store/destinations.c
     publisher/store/destinations_resize.c
     publisher/store/flight.c

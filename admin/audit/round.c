@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "db/lock.h"
+#include "outbox/copy_request.h"
 #include "records/inbox.h"
 
 #define US     RELMQ__EPOCH_US
@@ -272,6 +273,16 @@ static relmq_code seek_page(audit *a, relmq__cursor end, relmq_error *err)
 	return code;
 }
 
+/* Moves `until_us` back to the first sent row that is PENDING for a while, because it waits to be copied. The cursor
+ * would otherwise pass that row. */
+static relmq_code stop_at_request(audit *a, int64_t *until_us, relmq_error *err)
+{
+	return relmq__db_number(&a->db, *until_us, until_us, err,
+	    "SELECT " US("next_retry_at") " FROM message_outbox o FORCE INDEX (due) WHERE " RELMQ__REQUESTS_COPIES(
+	        "o") " AND next_retry_at BETWEEN " MOMENT " AND " MOMENT " ORDER BY next_retry_at LIMIT 1",
+	    (long long) a->cursor.at_us, (long long) *until_us);
+}
+
 static relmq_code seek_new(audit *a, int64_t until_us, relmq_error *err)
 {
 	relmq__cursor end = a->cursor;
@@ -321,6 +332,8 @@ static relmq_code seek_all(audit *a, relmq_error *err)
 	for (int s = RELMQ__SOUGHT_ABSENT; code == RELMQ_OK && a->to.watermark.at_us != 0 && s >= RELMQ__SOUGHT_PARKED;
 	     s--)
 		code = seek_again(a, (relmq__sought_state) s, a->to.watermark.at_us, err);
+	if (code == RELMQ_OK && until_us > a->cursor.at_us)
+		code = stop_at_request(a, &until_us, err);
 	if (code == RELMQ_OK && until_us > a->cursor.at_us)
 		code = seek_new(a, until_us, err);
 	return code == RELMQ_OK ? seek_again(a, RELMQ__SOUGHT_MISSING, a->s->clock_us, err) : code;

@@ -207,6 +207,11 @@ void relmq__store_hand_out(void *arg, relmq__row *row)
 	relmq__store *s = arg;
 	s->outstanding++;
 	s->relay->stats.read++;
+	if (row->requests_copies) {
+		relmq__copier_take(&s->copier, row);
+		sort_outcome(s, row);
+		return;
+	}
 	if (row->outcome == RELMQ__REFUSED) { /* AMQP cannot carry the row, so the broker is not asked */
 		relmq__span_open(&row->span, row->msg);
 		relmq__row_end_span(row, &s->relay->stats);

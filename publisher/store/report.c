@@ -11,6 +11,7 @@
 #include "base/log_output.h"
 #include "db/literal.h"
 #include "outbox/backlog.h"
+#include "outbox/copy_request.h"
 #include "outbox/edit.h"
 #include "records/adoption.h"
 #include "schema/schema.h"
@@ -113,6 +114,7 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 	relmq__json_int(text, "keep_sent", relay->settings->publisher.keep_sent);
 	relmq__json_bool(text, RELMQ__READS_TABLES, true);
 	relmq__json_bool(text, RELMQ__RESENT_FROM, true);
+	relmq__json_bool(text, RELMQ__COPY_TO, true);
 	if (relay->settings->audit)
 		relmq__json_bool(text, "audit", true);
 	if (relay->lease.without_broker)

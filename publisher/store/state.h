@@ -6,6 +6,7 @@
 #include "publisher/context.h"
 #include "publisher/scan/schedule.h"
 #include "publisher/scan/state.h"
+#include "publisher/store/copies.h"
 #include "publisher/store/purge.h"
 #include "publisher/store/report.h"
 #include "publisher/store/settler.h"
@@ -19,6 +20,7 @@ typedef struct relmq__store {
 	relmq__schedule schedule;
 	relmq__relay_reporter report;
 	relmq__purge purge;
+	relmq__copier copier;
 	relmq__outage outage;
 	relmq__backoff conflicts; /* counts the failures in a row that have kept the session */
 	int64_t retry_at_ms;      /* the end of the pause after a failure; no statement runs before it */

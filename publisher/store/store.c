@@ -120,6 +120,8 @@ static relmq_code work(relmq__store *s, relmq_error *err)
 		code = settle(s, err);
 	if (code == RELMQ_OK && relmq__now_ms() >= next_scan_ms(s))
 		code = scan(s, err);
+	if (code == RELMQ_OK)
+		code = relmq__copier_run(&s->copier, &s->db, err);
 	if (code == RELMQ_OK && s->stop_by_ms == 0)
 		code = relmq__purge_tick(&s->purge, &s->db, s->relay, s->idle, err);
 	if (code == RELMQ_OK)
