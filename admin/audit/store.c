@@ -303,6 +303,11 @@ static relmq_code give_up(
 	if (code == RELMQ_OK)
 		code = relmq__db_number(db, 0, count, err,
 		    "SELECT SUM(missing + unjudged) FROM relmq_audit WHERE %s:bytes IN ('', queue)", queue);
+
+	/* An account that acknowledges only other losses needs no right to change the audit's tables. */
+	if (code == RELMQ_OK && *count == 0)
+		return relmq__db_finish(db, code, err);
+
 	if (code == RELMQ_OK)
 		code = relmq__db_runf(db, NULL, err,
 		    "UPDATE relmq_audit a STRAIGHT_JOIN message_sought m ON m.queue = a.queue AND m.state = %d"

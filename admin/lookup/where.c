@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "db/list.h"
+#include "outbox/copy_request.h"
 #include "outbox/indexes.h"
 #include "outbox/status.h"
 #include "records/action_table.h"
@@ -131,7 +132,8 @@ static void add_actions(relmq__buf *sql)
 	    US("t.created_at"), FROM("action", "msg_id"));
 }
 
-/* Finds unsent rows of the outbox. A row for an exchange matches every queue, since it may reach any. */
+/* Finds unsent rows of the outbox. A row for an exchange matches every queue, since it may reach any. One that waits
+ * to be copied matches only the queues of its copies. */
 static void add_outbox(relmq__buf *sql, const char *index)
 {
 	relmq__buf_addf(sql,
@@ -140,7 +142,9 @@ static void add_outbox(relmq__buf *sql, const char *index)
 	    " IF(status = " RELMQ__SQL_FAILED " AND next_retry_at > updated_at, %d, %d)), t.id, 0, 0, 0, 0 ",
 	    OF_ABANDONED, OF_UNSENT, RELMQ__IS_ABANDONED, RELMQ__IS_REFUSED, RELMQ__IS_UNSENT);
 	relmq__buf_addf(sql, FROM("outbox", "%s"), index);
-	relmq__buf_adds(sql, " AND status <> " RELMQ__SQL_SENT " AND (q.queue IN ('', routing_key) OR exchange <> '')");
+	relmq__buf_adds(sql, " AND status <> " RELMQ__SQL_SENT " AND (q.queue = '' OR ");
+	relmq__buf_addf(sql, "IF(%s, %s, q.queue = routing_key OR exchange <> ''))", RELMQ__REQUESTS_COPIES("t"),
+	    RELMQ__REQUESTS_COPY_FOR("t", "q.queue"));
 }
 
 static void take_row(relmq__where *all, MYSQL_ROW row)
@@ -199,7 +203,7 @@ static bool is_former_name(const relmq__finder *f, const char *name)
 }
 
 relmq_code relmq__where_renamed(
-    relmq__finder *f, const relmq__where *all, size_t count, bool *renamed, relmq_error *err)
+    relmq__finder *f, const relmq__where *all, size_t count, unsigned *names, relmq_error *err)
 {
 	relmq__where *again = calloc(count + 1, sizeof(*again));
 	relmq_code code = again != NULL ? RELMQ_OK : relmq__fail_nomem(err);
@@ -207,7 +211,7 @@ relmq_code relmq__where_renamed(
 		code = relmq__db_askf(f->db, &f->names, err, "SELECT DISTINCT consumer FROM message_inbox");
 	if (code == RELMQ_OK)
 		mysql_data_seek(f->names, 0);
-	memset(renamed, 0, count * sizeof(*renamed));
+	memset(names, 0, count * sizeof(*names));
 	for (MYSQL_ROW name; again != NULL && code == RELMQ_OK && (name = mysql_fetch_row(f->names)) != NULL;) {
 		bool is_anothers = !is_former_name(f, name[0]);
 		if (!is_anothers)
@@ -218,7 +222,7 @@ relmq_code relmq__where_renamed(
 			again[i] = (relmq__where){ all[i].id, all[i].id_len, "", .inbox = name[0] };
 		code = relmq__where_find(f, again, count, false, err);
 		for (size_t i = 0; i < count; i++)
-			renamed[i] = renamed[i] || again[i].state >= RELMQ__IS_REPLACED;
+			names[i] += again[i].state >= RELMQ__IS_REPLACED;
 	}
 	free(again);
 	return code;

@@ -77,10 +77,10 @@ const char *relmq__finder_inbox(const relmq__finder *f, const char *queue);
  *  outbox if its optional index `msg_id` was dropped. */
 RELMQ_CHECK relmq_code relmq__where_find(
     const relmq__finder *f, relmq__where *all, size_t count, bool in_outbox, relmq_error *err);
-/** Sets renamed[i] if the inbox has finished all[i] under a name that no queue has now, or was retired with. A copy of
- *  such a message may take effect again. */
+/** Counts in names[i] the earlier names under which the inbox has finished all[i]: those that no queue has now, or was
+ *  retired with. A copy of such a message may take effect again. */
 RELMQ_CHECK relmq_code relmq__where_renamed(
-    relmq__finder *f, const relmq__where *all, size_t count, bool *renamed, relmq_error *err);
+    relmq__finder *f, const relmq__where *all, size_t count, unsigned *names, relmq_error *err);
 
 /* SQL for the id of the row that the outbox's row `o` waits for, or NULL: its key's first FAILED row, or else its first
  * PENDING row, as in publisher/scan/choice.c. The search for the latter can read a shard's whole backlog, so it runs

@@ -14,16 +14,20 @@ static void end_with_form(
 	relmq__page_end(out);
 }
 
-void relmq__page_loss(relmq__buf *out, const relmq__loss *loss, const char *name, const char *token)
+void relmq__page_loss(
+    relmq__buf *out, const relmq__settings *s, const relmq__loss *loss, const char *name, const char *token)
 {
 	const char *title = loss->last_id < 0 ? "Messages have not arrived at "
 	    : relmq__loss_is_of_queue(loss)   ? "The broker has lost queue "
 	                                      : "The database has gone back";
+	const char *consequence =
+	    s->defaults >= RELMQ__DEFAULTS_0_6 ? "It gives the lost messages up, so send them again first. " : "";
+
 	relmq__page_begin(out, "Acknowledge a loss");
 	RELMQ__HTML(out,
 	    "<h1>Acknowledge a loss</h1><article class='card warn'><h3>%s%s</h3><p class='sentence'>%s</p>"
-	    "<p>Acknowledging ends the problem, and brings nothing back. This command finds the missing messages:</p>",
-	    title, loss->queue, loss->text);
+	    "<p>Acknowledging ends the problem, and brings nothing back. %sThis command finds the missing messages:</p>",
+	    title, loss->queue, loss->text, consequence);
 	if (relmq__loss_is_of_queue(loss))
 		relmq__page_propose(
 		    out, loss->last_id < 0 ? "relmq resend --missing --queue" : "relmq resend --queue", loss->queue);

@@ -58,11 +58,11 @@ static relmq__resend_verdict by_memory(
 }
 
 /* A service's failure is no failure: the messages of its queue are left alone. */
-static void ask_service(relmq__resender *r, relmq__receiver *q, bool *renamed)
+static void ask_service(relmq__resender *r, relmq__receiver *q, unsigned *names)
 {
 	relmq_error failure = RELMQ_ERROR_INIT;
 	bool knows = q->to.answer.why[0] == '\0' &&
-	    relmq__subscriber_find(&q->to, r->places, r->pair_count, renamed, &failure) == RELMQ_OK;
+	    relmq__subscriber_find(&q->to, r->places, r->pair_count, names, &failure) == RELMQ_OK;
 	if (!knows && q->to.answer.why[0] == '\0')
 		(void) snprintf(q->to.answer.why, sizeof(q->to.answer.why), "does not tell where its messages are");
 	for (size_t i = 0; i < r->pair_count; i++)
@@ -74,7 +74,7 @@ static void ask_service(relmq__resender *r, relmq__receiver *q, bool *renamed)
  * the copy already. A message that a queue has done under an earlier `name` would take effect again. */
 relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_error *err)
 {
-	bool renamed[RELMQ__RESEND_PAGE] = { 0 };
+	unsigned names[RELMQ__RESEND_PAGE] = { 0 };
 	for (size_t i = 0; i < r->pair_count; i++) {
 		const relmq__sent_row *row = r->pairs[i].row;
 		const char *queue = row->exchange[0] == '\0' ? row->routing_key.bytes : "";
@@ -86,15 +86,19 @@ relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_erro
 	for (size_t i = 0; i < r->pair_count; i++)
 		r->pairs[i].verdict = by_place(r, &r->pairs[i], &r->places[i]);
 	if (code == RELMQ_OK && q != NULL && q->to.answer.service != NULL)
-		ask_service(r, q, renamed);
+		ask_service(r, q, names);
 	else if (code == RELMQ_OK && !r->all)
-		code = relmq__where_renamed(&r->finder, r->places, r->pair_count, renamed, err);
+		code = relmq__where_renamed(&r->finder, r->places, r->pair_count, names, err);
 	for (size_t i = 0; i < r->pair_count; i++) {
 		relmq__pair *p = &r->pairs[i];
+		if (p->verdict != MISSING)
+			continue;
+
 		bool has_queue = r->places[i].queue[0] != '\0';
-		if (p->verdict == MISSING)
-			p->verdict =
-			    renamed[i] && has_queue && !p->is_named ? RENAMED : by_memory(r, q, p, &r->places[i]);
+		bool is_renamed = names[i] > 0 && has_queue && !p->is_named;
+		p->verdict = is_renamed ? RENAMED : by_memory(r, q, p, &r->places[i]);
+		if (names[i] > p->row->earlier_names)
+			p->row->earlier_names = names[i];
 	}
 	return code;
 }

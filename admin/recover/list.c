@@ -6,6 +6,7 @@
 #include "admin/recover/resend.h"
 #include "base/error.h"
 #include "db/literal.h"
+#include "outbox/copy_request.h"
 #include "outbox/edit.h"
 #include "records/routes.h"
 
@@ -24,7 +25,7 @@ enum { NOTE_ROW, NOTE_QUEUE, NOTE_STATE, NOTE_GIVEN_UP, NOTE_SHARES_ID };
 /* Appends the SQL condition for the rows that the options choose, except by their routing key. */
 static void add_choice(relmq__buf *sql, const relmq__resender *r)
 {
-	relmq__buf_adds(sql, "o.status = " RELMQ__SQL_SENT);
+	relmq__buf_adds(sql, "(o.status = " RELMQ__SQL_SENT " OR " RELMQ__REQUESTS_COPIES("o") ")");
 	if (r->exchange != NULL)
 		relmq__sql_addf(sql, " AND exchange = %s:bytes", r->exchange);
 	if (r->since_ms > 0)
@@ -43,7 +44,7 @@ static bool is_bound_to(const relmq__receiver *q, const char *exchange, bool *is
 }
 
 /* A copy passes no exchange, so relmq must know that the exchange would have routed the event to the queue. If the
- * queue is bound by hand, only the operator can say so. */
+ * queue is bound by hand, only the operator can say so, or the exchange itself. */
 static relmq_code check_one_key(relmq__resender *r, const relmq__buf *choice, relmq_error *err)
 {
 	bool is_certain = false;
@@ -55,32 +56,47 @@ static relmq_code check_one_key(relmq__resender *r, const relmq__buf *choice, re
 	    "SELECT MIN(routing_key) <> MAX(routing_key) FROM message_outbox o WHERE %s", relmq__buf_text(choice));
 	if (code != RELMQ_OK || has_several == 0)
 		return code;
+
+	if (relmq__resends_as_0_5(r->settings)) {
+		r->why_exchange = "to send them to the queue alone, give its binding's pattern with --routing-key";
+		return RELMQ_OK;
+	}
 	return relmq__fail(err, RELMQ_EINVAL, 0,
 	    "the events have several routing keys, and no binding of the queue to that exchange is recorded:"
 	    " give the binding's key or pattern with --routing-key");
 }
 
+/* A queue without any known binding may be bound by hand. */
+bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
+{
+	bool is_certain = false;
+	if (relmq__subscriber_expects(&q->to, row->exchange, row->routing_key, INT64_MAX) != NULL)
+		return true;
+	if (is_bound_to(q, row->exchange, &is_certain))
+		return !is_certain;
+	return q->to.binding_count == 0 && r->settings->broker != RELMQ__BROKER_NONE;
+}
+
 typedef enum reach { NOT_FOR_QUEUE, FOR_QUEUE, NOT_KNOWN } reach;
 
-/* With --exchange, the operator also asks for the events from before the queue's binding. An event that goes through
- * its exchange reaches the queues that are bound now, and perhaps those that are bound by hand. */
+/* With --exchange, the operator also asks for the events from before the queue's binding. */
 static reach reach_of(const relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
 {
 	if (row->exchange[0] == '\0')
 		return relmq__subscriber_is_named(&q->to, row->routing_key.bytes, row->sent_us) ? FOR_QUEUE
 		                                                                                : NOT_FOR_QUEUE;
-	bool is_certain = false, is_bound = is_bound_to(q, row->exchange, &is_certain);
-	bool is_routed = relmq__goes_through_exchange(r, row), is_asked = r->exchange != NULL || is_routed;
-	bool matches = relmq__subscriber_expects(
-	                   &q->to, row->exchange, row->routing_key, is_asked ? INT64_MAX : row->sent_us) != NULL;
-	if (is_routed)
-		return matches ||
-		        (is_bound ? !is_certain : q->to.binding_count == 0 && r->settings->broker != RELMQ__BROKER_NONE)
-		    ? FOR_QUEUE
-		    : NOT_FOR_QUEUE;
-	if (is_bound ? matches && (is_certain || is_asked) : is_asked)
+	if (relmq__goes_through_exchange(r, row))
+		return relmq__exchange_reaches(r, q, row) ? FOR_QUEUE : NOT_FOR_QUEUE;
+
+	bool is_certain = false, is_asked = r->exchange != NULL;
+	if (!is_bound_to(q, row->exchange, &is_certain))
+		return is_asked ? FOR_QUEUE : NOT_FOR_QUEUE;
+
+	int64_t sent_us = is_asked ? INT64_MAX : row->sent_us;
+	bool matches = relmq__subscriber_expects(&q->to, row->exchange, row->routing_key, sent_us) != NULL;
+	if (matches && (is_certain || is_asked))
 		return FOR_QUEUE;
-	return is_bound && !is_certain ? NOT_KNOWN : NOT_FOR_QUEUE;
+	return is_certain ? NOT_FOR_QUEUE : NOT_KNOWN;
 }
 
 /* Copies what the audit has noted about the pair. The notes are sorted like the rows, and *note is the next one. */
@@ -114,7 +130,7 @@ static void pair_with(relmq__resender *r, const relmq__receiver *q, MYSQL_RES *n
 		reach its =
 		    p.is_named && !p.shares_id && !r->all && row->exchange[0] != '\0' ? FOR_QUEUE : reach_of(r, q, row);
 		row->has_receiver = row->has_receiver || its != NOT_FOR_QUEUE;
-		if (its == FOR_QUEUE && (p.is_named || !r->only_missing))
+		if (its == FOR_QUEUE && (p.is_named || p.is_given_up || !r->only_missing))
 			r->pairs[r->pair_count++] = p;
 		else if (its == NOT_KNOWN && !r->only_missing)
 			r->counts[NOT_COMPARED]++;
@@ -141,7 +157,7 @@ static relmq_code judge_and_send(relmq__resender *r, relmq__receiver *q, relmq_e
 	return code == RELMQ_OK ? relmq__pairs_send(r, q, err) : code;
 }
 
-static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
+static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
 {
 	MYSQL_RES *notes = NULL;
 	relmq_code code = RELMQ_OK;
@@ -151,15 +167,50 @@ static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, rel
 		    " STRAIGHT_JOIN message_sought m FORCE INDEX (msg_id) ON m.msg_id = o.msg_id WHERE" IN_PAGE
 		    " ORDER BY o.id",
 		    r->has_index ? SHARES_ID : "TRUE", (long long) after, (long long) last);
+
 	for (relmq__receiver *q = r->receivers; code == RELMQ_OK && q < r->receivers + r->receiver_count; q++) {
+		if (!q->is_chosen)
+			continue;
 		pair_with(r, q, notes);
 		code = judge_and_send(r, q, err);
 	}
 	mysql_free_result(notes);
 	if (code != RELMQ_OK || r->queue != NULL || r->only_missing)
 		return code;
+
 	pair_the_rest(r);
 	return judge_and_send(r, NULL, err);
+}
+
+static bool has_renamed_event(const relmq__resender *r)
+{
+	for (const relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++)
+		if (row->renamed_pairs > 0 && row->exchange[0] != '\0')
+			return true;
+	return false;
+}
+
+/* No table says which queue had an earlier name, but each such name stands for one queue. So an event has reached all
+ * its queues, unless more of them lack it than earlier names have it. */
+static void count_renamed(relmq__resender *r)
+{
+	for (const relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++) {
+		bool may_be_lost = row->lacking_queues > row->earlier_names;
+		r->counts[may_be_lost ? RENAMED : DONE_BEFORE_RENAMING] += row->renamed_pairs;
+	}
+}
+
+static relmq_code list_page(relmq__resender *r, int64_t after, int64_t last, relmq_error *err)
+{
+	bool surveys_first = r->why_exchange != NULL;
+	relmq_code code = surveys_first ? relmq__resend_survey(r, err) : RELMQ_OK;
+	if (code == RELMQ_OK)
+		code = list_chosen(r, after, last, err);
+	if (code == RELMQ_OK && !surveys_first && has_renamed_event(r))
+		code = relmq__resend_survey(r, err);
+
+	count_renamed(r);
+	return code;
 }
 
 /* Lists one page of rows after the id *after, and moves *after on; to `end` when no row is left. */
@@ -193,6 +244,7 @@ static relmq_code read_page(relmq__resender *r, const relmq__buf *choice, int64_
 				.has_cc = relmq__field_number(row[HAS_CC]) > 0,
 				.was_dropped = relmq__field_number(row[WAS_DROPPED]) > 0 };
 	}
+	r->has_rows = r->has_rows || r->row_count > 0;
 	if (code == RELMQ_OK && r->row_count > 0)
 		code = list_page(r, first, *after, err);
 	mysql_free_result(rows);

@@ -7,10 +7,11 @@
 #include "admin/services/summary.h"
 #include "base/error.h"
 
-/* Sets *out to a new receiver, or to NULL if the queue has one already or is not chosen. */
+/* Sets *out to a new receiver, or to NULL if the queue has one already or is not listed. */
 static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **out, relmq_error *err)
 {
-	bool is_new = r->queue == NULL || strcmp(r->queue, queue) == 0;
+	bool is_chosen = r->queue == NULL || strcmp(r->queue, queue) == 0;
+	bool is_new = is_chosen || r->has_others;
 	*out = NULL;
 	for (size_t i = 0; is_new && i < r->receiver_count; i++)
 		is_new = strcmp(r->receivers[i].to.queue, queue) != 0;
@@ -21,7 +22,7 @@ static relmq_code add(relmq__resender *r, const char *queue, relmq__receiver **o
 		return relmq__fail_nomem(err);
 	r->receivers = all;
 	*out = &all[r->receiver_count++];
-	**out = (relmq__receiver){ .to.queue = queue };
+	**out = (relmq__receiver){ .to.queue = queue, .is_chosen = is_chosen };
 	return RELMQ_OK;
 }
 
@@ -68,33 +69,60 @@ static relmq_code add_service(relmq__resender *r, relmq__service_answer *summary
 	return code;
 }
 
+/* A silent service fails the command, so the services are asked only if they may consume a message that is sent. */
+static bool needs_services(const relmq__resender *r)
+{
+	if (r->settings->broker == RELMQ__BROKER_NONE || r->all)
+		return false;
+	return r->queue == NULL || r->receiver_count == 0 || r->why_exchange != NULL;
+}
+
 /* The first source that names a queue counts: a queue that has moved to a service may have left its row here. */
-relmq_code relmq__receivers_read(relmq__resender *r, relmq_error *err)
+static relmq_code add_all(relmq__resender *r, relmq_error *err)
 {
 	const relmq__settings *s = r->settings;
 	const relmq__queue_rows *rows = &r->finder.queues;
 	bool with_broker = s->broker != RELMQ__BROKER_NONE;
-	relmq_code code = relmq__bindings_read(&r->db, s, &r->bindings, err);
+	relmq_code code = RELMQ_OK;
 	for (size_t i = 0; code == RELMQ_OK && i < s->consumer.queue_count; i++)
 		code = add_own(r, s->consumer.queues[i].queue, err);
-	if (code == RELMQ_OK && with_broker && !r->all && (r->queue == NULL || r->receiver_count == 0)) {
+
+	if (code == RELMQ_OK && r->service_count == 0 && needs_services(r)) {
 		relmq__services_ask_all(r->services, s, RELMQ__ASK_STATUS, NULL);
 		r->service_count = s->service_count;
 	}
 	for (size_t i = 0; code == RELMQ_OK && i < r->service_count; i++)
 		code = add_service(r, &r->services[i], err);
+
 	for (const relmq__queue_row *row = rows->all; code == RELMQ_OK && row < rows->all + rows->count; row++)
 		if (!with_broker || row->vhost[0] == '\0' || strcmp(row->vhost, s->rabbitmq.vhost) == 0)
 			code = add_own(r, row->queue, err);
 	return code == RELMQ_OK && r->queue != NULL ? add_own(r, r->queue, err) : code;
 }
 
+relmq_code relmq__receivers_read(relmq__resender *r, relmq_error *err)
+{
+	relmq_code code = relmq__bindings_read(&r->db, r->settings, &r->bindings, err);
+	return code == RELMQ_OK ? add_all(r, err) : code;
+}
+
+relmq_code relmq__receivers_add_others(relmq__resender *r, relmq_error *err)
+{
+	if (r->queue == NULL || r->has_others)
+		return RELMQ_OK;
+
+	r->has_others = true;
+	return add_all(r, err);
+}
+
 const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *r)
 {
+	bool reaches_all = r->why_exchange != NULL;
 	for (const relmq__receiver *q = r->receivers; q < r->receivers + r->receiver_count; q++)
-		if (q->to.answer.why[0] != '\0')
+		if (q->to.answer.why[0] != '\0' && (q->is_chosen || reaches_all))
 			return &q->to.answer;
-	if (r->queue != NULL && r->receivers[0].to.inbox != NULL)
+
+	if (r->queue != NULL && r->receivers[0].to.inbox != NULL && !reaches_all)
 		return NULL;
 	for (const relmq__service_answer *a = r->services; a < r->services + r->service_count; a++)
 		if (a->why[0] != '\0')

@@ -27,12 +27,12 @@ static const char *const left_alone[VERDICTS][2] = {
 	                   " consumer with another database, `services` or --all; for a header CC or BCC, --all;"
 	                   " never --all for a retired queue" },
 	[UNANSWERED] = { "are left alone: their service has not answered" },
-	[RENAMED] = { "are left alone: the inbox has them under a name that no queue has now, so --all may repeat their"
-	              " effects" },
-	[WITHHELD] = { "are left alone: their exchange would reach a queue that has dropped, given up or forgotten them;"
-	               " name each subscriber with --queue" },
-	[OLD_RELAY] = { "are left alone: a relay of 0.5.0 or earlier runs, which cannot send an event to one queue;"
-	                " upgrade the relays" },
+	[RENAMED] = { "are left alone: the inbox has them under a name that no queue has now, and no table tells which"
+	              " subscriber had that name; --all may repeat their effects" },
+	[DONE_BEFORE_RENAMING] = { "have taken effect under a name that no queue has now, so --all would repeat their"
+	                           " effects" },
+	[WITHHELD] = { "are left alone: their exchange would reach a queue that has dropped, given up or forgotten them" },
+	[OLD_RELAY] = { "are left alone: an older relay runs, which cannot send them to one queue; upgrade the relays" },
 	[NO_RIGHT] = { "are left alone: to send an event to one queue, the account needs INSERT on message_outbox" },
 	[NO_ROW] = { "that the audit names are no longer in the outbox (publisher.sent_retention)" },
 	[EXPIRED] = { "are left alone: their expiration has passed; `relmq parked list` shows those that the broker has"
@@ -51,7 +51,7 @@ static void print_name(const char *before, const char *name)
 static void print_counts(const relmq__resender *r)
 {
 	const unsigned long long *n = r->counts;
-	unsigned long long missing = n[MISSING] + n[OLD_RELAY] + n[NO_RIGHT];
+	unsigned long long missing = n[MISSING] + n[OLD_RELAY] + n[NO_RIGHT] + n[WITHHELD];
 	if (!r->all)
 		(void) printf("%llu of %llu sent message(s) have not taken effect\n", missing, missing + n[ARRIVED]);
 	for (int v = 0; v < VERDICTS; v++) {
@@ -64,8 +64,11 @@ static void print_counts(const relmq__resender *r)
 	}
 	if (r->through_exchange > 0)
 		(void) printf(
-		    "%llu go through their exchange, to every queue that is bound now; --queue sends to one\n",
-		    r->through_exchange);
+		    "%llu go through their exchange, to every queue that is bound now\n", r->through_exchange);
+	if (r->through_exchange + n[WITHHELD] > 0)
+		(void) puts(r->why_exchange != NULL
+		        ? r->why_exchange
+		        : "to send events to one queue alone, name each subscriber with --queue");
 	if (r->has_events && r->queue == NULL && !r->all && r->settings->broker != RELMQ__BROKER_NONE)
 		(void) printf(
 		    "events are compared only for the bindings that relmq has made, here and in `services`; any other"
@@ -93,18 +96,24 @@ static relmq_code conclude(const relmq__resender *r, relmq_error *err)
 		pairs += r->counts[v];
 		undone += v < EXPIRED ? r->counts[v] : 0;
 	}
-	if (pairs == 0 && silent == NULL && !r->only_missing)
+	/* 0.5.0 took each event of --exchange for one of the queue's, and counted the rows that it could not compare. */
+	bool counts_rows = relmq__resends_as_0_5(r->settings) && (r->queue == NULL || r->exchange != NULL);
+	bool has_match = pairs > 0 || (counts_rows && r->has_rows);
+	if (!has_match && silent == NULL && !r->only_missing)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "no sent row matches, so nothing is known: %s",
 		    r->settings->publisher.keep_sent ? "check the options, and publisher.sent_retention"
 		                                     : "the relay keeps such rows only with publisher.keep_sent");
+
 	print_counts(r);
 	if (silent != NULL)
 		return relmq__fail(
 		    err, RELMQ_ETIMEDOUT, 0, "not known: service %s %s", silent->service->name, silent->why);
-	if (undone > 0 && r->changes)
-		return relmq__fail(err, RELMQ_EINVAL, 0,
-		    "%llu message(s) may be lost and are not sent again: see the reasons above", undone);
-	return RELMQ_OK;
+	if (undone == 0 || !r->changes)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__fail(
+	    err, RELMQ_EINVAL, 0, "%llu message(s) may be lost and are not sent again: see the reasons above", undone);
+	return relmq__program_warn_before_0_6(r->settings, "resend", code, err);
 }
 
 /* With --all and --exchange, nothing else checks the queue's name. The relay would retry a copy for a missing queue,
@@ -178,6 +187,9 @@ int relmq__admin_resend(const relmq__settings *settings, const relmq__args *a)
 		relmq__args_text(a, "--routing-key"), relmq__args_number(a, "--since", 0), relmq__args_has(a, "--all"),
 		relmq__args_has(a, "--missing"), relmq__args_has(a, "--given-up"), relmq__args_has(a, "--yes"),
 		.record = &action.record };
+	if (relmq__resends_as_0_5(settings) && !r.only_missing)
+		r.with_given_up = true;
+
 	if (r.all && r.since_ms == 0)
 		return relmq__program_misuse(
 		    "resend: --all needs --since, which must be shorter than the consumers remember ids");

@@ -23,6 +23,7 @@ typedef enum relmq__resend_verdict {
 	NO_ROW,
 	/* The message is not sent, and need not be. */
 	EXPIRED,
+	DONE_BEFORE_RENAMING,
 	REDIRECTED,
 	GIVEN_UP,
 	UNSENT,
@@ -35,6 +36,7 @@ typedef enum relmq__resend_verdict {
 typedef struct relmq__receiver { /* a queue whose messages are compared */
 	relmq__subscriber to;    /* to.inbox is NULL if neither this database nor a service consumes the queue */
 	int64_t given_up_us;     /* a person has acknowledged the loss of what the queue lacked until this time */
+	bool is_chosen;          /* by the options; the others are only asked by survey.c */
 	unsigned long long missing;
 } relmq__receiver;
 
@@ -47,7 +49,11 @@ typedef struct relmq__sent_row {
 	bool was_dropped; /* by publisher.unroutable */
 	/* Results. */
 	bool has_receiver;
-	bool harms_a_queue; /* the event must not reach one of its receivers again */
+	bool harms_a_queue;      /* the event must not reach one of its receivers again */
+	bool is_resent;          /* through its exchange, for an earlier receiver */
+	unsigned earlier_names;  /* of queues, under which the inbox has the id */
+	unsigned lacking_queues; /* that expect such an event, and lack it under their present names */
+	unsigned renamed_pairs;  /* with the verdict RENAMED, which are counted when the page ends */
 } relmq__sent_row;
 
 typedef struct relmq__pair {
@@ -57,6 +63,13 @@ typedef struct relmq__pair {
 	bool shares_id;   /* the audit may mean another row with this id */
 	relmq__resend_verdict verdict;
 } relmq__pair;
+
+typedef enum relmq__copy_way { /* how a message gets a new row for one queue */
+	COPY_BY_COMMAND,
+	COPY_BY_RELAY, /* outbox/copy_request.h */
+	NO_COPY_WITHOUT_RIGHT,
+	NO_COPY_WITH_OLD_RELAY
+} relmq__copy_way;
 
 typedef struct relmq__resender {
 	const relmq__settings *settings;
@@ -77,6 +90,7 @@ typedef struct relmq__resender {
 	relmq__bindings bindings;
 	relmq__receiver *receivers;
 	size_t receiver_count;
+	bool has_others; /* the queues that --queue leaves out are listed too */
 
 	/* list.c: a page of rows, and its pairs with one receiver */
 	relmq__sent_row rows[RELMQ__RESEND_PAGE];
@@ -86,15 +100,23 @@ typedef struct relmq__resender {
 	relmq__idset listed; /* hashes of the queue and id of each missing message */
 
 	/* send.c */
-	relmq__resend_verdict
-	    if_new_row;   /* of a missing message that needs a new row: MISSING, or what prevents that */
-	bool copies;      /* an event has got a new row, so later messages get one too, and keep their order */
-	size_t copy_rows; /* in one statement */
+	relmq__copy_way way;
+	const char *why_exchange; /* not NULL: events pass their exchange again, for this reason */
+	bool copies;              /* an event has got a new row, so later messages get one too, and keep their order */
+	size_t copy_rows;         /* in one statement */
 
 	unsigned long long counts[VERDICTS], through_exchange;
+	bool has_rows;               /* the options, apart from --queue, have chosen a row */
 	bool has_events;             /* an event was compared */
 	const char *cause[VERDICTS]; /* the last queue that has had the verdict; or NULL */
 } relmq__resender;
+
+/** Whether the file's defaults are those of a release whose `relmq resend` scripts may rely on: it sent what was given
+ *  up, needed no INSERT, sent events through their exchange, and did not fail for what it left alone. */
+static inline bool relmq__resends_as_0_5(const relmq__settings *s)
+{
+	return s->defaults < RELMQ__DEFAULTS_0_6;
+}
 
 /** With --all and no --queue, an event is for subscribers that relmq does not know, so it goes through its exchange. */
 static inline bool relmq__goes_through_exchange(const relmq__resender *r, const relmq__sent_row *row)
@@ -107,6 +129,8 @@ static inline bool relmq__goes_through_exchange(const relmq__resender *r, const 
 /** Lists the queues of this database and of `services`, or only r->queue. A service's failure is no failure. Free the
  *  list also after a failure. */
 RELMQ_CHECK relmq_code relmq__receivers_read(relmq__resender *r, relmq_error *err);
+/** Also lists the queues that r->queue leaves out, once. That moves r->receivers. */
+RELMQ_CHECK relmq_code relmq__receivers_add_others(relmq__resender *r, relmq_error *err);
 void relmq__receivers_free(relmq__resender *r);
 /** A service that may consume chosen queues, and has not answered; or NULL. */
 const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *r);
@@ -116,15 +140,22 @@ const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *
 /** Gives each of r->pairs its verdict. With a `q` of NULL, the pairs are rows of no receiver. */
 RELMQ_CHECK relmq_code relmq__pairs_judge(relmq__resender *r, relmq__receiver *q, relmq_error *err);
 
+/* --- survey.c -------------------------------------------------------------------------------- */
+
+/** Sets `harms_a_queue` and `lacking_queues` of the page's events. Overwrites r->pairs, and moves r->receivers. */
+RELMQ_CHECK relmq_code relmq__resend_survey(relmq__resender *r, relmq_error *err);
+
 /* --- send.c ---------------------------------------------------------------------------------- */
 
-/** Sets r->if_new_row. */
+/** Sets r->way, and r->why_exchange if no copy can be written. */
 RELMQ_CHECK relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err);
 /** Counts the verdicts of r->pairs, prints the first missing ids, and with --yes gives those messages to the relay. */
 RELMQ_CHECK relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *q, relmq_error *err);
 
 /* --- list.c ---------------------------------------------------------------------------------- */
 
+/** Whether the event may reach the queue if it passes its exchange now. */
+bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row);
 /** Walks the chosen rows of the outbox, and judges and sends their pairs page by page. */
 RELMQ_CHECK relmq_code relmq__resend_list(relmq__resender *r, relmq_error *err);
 

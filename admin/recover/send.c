@@ -1,7 +1,7 @@
 /* admin/recover/send.c - gives missing messages to the relay, each for its one queue.
  *
- * A row that names only that queue is made PENDING. Any other message gets a new row for the queue. Each statement
- * commits by itself, so the command may be repeated after a kill. */
+ * A row that names only that queue is made PENDING. Any other message gets a new row for the queue, from this command or
+ * from the relay. Each statement commits by itself, so the command may be repeated after a kill. */
 #include <string.h>
 
 #include "admin/recover/resend.h"
@@ -10,29 +10,79 @@
 #include "base/error.h"
 #include "base/hash.h"
 #include "db/list.h"
+#include "outbox/copy_request.h"
 #include "outbox/edit.h"
 
 enum { IDS_SHOWN = 10, COPY_MS = 20 };
 
-/* The account's right is tried with no rows, so that its lack does not stop the messages that need no new row. */
+/* A relay's report has a member for each of these properties that the relay knows. */
+static relmq_code relays_know(relmq__resender *r, const char *property, bool *all_know, relmq_error *err)
+{
+	int64_t older = 0;
+	relmq_code code = relmq__db_number(&r->db, 0, &older, err,
+	    "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)"
+	    " AND NOT JSON_CONTAINS_PATH(report, 'one', CONCAT('$.', %s:text))",
+	    property);
+	*all_know = older == 0;
+	return code;
+}
+
+/* The right is tried with no rows, so that its lack does not stop the messages that need no new row. */
+static relmq_code try_insert(relmq__resender *r, bool *may_insert, relmq_error *err)
+{
+	relmq_code code = RELMQ_OK;
+	if (r->changes)
+		code = relmq__outbox_copy_rows(&r->db, &(relmq__buf){ 0 }, "none", NULL, err);
+
+	bool is_denied = code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR;
+	*may_insert = !is_denied;
+	return is_denied ? RELMQ_OK : code;
+}
+
 relmq_code relmq__resend_prepare(relmq__resender *r, relmq_error *err)
 {
-	int64_t old_relays = 0;
-	relmq_code code = relmq__db_number(&r->db, 0, &old_relays, err,
-	    "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)"
-	    " AND NOT JSON_CONTAINS_PATH(report, 'one', '$." RELMQ__RESENT_FROM "')");
-	if (code == RELMQ_OK && r->changes)
-		code = relmq__outbox_copy_rows(&r->db, &(relmq__buf){ 0 }, "none", NULL, err);
-	bool is_denied = code == RELMQ_EDB && err->native == ER_TABLEACCESS_DENIED_ERROR;
-	r->if_new_row = is_denied ? NO_RIGHT : old_relays > 0 ? OLD_RELAY : MISSING;
+	bool may_insert = false, relays_follow = false;
+	relmq_code code = try_insert(r, &may_insert, err);
+	if (code == RELMQ_OK)
+		code = relays_know(r, may_insert ? RELMQ__RESENT_FROM : RELMQ__COPY_TO, &relays_follow, err);
 	r->copy_rows = 1;
-	return is_denied ? RELMQ_OK : code;
+
+	if (!may_insert && !relmq__resends_as_0_5(r->settings))
+		r->way = NO_COPY_WITHOUT_RIGHT;
+	else if (!relays_follow)
+		r->way = NO_COPY_WITH_OLD_RELAY;
+	else
+		r->way = may_insert ? COPY_BY_COMMAND : COPY_BY_RELAY;
+
+	if (r->way == NO_COPY_WITH_OLD_RELAY && relmq__resends_as_0_5(r->settings))
+		r->why_exchange = "to send them to one queue alone, upgrade the relays";
+	return code;
+}
+
+static bool passes_exchange(const relmq__resender *r, const relmq__sent_row *row)
+{
+	return r->why_exchange != NULL && row->exchange[0] != '\0';
 }
 
 static bool needs_copy(relmq__resender *r, const relmq__receiver *q, const relmq__sent_row *row)
 {
-	bool names_queue = q != NULL && row->exchange[0] == '\0' && strcmp(row->routing_key.bytes, q->to.queue) == 0;
-	return q != NULL && (r->copies || !names_queue || (row->has_cc && !r->all));
+	if (q == NULL || passes_exchange(r, row))
+		return false;
+
+	bool names_queue = row->exchange[0] == '\0' && strcmp(row->routing_key.bytes, q->to.queue) == 0;
+	return r->copies || !names_queue || (row->has_cc && !r->all);
+}
+
+/* The verdict on a missing message: MISSING, or what prevents that it is sent. */
+static relmq__resend_verdict judge_way(const relmq__resender *r, const relmq__sent_row *row, bool is_copy)
+{
+	if (passes_exchange(r, row) && row->harms_a_queue)
+		return WITHHELD;
+	if (is_copy && r->way == NO_COPY_WITHOUT_RIGHT)
+		return NO_RIGHT;
+	if (is_copy && r->way == NO_COPY_WITH_OLD_RELAY)
+		return OLD_RELAY;
+	return MISSING;
 }
 
 /* Several rows can have one id: an earlier copy, or a message that was written twice. The first of them is sent. */
@@ -56,7 +106,7 @@ static void note_missing(relmq__resender *r, relmq__receiver *q, const relmq__se
 	}
 	if (q != NULL)
 		q->missing++;
-	else
+	if (q == NULL || r->why_exchange != NULL)
 		r->through_exchange += row->exchange[0] != '\0';
 }
 
@@ -74,6 +124,8 @@ static relmq_code flush(relmq__resender *r, relmq__buf *ids, const char *queue, 
 	if (code == RELMQ_OK && queue == NULL)
 		code = relmq__outbox_edit_rows(
 		    &r->db, (relmq__outbox_edit){ .kind = RELMQ__EDIT_RESEND }, ids, &changed, err);
+	else if (code == RELMQ_OK && r->way == COPY_BY_RELAY)
+		code = relmq__copies_request(&r->db, ids, queue, &changed, err);
 	else if (code == RELMQ_OK)
 		code = relmq__outbox_copy_rows(&r->db, ids, queue, &changed, err);
 	if (queue != NULL && relmq__now_ms() - began_ms >= COPY_MS)
@@ -97,22 +149,32 @@ relmq_code relmq__pairs_send(relmq__resender *r, relmq__receiver *q, relmq_error
 			row->harms_a_queue = row->harms_a_queue || v != MISSING;
 			continue;
 		}
+		if (v == RENAMED) {
+			row->renamed_pairs++;
+			continue;
+		}
+		if (row->is_resent && v == MISSING)
+			v = UNSENT;
+
 		bool is_copy = needs_copy(r, q, row), is_new = true;
 		if (v == MISSING)
 			code = list_once(r, &r->places[i], &is_new, err);
 		if (!is_new)
 			continue;
-		if (v == MISSING && is_copy)
-			v = r->if_new_row;
+		if (v == MISSING)
+			v = judge_way(r, row, is_copy);
+
 		r->copies = r->copies || (is_copy && (v == MISSING || v == UNSENT));
 		if (v == MISSING) {
 			note_missing(r, q, row);
 			relmq__list_number(is_copy ? &to_copy : &in_place, (uint64_t) row->id);
 			copied += is_copy;
+			row->is_resent = r->changes && passes_exchange(r, row);
 		}
 		r->counts[v]++;
 		r->has_events = r->has_events || (q != NULL && row->exchange[0] != '\0');
 		r->cause[v] = q != NULL ? q->to.queue : r->cause[v];
+
 		if (code != RELMQ_OK || q == NULL || copied < r->copy_rows)
 			continue;
 		code = flush(r, &in_place, NULL, err);

@@ -4,4 +4,5 @@ list(APPEND relmq_admin_sources
     admin/recover/losses.c
     admin/recover/receivers.c
     admin/recover/resend.c
-    admin/recover/send.c)
+    admin/recover/send.c
+    admin/recover/survey.c)

@@ -111,7 +111,7 @@ static bool take_place(relmq__where *w, const json_t *item, const relmq__subscri
 }
 
 relmq_code relmq__subscriber_find(
-    relmq__subscriber *at, relmq__where *all, size_t count, bool *renamed, relmq_error *err)
+    relmq__subscriber *at, relmq__where *all, size_t count, unsigned *names, relmq_error *err)
 {
 	if (count == 0)
 		return RELMQ_OK;
@@ -120,7 +120,7 @@ relmq_code relmq__subscriber_find(
 	a.json = NULL;
 	relmq__services_field(&form, "name", at->queue);
 	relmq__services_field(&form, "inbox", at->inbox);
-	relmq__services_field(&form, "renamed", renamed != NULL ? "1" : "");
+	relmq__services_field(&form, "renamed", names != NULL ? "1" : "");
 	relmq__services_field(&form, "ids", "");
 	for (size_t i = 0; i < count; i++) {
 		relmq__buf_add_hex(&form, all[i].id, all[i].id_len);
@@ -130,8 +130,8 @@ relmq_code relmq__subscriber_find(
 	bool fits = relmq__answer_item(a.json, "ids", count) == NULL;
 	for (size_t i = 0; code == RELMQ_OK && i < count; i++) {
 		const json_t *item = relmq__answer_item(a.json, "ids", i);
-		if (renamed != NULL)
-			renamed[i] = relmq__answer_is(item, "renamed");
+		if (names != NULL)
+			names[i] = relmq__answer_is(item, "renamed");
 		if (!fits || !take_place(&all[i], item, at))
 			code = relmq__fail(err, RELMQ_EINVAL, 0,
 			    "service %s does not answer with a known state for each id", a.service->name);
@@ -192,7 +192,7 @@ relmq_code relmq__subscriber_write(relmq__buf *out, relmq__db *db, const relmq__
 typedef struct asked_ids {
 	char bytes[RELMQ__ANSWER_IDS][ID_BYTES];
 	relmq__where all[RELMQ__ANSWER_IDS];
-	bool renamed[RELMQ__ANSWER_IDS];
+	unsigned earlier_names[RELMQ__ANSWER_IDS];
 	size_t count;
 } asked_ids;
 
@@ -224,7 +224,7 @@ relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const 
 	    : relmq__fail(err, RELMQ_EINVAL, 0, "send up to %d ids, each in hex digits and followed by a dot",
 	          RELMQ__ANSWER_IDS);
 	if (code == RELMQ_OK && with_renamed)
-		code = relmq__where_renamed(f, asked->all, asked->count, asked->renamed, err);
+		code = relmq__where_renamed(f, asked->all, asked->count, asked->earlier_names, err);
 	relmq__answer_begin(out);
 	relmq__json_array(out, "ids");
 	for (size_t i = 0; i < asked->count; i++) {
@@ -234,7 +234,7 @@ relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const 
 		relmq__json_string(out, "state", states[is_redirected ? RELMQ__IS_DROPPED : asked->all[i].state]);
 		relmq__json_bool(out, "redirected", is_redirected);
 		relmq__json_int(out, "at_us", asked->all[i].at_us);
-		relmq__json_bool(out, "renamed", asked->renamed[i]);
+		relmq__json_bool(out, "renamed", asked->earlier_names[i] > 0);
 		relmq__json_end_object(out);
 	}
 	relmq__json_end_array(out);

@@ -76,9 +76,9 @@ const relmq__expected *relmq__subscriber_expects(
  *  but not between calls. */
 RELMQ_CHECK relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq_error *err);
 /** Like relmq__where_find(), for at most RELMQ__ANSWER_IDS messages; sets only `state`, `at_us` and `is_redirected`.
- *  Unless `renamed` is NULL, also fills it as relmq__where_renamed() does. */
+ *  Unless `names` is NULL, also fills it as relmq__where_renamed() does, but with 1 at most. */
 RELMQ_CHECK relmq_code relmq__subscriber_find(
-    relmq__subscriber *at, relmq__where *all, size_t count, bool *renamed, relmq_error *err);
+    relmq__subscriber *at, relmq__where *all, size_t count, unsigned *names, relmq_error *err);
 
 /* The answering side. */
 

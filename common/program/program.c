@@ -141,6 +141,17 @@ int relmq__program_fail(const char *fmt, ...)
 	return RELMQ__EXIT_FAILED;
 }
 
+relmq_code relmq__program_warn_before_0_6(
+    const relmq__settings *s, const char *command, relmq_code code, const relmq_error *err)
+{
+	if (code == RELMQ_OK || s->defaults >= RELMQ__DEFAULTS_0_6)
+		return code;
+
+	(void) relmq__program_fail(
+	    "%s: warning: %s; with \"defaults\": \"0.6\" the command fails here", command, err->text);
+	return RELMQ_OK;
+}
+
 int relmq__program_misuse(const char *fmt, ...)
 {
 	va_list args;

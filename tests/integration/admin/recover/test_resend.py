@@ -13,9 +13,11 @@ NOTE = {"kind": "sql", "statements": ["INSERT INTO got VALUES (:queue, :payload.
 class Subscribers(Audited):
     """The queues orders and mails subscribe to the same events. A number in `got` makes its message fail there."""
     audits = False
+    defaults = "0.6"
 
     def setUp(self):
         (Audited if self.audits else Shop).setUp(self)
+        self.configure(defaults=self.defaults, publisher={"unroutable": {"default": "wait"}})
         self.sql("CREATE TABLE got (queue VARCHAR(20), n INT, exchange VARCHAR(20), routing_key VARBINARY(255),"
                  " PRIMARY KEY (queue, n))")
         self.subscribe("orders", "mails")
@@ -191,7 +193,8 @@ class Losses(Subscribers):
     def test_an_acknowledged_loss_is_on_no_later_list(self):
         self.publish(range(200))
         self.replace_broker()
-        self.relmq("acknowledge", "--queue", "mails", "--why", "the mailing is outdated")
+        self.assertIn("this gives up the lost messages",
+                      self.relmq("acknowledge", "--queue", "mails", "--why", "the mailing is outdated"))
         self.publish(range(200, 205))
         self.replace_broker()
         self.assertRegex(self.relmq("resend", "--queue", "mails", "--yes"),
@@ -257,7 +260,34 @@ class Losses(Subscribers):
         self.assertEqual(self.got("sales"), [3, 4])
         self.queues({"queue": "sales", "handler": NOTE, "bindings": EVENTS})
         self.consume_until("relmq_layout WHERE inbox = 'sales'", 1)
-        self.assertIn("sends 0 ", self.relmq("resend", "--queue", "sales", "--yes", status=1))
+        self.assertIn("sends 0 ", self.relmq("resend", "--queue", "sales", "--yes"))
+
+    def change_name(self, *renamed):
+        self.queues(*({"queue": queue, "name": queue + "-2" * (queue in renamed), "handler": NOTE, "bindings": EVENTS}
+                      for queue in ("orders", "mails")))
+        self.consume_until("relmq_layout WHERE inbox LIKE '%-2'", len(renamed))
+
+    def test_what_took_effect_under_an_earlier_name_fails_no_repair(self):
+        self.publish([1])
+        self.publish([2], "orders", "")
+        self.consume_until("got", 3)
+        self.change_name("orders")
+        self.publish([3])
+        self.purge()
+        self.consume_until("got", 4)
+        self.assertRegex(self.relmq("resend", "--yes"), "2 have taken effect under a name(.*\n)+the relay sends 1 ")
+        self.deliver(5)
+
+        self.change_name("orders", "mails")
+        self.assertIn("4 have taken effect under a name", self.relmq("resend", "--yes"))
+
+    def test_the_earlier_name_of_one_subscriber_hides_no_loss_of_another(self):
+        self.publish([1])
+        self.purge("mails")
+        self.consume_until("got", 1)
+        self.change_name("orders")
+        self.assertIn("1 are left alone: the inbox has them under a name",
+                      self.relmq("resend", "--queue", "mails", "--yes", status=1))
 
     def test_a_message_that_is_dropped_sent_anew_and_lost(self):
         self.sql("INSERT INTO got (queue, n) VALUES ('orders', 1)")
@@ -297,7 +327,8 @@ class WithTheAudit(Subscribers):
         self.assertRegex(self.relmq("resend"), "\n200 are left alone: `relmq ack(.*\n)*.*--yes sends 5 ")
         self.stop(self.consumer)
         self.publish([205])  # waits in its queues
-        self.assertIn("sends 5 ", self.relmq("resend", "--missing", "--queue", "mails", "--yes"))
+        self.assertRegex(self.relmq("resend", "--missing", "--queue", "mails", "--yes"),
+                         "\n200 are left alone: `relmq ack(.*\n)*the relay sends 5 ")
         self.start("relmq-consumer")
         self.until_sql("SELECT SUM(missing) FROM relmq_audit", 0)
         self.until(lambda: self.got("mails"), list(range(200, 206)))

@@ -1,0 +1,56 @@
+/* admin/recover/survey.c - asks every subscriber about a page's events, also those that the options do not choose. Two
+ * questions need all of them: whether an event may pass its exchange again, and whose effect an earlier name has. */
+#include "admin/recover/resend.h"
+
+/* A queue that has done or parked the event drops a copy. One that lacks it is repaired by the copy. */
+static bool is_harmed_by_copy(const relmq__pair *p, const relmq__where *place)
+{
+	switch (p->verdict) {
+	case TOO_OLD:
+	case NO_RETENTION:
+	case UNANSWERED:
+	case RENAMED:
+	case REDIRECTED:
+		return true;
+	case ARRIVED:
+		return place->state == RELMQ__IS_DROPPED;
+	default:
+		return false;
+	}
+}
+
+static relmq_code ask_receiver(relmq__resender *r, relmq__receiver *q, relmq_error *err)
+{
+	r->pair_count = 0;
+	for (relmq__sent_row *row = r->rows; row < r->rows + r->row_count; row++)
+		if (row->exchange[0] != '\0' && relmq__exchange_reaches(r, q, row))
+			r->pairs[r->pair_count++] = (relmq__pair){ .row = row };
+	if (r->pair_count == 0)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__pairs_judge(r, q, err);
+	for (size_t i = 0; code == RELMQ_OK && i < r->pair_count; i++) {
+		relmq__sent_row *row = r->pairs[i].row;
+		if (is_harmed_by_copy(&r->pairs[i], &r->places[i]))
+			row->harms_a_queue = true;
+
+		bool is_expected =
+		    relmq__subscriber_expects(&q->to, row->exchange, row->routing_key, row->sent_us) != NULL;
+		if (r->pairs[i].verdict == RENAMED && is_expected)
+			row->lacking_queues++;
+	}
+	return code;
+}
+
+relmq_code relmq__resend_survey(relmq__resender *r, relmq_error *err)
+{
+	relmq_code code = relmq__receivers_add_others(r, err);
+	for (size_t i = 0; code == RELMQ_OK && i < r->receiver_count; i++)
+		code = ask_receiver(r, &r->receivers[i], err);
+
+	/* A service that does not list its queues may have any subscriber. */
+	bool knows_all = relmq__receivers_unanswered(r) == NULL;
+	for (size_t i = 0; !knows_all && i < r->row_count; i++)
+		r->rows[i].harms_a_queue = true;
+	return code;
+}
