@@ -269,7 +269,10 @@ void relmq__inventory_print(const relmq__inventory *v)
 	}
 }
 
-bool relmq__inventory_is_needed(const relmq__inventory *v)
+bool relmq__inventory_is_needed(const relmq__remover *r, const relmq__inventory *v)
 {
-	return v->consumers + v->losses + v->missing + v->sagas > 0 || v->saga[0] != '\0';
+	bool has_loss = v->losses + v->missing > 0;
+	if (has_loss && r->settings->defaults >= RELMQ__DEFAULTS_0_6)
+		return true;
+	return v->consumers + v->sagas > 0 || v->saga[0] != '\0';
 }

@@ -15,6 +15,11 @@
 
 enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
 
+static relmq_code warn_before_0_6(relmq__remover *r, relmq_code code)
+{
+	return relmq__program_warn_before_0_6(r->settings, "queue retire", code, &r->err);
+}
+
 /* Moves all waiting messages to `to`, the oldest of a key first. r->conn is closed first, because the move needs two
  * connections of its own, and the broker may limit their number. */
 static relmq_code move(relmq__remover *r, const relmq__inventory *v, const char *to, const char *parking)
@@ -161,14 +166,25 @@ static relmq_code check_unaudited(relmq__remover *r, const relmq__inventory *v, 
 	if (lacking > 0 && stays.queue != NULL && relmq__inventory_take(r, &stays) != RELMQ_OK)
 		return r->err.code;
 	lacking -= ready_in(v) + ready_in(&stays);
-	if (lacking <= 0 || v->keeps_work || (v->only_rows && r->settings->broker != RELMQ__BROKER_NONE))
+	if (v->keeps_work || (v->only_rows && r->settings->broker != RELMQ__BROKER_NONE))
+		lacking = 0;
+
+	/* Before defaults 0.6 the queue is removed in spite of missing messages, and the audit's finding with it. */
+	if (lacking < v->missing)
+		lacking = v->missing;
+	if (lacking <= 0)
 		return RELMQ_OK;
+
 	static const char evidence[] = "relmq queue retire has not found them" RELMQ__PARKING_IS_INTACT;
-	if (r->changes && relmq__loss_of_messages(&r->db, v->queue, (unsigned) lacking, evidence, &r->err) != RELMQ_OK)
-		return r->err.code;
+	relmq_code code = RELMQ_OK;
+	if (r->changes && v->losses == 0)
+		code = relmq__loss_of_messages(&r->db, v->queue, (unsigned) lacking, evidence, &r->err);
+	if (code != RELMQ_OK)
+		return code;
+
 	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-	    "%lld sent message(s) of %s are lost: `relmq resend` sends them again%s", (long long) lacking, v->queue,
-	    r->changes ? "; see `relmq status`" : "");
+	    "%lld sent message(s) of %s are lost: `relmq resend` sends them again while the queue exists%s",
+	    (long long) lacking, v->queue, r->changes ? "; see `relmq status`" : "");
 }
 
 /* Only while both queues of a rename exist does a drop at one count for the copy in the other. */
@@ -186,32 +202,49 @@ static relmq_code check_dropped(relmq__remover *r, const relmq__inventory *v)
 	    dropped == 0 || relmq__queue_inspect(&r->conn, v->sharer, &other, &ignored) != RELMQ_OK || other.ready == 0)
 		return RELMQ_OK;
 	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-	    "%s may have copies of events that were dropped at %s: let it run empty, and try again", v->sharer,
-	    v->queue);
+	    "%s may have copies of events that were dropped at %s: let it run empty first", v->sharer, v->queue);
 }
 
-/* Events would reach neither queue. */
+static bool is_bound(const relmq__bindings *bindings, const char *queue, const char *exchange)
+{
+	for (const relmq__queue_binding *b = bindings->all; b < bindings->all + bindings->count; b++)
+		if (b->recorded && strcmp(b->queue, queue) == 0 && strcmp(b->exchange, exchange) == 0)
+			return true;
+	return false;
+}
+
+/* The events of an exchange would reach neither queue. If the removed queue has no recorded binding to that exchange,
+ * it gets those events only if it was bound by hand. */
 static relmq_code check_postponed(relmq__remover *r, const relmq__inventory *v)
 {
 	const char *next = v->heir != NULL ? v->heir : v->sharer;
-	for (size_t i = 0; next != NULL && i < r->bindings.count; i++)
-		if (r->bindings.all[i].postponed && strcmp(r->bindings.all[i].queue, next) == 0)
-			return relmq__fail(&r->err, RELMQ_EINVAL, 0,
-			    "a binding of %s is still postponed: start its consumers, and try again", next);
-	return RELMQ_OK;
+	const relmq__bindings *bindings = &r->bindings;
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; code == RELMQ_OK && next != NULL && i < bindings->count; i++) {
+		const relmq__queue_binding *b = &bindings->all[i];
+		if (!b->postponed || strcmp(b->queue, next) != 0)
+			continue;
+
+		code = relmq__fail(
+		    &r->err, RELMQ_EINVAL, 0, "a binding of %s is still postponed: start its consumers first", next);
+		if (!is_bound(bindings, v->queue, b->exchange))
+			code = warn_before_0_6(r, code);
+	}
+	return code;
 }
 
 static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, bool trims)
 {
 	int64_t lacking = 0; /* counted first, so that a message which is sent meanwhile does not seem lost */
-	relmq_code code =
-	    r->settings->audit && !trims ? relmq__resend_count(r->settings, v->queue, &lacking, &r->err) : RELMQ_OK;
+	relmq_code code = RELMQ_OK;
+	if (r->settings->audit && !trims)
+		code = warn_before_0_6(r, relmq__resend_count(r->settings, v->queue, &lacking, &r->err));
 	if (code == RELMQ_OK)
 		code = relmq__inventory_take(r, v);
 	if (code != RELMQ_OK)
 		return code;
 	relmq__inventory_print(v);
-	if (trims ? v->consumers > 0 : relmq__inventory_is_needed(v))
+	if (trims ? v->consumers > 0 : relmq__inventory_is_needed(r, v))
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0, "%s %s: deal with the lines above, and try again",
 		    v->queue, v->consumers > 0 ? "or its ladder has a consumer" : "is still needed");
 	if (!is_known(r, v))
@@ -226,9 +259,9 @@ static relmq_code retire(relmq__remover *r, relmq__inventory *v, bool discards, 
 		    v->queue);
 	code = check_postponed(r, v);
 	if (code == RELMQ_OK)
-		code = check_dropped(r, v);
+		code = warn_before_0_6(r, check_dropped(r, v));
 	if (code == RELMQ_OK)
-		code = check_unaudited(r, v, lacking);
+		code = warn_before_0_6(r, check_unaudited(r, v, lacking));
 	if (code == RELMQ_OK && (v->waiting > 0 || (v->sharer != NULL && v->heir != NULL)))
 		code = discards && v->waiting == v->deferred ? discard(r, v) : empty(r, v, v->heir);
 	return code == RELMQ_OK ? relmq__inventory_remove(r, v) : code;

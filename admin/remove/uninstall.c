@@ -7,6 +7,7 @@
 #include "db/table_lock.h"
 #include "dlx/ladder/ladder.h"
 #include "outbox/status.h"
+#include "program/program.h"
 #include "schema/compare.h"
 
 /* What feeds the outbox. The inventory has all that depends on the queues. */
@@ -34,7 +35,12 @@ static relmq_code check_tables(relmq__remover *r, int *found)
 	if (code == RELMQ_OK)
 		code = relmq__inventory_take(r, &all);
 	relmq__inventory_print(&all);
-	*found += all.waiting + all.relays > 0 || relmq__inventory_is_needed(&all);
+	*found += all.waiting + all.relays > 0 || relmq__inventory_is_needed(r, &all);
+	if (all.losses + all.missing > 0 && r->settings->defaults < RELMQ__DEFAULTS_0_6)
+		(void) relmq__program_fail(
+		    "uninstall: warning: lost messages cannot be sent again once the outbox is gone;"
+		    " with \"defaults\": \"0.6\" the command refuses while a loss is open");
+
 	for (size_t i = 0; code == RELMQ_OK && i < sizeof(obstacles) / sizeof(obstacles[0]); i++) {
 		int64_t count = 0;
 		code = relmq__remover_sql(r, obstacles[i].count, NULL, &count);
@@ -74,7 +80,7 @@ static relmq_code visit_queue(relmq__remover *r, const char *queue, bool removes
 	if (code != RELMQ_OK)
 		return code;
 	relmq__inventory_print(&v);
-	*found += v.waiting > 0 || relmq__inventory_is_needed(&v);
+	*found += v.waiting > 0 || relmq__inventory_is_needed(r, &v);
 	return removes && *found == 0 ? relmq__inventory_remove(r, &v) : RELMQ_OK;
 }
 

@@ -1,7 +1,8 @@
 /* admin/setup/prune.c - decides which bindings `relmq setup --prune` removes, and how long their guards stay.
  *
- * A rollback and the planned removal of a binding look alike. So in both cases the guard outlasts the binding, and
- * consumers whose file lacks the binding park the events that are left. */
+ * A rollback and the planned removal of a binding look alike. From defaults 0.6 on, the guard outlasts the binding in
+ * both cases, and consumers whose file lacks the binding park the events that are left. With earlier defaults the guard
+ * ends with the binding, and consumers handle those events. */
 #include <string.h>
 
 #include "admin/problems/no_route.h"
@@ -19,6 +20,24 @@ static const char *awaited_queue(const relmq__setup *u, const relmq__queue_bindi
 		    strcmp(n->exchange, b->exchange) == 0)
 			return b->recorded && !u->binds_now ? n->queue : NULL;
 	return NULL;
+}
+
+static bool keeps_guards(const relmq__setup *u)
+{
+	return u->settings->defaults >= RELMQ__DEFAULTS_0_6 && !u->binds_now;
+}
+
+/* Says what becomes of the events that a removed binding has left in its queue. --bind-now is the user's own choice. */
+static void tell_of_left_events(const relmq__setup *u, const char *binding)
+{
+	if (keeps_guards(u))
+		relmq__setup_say(u, false, "note: binding", binding,
+		    "consumers with this file park the events that are left; if their handler knows them, add --bind-now");
+	else if (!u->binds_now)
+		(void) relmq__program_fail(
+		    "setup: warning: binding %s: consumers handle the events that are left, also after a rollback to a "
+		    "handler that does not know them; with \"defaults\": \"0.6\" they park those events",
+		    binding);
 }
 
 /* Only --prune removes a binding: in a rolling deploy an older configuration may be set up after a newer one, and a
@@ -41,9 +60,8 @@ bool relmq__setup_prunes(const relmq__setup *u, const relmq__queue_binding *b)
 		relmq__setup_say(u, false, "note: binding", relmq__binding_text(b, name),
 		    "restart the relays whose file has it, or they go on expecting it");
 	}
-	if (b->dropped && u->prune && b->guarded && b->recorded && !u->binds_now)
-		relmq__setup_say(u, false, "note: binding", name,
-		    "consumers with this file park the events that are left; if their handler knows them, add --bind-now");
+	if (b->dropped && u->prune && b->guarded && b->recorded)
+		tell_of_left_events(u, name);
 	if (b->dropped && !u->prune)
 		(void) relmq__program_fail("setup: warning: binding %s stays%s, although the configuration lacks it%s: "
 		                           "`relmq setup --prune` removes it",
@@ -79,7 +97,7 @@ static relmq__guard staying_guard(relmq__setup *u, const relmq__queue_binding *b
 
 relmq_code relmq__setup_remove_binding(relmq__setup *u, const relmq__queue_binding *b, relmq_error *err)
 {
-	bool stays = b->guarded && !u->binds_now;
+	bool stays = b->guarded && keeps_guards(u);
 	return relmq__binding_remove(&u->db, b, stays ? staying_guard(u, b, b->recorded) : RELMQ__GUARD_ENDS, err);
 }
 
